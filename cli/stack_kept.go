@@ -9,6 +9,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/text/escape"
 	"skep/internal/volumes/claims"
+	"skep/internal/volumes/imagevolume"
 	"skep/internal/volumes/unnamed"
 )
 
@@ -17,7 +18,7 @@ import (
 func (a *app) keptVolumeLines(ctx context.Context, services []*api.Service) (lines []string, _ error) {
 	services = slices.DeleteFunc(slices.Clone(services), func(s *api.Service) bool {
 		return !slices.ContainsFunc(s.GetSpec().GetTask().GetContainer().GetMounts(), func(m *api.Mount) bool {
-			return unnamed.IsVolume(serviceName(s), m)
+			return imagevolume.Is(serviceName(s), m)
 		})
 	})
 	if len(services) == 0 {
@@ -29,7 +30,7 @@ func (a *app) keptVolumeLines(ctx context.Context, services []*api.Service) (lin
 	}
 	for _, c := range listed.GetClaims() {
 		for _, s := range services {
-			if m := unnamed.ClaimedMount(s.GetSpec(), c); unnamed.IsVolume(c.Service, m) && claims.StateOf(c).Places() {
+			if m := unnamed.ClaimedMount(s.GetSpec(), c); imagevolume.Is(c.Service, m) && claims.StateOf(c).Places() {
 				line := fmt.Sprintf("Kept volume %s on %s, with the data of %s in %s", c.Volume, c.Hostname, claims.SlotName(c), m.Target)
 				lines = append(lines, escape.Line(line))
 			}

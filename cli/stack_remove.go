@@ -149,16 +149,19 @@ func (r *stackRemoval) removeServices(ctx context.Context) error {
 	}
 	keptVolumes, err := r.keptVolumeLines(ctx, services)
 	if err != nil {
-		return err
+		r.warn("the volumes that stay cannot be listed: " + r.conn.errorText(err))
 	}
 	err = removeAll(r, "service", services, func(id string) error {
 		_, err := r.control.RemoveService(ctx, &api.RemoveServiceRequest{ServiceId: id})
 		return err
 	})
+	if err != nil {
+		return err
+	}
 	for _, line := range keptVolumes {
 		fmt.Fprintln(r.Out, line)
 	}
-	return err
+	return nil
 }
 
 func (r *stackRemoval) removeSecrets(ctx context.Context) error {

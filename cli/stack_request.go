@@ -85,28 +85,9 @@ func (a *app) planStack(c *cobra.Command, args []string, flags stackFlags) (*sta
 		}
 	}
 	if err == nil {
-		err = a.checkOlderLeader(r, plan)
+		err = a.checkOlderLeader(ctx, r, plan)
 	}
 	return r, plan, err
-}
-
-// checkOlderLeader says what a leader of 0.4 or earlier does not do for a project.
-func (a *app) checkOlderLeader(r *stackRequest, plan *skep.StackPlan) error {
-	if plan.LossesChecked || !r.flags.compose {
-		return nil
-	}
-	updates := false
-	for _, c := range plan.Changes {
-		if c.Action == skep.StackChange_REMOVE && slices.Contains(r.Inactive, c.Name) {
-			return fmt.Errorf("the leader is an older manager, and would prune %s, whose profile is not selected; "+
-				"select the profile, or leave out --prune\nNothing was changed", c.Name)
-		}
-		updates = updates || c.Action == skep.StackChange_UPDATE
-	}
-	if updates {
-		a.warn("the leader is an older manager: it does not check what this deploy would lose, and runs no unchanged job again")
-	}
-	return nil
 }
 
 // plan has a manager validate and plan the stack.

@@ -11,6 +11,7 @@ import (
 	"skep/api"
 	"skep/internal/docker/enginesafe"
 	"skep/internal/state"
+	"skep/internal/volumes/imagevolume"
 	"skep/internal/workload/fit"
 	"skep/internal/workload/stopdelay"
 	"skep/model"
@@ -185,7 +186,7 @@ func (u *updater) giveUp(reason string) {
 		rollBack, reason = false, reason+"; cannot roll back: "+missing+" was removed"
 	}
 	if rollBack {
-		u.out.Update(model.RolledBack(u.svc, u.env.Now, state.AutomaticRollbackMessage(reason)))
+		u.out.Update(model.RolledBack(imagevolume.BeforeRollback(u.s, u.svc), u.env.Now, state.AutomaticRollbackMessage(reason)))
 		return
 	}
 	u.pause(reason)

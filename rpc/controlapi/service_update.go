@@ -12,6 +12,7 @@ import (
 	"skep/internal/docker/logins"
 	"skep/internal/jobs/completion"
 	"skep/internal/state"
+	"skep/internal/volumes/imagevolume"
 	"skep/model"
 	"skep/store"
 )
@@ -125,7 +126,7 @@ func rolledBack(tx *store.Tx, old *api.Service) (*api.Service, error) {
 		return nil, model.Errorf(model.Precondition, "the previous spec is no longer valid in this cluster: %w", err)
 	}
 	unfinished := model.UpdateUnfinished(old, tx.TasksOf(old.GetId()), tx.Nodes.Get)
-	return model.RolledBackOnRequest(old, unfinished, tx.Now(), "manually requested rollback"), nil
+	return model.RolledBackOnRequest(imagevolume.BeforeRollback(tx.Snapshot, old), unfinished, tx.Now(), "manually requested rollback"), nil
 }
 
 // checkImmutable rejects changes to fields that are fixed at creation.

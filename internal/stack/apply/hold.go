@@ -12,6 +12,7 @@ import (
 	"skep/internal/stack/object"
 	"skep/internal/state"
 	"skep/internal/volumes/claims"
+	"skep/internal/volumes/imagevolume"
 	"skep/internal/volumes/unnamed"
 	"skep/model"
 	"skep/store"
@@ -34,7 +35,7 @@ func (d *Deployment) holdUnnamedData(s *store.Snapshot, old *api.Service, spec *
 			folders = append(folders, m.Source)
 		}
 	}
-	hasImageVolume := slices.ContainsFunc(mounts, func(m *api.Mount) bool { return unnamed.IsVolume(spec.Annotations.Name, m) })
+	hasImageVolume := slices.ContainsFunc(mounts, func(m *api.Mount) bool { return imagevolume.Is(spec.Annotations.Name, m) })
 	if len(folders) == 0 && !hasImageVolume {
 		return nil
 	}

@@ -12,6 +12,7 @@ import (
 	"skep/internal/stack/object"
 	"skep/internal/stack/specdiff"
 	"skep/internal/state"
+	"skep/internal/volumes/imagevolume"
 	"skep/internal/volumes/unnamed"
 	"skep/model"
 	"skep/store"
@@ -29,11 +30,11 @@ func (d *Deployment) keepImageVolumes(s *store.Snapshot, old *api.Service, spec 
 	image := d.FactsOf(spec.Annotations.Name).GetImage()
 	for _, m := range object.MountsOf(old.GetSpec().GetTask()) {
 		switch {
-		case !unnamed.IsVolume(store.NameOf(old), m) || !isUnnamed(spec, m.Target):
+		case !imagevolume.Is(store.NameOf(old), m) || !imagevolume.Fits(spec, m.Target):
 		case image != nil && !slices.Contains(image.Paths, path.Clean(m.Target)):
-		case d.Options.Rollback && runsOnlyWithout(s, old, m): // it would replace the tasks that the failed update has left
+		case d.Options.Rollback && imagevolume.RunsOnlyWithout(s, old, m):
 		default:
-			setMount(spec, proto.CloneOf(m))
+			imagevolume.Set(spec, m)
 		}
 	}
 }
@@ -43,7 +44,7 @@ func (d *Deployment) keepImageVolumes(s *store.Snapshot, old *api.Service, spec 
 func (d *Deployment) addImageVolumes(s *store.Snapshot, old *api.Service, spec *api.ServiceSpec) (notes []string) {
 	image := d.FactsOf(spec.Annotations.Name).GetImage()
 	targets := slices.DeleteFunc(slices.Clone(image.GetPaths()), func(target string) bool {
-		return unnamed.Temporary(target) || !isUnnamed(spec, target)
+		return unnamed.Temporary(target) || !imagevolume.Fits(spec, target)
 	})
 	if len(targets) == 0 || !d.changesTasks(s, old, spec) {
 		return nil
@@ -51,7 +52,7 @@ func (d *Deployment) addImageVolumes(s *store.Snapshot, old *api.Service, spec *
 	newImage := old.GetSpec().GetTask().GetContainer().GetImage() != spec.Task.GetContainer().GetImage()
 	for _, target := range targets {
 		if obstacle := imageVolumeObstacle(spec, image, target); obstacle == "" {
-			setMount(spec, unnamed.Volume(spec, target))
+			imagevolume.Set(spec, imagevolume.Mount(spec, target))
 			notes = append(notes, fmt.Sprintf("its image keeps data in %.200s, so each replica gets a volume there; "+
 				"to do without, mount a tmpfs", target))
 		} else if newImage {
@@ -73,30 +74,6 @@ func imageVolumeObstacle(spec *api.ServiceSpec, image *skep.ImageVolumes, target
 		return "the image has files there"
 	}
 	return ""
-}
-
-// isUnnamed reports whether an engine would give a path that the image declares an anonymous volume that can be written.
-func isUnnamed(spec *api.ServiceSpec, target string) bool {
-	m := unnamed.MountAt(spec.GetTask(), target)
-	return m == nil || unnamed.IsAnonymous(m) && !m.Readonly
-}
-
-// setMount replaces the mount that has the same target, or adds m.
-func setMount(spec *api.ServiceSpec, m *api.Mount) {
-	c := spec.Task.GetContainer()
-	if i := slices.Index(c.Mounts, unnamed.MountAt(spec.Task, m.Target)); i >= 0 {
-		c.Mounts[i] = m
-	} else {
-		c.Mounts = append(c.Mounts, m)
-	}
-}
-
-// runsOnlyWithout reports whether a service has running tasks, of which none has the volume of m.
-func runsOnlyWithout(s *store.Snapshot, service *api.Service, m *api.Mount) bool {
-	running := object.RunningTasks(s, service)
-	return len(running) > 0 && !slices.ContainsFunc(running, func(t *api.Task) bool {
-		return object.MountsSource(object.MountsOf(t.GetSpec()), m.Source)
-	})
 }
 
 // changesTasks reports whether spec has other tasks than old, or leaves none of them running. old is nil for a new service.

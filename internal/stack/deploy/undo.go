@@ -10,6 +10,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/state"
+	"skep/internal/volumes/imagevolume"
 	"skep/model"
 )
 
@@ -60,7 +61,8 @@ func isOurs(p *skep.ReturnPoint, current *api.ServiceSpec) bool {
 	if current == nil || p.Written == nil {
 		return current == nil && p.Written == nil
 	}
-	return slices.ContainsFunc([]*api.TaskSpec{p.Written.Task, p.Spec.GetTask(), p.Superseded}, func(ours *api.TaskSpec) bool {
+	rolledBack := imagevolume.Carry(p.Written, p.Spec).GetTask()
+	return slices.ContainsFunc([]*api.TaskSpec{p.Written.Task, p.Spec.GetTask(), rolledBack, p.Superseded}, func(ours *api.TaskSpec) bool {
 		return ours != nil && sameTask(current.Task, ours)
 	})
 }

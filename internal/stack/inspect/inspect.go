@@ -16,6 +16,7 @@ import (
 	"skep/internal/state"
 	"skep/internal/state/pair"
 	"skep/internal/volumes/claims"
+	"skep/internal/volumes/imagevolume"
 	"skep/internal/volumes/unnamed"
 	"skep/model"
 	"skep/store"
@@ -114,7 +115,7 @@ func queryOf(s *store.Snapshot, spec *api.ServiceSpec) *skep.ImageQuery {
 	}
 	old, _ := s.Services.Named(query.Service)
 	for _, m := range object.MountsOf(old.GetSpec().GetTask()) {
-		if unnamed.IsVolume(query.Service, m) {
+		if imagevolume.Is(query.Service, m) {
 			query.Mounted = append(query.Mounted, path.Clean(m.Target))
 		}
 	}

@@ -80,6 +80,9 @@ func (s *Planner) simulate(ctx context.Context, r *apply.Request, before *store.
 			if old != nil || d.written[c.Name] != nil { // a rollback creates no job
 				c.Warnings = append(c.Warnings, sim.missingPathWarnings(d.written[c.Name], d.FactsOf(c.Name))...)
 				c.Warnings = append(c.Warnings, sim.unmountedVolumeWarnings(d.written[c.Name], d.FactsOf(c.Name))...)
+				if old == nil {
+					c.Warnings = append(c.Warnings, sim.namesakeWarnings(d.written[c.Name], d.written)...)
+				}
 				sim.describe(c, old, d.written[c.Name])
 			}
 		}

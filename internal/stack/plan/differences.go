@@ -65,7 +65,7 @@ func addRestartWarnings(c *skep.StackChange, old, svc *api.Service) {
 	tag, digest, _ := strings.Cut(after.GetImage(), "@")
 	written := svc.GetSpec().GetAnnotations().GetLabels()[compose.ImageLabel]
 	moved := tag == oldTag && oldDigest != "" && digest != "" && digest != oldDigest && !strings.Contains(written, "@")
-	if moved && claims.Tracked(svc) && !model.Job(svc.GetSpec()) {
+	if moved && !state.IsShipped(tag) && claims.Tracked(svc) && !model.Job(svc.GetSpec()) {
 		c.Warnings = append(c.Warnings, "the tag "+tag+" now names another image, which will run on the existing data; if that "+
 			"may be a new major version, name a version in the tag, or set pull_policy: missing")
 	}

@@ -10,6 +10,7 @@ import (
 	"skep/internal/stack/compose"
 	"skep/internal/stack/object"
 	"skep/internal/volumes/claims"
+	"skep/internal/volumes/imagevolume"
 	"skep/internal/volumes/unnamed"
 	"skep/store"
 )
@@ -79,7 +80,7 @@ func (d *dryDeployment) newPlaces(old, written *api.Service, c *skep.VolumeClaim
 	}
 	// An image volume replaces only what was mounted at its target, and exchangedVolumes reports that for a named volume.
 	next := unnamed.MountAt(written.GetSpec().GetTask(), unnamed.ClaimedMount(old.GetSpec(), c).GetTarget())
-	if unnamed.IsVolume(c.Service, next) && !path.IsAbs(c.Volume) && !compose.IsFolderVolume(d.Options.Name, c.Volume) {
+	if imagevolume.Is(c.Service, next) && !path.IsAbs(c.Volume) && !compose.IsFolderVolume(d.Options.Name, c.Volume) {
 		return nil
 	}
 	var others []string

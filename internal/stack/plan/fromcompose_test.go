@@ -84,7 +84,8 @@ func TestPlanWithTheAnonymousVolumeOfAComposeProject(t *testing.T) {
 
 	report("app", "")
 	expectDataLoss(t, f.MustPlan(imageDB()), "app_db:/var/db: it would start without the data that the Compose project app has",
-		"'docker compose -p app down && docker volume create app_db.1.var.db && cp -a "+dir+"/. /volumes/app_db.1.var.db/_data'")
+		"'docker compose -p app down && cp -aT "+dir+" "+dir+".copy && docker volume create app_db.1.var.db && "+
+			"mv -T "+dir+".copy /volumes/app_db.1.var.db/_data'")
 	expectDataLoss(t, f.MustPlan(imageDB(mounting(api.Mount_VOLUME, "app_folder.db", "/var/db"))), "docker volume create app_folder.db")
 	expectDataLoss(t, f.MustPlan(imageDB(uninspected)), "add '- db-db:/var/db'")
 	expectDataLoss(t, f.MustPlan(imageDB(mounting(api.Mount_TMPFS, "", "/var/db"))))

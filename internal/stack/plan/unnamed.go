@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"path"
 	"slices"
+	"strings"
 
 	"skep/api"
 	"skep/api/skep"
@@ -11,6 +12,7 @@ import (
 	"skep/internal/stack/object"
 	"skep/internal/state"
 	"skep/internal/volumes/claims"
+	"skep/internal/volumes/imagevolume"
 	"skep/internal/volumes/unnamed"
 	"skep/model"
 	"skep/store"
@@ -43,7 +45,7 @@ func (s *simulation) lostAnonymousData(old, written *api.Service) []loss {
 			}
 			name := store.NameOf(old) + ":" + path.Clean(m.Target)
 			i := slices.IndexFunc(volumes, func(v unnamed.Anonymous) bool { return v.Target == path.Clean(m.Target) })
-			isNewImageVolume := unnamed.IsVolume(store.NameOf(old), m) && unnamed.MountAt(t.Spec, m.Target).GetSource() == ""
+			isNewImageVolume := imagevolume.Is(store.NameOf(old), m) && unnamed.MountAt(t.Spec, m.Target).GetSource() == ""
 			unmeasured := i < 0 && !complete || i >= 0 && volumes[i].Directory == ""
 			switch {
 			case unmeasured && isNewImageVolume:
@@ -58,16 +60,20 @@ func (s *simulation) lostAnonymousData(old, written *api.Service) []loss {
 
 // wasCopied reports whether the user has followed the advice to copy v to the source of m.
 func (s *simulation) wasCopied(v unnamed.Anonymous, m *api.Mount) bool {
-	exists := m.Type != api.Mount_VOLUME || s.index().Volume(v.Node.GetId(), v.Expand(m.Source)) != nil
+	exists := m.Type != api.Mount_VOLUME || s.nodeHasVolume(v, m)
 	return exists && v.Container.State == skep.TaskContainer_PAUSED
+}
+
+// nodeHasVolume reports whether the node of v has the volume that m would give its task.
+func (s *simulation) nodeHasVolume(v unnamed.Anonymous, m *api.Mount) bool {
+	return s.index().Volume(v.Node.GetId(), v.Expand(m.Source)) != nil
 }
 
 func (s *simulation) anonymousText(old *api.Service, v unnamed.Anonymous, m *api.Mount) string {
 	source := v.Expand(m.Source)
 	step := v.HowToCopy(source)
-	exists := s.index().Volume(v.Node.GetId(), source) != nil
 	isElsewhere := m.Type != api.Mount_BIND && (m.Type != api.Mount_VOLUME || m.GetVolumeOptions().GetDriverConfig() != nil)
-	if exists || isElsewhere || m.GetVolumeOptions().GetSubpath() != "" { // a copy must not mix two sets of files
+	if s.nodeHasVolume(v, m) || isElsewhere || m.GetVolumeOptions().GetSubpath() != "" { // a copy must not mix two sets of files
 		step = fmt.Sprintf("run 'docker pause %s' on %s, give the volume there the content of %s",
 			v.Container.Name, state.NodeName(v.Node), v.Directory)
 	}
@@ -82,7 +88,8 @@ func (s *simulation) unmeasuredText(old *api.Service, t *api.Task, m *api.Mount)
 		slotName(old, t), m.Target, state.NodeName(n))
 }
 
-// anonymousWarnings names the data of replaced tasks whose successors get another anonymous volume.
+// anonymousWarnings names the data of replaced tasks whose successors get another anonymous volume, and what is too
+// little for a loss if they get an image volume.
 func (s *simulation) anonymousWarnings(old, written *api.Service) []string {
 	if written == nil || model.Job(written.GetSpec()) {
 		return nil
@@ -91,9 +98,13 @@ func (s *simulation) anonymousWarnings(old, written *api.Service) []string {
 	for _, t := range s.replacedTasks(old) {
 		volumes, _ := unnamed.AnonymousOf(s.Before, s.index(), t)
 		for _, v := range volumes {
-			if m := unnamed.MountAt(written.GetSpec().GetTask(), v.Target); v.HasData && (m == nil || unnamed.IsAnonymous(m)) {
+			switch m := unnamed.MountAt(written.GetSpec().GetTask(), v.Target); {
+			case v.HasData && (m == nil || unnamed.IsAnonymous(m)):
 				warnings = append(warnings, fmt.Sprintf("its new tasks start without what the old ones wrote to the anonymous volume "+
 					"at %.200s; until then, 'swarmctl cluster health' says how to keep it", v.Target))
+			case !v.HasData && v.Directory != "" && imagevolume.Is(store.NameOf(old), m) && !s.nodeHasVolume(v, m):
+				warnings = append(warnings, fmt.Sprintf("%s starts with an empty volume at %.200s, where its task has written less than %d KiB; "+
+					"if that matters, %s, then deploy", slotName(old, t), v.Target, unnamed.SubstantialBytes>>10, v.HowToCopy(v.Expand(m.Source))))
 			}
 		}
 	}
@@ -105,7 +116,7 @@ func (s *simulation) anonymousWarnings(old, written *api.Service) []string {
 // volume that it gives up other than for a tmpfs.
 func (s *simulation) exchangedVolumes(old, written *api.Service) []loss {
 	name, spec := store.NameOf(written), written.GetSpec()
-	isImageVolume := func(m *api.Mount) bool { return unnamed.IsVolume(name, m) }
+	isImageVolume := func(m *api.Mount) bool { return imagevolume.Is(name, m) }
 	mounts := slices.Concat(object.MountsOf(old.GetSpec().GetTask()), object.MountsOf(spec.GetTask()))
 	if old == nil || written == nil || !slices.ContainsFunc(mounts, isImageVolume) {
 		return nil
@@ -127,7 +138,8 @@ func (s *simulation) exchangedVolumes(old, written *api.Service) []loss {
 		case !isImageVolume(m):
 			continue
 		case next.GetSource() != "":
-			cause = "the files mount something else there; to keep the data, remove that mount"
+			cause = fmt.Sprintf(`the files mount something else there; to keep the data, remove that mount, `+
+				`or mount a volume with 'name: "%s"'`, m.Source)
 		default:
 			cause = "nothing declares that volume any more; to keep the data, " + unnamed.HowToMount(spec, m.Target)
 		}
@@ -138,7 +150,7 @@ func (s *simulation) exchangedVolumes(old, written *api.Service) []loss {
 }
 
 // unmountedVolumeWarnings names the image volumes that a service has had, and lacks although its image declares them.
-// The rollback of a service to its previous spec has that result. svc may be nil.
+// A deploy with release 0.4.0 has that result. svc may be nil.
 func (s *simulation) unmountedVolumeWarnings(svc *api.Service, facts *skep.MountFacts) []string {
 	var warnings []string
 	for _, target := range facts.GetImage().GetPaths() {
@@ -146,9 +158,30 @@ func (s *simulation) unmountedVolumeWarnings(svc *api.Service, facts *skep.Mount
 			continue
 		}
 		for _, c := range claims.List(s.Before) {
-			if unnamed.Matches(c, unnamed.Volume(svc.Spec, target)) && claims.StateOf(c).Places() {
+			if unnamed.Matches(c, imagevolume.Mount(svc.Spec, target)) && claims.StateOf(c).Places() {
 				warnings = append(warnings, fmt.Sprintf("it runs without %s, which has earlier data of %.200s; to use that, %s",
 					claims.DataName(c.Volume), target, unnamed.HowToMount(svc.Spec, target)))
+			}
+		}
+	}
+	return warnings
+}
+
+// namesakeWarnings names the image volumes that a new service would have if it had kept the name of a service of its
+// stack that is gone or about to go. declared holds the services of the files, by name. svc may be nil.
+func (s *simulation) namesakeWarnings(svc *api.Service, declared map[string]*api.Service) []string {
+	stack := svc.GetSpec().GetAnnotations().GetLabels()[model.StackLabel]
+	var warnings []string
+	for _, m := range object.MountsOf(svc.GetSpec().GetTask()) {
+		if !imagevolume.Is(store.NameOf(svc), m) {
+			continue
+		}
+		for _, c := range claims.List(s.Before) {
+			source := imagevolume.Source(c.Service, m.Target)
+			leftTheFiles := strings.HasPrefix(c.Service, stack+"_") && declared[c.Service] == nil
+			if leftTheFiles && c.Slot == 1 && unnamed.Matches(c, &api.Mount{Source: source}) && claims.StateOf(c).Places() {
+				warnings = append(warnings, fmt.Sprintf(`it starts without %s, which has the data of %s in %.200s; `+
+					`if that service was renamed, mount a volume with 'name: "%s"' there`, claims.DataName(c.Volume), c.Service, m.Target, source))
 			}
 		}
 	}

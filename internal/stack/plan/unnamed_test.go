@@ -149,12 +149,14 @@ func TestADeployedServiceGetsItsVolumeWhenItsTasksChange(t *testing.T) {
 
 	reportAnonymous(t, f, false, skep.TaskContainer_RUNNING)
 	expectDataLoss(t, f.MustPlan(imageDB(newLevel)))
+	stacktest.ExpectWarning(t, f.MustPlan(imageDB(newLevel)), "app_db.1 starts with an empty volume at /var/db")
 
 	reportAnonymous(t, f, true, skep.TaskContainer_RUNNING)
 	expectDataLoss(t, f.MustPlan(imageDB()))
 	expectDataLoss(t, f.MustPlan(imageDB(mounting(api.Mount_TMPFS, "", "/var/db"))))
 	expectDataLoss(t, f.MustPlan(imageDB(newLevel)), "app_db:/var/db: app_db.1 has data", "'docker pause container && "+
-		"docker volume create app_db.1.var.db && cp -a /docker/volumes/abc/_data/. /docker/volumes/app_db.1.var.db/_data' as root on n0")
+		"cp -aT /docker/volumes/abc/_data /docker/volumes/abc/_data.copy && docker volume create app_db.1.var.db && "+
+		"mv -T /docker/volumes/abc/_data.copy /docker/volumes/app_db.1.var.db/_data' as root on n0")
 	expectDataLoss(t, f.MustPlan(imageDB(mounting(api.Mount_VOLUME, "app_own", "/var/db"))), "docker volume create app_own")
 	stacktest.ExpectWarning(t, f.MustPlan(imageDB(newLevel, asStackFile)), "start without what the old ones wrote")
 
@@ -204,6 +206,40 @@ func TestARollbackKeepsAnImageVolumeThatIsInUse(t *testing.T) {
 		if write(imageDB(uninspected), true); describeData(f) != want {
 			t.Errorf("in use %v: got %q, want %q", inUse, describeData(f), want)
 		}
+	}
+}
+
+func TestTheRollbackOfAServiceKeepsAnImageVolumeThatIsInUse(t *testing.T) {
+	t.Parallel()
+	for _, inUse := range []bool{true, false} {
+		f := stacktest.New(t, 1)
+		f.MustApply(imageDB(uninspected))
+		if _, err := f.NewDeployment(f.Request([]*skep.StackPart{imageDB(newLevel)}), f.Store).Apply(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		want := ""
+		if inUse {
+			f.MustApply(imageDB(newLevel))
+			want = "hold " + imageVolume
+		}
+		svc := deployedDatabase(f)
+		_, err := f.Control(f.Store).UpdateService(t.Context(), &api.UpdateServiceRequest{
+			ServiceId: svc.Id, ServiceVersion: svc.Meta.Version, Spec: svc.Spec, Rollback: api.UpdateServiceRequest_PREVIOUS,
+		})
+		if env := deployedDatabase(f).Spec.Task.GetContainer().Env; err != nil || describeData(f) != want || len(env) > 0 {
+			t.Errorf("in use %v: got %q, %q and %v, want %q", inUse, describeData(f), env, err, want)
+		}
+	}
+}
+
+func TestARenamedServiceLearnsOfItsImageVolume(t *testing.T) {
+	t.Parallel()
+	f := stacktest.New(t, 1)
+	f.MustApply(imageDB())
+	renamed := func(s *skep.StackService) { s.Spec.Annotations.Name = "app_postgres" }
+	stacktest.ExpectWarning(t, f.MustPlan(imageDB(renamed)), `if that service was renamed, mount a volume with 'name: "`+imageVolume+`"'`)
+	if plan := f.MustPlan(imageDB(), imageDB(renamed)); strings.Contains(plan.String(), "was renamed") {
+		t.Errorf("a second service plans %v", plan)
 	}
 }
 

@@ -59,8 +59,9 @@ var layers = map[string]int{
 	"internal/docker/convert":       4,
 	"internal/docker/support":       4,
 
-	"internal/access":           5,
-	"internal/state/collection": 5,
+	"internal/access":              5,
+	"internal/state/collection":    5,
+	"internal/volumes/imagevolume": 5,
 
 	"agent/exec":                 6,
 	"ca":                         6,

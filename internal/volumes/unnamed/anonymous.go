@@ -11,6 +11,7 @@ import (
 	"skep/internal/state"
 	"skep/internal/text/escape"
 	"skep/internal/volumes/claims"
+	"skep/internal/volumes/imagevolume"
 	"skep/model"
 	"skep/store"
 	"skep/template"
@@ -75,23 +76,24 @@ func (a Anonymous) HowToCopy(name string) string {
 }
 
 // CopyCommand returns the shell command that copies the directory of a volume to a new volume of the same engine, or
-// to a folder if the name is an absolute path.
+// to a folder if the name is an absolute path. A plan takes the volume as proof of the copy, so it is created last.
 func CopyCommand(dir, name string) string {
-	create, destination := "", name
-	if !path.IsAbs(name) {
-		create = "docker volume create " + escape.Argument(name) + " && "
-		destination = path.Join(path.Dir(path.Dir(dir)), name, path.Base(dir))
+	if path.IsAbs(name) {
+		return fmt.Sprintf("cp -a %s %s", escape.Argument(dir+"/."), escape.Argument(name))
 	}
-	return fmt.Sprintf("%scp -a %s %s", create, escape.Argument(dir+"/."), escape.Argument(destination))
+	stage := escape.Argument(dir + ".copy")
+	destination := path.Join(path.Dir(path.Dir(dir)), name, path.Base(dir))
+	return fmt.Sprintf("cp -aT %s %s && docker volume create %s && mv -T %s %s",
+		escape.Argument(dir), stage, escape.Argument(name), stage, escape.Argument(destination))
 }
 
 // SuggestedSource returns the name of the volume that [HowToMount] gives a path.
 func SuggestedSource(spec *api.ServiceSpec, target string) string {
 	name := spec.GetAnnotations().GetName()
 	if spec.GetReplicated() == nil {
-		return name + "." + keyOf(path.Clean(target))
+		return name + "." + imagevolume.Key(path.Clean(target))
 	}
-	return Source(name, target)
+	return imagevolume.Source(name, target)
 }
 
 // HowToMount returns the step that gives a path of a service a named volume.
@@ -102,7 +104,7 @@ func HowToMount(spec *api.ServiceSpec, target string) string {
 		mount := fmt.Sprintf("type=volume,source=%s,target=%s", source, target)
 		return fmt.Sprintf("run 'swarmctl service update --mount-add %s %s'", escape.Argument(mount), name)
 	}
-	key := strings.TrimPrefix(name, stack+"_") + "-" + keyOf("/"+path.Base(target))
+	key := strings.TrimPrefix(name, stack+"_") + "-" + imagevolume.Key("/"+path.Base(target))
 	instead := ""
 	if m := MountAt(spec.GetTask(), target); m != nil && IsAnonymous(m) {
 		instead = " in place of the anonymous one"

@@ -1,6 +1,6 @@
 // Package unnamed is about the data that a service keeps in a path for which its files name no volume.
 //
 // An engine gives each container an anonymous volume for such a path, so the next task starts without the data. A
-// project's deploy therefore mounts an image volume there: a named volume for each replica. Only its name marks it as
-// one. The reports of the nodes show the anonymous volumes that remain.
+// project's deploy therefore mounts an image volume there; see package imagevolume.
+// The reports of the nodes show the anonymous volumes that remain.
 package unnamed
