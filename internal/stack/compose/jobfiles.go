@@ -3,19 +3,18 @@ package compose
 import (
 	"io/fs"
 	"path/filepath"
-	"slices"
 	"time"
 
 	"golang.org/x/sys/unix"
 
-	"skep/api"
 	"skep/model"
 )
 
 // maxJobFiles limits the search for changes in one folder that a job mounts.
 const maxJobFiles = 200_000
 
-// dateJobFiles sets FilesChangedAt for the jobs that mount paths of this machine.
+// dateJobFiles sets FilesChangedAt for the jobs that mount paths of this machine. What another service writes
+// there counts too, because it cannot be told from an edit.
 func (b *builder) dateJobFiles() {
 	for i := range b.stack.Services {
 		job := &b.stack.Services[i]
@@ -23,44 +22,30 @@ func (b *builder) dateJobFiles() {
 			continue
 		}
 		for _, p := range job.LocalPaths {
-			if changed := lastChange(p.Path, b.dataOfOthers(job)); changed.After(job.FilesChangedAt) {
+			if changed := lastChange(p.Path); changed.After(job.FilesChangedAt) {
 				job.FilesChangedAt = changed
 			}
 		}
 	}
 }
 
-// dataOfOthers returns the paths that other services write, and whose changes are therefore no edits. The project's
-// own folder holds sources, whoever mounts it.
-func (b *builder) dataOfOthers(job *Service) []string {
-	var paths []string
-	for _, other := range b.stack.Services {
-		for _, m := range other.Spec.GetTask().GetContainer().GetMounts() {
-			if other.Spec != job.Spec && m.Type == api.Mount_BIND && !m.Readonly && m.Source != b.dir {
-				paths = append(paths, m.Source)
-			}
-		}
-	}
-	return paths
-}
-
 // lastChange returns the latest change time below root. Unlike the modification time, a copy cannot preserve that.
-// What cannot be read does not count.
-func lastChange(root string, skipped []string) time.Time {
+// What cannot be read does not count, and a folder that is too large to search has just changed.
+func lastChange(root string) time.Time {
 	var last time.Time
-	if target, err := filepath.EvalSymlinks(root); err == nil && !slices.Contains(skipped, root) {
+	if target, err := filepath.EvalSymlinks(root); err == nil {
 		root = target
 	}
 	visited := 0
 	_ = filepath.WalkDir(root, func(path string, entry fs.DirEntry, _ error) error { // it returns no error
-		if visited++; visited > maxJobFiles || entry == nil {
+		if visited++; visited > maxJobFiles {
+			last = time.Now()
 			return fs.SkipAll
 		}
-		isSkipped := entry.Name() == ".git" || slices.Contains(skipped, path)
-		if isSkipped && entry.IsDir() {
+		if entry != nil && entry.IsDir() && entry.Name() == ".git" {
 			return fs.SkipDir
 		}
-		if changed := changeTime(path); !isSkipped && changed.After(last) {
+		if changed := changeTime(path); changed.After(last) {
 			last = changed
 		}
 		return nil
