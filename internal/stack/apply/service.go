@@ -77,8 +77,9 @@ func (d *Deployment) write(ctx context.Context, old *api.Service, spec *api.Serv
 		if d.Options.Rollback {
 			ctx = controlapi.WithoutRerun(ctx)
 		}
-		interrupts := d.Options.Rollback && object.Convergence(d.store.Read(), old).Running > 0 // a rollback interrupts no migration
-		if !interrupts && !change.Rerun {
+		// Reusing an earlier run would stop the one in progress, which a rollback must let finish.
+		letsRunFinish := d.Options.Rollback && object.Convergence(d.store.Read(), old).Running > 0
+		if !letsRunFinish && !change.Rerun {
 			ctx = completion.WithReuse(ctx)
 		}
 		r, err := d.control.UpdateService(ctx, &api.UpdateServiceRequest{ServiceId: old.Id, ServiceVersion: old.GetMeta().GetVersion(), Spec: spec})

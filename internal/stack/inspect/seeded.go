@@ -19,7 +19,9 @@ func seedQueryOf(s *store.Snapshot, spec *api.ServiceSpec) *skep.ImageQuery {
 	name, stack := spec.GetAnnotations().GetName(), spec.GetAnnotations().GetLabels()[model.StackLabel]
 	old, _ := s.Services.Named(name)
 	deployed := old.GetSpec().GetTask()
-	query := &skep.ImageQuery{Service: name + " as deployed", Image: deployed.GetContainer().GetImage()}
+	// Answers are keyed by Service, and the query for the new image has the plain name. No service has one with a space.
+	key := name + " as deployed"
+	query := &skep.ImageQuery{Service: key, Image: deployed.GetContainer().GetImage()}
 	if query.Image == spec.GetTask().GetContainer().GetImage() {
 		return nil
 	}

@@ -36,7 +36,7 @@ func (s *simulation) composeFolderNotes(svc *api.Service) []volumeNote {
 		startsEmpty := compose.IsFolderVolume(stack, m.Source) && !s.hasVolume(m.Source)
 		for n := range s.Before.Nodes.All() {
 			writesThere := !m.Readonly && model.MeetsConstraints(n, svc.GetSpec().GetTask().GetPlacement())
-			for _, f := range s.reports.Inventory(n.GetId()).GetReport().GetComposeFolders() {
+			for _, f := range s.index().Inventory(n.GetId()).GetReport().GetComposeFolders() {
 				if unnamed.IsAnonymousDirectory(f.Path) {
 					continue
 				}
@@ -49,7 +49,7 @@ func (s *simulation) composeFolderNotes(svc *api.Service) []volumeNote {
 					notes = append(notes, volumeNote{text: startsWithout(m, f, n) + "; if that is this project, give the stack its name"})
 				case writesThere && f.Project == stack && f.Path == m.Source && f.Writer != "":
 					where := fmt.Sprintf("container %s writes to %s on %s", f.Writer, f.Path, state.NodeName(n))
-					notes = append(notes, volumeNote{secondWriter(where, stack), s.reports.Reports(n)})
+					notes = append(notes, volumeNote{secondWriter(where, stack), s.index().Reports(n)})
 				}
 			}
 		}
@@ -66,7 +66,7 @@ func (s *simulation) lostComposeVolumes(old, written *api.Service) []loss {
 	var losses []loss
 	for n := range s.Before.Nodes.All() {
 		replicas := map[string]uint64{} // by target
-		for _, f := range s.reports.Inventory(n.GetId()).GetReport().GetComposeFolders() {
+		for _, f := range s.index().Inventory(n.GetId()).GetReport().GetComposeFolders() {
 			if !unnamed.IsAnonymousDirectory(f.Path) || f.Project != stack || name != stack+"_"+f.Service {
 				continue
 			}

@@ -75,7 +75,6 @@ func (d *dryDeployment) checkVolumes() error {
 
 // volumeNotes returns the findings that apply whether or not the deployment changes svc.
 func (s *simulation) volumeNotes(svc *api.Service) []volumeNote {
-	s.index()
 	notes := s.composeFolderNotes(svc)
 	for _, m := range object.MountsOf(svc.GetSpec().GetTask()) {
 		if isExternal(svc, m) {
@@ -83,10 +82,10 @@ func (s *simulation) volumeNotes(svc *api.Service) []volumeNote {
 		}
 	}
 	after, stack := s.Store.Read(), svc.GetSpec().GetAnnotations().GetLabels()[model.StackLabel]
-	for _, w := range s.reports.OutsideWriters(after, svc) {
+	for _, w := range s.index().OutsideWriters(after, svc) {
 		where := fmt.Sprintf("container %s writes to volume %s on %s", w.Container.Name, w.Volume, state.NodeName(w.Node))
 		if stack != "" && w.Container.ComposeProject == stack {
-			notes = append(notes, volumeNote{secondWriter(where, stack), s.reports.Reports(w.Node)})
+			notes = append(notes, volumeNote{secondWriter(where, stack), s.index().Reports(w.Node)})
 		} else {
 			notes = append(notes, volumeNote{text: where + ", outside the swarm; stop it unless the two can share the data"})
 		}
@@ -100,10 +99,10 @@ func (s *simulation) missingExternal(svc *api.Service, name string) []volumeNote
 	heard := false
 	for m := range pair.Machines(s.Before.Nodes.Get, s.Before.Nodes.All()) {
 		switch n := m.Engine; {
-		case s.reports.Successor(s.Before, n) != n || !m.Paired() && model.RunsSwarmd(n):
-		case s.reports.Volume(n.GetId(), name) != nil:
+		case s.index().Successor(s.Before, n) != n || !m.Paired() && model.RunsSwarmd(n):
+		case s.index().Volume(n.GetId(), name) != nil:
 			return nil
-		case s.reports.Reports(n) && !s.reports.Inventory(n.GetId()).GetReport().GetIncomplete():
+		case s.index().Reports(n) && !s.index().Inventory(n.GetId()).GetReport().GetIncomplete():
 			heard = true
 		case model.MeetsConstraints(n, svc.GetSpec().GetTask().GetPlacement()):
 			silent = append(silent, state.NodeName(n))
