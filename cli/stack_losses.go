@@ -38,5 +38,5 @@ func (a *app) refuseLosses(plan *skep.StackPlan) error {
 			return err
 		}
 	}
-	return fmt.Errorf("%s\nNothing was changed. %s", strings.Join(lossLines(plan.Losses), "\n"), howToAccept(plan.Losses))
+	return fmt.Errorf("%s\nNothing was changed. %s", strings.Join(lossLines(plan.Losses), "\nError: "), howToAccept(plan.Losses))
 }

@@ -21,7 +21,9 @@ func TestDeployRefusesToLoseVariables(t *testing.T) {
 		s.write(".env", "DB_PASSWORD=\nTOKEN=\n")
 		s.stack("plan", "--compose").lacks(t, "lose", "Error")
 		s.remove(".env")
-		s.stack("deploy", "--compose", "--accept-loss", "TOKEN", "--accept-loss", "DB_PASSWORD").expect(t, ExitOK, "Warning: "+lost)
+		accepted := s.stack("deploy", "--compose", "--accept-loss", "TOKEN", "--accept-loss", "DB_PASSWORD")
+		accepted.expect(t, ExitOK, "Warning: service app_web: accepted loss: it would lose the values of DB_PASSWORD, TOKEN")
+		accepted.lacks(t, "set them")
 		s.stack("plan", "--compose").expect(t, ExitOK, "No changes")
 
 		s.write(".env", "DB_PASSWORD=one\nTOKEN=two\n")
@@ -75,6 +77,16 @@ func TestDeployAllowsEditsAroundAnUnsetVariable(t *testing.T) {
 		s.deploy(`services: {web: {image: web, command: "serve --one"}}`, "--compose")
 		s.deploy(fmt.Sprintf(file, "--one --two"), "--compose")
 		s.deploy(fmt.Sprintf(file, "--three"), "--compose")
+	})
+}
+
+func TestDeployOfANewOptionalVariable(t *testing.T) {
+	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
+		const file = `services: {web: {image: web, command: "sleep %s"}}`
+		s.deploy(fmt.Sprintf(file, "9"), "--compose")
+		s.write("stack.yml", fmt.Sprintf(file, "8 ${EXTRA}"))
+		s.stack("deploy", "--compose").expect(t, ExitError, "it may lose the value of EXTRA", "write ${EXTRA:-}")
+		s.deploy(fmt.Sprintf(file, "8 ${EXTRA:-}"), "--compose")
 	})
 }
 

@@ -9,17 +9,15 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"skep/api/skep"
+	"skep/internal/stack/object"
 	"skep/store"
 )
 
 // CredentialsPath is the field of a plan that stands for the credentials of --with-registry-auth.
 const CredentialsPath = "registry credentials"
 
-// These limit the unset variables in a record, which must fit in a raft entry.
-const (
-	maxUnsetVariables = 1000
-	maxVariableName   = 200
-)
+// maxUnsetVariables limits a record, which must fit in a raft entry.
+const maxUnsetVariables = 1000
 
 // Files is what a run needs of the stack that it deploys.
 type Files struct {
@@ -54,8 +52,9 @@ func NewRecord(id string, files Files, options *skep.DeployOptions, plan *skep.S
 			NeedsRoom: slices.Contains(plan.NeedRoom, name), Rerun: c.GetRerun(),
 		})
 		for _, v := range s.UnsetVariables {
-			if len(d.UnsetVariables) < maxUnsetVariables && !slices.Contains(d.UnsetVariables, v.Name) {
-				d.UnsetVariables = append(d.UnsetVariables, clip(v.Name, maxVariableName))
+			hash := object.VariableHash(v.Name)
+			if len(d.UnsetVariables) < maxUnsetVariables && !slices.Contains(d.UnsetVariables, hash) {
+				d.UnsetVariables = append(d.UnsetVariables, hash)
 			}
 		}
 	}

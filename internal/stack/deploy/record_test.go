@@ -4,8 +4,11 @@ import (
 	"maps"
 	"slices"
 	"testing"
+	"time"
 
+	"skep/api"
 	"skep/api/skep"
+	"skep/internal/stack/object"
 	"skep/store"
 )
 
@@ -99,5 +102,18 @@ func TestRevisionOutcome(t *testing.T) {
 		if got := RevisionOutcome(test.deploy); got != test.want {
 			t.Errorf("%s: got %v, want %v", name, got, test.want)
 		}
+	}
+}
+
+func TestRecordHidesTheNamesOfUnsetVariables(t *testing.T) {
+	t.Parallel()
+	service := &skep.StackService{
+		Spec:           &api.ServiceSpec{Annotations: &api.Annotations{Name: "web"}},
+		UnsetVariables: []*skep.UnsetVariable{{Name: "Tail", Field: "command"}, {Name: "Tail", Field: "environment.PASSWORD"}},
+	}
+	files := Files{Options: &skep.StackOptions{}, Services: []*skep.StackService{service}}
+	got := NewRecord("id", files, nil, &skep.StackPlan{}, time.Now()).UnsetVariables
+	if !slices.Equal(got, []string{object.VariableHash("Tail")}) {
+		t.Errorf("the record has %q, want one hash", got)
 	}
 }

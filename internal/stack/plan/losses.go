@@ -2,6 +2,7 @@ package plan
 
 import (
 	"slices"
+	"strings"
 
 	"skep/api"
 	"skep/api/skep"
@@ -15,8 +16,14 @@ import (
 type loss struct {
 	// name is the argument of --accept-loss. It must be specific, so that it does not accept a later loss.
 	name string
-	// text follows "service NAME: ". It says what is lost, the likely cause, and how to keep it.
+	// text follows "service NAME: ". It says what is lost, the likely cause, and after a semicolon how to keep it.
 	text string
+}
+
+// acceptedText omits the advice, which the user has declined.
+func (l loss) acceptedText() string {
+	what, _, _ := strings.Cut(l.text, "; ")
+	return "accepted loss: " + what
 }
 
 // lossesOf returns the findings of all checks for one service. old is nil if the service is new.
@@ -42,10 +49,15 @@ func (d *dryDeployment) reviewLosses() []*skep.StackLoss {
 		name := declared.Spec.Annotations.Name
 		old, _ := d.sim.Before.Services.Named(name)
 		for _, l := range d.lossesOf(declared, old, d.written[name]) {
-			if state.FromCompose(declared.Spec) && !slices.Contains(d.Options.AcceptedLosses, l.name) {
+			warning := l.text
+			if slices.Contains(d.Options.AcceptedLosses, l.name) {
+				warning = l.acceptedText()
+			} else if state.FromCompose(declared.Spec) {
 				refusing = append(refusing, &skep.StackLoss{Name: l.name, Service: name, Message: l.text})
-			} else if !slices.Contains(changes[name].Warnings, l.text) {
-				changes[name].Warnings = append(changes[name].Warnings, l.text)
+				continue
+			}
+			if !slices.Contains(changes[name].Warnings, warning) {
+				changes[name].Warnings = append(changes[name].Warnings, warning)
 			}
 		}
 	}

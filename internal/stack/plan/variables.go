@@ -20,31 +20,47 @@ func (d *dryDeployment) lostValues(declared *skep.StackService, old, written *ap
 	changed := specdiff.Services(d.sim.Store.Read(), old.Spec, written.Spec)
 	deploys := object.DeploysOf(d.sim.Before, d.Options.Name)
 	var losses []loss
-	var variables []string
+	var emptied, shortened []string
 	for _, v := range declared.UnsetVariables {
 		wasUnset := ranWithout(deploys, v.Name)
+		i := slices.IndexFunc(changed, func(f *skep.FieldChange) bool { return losesValue(f, v, wasUnset) })
 		switch {
-		case !slices.ContainsFunc(changed, func(f *skep.FieldChange) bool { return losesValue(f, v, wasUnset) }):
+		case i < 0:
 		case isEnvFile(v):
 			losses = append(losses, loss{v.Name, fmt.Sprintf("it would lose variables, because its env_file %.200s "+
 				"is missing, as in a fresh clone; restore that file", v.Name)})
-		case !slices.Contains(variables, v.Name):
-			variables = append(variables, v.Name)
+		case isEmpty(changed[i].GetNew()):
+			emptied = append(emptied, v.Name)
+		default:
+			shortened = append(shortened, v.Name)
 		}
 	}
-	text := "it would lose the value of %s, which is not set here, as in a clone without .env; set it in .env or the environment"
-	if len(variables) > 1 {
-		text = "it would lose the values of %s, which are not set here, as in a clone without .env; set them in .env or the environment"
-	}
-	if !state.FromCompose(declared.Spec) { // .env is not read
-		text = strings.Replace(text, "in .env or", "with --env-file or in", 1)
-	}
+	variables := slices.Compact(slices.Sorted(slices.Values(slices.Concat(emptied, shortened))))
 	for _, name := range variables {
-		losses = append(losses, loss{name, fmt.Sprintf(text, abridged(variables))})
+		losses = append(losses, loss{name, lostValuesText(declared.Spec, variables, len(emptied) > 0)})
 	}
 	return losses
 }
 
+// lostValuesText describes the loss of variables. It is certain only if nothing is left of a field, because the files
+// may have been edited around a variable that is new to them.
+func lostValuesText(spec *api.ServiceSpec, variables []string, certain bool) string {
+	values, them := "value of "+variables[0]+", which is", "it"
+	if len(variables) > 1 {
+		values, them = "values of "+abridged(variables)+", which are", "them"
+	}
+	where := "in .env or the environment"
+	if !state.FromCompose(spec) { // .env is not read
+		where = "with --env-file or in the environment"
+	}
+	text := fmt.Sprintf("lose the %s not set here, as in a clone without .env; set %s %s", values, them, where)
+	if certain {
+		return "it would " + text
+	}
+	return "it may " + text + ", or write ${" + variables[0] + ":-} for a variable that is optional"
+}
+
+// isEnvFile reports whether v is a missing env_file. A variable leaves a gap in one entry, not in the whole environment.
 func isEnvFile(v *skep.UnsetVariable) bool { return v.Field == "environment" }
 
 // losesValue reports whether v may be the cause of a change that takes something out of a field. If the variable was
@@ -81,7 +97,7 @@ func isSubsequence(part, whole string) bool {
 // ranWithout reports whether a variable was unset in the last successful deploy and in all that followed it.
 func ranWithout(deploys []*skep.StackDeploy, variable string) bool {
 	for _, d := range slices.Backward(deploys) {
-		if !slices.Contains(d.UnsetVariables, variable) {
+		if !slices.Contains(d.UnsetVariables, object.VariableHash(variable)) {
 			return false
 		}
 		if d.Outcome == skep.StackDeploy_SUCCEEDED {
