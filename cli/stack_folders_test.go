@@ -3,6 +3,7 @@ package cli
 import (
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -30,10 +31,39 @@ func TestDeployRefusesAFolderThatLostItsFiles(t *testing.T) {
 		const refusal = "would lose all files in /keys (a.key)"
 		s.fromLaptop("plan").expect(t, ExitChanges, refusal, `--accept-loss "app_web:/conf" --accept-loss "app_web:/keys"`)
 		s.stack("deploy", "--compose", "--accept-loss", "app_web:/conf").expect(t, ExitError, refusal, "Nothing was changed")
+		s.writeIn("keys/README", "x")
+		s.fromLaptop("deploy").expect(t, ExitError, "Error: service app_web: it would lose all files in /conf", "Error: service app_web: it "+refusal)
 		s.fromLaptop("deploy", "--accept-loss", "app_web:/keys", "--accept-loss", "app_web:/conf").expect(t, ExitOK)
 		s.fromLaptop("plan").expect(t, ExitOK, "matches its files")
 		s.ctl("stack", "rollback", "app", "--yes").expect(t, ExitOK)
 	})
+}
+
+func TestDeployRefusesACloneWithoutIgnoredFiles(t *testing.T) {
+	for _, remote := range []bool{true, false} {
+		t.Run(fmt.Sprint("remote=", remote), func(t *testing.T) {
+			runStackSwarm(t, 1, 0, func(s *stackSwarm) {
+				deployClone := func(files ...string) result {
+					s.dir = t.TempDir()
+					if out, err := exec.Command("git", "init", s.dir).CombinedOutput(); err != nil {
+						t.Fatalf("%v: %s", err, out)
+					}
+					s.write(".gitignore", "*.key\n")
+					s.write("stack.yml", `services: {web: {image: web, volumes: ["./certs:/certs:ro"]}}`)
+					for _, name := range files {
+						s.writeIn("certs/"+name, "x")
+					}
+					if remote {
+						return s.fromLaptop("deploy")
+					}
+					return s.stack("deploy", "--compose")
+				}
+				deployClone("README", "ca.pem", "old.key").expect(t, ExitOK)
+				deployClone("README", "ca.pem").expect(t, ExitError, "would lose the files in /certs", `--accept-loss "app_web:/certs"`)
+				deployClone("README", "new.key").expect(t, ExitOK)
+			})
+		})
+	}
 }
 
 func TestDeployRefusesAFreshCloneOnTheManager(t *testing.T) {
@@ -53,6 +83,8 @@ func TestDeployRefusesAFreshCloneOnTheManager(t *testing.T) {
 		r.lacks(t, "app_web:/logs")
 		s.writeIn("keys/a.key", "x")
 		s.writeIn("data/README", "x")
+		s.stack("deploy", "--compose").expect(t, ExitError, "would replace "+first+"/data", `add --accept-loss "app_web:/data"`)
+		s.writeIn("data/rows", "x")
 		s.stack("plan", "--compose").expect(t, ExitChanges, "instead of its data in bind mount "+first+"/data")
 	})
 }
@@ -99,9 +131,40 @@ func TestPlanOfARenamedVolume(t *testing.T) {
 		const renamed = `{services: {db: {image: db, volumes: ["renamed:/data", "logs:/logs"]}}, volumes: {logs: , renamed: %s}}`
 		s.write("stack.yml", fmt.Sprintf(renamed, "{}"))
 		r := s.stack("plan")
-		r.expect(t, ExitChanges, "start with volume app_renamed and abandon its data in volume app_data", "add 'name: app_data'")
+		r.expect(t, ExitChanges, "start with volume app_renamed and abandon its data in volume app_data", "to keep it, add 'name: app_data'")
 		r.lacks(t, "--accept-loss")
 		s.deploy(fmt.Sprintf(renamed, "{name: app_data}"), "--compose").lacks(t, "abandon")
+	})
+}
+
+func TestPlanOfAVolumeAtAnotherTarget(t *testing.T) {
+	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
+		s.deploy(`{services: {web: {image: web, volumes: ["cache:/cache"]}}, volumes: {cache: }}`, "--compose")
+		s.write("stack.yml", `{services: {web: {image: web, volumes: ["uploads:/uploads"]}}, volumes: {uploads: }}`)
+		s.stack("plan", "--compose").expect(t, ExitChanges, "restore its mount; only if the new volume is meant to have the same data")
+	})
+}
+
+func TestDeployGivesTheDataOfAFolderToANamedVolume(t *testing.T) {
+	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
+		const file = `{services: {db: {image: db, volumes: ["%s:/data"]}}, volumes: {data: %s}}`
+		s.write("stack.yml", fmt.Sprintf(file, "./data", "{}"))
+		s.fromLaptop("deploy").expect(t, ExitOK)
+		s.write("stack.yml", fmt.Sprintf(file, "data", "{}"))
+		s.fromLaptop("deploy").expect(t, ExitError, "to keep it, add 'name: app_folder.data'")
+		s.write("stack.yml", fmt.Sprintf(file, "data", "{name: app_folder.data}"))
+		s.fromLaptop("deploy").expect(t, ExitOK)
+		s.ctl("service", "inspect", "app_db").expect(t, ExitOK, "app_folder.data")
+	})
+}
+
+func TestDeployKeepsADatedConfig(t *testing.T) {
+	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
+		for day := range 4 {
+			const file = `{services: {web: {image: web, configs: [site-2026122%d]}}, configs: {site-2026122%[1]d: {content: x}}}`
+			s.deploy(fmt.Sprintf(file, day), "--compose")
+		}
+		s.ctl("config", "ls").expect(t, ExitOK, "app_site-20261220")
 	})
 }
 
@@ -130,7 +193,7 @@ func TestDeployOnAManagerIsARemedy(t *testing.T) {
 		s.write("stack.yml", `services: {web: {image: web, volumes: ["./site:/site:ro", "./conf:/conf", "./data:/data"]}}`)
 		s.writeIn("site/0", "x")
 		s.writeIn("conf/0", "x")
-		s.fromLaptop("deploy").expect(t, ExitOK, "deploy on a manager with --accept-loss app_folder.data,")
+		s.fromLaptop("deploy").expect(t, ExitOK, "a server has already, deploy on a manager\n")
 		for i := range 101 {
 			s.writeIn(fmt.Sprint("site/", i), "x")
 			s.writeIn(fmt.Sprint("conf/", i), "x")
@@ -157,6 +220,7 @@ func TestDeployRemovesTheFilesThatItNoLongerSends(t *testing.T) {
 		s.write("stack.yml", `services: {web: {image: web, volumes: ["./site:/site:ro"]}}`)
 		for i := range 4 {
 			s.remove("site")
+			s.writeIn("site/index.html", "x")
 			s.writeIn(fmt.Sprint("site/app.", i), "x")
 			s.fromLaptop("deploy").expect(t, ExitOK)
 		}

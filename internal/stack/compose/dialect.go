@@ -47,6 +47,7 @@ type serviceExtras struct {
 	node       string
 
 	emptyFolders  []string
+	shrunk        []shrunkFolder
 	folderLayouts []*skep.FolderLayout
 }
 

@@ -172,6 +172,7 @@ func (s serviceTranslator) mountSent(m *relativeMount, v spec.ServiceVolumeConfi
 		}
 		if part.sent {
 			s.markSent(part)
+			s.compareWithSent(part, target)
 		}
 		switch {
 		case part.isFile:

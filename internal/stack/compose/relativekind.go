@@ -127,8 +127,8 @@ func (t *translator) takeFromThisMachine(m *relativeMount, statErr error) (err e
 		m.volume = m.volumeKey(coveredVolumePrefix)
 	default:
 		m.volume = m.volumeKey(plainVolumePrefix)
-		t.warnf(t.at(m.key), "%.200s becomes the new volume %s_%s, which starts %s; to use a folder that a server has already, %s",
-			m.path, t.name, m.volume, t.firstContent(m), t.howToBind(m))
+		t.warnf(t.at(m.key), "%.200s becomes the new volume %s_%s, which starts %s; to use a folder that a server has already, "+
+			"deploy on a manager", m.path, t.name, m.volume, t.firstContent(m))
 	}
 	return nil
 }

@@ -93,7 +93,8 @@ type Service struct {
 	// LocalPaths or those of a service with which it shares a volume. Spec has no constraint for that.
 	Local      bool
 	LocalPaths []LocalPath
-	// EmptyFolders and FolderLayouts are those of a skep.StackService.
+	// EmptyFolders and FolderLayouts are those of a skep.StackService. EmptyFolders also has the folders that lack only
+	// some of the deployed files, and the targets of sent files that are missing and that git ignores.
 	EmptyFolders  []string
 	FolderLayouts []*skep.FolderLayout
 	// Buildable is set if the service has a build section. Only a project then has Build.

@@ -65,6 +65,7 @@ func (r *reader) translate(ctx context.Context, project *spec.Project) (mapping,
 	t.planRelativeMounts(services)
 	for _, name := range sortedKeys(services) {
 		services[name].translate()
+		services[name].listIgnoredFiles(ctx)
 	}
 	t.warnOfPrivateFiles(ctx)
 	t.addLinkAliases(services)

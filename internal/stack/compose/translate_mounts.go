@@ -52,7 +52,7 @@ func (s serviceTranslator) translateMounts() {
 				v.Source = s.useBoundPath(m)
 			} else {
 				v.Source = s.useLocalPath(v.Source, bool(bind.CreateHostPath))
-				s.listEmptyFolders(m, v.Source)
+				s.compareWithDeployed(m, v.Source)
 			}
 			if folders = append(folders, v.Source); !v.ReadOnly {
 				s.hold()
@@ -139,20 +139,6 @@ func (s serviceTranslator) useLocalPath(relative string, create bool) string {
 	return path
 }
 
-// listEmptyFolders tells the leader whether source, and the folders that it would replace, have no files. A deployed
-// folder that this machine lacks may be on another one.
-func (s serviceTranslator) listEmptyFolders(m *relativeMount, source string) {
-	noOther := func(string) bool { return false }
-	if !hasFiles(source, noOther) {
-		s.extras.emptyFolders = append(s.extras.emptyFolders, source)
-	}
-	for _, p := range m.deployed {
-		if _, err := os.Stat(p.path); err == nil && p.path != source && !hasFiles(p.path, noOther) {
-			s.extras.emptyFolders = append(s.extras.emptyFolders, p.path)
-		}
-	}
-}
-
 // keepWithLocalServices keeps every service that shares a local volume with a local one on the same machine.
 func keepWithLocalServices(services map[string]serviceTranslator) {
 	users := map[string][]serviceTranslator{} // by volume
@@ -185,9 +171,12 @@ var notInName = regexp.MustCompile(`[^a-zA-Z0-9_.-]+`)
 
 var sentFileEnding = regexp.MustCompile(`-[0-9a-f]{8}$`)
 
+// dateEnding is how users version a config of their own. Hardly any hash looks like it.
+var dateEnding = regexp.MustCompile(`-20\d{6}$`)
+
 // IsSentFile reports whether the first version of a config has the name of a file that a relative mount has sent.
 func IsSentFile(stack, name string) bool {
-	return strings.HasPrefix(name, stack+"_") && sentFileEnding.MatchString(name)
+	return strings.HasPrefix(name, stack+"_") && sentFileEnding.MatchString(name) && !dateEnding.MatchString(name)
 }
 
 // mountAsConfig replaces the mount of a small read-only file of the project with a config, if it is one.

@@ -23,6 +23,8 @@ type exchange struct {
 	place     string
 	// prepared is set if the place may have the service's data.
 	prepared bool
+	// sameTarget is set if the place is mounted where the data was.
+	sameTarget bool
 }
 
 // dataOf returns the sources of the local data that svc, which may be nil, has in a slot.
@@ -58,7 +60,10 @@ func (d *dryDeployment) exchanges(old, written *api.Service) []exchange {
 			if old == nil && usedBefore {
 				continue
 			}
-			found = append(found, exchange{abandoned: c, place: place, prepared: usedBefore || d.mayHaveData(written, place, c)})
+			next := unnamed.MountAt(written.GetSpec().GetTask(), unnamed.ClaimedMount(old.GetSpec(), c).GetTarget())
+			found = append(found, exchange{
+				abandoned: c, place: place, prepared: usedBefore || d.mayHaveData(written, place, c), sameTarget: next.GetSource() == place,
+			})
 		}
 	}
 	return found
@@ -128,13 +133,16 @@ func (d *dryDeployment) howToKeepData(e exchange) string {
 	c := e.abandoned
 	toImageVolume := unnamed.IsClaim(&skep.VolumeClaim{Service: c.Service, Slot: c.Slot, Source: e.place})
 	toNamedVolume := !toImageVolume && !path.IsAbs(e.place) && !compose.IsFolderVolume(d.Options.Name, e.place)
+	rename := "add 'name: " + c.Volume + "' to the new volume under the top-level key volumes"
 	switch {
 	case path.IsAbs(c.Volume):
 		return "to keep it, mount that path again"
+	case toNamedVolume && e.sameTarget:
+		return "to keep it, " + rename
+	case toNamedVolume:
+		return "to keep it, restore its mount; only if the new volume is meant to have the same data, " + rename
 	case compose.IsFolderVolume(d.Options.Name, c.Volume):
 		return "to keep it, mount the relative path that it had"
-	case toNamedVolume:
-		return "to keep it, add 'name: " + c.Volume + "' to the new volume under the top-level key volumes"
 	}
 	return "to keep it, mount that volume again"
 }

@@ -142,21 +142,21 @@ func firstOf(files []string) string {
 	return fmt.Sprintf("%.200s and %d more", files[0], len(files)-1)
 }
 
-// emptiedFolders returns a loss for each mount that has files now, and would have none.
+// emptiedFolders returns a loss for each mount that has files now, and would lack them.
 func (d *dryDeployment) emptiedFolders(declared *skep.StackService, old, written *api.Service) []loss {
 	var losses []loss
 	before, after := old.GetSpec().GetTask(), written.GetSpec().GetTask()
 	for _, was := range object.MountsOf(before) {
 		m := unnamed.MountAt(after, was.Target)
-		if m == nil || len(object.ConfigsOver(after, m)) > 0 {
+		if m == nil {
 			continue
 		}
 		name := declared.Spec.Annotations.Name + ":" + path.Clean(was.Target)
 		emptyBind := m.Type == api.Mount_BIND && slices.Contains(declared.EmptyFolders, m.Source)
 		standsForFolder := m.Type == api.Mount_TMPFS || compose.IsFolderVolume(d.Options.Name, m.Source)
-		if sent := sentFiles(old, was); len(sent) > 0 && (emptyBind || standsForFolder) {
-			losses = append(losses, loss{name: name, text: fmt.Sprintf("it would lose all files in %.200s (%s), because the folder "+
-				"that it mounts there has none; git may ignore them: copy them into this checkout", was.Target, firstOf(sent))})
+		next := object.ConfigsOver(after, m)
+		if text := lostSentFiles(declared, was.Target, sentFiles(old, was), next); text != "" && (emptyBind || standsForFolder) {
+			losses = append(losses, loss{name: name, text: text})
 			continue
 		}
 		if was.Type != api.Mount_BIND {
@@ -165,14 +165,38 @@ func (d *dryDeployment) emptiedFolders(declared *skep.StackService, old, written
 		elsewhere := m.Source != was.Source || compose.PinOf(old.GetSpec()) != compose.PinOf(written.GetSpec()) && compose.PinOf(old.GetSpec()) != ""
 		wasEmpty := m.Source != was.Source && slices.Contains(declared.EmptyFolders, was.Source)
 		// abandonedData reports a writable folder that becomes a volume.
-		emptyVolume := was.Readonly && standsForFolder && m.Type == api.Mount_VOLUME && !d.sim.hasVolume(m.Source)
+		emptyVolume := was.Readonly && standsForFolder && m.Type == api.Mount_VOLUME && len(next) == 0 && !d.sim.hasVolume(m.Source)
 		if emptyBind && elsewhere && !wasEmpty || emptyVolume {
-			losses = append(losses, loss{name: name, text: fmt.Sprintf("it would lose the files in %.200s, because %.200s has none "+
+			losses = append(losses, loss{name: name, text: fmt.Sprintf("it would lose the files in %.200s, because %.200s lacks them "+
 				"and would replace %.200s%s; git may ignore them: deploy from the checkout that has them, or copy them",
 				was.Target, m.Source, was.Source, d.onPinnedNode(old))})
 		}
 	}
 	return losses
+}
+
+// lostSentFiles returns the text of a loss if the files next, which replace those sent to target, include none of them
+// or lack one that git ignores. Otherwise it returns "".
+func lostSentFiles(declared *skep.StackService, target string, sent, next []string) string {
+	var gone, ignored []string
+	for _, name := range sent {
+		if slices.Contains(next, name) {
+			continue
+		}
+		gone = append(gone, name)
+		if slices.Contains(declared.EmptyFolders, path.Join(target, name)) {
+			ignored = append(ignored, name)
+		}
+	}
+	switch {
+	case len(gone) > 0 && len(gone) == len(sent):
+		return fmt.Sprintf("it would lose all files in %.200s (%s), because the folder that it mounts there has none of them; "+
+			"git may ignore them: copy them into this checkout", target, firstOf(gone))
+	case len(ignored) > 0:
+		return fmt.Sprintf("it would lose the files in %.200s that git ignores (%s), as in a fresh clone; "+
+			"copy them into this checkout", target, firstOf(ignored))
+	}
+	return ""
 }
 
 // sentFiles returns the files that a project has sent to the mount m of svc.
