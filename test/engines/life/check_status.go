@@ -94,6 +94,18 @@ func judgeCancelledDeploy(ctx context.Context, s *step) error {
 	return errors.Join(judgeAtomicDeploy(ctx, s), s.commands[1].prevented(s.deployed(), s.round.result(s.db)))
 }
 
+// judgeRefusedDeploy judges a deploy that would lose a value. It changes nothing, whatever becomes of the command.
+func judgeRefusedDeploy(_ context.Context, s *step) error {
+	c := s.commands[0]
+	if s.round.after[s.db].version != s.round.before[s.db].version {
+		return fmt.Errorf("a deploy has lost a variable: %s, and %s", c, s.round.result(s.db))
+	}
+	if !c.undecided() && !c.says("--accept-loss LIFE_UNSET") {
+		return c.untrue("it should have named the loss")
+	}
+	return nil
+}
+
 // outlived reports whether the container with which the round began has written after a command's end.
 func (s *step) outlived(c *command) bool {
 	return slices.Contains(s.db.client.writersAfter(c.ended), s.round.before[s.db])

@@ -30,6 +30,7 @@ func operations() []operation {
 		{name: "deploy", weight: 2, changes: spec, run: deploy, judge: judgeDeploy},
 		{name: "broken deploy", weight: 1, changes: spec, run: deployBroken, judge: judgeAtomicDeploy},
 		{name: "cancelled deploy", weight: 1, changes: spec, run: cancelDeploy, judge: judgeCancelledDeploy},
+		{name: "deploy without .env", weight: 1, changes: spec, run: deployWithoutVariable, judge: judgeRefusedDeploy},
 		{name: "rollback", weight: 1, changes: spec, run: rollBack, judge: judgeDeploy},
 		{name: "scale to 0 and back", weight: 2, changes: spec, run: scale, judge: judgeStop},
 		{name: "drain and activate", weight: 2, changes: availability, run: drain, judge: judgeStop},
@@ -53,6 +54,14 @@ func deploy(ctx context.Context, s *step) error {
 
 func deployBroken(ctx context.Context, s *step) error {
 	args, err := s.deployArguments(release{version: s.db.newVersion(), broken: true}, "--atomic")
+	if err != nil {
+		return err
+	}
+	return s.swarmctl(ctx, args...)
+}
+
+func deployWithoutVariable(ctx context.Context, s *step) error {
+	args, err := s.deployArguments(release{version: "${LIFE_UNSET}"}, "--compose")
 	if err != nil {
 		return err
 	}
