@@ -9,7 +9,6 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"skep/api/skep"
-	"skep/internal/stack/object"
 	"skep/store"
 )
 
@@ -52,7 +51,7 @@ func NewRecord(id string, files Files, options *skep.DeployOptions, plan *skep.S
 			NeedsRoom: slices.Contains(plan.NeedRoom, name), Rerun: c.GetRerun(),
 		})
 		for _, v := range s.UnsetVariables {
-			hash := object.VariableHash(v.Name)
+			hash := VariableHash(v.Name)
 			if len(d.UnsetVariables) < maxUnsetVariables && !slices.Contains(d.UnsetVariables, hash) {
 				d.UnsetVariables = append(d.UnsetVariables, hash)
 			}

@@ -8,7 +8,6 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/stack/object"
 	"skep/store"
 )
 
@@ -113,7 +112,7 @@ func TestRecordHidesTheNamesOfUnsetVariables(t *testing.T) {
 	}
 	files := Files{Options: &skep.StackOptions{}, Services: []*skep.StackService{service}}
 	got := NewRecord("id", files, nil, &skep.StackPlan{}, time.Now()).UnsetVariables
-	if !slices.Equal(got, []string{object.VariableHash("Tail")}) {
+	if !slices.Equal(got, []string{VariableHash("Tail")}) {
 		t.Errorf("the record has %q, want one hash", got)
 	}
 }

@@ -7,6 +7,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/stack/deploy"
 	"skep/internal/stack/object"
 	"skep/internal/stack/specdiff"
 	"skep/internal/state"
@@ -97,7 +98,7 @@ func isSubsequence(part, whole string) bool {
 // ranWithout reports whether a variable was unset in the last successful deploy and in all that followed it.
 func ranWithout(deploys []*skep.StackDeploy, variable string) bool {
 	for _, d := range slices.Backward(deploys) {
-		if !slices.Contains(d.UnsetVariables, object.VariableHash(variable)) {
+		if !slices.Contains(d.UnsetVariables, deploy.VariableHash(variable)) {
 			return false
 		}
 		if d.Outcome == skep.StackDeploy_SUCCEEDED {

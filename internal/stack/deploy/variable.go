@@ -1,4 +1,4 @@
-package object
+package deploy
 
 import (
 	"crypto/sha256"
