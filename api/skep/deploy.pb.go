@@ -385,7 +385,7 @@ type StackDeploy struct {
 	// The stack is stored in this many resources of kind skep.deploy-files until the deploy ends. Together
 	// they form a DeployFiles message.
 	Pieces uint32 `protobuf:"varint,22,opt,name=pieces,proto3" json:"pieces,omitempty"`
-	// The names of the UnsetVariables of its services.
+	// Hashes of the names of the UnsetVariables of its services. Such a name may be the end of a password.
 	UnsetVariables []string `protobuf:"bytes,23,rep,name=unset_variables,json=unsetVariables,proto3" json:"unset_variables,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache

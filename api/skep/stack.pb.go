@@ -692,7 +692,7 @@ type StackService struct {
 	AwaitedToComplete bool `protobuf:"varint,3,opt,name=awaited_to_complete,json=awaitedToComplete,proto3" json:"awaited_to_complete,omitempty"`
 	// Kept in the revision, so that a rollback follows the same order.
 	DependsOn []*StackDependency `protobuf:"bytes,20,rep,name=depends_on,json=dependsOn,proto3" json:"depends_on,omitempty"`
-	// The sources of the service's bind mounts, requested or deployed, that are folders of a project without files.
+	// Where a project lacks files: the sources of bind mounts, requested or deployed, and the targets of git-ignored sent files.
 	EmptyFolders []string `protobuf:"bytes,40,rep,name=empty_folders,json=emptyFolders,proto3" json:"empty_folders,omitempty"`
 	// The layouts of the folder volumes that the service mounts. They apply only to a volume that is new.
 	FolderLayouts []*FolderLayout `protobuf:"bytes,41,rep,name=folder_layouts,json=folderLayouts,proto3" json:"folder_layouts,omitempty"`
