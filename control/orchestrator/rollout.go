@@ -152,7 +152,10 @@ func (p *planner) progress(svc *api.Service, r *rollout, at slotID, tasks []*api
 		unreplaced := t == last && state.HasStopReason(t) // it was evicted, and its slot has yet to act
 		inherited := (wanted(t) && takingOver || (wanted(t) || unreplaced) && carriedOver(svc, t)) && !outdated(t)
 		if inherited || createdByUpdate(svc, t) {
-			g.spare = g.isSpare(before, t) || replacesLeaving(t, tasks)
+			// An earlier task whose node is back keeps its slot, so t, which stood in for it, excuses no other replacement.
+			if returned := model.Disconnected(g.starting); !returned {
+				g.spare = g.isSpare(before, t) || replacesLeaving(t, tasks)
+			}
 			g.observe(svc, r, t, p.nodeOf(t))
 			if g.starting == t {
 				followsOutdated = before != nil && outdated(before)

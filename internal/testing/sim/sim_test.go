@@ -68,6 +68,7 @@ func TestSeedsThatFoundFaults(t *testing.T) {
 		"a second attempt counts after the old task has exited":        6594,
 		"a cancelled drain does not excuse an unplaceable replacement": 4708,
 		"an evicted slot with an abandoned standby keeps its version":  8403,
+		"a standby excuses no replacement once its node is back":       16001583,
 		"a replacement that is lost in a reboot counts as evicted":     6686,
 	} {
 		if _, err := sim.Run(seed, 500); err != nil {
