@@ -1,6 +1,7 @@
 // Package stack serves Stacks, through which a client plans and applies a stack. Its subpackages do the work:
 //
 //   - compose reads the files, and limit restricts their size.
+//   - inspect finds out what a stack's images declare, and which of its paths the nodes have.
 //   - apply writes a stack to a store, and specdiff compares its specs with the stored ones.
 //   - plan applies it to a dry run instead, and describes the effects.
 //   - history records and reads revisions, which revision stores.

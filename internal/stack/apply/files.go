@@ -118,7 +118,8 @@ func (d *Deployment) Collect(ctx context.Context) error {
 		wasSent := isProject && key.Kind == store.KindConfig && compose.IsSentFile(d.Options.Name, key.Name)
 		for _, v := range versions {
 			current := slices.ContainsFunc(d.matching[key], func(m object.File) bool { return m.ID == v.ID })
-			if d.owns(v.Annotations) && !current && (d.declared[key] || wasSent || v.Name() != key.Name) {
+			collectable := d.declared[key] || wasSent || v.Name() != key.Name
+			if d.owns(v.Annotations) && !current && collectable {
 				superseded = append(superseded, v)
 			}
 		}

@@ -103,7 +103,9 @@ func (d *Deployment) avoidNodesWithoutPaths(s *store.Snapshot, old *api.Service,
 	hasBind := slices.ContainsFunc(object.MountsOf(spec.Task), func(m *api.Mount) bool {
 		return m.Type == api.Mount_BIND && !claims.SystemPath(m.Source)
 	})
-	if !hasBind || !state.FromCompose(spec) || !isHeld(spec) || model.IsGlobal(spec) || d.Options.Rollback {
+	claimsItsNode := isHeld(spec) && !model.IsGlobal(spec)
+	deploysProject := state.FromCompose(spec) && !d.Options.Rollback
+	if !hasBind || !claimsItsNode || !deploysProject {
 		return nil
 	}
 	complete, lacking := nodesByPaths(d.FactsOf(spec.Annotations.Name))

@@ -165,7 +165,8 @@ func (d *dryDeployment) emptiedFolders(declared *skep.StackService, old, written
 		elsewhere := m.Source != was.Source || compose.PinOf(old.GetSpec()) != compose.PinOf(written.GetSpec()) && compose.PinOf(old.GetSpec()) != ""
 		wasEmpty := m.Source != was.Source && slices.Contains(declared.EmptyFolders, was.Source)
 		// abandonedData reports a writable folder that becomes a volume.
-		emptyVolume := was.Readonly && standsForFolder && m.Type == api.Mount_VOLUME && len(next) == 0 && !d.sim.hasVolume(m.Source)
+		becomesVolume := was.Readonly && standsForFolder && m.Type == api.Mount_VOLUME
+		emptyVolume := becomesVolume && len(next) == 0 && !d.sim.hasVolume(m.Source)
 		if emptyBind && elsewhere && !wasEmpty || emptyVolume {
 			losses = append(losses, loss{name: name, text: fmt.Sprintf("it would lose the files in %.200s, because %.200s lacks them "+
 				"and would replace %.200s%s; git may ignore them: deploy from the checkout that has them, or copy them",

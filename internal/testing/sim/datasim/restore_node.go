@@ -74,7 +74,9 @@ func (rs *restorer) exchange(a *attempt, s *stage, v *volume) {
 	w := rs.w
 	for _, at := range w.slots() {
 		d := w.data[at]
-		if _, exists := w.Store.Read().Services.Named(at.service); d.in == v && exists && d.reported && !d.forgotten && !slices.Contains(a.slots, at) {
+		_, exists := w.Store.Read().Services.Named(at.service)
+		known := exists && d.reported && !d.forgotten
+		if d.in == v && known && !slices.Contains(a.slots, at) {
 			w.Fatalf("a restore for %v replaces the current copy of %v", a.slots, at)
 		}
 		if d.in == v {
