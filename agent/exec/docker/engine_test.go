@@ -27,7 +27,7 @@ type machine struct{ config docker.Config }
 // newMachine skips the test if no engine is available.
 func newMachine(t testing.TB) *machine {
 	t.Helper()
-	host := os.Getenv("SKEP_ENGINE")
+	host := os.Getenv("SKEP_ENGINE_HOST")
 	if host == "" {
 		t.Skip("needs a Docker Engine: make test-docker starts one")
 	}
