@@ -16,6 +16,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/access"
 	"skep/internal/state"
+	"skep/internal/testing/memnet"
 )
 
 // orderedStack takes 20 seconds to reach its second service.
@@ -78,6 +79,31 @@ func TestLeaderFinishesAnInterruptedDeploy(t *testing.T) {
 		s.expectNoResources(state.DeployFilesKind, state.DeployReturnKind)
 		s.ctl("stack", "rm", "app").expect(s.t, ExitOK)
 		s.expectNoResources(state.DeployKind)
+	})
+}
+
+// The leader stores a deploy in several transactions, and the command may end between any two.
+func TestInterruptLeavesAWholeDeployOrNone(t *testing.T) {
+	runStackSwarm(t, 3, 0, func(s *stackSwarm) {
+		const latency = 5 * time.Millisecond
+		s.Net.SetLinks(memnet.Link{Latency: latency})
+		s.write("stack.yml", "services: {web: {image: web, deploy: {replicas: 0}}}")
+		for i, ended := 0, false; !ended; i++ {
+			name := fmt.Sprint("app", i)
+			ctx, interrupt := context.WithCancel(s.t.Context())
+			time.AfterFunc(time.Duration(i)*latency, interrupt)
+			deploy := ctlOver(ctx, s.Machine(s.via).Socket(), "stack", "deploy", "--detach", "--resolve-image", "never", "-c", s.dir+"/stack.yml", name)
+			ended = ctx.Err() == nil
+			if ended {
+				deploy.expect(s.t, ExitOK)
+			}
+			s.Wait(time.Second)
+			want := ExitNotFound
+			if strings.Contains(s.ctl("stack", "history", name).out, "Deploy") {
+				want = ExitOK
+			}
+			s.ctl("stack", "wait", name).expect(s.t, want)
+		}
 	})
 }
 

@@ -38,7 +38,6 @@ type Leader struct {
 	skep.UnimplementedDeploysServer
 	planner *plan.Planner
 	cfg     Config
-	wake    chan struct{}
 
 	// turn is held while a step or a request reads and writes deploys. It guards the next two fields.
 	turn chan struct{}
@@ -60,15 +59,18 @@ type report struct {
 // New returns a leader that predicts with planner, and writes to its store.
 func New(planner *plan.Planner, cfg Config) *Leader {
 	return &Leader{
-		planner: planner, cfg: cfg, wake: make(chan struct{}, 1), turn: make(chan struct{}, 1),
+		planner: planner, cfg: cfg, turn: make(chan struct{}, 1),
 		runs: map[string]*run{}, reports: map[string]report{},
 	}
 }
 
 // Run runs the deploys until ctx is done. It is called once for each term.
 func (l *Leader) Run(ctx context.Context) error {
+	_, submissions := l.planner.Store.SubscribeWhere(isSubmission, 1, store.KindKey(store.KindResource))
+	defer submissions.Close()
 	_ = l.Begin(ctx) // it fails only if ctx is done
 	for ctx.Err() == nil {
+		submissions.Resync()
 		busy, err := l.Step(ctx)
 		var next <-chan time.Time
 		switch {
@@ -80,11 +82,18 @@ func (l *Leader) Run(ctx context.Context) error {
 		}
 		select {
 		case <-next:
-		case <-l.wake:
+		case <-submissions.Ready():
 		case <-ctx.Done():
 		}
 	}
 	return nil
+}
+
+// isSubmission reports whether a change stores a new deploy, or files that may never get one. It can commit after
+// its request has ended.
+func isSubmission(c store.Change) bool {
+	r, _ := c.New.(*api.Resource)
+	return c.Old == nil && (r.GetKind() == state.DeployKind || r.GetKind() == state.DeployFilesKind)
 }
 
 // Begin starts a term. The time without a leader must not count against a deploy, so each gets its timeout again.
@@ -167,15 +176,4 @@ func (l *Leader) inTurn(ctx context.Context, f func() error) error {
 	case <-ctx.Done():
 		return model.Errorf(model.Unavailable, "wait for the other deploys: %w", ctx.Err())
 	}
-}
-
-// request is inTurn for a request that may give the leader work.
-func (l *Leader) request(ctx context.Context, f func() error) error {
-	defer func() {
-		select {
-		case l.wake <- struct{}{}:
-		default:
-		}
-	}()
-	return l.inTurn(ctx, f)
 }

@@ -43,7 +43,7 @@ func (l *Leader) CancelDeploy(ctx context.Context, r *skep.CancelDeployRequest) 
 	if caller := access.From(ctx); caller != nil && caller.Name != "" {
 		user = caller.Name
 	}
-	return &skep.CancelDeployResponse{}, l.request(ctx, func() error {
+	return &skep.CancelDeployResponse{}, l.inTurn(ctx, func() error {
 		if _, stored := l.planner.Store.Read().Resources.Get(state.DeployID(r.GetStack(), r.GetId())); !stored && !r.GetRemoving() {
 			return model.Errorf(model.NotFound, "stack %.80q has no deploy %.80q", r.GetStack(), r.GetId())
 		}

@@ -95,10 +95,11 @@ func (l *Leader) sweep(ctx context.Context) error {
 	if err := l.removePulls(ctx, nil); err != nil {
 		return err
 	}
-	for batch := range slices.Chunk(unneeded(l.planner.Store.Read()), sweepBatch) {
+	for len(unneeded(l.planner.Store.Read())) > 0 {
 		err := l.planner.Store.Update(ctx, func(tx *store.Tx) error {
-			for _, id := range batch {
-				if err := object.IgnoreNotFound(tx.Remove(store.KindResource, id)); err != nil {
+			ids := unneeded(tx.Snapshot) // unlike Read, this includes a deploy that has yet to commit
+			for _, id := range ids[:min(len(ids), sweepBatch)] {
+				if err := tx.Remove(store.KindResource, id); err != nil {
 					return err
 				}
 			}
@@ -157,7 +158,7 @@ func unneeded(s *store.Snapshot) (ids []string) {
 
 // Forget removes the deploys of a stack. Those that are running end without an undo.
 func (l *Leader) Forget(ctx context.Context, stack string) error {
-	return l.request(ctx, func() error {
+	return l.inTurn(ctx, func() error {
 		return l.planner.Store.Update(ctx, func(tx *store.Tx) error {
 			for _, d := range object.DeploysOf(tx.Snapshot, stack) {
 				if err := tx.Remove(store.KindResource, state.DeployID(stack, d.Id)); err != nil {
