@@ -281,7 +281,10 @@ func TestTakeoverTrialBackup(t *testing.T) {
 	manager.killSwarmd()
 	manager.run("cd; docker swarm leave --force; rm -r /var/lib/swarmd; swarmd restore backup --key-file key")
 	manager.startSwarmd()
-	manager.until(viaSkep+" node ls", `engine1 +Ready +Drain +Leader +\d`, "engine2 +Ready")
+	// Once it is paired, the leader is listed with the ID of the engine's new node.
+	manager.until("docker info -f '{{.Swarm.LocalNodeState}}'", "^active")
+	newNode := manager.run("docker info -f '{{.Swarm.NodeID}}'")
+	manager.until(viaSkep+" node ls", newNode+` \* +engine1 +Ready +Drain +Leader`, "engine2 +Ready")
 	manager.run(viaSkep + " node rm --force " + oldNode)
 	manager.run(viaSkep + " node update --availability active --label-add disk=ssd engine1")
 	s.awaitServices(viaSkep)
