@@ -97,11 +97,13 @@ func TestInterruptLeavesAWholeDeployOrNone(t *testing.T) {
 			if ended {
 				deploy.expect(s.t, ExitOK)
 			}
+			atOnce := s.ctl("stack", "wait", name)
 			s.Wait(time.Second)
 			want := ExitNotFound
 			if strings.Contains(s.ctl("stack", "history", name).out, "Deploy") {
 				want = ExitOK
 			}
+			atOnce.expect(s.t, want)
 			s.ctl("stack", "wait", name).expect(s.t, want)
 		}
 	})

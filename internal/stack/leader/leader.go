@@ -39,8 +39,10 @@ type Leader struct {
 	planner *plan.Planner
 	cfg     Config
 
+	// storing is held, within the turn, while a deploy is stored that its client can no longer withdraw.
+	storing lock
 	// turn is held while a step or a request reads and writes deploys. It guards the next two fields.
-	turn chan struct{}
+	turn lock
 	// runs caches the deploys by resource ID. The store has their state; see load.
 	runs map[string]*run
 	// since is when this manager began to lead.
@@ -59,7 +61,7 @@ type report struct {
 // New returns a leader that predicts with planner, and writes to its store.
 func New(planner *plan.Planner, cfg Config) *Leader {
 	return &Leader{
-		planner: planner, cfg: cfg, turn: make(chan struct{}, 1),
+		planner: planner, cfg: cfg, storing: make(lock, 1), turn: make(lock, 1),
 		runs: map[string]*run{}, reports: map[string]report{},
 	}
 }
@@ -98,7 +100,7 @@ func isSubmission(c store.Change) bool {
 
 // Begin starts a term. The time without a leader must not count against a deploy, so each gets its timeout again.
 func (l *Leader) Begin(ctx context.Context) error {
-	return l.inTurn(ctx, func() error {
+	return l.turn.hold(ctx, func() error {
 		l.since = l.planner.Now()
 		clear(l.runs)
 		return nil
@@ -107,7 +109,7 @@ func (l *Leader) Begin(ctx context.Context) error {
 
 // Step advances every deploy, and reports whether any is still running.
 func (l *Leader) Step(ctx context.Context) (busy bool, _ error) {
-	err := l.inTurn(ctx, func() error {
+	err := l.turn.hold(ctx, func() error {
 		var errs []error
 		for stored := range l.planner.Store.Read().ResourcesOf(state.DeployKind) {
 			r, err := l.load(stored.Id)
@@ -168,10 +170,13 @@ func withdrawal(s *store.Snapshot, d *skep.StackDeploy) string {
 	return ""
 }
 
-func (l *Leader) inTurn(ctx context.Context, f func() error) error {
+// lock is a mutex that a request can stop waiting for. Its capacity is 1.
+type lock chan struct{}
+
+func (l lock) hold(ctx context.Context, f func() error) error {
 	select {
-	case l.turn <- struct{}{}:
-		defer func() { <-l.turn }()
+	case l <- struct{}{}:
+		defer func() { <-l }()
 		return f()
 	case <-ctx.Done():
 		return model.Errorf(model.Unavailable, "wait for the other deploys: %w", ctx.Err())

@@ -15,7 +15,13 @@ import (
 )
 
 // ListDeploys returns the deploys of a stack. It leaves out ended ones that a client's own deploy has outdated.
-func (l *Leader) ListDeploys(_ context.Context, r *skep.ListDeploysRequest) (*skep.ListDeploysResponse, error) {
+func (l *Leader) ListDeploys(ctx context.Context, r *skep.ListDeploysRequest) (*skep.ListDeploysResponse, error) {
+	if r.GetId() == "" {
+		// A client that has just interrupted its deploy must find that one, and not the one before.
+		if err := l.storing.hold(ctx, func() error { return nil }); err != nil {
+			return nil, err
+		}
+	}
 	s := l.planner.Store.Read()
 	var deploys []*skep.StackDeploy
 	if r.GetId() == "" {
@@ -43,7 +49,7 @@ func (l *Leader) CancelDeploy(ctx context.Context, r *skep.CancelDeployRequest) 
 	if caller := access.From(ctx); caller != nil && caller.Name != "" {
 		user = caller.Name
 	}
-	return &skep.CancelDeployResponse{}, l.inTurn(ctx, func() error {
+	return &skep.CancelDeployResponse{}, l.turn.hold(ctx, func() error {
 		if _, stored := l.planner.Store.Read().Resources.Get(state.DeployID(r.GetStack(), r.GetId())); !stored && !r.GetRemoving() {
 			return model.Errorf(model.NotFound, "stack %.80q has no deploy %.80q", r.GetStack(), r.GetId())
 		}

@@ -158,7 +158,7 @@ func unneeded(s *store.Snapshot) (ids []string) {
 
 // Forget removes the deploys of a stack. Those that are running end without an undo.
 func (l *Leader) Forget(ctx context.Context, stack string) error {
-	return l.inTurn(ctx, func() error {
+	return l.turn.hold(ctx, func() error {
 		return l.planner.Store.Update(ctx, func(tx *store.Tx) error {
 			for _, d := range object.DeploysOf(tx.Snapshot, stack) {
 				if err := tx.Remove(store.KindResource, state.DeployID(stack, d.Id)); err != nil {

@@ -48,7 +48,7 @@ func (l *Leader) Submit(ctx context.Context, r *apply.Request) (response *skep.A
 	if options.Timeout.AsDuration() < 0 || options.Atomic && options.Detach || len(r.Options.Services) > 0 {
 		return nil, model.Errorf(model.Invalid, "a deploy needs a timeout of 0 or more, no selected services, and not both atomic and detach")
 	}
-	err := l.inTurn(ctx, func() (err error) {
+	err := l.turn.hold(ctx, func() (err error) {
 		response, err = l.submitInTurn(ctx, r)
 		return err
 	})
@@ -94,11 +94,13 @@ func (l *Leader) submitInTurn(ctx context.Context, r *apply.Request) (*skep.Appl
 	if c := access.From(ctx); c != nil {
 		d.Caller = &skep.CallerMetadata{UserId: c.UserID, Name: c.Name, Rights: c.Rights}
 	}
-	if err := ctx.Err(); err != nil {
-		return nil, err
-	}
-	// Storing takes several transactions. A client that left between them would leave a revision that nothing deploys.
-	return &skep.ApplyStackResponse{DeployId: d.Id}, l.start(context.WithoutCancel(ctx), d, whole, record, p, older)
+	return &skep.ApplyStackResponse{DeployId: d.Id}, l.storing.hold(ctx, func() error {
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		// Storing takes several transactions. A client that left between them would leave a revision that nothing deploys.
+		return l.start(context.WithoutCancel(ctx), d, whole, record, p, older)
+	})
 }
 
 // start stores a deploy with its files and its revision. It takes the place of the older ones.
