@@ -57,7 +57,10 @@ func (s *scheduler) dataKeys(c store.Change, dirty func(key)) {
 		if holds(prev) && !holds(cur) && claims.Possible(prev.GetSpec()) {
 			dirty(key{data: dataKey{op: stopOnNode, id: prev.GetNodeId()}})
 		}
-		return
+		// Room on one node can end the wait for a container on another: the task no longer goes just anywhere.
+		if mayFreeRoom := holds(prev) && !unchanged; !mayFreeRoom {
+			return
+		}
 	case store.KindNode:
 		prev, _ := c.Old.(*api.Node)
 		cur, _ := c.New.(*api.Node)
