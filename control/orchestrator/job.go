@@ -44,6 +44,9 @@ func (p *planner) job(svc *api.Service, k key) {
 // record of completion.
 func (p *planner) beginRun(svc *api.Service, k key) {
 	delete(p.runs, k.id)
+	if p.windDownRun(svc, k) {
+		return
+	}
 	r := &jobRun{iteration: iterationOf(svc), active: map[slotID]bool{}}
 	slots := map[slotID]bool{}
 	kept := map[*api.Task]bool{}
@@ -54,10 +57,12 @@ func (p *planner) beginRun(svc *api.Service, k key) {
 		switch {
 		case t.GetJobIteration().GetIndex() == r.iteration:
 			slots[p.view.slotOf(t)] = true
-		case !occupies(t), state.OfEarlierRun(svc, t), kept[t]:
+		case !occupies(t), state.OfEarlierRun(svc, t), kept[t] && !wanted(t):
 		case p.out.Full():
 			p.out.Again(k)
 			return
+		case kept[t]: // otherwise it would compete with the new task of its slot, and win after a rollback
+			p.setDesired(t, api.TaskState_SHUTDOWN)
 		default:
 			p.setDesired(t, api.TaskState_REMOVE)
 		}
@@ -97,12 +102,17 @@ func (p *planner) reconcileJobSlot(svc *api.Service, r *jobRun, k key) {
 		p.stopRedundant(tasks)
 		return
 	}
-	last := tasks[len(tasks)-1]
-	rebooted := wanted(last) && lostWithNode(last)
-	if !model.EndedByItself(last) || rebooted || shouldReplace(svc, last, without(tasks, last)) {
+	if slotUnfinished(svc, tasks) {
 		r.active[k.slot] = true
 	}
 	p.reconcile(svc, k)
+}
+
+// slotUnfinished reports whether the last task of a job's slot is at work, or is to be replaced.
+func slotUnfinished(svc *api.Service, tasks []*api.Task) bool {
+	last := tasks[len(tasks)-1]
+	rebooted := wanted(last) && lostWithNode(last)
+	return !model.EndedByItself(last) || rebooted || shouldReplace(svc, last, without(tasks, last))
 }
 
 // reconcileJobNode runs a global job once on a node, even if the node joined after the job started.

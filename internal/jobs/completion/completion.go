@@ -63,6 +63,39 @@ func Find(job *api.ServiceSpec, tasks iter.Seq[*api.Task]) (iteration uint64, fo
 	return run[0].GetJobIteration().GetIndex(), true
 }
 
+// BeforeRollback reports whether a rollback has changed the spec of a job since its present run began, and returns the
+// iteration of the last successful run before that one. Without such a run it reports false.
+func BeforeRollback(job *api.Service, tasks iter.Seq[*api.Task]) (iteration uint64, rolledBack bool) {
+	present := job.GetJobStatus().GetJobIteration().GetIndex()
+	var earlier []*api.Task
+	for t := range tasks {
+		switch of := t.GetJobIteration().GetIndex(); {
+		case of < present:
+			earlier = append(earlier, t)
+		case of == present:
+			rolledBack = rolledBack || hasOtherWork(job, t)
+		}
+	}
+	run := Last(job.GetSpec(), slices.Values(earlier))
+	if !rolledBack || len(run) == 0 {
+		return 0, false
+	}
+	return run[0].GetJobIteration().GetIndex(), true
+}
+
+// hasOtherWork reports whether t comes from another spec than job has. The placement does not count, because a restore
+// changes it during a run.
+func hasOtherWork(job *api.Service, t *api.Task) bool {
+	if t.GetSpecVersion().GetIndex() == job.GetSpecVersion().GetIndex() {
+		return false
+	}
+	spec, own := job.GetSpec(), model.Shallow(t.GetSpec())
+	own.Placement = spec.GetTask().GetPlacement()
+	allocated := t.GetServiceAnnotations() != nil
+	otherLabels := allocated && !maps.Equal(t.GetServiceAnnotations().GetLabels(), spec.GetAnnotations().GetLabels())
+	return otherLabels || !model.SameTask(own, spec.GetTask())
+}
+
 // Next returns the iteration of a new run. After a reuse, tasks of higher iterations may remain.
 func Next(job *api.Service, tasks iter.Seq[*api.Task]) uint64 {
 	last := job.GetJobStatus().GetJobIteration().GetIndex()
