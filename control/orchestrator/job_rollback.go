@@ -8,9 +8,9 @@ import (
 	"skep/model"
 )
 
-// windDownRun handles the run of a job that a stack rollback has given another spec meanwhile. Its tasks may finish, but
-// a further one would have the earlier spec, and repeat a migration. If the run needs one, the job returns to its last
-// successful run instead. windDownRun returns false for any other run.
+// windDownRun handles the run of a job that a stack rollback has given the spec of its last successful run. Its tasks
+// may finish, but a further one would repeat that migration. If the run needs one, the job returns to the successful
+// run instead. windDownRun returns false for any other run.
 func (p *planner) windDownRun(svc *api.Service, k key) bool {
 	earlier, rolledBack := completion.BeforeRollback(svc, p.s.TasksOf(k.id))
 	if !rolledBack {
@@ -24,23 +24,45 @@ func (p *planner) windDownRun(svc *api.Service, k key) bool {
 	}
 	working := false
 	for _, t := range tasks {
-		switch started := t.GetDesiredState() == api.TaskState_COMPLETE && assigned(t); {
-		case !started || ended(t):
-		case p.mayStay(p.s, p.nodeOf(t), t):
-			working = true
-		case p.out.Full():
+		if p.out.Full() {
 			p.out.Again(k)
 			return true
-		default:
-			p.evict(t)
+		}
+		started := t.GetDesiredState() == api.TaskState_COMPLETE && assigned(t)
+		if started && !ended(t) && p.letFinish(t) {
+			working = true
 		}
 	}
 	if !working {
-		svc = model.Shallow(svc)
-		svc.JobStatus = &api.JobStatus{JobIteration: &api.Version{Index: earlier}, LastExecution: svc.GetJobStatus().GetLastExecution()}
-		p.out.Update(svc)
+		p.returnToRun(svc, earlier, tasks)
 	}
 	return true
+}
+
+// letFinish reports whether t may go on, and evicts it otherwise. It may on a node that is down, since nothing replaces it.
+func (p *planner) letFinish(t *api.Task) bool {
+	cutOff := p.mayKeep(t)
+	if !cutOff && !p.mayStay(p.s, p.nodeOf(t), t) {
+		p.evict(t)
+		return false
+	}
+	if markedDisconnected(t) != cutOff {
+		p.setDisconnected(t, cutOff)
+	}
+	return true
+}
+
+// returnToRun makes an earlier run the present one. It removes the completed tasks of the abandoned run, which could
+// pass for a successful one. beginRun removes the others.
+func (p *planner) returnToRun(svc *api.Service, iteration uint64, abandoned []*api.Task) {
+	svc = model.Shallow(svc)
+	svc.JobStatus = &api.JobStatus{JobIteration: &api.Version{Index: iteration}, LastExecution: svc.GetJobStatus().GetLastExecution()}
+	p.out.Update(svc)
+	for _, t := range abandoned {
+		if completed(t) && !p.out.Full() {
+			p.setDesired(t, api.TaskState_REMOVE)
+		}
+	}
 }
 
 // runUnfinished reports whether the run that has these tasks, oldest first, still has or needs one.

@@ -11,6 +11,7 @@ import (
 	"skep/control/allocator"
 	"skep/control/orchestrator"
 	"skep/control/scheduler"
+	"skep/internal/jobs/completion"
 	"skep/loop/looptest"
 	"skep/model"
 	"skep/store"
@@ -59,7 +60,9 @@ func TestRolledBackJobStartsNoTask(t *testing.T) {
 		"it fails for good":      {"mode=job:1/1 restart=none", "task %s FAILED", 1},
 		"it would be retried":    {"mode=job:1/1 restart=on-failure", "task %s FAILED", 0},
 		"its node is drained":    {"mode=job:1/1 restart=none", "node n2\nnode n1 availability=drain%.0s", 0},
-		"its node is down":       {"mode=job:1/1 restart=none", "node n2\nnode n1 state=down%.0s", 0},
+		"its node is removed":    {"mode=job:1/1 restart=none", "node n2\nnode n1 state=down\nsettle\nremove node n1%.0s", 0},
+		"its node was cut off":   {"mode=job:1/1 restart=none", "node n2\nnode n1 state=down\nsettle\nnode n1 state=ready\nsettle\ntask %s COMPLETE", 1},
+		"its node reboots":       {"mode=job:1/1 restart=none", "node n1 state=down\nsettle\nnode n1 state=ready\nsettle\ntask %s FAILED", 0},
 		"it has further parts":   {"mode=job:2/1 restart=none", "task %s COMPLETE", 0},
 		"a global one completes": {"mode=global-job restart=on-failure", "task %s COMPLETE", 1},
 		"a global one fails":     {"mode=global-job restart=on-failure", "task %s FAILED", 0},
@@ -80,7 +83,22 @@ func TestRolledBackJobStartsNoTask(t *testing.T) {
 			if got := svc.GetJobStatus().GetJobIteration().GetIndex(); got != test.wantIteration || len(unended(c)) > 0 {
 				t.Errorf("the job is in iteration %d, want %d and no task to run:\n%s", got, test.wantIteration, c.Text())
 			}
+			_, oldRunCounts := completion.Find(svc.Spec, slices.Values(c.Tasks()))
+			if test.wantIteration == 0 && !oldRunCounts {
+				t.Errorf("the first run is no longer the last successful one:\n%s", c.Text())
+			}
 		})
+	}
+}
+
+func TestRollbackDoesNotCompleteASpecThatNeverRan(t *testing.T) {
+	t.Parallel()
+	c, task := jobInSecondRun(t, "mode=job:1/1 restart=on-failure")
+	editJob(t, c, func(spec *api.ServiceSpec) { spec.Task.GetContainer().Image = "other" })
+	c.Report(t, task.Id, api.TaskState_FAILED)
+	c.Settle(t)
+	if next := unended(c); len(next) != 1 || next[0].GetSpec().GetContainer().GetImage() != "other" {
+		t.Errorf("the job does not run its spec:\n%s", c.Text())
 	}
 }
 

@@ -63,8 +63,8 @@ func Find(job *api.ServiceSpec, tasks iter.Seq[*api.Task]) (iteration uint64, fo
 	return run[0].GetJobIteration().GetIndex(), true
 }
 
-// BeforeRollback reports whether a rollback has changed the spec of a job since its present run began, and returns the
-// iteration of the last successful run before that one. Without such a run it reports false.
+// BeforeRollback reports whether a rollback has given a job the spec of its last successful run since the present run
+// began, and returns the iteration of the successful one.
 func BeforeRollback(job *api.Service, tasks iter.Seq[*api.Task]) (iteration uint64, rolledBack bool) {
 	present := job.GetJobStatus().GetJobIteration().GetIndex()
 	var earlier []*api.Task
@@ -76,11 +76,10 @@ func BeforeRollback(job *api.Service, tasks iter.Seq[*api.Task]) (iteration uint
 			rolledBack = rolledBack || hasOtherWork(job, t)
 		}
 	}
-	run := Last(job.GetSpec(), slices.Values(earlier))
-	if !rolledBack || len(run) == 0 {
+	if !rolledBack {
 		return 0, false
 	}
-	return run[0].GetJobIteration().GetIndex(), true
+	return Find(job.GetSpec(), slices.Values(earlier))
 }
 
 // hasOtherWork reports whether t comes from another spec than job has. The placement does not count, because a restore
