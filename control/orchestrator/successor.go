@@ -63,6 +63,12 @@ func evictedForResources(s *slot) *api.Task {
 			candidates = append(candidates, t)
 		}
 	}
+	for _, t := range slices.Backward(placed) { // or it may follow another attempt, which its node cut short
+		if !model.RanAt(t).IsZero() {
+			candidates = append(candidates, t)
+			break
+		}
+	}
 	for _, t := range candidates {
 		if state.StopOf(t).Code == state.StopResources {
 			return t

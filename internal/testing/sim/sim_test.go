@@ -71,6 +71,7 @@ func TestSeedsThatFoundFaults(t *testing.T) {
 		"a standby excuses no replacement once its node is back":       16001583,
 		"a replacement that is lost in a reboot counts as evicted":     6686,
 		"a task that waits for a writer notices room beside its data":  17986187580403,
+		"a slot that is evicted after two attempts keeps its version":  17986227860170,
 		"tasks of one version may differ in their constraints":         17000246,
 		"an update starts when a drain replaces its new task":          17000821,
 		"an update waits for a silent task that is being drained":      17001466,
