@@ -34,6 +34,8 @@ type datum struct {
 	forgotten bool
 	// diverged is set if a restore has brought back a task of the slot that still runs on another copy. See also hasUnheardRival.
 	diverged bool
+	// joinedLate is set if it was forgotten, and its machine joined only after the reports had settled the slot's claim.
+	joinedLate bool
 }
 
 // placement is what the swarm could know when it assigned a task.
@@ -70,6 +72,18 @@ func (w *world) couldKnow(d *datum, m *machine) bool {
 	return d.reported && w.reports(m) && !m.lastAskFailed && !d.forgotten
 }
 
+// noteLateJoin marks the forgotten data on m, which is about to join, whose slot has a settled claim on another machine.
+// The slot may have written there since, so the swarm cannot prefer the copy on m.
+func (w *world) noteLateJoin(m *machine) {
+	for _, c := range claims.List(w.Store.Read()) {
+		d := w.data[slot{c.Service, c.Slot, c.Volume}]
+		settled := !claims.StateOf(c).Left() && !claims.FromBackup(c) && !c.Recovered
+		if d != nil && d.forgotten && d.in.machine == m && settled && c.Hostname != m.name {
+			d.joinedLate = true
+		}
+	}
+}
+
 // noteAssignments records what is required of the tasks that the loops have just assigned.
 func (w *world) noteAssignments(s *store.Snapshot) {
 	for t := range s.Tasks.All() {
@@ -92,6 +106,7 @@ func (w *world) noteAssignments(s *store.Snapshot) {
 			if d == nil {
 				continue
 			}
+			p.held = p.held && !d.joinedLate // it is left behind, which must be recorded
 			required := !w.raced[t.Id] && w.requires(s, at, d, m)
 			if required {
 				p.required[at] = d

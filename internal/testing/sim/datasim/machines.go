@@ -96,6 +96,7 @@ func (w *world) reports(m *machine) bool { return w.connected(m) && m.swarmdUp }
 
 // join adds m to the swarm under new IDs. Its earlier nodes stay, and are down.
 func (w *world) join(m *machine) {
+	w.noteLateJoin(m)
 	m.joins++
 	m.id, m.up, m.swarmdUp, m.answer = fmt.Sprint(m.name, m.joins), true, true, nil
 	m.containers, m.cut = map[string]*container{}, false

@@ -23,9 +23,10 @@ func TestSeedsWithPartitions(t *testing.T) {
 func TestPartitionSeedsThatFoundFaults(t *testing.T) {
 	t.Parallel()
 	for name, seed := range map[string]uint64{
-		"a prepared task waits if the reports end in a restored swarm": 7001123,
-		"a task without a claim waits for that of a removed service":   8000882,
-		"a task from a backup claims nothing before the nodes report":  8000464,
+		"a prepared task waits if the reports end in a restored swarm":          7001123,
+		"a task without a claim waits for that of a removed service":            8000882,
+		"a task from a backup claims nothing before the nodes report":           8000464,
+		"a machine that joins after a claim was settled leaves its copy behind": 17986227860546,
 	} {
 		if err := RunWithPartitions(seed, 150); err != nil {
 			t.Errorf("%s: %v", name, err)

@@ -179,6 +179,7 @@ func (w *world) restore(b backup) {
 	}
 	for at, d := range w.data {
 		d.forgotten, d.diverged = !b.known[d], d.diverged || w.runsOnOtherCopy(state, at, d)
+		d.joinedLate = false
 		if w.onlyRivalIsMarked(d) {
 			delete(w.data, at)
 		}
