@@ -77,8 +77,9 @@ func (w *world) couldKnow(d *datum, m *machine) bool {
 func (w *world) noteLateJoin(m *machine) {
 	for _, c := range claims.List(w.Store.Read()) {
 		d := w.data[slot{c.Service, c.Slot, c.Volume}]
+		forgottenHere := d != nil && d.forgotten && d.in.machine == m
 		settled := !claims.StateOf(c).Left() && !claims.FromBackup(c) && !c.Recovered
-		if d != nil && d.forgotten && d.in.machine == m && settled && c.Hostname != m.name {
+		if forgottenHere && settled && c.Hostname != m.name {
 			d.joinedLate = true
 		}
 	}
