@@ -21,7 +21,8 @@
 //     capacity drops below its reservations loses as few tasks as possible.
 //   - Tasks of a removed service get desired state REMOVE.
 //   - A job completes once per slot, numbered from 0, or once per node. Each run is an iteration, and
-//     tasks of earlier iterations are removed.
+//     tasks of earlier iterations are removed, except those that record the last success of a stack's job.
+//     A run that a rollback has overtaken starts no further task (job_rollback.go).
 //
 // reading.go finds the running task of a slot, its replacement and why it must leave, for every reader.
 // The rule table in slotstate.go gives each slot a named state, and slot.go acts on that state. overlap.go
