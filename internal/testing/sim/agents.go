@@ -76,6 +76,11 @@ func (w *world) exists(node string) bool {
 // setUp connects an agent or marks its node down.
 func (w *world) setUp(node string, up bool) {
 	a := w.agent(node)
+	if up && !a.up {
+		for t := range w.Store.Read().TasksOn(node) {
+			w.recordOf(t).returnedAt = w.Now()
+		}
+	}
 	a.up, a.set = up, nil
 	switch {
 	case up:

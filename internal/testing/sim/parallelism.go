@@ -91,7 +91,7 @@ func (w *world) recordCreation(s *store.Snapshot, svc *api.Service, t *api.Task,
 		record.followsDrain = record.followsDrain || live(o) && runs(o) && drained(nodeOf(s, o))
 		switch {
 		case !wanted(o), !assigned(o):
-		case hasCurrentVersion(svc, o) && ended(o) && !w.recordOf(o).rebootedAt.IsZero():
+		case hasCurrentVersion(svc, o) && ended(o) && w.recordOf(o).lostWithNode:
 			// A reboot is an eviction, so the slot lacks a replica because of its node.
 		case hasCurrentVersion(svc, o) && ended(o):
 			record.displaced = w.recordOf(o).displaced

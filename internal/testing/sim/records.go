@@ -42,6 +42,11 @@ type taskRecord struct {
 	exited bool
 	// rebootedAt is when a reboot that the leader noticed ended it, or zero.
 	rebootedAt time.Time
+	// returnedAt is when its node last came back after being down, or zero.
+	returnedAt time.Time
+	// lostWithNode means that such a reboot ended it, or that its exit was reported so soon after returnedAt that
+	// the leader has to assume one.
+	lostWithNode bool
 	// cutShort means that it ended after it was stopped or by such a reboot, whatever its exit status.
 	cutShort bool
 	// cancelled means that it was rejected because it was told to start.

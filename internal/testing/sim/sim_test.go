@@ -70,6 +70,7 @@ func TestSeedsThatFoundFaults(t *testing.T) {
 		"an evicted slot with an abandoned standby keeps its version":  8403,
 		"a standby excuses no replacement once its node is back":       16001583,
 		"a replacement that is lost in a reboot counts as evicted":     6686,
+		"an exit just after a node has returned counts as an eviction": 17986249230148,
 		"a task that waits for a writer notices room beside its data":  17986187580403,
 		"a slot that is evicted after two attempts keeps its version":  17986227860170,
 		"tasks of one version may differ in their constraints":         17000246,

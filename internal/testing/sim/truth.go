@@ -13,6 +13,9 @@ import (
 	"skep/store"
 )
 
+// reportWindow is how long a node that returns may take to report the exits of its tasks.
+const reportWindow = 30 * time.Second
+
 // report sends an agent's report to the leader and records it.
 func (w *world) report(id string, reported api.TaskState) {
 	w.runLoops()
@@ -29,7 +32,8 @@ func (w *world) report(id string, reported api.TaskState) {
 		leavesAnyway := t.GetSlot() == 0 && drained(nodeOf(w.Store.Read(), t)) // it counts as evicted
 		record.exited = wanted(t) && !record.cutOff && !leavesAnyway
 		// The leader cannot tell a late report from that of a later exit.
-		record.cutShort = !wanted(t) || w.Now().Sub(record.rebootedAt).Abs() < 30*time.Second
+		record.cutShort = !wanted(t) || w.Now().Sub(record.rebootedAt).Abs() < reportWindow
+		record.lostWithNode = !record.rebootedAt.IsZero() || w.Now().Sub(record.returnedAt).Abs() < reportWindow
 	}
 	line := "task " + id + " " + reported.String()
 	w.record(line)
