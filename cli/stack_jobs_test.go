@@ -3,7 +3,12 @@ package cli
 import (
 	"fmt"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"time"
+
+	"skep/agent/exec/fake"
+	"skep/api"
 )
 
 const migratedStack = `
@@ -64,6 +69,67 @@ func TestDeployResumesAnOwedRun(t *testing.T) {
 		s.expectRuns(1)
 		s.deploy(file, "--compose").expect(t, ExitOK, "the last deploy ended before it had run")
 		s.expectRuns(2)
+	})
+}
+
+const retriedMigration = `
+services:
+  migrate: {image: %s, deploy: {mode: replicated-job, restart_policy: {condition: on-failure, delay: 1s}}}
+  web: {image: %s, depends_on: {migrate: {condition: service_completed_successfully}}}
+`
+
+// failMigrations makes the tasks of app_migrate exit with an error after a minute while the result is set.
+func (s *stackSwarm) failMigrations() *atomic.Bool {
+	var failing atomic.Bool
+	s.Machine(s.via).Script = func(t *api.Task) fake.Script {
+		if t.GetJobIteration() != nil && failing.Load() {
+			return fake.Script{Run: time.Minute, ExitCode: 7}
+		}
+		return s.script(t)
+	}
+	return &failing
+}
+
+func TestUndoEndsTheRetriesOfAJob(t *testing.T) {
+	t.Parallel()
+	for name, image := range map[string]string{"with another spec": "once:2", "with the same spec": "once:1"} {
+		t.Run(name, func(t *testing.T) {
+			runStackSwarm(t, 1, 0, func(s *stackSwarm) {
+				failing := s.failMigrations()
+				s.deploy(fmt.Sprintf(retriedMigration, "once:1", "web:1"), "--compose")
+				failing.Store(true)
+				s.write("stack.yml", fmt.Sprintf(retriedMigration, image, "web:2"))
+				s.stack("deploy", "--compose", "--atomic", "--timeout", "20s").expect(s.t, ExitFailed, "timed out", "was rolled back")
+				s.Wait(5 * time.Minute)
+				s.expectTaskCount("app_migrate", 2)
+				s.ctl("stack", "ps", "--all", "app").expect(s.t, ExitOK, "Failed")
+				s.ctl("stack", "history", "app").lacks(s.t, "Drift")
+				s.write("stack.yml", fmt.Sprintf(retriedMigration, "once:1", "web:1"))
+				s.stack("plan", "--compose").expect(s.t, ExitOK, "No changes")
+
+				failing.Store(false)
+				s.deploy(fmt.Sprintf(retriedMigration, "once:3", "web:2"), "--compose")
+				s.ctl("stack", "ps", "--all", "app").lacks(s.t, "Failed")
+			})
+		})
+	}
+}
+
+func TestTaskOfAnUndoneDeployDoesNotStandForANewRun(t *testing.T) {
+	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
+		failing := s.failMigrations()
+		s.deploy(fmt.Sprintf(retriedMigration, "once:1", "web:1"), "--compose")
+		failing.Store(true)
+		s.write("stack.yml", fmt.Sprintf(retriedMigration, "once:2", "web:2"))
+		s.stack("deploy", "--compose", "--atomic", "--timeout", "20s").expect(s.t, ExitFailed, "timed out", "was rolled back")
+
+		failing.Store(false)
+		began := time.Now()
+		s.deploy(fmt.Sprintf(retriedMigration, "once:1", "web:3"), "--compose").expect(s.t, ExitOK, "the job runs again")
+		tasks := s.tasks("app_migrate")
+		if last := tasks[len(tasks)-1]; last.Meta.CreatedAt.AsTime().Before(began) || last.Status.State != api.TaskState_COMPLETE {
+			s.t.Errorf("the job has not run again: %v", last)
+		}
 	})
 }
 

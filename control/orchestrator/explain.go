@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"skep/api"
-	"skep/internal/state"
 	"skep/loop"
 	"skep/model"
 	"skep/store"
@@ -36,7 +35,8 @@ func Waits(s *store.Snapshot, t *api.Task, now time.Time) (other *api.Task, unti
 // replaced under the restart policy.
 func GivenUp(s *store.Snapshot, t *api.Task) bool {
 	svc, ok := s.Services.Get(t.GetServiceId())
-	return ok && occupies(t) && !state.OfEarlierRun(svc, t) && givenUp(svc, t, Before(s, t))
+	ofOtherRun := t.GetJobIteration().GetIndex() != iterationOf(svc)
+	return ok && occupies(t) && !ofOtherRun && givenUp(svc, t, Before(s, t))
 }
 
 func givenUp(svc *api.Service, t *api.Task, others []*api.Task) bool {

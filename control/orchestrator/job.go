@@ -41,7 +41,7 @@ func (p *planner) job(svc *api.Service, k key) {
 
 // beginRun rebuilds the jobRun from the job's tasks and removes the tasks of earlier iterations.
 // Completed tasks of this iteration and of a stack job's last successful one stay, because they are the only
-// record of completion.
+// record of completion. So do the failed tasks of a later run that was given up, for their errors and logs.
 func (p *planner) beginRun(svc *api.Service, k key) {
 	delete(p.runs, k.id)
 	if p.windDownRun(svc, k) {
@@ -54,14 +54,16 @@ func (p *planner) beginRun(svc *api.Service, k key) {
 		kept[t] = true
 	}
 	for _, t := range slices.Collect(p.s.TasksOf(k.id)) {
+		failedSince := t.GetJobIteration().GetIndex() > r.iteration && model.EndedByItself(t) && !completed(t)
+		keep := kept[t] || failedSince
 		switch {
 		case t.GetJobIteration().GetIndex() == r.iteration:
 			slots[p.view.slotOf(t)] = true
-		case !occupies(t), state.OfEarlierRun(svc, t), kept[t] && !wanted(t):
+		case !occupies(t), state.OfEarlierRun(svc, t), keep && !wanted(t):
 		case p.out.Full():
 			p.out.Again(k)
 			return
-		case kept[t]: // otherwise it would compete with the new task of its slot, and win after a rollback
+		case keep: // otherwise it would compete with the new task of its slot, and win after a rollback
 			p.setDesired(t, api.TaskState_SHUTDOWN)
 		default:
 			p.setDesired(t, api.TaskState_REMOVE)

@@ -12,8 +12,11 @@ import (
 // may finish, but a further one would repeat that migration. If the run needs one, the job returns to the successful
 // run instead. windDownRun returns false for any other run.
 func (p *planner) windDownRun(svc *api.Service, k key) bool {
-	earlier, rolledBack := completion.BeforeRollback(svc, p.s.TasksOf(k.id))
-	if !rolledBack {
+	if !completion.RolledBack(svc, p.s.TasksOf(k.id)) {
+		return false
+	}
+	earlier, found := completion.FindEarlier(svc, svc.GetSpec(), p.s.TasksOf(k.id))
+	if !found {
 		return false
 	}
 	tasks := slices.DeleteFunc(slices.SortedFunc(p.s.TasksOf(k.id), model.ByCreation), func(t *api.Task) bool {
@@ -53,7 +56,7 @@ func (p *planner) letFinish(t *api.Task) bool {
 }
 
 // returnToRun makes an earlier run the present one. It removes the completed tasks of the abandoned run, which could
-// pass for a successful one. beginRun removes the others.
+// pass for a successful one. beginRun deals with the others.
 func (p *planner) returnToRun(svc *api.Service, iteration uint64, abandoned []*api.Task) {
 	svc = model.Shallow(svc)
 	svc.JobStatus = &api.JobStatus{JobIteration: &api.Version{Index: iteration}, LastExecution: svc.GetJobStatus().GetLastExecution()}

@@ -63,24 +63,25 @@ func Find(job *api.ServiceSpec, tasks iter.Seq[*api.Task]) (iteration uint64, fo
 	return run[0].GetJobIteration().GetIndex(), true
 }
 
-// BeforeRollback reports whether a rollback has given a job the spec of its last successful run since the present run
-// began, and returns the iteration of the successful one.
-func BeforeRollback(job *api.Service, tasks iter.Seq[*api.Task]) (iteration uint64, rolledBack bool) {
-	present := job.GetJobStatus().GetJobIteration().GetIndex()
-	var earlier []*api.Task
+// RolledBack reports whether a rollback has given a job another spec since its present run began.
+func RolledBack(job *api.Service, tasks iter.Seq[*api.Task]) bool {
 	for t := range tasks {
-		switch of := t.GetJobIteration().GetIndex(); {
-		case of < present:
-			earlier = append(earlier, t)
-		case of == present:
-			rolledBack = rolledBack || hasOtherWork(job, t)
+		if t.GetJobIteration().GetIndex() == iterationOf(job) && hasOtherWork(job, t) {
+			return true
 		}
 	}
-	if !rolledBack {
-		return 0, false
-	}
-	return Find(job.GetSpec(), slices.Values(earlier))
+	return false
 }
+
+// FindEarlier is like [Find], but considers only the runs before the present one.
+func FindEarlier(job *api.Service, spec *api.ServiceSpec, tasks iter.Seq[*api.Task]) (iteration uint64, found bool) {
+	earlier := slices.DeleteFunc(slices.Collect(tasks), func(t *api.Task) bool {
+		return t.GetJobIteration().GetIndex() >= iterationOf(job)
+	})
+	return Find(spec, slices.Values(earlier))
+}
+
+func iterationOf(job *api.Service) uint64 { return job.GetJobStatus().GetJobIteration().GetIndex() }
 
 // hasOtherWork reports whether t comes from another spec than job has. The placement does not count, because a restore
 // changes it during a run.
@@ -97,7 +98,7 @@ func hasOtherWork(job *api.Service, t *api.Task) bool {
 
 // Next returns the iteration of a new run. After a reuse, tasks of higher iterations may remain.
 func Next(job *api.Service, tasks iter.Seq[*api.Task]) uint64 {
-	last := job.GetJobStatus().GetJobIteration().GetIndex()
+	last := iterationOf(job)
 	for t := range tasks {
 		last = max(last, t.GetJobIteration().GetIndex())
 	}

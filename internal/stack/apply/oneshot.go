@@ -3,6 +3,7 @@ package apply
 import (
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/jobs/completion"
 	"skep/internal/stack/object"
 	"skep/internal/state"
 	"skep/model"
@@ -41,10 +42,28 @@ func runsAgain(s *store.Snapshot, v *api.Service) bool {
 }
 
 // withoutRun changes what a rollback does to an existing job.
-func withoutRun(change *skep.StackChange) {
-	if change.Action == skep.StackChange_UPDATE {
+func withoutRun(s *store.Snapshot, old *api.Service, spec *api.ServiceSpec, change *skep.StackChange) {
+	switch {
+	case abandonsRun(s, old, spec):
+		change.Action = skep.StackChange_UPDATE
+		spec.Task.ForceUpdate++ // the run may have this very spec, and the orchestrator must see the rollback
+		object.AddNeutral(change, "the job's running tasks may finish, and no other task starts")
+	case change.Action == skep.StackChange_UPDATE:
 		object.AddNeutral(change, "the job gets its earlier spec, and no new run starts")
-	} else {
+	default:
 		change.Action = skep.StackChange_NONE
 	}
+}
+
+// abandonsRun reports whether a rollback to spec returns a job from an unfinished run to its last successful one.
+func abandonsRun(s *store.Snapshot, job *api.Service, spec *api.ServiceSpec) bool {
+	_, succeededBefore := completion.FindEarlier(job, spec, s.TasksOf(job.Id))
+	status := object.Convergence(s, job)
+	unfinished := status.Completed+status.GivenUp < status.Desired
+	return succeededBefore && unfinished && !completion.RolledBack(job, s.TasksOf(job.Id))
+}
+
+// runsItsSpec reports whether a job has a running task that no rollback has left behind.
+func runsItsSpec(s *store.Snapshot, job *api.Service) bool {
+	return object.Convergence(s, job).Running > 0 && !completion.RolledBack(job, s.TasksOf(job.Id))
 }

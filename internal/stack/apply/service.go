@@ -114,8 +114,8 @@ func (d *Deployment) decide(s *store.Snapshot, old *api.Service, want *api.Servi
 		change.Action = actionFor(s, old, change.Fields)
 		change.Warnings = append(change.Warnings, unresolvedFailure(s, old, change.Action)...)
 		if d.Options.Rollback && model.Job(spec) {
-			withoutRun(change)
-		} else if slices.Contains(d.Options.Reruns, name) && object.Convergence(s, old).Running == 0 { // the request may be repeated
+			withoutRun(s, old, spec, change)
+		} else if slices.Contains(d.Options.Reruns, name) && !runsItsSpec(s, old) { // the request may be repeated
 			change.Action, change.Rerun = skep.StackChange_UPDATE, true
 		} else if _, done := completion.Find(spec, s.TasksOf(old.Id)); done && change.Action != skep.StackChange_NONE {
 			object.AddNeutral(change, "the job does not run again, because its last successful run had this spec")

@@ -89,7 +89,7 @@ func (j jobReview) skippedRun(name string) (completedAt time.Time, skipped bool)
 	tasks := slices.Collect(j.Before.TasksOf(old.Id))
 	_, reused := completion.Find(j.services[name].Spec, slices.Values(tasks))
 	unchanged := j.changes[name].GetAction() == skep.StackChange_NONE
-	running := slices.ContainsFunc(tasks, object.Live)
+	running := slices.ContainsFunc(tasks, object.Live) && !completion.RolledBack(old, slices.Values(tasks))
 	run := completion.Last(old.Spec, slices.Values(tasks))
 	for _, t := range run {
 		if at := t.GetStatus().GetTimestamp().AsTime(); at.After(completedAt) {
