@@ -115,6 +115,20 @@ func TestUndoEndsTheRetriesOfAJob(t *testing.T) {
 	}
 }
 
+func TestUndoSparesAJobThatIsNotHealthyYet(t *testing.T) {
+	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
+		s.deploy(fmt.Sprintf(retriedMigration, "once", "web:1"), "--compose")
+		s.Machine(s.via).Script = func(*api.Task) fake.Script { return fake.Script{Starting: time.Minute, Run: time.Second} }
+		s.write("stack.yml", fmt.Sprintf(retriedMigration, "once", "web:2"))
+		s.stack("deploy", "--compose", "--atomic", "--timeout", "20s").expect(t, ExitFailed, "was rolled back")
+		s.Wait(5 * time.Minute)
+		tasks := s.tasks("app_migrate")
+		if last := tasks[len(tasks)-1]; last.GetJobIteration().GetIndex() != 1 || last.Status.State != api.TaskState_COMPLETE {
+			t.Errorf("the second run has not finished: %v", last)
+		}
+	})
+}
+
 func TestTaskOfAnUndoneDeployDoesNotStandForANewRun(t *testing.T) {
 	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
 		failing := s.failMigrations()

@@ -65,5 +65,16 @@ func abandonsRun(s *store.Snapshot, job *api.Service, spec *api.ServiceSpec) boo
 
 // runsItsSpec reports whether a job has a running task that no rollback has left behind.
 func runsItsSpec(s *store.Snapshot, job *api.Service) bool {
-	return object.Convergence(s, job).Running > 0 && !completion.RolledBack(job, s.TasksOf(job.Id))
+	return atWork(s, job) && !completion.RolledBack(job, s.TasksOf(job.Id))
+}
+
+// atWork reports whether a process of a job may be running. Its task is STARTING until a health check passes, and
+// its node may be cut off.
+func atWork(s *store.Snapshot, job *api.Service) bool {
+	for t := range s.TasksOf(job.Id) {
+		if object.Live(t) && t.GetStatus().GetState() >= api.TaskState_STARTING {
+			return true
+		}
+	}
+	return false
 }

@@ -78,7 +78,7 @@ func (d *Deployment) write(ctx context.Context, old *api.Service, spec *api.Serv
 			ctx = controlapi.WithoutRerun(ctx)
 		}
 		// Reusing an earlier run would stop the one in progress, which a rollback must let finish.
-		letsRunFinish := d.Options.Rollback && object.Convergence(d.store.Read(), old).Running > 0
+		letsRunFinish := d.Options.Rollback && atWork(d.store.Read(), old)
 		if !letsRunFinish && !change.Rerun {
 			ctx = completion.WithReuse(ctx)
 		}
