@@ -170,7 +170,9 @@ func (r *Run) writing(selected []*service) *skep.StackOptions {
 			continue
 		}
 		options.Revisions[s.Name] = s.Revision
-		if !s.Changed || r.undoes() {
+		// Another client's version of a dependency must not let a change go ahead.
+		precedesChange := slices.ContainsFunc(selected, func(other *service) bool { return other.Changed && other.requires(s.Name) })
+		if !s.Changed && !precedesChange || r.undoes() {
 			options.Yielding = append(options.Yielding, s.Name)
 		}
 	}

@@ -30,6 +30,7 @@ func TestSeedsThatFoundFaults(t *testing.T) {
 		"an undo returns a service that rolls back while it waits":           7271,
 		"a conflict outweighs the failure of an unchanged service":           8646,
 		"an evicted task of an undone job is not replaced":                   17986187580248,
+		"a colleague's version of an unchanged dependency stops the deploy":  17990000000755,
 	} {
 		if err := deploysim.Run(seed); err != nil {
 			t.Errorf("%s (seed %d): %v", name, seed, err)
