@@ -40,8 +40,9 @@ type rollout struct {
 type progress struct {
 	todo    bool // the slot still has to be updated
 	serving bool // an outdated task is running
-	leaving bool // that task is being drained, so the update need not wait for it
 	refused bool // the slot keeps its earlier version, because the new one was rejected
+	// leaving is the outdated running task if it is being drained, so that the update need not wait for it.
+	leaving *api.Task
 	// missesPorts means that this task cannot keep one of its ingress ports open.
 	missesPorts bool
 	// unsettled means that the slot has no wanted task, several, or one waiting to start. A spec change can
@@ -65,7 +66,7 @@ type progress struct {
 }
 
 // staying reports whether an outdated task is running that only the update would stop.
-func (g *progress) staying() bool { return g.serving && !g.leaving }
+func (g *progress) staying() bool { return g.serving && g.leaving == nil }
 
 // rollout returns the progress of the service's update or, if none is running, the work one would do.
 func (p *planner) rollout(svc *api.Service) *rollout {
@@ -142,7 +143,9 @@ func (p *planner) progress(svc *api.Service, r *rollout, at slotID, tasks []*api
 				g.kept = t
 			}
 			g.serving = g.serving || (t == slot.running && !model.Disconnected(t))
-			g.leaving = g.leaving || (t == slot.running && slot.leaves == leavesForDrain)
+			if t == slot.running && slot.leaves == leavesForDrain {
+				g.leaving = t
+			}
 			g.missesPorts = g.missesPorts || state.MissesPorts(t)
 		default:
 			current++
@@ -170,7 +173,7 @@ func (p *planner) progress(svc *api.Service, r *rollout, at slotID, tasks []*api
 	g.unsettled = waiting || current+old != 1
 	switch {
 	case current > 0: // the slot has its new task
-	case g.leaving && old > 1 && svc.GetUpdateStatus().GetCompletedAt() != nil: // a failed update is retried after the move
+	case g.leaving != nil && old > 1 && svc.GetUpdateStatus().GetCompletedAt() != nil: // a failed update is retried after the move
 	case outdated(last) && refusedAttempt(svc, last, tasks) != nil:
 		g.refused = true
 	case outdated(last): // the update has not reached the slot

@@ -41,10 +41,12 @@ func (u *updater) hasSilentTask() bool {
 }
 
 // hasReturningTask reports whether an outdated task is about to take its slot back, because its node has
-// returned. The change of that task requeues the update.
+// returned or is no longer drained. The change of that task requeues the update.
 func (u *updater) hasReturningTask() bool {
 	for _, g := range u.r.slots {
-		if g.kept != nil && !lost(u.nodeOf(g.kept)) {
+		returned := g.kept != nil && !lost(u.nodeOf(g.kept))
+		undrained := g.leaving != nil && !lost(u.nodeOf(g.leaving)) && !drained(u.nodeOf(g.leaving))
+		if returned || undrained {
 			return true
 		}
 	}
