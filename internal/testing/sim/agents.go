@@ -132,7 +132,11 @@ func (w *world) syncAgent(node string) {
 	a.desired = map[string]api.TaskState{}
 	for t := range w.Store.Read().TasksOn(node) {
 		if t.GetStatus().GetState() >= api.TaskState_ASSIGNED {
-			a.desired[t.GetId()] = state.DesiredOnNode(t)
+			desired := state.DesiredOnNode(t)
+			a.desired[t.GetId()] = desired
+			if desired > api.TaskState_READY && model.Wanted(desired) {
+				w.recordOf(t).toldToStart = true
+			}
 		}
 	}
 	for id, r := range a.runs {

@@ -79,7 +79,7 @@ func (w *world) isHandover(s *store.Snapshot, ids []string) bool {
 // checkNodes checks that reservations never grow beyond a node's capacity.
 func (w *world) checkNodes() {
 	for n := range w.Store.Read().Nodes.All() {
-		a, reserved, all := w.agent(n.GetId()), w.reserved(n, false), n.GetDescription().GetResources().GetNanoCpus()
+		a, reserved, all := w.agent(n.GetId()), w.reserved(n), n.GetDescription().GetResources().GetNanoCpus()
 		if reserved > all && reserved > a.reserved {
 			w.fail("node %s has %g CPUs but %g are reserved", n.GetId(), float64(all)/1e9, float64(reserved)/1e9)
 		}
@@ -87,9 +87,14 @@ func (w *world) checkNodes() {
 	}
 }
 
-// reserved returns the nano-CPUs reserved on n, optionally by wanted tasks only.
-func (w *world) reserved(n *api.Node, wantedOnly bool) int64 {
-	return reservedBy(w.Store.Read(), n, func(t *api.Task) bool { return wanted(t) || !wantedOnly })
+// reserved returns the nano-CPUs reserved on n. A task that was told to start and then to stop may still start, so it
+// shares with no other.
+func (w *world) reserved(n *api.Node) int64 {
+	s := w.Store.Read()
+	mayStillStart := func(t *api.Task) bool {
+		return !wanted(t) && t.GetStatus().GetState() < api.TaskState_STARTING && w.recordOf(t).toldToStart
+	}
+	return reservedBy(s, n, mayStillStart) + reservedBy(s, n, func(t *api.Task) bool { return !mayStillStart(t) })
 }
 
 // checkSettled checks the invariants that hold when the loops are idle.
@@ -110,7 +115,7 @@ func (w *world) checkSettled() {
 		w.checkStatus(s, svc)
 	}
 	for n := range s.Nodes.All() {
-		if keeps, all := w.reserved(n, true), n.GetDescription().GetResources().GetNanoCpus(); keeps > all && !model.NodeLost(n) {
+		if keeps, all := reservedBy(s, n, wanted), n.GetDescription().GetResources().GetNanoCpus(); keeps > all && !model.NodeLost(n) {
 			w.fail("node %s has %g CPUs and keeps tasks that hold %g", n.GetId(), float64(all)/1e9, float64(keeps)/1e9)
 		}
 	}

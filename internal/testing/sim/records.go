@@ -38,6 +38,8 @@ type taskRecord struct {
 	// unwantedAt is when it was running and its desired state was raised. latestUnwantedAt is the same, but
 	// does not follow a clock that is set back.
 	unwantedAt, latestUnwantedAt time.Time
+	// toldToStart means that its agent has received the order to start it.
+	toldToStart bool
 	// exited means that it ended while it was wanted.
 	exited bool
 	// rebootedAt is when a reboot that the leader noticed ended it, or zero.

@@ -148,7 +148,10 @@ func (w *world) noteUntested(s *store.Snapshot, svc *api.Service) {
 	if !neverStarts(svc.GetSpec().GetTask()) {
 		return
 	}
-	idle := !w.updatePending(s, svc)
+	reachable := func(t *api.Task) bool { return live(t) && !onLostNode(s, t) }
+	noNodeToUpdate := model.IsGlobal(svc.GetSpec()) && !model.Updating(svc) && !model.UpdatePaused(svc) &&
+		!slices.ContainsFunc(slices.Collect(s.TasksOf(svc.GetId())), reachable)
+	idle := !w.updatePending(s, svc) || noNodeToUpdate
 	for t := range s.TasksOf(svc.GetId()) {
 		idle = idle && (!live(t) || !hasCurrentVersion(svc, t))
 	}
