@@ -97,7 +97,9 @@ func (p *planner) noticeRecovery(svc *api.Service, k key) {
 	var next timing
 	for t := range p.s.TasksOf(svc.GetId()) {
 		running := runs(t) && wanted(t) && !lost(p.nodeOf(t)) && !silent(p.nodeOf(t))
-		if works := running || succeeded(svc, t); !works || p.outdated(svc, t) {
+		// A task that is stopped may exit with status 0 too.
+		finished := succeeded(svc, t) && occupies(t) && model.EndedByItself(t) && !lostWithNode(t)
+		if works := running || finished; !works || p.outdated(svc, t) {
 			continue
 		}
 		if end := p.past(model.StateChangedAt(t)).Add(period); running && end.After(p.env.Now) {

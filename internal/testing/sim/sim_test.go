@@ -75,6 +75,7 @@ func TestSeedsThatFoundFaults(t *testing.T) {
 		"a global update tries nothing while its only node is down":    17990000000305,
 		"a global service gets a spec while its only node is down":     17990000010582,
 		"an update waits for an old task whose drain has just ended":   17990000010642,
+		"a stopped task that exits with 0 redeems no failed update":    17986291300077,
 		"a task that waits for a writer notices room beside its data":  17986187580403,
 		"a slot that is evicted after two attempts keeps its version":  17986227860170,
 		"tasks of one version may differ in their constraints":         17000246,
