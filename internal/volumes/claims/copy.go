@@ -103,7 +103,13 @@ func createdAgain(v *skep.ReportedVolume, c *skep.VolumeClaim) bool {
 func (x *Index) twin(s *store.Snapshot, c Copy) *api.Node {
 	for _, n := range x.reportingNodes(s) {
 		mark := markOf(x.Volume(n.GetId(), c.volume()), c.Claim)
-		if isCurrent(mark) && mark.GetGeneration() == generation(c.Claim) && x.Successor(s, n) != c.Node {
+		if !isCurrent(mark) || mark.GetGeneration() != generation(c.Claim) {
+			continue
+		}
+		machine := x.Successor(s, n)
+		report := x.Inventory(machine.GetId()).GetReport()
+		reportedAgain := machine != n && report != nil && !report.Incomplete // it may have been rebuilt
+		if machine != c.Node && !reportedAgain {
 			return n
 		}
 	}

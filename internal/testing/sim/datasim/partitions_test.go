@@ -27,6 +27,7 @@ func TestPartitionSeedsThatFoundFaults(t *testing.T) {
 		"a task without a claim waits for that of a removed service":            8000882,
 		"a task from a backup claims nothing before the nodes report":           8000464,
 		"a machine that joins after a claim was settled leaves its copy behind": 17986227860546,
+		"the old report of a rebuilt machine makes no copy ambiguous":           17986307680561,
 	} {
 		if err := RunWithPartitions(seed, 150); err != nil {
 			t.Errorf("%s: %v", name, err)
