@@ -92,10 +92,45 @@ func (m *Manager) checkJoin(ctx context.Context, conn grpc.ClientConnInterface) 
 	if !m.cfg.Takeover {
 		return requireSkepManager(ctx, conn)
 	}
-	// A Docker leader admits any manager certificate, even that of a node it just demoted.
-	r, err := api.NewControlClient(conn).GetNode(ctx, &api.GetNodeRequest{NodeId: m.cfg.Identity.NodeID()})
+	return refuseIfDemoted(ctx, conn, m.cfg.Dial, m.cfg.Identity.NodeID())
+}
+
+// refuseIfDemoted returns an error unless the node is meant to be a manager. A Docker leader admits any manager
+// certificate, even that of a node it just demoted, and then keeps a voter that never answers.
+func refuseIfDemoted(ctx context.Context, conn grpc.ClientConnInterface, dial func(addr string) (*grpc.ClientConn, error), nodeID string) error {
+	// A Docker manager answers from its own store, which on a follower may not have the demotion yet.
+	if isDocker := status.Code(requireSkepManager(ctx, conn)) == codes.FailedPrecondition; isDocker {
+		leader, err := findLeader(ctx, conn)
+		if err != nil {
+			return err
+		}
+		if leader.GetId() != nodeID {
+			leaderConn, err := dial(leader.GetManagerStatus().GetAddr())
+			if err != nil {
+				return err
+			}
+			defer func() { _ = leaderConn.Close() }()
+			conn = leaderConn
+		}
+	}
+	r, err := api.NewControlClient(conn).GetNode(ctx, &api.GetNodeRequest{NodeId: nodeID})
 	if err == nil && r.GetNode().GetSpec().GetDesiredRole() != api.NodeRole_MANAGER {
 		return status.Error(codes.PermissionDenied, "this node was demoted")
 	}
 	return err
+}
+
+// findLeader returns the node that the manager at conn follows.
+func findLeader(ctx context.Context, conn grpc.ClientConnInterface) (*api.Node, error) {
+	managers := &api.ListNodesRequest_Filters{Roles: []api.NodeRole{api.NodeRole_MANAGER}}
+	r, err := api.NewControlClient(conn).ListNodes(ctx, &api.ListNodesRequest{Filters: managers})
+	if err != nil {
+		return nil, err
+	}
+	for _, n := range r.GetNodes() {
+		if n.GetManagerStatus().GetLeader() {
+			return n, nil
+		}
+	}
+	return nil, status.Error(codes.Unavailable, "the swarm has no leader")
 }
