@@ -109,7 +109,7 @@ rollout: ## Check that a rolling update drops no requests while leaders are kill
 	SKEP_ROLLOUT=1 $(GO) test -count=1 -run=TestRollouts ./cmd/swarmd
 
 # The releases that this tree must stay compatible with. internal/testing/upgrade names them too.
-RELEASES := 4cbf4b0 e845c70 810a147 9888c0d3
+RELEASES := 4cbf4b0 e845c70 810a147 9888c0d3 b2929b82
 RELEASE_APIS := $(RELEASES:%=$(SKEP_CACHE)/release-%/api)
 
 $(SKEP_CACHE)/release-%/api:

@@ -28,7 +28,7 @@ import (
 const timeout = 2 * time.Minute
 
 // The released commits. "make test-upgrade" builds each into $SKEP_CACHE/release-COMMIT.
-const release1, release2, release3, release4 = "4cbf4b0", "e845c70", "810a147", "9888c0d3"
+const release1, release2, release3, release4, release5 = "4cbf4b0", "e845c70", "810a147", "9888c0d3", "b2929b82"
 
 // fromEach runs a test as one subtest per release. The Makefile selects releases by these names.
 func fromEach(t *testing.T, test func(t *testing.T, release string), releases ...string) {

@@ -13,7 +13,9 @@ import (
 )
 
 // Each swarmctl deploys and undoes a stack with each leader, whichever of the two runs the deploy.
-func TestDeployAcrossReleases(t *testing.T) { fromEach(t, deployAcrossReleases, release3, release4) }
+func TestDeployAcrossReleases(t *testing.T) {
+	fromEach(t, deployAcrossReleases, release3, release4, release5)
+}
 
 func deployAcrossReleases(t *testing.T, release string) {
 	c := emptyCluster(t, release)
