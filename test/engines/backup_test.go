@@ -21,7 +21,7 @@ func TestBackups(t *testing.T) {
 // TestBackupNumbers measures a first and a later backup beside plain restic. BENCH_MIB overrides the size of the volume.
 func TestBackupNumbers(t *testing.T) {
 	if os.Getenv("SKEP_NUMBERS") == "" {
-		t.Skip("run make bench-backup on an idle machine")
+		t.Skip("make bench-backup runs it; use an idle machine")
 	}
 	runBackupScripts(t, map[string]string{"numbers": "MIB=" + cmp.Or(os.Getenv("BENCH_MIB"), "2048")})
 }

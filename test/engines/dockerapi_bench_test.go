@@ -19,7 +19,7 @@ import (
 // pending and no time goes into containers. BENCH_SERVICES overrides the number of services.
 func TestDockerAPINumbers(t *testing.T) {
 	if os.Getenv("SKEP_NUMBERS") == "" {
-		t.Skip("run make bench-docker-api on an idle machine")
+		t.Skip("make bench-docker-api runs it; use an idle machine")
 	}
 	const replicas = 10
 	services := must(strconv.Atoi(cmp.Or(os.Getenv("BENCH_SERVICES"), "1000")))

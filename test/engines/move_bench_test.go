@@ -12,7 +12,7 @@ import (
 // of the volume, and BENCH_FILES the number of files in a second one.
 func TestMoveNumbers(t *testing.T) {
 	if os.Getenv("SKEP_NUMBERS") == "" {
-		t.Skip("run make bench-move on an idle machine")
+		t.Skip("make bench-move runs it; use an idle machine")
 	}
 	p := params(t, []string{"testdata/numbers/move.txtar"})
 	setup := p.Setup

@@ -19,7 +19,7 @@ const rounds = 9
 // TestNumbers compares join and container start times with stock Docker. Run it with make bench-engines.
 func TestNumbers(t *testing.T) {
 	if os.Getenv("SKEP_NUMBERS") == "" {
-		t.Skip("make bench-engines measures this on a machine that does nothing else")
+		t.Skip("make bench-engines runs it; use an idle machine")
 	}
 	bin := binaries(t)
 	engines, err := start(t, 2)

@@ -64,7 +64,7 @@ func TestUpdatePullsBeforeItStops(t *testing.T) {
 // TestPullNumbers measures the downtime of a stop-first update beside a stock manager's.
 func TestPullNumbers(t *testing.T) {
 	if os.Getenv("SKEP_NUMBERS") == "" {
-		t.Skip("run make bench-pull on an idle machine")
+		t.Skip("make bench-pull runs it; use an idle machine")
 	}
 	l := newPullLab(t)
 	pulls := []time.Duration{time.Second, 10 * time.Second}

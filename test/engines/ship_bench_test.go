@@ -12,7 +12,7 @@ import (
 // overrides the size of the image.
 func TestShipNumbers(t *testing.T) {
 	if os.Getenv("SKEP_NUMBERS") == "" {
-		t.Skip("run make bench-ship on an idle machine")
+		t.Skip("make bench-ship runs it; use an idle machine")
 	}
 	p := params(t, []string{"testdata/numbers/ship.txtar"})
 	setup := p.Setup

@@ -37,7 +37,7 @@ type comparison struct{ stock, skep *smallSwarm }
 // the method.
 func TestSmallNumbers(t *testing.T) {
 	if os.Getenv("SKEP_NUMBERS") == "" {
-		t.Skip("run make bench-small on an idle machine")
+		t.Skip("make bench-small runs it; use an idle machine")
 	}
 	setting := func(name, otherwise string) string { return cmp.Or(os.Getenv(name), otherwise) }
 	services := must(strconv.Atoi(setting("BENCH_SERVICES", "10")))

@@ -12,7 +12,7 @@ import (
 // BENCH_MIB overrides the amount of data.
 func TestTunnelNumbers(t *testing.T) {
 	if os.Getenv("SKEP_NUMBERS") == "" {
-		t.Skip("run make bench-tunnel on an idle machine")
+		t.Skip("make bench-tunnel runs it; use an idle machine")
 	}
 	p := params(t, []string{"testdata/numbers/tunnel.txtar"})
 	setup := p.Setup

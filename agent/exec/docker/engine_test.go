@@ -29,7 +29,7 @@ func newMachine(t testing.TB) *machine {
 	t.Helper()
 	host := os.Getenv("SKEP_ENGINE_HOST")
 	if host == "" {
-		t.Skip("needs a Docker Engine: make test-docker starts one")
+		t.Skip("make test-docker runs it, with a private Docker Engine")
 	}
 	return &machine{docker.Config{Host: host, Node: newID("node"), FilesDir: filepath.Join(t.TempDir(), "files")}}
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"skep/api/skep"
+	"skep/internal/testing/testhost"
 )
 
 func TestOnlyTimeWithoutProgressCounts(t *testing.T) {
@@ -30,7 +31,7 @@ func TestOnlyTimeWithoutProgressCounts(t *testing.T) {
 func needCounters(t *testing.T) {
 	t.Helper()
 	if _, known := bytesMoved(int64(os.Getpid())); !known {
-		t.Skip("this needs /proc/PID/io")
+		testhost.Lacks(t, "/proc/PID/io")
 	}
 }
 

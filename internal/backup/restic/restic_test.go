@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"skep/api/skep"
+	"skep/internal/testing/testhost"
 )
 
 func must(t *testing.T, err error) {
@@ -27,14 +28,14 @@ func must(t *testing.T, err error) {
 func needRoot(t *testing.T) {
 	t.Helper()
 	if os.Geteuid() != 0 {
-		t.Skip("this needs root")
+		testhost.Lacks(t, "root")
 	}
 }
 
 func newRepository(t *testing.T, dir string) Repository {
 	t.Helper()
 	if _, err := exec.LookPath("restic"); err != nil {
-		t.Skip("this needs restic")
+		testhost.Lacks(t, "restic")
 	}
 	r := Repository{BackupRepository: &skep.BackupRepository{Location: filepath.Join(dir, "repository"), Password: "a-long-password"}}
 	must(t, r.Create(t.Context()))

@@ -12,6 +12,7 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/backup/restic"
+	"skep/internal/testing/testhost"
 )
 
 // defaultRetention returns the retention if the operator has chosen nothing.
@@ -29,7 +30,7 @@ func defaultRetention(t *testing.T) (keep *skep.BackupRetention) {
 func TestDefaultRetentionInARealRepository(t *testing.T) {
 	t.Parallel()
 	if _, err := exec.LookPath("restic"); err != nil {
-		t.Skip("this needs restic")
+		testhost.Lacks(t, "restic")
 	}
 	snapshots := []struct {
 		time string

@@ -16,6 +16,7 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/backup/restic"
+	"skep/internal/testing/testhost"
 )
 
 type engineAt struct {
@@ -57,7 +58,7 @@ func TestRecordedPauseEndsOnceTheEngineAnswers(t *testing.T) {
 // restic skips a file whose status time is as it was in the last snapshot.
 func TestMappedWriteAfterABackupIsReadByTheNext(t *testing.T) {
 	if os.Geteuid() != 0 {
-		t.Skip("this needs root")
+		testhost.Lacks(t, "root")
 	}
 	dir := t.TempDir()
 	write(t, dir+"/data/file", "old")

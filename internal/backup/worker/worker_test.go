@@ -15,6 +15,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/backup/restic"
 	"skep/internal/state"
+	"skep/internal/testing/testhost"
 )
 
 func must(t *testing.T, err error) {
@@ -92,7 +93,7 @@ func TestOnlyChangedFilesAreMarked(t *testing.T) {
 
 func TestWriteDuringThePauseIsNoticed(t *testing.T) {
 	if os.Geteuid() != 0 {
-		t.Skip("this needs root")
+		testhost.Lacks(t, "root")
 	}
 	for meanwhile, want := range map[string]bool{"": true, "echo bye >>$DATA": false} {
 		dir := t.TempDir()
