@@ -33,9 +33,7 @@ func importDatabase(engines []*Engine) error {
 	const command = `CMD ["redis-server", "--dir", "/data", "--appendonly", "yes", "--appendfsync", "always", ` +
 		`"--protected-mode", "no"]`
 	for _, e := range engines {
-		_, err := e.Docker(bytes.NewReader(layer),
-			"import", "--change", "ENV PATH=/bin", "--change", command, "-", databaseImage)
-		if err != nil {
+		if err := e.Import(databaseImage, layer, "ENV PATH=/bin", command); err != nil {
 			return err
 		}
 	}

@@ -215,7 +215,11 @@ func (e *Engine) Await() error {
 
 // Docker runs the docker command against the engine.
 func (e *Engine) Docker(in io.Reader, args ...string) (string, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+	return e.dockerWithin(time.Minute, in, args)
+}
+
+func (e *Engine) dockerWithin(limit time.Duration, in io.Reader, args []string) (string, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), limit)
 	defer cancel()
 	c := exec.CommandContext(ctx, "docker", append([]string{"--host", "unix://" + e.Socket}, args...)...)
 	c.Stdin = in

@@ -160,7 +160,7 @@ func start(t testing.TB, n int, bins ...string) ([]*Engine, error) {
 		if err := e.Await(); err != nil {
 			return nil, err
 		}
-		if _, err := e.Docker(bytes.NewReader(layer), "import", "--change", `ENTRYPOINT ["/peer"]`, "-", image); err != nil {
+		if err := e.Import(image, layer, `ENTRYPOINT ["/peer"]`); err != nil {
 			return nil, err
 		}
 	}

@@ -1,7 +1,6 @@
 package engines
 
 import (
-	"bytes"
 	"fmt"
 	"maps"
 	"os"
@@ -99,13 +98,12 @@ func importEventImages(engines []*Engine) error {
 	const command = `CMD ["sh", "-c", "trap 'exit 0' TERM; trap 'exit 1' USR1; sleep 1d & wait"]`
 	for _, e := range engines {
 		for _, version := range []string{"1", "2"} {
-			common := []string{"import", "--change", "ENV PATH=/bin VERSION=" + version, "--change", command}
-			app := []string{"-", "localhost:1/app:" + version}
-			db := []string{"--change", "VOLUME /data/db", "-", "localhost:1/db:" + version}
-			for _, args := range [][]string{app, db} {
-				if _, err := e.Docker(bytes.NewReader(layer), slices.Concat(common, args)...); err != nil {
-					return err
-				}
+			variables := "ENV PATH=/bin VERSION=" + version
+			if err := e.Import("localhost:1/app:"+version, layer, variables, command); err != nil {
+				return err
+			}
+			if err := e.Import("localhost:1/db:"+version, layer, variables, command, "VOLUME /data/db"); err != nil {
+				return err
 			}
 		}
 	}

@@ -1,7 +1,6 @@
 package engines
 
 import (
-	"bytes"
 	"io/fs"
 	"path/filepath"
 	"strconv"
@@ -44,9 +43,7 @@ func loadPostgres(ts *testscript.TestScript, neg bool, args []string) {
 	const command = `CMD [ -d /data/pg ] || { initdb --no-sync -k -A trust && echo host all all all trust >>/data/pg/pg_hba.conf; }; ` +
 		`exec postgres -h '*' -k /tmp -c jit=off`
 	for _, e := range ts.Value(scriptEngines{}).([]*Engine)[:n] {
-		_, err := e.Docker(bytes.NewReader(layer), "import", "--change", "ENV PATH="+bin+":/bin PGDATA=/data/pg TZ=UTC",
-			"--change", "USER nobody", "--change", command, "-", postgresImage)
-		ts.Check(err)
+		ts.Check(e.Import(postgresImage, layer, "ENV PATH="+bin+":/bin PGDATA=/data/pg TZ=UTC", "USER nobody", command))
 	}
 	ts.Setenv("POSTGRES", postgresImage)
 	ts.Setenv("PATH", bin+":"+ts.Getenv("PATH"))

@@ -106,8 +106,3 @@ func buildLayer(ctx context.Context, dir string) ([]byte, error) {
 	}
 	return layer.Bytes(), nil
 }
-
-func importImage(n *node, layer []byte) error {
-	_, err := n.Docker(bytes.NewReader(layer), "import", "-", image)
-	return err
-}

@@ -99,7 +99,7 @@ func (s *swarm) startEngines(layer []byte) error {
 		if err := n.Await(); err != nil {
 			return err
 		}
-		if err := importImage(n, layer); err != nil {
+		if err := n.Import(image, layer); err != nil {
 			return err
 		}
 	}
