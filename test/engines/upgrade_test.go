@@ -9,19 +9,34 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 )
 
-// release4 is the commit of release 0.4.0.
-const release4 = "9888c0d3"
+// The commits of releases 0.4.0 and 0.5.0.
+const release4, release5 = "9888c0d3", "b2929b82"
 
-// TestUpgrade runs the scripts that start with the programs of release 0.4.0, which are in $RELEASE.
+// TestUpgrade runs the scripts that start with the programs of a release, which are in $RELEASE.
 func TestUpgrade(t *testing.T) {
 	t.Parallel()
-	release := releasedBinaries(t, release4)
+	for _, commit := range []string{release4, release5} {
+		t.Run(commit, func(t *testing.T) {
+			t.Parallel()
+			upgradeFrom(t, commit)
+		})
+	}
+}
+
+func upgradeFrom(t *testing.T, commit string) {
+	release := releasedBinaries(t, commit)
 	for name, engines := range map[string]int{"projects": 1, "data": 2} {
 		p := paramsWithEngines(t, []string{"testdata/upgrade/" + name + ".txtar"}, engines)
-		withEngines := p.Setup
+		withEngines, otherCondition := p.Setup, p.Condition
 		p.Setup = func(env *testscript.Env) error {
 			env.Setenv("RELEASE", release)
 			return withEngines(env)
+		}
+		p.Condition = func(name string) (bool, error) {
+			if name == "release4" {
+				return commit == release4, nil
+			}
+			return otherCondition(name)
 		}
 		testscript.Run(t, p)
 	}
