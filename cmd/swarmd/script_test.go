@@ -59,20 +59,19 @@ func storageDriver() {
 	}
 }
 
+// quickScripts are the scripts of "make test". TestSlowScripts runs all others.
+var quickScripts = []string{
+	"testdata/script/make_run.txtar",
+	"testdata/script/one_machine.txtar",
+	"testdata/script/restart.txtar",
+	"testdata/script/usage.txtar",
+}
+
 // Each script runs in its own directory, with swarmd's socket at swarmctl's default path. A final
 // "deserted" checks for leaked processes.
 func TestScripts(t *testing.T) {
 	t.Parallel()
-	testscript.Run(t, scripts(t, "testdata/script"))
-}
-
-// These scripts take most of a minute, so only "make rollout" runs them.
-func TestRollouts(t *testing.T) {
-	t.Parallel()
-	if os.Getenv("SKEP_ROLLOUT") == "" {
-		t.Skip("make rollout runs it")
-	}
-	testscript.Run(t, scripts(t, "testdata/rollout"))
+	testscript.Run(t, scripts(t, quickScripts))
 }
 
 // enableInterrupts restores SIGINT for child processes. A shell starts background jobs with SIGINT
@@ -84,11 +83,11 @@ func enableInterrupts() {
 	}
 }
 
-func scripts(t *testing.T, dir string) testscript.Params {
+func scripts(t *testing.T, files []string) testscript.Params {
 	var loads loads
 	var visited visited
 	return testscript.Params{
-		Dir:                 dir,
+		Files:               files,
 		RequireExplicitExec: true,
 		Setup: func(env *testscript.Env) error {
 			env.Values[scriptTest{}] = env.T()

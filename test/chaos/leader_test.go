@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"skep/internal/testing/linear"
+	"skep/internal/testing/testhost"
 )
 
 const (
@@ -95,7 +96,7 @@ func TestRepeatedLeaderFailure(t *testing.T) {
 // load runs clients until finish is called.
 func load(ctx context.Context, t *testing.T, s *Swarm) (l *Load, finish func()) {
 	t.Helper()
-	l = &Load{clients: writers, seed: uint64(time.Now().UnixNano())}
+	l = &Load{clients: writers, seed: testhost.Seed(t)}
 	for _, n := range s.Nodes[:s.Managers] {
 		l.sockets = append(l.sockets, n.Socket)
 	}

@@ -9,7 +9,7 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 )
 
-// TestBackups runs the scripts about backups. Each disaster has one type of storage here, and the other in TestSlowBackups.
+// TestBackups runs the scripts about backups. Each disaster has one type of storage here, and the other in TestSoakBackups.
 func TestBackups(t *testing.T) {
 	t.Parallel()
 	runBackupScripts(t, map[string]string{

@@ -82,10 +82,6 @@ func paramsWithEngines(t *testing.T, paths []string, n int) testscript.Params {
 			case "ipvs":
 				_, err := os.Stat("/proc/net/ip_vs")
 				return err == nil, nil
-			case "buildkit": // newer clients need the buildx plugin, and a script has no plugins of the user
-				c := exec.Command("docker", "build", "--help")
-				c.Env = []string{"DOCKER_BUILDKIT=1", "HOME=/no-home"}
-				return c.Run() == nil, nil
 			case "docker29":
 				return engineMajor() >= 29, nil
 			}

@@ -4,19 +4,34 @@ package engines
 
 import (
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/rogpeppe/go-internal/testscript"
 )
 
-// TestMoveFaults kills the source's host, the destination's host and the leader in each phase of a move that lasts
-// long enough to be hit, and fills the destination's disk. The simulator covers the other phases.
+// releaseMoveFaults has each kind of fault and each phase at least once.
+var releaseMoveFaults = []string{"source-copying", "deploy-stopping", "destination-verifying", "leader-starting", "full"}
+
 func TestMoveFaults(t *testing.T) {
 	t.Parallel()
-	setup, files, _ := strings.Cut(string(must(os.ReadFile("testdata/move/faults.txtar"))), "# FAULTS\n")
+	runMoveFaults(t, releaseMoveFaults)
+}
+
+// TestSoakMoveFaults runs the combinations that TestMoveFaults leaves out.
+func TestSoakMoveFaults(t *testing.T) {
+	t.Parallel()
+	all := slices.Sorted(maps.Keys(moveFaults()))
+	runMoveFaults(t, slices.DeleteFunc(all, func(name string) bool { return slices.Contains(releaseMoveFaults, name) }))
+}
+
+// moveFaults returns scripts that kill the source's host, the destination's host and the leader in each phase of a move
+// that lasts long enough to be hit, and that fill the destination's disk. The simulator covers the other phases.
+func moveFaults() map[string]string {
 	// The source's link is slow, and the task ignores its stop signal and becomes healthy late.
 	const start = "exec swarmctl volume move data --to engine2 --yes --detach\n"
 	await := func(state string) string {
@@ -44,9 +59,19 @@ func TestMoveFaults(t *testing.T) {
 	}
 	scripts["full"] = "exec sh small-disk.sh\n" + start + await(`copying, .* left`) + "exec sh fill.sh\n" +
 		await("not moved: node engine2: its disk is full")
+	return scripts
+}
+
+func runMoveFaults(t *testing.T, names []string) {
+	t.Helper()
+	setup, files, _ := strings.Cut(string(must(os.ReadFile("testdata/move/faults.txtar"))), "# FAULTS\n")
 	var paths []string
 	dir := t.TempDir()
-	for name, script := range scripts {
+	for _, name := range names {
+		script, ok := moveFaults()[name]
+		if !ok {
+			t.Fatalf("there is no fault %s", name)
+		}
 		paths = append(paths, filepath.Join(dir, name+".txtar"))
 		if err := os.WriteFile(paths[len(paths)-1], []byte(setup+script+files), 0o600); err != nil {
 			t.Fatal(err)

@@ -3,19 +3,25 @@
 package engines
 
 import (
-	"path/filepath"
 	"testing"
 
 	"github.com/rogpeppe/go-internal/testscript"
 )
 
-// TestSlow runs the scripts that take minutes each. Run it with make test-engines-slow.
-func TestSlow(t *testing.T) {
-	testscript.Run(t, params(t, must(filepath.Glob("testdata/slow/*.txtar"))))
+// TestSlowNetwork checks how soon the network checks name a fault, and that an engine which joins late is reachable.
+func TestSlowNetwork(t *testing.T) {
+	t.Parallel()
+	testscript.Run(t, paramsWithEngines(t, []string{"testdata/network/faults.txtar"}, 3))
+	testscript.Run(t, params(t, []string{"testdata/network/after_minutes.txtar"}))
 }
 
-// TestSlowNetwork measures how soon the network checks name a fault, and that they name none in half an hour
-// of a healthy swarm.
-func TestSlowNetwork(t *testing.T) {
-	testscript.Run(t, paramsWithEngines(t, must(filepath.Glob("testdata/network/*.txtar")), 3))
+// TestSoakWaitsForNetwork checks that the network checks name no fault in half an hour of a healthy swarm.
+func TestSoakWaitsForNetwork(t *testing.T) {
+	t.Parallel()
+	testscript.Run(t, paramsWithEngines(t, []string{"testdata/network/healthy.txtar"}, 3))
+}
+
+// TestSoakSubnet fills a subnet with containers, which keeps every core busy.
+func TestSoakSubnet(t *testing.T) {
+	testscript.Run(t, params(t, []string{"testdata/network/subnet.txtar"}))
 }

@@ -11,12 +11,8 @@ import (
 	"time"
 )
 
-const (
-	// StallLimit is how long restic or a backup command may make no progress.
-	StallLimit = 15 * time.Minute
-	// minProgress is more than a waiting restic reads and writes within StallLimit to refresh its lock.
-	minProgress = 256 << 10
-)
+// minProgress is more than a waiting restic reads and writes within StallLimit to refresh its lock.
+const minProgress = 256 << 10
 
 // ErrStalled is the cause with which [WhileProgressing] ends a context.
 var ErrStalled = errors.New("no progress")

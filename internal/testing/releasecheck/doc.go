@@ -1,3 +1,4 @@
-// Package releasecheck tests .ci/release, the program behind "make check-release". It runs a copy in a repository
-// whose make targets are stubs, and checks that the real plan leaves out no test.
+// Package releasecheck tests .ci/release and .ci/soak, the programs behind "make check-release" and "make soak". It runs
+// copies of them in a repository whose make targets are stubs. It also checks that every test of the real repository
+// belongs to one of the commands in docs/reference/testing.md.
 package releasecheck

@@ -1,8 +1,12 @@
 package releasecheck
 
 import (
+	"io/fs"
+	"os"
+	"path"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 )
@@ -16,29 +20,137 @@ func submatches(pattern, text string) []string {
 	return words
 }
 
-func TestPlanHasEveryTestOnce(t *testing.T) {
+func planned(t *testing.T, plans ...string) []string {
+	t.Helper()
+	var targets []string
+	for _, plan := range plans {
+		targets = append(targets, submatches(`^(?:normal|idle) (.*)`, read(t, root, ".ci", plan+"-plan"))...)
+	}
+	return targets
+}
+
+// filesEndingIn returns paths relative to the root, outside hidden directories.
+func filesEndingIn(t *testing.T, suffix string) []string {
+	t.Helper()
+	var names []string
+	err := fs.WalkDir(os.DirFS(root), ".", func(name string, entry fs.DirEntry, err error) error {
+		if err != nil || name == "." {
+			return err
+		}
+		if entry.IsDir() && strings.HasPrefix(entry.Name(), ".") {
+			return fs.SkipDir
+		}
+		if strings.HasSuffix(name, suffix) {
+			names = append(names, name)
+		}
+		return nil
+	})
+	if err != nil || len(names) == 0 {
+		t.Fatalf("found %d files that end in %s: %v", len(names), suffix, err)
+	}
+	return names
+}
+
+func testFiles(t *testing.T) []testFile {
+	t.Helper()
+	modules := filesEndingIn(t, "go.mod")
+	var files []testFile
+	for _, name := range filesEndingIn(t, "_test.go") {
+		module := path.Dir(name)
+		for !slices.Contains(modules, path.Join(module, "go.mod")) {
+			module = path.Dir(module)
+		}
+		files = append(files, testFile{path: name, module: module, text: read(t, root, name)})
+	}
+	return files
+}
+
+func TestPlansHaveEverySuite(t *testing.T) {
 	t.Parallel()
 	leftOut := map[string]string{
-		"test-hosts":        "it is a command of its own",
-		"test-upgrade":      "its parts are planned",
-		"test-engines-slow": "its parts are planned",
-		"chaos-short":       "chaos includes it",
+		"build":             "it is no test",
+		"releases":          "it is no test",
+		"test-engines":      "its parts are planned",
+		"test-engines-main": "it is a selection from planned targets",
+		"sim":               "sim-fixed and sim-new choose its seeds",
 	}
-	planned := submatches(`^(?:normal|idle) (.*)`, read(t, root, ".ci/release-plan"))
-	defined := submatches(`^([a-z-]+):`, read(t, root, "Makefile"))
-	required := slices.Concat(
-		slices.DeleteFunc(slices.Clone(defined), func(target string) bool { return !strings.HasPrefix(target, "test") }),
-		submatches(`^([a-z-]+) `, read(t, root, ".ci/suites")),
-		submatches(`^ *run ([a-z -]+)`, read(t, root, ".ci/run")),
-	)
-	for _, target := range required {
-		if target != "build" && leftOut[target] == "" && !slices.Contains(planned, target) {
-			t.Errorf("add %s to .ci/release-plan", target)
+	release, all := planned(t, "release"), planned(t, "release", "soak")
+	for _, target := range submatches(`^([a-z-]+):.* ## `, read(t, root, "test/suites.mk")) {
+		if leftOut[target] == "" && !slices.Contains(all, target) {
+			t.Errorf("add %s to .ci/release-plan or .ci/soak-plan", target)
 		}
 	}
-	for i, target := range planned {
-		if !slices.Contains(defined, target) || slices.Contains(planned[:i], target) {
-			t.Errorf(".ci/release-plan has %s, which is repeated or not in the Makefile", target)
+	for _, target := range submatches(`^(?:start_lane idle )?run ([a-z -]+)`, read(t, root, ".ci/run")) {
+		if leftOut[target] == "" && !slices.Contains(release, target) {
+			t.Errorf("add %s, which .ci/run has, to .ci/release-plan", target)
+		}
+	}
+	for i, target := range release {
+		if slices.Contains(release[:i], target) {
+			t.Errorf(".ci/release-plan repeats %s", target)
+		}
+	}
+}
+
+func TestEveryGoTestBelongsToACommand(t *testing.T) {
+	t.Parallel()
+	commands := goTestsOf(t, planned(t, "release", "soak"))
+	benchmarks := submatches(`-run=(Test\w+)`, read(t, root, "test/benchmarks.mk"))
+	for _, file := range testFiles(t) {
+		for _, test := range submatches(`^func ((?:Test|Fuzz)\w*)\(\w+ \*testing\.[TF]\)`, file.text) {
+			runs := slices.ContainsFunc(commands, func(g goTest) bool { return g.runs(file, test) })
+			if !runs && !slices.Contains(benchmarks, test) {
+				t.Errorf("%s: no target of .ci/release-plan or .ci/soak-plan runs %s", file.path, test)
+			}
+		}
+	}
+}
+
+func TestSkipsNameTheirTarget(t *testing.T) {
+	t.Parallel()
+	targets := append(planned(t, "release", "soak"), submatches(`^(bench[a-z-]*):`, read(t, root, "test/benchmarks.mk"))...)
+	skip := regexp.MustCompile(`\b(?:t|tb|f|T\(\))\.Skip(?:f|Now)?\((?:"make (\S+) runs it)?.*`)
+	const rapidAction = `("nothing to install")` // this skips one random step, not a test
+	for _, file := range testFiles(t) {
+		for _, match := range skip.FindAllStringSubmatch(file.text, -1) {
+			if !slices.Contains(targets, match[1]) && !strings.HasSuffix(match[0], rapidAction) {
+				t.Errorf(`%s: %s: use testhost.Lacks, or begin with "make TARGET runs it" and plan that target`, file.path, match[0])
+			}
+		}
+	}
+}
+
+// A test names a script by its path, by a pattern, or by its directory and its base name.
+func TestEveryScriptBelongsToATest(t *testing.T) {
+	t.Parallel()
+	sources := map[string]string{}
+	for _, file := range testFiles(t) {
+		sources[path.Dir(file.path)] += file.text
+	}
+	for _, script := range filesEndingIn(t, ".txtar") {
+		pkg, inside, _ := strings.Cut(script, "/testdata/")
+		dir, base := path.Split("testdata/" + inside)
+		has := func(text string) bool { return strings.Contains(sources[pkg], strconv.Quote(text)) }
+		byPath := has(dir+base) || has(dir+"*.txtar")
+		byName := has(dir) && has(strings.TrimSuffix(base, ".txtar"))
+		if !byPath && !byName {
+			t.Errorf("no test of %s runs %s", pkg, script)
+		}
+		if len(submatches(`^(?:\[\S+\] )*(skip\b|\[!?exec:)`, read(t, root, script))) > 0 {
+			t.Errorf("%s skips steps: let it fail without its tool, and add the tool to .ci/install", script)
+		}
+	}
+}
+
+func TestEveryHostStepBelongsToAChain(t *testing.T) {
+	t.Parallel()
+	runner := read(t, root, "test/hosts/run")
+	chained := submatches(`^  \[\w+\]='([^']*)'`, runner)
+	for _, file := range append(submatches(`^source (\S+)`, runner), "test/hosts/run") {
+		for _, step := range submatches(`^step_(\w+)\(\)`, read(t, root, file)) {
+			if !slices.Contains(chained, step) {
+				t.Errorf("%s: add the step %s to a chain in test/hosts/run", file, step)
+			}
 		}
 	}
 }

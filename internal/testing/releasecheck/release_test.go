@@ -1,177 +1,92 @@
 package releasecheck
 
 import (
-	"bytes"
-	"fmt"
 	"io"
 	"os"
-	"os/exec"
 	"path/filepath"
-	"regexp"
-	"slices"
-	"strings"
 	"syscall"
 	"testing"
 )
 
-const root = "../../.."
-
-// stubMakefile logs each target, and runs the script of its name if a test has written one.
-const stubMakefile = `build:
-a b c d:
-	@echo $@ >>../ran
-	@if [ -e ../$@.sh ]; then . ../$@.sh; fi
-`
-
-const stubPlan = "# a comment\n\nnormal a b\nidle c\n\nnormal d\n"
-
-// checkout is a directory with the repository "repo", and beside it the files that must not change its hash.
-type checkout struct {
-	t   *testing.T
-	dir string
-}
-
-func newCheckout(t *testing.T) checkout {
-	t.Helper()
-	for _, program := range []string{"bash", "git", "make"} {
-		if _, err := exec.LookPath(program); err != nil {
-			t.Skip(err)
-		}
-	}
-	c := checkout{t, t.TempDir()}
-	c.write("repo/.ci/release", read(t, root, ".ci/release"))
-	c.write("repo/.ci/release-plan", stubPlan)
-	c.write("repo/Makefile", stubMakefile)
-	c.program("repo/.ci/install", "true")
-	c.program("bin/go", "true")
-	c.program("bin/dockerd", "echo 20")
-	c.program("bin/renice", "echo $2 >../priority") // on a busy machine, the real one would starve the test
-	c.shell("cd repo && git init -q && git add --all")
-	return c
-}
-
-// program lets a shell write a script. A file that this process has open for writing while another test forks
-// cannot be executed.
-func (c checkout) program(name, script string) {
-	c.t.Helper()
-	c.shell(fmt.Sprintf("mkdir -p %s && echo '#!/bin/sh\n%s' >%s && chmod +x %[3]s", filepath.Dir(name), script, name))
-}
-
-func read(t *testing.T, path ...string) string {
-	t.Helper()
-	data, err := os.ReadFile(filepath.Join(path...))
-	if err != nil {
-		t.Fatal(err)
-	}
-	return string(data)
-}
-
-func (c checkout) write(name, content string) {
-	c.t.Helper()
-	path := filepath.Join(c.dir, name)
-	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
-		c.t.Fatal(err)
-	}
-	if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
-		c.t.Fatal(err)
-	}
-}
-
-func (c checkout) command(script string) *exec.Cmd {
-	cmd := exec.Command("bash", "-c", script)
-	cmd.Dir = c.dir
-	cmd.Env = []string{"PATH=" + c.dir + "/bin:" + os.Getenv("PATH"), "HOME=" + c.dir, "SKEP_CACHE=" + filepath.Join(c.dir, "cache")}
-	return cmd
-}
-
-func (c checkout) shell(script string) {
-	c.t.Helper()
-	if out, err := c.command(script).CombinedOutput(); err != nil {
-		c.t.Fatalf("%s: %v\n%s", script, err, out)
-	}
-}
-
-// run is a started .ci/release.
-type run struct {
-	checkout
-	cmd    *exec.Cmd
-	output *bytes.Buffer
-}
-
-func (c checkout) start(variables ...string) run {
-	c.t.Helper()
-	c.write("ran", "")
-	r := run{c, c.command("exec bash repo/.ci/release"), &bytes.Buffer{}}
-	r.cmd.Env = append(r.cmd.Env, variables...)
-	r.cmd.Stdout, r.cmd.Stderr = r.output, r.output
-	if err := r.cmd.Start(); err != nil {
-		c.t.Fatal(err)
-	}
-	return r
-}
-
-// expect waits for the end, and checks the exit status, the targets that ran, and patterns for lines of the summary.
-func (r run) expect(status int, ran string, lines ...string) {
-	r.t.Helper()
-	_ = r.cmd.Wait() // the status is checked below
-	gotRan := strings.Join(slices.Sorted(strings.FieldsSeq(read(r.t, r.dir, "ran"))), " ")
-	if got := r.cmd.ProcessState.ExitCode(); got != status || gotRan != ran {
-		r.t.Fatalf("ran %q and exited with %d, want %q and %d:\n%s", gotRan, got, ran, status, r.output)
-	}
-	_, summary, _ := strings.Cut(r.output.String(), "== summary")
-	for _, line := range lines {
-		if !regexp.MustCompile("(?m)^" + line).MatchString(summary) {
-			r.t.Errorf("the summary lacks %q:\n%s", line, r.output)
-		}
-	}
-}
-
 func TestGoesOnAfterAFailureAndResumes(t *testing.T) {
 	t.Parallel()
 	c := newCheckout(t)
+	commit := c.commit()
 	c.write("a.sh", "exit 1")
 	c.write("c.sh", "echo result: 7 seeds")
-	c.start().expect(1, "a b c d", "a +FAILED", `b +passed in \d+ s$`, " +7 seeds", "1 of 4 targets have not passed")
-	c.start().expect(1, "a", "a +FAILED", "b +passed .* earlier run")
+	c.start("release").expect(1, "a b c d", "a +FAILED", `b +passed in \d+ s at `+commit+"$", " +7 seeds",
+		"1 of 4 targets have not passed", " +make check-release TARGETS='a'$")
+	c.start("release").expect(1, "a", "a +FAILED", "b +passed")
 	c.write("a.sh", "true")
-	c.start().expect(0, "a", " +7 seeds", "All 4 targets have passed")
-	c.start().expect(0, "", "All 4 targets have passed")
+	c.start("release").expect(0, "a", " +7 seeds", "All 4 targets have passed")
+	c.start("release").expect(0, "", "All 4 targets have passed: 4 at this commit")
 }
 
-func TestPassHoldsForOneTreeAndOneEngine(t *testing.T) {
+func TestNamedTargetsRepeatAfterAFix(t *testing.T) {
 	t.Parallel()
 	c := newCheckout(t)
-	c.start().expect(0, "a b c d")
-	c.write("repo/untracked", "new")
-	c.start().expect(0, "a b c d")
-	c.write("repo/Makefile", stubMakefile+"# edited\n")
-	c.start().expect(0, "a b c d")
-	c.shell("cd repo && git add --all && git -c user.name=test -c user.email=test@localhost commit -qm files")
-	c.start().expect(0, "")
+	first := c.commit()
+	c.write("a.sh", "exit 1")
+	c.start("release a b").expect(1, "a b", "c +NOT RUN")
+	c.start("release").expect(1, "a c d")
 
-	engine := "SKEP_ENGINE=" + c.dir
-	c.program("dockerd", "echo 28")
-	c.start(engine).expect(0, "a b c d")
-	c.program("dockerd", "echo 29")
-	c.start(engine).expect(0, "a b c d")
-	c.start().expect(0, "")
+	c.write("a.sh", "true")
+	fix := c.commit()
+	c.start("release b").expect(1, "b", "a +FAILED at "+first)
+	c.start("release a").expect(0, "a", "a +passed .* at "+fix+"$", "c +passed .* at "+first+`, an earlier commit \(1 since\)`,
+		"All 4 targets have passed: 2 at this commit, and 2 at an earlier one")
+
+	// A failure cancels the earlier pass.
+	c.write("c.sh", "exit 1")
+	c.start("release c").expect(1, "c", "c +FAILED at "+fix)
+	c.start("release a").expect(1, "a", "c +FAILED")
+	c.start("release a x").expect(2, "", ".* has no target 'x'; choose from: a b c d")
 }
 
-func TestChangeDuringTheRunOutdatesIt(t *testing.T) {
+func TestPassHoldsForOneHistoryAndOneEngine(t *testing.T) {
+	t.Parallel()
+	c := newCheckout(t)
+	c.start("release").expect(0, "a b c d")
+	c.write("repo/untracked", "new")
+	c.start("release").expect(2, "", "the checkout has uncommitted changes")
+	c.commit()
+	c.start("release").expect(0, "a b c d")
+
+	engine := "SKEP_ENGINE=" + c.dir
+	c.start("release", engine).expect(2, "", "SKEP_ENGINE must name")
+	c.program("dockerd", "echo 28")
+	c.start("release", engine).expect(0, "a b c d")
+	c.program("dockerd", "echo 29")
+	c.start("release a", engine).expect(1, "a", "b +NOT RUN", " +make check-release TARGETS='b c d' SKEP_ENGINE='/")
+	c.start("release").expect(0, "")
+
+	c.shell("git -C repo checkout -q HEAD~")
+	c.start("release a").expect(1, "a", "b +NOT RUN")
+}
+
+func TestChangeDuringATargetOutdatesIt(t *testing.T) {
 	t.Parallel()
 	c := newCheckout(t)
 	c.write("d.sh", "echo >generated")
-	c.start().expect(1, "a b c d", "a +OUTDATED", "d +OUTDATED", "4 of 4 targets")
+	c.start("release").expect(1, "a b c d", "a +passed", "d +OUTDATED", "1 of 4 targets")
 	c.write("d.sh", "true")
 	c.shell("rm repo/generated")
-	c.start().expect(0, "d")
+	c.start("release").expect(0, "d")
+}
+
+// testhost.Lacks fails a test if CI is set, and TestSkipsNameTheirTarget allows no other skip for a missing tool.
+func TestMissingToolIsNoPass(t *testing.T) {
+	t.Parallel()
+	c := newCheckout(t)
+	c.write("a.sh", `[ -z "$CI" ]`)
+	c.start("release a").expect(1, "a", "a +FAILED")
 }
 
 func TestVariablesCannotShortenATarget(t *testing.T) {
 	t.Parallel()
 	c := newCheckout(t)
 	c.write("a.sh", `[ -z "$CHAOS_ROUNDS" ]`)
-	c.start("CHAOS_ROUNDS=1", "MAKEFLAGS=n").expect(0, "a b c d")
+	c.start("release", "CHAOS_ROUNDS=1", "MAKEFLAGS=n").expect(0, "a b c d")
 }
 
 func TestLanesOverlapAndStagesDoNot(t *testing.T) {
@@ -181,7 +96,7 @@ func TestLanesOverlapAndStagesDoNot(t *testing.T) {
 	c.write("b.sh", "echo >../meeting")
 	c.write("c.sh", `cat ../meeting && grep -x 19 ../priority && echo >../done`)
 	c.write("d.sh", "[ -e ../done ]")
-	c.start().expect(0, "a b c d")
+	c.start("release").expect(0, "a b c d")
 }
 
 func TestInterruptionEndsAStoppedTargetAndKeepsThePasses(t *testing.T) {
@@ -189,7 +104,7 @@ func TestInterruptionEndsAStoppedTargetAndKeepsThePasses(t *testing.T) {
 	c := newCheckout(t)
 	c.shell("mkfifo alive")
 	c.write("d.sh", "exec 3>../alive; sleep 3600 & kill -STOP $!; echo >&3; wait")
-	r := c.start()
+	r := c.start("release")
 	alive, err := os.Open(filepath.Join(c.dir, "alive"))
 	if err != nil {
 		t.Fatal(err)
@@ -206,5 +121,5 @@ func TestInterruptionEndsAStoppedTargetAndKeepsThePasses(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.write("d.sh", "true")
-	c.start().expect(0, "d")
+	c.start("release").expect(0, "d")
 }

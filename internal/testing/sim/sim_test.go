@@ -13,7 +13,7 @@ import (
 )
 
 var (
-	seeds = flag.Uint64("seeds", defaultSeeds, "run `N` seeds")
+	seeds = flag.Uint64("seeds", 5, "run `N` seeds")
 	first = flag.Uint64("first", 1, "begin with this `SEED`")
 	steps = flag.Int("steps", 500, "simulate `N` events per seed")
 	seed  = flag.Uint64("seed", 0, "run this `SEED` alone")

@@ -1,8 +1,10 @@
 package testhost
 
 import (
+	"cmp"
 	"fmt"
 	"os"
+	"strconv"
 	"testing"
 
 	"golang.org/x/sys/unix"
@@ -35,6 +37,16 @@ func Port(t testing.TB) int {
 func Addr(t testing.TB) string {
 	t.Helper()
 	return fmt.Sprintf("127.0.0.1:%d", Port(t))
+}
+
+// Seed returns SKEP_SEED, or 1 if that is not set. Only "make soak" draws new seeds.
+func Seed(t testing.TB) uint64 {
+	t.Helper()
+	seed, err := strconv.ParseUint(cmp.Or(os.Getenv("SKEP_SEED"), "1"), 10, 64)
+	if err != nil {
+		t.Fatalf("SKEP_SEED must be a number: %v", err)
+	}
+	return seed
 }
 
 // Lacks ends a test that needs something this machine does not provide, such as root. It skips the

@@ -3,11 +3,14 @@ package contract
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"errors"
 	"io"
 	"math/rand/v2"
+	"os"
 	"os/exec"
 	"reflect"
+	"strconv"
 	"testing"
 
 	gogo "github.com/gogo/protobuf/proto"
@@ -91,7 +94,10 @@ func TestGeneratedCodeRoundTripsSwarmKitMessages(t *testing.T) {
 func generator(t *testing.T) (*Random, []protoreflect.MessageDescriptor) {
 	t.Helper()
 	ours, theirs := descriptors(t)
-	seed := rand.Uint64()
+	seed, err := strconv.ParseUint(cmp.Or(os.Getenv("SKEP_SEED"), "1"), 10, 64)
+	if err != nil {
+		t.Fatalf("SKEP_SEED must be a number: %v", err)
+	}
 	t.Logf("seed %d", seed)
 	raft := imported(t, theirs, "raftpb")
 	always := AlwaysWritten(append(theirs, raft)...)

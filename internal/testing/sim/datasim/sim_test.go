@@ -6,7 +6,7 @@ import (
 )
 
 var (
-	seeds = flag.Uint64("seeds", 40, "run `N` seeds")
+	seeds = flag.Uint64("seeds", 10, "run `N` seeds")
 	first = flag.Uint64("first", 1, "begin with this `SEED`")
 	steps = flag.Int("steps", 150, "simulate `N` events per seed")
 )

@@ -8,7 +8,7 @@ import (
 )
 
 var (
-	seeds = flag.Uint64("seeds", 100, "run `N` seeds")
+	seeds = flag.Uint64("seeds", 20, "run `N` seeds")
 	first = flag.Uint64("first", 1, "begin with this `SEED`")
 )
 

@@ -26,7 +26,7 @@ import (
 )
 
 var (
-	seeds = flag.Uint64("seeds", 40, "run `N` seeds")
+	seeds = flag.Uint64("seeds", 10, "run `N` seeds")
 	first = flag.Uint64("first", 0, "begin with this `SEED`")
 )
 

@@ -1,0 +1,206 @@
+# The test suites that .ci/run, .ci/release-plan and .ci/soak-plan name. `make suites` lists them.
+# internal/testing/releasecheck fails if a test belongs to none of those. TESTFLAGS adds flags to `go test`.
+
+# .ci/install puts the programs that Debian lacks here.
+export PATH := $(PATH):$(SKEP_CACHE)/tools
+
+# Random tests begin with this seed. Only `make soak` draws another one.
+SEED := 1
+export RAPID_SEED ?= $(SEED)
+
+# The linter runs vet. Collecting garbage less often saves about a fifth of the CPU time.
+UNIT_TEST := GOGC=400 $(GO) test -vet=off
+# Go's test cache does not notice a change to the programs that a test starts.
+PROGRAM_TEST := SKEP_BIN=$${SKEP_BIN:-$(BIN)} $(GO) test -vet=off -count=1
+ENGINE_TEST := cd test/engines && $(PROGRAM_TEST) -tags=slow -timeout=120m
+
+# The releases that this tree must stay compatible with. internal/testing/upgrade names them too.
+RELEASES := 4cbf4b0 e845c70 810a147 9888c0d3 b2929b82
+LATEST := $(lastword $(RELEASES))
+RELEASE_APIS := $(RELEASES:%=$(SKEP_CACHE)/release-%/api)
+
+.PHONY: releases
+releases: $(RELEASE_APIS)
+$(SKEP_CACHE)/release-%/api:
+	GO=$(GO) tools/build-release $* $(@D)
+
+## Without Docker
+
+GENERATED := api internal/state/snappb docs/reference/swarmctl.md docs/reference/swarmd.md
+
+.PHONY: check-generated
+check-generated: generate ## The generated files are committed.
+	@if [[ -n $$(git status --porcelain -- $(GENERATED)) ]]; then \
+		git status --short -- $(GENERATED); \
+		echo "generated files are out of date: run make generate and commit the result" >&2; \
+		exit 1; \
+	fi
+
+.PHONY: check-workflows
+check-workflows: ## The GitHub workflows pass actionlint.
+	actionlint
+
+.PHONY: cross
+cross: ## The programs compile for arm64 and macOS.
+	GOOS=linux GOARCH=arm64 $(GO) build ./cmd/swarmd ./cmd/swarmctl
+	GOOS=darwin GOARCH=amd64 $(GO) build -o /dev/null ./cmd/swarmctl
+
+.PHONY: apidiff
+apidiff: releases ## The exported Go API is compatible with every release.
+	for api in $(RELEASE_APIS); do \
+		changes=$$($(GO) tool -modfile=tools/apidiff/go.mod apidiff -m -incompatible $$api skep); \
+		if [[ -n $$changes ]]; then echo "$$api: $$changes"; exit 1; fi; \
+	done
+
+UPGRADE_TEST := $(PROGRAM_TEST) -tags=upgrade -timeout=30m ./internal/testing/upgrade
+
+.PHONY: test-upgrade test-upgrade-latest test-upgrade-older
+test-upgrade: apidiff test-upgrade-latest test-upgrade-older
+test-upgrade-latest: commands $(lastword $(RELEASE_APIS)) ## Upgrade a running swarm from the latest release, and go back.
+	$(UPGRADE_TEST) -run=/$(LATEST) $(TESTFLAGS)
+test-upgrade-older: commands releases ## The same from each earlier release.
+	$(UPGRADE_TEST) -skip=/$(LATEST) $(TESTFLAGS)
+
+.PHONY: test-processes rollout test-memory
+test-processes: ## Scripts with real swarmd processes.
+	$(PROGRAM_TEST) -tags=slow -timeout=30m -run=TestSlowScripts ./cmd/swarmd $(TESTFLAGS)
+rollout: ## A rolling update drops no request while leaders are killed.
+	$(PROGRAM_TEST) -tags=slow -run=TestRollouts ./cmd/swarmd $(TESTFLAGS)
+test-memory: programs ## 100,000 pending replicas fit in a cgroup of 256 MB.
+	SKEP_MEMORY_SWARMD=$(BIN)/swarmd $(PROGRAM_TEST) -v -run=TestManagerFitsInCgroup ./cmd/swarmd $(TESTFLAGS)
+
+.PHONY: test-install
+test-install: dist-host ## The package, the archive and `make install` each run a service.
+	packaging/test
+
+.PHONY: test-alerts
+test-alerts: ## The Prometheus alert rules.
+	promtool check rules packaging/prometheus/alerts.yml
+	promtool test rules packaging/prometheus/alerts_test.yml
+
+.PHONY: interop
+interop: commands ## Compatibility with the SwarmKit module, its client and its agent.
+	$(GO) build -o $(BIN)/ ./internal/testing/recode
+	cd test/interop && SKEP_SEED=$(SEED) $(PROGRAM_TEST) ./... $(TESTFLAGS)
+
+.PHONY: test-browser
+test-browser: build ## The dashboard in headless Chromium (SCREENSHOTS=DIR keeps pictures).
+	cd test/browser && $(PROGRAM_TEST) . $(TESTFLAGS)
+
+CHAOS_TEST = cd test/chaos && SKEP_SEED=$(SEED) CHAOS_ROUNDS=$${CHAOS_ROUNDS:-$(1)} $(PROGRAM_TEST) -v -failfast .
+
+.PHONY: chaos-short
+chaos-short: commands ## Kill, freeze and partition leaders, three times each.
+	$(call CHAOS_TEST,3) -short -timeout=15m $(TESTFLAGS)
+
+SIM_TEST := $(UNIT_TEST) -count=1 -timeout=0 ./internal/testing/sim/...
+
+.PHONY: sim-fixed
+sim-fixed: ## The first 100 seeds of each simulator.
+	$(SIM_TEST) -run='^TestSeeds(With.*)?$$|^TestDeathBeforeEveryTransaction$$' $(TESTFLAGS) -seeds=100
+
+# The race detector finds nothing in a package whose code and tests start no goroutine and share no state.
+CONCURRENT = $(shell grep -lE '^\s*go |\.Go\b|"sync(/atomic)?"' $$($(GO) list -find -f '{{.Dir}}/*.go' ./...) | \
+	grep -v '\.pb\.go$$' | xargs dirname | sort -u | sed 's|^$(CURDIR)|.|')
+RACE_CORE := ./raft ./raft/transport ./store ./loop ./rpc ./agent ./manager ./node ./internal/tunnel% ./internal/stack/leader%
+# These tests run in fake time, so other work on the machine cannot affect them.
+FAKE_TIME := ./internal/testing/testcluster ./internal/testing/sim
+# In Go 1.26 all timers of a synctest bubble share one context of the race detector, which crashes when two threads
+# run due timers at once. The detector compares the order of accesses, so it also finds races on one processor.
+RACE_TEST := CGO_ENABLED=1 $(GO) test -vet=off -count=1 -race -cpu=1 -tags=slow -skip=TestRollouts -timeout=60m
+
+.PHONY: race-core
+race-core: ## The race detector on raft, the store, the loops and the servers.
+	$(RACE_TEST) $(filter $(RACE_CORE),$(CONCURRENT)) $(TESTFLAGS)
+
+## With Docker Engines (as root; SKEP_ENGINE=DIR selects another engine)
+
+# One script for each main feature.
+MAIN_FEATURES := ^TestDifferential|^TestTakeoverOneMachine$$|^TestBackups$$/^node_lost$$|^TestUpgrade$$/$(LATEST)/^data$$
+MAIN_FEATURES := $(MAIN_FEATURES)|^TestScripts$$/^(ci-job|local_data|network|schedule)$$
+MAIN_FEATURES := $(MAIN_FEATURES)|^TestPaired$$/^(compose|exec|firewall|health|move|roles|ship|stack|traffic)$$
+# test-engines-other runs every test that these patterns do not give to another target.
+OWN_TARGETS := ^Test(Scripts|Paired|Takeover|Backups|SlowBackups|SlowNetwork|MoveFaults|Soak)|Numbers$$
+
+.PHONY: test-engines test-engines-main test-engines-workers test-engines-paired test-engines-other
+test-engines: build releases ## All but the slow tests (TESTFLAGS='-run TestPaired/sites' selects one).
+	cd test/engines && $(PROGRAM_TEST) -parallel=4 -timeout=60m -skip="$${SKIP_ENGINE_TESTS:-}" ./... $(TESTFLAGS)
+test-engines-main: build releases ## One script for each main feature.
+	$(ENGINE_TEST) -parallel=4 -run='$(MAIN_FEATURES)' . $(TESTFLAGS)
+test-engines-workers: build ## Engines that join as workers, without a swarmd.
+	$(ENGINE_TEST) -parallel=3 -run='^TestScripts' . $(TESTFLAGS)
+test-engines-paired: build ## Engines with a swarmd on their host.
+	$(ENGINE_TEST) -parallel=3 -run='^TestPaired' . $(TESTFLAGS)
+test-engines-other: build releases ## Comparisons with Docker and Compose, and upgrades with data.
+	$(ENGINE_TEST) -parallel=2 -skip='$(OWN_TARGETS)' . $(TESTFLAGS)
+
+.PHONY: test-engines-network test-engines-moves test-engines-backups test-engines-takeover
+test-engines-network: build ## Faults of the network between nodes.
+	$(ENGINE_TEST) -parallel=2 -run='^TestSlowNetwork' . $(TESTFLAGS)
+test-engines-moves: build ## Five faults during the move of a volume.
+	$(ENGINE_TEST) -parallel=2 -run='^TestMoveFaults' . $(TESTFLAGS)
+test-engines-backups: build releases ## Backups, disasters and restores.
+	$(BUILD) -tags=shortstall -o $(BIN)/shortstall/bin/ ./cmd/swarmd
+	GO=$(GO) tools/build-restic $(BIN)/shortstall/libexec/skep
+	$(ENGINE_TEST) -parallel=2 -run='^Test(Slow)?Backups' . $(TESTFLAGS)
+test-engines-takeover: build ## Every takeover, with one version of the engine.
+	$(ENGINE_TEST) -parallel=2 -run='^TestTakeover' . $(TESTFLAGS)
+
+LIFE_TEST = export LIFE_SEED=$${LIFE_SEED:-$(SEED)} LIFE_ROUNDS=$${LIFE_ROUNDS:-$(1)}; $(ENGINE_TEST) -v -timeout=0 ./life
+
+.PHONY: test-life-short
+test-life-short: build ## 20 rounds that mix operations and faults on three managers.
+	$(call LIFE_TEST,20) $(TESTFLAGS)
+
+.PHONY: test-docker
+test-docker: ## The docker executor of swarmd.
+	agent/exec/docker/testdata/engine $(GO) test -count=1 ./agent/exec/docker $(TESTFLAGS)
+
+## Long searches, for `make soak`
+
+.PHONY: sim sim-new test-seeds
+sim: ## The simulators on SEEDS seeds (default 10000), beginning with FIRST.
+	$(SIM_TEST) -first=$${FIRST:-1} -seeds=$${SEEDS:-10000}
+sim-new: ## The simulators on new seeds, for SIM_SECONDS (default 600).
+	GO=$(GO) tools/new-seeds $${SIM_SECONDS:-600}
+test-seeds: ## Random edits of stacks, with SKEP_SEEDS (default 4) times as many seeds.
+	SKEP_SEEDS=$${SKEP_SEEDS:-4} $(UNIT_TEST) -count=1 -timeout=60m -run='OfRandomEdits$$|^TestPlanPredictsTheTasks' ./cli $(TESTFLAGS)
+
+SEEDED = $(shell git grep -lE 'testcluster\.Seeds\(|pgregory\.net/rapid' -- '*_test.go' | xargs dirname | sort -u | sed 's|^|./|')
+
+.PHONY: test-random
+test-random: ## The cluster and property tests with the seed SEED.
+	SKEP_SEED=$(SEED) $(UNIT_TEST) -count=1 -timeout=60m $(SEEDED) $(TESTFLAGS)
+
+.PHONY: race race-rest race-fake-time race-real-time
+race: race-real-time race-fake-time
+race-fake-time: ## The race detector on the cluster tests and the simulator.
+	$(RACE_TEST) $(FAKE_TIME) $(TESTFLAGS)
+race-rest: ## The race detector on all other concurrent packages.
+	$(RACE_TEST) $(filter-out $(RACE_CORE) $(FAKE_TIME),$(CONCURRENT)) $(TESTFLAGS)
+race-real-time:
+	$(RACE_TEST) $(or $(RACE_PACKAGES:%=./%),$(filter-out $(FAKE_TIME),$(CONCURRENT))) $(TESTFLAGS)
+
+.PHONY: chaos test-life
+chaos: commands ## chaos-short with CHAOS_ROUNDS (default 50) rounds of each fault.
+	$(call CHAOS_TEST,50) -timeout=0 $(TESTFLAGS)
+test-life: build ## test-life-short with LIFE_ROUNDS (default 100) rounds.
+	$(call LIFE_TEST,100) $(TESTFLAGS)
+
+.PHONY: test-engines-long test-engines-variants test-engines-slow
+test-engines-long: build ## Half an hour without a false alarm, and the real limit of a hung backup.
+	$(ENGINE_TEST) -parallel=4 -run='^TestSoakWaits' . $(TESTFLAGS)
+test-engines-variants: build ## The other faults of moves, types of storage and rounds, and a full subnet.
+	$(ENGINE_TEST) -parallel=2 -run='^TestSoak' -skip='^TestSoakWaits' . $(TESTFLAGS)
+test-engines-slow: test-engines-network test-engines-moves test-engines-backups test-engines-long test-engines-variants
+
+.PHONY: other-engines test-docker-api-versions test-takeover
+other-engines:
+	for v in 26 28; do tools/get-engine $$v $(SKEP_CACHE)/engine$$v; done
+test-docker-api-versions: build other-engines ## The Docker API, compared with engines 26 and 28.
+	for v in 26 28; do \
+		(export SKEP_ENGINE=$(SKEP_CACHE)/engine$$v/bin; $(ENGINE_TEST) -run='TestDifferential|TestScripts/docker-api' . $(TESTFLAGS)); \
+	done
+test-takeover: export SKEP_ENGINES = $(if $(SKEP_ENGINE),,$(SKEP_CACHE)/engine26/bin:$(SKEP_CACHE)/engine28/bin)
+test-takeover: build $(if $(SKEP_ENGINE),,other-engines) ## Every takeover, mixing in engines 26 and 28 unless SKEP_ENGINE is set.
+	$(ENGINE_TEST) -v -parallel=2 -run='^TestTakeover' . $(TESTFLAGS)
