@@ -11,16 +11,16 @@ import (
 )
 
 const (
-	faultPage   = "docs/reference/faults.md"
-	testingPage = "docs/reference/testing.md"
-	lastFault   = 50
+	faultPage     = "docs/reference/faults.md"
+	faultTestPage = "docs/reference/fault-tests.md"
+	lastFault     = 50
 )
 
-// Faults checks that the testing page lists existing tests for every fault on the fault page, and that
+// Faults checks that the page of fault tests lists existing tests for every fault on the fault page, and that
 // every fault mentioned in a test's comment is described there.
 func Faults(t *Tree) []Violation {
 	rows, out := t.faultRows(faultPage, "number", "fault", "behavior")
-	testRows, invalid := t.faultRows(testingPage, "number", "tests")
+	testRows, invalid := t.faultRows(faultTestPage, "number", "tests")
 	out = append(out, invalid...)
 	tests, tested := t.tests(), map[int]bool{}
 	for _, row := range testRows {
@@ -38,7 +38,7 @@ func Faults(t *Tree) []Violation {
 	}
 	for _, row := range rows {
 		if !tested[row.fault] {
-			out = append(out, Violation{row.where, fmt.Sprintf("fault %d has no test in %s", row.fault, testingPage),
+			out = append(out, Violation{row.where, fmt.Sprintf("fault %d has no test in %s", row.fault, faultTestPage),
 				"list its tests there as `package` `TestName`"})
 		}
 	}
@@ -48,7 +48,7 @@ func Faults(t *Tree) []Violation {
 				for _, fault := range faultsIn(fn.Doc.Text()) {
 					if !hasFault(rows, fault) {
 						out = append(out, Violation{t.at(fn), fmt.Sprintf("%s is about fault %d, which %s does not have", fn.Name.Name, fault, faultPage),
-							"describe the fault there, and list this test in " + testingPage})
+							"describe the fault there, and list this test in " + faultTestPage})
 					}
 				}
 			}

@@ -53,7 +53,7 @@ func (b Violation) String() string { return b.Where + ": " + b.What + "\n\t" + b
 // testdata. In nested modules it parses only tests.
 func Load(fsys fs.FS) (*Tree, error) {
 	t := &Tree{Fset: token.NewFileSet(), Pages: map[string]string{}}
-	for _, name := range []string{faultPage, testingPage} {
+	for _, name := range []string{faultPage, faultTestPage} {
 		if page, err := fs.ReadFile(fsys, name); err == nil {
 			t.Pages[name] = string(page)
 		}
