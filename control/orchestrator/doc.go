@@ -21,8 +21,8 @@
 //     capacity drops below its reservations loses as few tasks as possible.
 //   - Tasks of a removed service get desired state REMOVE.
 //   - A job completes once per slot, numbered from 0, or once per node. Each run is an iteration, and
-//     tasks of earlier iterations are removed, except those that record the last success of a stack's job.
-//     A run that a rollback has overtaken starts no further task (job_rollback.go).
+//     tasks of earlier iterations are removed, except those of the last success of a stack's job. The runs of such
+//     a job are recorded (job_record.go), and an abandoned run starts no task (job_rollback.go).
 //
 // reading.go finds the running task of a slot, its replacement and why it must leave, for every reader.
 // The rule table in slotstate.go gives each slot a named state, and slot.go acts on that state. overlap.go
@@ -70,6 +70,7 @@
 //
 // The orchestrator reads services, tasks, nodes and volumes. It creates tasks, raises their
 // desired_state and annotates them. It writes a service's update_status and, on rollback, its specs.
+// For a stack's job, it also writes the record of its runs and, after an abandoned run, its job_status.
 //
 // All timestamps come from stored objects, so a new leader resumes where the old one stopped, even
 // if its clock is behind (see clock.go). Slot counts and update progress are cached so that a task

@@ -36,26 +36,24 @@ func (p *planner) job(svc *api.Service, k key) {
 	default:
 		p.reconcileJobSlot(svc, r, k)
 		p.startFreeSlots(svc, r)
+		if len(r.active) == 0 {
+			p.recordRun(svc, k)
+		}
 	}
 }
 
-// beginRun rebuilds the jobRun from the job's tasks and removes the tasks of earlier iterations.
-// Completed tasks of this iteration and of a stack job's last successful one stay, because they are the only
-// record of completion. So do the failed tasks of a later run that was given up, for their errors and logs.
+// beginRun rebuilds the jobRun from the job's tasks. It removes the tasks of other iterations; see outlivesRun for
+// the exceptions.
 func (p *planner) beginRun(svc *api.Service, k key) {
 	delete(p.runs, k.id)
-	if p.windDownRun(svc, k) {
+	record := completion.Of(p.s, svc)
+	if p.windDownRun(svc, record, k) {
 		return
 	}
 	r := &jobRun{iteration: iterationOf(svc), active: map[slotID]bool{}}
 	slots := map[slotID]bool{}
-	kept := map[*api.Task]bool{}
-	for _, t := range completion.Last(svc.GetSpec(), p.s.TasksOf(k.id)) {
-		kept[t] = true
-	}
 	for _, t := range slices.Collect(p.s.TasksOf(k.id)) {
-		failedSince := t.GetJobIteration().GetIndex() > r.iteration && model.EndedByItself(t) && !completed(t)
-		keep := kept[t] || failedSince
+		keep := outlivesRun(record, t)
 		switch {
 		case t.GetJobIteration().GetIndex() == r.iteration:
 			slots[p.view.slotOf(t)] = true
@@ -82,6 +80,7 @@ func (p *planner) beginRun(svc *api.Service, k key) {
 		p.reconcileJobSlot(svc, r, key{aspect: aspectSlot, id: k.id, slot: at})
 	}
 	p.startFreeSlots(svc, r)
+	p.recordRun(svc, k)
 }
 
 // reconcileJobSlot reconciles one slot of a job.

@@ -1,27 +1,19 @@
 package orchestrator
 
 import (
-	"slices"
-
 	"skep/api"
 	"skep/internal/jobs/completion"
 	"skep/model"
 )
 
-// windDownRun handles the run of a job that a stack rollback has given the spec of its last successful run. Its tasks
-// may finish, but a further one would repeat that migration. If the run needs one, the job returns to the successful
-// run instead. windDownRun returns false for any other run.
-func (p *planner) windDownRun(svc *api.Service, k key) bool {
-	if !completion.RolledBack(svc, p.s.TasksOf(k.id)) {
+// windDownRun handles a run that a stack rollback has abandoned. Its tasks may finish, but a further one would repeat
+// the migration of the last successful run. If the run needs one, the job returns to the successful run instead.
+// windDownRun returns false if the run is not abandoned, has ended, or has no run left to return to.
+func (p *planner) windDownRun(svc *api.Service, record completion.Record, k key) bool {
+	if !record.Abandoned() || record.LastSuccess() == nil {
 		return false
 	}
-	earlier, found := completion.FindEarlier(svc, svc.GetSpec(), p.s.TasksOf(k.id))
-	if !found {
-		return false
-	}
-	tasks := slices.DeleteFunc(slices.SortedFunc(p.s.TasksOf(k.id), model.ByCreation), func(t *api.Task) bool {
-		return t.GetJobIteration().GetIndex() != iterationOf(svc)
-	})
+	tasks := p.currentRunTasks(svc)
 	if !p.runUnfinished(svc, tasks) {
 		return false
 	}
@@ -37,8 +29,9 @@ func (p *planner) windDownRun(svc *api.Service, k key) bool {
 		}
 	}
 	if !working {
-		p.returnToRun(svc, earlier, tasks)
+		p.returnToLastSuccess(svc, record, tasks)
 	}
+	record.Plan(p.s, p.out)
 	return true
 }
 
@@ -55,30 +48,15 @@ func (p *planner) letFinish(t *api.Task) bool {
 	return true
 }
 
-// returnToRun makes an earlier run the present one. It removes the completed tasks of the abandoned run, which could
-// pass for a successful one. beginRun deals with the others.
-func (p *planner) returnToRun(svc *api.Service, iteration uint64, abandoned []*api.Task) {
+// returnToLastSuccess makes the last successful run the current one. It removes the completed tasks of the abandoned
+// run, which could pass for a successful one. beginRun deals with the others.
+func (p *planner) returnToLastSuccess(svc *api.Service, record completion.Record, abandoned []*api.Task) {
 	svc = model.Shallow(svc)
-	svc.JobStatus = &api.JobStatus{JobIteration: &api.Version{Index: iteration}, LastExecution: svc.GetJobStatus().GetLastExecution()}
+	svc.JobStatus = record.Return(svc)
 	p.out.Update(svc)
 	for _, t := range abandoned {
 		if completed(t) && !p.out.Full() {
 			p.setDesired(t, api.TaskState_REMOVE)
 		}
 	}
-}
-
-// runUnfinished reports whether the run that has these tasks, oldest first, still has or needs one.
-func (p *planner) runUnfinished(svc *api.Service, tasks []*api.Task) bool {
-	slots := map[slotID][]*api.Task{}
-	for _, t := range tasks {
-		at := p.view.slotOf(t)
-		slots[at] = append(slots[at], t)
-	}
-	for _, slot := range slots {
-		if !didWork(svc, slot) && slotUnfinished(svc, slot) {
-			return true
-		}
-	}
-	return uint64(len(slots)) < svc.GetSpec().GetReplicatedJob().GetTotalCompletions()
 }

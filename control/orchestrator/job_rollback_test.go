@@ -83,7 +83,7 @@ func TestRolledBackJobStartsNoTask(t *testing.T) {
 			if got := svc.GetJobStatus().GetJobIteration().GetIndex(); got != test.wantIteration || len(unended(c)) > 0 {
 				t.Errorf("the job is in iteration %d, want %d and no task to run:\n%s", got, test.wantIteration, c.Text())
 			}
-			_, oldRunCounts := completion.Find(svc.Spec, slices.Values(c.Tasks()))
+			oldRunCounts := completion.Of(c.Store.Read(), svc).SucceededWith(svc.Spec)
 			if test.wantIteration == 0 && !oldRunCounts {
 				t.Errorf("the first run is no longer the last successful one:\n%s", c.Text())
 			}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"skep/api"
+	"skep/internal/jobs/completion"
 	"skep/internal/state"
 	"skep/internal/volumes/claims"
 	"skep/internal/workload/fit"
@@ -115,6 +116,9 @@ func (o *orchestrator) changedKeys(c store.Change, dirty func(key)) {
 		cur, _ := c.New.(*api.Resource)
 		if j := state.JobScheduleOf(cur); j != nil {
 			dirty(key{aspect: aspectSize, id: j.ServiceId})
+		}
+		if id, ok := completion.AbandonedJob(cur); ok {
+			dirty(key{aspect: aspectSize, id: id})
 		}
 		if _, ok := state.VolumeClaimOf(cur); ok { // see dataProblem
 			for _, id := range slices.Sorted(maps.Keys(o.rollouts)) {
@@ -237,6 +241,7 @@ func (o *orchestrator) allKeys(s *store.Snapshot, dirty func(key)) {
 			dirty(key{aspect: aspectSize, id: service}) // remove its leftover tasks
 		}
 	}
+	recordKeys(s, dirty)
 	for n := range s.Nodes.All() {
 		if len(o.excess(s, n)) > 0 {
 			dirty(key{aspect: aspectNode, id: n.GetId()})
@@ -320,6 +325,9 @@ func (o *orchestrator) plan(env *loop.Env, s *store.Snapshot, keys []key, out *l
 		if k.aspect == aspectRelease {
 			p.release(svc, k)
 			continue
+		}
+		if k.aspect == aspectSize {
+			p.dropUnusedRecord(svc, k)
 		}
 		switch mode := svc.GetSpec().GetMode().(type) {
 		case nil:

@@ -260,6 +260,10 @@ func workloads() []Feature {
 		Kinds: []string{state.StackHistoryKind, state.StackContentKind},
 		Trial: AllowedInTrial, Revert: IgnoredByDocker, Older: SafeWithOlder,
 	}, {
+		Name: "the runs of a stack's job", Plural: true, // a record that another leader has left stale is derived again
+		Kinds: []string{state.StackJobKind},
+		Trial: AllowedInTrial, Revert: IgnoredByDocker, Older: SafeWithOlder,
+	}, {
 		Name: "the records of deploys", Plural: true,
 		RPCs: []RPC{
 			{skep.Deploys_ListDeploys_FullMethodName, Leader, access.Deployers, Routine},

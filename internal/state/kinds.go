@@ -24,6 +24,7 @@ const (
 	VolumeMoveKind     = "skep.volume-move"
 	StackHistoryKind   = "skep.stack-history"
 	StackContentKind   = "skep.stack-content"
+	StackJobKind       = "skep.stack-job"
 	RegistryLoginKind  = "skep.registry-login"
 	ReceiverKind       = "skep.receiver"
 	DrainSilenceKind   = "skep.drain-silence"
@@ -84,6 +85,7 @@ func Kinds() []Kind {
 		{Name: TakeoverKind},
 		{Name: StackHistoryKind, Description: "The revisions of a stack."},
 		{Name: StackContentKind, Description: "A piece of the content of a stack's revision."},
+		{Name: StackJobKind, Description: "The runs of a stack's job."},
 		{Name: DeployKind, Description: "The running and the latest deploys of stacks."},
 		{Name: DeployFilesKind, Description: "A piece of the stack that a running deploy writes.", Confidential: true},
 		{Name: DeployReturnKind, Description: "The spec to which an undo returns a service.", Confidential: true},

@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"google.golang.org/protobuf/proto"
-	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"skep/api"
 	"skep/internal/docker/logins"
@@ -48,17 +47,8 @@ func (s *Server) UpdateService(ctx context.Context, r *api.UpdateServiceRequest)
 		if err := s.checkImage(tx.Snapshot, v.GetSpec()); err != nil {
 			return nil, err
 		}
-		rollsBack := r.GetRollback() != api.UpdateServiceRequest_NONE && !state.Scheduled(v.GetSpec())
-		rerun := rollsBack || model.RunsAgain(old.GetSpec(), v.GetSpec())
-		if done, found := completion.Find(v.GetSpec(), tx.TasksOf(v.GetId())); found && completion.Reuses(ctx) {
-			v.JobStatus = &api.JobStatus{JobIteration: &api.Version{Index: done}, LastExecution: old.GetJobStatus().GetLastExecution()}
-		} else if model.Job(v.GetSpec()) && rerun && ctx.Value(withoutRerunKey{}) == nil {
-			v.JobStatus = &api.JobStatus{
-				JobIteration:  &api.Version{Index: completion.Next(old, tx.TasksOf(v.GetId()))},
-				LastExecution: timestamppb.New(tx.Now()),
-			}
-		}
-		return v, nil
+		runsAgain := r.GetRollback() == api.UpdateServiceRequest_PREVIOUS || model.RunsAgain(old.GetSpec(), v.GetSpec())
+		return v, completion.Update(tx, old, v, completion.IntentOf(ctx), runsAgain)
 	})
 	if err != nil {
 		return nil, err
@@ -66,11 +56,9 @@ func (s *Server) UpdateService(ctx context.Context, r *api.UpdateServiceRequest)
 	return &api.UpdateServiceResponse{Service: model.RedactService(service)}, nil
 }
 
-type withoutRerunKey struct{}
-
 // WithoutRerun returns a context in which UpdateService changes a job without running it again.
 func WithoutRerun(ctx context.Context) context.Context {
-	return context.WithValue(ctx, withoutRerunKey{}, true)
+	return completion.WithIntent(ctx, completion.Amend)
 }
 
 // updated returns a copy of old with a new spec.

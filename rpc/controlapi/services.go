@@ -7,6 +7,7 @@ import (
 
 	"skep/api"
 	"skep/internal/docker/logins"
+	"skep/internal/jobs/completion"
 	"skep/internal/state"
 	"skep/model"
 	"skep/store"
@@ -59,6 +60,9 @@ func (s *Server) CreateService(ctx context.Context, r *api.CreateServiceRequest)
 			return nil, err
 		}
 		if err := s.checkImage(tx.Snapshot, r.GetSpec()); err != nil {
+			return nil, err
+		}
+		if err := completion.Create(tx, service); err != nil {
 			return nil, err
 		}
 		return service, logins.Supersede(tx, service.GetId(), nil, r.GetSpec())

@@ -46,7 +46,6 @@ func withoutRun(s *store.Snapshot, old *api.Service, spec *api.ServiceSpec, chan
 	switch {
 	case abandonsRun(s, old, spec):
 		change.Action = skep.StackChange_UPDATE
-		spec.Task.ForceUpdate++ // the run may have this very spec, and the orchestrator must see the rollback
 		object.AddNeutral(change, "the job's running tasks may finish, and no other task starts")
 	case change.Action == skep.StackChange_UPDATE:
 		object.AddNeutral(change, "the job gets its earlier spec, and no new run starts")
@@ -57,24 +56,27 @@ func withoutRun(s *store.Snapshot, old *api.Service, spec *api.ServiceSpec, chan
 
 // abandonsRun reports whether a rollback to spec returns a job from an unfinished run to its last successful one.
 func abandonsRun(s *store.Snapshot, job *api.Service, spec *api.ServiceSpec) bool {
-	_, succeededBefore := completion.FindEarlier(job, spec, s.TasksOf(job.Id))
+	record := completion.Of(s, job)
+	if !record.RunsJobSpec() || !record.ReturnsWith(spec) {
+		return false
+	}
 	status := object.Convergence(s, job)
-	unfinished := status.Completed+status.GivenUp < status.Desired
-	return succeededBefore && unfinished && !completion.RolledBack(job, s.TasksOf(job.Id))
+	return status.Completed+status.GivenUp < status.Desired
 }
 
 // runsItsSpec reports whether a job has a running task that no rollback has left behind.
 func runsItsSpec(s *store.Snapshot, job *api.Service) bool {
-	return atWork(s, job) && !completion.RolledBack(job, s.TasksOf(job.Id))
+	return completion.AtWork(s, job) && completion.Of(s, job).RunsJobSpec()
 }
 
-// atWork reports whether a process of a job may be running. Its task is STARTING until a health check passes, and
-// its node may be cut off.
-func atWork(s *store.Snapshot, job *api.Service) bool {
-	for t := range s.TasksOf(job.Id) {
-		if object.Live(t) && t.GetStatus().GetState() >= api.TaskState_STARTING {
-			return true
-		}
+// intent returns what the write of a change does to the runs of a job.
+func (d *Deployment) intent(change *skep.StackChange) completion.Intent {
+	switch {
+	case d.Options.Rollback:
+		return completion.Rollback
+	case change.Rerun:
+		return completion.Rerun
+	default:
+		return completion.Deploy
 	}
-	return false
 }

@@ -20,7 +20,6 @@ import (
 	"skep/internal/stack/specdiff"
 	"skep/internal/state"
 	"skep/model"
-	"skep/rpc/controlapi"
 	"skep/store"
 )
 
@@ -74,14 +73,7 @@ func (d *Deployment) write(ctx context.Context, old *api.Service, spec *api.Serv
 		r, err := d.control.CreateService(ctx, &api.CreateServiceRequest{Spec: spec})
 		return r.GetService(), raced(err)
 	default:
-		if d.Options.Rollback {
-			ctx = controlapi.WithoutRerun(ctx)
-		}
-		// Reusing an earlier run would stop the one in progress, which a rollback must let finish.
-		letsRunFinish := d.Options.Rollback && atWork(d.store.Read(), old)
-		if !letsRunFinish && !change.Rerun {
-			ctx = completion.WithReuse(ctx)
-		}
+		ctx = completion.WithIntent(ctx, d.intent(change))
 		r, err := d.control.UpdateService(ctx, &api.UpdateServiceRequest{ServiceId: old.Id, ServiceVersion: old.GetMeta().GetVersion(), Spec: spec})
 		return r.GetService(), err
 	}
@@ -117,7 +109,7 @@ func (d *Deployment) decide(s *store.Snapshot, old *api.Service, want *api.Servi
 			withoutRun(s, old, spec, change)
 		} else if slices.Contains(d.Options.Reruns, name) && !runsItsSpec(s, old) { // the request may be repeated
 			change.Action, change.Rerun = skep.StackChange_UPDATE, true
-		} else if _, done := completion.Find(spec, s.TasksOf(old.Id)); done && change.Action != skep.StackChange_NONE {
+		} else if change.Action != skep.StackChange_NONE && completion.Of(s, old).SucceededWith(spec) {
 			object.AddNeutral(change, "the job does not run again, because its last successful run had this spec")
 		}
 	} else {

@@ -86,20 +86,18 @@ func (j jobReview) skippedRun(name string) (completedAt time.Time, skipped bool)
 	if !exists || j.services[name] == nil {
 		return completedAt, false
 	}
-	tasks := slices.Collect(j.Before.TasksOf(old.Id))
-	_, reused := completion.Find(j.services[name].Spec, slices.Values(tasks))
-	unchanged := j.changes[name].GetAction() == skep.StackChange_NONE
-	running := slices.ContainsFunc(tasks, object.Live) && !completion.RolledBack(old, slices.Values(tasks))
-	run := completion.Last(old.Spec, slices.Values(tasks))
-	for _, t := range run {
-		if at := t.GetStatus().GetTimestamp().AsTime(); at.After(completedAt) {
-			completedAt = at
-		}
+	record := completion.Of(j.Before, old)
+	success := record.LastSuccess()
+	if success == nil {
+		return completedAt, false
 	}
-	if unchanged { // after a rollback, the last run may have had another spec
-		return completedAt, len(run) > 0 && !running
+	completedAt = success.CompletedAt.AsTime()
+	if j.changes[name].GetAction() != skep.StackChange_NONE {
+		return completedAt, record.SucceededWith(j.services[name].Spec)
 	}
-	return completedAt, reused
+	// The job is unchanged. Its last success counts even if a rollback has given it another spec since.
+	running := record.RunsJobSpec() && slices.ContainsFunc(slices.Collect(j.Before.TasksOf(old.Id)), object.Live)
+	return completedAt, !running
 }
 
 // getsNewTasks reports whether the deployment creates a service, replaces its tasks, or runs it again.

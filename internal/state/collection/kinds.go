@@ -4,6 +4,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/state"
+	"skep/internal/state/jobpb"
 )
 
 // BackupKeys returns the repository of backups, whose ID is [state.BackupKeysKind].
@@ -74,6 +75,11 @@ func ShippedImages() Collection[*skep.ShippedImage] {
 // StackHistories returns the lists of the revisions of stacks, by [state.StackHistoryID].
 func StackHistories() Collection[*skep.StackRevisions] {
 	return New(state.StackHistoryKind, unlessNil(state.StackHistoryOf), state.NewStackHistory)
+}
+
+// StackJobs returns the runs of the jobs of stacks, by [state.StackJobID].
+func StackJobs() Collection[*jobpb.Runs] {
+	return New(state.StackJobKind, state.StackJobOf, state.StackJobResource)
 }
 
 // UserAuthorities returns the certificate authority of the users, whose ID is [state.UserAuthorityKind].

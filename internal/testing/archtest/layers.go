@@ -12,6 +12,7 @@ var layers = map[string]int{
 	"api": 0,
 
 	"api/skep":                1,
+	"internal/state/jobpb":    1,
 	"internal/jobs/cron":      1,
 	"internal/health/flap":    1,
 	"internal/text/cleantext": 1,
@@ -67,7 +68,7 @@ var layers = map[string]int{
 
 	"agent/exec":                 6,
 	"ca":                         6,
-	"internal/jobs/completion":   4,
+	"internal/jobs/completion":   6,
 	"internal/workload/converge": 5,
 	"internal/stack/deploy":      6,
 	"internal/stack/limit":       4,
