@@ -177,7 +177,7 @@ func (c *convergence) countSlot(tasks []*api.Task) {
 		}
 		serving, outdated := c.serving(t), wanted(t) && c.outdated(t)
 		running, c.excess = running || serving, c.excess || outdated
-		if updateFailed && model.EndedByItself(t) && !c.outdated(t) {
+		if updateFailed && endingOf(c.svc, t).attempt && !c.outdated(t) {
 			c.noteProblem(t) // it explains the failure even if the slot runs again
 		}
 		starting = starting || wanted(t) && !outdated && t.GetStatus().GetState() == api.TaskState_STARTING
@@ -249,7 +249,7 @@ func (c *convergence) diagnose(tasks []*api.Task, oldRuns bool) {
 	case c.job: // the restart policy limits a job's attempts
 	case crashes.isLoop():
 		c.fail(cmp.Or(exit, last), crashes.String())
-	case exit.GetStatus().GetState() == api.TaskState_REJECTED:
+	case endingOf(c.svc, exit).kind == endRejected:
 		c.rejected = cmp.Or(c.rejected, exit)
 	}
 	c.noteProblem(exit)

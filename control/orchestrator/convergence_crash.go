@@ -33,10 +33,10 @@ type crashSeries struct {
 // not exited or was cancelled. tasks is sorted oldest first.
 func crashSeriesOf(svc *api.Service, tasks []*api.Task) crashSeries {
 	last, recorded := tasks[len(tasks)-1], 0
-	switch {
-	case !ended(last), state.Cancelled(last):
+	switch end := endingOf(svc, last); {
+	case !ended(last), end.kind == endCancelled:
 		tasks, recorded = tasks[:len(tasks)-1], state.Crashes(last)
-	case model.EndedByItself(last):
+	case end.attempt:
 		recorded = crashesUpTo(svc, last)
 	}
 	var s crashSeries
@@ -44,10 +44,11 @@ func crashSeriesOf(svc *api.Service, tasks []*api.Task) crashSeries {
 	for _, t := range slices.Backward(tasks) {
 		inherited := next != t && state.Crashes(next) > 0
 		next = t
-		if !model.EndedByItself(t) && inherited {
+		crashed := endingOf(svc, t).attempt
+		if !crashed && inherited {
 			continue // it was evicted in the middle of the series
 		}
-		if !model.EndedByItself(t) || !sameTaskSpec(t, last) {
+		if !crashed || !sameTaskSpec(t, last) {
 			break
 		}
 		s.latest = cmp.Or(s.latest, t)
@@ -85,12 +86,12 @@ func crashesUpTo(svc *api.Service, t *api.Task) int {
 func crashesInheritedBy(now time.Time, svc *api.Service, t *api.Task, history []*api.Task) int {
 	last := lastOccupant(history)
 	switch {
-	case last == nil, model.Job(svc.GetSpec()), replacementRejected(last):
+	case last == nil, model.Job(svc.GetSpec()), replacementRejected(last), !sameTaskSpec(t, last):
 		return 0
-	case !model.EndedByItself(last) && state.Crashes(last) == 0, !sameTaskSpec(t, last):
-		return 0
-	case model.EndedByItself(last):
+	case endingOf(svc, last).attempt:
 		return crashesUpTo(svc, last)
+	case state.Crashes(last) == 0:
+		return 0
 	}
 	var lived time.Duration
 	if runs(last) {

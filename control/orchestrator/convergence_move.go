@@ -22,7 +22,7 @@ func (c *convergence) noteMove(slot reading) bool {
 	c.leaving = cmp.Or(c.leaving, old)
 	switch last := slot.tasks[len(slot.tasks)-1]; {
 	case last == old:
-	case last == slot.replacement && last.GetStatus().GetErr() != "", model.EndedByItself(last) && draining(old):
+	case last == slot.replacement && last.GetStatus().GetErr() != "", endingOf(c.svc, last).attempt && draining(old):
 		c.blocked = cmp.Or(c.blocked, last)
 	}
 	return true

@@ -46,7 +46,7 @@ func slotName(svc *api.Service, t *api.Task) string {
 
 // taskWithLogs returns the ID of t if it ran and exited, and otherwise "".
 func taskWithLogs(t *api.Task) string {
-	if completed(t) || t.GetStatus().GetState() == api.TaskState_FAILED {
+	if exited(t) {
 		return t.GetId()
 	}
 	return ""

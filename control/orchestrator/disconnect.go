@@ -14,10 +14,6 @@ import (
 // been found for its slot. Until then the replacement is a standby with desired state READY. It
 // cannot start, even if the scheduler assigns it to the old node as that returns.
 
-// reportWindow is how long a node that returned may take to report the tasks that exited while it
-// was down.
-const reportWindow = 30 * time.Second
-
 // advanceDisconnected advances a slot whose task is on a node that is down or has just returned.
 func (p *planner) advanceDisconnected(s *slot) {
 	t := s.oldest()
@@ -121,18 +117,6 @@ func replacesEvicted(svc *api.Service) bool { return shouldReplace(svc, nil, nil
 func disconnectRulesChanged(prev, cur *api.Service) bool {
 	return prev != nil && cur != nil &&
 		(model.DisconnectGrace(prev) != model.DisconnectGrace(cur) || replacesEvicted(prev) != replacesEvicted(cur))
-}
-
-// lostWithNode reports whether t exited while its node was down, as in a reboot. That is an eviction
-// rather than an exit for the restart policy to judge: a service that exits with status 0 when its
-// machine shuts down must start again even under on-failure.
-func lostWithNode(t *api.Task) bool {
-	if !ended(t) {
-		return false
-	}
-	// An exit long before the return is a later one, on a clock that was set back.
-	sinceReturn := model.StateChangedAt(t).Sub(state.ReconnectedAt(t))
-	return markedDisconnected(t) || sinceReturn.Abs() < reportWindow
 }
 
 // discard removes the standby tasks that were never started. They leave no history.

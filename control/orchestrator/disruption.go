@@ -50,7 +50,7 @@ func (p *planner) survey(svc *api.Service) *disruption {
 		case !unplaceable(live[0]), slices.ContainsFunc(tasks, p.stopping), len(model.VolumeMounts(live[0].GetSpec())) > 0:
 			d.starting++ // a task is also unplaceable while its volume is being released
 			last := lastOccupant(without(tasks, live[0]))
-			if model.EndedByItself(last) && (d.failing == nil || last.GetSlot() < d.failing.GetSlot()) {
+			if endingOf(svc, last).attempt && (d.failing == nil || last.GetSlot() < d.failing.GetSlot()) {
 				d.failing = last
 			}
 		}
@@ -149,7 +149,7 @@ func (d *disruption) decideStartFirst(m departure) moveStep {
 	if m.next != nil {
 		return d.awaitReplacement(m.next)
 	}
-	if last := lastOccupant(m.tasks); m.Target == "" && model.EndedByItself(last) {
+	if last := lastOccupant(m.tasks); m.Target == "" && endingOf(d.svc, last).attempt {
 		step := moveStep{reason: "its replacement exited: " + exitText(last), blocked: true}
 		if !model.Outdated(d.svc, last, d.nodeOf(last)) && !mayRestart(d.svc, last, without(m.tasks, last)) {
 			return step

@@ -17,7 +17,7 @@ func Waits(s *store.Snapshot, t *api.Task, now time.Time) (other *api.Task, unti
 	if !ok || t.GetDesiredState() >= api.TaskState_RUNNING {
 		return nil, time.Time{}
 	}
-	p, others := &planner{orchestrator: &orchestrator{}, env: &loop.Env{Now: now}, s: s}, predecessors(t, Before(s, t))
+	p, others := &planner{orchestrator: &orchestrator{}, env: &loop.Env{Now: now}, s: s}, predecessors(svc, t, Before(s, t))
 	if i := slices.IndexFunc(others, func(o *api.Task) bool { return wanted(o) && model.Moving(o) }); i >= 0 && !p.moveOverlaps(svc, others[i]) {
 		return others[i], time.Time{}
 	}
@@ -40,16 +40,14 @@ func GivenUp(s *store.Snapshot, t *api.Task) bool {
 }
 
 func givenUp(svc *api.Service, t *api.Task, others []*api.Task) bool {
-	policy := svc.GetSpec().GetTask().GetRestart()
 	switch {
 	case slices.ContainsFunc(others, func(o *api.Task) bool { return occupies(o) && model.ByCreation(o, t) > 0 }):
 		return false
-	case model.EndedByItself(t):
+	case endingOf(svc, t).attempt:
 	case wanted(t), slices.ContainsFunc(others, wanted), model.IsGlobal(svc.GetSpec()): // a global task returns with its node
 		return false
 	}
-	done := t.GetStatus().GetState() == api.TaskState_COMPLETE && (model.Job(svc.GetSpec()) || policy.GetCondition() != api.RestartPolicy_ANY)
-	return !done && !shouldReplace(svc, t, others)
+	return !ranToCompletion(svc, t) && !shouldReplace(svc, t, others)
 }
 
 // Before returns the other tasks in the slot of t, oldest first.

@@ -15,7 +15,7 @@ import (
 // fallback returns the task whose version follows last, or nil if the slot gets the current spec. A slot that
 // has started a newer version never goes back, because that version may have changed its data.
 func (p *planner) fallback(s *slot, last *api.Task) *api.Task {
-	if !onTrial(s.svc) || !rejected(last) || !hasSpecVersion(s.svc, last) {
+	if !onTrial(s.svc) || endingOf(s.svc, last).kind != endRejected || !hasSpecVersion(s.svc, last) {
 		return nil
 	}
 	for _, t := range slices.Backward(s.tasks) {
@@ -39,7 +39,7 @@ func predatesUpdate(svc *api.Service, t *api.Task) bool {
 
 // canRunAgain reports whether the slot may get another task with the version of the outdated task t.
 func (p *planner) canRunAgain(s *slot, t *api.Task) bool {
-	return p.outdated(s.svc, t) && !rejected(t) && shouldReplace(s.svc, t, s.others(t)) &&
+	return p.outdated(s.svc, t) && endingOf(s.svc, t).kind != endRejected && shouldReplace(s.svc, t, s.others(t)) &&
 		p.missingDependency(t.GetSpec()) == "" && !p.missesNetwork(t)
 }
 
@@ -47,12 +47,12 @@ func (p *planner) canRunAgain(s *slot, t *api.Task) bool {
 // with its earlier version. It returns nil if there is none.
 func refusedAttempt(svc *api.Service, last *api.Task, tasks []*api.Task) *api.Task {
 	// A task that its node has no room for is stopped in one step, and gets its successor in the next.
-	continues := wanted(last) || state.StopOf(last).Code == state.StopResources && shouldReplace(svc, last, without(tasks, last))
+	continues := wanted(last) || endingOf(svc, last).kind == endOutOfRoom && shouldReplace(svc, last, without(tasks, last))
 	if !onTrial(svc) || !continues || hasSpecVersion(svc, last) {
 		return nil
 	}
 	for _, t := range slices.Backward(tasks) {
-		if occupies(t) && rejected(t) && model.ExitedDuringUpdate(svc, t) {
+		if occupies(t) && endingOf(svc, t).kind == endRejected && model.ExitedDuringUpdate(svc, t) {
 			return t
 		}
 	}
@@ -69,14 +69,9 @@ func onTrial(svc *api.Service) bool {
 	return slices.Contains(forward, status.GetState()) && state.OutcomeOf(status) != state.Succeeded
 }
 
-// rejected reports whether the node of t could not prepare it.
-func rejected(t *api.Task) bool {
-	return t.GetStatus().GetState() == api.TaskState_REJECTED && model.EndedByItself(t)
-}
-
 // neverStarted reports whether t, which an update created, has neither run nor exited.
 func neverStarted(t *api.Task) bool {
-	return model.RanAt(t).IsZero() && !completed(t) && t.GetStatus().GetState() != api.TaskState_FAILED
+	return model.RanAt(t).IsZero() && !exited(t)
 }
 
 func hasSpecVersion(svc *api.Service, t *api.Task) bool {

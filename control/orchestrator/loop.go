@@ -192,7 +192,7 @@ func (o *orchestrator) taskKeys(prev, cur *api.Task, dirty func(key)) {
 		if occupies(prev) && (removed || !occupies(cur)) {
 			dirty(key{aspect: aspectSize, id: service})
 		}
-		if removed && rejected(prev) {
+		if removed && endingOf(nil, prev).kind == endRejected {
 			dirty(key{aspect: aspectSpec, id: service}) // see refusedAttempt
 		}
 		dirty(key{aspect: aspectUpdate, id: service})

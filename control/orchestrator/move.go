@@ -114,7 +114,7 @@ func (p *planner) advanceMove(s *slot) {
 		p.stop(old, p.moveReason(old, move, state.Orderly))
 	case slotMoveFailed:
 		p.stop(next, state.Stop{})
-		if !state.Cancelled(next) {
+		if endingOf(s.svc, next).kind != endCancelled {
 			giveUp("its replacement exited: " + exitText(next))
 		}
 	case slotMoveMisplaced:

@@ -106,7 +106,7 @@ func (r *MoveReporter) outcome(svc *api.Service, t *api.Task) (skep.TaskMove_Sta
 	cameBack := func(o *api.Task) bool {
 		return o.GetNodeId() == t.GetNodeId() && model.ByCreation(o, t) > 0 && model.Moving(o)
 	}
-	finished := last != t && completed(last) && !mayRestart(svc, last, nil)
+	finished := last != t && ranToCompletion(svc, last)
 	switch {
 	case at.node != "", last == nil, finished, slices.ContainsFunc(tasks, r.p.serving), slices.ContainsFunc(tasks, cameBack):
 		return skep.TaskMove_DONE, model.WhyStopped(t)
@@ -115,7 +115,7 @@ func (r *MoveReporter) outcome(svc *api.Service, t *api.Task) (skep.TaskMove_Sta
 	case last == t:
 		return skep.TaskMove_UNREPLACED, "its node is down"
 	}
-	if before := lastOccupant(without(tasks, last)); before != t && model.EndedByItself(before) {
+	if before := lastOccupant(without(tasks, last)); before != t && endingOf(svc, before).attempt {
 		return skep.TaskMove_UNREPLACED, "its replacement exited: " + exitText(before)
 	}
 	step := r.p.awaitReplacement(last)

@@ -158,7 +158,7 @@ func (p *planner) progress(svc *api.Service, r *rollout, at slotID, tasks []*api
 		if inherited || createdByUpdate(svc, t) {
 			// An earlier task whose node is back keeps its slot, so t, which stood in for it, excuses no other replacement.
 			if returned := model.Disconnected(g.starting); !returned {
-				g.spare = g.isSpare(before, t) || replacesLeaving(t, tasks)
+				g.spare = g.isSpare(svc, before, t) || replacesLeaving(t, tasks)
 			}
 			g.observe(svc, r, t, p.nodeOf(t))
 			if g.starting == t {
@@ -189,7 +189,7 @@ func (p *planner) progress(svc *api.Service, r *rollout, at slotID, tasks []*api
 	g.since = p.deadlineStart(svc, g.starting, tasks)
 	if vacant := current+old == 0 && !g.todo; vacant && g.updated && g.reached.IsZero() {
 		// The task was evicted in this step. With no deadline, the update waits for its replacement.
-		if p.takesNewTask(svc, at) && !model.EndedByItself(last) && (at.node != "" || replacesEvicted(svc)) {
+		if p.takesNewTask(svc, at) && !endingOf(svc, last).attempt && (at.node != "" || replacesEvicted(svc)) {
 			g.starting = last
 		}
 	}
@@ -213,7 +213,7 @@ func carriedOver(svc *api.Service, t *api.Task) bool {
 func earlierAttempt(svc *api.Service, t *api.Task) bool {
 	ofUpdate := createdByUpdate(svc, t) || carriedOver(svc, t)
 	stoppedBefore := t.GetMeta().GetVersion().GetIndex() < svc.GetMeta().GetVersion().GetIndex()
-	return ofUpdate && !succeeded(svc, t) && (model.EndedByItself(t) || stoppedBefore)
+	return ofUpdate && !exitedAsExpected(svc, t) && (endingOf(svc, t).attempt || stoppedBefore)
 }
 
 // owesProof reports whether the spec has failed in the slot, and no task has shown since that it works.
@@ -223,7 +223,7 @@ func (g *progress) owesProof() bool { return g.forgiven && !g.started && g.reach
 // showed anything, and the restart policy leaves the slot empty.
 func (g *progress) lostAttempt(svc *api.Service, at slotID, last *api.Task) bool {
 	evicted := last == g.newest && state.HasStopReason(last) && at.node == "" && !replacesEvicted(svc)
-	return evicted && !succeeded(svc, last) && (g.owesProof() || model.RanAt(last).IsZero())
+	return evicted && !exitedAsExpected(svc, last) && (g.owesProof() || model.RanAt(last).IsZero())
 }
 
 // takesNewTask reports whether a slot can take a task of the current spec. An update skips the others.
@@ -270,7 +270,7 @@ func (g *progress) observe(svc *api.Service, r *rollout, t *api.Task, node *api.
 		}
 	}
 	ran := model.RanAt(t)
-	failed := model.EndedByItself(t) && model.RanFor(t) <= r.monitor() && !succeeded(svc, t)
+	failed := endingOf(svc, t).attempt && model.RanFor(t) <= r.monitor() && !exitedAsExpected(svc, t)
 	if forgiven := failed && !model.ExitedDuringUpdate(svc, t); forgiven || state.Cancelled(t) {
 		// Resuming forgave the failure, or it was none, but the slot has yet to show that the spec works.
 		g.forgiven = g.forgiven || forgiven
@@ -283,7 +283,7 @@ func (g *progress) observe(svc *api.Service, r *rollout, t *api.Task, node *api.
 		g.started = g.started || (ended(t) && model.RanFor(t) > r.monitor())
 		return // it was evicted or its node is down, and its replacement has to start again
 	}
-	g.started = g.started || !ran.IsZero() || succeeded(svc, t)
+	g.started = g.started || !ran.IsZero() || exitedAsExpected(svc, t)
 	if !ran.IsZero() {
 		reach(ran)
 	}

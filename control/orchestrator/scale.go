@@ -181,7 +181,7 @@ func (p *planner) candidates(svc *api.Service) []candidate {
 				c.health = min(c.health, healthUnplaced)
 			case runs(t):
 				c.health, c.node = healthRunning, n
-			case i > 0 && model.EndedByItself(tasks[i-1]):
+			case i > 0 && endingOf(svc, tasks[i-1]).attempt:
 				c.health, c.node = min(c.health, healthRestarting), n
 			default: // during a handover, the newer task decides where the slot is
 				c.health, c.node = min(c.health, healthStarting), n

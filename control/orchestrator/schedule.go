@@ -28,7 +28,7 @@ func (p *planner) followSchedule(svc *api.Service, k key) (inProgress bool) {
 	}
 	inProgress = state.RunOf(record, svc.GetJobStatus().GetJobIteration()).GetResult() == skep.JobRun_RUNNING
 	// A rejection can show that the run has not begun after all.
-	older := func(t *api.Task) bool { return ended(t) && !completed(t) && !hasVersionOf(svc, t) }
+	older := func(t *api.Task) bool { return ended(t) && !completed(t) && !hasSpecVersion(svc, t) }
 	if inProgress && (k.aspect == aspectSize || k.aspect == aspectSlot && slices.ContainsFunc(p.slotTasks(k), older)) {
 		p.correctWaiting(svc, k)
 	}
@@ -41,7 +41,7 @@ func (p *planner) correctWaiting(svc *api.Service, k key) {
 	spec, _ := p.specOfRun(svc)
 	for _, t := range slices.Collect(p.s.TasksOf(k.id)) {
 		switch {
-		case !waitsToStart(t), hasVersionOf(svc, t), model.SameTask(t.GetSpec(), spec):
+		case !waitsToStart(t), hasSpecVersion(svc, t), model.SameTask(t.GetSpec(), spec):
 		case p.out.Full():
 			p.out.Again(k)
 			return
@@ -49,10 +49,6 @@ func (p *planner) correctWaiting(svc *api.Service, k key) {
 			p.stop(t, state.Stop{Code: state.StopUpdated})
 		}
 	}
-}
-
-func hasVersionOf(svc *api.Service, t *api.Task) bool {
-	return t.GetSpecVersion().GetIndex() == svc.GetSpecVersion().GetIndex()
 }
 
 // waitsToStart reports whether t waits for a node or for the restart delay, so that no node may start it yet.
@@ -71,7 +67,10 @@ func mayHaveStarted(t *api.Task) bool {
 // it is stopped or its machine shuts down. Nobody watches a scheduled run, so there such a task runs again.
 func didWork(svc *api.Service, tasks []*api.Task) bool {
 	return slices.ContainsFunc(tasks, func(t *api.Task) bool {
-		return completed(t) && (!state.Scheduled(svc.GetSpec()) || !state.HasStopReason(t) && !lostWithNode(t))
+		if state.Scheduled(svc.GetSpec()) {
+			return endingOf(svc, t).kind == endFinished
+		}
+		return completed(t)
 	})
 }
 

@@ -8,7 +8,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skep/api"
-	"skep/internal/state"
 	"skep/model"
 )
 
@@ -43,18 +42,18 @@ func (p *planner) displaced(svc *api.Service, tasks []*api.Task) string {
 // isSpare reports whether the update created t without displacing an assigned task. before is the
 // preceding task of the slot, or nil. It decides for the tasks of an older manager, which does not set
 // model.ReplacesLabel.
-func (g *progress) isSpare(before, t *api.Task) bool {
+func (g *progress) isSpare(svc *api.Service, before, t *api.Task) bool {
 	switch {
 	case model.Replaces(t) != "":
 		return false
 	case model.Disconnected(before):
 		return true
 	case g.updated:
-		return g.spare || !model.EndedByItself(before)
+		return g.spare || !endingOf(svc, before).attempt
 	case !assigned(before) || before.GetStatus().GetAppliedAt() == nil: // no agent reported on it
 		return true
 	}
-	return !wanted(before) && !state.StopOf(before).ByUpdate()
+	return !wanted(before) && endingOf(svc, before).kind != endStoppedByUpdate
 }
 
 // excused returns the slots with an unplaceable task that the update does not wait for.

@@ -127,7 +127,7 @@ func (p *planner) startWhenDue(s *slot, t *api.Task) {
 		p.out.WakeAt(s.key, until)
 		return
 	}
-	if p.mayStart(s.svc, predecessors(t, s.others(t))) {
+	if p.mayStart(s.svc, predecessors(s.svc, t, s.others(t))) {
 		p.setDesired(t, goal(s.svc))
 		return
 	}
@@ -137,7 +137,7 @@ func (p *planner) startWhenDue(s *slot, t *api.Task) {
 // wakeWhenDue requeues a slot when the restart delay of t ends. A predecessor that is still stopping
 // requeues the slot by itself.
 func (p *planner) wakeWhenDue(s *slot, t *api.Task) {
-	if start, known := p.startsAt(s.svc, predecessors(t, s.others(t))); known && !awaitsCaller(s.svc) {
+	if start, known := p.startsAt(s.svc, predecessors(s.svc, t, s.others(t))); known && !awaitsCaller(s.svc) {
 		p.out.WakeAt(s.key, start)
 	}
 }
@@ -175,7 +175,7 @@ func (p *planner) startsAt(svc *api.Service, others []*api.Task) (start time.Tim
 	last := slices.MaxFunc(others, model.ByCreation)
 	// While an update is paused, an outdated task restarts with its own spec.
 	updated := !model.UpdatePaused(svc) && p.outdated(svc, last)
-	if !occupies(last) || !model.EndedByItself(last) || updated {
+	if !occupies(last) || !endingOf(svc, last).attempt || updated {
 		return p.env.Now, true // not a restart
 	}
 	return p.past(model.StateChangedAt(last)).Add(model.RestartDelay(svc, last)), true

@@ -156,7 +156,7 @@ func (p *planner) stateOf(s *slot) slotState {
 	case several && !handover:
 		return slotDuplicated
 
-	case ended(best) && waiting && !p.mayStart(s.svc, predecessors(best, s.others(best))):
+	case ended(best) && waiting && !p.mayStart(s.svc, predecessors(s.svc, best, s.others(best))):
 		return slotRejectedEarly
 	case ended(best):
 		return slotExited
@@ -182,7 +182,7 @@ func (p *planner) closed(s *slot) bool {
 // slot is a node that has become eligible for a global service.
 func needsTask(s *slot) bool {
 	last := lastOccupant(s.tasks)
-	if s.pinned() && !model.EndedByItself(last) {
+	if s.pinned() && !endingOf(s.svc, last).attempt {
 		return true
 	}
 	return shouldReplace(s.svc, last, s.others(last))
@@ -193,14 +193,14 @@ func returnsAfterOutage(s *slot) bool { return s.pinned() || replacesEvicted(s.s
 
 // handoverPending reports whether before must keep running until next is running.
 func (p *planner) handoverPending(svc *api.Service, next, before *api.Task) bool {
-	arrived := p.canTakeOver(next) || succeeded(svc, next)
+	arrived := p.canTakeOver(next) || endingOf(svc, next).proof
 	return !arrived && p.serving(before) && !p.outdated(svc, next) && p.outdated(svc, before)
 }
 
 // tookOver reports whether next has replaced the moving task old. A replacement that has already
 // finished counts only if it also updated the slot.
 func (p *planner) tookOver(svc *api.Service, next, old *api.Task) bool {
-	return p.canTakeOver(next) || (succeeded(svc, next) && p.outdated(svc, old) && !p.outdated(svc, next))
+	return p.canTakeOver(next) || (endingOf(svc, next).proof && p.outdated(svc, old) && !p.outdated(svc, next))
 }
 
 // serving reports whether t is running on a node where it may stay.

@@ -82,11 +82,11 @@ func stopFirstReason(svc *api.Service) state.Stop {
 
 // predecessors returns the tasks that decide when t may start. A staged task waits out no restart delay,
 // because that would come after its predecessor has stopped.
-func predecessors(t *api.Task, others []*api.Task) []*api.Task {
+func predecessors(svc *api.Service, t *api.Task, others []*api.Task) []*api.Task {
 	if state.StagedFor(t) == "" {
 		return others
 	}
-	return slices.DeleteFunc(others, model.EndedByItself)
+	return slices.DeleteFunc(others, func(o *api.Task) bool { return endingOf(svc, o).attempt })
 }
 
 // mayBeBlocked reports whether t is a staged task that lacks something that an old task can hold.

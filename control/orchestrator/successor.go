@@ -43,7 +43,7 @@ func (p *planner) refill(s *slot, old *api.Task) {
 		p.out.Create(p.newTaskLike(s.svc, s.key.slot, like))
 		return
 	}
-	if model.EndedByItself(old) {
+	if endingOf(s.svc, old).attempt {
 		p.create(s.svc, s.key.slot)
 		return
 	}

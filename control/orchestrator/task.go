@@ -154,7 +154,7 @@ func (p *planner) newTaskLike(svc *api.Service, at slotID, like *api.Task) *api.
 			t.Spec, t.SpecVersion = svc.GetPreviousSpec().GetTask(), svc.GetPreviousSpecVersion()
 		}
 	}
-	if last := lastOccupant(others); model.EndedByItself(last) || state.Cancelled(last) {
+	if last := lastOccupant(others); endingOf(svc, last).attempt || state.Cancelled(last) {
 		if id := model.Replaces(last); id != "" && like == nil && (model.Updating(svc) || model.UpdatePaused(svc)) {
 			state.SetReplaces(t, id)
 		}

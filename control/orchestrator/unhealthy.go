@@ -4,8 +4,6 @@ import (
 	"time"
 
 	"skep/api"
-	"skep/internal/state"
-	"skep/internal/workload/converge"
 	"skep/model"
 )
 
@@ -35,10 +33,4 @@ func (p *planner) exitExpected(t *api.Task) (until time.Time, expected bool) {
 func (p *planner) canTakeOver(t *api.Task) bool {
 	_, exiting := p.exitExpected(t)
 	return p.serving(t) && !exiting
-}
-
-// neverHealthy reports whether t was to replace another task of a server, and was not seen to run. That also covers
-// a health check that only the image defines.
-func neverHealthy(svc *api.Service, t *api.Task) bool {
-	return converge.Serves(svc.GetSpec()) && state.Replaces(t) != "" && model.RanAt(t).IsZero()
 }

@@ -97,8 +97,7 @@ func (p *planner) noticeRecovery(svc *api.Service, k key) {
 	var next timing
 	for t := range p.s.TasksOf(svc.GetId()) {
 		running := runs(t) && wanted(t) && !lost(p.nodeOf(t)) && !silent(p.nodeOf(t))
-		// A task that is stopped may exit with status 0 too.
-		finished := succeeded(svc, t) && occupies(t) && model.EndedByItself(t) && !lostWithNode(t)
+		finished := occupies(t) && endingOf(svc, t).kind == endFinished
 		if works := running || finished; !works || p.outdated(svc, t) {
 			continue
 		}
