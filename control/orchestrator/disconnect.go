@@ -21,7 +21,8 @@ func (p *planner) advanceDisconnected(s *slot) {
 	case slotLostWithNode:
 		p.stop(t, nodeReason(state.StopNodeWasDown, p.nodeOf(t)))
 		if len(s.standbys()) == 0 && p.takesNewTask(s.svc, s.key.slot) {
-			p.out.Create(p.successor(s.svc, s.key.slot, t))
+			next, _ := p.newTask(s.svc, s.key.slot, t)
+			p.out.Create(next)
 		}
 	case slotNodeDown:
 		p.setDisconnected(t, true)
@@ -95,13 +96,26 @@ func (p *planner) createStandby(svc *api.Service, k key, t *api.Task) {
 	case at.After(p.env.Now) && model.DisconnectGrace(svc) > 0:
 		p.out.WakeAt(k, at)
 	default:
-		next := p.successor(svc, k.slot, t)
+		next, _ := p.newTask(svc, k.slot, t)
 		next.DesiredState = api.TaskState_READY
 		p.out.Create(next)
 		if p.outdated(svc, next) {
 			p.out.Again(key{aspect: aspectSpec, id: k.id})
 		}
 	}
+}
+
+// staleStandby reports whether the standby of a kept task is outdated, and would get another spec now.
+func (p *planner) staleStandby(s *slot) bool {
+	standby := s.standbys()[0]
+	if !p.outdated(s.svc, standby) {
+		return false
+	}
+	next := p.nextSpec(s.svc, s.tasks, s.oldest())
+	if next.rule == specInherited {
+		return next.version.GetIndex() != standby.GetSpecVersion().GetIndex()
+	}
+	return next.rule == specCurrent
 }
 
 // ReplacedAt returns when the grace period of a disconnected task ends. replaced is false if the task

@@ -39,7 +39,7 @@
 // last monitor period. See testdata/update.txt for examples.
 //
 // A stop-first update stages the new task, and stops a working old one only once the new one is prepared
-// (staged.go). A slot without a running task returns to its version if the new one is rejected (fallback.go).
+// (staged.go). A slot without a running task returns to its version if the new one is rejected (refused.go).
 //
 // Progress is derived from the tasks and Service.update_status alone. Every update and rollback has its
 // own spec version, which identifies the tasks it created. Their start time is recorded in
@@ -59,7 +59,7 @@
 // that changes one of its tasks scans them all.
 //
 // A task that replaces one that moved, or was lost with its node, has the version of that task until the
-// update reaches its slot (successor.go).
+// update reaches its slot (nextspec.go).
 //
 // # Stop delay
 //

@@ -109,7 +109,7 @@ func exitedAsExpected(svc *api.Service, t *api.Task) bool {
 // neverHealthy reports whether t was to replace another task of a server, and was not seen to run. That also covers
 // a health check that only the image defines.
 func neverHealthy(svc *api.Service, t *api.Task) bool {
-	return converge.Serves(svc.GetSpec()) && state.Replaces(t) != "" && model.RanAt(t).IsZero()
+	return converge.Serves(svc.GetSpec()) && state.Replaces(t) != "" && !seenRunning(t)
 }
 
 // reportWindow is how long a node that returned may take to report the tasks that exited while it

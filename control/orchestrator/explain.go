@@ -18,7 +18,7 @@ func Waits(s *store.Snapshot, t *api.Task, now time.Time) (other *api.Task, unti
 		return nil, time.Time{}
 	}
 	p, others := &planner{orchestrator: &orchestrator{}, env: &loop.Env{Now: now}, s: s}, predecessors(svc, t, Before(s, t))
-	if i := slices.IndexFunc(others, func(o *api.Task) bool { return wanted(o) && model.Moving(o) }); i >= 0 && !p.moveOverlaps(svc, others[i]) {
+	if i := slices.IndexFunc(others, hasToMove); i >= 0 && !p.moveOverlaps(svc, others[i]) {
 		return others[i], time.Time{}
 	}
 	start, known := p.startsAt(svc, others)

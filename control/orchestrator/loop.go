@@ -131,7 +131,7 @@ func (o *orchestrator) changedKeys(c store.Change, dirty func(key)) {
 				dirty(key{aspect: aspectSize, id: id})
 			}
 		}
-		if c.New == nil { // see keepsVersion
+		if c.New == nil { // see staleStandby
 			dirty(key{aspect: aspectKept})
 		}
 	case store.KindVolume:

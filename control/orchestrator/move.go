@@ -61,8 +61,8 @@ func (p *planner) move(svc *api.Service, k key) {
 // replacement returns the task that takes over from m. If it has a new spec, as during a rollback, the
 // rollback treats it as its own.
 func (d *disruption) replacement(m departure) *api.Task {
-	next := d.successor(d.svc, m.slot, m.task)
-	if !model.UpdatePaused(d.svc) && d.outdated(d.svc, m.task) && !d.keepsVersion(d.svc, m.task) {
+	next, rule := d.newTask(d.svc, m.slot, m.task)
+	if rule == specCurrent && d.outdated(d.svc, m.task) {
 		state.SetReplaces(next, m.task.GetId())
 	}
 	return next
@@ -151,6 +151,9 @@ func (p *planner) nodeName(id string) string {
 // outlastsDrain reports whether t keeps running on a drained node until it is moved. Tasks of jobs and
 // tasks that are not running yet are evicted at once.
 func outlastsDrain(t *api.Task) bool { return runs(t) && t.GetDesiredState() == api.TaskState_RUNNING }
+
+// hasToMove reports whether a drain or rebalance has marked t, and has yet to stop it.
+func hasToMove(t *api.Task) bool { return wanted(t) && model.Moving(t) }
 
 // draining reports whether a drain is moving t, or has moved it.
 func draining(t *api.Task) bool {

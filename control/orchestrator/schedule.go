@@ -102,7 +102,7 @@ func (p *planner) completions(svc *api.Service) uint64 {
 func (p *planner) specOfRun(svc *api.Service) (*api.TaskSpec, *api.Version) {
 	latest := svc.GetSpec().GetTask()
 	for t := range p.s.TasksOf(svc.GetId()) {
-		if state.OfEarlierRun(svc, t) || !mayHaveStarted(t) || p.missingDependency(t.GetSpec()) != "" || p.missesNetwork(t) {
+		if state.OfEarlierRun(svc, t) || !mayHaveStarted(t) || !p.canRecreate(t) {
 			continue
 		}
 		if proto.Equal(t.GetSpec().GetPlacement(), latest.GetPlacement()) {

@@ -34,11 +34,7 @@ func (p *planner) advance(s *slot) {
 	case slotStagingBlocked:
 		p.stop(s.oldest(), state.Stop{Code: updateReason(s.svc).Code, Manner: state.Unprepared})
 	case slotVacant:
-		if evicted := evictedForResources(s); evicted != nil {
-			p.refill(s, evicted)
-		} else {
-			p.create(s.svc, s.key.slot)
-		}
+		p.refill(s, s.lostToShrinking())
 	case slotFinished:
 		p.noticeOutdated(s, lastOccupant(s.tasks))
 	case slotMoveSourceLost, slotMoveOutdated, slotMoveDone, slotMoveFailed, slotMoveMisplaced, slotMoving:

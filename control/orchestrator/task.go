@@ -3,11 +3,8 @@ package orchestrator
 import (
 	"slices"
 
-	"google.golang.org/protobuf/types/known/timestamppb"
-
 	"skep/api"
 	"skep/internal/state"
-	"skep/internal/workload/taskhistory"
 	"skep/model"
 	"skep/store"
 )
@@ -110,97 +107,25 @@ func (p *planner) setDesired(t *api.Task, s api.TaskState) {
 	p.out.Update(t)
 }
 
-// create adds a task to a slot.
-func (p *planner) create(svc *api.Service, at slotID) { p.out.Create(p.newTask(svc, at)) }
-
-// newTask returns the next task of a slot. It has desired state READY if it must wait for a
-// predecessor or for the restart delay.
-func (p *planner) newTask(svc *api.Service, at slotID) *api.Task { return p.newTaskLike(svc, at, nil) }
-
-// newTaskLike is newTask with the version of the task like, unless that is nil.
-func (p *planner) newTaskLike(svc *api.Service, at slotID, like *api.Task) *api.Task {
-	if p.status == nil {
-		p.status = &api.TaskStatus{
-			State:     api.TaskState_NEW,
-			Timestamp: timestamppb.New(p.env.Now),
-			Message:   "created",
-		}
-	}
-	var others []*api.Task
-	if p.view.of(svc.GetId()).count(at.number).all > 0 {
-		others = p.slotTasks(key{id: svc.GetId(), slot: at})
-	}
-	t := &api.Task{
-		Id:           p.env.NewID(),
-		ServiceId:    svc.GetId(),
-		Slot:         at.number,
-		NodeId:       at.node,
-		Spec:         svc.GetSpec().GetTask(),
-		SpecVersion:  svc.GetSpecVersion(),
-		Status:       p.status,
-		DesiredState: goal(svc),
-	}
-	if job := svc.GetJobStatus(); job != nil {
-		t.JobIteration = job.GetJobIteration()
-	}
-	if state.Scheduled(svc.GetSpec()) {
-		t.Spec, t.SpecVersion = p.specOfRun(svc)
-	} else if like != nil {
-		t.Spec, t.SpecVersion = withLatestPlacement(svc, like.GetSpec()), like.GetSpecVersion()
-	} else if model.UpdatePaused(svc) { // do not spread a spec that may be broken
-		if last := incumbent(svc, others); last != nil && p.missingDependency(last.GetSpec()) == "" {
-			t.Spec, t.SpecVersion = withLatestPlacement(svc, last.GetSpec()), last.GetSpecVersion()
-		} else if !model.WasRollingBack(svc) && svc.GetPreviousSpec() != nil {
-			t.Spec, t.SpecVersion = svc.GetPreviousSpec().GetTask(), svc.GetPreviousSpecVersion()
-		}
-	}
-	if last := lastOccupant(others); endingOf(svc, last).attempt || state.Cancelled(last) {
-		if id := model.Replaces(last); id != "" && like == nil && (model.Updating(svc) || model.UpdatePaused(svc)) {
-			state.SetReplaces(t, id)
-		}
-		tries := model.TriesAfter(svc, last)
-		if state.Cancelled(last) {
-			tries = state.Tries(last)
-			state.SetRetry(t, true)
-		}
-		if tries > 0 {
-			state.SetTries(t, tries)
-		}
-	}
-	if crashes := crashesInheritedBy(p.env.Now, svc, t, others); crashes > 0 {
-		state.SetCrashes(t, crashes)
-	}
-	taskhistory.Append(others, t, p.env.Now)
-	if !p.mayStart(svc, others) {
-		t.DesiredState = api.TaskState_READY
-	}
-	return t
-}
-
-// incumbent returns the task whose spec a slot was last running. That is the newest task, unless it is a
-// replacement that never took over. A rollback never returns to the task it replaced.
-func incumbent(svc *api.Service, tasks []*api.Task) *api.Task {
-	last := lastOccupant(tasks)
-	for _, t := range tasks {
-		if wanted(t) && model.Moving(t) {
-			return t
-		}
-		neverTookOver := t.GetId() == state.StagedFor(last) && !state.StopOf(t).ByUpdate() && model.RanAt(last).IsZero()
-		if neverTookOver && !model.WasRollingBack(svc) {
-			return t
-		}
-		if t.GetId() == model.Replaces(last) && !model.WasRollingBack(svc) && model.ExitedDuringUpdate(svc, last) &&
-			state.StopOf(t).Code != state.StopUpdated {
-			return t
-		}
-	}
-	return last
-}
-
 // lastOccupant returns the newest task that is not marked for removal. tasks is sorted oldest first.
-func lastOccupant(tasks []*api.Task) *api.Task {
+func lastOccupant(tasks []*api.Task) *api.Task { return newestWith(tasks, occupies) }
+
+func hasSpecVersion(svc *api.Service, t *api.Task) bool {
+	return t.GetSpecVersion().GetIndex() == svc.GetSpecVersion().GetIndex()
+}
+
+// seenRunning reports whether t is running, or an update has recorded that it was.
+func seenRunning(t *api.Task) bool { return !model.RanAt(t).IsZero() }
+
+// taskWithID returns the one of tasks that has the ID, or nil.
+func taskWithID(tasks []*api.Task, id string) *api.Task {
+	return newestWith(tasks, func(t *api.Task) bool { return t.GetId() == id })
+}
+
+// newestWith returns the newest task that matches, or nil. tasks is sorted oldest first.
+func newestWith(tasks []*api.Task, matches func(*api.Task) bool) *api.Task {
 	for _, t := range slices.Backward(tasks) {
-		if occupies(t) {
+		if matches(t) {
 			return t
 		}
 	}

@@ -1,7 +1,6 @@
 package orchestrator
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -9,7 +8,6 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"skep/api"
-	"skep/internal/docker/enginesafe"
 	"skep/internal/state"
 	"skep/internal/volumes/imagevolume"
 	"skep/internal/workload/fit"
@@ -153,7 +151,7 @@ func (u *updater) replace(at slotID) {
 			u.stop(u.withoutEndedDrain(t), reason)
 		}
 	}
-	next := u.newTask(u.svc, at)
+	next, _ := u.newTask(u.svc, at, nil)
 	if u.r.slots[at].updated {
 		state.SetReattempt(next)
 	}
@@ -202,35 +200,6 @@ func (u *updater) pause(reason string) {
 		return
 	}
 	u.setUpdateStatus(u.svc, api.UpdateStatus_PAUSED, "update paused "+reason)
-}
-
-// networkProblem returns why no engine can use one of the networks of spec, or "".
-func (p *planner) networkProblem(spec *api.ServiceSpec) string {
-	for _, config := range spec.GetTask().GetNetworks() {
-		n, ok := p.s.Networks.Get(config.GetTarget())
-		if !ok {
-			n, ok = p.s.Networks.Named(config.GetTarget())
-		}
-		if ok && enginesafe.NetworkProblem(n) != "" {
-			return enginesafe.NetworkProblem(n)
-		}
-	}
-	return ""
-}
-
-// missingDependency names a removed secret or config that spec refers to, or returns "".
-func (p *planner) missingDependency(spec *api.TaskSpec) string {
-	for r := range model.SecretsOf(spec) {
-		if _, ok := p.s.Secrets.Get(r.ID); !ok {
-			return "secret " + cmp.Or(r.Name, r.ID)
-		}
-	}
-	for r := range model.ConfigsOf(spec) {
-		if _, ok := p.s.Configs.Get(r.ID); !ok {
-			return "config " + cmp.Or(r.Name, r.ID)
-		}
-	}
-	return ""
 }
 
 // FailedInEverySlot reports whether an update completed only because its spec tolerates that every

@@ -104,7 +104,7 @@ func (v *view) add(t *api.Task, sign int32) {
 	if s.add(t.GetSlot(), sign, occupies(t), wanted(t)); s.tasks == 0 {
 		delete(v.services, id)
 	}
-	if wanted(t) && model.Moving(t) {
+	if hasToMove(t) {
 		if v.moving[id] += int(sign); v.moving[id] == 0 {
 			delete(v.moving, id)
 		}
