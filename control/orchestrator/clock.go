@@ -47,3 +47,18 @@ func (p *planner) rebaseDeadline(m departure) bool {
 	p.out.Update(model.WithMove(m.task, move))
 	return true
 }
+
+func later(a, b time.Time) time.Time {
+	if b.After(a) {
+		return b
+	}
+	return a
+}
+
+// earliest returns the earlier of two times. A zero sofar means that there is none yet.
+func earliest(sofar, at time.Time) time.Time {
+	if sofar.IsZero() || at.Before(sofar) {
+		return at
+	}
+	return sofar
+}

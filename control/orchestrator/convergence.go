@@ -148,7 +148,7 @@ func (c *convergence) nodeOf(t *api.Task) *api.Node {
 	return n
 }
 
-func (c *convergence) serving(t *api.Task) bool { return runs(t) && wanted(t) && !lost(c.nodeOf(t)) }
+func (c *convergence) serving(t *api.Task) bool { return inService(t, c.nodeOf(t)) }
 
 // unconfirmed reports whether t counts as serving only because of a report from before its node went silent or
 // its engine began to hang.

@@ -14,7 +14,7 @@ import (
 // noteMove reports whether a slot has a running task that has yet to move, and records what hinders
 // its replacement.
 func (c *convergence) noteMove(slot reading) bool {
-	c.starting = c.starting || slices.ContainsFunc(slot.live, func(t *api.Task) bool { return !runs(t) })
+	c.starting = c.starting || slices.ContainsFunc(slot.live, func(t *api.Task) bool { return !ready(t) })
 	old := slot.running
 	if slot.leaves == stays || slot.cutOff || !outlastsDrain(old) {
 		return false

@@ -124,9 +124,6 @@ func ReplacedAt(svc *api.Service, t *api.Task) (at time.Time, replaced bool) {
 	return state.DisconnectedAt(t).Add(model.DisconnectGrace(svc)), !model.IsGlobal(svc.GetSpec()) && replacesEvicted(svc)
 }
 
-// replacesEvicted reports whether svc replaces a replica that did not exit on its own.
-func replacesEvicted(svc *api.Service) bool { return shouldReplace(svc, nil, nil) }
-
 // disconnectRulesChanged reports whether a service change can affect ReplacedAt.
 func disconnectRulesChanged(prev, cur *api.Service) bool {
 	return prev != nil && cur != nil &&

@@ -85,3 +85,14 @@ func ineligibleReason(svc *api.Service, n *api.Node, occupied bool) state.Stop {
 	}
 	return state.Stop{}
 }
+
+// takesNewTask reports whether a slot can take a task of the current spec. An update skips the others.
+func (p *planner) takesNewTask(svc *api.Service, at slotID) bool {
+	if at.node == "" {
+		return true
+	}
+	n, _ := p.s.Nodes.Get(at.node)
+	k := key{id: svc.GetId(), slot: at}
+	// The slot's tasks are read last, because that scans the node.
+	return p.acceptsTasks(k) && (belongsOn(svc, n, false) || belongsOn(svc, n, slices.ContainsFunc(p.slotTasks(k), wanted)))
+}

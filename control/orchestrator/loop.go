@@ -200,7 +200,7 @@ func (o *orchestrator) taskKeys(prev, cur *api.Task, dirty func(key)) {
 		dirty(at) // a standby has found a node
 	case fit.Staged(cur) && cur.GetStatus().GetState() == api.TaskState_READY:
 		dirty(at) // its predecessor may stop
-	case runs(cur) && !runs(prev):
+	case ready(cur) && !ready(prev):
 		if o.view.of(service).count(t.GetSlot()).all > 1 {
 			dirty(at) // a start-first handover may be due
 		}

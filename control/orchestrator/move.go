@@ -2,11 +2,9 @@ package orchestrator
 
 import (
 	"cmp"
-	"slices"
 
 	"skep/api"
 	"skep/internal/state"
-	"skep/internal/workload/fit"
 	"skep/model"
 )
 
@@ -150,7 +148,7 @@ func (p *planner) nodeName(id string) string {
 
 // outlastsDrain reports whether t keeps running on a drained node until it is moved. Tasks of jobs and
 // tasks that are not running yet are evicted at once.
-func outlastsDrain(t *api.Task) bool { return runs(t) && t.GetDesiredState() == api.TaskState_RUNNING }
+func outlastsDrain(t *api.Task) bool { return ready(t) && t.GetDesiredState() == api.TaskState_RUNNING }
 
 // hasToMove reports whether a drain or rebalance has marked t, and has yet to stop it.
 func hasToMove(t *api.Task) bool { return wanted(t) && model.Moving(t) }
@@ -194,12 +192,4 @@ func (o *orchestrator) globalMoveKeys(dirty func(key)) {
 			dirty(key{aspect: aspectMove, id: id})
 		}
 	}
-}
-
-// replacesLeaving reports whether t displaced one of tasks whose node was drained or down anyway.
-func replacesLeaving(t *api.Task, tasks []*api.Task) bool {
-	id := model.Replaces(t)
-	return id != "" && slices.ContainsFunc(tasks, func(o *api.Task) bool {
-		return o.GetId() == id && (draining(o) || fit.Staged(t) && model.Disconnected(o))
-	})
 }

@@ -13,7 +13,7 @@ type reading struct {
 	tasks []*api.Task // all, oldest first
 	live  []*api.Task // the wanted tasks, oldest first
 
-	// running is the oldest wanted task that was last reported running, or nil.
+	// running is the oldest wanted task that was last reported ready, or nil.
 	running *api.Task
 	// cutOff means that the node of running is down or removed.
 	cutOff bool
@@ -42,7 +42,7 @@ func readSlot(nodes Nodes, tasks []*api.Task) reading {
 	for _, t := range r.live {
 		if r.running != nil {
 			r.replacement = t
-		} else if runs(t) {
+		} else if ready(t) {
 			n, _ := nodes.Get(t.GetNodeId())
 			r.running, r.cutOff, r.leaves = t, lost(n), whyLeaves(t, n)
 		}

@@ -46,3 +46,12 @@ func attempts(svc *api.Service, t *api.Task, others []*api.Task) uint64 {
 	taskhistory.Sort(exits)
 	return uint64(len(taskhistory.InWindow(svc, append(exits, t))) - 1)
 }
+
+// replacesEvicted reports whether svc replaces a replica that did not exit on its own.
+func replacesEvicted(svc *api.Service) bool { return shouldReplace(svc, nil, nil) }
+
+// refillsAfterEviction reports whether a slot gets a new task when it loses one through no fault of that task.
+// The slot of a global service does whatever the restart policy.
+func refillsAfterEviction(svc *api.Service, at slotID) bool {
+	return at.node != "" || replacesEvicted(svc)
+}

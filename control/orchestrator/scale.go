@@ -179,7 +179,7 @@ func (p *planner) candidates(svc *api.Service) []candidate {
 			case !wanted(t) || ended(t):
 			case n == nil || drained(n) || !p.mayStay(p.s, n, t):
 				c.health = min(c.health, healthUnplaced)
-			case runs(t):
+			case ready(t):
 				c.health, c.node = healthRunning, n
 			case i > 0 && endingOf(svc, tasks[i-1]).attempt:
 				c.health, c.node = min(c.health, healthRestarting), n

@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skep/api"
+	"skep/internal/workload/fit"
 	"skep/model"
 )
 
@@ -39,36 +40,40 @@ func (p *planner) displaced(svc *api.Service, tasks []*api.Task) string {
 	return inherited
 }
 
-// isSpare reports whether the update created t without displacing an assigned task. before is the
-// preceding task of the slot, or nil. It decides for the tasks of an older manager, which does not set
-// model.ReplacesLabel.
-func (g *progress) isSpare(svc *api.Service, before, t *api.Task) bool {
-	switch {
-	case model.Replaces(t) != "":
-		return false
+// isSpare reports whether the update created t without displacing an assigned task. before is the preceding task of
+// the slot, or nil, and earlier is the trial up to that task.
+func (s *updateSlot) isSpare(t, before *api.Task, earlier *trial) bool {
+	if id := model.Replaces(t); id != "" {
+		// A task whose node is drained or down would have lost its place anyway.
+		displaced := taskWithID(s.tasks, id)
+		return draining(displaced) || fit.Staged(t) && model.Disconnected(displaced)
+	}
+	// An older manager does not set model.ReplacesLabel, so the preceding task decides.
+	switch end := endingOf(s.svc, before); {
 	case model.Disconnected(before):
 		return true
-	case g.updated:
-		return g.spare || !endingOf(svc, before).attempt
+	case earlier.begun():
+		return earlier.spare || !end.attempt
 	case !assigned(before) || before.GetStatus().GetAppliedAt() == nil: // no agent reported on it
 		return true
+	default:
+		return !wanted(before) && end.kind != endStoppedByUpdate
 	}
-	return !wanted(before) && endingOf(svc, before).kind != endStoppedByUpdate
 }
 
 // excused returns the slots with an unplaceable task that the update does not wait for.
 func (r *rollout) excused() map[slotID]bool {
-	if r.spare == 0 || r.todo == 0 && len(r.unplaced) == r.updated {
+	if r.spare == 0 || r.todo() == 0 && len(r.unplaced) == r.tried() {
 		return nil // an update does not complete on unplaceable tasks alone
 	}
 	slots := slices.SortedFunc(maps.Keys(r.unplaced), func(a, b slotID) int {
-		x, y := r.slots[a], r.slots[b]
+		x, y := &r.slots[a].trial, &r.slots[b].trial
 		return cmp.Or(compareBool(y.spare, x.spare), model.ByCreation(x.starting, y.starting))
 	})
 	excused := map[slotID]bool{}
 	for _, at := range slots[:min(len(slots), r.spare)] {
 		// A global task is pinned to its node, so it cannot take over another slot's shortage.
-		mark(excused, at, at.node == "" || r.slots[at].spare)
+		mark(excused, at, at.node == "" || r.slots[at].trial.spare)
 	}
 	return excused
 }

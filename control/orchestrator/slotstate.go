@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"skep/api"
-	"skep/internal/state"
 	"skep/model"
 )
 
@@ -114,7 +113,7 @@ func (p *planner) stateOf(s *slot) slotState {
 	case staged && p.stagingIsOver(s):
 		return slotStagingOver
 
-	case (marked || !several) && lostWithNode(oldest) && returnsAfterOutage(s):
+	case (marked || !several) && lostWithNode(oldest) && refillsAfterEviction(s.svc, s.key.slot):
 		return slotLostWithNode
 	case !marked && (!several || staged) && !ended(oldest) && p.mayKeep(oldest):
 		return slotNodeDown
@@ -188,9 +187,6 @@ func needsTask(s *slot) bool {
 	return shouldReplace(s.svc, last, s.others(last))
 }
 
-// returnsAfterOutage reports whether a slot gets a new task when it loses one with its node.
-func returnsAfterOutage(s *slot) bool { return s.pinned() || replacesEvicted(s.svc) }
-
 // handoverPending reports whether before must keep running until next is running.
 func (p *planner) handoverPending(svc *api.Service, next, before *api.Task) bool {
 	arrived := p.canTakeOver(next) || endingOf(svc, next).proof
@@ -203,17 +199,7 @@ func (p *planner) tookOver(svc *api.Service, next, old *api.Task) bool {
 	return p.canTakeOver(next) || (endingOf(svc, next).proof && p.outdated(svc, old) && !p.outdated(svc, next))
 }
 
-// serving reports whether t is running on a node where it may stay.
-func (p *planner) serving(t *api.Task) bool {
-	return runs(t) && p.mayStay(p.s, p.nodeOf(t), t)
-}
-
 // mustLeave reports whether t has a node and may not stay there.
 func (p *planner) mustLeave(t *api.Task) bool {
 	return t.GetNodeId() != "" && !p.mayStay(p.s, p.nodeOf(t), t)
-}
-
-// outdated reports whether an update of svc has to replace t.
-func (p *planner) outdated(svc *api.Service, t *api.Task) bool {
-	return !state.Scheduled(svc.GetSpec()) && model.Outdated(svc, t, p.nodeOf(t))
 }

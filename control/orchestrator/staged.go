@@ -22,8 +22,8 @@ func (r *reading) staged() bool {
 	return len(r.live) > 1 && fit.Staged(r.newest()) && state.StagedFor(r.newest()) == r.oldest().GetId()
 }
 
-// worthKeeping reports whether t works, or may still work on a node that is down.
-func (p *planner) worthKeeping(t *api.Task) bool { return p.serving(t) || runs(t) && p.mayKeep(t) }
+// worthKeeping reports whether the ready task t may stay on its node, or may still work on a node that is down.
+func (p *planner) worthKeeping(t *api.Task) bool { return p.serving(t) || p.mayKeep(t) }
 
 // stage creates next as the staged replacement of old.
 func (p *planner) stage(old, next *api.Task) {
@@ -192,9 +192,9 @@ func (u *updater) dataProblem() string {
 	if len(spec.GetPlacement().GetConstraints()) == 0 || !claims.Possible(spec) || !claims.Holds(u.s, u.svc) {
 		return ""
 	}
-	for _, at := range u.r.nextSlots(u.r.todo) {
+	for _, at := range u.r.nextSlots(u.r.todo()) {
 		for _, home := range u.claims.Homes(u.s, &api.Task{ServiceId: u.svc.GetId(), Slot: at.number, Spec: spec}) {
-			if !u.r.slots[at].serving || home.Node == nil || model.MeetsConstraints(home.Node, spec.GetPlacement()) {
+			if u.r.slots[at].old.serving == nil || home.Node == nil || model.MeetsConstraints(home.Node, spec.GetPlacement()) {
 				continue
 			}
 			return fmt.Sprintf("%s is on node %s, which the constraints exclude (%s is hold). To move the data, %s, and deploy again. "+

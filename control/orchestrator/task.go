@@ -15,8 +15,14 @@ func occupies(t *api.Task) bool { return t.GetDesiredState() < api.TaskState_REM
 // wanted reports whether t is meant to run, now or after a delay.
 func wanted(t *api.Task) bool { return model.Wanted(t.GetDesiredState()) }
 
-// runs reports whether t is RUNNING, which implies that it passed its health check, if any.
+// runs reports whether t is reported RUNNING. Whether it can do its work is for readinessOf to decide.
 func runs(t *api.Task) bool { return t.GetStatus().GetState() == api.TaskState_RUNNING }
+
+// alive reports whether t is wanted and has not ended.
+func alive(t *api.Task) bool { return wanted(t) && !ended(t) }
+
+// heldBack reports whether t is wanted, but has not been told to start.
+func heldBack(t *api.Task) bool { return t.GetDesiredState() < api.TaskState_RUNNING }
 
 // goal returns the desired state of a started task: COMPLETE for a job, otherwise RUNNING.
 func goal(svc *api.Service) api.TaskState {
@@ -31,6 +37,9 @@ func ended(t *api.Task) bool { return model.Terminal(t.GetStatus().GetState()) }
 
 // lost reports whether n is down or removed.
 func lost(n *api.Node) bool { return model.NodeLost(n) }
+
+// down reports whether n is down, but may return.
+func down(n *api.Node) bool { return n.GetStatus().GetState() == api.NodeStatus_DOWN }
 
 // silent reports whether n has stopped reporting but is not declared down, so its tasks' states are unknown.
 func silent(n *api.Node) bool { return n.GetStatus().GetState() == api.NodeStatus_DISCONNECTED }
@@ -130,4 +139,12 @@ func newestWith(tasks []*api.Task, matches func(*api.Task) bool) *api.Task {
 		}
 	}
 	return nil
+}
+
+// newer returns the task that was created later. a may be nil.
+func newer(a, b *api.Task) *api.Task {
+	if a == nil || model.ByCreation(b, a) > 0 {
+		return b
+	}
+	return a
 }

@@ -30,55 +30,53 @@ type timing struct {
 	next time.Time
 }
 
+// timing counts the busy and the late slots. It drops the slots whose delay is over from the active set.
 func (u *updater) timing() timing {
 	var m timing
 	excused, delay := u.r.excused(), u.r.config.GetDelay().AsDuration()
 	for at := range u.r.active {
 		g := u.r.slots[at]
-		if g.staying() && lacksProcess(g.newest) {
-			m.busy++ // the end of either task requeues the update
-			continue
-		}
-		reached := u.past(g.reached)
-		if reached.IsZero() && g.starting != nil {
-			if g.since.IsZero() {
-				m.busy++ // a predecessor is stopping; its exit requeues the update
-				continue
+		switch {
+		case !g.state.awaitsTask():
+			if !m.busyUntil(u.past(g.trial.reached).Add(delay), u.env.Now) {
+				delete(u.r.active, at)
 			}
-			if excused[at] {
-				continue
-			}
-			since := u.past(g.since)
-			changed := u.past(model.StateChangedAt(g.starting))
-			if u.r.spare > 0 && assigned(g.starting) && changed.After(since) {
-				since = changed // it may have been excused until now
-			}
-			if reached = since.Add(stopdelay.StartDeadline(u.svc, g.starting)); reached.After(u.env.Now) {
-				m.busy++
-				m.wake(reached)
+		case g.since.IsZero():
+			m.busy++ // there is no deadline, and the slot's next change requeues the update
+		case !excused[at]:
+			deadline := u.startDeadline(g)
+			if m.busyUntil(deadline, u.env.Now) {
 				continue
 			}
 			m.lateCount += boolToInt(!u.r.failed[at])
-			if m.late == nil || model.ByCreation(g.starting, m.late) > 0 {
-				m.late = g.starting
-			}
-		}
-		switch end := reached.Add(delay); {
-		case end.After(u.env.Now):
-			m.busy++
-			m.wake(end)
-		case !g.reached.IsZero():
-			delete(u.r.active, at)
+			m.late = newer(m.late, g.trial.starting)
+			m.busyUntil(deadline.Add(delay), u.env.Now)
 		}
 	}
 	return m
 }
 
-func (m *timing) wake(at time.Time) {
-	if m.next.IsZero() || at.Before(m.next) {
-		m.next = at
+// startDeadline returns when the starting task of a slot is late.
+func (u *updater) startDeadline(g *progress) time.Time {
+	t := g.trial.starting
+	since, changed := u.past(g.since), u.past(model.StateChangedAt(t))
+	if u.r.spare > 0 && assigned(t) {
+		since = later(since, changed) // it may have been excused until then
 	}
+	return since.Add(stopdelay.StartDeadline(u.svc, t))
 }
+
+// busyUntil counts a slot as busy if end is after now, and reports whether it did.
+func (m *timing) busyUntil(end, now time.Time) bool {
+	if !end.After(now) {
+		return false
+	}
+	m.busy++
+	m.wake(end)
+	return true
+}
+
+func (m *timing) wake(at time.Time) { m.next = earliest(m.next, at) }
 
 // failure returns the newest failed task if the failure action must be taken, otherwise nil.
 func (r *rollout) failure(m timing) *api.Task {
@@ -87,14 +85,40 @@ func (r *rollout) failure(m timing) *api.Task {
 	}
 	failures, last := m.lateCount+len(r.failed), m.late
 	for at := range r.failed {
-		for _, t := range r.slots[at].failed {
-			if last == nil || model.ByCreation(t, last) > 0 {
-				last = t
-			}
+		for _, t := range r.slots[at].trial.failed {
+			last = newer(last, t)
 		}
 	}
-	if float32(failures) <= r.config.GetMaxFailureRatio()*float32(r.updated+r.todo) {
+	if float32(failures) <= r.config.GetMaxFailureRatio()*float32(r.tried()+r.todo()) {
 		return nil
+	}
+	return last
+}
+
+// deadlineStart returns when a new task's start deadline begins: the latest of its creation, the last
+// resume and the exit of its predecessors. It returns the zero time while a predecessor is stopping.
+func (p *planner) deadlineStart(svc *api.Service, starting *api.Task, tasks []*api.Task) time.Time {
+	if starting == nil {
+		return time.Time{}
+	}
+	since := later(p.past(created(starting)), p.past(svc.GetUpdateStatus().GetStartedAt().AsTime()))
+	for _, t := range tasks {
+		switch {
+		case wanted(t):
+		case !p.stopped(t):
+			return time.Time{}
+		case ended(t):
+			since = later(since, p.past(model.StateChangedAt(t)))
+		}
+	}
+	return since
+}
+
+// lastReached returns when the last slot was updated.
+func (u *updater) lastReached() time.Time {
+	var last time.Time
+	for _, g := range u.r.slots {
+		last = later(last, u.past(g.trial.reached))
 	}
 	return last
 }

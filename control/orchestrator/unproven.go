@@ -19,11 +19,11 @@ const recoveryPeriod = time.Minute
 func (r *rollout) unproven() *api.Task {
 	var newest *api.Task
 	for _, g := range r.slots {
-		if g.started && len(g.failed) == 0 {
+		if g.trial.worked && len(g.trial.failed) == 0 {
 			return nil
 		}
-		if g.updated && (newest == nil || model.ByCreation(g.newest, newest) > 0) {
-			newest = g.newest
+		if g.state.tried() {
+			newest = newer(newest, g.trial.newest)
 		}
 	}
 	return newest
@@ -33,7 +33,7 @@ func (r *rollout) unproven() *api.Task {
 // The update is requeued when the node returns or is declared down.
 func (u *updater) hasSilentTask() bool {
 	for _, g := range u.r.slots {
-		if slices.ContainsFunc(g.live, func(t *api.Task) bool { return silent(u.nodeOf(t)) }) {
+		if slices.ContainsFunc(g.trial.live, func(t *api.Task) bool { return silent(u.nodeOf(t)) }) {
 			return true
 		}
 	}
@@ -44,8 +44,10 @@ func (u *updater) hasSilentTask() bool {
 // returned or is no longer drained. The change of that task requeues the update.
 func (u *updater) hasReturningTask() bool {
 	for _, g := range u.r.slots {
-		returned := g.kept != nil && !lost(u.nodeOf(g.kept))
-		undrained := g.leaving != nil && !lost(u.nodeOf(g.leaving)) && !drained(u.nodeOf(g.leaving))
+		// A slot without such a task yields no node, which counts as lost.
+		keptOn, leaves := u.nodeOf(g.old.kept), u.nodeOf(g.old.leaving)
+		returned := !lost(keptOn)
+		undrained := !lost(leaves) && !drained(leaves)
 		if returned || undrained {
 			return true
 		}
@@ -56,7 +58,7 @@ func (u *updater) hasReturningTask() bool {
 // hasVacantNode reports whether an update of a global service has no task yet, but a node is about to get
 // one. Its creation requeues the update.
 func (u *updater) hasVacantNode() bool {
-	if u.r.updated > 0 || !model.IsGlobal(u.svc.GetSpec()) {
+	if u.r.tried() > 0 || !model.IsGlobal(u.svc.GetSpec()) {
 		return false
 	}
 	for n := range u.s.Nodes.All() {
@@ -96,7 +98,7 @@ func (p *planner) noticeRecovery(svc *api.Service, k key) {
 	period := max(recoveryPeriod, model.UpdateRules(svc).GetMonitor().AsDuration())
 	var next timing
 	for t := range p.s.TasksOf(svc.GetId()) {
-		running := runs(t) && wanted(t) && !lost(p.nodeOf(t)) && !silent(p.nodeOf(t))
+		running := inService(t, p.nodeOf(t)) && !silent(p.nodeOf(t))
 		finished := occupies(t) && endingOf(svc, t).kind == endFinished
 		if works := running || finished; !works || p.outdated(svc, t) {
 			continue

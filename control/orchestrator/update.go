@@ -33,7 +33,7 @@ func (p *planner) startUpdate(svc *api.Service) {
 		p.out.Again(key{aspect: aspectSlot, id: svc.GetId(), slot: at})
 	}
 	switch {
-	case model.Updating(svc), model.UpdatePaused(svc), r.todo == 0:
+	case model.Updating(svc), model.UpdatePaused(svc), r.todo() == 0:
 	case svc.GetUpdateStatus().GetState() == api.UpdateStatus_ROLLBACK_COMPLETED:
 		// The rollback skipped a node. An update could fail and return to the rejected spec.
 		p.setUpdateStatus(svc, api.UpdateStatus_ROLLBACK_STARTED, "rollback in progress")
@@ -91,7 +91,7 @@ func (u *updater) step(k key) {
 		u.fail(t)
 		return
 	}
-	if problem := u.networkProblem(u.svc.GetSpec()); problem != "" && u.r.todo > 0 {
+	if problem := u.networkProblem(u.svc.GetSpec()); problem != "" && u.r.todo() > 0 {
 		u.pause("because " + problem) // no task may be stopped for one that cannot start
 		return
 	}
@@ -99,7 +99,7 @@ func (u *updater) step(k key) {
 		u.giveUp("because " + problem)
 		return
 	}
-	n := u.r.todo
+	n := u.r.todo()
 	if limit := u.r.config.GetParallelism(); limit > 0 {
 		n = int(min(uint64(n), max(limit, uint64(now.busy))-uint64(now.busy)))
 	}
@@ -113,7 +113,7 @@ func (u *updater) step(k key) {
 		u.out.Again(k) // a slot updated twice does not use up parallelism
 		return
 	}
-	if u.r.todo == 0 && now.busy == 0 {
+	if u.r.todo() == 0 && now.busy == 0 {
 		if u.hasSilentTask() || u.hasReturningTask() || u.hasVacantNode() || u.awaitFirstReport(k) {
 			return
 		}
@@ -145,14 +145,14 @@ func (u *updater) replace(at slotID) {
 		case stages && t == slot.running:
 		case ended(t):
 			u.stop(u.withoutEndedDrain(t), state.Stop{})
-		case overlaps && runs(t) && !lost(u.nodeOf(t)):
+		case overlaps && inService(t, u.nodeOf(t)):
 			u.setOutgoing(t, true)
 		default:
 			u.stop(u.withoutEndedDrain(t), reason)
 		}
 	}
 	next, _ := u.newTask(u.svc, at, nil)
-	if u.r.slots[at].updated {
+	if u.r.slots[at].state.tried() {
 		state.SetReattempt(next)
 	}
 	if stages {
@@ -211,7 +211,7 @@ func FailedInEverySlot(status *api.UpdateStatus) bool {
 func (u *updater) complete() {
 	old := 0
 	for _, g := range u.r.slots {
-		old += boolToInt(g.updated && g.staying() || g.refused)
+		old += boolToInt(g.keepsOldSpec())
 	}
 	outcome := state.Succeeded
 	if old > 0 {
@@ -243,8 +243,8 @@ func (p *planner) setUpdateStatus(svc *api.Service, next api.UpdateStatus_Update
 
 // recordStartTimes sets model.RanLabel on new running tasks. It returns false if the step filled up.
 func (u *updater) recordStartTimes() bool {
-	for _, at := range slices.SortedFunc(maps.Keys(u.r.ran), slotID.compare) {
-		for _, t := range u.r.slots[at].ran {
+	for _, at := range slices.SortedFunc(maps.Keys(u.r.unrecorded), slotID.compare) {
+		for _, t := range u.r.slots[at].trial.unrecorded {
 			if u.out.Full() {
 				return false
 			}

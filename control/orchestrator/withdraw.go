@@ -49,7 +49,7 @@ func (p *planner) canAffordDelay(svc *api.Service, except *api.Task) bool {
 		return true
 	}
 	for t := range p.s.TasksOf(svc.GetId()) {
-		if t.GetId() != except.GetId() && wanted(t) && runs(t) && !lost(p.nodeOf(t)) {
+		if t.GetId() != except.GetId() && inService(t, p.nodeOf(t)) {
 			return true
 		}
 	}
