@@ -82,14 +82,14 @@ type convergence struct {
 // noteStopping counts t if it must stop and may still run. A node that is down cannot report the end, so
 // nothing waits for it.
 func (c *convergence) noteStopping(t *api.Task) {
-	if wanted(t) || ended(t) || !assigned(t) {
+	if wanted(t) || !onNode(t) {
 		return
 	}
 	n := c.nodeOf(t)
 	if !lost(n) {
 		c.Stopping, c.stopping = c.Stopping+1, cmp.Or(c.stopping, t)
 	}
-	if n != nil && (lost(n) || silent(n)) {
+	if down(n) || silent(n) {
 		c.UnreachedNode = cmp.Or(c.UnreachedNode, state.NodeName(n))
 	}
 }
@@ -175,13 +175,17 @@ func (c *convergence) countSlot(tasks []*api.Task) {
 			unknown = t
 			continue
 		}
-		serving, outdated := c.serving(t), wanted(t) && c.outdated(t)
-		running, c.excess = running || serving, c.excess || outdated
+		running = running || c.serving(t)
 		if updateFailed && endingOf(c.svc, t).attempt && !c.outdated(t) {
 			c.noteProblem(t) // it explains the failure even if the slot runs again
 		}
-		starting = starting || wanted(t) && !outdated && t.GetStatus().GetState() == api.TaskState_STARTING
-		if serving && !outdated {
+		switch {
+		case !wanted(t):
+		case c.outdated(t):
+			c.excess = true
+		case t.GetStatus().GetState() == api.TaskState_STARTING:
+			starting = true
+		case c.serving(t):
 			upToDate = true
 			c.noteRestarted(t, tasks)
 			if at := t.GetStatus().GetAppliedAt(); at.AsTime().After(c.RunningSince.AsTime()) {
@@ -257,8 +261,8 @@ func (c *convergence) diagnose(tasks []*api.Task, oldRuns bool) {
 }
 
 func (c *convergence) noteProblem(t *api.Task) {
-	if t != nil && c.taskError(t) != "" && (c.problem == nil || model.ByCreation(t, c.problem) > 0) {
-		c.problem = t
+	if c.taskError(t) != "" {
+		c.problem = newer(c.problem, t)
 	}
 }
 
@@ -277,7 +281,9 @@ func (c *convergence) conclude() {
 		done = !c.excess && c.leaving == nil && c.withdrawn == nil && c.UpToDate+c.Completed == c.Desired
 	}
 	// While an update runs, its own rules decide about success and failure.
-	switch updating := model.Updating(c.svc); {
+	updating := model.Updating(c.svc)
+	settled := done && !updating && !c.unproven
+	switch {
 	case model.UpdatePaused(c.svc):
 		c.State, c.Reason = skep.ServiceConvergence_FAILED, c.Update.GetMessage()
 		if c.problem != nil {
@@ -287,12 +293,12 @@ func (c *convergence) conclude() {
 	case done && FailedInEverySlot(c.Update) && c.Running > 0 && c.failed == nil:
 		c.State, c.Reason = skep.ServiceConvergence_FAILED, c.Update.GetMessage()+", and none has lasted since"
 		c.FailedTaskId = taskWithLogs(c.problem)
-	case done && !updating && !c.unproven && c.stopping != nil:
+	case settled && c.stopping != nil:
 		c.State, c.Reason = skep.ServiceConvergence_PROGRESSING, slotName(c.svc, c.stopping)+": it is stopping"
 		if n := c.nodeOf(c.stopping); silent(n) {
 			c.Reason += ", but node " + state.NodeName(n) + " is disconnected"
 		}
-	case done && !updating && !c.unproven:
+	case settled:
 		c.State = skep.ServiceConvergence_CONVERGED
 	case c.failed != nil && !updating:
 		c.State, c.Reason = skep.ServiceConvergence_FAILED, c.describe(c.failed)+"; "+c.failure

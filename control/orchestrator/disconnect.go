@@ -61,14 +61,14 @@ func (p *planner) reconcileDisconnected(svc *api.Service, k key, tasks []*api.Ta
 
 // requeueDownNodes queues the nodes that are down, and so the slots of their tasks.
 func (p *planner) requeueDownNodes() {
-	var down []string
+	var ids []string
 	for n := range p.s.Nodes.All() {
 		if lost(n) {
-			down = append(down, n.GetId())
+			ids = append(ids, n.GetId())
 		}
 	}
-	slices.Sort(down)
-	for _, id := range down {
+	slices.Sort(ids)
+	for _, id := range ids {
 		p.out.Again(key{aspect: aspectNode, id: id})
 	}
 }
@@ -76,12 +76,15 @@ func (p *planner) requeueDownNodes() {
 // markedDisconnected reports whether t was found on a down node that has not been seen to return.
 func markedDisconnected(t *api.Task) bool { return !state.DisconnectedAt(t).IsZero() }
 
+// keptOnLostNode reports whether t is kept for a node that has not returned. The mark alone outlasts the return.
+func (p *planner) keptOnLostNode(t *api.Task) bool { return model.Disconnected(t) && lost(p.nodeOf(t)) }
+
 // mayKeep reports whether t was started on a node that is down, and could stay if the node returned.
 // A task with cluster volumes could not, because they are detached from the node.
 func (p *planner) mayKeep(t *api.Task) bool {
 	n := p.nodeOf(t)
-	onlyDown := n != nil && lost(n) && !drained(n)
-	started := assigned(t) && t.GetDesiredState() >= api.TaskState_RUNNING
+	onlyDown := down(n) && !drained(n)
+	started := assigned(t) && !heldBack(t)
 	return onlyDown && started && len(t.GetVolumes()) == 0 && p.matchesNode(p.s, n, t)
 }
 
@@ -133,7 +136,7 @@ func disconnectRulesChanged(prev, cur *api.Service) bool {
 // discard removes the standby tasks that were never started. They leave no history.
 func (p *planner) discard(standby []*api.Task) {
 	for _, t := range standby {
-		if t.GetDesiredState() < api.TaskState_RUNNING {
+		if heldBack(t) {
 			p.setDesired(t, api.TaskState_REMOVE)
 		}
 	}

@@ -40,7 +40,7 @@ func (p *planner) survey(svc *api.Service) *disruption {
 		slot := p.read(tasks)
 		live := p.withoutKept(svc, slot.live)
 		available := func(t *api.Task) bool {
-			return p.serving(t) && !lost(p.nodeOf(t)) && (at.node == "" || belongsOn(svc, p.nodeOf(t), true))
+			return p.serving(t) && (at.node == "" || belongsOn(svc, p.nodeOf(t), true))
 		}
 		switch {
 		case len(live) == 0:
@@ -68,7 +68,7 @@ func (p *planner) survey(svc *api.Service) *disruption {
 // withoutKept drops a task that is kept on a down node from the wanted tasks of a slot, because no move
 // should wait for it. It stands in for its standby while that is about to be created.
 func (p *planner) withoutKept(svc *api.Service, live []*api.Task) []*api.Task {
-	if len(live) == 0 || !model.Disconnected(live[0]) || !lost(p.nodeOf(live[0])) {
+	if len(live) == 0 || !p.keptOnLostNode(live[0]) {
 		return live
 	}
 	if at, replaced := ReplacedAt(svc, live[0]); len(live) == 1 && replaced && !at.After(p.env.Now) {
@@ -128,7 +128,7 @@ func (d *disruption) decide(m departure) moveStep {
 		return moveStep{action: actionCancel} // the node is no longer drained
 	case expired:
 		return moveStep{action: actionCancel, reason: "the deadline passed"}
-	case model.Updating(d.svc), model.UpdatePaused(d.svc), model.Outdated(d.svc, m.task, d.nodeOf(m.task)):
+	case updateUnfinished(d.svc), model.Outdated(d.svc, m.task, d.nodeOf(m.task)):
 		return moveStep{action: actionCancel, reason: "the service was updated"}
 	case !d.acceptsTasks(key{slot: slotID{node: m.Target}}):
 		return moveStep{action: actionCancel, reason: "node " + d.nodeName(m.Target) + " is no longer available"}

@@ -108,7 +108,7 @@ func (o *orchestrator) changedKeys(c store.Change, dirty func(key)) {
 	case store.KindNode:
 		prev, _ := c.Old.(*api.Node)
 		cur, _ := c.New.(*api.Node)
-		if becameUnavailable(prev, cur) || eligibilityChanged(prev, cur) || silent(prev) && !silent(cur) {
+		if eligibilityChanged(prev, cur) || silent(prev) && !silent(cur) {
 			dirty(key{aspect: aspectNode, id: c.ID()})
 			o.allReleaseKeys(dirty)
 		}
@@ -184,7 +184,7 @@ func (o *orchestrator) taskKeys(prev, cur *api.Task, dirty func(key)) {
 	at := key{aspect: aspectSlot, id: service, slot: o.view.slotOf(t)}
 	switch {
 	case created:
-		if t.GetDesiredState() < api.TaskState_RUNNING {
+		if heldBack(t) {
 			dirty(at)
 		}
 	case removed, prev.GetDesiredState() != cur.GetDesiredState(), ended(prev) != ended(cur):
@@ -196,7 +196,7 @@ func (o *orchestrator) taskKeys(prev, cur *api.Task, dirty func(key)) {
 			dirty(key{aspect: aspectSpec, id: service}) // see refusedAttempt
 		}
 		dirty(key{aspect: aspectUpdate, id: service})
-	case cur.GetDesiredState() < api.TaskState_RUNNING && assigned(cur) && !assigned(prev):
+	case heldBack(cur) && assigned(cur) && !assigned(prev):
 		dirty(at) // a standby has found a node
 	case fit.Staged(cur) && cur.GetStatus().GetState() == api.TaskState_READY:
 		dirty(at) // its predecessor may stop
@@ -208,12 +208,6 @@ func (o *orchestrator) taskKeys(prev, cur *api.Task, dirty func(key)) {
 	case stranded(cur), blocksHandover(prev, cur):
 		dirty(at)
 	}
-}
-
-// becameUnavailable reports whether a node just went down, was drained or was removed.
-func becameUnavailable(prev, cur *api.Node) bool {
-	wentDown, wasDrained := lost(cur) && !lost(prev), drained(cur) && !drained(prev)
-	return wentDown || wasDrained
 }
 
 // eligibilityChanged reports whether a node change can affect which tasks may run on it.

@@ -10,7 +10,7 @@ import (
 
 // move advances the moves of a service as far as its parallelism and minimum availability allow.
 func (p *planner) move(svc *api.Service, k key) {
-	if mode := svc.GetSpec().GetReplicated(); mode != nil && p.view.of(k.id).size() > mode.GetReplicas() {
+	if p.awaitsScaleDown(svc) {
 		p.out.Again(key{aspect: aspectSize, id: k.id}, k) // surplus slots must not count as available
 		return
 	}
@@ -124,7 +124,7 @@ func (p *planner) advanceMove(s *slot) {
 		}
 	case slotMoving:
 		overlaps := p.moveOverlaps(s.svc, old) || model.Replaces(next) != ""
-		if overlaps && next.GetDesiredState() < api.TaskState_RUNNING {
+		if overlaps && heldBack(next) {
 			p.startWhenDue(s, next)
 		}
 	}
@@ -170,7 +170,7 @@ func (p *planner) withoutEndedDrain(t *api.Task) *api.Task {
 
 // noticeDrain queues the moves of a service if its task t is on a drained node and is not moving yet.
 func (p *planner) noticeDrain(t *api.Task) {
-	if drained(p.nodeOf(t)) && !draining(t) && p.serving(t) {
+	if whyLeaves(t, p.nodeOf(t)) == awaitsDrain && p.serving(t) {
 		p.out.Again(key{aspect: aspectMove, id: t.GetServiceId()})
 	}
 }
@@ -180,7 +180,7 @@ func (o *orchestrator) moveKeys(service string, prev, cur *api.Task, dirty func(
 	if o.view.moving[service] > 0 || model.Moving(prev) {
 		dirty(key{aspect: aspectMove, id: service})
 	}
-	if len(o.view.moving) > 0 && prev != nil && !ended(prev) && (cur == nil || ended(cur)) {
+	if len(o.view.moving) > 0 && justEnded(prev, cur) {
 		o.globalMoveKeys(dirty)
 	}
 }

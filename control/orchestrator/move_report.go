@@ -51,14 +51,14 @@ func (r *MoveReporter) On(t *api.Task) *skep.TaskMove {
 		report.State, report.Reason = skep.TaskMove_CANCELLED, cancelled
 	case wanted(t) && (!p.stopped(t) || evicted):
 		report.State, report.Reason = r.pending(svc, t)
-	case !p.stopped(t) && node.GetStatus().GetState() == api.NodeStatus_DISCONNECTED:
-		report.State, report.Reason = skep.TaskMove_MOVING, "its node is disconnected, so it counts as stopped only once the node is down"
-	case !p.stopped(t) && state.Withdrawn(t):
-		report.State, report.Reason = skep.TaskMove_MOVING, waitsForProxies(svc)
-	case !p.stopped(t):
-		report.State, report.Reason = skep.TaskMove_MOVING, "it is stopping"
-	default:
+	case p.stopped(t):
 		report.State, report.Reason = r.outcome(svc, t)
+	case silent(node):
+		report.State, report.Reason = skep.TaskMove_MOVING, "its node is disconnected, so it counts as stopped only once the node is down"
+	case state.Withdrawn(t):
+		report.State, report.Reason = skep.TaskMove_MOVING, waitsForProxies(svc)
+	default:
+		report.State, report.Reason = skep.TaskMove_MOVING, "it is stopping"
 	}
 	return report
 }
@@ -130,7 +130,7 @@ func (r *MoveReporter) outcome(svc *api.Service, t *api.Task) (skep.TaskMove_Sta
 // localData allows moving tasks away from the data that they keep on their nodes.
 func (r *MoveReporter) Immovable(svc *api.Service, localData bool) string {
 	p, replicas := r.p, svc.GetSpec().GetReplicated().GetReplicas()
-	if model.Updating(svc) || model.UpdatePaused(svc) {
+	if updateUnfinished(svc) {
 		return "its update has not finished"
 	}
 	for t := range p.s.TasksOf(svc.GetId()) {

@@ -13,6 +13,11 @@ func (p *planner) outdated(svc *api.Service, t *api.Task) bool {
 	return !state.Scheduled(svc.GetSpec()) && model.Outdated(svc, t, p.nodeOf(t))
 }
 
+// supersedes reports whether a is up to date and b is outdated.
+func (p *planner) supersedes(svc *api.Service, a, b *api.Task) bool {
+	return !p.outdated(svc, a) && p.outdated(svc, b)
+}
+
 // differsFrom returns a predicate that reports whether a task differs from want, a precondition
 // for being outdated. Tasks share spec pointers, so each distinct spec is compared once.
 func differsFrom(want *api.ServiceSpec) func(*api.Task) bool {

@@ -45,14 +45,14 @@ func (p *planner) startFirstDeadlocks(svc *api.Service) func(slotID) bool {
 	}
 	replicas, full := map[string]uint64{}, map[string]bool{} // by node; full of the service's own tasks
 	for t := range p.s.TasksOf(svc.GetId()) {
-		if n := t.GetNodeId(); n != "" && wanted(t) && !ended(t) {
+		if n := t.GetNodeId(); n != "" && alive(t) {
 			replicas[n]++
 			full[n] = full[n] || !fit.BelowLimit(replicas[n], limit) || needs.Clashes(model.HostPorts(t))
 		}
 	}
 	takesPort := func(t *api.Task) bool { return t.GetServiceId() != svc.GetId() && needs.Clashes(model.HostPorts(t)) }
 	eligible := func(n *api.Node) bool {
-		if !fit.Available(n) || !model.Suits(n, spec) {
+		if !accepts(n, spec) {
 			return false
 		}
 		return len(needs.Ports) == 0 || !slices.ContainsFunc(p.holders(n), takesPort)
@@ -79,7 +79,7 @@ func (p *planner) startFirstDeadlocks(svc *api.Service) func(slotID) bool {
 func (p *planner) keepsSuccessorFromData(svc *api.Service, old *api.Task) bool {
 	spec, n := svc.GetSpec().GetTask(), p.nodeOf(old)
 	numbered := old.GetSlot() > 0
-	if !numbered || !claims.Possible(spec) || !keepsRoom(old) || !fit.Available(n) || !model.Suits(n, spec) {
+	if !numbered || !claims.Possible(spec) || !keepsRoom(old) || !accepts(n, spec) {
 		return false
 	}
 	next := &api.Task{
@@ -110,7 +110,7 @@ func (p *planner) holdsStaticAddress(svc *api.Service) bool {
 			continue
 		}
 		for t := range p.s.TasksOf(svc.GetId()) {
-			if wanted(t) && !ended(t) && requests(t.GetSpec(), n) {
+			if alive(t) && requests(t.GetSpec(), n) {
 				return true
 			}
 		}

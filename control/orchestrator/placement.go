@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"skep/api"
+	"skep/internal/workload/fit"
 	"skep/model"
 	"skep/store"
 )
@@ -27,6 +28,9 @@ func placementHolds(s *store.Snapshot, n *api.Node, t *api.Task) bool {
 	meets := func(spec *api.ServiceSpec) bool { return model.MeetsConstraints(n, placementOf(spec)) }
 	return meets(svc.GetSpec()) || (svc.GetPreviousSpec() != nil && meets(svc.GetPreviousSpec()))
 }
+
+// accepts reports whether n takes new tasks with this spec, capacity aside.
+func accepts(n *api.Node, spec *api.TaskSpec) bool { return fit.Available(n) && model.Suits(n, spec) }
 
 func placementOf(spec *api.ServiceSpec) *api.Placement { return spec.GetTask().GetPlacement() }
 

@@ -64,6 +64,12 @@ func (p *planner) scale(svc *api.Service, k key, replicas uint64) {
 	}
 }
 
+// awaitsScaleDown reports whether a replicated service has more slots than replicas.
+func (p *planner) awaitsScaleDown(svc *api.Service) bool {
+	mode := svc.GetSpec().GetReplicated()
+	return mode != nil && p.view.of(svc.GetId()).size() > mode.GetReplicas()
+}
+
 // removeSlots marks every task in the given slots for removal.
 func (p *planner) removeSlots(k key, slots []uint64) {
 	for _, slot := range slots {
@@ -176,8 +182,8 @@ func (p *planner) candidates(svc *api.Service) []candidate {
 		c := candidate{slot: slot, health: healthDead}
 		for i, t := range tasks {
 			switch n := p.nodeOf(t); {
-			case !wanted(t) || ended(t):
-			case n == nil || drained(n) || !p.mayStay(p.s, n, t):
+			case !alive(t):
+			case drained(n) || !p.mayStay(p.s, n, t):
 				c.health = min(c.health, healthUnplaced)
 			case ready(t):
 				c.health, c.node = healthRunning, n

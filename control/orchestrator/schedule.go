@@ -53,7 +53,7 @@ func (p *planner) correctWaiting(svc *api.Service, k key) {
 
 // waitsToStart reports whether t waits for a node or for the restart delay, so that no node may start it yet.
 func waitsToStart(t *api.Task) bool {
-	return wanted(t) && !ended(t) && (!assigned(t) || t.GetDesiredState() == api.TaskState_READY)
+	return alive(t) && (!assigned(t) || t.GetDesiredState() == api.TaskState_READY)
 }
 
 // mayHaveStarted reports whether a node was told to start t, and did not reject it.
@@ -83,7 +83,7 @@ func (p *planner) retireRuns(svc *api.Service, record *skep.JobSchedule, k key) 
 			return
 		case run == nil && occupies(t) && t.GetJobIteration().GetIndex() != iterationOf(svc):
 			p.setDesired(t, api.TaskState_REMOVE)
-		case run.GetEndedAt() != nil && wanted(t) && !ended(t):
+		case run.GetEndedAt() != nil && alive(t):
 			p.stop(t, state.Stop{Code: state.StopRunEnded})
 		}
 	}

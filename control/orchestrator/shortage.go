@@ -29,7 +29,7 @@ func (p *planner) displaced(svc *api.Service, tasks []*api.Task) string {
 	good, inherited := svc.GetPreviousSpec().GetTask(), ""
 	for _, t := range tasks {
 		switch {
-		case !wanted(t), model.Disconnected(t) && lost(p.nodeOf(t)): // the mark outlasts the return of its node
+		case !wanted(t), p.keptOnLostNode(t):
 		case assigned(t):
 			return t.GetId()
 		case model.RollingBack(svc):

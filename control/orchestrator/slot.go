@@ -140,8 +140,7 @@ func (p *planner) wakeWhenDue(s *slot, t *api.Task) {
 
 // noticeOutdated queues a new update if t is outdated and no update in progress will replace it.
 func (p *planner) noticeOutdated(s *slot, t *api.Task) {
-	idle := !model.Updating(s.svc) && !model.UpdatePaused(s.svc)
-	if !idle || !p.outdated(s.svc, t) || !p.acceptsTasks(s.key) {
+	if updateUnfinished(s.svc) || !p.outdated(s.svc, t) || !p.acceptsTasks(s.key) {
 		return
 	}
 	// As in the update's own rule, a refusal counts only if no later attempt was cut short.

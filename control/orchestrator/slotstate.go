@@ -79,7 +79,8 @@ func (s *slot) pinned() bool { return s.key.slot.node != "" }
 // classify determines the state of the slot k from its tasks, oldest first. It writes nothing.
 func (p *planner) classify(svc *api.Service, k key, tasks []*api.Task) *slot {
 	s := &slot{svc: svc, key: k, reading: p.read(tasks)}
-	if s.ranked = s.live; len(s.live) > 1 {
+	s.ranked = s.live
+	if len(s.live) > 1 {
 		s.ranked = slices.Clone(s.live)
 		slices.SortFunc(s.ranked, func(a, b *api.Task) int { return p.compare(svc, b, a) })
 	}
@@ -87,116 +88,130 @@ func (p *planner) classify(svc *api.Service, k key, tasks []*api.Task) *slot {
 	return s
 }
 
-// stateOf is the rule table. The first rule that matches decides.
+// stateOf is the rule table, with one function for each group of states. The first rule that matches decides.
 func (p *planner) stateOf(s *slot) slotState {
 	if len(s.live) == 0 {
-		switch {
-		case p.closed(s):
-			return slotClosed
-		case needsTask(s):
-			return slotVacant
-		}
-		return slotFinished
+		return p.emptyState(s)
 	}
-	var (
-		oldest, newest, best = s.oldest(), s.newest(), s.best()
-
-		several  = len(s.live) > 1
-		staged   = s.staged()
-		marked   = markedDisconnected(oldest)
-		kept     = marked && !ended(oldest)
-		moving   = several && model.Moving(oldest) && !s.pinned()
-		handover = several && p.handoverPending(s.svc, best, s.ranked[1])
-		waiting  = best.GetDesiredState() < api.TaskState_RUNNING
-	)
-	switch {
-	case staged && p.stagingIsOver(s):
+	if _, over := p.stagingEnd(s); over {
 		return slotStagingOver
-
-	case (marked || !several) && lostWithNode(oldest) && refillsAfterEviction(s.svc, s.key.slot):
-		return slotLostWithNode
-	case !marked && (!several || staged) && !ended(oldest) && p.mayKeep(oldest):
-		return slotNodeDown
-	case kept && !lost(p.nodeOf(oldest)):
-		return slotNodeReturned
-	case kept && several && (!p.mayKeep(oldest) || slices.ContainsFunc(s.standbys(), assigned)):
-		return slotReleased
-	case kept && several && p.staleStandby(s):
-		return slotStandbyOutdated
-	case kept && several:
-		return slotStandby
-	case kept && p.mayKeep(oldest):
-		return slotKept
-
-	case staged && p.serving(oldest) && p.prepared(newest):
-		return slotPrepared
-	case staged && p.serving(oldest) && p.blocksPreparation(s.svc, oldest, newest):
-		return slotStagingBlocked
-	case staged && p.serving(oldest):
-		return slotStaging
-
-	case moving && !p.serving(oldest):
-		return slotMoveSourceLost
-	case moving && !model.UpdatePaused(s.svc) && !p.outdated(s.svc, oldest) && p.outdated(s.svc, newest):
-		return slotMoveOutdated
-	case moving && p.tookOver(s.svc, newest, oldest):
-		return slotMoveDone
-	case moving && ended(newest):
-		return slotMoveFailed
-	case moving && (p.mustLeave(newest) || stranded(newest)):
-		return slotMoveMisplaced
-	case moving:
-		return slotMoving
-
-	case !several && model.Outgoing(best):
-		return slotHandoverAbandoned
-	case handover && ended(best):
-		return slotHandoverFailed
-	case several && !handover:
+	}
+	if outage, applies := p.outageState(s); applies {
+		return outage
+	}
+	if len(s.live) == 1 {
+		if model.Outgoing(s.best()) {
+			return slotHandoverAbandoned
+		}
+		return p.taskState(s)
+	}
+	switch {
+	case s.staged() && p.serving(s.oldest()):
+		return p.stagingState(s)
+	case model.Moving(s.oldest()) && !s.pinned():
+		return p.moveState(s)
+	case !p.handoverPending(s.svc, s.best(), s.ranked[1]):
 		return slotDuplicated
+	case ended(s.best()):
+		return slotHandoverFailed
+	}
+	return p.taskState(s)
+}
 
-	case ended(best) && waiting && !p.mayStart(s.svc, predecessors(s.svc, best, s.others(best))):
+// emptyState classifies a slot without a wanted task.
+func (p *planner) emptyState(s *slot) slotState {
+	last := lastOccupant(s.tasks)
+	scaledAway := !s.pinned() && last == nil
+	eligibleAgain := s.pinned() && !endingOf(s.svc, last).attempt
+	switch {
+	case scaledAway || !p.acceptsTasks(s.key):
+		return slotClosed
+	case eligibleAgain || shouldReplace(s.svc, last, s.others(last)):
+		return slotVacant
+	}
+	return slotFinished
+}
+
+// outageState classifies a slot whose oldest wanted task is on a node that is down or has just returned.
+// It returns false for any other slot.
+func (p *planner) outageState(s *slot) (slotState, bool) {
+	t := s.oldest()
+	alone, marked := len(s.live) == 1, markedDisconnected(t)
+	switch {
+	case ended(t):
+		return slotLostWithNode, (alone || marked) && lostWithNode(t) && refillsAfterEviction(s.svc, s.key.slot)
+	case !marked:
+		return slotNodeDown, (alone || s.staged()) && p.mayKeep(t)
+	case !lost(p.nodeOf(t)):
+		return slotNodeReturned, true
+	case alone:
+		return slotKept, p.mayKeep(t)
+	case !p.mayKeep(t) || slices.ContainsFunc(s.standbys(), assigned):
+		return slotReleased, true
+	case p.staleStandby(s):
+		return slotStandbyOutdated, true
+	}
+	return slotStandby, true
+}
+
+// stagingState classifies a slot whose serving task has a staged replacement.
+func (p *planner) stagingState(s *slot) slotState {
+	switch {
+	case p.prepared(s.newest()):
+		return slotPrepared
+	case p.blocksPreparation(s.svc, s.oldest(), s.newest()):
+		return slotStagingBlocked
+	}
+	return slotStaging
+}
+
+// moveState classifies a slot whose moving task has a replacement.
+func (p *planner) moveState(s *slot) slotState {
+	old, next := s.oldest(), s.newest()
+	switch {
+	case !p.serving(old):
+		return slotMoveSourceLost
+	case !model.UpdatePaused(s.svc) && p.supersedes(s.svc, old, next):
+		return slotMoveOutdated
+	case p.tookOver(s.svc, next, old):
+		return slotMoveDone
+	case ended(next):
+		return slotMoveFailed
+	case p.mustLeave(next) || stranded(next):
+		return slotMoveMisplaced
+	}
+	return slotMoving
+}
+
+// taskState classifies a slot by its only wanted task, or by the one that is to take over.
+func (p *planner) taskState(s *slot) slotState {
+	switch t := s.best(); {
+	case ended(t) && heldBack(t) && !p.mayStart(s.svc, predecessors(s.svc, t, s.others(t))):
 		return slotRejectedEarly
-	case ended(best):
+	case ended(t):
 		return slotExited
-	case p.mustLeave(best):
+	case p.mustLeave(t):
 		return slotEvicted
-	case stranded(best):
+	case stranded(t):
 		return slotStranded
-	case waiting:
+	case heldBack(t):
 		return slotWaiting
-	case handover:
+	case len(s.live) > 1:
 		return slotHandover
 	}
 	return slotActive
 }
 
-// closed reports whether a slot without a wanted task must stay empty, whatever the restart policy.
-func (p *planner) closed(s *slot) bool {
-	scaledAway := !s.pinned() && lastOccupant(s.tasks) == nil
-	return scaledAway || !p.acceptsTasks(s.key)
-}
-
-// needsTask reports whether a slot without a wanted task gets one: the restart policy allows it, or the
-// slot is a node that has become eligible for a global service.
-func needsTask(s *slot) bool {
-	last := lastOccupant(s.tasks)
-	if s.pinned() && !endingOf(s.svc, last).attempt {
-		return true
-	}
-	return shouldReplace(s.svc, last, s.others(last))
-}
-
 // handoverPending reports whether before must keep running until next is running.
 func (p *planner) handoverPending(svc *api.Service, next, before *api.Task) bool {
 	arrived := p.canTakeOver(next) || endingOf(svc, next).proof
-	return !arrived && p.serving(before) && !p.outdated(svc, next) && p.outdated(svc, before)
+	return !arrived && p.serving(before) && p.supersedes(svc, next, before)
 }
 
 // tookOver reports whether next has replaced the moving task old. A replacement that has already
 // finished counts only if it also updated the slot.
 func (p *planner) tookOver(svc *api.Service, next, old *api.Task) bool {
-	return p.canTakeOver(next) || (endingOf(svc, next).proof && p.outdated(svc, old) && !p.outdated(svc, next))
+	return p.canTakeOver(next) || (endingOf(svc, next).proof && p.supersedes(svc, next, old))
 }
 
 // mustLeave reports whether t has a node and may not stay there.

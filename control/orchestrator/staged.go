@@ -34,25 +34,28 @@ func (p *planner) stage(old, next *api.Task) {
 	p.out.Create(next)
 }
 
-// stagingIsOver reports whether the staged task of a slot can no longer take over.
-func (p *planner) stagingIsOver(s *slot) bool {
-	old, next := s.oldest(), s.newest()
-	superseded := p.serving(old) && !p.handoverPending(s.svc, next, old)
-	return ended(next) || p.mustLeave(next) || model.UpdatePaused(s.svc) || superseded
+// stagingEnd reports whether the staged task of a slot can no longer take over, and gives its stop reason.
+func (p *planner) stagingEnd(s *slot) (reason state.Stop, over bool) {
+	if !s.staged() {
+		return state.Stop{}, false
+	}
+	switch old, next := s.oldest(), s.newest(); {
+	case ended(next), p.mustLeave(next):
+		return evictionReason(p.s, next, p.nodeOf(next)), true
+	case model.UpdatePaused(s.svc):
+		return state.Stop{Code: state.StopUpdatePaused}, true
+	case !p.serving(old) || p.handoverPending(s.svc, next, old): // the slot still needs it
+		return state.Stop{}, false
+	case p.outdated(s.svc, next):
+		return updateReason(s.svc), true
+	}
+	return state.Stop{Code: state.StopDuplicate}, true
 }
 
 // unstage stops the staged task of a slot. The update decides whether and when to try again.
 func (p *planner) unstage(s *slot) {
-	switch next := s.newest(); {
-	case ended(next), p.mustLeave(next):
-		p.evict(next)
-	case model.UpdatePaused(s.svc):
-		p.stop(next, state.Stop{Code: state.StopUpdatePaused})
-	case p.outdated(s.svc, next):
-		p.stop(next, updateReason(s.svc))
-	default:
-		p.stop(next, state.Stop{Code: state.StopDuplicate})
-	}
+	reason, _ := p.stagingEnd(s)
+	p.stop(s.newest(), reason)
 	if len(s.live) == 2 {
 		p.setOutgoing(s.oldest(), false) // at once, or the scheduler would count no task for the slot
 	}
@@ -175,7 +178,7 @@ func (p *planner) tradesPlaces(old, next *api.Task) bool {
 // couldRun reports whether n could run t, addresses and cluster volumes aside, once the given tasks have stopped.
 func (p *planner) couldRun(n *api.Node, t *api.Task, gone ...*api.Task) bool {
 	pinnedElsewhere := t.GetNodeId() != "" && t.GetNodeId() != n.GetId()
-	if pinnedElsewhere || !fit.Available(n) || !model.Suits(n, t.GetSpec()) {
+	if pinnedElsewhere || !accepts(n, t.GetSpec()) {
 		return false
 	}
 	svc, _ := p.s.Services.Get(t.GetServiceId())

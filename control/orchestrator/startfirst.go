@@ -47,7 +47,7 @@ func (p *planner) unblockHandover(s *slot) {
 
 // changesRoom reports whether a task takes room on its node, gives it up, or is about to.
 func changesRoom(prev, cur *api.Task) bool {
-	held, holds := assigned(prev) && !ended(prev), assigned(cur) && !ended(cur)
+	held, holds := onNode(prev), onNode(cur)
 	return held != holds || held && wanted(prev) != wanted(cur)
 }
 

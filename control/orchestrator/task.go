@@ -35,6 +35,14 @@ func goal(svc *api.Service) api.TaskState {
 // ended reports whether t is in a terminal state.
 func ended(t *api.Task) bool { return model.Terminal(t.GetStatus().GetState()) }
 
+// onNode reports whether t was assigned to a node and has not ended there.
+func onNode(t *api.Task) bool { return assigned(t) && !ended(t) }
+
+// justEnded reports whether a change ends a task, or deletes one that had not ended.
+func justEnded(prev, cur *api.Task) bool {
+	return prev != nil && !ended(prev) && (cur == nil || ended(cur))
+}
+
 // lost reports whether n is down or removed.
 func lost(n *api.Node) bool { return model.NodeLost(n) }
 
@@ -64,7 +72,7 @@ func (p *planner) nodeOf(t *api.Task) *api.Node {
 // stopped reports whether an unwanted task counts as stopped: it is terminal, was never assigned, or
 // is on a lost node.
 func (p *planner) stopped(t *api.Task) bool {
-	return ended(t) || t.GetStatus().GetState() < api.TaskState_ASSIGNED || lost(p.nodeOf(t))
+	return !onNode(t) || lost(p.nodeOf(t))
 }
 
 // evictionReason returns why t cannot stay on node. It gives no reason if t has already exited.

@@ -33,7 +33,7 @@ func (p *planner) startUpdate(svc *api.Service) {
 		p.out.Again(key{aspect: aspectSlot, id: svc.GetId(), slot: at})
 	}
 	switch {
-	case model.Updating(svc), model.UpdatePaused(svc), r.todo() == 0:
+	case updateUnfinished(svc), r.todo() == 0:
 	case svc.GetUpdateStatus().GetState() == api.UpdateStatus_ROLLBACK_COMPLETED:
 		// The rollback skipped a node. An update could fail and return to the rejected spec.
 		p.setUpdateStatus(svc, api.UpdateStatus_ROLLBACK_STARTED, "rollback in progress")
@@ -41,6 +41,9 @@ func (p *planner) startUpdate(svc *api.Service) {
 		p.setUpdateStatus(svc, api.UpdateStatus_UPDATING, "update in progress")
 	}
 }
+
+// updateUnfinished reports whether an update or rollback is in progress or paused.
+func updateUnfinished(svc *api.Service) bool { return model.Updating(svc) || model.UpdatePaused(svc) }
 
 // upToDate reports whether every slot has exactly one wanted task, started and not outdated. It is the
 // fast path for changes such as scaling, which need no rollout.
@@ -50,8 +53,11 @@ func (p *planner) upToDate(svc *api.Service) bool {
 	}
 	slots, differs := p.view.of(svc.GetId()), differsFrom(svc.GetSpec())
 	for t := range p.s.TasksOf(svc.GetId()) {
-		if occupies(t) && (slots.count(t.GetSlot()).wanted != 1 ||
-			wanted(t) && (t.GetDesiredState() < api.TaskState_RUNNING || differs(t) && model.Outdated(svc, t, p.nodeOf(t)))) {
+		if occupies(t) && slots.count(t.GetSlot()).wanted != 1 {
+			return false
+		}
+		outdated := wanted(t) && differs(t) && p.outdated(svc, t)
+		if outdated || heldBack(t) {
 			return false
 		}
 	}
@@ -65,7 +71,7 @@ func (p *planner) update(svc *api.Service, k key) {
 		p.noticeRecovery(svc, k)
 		return
 	}
-	if mode := svc.GetSpec().GetReplicated(); mode != nil && p.view.of(k.id).size() > mode.GetReplicas() {
+	if p.awaitsScaleDown(svc) {
 		p.out.Again(key{aspect: aspectSize, id: k.id}, k) // scale down first, while healthy slots are still running
 		return
 	}
@@ -170,9 +176,9 @@ func (u *updater) fail(t *api.Task) {
 	reason := "due to failure or early termination of task " + t.GetId()
 	if !ended(t) {
 		reason = fmt.Sprintf("because task %s did not start within %s", t.GetId(), stopdelay.StartDeadline(u.svc, t))
-	}
-	if problem := t.GetStatus().GetErr(); fit.Staged(t) && !ended(t) && problem != "" {
-		reason += ": " + problem // the task is about to be stopped, and then loses it
+		if problem := t.GetStatus().GetErr(); fit.Staged(t) && problem != "" {
+			reason += ": " + problem // the task is about to be stopped, and then loses it
+		}
 	}
 	if state.OutOfMemory(t) {
 		reason += ": " + state.ErrorOf(t)

@@ -49,7 +49,7 @@ func (v *view) Build(s *store.Snapshot) {
 		v.setMode(svc.GetId(), svc)
 	}
 	for t := range s.Tasks.All() {
-		v.add(t, 1)
+		v.add(entryOf(t), 1)
 	}
 }
 
@@ -62,16 +62,30 @@ func (v *view) Apply(c store.Change) {
 	}
 	prev, _ := c.Old.(*api.Task)
 	cur, _ := c.New.(*api.Task)
-	if prev != nil && cur != nil && occupies(prev) == occupies(cur) && wanted(prev) == wanted(cur) && model.Moving(prev) == model.Moving(cur) &&
-		prev.GetServiceId() == cur.GetServiceId() && prev.GetSlot() == cur.GetSlot() &&
-		state.Withdrawn(prev) == state.Withdrawn(cur) && mayBeBlocked(prev) == mayBeBlocked(cur) {
-		return
+	if before, after := entryOf(prev), entryOf(cur); before != after {
+		v.add(before, -1)
+		v.add(after, 1)
 	}
-	if prev != nil {
-		v.add(prev, -1)
-	}
-	if cur != nil {
-		v.add(cur, 1)
+}
+
+// viewEntry is all that the view knows about a task. An entry without a service is not counted.
+type viewEntry struct {
+	service, task string
+	slot          uint64
+
+	occupies, wanted, moving, withdrawn, blocked bool
+}
+
+func entryOf(t *api.Task) viewEntry {
+	return viewEntry{
+		service:   t.GetServiceId(),
+		task:      t.GetId(),
+		slot:      t.GetSlot(),
+		occupies:  occupies(t),
+		wanted:    wanted(t),
+		moving:    hasToMove(t),
+		withdrawn: state.Withdrawn(t),
+		blocked:   mayBeBlocked(t),
 	}
 }
 
@@ -91,8 +105,8 @@ func (v *view) slotOf(t *api.Task) slotID {
 	return slotID{number: t.GetSlot()}
 }
 
-func (v *view) add(t *api.Task, sign int32) {
-	id := t.GetServiceId()
+func (v *view) add(e viewEntry, sign int32) {
+	id := e.service
 	if id == "" {
 		return
 	}
@@ -101,31 +115,32 @@ func (v *view) add(t *api.Task, sign int32) {
 		s = &slotTable{blocks: map[uint64]*[blockSize]count{}, free: 1}
 		v.services[id] = s
 	}
-	if s.add(t.GetSlot(), sign, occupies(t), wanted(t)); s.tasks == 0 {
+	s.add(e.slot, sign, e.occupies, e.wanted)
+	if s.tasks == 0 {
 		delete(v.services, id)
 	}
-	if hasToMove(t) {
+	if e.moving {
 		if v.moving[id] += int(sign); v.moving[id] == 0 {
 			delete(v.moving, id)
 		}
 	}
-	if state.Withdrawn(t) {
-		v.withdrawn.set(t, sign > 0)
+	if e.withdrawn {
+		v.withdrawn.set(id, e.task, sign > 0)
 	}
-	if mayBeBlocked(t) {
-		v.blocked.set(t, sign > 0)
+	if e.blocked {
+		v.blocked.set(id, e.task, sign > 0)
 	}
 }
 
 // taskSets holds task IDs by service ID. It has no empty set.
 type taskSets map[string]map[string]bool
 
-func (s taskSets) set(t *api.Task, member bool) {
-	service := t.GetServiceId()
+func (s taskSets) set(service, task string, member bool) {
 	if s[service] == nil {
 		s[service] = map[string]bool{}
 	}
-	if mark(s[service], t.GetId(), member); len(s[service]) == 0 {
+	mark(s[service], task, member)
+	if len(s[service]) == 0 {
 		delete(s, service)
 	}
 }
