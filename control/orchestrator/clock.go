@@ -55,10 +55,22 @@ func later(a, b time.Time) time.Time {
 	return a
 }
 
-// earliest returns the earlier of two times. A zero sofar means that there is none yet.
-func earliest(sofar, at time.Time) time.Time {
-	if sofar.IsZero() || at.Before(sofar) {
+// earliest returns the earlier of two times. A zero soFar means that there is none yet.
+func earliest(soFar, at time.Time) time.Time {
+	if soFar.IsZero() || at.Before(soFar) {
 		return at
 	}
-	return sofar
+	return soFar
+}
+
+// alarm is the earliest time at which a key needs another look. The zero value is never.
+type alarm struct{ at time.Time }
+
+func (a *alarm) set(at time.Time) { a.at = earliest(a.at, at) }
+
+// wakeOn requeues k at the time of the alarm, if it is set.
+func (p *planner) wakeOn(k key, a alarm) {
+	if !a.at.IsZero() {
+		p.out.WakeAt(k, a.at)
+	}
 }

@@ -31,7 +31,7 @@ func ConvergenceAt(now time.Time, svc *api.Service, tasks iter.Seq[*api.Task], n
 	c := convergence{
 		ServiceConvergence: &skep.ServiceConvergence{Update: svc.GetUpdateStatus()},
 		now:                now,
-		svc:                svc, nodes: nodes, job: model.Job(svc.GetSpec()), differs: differsFrom(svc.GetSpec()),
+		svc:                svc, nodes: nodes, job: model.Job(svc.GetSpec()), specs: newSpecCache(svc.GetSpec()),
 	}
 	var members []*api.Task
 	for t := range tasks {
@@ -39,7 +39,7 @@ func ConvergenceAt(now time.Time, svc *api.Service, tasks iter.Seq[*api.Task], n
 			c.Withdrawn, c.withdrawn = c.Withdrawn+1, cmp.Or(c.withdrawn, t)
 		}
 		c.noteStopping(t)
-		if occupies(t) && (!c.job || t.GetJobIteration().GetIndex() == iterationOf(svc)) {
+		if countsFor(svc, t) {
 			members = append(members, t)
 		}
 	}
@@ -55,14 +55,19 @@ func ConvergenceAt(now time.Time, svc *api.Service, tasks iter.Seq[*api.Task], n
 	return c.ServiceConvergence
 }
 
+// countsFor reports whether t counts for the status of svc: it occupies its slot and, in a job, is of the current run.
+func countsFor(svc *api.Service, t *api.Task) bool {
+	return occupies(t) && t.GetJobIteration().GetIndex() == iterationOf(svc)
+}
+
 // convergence accumulates the status of one service, slot by slot.
 type convergence struct {
 	*skep.ServiceConvergence
-	now     time.Time
-	svc     *api.Service
-	nodes   Nodes
-	job     bool
-	differs func(*api.Task) bool
+	now   time.Time
+	svc   *api.Service
+	nodes Nodes
+	job   bool
+	specs specCache
 
 	unproven bool      // a slot runs again after an exit, but its task has not lasted yet
 	excess   bool      // an outdated task or a surplus slot has yet to be stopped
@@ -158,7 +163,7 @@ func (c *convergence) unconfirmed(t *api.Task) bool {
 }
 
 func (c *convergence) outdated(t *api.Task) bool {
-	return !c.job && c.differs(t) && model.Outdated(c.svc, t, c.nodeOf(t))
+	return !c.job && c.specs.outdated(c.svc, t, c.nodes)
 }
 
 func (c *convergence) countSlot(tasks []*api.Task) {

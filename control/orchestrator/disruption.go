@@ -40,7 +40,7 @@ func (p *planner) survey(svc *api.Service) *disruption {
 		slot := p.read(tasks)
 		live := p.withoutKept(svc, slot.live)
 		available := func(t *api.Task) bool {
-			return p.serving(t) && (at.node == "" || belongsOn(svc, p.nodeOf(t), true))
+			return p.serving(t) && (!at.pinned() || belongsOn(svc, p.nodeOf(t), true))
 		}
 		switch {
 		case len(live) == 0:
@@ -134,7 +134,7 @@ func (d *disruption) decide(m departure) moveStep {
 		return moveStep{action: actionCancel, reason: "node " + d.nodeName(m.Target) + " is no longer available"}
 	}
 	switch {
-	case m.slot.node != "":
+	case m.slot.pinned():
 		if d.hasReplicas(d.nodeOf(m.task)) {
 			return moveStep{reason: "global tasks stop after the other tasks of the node"}
 		}

@@ -35,8 +35,7 @@ func Waits(s *store.Snapshot, t *api.Task, now time.Time) (other *api.Task, unti
 // replaced under the restart policy.
 func GivenUp(s *store.Snapshot, t *api.Task) bool {
 	svc, ok := s.Services.Get(t.GetServiceId())
-	ofOtherRun := t.GetJobIteration().GetIndex() != iterationOf(svc)
-	return ok && occupies(t) && !ofOtherRun && givenUp(svc, t, Before(s, t))
+	return ok && countsFor(svc, t) && givenUp(svc, t, Before(s, t))
 }
 
 func givenUp(svc *api.Service, t *api.Task, others []*api.Task) bool {

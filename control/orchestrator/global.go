@@ -88,7 +88,7 @@ func ineligibleReason(svc *api.Service, n *api.Node, occupied bool) state.Stop {
 
 // takesNewTask reports whether a slot can take a task of the current spec. An update skips the others.
 func (p *planner) takesNewTask(svc *api.Service, at slotID) bool {
-	if at.node == "" {
+	if !at.pinned() {
 		return true
 	}
 	n, _ := p.s.Nodes.Get(at.node)

@@ -48,6 +48,9 @@ type slotID struct {
 	node   string
 }
 
+// pinned reports whether the slot is a node of a global service.
+func (a slotID) pinned() bool { return a.node != "" }
+
 func (a slotID) compare(b slotID) int {
 	return cmp.Or(cmp.Compare(a.number, b.number), strings.Compare(a.node, b.node))
 }

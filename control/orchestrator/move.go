@@ -14,7 +14,7 @@ func (p *planner) move(svc *api.Service, k key) {
 		p.out.Again(key{aspect: aspectSize, id: k.id}, k) // surplus slots must not count as available
 		return
 	}
-	var timer timing
+	var timer alarm
 	d := p.survey(svc)
 	for _, m := range d.departures {
 		if p.out.Full() {
@@ -27,9 +27,9 @@ func (p *planner) move(svc *api.Service, k key) {
 		}
 		switch step := d.decide(m); step.action {
 		case actionWait:
-			timer.wake(m.Deadline)
+			timer.set(m.Deadline)
 			if !step.retry.IsZero() {
-				timer.wake(step.retry)
+				timer.set(step.retry)
 			}
 		case actionMark:
 			p.out.Update(model.WithMove(m.task, model.Move{Deadline: p.env.Now.Add(d.drainDeadline(m))}))
@@ -51,9 +51,7 @@ func (p *planner) move(svc *api.Service, k key) {
 			d.vacate(m, step.stop)
 		}
 	}
-	if !timer.next.IsZero() {
-		p.out.WakeAt(k, timer.next)
-	}
+	p.wakeOn(k, timer)
 }
 
 // replacement returns the task that takes over from m. If it has a new spec, as during a rollback, the
@@ -68,7 +66,7 @@ func (d *disruption) replacement(m departure) *api.Task {
 
 // vacate stops the task of m before a replacement is running.
 func (d *disruption) vacate(m departure, reason state.Stop) {
-	if m.next == nil && m.slot.node == "" && shouldReplace(d.svc, m.task, nil) {
+	if m.next == nil && !m.slot.pinned() && shouldReplace(d.svc, m.task, nil) {
 		next := d.replacement(m) // before the stop, while the task is the slot's incumbent
 		next.DesiredState = api.TaskState_READY
 		d.out.Create(next)

@@ -108,7 +108,7 @@ func (r *MoveReporter) outcome(svc *api.Service, t *api.Task) (skep.TaskMove_Sta
 	}
 	finished := last != t && ranToCompletion(svc, last)
 	switch {
-	case at.node != "", last == nil, finished, slices.ContainsFunc(tasks, r.p.serving), slices.ContainsFunc(tasks, cameBack):
+	case at.pinned(), last == nil, finished, slices.ContainsFunc(tasks, r.p.serving), slices.ContainsFunc(tasks, cameBack):
 		return skep.TaskMove_DONE, model.WhyStopped(t)
 	case !wanted(last):
 		return skep.TaskMove_UNREPLACED, "the restart policy allows no replacement"

@@ -18,14 +18,27 @@ func (p *planner) supersedes(svc *api.Service, a, b *api.Task) bool {
 	return !p.outdated(svc, a) && p.outdated(svc, b)
 }
 
-// differsFrom returns a predicate that reports whether a task differs from want, a precondition
-// for being outdated. Tasks share spec pointers, so each distinct spec is compared once.
-func differsFrom(want *api.ServiceSpec) func(*api.Task) bool {
-	sameTask := memoize(func(have *api.TaskSpec) bool { return proto.Equal(have, want.GetTask()) })
-	sameEndpoint := memoize(func(have *api.EndpointSpec) bool { return proto.Equal(have, want.GetEndpoint()) })
-	return func(t *api.Task) bool {
-		return !sameTask(t.GetSpec()) || !sameEndpoint(t.GetEndpoint().GetSpec()) || state.MissesPorts(t)
+// specCache speeds up model.Outdated for the tasks of one service spec. Tasks share spec pointers, so each distinct
+// spec is compared once.
+type specCache struct {
+	sameTask     func(*api.TaskSpec) bool
+	sameEndpoint func(*api.EndpointSpec) bool
+}
+
+func newSpecCache(want *api.ServiceSpec) specCache {
+	return specCache{
+		sameTask:     memoize(func(have *api.TaskSpec) bool { return proto.Equal(have, want.GetTask()) }),
+		sameEndpoint: memoize(func(have *api.EndpointSpec) bool { return proto.Equal(have, want.GetEndpoint()) }),
 	}
+}
+
+// outdated is model.Outdated. svc must have the spec for which the cache was made.
+func (c specCache) outdated(svc *api.Service, t *api.Task, nodes Nodes) bool {
+	if c.sameTask(t.GetSpec()) && c.sameEndpoint(t.GetEndpoint().GetSpec()) {
+		return state.MissesPorts(t)
+	}
+	n, _ := nodes.Get(t.GetNodeId())
+	return model.Outdated(svc, t, n)
 }
 
 // memoize caches the result of f by pointer.

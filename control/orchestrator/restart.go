@@ -53,5 +53,5 @@ func replacesEvicted(svc *api.Service) bool { return shouldReplace(svc, nil, nil
 // refillsAfterEviction reports whether a slot gets a new task when it loses one through no fault of that task.
 // The slot of a global service does whatever the restart policy.
 func refillsAfterEviction(svc *api.Service, at slotID) bool {
-	return at.node != "" || replacesEvicted(svc)
+	return at.pinned() || replacesEvicted(svc)
 }

@@ -16,7 +16,7 @@ type rollout struct {
 	status *api.UpdateStatus
 	config *api.UpdateConfig
 
-	differs func(*api.Task) bool // see differsFrom
+	specs specCache
 
 	slots map[slotID]*progress
 	stale map[slotID]bool
@@ -70,7 +70,7 @@ func (p *planner) rollout(svc *api.Service) *rollout {
 
 func newRollout(svc *api.Service) *rollout {
 	return &rollout{
-		spec: svc.GetSpec(), status: svc.GetUpdateStatus(), config: model.UpdateRules(svc), differs: differsFrom(svc.GetSpec()),
+		spec: svc.GetSpec(), status: svc.GetUpdateStatus(), config: model.UpdateRules(svc), specs: newSpecCache(svc.GetSpec()),
 		slots: map[slotID]*progress{}, stale: map[slotID]bool{}, unplaced: map[slotID]bool{},
 		active: map[slotID]bool{}, failed: map[slotID]bool{}, unrecorded: map[slotID]bool{},
 	}
@@ -120,6 +120,16 @@ func mark[K comparable](set map[K]bool, at K, member bool) {
 func (g *progress) compare(o *progress) int {
 	return cmp.Or(compareBool(g.old.staying(), o.old.staying()), cmp.Compare(len(g.trial.failed), len(o.trial.failed)),
 		compareBool(o.old.missesPorts, g.old.missesPorts))
+}
+
+// batchSize returns how many slots the update may replace now, given the number of busy ones.
+func (r *rollout) batchSize(busy int) int {
+	limit := r.config.GetParallelism()
+	if limit == 0 {
+		return r.todo()
+	}
+	free := limit - min(limit, uint64(busy))
+	return int(min(uint64(r.todo()), free))
 }
 
 // nextSlots returns up to n slots to update.

@@ -73,7 +73,7 @@ func (r *rollout) excused() map[slotID]bool {
 	excused := map[slotID]bool{}
 	for _, at := range slots[:min(len(slots), r.spare)] {
 		// A global task is pinned to its node, so it cannot take over another slot's shortage.
-		mark(excused, at, at.node == "" || r.slots[at].trial.spare)
+		mark(excused, at, !at.pinned() || r.slots[at].trial.spare)
 	}
 	return excused
 }

@@ -151,7 +151,7 @@ func (p *planner) noticeOutdated(s *slot, t *api.Task) {
 
 // acceptsTasks reports whether a task may be created in a slot. A node slot must be up and active.
 func (p *planner) acceptsTasks(k key) bool {
-	if k.slot.node == "" {
+	if !k.slot.pinned() {
 		return true
 	}
 	n, _ := p.s.Nodes.Get(k.slot.node)
@@ -198,7 +198,7 @@ func (p *planner) compare(svc *api.Service, a, b *api.Task) int {
 
 // slotTasks returns the tasks of a slot, oldest first.
 func (p *planner) slotTasks(k key) []*api.Task {
-	if k.slot.node == "" {
+	if !k.slot.pinned() {
 		return p.withoutEarlierRuns(slices.SortedFunc(p.s.TasksInSlot(k.id, k.slot.number), model.ByCreation))
 	}
 	var tasks []*api.Task

@@ -74,7 +74,7 @@ func (s *slot) best() *api.Task { return s.ranked[0] }
 func (s *slot) standbys() []*api.Task { return s.live[1:] }
 
 // pinned reports whether the slot is a node of a global service.
-func (s *slot) pinned() bool { return s.key.slot.node != "" }
+func (s *slot) pinned() bool { return s.key.slot.pinned() }
 
 // classify determines the state of the slot k from its tasks, oldest first. It writes nothing.
 func (p *planner) classify(svc *api.Service, k key, tasks []*api.Task) *slot {

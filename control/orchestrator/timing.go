@@ -26,8 +26,8 @@ type timing struct {
 	// such a task and no other failure.
 	late      *api.Task
 	lateCount int
-	// next is when these values change, or zero if they never do.
-	next time.Time
+	// changes is when these values change.
+	changes alarm
 }
 
 // timing counts the busy and the late slots. It drops the slots whose delay is over from the active set.
@@ -72,11 +72,9 @@ func (m *timing) busyUntil(end, now time.Time) bool {
 		return false
 	}
 	m.busy++
-	m.wake(end)
+	m.changes.set(end)
 	return true
 }
-
-func (m *timing) wake(at time.Time) { m.next = earliest(m.next, at) }
 
 // failure returns the newest failed task if the failure action must be taken, otherwise nil.
 func (r *rollout) failure(m timing) *api.Task {

@@ -63,7 +63,7 @@ func (s *updateSlot) trial(old oldTasks) trial {
 		return tr
 	}
 	owesProof := tr.forgiven && tr.undecided()
-	if owesProof && s.at.node == "" && wanted(tr.newest) {
+	if owesProof && !s.at.pinned() && wanted(tr.newest) {
 		tr.starting = tr.newest // the retry is kept on a down node
 	}
 	return tr
@@ -75,12 +75,14 @@ func (s *updateSlot) watches(t *api.Task, old oldTasks) bool {
 	switch {
 	case hasSpecVersion(s.svc, t):
 		return true
+	case s.isOld(t):
+		return false
 	case wanted(t):
 		takingOver := old.serving != nil && !ready(t) && model.ByCreation(t, old.serving) > 0
-		return (takingOver || ofUpdate(s.svc, t)) && !s.isOld(t)
+		return takingOver || ofUpdate(s.svc, t)
 	}
 	awaitsReplacement := t == s.last && endingOf(s.svc, t).interrupted
-	return awaitsReplacement && ofUpdate(s.svc, t) && !s.isOld(t)
+	return awaitsReplacement && ofUpdate(s.svc, t)
 }
 
 // ofUpdate reports whether t has the spec version of the update in progress, or of an unfinished update that it

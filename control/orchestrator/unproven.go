@@ -96,7 +96,7 @@ func (p *planner) noticeRecovery(svc *api.Service, k key) {
 		return
 	}
 	period := max(recoveryPeriod, model.UpdateRules(svc).GetMonitor().AsDuration())
-	var next timing
+	var next alarm
 	for t := range p.s.TasksOf(svc.GetId()) {
 		running := inService(t, p.nodeOf(t)) && !silent(p.nodeOf(t))
 		finished := occupies(t) && endingOf(svc, t).kind == endFinished
@@ -104,14 +104,12 @@ func (p *planner) noticeRecovery(svc *api.Service, k key) {
 			continue
 		}
 		if end := p.past(model.StateChangedAt(t)).Add(period); running && end.After(p.env.Now) {
-			next.wake(end)
+			next.set(end)
 			continue
 		}
 		message := state.CompletionMessage(svc.GetUpdateStatus(), state.Succeeded, 0)
 		p.setUpdateStatus(svc, api.UpdateStatus_COMPLETED, message)
 		return
 	}
-	if !next.next.IsZero() {
-		p.out.WakeAt(k, next.next)
-	}
+	p.wakeOn(k, next)
 }

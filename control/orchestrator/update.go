@@ -51,12 +51,12 @@ func (p *planner) upToDate(svc *api.Service) bool {
 	if svc.GetSpec().GetReplicated() == nil {
 		return false // the view counts only numbered slots
 	}
-	slots, differs := p.view.of(svc.GetId()), differsFrom(svc.GetSpec())
+	slots, specs := p.view.of(svc.GetId()), newSpecCache(svc.GetSpec())
 	for t := range p.s.TasksOf(svc.GetId()) {
 		if occupies(t) && slots.count(t.GetSlot()).wanted != 1 {
 			return false
 		}
-		outdated := wanted(t) && differs(t) && p.outdated(svc, t)
+		outdated := wanted(t) && specs.outdated(svc, t, &p.s.Nodes)
 		if outdated || heldBack(t) {
 			return false
 		}
@@ -105,11 +105,7 @@ func (u *updater) step(k key) {
 		u.giveUp("because " + problem)
 		return
 	}
-	n := u.r.todo()
-	if limit := u.r.config.GetParallelism(); limit > 0 {
-		n = int(min(uint64(n), max(limit, uint64(now.busy))-uint64(now.busy)))
-	}
-	if batch := u.r.nextSlots(n); len(batch) > 0 {
+	if batch := u.r.nextSlots(u.r.batchSize(now.busy)); len(batch) > 0 {
 		for _, at := range batch {
 			if u.out.Full() {
 				break
@@ -120,20 +116,22 @@ func (u *updater) step(k key) {
 		return
 	}
 	if u.r.todo() == 0 && now.busy == 0 {
-		if u.hasSilentTask() || u.hasReturningTask() || u.hasVacantNode() || u.awaitFirstReport(k) {
-			return
-		}
-		monitor := u.r.monitor()
-		end := u.lastReached().Add(monitor)
-		if !end.After(u.env.Now) {
-			u.complete()
-			return
-		}
-		now.wake(end)
+		u.finish(k)
+		return
 	}
-	if !now.next.IsZero() {
-		u.out.WakeAt(k, now.next)
+	u.wakeOn(k, now.changes)
+}
+
+// finish completes an update that has no slot left to replace or wait for, once the last monitor period is over.
+func (u *updater) finish(k key) {
+	if u.hasSilentTask() || u.hasReturningTask() || u.hasVacantNode() || u.awaitFirstReport(k) {
+		return
 	}
+	if end := u.lastReached().Add(u.r.monitor()); end.After(u.env.Now) {
+		u.out.WakeAt(k, end)
+		return
+	}
+	u.complete()
 }
 
 // replace creates a task of the current spec in a slot. An old task that works keeps running until the

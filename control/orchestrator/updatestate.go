@@ -118,7 +118,7 @@ func (p *planner) progress(svc *api.Service, r *rollout, at slotID, tasks []*api
 }
 
 // isOld reports whether t is outdated. It uses the rollout's cache of compared specs.
-func (s *updateSlot) isOld(t *api.Task) bool { return s.r.differs(t) && s.outdated(s.svc, t) }
+func (s *updateSlot) isOld(t *api.Task) bool { return s.r.specs.outdated(s.svc, t, &s.s.Nodes) }
 
 func (s *updateSlot) oldTasks() oldTasks {
 	var old oldTasks

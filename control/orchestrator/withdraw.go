@@ -64,11 +64,11 @@ func (p *planner) release(svc *api.Service, k key) {
 	}
 	delay := stopdelay.Of(svc)
 	applies := delay > 0 && p.canAffordDelay(svc, nil)
-	var timer timing
+	var timer alarm
 	for _, id := range slices.Sorted(maps.Keys(p.view.withdrawn[k.id])) {
 		t, _ := p.s.Tasks.Get(id)
 		if end := p.past(state.WithdrawnAt(t)).Add(delay); applies && p.mayLinger(t) && end.After(p.env.Now) {
-			timer.wake(end)
+			timer.set(end)
 			continue
 		}
 		if p.out.Full() {
@@ -79,9 +79,7 @@ func (p *planner) release(svc *api.Service, k key) {
 		state.SetReleased(t)
 		p.out.Update(t)
 	}
-	if !timer.next.IsZero() {
-		p.out.WakeAt(k, timer.next)
-	}
+	p.wakeOn(k, timer)
 }
 
 // releaseKeys marks a service that has withdrawn tasks. Any change of it or its tasks may release them.
@@ -101,7 +99,7 @@ func (o *orchestrator) allReleaseKeys(dirty func(key)) {
 // drainDeadline returns how long the drain of m may take. A global task also sits out the stop delays of
 // the other tasks of its machine.
 func (d *disruption) drainDeadline(m departure) time.Duration {
-	if m.slot.node == "" {
+	if !m.slot.pinned() {
 		return stopdelay.MoveDeadline(d.svc, stopdelay.Total(d.svc, len(d.departures)))
 	}
 	replicas := map[*api.Service]int{}
