@@ -28,6 +28,12 @@
 // The rule table in slotstate.go gives each slot a named state, and slot.go acts on that state. overlap.go
 // decides whether an old and a new task run side by side.
 //
+// Restarts, updates, moves, jobs and statuses share three decisions:
+//
+//   - endingOf (ending.go) classifies how a task ended, and what that counts as.
+//   - nextSpec (nextspec.go) chooses the spec of every new task.
+//   - readinessOf (ready.go) decides whether a task is ready.
+//
 // Except during a start-first update or move, a slot never has two live tasks. A replacement waits for its
 // predecessor to stop unless the predecessor's node is down or removed. If that node returns, a replacement with
 // local data there waits again (writers.go).
@@ -37,6 +43,9 @@
 // Outdated tasks (see model.Outdated) are replaced slot by slot according to the update config. An update
 // pauses or rolls back when too many new tasks fail or miss the start deadline. It completes after the
 // last monitor period. See testdata/update.txt for examples.
+//
+// trial.go reads what the new tasks of a slot have shown, and updatestate.go gives the slot one named state.
+// rollout.go counts the slots in each state, and update.go takes the next step from those counts.
 //
 // A stop-first update stages the new task, and stops a working old one only once the new one is prepared
 // (staged.go). A slot without a running task returns to its version if the new one is rejected (refused.go).
