@@ -128,7 +128,7 @@ func (c *convergence) countNodes(tasks []*api.Task) {
 		occupied := slices.ContainsFunc(tasks, wanted)
 		switch suits := eligible(c.svc, n, occupied); {
 		case suits && n.GetSpec().GetAvailability() == api.NodeSpec_ACTIVE,
-			c.job && (slices.ContainsFunc(tasks, completed) || slices.ContainsFunc(tasks, c.serving)):
+			c.job && (didWork(c.svc, tasks) || slices.ContainsFunc(tasks, c.serving)):
 			c.Desired++
 			c.countSlot(tasks)
 		case suits && slices.ContainsFunc(tasks, c.unconfirmed):

@@ -81,13 +81,16 @@ func endingOf(svc *api.Service, t *api.Task) ending {
 		return ending{kind: endShutDown}
 	case !exitedAsExpected(svc, t):
 		return ending{kind: endQuit, attempt: true, failure: true}
-	case lostWithNode(t):
+	case endedInOutage(t):
 		return ending{kind: endFinishedInOutage, attempt: true, proof: true}
 	}
 	return ending{kind: endFinished, attempt: true, proof: true}
 }
 
-// The functions below read the node's report alone, so they also hold for a task that a manager has stopped.
+// The functions below ignore the stop reason, so they also hold for a task that a manager has stopped.
+
+// completed reports whether t exited with status 0.
+func completed(t *api.Task) bool { return t.GetStatus().GetState() == api.TaskState_COMPLETE }
 
 // exited reports whether the node of t tried to run it, and it ended with or without an error.
 func exited(t *api.Task) bool {
@@ -116,10 +119,10 @@ func neverHealthy(svc *api.Service, t *api.Task) bool {
 // was down.
 const reportWindow = 30 * time.Second
 
-// lostWithNode reports whether t ended while its node was down, as in a reboot. Its slot then records a stop reason,
+// endedInOutage reports whether t ended while its node was down, as in a reboot. Its slot then records a stop reason,
 // which makes the ending endLostWithNode: a service that exits with status 0 when its machine shuts down must start
 // again even under on-failure.
-func lostWithNode(t *api.Task) bool {
+func endedInOutage(t *api.Task) bool {
 	if !ended(t) {
 		return false
 	}

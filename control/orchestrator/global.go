@@ -50,7 +50,7 @@ func (p *planner) reconcileGlobal(svc *api.Service, k key) {
 			p.noticeDrain(t)
 		case !exists && occupies(t):
 			p.setDesired(t, api.TaskState_REMOVE)
-		case wanted(t) && ended(t) && !lost(node) && !lostWithNode(t):
+		case wanted(t) && ended(t) && !lost(node) && !endedInOutage(t):
 			p.evict(t) // without a reason, which would hide that it has failed
 		case wanted(t):
 			p.stop(t, reason)

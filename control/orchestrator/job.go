@@ -7,7 +7,6 @@ import (
 	"skep/api"
 	"skep/internal/jobs/completion"
 	"skep/internal/state"
-	"skep/internal/workload/fit"
 	"skep/model"
 )
 
@@ -53,7 +52,7 @@ func (p *planner) beginRun(svc *api.Service, k key) {
 	r := &jobRun{iteration: iterationOf(svc), active: map[slotID]bool{}}
 	slots := map[slotID]bool{}
 	for _, t := range slices.Collect(p.s.TasksOf(k.id)) {
-		keep := outlivesRun(record, t)
+		keep := outlivesRun(svc, record, t)
 		switch {
 		case t.GetJobIteration().GetIndex() == r.iteration:
 			slots[p.view.slotOf(t)] = true
@@ -91,7 +90,7 @@ func (p *planner) reconcileJobSlot(svc *api.Service, r *jobRun, k key) {
 	}
 	delete(r.active, k.slot)
 	tasks := p.iterationTasks(r, k)
-	if k.slot.node != "" {
+	if k.slot.pinned() {
 		p.reconcileJobNode(svc, k, tasks)
 		return
 	}
@@ -112,8 +111,8 @@ func (p *planner) reconcileJobSlot(svc *api.Service, r *jobRun, k key) {
 // slotUnfinished reports whether the last task of a job's slot is at work, or is to be replaced.
 func slotUnfinished(svc *api.Service, tasks []*api.Task) bool {
 	last := tasks[len(tasks)-1]
-	rebooted := wanted(last) && lostWithNode(last)
-	return !model.EndedByItself(last) || rebooted || shouldReplace(svc, last, without(tasks, last))
+	rebooted := wanted(last) && endedInOutage(last)
+	return !endingOf(svc, last).attempt || rebooted || shouldReplace(svc, last, without(tasks, last))
 }
 
 // reconcileJobNode runs a global job once on a node, even if the node joined after the job started.
@@ -126,18 +125,18 @@ func (p *planner) reconcileJobNode(svc *api.Service, k key, tasks []*api.Task) {
 				p.setDesired(t, api.TaskState_REMOVE)
 			}
 		}
-	case slices.ContainsFunc(tasks, completed):
+	case didWork(svc, tasks):
 		p.stopRedundant(tasks)
 	case lost(n) && p.reconcileDisconnected(svc, k, tasks):
 	case lost(n) || drained(n):
 		for _, t := range tasks {
-			if wanted(t) && !ended(t) {
-				p.stop(t, evictionReason(p.s, t, n))
+			if alive(t) {
+				p.evict(t)
 			}
 		}
 	case len(tasks) > 0:
 		p.reconcile(svc, k)
-	case fit.Available(n) && model.Suits(n, svc.GetSpec().GetTask()):
+	case accepts(n, svc.GetSpec().GetTask()):
 		p.create(svc, k.slot)
 	}
 }
@@ -145,7 +144,7 @@ func (p *planner) reconcileJobNode(svc *api.Service, k key, tasks []*api.Task) {
 // stopRedundant stops the replacements of a task that was presumed lost but completed.
 func (p *planner) stopRedundant(tasks []*api.Task) {
 	for _, t := range tasks {
-		if wanted(t) && !ended(t) {
+		if alive(t) {
 			p.stop(t, state.Stop{Code: state.StopJobPartDone})
 		}
 	}
@@ -177,4 +176,13 @@ func (p *planner) iterationTasks(r *jobRun, k key) []*api.Task {
 	return slices.DeleteFunc(p.slotTasks(k), func(t *api.Task) bool { return t.GetJobIteration().GetIndex() != r.iteration })
 }
 
-func completed(t *api.Task) bool { return t.GetStatus().GetState() == api.TaskState_COMPLETE }
+// didWork reports whether one of the tasks has completed its part of a job. A program may exit with status 0 when
+// it is stopped or its machine shuts down. Nobody watches a scheduled run, so there such a task runs again.
+func didWork(svc *api.Service, tasks []*api.Task) bool {
+	return slices.ContainsFunc(tasks, func(t *api.Task) bool {
+		if state.Scheduled(svc.GetSpec()) {
+			return endingOf(svc, t).kind == endFinished
+		}
+		return completed(t)
+	})
+}

@@ -49,12 +49,12 @@ func recordKeys(s *store.Snapshot, dirty func(key)) {
 
 // outlivesRun reports whether t stays although its run is not the current one. The job can return to the completed
 // tasks of its last successful run. The failed tasks of an abandoned run stay for their errors and logs.
-func outlivesRun(record completion.Record, t *api.Task) bool {
+func outlivesRun(svc *api.Service, record completion.Record, t *api.Task) bool {
 	switch run := record.Run(t.GetJobIteration().GetIndex()); run.GetState() {
 	case jobpb.Run_SUCCEEDED:
 		return run == record.LastSuccess() && completed(t)
 	case jobpb.Run_ABANDONED:
-		return model.EndedByItself(t) && !completed(t)
+		return endingOf(svc, t).failure
 	default:
 		return false
 	}

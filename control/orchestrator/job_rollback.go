@@ -23,8 +23,8 @@ func (p *planner) windDownRun(svc *api.Service, record completion.Record, k key)
 			p.out.Again(k)
 			return true
 		}
-		started := t.GetDesiredState() == api.TaskState_COMPLETE && assigned(t)
-		if started && !ended(t) && p.letFinish(t) {
+		atWork := t.GetDesiredState() == api.TaskState_COMPLETE && onNode(t)
+		if atWork && p.letFinish(t) {
 			working = true
 		}
 	}

@@ -57,21 +57,10 @@ func waitsToStart(t *api.Task) bool {
 }
 
 // mayHaveStarted reports whether a node was told to start t, and did not reject it.
-func mayHaveStarted(t *api.Task) bool {
-	corrected := state.StopOf(t).Code == state.StopUpdated
+func mayHaveStarted(svc *api.Service, t *api.Task) bool {
+	corrected := endingOf(svc, t).kind == endStoppedByUpdate
 	return t.GetNodeId() != "" && !waitsToStart(t) && !corrected && occupies(t) &&
 		t.GetStatus().GetState() != api.TaskState_REJECTED
-}
-
-// didWork reports whether one of the tasks has completed its part of a job. A program may exit with status 0 when
-// it is stopped or its machine shuts down. Nobody watches a scheduled run, so there such a task runs again.
-func didWork(svc *api.Service, tasks []*api.Task) bool {
-	return slices.ContainsFunc(tasks, func(t *api.Task) bool {
-		if state.Scheduled(svc.GetSpec()) {
-			return endingOf(svc, t).kind == endFinished
-		}
-		return completed(t)
-	})
 }
 
 func (p *planner) retireRuns(svc *api.Service, record *skep.JobSchedule, k key) {
@@ -102,7 +91,7 @@ func (p *planner) completions(svc *api.Service) uint64 {
 func (p *planner) specOfRun(svc *api.Service) (*api.TaskSpec, *api.Version) {
 	latest := svc.GetSpec().GetTask()
 	for t := range p.s.TasksOf(svc.GetId()) {
-		if state.OfEarlierRun(svc, t) || !mayHaveStarted(t) || !p.canRecreate(t) {
+		if state.OfEarlierRun(svc, t) || !mayHaveStarted(svc, t) || !p.canRecreate(t) {
 			continue
 		}
 		if proto.Equal(t.GetSpec().GetPlacement(), latest.GetPlacement()) {

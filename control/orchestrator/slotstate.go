@@ -139,7 +139,7 @@ func (p *planner) outageState(s *slot) (slotState, bool) {
 	alone, marked := len(s.live) == 1, markedDisconnected(t)
 	switch {
 	case ended(t):
-		return slotLostWithNode, (alone || marked) && lostWithNode(t) && refillsAfterEviction(s.svc, s.key.slot)
+		return slotLostWithNode, (alone || marked) && endedInOutage(t) && refillsAfterEviction(s.svc, s.key.slot)
 	case !marked:
 		return slotNodeDown, (alone || s.staged()) && p.mayKeep(t)
 	case !lost(p.nodeOf(t)):
