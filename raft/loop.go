@@ -262,6 +262,9 @@ func (l *loop) updateRole(rd etcdraft.Ready) {
 			l.cfg.Log.Info("raft leader changed", "node.id", l.nodeID(l.lead), "raft.term", l.term)
 		}
 	}
+	if l.state == etcdraft.StateCandidate && !l.members.Load().onlyVoter(l.id) {
+		l.cfg.Log.Info("raft election started", "raft.term", l.term, "timeout", l.ElectionTime())
+	}
 	if led == l.isLeader() {
 		return
 	}
