@@ -98,12 +98,16 @@ func TestGroupGrowsFromIdleSoleMember(t *testing.T) {
 		}
 
 		g.net.partition([]uint64{was.ID}, []uint64{3, 4})
+		began := time.Now()
 		<-time.After(2 * time.Second)
-		if leader := g.running[3].node.Status().Leader; leader != 3 && leader != 4 {
-			t.Errorf("the majority follows %x", leader)
-		}
 		if leader := g.running[was.ID].node.Status().Leader; leader != 0 {
 			t.Errorf("the isolated member still takes %x for the leader", leader)
+		}
+		for g.net.clock.Since(began) < 2*time.Second {
+			<-time.After(10 * time.Millisecond)
+		}
+		if leader := g.running[3].node.Status().Leader; leader != 3 && leader != 4 {
+			t.Errorf("the majority follows %x", leader)
 		}
 	})
 }

@@ -8,6 +8,7 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
+	"skep/internal/testing/election"
 	"skep/raft"
 	"skep/vfs"
 )
@@ -54,7 +55,11 @@ func TestFastFailoverOnLeaderExit(t *testing.T) {
 					began := time.Now()
 					g.gone(old, g.others(old)...)
 					next := g.leader()
-					if took := time.Since(began); took > c.within {
+					took := time.Since(began)
+					if c.within > election.Timeout { // only a regular election may split the vote
+						took = g.net.clock.Since(began)
+					}
+					if took > c.within {
 						t.Errorf("failover took %s, want at most %s", took, c.within)
 					}
 					next.apply(t, fmt.Sprint("after ", old))

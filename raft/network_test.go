@@ -15,14 +15,16 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skep/api"
+	"skep/internal/testing/election"
 	"skep/raft"
 	"skep/vfs"
 )
 
 // network carries messages between the members of a group in one process.
 type network struct {
-	ctx context.Context
-	wg  sync.WaitGroup
+	ctx   context.Context
+	wg    sync.WaitGroup
+	clock election.Clock
 
 	mu     sync.Mutex
 	random *rand.Rand
@@ -147,6 +149,7 @@ func (n *network) send(l link, m *raftpb.Message) {
 	defer n.mu.Unlock()
 	if m != nil {
 		n.seen[m.GetType()]++
+		n.observeElection(m)
 		for _, e := range m.GetEntries() {
 			n.entryBytes += len(e.GetData())
 		}
@@ -167,6 +170,18 @@ func (n *network) send(l link, m *raftpb.Message) {
 	select {
 	case queue <- packet{due, m}:
 	default:
+	}
+}
+
+// observeElection is called with the lock held.
+func (n *network) observeElection(m *raftpb.Message) {
+	switch m.GetType() {
+	case raftpb.MsgVote:
+		if candidate := n.nodes[m.GetFrom()]; candidate != nil {
+			n.clock.Campaign(m.GetTerm(), fmt.Sprint(m.GetFrom()), candidate.ElectionTime())
+		}
+	case raftpb.MsgApp:
+		n.clock.Elected(m.GetTerm())
 	}
 }
 
@@ -387,7 +402,7 @@ func (g *group) join(id uint64) {
 // leader waits for a leader that a majority of the running members follow.
 func (g *group) leader() *running {
 	g.t.Helper()
-	for range 1000 {
+	for began := time.Now(); g.net.clock.Since(began) < 10*time.Second; {
 		for id, r := range g.running {
 			r.mu.Lock()
 			leads := r.term != 0

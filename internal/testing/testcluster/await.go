@@ -120,7 +120,8 @@ func (c *Cluster) AwaitReady(name string) {
 	})
 }
 
-// Await polls until f returns nil. On timeout it fails the test with the last error.
+// Await polls until f returns nil. On timeout it fails the test with the last error. The limit
+// excludes split votes.
 func (c *Cluster) Await(what string, limit time.Duration, f func() error) {
 	c.t.Helper()
 	begun := time.Now()
@@ -132,7 +133,7 @@ func (c *Cluster) Await(what string, limit time.Duration, f func() error) {
 			}
 			return
 		}
-		if time.Since(begun) > limit {
+		if c.Since(begun) > limit {
 			c.t.Fatalf("%s: timed out after %v: %v", what, limit, err)
 		}
 		c.Wait(poll)

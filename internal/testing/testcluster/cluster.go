@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"skep/api"
+	"skep/internal/testing/election"
 	"skep/internal/testing/memnet"
 )
 
@@ -45,6 +46,7 @@ type Cluster struct {
 	t         *testing.T
 	seed      uint64
 	eventLog  *eventLog
+	clock     election.Clock
 	machines  map[string]*Machine
 	names     []string // in creation order
 	processes sync.WaitGroup
@@ -59,7 +61,9 @@ func Run(t *testing.T, seed uint64, f func(c *Cluster)) {
 	name := t.Name()
 	var c *Cluster
 	again := func() string {
-		return fmt.Sprintf("seed %d; repeat with: %s=%d go test ./internal/testing/testcluster -run '^%s$'\n%s", seed, SeedVariable, seed, strings.ReplaceAll(name, "/", "$/^"), c.eventLog)
+		return fmt.Sprintf("seed %d does not determine election timeouts or goroutine scheduling, so keep this log; "+
+			"to try the seed again in this test's package: %s=%d go test -count 100 -failfast -run '^%s$'\n%s",
+			seed, SeedVariable, seed, strings.ReplaceAll(name, "/", "$/^"), c.eventLog)
 	}
 	synctest.Test(t, func(t *testing.T) {
 		c = &Cluster{

@@ -11,5 +11,8 @@
 // is one under the race detector, by N.
 //
 // The seed determines network delays, disk contents after a power loss and Cluster.Rand. It does not
-// control goroutine scheduling.
+// control goroutine scheduling, IDs, keys or election timeouts, which the raft library draws from
+// crypto/rand. A seed therefore repeats a test's choices, but not its run: keep the event log of a failure.
+//
+// The limits of Await and Writers.Next exclude the time that split votes cost. See package election.
 package testcluster

@@ -73,16 +73,21 @@ func TestFailoverWithLargestMinorityDown(t *testing.T) {
 					c.Kill(others[i])
 				}
 				c.Kill(old)
-				within(c, failover, func() {
-					c.AwaitAnotherLeader(old, failover)
-					w.Next(failover)
-				})
+				awaitFailover(c, w, old, failover)
 			})
 		})
 	}
 }
 
-// within fails the test if f takes longer than limit.
+// awaitFailover waits up to limit, excluding split votes, for a successor of old and then for a write.
+func awaitFailover(c *testcluster.Cluster, w *testcluster.Writers, old string, limit time.Duration) {
+	c.T().Helper()
+	begun := time.Now()
+	c.AwaitAnotherLeader(old, limit)
+	w.Next(limit - c.Since(begun))
+}
+
+// within fails the test if f takes longer than limit, even if a split vote is the reason.
 func within(c *testcluster.Cluster, limit time.Duration, f func()) {
 	c.T().Helper()
 	begun := time.Now()
@@ -152,10 +157,7 @@ func TestMinorityRejectsReadsAndWrites(t *testing.T) {
 		c.Wait(time.Second)
 		old := c.AwaitLeader()
 		c.Isolate(old)
-		within(c, testcluster.WriteGap, func() {
-			c.AwaitAnotherLeader(old, testcluster.WriteGap)
-			w.Next(testcluster.WriteGap)
-		})
+		awaitFailover(c, w, old, testcluster.WriteGap)
 		wantNoQuorum(c, old)
 		c.Wait(10 * time.Second)
 		wantNoQuorum(c, old)
@@ -248,7 +250,14 @@ func TestAsymmetricPartition(t *testing.T) {
 					c.Wait(10 * time.Second)
 					return
 				}
-				w.Next(testcluster.WriteGap)
+				if test.name == "leader inbound cut" {
+					// The leader's heartbeats continue for up to 1.2 s, so the election can take most of WriteGap. All
+					// writers may have a request at the old leader, which fails only half a second after the election.
+					awaitNewWrite(c, leader)
+					w.Next(failover)
+				} else {
+					w.Next(testcluster.WriteGap)
+				}
 				c.Wait(10 * time.Second)
 				settled := c.AwaitLeader()
 				changes := 0
@@ -265,6 +274,19 @@ func TestAsymmetricPartition(t *testing.T) {
 				w.Next(testcluster.WriteGap)
 			})
 		})
+	}
+}
+
+// awaitNewWrite checks that a successor of old acknowledges a new request within WriteGap.
+func awaitNewWrite(c *testcluster.Cluster, old string) {
+	c.T().Helper()
+	begun := time.Now()
+	next := c.AwaitAnotherLeader(old, testcluster.WriteGap)
+	ctx, cancel := context.WithTimeout(c.T().Context(), testcluster.WriteGap-c.Since(begun))
+	defer cancel()
+	spec := &api.ConfigSpec{Annotations: &api.Annotations{Name: "after-" + old}, Data: []byte("x")}
+	if _, err := c.Control(next).CreateConfig(ctx, &api.CreateConfigRequest{Spec: spec}); err != nil {
+		c.T().Errorf("%s acknowledged no write within %v: %v", next, testcluster.WriteGap, err)
 	}
 }
 
@@ -311,10 +333,7 @@ func TestPausedLeader(t *testing.T) {
 		c.Wait(time.Second)
 		old := c.AwaitLeader()
 		resume, until := c.Machine(old).Pause(30*time.Second), time.Now().Add(30*time.Second)
-		within(c, testcluster.WriteGap, func() {
-			c.AwaitAnotherLeader(old, testcluster.WriteGap)
-			w.Next(testcluster.WriteGap)
-		})
+		awaitFailover(c, w, old, testcluster.WriteGap)
 		c.Wait(20 * time.Second)
 		wantNoQuorum(c, old)
 		c.Wait(time.Until(until))

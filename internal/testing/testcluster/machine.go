@@ -169,7 +169,7 @@ func (m *Machine) start() {
 	r := &run{process: m.host.Start(), cancel: cancel, ended: make(chan struct{})}
 	cfg := m.Config
 	cfg.Now = func() time.Time { return time.Now().Add(time.Duration(m.clock.Load())) }
-	cfg.Log = slog.New(m.c.eventLog.handler(m.Name))
+	cfg.Log = slog.New(electionHandler{Handler: m.c.eventLog.handler(m.Name), clock: &m.c.clock, name: m.Name})
 	lock := &lock{}
 	cfg.Machine = node.Machine{
 		FS:           m.Disk,

@@ -6,6 +6,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"skep/internal/testing/election"
 	"skep/internal/testing/testcluster"
 )
 
@@ -18,12 +19,12 @@ func TestElectionTickFollowsClusterSpec(t *testing.T) {
 			spec.Raft.ElectionTick = ticks
 			update(c, spec, nil)
 			c.Wait(time.Second)
-			old, election := c.AwaitLeader(), time.Duration(ticks)*80*time.Millisecond
+			old, timeout := c.AwaitLeader(), time.Duration(ticks)*election.Tick
 			c.Isolate(old)
 			begun := time.Now()
-			c.AwaitAnotherLeader(old, 6*election) // a round takes up to twice the timeout, and votes may split
-			if took := time.Since(begun); took < election*8/10 {
-				c.T().Errorf("with %d ticks the election took %v, want about %v or more", ticks, took, election)
+			c.AwaitAnotherLeader(old, election.Round(timeout)+2*election.Tick)
+			if took := time.Since(begun); took < timeout*8/10 {
+				c.T().Errorf("with %d ticks the election took %v, want about %v or more", ticks, took, timeout)
 			}
 			c.Heal()
 			c.AwaitManager(old)

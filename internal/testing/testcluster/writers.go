@@ -33,7 +33,8 @@ type failure struct {
 	advised bool
 }
 
-// WriteGap is the maximum time between acknowledged writes while a quorum is connected.
+// WriteGap is the maximum time between acknowledged writes while a quorum is connected, excluding
+// split votes.
 const WriteGap = 3 * time.Second
 
 // writeLimit is the timeout for one request.
@@ -93,24 +94,24 @@ func (w *Writers) note(wrote bool, err error) {
 	}
 }
 
-// Next waits up to limit for the next acknowledged write and returns the time waited.
+// Next waits up to limit, excluding split votes, for the next acknowledged write and returns the time waited.
 func (w *Writers) Next(limit time.Duration) time.Duration {
 	w.c.t.Helper()
 	w.mu.Lock()
 	changed := w.changed
 	w.mu.Unlock()
 	begun := time.Now()
-	timer := time.NewTimer(limit)
-	defer timer.Stop()
-	select {
-	case <-changed:
-		took := time.Since(begun)
-		w.c.Logf("the next write is acknowledged after %v", took)
-		return took
-	case <-timer.C:
-		w.c.t.Fatalf("no write was acknowledged within %v: %s; errors: %v", limit, w.c.states(), w.Failures())
-		return 0
+	for left := limit; left > 0; left = limit - w.c.Since(begun) {
+		select {
+		case <-changed:
+			took := time.Since(begun)
+			w.c.Logf("the next write is acknowledged after %v", took)
+			return took
+		case <-time.After(left):
+		}
 	}
+	w.c.t.Fatalf("no write was acknowledged within %v: %s; errors: %v", limit, w.c.states(), w.Failures())
+	return 0
 }
 
 // Failures returns the distinct errors that the writers received.
