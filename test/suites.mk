@@ -26,7 +26,7 @@ $(SKEP_CACHE)/release-%/api:
 
 ## Without Docker
 
-GENERATED := api internal/state/snappb docs/reference/swarmctl.md docs/reference/swarmd.md
+GENERATED := '*.pb.go' docs/reference/swarmctl.md docs/reference/swarmd.md
 
 .PHONY: check-generated
 check-generated: generate ## The generated files are committed.
