@@ -64,7 +64,7 @@ func (c claim) linked() bool {
 func (c claim) stored() bool { return c.linked() && pair.RecordOf(c.engine) == c.record }
 
 // writes returns the updated objects that grant the claim.
-func (c claim) writes(s *store.Snapshot) []store.Object {
+func (c claim) writes(s *store.Snapshot, onlyManager string) []store.Object {
 	if c.linked() {
 		return setRecord(s, c.engine, c.record)
 	}
@@ -78,6 +78,6 @@ func (c claim) writes(s *store.Snapshot) []store.Object {
 	writes := append(unlinkPartner(s, c.swarmd), unlinkPartner(s, c.engine)...)
 	writes = append(writes, stopStaleTasks(s, c.engine, c.record)...)
 	return append(writes,
-		pair.WithSpec(pair.WithRecord(c.swarmd, pair.Record{Engine: c.engine.GetId()}), spec),
+		pair.WithSpec(pair.WithRecord(c.swarmd, pair.Record{Engine: c.engine.GetId(), OnlyManager: onlyManager}), spec),
 		pair.WithSpec(pair.WithRecord(c.engine, c.record), spec))
 }

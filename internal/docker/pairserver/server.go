@@ -67,12 +67,13 @@ func (s *Server) Pair(ctx context.Context, r *skep.PairRequest) (*skep.PairRespo
 	if verified, err := s.Challenge(r.GetEngineNodeId(), r.GetProof()); err != nil || !verified {
 		return &skep.PairResponse{}, err
 	}
+	onlyManager := s.onlyManager()
 	err = s.Store.Update(ctx, func(tx *store.Tx) error {
 		c, err := newClaim(ctx, tx.Snapshot, r)
 		if err != nil {
 			return err
 		}
-		return updateAll(tx, c.writes(tx.Snapshot))
+		return updateAll(tx, c.writes(tx.Snapshot, onlyManager))
 	})
 	return &skep.PairResponse{Paired: err == nil}, err
 }
@@ -80,10 +81,7 @@ func (s *Server) Pair(ctx context.Context, r *skep.PairRequest) (*skep.PairRespo
 // storeReport records the caller's loopback ports, and where it found the manager. Every check of an engine repeats
 // them, which corrects a record that an older leader or a restore has changed.
 func (s *Server) storeReport(ctx context.Context, caller *api.Node, open state.OpenPorts) error {
-	onlyManager := ""
-	if members := s.Members(); len(members) == 1 {
-		onlyManager = members[0].GetAddr()
-	}
+	onlyManager := s.onlyManager()
 	if stored := pair.RecordOf(caller); stored.OpenPorts == open && stored.OnlyManager == onlyManager {
 		return nil
 	}
@@ -96,6 +94,14 @@ func (s *Server) storeReport(ctx context.Context, caller *api.Node, open state.O
 		record.OpenPorts, record.OnlyManager = open, onlyManager
 		return tx.Update(pair.WithRecord(swarmd, record))
 	})
+}
+
+// onlyManager returns the address of the swarm's manager, or "" if it has several.
+func (s *Server) onlyManager() string {
+	if members := s.Members(); len(members) == 1 {
+		return members[0].GetAddr()
+	}
+	return ""
 }
 
 func checkRequest(r *skep.PairRequest) error {

@@ -51,6 +51,14 @@ func TestOpenPortsNeedNoProof(t *testing.T) {
 	})
 }
 
+func TestPairingRecordsTheAddressOfTheOnlyManager(t *testing.T) {
+	run(t, func(c *cluster) {
+		c.server.Members = func() []*api.RaftMember { return []*api.RaftMember{{Addr: "192.0.2.1:4242"}} }
+		c.pair("worker", request("e1", ""))
+		c.equal("address", pair.RecordOf(c.stored("worker")).OnlyManager, "192.0.2.1:4242")
+	})
+}
+
 func TestInvalidClaimsAreRejected(t *testing.T) {
 	run(t, func(c *cluster) {
 		c.pair("manager", request("e1", ""))
