@@ -163,10 +163,10 @@ sim: ## The simulators on SEEDS seeds (default 10000), beginning with FIRST.
 	$(SIM_TEST) -first=$${FIRST:-1} -seeds=$${SEEDS:-10000}
 sim-new: ## The simulators on new seeds, for SIM_SECONDS (default 600).
 	GO=$(GO) tools/new-seeds $${SIM_SECONDS:-600}
-test-seeds: ## Random edits of stacks, with SKEP_SEEDS (default 4) times as many seeds.
+test-seeds: ## Random edits of stacks, with SKEP_SEEDS (default 4) times as many fixed seeds.
 	SKEP_SEEDS=$${SKEP_SEEDS:-4} $(UNIT_TEST) -count=1 -timeout=60m -run='OfRandomEdits$$|^TestPlanPredictsTheTasks' ./cli $(TESTFLAGS)
 
-SEEDED = $(shell git grep -lE 'testcluster\.Seeds\(|pgregory\.net/rapid' -- '*_test.go' | xargs dirname | sort -u | sed 's|^|./|')
+SEEDED = $(shell git grep -lE 'testcluster\.Seeds\b|pgregory\.net/rapid' -- '*_test.go' | xargs dirname | sort -u | sed 's|^|./|')
 
 .PHONY: test-random
 test-random: ## The cluster and property tests with the seed SEED.
@@ -175,14 +175,14 @@ test-random: ## The cluster and property tests with the seed SEED.
 .PHONY: race race-rest race-fake-time race-real-time
 race: race-real-time race-fake-time
 race-fake-time: ## The race detector on the cluster tests and the simulator.
-	$(RACE_TEST) $(FAKE_TIME) $(TESTFLAGS)
+	SKEP_SEED=$(SEED) $(RACE_TEST) $(FAKE_TIME) $(TESTFLAGS)
 race-rest: ## The race detector on all other concurrent packages.
 	$(RACE_TEST) $(filter-out $(RACE_CORE) $(FAKE_TIME),$(CONCURRENT)) $(TESTFLAGS)
 race-real-time:
 	$(RACE_TEST) $(or $(RACE_PACKAGES:%=./%),$(filter-out $(FAKE_TIME),$(CONCURRENT))) $(TESTFLAGS)
 
 .PHONY: chaos test-life
-chaos: commands ## chaos-short with CHAOS_ROUNDS (default 50) rounds of each fault.
+chaos: commands ## CHAOS_ROUNDS (default 50) rounds, longer faults, and no needless election.
 	$(call CHAOS_TEST,50) -timeout=0 $(TESTFLAGS)
 test-life: build ## test-life-short with LIFE_ROUNDS (default 100) rounds.
 	$(call LIFE_TEST,100) $(TESTFLAGS)

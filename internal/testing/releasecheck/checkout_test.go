@@ -96,7 +96,7 @@ func (c checkout) write(name, content string) {
 func (c checkout) command(script string) *exec.Cmd {
 	cmd := exec.Command("bash", "-c", script)
 	cmd.Dir = c.dir
-	cmd.Env = []string{"PATH=" + c.dir + "/bin:" + os.Getenv("PATH"), "HOME=" + c.dir, "SKEP_CACHE=" + filepath.Join(c.dir, "cache")}
+	cmd.Env = []string{"PATH=" + c.dir + "/bin:" + os.Getenv("PATH"), "HOME=" + c.dir, "TMPDIR=" + c.dir, "SKEP_CACHE=" + filepath.Join(c.dir, "cache")}
 	return cmd
 }
 

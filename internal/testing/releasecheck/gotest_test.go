@@ -25,8 +25,7 @@ func goTestsOf(t *testing.T, targets []string) []goTest {
 	for _, name := range []string{"Makefile", "test/suites.mk"} {
 		read(t, root, name) // so that Go's test cache notices a change
 	}
-	// The targets of -race and of random seeds only repeat other tests, and their lists take long to compute.
-	cmd := exec.Command("make", append([]string{"--dry-run", "GO=go", "TESTFLAGS=", "CONCURRENT=", "FAKE_TIME=", "SEEDED="}, targets...)...)
+	cmd := exec.Command("make", append([]string{"--dry-run", "GO=go", "TESTFLAGS="}, targets...)...)
 	cmd.Dir = root
 	cmd.Env = append(os.Environ(), "MAKEFLAGS=")
 	out, err := cmd.CombinedOutput()
@@ -35,7 +34,8 @@ func goTestsOf(t *testing.T, targets []string) []goTest {
 	}
 	var commands []goTest
 	for line := range strings.Lines(string(out)) {
-		if strings.Contains(line, "go test ") {
+		// A test must also run without the race detector.
+		if strings.Contains(line, "go test ") && !strings.Contains(line, " -race ") {
 			commands = append(commands, parseGoTest(line))
 		}
 	}
@@ -66,9 +66,9 @@ func (g goTest) runs(file testFile, test string) bool {
 	if !slices.ContainsFunc(g.packages, file.isIn) {
 		return false
 	}
-	firstLine, _, _ := strings.Cut(file.text, "\n")
+	buildLine := regexp.MustCompile(`(?m)^//go:build .*`).FindString(file.text)
 	hasTag := func(tag string) bool { return tag == "linux" || slices.Contains(g.tags, tag) }
-	if needs, err := constraint.Parse(firstLine); err == nil && !needs.Eval(hasTag) {
+	if needs, err := constraint.Parse(buildLine); err == nil && !needs.Eval(hasTag) {
 		return false
 	}
 	if g.skip != "" && regexp.MustCompile(g.skip).MatchString(test) {

@@ -120,20 +120,22 @@ func TestSkipsNameTheirTarget(t *testing.T) {
 	}
 }
 
-// A test names a script by its path, by a pattern, or by its directory and its base name.
+// A test names a script by its path, by a pattern, or by its base name in a file that is named after its directory.
 func TestEveryScriptBelongsToATest(t *testing.T) {
 	t.Parallel()
-	sources := map[string]string{}
-	for _, file := range testFiles(t) {
-		sources[path.Dir(file.path)] += file.text
-	}
+	files := testFiles(t)
 	for _, script := range filesEndingIn(t, ".txtar") {
 		pkg, inside, _ := strings.Cut(script, "/testdata/")
 		dir, base := path.Split("testdata/" + inside)
-		has := func(text string) bool { return strings.Contains(sources[pkg], strconv.Quote(text)) }
-		byPath := has(dir+base) || has(dir+"*.txtar")
-		byName := has(dir) && has(strings.TrimSuffix(base, ".txtar"))
-		if !byPath && !byName {
+		namesScript := func(file testFile) bool {
+			if path.Dir(file.path) != pkg {
+				return false
+			}
+			byPath := strings.Contains(file.text, dir+base) || strings.Contains(file.text, dir+"*.txtar")
+			byName := strings.Contains(file.text, strconv.Quote(strings.TrimSuffix(base, ".txtar")))
+			return byPath || byName && strings.HasPrefix(path.Base(file.path), path.Base(dir))
+		}
+		if !slices.ContainsFunc(files, namesScript) {
 			t.Errorf("no test of %s runs %s", pkg, script)
 		}
 		if len(submatches(`^(?:\[\S+\] )*(skip\b|\[!?exec:)`, read(t, root, script))) > 0 {
@@ -151,6 +153,38 @@ func TestEveryHostStepBelongsToAChain(t *testing.T) {
 			if !slices.Contains(chained, step) {
 				t.Errorf("%s: add the step %s to a chain in test/hosts/run", file, step)
 			}
+		}
+	}
+}
+
+// "go test" passes if a pattern matches nothing, so a renamed test would silently leave its target.
+func TestSelectionsNameExistingTests(t *testing.T) {
+	t.Parallel()
+	var sources strings.Builder
+	for _, file := range testFiles(t) {
+		sources.WriteString(file.text)
+	}
+	suites := read(t, root, "test/suites.mk") + read(t, root, "test/benchmarks.mk")
+	for _, match := range regexp.MustCompile(`\b(Test[A-Z]\w+)(\$)?`).FindAllStringSubmatch(suites, -1) {
+		if !strings.Contains(sources.String(), "\nfunc "+match[1]+strings.Replace(match[2], "$", "(", 1)) {
+			t.Errorf("a make target selects %s, which does not exist", match[1])
+		}
+	}
+	dirs := map[string]string{"TestScripts": "script", "TestPaired": "paired", "TestBackups": "backup", "TestUpgrade": "upgrade"}
+	for _, match := range regexp.MustCompile(`(Test\w+)\$\$[^|]*/\^\(?([\w|-]+)`).FindAllStringSubmatch(suites, -1) {
+		for name := range strings.SplitSeq(match[2], "|") {
+			read(t, root, "test/engines/testdata", dirs[match[1]], name+".txtar")
+		}
+	}
+}
+
+func TestLatestReleaseIsInEveryUpgradeTest(t *testing.T) {
+	t.Parallel()
+	releases := submatches(`^RELEASES := (.*)`, read(t, root, "test/suites.mk"))
+	latest := releases[len(releases)-1]
+	for _, file := range []string{"internal/testing/upgrade/cluster_test.go", "test/engines/upgrade_test.go", "test/hosts/upkeep"} {
+		if !strings.Contains(read(t, root, file), latest) {
+			t.Errorf("add the release %s to %s", latest, file)
 		}
 	}
 }

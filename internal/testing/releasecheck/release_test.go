@@ -85,8 +85,8 @@ func TestMissingToolIsNoPass(t *testing.T) {
 func TestVariablesCannotShortenATarget(t *testing.T) {
 	t.Parallel()
 	c := newCheckout(t)
-	c.write("a.sh", `[ -z "$CHAOS_ROUNDS" ]`)
-	c.start("release", "CHAOS_ROUNDS=1", "MAKEFLAGS=n").expect(0, "a b c d")
+	c.write("a.sh", `[ -z "$CHAOS_ROUNDS" ] && ! echo "$GOFLAGS" | grep run`)
+	c.start("release", "CHAOS_ROUNDS=1", "MAKEFLAGS=n", "GOFLAGS=-run=Nothing").expect(0, "a b c d")
 }
 
 func TestLanesOverlapAndStagesDoNot(t *testing.T) {

@@ -52,6 +52,18 @@ func TestSoakEndsWithItsTimeAndTheNextGoesOn(t *testing.T) {
 func TestSoakRepeatsATargetAndKeepsAFailureOfAStoppedOne(t *testing.T) {
 	t.Parallel()
 	c := newTimedCheckout(t)
-	c.write("a.sh", "if ! mkdir ../once; then echo '    --- FAIL: TestOne'; "+endTime+"; fi")
+	const failedSubtest = "\x16--- FAIL: TestOne/seed1 (0.00s)" // as -v=test2json prints it
+	c.write("a.sh", "if ! mkdir ../once; then echo '"+failedSubtest+"'; "+endTime+"; fi")
 	c.start("soak --time 1h a").expect(1, "a a", "a +passed\na +FAILED.*\n +repeat it with: make a SEED=")
+}
+
+func TestSoakLeavesNoTaskAndNoFile(t *testing.T) {
+	t.Parallel()
+	c := newTimedCheckout(t)
+	c.shell("mkfifo alive")
+	c.write("a.sh", "mktemp >../temporary; HOME=$TMPDIR/task setsid sh -c '"+endTime+"' 3>../alive")
+	r := c.start("soak --time 1h a")
+	read(t, c.dir, "alive") // it returns once the task has exited
+	r.expect(0, "a")
+	c.shell(`test ! -e "$(cat temporary)"`)
 }
