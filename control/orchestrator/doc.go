@@ -44,7 +44,7 @@
 // pauses or rolls back when too many new tasks fail or miss the start deadline. It completes after the
 // last monitor period. See testdata/update.txt for examples.
 //
-// trial.go reads what the new tasks of a slot have shown, and updatestate.go gives the slot one named state.
+// evidence.go reads what the new tasks of a slot have shown, and updatestate.go gives the slot one named state.
 // rollout.go counts the slots in each state, and update.go takes the next step from those counts.
 //
 // A stop-first update stages the new task, and stops a working old one only once the new one is prepared

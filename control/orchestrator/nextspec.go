@@ -45,7 +45,7 @@ func (p *planner) nextSpec(svc *api.Service, tasks []*api.Task, old *api.Task) s
 	// A task that ended in an outage says nothing about its spec.
 	endedByItself := end.attempt && !endedInOutage(old)
 	newSpecRejected := endedByItself && end.kind == endRejected && hasSpecVersion(svc, old)
-	if newSpecRejected && onTrial(svc) {
+	if newSpecRejected && updateUnproven(svc) {
 		if good := lastGoodTask(svc, tasks); good != nil && p.canRunAgain(svc, good, tasks) {
 			return like(specFallback, good)
 		}

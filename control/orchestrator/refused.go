@@ -17,7 +17,7 @@ import (
 func refusedAttempt(svc *api.Service, last *api.Task, tasks []*api.Task) *api.Task {
 	// A task that its node has no room for is stopped in one step, and gets its successor in the next.
 	continues := wanted(last) || endingOf(svc, last).kind == endOutOfRoom && shouldReplace(svc, last, without(tasks, last))
-	if !onTrial(svc) || !continues || hasSpecVersion(svc, last) {
+	if !updateUnproven(svc) || !continues || hasSpecVersion(svc, last) {
 		return nil
 	}
 	for _, t := range slices.Backward(tasks) {
@@ -28,8 +28,8 @@ func refusedAttempt(svc *api.Service, last *api.Task, tasks []*api.Task) *api.Ta
 	return nil
 }
 
-// onTrial reports whether an update of svc has begun, and has neither succeeded nor been rolled back.
-func onTrial(svc *api.Service) bool {
+// updateUnproven reports whether an update of svc has begun, and has neither succeeded nor been rolled back.
+func updateUnproven(svc *api.Service) bool {
 	if svc.GetPreviousSpec() == nil || model.Job(svc.GetSpec()) {
 		return false
 	}

@@ -92,11 +92,11 @@ func (r *rollout) put(at slotID, g *progress) {
 		r.count[g.state]++
 		r.slots[at] = g
 	}
-	r.spare += boolToInt(cur.trial.spare) - boolToInt(prev.trial.spare)
-	mark(r.unplaced, at, unplaceable(cur.trial.starting) && !cur.old.staying())
+	r.spare += boolToInt(cur.evidence.spare) - boolToInt(prev.evidence.spare)
+	mark(r.unplaced, at, unplaceable(cur.evidence.starting) && !cur.old.staying())
 	mark(r.active, at, cur.state.tried())
-	mark(r.failed, at, len(cur.trial.failed) > 0)
-	mark(r.unrecorded, at, len(cur.trial.unrecorded) > 0)
+	mark(r.failed, at, len(cur.evidence.failed) > 0)
+	mark(r.unrecorded, at, len(cur.evidence.unrecorded) > 0)
 }
 
 func boolToInt(b bool) int {
@@ -118,7 +118,7 @@ func mark[K comparable](set map[K]bool, at K, member bool) {
 // costs no capacity. Retries go after first attempts. The tasks that keep a port open go after those that
 // cannot, so that a rollback leaves no gap.
 func (g *progress) compare(o *progress) int {
-	return cmp.Or(compareBool(g.old.staying(), o.old.staying()), cmp.Compare(len(g.trial.failed), len(o.trial.failed)),
+	return cmp.Or(compareBool(g.old.staying(), o.old.staying()), cmp.Compare(len(g.evidence.failed), len(o.evidence.failed)),
 		compareBool(o.old.missesPorts, g.old.missesPorts))
 }
 

@@ -41,8 +41,8 @@ func (p *planner) displaced(svc *api.Service, tasks []*api.Task) string {
 }
 
 // isSpare reports whether the update created t without displacing an assigned task. before is the preceding task of
-// the slot, or nil, and earlier is the trial up to that task.
-func (s *updateSlot) isSpare(t, before *api.Task, earlier *trial) bool {
+// the slot, or nil, and earlier is the evidence up to that task.
+func (s *updateSlot) isSpare(t, before *api.Task, earlier *evidence) bool {
 	if id := model.Replaces(t); id != "" {
 		// A task whose node is drained or down would have lost its place anyway.
 		displaced := taskWithID(s.tasks, id)
@@ -67,13 +67,13 @@ func (r *rollout) excused() map[slotID]bool {
 		return nil // an update does not complete on unplaceable tasks alone
 	}
 	slots := slices.SortedFunc(maps.Keys(r.unplaced), func(a, b slotID) int {
-		x, y := &r.slots[a].trial, &r.slots[b].trial
+		x, y := &r.slots[a].evidence, &r.slots[b].evidence
 		return cmp.Or(compareBool(y.spare, x.spare), model.ByCreation(x.starting, y.starting))
 	})
 	excused := map[slotID]bool{}
 	for _, at := range slots[:min(len(slots), r.spare)] {
 		// A global task is pinned to its node, so it cannot take over another slot's shortage.
-		mark(excused, at, !at.pinned() || r.slots[at].trial.spare)
+		mark(excused, at, !at.pinned() || r.slots[at].evidence.spare)
 	}
 	return excused
 }

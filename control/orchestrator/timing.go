@@ -38,7 +38,7 @@ func (u *updater) timing() timing {
 		g := u.r.slots[at]
 		switch {
 		case !g.state.awaitsTask():
-			if !m.busyUntil(u.past(g.trial.reached).Add(delay), u.env.Now) {
+			if !m.busyUntil(u.past(g.evidence.reached).Add(delay), u.env.Now) {
 				delete(u.r.active, at)
 			}
 		case g.since.IsZero():
@@ -49,7 +49,7 @@ func (u *updater) timing() timing {
 				continue
 			}
 			m.lateCount += boolToInt(!u.r.failed[at])
-			m.late = newer(m.late, g.trial.starting)
+			m.late = newer(m.late, g.evidence.starting)
 			m.busyUntil(deadline.Add(delay), u.env.Now)
 		}
 	}
@@ -58,7 +58,7 @@ func (u *updater) timing() timing {
 
 // startDeadline returns when the starting task of a slot is late.
 func (u *updater) startDeadline(g *progress) time.Time {
-	t := g.trial.starting
+	t := g.evidence.starting
 	since, changed := u.past(g.since), u.past(model.StateChangedAt(t))
 	if u.r.spare > 0 && assigned(t) {
 		since = later(since, changed) // it may have been excused until then
@@ -83,7 +83,7 @@ func (r *rollout) failure(m timing) *api.Task {
 	}
 	failures, last := m.lateCount+len(r.failed), m.late
 	for at := range r.failed {
-		for _, t := range r.slots[at].trial.failed {
+		for _, t := range r.slots[at].evidence.failed {
 			last = newer(last, t)
 		}
 	}
@@ -116,7 +116,7 @@ func (p *planner) deadlineStart(svc *api.Service, starting *api.Task, tasks []*a
 func (u *updater) lastReached() time.Time {
 	var last time.Time
 	for _, g := range u.r.slots {
-		last = later(last, u.past(g.trial.reached))
+		last = later(last, u.past(g.evidence.reached))
 	}
 	return last
 }

@@ -19,11 +19,11 @@ const recoveryPeriod = time.Minute
 func (r *rollout) unproven() *api.Task {
 	var newest *api.Task
 	for _, g := range r.slots {
-		if g.trial.worked && len(g.trial.failed) == 0 {
+		if g.evidence.worked && len(g.evidence.failed) == 0 {
 			return nil
 		}
 		if g.state.tried() {
-			newest = newer(newest, g.trial.newest)
+			newest = newer(newest, g.evidence.newest)
 		}
 	}
 	return newest
@@ -33,7 +33,7 @@ func (r *rollout) unproven() *api.Task {
 // The update is requeued when the node returns or is declared down.
 func (u *updater) hasSilentTask() bool {
 	for _, g := range u.r.slots {
-		if slices.ContainsFunc(g.trial.live, func(t *api.Task) bool { return silent(u.nodeOf(t)) }) {
+		if slices.ContainsFunc(g.evidence.live, func(t *api.Task) bool { return silent(u.nodeOf(t)) }) {
 			return true
 		}
 	}

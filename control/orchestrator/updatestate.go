@@ -37,10 +37,10 @@ func (s updateState) tried() bool { return s > updatePending }
 
 // progress is the state of an update in one slot, with the evidence for it.
 type progress struct {
-	state updateState
-	old   oldTasks
-	trial trial
-	// since is when the start deadline of trial.starting began. It is zero while no deadline applies.
+	state    updateState
+	old      oldTasks
+	evidence evidence
+	// since is when the start deadline of evidence.starting began. It is zero while no deadline applies.
 	since time.Time
 	// unsettled means that the slot has no wanted task, several, or one waiting to start. A spec change can
 	// affect such a slot without making it outdated.
@@ -81,12 +81,12 @@ func (p *planner) progress(svc *api.Service, r *rollout, at slotID, tasks []*api
 		return nil
 	}
 	g := &progress{old: s.oldTasks(), unsettled: len(s.live) != 1 || heldBack(s.oldest())}
-	g.trial = s.trial(g.old)
-	g.since = p.deadlineStart(svc, g.trial.starting, tasks)
+	g.evidence = s.evidence(g.old)
+	g.since = p.deadlineStart(svc, g.evidence.starting, tasks)
 
 	refused := s.refused(g.old)
 	needsTask := !refused && s.lacksNewTask(g) && p.takesNewTask(svc, at)
-	if !g.trial.begun() {
+	if !g.evidence.begun() {
 		g.state = updateSkipped
 		if needsTask {
 			g.state = updatePending
@@ -94,11 +94,11 @@ func (p *planner) progress(svc *api.Service, r *rollout, at slotID, tasks []*api
 		return g
 	}
 
-	inDoubt := g.old.staying() && readinessOf(g.trial.newest) == readyInDoubt
+	inDoubt := g.old.staying() && readinessOf(g.evidence.newest) == readyInDoubt
 	if inDoubt {
-		g.since = time.Time{} // the slot limits this wait; see exitReportWait
+		g.since = time.Time{} // no deadline applies: the end of either task requeues the update
 	}
-	starting := inDoubt || g.trial.awaitsStart()
+	starting := inDoubt || g.evidence.awaitsStart()
 	switch {
 	case starting && needsTask:
 		g.state = updateOvertaken
@@ -108,9 +108,9 @@ func (p *planner) progress(svc *api.Service, r *rollout, at slotID, tasks []*api
 		g.state = updateRetry
 	case refused:
 		g.state = updateRefused
-	case g.trial.reached.IsZero() && s.awaitsRefill():
+	case g.evidence.reached.IsZero() && s.awaitsRefill():
 		g.state = updateStarting
-		g.trial.starting = s.last // it stands for its replacement, whose deadline has not begun
+		g.evidence.starting = s.last // it stands for its replacement, whose deadline has not begun
 	default:
 		g.state = updateMonitored
 	}
@@ -161,7 +161,7 @@ func (s *updateSlot) lacksNewTask(g *progress) bool {
 	case g.old.count > 0: // the old task outlived its replacement
 		return retryHandover(s.svc, s.last, s.tasks)
 	}
-	return g.trial.undecided() && s.retriesEmptySlot(g.trial.forgiven)
+	return g.evidence.undecided() && s.retriesEmptySlot(g.evidence.forgiven)
 }
 
 // retriesEmptySlot reports whether the update tries again in a slot that has no wanted task, and in which it has seen

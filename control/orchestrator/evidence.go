@@ -8,8 +8,8 @@ import (
 	"skep/model"
 )
 
-// trial is what the tasks of an update have shown in one slot.
-type trial struct {
+// evidence is what the tasks of an update have shown in one slot.
+type evidence struct {
 	newest     *api.Task
 	starting   *api.Task   // has yet to become ready
 	live       []*api.Task // are wanted and have not ended
@@ -23,19 +23,19 @@ type trial struct {
 }
 
 // begun reports whether the slot has a task of the update.
-func (tr *trial) begun() bool { return tr.newest != nil }
+func (e *evidence) begun() bool { return e.newest != nil }
 
 // undecided reports whether no task has shown yet that the spec works or fails.
-func (tr *trial) undecided() bool { return tr.reached.IsZero() && !tr.worked }
+func (e *evidence) undecided() bool { return e.reached.IsZero() && !e.worked }
 
 // awaitsStart reports whether the update waits for the starting task. It does not wait for a restart.
-func (tr *trial) awaitsStart() bool { return tr.starting != nil && tr.reached.IsZero() }
+func (e *evidence) awaitsStart() bool { return e.starting != nil && e.reached.IsZero() }
 
-// trial reads the tasks of the update in progress, if there is one.
-func (s *updateSlot) trial(old oldTasks) trial {
-	var tr trial
+// evidence reads the tasks of the update in progress, if there is one.
+func (s *updateSlot) evidence(old oldTasks) evidence {
+	var e evidence
 	if !model.Updating(s.svc) {
-		return tr
+		return e
 	}
 	var before, beforeStarting *api.Task
 	for _, t := range s.tasks {
@@ -44,29 +44,29 @@ func (s *updateSlot) trial(old oldTasks) trial {
 		}
 		if s.watches(t, old) {
 			// A kept task whose node is back keeps its slot, so its standby t excuses no other replacement.
-			if !model.Disconnected(tr.starting) {
-				tr.spare = s.isSpare(t, before, &tr)
+			if !model.Disconnected(e.starting) {
+				e.spare = s.isSpare(t, before, &e)
 			}
-			s.observe(&tr, t)
+			s.observe(&e, t)
 		}
-		if tr.starting == t {
+		if e.starting == t {
 			beforeStarting = before
 		}
 		before = t
 	}
-	if tr.starting != nil {
+	if e.starting != nil {
 		// Unlike a restart, another attempt to replace an outdated task starts the wait again.
 		followsOld := beforeStarting != nil && s.isOld(beforeStarting)
-		if old.serving != nil || followsOld || state.IsReattempt(tr.starting) {
-			tr.reached = time.Time{}
+		if old.serving != nil || followsOld || state.IsReattempt(e.starting) {
+			e.reached = time.Time{}
 		}
-		return tr
+		return e
 	}
-	owesProof := tr.forgiven && tr.undecided()
-	if owesProof && !s.at.pinned() && wanted(tr.newest) {
-		tr.starting = tr.newest // the retry is kept on a down node
+	owesProof := e.forgiven && e.undecided()
+	if owesProof && !s.at.pinned() && wanted(e.newest) {
+		e.starting = e.newest // the retry is kept on a down node
 	}
-	return tr
+	return e
 }
 
 // watches reports whether the update in progress judges its spec by t. Apart from its own tasks, it adopts the
@@ -98,62 +98,62 @@ func ofUpdate(svc *api.Service, t *api.Task) bool {
 	return false
 }
 
-// observe adds t to the trial of its slot. The caller passes the oldest task first.
-func (s *updateSlot) observe(tr *trial, t *api.Task) {
-	tr.newest = t
+// observe adds t to the evidence of its slot. The caller passes the oldest task first.
+func (s *updateSlot) observe(e *evidence, t *api.Task) {
+	e.newest = t
 	if ended(t) {
-		s.observeEnded(tr, t)
+		s.observeEnded(e, t)
 		return
 	}
 	if wanted(t) {
-		tr.live = append(tr.live, t)
+		e.live = append(e.live, t)
 	}
 	cutOff := wanted(t) && assigned(t) && down(s.nodeOf(t))
 	switch {
 	case cutOff || endingOf(s.svc, t).interrupted: // its replacement has to start again
 	case ready(t):
-		tr.noteReady(t)
+		e.noteReady(t)
 		if _, recorded := state.StartOf(t); !recorded && readinessOf(t) == readyConfirmed {
-			tr.unrecorded = append(tr.unrecorded, t)
+			e.unrecorded = append(e.unrecorded, t)
 		}
-	case wanted(t) && !model.Disconnected(tr.starting): // a kept task whose node is back keeps its slot
-		tr.starting = t
+	case wanted(t) && !model.Disconnected(e.starting): // a kept task whose node is back keeps its slot
+		e.starting = t
 	}
 }
 
-func (s *updateSlot) observeEnded(tr *trial, t *api.Task) {
+func (s *updateSlot) observeEnded(e *evidence, t *api.Task) {
 	end := endingOf(s.svc, t)
 	lasted := model.RanFor(t) > s.r.monitor()
 	failed := end.failure && !lasted
 	switch {
 	case end.kind == endCancelled:
-		tr.awaitRestart(t)
+		e.awaitRestart(t)
 	case end.interrupted:
-		tr.worked = tr.worked || lasted
+		e.worked = e.worked || lasted
 	case failed && !model.ExitedDuringUpdate(s.svc, t):
 		// Resuming the update forgave the failure, but the slot has yet to show that the spec works.
-		tr.forgiven = true
-		tr.awaitRestart(t)
+		e.forgiven = true
+		e.awaitRestart(t)
 	default:
 		if seenRunning(t) {
-			tr.noteReady(t)
+			e.noteReady(t)
 		}
-		tr.worked = tr.worked || end.proof
-		tr.reached = earliest(tr.reached, model.StateChangedAt(t))
+		e.worked = e.worked || end.proof
+		e.reached = earliest(e.reached, model.StateChangedAt(t))
 		if failed {
-			tr.failed = append(tr.failed, t)
+			e.failed = append(e.failed, t)
 		}
 	}
 }
 
-func (tr *trial) noteReady(t *api.Task) {
-	tr.worked = true
-	tr.reached = earliest(tr.reached, model.RanAt(t))
+func (e *evidence) noteReady(t *api.Task) {
+	e.worked = true
+	e.reached = earliest(e.reached, model.RanAt(t))
 }
 
 // awaitRestart lets the ended task t stand for its replacement until the slot has created that.
-func (tr *trial) awaitRestart(t *api.Task) {
+func (e *evidence) awaitRestart(t *api.Task) {
 	if wanted(t) {
-		tr.starting = t
+		e.starting = t
 	}
 }
