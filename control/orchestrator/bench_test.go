@@ -2,6 +2,7 @@ package orchestrator_test
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 
 	"google.golang.org/protobuf/proto"
@@ -50,13 +51,15 @@ func BenchmarkRollingUpdate(b *testing.B) {
 	obey := func() (busy bool) {
 		c.Settle(b)
 		c.Do(b, func(tx *store.Tx) error {
-			for t := range c.Store.Read().TasksOf("web") {
+			for _, t := range slices.Collect(tx.TasksOf("web")) {
 				next, state := model.Shallow(t), t.GetStatus().GetState()
 				switch {
 				case t.GetDesiredState() > api.TaskState_RUNNING && state < api.TaskState_SHUTDOWN:
 					state = api.TaskState_SHUTDOWN
 				case t.GetDesiredState() == api.TaskState_RUNNING && state < api.TaskState_RUNNING:
 					state = api.TaskState_RUNNING
+				case t.GetDesiredState() == api.TaskState_READY && state < api.TaskState_READY:
+					state = api.TaskState_READY
 				default:
 					continue
 				}
@@ -78,7 +81,7 @@ func BenchmarkRollingUpdate(b *testing.B) {
 		}
 		b.StopTimer()
 		c.Do(b, func(tx *store.Tx) error { // no reaper runs here
-			for t := range c.Store.Read().TasksOf("web") {
+			for _, t := range slices.Collect(tx.TasksOf("web")) {
 				if t.GetDesiredState() > api.TaskState_RUNNING {
 					if err := tx.Delete(t); err != nil {
 						return err
