@@ -41,7 +41,7 @@ type ending struct {
 	attempt bool
 	// failure: the spec is at fault. Within the monitor period, that counts against an update.
 	failure bool
-	// proof: the spec works, even if the task was never seen running.
+	// proof: the spec works, even if the task was never seen running. Only endFinished also redeems an update that has failed.
 	proof bool
 	// interrupted: the cause lies outside the task, so an update waits for its replacement.
 	interrupted bool

@@ -29,14 +29,16 @@ func (p *planner) job(svc *api.Service, k key) {
 		delete(p.runs, k.id)
 	case k.aspect == aspectSize:
 		p.beginRun(svc, k)
+	case k.aspect == aspectRun:
+		p.recordRun(svc, k)
 	case k.aspect != aspectSlot:
 	case r == nil || r.iteration != iterationOf(svc):
 		p.out.Again(key{aspect: aspectSize, id: k.id})
 	default:
 		p.reconcileJobSlot(svc, r, k)
 		p.startFreeSlots(svc, r)
-		if len(r.active) == 0 {
-			p.recordRun(svc, k)
+		if len(r.active) == 0 && completion.Recorded(svc.GetSpec()) {
+			p.out.Again(key{aspect: aspectRun, id: k.id}) // it reads every task, so once for all slots of this step
 		}
 	}
 }
@@ -71,7 +73,9 @@ func (p *planner) beginRun(svc *api.Service, k key) {
 			slots[slotID{node: n.GetId()}] = true
 		}
 	}
-	p.runs[k.id] = r
+	if !startsNoTask(record) { // without the cache, every change of a slot passes through windDownRun
+		p.runs[k.id] = r
+	}
 	for at := range slots {
 		r.active[at] = true // until reconciled, possibly in a later step
 	}

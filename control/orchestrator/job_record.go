@@ -12,7 +12,7 @@ import (
 	"skep/store"
 )
 
-// recordRun stores the state of the current run of a stack's job. It is not called while an abandoned run winds down.
+// recordRun stores the state of the current run of a stack's job. An abandoned run stays so unless it succeeds.
 func (p *planner) recordRun(svc *api.Service, k key) {
 	if !completion.Recorded(svc.GetSpec()) {
 		return
@@ -23,7 +23,7 @@ func (p *planner) recordRun(svc *api.Service, k key) {
 	}
 	record := completion.Of(p.s, svc)
 	switch run := record.Current(); {
-	case run.State == jobpb.Run_SUCCEEDED:
+	case run.State == jobpb.Run_SUCCEEDED, startsNoTask(record):
 	case p.runUnfinished(svc, p.currentRunTasks(svc)):
 		run.State = jobpb.Run_RUNNING
 	default:

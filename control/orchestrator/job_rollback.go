@@ -10,7 +10,7 @@ import (
 // the migration of the last successful run. If the run needs one, the job returns to the successful run instead.
 // windDownRun returns false if the run is not abandoned, has ended, or has no run left to return to.
 func (p *planner) windDownRun(svc *api.Service, record completion.Record, k key) bool {
-	if !record.Abandoned() || record.LastSuccess() == nil {
+	if !startsNoTask(record) {
 		return false
 	}
 	tasks := p.currentRunTasks(svc)
@@ -33,6 +33,11 @@ func (p *planner) windDownRun(svc *api.Service, record completion.Record, k key)
 	}
 	record.Plan(p.s, p.out)
 	return true
+}
+
+// startsNoTask reports whether the current run is abandoned, and the job has a successful run to return to.
+func startsNoTask(record completion.Record) bool {
+	return record.Abandoned() && record.LastSuccess() != nil
 }
 
 // letFinish reports whether t may go on, and evicts it otherwise. It may on a node that is down, since nothing replaces it.

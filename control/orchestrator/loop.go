@@ -65,6 +65,7 @@ const (
 	aspectUpdate                  // the progress of the update
 	aspectMove                    // the tasks that a drain or rebalance moves
 	aspectRelease                 // the tasks that wait out a stop delay
+	aspectRun                     // the recorded state of the current run of a stack's job
 	aspectSlot                    // the tasks of one slot
 	aspectNode                    // the consequences of a node change
 	aspectRoom                    // the handovers that wait for room on a node

@@ -183,7 +183,7 @@ func TestRuns(t *testing.T) {
 		"undo before the start":   {"deploy b, undo a", "a b", "[succeeded] abandoned"},
 		"undo at work":            {"deploy b, start, undo a", "a b", "succeeded [abandoned]"},
 		"undo, failure":           {"deploy b, start, undo a, fail", "a b", "[succeeded] abandoned"},
-		"undo, last failure":      {"deploy b, fail, start, undo a, fail", "a b b", "succeeded [failed]"},
+		"undo, last failure":      {"deploy b, fail, start, undo a, fail", "a b b", "succeeded [abandoned]"},
 		"undo, drain":             {"deploy b, start, undo a, drain", "a b", "[succeeded] abandoned"},
 		"undo, success":           {"deploy b, start, undo a, complete, deploy b", "a b", "failed [succeeded]"},
 		"undo, update":            {"deploy b, start, undo a, update a", "a b a", "succeeded failed [running]"},
@@ -240,6 +240,15 @@ func TestRestoreDoesNotReviveAnAbandonedRun(t *testing.T) {
 	s := newSwarm(t)
 	s.run("complete, deploy b, start, undo a, restore, lead, fail")
 	s.expect("a b", "[succeeded] abandoned")
+}
+
+func TestAbandonedRunStartsNoTaskWhenItsFailedOnesAreRemoved(t *testing.T) {
+	t.Parallel()
+	for _, removals := range []string{"remove task t2, remove task t3", "remove task t3, remove task t2"} {
+		s := newSwarm(t)
+		s.run("complete, deploy b, fail, start, undo a, fail, " + removals)
+		s.expect("a", "[succeeded] abandoned")
+	}
 }
 
 func TestRollbackToMoreCompletions(t *testing.T) {

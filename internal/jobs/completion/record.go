@@ -13,7 +13,7 @@ import (
 	"skep/store"
 )
 
-// Record is a copy of the runs of one job. The zero value has no runs.
+// Record refers to the decoded runs of one job. A change to it is stored only by [Record.Plan]. The zero value has no runs.
 type Record struct{ payload *jobpb.Runs }
 
 // Recorded reports whether spec is a job that deploys run. Only those have a record.
