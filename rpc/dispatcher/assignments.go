@@ -87,6 +87,9 @@ func (d *Dispatcher) assign(ctx context.Context, id, holding string, send func(*
 		}
 		d.redirectSockets(s.node, messages)
 		d.attachLogins(messages)
+		if err := s.paceAttachments(ctx, messages); err != nil {
+			return err
+		}
 		if err := send(set, messages); err != nil {
 			return err
 		}

@@ -22,6 +22,10 @@ const (
 	// it joins an overlay network before its gossip peers know it, they cannot answer its
 	// sync request, and its tasks stall until that times out after 30 seconds.
 	gossipDelay = time.Second
+	// attachDelay holds back the assignment that attaches a standalone container to a network. The node's own address
+	// on that network is stored at the same time, and travels on the session's stream. An engine waits for that address
+	// before it starts a service's task, but rejects an attachment without it, and does not acknowledge it.
+	attachDelay = 250 * time.Millisecond
 	// challengeTTL is how long a pairing challenge is valid.
 	challengeTTL = 30 * time.Second
 )
@@ -40,6 +44,19 @@ func (d *Dispatcher) paceEngine(ctx context.Context, s *session, before *api.Nod
 	}
 	if justStarted(request) {
 		s.assignFrom.Store(new(time.Now().Add(gossipDelay)))
+	}
+	return nil
+}
+
+// paceAttachments waits for attachDelay if messages assign a new attachment.
+func (s *session) paceAttachments(ctx context.Context, messages []*api.AssignmentsMessage) error {
+	for _, message := range messages {
+		for _, change := range message.GetChanges() {
+			t := change.GetAssignment().GetTask()
+			if t.GetSpec().GetAttachment() != nil && t.GetStatus().GetState() == api.TaskState_ASSIGNED {
+				return s.sleep(ctx, attachDelay)
+			}
+		}
 	}
 	return nil
 }

@@ -41,3 +41,35 @@ func TestOnlyStartingEnginesWaitForGossip(t *testing.T) {
 		}
 	})
 }
+
+// An engine rejects an attachment that overtakes the session message with the node's address on the network.
+func TestOnlyAttachmentsWaitForTheNodesAddress(t *testing.T) {
+	inBubble(t, func(c *cluster) {
+		n := c.client("n1")
+		defer n.stop()
+		request := &api.AssignmentsRequest{SessionId: n.register()}
+		assignments, err := api.NewDispatcherClient(c.conn("n1")).Assignments(c.Context(), request)
+		if err != nil {
+			c.Fatal(err)
+		}
+		untilAssigned := func() time.Duration {
+			start := time.Now()
+			if _, err := assignments.Recv(); err != nil {
+				c.Fatal(err)
+			}
+			return time.Since(start)
+		}
+		untilAssigned()
+
+		c.create(task("replica", "n1"))
+		if waited := untilAssigned(); waited != 0 {
+			c.Errorf("a service's task waited for %v", waited)
+		}
+		attachment := task("attachment", "n1")
+		attachment.Spec = &api.TaskSpec{Runtime: &api.TaskSpec_Attachment{Attachment: &api.NetworkAttachmentSpec{ContainerId: "c"}}}
+		c.create(attachment)
+		if untilAssigned() == 0 {
+			c.Error("an attachment was sent at once")
+		}
+	})
+}
