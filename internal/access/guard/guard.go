@@ -23,6 +23,8 @@ type Guard struct {
 	Ask volumes.Ask
 	// Denied, if set, receives the first denial of a dry run, which does not fail its request.
 	Denied func(ctx context.Context, method string, reason error)
+
+	polled polledResponses
 }
 
 // Unary implements rpc.Guard.
@@ -44,7 +46,7 @@ func (g *Guard) Unary(ctx context.Context, req any, info *grpc.UnaryServerInfo, 
 	if err = c.end(err); err != nil {
 		return nil, err
 	}
-	return c.filter.message(g.Store.Read(), resp.(proto.Message))
+	return g.polled.filter(c, g.Store.Read(), resp.(proto.Message))
 }
 
 // Stream implements rpc.Guard.
