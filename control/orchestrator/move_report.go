@@ -115,7 +115,9 @@ func (r *MoveReporter) outcome(svc *api.Service, t *api.Task) (skep.TaskMove_Sta
 	case last == t:
 		return skep.TaskMove_UNREPLACED, "its node is down"
 	}
-	if before := lastOccupant(without(tasks, last)); before != t && endingOf(svc, before).attempt {
+	before := lastOccupant(without(tasks, last))
+	wasReplacement := before != t && model.SameTask(before.GetSpec(), last.GetSpec()) // and no attempt of a failed update
+	if wasReplacement && endingOf(svc, before).attempt {
 		return skep.TaskMove_UNREPLACED, "its replacement exited: " + exitText(before)
 	}
 	step := r.p.awaitReplacement(last)
