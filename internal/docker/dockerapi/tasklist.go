@@ -38,12 +38,14 @@ func (rawResponseCodec) Unmarshal(data mem.BufferSlice, v any) error {
 	return nil
 }
 
-func (h *Handler) writeTaskList(ctx context.Context, w http.ResponseWriter, req *api.ListTasksRequest) error {
-	var wire []byte
+// rawTaskList returns a ListTasksResponse in wire format, which is empty if there is no task.
+func (h *Handler) rawTaskList(ctx context.Context, filters *api.ListTasksRequest_Filters) (wire []byte, err error) {
 	codec := grpc.ForceCodecV2(rawResponseCodec{encoding.GetCodecV2("proto")})
-	if err := h.conn.Invoke(ctx, api.Control_ListTasks_FullMethodName, req, &wire, codec); err != nil {
-		return err
-	}
+	err = h.conn.Invoke(ctx, api.Control_ListTasks_FullMethodName, &api.ListTasksRequest{Filters: filters}, &wire, codec)
+	return wire, err
+}
+
+func writeTaskList(w http.ResponseWriter, wire []byte) error {
 	e := &taskEncoder{specs: map[string][]byte{}, networks: map[string][]byte{}}
 	tasks, _ := e.cut(wire, responseTasksField)
 	if e.err != nil {
