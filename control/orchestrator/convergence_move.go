@@ -30,6 +30,9 @@ func (c *convergence) noteMove(slot reading) bool {
 
 // waitsForProxies describes a withdrawn task of svc.
 func waitsForProxies(svc *api.Service) string {
+	if _, given := state.StopDelay(svc.GetSpec()); !given {
+		return "it keeps serving until Traefik has dropped it"
+	}
 	return "it keeps serving for " + stopdelay.Of(svc).String() + ", until proxies have dropped it"
 }
 

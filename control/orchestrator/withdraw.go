@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"skep/api"
+	"skep/internal/health/site"
 	"skep/internal/state"
 	"skep/internal/workload/stopdelay"
 	"skep/model"
@@ -62,7 +63,7 @@ func (p *planner) release(svc *api.Service, k key) {
 	if len(p.view.withdrawn[k.id]) == 0 {
 		return
 	}
-	delay := stopdelay.Of(svc)
+	delay := stopdelay.Behind(svc, site.ProxyLag(p.s))
 	applies := delay > 0 && p.canAffordDelay(svc, nil)
 	var timer alarm
 	for _, id := range slices.Sorted(maps.Keys(p.view.withdrawn[k.id])) {

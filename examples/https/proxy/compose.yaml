@@ -8,6 +8,8 @@ services:
     command:
       - --providers.swarm.exposedByDefault=false
       - --providers.swarm.network=proxy
+      - --providers.swarm.refreshSeconds=1 # a new version gets requests sooner, and the old one stops sooner
+      - --providers.providersThrottleDuration=100ms
       - --entrypoints.http.address=:80
       - --entrypoints.http.http.redirections.entrypoint.to=https
       - --entrypoints.https.address=:443

@@ -10,17 +10,20 @@ import (
 	"skep/model"
 )
 
-// BehindTraefik is the default for a service that Traefik routes to. Traefik lists tasks every 15 seconds
-// and applies a change up to 2 seconds later.
+// BehindTraefik is the default for a service that Traefik routes to, where its options are unknown. By default it lists
+// tasks every 15 seconds and applies a change up to 2 seconds later.
 const BehindTraefik = 20 * time.Second
 
-// Of returns how long the managers wait between withdrawing a task of svc and telling its node. A process
-// waits out its own stop delay on the node, so the managers add only what is missing.
-func Of(svc *api.Service) time.Duration {
+// Of is [Behind] for a Traefik with its default options.
+func Of(svc *api.Service) time.Duration { return Behind(svc, BehindTraefik) }
+
+// Behind returns how long the managers wait between withdrawing a task of svc and telling its node, if Traefik needs
+// proxyLag to drop a task. A process waits out its own stop delay on the node, so the managers add only what is missing.
+func Behind(svc *api.Service, proxyLag time.Duration) time.Duration {
 	spec := svc.GetSpec()
 	delay, given := state.StopDelay(spec)
 	if !given && RoutedByTraefik(spec.GetAnnotations().GetLabels()) {
-		delay = BehindTraefik
+		delay = proxyLag
 	}
 	if delay == 0 || model.Job(spec) {
 		return 0
