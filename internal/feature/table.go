@@ -139,6 +139,14 @@ func workloads() []Feature {
 		Labels: []string{state.MissedPortsLabel},
 		Trial:  AllowedInTrial, Revert: IgnoredByDocker, Older: SafeWithOlder,
 	}, {
+		Name:   "waiting until a task listens",
+		Labels: []string{state.ListensLabel},
+		Trial:  AllowedInTrial, Revert: IgnoredByDocker, Older: SafeWithOlder,
+	}, {
+		Name:   "the default update order",
+		Labels: []string{state.DefaultOrderLabel},
+		Trial:  AllowedInTrial, Revert: IgnoredByDocker, Older: SafeWithOlder,
+	}, {
 		Name:   "trying a cancelled task again",
 		Labels: []string{state.RetryLabel},
 		Trial:  AllowedInTrial, Revert: IgnoredByDocker, Older: SafeWithOlder,

@@ -21,6 +21,7 @@ const (
 	RetryLabel         = "skep.retry"
 	ReattemptLabel     = "skep.reattempt"
 	MissedPortsLabel   = "skep.ports.missed"
+	ListensLabel       = "skep.listens"
 )
 
 // Service labels. Users write them.
@@ -83,6 +84,8 @@ const (
 	VersionOfLabel = "skep.stack.version-of"
 	// ComposeLabel is "true" on the services of a stack that was deployed with --compose.
 	ComposeLabel = "skep.stack.compose"
+	// DefaultOrderLabel is on a project's service behind Traefik whose files name no update order. See [DefaultOrder].
+	DefaultOrderLabel = "skep.stack.default-order"
 	// SentPathsLabel lists, in JSON, the relative mounts of a project's service that were sent as configs from
 	// another machine.
 	SentPathsLabel = "skep.stack.sent-paths"
@@ -145,13 +148,13 @@ func LabelsOn(object Object) []string {
 		return []string{
 			StoppedLabel, RanLabel, ReplacesLabel, OutgoingLabel, TriesLabel, CrashesLabel, OrderLabel,
 			DisconnectedLabel, ReconnectedLabel, MoveLabel, MoveCancelledLabel, WithdrawnLabel, MissedPortsLabel,
-			RetryLabel, StagedForLabel, ReattemptLabel,
+			RetryLabel, StagedForLabel, ReattemptLabel, ListensLabel,
 		}
 	case OnService:
 		return []string{
 			LocalDataLabel, ComposeLabel, OneOffLabel, DockerAPILabel, DisconnectGraceLabel, MoveDeadlineLabel,
 			MinAvailableLabel, BackoffLabel, StrategyLabel, UpdateDeadlineLabel, StopDelayLabel,
-			ScheduleLabel, ScheduleTimezoneLabel, ScheduleTimeoutLabel, HeldLabel, SiteCheckLabel,
+			ScheduleLabel, ScheduleTimezoneLabel, ScheduleTimeoutLabel, HeldLabel, SiteCheckLabel, DefaultOrderLabel,
 			BackupLabel, BackupCommandLabel, BackupPathsLabel, BackupPauseLabel, LoopbackLabel, SentPathsLabel,
 		}
 	case OnContainer:

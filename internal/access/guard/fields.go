@@ -127,7 +127,7 @@ func allowedLabel(key string) bool {
 	switch key {
 	case state.BackoffLabel, state.ComposeLabel, state.DisconnectGraceLabel, state.EncryptionLabel,
 		state.LocalDataLabel, state.MinAvailableLabel, state.MoveDeadlineLabel, state.OneOffLabel, state.HeldLabel,
-		state.ScheduleLabel, state.ScheduleTimeoutLabel, state.ScheduleTimezoneLabel, state.SiteCheckLabel,
+		state.ScheduleLabel, state.ScheduleTimeoutLabel, state.ScheduleTimezoneLabel, state.SiteCheckLabel, state.DefaultOrderLabel,
 		state.BackupLabel, state.BackupCommandLabel, state.BackupPathsLabel, state.BackupPauseLabel,
 		state.StopDelayLabel, state.StrategyLabel, state.UpdateDeadlineLabel, state.LoopbackLabel, state.SentPathsLabel:
 		return true
