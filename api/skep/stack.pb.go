@@ -700,6 +700,8 @@ type StackService struct {
 	MountFacts *MountFacts `protobuf:"bytes,21,opt,name=mount_facts,json=mountFacts,proto3" json:"mount_facts,omitempty"`
 	// The sources of bind mounts that are missing, and that the client creates before it deploys.
 	CreatedFolders []string `protobuf:"bytes,22,rep,name=created_folders,json=createdFolders,proto3" json:"created_folders,omitempty"`
+	// The files have an update_config that names no order. A spec cannot tell that from stop-first.
+	UpdateOrderUnset bool `protobuf:"varint,23,opt,name=update_order_unset,json=updateOrderUnset,proto3" json:"update_order_unset,omitempty"`
 	// The TCP ports that a project binds to a loopback address, such as "127.0.0.1:8080:80,[::1]:9000:9000". The
 	// manager decides whether a node serves them, and says so in the warnings of the service.
 	LoopbackPorts string `protobuf:"bytes,30,opt,name=loopback_ports,json=loopbackPorts,proto3" json:"loopback_ports,omitempty"`
@@ -795,6 +797,13 @@ func (x *StackService) GetCreatedFolders() []string {
 		return x.CreatedFolders
 	}
 	return nil
+}
+
+func (x *StackService) GetUpdateOrderUnset() bool {
+	if x != nil {
+		return x.UpdateOrderUnset
+	}
+	return false
 }
 
 func (x *StackService) GetLoopbackPorts() string {
@@ -1771,7 +1780,7 @@ const file_api_skep_stack_proto_rawDesc = "" +
 	"\vStackRecord\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x12\x1a\n" +
-	"\brestores\x18\x03 \x01(\x04R\brestores\"\xb2\x04\n" +
+	"\brestores\x18\x03 \x01(\x04R\brestores\"\xe0\x04\n" +
 	"\fStackService\x123\n" +
 	"\x04spec\x18\x01 \x01(\v2\x1f.docker.swarmkit.v1.ServiceSpecR\x04spec\x12\x14\n" +
 	"\x05stage\x18\x02 \x01(\rR\x05stage\x12.\n" +
@@ -1782,7 +1791,8 @@ const file_api_skep_stack_proto_rawDesc = "" +
 	"\x0efolder_layouts\x18) \x03(\v2\x15.skep.v1.FolderLayoutR\rfolderLayouts\x124\n" +
 	"\vmount_facts\x18\x15 \x01(\v2\x13.skep.v1.MountFactsR\n" +
 	"mountFacts\x12'\n" +
-	"\x0fcreated_folders\x18\x16 \x03(\tR\x0ecreatedFolders\x12%\n" +
+	"\x0fcreated_folders\x18\x16 \x03(\tR\x0ecreatedFolders\x12,\n" +
+	"\x12update_order_unset\x18\x17 \x01(\bR\x10updateOrderUnset\x12%\n" +
 	"\x0eloopback_ports\x18\x1e \x01(\tR\rloopbackPorts\x12?\n" +
 	"\x0funset_variables\x18\x1f \x03(\v2\x16.skep.v1.UnsetVariableR\x0eunsetVariables\x12D\n" +
 	"\x10files_changed_at\x18  \x01(\v2\x1a.google.protobuf.TimestampR\x0efilesChangedAt\"9\n" +

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"skep/api"
+	"skep/internal/state"
 	"skep/internal/volumes/claims"
 	"skep/internal/workload/fit"
 	"skep/model"
@@ -26,7 +27,24 @@ func (p *planner) updateOverlaps(svc *api.Service, at slotID) bool {
 // moveOverlaps reports whether the replacement of t starts before t stops. Host ports, reservations and
 // per-node limits do not matter, because the two tasks are on different nodes.
 func (p *planner) moveOverlaps(svc *api.Service, t *api.Task) bool {
+	// An order that the user did not choose must not make a drain wait out its deadline, as on the only machine.
+	if state.DefaultOrderOf(svc.GetSpec()) == state.OrderAutomatic && p.tiedToNode(svc, t) {
+		return false
+	}
 	return prefersStartFirst(svc, t) && !p.irreplaceable(t)
+}
+
+// tiedToNode reports whether the replacement of t can run on no other node.
+func (p *planner) tiedToNode(svc *api.Service, t *api.Task) bool {
+	if claims.Holds(p.s, svc) && len(p.claims.Homes(p.s, t)) > 0 {
+		return true
+	}
+	for n := range p.s.Nodes.All() {
+		if n.GetId() != t.GetNodeId() && accepts(n, t.GetSpec()) {
+			return false
+		}
+	}
+	return true
 }
 
 // startFirstDeadlocks returns a predicate that reports whether start-first would deadlock in a slot. That

@@ -11,6 +11,7 @@ import (
 	"skep/internal/docker/logins"
 	"skep/internal/jobs/completion"
 	"skep/internal/state"
+	"skep/internal/volumes/claims"
 	"skep/internal/volumes/imagevolume"
 	"skep/model"
 	"skep/store"
@@ -70,6 +71,10 @@ func updated(tx *store.Tx, old *api.Service, spec *api.ServiceSpec) (*api.Servic
 		return nil, err
 	}
 	spec = keepPortOrder(old.GetSpec(), spec)
+	if writesData(spec) && !writesData(old.GetSpec()) {
+		spec = model.Shallow(spec)
+		state.RevokeStartFirst(spec)
+	}
 	portsChanged := !proto.Equal(old.GetSpec().GetEndpoint(), spec.GetEndpoint())
 	if err := checkAgainstCluster(tx.Snapshot, old.GetId(), spec, portsChanged); err != nil {
 		return nil, err
@@ -79,6 +84,10 @@ func updated(tx *store.Tx, old *api.Service, spec *api.ServiceSpec) (*api.Servic
 	}
 	unfinished := model.UpdateUnfinished(old, tx.TasksOf(old.GetId()), tx.Nodes.Get)
 	return model.Updated(old, model.KeepCredentials(old.GetSpec(), spec), unfinished, tx.Now()), nil
+}
+
+func writesData(spec *api.ServiceSpec) bool {
+	return slices.ContainsFunc(spec.GetTask().GetContainer().GetMounts(), claims.WritesData)
 }
 
 // keepPortOrder returns spec with the ports of old, if a container's ports differ only in their order.

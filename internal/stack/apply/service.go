@@ -99,6 +99,7 @@ func (d *Deployment) decide(s *store.Snapshot, old *api.Service, want *api.Servi
 	dataNotes := d.addImageVolumes(s, old, spec)
 	dataNotes = append(dataNotes, d.holdUnnamedData(s, old, spec)...)
 	dataNotes = append(dataNotes, d.avoidNodesWithoutPaths(s, old, spec)...)
+	dataNotes = append(dataNotes, d.supplyOrder(s, old, spec)...)
 	change := &skep.StackChange{Kind: store.KindService.String(), Name: name, Action: skep.StackChange_CREATE}
 	object.AddStanding(change, model.ServiceWarnings(spec)...)
 	if old != nil {

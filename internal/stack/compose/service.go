@@ -57,7 +57,8 @@ func (b *builder) addService(config types.ServiceConfig) {
 		Build: s.extras.build, Buildable: buildable || s.extras.build != nil,
 		Exposures: s.exposures(), Local: s.extras.local, LocalPaths: s.extras.localPaths, Node: s.extras.node,
 		Loopback: s.extras.loopback, KeepsImage: s.extras.keepsImage,
-		EmptyFolders: s.extras.emptyFolders, FolderLayouts: s.extras.folderLayouts,
+		UpdateOrderUnset: s.Deploy.UpdateConfig != nil && s.Deploy.UpdateConfig.Order == "",
+		EmptyFolders:     s.extras.emptyFolders, FolderLayouts: s.extras.folderLayouts,
 		Unset: s.unsetVariables(spec.GetTask().GetContainer()),
 	})
 }

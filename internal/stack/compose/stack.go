@@ -106,6 +106,8 @@ type Service struct {
 	Loopback []state.LoopbackPort
 	// KeepsImage is set if pull_policy asks to keep the deployed digest.
 	KeepsImage bool
+	// UpdateOrderUnset is true if the service has an update_config without an order.
+	UpdateOrderUnset bool
 	// Unset lists the variables that leave a gap in Spec.
 	Unset []UnsetVariable
 	// FilesChangedAt is when a file last changed in the LocalPaths of a job, or zero.

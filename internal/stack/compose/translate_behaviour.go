@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	spec "github.com/compose-spec/compose-go/v2/types"
 
@@ -18,7 +17,7 @@ import (
 // This file corrects the settings that a swarm accepts, but with which it behaves differently than Compose.
 
 // DefaultStartPeriod is supplied to a project's health check that has none, because a swarm replaces an unhealthy task.
-const DefaultStartPeriod = 5 * time.Minute
+const DefaultStartPeriod = state.DefaultStartPeriod
 
 func (s serviceTranslator) translateHealthCheck() {
 	h := s.HealthCheck

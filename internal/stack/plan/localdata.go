@@ -83,7 +83,7 @@ func (s *simulation) overlap(after *store.Snapshot, svc *api.Service, t *api.Tas
 			return fmt.Sprintf(
 				"node %s is down: the only replica may still be running there when its replacement starts",
 				cmp.Or(state.NodeName(n), old.NodeId))
-		case startsFirst:
+		case startsFirst && state.DefaultOrderOf(svc.GetSpec()) != state.OrderAutomatic: // its first deploy has said so
 			return "the update is start-first: two copies of the only replica run until the old one has stopped"
 		}
 	}

@@ -68,6 +68,7 @@ func Fits(spec *api.ServiceSpec, target string) bool {
 
 // Set replaces the mount that has the same target with a copy of m, or adds one.
 func Set(spec *api.ServiceSpec, m *api.Mount) {
+	state.RevokeStartFirst(spec) // the spec of a rollback may be from before the image had the volume
 	c := spec.Task.GetContainer()
 	if i := indexAt(c, m.Target); i >= 0 {
 		c.Mounts[i] = proto.CloneOf(m)

@@ -1,0 +1,113 @@
+package apply
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/internal/stack/object"
+	"skep/internal/state"
+	"skep/internal/volumes/claims"
+	"skep/internal/volumes/imagevolume"
+	"skep/internal/workload/stopdelay"
+	"skep/model"
+	"skep/store"
+)
+
+const (
+	overlapNote = "an update will start the new version before it stops the old one, so both run for some seconds; " +
+		"to prevent that, add deploy: {update_config: {order: stop-first}}"
+	keptOrderNote = "an update stops the old version first, so requests fail for some seconds; " +
+		"if two versions may overlap, add deploy: {update_config: {order: start-first}}"
+)
+
+// supplyOrder makes a project's stateless service behind Traefik start-first, unless its files name an order. It must
+// follow every step that adds a volume. It returns a note when the order is news. old is nil for a new service.
+func (d *Deployment) supplyOrder(s *store.Snapshot, old *api.Service, spec *api.ServiceSpec) (notes []string) {
+	if !d.choosesOrder(spec) {
+		return nil
+	}
+	image := d.FactsOf(spec.Annotations.Name).GetImage()
+	before := state.DefaultOrderOf(old.GetSpec())
+	startedFirst := old.GetSpec().GetUpdate().GetOrder() == api.UpdateConfig_START_FIRST
+	sameTasks := old != nil && !replacesTasks(s, old.Spec, spec)
+	if image == nil && sameTasks && startedFirst {
+		image = &skep.ImageVolumes{} // a node that is silent for a while must not change a deployed service
+	}
+	obstacle := overlapObstacle(s, spec, image)
+
+	if keepsOrder := old != nil && before != state.OrderAutomatic; keepsOrder {
+		isNews := before == "" && obstacle == "" && !sameTasks
+		if isNews {
+			notes = append(notes, keptOrderNote)
+		}
+		if isNews || before == state.OrderKept {
+			spec.Annotations.Labels[state.DefaultOrderLabel] = string(state.OrderKept)
+		}
+		return notes
+	}
+
+	spec.Annotations.Labels[state.DefaultOrderLabel] = string(state.OrderAutomatic)
+	if obstacle != "" {
+		if startedFirst {
+			return []string{"its update now stops the old version first, because " + obstacle}
+		}
+		return nil
+	}
+	if sameTasks && !startedFirst {
+		return nil // the order does not matter yet, and unchanged files change nothing
+	}
+	setStartFirst(spec)
+	if startedFirst {
+		return nil
+	}
+	return []string{overlapNote}
+}
+
+// choosesOrder reports whether the deploy decides the update order of spec. A rollback restores an earlier decision.
+func (d *Deployment) choosesOrder(spec *api.ServiceSpec) bool {
+	if d.Options.Rollback || !state.FromCompose(spec) || model.Job(spec) {
+		return false
+	}
+	unset := spec.Update == nil || d.byName[spec.Annotations.Name].GetUpdateOrderUnset()
+	return unset && stopdelay.RoutedByTraefik(spec.Annotations.Labels)
+}
+
+// setStartFirst leaves a rollback_config of the files as it is.
+func setStartFirst(spec *api.ServiceSpec) {
+	spec.Update = cmp.Or(spec.Update, &api.UpdateConfig{Parallelism: model.DefaultUpdateParallelism})
+	spec.Update.Order = api.UpdateConfig_START_FIRST
+	if spec.Rollback == nil {
+		spec.Rollback = &api.UpdateConfig{Parallelism: model.DefaultUpdateParallelism, Order: api.UpdateConfig_START_FIRST}
+	}
+}
+
+// overlapObstacle says why two tasks of a replica should not run at the same time, or returns "". image is nil if it
+// could not be inspected.
+func overlapObstacle(s *store.Snapshot, spec *api.ServiceSpec, image *skep.ImageVolumes) string {
+	isHostPort := func(p *api.PortConfig) bool { return p.PublishMode == api.PortConfig_HOST }
+	if slices.ContainsFunc(spec.GetEndpoint().GetPorts(), isHostPort) {
+		return "it has a host port"
+	}
+	for _, attachment := range spec.Task.GetNetworks() {
+		if network, ok := s.Networks.Get(attachment.Target); ok && store.NameOf(network) == "host" {
+			return "it uses the host's network"
+		}
+	}
+	for _, m := range object.MountsOf(spec.Task) {
+		if claims.WritesData(m) {
+			return fmt.Sprintf("it writes to %.200s", m.Target)
+		}
+	}
+	if image == nil {
+		return "its image could not be inspected for volumes"
+	}
+	for _, target := range image.Paths {
+		if imagevolume.Fits(spec, target) && !claims.Temporary(target) {
+			return fmt.Sprintf("its image keeps data in %.200s", target)
+		}
+	}
+	return ""
+}
