@@ -15,6 +15,7 @@ import (
 	"skep/internal/sys/backoff"
 	"skep/internal/volumes/move"
 	"skep/internal/volumes/restore"
+	"skep/internal/workload/readiness"
 	"skep/loop"
 )
 
@@ -176,8 +177,10 @@ func (m *Manager) serve(ctx context.Context) error {
 }
 
 func (m *Manager) leaderComponents() []component {
+	listeners := &readiness.Watcher{Store: m.store, Ask: m.services.links.Ask, Log: m.cfg.Log}
 	components := []component{
 		{"dispatcher", m.services.dispatcher.Run},
+		{"readiness", listeners.Run},
 		{"insight", m.services.insight.Run},
 		{"notifications", m.services.notify.Run},
 		{"disk monitor", m.monitorDisks},

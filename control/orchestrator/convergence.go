@@ -78,6 +78,7 @@ type convergence struct {
 	failure  string    // why it does
 	leaving  *api.Task // the first running task that a drain or rebalance has yet to move
 	silent   *api.Task // the first running task that is unconfirmed
+	awaited  *api.Task // the first task that has started, but does not listen yet
 	starting bool      // a wanted task is not running yet
 
 	withdrawn *api.Task // the first task that waits out its stop delay
@@ -190,6 +191,7 @@ func (c *convergence) countSlot(tasks []*api.Task) {
 			c.excess = true
 		case t.GetStatus().GetState() == api.TaskState_STARTING:
 			starting = true
+			c.noteAwaited(t)
 		case c.serving(t):
 			upToDate = true
 			c.noteRestarted(t, tasks)
@@ -265,6 +267,12 @@ func (c *convergence) diagnose(tasks []*api.Task, oldRuns bool) {
 	c.noteProblem(last)
 }
 
+func (c *convergence) noteAwaited(t *api.Task) {
+	if c.awaited == nil && state.AwaitsPort(t) {
+		c.awaited = t
+	}
+}
+
 func (c *convergence) noteProblem(t *api.Task) {
 	if c.taskError(t) != "" {
 		c.problem = newer(c.problem, t)
@@ -315,6 +323,9 @@ func (c *convergence) conclude() {
 		c.State, c.Reason = skep.ServiceConvergence_STALLED, c.describe(c.blocked)
 	case c.problem != nil:
 		c.State, c.Reason = skep.ServiceConvergence_PROGRESSING, c.describe(c.problem)
+	case c.awaited != nil:
+		c.State = skep.ServiceConvergence_PROGRESSING
+		c.Reason = slotName(c.svc, c.awaited) + ": " + c.awaited.GetStatus().GetMessage()
 	case c.leaving != nil:
 		c.concludeMove()
 	case c.withdrawn != nil:

@@ -26,7 +26,7 @@ const (
 const exitReportWait = 5 * time.Second
 
 // readinessOf decides whether t is ready, for updates, moves, scaling and statuses. A node reports RUNNING only after
-// the task has passed its health check, if it has one.
+// the task has passed its health check, and package readiness holds that report back until a server listens.
 func readinessOf(t *api.Task) readiness {
 	switch c := t.GetStatus().GetContainer(); {
 	case !runs(t):

@@ -1,9 +1,11 @@
 package orchestrator
 
 import (
+	"cmp"
 	"time"
 
 	"skep/api"
+	"skep/internal/state"
 	"skep/internal/workload/stopdelay"
 	"skep/model"
 )
@@ -60,10 +62,19 @@ func (u *updater) timing() timing {
 func (u *updater) startDeadline(g *progress) time.Time {
 	t := g.evidence.starting
 	since, changed := u.past(g.since), u.past(model.StateChangedAt(t))
+	if state.AwaitsPort(t) {
+		return later(since, changed).Add(listenDeadline(u.svc, t))
+	}
 	if u.r.spare > 0 && assigned(t) {
 		since = later(since, changed) // it may have been excused until then
 	}
 	return since.Add(stopdelay.StartDeadline(u.svc, t))
+}
+
+// listenDeadline returns how long the started task t may take to listen on its port.
+func listenDeadline(svc *api.Service, t *api.Task) time.Duration {
+	startPeriod := t.GetSpec().GetContainer().GetHealthcheck().GetStartPeriod().AsDuration()
+	return cmp.Or(state.UpdateDeadline(svc.GetSpec()), startPeriod, state.DefaultStartPeriod)
 }
 
 // busyUntil counts a slot as busy if end is after now, and reports whether it did.

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"skep/api"
+	"skep/internal/workload/readiness"
 	"skep/model"
 	"skep/store"
 )
@@ -81,8 +82,10 @@ func (d *Dispatcher) writeStatuses(ctx context.Context, node string, updates []*
 			if status == nil {
 				continue
 			}
-			task := model.Shallow(old)
-			task.Status = status
+			task := readiness.Hold(tx.Snapshot, old, status)
+			if task == nil {
+				continue
+			}
 			if err := tx.Update(task); err != nil {
 				return err
 			}

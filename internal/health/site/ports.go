@@ -14,24 +14,13 @@ import (
 // ClosedPorts compares the sockets of a task with the ports of its service, and returns nil if they agree. Many files
 // publish ports that their program opens only if it is configured to, so one open port excuses the other published ones.
 func (svc Service) ClosedPorts(t *api.Task, sockets *skep.TaskSockets, proxies []Proxy) *skep.ClosedPorts {
-	bound, published, routed := map[uint32]bool{}, map[uint32]bool{}, map[uint32]bool{}
 	listening := parseSockets(sockets)
-	for _, socket := range listening {
-		port := uint32(socket.Port())
-		bound[port] = true
-		if socket.Addr().IsLoopback() {
-			continue
-		}
-		// A program that binds to its host name, as Next.js does, has the address of just one overlay network.
-		network := networkWith(t, socket.Addr())
-		published[port] = published[port] || network == nil || network.GetSpec().GetIngress()
-		routed[port] = routed[port] || network == nil || mayBeOn(proxies, network)
-	}
+	open := openPortsOf(t, listening, proxies)
 	ports := targetPorts(t.GetEndpoint().GetPorts())
-	anyOpen := slices.ContainsFunc(ports, func(port uint32) bool { return published[port] })
-	ports = slices.DeleteFunc(ports, func(port uint32) bool { return published[port] || anyOpen && !bound[port] })
+	anyOpen := slices.ContainsFunc(ports, func(port uint32) bool { return open.published[port] })
+	ports = slices.DeleteFunc(ports, func(port uint32) bool { return open.published[port] || anyOpen && !open.bound[port] })
 	for _, port := range svc.RoutedPorts {
-		if !routed[port] {
+		if !open.routed[port] {
 			ports = append(ports, port)
 		}
 	}
@@ -45,6 +34,26 @@ func (svc Service) ClosedPorts(t *api.Task, sockets *skep.TaskSockets, proxies [
 		closed.Listening = append(closed.Listening, address.String())
 	}
 	return closed
+}
+
+// openPorts holds the ports on which a task listens: on any address, on one that a published port leads to, and on one
+// that a proxy reaches.
+type openPorts struct{ bound, published, routed map[uint32]bool }
+
+func openPortsOf(t *api.Task, listening []netip.AddrPort, proxies []Proxy) openPorts {
+	open := openPorts{bound: map[uint32]bool{}, published: map[uint32]bool{}, routed: map[uint32]bool{}}
+	for _, socket := range listening {
+		port := uint32(socket.Port())
+		open.bound[port] = true
+		if socket.Addr().IsLoopback() {
+			continue
+		}
+		// A program that binds to its host name, as Next.js does, has the address of just one overlay network.
+		network := networkWith(t, socket.Addr())
+		open.published[port] = open.published[port] || network == nil || network.GetSpec().GetIngress()
+		open.routed[port] = open.routed[port] || network == nil || mayBeOn(proxies, network)
+	}
+	return open
 }
 
 // parseSockets returns the addresses in order, each once.

@@ -119,6 +119,8 @@ var layers = map[string]int{
 	"internal/observe/redact":    7,
 	"rpc":                        7,
 
+	"internal/workload/readiness": 7,
+
 	"internal/images/declared":    3,
 	"internal/images/oci":         4,
 	"internal/images/loopback":    4,
