@@ -120,7 +120,7 @@ MAIN_FEATURES := ^TestDifferential|^TestTakeoverOneMachine$$|^TestBackups$$/^nod
 MAIN_FEATURES := $(MAIN_FEATURES)|^TestScripts$$/^(ci-job|local_data|network|schedule)$$
 MAIN_FEATURES := $(MAIN_FEATURES)|^TestPaired$$/^(compose|exec|firewall|health|move|roles|ship|stack|traffic)$$
 # test-engines-other runs every test that these patterns do not give to another target.
-OWN_TARGETS := ^Test(Scripts|Paired|Takeover|Backups|SlowBackups|SlowNetwork|MoveFaults|Soak)|Numbers$$
+OWN_TARGETS := ^Test(Apps|Scripts|Paired|Takeover|Backups|SlowBackups|SlowNetwork|MoveFaults|Soak)|Numbers$$
 
 .PHONY: test-engines test-engines-main test-engines-workers test-engines-paired test-engines-other
 test-engines: build releases ## All but the slow tests (TESTFLAGS='-run TestPaired/sites' selects one).
@@ -151,6 +151,12 @@ LIFE_TEST = export LIFE_SEED=$${LIFE_SEED:-$(SEED)} LIFE_ROUNDS=$${LIFE_ROUNDS:-
 .PHONY: test-life-short
 test-life-short: build ## 20 rounds that mix operations and faults on three managers.
 	$(call LIFE_TEST,20) $(TESTFLAGS)
+
+.PHONY: app-images test-apps-short
+app-images:
+	tools/build-app-images $(SKEP_CACHE)/apps
+test-apps-short: build app-images ## WordPress and Django behind the HTTPS example, judged by a visitor.
+	$(ENGINE_TEST) -short -run='^TestApps' . $(TESTFLAGS)
 
 .PHONY: test-docker
 test-docker: ## The docker executor of swarmd.
@@ -186,6 +192,10 @@ chaos: commands ## CHAOS_ROUNDS (default 50) rounds, longer faults, and no needl
 	$(call CHAOS_TEST,50) -timeout=0 $(TESTFLAGS)
 test-life: build ## test-life-short with LIFE_ROUNDS (default 100) rounds.
 	$(call LIFE_TEST,100) $(TESTFLAGS)
+
+.PHONY: test-apps
+test-apps: build app-images ## test-apps-short with ten good and three bad deploys of each application.
+	$(ENGINE_TEST) -run='^TestApps' . $(TESTFLAGS)
 
 .PHONY: test-engines-long test-engines-variants test-engines-slow
 test-engines-long: build ## Half an hour without a false alarm, and the real limit of a hung backup.

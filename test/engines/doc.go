@@ -8,5 +8,5 @@
 //
 // Run them with `make test-engines`. It requires root and Debian's docker.io, docker-registry,
 // iproute2 and iptables. The kernel may lack IPVS, so features that need it are checked through
-// objects rather than traffic.
+// objects rather than traffic. Only TestApps forwards virtual IPs itself.
 package engines

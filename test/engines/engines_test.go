@@ -80,8 +80,7 @@ func paramsWithEngines(t *testing.T, paths []string, n int) testscript.Params {
 			case "esp":
 				return gossip.CheckEncryption() == nil, nil
 			case "ipvs":
-				_, err := os.Stat("/proc/net/ip_vs")
-				return err == nil, nil
+				return hasIPVS(), nil
 			case "docker29":
 				return engineMajor() >= 29, nil
 			}
@@ -225,6 +224,7 @@ func setup(env *testscript.Env, bin string, engines []*Engine) error {
 	env.Setenv("MANAGER", manager+":2377")
 	env.Setenv("IMAGE", image)
 	env.Setenv("DOCS", must(filepath.Abs("../../docs")))
+	env.Setenv("TESTDATA", must(filepath.Abs("testdata")))
 	env.Setenv("REGISTRY", manager+":5000")
 	return nil
 }

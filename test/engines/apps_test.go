@@ -1,0 +1,127 @@
+//go:build slow
+
+package engines
+
+import (
+	"context"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/rogpeppe/go-internal/testscript"
+)
+
+const (
+	appVisitInterval = 200 * time.Millisecond
+	appVisitTimeout  = 20 * time.Second // allows for a busy machine
+	// visitsAfterStep is how many requests a step waits for after its command. The next step judges the later ones.
+	visitsAfterStep = 10
+)
+
+// TestApps runs real applications behind the HTTPS example, while a visitor judges each step. With -short, the scripts
+// end at "[short] stop". docs/reference/testing.md describes their commands.
+func TestApps(t *testing.T) {
+	t.Parallel()
+	p := paramsWithEngines(t, must(filepath.Glob("testdata/apps/*.txtar")), 1)
+	setup := p.Setup
+	p.Setup = func(env *testscript.Env) error {
+		if err := setup(env); err != nil {
+			return err
+		}
+		setupApp(env)
+		return nil
+	}
+	p.Cmds["load-images"] = loadAppImages
+	p.Cmds["visit"] = visitApp
+	p.Cmds["step"] = stepApp
+	testscript.Run(t, p)
+}
+
+// appSite is the state of a script's site.
+type appSite struct {
+	t       testing.TB
+	visitor *visitor
+	version string // after the last step
+}
+
+type appSiteKey struct{}
+
+func setupApp(env *testscript.Env) {
+	t := env.T().(testing.TB)
+	env.Values[appSiteKey{}] = &appSite{t: t}
+	if hasIPVS() {
+		return
+	}
+	ctx, cancel := context.WithCancel(t.Context())
+	var running sync.WaitGroup
+	for _, e := range env.Values[scriptEngines{}].([]*Engine) {
+		running.Go(func() { forwardVirtualIPs(ctx, e, func(err error) { t.Log(err) }) })
+	}
+	env.Defer(func() {
+		cancel()
+		running.Wait()
+	})
+}
+
+// loadAppImages implements "load-images NAME:TAG…", which gives the engines images of tools/build-app-images.
+func loadAppImages(ts *testscript.TestScript, neg bool, args []string) {
+	if neg || len(args) == 0 {
+		ts.Fatalf("usage: load-images NAME:TAG…")
+	}
+	for _, reference := range args {
+		name, _, _ := strings.Cut(reference, ":")
+		path := filepath.Join(os.Getenv("SKEP_CACHE"), "apps", name)
+		layer, err := os.ReadFile(path + ".tar")
+		if err != nil {
+			ts.Fatalf("%v: run `make test-apps` at the root, which builds the images first", err)
+		}
+		changes := strings.Split(strings.TrimSpace(ts.ReadFile(path+".changes")), "\n")
+		for _, e := range ts.Value(scriptEngines{}).([]*Engine) {
+			ts.Check(e.Import("localhost:1/"+reference, layer, changes...))
+		}
+	}
+}
+
+// visitApp implements "visit URL PATTERN VERSION", which starts the visitor.
+func visitApp(ts *testscript.TestScript, neg bool, args []string) {
+	if neg || len(args) != 3 {
+		ts.Fatalf("usage: visit URL PATTERN VERSION")
+	}
+	site := ts.Value(appSiteKey{}).(*appSite)
+	site.visitor = startVisitor(ts, ts.Getenv("ADDRESS1"), args[0], args[1], appVisitInterval, appVisitTimeout)
+	site.version = args[2]
+}
+
+// stepApp implements "[!] step seamless|disruptive VERSION PROGRAM ARG…". A step that goes wrong fails the test but does
+// not end the script, so that one long run reports all of them.
+func stepApp(ts *testscript.TestScript, mustFail bool, args []string) {
+	if len(args) < 3 || (args[0] != "seamless" && args[0] != "disruptive") {
+		ts.Fatalf("usage: [!] step seamless|disruptive VERSION PROGRAM ARG…")
+	}
+	site := ts.Value(appSiteKey{}).(*appSite)
+	step := visitedStep{began: time.Now(), before: site.version, after: args[1], disruptive: args[0] == "disruptive"}
+	err := ts.Exec(args[2], args[3:]...)
+	step.returned = time.Now()
+	record := site.visitor.takeUntil(ts, func(r visits) bool { return len(r.since(step.returned)) >= visitsAfterStep })
+	site.version = record[len(record)-1].saw()
+	ts.Logf("[visitor; the command took %.1f s]\n%s", step.returned.Sub(step.began).Seconds(), record.timeline(step.began))
+
+	fail := func(reason string) {
+		ts.Logf("FAIL: %s", reason)
+		site.t.Errorf("step %s: %s", strings.Join(args, " "), reason)
+	}
+	if forbidden := record.where(step.forbids); len(forbidden) > 0 {
+		fail("the visitor must not have seen:\n" + forbidden.timeline(step.began))
+	}
+	switch {
+	case mustFail && err == nil:
+		fail("the command reported success")
+	case !mustFail && err != nil:
+		fail(err.Error())
+	case !mustFail && strings.Contains(ts.ReadFile("stdout")+ts.ReadFile("stderr"), "Warning:"):
+		fail("the command printed a warning in healthy use")
+	}
+}

@@ -1,0 +1,108 @@
+package engines
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"net"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+)
+
+func hasIPVS() bool {
+	_, err := os.Stat("/proc/net/ip_vs")
+	return err == nil
+}
+
+// forwardVirtualIPs stands in for IPVS until ctx ends. Without IPVS, Docker still resolves a service's name to its
+// virtual IP. The network's load balancer gets that address, and NAT rules that pass connections on to the tasks.
+// Unlike dnsrr, this suits a program such as nginx, which resolves a name only once. It does not serve ingress ports.
+func forwardVirtualIPs(ctx context.Context, e *Engine, report func(error)) {
+	applied := map[string]virtualIPs{} // by the path of the namespace
+	tick := time.NewTicker(200 * time.Millisecond)
+	defer tick.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick.C:
+		}
+		host := string(must(os.ReadFile(e.hostPIDFile())))
+		for _, namespace := range must(filepath.Glob(filepath.Join("/proc", host, "root", e.dir, "exec/netns/lb_*"))) {
+			current, err := virtualIPsOf(ctx, e, strings.TrimPrefix(filepath.Base(namespace), "lb_"))
+			if err == nil && !maps.EqualFunc(current, applied[namespace], slices.Equal) {
+				err = current.apply(namespace)
+			}
+			if err != nil {
+				report(err) // the network may have just been removed
+				continue
+			}
+			applied[namespace] = current
+		}
+	}
+}
+
+// virtualIPs has the addresses of a network's tasks, by the virtual IP of their service.
+type virtualIPs map[string][]string
+
+func virtualIPsOf(ctx context.Context, e *Engine, networkID string) (virtualIPs, error) {
+	request := must(http.NewRequestWithContext(ctx, http.MethodGet, "http://docker/networks/"+networkID+"?verbose=true", nil))
+	response, err := (&dockerSwarm{socket: e.Socket}).RoundTrip(request)
+	if err != nil {
+		return nil, err
+	}
+	defer response.Body.Close()
+	if response.StatusCode != http.StatusOK {
+		return nil, fmt.Errorf("inspect network %s: %s", networkID, response.Status)
+	}
+	var network struct {
+		Services map[string]struct {
+			VIP   string
+			Tasks []struct{ EndpointIP string }
+		}
+	}
+	if err := json.NewDecoder(response.Body).Decode(&network); err != nil {
+		return nil, err
+	}
+	backends := virtualIPs{}
+	for _, service := range network.Services {
+		if net.ParseIP(service.VIP) == nil {
+			continue
+		}
+		for _, task := range service.Tasks {
+			backends[service.VIP] = append(backends[service.VIP], task.EndpointIP)
+		}
+		slices.Sort(backends[service.VIP])
+	}
+	return backends, nil
+}
+
+func (v virtualIPs) apply(namespace string) error {
+	commands := []string{"echo 1 >/proc/sys/net/ipv4/ip_forward", "nft -f -", "ip address flush dev lo scope global"}
+	rules := []string{
+		"add table vips",
+		"flush table vips",
+		"add chain vips in { type nat hook prerouting priority -101; }",
+		"add chain vips out { type nat hook postrouting priority 99; }",
+		"add rule vips out ct status dnat masquerade",
+	}
+	for vip, tasks := range v {
+		commands = append(commands, "ip address add "+vip+" dev lo")
+		for i, task := range tasks {
+			// Each task takes its share of the connections that the earlier rules have left.
+			rules = append(rules, fmt.Sprintf("add rule vips in ip daddr %s numgen inc mod %d 0 dnat to %s", vip, len(tasks)-i, task))
+		}
+	}
+	c := exec.Command("nsenter", "--net="+namespace, "sh", "-c", strings.Join(commands, " && "))
+	c.Stdin = strings.NewReader(strings.Join(rules, "\n") + "\n")
+	if out, err := c.CombinedOutput(); err != nil {
+		return fmt.Errorf("forward the virtual IPs in %s: %w: %s", namespace, err, out)
+	}
+	return nil
+}

@@ -1,0 +1,125 @@
+package engines
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"regexp"
+	"sync"
+	"time"
+
+	"github.com/rogpeppe/go-internal/testscript"
+
+	"skep/internal/testing/script"
+)
+
+// visitor requests one page at a fixed rate, whether or not earlier requests have been answered.
+type visitor struct {
+	client *http.Client
+	url    string
+	page   *regexp.Regexp // matches a good page; its first group is the version
+	stop   func()
+
+	mu      sync.Mutex
+	pending []<-chan visit // in the order of their start
+}
+
+// startVisitor waits until the proxy at address serves the page, and then visits it until the script ends.
+func startVisitor(ts *testscript.TestScript, address, url, page string, interval, timeout time.Duration) *visitor {
+	roots := x509.NewCertPool()
+	roots.AppendCertsFromPEM([]byte(ts.ReadFile(ts.Getenv("WORK") + "/root.pem")))
+	transport := &http.Transport{
+		TLSClientConfig: &tls.Config{RootCAs: roots},
+		DialContext: func(ctx context.Context, network, _ string) (net.Conn, error) {
+			return new(net.Dialer).DialContext(ctx, network, address+":443")
+		},
+	}
+	v := &visitor{client: &http.Client{Transport: transport, Timeout: timeout}, url: url, page: regexp.MustCompile(page)}
+	script.Poll(ts, 2*time.Minute, func() string { return v.request(context.Background()).failure })
+
+	ctx, cancel := context.WithCancel(context.Background())
+	var running sync.WaitGroup
+	running.Go(func() { v.run(ctx, interval) })
+	v.stop = func() {
+		cancel()
+		running.Wait()
+		transport.CloseIdleConnections()
+	}
+	ts.Defer(v.stop)
+	return v
+}
+
+func (v *visitor) run(ctx context.Context, interval time.Duration) {
+	var requests sync.WaitGroup
+	defer requests.Wait()
+	tick := time.NewTicker(interval)
+	defer tick.Stop()
+	for {
+		done := make(chan visit, 1)
+		v.mu.Lock()
+		v.pending = append(v.pending, done)
+		v.mu.Unlock()
+		requests.Go(func() { done <- v.request(ctx) })
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick.C:
+		}
+	}
+}
+
+func (v *visitor) request(ctx context.Context) visit {
+	began := time.Now()
+	version, err := v.getVersion(ctx)
+	if err != nil {
+		return visit{began: began, ended: time.Now(), failure: err.Error()}
+	}
+	return visit{began: began, ended: time.Now(), version: version}
+}
+
+func (v *visitor) getVersion(ctx context.Context) (string, error) {
+	response, err := v.client.Do(must(http.NewRequestWithContext(ctx, http.MethodGet, v.url, nil)))
+	if err != nil {
+		return "", err
+	}
+	defer response.Body.Close()
+	body, err := io.ReadAll(response.Body)
+	if err != nil {
+		return "", err
+	}
+	match := v.page.FindSubmatch(body)
+	if response.StatusCode != http.StatusOK || match == nil {
+		return "", fmt.Errorf("%s: %.60q", response.Status, body)
+	}
+	return string(match[1]), nil
+}
+
+// take waits for the requests that have started since its last call, and returns them.
+func (v *visitor) take() visits {
+	v.mu.Lock()
+	pending := v.pending
+	v.pending = nil
+	v.mu.Unlock()
+	var record visits
+	for _, done := range pending {
+		record = append(record, <-done)
+	}
+	return record
+}
+
+// takeUntil collects requests until there are enough.
+func (v *visitor) takeUntil(ts *testscript.TestScript, enough func(visits) bool) visits {
+	var record visits
+	ts.Check(eventually(2*time.Minute, func() error {
+		record = append(record, v.take()...)
+		if !enough(record) {
+			return fmt.Errorf("the visitor is still waiting:\n%s", record.timeline(time.Now()))
+		}
+		return nil
+	}))
+	return record
+}
