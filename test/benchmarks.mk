@@ -16,7 +16,7 @@ bench-compare: commands $(lastword $(RELEASE_APIS)) ## Compare with the latest r
 MEASURE := cd test/engines && SKEP_NUMBERS=1 $(PROGRAM_TEST) -v -timeout=30m .
 RESULTS := grep -E 'result:|downtime|MiB/s|peak memory|^ok|FAIL'
 
-.PHONY: bench-engines bench-small bench-docker-api bench-pull bench-tunnel bench-backup bench-move bench-ship
+.PHONY: bench-engines bench-small bench-docker-api bench-pull bench-tunnel bench-backup bench-move bench-ship bench-deploy
 bench-engines: build ## Joins and container starts, compared with Docker.
 	$(MEASURE) -run=TestNumbers
 bench-small: build ## One and three managers with 20 containers, compared with Docker.
@@ -33,3 +33,5 @@ bench-move: build ## A move, compared with rsync over ssh (BENCH_MIB, BENCH_FILE
 	$(MEASURE) -run=TestMoveNumbers | $(RESULTS)
 bench-ship: build ## A one-line change to an image, compared with a registry (BENCH_MIB=500).
 	$(MEASURE) -run=TestShipNumbers | $(RESULTS)
+bench-deploy: build ## A deploy as its visitors see it, compared with Compose (BENCH_ROUNDS=5).
+	$(MEASURE) -run=TestDeployNumbers | $(RESULTS)

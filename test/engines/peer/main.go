@@ -17,7 +17,7 @@ import (
 	"skep/internal/testing/vaulttest"
 )
 
-const usage = `usage: peer                 serve on port 8080, until SIGTERM; /client shows the caller's address
+const usage = `usage: peer                 serve on port 8080, until SIGTERM; /client shows the caller's address, and /version $VERSION
        peer listen ADDR    serve there instead; /missing is not found
        peer get URL        print what a GET answers
        peer poll URL       GET for ever, and print each answer or failure
@@ -133,6 +133,7 @@ func serve(address string) error {
 	}()
 	http.HandleFunc("/", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "hello from", host) })
 	http.HandleFunc("/missing", http.NotFound)
+	http.HandleFunc("/version", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "version", os.Getenv("VERSION")) })
 	http.HandleFunc("/client", func(w http.ResponseWriter, r *http.Request) {
 		client, _, _ := net.SplitHostPort(r.RemoteAddr)
 		fmt.Fprintln(w, client)

@@ -1,0 +1,106 @@
+package engines
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+	"slices"
+	"strconv"
+	"testing"
+	"time"
+
+	"github.com/rogpeppe/go-internal/testscript"
+)
+
+const (
+	benchVisitInterval = 50 * time.Millisecond
+	benchVisitTimeout  = 2 * time.Second
+	// settledVisits is how many answers in a row must show the new version before a deploy counts as over.
+	settledVisits = 20
+	// deployStagger lengthens the pause before each round, so that deploys meet the proxy's polls at different times.
+	deployStagger = 300 * time.Millisecond
+)
+
+// TestDeployNumbers compares deploys of one changed variable with docker compose up, as visitors see them.
+// docs/reference/performance.md has the method.
+func TestDeployNumbers(t *testing.T) {
+	if os.Getenv("SKEP_NUMBERS") == "" {
+		t.Skip("make bench-deploy runs it; use an idle machine")
+	}
+	p := params(t, []string{"testdata/numbers/deploy.txtar"})
+	p.Cmds["compare-deploys"] = compareDeploys
+	p.Cmds["idle-cpu"] = reportIdleCPU
+	testscript.Run(t, p)
+}
+
+// deployer is one side of the comparison, with a figure in seconds for each of its deploys.
+type deployer struct {
+	script, address        string
+	visitor                *visitor
+	gap, newVersion, whole []float64
+	requests, failed       int
+}
+
+// compareDeploys implements "compare-deploys", for the project that the environment names.
+func compareDeploys(ts *testscript.TestScript, _ bool, _ []string) {
+	project := ts.Getenv("COMPOSE_PROJECT_NAME")
+	skep := &deployer{script: "skep.sh", address: ts.Getenv("ADDRESS1")}
+	compose := &deployer{script: "compose.sh", address: ts.Getenv("ADDRESS2")}
+	ts.Setenv("VERSION", "first")
+	for _, d := range []*deployer{compose, skep} {
+		ts.Check(ts.Exec("sh", d.script))
+		d.visitor = startVisitor(ts, d.address, "https://"+project+".example/version", `^version (\w+)`, benchVisitInterval, benchVisitTimeout)
+		defer d.visitor.stop()
+	}
+	for round := range must(strconv.Atoi(cmp.Or(os.Getenv("BENCH_ROUNDS"), "5"))) {
+		ts.Setenv("VERSION", strconv.Itoa(round))
+		time.Sleep(time.Duration(round+1) * deployStagger)
+		compose.measure(ts)
+		skep.measure(ts)
+	}
+	fmt.Printf("result: %-9s %-19s Skep %d of %d  Compose %d of %d\n",
+		project, "failed requests", skep.failed, skep.requests, compose.failed, compose.requests)
+	row := func(what string, ours, theirs []float64) {
+		var ratios []float64
+		for i := range ours {
+			ratios = append(ratios, ours[i]/theirs[i])
+		}
+		fmt.Printf("result: %-9s %-19s Skep %s  Compose %s  ratio %s\n",
+			project, what, medianAndRange(ours), medianAndRange(theirs), medianAndRange(ratios))
+	}
+	row("gap, s", skep.gap, compose.gap)
+	row("new version, s", skep.newVersion, compose.newVersion)
+	row("whole command, s", skep.whole, compose.whole)
+}
+
+func (d *deployer) measure(ts *testscript.TestScript) {
+	version := ts.Getenv("VERSION")
+	began := time.Now()
+	ts.Check(ts.Exec("sh", d.script))
+	returned := time.Now()
+	record := d.visitor.takeUntil(ts, func(r visits) bool {
+		after := r.since(returned)
+		last := after[max(0, len(after)-settledVisits):]
+		return len(last.showing(version)) == settledVisits
+	})
+	ts.Logf("%s", record.timeline(began))
+	d.gap = append(d.gap, record.gap().Seconds())
+	d.newVersion = append(d.newVersion, record.showing(version).answerTimes()[0].Sub(began).Seconds())
+	d.whole = append(d.whole, returned.Sub(began).Seconds())
+	d.requests += len(record)
+	d.failed += len(record.showing(siteDown))
+}
+
+func medianAndRange(figures []float64) string {
+	return fmt.Sprintf("%5.2f (%.2f to %.2f)", slices.Sorted(slices.Values(figures))[len(figures)/2], slices.Min(figures), slices.Max(figures))
+}
+
+// reportIdleCPU implements "idle-cpu", which measures the script's first background program.
+func reportIdleCPU(ts *testscript.TestScript, _ bool, _ []string) {
+	period := must(time.ParseDuration(cmp.Or(os.Getenv("BENCH_IDLE"), "30s")))
+	pid := ts.BackgroundCmds()[0].Process.Pid
+	time.Sleep(idleSettle)
+	before := cpuNanos(pid)
+	time.Sleep(period)
+	fmt.Printf("result: idle swarmd: %.0f ms of CPU time a minute\n", float64(cpuNanos(pid)-before)/1e6/period.Minutes())
+}
