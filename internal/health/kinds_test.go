@@ -443,6 +443,16 @@ var courses = map[problem.Kind]course{
 			"the certificate of shop.example expires in 2 days", "should have been renewed", "'swarmctl service logs proxy'"},
 		end: siteFound(nil, certificateEndsIn(90*day)),
 	},
+	problem.SiteUnchecked: {
+		start: step{siteLabel("traefik.http.routers.web.rule", "HostRegexp(`.+`)"),
+			"a site of service web is not checked", "router web names no Host", "outside monitor"},
+		end: siteLabel("skep.site-check", "off"),
+	},
+	problem.ServiceMisrouted: {
+		start: step{siteLabel("traefik.http.routers.web.middlewares", "login@docker"),
+			"service web has a routing mistake", "unknown middleware login@docker", "replace @docker with @swarm"},
+		end: siteLabel("traefik.http.routers.web.middlewares", "login@file"),
+	},
 
 	problem.LoginHelperFailing: {
 		start: step{refused(logins.Refusal{Scope: "ghcr.io", HelperError: errors.New("not installed")}),

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
-	"strings"
+	"sync"
 	"time"
 
 	"skep/api/skep"
@@ -35,6 +35,7 @@ func SiteProblems(now time.Time, s *store.Snapshot, findings map[string]*skep.Se
 func (h *check) checkSites() {
 	if h.Snapshot != nil {
 		h.checkSiteFindings(site.Stored(h.Snapshot), false)
+		h.checkRouting()
 	}
 }
 
@@ -43,6 +44,9 @@ func (h *check) checkSiteFindings(findings map[string]*skep.ServiceFindings, res
 		return
 	}
 	proxies, finder := site.Proxies(h.Snapshot), redact.NewFinder(h.Snapshot)
+	mistakes := sync.OnceValue(func() []site.Mistake {
+		return site.Mistakes(h.Snapshot, func(o store.Object) bool { return !restricted || findings[o.GetId()] != nil }, nil)
+	})
 	allSilent := allSitesTimeOut(findings)
 	for _, svc := range site.Services(h.Snapshot) {
 		if findings[svc.GetId()] == nil || len(svc.Tasks) == 0 {
@@ -50,7 +54,7 @@ func (h *check) checkSiteFindings(findings map[string]*skep.ServiceFindings, res
 		}
 		c := siteCheck{
 			check: h, svc: svc, findings: findings[svc.GetId()], proxies: svc.Proxies(h.Snapshot, proxies),
-			finder: finder, restricted: restricted, allSilent: allSilent,
+			finder: finder, restricted: restricted, allSilent: allSilent, mistakes: mistakes,
 		}
 		closed := c.findings.GetClosed()
 		explainsSites := slices.ContainsFunc(closed.GetPorts(), func(port uint32) bool { return slices.Contains(svc.RoutedPorts, port) })
@@ -73,6 +77,7 @@ type siteCheck struct {
 	finder     *redact.Finder
 	restricted bool
 	allSilent  bool
+	mistakes   func() []site.Mistake
 }
 
 // allSitesTimeOut reports whether several services have sites, and no request for any of them gets an answer.
@@ -197,27 +202,6 @@ func (c siteCheck) checkAnswers() {
 		f.why += "; its program may hang or fail, or the network between the nodes may be broken"
 	}
 	c.report(f)
-}
-
-// wiringMistake returns what is wrong between the specs of the service and its proxy, if that can cause the fault.
-func (c siteCheck) wiringMistake(fault skep.SiteFault) (cause, remedy string) {
-	w, hasRouter := c.proxies[0].Wiring(c.Snapshot, c.svc), fault != skep.SiteFault_SITE_FAULT_NO_ROUTER
-	switch {
-	case fault == skep.SiteFault_SITE_FAULT_REFUSED, c.proxies[0].GetId() == c.svc.GetId() && hasRouter:
-	case !hasRouter && w.NotEnabled:
-		return "Traefik ignores services that are not enabled", "set the service label traefik.enable=true"
-	case !hasRouter && w.NoPort:
-		return "no label tells Traefik the port",
-			"set the service label traefik.http.services." + strings.ReplaceAll(c.svc.Name(), ".", "-") + ".loadbalancer.server.port"
-	case len(w.Shared) == 0 && (c.restricted || len(w.ProxyNetworks) != 1):
-		return "the service is not on the proxy's network", "add it to a network that Traefik is on"
-	case len(w.Shared) == 0:
-		return "the service is not on the proxy's network", "add it to the network " + w.ProxyNetworks[0]
-	case hasRouter && len(w.Stray) > 0:
-		return "Traefik may use the service's address on " + someNames(w.Stray) + ", which it is not on",
-			"set the service label traefik.swarm.network=" + w.Shared[0]
-	}
-	return "", ""
 }
 
 func (c siteCheck) proxyLogs() string {

@@ -58,6 +58,13 @@ func siteFound(closed *skep.ClosedPorts, f *skep.SiteFinding) func(*world) {
 	return func(w *world) { w.siteFindings(closed, f) }
 }
 
+func siteLabel(key, value string) func(*world) {
+	return func(w *world) {
+		w.siteFindings(nil, &skep.SiteFinding{})
+		w.editSpec("web", func(spec *api.ServiceSpec) { spec.Annotations.Labels[key] = value })
+	}
+}
+
 func siteFault(fault skep.SiteFault) *skep.SiteFinding {
 	return &skep.SiteFinding{Answered: true, Fault: fault}
 }
@@ -95,6 +102,10 @@ func TestSiteProblemsNameTheLikelyCause(t *testing.T) {
 		{found: badGateway, edit: offNetwork, want: "add it to the network edge"},
 		{found: badGateway, edit: offNetwork, restricted: true, want: "add it to a network that Traefik is on"},
 		{found: badGateway, edit: twoNetworks, want: "traefik.swarm.network=edge"},
+		{found: badGateway, want: "set the service label traefik.docker.network=edge", edit: func(spec *api.ServiceSpec) {
+			twoNetworks(spec)
+			spec.Annotations.Labels["traefik.docker.network"] = "back"
+		}},
 		{found: noRouter, edit: without("enable"), want: "traefik.enable=true"},
 		{found: noRouter, edit: without("port"), want: "traefik.http.services.web.loadbalancer.server.port"},
 		{found: noRouter, want: "'swarmctl service logs proxy'"},

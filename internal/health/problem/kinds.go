@@ -71,6 +71,8 @@ const (
 	ServiceNotListening
 	SiteFailing
 	SiteCertificate
+	SiteUnchecked
+	ServiceMisrouted
 
 	NoBackups
 	BackupsSuspended
@@ -336,12 +338,20 @@ var declarations = [kindCount]declaration{
 		remedy: "see 'swarmctl service logs {name}'; " + SkipSiteCheck,
 	},
 	SiteFailing: {
-		name: "site-failing", severity: note, worst: warning,
+		name: "site-failing", severity: note, worst: warning, hides: []Kind{ServiceMisrouted},
 		remedy: "see 'swarmctl service logs {name}', and run 'swarmctl network check'",
 	},
 	SiteCertificate: {
 		name: "site-certificate", severity: warning,
 		remedy: "check that the name points to Traefik's machine, and that ports 80 and 443 are open there",
+	},
+	SiteUnchecked: {
+		name: "site-unchecked", severity: note,
+		remedy: "watch it with an outside monitor",
+	},
+	ServiceMisrouted: {
+		name: "service-misrouted", severity: warning,
+		remedy: "correct its labels or networks; " + SkipSiteCheck,
 	},
 
 	NoBackups: {

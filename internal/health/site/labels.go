@@ -1,7 +1,6 @@
 package site
 
 import (
-	"cmp"
 	"maps"
 	"slices"
 	"strconv"
@@ -105,7 +104,7 @@ func (s settings) sites() []Site {
 	routers := s.sections("http.routers.")
 	for _, name := range slices.Sorted(maps.Keys(routers)) {
 		for _, m := range matchesOf(routers[name]["rule"]) {
-			host, path := strings.ToLower(m.host), cmp.Or(m.path, "/")
+			host, path := strings.ToLower(m.host), m.path
 			if ownedByTraefik := strings.HasSuffix(routers[name]["service"], "@internal"); ownedByTraefik && path != "/" {
 				continue // its dashboard has no page at the usual prefixes
 			}

@@ -2,98 +2,89 @@ package site
 
 import (
 	"cmp"
-	"go/ast"
-	"go/parser"
-	"go/token"
+	"net/http"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 )
 
 // These bound the work for one rule.
-const maxRuleLen, maxMatches = 16 << 10, 200
+const maxHosts, maxPaths = 200, 16
 
 var (
-	hostName = regexp.MustCompile(`^\w[\w.-]*$`)
+	hostName = regexp.MustCompile(`^\w[\w.-]{0,252}$`)
 	// plainPath needs no escaping, and has none of the placeholders of Traefik 2.
-	plainPath = regexp.MustCompile(`^/[\w./~@:+-]*$`)
+	plainPath = regexp.MustCompile(`^/[\w./~@:+-]{0,252}$`)
 )
 
-// match is a kind of request that a rule accepts. An empty field means that any value will do.
+// match is a request of the site check.
 type match struct{ host, path string }
 
-// matchesOf returns the requests for a named host that a router's rule is certain to accept. Traefik's rules have
-// the syntax of Go expressions.
-func matchesOf(rule string) []match {
-	if len(rule) > maxRuleLen {
-		return nil
-	}
-	expression, err := parser.ParseExpr(rule)
-	if err != nil {
-		return nil
-	}
-	return slices.DeleteFunc(alternatives(expression), func(m match) bool { return m.host == "" })
-}
-
-// alternatives leaves out those that need more than a host and a path, such as a header.
-func alternatives(e ast.Expr) (matches []match) {
-	switch e := e.(type) {
-	case *ast.ParenExpr:
-		matches = alternatives(e.X)
-	case *ast.CallExpr:
-		matches = matcher(e)
-	case *ast.BinaryExpr:
-		switch e.Op {
-		case token.LOR:
-			matches = append(alternatives(e.X), alternatives(e.Y)...)
-		case token.LAND:
-			matches = both(alternatives(e.X), alternatives(e.Y))
-		}
-	}
-	return matches[:min(len(matches), maxMatches)]
-}
-
-func matcher(call *ast.CallExpr) (matches []match) {
-	name, named := call.Fun.(*ast.Ident)
-	if !named {
-		return nil
-	}
-	for _, argument := range call.Args {
-		literal, isLiteral := argument.(*ast.BasicLit)
-		if !isLiteral {
-			return nil
-		}
-		value, _ := strconv.Unquote(literal.Value) // "" is neither a host nor a path
-		const maxLen = 253
-		if len(value) > maxLen {
-			continue
-		}
-		switch strings.ToLower(name.Name) {
-		case "host":
-			if hostName.MatchString(value) {
-				matches = append(matches, match{host: value})
-			}
-		case "path":
-			if value == "/" { // any other may be a webhook, which a request would set off
-				matches = append(matches, match{path: value})
-			}
-		case "pathprefix":
-			if plainPath.MatchString(value) {
-				matches = append(matches, match{path: value})
+// matchesOf returns, for each host of a rule, the request with the shortest path that the rule is certain to accept.
+// It tries no exact Path, which may be a webhook that a request would set off.
+func matchesOf(text string) (matches []match) {
+	rule := parseExpression(text)
+	hosts, paths := rule.arguments("host", hostName), append([]string{"/"}, rule.arguments("pathprefix", plainPath)...)
+	for _, host := range hosts[:min(len(hosts), maxHosts)] {
+		for _, path := range paths[:min(len(paths), maxPaths)] {
+			if m := (match{host, path}); rule.value(rule.root, m.meets) == yes {
+				matches = append(matches, m)
+				break
 			}
 		}
 	}
 	return matches
 }
 
-func both(left, right []match) (matches []match) {
-	for _, l := range left {
-		for _, r := range right {
-			if conflict := l.host != "" && r.host != "" || l.path != "" && r.path != ""; !conflict {
-				matches = append(matches, match{cmp.Or(l.host, r.host), cmp.Or(l.path, r.path)})
-			}
+// arguments returns those of a matcher that have some form, the shortest first.
+func (e expression) arguments(matcher string, form *regexp.Regexp) (all []string) {
+	for _, c := range e.calls {
+		if c.name == matcher {
+			all = append(all, c.args...)
 		}
 	}
-	return matches
+	slices.SortFunc(all, func(a, b string) int { return cmp.Or(len(a)-len(b), strings.Compare(a, b)) })
+	return slices.DeleteFunc(slices.Compact(all), func(value string) bool { return !form.MatchString(value) })
+}
+
+func (m match) meets(c call) truth {
+	anyArgument := func(compare func(string, string) bool, value string) truth {
+		return truthOf(slices.ContainsFunc(c.args, func(argument string) bool { return compare(value, argument) }))
+	}
+	switch c.name {
+	case "host":
+		return anyArgument(strings.EqualFold, m.host)
+	case "method":
+		return anyArgument(strings.EqualFold, http.MethodGet)
+	case "pathprefix":
+		return anyArgument(strings.HasPrefix, m.path)
+	case "path":
+		return truthOf(slices.Contains(c.args, m.path))
+	case "pathregexp":
+		return c.matches(m.path)
+	case "query", "queryregexp":
+		return no
+	}
+	return maybe
+}
+
+// validRule reports whether Traefik may accept the rule of an HTTP router. Traefik 3 has dropped lists of values,
+// and renamed some matchers.
+func validRule(text string, version3 bool) bool {
+	rule := parseExpression(text)
+	for _, c := range rule.calls {
+		valid := false
+		switch c.name {
+		case "host", "hostregexp", "path", "pathprefix", "pathregexp", "method", "clientip":
+			valid = !version3 || len(c.args) == 1
+		case "header", "headerregexp", "query", "queryregexp":
+			valid = true
+		case "hostheader", "headers", "headersregexp":
+			valid = !version3
+		}
+		if !valid || c.args[0] == "" {
+			return false
+		}
+	}
+	return !rule.invalid
 }

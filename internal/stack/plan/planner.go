@@ -52,7 +52,8 @@ func (s *Planner) Plan(ctx context.Context, r *apply.Request) (*skep.StackPlan, 
 			object.AddStanding(c, state.ScheduleWarnings(service.Spec, s.Now())...)
 		}
 	}
-	warnOfNeighbours(ctx, r, p)
+	warnOfNeighbours(r, p)
+	warnOfRouting(ctx, r, p)
 	history.NoteDrift(p.Before, p.Plan)
 	return p.Plan, nil
 }

@@ -1,0 +1,138 @@
+package site
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/model"
+	"skep/store"
+)
+
+// Effect is what a mistake does to requests.
+type Effect int
+
+const (
+	// Dropped: Traefik lacks a router, so visitors get its 404.
+	Dropped Effect = iota
+	// Isolated: the service shares no network with Traefik.
+	Isolated
+	// Unreachable: Traefik may use an address that it cannot reach.
+	Unreachable
+	// Misrouted: requests may reach another service.
+	Misrouted
+)
+
+// Mistake is something in the specs that keeps requests from the right service.
+type Mistake struct {
+	// Service suffers from it. Other is the service that it conflicts with, or nil.
+	Service, Other *api.Service
+	Effect         Effect
+	// Topic tells the mistakes of one service apart. For a conflict, it says what the two services share.
+	Topic string
+	// Uncompared holds options of Service that may conflict with hidden ones, so any change of them may do harm.
+	Uncompared string
+	// Cause and Remedy speak of Service. They quote its labels, so they may hold a confidential value.
+	Cause, Remedy string
+	// MayBeIntended is set if users also do this on purpose.
+	MayBeIntended bool
+}
+
+// Viewer reports whether the reader of a mistake may see an object.
+type Viewer func(store.Object) bool
+
+func (sees Viewer) name(svc *api.Service) string {
+	if !sees(svc) {
+		return "a service of another stack"
+	}
+	return "the service " + store.NameOf(svc)
+}
+
+// Mistakes returns the mistakes of all services that are meant to run, in a fixed order. It reads no task, so
+// the result is the same before, during and after an update. declared supplies depends_on, which specs lack, and may be nil.
+func Mistakes(s *store.Snapshot, sees Viewer, declared []*skep.StackService) []Mistake {
+	services := slices.DeleteFunc(slices.Collect(s.Services.All()), stopped)
+	slices.SortFunc(services, func(a, b *api.Service) int { return strings.Compare(store.NameOf(a), store.NameOf(b)) })
+	var labelled []*labelledService
+	for _, stored := range services {
+		if svc := readLabels(stored); len(svc.declarations) > 0 && !model.Job(stored.GetSpec()) {
+			labelled = append(labelled, svc)
+		}
+	}
+	proxies := Proxies(s)
+	if len(proxies) == 0 {
+		proxies = []Proxy{{}} // Traefik may come later, or run outside the swarm
+	}
+	providers := map[*api.Service]*provider{}
+	for _, p := range proxies {
+		providers[p.Service] = newProvider(s, p.Service, sees, labelled)
+	}
+	var all []Mistake
+	for _, svc := range labelled {
+		var near []*provider
+		for _, p := range (Service{Service: svc.stored}).Proxies(s, proxies) {
+			near = append(near, providers[p.Service])
+		}
+		all = append(all, svc.mistakesUnder(near)...)
+	}
+	return append(all, ambiguousNames(s, services, sees, declared)...)
+}
+
+// mistakesUnder returns the mistakes that a service has under every provider that selects it. Of an inner and an
+// outer proxy, each may serve some of its routers.
+func (svc *labelledService) mistakesUnder(providers []*provider) []Mistake {
+	selecting := slices.DeleteFunc(slices.Clone(providers), func(p *provider) bool { return p.exclusion(svc) != nil })
+	if len(selecting) == 0 {
+		selecting = providers[:1]
+	}
+	found := selecting[0].mistakes(svc)
+	for _, p := range selecting[1:] {
+		others := p.mistakes(svc)
+		found = slices.DeleteFunc(found, func(m Mistake) bool {
+			return m.Other == nil && !slices.ContainsFunc(others, func(other Mistake) bool { return other.Topic == m.Topic })
+		})
+	}
+	return found
+}
+
+func (p *provider) mistakes(svc *labelledService) (all []Mistake) {
+	add := func(found ...*Mistake) {
+		for _, m := range found {
+			if m != nil {
+				m.Service = svc.stored
+				m.Topic = cmp.Or(m.Topic, m.Cause)
+				m.MayBeIntended = m.MayBeIntended || p.Service == nil // no Traefik is known to read the labels
+				all = append(all, *m)
+			}
+		}
+	}
+	if add(p.exclusion(svc), p.rejection(svc)); len(all) > 0 {
+		return all
+	}
+	for _, d := range svc.declarations {
+		add(p.nameConflict(d))
+		if d.kind == routerKind {
+			add(p.routerMistake(d), p.ruleConflict(d))
+		}
+	}
+	add(p.networkMistake(svc))
+	return all
+}
+
+func stackOf(svc *api.Service) string {
+	return svc.GetSpec().GetAnnotations().GetLabels()[model.StackLabel]
+}
+
+// Explains reports whether the mistake can be the cause of a fault.
+func (m Mistake) Explains(fault skep.SiteFault) bool {
+	switch fault {
+	case skep.SiteFault_SITE_FAULT_NO_ROUTER:
+		return m.Effect == Dropped || m.Effect == Isolated // Traefik also ignores a service without any network
+	case skep.SiteFault_SITE_FAULT_NO_SERVER, skep.SiteFault_SITE_FAULT_BAD_GATEWAY,
+		skep.SiteFault_SITE_FAULT_GATEWAY_TIMEOUT, skep.SiteFault_SITE_FAULT_TIMEOUT:
+		return m.Effect == Unreachable || m.Effect == Isolated
+	}
+	return false
+}

@@ -1,0 +1,68 @@
+package plan
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"skep/api/skep"
+	"skep/internal/access"
+	"skep/internal/health/problem"
+	"skep/internal/health/site"
+	"skep/internal/observe/redact"
+	"skep/internal/stack/apply"
+	"skep/internal/stack/object"
+	"skep/store"
+)
+
+// warnOfRouting marks the mistakes in routes that a deployment adds, also those that another stack would suffer from.
+func warnOfRouting(ctx context.Context, r *apply.Request, p *Prediction) {
+	first := slices.IndexFunc(p.Plan.Changes, func(c *skep.StackChange) bool { return c.Kind == store.KindService.String() && isChange(c) })
+	if first < 0 {
+		return
+	}
+	sees := func(o store.Object) bool { return access.From(ctx).Sees(access.SubjectOf(o)) }
+	added := addedMistakes(r, p, sees)
+	changes, finder := serviceChanges(p.Plan.Changes), redact.NewFinder(p.After)
+	ownTopics := map[string]bool{}
+	for _, m := range added {
+		if changes[store.NameOf(m.Service)] != nil {
+			ownTopics[m.Topic] = true
+		}
+	}
+	for _, m := range added {
+		affected, rival := changes[store.NameOf(m.Service)], changes[m.Other.GetSpec().GetAnnotations().GetName()]
+		text := finder.Service(m.Service.GetId()).Text(m.Cause + "; " + m.Remedy)
+		switch {
+		case affected != nil:
+		case rival != nil && ownTopics[m.Topic]:
+			continue // the other side of a conflict that is marked
+		case sees(m.Service):
+			text = "the deploy affects the service " + store.NameOf(m.Service) + ": " + text
+		case rival != nil:
+			text = "it may take requests from another stack, which also uses " + finder.Service(m.Other.GetId()).Text(m.Topic) + "; choose another"
+		default:
+			text = "the deploy breaks a route of another stack; an admin's plan says which"
+		}
+		if c := cmp.Or(affected, rival, p.Plan.Changes[first]); !slices.Contains(c.Warnings, text) {
+			c.Warnings = append(c.Warnings, text)
+		}
+	}
+	for name, c := range changes {
+		before, _ := p.Before.Services.Named(name)
+		after, _ := p.After.Services.Named(name)
+		if reason := site.UncheckedRule(after); reason != "" && reason != site.UncheckedRule(before) {
+			object.AddNeutral(c, "a site is not checked, because "+finder.Service(after.GetId()).Text(reason)+"; "+problem.SiteUnchecked.Remedy(name))
+		}
+	}
+}
+
+func addedMistakes(r *apply.Request, p *Prediction, sees site.Viewer) []site.Mistake {
+	type key struct{ service, topic, options string }
+	keyOf := func(m site.Mistake) key { return key{store.NameOf(m.Service), m.Topic, m.Uncompared} }
+	old := map[key]bool{}
+	for _, m := range site.Mistakes(p.Before, sees, r.Services) {
+		old[keyOf(m)] = true
+	}
+	return slices.DeleteFunc(site.Mistakes(p.After, sees, r.Services), func(m site.Mistake) bool { return old[keyOf(m)] })
+}

@@ -1,0 +1,77 @@
+package plan_test
+
+import (
+	"strings"
+	"testing"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/internal/access"
+	"skep/internal/stack/stacktest"
+	"skep/model"
+	"skep/store"
+)
+
+// routed returns a service with HTTP labels for Traefik, and a port under its own name.
+func routed(name string, labels ...string) *api.ServiceSpec {
+	spec := stacktest.ContainerService(name, "web", 1)
+	spec.Annotations.Labels[model.StackLabel], _, _ = strings.Cut(name, "_")
+	for _, label := range append(labels, "services."+name+".loadbalancer.server.port=80") {
+		key, value, _ := strings.Cut(label, "=")
+		spec.Annotations.Labels["traefik.http."+key] = value
+	}
+	return spec
+}
+
+func withNeighbour(t *testing.T, spec *api.ServiceSpec) stacktest.Fixture {
+	t.Helper()
+	f := stacktest.New(t, 1)
+	if err := f.Store.Update(t.Context(), func(tx *store.Tx) error { return tx.Create(&api.Service{Id: "other", Spec: spec}) }); err != nil {
+		t.Fatal(err)
+	}
+	return f
+}
+
+func planAs(t *testing.T, f stacktest.Fixture, role skep.Rights_Role, spec *api.ServiceSpec) *skep.StackPlan {
+	t.Helper()
+	caller := &access.Caller{Rights: &skep.Rights{Role: role, Stacks: []string{"app"}}}
+	plan, err := f.Plan(access.With(t.Context(), caller), f.Request([]*skep.StackPart{stacktest.ServicePart(spec)}))
+	if err != nil || len(plan.Problems) > 0 {
+		t.Fatal(plan, err)
+	}
+	if role == skep.Rights_DEPLOY && strings.Contains(plan.String(), "blog") {
+		t.Errorf("the plan names another stack: %v", plan)
+	}
+	return plan
+}
+
+func TestPlanMarksOnlyNewRoutingMistakes(t *testing.T) {
+	t.Parallel()
+	f := withNeighbour(t, routed("blog_web", "routers.r.rule=Host(`blog`)"))
+	web := routed("app_web", "routers.r.rule=Host(`app`)")
+	stacktest.ExpectWarning(t, planAs(t, f, skep.Rights_ADMIN, web), "router r is also declared by the service blog_web")
+	f.MustApply(stacktest.ServicePart(web))
+	web.Annotations.Labels["version"] = "2"
+	stacktest.ExpectWarning(t, planAs(t, f, skep.Rights_ADMIN, web), "")
+}
+
+func TestPlanConfirmsNoGuessOfAnotherStacksOptions(t *testing.T) {
+	t.Parallel()
+	const token = "middlewares.m.headers.customrequestheaders.token="
+	f := withNeighbour(t, routed("blog_web", token+"right"))
+	stacktest.ExpectWarning(t, planAs(t, f, skep.Rights_ADMIN, routed("app_web", token+"right")), "")
+	for _, guess := range []string{"right", "wrong"} {
+		stacktest.ExpectWarning(t, planAs(t, f, skep.Rights_DEPLOY, routed("app_web", token+guess)), "unless their options are the same")
+		f.MustApply(stacktest.ServicePart(routed("app_web", token+guess)))
+	}
+}
+
+func TestPlanMarksHarmToAnotherStack(t *testing.T) {
+	t.Parallel()
+	proxy := routed("blog_proxy", "routers.blog.rule=Host(`blog`)", "routers.blog.middlewares=m")
+	proxy.Task.GetContainer().Image = "traefik"
+	f := withNeighbour(t, proxy)
+	f.MustApply(stacktest.ServicePart(routed("app_web", "middlewares.m.compress=true")))
+	stacktest.ExpectWarning(t, planAs(t, f, skep.Rights_ADMIN, routed("app_web")), "blog_proxy: its Traefik router blog names the unknown middleware m")
+	stacktest.ExpectWarning(t, planAs(t, f, skep.Rights_DEPLOY, routed("app_web")), "breaks a route of another stack")
+}
