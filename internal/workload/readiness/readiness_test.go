@@ -153,7 +153,7 @@ func (s *swarm) remove(id string) {
 
 func (s *swarm) expect(after time.Duration, id, want string) *api.Task {
 	s.t.Helper()
-	time.Sleep(after)
+	<-time.After(after) // in fake time
 	synctest.Wait()
 	t, _ := s.store.Read().Tasks.Get(id)
 	if got := t.Status.State.String() + " " + t.Status.Message; got != want {
