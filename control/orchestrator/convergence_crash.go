@@ -8,6 +8,7 @@ import (
 
 	"skep/api"
 	"skep/internal/state"
+	"skep/internal/workload/taskhistory"
 	"skep/model"
 )
 
@@ -15,9 +16,9 @@ const (
 	// crashLoopExits is how many consecutive exits in one slot count as a crash loop.
 	crashLoopExits = 3
 	// stableLifetime is how long a task must last for its exit not to be part of a crash loop.
-	stableLifetime = 10 * time.Minute
+	stableLifetime = taskhistory.StableRunTime
 	// minProbation is the shortest time that a task must run to end a crash loop.
-	minProbation = 30 * time.Second
+	minProbation = taskhistory.MinRecovery
 )
 
 // crashSeries is the current series of exits in a slot.
@@ -42,6 +43,9 @@ func crashSeriesOf(svc *api.Service, tasks []*api.Task) crashSeries {
 	var s crashSeries
 	next := last
 	for _, t := range slices.Backward(tasks) {
+		if beforeGap := state.Crashes(next) > state.Crashes(t)+1; beforeGap && s.latest != nil {
+			break // the reaper keeps the first failure, which says nothing about how long the recent tasks last
+		}
 		inherited := next != t && state.Crashes(next) > 0
 		next = t
 		crashed := endingOf(svc, t).attempt
@@ -56,7 +60,7 @@ func crashSeriesOf(svc *api.Service, tasks []*api.Task) crashSeries {
 			break
 		}
 		s.count++
-		lived := lifetime(svc, t)
+		lived := taskhistory.RunTime(svc, t)
 		if lived > stableLifetime {
 			break
 		}
@@ -75,7 +79,7 @@ func replacementRejected(t *api.Task) bool {
 
 // crashesUpTo returns the length of the series of exits that ends with that of t.
 func crashesUpTo(svc *api.Service, t *api.Task) int {
-	if lifetime(svc, t) > stableLifetime {
+	if taskhistory.RunTime(svc, t) > stableLifetime {
 		return 1
 	}
 	return state.Crashes(t) + 1
@@ -97,17 +101,12 @@ func crashesInheritedBy(now time.Time, svc *api.Service, t *api.Task, history []
 	if runs(last) {
 		lived = now.Sub(model.StateChangedAt(last))
 	} else if ended(last) {
-		lived = lifetime(svc, last)
+		lived = taskhistory.RunTime(svc, last)
 	}
 	if lived >= crashSeriesOf(svc, history[:slices.Index(history, last)+1]).probation() {
 		return 0
 	}
 	return state.Crashes(last)
-}
-
-// lifetime estimates how long an exited task ran. A task is created before its restart delay.
-func lifetime(svc *api.Service, t *api.Task) time.Duration {
-	return model.StateChangedAt(t).Sub(t.GetMeta().GetCreatedAt().AsTime()) - model.RestartDelay(svc, t)
 }
 
 // sameTaskSpec ignores changes to the rest of the service, such as its labels or number of replicas.

@@ -15,5 +15,7 @@
 //   - the completed tasks of a job, until the job runs again;
 //   - the earlier runs of a scheduled job, until the orchestrator removes them.
 //
+// Within a limit of three or more, the first failure of a streak is kept too, because its log has the cause.
+//
 // [RemovedNodes] is a second loop. It forgets removed nodes a week after their certificates expire.
 package reaper

@@ -20,6 +20,9 @@ import (
 // defaultRetention is the number of tasks kept per slot if the cluster sets no limit.
 const defaultRetention = 5
 
+// minStreakRetention is the lowest limit with room for the first failure of a streak, the latest one and the current task.
+const minStreakRetention = 3
+
 // Loop returns the task reaper loop. It must not be shared between runners.
 func Loop() loop.Any {
 	h := &history{}
@@ -145,6 +148,9 @@ func reapSlot(s *store.Snapshot, k key, out *loop.Plan[key]) {
 	firstExit, lastExit := updateExits(svc, kept)
 	needed := map[*api.Task]bool{last: true, firstExit: true, lastExit: true}
 	taskhistory.Sort(kept)
+	if retained >= minStreakRetention {
+		needed[taskhistory.FirstFailure(svc, kept)] = true
+	}
 	trim := func(limit int64, counts func(*api.Task) bool) {
 		for _, t := range kept {
 			if counts(t) {
