@@ -2,12 +2,14 @@ package coverage
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"time"
 
 	"github.com/docker/go-units"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"skep/api"
 	"skep/api/skep"
 )
 
@@ -43,9 +45,19 @@ func CurrentDrop(b *skep.DataBackup, now time.Time) *skep.SizeDrop {
 	return nil
 }
 
-func dropWarningOf(b *skep.DataBackup, now time.Time) string {
+// expiringStore matches the images of Redis and its forks, whose files shrink when keys expire or a queue is emptied.
+var expiringStore = regexp.MustCompile(`(^|/)(redis|redis-stack|redis-stack-server|valkey|keydb|dragonfly)([:@][^/]*)?$`)
+
+// dropMatters reports whether a service that still exists could miss the data. Expiry always leaves some bytes.
+func dropMatters(b *skep.DataBackup, users []*api.Service) bool {
+	return slices.ContainsFunc(users, func(svc *api.Service) bool {
+		return b.SizeBytes == 0 || !expiringStore.MatchString(svc.GetSpec().GetTask().GetContainer().GetImage())
+	})
+}
+
+func dropWarningOf(b *skep.DataBackup, users []*api.Service, now time.Time) string {
 	d := CurrentDrop(b, now)
-	if d == nil {
+	if d == nil || !dropMatters(b, users) {
 		return ""
 	}
 	return fmt.Sprintf("shrunk from %s to %s; the last full snapshot is %.8s", SizeText(d.FromBytes), SizeText(b.SizeBytes), d.SnapshotId)

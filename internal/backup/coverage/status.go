@@ -78,7 +78,7 @@ func Status(s *store.Snapshot, now time.Time) []*skep.DataBackup {
 		if b.Exempt != "" || b.Obstacle != "" {
 			b.Error = ""
 		} else {
-			b.Overdue, b.Warning = overdue(plan, b, firstUse(s, i), now), dropWarningOf(b, now)
+			b.Overdue, b.Warning = overdue(plan, b, firstUse(s, i), now), dropWarningOf(b, usersOf(s, i), now)
 		}
 		all = append(all, b)
 	}
