@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -87,6 +88,8 @@ func (f finder[T]) inStacks(ctx context.Context, name string) []string {
 	return names[:min(len(names), 3)]
 }
 
+var errAmbiguous = errors.New("ambiguous")
+
 func (f finder[T]) ambiguous(arg string, matches []T) error {
 	const shown = 5
 	slices.SortFunc(matches, func(x, y T) int { return strings.Compare(f.name(x), f.name(y)) })
@@ -97,8 +100,8 @@ func (f finder[T]) ambiguous(arg string, matches []T) error {
 	if len(matches) > shown {
 		names = append(names, "…")
 	}
-	return fmt.Errorf("%s %q is ambiguous (%d matches found): %s; type more of the ID or name",
-		f.kind, arg, len(matches), strings.Join(names, ", "))
+	return fmt.Errorf("%s %q is %w (%d matches found): %s; type more of the ID or name",
+		f.kind, arg, errAmbiguous, len(matches), strings.Join(names, ", "))
 }
 
 // each calls do for every named object, continuing after errors. It returns the first error and

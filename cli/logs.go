@@ -116,7 +116,7 @@ func newServiceLogsCommand(a *app) *cobra.Command {
 		Use: "logs SERVICE…", Short: "Fetch the logs of one or more services",
 		Example: "  swarmctl service logs --follow --tail 10 web\n  swarmctl service logs --since 5m --stderr web db",
 	}, func(ctx context.Context, control api.ControlClient, arg string, selector *api.LogSelector) error {
-		service, err := serviceFinder(control).find(ctx, arg)
+		service, err := a.conn.projectServiceFinder(control).find(ctx, arg)
 		if err != nil {
 			return err
 		}

@@ -90,7 +90,7 @@ func (c *connection) tunnelTo(ctx context.Context, arg string) (skep.TunnelClien
 		return nil, nil, err
 	}
 	name, instance, _ := strings.Cut(arg, ".")
-	service, err := serviceFinder(control).find(ctx, name)
+	service, err := c.projectServiceFinder(control).find(ctx, name)
 	selector := &skep.TaskSelector{ServiceId: service.GetId(), Instance: instance}
 	if ExitStatus(err) == ExitNotFound {
 		if task, notTask := taskFinder(control).get(ctx, arg); notTask == nil {

@@ -59,7 +59,7 @@ func newRolloutCommand(a *app, verb, short, example string, change func(context.
 			return err
 		}
 		var changed []*api.Service
-		err = each(c.Context(), a, serviceFinder(control), args, func(s *api.Service) error {
+		err = each(c.Context(), a, a.conn.projectServiceFinder(control), args, func(s *api.Service) error {
 			s, err := change(c.Context(), control, s)
 			if err != nil {
 				return err

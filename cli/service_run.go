@@ -11,12 +11,14 @@ import (
 	"time"
 
 	"github.com/docker/cli/opts"
+	"github.com/google/shlex"
 	"github.com/spf13/cobra"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/jobs/oneoff"
 	"skep/internal/text/escape"
 	"skep/internal/tunnel"
 	"skep/model"
@@ -30,8 +32,9 @@ const (
 
 func newServiceRunCommand(a *app) *cobra.Command {
 	var (
-		env []string
-		tty bool
+		env              []string
+		entrypoint, user string
+		tty              bool
 	)
 	streams := &skep.TaskStreams{}
 	c := &cobra.Command{
@@ -42,11 +45,12 @@ print its output and remove it. The task gets none of the service's traffic.
 
 The arguments replace a container's command but not its entrypoint, or a process's
 whole command line. The exit status is the task's, or 125 if that is unknown or output
-was lost. Exact output, -i and -t need swarmd on the task's node.`,
+was lost. Exact output, -i, -t, --entrypoint and --user need swarmd on the task's node.`,
 		Example: `  swarmctl service run web -- ./manage.py migrate
   swarmctl service run db -- pg_dump -h db -Fc shop >shop.dump
   swarmctl service run -i db -- psql -h db shop <fix.sql
-  swarmctl service run -it -e DEBUG=1 web -- sh`,
+  swarmctl service run -it -e DEBUG=1 web -- sh
+  swarmctl service run -it --user root --entrypoint sh web`,
 		Args: func(c *cobra.Command, args []string) error {
 			if before, _ := splitAtDash(c, args); len(before) != 1 {
 				return errors.New("expected a service, then -- and a command")
@@ -62,14 +66,37 @@ was lost. Exact output, -i and -t need swarmd on the task's node.`,
 				streams.Terminal = a.requestTerminal()
 				variables = slices.Insert(variables, 0, "TERM="+cmp.Or(os.Getenv("TERM"), "xterm"))
 			}
-			status, err := a.runOneOff(c.Context(), args[0], &skep.CreateHeldJobRequest{Argv: args[1:], Env: variables, Streams: streams})
+			request := &skep.CreateHeldJobRequest{Argv: args[1:], Env: variables, Streams: streams, User: user}
+			if c.Flags().Changed("entrypoint") {
+				if err := setEntrypoint(request, entrypoint); err != nil {
+					return usageError(c, err)
+				}
+			}
+			status, err := a.runOneOff(c.Context(), args[0], request)
 			return a.commandResult(c.Context(), status, err)
 		},
 	}
 	c.Flags().StringArrayVarP(&env, "env", "e", nil, "Set a variable: `NAME=VALUE`, or NAME to pass your own")
 	c.Flags().BoolVarP(&streams.Stdin, "interactive", "i", false, "Pass standard input to the task")
 	c.Flags().BoolVarP(&tty, "tty", "t", false, "Run the task on a terminal")
+	c.Flags().StringVar(&entrypoint, "entrypoint", "", "Replace the entrypoint with the command line `CMD`, and drop the service's command")
+	c.Flags().StringVarP(&user, "user", "u", "", "Run as `USER[:GROUP]` instead of the service's user")
 	return c
+}
+
+func setEntrypoint(request *skep.CreateHeldJobRequest, line string) error {
+	words, err := shlex.Split(line)
+	switch {
+	case err != nil:
+		return fmt.Errorf("invalid --entrypoint: %w", err)
+	case len(words) > 0:
+		request.Entrypoint = words
+	case len(request.Argv) > 0: // a spec cannot hold an empty entrypoint
+		request.Entrypoint, request.Argv = request.Argv, nil
+	default:
+		return errors.New("an empty --entrypoint needs a command after --")
+	}
+	return nil
 }
 
 // oneOff follows the job of "service run".
@@ -93,7 +120,7 @@ func (a *app) runOneOff(ctx context.Context, name string, request *skep.CreateHe
 	if err != nil {
 		return 0, err
 	}
-	service, err := serviceFinder(control).find(ctx, name)
+	service, err := a.conn.projectServiceFinder(control).find(ctx, name)
 	if err != nil {
 		return 0, err
 	}
@@ -103,6 +130,10 @@ func (a *app) runOneOff(ctx context.Context, name string, request *skep.CreateHe
 	conn, uninterrupted := retryingConn{a.conn.grpc, a.Err}, context.WithoutCancel(ctx)
 	code := 0
 	if o.job, err = skep.NewHeldJobsClient(conn).CreateHeldJob(uninterrupted, request); err == nil {
+		if oneoff.Overrides(request) && !o.job.GetOverridden() {
+			o.remove(ctx, nil)
+			return 0, errors.New("nothing was run, because the leader is too old for --entrypoint and --user: upgrade all managers")
+		}
 		code, err = o.attach(ctx, request.GetStreams())
 		o.remove(ctx, err)
 	}
@@ -115,6 +146,9 @@ func (a *app) runOneOff(ctx context.Context, name string, request *skep.CreateHe
 	}
 	if tunnel.Interactive(request.GetStreams()) {
 		return 0, fmt.Errorf("nothing was run, because -i and -t need swarmd to attach to the task: %s", reason)
+	}
+	if oneoff.Overrides(request) {
+		return 0, fmt.Errorf("nothing was run, because --entrypoint and --user need swarmd to attach to the task: %s", reason)
 	}
 	plain := &skep.RunRequest{ServiceId: service.GetId(), Argv: request.GetArgv(), Env: request.GetEnv()}
 	if o.job, err = skep.NewOneOffClient(conn).Run(uninterrupted, plain); err != nil {

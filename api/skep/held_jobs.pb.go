@@ -25,10 +25,14 @@ const (
 type CreateHeldJobRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// As in RunRequest.
-	ServiceId     string       `protobuf:"bytes,1,opt,name=service_id,json=serviceId,proto3" json:"service_id,omitempty"`
-	Argv          []string     `protobuf:"bytes,2,rep,name=argv,proto3" json:"argv,omitempty"`
-	Env           []string     `protobuf:"bytes,3,rep,name=env,proto3" json:"env,omitempty"`
-	Streams       *TaskStreams `protobuf:"bytes,4,opt,name=streams,proto3" json:"streams,omitempty"`
+	ServiceId string       `protobuf:"bytes,1,opt,name=service_id,json=serviceId,proto3" json:"service_id,omitempty"`
+	Argv      []string     `protobuf:"bytes,2,rep,name=argv,proto3" json:"argv,omitempty"`
+	Env       []string     `protobuf:"bytes,3,rep,name=env,proto3" json:"env,omitempty"`
+	Streams   *TaskStreams `protobuf:"bytes,4,opt,name=streams,proto3" json:"streams,omitempty"`
+	// Replaces the entrypoint, and drops the service's arguments even if argv is empty. Empty keeps both.
+	Entrypoint []string `protobuf:"bytes,5,rep,name=entrypoint,proto3" json:"entrypoint,omitempty"`
+	// "user" or "user:group". Empty keeps the service's user.
+	User          string `protobuf:"bytes,6,opt,name=user,proto3" json:"user,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -89,6 +93,20 @@ func (x *CreateHeldJobRequest) GetStreams() *TaskStreams {
 		return x.Streams
 	}
 	return nil
+}
+
+func (x *CreateHeldJobRequest) GetEntrypoint() []string {
+	if x != nil {
+		return x.Entrypoint
+	}
+	return nil
+}
+
+func (x *CreateHeldJobRequest) GetUser() string {
+	if x != nil {
+		return x.User
+	}
+	return ""
 }
 
 type StartHeldJobRequest struct {
@@ -248,13 +266,17 @@ var File_api_skep_held_jobs_proto protoreflect.FileDescriptor
 
 const file_api_skep_held_jobs_proto_rawDesc = "" +
 	"\n" +
-	"\x18api/skep/held_jobs.proto\x12\askep.v1\x1a\x10api/plugin.proto\x1a\x15api/skep/tunnel.proto\"\x8b\x01\n" +
+	"\x18api/skep/held_jobs.proto\x12\askep.v1\x1a\x10api/plugin.proto\x1a\x15api/skep/tunnel.proto\"\xbf\x01\n" +
 	"\x14CreateHeldJobRequest\x12\x1d\n" +
 	"\n" +
 	"service_id\x18\x01 \x01(\tR\tserviceId\x12\x12\n" +
 	"\x04argv\x18\x02 \x03(\tR\x04argv\x12\x10\n" +
 	"\x03env\x18\x03 \x03(\tR\x03env\x12.\n" +
-	"\astreams\x18\x04 \x01(\v2\x14.skep.v1.TaskStreamsR\astreams\"M\n" +
+	"\astreams\x18\x04 \x01(\v2\x14.skep.v1.TaskStreamsR\astreams\x12\x1e\n" +
+	"\n" +
+	"entrypoint\x18\x05 \x03(\tR\n" +
+	"entrypoint\x12\x12\n" +
+	"\x04user\x18\x06 \x01(\tR\x04user\"M\n" +
 	"\x13StartHeldJobRequest\x12\x1d\n" +
 	"\n" +
 	"service_id\x18\x01 \x01(\tR\tserviceId\x12\x17\n" +

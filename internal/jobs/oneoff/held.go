@@ -26,10 +26,18 @@ type HeldJobs struct {
 // CreateHeldJob implements skep.HeldJobsServer.
 func (h HeldJobs) CreateHeldJob(ctx context.Context, r *skep.CreateHeldJobRequest) (*skep.RunResponse, error) {
 	request := &skep.RunRequest{ServiceId: r.GetServiceId(), Argv: r.GetArgv(), Env: r.GetEnv()}
-	return h.Server.create(ctx, request, func(s *store.Snapshot, job *api.ServiceSpec) error {
+	response, err := h.Server.create(ctx, request, func(s *store.Snapshot, job *api.ServiceSpec) error {
+		if err := override(job.GetTask(), r); err != nil {
+			return err
+		}
 		hold(job, r.GetStreams())
-		return placeForAttach(s, job.GetTask(), r.GetStreams())
+		return placeForAttach(s, job.GetTask(), tunnel.Interactive(r.GetStreams()) || Overrides(r))
 	})
+	if err != nil {
+		return nil, err
+	}
+	response.Overridden = Overrides(r)
+	return response, nil
 }
 
 // StartHeldJob implements skep.HeldJobsServer. It bypasses UpdateService, which would replace the task.
@@ -67,9 +75,9 @@ func hold(job *api.ServiceSpec, streams *skep.TaskStreams) {
 	}
 }
 
-// placeForAttach fails if no suitable node can attach to the task. Otherwise it keeps an interactive
-// task, which has no other way to run, from the nodes that cannot.
-func placeForAttach(s *store.Snapshot, task *api.TaskSpec, streams *skep.TaskStreams) error {
+// placeForAttach fails if no suitable node can attach to the task. Otherwise it keeps a task that has
+// no other way to run from the nodes that cannot.
+func placeForAttach(s *store.Snapshot, task *api.TaskSpec, mustAttach bool) error {
 	var (
 		able    bool
 		unable  []string
@@ -89,7 +97,7 @@ func placeForAttach(s *store.Snapshot, task *api.TaskSpec, streams *skep.TaskStr
 	if !able {
 		return refusal // nil without any node, which the scheduler explains
 	}
-	if tunnel.Interactive(streams) && !hasLocalData(task) { // volume claims may require one of those nodes
+	if mustAttach && !hasLocalData(task) { // volume claims may require one of those nodes
 		for _, id := range unable {
 			constrain(task, "node.id!="+id)
 		}

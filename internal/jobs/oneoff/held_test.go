@@ -88,12 +88,12 @@ func TestJobIsNotHeldWhereNoNodeCanAttach(t *testing.T) {
 	c := looptest.New()
 	c.Draw(t, "node a")
 	task := parseSpec(t, `task { container { image: "x" } }`).GetTask()
-	err := placeForAttach(c.Store.Read(), task, &skep.TaskStreams{})
+	err := placeForAttach(c.Store.Read(), task, false)
 	if model.KindOf(err) != model.Unimplemented || !strings.HasPrefix(err.Error(), "node a: ") {
 		t.Errorf("got %v", err)
 	}
 	constrain(task, "node.id==absent")
-	if err := placeForAttach(c.Store.Read(), task, &skep.TaskStreams{}); err != nil {
+	if err := placeForAttach(c.Store.Read(), task, false); err != nil {
 		t.Errorf("a task that must wait for a node got %v", err)
 	}
 }

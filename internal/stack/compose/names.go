@@ -41,8 +41,11 @@ func (r *reader) serviceName(key string) string {
 	if !r.options.Compose {
 		return r.name + "_" + key
 	}
-	return swarmName(r.name + "_" + key)
+	return ServiceName(r.name, key)
 }
+
+// ServiceName returns the name that the service with the given key in a project's files has in the swarm.
+func ServiceName(project, key string) string { return swarmName(project + "_" + key) }
 
 // swarmName returns name if a swarm accepts it, or else a similar one with a hash that keeps it distinct.
 func swarmName(name string) string {
