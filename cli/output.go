@@ -188,3 +188,10 @@ func (c *console) warn(warnings ...string) {
 		fmt.Fprintln(c.Err, "Warning:", escape.Line(w))
 	}
 }
+
+// note prints remarks that need no action.
+func (c *console) note(notes ...string) {
+	for _, text := range notes {
+		fmt.Fprintln(c.Err, "Note:", escape.Line(text))
+	}
+}

@@ -12,14 +12,8 @@ func (r *stackRequest) caveat() string {
 	default:
 		clauses = append(clauses, "the tags of "+names+" were not checked")
 	}
-	var unbuilt []string
-	for _, s := range r.Services {
-		if s.Build != nil && !r.flags.build && !r.flags.deploys {
-			unbuilt = append(unbuilt, s.Build.Service)
-		}
-	}
-	if len(unbuilt) > 0 {
-		clauses = append(clauses, "the source of "+firstFew(unbuilt, strings.Clone)+" is compared only with --build")
+	if clause := r.unbuiltCaveat(); clause != "" {
+		clauses = append(clauses, clause)
 	}
 	if len(r.Unsent) > 0 {
 		clauses = append(clauses, "this machine's files in "+firstFew(r.Unsent, strings.Clone)+" are neither compared nor sent")
@@ -28,4 +22,23 @@ func (r *stackRequest) caveat() string {
 		return ""
 	}
 	return ", but " + strings.Join(clauses, ", and ")
+}
+
+// unbuiltCaveat names the services whose source the command does not build, or is "".
+func (r *stackRequest) unbuiltCaveat() string {
+	var unbuilt []string
+	for _, s := range r.Services {
+		built := r.flags.build || r.flags.deploys && r.built[s.Spec.Annotations.Name]
+		if s.Build != nil && !built {
+			unbuilt = append(unbuilt, s.Build.Service)
+		}
+	}
+	if len(unbuilt) == 0 {
+		return ""
+	}
+	source := "the source of " + firstFew(unbuilt, strings.Clone)
+	if r.flags.deploys {
+		return source + " was not built (a service that sets image needs --build)"
+	}
+	return source + " is compared only with --build"
 }

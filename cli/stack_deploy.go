@@ -64,6 +64,9 @@ With --detach, the command waits only until every service is written. With both
 		r.markExposures(plan)
 		defer func() { err = a.repeatExposures(c.Context(), r, err) }()
 		printNotes(a.Err, r.deployNotes(r.notes.withoutRepeats(plan)))
+		if unbuilt := r.unbuiltCaveat(); unbuilt != "" && running.detach { // otherwise the result says it
+			a.note(unbuilt)
+		}
 		if a.format == "json" {
 			if err := a.printPlanJSON(plan); err != nil {
 				return err

@@ -57,7 +57,7 @@ func statusOf(d *skep.StackDeploy) int {
 }
 
 func (w *deployWatch) succeeded(ctx context.Context, d *skep.StackDeploy, detach bool) {
-	w.warnOf(d)
+	w.warnOf(ctx, d)
 	if detach {
 		return
 	}
@@ -69,14 +69,15 @@ func (w *deployWatch) succeeded(ctx context.Context, d *skep.StackDeploy, detach
 	}
 }
 
-func (w *deployWatch) warnOf(d *skep.StackDeploy) {
+func (w *deployWatch) warnOf(ctx context.Context, d *skep.StackDeploy) {
 	var notes []objectNote
 	for _, s := range d.Services {
-		if s.Finished && s.Reason != "" {
+		if s.Finished && s.Reason != "" && !hasExited(s) {
 			notes = append(notes, serviceNote(s.Name, s.Reason))
 		}
 	}
 	w.warn(slices.Concat(d.Warnings, noteLines(groupNotes(notes)))...)
+	printNotes(w.Err, w.exitNotes(ctx, d))
 }
 
 // failed returns the error of a deploy that has no undo.
@@ -182,7 +183,7 @@ func (w *deployWatch) wayBack(ctx context.Context, d *skep.StackDeploy) []string
 }
 
 func (w *deployWatch) resultOfUndo(ctx context.Context, undo *skep.StackDeploy) string {
-	w.warnOf(undo)
+	w.warnOf(ctx, undo)
 	target := restoredState(undo.Restores)
 	switch undo.Outcome {
 	case skep.StackDeploy_SUCCEEDED:

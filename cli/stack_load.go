@@ -63,7 +63,7 @@ func (a *app) loadStack(c *cobra.Command, args []string, f loadFlags) (*compose.
 // explainInvalid prints the warnings that come with the faults of files, and returns err.
 func (a *app) explainInvalid(err error) error {
 	if invalid, ok := errors.AsType[*compose.Error](err); ok {
-		a.warn(fileWarnings(invalid.Warnings, firstFew)...)
+		a.printFileWarnings(invalid.Warnings, firstFew)
 	}
 	return err
 }
@@ -124,6 +124,9 @@ func (a *app) openStack(c *cobra.Command, args []string, flags stackFlags) (*sta
 	}
 	r := &stackRequest{Stack: stack, flags: flags}
 	if r.control, err = a.conn.control(); err == nil {
+		if err := r.refuseServiceAsName(c.Context()); err != nil {
+			return nil, err
+		}
 		a.nameSubject(stack.Name, stack.Files...)
 		r.notes = a.recallNotes(c.Context(), stack.Name)
 		r.newExposures, err = r.findNewExposures(c.Context())
@@ -136,7 +139,7 @@ func (a *app) openStack(c *cobra.Command, args []string, flags stackFlags) (*sta
 	if flags.deploys {
 		printNotes(a.Err, r.newExposures)
 	}
-	a.warn(fileWarnings(r.notes.newWarnings(stack.Warnings), firstFew)...)
+	a.printFileWarnings(r.notes.newWarnings(stack.Warnings), firstFew)
 	if err != nil || !flags.compose {
 		return r, err
 	}
@@ -148,7 +151,7 @@ func (a *app) openStack(c *cobra.Command, args []string, flags stackFlags) (*sta
 		return nil, err
 	}
 	warnings, err := stack.CheckEngines(nodes.Nodes)
-	a.warn(fileWarnings(r.notes.newWarnings(warnings), firstFew)...)
+	a.printFileWarnings(r.notes.newWarnings(warnings), firstFew)
 	return r, err
 }
 
@@ -223,7 +226,7 @@ The output has the values of environment variables, but not the content of secre
 		if err != nil {
 			return err
 		}
-		a.warn(fileWarnings(stack.Warnings, every)...)
+		a.printFileWarnings(stack.Warnings, every)
 		if err := (&stackRequest{Stack: stack}).checkAlone(c.Context()); err != nil {
 			return err
 		}

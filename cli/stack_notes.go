@@ -29,9 +29,18 @@ type noteMemory struct {
 // recallNotes returns the memory of a stack. If the leader cannot supply it, all notes appear.
 func (a *app) recallNotes(ctx context.Context, stack string) noteMemory {
 	memory := noteMemory{known: map[uint64]bool{}}
+	last := a.lastSuccess(ctx, stack, func(d *skep.StackDeploy) bool { return !d.Rollback })
+	for _, hash := range last.GetOptions().GetNoteHashes() {
+		memory.known[hash] = true
+	}
+	return memory
+}
+
+// lastSuccess returns the newest selected deploy of a stack that has succeeded, or nil if the leader supplies none.
+func (a *app) lastSuccess(ctx context.Context, stack string, selected func(*skep.StackDeploy) bool) *skep.StackDeploy {
 	client, err := a.conn.deploys()
 	if err != nil {
-		return memory
+		return nil
 	}
 	var listed *skep.ListDeploysResponse
 	err = a.conn.promptly(ctx, func(ctx context.Context) (err error) {
@@ -39,17 +48,14 @@ func (a *app) recallNotes(ctx context.Context, stack string) noteMemory {
 		return err
 	})
 	if err != nil {
-		return memory
+		return nil
 	}
 	for _, d := range slices.Backward(listed.GetDeploys()) {
-		if d.Outcome == skep.StackDeploy_SUCCEEDED && !d.Rollback {
-			for _, hash := range d.Options.GetNoteHashes() {
-				memory.known[hash] = true
-			}
-			break
+		if d.Outcome == skep.StackDeploy_SUCCEEDED && selected(d) {
+			return d
 		}
 	}
-	return memory
+	return nil
 }
 
 // repeats remembers a note, and reports whether the last successful deploy had it too.

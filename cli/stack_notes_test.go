@@ -37,17 +37,17 @@ services:
     environment: ["A=$NOT_1", "B=$NOT_2", "C=$NOT_3", "D=$NOT_4", "E=$NOT_5"]
     deploy: {labels: {skep.typo: x}}
 `
-		notes := []string{"becomes on-failure", "NOT_1 is not set", `label "skep.typo" has no effect`}
+		notes := []string{"NOT_1 is not set", "becomes on-failure", `label "skep.typo" has no effect`}
 		s.write("stack.yml", file)
 		first := s.stack("plan", "--compose")
-		first.expect(t, ExitChanges, "    ! "+notes[2], "    # the routing mesh", notes[0], notes[1], "(also NOT_2, NOT_3, NOT_4 and 1 more)")
+		first.expect(t, ExitChanges, "    ! "+notes[2], "    # the routing mesh", notes[0], "(also NOT_2, NOT_3, NOT_4 and 1 more)", "Note: ", notes[1])
 		s.stack("deploy", "--compose").expect(t, ExitOK, notes...)
 		s.stack("plan", "--compose").lacks(t, "Warning", "!")
 		s.deploy(strings.Replace(file, "image: web", "image: web:2", 1), "--compose").lacks(t, "Warning:", "Note:")
 		added := s.deploy(file+"    cpu_shares: 2\n", "--compose")
 		added.expect(t, ExitOK, "cpu_shares")
 		added.lacks(t, notes...)
-		s.ctl("stack", "config", "--compose", "-c", filepath.Join(s.dir, "stack.yml"), "app").expect(t, ExitOK, notes[0], notes[1], "NOT_5)", notes[2])
+		s.ctl("stack", "config", "--compose", "-c", filepath.Join(s.dir, "stack.yml"), "app").expect(t, ExitOK, notes[0], "NOT_5)", notes[1], notes[2])
 	})
 }
 

@@ -44,6 +44,14 @@ func every[T any](items []T, name func(T) string) string {
 	return strings.Join(names, ", ")
 }
 
+// printFileWarnings prints the warnings about a stack's files, and then the neutral ones as notes.
+func (c *console) printFileWarnings(all []compose.Warning, listVariables func([]string, func(string) string) string) {
+	warnings := slices.DeleteFunc(slices.Clone(all), func(w compose.Warning) bool { return w.Neutral })
+	notes := slices.DeleteFunc(slices.Clone(all), func(w compose.Warning) bool { return !w.Neutral })
+	c.warn(fileWarnings(warnings, listVariables)...)
+	c.note(fileWarnings(notes, listVariables)...)
+}
+
 // fileWarnings returns one line for each distinct message. A message such as "not supported" does
 // not name its setting, so the line has an example of every setting that it applies to. Variables with the
 // same fault share a line, on which listVariables names them.

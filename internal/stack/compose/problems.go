@@ -83,6 +83,11 @@ func (r *reader) warnf(at Position, format string, args ...any) {
 	r.warnings = append(r.warnings, Warning{Source: at, Message: fmt.Sprintf(format, args...)})
 }
 
+// informf adds a neutral warning about a key.
+func (r *reader) informf(key, format string, args ...any) {
+	r.warnings = append(r.warnings, Warning{Source: r.at(key), Message: fmt.Sprintf(format, args...), Neutral: true})
+}
+
 // warnOfVariable adds a warning that many variables can share. predicate follows the name.
 func (r *reader) warnOfVariable(at Position, name, predicate string) {
 	name = fmt.Sprintf("%.80s", name)

@@ -188,22 +188,18 @@ func (s serviceTranslator) mountSent(m *relativeMount, v spec.ServiceVolumeConfi
 		}
 	}
 	if len(m.files) > 0 && !v.ReadOnly {
-		s.note("volumes", "the files sent from %.200s are read-only in the service", m.path)
-	}
-	if m.sent && m.volume != "" {
-		s.noteOwner(m, v)
+		s.informf(s.key+".volumes", "the files sent from %.200s are read-only in the service%s", m.path, ownerAdvice(m, v))
 	}
 	return mounts
 }
 
-// noteOwner says who can write to a new volume under sent files, for which the image supplies no owner.
-func (s serviceTranslator) noteOwner(m *relativeMount, v spec.ServiceVolumeConfig) {
+// ownerAdvice says who can write to the volume under sent files, for which the image supplies no owner. It may be "".
+func ownerAdvice(m *relativeMount, v spec.ServiceVolumeConfig) string {
 	info, err := os.Stat(m.path)
-	if err != nil || v.ReadOnly || info.Mode().Perm()&0o002 != 0 || s.swarm.hasVolume(s.name+"_"+m.volume) {
-		return
+	if err != nil || m.volume == "" || info.Mode().Perm()&0o002 != 0 {
+		return ""
 	}
-	s.note("volumes", "%.200s gets the owner and mode of %.200s; if the service writes there as another user, "+
-		"change the owner with 'swarmctl service exec --user 0'", v.Target, m.path)
+	return fmt.Sprintf("; %.200s starts with that folder's owner and mode, which 'swarmctl service exec --user 0' can change", v.Target)
 }
 
 // isCovered reports whether another mount, config or secret of the service hides a path below the target of v.

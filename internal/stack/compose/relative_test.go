@@ -5,6 +5,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -101,10 +102,15 @@ func TestVolumeOfAFolderHasItsLayout(t *testing.T) {
 	if want := "shop_folder.data . 1777, shop_folder.data uploads 750, shop_files.src . 700"; strings.Join(got, ", ") != want {
 		t.Errorf("got the layouts %q, want %s", got, want)
 	}
-	const owner = "/src gets the owner and mode"
-	if first, second := fmt.Sprint(stack.Warnings), fmt.Sprint(loadFromLaptop(t, dir, stack.Services...).Warnings); !strings.Contains(first, owner) ||
-		strings.Contains(second, owner) {
-		t.Errorf("only the first deploy must name the owner, got %s and then %s", first, second)
+	aboutSrc := func(s *Stack) []Warning {
+		return slices.DeleteFunc(s.Warnings, func(w Warning) bool { return !strings.Contains(w.Message, "/src") })
+	}
+	first, second := aboutSrc(stack), aboutSrc(loadFromLaptop(t, dir, stack.Services...))
+	if len(first) != 1 || !first[0].Neutral || !strings.Contains(first[0].Message, "/src starts with that folder's owner") {
+		t.Errorf("got %v, want one note that names the owner", first)
+	}
+	if !slices.Equal(first, second) {
+		t.Errorf("the next deploy would show the note again, because it has become %v", second)
 	}
 }
 

@@ -87,7 +87,7 @@ func (t *translator) chooseKind(m *relativeMount, bound []nodePath) error {
 		if hasFiles(m.path, t.isOtherMount) {
 			t.noteUnsent(m, "the mount "+stays, "change them on that node")
 		} else {
-			t.warnf(t.at(m.key), "%.200s %s", m.path, stays)
+			t.informf(m.key, "%.200s %s", m.path, stays)
 		}
 		return nil
 	case statErr != nil && (m.sent || m.wasConfig):

@@ -44,7 +44,8 @@ type base struct {
 
 // scanProject names the project and scans its files. dir is its directory as the user would write it.
 func (s *scanner) scanProject(files []spec.ConfigFile, dir string) error {
-	s.name = cmp.Or(s.name, s.defaultName(files))
+	s.ownName = s.defaultName(files)
+	s.name = cmp.Or(s.name, s.ownName)
 	if s.name == "" || s.name != loader.NormalizeProjectName(s.name) {
 		return Position{}.errorf("%.80q is not a project name; name the stack with lowercase letters, digits, - and _",
 			s.name)

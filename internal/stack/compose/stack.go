@@ -55,6 +55,8 @@ type Stack struct {
 	Files []string
 	// Inactive names the services of a project whose profiles are not selected.
 	Inactive []string
+	// Project is the name that a project has without Options.Name.
+	Project string
 
 	builder *builder
 }
@@ -187,6 +189,8 @@ type Warning struct {
 	Variable string
 	// Always is set if the warning says what a deploy does, so it is news even if the last deploy had it too.
 	Always bool
+	// Neutral is set if the project normally works as it is, so the user need not act.
+	Neutral bool
 }
 
 func (w Warning) String() string {

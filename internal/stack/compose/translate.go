@@ -234,7 +234,7 @@ func (s serviceTranslator) translateRestart() {
 		s.Restart, s.Deploy.RestartPolicy = "", &spec.RestartPolicy{Condition: "none"}
 	case unset:
 		s.Restart = spec.RestartPolicyOnFailure
-		s.note("restart", "becomes on-failure, because a service that is never restarted would not survive a drain")
+		s.informf(s.key+".restart", "becomes on-failure, because a service that is never restarted would not survive a drain")
 	}
 }
 

@@ -89,7 +89,7 @@ func (s serviceTranslator) addTraefikPorts() {
 			s.note("labels", "Traefik's swarm provider cannot find the service's port, and will answer 404; add the label %s", label)
 		default:
 			s.Deploy.Labels[label] = strconv.Itoa(port)
-			s.note("labels", "Traefik gets port %d, the lowest in expose and ports; to choose another, add the label %s", port, label)
+			s.informf(s.key+".labels", "Traefik gets port %d, the lowest in expose and ports; to choose another, add the label %s", port, label)
 		}
 	}
 }

@@ -142,7 +142,7 @@ func (s serviceTranslator) useLocalPath(relative string, create bool) string {
 		message := fmt.Sprintf("%.200s does not exist; a deploy creates it as a folder", path)
 		s.warnings = append(s.warnings, Warning{Source: at, Message: message, Always: true})
 	}
-	s.warnf(at, "the service runs only on this machine, because it mounts a relative path")
+	s.informf(s.key+".volumes", "the service runs only on this machine, because it mounts a relative path")
 	s.extras.local = true
 	s.extras.localPaths = append(s.extras.localPaths, LocalPath{Path: path, Missing: missing, Source: at})
 	return path
@@ -167,7 +167,7 @@ func keepWithLocalServices(services map[string]serviceTranslator) {
 			for _, other := range users[v.Source] {
 				if !other.extras.local {
 					other.extras.local, other.extras.node, pending = true, pending[i].extras.node, append(pending, other)
-					other.note("volumes",
+					other.informf(other.key+".volumes",
 						"the service runs only on this machine, because it shares a volume with one that does")
 				}
 			}

@@ -1,0 +1,74 @@
+package cli
+
+import (
+	"path/filepath"
+	"testing"
+
+	"skep/internal/testing/testcluster"
+)
+
+func TestStackNamedAfterAService(t *testing.T) {
+	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
+		up := func(name string) result {
+			return s.ctl("stack", "up", "--compose", "--resolve-image", "never", "-c", filepath.Join(s.dir, "stack.yml"), name)
+		}
+		s.write("stack.yml", "name: app\nservices: {app: {image: web}, web: {image: web}, db: {image: db}, debug: {image: web, profiles: [x]}}")
+		up("db").expect(t, ExitOK) // the project does not run yet
+		up("app").expect(t, ExitOK)
+		for _, name := range []string{"web", "app_web", "debug"} {
+			up(name).expect(t, ExitError, "only the services that differ", "COMPOSE_PROJECT_NAME="+name)
+		}
+		for _, name := range []string{"app", "db", "staging"} {
+			up(name).expect(t, ExitOK)
+		}
+		s.write(".env", "COMPOSE_PROJECT_NAME=web\n")
+		up("web").expect(t, ExitOK)
+		s.write("stack.yml", "services: {blog: {image: blog}}") // another project in the same folder
+		up("blog").expect(t, ExitOK)
+	})
+}
+
+func TestShortNames(t *testing.T) {
+	dir := t.TempDir()
+	t.Chdir(dir)
+	testcluster.Run(t, 1, func(c *testcluster.Cluster) {
+		s := newStackSwarm(c, 1, 0)
+		s.dir = dir
+		s.deploy("services: {app: {image: web}, cache: {image: web}, queue: {image: web}, worker: {image: web}}", "--compose")
+		s.ctl("service", "restart", "worker").expect(t, ExitNotFound)
+		s.write("compose.yaml", "name: app")
+		for _, name := range []string{"cache", "queue-ui"} {
+			s.ctl("service", "create", name, "--image", "web").expect(t, ExitOK)
+		}
+		s.ctl("service", "restart", "app", "cache", "worker").lacks(t, "Warning", "Error")
+		s.ctl("service", "restart", "queue").expect(t, ExitOK, "for this project's service, write app_queue")
+		for name, tasks := range map[string]int{"app_app": 2, "app_worker": 2, "cache": 2, "app_cache": 1, "queue-ui": 2, "app_queue": 1} {
+			s.expectTaskCount(name, tasks)
+		}
+		s.ctl("service", "rm", "worker").expect(t, ExitNotFound)
+		s.ctl("service", "logs", "absent").expect(t, ExitNotFound)
+	})
+}
+
+func TestDeploySaysWhatItDidNotBuild(t *testing.T) {
+	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
+		const file = "services: {web: {image: web, build: .}}"
+		s.deploy(file, "--compose").expect(t, ExitOK, "has converged, but the source of web was not built", "--build")
+		s.deploy(file, "--compose", "--detach").expect(t, ExitOK, "Note: the source of web was not built")
+	})
+}
+
+func TestExitOfAServiceIsReportedOnce(t *testing.T) {
+	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
+		deploy := func(image string) result {
+			return s.deploy("services: {seed: {image: '"+image+"'}}", "--compose", "--stable", "15s")
+		}
+		first := deploy("once")
+		first.expect(t, ExitOK, "Note: service app_seed: it exited")
+		first.lacks(t, "Warning:")
+		for _, image := range []string{"once", "once:2", "web"} {
+			deploy(image).lacks(t, "Warning:", "Note:")
+		}
+		deploy("once").expect(t, ExitOK, "Warning: service app_seed: it exited")
+	})
+}
