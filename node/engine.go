@@ -41,8 +41,9 @@ type pairer struct {
 	readSocket *dockerSocket
 	paused     func() bool
 	wakeup     chan struct{}
-	loopback   *loopback.Server // nil without Config.Engine
-	network    *hostnet.Keeper  // nil without that and Config.FirewallFile
+	loopback   *loopback.Server      // nil without Config.Engine
+	overlays   *localengine.Overlays // likewise
+	network    *hostnet.Keeper       // nil without that and Config.FirewallFile
 
 	// record is this node's last known pairing record.
 	record atomic.Pointer[pair.Record]
@@ -67,6 +68,8 @@ func (p *pairer) start(ctx context.Context) {
 	if p.engine != nil {
 		p.loopback = &loopback.Server{Tasks: p.disk.LoopbackTasks, Watch: p.engine.WatchLoopbackTasks, Notify: p.wake}
 		running.Go(func() { p.loopback.Run(ctx) })
+		p.overlays = localengine.NewOverlays(p.engine, p.engineID, p.cfg.Log)
+		running.Go(func() { p.overlays.Run(ctx) })
 	}
 	running.Go(func() { p.maintain(ctx) })
 	if p.network != nil {
@@ -122,6 +125,7 @@ func (p *pairer) maintain(ctx context.Context) {
 	}
 	link.Advertise, _ = splitOptionalPort(p.cfg.Advertise)
 	link.Loopback = p.loopback.Status
+	link.Checked = p.overlays.Checked
 	link.Network = p.network
 	link.DataPathAddr = p.cfg.DataPathAddr
 	if s := p.dockerAPI; s != nil {

@@ -69,6 +69,8 @@ type Link struct {
 	Loopback func() (state.OpenPorts, error)
 	// Network learns the engine's addresses, and has the firewalls of the other nodes admit them.
 	Network *hostnet.Keeper
+	// Checked learns after each check whether the engine is paired and a leader has answered.
+	Checked func(healthy bool)
 	// Paused, if set, suspends the checks while it returns true.
 	Paused func() bool
 	// Wake triggers an immediate check.
@@ -124,6 +126,7 @@ func (l *Link) check(ctx context.Context) bool {
 	problem := describe(err)
 	outdated, mismatch := errors.AsType[addressMismatchError](err)
 	_, portTaken := errors.AsType[loopback.PortsError](err) // a deploy waits for the port, and shows this reason
+	l.Checked(problem == "" || portTaken)
 	switch {
 	case problem == "", portTaken:
 		l.failingSince = time.Time{}
