@@ -204,6 +204,12 @@ test-engines-variants: build ## The other faults of moves, types of storage and 
 	$(ENGINE_TEST) -parallel=2 -run='^TestSoak' -skip='^TestSoakWaits' . $(TESTFLAGS)
 test-engines-slow: test-engines-network test-engines-moves test-engines-backups test-engines-long test-engines-variants
 
+# The guest would outlive a soak whose time is over.
+.PHONY: test-hosts-idle
+test-hosts-idle: dist-host ## Connections through IPVS outlast 18 idle minutes, on an emulated host.
+	.ci/install hosts
+	trap 'test/hosts/vms down' EXIT; test/hosts/run idle
+
 .PHONY: other-engines test-docker-api-versions test-takeover
 other-engines:
 	for v in 26 28; do tools/get-engine $$v $(SKEP_CACHE)/engine$$v; done
