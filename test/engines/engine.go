@@ -205,9 +205,9 @@ func awaitOwnNetwork(pid int) error {
 	})
 }
 
-// Await waits until the engine responds.
+// Await waits until the engine responds. That takes 40 seconds longer if it waits for a manager.
 func (e *Engine) Await() error {
-	return eventually(time.Minute, func() error {
+	return eventually(2*time.Minute, func() error {
 		_, err := e.Docker(nil, "version")
 		return err
 	})

@@ -14,10 +14,15 @@ import (
 // unsupported reports a setting that a service needs and a swarm lacks. It returns whether the user
 // has chosen to do without it.
 func (t *translator) unsupported(key, why string) (ignored bool) {
-	if !t.options.IgnoreUnsupported {
-		t.failf(key, "%s; remove it, or add --ignore-unsupported", why)
+	if t.options.IgnoreUnsupported {
+		return true
 	}
-	return t.options.IgnoreUnsupported
+	remedy := "remove it, or add --ignore-unsupported"
+	if strings.HasPrefix(key, "services.") {
+		remedy = `remove it, add --ignore-unsupported, or follow "Keep one service under Compose" in docs/recipes.md`
+	}
+	t.failf(key, "%s; %s", why, remedy)
+	return false
 }
 
 // dropUnsupported is for a setting that the caller drops, so that no later step warns about it.
