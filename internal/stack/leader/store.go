@@ -3,11 +3,8 @@ package leader
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"maps"
 	"slices"
-
-	"google.golang.org/protobuf/proto"
 
 	"skep/api"
 	"skep/api/skep"
@@ -21,7 +18,6 @@ import (
 )
 
 const (
-	pieceBytes = 1 << 20
 	// keptDeploys is how many ended deploys of a stack keep their outcome, for clients that ask late.
 	keptDeploys = 10
 	// sweepBatch limits the removals of one transaction.
@@ -53,36 +49,15 @@ func pointsToUndo(s *store.Snapshot, d *skep.StackDeploy) []*skep.ReturnPoint {
 // writeFiles stores the stack of a deploy, and sets the number of its pieces.
 func writeFiles(ctx context.Context, to *store.Store, d *skep.StackDeploy, r *apply.Request) error {
 	options := &skep.StackPart{Part: &skep.StackPart_Options{Options: r.Options}}
-	data, err := proto.Marshal(&skep.DeployFiles{Parts: slices.Concat([]*skep.StackPart{options}, r.Parts)})
-	if err != nil {
-		return err
-	}
-	d.Pieces = 0
-	for piece := range slices.Chunk(data, pieceBytes) {
-		stored, err := state.DeployPieceResource(state.DeployPieceID(d, d.Pieces), piece)
-		if err == nil {
-			err = to.Update(ctx, func(tx *store.Tx) error { return collection.Put(tx, stored) })
-		}
-		if err != nil {
-			return err
-		}
-		d.Pieces++
-	}
-	return nil
+	return collection.PutDeployFiles(ctx, to, d, slices.Concat([]*skep.StackPart{options}, r.Parts))
 }
 
 func readFiles(s *store.Snapshot, d *skep.StackDeploy) (*apply.Request, error) {
-	var data []byte
-	for i := range d.Pieces {
-		stored, _ := s.Resources.Get(state.DeployPieceID(d, i))
-		piece, _ := state.DeployPieceOf(stored)
-		data = append(data, piece...)
+	parts, err := collection.DeployFiles(s, d)
+	if err != nil {
+		return nil, err
 	}
-	files := &skep.DeployFiles{}
-	if err := proto.Unmarshal(data, files); err != nil || len(files.Parts) == 0 {
-		return nil, fmt.Errorf("the stored files of a deploy of stack %.80q are damaged", d.Stack)
-	}
-	return apply.RequestOf(files.Parts[0].GetOptions(), files.Parts[1:])
+	return apply.RequestOf(parts[0].GetOptions(), parts[1:])
 }
 
 // hasEnded reports whether a deploy has ended since the last sweep.
