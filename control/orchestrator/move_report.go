@@ -10,6 +10,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/state"
 	"skep/internal/state/pair"
+	"skep/internal/volumes/claims"
 	"skep/loop"
 	"skep/model"
 	"skep/store"
@@ -149,6 +150,9 @@ func (r *MoveReporter) Immovable(svc *api.Service, localData bool) string {
 		case !p.moveOverlaps(svc, t) && replicas <= model.MinAvailable(svc, replicas):
 			return "it is stop-first, and " + model.MinAvailableLabel + " lets no replica stop"
 		}
+	}
+	if claims.Holds(p.s, svc) && len(claims.Group(claims.Project(p.s, svc), svc)) > 0 {
+		return "its tasks share a volume with others; 'swarmctl volume move' moves them together"
 	}
 	if localData {
 		return ""

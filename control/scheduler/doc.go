@@ -29,6 +29,7 @@
 // run it, the task waits or is ranked like any other, as its policy says. steer.go has the rules, and
 // package claims those of the claims. Before such a task starts, the paired nodes that matter report their
 // volumes again (reports.go), and the earlier containers on its data must have stopped (writers.go).
+// The services of a project that volumes link go to one node, which is chosen for all of them (linked.go).
 //
 // A preassigned task is checked only against its own node. A task that fits nowhere stays PENDING, and
 // its status gives the number of nodes rejected by each filter. It is retried only when a candidate
@@ -45,7 +46,7 @@
 //
 // # State
 //
-// The scheduler reads nodes, tasks, volumes and service strategies. It writes a task's node_id,
+// The scheduler reads nodes, tasks, volumes, services and running deploys. It writes a task's node_id,
 // assigned_generic_resources, volumes and status. The same transaction adds the node to the
 // publish_status of those volumes, and writes the claims to local volumes. Recent failures are kept in
 // memory; a new leader recovers the ones still in the task history.

@@ -42,6 +42,7 @@ type key struct {
 type scheduler struct {
 	*view
 	claims     claims.Index
+	files      deployFiles
 	reviewed   time.Time     // start of the last review
 	pause      time.Duration // minimum time until the next review
 	unreviewed []string      // classes left in the current review

@@ -106,6 +106,10 @@ func (p *planner) steer(id string) bool {
 		r = route{waitFor: writer.Node.GetId(), reason: writer.String()}
 	case r.to != nil:
 		r = p.awaitUnknownWriter(t, r)
+	default: // only now, because the reports may show a volume of a linked service
+		if r = p.routeWithLinked(t, d); r.waitFor != "" {
+			delete(p.inquiries, id)
+		}
 	}
 	p.out.Again(p.woken...) // for the room that it had reserved
 	p.woken = p.woken[:0]

@@ -72,7 +72,7 @@ func (c *Cluster) service(tb TB, name string, words []string) error {
 		}
 		if label := map[string]string{"deadline": model.UpdateDeadlineLabel, "backoff": model.BackoffLabel, "strategy": model.StrategyLabel,
 			"schedule": state.ScheduleLabel, "timeout": state.ScheduleTimeoutLabel,
-			"local-data": state.LocalDataLabel,
+			"local-data": state.LocalDataLabel, "compose": state.ComposeLabel,
 			"stop-delay": state.StopDelayLabel, "traefik": "traefik.enable",
 			"grace": model.DisconnectGraceLabel, "min-available": model.MinAvailableLabel, "move-deadline": model.MoveDeadlineLabel}[k]; label != "" {
 			labels := map[string]string{label: strings.ReplaceAll(v, "_", " ")}

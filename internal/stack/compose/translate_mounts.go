@@ -124,7 +124,7 @@ func (s serviceTranslator) useVolume(name string) {
 	}
 	s.hold()
 	if valueOr(s.Deploy.Replicas, 1) > 1 {
-		s.note("volumes", "replicas on different nodes do not share the local volume %.80s", name)
+		s.note("volumes", "replicas share the local volume %.80s if they run on one node, and otherwise have a copy each", name)
 	}
 	if device := v.DriverOpts["device"]; strings.Contains(v.DriverOpts["o"], "bind") && s.isRelative(device) {
 		s.devices[name] = s.useLocalPath(device, false)

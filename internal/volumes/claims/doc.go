@@ -11,6 +11,7 @@
 //   - A job, a single replica without a claim, and a slot with a volume name of its own follow the other claims to that
 //     volume. Any other replica follows only those of its slot number. If there are none, they go to a node that has
 //     reported the volume.
+//   - In a [Group] of a project, every replica without a claim follows the other claims.
 //
 // Only a report ([Request]) contradicts a claim, and only one that was requested after a claim was made gives it an ID.
 // A move or a restore writes its claims with the ID of the volume that received the data.

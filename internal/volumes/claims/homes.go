@@ -114,9 +114,10 @@ func (x *Index) find(s *store.Snapshot, svc *api.Service, t *api.Task, mounts []
 }
 
 // copiesFor returns the nodes that meet the constraints of t and have an unclaimed volume for m. The other
-// replicas of a service, and the parallel tasks of a job, spread as if there were none.
+// replicas of a service outside a group, and the parallel tasks of a job, spread as if there were none.
 func (x *Index) copiesFor(s *store.Snapshot, svc *api.Service, t *api.Task, m Mount) []*api.Node {
-	if !m.perSlot && (parallel(svc) || !model.Job(svc.GetSpec()) && !Single(svc) && t.GetSlot() != 1) {
+	laterReplica := !follows(svc, m) && t.GetSlot() != 1 && !x.joins(s, svc, t, m)
+	if laterReplica || parallel(svc) && !m.perSlot {
 		return nil
 	}
 	nodes := slices.DeleteFunc(x.Unclaimed(s, m), func(n *api.Node) bool {

@@ -154,6 +154,7 @@ func (x *Index) nodeOf(s *store.Snapshot, c *skep.VolumeClaim) *api.Node {
 
 // follows reports whether the tasks of svc go to where any others keep m. The replicas of a service that all mount
 // the same name each have a volume of their own, and follow only the same slot of another service, as after a rename.
+// See [Index.joins] for the exception in a project.
 func follows(svc *api.Service, m Mount) bool {
 	return Single(svc) || model.Job(svc.GetSpec()) || m.perSlot
 }
@@ -165,8 +166,9 @@ func (x *Index) follow(s *store.Snapshot, svc *api.Service, t *api.Task, m Mount
 		drawbacks []bool // the most serious first
 	}
 	var candidates []candidate
+	joins := x.joins(s, svc, t, m)
 	for _, c := range x.bySource[m.Source] {
-		if !follows(svc, m) && (ofJob(c) || c.Slot != t.GetSlot()) {
+		if !follows(svc, m) && !joins && (ofJob(c) || c.Slot != t.GetSlot()) {
 			continue
 		}
 		home := x.CopyOf(s, c)
@@ -179,7 +181,11 @@ func (x *Index) follow(s *store.Snapshot, svc *api.Service, t *api.Task, m Mount
 			continue
 		}
 		idle := owner.GetSpec().GetReplicated().GetReplicas() == 0
-		drawbacks := []bool{ofJob(c), excluded, idle, scaledAway(s, owner, c.Slot), home.State.Contradicted(), owner.GetId() != svc.GetId()}
+		// The later replicas of a renamed service keep their copies, even if those are not the group's.
+		inherited := joins && !exists && c.Slot == t.GetSlot() && c.Slot > 1
+		drawbacks := []bool{
+			ofJob(c), excluded, !inherited, idle, scaledAway(s, owner, c.Slot), home.State.Contradicted(), owner.GetId() != svc.GetId(),
+		}
 		candidates = append(candidates, candidate{home, drawbacks})
 	}
 	if len(candidates) == 0 {

@@ -61,10 +61,12 @@ func (x *Index) Claims(s *store.Snapshot, svc *api.Service, t *api.Task, m Mount
 	return claimed
 }
 
-// Sibling returns the claim of another replica to m if the slot of t has none to follow, preferably one on the node
+// Sibling returns the claim of another replica to m if the slot of t has no copy of its own, preferably one on the node
 // of t. That may be a replica of a service that svc replaces. The result is zero otherwise.
 func (x *Index) Sibling(s *store.Snapshot, svc *api.Service, t *api.Task, m Mount) Copy {
-	if model.Job(svc.GetSpec()) || x.Claims(s, svc, t, m) {
+	home, claimed := x.claimed(s, svc, t, m)
+	hasOwnPlace := claimed && (follows(svc, m) || home.Claim.Slot == t.GetSlot())
+	if model.Job(svc.GetSpec()) || hasOwnPlace {
 		return Copy{}
 	}
 	var homes []Copy
