@@ -415,6 +415,11 @@ var courses = map[problem.Kind]course{
 		}, "two containers of one replica of service db write to volume data on node a", "task old still runs", "'docker stop db.1.old'"},
 		end: func(w *world) { w.writers("db.1.t1", "db.2.other") },
 	},
+	problem.VolumeSplit: {
+		start: step{func(w *world) { w.startSplitReplicas("") },
+			"volume data is split between nodes a and b", "web.1 and web.2", "'swarmctl service scale web=1'"},
+		end: func(w *world) { w.run("service web replicas=1; task t2 SHUTDOWN") },
+	},
 	problem.AnonymousData: {
 		start: step{func(w *world) {
 			w.startDatabase()

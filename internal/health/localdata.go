@@ -49,6 +49,7 @@ func (h *check) checkLocalData() {
 	h.reportSome(found[problem.OutdatedCopy], "more nodes have outdated copies of volumes", "the volumes were moved")
 	h.reportSome(found[problem.DataMissing], "more replicas do not have their data", "the nodes report other volumes than the claims name")
 	h.reportSome(found[problem.DataUnconfirmed], "more claims are unconfirmed", "the swarm was restored, or their nodes joined again")
+	h.reportSome(splitVolumes(s, listed), "more volumes are split between nodes", "their replicas each have their own copy")
 	h.reportSome(written, "more containers outside the swarm write to its volumes", "two writers can destroy the data")
 }
 

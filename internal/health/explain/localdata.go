@@ -1,6 +1,7 @@
 package explain
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -54,6 +55,10 @@ func explainLocalData(
 		return false
 	}
 	home := homes[0]
+	elsewhere := slices.IndexFunc(homes, func(h claims.Home) bool { return h.Held && h.NodeID() != home.NodeID() })
+	if elsewhere >= 0 && model.NodeLost(homes[elsewhere].Node) {
+		home = homes[elsewhere] // nothing can move until that node is back
+	}
 	contradicted := slices.IndexFunc(homes, func(h claims.Home) bool { return h.Held && h.State.Contradicted() })
 	switch {
 	case reason == "":
@@ -64,9 +69,12 @@ func explainLocalData(
 	case contradicted >= 0:
 		h := homes[contradicted]
 		e.Next = WithRestore(s, h.Claim, now, x.Advice(s, h.Copy))
+	case elsewhere >= 0 && !model.NodeLost(home.Node):
+		e.Next = cmp.Or(HowToUnite(s, home.Claim, homes[elsewhere].Claim), "mount only the volumes of one node, "+
+			"or let one of the two nodes run all services that use them, and then run 'swarmctl volume move'")
 	case home.Held:
 		e.Next = fmt.Sprintf("%s; to start without the data, run '%s' or set the label %s=move",
-			remedy(s, homes), claims.ReleaseCommand(s, home.Claim), state.LocalDataLabel)
+			remedy(s, home), claims.ReleaseCommand(s, home.Claim), state.LocalDataLabel)
 		if model.NodeLost(home.Node) {
 			e.Next = WithRestore(s, home.Claim, now, e.Next)
 		}
@@ -97,11 +105,9 @@ func awaitedReport(s *store.Snapshot, x *claims.Index, t *api.Task) string {
 }
 
 // remedy says how a task can get to its data.
-func remedy(s *store.Snapshot, homes []claims.Home) string {
-	n, name := homes[0].Node, homes[0].Claim.Hostname
+func remedy(s *store.Snapshot, home claims.Home) string {
+	n, name := home.Node, home.Claim.Hostname
 	switch {
-	case slices.ContainsFunc(homes, func(h claims.Home) bool { return h.Held && h.NodeID() != homes[0].NodeID() }):
-		return "mount only the volumes of one node"
 	case n == nil:
 		return "join " + name + " to the swarm again"
 	case model.NodeLost(n):

@@ -66,6 +66,7 @@ const (
 	DataNotRestored
 	OutsideWriter
 	TwoWriters
+	VolumeSplit
 	AnonymousData
 
 	ServiceNotListening
@@ -328,6 +329,11 @@ var declarations = [kindCount]declaration{
 		remedy: "list them with 'swarmctl volume ls'",
 	},
 	TwoWriters: {name: "two-writers", severity: critical, remedy: "list them with 'swarmctl volume ls'"},
+	VolumeSplit: {
+		name: "volume-split", severity: warning,
+		remedy: "let one node run all services that mount it, and this report shows the next steps; " +
+			"if the copies are intended, set deploy.placement.max_replicas_per_node",
+	},
 	AnonymousData: {
 		name: "anonymous-data", severity: warning,
 		remedy: "give those paths named volumes; this report then shows the next ones",
