@@ -8,6 +8,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/access"
 	"skep/internal/stack/apply"
 	"skep/internal/stack/object"
 	"skep/internal/state"
@@ -26,6 +27,8 @@ type dryDeployment struct {
 	planned  map[string]*skep.StackService
 	// writtenFiles is the result of findWrittenFiles.
 	writtenFiles map[volumeFile]bool
+	// restricted means that the caller must not learn the names in other stacks.
+	restricted bool
 }
 
 // newDryDeployment starts a simulation, which the caller must close.
@@ -42,6 +45,10 @@ func (s *Planner) simulate(ctx context.Context, r *apply.Request, before *store.
 	d := s.newDryDeployment(r, before, needRoom)
 	sim := d.sim
 	defer sim.Close()
+	d.restricted = access.From(ctx).Restricted()
+	if err := d.announce(s.Now()); err != nil {
+		return nil, err
+	}
 	if err := d.Prepare(ctx, d.problems.add); err != nil {
 		return nil, err
 	}

@@ -45,6 +45,7 @@ func (s *simulation) describe(c *skep.StackChange, old, written *api.Service) {
 	service, after := cmp.Or(written, old), s.Store.Read()
 	if written != nil {
 		c.Unplaced = s.unplacedTasks(service.Id)
+		c.Warnings = append(c.Warnings, s.splitWarnings(service)...)
 		c.Warnings = append(c.Warnings, s.networkWarnings(service)...)
 		c.Warnings = append(c.Warnings, s.volumeWarnings(written)...)
 		if c.Action == skep.StackChange_NONE {

@@ -1,0 +1,117 @@
+package plan
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/internal/health/explain"
+	"skep/internal/stack/object"
+	"skep/internal/state"
+	"skep/internal/state/collection"
+	"skep/internal/volumes/claims"
+	"skep/model"
+	"skep/store"
+)
+
+// announce stores a running deploy in the fork, as the leader will. The scheduler reads from it which services a
+// volume is going to link.
+func (d *dryDeployment) announce(now time.Time) error {
+	if !slices.ContainsFunc(d.Specs(), state.FromCompose) {
+		return nil
+	}
+	ctx := context.Background() // the caller's rights do not apply to the leader's records
+	d.DeployID = "planned"
+	record := &skep.StackDeploy{Id: d.DeployID, Stack: d.Options.Name, Phase: skep.StackDeploy_WRITING, StartedAt: timestamppb.New(now)}
+	services := slices.DeleteFunc(slices.Clone(d.Parts), func(part *skep.StackPart) bool { return part.GetService() == nil })
+	if err := collection.PutDeployFiles(ctx, d.sim.Store, record, services); err != nil {
+		return err
+	}
+	return d.sim.Store.Update(ctx, func(tx *store.Tx) error { return collection.Deploys().Put(tx, record) })
+}
+
+// splitWarnings says how a task of svc that needs the volumes of two nodes can start. After a failed update or an undo,
+// no waiting task is left for health to explain.
+func (s *simulation) splitWarnings(svc *api.Service) []string {
+	after := s.Store.Read()
+	for _, id := range slices.Sorted(maps.Keys(s.Unplaced(svc.Id))) {
+		t, _ := after.Tasks.Get(id)
+		homes := s.index().Homes(after, t)
+		for _, h := range homes {
+			if !h.Held || h.NodeID() == homes[0].NodeID() {
+				continue
+			}
+			if steps := explain.HowToUnite(s.Before, homes[0].Claim, h.Claim); steps != "" {
+				return []string{"to bring its volumes to one node, " + steps}
+			}
+		}
+	}
+	return nil
+}
+
+// addedWriters returns a loss for each volume to which svc begins to write in the same way as a service of another
+// stack. That is most likely a second copy of a project, unlike a tool that backs the volume up.
+func (d *dryDeployment) addedWriters(old, svc *api.Service) []loss {
+	var losses []loss
+	for _, m := range object.MountsOf(svc.GetSpec().GetTask()) {
+		if !isNamedVolume(m) || m.Readonly || strings.Contains(m.Source, "{{") {
+			continue
+		}
+		var others []string
+		for other := range d.sim.Before.Services.All() {
+			foreign := claims.StackOf(other) != d.Options.Name && !state.IsOneOff(other.Spec)
+			if foreign && d.writeAlike(svc, other, m) && !d.writeAlike(old, other, m) {
+				others = append(others, store.NameOf(other))
+			}
+		}
+		if len(others) == 0 {
+			continue
+		}
+		other := "service " + slices.Min(others)
+		if d.restricted {
+			other = "a service of another stack"
+		}
+		losses = append(losses, loss{name: d.Options.Name + ":" + m.Source, text: fmt.Sprintf(
+			"it would write to volume %.200s, as %s does with the same image and path, and two writers can destroy the data; "+
+				"give the volume another name in this stack, or remove the other service first", m.Source, other)})
+	}
+	return losses
+}
+
+// writeAlike reports whether two services run the same program with the writable mount m, on the same data. svc may be nil.
+func (d *dryDeployment) writeAlike(svc, other *api.Service, m *api.Mount) bool {
+	mounts := func(s *api.Service) bool {
+		return slices.ContainsFunc(object.MountsOf(s.GetSpec().GetTask()), func(o *api.Mount) bool {
+			return o.Source == m.Source && path.Clean(o.Target) == path.Clean(m.Target) && !o.Readonly
+		})
+	}
+	if !mounts(svc) || !mounts(other) || programOf(svc) != programOf(other) {
+		return false
+	}
+	if !claims.IsLocalVolume(m) {
+		return true
+	}
+	for n := range d.sim.Before.Nodes.All() {
+		if model.MeetsConstraints(n, svc.Spec.Task.Placement) && model.MeetsConstraints(n, other.Spec.Task.Placement) {
+			return true
+		}
+	}
+	return false
+}
+
+// programOf returns the repository of a service's image. That of a shipped image differs for each stack, so the
+// service's key in the files stands for it.
+func programOf(svc *api.Service) string {
+	if state.UsesShippedImage(svc.Spec.Task) {
+		return strings.TrimPrefix(store.NameOf(svc), claims.StackOf(svc))
+	}
+	return repositoryOf(svc.Spec)
+}
