@@ -8,6 +8,7 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/stack/deploy"
+	"skep/internal/text/escape"
 )
 
 // follow watches a deploy and its undo, and returns the command's result. With detach, it returns once every
@@ -78,6 +79,9 @@ func (w *deployWatch) warnOf(ctx context.Context, d *skep.StackDeploy) {
 	}
 	w.warn(slices.Concat(d.Warnings, noteLines(groupNotes(notes)))...)
 	printNotes(w.Err, w.exitNotes(ctx, d))
+	for _, note := range d.Notes {
+		fmt.Fprintln(w.Err, "Note:", escape.Line(note))
+	}
 }
 
 // failed returns the error of a deploy that has no undo.

@@ -118,7 +118,7 @@ func (m *Manager) newServices(external *ca.External) services {
 		network:  network,
 		sites:    sites,
 		hosts:    &hostserver.Server{Store: m.store, Stop: m.stopping},
-		stacks:   m.newStacks(reports, registries, images),
+		stacks:   m.newStacks(reports, registries, images, sites),
 		notify:   notifications,
 		logins:   registries,
 		rejected: rejected,

@@ -23,7 +23,7 @@ import (
 )
 
 // newStacks returns the Stacks service, with the leader component that runs its deploys.
-func (m *Manager) newStacks(reports *inventory.Server, registries *logins.Server, images *imageserver.Server) *stack.Server {
+func (m *Manager) newStacks(reports *inventory.Server, registries *logins.Server, images *imageserver.Server, sites leader.Sites) *stack.Server {
 	planner := &plan.Planner{
 		Store: m.store, Now: m.cfg.Now, Screen: m.Screen, WithReports: reports.Current, AskNode: reports.AskNode,
 		Control: func(over *store.Store) api.ControlServer { return m.services.control.WithStore(over) },
@@ -36,6 +36,7 @@ func (m *Manager) newStacks(reports *inventory.Server, registries *logins.Server
 		Restrict:     (&guard.Guard{Store: m.store}).Restrict,
 		CheckService: guard.CheckService,
 		Tasks:        m.taskReader,
+		Sites:        sites,
 		Log:          m.cfg.Log,
 	})
 	inspector := &inspect.Inspector{

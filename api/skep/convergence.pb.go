@@ -232,6 +232,8 @@ type ServiceConvergence struct {
 	Stopping uint64 `protobuf:"varint,16,opt,name=stopping,proto3" json:"stopping,omitempty"`
 	// The name of a node that is down or disconnected, and has not confirmed that a task has stopped.
 	UnreachedNode string `protobuf:"bytes,17,opt,name=unreached_node,json=unreachedNode,proto3" json:"unreached_node,omitempty"`
+	// With CONVERGED: the service was stopped with its stack, so desired is 0.
+	Stopped       bool `protobuf:"varint,18,opt,name=stopped,proto3" json:"stopped,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -385,6 +387,13 @@ func (x *ServiceConvergence) GetUnreachedNode() string {
 	return ""
 }
 
+func (x *ServiceConvergence) GetStopped() bool {
+	if x != nil {
+		return x.Stopped
+	}
+	return false
+}
+
 var File_api_skep_convergence_proto protoreflect.FileDescriptor
 
 const file_api_skep_convergence_proto_rawDesc = "" +
@@ -399,7 +408,7 @@ const file_api_skep_convergence_proto_rawDesc = "" +
 	"\twith_runs\x18\x02 \x01(\bR\bwithRuns\x1aX\n" +
 	"\rServicesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x121\n" +
-	"\x05value\x18\x02 \x01(\v2\x1b.skep.v1.ServiceConvergenceR\x05value:\x028\x01\"\xa7\x05\n" +
+	"\x05value\x18\x02 \x01(\v2\x1b.skep.v1.ServiceConvergenceR\x05value:\x028\x01\"\xc1\x05\n" +
 	"\x12ServiceConvergence\x127\n" +
 	"\x05state\x18\x01 \x01(\x0e2!.skep.v1.ServiceConvergence.StateR\x05state\x12\x18\n" +
 	"\adesired\x18\x02 \x01(\x04R\adesired\x12\x18\n" +
@@ -419,7 +428,8 @@ const file_api_skep_convergence_proto_rawDesc = "" +
 	"\twithdrawn\x18\x0e \x01(\x04R\twithdrawn\x12\x12\n" +
 	"\x04down\x18\x0f \x01(\bR\x04down\x12\x1a\n" +
 	"\bstopping\x18\x10 \x01(\x04R\bstopping\x12%\n" +
-	"\x0eunreached_node\x18\x11 \x01(\tR\runreachedNode\"M\n" +
+	"\x0eunreached_node\x18\x11 \x01(\tR\runreachedNode\x12\x18\n" +
+	"\astopped\x18\x12 \x01(\bR\astopped\"M\n" +
 	"\x05State\x12\v\n" +
 	"\aUNKNOWN\x10\x00\x12\r\n" +
 	"\tCONVERGED\x10\x01\x12\x0f\n" +

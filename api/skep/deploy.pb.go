@@ -78,7 +78,7 @@ func (x StackDeploy_Phase) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use StackDeploy_Phase.Descriptor instead.
 func (StackDeploy_Phase) EnumDescriptor() ([]byte, []int) {
-	return file_api_skep_deploy_proto_rawDescGZIP(), []int{4, 0}
+	return file_api_skep_deploy_proto_rawDescGZIP(), []int{6, 0}
 }
 
 type StackDeploy_Outcome int32
@@ -150,7 +150,167 @@ func (x StackDeploy_Outcome) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use StackDeploy_Outcome.Descriptor instead.
 func (StackDeploy_Outcome) EnumDescriptor() ([]byte, []int) {
-	return file_api_skep_deploy_proto_rawDescGZIP(), []int{4, 1}
+	return file_api_skep_deploy_proto_rawDescGZIP(), []int{6, 1}
+}
+
+type StackDeploy_Operation int32
+
+const (
+	// It deploys files or a revision, or undoes that.
+	StackDeploy_DEPLOY  StackDeploy_Operation = 0
+	StackDeploy_STOP    StackDeploy_Operation = 1
+	StackDeploy_START   StackDeploy_Operation = 2
+	StackDeploy_RESTART StackDeploy_Operation = 3
+)
+
+// Enum value maps for StackDeploy_Operation.
+var (
+	StackDeploy_Operation_name = map[int32]string{
+		0: "DEPLOY",
+		1: "STOP",
+		2: "START",
+		3: "RESTART",
+	}
+	StackDeploy_Operation_value = map[string]int32{
+		"DEPLOY":  0,
+		"STOP":    1,
+		"START":   2,
+		"RESTART": 3,
+	}
+)
+
+func (x StackDeploy_Operation) Enum() *StackDeploy_Operation {
+	p := new(StackDeploy_Operation)
+	*p = x
+	return p
+}
+
+func (x StackDeploy_Operation) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (StackDeploy_Operation) Descriptor() protoreflect.EnumDescriptor {
+	return file_api_skep_deploy_proto_enumTypes[2].Descriptor()
+}
+
+func (StackDeploy_Operation) Type() protoreflect.EnumType {
+	return &file_api_skep_deploy_proto_enumTypes[2]
+}
+
+func (x StackDeploy_Operation) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use StackDeploy_Operation.Descriptor instead.
+func (StackDeploy_Operation) EnumDescriptor() ([]byte, []int) {
+	return file_api_skep_deploy_proto_rawDescGZIP(), []int{6, 2}
+}
+
+type OperateStackRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Stack string                 `protobuf:"bytes,1,opt,name=stack,proto3" json:"stack,omitempty"`
+	// The ID of the deploy, as in a StackRecord.
+	Id string `protobuf:"bytes,2,opt,name=id,proto3" json:"id,omitempty"`
+	// STOP, START or RESTART.
+	Operation StackDeploy_Operation `protobuf:"varint,3,opt,name=operation,proto3,enum=skep.v1.StackDeploy_Operation" json:"operation,omitempty"`
+	// Neither atomic nor detach may be set.
+	Options       *DeployOptions `protobuf:"bytes,4,opt,name=options,proto3" json:"options,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *OperateStackRequest) Reset() {
+	*x = OperateStackRequest{}
+	mi := &file_api_skep_deploy_proto_msgTypes[0]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *OperateStackRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*OperateStackRequest) ProtoMessage() {}
+
+func (x *OperateStackRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_api_skep_deploy_proto_msgTypes[0]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use OperateStackRequest.ProtoReflect.Descriptor instead.
+func (*OperateStackRequest) Descriptor() ([]byte, []int) {
+	return file_api_skep_deploy_proto_rawDescGZIP(), []int{0}
+}
+
+func (x *OperateStackRequest) GetStack() string {
+	if x != nil {
+		return x.Stack
+	}
+	return ""
+}
+
+func (x *OperateStackRequest) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *OperateStackRequest) GetOperation() StackDeploy_Operation {
+	if x != nil {
+		return x.Operation
+	}
+	return StackDeploy_DEPLOY
+}
+
+func (x *OperateStackRequest) GetOptions() *DeployOptions {
+	if x != nil {
+		return x.Options
+	}
+	return nil
+}
+
+type OperateStackResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *OperateStackResponse) Reset() {
+	*x = OperateStackResponse{}
+	mi := &file_api_skep_deploy_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *OperateStackResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*OperateStackResponse) ProtoMessage() {}
+
+func (x *OperateStackResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_api_skep_deploy_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use OperateStackResponse.ProtoReflect.Descriptor instead.
+func (*OperateStackResponse) Descriptor() ([]byte, []int) {
+	return file_api_skep_deploy_proto_rawDescGZIP(), []int{1}
 }
 
 type ListDeploysRequest struct {
@@ -164,7 +324,7 @@ type ListDeploysRequest struct {
 
 func (x *ListDeploysRequest) Reset() {
 	*x = ListDeploysRequest{}
-	mi := &file_api_skep_deploy_proto_msgTypes[0]
+	mi := &file_api_skep_deploy_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -176,7 +336,7 @@ func (x *ListDeploysRequest) String() string {
 func (*ListDeploysRequest) ProtoMessage() {}
 
 func (x *ListDeploysRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_deploy_proto_msgTypes[0]
+	mi := &file_api_skep_deploy_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -189,7 +349,7 @@ func (x *ListDeploysRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDeploysRequest.ProtoReflect.Descriptor instead.
 func (*ListDeploysRequest) Descriptor() ([]byte, []int) {
-	return file_api_skep_deploy_proto_rawDescGZIP(), []int{0}
+	return file_api_skep_deploy_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *ListDeploysRequest) GetStack() string {
@@ -216,7 +376,7 @@ type ListDeploysResponse struct {
 
 func (x *ListDeploysResponse) Reset() {
 	*x = ListDeploysResponse{}
-	mi := &file_api_skep_deploy_proto_msgTypes[1]
+	mi := &file_api_skep_deploy_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -228,7 +388,7 @@ func (x *ListDeploysResponse) String() string {
 func (*ListDeploysResponse) ProtoMessage() {}
 
 func (x *ListDeploysResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_deploy_proto_msgTypes[1]
+	mi := &file_api_skep_deploy_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -241,7 +401,7 @@ func (x *ListDeploysResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDeploysResponse.ProtoReflect.Descriptor instead.
 func (*ListDeploysResponse) Descriptor() ([]byte, []int) {
-	return file_api_skep_deploy_proto_rawDescGZIP(), []int{1}
+	return file_api_skep_deploy_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *ListDeploysResponse) GetDeploys() []*StackDeploy {
@@ -263,7 +423,7 @@ type CancelDeployRequest struct {
 
 func (x *CancelDeployRequest) Reset() {
 	*x = CancelDeployRequest{}
-	mi := &file_api_skep_deploy_proto_msgTypes[2]
+	mi := &file_api_skep_deploy_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -275,7 +435,7 @@ func (x *CancelDeployRequest) String() string {
 func (*CancelDeployRequest) ProtoMessage() {}
 
 func (x *CancelDeployRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_deploy_proto_msgTypes[2]
+	mi := &file_api_skep_deploy_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -288,7 +448,7 @@ func (x *CancelDeployRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelDeployRequest.ProtoReflect.Descriptor instead.
 func (*CancelDeployRequest) Descriptor() ([]byte, []int) {
-	return file_api_skep_deploy_proto_rawDescGZIP(), []int{2}
+	return file_api_skep_deploy_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *CancelDeployRequest) GetStack() string {
@@ -320,7 +480,7 @@ type CancelDeployResponse struct {
 
 func (x *CancelDeployResponse) Reset() {
 	*x = CancelDeployResponse{}
-	mi := &file_api_skep_deploy_proto_msgTypes[3]
+	mi := &file_api_skep_deploy_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -332,7 +492,7 @@ func (x *CancelDeployResponse) String() string {
 func (*CancelDeployResponse) ProtoMessage() {}
 
 func (x *CancelDeployResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_deploy_proto_msgTypes[3]
+	mi := &file_api_skep_deploy_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -345,7 +505,7 @@ func (x *CancelDeployResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelDeployResponse.ProtoReflect.Descriptor instead.
 func (*CancelDeployResponse) Descriptor() ([]byte, []int) {
-	return file_api_skep_deploy_proto_rawDescGZIP(), []int{3}
+	return file_api_skep_deploy_proto_rawDescGZIP(), []int{5}
 }
 
 // StackDeploy is the state of a deploy, or of the undo of one. It is the payload of a resource of kind
@@ -386,14 +546,19 @@ type StackDeploy struct {
 	// they form a DeployFiles message.
 	Pieces uint32 `protobuf:"varint,22,opt,name=pieces,proto3" json:"pieces,omitempty"`
 	// Hashes of the names of the UnsetVariables of its services. Such a name may be the end of a password.
-	UnsetVariables []string `protobuf:"bytes,23,rep,name=unset_variables,json=unsetVariables,proto3" json:"unset_variables,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	UnsetVariables []string              `protobuf:"bytes,23,rep,name=unset_variables,json=unsetVariables,proto3" json:"unset_variables,omitempty"`
+	Operation      StackDeploy_Operation `protobuf:"varint,24,opt,name=operation,proto3,enum=skep.v1.StackDeploy_Operation" json:"operation,omitempty"`
+	// The sites that have to answer before it succeeds. After their check, only those that have failed remain.
+	Sites []*AwaitedSite `protobuf:"bytes,25,rep,name=sites,proto3" json:"sites,omitempty"`
+	// The sites that could not be checked.
+	Notes         []string `protobuf:"bytes,26,rep,name=notes,proto3" json:"notes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *StackDeploy) Reset() {
 	*x = StackDeploy{}
-	mi := &file_api_skep_deploy_proto_msgTypes[4]
+	mi := &file_api_skep_deploy_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -405,7 +570,7 @@ func (x *StackDeploy) String() string {
 func (*StackDeploy) ProtoMessage() {}
 
 func (x *StackDeploy) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_deploy_proto_msgTypes[4]
+	mi := &file_api_skep_deploy_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -418,7 +583,7 @@ func (x *StackDeploy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StackDeploy.ProtoReflect.Descriptor instead.
 func (*StackDeploy) Descriptor() ([]byte, []int) {
-	return file_api_skep_deploy_proto_rawDescGZIP(), []int{4}
+	return file_api_skep_deploy_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *StackDeploy) GetId() string {
@@ -582,6 +747,80 @@ func (x *StackDeploy) GetUnsetVariables() []string {
 	return nil
 }
 
+func (x *StackDeploy) GetOperation() StackDeploy_Operation {
+	if x != nil {
+		return x.Operation
+	}
+	return StackDeploy_DEPLOY
+}
+
+func (x *StackDeploy) GetSites() []*AwaitedSite {
+	if x != nil {
+		return x.Sites
+	}
+	return nil
+}
+
+func (x *StackDeploy) GetNotes() []string {
+	if x != nil {
+		return x.Notes
+	}
+	return nil
+}
+
+// AwaitedSite is a site that worked before a deploy, or before the failed deploys that precede it.
+type AwaitedSite struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Service       string                 `protobuf:"bytes,1,opt,name=service,proto3" json:"service,omitempty"`
+	Host          string                 `protobuf:"bytes,2,opt,name=host,proto3" json:"host,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AwaitedSite) Reset() {
+	*x = AwaitedSite{}
+	mi := &file_api_skep_deploy_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AwaitedSite) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AwaitedSite) ProtoMessage() {}
+
+func (x *AwaitedSite) ProtoReflect() protoreflect.Message {
+	mi := &file_api_skep_deploy_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AwaitedSite.ProtoReflect.Descriptor instead.
+func (*AwaitedSite) Descriptor() ([]byte, []int) {
+	return file_api_skep_deploy_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *AwaitedSite) GetService() string {
+	if x != nil {
+		return x.Service
+	}
+	return ""
+}
+
+func (x *AwaitedSite) GetHost() string {
+	if x != nil {
+		return x.Host
+	}
+	return ""
+}
+
 // DeployedService is the part of a deploy that concerns one service.
 type DeployedService struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -616,14 +855,18 @@ type DeployedService struct {
 	// As in ServiceConvergence.
 	Reason string `protobuf:"bytes,17,opt,name=reason,proto3" json:"reason,omitempty"`
 	// As in a StackChange.
-	Rerun         bool `protobuf:"varint,18,opt,name=rerun,proto3" json:"rerun,omitempty"`
+	Rerun bool `protobuf:"varint,18,opt,name=rerun,proto3" json:"rerun,omitempty"`
+	// Its Traefik labels may change, so a proxy can have an outdated route to it.
+	Rerouted bool `protobuf:"varint,19,opt,name=rerouted,proto3" json:"rerouted,omitempty"`
+	// It has exited while the name of a dependency did not resolve, and is restarted once that name does.
+	ExitedEarly   bool `protobuf:"varint,20,opt,name=exited_early,json=exitedEarly,proto3" json:"exited_early,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *DeployedService) Reset() {
 	*x = DeployedService{}
-	mi := &file_api_skep_deploy_proto_msgTypes[5]
+	mi := &file_api_skep_deploy_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -635,7 +878,7 @@ func (x *DeployedService) String() string {
 func (*DeployedService) ProtoMessage() {}
 
 func (x *DeployedService) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_deploy_proto_msgTypes[5]
+	mi := &file_api_skep_deploy_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -648,7 +891,7 @@ func (x *DeployedService) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeployedService.ProtoReflect.Descriptor instead.
 func (*DeployedService) Descriptor() ([]byte, []int) {
-	return file_api_skep_deploy_proto_rawDescGZIP(), []int{5}
+	return file_api_skep_deploy_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *DeployedService) GetName() string {
@@ -777,6 +1020,20 @@ func (x *DeployedService) GetRerun() bool {
 	return false
 }
 
+func (x *DeployedService) GetRerouted() bool {
+	if x != nil {
+		return x.Rerouted
+	}
+	return false
+}
+
+func (x *DeployedService) GetExitedEarly() bool {
+	if x != nil {
+		return x.ExitedEarly
+	}
+	return false
+}
+
 type DeployFiles struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Parts         []*StackPart           `protobuf:"bytes,1,rep,name=parts,proto3" json:"parts,omitempty"`
@@ -786,7 +1043,7 @@ type DeployFiles struct {
 
 func (x *DeployFiles) Reset() {
 	*x = DeployFiles{}
-	mi := &file_api_skep_deploy_proto_msgTypes[6]
+	mi := &file_api_skep_deploy_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -798,7 +1055,7 @@ func (x *DeployFiles) String() string {
 func (*DeployFiles) ProtoMessage() {}
 
 func (x *DeployFiles) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_deploy_proto_msgTypes[6]
+	mi := &file_api_skep_deploy_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -811,7 +1068,7 @@ func (x *DeployFiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeployFiles.ProtoReflect.Descriptor instead.
 func (*DeployFiles) Descriptor() ([]byte, []int) {
-	return file_api_skep_deploy_proto_rawDescGZIP(), []int{6}
+	return file_api_skep_deploy_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *DeployFiles) GetParts() []*StackPart {
@@ -842,7 +1099,7 @@ type ReturnPoint struct {
 
 func (x *ReturnPoint) Reset() {
 	*x = ReturnPoint{}
-	mi := &file_api_skep_deploy_proto_msgTypes[7]
+	mi := &file_api_skep_deploy_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -854,7 +1111,7 @@ func (x *ReturnPoint) String() string {
 func (*ReturnPoint) ProtoMessage() {}
 
 func (x *ReturnPoint) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_deploy_proto_msgTypes[7]
+	mi := &file_api_skep_deploy_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -867,7 +1124,7 @@ func (x *ReturnPoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReturnPoint.ProtoReflect.Descriptor instead.
 func (*ReturnPoint) Descriptor() ([]byte, []int) {
-	return file_api_skep_deploy_proto_rawDescGZIP(), []int{7}
+	return file_api_skep_deploy_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *ReturnPoint) GetStack() string {
@@ -923,7 +1180,13 @@ var File_api_skep_deploy_proto protoreflect.FileDescriptor
 
 const file_api_skep_deploy_proto_rawDesc = "" +
 	"\n" +
-	"\x15api/skep/deploy.proto\x12\askep.v1\x1a\x10api/plugin.proto\x1a\x15api/skep/rights.proto\x1a\x14api/skep/stack.proto\x1a\x0fapi/specs.proto\x1a\x1fgoogle/protobuf/timestamp.proto\":\n" +
+	"\x15api/skep/deploy.proto\x12\askep.v1\x1a\x10api/plugin.proto\x1a\x15api/skep/rights.proto\x1a\x14api/skep/stack.proto\x1a\x0fapi/specs.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xab\x01\n" +
+	"\x13OperateStackRequest\x12\x14\n" +
+	"\x05stack\x18\x01 \x01(\tR\x05stack\x12\x0e\n" +
+	"\x02id\x18\x02 \x01(\tR\x02id\x12<\n" +
+	"\toperation\x18\x03 \x01(\x0e2\x1e.skep.v1.StackDeploy.OperationR\toperation\x120\n" +
+	"\aoptions\x18\x04 \x01(\v2\x16.skep.v1.DeployOptionsR\aoptions\"\x16\n" +
+	"\x14OperateStackResponse\":\n" +
 	"\x12ListDeploysRequest\x12\x14\n" +
 	"\x05stack\x18\x01 \x01(\tR\x05stack\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\"E\n" +
@@ -933,7 +1196,8 @@ const file_api_skep_deploy_proto_rawDesc = "" +
 	"\x05stack\x18\x01 \x01(\tR\x05stack\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x1a\n" +
 	"\bremoving\x18\x03 \x01(\bR\bremoving\"\x16\n" +
-	"\x14CancelDeployResponse\"\xf9\b\n" +
+	"\x14CancelDeployResponse\"\xb4\n" +
+	"\n" +
 	"\vStackDeploy\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05stack\x18\x02 \x01(\tR\x05stack\x129\n" +
@@ -959,7 +1223,10 @@ const file_api_skep_deploy_proto_rawDesc = "" +
 	"\achanges\x18\x14 \x03(\v2\x14.skep.v1.StackChangeR\achanges\x12\x1a\n" +
 	"\bwarnings\x18\x15 \x03(\tR\bwarnings\x12\x16\n" +
 	"\x06pieces\x18\x16 \x01(\rR\x06pieces\x12'\n" +
-	"\x0funset_variables\x18\x17 \x03(\tR\x0eunsetVariables\x1a;\n" +
+	"\x0funset_variables\x18\x17 \x03(\tR\x0eunsetVariables\x12<\n" +
+	"\toperation\x18\x18 \x01(\x0e2\x1e.skep.v1.StackDeploy.OperationR\toperation\x12*\n" +
+	"\x05sites\x18\x19 \x03(\v2\x14.skep.v1.AwaitedSiteR\x05sites\x12\x14\n" +
+	"\x05notes\x18\x1a \x03(\tR\x05notes\x1a;\n" +
 	"\rUnprunedEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"F\n" +
@@ -980,7 +1247,16 @@ const file_api_skep_deploy_proto_rawDesc = "" +
 	"\aREFUSED\x10\x06\x12\r\n" +
 	"\tCANCELLED\x10\a\x12\x0e\n" +
 	"\n" +
-	"SUPERSEDED\x10\b\"\xb1\x04\n" +
+	"SUPERSEDED\x10\b\"9\n" +
+	"\tOperation\x12\n" +
+	"\n" +
+	"\x06DEPLOY\x10\x00\x12\b\n" +
+	"\x04STOP\x10\x01\x12\t\n" +
+	"\x05START\x10\x02\x12\v\n" +
+	"\aRESTART\x10\x03\";\n" +
+	"\vAwaitedSite\x12\x18\n" +
+	"\aservice\x18\x01 \x01(\tR\aservice\x12\x12\n" +
+	"\x04host\x18\x02 \x01(\tR\x04host\"\xf0\x04\n" +
 	"\x0fDeployedService\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x123\n" +
 	"\x06action\x18\x02 \x01(\x0e2\x1b.skep.v1.StackChange.ActionR\x06action\x12\x18\n" +
@@ -1004,7 +1280,9 @@ const file_api_skep_deploy_proto_rawDesc = "" +
 	"\bfinished\x18\x0f \x01(\bR\bfinished\x12\x14\n" +
 	"\x05ready\x18\x10 \x01(\bR\x05ready\x12\x16\n" +
 	"\x06reason\x18\x11 \x01(\tR\x06reason\x12\x14\n" +
-	"\x05rerun\x18\x12 \x01(\bR\x05rerun\"7\n" +
+	"\x05rerun\x18\x12 \x01(\bR\x05rerun\x12\x1a\n" +
+	"\brerouted\x18\x13 \x01(\bR\brerouted\x12!\n" +
+	"\fexited_early\x18\x14 \x01(\bR\vexitedEarly\"7\n" +
 	"\vDeployFiles\x12(\n" +
 	"\x05parts\x18\x01 \x03(\v2\x12.skep.v1.StackPartR\x05parts\"\xa6\x02\n" +
 	"\vReturnPoint\x12\x14\n" +
@@ -1021,6 +1299,9 @@ const file_api_skep_deploy_proto_rawDesc = "" +
 	"\vListDeploys\x12\x1b.skep.v1.ListDeploysRequest\x1a\x1c.skep.v1.ListDeploysResponse\"\x15ʮ\xee\x98\x02\x0f\n" +
 	"\rswarm-manager\x12b\n" +
 	"\fCancelDeploy\x12\x1c.skep.v1.CancelDeployRequest\x1a\x1d.skep.v1.CancelDeployResponse\"\x15ʮ\xee\x98\x02\x0f\n" +
+	"\rswarm-manager2u\n" +
+	"\x0fStackOperations\x12b\n" +
+	"\fOperateStack\x12\x1c.skep.v1.OperateStackRequest\x1a\x1d.skep.v1.OperateStackResponse\"\x15ʮ\xee\x98\x02\x0f\n" +
 	"\rswarm-managerB\x14Z\x12skep/api/skep;skepb\x06proto3"
 
 var (
@@ -1035,55 +1316,65 @@ func file_api_skep_deploy_proto_rawDescGZIP() []byte {
 	return file_api_skep_deploy_proto_rawDescData
 }
 
-var file_api_skep_deploy_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_api_skep_deploy_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
+var file_api_skep_deploy_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
+var file_api_skep_deploy_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
 var file_api_skep_deploy_proto_goTypes = []any{
 	(StackDeploy_Phase)(0),        // 0: skep.v1.StackDeploy.Phase
 	(StackDeploy_Outcome)(0),      // 1: skep.v1.StackDeploy.Outcome
-	(*ListDeploysRequest)(nil),    // 2: skep.v1.ListDeploysRequest
-	(*ListDeploysResponse)(nil),   // 3: skep.v1.ListDeploysResponse
-	(*CancelDeployRequest)(nil),   // 4: skep.v1.CancelDeployRequest
-	(*CancelDeployResponse)(nil),  // 5: skep.v1.CancelDeployResponse
-	(*StackDeploy)(nil),           // 6: skep.v1.StackDeploy
-	(*DeployedService)(nil),       // 7: skep.v1.DeployedService
-	(*DeployFiles)(nil),           // 8: skep.v1.DeployFiles
-	(*ReturnPoint)(nil),           // 9: skep.v1.ReturnPoint
-	nil,                           // 10: skep.v1.StackDeploy.UnprunedEntry
-	(*timestamppb.Timestamp)(nil), // 11: google.protobuf.Timestamp
-	(*CallerMetadata)(nil),        // 12: skep.v1.CallerMetadata
-	(*DeployOptions)(nil),         // 13: skep.v1.DeployOptions
-	(*StackChange)(nil),           // 14: skep.v1.StackChange
-	(StackChange_Action)(0),       // 15: skep.v1.StackChange.Action
-	(*StackPart)(nil),             // 16: skep.v1.StackPart
-	(*api.ServiceSpec)(nil),       // 17: docker.swarmkit.v1.ServiceSpec
-	(*api.TaskSpec)(nil),          // 18: docker.swarmkit.v1.TaskSpec
+	(StackDeploy_Operation)(0),    // 2: skep.v1.StackDeploy.Operation
+	(*OperateStackRequest)(nil),   // 3: skep.v1.OperateStackRequest
+	(*OperateStackResponse)(nil),  // 4: skep.v1.OperateStackResponse
+	(*ListDeploysRequest)(nil),    // 5: skep.v1.ListDeploysRequest
+	(*ListDeploysResponse)(nil),   // 6: skep.v1.ListDeploysResponse
+	(*CancelDeployRequest)(nil),   // 7: skep.v1.CancelDeployRequest
+	(*CancelDeployResponse)(nil),  // 8: skep.v1.CancelDeployResponse
+	(*StackDeploy)(nil),           // 9: skep.v1.StackDeploy
+	(*AwaitedSite)(nil),           // 10: skep.v1.AwaitedSite
+	(*DeployedService)(nil),       // 11: skep.v1.DeployedService
+	(*DeployFiles)(nil),           // 12: skep.v1.DeployFiles
+	(*ReturnPoint)(nil),           // 13: skep.v1.ReturnPoint
+	nil,                           // 14: skep.v1.StackDeploy.UnprunedEntry
+	(*DeployOptions)(nil),         // 15: skep.v1.DeployOptions
+	(*timestamppb.Timestamp)(nil), // 16: google.protobuf.Timestamp
+	(*CallerMetadata)(nil),        // 17: skep.v1.CallerMetadata
+	(*StackChange)(nil),           // 18: skep.v1.StackChange
+	(StackChange_Action)(0),       // 19: skep.v1.StackChange.Action
+	(*StackPart)(nil),             // 20: skep.v1.StackPart
+	(*api.ServiceSpec)(nil),       // 21: docker.swarmkit.v1.ServiceSpec
+	(*api.TaskSpec)(nil),          // 22: docker.swarmkit.v1.TaskSpec
 }
 var file_api_skep_deploy_proto_depIdxs = []int32{
-	6,  // 0: skep.v1.ListDeploysResponse.deploys:type_name -> skep.v1.StackDeploy
-	11, // 1: skep.v1.StackDeploy.started_at:type_name -> google.protobuf.Timestamp
-	12, // 2: skep.v1.StackDeploy.caller:type_name -> skep.v1.CallerMetadata
-	13, // 3: skep.v1.StackDeploy.options:type_name -> skep.v1.DeployOptions
-	11, // 4: skep.v1.StackDeploy.deadline:type_name -> google.protobuf.Timestamp
-	0,  // 5: skep.v1.StackDeploy.phase:type_name -> skep.v1.StackDeploy.Phase
-	1,  // 6: skep.v1.StackDeploy.outcome:type_name -> skep.v1.StackDeploy.Outcome
-	7,  // 7: skep.v1.StackDeploy.services:type_name -> skep.v1.DeployedService
-	10, // 8: skep.v1.StackDeploy.unpruned:type_name -> skep.v1.StackDeploy.UnprunedEntry
-	14, // 9: skep.v1.StackDeploy.changes:type_name -> skep.v1.StackChange
-	15, // 10: skep.v1.DeployedService.action:type_name -> skep.v1.StackChange.Action
-	11, // 11: skep.v1.DeployedService.written_at:type_name -> google.protobuf.Timestamp
-	16, // 12: skep.v1.DeployFiles.parts:type_name -> skep.v1.StackPart
-	17, // 13: skep.v1.ReturnPoint.spec:type_name -> docker.swarmkit.v1.ServiceSpec
-	17, // 14: skep.v1.ReturnPoint.written:type_name -> docker.swarmkit.v1.ServiceSpec
-	18, // 15: skep.v1.ReturnPoint.superseded:type_name -> docker.swarmkit.v1.TaskSpec
-	2,  // 16: skep.v1.Deploys.ListDeploys:input_type -> skep.v1.ListDeploysRequest
-	4,  // 17: skep.v1.Deploys.CancelDeploy:input_type -> skep.v1.CancelDeployRequest
-	3,  // 18: skep.v1.Deploys.ListDeploys:output_type -> skep.v1.ListDeploysResponse
-	5,  // 19: skep.v1.Deploys.CancelDeploy:output_type -> skep.v1.CancelDeployResponse
-	18, // [18:20] is the sub-list for method output_type
-	16, // [16:18] is the sub-list for method input_type
-	16, // [16:16] is the sub-list for extension type_name
-	16, // [16:16] is the sub-list for extension extendee
-	0,  // [0:16] is the sub-list for field type_name
+	2,  // 0: skep.v1.OperateStackRequest.operation:type_name -> skep.v1.StackDeploy.Operation
+	15, // 1: skep.v1.OperateStackRequest.options:type_name -> skep.v1.DeployOptions
+	9,  // 2: skep.v1.ListDeploysResponse.deploys:type_name -> skep.v1.StackDeploy
+	16, // 3: skep.v1.StackDeploy.started_at:type_name -> google.protobuf.Timestamp
+	17, // 4: skep.v1.StackDeploy.caller:type_name -> skep.v1.CallerMetadata
+	15, // 5: skep.v1.StackDeploy.options:type_name -> skep.v1.DeployOptions
+	16, // 6: skep.v1.StackDeploy.deadline:type_name -> google.protobuf.Timestamp
+	0,  // 7: skep.v1.StackDeploy.phase:type_name -> skep.v1.StackDeploy.Phase
+	1,  // 8: skep.v1.StackDeploy.outcome:type_name -> skep.v1.StackDeploy.Outcome
+	11, // 9: skep.v1.StackDeploy.services:type_name -> skep.v1.DeployedService
+	14, // 10: skep.v1.StackDeploy.unpruned:type_name -> skep.v1.StackDeploy.UnprunedEntry
+	18, // 11: skep.v1.StackDeploy.changes:type_name -> skep.v1.StackChange
+	2,  // 12: skep.v1.StackDeploy.operation:type_name -> skep.v1.StackDeploy.Operation
+	10, // 13: skep.v1.StackDeploy.sites:type_name -> skep.v1.AwaitedSite
+	19, // 14: skep.v1.DeployedService.action:type_name -> skep.v1.StackChange.Action
+	16, // 15: skep.v1.DeployedService.written_at:type_name -> google.protobuf.Timestamp
+	20, // 16: skep.v1.DeployFiles.parts:type_name -> skep.v1.StackPart
+	21, // 17: skep.v1.ReturnPoint.spec:type_name -> docker.swarmkit.v1.ServiceSpec
+	21, // 18: skep.v1.ReturnPoint.written:type_name -> docker.swarmkit.v1.ServiceSpec
+	22, // 19: skep.v1.ReturnPoint.superseded:type_name -> docker.swarmkit.v1.TaskSpec
+	5,  // 20: skep.v1.Deploys.ListDeploys:input_type -> skep.v1.ListDeploysRequest
+	7,  // 21: skep.v1.Deploys.CancelDeploy:input_type -> skep.v1.CancelDeployRequest
+	3,  // 22: skep.v1.StackOperations.OperateStack:input_type -> skep.v1.OperateStackRequest
+	6,  // 23: skep.v1.Deploys.ListDeploys:output_type -> skep.v1.ListDeploysResponse
+	8,  // 24: skep.v1.Deploys.CancelDeploy:output_type -> skep.v1.CancelDeployResponse
+	4,  // 25: skep.v1.StackOperations.OperateStack:output_type -> skep.v1.OperateStackResponse
+	23, // [23:26] is the sub-list for method output_type
+	20, // [20:23] is the sub-list for method input_type
+	20, // [20:20] is the sub-list for extension type_name
+	20, // [20:20] is the sub-list for extension extendee
+	0,  // [0:20] is the sub-list for field type_name
 }
 
 func init() { file_api_skep_deploy_proto_init() }
@@ -1098,10 +1389,10 @@ func file_api_skep_deploy_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_api_skep_deploy_proto_rawDesc), len(file_api_skep_deploy_proto_rawDesc)),
-			NumEnums:      2,
-			NumMessages:   9,
+			NumEnums:      3,
+			NumMessages:   12,
 			NumExtensions: 0,
-			NumServices:   1,
+			NumServices:   2,
 		},
 		GoTypes:           file_api_skep_deploy_proto_goTypes,
 		DependencyIndexes: file_api_skep_deploy_proto_depIdxs,

@@ -167,3 +167,111 @@ var Deploys_ServiceDesc = grpc.ServiceDesc{
 	Streams:  []grpc.StreamDesc{},
 	Metadata: "api/skep/deploy.proto",
 }
+
+const (
+	StackOperations_OperateStack_FullMethodName = "/skep.v1.StackOperations/OperateStack"
+)
+
+// StackOperationsClient is the client API for StackOperations service.
+//
+// For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
+//
+// StackOperations stops, starts and restarts deployed stacks.
+type StackOperationsClient interface {
+	// OperateStack stores a deploy that has an operation and no revision. Deploys reports its progress.
+	OperateStack(ctx context.Context, in *OperateStackRequest, opts ...grpc.CallOption) (*OperateStackResponse, error)
+}
+
+type stackOperationsClient struct {
+	cc grpc.ClientConnInterface
+}
+
+func NewStackOperationsClient(cc grpc.ClientConnInterface) StackOperationsClient {
+	return &stackOperationsClient{cc}
+}
+
+func (c *stackOperationsClient) OperateStack(ctx context.Context, in *OperateStackRequest, opts ...grpc.CallOption) (*OperateStackResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(OperateStackResponse)
+	err := c.cc.Invoke(ctx, StackOperations_OperateStack_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+// StackOperationsServer is the server API for StackOperations service.
+// All implementations must embed UnimplementedStackOperationsServer
+// for forward compatibility.
+//
+// StackOperations stops, starts and restarts deployed stacks.
+type StackOperationsServer interface {
+	// OperateStack stores a deploy that has an operation and no revision. Deploys reports its progress.
+	OperateStack(context.Context, *OperateStackRequest) (*OperateStackResponse, error)
+	mustEmbedUnimplementedStackOperationsServer()
+}
+
+// UnimplementedStackOperationsServer must be embedded to have
+// forward compatible implementations.
+//
+// NOTE: this should be embedded by value instead of pointer to avoid a nil
+// pointer dereference when methods are called.
+type UnimplementedStackOperationsServer struct{}
+
+func (UnimplementedStackOperationsServer) OperateStack(context.Context, *OperateStackRequest) (*OperateStackResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method OperateStack not implemented")
+}
+func (UnimplementedStackOperationsServer) mustEmbedUnimplementedStackOperationsServer() {}
+func (UnimplementedStackOperationsServer) testEmbeddedByValue()                         {}
+
+// UnsafeStackOperationsServer may be embedded to opt out of forward compatibility for this service.
+// Use of this interface is not recommended, as added methods to StackOperationsServer will
+// result in compilation errors.
+type UnsafeStackOperationsServer interface {
+	mustEmbedUnimplementedStackOperationsServer()
+}
+
+func RegisterStackOperationsServer(s grpc.ServiceRegistrar, srv StackOperationsServer) {
+	// If the following call panics, it indicates UnimplementedStackOperationsServer was
+	// embedded by pointer and is nil.  This will cause panics if an
+	// unimplemented method is ever invoked, so we test this at initialization
+	// time to prevent it from happening at runtime later due to I/O.
+	if t, ok := srv.(interface{ testEmbeddedByValue() }); ok {
+		t.testEmbeddedByValue()
+	}
+	s.RegisterService(&StackOperations_ServiceDesc, srv)
+}
+
+func _StackOperations_OperateStack_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(OperateStackRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(StackOperationsServer).OperateStack(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: StackOperations_OperateStack_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(StackOperationsServer).OperateStack(ctx, req.(*OperateStackRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+// StackOperations_ServiceDesc is the grpc.ServiceDesc for StackOperations service.
+// It's only intended for direct use with grpc.RegisterService,
+// and not to be introspected or modified (even as a copy)
+var StackOperations_ServiceDesc = grpc.ServiceDesc{
+	ServiceName: "skep.v1.StackOperations",
+	HandlerType: (*StackOperationsServer)(nil),
+	Methods: []grpc.MethodDesc{
+		{
+			MethodName: "OperateStack",
+			Handler:    _StackOperations_OperateStack_Handler,
+		},
+	},
+	Streams:  []grpc.StreamDesc{},
+	Metadata: "api/skep/deploy.proto",
+}

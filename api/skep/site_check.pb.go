@@ -24,7 +24,7 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// SiteFault is why a request did not reach the application.
+// SiteFault is why a request has failed.
 type SiteFault int32
 
 const (
@@ -38,6 +38,8 @@ const (
 	// Any 502 and 504.
 	SiteFault_SITE_FAULT_BAD_GATEWAY     SiteFault = 5
 	SiteFault_SITE_FAULT_GATEWAY_TIMEOUT SiteFault = 6
+	// A 500 from a site that has worked. The leader derives it from the status.
+	SiteFault_SITE_FAULT_SERVER_ERROR SiteFault = 7
 )
 
 // Enum value maps for SiteFault.
@@ -50,6 +52,7 @@ var (
 		4: "SITE_FAULT_NO_SERVER",
 		5: "SITE_FAULT_BAD_GATEWAY",
 		6: "SITE_FAULT_GATEWAY_TIMEOUT",
+		7: "SITE_FAULT_SERVER_ERROR",
 	}
 	SiteFault_value = map[string]int32{
 		"SITE_FAULT_NONE":            0,
@@ -59,6 +62,7 @@ var (
 		"SITE_FAULT_NO_SERVER":       4,
 		"SITE_FAULT_BAD_GATEWAY":     5,
 		"SITE_FAULT_GATEWAY_TIMEOUT": 6,
+		"SITE_FAULT_SERVER_ERROR":    7,
 	}
 )
 
@@ -350,8 +354,10 @@ type SiteFinding struct {
 	Certificate *SiteCertificate `protobuf:"bytes,4,opt,name=certificate,proto3" json:"certificate,omitempty"`
 	// When Traefik was first seen to serve its default certificate.
 	DefaultCertificateSince *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=default_certificate_since,json=defaultCertificateSince,proto3" json:"default_certificate_since,omitempty"`
-	unknownFields           protoimpl.UnknownFields
-	sizeCache               protoimpl.SizeCache
+	// The application has answered with another status than 500 at some time.
+	Worked        bool `protobuf:"varint,6,opt,name=worked,proto3" json:"worked,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *SiteFinding) Reset() {
@@ -417,6 +423,13 @@ func (x *SiteFinding) GetDefaultCertificateSince() *timestamppb.Timestamp {
 		return x.DefaultCertificateSince
 	}
 	return nil
+}
+
+func (x *SiteFinding) GetWorked() bool {
+	if x != nil {
+		return x.Worked
+	}
+	return false
 }
 
 type SiteCertificate struct {
@@ -938,13 +951,14 @@ const file_api_skep_site_check_proto_rawDesc = "" +
 	"\vClosedPorts\x12\x14\n" +
 	"\x05ports\x18\x01 \x03(\rR\x05ports\x12\x1c\n" +
 	"\tlistening\x18\x02 \x03(\tR\tlistening\x12?\n" +
-	"\rrunning_since\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\frunningSince\"\x89\x02\n" +
+	"\rrunning_since\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\frunningSince\"\xa1\x02\n" +
 	"\vSiteFinding\x12\x1a\n" +
 	"\banswered\x18\x01 \x01(\bR\banswered\x12(\n" +
 	"\x05fault\x18\x02 \x01(\x0e2\x12.skep.v1.SiteFaultR\x05fault\x12 \n" +
 	"\vunconfirmed\x18\x03 \x01(\bR\vunconfirmed\x12:\n" +
 	"\vcertificate\x18\x04 \x01(\v2\x18.skep.v1.SiteCertificateR\vcertificate\x12V\n" +
-	"\x19default_certificate_since\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\x17defaultCertificateSince\"\x85\x01\n" +
+	"\x19default_certificate_since\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\x17defaultCertificateSince\x12\x16\n" +
+	"\x06worked\x18\x06 \x01(\bR\x06worked\"\x85\x01\n" +
 	"\x0fSiteCertificate\x129\n" +
 	"\n" +
 	"not_before\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\tnotBefore\x127\n" +
@@ -980,7 +994,7 @@ const file_api_skep_site_check_proto_rawDesc = "" +
 	"\x05fault\x18\x01 \x01(\x0e2\x12.skep.v1.SiteFaultR\x05fault\x12\x16\n" +
 	"\x06status\x18\x02 \x01(\rR\x06status\x12:\n" +
 	"\vcertificate\x18\x03 \x01(\v2\x18.skep.v1.SiteCertificateR\vcertificate\x12/\n" +
-	"\x13default_certificate\x18\x04 \x01(\bR\x12defaultCertificate*\xc0\x01\n" +
+	"\x13default_certificate\x18\x04 \x01(\bR\x12defaultCertificate*\xdd\x01\n" +
 	"\tSiteFault\x12\x13\n" +
 	"\x0fSITE_FAULT_NONE\x10\x00\x12\x16\n" +
 	"\x12SITE_FAULT_REFUSED\x10\x01\x12\x16\n" +
@@ -988,7 +1002,8 @@ const file_api_skep_site_check_proto_rawDesc = "" +
 	"\x14SITE_FAULT_NO_ROUTER\x10\x03\x12\x18\n" +
 	"\x14SITE_FAULT_NO_SERVER\x10\x04\x12\x1a\n" +
 	"\x16SITE_FAULT_BAD_GATEWAY\x10\x05\x12\x1e\n" +
-	"\x1aSITE_FAULT_GATEWAY_TIMEOUT\x10\x062j\n" +
+	"\x1aSITE_FAULT_GATEWAY_TIMEOUT\x10\x06\x12\x1b\n" +
+	"\x17SITE_FAULT_SERVER_ERROR\x10\a2j\n" +
 	"\n" +
 	"SiteChecks\x12\\\n" +
 	"\n" +

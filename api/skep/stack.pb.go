@@ -364,7 +364,7 @@ type StackOptions struct {
 	AcceptedLosses []string `protobuf:"bytes,27,rep,name=accepted_losses,json=acceptedLosses,proto3" json:"accepted_losses,omitempty"`
 	// The services that a project declares under profiles that are not selected. Prune leaves them alone.
 	InactiveServices []string `protobuf:"bytes,28,rep,name=inactive_services,json=inactiveServices,proto3" json:"inactive_services,omitempty"`
-	// Apply only: the completed jobs that run again although their spec is the same.
+	// Apply only: the completed jobs that run again although their spec is the same, and the services that restart.
 	Reruns        []string `protobuf:"bytes,29,rep,name=reruns,proto3" json:"reruns,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1657,7 +1657,9 @@ type StackSummary struct {
 	// The name of the worst ServiceConvergence.State among the services.
 	State string `protobuf:"bytes,4,opt,name=state,proto3" json:"state,omitempty"`
 	// The reason of a service in that state.
-	Reason        string `protobuf:"bytes,5,opt,name=reason,proto3" json:"reason,omitempty"`
+	Reason string `protobuf:"bytes,5,opt,name=reason,proto3" json:"reason,omitempty"`
+	// The stack was stopped. Its state is then CONVERGED.
+	Stopped       bool `protobuf:"varint,6,opt,name=stopped,proto3" json:"stopped,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1725,6 +1727,13 @@ func (x *StackSummary) GetReason() string {
 		return x.Reason
 	}
 	return ""
+}
+
+func (x *StackSummary) GetStopped() bool {
+	if x != nil {
+		return x.Stopped
+	}
+	return false
 }
 
 var File_api_skep_stack_proto protoreflect.FileDescriptor
@@ -1879,13 +1888,14 @@ const file_api_skep_stack_proto_rawDesc = "" +
 	"\anode_id\x18\x03 \x01(\tR\x06nodeId\"=\n" +
 	"\rUnplacedTasks\x12\x14\n" +
 	"\x05count\x18\x01 \x01(\rR\x05count\x12\x16\n" +
-	"\x06reason\x18\x02 \x01(\tR\x06reason\"\x8a\x01\n" +
+	"\x06reason\x18\x02 \x01(\tR\x06reason\"\xa4\x01\n" +
 	"\fStackSummary\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1a\n" +
 	"\bservices\x18\x02 \x01(\rR\bservices\x12\x1c\n" +
 	"\tconverged\x18\x03 \x01(\rR\tconverged\x12\x14\n" +
 	"\x05state\x18\x04 \x01(\tR\x05state\x12\x16\n" +
-	"\x06reason\x18\x05 \x01(\tR\x06reason2\xa4\x01\n" +
+	"\x06reason\x18\x05 \x01(\tR\x06reason\x12\x18\n" +
+	"\astopped\x18\x06 \x01(\bR\astopped2\xa4\x01\n" +
 	"\x06Stacks\x12G\n" +
 	"\x04Plan\x12\x12.skep.v1.StackPart\x1a\x12.skep.v1.StackPlan\"\x15ʮ\xee\x98\x02\x0f\n" +
 	"\rswarm-manager(\x01\x12Q\n" +

@@ -177,6 +177,8 @@ func (c siteCheck) checkAnswers() {
 	}
 	cause, remedy := c.wiringMistake(first.GetFault())
 	switch {
+	case first.GetFault() == skep.SiteFault_SITE_FAULT_SERVER_ERROR:
+		f.next = "see 'swarmctl service logs " + c.svc.Name() + "'"
 	case cause != "":
 		f.why, f.next = f.why+", because "+cause, remedy
 	case first.GetUnconfirmed():

@@ -41,6 +41,16 @@ func FaultText(fault skep.SiteFault) string {
 		return "502 Bad Gateway"
 	case skep.SiteFault_SITE_FAULT_GATEWAY_TIMEOUT:
 		return "504 Gateway Timeout"
+	case skep.SiteFault_SITE_FAULT_SERVER_ERROR:
+		return "500 Internal Server Error"
 	}
 	return "no answer"
+}
+
+// Verdict is what a deploy learns about a site that worked before it. The zero value means that the site passes.
+type Verdict struct {
+	// Failure describes a lasting fault, and TaskID names a task whose log may explain it.
+	Failure, TaskID string
+	// Note says why the result is unknown.
+	Note string
 }

@@ -70,6 +70,9 @@ func (o *observation) current(stored *skep.ServiceFindings, wall time.Time) *ske
 	findings := o.applyTo(stored, wall, func(string) bool { return true })
 	justChanged := wall.Sub(o.ChangedAt(o.proxies)) < stopdelay.BehindTraefik
 	for host, f := range findings.Sites {
+		if f.Fault == skep.SiteFault_SITE_FAULT_SERVER_ERROR {
+			continue // the request has reached the application
+		}
 		failedBefore := stored.GetSites()[host].GetFault() != skep.SiteFault_SITE_FAULT_NONE
 		f.Unconfirmed = justChanged || f.Fault == skep.SiteFault_SITE_FAULT_TIMEOUT && !failedBefore
 	}

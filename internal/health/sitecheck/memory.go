@@ -55,19 +55,27 @@ type pause struct {
 	after answer
 }
 
-// visits returns the requests for a site. During a pause, that is at most a handshake for its certificate.
-func (m *memory) visits(o *observation, st site.Site) []*visit {
+// pauseOf returns the latest pause of a site, and whether it is in effect.
+func (m *memory) pauseOf(o *observation, st site.Site) (p pause, paused bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	var p pause
-	repeats := 1
 	if w := m.watches[o.GetId()]; w != nil {
 		p = w.pauses[st.Host]
+	}
+	return p, time.Now().Before(p.until)
+}
+
+// visits returns the requests for a site. During a pause, that is at most a handshake for its certificate.
+func (m *memory) visits(o *observation, st site.Site) []*visit {
+	p, paused := m.pauseOf(o, st)
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	repeats := 1
+	if w := m.watches[o.GetId()]; w != nil {
 		if w.failed[st.Host] && len(o.Tasks) > 1 { // the next request would go to another replica, and hide the fault
 			repeats = min(2*len(o.Tasks), maxRepeats)
 		}
 	}
-	paused := time.Now().Before(p.until)
 	hasTLS := p.after.GetCertificate() != nil || p.after.GetDefaultCertificate()
 	var visits []*visit
 	for _, proxy := range o.proxies {
@@ -177,7 +185,7 @@ func (o *observation) applyTo(stored *skep.ServiceFindings, wall time.Time, acce
 	}
 	opened := stored.GetClosed() != nil && findings.Closed == nil
 	for _, st := range o.Sites {
-		f := &skep.SiteFinding{Answered: stored.GetSites()[st.Host].GetAnswered()}
+		f := &skep.SiteFinding{Answered: stored.GetSites()[st.Host].GetAnswered(), Worked: stored.GetSites()[st.Host].GetWorked()}
 		if !o.Stopped() && len(o.proxies) > 0 {
 			proto.Merge(f, stored.GetSites()[st.Host])
 		}
@@ -203,12 +211,13 @@ func sameClosedPorts(a, b *skep.ClosedPorts) bool {
 }
 
 func (a answer) applyTo(f *skep.SiteFinding, wall time.Time, accept func() bool) {
-	switch {
+	switch fault := a.fault(f.Worked); {
 	case a.handshakeOnly:
-	case a.GetFault() == skep.SiteFault_SITE_FAULT_NONE:
-		f.Answered, f.Fault = true, a.GetFault()
-	case a.GetFault() != f.Fault && accept():
-		f.Fault = a.GetFault()
+	case fault == skep.SiteFault_SITE_FAULT_NONE:
+		f.Answered, f.Fault = true, fault
+		f.Worked = a.GetStatus() != http.StatusInternalServerError
+	case fault != f.Fault && accept():
+		f.Fault = fault
 	}
 	// Without a router, Traefik may have served another certificate than the site's.
 	if a.GetFault() == skep.SiteFault_SITE_FAULT_NO_ROUTER || a.GetStatus() == 0 && a.GetCertificate() == nil && !a.GetDefaultCertificate() {

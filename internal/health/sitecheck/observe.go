@@ -2,6 +2,7 @@ package sitecheck
 
 import (
 	"context"
+	"net/http"
 	"slices"
 	"sync"
 	"time"
@@ -42,6 +43,14 @@ type answer struct {
 	*skep.SiteAnswer
 	proxyID       string
 	handshakeOnly bool
+}
+
+// fault counts a 500 only for a site that has worked, because some applications always give it to the check's request.
+func (a answer) fault(worked bool) skep.SiteFault {
+	if worked && a.GetStatus() == http.StatusInternalServerError {
+		return skep.SiteFault_SITE_FAULT_SERVER_ERROR
+	}
+	return a.GetFault()
 }
 
 // observationsOf returns an empty observation of each service that is wanted.
@@ -121,19 +130,22 @@ type visit struct {
 	answer  *skep.SiteAnswer
 }
 
-// requestSites has the nodes of the proxies request the sites.
+// requestSites requests the sites that are due. A backup pauses tasks, and an outage has a problem of its own.
 func (s *Server) requestSites(ctx context.Context, all []*observation, siteTimeout time.Duration) {
+	due := slices.DeleteFunc(slices.Clone(all), func(o *observation) bool { return len(o.tasksToRead()) == 0 || o.paused })
+	s.visitSites(ctx, due, s.memory.visits, siteTimeout)
+}
+
+// visitSites has the nodes of the proxies make the visits of each site.
+func (s *Server) visitSites(ctx context.Context, all []*observation, visitsOf func(*observation, site.Site) []*visit, siteTimeout time.Duration) {
 	type siteOf struct {
 		service *observation
 		host    string
 	}
 	bySite, byProxy := map[siteOf][]*visit{}, map[string][]*visit{}
 	for _, o := range all {
-		if len(o.tasksToRead()) == 0 || o.paused { // a backup pauses tasks, and an outage has a problem of its own
-			continue
-		}
 		for _, st := range o.Sites {
-			visits := s.memory.visits(o, st)
+			visits := visitsOf(o, st)
 			bySite[siteOf{o, st.Host}] = visits
 			for _, v := range visits {
 				byProxy[v.proxy.GetId()] = append(byProxy[v.proxy.GetId()], v)

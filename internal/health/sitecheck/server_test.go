@@ -323,3 +323,72 @@ func TestOneHungReplicaOfTwoIsReported(t *testing.T) {
 		s.wantHealth("")
 	})
 }
+
+func answering(status uint32) node {
+	return node{listening: "0.0.0.0:80", answer: &skep.SiteAnswer{Status: status}}
+}
+
+func TestServerErrorCountsOnceTheSiteHasWorked(t *testing.T) {
+	inSwarm(t, answering(500), func(s *swarm) {
+		s.after(anyRound, answering(500))
+		s.wantHealth("")
+		if working, _ := s.server.Working(s.t.Context(), []string{"web"}); len(working) > 0 {
+			s.t.Errorf("a deploy would wait for %v", working)
+		}
+		s.after(anyRound, healthy())
+		s.elect()
+		s.after(anyRound, answering(500))
+		s.wantHealth(failing)
+	})
+}
+
+func TestVerdictOfADeploy(t *testing.T) {
+	t.Parallel()
+	label := func(key, value string) func(*swarm) {
+		return func(s *swarm) { s.editWeb(func(spec *api.ServiceSpec) { spec.Annotations.Labels[key] = value }) }
+	}
+	oldTask := func(s *swarm) {
+		s.update(func(tx *store.Tx) error {
+			return tx.Create(&api.Task{
+				Id: "old", ServiceId: "web", NodeId: "engine", DesiredState: api.TaskState_SHUTDOWN,
+				Status: &api.TaskStatus{State: api.TaskState_RUNNING},
+			})
+		})
+	}
+	for name, test := range map[string]struct {
+		node                     node
+		change                   func(*swarm)
+		rerouted, fails, unknown bool
+		seconds                  float64
+	}{
+		"good":                {node: healthy()},
+		"new labels":          {node: healthy(), rerouted: true, seconds: 20},
+		"maintenance page":    {node: answering(503)},
+		"server error":        {node: answering(500), fails: true, seconds: 30},
+		"bad gateway":         {node: faulty(skep.SiteFault_SITE_FAULT_BAD_GATEWAY), fails: true, seconds: 30},
+		"proxy refuses":       {node: faulty(skep.SiteFault_SITE_FAULT_REFUSED), unknown: true, seconds: 15},
+		"proxy hangs":         {node: faulty(skep.SiteFault_SITE_FAULT_TIMEOUT), unknown: true, seconds: 15},
+		"node is silent":      {node: node{old: true}, unknown: true, seconds: 15},
+		"old task still runs": {node: healthy(), change: oldTask, unknown: true, seconds: 15},
+		"check is off":        {node: answering(500), change: label(state.SiteCheckLabel, "off")},
+		"route is removed":    {node: answering(500), change: label("traefik.enable", "false")},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inSwarm(t, healthy(), func(s *swarm) {
+				working, _ := s.server.Working(s.t.Context(), []string{"web"})
+				s.after(0, test.node)
+				if test.change != nil {
+					test.change(s)
+				}
+				began, rerouted := time.Now(), time.Time{}
+				if test.rerouted {
+					rerouted = began
+				}
+				got := s.server.Await(s.t.Context(), working, rerouted)[0]
+				if (got.Failure != "") != test.fails || (got.Note != "") != test.unknown || time.Since(began).Seconds() != test.seconds {
+					s.t.Errorf("got %+v after %v", got, time.Since(began))
+				}
+			})
+		})
+	}
+}

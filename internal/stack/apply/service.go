@@ -108,6 +108,8 @@ func (d *Deployment) decide(s *store.Snapshot, old *api.Service, want *api.Servi
 		change.Warnings = append(change.Warnings, unresolvedFailure(s, old, change.Action)...)
 		if d.Options.Rollback && model.Job(spec) {
 			withoutRun(s, old, spec, change)
+		} else if slices.Contains(d.Options.Reruns, name) && !model.Job(spec) {
+			change.Action = skep.StackChange_RETRY
 		} else if slices.Contains(d.Options.Reruns, name) && !runsItsSpec(s, old) { // the request may be repeated
 			change.Action, change.Rerun = skep.StackChange_UPDATE, true
 		} else if change.Action != skep.StackChange_NONE && completion.Of(s, old).SucceededWith(spec) {

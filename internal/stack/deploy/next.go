@@ -34,10 +34,11 @@ func (r *Run) observe(now time.Time, statuses map[string]*skep.ServiceConvergenc
 		}
 		s.status = statuses[s.Id]
 		s.progress, failures[s] = s.waiter.Step(now, s.status)
+		s.observeName(now)
 		delayed = delayed || s.progress.Delayed
 	}
 	for _, s := range r.services {
-		if failures[s] != nil && !Decided(r.record) {
+		if excused := r.excuse(s, failures[s]); failures[s] != nil && !excused && !Decided(r.record) {
 			r.serviceFailed(s, failures[s])
 		}
 	}
@@ -55,6 +56,7 @@ func (r *Run) observe(now time.Time, statuses map[string]*skep.ServiceConvergenc
 
 // next returns the write that is due, or nil. It also moves the run to its next phase.
 func (r *Run) next(now time.Time) *skep.StackOptions {
+	r.awaitsSites = false
 	if r.record.Phase == skep.StackDeploy_WRITING {
 		if r.undoes() {
 			r.judgeUndo(now)
@@ -84,11 +86,13 @@ func (r *Run) judge(now time.Time) {
 	changesWork := !changeFailed && !r.any(func(s *service) bool { return s.Changed && !s.done() })
 	unfinished := r.any(func(s *service) bool { return !s.done() })
 	switch {
-	case r.record.Options.GetDetach() && len(Unwritten(r.record)) == 0, !unfinished && changesWork:
+	case r.record.Options.GetDetach() && len(Unwritten(r.record)) == 0:
 		r.enter(skep.StackDeploy_PRUNING)
+	case !unfinished && changesWork:
+		r.finishWriting()
 	case atomic && changesWork && (expired || stuck):
 		r.giveUpOnUnchanged()
-		r.enter(skep.StackDeploy_PRUNING)
+		r.finishWriting()
 	case !unfinished, (expired || stuck) && (changeFailed || failed && !atomic):
 		r.conclude()
 	case expired:
@@ -99,9 +103,12 @@ func (r *Run) judge(now time.Time) {
 // judgeUndo ends the writing of an undo, which never leaves a service unwritten.
 func (r *Run) judgeUndo(now time.Time) {
 	failed := r.record.Outcome != skep.StackDeploy_PENDING
+	finished := !r.any(func(s *service) bool { return !s.done() })
 	switch {
 	case r.any(func(s *service) bool { return !s.Written && !s.Failed }):
-	case !r.any(func(s *service) bool { return !s.done() }), failed && r.stuck(now):
+	case finished && !failed:
+		r.finishWriting()
+	case finished, failed && r.stuck(now):
 		r.enter(skep.StackDeploy_PRUNING)
 	case r.expired(now):
 		r.setOutcome(skep.StackDeploy_TIMED_OUT, "", "")
@@ -132,7 +139,9 @@ func (r *Run) ready(now time.Time) []*service {
 	for _, s := range r.services {
 		// A clock that was set back must not delay the next attempt.
 		due := now.Sub(s.lastAttempt).Abs() >= handoverInterval
-		if !s.Written && !s.Failed && due && (r.unmet(s) == nil || r.undoes() && r.expired(now)) {
+		first := !s.Written && (r.unmet(s) == nil || r.undoes() && r.expired(now))
+		again := s.ExitedEarly && r.unresolved(s) == nil
+		if !s.Failed && due && (first || again) {
 			ready = append(ready, s)
 		}
 	}
@@ -161,7 +170,7 @@ func (r *Run) writing(selected []*service) *skep.StackOptions {
 	}
 	for _, s := range selected {
 		options.Services, options.PruneRest = append(options.Services, s.Name), options.PruneRest || s.NeedsRoom
-		if s.Rerun {
+		if s.Rerun || s.ExitedEarly {
 			options.Reruns = append(options.Reruns, s.Name)
 		}
 	}

@@ -41,7 +41,11 @@ func (r *Run) describe(d *skep.StackDeploy, now time.Time) {
 		switch unmet := r.unmet(s); {
 		case s.Failed:
 			text = s.Text
+		case r.awaitsSiteOf(s):
+			text, out.Finished = "waits for its site to answer", false
 		case s.Written:
+		case unmet != nil && unmet == r.unresolved(s):
+			text = "waits up to a minute for the name of " + unmet.Service + ", which resolves once that service is healthy"
 		case unmet != nil && (!r.undoes() || !r.expired(now)):
 			text = fmt.Sprintf("waits for %s (%s)", unmet.Service, unmet.Condition)
 		case s.predecessor == Pulling:

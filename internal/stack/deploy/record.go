@@ -49,6 +49,7 @@ func NewRecord(id string, files Files, options *skep.DeployOptions, plan *skep.S
 			Name: name, Action: c.GetAction(), Revision: c.GetRevision(), Changed: Changes(c),
 			NewSecret: c.GetAction() == skep.StackChange_UPDATE && slices.ContainsFunc(c.Fields, isSecret),
 			NeedsRoom: slices.Contains(plan.NeedRoom, name), Rerun: c.GetRerun(),
+			Rerouted: slices.ContainsFunc(c.GetFields(), isRoute),
 		})
 		for _, v := range s.UnsetVariables {
 			hash := VariableHash(v.Name)

@@ -39,6 +39,8 @@ type Run struct {
 	observedAt time.Time
 	// stalledSince is when the last service that could make progress stopped doing so, or zero.
 	stalledSince time.Time
+	// awaitsSites is set while only the check of the sites is missing. A new leader repeats an unfinished check.
+	awaitsSites, sitesChecked bool
 }
 
 // Resume returns the run of a record, and takes ownership of that.
@@ -136,7 +138,11 @@ func (r *Run) applied(options *skep.StackOptions, response *skep.ApplyStackRespo
 		r.yield(name)
 	}
 	for _, name := range options.Services {
-		if s := r.byName[name]; !s.Written && !s.Failed && response.Waiting[name] == "" {
+		s := r.byName[name]
+		if s.ExitedEarly {
+			s.ExitedEarly, s.waiter, r.unsaved = false, nil, true
+		}
+		if !s.Written && !s.Failed && response.Waiting[name] == "" {
 			s.Written, s.predecessor, r.unsaved = true, "", true
 		}
 	}
@@ -150,7 +156,7 @@ func (r *Run) Inherit(names []string) {
 	r.record.Inherited, r.unsaved = slices.Clone(names), true
 	for _, name := range names {
 		if s := r.byName[name]; s != nil {
-			s.Changed = true
+			s.Changed, s.Rerouted = true, true
 		}
 	}
 }

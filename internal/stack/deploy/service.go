@@ -31,6 +31,9 @@ type service struct {
 	waiter   *converge.Waiter
 	status   *skep.ServiceConvergence
 	progress converge.Progress
+	// startingSince is when a task was first seen starting. nameOverdue is set namePatience later.
+	startingSince time.Time
+	nameOverdue   bool
 }
 
 func (s *service) job() bool { return model.Job(s.declared.Spec) }
@@ -67,6 +70,9 @@ func (s *service) meets(condition string) bool {
 	case conditionCompleted:
 		return s.progress.Reached && s.status.Completed >= s.status.Desired
 	case conditionStarted:
+		if s.lacksName() {
+			return s.nameOverdue
+		}
 		started := s.status.UpToDate + s.status.Completed
 		if converge.HasHealthCheck(s.declared.Spec) {
 			started += s.status.Starting // such a task is not reported running until it is healthy

@@ -18,7 +18,7 @@ import (
 	"skep/store"
 )
 
-// Config is what the leader needs to run deploys. All fields are required.
+// Config is what the leader needs to run deploys. All fields but Sites are required.
 type Config struct {
 	// Supported returns why the managers cannot store deploys yet. before is set if they have done so earlier.
 	Supported func(before bool) error
@@ -30,6 +30,7 @@ type Config struct {
 	CheckService func(context.Context, *store.Snapshot, *api.ServiceSpec) error
 	// Tasks returns a reader for the output of a failed task, which stops when ctx is done.
 	Tasks func(context.Context) converge.Reader
+	Sites Sites
 	Log   *slog.Logger
 }
 
@@ -47,6 +48,9 @@ type Leader struct {
 	runs map[string]*run
 	// since is when this manager began to lead.
 	since time.Time
+
+	// checks counts the running checks of sites.
+	checks sync.WaitGroup
 
 	mu      sync.Mutex
 	reports map[string]report // by resource ID
@@ -70,6 +74,7 @@ func New(planner *plan.Planner, cfg Config) *Leader {
 func (l *Leader) Run(ctx context.Context) error {
 	_, submissions := l.planner.Store.SubscribeWhere(isSubmission, 1, store.KindKey(store.KindResource))
 	defer submissions.Close()
+	defer l.checks.Wait()
 	_ = l.Begin(ctx) // it fails only if ctx is done
 	for ctx.Err() == nil {
 		submissions.Resync()
@@ -131,6 +136,9 @@ func (l *Leader) advance(ctx context.Context, r *run) error {
 		r.Cancel(cause)
 	}
 	err := r.Advance(ctx, r, l.planner.Now)
+	if err == nil {
+		err = l.checkSites(ctx, r)
+	}
 	if err == nil && r.record.Phase == skep.StackDeploy_UNDOING {
 		err = l.undo(ctx, r)
 	}

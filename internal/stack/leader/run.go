@@ -35,6 +35,7 @@ type run struct {
 	stored *api.Resource
 	// request and Run are nil once the end of the deploy is stored and swept.
 	request *apply.Request
+	check   *siteCheck
 }
 
 func (r *run) active() bool { return r.record.Phase != skep.StackDeploy_ENDED }

@@ -48,14 +48,15 @@ func (l *Leader) Submit(ctx context.Context, r *apply.Request) (response *skep.A
 	if options.Timeout.AsDuration() < 0 || options.Atomic && options.Detach || len(r.Options.Services) > 0 {
 		return nil, model.Errorf(model.Invalid, "a deploy needs a timeout of 0 or more, no selected services, and not both atomic and detach")
 	}
+	before := l.baselineOf(ctx, r)
 	err := l.turn.hold(ctx, func() (err error) {
-		response, err = l.submitInTurn(ctx, r)
+		response, err = l.submitInTurn(ctx, r, before)
 		return err
 	})
 	return response, err
 }
 
-func (l *Leader) submitInTurn(ctx context.Context, r *apply.Request) (*skep.ApplyStackResponse, error) {
+func (l *Leader) submitInTurn(ctx context.Context, r *apply.Request, before baseline) (*skep.ApplyStackResponse, error) {
 	name, record := r.Options.Name, r.Options.Record
 	if _, stored := l.planner.Store.Read().Resources.Get(state.DeployID(name, record.Id)); stored {
 		return &skep.ApplyStackResponse{DeployId: record.Id}, nil
@@ -89,7 +90,10 @@ func (l *Leader) submitInTurn(ctx context.Context, r *apply.Request) (*skep.Appl
 			return nil, object.ErrorOf(store.KindService, c.Name, apply.ErrModified)
 		}
 	}
-	d := deploy.NewRecord(record.Id, deploy.Files{Options: whole.Options, Services: whole.Services}, r.Options.Deploy, p.Plan, l.planner.Now())
+	files := deploy.Files{Options: whole.Options, Services: whole.Services}
+	d := deploy.NewRecord(record.Id, files, r.Options.Deploy, p.Plan, l.planner.Now())
+	deploy.Resume(d, files).ExpectSites(before.working, owedSites(l.planner.Store.Read(), name))
+	d.Notes = before.notes
 	d.Warnings = l.planner.CreateFolders(ctx, whole, p)
 	if c := access.From(ctx); c != nil {
 		d.Caller = &skep.CallerMetadata{UserId: c.UserID, Name: c.Name, Rights: c.Rights}

@@ -80,6 +80,7 @@ func (l *Leader) startUndo(ctx context.Context, of *run, id string, u deploy.Und
 	}
 	d := deploy.NewRecord(id, deploy.Files{Options: r.Options, Services: r.Services}, runOptions, p.Plan, l.planner.Now())
 	d.Undoes, d.Caller, d.Warnings = of.record.Id, of.record.Caller, u.Warnings
+	d.Sites = of.record.Sites
 	record := &skep.StackRecord{Id: id}
 	if refusal != "" {
 		d.Outcome, d.Cause = skep.StackDeploy_REFUSED, refusal

@@ -32,6 +32,11 @@ func DeploysOf(s *store.Snapshot, stack string) []*skep.StackDeploy {
 	return found
 }
 
+// FileDeploysOf is [DeploysOf] without the stops, starts and restarts.
+func FileDeploysOf(s *store.Snapshot, stack string) []*skep.StackDeploy {
+	return slices.DeleteFunc(DeploysOf(s, stack), func(d *skep.StackDeploy) bool { return d.Operation != skep.StackDeploy_DEPLOY })
+}
+
 // Live reports whether a task is running or is meant to start.
 func Live(t *api.Task) bool {
 	return model.Wanted(t.GetDesiredState()) && !model.Terminal(t.GetStatus().GetState())

@@ -19,6 +19,8 @@ import (
 
 const usage = `usage: peer                 serve on port 8080, until SIGTERM; /client shows the caller's address, and /version $VERSION
        peer listen ADDR    serve there instead; /missing is not found
+       peer answer STATUS  serve on port 8080 with that HTTP status
+       peer front NAME     serve if the name resolves, and otherwise fail
        peer get URL        print what a GET answers
        peer poll URL       GET for ever, and print each answer or failure
        peer slow           serve after three seconds, and finish open requests on SIGTERM
@@ -52,6 +54,18 @@ func run(args []string) error {
 	switch args[0] {
 	case "listen":
 		return serve(what)
+	case "answer":
+		status, err := strconv.Atoi(what)
+		if err != nil {
+			return err
+		}
+		http.HandleFunc("/{$}", func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(status) })
+		return serve(":8080")
+	case "front":
+		if _, err := net.LookupHost(what); err != nil {
+			return err
+		}
+		return serve(":8080")
 	case "get":
 		return get(what)
 	case "poll":

@@ -1,0 +1,177 @@
+package sitecheck
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/internal/health/site"
+	"skep/internal/observe/redact"
+	"skep/internal/workload/stopdelay"
+	"skep/model"
+	"skep/store"
+)
+
+const (
+	// baselineTimeout is how long a site that hangs delays the start of a deploy.
+	baselineTimeout = 5 * time.Second
+	// unknownPatience is how long a deploy waits for a site that cannot be checked. The nodes may have to find a new leader.
+	unknownPatience = 15 * time.Second
+	sitePoll        = time.Second
+	// unroutedHost is a name for which a working proxy answers by itself.
+	unroutedHost = "skep-site-check.invalid"
+)
+
+// Working requests the sites of the named services before a deploy, and returns those that work.
+func (s *Server) Working(ctx context.Context, services []string) (working []*skep.AwaitedSite, notes []string) {
+	snapshot := s.cfg.Store.Read()
+	all := observationsOf(snapshot, func(svc site.Service) bool { return slices.Contains(services, svc.Name()) })
+	all = slices.DeleteFunc(all, func(o *observation) bool { return len(o.Tasks) == 0 || len(o.proxies) == 0 })
+	ctx, cancel := context.WithTimeout(ctx, baselineTimeout+time.Second)
+	defer cancel()
+	s.visitSites(ctx, all, s.memory.visits, baselineTimeout)
+	for _, o := range all {
+		for _, st := range o.Sites {
+			a := o.answers[st.Host]
+			if p, paused := s.memory.pauseOf(o, st); paused {
+				a = p.after
+			}
+			switch {
+			case a.SiteAnswer == nil:
+				notes = append(notes, siteName(snapshot, o, st)+" could not be checked before the deploy")
+			case a.fault(true) == skep.SiteFault_SITE_FAULT_NONE:
+				working = append(working, &skep.AwaitedSite{Service: o.Name(), Host: st.Host})
+			}
+		}
+	}
+	return working, notes
+}
+
+// Await requests the sites at the end of a deploy, until each works or has a lasting fault. rerouted is when the
+// deploy last changed Traefik's labels, or zero. It returns a verdict for each site.
+func (s *Server) Await(ctx context.Context, sites []*skep.AwaitedSite, rerouted time.Time) []site.Verdict {
+	lag := stopdelay.BehindTraefik
+	routesCurrent := time.Now().Add(lag - min(max(s.cfg.Now().Sub(rerouted), 0), lag))
+	verdicts := make([]site.Verdict, len(sites))
+	var waiting sync.WaitGroup
+	for i, awaited := range sites {
+		waiting.Go(func() { verdicts[i] = s.awaitSite(ctx, awaited, routesCurrent) })
+	}
+	waiting.Wait()
+	return verdicts
+}
+
+// awaitSite sends no request before from, because an outdated route could answer it.
+func (s *Server) awaitSite(ctx context.Context, awaited *skep.AwaitedSite, from time.Time) site.Verdict {
+	var firstFailure time.Time
+	lastKnown := from
+	for delay := time.Until(from); ; delay = sitePoll {
+		select {
+		case <-time.After(delay):
+		case <-ctx.Done():
+			return site.Verdict{}
+		}
+		verdict := s.verdictOn(ctx, awaited)
+		switch {
+		case verdict.Failure != "":
+			lastKnown = time.Now()
+			if firstFailure.IsZero() {
+				firstFailure = lastKnown
+			}
+			if time.Since(firstFailure) >= settling {
+				return verdict
+			}
+		case verdict.Note == "", time.Since(lastKnown) >= unknownPatience:
+			return verdict
+		}
+	}
+}
+
+// verdictOn checks a site once.
+func (s *Server) verdictOn(ctx context.Context, awaited *skep.AwaitedSite) site.Verdict {
+	snapshot := s.cfg.Store.Read()
+	o := observationOf(snapshot, awaited)
+	if o == nil {
+		return site.Verdict{}
+	}
+	st, only := o.Sites[0], []*observation{o}
+	unknown := func(why string) site.Verdict {
+		return site.Verdict{Note: siteName(snapshot, o, st) + " was not checked, because " + why}
+	}
+	if hasOutgoingTask(snapshot, o.Service.Service) {
+		return unknown("an old task may still answer")
+	}
+	s.visitSites(ctx, only, visitEachProxy, roundTimeout)
+	a, answered := o.answers[st.Host]
+	fault := a.fault(true)
+	timedOut := fault == skep.SiteFault_SITE_FAULT_TIMEOUT
+	if timedOut {
+		s.readSockets(ctx, snapshot, only)
+	}
+	switch {
+	case !answered, fault == skep.SiteFault_SITE_FAULT_REFUSED, timedOut && s.proxyHangs(ctx, o, a.proxyID):
+		return unknown("its proxy does not answer")
+	case o.paused:
+		return unknown("its container is paused")
+	case fault == skep.SiteFault_SITE_FAULT_NONE:
+		return site.Verdict{}
+	}
+	verdict := site.Verdict{Failure: siteName(snapshot, o, st) + " no longer works: visitors get " + site.FaultText(fault)}
+	if len(o.Tasks) > 0 {
+		verdict.TaskID = o.Tasks[0].GetId()
+	}
+	return verdict
+}
+
+// observationOf returns an empty observation of one site. It returns nil if the site was removed, stopped or taken
+// out of the checks.
+func observationOf(s *store.Snapshot, awaited *skep.AwaitedSite) *observation {
+	found := observationsOf(s, func(svc site.Service) bool { return svc.Name() == awaited.Service && !svc.Stopped() })
+	if len(found) == 0 {
+		return nil
+	}
+	o := found[0]
+	o.Sites = slices.DeleteFunc(o.Sites, func(st site.Site) bool { return st.Host != awaited.Host })
+	exposes := func(p site.Proxy) bool { return !p.Wiring(s, o.Service).NotEnabled }
+	disabled := len(o.proxies) > 0 && !slices.ContainsFunc(o.proxies, exposes)
+	if len(o.Sites) == 0 || disabled {
+		return nil
+	}
+	return o
+}
+
+// hasOutgoingTask reports whether a task of svc still runs although it has to stop.
+func hasOutgoingTask(s *store.Snapshot, svc *api.Service) bool {
+	for t := range s.TasksOf(svc.GetId()) {
+		node, _ := s.Nodes.Get(t.GetNodeId())
+		if t.GetStatus().GetState() == api.TaskState_RUNNING && !model.Wanted(t.GetDesiredState()) && !model.NodeLost(node) {
+			return true
+		}
+	}
+	return false
+}
+
+func visitEachProxy(o *observation, st site.Site) []*visit {
+	var visits []*visit
+	for _, proxy := range o.proxies {
+		visits = append(visits, &visit{proxy: proxy, request: proxy.Request(st)})
+	}
+	return visits
+}
+
+// proxyHangs reports whether a proxy does not even answer a request that reaches no service.
+func (s *Server) proxyHangs(ctx context.Context, o *observation, proxyID string) bool {
+	visits := slices.DeleteFunc(visitEachProxy(o, o.Sites[0]), func(v *visit) bool { return v.proxy.GetId() != proxyID })
+	visits[0].request.Host = unroutedHost
+	s.askProxy(ctx, visits, deployTimeout)
+	return visits[0].answer == nil || visits[0].answer.Fault == skep.SiteFault_SITE_FAULT_TIMEOUT
+}
+
+// siteName hides confidential values, because the name comes from a label.
+func siteName(s *store.Snapshot, o *observation, st site.Site) string {
+	return fmt.Sprintf("site %s of service %s", redact.NewFinder(s).Service(o.GetId()).Text(st.Name), o.Name())
+}
