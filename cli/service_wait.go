@@ -67,6 +67,9 @@ func (a *app) wait(ctx context.Context, svc *api.Service, flags waitFlags) error
 	if latest.GetState() == skep.ServiceConvergence_CONVERGED && latest.Reason != "" {
 		a.warn(fmt.Sprintf("%s %s: %s", w.Kind, w.Name, latest.Reason))
 	}
+	if state.StackStopped(svc.GetSpec()) {
+		a.warn(fmt.Sprintf("%s %s is stopped with its stack, and runs no task until 'swarmctl stack start'", w.Kind, w.Name))
+	}
 	if exited := converge.Exited(svc.GetSpec(), latest); err == nil && exited != "" {
 		a.warn(fmt.Sprintf("%s %s: %s", w.Kind, w.Name, exited))
 	}

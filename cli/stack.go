@@ -21,6 +21,7 @@ func newStackCommand(a *app) *cobra.Command {
 		withProjectName(newStackServiceListCommand(a)), withProjectName(newStackPsCommand(a)),
 		withProjectName(newStackLogsCommand(a)), withProjectName(newStackHistoryCommand(a)),
 		withProjectName(newStackRollbackCommand(a)), withProjectName(newStackWaitCommand(a)),
+		newStackStopCommand(a), newStackStartCommand(a), newStackRestartCommand(a),
 		withProjectName(newStackCancelCommand(a)), newStackRemoveCommand(a))
 }
 
@@ -77,6 +78,9 @@ func newStackListCommand(a *app) *cobra.Command {
 					{"SERVICES", func(s stackRow) string { return strconv.Itoa(int(s.Services)) }},
 					{"CONVERGED", func(s stackRow) string { return strconv.Itoa(int(s.Converged)) }},
 					{"STATE", func(s stackRow) string {
+						if s.Stopped {
+							return "Stopped"
+						}
 						return title(skep.ServiceConvergence_State(skep.ServiceConvergence_State_value[s.State]))
 					}},
 					{"ERROR", stackRow.GetReason},
@@ -95,7 +99,7 @@ func summarizeStacks(services []*api.Service, statuses map[string]*skep.ServiceC
 		s := stacks[name]
 		rows = append(rows, stackRow{&skep.StackSummary{
 			Name: name, Services: uint32(s.Services), Converged: uint32(s.Converged),
-			State: s.Worst.State.String(), Reason: s.Worst.Reason,
+			State: s.Worst.State.String(), Reason: s.Worst.Reason, Stopped: s.Worst.Stopped,
 		}})
 	}
 	return rows

@@ -63,7 +63,9 @@ func (w *deployWatch) succeeded(ctx context.Context, d *skep.StackDeploy, detach
 		return
 	}
 	w.reportSites(ctx)
-	if d.Rollback {
+	if _, done := operationWords(d.Operation); done != "" {
+		w.say("Stack %s has %s", w.stack, done)
+	} else if d.Rollback {
 		w.say("Stack %s is back at %s", w.stack, restoredState(d.Restores))
 	} else {
 		w.say("Stack %s has converged%s", w.stack, w.caveat)
@@ -97,7 +99,7 @@ func (w *deployWatch) failed(ctx context.Context, d *skep.StackDeploy) error {
 		lines = append(lines, "The operation continues, see 'swarmctl stack ps "+w.stack+"'.")
 	}
 	lines = append(lines, w.remainder(d))
-	if statusOf(d) == ExitFailed {
+	if statusOf(d) == ExitFailed && d.Operation == skep.StackDeploy_DEPLOY {
 		lines = append(lines, w.wayBack(ctx, d)...)
 	}
 	return exitf(statusOf(d), "%s", strings.Join(slices.DeleteFunc(lines, func(line string) bool { return line == "" }), "\n"))
@@ -141,6 +143,9 @@ func (w *deployWatch) causeOf(ctx context.Context, d *skep.StackDeploy) string {
 
 // remainder lists what a deploy has left to do, or is "".
 func (w *deployWatch) remainder(d *skep.StackDeploy) string {
+	if _, done := operationWords(d.Operation); done != "" && len(deploy.Unwritten(d)) > 0 {
+		return "Not " + done + ": " + strings.Join(deploy.Unwritten(d), ", ") + "."
+	}
 	var left string
 	if unwritten := deploy.Unwritten(d); len(unwritten) > 0 {
 		left = "Not deployed yet: " + strings.Join(unwritten, ", ") + ". "

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -131,7 +132,8 @@ func (w *deployWatch) watch(ctx context.Context, id string, over func(*skep.Stac
 		}
 		for _, c := range d.Changes[max(printed, 0):] {
 			_, done := actionWords(c.Action)
-			w.say("%s %s %s%s", done, c.Kind, c.Name, changeEffects(&skep.StackChange{Version: c.Version}))
+			doing, _ := operationWords(d.Operation)
+			w.say("%s %s %s%s", cmp.Or(doing, done), c.Kind, c.Name, changeEffects(&skep.StackChange{Version: c.Version}))
 		}
 	}
 }

@@ -51,7 +51,7 @@ func (a *app) lastSuccess(ctx context.Context, stack string, selected func(*skep
 		return nil
 	}
 	for _, d := range slices.Backward(listed.GetDeploys()) {
-		if d.Outcome == skep.StackDeploy_SUCCEEDED && selected(d) {
+		if d.Outcome == skep.StackDeploy_SUCCEEDED && d.Operation == skep.StackDeploy_DEPLOY && selected(d) {
 			return d
 		}
 	}

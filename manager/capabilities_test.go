@@ -42,6 +42,10 @@ func TestCapabilityRequiresEveryMember(t *testing.T) {
 				time.Sleep(5 * time.Second)
 
 				wantCapabilityError(t, leader, test.wantErr)
+				stop := &skep.OperateStackRequest{Stack: "app", Id: "id", Operation: skep.StackDeploy_STOP, Options: &skep.DeployOptions{}}
+				if _, err := leader.services.stacks.Leader.OperateStack(t.Context(), stop); err == nil || !strings.Contains(err.Error(), "upgrade") {
+					t.Errorf("a stop needs a capability that the peer lacks, but got %v", err)
+				}
 				for _, member := range leader.raftHealth().Members {
 					if member.NodeID == "m2" && member.Version != test.peer.GetVersion() {
 						t.Errorf("got version %q, want %q", member.Version, test.peer.GetVersion())

@@ -226,6 +226,7 @@ func (m *Manager) registerShared(r grpc.ServiceRegistrar) {
 	skep.RegisterStacksServer(r, s.stacks)
 	skep.RegisterPreviewsServer(r, s.stacks.Planner)
 	skep.RegisterStackHistoryServer(r, s.stacks.History())
+	skep.RegisterStackOperationsServer(r, s.stacks.Leader)
 	skep.RegisterDeploysServer(r, s.stacks.Leader)
 	api.RegisterWatchServer(r, s.watch)
 	skep.RegisterEventsServer(r, s.watch.Events(m.cfg.Now))

@@ -30,6 +30,7 @@ func (m *Manager) newStacks(reports *inventory.Server, registries *logins.Server
 	}
 	deploys := leader.New(planner, leader.Config{
 		Supported: m.supportsDeploys,
+		Operable:  m.supportsOperation,
 		Audit: func(ctx context.Context) context.Context {
 			return m.audit.Recording(ctx, skep.Stacks_Apply_FullMethodName)
 		},
@@ -76,4 +77,12 @@ func (m *Manager) supportsDeploys(before bool) error {
 		return m.features.StillSupported(feature.DeploysCapability)
 	}
 	return m.features.Supported(feature.DeploysCapability)
+}
+
+// supportsOperation lets a stack start while a manager is down. A stop lasts until that manager may lead again.
+func (m *Manager) supportsOperation(operation skep.StackDeploy_Operation) error {
+	if operation == skep.StackDeploy_STOP {
+		return m.features.Supported(feature.StackOperationsCapability)
+	}
+	return m.features.StillSupported(feature.StackOperationsCapability)
 }

@@ -148,6 +148,7 @@ func Resumed(s *api.Service, now time.Time) (*api.UpdateStatus, bool) {
 func RolledBack(s *api.Service, now time.Time, why string) *api.Service {
 	v := Shallow(s)
 	v.Spec, v.PreviousSpec = withCredentialsOf(s.GetSpec(), s.GetPreviousSpec()), s.GetSpec()
+	v.Spec = state.WithStackStopped(v.Spec, state.StackStopped(s.GetSpec())) // a rollback neither stops nor starts a service
 	v.SpecVersion, v.PreviousSpecVersion = nextSpecVersion(s), s.GetSpecVersion()
 	if unproven(s) {
 		v.PreviousSpec, v.PreviousSpecVersion = nil, nil

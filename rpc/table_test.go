@@ -84,6 +84,7 @@ func offered(r grpc.ServiceRegistrar) {
 	skep.RegisterImageLayersServer(r, skep.UnimplementedImageLayersServer{})
 	skep.RegisterStacksServer(r, skep.UnimplementedStacksServer{})
 	skep.RegisterPreviewsServer(r, skep.UnimplementedPreviewsServer{})
+	skep.RegisterStackOperationsServer(r, skep.UnimplementedStackOperationsServer{})
 	skep.RegisterDeploysServer(r, skep.UnimplementedDeploysServer{})
 	skep.RegisterStackHistoryServer(r, skep.UnimplementedStackHistoryServer{})
 	skep.RegisterPairingServer(r, skep.UnimplementedPairingServer{})

@@ -43,6 +43,9 @@ func ConvergenceAt(now time.Time, svc *api.Service, tasks iter.Seq[*api.Task], n
 			members = append(members, t)
 		}
 	}
+	if state.StackStopped(svc.GetSpec()) {
+		return c.stoppedStatus(members)
+	}
 	if model.IsGlobal(svc.GetSpec()) {
 		c.countNodes(members)
 	} else {

@@ -94,7 +94,7 @@ func crashesInheritedBy(now time.Time, svc *api.Service, t *api.Task, history []
 		return 0
 	case endingOf(svc, last).attempt:
 		return crashesUpTo(svc, last)
-	case state.Crashes(last) == 0:
+	case state.Crashes(last) == 0, endingOf(svc, last).kind == endStackStopped:
 		return 0
 	}
 	var lived time.Duration

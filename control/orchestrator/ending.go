@@ -18,6 +18,7 @@ const (
 	// The task was interrupted. One that a manager stopped may still be shutting down.
 	endCancelled       // its node cancelled its start
 	endStoppedForData  // its data is being moved or restored
+	endStackStopped    // its stack was stopped
 	endStoppedByUpdate // an update or a rollback replaced it
 	endLostWithNode    // its node went down, restarted or was removed
 	endOutOfRoom       // its node no longer has the resources that it reserved
@@ -61,6 +62,8 @@ func endingOf(svc *api.Service, t *api.Task) ending {
 	case state.NoStopReason:
 	case state.StopVolumeMoved, state.StopDataRestored:
 		return ending{kind: endStoppedForData, interrupted: true, alwaysReplaced: true}
+	case state.StopStackStopped:
+		return ending{kind: endStackStopped, interrupted: true, alwaysReplaced: true}
 	case state.StopUpdated, state.StopRolledBack:
 		return ending{kind: endStoppedByUpdate, interrupted: true}
 	case state.StopNodeDown, state.StopNodeWasDown, state.StopNodeRemoved, state.StopGlobalNodeRemoved, state.StopEngineRestarted:

@@ -329,6 +329,10 @@ func (o *orchestrator) plan(env *loop.Env, s *store.Snapshot, keys []key, out *l
 		if k.aspect == aspectSize {
 			p.dropUnusedRecord(svc, k)
 		}
+		if state.StackStopped(svc.GetSpec()) {
+			p.keepStopped(svc, k)
+			continue
+		}
 		switch mode := svc.GetSpec().GetMode().(type) {
 		case nil:
 			if k.aspect == aspectSize {

@@ -36,7 +36,7 @@ func newServiceRow(s serviceStatus, redactor redactor) serviceRow {
 		Workload: workload(s.service.GetSpec().GetTask()), Replicas: describe.Replicas(c), Reason: redactor.message(c.Reason),
 		Done: doneSlots(s), Desired: c.Desired,
 	}
-	if s.schedule != nil {
+	if s.schedule != nil && !c.Stopped {
 		row.State, row.Schedule = scheduleBadge(s.schedule), newJobSchedule(s.schedule, redactor)
 	}
 	return row
@@ -50,6 +50,9 @@ func doneSlots(s serviceStatus) uint64 {
 }
 
 func convergenceBadge(c *skep.ServiceConvergence) badge {
+	if c.Stopped {
+		return badge{"stopped", toneIdle}
+	}
 	if c.Down {
 		return badge{"down", toneBad}
 	}

@@ -17,6 +17,9 @@ const PairingCapability = "pairing"
 // DeploysCapability covers the records of the deploys that the leader runs.
 const DeploysCapability = "deploys"
 
+// StackOperationsCapability covers stopped stacks, and the deploys that stop, start or restart one.
+const StackOperationsCapability = "stack-operations"
+
 // ImagesCapability covers the images that the managers hold.
 const ImagesCapability = "shipped-images"
 
@@ -279,6 +282,19 @@ func workloads() []Feature {
 		},
 		Kinds: []string{state.DeployKind},
 		Trial: AllowedInTrial, Revert: IgnoredByDocker, Older: SafeWithOlder,
+	}, {
+		Name: "stopping, starting and restarting a stack", // the handler needs the capability of the next row
+		RPCs: []RPC{
+			{skep.StackOperations_OperateStack_FullMethodName, Leader, access.Deployers, Recorded},
+		},
+		Because: "Docker managers would not continue it",
+		Trial:   RefusedInTrial, Revert: IgnoredByDocker, Older: SafeWithOlder,
+	}, {
+		Name: "stopped stacks", Plural: true,
+		Settings:   []string{state.StackStoppedLabel},
+		Because:    "Docker managers would start them",
+		Capability: StackOperationsCapability,
+		Trial:      RefusedInTrial, Revert: BlocksRevert, Older: NeedsCapability,
 	}, {
 		Name: "deploys that the leader runs", Plural: true, // swarmctl runs a deploy that this row refuses
 		Kinds:      []string{state.DeployFilesKind, state.DeployReturnKind},

@@ -33,7 +33,7 @@ func (h *check) checkServices() {
 	explainer := explain.New(h.Now, h.Snapshot)
 	byName := func(a, b *api.Service) int { return strings.Compare(store.NameOf(a), store.NameOf(b)) }
 	for _, svc := range slices.SortedFunc(h.Snapshot.Services.All(), byName) {
-		if state.IsOneOff(svc.GetSpec()) {
+		if state.IsOneOff(svc.GetSpec()) || state.StackStopped(svc.GetSpec()) {
 			continue
 		}
 		if !state.Scheduled(svc.GetSpec()) { // checkSchedules reports its runs

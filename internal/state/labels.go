@@ -86,6 +86,8 @@ const (
 	ComposeLabel = "skep.stack.compose"
 	// DefaultOrderLabel is on a project's service behind Traefik whose files name no update order. See [DefaultOrder].
 	DefaultOrderLabel = "skep.stack.default-order"
+	// StackStoppedLabel is "true" on the services that "stack stop" has stopped.
+	StackStoppedLabel = "skep.stack.stopped"
 	// SentPathsLabel lists, in JSON, the relative mounts of a project's service that were sent as configs from
 	// another machine.
 	SentPathsLabel = "skep.stack.sent-paths"
@@ -152,7 +154,7 @@ func LabelsOn(object Object) []string {
 		}
 	case OnService:
 		return []string{
-			LocalDataLabel, ComposeLabel, OneOffLabel, DockerAPILabel, DisconnectGraceLabel, MoveDeadlineLabel,
+			LocalDataLabel, ComposeLabel, StackStoppedLabel, OneOffLabel, DockerAPILabel, DisconnectGraceLabel, MoveDeadlineLabel,
 			MinAvailableLabel, BackoffLabel, StrategyLabel, UpdateDeadlineLabel, StopDelayLabel,
 			ScheduleLabel, ScheduleTimezoneLabel, ScheduleTimeoutLabel, HeldLabel, SiteCheckLabel, DefaultOrderLabel,
 			BackupLabel, BackupCommandLabel, BackupPathsLabel, BackupPauseLabel, LoopbackLabel, SentPathsLabel,

@@ -40,6 +40,7 @@ const (
 	StopVolumeMoved
 	StopDataRestored
 	StopEngineRestarted
+	StopStackStopped
 	// StopUnrecognized is a reason that another release wrote. Name holds its text. It must be the last code.
 	StopUnrecognized
 )
@@ -75,6 +76,7 @@ func (c StopCode) sentence() string {
 		StopVolumeMoved:       "volume %s is being moved",
 		StopDataRestored:      "%s is being restored",
 		StopEngineRestarted:   "its machine or Docker Engine was shut down or restarted",
+		StopStackStopped:      "its stack was stopped",
 		StopUnrecognized:      "%s",
 	}[c]
 }

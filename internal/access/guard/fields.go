@@ -125,7 +125,7 @@ func whyRefused(field protoreflect.FieldDescriptor) string {
 // allowedLabel reports whether the deploy role may set a label of Skep's.
 func allowedLabel(key string) bool {
 	switch key {
-	case state.BackoffLabel, state.ComposeLabel, state.DisconnectGraceLabel, state.EncryptionLabel,
+	case state.BackoffLabel, state.ComposeLabel, state.StackStoppedLabel, state.DisconnectGraceLabel, state.EncryptionLabel,
 		state.LocalDataLabel, state.MinAvailableLabel, state.MoveDeadlineLabel, state.OneOffLabel, state.HeldLabel,
 		state.ScheduleLabel, state.ScheduleTimeoutLabel, state.ScheduleTimezoneLabel, state.SiteCheckLabel, state.DefaultOrderLabel,
 		state.BackupLabel, state.BackupCommandLabel, state.BackupPathsLabel, state.BackupPauseLabel,

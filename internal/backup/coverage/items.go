@@ -32,7 +32,7 @@ type Item struct {
 	Ambiguous bool
 	// Obstacle says why the data cannot be saved, and what to do.
 	Obstacle string
-	// leftOut says why one of the [Unsaved] mounts needs no backup.
+	// leftOut says why an output, or one of the [Unsaved] mounts, needs no backup.
 	leftOut string
 	Policy
 	// Command is set for an output.

@@ -113,6 +113,9 @@ func outputsOf(s *store.Snapshot, items []*Item) []*Item {
 		for _, output := range found {
 			output.Command.Argv, output.Command.Service = argv, svc
 			output.Name, output.Services = outputPrefix+store.NameOf(svc), []string{store.NameOf(svc)}
+			if state.StackStopped(svc.GetSpec()) && Result(s, output.Id).SavedAt != nil {
+				output.leftOut = "its service is stopped, and its last output is kept"
+			}
 		}
 		outputs = append(outputs, found...)
 	}

@@ -22,6 +22,10 @@ func (x *Explainer) Service(svc *api.Service) *skep.ServiceExplanation {
 		ServiceId: svc.GetId(), Name: store.NameOf(svc), Update: svc.GetUpdateStatus().GetMessage(),
 		Convergence: status.Service(x.now, s, svc),
 	}
+	if e.Convergence.Stopped {
+		e.Verdict, e.Next = "The service is stopped.", "run 'swarmctl stack start "+status.StackOf(svc)+"', or deploy the stack"
+		return e
+	}
 	e.Verdict = Counts(svc, e.Convergence) + "."
 	tasks := NotRunning(s, svc)
 	for _, t := range tasks[:min(len(tasks), maxExplained)] {

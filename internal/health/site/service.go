@@ -65,12 +65,12 @@ func ServiceOf(s *store.Snapshot, stored *api.Service) (Service, bool) {
 // Name returns the name of the service.
 func (svc Service) Name() string { return store.NameOf(svc.Service) }
 
-// Stopped reports whether the service is scaled to zero.
+// Stopped reports whether the service is scaled to zero, or stopped with its stack.
 func (svc Service) Stopped() bool { return stopped(svc.Service) }
 
 func stopped(svc *api.Service) bool {
 	replicated := svc.GetSpec().GetReplicated()
-	return replicated != nil && replicated.GetReplicas() == 0
+	return state.StackStopped(svc.GetSpec()) || replicated != nil && replicated.GetReplicas() == 0
 }
 
 func runningTasks(s *store.Snapshot, svc *api.Service) []*api.Task {

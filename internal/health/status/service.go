@@ -22,6 +22,9 @@ const (
 // Service returns the status of a service or job.
 func Service(now time.Time, s *store.Snapshot, svc *api.Service) *skep.ServiceConvergence {
 	c := Convergence(now, s, svc)
+	if state.StackStopped(svc.GetSpec()) {
+		return c
+	}
 	if c.State == skep.ServiceConvergence_STALLED && waitsAsPlanned(now, s, svc) {
 		c.State = skep.ServiceConvergence_PROGRESSING
 	}

@@ -45,8 +45,15 @@ func Stacks(services []*api.Service, statuses map[string]*skep.ServiceConvergenc
 	return stacks
 }
 
-// urgency orders statuses by their state, except that an outage is worse than any other.
+// urgency orders statuses by their state, except that an outage is worse than any other. A stack shows as stopped if its
+// other services have nothing to run.
 func urgency(c *skep.ServiceConvergence) int {
+	if c.Stopped {
+		return -1
+	}
+	if idle := c.State == skep.ServiceConvergence_CONVERGED && c.Running == 0 && c.Reason == ""; idle {
+		return -2
+	}
 	order := []skep.ServiceConvergence_State{
 		skep.ServiceConvergence_CONVERGED, skep.ServiceConvergence_PROGRESSING, skep.ServiceConvergence_STALLED,
 		skep.ServiceConvergence_UNKNOWN, skep.ServiceConvergence_FAILED,

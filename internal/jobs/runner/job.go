@@ -86,6 +86,8 @@ func (j *job) follow(run *skep.JobRun) {
 		j.end(run, skep.JobRun_SUCCEEDED, "")
 	case c.Completed+c.GivenUp >= run.Completions:
 		j.end(run, skep.JobRun_FAILED, c.Reason)
+	case state.StackStopped(j.svc.Spec):
+		j.end(run, skep.JobRun_FAILED, "its stack was stopped")
 	case !deadline.IsZero() && !deadline.After(j.now):
 		why := fmt.Sprintf("it took more than %s", state.RunTimeout(j.svc.Spec))
 		if c.Reason != "" {
@@ -133,6 +135,10 @@ func (j *job) continueFromNow() { j.timetable().ContinueFrom(j.now) }
 // runIfDue starts or skips the latest scheduled time that has passed, and records the earlier ones.
 func (j *job) runIfDue() {
 	if j.NextAt == nil || j.NextAt.AsTime().After(j.now) {
+		return
+	}
+	if state.StackStopped(j.svc.Spec) {
+		j.continueFromNow()
 		return
 	}
 	if at := j.timetable().Take(j.now, j.busy()); !at.IsZero() {

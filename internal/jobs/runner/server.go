@@ -30,6 +30,9 @@ func (s *Server) ListSchedules(context.Context, *skep.ListSchedulesRequest) (*sk
 func (s *Server) RunJob(ctx context.Context, r *skep.RunJobRequest) (*skep.RunJobResponse, error) {
 	response := &skep.RunJobResponse{}
 	return response, s.edit(ctx, r.GetServiceId(), func(j *job) error {
+		if state.StackStopped(j.svc.Spec) {
+			return model.Errorf(model.Precondition, "job %q is stopped with its stack: use 'swarmctl stack start' first", store.NameOf(j.svc))
+		}
 		if j.busy() {
 			return model.Errorf(model.Precondition, "job %q is still running: wait for that run to end, "+
 				"or use 'swarmctl job stop %[1]s'", store.NameOf(j.svc))

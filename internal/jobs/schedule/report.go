@@ -50,6 +50,9 @@ func Report(s *store.Snapshot, svc *api.Service, now time.Time) *skep.JobSchedul
 		}
 		startedLate = startedLate || waitedAt(t, j.HandledUntil.AsTime())
 	}
+	if state.StackStopped(svc.Spec) {
+		j.Suspended, j.NextAt = true, nil
+	}
 	if r != nil && !j.Suspended {
 		j.Condition, j.Reason = judge(j, unplaced, startedLate, now)
 	}

@@ -25,6 +25,9 @@ func TaskName(t *api.Task) string {
 // Replicas returns the running and desired counts of a service: "2/3".
 func Replicas(c *skep.ServiceConvergence) string {
 	text := fmt.Sprintf("%d/%d", c.GetRunning(), c.GetDesired())
+	if c.GetStopped() {
+		text += " (stopped)"
+	}
 	if c.GetCompleted() > 0 {
 		text += fmt.Sprintf(" (%d completed)", c.GetCompleted())
 	}

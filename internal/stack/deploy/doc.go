@@ -11,5 +11,6 @@
 //   - An atomic deploy is undone unless every change works. A service that it does not change never causes that,
 //     except through a site that depends on a changed one.
 //   - An undo writes every service that it returns, whatever happens to the others and however long it takes.
+//     So does a stop, a start or a restart.
 //   - An undo leaves what another client has changed.
 package deploy

@@ -58,8 +58,8 @@ func (r *Run) observe(now time.Time, statuses map[string]*skep.ServiceConvergenc
 func (r *Run) next(now time.Time) *skep.StackOptions {
 	r.awaitsSites = false
 	if r.record.Phase == skep.StackDeploy_WRITING {
-		if r.undoes() {
-			r.judgeUndo(now)
+		if r.writesAll() {
+			r.judgeAll(now)
 		} else {
 			r.judge(now)
 		}
@@ -71,7 +71,7 @@ func (r *Run) next(now time.Time) *skep.StackOptions {
 		return options
 	case Decided(r.record), len(ready) == 0:
 		return nil
-	case r.undoes():
+	case r.writesAll():
 		return r.writing(ready[:1]) // so that a refusal concerns only this service
 	default:
 		return r.writing(ready)
@@ -100,8 +100,8 @@ func (r *Run) judge(now time.Time) {
 	}
 }
 
-// judgeUndo ends the writing of an undo, which never leaves a service unwritten.
-func (r *Run) judgeUndo(now time.Time) {
+// judgeAll ends the writing of a run that never leaves a service unwritten.
+func (r *Run) judgeAll(now time.Time) {
 	failed := r.record.Outcome != skep.StackDeploy_PENDING
 	finished := !r.any(func(s *service) bool { return !s.done() })
 	switch {
@@ -117,6 +117,9 @@ func (r *Run) judgeUndo(now time.Time) {
 }
 
 func (r *Run) undoes() bool { return r.record.Undoes != "" }
+
+// writesAll reports whether the run writes every service, even after a failure or its timeout.
+func (r *Run) writesAll() bool { return r.undoes() || r.record.Operation != skep.StackDeploy_DEPLOY }
 
 func (r *Run) any(is func(*service) bool) bool { return slices.ContainsFunc(r.services, is) }
 
@@ -139,7 +142,7 @@ func (r *Run) ready(now time.Time) []*service {
 	for _, s := range r.services {
 		// A clock that was set back must not delay the next attempt.
 		due := now.Sub(s.lastAttempt).Abs() >= handoverInterval
-		first := !s.Written && (r.unmet(s) == nil || r.undoes() && r.expired(now))
+		first := !s.Written && (r.unmet(s) == nil || r.writesAll() && r.expired(now))
 		again := s.ExitedEarly && r.unresolved(s) == nil
 		if !s.Failed && due && (first || again) {
 			ready = append(ready, s)
@@ -153,7 +156,7 @@ func (r *Run) unmet(s *service) *skep.StackDependency {
 	for _, dependency := range s.declared.DependsOn {
 		switch other := r.byName[dependency.Service]; {
 		case s.unwatched, other == nil, other.unwatched, other.Failed, other.Written && other.Id == "":
-		case r.undoes() && other.stalled():
+		case r.writesAll() && other.stalled():
 		case !other.meets(dependency.Condition):
 			return dependency
 		}
@@ -181,7 +184,7 @@ func (r *Run) writing(selected []*service) *skep.StackOptions {
 		options.Revisions[s.Name] = s.Revision
 		// Another client's version of a dependency must not let a change go ahead.
 		precedesChange := slices.ContainsFunc(selected, func(other *service) bool { return other.Changed && other.requires(s.Name) })
-		if !s.Changed && !precedesChange || r.undoes() {
+		if !s.Changed && !precedesChange || r.writesAll() {
 			options.Yielding = append(options.Yielding, s.Name)
 		}
 	}

@@ -113,7 +113,7 @@ func (r *Run) serviceFailed(s *service, failure *converge.Failure) {
 // failing already must not keep the others from being deployed, which may repair it.
 func (r *Run) fail(s *service, outcome skep.StackDeploy_Outcome, cause, summary string) {
 	s.Failed, s.Text, s.predecessor, r.unsaved = true, summary, "", true
-	if r.undoes() {
+	if r.writesAll() {
 		r.setOutcome(outcome, cause, s.Name)
 		return
 	}
@@ -191,7 +191,7 @@ func (r *Run) refused(options *skep.StackOptions, err error) {
 	if model.KindOf(err) == model.Conflict {
 		outcome = skep.StackDeploy_CONFLICT
 	}
-	if r.undoes() && len(options.Services) == 1 {
+	if r.writesAll() && len(options.Services) == 1 {
 		r.fail(r.byName[options.Services[0]], outcome, err.Error(), "could not be written")
 		return
 	}

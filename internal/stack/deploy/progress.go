@@ -46,7 +46,7 @@ func (r *Run) describe(d *skep.StackDeploy, now time.Time) {
 		case s.Written:
 		case unmet != nil && unmet == r.unresolved(s):
 			text = "waits up to a minute for the name of " + unmet.Service + ", which resolves once that service is healthy"
-		case unmet != nil && (!r.undoes() || !r.expired(now)):
+		case unmet != nil && (!r.writesAll() || !r.expired(now)):
 			text = fmt.Sprintf("waits for %s (%s)", unmet.Service, unmet.Condition)
 		case s.predecessor == Pulling:
 			text = "waits for its image to be pulled"

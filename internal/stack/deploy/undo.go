@@ -34,7 +34,7 @@ func (o Observed) WorkingSpec() *api.ServiceSpec {
 	previous := o.Service.GetPreviousSpec()
 	sameStack := previous.GetAnnotations().GetLabels()[model.StackLabel] == o.Service.GetSpec().GetAnnotations().GetLabels()[model.StackLabel]
 	if broken && previous != nil && sameStack && !o.PreviousForbidden {
-		return previous
+		return state.WithStackStopped(previous, state.StackStopped(o.Service.Spec))
 	}
 	return o.Service.GetSpec()
 }

@@ -66,7 +66,7 @@ func (h history) observedOutcome(recorded *skep.StackContent) skep.StackRevision
 		if failed && !v.GetMeta().GetUpdatedAt().AsTime().Before(began) {
 			return skep.StackRevision_FAILED
 		}
-		if status.State != skep.ServiceConvergence_CONVERGED {
+		if status.State != skep.ServiceConvergence_CONVERGED || status.Stopped {
 			outcome = skep.StackRevision_UNFINISHED
 		}
 	}

@@ -80,6 +80,9 @@ func Add(ctx context.Context, in *store.Store, next Planned, now time.Time) (uin
 	if err != nil {
 		return 0, err
 	}
+	if options.Rollback {
+		h.keepOrder(content, next.Services)
+	}
 	added := &skep.StackRevision{
 		Time: timestamppb.New(now), Message: record.Message, RecordId: record.Id,
 		Rollback: options.Rollback, Restores: record.Restores,
@@ -89,6 +92,17 @@ func Add(ctx context.Context, in *store.Store, next Planned, now time.Time) (uin
 	}
 	err = revision.Add(ctx, in, name, added, content)
 	return added.Number, err
+}
+
+// keepOrder gives the services that an undo does not write the dependencies that they have now.
+func (h history) keepOrder(content *skep.StackContent, written map[string]*skep.StackService) {
+	removed := func(d *skep.StackDependency) bool { return indexOfService(content, d.Service) < 0 }
+	for _, service := range h.present.GetServices() {
+		name := service.Spec.Annotations.Name
+		if i := indexOfService(content, name); i >= 0 && written[name] == nil {
+			content.Services[i].DependsOn = slices.DeleteFunc(slices.Clone(service.DependsOn), removed)
+		}
+	}
 }
 
 // endsWithRollback reports whether the stack, or one of its services, has been rolled back after a failure, and has not

@@ -22,6 +22,8 @@ import (
 type Config struct {
 	// Supported returns why the managers cannot store deploys yet. before is set if they have done so earlier.
 	Supported func(before bool) error
+	// Operable returns why the managers cannot run a stop, a start or a restart yet.
+	Operable func(skep.StackDeploy_Operation) error
 	// Audit returns a context whose writes are recorded for the caller that it carries.
 	Audit func(context.Context) context.Context
 	// Restrict returns a context whose writes are reviewed as if its caller had just sent parts.
@@ -34,9 +36,10 @@ type Config struct {
 	Log   *slog.Logger
 }
 
-// Leader runs the stored deploys, and serves Deploys.
+// Leader runs the stored deploys, and serves Deploys and StackOperations.
 type Leader struct {
 	skep.UnimplementedDeploysServer
+	skep.UnimplementedStackOperationsServer
 	planner *plan.Planner
 	cfg     Config
 

@@ -112,6 +112,9 @@ func (r *run) Statuses(_ context.Context, ids []string) (map[string]*skep.Servic
 
 // Apply implements deploy.Swarm. The caller's rights do not limit an undo that returns to what was there.
 func (r *run) Apply(ctx context.Context, options *skep.StackOptions) (*skep.ApplyStackResponse, error) {
+	if r.record.Operation != skep.StackDeploy_DEPLOY {
+		return r.operate(ctx, options)
+	}
 	l := r.leader
 	pulling, err := r.pullAhead(ctx, options)
 	if err != nil {

@@ -103,7 +103,11 @@ func unneeded(s *store.Snapshot) (ids []string) {
 		return cmp.Compare(b.GetMeta().GetVersion().GetIndex(), a.GetMeta().GetVersion().GetIndex())
 	})
 	var running []*skep.StackDeploy
-	ended, pieces := map[string]int{}, map[string]bool{}
+	type series struct { // restarts must not push out what the next deploy needs to know
+		stack     string
+		operation skep.StackDeploy_Operation
+	}
+	ended, pieces := map[series]int{}, map[string]bool{}
 	for _, r := range stored {
 		switch d, ok := state.DeployOf(r); {
 		case !ok:
@@ -113,7 +117,8 @@ func unneeded(s *store.Snapshot) (ids []string) {
 				pieces[state.DeployPieceID(d, i)] = true
 			}
 		default:
-			if ended[d.Stack]++; ended[d.Stack] > keptDeploys {
+			of := series{d.Stack, d.Operation}
+			if ended[of]++; ended[of] > keptDeploys {
 				ids = append(ids, r.Id)
 			}
 		}

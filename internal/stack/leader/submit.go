@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"google.golang.org/protobuf/proto"
 
@@ -95,15 +96,20 @@ func (l *Leader) submitInTurn(ctx context.Context, r *apply.Request, before base
 	deploy.Resume(d, files).ExpectSites(before.working, owedSites(l.planner.Store.Read(), name))
 	d.Notes = before.notes
 	d.Warnings = l.planner.CreateFolders(ctx, whole, p)
+	return &skep.ApplyStackResponse{DeployId: d.Id}, l.startFor(ctx, d, whole, record, p, older)
+}
+
+// startFor starts a deploy for the caller in ctx, unless that has left.
+func (l *Leader) startFor(ctx context.Context, d *skep.StackDeploy, r *apply.Request, record *skep.StackRecord, p *plan.Prediction, older []*run) error {
 	if c := access.From(ctx); c != nil {
 		d.Caller = &skep.CallerMetadata{UserId: c.UserID, Name: c.Name, Rights: c.Rights}
 	}
-	return &skep.ApplyStackResponse{DeployId: d.Id}, l.storing.hold(ctx, func() error {
+	return l.storing.hold(ctx, func() error {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
 		// Storing takes several transactions. A client that left between them would leave a revision that nothing deploys.
-		return l.start(context.WithoutCancel(ctx), d, whole, record, p, older)
+		return l.start(context.WithoutCancel(ctx), d, r, record, p, older)
 	})
 }
 
@@ -141,6 +147,9 @@ func (l *Leader) start(ctx context.Context, d *skep.StackDeploy, r *apply.Reques
 }
 
 func supersededBy(d *skep.StackDeploy) string {
+	if d.Operation != skep.StackDeploy_DEPLOY {
+		return "a " + strings.ToLower(d.Operation.String()) + " of the stack has taken over"
+	}
 	text := fmt.Sprintf("the deploy of revision %d has taken over", d.Revision)
 	if user := d.Caller.GetName(); user != "" {
 		text = fmt.Sprintf("the deploy of revision %d by %s has taken over", d.Revision, user)

@@ -144,7 +144,7 @@ func (j jobReview) startsAfresh(service, volume string) bool {
 // owesRun reports whether the last deploy meant to run a job again, and no run has completed since. Its reason may
 // be gone, because that deploy has written the service with the new volume.
 func (j jobReview) owesRun(name string, completedAt time.Time) bool {
-	deploys := object.DeploysOf(j.Before, j.stack)
+	deploys := object.FileDeploysOf(j.Before, j.stack)
 	if len(deploys) == 0 {
 		return false
 	}

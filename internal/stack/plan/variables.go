@@ -19,7 +19,7 @@ func (d *dryDeployment) lostValues(declared *skep.StackService, old, written *ap
 		return nil
 	}
 	changed := specdiff.Services(d.sim.Store.Read(), old.Spec, written.Spec)
-	deploys := object.DeploysOf(d.sim.Before, d.Options.Name)
+	deploys := object.FileDeploysOf(d.sim.Before, d.Options.Name)
 	var losses []loss
 	var emptied, shortened []string
 	for _, v := range declared.UnsetVariables {

@@ -35,7 +35,8 @@ func Unaccounted(s *store.Snapshot, snapshots []*skep.BackupSnapshot, latest *sk
 	}
 	for _, saved := range latest.GetData() {
 		series := p.series(saved.Name, saved.Id)
-		if len(series) == 0 || saved.Exempt != "" || saved.Name == coverage.StateName {
+		unwanted := saved.Exempt != "" && !coverage.IsOutput(saved.Name) // a stopped service keeps its last output
+		if len(series) == 0 || unwanted || saved.Name == coverage.StateName {
 			continue
 		}
 		n, _ := s.Nodes.Get(saved.NodeId)

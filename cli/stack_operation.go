@@ -1,0 +1,83 @@
+package cli
+
+import (
+	"context"
+	"crypto/rand"
+	"fmt"
+
+	"github.com/spf13/cobra"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"skep/api/skep"
+)
+
+func newStackStopCommand(a *app) *cobra.Command {
+	return withOperation(a, skep.StackDeploy_STOP, &cobra.Command{
+		Use: "stop STACK", Short: "Stop the services of a stack",
+		Long: `Stop the services of a stack, each before those that it depends on. The stack keeps
+its replica counts, data, logs, history and backups, and runs no scheduled job.
+It stays stopped, also after a reboot, until you start or deploy it.`,
+	})
+}
+
+func newStackStartCommand(a *app) *cobra.Command {
+	return withOperation(a, skep.StackDeploy_START, &cobra.Command{
+		Use: "start STACK", Short: "Start a stopped stack",
+		Long: "Start the services of a stack in the order of depends_on. No migration runs.",
+	})
+}
+
+func newStackRestartCommand(a *app) *cobra.Command {
+	return withOperation(a, skep.StackDeploy_RESTART, &cobra.Command{
+		Use: "restart STACK", Short: "Restart the services of a stack",
+		Long: `Replace the tasks of each service in the order of depends_on, as an update would.
+Stopped services start. No migration runs, and no file is read.`,
+	})
+}
+
+// withOperation makes c hand an operation to the leader, and follow it.
+func withOperation(a *app, operation skep.StackDeploy_Operation, c *cobra.Command) *cobra.Command {
+	var flags deployFlags
+	flags.registerTimeout(c.Flags())
+	if operation != skep.StackDeploy_STOP {
+		flags.registerStable(c.Flags())
+	}
+	c.Args = stackArguments(1)
+	c.RunE = func(c *cobra.Command, args []string) error {
+		if _, err := a.conn.dial(); err != nil {
+			return err
+		}
+		a.nameSubject(args[0])
+		w := a.newDeployWatch(args[0], flags.waitFlags)
+		request := &skep.OperateStackRequest{Stack: w.stack, Id: rand.Text(), Operation: operation, Options: flags.options()}
+		err := w.await(c.Context(), func(ctx context.Context) (step, error) {
+			conn, err := a.conn.dial()
+			if err == nil {
+				_, err = skep.NewStackOperationsClient(conn).OperateStack(ctx, request)
+			}
+			return step{reached: true}, err
+		})
+		if status.Code(err) == codes.Unimplemented {
+			return fmt.Errorf("this manager or the leader is too old to %s a stack; upgrade every manager", c.Name())
+		}
+		if err != nil {
+			return err
+		}
+		return w.follow(c.Context(), request.Id, false)
+	}
+	return withProjectName(c)
+}
+
+// operationWords returns what an operation does and has done, or "" for a deploy.
+func operationWords(operation skep.StackDeploy_Operation) (doing, done string) {
+	switch operation {
+	case skep.StackDeploy_STOP:
+		return "Stopping", "stopped"
+	case skep.StackDeploy_START:
+		return "Starting", "started"
+	case skep.StackDeploy_RESTART:
+		return "Restarting", "restarted"
+	}
+	return "", ""
+}

@@ -1,0 +1,156 @@
+package leader
+
+import (
+	"context"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/internal/health/status"
+	"skep/internal/stack/apply"
+	"skep/internal/stack/deploy"
+	"skep/internal/stack/history"
+	"skep/internal/stack/object"
+	"skep/internal/stack/plan"
+	"skep/internal/stack/revision"
+	"skep/internal/state"
+	"skep/model"
+	"skep/store"
+)
+
+// OperateStack stores a stop, a start or a restart. It takes the place of an earlier one that is still running.
+func (l *Leader) OperateStack(ctx context.Context, r *skep.OperateStackRequest) (*skep.OperateStackResponse, error) {
+	if err := l.checkOperation(r); err != nil {
+		return nil, err
+	}
+	return &skep.OperateStackResponse{}, l.turn.hold(ctx, func() error {
+		if _, stored := l.planner.Store.Read().Resources.Get(state.DeployID(r.Stack, r.Id)); stored {
+			return nil
+		}
+		older, err := l.running(r.Stack)
+		if err != nil {
+			return err
+		}
+		if slices.ContainsFunc(older, func(other *run) bool { return other.record.Operation == skep.StackDeploy_DEPLOY }) {
+			return model.Errorf(model.Conflict, "stack %.80q is being deployed: wait with 'swarmctl stack wait %[1]s', "+
+				"or use 'swarmctl stack cancel %[1]s'", r.Stack)
+		}
+		d, request, err := l.planOperation(ctx, r)
+		if err != nil {
+			return err
+		}
+		return l.startFor(ctx, d, request, &skep.StackRecord{Id: r.Id}, &plan.Prediction{}, older)
+	})
+}
+
+func (l *Leader) checkOperation(r *skep.OperateStackRequest) error {
+	known := r.Operation >= skep.StackDeploy_STOP && r.Operation <= skep.StackDeploy_RESTART
+	validOptions := r.Options != nil && r.Options.Timeout.AsDuration() >= 0 && !r.Options.Atomic && !r.Options.Detach
+	if r.Stack == "" || !known || !validOptions {
+		return model.Errorf(model.Invalid, "send a stack, STOP, START or RESTART, a timeout of 0 or more, and neither atomic nor detach")
+	}
+	if err := history.CheckRecord(&skep.StackRecord{Id: r.Id}); err != nil {
+		return err
+	}
+	// An older leader would start a stopped stack, and take a running operation for a deploy.
+	return l.cfg.Operable(r.Operation)
+}
+
+// planOperation returns the record and the files of an operation. The caller must have the right to deploy each service.
+func (l *Leader) planOperation(ctx context.Context, r *skep.OperateStackRequest) (*skep.StackDeploy, *apply.Request, error) {
+	s, now := l.planner.Store.Read(), l.planner.Now()
+	var members []deploy.Member
+	for _, v := range object.ServicesOf(s, r.Stack) {
+		members = append(members, deploy.Member{Spec: v.Spec, Status: status.Convergence(now, s, withStopped(v, false))})
+	}
+	if len(members) == 0 {
+		return nil, nil, model.Errorf(model.NotFound, "stack %.80q not found; 'swarmctl stack ls' lists them", r.Stack)
+	}
+	services, warnings := deploy.PlanOperation(r.Operation, members, dependenciesOf(s, r.Stack))
+	request, planned := apply.NewRequest(&skep.StackOptions{Name: r.Stack}), &skep.StackPlan{}
+	for _, service := range services {
+		name := service.Spec.Annotations.Name
+		if err := l.cfg.CheckService(ctx, s, service.Spec); err != nil {
+			return nil, nil, object.ErrorOf(store.KindService, name, err)
+		}
+		if err := request.Add(&skep.StackPart{Part: &skep.StackPart_Service{Service: service}}); err != nil {
+			return nil, nil, err
+		}
+		planned.Changes = append(planned.Changes, updateOf(name))
+	}
+	d := deploy.NewRecord(r.Id, deploy.Files{Options: request.Options, Services: services}, r.Options, planned, now)
+	d.Operation, d.Warnings = r.Operation, warnings
+	return d, request, nil
+}
+
+// dependenciesOf reads the newest revision whose content was kept. A stack without one has no order.
+func dependenciesOf(s *store.Snapshot, stack string) deploy.Dependencies {
+	order := deploy.Dependencies{}
+	for _, r := range slices.Backward(revision.List(s, stack)) {
+		content, err := revision.Content(s, stack, r)
+		for _, service := range content.GetServices() {
+			order[service.Spec.Annotations.Name] = service.DependsOn
+		}
+		if err == nil {
+			break
+		}
+	}
+	return order
+}
+
+// operate writes the selected services of an operation. It keeps what other clients have changed, and may be repeated.
+func (r *run) operate(ctx context.Context, options *skep.StackOptions) (*skep.ApplyStackResponse, error) {
+	l, response := r.leader, &skep.ApplyStackResponse{}
+	ctx = l.cfg.Restrict(l.cfg.Audit(r.asCaller(ctx)), r.request.Parts)
+	for _, target := range r.request.Specs() {
+		name := target.Annotations.Name
+		if !slices.Contains(options.Services, name) {
+			continue
+		}
+		changed := false
+		err := l.planner.Store.Update(ctx, func(tx *store.Tx) error {
+			old, _ := tx.Services.Named(name)
+			if !object.Belongs(old.GetSpec().GetAnnotations(), r.record.Stack) {
+				return apply.ErrModified
+			}
+			v := withStopped(old, state.StackStopped(target))
+			if v.Spec.Task.ForceUpdate < target.Task.ForceUpdate || slices.Contains(options.Reruns, name) {
+				v = restarted(tx, v)
+			}
+			if changed = v.Spec != old.Spec; !changed {
+				return nil
+			}
+			return tx.Update(v)
+		})
+		if err != nil {
+			return response, object.ErrorOf(store.KindService, name, err)
+		}
+		if written, exists := l.planner.Store.Read().Services.Named(name); exists {
+			response.Services = append(response.Services, written)
+		}
+		if changed {
+			response.Changes = append(response.Changes, updateOf(name))
+		}
+	}
+	return response, nil
+}
+
+// withStopped returns a copy of v that keeps its spec version and its rollback target.
+func withStopped(v *api.Service, stopped bool) *api.Service {
+	v = model.Shallow(v)
+	v.Spec = state.WithStackStopped(v.Spec, stopped)
+	return v
+}
+
+// restarted returns v after a forced update.
+func restarted(tx *store.Tx, v *api.Service) *api.Service {
+	spec := proto.CloneOf(v.Spec)
+	spec.Task.ForceUpdate++
+	return model.Updated(v, spec, model.UpdateUnfinished(v, tx.TasksOf(v.Id), tx.Nodes.Get), tx.Now())
+}
+
+func updateOf(service string) *skep.StackChange {
+	return &skep.StackChange{Kind: store.KindService.String(), Name: service, Action: skep.StackChange_UPDATE}
+}
