@@ -24,8 +24,8 @@ func TestPlainDependencyWaitsForTheName(t *testing.T) {
 		onFailure string
 	}{
 		"within the minute":         {25 * time.Second, "pause"},
-		"later, with a pause":       {100 * time.Second, "pause"},
-		"later, with a rollback":    {100 * time.Second, "rollback"},
+		"later with a pause":        {100 * time.Second, "pause"},
+		"later with a rollback":     {100 * time.Second, "rollback"},
 		"just after the first exit": {62 * time.Second, "rollback"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -36,7 +36,7 @@ func TestPlainDependencyWaitsForTheName(t *testing.T) {
 					case strings.HasPrefix(image, "app"):
 						resolvesAt.Store(time.Now().Add(test.start).UnixNano())
 						return fake.Script{Starting: test.start}
-					case time.Now().UnixNano() < resolvesAt.Load():
+					case strings.HasPrefix(image, "front") && time.Now().UnixNano() < resolvesAt.Load():
 						exits.Add(1)
 						return fake.Script{Run: 200 * time.Millisecond, ExitCode: 1}
 					}

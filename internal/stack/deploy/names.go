@@ -17,7 +17,7 @@ const namePatience = time.Minute
 
 // lacksName reports whether s is a project's service that is on its way to its first running task.
 func (s *service) lacksName() bool {
-	if !s.watched() || s.job() || s.stalled() || !state.FromCompose(s.declared.Spec) {
+	if !state.FromCompose(s.declared.Spec) || !s.watched() || s.job() || s.stalled() {
 		return false
 	}
 	return s.status.GetDesired() > 0 && s.status.Running+s.status.Completed == 0

@@ -44,7 +44,7 @@ func (r *Run) describe(d *skep.StackDeploy, now time.Time) {
 		case r.awaitsSiteOf(s):
 			text, out.Finished = "waits for its site to answer", false
 		case s.Written:
-		case unmet != nil && unmet == r.unresolved(s):
+		case unmet != nil && unmet == r.unresolved(s) && r.byName[unmet.Service].status.Starting > 0:
 			text = "waits up to a minute for the name of " + unmet.Service + ", which resolves once that service is healthy"
 		case unmet != nil && (!r.writesAll() || !r.expired(now)):
 			text = fmt.Sprintf("waits for %s (%s)", unmet.Service, unmet.Condition)
