@@ -11,7 +11,6 @@ import (
 	"skep/api/skep"
 	"skep/internal/health/site"
 	"skep/internal/observe/redact"
-	"skep/internal/workload/stopdelay"
 	"skep/model"
 	"skep/store"
 )
@@ -54,19 +53,19 @@ func (s *Server) Working(ctx context.Context, services []string) (working []*ske
 // Await requests the sites at the end of a deploy, until each works or has a lasting fault. rerouted is when the
 // deploy last changed Traefik's labels, or zero. It returns a verdict for each site.
 func (s *Server) Await(ctx context.Context, sites []*skep.AwaitedSite, rerouted time.Time) []site.Verdict {
-	lag := stopdelay.BehindTraefik
+	lag := site.ProxyLag(s.cfg.Store.Read())
 	routesCurrent := time.Now().Add(lag - min(max(s.cfg.Now().Sub(rerouted), 0), lag))
 	verdicts := make([]site.Verdict, len(sites))
 	var waiting sync.WaitGroup
 	for i, awaited := range sites {
-		waiting.Go(func() { verdicts[i] = s.awaitSite(ctx, awaited, routesCurrent) })
+		waiting.Go(func() { verdicts[i] = s.awaitSite(ctx, awaited, routesCurrent, max(settling, lag)) })
 	}
 	waiting.Wait()
 	return verdicts
 }
 
-// awaitSite sends no request before from, because an outdated route could answer it.
-func (s *Server) awaitSite(ctx context.Context, awaited *skep.AwaitedSite, from time.Time) site.Verdict {
+// awaitSite sends no request before from, because an outdated route could answer it. A fault must last for patience.
+func (s *Server) awaitSite(ctx context.Context, awaited *skep.AwaitedSite, from time.Time, patience time.Duration) site.Verdict {
 	var firstFailure time.Time
 	lastKnown := from
 	for delay := time.Until(from); ; delay = sitePoll {
@@ -82,7 +81,7 @@ func (s *Server) awaitSite(ctx context.Context, awaited *skep.AwaitedSite, from 
 			if firstFailure.IsZero() {
 				firstFailure = lastKnown
 			}
-			if time.Since(firstFailure) >= settling {
+			if time.Since(firstFailure) >= patience {
 				return verdict
 			}
 		case verdict.Note == "", time.Since(lastKnown) >= unknownPatience:
