@@ -33,6 +33,8 @@ func (l *Leader) OperateStack(ctx context.Context, r *skep.OperateStackRequest) 
 		if err != nil {
 			return err
 		}
+		// A deploy ends a step after its undo, which is listed itself while it runs.
+		older = slices.DeleteFunc(older, func(other *run) bool { return other.record.UndoId != "" })
 		if slices.ContainsFunc(older, func(other *run) bool { return other.record.Operation == skep.StackDeploy_DEPLOY }) {
 			return model.Errorf(model.Conflict, "stack %.80q is being deployed: wait with 'swarmctl stack wait %[1]s', "+
 				"or use 'swarmctl stack cancel %[1]s'", r.Stack)
