@@ -62,8 +62,10 @@ func intendedCommand(c *cobra.Command, name string) string {
 		return "'swarmctl stack ps STACK'"
 	case "logs", "exec", "run":
 		return "'swarmctl service " + name + " SERVICE'"
-	case "restart", "stack restart":
-		return "'swarmctl service restart SERVICE'"
+	case "stop", "start":
+		return "'swarmctl stack " + name + " STACK'"
+	case "restart":
+		return "'swarmctl stack restart STACK' or 'swarmctl service restart SERVICE'"
 	case "init":
 		return "'swarmctl cluster init USER@HOST'"
 	case "upgrade":

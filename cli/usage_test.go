@@ -22,7 +22,7 @@ func TestUsageErrors(t *testing.T) {
 		{[]string{"init", "root@m1", "--install-docker"}, []string{"did you mean 'swarmctl cluster init USER@HOST'?"}},
 		{[]string{"upgrade"}, []string{"did you mean 'swarmctl cluster upgrade'?"}},
 		{[]string{"dashboard"}, []string{"did you mean 'swarmctl ui open'?"}},
-		{[]string{"stack", "restart", "shop"}, []string{"did you mean 'swarmctl service restart SERVICE'?"}},
+		{[]string{"restart", "shop"}, []string{"did you mean 'swarmctl stack restart STACK' or 'swarmctl service restart SERVICE'?"}},
 		{[]string{"backup", "restore", "--all"}, []string{"'swarmctl volume restore VOLUME'", "--restore FILE"}},
 		{[]string{"service", "destroy"}, []string{`unknown command "destroy" for "swarmctl service"`, "See 'swarmctl service --help'"}},
 		{[]string{"service", "inspect"}, []string{"an argument is missing", "Usage: swarmctl service inspect SERVICE", "See 'swarmctl service inspect --help'"}},

@@ -61,6 +61,9 @@ func TestEndings(t *testing.T) {
 			{"cancelled", daemon, taskIn(api.TaskState_REJECTED, cancelled)},
 			{"cancelled and then stopped", daemon, taskIn(api.TaskState_REJECTED, cancelled, stoppedFor(state.StopCancelled))},
 		}},
+		{ending{kind: endStackStopped, interrupted: true, alwaysReplaced: true}, []example{
+			{"stack stopped", batch, taskIn(api.TaskState_COMPLETE, stoppedFor(state.StopStackStopped))},
+		}},
 		{ending{kind: endStoppedForData, interrupted: true, alwaysReplaced: true}, []example{
 			{"volume moved", daemon, taskIn(api.TaskState_SHUTDOWN, stoppedFor(state.StopVolumeMoved))},
 			{"data restored", batch, taskIn(api.TaskState_COMPLETE, stoppedFor(state.StopDataRestored))},
