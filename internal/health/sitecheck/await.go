@@ -134,12 +134,11 @@ func observationOf(s *store.Snapshot, awaited *skep.AwaitedSite) *observation {
 		return nil
 	}
 	o := found[0]
-	o.Sites = slices.DeleteFunc(o.Sites, func(st site.Site) bool { return st.Host != awaited.Host })
-	exposes := func(p site.Proxy) bool { return !p.Wiring(s, o.Service).NotEnabled }
-	disabled := len(o.proxies) > 0 && !slices.ContainsFunc(o.proxies, exposes)
-	if len(o.Sites) == 0 || disabled {
+	st, intended := o.Intended(s, awaited.Host, o.proxies)
+	if !intended {
 		return nil
 	}
+	o.Sites = []site.Site{st}
 	return o
 }
 

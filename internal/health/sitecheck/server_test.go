@@ -372,6 +372,10 @@ func TestVerdictOfADeploy(t *testing.T) {
 		"old task still runs": {node: healthy(), change: oldTask, unknown: true, seconds: 15},
 		"check is off":        {node: answering(500), change: label(state.SiteCheckLabel, "off")},
 		"route is removed":    {node: answering(500), change: label("traefik.enable", "false")},
+		"rule has a typo": {
+			node: faulty(skep.SiteFault_SITE_FAULT_NO_ROUTER), change: label("traefik.http.routers.web.rule", "Host(shop.example)"),
+			fails: true, seconds: 30,
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inSwarm(t, healthy(), func(s *swarm) {

@@ -1,0 +1,28 @@
+package site
+
+import (
+	"slices"
+	"strings"
+
+	"skep/store"
+)
+
+// Intended returns the site that the labels mean to give a host, and false if they have removed or disabled its route.
+// A rule with a syntax error removes nothing on purpose.
+func (svc Service) Intended(s *store.Snapshot, host string, proxies []Proxy) (Site, bool) {
+	selects := func(p Proxy) bool {
+		return newProvider(s, p.Service, nil, nil).exclusion(&labelledService{stored: svc.Service, labels: svc.labels}) == nil
+	}
+	if len(proxies) > 0 && !slices.ContainsFunc(proxies, selects) {
+		return Site{}, false
+	}
+	if i := slices.IndexFunc(svc.Sites, func(st Site) bool { return st.Host == host }); i >= 0 {
+		return svc.Sites[i], true
+	}
+	for _, router := range svc.labels.sections("http.routers.") {
+		if strings.Contains(router["rule"], host) && parseExpression(router["rule"]).invalid {
+			return Site{Host: host, Name: host, Path: "/", routers: []settings{router}}, true
+		}
+	}
+	return Site{}, false
+}
