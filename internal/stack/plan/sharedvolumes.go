@@ -57,12 +57,13 @@ func (s *simulation) splitWarnings(svc *api.Service) []string {
 	return nil
 }
 
-// addedWriters returns a loss for each volume to which svc begins to write in the same way as a service of another
+// addedWriters returns a loss for each volume or data folder to which svc begins to write in the same way as a service of another
 // stack. That is most likely a second copy of a project, unlike a tool that backs the volume up.
 func (d *dryDeployment) addedWriters(old, svc *api.Service) []loss {
 	var losses []loss
 	for _, m := range object.MountsOf(svc.GetSpec().GetTask()) {
-		if !isNamedVolume(m) || m.Readonly || strings.Contains(m.Source, "{{") {
+		isData := isNamedVolume(m) || m.Type == api.Mount_BIND && claims.Listed(svc, m.Source)
+		if !isData || m.Readonly || strings.Contains(m.Source, "{{") {
 			continue
 		}
 		var others []string
@@ -80,8 +81,8 @@ func (d *dryDeployment) addedWriters(old, svc *api.Service) []loss {
 			other = "a service of another stack"
 		}
 		losses = append(losses, loss{name: d.Options.Name + ":" + m.Source, text: fmt.Sprintf(
-			"it would write to volume %.200s, as %s does with the same image and path, and two writers can destroy the data; "+
-				"give the volume another name in this stack, or remove the other service first", m.Source, other)})
+			"it would write to %.200s, as %s does with the same image and path, and two writers can destroy the data; "+
+				"give it another name in this stack, or remove the other service first", claims.DataName(m.Source), other)})
 	}
 	return losses
 }
@@ -96,7 +97,7 @@ func (d *dryDeployment) writeAlike(svc, other *api.Service, m *api.Mount) bool {
 	if !mounts(svc) || !mounts(other) || programOf(svc) != programOf(other) {
 		return false
 	}
-	if !claims.IsLocalVolume(m) {
+	if m.Type != api.Mount_BIND && !claims.IsLocalVolume(m) {
 		return true
 	}
 	for n := range d.sim.Before.Nodes.All() {

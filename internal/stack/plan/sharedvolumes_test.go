@@ -94,6 +94,14 @@ func shipBuiltImage(t *testing.T, f stacktest.Fixture, stack string) {
 func TestSecondWriterIsALoss(t *testing.T) {
 	t.Parallel()
 	container := func(spec *api.ServiceSpec) *api.ContainerSpec { return spec.Task.GetContainer() }
+	sharedFolder := func(source string) func(first, second *api.ServiceSpec) {
+		return func(first, second *api.ServiceSpec) {
+			for _, spec := range []*api.ServiceSpec{first, second} {
+				spec.Annotations.Labels[state.BackupPathsLabel] = "/srv/data"
+				container(spec).Mounts[0] = &api.Mount{Type: api.Mount_BIND, Source: source, Target: "/data"}
+			}
+		}
+	}
 	for name, c := range map[string]struct {
 		edit   func(first, second *api.ServiceSpec)
 		losses int
@@ -106,6 +114,8 @@ func TestSecondWriterIsALoss(t *testing.T) {
 		"first reads":      {func(f, _ *api.ServiceSpec) { container(f).Mounts[0].Readonly = true }, 0},
 		"kept apart":       {func(f, s *api.ServiceSpec) { f.Task.Placement, s.Task.Placement = onlyOn("n0"), onlyOn("n1") }, 0},
 		"stack file":       {func(_, s *api.ServiceSpec) { delete(s.Annotations.Labels, state.ComposeLabel) }, 0},
+		"data folder":      {sharedFolder("/srv/data"), 1},
+		"other folder":     {sharedFolder("/srv/certs"), 0},
 		"built images": {func(f, s *api.ServiceSpec) {
 			container(f).Image = builtImage("shop")
 			container(s).Image = builtImage("app")
