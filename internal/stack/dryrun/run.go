@@ -52,6 +52,12 @@ func New(from *store.Snapshot, now time.Time) *Run {
 	s := &Run{Before: from, leader: leader, Store: leader.Store, followed: map[string]*followed{}}
 	stop := s.Store.Observe(s)
 	s.Close = func() { stop(); leader.Close() }
+	for t := range from.Tasks.All() {
+		_, exists := from.Services.Get(t.ServiceId)
+		if removed := t.ServiceId != "" && !exists; removed && s.followed[t.ServiceId] == nil {
+			s.Follow(t.ServiceId, false) // its tasks are about to release their volumes and ports
+		}
+	}
 	return s
 }
 
