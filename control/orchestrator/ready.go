@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"skep/api"
+	"skep/internal/state"
 	"skep/model"
 )
 
@@ -47,15 +48,26 @@ func (p *planner) serving(t *api.Task) bool { return ready(t) && p.mayStay(p.s, 
 
 // canTakeOver reports whether the task that t replaces may stop because t is ready.
 func (p *planner) canTakeOver(t *api.Task) bool {
-	_, exiting := p.exitExpected(t)
-	return p.serving(t) && !exiting
+	return p.serving(t) && !p.probationEnd(t).After(p.env.Now)
 }
 
-// exitExpected reports whether the exit of t is likely to be reported soon, and until when.
-func (p *planner) exitExpected(t *api.Task) (until time.Time, expected bool) {
-	if readinessOf(t) != readyInDoubt {
-		return time.Time{}, false
+// probationEnd returns until when the ready task t may exit too soon to take over, or the zero time.
+func (p *planner) probationEnd(t *api.Task) time.Time {
+	var probation time.Duration
+	switch svc, _ := p.s.Services.Get(t.GetServiceId()); {
+	case readinessOf(t) == readyInDoubt:
+		probation = exitReportWait
+	case p.monitoredBeforeTakeover(svc, t):
+		probation = model.UpdateRules(svc).GetMonitor().AsDuration()
+	default:
+		return time.Time{}
 	}
-	until = p.past(model.StateChangedAt(t)).Add(exitReportWait)
-	return until, until.After(p.env.Now)
+	return p.past(model.StateChangedAt(t)).Add(probation)
+}
+
+// monitoredBeforeTakeover reports whether the predecessor of t stays for the monitor period of the update. Servers such
+// as gunicorn listen before they load their code, and exit if that fails. An order from the user keeps Docker's meaning.
+func (p *planner) monitoredBeforeTakeover(svc *api.Service, t *api.Task) bool {
+	automatic := state.DefaultOrderOf(svc.GetSpec()) == state.OrderAutomatic
+	return automatic && model.Updating(svc) && wanted(t) && p.serving(t)
 }

@@ -21,7 +21,7 @@ func (p *planner) advance(s *slot) {
 	}
 	for _, t := range s.live {
 		p.noticeDrain(t)
-		if until, expected := p.exitExpected(t); expected {
+		if until := p.probationEnd(t); until.After(p.env.Now) {
 			p.out.WakeAt(s.key, until)
 		}
 	}

@@ -94,11 +94,11 @@ func (p *planner) progress(svc *api.Service, r *rollout, at slotID, tasks []*api
 		return g
 	}
 
-	inDoubt := g.old.staying() && readinessOf(g.evidence.newest) == readyInDoubt
-	if inDoubt {
+	onProbation := g.old.staying() && !p.probationEnd(g.evidence.newest).IsZero()
+	if onProbation {
 		g.since = time.Time{} // no deadline applies: the end of either task requeues the update
 	}
-	starting := inDoubt || g.evidence.awaitsStart()
+	starting := onProbation || g.evidence.awaitsStart()
 	switch {
 	case starting && needsTask:
 		g.state = updateOvertaken
