@@ -10,6 +10,7 @@ services:
       - --providers.swarm.network=proxy
       - --providers.swarm.refreshSeconds=1 # a new version gets requests sooner, and the old one stops sooner
       - --providers.providersThrottleDuration=100ms
+      - --serversTransport.forwardingTimeouts.dialTimeout=3s # the address of a task that is gone does not refuse
       - --entrypoints.http.address=:80
       - --entrypoints.http.http.redirections.entrypoint.to=https
       - --entrypoints.https.address=:443

@@ -50,6 +50,7 @@ type Handler struct {
 	local   skep.LocalClient
 	engine  *engine // nil if there is none
 	history *eventHistory
+	servers *chosenServers
 	denied  func(ctx context.Context, action string, reason error)
 	log     *slog.Logger
 
@@ -64,6 +65,7 @@ func New(cfg Config) *Handler {
 		control: api.NewControlClient(conn),
 		local:   skep.NewLocalClient(conn),
 		history: newEventHistory(),
+		servers: &chosenServers{tasks: map[string][]string{}},
 		denied:  cfg.Denied,
 		log:     cmp.Or(cfg.Log, slog.New(slog.DiscardHandler)),
 	}

@@ -3,14 +3,8 @@ package dockerapi
 import (
 	"context"
 	"net/http"
-	"slices"
-	"strings"
-
-	"github.com/moby/moby/api/types/swarm"
 
 	"skep/api"
-	"skep/internal/docker/convert"
-	"skep/internal/state"
 	"skep/model"
 )
 
@@ -46,39 +40,14 @@ func (h *Handler) listTasks(w http.ResponseWriter, r *http.Request) error {
 	if want.NodeIds, err = findIDs(ctx, f["node"], h.findNode); err != nil {
 		return err
 	}
+	if asksForServers(r, want) {
+		return h.writeServers(ctx, w, want)
+	}
 	wire, err := h.rawTaskList(ctx, want)
 	if err != nil {
 		return err
 	}
-	if len(wire) == 0 && asksForServers(r, want) {
-		return h.writeLastServers(ctx, w, want)
-	}
 	return writeTaskList(w, wire)
-}
-
-// asksForServers reports whether Traefik asks where to send the requests for a service.
-func asksForServers(r *http.Request, f *api.ListTasksRequest_Filters) bool {
-	onlyWanted := slices.Equal(f.DesiredStates, []api.TaskState{api.TaskState_RUNNING})
-	return strings.HasPrefix(r.UserAgent(), "Traefik") && len(f.ServiceIds) == 1 && onlyWanted
-}
-
-// writeLastServers answers Traefik with the tasks that a stop-first update is stopping, because the service has no
-// other. They still serve: an engine waits for two seconds before it sends the stop signal, and many programs ignore that.
-func (h *Handler) writeLastServers(ctx context.Context, w http.ResponseWriter, f *api.ListTasksRequest_Filters) error {
-	f.DesiredStates = []api.TaskState{api.TaskState_SHUTDOWN}
-	stopped, err := h.control.ListTasks(ctx, &api.ListTasksRequest{Filters: f})
-	if err != nil {
-		return err
-	}
-	servers := []swarm.Task{}
-	for _, t := range stopped.GetTasks() {
-		reason := state.StopOf(t).Code
-		replaced := reason == state.StopUpdated || reason == state.StopRolledBack
-		if replaced && t.GetStatus().GetState() == api.TaskState_RUNNING {
-			servers = append(servers, convert.Task(t))
-		}
-	}
-	return writeJSON(w, http.StatusOK, servers)
 }
 
 // runtimes returns the runtimes to list. Network attachments and plugins are hidden by default.
