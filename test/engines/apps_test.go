@@ -91,7 +91,9 @@ func visitApp(ts *testscript.TestScript, neg bool, args []string) {
 		ts.Fatalf("usage: visit URL PATTERN VERSION")
 	}
 	site := ts.Value(appSiteKey{}).(*appSite)
-	site.visitor = startVisitor(ts, ts.Getenv("ADDRESS1"), args[0], args[1], appVisitInterval, appVisitTimeout)
+	// At a fixed rate, the visitor would overload the site on a busy machine.
+	pace := func(open int64) time.Duration { return time.Duration(1+open) * appVisitInterval }
+	site.visitor = startVisitor(ts, ts.Getenv("ADDRESS1"), args[0], args[1], pace, appVisitTimeout)
 	site.version = args[2]
 }
 

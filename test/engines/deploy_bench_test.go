@@ -46,10 +46,11 @@ func compareDeploys(ts *testscript.TestScript, _ bool, _ []string) {
 	project := ts.Getenv("COMPOSE_PROJECT_NAME")
 	skep := &deployer{script: "skep.sh", address: ts.Getenv("ADDRESS1")}
 	compose := &deployer{script: "compose.sh", address: ts.Getenv("ADDRESS2")}
+	pace := func(int64) time.Duration { return benchVisitInterval }
 	ts.Setenv("VERSION", "first")
 	for _, d := range []*deployer{compose, skep} {
 		ts.Check(ts.Exec("sh", d.script))
-		d.visitor = startVisitor(ts, d.address, "https://"+project+".example/version", `^version (\w+)`, benchVisitInterval, benchVisitTimeout)
+		d.visitor = startVisitor(ts, d.address, "https://"+project+".example/version", `^version (\w+)`, pace, benchVisitTimeout)
 		defer d.visitor.stop()
 	}
 	for round := range must(strconv.Atoi(cmp.Or(os.Getenv("BENCH_ROUNDS"), "5"))) {

@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"regexp"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/rogpeppe/go-internal/testscript"
@@ -17,7 +18,10 @@ import (
 	"skep/internal/testing/script"
 )
 
-// visitor requests one page at a fixed rate, whether or not earlier requests have been answered.
+// visitPace returns the time until the next request, given how many earlier ones are still open.
+type visitPace func(open int64) time.Duration
+
+// visitor requests one page again and again, whether or not earlier requests have been answered.
 type visitor struct {
 	client *http.Client
 	url    string
@@ -29,7 +33,7 @@ type visitor struct {
 }
 
 // startVisitor waits until the proxy at address serves the page, and then visits it until the script ends.
-func startVisitor(ts *testscript.TestScript, address, url, page string, interval, timeout time.Duration) *visitor {
+func startVisitor(ts *testscript.TestScript, address, url, page string, pace visitPace, timeout time.Duration) *visitor {
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM([]byte(ts.ReadFile(ts.Getenv("WORK") + "/root.pem")))
 	transport := &http.Transport{
@@ -43,7 +47,7 @@ func startVisitor(ts *testscript.TestScript, address, url, page string, interval
 
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
-	running.Go(func() { v.run(ctx, interval) })
+	running.Go(func() { v.run(ctx, pace) })
 	v.stop = func() {
 		cancel()
 		running.Wait()
@@ -53,21 +57,25 @@ func startVisitor(ts *testscript.TestScript, address, url, page string, interval
 	return v
 }
 
-func (v *visitor) run(ctx context.Context, interval time.Duration) {
+func (v *visitor) run(ctx context.Context, pace visitPace) {
 	var requests sync.WaitGroup
 	defer requests.Wait()
-	tick := time.NewTicker(interval)
-	defer tick.Stop()
+	var open atomic.Int64
 	for {
 		done := make(chan visit, 1)
 		v.mu.Lock()
 		v.pending = append(v.pending, done)
 		v.mu.Unlock()
-		requests.Go(func() { done <- v.request(ctx) })
+		pause := pace(open.Load())
+		open.Add(1)
+		requests.Go(func() {
+			defer open.Add(-1)
+			done <- v.request(ctx)
+		})
 		select {
 		case <-ctx.Done():
 			return
-		case <-tick.C:
+		case <-time.After(pause):
 		}
 	}
 }
