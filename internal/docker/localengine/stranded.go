@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -21,6 +22,9 @@ const (
 	// attemptTimeout bounds one attempt to start all stranded containers.
 	attemptTimeout = 5 * time.Minute
 )
+
+// attachFailure matches how an engine says that it could not attach a container, or has no copy of its overlay network.
+var attachFailure = regexp.MustCompile(`attach(ing)? to network|network \S+ not found`)
 
 // Checked implements [Link.Checked].
 func (o *Overlays) Checked(healthy bool) {
@@ -105,7 +109,7 @@ func (e *Engine) isStranded(ctx context.Context, id string) (bool, error) {
 	if config.NetworkMode.IsContainer() && strings.Contains(state.Error, "non running container") {
 		return e.isOnOverlay(ctx, config.NetworkMode.ConnectedContainer())
 	}
-	return strings.Contains(state.Error, "attach to network") || strings.Contains(state.Error, "attaching to network"), nil
+	return attachFailure.MatchString(state.Error), nil
 }
 
 func (e *Engine) isOnOverlay(ctx context.Context, id string) (bool, error) {
