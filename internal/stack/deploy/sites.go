@@ -23,21 +23,28 @@ func (r *Run) ExpectSites(working, owed []*skep.AwaitedSite) {
 	for _, st := range slices.Concat(owed, working) {
 		s := r.byName[st.Service]
 		listed := slices.ContainsFunc(r.record.Sites, func(other *skep.AwaitedSite) bool { return proto.Equal(st, other) })
-		if s != nil && !listed && (slices.Contains(owed, st) || r.affects(s, map[*service]bool{})) {
+		if s != nil && !listed && (slices.Contains(owed, st) || r.changeBehind(s, map[*service]bool{}) != nil) {
 			r.record.Sites = append(r.record.Sites, st)
 		}
 	}
 }
 
-// affects reports whether the run changes s or a service that s depends on, such as the application behind nginx.
-func (r *Run) affects(s *service, visited map[*service]bool) bool {
+// changeBehind returns s if the run changes it, or else a changed service that s depends on, such as the application
+// behind nginx. It returns nil if there is none.
+func (r *Run) changeBehind(s *service, visited map[*service]bool) *service {
 	if s == nil || visited[s] {
-		return false
+		return nil
+	}
+	if s.Changed {
+		return s
 	}
 	visited[s] = true
-	return s.Changed || slices.ContainsFunc(s.declared.DependsOn, func(d *skep.StackDependency) bool {
-		return r.affects(r.byName[d.Service], visited)
-	})
+	for _, d := range s.declared.DependsOn {
+		if changed := r.changeBehind(r.byName[d.Service], visited); changed != nil {
+			return changed
+		}
+	}
+	return nil
 }
 
 // finishWriting goes on to pruning, once the sites are checked. That check has its own time limit.
@@ -82,14 +89,18 @@ func (r *Run) JudgeSites(verdicts []site.Verdict) {
 }
 
 func (r *Run) siteFailed(name string, verdict site.Verdict) {
-	cause := fmt.Sprintf("%s\nCheck its Traefik labels, and see 'swarmctl service logs %s'. If that answer is intended, "+
-		"set the service label %s=off.", verdict.Failure, name, state.SiteCheckLabel)
 	s := r.byName[name] // nil if an undo does not write it
+	changed := r.changeBehind(s, map[*service]bool{})
+	advice := "Check its Traefik labels, and see 'swarmctl service logs " + name + "'."
+	if changed != nil && changed != s {
+		advice = fmt.Sprintf("It depends on %s, which this deploy changed: see 'swarmctl service logs %[1]s'.", changed.Name)
+	}
+	cause := fmt.Sprintf("%s\n%s If that answer is intended, give %s the label %s=off.", verdict.Failure, advice, name, state.SiteCheckLabel)
 	if s != nil && !s.Failed {
 		s.Failed, s.Finished = true, false
 		s.Text, s.FailedTaskId = "has a site that no longer works", verdict.TaskID
 	}
-	if !r.undoes() && !Decided(r.record) && r.affects(s, map[*service]bool{}) {
+	if !r.undoes() && !Decided(r.record) && changed != nil {
 		r.stopFor(skep.StackDeploy_FAILED, cause, name)
 		return
 	}
