@@ -68,6 +68,9 @@ func (a *app) wait(ctx context.Context, svc *api.Service, flags waitFlags) error
 		a.warn(fmt.Sprintf("%s %s: %s", w.Kind, w.Name, latest.Reason))
 	}
 	if state.StackStopped(svc.GetSpec()) {
+		if model.Job(svc.GetSpec()) && !state.Scheduled(svc.GetSpec()) {
+			return fmt.Errorf("job %s did not run, because it was stopped with its stack: deploy the stack to run it", w.Name)
+		}
 		a.warn(fmt.Sprintf("%s %s is stopped with its stack, and runs no task until 'swarmctl stack start'", w.Kind, w.Name))
 	}
 	if exited := converge.Exited(svc.GetSpec(), latest); err == nil && exited != "" {

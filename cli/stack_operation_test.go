@@ -107,9 +107,19 @@ services:
 		s.ctl("cluster", "health").lacks(s.t, "app_")
 		s.write("repaired", "")
 		s.ctl("stack", "start", "app").expect(s.t, ExitOK, "app_migrate had not completed")
+		s.ctl("job", "run", "app_migrate").expect(s.t, ExitError, "did not run")
 		s.expectRunningTasks(2)
 		s.deploy("services: {migrate: {image: flaky, deploy: {mode: replicated-job}}}")
 		s.ctl("stack", "services", "app").expect(s.t, ExitOK, "1 completed")
+	})
+}
+
+func TestRestartDoesNotSpreadAFailedUpdate(t *testing.T) {
+	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
+		s.deploy("services: {web: {image: 'web:1', deploy: {replicas: 2}}}")
+		s.write("stack.yml", "services: {web: {image: flaky, deploy: {replicas: 2}}}")
+		s.stack("deploy").expect(s.t, ExitFailed)
+		s.ctl("stack", "restart", "app").expect(s.t, ExitError, "swarmctl stack rollback app")
 	})
 }
 

@@ -2,6 +2,7 @@ package leader
 
 import (
 	"context"
+	"fmt"
 	"slices"
 
 	"google.golang.org/protobuf/proto"
@@ -65,6 +66,10 @@ func (l *Leader) planOperation(ctx context.Context, r *skep.OperateStackRequest)
 	s, now := l.planner.Store.Read(), l.planner.Now()
 	var members []deploy.Member
 	for _, v := range object.ServicesOf(s, r.Stack) {
+		if r.Operation == skep.StackDeploy_RESTART && model.UpdatePaused(v) {
+			return nil, nil, model.Errorf(model.Precondition, "the update of service %s is paused, and a restart would give every replica "+
+				"its new version: deploy a fix, or run 'swarmctl stack rollback %s'", store.NameOf(v), r.Stack)
+		}
 		members = append(members, deploy.Member{Spec: v.Spec, Status: status.Convergence(now, s, withStopped(v, false))})
 	}
 	if len(members) == 0 {
@@ -84,7 +89,23 @@ func (l *Leader) planOperation(ctx context.Context, r *skep.OperateStackRequest)
 	}
 	d := deploy.NewRecord(r.Id, deploy.Files{Options: request.Options, Services: services}, r.Options, planned, now)
 	d.Operation, d.Warnings = r.Operation, warnings
+	if r.Operation != skep.StackDeploy_STOP {
+		d.Notes = exitedNotes(members)
+	}
 	return d, request, nil
+}
+
+// exitedNotes names the services that stay down because they have exited with status 0. A server that has quit looks
+// like a service that seeds a database, which must not run again.
+func exitedNotes(members []deploy.Member) (notes []string) {
+	for _, m := range members {
+		exited := m.Status.Completed > 0 && m.Status.Completed >= m.Status.Desired
+		if exited && !model.Job(m.Spec) {
+			notes = append(notes, fmt.Sprintf("service %s had exited with status 0 and was not started; "+
+				"'swarmctl service restart %[1]s' runs it again", m.Spec.Annotations.Name))
+		}
+	}
+	return notes
 }
 
 // dependenciesOf reads the newest revision whose content was kept. A stack without one has no order.
