@@ -8,8 +8,10 @@ import (
 	"skep/api/skep"
 	"skep/internal/access"
 	"skep/internal/health/site"
+	"skep/internal/state"
 	"skep/internal/workload/stopdelay"
 	"skep/model"
+	"skep/store"
 )
 
 const (
@@ -44,6 +46,7 @@ func (s *Server) CheckSites(ctx context.Context, r *skep.CheckSitesRequest) (*sk
 		s.readSockets(ctx, snapshot, all)
 	}
 	s.requestSites(ctx, all, deployTimeout)
+	s.awaitRoutes(ctx, snapshot, all, began.Add(elsewherePatience))
 	if ctx.Err() != nil {
 		return nil, ctx.Err()
 	}
@@ -56,6 +59,35 @@ func (s *Server) CheckSites(ctx context.Context, r *skep.CheckSitesRequest) (*sk
 		findings[o.GetId()] = o.current(stored[o.GetId()], s.cfg.Now())
 	}
 	return &skep.CheckSitesResponse{Problems: s.cfg.Problems(s.cfg.Now(), snapshot, findings, access.From(ctx).Restricted())}, nil
+}
+
+// awaitRoutes repeats the requests for a project's sites that have answered before, until Traefik has had the time to
+// find their new tasks. A stack that was stopped has no other check.
+func (s *Server) awaitRoutes(ctx context.Context, snapshot *store.Snapshot, all []*observation, deadline time.Time) {
+	stored, lag := site.Stored(snapshot), site.ProxyLag(snapshot)
+	settled := func(o *observation) bool {
+		if !state.FromCompose(o.GetSpec()) || s.cfg.Now().Sub(o.ChangedAt(o.proxies)) >= lag {
+			return true
+		}
+		for host, a := range o.answers {
+			if a.GetFault() != skep.SiteFault_SITE_FAULT_NONE && stored[o.GetId()].GetSites()[host].GetAnswered() {
+				return false
+			}
+		}
+		return true
+	}
+	for time.Now().Before(deadline) {
+		pending := slices.DeleteFunc(slices.Clone(all), settled)
+		if len(pending) == 0 {
+			return
+		}
+		select {
+		case <-time.After(sitePoll):
+		case <-ctx.Done():
+			return
+		}
+		s.requestSites(ctx, pending, deployTimeout)
+	}
 }
 
 // mayOpenSoon reports whether a deploy waits for a task. It does not wait for one that listens nowhere, which is how
