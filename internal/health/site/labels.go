@@ -51,12 +51,14 @@ func (s settings) enables(option string) bool {
 
 // routedPorts returns the ports to which the routers lead. Traefik demands a port even of a service that only
 // declares middlewares or routes to something else, so a port without a router is a placeholder.
-func (s settings) routedPorts() []uint32 {
+func (s settings) routedPorts() []uint32 { return s.portsOfRouters(s.redirects) }
+
+func (s settings) portsOfRouters(skips func(router settings) bool) []uint32 {
 	var ports []uint32
 	for _, protocol := range []string{"http", "tcp"} {
 		services := s.sections(protocol + ".services.")
 		for _, router := range s.sections(protocol + ".routers.") {
-			if s.redirects(router) {
+			if skips(router) {
 				continue
 			}
 			name := localName(router["service"])

@@ -14,8 +14,7 @@ import (
 // ClosedPorts compares the sockets of a task with the ports of its service, and returns nil if they agree. Many files
 // publish ports that their program opens only if it is configured to, so one open port excuses the other published ones.
 func (svc Service) ClosedPorts(t *api.Task, sockets *skep.TaskSockets, proxies []Proxy) *skep.ClosedPorts {
-	listening := parseSockets(sockets)
-	open := openPortsOf(t, listening, proxies)
+	open := openPortsOf(t, parseSockets(sockets), proxies)
 	ports := targetPorts(t.GetEndpoint().GetPorts())
 	anyOpen := slices.ContainsFunc(ports, func(port uint32) bool { return open.published[port] })
 	ports = slices.DeleteFunc(ports, func(port uint32) bool { return open.published[port] || anyOpen && !open.bound[port] })
@@ -30,10 +29,17 @@ func (svc Service) ClosedPorts(t *api.Task, sockets *skep.TaskSockets, proxies [
 	slices.Sort(ports)
 	ports = slices.Compact(ports)
 	closed := &skep.ClosedPorts{Ports: ports[:min(len(ports), maxListed)], RunningSince: timestamppb.New(model.StateChangedAt(t))}
-	for _, address := range listening[:min(len(listening), maxListed)] {
-		closed.Listening = append(closed.Listening, address.String())
-	}
+	closed.Listening = Listening(sockets)
 	return closed
+}
+
+// Listening returns the first few addresses of a task's sockets, for a message.
+func Listening(sockets *skep.TaskSockets) (addresses []string) {
+	all := parseSockets(sockets)
+	for _, address := range all[:min(len(all), maxListed)] {
+		addresses = append(addresses, address.String())
+	}
+	return addresses
 }
 
 // openPorts holds the ports on which a task listens: on any address, on one that a published port leads to, and on one

@@ -12,7 +12,7 @@ import (
 // ServingPorts names what a task has to listen on to answer, such as "port 80 or 443": every routed port, or else one
 // of its published TCP ports. It returns "" if there is no such port.
 func (svc Service) ServingPorts(t *api.Task) string {
-	ports, conjunction := svc.RoutedPorts, " and "
+	ports, conjunction := svc.awaitedRoutes(), " and "
 	if len(ports) == 0 {
 		ports, conjunction = targetPorts(t.GetEndpoint().GetPorts()), " or "
 	}
@@ -32,8 +32,22 @@ func (svc Service) ServingPorts(t *api.Task) string {
 // CanAnswer reports whether a task listens as [Service.ServingPorts] says, on an address that requests reach.
 func (svc Service) CanAnswer(t *api.Task, sockets *skep.TaskSockets, proxies []Proxy) bool {
 	open := openPortsOf(t, parseSockets(sockets), proxies)
-	if len(svc.RoutedPorts) > 0 {
-		return !slices.ContainsFunc(svc.RoutedPorts, func(port uint32) bool { return !open.routed[port] })
+	if routes := svc.awaitedRoutes(); len(routes) > 0 {
+		return !slices.ContainsFunc(routes, func(port uint32) bool { return !open.routed[port] })
 	}
 	return slices.ContainsFunc(targetPorts(t.GetEndpoint().GetPorts()), func(port uint32) bool { return open.published[port] })
+}
+
+// CanAnswerSome reports whether a task listens on at least one routed port.
+func (svc Service) CanAnswerSome(t *api.Task, sockets *skep.TaskSockets, proxies []Proxy) bool {
+	open := openPortsOf(t, parseSockets(sockets), proxies)
+	return slices.ContainsFunc(svc.awaitedRoutes(), func(port uint32) bool { return open.routed[port] })
+}
+
+// awaitedRoutes returns the routed ports, or else those of the routers with a redirect, which often applies only to www.
+func (svc Service) awaitedRoutes() []uint32 {
+	if len(svc.RoutedPorts) > 0 || runsTraefik(svc.GetSpec().GetTask()) {
+		return svc.RoutedPorts
+	}
+	return svc.labels.portsOfRouters(func(settings) bool { return false })
 }

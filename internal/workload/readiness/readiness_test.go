@@ -271,3 +271,29 @@ func TestSilentNodeBlocksOnlyATaskThatWasSeenNotToListen(t *testing.T) {
 		s.expect(time.Second, "bad", running)
 	})
 }
+
+func TestRouterWithRedirectIsAwaited(t *testing.T) {
+	inSwarm(t, func(s *swarm) {
+		s.edit(func(spec *api.ServiceSpec) {
+			spec.Annotations.Labels["traefik.http.routers.web.middlewares"] = "www"
+			spec.Annotations.Labels["traefik.http.middlewares.www.redirectregex.regex"] = "^https://www"
+		})
+		s.start("old", "0.0.0.0:80")
+		s.start("new")
+		s.expect(time.Minute, "new", waiting)
+	})
+}
+
+func TestRestartNeedsOnlyOneRoutedPort(t *testing.T) {
+	inSwarm(t, func(s *swarm) {
+		s.start("old", "0.0.0.0:80")
+		s.edit(func(spec *api.ServiceSpec) {
+			spec.Annotations.Labels["traefik.tcp.routers.ssh.rule"] = "HostSNI(`*`)"
+			spec.Annotations.Labels["traefik.tcp.services.ssh.loadbalancer.server.port"] = "22"
+		})
+		s.start("new", "0.0.0.0:80")
+		s.expect(time.Minute, "new", "STARTING waiting for it to listen on port 22 and 80; it listens only on 0.0.0.0:80")
+		s.remove("old")
+		s.expect(time.Second, "new", running)
+	})
+}

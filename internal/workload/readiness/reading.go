@@ -47,12 +47,22 @@ func (r reading) apply(s *store.Snapshot, t *api.Task, now time.Time) *api.Task 
 		return nil
 	case answers, !isServer, svc.ServingPorts(t) == "":
 		return released(t, now)
+	case svc.CanAnswerSome(t, r.sockets, r.proxies) && isRestart(svc, t): // one closed port must not keep the others down
+		return released(t, now)
 	case r.sockets != nil:
-		return withMessage(t, state.AwaitingPort+svc.ServingPorts(t)+finding+where(svc.ClosedPorts(t, r.sockets, r.proxies)))
+		return withMessage(t, state.AwaitingPort+svc.ServingPorts(t)+finding+where(site.Listening(r.sockets)))
 	case r.silence >= maxSilence && mayReleaseUnseen(s, svc, t):
 		return released(t, now)
 	}
 	return nil
+}
+
+// isRestart reports whether t is judged by no update, and displaces no running task.
+func isRestart(svc site.Service, t *api.Task) bool {
+	sameSlot := func(o *api.Task) bool {
+		return o.GetSlot() == t.GetSlot() && (t.GetSlot() > 0 || o.GetNodeId() == t.GetNodeId())
+	}
+	return !model.Updating(svc.Service) && !slices.ContainsFunc(svc.Tasks, sameSlot)
 }
 
 // mayReleaseUnseen reports whether t counts as ready although its sockets cannot be read. A task that was last seen
@@ -65,11 +75,11 @@ func mayReleaseUnseen(s *store.Snapshot, svc site.Service, t *api.Task) bool {
 	return !wasRead || !slices.ContainsFunc(svc.Tasks, state.Listens)
 }
 
-func where(closed *skep.ClosedPorts) string {
-	if len(closed.GetListening()) == 0 {
+func where(listening []string) string {
+	if len(listening) == 0 {
 		return "on no port"
 	}
-	return "only on " + strings.Join(closed.GetListening(), ", ")
+	return "only on " + strings.Join(listening, ", ")
 }
 
 // withMessage keeps the times of the status, from which an update's deadline runs. It returns nil if nothing changes.
