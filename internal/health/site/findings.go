@@ -53,4 +53,6 @@ type Verdict struct {
 	Failure, TaskID string
 	// Note says why the result is unknown.
 	Note string
+	// Premature means that a service behind the site may still be starting, so the failure does not count yet.
+	Premature bool
 }

@@ -42,7 +42,7 @@ func (s *Server) Working(ctx context.Context, services []string) (working []*ske
 			switch {
 			case a.SiteAnswer == nil:
 				notes = append(notes, siteName(snapshot, o, st)+" could not be checked before the deploy")
-			case a.fault(true) == skep.SiteFault_SITE_FAULT_NONE:
+			case a.fault(true) == skep.SiteFault_SITE_FAULT_NONE && randomNetwork(snapshot, o) == nil:
 				working = append(working, &skep.AwaitedSite{Service: o.Name(), Host: st.Host})
 			}
 		}
@@ -78,7 +78,7 @@ func (s *Server) awaitSite(ctx context.Context, awaited *skep.AwaitedSite, from 
 		switch {
 		case verdict.Failure != "":
 			lastKnown = time.Now()
-			if firstFailure.IsZero() {
+			if firstFailure.IsZero() || verdict.Premature {
 				firstFailure = lastKnown
 			}
 			if time.Since(firstFailure) >= patience {
@@ -104,6 +104,10 @@ func (s *Server) verdictOn(ctx context.Context, awaited *skep.AwaitedSite) site.
 	if hasOutgoingTask(snapshot, o.Service.Service) {
 		return unknown("an old task may still answer")
 	}
+	if m := randomNetwork(snapshot, o); m != nil {
+		why := redact.NewFinder(snapshot).Service(o.GetId()).Text(m.Cause + "; " + m.Remedy)
+		return site.Verdict{Failure: siteName(snapshot, o, st) + " no longer works reliably: " + why}
+	}
 	s.visitSites(ctx, only, visitEachProxy, roundTimeout)
 	a, answered := o.answers[st.Host]
 	fault := a.fault(true)
@@ -123,7 +127,20 @@ func (s *Server) verdictOn(ctx context.Context, awaited *skep.AwaitedSite) site.
 	if len(o.Tasks) > 0 {
 		verdict.TaskID = o.Tasks[0].GetId()
 	}
+	lacksUpstream := timedOut || fault == skep.SiteFault_SITE_FAULT_BAD_GATEWAY || fault == skep.SiteFault_SITE_FAULT_GATEWAY_TIMEOUT
+	verdict.Premature = lacksUpstream && s.backendMayBeStarting(ctx, snapshot, o)
 	return verdict
+}
+
+// randomNetwork returns the mistake that lets Traefik choose a network on which it cannot reach a service, or nil.
+// It chooses again at every poll, so a good answer proves nothing.
+func randomNetwork(s *store.Snapshot, o *observation) *site.Mistake {
+	for _, m := range site.Mistakes(s, func(store.Object) bool { return true }, nil) {
+		if m.Effect == site.Unreachable && m.Service.GetId() == o.GetId() {
+			return &m
+		}
+	}
+	return nil
 }
 
 // observationOf returns an empty observation of one site. It returns nil if the site was removed, stopped or taken

@@ -132,7 +132,7 @@ func (s *swarm) ask(_ context.Context, _ pair.Machine, m *skep.ManagerMessage) (
 	}
 	if m.GetListSockets() != nil {
 		s.reads++
-		tasks := map[string]*skep.TaskSockets{"web-1": {Listening: strings.Fields(s.listening), Paused: s.paused}}
+		tasks := map[string]*skep.TaskSockets{"web-1": {Listening: strings.Fields(s.listening), Paused: s.paused}, "app-1": {}}
 		return &skep.NodeMessage{Message: &skep.NodeMessage_Sockets{Sockets: &skep.NodeSockets{Tasks: tasks}}}, nil
 	}
 	answers := &skep.NodeSiteAnswers{}
@@ -347,6 +347,9 @@ func TestVerdictOfADeploy(t *testing.T) {
 	label := func(key, value string) func(*swarm) {
 		return func(s *swarm) { s.editWeb(func(spec *api.ServiceSpec) { spec.Annotations.Labels[key] = value }) }
 	}
+	silentApp := func(s *swarm) {
+		s.update(func(tx *store.Tx) error { return create(tx, "app", "app", map[string]string{model.StackLabel: "shop"}) })
+	}
 	oldTask := func(s *swarm) {
 		s.update(func(tx *store.Tx) error {
 			return tx.Create(&api.Task{
@@ -366,6 +369,8 @@ func TestVerdictOfADeploy(t *testing.T) {
 		"maintenance page":    {node: answering(503)},
 		"server error":        {node: answering(500), fails: true, seconds: 30},
 		"bad gateway":         {node: faulty(skep.SiteFault_SITE_FAULT_BAD_GATEWAY), fails: true, seconds: 30},
+		"slow application":    {node: faulty(skep.SiteFault_SITE_FAULT_BAD_GATEWAY), change: silentApp, fails: true, seconds: 329},
+		"error with a worker": {node: answering(500), change: silentApp, fails: true, seconds: 30},
 		"proxy refuses":       {node: faulty(skep.SiteFault_SITE_FAULT_REFUSED), unknown: true, seconds: 15},
 		"proxy hangs":         {node: faulty(skep.SiteFault_SITE_FAULT_TIMEOUT), unknown: true, seconds: 15},
 		"node is silent":      {node: node{old: true}, unknown: true, seconds: 15},

@@ -9,7 +9,7 @@
 //   - A service is written only once its dependencies are met, and only if it is as the plan found it.
 //   - Nothing is pruned last or collected until every change works.
 //   - An atomic deploy is undone unless every change works. A service that it does not change never causes that,
-//     except through a site that depends on a changed one.
+//     except through its site.
 //   - An undo writes every service that it returns, whatever happens to the others and however long it takes.
 //     So does a stop, a start or a restart.
 //   - An undo leaves what another client has changed.

@@ -69,6 +69,10 @@ func (r *Run) next(now time.Time) *skep.StackOptions {
 		options := r.writing(nil)
 		options.PruneRest, options.Collect = true, r.record.Outcome == skep.StackDeploy_PENDING
 		return options
+	case r.prunesBeforeCheck():
+		options := r.writing(nil)
+		options.PruneRest = true
+		return options
 	case Decided(r.record), len(ready) == 0:
 		return nil
 	case r.writesAll():

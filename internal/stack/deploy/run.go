@@ -41,6 +41,8 @@ type Run struct {
 	stalledSince time.Time
 	// awaitsSites is set while only the check of the sites is missing. A new leader repeats an unfinished check.
 	awaitsSites, sitesChecked bool
+	// prunedAt is when the run pruned ahead of that check.
+	prunedAt time.Time
 }
 
 // Resume returns the run of a record, and takes ownership of that.
@@ -130,6 +132,9 @@ func (r *Run) Note(now time.Time, response *skep.ApplyStackResponse) {
 // applied draws the conclusions from a write whose result is known.
 func (r *Run) applied(options *skep.StackOptions, response *skep.ApplyStackResponse, err error) {
 	r.attempted = true
+	if r.awaitsSites && options.PruneRest {
+		r.prunedAt = r.observedAt
+	}
 	if err != nil {
 		r.refused(options, err)
 		return

@@ -17,16 +17,27 @@ func isRoute(f *skep.FieldChange) bool {
 	return strings.HasPrefix(strings.ToLower(f.Path), "deploy.labels.traefik.")
 }
 
-// ExpectSites chooses the sites that have to answer at the end. Those are the working ones that the run can break,
+// ExpectSites chooses the sites that have to answer at the end. Those are the working ones if the run changes anything,
 // and the ones that the previous deploy has not seen working again. Otherwise a retry would turn a failure into a success.
 func (r *Run) ExpectSites(working, owed []*skep.AwaitedSite) {
 	for _, st := range slices.Concat(owed, working) {
 		s := r.byName[st.Service]
 		listed := slices.ContainsFunc(r.record.Sites, func(other *skep.AwaitedSite) bool { return proto.Equal(st, other) })
-		if s != nil && !listed && (slices.Contains(owed, st) || r.changeBehind(s, map[*service]bool{}) != nil) {
+		if s != nil && !listed && (slices.Contains(owed, st) || r.changesAny()) {
 			r.record.Sites = append(r.record.Sites, st)
 		}
 	}
+}
+
+// changesAny decides whether the run can break a site, because many files lack the depends_on that would say so.
+func (r *Run) changesAny() bool { return r.any(func(s *service) bool { return s.Changed }) }
+
+// prunesBeforeCheck reports whether a site has moved to a new service, and the old one could still answer for it.
+func (r *Run) prunesBeforeCheck() bool {
+	if !r.awaitsSites || len(r.record.Unpruned) == 0 || !r.prunedAt.IsZero() {
+		return false
+	}
+	return r.any(func(s *service) bool { return s.Action == skep.StackChange_CREATE && r.awaitsSiteOf(s) })
 }
 
 // changeBehind returns s if the run changes it, or else a changed service that s depends on, such as the application
@@ -63,7 +74,8 @@ func (r *Run) awaitsSiteOf(s *service) bool {
 }
 
 // ReroutedAt returns when the run last changed Traefik's labels, or the zero time. A route can use the labels of any service.
-func (r *Run) ReroutedAt() (last time.Time) {
+func (r *Run) ReroutedAt() time.Time {
+	last := r.prunedAt
 	for _, s := range r.services {
 		if s.Rerouted && s.WrittenAt.AsTime().After(last) {
 			last = s.WrittenAt.AsTime()
@@ -100,7 +112,7 @@ func (r *Run) siteFailed(name string, verdict site.Verdict) {
 		s.Failed, s.Finished = true, false
 		s.Text, s.FailedTaskId = "has a site that no longer works", verdict.TaskID
 	}
-	if !r.undoes() && !Decided(r.record) && changed != nil {
+	if !r.undoes() && !Decided(r.record) && r.changesAny() {
 		r.stopFor(skep.StackDeploy_FAILED, cause, name)
 		return
 	}

@@ -20,11 +20,11 @@ func TestSiteDecidesAnAtomicDeploy(t *testing.T) {
 		"it cannot be checked":            {verdict: site.Verdict{Note: "no proxy"}},
 		"it breaks":                       {verdict: broken, fails: true, undone: true},
 		"its dependency breaks it":        {web: member{unchanged: true, after: "app"}, verdict: broken, fails: true, undone: true},
-		"it is unrelated":                 {web: member{unchanged: true}, verdict: broken},
+		"it lacks depends_on":             {web: member{unchanged: true}, verdict: broken, fails: true, undone: true},
 		"an earlier deploy has broken it": {web: member{unchanged: true}, verdict: broken, owed: true, fails: true},
 	} {
 		test.web.name, test.web.state = "web", converged
-		swarm, files, plan := newStack([]member{{name: "app", state: converged}, test.web})
+		swarm, files, plan := newStack([]member{{name: "app", state: converged, unchanged: test.owed}, test.web})
 		now := func() time.Time { return time.Unix(1e9, 0) }
 		record := NewRecord("id", files, &skep.DeployOptions{Atomic: true}, plan, now().Add(timeout))
 		run, sites := Resume(record, files), []*skep.AwaitedSite{{Service: "web", Host: "shop.example"}}

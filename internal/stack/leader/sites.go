@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"skep/api"
 	"skep/api/skep"
 	"skep/internal/health/site"
 	"skep/internal/stack/apply"
@@ -37,10 +38,36 @@ func (l *Leader) baselineOf(ctx context.Context, r *apply.Request) (b baseline) 
 			names = append(names, spec.Annotations.Name)
 		}
 	}
+	heirs := hostsOfNewServices(s, r)
+	for _, current := range object.ServicesOf(s, r.Options.Name) {
+		if len(heirs) > 0 && !r.Declares(store.KindService, store.NameOf(current)) {
+			names = append(names, store.NameOf(current))
+		}
+	}
 	if len(names) > 0 && l.cfg.Sites != nil {
 		b.working, b.notes = l.cfg.Sites.Working(ctx, names)
 	}
+	for _, st := range b.working {
+		if renamed := heirs[st.Host] != "" && !r.Declares(store.KindService, st.Service); renamed {
+			st.Service = heirs[st.Host]
+		}
+	}
 	return b
+}
+
+// hostsOfNewServices returns the names of the services that a project adds, by the hosts of their sites.
+func hostsOfNewServices(s *store.Snapshot, r *apply.Request) map[string]string {
+	byHost := map[string]string{}
+	for _, spec := range r.Specs() {
+		if _, deployed := s.Services.Named(spec.Annotations.Name); deployed || !state.FromCompose(spec) {
+			continue
+		}
+		svc, _ := site.ServiceOf(s, &api.Service{Spec: spec})
+		for _, st := range svc.Sites {
+			byHost[st.Host] = spec.Annotations.Name
+		}
+	}
+	return byHost
 }
 
 // owedSites returns the sites that the latest deploy of a stack has not seen working at its end.
