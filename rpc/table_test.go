@@ -86,6 +86,7 @@ func offered(r grpc.ServiceRegistrar) {
 	skep.RegisterPreviewsServer(r, skep.UnimplementedPreviewsServer{})
 	skep.RegisterStackOperationsServer(r, skep.UnimplementedStackOperationsServer{})
 	skep.RegisterDeploysServer(r, skep.UnimplementedDeploysServer{})
+	skep.RegisterStackOperationsServer(r, skep.UnimplementedStackOperationsServer{})
 	skep.RegisterStackHistoryServer(r, skep.UnimplementedStackHistoryServer{})
 	skep.RegisterPairingServer(r, skep.UnimplementedPairingServer{})
 	skep.RegisterEngineStopsServer(r, skep.UnimplementedEngineStopsServer{})
