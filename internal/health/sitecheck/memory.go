@@ -36,6 +36,8 @@ type memory struct {
 
 // watch is the recent past of one service.
 type watch struct {
+	// observedAt is when its latest check began.
+	observedAt time.Time
 	// suspects holds when the faults that are not stored yet were first found: those of sites by host, and
 	// closed ports under "".
 	suspects map[string]time.Time
@@ -131,7 +133,10 @@ func (m *memory) settle(stored *skep.ServiceFindings, o *observation, wall time.
 	if before == nil {
 		before = &watch{}
 	}
-	w := &watch{suspects: map[string]time.Time{}, pauses: map[string]pause{}, failed: map[string]bool{}}
+	if o.began.Before(before.observedAt) {
+		return stored // a round that waited for a hung site was overtaken by the check of a deploy
+	}
+	w := &watch{observedAt: o.began, suspects: map[string]time.Time{}, pauses: map[string]pause{}, failed: map[string]bool{}}
 	m.watches[o.GetId()] = w
 	switch {
 	case o.closed != nil, o.paused:

@@ -29,6 +29,8 @@ const (
 type observation struct {
 	site.Service
 	proxies []site.Proxy
+	// began is when the check began, and later when it sent its requests.
+	began time.Time
 
 	// socketsRead is false if no node could tell. closed is nil if the tasks listen.
 	socketsRead bool
@@ -62,7 +64,7 @@ func observationsOf(s *store.Snapshot, wanted func(site.Service) bool) []*observ
 	proxies := site.Proxies(s)
 	all := make([]*observation, len(services))
 	for i, svc := range services {
-		all[i] = &observation{Service: svc, proxies: svc.Proxies(s, proxies), answers: map[string]answer{}}
+		all[i] = &observation{Service: svc, proxies: svc.Proxies(s, proxies), began: time.Now(), answers: map[string]answer{}}
 	}
 	return all
 }
@@ -144,6 +146,7 @@ func (s *Server) visitSites(ctx context.Context, all []*observation, visitsOf fu
 	}
 	bySite, byProxy := map[siteOf][]*visit{}, map[string][]*visit{}
 	for _, o := range all {
+		o.began = time.Now()
 		for _, st := range o.Sites {
 			visits := visitsOf(o, st)
 			bySite[siteOf{o, st.Host}] = visits
