@@ -86,7 +86,6 @@ func offered(r grpc.ServiceRegistrar) {
 	skep.RegisterPreviewsServer(r, skep.UnimplementedPreviewsServer{})
 	skep.RegisterStackOperationsServer(r, skep.UnimplementedStackOperationsServer{})
 	skep.RegisterDeploysServer(r, skep.UnimplementedDeploysServer{})
-	skep.RegisterStackOperationsServer(r, skep.UnimplementedStackOperationsServer{})
 	skep.RegisterStackHistoryServer(r, skep.UnimplementedStackHistoryServer{})
 	skep.RegisterPairingServer(r, skep.UnimplementedPairingServer{})
 	skep.RegisterEngineStopsServer(r, skep.UnimplementedEngineStopsServer{})
