@@ -4,6 +4,8 @@ import (
 	"slices"
 	"strings"
 
+	"skep/api"
+	"skep/internal/state"
 	"skep/store"
 )
 
@@ -25,4 +27,21 @@ func (svc Service) Intended(s *store.Snapshot, host string, proxies []Proxy) (Si
 		}
 	}
 	return Site{}, false
+}
+
+// HidesRoute reports whether a service that has lost the route for a host still asks for it in the labels of its container.
+// In a project, any Traefik label under deploy.labels hides all those under labels. stored may be nil.
+func HidesRoute(stored *api.Service, host string) bool {
+	spec := stored.GetSpec()
+	onService := settingsOf(spec.GetAnnotations().GetLabels())
+	if len(onService) == 0 || stopped(stored) || state.SiteCheckOff(spec) {
+		return false
+	}
+	onContainer := settingsOf(spec.GetTask().GetContainer().GetLabels())
+	isHost := func(st Site) bool { return st.Host == host }
+	if sites := onService.sites(); len(sites) > 0 {
+		hidesEnable := onContainer.enables("enable") && !onService.enables("enable")
+		return hidesEnable && slices.ContainsFunc(sites, isHost)
+	}
+	return slices.ContainsFunc(onContainer.sites(), isHost)
 }

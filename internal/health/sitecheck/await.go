@@ -95,6 +95,10 @@ func (s *Server) verdictOn(ctx context.Context, awaited *skep.AwaitedSite) site.
 	snapshot := s.cfg.Store.Read()
 	o := observationOf(snapshot, awaited)
 	if o == nil {
+		if stored, _ := snapshot.Services.Named(awaited.Service); site.HidesRoute(stored, awaited.Host) {
+			return site.Verdict{Failure: "service " + awaited.Service + " has lost its route, because the Traefik labels under " +
+				"deploy.labels hide those under labels; keep them all in one place"}
+		}
 		return site.Verdict{}
 	}
 	st, only := o.Sites[0], []*observation{o}

@@ -350,6 +350,24 @@ func TestVerdictOfADeploy(t *testing.T) {
 	silentApp := func(s *swarm) {
 		s.update(func(tx *store.Tx) error { return create(tx, "app", "app", map[string]string{model.StackLabel: "shop"}) })
 	}
+	// A project's Traefik labels under deploy.labels hide those under labels, which remain on the container.
+	enableOnlyOn := func(container map[string]string) func(*swarm) {
+		return func(s *swarm) {
+			s.editWeb(func(spec *api.ServiceSpec) { spec.Task.GetContainer().Labels = container })
+			s.update(func(tx *store.Tx) error {
+				proxy, _ := tx.Services.Get("proxy")
+				proxy = proto.CloneOf(proxy)
+				proxy.Spec.Task.GetContainer().Args = []string{"--providers.swarm.exposedByDefault=false"}
+				return tx.Update(proxy)
+			})
+		}
+	}
+	hideRouter := func(s *swarm) {
+		s.editWeb(func(spec *api.ServiceSpec) {
+			spec.Task.GetContainer().Labels = spec.Annotations.Labels
+			spec.Annotations.Labels = map[string]string{"traefik.swarm.network": "proxy"}
+		})
+	}
 	oldTask := func(s *swarm) {
 		s.update(func(tx *store.Tx) error {
 			return tx.Create(&api.Task{
@@ -377,6 +395,12 @@ func TestVerdictOfADeploy(t *testing.T) {
 		"old task still runs": {node: healthy(), change: oldTask, unknown: true, seconds: 15},
 		"check is off":        {node: answering(500), change: label(state.SiteCheckLabel, "off")},
 		"route is removed":    {node: answering(500), change: label("traefik.enable", "false")},
+		"router is hidden":    {node: faulty(skep.SiteFault_SITE_FAULT_NO_ROUTER), change: hideRouter, fails: true, seconds: 30},
+		"enable is removed":   {node: faulty(skep.SiteFault_SITE_FAULT_NO_ROUTER), change: enableOnlyOn(nil)},
+		"enable is hidden": {
+			node: faulty(skep.SiteFault_SITE_FAULT_NO_ROUTER), change: enableOnlyOn(map[string]string{"traefik.enable": "true"}),
+			fails: true, seconds: 30,
+		},
 		"rule has a typo": {
 			node: faulty(skep.SiteFault_SITE_FAULT_NO_ROUTER), change: label("traefik.http.routers.web.rule", "Host(shop.example)"),
 			fails: true, seconds: 30,
