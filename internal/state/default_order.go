@@ -21,7 +21,7 @@ func DefaultOrderOf(spec *api.ServiceSpec) DefaultOrder {
 	return DefaultOrder(serviceLabel(spec, DefaultOrderLabel))
 }
 
-// RevokeStartFirst makes spec stop-first if its order is automatic. Whoever gives a spec data has to call it.
+// RevokeStartFirst makes spec stop-first if its order is automatic. Call it after adding a writable mount.
 func RevokeStartFirst(spec *api.ServiceSpec) {
 	if DefaultOrderOf(spec) != OrderAutomatic {
 		return
