@@ -74,6 +74,7 @@ const (
 	SiteCertificate
 	SiteUnchecked
 	ServiceMisrouted
+	HostPortMoved
 
 	NoBackups
 	BackupsSuspended
@@ -358,6 +359,10 @@ var declarations = [kindCount]declaration{
 	ServiceMisrouted: {
 		name: "service-misrouted", severity: warning,
 		remedy: "correct its labels or networks; " + SkipSiteCheck,
+	},
+	HostPortMoved: {
+		name: "host-port-moved", severity: note,
+		remedy: "point DNS or the load balancer at the new machine, unless you have done so; this note ends a day after the move",
 	},
 
 	NoBackups: {
