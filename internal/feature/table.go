@@ -101,7 +101,7 @@ func workloads() []Feature {
 		Trial:      RefusedInTrial, Revert: BlocksRevert, Older: NeedsCapability,
 	}, {
 		Name:     "choosing how data is backed up",
-		Settings: []string{state.BackupLabel, state.BackupCommandLabel, state.BackupPathsLabel, state.BackupPauseLabel},
+		Settings: []string{state.BackupLabel, state.BackupCommandLabel, state.BackupExcludeLabel, state.BackupPathsLabel, state.BackupPauseLabel},
 		Trial:    AllowedInTrial, Revert: IgnoredByDocker, Older: SafeWithOlder,
 	}, {
 		Name: "scheduled jobs", Plural: true,

@@ -62,7 +62,7 @@ func BackupPaths(labels map[string]string) (paths []string, given bool) {
 	return paths, given
 }
 
-// partialMark ends a list that the user has not written. Release 0.4.0 reads it as the same paths.
+// partialMark ends a list that decides on no other path. Release 0.4.0 reads it as the same paths.
 const partialMark = "/."
 
 // BackupPathsChosen reports whether BackupPathsLabel also decides on the paths that it leaves out.
@@ -80,22 +80,39 @@ func FormatSomeBackupPaths(paths []string) string {
 
 func parseBackupPaths(labels map[string]string) ([]string, error) {
 	text := labels[BackupPathsLabel]
+	paths, valid := parseMountNames(text)
+	if !valid || slices.ContainsFunc(paths, func(p string) bool { return !path.IsAbs(p) }) {
+		return nil, fmt.Errorf("label %s is %.80q: must be absolute paths, separated by commas", BackupPathsLabel, text)
+	}
+	return paths, nil
+}
+
+// BackupExclusions returns the volumes and paths in BackupExcludeLabel.
+func BackupExclusions(labels map[string]string) []string {
+	names, _ := parseMountNames(labels[BackupExcludeLabel])
+	return names
+}
+
+// parseMountNames reads one line of comma-separated values, and cleans the absolute paths among them.
+func parseMountNames(text string) (names []string, valid bool) {
 	if text == "" {
-		return nil, nil
+		return nil, true
 	}
 	r := csv.NewReader(strings.NewReader(text))
 	r.TrimLeadingSpace = true
 	lines, err := r.ReadAll()
-	if err != nil || len(lines) != 1 || slices.ContainsFunc(lines[0], func(p string) bool { return !path.IsAbs(p) }) {
-		return nil, fmt.Errorf("label %s is %.80q: must be absolute paths, separated by commas", BackupPathsLabel, text)
+	if err != nil || len(lines) != 1 || slices.Contains(lines[0], "") {
+		return nil, false
 	}
-	for i, p := range lines[0] {
-		lines[0][i] = path.Clean(p)
+	for i, name := range lines[0] {
+		if path.IsAbs(name) {
+			lines[0][i] = path.Clean(name)
+		}
 	}
-	return lines[0], nil
+	return lines[0], true
 }
 
-// FormatBackupPaths returns the value of BackupPathsLabel for some paths.
+// FormatBackupPaths returns the value of BackupPathsLabel or BackupExcludeLabel.
 func FormatBackupPaths(paths []string) string {
 	var text strings.Builder
 	_ = csv.NewWriter(&text).WriteAll([][]string{paths}) // a Builder does not fail
@@ -109,6 +126,9 @@ func checkBackupLabels(labels map[string]string) error {
 	text, given := labels[BackupPauseLabel]
 	if d, err := timespan.Parse(text); given && (err != nil || d <= 0 || d > MaxBackupPause) {
 		return fmt.Errorf("label %s is %.80q: must be a positive duration of at most an hour, such as 90s", BackupPauseLabel, text)
+	}
+	if _, valid := parseMountNames(labels[BackupExcludeLabel]); !valid {
+		return fmt.Errorf("label %s is %.80q: must be volumes or paths, separated by commas", BackupExcludeLabel, labels[BackupExcludeLabel])
 	}
 	_, commandErr := parseBackupCommand(labels)
 	_, pathsErr := parseBackupPaths(labels)

@@ -28,6 +28,7 @@ const (
 const (
 	BackupLabel           = "skep.backup"
 	BackupCommandLabel    = "skep.backup.command"
+	BackupExcludeLabel    = "skep.backup.exclude"
 	BackupPathsLabel      = "skep.backup.paths"
 	BackupPauseLabel      = "skep.backup.max-pause"
 	DisconnectGraceLabel  = "skep.disconnect.grace"
@@ -157,7 +158,7 @@ func LabelsOn(object Object) []string {
 			LocalDataLabel, ComposeLabel, StackStoppedLabel, OneOffLabel, DockerAPILabel, DisconnectGraceLabel, MoveDeadlineLabel,
 			MinAvailableLabel, BackoffLabel, StrategyLabel, UpdateDeadlineLabel, StopDelayLabel,
 			ScheduleLabel, ScheduleTimezoneLabel, ScheduleTimeoutLabel, HeldLabel, SiteCheckLabel, DefaultOrderLabel,
-			BackupLabel, BackupCommandLabel, BackupPathsLabel, BackupPauseLabel, LoopbackLabel, SentPathsLabel,
+			BackupLabel, BackupCommandLabel, BackupExcludeLabel, BackupPathsLabel, BackupPauseLabel, LoopbackLabel, SentPathsLabel,
 		}
 	case OnContainer:
 		return []string{ReadSocketLabel, HeldLabel, LoopbackPortsLabel}

@@ -51,9 +51,11 @@ const (
 	FirewallOpen
 	FirewallFailing
 	EngineRulesMissing
+	ForwardingOff
 	SubnetOverlap
 
 	ServiceFailing
+	ReplicasTogether
 	OutOfMemory
 	UpdateRolledBack
 	DeployRolledBack
@@ -181,7 +183,7 @@ var declarations = [kindCount]declaration{
 		name: "node-down", severity: warning, worst: critical,
 		hides: []Kind{
 			NodeFlapping, DiskFull, ManagerBehind, SwarmdDown, AddressMismatch, EngineProblem, EngineHangs, DiskLow, InodesLow, MemoryLow,
-			FirewallFailing, EngineRulesMissing,
+			FirewallFailing, EngineRulesMissing, ForwardingOff,
 		},
 		remedy: "start it again; if it is permanently lost, run 'swarmctl node rm {name}'",
 	},
@@ -200,7 +202,8 @@ var declarations = [kindCount]declaration{
 			"then join it again if it belongs in the swarm",
 	},
 	SwarmdDown: {
-		name: "swarmd-down", severity: warning, hides: []Kind{AddressMismatch, EngineProblem, EngineHangs, FirewallFailing, EngineRulesMissing},
+		name: "swarmd-down", severity: warning,
+		hides:  []Kind{AddressMismatch, EngineProblem, EngineHangs, FirewallFailing, EngineRulesMissing, ForwardingOff},
 		remedy: "start swarmd on {name}",
 	},
 	AddressMismatch: {
@@ -285,6 +288,11 @@ var declarations = [kindCount]declaration{
 		remedy: "run 'systemctl restart docker' on {name}, which restarts its tasks; from then on, load rules there with " +
 			"'nft -f FILE', from a file without 'flush ruleset'",
 	},
+	ForwardingOff: {
+		name: "forwarding-off", severity: critical, failsCheck: true,
+		remedy: "run 'sysctl -w net.ipv4.ip_forward=1' on {name}, and remove the line that turns it off " +
+			"from /etc/sysctl.conf, /etc/sysctl.d or /etc/ufw/sysctl.conf",
+	},
 	SubnetOverlap: {
 		name: "subnet-overlap", severity: note, worst: warning,
 		remedy: "remove the network, after the stacks and services that use it, and create it again without a subnet of its own",
@@ -293,6 +301,10 @@ var declarations = [kindCount]declaration{
 	ServiceFailing: {
 		name: "service-failing", severity: warning, worst: critical, hides: []Kind{ServiceNotListening, SiteFailing, SiteCertificate},
 		remedy: "see 'swarmctl service explain {name}'",
+	},
+	ReplicasTogether: {
+		name: "replicas-together", severity: note,
+		remedy: "spread them with 'swarmctl cluster rebalance --apply'",
 	},
 	OutOfMemory: {
 		name: "out-of-memory", severity: warning,
@@ -383,7 +395,7 @@ var declarations = [kindCount]declaration{
 	},
 	DataUncovered: {
 		name: "data-uncovered", severity: warning,
-		remedy: "see 'swarmctl backup ls'; to do without, set the service label skep.backup=off",
+		remedy: "see 'swarmctl backup ls'; to leave one mount out, add it to the service label skep.backup.exclude",
 	},
 	DataShrunk: {
 		name: "data-shrunk", severity: warning,
