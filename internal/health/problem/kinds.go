@@ -84,6 +84,8 @@ const (
 	BackupFailing
 	DataUncovered
 	DataShrunk
+	PauseLong
+	RepositoryDamaged
 	RepositoryFailing
 	AppendOnly
 
@@ -390,7 +392,7 @@ var declarations = [kindCount]declaration{
 		remedy: "if this swarm was replaced or is a clone, shut it down; if it is the real one, stop the other and run 'swarmctl backup resume'",
 	},
 	BackupFailing: {
-		name: "backup-failing", severity: warning,
+		name: "backup-failing", severity: warning, worst: critical, hides: []Kind{PauseLong},
 		remedy: "fix the cause, and run 'swarmctl backup run {name}'",
 	},
 	DataUncovered: {
@@ -401,9 +403,17 @@ var declarations = [kindCount]declaration{
 		name: "data-shrunk", severity: warning,
 		remedy: "see 'swarmctl backup ls'",
 	},
+	PauseLong: {
+		name: "backup-pause-long", severity: warning,
+		remedy: "save a dump of the database instead, with the service label skep.backup.command, or raise skep.backup.max-pause",
+	},
+	RepositoryDamaged: {
+		name: "repository-damaged", severity: critical, hides: []Kind{RepositoryFailing},
+		remedy: "follow \"Repair a damaged repository\" in docs/backups.md, which ends with 'swarmctl backup check'",
+	},
 	RepositoryFailing: {
 		name: "repository-failing", severity: warning,
-		remedy: "repair the repository with restic and the recovery file, then run 'swarmctl backup check' and 'swarmctl backup run'",
+		remedy: "fix the cause, then run 'swarmctl backup check' and 'swarmctl backup run'",
 	},
 	AppendOnly: {
 		name: "append-only", severity: note,
