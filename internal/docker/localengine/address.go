@@ -10,7 +10,6 @@ import (
 	"net"
 	"net/netip"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 
@@ -135,7 +134,7 @@ func mayResolveTo(ctx context.Context, host, addr string) bool {
 // engine's API does not report it.
 func dataPathAddr(info system.Info) string {
 	var state struct{ DataPathAddr string }
-	data, err := os.ReadFile(filepath.Join(info.DockerRootDir, "swarm", "docker-state.json"))
+	data, err := os.ReadFile(membershipFile(info))
 	if err != nil || json.Unmarshal(data, &state) != nil {
 		return ""
 	}

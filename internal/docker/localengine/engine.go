@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -110,6 +111,8 @@ func (e *Engine) Membership(ctx context.Context) (Membership, error) {
 		return Membership{}, fmt.Errorf("the Docker Engine at %s is a manager of another swarm: take it out of that swarm with 'docker swarm leave', omit --engine, or use --takeover to keep that swarm", e.socket)
 	case info.LocalNodeState == swarm.LocalNodeStateError:
 		return Membership{}, fmt.Errorf("the Docker Engine at %s has a failed swarm membership: reset it with 'docker swarm leave': %s", e.socket, info.Error)
+	case isStopping(all):
+		return Membership{}, fmt.Errorf("the Docker Engine at %s is shutting down or leaving its swarm: if this lasts, restart it", e.socket)
 	case all.LiveRestoreEnabled:
 		return Membership{}, fmt.Errorf("the Docker Engine at %s has live-restore enabled, which Docker does not support in a swarm: turn it off in daemon.json", e.socket)
 	}
@@ -131,6 +134,21 @@ func (e *Engine) Membership(ctx context.Context) (Membership, error) {
 	}
 	slices.Sort(m.managers)
 	return m, nil
+}
+
+// membershipFile exists from an engine's join to the end of its leave.
+func membershipFile(info system.Info) string {
+	return filepath.Join(info.DockerRootDir, "swarm", "docker-state.json")
+}
+
+// isStopping reports whether an engine only seems to be in no swarm. While it shuts down, it has stopped its agent but
+// still accepts a join. It would then start tasks, and never exit.
+func isStopping(info system.Info) bool {
+	if info.Swarm.LocalNodeState != swarm.LocalNodeStateInactive {
+		return false
+	}
+	_, err := os.Stat(membershipFile(info))
+	return err == nil
 }
 
 // joinDrained joins the engine as a drained worker, so that it gets no tasks until it
