@@ -107,6 +107,8 @@ services:
 		s.ctl("cluster", "health").lacks(s.t, "app_")
 		s.write("repaired", "")
 		s.ctl("stack", "start", "app").expect(s.t, ExitOK, "app_migrate had not completed")
+		s.Wait(15 * time.Minute)
+		s.ctl("stack", "ls").expect(s.t, ExitOK, "Stalled", "app_migrate is stopped while other services run")
 		s.ctl("job", "run", "app_migrate").expect(s.t, ExitError, "did not run")
 		s.expectRunningTasks(2)
 		s.deploy("services: {migrate: {image: flaky, deploy: {mode: replicated-job}}}")

@@ -26,6 +26,7 @@ func StackOf(svc *api.Service) string {
 // the result of [Service] by ID. A service without one is left out.
 func Stacks(services []*api.Service, statuses map[string]*skep.ServiceConvergence) map[string]Stack {
 	stacks := map[string]Stack{}
+	firstStopped := map[string]string{} // by stack
 	byName := func(a, b *api.Service) int { return cmp.Compare(store.NameOf(a), store.NameOf(b)) }
 	for _, svc := range slices.SortedFunc(slices.Values(services), byName) {
 		c := statuses[svc.GetId()]
@@ -41,6 +42,17 @@ func Stacks(services []*api.Service, statuses map[string]*skep.ServiceConvergenc
 			stack.Worst = c
 		}
 		stacks[StackOf(svc)] = stack
+		if c.Stopped {
+			firstStopped[StackOf(svc)] = cmp.Or(firstStopped[StackOf(svc)], store.NameOf(svc))
+		}
+	}
+	for name, stopped := range firstStopped {
+		stack := stacks[name]
+		if stack.Worst.State == skep.ServiceConvergence_CONVERGED && !stack.Worst.Stopped {
+			reason := stopped + " is stopped while other services run; a deploy starts it"
+			stack.Worst = &skep.ServiceConvergence{State: skep.ServiceConvergence_STALLED, Reason: reason}
+			stacks[name] = stack
+		}
 	}
 	return stacks
 }
