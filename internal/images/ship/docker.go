@@ -39,6 +39,7 @@ type Image struct {
 	// Config is what the swarm stores.
 	Config []byte
 	layers []string
+	size   int64
 	tagged bool
 }
 
@@ -61,6 +62,7 @@ func Inspect(ctx context.Context, name string) (*Image, error) {
 	}
 	var found []struct {
 		ID, Os, Architecture, Variant string
+		Size                          int64
 		RepoDigests, RepoTags         []string
 		Config                        runConfig
 		RootFS                        struct{ Layers []string }
@@ -74,6 +76,7 @@ func Inspect(ctx context.Context, name string) (*Image, error) {
 	}
 	maps.DeleteFunc(f.Config.Labels, func(key, _ string) bool { return strings.HasPrefix(key, "com.docker.compose.") })
 	image := &Image{ID: f.ID, RepoDigests: f.RepoDigests, Platform: ocispec.Platform{OS: f.Os, Architecture: f.Architecture}, layers: f.RootFS.Layers}
+	image.size = f.Size
 	image.tagged = len(f.RepoTags) > 0
 	if f.Architecture == "arm" { // builders disagree on the variants of the others
 		image.Platform.Variant = f.Variant
@@ -95,8 +98,8 @@ type Builder struct {
 	out    io.Writer
 	buildx bool
 	native string
-	// ownTags are the tags that only this builder uses.
-	ownTags []string
+	// workspace lists the tags that only this builder uses.
+	workspace *workspace
 }
 
 // NewBuilder returns a builder that writes the output of builds to out. Close it when its images are shipped.
@@ -105,23 +108,16 @@ func NewBuilder(ctx context.Context, out io.Writer) (*Builder, error) {
 	if err != nil {
 		return nil, fmt.Errorf("building needs Docker on this machine: %w", err)
 	}
+	w, err := newWorkspace(ctx)
+	if err != nil {
+		return nil, err
+	}
 	_, err = Docker(ctx, "buildx", "version")
-	return &Builder{out: out, buildx: err == nil, native: native}, nil
+	return &Builder{out: out, buildx: err == nil, native: native, workspace: w}, nil
 }
 
 // Close removes the builder's own tags. That also deletes an image whose other tags a later build has taken.
-func (b *Builder) Close(ctx context.Context) {
-	if len(b.ownTags) > 0 {
-		untag(ctx, b.ownTags...)
-	}
-}
-
-// untag also runs after an interruption. It ignores a failure, which only keeps an image from being pruned.
-func untag(ctx context.Context, tags ...string) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 30*time.Second)
-	defer cancel()
-	_, _ = Docker(ctx, append([]string{"image", "rm", "--no-prune"}, tags...)...)
-}
+func (b *Builder) Close(ctx context.Context) { b.workspace.remove(ctx) }
 
 // Build builds an image for a platform such as "linux/amd64".
 func (b *Builder) Build(ctx context.Context, build *compose.Build, platform string) (*Image, error) {
@@ -129,7 +125,9 @@ func (b *Builder) Build(ctx context.Context, build *compose.Build, platform stri
 	tag := "skep-build/" + build.ID + ":" + strings.ReplaceAll(platform, "/", "-")
 	// Another checkout of the project may move that tag at any time, so the image is found by one of its own.
 	own := repository + ":" + rand.Text()
-	b.ownTags = append(b.ownTags, own)
+	if err := b.workspace.noteTag(own); err != nil {
+		return nil, err
+	}
 	args := []string{"build"}
 	if b.buildx {
 		args = []string{"buildx", "build", "--load"}

@@ -82,11 +82,11 @@ type layerFile struct {
 }
 
 func (p *Push) upload(ctx context.Context, missing []string) error {
-	dir, err := os.MkdirTemp(cmp.Or(os.Getenv("TMPDIR"), "/var/tmp"), "swarmctl-") // /tmp is often in memory
+	w, err := newWorkspace(ctx)
 	if err != nil {
 		return err
 	}
-	defer func() { _ = os.RemoveAll(dir) }()
+	defer w.remove(ctx)
 	files := map[string]layerFile{}
 	for i, image := range p.Images {
 		needed := func() []string {
@@ -94,9 +94,9 @@ func (p *Push) upload(ctx context.Context, missing []string) error {
 				return !slices.Contains(image.layers, digest) || files[digest].path != ""
 			})
 		}
-		maps.Copy(files, image.receive(ctx, dir, needed()))
+		maps.Copy(files, image.receive(ctx, w, needed()))
 		if rest := needed(); len(rest) > 0 {
-			if err := image.save(ctx, filepath.Join(dir, strconv.Itoa(i)), rest, files); err != nil {
+			if err := image.save(ctx, filepath.Join(w.dir, strconv.Itoa(i)), rest, files); err != nil {
 				return err
 			}
 		}

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"compress/gzip"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -11,13 +12,14 @@ import (
 	"os"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/opencontainers/go-digest"
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 )
 
 const (
-	// repository names every temporary tag, so that a user can find those that a killed swarmctl has left.
+	// repository names every temporary tag.
 	repository       = "skep-upload"
 	repositoryPath   = "/v2/" + repository
 	maxManifestBytes = 4 << 20
@@ -31,14 +33,32 @@ const (
 type registry struct {
 	dir         string
 	all, needed []string // layers, by the digest of their uncompressed content
+	// allowance is how many more bytes all requests together may have. Any local user can connect.
+	allowance atomic.Int64
 
 	mu    sync.Mutex
 	blobs map[string]string // the layer that a manifest has listed each blob for
 	files map[string]layerFile
 }
 
-func newRegistry(dir string, all, needed []string) *registry {
-	return &registry{dir: dir, all: all, needed: needed, blobs: map[string]string{}, files: map[string]layerFile{}}
+func newRegistry(dir string, all, needed []string, allowance int64) *registry {
+	r := &registry{dir: dir, all: all, needed: needed, blobs: map[string]string{}, files: map[string]layerFile{}}
+	r.allowance.Store(allowance)
+	return r
+}
+
+// chargedBody is a request body that uses up an allowance.
+type chargedBody struct {
+	io.ReadCloser
+	allowance *atomic.Int64
+}
+
+func (b chargedBody) Read(p []byte) (int, error) {
+	n, err := b.ReadCloser.Read(p)
+	if b.allowance.Add(-int64(n)) < 0 {
+		return 0, errors.New("the uploads are larger than the image")
+	}
+	return n, err
 }
 
 func (r *registry) handler() http.Handler {
@@ -84,7 +104,7 @@ func (r *registry) describeBlob(w http.ResponseWriter, request *http.Request) {
 
 // upload serves every step of an upload. Engines send a whole blob in one of them.
 func (r *registry) upload(w http.ResponseWriter, request *http.Request) {
-	size, err := r.store(request.Body)
+	size, err := r.store(chargedBody{request.Body, &r.allowance})
 	if err != nil {
 		// An engine would retry after a server error. The caller meets a full disk again when it saves the image.
 		http.Error(w, err.Error(), http.StatusForbidden)
@@ -110,7 +130,7 @@ func (r *registry) store(blob io.Reader) (size int64, err error) {
 	defer f.Close()
 	layer, err := uncompressedDigest(io.TeeReader(blob, f))
 	if err != nil {
-		return 0, err
+		return 0, errors.Join(err, os.Remove(f.Name()))
 	}
 	if size, err = f.Seek(0, io.SeekCurrent); err != nil {
 		return 0, err
@@ -140,7 +160,7 @@ func uncompressedDigest(blob io.Reader) (string, error) {
 // readManifest notes the blobs of a manifest. One of another platform may match too, which only costs time.
 func (r *registry) readManifest(w http.ResponseWriter, request *http.Request) {
 	var manifest ocispec.Manifest
-	content, err := io.ReadAll(http.MaxBytesReader(w, request.Body, maxManifestBytes))
+	content, err := io.ReadAll(http.MaxBytesReader(w, chargedBody{request.Body, &r.allowance}, maxManifestBytes))
 	if err != nil || json.Unmarshal(content, &manifest) != nil {
 		http.Error(w, "invalid manifest", http.StatusBadRequest)
 		return

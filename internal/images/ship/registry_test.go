@@ -55,7 +55,7 @@ func push(t *testing.T, r *registry, blobs ...[]byte) (sent []int) {
 func TestSecondPushSendsOnlyNeededLayers(t *testing.T) {
 	layers := []string{digest.FromString("base").String(), digest.FromString("code").String(), digest.FromString("plain").String()}
 	blobs := [][]byte{compressed(t, "base"), compressed(t, "code"), []byte("plain")}
-	r := newRegistry(t.TempDir(), layers, layers[1:])
+	r := newRegistry(t.TempDir(), layers, layers[1:], 1<<20)
 	if sent := push(t, r, blobs...); len(sent) > 0 || !r.wantsMore() {
 		t.Fatalf("the first push sent %v, and the registry wants more: %t", sent, r.wantsMore())
 	}
@@ -74,10 +74,22 @@ func TestRegistryKeepsOnlyTheContentOfNeededLayers(t *testing.T) {
 	layers := []string{digest.FromString("code").String()}
 	whole := compressed(t, "code")
 	for name, blob := range map[string][]byte{"other content": compressed(t, "other"), "cut off": whole[:len(whole)-1], "empty": nil} {
-		r := newRegistry(t.TempDir(), layers, layers)
+		r := newRegistry(t.TempDir(), layers, layers, 1<<20)
 		call(r, http.MethodPatch, "/blobs/uploads/1", blob)
 		if len(r.layers()) > 0 {
 			t.Errorf("%s: the registry has kept the blob", name)
 		}
+	}
+}
+
+func TestRegistryLimitsAllUploadsTogether(t *testing.T) {
+	r := newRegistry(t.TempDir(), nil, nil, 1000)
+	for _, want := range []int{http.StatusAccepted, http.StatusForbidden} {
+		if got := call(r, http.MethodPatch, "/blobs/uploads/1", make([]byte, 600)); got != want {
+			t.Errorf("got status %d, want %d", got, want)
+		}
+	}
+	if left, err := os.ReadDir(r.dir); err != nil || len(left) > 0 {
+		t.Errorf("the folder has %v: %v", left, err)
 	}
 }
