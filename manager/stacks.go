@@ -41,7 +41,7 @@ func (m *Manager) newStacks(reports *inventory.Server, registries *logins.Server
 		Log:          m.cfg.Log,
 	})
 	inspector := &inspect.Inspector{
-		Store: m.store, Ask: reports.Ask,
+		Store: m.store, Ask: reports.Ask, Check: guard.CheckService,
 		Read: func(ctx context.Context, c *api.ContainerSpec, mounted []string) *skep.ImageVolumes {
 			if state.IsShipped(c.Image) {
 				return images.Volumes(ctx, c.Image, mounted)

@@ -36,6 +36,8 @@ type Inspector struct {
 	Ask func(context.Context, pair.Machine, *skep.ManagerMessage) (*skep.NodeMessage, error)
 	// Read returns the volumes of an image that has a digest, from its registry or from the managers, or else nil.
 	Read func(ctx context.Context, c *api.ContainerSpec, mounted []string) *skep.ImageVolumes
+	// Check returns why the caller in ctx may not write a service.
+	Check func(ctx context.Context, s *store.Snapshot, spec *api.ServiceSpec) error
 
 	mu sync.Mutex
 	// remembered holds the results of Read, by image and mounted paths.
@@ -51,6 +53,10 @@ type answer struct {
 // Inspect sets the MountFacts of services. It inspects the images only of a project's services.
 func (in *Inspector) Inspect(ctx context.Context, services []*skep.StackService) {
 	s := in.Store.Read()
+	// The plan refuses the others later, with every missing grant.
+	services = slices.DeleteFunc(slices.Clone(services), func(service *skep.StackService) bool {
+		return in.Check(ctx, s, inspectedPart(service)) != nil
+	})
 	request, queries := &skep.NodeInspectMounts{}, map[string]*skep.ImageQuery{}
 	for _, service := range services {
 		request.Paths = append(request.Paths, boundPaths(service)...)
@@ -82,6 +88,19 @@ func (in *Inspector) Inspect(ctx context.Context, services []*skep.StackService)
 		})
 	}
 	readers.Wait()
+}
+
+// inspectedPart returns a spec with only what an inspection looks at. The whole spec cannot be checked yet, because it
+// refers to networks and secrets that the deploy will create.
+func inspectedPart(service *skep.StackService) *api.ServiceSpec {
+	spec, paths := service.GetSpec(), boundPaths(service)
+	c := &api.ContainerSpec{Image: spec.GetTask().GetContainer().GetImage()}
+	for _, m := range object.MountsOf(spec.GetTask()) {
+		if slices.Contains(paths, m.GetSource()) {
+			c.Mounts = append(c.Mounts, m)
+		}
+	}
+	return &api.ServiceSpec{Annotations: spec.GetAnnotations(), Task: &api.TaskSpec{Runtime: &api.TaskSpec_Container{Container: c}}}
 }
 
 // boundPaths returns the sorted sources of the bind mounts that a node needs to have already.

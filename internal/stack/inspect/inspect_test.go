@@ -9,10 +9,13 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/access"
+	"skep/internal/access/guard"
 	"skep/internal/stack/inspect"
 	"skep/internal/stack/stacktest"
 	"skep/internal/state"
 	"skep/internal/state/pair"
+	"skep/model"
 )
 
 func TestNodesAreAskedBeforeARegistryWhichIsReadOnce(t *testing.T) {
@@ -22,7 +25,7 @@ func TestNodesAreAskedBeforeARegistryWhichIsReadOnce(t *testing.T) {
 	ofNode, ofRegistry := &skep.ImageVolumes{Paths: []string{"/node"}}, &skep.ImageVolumes{Paths: []string{"/registry"}}
 	var read []string
 	in := &inspect.Inspector{
-		Store: f.Store,
+		Store: f.Store, Check: guard.CheckService,
 		Ask: func(_ context.Context, _ pair.Machine, m *skep.ManagerMessage) (*skep.NodeMessage, error) {
 			if paths := m.GetInspectMounts().GetPaths(); !slices.Equal(paths, []string{"/srv"}) {
 				t.Errorf("the node was asked about %q", paths)
@@ -68,7 +71,7 @@ func TestFolderVolumesWithFilesOfTheDeployedImage(t *testing.T) {
 	}
 	f.MustApply(withImage("web:1"))
 	f.Report("n0", &skep.ReportedVolume{Name: "app_folder.data"}, &skep.ReportedVolume{Name: "app_folder.public"})
-	in := &inspect.Inspector{Store: f.Store, Ask: func(_ context.Context, _ pair.Machine, m *skep.ManagerMessage) (*skep.NodeMessage, error) {
+	in := &inspect.Inspector{Store: f.Store, Check: guard.CheckService, Ask: func(_ context.Context, _ pair.Machine, m *skep.ManagerMessage) (*skep.NodeMessage, error) {
 		reply := &skep.NodeMounts{Images: map[string]*skep.ImageVolumes{}}
 		for _, query := range m.GetInspectMounts().GetImages() {
 			if query.Image == "web:1" {
@@ -86,5 +89,34 @@ func TestFolderVolumesWithFilesOfTheDeployedImage(t *testing.T) {
 		if want != nil {
 			stacktest.ExpectWarning(t, f.MustPlan(part), "volume app_folder.public keeps the files that an earlier image had")
 		}
+	}
+}
+
+func TestNodesAreAskedOnlyAboutWhatTheCallerMayDeploy(t *testing.T) {
+	t.Parallel()
+	f := stacktest.New(t, 1)
+	f.Report("n0")
+	var asked []string
+	in := &inspect.Inspector{Store: f.Store, Check: guard.CheckService}
+	in.Ask = func(_ context.Context, _ pair.Machine, m *skep.ManagerMessage) (*skep.NodeMessage, error) {
+		asked = append(asked, m.GetInspectMounts().GetPaths()...)
+		for _, query := range m.GetInspectMounts().GetImages() {
+			asked = append(asked, query.Service)
+		}
+		return &skep.NodeMessage{}, nil
+	}
+	service := func(stack, name string, mounts ...*api.Mount) *skep.StackService {
+		spec := stacktest.ContainerService(stack+"_"+name, "web", 1)
+		spec.Annotations.Labels = map[string]string{model.StackLabel: stack, state.ComposeLabel: "true"}
+		spec.Task.Networks = []*api.NetworkAttachmentConfig{{Target: stack + "_new"}}
+		spec.Task.GetContainer().Mounts = mounts
+		return &skep.StackService{Spec: spec}
+	}
+	user := &access.Caller{Name: "ci", Rights: &skep.Rights{Role: skep.Rights_DEPLOY, Stacks: []string{"app"}}}
+	in.Inspect(access.With(t.Context(), user), []*skep.StackService{
+		service("app", "web"), service("app", "bind", &api.Mount{Source: "/srv/private", Target: "/x"}), service("other", "web"),
+	})
+	if !slices.Equal(asked, []string{"app_web"}) {
+		t.Errorf("the node was asked about %q", asked)
 	}
 }
