@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"crypto/sha256"
 	"fmt"
 	"os"
 	"os/exec"
@@ -158,13 +159,24 @@ func TestDeployGivesTheDataOfAFolderToANamedVolume(t *testing.T) {
 	})
 }
 
-func TestDeployKeepsADatedConfig(t *testing.T) {
+func TestDeployKeepsAConfigThatIsNamedLikeASentFile(t *testing.T) {
 	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
-		for day := range 4 {
-			const file = `{services: {web: {image: web, configs: [site-2026122%d]}}, configs: {site-2026122%[1]d: {content: x}}}`
-			s.deploy(fmt.Sprintf(file, day), "--compose")
+		for version := range 4 {
+			const file = `{services: {web: {image: web, configs: [site-9f3ab12%d]}}, configs: {site-9f3ab12%[1]d: {content: x}}}`
+			s.deploy(fmt.Sprintf(file, version), "--compose")
 		}
-		s.ctl("config", "ls").expect(t, ExitOK, "app_site-20261220")
+		s.ctl("config", "ls").expect(t, ExitOK, "app_site-9f3ab120")
+	})
+}
+
+func TestFileThatWasSentWithoutItsLabelIsNoChange(t *testing.T) {
+	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
+		s.write("a.conf", "x")
+		sum := sha256.Sum256([]byte("a.conf"))
+		const unlabelled = `{services: {web: {image: web, configs: [{source: a.conf-%x, target: /a}]}}, configs: {a.conf-%[1]x: {file: a.conf}}}`
+		s.deploy(fmt.Sprintf(unlabelled, sum[:4]), "--compose")
+		s.write("stack.yml", `services: {web: {image: web, volumes: ["./a.conf:/a:ro"]}}`)
+		s.stack("plan", "--compose").lacks(t, "skep-sent-file")
 	})
 }
 

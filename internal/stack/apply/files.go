@@ -42,7 +42,8 @@ func (d *Deployment) file(ctx context.Context, want object.File, versions []obje
 	newest := matching[len(matching)-1]
 	want = want.AsVersion(newest.Name())
 	fields := specdiff.Labels(newest.Annotations, want.Annotations)
-	if len(fields) == 0 {
+	sentByOlderRelease := len(fields) == 1 && fields[0].Path == "labels."+compose.SentFileLabel
+	if len(fields) == 0 || sentByOlderRelease {
 		d.Record(want.Kind, want.Key().Name, skep.StackChange_NONE)
 		return nil
 	}
@@ -110,13 +111,12 @@ func (d *Deployment) Collect(ctx context.Context) error {
 		return nil
 	}
 	var superseded []object.File
-	isProject := slices.ContainsFunc(d.Specs(), state.FromCompose)
 	for key, versions := range object.VersionsIn(s) {
 		if d.Options.Rollback && key.Kind == store.KindSecret {
 			continue // a rollback declares none, and no revision could bring one back
 		}
-		wasSent := isProject && key.Kind == store.KindConfig && compose.IsSentFile(d.Options.Name, key.Name)
 		for _, v := range versions {
+			wasSent := v.Annotations.GetLabels()[compose.SentFileLabel] != ""
 			current := slices.ContainsFunc(d.matching[key], func(m object.File) bool { return m.ID == v.ID })
 			collectable := d.declared[key] || wasSent || v.Name() != key.Name
 			if d.owns(v.Annotations) && !current && collectable {

@@ -178,15 +178,9 @@ func keepWithLocalServices(services map[string]serviceTranslator) {
 
 var notInName = regexp.MustCompile(`[^a-zA-Z0-9_.-]+`)
 
-var sentFileEnding = regexp.MustCompile(`-[0-9a-f]{8}$`)
-
-// dateEnding is how users version a config of their own. Hardly any hash looks like it.
-var dateEnding = regexp.MustCompile(`-20\d{6}$`)
-
-// IsSentFile reports whether the first version of a config has the name of a file that a relative mount has sent.
-func IsSentFile(stack, name string) bool {
-	return strings.HasPrefix(name, stack+"_") && sentFileEnding.MatchString(name) && !dateEnding.MatchString(name)
-}
+// SentFileLabel marks the config of a file that a relative mount has sent. It lacks the reserved prefix, because an
+// older leader refuses a reserved label that it does not know.
+const SentFileLabel = "skep-sent-file"
 
 // mountAsConfig replaces the mount of a small read-only file of the project with a config, if it is one.
 func (s serviceTranslator) mountAsConfig(m *relativeMount, v spec.ServiceVolumeConfig) bool {
@@ -218,9 +212,10 @@ func (s serviceTranslator) addFileConfig(path, target string) {
 	base := strings.TrimLeft(notInName.ReplaceAllString(filepath.Base(path), "-"), "._-")
 	sum := sha256.Sum256([]byte(relative))
 	name := fmt.Sprintf("%.*s-%x", max(0, maxName-len(s.name)), base, sum[:4])
-	s.project.Configs[name] = spec.ConfigObjConfig{File: path}
+	labels := spec.Labels{SentFileLabel: "true"}
+	s.project.Configs[name] = spec.ConfigObjConfig{File: path, Labels: labels}
 	if info.Size() == 0 { // a config cannot be empty, but a template can expand to nothing
-		s.project.Configs[name] = spec.ConfigObjConfig{Content: `{{""}}`, TemplateDriver: "golang"}
+		s.project.Configs[name] = spec.ConfigObjConfig{Content: `{{""}}`, TemplateDriver: "golang", Labels: labels}
 	}
 
 	if !hasConfigAt(s.swarm.Services[s.serviceName(s.Name)], target) {
