@@ -126,3 +126,17 @@ func TestPruneKeepsInactiveProfiles(t *testing.T) {
 		s.stack("plan", "--compose", "--prune").expect(t, ExitOK, "No changes")
 	})
 }
+
+func TestTheEndOfAPasswordIsNotPrinted(t *testing.T) {
+	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
+		const file = `services: {web: {image: web, environment: {A: "%s", B: "${B}"}}}`
+		s.write(".env", "B=old")
+		s.deploy(fmt.Sprintf(file, "old"), "--compose")
+		s.write(".env", "B=X9$TAIL2")
+		s.write("stack.yml", fmt.Sprintf(file, "$xTAIL1"))
+		r := s.stack("deploy", "--compose")
+		r.expect(t, ExitError, ".env:1: the text after a $", "a part of environment.A", "a part of environment.B")
+		r.lacks(t, "TAIL")
+		s.stack("deploy", "--compose", "--accept-loss", "environment.A", "--accept-loss", "environment.B").expect(t, ExitOK)
+	})
+}

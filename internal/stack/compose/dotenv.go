@@ -46,9 +46,16 @@ func (r *reader) readDotEnv(path string, outer, vars map[string]string) error {
 	if err != nil {
 		return at.errorf("%.200s; write NAME=VALUE", rootCause(err))
 	}
+	r.noteReferences(text)
 	for _, name := range plainVariables(text) {
-		if missed[name] {
+		if missed[name] && !r.mayBePassword(name) {
 			r.warnOfVariable(at, name, "is not set and expands to nothing; for a dollar sign, use single quotes")
+		}
+	}
+	isUnnamed := func(name string) bool { return missed[name] && r.mayBePassword(name) }
+	for i, line := range strings.Split(text, "\n") {
+		if slices.ContainsFunc(plainVariables(line), isUnnamed) {
+			r.warnOfDollarSign(Position{File: path, Line: i + 1}, "use single quotes")
 		}
 	}
 	r.dotEnvGaps[path] = gapsInDotEnv(text, missed)

@@ -76,13 +76,18 @@ func (d *document) interpolate(text, key string) (any, error) {
 }
 
 func (d *document) reportUnset(text, key string) {
+	d.noteReferences(text)
 	var unset []string
 	for _, name := range plainVariables(text) {
 		if _, set := d.env[name]; set {
 			continue
 		}
 		unset = append(unset, name)
-		if !d.reportedUnset[name] {
+		switch {
+		case d.reportedUnset[name]:
+		case d.mayBePassword(name):
+			d.warnOfDollarSign(d.at(key), "write $$")
+		default:
 			d.reportedUnset[name] = true
 			d.warnOfVariable(d.at(key), name, "is not set and expands to nothing")
 		}

@@ -32,6 +32,8 @@ type reader struct {
 	// incompleteVariables holds the same for the definitions in env.
 	dotEnvGaps          map[string]map[string][]string
 	incompleteVariables map[string][]string
+	// deliberate holds, for each referenced variable, whether messages may name it.
+	deliberate map[string]bool
 
 	documents    []*document // those that are merged, in that order
 	fileOrder    map[string]int
@@ -89,7 +91,7 @@ func newReader(o Options) *reader {
 		options: o, name: o.Name, env: map[string]string{}, fileOrder: map[string]int{},
 		inherited: map[string][]base{}, extras: map[string]*serviceExtras{}, failed: map[string]bool{},
 		unset: map[string][]string{}, reportedUnset: map[string]bool{}, setToFalse: map[string]bool{},
-		dotEnvGaps: map[string]map[string][]string{}, incompleteVariables: map[string][]string{},
+		dotEnvGaps: map[string]map[string][]string{}, incompleteVariables: map[string][]string{}, deliberate: map[string]bool{},
 	}
 	for _, entry := range o.Env {
 		if name, value, ok := strings.Cut(entry, "="); ok {

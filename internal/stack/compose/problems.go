@@ -51,7 +51,7 @@ func (r *reader) fail(err error) {
 	if e, ok := errors.AsType[*positionError](err); ok {
 		problem = e.Warning
 	}
-	if names := r.unset[problem.Source.Key]; len(names) > 0 {
+	if names := slices.DeleteFunc(slices.Clone(r.unset[problem.Source.Key]), r.mayBePassword); len(names) > 0 {
 		problem.Message += fmt.Sprintf(" (the value uses $%s, which is not set)", strings.Join(names, " and $"))
 	}
 	for key := problem.Source.Key; key != ""; key = parentOf(key) {

@@ -15,6 +15,7 @@ import (
 
 // UnsetVariable is a variable without a default that is not set, or an optional env_file that is missing.
 type UnsetVariable struct {
+	// Name equals Field if the real name may be a part of a password.
 	Name string
 	// Field is the path that a plan gives the field, or the start of that path.
 	Field string
@@ -126,6 +127,11 @@ func (s serviceBuilder) unsetVariables(c *api.ContainerSpec) []UnsetVariable {
 			if reference.ConfigName == name {
 				add("configs."+reference.GetFile().GetName(), s.missingFrom("configs."+used.Source)...)
 			}
+		}
+	}
+	for i, v := range found {
+		if s.mayBePassword(v.Name) {
+			found[i].Name = v.Field
 		}
 	}
 	slices.SortFunc(found, func(a, b UnsetVariable) int {

@@ -30,6 +30,9 @@ func (d *dryDeployment) lostValues(declared *skep.StackService, old, written *ap
 		case isEnvFile(v):
 			losses = append(losses, loss{v.Name, fmt.Sprintf("it would lose variables, because its env_file %.200s "+
 				"is missing, as in a fresh clone; restore that file", v.Name)})
+		case v.Name == v.Field:
+			losses = append(losses, loss{v.Name, fmt.Sprintf("it may lose a part of %.200s, where the text after a $ is read as a variable "+
+				"that is not set; set the variable, or for a dollar sign write $$ in YAML and use single quotes in .env", v.Field)})
 		case isEmpty(changed[i].GetNew()):
 			emptied = append(emptied, v.Name)
 		default:
