@@ -108,6 +108,10 @@ const (
 	ControlBackupsRequest_RESUME ControlBackupsRequest_Action = 4
 	// Forget the repository, whose contents stay.
 	ControlBackupsRequest_DISABLE ControlBackupsRequest_Action = 5
+	// Like CHECK, and read all of the data.
+	ControlBackupsRequest_CHECK_ALL ControlBackupsRequest_Action = 6
+	// Apply the retention and free the unused space, as soon as no run is in progress.
+	ControlBackupsRequest_PRUNE ControlBackupsRequest_Action = 7
 )
 
 // Enum value maps for ControlBackupsRequest_Action.
@@ -119,6 +123,8 @@ var (
 		3: "CHECK",
 		4: "RESUME",
 		5: "DISABLE",
+		6: "CHECK_ALL",
+		7: "PRUNE",
 	}
 	ControlBackupsRequest_Action_value = map[string]int32{
 		"UNSPECIFIED": 0,
@@ -127,6 +133,8 @@ var (
 		"CHECK":       3,
 		"RESUME":      4,
 		"DISABLE":     5,
+		"CHECK_ALL":   6,
+		"PRUNE":       7,
 	}
 )
 
@@ -493,9 +501,19 @@ type BackupPlan struct {
 	// The storage has refused to remove old snapshots, which leaves that to the operator.
 	AppendOnly bool `protobuf:"varint,11,opt,name=append_only,json=appendOnly,proto3" json:"append_only,omitempty"`
 	// The IDs of the nodes that have had the credentials. Empty in a plan of release 0.4.0, which gave them to every node.
-	KeyHolders    []string `protobuf:"bytes,12,rep,name=key_holders,json=keyHolders,proto3" json:"key_holders,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	KeyHolders []string `protobuf:"bytes,12,rep,name=key_holders,json=keyHolders,proto3" json:"key_holders,omitempty"`
+	// The part of the data that the next check reads, counted from 0.
+	CheckPart uint32 `protobuf:"varint,40,opt,name=check_part,json=checkPart,proto3" json:"check_part,omitempty"`
+	// How many parts a check of all data has yet to read. 0 means that a check reads one.
+	CheckPartsLeft uint32 `protobuf:"varint,41,opt,name=check_parts_left,json=checkPartsLeft,proto3" json:"check_parts_left,omitempty"`
+	// The damage that a check has found. It is cleared once all parts have been read without an error.
+	Damage string `protobuf:"bytes,42,opt,name=damage,proto3" json:"damage,omitempty"`
+	// When the latest damage was first found. It stays after the repair.
+	DamageFoundAt *timestamppb.Timestamp `protobuf:"bytes,43,opt,name=damage_found_at,json=damageFoundAt,proto3" json:"damage_found_at,omitempty"`
+	// Set from a PRUNE request until retention_error and append_only have its result.
+	PruneRequested bool `protobuf:"varint,44,opt,name=prune_requested,json=pruneRequested,proto3" json:"prune_requested,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *BackupPlan) Reset() {
@@ -631,6 +649,41 @@ func (x *BackupPlan) GetKeyHolders() []string {
 		return x.KeyHolders
 	}
 	return nil
+}
+
+func (x *BackupPlan) GetCheckPart() uint32 {
+	if x != nil {
+		return x.CheckPart
+	}
+	return 0
+}
+
+func (x *BackupPlan) GetCheckPartsLeft() uint32 {
+	if x != nil {
+		return x.CheckPartsLeft
+	}
+	return 0
+}
+
+func (x *BackupPlan) GetDamage() string {
+	if x != nil {
+		return x.Damage
+	}
+	return ""
+}
+
+func (x *BackupPlan) GetDamageFoundAt() *timestamppb.Timestamp {
+	if x != nil {
+		return x.DamageFoundAt
+	}
+	return nil
+}
+
+func (x *BackupPlan) GetPruneRequested() bool {
+	if x != nil {
+		return x.PruneRequested
+	}
+	return false
 }
 
 // BackupMark places a run in the history of a repository. Its snapshots and its manifest have it as tags.
@@ -915,8 +968,10 @@ func (x *SizeDrop) GetSnapshotId() string {
 type ForgottenPeriod struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The latest backup of data that the restored state knows. Unset if there is none.
-	From          *timestamppb.Timestamp `protobuf:"bytes,1,opt,name=from,proto3" json:"from,omitempty"`
-	To            *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=to,proto3" json:"to,omitempty"`
+	From *timestamppb.Timestamp `protobuf:"bytes,1,opt,name=from,proto3" json:"from,omitempty"`
+	To   *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=to,proto3" json:"to,omitempty"`
+	// The latest run that the restored state knows. Unset if there is none, or if release 0.5.0 restored the state.
+	Run           *BackupMark `protobuf:"bytes,3,opt,name=run,proto3" json:"run,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -965,6 +1020,13 @@ func (x *ForgottenPeriod) GetTo() *timestamppb.Timestamp {
 	return nil
 }
 
+func (x *ForgottenPeriod) GetRun() *BackupMark {
+	if x != nil {
+		return x.Run
+	}
+	return nil
+}
+
 // DataBackup is the status of a volume, of a folder, or of the swarm's state. It is also the payload of a resource of
 // kind skep.data-backup.
 type DataBackup struct {
@@ -974,7 +1036,8 @@ type DataBackup struct {
 	// The number of the latest run that tried to save it, and why that failed.
 	Run   uint64 `protobuf:"varint,2,opt,name=run,proto3" json:"run,omitempty"`
 	Error string `protobuf:"bytes,3,opt,name=error,proto3" json:"error,omitempty"`
-	// The latest good backup.
+	// The latest good backup. Data that was saved in one pause, and so shows one moment, has exactly the same saved_at.
+	// Other data never has. This also holds in the manifests of release 0.5.0.
 	SavedAt       *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=saved_at,json=savedAt,proto3" json:"saved_at,omitempty"`
 	Method        BackupMethod           `protobuf:"varint,5,opt,name=method,proto3,enum=skep.v1.BackupMethod" json:"method,omitempty"`
 	SizeBytes     uint64                 `protobuf:"varint,6,opt,name=size_bytes,json=sizeBytes,proto3" json:"size_bytes,omitempty"`
@@ -983,6 +1046,11 @@ type DataBackup struct {
 	Files *uint64 `protobuf:"varint,20,opt,name=files,proto3,oneof" json:"files,omitempty"`
 	// Those of the last month, oldest first.
 	Drops []*SizeDrop `protobuf:"bytes,21,rep,name=drops,proto3" json:"drops,omitempty"`
+	// The limit that applied to paused_seconds. 0 if there was none, or it is unknown.
+	PauseLimitSeconds float64 `protobuf:"fixed64,40,opt,name=pause_limit_seconds,json=pauseLimitSeconds,proto3" json:"pause_limit_seconds,omitempty"`
+	// Set while the data is saved apart from the rest of its stack, because their joint pause has reached its limit.
+	// It is a digest of the data and the limit of that pause.
+	ExpiredPause string `protobuf:"bytes,41,opt,name=expired_pause,json=expiredPause,proto3" json:"expired_pause,omitempty"`
 	// The remaining fields are not stored. The name of a volume, the path of a folder, or "@swarm".
 	Name     string   `protobuf:"bytes,8,opt,name=name,proto3" json:"name,omitempty"`
 	NodeId   string   `protobuf:"bytes,9,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
@@ -998,6 +1066,8 @@ type DataBackup struct {
 	Overdue bool `protobuf:"varint,14,opt,name=overdue,proto3" json:"overdue,omitempty"`
 	// Says that the data has shrunk lately.
 	Warning string `protobuf:"bytes,22,opt,name=warning,proto3" json:"warning,omitempty"`
+	// Damage was found in the repository after the latest good backup, which may be affected.
+	Suspect bool `protobuf:"varint,42,opt,name=suspect,proto3" json:"suspect,omitempty"`
 	// In a manifest: the ID of the latest good snapshot.
 	SnapshotId    string `protobuf:"bytes,23,opt,name=snapshot_id,json=snapshotId,proto3" json:"snapshot_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1097,6 +1167,20 @@ func (x *DataBackup) GetDrops() []*SizeDrop {
 	return nil
 }
 
+func (x *DataBackup) GetPauseLimitSeconds() float64 {
+	if x != nil {
+		return x.PauseLimitSeconds
+	}
+	return 0
+}
+
+func (x *DataBackup) GetExpiredPause() string {
+	if x != nil {
+		return x.ExpiredPause
+	}
+	return ""
+}
+
 func (x *DataBackup) GetName() string {
 	if x != nil {
 		return x.Name
@@ -1158,6 +1242,13 @@ func (x *DataBackup) GetWarning() string {
 		return x.Warning
 	}
 	return ""
+}
+
+func (x *DataBackup) GetSuspect() bool {
+	if x != nil {
+		return x.Suspect
+	}
+	return false
 }
 
 func (x *DataBackup) GetSnapshotId() string {
@@ -2115,7 +2206,7 @@ const file_api_skep_data_backup_proto_rawDesc = "" +
 	"\x06weekly\x18\x04 \x01(\rR\x06weekly\x12\x18\n" +
 	"\amonthly\x18\x05 \x01(\rR\amonthly\x12\x16\n" +
 	"\x06yearly\x18\x06 \x01(\rR\x06yearly\x12!\n" +
-	"\fwithin_hours\x18\a \x01(\rR\vwithinHours\"\xa0\x05\n" +
+	"\fwithin_hours\x18\a \x01(\rR\vwithinHours\"\xee\x06\n" +
 	"\n" +
 	"BackupPlan\x12\x1a\n" +
 	"\blocation\x18\x01 \x01(\tR\blocation\x12,\n" +
@@ -2138,7 +2229,13 @@ const file_api_skep_data_backup_proto_rawDesc = "" +
 	"\vappend_only\x18\v \x01(\bR\n" +
 	"appendOnly\x12\x1f\n" +
 	"\vkey_holders\x18\f \x03(\tR\n" +
-	"keyHolders\"\x8d\x01\n" +
+	"keyHolders\x12\x1d\n" +
+	"\n" +
+	"check_part\x18( \x01(\rR\tcheckPart\x12(\n" +
+	"\x10check_parts_left\x18) \x01(\rR\x0echeckPartsLeft\x12\x16\n" +
+	"\x06damage\x18* \x01(\tR\x06damage\x12B\n" +
+	"\x0fdamage_found_at\x18+ \x01(\v2\x1a.google.protobuf.TimestampR\rdamageFoundAt\x12'\n" +
+	"\x0fprune_requested\x18, \x01(\bR\x0epruneRequested\"\x8d\x01\n" +
 	"\n" +
 	"BackupMark\x12\x19\n" +
 	"\bswarm_id\x18\x01 \x01(\tR\aswarmId\x12\x1a\n" +
@@ -2160,10 +2257,11 @@ const file_api_skep_data_backup_proto_rawDesc = "" +
 	"from_bytes\x18\x02 \x01(\x04R\tfromBytes\x12\x19\n" +
 	"\bto_bytes\x18\x03 \x01(\x04R\atoBytes\x12\x1f\n" +
 	"\vsnapshot_id\x18\x04 \x01(\tR\n" +
-	"snapshotId\"m\n" +
+	"snapshotId\"\x94\x01\n" +
 	"\x0fForgottenPeriod\x12.\n" +
 	"\x04from\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x04from\x12*\n" +
-	"\x02to\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x02to\"\xcb\x04\n" +
+	"\x02to\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x02to\x12%\n" +
+	"\x03run\x18\x03 \x01(\v2\x13.skep.v1.BackupMarkR\x03run\"\xba\x05\n" +
 	"\n" +
 	"DataBackup\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x10\n" +
@@ -2175,7 +2273,9 @@ const file_api_skep_data_backup_proto_rawDesc = "" +
 	"size_bytes\x18\x06 \x01(\x04R\tsizeBytes\x12%\n" +
 	"\x0epaused_seconds\x18\a \x01(\x01R\rpausedSeconds\x12\x19\n" +
 	"\x05files\x18\x14 \x01(\x04H\x00R\x05files\x88\x01\x01\x12'\n" +
-	"\x05drops\x18\x15 \x03(\v2\x11.skep.v1.SizeDropR\x05drops\x12\x12\n" +
+	"\x05drops\x18\x15 \x03(\v2\x11.skep.v1.SizeDropR\x05drops\x12.\n" +
+	"\x13pause_limit_seconds\x18( \x01(\x01R\x11pauseLimitSeconds\x12#\n" +
+	"\rexpired_pause\x18) \x01(\tR\fexpiredPause\x12\x12\n" +
 	"\x04name\x18\b \x01(\tR\x04name\x12\x17\n" +
 	"\anode_id\x18\t \x01(\tR\x06nodeId\x12\x1a\n" +
 	"\bhostname\x18\n" +
@@ -2186,7 +2286,8 @@ const file_api_skep_data_backup_proto_rawDesc = "" +
 	"covered_by\x18\x1e \x01(\tR\tcoveredBy\x12\x1a\n" +
 	"\bobstacle\x18\r \x01(\tR\bobstacle\x12\x18\n" +
 	"\aoverdue\x18\x0e \x01(\bR\aoverdue\x12\x18\n" +
-	"\awarning\x18\x16 \x01(\tR\awarning\x12\x1f\n" +
+	"\awarning\x18\x16 \x01(\tR\awarning\x12\x18\n" +
+	"\asuspect\x18* \x01(\bR\asuspect\x12\x1f\n" +
 	"\vsnapshot_id\x18\x17 \x01(\tR\n" +
 	"snapshotIdB\b\n" +
 	"\x06_files\"\xbe\x02\n" +
@@ -2212,10 +2313,10 @@ const file_api_skep_data_backup_proto_rawDesc = "" +
 	"\bfailures\x18\x02 \x03(\tR\bfailures\x12\x1a\n" +
 	"\bwarnings\x18\x03 \x03(\tR\bwarnings\x12\x18\n" +
 	"\acreated\x18\x04 \x01(\bR\acreated\x12\x1b\n" +
-	"\tssh_hosts\x18\x05 \x01(\tR\bsshHosts\"\xbe\x01\n" +
+	"\tssh_hosts\x18\x05 \x01(\tR\bsshHosts\"\xd8\x01\n" +
 	"\x15ControlBackupsRequest\x12=\n" +
 	"\x06action\x18\x01 \x01(\x0e2%.skep.v1.ControlBackupsRequest.ActionR\x06action\x12\x14\n" +
-	"\x05names\x18\x02 \x03(\tR\x05names\"P\n" +
+	"\x05names\x18\x02 \x03(\tR\x05names\"j\n" +
 	"\x06Action\x12\x0f\n" +
 	"\vUNSPECIFIED\x10\x00\x12\a\n" +
 	"\x03RUN\x10\x01\x12\b\n" +
@@ -2223,7 +2324,9 @@ const file_api_skep_data_backup_proto_rawDesc = "" +
 	"\x05CHECK\x10\x03\x12\n" +
 	"\n" +
 	"\x06RESUME\x10\x04\x12\v\n" +
-	"\aDISABLE\x10\x05\"U\n" +
+	"\aDISABLE\x10\x05\x12\r\n" +
+	"\tCHECK_ALL\x10\x06\x12\t\n" +
+	"\x05PRUNE\x10\a\"U\n" +
 	"\x16ControlBackupsResponse\x12'\n" +
 	"\x04plan\x18\x01 \x01(\v2\x13.skep.v1.BackupPlanR\x04plan\x12\x12\n" +
 	"\x04busy\x18\x02 \x01(\bR\x04busy\"\x16\n" +
@@ -2364,52 +2467,54 @@ var file_api_skep_data_backup_proto_depIdxs = []int32{
 	31, // 7: skep.v1.BackupPlan.check_due:type_name -> google.protobuf.Timestamp
 	31, // 8: skep.v1.BackupPlan.checked_at:type_name -> google.protobuf.Timestamp
 	11, // 9: skep.v1.BackupPlan.forgotten:type_name -> skep.v1.ForgottenPeriod
-	31, // 10: skep.v1.BackupMark.order:type_name -> google.protobuf.Timestamp
-	7,  // 11: skep.v1.BackupWriter.written:type_name -> skep.v1.BackupMark
-	7,  // 12: skep.v1.BackupWriter.pending:type_name -> skep.v1.BackupMark
-	7,  // 13: skep.v1.BackupWriter.superseded_by:type_name -> skep.v1.BackupMark
-	7,  // 14: skep.v1.BackupManifest.mark:type_name -> skep.v1.BackupMark
-	12, // 15: skep.v1.BackupManifest.data:type_name -> skep.v1.DataBackup
-	31, // 16: skep.v1.SizeDrop.at:type_name -> google.protobuf.Timestamp
-	31, // 17: skep.v1.ForgottenPeriod.from:type_name -> google.protobuf.Timestamp
-	31, // 18: skep.v1.ForgottenPeriod.to:type_name -> google.protobuf.Timestamp
-	31, // 19: skep.v1.DataBackup.saved_at:type_name -> google.protobuf.Timestamp
-	0,  // 20: skep.v1.DataBackup.method:type_name -> skep.v1.BackupMethod
-	10, // 21: skep.v1.DataBackup.drops:type_name -> skep.v1.SizeDrop
-	31, // 22: skep.v1.BackupSnapshot.time:type_name -> google.protobuf.Timestamp
-	0,  // 23: skep.v1.BackupSnapshot.method:type_name -> skep.v1.BackupMethod
-	7,  // 24: skep.v1.BackupSnapshot.mark:type_name -> skep.v1.BackupMark
-	4,  // 25: skep.v1.ConfigureBackupsRequest.keys:type_name -> skep.v1.BackupKeys
-	5,  // 26: skep.v1.ConfigureBackupsRequest.keep:type_name -> skep.v1.BackupRetention
-	6,  // 27: skep.v1.ConfigureBackupsResponse.plan:type_name -> skep.v1.BackupPlan
-	1,  // 28: skep.v1.ControlBackupsRequest.action:type_name -> skep.v1.ControlBackupsRequest.Action
-	6,  // 29: skep.v1.ControlBackupsResponse.plan:type_name -> skep.v1.BackupPlan
-	6,  // 30: skep.v1.GetBackupPlanResponse.plan:type_name -> skep.v1.BackupPlan
-	12, // 31: skep.v1.ListBackupsResponse.backups:type_name -> skep.v1.DataBackup
-	13, // 32: skep.v1.ListSnapshotsResponse.snapshots:type_name -> skep.v1.BackupSnapshot
-	13, // 33: skep.v1.NodeData.snapshot:type_name -> skep.v1.BackupSnapshot
-	28, // 34: skep.v1.NodeData.labels:type_name -> skep.v1.NodeData.LabelsEntry
-	2,  // 35: skep.v1.NodeBackupRequest.action:type_name -> skep.v1.NodeBackupRequest.Action
-	3,  // 36: skep.v1.NodeBackupRequest.repository:type_name -> skep.v1.BackupRepository
-	24, // 37: skep.v1.NodeBackupRequest.data:type_name -> skep.v1.NodeData
-	7,  // 38: skep.v1.NodeBackupRequest.mark:type_name -> skep.v1.BackupMark
-	12, // 39: skep.v1.NodeBackupReply.saved:type_name -> skep.v1.DataBackup
-	29, // 40: skep.v1.NodeBackupReply.volume_ids:type_name -> skep.v1.NodeBackupReply.VolumeIdsEntry
-	14, // 41: skep.v1.DataBackups.ConfigureBackups:input_type -> skep.v1.ConfigureBackupsRequest
-	16, // 42: skep.v1.DataBackups.ControlBackups:input_type -> skep.v1.ControlBackupsRequest
-	18, // 43: skep.v1.DataBackups.GetBackupPlan:input_type -> skep.v1.GetBackupPlanRequest
-	20, // 44: skep.v1.DataBackups.ListBackups:input_type -> skep.v1.ListBackupsRequest
-	22, // 45: skep.v1.DataBackups.ListSnapshots:input_type -> skep.v1.ListSnapshotsRequest
-	15, // 46: skep.v1.DataBackups.ConfigureBackups:output_type -> skep.v1.ConfigureBackupsResponse
-	17, // 47: skep.v1.DataBackups.ControlBackups:output_type -> skep.v1.ControlBackupsResponse
-	19, // 48: skep.v1.DataBackups.GetBackupPlan:output_type -> skep.v1.GetBackupPlanResponse
-	21, // 49: skep.v1.DataBackups.ListBackups:output_type -> skep.v1.ListBackupsResponse
-	23, // 50: skep.v1.DataBackups.ListSnapshots:output_type -> skep.v1.ListSnapshotsResponse
-	46, // [46:51] is the sub-list for method output_type
-	41, // [41:46] is the sub-list for method input_type
-	41, // [41:41] is the sub-list for extension type_name
-	41, // [41:41] is the sub-list for extension extendee
-	0,  // [0:41] is the sub-list for field type_name
+	31, // 10: skep.v1.BackupPlan.damage_found_at:type_name -> google.protobuf.Timestamp
+	31, // 11: skep.v1.BackupMark.order:type_name -> google.protobuf.Timestamp
+	7,  // 12: skep.v1.BackupWriter.written:type_name -> skep.v1.BackupMark
+	7,  // 13: skep.v1.BackupWriter.pending:type_name -> skep.v1.BackupMark
+	7,  // 14: skep.v1.BackupWriter.superseded_by:type_name -> skep.v1.BackupMark
+	7,  // 15: skep.v1.BackupManifest.mark:type_name -> skep.v1.BackupMark
+	12, // 16: skep.v1.BackupManifest.data:type_name -> skep.v1.DataBackup
+	31, // 17: skep.v1.SizeDrop.at:type_name -> google.protobuf.Timestamp
+	31, // 18: skep.v1.ForgottenPeriod.from:type_name -> google.protobuf.Timestamp
+	31, // 19: skep.v1.ForgottenPeriod.to:type_name -> google.protobuf.Timestamp
+	7,  // 20: skep.v1.ForgottenPeriod.run:type_name -> skep.v1.BackupMark
+	31, // 21: skep.v1.DataBackup.saved_at:type_name -> google.protobuf.Timestamp
+	0,  // 22: skep.v1.DataBackup.method:type_name -> skep.v1.BackupMethod
+	10, // 23: skep.v1.DataBackup.drops:type_name -> skep.v1.SizeDrop
+	31, // 24: skep.v1.BackupSnapshot.time:type_name -> google.protobuf.Timestamp
+	0,  // 25: skep.v1.BackupSnapshot.method:type_name -> skep.v1.BackupMethod
+	7,  // 26: skep.v1.BackupSnapshot.mark:type_name -> skep.v1.BackupMark
+	4,  // 27: skep.v1.ConfigureBackupsRequest.keys:type_name -> skep.v1.BackupKeys
+	5,  // 28: skep.v1.ConfigureBackupsRequest.keep:type_name -> skep.v1.BackupRetention
+	6,  // 29: skep.v1.ConfigureBackupsResponse.plan:type_name -> skep.v1.BackupPlan
+	1,  // 30: skep.v1.ControlBackupsRequest.action:type_name -> skep.v1.ControlBackupsRequest.Action
+	6,  // 31: skep.v1.ControlBackupsResponse.plan:type_name -> skep.v1.BackupPlan
+	6,  // 32: skep.v1.GetBackupPlanResponse.plan:type_name -> skep.v1.BackupPlan
+	12, // 33: skep.v1.ListBackupsResponse.backups:type_name -> skep.v1.DataBackup
+	13, // 34: skep.v1.ListSnapshotsResponse.snapshots:type_name -> skep.v1.BackupSnapshot
+	13, // 35: skep.v1.NodeData.snapshot:type_name -> skep.v1.BackupSnapshot
+	28, // 36: skep.v1.NodeData.labels:type_name -> skep.v1.NodeData.LabelsEntry
+	2,  // 37: skep.v1.NodeBackupRequest.action:type_name -> skep.v1.NodeBackupRequest.Action
+	3,  // 38: skep.v1.NodeBackupRequest.repository:type_name -> skep.v1.BackupRepository
+	24, // 39: skep.v1.NodeBackupRequest.data:type_name -> skep.v1.NodeData
+	7,  // 40: skep.v1.NodeBackupRequest.mark:type_name -> skep.v1.BackupMark
+	12, // 41: skep.v1.NodeBackupReply.saved:type_name -> skep.v1.DataBackup
+	29, // 42: skep.v1.NodeBackupReply.volume_ids:type_name -> skep.v1.NodeBackupReply.VolumeIdsEntry
+	14, // 43: skep.v1.DataBackups.ConfigureBackups:input_type -> skep.v1.ConfigureBackupsRequest
+	16, // 44: skep.v1.DataBackups.ControlBackups:input_type -> skep.v1.ControlBackupsRequest
+	18, // 45: skep.v1.DataBackups.GetBackupPlan:input_type -> skep.v1.GetBackupPlanRequest
+	20, // 46: skep.v1.DataBackups.ListBackups:input_type -> skep.v1.ListBackupsRequest
+	22, // 47: skep.v1.DataBackups.ListSnapshots:input_type -> skep.v1.ListSnapshotsRequest
+	15, // 48: skep.v1.DataBackups.ConfigureBackups:output_type -> skep.v1.ConfigureBackupsResponse
+	17, // 49: skep.v1.DataBackups.ControlBackups:output_type -> skep.v1.ControlBackupsResponse
+	19, // 50: skep.v1.DataBackups.GetBackupPlan:output_type -> skep.v1.GetBackupPlanResponse
+	21, // 51: skep.v1.DataBackups.ListBackups:output_type -> skep.v1.ListBackupsResponse
+	23, // 52: skep.v1.DataBackups.ListSnapshots:output_type -> skep.v1.ListSnapshotsResponse
+	48, // [48:53] is the sub-list for method output_type
+	43, // [43:48] is the sub-list for method input_type
+	43, // [43:43] is the sub-list for extension type_name
+	43, // [43:43] is the sub-list for extension extendee
+	0,  // [0:43] is the sub-list for field type_name
 }
 
 func init() { file_api_skep_data_backup_proto_init() }

@@ -41,8 +41,10 @@ type HostNetwork struct {
 	FirewallProblem string `protobuf:"bytes,6,opt,name=firewall_problem,json=firewallProblem,proto3" json:"firewall_problem,omitempty"`
 	// The engine's own iptables rules have been removed.
 	EngineRulesMissing bool `protobuf:"varint,7,opt,name=engine_rules_missing,json=engineRulesMissing,proto3" json:"engine_rules_missing,omitempty"`
-	unknownFields      protoimpl.UnknownFields
-	sizeCache          protoimpl.SizeCache
+	// The engine runs while net.ipv4.ip_forward is 0.
+	ForwardingOff bool `protobuf:"varint,8,opt,name=forwarding_off,json=forwardingOff,proto3" json:"forwarding_off,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *HostNetwork) Reset() {
@@ -120,6 +122,13 @@ func (x *HostNetwork) GetFirewallProblem() string {
 func (x *HostNetwork) GetEngineRulesMissing() bool {
 	if x != nil {
 		return x.EngineRulesMissing
+	}
+	return false
+}
+
+func (x *HostNetwork) GetForwardingOff() bool {
+	if x != nil {
+		return x.ForwardingOff
 	}
 	return false
 }
@@ -343,7 +352,7 @@ var File_api_skep_host_network_proto protoreflect.FileDescriptor
 
 const file_api_skep_host_network_proto_rawDesc = "" +
 	"\n" +
-	"\x1bapi/skep/host_network.proto\x12\askep.v1\x1a\x10api/plugin.proto\"\x88\x02\n" +
+	"\x1bapi/skep/host_network.proto\x12\askep.v1\x1a\x10api/plugin.proto\"\xaf\x02\n" +
 	"\vHostNetwork\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12&\n" +
 	"\x0fengine_node_ids\x18\x02 \x03(\tR\rengineNodeIds\x12\x1c\n" +
@@ -351,7 +360,8 @@ const file_api_skep_host_network_proto_rawDesc = "" +
 	"\x06routes\x18\x04 \x03(\tR\x06routes\x12%\n" +
 	"\x0epublic_address\x18\x05 \x01(\tR\rpublicAddress\x12)\n" +
 	"\x10firewall_problem\x18\x06 \x01(\tR\x0ffirewallProblem\x120\n" +
-	"\x14engine_rules_missing\x18\a \x01(\bR\x12engineRulesMissing\"S\n" +
+	"\x14engine_rules_missing\x18\a \x01(\bR\x12engineRulesMissing\x12%\n" +
+	"\x0eforwarding_off\x18\b \x01(\bR\rforwardingOff\"S\n" +
 	"\x0fSyncHostRequest\x12(\n" +
 	"\x04host\x18\x01 \x01(\v2\x14.skep.v1.HostNetworkR\x04host\x12\x16\n" +
 	"\x06digest\x18\x02 \x01(\tR\x06digest\"\x9d\x01\n" +

@@ -232,7 +232,7 @@ func (x ManagerHealth_Reachability) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ManagerHealth_Reachability.Descriptor instead.
 func (ManagerHealth_Reachability) EnumDescriptor() ([]byte, []int) {
-	return file_api_skep_insight_proto_rawDescGZIP(), []int{9, 0}
+	return file_api_skep_insight_proto_rawDescGZIP(), []int{10, 0}
 }
 
 type Problem_Severity int32
@@ -287,7 +287,7 @@ func (x Problem_Severity) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Problem_Severity.Descriptor instead.
 func (Problem_Severity) EnumDescriptor() ([]byte, []int) {
-	return file_api_skep_insight_proto_rawDescGZIP(), []int{12, 0}
+	return file_api_skep_insight_proto_rawDescGZIP(), []int{13, 0}
 }
 
 type ExplainTaskRequest struct {
@@ -909,7 +909,9 @@ type ClusterHealthResponse struct {
 	Problems []*Problem `protobuf:"bytes,13,rep,name=problems,proto3" json:"problems,omitempty"`
 	// One sentence with the worst thing that is true. It is as severe as the first problem. Managers
 	// up to 0.3.0 leave it empty.
-	Headline      string `protobuf:"bytes,14,opt,name=headline,proto3" json:"headline,omitempty"`
+	Headline string `protobuf:"bytes,14,opt,name=headline,proto3" json:"headline,omitempty"`
+	// One entry for each machine that is not down, by hostname. Empty in a swarm of one machine.
+	Losses        []*MachineLoss `protobuf:"bytes,15,rep,name=losses,proto3" json:"losses,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1042,6 +1044,75 @@ func (x *ClusterHealthResponse) GetHeadline() string {
 	return ""
 }
 
+func (x *ClusterHealthResponse) GetLosses() []*MachineLoss {
+	if x != nil {
+		return x.Losses
+	}
+	return nil
+}
+
+// MachineLoss predicts what the loss of one machine would cost.
+type MachineLoss struct {
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	NodeId   string                 `protobuf:"bytes,1,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
+	Hostname string                 `protobuf:"bytes,2,opt,name=hostname,proto3" json:"hostname,omitempty"`
+	// The sites and services that would stop, which of them return unaided, and the age of the others' backups.
+	Summary       string `protobuf:"bytes,3,opt,name=summary,proto3" json:"summary,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *MachineLoss) Reset() {
+	*x = MachineLoss{}
+	mi := &file_api_skep_insight_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MachineLoss) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MachineLoss) ProtoMessage() {}
+
+func (x *MachineLoss) ProtoReflect() protoreflect.Message {
+	mi := &file_api_skep_insight_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MachineLoss.ProtoReflect.Descriptor instead.
+func (*MachineLoss) Descriptor() ([]byte, []int) {
+	return file_api_skep_insight_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *MachineLoss) GetNodeId() string {
+	if x != nil {
+		return x.NodeId
+	}
+	return ""
+}
+
+func (x *MachineLoss) GetHostname() string {
+	if x != nil {
+		return x.Hostname
+	}
+	return ""
+}
+
+func (x *MachineLoss) GetSummary() string {
+	if x != nil {
+		return x.Summary
+	}
+	return ""
+}
+
 type ManagerHealth struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	NodeId   string                 `protobuf:"bytes,1,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
@@ -1072,7 +1143,7 @@ type ManagerHealth struct {
 
 func (x *ManagerHealth) Reset() {
 	*x = ManagerHealth{}
-	mi := &file_api_skep_insight_proto_msgTypes[9]
+	mi := &file_api_skep_insight_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1084,7 +1155,7 @@ func (x *ManagerHealth) String() string {
 func (*ManagerHealth) ProtoMessage() {}
 
 func (x *ManagerHealth) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_insight_proto_msgTypes[9]
+	mi := &file_api_skep_insight_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1097,7 +1168,7 @@ func (x *ManagerHealth) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ManagerHealth.ProtoReflect.Descriptor instead.
 func (*ManagerHealth) Descriptor() ([]byte, []int) {
-	return file_api_skep_insight_proto_rawDescGZIP(), []int{9}
+	return file_api_skep_insight_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *ManagerHealth) GetNodeId() string {
@@ -1206,7 +1277,7 @@ type RootRotationProgress struct {
 
 func (x *RootRotationProgress) Reset() {
 	*x = RootRotationProgress{}
-	mi := &file_api_skep_insight_proto_msgTypes[10]
+	mi := &file_api_skep_insight_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1218,7 +1289,7 @@ func (x *RootRotationProgress) String() string {
 func (*RootRotationProgress) ProtoMessage() {}
 
 func (x *RootRotationProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_insight_proto_msgTypes[10]
+	mi := &file_api_skep_insight_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1231,7 +1302,7 @@ func (x *RootRotationProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RootRotationProgress.ProtoReflect.Descriptor instead.
 func (*RootRotationProgress) Descriptor() ([]byte, []int) {
-	return file_api_skep_insight_proto_rawDescGZIP(), []int{10}
+	return file_api_skep_insight_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *RootRotationProgress) GetRootDigest() string {
@@ -1275,7 +1346,7 @@ type WaitingNode struct {
 
 func (x *WaitingNode) Reset() {
 	*x = WaitingNode{}
-	mi := &file_api_skep_insight_proto_msgTypes[11]
+	mi := &file_api_skep_insight_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1287,7 +1358,7 @@ func (x *WaitingNode) String() string {
 func (*WaitingNode) ProtoMessage() {}
 
 func (x *WaitingNode) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_insight_proto_msgTypes[11]
+	mi := &file_api_skep_insight_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1300,7 +1371,7 @@ func (x *WaitingNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingNode.ProtoReflect.Descriptor instead.
 func (*WaitingNode) Descriptor() ([]byte, []int) {
-	return file_api_skep_insight_proto_rawDescGZIP(), []int{11}
+	return file_api_skep_insight_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *WaitingNode) GetNodeId() string {
@@ -1350,7 +1421,7 @@ type Problem struct {
 
 func (x *Problem) Reset() {
 	*x = Problem{}
-	mi := &file_api_skep_insight_proto_msgTypes[12]
+	mi := &file_api_skep_insight_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1362,7 +1433,7 @@ func (x *Problem) String() string {
 func (*Problem) ProtoMessage() {}
 
 func (x *Problem) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_insight_proto_msgTypes[12]
+	mi := &file_api_skep_insight_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1375,7 +1446,7 @@ func (x *Problem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Problem.ProtoReflect.Descriptor instead.
 func (*Problem) Descriptor() ([]byte, []int) {
-	return file_api_skep_insight_proto_rawDescGZIP(), []int{12}
+	return file_api_skep_insight_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Problem) GetSeverity() Problem_Severity {
@@ -1458,7 +1529,7 @@ type AddressesRequest struct {
 
 func (x *AddressesRequest) Reset() {
 	*x = AddressesRequest{}
-	mi := &file_api_skep_insight_proto_msgTypes[13]
+	mi := &file_api_skep_insight_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1470,7 +1541,7 @@ func (x *AddressesRequest) String() string {
 func (*AddressesRequest) ProtoMessage() {}
 
 func (x *AddressesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_insight_proto_msgTypes[13]
+	mi := &file_api_skep_insight_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1483,7 +1554,7 @@ func (x *AddressesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddressesRequest.ProtoReflect.Descriptor instead.
 func (*AddressesRequest) Descriptor() ([]byte, []int) {
-	return file_api_skep_insight_proto_rawDescGZIP(), []int{13}
+	return file_api_skep_insight_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *AddressesRequest) GetNetworkId() string {
@@ -1504,7 +1575,7 @@ type AddressesResponse struct {
 
 func (x *AddressesResponse) Reset() {
 	*x = AddressesResponse{}
-	mi := &file_api_skep_insight_proto_msgTypes[14]
+	mi := &file_api_skep_insight_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1516,7 +1587,7 @@ func (x *AddressesResponse) String() string {
 func (*AddressesResponse) ProtoMessage() {}
 
 func (x *AddressesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_insight_proto_msgTypes[14]
+	mi := &file_api_skep_insight_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1529,7 +1600,7 @@ func (x *AddressesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddressesResponse.ProtoReflect.Descriptor instead.
 func (*AddressesResponse) Descriptor() ([]byte, []int) {
-	return file_api_skep_insight_proto_rawDescGZIP(), []int{14}
+	return file_api_skep_insight_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *AddressesResponse) GetPools() []*AddressPool {
@@ -1565,7 +1636,7 @@ type SubnetAddresses struct {
 
 func (x *SubnetAddresses) Reset() {
 	*x = SubnetAddresses{}
-	mi := &file_api_skep_insight_proto_msgTypes[15]
+	mi := &file_api_skep_insight_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1577,7 +1648,7 @@ func (x *SubnetAddresses) String() string {
 func (*SubnetAddresses) ProtoMessage() {}
 
 func (x *SubnetAddresses) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_insight_proto_msgTypes[15]
+	mi := &file_api_skep_insight_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1590,7 +1661,7 @@ func (x *SubnetAddresses) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubnetAddresses.ProtoReflect.Descriptor instead.
 func (*SubnetAddresses) Descriptor() ([]byte, []int) {
-	return file_api_skep_insight_proto_rawDescGZIP(), []int{15}
+	return file_api_skep_insight_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *SubnetAddresses) GetPrefix() string {
@@ -1627,7 +1698,7 @@ type AddressPool struct {
 
 func (x *AddressPool) Reset() {
 	*x = AddressPool{}
-	mi := &file_api_skep_insight_proto_msgTypes[16]
+	mi := &file_api_skep_insight_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1639,7 +1710,7 @@ func (x *AddressPool) String() string {
 func (*AddressPool) ProtoMessage() {}
 
 func (x *AddressPool) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_insight_proto_msgTypes[16]
+	mi := &file_api_skep_insight_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1652,7 +1723,7 @@ func (x *AddressPool) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddressPool.ProtoReflect.Descriptor instead.
 func (*AddressPool) Descriptor() ([]byte, []int) {
-	return file_api_skep_insight_proto_rawDescGZIP(), []int{16}
+	return file_api_skep_insight_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *AddressPool) GetPrefix() string {
@@ -1700,7 +1771,7 @@ type NetworkAddresses struct {
 
 func (x *NetworkAddresses) Reset() {
 	*x = NetworkAddresses{}
-	mi := &file_api_skep_insight_proto_msgTypes[17]
+	mi := &file_api_skep_insight_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1712,7 +1783,7 @@ func (x *NetworkAddresses) String() string {
 func (*NetworkAddresses) ProtoMessage() {}
 
 func (x *NetworkAddresses) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_insight_proto_msgTypes[17]
+	mi := &file_api_skep_insight_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1725,7 +1796,7 @@ func (x *NetworkAddresses) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NetworkAddresses.ProtoReflect.Descriptor instead.
 func (*NetworkAddresses) Descriptor() ([]byte, []int) {
-	return file_api_skep_insight_proto_rawDescGZIP(), []int{17}
+	return file_api_skep_insight_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *NetworkAddresses) GetNetworkId() string {
@@ -1859,7 +1930,7 @@ const file_api_skep_insight_proto_rawDesc = "" +
 	"\vconvergence\x18\t \x01(\v2\x1b.skep.v1.ServiceConvergenceR\vconvergence\x12!\n" +
 	"\fcheck_output\x18\n" +
 	" \x01(\tR\vcheckOutput\"\x16\n" +
-	"\x14ClusterHealthRequest\"\xe1\x04\n" +
+	"\x14ClusterHealthRequest\"\x8f\x05\n" +
 	"\x15ClusterHealthResponse\x12:\n" +
 	"\x05state\x18\x01 \x01(\x0e2$.skep.v1.ClusterHealthResponse.StateR\x05state\x12\x18\n" +
 	"\averdict\x18\x02 \x01(\tR\averdict\x122\n" +
@@ -1876,13 +1947,18 @@ const file_api_skep_insight_proto_rawDesc = "" +
 	"rootDigest\x12B\n" +
 	"\rroot_rotation\x18\f \x01(\v2\x1d.skep.v1.RootRotationProgressR\frootRotation\x12,\n" +
 	"\bproblems\x18\r \x03(\v2\x10.skep.v1.ProblemR\bproblems\x12\x1a\n" +
-	"\bheadline\x18\x0e \x01(\tR\bheadline\"K\n" +
+	"\bheadline\x18\x0e \x01(\tR\bheadline\x12,\n" +
+	"\x06losses\x18\x0f \x03(\v2\x14.skep.v1.MachineLossR\x06losses\"K\n" +
 	"\x05State\x12\v\n" +
 	"\aUNKNOWN\x10\x00\x12\v\n" +
 	"\aHEALTHY\x10\x01\x12\v\n" +
 	"\aWARNING\x10\x02\x12\f\n" +
 	"\bCRITICAL\x10\x03\x12\r\n" +
-	"\tNO_QUORUM\x10\x04\"\xb6\x04\n" +
+	"\tNO_QUORUM\x10\x04\"\\\n" +
+	"\vMachineLoss\x12\x17\n" +
+	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x1a\n" +
+	"\bhostname\x18\x02 \x01(\tR\bhostname\x12\x18\n" +
+	"\asummary\x18\x03 \x01(\tR\asummary\"\xb6\x04\n" +
 	"\rManagerHealth\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x1a\n" +
 	"\bhostname\x18\x02 \x01(\tR\bhostname\x12\x12\n" +
@@ -1981,7 +2057,7 @@ func file_api_skep_insight_proto_rawDescGZIP() []byte {
 }
 
 var file_api_skep_insight_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
-var file_api_skep_insight_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
+var file_api_skep_insight_proto_msgTypes = make([]protoimpl.MessageInfo, 19)
 var file_api_skep_insight_proto_goTypes = []any{
 	(TaskExplanation_Cause)(0),       // 0: skep.v1.TaskExplanation.Cause
 	(ClusterHealthResponse_State)(0), // 1: skep.v1.ClusterHealthResponse.State
@@ -1996,54 +2072,56 @@ var file_api_skep_insight_proto_goTypes = []any{
 	(*ServiceExplanation)(nil),       // 10: skep.v1.ServiceExplanation
 	(*ClusterHealthRequest)(nil),     // 11: skep.v1.ClusterHealthRequest
 	(*ClusterHealthResponse)(nil),    // 12: skep.v1.ClusterHealthResponse
-	(*ManagerHealth)(nil),            // 13: skep.v1.ManagerHealth
-	(*RootRotationProgress)(nil),     // 14: skep.v1.RootRotationProgress
-	(*WaitingNode)(nil),              // 15: skep.v1.WaitingNode
-	(*Problem)(nil),                  // 16: skep.v1.Problem
-	(*AddressesRequest)(nil),         // 17: skep.v1.AddressesRequest
-	(*AddressesResponse)(nil),        // 18: skep.v1.AddressesResponse
-	(*SubnetAddresses)(nil),          // 19: skep.v1.SubnetAddresses
-	(*AddressPool)(nil),              // 20: skep.v1.AddressPool
-	(*NetworkAddresses)(nil),         // 21: skep.v1.NetworkAddresses
-	(*timestamppb.Timestamp)(nil),    // 22: google.protobuf.Timestamp
-	(*ServiceConvergence)(nil),       // 23: skep.v1.ServiceConvergence
+	(*MachineLoss)(nil),              // 13: skep.v1.MachineLoss
+	(*ManagerHealth)(nil),            // 14: skep.v1.ManagerHealth
+	(*RootRotationProgress)(nil),     // 15: skep.v1.RootRotationProgress
+	(*WaitingNode)(nil),              // 16: skep.v1.WaitingNode
+	(*Problem)(nil),                  // 17: skep.v1.Problem
+	(*AddressesRequest)(nil),         // 18: skep.v1.AddressesRequest
+	(*AddressesResponse)(nil),        // 19: skep.v1.AddressesResponse
+	(*SubnetAddresses)(nil),          // 20: skep.v1.SubnetAddresses
+	(*AddressPool)(nil),              // 21: skep.v1.AddressPool
+	(*NetworkAddresses)(nil),         // 22: skep.v1.NetworkAddresses
+	(*timestamppb.Timestamp)(nil),    // 23: google.protobuf.Timestamp
+	(*ServiceConvergence)(nil),       // 24: skep.v1.ServiceConvergence
 }
 var file_api_skep_insight_proto_depIdxs = []int32{
 	0,  // 0: skep.v1.TaskExplanation.cause:type_name -> skep.v1.TaskExplanation.Cause
-	22, // 1: skep.v1.TaskExplanation.since:type_name -> google.protobuf.Timestamp
-	22, // 2: skep.v1.TaskExplanation.next_try:type_name -> google.protobuf.Timestamp
+	23, // 1: skep.v1.TaskExplanation.since:type_name -> google.protobuf.Timestamp
+	23, // 2: skep.v1.TaskExplanation.next_try:type_name -> google.protobuf.Timestamp
 	7,  // 3: skep.v1.TaskExplanation.exclusions:type_name -> skep.v1.Exclusion
 	8,  // 4: skep.v1.TaskExplanation.nearest:type_name -> skep.v1.NearMiss
 	9,  // 5: skep.v1.TaskExplanation.attempts:type_name -> skep.v1.Attempt
-	22, // 6: skep.v1.Attempt.ended_at:type_name -> google.protobuf.Timestamp
+	23, // 6: skep.v1.Attempt.ended_at:type_name -> google.protobuf.Timestamp
 	6,  // 7: skep.v1.ServiceExplanation.tasks:type_name -> skep.v1.TaskExplanation
 	8,  // 8: skep.v1.ServiceExplanation.left_out:type_name -> skep.v1.NearMiss
-	23, // 9: skep.v1.ServiceExplanation.convergence:type_name -> skep.v1.ServiceConvergence
+	24, // 9: skep.v1.ServiceExplanation.convergence:type_name -> skep.v1.ServiceConvergence
 	1,  // 10: skep.v1.ClusterHealthResponse.state:type_name -> skep.v1.ClusterHealthResponse.State
-	13, // 11: skep.v1.ClusterHealthResponse.managers:type_name -> skep.v1.ManagerHealth
-	14, // 12: skep.v1.ClusterHealthResponse.root_rotation:type_name -> skep.v1.RootRotationProgress
-	16, // 13: skep.v1.ClusterHealthResponse.problems:type_name -> skep.v1.Problem
-	2,  // 14: skep.v1.ManagerHealth.reachability:type_name -> skep.v1.ManagerHealth.Reachability
-	22, // 15: skep.v1.ManagerHealth.unreachable_since:type_name -> google.protobuf.Timestamp
-	22, // 16: skep.v1.ManagerHealth.certificate_expires_at:type_name -> google.protobuf.Timestamp
-	15, // 17: skep.v1.RootRotationProgress.waiting:type_name -> skep.v1.WaitingNode
-	3,  // 18: skep.v1.Problem.severity:type_name -> skep.v1.Problem.Severity
-	20, // 19: skep.v1.AddressesResponse.pools:type_name -> skep.v1.AddressPool
-	21, // 20: skep.v1.AddressesResponse.networks:type_name -> skep.v1.NetworkAddresses
-	19, // 21: skep.v1.AddressesResponse.subnets:type_name -> skep.v1.SubnetAddresses
-	11, // 22: skep.v1.Insight.ClusterHealth:input_type -> skep.v1.ClusterHealthRequest
-	4,  // 23: skep.v1.Insight.ExplainTask:input_type -> skep.v1.ExplainTaskRequest
-	5,  // 24: skep.v1.Insight.ExplainService:input_type -> skep.v1.ExplainServiceRequest
-	17, // 25: skep.v1.Insight.Addresses:input_type -> skep.v1.AddressesRequest
-	12, // 26: skep.v1.Insight.ClusterHealth:output_type -> skep.v1.ClusterHealthResponse
-	6,  // 27: skep.v1.Insight.ExplainTask:output_type -> skep.v1.TaskExplanation
-	10, // 28: skep.v1.Insight.ExplainService:output_type -> skep.v1.ServiceExplanation
-	18, // 29: skep.v1.Insight.Addresses:output_type -> skep.v1.AddressesResponse
-	26, // [26:30] is the sub-list for method output_type
-	22, // [22:26] is the sub-list for method input_type
-	22, // [22:22] is the sub-list for extension type_name
-	22, // [22:22] is the sub-list for extension extendee
-	0,  // [0:22] is the sub-list for field type_name
+	14, // 11: skep.v1.ClusterHealthResponse.managers:type_name -> skep.v1.ManagerHealth
+	15, // 12: skep.v1.ClusterHealthResponse.root_rotation:type_name -> skep.v1.RootRotationProgress
+	17, // 13: skep.v1.ClusterHealthResponse.problems:type_name -> skep.v1.Problem
+	13, // 14: skep.v1.ClusterHealthResponse.losses:type_name -> skep.v1.MachineLoss
+	2,  // 15: skep.v1.ManagerHealth.reachability:type_name -> skep.v1.ManagerHealth.Reachability
+	23, // 16: skep.v1.ManagerHealth.unreachable_since:type_name -> google.protobuf.Timestamp
+	23, // 17: skep.v1.ManagerHealth.certificate_expires_at:type_name -> google.protobuf.Timestamp
+	16, // 18: skep.v1.RootRotationProgress.waiting:type_name -> skep.v1.WaitingNode
+	3,  // 19: skep.v1.Problem.severity:type_name -> skep.v1.Problem.Severity
+	21, // 20: skep.v1.AddressesResponse.pools:type_name -> skep.v1.AddressPool
+	22, // 21: skep.v1.AddressesResponse.networks:type_name -> skep.v1.NetworkAddresses
+	20, // 22: skep.v1.AddressesResponse.subnets:type_name -> skep.v1.SubnetAddresses
+	11, // 23: skep.v1.Insight.ClusterHealth:input_type -> skep.v1.ClusterHealthRequest
+	4,  // 24: skep.v1.Insight.ExplainTask:input_type -> skep.v1.ExplainTaskRequest
+	5,  // 25: skep.v1.Insight.ExplainService:input_type -> skep.v1.ExplainServiceRequest
+	18, // 26: skep.v1.Insight.Addresses:input_type -> skep.v1.AddressesRequest
+	12, // 27: skep.v1.Insight.ClusterHealth:output_type -> skep.v1.ClusterHealthResponse
+	6,  // 28: skep.v1.Insight.ExplainTask:output_type -> skep.v1.TaskExplanation
+	10, // 29: skep.v1.Insight.ExplainService:output_type -> skep.v1.ServiceExplanation
+	19, // 30: skep.v1.Insight.Addresses:output_type -> skep.v1.AddressesResponse
+	27, // [27:31] is the sub-list for method output_type
+	23, // [23:27] is the sub-list for method input_type
+	23, // [23:23] is the sub-list for extension type_name
+	23, // [23:23] is the sub-list for extension extendee
+	0,  // [0:23] is the sub-list for field type_name
 }
 
 func init() { file_api_skep_insight_proto_init() }
@@ -2058,7 +2136,7 @@ func file_api_skep_insight_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_api_skep_insight_proto_rawDesc), len(file_api_skep_insight_proto_rawDesc)),
 			NumEnums:      4,
-			NumMessages:   18,
+			NumMessages:   19,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -593,7 +593,9 @@ type TaskMove struct {
 	// What the move is waiting for, or how it ended.
 	Reason string `protobuf:"bytes,9,opt,name=reason,proto3" json:"reason,omitempty"`
 	// Unset for a forced drain, and for tasks that a drain stops at once.
-	Deadline      *timestamppb.Timestamp `protobuf:"bytes,10,opt,name=deadline,proto3" json:"deadline,omitempty"`
+	Deadline *timestamppb.Timestamp `protobuf:"bytes,10,opt,name=deadline,proto3" json:"deadline,omitempty"`
+	// What the operator must know about the result, such as a host port that has another address now.
+	Warnings      []string `protobuf:"bytes,11,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -694,6 +696,13 @@ func (x *TaskMove) GetReason() string {
 func (x *TaskMove) GetDeadline() *timestamppb.Timestamp {
 	if x != nil {
 		return x.Deadline
+	}
+	return nil
+}
+
+func (x *TaskMove) GetWarnings() []string {
+	if x != nil {
+		return x.Warnings
 	}
 	return nil
 }
@@ -900,7 +909,7 @@ const file_api_skep_maintenance_proto_rawDesc = "" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x19\n" +
 	"\btask_ids\x18\x02 \x03(\tR\ataskIds\"<\n" +
 	"\x11ListMovesResponse\x12'\n" +
-	"\x05moves\x18\x01 \x03(\v2\x11.skep.v1.TaskMoveR\x05moves\"\xbe\x03\n" +
+	"\x05moves\x18\x01 \x03(\v2\x11.skep.v1.TaskMoveR\x05moves\"\xda\x03\n" +
 	"\bTaskMove\x12\x17\n" +
 	"\atask_id\x18\x01 \x01(\tR\x06taskId\x12\x1d\n" +
 	"\n" +
@@ -913,7 +922,8 @@ const file_api_skep_maintenance_proto_rawDesc = "" +
 	"\x05state\x18\b \x01(\x0e2\x17.skep.v1.TaskMove.StateR\x05state\x12\x16\n" +
 	"\x06reason\x18\t \x01(\tR\x06reason\x126\n" +
 	"\bdeadline\x18\n" +
-	" \x01(\v2\x1a.google.protobuf.TimestampR\bdeadline\"c\n" +
+	" \x01(\v2\x1a.google.protobuf.TimestampR\bdeadline\x12\x1a\n" +
+	"\bwarnings\x18\v \x03(\tR\bwarnings\"c\n" +
 	"\x05State\x12\v\n" +
 	"\aPLANNED\x10\x00\x12\v\n" +
 	"\aWAITING\x10\x01\x12\v\n" +

@@ -232,7 +232,9 @@ type ServiceFindings struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Closed *ClosedPorts           `protobuf:"bytes,1,opt,name=closed,proto3" json:"closed,omitempty"`
 	// Keyed by host name.
-	Sites         map[string]*SiteFinding `protobuf:"bytes,2,rep,name=sites,proto3" json:"sites,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	Sites map[string]*SiteFinding `protobuf:"bytes,2,rep,name=sites,proto3" json:"sites,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// Set for a single replica with host ports.
+	HostPorts     *HostPortHistory `protobuf:"bytes,3,opt,name=host_ports,json=hostPorts,proto3" json:"host_ports,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -281,6 +283,136 @@ func (x *ServiceFindings) GetSites() map[string]*SiteFinding {
 	return nil
 }
 
+func (x *ServiceFindings) GetHostPorts() *HostPortHistory {
+	if x != nil {
+		return x.HostPorts
+	}
+	return nil
+}
+
+// HostPortHistory records which machine serves the host ports of a service. It outlasts tasks and nodes.
+type HostPortHistory struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Current *HostAddress           `protobuf:"bytes,1,opt,name=current,proto3" json:"current,omitempty"`
+	// The machine that served them until moved_at, if any.
+	Former        *HostAddress           `protobuf:"bytes,2,opt,name=former,proto3" json:"former,omitempty"`
+	MovedAt       *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=moved_at,json=movedAt,proto3" json:"moved_at,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *HostPortHistory) Reset() {
+	*x = HostPortHistory{}
+	mi := &file_api_skep_site_check_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *HostPortHistory) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*HostPortHistory) ProtoMessage() {}
+
+func (x *HostPortHistory) ProtoReflect() protoreflect.Message {
+	mi := &file_api_skep_site_check_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use HostPortHistory.ProtoReflect.Descriptor instead.
+func (*HostPortHistory) Descriptor() ([]byte, []int) {
+	return file_api_skep_site_check_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *HostPortHistory) GetCurrent() *HostAddress {
+	if x != nil {
+		return x.Current
+	}
+	return nil
+}
+
+func (x *HostPortHistory) GetFormer() *HostAddress {
+	if x != nil {
+		return x.Former
+	}
+	return nil
+}
+
+func (x *HostPortHistory) GetMovedAt() *timestamppb.Timestamp {
+	if x != nil {
+		return x.MovedAt
+	}
+	return nil
+}
+
+// HostAddress is a machine with its address in the swarm.
+type HostAddress struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	NodeId        string                 `protobuf:"bytes,1,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
+	Hostname      string                 `protobuf:"bytes,2,opt,name=hostname,proto3" json:"hostname,omitempty"`
+	Addr          string                 `protobuf:"bytes,3,opt,name=addr,proto3" json:"addr,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *HostAddress) Reset() {
+	*x = HostAddress{}
+	mi := &file_api_skep_site_check_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *HostAddress) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*HostAddress) ProtoMessage() {}
+
+func (x *HostAddress) ProtoReflect() protoreflect.Message {
+	mi := &file_api_skep_site_check_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use HostAddress.ProtoReflect.Descriptor instead.
+func (*HostAddress) Descriptor() ([]byte, []int) {
+	return file_api_skep_site_check_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *HostAddress) GetNodeId() string {
+	if x != nil {
+		return x.NodeId
+	}
+	return ""
+}
+
+func (x *HostAddress) GetHostname() string {
+	if x != nil {
+		return x.Hostname
+	}
+	return ""
+}
+
+func (x *HostAddress) GetAddr() string {
+	if x != nil {
+		return x.Addr
+	}
+	return ""
+}
+
 // ClosedPorts describes a task that does not listen where its clients connect.
 type ClosedPorts struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -294,7 +426,7 @@ type ClosedPorts struct {
 
 func (x *ClosedPorts) Reset() {
 	*x = ClosedPorts{}
-	mi := &file_api_skep_site_check_proto_msgTypes[4]
+	mi := &file_api_skep_site_check_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -306,7 +438,7 @@ func (x *ClosedPorts) String() string {
 func (*ClosedPorts) ProtoMessage() {}
 
 func (x *ClosedPorts) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_site_check_proto_msgTypes[4]
+	mi := &file_api_skep_site_check_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -319,7 +451,7 @@ func (x *ClosedPorts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClosedPorts.ProtoReflect.Descriptor instead.
 func (*ClosedPorts) Descriptor() ([]byte, []int) {
-	return file_api_skep_site_check_proto_rawDescGZIP(), []int{4}
+	return file_api_skep_site_check_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *ClosedPorts) GetPorts() []uint32 {
@@ -355,14 +487,18 @@ type SiteFinding struct {
 	// When Traefik was first seen to serve its default certificate.
 	DefaultCertificateSince *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=default_certificate_since,json=defaultCertificateSince,proto3" json:"default_certificate_since,omitempty"`
 	// The application has answered with another status than 500 at some time.
-	Worked        bool `protobuf:"varint,6,opt,name=worked,proto3" json:"worked,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Worked bool `protobuf:"varint,6,opt,name=worked,proto3" json:"worked,omitempty"`
+	// The nodes whose proxy tasks have the fault, unless all tasks have it.
+	FaultHostnames []string `protobuf:"bytes,7,rep,name=fault_hostnames,json=faultHostnames,proto3" json:"fault_hostnames,omitempty"`
+	// Likewise for Traefik's default certificate, or else for the certificate above, which is the first to expire.
+	CertificateHostnames []string `protobuf:"bytes,8,rep,name=certificate_hostnames,json=certificateHostnames,proto3" json:"certificate_hostnames,omitempty"`
+	unknownFields        protoimpl.UnknownFields
+	sizeCache            protoimpl.SizeCache
 }
 
 func (x *SiteFinding) Reset() {
 	*x = SiteFinding{}
-	mi := &file_api_skep_site_check_proto_msgTypes[5]
+	mi := &file_api_skep_site_check_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -374,7 +510,7 @@ func (x *SiteFinding) String() string {
 func (*SiteFinding) ProtoMessage() {}
 
 func (x *SiteFinding) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_site_check_proto_msgTypes[5]
+	mi := &file_api_skep_site_check_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -387,7 +523,7 @@ func (x *SiteFinding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SiteFinding.ProtoReflect.Descriptor instead.
 func (*SiteFinding) Descriptor() ([]byte, []int) {
-	return file_api_skep_site_check_proto_rawDescGZIP(), []int{5}
+	return file_api_skep_site_check_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *SiteFinding) GetAnswered() bool {
@@ -432,6 +568,20 @@ func (x *SiteFinding) GetWorked() bool {
 	return false
 }
 
+func (x *SiteFinding) GetFaultHostnames() []string {
+	if x != nil {
+		return x.FaultHostnames
+	}
+	return nil
+}
+
+func (x *SiteFinding) GetCertificateHostnames() []string {
+	if x != nil {
+		return x.CertificateHostnames
+	}
+	return nil
+}
+
 type SiteCertificate struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	NotBefore     *timestamppb.Timestamp `protobuf:"bytes,1,opt,name=not_before,json=notBefore,proto3" json:"not_before,omitempty"`
@@ -442,7 +592,7 @@ type SiteCertificate struct {
 
 func (x *SiteCertificate) Reset() {
 	*x = SiteCertificate{}
-	mi := &file_api_skep_site_check_proto_msgTypes[6]
+	mi := &file_api_skep_site_check_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -454,7 +604,7 @@ func (x *SiteCertificate) String() string {
 func (*SiteCertificate) ProtoMessage() {}
 
 func (x *SiteCertificate) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_site_check_proto_msgTypes[6]
+	mi := &file_api_skep_site_check_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -467,7 +617,7 @@ func (x *SiteCertificate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SiteCertificate.ProtoReflect.Descriptor instead.
 func (*SiteCertificate) Descriptor() ([]byte, []int) {
-	return file_api_skep_site_check_proto_rawDescGZIP(), []int{6}
+	return file_api_skep_site_check_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *SiteCertificate) GetNotBefore() *timestamppb.Timestamp {
@@ -494,7 +644,7 @@ type NodeListSockets struct {
 
 func (x *NodeListSockets) Reset() {
 	*x = NodeListSockets{}
-	mi := &file_api_skep_site_check_proto_msgTypes[7]
+	mi := &file_api_skep_site_check_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -506,7 +656,7 @@ func (x *NodeListSockets) String() string {
 func (*NodeListSockets) ProtoMessage() {}
 
 func (x *NodeListSockets) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_site_check_proto_msgTypes[7]
+	mi := &file_api_skep_site_check_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -519,7 +669,7 @@ func (x *NodeListSockets) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeListSockets.ProtoReflect.Descriptor instead.
 func (*NodeListSockets) Descriptor() ([]byte, []int) {
-	return file_api_skep_site_check_proto_rawDescGZIP(), []int{7}
+	return file_api_skep_site_check_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *NodeListSockets) GetTaskIds() []string {
@@ -539,7 +689,7 @@ type NodeSockets struct {
 
 func (x *NodeSockets) Reset() {
 	*x = NodeSockets{}
-	mi := &file_api_skep_site_check_proto_msgTypes[8]
+	mi := &file_api_skep_site_check_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -551,7 +701,7 @@ func (x *NodeSockets) String() string {
 func (*NodeSockets) ProtoMessage() {}
 
 func (x *NodeSockets) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_site_check_proto_msgTypes[8]
+	mi := &file_api_skep_site_check_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -564,7 +714,7 @@ func (x *NodeSockets) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeSockets.ProtoReflect.Descriptor instead.
 func (*NodeSockets) Descriptor() ([]byte, []int) {
-	return file_api_skep_site_check_proto_rawDescGZIP(), []int{8}
+	return file_api_skep_site_check_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *NodeSockets) GetTasks() map[string]*TaskSockets {
@@ -585,7 +735,7 @@ type TaskSockets struct {
 
 func (x *TaskSockets) Reset() {
 	*x = TaskSockets{}
-	mi := &file_api_skep_site_check_proto_msgTypes[9]
+	mi := &file_api_skep_site_check_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -597,7 +747,7 @@ func (x *TaskSockets) String() string {
 func (*TaskSockets) ProtoMessage() {}
 
 func (x *TaskSockets) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_site_check_proto_msgTypes[9]
+	mi := &file_api_skep_site_check_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -610,7 +760,7 @@ func (x *TaskSockets) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskSockets.ProtoReflect.Descriptor instead.
 func (*TaskSockets) Descriptor() ([]byte, []int) {
-	return file_api_skep_site_check_proto_rawDescGZIP(), []int{9}
+	return file_api_skep_site_check_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *TaskSockets) GetListening() []string {
@@ -640,7 +790,7 @@ type NodeRequestSites struct {
 
 func (x *NodeRequestSites) Reset() {
 	*x = NodeRequestSites{}
-	mi := &file_api_skep_site_check_proto_msgTypes[10]
+	mi := &file_api_skep_site_check_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -652,7 +802,7 @@ func (x *NodeRequestSites) String() string {
 func (*NodeRequestSites) ProtoMessage() {}
 
 func (x *NodeRequestSites) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_site_check_proto_msgTypes[10]
+	mi := &file_api_skep_site_check_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -665,7 +815,7 @@ func (x *NodeRequestSites) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeRequestSites.ProtoReflect.Descriptor instead.
 func (*NodeRequestSites) Descriptor() ([]byte, []int) {
-	return file_api_skep_site_check_proto_rawDescGZIP(), []int{10}
+	return file_api_skep_site_check_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *NodeRequestSites) GetProxyTaskId() string {
@@ -704,7 +854,7 @@ type SiteRequest struct {
 
 func (x *SiteRequest) Reset() {
 	*x = SiteRequest{}
-	mi := &file_api_skep_site_check_proto_msgTypes[11]
+	mi := &file_api_skep_site_check_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -716,7 +866,7 @@ func (x *SiteRequest) String() string {
 func (*SiteRequest) ProtoMessage() {}
 
 func (x *SiteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_site_check_proto_msgTypes[11]
+	mi := &file_api_skep_site_check_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -729,7 +879,7 @@ func (x *SiteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SiteRequest.ProtoReflect.Descriptor instead.
 func (*SiteRequest) Descriptor() ([]byte, []int) {
-	return file_api_skep_site_check_proto_rawDescGZIP(), []int{11}
+	return file_api_skep_site_check_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *SiteRequest) GetHost() string {
@@ -771,7 +921,7 @@ type EntryPoint struct {
 
 func (x *EntryPoint) Reset() {
 	*x = EntryPoint{}
-	mi := &file_api_skep_site_check_proto_msgTypes[12]
+	mi := &file_api_skep_site_check_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -783,7 +933,7 @@ func (x *EntryPoint) String() string {
 func (*EntryPoint) ProtoMessage() {}
 
 func (x *EntryPoint) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_site_check_proto_msgTypes[12]
+	mi := &file_api_skep_site_check_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -796,7 +946,7 @@ func (x *EntryPoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EntryPoint.ProtoReflect.Descriptor instead.
 func (*EntryPoint) Descriptor() ([]byte, []int) {
-	return file_api_skep_site_check_proto_rawDescGZIP(), []int{12}
+	return file_api_skep_site_check_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *EntryPoint) GetPort() uint32 {
@@ -823,7 +973,7 @@ type NodeSiteAnswers struct {
 
 func (x *NodeSiteAnswers) Reset() {
 	*x = NodeSiteAnswers{}
-	mi := &file_api_skep_site_check_proto_msgTypes[13]
+	mi := &file_api_skep_site_check_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -835,7 +985,7 @@ func (x *NodeSiteAnswers) String() string {
 func (*NodeSiteAnswers) ProtoMessage() {}
 
 func (x *NodeSiteAnswers) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_site_check_proto_msgTypes[13]
+	mi := &file_api_skep_site_check_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -848,7 +998,7 @@ func (x *NodeSiteAnswers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeSiteAnswers.ProtoReflect.Descriptor instead.
 func (*NodeSiteAnswers) Descriptor() ([]byte, []int) {
-	return file_api_skep_site_check_proto_rawDescGZIP(), []int{13}
+	return file_api_skep_site_check_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *NodeSiteAnswers) GetAnswers() []*SiteAnswer {
@@ -871,7 +1021,7 @@ type SiteAnswer struct {
 
 func (x *SiteAnswer) Reset() {
 	*x = SiteAnswer{}
-	mi := &file_api_skep_site_check_proto_msgTypes[14]
+	mi := &file_api_skep_site_check_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -883,7 +1033,7 @@ func (x *SiteAnswer) String() string {
 func (*SiteAnswer) ProtoMessage() {}
 
 func (x *SiteAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_site_check_proto_msgTypes[14]
+	mi := &file_api_skep_site_check_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -896,7 +1046,7 @@ func (x *SiteAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SiteAnswer.ProtoReflect.Descriptor instead.
 func (*SiteAnswer) Descriptor() ([]byte, []int) {
-	return file_api_skep_site_check_proto_rawDescGZIP(), []int{14}
+	return file_api_skep_site_check_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *SiteAnswer) GetFault() SiteFault {
@@ -940,25 +1090,37 @@ const file_api_skep_site_check_proto_rawDesc = "" +
 	"\bservices\x18\x01 \x03(\v2#.skep.v1.SiteFindings.ServicesEntryR\bservices\x1aU\n" +
 	"\rServicesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12.\n" +
-	"\x05value\x18\x02 \x01(\v2\x18.skep.v1.ServiceFindingsR\x05value:\x028\x01\"\xca\x01\n" +
+	"\x05value\x18\x02 \x01(\v2\x18.skep.v1.ServiceFindingsR\x05value:\x028\x01\"\x83\x02\n" +
 	"\x0fServiceFindings\x12,\n" +
 	"\x06closed\x18\x01 \x01(\v2\x14.skep.v1.ClosedPortsR\x06closed\x129\n" +
-	"\x05sites\x18\x02 \x03(\v2#.skep.v1.ServiceFindings.SitesEntryR\x05sites\x1aN\n" +
+	"\x05sites\x18\x02 \x03(\v2#.skep.v1.ServiceFindings.SitesEntryR\x05sites\x127\n" +
+	"\n" +
+	"host_ports\x18\x03 \x01(\v2\x18.skep.v1.HostPortHistoryR\thostPorts\x1aN\n" +
 	"\n" +
 	"SitesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12*\n" +
-	"\x05value\x18\x02 \x01(\v2\x14.skep.v1.SiteFindingR\x05value:\x028\x01\"\x82\x01\n" +
+	"\x05value\x18\x02 \x01(\v2\x14.skep.v1.SiteFindingR\x05value:\x028\x01\"\xa6\x01\n" +
+	"\x0fHostPortHistory\x12.\n" +
+	"\acurrent\x18\x01 \x01(\v2\x14.skep.v1.HostAddressR\acurrent\x12,\n" +
+	"\x06former\x18\x02 \x01(\v2\x14.skep.v1.HostAddressR\x06former\x125\n" +
+	"\bmoved_at\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\amovedAt\"V\n" +
+	"\vHostAddress\x12\x17\n" +
+	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x1a\n" +
+	"\bhostname\x18\x02 \x01(\tR\bhostname\x12\x12\n" +
+	"\x04addr\x18\x03 \x01(\tR\x04addr\"\x82\x01\n" +
 	"\vClosedPorts\x12\x14\n" +
 	"\x05ports\x18\x01 \x03(\rR\x05ports\x12\x1c\n" +
 	"\tlistening\x18\x02 \x03(\tR\tlistening\x12?\n" +
-	"\rrunning_since\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\frunningSince\"\xa1\x02\n" +
+	"\rrunning_since\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\frunningSince\"\xff\x02\n" +
 	"\vSiteFinding\x12\x1a\n" +
 	"\banswered\x18\x01 \x01(\bR\banswered\x12(\n" +
 	"\x05fault\x18\x02 \x01(\x0e2\x12.skep.v1.SiteFaultR\x05fault\x12 \n" +
 	"\vunconfirmed\x18\x03 \x01(\bR\vunconfirmed\x12:\n" +
 	"\vcertificate\x18\x04 \x01(\v2\x18.skep.v1.SiteCertificateR\vcertificate\x12V\n" +
 	"\x19default_certificate_since\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\x17defaultCertificateSince\x12\x16\n" +
-	"\x06worked\x18\x06 \x01(\bR\x06worked\"\x85\x01\n" +
+	"\x06worked\x18\x06 \x01(\bR\x06worked\x12'\n" +
+	"\x0ffault_hostnames\x18\a \x03(\tR\x0efaultHostnames\x123\n" +
+	"\x15certificate_hostnames\x18\b \x03(\tR\x14certificateHostnames\"\x85\x01\n" +
 	"\x0fSiteCertificate\x129\n" +
 	"\n" +
 	"not_before\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\tnotBefore\x127\n" +
@@ -1023,59 +1185,65 @@ func file_api_skep_site_check_proto_rawDescGZIP() []byte {
 }
 
 var file_api_skep_site_check_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_api_skep_site_check_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
+var file_api_skep_site_check_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
 var file_api_skep_site_check_proto_goTypes = []any{
 	(SiteFault)(0),                // 0: skep.v1.SiteFault
 	(*CheckSitesRequest)(nil),     // 1: skep.v1.CheckSitesRequest
 	(*CheckSitesResponse)(nil),    // 2: skep.v1.CheckSitesResponse
 	(*SiteFindings)(nil),          // 3: skep.v1.SiteFindings
 	(*ServiceFindings)(nil),       // 4: skep.v1.ServiceFindings
-	(*ClosedPorts)(nil),           // 5: skep.v1.ClosedPorts
-	(*SiteFinding)(nil),           // 6: skep.v1.SiteFinding
-	(*SiteCertificate)(nil),       // 7: skep.v1.SiteCertificate
-	(*NodeListSockets)(nil),       // 8: skep.v1.NodeListSockets
-	(*NodeSockets)(nil),           // 9: skep.v1.NodeSockets
-	(*TaskSockets)(nil),           // 10: skep.v1.TaskSockets
-	(*NodeRequestSites)(nil),      // 11: skep.v1.NodeRequestSites
-	(*SiteRequest)(nil),           // 12: skep.v1.SiteRequest
-	(*EntryPoint)(nil),            // 13: skep.v1.EntryPoint
-	(*NodeSiteAnswers)(nil),       // 14: skep.v1.NodeSiteAnswers
-	(*SiteAnswer)(nil),            // 15: skep.v1.SiteAnswer
-	nil,                           // 16: skep.v1.SiteFindings.ServicesEntry
-	nil,                           // 17: skep.v1.ServiceFindings.SitesEntry
-	nil,                           // 18: skep.v1.NodeSockets.TasksEntry
-	(*Problem)(nil),               // 19: skep.v1.Problem
-	(*timestamppb.Timestamp)(nil), // 20: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),   // 21: google.protobuf.Duration
+	(*HostPortHistory)(nil),       // 5: skep.v1.HostPortHistory
+	(*HostAddress)(nil),           // 6: skep.v1.HostAddress
+	(*ClosedPorts)(nil),           // 7: skep.v1.ClosedPorts
+	(*SiteFinding)(nil),           // 8: skep.v1.SiteFinding
+	(*SiteCertificate)(nil),       // 9: skep.v1.SiteCertificate
+	(*NodeListSockets)(nil),       // 10: skep.v1.NodeListSockets
+	(*NodeSockets)(nil),           // 11: skep.v1.NodeSockets
+	(*TaskSockets)(nil),           // 12: skep.v1.TaskSockets
+	(*NodeRequestSites)(nil),      // 13: skep.v1.NodeRequestSites
+	(*SiteRequest)(nil),           // 14: skep.v1.SiteRequest
+	(*EntryPoint)(nil),            // 15: skep.v1.EntryPoint
+	(*NodeSiteAnswers)(nil),       // 16: skep.v1.NodeSiteAnswers
+	(*SiteAnswer)(nil),            // 17: skep.v1.SiteAnswer
+	nil,                           // 18: skep.v1.SiteFindings.ServicesEntry
+	nil,                           // 19: skep.v1.ServiceFindings.SitesEntry
+	nil,                           // 20: skep.v1.NodeSockets.TasksEntry
+	(*Problem)(nil),               // 21: skep.v1.Problem
+	(*timestamppb.Timestamp)(nil), // 22: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),   // 23: google.protobuf.Duration
 }
 var file_api_skep_site_check_proto_depIdxs = []int32{
-	19, // 0: skep.v1.CheckSitesResponse.problems:type_name -> skep.v1.Problem
-	16, // 1: skep.v1.SiteFindings.services:type_name -> skep.v1.SiteFindings.ServicesEntry
-	5,  // 2: skep.v1.ServiceFindings.closed:type_name -> skep.v1.ClosedPorts
-	17, // 3: skep.v1.ServiceFindings.sites:type_name -> skep.v1.ServiceFindings.SitesEntry
-	20, // 4: skep.v1.ClosedPorts.running_since:type_name -> google.protobuf.Timestamp
-	0,  // 5: skep.v1.SiteFinding.fault:type_name -> skep.v1.SiteFault
-	7,  // 6: skep.v1.SiteFinding.certificate:type_name -> skep.v1.SiteCertificate
-	20, // 7: skep.v1.SiteFinding.default_certificate_since:type_name -> google.protobuf.Timestamp
-	20, // 8: skep.v1.SiteCertificate.not_before:type_name -> google.protobuf.Timestamp
-	20, // 9: skep.v1.SiteCertificate.not_after:type_name -> google.protobuf.Timestamp
-	18, // 10: skep.v1.NodeSockets.tasks:type_name -> skep.v1.NodeSockets.TasksEntry
-	12, // 11: skep.v1.NodeRequestSites.requests:type_name -> skep.v1.SiteRequest
-	21, // 12: skep.v1.NodeRequestSites.timeout:type_name -> google.protobuf.Duration
-	13, // 13: skep.v1.SiteRequest.entry_points:type_name -> skep.v1.EntryPoint
-	15, // 14: skep.v1.NodeSiteAnswers.answers:type_name -> skep.v1.SiteAnswer
-	0,  // 15: skep.v1.SiteAnswer.fault:type_name -> skep.v1.SiteFault
-	7,  // 16: skep.v1.SiteAnswer.certificate:type_name -> skep.v1.SiteCertificate
-	4,  // 17: skep.v1.SiteFindings.ServicesEntry.value:type_name -> skep.v1.ServiceFindings
-	6,  // 18: skep.v1.ServiceFindings.SitesEntry.value:type_name -> skep.v1.SiteFinding
-	10, // 19: skep.v1.NodeSockets.TasksEntry.value:type_name -> skep.v1.TaskSockets
-	1,  // 20: skep.v1.SiteChecks.CheckSites:input_type -> skep.v1.CheckSitesRequest
-	2,  // 21: skep.v1.SiteChecks.CheckSites:output_type -> skep.v1.CheckSitesResponse
-	21, // [21:22] is the sub-list for method output_type
-	20, // [20:21] is the sub-list for method input_type
-	20, // [20:20] is the sub-list for extension type_name
-	20, // [20:20] is the sub-list for extension extendee
-	0,  // [0:20] is the sub-list for field type_name
+	21, // 0: skep.v1.CheckSitesResponse.problems:type_name -> skep.v1.Problem
+	18, // 1: skep.v1.SiteFindings.services:type_name -> skep.v1.SiteFindings.ServicesEntry
+	7,  // 2: skep.v1.ServiceFindings.closed:type_name -> skep.v1.ClosedPorts
+	19, // 3: skep.v1.ServiceFindings.sites:type_name -> skep.v1.ServiceFindings.SitesEntry
+	5,  // 4: skep.v1.ServiceFindings.host_ports:type_name -> skep.v1.HostPortHistory
+	6,  // 5: skep.v1.HostPortHistory.current:type_name -> skep.v1.HostAddress
+	6,  // 6: skep.v1.HostPortHistory.former:type_name -> skep.v1.HostAddress
+	22, // 7: skep.v1.HostPortHistory.moved_at:type_name -> google.protobuf.Timestamp
+	22, // 8: skep.v1.ClosedPorts.running_since:type_name -> google.protobuf.Timestamp
+	0,  // 9: skep.v1.SiteFinding.fault:type_name -> skep.v1.SiteFault
+	9,  // 10: skep.v1.SiteFinding.certificate:type_name -> skep.v1.SiteCertificate
+	22, // 11: skep.v1.SiteFinding.default_certificate_since:type_name -> google.protobuf.Timestamp
+	22, // 12: skep.v1.SiteCertificate.not_before:type_name -> google.protobuf.Timestamp
+	22, // 13: skep.v1.SiteCertificate.not_after:type_name -> google.protobuf.Timestamp
+	20, // 14: skep.v1.NodeSockets.tasks:type_name -> skep.v1.NodeSockets.TasksEntry
+	14, // 15: skep.v1.NodeRequestSites.requests:type_name -> skep.v1.SiteRequest
+	23, // 16: skep.v1.NodeRequestSites.timeout:type_name -> google.protobuf.Duration
+	15, // 17: skep.v1.SiteRequest.entry_points:type_name -> skep.v1.EntryPoint
+	17, // 18: skep.v1.NodeSiteAnswers.answers:type_name -> skep.v1.SiteAnswer
+	0,  // 19: skep.v1.SiteAnswer.fault:type_name -> skep.v1.SiteFault
+	9,  // 20: skep.v1.SiteAnswer.certificate:type_name -> skep.v1.SiteCertificate
+	4,  // 21: skep.v1.SiteFindings.ServicesEntry.value:type_name -> skep.v1.ServiceFindings
+	8,  // 22: skep.v1.ServiceFindings.SitesEntry.value:type_name -> skep.v1.SiteFinding
+	12, // 23: skep.v1.NodeSockets.TasksEntry.value:type_name -> skep.v1.TaskSockets
+	1,  // 24: skep.v1.SiteChecks.CheckSites:input_type -> skep.v1.CheckSitesRequest
+	2,  // 25: skep.v1.SiteChecks.CheckSites:output_type -> skep.v1.CheckSitesResponse
+	25, // [25:26] is the sub-list for method output_type
+	24, // [24:25] is the sub-list for method input_type
+	24, // [24:24] is the sub-list for extension type_name
+	24, // [24:24] is the sub-list for extension extendee
+	0,  // [0:24] is the sub-list for field type_name
 }
 
 func init() { file_api_skep_site_check_proto_init() }
@@ -1090,7 +1258,7 @@ func file_api_skep_site_check_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_api_skep_site_check_proto_rawDesc), len(file_api_skep_site_check_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   18,
+			NumMessages:   20,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -198,7 +198,9 @@ type VolumeMove struct {
 	// How long the current pass has run, in seconds.
 	PassSeconds float64 `protobuf:"fixed64,15,opt,name=pass_seconds,json=passSeconds,proto3" json:"pass_seconds,omitempty"`
 	// What the move waits for, if that is more than its phase says.
-	Waiting       string `protobuf:"bytes,16,opt,name=waiting,proto3" json:"waiting,omitempty"`
+	Waiting string `protobuf:"bytes,16,opt,name=waiting,proto3" json:"waiting,omitempty"`
+	// What the operator must know about the result, such as a host port that has another address now.
+	Warnings      []string `protobuf:"bytes,19,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -357,6 +359,13 @@ func (x *VolumeMove) GetWaiting() string {
 		return x.Waiting
 	}
 	return ""
+}
+
+func (x *VolumeMove) GetWarnings() []string {
+	if x != nil {
+		return x.Warnings
+	}
+	return nil
 }
 
 // MoveEndpoint is a Docker Engine.
@@ -1289,7 +1298,7 @@ var File_api_skep_volume_move_proto protoreflect.FileDescriptor
 
 const file_api_skep_volume_move_proto_rawDesc = "" +
 	"\n" +
-	"\x1aapi/skep/volume_move.proto\x12\askep.v1\x1a\x10api/plugin.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xd8\x06\n" +
+	"\x1aapi/skep/volume_move.proto\x12\askep.v1\x1a\x10api/plugin.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xf4\x06\n" +
 	"\n" +
 	"VolumeMove\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12)\n" +
@@ -1315,7 +1324,8 @@ const file_api_skep_volume_move_proto_rawDesc = "" +
 	"\n" +
 	"done_bytes\x18\x0e \x01(\x04R\tdoneBytes\x12!\n" +
 	"\fpass_seconds\x18\x0f \x01(\x01R\vpassSeconds\x12\x18\n" +
-	"\awaiting\x18\x10 \x01(\tR\awaiting\x1a<\n" +
+	"\awaiting\x18\x10 \x01(\tR\awaiting\x12\x1a\n" +
+	"\bwarnings\x18\x13 \x03(\tR\bwarnings\x1a<\n" +
 	"\x0eVolumeIdsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"i\n" +

@@ -126,7 +126,10 @@ type VolumeRestore struct {
 	// What the operator must know about the result, such as a task that could not be stopped. It is not stored.
 	Warnings []string `protobuf:"bytes,18,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	// The resource IDs of the claims to the data when the restore started.
-	ClaimIds      []string `protobuf:"bytes,19,rep,name=claim_ids,json=claimIds,proto3" json:"claim_ids,omitempty"`
+	ClaimIds []string `protobuf:"bytes,19,rep,name=claim_ids,json=claimIds,proto3" json:"claim_ids,omitempty"`
+	// The stack whose data is restored as a whole. Its restores with the same started_at wait for each other, so that
+	// the stack stops once.
+	Stack         string `protobuf:"bytes,30,opt,name=stack,proto3" json:"stack,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -294,16 +297,25 @@ func (x *VolumeRestore) GetClaimIds() []string {
 	return nil
 }
 
+func (x *VolumeRestore) GetStack() string {
+	if x != nil {
+		return x.Stack
+	}
+	return ""
+}
+
 type PlanVolumeRestoresRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// A volume or a folder. If empty, all data that is lost is restored.
+	// A volume or a folder. If this and stack are empty, all data that is lost is restored.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// A snapshot's ID, or its beginning.
+	// A snapshot's ID, or its beginning. Without a name, it selects the backup run that made the snapshot.
 	Snapshot string `protobuf:"bytes,2,opt,name=snapshot,proto3" json:"snapshot,omitempty"`
 	// A node ID.
 	To string `protobuf:"bytes,3,opt,name=to,proto3" json:"to,omitempty"`
 	// The name of a new volume, or the path of a new folder.
-	As            string `protobuf:"bytes,4,opt,name=as,proto3" json:"as,omitempty"`
+	As string `protobuf:"bytes,4,opt,name=as,proto3" json:"as,omitempty"`
+	// Instead of name: restore all data of this stack from one backup run.
+	Stack         string `protobuf:"bytes,5,opt,name=stack,proto3" json:"stack,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -366,6 +378,13 @@ func (x *PlanVolumeRestoresRequest) GetAs() string {
 	return ""
 }
 
+func (x *PlanVolumeRestoresRequest) GetStack() string {
+	if x != nil {
+		return x.Stack
+	}
+	return ""
+}
+
 type PlanVolumeRestoresResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// They have no ID yet.
@@ -374,7 +393,11 @@ type PlanVolumeRestoresResponse struct {
 	Obstacles []string `protobuf:"bytes,2,rep,name=obstacles,proto3" json:"obstacles,omitempty"`
 	Warnings  []string `protobuf:"bytes,3,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	// If set, there is no plan yet, because the swarm is still finding out which nodes it has.
-	Waiting       string `protobuf:"bytes,4,opt,name=waiting,proto3" json:"waiting,omitempty"`
+	Waiting string `protobuf:"bytes,4,opt,name=waiting,proto3" json:"waiting,omitempty"`
+	// The stack of the request. An older leader leaves it empty, and plans to restore all lost data instead.
+	Stack string `protobuf:"bytes,10,opt,name=stack,proto3" json:"stack,omitempty"`
+	// For a stack: a sentence that names the revision that ran at the time of the backup, and how to return to it.
+	RevisionNote  string `protobuf:"bytes,11,opt,name=revision_note,json=revisionNote,proto3" json:"revision_note,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -433,6 +456,20 @@ func (x *PlanVolumeRestoresResponse) GetWarnings() []string {
 func (x *PlanVolumeRestoresResponse) GetWaiting() string {
 	if x != nil {
 		return x.Waiting
+	}
+	return ""
+}
+
+func (x *PlanVolumeRestoresResponse) GetStack() string {
+	if x != nil {
+		return x.Stack
+	}
+	return ""
+}
+
+func (x *PlanVolumeRestoresResponse) GetRevisionNote() string {
+	if x != nil {
+		return x.RevisionNote
 	}
 	return ""
 }
@@ -717,7 +754,7 @@ var File_api_skep_volume_restore_proto protoreflect.FileDescriptor
 
 const file_api_skep_volume_restore_proto_rawDesc = "" +
 	"\n" +
-	"\x1dapi/skep/volume_restore.proto\x12\askep.v1\x1a\x10api/plugin.proto\x1a\x1aapi/skep/data_backup.proto\x1a\x1aapi/skep/volume_move.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xee\x06\n" +
+	"\x1dapi/skep/volume_restore.proto\x12\askep.v1\x1a\x10api/plugin.proto\x1a\x1aapi/skep/data_backup.proto\x1a\x1aapi/skep/volume_move.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\x84\a\n" +
 	"\rVolumeRestore\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12)\n" +
 	"\x04from\x18\x02 \x01(\v2\x15.skep.v1.MoveEndpointR\x04from\x12%\n" +
@@ -742,7 +779,8 @@ const file_api_skep_volume_restore_proto_rawDesc = "" +
 	"volume_ids\x18\x10 \x03(\v2%.skep.v1.VolumeRestore.VolumeIdsEntryR\tvolumeIds\x12)\n" +
 	"\x10abandoned_copies\x18\x11 \x01(\bR\x0fabandonedCopies\x12\x1a\n" +
 	"\bwarnings\x18\x12 \x03(\tR\bwarnings\x12\x1b\n" +
-	"\tclaim_ids\x18\x13 \x03(\tR\bclaimIds\x1a<\n" +
+	"\tclaim_ids\x18\x13 \x03(\tR\bclaimIds\x12\x14\n" +
+	"\x05stack\x18\x1e \x01(\tR\x05stack\x1a<\n" +
 	"\x0eVolumeIdsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"i\n" +
@@ -755,17 +793,21 @@ const file_api_skep_volume_restore_proto_rawDesc = "" +
 	"\n" +
 	"CONFIRMING\x10\x04\x12\f\n" +
 	"\bSTARTING\x10\x05\x12\t\n" +
-	"\x05ENDED\x10\x06\"k\n" +
+	"\x05ENDED\x10\x06\"\x81\x01\n" +
 	"\x19PlanVolumeRestoresRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1a\n" +
 	"\bsnapshot\x18\x02 \x01(\tR\bsnapshot\x12\x0e\n" +
 	"\x02to\x18\x03 \x01(\tR\x02to\x12\x0e\n" +
-	"\x02as\x18\x04 \x01(\tR\x02as\"\xa4\x01\n" +
+	"\x02as\x18\x04 \x01(\tR\x02as\x12\x14\n" +
+	"\x05stack\x18\x05 \x01(\tR\x05stack\"\xdf\x01\n" +
 	"\x1aPlanVolumeRestoresResponse\x122\n" +
 	"\brestores\x18\x01 \x03(\v2\x16.skep.v1.VolumeRestoreR\brestores\x12\x1c\n" +
 	"\tobstacles\x18\x02 \x03(\tR\tobstacles\x12\x1a\n" +
 	"\bwarnings\x18\x03 \x03(\tR\bwarnings\x12\x18\n" +
-	"\awaiting\x18\x04 \x01(\tR\awaiting\"\x8a\x01\n" +
+	"\awaiting\x18\x04 \x01(\tR\awaiting\x12\x14\n" +
+	"\x05stack\x18\n" +
+	" \x01(\tR\x05stack\x12#\n" +
+	"\rrevision_note\x18\v \x01(\tR\frevisionNote\"\x8a\x01\n" +
 	"\x1aStartVolumeRestoresRequest\x126\n" +
 	"\x04plan\x18\x01 \x01(\v2\".skep.v1.PlanVolumeRestoresRequestR\x04plan\x124\n" +
 	"\tconfirmed\x18\x02 \x03(\v2\x16.skep.v1.VolumeRestoreR\tconfirmed\"Q\n" +
