@@ -137,22 +137,10 @@ func tagValues(tags []string, prefix string) (values []string) {
 	return values
 }
 
-// Size returns the bytes that a snapshot takes when it is restored.
-func (r Repository) Size(ctx context.Context, id string) (uint64, error) {
-	out, err := r.output(ctx, "stats", "--json", "--no-lock", id)
-	if err != nil {
-		return 0, err
-	}
-	var stats struct {
-		TotalSize uint64 `json:"total_size"`
-	}
-	return stats.TotalSize, json.Unmarshal(out, &stats)
-}
-
 // Restore writes a snapshot into the directory target, where it has one entry, and reads it back to verify it.
 func (r Repository) Restore(ctx context.Context, id, target string) error {
 	args := []string{"restore", "--quiet", "--no-lock", "--verify", "--target", target, id}
-	if help, _ := r.output(ctx, "restore", "--help"); strings.Contains(string(help), "--sparse") { // since 0.15
+	if r.restoresHoles(ctx) {
 		args = append(args, "--sparse")
 	}
 	return r.run(ctx, call{args: args, urgent: true})

@@ -1,23 +1,19 @@
 package worker
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 
-	"github.com/docker/go-units"
 	"github.com/moby/moby/client"
-	"golang.org/x/sys/unix"
 
 	"skep/api/skep"
 	"skep/internal/backup/restic"
 	"skep/model"
 )
-
-// spareBytes stays free on the disk after a restore.
-const spareBytes = 64 << 20
 
 // stageOf returns the stage of some data. That of a volume is inside another volume, which puts it on the right file
 // system and later holds the replaced data. Unless create is set, a missing one gives errAbsent.
@@ -69,7 +65,7 @@ func (w *Worker) fetch(ctx context.Context, repository restic.Repository, r *ske
 		}
 		s, err := w.stageOf(ctx, r.RestoreId, d, true)
 		if err == nil && !s.verified() {
-			err = fill(ctx, repository, s, d)
+			err = w.fill(ctx, repository, s, d)
 		}
 		if err != nil {
 			return lasting(ctx, d, err)
@@ -78,22 +74,22 @@ func (w *Worker) fetch(ctx context.Context, repository restic.Repository, r *ske
 	return nil
 }
 
-func fill(ctx context.Context, repository restic.Repository, s stage, d *skep.NodeData) error {
-	if err := s.reset(); err != nil {
+// fill fetches a snapshot into its stage. It first refuses what would fail in the exchange, after the tasks have stopped.
+func (w *Worker) fill(ctx context.Context, repository restic.Repository, s stage, d *skep.NodeData) error {
+	target, err := w.locate(ctx, d)
+	if err != nil && !errors.Is(err, errAbsent) {
+		return err
+	}
+	mounts, err := os.ReadFile("/proc/self/mountinfo")
+	if err != nil {
+		return err
+	}
+	if err := cmp.Or(checkMounts(string(mounts), d, target), s.reset(), s.tryExchange()); err != nil {
 		return err
 	}
 	if id := d.Snapshot.GetId(); id != "" {
-		size, err := repository.Size(ctx, id)
-		if err != nil {
+		if err := checkRoom(ctx, repository, s, d, target); err != nil {
 			return err
-		}
-		var disk unix.Statfs_t
-		if err := unix.Statfs(s.dir, &disk); err != nil {
-			return err
-		}
-		if free := disk.Bavail * uint64(disk.Bsize); free < size+spareBytes {
-			return fmt.Errorf("it needs %s, and the disk has %s free: make room, or choose another node with --to",
-				units.BytesSize(float64(size+spareBytes)), units.BytesSize(float64(free)))
 		}
 		if err := repository.Restore(ctx, id, s.fetched()); err != nil {
 			return err

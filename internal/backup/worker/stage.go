@@ -51,6 +51,17 @@ func (s stage) reset() error {
 	return cmp.Or(os.Mkdir(s.dir, 0o700), os.Mkdir(s.fetched(), 0o755))
 }
 
+// tryExchange fails if the file system of an empty stage cannot exchange directories, as NFS cannot.
+func (s stage) tryExchange() error {
+	if err := os.Mkdir(s.tree(), 0o755); err != nil {
+		return err
+	}
+	if err := unix.Renameat2(unix.AT_FDCWD, s.tree(), unix.AT_FDCWD, s.fetched(), unix.RENAME_EXCHANGE); err != nil {
+		return fmt.Errorf("its file system cannot exchange folders (%w): restore it on another one with --as, and copy the files", err)
+	}
+	return os.Remove(s.tree())
+}
+
 // adopt makes what restic has written the verified data. For a volume, a lone file is left in a directory.
 func (s stage) adopt(forVolume bool) error {
 	entries, err := os.ReadDir(s.fetched())
