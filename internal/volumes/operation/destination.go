@@ -6,6 +6,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/state"
 	"skep/internal/state/pair"
 	"skep/internal/volumes/claims"
 	"skep/internal/workload/fit"
@@ -21,7 +22,8 @@ func NextTask(svc *api.Service, slot uint64) *api.Task {
 	}
 }
 
-// Replicas returns the [NextTask] of each replica that has one of some claims and is meant to run.
+// Replicas returns the [NextTask] of each replica that has one of some claims and is meant to run, now or when its
+// stopped stack starts.
 func Replicas(s *store.Snapshot, claimed []*skep.VolumeClaim) []*api.Task {
 	var tasks []*api.Task
 	for _, c := range claimed {
@@ -30,12 +32,35 @@ func Replicas(s *store.Snapshot, claimed []*skep.VolumeClaim) []*api.Task {
 			continue
 		}
 		next := NextTask(svc, c.Slot)
-		meantToRun := slices.ContainsFunc(slices.Collect(s.TasksInSlot(svc.Id, c.Slot)), wanted)
-		if meantToRun && !hasSlotOf(tasks, next) {
+		if meantToRun(s, svc, c.Slot) && !hasSlotOf(tasks, next) {
 			tasks = append(tasks, next)
 		}
 	}
 	return tasks
+}
+
+func meantToRun(s *store.Snapshot, svc *api.Service, slot uint64) bool {
+	tasks := slices.Collect(s.TasksInSlot(svc.Id, slot))
+	if !state.StackStopped(svc.Spec) {
+		return slices.ContainsFunc(tasks, wanted)
+	}
+	kept := func(t *api.Task) bool { return t.GetDesiredState() != api.TaskState_REMOVE }
+	return slot <= svc.Spec.GetReplicated().GetReplicas() || slices.ContainsFunc(tasks, kept)
+}
+
+// startingWith returns the stopped [Replicas] with data on a node that are in the stack of any of some others. Another
+// stack does not count, because it may have been stopped to make room.
+func startingWith(s *store.Snapshot, nodeID string, others []*api.Task) []*api.Task {
+	stacks := map[string]bool{}
+	for _, t := range others {
+		svc, _ := s.Services.Get(t.ServiceId)
+		stacks[claims.StackOf(svc)] = true
+	}
+	return Replicas(s, slices.DeleteFunc(claims.List(s), func(c *skep.VolumeClaim) bool {
+		svc, _ := s.Services.Named(c.Service)
+		startsToo := state.StackStopped(svc.GetSpec()) && stacks[claims.StackOf(svc)]
+		return !startsToo || c.NodeId != nodeID || !claims.StateOf(c).Places()
+	}))
 }
 
 // ClaimsOn returns those of all claims that place tasks on a node, for some volumes and folders. at may be nil.
@@ -69,7 +94,7 @@ func WithoutRoom(s *store.Snapshot, machine pair.Machine, arriving, replicas []*
 			}
 		}
 	}
-	for _, t := range arriving {
+	for _, t := range slices.Concat(arriving, startingWith(s, machine.Engine.GetId(), replicas)) {
 		if !hasSlotOf(holders, t) && !hasSlotOf(replicas, t) {
 			holders = append(holders, placedOn(machine.Engine, t))
 		}
