@@ -1,11 +1,14 @@
 package health
 
 import (
+	"fmt"
 	"slices"
 
 	"skep/api/skep"
 	"skep/internal/backup/coverage"
+	"skep/internal/health/explain"
 	"skep/internal/health/problem"
+	"skep/internal/state/pair"
 	"skep/internal/volumes/claims"
 	"skep/internal/volumes/operation"
 	"skep/store"
@@ -19,7 +22,8 @@ func unrestored(s *store.Snapshot, x *claims.Index) []*coverage.Item {
 	isAbsent := func(c *skep.VolumeClaim) bool {
 		_, serviceExists := s.Services.Named(c.Service)
 		state := x.CopyOf(s, c).State
-		return serviceExists && claims.FromBackup(c) && (state == claims.Unconfirmed || state == claims.Missing)
+		mayBeLost := state == claims.Missing || state == claims.Unconfirmed && !explain.Disconnected(s, c)
+		return serviceExists && claims.FromBackup(c) && mayBeLost
 	}
 	// At first the lost nodes are still ready, as they were in the backup.
 	unheard := x.Unheard(s)
@@ -35,9 +39,12 @@ func (h *check) reportUnrestored(items []*coverage.Item) {
 	if len(items) == 0 {
 		return
 	}
-	var titles []string
+	var titles, silent []string
 	for _, i := range items {
 		titles = append(titles, coverage.Title(i.Name))
+		if i.Missing == "" && i.Node != nil && pair.MachineOf(h.Snapshot.Nodes.Get, i.Node).Paired() {
+			silent = append(silent, i.Hostname)
+		}
 		for _, name := range i.Services {
 			svc, _ := h.Snapshot.Services.Named(name)
 			if p := h.find(problem.ServiceFailing.ID(svc.GetId())); p != nil {
@@ -48,6 +55,12 @@ func (h *check) reportUnrestored(items []*coverage.Item) {
 	f := finding{
 		kind: problem.DataNotRestored, what: "the restored swarm does not have its data yet",
 		why: "no node has come back with " + someNames(slices.Compact(titles)),
+	}
+	if len(silent) > 0 && len(h.managers) > 0 && !coverage.IsDrill(h.Snapshot) { // a drill must not take the original's nodes
+		slices.Sort(silent)
+		f.next = fmt.Sprintf("first bring back %s, where the data may be later than its backup: start each machine that still exists, "+
+			"set --join-addr %s in its /etc/default/swarmd and run 'systemctl restart swarmd'; "+
+			"for those that are lost, then run 'swarmctl volume restore --all'", someNames(slices.Compact(silent)), h.managers[0].Addr)
 	}
 	if operation.Restoring(h.Snapshot) {
 		f.next = "wait; 'swarmctl volume restores' shows the progress"

@@ -7,6 +7,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/health/problem"
 	"skep/internal/state/collection"
+	"skep/internal/state/pair"
 	"skep/internal/volumes/claims"
 	"skep/store"
 )
@@ -52,6 +53,17 @@ func TestRestoredSwarmIsAdvisedOnceToRestoreAllData(t *testing.T) {
 				t.Errorf("the advice is:\n%s", advice)
 			}
 		})
+	}
+}
+
+func TestDisconnectedEngineIsOnlyAdvisedToReconnect(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.restoreSwarm()
+	w.pair("ad", "a", pair.Record{Problem: "moved", AddressMismatch: true})
+	w.run("node a state=down; wait 1m")
+	if report := w.report().String(); strings.Contains(report, "swarmctl volume") || !strings.Contains(report, "swarmd stop-containers") {
+		t.Errorf("the report is %s", report)
 	}
 }
 

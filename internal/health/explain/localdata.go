@@ -87,10 +87,24 @@ func explainLocalData(
 
 // WithRestore returns some advice about lost data, preceded by the way to restore it if it has a backup.
 func WithRestore(s *store.Snapshot, c *skep.VolumeClaim, now time.Time, advice string) string {
+	if Disconnected(s, c) {
+		return "reconnect the Docker Engine of node " + c.Hostname + ", as 'swarmctl cluster health' says for that node"
+	}
 	if restore := coverage.RestoreAdvice(s, c, now); restore != "" {
 		return restore + "; otherwise " + advice
 	}
 	return advice
+}
+
+// Disconnected reports whether the machine of a claim is up, and its engine only lacks the new address of a manager or
+// of itself. Its tasks may still run, so a restore or a release would start a second copy.
+func Disconnected(s *store.Snapshot, c *skep.VolumeClaim) bool {
+	n, exists := s.Nodes.Get(c.NodeId)
+	if !exists {
+		return false
+	}
+	m := pair.MachineOf(s.Nodes.Get, n)
+	return m.AddressMismatch() && !model.NodeLost(m.Swarmd) && !claims.NewIndex(s).CopyOf(s, c).State.Contradicted()
 }
 
 // awaitedReport returns the name of a node whose report t needs and which has yet to answer, or "".
