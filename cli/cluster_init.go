@@ -48,6 +48,7 @@ swarm comes from a backup instead, with its own settings.
 	s.register(c.Flags())
 	name := c.Flags().String("name", "", "`NAME` of the context (default: the host's name)")
 	recovery := c.Flags().String("restore", "", "Restore the swarm of the recovery `FILE` from 'swarmctl backup init'")
+	c.Flags().StringVar(&s.options.Snapshot, "snapshot", "", "With --restore: use the backup run that made the snapshot with this `ID`")
 	c.Flags().BoolVar(&s.options.Drill, "drill", false, "With --restore: run no scheduled jobs and send no notifications")
 	c.Flags().BoolVar(&s.options.Firewall, "firewall", true, "Admit only the swarm's nodes to the ports of overlay networks")
 	c.Flags().StringSliceVar(&s.options.AddressPools, "default-addr-pool", nil,
@@ -55,6 +56,9 @@ swarm comes from a backup instead, with its own settings.
 	c.RunE = func(c *cobra.Command, args []string) error {
 		if s.options.Drill && !c.Flags().Changed("restore") {
 			return usageError(c, errors.New("--drill needs --restore FILE"))
+		}
+		if c.Flags().Changed("snapshot") && (s.options.Snapshot == "" || !c.Flags().Changed("restore")) {
+			return usageError(c, errors.New("--snapshot needs an ID and --restore FILE"))
 		}
 		if err := model.CheckAddressPools(s.options.AddressPools, 0); err != nil {
 			return fmt.Errorf("--default-addr-pool: %w", err)
@@ -119,6 +123,9 @@ func (s *hostSetup) initSwarm(ctx context.Context, stored storedContext) error {
 	}
 	if s.options.Drill {
 		next = afterDrill
+	}
+	if s.options.Snapshot != "" {
+		next = strings.Replace(next, "--all"+strings.Repeat(" ", 17), "--all --snapshot "+s.options.Snapshot, 1)
 	}
 	if restoredBefore {
 		heading = "The swarm was restored by an earlier run, and nothing newer was fetched."

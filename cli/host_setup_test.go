@@ -28,6 +28,7 @@ esac`
 		"ssh://root@localhost": "nothing was changed on ssh://root@localhost: it has several addresses",
 		"ssh://root@localhost --advertise-addr eth1 --name default":                            "choose another name",
 		"ssh://root@localhost --default-addr-pool 10.1.0.0":                                    "is not an IPv4 network",
+		"ssh://root@localhost --snapshot 4f2a91c0":                                             "needs an ID and --restore",
 		"ssh://root@localhost --restore file --firewall=false":                                 "has its own settings",
 		"ssh://root@localhost --advertise-addr eth1 --default-addr-pool 10.9.0.0/16 --dry-run": `eth1 --default-addr-pool 10.9.0.0/16"`,
 		"ssh://root@localhost --advertise-addr eth1 --firewall --dry-run":                      "max-file=3 --firewall\n",

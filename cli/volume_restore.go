@@ -25,25 +25,33 @@ func newVolumeRestoreCommand(a *app) *cobra.Command {
 	var all, yes bool
 	request := &skep.PlanVolumeRestoresRequest{}
 	c := &cobra.Command{
-		Use: "restore VOLUME|--all", Short: "Restore a local volume or a folder from its backup", Args: arguments(0, 1),
+		Use: "restore VOLUME|--stack STACK|--all", Short: "Restore a local volume or a folder from its backup", Args: arguments(0, 1),
 		Long: `Restore a local volume, or the folder at an absolute path, from its last good backup.
 
 The snapshot is fetched and verified while the services run. They then stop while the data
 is exchanged. The data that is replaced stays on the node until you remove it. If the node
 is lost, the services come back on another one, with the rest of their data.
 
+With --stack, all data of a stack returns to one backup run, with one stop. With --stack or
+--all, --snapshot takes any snapshot of the run that you want.
+
 The leader runs the restore, so it continues if this command is interrupted.`,
 		Example: `  swarmctl volume restore shop_data
   swarmctl volume restore shop_data --snapshot 4f2a91c0 --as shop_monday
+  swarmctl volume restore --stack shop
   swarmctl volume restore --all`,
 		RunE: func(c *cobra.Command, args []string) error {
 			if len(args) == 1 {
 				request.Name, request.As = dataName(args[0]), dataName(request.As)
 			}
-			if all == (len(args) == 1) || !all && request.Name == "" {
-				return usageError(c, errors.New("give either the name of a volume or --all"))
+			ofStack := c.Flags().Changed("stack")
+			if ofStack && (all || len(args) == 1) {
+				return usageError(c, errors.New("--stack cannot be combined with the name of a volume or --all"))
 			}
-			for _, name := range []string{"snapshot", "to", "as"} { // an unset variable must not replace the live data
+			if !ofStack && (all == (len(args) == 1) || !all && request.Name == "") {
+				return usageError(c, errors.New("give either the name of a volume, --stack or --all"))
+			}
+			for _, name := range []string{"stack", "snapshot", "to", "as"} { // an unset variable must not replace the live data
 				if value, _ := c.Flags().GetString(name); value == "" && c.Flags().Changed(name) {
 					return usageError(c, fmt.Errorf("--%s needs a value", name))
 				}
@@ -55,6 +63,7 @@ The leader runs the restore, so it continues if this command is interrupted.`,
 		},
 	}
 	c.Flags().BoolVar(&all, "all", false, "Restore all data whose node is lost, or that is missing")
+	c.Flags().StringVar(&request.Stack, "stack", "", "Restore all data of this `STACK` from one backup run")
 	c.Flags().StringVar(&request.Snapshot, "snapshot", "", "Restore the snapshot with this `ID`, from 'swarmctl backup ls VOLUME'")
 	c.Flags().StringVar(&request.To, "to", "", "Restore on this `NODE`")
 	c.Flags().StringVar(&request.As, "as", "", "Restore into a new volume or folder with this `NAME`, and stop nothing")
@@ -104,6 +113,9 @@ func (a *app) planRestores(
 ) (*skep.PlanVolumeRestoresResponse, error) {
 	const patience = 15 * time.Minute
 	plan, err := client.PlanVolumeRestores(ctx, request)
+	if err == nil && plan.Stack != request.Stack {
+		return nil, errors.New("the leader is too old for --stack: upgrade the managers, or restore each volume by name")
+	}
 	if err != nil || plan.Waiting == "" {
 		return plan, err
 	}
@@ -136,6 +148,9 @@ func (a *app) printRestorePlan(plan *skep.PlanVolumeRestoresResponse) {
 		for _, line := range lines {
 			fmt.Fprintln(a.Out, escape.Line(line))
 		}
+	}
+	if plan.RevisionNote != "" {
+		fmt.Fprintln(a.Out, escape.Line(plan.RevisionNote))
 	}
 	a.warn(slices.Concat(plan.Warnings, plan.Obstacles)...)
 }
@@ -184,7 +199,7 @@ func (a *app) printRestored(restores []*skep.VolumeRestore) (failures []string) 
 		}
 		a.warn(r.Warnings...)
 		if r.Failure != "" {
-			failures = append(failures, restoredNames(r)+": "+restoreState(r))
+			failures = append(failures, restoredNames(r)+": "+restoreReport(r))
 		}
 	}
 	return failures
@@ -198,8 +213,14 @@ func restoredNames(r *skep.VolumeRestore) string {
 	return strings.Join(names, ", ")
 }
 
-// restoreState says what a restore is doing, or how it has ended.
+// restoreState is the first line of the restoreReport.
 func restoreState(r *skep.VolumeRestore) string {
+	first, _, _ := strings.Cut(restoreReport(r), ":\n")
+	return first
+}
+
+// restoreReport says what a restore is doing, or how it has ended and which steps help.
+func restoreReport(r *skep.VolumeRestore) string {
 	text := map[skep.VolumeRestore_Phase]string{
 		skep.VolumeRestore_FETCHING: "fetching and verifying", skep.VolumeRestore_STOPPING: "stopping the tasks",
 		skep.VolumeRestore_EXCHANGING: "exchanging the data", skep.VolumeRestore_PINNING: "confirming",

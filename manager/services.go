@@ -218,7 +218,7 @@ func (m *Manager) registerShared(r grpc.ServiceRegistrar) {
 	skep.RegisterDataBackupsServer(r, s.backups)
 	skep.RegisterVolumeRestoresServer(r, &restore.Server{
 		Store: m.store, Restorer: s.restorer, Current: m.oncePaired, NewID: newID, Now: m.cfg.Now,
-		Snapshots: s.backups.Snapshots, LatestManifest: s.backups.LatestManifest,
+		Snapshots: s.backups.Snapshots, LatestManifest: s.backups.LatestManifest, ManifestOf: s.backups.ManifestOf,
 	})
 	schedules := &runner.Server{Store: m.store, Now: m.cfg.Now}
 	skep.RegisterSchedulesServer(r, schedules)

@@ -87,8 +87,11 @@ func fetchImages(ctx context.Context, from restic.Repository, snapshot *skep.Bac
 	return layers.Open(vfs.OS(), stateDir).ReadArchive(r)
 }
 
-// chooseState returns the latest state whose ID has a prefix, unless that leaves a choice between swarms.
+// chooseState returns the state of the run that a prefix selects, or else the latest unless that leaves a choice between swarms.
 func chooseState(all []*skep.BackupSnapshot, prefix string) (*skep.BackupSnapshot, error) {
+	if prefix != "" {
+		return stateOfRun(all, prefix)
+	}
 	hasOwn := map[string]bool{} // a swarm that has had the repository for a while may have removed them all
 	for _, s := range all {
 		hasOwn[s.DataId] = hasOwn[s.DataId] || !s.Foreign
@@ -97,24 +100,40 @@ func chooseState(all []*skep.BackupSnapshot, prefix string) (*skep.BackupSnapsho
 	for _, s := range slices.Backward(all) {
 		listed := slices.ContainsFunc(latest, func(o *skep.BackupSnapshot) bool { return o.DataId == s.DataId })
 		isDefault := !listed && (!s.Foreign || !hasOwn[s.DataId])
-		if s.Method == skep.BackupMethod_BACKUP_METHOD_STATE && strings.HasPrefix(s.Id, prefix) && (isDefault || prefix != "") {
+		if s.Method == skep.BackupMethod_BACKUP_METHOD_STATE && isDefault {
 			latest = append(latest, s)
 		}
 	}
 	switch {
 	case len(latest) == 1:
 		return latest[0], nil
-	case prefix != "":
-		return nil, fmt.Errorf("%d snapshots of a swarm's state have an ID that begins with %.64q: "+
-			"'restic snapshots --tag method=state' lists them", len(latest), prefix)
 	case len(latest) == 0:
 		return nil, errors.New("the repository has no backup of a swarm's state")
 	}
-	text := "the repository has backups of several swarms; choose one:"
-	for _, s := range latest {
+	return nil, askForState("the repository has backups of several swarms", latest)
+}
+
+// stateOfRun returns the state from the run that made the snapshot whose ID has a prefix.
+func stateOfRun(all []*skep.BackupSnapshot, prefix string) (*skep.BackupSnapshot, error) {
+	states := slices.DeleteFunc(slices.Clone(all), func(s *skep.BackupSnapshot) bool { return s.Method != skep.BackupMethod_BACKUP_METHOD_STATE })
+	found := slices.DeleteFunc(slices.Clone(all), func(s *skep.BackupSnapshot) bool { return !strings.HasPrefix(s.Id, prefix) })
+	if len(found) != 1 {
+		return nil, askForState(fmt.Sprintf("%d snapshots have an ID that begins with %.64q", len(found), prefix), states)
+	}
+	for _, s := range slices.Concat(found, states) {
+		if slices.Contains(states, s) && restic.Order(s).Equal(restic.RunOf(all, found[0])) {
+			return s, nil
+		}
+	}
+	return nil, askForState("the repository has no state from the run of snapshot "+prefix, states)
+}
+
+func askForState(why string, states []*skep.BackupSnapshot) error {
+	text := why + "; choose one:"
+	for _, s := range states {
 		text += fmt.Sprintf("\n  --snapshot %.8s  for swarm %s as of %s", s.Id, escape.Line(s.DataId), s.Time.AsTime().UTC().Format(time.RFC3339))
 	}
-	return nil, errors.New(text)
+	return errors.New(text)
 }
 
 // warnOfOtherSwarm names the latest state of the chosen one's cluster, if that seems to be from another swarm.

@@ -78,7 +78,7 @@ location and credentials.`,
 			if err != nil {
 				return fmt.Errorf("restore %s: %w", args[0], err)
 			}
-			printRestored(c.OutOrStdout(), c.ErrOrStderr(), r, options.Drill, recovering)
+			printRestored(c.OutOrStdout(), c.ErrOrStderr(), r, options.Drill, recovering, snapshot)
 			if recovering {
 				if err := images(stateDir); err != nil {
 					return fmt.Errorf("the state is restored, but not its shipped images: %s; restore into an empty directory again, "+
@@ -90,7 +90,7 @@ location and credentials.`,
 	}
 	c.Flags().StringVarP(&stateDir, "state-dir", "d", defaultStateDir, "`DIR` to restore into; it must be empty or missing")
 	c.Flags().StringVar(&keyFile, "key-file", "", "`FILE` that holds the backup key")
-	c.Flags().StringVar(&snapshot, "snapshot", "", "With a recovery file: the `ID` of the snapshot of the state")
+	c.Flags().StringVar(&snapshot, "snapshot", "", "With a recovery file: use the backup run that made the snapshot with this `ID`")
 	c.Flags().BoolVar(&options.Drill, "drill", false, "Run no scheduled jobs and send no notifications, as the original swarm still does")
 	return c
 }
@@ -119,7 +119,7 @@ func backupKey(file string, prompt io.Writer) (string, error) {
 
 // printRestored prints conditions and not commands to start swarmd, because 'swarmctl cluster init --restore' shows
 // these notes too, and starts swarmd itself.
-func printRestored(out, notes io.Writer, r *node.Restored, drill, hasRepository bool) {
+func printRestored(out, notes io.Writer, r *node.Restored, drill, hasRepository bool, snapshot string) {
 	fmt.Fprintf(notes, "Restored manager %s of swarm %s as of %s.\n", escape.Line(r.Hostname), escape.Line(r.ClusterID), r.Created.Format(time.RFC3339))
 	if drill {
 		fmt.Fprintln(notes, "As a drill, it makes no backups, it has no receivers of notifications, and its scheduled jobs are suspended. Its other services run.")
@@ -127,7 +127,11 @@ func printRestored(out, notes io.Writer, r *node.Restored, drill, hasRepository 
 		fmt.Fprintf(notes, "All old managers must be stopped. Their nodes reconnect only if this one runs at %s or at another old manager's address.\n", escape.Line(r.Addr))
 	}
 	if hasRepository {
-		fmt.Fprintln(notes, "If the nodes are lost too, any address will do, and 'swarmctl volume restore --all' gets their data back once swarmd runs.")
+		command := "swarmctl volume restore --all"
+		if snapshot != "" {
+			command += " --snapshot " + snapshot
+		}
+		fmt.Fprintf(notes, "If the nodes are lost too, any address will do, and '%s' gets their data back once swarmd runs.\n", command)
 	}
 	if r.Paired {
 		fmt.Fprintln(notes, "The manager was paired with a Docker Engine, so swarmd must run with --engine, as it does after 'swarmctl cluster init'.")

@@ -59,6 +59,19 @@ func Order(s *skep.BackupSnapshot) time.Time {
 	return cmp.Or(s.GetMark().GetOrder(), s.GetTime()).AsTime()
 }
 
+// RunOf returns the latest [Order] in the run that made s, which identifies that run. all is sorted oldest first.
+func RunOf(all []*skep.BackupSnapshot, s *skep.BackupSnapshot) time.Time {
+	if s.Mark != nil {
+		return Order(s)
+	}
+	for _, o := range all { // a run of release 0.4.0 has no mark, and ends with the state
+		if o.Mark == nil && o.Method == skep.BackupMethod_BACKUP_METHOD_STATE && !Order(o).Before(Order(s)) {
+			return Order(o)
+		}
+	}
+	return Order(s)
+}
+
 // Good reports whether a whole snapshot counts as a backup.
 func Good(s *skep.BackupSnapshot) bool {
 	return s.Method != skep.BackupMethod_BACKUP_METHOD_INCONSISTENT

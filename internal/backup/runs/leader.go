@@ -261,7 +261,9 @@ func (l *Leader) check(ctx context.Context) error {
 func Suspend(ctx context.Context, st *store.Store) error {
 	return (&Leader{Store: st}).editPlan(ctx, func(tx *store.Tx, plan *skep.BackupPlan) error {
 		plan.Schedule.Suspended, plan.Schedule.NextAt = true, nil
-		plan.Forgotten = append(plan.Forgotten, &skep.ForgottenPeriod{From: lastResult(tx.Snapshot), To: timestamppb.New(tx.Now())})
+		plan.Forgotten = append(plan.Forgotten, &skep.ForgottenPeriod{
+			From: lastResult(tx.Snapshot), To: timestamppb.New(tx.Now()), Run: cmp.Or(plan.Writer.GetPending(), plan.Writer.GetWritten()),
+		})
 		// The state was saved during this run, so the backup does not have its result.
 		if run := running(plan); run != nil {
 			run.Result, run.EndedAt = skep.JobRun_UNKNOWN, timestamppb.New(tx.Now())

@@ -222,3 +222,18 @@ func (l *Leader) LatestManifest(ctx context.Context) ([]*skep.BackupSnapshot, *s
 	}
 	return h.Snapshots, m, nil
 }
+
+// ManifestOf returns the manifest of a run.
+func (l *Leader) ManifestOf(ctx context.Context, run *skep.BackupMark) (*skep.BackupManifest, error) {
+	keys, err := Keys(l.Store.Read())
+	if err != nil {
+		return nil, err
+	}
+	h, err := l.history(ctx, keys.Repository)
+	for _, m := range h.Manifests {
+		if proto.Equal(m.Mark, run) {
+			return l.Open(keys.Repository).ReadManifest(ctx, m.ID)
+		}
+	}
+	return nil, cmp.Or(err, model.Errorf(model.NotFound, "the run has no manifest"))
+}

@@ -71,6 +71,7 @@ func TestPlan(t *testing.T) {
 		"repeated":             {[]string{joined, "member", "mark swarm ours", "address eth1 10.0.0.1/8"}, listed, "Start swarmd, Wait for"},
 		"a restore":            {nil, Options{Recovery: join.Token}, strings.Replace(all, "Start", "Restore, Start", 1)},
 		"restore over a drill": {[]string{joined, "member", "mark " + Options{Recovery: "key", Drill: true}.mark()}, Options{Recovery: "key"}, "in another swarm"},
+		"another run":          {[]string{joined, "member", "mark " + Options{Recovery: "key"}.mark()}, Options{Recovery: "key", Snapshot: "4f"}, "in another swarm"},
 		"restore over a swarm": {[]string{joined, "member", "mark a new swarm"}, Options{Recovery: "key"}, "in another swarm"},
 		"a worker's swarmd":    {[]string{joined}, listed, all},
 		"two addresses":        {[]string{"address eth1 10.0.0.1/8"}, Options{}, "eth0 (192.0.2.1), eth1 (10.0.0.1); choose"},
@@ -155,6 +156,13 @@ func TestShellKeepsArgumentsAsText(t *testing.T) {
 		if strings.Contains(command, special) {
 			t.Errorf("csh or fish would misread %q in %s", special, command)
 		}
+	}
+}
+
+func TestRestoreChoosesARun(t *testing.T) {
+	t.Parallel()
+	if script := restore(Options{Snapshot: "4f 2a"}).Script; !strings.Contains(script, `swarmd restore --snapshot='4f 2a' `) {
+		t.Errorf("the script is:\n%s", script)
 	}
 }
 

@@ -23,6 +23,8 @@ type Options struct {
 	AddressPools []string
 	// Recovery is the content of a recovery file, if the host is to be the first manager of a restored swarm.
 	Recovery string
+	// Snapshot selects the backup run of that swarm. It is empty for the latest.
+	Snapshot string
 	// Drill makes that swarm a drill.
 	Drill bool
 	// Join is zero for the first manager.
@@ -46,9 +48,9 @@ func (o Options) mark() string {
 	case o.Join.ID != "":
 		return "swarm " + o.Join.ID
 	case o.Drill:
-		return fmt.Sprintf("a drill of swarm %.8x", sha256.Sum256([]byte(o.Recovery)))
+		return fmt.Sprintf("a drill of swarm %.8x", sha256.Sum256([]byte(o.Recovery+o.Snapshot)))
 	case o.Recovery != "":
-		return fmt.Sprintf("restored swarm %.8x", sha256.Sum256([]byte(o.Recovery)))
+		return fmt.Sprintf("restored swarm %.8x", sha256.Sum256([]byte(o.Recovery+o.Snapshot)))
 	}
 	return "a new swarm"
 }
@@ -126,6 +128,9 @@ func restore(o Options) Step {
 	command := "swarmd restore"
 	if o.Drill {
 		command += " --drill"
+	}
+	if o.Snapshot != "" {
+		command += " --snapshot='" + strings.ReplaceAll(o.Snapshot, "'", `'\''`) + "'"
 	}
 	return Step{Title: "Restore the swarm's state", Input: o.Recovery, Script: `file=$(mktemp -p /run); trap 'rm "$file"' EXIT
 cat >"$file"

@@ -68,7 +68,9 @@ func (s *Server) current(ctx context.Context, sizes bool) (*store.Snapshot, erro
 	}
 	// The claims must not be newer than the reports, or a volume that was just created would seem to be missing.
 	before := s.Store.Read()
-	machines := slices.DeleteFunc(claims.Paired(before), func(m pair.Machine) bool { return model.NodeLost(m.Engine) })
+	// An engine that is down may only be disconnected, and still answer its swarmd.
+	silent := func(m pair.Machine) bool { return model.NodeLost(m.Engine) && model.NodeLost(m.Swarmd) }
+	machines := slices.DeleteFunc(claims.Paired(before), silent)
 	writes := make([]func(*store.Tx) error, len(machines))
 	var calls sync.WaitGroup
 	for i, m := range machines {

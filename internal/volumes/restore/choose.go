@@ -2,6 +2,7 @@ package restore
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -16,6 +17,8 @@ import (
 
 // shortID is how many characters of a snapshot's ID users see.
 const shortID = 8
+
+var errNoBackup = errors.New("the repository has no good backup")
 
 // series returns the good snapshots of some data, oldest first. Those of another swarm count only if there are no others.
 func (p *planner) series(name, dataID string) []*skep.BackupSnapshot {
@@ -136,8 +139,10 @@ func (p *planner) defaultSeries(name string, item *coverage.Item) ([]*skep.Backu
 		return forgotten || precedes(series) && (len(known) > 1 || !item.Lost())
 	}
 	switch {
+	case len(all) == 0 && p.run != nil:
+		return nil, fmt.Errorf("%w of %s from that run or an earlier one", errNoBackup, coverage.Title(name))
 	case len(all) == 0:
-		return nil, fmt.Errorf("the repository has no good backup of %s", coverage.Title(name))
+		return nil, fmt.Errorf("%w of %s", errNoBackup, coverage.Title(name))
 	case len(undecided) > 0:
 	case len(all) == 1:
 		return all[0], nil

@@ -12,5 +12,7 @@
 //     data in use. The destination takes its exchange back when it can be reached, or the failure says that it has not.
 //   - A restore in place waits in EXCHANGING for its node, because only that knows which data is in place. If it is
 //     cancelled or the node is removed, its failure says that the data may have been exchanged.
+//   - The restores of a stack stop no task until all have fetched their data, and start none until all have exchanged
+//     it. If one is given up, so are those that have not begun their exchange.
 //   - The data that is replaced stays on the node under another name.
 package restore

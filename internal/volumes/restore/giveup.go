@@ -29,7 +29,7 @@ func inPlace(r *skep.VolumeRestore) bool {
 
 // end ends a restore, and with that its hold on the tasks. failure is empty if this phase has succeeded.
 func end(r *skep.VolumeRestore, failure string, now time.Time) {
-	r.Failure = fmt.Sprintf("%.1000s", cmp.Or(failure, r.Failure))
+	r.Failure = fmt.Sprintf("%.2000s", cmp.Or(failure, r.Failure))
 	r.AbandonedCopies = r.Phase == skep.VolumeRestore_EXCHANGING && !r.Restored && !inPlace(r)
 	enter(r, skep.VolumeRestore_ENDED, now)
 }
@@ -68,7 +68,7 @@ func cancel(s *store.Snapshot, r *skep.VolumeRestore, showsWarning bool, now tim
 	}
 	if r.Phase < skep.VolumeRestore_EXCHANGING || !inPlace(r) {
 		end(r, "it was cancelled", now)
-		return "", nil
+		return mixedStack(s, r), nil
 	}
 	_, unusable := operation.MachineOf(s, r.To)
 	if unusable == nil && now.Sub(r.PhaseSince.AsTime()) < exchangeTimeout {

@@ -63,9 +63,11 @@ func (p step) advance(r *skep.VolumeRestore) {
 	}
 	switch {
 	case r.Phase == skep.VolumeRestore_STOPPING:
-		if !p.stop(r, writes) {
+		r.PhaseDone = !p.stop(r, writes)
+		if r.PhaseDone && awaitedPeer(p.Snapshot, r) == nil {
 			enter(r, skep.VolumeRestore_EXCHANGING, p.Now)
 		}
+	case awaitedPeer(p.Snapshot, r) != nil:
 	case r.Phase >= skep.VolumeRestore_CONFIRMING:
 		p.arrive(r)
 	case !r.PhaseDone:
@@ -103,6 +105,9 @@ func (p step) against(r *skep.VolumeRestore) string {
 	case exchanging && !r.PhaseDone && p.Expired(since, exchangeTimeout):
 		return fmt.Sprintf("node %s has not exchanged the data within %v", r.To.Hostname, exchangeTimeout)
 	case r.Phase < skep.VolumeRestore_EXCHANGING:
+		if failed := peer(p.Snapshot, r, givenUp); failed != nil {
+			return "the restore of the stack's other data on node " + failed.To.Hostname + " was given up"
+		}
 		return displaced(p.Snapshot, r)
 	}
 	return ""

@@ -21,7 +21,17 @@ func (p *planner) coveredElsewhere(i *coverage.Item) error {
 		return nil
 	}
 	return fmt.Errorf("%s is covered by %s: get that with '%s'",
-		coverage.Title(i.Name), coverage.Title(i.CoveredBy.Name), coverage.FetchCommand(source.Name))
+		coverage.Title(i.Name), coverage.Title(i.CoveredBy.Name), p.fetchCommand(source.Name))
+}
+
+// fetchCommand returns the command that gets the output that was saved under a name, from the plan's run if it has one.
+func (p *planner) fetchCommand(name string) string {
+	for _, s := range slices.Backward(p.snapshots) {
+		if p.run != nil && s.Name == name && holdsOutput(s) && !s.Foreign {
+			return fmt.Sprintf("%s --snapshot %.*s", coverage.FetchCommand(name), shortID, s.Id)
+		}
+	}
+	return coverage.FetchCommand(name)
 }
 
 func holdsOutput(s *skep.BackupSnapshot) bool {

@@ -8,7 +8,6 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -34,23 +33,39 @@ type planner struct {
 	claims    []*skep.VolumeClaim
 	snapshots []*skep.BackupSnapshot
 	plan      *skep.PlanVolumeRestoresResponse
+	// run is a snapshot of the run to which the plan is limited, or nil.
+	run *skep.BackupSnapshot
+	// ofStack holds the data of the request's stack, which is replaced even if it is not lost.
+	ofStack []*coverage.Item
 }
 
 // Plan answers a request, given the swarm with its current reports and the whole snapshots, oldest first.
 func Plan(s *store.Snapshot, snapshots []*skep.BackupSnapshot, r *skep.PlanVolumeRestoresRequest) *skep.PlanVolumeRestoresResponse {
 	p := newPlanner(s, snapshots, r)
-	if r.GetName() != "" {
+	run, err := chosenRun(snapshots, r)
+	if run != nil {
+		p.limitTo(run)
+	}
+	switch {
+	case err != nil:
+		p.refuse(err)
+	case r.GetName() != "":
 		p.refuse(p.planNamed())
-	} else {
+	case r.GetStack() != "":
+		p.refuse(p.planStack())
+	default:
 		p.planAll()
 	}
+	p.warnIfLaterThanState()
+	p.warnOfSilentNodes()
+	p.warnOfRestOfStack()
 	return p.plan
 }
 
 func newPlanner(s *store.Snapshot, snapshots []*skep.BackupSnapshot, r *skep.PlanVolumeRestoresRequest) *planner {
 	return &planner{
 		s: s, request: r, items: coverage.Items(s), claims: claims.List(s), snapshots: coverage.WithAliases(s, snapshots),
-		plan: &skep.PlanVolumeRestoresResponse{},
+		plan: &skep.PlanVolumeRestoresResponse{Stack: r.GetStack()},
 	}
 }
 
@@ -252,6 +267,11 @@ func (p *planner) planGroup(group []*coverage.Item, named *coverage.Item, snapsh
 	if err := p.ambiguous(group, named); err != nil {
 		return err
 	}
+	if err := p.stillThere(group); err != nil && named == nil {
+		return err
+	} else if err != nil {
+		p.warn("%v", err)
+	}
 	to, err := p.destination(group, p.restOf(claimsOf(group), group), false)
 	if err != nil {
 		return fmt.Errorf("%s: %w", coverage.Title(cmp.Or(named, group[0]).Name), err)
@@ -263,6 +283,11 @@ func (p *planner) planGroup(group []*coverage.Item, named *coverage.Item, snapsh
 		d := proto.CloneOf(i.NodeData)
 		switch d.Snapshot = snapshot; {
 		case i == named:
+		case i.Node == to && !i.Lost() && !i.Off && slices.Contains(p.ofStack, i):
+			if d.Snapshot, err = p.companion(group, i, nil); err != nil {
+				p.refuse(fmt.Errorf("%s stays as it is: %w", coverage.Title(i.Name), err))
+				continue
+			}
 		case i.Node == to && !i.Lost():
 			if named != nil && i.Exempt() == "" {
 				p.warn("%s stays as it is; if it must match, restore it too", coverage.Title(i.Name))
@@ -286,24 +311,7 @@ func (p *planner) planGroup(group []*coverage.Item, named *coverage.Item, snapsh
 		return fmt.Errorf("%s belongs to a group with %d claims, and at most %d can be restored together: use --as",
 			coverage.Title(r.Data[0].Name), claimed, maxClaims)
 	}
-	p.warnIfApart(r)
 	return p.add(r)
-}
-
-// warnIfApart warns if the snapshots of data that belongs together are from different runs.
-func (p *planner) warnIfApart(r *skep.VolumeRestore) {
-	const apart = time.Hour
-	var snapshots []*skep.BackupSnapshot
-	for _, d := range r.Data {
-		if d.Snapshot != nil {
-			snapshots = append(snapshots, d.Snapshot)
-		}
-	}
-	slices.SortFunc(snapshots, func(a, b *skep.BackupSnapshot) int { return restic.Order(a).Compare(restic.Order(b)) })
-	if len(snapshots) > 0 && restic.Order(last(snapshots)).Sub(restic.Order(snapshots[0])) > apart {
-		p.warn("the snapshot of %s is older than that of %s, so the two may not match",
-			coverage.Title(snapshots[0].Name), coverage.Title(last(snapshots).Name))
-	}
 }
 
 // companion returns the snapshot of an item that goes with another one, or else its latest. It is nil for data that is
@@ -316,11 +324,14 @@ func (p *planner) companion(group []*coverage.Item, i *coverage.Item, with *skep
 	if err := p.coveredElsewhere(i); err != nil {
 		return nil, err
 	}
-	series, err := p.defaultSeries(i.Name, i)
+	series, err := p.seriesOf(i)
 	if err != nil {
 		return nil, err
 	}
 	snapshot := last(series)
+	if p.run != nil && !p.sameRun(snapshot, p.run) {
+		p.warn("that run has no good snapshot of %s, which gets the earlier snapshot %s", coverage.Title(i.Name), describeSnapshot(snapshot))
+	}
 	if p.request.Snapshot != "" { // which may be of the data that the group has got after a failover
 		series = append(series, p.series(i.Name, i.Id)...)
 	}
@@ -334,7 +345,7 @@ func (p *planner) companion(group []*coverage.Item, i *coverage.Item, with *skep
 	if with == nil && p.planBeside(group, snapshot, coverage.OutputVolume(i.Name)) == nil {
 		return nil, fmt.Errorf("its backup is the output of a command, which goes to volume %s for you to load", coverage.OutputVolume(i.Name))
 	}
-	return nil, fmt.Errorf("its backup is the output of a command: get that with '%s'", coverage.FetchCommand(i.Name))
+	return nil, fmt.Errorf("its backup is the output of a command: get that with '%s'", p.fetchCommand(i.Name))
 }
 
 // leave reports lost data that the plan does not bring back. That is an obstacle if it was asked for.

@@ -175,17 +175,23 @@ func TestPlan(t *testing.T) {
 			c.arrange(s)
 		}
 		plan := restore.Plan(s.Store.Read(), snapshotsOf(c.snapshots), c.request)
-		var restores []string
-		for _, r := range plan.Restores {
-			text := r.To.NodeId + ":"
-			for _, d := range r.Data {
-				text += " " + d.Name + "=" + d.Snapshot.GetId()
-			}
-			restores = append(restores, text)
+		plan.Warnings = append(plan.Warnings, restore.Apart(s.Store.Read(), plan.Restores, noManifest)...)
+		expectPlan(t, name, plan, c.want, c.says)
+	}
+}
+
+func expectPlan(t *testing.T, name string, plan *skep.PlanVolumeRestoresResponse, want, part string) {
+	t.Helper()
+	var restores []string
+	for _, r := range plan.Restores {
+		text := r.To.NodeId + ":"
+		for _, d := range r.Data {
+			text += " " + d.Name + "=" + d.Snapshot.GetId()
 		}
-		got, says := strings.Join(restores, "; "), strings.Join(append(plan.Obstacles, plan.Warnings...), "; ")
-		if got != c.want || !strings.Contains(says, c.says) || c.says == "" && says != "" {
-			t.Errorf("%s: got %q and %q, want %q and %q", name, got, says, c.want, c.says)
-		}
+		restores = append(restores, text)
+	}
+	got, says := strings.Join(restores, "; "), strings.Join(append(plan.Obstacles, plan.Warnings...), "; ")
+	if got != want || !strings.Contains(says, part) || part == "" && says != "" {
+		t.Errorf("%s: got %q and %q, want %q and %q", name, got, says, want, part)
 	}
 }

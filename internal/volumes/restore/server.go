@@ -11,6 +11,7 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/backup/coverage"
+	"skep/internal/backup/restic"
 	"skep/internal/state/collection"
 	"skep/internal/text/escape"
 	"skep/internal/volumes/claims"
@@ -33,16 +34,21 @@ type Server struct {
 	Snapshots func(context.Context) ([]*skep.BackupSnapshot, error)
 	// LatestManifest also returns the manifest of the latest run, or nil.
 	LatestManifest func(context.Context) ([]*skep.BackupSnapshot, *skep.BackupManifest, error)
-	NewID          func() string
-	Now            func() time.Time
+	// ManifestOf returns the manifest of a run.
+	ManifestOf func(context.Context, *skep.BackupMark) (*skep.BackupManifest, error)
+	NewID      func() string
+	Now        func() time.Time
 }
 
 // PlanVolumeRestores implements skep.VolumeRestoresServer.
 func (s *Server) PlanVolumeRestores(ctx context.Context, r *skep.PlanVolumeRestoresRequest) (*skep.PlanVolumeRestoresResponse, error) {
-	if r.GetName() == "" {
-		if r.GetSnapshot() != "" || r.GetAs() != "" {
-			return nil, model.Errorf(model.Invalid, "--snapshot and --as need the name of a volume")
-		}
+	if r.GetName() != "" && r.GetStack() != "" {
+		return nil, model.Errorf(model.Invalid, "give either the name of a volume or --stack")
+	}
+	if r.GetName() == "" && r.GetAs() != "" {
+		return nil, model.Errorf(model.Invalid, "--as needs the name of a volume")
+	}
+	if wantsAll(r) {
 		if waiting := undecided(s.Store.Read()); waiting != "" && coverage.Plan(s.Store.Read()) != nil {
 			return &skep.PlanVolumeRestoresResponse{Waiting: waiting}, nil
 		}
@@ -55,25 +61,42 @@ func (s *Server) PlanVolumeRestores(ctx context.Context, r *skep.PlanVolumeResto
 	if err != nil {
 		return nil, err
 	}
-	if r.GetName() == "" {
+	if wantsAll(r) {
 		if waiting := unheard(current, coverage.WithAliases(current, snapshots)); waiting != "" {
 			return &skep.PlanVolumeRestoresResponse{Waiting: waiting}, nil
 		}
 	}
 	plan := Plan(current, snapshots, r)
-	if r.GetName() == "" {
+	if wantsAll(r) {
+		if run, _ := chosenRun(snapshots, r); run != nil { // the plan has the error
+			snapshots = upTo(snapshots, restic.RunOf(snapshots, run))
+		}
 		plan.Obstacles = append(plan.Obstacles, Unaccounted(current, snapshots, manifest)...)
 	}
 	if len(plan.Restores) > maxRestores {
 		plan.Restores = plan.Restores[:maxRestores]
 		plan.Obstacles = append(plan.Obstacles, "more data is lost than one command restores: run it again afterwards")
 	}
+	plan.Warnings = append(plan.Warnings, Apart(current, plan.Restores, s.manifests(ctx, manifest))...)
 	return plan, nil
+}
+
+func wantsAll(r *skep.PlanVolumeRestoresRequest) bool { return r.GetName() == "" && r.GetStack() == "" }
+
+// manifests returns a function that reads the manifest of each run once. known may be nil.
+func (s *Server) manifests(ctx context.Context, known *skep.BackupManifest) func(*skep.BackupMark) *skep.BackupManifest {
+	read := map[string]*skep.BackupManifest{known.GetMark().String(): known}
+	return func(run *skep.BackupMark) *skep.BackupManifest {
+		if _, done := read[run.String()]; !done && run != nil {
+			read[run.String()], _ = s.ManifestOf(ctx, run) // an unreadable one must not prevent a restore
+		}
+		return read[run.String()]
+	}
 }
 
 // readRepository omits the manifest for a restore by name, which must work even if that is unreadable.
 func (s *Server) readRepository(ctx context.Context, r *skep.PlanVolumeRestoresRequest) ([]*skep.BackupSnapshot, *skep.BackupManifest, error) {
-	if r.GetName() == "" {
+	if wantsAll(r) {
 		return s.LatestManifest(ctx)
 	}
 	snapshots, err := s.Snapshots(ctx)
@@ -124,6 +147,9 @@ func (s *Server) ListVolumeRestores(context.Context, *skep.ListVolumeRestoresReq
 	})
 	for _, r := range restores {
 		r.Waiting, r.Warnings = s.waiting(snapshot, r), unstopped(snapshot, r)
+		if warning := mixedStack(snapshot, r); warning != "" {
+			r.Warnings = append(r.Warnings, warning)
+		}
 	}
 	return &skep.ListVolumeRestoresResponse{Restores: restores}, nil
 }
@@ -138,6 +164,8 @@ func (s *Server) waiting(snapshot *store.Snapshot, r *skep.VolumeRestore) string
 		return fmt.Sprintf("%v; to give up, run 'swarmctl volume cancel-restore %s'", unusable, escape.Argument(r.Data[0].Name))
 	case unusable != nil:
 		return unusable.Error()
+	case awaitedPeer(snapshot, r) != nil:
+		return "waiting for the stack's other data on node " + awaitedPeer(snapshot, r).To.Hostname
 	case r.Phase == skep.VolumeRestore_CONFIRMING, r.Phase == skep.VolumeRestore_STARTING:
 		return arrival(snapshot, r, &operation.Deadlines{Now: s.Now()}).Text
 	}

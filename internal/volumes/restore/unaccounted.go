@@ -72,8 +72,7 @@ func (p *planner) accountedFor(snapshot *skep.BackupSnapshot) bool {
 		return claims.DataID(c) == id || coverage.OutputID(claims.DataID(c)) == id
 	}
 	restoresIt := func(r *skep.VolumeRestore) bool {
-		failed := ended(r) && !r.Restored
-		return !failed && slices.ContainsFunc(r.Data, func(d *skep.NodeData) bool { return d.Snapshot.GetDataId() == id })
+		return !givenUp(r) && slices.ContainsFunc(r.Data, func(d *skep.NodeData) bool { return d.Snapshot.GetDataId() == id })
 	}
 	return slices.ContainsFunc(coverage.All(p.s), hasIt) || slices.ContainsFunc(p.claims, claimsIt) ||
 		slices.ContainsFunc(collection.VolumeRestores().All(p.s), restoresIt)
