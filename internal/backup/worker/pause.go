@@ -147,7 +147,7 @@ func resumeAll(ctx context.Context, socket string, ids []string) error {
 
 // eachContainer acts on all containers at once.
 func eachContainer(socket string, ids []string, act func(docker *client.Client, id string) error) error {
-	engine, err := engineclient.New(client.WithHost("unix://" + socket))
+	engine, err := engineclient.AtSocket(socket)
 	if err != nil {
 		return err
 	}

@@ -15,6 +15,8 @@ import (
 	"github.com/moby/moby/api/types/common"
 	"github.com/moby/moby/api/types/system"
 	"github.com/moby/moby/client/pkg/versions"
+
+	"skep/internal/docker/engineclient"
 )
 
 // engineTimeout limits how long a hung engine delays a response that merges both sources.
@@ -39,7 +41,7 @@ func newEngine(socket string, log *slog.Logger) *engine {
 }
 
 func (e *engine) dial(ctx context.Context) (net.Conn, error) {
-	return new(net.Dialer).DialContext(ctx, "unix", e.socket)
+	return engineclient.Dial(ctx, e.socket)
 }
 
 func (e *engine) unreachable(err error) *httpError {

@@ -41,7 +41,7 @@ func New(socket string) (*Engine, error) {
 	if err != nil {
 		return nil, err
 	}
-	c, err := engineclient.New(client.WithHost("unix://" + socket))
+	c, err := engineclient.AtSocket(socket)
 	if err != nil {
 		return nil, fmt.Errorf("--engine %s: %w", socket, err)
 	}
