@@ -201,9 +201,9 @@ func (o options) config(log io.Writer) (node.Config, error) {
 		Hostname:        o.hostname,
 		Generic:         generic,
 		Executor:        o.executor,
-		Engine:          strings.TrimPrefix(o.engine, "unix://"),
+		Engine:          socketPath(o.engine),
 		Takeover:        o.takeover,
-		DockerAPI:       strings.TrimPrefix(o.dockerAPI, "unix://"),
+		DockerAPI:       socketPath(o.dockerAPI),
 		DockerAPIGroup:  o.dockerAPIGroup,
 		PluginDir:       o.pluginDir,
 		DefaultTaskUser: o.defaultTaskUser,
@@ -230,6 +230,9 @@ func (o options) config(log io.Writer) (node.Config, error) {
 		IgnoreAuthorizationPlugins: o.ignoreAuthorization,
 	}, nil
 }
+
+// socketPath returns the path of a socket that may be given as a unix:// URL.
+func socketPath(given string) string { return strings.TrimPrefix(given, "unix://") }
 
 // checkNetworks validates the network flags of a new swarm.
 func (o options) checkNetworks() error {

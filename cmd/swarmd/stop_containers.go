@@ -25,7 +25,8 @@ is that engine.`,
 		Example:            "  swarmd stop-containers /run/docker.sock --engine /run/docker.sock",
 		FParseErrWhitelist: cobra.FParseErrWhitelist{UnknownFlags: true},
 		RunE: func(c *cobra.Command, args []string) error {
-			if !sameFile(args[0], paired) {
+			paired = socketPath(paired)
+			if !sameFile(socketPath(args[0]), paired) {
 				fmt.Fprintf(c.ErrOrStderr(), "%s is not the socket of --engine, so no task is stopped\n", args[0])
 				return nil
 			}

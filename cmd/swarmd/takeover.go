@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -29,7 +28,7 @@ Nothing is changed. The exit status is 1 if there is a blocker.`,
 			if socket == "" {
 				return errors.New("--engine is required: give the path of the Docker manager's socket, such as /var/run/docker.sock")
 			}
-			report, err := checkTakeover(c.Context(), strings.TrimPrefix(socket, "unix://"), ignoreAuthorization)
+			report, err := checkTakeover(c.Context(), socketPath(socket), ignoreAuthorization)
 			if err != nil {
 				return err
 			}
