@@ -24,13 +24,20 @@ func PlanUpgrade(h Host, o Options) (Step, error) {
 		return Step{}, errors.New("its swarmd runs with --stop-tasks, so a restart would stop its tasks: upgrade it by hand")
 	}
 	file, err := findPackage(h.Arch, o)
-	return Step{Title: "Install " + file, InputFile: file, Script: receivePackage + refuseDowngrade + installPackage + "\n" + compareBinaries}, err
+	return Step{Title: "Install " + file, InputFile: file, Script: receivePackage + refuseDowngrade + installIfChanged + compareBinaries}, err
 }
 
 const (
 	refuseDowngrade = `new=$(dpkg-deb --field "$dir/skep.deb" Version) old=$(dpkg-query --show --showformat '${Version}' skep)
 dpkg --compare-versions "$new" ge "$old" || { echo "the package is Skep $new, and this command does not go back from $old" >&2; exit 1; }
 `
+	// Two builds may have one version, and an interrupted dpkg leaves the new files unconfigured. Minimal systems
+	// install no documentation.
+	installIfChanged = `if test "$new" = "$old" && test "$(dpkg-query --show --showformat '${db:Status-Status}' skep)" = installed &&
+  dpkg-deb --info "$dir/skep.deb" md5sums | grep -v usr/share/doc/ | (cd / && md5sum --check --status 2>/dev/null); then
+echo "This package is installed already." >&2
+else
+` + installPackage + "\nfi\n"
 	// The version would not tell two builds of one commit apart.
 	compareBinaries = mainPID + `if cmp -s "/proc/$pid/exe" /usr/bin/swarmd; then echo ` + upToDate + `; fi`
 	upToDate        = "skep-fact current"

@@ -34,6 +34,31 @@ func TestUpgradeInstallsNoEarlierRelease(t *testing.T) {
 	}
 }
 
+func TestUpgradeSkipsOnlyAnIdenticalPackage(t *testing.T) {
+	step, err := PlanUpgrade(survey(t, "installed"), Options{PackageDirs: dist(t)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	const ofNothing = "d41d8cd98f00b204e9800998ecf8427e"
+	for name, c := range map[string]struct{ version, status, sum string }{
+		"identical":       {"1.0.0", "installed", ofNothing},
+		"another version": {"0.9.0", "installed", ofNothing},
+		"another build":   {"1.0.0", "installed", strings.Repeat("0", 32)},
+		"no checksums":    {"1.0.0", "installed", ""},
+		"interrupted":     {"1.0.0", "unpacked", ofNothing},
+	} {
+		got, err := runScript(t, step.Script, "", map[string]string{
+			"dpkg-deb": `case $1 in --show) echo skep for amd64 ;; --field) echo 1.0.0 ;;
+--info) printf '` + c.sum + `  %s\n' dev/null usr/share/doc/skep/absent ;; esac`,
+			"dpkg-query": `case $3 in *Version*) echo ` + c.version + ` ;; *) echo ` + c.status + ` ;; esac`,
+			"dpkg":       "echo amd64", "apt-get": "echo apt-get >>calls", "systemctl": "echo 0",
+		})
+		if err != nil || strings.Contains(got, "apt-get") == (name == "identical") || !NeedsRestart(got) {
+			t.Errorf("%s: got %q and %v", name, got, err)
+		}
+	}
+}
+
 func TestRestartNeedsItsWholeInput(t *testing.T) {
 	programs := map[string]string{
 		"systemctl": `if test "$1" = show; then echo 7; else echo "$*" >>calls; fi`, "swarmctl": "cat >>calls", "sleep": ":",
