@@ -200,7 +200,7 @@ func (m *Manager) RegisterLocal(r grpc.ServiceRegistrar) {
 
 // oncePaired returns the state of the swarm with the current reports, including those of the nodes that are being paired.
 func (m *Manager) oncePaired(ctx context.Context) (*store.Snapshot, error) {
-	if err := pairserver.Await(ctx, m.store, m.cfg.Now); err != nil {
+	if err := m.awaitPairing(ctx); err != nil {
 		return nil, err
 	}
 	return m.services.inventory.Current(ctx)
@@ -209,7 +209,7 @@ func (m *Manager) oncePaired(ctx context.Context) (*store.Snapshot, error) {
 // registerShared registers the services offered both over TCP and on the control socket.
 func (m *Manager) registerShared(r grpc.ServiceRegistrar) {
 	s := m.services
-	api.RegisterControlServer(r, s.control)
+	api.RegisterControlServer(r, pairedControl{s.control, m})
 	skep.RegisterRolloutServer(r, s.control.Rollout())
 	skep.RegisterMaintenanceServer(r, s.control.Maintenance())
 	skep.RegisterVolumeClaimsServer(r, s.control.VolumeClaims())
@@ -259,7 +259,7 @@ func (m *Manager) registerShared(r grpc.ServiceRegistrar) {
 	skep.RegisterAuditServer(r, m.audit)
 	skep.RegisterNotificationsServer(r, s.notify)
 	skep.RegisterRegistriesServer(r, s.logins)
-	skep.RegisterImagesServer(r, s.images)
+	skep.RegisterImagesServer(r, pairedImages{s.images, m})
 	skep.RegisterImageLayersServer(r, s.images)
 	skep.RegisterTakeoverServer(r, m.takeover)
 	skep.RegisterInsightServer(r, s.insight)

@@ -72,7 +72,9 @@ func (c claim) writes(s *store.Snapshot, onlyManager string) []store.Object {
 	spec := &api.NodeSpec{}
 	proto.Merge(spec, c.swarmd.GetSpec())
 	proto.Merge(spec, &api.NodeSpec{Annotations: c.engine.GetSpec().GetAnnotations()})
-	if !c.joinedDrained {
+	// An operator may have changed the availability since swarmd joined the engine.
+	drainedForPairing := c.joinedDrained && c.engine.GetSpec().GetAvailability() == api.NodeSpec_DRAIN
+	if !drainedForPairing {
 		spec.Availability = c.engine.GetSpec().GetAvailability()
 	}
 	writes := append(unlinkPartner(s, c.swarmd), unlinkPartner(s, c.engine)...)

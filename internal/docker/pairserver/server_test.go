@@ -108,6 +108,19 @@ func TestEitherHalfCanBeReplaced(t *testing.T) {
 	})
 }
 
+func TestPauseOfEitherHalfOutlastsThePairing(t *testing.T) {
+	for _, half := range []string{"worker", "e2"} {
+		t.Run(half, func(t *testing.T) {
+			run(t, func(c *cluster) {
+				c.edit("e2", func(n *api.Node) { n.Spec.Availability = api.NodeSpec_DRAIN })
+				c.edit(half, func(n *api.Node) { n.Spec.Availability = api.NodeSpec_PAUSE })
+				c.pair("worker", &skep.PairRequest{EngineNodeId: "e2", JoinedDrained: true})
+				c.equal("availability", c.get("e2").Spec.Availability, api.NodeSpec_PAUSE)
+			})
+		})
+	}
+}
+
 func TestWorkerLearnsNoJoinToken(t *testing.T) {
 	run(t, func(c *cluster) {
 		c.equal("manager", must(c.server.EngineToken(c.as("manager"), &skep.EngineTokenRequest{Token: "M"})).Token, "W")
