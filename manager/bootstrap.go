@@ -15,6 +15,7 @@ import (
 	"skep/control/allocator"
 	"skep/control/rotator"
 	"skep/internal/access/users"
+	"skep/internal/state"
 	"skep/internal/state/collection"
 	"skep/model"
 	"skep/store"
@@ -42,6 +43,8 @@ type Founding struct {
 	DataPathPort uint32
 	// Routes are the networks that the first machine has routes to, such as "10.0.0.0/24". The swarm's networks avoid them.
 	Routes []string
+	// MTU is the default for overlay networks, including ingress. Zero leaves it to the engines.
+	MTU uint32
 }
 
 // bootstrap creates the cluster object, this manager's node and the default networks, unless the
@@ -120,10 +123,14 @@ func newCluster(id *ca.Identity, founding *Founding) (*api.Cluster, error) {
 	if key := founding.UnlockKey; !key.IsZero() {
 		unlock = []*api.EncryptionKey{{Subsystem: ca.ManagerOU, Key: key.Bytes()}}
 	}
+	annotations := &api.Annotations{Name: model.ClusterName}
+	if founding.MTU != 0 {
+		annotations.Labels = map[string]string{state.DefaultMTULabel: fmt.Sprint(founding.MTU)}
+	}
 	return &api.Cluster{
 		Id: id.ClusterID(),
 		Spec: &api.ClusterSpec{
-			Annotations:      &api.Annotations{Name: model.ClusterName},
+			Annotations:      annotations,
 			Orchestration:    &api.OrchestrationConfig{TaskHistoryRetentionLimit: taskHistory},
 			Raft:             &api.RaftConfig{SnapshotInterval: snapshotEntries, LogEntriesForSlowFollowers: keepEntries, HeartbeatTick: model.HeartbeatTicks, ElectionTick: model.ElectionTicks},
 			Dispatcher:       &api.DispatcherConfig{HeartbeatPeriod: durationpb.New(heartbeatPeriod)},

@@ -14,7 +14,7 @@ import (
 const defaultJoinPort = "4242"
 
 // normalizeAddrs trims the configured addresses, adds the default port to JoinAddr and resolves
-// interface names in Advertise and DataPathAddr.
+// an interface name in DataPathAddr.
 func (c *Config) normalizeAddrs() (err error) {
 	// A blank JoinAddr is an error. Trimming it to nothing would initialize a new swarm.
 	if c.JoinAddr != "" {
@@ -24,9 +24,6 @@ func (c *Config) normalizeAddrs() (err error) {
 	}
 	for _, addr := range []*string{&c.Listen, &c.Advertise, &c.ListenMetrics, &c.ListenDebug} {
 		*addr = cleantext.Normalize(*addr)
-	}
-	if c.Advertise, err = resolveInterface(c.Advertise); err != nil {
-		return fmt.Errorf("--advertise-remote-api: %w", err)
 	}
 	if c.DataPathAddr != "" {
 		c.DataPathAddr, err = parseDataPathAddr(c.DataPathAddr)

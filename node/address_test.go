@@ -1,10 +1,13 @@
 package node
 
 import (
+	"context"
+	"errors"
 	"net"
 	"net/netip"
 	"strings"
 	"testing"
+	"time"
 )
 
 func TestJoinAddr(t *testing.T) {
@@ -23,9 +26,9 @@ func TestJoinAddr(t *testing.T) {
 func TestAdvertiseInterface(t *testing.T) {
 	t.Parallel()
 	for given, want := range map[string]string{"": "", "lo": "127.0.0.1", " lo:7\r": "127.0.0.1:7", "m1.example:7": "m1.example:7"} {
-		c := Config{Advertise: given}
-		if err := c.normalizeAddrs(); c.Advertise != want || err != nil {
-			t.Errorf("%q: got %q, %v; want %q", given, c.Advertise, err, want)
+		n := node{cfg: Config{Advertise: given}}
+		if err := errors.Join(n.cfg.normalizeAddrs(), n.resolveAdvertised(t.Context(), state{})); n.cfg.Advertise != want || err != nil {
+			t.Errorf("%q: got %q, %v; want %q", given, n.cfg.Advertise, err, want)
 		}
 	}
 	for ips, want := range map[string]string{
@@ -56,6 +59,48 @@ func TestCandidatesForGuessedAddress(t *testing.T) {
 		}
 		if got := strings.Join(describeCandidates(all, netip.MustParseAddr(c.chosen)), ", "); got != c.want {
 			t.Errorf("%s: got %q, want %q", c.addrs, got, c.want)
+		}
+	}
+}
+
+func TestAdvertisedNamesThatAreAwaited(t *testing.T) {
+	t.Parallel()
+	addrs := []hostAddr{{iface: "eth0", ip: netip.MustParseAddr("192.0.2.1")}, {iface: "eth1", ip: netip.MustParseAddr("fe80::1")}}
+	stored := []string{"m1:4242"}
+	for about, c := range map[string]struct {
+		name             string
+		known            state
+		waited           time.Duration
+		resolves, usable bool
+	}{
+		"an interface":                 {name: "eth0", known: state{AdvertisedInterface: "eth0"}, usable: true},
+		"one without its address":      {name: "eth1"},
+		"a missing one":                {name: "wg0", waited: time.Hour},
+		"a missing VLAN":               {name: "enp0s31f6.4000"},
+		"a missing one that resolves":  {name: "wg0", known: state{AdvertisedInterface: "wg0"}, resolves: true},
+		"an IPv4 address":              {name: "192.0.2.9", usable: true},
+		"an IPv6 address":              {name: "fd00::1", usable: true},
+		"a short host name":            {name: "m1", resolves: true, usable: true},
+		"a qualified name without DNS": {name: "m1.example", usable: true},
+		"a stored name, at first":      {name: "m1", known: state{Managers: stored}},
+		"a stored name, later":         {name: "m1", known: state{Managers: stored}, waited: time.Minute, usable: true},
+	} {
+		a := advertisedName{
+			name: c.name, known: c.known, addrs: func() []hostAddr { return addrs },
+			resolves: func(context.Context, string) bool { return c.resolves },
+		}
+		if got := a.usable(t.Context(), c.waited); got != c.usable {
+			t.Errorf("%s: usable is %v", about, got)
+		}
+	}
+}
+
+func TestOverlayMTUOnlyLowersTheDefault(t *testing.T) {
+	t.Parallel()
+	for mtu, want := range map[int]uint32{1420: 1420, 1500: 0, 9001: 0} {
+		all := []hostAddr{{ip: netip.MustParseAddr("192.0.2.1"), mtu: 1280}, {ip: netip.MustParseAddr("192.0.2.2"), mtu: mtu}}
+		if got := overlayMTU(all, "192.0.2.2"); got != want {
+			t.Errorf("%d: got %d, want %d", mtu, got, want)
 		}
 	}
 }

@@ -89,6 +89,9 @@ func (c *connector) connectRemote(context.Context) (grpc.ClientConnInterface, ag
 		if !registered || unreachable(err) {
 			c.tryLast(addr)
 		}
+		if !registered && unreachable(err) {
+			c.fallBackToJoinAddr()
+		}
 		_ = conn.Close()
 	}, nil
 }

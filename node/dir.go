@@ -42,6 +42,8 @@ type state struct {
 	EngineJoinedDrained bool `json:"engine_joined_drained,omitempty"`
 	// EngineAddr is the last address of the engine that an interface of this machine had.
 	EngineAddr string `json:"engine_addr,omitempty"`
+	// AdvertisedInterface is the interface that --advertise-addr named in the last session, if any.
+	AdvertisedInterface string `json:"advertised_interface,omitempty"`
 	// TaskImages lists the engine's images that a prune may remove.
 	TaskImages localengine.TaskImages `json:"task_images,omitempty"`
 	// ComposeFolders lists where the engine's Compose projects have had their data.

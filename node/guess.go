@@ -10,12 +10,14 @@ import (
 	"strings"
 
 	"skep/internal/docker/hostnet"
+	shared "skep/internal/state"
 )
 
 // hostAddr is an address of one of this machine's interfaces.
 type hostAddr struct {
 	iface string
 	ip    netip.Addr
+	mtu   int
 }
 
 // guessAddr returns the source address of the default route, or loopback without one. It warns if
@@ -63,11 +65,22 @@ func hostAddrs() []hostAddr {
 		addrs, _ := iface.Addrs()
 		for _, addr := range addrs {
 			if prefix, err := netip.ParsePrefix(addr.String()); err == nil {
-				all = append(all, hostAddr{iface: iface.Name, ip: prefix.Addr()})
+				all = append(all, hostAddr{iface: iface.Name, ip: prefix.Addr(), mtu: iface.MTU})
 			}
 		}
 	}
 	return all
+}
+
+// overlayMTU returns the MTU of the interface that has the address ip, or 0 if the engines' default fits it.
+func overlayMTU(all []hostAddr, ip string) uint32 {
+	const engineMTU = 1500
+	for _, a := range all {
+		if a.ip.String() == ip && a.mtu < engineMTU {
+			return uint32(max(a.mtu, shared.MinMTU))
+		}
+	}
+	return 0
 }
 
 // describeCandidates lists the addresses that other machines might reach, as "10.0.0.2 (eth1)". It

@@ -11,45 +11,53 @@ import (
 	"skep/rpc"
 )
 
-// joiningServer serves the control socket while the node is joining.
-type joiningServer struct {
+// startingServer serves the control socket while the node is joining, or waits for its address.
+type startingServer struct {
 	skep.UnimplementedLocalServer
-	addr, version string
+	managers []string
+	// message is the status, and refusal the error for other requests.
+	message, refusal, version string
 }
 
-func (j joiningServer) Status(context.Context, *skep.StatusRequest) (*skep.StatusResponse, error) {
+func (s startingServer) Status(context.Context, *skep.StatusRequest) (*skep.StatusResponse, error) {
 	return &skep.StatusResponse{
 		State:    skep.StatusResponse_JOINING,
-		Managers: []string{j.addr},
-		Version:  j.version,
-		Message:  j.message(),
+		Managers: s.managers,
+		Version:  s.version,
+		Message:  s.message,
 	}, nil
 }
 
-func (j joiningServer) message() string { return "joining the swarm of the manager at " + j.addr }
-
 // Unlock fails because the node is not locked.
-func (j joiningServer) Unlock(context.Context, *skep.UnlockRequest) (*skep.UnlockResponse, error) {
+func (s startingServer) Unlock(context.Context, *skep.UnlockRequest) (*skep.UnlockResponse, error) {
 	return nil, errNotLocked()
 }
 
-func (j joiningServer) refuse(string) error {
-	return model.Errorf(model.Unavailable, "this node is still joining the swarm of the manager at %s: wait, or send the request to that manager", j.addr)
+func (s startingServer) refuse(string) error {
+	return model.Errorf(model.Unavailable, "%s", s.refusal)
 }
 
 // serveJoining serves the control socket until stop is called.
 func (n *node) serveJoining() (stop func() error, err error) {
-	j := joiningServer{addr: n.cfg.JoinAddr, version: n.cfg.Version}
-	n.starting.Store(new(j.message()))
+	message := "joining the swarm of the manager at " + n.cfg.JoinAddr
+	return n.serveStarting(startingServer{
+		managers: []string{n.cfg.JoinAddr}, message: message,
+		refusal: "this node is still " + message + ": wait, or send the request to that manager",
+	})
+}
+
+func (n *node) serveStarting(s startingServer) (stop func() error, err error) {
+	s.version = n.cfg.Version
+	n.starting.Store(&s.message)
 	var group errgroup.Group
 	end, err := n.socket.serve(&group, rpc.Config{
 		Credentials: rpc.LocalCredentials(nil),
 		Local:       func() rpc.Identity { return rpc.Identity{} },
-		Unknown:     j.refuse,
+		Unknown:     s.refuse,
 		Now:         n.cfg.Now,
 		Log:         n.cfg.Log,
 		Metrics:     n.grpcMetrics,
-	}, func(r grpc.ServiceRegistrar) { skep.RegisterLocalServer(r, j) })
+	}, func(r grpc.ServiceRegistrar) { skep.RegisterLocalServer(r, s) })
 	if err != nil {
 		return nil, err
 	}

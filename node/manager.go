@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -104,6 +105,8 @@ func (n *node) newManager(ctx context.Context, listening net.Addr, metrics *scop
 		}
 		if n.engine != nil {
 			cfg.Founding.Routes = hostnet.Routes()
+			host, _ := splitOptionalPort(addr)
+			cfg.Founding.MTU = overlayMTU(hostAddrs(), cmp.Or(n.cfg.DataPathAddr, host))
 		}
 		if n.cfg.AutoLock {
 			if cfg.Founding.UnlockKey, err = ca.NewUnlockKey(); err != nil {

@@ -58,6 +58,8 @@ type node struct {
 	userAPI     *userAPI            // nil without Config.ListenUserAPI
 	// dashboardURL is empty without Config.ListenUI.
 	dashboardURL string
+	// advertisedInterface is empty unless Config.Advertise named an interface.
+	advertisedInterface string
 
 	files    *ca.Files
 	managers *client.Managers // shared; never reassigned once components run
@@ -173,6 +175,9 @@ func (n *node) run(ctx context.Context) (err error) {
 		return err
 	}
 	if out, err := n.remainOut(ctx, known); out || err != nil {
+		return err
+	}
+	if err := n.resolveAdvertised(ctx, known); err != nil {
 		return err
 	}
 	// An existing member also tries JoinAddr, in case the managers have moved.
@@ -310,10 +315,11 @@ func (n *node) notify(m *api.SessionMessage) {
 		addrs = append(addrs, p.GetPeer().GetAddr())
 	}
 	if err := n.dir.edit(func(s *state) bool {
-		if slices.Equal(s.Managers, addrs) {
+		if slices.Equal(s.Managers, addrs) && s.AdvertisedInterface == n.advertisedInterface {
 			return false
 		}
 		s.Managers = addrs
+		s.AdvertisedInterface = n.advertisedInterface
 		return true
 	}); err != nil {
 		n.cfg.Log.Warn("failed to save the list of managers", slog.Any("error", err))

@@ -3,6 +3,7 @@ package node
 import (
 	"slices"
 
+	"skep/api"
 	"skep/client"
 )
 
@@ -12,6 +13,17 @@ func (c *connector) seedManagerList(addr string) {
 	if len(c.managers.Peers()) == 0 {
 		c.managers.Set(client.NewManagers(addr).Peers())
 	}
+}
+
+// fallBackToJoinAddr adds the join address to a worker's list once every manager in it has failed, because they may
+// have advertised addresses that do not work. The next session replaces the list.
+func (c *connector) fallBackToJoinAddr() {
+	peers := c.managers.Peers()
+	untried := slices.ContainsFunc(peers, func(p *api.WeightedPeer) bool { return !slices.Contains(c.failed, p.GetPeer().GetAddr()) })
+	if untried || c.role.manager.Load() != nil {
+		return
+	}
+	c.managers.Set(append(client.NewManagers(c.cfg.JoinAddr).Peers(), peers...))
 }
 
 // otherManagers returns a function that lists otherPeers and the join address.
