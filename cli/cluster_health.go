@@ -30,6 +30,7 @@ working. It is 7 if there is no leader, and 0 otherwise. With --strict, it is al
 if there is a warning.`,
 		Example: "  swarmctl cluster health\n  swarmctl cluster health --strict\n  swarmctl cluster health -o json",
 		RunE: func(c *cobra.Command, _ []string) error {
+			a.conn.acceptsLeaderless = true
 			insight, err := a.conn.insight()
 			if err != nil {
 				return err

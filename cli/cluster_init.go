@@ -74,6 +74,7 @@ swarm comes from a backup instead, with its own settings.
 				return fmt.Errorf("--restore: %w", err)
 			}
 		}
+		defer a.conn.shareSSH()()
 		if err := s.survey(c.Context()); err != nil {
 			return err
 		}
@@ -104,7 +105,7 @@ func (s *hostSetup) initSwarm(ctx context.Context, stored storedContext) error {
 		return s.refusal(err)
 	}
 	restoredBefore := s.options.Recovery != "" && s.host.Member()
-	if err := s.install(ctx); err != nil {
+	if err := s.install(ctx, stored.Name); err != nil {
 		return err
 	}
 	if err := s.settle(ctx); err != nil {

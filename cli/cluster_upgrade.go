@@ -45,6 +45,7 @@ The command stops at the first fault. After that or an interruption, run it agai
 	c.Flags().StringVar(&u.options.Package, "package", "", packageUsage)
 	c.Flags().BoolVar(&u.dryRun, "dry-run", false, "Check the swarm and print the steps, without changing anything")
 	c.RunE = func(c *cobra.Command, args []string) error {
+		defer a.conn.shareSSH()()
 		u.options.PackageDirs = packageDirs()
 		return u.run(c.Context(), args)
 	}
@@ -104,7 +105,7 @@ func (u *upgrade) upgradeMachine(ctx context.Context, m *upgradedMachine) error 
 		announce("Restart swarmd, unless the package has the one that runs: " + m.version)
 		return nil
 	}
-	out, err := runStep(ctx, m.server, m.install, u.Err)
+	out, err := u.conn.runStep(ctx, m.server, m.install)
 	if err != nil {
 		return err
 	}
@@ -125,7 +126,7 @@ func (u *upgrade) upgradeMachine(ctx context.Context, m *upgradedMachine) error 
 	}
 	restart := hostsetup.RestartSwarmd(key)
 	announce(restart.Title)
-	if _, err := runStep(ctx, m.server, restart, u.Err); err != nil {
+	if _, err := u.conn.runStep(ctx, m.server, restart); err != nil {
 		return err
 	}
 	if err := u.awaitMachine(ctx, m); err != nil {

@@ -148,7 +148,7 @@ func hostAtSwarmAddress(n *api.Node, examples []remote.Server) (remote.Server, b
 
 // statusOf asks the swarmd of a host about itself.
 func (u *upgrade) statusOf(ctx context.Context, server remote.Server) (*skep.StatusResponse, error) {
-	conn := &connection{flags: targetFlags{servers: []string{server.String()}}, command: ctx, notices: u.Err}
+	conn := &connection{flags: targetFlags{servers: []string{server.String()}}, command: ctx, notices: u.Err, ssh: u.conn.ssh}
 	defer conn.release()
 	local, err := conn.local()
 	if err != nil {
@@ -160,7 +160,7 @@ func (u *upgrade) statusOf(ctx context.Context, server remote.Server) (*skep.Sta
 }
 
 func (u *upgrade) plan(ctx context.Context, m *upgradedMachine) error {
-	out, err := m.server.Run(ctx, hostsetup.Shell(hostsetup.UpgradeSurveyScript), nil, u.Err)
+	out, err := u.conn.runOn(ctx, m.server, hostsetup.Shell(hostsetup.UpgradeSurveyScript), nil)
 	if err != nil {
 		return err
 	}

@@ -36,6 +36,9 @@ type connection struct {
 	flags   targetFlags
 	command context.Context // interrupts dial
 	notices io.Writer       // gets warnings about the connection, and the messages of ssh
+	ssh     *remote.Shared  // nil without shareSSH
+	// acceptsLeaderless lets dial choose a manager without a leader if no server has one.
+	acceptsLeaderless bool
 
 	// These are set by dial.
 	path   string // of the socket, or the URL of a remote server

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"net"
 	"os"
@@ -35,6 +36,7 @@ const (
 // the command's first request, and only withFailover revises it, so no other write can reach two managers.
 func (c *connection) connectFirst(ctx context.Context, t target) error {
 	var failures []string
+	var leaderless []remote.Server
 	for _, server := range t.servers {
 		err := c.connect(ctx, server, t.certPath)
 		var user *skep.User
@@ -59,6 +61,12 @@ func (c *connection) connectFirst(ctx context.Context, t target) error {
 			return ctx.Err()
 		}
 		failures = append(failures, fmt.Sprintf("%s: %s", server, status.Convert(err).Message()))
+		if status.Code(err) == codes.Unavailable {
+			leaderless = append(leaderless, server)
+		}
+	}
+	if c.acceptsLeaderless && len(leaderless) > 0 && c.connect(ctx, leaderless[0], t.certPath) == nil {
+		return nil
 	}
 	if len(failures) == 1 {
 		return exitf(ExitUnavailable, "cannot connect to %s", failures[0])
@@ -106,8 +114,31 @@ func outcomeUnknown(err error) bool {
 	return fromServer && s.Code() == codes.Unknown
 }
 
+// shareSSH makes the command use one ssh connection to each host, until it calls done. Commands that need only one
+// session do not share it, because a new connection notices a lost host sooner.
+func (c *connection) shareSSH() (done func()) {
+	c.ssh = &remote.Shared{}
+	return func() {
+		c.release()
+		c.ssh.Close()
+	}
+}
+
+// runOn runs a command on a host, and returns its output.
+func (c *connection) runOn(ctx context.Context, host remote.Server, command string, in io.Reader) (string, error) {
+	host, err := c.ssh.Open(ctx, host, c.notices)
+	if err != nil {
+		return "", err
+	}
+	return host.Run(ctx, command, in, c.notices)
+}
+
 // connect reaches server at once, so that ssh's prompts do not count towards a request's deadline.
 func (c *connection) connect(ctx context.Context, server remote.Server, certPath string) error {
+	server, err := c.ssh.Open(ctx, server, c.notices)
+	if err != nil {
+		return err
+	}
 	dialer, err := server.Connect(ctx, certPath, c.notices)
 	if err != nil {
 		return err

@@ -72,7 +72,7 @@ func packageDirs() []string {
 
 func (s *hostSetup) survey(ctx context.Context) error {
 	manager, port, _ := net.SplitHostPort(s.options.Join.Addr) // both are empty for a new swarm
-	out, err := s.server.Run(ctx, hostsetup.Shell(hostsetup.SurveyScript, manager, port), nil, s.Err)
+	out, err := s.conn.runOn(ctx, s.server, hostsetup.Shell(hostsetup.SurveyScript, manager, port), nil)
 	if err == nil {
 		s.host, err = hostsetup.ParseSurvey(out, time.Now())
 	}
@@ -89,18 +89,24 @@ func (s *hostSetup) refusal(reason error) error {
 	return fmt.Errorf("nothing was changed on %s: %w", s.server, reason)
 }
 
-// install runs the steps on the host. Its engine is then a node, unless this is a dry run.
-func (s *hostSetup) install(ctx context.Context) error {
+// install runs the steps on the host. Its engine is then a node, unless this is a dry run. contextName is the context
+// of the host's new swarm, if it has one.
+func (s *hostSetup) install(ctx context.Context, contextName string) error {
 	steps, err := hostsetup.Plan(s.host, s.options)
 	if err != nil {
 		return s.refusal(err)
+	}
+	if !s.dryRun && !s.host.Member() {
+		if err := s.leaveOtherContexts(contextName); err != nil {
+			return s.refusal(err)
+		}
 	}
 	for _, step := range steps {
 		if s.announce(step.Title); s.dryRun {
 			fmt.Fprintln(s.Out, "    "+strings.ReplaceAll(step.Script, "\n", "\n    "))
 			continue
 		}
-		switch _, err := runStep(ctx, s.server, step, s.Err); {
+		switch _, err := s.conn.runStep(ctx, s.server, step); {
 		case err == nil && step.StartsEngine:
 			if err := s.checkAgain(ctx); err != nil {
 				return err
@@ -130,7 +136,7 @@ func (s *hostSetup) checkAgain(ctx context.Context) error {
 func (s *hostSetup) announce(title string) { fmt.Fprintln(s.Out, "==", escape.Line(title)) }
 
 // runStep runs a step on a host, and returns its output.
-func runStep(ctx context.Context, host remote.Server, step hostsetup.Step, notices io.Writer) (string, error) {
+func (c *connection) runStep(ctx context.Context, host remote.Server, step hostsetup.Step) (string, error) {
 	var in io.Reader = strings.NewReader(step.Input)
 	if step.InputFile != "" {
 		file, err := os.Open(step.InputFile)
@@ -140,7 +146,7 @@ func runStep(ctx context.Context, host remote.Server, step hostsetup.Step, notic
 		defer file.Close()
 		in = file
 	}
-	return host.Run(ctx, hostsetup.Shell(step.Script), in, notices)
+	return c.runOn(ctx, host, hostsetup.Shell(step.Script), in)
 }
 
 // awaitReady returns the node of the host once it can run tasks.

@@ -29,11 +29,12 @@ the other nodes. The node stays paused, and is not made a manager, until it pass
 		Example: "  swarmctl node add ssh://root@w1.example.com --install-docker\n  swarmctl node add ssh://root@m2.example.com --manager",
 	}
 	s.register(c.Flags())
-	manager := c.Flags().Bool("manager", false, "Make the node a manager")
+	manager := c.Flags().Bool("manager", false, "Make the node a manager, and add it to the context")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		if err := s.setHost(args[0]); err != nil {
 			return err
 		}
+		defer a.conn.shareSSH()()
 		control, err := a.conn.control()
 		if err != nil {
 			return err
@@ -41,7 +42,7 @@ the other nodes. The node stays paused, and is not made a manager, until it pass
 		if err := s.prepareJoin(c.Context(), control); err != nil {
 			return err
 		}
-		if err := s.install(c.Context()); err != nil {
+		if err := s.install(c.Context(), a.conn.contextName); err != nil {
 			return err
 		}
 		if s.announce("Check the network"); s.dryRun {
@@ -137,6 +138,9 @@ func (s *hostSetup) admit(ctx context.Context, control api.ControlClient, manage
 		s.announce("swarmctl node promote " + name)
 		if err := s.promote(ctx, control, n); err != nil {
 			return err
+		}
+		if err := s.joinContext(); err != nil {
+			return fmt.Errorf("node %s is a manager, but is not in the context: %w", name, err)
 		}
 	}
 	fmt.Fprintf(s.Out, "\nNode %s is in the swarm.\n", escape.Line(name))

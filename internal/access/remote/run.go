@@ -8,7 +8,6 @@ import (
 	"net/netip"
 	"net/url"
 	"os/exec"
-	"slices"
 	"strings"
 	"time"
 )
@@ -28,7 +27,7 @@ func (s Server) AtHost(addr netip.Addr) Server {
 			host.Host += ":" + port
 		}
 	}
-	return Server{host}
+	return Server{url: host}
 }
 
 // Run has the login shell of a host run a command, and returns its output. notices gets the error output as it comes.
@@ -37,9 +36,7 @@ func (s Server) Run(ctx context.Context, command string, in io.Reader, notices i
 	if err != nil {
 		return "", err
 	}
-	destination := sshDestination(s.url)
-	args := slices.Concat([]string{"-T"}, timeoutOption(ctx, ssh, destination), destination, []string{command})
-	cmd := exec.CommandContext(ctx, ssh, args...)
+	cmd := exec.CommandContext(ctx, ssh, s.sshArguments(ctx, command)...)
 	var out bytes.Buffer
 	stderr := &messages{out: notices}
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = in, &out, stderr

@@ -16,7 +16,11 @@ import (
 const connectTimeout = 10 * time.Second
 
 // Server is the address of a swarmd.
-type Server struct{ url *url.URL }
+type Server struct {
+	url *url.URL
+	// controlPath is the socket of a [Shared] connection, or empty.
+	controlPath string
+}
 
 // Parse reads ssh://[USER@]HOST[:PORT][/SOCKET], tcp://HOST:PORT or unix:///SOCKET. USER@HOST is short for ssh://USER@HOST.
 func Parse(text string) (Server, error) {
@@ -34,7 +38,7 @@ func Parse(text string) (Server, error) {
 	if !wellFormed(u) {
 		return Server{}, fmt.Errorf("invalid server %q: %s", text, forms)
 	}
-	return Server{u}, nil
+	return Server{url: u}, nil
 }
 
 func wellFormed(u *url.URL) bool {
@@ -56,7 +60,7 @@ func wellFormed(u *url.URL) bool {
 }
 
 // Socket returns the server at a local control socket.
-func Socket(path string) Server { return Server{&url.URL{Scheme: "unix", Path: path}} }
+func Socket(path string) Server { return Server{url: &url.URL{Scheme: "unix", Path: path}} }
 
 // IsLocal reports whether s is a socket on this machine.
 func (s Server) IsLocal() bool { return s.url.Scheme == "unix" }
@@ -77,7 +81,7 @@ func (s Server) String() string {
 func (s Server) Dial(ctx context.Context, certPath string, notices io.Writer) (net.Conn, error) {
 	switch s.url.Scheme {
 	case "ssh":
-		return dialSSH(ctx, s.url, notices)
+		return dialSSH(ctx, s.sshArguments(ctx, relayCommandLine(s.url)), notices)
 	case "tcp":
 		return dialTLS(ctx, s.url, certPath)
 	}

@@ -56,13 +56,22 @@ func sshDestination(u *url.URL) (args []string) {
 	return append(args, "--", u.Hostname())
 }
 
-func sshArguments(ctx context.Context, ssh string, u *url.URL) []string {
+// sshArguments returns the arguments with which ssh runs a command on s.
+func (s Server) sshArguments(ctx context.Context, command string) []string {
+	options := append([]string{"-T"}, timeoutOption(s.sshConfig(ctx))...)
+	if s.controlPath != "" {
+		options = append(options, "-S", s.controlPath)
+	}
+	return slices.Concat(options, sshDestination(s.url), []string{command})
+}
+
+// relayCommandLine returns the command that connects its standard streams to the control socket of u.
+func relayCommandLine(u *url.URL) string {
 	command := "swarmctl " + RelayCommand
 	if strings.Trim(u.Path, "/") != "" { // the server's shell reads the command
 		command += " --socket '" + strings.ReplaceAll(u.Path, "'", `'\''`) + "'"
 	}
-	destination := sshDestination(u)
-	return slices.Concat([]string{"-T"}, timeoutOption(ctx, ssh, destination), destination, []string{command})
+	return command
 }
 
 // sshConn is a connection through an ssh process, which Close ends.
@@ -85,7 +94,8 @@ func findSSH() (string, error) {
 	return ssh, nil
 }
 
-func dialSSH(ctx context.Context, u *url.URL, notices io.Writer) (net.Conn, error) {
+// dialSSH starts ssh, and returns once the remote command has printed the greeting.
+func dialSSH(ctx context.Context, args []string, notices io.Writer) (net.Conn, error) {
 	ssh, err := findSSH()
 	if err != nil {
 		return nil, err
@@ -97,7 +107,7 @@ func dialSSH(ctx context.Context, u *url.URL, notices io.Writer) (net.Conn, erro
 	// Ctrl-C reaches ssh too, which must ignore it so that swarmctl can still talk to the server. A
 	// process group of its own would keep ssh from prompting.
 	running, terminate := context.WithCancel(context.WithoutCancel(ctx))
-	shell := append([]string{"-c", `trap '' INT; exec "$0" "$@"`, ssh}, sshArguments(ctx, ssh, u)...)
+	shell := append([]string{"-c", `trap '' INT; exec "$0" "$@"`, ssh}, args...)
 	cmd := exec.CommandContext(running, "/bin/sh", shell...)
 	stderr := &messages{out: notices}
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = child, child, stderr

@@ -14,17 +14,29 @@ import (
 // in first.
 const proxyTimeout = 30 * time.Second
 
-// timeoutOption returns the arguments that limit the time that ssh takes to reach a destination. They are
-// empty if ssh does not report its configuration.
-func timeoutOption(ctx context.Context, ssh string, destination []string) []string {
-	cmd := exec.CommandContext(ctx, ssh, append([]string{"-G"}, destination...)...)
+// sshConfig returns the configuration of ssh for s, or "" if ssh does not report it.
+func (s Server) sshConfig(ctx context.Context) string {
+	cmd := exec.CommandContext(ctx, "ssh", append([]string{"-G"}, sshDestination(s.url)...)...)
 	cmd.WaitDelay = time.Second
 	config, err := cmd.Output()
 	if err != nil {
-		return nil
+		return ""
 	}
-	timeout := timeoutFor(string(config), canPrompt())
-	if timeout == 0 {
+	return string(config)
+}
+
+// isSet reports whether an option has a value in the result of sshConfig.
+func isSet(config, option string) bool {
+	return slices.ContainsFunc(strings.Split(config, "\n"), func(line string) bool {
+		name, value, _ := strings.Cut(line, " ")
+		return name == option && value != "none"
+	})
+}
+
+// timeoutOption returns the arguments that limit the time that ssh takes to reach a destination.
+func timeoutOption(config string) []string {
+	timeout := timeoutFor(config, canPrompt())
+	if config == "" || timeout == 0 {
 		return nil
 	}
 	return []string{"-o", fmt.Sprintf("ConnectTimeout=%.0f", timeout.Seconds())}
@@ -33,16 +45,10 @@ func timeoutOption(ctx context.Context, ssh string, destination []string) []stri
 // timeoutFor returns the ConnectTimeout to add to the output of "ssh -G", or 0. That timeout ends when the
 // server greets the client: before the server's own prompts, but after those of a jump host.
 func timeoutFor(config string, prompts bool) time.Duration {
-	isSet := func(option string) bool {
-		return slices.ContainsFunc(strings.Split(config, "\n"), func(line string) bool {
-			name, value, _ := strings.Cut(line, " ")
-			return name == option && value != "none"
-		})
-	}
 	switch {
-	case isSet("connecttimeout"):
+	case isSet(config, "connecttimeout"):
 		return 0
-	case !isSet("proxyjump") && !isSet("proxycommand"):
+	case !isSet(config, "proxyjump") && !isSet(config, "proxycommand"):
 		return connectTimeout
 	case prompts:
 		return 0
