@@ -89,7 +89,7 @@ func (c *connector) connectRemote(context.Context) (grpc.ClientConnInterface, ag
 		if !registered || unreachable(err) {
 			c.tryLast(addr)
 		}
-		if !registered && unreachable(err) {
+		if !registered && c.denied() == "" {
 			c.fallBackToJoinAddr()
 		}
 		_ = conn.Close()

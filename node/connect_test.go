@@ -125,7 +125,7 @@ func TestJoinAddrFollowsTheUnreachableManagers(t *testing.T) {
 	n := connectorTo(t, "127.0.0.1:1", "127.0.0.1:2")
 	n.cfg.JoinAddr = "127.0.0.1:3"
 	for attempt := 1; attempt <= 9; attempt++ {
-		got := pick(t, n, false, status.Error(codes.Unavailable, "connection refused"))
+		got := pick(t, n, false, errors.New("timed out"))
 		if (got == n.cfg.JoinAddr) != (attempt%3 == 0) {
 			t.Fatalf("attempt %d went to %s", attempt, got)
 		}
