@@ -107,12 +107,20 @@ services:
 		s.ctl("cluster", "health").lacks(s.t, "app_")
 		s.write("repaired", "")
 		s.ctl("stack", "start", "app").expect(s.t, ExitOK, "app_migrate had not completed")
-		s.Wait(15 * time.Minute)
-		s.ctl("stack", "ls").expect(s.t, ExitOK, "Stalled", "app_migrate is stopped while other services run")
 		s.ctl("job", "run", "app_migrate").expect(s.t, ExitError, "did not run")
 		s.expectRunningTasks(2)
 		s.deploy("services: {migrate: {image: flaky, deploy: {mode: replicated-job}}}")
 		s.ctl("stack", "services", "app").expect(s.t, ExitOK, "1 completed")
+	})
+}
+
+func TestStackWithAStoppedMigrationHasNotConverged(t *testing.T) {
+	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
+		s.write("stack.yml", "services: {web: {image: web}, migrate: {image: flaky, deploy: {mode: replicated-job}}}")
+		s.stack("deploy").expect(s.t, ExitFailed)
+		s.ctl("stack", "stop", "app").expect(s.t, ExitOK)
+		s.ctl("stack", "start", "app").expect(s.t, ExitOK)
+		s.ctl("stack", "ls").expect(s.t, ExitOK, "Stalled", "app_migrate is stopped while other services run")
 	})
 }
 
