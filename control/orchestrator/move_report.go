@@ -157,16 +157,16 @@ func (r *MoveReporter) Immovable(svc *api.Service, localData bool) string {
 	if localData {
 		return ""
 	}
-	return localMount(svc.GetSpec().GetTask())
+	return localMount(svc)
 }
 
-// localMount describes the first mount of spec whose data would stay behind on the node, or returns "".
-func localMount(spec *api.TaskSpec) string {
-	for _, m := range spec.GetContainer().GetMounts() {
+// localMount describes the first mount of svc whose data would stay behind on the node, or returns "".
+func localMount(svc *api.Service) string {
+	for _, m := range svc.GetSpec().GetTask().GetContainer().GetMounts() {
 		switch driver := m.GetVolumeOptions().GetDriverConfig().GetName(); {
 		case m.GetType() == api.Mount_VOLUME && (driver == "" || driver == "local"):
 			return "it has a local volume at " + m.GetTarget()
-		case m.GetType() == api.Mount_BIND && !m.GetReadonly():
+		case m.GetType() == api.Mount_BIND && !m.GetReadonly() && claims.KindOf(svc, m) != claims.SystemPath:
 			return "it has a writable bind mount at " + m.GetTarget()
 		}
 	}

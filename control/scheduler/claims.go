@@ -34,6 +34,7 @@ const (
 	claimNode           // update the claims of the tasks on the node id
 	claimService        // update the claims of the service id
 	claimSlot           // update the claims of one of its slots
+	dropNeedless        // delete the claims to system paths
 )
 
 func byDataOp(a, b key) int { return cmp.Compare(b.data.op, a.data.op) }
@@ -82,6 +83,9 @@ func (s *scheduler) dataKeys(c store.Change, dirty func(key)) {
 		if prev != nil && (gainsPolicy || listedPaths(prev) != listedPaths(cur)) { // more bind mounts may count from now on
 			dirty(key{data: dataKey{op: claimService, id: c.ID()}})
 		}
+		if prev == nil && claims.Possible(cur.GetSpec().GetTask()) || listedPaths(prev) != listedPaths(cur) {
+			dirty(key{data: dataKey{op: dropNeedless}})
+		}
 	}
 	if len(s.parked) > 0 {
 		dirty(key{data: dataKey{op: steerAll}})
@@ -109,6 +113,9 @@ func (s *scheduler) unclaimedKeys(snap *store.Snapshot, dirty func(key)) {
 			dirty(slotKey(t))
 		}
 	}
+	if _, found := s.claims.Needless(snap); found {
+		dirty(key{data: dataKey{op: dropNeedless}})
+	}
 	for _, t := range claims.LastRuns(snap) {
 		dirty(key{data: dataKey{op: seedTask, id: t.GetId()}})
 	}
@@ -116,6 +123,11 @@ func (s *scheduler) unclaimedKeys(snap *store.Snapshot, dirty func(key)) {
 
 func (p *planner) planData(k key) {
 	switch d := k.data; d.op {
+	case dropNeedless:
+		if writes, found := p.claims.Needless(p.s); found {
+			writes.Plan(p.s, p.out)
+			p.out.Again(k)
+		}
 	case claimSlot:
 		p.claims.SlotChanged(p.s, d.id, d.slot, p.env.Now).Plan(p.s, p.out)
 	case claimTask:

@@ -87,7 +87,9 @@ func updated(tx *store.Tx, old *api.Service, spec *api.ServiceSpec) (*api.Servic
 }
 
 func writesData(spec *api.ServiceSpec) bool {
-	return slices.ContainsFunc(spec.GetTask().GetContainer().GetMounts(), claims.WritesData)
+	return slices.ContainsFunc(spec.GetTask().GetContainer().GetMounts(), func(m *api.Mount) bool {
+		return !m.GetReadonly() && claims.KindOf(&api.Service{Spec: spec}, m).IsData()
+	})
 }
 
 // keepPortOrder returns spec with the ports of old, if a container's ports differ only in their order.

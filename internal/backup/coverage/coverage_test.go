@@ -55,7 +55,7 @@ func TestItems(t *testing.T) {
 		"command, no data":           {"db a,b" + dump, output},
 		"command, off":               {"db a data skep.backup=off" + dump, "data@a db: " + off},
 		"command, unlisted bind": {"db a /srv data" + dump,
-			"/srv@a db: service db does not say which of its bind mounts to save; data@a db: " + covered + "; " + output},
+			"/srv@a db: service db does not say whether to save it; data@a db: " + covered + "; " + output},
 		"live in another stack":   {"db a x_data" + inX + "; web a x_data skep.backup=live" + inY, "x_data@a db,web: pause 30s"},
 		"pause in another stack":  {"db a x_data skep.backup=live" + inX + "; web a x_data skep.backup=pause" + inY, "x_data@a db,web: live"},
 		"limit in another stack":  {"db a x_data" + inX + "; web a x_data skep.backup.max-pause=1h" + inY, "x_data@a db,web: pause 30s"},

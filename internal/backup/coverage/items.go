@@ -26,6 +26,8 @@ type Item struct {
 	Claims []*skep.VolumeClaim
 	// Services holds the sorted names of its users.
 	Services []string
+	// keptBy names those of them that do not exclude it.
+	keptBy []string
 	// Missing says what the node reports instead of the data.
 	Missing string
 	// Ambiguous means that Missing is about a second copy, which may be the current one. Neither copy is lost.
@@ -37,6 +39,8 @@ type Item struct {
 	Policy
 	// Command is set for an output.
 	Command *Command
+	// Output is like CoveredBy, but stays set while the service is stopped and its files are saved.
+	Output *Item
 }
 
 // Exempt says why the item needs no backup, or "".
@@ -96,6 +100,8 @@ func Items(s *store.Snapshot) []*Item {
 		return cmp.Or(strings.Compare(a.Name, b.Name), strings.Compare(a.Hostname, b.Hostname), strings.Compare(a.NodeID, b.NodeID))
 	})
 	c.items = slices.DeleteFunc(c.items, c.mergeIntoParent)
+	// A restore leaves an excluded folder to the operator, so it is one of the Unsaved mounts.
+	c.items = slices.DeleteFunc(c.items, func(i *Item) bool { return path.IsAbs(i.Name) && len(i.keptBy) == 0 })
 	for _, i := range c.items {
 		slices.Sort(i.Services)
 		i.Services = slices.Compact(i.Services)
@@ -121,8 +127,16 @@ func (c *collector) item(id string, claim *skep.VolumeClaim, n *api.Node) (_ *It
 		i = &Item{NodeData: data, NodeID: claim.NodeId, Hostname: claim.Hostname, Node: n}
 		c.byPlace[place], c.items = i, append(c.items, i)
 	}
-	i.Services = append(i.Services, claim.Service)
+	svc, _ := c.s.Services.Named(claim.Service)
+	i.addUser(claim.Service, claims.Excluded(svc, claims.MountOf(svc, claim)))
 	return i, !exists
+}
+
+func (i *Item) addUser(service string, excludes bool) {
+	i.Services = append(i.Services, service)
+	if !excludes {
+		i.keptBy = append(i.keptBy, service)
+	}
 }
 
 func (c *collector) addData(data *claims.Data) {
@@ -168,28 +182,29 @@ func (c *collector) addVolume(id string, svc *api.Service, claimed claims.Copy) 
 	case strings.Contains(driver["o"], "bind") && path.IsAbs(driver["device"]):
 		i.Path = path.Clean(driver["device"])
 	case len(driver) > 0 || c.index.Volume(claimed.NodeID(), claim.Volume).GetDefined():
-		i.Obstacle = "it has driver options, so its data is elsewhere: back that up by other means, and " + howToExempt
+		i.Obstacle = "it has driver options, so its data is elsewhere: back that up by other means, and " + howToExclude(svc, claims.MountOf(svc, claim))
 	}
 }
 
-const howToExempt = "set the service label " + state.BackupLabel + "=" + state.BackupOff
-
 // addFolder adds the source of a bind mount. It returns nil for one that the service does not want saved.
 func (c *collector) addFolder(id string, svc *api.Service, claim *skep.VolumeClaim) *Item {
-	listed := claims.Listed(svc, claim.Volume)
-	if !listed && (state.BackupPathsChosen(labelsOf(svc)) || !claims.MayBeData(claim.Volume)) {
+	listed, mount := claims.Listed(svc, claim.Volume), claims.MountOf(svc, claim)
+	if !listed && (state.BackupPathsChosen(labelsOf(svc)) || !claims.KindOf(svc, mount).IsData()) {
 		return nil
 	}
 	n, _ := c.s.Nodes.Get(claim.NodeId) // nothing tells whether a machine that has joined again still has the folder
 	place := &skep.VolumeClaim{
-		Volume: path.Clean(claim.Volume), Service: claim.Service, NodeId: claim.NodeId, Hostname: claim.Hostname,
+		Source: claim.Source, Volume: path.Clean(claim.Volume), Service: claim.Service, Slot: claim.Slot,
+		NodeId: claim.NodeId, Hostname: claim.Hostname,
 	}
-	i, isNew := c.item(id, place, n)
+	i, _ := c.item(id, place, n)
 	i.Path = i.Name
-	if listed {
+	switch {
+	case claims.Excluded(svc, mount): // it is saved only for another service, or with a folder above it
+	case listed:
 		i.Obstacle = ""
-	} else if isNew {
-		i.Obstacle = undecidedFolder(svc)
+	case len(i.keptBy) == 1:
+		i.Obstacle = undecidedFolder(svc, mount)
 	}
 	return i
 }
@@ -207,20 +222,20 @@ func (c *collector) addUnclaimed(svc *api.Service) {
 		case m.GetType() == api.Mount_BIND && claims.Listed(svc, source) && !hasTemplate(source):
 			for _, id := range c.nodesOf(svc) {
 				n, _ := c.s.Nodes.Get(id)
-				folder := &skep.VolumeClaim{Volume: source, Service: name, NodeId: id, Hostname: cmp.Or(state.NodeName(n), id)}
+				folder := &skep.VolumeClaim{Source: source, Volume: source, Service: name, NodeId: id, Hostname: cmp.Or(state.NodeName(n), id)}
 				c.addFolder(claims.DataID(folder), svc, folder)
 			}
 		case !claims.IsLocalVolume(m):
 		case model.IsGlobal(svc.GetSpec()):
 			if !m.GetReadonly() {
-				everywhere := &skep.VolumeClaim{Volume: source, Service: name}
+				everywhere := &skep.VolumeClaim{Source: source, Volume: source, Service: name}
 				i, _ := c.item(claims.DataID(everywhere), everywhere, nil)
-				i.Obstacle = fmt.Sprintf("global service %s has one on every node: make the service replicated, or %s", name, howToExempt)
+				i.Obstacle = fmt.Sprintf("global service %s has one on every node: make the service replicated, or %s", name, howToExclude(svc, m))
 			}
 		case model.Job(svc.GetSpec()): // it follows the claims of others
 			for _, i := range c.items {
 				if i.Name == source && (PinnedTo(svc) == "" || PinnedTo(svc) == i.NodeID) {
-					i.Services = append(i.Services, name)
+					i.addUser(name, claims.Excluded(svc, m))
 				}
 			}
 		}
@@ -247,12 +262,13 @@ func (c *collector) mergeIntoParent(i *Item) bool {
 	var outermost *Item
 	for dir := i.Name; path.IsAbs(dir) && dir != "/"; {
 		dir = path.Dir(dir)
-		if parent := c.byPlace[[2]string{i.NodeID, dir}]; parent != nil && parent.Obstacle == "" {
+		if parent := c.byPlace[[2]string{i.NodeID, dir}]; parent != nil && parent.Obstacle == "" && len(parent.keptBy) > 0 {
 			outermost = parent
 		}
 	}
 	if outermost != nil {
 		outermost.Claims, outermost.Services = append(outermost.Claims, i.Claims...), append(outermost.Services, i.Services...)
+		outermost.keptBy = append(outermost.keptBy, i.keptBy...)
 	}
 	return outermost != nil
 }

@@ -90,14 +90,29 @@ func wantedTasks(s *store.Snapshot, svc *api.Service) []*api.Task {
 	return tasks
 }
 
-// markCovered exempts the items that an output covers.
+// markCovered exempts the items that an output covers. A stopped service cannot run its command, so its volumes are saved.
 func markCovered(s *store.Snapshot, items []*Item) {
 	for _, output := range outputsOf(s, items) {
 		for _, i := range output.Command.Covers {
-			i.Policy = Policy{CoveredBy: output}
+			i.Output = output
+			if !state.StackStopped(output.Command.Service.GetSpec()) {
+				i.Policy = Policy{CoveredBy: output}
+			}
 		}
 	}
 }
+
+// LastSaved returns the result with the latest good backup of an item. A volume and its output count for each other.
+func LastSaved(s *store.Snapshot, i *Item) *skep.DataBackup {
+	other := cmp.Or(i.Output, i)
+	if i.Command != nil && len(i.Command.Covers) > 0 {
+		other = i.Command.Source
+	}
+	return slices.MaxFunc([]*skep.DataBackup{Result(s, i.Id), Result(s, other.Id)}, BySavedAt)
+}
+
+// BySavedAt orders results by their latest good backups.
+func BySavedAt(a, b *skep.DataBackup) int { return a.SavedAt.AsTime().Compare(b.SavedAt.AsTime()) }
 
 func outputsOf(s *store.Snapshot, items []*Item) []*Item {
 	var outputs []*Item
@@ -113,8 +128,8 @@ func outputsOf(s *store.Snapshot, items []*Item) []*Item {
 		for _, output := range found {
 			output.Command.Argv, output.Command.Service = argv, svc
 			output.Name, output.Services = outputPrefix+store.NameOf(svc), []string{store.NameOf(svc)}
-			if state.StackStopped(svc.GetSpec()) && Result(s, output.Id).SavedAt != nil {
-				output.leftOut = "its service is stopped, and its last output is kept"
+			if state.StackStopped(svc.GetSpec()) {
+				output.leftOut = "its service is stopped, so its volumes are saved instead; earlier outputs are kept"
 			}
 		}
 		outputs = append(outputs, found...)

@@ -19,8 +19,8 @@ const defaultPause = 30 * time.Second
 
 // Policy is how an item is saved.
 type Policy struct {
-	// Off means that a label exempts it.
-	Off bool
+	// Off means that a label exempts it, and Excluded that the label names it.
+	Off, Excluded bool
 	// Pauses means that its writers are paused if it changes. MaxPause is the limit that a label sets for that, or 0.
 	Pauses   bool
 	MaxPause time.Duration
@@ -33,6 +33,8 @@ type Policy struct {
 // Exempt says why the item is not saved although it could be, or "".
 func (p Policy) Exempt() string {
 	switch {
+	case p.Excluded:
+		return state.BackupExcludeLabel + " lists it"
 	case p.Off:
 		return state.BackupLabel + " is " + state.BackupOff
 	case p.CoveredBy != nil:
@@ -91,11 +93,15 @@ func policyOf(s *store.Snapshot, i *Item) Policy {
 		return Policy{Pauses: true}
 	}
 	byStack := map[string][]*api.Service{}
+	chosen := Policy{Off: true}
 	for _, svc := range users {
+		if !slices.Contains(i.keptBy, store.NameOf(svc)) {
+			chosen.Excluded = true
+			continue
+		}
 		stack := labelsOf(svc)[model.StackLabel]
 		byStack[stack] = append(byStack[stack], svc)
 	}
-	chosen := Policy{Off: true}
 	// Of the stacks shop and shop_test, the volume shop_test_data is the latter's.
 	for _, stack := range slices.Backward(slices.Sorted(maps.Keys(byStack))) {
 		p := policyAmong(byStack[stack])

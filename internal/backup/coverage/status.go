@@ -78,7 +78,7 @@ func Status(s *store.Snapshot, now time.Time) []*skep.DataBackup {
 		if b.Exempt != "" || b.Obstacle != "" {
 			b.Error = ""
 		} else {
-			b.Overdue, b.Warning = overdue(plan, b, firstUse(s, i), now), dropWarningOf(b, usersOf(s, i), now)
+			b.Overdue, b.Warning = overdue(plan, LastSaved(s, i), firstUse(s, i), now), dropWarningOf(b, usersOf(s, i), now)
 		}
 		all = append(all, b)
 	}
@@ -153,7 +153,7 @@ func RestoreAdvice(s *store.Snapshot, claim *skep.VolumeClaim, now time.Time) st
 		if !i.Has(claim) {
 			continue
 		}
-		if output := i.CoveredBy; output != nil && Result(s, output.Id).SavedAt != nil {
+		if output := i.Output; output != nil && LastSaved(s, i).Id == output.Id {
 			return fmt.Sprintf("to get the output of its backup command from %s ago as a file, run '%s'",
 				Age(Result(s, output.Id), now), FetchCommand(output.Command.Source.Name))
 		}

@@ -75,7 +75,7 @@ func hasTemplate(source string) bool { return strings.Contains(source, "{{") }
 
 // partOf reports whether another item is the mount i, or a saved folder that contains it.
 func (i *Item) partOf(other *Item) bool {
-	contains := other.Obstacle == "" && path.IsAbs(i.Name) && claims.Within(i.Name, other.Path)
+	contains := other.Obstacle == "" && !other.Excluded && path.IsAbs(i.Name) && claims.Within(i.Name, other.Path)
 	return other.NodeID == i.NodeID && (other.Name == i.Name || contains)
 }
 
@@ -86,7 +86,7 @@ func merged(a, b *Item) *Item {
 	}
 	// The tasks come in any order, and the result must not depend on it.
 	first := slices.MaxFunc([]*Item{a, b}, func(a, b *Item) int {
-		return cmp.Or(strings.Compare(a.Obstacle, b.Obstacle), strings.Compare(a.leftOut, b.leftOut))
+		return cmp.Or(strings.Compare(a.Obstacle, b.Obstacle), strings.Compare(a.leftOut, b.leftOut), strings.Compare(a.Exempt(), b.Exempt()))
 	})
 	first.Services = slices.Compact(slices.Sorted(slices.Values(slices.Concat(a.Services, b.Services))))
 	return first
@@ -107,7 +107,7 @@ func (t taskMounts) writable(reported []*skep.WritableMount) []*skep.WritableMou
 	var mounts []*skep.WritableMount
 	for _, m := range t.task.GetSpec().GetContainer().GetMounts() {
 		known := m.GetSource() != "" && !hasTemplate(m.GetSource())
-		if known && !m.GetReadonly() && !claims.SystemPath(m.GetSource()) {
+		if known && !m.GetReadonly() && claims.KindOf(t.svc, m) != claims.Volatile {
 			mounts = append(mounts, &skep.WritableMount{Source: m.GetSource(), Target: m.GetTarget()})
 		}
 	}
@@ -117,6 +117,7 @@ func (t taskMounts) writable(reported []*skep.WritableMount) []*skep.WritableMou
 // unsaved returns the item for a mount, or nil if its claim or the service's list makes it one of the [Items].
 func (t taskMounts) unsaved(m *skep.WritableMount) *Item {
 	declared := t.declared(m)
+	excluded := claims.Excluded(t.svc, declared)
 	i := &Item{
 		NodeData: &skep.NodeData{Name: m.Source}, NodeID: t.node.GetId(), Hostname: state.NodeName(t.node), Node: t.node,
 		Services: []string{store.NameOf(t.svc)},
@@ -127,10 +128,10 @@ func (t taskMounts) unsaved(m *skep.WritableMount) *Item {
 		t.judgeTemporary(i, m)
 	case declared.GetType() == api.Mount_BIND:
 		i.Name, i.Path = path.Clean(m.Source), path.Clean(m.Source)
-		if claims.Listed(t.svc, i.Name) && !hasTemplate(declared.GetSource()) {
+		if claims.Listed(t.svc, i.Name) && !hasTemplate(declared.GetSource()) && !excluded {
 			return nil
 		}
-		t.judgeFolder(i)
+		t.judgeFolder(i, declared)
 	case !claims.IsLocalVolume(declared):
 		i.Name = declared.GetSource()
 		t.judgeRemote(i, declared)
@@ -139,14 +140,14 @@ func (t taskMounts) unsaved(m *skep.WritableMount) *Item {
 	default:
 		t.judgeTemporary(i, m)
 	}
-	if labelsOf(t.svc)[state.BackupLabel] == state.BackupOff {
-		i.Off, i.Obstacle, i.leftOut = true, "", ""
+	if excluded || labelsOf(t.svc)[state.BackupLabel] == state.BackupOff {
+		i.Policy, i.Obstacle, i.leftOut = Policy{Off: true, Excluded: excluded}, "", ""
 	}
 	i.Id = claims.DataID(&skep.VolumeClaim{NodeId: i.NodeID, Volume: i.Name})
 	return i
 }
 
-// declared returns the mount in the spec that has led to m. It may be nil for an anonymous volume.
+// declared returns the mount in the spec that has led to m. That of an anonymous volume has no source.
 func (t taskMounts) declared(m *skep.WritableMount) *api.Mount {
 	mounts := t.task.GetSpec().GetContainer().GetMounts()
 	at := slices.IndexFunc(mounts, func(o *api.Mount) bool { return o.GetSource() == m.Source })
@@ -157,9 +158,9 @@ func (t taskMounts) declared(m *skep.WritableMount) *api.Mount {
 	case at >= 0:
 		return mounts[at]
 	case m.Anonymous:
-		return nil
+		return &api.Mount{Type: api.Mount_VOLUME, Target: m.Target}
 	case path.IsAbs(m.Source): // both its source and its target are templates
-		return &api.Mount{Type: api.Mount_BIND, Source: m.Source}
+		return claims.Bind(m.Source)
 	}
 	return &api.Mount{Type: api.Mount_VOLUME, Source: m.Source}
 }
@@ -177,20 +178,20 @@ func (t taskMounts) judgeTemporary(i *Item, m *skep.WritableMount) {
 		i.CoveredBy = &Item{NodeData: &skep.NodeData{Name: outputPrefix + name}}
 	default:
 		i.Obstacle = fmt.Sprintf("it is anonymous, and ends with its task: give service %s a named volume or a tmpfs at %.200s, or %s",
-			name, m.Target, howToExempt)
+			name, m.Target, howToExclude(t.svc, t.declared(m)))
 	}
 }
 
-func (t taskMounts) judgeFolder(i *Item) {
+func (t taskMounts) judgeFolder(i *Item, m *api.Mount) {
 	switch {
 	case claims.Listed(t.svc, i.Name):
-		i.Obstacle = "its path has a template, and its task has no claim to it: mount a fixed path, or " + howToExempt
-	case !claims.MayBeData(i.Name):
+		i.Obstacle = "its path has a template, and its task has no claim to it: mount a fixed path, or " + howToExclude(t.svc, m)
+	case !claims.KindOf(t.svc, claims.Bind(i.Name)).IsData():
 		i.leftOut = "it belongs to the system"
 	case state.BackupPathsChosen(labelsOf(t.svc)):
 		i.leftOut = state.BackupPathsLabel + " does not list it"
 	default:
-		i.Obstacle = undecidedFolder(t.svc)
+		i.Obstacle = undecidedFolder(t.svc, m)
 	}
 }
 
@@ -202,25 +203,37 @@ func (t taskMounts) judgeRemote(i *Item, m *api.Mount) {
 	case state.BackupPathsChosen(labelsOf(t.svc)):
 		i.leftOut = "it is on other storage"
 	default:
-		i.Obstacle = "it is on other storage: back that up by other means, and say so with the service label " + suggestedList(t.svc)
+		i.Obstacle = "it is on other storage: back that up by other means, and " + howToExclude(t.svc, m)
 	}
 }
 
-func undecidedFolder(svc *api.Service) string {
-	return fmt.Sprintf("service %s does not say which of its bind mounts to save: set the service label %s, "+
-		"without any path that needs no backup", store.NameOf(svc), suggestedList(svc))
+func undecidedFolder(svc *api.Service, m *api.Mount) string {
+	return fmt.Sprintf("service %s does not say whether to save it: to save it, set the service label %s; to leave it out, %s",
+		store.NameOf(svc), suggestedList(svc, m), howToExclude(svc, m))
+}
+
+// howToExclude returns the advice that leaves out one more mount of svc, which may be nil.
+func howToExclude(svc *api.Service, m *api.Mount) string {
+	name := claims.ExclusionName(svc, m)
+	if name == "" {
+		return "name it, and add that name to the service label " + state.BackupExcludeLabel
+	}
+	names := append(state.BackupExclusions(labelsOf(svc)), name)
+	return "set the service label " + escape.Argument(state.BackupExcludeLabel+"="+state.FormatBackupPaths(names))
 }
 
 // suggestedList returns the label that saves all folders of a service, including those that are saved already.
-func suggestedList(svc *api.Service) string {
+// It leaves out no mount, not even one that is added later.
+func suggestedList(svc *api.Service, undecided *api.Mount) string {
 	paths, _ := state.BackupPaths(labelsOf(svc))
+	paths = append(paths, listedFor(undecided.GetSource()))
 	for _, m := range mountsOf(svc) {
-		if m.GetType() == api.Mount_BIND && !m.GetReadonly() && claims.MayBeData(m.GetSource()) {
+		if !m.GetReadonly() && claims.KindOf(svc, m) == claims.Folder && !claims.Excluded(svc, m) {
 			paths = append(paths, listedFor(m.GetSource()))
 		}
 	}
 	slices.Sort(paths)
-	return escape.Argument(state.BackupPathsLabel + "=" + state.FormatBackupPaths(slices.Compact(paths)))
+	return escape.Argument(state.BackupPathsLabel + "=" + state.FormatSomeBackupPaths(slices.Compact(paths)))
 }
 
 // listedFor returns the path that covers the source of a bind mount, whatever its templates expand to.

@@ -7,16 +7,12 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/backup/coverage"
-	"skep/internal/state"
 	"skep/model"
 	"skep/store"
 )
 
 // addCommand completes the request that saves an output.
 func (r *runner) addCommand(ctx context.Context, s *store.Snapshot, request *skep.NodeBackupRequest, output *coverage.Item) error {
-	if svc := output.Command.Service; state.StackStopped(svc.GetSpec()) {
-		return model.Errorf(model.Precondition, "service %s was stopped before its first backup: start its stack for one run", store.NameOf(svc))
-	}
 	data := output.NodeData
 	if source := output.Command.Source; source != nil { // the node checks that the task has the data that the identity stands for
 		if err := confirmed(source); err != nil {

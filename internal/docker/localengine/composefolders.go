@@ -15,7 +15,6 @@ import (
 	"syscall"
 
 	"github.com/moby/moby/api/types/container"
-	"github.com/moby/moby/api/types/mount"
 
 	"skep/api/skep"
 	"skep/internal/stack/compose"
@@ -93,7 +92,7 @@ func mountedFolders(containers []container.Summary) map[ComposeFolder]string {
 		}
 		around := cmp.Or(strings.TrimSuffix(filepath.Dir(dir), "/"), dir) + "/"
 		for _, m := range c.Mounts {
-			if m.Type != mount.TypeBind || !strings.HasPrefix(m.Source+"/", around) || claims.SystemPath(m.Source) {
+			if !strings.HasPrefix(m.Source+"/", around) || !isHostPath(m) {
 				continue
 			}
 			f := folderOf(c, m)

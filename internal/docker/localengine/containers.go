@@ -33,6 +33,10 @@ func describeTasks(l *listing, kills *memoryKills) []*skep.TaskContainer {
 	return described
 }
 
+func isHostPath(m container.MountPoint) bool {
+	return m.Type == mount.TypeBind && claims.KindOf(nil, claims.Bind(m.Source)).IsHostPath()
+}
+
 // writableMounts sorts its result, because an engine lists the mounts in another order each time.
 func writableMounts(mounts []container.MountPoint) []*skep.WritableMount {
 	var writable []*skep.WritableMount
@@ -43,7 +47,7 @@ func writableMounts(mounts []container.MountPoint) []*skep.WritableMount {
 			writable = append(writable, &skep.WritableMount{
 				Source: m.Name, Target: m.Destination, Anonymous: unnamed.IsAnonymousName(m.Name),
 			})
-		case m.Type == mount.TypeBind && !claims.SystemPath(m.Source):
+		case isHostPath(m):
 			writable = append(writable, &skep.WritableMount{Source: m.Source, Target: m.Destination})
 		}
 	}

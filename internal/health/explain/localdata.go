@@ -13,6 +13,7 @@ import (
 	"skep/internal/state"
 	"skep/internal/state/pair"
 	"skep/internal/volumes/claims"
+	"skep/internal/volumes/operation"
 	"skep/model"
 	"skep/store"
 )
@@ -30,6 +31,9 @@ func explainLocalData(
 	if reason := x.AwaitedRestore(s, t); reason != "" {
 		e.Cause, e.Verdict = skep.TaskExplanation_LOCAL_DATA, fmt.Sprintf("The task is waiting for its data: %s.", reason)
 		e.Next = "wait; 'swarmctl volume restores' shows the progress"
+		if !operation.Restoring(s) {
+			e.Next = "run 'swarmctl volume restore --all', which also says what to do about data that has no backup"
+		}
 		return true
 	}
 	if !claims.Possible(t.GetSpec()) {
@@ -73,16 +77,28 @@ func explainLocalData(
 		e.Next = cmp.Or(HowToUnite(s, home.Claim, homes[elsewhere].Claim), "mount only the volumes of one node, "+
 			"or let one of the two nodes run all services that use them, and then run 'swarmctl volume move'")
 	case home.Held:
-		e.Next = fmt.Sprintf("%s; to start without the data, run '%s' or set the label %s=move",
-			remedy(s, home), claims.ReleaseCommand(s, home.Claim), state.LocalDataLabel)
+		e.Next = fmt.Sprintf("%s; to start without the data, run '%s'", remedy(s, home), claims.ReleaseCommand(s, home.Claim))
+		if len(homes) == 1 { // the label would give up the task's other data too
+			e.Next += " or set the label " + state.LocalDataLabel + "=move"
+		}
 		if model.NodeLost(home.Node) {
-			e.Next = WithRestore(s, home.Claim, now, e.Next)
+			e.Next = WithRestore(s, firstSaved(s, homes, home, now), now, e.Next)
 		}
 	case reporter.On(t).Fits == 0: // it may leave its data, but has nowhere to go
 		return false
 	}
 	e.Cause, e.Verdict = skep.TaskExplanation_LOCAL_DATA, fmt.Sprintf("The task is waiting for its data: %s.", reason)
 	return true
+}
+
+// firstSaved returns the first claim on the node of lost that has a backup, or else that of lost.
+func firstSaved(s *store.Snapshot, homes []claims.Home, lost claims.Home, now time.Time) *skep.VolumeClaim {
+	for _, h := range homes {
+		if h.NodeID() == lost.NodeID() && coverage.RestoreAdvice(s, h.Claim, now) != "" {
+			return h.Claim
+		}
+	}
+	return lost.Claim
 }
 
 // WithRestore returns some advice about lost data, preceded by the way to restore it if it has a backup.

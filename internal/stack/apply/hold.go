@@ -29,7 +29,8 @@ func (d *Deployment) holdUnnamedData(s *store.Snapshot, old *api.Service, spec *
 	}
 	var folders []string
 	for _, m := range mounts {
-		if mayBeDataFolder(m) && !d.Options.Rollback && d.holdsFolder(s, old, spec, m.Source) {
+		writesFolder := !m.Readonly && claims.KindOf(nil, m) == claims.Folder
+		if writesFolder && !d.Options.Rollback && d.holdsFolder(s, old, spec, m.Source) {
 			folders = append(folders, m.Source)
 		}
 	}
@@ -47,11 +48,6 @@ func (d *Deployment) holdUnnamedData(s *store.Snapshot, old *api.Service, spec *
 
 func isHeld(spec *api.ServiceSpec) bool {
 	return state.LocalDataPolicyOf(spec.GetAnnotations()) == state.LocalDataHold
-}
-
-// mayBeDataFolder reports whether m is a writable bind mount whose path does not belong to the system.
-func mayBeDataFolder(m *api.Mount) bool {
-	return m.Type == api.Mount_BIND && !m.Readonly && claims.MayBeData(m.Source)
 }
 
 // holdsFolder reports whether the source of a bind mount is data of one node. If no node can tell, it counts as that,
@@ -80,7 +76,7 @@ func (d *Deployment) holdsFolder(s *store.Snapshot, old *api.Service, spec *api.
 // has the paths.
 func (d *Deployment) avoidNodesWithoutPaths(s *store.Snapshot, old *api.Service, spec *api.ServiceSpec) (notes []string) {
 	hasBind := slices.ContainsFunc(object.MountsOf(spec.Task), func(m *api.Mount) bool {
-		return m.Type == api.Mount_BIND && !claims.SystemPath(m.Source)
+		return claims.KindOf(nil, m).IsHostPath()
 	})
 	claimsItsNode := isHeld(spec) && !model.IsGlobal(spec)
 	deploysProject := state.FromCompose(spec) && !d.Options.Rollback

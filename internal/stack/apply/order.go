@@ -97,7 +97,7 @@ func overlapObstacle(s *store.Snapshot, spec *api.ServiceSpec, image *skep.Image
 		}
 	}
 	for _, m := range object.MountsOf(spec.Task) {
-		if claims.WritesData(m) {
+		if !m.Readonly && claims.KindOf(&api.Service{Spec: spec}, m).IsData() {
 			return fmt.Sprintf("it writes to %.200s", m.Target)
 		}
 	}

@@ -56,6 +56,7 @@ func (b *builder) build() *Stack {
 		b.addService(s)
 	}
 	b.dateJobFiles()
+	b.checkExclusions()
 	slices.Sort(b.usedNetworks)
 	for _, name := range slices.Compact(b.usedNetworks) {
 		b.addNetwork(name, b.config.Networks[name])

@@ -50,6 +50,7 @@ func (b *builder) addService(config types.ServiceConfig) {
 	} else {
 		spec.Annotations.Labels[ImageLabel] = s.Image
 	}
+	s.resolveExclusions(spec)
 	b.measure(s.key, spec)
 	_, buildable := b.find(s.key + ".build")
 	b.stack.Services = append(b.stack.Services, Service{

@@ -75,6 +75,7 @@ func (s serviceTranslator) translateMounts() {
 	}
 	s.Volumes = kept
 	s.backUp(folders)
+	s.translateExclusions()
 	for i, secret := range s.Secrets { // as in a stack file, so that a change of mode replaces no task for it
 		s.Secrets[i].Target = strings.TrimPrefix(secret.Target, "/run/secrets/")
 	}
@@ -98,15 +99,26 @@ func (s serviceTranslator) backUp(folders []string) {
 	if _, set := s.Deploy.Labels[state.BackupPathsLabel]; set || len(folders) == 0 {
 		return
 	}
-	writesElsewhere := slices.ContainsFunc(s.Volumes, func(v spec.ServiceVolumeConfig) bool {
-		return v.Type == spec.VolumeTypeBind && !v.ReadOnly && claims.MayBeData(v.Source) && !slices.Contains(folders, v.Source)
-	})
-	isJob := s.awaited[s.Name] || strings.HasSuffix(s.Deploy.Mode, "-job") // another label than before would run it again
-	format := state.FormatBackupPaths
-	if writesElsewhere && !isJob {
-		format = state.FormatSomeBackupPaths
+	var writesElsewhere, writesRemotely bool
+	for _, v := range s.Volumes {
+		switch declared, isNamed := s.project.Volumes[v.Source]; {
+		case v.ReadOnly || slices.Contains(folders, v.Source):
+		case v.Type == spec.VolumeTypeBind && claims.KindOf(nil, claims.Bind(v.Source)).IsData():
+			writesElsewhere = true
+		case isNamed && !isLocal(declared):
+			writesRemotely = true
+		}
 	}
-	s.Deploy.Labels[state.BackupPathsLabel] = format(slices.Compact(slices.Sorted(slices.Values(folders))))
+	folders = slices.Compact(slices.Sorted(slices.Values(folders)))
+	list := state.FormatBackupPaths(folders)
+	// Release 0.5.0 let the list decide on a job's other folders, and on other storage. What it has deployed stays.
+	isDeployed := s.swarm.Services[s.serviceName(s.Name)].GetAnnotations().GetLabels()[state.BackupPathsLabel] == list
+	isJob := s.awaited[s.Name] || strings.HasSuffix(s.Deploy.Mode, "-job")
+	stays := isDeployed && (isJob || !writesElsewhere)
+	if (writesElsewhere || writesRemotely) && !stays {
+		list = state.FormatSomeBackupPaths(folders)
+	}
+	s.Deploy.Labels[state.BackupPathsLabel] = list
 }
 
 // isLocal reports whether each node would have its own copy of a volume, on its disk or in memory.

@@ -108,7 +108,7 @@ func boundPaths(service *skep.StackService) []string {
 	var paths []string
 	for _, m := range object.MountsOf(service.GetSpec().GetTask()) {
 		source := m.GetSource()
-		if m.GetType() != api.Mount_BIND || !path.IsAbs(source) || claims.SystemPath(source) || strings.Contains(source, "{{") {
+		if !claims.KindOf(nil, m).IsHostPath() || !path.IsAbs(source) || strings.Contains(source, "{{") {
 			continue
 		}
 		if !m.GetBindOptions().GetCreatemountpoint() && !slices.Contains(service.CreatedFolders, source) {

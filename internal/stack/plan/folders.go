@@ -74,7 +74,7 @@ func (d *dryDeployment) newPlaces(old, written *api.Service, c *skep.VolumeClaim
 	deployed, mounts := object.MountsOf(old.GetSpec().GetTask()), object.MountsOf(written.GetSpec().GetTask())
 	places := dataOf(written, c.Slot)
 	for _, m := range mounts { // without a policy, a bind mount is no local data
-		if m.Type == api.Mount_BIND && !m.Readonly && !claims.SystemPath(m.Source) && !slices.Contains(places, m.Source) {
+		if !m.Readonly && claims.KindOf(written, m) == claims.Folder && !slices.Contains(places, m.Source) {
 			places = append(places, m.Source)
 		}
 	}

@@ -4,7 +4,6 @@ import (
 	"slices"
 	"time"
 
-	"skep/api"
 	"skep/api/skep"
 	"skep/internal/jobs/completion"
 	"skep/internal/stack/apply"
@@ -120,7 +119,7 @@ func (j jobReview) newVolume(name string, visited map[string]bool) string {
 	visited[name] = true
 	old, _ := j.Before.Services.Named(name)
 	for _, m := range object.MountsOf(j.services[name].Spec.GetTask()) {
-		holdsData := isNamedVolume(m) || m.Type == api.Mount_BIND && !m.Readonly
+		holdsData := isNamedVolume(m) || !m.Readonly && claims.KindOf(nil, m) == claims.Folder
 		mounted := object.MountsSource(object.MountsOf(old.GetSpec().GetTask()), m.Source)
 		if holdsData && (!mounted || j.startsAfresh(name, m.Source)) {
 			return m.Source

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"skep/api"
+	"skep/api/skep"
 	"skep/internal/state"
 	"skep/model"
 	"skep/store"
@@ -24,7 +25,8 @@ type Mount struct {
 // Possible reports whether a task with this spec can have local data. It is cheaper than [Mounts].
 func Possible(spec *api.TaskSpec) bool {
 	return slices.ContainsFunc(spec.GetContainer().GetMounts(), func(m *api.Mount) bool {
-		return IsLocalVolume(m) || writableBind(m)
+		kind := KindOf(nil, m) // a label can make a system path a folder
+		return kind == LocalVolume || kind.IsHostPath() && !m.GetReadonly()
 	})
 }
 
@@ -36,8 +38,9 @@ func Mounts(svc *api.Service, t *api.Task) []Mount {
 	labelled := state.LocalDataPolicyOf(svc.GetSpec().GetAnnotations()) != ""
 	var mounts []Mount
 	for _, m := range t.GetSpec().GetContainer().GetMounts() {
-		isData := writableBind(m) && (labelled || Listed(svc, m.GetSource()))
-		if !isData && !IsLocalVolume(m) {
+		kind := KindOf(svc, m)
+		isClaimedFolder := kind == Folder && !m.GetReadonly() && (labelled || Listed(svc, m.GetSource()))
+		if kind != LocalVolume && !isClaimedFolder {
 			continue
 		}
 		if mount, lasting := expand(m.GetSource(), svc, t); lasting && !slices.Contains(mounts, mount) {
@@ -71,9 +74,17 @@ func IsLocalVolume(m *api.Mount) bool {
 	return !strings.Contains(","+driver.GetOptions()["o"], ",addr=")
 }
 
-// writableBind reports whether m is a bind mount that can hold data, unlike a socket or a device.
-func writableBind(m *api.Mount) bool {
-	return m.GetType() == api.Mount_BIND && !m.GetReadonly() && !SystemPath(m.GetSource())
+// MountOf returns the mount of svc that c claims. If svc is nil or no longer has it, the result has only a type and a source.
+func MountOf(svc *api.Service, c *skep.VolumeClaim) *api.Mount {
+	for _, m := range svc.GetSpec().GetTask().GetContainer().GetMounts() {
+		if expanded, _ := expand(m.GetSource(), svc, &api.Task{ServiceId: svc.GetId(), Slot: c.Slot}); expanded.Source == c.Source {
+			return m
+		}
+	}
+	if isBind(c.Source) {
+		return Bind(c.Source)
+	}
+	return &api.Mount{Type: api.Mount_VOLUME, Source: c.Source}
 }
 
 // expand expands a source for t. lasting is false if the next task of the slot gets another source.

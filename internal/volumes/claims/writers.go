@@ -181,7 +181,7 @@ func writtenSources(s *store.Snapshot, t *api.Task) []string {
 	svc, _ := s.Services.Get(t.GetServiceId())
 	var sources []string
 	for _, mount := range t.GetSpec().GetContainer().GetMounts() {
-		if writableVolume := IsLocalVolume(mount) && !mount.GetReadonly(); writableVolume || writableBind(mount) {
+		if kind := KindOf(svc, mount); !mount.GetReadonly() && (kind == LocalVolume || kind == Folder) {
 			m, _ := expand(mount.GetSource(), svc, t)
 			sources = append(sources, m.Source)
 		}

@@ -168,7 +168,7 @@ func (p *planner) place(ctx context.Context, g group, from *skep.MoveEndpoint, d
 		if len(against) == 0 {
 			p.plan.Moves, p.moves = append(p.plan.Moves, m), append(p.moves, m)
 			for _, b := range p.bindMounts(g) {
-				if !b.GetReadonly() {
+				if !b.GetReadonly() && claims.KindOf(nil, b).IsData() {
 					p.warn("bind mount %s is not copied: the tasks will use what node %s has there", b.Source, to.Hostname)
 				}
 			}
@@ -263,7 +263,7 @@ func (p *planner) bindMounts(g group) []*api.Mount {
 	var binds []*api.Mount
 	for _, svc := range g.existing(p.s) {
 		for _, m := range svc.GetSpec().GetTask().GetContainer().GetMounts() {
-			if m.GetType() == api.Mount_BIND && !claims.SystemPath(m.Source) && !strings.Contains(m.Source, "{{") {
+			if claims.KindOf(svc, m).IsHostPath() && !strings.Contains(m.Source, "{{") {
 				binds = append(binds, m)
 			}
 		}
@@ -351,7 +351,7 @@ func (p *planner) warnOfUnclaimed(from *skep.MoveEndpoint) {
 	}
 	slices.Sort(running.services)
 	for _, b := range p.bindMounts(running) {
-		if !b.GetReadonly() {
+		if !b.GetReadonly() && claims.KindOf(nil, b).IsData() {
 			p.warn("bind mount %s stays on node %s: copy it by hand if its service needs it", b.Source, from.Hostname)
 		}
 	}

@@ -7,21 +7,22 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/backup/coverage"
+	"skep/internal/backup/restic"
 )
 
 // coveredElsewhere returns an error if the backup of an item, which may be nil, is an output that goes with other data
 // of its service. Its own snapshots are from before the command, and so are no default.
 func (p *planner) coveredElsewhere(i *coverage.Item) error {
-	if i == nil || i.CoveredBy == nil {
+	if i == nil || i.Output == nil {
 		return nil
 	}
-	source := i.CoveredBy.Command.Source
-	isOutput := func(s *skep.BackupSnapshot) bool { return s.Name == source.Name && holdsOutput(s) }
-	if source == i || !slices.ContainsFunc(p.snapshots, isOutput) {
+	source := i.Output.Command.Source
+	saved := slices.DeleteFunc(slices.Clone(p.snapshots), func(s *skep.BackupSnapshot) bool { return s.Name != source.Name || !restic.Good(s) })
+	if source == i || len(saved) == 0 || !holdsOutput(last(saved)) {
 		return nil
 	}
 	return fmt.Errorf("%s is covered by %s: get that with '%s'",
-		coverage.Title(i.Name), coverage.Title(i.CoveredBy.Name), p.fetchCommand(source.Name))
+		coverage.Title(i.Name), coverage.Title(i.Output.Name), p.fetchCommand(source.Name))
 }
 
 // fetchCommand returns the command that gets the output that was saved under a name, from the plan's run if it has one.

@@ -59,6 +59,7 @@ func Plan(s *store.Snapshot, snapshots []*skep.BackupSnapshot, r *skep.PlanVolum
 	p.warnIfLaterThanState()
 	p.warnOfSilentNodes()
 	p.warnOfRestOfStack()
+	p.nameExcluded()
 	return p.plan
 }
 
@@ -317,6 +318,9 @@ func (p *planner) planGroup(group []*coverage.Item, named *coverage.Item, snapsh
 // companion returns the snapshot of an item that goes with another one, or else its latest. It is nil for data that is
 // not backed up on purpose.
 func (p *planner) companion(group []*coverage.Item, i *coverage.Item, with *skep.BackupSnapshot) (*skep.BackupSnapshot, error) {
+	if i.Excluded && i.Path != "" { // an empty folder would replace what the destination has there
+		return nil, errors.New(i.Exempt())
+	}
 	if i.Off {
 		p.warn("%s starts empty, because %s", coverage.Title(i.Name), i.Exempt())
 		return nil, nil //nolint:nilnil // it has no snapshot by design

@@ -145,6 +145,13 @@ func TestPlan(t *testing.T) {
 		"a part that is off":    {services: "db a data; cache a tmp data skep.backup=off", arrange: loseA, snapshots: "data@a", request: all, want: "b: data=s0 tmp=", says: "tmp starts empty"},
 		"all with an output":    {arrange: loseA, snapshots: "data@a:OUTPUT", request: all, want: "b: data_output=s0", says: "for you to load"},
 
+		"an excluded volume": {services: "db a data tmp skep.backup.exclude=tmp", arrange: loseA, snapshots: "data@a", request: all, want: "b: data=s0 tmp=", says: "tmp starts empty"},
+		"an excluded folder": {services: "db a data /m skep.backup.exclude=/m", arrange: loseA, snapshots: "data@a", request: data, want: "b: data=s0", says: "on node b, and run 'swarmctl volume release /m --node a'"},
+		"away from a folder": {services: "db a data /m skep.backup.exclude=/m", snapshots: "data@a", request: &request{Name: "data", To: "b"}, want: "b: data=s0", says: "release /m"},
+		"an unlisted folder": {services: "db a /m skep.backup.paths= node.id==a", arrange: loseA, request: all, says: "--node a && swarmctl service update db --constraint-rm"},
+		"a system path":      {services: "db a data /etc/localtime", arrange: loseA, snapshots: "data@a", request: all, want: "b: data=s0"},
+		"files since a stop": {services: dumped, arrange: loseA, snapshots: "data@a-output:OUTPUT - data@a log@a", request: all, want: "b: data=s1 log=s2"},
+
 		"a covered volume":                   {services: dumped, snapshots: "data@a data@a-output:OUTPUT", request: data, says: "the files of volume data is s0"},
 		"a covered volume, beside":           {services: dumped, snapshots: "data@a-output:OUTPUT", request: &request{Name: "data", As: "copy"}, want: "a: copy=s0"},
 		"a second covered volume":            {services: dumped, snapshots: "log@a data@a-output:OUTPUT", request: &request{Name: "log"}, says: "restore data --as data_output"},
