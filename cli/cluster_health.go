@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -14,6 +15,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"skep/api/skep"
+	"skep/internal/health/problem"
 	"skep/internal/observe/describe"
 	"skep/internal/text/escape"
 )
@@ -97,6 +99,12 @@ func (c *console) printHealth(now time.Time, h *skep.ClusterHealthResponse) erro
 		fmt.Fprintf(c.Out, "\nRoot CA rotation in progress: %s\n", escape.Line(rotationText(p, true)))
 	}
 	c.printProblems(h.Problems)
+	if len(h.Losses) > 0 {
+		fmt.Fprintln(c.Out, "\nIf a machine is lost:")
+	}
+	for _, loss := range h.Losses {
+		fmt.Fprintf(c.Out, "  %s: %s\n", escape.Line(loss.Hostname), escape.Line(loss.Summary))
+	}
 	return nil
 }
 
@@ -113,6 +121,17 @@ func (c *console) printProblems(problems []*skep.Problem) {
 			fmt.Fprintf(c.Out, "  next: %s\n", escape.Line(p.Next))
 		}
 	}
+}
+
+// noteReplicasTogether prints the notes about replicas that a rebalance would spread. They are only advice, so a
+// failure to get them is ignored.
+func (a *app) noteReplicasTogether(ctx context.Context) {
+	insight, err := a.conn.insight()
+	if err != nil {
+		return
+	}
+	health, _ := insight.ClusterHealth(ctx, &skep.ClusterHealthRequest{})
+	a.printProblems(slices.DeleteFunc(health.GetProblems(), func(p *skep.Problem) bool { return p.Id != problem.ReplicasTogether.ID(p.NodeId) }))
 }
 
 func healthColumns(now time.Time) []column[*skep.ManagerHealth] {

@@ -144,6 +144,7 @@ func (s *hostSetup) admit(ctx context.Context, control api.ControlClient, manage
 		}
 	}
 	fmt.Fprintf(s.Out, "\nNode %s is in the swarm.\n", escape.Line(name))
+	s.noteReplicasTogether(ctx)
 	return nil
 }
 

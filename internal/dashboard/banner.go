@@ -15,6 +15,7 @@ type banner struct {
 	// Verdict is empty if it is the headline.
 	Verdict  string
 	Managers []managerChip
+	Losses   []*skep.MachineLoss
 }
 
 type managerChip struct {
@@ -33,6 +34,9 @@ func newBanner(r request, health *skep.ClusterHealthResponse) banner {
 			name = nodeName(n)
 		}
 		b.Managers = append(b.Managers, managerChip{clip(cmp.Or(name, m.Addr), maxNameLen), managerBadge(m)})
+	}
+	for _, loss := range health.Losses {
+		b.Losses = append(b.Losses, &skep.MachineLoss{Hostname: clip(loss.Hostname, maxNameLen), Summary: loss.Summary})
 	}
 	return b
 }

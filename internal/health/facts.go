@@ -31,6 +31,9 @@ type Facts struct {
 	// Snapshot supplies the services, users and other stored objects.
 	Snapshot *store.Snapshot
 
+	// PredictsLosses adds what the loss of each machine would cost, which no notification needs.
+	PredictsLosses bool
+
 	// EngineDisks describes the disks of the paired engines.
 	EngineDisks []*skep.EngineDisk
 	// Absences holds, by node ID, when nodes have recently been down.

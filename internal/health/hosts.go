@@ -41,6 +41,13 @@ func (h *check) checkHost(host firewall.Host) {
 			what: fmt.Sprintf("the firewall of node %s does not work", name), why: reason,
 		})
 	}
+	if host.Report.GetForwardingOff() && host.Paired() {
+		h.report(finding{
+			kind: problem.ForwardingOff, about: h.ofNode(id),
+			what: fmt.Sprintf("node %s has net.ipv4.ip_forward=0", name),
+			why:  "its published ports hang, and its containers cannot reach the internet; hardening scripts set that value",
+		})
+	}
 	if host.Report.GetEngineRulesMissing() && host.Paired() {
 		h.report(finding{
 			kind: problem.EngineRulesMissing, about: h.ofNode(id),

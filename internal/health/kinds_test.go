@@ -286,6 +286,16 @@ var courses = map[problem.Kind]course{
 			"Docker's firewall rules on node a are gone", "published ports hang", "'systemctl restart docker' on a"},
 		end: reported(&skep.HostNetwork{}),
 	},
+	problem.ForwardingOff: {
+		start: step{reported(&skep.HostNetwork{ForwardingOff: true}),
+			"node a has net.ipv4.ip_forward=0", "published ports hang", "'sysctl -w net.ipv4.ip_forward=1' on a"},
+		end: reported(&skep.HostNetwork{}),
+	},
+	problem.ReplicasTogether: {
+		start: step{script("node b availability=pause; service web replicas=2; task t1 RUNNING; task t2 RUNNING; node b availability=active"),
+			"all replicas of web run on node a", "its loss", "'swarmctl cluster rebalance --apply web'"},
+		end: script("service web replicas=3; task t3 RUNNING"),
+	},
 	problem.SubnetOverlap: {
 		start: step{routed("10.0.0.0/16"),
 			"network the-back (10.0.1.0/24) overlaps the route to 10.0.0.0/16 of node a", "cannot reach", "without a subnet"},
@@ -367,7 +377,7 @@ var courses = map[problem.Kind]course{
 	},
 	problem.DataUncovered: {
 		start: step{func(w *world) { w.run("service db local=data; task t1 RUNNING"); w.backups(&skep.BackupPlan{}) },
-			"volume data on node a cannot be backed up", "without swarmd", "skep.backup=off"},
+			"volume data on node a cannot be backed up", "without swarmd", "skep.backup.exclude"},
 		end: paired(pair.Record{}),
 	},
 	problem.RepositoryFailing: {

@@ -43,6 +43,7 @@ func Evaluate(f Facts) *skep.ClusterHealthResponse {
 	h.checkRotation()
 	h.checkSize()
 	h.checkFlapping()
+	h.checkLosses()
 
 	r := h.response
 	h.explainDrains()

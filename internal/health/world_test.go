@@ -60,6 +60,7 @@ func (w *world) run(script string) {
 func (w *world) report() *skep.ClusterHealthResponse {
 	f, s := w.Facts, w.Store.Read()
 	f.Now, f.Snapshot, f.Nodes = w.Cluster.Now(), s, slices.Collect(s.Nodes.All())
+	f.PredictsLosses = true
 	return health.Evaluate(f)
 }
 

@@ -35,6 +35,7 @@ func (s *Server) ClusterHealth(ctx context.Context, _ *skep.ClusterHealthRequest
 		refusedLogins = s.cfg.Logins.PeriodicRefusals
 	}
 	facts := s.facts(ctx, refusedLogins)
+	facts.PredictsLosses = true
 	report := health.Evaluate(facts)
 	checkoutput.Reader{Snapshot: facts.Snapshot, Ask: s.cfg.Ask}.AddToProblems(ctx, report.Problems)
 	return report, nil

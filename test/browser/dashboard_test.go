@@ -70,6 +70,8 @@ func (s *scenario) deploy() {
 	s.create("db", "shop", "1", "--reserve-cpu", "0.3", "--reserve-memory", "256M")
 	s.see("#stack-shop > header", "2 of 2 converged")
 	s.see("#nodes", `(CPU used \d+% of [^_]* Memory used [1-9][^_]*.*){3}`)
+	s.see("#losses", "shop_db would return unaided")
+	s.see("#losses", "(no service would stop.*){2}")
 	s.inspect("healthy")
 	s.create("index", "reports", "2", "--constraint", "node.labels.disk==ssd")
 	s.see(`#problems a[href^="/services/"]`, "^service reports_index is down$")
@@ -128,6 +130,7 @@ func (s *scenario) drain() {
 		s.see("#nodes", m.name+" manager drain [^_]* No tasks")
 	}
 	s.see("#nodes", s.watched.name+" manager ready CPU used [^_]* 0.5 reserved [^_]* 512MiB reserved shop_db shop_web ×4$")
+	s.see("#losses", s.watched.name+": shop_db and shop_web would stay down, because no other machine fits")
 	s.see("#stack-shop > header", "2 of 2 converged")
 }
 

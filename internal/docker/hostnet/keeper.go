@@ -39,6 +39,9 @@ type Engine interface {
 	Managers(context.Context) ([]string, error)
 	// InspectRules reports whether the engine has lost its iptables rules, and on which TCP ports it lets IPv6 clients hang.
 	InspectRules(context.Context) (missing bool, hanging []uint16, err error)
+	// ForwardingOff reports whether the kernel forwards no packets to containers. It counts only if InspectRules
+	// has found the engine in this network namespace.
+	ForwardingOff() bool
 }
 
 // Conn is a connection to a manager.
@@ -82,8 +85,9 @@ type Keeper struct {
 type engineRules struct {
 	inspectedAt time.Time
 	// misses counts the looks in a row that found none. A restart of dockerd can explain one.
-	misses  int
-	hanging []uint16
+	misses        int
+	hanging       []uint16
+	forwardingOff bool
 }
 
 // Run keeps the report and the table current until ctx is canceled. The table stays.
@@ -179,7 +183,7 @@ func (k *Keeper) inspectEngine(ctx context.Context) {
 	if err != nil {
 		k.Log.DebugContext(ctx, "failed to read the Docker Engine's rules", slog.Any("error", err))
 	}
-	seen := engineRules{inspectedAt: time.Now(), hanging: hanging}
+	seen := engineRules{inspectedAt: time.Now(), hanging: hanging, forwardingOff: err == nil && k.Engine.ForwardingOff()}
 	if missing {
 		seen.misses = k.engine.misses + 1
 	}
@@ -187,7 +191,7 @@ func (k *Keeper) inspectEngine(ctx context.Context) {
 }
 
 func (k *Keeper) report(ctx context.Context) *skep.HostNetwork {
-	r := &skep.HostNetwork{FirewallProblem: k.problem, EngineRulesMissing: k.engine.misses > 1}
+	r := &skep.HostNetwork{FirewallProblem: k.problem, EngineRulesMissing: k.engine.misses > 1, ForwardingOff: k.engine.forwardingOff}
 	own := k.addresses
 	if k.Engine == nil {
 		own = k.Node.SeedAddresses(ctx)

@@ -242,6 +242,8 @@ func (e fakeEngine) Managers(context.Context) ([]string, error) {
 	return e.engineManagers, nil
 }
 
+func (fakeEngine) ForwardingOff() bool { return false }
+
 func (e fakeEngine) InspectRules(context.Context) (bool, []uint16, error) {
 	e.mu.Lock()
 	defer e.mu.Unlock()

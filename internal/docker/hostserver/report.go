@@ -52,6 +52,7 @@ func merged(s *store.Snapshot, nodeID string, report *skep.HostNetwork) (next *s
 		NodeId: nodeID, EngineNodeIds: slices.Clone(report.GetEngineNodeIds()), Addresses: report.GetAddresses(),
 		Routes: report.GetRoutes(), PublicAddress: report.GetPublicAddress(),
 		FirewallProblem: report.GetFirewallProblem(), EngineRulesMissing: report.GetEngineRulesMissing(),
+		ForwardingOff: report.GetForwardingOff(),
 	}
 	if len(next.Addresses) == 0 { // the engine is not running, and will return with the same ones
 		next.Addresses = stored.GetAddresses()

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"net"
+	"os"
 	"os/exec"
 	"regexp"
 	"slices"
@@ -62,6 +63,12 @@ func (r *Rules) InspectRules(ctx context.Context) (missing bool, hanging []uint1
 	flushed := !hasSourceNAT(rules, name) || dropsForwarded(rules)
 	missing = masquerades && flushed && r.Engine.CheckFirewall(ctx) == nil
 	return missing, r.hangingPorts(meshPorts(rules)), nil
+}
+
+// ForwardingOff reports whether net.ipv4.ip_forward is 0. An engine turns that on when it starts.
+func (r *Rules) ForwardingOff() bool {
+	value, _ := os.ReadFile("/proc/sys/net/ipv4/ip_forward") // an unreadable value proves nothing
+	return strings.TrimSpace(string(value)) == "0"
 }
 
 // hasSourceNAT looks for the rule of the default bridge, which an engine writes only when it starts. Its other rules
