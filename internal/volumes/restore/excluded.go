@@ -22,7 +22,9 @@ func (p *planner) nameExcluded() {
 			return r.From.GetHostname() == c.Hostname && r.To.NodeId != c.NodeId && slices.Contains(r.Services, c.Service)
 		})
 		home, _ := p.s.Nodes.Get(c.NodeId)
-		if outOfReach := at >= 0 || model.NodeLost(home); !outOfReach || !p.awaitsExcluded(index, c) {
+		folder := &coverage.Item{NodeData: &skep.NodeData{Name: c.Volume}, Node: home}
+		isLost := model.NodeLost(home) && p.stillThere([]*coverage.Item{folder}) == nil
+		if outOfReach := at >= 0 || isLost; !outOfReach || !p.awaitsExcluded(index, c) {
 			continue
 		}
 		node := "the nodes that may run the service"
