@@ -105,6 +105,9 @@ func (a *app) restoreData(ctx context.Context, client skep.VolumeRestoresClient,
 	if len(failures) > 0 {
 		return exitf(ExitFailed, "%s", escape.Lines(strings.Join(failures, "\n")))
 	}
+	if request.Stack != "" {
+		fmt.Fprintln(a.Out, "Services without local data were left alone. If one has a cache or does not reconnect, run 'swarmctl service restart SERVICE'.")
+	}
 	return nil
 }
 
