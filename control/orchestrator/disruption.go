@@ -124,6 +124,9 @@ func (d *disruption) decide(m departure) moveStep {
 	case drain && expired:
 		return moveStep{action: actionStop, stop: d.moveReason(m.task, m.Move, state.AtDeadline)}
 	case drain:
+		if reason := d.awaitedStage(m); reason != "" {
+			return moveStep{reason: reason}
+		}
 	case m.Target == "":
 		return moveStep{action: actionCancel} // the node is no longer drained
 	case expired:
@@ -135,9 +138,6 @@ func (d *disruption) decide(m departure) moveStep {
 	}
 	switch {
 	case m.slot.pinned():
-		if d.hasReplicas(d.nodeOf(m.task)) {
-			return moveStep{reason: "global tasks stop after the other tasks of the node"}
-		}
 		return d.stopIfAvailable(m, actionStop)
 	case d.moveOverlaps(d.svc, m.task):
 		return d.decideStartFirst(m)
@@ -218,14 +218,6 @@ func (p *planner) awaitReplacement(next *api.Task) moveStep {
 		return moveStep{reason: "its replacement is being scheduled"}
 	}
 	return moveStep{reason: "its replacement is starting on " + p.nodeName(next.GetNodeId())}
-}
-
-// hasReplicas reports whether the machine of n still runs a task of a service that is not global.
-func (p *planner) hasReplicas(n *api.Node) bool {
-	return slices.ContainsFunc(p.machineTasks(n), func(t *api.Task) bool {
-		svc, ok := p.s.Services.Get(t.GetServiceId())
-		return ok && !model.IsGlobal(svc.GetSpec()) && !p.stopped(t)
-	})
 }
 
 // exitText returns the error of a task that exited, or else its state.

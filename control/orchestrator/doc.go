@@ -62,7 +62,7 @@
 // of a drained node itself, and the control API marks those of a rebalance. Marked tasks are replaced
 // in the service's update order, within its parallelism and model.MinAvailable. At its deadline, a
 // drain stops the task and a rebalance leaves it. Job tasks and tasks that are not running yet leave a
-// drained node at once, and global tasks leave last.
+// drained node at once. Tasks that are held with their data stop after those that can move, and global tasks last.
 //
 // Every decision is derived from the service's tasks, so while a service has a marked task, each step
 // that changes one of its tasks scans them all.

@@ -104,11 +104,13 @@ func (o *orchestrator) changedKeys(c store.Change, dirty func(key)) {
 		if o.view.moving[c.ID()] > 0 {
 			dirty(key{aspect: aspectMove, id: c.ID()})
 		}
-		if cur == nil {
-			o.globalMoveKeys(dirty)
+		if prev.GetSpec() != cur.GetSpec() {
+			o.allMoveKeys(dirty)
 		}
 		o.releaseKeys(c.ID(), dirty)
 		serviceKeys(prev, cur, func(a aspect) { dirty(key{aspect: a, id: c.ID()}) })
+	case store.KindCluster: // its local-data policy decides the stages of a drain
+		o.allMoveKeys(dirty)
 	case store.KindNode:
 		prev, _ := c.Old.(*api.Node)
 		cur, _ := c.New.(*api.Node)
@@ -247,9 +249,7 @@ func (o *orchestrator) allKeys(s *store.Snapshot, dirty func(key)) {
 			dirty(key{aspect: aspectNode, id: n.GetId()})
 		}
 	}
-	for _, id := range o.view.movingServices() {
-		dirty(key{aspect: aspectMove, id: id})
-	}
+	o.allMoveKeys(dirty)
 	o.allReleaseKeys(dirty)
 	alone := o.alone(s)
 	for t := range s.Tasks.All() {

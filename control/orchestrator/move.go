@@ -179,15 +179,13 @@ func (o *orchestrator) moveKeys(service string, prev, cur *api.Task, dirty func(
 		dirty(key{aspect: aspectMove, id: service})
 	}
 	if len(o.view.moving) > 0 && justEnded(prev, cur) {
-		o.globalMoveKeys(dirty)
+		o.allMoveKeys(dirty)
 	}
 }
 
-// globalMoveKeys marks the global services that have a task to move, which waits for the other tasks of its node.
-func (o *orchestrator) globalMoveKeys(dirty func(key)) {
+// allMoveKeys marks the services that have a task to move, which may wait for an earlier stage of its drain.
+func (o *orchestrator) allMoveKeys(dirty func(key)) {
 	for _, id := range o.view.movingServices() {
-		if o.view.global[id] {
-			dirty(key{aspect: aspectMove, id: id})
-		}
+		dirty(key{aspect: aspectMove, id: id})
 	}
 }

@@ -3,7 +3,6 @@ package orchestrator
 import (
 	"maps"
 	"slices"
-	"time"
 
 	"skep/api"
 	"skep/internal/health/site"
@@ -95,23 +94,4 @@ func (o *orchestrator) allReleaseKeys(dirty func(key)) {
 	for _, service := range slices.Sorted(maps.Keys(o.view.withdrawn)) {
 		o.releaseKeys(service, dirty)
 	}
-}
-
-// drainDeadline returns how long the drain of m may take. A global task also sits out the stop delays of
-// the other tasks of its machine.
-func (d *disruption) drainDeadline(m departure) time.Duration {
-	if !m.slot.pinned() {
-		return stopdelay.MoveDeadline(d.svc, stopdelay.Total(d.svc, len(d.departures)))
-	}
-	replicas := map[*api.Service]int{}
-	for _, t := range d.machineTasks(d.nodeOf(m.task)) {
-		if svc, ok := d.s.Services.Get(t.GetServiceId()); ok && !model.IsGlobal(svc.GetSpec()) && runs(t) {
-			replicas[svc]++
-		}
-	}
-	var longest time.Duration
-	for svc, n := range replicas {
-		longest = max(longest, stopdelay.Total(svc, n))
-	}
-	return stopdelay.MoveDeadline(d.svc, longest)
 }
