@@ -144,6 +144,7 @@ func (a *app) awaitDrain(ctx context.Context, maintenance skep.MaintenanceClient
 	}
 	warned := map[string]bool{}
 	for _, m := range moves {
+		a.warn(m.Warnings...)
 		if m.State == skep.TaskMove_UNREPLACED && !warned[m.Name] {
 			warned[m.Name] = true
 			a.warn(m.Name + " was stopped and is not running elsewhere: " + m.Reason)

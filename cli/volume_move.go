@@ -193,6 +193,7 @@ func (a *app) printMoved(moves []*skep.VolumeMove) error {
 				fmt.Fprintln(a.Out, escape.Line(fmt.Sprintf("  swarmctl volume discard %s --node %s", v.Name, m.From.Hostname)))
 			}
 		}
+		a.warn(m.Warnings...)
 	}
 	return errors.Join(failures...)
 }

@@ -8,6 +8,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/health/site"
 	"skep/internal/state"
 	"skep/internal/state/pair"
 	"skep/internal/volumes/claims"
@@ -54,6 +55,7 @@ func (r *MoveReporter) On(t *api.Task) *skep.TaskMove {
 		report.State, report.Reason = r.pending(svc, t)
 	case p.stopped(t):
 		report.State, report.Reason = r.outcome(svc, t)
+		report.Warnings = r.portWarnings(svc, t)
 	case silent(node):
 		report.State, report.Reason = skep.TaskMove_MOVING, "its node is disconnected, so it counts as stopped only once the node is down"
 	case state.Withdrawn(t):
@@ -127,6 +129,17 @@ func (r *MoveReporter) outcome(svc *api.Service, t *api.Task) (skep.TaskMove_Sta
 		return skep.TaskMove_UNREPLACED, step.reason
 	}
 	return skep.TaskMove_MOVING, step.reason
+}
+
+// portWarnings says where the host ports of a stopped task are now, unless its slot has been on its node again since.
+func (r *MoveReporter) portWarnings(svc *api.Service, t *api.Task) []string {
+	tasks := r.p.slotTasks(key{id: t.GetServiceId(), slot: r.p.view.slotOf(t)})
+	cameBack := func(o *api.Task) bool { return o.GetNodeId() == t.GetNodeId() && model.ByCreation(o, t) > 0 }
+	i := slices.IndexFunc(tasks, r.p.serving)
+	if i < 0 || slices.ContainsFunc(tasks, cameBack) {
+		return nil
+	}
+	return site.PortWarnings(svc, site.AddressOf(r.p.nodeOf(t)), site.AddressOf(r.p.nodeOf(tasks[i])))
 }
 
 // Immovable returns why a rebalance must leave the tasks of a replicated service where they are, or "".

@@ -5,6 +5,7 @@ import (
 	"crypto/x509"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -13,6 +14,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/ca"
+	"skep/internal/backup/coverage"
 	"skep/internal/docker/logins"
 	"skep/internal/health/flap"
 	"skep/internal/state"
@@ -59,6 +61,8 @@ type check struct {
 	byID     map[string]pair.Machine
 	// present is the number of reachable voters whose disk is not full.
 	present uint32
+	// localData needs a Snapshot.
+	localData func() []*coverage.Item
 
 	response *skep.ClusterHealthResponse
 	outages  []outage
@@ -81,6 +85,7 @@ func (m *manager) diskFull() bool { return m.DiskError != "" }
 // newCheck starts a report with everything but the problems and conclusions. A pair counts as one node.
 func newCheck(f Facts) *check {
 	h := &check{Facts: f, machines: machinesOf(f.Nodes), byID: map[string]pair.Machine{}}
+	h.localData = sync.OnceValue(func() []*coverage.Item { return coverage.Items(f.Snapshot) })
 	for _, m := range h.machines {
 		h.listed, h.byID[m.Engine.GetId()] = append(h.listed, m.Engine), m
 	}

@@ -468,6 +468,10 @@ var courses = map[problem.Kind]course{
 			"service web has a routing mistake", "unknown middleware login@docker", "replace @docker with @swarm"},
 		end: siteLabel("traefik.http.routers.web.middlewares", "login@file"),
 	},
+	problem.HostPortMoved: {
+		start: step{(*world).moveHostPort, "service edge has taken host port 80 from a (10.0.1.1) to b (10.0.1.2)", "old address", "DNS"},
+		end:   func(w *world) { w.Wait(day) },
+	},
 
 	problem.LoginHelperFailing: {
 		start: step{refused(logins.Refusal{Scope: "ghcr.io", HelperError: errors.New("not installed")}),

@@ -99,7 +99,7 @@ func (h *check) reportUnreachable(m *manager) {
 	}
 	f.next = "restart swarmd on " + f.about.name
 	if h.present >= h.response.Quorum { // a demotion needs the quorum
-		f.next += "; if it is permanently lost, " + removeManager(f.about.name)
+		f.next += "; " + h.ifLost(f.about)
 	}
 	h.report(f)
 }

@@ -41,7 +41,7 @@ func (h *check) downNode(m pair.Machine) finding {
 		f.what = fmt.Sprintf("the Docker Engine of node %s is down", name)
 		f.why, f.next = "it sends no heartbeats, so the node runs no containers", "check dockerd and its log on "+name
 	case h.isManager(id):
-		f.next = "start it again; if it is permanently lost, " + removeManager(f.about.name)
+		f.next = "start it again; " + h.ifLost(f.about)
 	case h.hasRejoined(m.Engine):
 		f.what = fmt.Sprintf("the old node named %s is down", name)
 		f.why = "a newer node has its name and address, so the machine has joined again"
@@ -50,13 +50,15 @@ func (h *check) downNode(m pair.Machine) finding {
 		f.why = fmt.Sprintf("the manager's address has changed from %s to %s, and the node has not been told", former, h.managers[0].Addr)
 		f.next = fmt.Sprintf("on that machine, set --join-addr %s in /etc/default/swarmd and run 'systemctl restart swarmd'; "+
 			"if it is permanently lost, run 'swarmctl node rm %s'", h.managers[0].Addr, f.about.name)
+	default:
+		f.next = "start it again; " + h.ifLost(f.about)
 	}
 	if f.minor {
 		f.why = "it is drained"
 	} else if isDrained(m.Engine) && len(h.machines) > 1 {
 		f.why += "; it is drained, but the silence of the drain has ended"
 		f.next = fmt.Sprintf("%s; to leave it off, run 'swarmctl node drain --silence 168h %s'",
-			cmp.Or(f.next, f.kind.Remedy(f.about.name)), f.about.name)
+			f.next, f.about.name)
 	}
 	return f
 }

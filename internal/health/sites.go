@@ -34,6 +34,7 @@ func SiteProblems(now time.Time, s *store.Snapshot, findings map[string]*skep.Se
 
 func (h *check) checkSites() {
 	if h.Snapshot != nil {
+		h.checkHostPorts()
 		h.checkSiteFindings(site.Stored(h.Snapshot), false)
 		h.checkRouting()
 	}
@@ -175,6 +176,7 @@ func (c siteCheck) checkAnswers() {
 		kind: problem.SiteFailing, about: ofService(c.svc.Service), worse: answered,
 		what: fmt.Sprintf(title, c.hosts(failing), c.svc.Name()), why: "visitors get " + site.FaultText(first.GetFault()),
 	}
+	f.why += onNodes(first.GetFaultHostnames())
 	cause, remedy := c.wiringMistake(first.GetFault())
 	switch {
 	case first.GetFault() == skep.SiteFault_SITE_FAULT_SERVER_ERROR:
@@ -206,6 +208,22 @@ func (c siteCheck) checkAnswers() {
 	c.report(f)
 }
 
+// onNodes names the nodes whose proxy tasks have a problem that the other tasks lack.
+func onNodes(hostnames []string) string {
+	if len(hostnames) == 0 {
+		return ""
+	}
+	return " on " + someNames(hostnames)
+}
+
+// orderAgain is needed because Traefik does not repeat a failed order until its routes change.
+func (c siteCheck) orderAgain() string {
+	if c.restricted {
+		return "then have Traefik restarted, so that it orders the certificate again"
+	}
+	return "then make Traefik order the certificate again with 'swarmctl service restart " + c.proxies[0].Name() + "'"
+}
+
 func (c siteCheck) proxyLogs() string {
 	if c.restricted {
 		return "see Traefik's log"
@@ -225,17 +243,18 @@ func (c siteCheck) checkSiteCertificates() {
 		end := func(st site.Site) time.Time { return c.findingOf(st).GetCertificate().GetNotAfter().AsTime() }
 		first := end(slices.MinFunc(sites, func(a, b site.Site) int { return end(a).Compare(end(b)) }))
 		sites = slices.DeleteFunc(sites, func(st site.Site) bool { return !end(st).Equal(first) })
-		f.what, f.minor = "the certificate of "+c.hosts(sites)+" has expired", !answered
+		certificate := "the certificate of " + c.hosts(sites) + onNodes(c.findingOf(sites[0]).GetCertificateHostnames())
+		f.what, f.minor = certificate+" has expired", !answered
 		f.why = "it was not renewed, so browsers refuse the site"
 		if left := first.Sub(c.Now); left > 0 {
-			f.what = "the certificate of " + c.hosts(sites) + " expires in " + durationText(left)
+			f.what = certificate + " expires in " + durationText(left)
 			f.why = "it should have been renewed by now"
 		}
 	} else if sites, answered := c.sitesWhere(missing); len(sites) > 0 {
 		hasWaited := func(st site.Site) bool {
 			return c.Now.Sub(c.findingOf(st).GetDefaultCertificateSince().AsTime()) >= resolverPatience
 		}
-		f.what = "Traefik has no certificate for " + c.hosts(sites)
+		f.what = "Traefik has no certificate for " + c.hosts(sites) + onNodes(c.findingOf(sites[0]).GetCertificateHostnames())
 		f.why = "its resolver has supplied none, so it serves its default certificate, which browsers refuse"
 		if f.minor = !answered || !slices.ContainsFunc(sites, hasWaited); f.minor {
 			f.what += " yet"
@@ -243,6 +262,6 @@ func (c siteCheck) checkSiteCertificates() {
 	} else {
 		return
 	}
-	f.next = c.proxyLogs() + "; " + problem.SiteCertificate.Remedy("")
+	f.next = c.proxyLogs() + "; " + problem.SiteCertificate.Remedy("") + "; " + c.orderAgain()
 	c.report(f)
 }

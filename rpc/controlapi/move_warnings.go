@@ -9,6 +9,7 @@ import (
 	"skep/api/skep"
 	"skep/control/orchestrator"
 	"skep/control/scheduler"
+	"skep/internal/health/site"
 	"skep/internal/state"
 	"skep/internal/volumes/claims"
 	"skep/model"
@@ -60,6 +61,9 @@ func evictionWarnings(
 	case moves && len(mounts) > 0:
 		warnings = append(warnings, fmt.Sprintf("service %s leaves %s behind on %s: %s",
 			service, claims.Names(mounts, n), node, claims.HowToHold))
+	}
+	if moves {
+		warnings = append(warnings, site.DrainWarnings(s, svc, n)...)
 	}
 	switch {
 	case !moves || !claims.Single(svc):

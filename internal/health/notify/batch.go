@@ -34,6 +34,10 @@ func (b batch) concerns(problemID string) bool {
 
 func (b batch) worstFirst() batch {
 	return slices.SortedStableFunc(slices.Values(b), func(x, y *skep.Notification) int {
+		if x.Event == skep.Notification_ENDED && y.Event == skep.Notification_ENDED {
+			// Only the first message is sure to keep its details.
+			return cmp.Compare(strings.Count(y.Text, "\n"), strings.Count(x.Text, "\n"))
+		}
 		return cmp.Compare(urgencyOf(y), urgencyOf(x))
 	})
 }

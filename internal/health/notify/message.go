@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"skep/api/skep"
+	"skep/internal/health/problem"
 	"skep/internal/text/escape"
 )
 
@@ -57,7 +58,27 @@ func describe(r report, event skep.Notification_Event, at time.Time, p *skep.Pro
 	if p.Next != "" {
 		lines = append(lines, "Next: "+p.Next)
 	}
-	return newMessage(event, at, p, strings.Join(lines, "\n"))
+	return newMessage(event, at, p, strings.Join(append(lines, movedPorts(r, p)...), "\n"))
+}
+
+// resolved returns the message about the end of a problem.
+func resolved(r report, at time.Time, p *skep.Problem) *skep.Notification {
+	lines := append([]string{"Resolved: " + p.What}, movedPorts(r, p)...)
+	return newMessage(skep.Notification_ENDED, at, p, strings.Join(lines, "\n"))
+}
+
+// movedPorts names the host ports that an outage has taken to another machine. For visitors, it lasts until DNS follows.
+func movedPorts(r report, outage *skep.Problem) (lines []string) {
+	for _, p := range r.Problems {
+		if p.Id != problem.HostPortMoved.ID(p.ServiceId) {
+			continue
+		}
+		switch outage.Id {
+		case problem.NodeDown.ID(p.NodeId), problem.ServiceFailing.ID(p.ServiceId), problem.DataNotRestored.ID(""):
+			lines = append(lines, "Check DNS: "+line(p.What, 2*maxWhat))
+		}
+	}
+	return lines[:min(len(lines), maxConsequences)]
 }
 
 func isAboutManager(r report, p *skep.Problem) bool {

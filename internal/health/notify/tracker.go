@@ -70,7 +70,7 @@ func (t *tracker) observe(r report, at instant) {
 		if p, listed := problems[told.Id]; listed {
 			t.follow(r, p, told, at)
 		}
-		return t.end(told, at)
+		return t.end(r, told, at)
 	})
 	for _, p := range r.Problems {
 		if open[p.Id] == nil && problems[p.Id] == p {
@@ -150,12 +150,12 @@ func (t *tracker) follow(r report, p, told *skep.Problem, at instant) {
 }
 
 // end reports the end of an open problem, and returns true, once it has been gone for long enough.
-func (t *tracker) end(told *skep.Problem, at instant) bool {
+func (t *tracker) end(r report, told *skep.Problem, at instant) bool {
 	h := t.histories[told.Id]
 	if h.listed.Present || h.warning.Flaps(at.now) || !t.hasSettled(told.Id, h.listed, at) {
 		return false
 	}
-	t.queue(newMessage(skep.Notification_ENDED, at.wallOf(h.listed.Since), told, "Resolved: "+told.What), at)
+	t.queue(resolved(r, at.wallOf(h.listed.Since), told), at)
 	return true
 }
 

@@ -19,6 +19,7 @@ import (
 const (
 	httpPort, httpsPort        = 80, 443
 	maxProxies, maxEntryPoints = 4, 4
+	maxProxyTasks              = 7
 )
 
 // Proxy is a service that runs Traefik.
@@ -30,6 +31,17 @@ type Proxy struct {
 
 	// options come from its arguments and environment. Those in a file are unknown.
 	options settings
+	// younger has a Proxy for each of its other running tasks on paired nodes.
+	younger []Proxy
+}
+
+// EachTask returns a Proxy for each running task of the proxies, and for each proxy that has none.
+func EachTask(proxies []Proxy) []Proxy {
+	var all []Proxy
+	for _, p := range proxies {
+		all = append(append(all, p), p.younger...)
+	}
+	return all
 }
 
 // Proxies returns the services that run Traefik and are not stopped, by name.
@@ -55,13 +67,18 @@ func Proxies(s *store.Snapshot) []Proxy {
 }
 
 func proxyOf(s *store.Snapshot, svc *api.Service) Proxy {
+	var tasks []Proxy
 	for _, t := range runningTasks(s, svc) {
 		node, _ := s.Nodes.Get(t.GetNodeId())
 		if m := pair.MachineOf(s.Nodes.Get, node); m.Paired() && !model.NodeLost(m.Swarmd) {
-			return Proxy{Service: svc, Task: t, Machine: m, options: optionsOf(t.GetSpec())}
+			tasks = append(tasks, Proxy{Service: svc, Task: t, Machine: m, options: optionsOf(t.GetSpec())})
 		}
 	}
-	return Proxy{Service: svc, options: optionsOf(svc.GetSpec().GetTask())}
+	if len(tasks) == 0 {
+		return Proxy{Service: svc, options: optionsOf(svc.GetSpec().GetTask())}
+	}
+	tasks[0].younger = tasks[1:min(len(tasks), maxProxyTasks)]
+	return tasks[0]
 }
 
 // runsTraefik knows Traefik by the name of its image, or by the option that makes it read a swarm.

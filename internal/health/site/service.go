@@ -91,7 +91,7 @@ func (svc Service) ChangedAt(proxies []Proxy) time.Time {
 	for _, t := range svc.Tasks {
 		times = append(times, model.StateChangedAt(t))
 	}
-	for _, p := range proxies {
+	for _, p := range EachTask(proxies) {
 		times = append(times, model.StateChangedAt(p.Task))
 	}
 	return slices.MaxFunc(times, time.Time.Compare)

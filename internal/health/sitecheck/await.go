@@ -32,7 +32,7 @@ func (s *Server) Working(ctx context.Context, services []string) (working []*ske
 	all = slices.DeleteFunc(all, func(o *observation) bool { return len(o.Tasks) == 0 || len(o.proxies) == 0 })
 	ctx, cancel := context.WithTimeout(ctx, baselineTimeout+time.Second)
 	defer cancel()
-	s.visitSites(ctx, all, s.memory.visits, baselineTimeout)
+	s.visitSites(ctx, all, s.memory.visits, bestAnswer, baselineTimeout)
 	for _, o := range all {
 		for _, st := range o.Sites {
 			a := o.answers[st.Host]
@@ -112,7 +112,7 @@ func (s *Server) verdictOn(ctx context.Context, awaited *skep.AwaitedSite) site.
 		why := redact.NewFinder(snapshot).Service(o.GetId()).Text(m.Cause + "; " + m.Remedy)
 		return site.Verdict{Failure: siteName(snapshot, o, st) + " no longer works reliably: " + why}
 	}
-	s.visitSites(ctx, only, visitEachProxy, roundTimeout)
+	s.visitSites(ctx, only, visitEachProxy, bestAnswer, roundTimeout)
 	a, answered := o.answers[st.Host]
 	fault := a.fault(true)
 	timedOut := fault == skep.SiteFault_SITE_FAULT_TIMEOUT
@@ -120,7 +120,7 @@ func (s *Server) verdictOn(ctx context.Context, awaited *skep.AwaitedSite) site.
 		s.readSockets(ctx, snapshot, only)
 	}
 	switch {
-	case !answered, fault == skep.SiteFault_SITE_FAULT_REFUSED, timedOut && s.proxyHangs(ctx, o, a.proxyID):
+	case !answered, fault == skep.SiteFault_SITE_FAULT_REFUSED, timedOut && s.proxyHangs(ctx, a.proxy, st):
 		return unknown("its proxy does not answer")
 	case o.paused:
 		return unknown("its container is paused")
@@ -176,15 +176,15 @@ func hasOutgoingTask(s *store.Snapshot, svc *api.Service) bool {
 
 func visitEachProxy(o *observation, st site.Site) []*visit {
 	var visits []*visit
-	for _, proxy := range o.proxies {
+	for _, proxy := range site.EachTask(o.proxies) {
 		visits = append(visits, &visit{proxy: proxy, request: proxy.Request(st)})
 	}
 	return visits
 }
 
 // proxyHangs reports whether a proxy does not even answer a request that reaches no service.
-func (s *Server) proxyHangs(ctx context.Context, o *observation, proxyID string) bool {
-	visits := slices.DeleteFunc(visitEachProxy(o, o.Sites[0]), func(v *visit) bool { return v.proxy.GetId() != proxyID })
+func (s *Server) proxyHangs(ctx context.Context, proxy site.Proxy, st site.Site) bool {
+	visits := []*visit{{proxy: proxy, request: proxy.Request(st)}}
 	visits[0].request.Host = unroutedHost
 	s.askProxy(ctx, visits, deployTimeout)
 	return visits[0].answer == nil || visits[0].answer.Fault == skep.SiteFault_SITE_FAULT_TIMEOUT

@@ -2,11 +2,12 @@
 // and package siteprobe is a node's side.
 //
 // Once a minute, and at the end of a deploy, the leader asks the paired nodes where their tasks listen, and has the
-// node of each proxy request the sites. A task that listens is read less often. A service that seems to have a fault is
+// node of each proxy task request the sites. A task that listens is read less often. A service that seems to have a fault is
 // checked more often, until the fault has lasted or ended. What cannot be checked, as on an older node, stays as it is stored.
 //
 // A deploy compares: [Server.Working] finds the sites that work before it, and [Server.Await] judges them at its end.
 //
-// Only changes are written to raft: a fault that has lasted, its end, a site's first answer, and a new certificate.
+// Only changes are written to raft: a fault that has lasted, its end, a site's first answer, a new certificate, and
+// the machine that serves a host port.
 // A new leader therefore reports the same problems as the old one, and knows which sites have answered before.
 package sitecheck

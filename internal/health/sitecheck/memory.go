@@ -80,8 +80,8 @@ func (m *memory) visits(o *observation, st site.Site) []*visit {
 	}
 	hasTLS := p.after.GetCertificate() != nil || p.after.GetDefaultCertificate()
 	var visits []*visit
-	for _, proxy := range o.proxies {
-		if !paused || hasTLS && proxy.GetId() == p.after.proxyID {
+	for _, proxy := range site.EachTask(o.proxies) {
+		if !paused || hasTLS && proxy.GetId() == p.after.proxy.GetId() {
 			request := proxy.Request(st)
 			request.HandshakeOnly = paused
 			for range repeats {
@@ -219,16 +219,16 @@ func (a answer) applyTo(f *skep.SiteFinding, wall time.Time, accept func() bool)
 	switch fault := a.fault(f.Worked); {
 	case a.handshakeOnly:
 	case fault == skep.SiteFault_SITE_FAULT_NONE:
-		f.Answered, f.Fault = true, fault
+		f.Answered, f.Fault, f.FaultHostnames = true, fault, nil
 		f.Worked = a.GetStatus() != http.StatusInternalServerError
-	case fault != f.Fault && accept():
-		f.Fault = fault
+	case fault == f.Fault, accept():
+		f.Fault, f.FaultHostnames = fault, a.faultOn
 	}
 	// Without a router, Traefik may have served another certificate than the site's.
 	if a.GetFault() == skep.SiteFault_SITE_FAULT_NO_ROUTER || a.GetStatus() == 0 && a.GetCertificate() == nil && !a.GetDefaultCertificate() {
 		return
 	}
-	f.Certificate = a.GetCertificate()
+	f.Certificate, f.CertificateHostnames = a.GetCertificate(), a.certificateOn
 	switch {
 	case !a.GetDefaultCertificate():
 		f.DefaultCertificateSince = nil

@@ -43,8 +43,10 @@ type observation struct {
 // answer is the answer of one proxy for a site.
 type answer struct {
 	*skep.SiteAnswer
-	proxyID       string
+	proxy         site.Proxy
 	handshakeOnly bool
+	// faultOn and certificateOn are the hostnames of a SiteFinding.
+	faultOn, certificateOn []string
 }
 
 // fault counts a 500 only for a site that has worked, because some applications always give it to the check's request.
@@ -125,7 +127,7 @@ func (o *observation) compareSockets(replies map[string]*skep.NodeSockets) {
 	}
 }
 
-// visit is the request for a site to one proxy. Its answer is nil if the proxy's node gave none.
+// visit is the request for a site to one proxy task. Its answer is nil if the proxy's node gave none.
 type visit struct {
 	proxy   site.Proxy
 	request *skep.SiteRequest
@@ -135,39 +137,41 @@ type visit struct {
 // requestSites requests the sites that are due. A backup pauses tasks, and an outage has a problem of its own.
 func (s *Server) requestSites(ctx context.Context, all []*observation, siteTimeout time.Duration) {
 	due := slices.DeleteFunc(slices.Clone(all), func(o *observation) bool { return len(o.tasksToRead()) == 0 || o.paused })
-	s.visitSites(ctx, due, s.memory.visits, siteTimeout)
+	s.visitSites(ctx, due, s.memory.visits, worstAnswer, siteTimeout)
 }
 
 // visitSites has the nodes of the proxies make the visits of each site.
-func (s *Server) visitSites(ctx context.Context, all []*observation, visitsOf func(*observation, site.Site) []*visit, siteTimeout time.Duration) {
+func (s *Server) visitSites(
+	ctx context.Context, all []*observation, visitsOf func(*observation, site.Site) []*visit, judge func([]*visit) answer, siteTimeout time.Duration,
+) {
 	type siteOf struct {
 		service *observation
 		host    string
 	}
-	bySite, byProxy := map[siteOf][]*visit{}, map[string][]*visit{}
+	bySite, byTask := map[siteOf][]*visit{}, map[string][]*visit{}
 	for _, o := range all {
 		o.began = time.Now()
 		for _, st := range o.Sites {
 			visits := visitsOf(o, st)
 			bySite[siteOf{o, st.Host}] = visits
 			for _, v := range visits {
-				byProxy[v.proxy.GetId()] = append(byProxy[v.proxy.GetId()], v)
+				byTask[v.taskID()] = append(byTask[v.taskID()], v)
 			}
 		}
 	}
 	var asking sync.WaitGroup
-	for _, visits := range byProxy {
+	for _, visits := range byTask {
 		asking.Go(func() { s.askProxy(ctx, visits, siteTimeout) })
 	}
 	asking.Wait()
 	for key, visits := range bySite {
-		if v := decisive(visits); v != nil {
-			key.service.answers[key.host] = answer{v.answer, v.proxy.GetId(), v.request.GetHandshakeOnly()}
+		if a := judge(visits); a.SiteAnswer != nil {
+			key.service.answers[key.host] = a
 		}
 	}
 }
 
-// askProxy fills in the answers of the visits to one proxy.
+// askProxy fills in the answers of the visits to one proxy task.
 func (s *Server) askProxy(ctx context.Context, visits []*visit, siteTimeout time.Duration) {
 	proxy := visits[0].proxy
 	if proxy.Task == nil {
@@ -186,32 +190,4 @@ func (s *Server) askProxy(ctx context.Context, visits []*visit, siteTimeout time
 			v.answer = answers[i]
 		}
 	}
-}
-
-// decisive returns the visit that tells the state of a site, or nil. Of several proxies, one may serve it and the
-// others ignore it. One that fails any request does not serve it.
-func decisive(visits []*visit) *visit {
-	var failed *visit
-	complete := true
-	failing := map[string]bool{} // by proxy
-	for _, v := range visits {
-		if v.answer.GetFault() != skep.SiteFault_SITE_FAULT_NONE {
-			failing[v.proxy.GetId()] = true
-		}
-	}
-	for _, v := range visits {
-		switch {
-		case v.answer == nil:
-			complete = false
-		case !failing[v.proxy.GetId()]:
-			return v
-		case v.answer.GetFault() == skep.SiteFault_SITE_FAULT_NONE:
-		case failed == nil || failed.answer.GetFault() == skep.SiteFault_SITE_FAULT_NO_ROUTER:
-			failed = v
-		}
-	}
-	if !complete {
-		return nil
-	}
-	return failed
 }

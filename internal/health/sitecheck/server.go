@@ -1,6 +1,7 @@
 package sitecheck
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"maps"
@@ -133,6 +134,9 @@ func (s *Server) record(ctx context.Context, all []*observation) error {
 	checked := map[string]bool{}
 	for _, svc := range site.Services(snapshot) {
 		checked[svc.GetId()] = true
+		f := cmp.Or(proto.CloneOf(findings[svc.GetId()]), &skep.ServiceFindings{})
+		f.HostPorts = svc.PortHistory(snapshot, stored[svc.GetId()].GetHostPorts(), s.cfg.Now())
+		findings[svc.GetId()] = f
 	}
 	s.memory.keep(checked)
 	maps.DeleteFunc(findings, func(id string, f *skep.ServiceFindings) bool { return !checked[id] || proto.Size(f) == 0 })

@@ -13,6 +13,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/control/scheduler"
+	"skep/internal/health/site"
 	"skep/internal/state"
 	"skep/internal/state/pair"
 	"skep/internal/volumes/claims"
@@ -167,6 +168,7 @@ func (p *planner) place(ctx context.Context, g group, from *skep.MoveEndpoint, d
 		}
 		if len(against) == 0 {
 			p.plan.Moves, p.moves = append(p.plan.Moves, m), append(p.moves, m)
+			p.plan.Warnings = append(p.plan.Warnings, site.TransferWarnings(p.s, m)...)
 			for _, b := range p.bindMounts(g) {
 				if !b.GetReadonly() && claims.KindOf(nil, b).IsData() {
 					p.warn("bind mount %s is not copied: the tasks will use what node %s has there", b.Source, to.Hostname)
@@ -347,6 +349,10 @@ func (p *planner) warnOfUnclaimed(from *skep.MoveEndpoint) {
 		svc, _ := p.s.Services.Get(t.GetServiceId())
 		if holdsRoom(t) && !model.IsGlobal(svc.GetSpec()) && len(claims.Mounts(svc, t)) == 0 {
 			running.services = append(running.services, store.NameOf(svc))
+			n, _ := p.s.Nodes.Get(from.NodeId)
+			if len(p.plan.Moves) > 0 { // otherwise the client goes on to an ordinary drain, which warns
+				p.plan.Warnings = append(p.plan.Warnings, site.DrainWarnings(p.s, svc, n)...)
+			}
 		}
 	}
 	slices.Sort(running.services)

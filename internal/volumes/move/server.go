@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"skep/api/skep"
+	"skep/internal/health/site"
 	"skep/internal/observe/describe"
 	"skep/internal/state/collection"
 	"skep/internal/volumes/operation"
@@ -96,6 +97,9 @@ func (s *Server) ListVolumeMoves(context.Context, *skep.ListVolumeMovesRequest) 
 		return cmp.Or(a.StartedAt.AsTime().Compare(b.StartedAt.AsTime()), slices.Compare(operation.MovedNames(a), operation.MovedNames(b)))
 	})
 	for _, m := range moves {
+		if m.Moved {
+			m.Warnings = site.TransferWarnings(snapshot, m)
+		}
 		switch {
 		case ended(m):
 		case m.Moved:

@@ -14,6 +14,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/backup/coverage"
 	"skep/internal/backup/restic"
+	"skep/internal/health/site"
 	"skep/internal/text/escape"
 	"skep/internal/volumes/claims"
 	"skep/internal/volumes/operation"
@@ -370,5 +371,6 @@ func (p *planner) add(r *skep.VolumeRestore) error {
 		return err
 	}
 	p.plan.Restores = append(p.plan.Restores, r)
+	p.plan.Warnings = append(p.plan.Warnings, site.TransferWarnings(p.s, r)...)
 	return nil
 }

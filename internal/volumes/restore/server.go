@@ -12,6 +12,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/backup/coverage"
 	"skep/internal/backup/restic"
+	"skep/internal/health/site"
 	"skep/internal/state/collection"
 	"skep/internal/text/escape"
 	"skep/internal/volumes/claims"
@@ -149,6 +150,9 @@ func (s *Server) ListVolumeRestores(context.Context, *skep.ListVolumeRestoresReq
 		r.Waiting, r.Warnings = s.waiting(snapshot, r), unstopped(snapshot, r)
 		if warning := mixedStack(snapshot, r); warning != "" {
 			r.Warnings = append(r.Warnings, warning)
+		}
+		if r.Restored {
+			r.Warnings = append(r.Warnings, site.TransferWarnings(snapshot, r)...)
 		}
 	}
 	return &skep.ListVolumeRestoresResponse{Restores: restores}, nil
