@@ -10,12 +10,15 @@ services:
       - --providers.swarm.network=proxy
       - --providers.swarm.refreshSeconds=1 # a new version gets requests sooner, and the old one stops sooner
       - --providers.providersThrottleDuration=100ms
-      - --serversTransport.forwardingTimeouts.dialTimeout=3s # the address of a task that is gone does not refuse
+      - --providers.file.filename=/retry.yaml
+      - --serversTransport.forwardingTimeouts.dialTimeout=500ms # the address of a task that is gone does not refuse
+      - --serversTransport.forwardingTimeouts.idleConnTimeout=1s # each open connection to it costs a request
       - --entrypoints.http.address=:80
       - --entrypoints.http.http.redirections.entrypoint.to=https
       - --entrypoints.https.address=:443
       - --entrypoints.https.asDefault=true
       - --entrypoints.https.http.tls.certresolver=acme
+      - --entrypoints.https.http.middlewares=next-replica@file
       - --certificatesresolvers.acme.acme.caserver=${ACME_SERVER:-https://acme-v02.api.letsencrypt.org/directory}
       - --certificatesresolvers.acme.acme.httpchallenge.entrypoint=http
       - --certificatesresolvers.acme.acme.keytype=EC256
@@ -29,6 +32,7 @@ services:
     volumes:
       - /var/run/docker.sock:/var/run/docker.sock
       - certificates:/certificates
+    configs: [{source: retry, target: /retry.yaml}]
     deploy:
       labels:
         skep.docker-api: read # the socket can change nothing
@@ -37,6 +41,12 @@ services:
 networks:
   proxy:
     name: proxy
+
+configs:
+  # Traefik tries another replica only if it has sent nothing of the request. The interval varies at random, so that
+  # steady traffic cannot lead every attempt to the same replica.
+  retry:
+    content: "http: {middlewares: {next-replica: {retry: {attempts: 15, initialInterval: 20ms}}}}"
 
 volumes:
   certificates:

@@ -1,0 +1,68 @@
+# The proxy of ../proxy on every manager, each with its own certificates. It needs Traefik 3.7. See docs/availability.md.
+name: proxy
+
+services:
+  edge:
+    image: traefik:v3.7
+    restart: always
+    command:
+      - --providers.swarm.exposedByDefault=false
+      - --providers.swarm.network=proxy
+      - --providers.swarm.refreshSeconds=1 # a new version gets requests sooner, and the old one stops sooner
+      - --providers.providersThrottleDuration=100ms
+      - --providers.file.filename=/retry.yaml
+      - --serversTransport.forwardingTimeouts.dialTimeout=500ms # the address of a task that is gone does not refuse
+      - --serversTransport.forwardingTimeouts.idleConnTimeout=1s # each open connection to it costs a request
+      - --entrypoints.http.address=:80
+      - --entrypoints.http.http.redirections.entrypoint.to=https
+      - --entrypoints.http.allowACMEByPass=true # challenges go to the router below
+      - --entrypoints.challenge.address=:8081 # each proxy answers its own challenges here
+      - --entrypoints.https.address=:443
+      - --entrypoints.https.asDefault=true
+      - --entrypoints.https.http.tls.certresolver=acme
+      - --entrypoints.https.http.middlewares=next-replica@file
+      - --certificatesresolvers.acme.acme.caserver=${ACME_SERVER:-https://acme-v02.api.letsencrypt.org/directory}
+      - --certificatesresolvers.acme.acme.httpchallenge.entrypoint=challenge
+      - --certificatesresolvers.acme.acme.httpchallenge.delay=20s # the other proxies must find a new one first
+      - --certificatesresolvers.acme.acme.keytype=EC256
+      - --certificatesresolvers.acme.acme.storage=/certificates/acme.json
+    # Host ports keep the addresses of clients, which the routing mesh would replace. IPv6 clients still appear as
+    # Docker's private gateway address, so an allow list must not admit all private addresses.
+    ports:
+      - {target: 80, published: 80, mode: host}
+      - {target: 443, published: 443, mode: host}
+    networks: [proxy]
+    volumes:
+      - /var/run/docker.sock:/var/run/docker.sock
+      - certificates:/certificates
+    configs: [{source: retry, target: /retry.yaml}]
+    deploy:
+      mode: global
+      placement: {constraints: [node.role==manager]}
+      labels:
+        skep.docker-api: read # the socket can change nothing
+        skep.backup: "off" # a new machine orders its own certificates
+        # The authority may reach any proxy, which tries them all until one knows the challenge.
+        traefik.enable: "true"
+        traefik.http.routers.challenge.rule: Method(`GET`) && PathPrefix(`/.well-known/acme-challenge/`)
+        traefik.http.routers.challenge.entrypoints: http
+        traefik.http.routers.challenge.middlewares: challenge-limit,next-proxy
+        traefik.http.services.challenge.loadbalancer.server.port: "8081"
+        traefik.http.middlewares.next-proxy.retry.status: "404"
+        traefik.http.middlewares.next-proxy.retry.attempts: "30"
+        # An unknown challenge uses up all attempts, so each client gets only a few requests a second.
+        traefik.http.middlewares.challenge-limit.ratelimit.average: "5"
+        traefik.http.middlewares.challenge-limit.ratelimit.burst: "500"
+
+networks:
+  proxy:
+    name: proxy
+
+configs:
+  # Traefik tries another replica only if it has sent nothing of the request. The interval varies at random, so that
+  # steady traffic cannot lead every attempt to the same replica.
+  retry:
+    content: "http: {middlewares: {next-replica: {retry: {attempts: 15, initialInterval: 20ms}}}}"
+
+volumes:
+  certificates:
