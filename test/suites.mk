@@ -120,7 +120,7 @@ MAIN_FEATURES := ^TestDifferential|^TestTakeoverOneMachine$$|^TestBackups$$/^nod
 MAIN_FEATURES := $(MAIN_FEATURES)|^TestScripts$$/^(ci-job|local_data|network|schedule)$$
 MAIN_FEATURES := $(MAIN_FEATURES)|^TestPaired$$/^(compose|exec|firewall|health|move|roles|ship|stack|traffic)$$
 # test-engines-other runs every test that these patterns do not give to another target.
-OWN_TARGETS := ^Test(Apps|Scripts|Paired|Takeover|Backups|SlowBackups|SlowNetwork|MoveFaults|Soak)|Numbers$$
+OWN_TARGETS := ^Test(Apps|PowerCuts|Scripts|Paired|Takeover|Backups|SlowBackups|SlowNetwork|MoveFaults|Soak)|Numbers$$
 
 .PHONY: test-engines test-engines-main test-engines-workers test-engines-paired test-engines-other
 test-engines: build releases ## All but the slow tests (TESTFLAGS='-run TestPaired/sites' selects one).
@@ -157,6 +157,10 @@ app-images:
 	tools/build-app-images $(SKEP_CACHE)/apps
 test-apps-short: build app-images ## WordPress and Django behind the HTTPS example, judged by a visitor.
 	$(ENGINE_TEST) -short -run='^TestApps' . $(TESTFLAGS)
+
+.PHONY: test-power-cuts
+test-power-cuts: build ## A site loses each of its machines, and is repaired with the printed commands.
+	$(ENGINE_TEST) -parallel=1 -run='^TestPowerCuts' . $(TESTFLAGS)
 
 .PHONY: test-docker
 test-docker: ## The docker executor of swarmd.

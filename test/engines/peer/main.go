@@ -25,6 +25,8 @@ const usage = `usage: peer                 serve on port 8080, until SIGTERM; /c
        peer poll URL       GET for ever, and print each answer or failure
        peer slow           serve after three seconds, and finish open requests on SIGTERM
        peer visit NAME     GET from any address of a name for ever, and print each answer or failure
+       peer rows ADDR FILE append what is posted to a file, and serve that
+       peer shop URL       serve the rows at that URL, uploads and a WebSocket
        peer resolve NAME   print the addresses of a name
        peer cat FILE       print a file, with its mode and owner
        peer env            print the environment
@@ -80,6 +82,11 @@ func run(args []string) error {
 		return serveSlowly()
 	case "visit":
 		visit(what)
+	case "rows":
+		address, file, _ := strings.Cut(what, " ")
+		return serveRows(address, file)
+	case "shop":
+		return serveShop(what)
 	case "resolve":
 		addresses, err := net.LookupHost(what)
 		fmt.Println(strings.Join(addresses, "\n"))
