@@ -40,6 +40,12 @@ HOSTNAME  STATUS     ADDRESS        BEHIND  CERTIFICATE  VERSION
 host-m1   Leader     10.0.0.1:4242  0                    v1
 host-m2   Reachable  10.0.0.2:4242  0                    v1
 host-m3   Reachable  10.0.0.3:4242  0                    v1
+
+If a machine is lost:
+  host-m1: no service would stop
+  host-m2: no service would stop
+  host-m3: no service would stop
+  host-w1: no service would stop
 `
 		if r.status != ExitOK || r.out != want || r.errs != "" {
 			t.Errorf("exit status %d, output\n%s%s\nwant\n%s", r.status, r.out, r.errs, want)
