@@ -13,6 +13,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/backup/coverage"
+	"skep/internal/health/problem"
 	"skep/internal/jobs/schedule"
 	"skep/internal/state"
 	"skep/internal/text/escape"
@@ -20,7 +21,8 @@ import (
 
 func newBackupCommand(a *app) *cobra.Command {
 	return commandGroup("backup", "Back up the data of services and the swarm",
-		newBackupInitCommand(a), newBackupRunCommand(a), newBackupListCommand(a), newBackupHistoryCommand(a), newBackupCheckCommand(a),
+		newBackupInitCommand(a), newBackupRunCommand(a), newBackupListCommand(a), newBackupHistoryCommand(a),
+		newBackupCheckCommand(a), newBackupPruneCommand(a),
 		newBackupControlCommand(a, "stop", "Stop the backup that is running", skep.ControlBackupsRequest_STOP,
 			"Stopped. What was saved so far stays."),
 		newBackupControlCommand(a, "resume", "Take the repository over, and resume the backups of a swarm that was restored", skep.ControlBackupsRequest_RESUME,
@@ -74,7 +76,7 @@ func (a *app) awaitPlan(ctx context.Context, client skep.DataBackupsClient, judg
 	})
 }
 
-// requestBackupWork asks for a run or a check. Doing either twice does no harm, so a request whose outcome is unknown
+// requestBackupWork asks for a run, a check or a prune. Doing one twice does no harm, so a request whose outcome is unknown
 // is repeated.
 func (a *app) requestBackupWork(
 	ctx context.Context, client skep.DataBackupsClient, request *skep.ControlBackupsRequest,
@@ -131,6 +133,9 @@ func (a *app) runBackup(ctx context.Context, client skep.DataBackupsClient, requ
 		if run.Result != skep.JobRun_RUNNING && plan.RetentionError != "" {
 			a.warn("old snapshots could not be removed: " + plan.RetentionError)
 		}
+		if run.Result == skep.JobRun_SUCCEEDED && coverage.Damage(plan) != "" {
+			a.warn("the repository counts as damaged until 'swarmctl backup check' passes: " + coverage.RepairAdvice)
+		}
 		text := fmt.Sprintf("run %d %s, %d done", number, schedule.ResultText(run), len(results))
 		if run.Result == skep.JobRun_RUNNING {
 			text += waitingText(plan)
@@ -151,6 +156,9 @@ func (a *app) runBackup(ctx context.Context, client skep.DataBackupsClient, requ
 			a.warn(coverage.Title(b.Name) + " has " + b.Warning)
 		}
 	}
+	for _, b := range coverage.LongPauses(results) {
+		a.warn(fmt.Sprintf("the backup of %s %s: %s", coverage.Title(b.Name), coverage.PauseText(b), problem.PauseLong.Remedy(b.Name)))
+	}
 	switch {
 	case run.Result == skep.JobRun_SUCCEEDED:
 		return nil
@@ -169,38 +177,17 @@ func waitingText(plan *skep.BackupPlan) string {
 }
 
 func backupMethod(b *skep.DataBackup) string {
+	apart := ""
+	if b.ExpiredPause != "" {
+		apart = ", apart from its stack"
+	}
 	switch b.Method {
 	case skep.BackupMethod_BACKUP_METHOD_PAUSED:
-		return fmt.Sprintf("paused %.1fs", b.PausedSeconds)
+		return fmt.Sprintf("paused %.1fs", b.PausedSeconds) + apart
 	case skep.BackupMethod_BACKUP_METHOD_UNCHANGED:
-		return "no pause needed"
+		return "no pause needed" + apart
 	default:
 		return coverage.MethodName(b.Method)
-	}
-}
-
-func newBackupCheckCommand(a *app) *cobra.Command {
-	return &cobra.Command{
-		Use: "check", Short: "Check the repository now, and free its unused space", Args: arguments(0, 0),
-		Long:    "Check the structure of the repository and a sample of its data, and then free the space of\nremoved snapshots. The leader also does this every week.",
-		Example: "  swarmctl backup check",
-		RunE: func(c *cobra.Command, _ []string) error {
-			return a.withBackups(func(client skep.DataBackupsClient) error {
-				asked, err := a.requestBackupWork(c.Context(), client, &skep.ControlBackupsRequest{Action: skep.ControlBackupsRequest_CHECK})
-				if err != nil {
-					return err
-				}
-				return a.awaitPlan(c.Context(), client, func(_ context.Context, plan *skep.BackupPlan) (step, error) {
-					switch {
-					case plan.CheckedAt.AsTime().Equal(asked.Plan.CheckedAt.AsTime()):
-						return step{text: "checking the repository"}, nil
-					case plan.CheckError != "":
-						return step{}, exitf(ExitFailed, "the check failed: %s", escape.Line(plan.CheckError))
-					}
-					return step{text: "the check found no errors", reached: true}, nil
-				})
-			})
-		},
 	}
 }
 
@@ -242,7 +229,7 @@ func (a *app) printBackupPlan(plan *skep.BackupPlan) {
 		"Keep:       " + keep,
 	}
 	if plan.CheckedAt != nil {
-		lines = append(lines, fmt.Sprintf("Checked:    %s, %s", timeInZone(plan.CheckedAt, plan.Schedule), cmp.Or(plan.CheckError, "no errors")))
+		lines = append(lines, fmt.Sprintf("Checked:    %s, %s", timeInZone(plan.CheckedAt, plan.Schedule), cmp.Or(plan.Damage, plan.CheckError, "no errors")))
 	}
 	if plan.WaitingFor != "" {
 		lines = append(lines, fmt.Sprintf("Waiting:    since %s, for %s", timeInZone(plan.WaitingSince, plan.Schedule), plan.WaitingFor))

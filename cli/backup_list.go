@@ -82,6 +82,8 @@ func backupStatus(b *skep.DataBackup) string {
 		return "failed: " + b.Error
 	case b.Overdue:
 		return "overdue"
+	case b.Suspect:
+		return "may be damaged: run 'swarmctl backup run'"
 	case b.Warning != "":
 		return b.Warning
 	case b.SavedAt == nil:

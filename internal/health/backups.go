@@ -33,6 +33,8 @@ func (h *check) checkBackups() {
 			why: "the swarm was restored, and the original may still be using the repository",
 		})
 		return
+	case coverage.Damage(plan) != "":
+		h.report(finding{kind: problem.RepositoryDamaged, what: "some backups may not be restorable", why: coverage.Damage(plan)})
 	case plan.CheckError != "":
 		h.report(finding{kind: problem.RepositoryFailing, what: "the check of the backup repository failed", why: plan.CheckError})
 	case plan.RetentionError != "":
@@ -40,8 +42,9 @@ func (h *check) checkBackups() {
 	case plan.AppendOnly:
 		h.report(finding{kind: problem.AppendOnly, what: "removing old backups is left to you", why: "the storage is append-only"})
 	}
-	var failed, uncovered, shrunk []finding
-	for _, b := range coverage.Status(h.Snapshot, h.Now) {
+	var failed, uncovered, shrunk, slow []finding
+	status := coverage.Status(h.Snapshot, h.Now)
+	for _, b := range status {
 		switch f := h.aboutBackup(b); {
 		case b.Obstacle != "":
 			f.kind, f.what, f.why = problem.DataUncovered, backupTitle(b)+" cannot be backed up", b.Obstacle
@@ -53,9 +56,16 @@ func (h *check) checkBackups() {
 			shrunk = append(shrunk, h.aboutDrop(b))
 		}
 	}
+	for _, b := range coverage.LongPauses(status) {
+		slow = append(slow, finding{
+			kind: problem.PauseLong, about: subject{object: b.Id, name: escape.Argument(b.Name), nodeID: b.NodeId},
+			what: "the backup of " + backupTitle(b) + " " + coverage.PauseText(b), why: "the pause grows with the files that change",
+		})
+	}
 	h.reportSome(failed, "more backups have failed or are overdue", "their data is not protected")
 	h.reportSome(uncovered, "more data cannot be backed up", "'swarmctl backup ls' says why")
 	h.reportSome(shrunk, "more data has shrunk", "it may have been wiped")
+	h.reportSome(slow, "more backups need long pauses", "'swarmctl backup ls' shows them")
 }
 
 func (h *check) aboutDrop(b *skep.DataBackup) finding {
@@ -83,6 +93,7 @@ func (h *check) aboutBackup(b *skep.DataBackup) finding {
 		what: "the backup of " + backupTitle(b) + " failed", why: b.Error,
 	}
 	if b.Overdue {
+		f.worse = true // receivers are told again, and then daily
 		f.what = backupTitle(b) + " has had no good backup for two periods"
 	}
 	if b.Error == "" {

@@ -9,6 +9,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/backup/coverage"
 	"skep/internal/docker/logins"
 	"skep/internal/health"
 	"skep/internal/health/flap"
@@ -373,12 +374,27 @@ var courses = map[problem.Kind]course{
 	problem.BackupFailing: {
 		start: step{func(w *world) { w.startDatabase(); w.backups(&skep.BackupPlan{}); w.saved("a disk is full") },
 			"the backup of volume data on node a failed", "a disk is full; it has never been backed up", "'swarmctl backup run data'"},
-		end: func(w *world) { w.saved("") },
+		worsen: step{script("wait 72h"), "volume data on node a has had no good backup for two periods", "a disk is full", "'swarmctl backup run data'"},
+		end:    func(w *world) { w.saved("") },
 	},
 	problem.DataUncovered: {
 		start: step{func(w *world) { w.run("service db local=data; task t1 RUNNING"); w.backups(&skep.BackupPlan{}) },
 			"volume data on node a cannot be backed up", "without swarmd", "skep.backup.exclude"},
 		end: paired(pair.Record{}),
+	},
+	problem.PauseLong: {
+		start: step{func(w *world) {
+			w.startDatabase()
+			w.backups(&skep.BackupPlan{})
+			result := &skep.DataBackup{Id: coverage.Items(w.Store.Read())[0].Id, PausedSeconds: 15, PauseLimitSeconds: 30}
+			w.Do(w.t, func(tx *store.Tx) error { return collection.DataBackups().Put(tx, result) })
+		}, "the backup of volume data on node a paused its services for 15.0s of the 30s allowed", "grows", "skep.backup.command"},
+		end: func(w *world) { w.saved("") },
+	},
+	problem.RepositoryDamaged: {
+		start: step{func(w *world) { w.backups(&skep.BackupPlan{Damage: "pack 12 is missing"}) },
+			"some backups may not be restorable", "pack 12 is missing", "Repair a damaged repository"},
+		end: func(w *world) { w.backups(&skep.BackupPlan{}) },
 	},
 	problem.RepositoryFailing: {
 		start: step{func(w *world) { w.backups(&skep.BackupPlan{CheckError: "pack 12 is missing"}) },

@@ -89,6 +89,7 @@ func Status(s *store.Snapshot, now time.Time) []*skep.DataBackup {
 	b.Name, b.Overdue = StateName, overdue(plan, b, time.Time{}, now)
 	all = append(all, b)
 	for _, b := range all {
+		b.Suspect = suspect(plan, b)
 		if Superseded(plan) && b.Exempt == "" && b.Obstacle == "" {
 			b.Error = SupersededReason
 		}

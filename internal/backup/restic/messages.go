@@ -30,8 +30,9 @@ var (
 	// ErrVanished means that a snapshot lacks only files that were deleted while it was made.
 	ErrVanished = errors.New("files were deleted while they were read")
 	// ErrUnreadable means that a snapshot was stored without some files.
-	ErrUnreadable = errors.New("some files could not be read")
-	errLocked     = errors.New("another restic has locked the repository")
+	ErrUnreadable  = errors.New("some files could not be read")
+	errStoredAgain = fmt.Errorf("%w from the previous snapshot, and were stored again", ErrUnreadable)
+	errLocked      = errors.New("another restic has locked the repository")
 )
 
 // MentionsLock reports whether the text of a failure says that the repository was locked.
@@ -63,6 +64,11 @@ type messageLog struct {
 	lock string
 	// unexplained is set if restic has given no cause for a file that it could not read.
 	unexplained bool
+	// damaged is set if restic has found the repository damaged, and damage is the first detail that it has given.
+	damaged bool
+	damage  string
+	// storedAgain is set if the previous snapshot refers to data that a repair has removed from the index.
+	storedAgain bool
 	storage     storageLog
 	// giveUp stops restic.
 	giveUp       func()
@@ -117,6 +123,11 @@ func (m *messageLog) add(line []byte) {
 	}
 	m.wrongPassword = m.wrongPassword || strings.Contains(text, "wrong password")
 	m.diskFull = m.diskFull || strings.Contains(text, syscall.ENOSPC.Error())
+	m.storedAgain = m.storedAgain || notInIndex.MatchString(text)
+	m.damaged = m.damaged || damageVerdict.MatchString(text)
+	if m.damage == "" && damageDetail.MatchString(text) {
+		m.damage, _, _ = strings.Cut(text, ": [") // a list of hashes follows
+	}
 	stackTrace := strings.HasPrefix(string(line), "\t") || !strings.Contains(text, " ")
 	if !stackTrace && m.openAttempts < maxOpenAttempts && !slices.Contains(m.lines, text) {
 		m.lines = append(m.lines[max(0, len(m.lines)-keptLines+1):], text)
@@ -126,8 +137,11 @@ func (m *messageLog) add(line []byte) {
 // failure returns the error of a call that has failed. interrupted is the error of the call's context.
 func (m *messageLog) failure(r *skep.BackupRepository, status int, interrupted error) error {
 	m.add(m.partial)
-	text := strings.ReplaceAll(strings.Join(m.lines, "; "), "Fatal: ", "")
-	text = strings.ToValidUTF8(scrub(r, strings.Join(strings.Fields(text), " ")), "?")
+	printable := func(text string) string {
+		text = strings.ReplaceAll(text, "Fatal: ", "")
+		return strings.ToValidUTF8(scrub(r, strings.Join(strings.Fields(text), " ")), "?")
+	}
+	text := printable(strings.Join(m.lines, "; "))
 	switch {
 	case errors.Is(interrupted, context.DeadlineExceeded):
 		return fmt.Errorf("restic did not finish in time: %.600s", cmp.Or(text, "the repository did not answer"))
@@ -137,11 +151,15 @@ func (m *messageLog) failure(r *skep.BackupRepository, status int, interrupted e
 		return ErrWrongPassword
 	case m.storage.lock != nil:
 		return m.storage.lock
+	case m.storage.full != "":
+		return fmt.Errorf("%w: give it more room, or remove old backups with 'swarmctl backup prune'; restic: %.300s", ErrFull, printable(m.storage.full))
 	case m.storage.refused != nil:
 		return *m.storage.refused
 	case m.lock != "":
 		return fmt.Errorf("%w: %.300s; if that one is gone, its lock expires after 30 minutes, or with 'restic unlock --remove-all'",
 			errLocked, m.lock)
+	case status == exitIncomplete && m.storedAgain:
+		return errStoredAgain
 	case status == exitIncomplete && m.vanished > 0 && m.unreadable == 0:
 		return ErrVanished
 	case status == exitIncomplete && m.unexplained: // versions 0.15 to 0.17.0
@@ -151,6 +169,8 @@ func (m *messageLog) failure(r *skep.BackupRepository, status int, interrupted e
 		return fmt.Errorf("%w: %.600s", ErrUnreadable, text)
 	case m.diskFull:
 		return fmt.Errorf("a disk is full: restic: %.600s", text)
+	case m.damaged: // its last lines advise a repair that would truncate files in whole snapshots
+		return fmt.Errorf("%w: %.200s", ErrDamaged, cmp.Or(printable(m.damage), "'restic check --read-data' shows where"))
 	}
 	return fmt.Errorf("restic: %.600s", cmp.Or(text, fmt.Sprintf("exit status %d", status)))
 }

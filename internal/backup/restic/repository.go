@@ -7,12 +7,8 @@ import (
 	"time"
 )
 
-const (
-	// openTimeout limits the commands that read or write only a few small files.
-	openTimeout = 2 * time.Minute
-	// checkedShare is how much of the data a check reads.
-	checkedShare = "5%"
-)
+// openTimeout limits the commands that read or write only a few small files.
+const openTimeout = 2 * time.Minute
 
 // Probe opens the repository and returns its ID. Taking the lock for that shows that it can be written,
 // and that locks can be removed.
@@ -48,14 +44,18 @@ func (r Repository) Create(ctx context.Context) error {
 	return err
 }
 
-// Check verifies the structure of the repository, and a random sample of its data.
-func (r Repository) Check(ctx context.Context) error {
-	_, err := r.output(ctx, "check", "--read-data-subset", checkedShare)
-	return err
+// Prune deletes the data that no snapshot needs. It rewrites files that are partly in use only if there is room for that.
+func (r Repository) Prune(ctx context.Context) error {
+	if err := r.deleteUnusedFiles(ctx); err != nil {
+		return err
+	}
+	if _, err := r.output(ctx, "prune", "--quiet"); !errors.Is(err, ErrFull) {
+		return err
+	}
+	return r.deleteUnusedFiles(ctx) // those that the attempt has added
 }
 
-// Prune deletes the data that no snapshot needs.
-func (r Repository) Prune(ctx context.Context) error {
-	_, err := r.output(ctx, "prune", "--quiet")
+func (r Repository) deleteUnusedFiles(ctx context.Context) error {
+	_, err := r.output(ctx, "prune", "--quiet", "--max-repack-size", "0")
 	return err
 }

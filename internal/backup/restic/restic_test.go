@@ -162,7 +162,7 @@ func TestFullRepositoryFailsTheBackup(t *testing.T) {
 		_, err := io.CopyN(w, noise, 4<<20)
 		return err
 	})
-	if err == nil || !strings.Contains(err.Error(), "a disk is full") {
+	if err == nil || !errors.Is(err, ErrFull) && !strings.Contains(err.Error(), "a disk is full") {
 		t.Errorf("got %v, want a full disk", err)
 	}
 }

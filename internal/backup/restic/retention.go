@@ -15,9 +15,12 @@ const maxForgotten = 5000
 // Retention says which snapshots a swarm keeps.
 type Retention struct {
 	SwarmID string
-	// DataIDs holds the identities to thin out. Each must have just had a good backup, and none may be in progress.
+	// DataIDs holds the identities to thin out. None may be in progress.
 	DataIDs []string
-	Keep    *skep.BackupRetention
+	// LastGood holds when each identity last had a good backup, unless all have just had one. A later snapshot is from a
+	// failed attempt, even if it is whole: it stays, and pushes out no other.
+	LastGood map[string]time.Time
+	Keep     *skep.BackupRetention
 	// Zone is the one in which days begin.
 	Zone *time.Location
 	// Pinned holds the IDs of snapshots that stay in any case.
@@ -31,6 +34,10 @@ func (h History) Expired(r Retention) []string {
 	delete(others, r.SwarmID)
 	thinned := func(s *skep.BackupSnapshot) bool {
 		own := s.Mark.GetSwarmId() == r.SwarmID || s.Mark == nil && len(others) == 0
+		last, limited := r.LastGood[s.DataId]
+		if limited && Good(s) && s.Method != skep.BackupMethod_BACKUP_METHOD_UNSPECIFIED && Order(s).After(last) {
+			return false
+		}
 		return own && !s.Foreign && slices.Contains(r.DataIDs, s.DataId)
 	}
 	// An inconsistent snapshot takes the place of no good one, and an output takes that of no files.

@@ -58,6 +58,10 @@ func (r Repository) Save(ctx context.Context, of Subject, path, after string) (s
 	}
 	err = r.whenUnlocked(ctx, func() error {
 		saved, err = r.backup(ctx, of, c)
+		if errors.Is(err, errStoredAgain) { // only a second pass tells whether there were other errors
+			c.args = append(c.args, "--parent", saved.ID)
+			saved, err = r.backup(ctx, of, c)
+		}
 		return err
 	})
 	return saved, err

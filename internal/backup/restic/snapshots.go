@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"maps"
 	"net/url"
 	"slices"
 	"strings"
@@ -85,7 +86,7 @@ func (r Repository) History(ctx context.Context) (History, error) {
 	}
 	var snapshots []*skep.BackupSnapshot
 	var manifests []Manifest
-	for _, l := range listed {
+	for _, l := range withoutRepaired(listed) {
 		s := l.snapshot()
 		isWhole := slices.Contains(l.Tags, wholeTag) && s.Method != skep.BackupMethod_BACKUP_METHOD_UNSPECIFIED
 		switch {
@@ -104,12 +105,30 @@ func (r Repository) History(ctx context.Context) (History, error) {
 // listedSnapshot is an entry in restic's list.
 type listedSnapshot struct {
 	ID, Hostname string
-	Time         time.Time
-	Tags         []string
+	// Original is the ID of the snapshot from which restic has derived this one.
+	Original string
+	Time     time.Time
+	Tags     []string
 	// Summary is set since restic 0.17.
 	Summary struct {
 		Bytes *uint64 `json:"total_bytes_processed"`
 	}
+}
+
+// withoutRepaired drops what 'restic repair snapshots' has made of damaged snapshots: those keep their tags, but lack
+// parts of files. Such a snapshot derives from one in a manifest and, unlike after 'restic rewrite', claims the same size.
+func withoutRepaired(listed []listedSnapshot) []listedSnapshot {
+	sizes := map[string]uint64{}
+	for _, l := range listed {
+		maps.Copy(sizes, manifestIn(l.ID, l.Tags).Sizes)
+	}
+	return slices.DeleteFunc(listed, func(l listedSnapshot) bool {
+		size, replaces := sizes[Reference(l.Original)]
+		sameSize := l.Summary.Bytes != nil && *l.Summary.Bytes == size
+		// A state is not committed, so a mere copy derives from it. Its encryption reveals any loss.
+		isState := l.snapshot().Method == skep.BackupMethod_BACKUP_METHOD_STATE
+		return slices.Contains(l.Tags, "repaired") || replaces && sameSize && !isState
+	})
 }
 
 func (l listedSnapshot) snapshot() *skep.BackupSnapshot {

@@ -126,7 +126,7 @@ func (l *Leader) openOrCreate(ctx context.Context, r *skep.BackupRepository, res
 		return id, nil
 	case errors.Is(err, restic.ErrWrongPassword):
 		return "", errors.New("there is a repository with another password: give its recovery file as --key-out, " +
-			"or its password as RESTIC_PASSWORD in the --env-file")
+			"or its password as RESTIC_PASSWORD in the --env-file; if both are lost, choose another location")
 	case errors.Is(err, restic.ErrLocksStay):
 		return "", err
 	case coverage.Plan(l.Store.Read()).GetLocation() == restic.WithoutPassword(r.Location):

@@ -1,13 +1,17 @@
 // Package runs is the leader's side of data backups: the settings, the schedule and the runs.
 //
-// A run saves one group of data after another, then the swarm's state, writes a manifest, and applies the retention.
+// A run saves one batch of data after another, then the swarm's state, writes a manifest, and applies the retention.
 // Each result is stored with the number of the run, so a new leader continues with what is left. Only one step uses the repository at
 // a time, because committing a snapshot and removing old ones need an exclusive lock.
 //
 // # Guarantees
 //
 //   - A run succeeds only if everything in it was saved whole, apart from what a label exempts.
-//   - Snapshots are removed only for data that has just had a good backup, and never during a restore.
+//   - Snapshots are removed only for data that has just had a good backup, or on request, and never during a restore.
+//     The retention counts back from the last good backup.
+//   - Damage stays recorded until all data has been read without an error. Until then no snapshot is removed, and a
+//     backup is good only if the leader has read it back.
+//   - If the joint pause of a stack fails, the run saves its groups apart.
 //   - A swarm that was restored writes nothing to the repository until an operator resumes it, because the
 //     original may still be running. Resuming takes the repository over.
 //   - A swarm that finds a later manifest of its cluster than its own suspends its backups. It looks before a run, before

@@ -1,8 +1,10 @@
 package runs_test
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"log/slog"
 	"slices"
@@ -216,6 +218,9 @@ func (f *fixture) ask(ctx context.Context, m pair.Machine, message *skep.Manager
 		if err := f.fault("read " + d.Name); err != nil {
 			result.Error = err.Error()
 		}
+		if err := f.fault("joint pause"); err != nil && len(r.Data) > 1 {
+			result.Error, result.Method = err.Error(), skep.BackupMethod_BACKUP_METHOD_INCONSISTENT
+		}
 		words, reply.Saved = append(words, d.Name), append(reply.Saved, result)
 	}
 	err := f.step(ctx, words...)
@@ -234,6 +239,10 @@ func (f *fixture) Commit(context.Context, skep.BackupMethod, ...string) error {
 	return f.fault("commit")
 }
 
-func (f *fixture) Check(ctx context.Context) error { return f.step(ctx, "check") }
+func (f *fixture) Check(ctx context.Context, part uint32) error {
+	return cmp.Or(f.step(ctx, "check"), f.fault(fmt.Sprint("part ", part)))
+}
+
+func (f *fixture) Verify(ctx context.Context, _ string) error { return f.step(ctx, "verify") }
 
 func (f *fixture) Prune(ctx context.Context) error { return f.step(ctx, "prune") }

@@ -48,7 +48,8 @@ type Repository interface {
 	WriteManifest(context.Context, restic.Manifest, []*skep.DataBackup) error
 	ReadManifest(ctx context.Context, id string) (*skep.BackupManifest, error)
 	Forget(ctx context.Context, ids []string) error
-	Check(context.Context) error
+	Check(ctx context.Context, part uint32) error
+	Verify(ctx context.Context, id string) error
 	Prune(context.Context) error
 }
 
@@ -128,8 +129,10 @@ func (l *Leader) step(ctx context.Context) (next time.Time, _ error) {
 	}
 	switch check := plan.CheckDue.AsTime(); {
 	case operation.Restoring(s):
+	case plan.PruneRequested:
+		return now, l.maintain(ctx, l.prune, recordPrune)
 	case !check.After(now):
-		return now, l.check(ctx)
+		return now, l.check(ctx, plan)
 	case at == nil || check.Before(at.AsTime()):
 		return check, nil
 	}
@@ -225,41 +228,10 @@ func sleep(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// check verifies the repository, and then frees the space of the snapshots that were removed. A restore interrupts it.
-func (l *Leader) check(ctx context.Context) error {
-	keys, err := Keys(l.Store.Read())
-	if err != nil {
-		return err
-	}
-	wanted := func(s *store.Snapshot) bool {
-		current, _ := Keys(s)
-		return proto.Equal(current, keys) && !operation.Restoring(s)
-	}
-	failure := l.while(ctx, wanted, func(ctx context.Context) error {
-		if _, err := l.verifyWriter(ctx, wanted); err != nil {
-			return err
-		}
-		repository := l.Open(keys.Repository)
-		if err := repository.Check(ctx); err != nil {
-			return err
-		}
-		return l.prune(ctx, repository)
-	})
-	return l.editPlan(ctx, func(tx *store.Tx, plan *skep.BackupPlan) error {
-		if !wanted(tx.Snapshot) || errors.Is(failure, errInterrupted) {
-			return nil
-		}
-		plan.CheckedAt, plan.CheckError, plan.CheckDue = timestamppb.New(tx.Now()), "", timestamppb.New(tx.Now().Add(checkInterval))
-		if failure != nil {
-			plan.CheckError, plan.CheckDue = clip(failure.Error()), timestamppb.New(tx.Now().Add(recheckInterval))
-		}
-		return nil
-	})
-}
-
 // Suspend ends the run in a swarm that was restored, and keeps it from starting any until it is resumed.
 func Suspend(ctx context.Context, st *store.Store) error {
 	return (&Leader{Store: st}).editPlan(ctx, func(tx *store.Tx, plan *skep.BackupPlan) error {
+		plan.PruneRequested = false // it was meant for the snapshots of that time
 		plan.Schedule.Suspended, plan.Schedule.NextAt = true, nil
 		plan.Forgotten = append(plan.Forgotten, &skep.ForgottenPeriod{
 			From: lastResult(tx.Snapshot), To: timestamppb.New(tx.Now()), Run: cmp.Or(plan.Writer.GetPending(), plan.Writer.GetWritten()),

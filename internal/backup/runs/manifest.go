@@ -12,7 +12,6 @@ import (
 	"skep/api/skep"
 	"skep/internal/backup/coverage"
 	"skep/internal/backup/restic"
-	"skep/internal/jobs/cron"
 	"skep/internal/state/collection"
 	"skep/internal/state/pair"
 	"skep/internal/volumes/operation"
@@ -115,10 +114,15 @@ func latest(h restic.History, dataID string, meets func(*skep.BackupSnapshot) bo
 // fail turns the result of some data into a failure, unless it is one.
 func (r *runner) fail(ctx context.Context, dataID, why string) error {
 	return r.Store.Update(ctx, func(tx *store.Tx) error {
-		if coverage.Result(tx.Snapshot, dataID).Error != "" {
+		stored := coverage.Result(tx.Snapshot, dataID)
+		if stored.Error != "" || !r.current(tx.Snapshot) {
 			return nil
 		}
-		return r.record(tx, &skep.DataBackup{Id: dataID, Error: why}, time.Time{})
+		stored.Run, stored.Error = r.number, clip(why)
+		if at, known := r.savedBefore[dataID]; known { // or data that always fails here would never be overdue
+			stored.SavedAt = at
+		}
+		return collection.DataBackups().Put(tx, stored)
 	})
 }
 
@@ -170,23 +174,18 @@ func (r *runner) noteDrop(stored, result *skep.DataBackup, now time.Time) {
 // applyRetention removes the old snapshots of the data that the run has saved.
 func (r *runner) applyRetention(ctx context.Context, keys *skep.BackupKeys, h restic.History, saved []string) error {
 	mayForget := func(s *store.Snapshot) bool { // a damaged repository needs every snapshot that it has
-		return r.current(s) && !operation.Restoring(s) && coverage.Plan(s).GetCheckError() == ""
+		plan := coverage.Plan(s)
+		return r.current(s) && !operation.Restoring(s) && plan.GetCheckError() == "" && coverage.Damage(plan) == ""
 	}
 	s := r.Store.Read()
 	if !mayForget(s) {
 		return errInterrupted
 	}
-	plan := coverage.Plan(s)
-	zone, err := cron.Zone(plan.Schedule.Timezone)
+	retention, err := r.retention(s)
 	if err != nil {
 		return err
 	}
-	retention := restic.Retention{SwarmID: r.mark.SwarmId, DataIDs: saved, Keep: plan.Keep, Zone: zone}
-	for _, b := range collection.DataBackups().All(s) {
-		for _, drop := range coverage.RecentDrops(b, r.Now()) {
-			retention.Pinned = append(retention.Pinned, drop.SnapshotId)
-		}
-	}
+	retention.DataIDs = saved
 	return r.while(ctx, mayForget, func(ctx context.Context) error { return r.Open(keys.Repository).Forget(ctx, h.Expired(retention)) })
 }
 

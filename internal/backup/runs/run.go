@@ -41,6 +41,10 @@ type runner struct {
 	deadlines map[wait]time.Time
 	// repeats counts the requests that were cut off, by the ID of their first item.
 	repeats map[string]int
+	// failedPauses holds the digests of the joint pauses that the run has given up.
+	failedPauses map[string]bool
+	// savedBefore holds the time of the previous good backup, by the identity of the data that the run has saved.
+	savedBefore map[string]*timestamppb.Timestamp
 	// savedImages is set once the run has a snapshot of the shipped images.
 	savedImages bool
 	// before is the repository as this leader has found it, and mark what the run's snapshots get. Without them,
@@ -79,6 +83,7 @@ func (r *runner) keys(s *store.Snapshot) (*skep.BackupKeys, error) {
 
 func (r *runner) run(ctx context.Context) error {
 	r.deadlines, r.repeats = map[wait]time.Time{}, map[string]int{}
+	r.failedPauses, r.savedBefore = map[string]bool{}, map[string]*timestamppb.Timestamp{}
 	r.await("the repository")
 	if err := r.begin(ctx); err != nil {
 		return err
@@ -100,42 +105,28 @@ func (r *runner) run(ctx context.Context) error {
 
 // groups returns what the run must save. A name selects its whole group, whose snapshots belong together.
 func (r *runner) groups(s *store.Snapshot) [][]*coverage.Item {
-	items := slices.DeleteFunc(coverage.All(s), func(i *coverage.Item) bool { return i.Exempt() != "" })
-	return slices.DeleteFunc(coverage.Groups(items), func(group []*coverage.Item) bool {
+	return slices.DeleteFunc(allGroups(s), func(group []*coverage.Item) bool {
 		return len(r.names) > 0 && !slices.ContainsFunc(group, func(i *coverage.Item) bool { return slices.ContainsFunc(r.names, i.SelectedBy) })
 	})
 }
 
-// left returns the requests that the run has yet to make: each is for items of one group that are saved alike.
-func (r *runner) left(s *store.Snapshot) [][]*coverage.Item {
-	var left [][]*coverage.Item
-	for _, group := range r.groups(s) {
-		var paused []*coverage.Item
-		for _, i := range group {
-			switch {
-			case coverage.Result(s, i.Id).Run == r.number:
-			case i.Pauses && i.Obstacle == "" && i.Missing == "":
-				paused = append(paused, i)
-			default:
-				left = append(left, []*coverage.Item{i})
-			}
-		}
-		if len(paused) > 0 {
-			left = append(left, paused)
-		}
-	}
-	return left
+func allGroups(s *store.Snapshot) [][]*coverage.Item {
+	return coverage.Groups(slices.DeleteFunc(coverage.All(s), func(i *coverage.Item) bool { return i.Exempt() != "" }))
 }
 
-// saveNext saves the first group that does not have to wait, and records the results. If all do, it waits a moment.
-func (r *runner) saveNext(ctx context.Context, left [][]*coverage.Item) error {
+// saveNext saves the first batch that does not have to wait, and records the results. If all do, it waits a moment.
+func (r *runner) saveNext(ctx context.Context, left []batch) error {
 	var waitsFor string
-	for _, items := range left {
-		began := r.Now()
+	var waiting []*coverage.Item
+	for _, b := range left {
+		if slices.ContainsFunc(waiting, b.follows) {
+			continue
+		}
+		items, began := b.items, r.Now()
 		var results []*skep.DataBackup
 		var err error
 		if !slices.ContainsFunc(items, uncompared) {
-			results, err = r.save(ctx, items)
+			results, err = r.save(ctx, b)
 		} else if err = r.compare(ctx); err == nil {
 			return nil // the identities of the items may have changed
 		}
@@ -148,22 +139,12 @@ func (r *runner) saveNext(ctx context.Context, left [][]*coverage.Item) error {
 				return nil // the other items may be outdated by now
 			}
 			waitsFor = cmp.Or(waitsFor, describe(items)+": "+err.Error())
+			waiting = append(waiting, items...)
 			continue
+		case b.joint != "" && (err != nil || pauseFailed(results)):
+			return r.Store.Update(ctx, func(tx *store.Tx) error { return r.separate(tx, b, results) })
 		}
-		return r.Store.Update(ctx, func(tx *store.Tx) error {
-			for _, i := range items {
-				result := &skep.DataBackup{Id: i.Id, Error: "its swarmd did not report on it"}
-				if at := slices.IndexFunc(results, func(b *skep.DataBackup) bool { return b.Id == i.Id }); err != nil {
-					result.Error = err.Error()
-				} else if at >= 0 {
-					result = results[at]
-				}
-				if err := r.record(tx, result, began); err != nil {
-					return err
-				}
-			}
-			return nil
-		})
+		return r.recordAll(ctx, b.results(results, err), items[0].Hostname, began)
 	}
 	r.await(waitsFor)
 	return sleep(ctx)
@@ -183,6 +164,30 @@ func (r *runner) compare(ctx context.Context) error {
 
 var errChangingPlace = errors.New("it is being moved or restored: see 'swarmctl volume moves' and 'swarmctl volume restores'")
 
+// recordAll stores the results of a request to a node. They get the same time, by which a restore knows that they
+// show one moment.
+func (r *runner) recordAll(ctx context.Context, results []*skep.DataBackup, hostname string, began time.Time) error {
+	for _, result := range results {
+		if result.Error != "" {
+			continue
+		}
+		if err := r.readBack(ctx, result.Id, hostname); err != nil {
+			result.Error = err.Error()
+		}
+	}
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
+	return r.Store.Update(ctx, func(tx *store.Tx) error {
+		for _, result := range results {
+			if err := r.record(tx, result, began); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
 // record stores the result of an attempt that began at a time.
 func (r *runner) record(tx *store.Tx, result *skep.DataBackup, began time.Time) error {
 	if !r.current(tx.Snapshot) {
@@ -190,16 +195,18 @@ func (r *runner) record(tx *store.Tx, result *skep.DataBackup, began time.Time) 
 	}
 	stored := coverage.Result(tx.Snapshot, result.Id)
 	if stored.Run, stored.Error = r.number, clip(result.Error); result.Error == "" {
+		r.savedBefore[result.Id] = stored.SavedAt
 		r.noteDrop(stored, result, tx.Now())
 		stored.SavedAt, stored.Method, stored.Files = timestamppb.New(began), result.Method, result.Files
 		stored.SizeBytes, stored.PausedSeconds = result.SizeBytes, result.PausedSeconds
+		stored.PauseLimitSeconds, stored.ExpiredPause = result.PauseLimitSeconds, result.ExpiredPause
 	}
 	return collection.DataBackups().Put(tx, stored)
 }
 
-// save has the node of some items save them. An error of the kind Unavailable may pass.
-func (r *runner) save(ctx context.Context, items []*coverage.Item) ([]*skep.DataBackup, error) {
-	s, first := r.Store.Read(), items[0]
+// save has the node of a batch save it. An error of the kind Unavailable may pass.
+func (r *runner) save(ctx context.Context, b batch) ([]*skep.DataBackup, error) {
+	s, items, first := r.Store.Read(), b.items, b.items[0]
 	up := func(s *store.Snapshot) bool {
 		n, _ := s.Nodes.Get(first.Node.GetId())
 		return !model.NodeLost(n)
@@ -209,7 +216,7 @@ func (r *runner) save(ctx context.Context, items []*coverage.Item) ([]*skep.Data
 		stopped := func(name string) bool { return operation.Stopped(s, name) }
 		return !slices.ContainsFunc(items, func(i *coverage.Item) bool { return slices.ContainsFunc(i.Reads(), stopped) })
 	}
-	request, err := r.requestFor(ctx, s, items)
+	request, err := r.requestFor(ctx, s, b)
 	switch {
 	case up(s) && !steady(s):
 		return nil, errChangingPlace
@@ -243,16 +250,16 @@ func (l *Leader) ask(ctx context.Context, m pair.Machine, request *skep.NodeBack
 	return reply.GetBackup(), nil
 }
 
-// requestFor returns the request that saves some items, or why they cannot be saved.
-func (r *runner) requestFor(ctx context.Context, s *store.Snapshot, items []*coverage.Item) (*skep.NodeBackupRequest, error) {
+// requestFor returns the request that saves a batch, or why it cannot be saved.
+func (r *runner) requestFor(ctx context.Context, s *store.Snapshot, b batch) (*skep.NodeBackupRequest, error) {
 	keys, err := r.keys(s)
 	if err != nil {
 		return nil, err
 	}
-	first := items[0]
+	first := b.items[0]
 	request := &skep.NodeBackupRequest{
 		Action: skep.NodeBackupRequest_SAVE, Repository: keys.Repository, Hostname: first.Hostname, Mark: r.mark,
-		PauseSeconds: coverage.PauseLimit(items).Seconds(),
+		PauseSeconds: b.limit.Seconds(),
 	}
 	switch {
 	case first.Obstacle != "":
@@ -269,7 +276,7 @@ func (r *runner) requestFor(ctx context.Context, s *store.Snapshot, items []*cov
 	if first.Command != nil {
 		return request, r.addCommand(ctx, s, request, first)
 	}
-	for _, i := range items {
+	for _, i := range b.items {
 		if err := confirmed(i); err != nil {
 			return nil, err
 		}
@@ -317,14 +324,10 @@ func (r *runner) finish(ctx context.Context) error {
 		return ctx.Err()
 	}
 	return r.editPlan(ctx, func(tx *store.Tx, plan *skep.BackupPlan) error {
-		switch {
-		case !r.current(tx.Snapshot):
+		if !r.current(tx.Snapshot) {
 			return nil
-		case retention == nil || errors.Is(retention, restic.ErrAppendOnly):
-			plan.RetentionError, plan.AppendOnly = "", retention != nil
-		case !errors.Is(retention, errInterrupted):
-			plan.RetentionError = clip(retention.Error())
 		}
+		recordRetention(plan, retention)
 		if recorded {
 			plan.Writer = &skep.BackupWriter{Written: r.mark}
 		}
@@ -393,7 +396,7 @@ func (r *runner) saveState(ctx context.Context, keys *skep.BackupKeys) error {
 	if failure != nil {
 		result.Error = "on the leader: " + failure.Error()
 	}
-	return r.Store.Update(ctx, func(tx *store.Tx) error { return r.record(tx, result, began) })
+	return r.recordAll(ctx, []*skep.DataBackup{result}, "", began)
 }
 
 // saveImages saves the shipped images of a state that was saved since before.
@@ -409,6 +412,9 @@ func (r *runner) saveImages(ctx context.Context, repository Repository, before *
 	saved, err := repository.SaveStream(ctx, of, restic.ImagesFile, write)
 	if err == nil {
 		err = repository.Commit(ctx, skep.BackupMethod_BACKUP_METHOD_IMAGES, saved.ID)
+	}
+	if err == nil {
+		err = r.readBack(ctx, of.DataID, "")
 	}
 	if r.savedImages = err == nil; err != nil {
 		return fmt.Errorf("save the shipped images: %w", err)

@@ -8,6 +8,7 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/backup/coverage"
+	"skep/internal/backup/restic"
 	"skep/internal/state"
 	"skep/internal/state/collection"
 	"skep/internal/volumes/operation"
@@ -63,7 +64,7 @@ func (l *Leader) ControlBackups(ctx context.Context, r *skep.ControlBackupsReque
 	response := &skep.ControlBackupsResponse{}
 	return response, l.Store.Update(ctx, func(tx *store.Tx) error {
 		plan := coverage.Plan(tx.Snapshot)
-		writes := r.GetAction() == skep.ControlBackupsRequest_RUN || r.GetAction() == skep.ControlBackupsRequest_CHECK
+		writes := r.GetAction() != skep.ControlBackupsRequest_STOP && r.GetAction() != skep.ControlBackupsRequest_DISABLE
 		switch response.Plan = plan; {
 		case plan == nil:
 			return errNoRepository
@@ -86,6 +87,10 @@ func (l *Leader) ControlBackups(ctx context.Context, r *skep.ControlBackupsReque
 			end(plan, "it was stopped", tx.Now())
 		case skep.ControlBackupsRequest_CHECK:
 			plan.CheckDue = timestamppb.New(tx.Now())
+		case skep.ControlBackupsRequest_CHECK_ALL:
+			plan.CheckDue, plan.CheckPartsLeft = timestamppb.New(tx.Now()), restic.CheckParts
+		case skep.ControlBackupsRequest_PRUNE:
+			plan.PruneRequested = true
 		case skep.ControlBackupsRequest_DISABLE:
 			return disable(tx)
 		default:

@@ -158,7 +158,11 @@ func (w *Worker) saveConsistently(ctx context.Context, repository restic.Reposit
 type pass struct {
 	saved restic.Saved
 	err   error
+	// idle is set if the piece has not changed since before its first snapshot, which therefore shows the moment of the pause.
+	idle bool
 }
+
+func (p pass) needed() bool { return !p.idle && p.err == nil }
 
 // savePaused reads the pieces again while their writers are paused. After an error, none of the passes counts.
 func (w *Worker) savePaused(
@@ -187,7 +191,7 @@ func (w *Worker) savePaused(
 	passes, steady := readAgain(hold.ctx, repository, pieces, began)
 	running, err = w.runningWriters(ctx, data)
 	switch paused, ended := hold.release(); {
-	case errors.Is(ended, errPauseExpired):
+	case errors.Is(ended, errPauseExpired): // the leader recognizes the start of this error
 		return passes, paused, fmt.Errorf("it could not be read within a pause of %v, so only an inconsistent snapshot was kept: "+
 			"raise the service label %s, have %s store a dump instead, or accept such snapshots with %s=%s",
 			limit, state.BackupPauseLabel, state.BackupCommandLabel, state.BackupLabel, state.BackupLive)
@@ -207,6 +211,11 @@ func (w *Worker) savePaused(
 func readAgain(ctx context.Context, repository restic.Repository, pieces []*piece, began time.Time) (passes []pass, steady bool) {
 	passes = make([]pass, len(pieces))
 	for i, p := range pieces {
+		// An idle volume with many files must not prolong the pause of the others.
+		if len(pieces) > 1 && p.err == nil && !changedSince(ctx, p.path, began) {
+			passes[i] = pass{saved: p.saved, idle: true}
+			continue
+		}
 		passes[i].err = markChanged(ctx, p.path, began)
 	}
 	marked := time.Now()
@@ -214,7 +223,7 @@ func readAgain(ctx context.Context, repository restic.Repository, pieces []*piec
 	group.SetLimit(maxPasses)
 	for i, p := range pieces {
 		group.Go(func() error {
-			if passes[i].err == nil {
+			if passes[i].needed() {
 				passes[i].saved, passes[i].err = repository.Save(ctx, p.subject, p.path, p.saved.ID)
 			}
 			return nil
@@ -222,7 +231,7 @@ func readAgain(ctx context.Context, repository restic.Repository, pieces []*piec
 	}
 	_ = group.Wait() // each pass has its own error
 	for i, p := range pieces {
-		if passes[i].err == nil && changedSince(ctx, p.path, marked) {
+		if passes[i].needed() && changedSince(ctx, p.path, marked) {
 			return passes, false
 		}
 	}

@@ -1,0 +1,95 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/spf13/cobra"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"skep/api/skep"
+	"skep/internal/backup/coverage"
+	"skep/internal/text/escape"
+)
+
+func newBackupCheckCommand(a *app) *cobra.Command {
+	var all bool
+	c := &cobra.Command{
+		Use: "check", Short: "Check the repository now, and free its unused space", Args: arguments(0, 0),
+		Long: `Check the structure of the repository and the next eighth of its data, and then free the
+space of removed snapshots. The leader also does this every week. Once damage has been
+found, a check passes only after reading all data.`,
+		Example: "  swarmctl backup check\n  swarmctl backup check --all",
+		RunE: func(c *cobra.Command, _ []string) error {
+			if all {
+				return a.maintainBackups(c.Context(), skep.ControlBackupsRequest_CHECK_ALL, checkProgress)
+			}
+			return a.maintainBackups(c.Context(), skep.ControlBackupsRequest_CHECK, checkProgress)
+		},
+	}
+	c.Flags().BoolVarP(&all, "all", "a", false, "Read all data in the repository")
+	return c
+}
+
+func checkProgress(asked, plan *skep.BackupPlan) (step, error) {
+	ended := !plan.CheckedAt.AsTime().Equal(asked.CheckedAt.AsTime())
+	switch {
+	case !ended && plan.CheckPartsLeft > 0:
+		return step{text: fmt.Sprintf("reading all data, parts left: %d", plan.CheckPartsLeft)}, nil
+	case !ended:
+		return step{text: "checking the repository"}, nil
+	case plan.CheckError != "" && plan.CheckError == plan.Damage:
+		return step{}, exitf(ExitFailed, "the check failed: %s; %s", escape.Line(plan.Damage), coverage.RepairAdvice)
+	case plan.CheckError != "":
+		return step{}, exitf(ExitFailed, "the check failed: %s", escape.Line(plan.CheckError))
+	case plan.Damage != "" || plan.CheckPartsLeft > 0:
+		return step{}, exitf(ExitFailed, "the check has read only a part of the data: upgrade any older manager, and run it again")
+	}
+	return step{text: "the check found no errors", reached: true}, nil
+}
+
+func newBackupPruneCommand(a *app) *cobra.Command {
+	return &cobra.Command{
+		Use: "prune", Short: "Apply the retention now, and free the space", Args: arguments(0, 0),
+		Long: `Remove the snapshots that the retention does not keep, and free their space. Use it when
+the storage is full. The last good backup of each piece of data always stays.
+
+To keep fewer snapshots, first run 'swarmctl backup init' again with another --keep.`,
+		Example: "  swarmctl backup prune",
+		RunE: func(c *cobra.Command, _ []string) error {
+			return a.maintainBackups(c.Context(), skep.ControlBackupsRequest_PRUNE, pruneProgress)
+		},
+	}
+}
+
+func pruneProgress(asked, plan *skep.BackupPlan) (step, error) {
+	switch {
+	case plan.Location != asked.Location:
+		return step{}, exitf(ExitFailed, "the swarm has changed to another repository meanwhile")
+	case plan.PruneRequested:
+		return step{text: "removing old backups"}, nil
+	case plan.RetentionError != "":
+		return step{}, exitf(ExitFailed, "old backups could not be removed: %s", escape.Line(plan.RetentionError))
+	case plan.AppendOnly:
+		return step{}, exitf(ExitFailed, "the storage is append-only: remove old backups from another machine, "+
+			`as "Survive a break-in" in docs/backups.md shows`)
+	}
+	return step{text: "applied the retention " + retentionText(plan.Keep) + "; to keep less, repeat 'swarmctl backup init' with --keep", reached: true}, nil
+}
+
+// maintainBackups asks for work on the repository, and follows it. progress also gets the plan as of the request.
+func (a *app) maintainBackups(
+	ctx context.Context, action skep.ControlBackupsRequest_Action, progress func(asked, plan *skep.BackupPlan) (step, error),
+) error {
+	return a.withBackups(func(client skep.DataBackupsClient) error {
+		asked, err := a.requestBackupWork(ctx, client, &skep.ControlBackupsRequest{Action: action})
+		if status.Code(err) == codes.InvalidArgument {
+			return exitf(ExitFailed, "the leader is too old for this command: run 'swarmctl cluster upgrade'")
+		}
+		if err != nil {
+			return err
+		}
+		return a.awaitPlan(ctx, client, func(_ context.Context, plan *skep.BackupPlan) (step, error) { return progress(asked.Plan, plan) })
+	})
+}

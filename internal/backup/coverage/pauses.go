@@ -1,0 +1,95 @@
+package coverage
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"slices"
+	"time"
+
+	"skep/api/skep"
+	"skep/model"
+)
+
+// JointPause is the data that a stack has on one node, and whose writers are paused. Each element is the share of one
+// of the [Groups], and can be saved without the others.
+type JointPause [][]*Item
+
+// NeedsPause reports whether the item can be saved now, and its writers are paused for that.
+func (i *Item) NeedsPause() bool { return i.Pauses && i.Obstacle == "" && i.Missing == "" }
+
+// SameStack reports whether two items belong to one stack.
+func (i *Item) SameStack(other *Item) bool {
+	return i.stackName() != "" && i.stackName() == other.stackName()
+}
+
+func (i *Item) stackName() string {
+	if i.Command != nil {
+		return labelsOf(i.Command.Service)[model.StackLabel]
+	}
+	return i.stack
+}
+
+// JointPauses divides the items of some groups that need a pause by stack and node.
+func JointPauses(groups [][]*Item) (pauses []JointPause) {
+	for _, group := range groups {
+		paused := slices.DeleteFunc(slices.Clone(group), func(i *Item) bool { return !i.NeedsPause() })
+		if len(paused) == 0 {
+			continue
+		}
+		var joined JointPause
+		var others []JointPause
+		for _, p := range pauses {
+			if slices.ContainsFunc(paused, p.accepts) {
+				joined = append(joined, p...)
+			} else {
+				others = append(others, p)
+			}
+		}
+		pauses = append(others, append(joined, paused))
+	}
+	return pauses
+}
+
+func (p JointPause) accepts(i *Item) bool {
+	return p[0][0].NodeID == i.NodeID && slices.ContainsFunc(slices.Concat(p...), i.SameStack)
+}
+
+// Limit returns the shortest limit of the groups, so that joining them allows no service a longer pause.
+func (p JointPause) Limit() (limit time.Duration) {
+	for _, group := range p {
+		limit = shorter(limit, PauseLimit(group))
+	}
+	return limit
+}
+
+// Digest changes with the data and the limit of the pause.
+func (p JointPause) Digest() string {
+	text := p.Limit().String()
+	for _, i := range slices.Concat(p...) {
+		text += " " + i.Id
+	}
+	return fmt.Sprintf("%.8x", sha256.Sum256([]byte(text)))
+}
+
+// LongPauses returns the largest piece of data of each pause that has taken at least half of its limit.
+func LongPauses(status []*skep.DataBackup) (largest []*skep.DataBackup) {
+	for _, b := range status {
+		good := b.Error == "" && b.Exempt == "" && b.Obstacle == ""
+		long := b.PauseLimitSeconds > 0 && b.PausedSeconds >= b.PauseLimitSeconds/2
+		if !good || !long {
+			continue
+		}
+		at := slices.IndexFunc(largest, func(o *skep.DataBackup) bool { return o.SavedAt.AsTime().Equal(b.SavedAt.AsTime()) })
+		if at < 0 {
+			largest = append(largest, b)
+		} else if b.SizeBytes > largest[at].SizeBytes {
+			largest[at] = b
+		}
+	}
+	return largest
+}
+
+// PauseText compares the pause of a backup with its limit.
+func PauseText(b *skep.DataBackup) string {
+	return fmt.Sprintf("paused its services for %.1fs of the %gs allowed", b.PausedSeconds, b.PauseLimitSeconds)
+}

@@ -1,0 +1,108 @@
+package runs
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"skep/api/skep"
+	"skep/internal/backup/coverage"
+	"skep/internal/state/collection"
+	"skep/store"
+)
+
+// batch is the data that one request to a node saves.
+type batch struct {
+	items []*coverage.Item
+	// limit is how long the writers may be paused. 0 means not at all.
+	limit time.Duration
+	// joint is the digest of the joint pause, if the batch has several groups.
+	joint string
+	// expired is that digest if the batch has only one group, because the joint pause has reached its limit.
+	expired string
+}
+
+// left returns what the run has yet to save: dumps, then paused data, then the rest. An application writes a file before
+// the row that names it, so in this order no row lacks its file.
+func (r *runner) left(s *store.Snapshot) []batch {
+	var dumps, paused, others []batch
+	due := map[string]bool{}
+	for _, i := range slices.Concat(r.groups(s)...) {
+		switch {
+		case coverage.Result(s, i.Id).Run == r.number:
+		case i.Command != nil:
+			dumps = append(dumps, batch{items: []*coverage.Item{i}})
+		case i.NeedsPause():
+			due[i.Id] = true
+		default:
+			others = append(others, batch{items: []*coverage.Item{i}})
+		}
+	}
+	for _, p := range coverage.JointPauses(allGroups(s)) {
+		paused = append(paused, r.batchesOf(s, p, due)...)
+	}
+	return slices.Concat(dumps, paused, others)
+}
+
+// batchesOf returns one batch with the due items of a joint pause or, if that pause has failed, one for each group.
+func (r *runner) batchesOf(s *store.Snapshot, p coverage.JointPause, due map[string]bool) []batch {
+	digest, expired := p.Digest(), ""
+	if slices.ContainsFunc(slices.Concat(p...), func(i *coverage.Item) bool { return coverage.Result(s, i.Id).ExpiredPause == digest }) {
+		expired = digest
+	}
+	var apart []batch
+	var together coverage.JointPause
+	for _, group := range p {
+		if items := slices.DeleteFunc(slices.Clone(group), func(i *coverage.Item) bool { return !due[i.Id] }); len(items) > 0 {
+			apart = append(apart, batch{items: items, limit: coverage.PauseLimit(items), expired: expired})
+			together = append(together, items)
+		}
+	}
+	if len(apart) < 2 || expired != "" || r.failedPauses[digest] {
+		return apart
+	}
+	return []batch{{items: slices.Concat(together...), limit: together.Limit(), joint: digest}}
+}
+
+// follows reports whether b must wait until an item is saved.
+func (b batch) follows(i *coverage.Item) bool {
+	return i.Command != nil && b.items[0].Command == nil && slices.ContainsFunc(b.items, i.SameStack)
+}
+
+// results returns the result of each item, given the reply of the node or the error of the request.
+func (b batch) results(reported []*skep.DataBackup, err error) (results []*skep.DataBackup) {
+	for _, i := range b.items {
+		result := &skep.DataBackup{Id: i.Id, Error: "its swarmd did not report on it"}
+		if at := slices.IndexFunc(reported, func(o *skep.DataBackup) bool { return o.Id == i.Id }); err != nil {
+			result.Error = err.Error()
+		} else if at >= 0 {
+			result = reported[at]
+		}
+		result.PauseLimitSeconds, result.ExpiredPause = b.limit.Seconds(), b.expired
+		results = append(results, result)
+	}
+	return results
+}
+
+// pauseFailed reports whether a node could read some of the data, but none of it during a pause.
+func pauseFailed(results []*skep.DataBackup) bool {
+	good := func(b *skep.DataBackup) bool { return b.Error == "" }
+	inconsistent := func(b *skep.DataBackup) bool { return b.Method == skep.BackupMethod_BACKUP_METHOD_INCONSISTENT }
+	return !slices.ContainsFunc(results, good) && slices.ContainsFunc(results, inconsistent)
+}
+
+// pauseExpired reads the error, because that is how the nodes of all releases report it.
+func pauseExpired(result *skep.DataBackup) bool {
+	return strings.HasPrefix(result.Error, "it could not be read within a pause of")
+}
+
+// separate has the run save the groups of a failed batch apart. After a pause that reached its limit, later runs do so too.
+func (r *runner) separate(tx *store.Tx, b batch, results []*skep.DataBackup) error {
+	r.failedPauses[b.joint] = true
+	if !r.current(tx.Snapshot) || !slices.ContainsFunc(results, pauseExpired) {
+		return nil
+	}
+	stored := coverage.Result(tx.Snapshot, b.items[0].Id)
+	stored.ExpiredPause = b.joint
+	return collection.DataBackups().Put(tx, stored)
+}
