@@ -15,6 +15,7 @@ func TestSlowBackups(t *testing.T) {
 	runBackupScripts(t, map[string]string{
 		"faults": "STORAGE=folder", "shipped": "STORAGE=folder", "cutoff": "STORAGE=folder", "pairing": "STORAGE=folder",
 		"hung_command": "STORAGE=folder " + shortStall, "hung_storage": "STORAGE=sftp " + shortStall, "locks": "ROUNDS=3",
+		"storage": "STORAGE=s3",
 	})
 }
 

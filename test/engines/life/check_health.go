@@ -21,6 +21,7 @@ const (
 var responses = map[string]response{
 	"disk-low":           accept,
 	"node-flapping":      accept, // it lasts ten minutes after a node's third absence
+	"backup-pause-long":  accept, // a fault can prolong a pause, and the warning lasts until the next run
 	"outdated-copy":      paste,
 	"data-left-behind":   paste,
 	"backup-failing":     paste,
