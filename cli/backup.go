@@ -156,8 +156,8 @@ func (a *app) runBackup(ctx context.Context, client skep.DataBackupsClient, requ
 			a.warn(coverage.Title(b.Name) + " has " + b.Warning)
 		}
 	}
-	for _, b := range coverage.LongPauses(results) {
-		a.warn(fmt.Sprintf("the backup of %s %s: %s", coverage.Title(b.Name), coverage.PauseText(b), problem.PauseLong.Remedy(b.Name)))
+	for _, p := range coverage.LongPauses(results) {
+		a.warn(p.String() + ": " + problem.PauseLong.Remedy(""))
 	}
 	switch {
 	case run.Result == skep.JobRun_SUCCEEDED:

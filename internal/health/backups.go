@@ -56,10 +56,10 @@ func (h *check) checkBackups() {
 			shrunk = append(shrunk, h.aboutDrop(b))
 		}
 	}
-	for _, b := range coverage.LongPauses(status) {
+	for _, p := range coverage.LongPauses(status) {
 		slow = append(slow, finding{
-			kind: problem.PauseLong, about: subject{object: b.Id, name: escape.Argument(b.Name), nodeID: b.NodeId},
-			what: "the backup of " + backupTitle(b) + " " + coverage.PauseText(b), why: "the pause grows with the files that change",
+			kind: problem.PauseLong, about: subject{object: p[0].Id, nodeID: p[0].NodeId},
+			what: p.String(), why: "the pause grows with the files that change",
 		})
 	}
 	h.reportSome(failed, "more backups have failed or are overdue", "their data is not protected")

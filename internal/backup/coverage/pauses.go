@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"skep/api/skep"
@@ -71,25 +72,33 @@ func (p JointPause) Digest() string {
 	return fmt.Sprintf("%.8x", sha256.Sum256([]byte(text)))
 }
 
-// LongPauses returns the largest piece of data of each pause that has taken at least half of its limit.
-func LongPauses(status []*skep.DataBackup) (largest []*skep.DataBackup) {
+// LongPause is the data of a pause that has taken at least half of its limit.
+type LongPause []*skep.DataBackup
+
+// LongPauses returns the long pauses among some backups.
+func LongPauses(status []*skep.DataBackup) (pauses []LongPause) {
 	for _, b := range status {
 		good := b.Error == "" && b.Exempt == "" && b.Obstacle == ""
 		long := b.PauseLimitSeconds > 0 && b.PausedSeconds >= b.PauseLimitSeconds/2
 		if !good || !long {
 			continue
 		}
-		at := slices.IndexFunc(largest, func(o *skep.DataBackup) bool { return o.SavedAt.AsTime().Equal(b.SavedAt.AsTime()) })
+		at := slices.IndexFunc(pauses, func(p LongPause) bool { return p[0].SavedAt.AsTime().Equal(b.SavedAt.AsTime()) })
 		if at < 0 {
-			largest = append(largest, b)
-		} else if b.SizeBytes > largest[at].SizeBytes {
-			largest[at] = b
+			pauses = append(pauses, LongPause{b})
+		} else {
+			pauses[at] = append(pauses[at], b)
 		}
 	}
-	return largest
+	return pauses
 }
 
-// PauseText compares the pause of a backup with its limit.
-func PauseText(b *skep.DataBackup) string {
-	return fmt.Sprintf("paused its services for %.1fs of the %gs allowed", b.PausedSeconds, b.PauseLimitSeconds)
+// String names the data, and compares the pause with its limit.
+func (p LongPause) String() string {
+	var titles []string
+	for _, b := range p {
+		titles = append(titles, Title(b.Name))
+	}
+	return fmt.Sprintf("the backup of %.200s on node %s paused its services for %.1fs of the %gs allowed",
+		strings.Join(titles, ", "), p[0].Hostname, p[0].PausedSeconds, p[0].PauseLimitSeconds)
 }
