@@ -137,6 +137,9 @@ func (a *app) printRestorePlan(plan *skep.PlanVolumeRestoresResponse) {
 		lines := []string{fmt.Sprintf("Restore on %s:", r.To.Hostname)}
 		for _, d := range r.Data {
 			source := "empty"
+			if d.Path != "" {
+				source = "created empty if it is missing"
+			}
 			if s := d.Snapshot; s != nil {
 				source = fmt.Sprintf("snapshot %.8s of %s, from %s", s.Id, timeInZone(s.Time, nil), s.Hostname)
 				if s.SizeBytes != nil {

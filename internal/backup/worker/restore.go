@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/moby/moby/client"
 
@@ -53,12 +54,23 @@ func (w *Worker) targetOf(ctx context.Context, d *skep.NodeData) (string, error)
 	return w.locate(ctx, d)
 }
 
+// toExchange omits the folders that have no backup and that this node has, such as a media library.
+func toExchange(data []*skep.NodeData) []*skep.NodeData {
+	return slices.DeleteFunc(slices.Clone(data), func(d *skep.NodeData) bool {
+		if d.Snapshot != nil || d.Path == "" {
+			return false
+		}
+		_, err := os.Lstat(d.Path)
+		return err == nil
+	})
+}
+
 func (w *Worker) fetch(ctx context.Context, repository restic.Repository, r *skep.NodeBackupRequest) error {
 	if err := w.fetches.Acquire(ctx, 1); err != nil {
 		return err
 	}
 	defer w.fetches.Release(1)
-	for _, d := range r.Data {
+	for _, d := range toExchange(r.Data) {
 		// The leader cannot see folders, and a restore under another name must replace nothing.
 		if renamed := d.Snapshot != nil && d.Snapshot.Name != d.Name; renamed && d.Path != "" && hasData(d.Path) {
 			return lasting(ctx, d, errors.New("it exists already: choose another name with --as"))
@@ -110,9 +122,10 @@ var errNoStage = errors.New("its staging area was deleted")
 
 // exchange puts all of the data in place. After an error of the kind Precondition, none of it is.
 func (w *Worker) exchange(ctx context.Context, r *skep.NodeBackupRequest) (*skep.NodeBackupReply, error) {
-	stages, targets := make([]stage, len(r.Data)), make([]string, len(r.Data))
+	data := toExchange(r.Data)
+	stages, targets := make([]stage, len(data)), make([]string, len(data))
 	var failure error
-	for i, d := range r.Data {
+	for i, d := range data {
 		var stageErr, targetErr error
 		stages[i], stageErr = w.stageOf(ctx, r.RestoreId, d, false)
 		if errors.Is(stageErr, errAbsent) { // a request that arrives after the cleanup must create no volume
@@ -136,7 +149,7 @@ func (w *Worker) exchange(ctx context.Context, r *skep.NodeBackupRequest) (*skep
 	for i, s := range stages {
 		if failure == nil && !s.holds(targets[i]) {
 			if err := s.swap(targets[i]); err != nil {
-				failure = lasting(ctx, r.Data[i], err)
+				failure = lasting(ctx, data[i], err)
 			}
 		}
 	}

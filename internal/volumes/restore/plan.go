@@ -319,11 +319,15 @@ func (p *planner) planGroup(group []*coverage.Item, named *coverage.Item, snapsh
 // companion returns the snapshot of an item that goes with another one, or else its latest. It is nil for data that is
 // not backed up on purpose.
 func (p *planner) companion(group []*coverage.Item, i *coverage.Item, with *skep.BackupSnapshot) (*skep.BackupSnapshot, error) {
-	if i.Excluded && i.Path != "" { // an empty folder would replace what the destination has there
+	if i.Excluded && i.Path != "" { // no restore creates it: see nameExcluded
 		return nil, errors.New(i.Exempt())
 	}
 	if i.Off {
-		p.warn("%s starts empty, because %s", coverage.Title(i.Name), i.Exempt())
+		outcome := "starts empty"
+		if i.Path != "" {
+			outcome += " unless the node has that folder"
+		}
+		p.warn("%s %s, because %s", coverage.Title(i.Name), outcome, i.Exempt())
 		return nil, nil //nolint:nilnil // it has no snapshot by design
 	}
 	if err := p.coveredElsewhere(i); err != nil {
