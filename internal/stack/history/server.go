@@ -92,7 +92,11 @@ func (h history) selected(r *skep.ReadStackRevisionRequest, now time.Time) (*ske
 		return nil, 0, err
 	}
 	content, err := revision.Content(h.snapshot, h.stack, target)
-	return content, target.Number, err
+	if err != nil {
+		return nil, 0, err
+	}
+	followData(h.snapshot, content)
+	return content, target.Number, nil
 }
 
 // FinishRevision records the outcome of a deployment, unless the leader runs that.

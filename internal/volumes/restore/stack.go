@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"skep/api"
 	"skep/api/skep"
 	"skep/internal/backup/coverage"
 	"skep/internal/backup/restic"
@@ -136,23 +135,10 @@ func (p *planner) revisionNote() string {
 		case forgotten, r.Time.AsTime().After(at), r.Outcome != skep.StackRevision_SUCCEEDED:
 		case r == revision.Newest(revisions):
 			return fmt.Sprintf("The backup is of revision %d, which is still the latest.", r.Number)
-		case p.pinsElsewhere(r):
-			return fmt.Sprintf("The backup is of revision %d, which is pinned to another node. To return to it, deploy its files again.", r.Number)
 		default:
 			return fmt.Sprintf("The backup is of revision %d. To return to that too, run 'swarmctl stack rollback --to %[1]d %s'.",
 				r.Number, escape.Argument(stack))
 		}
 	}
 	return "The stack's history does not have the revision that ran at the time of the backup."
-}
-
-// pinsElsewhere reports whether a rollback to a revision would keep a service away from its restored data.
-func (p *planner) pinsElsewhere(to *skep.StackRevision) bool {
-	content, _ := revision.Content(p.s, p.request.Stack, to) // without it, the rollback is refused
-	return slices.ContainsFunc(content.GetServices(), func(svc *skep.StackService) bool {
-		pin := coverage.PinnedTo(&api.Service{Spec: svc.Spec})
-		return pin != "" && slices.ContainsFunc(p.plan.Restores, func(r *skep.VolumeRestore) bool {
-			return r.To.NodeId != pin && slices.Contains(r.Services, svc.Spec.Annotations.Name)
-		})
-	})
 }

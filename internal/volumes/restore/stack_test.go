@@ -124,7 +124,7 @@ func TestPlanNamesTheRevisionOfTheRun(t *testing.T) {
 	for want, r := range map[string]*request{
 		"does not have the revision":   {Stack: "shop", Snapshot: "s0"},
 		"rollback --to 1 shop":         {Stack: "shop", Snapshot: "s1"},
-		"pinned to another node":       {Stack: "shop", Snapshot: "s1", To: "b"},
+		"stack rollback --to 1":        {Stack: "shop", Snapshot: "s1", To: "b"},
 		"2, which is still the latest": {Stack: "shop"},
 	} {
 		if got := restore.Plan(s.Store.Read(), snapshots, r).RevisionNote; !strings.Contains(got, want) {
