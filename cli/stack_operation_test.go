@@ -117,7 +117,7 @@ services:
 func TestStackWithAStoppedMigrationHasNotConverged(t *testing.T) {
 	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
 		s.write("stack.yml", "services: {web: {image: web}, migrate: {image: flaky, deploy: {mode: replicated-job}}}")
-		s.stack("deploy").expect(s.t, ExitFailed)
+		s.stack("deploy", "--timeout", "30s").expect(s.t, ExitTimeout)
 		s.ctl("stack", "stop", "app").expect(s.t, ExitOK)
 		s.ctl("stack", "start", "app").expect(s.t, ExitOK)
 		s.ctl("stack", "ls").expect(s.t, ExitOK, "Stalled", "app_migrate is stopped while other services run")
