@@ -25,7 +25,7 @@ func newBackupCommand(a *app) *cobra.Command {
 		newBackupCheckCommand(a), newBackupPruneCommand(a),
 		newBackupControlCommand(a, "stop", "Stop the backup that is running", skep.ControlBackupsRequest_STOP,
 			"Stopped. What was saved so far stays."),
-		newBackupControlCommand(a, "resume", "Take the repository over, and resume the backups of a swarm that was restored", skep.ControlBackupsRequest_RESUME,
+		newBackupControlCommand(a, "resume", "Take over the repository and resume backups in a restored swarm", skep.ControlBackupsRequest_RESUME,
 			"Backups run at their next time."),
 		newBackupControlCommand(a, "disable", "Stop all backups, and forget the repository's credentials", skep.ControlBackupsRequest_DISABLE,
 			"Nothing is backed up from now on. The repository is unchanged, and its recovery file still opens it."),
@@ -95,11 +95,12 @@ func (a *app) requestBackupWork(
 func newBackupRunCommand(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use: "run [VOLUME…]", Short: "Back up now, and wait for the result", Args: arguments(0, -1),
-		Long: `Back up all data now, or only some volumes and folders with the other data of their
-services. The swarm's state is always included. If a backup is running, this one follows it.
+		Long: `Back up all data now. If you name volumes or folders, only those and the other data of
+their services are saved. The swarm's state is always included. If a backup is already
+running, this one starts after it.
 
-The leader runs the backup, so it continues if this command is interrupted. The exit
-status is 0 only if everything was saved whole.`,
+The backup continues if this command is interrupted. The exit status is 0 only if
+everything was saved completely.`,
 		Example: "  swarmctl backup run\n  swarmctl backup run shop_data",
 		RunE: func(c *cobra.Command, args []string) error {
 			request := &skep.ControlBackupsRequest{Action: skep.ControlBackupsRequest_RUN}
@@ -193,7 +194,7 @@ func backupMethod(b *skep.DataBackup) string {
 
 func newBackupHistoryCommand(a *app) *cobra.Command {
 	return &cobra.Command{
-		Use: "history", Short: "Show the settings and the recent runs of the backups", Args: arguments(0, 0),
+		Use: "history", Short: "Show the backup settings and recent runs", Args: arguments(0, 0),
 		Example: "  swarmctl backup history",
 		RunE: func(c *cobra.Command, _ []string) error {
 			return a.withBackups(func(client skep.DataBackupsClient) error {

@@ -51,11 +51,11 @@ func checkProgress(asked, plan *skep.BackupPlan) (step, error) {
 
 func newBackupPruneCommand(a *app) *cobra.Command {
 	return &cobra.Command{
-		Use: "prune", Short: "Apply the retention now, and free the space", Args: arguments(0, 0),
-		Long: `Remove the snapshots that the retention does not keep, and free their space. Use it when
-the storage is full. The last good backup of each piece of data always stays.
+		Use: "prune", Short: "Remove expired snapshots and free their space", Args: arguments(0, 0),
+		Long: `Remove the snapshots that have expired under the retention rules, and free their space.
+Use this when the storage is full. The last good backup of everything is always kept.
 
-To keep fewer snapshots, first run 'swarmctl backup init' again with another --keep.`,
+To keep fewer snapshots, first run 'swarmctl backup init' again with a different --keep.`,
 		Example: "  swarmctl backup prune",
 		RunE: func(c *cobra.Command, _ []string) error {
 			return a.maintainBackups(c.Context(), skep.ControlBackupsRequest_PRUNE, pruneProgress)

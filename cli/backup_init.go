@@ -31,17 +31,17 @@ type backupInitFlags struct {
 func newBackupInitCommand(a *app) *cobra.Command {
 	var f backupInitFlags
 	c := &cobra.Command{
-		Use: "init REPOSITORY --key-out FILE", Short: "Choose a repository, and back everything up from now on", Args: arguments(1, 1),
-		Long: `Create a restic repository or attach to one, try it from the managers and the nodes
-with data, and write the recovery file. From then on, the leader backs up every volume and
-project folder, and the swarm's state.
+		Use: "init REPOSITORY --key-out FILE", Short: "Set up a repository and turn on scheduled backups", Args: arguments(1, 1),
+		Long: `Turn on scheduled backups of every volume, every project folder and the swarm's state.
+The command creates a restic repository or attaches to an existing one, tests it from
+the managers and the nodes with data, and writes the recovery file.
 
 REPOSITORY is s3:https://HOST/BUCKET, sftp:USER@HOST:/PATH, rest:https://HOST/PATH, or the
 absolute path of a folder that every node has mounted. The storage may be append-only.
 
-The recovery file is all that you need after losing every machine. If it exists, it must be
-that of REPOSITORY, and its keys are kept. Run the command again in that way to change the
-settings or the credentials, or to attach another swarm.`,
+The recovery file is all that you need after losing every machine. To change the settings
+or the credentials, or to attach another swarm, run the command again with the same file.
+An existing file must belong to REPOSITORY, and its keys are reused.`,
 		Example: `  swarmctl backup init s3:https://s3.example.com/shop --env-file s3.env --key-out recovery.env
   swarmctl backup init sftp:backup@nas:/srv/shop --ssh-key id_ed25519 --key-out recovery.env`,
 		RunE: func(c *cobra.Command, args []string) (err error) {
@@ -56,7 +56,7 @@ settings or the credentials, or to attach another swarm.`,
 			return a.withBackups(func(client skep.DataBackupsClient) error { return a.initBackups(c.Context(), client, args[0], &f) })
 		},
 	}
-	c.Flags().StringVar(&f.keyOut, "key-out", "", "Write the recovery `FILE`, or keep the keys in it")
+	c.Flags().StringVar(&f.keyOut, "key-out", "", "Write the recovery `FILE`, or reuse its keys if it exists")
 	c.Flags().StringVar(&f.envFile, "env-file", "", "Read the storage's credentials, such as AWS_ACCESS_KEY_ID=…, from `FILE`")
 	c.Flags().StringVar(&f.sshKey, "ssh-key", "", "Log in to the SFTP server with the private key in `FILE`")
 	c.Flags().StringVar(&f.request.Schedule, "schedule", "", "Back up at the times of a `CRON` expression (default \"0 3 * * *\")")
@@ -158,7 +158,7 @@ func (f *backupInitFlags) readCredentials(r *skep.BackupRepository) error {
 	if f.sshKey != "" {
 		key, err := cleantext.ReadFile(f.sshKey)
 		if err == nil && !strings.Contains(key, "PRIVATE KEY-----") {
-			err = errors.New("it is not a private key; its name does not end with .pub")
+			err = errors.New("it is not a private key: use the key file without the .pub suffix")
 		}
 		if err != nil {
 			return fmt.Errorf("--ssh-key: %w", err)
@@ -173,7 +173,7 @@ func (f *backupInitFlags) readCredentials(r *skep.BackupRepository) error {
 		r.Env, err = recoveryfile.ParseVariables(text)
 	}
 	if err == nil && cmp.Or(r.Env[recoveryfile.LocationName], r.Location) != r.Location {
-		err = errors.New(recoveryfile.LocationName + " names another repository than the command")
+		err = errors.New(recoveryfile.LocationName + " names another repository: remove it, or make it match the REPOSITORY argument")
 	}
 	if err != nil {
 		return fmt.Errorf("--env-file: %w", err)

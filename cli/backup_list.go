@@ -25,7 +25,7 @@ func newBackupListCommand(a *app) *cobra.Command {
 Each writable mount that is not saved is listed with the reason.
 
 With the name of a volume or the path of a folder, list its snapshots in the repository.
-Snapshots with the same DATA are of the same data, wherever that has moved.`,
+The DATA column identifies the data, and stays the same after a move or a restore.`,
 		Example: "  swarmctl backup ls\n  swarmctl backup ls shop_data",
 		RunE: func(c *cobra.Command, args []string) error {
 			return a.withBackups(func(client skep.DataBackupsClient) error {
@@ -41,7 +41,7 @@ Snapshots with the same DATA are of the same data, wherever that has moved.`,
 			})
 		},
 	}
-	c.Flags().BoolVarP(&all, "all", "a", false, "List the snapshots of all data, including what the swarm no longer has")
+	c.Flags().BoolVarP(&all, "all", "a", false, "List the snapshots of all data, including removed volumes")
 	return c
 }
 

@@ -93,7 +93,7 @@ func newVolumeListCommand(a *app) *cobra.Command {
 	}
 	addListFlags(c, &options, supported)
 	c.Flags().BoolVar(&onlyLocal, "local", false, "List only local volumes")
-	c.Flags().BoolVar(&sizes, "size", false, "Measure the local volumes, which reads all of their directories")
+	c.Flags().BoolVar(&sizes, "size", false, "Show the sizes of local volumes; this scans their directories")
 	return c
 }
 

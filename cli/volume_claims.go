@@ -23,11 +23,11 @@ func (c *connection) claims() (skep.VolumeClaimsClient, error) {
 func newVolumeClaimsCommand(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use: "claims", Short: "List the nodes that hold the local data of services", Args: arguments(0, 0),
-		Long: `List which node holds each local volume of each replica.
+		Long: `List the claims, which record the node that has each replica's local volumes.
 
-A claim is "in use" by a task, "idle" until the replica runs again, or marks data
-that was "left behind" when the replica moved to another node. CHECK says whether
-the node's report agrees with the claim.`,
+STATE is "in use" while a task uses the volume, "idle" until the replica runs again,
+or "left behind" if the replica started on another node without the data. CHECK
+shows whether the node has confirmed that it still has the volume.`,
 		Example: "  swarmctl volume claims",
 		RunE: func(c *cobra.Command, _ []string) error {
 			client, err := a.conn.claims()
@@ -47,13 +47,12 @@ func newVolumeReleaseCommand(a *app) *cobra.Command {
 	request := &skep.ReleaseClaimsRequest{}
 	c := &cobra.Command{
 		Use: "release VOLUME", Short: "Forget that a node holds a local volume", Args: arguments(1, 1),
-		Long: `Drop the claims to a volume on one node that no task uses, and list them.
+		Long: `Release the unused claims to a volume on one node. A task that is waiting for that
+node can then start on any node, with an empty volume. No data is deleted. For a
+bind mount, VOLUME is its path.
 
-A task that waits for that node then starts on any node, with an empty volume. The
-data is not deleted. For a bind mount, VOLUME is its path.
-
-If data was left behind on the node, the idle claims of existing services stay.
-Run the command again to release those too.`,
+If the node has data that was left behind, the idle claims of existing services are
+kept. Run the command again to release those too.`,
 		Example: "  swarmctl volume release shop_db --node host-1",
 		RunE: func(c *cobra.Command, args []string) error {
 			client, err := a.conn.claims()
@@ -68,7 +67,7 @@ Run the command again to release those too.`,
 			return a.printClaims(r.Released)
 		},
 	}
-	c.Flags().StringVar(&request.Node, "node", "", "Hostname or ID of the `NODE`, if there are unused claims on several")
+	c.Flags().StringVar(&request.Node, "node", "", "Hostname or ID of the `NODE`, if several nodes have unused claims")
 	return c
 }
 

@@ -15,23 +15,23 @@ func newVolumeDiscardCommand(a *app) *cobra.Command {
 	var node string
 	var yes bool
 	c := &cobra.Command{
-		Use: "discard VOLUME --node NODE", Short: "Delete a copy of a volume that its service has left on a node", Args: arguments(1, 1),
-		Long: `Delete the copy of a volume that a move, a restore or a failover has left on a node,
-and the containers of the finished tasks that used it.
+		Use: "discard VOLUME --node NODE", Short: "Delete an old copy of a volume from a node", Args: arguments(1, 1),
+		Long: `Delete the old copy of a volume that remains on a node after a move, a restore or a
+failover. The containers of the finished tasks that used it are also deleted.
 
-After a move that loses nothing, as long as the node with the current copy confirms
-that it has it. Otherwise the command says what may be lost, and asks. It never
-deletes a volume that a service claims.`,
+If the volume was moved and the new node confirms that it has the data, the copy is
+deleted at once. Otherwise the command explains what may be lost, and asks for
+confirmation. It never deletes a volume that a service claims.`,
 		Example: "  swarmctl volume discard shop_data --node host-1",
 		RunE: func(c *cobra.Command, args []string) error {
 			if node == "" {
-				return usageError(c, errors.New("name the node with the copy with --node"))
+				return usageError(c, errors.New("--node is required: specify the node that has the copy"))
 			}
 			return a.discardVolume(c.Context(), args[0], node, yes)
 		},
 	}
 	c.Flags().StringVar(&node, "node", "", "The `NODE` with the copy")
-	c.Flags().BoolVarP(&yes, "yes", "y", false, "Do not ask, even if data may be lost")
+	c.Flags().BoolVarP(&yes, "yes", "y", false, "Do not ask for confirmation, even if data may be lost")
 	return c
 }
 

@@ -123,11 +123,11 @@ func newVolumeConfirmCommand(a *app) *cobra.Command {
 	request := &skep.ConfirmClaimsRequest{}
 	c := &cobra.Command{
 		Use: "confirm VOLUME", Short: "Accept a local volume as the current copy of its data", Args: arguments(1, 1),
-		Long: `Declare that a volume, as it is now, holds the data of the claims to it on one node.
+		Long: `Accept a node's volume as the current data, so that waiting tasks can start.
 
-Use it after you have restored a volume by hand, or when a node without swarmd cannot
-confirm its claims after a restore or after joining again. A task that waits for the
-volume then starts with it. For a bind mount, VOLUME is its path.`,
+Use this after you have restored a volume by hand. Also use it for a node without
+swarmd, which cannot confirm its volumes after it rejoins or the swarm is restored.
+For a bind mount, VOLUME is its path.`,
 		Example: "  swarmctl volume confirm shop_db --node host-1",
 		RunE: func(c *cobra.Command, args []string) error {
 			client, err := a.conn.localVolumes()
@@ -142,6 +142,6 @@ volume then starts with it. For a bind mount, VOLUME is its path.`,
 			return a.printClaims(r.Confirmed)
 		},
 	}
-	c.Flags().StringVar(&request.Node, "node", "", "Hostname or ID of the `NODE`, if there are claims on several")
+	c.Flags().StringVar(&request.Node, "node", "", "Hostname or ID of the `NODE`, if several nodes have claims")
 	return c
 }

@@ -85,8 +85,8 @@ need swarmd with --engine.`,
 		},
 	}
 	c.Flags().StringVar(&flags.request.To, "to", "", "The `NODE` to move the volume to")
-	c.Flags().StringVar(&flags.request.From, "from", "", "The `NODE` that has the volume, if several have one of that name")
-	c.Flags().BoolVarP(&flags.yes, "yes", "y", false, "Do not ask")
+	c.Flags().StringVar(&flags.request.From, "from", "", "The `NODE` that has the volume, if several nodes have one")
+	c.Flags().BoolVarP(&flags.yes, "yes", "y", false, "Do not ask for confirmation")
 	c.Flags().BoolVarP(&flags.detach, "detach", "d", false, "Exit once the move has begun")
 	return c
 }
@@ -270,8 +270,8 @@ func newVolumeMovesCommand(a *app) *cobra.Command {
 func newVolumeCancelMoveCommand(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use: "cancel-move VOLUME", Short: "Cancel the move of a local volume", Args: arguments(1, 1),
-		Long: `Cancel the move of a local volume, and of those that move with it. Services that were
-stopped for it start again on the old node.`,
+		Long: `Cancel the move of a local volume and of the volumes that move with it. Services that
+were stopped for the move restart on the old node.`,
 		Example: "  swarmctl volume cancel-move shop_data",
 		RunE: func(c *cobra.Command, args []string) error {
 			return a.withVolumeMoves(func(client skep.VolumeMovesClient) error {

@@ -28,14 +28,14 @@ func newVolumeRestoreCommand(a *app) *cobra.Command {
 		Use: "restore VOLUME|--stack STACK|--all", Short: "Restore a local volume or a folder from its backup", Args: arguments(0, 1),
 		Long: `Restore a local volume, or the folder at an absolute path, from its last good backup.
 
-The snapshot is fetched and verified while the services run. They then stop while the data
-is exchanged. The data that is replaced stays on the node until you remove it. If the node
-is lost, the services come back on another one, with the rest of their data.
+The snapshot is downloaded and verified while the services run. The services then stop
+while their data is replaced. The old data stays on the node until you remove it. If the
+node is lost, the services and all their data are restored on another node.
 
-With --stack, all data of a stack returns to one backup run, with one stop. With --stack or
---all, --snapshot takes any snapshot of the run that you want.
+--stack restores all of a stack's data from one backup run, and stops its services once.
+To choose the run for --stack or --all, pass any of its snapshots as --snapshot.
 
-The leader runs the restore, so it continues if this command is interrupted.`,
+The restore continues if this command is interrupted.`,
 		Example: `  swarmctl volume restore shop_data
   swarmctl volume restore shop_data --snapshot 4f2a91c0 --as shop_monday
   swarmctl volume restore --stack shop
@@ -62,12 +62,12 @@ The leader runs the restore, so it continues if this command is interrupted.`,
 			return a.withVolumeRestores(func(client skep.VolumeRestoresClient) error { return a.restoreData(c.Context(), client, request, yes) })
 		},
 	}
-	c.Flags().BoolVar(&all, "all", false, "Restore all data whose node is lost, or that is missing")
+	c.Flags().BoolVar(&all, "all", false, "Restore all missing volumes and the data of lost nodes")
 	c.Flags().StringVar(&request.Stack, "stack", "", "Restore all data of this `STACK` from one backup run")
 	c.Flags().StringVar(&request.Snapshot, "snapshot", "", "Restore the snapshot with this `ID`, from 'swarmctl backup ls VOLUME'")
 	c.Flags().StringVar(&request.To, "to", "", "Restore on this `NODE`")
-	c.Flags().StringVar(&request.As, "as", "", "Restore into a new volume or folder with this `NAME`, and stop nothing")
-	c.Flags().BoolVarP(&yes, "yes", "y", false, "Do not ask")
+	c.Flags().StringVar(&request.As, "as", "", "Restore into a new volume or folder with this `NAME`; no service stops")
+	c.Flags().BoolVarP(&yes, "yes", "y", false, "Do not ask for confirmation")
 	return c
 }
 
@@ -274,11 +274,11 @@ func newVolumeRestoresCommand(a *app) *cobra.Command {
 func newVolumeCancelRestoreCommand(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use: "cancel-restore VOLUME", Short: "Cancel the restore of a local volume or a folder", Args: arguments(1, 1),
-		Long: `Cancel a restore that has not finished exchanging the data. Services that were stopped
-for it start again with the data that they had.
+		Long: `Cancel a restore that has not finished replacing the data. Services that were stopped
+for the restore restart with their previous data.
 
-If the data is restored in place and its node stops answering during the exchange, it
-is unknown which data that node has. The command then says so.`,
+If a node stops answering while its own data is being replaced, it may have either
+the old or the restored data. The command warns you in that case.`,
 		Example: "  swarmctl volume cancel-restore shop_data",
 		RunE: func(c *cobra.Command, args []string) error {
 			return a.withVolumeRestores(func(client skep.VolumeRestoresClient) error {

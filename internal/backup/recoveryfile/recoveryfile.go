@@ -73,7 +73,7 @@ func Parse(text string) (File, error) {
 	f := File{StateKey: take(stateKeyName)}
 	f.Repository = &skep.BackupRepository{Location: take(LocationName), Password: take(PasswordName), Env: values}
 	if f.StateKey == "" || f.Repository.Location == "" || f.Repository.Password == "" {
-		return File{}, fmt.Errorf("it is not a whole recovery file, which sets %s, %s and %s", LocationName, PasswordName, stateKeyName)
+		return File{}, fmt.Errorf("it is not a complete recovery file: it must set %s, %s and %s", LocationName, PasswordName, stateKeyName)
 	}
 	key, keyErr := base64.StdEncoding.DecodeString(take(sshKeyName))
 	hosts, hostsErr := base64.StdEncoding.DecodeString(take(sshHostsName))

@@ -41,7 +41,7 @@ func Validate(r *skep.BackupRepository) error {
 	}
 	for _, name := range slices.Sorted(maps.Keys(r.Env)) {
 		if !variable.MatchString(name) {
-			return fmt.Errorf("variable %.80s is no setting of a storage type that Skep passes on to restic: remove it", name)
+			return fmt.Errorf("unsupported restic storage variable %.80s: remove it", name)
 		}
 	}
 	if kind == "sftp" {

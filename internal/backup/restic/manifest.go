@@ -130,7 +130,7 @@ func manifestIn(id string, tags []string) Manifest {
 // WriteManifest adds a manifest that lists some data.
 func (r Repository) WriteManifest(ctx context.Context, m Manifest, data []*skep.DataBackup) error {
 	if markIn(m.tags()) == nil {
-		return errors.New("a false snapshot has the highest possible sequence= or order= as a tag: " +
+		return errors.New("a false snapshot has the highest possible sequence= or order= tag: " +
 			"find it with 'restic snapshots', and remove it with 'restic forget'")
 	}
 	text, err := protojson.MarshalOptions{Multiline: true}.Marshal(&skep.BackupManifest{Mark: m.Mark, Takeover: m.Takeover, Data: data})

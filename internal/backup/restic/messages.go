@@ -156,7 +156,7 @@ func (m *messageLog) failure(r *skep.BackupRepository, status int, interrupted e
 	case m.storage.refused != nil:
 		return *m.storage.refused
 	case m.lock != "":
-		return fmt.Errorf("%w: %.300s; if that one is gone, its lock expires after 30 minutes, or with 'restic unlock --remove-all'",
+		return fmt.Errorf("%w: %.300s; if that process has exited, its lock expires after 30 minutes, or you can run 'restic unlock --remove-all'",
 			errLocked, m.lock)
 	case status == exitIncomplete && m.storedAgain:
 		return errStoredAgain

@@ -21,7 +21,7 @@ func (r Repository) Probe(ctx context.Context) (id string, _ error) {
 	}
 	var config struct{ ID string }
 	if err := json.Unmarshal(out, &config); err != nil || config.ID == "" {
-		return "", errors.New("restic printed no ID of the repository")
+		return "", errors.New("restic did not print the repository's ID")
 	}
 	return config.ID, nil
 }

@@ -22,7 +22,7 @@ func (r *runner) addCommand(ctx context.Context, s *store.Snapshot, request *ske
 		data.Id = output.Id
 	}
 	request.Data, request.OutputName, request.Command = []*skep.NodeData{data}, output.Name, output.Command.Argv
-	err := model.Errorf(model.Unavailable, "no task of service %s is running on node %s, so its backup command cannot",
+	err := model.Errorf(model.Unavailable, "no task of service %s is running on node %s, so its backup command cannot run",
 		store.NameOf(output.Command.Service), output.Hostname)
 	for _, t := range output.RunningTasks(s) {
 		if err = r.AuthorizeCommand(ctx, s, output.Command.Service, t); err == nil {

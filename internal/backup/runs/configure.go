@@ -183,7 +183,7 @@ func (l *Leader) tryFromNodes(
 	for i, m := range machines {
 		name, err := state.NodeName(m.Engine), failures[i]
 		if err == nil && replies[i].RepositoryId != id {
-			err = fmt.Errorf("node %s: it finds another repository there than the leader", name)
+			err = fmt.Errorf("node %s: it finds another repository at that location, not the one that the leader uses", name)
 		}
 		if err != nil && restic.IsFolder(r) && !model.NodeLost(m.Swarmd) {
 			err = fmt.Errorf("%w; a folder must be the same one, mounted on every node", err)

@@ -12,7 +12,7 @@ import (
 )
 
 var errDrill = model.Errorf(model.Precondition, "this swarm is a drill, and makes no backups: they would replace those of the original swarm; "+
-	"if that is lost, restore again without --drill")
+	"if the original is lost, restore again without --drill")
 
 // SetDrill records whether a restored swarm is a drill, which never writes to a repository.
 func SetDrill(ctx context.Context, st *store.Store, drill bool) error {

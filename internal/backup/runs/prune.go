@@ -33,7 +33,7 @@ func (l *Leader) retention(s *store.Snapshot) (restic.Retention, error) {
 func (l *Leader) prune(ctx context.Context, repository Repository, h restic.History) error {
 	s := l.Store.Read()
 	if coverage.Damage(coverage.Plan(s)) != "" {
-		return errors.New("the repository is damaged, and old snapshots may be the only sound ones: " + coverage.RepairAdvice)
+		return errors.New("the repository is damaged, and old snapshots may be the only intact ones: " + coverage.RepairAdvice)
 	}
 	retention, err := l.retention(s)
 	if err != nil {

@@ -59,7 +59,7 @@ func checkMounts(mounts string, d *skep.NodeData, target string) error {
 		case point == target, d.Path == "" && point == filepath.Dir(target): // the stage is in another volume
 			isMountPoint = true
 		case claims.Within(point, target):
-			return fmt.Errorf("another file system is mounted at %s, and would leave with the replaced data: "+
+			return fmt.Errorf("another file system is mounted at %s, and would be moved away with the replaced data: "+
 				"unmount it for the restore, or restore with --as and copy the files", point)
 		}
 	}

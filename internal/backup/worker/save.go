@@ -77,7 +77,7 @@ func (w *Worker) save(ctx context.Context, repository restic.Repository, r *skep
 func (w *Worker) find(ctx context.Context, p *piece) bool {
 	if p.path, p.err = w.locate(ctx, p.NodeData); p.err == nil && p.Path == "" {
 		if id, err := inventory.ID(vfs.OS(), p.path); err != nil || id != p.VolumeId {
-			p.err = cmp.Or(err, errors.New("it was created again, and is not the one that its service used"))
+			p.err = cmp.Or(err, errors.New("it was created again, so it may not contain its service's data"))
 		}
 	}
 	return p.err == nil

@@ -57,7 +57,7 @@ func (s stage) tryExchange() error {
 		return err
 	}
 	if err := unix.Renameat2(unix.AT_FDCWD, s.tree(), unix.AT_FDCWD, s.fetched(), unix.RENAME_EXCHANGE); err != nil {
-		return fmt.Errorf("its file system cannot exchange folders (%w): restore it on another one with --as, and copy the files", err)
+		return fmt.Errorf("its file system cannot exchange folders (%w): restore it on another file system with --as, and copy the files", err)
 	}
 	return os.Remove(s.tree())
 }
@@ -71,7 +71,7 @@ func (s stage) adopt(forVolume bool) error {
 	source := s.fetched()
 	switch {
 	case len(entries) > 1 || len(entries) == 1 && !entries[0].IsDir() && !entries[0].Type().IsRegular():
-		return errors.New("the snapshot does not hold one folder or file")
+		return errors.New("the snapshot must contain exactly one top-level folder or file")
 	case len(entries) == 1 && (entries[0].IsDir() || !forVolume):
 		source = filepath.Join(source, entries[0].Name())
 	}

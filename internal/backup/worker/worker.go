@@ -91,7 +91,7 @@ func (w *Worker) Do(ctx context.Context, r *skep.NodeBackupRequest) (*skep.NodeB
 	case skep.NodeBackupRequest_UNDO:
 		return w.alone(ctx, r, w.undo)
 	}
-	return nil, model.Errorf(model.Unimplemented, "its swarmd does not know this step of a backup: upgrade it")
+	return nil, model.Errorf(model.Unimplemented, "its swarmd does not support this backup operation: upgrade it")
 }
 
 // alone answers a request while no other one changes a stage.

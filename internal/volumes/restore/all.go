@@ -68,8 +68,8 @@ func (p *planner) failedOver(i *coverage.Item) error {
 	}
 	for _, c := range p.claims {
 		if i.Replaces(c) && len(p.series(i.Name, claims.DataID(c))) > 0 && claims.NewIndex(p.s).OutOfReach(p.s, c) {
-			return fmt.Errorf("%s has started on node %s without %s of node %s: to replace what it has now, run "+
-				"'swarmctl volume restore %s'; to keep that, run '%s'", claims.SlotName(c), i.Hostname, coverage.Title(i.Name),
+			return fmt.Errorf("%s has started on node %s without %s of node %s: to replace its current data, run "+
+				"'swarmctl volume restore %s'; to keep its current data, run '%s'", claims.SlotName(c), i.Hostname, coverage.Title(i.Name),
 				c.Hostname, escape.Argument(i.Name), claims.ReleaseCommand(p.s, c))
 		}
 	}

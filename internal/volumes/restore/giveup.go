@@ -78,7 +78,7 @@ func cancel(s *store.Snapshot, r *skep.VolumeRestore, showsWarning bool, now tim
 	warning = "node " + r.To.Hostname + " has not answered" + inDoubt
 	if !showsWarning {
 		return "", model.Errorf(model.Precondition, "node %s may have exchanged the data already: "+
-			"to give the restore up nevertheless, upgrade swarmctl", r.To.Hostname)
+			"to cancel the restore anyway, upgrade swarmctl", r.To.Hostname)
 	}
 	end(r, "it was cancelled; "+warning, now)
 	return warning, nil

@@ -129,9 +129,9 @@ func (p *planner) destination(group []*coverage.Item, rest *coverage.Item, besid
 		chosen = home
 	case !model.NodeLost(home):
 		_, err := operation.MachineOf(p.s, endpointOf(home))
-		return nil, fmt.Errorf("%w: repair that, or choose another node with --to", err)
+		return nil, fmt.Errorf("%w: fix that problem, or choose another node with --to", err)
 	case len(candidates) == 0:
-		return nil, errors.New("no node can take it: join a Docker Engine with swarmd that has no other data of that name")
+		return nil, errors.New("no node can take it: join a Docker Engine with swarmd that has no volume or folder with the same name")
 	case fitting >= 0:
 		chosen = candidates[fitting]
 	default:
