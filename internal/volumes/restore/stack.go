@@ -102,7 +102,7 @@ func (p *planner) chooseRun() error {
 		}
 	}
 	if len(all) == 0 {
-		return fmt.Errorf("stack %.200q has no data with a backup from that run or an earlier one: see 'swarmctl backup ls'", p.request.Stack)
+		return fmt.Errorf("stack %.200q has no data with a backup from that time or earlier: see 'swarmctl backup ls'", p.request.Stack)
 	}
 	if p.run != nil {
 		return nil
