@@ -82,8 +82,12 @@ func TestAdvertisedNamesThatAreAwaited(t *testing.T) {
 		"an IPv6 address":              {name: "fd00::1", usable: true},
 		"a short host name":            {name: "m1", resolves: true, usable: true},
 		"a qualified name without DNS": {name: "m1.example", usable: true},
-		"a stored name, at first":      {name: "m1", known: state{Managers: stored}},
-		"a stored name, later":         {name: "m1", known: state{Managers: stored}, waited: time.Minute, usable: true},
+		"a stored name, at first":      {name: "m1", known: state{RaftID: 1, Managers: stored}},
+		"a stored name, later":         {name: "m1", known: state{RaftID: 1, Managers: stored}, waited: time.Minute, usable: true},
+		"a manager's new name":         {name: "wg0", known: state{RaftID: 1, Managers: stored}, waited: time.Hour},
+		"a worker's name, at first":    {name: "w1", known: state{Managers: stored}},
+		"a worker's name, later":       {name: "w1", known: state{Managers: stored}, waited: time.Minute, usable: true},
+		"a worker's missing interface": {name: "wg0", known: state{Managers: stored, AdvertisedInterface: "wg0"}, waited: time.Hour},
 	} {
 		a := advertisedName{
 			name: c.name, known: c.known, addrs: func() []hostAddr { return addrs },

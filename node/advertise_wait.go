@@ -15,9 +15,9 @@ import (
 
 const (
 	interfacePoll = time.Second
-	// storedNamePatience limits the wait for a name that the swarm has stored as a manager's. Either only other machines
-	// resolve it, or it is an interface that Skep up to 0.5.0 took for a host.
-	storedNamePatience = time.Minute
+	// namePatience limits the wait where going on gives the swarm no new manager address. The name may be one that only
+	// other machines resolve, with which Skep up to 0.5.0 started.
+	namePatience = time.Minute
 )
 
 // interfaceName matches what may be an interface, such as wg0 or eth0.100, but no IP address or qualified host name.
@@ -39,6 +39,7 @@ func (a advertisedName) isInterface() bool {
 // usable reports whether the name may be advertised, after swarmd has waited for the given time.
 func (a advertisedName) usable(ctx context.Context, waited time.Duration) bool {
 	stored := slices.ContainsFunc(a.known.Managers, func(addr string) bool { return strings.HasPrefix(addr, a.name+":") })
+	isWorker := a.known.RaftID == 0 && len(a.known.Managers) > 0
 	switch {
 	case a.name == "", a.isInterface():
 		return true
@@ -46,7 +47,7 @@ func (a advertisedName) usable(ctx context.Context, waited time.Duration) bool {
 		return false
 	case !interfaceName.MatchString(a.name):
 		return true
-	case stored && waited >= storedNamePatience:
+	case (stored || isWorker) && waited >= namePatience:
 		return true
 	}
 	return a.resolves(ctx, a.name)
