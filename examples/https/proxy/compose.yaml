@@ -18,7 +18,6 @@ services:
       - --entrypoints.https.address=:443
       - --entrypoints.https.asDefault=true
       - --entrypoints.https.http.tls.certresolver=acme
-      - --entrypoints.https.http.middlewares=next-replica@file
       - --certificatesresolvers.acme.acme.caserver=${ACME_SERVER:-https://acme-v02.api.letsencrypt.org/directory}
       - --certificatesresolvers.acme.acme.httpchallenge.entrypoint=http
       - --certificatesresolvers.acme.acme.keytype=EC256
@@ -44,7 +43,8 @@ networks:
 
 configs:
   # Traefik tries another replica only if it has sent nothing of the request. The interval varies at random, so that
-  # steady traffic cannot lead every attempt to the same replica.
+  # steady traffic cannot lead every attempt to the same replica. Sites turn this on with a label, as ../site does.
+  # Do not add it to the entry point: around a site's own middlewares, it can repeat a POST or send it without its body.
   retry:
     content: "http: {middlewares: {next-replica: {retry: {attempts: 15, initialInterval: 20ms}}}}"
 

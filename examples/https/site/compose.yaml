@@ -10,6 +10,7 @@ services:
       traefik.enable: "true"
       traefik.http.routers.site.rule: Host(`${DOMAIN:?set it to the name of the site}`)
       traefik.http.services.site.loadbalancer.server.port: "80"
+      traefik.http.services.site.middlewares: next-replica@file
 
 networks:
   proxy:
