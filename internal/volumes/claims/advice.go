@@ -81,7 +81,8 @@ func (x *Index) Reason(s *store.Snapshot, c Copy) string {
 		}
 		return "the volume was moved to node " + claim.MovedToHostname
 	case SupersededByRestore:
-		return fmt.Sprintf("a backup was restored on node %s, and this copy may have later writes", claim.MovedToHostname)
+		return fmt.Sprintf("a backup was restored on node %s, and this copy may have later writes, "+
+			"or be the only one if backups leave it out", claim.MovedToHostname)
 	case MarkedAsLeft:
 		return fmt.Sprintf("%s has gone on to node %s, with or without that data", SlotName(claim), claim.MovedToHostname)
 	}

@@ -88,8 +88,8 @@ func (x *Index) Loss(s *store.Snapshot, c Copy) string {
 	case SupersededByMove:
 		return fmt.Sprintf("%s may be the last copy of its data: %s", what, x.Reason(s, c))
 	case SupersededByRestore:
-		return fmt.Sprintf("%s may have writes that are nowhere else: those since the backup that was restored on node %s",
-			what, c.Claim.MovedToHostname)
+		return fmt.Sprintf("%s may have writes that are nowhere else: those since the backup that was restored on node %s, "+
+			"or all of them if backups leave it out", what, c.Claim.MovedToHostname)
 	}
 	return fmt.Sprintf("%s may be the only copy of what %s has written there", what, SlotName(c.Claim))
 }
