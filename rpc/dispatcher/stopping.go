@@ -30,6 +30,10 @@ func onlyStops(messages []*api.AssignmentsMessage) []*api.AssignmentsMessage {
 			return task == nil || change.GetAction() != api.AssignmentChange_UPDATE || model.Wanted(task.GetDesiredState())
 		})
 	}
+	// Each message refers to the one before it, so only the last ones can be left out.
+	for len(messages) > 0 && len(messages[len(messages)-1].Changes) == 0 {
+		messages = messages[:len(messages)-1]
+	}
 	return messages
 }
 
