@@ -9,6 +9,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"skep/api"
 	"skep/api/skep"
 	"skep/internal/stack/compose"
 )
@@ -24,6 +25,11 @@ func (a *app) describeSwarm(ctx context.Context, stack string) (compose.Swarm, e
 	if swarm.Services, err = r.deployedSpecs(ctx); err != nil {
 		return swarm, err
 	}
+	configs, err := control.ListConfigs(ctx, &api.ListConfigsRequest{Filters: &api.ListConfigsRequest_Filters{Labels: stackFilter(stack)}})
+	if err != nil {
+		return swarm, err
+	}
+	swarm.Configs = configs.GetConfigs()
 	claims, err := skep.NewVolumeClaimsClient(a.conn.grpc).ListClaims(ctx, &skep.ListClaimsRequest{})
 	if err != nil && !isUnimplemented(err) {
 		return swarm, err

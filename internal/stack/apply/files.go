@@ -42,8 +42,7 @@ func (d *Deployment) file(ctx context.Context, want object.File, versions []obje
 	newest := matching[len(matching)-1]
 	want = want.AsVersion(newest.Name())
 	fields := specdiff.Labels(newest.Annotations, want.Annotations)
-	sentByOlderRelease := len(fields) == 1 && fields[0].Path == "labels."+compose.SentFileLabel
-	if len(fields) == 0 || sentByOlderRelease {
+	if len(fields) == 0 {
 		d.Record(want.Kind, want.Key().Name, skep.StackChange_NONE)
 		return nil
 	}

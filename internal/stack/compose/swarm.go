@@ -24,6 +24,8 @@ type Swarm struct {
 	Claims   []*skep.VolumeClaim
 	// Volumes names the volumes that the nodes report.
 	Volumes []string
+	// Configs holds the configs of the stack.
+	Configs []*api.Config
 }
 
 // hasVolume reports whether the swarm may have data in a volume.
@@ -41,6 +43,19 @@ func (w Swarm) mountsVolume(name string) bool {
 		}
 	}
 	return false
+}
+
+// sentFileLabels returns the labels for the config of a sent file. One that an earlier release has created gets none,
+// so that unchanged files plan no change.
+func (w Swarm) sentFileLabels(name string) map[string]string {
+	for _, c := range w.Configs {
+		a := c.GetSpec().GetAnnotations()
+		isVersion := a.GetName() == name || a.GetLabels()[state.VersionOfLabel] == name
+		if isVersion && a.GetLabels()[SentFileLabel] == "" {
+			return nil
+		}
+	}
+	return map[string]string{SentFileLabel: "true"}
 }
 
 func hasConfigAt(spec *api.ServiceSpec, target string) bool {

@@ -224,7 +224,7 @@ func (s serviceTranslator) addFileConfig(path, target string) {
 	base := strings.TrimLeft(notInName.ReplaceAllString(filepath.Base(path), "-"), "._-")
 	sum := sha256.Sum256([]byte(relative))
 	name := fmt.Sprintf("%.*s-%x", max(0, maxName-len(s.name)), base, sum[:4])
-	labels := spec.Labels{SentFileLabel: "true"}
+	labels := s.swarm.sentFileLabels(s.name + "_" + name)
 	s.project.Configs[name] = spec.ConfigObjConfig{File: path, Labels: labels}
 	if info.Size() == 0 { // a config cannot be empty, but a template can expand to nothing
 		s.project.Configs[name] = spec.ConfigObjConfig{Content: `{{""}}`, TemplateDriver: "golang", Labels: labels}
