@@ -66,7 +66,12 @@ func (p *planner) warnOfRestOfStack() {
 	for _, i := range p.items {
 		stack := stackOf(p.s, i.Services)
 		mentioned := slices.Contains(names, i.Name) || slices.Contains(services, cmp.Or(i.Services...))
-		if stack == "" || !stacks[stack] || mentioned || i.Lost() || len(p.series(i.Name, i.Id)) == 0 {
+		partlyRestored := stack != "" && stacks[stack]
+		keepsLaterData := !mentioned && !i.Lost()
+		if !partlyRestored || !keepsLaterData {
+			continue
+		}
+		if hasBackup := len(p.series(i.Name, i.Id)) > 0; !hasBackup {
 			continue
 		}
 		delete(stacks, stack)
