@@ -36,7 +36,7 @@ func newBanner(r request, health *skep.ClusterHealthResponse) banner {
 		b.Managers = append(b.Managers, managerChip{clip(cmp.Or(name, m.Addr), maxNameLen), managerBadge(m)})
 	}
 	for _, loss := range health.Losses {
-		b.Losses = append(b.Losses, &skep.MachineLoss{Hostname: clip(loss.Hostname, maxNameLen), Summary: loss.Summary})
+		b.Losses = append(b.Losses, &skep.MachineLoss{Hostname: clip(loss.Hostname, maxNameLen), Summary: redactor{}.message(loss.Summary)})
 	}
 	return b
 }

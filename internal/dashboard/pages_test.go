@@ -6,6 +6,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"skep/api"
@@ -232,12 +233,20 @@ func largePages() []string {
 
 func TestPagesOfALargeSwarmAreSmall(t *testing.T) {
 	t.Parallel()
-	f := largeSwarm(t, 1000, strings.Repeat(`"`, 600)) // each character is escaped as five
-	for _, path := range largePages() {
-		size := len(f.page(path, "&#34;"))
-		if t.Logf("%s: %d KB", path, size/1000); size >= 500_000 {
-			t.Errorf("%s has %d bytes", path, size)
-		}
+	for nodes, section := range map[int]string{20: `id="losses"`, 1000: `id="problems"`} {
+		// In real time, a slow machine would show the overview without the health report.
+		synctest.Test(t, func(t *testing.T) {
+			f := largeSwarm(t, nodes, strings.Repeat(`"`, 600)) // each character is escaped as five
+			for _, path := range largePages() {
+				wanted := []string{"&#34;"}
+				if path == "/" {
+					wanted = append(wanted, section)
+				}
+				if size := len(f.page(path, wanted...)); size >= 500_000 {
+					t.Errorf("with %d nodes, %s has %d bytes", nodes, path, size)
+				}
+			}
+		})
 	}
 }
 

@@ -23,6 +23,9 @@ import (
 	"skep/store"
 )
 
+// maxForecastMachines is the largest swarm that gets a forecast, which has a line for each machine.
+const maxForecastMachines = 20
+
 // forecast predicts from the store what the loss of a machine would stop.
 type forecast struct {
 	*check
@@ -40,7 +43,7 @@ type forecast struct {
 
 // checkLosses adds a line for each machine, and the note about replicas that share one.
 func (h *check) checkLosses() {
-	if !h.PredictsLosses || len(h.machines) < 2 {
+	if !h.PredictsLosses || len(h.machines) < 2 || len(h.machines) > maxForecastMachines {
 		return
 	}
 	f := h.newForecast()
