@@ -72,6 +72,10 @@ func (p step) advance(r *skep.VolumeRestore) {
 		p.arrive(r)
 	case !r.PhaseDone:
 		p.Work(r)
+	case r.Phase == skep.VolumeRestore_PINNING:
+		if p.pinPreviousSpecs(r) {
+			enter(r, r.Phase+1, p.Now)
+		}
 	case r.Phase != skep.VolumeRestore_EXCHANGING:
 		enter(r, r.Phase+1, p.Now)
 	case r.Beside:
@@ -248,6 +252,24 @@ func (p step) moveClaims(r *skep.VolumeRestore, to *api.Node) {
 	}
 	r.Restored = true
 	enter(r, skep.VolumeRestore_PINNING, p.Now)
+}
+
+// pinPreviousSpecs keeps a rollback from returning the services to the former node. It reports whether all are done.
+func (p step) pinPreviousSpecs(r *skep.VolumeRestore) bool {
+	for _, name := range r.Services {
+		svc, _ := p.Snapshot.Services.Named(name)
+		previous := repinned(&api.Service{Spec: svc.GetPreviousSpec()}, r.From.GetNodeId(), r.To.NodeId)
+		if previous == nil {
+			continue
+		}
+		if p.Full() {
+			return false
+		}
+		svc = model.Shallow(svc)
+		svc.PreviousSpec = previous
+		p.Out.Update(svc)
+	}
+	return true
 }
 
 // arrive runs the last phases.
