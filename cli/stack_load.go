@@ -12,7 +12,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"skep/api"
-	"skep/api/skep"
 	"skep/internal/backup/coverage"
 	"skep/internal/stack/compose"
 )
@@ -176,17 +175,13 @@ func (a *app) pinLocalServices(ctx context.Context, stack *compose.Stack) error 
 	if len(local) == 0 {
 		return nil
 	}
-	client, err := a.conn.local()
-	if err != nil {
-		return err
-	}
-	node, err := client.Status(ctx, &skep.StatusRequest{})
+	node, err := a.localNodeID(ctx)
 	if err != nil {
 		return err
 	}
 	for _, s := range local {
 		placement := orNew(&s.Spec.Task.Placement)
-		placement.Constraints = append(placement.Constraints, coverage.PinPrefix+cmp.Or(s.Node, node.NodeId))
+		placement.Constraints = append(placement.Constraints, coverage.PinPrefix+cmp.Or(s.Node, node))
 	}
 	return nil
 }

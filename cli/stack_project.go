@@ -21,6 +21,11 @@ func (a *app) describeSwarm(ctx context.Context, stack string) (compose.Swarm, e
 	if err != nil {
 		return swarm, err
 	}
+	if !swarm.Remote {
+		if swarm.Node, err = a.localNodeID(ctx); err != nil {
+			return swarm, err
+		}
+	}
 	r := stackRequest{Stack: &compose.Stack{Name: stack}, control: control}
 	if swarm.Services, err = r.deployedSpecs(ctx); err != nil {
 		return swarm, err
@@ -48,6 +53,16 @@ func (a *app) describeSwarm(ctx context.Context, stack string) (compose.Swarm, e
 		swarm.Volumes = append(swarm.Volumes, v.Name)
 	}
 	return swarm, err
+}
+
+// localNodeID returns the ID of the node on this machine.
+func (a *app) localNodeID(ctx context.Context) (string, error) {
+	client, err := a.conn.local()
+	if err != nil {
+		return "", err
+	}
+	node, err := client.Status(ctx, &skep.StatusRequest{})
+	return node.GetNodeId(), err
 }
 
 // withProjectName lets a command do without its argument STACK in the folder of a Compose project.

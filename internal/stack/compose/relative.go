@@ -32,6 +32,9 @@ type relativeMount struct {
 	wasConfig bool
 	// requested is set if the user has asked to send its files.
 	requested bool
+	// services names the services that mount it, and remote is set if they cannot mount a path of this machine.
+	services []string
+	remote   bool
 
 	// bound is where a deploy on a manager has put it.
 	bound nodePath
@@ -63,6 +66,7 @@ func (t *translator) planRelativeMounts(services map[string]serviceTranslator) {
 	}
 	bound := slices.DeleteFunc(t.swarm.boundPaths(names), func(p nodePath) bool { return slices.Contains(absolute, p.path) })
 	t.markRequested()
+	t.markRemote(bound)
 	for _, path := range sortedKeys(t.relative) { // a folder comes before what is in it
 		m := t.relative[path]
 		if err := cmp.Or(t.chooseKind(m, bound), t.checkNesting(m)); err != nil {
@@ -78,6 +82,7 @@ func (s serviceTranslator) addRelativeMount(v spec.ServiceVolumeConfig) {
 		s.relative[path] = &relativeMount{path: path, name: name, key: s.key + ".volumes", inHome: strings.HasPrefix(v.Source, "~")}
 	}
 	m, old := s.relative[path], s.swarm.Services[s.serviceName(s.Name)]
+	m.services = append(m.services, s.serviceName(s.Name))
 	m.writable = m.writable || !v.ReadOnly
 	m.claimed = m.claimed || !strings.HasPrefix(valueOr(s.Deploy, spec.DeployConfig{}).Mode, "global")
 	for _, mounted := range old.GetTask().GetContainer().GetMounts() {

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skep/api"
+	"skep/api/skep"
 )
 
 func TestSpellingsOfAProjectFromAnotherMachine(t *testing.T) {
@@ -131,6 +132,58 @@ func TestPrivateFilesAreNamedBeforeTheyAreFirstSent(t *testing.T) {
 	for _, want := range []string{"git ignores " + dir + "/conf/app.local, which", "recovery.env would be sent", "tls.pem has a private key"} {
 		if !strings.Contains(first, want) || strings.Contains(second, want) {
 			t.Errorf("only the first deploy must warn that %q, got %s and then %s", want, first, second)
+		}
+	}
+}
+
+func TestADeployOnAnotherManagerKeepsServicesWithTheirData(t *testing.T) {
+	t.Parallel()
+	dir := filepath.Join(t.TempDir(), "shop")
+	write(t, dir, "compose.yaml", `services:
+  app: {image: app, volumes: [./data:/data, './conf:/conf:ro']}
+  cron: {image: app, volumes: ['./conf:/conf:ro', './jobs:/jobs:ro']}
+  site: {image: app, volumes: ['./site:/site:ro']}
+`)
+	for _, folder := range []string{"data", "conf", "jobs", "site"} {
+		write(t, dir, folder+"/file", "x")
+	}
+	load := func(swarm Swarm) *Stack {
+		stack, err := Load(t.Context(), Options{
+			Compose: true, Files: []string{filepath.Join(dir, "compose.yaml")}, Swarm: func(string) Swarm { return swarm },
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return stack
+	}
+	onB := map[string]*api.ServiceSpec{}
+	for _, s := range load(Swarm{}).Services {
+		s.Spec.Task.Placement = &api.Placement{Constraints: []string{nodePin + "b"}}
+		onB[s.Spec.Annotations.Name] = s.Spec
+	}
+	dataOn := func(node string) []*skep.VolumeClaim {
+		return []*skep.VolumeClaim{{Service: "shop_app", Slot: 1, Volume: dir + "/data", NodeId: node}}
+	}
+	for name, test := range map[string]struct {
+		swarm Swarm
+		// want has the nodes of the services. This machine has none.
+		want string
+	}{
+		"restored on b":           {Swarm{Node: "a", Services: onB, Claims: dataOn("b")}, "b,b,"},
+		"removed after that":      {Swarm{Node: "a", Claims: dataOn("b")}, "b,,"},
+		"deployed on b":           {Swarm{Node: "b", Services: onB, Claims: dataOn("b")}, ",,"},
+		"b has joined again as a": {Swarm{Node: "a", Services: onB, Claims: dataOn("a")}, ",,"},
+		"the folder was released": {Swarm{Node: "a", Services: onB}, ",,"},
+	} {
+		var nodes []string
+		for _, s := range load(test.swarm).Services {
+			nodes = append(nodes, s.Node)
+			if s.Node != "" && len(s.LocalPaths) > 0 {
+				t.Errorf("%s: %s mounts paths of two machines", name, s.Spec.Annotations.Name)
+			}
+		}
+		if got := strings.Join(nodes, ","); got != test.want {
+			t.Errorf("%s: got the nodes %q, want %q", name, got, test.want)
 		}
 	}
 }

@@ -30,6 +30,36 @@ func (t *translator) markRequested() {
 	}
 }
 
+// markRemote finds the mounts that cannot be paths of this machine. On a manager, those are the mounts of services
+// whose folders and data are on another node, as after a restore, and of the services that share a mount with them.
+func (t *translator) markRemote(bound []nodePath) {
+	var pending []*relativeMount
+	for _, m := range t.relative {
+		if m.remote = t.swarm.Remote || t.isHeldElsewhere(m, bound); m.remote {
+			pending = append(pending, m)
+		}
+	}
+	for i := 0; i < len(pending); i++ {
+		mountsBoth := func(service string) bool { return slices.Contains(pending[i].services, service) }
+		if t.boundAt(pending[i], bound).path == "" { // a volume or sent files tie no service to a node
+			continue
+		}
+		for _, m := range t.relative {
+			if !m.remote && slices.ContainsFunc(m.services, mountsBoth) {
+				m.remote, pending = true, append(pending, m)
+			}
+		}
+	}
+}
+
+// isHeldElsewhere reports whether m is a folder of another node, on which one of its services has its data.
+func (t *translator) isHeldElsewhere(m *relativeMount, bound []nodePath) bool {
+	node := t.boundAt(m, bound).node
+	return node != "" && node != t.swarm.Node && slices.ContainsFunc(m.services, func(service string) bool {
+		return t.swarm.holds(service, node)
+	})
+}
+
 // existingVolume returns the key of the volume that m has in the swarm, or "".
 func (t *translator) existingVolume(m *relativeMount, has func(name string) bool) string {
 	for _, prefix := range []string{plainVolumePrefix, coveredVolumePrefix} {
@@ -59,7 +89,7 @@ func (t *translator) volumeInUse(m *relativeMount, at nodePath) string {
 // replacesVolume reports whether the user gives up the volume of m for the files in the manager's folder.
 func (t *translator) replacesVolume(m *relativeMount) bool {
 	accepted := slices.Contains(t.options.AcceptedLosses, t.name+"_"+m.volume)
-	return accepted && !t.swarm.Remote && hasFiles(m.path, t.isOtherMount)
+	return accepted && !m.remote && hasFiles(m.path, t.isOtherMount)
 }
 
 func (t *translator) chooseKind(m *relativeMount, bound []nodePath) error {
@@ -81,7 +111,7 @@ func (t *translator) chooseKind(m *relativeMount, bound []nodePath) error {
 			t.noteUnsent(m, "the swarm keeps that folder in the volume "+t.name+"_"+m.volume, t.howToBind(m))
 		}
 		return nil
-	case staysOnNode && t.swarm.Remote:
+	case staysOnNode && m.remote:
 		m.bound = at
 		stays := fmt.Sprintf("stays %.200s on its node, as it was first deployed on a manager", at.path)
 		if hasFiles(m.path, t.isOtherMount) {
@@ -92,11 +122,11 @@ func (t *translator) chooseKind(m *relativeMount, bound []nodePath) error {
 		return nil
 	case statErr != nil && (m.sent || m.wasConfig):
 		return fmt.Errorf("%w; restore it, because the service has its content now: git may ignore it", statErr)
-	case !m.sent && !t.swarm.Remote:
+	case !m.sent && !m.remote:
 		return nil
 	}
 	err := t.takeFromThisMachine(m, statErr)
-	if err != nil && !t.swarm.Remote && m.volume == "" && !m.requested { // a manager can mount what it cannot send
+	if err != nil && !m.remote && m.volume == "" && !m.requested { // a manager can mount what it cannot send
 		m.sent, m.files = false, nil
 		return nil
 	}
@@ -144,10 +174,14 @@ func (t *translator) howToBind(mounts ...*relativeMount) string {
 			flags = append(flags, "--accept-loss "+t.name+"_"+m.volume)
 		}
 	}
-	if len(flags) == 0 {
-		return "deploy on a manager"
+	step := "deploy on a manager"
+	if !t.swarm.Remote && mounts[0].remote {
+		step = "deploy on the node that has the service's data, as a manager"
 	}
-	return "deploy on a manager with " + strings.Join(flags, " ") + ", which mounts its folder and leaves the volume's data behind"
+	if len(flags) == 0 {
+		return step
+	}
+	return step + " with " + strings.Join(flags, " ") + ", which mounts its folder and leaves the volume's data behind"
 }
 
 // noteUnsent says why the services do not get the files that m has on this machine.

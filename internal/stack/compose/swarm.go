@@ -19,6 +19,8 @@ const nodePin = "node.id=="
 type Swarm struct {
 	// Remote is set if no node has this machine's files.
 	Remote bool
+	// Node is the ID of the node on this machine, unless Remote is set.
+	Node string
 	// Services holds the deployed specs of the stack, by name.
 	Services map[string]*api.ServiceSpec
 	Claims   []*skep.VolumeClaim
@@ -94,4 +96,12 @@ func (w Swarm) boundPaths(services []string) []nodePath {
 		}
 	}
 	return found
+}
+
+// holds reports whether a service must run on a node, because its data is there.
+func (w Swarm) holds(service, node string) bool {
+	mayLeave := state.LocalDataPolicyOf(w.Services[service].GetAnnotations()) == state.LocalDataMove
+	return !mayLeave && slices.ContainsFunc(w.Claims, func(c *skep.VolumeClaim) bool {
+		return c.Service == service && c.NodeId == node && claims.StateOf(c).Places()
+	})
 }
