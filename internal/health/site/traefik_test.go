@@ -201,6 +201,9 @@ func TestTraefikRoutesEveryRequestOfTheCheck(t *testing.T) {
 			fmt.Sprintf("http.routers.r%d.rule=Host(`h%[1]d`) && %s", i, generateCondition(r, i%3))))
 	}
 	_, web, _ := runTraefik(t, services)
+	// A parallel test that closes an httptest.Server also closes connections of the default transport.
+	client := &http.Client{Transport: &http.Transport{}}
+	defer client.CloseIdleConnections()
 	for i, svc := range services {
 		rule := svc.Spec.Annotations.Labels[fmt.Sprintf("traefik.http.routers.r%d.rule", i)]
 		matches := matchesOf(rule)
@@ -210,7 +213,7 @@ func TestTraefikRoutesEveryRequestOfTheCheck(t *testing.T) {
 		for _, m := range matches {
 			request, _ := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+web+m.path, nil)
 			request.Host = m.host
-			response, err := http.DefaultClient.Do(request)
+			response, err := client.Do(request)
 			if err != nil {
 				t.Fatal(err)
 			}
