@@ -25,7 +25,11 @@ func TestUpgrade(t *testing.T) {
 
 func upgradeFrom(t *testing.T, commit string) {
 	release := releasedBinaries(t, commit)
-	for name, engines := range map[string]int{"projects": 1, "data": 2} {
+	scripts := map[string]int{"projects": 1, "data": 2}
+	if commit != release4 {
+		scripts["firewall"] = 2
+	}
+	for name, engines := range scripts {
 		p := paramsWithEngines(t, []string{"testdata/upgrade/" + name + ".txtar"}, engines)
 		withEngines, otherCondition := p.Setup, p.Condition
 		p.Setup = func(env *testscript.Env) error {

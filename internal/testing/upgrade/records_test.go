@@ -3,11 +3,13 @@
 package upgrade
 
 import (
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -41,7 +43,8 @@ func upgradeWithRecords(t *testing.T, release string) {
 	c.swarmctl("stack", "deploy", "--resolve-image", "never", "--message", "first release", "-c", stack, "shop")
 	c.swarmctl("notify", "add", "pager", "--url-file", file("url", "http://localhost:1/hook"))
 	c.swarmctlWithInput("secret", "registry", "login", "localhost:1", "-u", "builder", "--password-stdin")
-	c.swarmctl("service", "create", "nightly", "--mode=replicated-job", "--label", "skep.schedule=0 0 1 1 *", "--process", "true")
+	inHalfAYear := fmt.Sprintf("skep.schedule=0 0 1 %d *", time.Now().AddDate(0, 6, 0).Month())
+	c.swarmctl("service", "create", "nightly", "--mode=replicated-job", "--label", inHalfAYear, "--process", "true")
 	c.swarmctl("job", "run", "nightly")
 	records := func() map[string]proto.Message {
 		all := map[string]proto.Message{}
