@@ -44,7 +44,7 @@ func (r *reader) readDotEnv(path string, outer, vars map[string]string) error {
 		return tooLarge
 	}
 	if err != nil {
-		return at.errorf("%.200s; write NAME=VALUE", rootCause(err))
+		return at.errorf("%.200s", dotEnvFault(err))
 	}
 	r.noteReferences(text)
 	for _, name := range plainVariables(text) {
