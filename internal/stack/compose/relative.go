@@ -32,9 +32,8 @@ type relativeMount struct {
 	wasConfig bool
 	// requested is set if the user has asked to send its files.
 	requested bool
-	// services names the services that mount it, and remote is set if they cannot mount a path of this machine.
-	services []string
-	remote   bool
+	// remote is set if one of its services cannot run on this machine.
+	remote bool
 
 	// bound is where a deploy on a manager has put it.
 	bound nodePath
@@ -66,7 +65,7 @@ func (t *translator) planRelativeMounts(services map[string]serviceTranslator) {
 	}
 	bound := slices.DeleteFunc(t.swarm.boundPaths(names), func(p nodePath) bool { return slices.Contains(absolute, p.path) })
 	t.markRequested()
-	t.markRemote(bound)
+	t.markHeldElsewhere(services, bound)
 	for _, path := range sortedKeys(t.relative) { // a folder comes before what is in it
 		m := t.relative[path]
 		if err := cmp.Or(t.chooseKind(m, bound), t.checkNesting(m)); err != nil {
@@ -79,10 +78,11 @@ func (s serviceTranslator) addRelativeMount(v spec.ServiceVolumeConfig) {
 	path := filepath.Clean(s.localPath(v.Source))
 	if s.relative[path] == nil {
 		name, _ := filepath.Rel(s.dir, path)
-		s.relative[path] = &relativeMount{path: path, name: name, key: s.key + ".volumes", inHome: strings.HasPrefix(v.Source, "~")}
+		s.relative[path] = &relativeMount{
+			path: path, name: name, key: s.key + ".volumes", inHome: strings.HasPrefix(v.Source, "~"), remote: s.swarm.Remote,
+		}
 	}
 	m, old := s.relative[path], s.swarm.Services[s.serviceName(s.Name)]
-	m.services = append(m.services, s.serviceName(s.Name))
 	m.writable = m.writable || !v.ReadOnly
 	m.claimed = m.claimed || !strings.HasPrefix(valueOr(s.Deploy, spec.DeployConfig{}).Mode, "global")
 	for _, mounted := range old.GetTask().GetContainer().GetMounts() {
@@ -91,6 +91,14 @@ func (s serviceTranslator) addRelativeMount(v spec.ServiceVolumeConfig) {
 		}
 	}
 	m.wasConfig = m.wasConfig || hasConfigAt(old, v.Target)
+}
+
+// relativeMountOf returns nil unless v mounts a relative path.
+func (s serviceTranslator) relativeMountOf(v spec.ServiceVolumeConfig) *relativeMount {
+	if v.Type != spec.VolumeTypeBind || !s.isRelative(v.Source) {
+		return nil
+	}
+	return s.relative[filepath.Clean(s.localPath(v.Source))]
 }
 
 // suffix returns how the path ends on any machine. It is "" for the project's folder and its parents.

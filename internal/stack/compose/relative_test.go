@@ -140,11 +140,13 @@ func TestADeployOnAnotherManagerKeepsServicesWithTheirData(t *testing.T) {
 	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "shop")
 	write(t, dir, "compose.yaml", `services:
-  app: {image: app, volumes: [./data:/data, './conf:/conf:ro']}
+  app: {image: app, volumes: [./data:/data, './conf:/conf:ro', 'static:/static']}
   cron: {image: app, volumes: ['./conf:/conf:ro', './jobs:/jobs:ro']}
+  front: {image: app, volumes: ['./front:/front:ro', 'static:/static']}
   site: {image: app, volumes: ['./site:/site:ro']}
+volumes: {static: }
 `)
-	for _, folder := range []string{"data", "conf", "jobs", "site"} {
+	for _, folder := range []string{"data", "conf", "jobs", "front", "site"} {
 		write(t, dir, folder+"/file", "x")
 	}
 	load := func(swarm Swarm) *Stack {
@@ -169,11 +171,11 @@ func TestADeployOnAnotherManagerKeepsServicesWithTheirData(t *testing.T) {
 		// want has the nodes of the services. This machine has none.
 		want string
 	}{
-		"restored on b":           {Swarm{Node: "a", Services: onB, Claims: dataOn("b")}, "b,b,"},
-		"removed after that":      {Swarm{Node: "a", Claims: dataOn("b")}, "b,,"},
-		"deployed on b":           {Swarm{Node: "b", Services: onB, Claims: dataOn("b")}, ",,"},
-		"b has joined again as a": {Swarm{Node: "a", Services: onB, Claims: dataOn("a")}, ",,"},
-		"the folder was released": {Swarm{Node: "a", Services: onB}, ",,"},
+		"restored on b":           {Swarm{Node: "a", Services: onB, Claims: dataOn("b")}, "b,b,b,"},
+		"removed after that":      {Swarm{Node: "a", Claims: dataOn("b")}, "b,,b,"},
+		"deployed on b":           {Swarm{Node: "b", Services: onB, Claims: dataOn("b")}, ",,,"},
+		"b has joined again as a": {Swarm{Node: "a", Services: onB, Claims: dataOn("a")}, ",,,"},
+		"the folder was released": {Swarm{Node: "a", Services: onB}, ",,,"},
 	} {
 		var nodes []string
 		for _, s := range load(test.swarm).Services {

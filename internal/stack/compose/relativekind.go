@@ -30,36 +30,6 @@ func (t *translator) markRequested() {
 	}
 }
 
-// markRemote finds the mounts that cannot be paths of this machine. On a manager, those are the mounts of services
-// whose folders and data are on another node, as after a restore, and of the services that share a mount with them.
-func (t *translator) markRemote(bound []nodePath) {
-	var pending []*relativeMount
-	for _, m := range t.relative {
-		if m.remote = t.swarm.Remote || t.isHeldElsewhere(m, bound); m.remote {
-			pending = append(pending, m)
-		}
-	}
-	for i := 0; i < len(pending); i++ {
-		mountsBoth := func(service string) bool { return slices.Contains(pending[i].services, service) }
-		if t.boundAt(pending[i], bound).path == "" { // a volume or sent files tie no service to a node
-			continue
-		}
-		for _, m := range t.relative {
-			if !m.remote && slices.ContainsFunc(m.services, mountsBoth) {
-				m.remote, pending = true, append(pending, m)
-			}
-		}
-	}
-}
-
-// isHeldElsewhere reports whether m is a folder of another node, on which one of its services has its data.
-func (t *translator) isHeldElsewhere(m *relativeMount, bound []nodePath) bool {
-	node := t.boundAt(m, bound).node
-	return node != "" && node != t.swarm.Node && slices.ContainsFunc(m.services, func(service string) bool {
-		return t.swarm.holds(service, node)
-	})
-}
-
 // existingVolume returns the key of the volume that m has in the swarm, or "".
 func (t *translator) existingVolume(m *relativeMount, has func(name string) bool) string {
 	for _, prefix := range []string{plainVolumePrefix, coveredVolumePrefix} {
@@ -114,6 +84,9 @@ func (t *translator) chooseKind(m *relativeMount, bound []nodePath) error {
 	case staysOnNode && m.remote:
 		m.bound = at
 		stays := fmt.Sprintf("stays %.200s on its node, as it was first deployed on a manager", at.path)
+		if !t.swarm.Remote {
+			stays = fmt.Sprintf("stays %.200s on the node that has the service's data, which is not this one", at.path)
+		}
 		if hasFiles(m.path, t.isOtherMount) {
 			t.noteUnsent(m, "the mount "+stays, "change them on that node")
 		} else {

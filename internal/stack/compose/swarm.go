@@ -97,11 +97,3 @@ func (w Swarm) boundPaths(services []string) []nodePath {
 	}
 	return found
 }
-
-// holds reports whether a service must run on a node, because its data is there.
-func (w Swarm) holds(service, node string) bool {
-	mayLeave := state.LocalDataPolicyOf(w.Services[service].GetAnnotations()) == state.LocalDataMove
-	return !mayLeave && slices.ContainsFunc(w.Claims, func(c *skep.VolumeClaim) bool {
-		return c.Service == service && c.NodeId == node && claims.StateOf(c).Places()
-	})
-}

@@ -37,11 +37,7 @@ func (s serviceTranslator) translateMounts() {
 		if o := v.Volume; o != nil && !o.NoCopy && o.Subpath == "" && len(o.Labels) == 0 {
 			v.Volume = nil
 		}
-		var m *relativeMount
-		if v.Type == spec.VolumeTypeBind && s.isRelative(v.Source) {
-			m = s.relative[filepath.Clean(s.localPath(v.Source))]
-		}
-		switch {
+		switch m := s.relativeMountOf(v); {
 		case m != nil && m.bound.path == "" && s.mountAsConfig(m, v):
 			continue
 		case m != nil && !m.isBind():
@@ -139,6 +135,10 @@ func (s serviceTranslator) useVolume(name string) {
 		s.note("volumes", "replicas share the local volume %.80s if they run on one node, and otherwise have a copy each", name)
 	}
 	if device := v.DriverOpts["device"]; strings.Contains(v.DriverOpts["o"], "bind") && s.isRelative(device) {
+		if s.isHeldElsewhere(PinOf(s.swarm.Services[s.serviceName(s.Name)])) {
+			s.failf(s.key+".volumes", "the volume %.80s is bound to a path of this machine, but the service and its data are on "+
+				"another node; set its device to the absolute path there, or deploy on that node", name)
+		}
 		s.devices[name] = s.useLocalPath(device, false)
 	}
 }
