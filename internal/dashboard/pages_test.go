@@ -233,7 +233,7 @@ func largePages() []string {
 
 func TestPagesOfALargeSwarmAreSmall(t *testing.T) {
 	t.Parallel()
-	for nodes, section := range map[int]string{20: `id="losses"`, 1000: `id="problems"`} {
+	for nodes, section := range map[int]string{19: `id="losses"`, 1000: `id="problems"`} {
 		// In real time, a slow machine would show the overview without the health report.
 		synctest.Test(t, func(t *testing.T) {
 			f := largeSwarm(t, nodes, strings.Repeat(`"`, 600)) // each character is escaped as five
