@@ -7,7 +7,7 @@ bench: commands ## The Go benchmarks and the suite of swarmbench.
 	$(GO) test -run='^$$' -bench=. -benchmem ./...
 	$(BIN)/swarmbench suite --swarmd $(BIN)/swarmd
 bench-scale: commands ## Plot the manager's CPU time and memory by the size of the swarm.
-	$(BIN)/swarmbench scale --swarmd $(BIN)/swarmd --svg docs/reference/scale.svg $(BENCH_FLAGS)
+	$(BIN)/swarmbench scale --swarmd $(BIN)/swarmd --svg $(BIN)/scale.svg $(BENCH_FLAGS)
 bench-compare: commands $(lastword $(RELEASE_APIS)) ## Compare with the latest release, and with Docker 28 or SKEP_ENGINE=DIR.
 	$(if $(SKEP_ENGINE),$(SKEP_ENGINE)/dockerd --version,tools/get-engine 28 $(SKEP_CACHE)/engine28)
 	PATH=$(abspath $(or $(SKEP_ENGINE),$(SKEP_CACHE)/engine28/bin)):$$PATH unshare --net sh -c 'ip link set lo up && exec "$$@"' sh \
