@@ -189,3 +189,27 @@ volumes: {static: }
 		}
 	}
 }
+
+func TestAVolumeIsNotBoundToTheFolderOfAnotherManager(t *testing.T) {
+	t.Parallel()
+	dir := filepath.Join(t.TempDir(), "shop")
+	write(t, dir, "pg/file", "x")
+	write(t, dir, "compose.yaml", `services: {db: {image: db, volumes: ['pg:/pg']}}
+volumes: {pg: {driver_opts: {type: none, o: bind, device: ./pg}}}`)
+	swarm := Swarm{Node: "b", Claims: []*skep.VolumeClaim{{Service: "shop_db", Slot: 1, Volume: "shop_pg", NodeId: "b"}}}
+	options := Options{Compose: true, Files: []string{filepath.Join(dir, "compose.yaml")}, Swarm: func(string) Swarm { return swarm }}
+	stack, err := Load(t.Context(), options)
+	if err != nil {
+		t.Fatal(err)
+	}
+	deployed := stack.Services[0].Spec
+	deployed.Task.Placement = &api.Placement{Constraints: []string{nodePin + "b"}}
+	swarm.Services = map[string]*api.ServiceSpec{"shop_db": deployed}
+	if _, err := Load(t.Context(), options); err != nil {
+		t.Errorf("on the same manager: %v", err)
+	}
+	swarm.Node = "a"
+	if _, err := Load(t.Context(), options); err == nil || !strings.Contains(err.Error(), "its data are on another node") {
+		t.Errorf("on another manager: got %v, want a refusal", err)
+	}
+}

@@ -179,8 +179,11 @@ func keepWithLocalServices(services map[string]serviceTranslator) {
 			for _, other := range users[v.Source] {
 				if !other.extras.local {
 					other.extras.local, other.extras.node, pending = true, pending[i].extras.node, append(pending, other)
-					other.informf(other.key+".volumes",
-						"the service runs only on this machine, because it shares a volume with one that does")
+					where := "this machine"
+					if other.extras.node != "" {
+						where = "one node"
+					}
+					other.informf(other.key+".volumes", "the service runs only on %s, because it shares a volume with one that does", where)
 				}
 			}
 			delete(users, v.Source)
