@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"skep/api"
-	"skep/internal/state"
 	"skep/model"
 )
 
@@ -39,7 +38,7 @@ func FirstFailure(svc *api.Service, slot []*api.Task) *api.Task {
 // repeats reports whether t is only another attempt at the spec of first. The reaper must delete no other kind of task
 // while it keeps first: the orchestrator would then fall back to a spec that was rejected or superseded since.
 func repeats(first, t *api.Task) bool {
-	rejected := t.GetStatus().GetState() == api.TaskState_REJECTED && !state.Cancelled(t)
+	rejected := t.GetStatus().GetState() == api.TaskState_REJECTED && model.EndedByItself(t)
 	if t.GetSpec() == nil || rejected {
 		return false
 	}
