@@ -138,8 +138,10 @@ type Manager struct {
 	issuer   *issuer.Issuer
 	seed     *gossip.Seed // nil unless Config.Gossip is set
 	takeover *takeover.Server
-	// mixed is true while the swarm has Docker managers, and steering while nodes should avoid them.
-	mixed, steering atomic.Bool
+	// mixed is true while the swarm has Docker managers.
+	mixed atomic.Bool
+	// dockerWeight is their selection weight while a takeover steers the nodes, and otherwise 0.
+	dockerWeight atomic.Int64
 }
 
 // New opens the raft log, if one exists, and restores the store from it. Its errors are suitable

@@ -22,8 +22,6 @@ const (
 	ticksPerDockerTick = 13
 	// mixedHeartbeatTicks limits heartbeats, each of which is an RPC to a Docker manager.
 	mixedHeartbeatTicks = 3
-	// lastResortWeight makes an engine pick a manager only after the others have failed.
-	lastResortWeight = -100
 )
 
 func (m *Manager) newTakeoverServer() *takeover.Server {
@@ -34,8 +32,8 @@ func (m *Manager) newTakeoverServer() *takeover.Server {
 	return &takeover.Server{
 		NodeID: m.cfg.Identity.NodeID(), Store: m.store, Raft: m.raft.Load, Leading: m.Leading,
 		Sessions: m.services.dispatcher, Dial: m.cfg.Dial, Host: host, Now: m.cfg.Now, Log: m.cfg.Log,
-		Steer: func(toSkep bool) {
-			m.steering.Store(toSkep)
+		Steer: func(dockerWeight int64) {
+			m.dockerWeight.Store(dockerWeight)
 			m.services.dispatcher.RefreshPeers()
 		},
 	}
@@ -50,9 +48,9 @@ func (m *Manager) admitsEngines() bool { return m.Mixed() && !m.takeover.Demotin
 
 // weightOf returns the selection weight that agents get for a manager.
 func (m *Manager) weightOf(nodeID string) int64 {
-	if m.steering.Load() {
+	if weight := m.dockerWeight.Load(); weight != 0 {
 		if n, _ := m.store.Read().Nodes.Get(nodeID); takeover.IsDockerManager(n) {
-			return lastResortWeight
+			return weight
 		}
 	}
 	return managerWeight

@@ -223,8 +223,12 @@ func TestTakeoverFirewall(t *testing.T) {
 	s.first.fails("swarmctl takeover finish --yes", "engine2 did not connect.*:4242.*no manager was demoted")
 	s.first.run("swarmctl takeover status", "Phase: +Trial")
 	s.verify(viaDocker)
+	log := s.last.dir + "/log"
+	s.last.run("wc -l <" + log + " >" + log + ".lines")
 	s.revert(s.first)
 	s.first.until("docker node ls", "engine2 +Ready")
+	// Each try at the closed port takes five of the seconds that Docker's leader waits for the node.
+	s.last.run("tail -n +$(cat "+log+".lines) "+log+" | awk '/manager selected by agent.*:4242/ { n++ } END { print n + 0 }'", "^[01]$")
 	s.verify(viaDocker)
 }
 

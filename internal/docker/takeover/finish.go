@@ -112,11 +112,11 @@ func (c command) replaceDockerManagers(ctx context.Context, hosts map[string]hos
 	if err := c.enter(ctx, finishing); err != nil {
 		return err
 	}
-	c.Steer(true)
-	defer c.Steer(false)
+	c.Steer(preferSkep)
+	defer c.Steer(noPreference)
 	c.report("Checking that every node can reach Skep")
 	if err := c.awaitNodes(ctx); err != nil {
-		c.Steer(false)
+		c.Steer(noPreference)
 		err = errors.Join(err, c.enter(ctx, previous))
 		c.awaitSessions(ctx)
 		return err

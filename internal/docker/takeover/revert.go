@@ -7,6 +7,7 @@ import (
 	"net"
 	"slices"
 	"strings"
+	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -175,7 +176,15 @@ func (c command) restoreDockerManagers(ctx context.Context) error {
 	if err := c.replaceStaleTasks(ctx); err != nil {
 		return err
 	}
+	// The transfer ends every session, and Skep's managers are about to go.
+	c.Steer(preferDocker)
+	defer c.Steer(noPreference)
 	c.awaitSessions(ctx)
+	select {
+	case <-time.After(steerDelay):
+	case <-ctx.Done():
+		return ctx.Err()
+	}
 	if err := c.enter(ctx, trial); err != nil {
 		return err
 	}

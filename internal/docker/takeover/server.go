@@ -33,6 +33,14 @@ type Sessions interface {
 	Disconnect(nodeID string)
 }
 
+// The arguments of Server.Steer. An engine averages each weight with the one that it had, and lowers it when a session
+// ends. If no manager's weight is positive, it picks at random, and may try an unreachable one until it counts as down.
+const (
+	noPreference = 0
+	preferSkep   = -100
+	preferDocker = 256 // the maximum, which outweighs an earlier preferSkep
+)
+
 // Server implements skep.TakeoverServer. All exported fields are required.
 type Server struct {
 	skep.UnimplementedTakeoverServer
@@ -45,8 +53,8 @@ type Server struct {
 	// Leading reports whether the leader components run on this manager.
 	Leading  func() bool
 	Sessions Sessions
-	// Steer sets whether nodes are told to prefer Skep's managers to Docker's.
-	Steer func(toSkep bool)
+	// Steer sets the selection weight that nodes get for Docker's managers. Zero means that of Skep's.
+	Steer func(dockerWeight int64)
 	Dial  func(addr string) (*grpc.ClientConn, error)
 	// Host describes this machine.
 	Host func(context.Context) (*skep.DescribeHostResponse, error)
