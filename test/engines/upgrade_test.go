@@ -9,13 +9,13 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 )
 
-// The commits of releases 0.4.0 and 0.5.0.
-const release4, release5 = "9888c0d3", "b2929b82"
+// The commits of releases 0.4.0, 0.5.0 and 0.6.0.
+const release4, release5, release6 = "9888c0d3", "b2929b82", "cea8cf2d"
 
 // TestUpgrade runs the scripts that start with the programs of a release, which are in $RELEASE.
 func TestUpgrade(t *testing.T) {
 	t.Parallel()
-	for _, commit := range []string{release4, release5} {
+	for _, commit := range []string{release4, release5, release6} {
 		t.Run(commit, func(t *testing.T) {
 			t.Parallel()
 			upgradeFrom(t, commit)
@@ -37,8 +37,11 @@ func upgradeFrom(t *testing.T, commit string) {
 			return withEngines(env)
 		}
 		p.Condition = func(name string) (bool, error) {
-			if name == "release4" {
+			switch name {
+			case "release4":
 				return commit == release4, nil
+			case "release6":
+				return commit == release6, nil
 			}
 			return otherCondition(name)
 		}

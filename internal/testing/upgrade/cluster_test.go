@@ -28,7 +28,14 @@ import (
 const timeout = 2 * time.Minute
 
 // The released commits. "make test-upgrade" builds each into $SKEP_CACHE/release-COMMIT.
-const release1, release2, release3, release4, release5 = "4cbf4b0", "e845c70", "810a147", "9888c0d3", "b2929b82"
+const (
+	release1 = "4cbf4b0"
+	release2 = "e845c70"
+	release3 = "810a147"
+	release4 = "9888c0d3"
+	release5 = "b2929b82"
+	release6 = "cea8cf2d"
+)
 
 // fromEach runs a test as one subtest per release. The Makefile selects releases by these names.
 func fromEach(t *testing.T, test func(t *testing.T, release string), releases ...string) {
