@@ -183,6 +183,11 @@ const (
 	NodeBackupRequest_UNDO NodeBackupRequest_Action = 6
 	// Report the size and the number of files of data that is not saved. It needs no repository.
 	NodeBackupRequest_MEASURE NodeBackupRequest_Action = 20
+	// Pass the snapshot of the data to a command in a task, stop the task, and move its volumes into the staging areas.
+	// Without a task, only check that this node can do so.
+	NodeBackupRequest_LOAD NodeBackupRequest_Action = 21
+	// Delete the replaced copies that the data names.
+	NodeBackupRequest_DISCARD NodeBackupRequest_Action = 22
 )
 
 // Enum value maps for NodeBackupRequest_Action.
@@ -196,6 +201,8 @@ var (
 		5:  "CLEAN",
 		6:  "UNDO",
 		20: "MEASURE",
+		21: "LOAD",
+		22: "DISCARD",
 	}
 	NodeBackupRequest_Action_value = map[string]int32{
 		"UNSPECIFIED": 0,
@@ -206,6 +213,8 @@ var (
 		"CLEAN":       5,
 		"UNDO":        6,
 		"MEASURE":     20,
+		"LOAD":        21,
+		"DISCARD":     22,
 	}
 )
 
@@ -1894,8 +1903,11 @@ type NodeData struct {
 	// For a backup: the ID in the volume's VolumeRecord.
 	VolumeId string `protobuf:"bytes,4,opt,name=volume_id,json=volumeId,proto3" json:"volume_id,omitempty"`
 	// For a restore: the snapshot, which is unset if the data starts empty, and the labels of a new volume.
-	Snapshot      *BackupSnapshot   `protobuf:"bytes,5,opt,name=snapshot,proto3" json:"snapshot,omitempty"`
-	Labels        map[string]string `protobuf:"bytes,6,rep,name=labels,proto3" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	Snapshot *BackupSnapshot   `protobuf:"bytes,5,opt,name=snapshot,proto3" json:"snapshot,omitempty"`
+	Labels   map[string]string `protobuf:"bytes,6,rep,name=labels,proto3" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// For a restore that takes another one back: the replaced copy with which the data is exchanged. The snapshot then
+	// has no ID, and only describes that copy.
+	ReplacedCopy  string `protobuf:"bytes,7,opt,name=replaced_copy,json=replacedCopy,proto3" json:"replaced_copy,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1972,6 +1984,13 @@ func (x *NodeData) GetLabels() map[string]string {
 	return nil
 }
 
+func (x *NodeData) GetReplacedCopy() string {
+	if x != nil {
+		return x.ReplacedCopy
+	}
+	return ""
+}
+
 // NodeBackupRequest asks a swarmd for its part in a backup or a restore.
 type NodeBackupRequest struct {
 	state      protoimpl.MessageState   `protogen:"open.v1"`
@@ -1983,14 +2002,16 @@ type NodeBackupRequest struct {
 	Mark     *BackupMark `protobuf:"bytes,20,opt,name=mark,proto3" json:"mark,omitempty"`
 	// For SAVE: how long the writers may be paused. 0 means not at all.
 	PauseSeconds float64 `protobuf:"fixed64,5,opt,name=pause_seconds,json=pauseSeconds,proto3" json:"pause_seconds,omitempty"`
-	// For SAVE: a command whose output is saved instead, and the task in which it runs.
+	// For SAVE: a command whose output is saved instead, and the task in which it runs. For LOAD: the command that reads it.
 	Command []string `protobuf:"bytes,6,rep,name=command,proto3" json:"command,omitempty"`
 	TaskId  string   `protobuf:"bytes,7,opt,name=task_id,json=taskId,proto3" json:"task_id,omitempty"`
 	// With command: the name for the snapshot. The data has the identity of the output, and the name of a volume or folder
 	// that the node must have, or else this name. Release 0.4.0 gives the snapshot the name of the data.
 	OutputName string `protobuf:"bytes,30,opt,name=output_name,json=outputName,proto3" json:"output_name,omitempty"`
-	// For FETCH, EXCHANGE, CLEAN and UNDO.
-	RestoreId     string `protobuf:"bytes,8,opt,name=restore_id,json=restoreId,proto3" json:"restore_id,omitempty"`
+	// For FETCH, LOAD, EXCHANGE, CLEAN and UNDO.
+	RestoreId string `protobuf:"bytes,8,opt,name=restore_id,json=restoreId,proto3" json:"restore_id,omitempty"`
+	// For LOAD: what each new volume of the task stands for, by its mount target: "VOLUME" or "VOLUME/SUBPATH".
+	LoadTargets   map[string]string `protobuf:"bytes,31,rep,name=load_targets,json=loadTargets,proto3" json:"load_targets,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2095,6 +2116,13 @@ func (x *NodeBackupRequest) GetRestoreId() string {
 	return ""
 }
 
+func (x *NodeBackupRequest) GetLoadTargets() map[string]string {
+	if x != nil {
+		return x.LoadTargets
+	}
+	return nil
+}
+
 type NodeBackupReply struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// For PROBE.
@@ -2103,12 +2131,16 @@ type NodeBackupReply struct {
 	SameDisk []string `protobuf:"bytes,2,rep,name=same_disk,json=sameDisk,proto3" json:"same_disk,omitempty"`
 	// For SAVE: the id, error, method, size, files and pause of each piece of data. For MEASURE: the id, size and files.
 	Saved []*DataBackup `protobuf:"bytes,3,rep,name=saved,proto3" json:"saved,omitempty"`
-	// For CLEAN: the volumes and paths that hold the data that was replaced.
+	// For CLEAN: the volumes and paths that hold the data that was replaced. For DISCARD: those that were deleted.
 	Replaced []string `protobuf:"bytes,4,rep,name=replaced,proto3" json:"replaced,omitempty"`
 	// For EXCHANGE: the ID in the VolumeRecord of each volume, by name. An older swarmd sends none.
-	VolumeIds     map[string]string `protobuf:"bytes,5,rep,name=volume_ids,json=volumeIds,proto3" json:"volume_ids,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	VolumeIds map[string]string `protobuf:"bytes,5,rep,name=volume_ids,json=volumeIds,proto3" json:"volume_ids,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// For FETCH: the path of the staged data, by name. An older swarmd sends none.
+	StagedPaths map[string]string `protobuf:"bytes,6,rep,name=staged_paths,json=stagedPaths,proto3" json:"staged_paths,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// For CLEAN: the entries of replaced, by the name of the data. An older swarmd sends none.
+	ReplacedCopies map[string]string `protobuf:"bytes,7,rep,name=replaced_copies,json=replacedCopies,proto3" json:"replaced_copies,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *NodeBackupReply) Reset() {
@@ -2172,6 +2204,20 @@ func (x *NodeBackupReply) GetReplaced() []string {
 func (x *NodeBackupReply) GetVolumeIds() map[string]string {
 	if x != nil {
 		return x.VolumeIds
+	}
+	return nil
+}
+
+func (x *NodeBackupReply) GetStagedPaths() map[string]string {
+	if x != nil {
+		return x.StagedPaths
+	}
+	return nil
+}
+
+func (x *NodeBackupReply) GetReplacedCopies() map[string]string {
+	if x != nil {
+		return x.ReplacedCopies
 	}
 	return nil
 }
@@ -2342,17 +2388,18 @@ const file_api_skep_data_backup_proto_rawDesc = "" +
 	"\x14ListSnapshotsRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\"N\n" +
 	"\x15ListSnapshotsResponse\x125\n" +
-	"\tsnapshots\x18\x01 \x03(\v2\x17.skep.v1.BackupSnapshotR\tsnapshots\"\x86\x02\n" +
+	"\tsnapshots\x18\x01 \x03(\v2\x17.skep.v1.BackupSnapshotR\tsnapshots\"\xab\x02\n" +
 	"\bNodeData\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n" +
 	"\x04path\x18\x03 \x01(\tR\x04path\x12\x1b\n" +
 	"\tvolume_id\x18\x04 \x01(\tR\bvolumeId\x123\n" +
 	"\bsnapshot\x18\x05 \x01(\v2\x17.skep.v1.BackupSnapshotR\bsnapshot\x125\n" +
-	"\x06labels\x18\x06 \x03(\v2\x1d.skep.v1.NodeData.LabelsEntryR\x06labels\x1a9\n" +
+	"\x06labels\x18\x06 \x03(\v2\x1d.skep.v1.NodeData.LabelsEntryR\x06labels\x12#\n" +
+	"\rreplaced_copy\x18\a \x01(\tR\freplacedCopy\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xf8\x03\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xa0\x05\n" +
 	"\x11NodeBackupRequest\x129\n" +
 	"\x06action\x18\x01 \x01(\x0e2!.skep.v1.NodeBackupRequest.ActionR\x06action\x129\n" +
 	"\n" +
@@ -2367,7 +2414,11 @@ const file_api_skep_data_backup_proto_rawDesc = "" +
 	"\voutput_name\x18\x1e \x01(\tR\n" +
 	"outputName\x12\x1d\n" +
 	"\n" +
-	"restore_id\x18\b \x01(\tR\trestoreId\"i\n" +
+	"restore_id\x18\b \x01(\tR\trestoreId\x12N\n" +
+	"\fload_targets\x18\x1f \x03(\v2+.skep.v1.NodeBackupRequest.LoadTargetsEntryR\vloadTargets\x1a>\n" +
+	"\x10LoadTargetsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x80\x01\n" +
 	"\x06Action\x12\x0f\n" +
 	"\vUNSPECIFIED\x10\x00\x12\t\n" +
 	"\x05PROBE\x10\x01\x12\b\n" +
@@ -2376,15 +2427,25 @@ const file_api_skep_data_backup_proto_rawDesc = "" +
 	"\bEXCHANGE\x10\x04\x12\t\n" +
 	"\x05CLEAN\x10\x05\x12\b\n" +
 	"\x04UNDO\x10\x06\x12\v\n" +
-	"\aMEASURE\x10\x14\"\xa0\x02\n" +
+	"\aMEASURE\x10\x14\x12\b\n" +
+	"\x04LOAD\x10\x15\x12\v\n" +
+	"\aDISCARD\x10\x16\"\xc8\x04\n" +
 	"\x0fNodeBackupReply\x12#\n" +
 	"\rrepository_id\x18\x01 \x01(\tR\frepositoryId\x12\x1b\n" +
 	"\tsame_disk\x18\x02 \x03(\tR\bsameDisk\x12)\n" +
 	"\x05saved\x18\x03 \x03(\v2\x13.skep.v1.DataBackupR\x05saved\x12\x1a\n" +
 	"\breplaced\x18\x04 \x03(\tR\breplaced\x12F\n" +
 	"\n" +
-	"volume_ids\x18\x05 \x03(\v2'.skep.v1.NodeBackupReply.VolumeIdsEntryR\tvolumeIds\x1a<\n" +
+	"volume_ids\x18\x05 \x03(\v2'.skep.v1.NodeBackupReply.VolumeIdsEntryR\tvolumeIds\x12L\n" +
+	"\fstaged_paths\x18\x06 \x03(\v2).skep.v1.NodeBackupReply.StagedPathsEntryR\vstagedPaths\x12U\n" +
+	"\x0freplaced_copies\x18\a \x03(\v2,.skep.v1.NodeBackupReply.ReplacedCopiesEntryR\x0ereplacedCopies\x1a<\n" +
 	"\x0eVolumeIdsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a>\n" +
+	"\x10StagedPathsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1aA\n" +
+	"\x13ReplacedCopiesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01*\xe9\x01\n" +
 	"\fBackupMethod\x12\x1d\n" +
@@ -2421,7 +2482,7 @@ func file_api_skep_data_backup_proto_rawDescGZIP() []byte {
 }
 
 var file_api_skep_data_backup_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_api_skep_data_backup_proto_msgTypes = make([]protoimpl.MessageInfo, 27)
+var file_api_skep_data_backup_proto_msgTypes = make([]protoimpl.MessageInfo, 30)
 var file_api_skep_data_backup_proto_goTypes = []any{
 	(BackupMethod)(0),                 // 0: skep.v1.BackupMethod
 	(ControlBackupsRequest_Action)(0), // 1: skep.v1.ControlBackupsRequest.Action
@@ -2452,36 +2513,39 @@ var file_api_skep_data_backup_proto_goTypes = []any{
 	(*NodeBackupReply)(nil),           // 26: skep.v1.NodeBackupReply
 	nil,                               // 27: skep.v1.BackupRepository.EnvEntry
 	nil,                               // 28: skep.v1.NodeData.LabelsEntry
-	nil,                               // 29: skep.v1.NodeBackupReply.VolumeIdsEntry
-	(*JobSchedule)(nil),               // 30: skep.v1.JobSchedule
-	(*timestamppb.Timestamp)(nil),     // 31: google.protobuf.Timestamp
+	nil,                               // 29: skep.v1.NodeBackupRequest.LoadTargetsEntry
+	nil,                               // 30: skep.v1.NodeBackupReply.VolumeIdsEntry
+	nil,                               // 31: skep.v1.NodeBackupReply.StagedPathsEntry
+	nil,                               // 32: skep.v1.NodeBackupReply.ReplacedCopiesEntry
+	(*JobSchedule)(nil),               // 33: skep.v1.JobSchedule
+	(*timestamppb.Timestamp)(nil),     // 34: google.protobuf.Timestamp
 }
 var file_api_skep_data_backup_proto_depIdxs = []int32{
 	27, // 0: skep.v1.BackupRepository.env:type_name -> skep.v1.BackupRepository.EnvEntry
 	3,  // 1: skep.v1.BackupKeys.repository:type_name -> skep.v1.BackupRepository
 	5,  // 2: skep.v1.BackupPlan.keep:type_name -> skep.v1.BackupRetention
-	30, // 3: skep.v1.BackupPlan.schedule:type_name -> skep.v1.JobSchedule
+	33, // 3: skep.v1.BackupPlan.schedule:type_name -> skep.v1.JobSchedule
 	8,  // 4: skep.v1.BackupPlan.writer:type_name -> skep.v1.BackupWriter
-	31, // 5: skep.v1.BackupPlan.waiting_since:type_name -> google.protobuf.Timestamp
-	31, // 6: skep.v1.BackupPlan.since:type_name -> google.protobuf.Timestamp
-	31, // 7: skep.v1.BackupPlan.check_due:type_name -> google.protobuf.Timestamp
-	31, // 8: skep.v1.BackupPlan.checked_at:type_name -> google.protobuf.Timestamp
+	34, // 5: skep.v1.BackupPlan.waiting_since:type_name -> google.protobuf.Timestamp
+	34, // 6: skep.v1.BackupPlan.since:type_name -> google.protobuf.Timestamp
+	34, // 7: skep.v1.BackupPlan.check_due:type_name -> google.protobuf.Timestamp
+	34, // 8: skep.v1.BackupPlan.checked_at:type_name -> google.protobuf.Timestamp
 	11, // 9: skep.v1.BackupPlan.forgotten:type_name -> skep.v1.ForgottenPeriod
-	31, // 10: skep.v1.BackupPlan.damage_found_at:type_name -> google.protobuf.Timestamp
-	31, // 11: skep.v1.BackupMark.order:type_name -> google.protobuf.Timestamp
+	34, // 10: skep.v1.BackupPlan.damage_found_at:type_name -> google.protobuf.Timestamp
+	34, // 11: skep.v1.BackupMark.order:type_name -> google.protobuf.Timestamp
 	7,  // 12: skep.v1.BackupWriter.written:type_name -> skep.v1.BackupMark
 	7,  // 13: skep.v1.BackupWriter.pending:type_name -> skep.v1.BackupMark
 	7,  // 14: skep.v1.BackupWriter.superseded_by:type_name -> skep.v1.BackupMark
 	7,  // 15: skep.v1.BackupManifest.mark:type_name -> skep.v1.BackupMark
 	12, // 16: skep.v1.BackupManifest.data:type_name -> skep.v1.DataBackup
-	31, // 17: skep.v1.SizeDrop.at:type_name -> google.protobuf.Timestamp
-	31, // 18: skep.v1.ForgottenPeriod.from:type_name -> google.protobuf.Timestamp
-	31, // 19: skep.v1.ForgottenPeriod.to:type_name -> google.protobuf.Timestamp
+	34, // 17: skep.v1.SizeDrop.at:type_name -> google.protobuf.Timestamp
+	34, // 18: skep.v1.ForgottenPeriod.from:type_name -> google.protobuf.Timestamp
+	34, // 19: skep.v1.ForgottenPeriod.to:type_name -> google.protobuf.Timestamp
 	7,  // 20: skep.v1.ForgottenPeriod.run:type_name -> skep.v1.BackupMark
-	31, // 21: skep.v1.DataBackup.saved_at:type_name -> google.protobuf.Timestamp
+	34, // 21: skep.v1.DataBackup.saved_at:type_name -> google.protobuf.Timestamp
 	0,  // 22: skep.v1.DataBackup.method:type_name -> skep.v1.BackupMethod
 	10, // 23: skep.v1.DataBackup.drops:type_name -> skep.v1.SizeDrop
-	31, // 24: skep.v1.BackupSnapshot.time:type_name -> google.protobuf.Timestamp
+	34, // 24: skep.v1.BackupSnapshot.time:type_name -> google.protobuf.Timestamp
 	0,  // 25: skep.v1.BackupSnapshot.method:type_name -> skep.v1.BackupMethod
 	7,  // 26: skep.v1.BackupSnapshot.mark:type_name -> skep.v1.BackupMark
 	4,  // 27: skep.v1.ConfigureBackupsRequest.keys:type_name -> skep.v1.BackupKeys
@@ -2498,23 +2562,26 @@ var file_api_skep_data_backup_proto_depIdxs = []int32{
 	3,  // 38: skep.v1.NodeBackupRequest.repository:type_name -> skep.v1.BackupRepository
 	24, // 39: skep.v1.NodeBackupRequest.data:type_name -> skep.v1.NodeData
 	7,  // 40: skep.v1.NodeBackupRequest.mark:type_name -> skep.v1.BackupMark
-	12, // 41: skep.v1.NodeBackupReply.saved:type_name -> skep.v1.DataBackup
-	29, // 42: skep.v1.NodeBackupReply.volume_ids:type_name -> skep.v1.NodeBackupReply.VolumeIdsEntry
-	14, // 43: skep.v1.DataBackups.ConfigureBackups:input_type -> skep.v1.ConfigureBackupsRequest
-	16, // 44: skep.v1.DataBackups.ControlBackups:input_type -> skep.v1.ControlBackupsRequest
-	18, // 45: skep.v1.DataBackups.GetBackupPlan:input_type -> skep.v1.GetBackupPlanRequest
-	20, // 46: skep.v1.DataBackups.ListBackups:input_type -> skep.v1.ListBackupsRequest
-	22, // 47: skep.v1.DataBackups.ListSnapshots:input_type -> skep.v1.ListSnapshotsRequest
-	15, // 48: skep.v1.DataBackups.ConfigureBackups:output_type -> skep.v1.ConfigureBackupsResponse
-	17, // 49: skep.v1.DataBackups.ControlBackups:output_type -> skep.v1.ControlBackupsResponse
-	19, // 50: skep.v1.DataBackups.GetBackupPlan:output_type -> skep.v1.GetBackupPlanResponse
-	21, // 51: skep.v1.DataBackups.ListBackups:output_type -> skep.v1.ListBackupsResponse
-	23, // 52: skep.v1.DataBackups.ListSnapshots:output_type -> skep.v1.ListSnapshotsResponse
-	48, // [48:53] is the sub-list for method output_type
-	43, // [43:48] is the sub-list for method input_type
-	43, // [43:43] is the sub-list for extension type_name
-	43, // [43:43] is the sub-list for extension extendee
-	0,  // [0:43] is the sub-list for field type_name
+	29, // 41: skep.v1.NodeBackupRequest.load_targets:type_name -> skep.v1.NodeBackupRequest.LoadTargetsEntry
+	12, // 42: skep.v1.NodeBackupReply.saved:type_name -> skep.v1.DataBackup
+	30, // 43: skep.v1.NodeBackupReply.volume_ids:type_name -> skep.v1.NodeBackupReply.VolumeIdsEntry
+	31, // 44: skep.v1.NodeBackupReply.staged_paths:type_name -> skep.v1.NodeBackupReply.StagedPathsEntry
+	32, // 45: skep.v1.NodeBackupReply.replaced_copies:type_name -> skep.v1.NodeBackupReply.ReplacedCopiesEntry
+	14, // 46: skep.v1.DataBackups.ConfigureBackups:input_type -> skep.v1.ConfigureBackupsRequest
+	16, // 47: skep.v1.DataBackups.ControlBackups:input_type -> skep.v1.ControlBackupsRequest
+	18, // 48: skep.v1.DataBackups.GetBackupPlan:input_type -> skep.v1.GetBackupPlanRequest
+	20, // 49: skep.v1.DataBackups.ListBackups:input_type -> skep.v1.ListBackupsRequest
+	22, // 50: skep.v1.DataBackups.ListSnapshots:input_type -> skep.v1.ListSnapshotsRequest
+	15, // 51: skep.v1.DataBackups.ConfigureBackups:output_type -> skep.v1.ConfigureBackupsResponse
+	17, // 52: skep.v1.DataBackups.ControlBackups:output_type -> skep.v1.ControlBackupsResponse
+	19, // 53: skep.v1.DataBackups.GetBackupPlan:output_type -> skep.v1.GetBackupPlanResponse
+	21, // 54: skep.v1.DataBackups.ListBackups:output_type -> skep.v1.ListBackupsResponse
+	23, // 55: skep.v1.DataBackups.ListSnapshots:output_type -> skep.v1.ListSnapshotsResponse
+	51, // [51:56] is the sub-list for method output_type
+	46, // [46:51] is the sub-list for method input_type
+	46, // [46:46] is the sub-list for extension type_name
+	46, // [46:46] is the sub-list for extension extendee
+	0,  // [0:46] is the sub-list for field type_name
 }
 
 func init() { file_api_skep_data_backup_proto_init() }
@@ -2531,7 +2598,7 @@ func file_api_skep_data_backup_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_api_skep_data_backup_proto_rawDesc), len(file_api_skep_data_backup_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   27,
+			NumMessages:   30,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

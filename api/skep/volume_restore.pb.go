@@ -129,7 +129,13 @@ type VolumeRestore struct {
 	ClaimIds []string `protobuf:"bytes,19,rep,name=claim_ids,json=claimIds,proto3" json:"claim_ids,omitempty"`
 	// The stack whose data is restored as a whole. Its restores with the same started_at wait for each other, so that
 	// the stack stops once.
-	Stack         string `protobuf:"bytes,30,opt,name=stack,proto3" json:"stack,omitempty"`
+	Stack string `protobuf:"bytes,30,opt,name=stack,proto3" json:"stack,omitempty"`
+	// The dumps that are loaded in FETCHING.
+	Loads []*DumpLoad `protobuf:"bytes,31,rep,name=loads,proto3" json:"loads,omitempty"`
+	// The entries of replaced, by the name of the data.
+	ReplacedCopies map[string]string `protobuf:"bytes,32,rep,name=replaced_copies,json=replacedCopies,proto3" json:"replaced_copies,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// The ID of the restore that this one takes back.
+	Undoes        string `protobuf:"bytes,33,opt,name=undoes,proto3" json:"undoes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -304,6 +310,89 @@ func (x *VolumeRestore) GetStack() string {
 	return ""
 }
 
+func (x *VolumeRestore) GetLoads() []*DumpLoad {
+	if x != nil {
+		return x.Loads
+	}
+	return nil
+}
+
+func (x *VolumeRestore) GetReplacedCopies() map[string]string {
+	if x != nil {
+		return x.ReplacedCopies
+	}
+	return nil
+}
+
+func (x *VolumeRestore) GetUndoes() string {
+	if x != nil {
+		return x.Undoes
+	}
+	return ""
+}
+
+// DumpLoad fills volumes by running the load command of a service.
+type DumpLoad struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Service string                 `protobuf:"bytes,1,opt,name=service,proto3" json:"service,omitempty"`
+	Slot    uint64                 `protobuf:"varint,2,opt,name=slot,proto3" json:"slot,omitempty"`
+	// Names in the data of the restore. Each has the dump as its snapshot.
+	Volumes       []string `protobuf:"bytes,3,rep,name=volumes,proto3" json:"volumes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DumpLoad) Reset() {
+	*x = DumpLoad{}
+	mi := &file_api_skep_volume_restore_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DumpLoad) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DumpLoad) ProtoMessage() {}
+
+func (x *DumpLoad) ProtoReflect() protoreflect.Message {
+	mi := &file_api_skep_volume_restore_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DumpLoad.ProtoReflect.Descriptor instead.
+func (*DumpLoad) Descriptor() ([]byte, []int) {
+	return file_api_skep_volume_restore_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *DumpLoad) GetService() string {
+	if x != nil {
+		return x.Service
+	}
+	return ""
+}
+
+func (x *DumpLoad) GetSlot() uint64 {
+	if x != nil {
+		return x.Slot
+	}
+	return 0
+}
+
+func (x *DumpLoad) GetVolumes() []string {
+	if x != nil {
+		return x.Volumes
+	}
+	return nil
+}
+
 type PlanVolumeRestoresRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// A volume or a folder. If this and stack are empty, all data that is lost is restored.
@@ -315,14 +404,16 @@ type PlanVolumeRestoresRequest struct {
 	// The name of a new volume, or the path of a new folder.
 	As string `protobuf:"bytes,4,opt,name=as,proto3" json:"as,omitempty"`
 	// Instead of name: restore all data of this stack from one backup run.
-	Stack         string `protobuf:"bytes,5,opt,name=stack,proto3" json:"stack,omitempty"`
+	Stack string `protobuf:"bytes,5,opt,name=stack,proto3" json:"stack,omitempty"`
+	// Instead of all other fields: the ID of a restore to take back, or its beginning.
+	Undo          string `protobuf:"bytes,6,opt,name=undo,proto3" json:"undo,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *PlanVolumeRestoresRequest) Reset() {
 	*x = PlanVolumeRestoresRequest{}
-	mi := &file_api_skep_volume_restore_proto_msgTypes[1]
+	mi := &file_api_skep_volume_restore_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -334,7 +425,7 @@ func (x *PlanVolumeRestoresRequest) String() string {
 func (*PlanVolumeRestoresRequest) ProtoMessage() {}
 
 func (x *PlanVolumeRestoresRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_volume_restore_proto_msgTypes[1]
+	mi := &file_api_skep_volume_restore_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -347,7 +438,7 @@ func (x *PlanVolumeRestoresRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlanVolumeRestoresRequest.ProtoReflect.Descriptor instead.
 func (*PlanVolumeRestoresRequest) Descriptor() ([]byte, []int) {
-	return file_api_skep_volume_restore_proto_rawDescGZIP(), []int{1}
+	return file_api_skep_volume_restore_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *PlanVolumeRestoresRequest) GetName() string {
@@ -385,6 +476,13 @@ func (x *PlanVolumeRestoresRequest) GetStack() string {
 	return ""
 }
 
+func (x *PlanVolumeRestoresRequest) GetUndo() string {
+	if x != nil {
+		return x.Undo
+	}
+	return ""
+}
+
 type PlanVolumeRestoresResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// They have no ID yet.
@@ -397,14 +495,18 @@ type PlanVolumeRestoresResponse struct {
 	// The stack of the request. An older leader leaves it empty, and plans to restore all lost data instead.
 	Stack string `protobuf:"bytes,10,opt,name=stack,proto3" json:"stack,omitempty"`
 	// For a stack: a sentence that names the revision that ran at the time of the backup, and how to return to it.
-	RevisionNote  string `protobuf:"bytes,11,opt,name=revision_note,json=revisionNote,proto3" json:"revision_note,omitempty"`
+	RevisionNote string `protobuf:"bytes,11,opt,name=revision_note,json=revisionNote,proto3" json:"revision_note,omitempty"`
+	// Sentences to show once the restores have ended.
+	Notes []string `protobuf:"bytes,12,rep,name=notes,proto3" json:"notes,omitempty"`
+	// The undo of the request. An older leader leaves it empty, and plans to restore all lost data instead.
+	Undo          string `protobuf:"bytes,13,opt,name=undo,proto3" json:"undo,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *PlanVolumeRestoresResponse) Reset() {
 	*x = PlanVolumeRestoresResponse{}
-	mi := &file_api_skep_volume_restore_proto_msgTypes[2]
+	mi := &file_api_skep_volume_restore_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -416,7 +518,7 @@ func (x *PlanVolumeRestoresResponse) String() string {
 func (*PlanVolumeRestoresResponse) ProtoMessage() {}
 
 func (x *PlanVolumeRestoresResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_volume_restore_proto_msgTypes[2]
+	mi := &file_api_skep_volume_restore_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -429,7 +531,7 @@ func (x *PlanVolumeRestoresResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlanVolumeRestoresResponse.ProtoReflect.Descriptor instead.
 func (*PlanVolumeRestoresResponse) Descriptor() ([]byte, []int) {
-	return file_api_skep_volume_restore_proto_rawDescGZIP(), []int{2}
+	return file_api_skep_volume_restore_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *PlanVolumeRestoresResponse) GetRestores() []*VolumeRestore {
@@ -474,6 +576,20 @@ func (x *PlanVolumeRestoresResponse) GetRevisionNote() string {
 	return ""
 }
 
+func (x *PlanVolumeRestoresResponse) GetNotes() []string {
+	if x != nil {
+		return x.Notes
+	}
+	return nil
+}
+
+func (x *PlanVolumeRestoresResponse) GetUndo() string {
+	if x != nil {
+		return x.Undo
+	}
+	return ""
+}
+
 type StartVolumeRestoresRequest struct {
 	state protoimpl.MessageState     `protogen:"open.v1"`
 	Plan  *PlanVolumeRestoresRequest `protobuf:"bytes,1,opt,name=plan,proto3" json:"plan,omitempty"`
@@ -485,7 +601,7 @@ type StartVolumeRestoresRequest struct {
 
 func (x *StartVolumeRestoresRequest) Reset() {
 	*x = StartVolumeRestoresRequest{}
-	mi := &file_api_skep_volume_restore_proto_msgTypes[3]
+	mi := &file_api_skep_volume_restore_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -497,7 +613,7 @@ func (x *StartVolumeRestoresRequest) String() string {
 func (*StartVolumeRestoresRequest) ProtoMessage() {}
 
 func (x *StartVolumeRestoresRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_volume_restore_proto_msgTypes[3]
+	mi := &file_api_skep_volume_restore_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -510,7 +626,7 @@ func (x *StartVolumeRestoresRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartVolumeRestoresRequest.ProtoReflect.Descriptor instead.
 func (*StartVolumeRestoresRequest) Descriptor() ([]byte, []int) {
-	return file_api_skep_volume_restore_proto_rawDescGZIP(), []int{3}
+	return file_api_skep_volume_restore_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *StartVolumeRestoresRequest) GetPlan() *PlanVolumeRestoresRequest {
@@ -536,7 +652,7 @@ type StartVolumeRestoresResponse struct {
 
 func (x *StartVolumeRestoresResponse) Reset() {
 	*x = StartVolumeRestoresResponse{}
-	mi := &file_api_skep_volume_restore_proto_msgTypes[4]
+	mi := &file_api_skep_volume_restore_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -548,7 +664,7 @@ func (x *StartVolumeRestoresResponse) String() string {
 func (*StartVolumeRestoresResponse) ProtoMessage() {}
 
 func (x *StartVolumeRestoresResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_volume_restore_proto_msgTypes[4]
+	mi := &file_api_skep_volume_restore_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -561,7 +677,7 @@ func (x *StartVolumeRestoresResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartVolumeRestoresResponse.ProtoReflect.Descriptor instead.
 func (*StartVolumeRestoresResponse) Descriptor() ([]byte, []int) {
-	return file_api_skep_volume_restore_proto_rawDescGZIP(), []int{4}
+	return file_api_skep_volume_restore_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *StartVolumeRestoresResponse) GetRestores() []*VolumeRestore {
@@ -579,7 +695,7 @@ type ListVolumeRestoresRequest struct {
 
 func (x *ListVolumeRestoresRequest) Reset() {
 	*x = ListVolumeRestoresRequest{}
-	mi := &file_api_skep_volume_restore_proto_msgTypes[5]
+	mi := &file_api_skep_volume_restore_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -591,7 +707,7 @@ func (x *ListVolumeRestoresRequest) String() string {
 func (*ListVolumeRestoresRequest) ProtoMessage() {}
 
 func (x *ListVolumeRestoresRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_volume_restore_proto_msgTypes[5]
+	mi := &file_api_skep_volume_restore_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -604,7 +720,7 @@ func (x *ListVolumeRestoresRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListVolumeRestoresRequest.ProtoReflect.Descriptor instead.
 func (*ListVolumeRestoresRequest) Descriptor() ([]byte, []int) {
-	return file_api_skep_volume_restore_proto_rawDescGZIP(), []int{5}
+	return file_api_skep_volume_restore_proto_rawDescGZIP(), []int{6}
 }
 
 type ListVolumeRestoresResponse struct {
@@ -616,7 +732,7 @@ type ListVolumeRestoresResponse struct {
 
 func (x *ListVolumeRestoresResponse) Reset() {
 	*x = ListVolumeRestoresResponse{}
-	mi := &file_api_skep_volume_restore_proto_msgTypes[6]
+	mi := &file_api_skep_volume_restore_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -628,7 +744,7 @@ func (x *ListVolumeRestoresResponse) String() string {
 func (*ListVolumeRestoresResponse) ProtoMessage() {}
 
 func (x *ListVolumeRestoresResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_volume_restore_proto_msgTypes[6]
+	mi := &file_api_skep_volume_restore_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -641,7 +757,7 @@ func (x *ListVolumeRestoresResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListVolumeRestoresResponse.ProtoReflect.Descriptor instead.
 func (*ListVolumeRestoresResponse) Descriptor() ([]byte, []int) {
-	return file_api_skep_volume_restore_proto_rawDescGZIP(), []int{6}
+	return file_api_skep_volume_restore_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *ListVolumeRestoresResponse) GetRestores() []*VolumeRestore {
@@ -663,7 +779,7 @@ type CancelVolumeRestoreRequest struct {
 
 func (x *CancelVolumeRestoreRequest) Reset() {
 	*x = CancelVolumeRestoreRequest{}
-	mi := &file_api_skep_volume_restore_proto_msgTypes[7]
+	mi := &file_api_skep_volume_restore_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -675,7 +791,7 @@ func (x *CancelVolumeRestoreRequest) String() string {
 func (*CancelVolumeRestoreRequest) ProtoMessage() {}
 
 func (x *CancelVolumeRestoreRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_volume_restore_proto_msgTypes[7]
+	mi := &file_api_skep_volume_restore_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -688,7 +804,7 @@ func (x *CancelVolumeRestoreRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelVolumeRestoreRequest.ProtoReflect.Descriptor instead.
 func (*CancelVolumeRestoreRequest) Descriptor() ([]byte, []int) {
-	return file_api_skep_volume_restore_proto_rawDescGZIP(), []int{7}
+	return file_api_skep_volume_restore_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *CancelVolumeRestoreRequest) GetName() string {
@@ -715,7 +831,7 @@ type CancelVolumeRestoreResponse struct {
 
 func (x *CancelVolumeRestoreResponse) Reset() {
 	*x = CancelVolumeRestoreResponse{}
-	mi := &file_api_skep_volume_restore_proto_msgTypes[8]
+	mi := &file_api_skep_volume_restore_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -727,7 +843,7 @@ func (x *CancelVolumeRestoreResponse) String() string {
 func (*CancelVolumeRestoreResponse) ProtoMessage() {}
 
 func (x *CancelVolumeRestoreResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_volume_restore_proto_msgTypes[8]
+	mi := &file_api_skep_volume_restore_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -740,7 +856,7 @@ func (x *CancelVolumeRestoreResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelVolumeRestoreResponse.ProtoReflect.Descriptor instead.
 func (*CancelVolumeRestoreResponse) Descriptor() ([]byte, []int) {
-	return file_api_skep_volume_restore_proto_rawDescGZIP(), []int{8}
+	return file_api_skep_volume_restore_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *CancelVolumeRestoreResponse) GetWarnings() []string {
@@ -754,7 +870,7 @@ var File_api_skep_volume_restore_proto protoreflect.FileDescriptor
 
 const file_api_skep_volume_restore_proto_rawDesc = "" +
 	"\n" +
-	"\x1dapi/skep/volume_restore.proto\x12\askep.v1\x1a\x10api/plugin.proto\x1a\x1aapi/skep/data_backup.proto\x1a\x1aapi/skep/volume_move.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\x84\a\n" +
+	"\x1dapi/skep/volume_restore.proto\x12\askep.v1\x1a\x10api/plugin.proto\x1a\x1aapi/skep/data_backup.proto\x1a\x1aapi/skep/volume_move.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xdd\b\n" +
 	"\rVolumeRestore\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12)\n" +
 	"\x04from\x18\x02 \x01(\v2\x15.skep.v1.MoveEndpointR\x04from\x12%\n" +
@@ -780,8 +896,14 @@ const file_api_skep_volume_restore_proto_rawDesc = "" +
 	"\x10abandoned_copies\x18\x11 \x01(\bR\x0fabandonedCopies\x12\x1a\n" +
 	"\bwarnings\x18\x12 \x03(\tR\bwarnings\x12\x1b\n" +
 	"\tclaim_ids\x18\x13 \x03(\tR\bclaimIds\x12\x14\n" +
-	"\x05stack\x18\x1e \x01(\tR\x05stack\x1a<\n" +
+	"\x05stack\x18\x1e \x01(\tR\x05stack\x12'\n" +
+	"\x05loads\x18\x1f \x03(\v2\x11.skep.v1.DumpLoadR\x05loads\x12S\n" +
+	"\x0freplaced_copies\x18  \x03(\v2*.skep.v1.VolumeRestore.ReplacedCopiesEntryR\x0ereplacedCopies\x12\x16\n" +
+	"\x06undoes\x18! \x01(\tR\x06undoes\x1a<\n" +
 	"\x0eVolumeIdsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1aA\n" +
+	"\x13ReplacedCopiesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"i\n" +
 	"\x05Phase\x12\f\n" +
@@ -793,13 +915,18 @@ const file_api_skep_volume_restore_proto_rawDesc = "" +
 	"\n" +
 	"CONFIRMING\x10\x04\x12\f\n" +
 	"\bSTARTING\x10\x05\x12\t\n" +
-	"\x05ENDED\x10\x06\"\x81\x01\n" +
+	"\x05ENDED\x10\x06\"R\n" +
+	"\bDumpLoad\x12\x18\n" +
+	"\aservice\x18\x01 \x01(\tR\aservice\x12\x12\n" +
+	"\x04slot\x18\x02 \x01(\x04R\x04slot\x12\x18\n" +
+	"\avolumes\x18\x03 \x03(\tR\avolumes\"\x95\x01\n" +
 	"\x19PlanVolumeRestoresRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1a\n" +
 	"\bsnapshot\x18\x02 \x01(\tR\bsnapshot\x12\x0e\n" +
 	"\x02to\x18\x03 \x01(\tR\x02to\x12\x0e\n" +
 	"\x02as\x18\x04 \x01(\tR\x02as\x12\x14\n" +
-	"\x05stack\x18\x05 \x01(\tR\x05stack\"\xdf\x01\n" +
+	"\x05stack\x18\x05 \x01(\tR\x05stack\x12\x12\n" +
+	"\x04undo\x18\x06 \x01(\tR\x04undo\"\x89\x02\n" +
 	"\x1aPlanVolumeRestoresResponse\x122\n" +
 	"\brestores\x18\x01 \x03(\v2\x16.skep.v1.VolumeRestoreR\brestores\x12\x1c\n" +
 	"\tobstacles\x18\x02 \x03(\tR\tobstacles\x12\x1a\n" +
@@ -807,7 +934,9 @@ const file_api_skep_volume_restore_proto_rawDesc = "" +
 	"\awaiting\x18\x04 \x01(\tR\awaiting\x12\x14\n" +
 	"\x05stack\x18\n" +
 	" \x01(\tR\x05stack\x12#\n" +
-	"\rrevision_note\x18\v \x01(\tR\frevisionNote\"\x8a\x01\n" +
+	"\rrevision_note\x18\v \x01(\tR\frevisionNote\x12\x14\n" +
+	"\x05notes\x18\f \x03(\tR\x05notes\x12\x12\n" +
+	"\x04undo\x18\r \x01(\tR\x04undo\"\x8a\x01\n" +
 	"\x1aStartVolumeRestoresRequest\x126\n" +
 	"\x04plan\x18\x01 \x01(\v2\".skep.v1.PlanVolumeRestoresRequestR\x04plan\x124\n" +
 	"\tconfirmed\x18\x02 \x03(\v2\x16.skep.v1.VolumeRestoreR\tconfirmed\"Q\n" +
@@ -844,49 +973,53 @@ func file_api_skep_volume_restore_proto_rawDescGZIP() []byte {
 }
 
 var file_api_skep_volume_restore_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_api_skep_volume_restore_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
+var file_api_skep_volume_restore_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
 var file_api_skep_volume_restore_proto_goTypes = []any{
 	(VolumeRestore_Phase)(0),            // 0: skep.v1.VolumeRestore.Phase
 	(*VolumeRestore)(nil),               // 1: skep.v1.VolumeRestore
-	(*PlanVolumeRestoresRequest)(nil),   // 2: skep.v1.PlanVolumeRestoresRequest
-	(*PlanVolumeRestoresResponse)(nil),  // 3: skep.v1.PlanVolumeRestoresResponse
-	(*StartVolumeRestoresRequest)(nil),  // 4: skep.v1.StartVolumeRestoresRequest
-	(*StartVolumeRestoresResponse)(nil), // 5: skep.v1.StartVolumeRestoresResponse
-	(*ListVolumeRestoresRequest)(nil),   // 6: skep.v1.ListVolumeRestoresRequest
-	(*ListVolumeRestoresResponse)(nil),  // 7: skep.v1.ListVolumeRestoresResponse
-	(*CancelVolumeRestoreRequest)(nil),  // 8: skep.v1.CancelVolumeRestoreRequest
-	(*CancelVolumeRestoreResponse)(nil), // 9: skep.v1.CancelVolumeRestoreResponse
-	nil,                                 // 10: skep.v1.VolumeRestore.VolumeIdsEntry
-	(*MoveEndpoint)(nil),                // 11: skep.v1.MoveEndpoint
-	(*NodeData)(nil),                    // 12: skep.v1.NodeData
-	(*timestamppb.Timestamp)(nil),       // 13: google.protobuf.Timestamp
+	(*DumpLoad)(nil),                    // 2: skep.v1.DumpLoad
+	(*PlanVolumeRestoresRequest)(nil),   // 3: skep.v1.PlanVolumeRestoresRequest
+	(*PlanVolumeRestoresResponse)(nil),  // 4: skep.v1.PlanVolumeRestoresResponse
+	(*StartVolumeRestoresRequest)(nil),  // 5: skep.v1.StartVolumeRestoresRequest
+	(*StartVolumeRestoresResponse)(nil), // 6: skep.v1.StartVolumeRestoresResponse
+	(*ListVolumeRestoresRequest)(nil),   // 7: skep.v1.ListVolumeRestoresRequest
+	(*ListVolumeRestoresResponse)(nil),  // 8: skep.v1.ListVolumeRestoresResponse
+	(*CancelVolumeRestoreRequest)(nil),  // 9: skep.v1.CancelVolumeRestoreRequest
+	(*CancelVolumeRestoreResponse)(nil), // 10: skep.v1.CancelVolumeRestoreResponse
+	nil,                                 // 11: skep.v1.VolumeRestore.VolumeIdsEntry
+	nil,                                 // 12: skep.v1.VolumeRestore.ReplacedCopiesEntry
+	(*MoveEndpoint)(nil),                // 13: skep.v1.MoveEndpoint
+	(*NodeData)(nil),                    // 14: skep.v1.NodeData
+	(*timestamppb.Timestamp)(nil),       // 15: google.protobuf.Timestamp
 }
 var file_api_skep_volume_restore_proto_depIdxs = []int32{
-	11, // 0: skep.v1.VolumeRestore.from:type_name -> skep.v1.MoveEndpoint
-	11, // 1: skep.v1.VolumeRestore.to:type_name -> skep.v1.MoveEndpoint
-	12, // 2: skep.v1.VolumeRestore.data:type_name -> skep.v1.NodeData
+	13, // 0: skep.v1.VolumeRestore.from:type_name -> skep.v1.MoveEndpoint
+	13, // 1: skep.v1.VolumeRestore.to:type_name -> skep.v1.MoveEndpoint
+	14, // 2: skep.v1.VolumeRestore.data:type_name -> skep.v1.NodeData
 	0,  // 3: skep.v1.VolumeRestore.phase:type_name -> skep.v1.VolumeRestore.Phase
-	13, // 4: skep.v1.VolumeRestore.started_at:type_name -> google.protobuf.Timestamp
-	13, // 5: skep.v1.VolumeRestore.phase_since:type_name -> google.protobuf.Timestamp
-	10, // 6: skep.v1.VolumeRestore.volume_ids:type_name -> skep.v1.VolumeRestore.VolumeIdsEntry
-	1,  // 7: skep.v1.PlanVolumeRestoresResponse.restores:type_name -> skep.v1.VolumeRestore
-	2,  // 8: skep.v1.StartVolumeRestoresRequest.plan:type_name -> skep.v1.PlanVolumeRestoresRequest
-	1,  // 9: skep.v1.StartVolumeRestoresRequest.confirmed:type_name -> skep.v1.VolumeRestore
-	1,  // 10: skep.v1.StartVolumeRestoresResponse.restores:type_name -> skep.v1.VolumeRestore
-	1,  // 11: skep.v1.ListVolumeRestoresResponse.restores:type_name -> skep.v1.VolumeRestore
-	2,  // 12: skep.v1.VolumeRestores.PlanVolumeRestores:input_type -> skep.v1.PlanVolumeRestoresRequest
-	4,  // 13: skep.v1.VolumeRestores.StartVolumeRestores:input_type -> skep.v1.StartVolumeRestoresRequest
-	6,  // 14: skep.v1.VolumeRestores.ListVolumeRestores:input_type -> skep.v1.ListVolumeRestoresRequest
-	8,  // 15: skep.v1.VolumeRestores.CancelVolumeRestore:input_type -> skep.v1.CancelVolumeRestoreRequest
-	3,  // 16: skep.v1.VolumeRestores.PlanVolumeRestores:output_type -> skep.v1.PlanVolumeRestoresResponse
-	5,  // 17: skep.v1.VolumeRestores.StartVolumeRestores:output_type -> skep.v1.StartVolumeRestoresResponse
-	7,  // 18: skep.v1.VolumeRestores.ListVolumeRestores:output_type -> skep.v1.ListVolumeRestoresResponse
-	9,  // 19: skep.v1.VolumeRestores.CancelVolumeRestore:output_type -> skep.v1.CancelVolumeRestoreResponse
-	16, // [16:20] is the sub-list for method output_type
-	12, // [12:16] is the sub-list for method input_type
-	12, // [12:12] is the sub-list for extension type_name
-	12, // [12:12] is the sub-list for extension extendee
-	0,  // [0:12] is the sub-list for field type_name
+	15, // 4: skep.v1.VolumeRestore.started_at:type_name -> google.protobuf.Timestamp
+	15, // 5: skep.v1.VolumeRestore.phase_since:type_name -> google.protobuf.Timestamp
+	11, // 6: skep.v1.VolumeRestore.volume_ids:type_name -> skep.v1.VolumeRestore.VolumeIdsEntry
+	2,  // 7: skep.v1.VolumeRestore.loads:type_name -> skep.v1.DumpLoad
+	12, // 8: skep.v1.VolumeRestore.replaced_copies:type_name -> skep.v1.VolumeRestore.ReplacedCopiesEntry
+	1,  // 9: skep.v1.PlanVolumeRestoresResponse.restores:type_name -> skep.v1.VolumeRestore
+	3,  // 10: skep.v1.StartVolumeRestoresRequest.plan:type_name -> skep.v1.PlanVolumeRestoresRequest
+	1,  // 11: skep.v1.StartVolumeRestoresRequest.confirmed:type_name -> skep.v1.VolumeRestore
+	1,  // 12: skep.v1.StartVolumeRestoresResponse.restores:type_name -> skep.v1.VolumeRestore
+	1,  // 13: skep.v1.ListVolumeRestoresResponse.restores:type_name -> skep.v1.VolumeRestore
+	3,  // 14: skep.v1.VolumeRestores.PlanVolumeRestores:input_type -> skep.v1.PlanVolumeRestoresRequest
+	5,  // 15: skep.v1.VolumeRestores.StartVolumeRestores:input_type -> skep.v1.StartVolumeRestoresRequest
+	7,  // 16: skep.v1.VolumeRestores.ListVolumeRestores:input_type -> skep.v1.ListVolumeRestoresRequest
+	9,  // 17: skep.v1.VolumeRestores.CancelVolumeRestore:input_type -> skep.v1.CancelVolumeRestoreRequest
+	4,  // 18: skep.v1.VolumeRestores.PlanVolumeRestores:output_type -> skep.v1.PlanVolumeRestoresResponse
+	6,  // 19: skep.v1.VolumeRestores.StartVolumeRestores:output_type -> skep.v1.StartVolumeRestoresResponse
+	8,  // 20: skep.v1.VolumeRestores.ListVolumeRestores:output_type -> skep.v1.ListVolumeRestoresResponse
+	10, // 21: skep.v1.VolumeRestores.CancelVolumeRestore:output_type -> skep.v1.CancelVolumeRestoreResponse
+	18, // [18:22] is the sub-list for method output_type
+	14, // [14:18] is the sub-list for method input_type
+	14, // [14:14] is the sub-list for extension type_name
+	14, // [14:14] is the sub-list for extension extendee
+	0,  // [0:14] is the sub-list for field type_name
 }
 
 func init() { file_api_skep_volume_restore_proto_init() }
@@ -902,7 +1035,7 @@ func file_api_skep_volume_restore_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_api_skep_volume_restore_proto_rawDesc), len(file_api_skep_volume_restore_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   10,
+			NumMessages:   12,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

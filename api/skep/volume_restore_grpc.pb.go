@@ -35,7 +35,7 @@ type VolumeRestoresClient interface {
 	PlanVolumeRestores(ctx context.Context, in *PlanVolumeRestoresRequest, opts ...grpc.CallOption) (*PlanVolumeRestoresResponse, error)
 	// StartVolumeRestores stores the restores of a plan, which the leader then runs.
 	StartVolumeRestores(ctx context.Context, in *StartVolumeRestoresRequest, opts ...grpc.CallOption) (*StartVolumeRestoresResponse, error)
-	// ListVolumeRestores returns the running restores and those that ended within a day, oldest first.
+	// ListVolumeRestores returns the restores that run, ended within a day or have replaced copies, oldest first.
 	ListVolumeRestores(ctx context.Context, in *ListVolumeRestoresRequest, opts ...grpc.CallOption) (*ListVolumeRestoresResponse, error)
 	// CancelVolumeRestore ends a restore whose claims have not moved.
 	CancelVolumeRestore(ctx context.Context, in *CancelVolumeRestoreRequest, opts ...grpc.CallOption) (*CancelVolumeRestoreResponse, error)
@@ -99,7 +99,7 @@ type VolumeRestoresServer interface {
 	PlanVolumeRestores(context.Context, *PlanVolumeRestoresRequest) (*PlanVolumeRestoresResponse, error)
 	// StartVolumeRestores stores the restores of a plan, which the leader then runs.
 	StartVolumeRestores(context.Context, *StartVolumeRestoresRequest) (*StartVolumeRestoresResponse, error)
-	// ListVolumeRestores returns the running restores and those that ended within a day, oldest first.
+	// ListVolumeRestores returns the restores that run, ended within a day or have replaced copies, oldest first.
 	ListVolumeRestores(context.Context, *ListVolumeRestoresRequest) (*ListVolumeRestoresResponse, error)
 	// CancelVolumeRestore ends a restore whose claims have not moved.
 	CancelVolumeRestore(context.Context, *CancelVolumeRestoreRequest) (*CancelVolumeRestoreResponse, error)

@@ -100,9 +100,20 @@ func workloads() []Feature {
 		Capability: "data-backups",
 		Trial:      RefusedInTrial, Revert: BlocksRevert, Older: NeedsCapability,
 	}, {
-		Name:     "choosing how data is backed up",
-		Settings: []string{state.BackupLabel, state.BackupCommandLabel, state.BackupExcludeLabel, state.BackupPathsLabel, state.BackupPauseLabel},
-		Trial:    AllowedInTrial, Revert: IgnoredByDocker, Older: SafeWithOlder,
+		Name: "choosing how data is backed up",
+		Settings: []string{
+			state.BackupLabel, state.BackupCommandLabel, state.BackupLoadLabel, state.BackupExcludeLabel, state.BackupPathsLabel, state.BackupPauseLabel,
+		},
+		Trial: AllowedInTrial, Revert: IgnoredByDocker, Older: SafeWithOlder,
+	}, {
+		Name: "loading a dump or undoing a restore", // an older leader would continue either as a restore of files
+		Requested: func(r proto.Message) bool {
+			start, _ := r.(*skep.StartVolumeRestoresRequest)
+			return slices.ContainsFunc(start.GetConfirmed(), func(r *skep.VolumeRestore) bool { return len(r.Loads) > 0 || r.Undoes != "" })
+		},
+		Because:    "Docker managers would not continue it",
+		Capability: "load-and-undo",
+		Trial:      RefusedInTrial, Revert: IgnoredByDocker, Older: NeedsCapability,
 	}, {
 		Name: "scheduled jobs", Plural: true,
 		Settings:   []string{state.ScheduleLabel, state.ScheduleTimezoneLabel, state.ScheduleTimeoutLabel},

@@ -29,19 +29,25 @@ const MaxBackupPause = time.Hour
 // BackupCommand returns the command in BackupCommandLabel, or nil. As in a Dockerfile, a JSON array runs as it
 // is, and any other text through the shell.
 func BackupCommand(labels map[string]string) []string {
-	command, _ := parseBackupCommand(labels)
+	command, _ := parseCommand(labels, BackupCommandLabel)
 	return command
 }
 
-func parseBackupCommand(labels map[string]string) (command []string, _ error) {
-	text, given := labels[BackupCommandLabel]
+// LoadCommand is like [BackupCommand] for BackupLoadLabel.
+func LoadCommand(labels map[string]string) []string {
+	command, _ := parseCommand(labels, BackupLoadLabel)
+	return command
+}
+
+func parseCommand(labels map[string]string, key string) (command []string, _ error) {
+	text, given := labels[key]
 	switch text = strings.TrimSpace(text); {
 	case !given:
 		return nil, nil
 	case text != "" && !strings.HasPrefix(text, `["`):
 		return []string{"/bin/sh", "-c", text}, nil
 	case json.Unmarshal([]byte(text), &command) != nil:
-		return nil, fmt.Errorf(`label %s is %.80q: must be a shell command, or an array such as ["pg_dumpall"]`, BackupCommandLabel, text)
+		return nil, fmt.Errorf(`label %s is %.80q: must be a shell command, or an array such as ["pg_dumpall"]`, key, text)
 	}
 	return command, nil
 }
@@ -130,9 +136,10 @@ func checkBackupLabels(labels map[string]string) error {
 	if _, valid := parseMountNames(labels[BackupExcludeLabel]); !valid {
 		return fmt.Errorf("label %s is %.80q: must be volumes or paths, separated by commas", BackupExcludeLabel, labels[BackupExcludeLabel])
 	}
-	_, commandErr := parseBackupCommand(labels)
+	_, commandErr := parseCommand(labels, BackupCommandLabel)
+	_, loadErr := parseCommand(labels, BackupLoadLabel)
 	_, pathsErr := parseBackupPaths(labels)
-	return cmp.Or(commandErr, pathsErr)
+	return cmp.Or(commandErr, loadErr, pathsErr)
 }
 
 // BackupKeysOf returns the keys that r stores, and false if r is nil or stores none.
@@ -182,3 +189,17 @@ func VolumeRestoreResource(restore *skep.VolumeRestore) (*api.Resource, error) {
 	id := VolumeRestoreID(restore.GetId())
 	return resourceWith(VolumeRestoreKind, id, id, restore)
 }
+
+// ReplacedSuffix ends the name of each copy that a restore has replaced. It follows "VOLUME-" or "PATH.".
+func ReplacedSuffix(restoreID string) string { return fmt.Sprintf("replaced-%.8s", restoreID) }
+
+var (
+	replacedName   = regexp.MustCompile(`^(/.+\.|[^/]+-)replaced-[0-9a-z]{8}$`)
+	replacedFolder = regexp.MustCompile(`\.replaced-[0-9a-z]{8}(/|$)`)
+)
+
+// IsReplacedCopy reports whether a volume or an absolute path has the name of a replaced copy.
+func IsReplacedCopy(name string) bool { return replacedName.MatchString(name) }
+
+// LivePath returns the path that a file in a replaced copy had before the restore. Other paths are unchanged.
+func LivePath(file string) string { return replacedFolder.ReplaceAllString(file, "$1") }

@@ -29,6 +29,7 @@ const (
 	BackupLabel           = "skep.backup"
 	BackupCommandLabel    = "skep.backup.command"
 	BackupExcludeLabel    = "skep.backup.exclude"
+	BackupLoadLabel       = "skep.backup.load-command"
 	BackupPathsLabel      = "skep.backup.paths"
 	BackupPauseLabel      = "skep.backup.max-pause"
 	DisconnectGraceLabel  = "skep.disconnect.grace"
@@ -158,7 +159,7 @@ func LabelsOn(object Object) []string {
 			LocalDataLabel, ComposeLabel, StackStoppedLabel, OneOffLabel, DockerAPILabel, DisconnectGraceLabel, MoveDeadlineLabel,
 			MinAvailableLabel, BackoffLabel, StrategyLabel, UpdateDeadlineLabel, StopDelayLabel,
 			ScheduleLabel, ScheduleTimezoneLabel, ScheduleTimeoutLabel, HeldLabel, SiteCheckLabel, DefaultOrderLabel,
-			BackupLabel, BackupCommandLabel, BackupExcludeLabel, BackupPathsLabel, BackupPauseLabel, LoopbackLabel, SentPathsLabel,
+			BackupLabel, BackupCommandLabel, BackupLoadLabel, BackupExcludeLabel, BackupPathsLabel, BackupPauseLabel, LoopbackLabel, SentPathsLabel,
 		}
 	case OnContainer:
 		return []string{ReadSocketLabel, HeldLabel, LoopbackPortsLabel}

@@ -48,6 +48,7 @@ func Of(s *store.Snapshot, stack Values, specs ...*api.ServiceSpec) Values {
 		v.addArguments(append([]string{process.GetCommand()}, process.GetArgs()...))
 		v.addArguments(process.GetHealth().GetCommand().GetArgv())
 		v.addArguments(state.BackupCommand(spec.GetAnnotations().GetLabels()))
+		v.addArguments(state.LoadCommand(spec.GetAnnotations().GetLabels()))
 		shown = strings.Join([]string{
 			shown, spec.GetAnnotations().GetName(), stackOf(spec),
 			cmp.Or(task.GetContainer().GetImage(), process.GetCommand(), model.RuntimeOf(task)),
