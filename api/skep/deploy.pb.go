@@ -551,7 +551,11 @@ type StackDeploy struct {
 	// The sites that have to answer before it succeeds. After their check, only those that have failed remain.
 	Sites []*AwaitedSite `protobuf:"bytes,25,rep,name=sites,proto3" json:"sites,omitempty"`
 	// The sites that could not be checked.
-	Notes         []string `protobuf:"bytes,26,rep,name=notes,proto3" json:"notes,omitempty"`
+	Notes []string `protobuf:"bytes,26,rep,name=notes,proto3" json:"notes,omitempty"`
+	// The services that listened on a port when it began, and those that take over their hosts or data.
+	Listening []string `protobuf:"bytes,50,rep,name=listening,proto3" json:"listening,omitempty"`
+	// The services that were at work on data when it failed. It is then not undone.
+	AtWork        []string `protobuf:"bytes,51,rep,name=at_work,json=atWork,proto3" json:"at_work,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -768,11 +772,32 @@ func (x *StackDeploy) GetNotes() []string {
 	return nil
 }
 
+func (x *StackDeploy) GetListening() []string {
+	if x != nil {
+		return x.Listening
+	}
+	return nil
+}
+
+func (x *StackDeploy) GetAtWork() []string {
+	if x != nil {
+		return x.AtWork
+	}
+	return nil
+}
+
 // AwaitedSite is a site that worked before a deploy, or before the failed deploys that precede it.
 type AwaitedSite struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Service       string                 `protobuf:"bytes,1,opt,name=service,proto3" json:"service,omitempty"`
-	Host          string                 `protobuf:"bytes,2,opt,name=host,proto3" json:"host,omitempty"`
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Service string                 `protobuf:"bytes,1,opt,name=service,proto3" json:"service,omitempty"`
+	Host    string                 `protobuf:"bytes,2,opt,name=host,proto3" json:"host,omitempty"`
+	// The service that had the host before, if that is another one.
+	FormerService string `protobuf:"bytes,3,opt,name=former_service,json=formerService,proto3" json:"former_service,omitempty"`
+	// The site's proxy, if that is a service that the deploy changes.
+	Proxy string `protobuf:"bytes,4,opt,name=proxy,proto3" json:"proxy,omitempty"`
+	// The site belongs to another stack. Only admins get it, and its failure is described only here.
+	Foreign       bool   `protobuf:"varint,5,opt,name=foreign,proto3" json:"foreign,omitempty"`
+	Failure       string `protobuf:"bytes,6,opt,name=failure,proto3" json:"failure,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -821,6 +846,34 @@ func (x *AwaitedSite) GetHost() string {
 	return ""
 }
 
+func (x *AwaitedSite) GetFormerService() string {
+	if x != nil {
+		return x.FormerService
+	}
+	return ""
+}
+
+func (x *AwaitedSite) GetProxy() string {
+	if x != nil {
+		return x.Proxy
+	}
+	return ""
+}
+
+func (x *AwaitedSite) GetForeign() bool {
+	if x != nil {
+		return x.Foreign
+	}
+	return false
+}
+
+func (x *AwaitedSite) GetFailure() string {
+	if x != nil {
+		return x.Failure
+	}
+	return ""
+}
+
 // DeployedService is the part of a deploy that concerns one service.
 type DeployedService struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -859,7 +912,9 @@ type DeployedService struct {
 	// Its Traefik labels may change, so a proxy can have an outdated route to it.
 	Rerouted bool `protobuf:"varint,19,opt,name=rerouted,proto3" json:"rerouted,omitempty"`
 	// It has exited while the name of a dependency did not resolve, and is restarted once that name does.
-	ExitedEarly   bool `protobuf:"varint,20,opt,name=exited_early,json=exitedEarly,proto3" json:"exited_early,omitempty"`
+	ExitedEarly bool `protobuf:"varint,20,opt,name=exited_early,json=exitedEarly,proto3" json:"exited_early,omitempty"`
+	// An undo leaves it alone unless a site fails, because its new image may have converted its data.
+	Spared        bool `protobuf:"varint,21,opt,name=spared,proto3" json:"spared,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1034,6 +1089,13 @@ func (x *DeployedService) GetExitedEarly() bool {
 	return false
 }
 
+func (x *DeployedService) GetSpared() bool {
+	if x != nil {
+		return x.Spared
+	}
+	return false
+}
+
 type DeployFiles struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Parts         []*StackPart           `protobuf:"bytes,1,rep,name=parts,proto3" json:"parts,omitempty"`
@@ -1196,7 +1258,7 @@ const file_api_skep_deploy_proto_rawDesc = "" +
 	"\x05stack\x18\x01 \x01(\tR\x05stack\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x1a\n" +
 	"\bremoving\x18\x03 \x01(\bR\bremoving\"\x16\n" +
-	"\x14CancelDeployResponse\"\xb4\n" +
+	"\x14CancelDeployResponse\"\xeb\n" +
 	"\n" +
 	"\vStackDeploy\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
@@ -1226,7 +1288,9 @@ const file_api_skep_deploy_proto_rawDesc = "" +
 	"\x0funset_variables\x18\x17 \x03(\tR\x0eunsetVariables\x12<\n" +
 	"\toperation\x18\x18 \x01(\x0e2\x1e.skep.v1.StackDeploy.OperationR\toperation\x12*\n" +
 	"\x05sites\x18\x19 \x03(\v2\x14.skep.v1.AwaitedSiteR\x05sites\x12\x14\n" +
-	"\x05notes\x18\x1a \x03(\tR\x05notes\x1a;\n" +
+	"\x05notes\x18\x1a \x03(\tR\x05notes\x12\x1c\n" +
+	"\tlistening\x182 \x03(\tR\tlistening\x12\x17\n" +
+	"\aat_work\x183 \x03(\tR\x06atWork\x1a;\n" +
 	"\rUnprunedEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"F\n" +
@@ -1253,10 +1317,14 @@ const file_api_skep_deploy_proto_rawDesc = "" +
 	"\x06DEPLOY\x10\x00\x12\b\n" +
 	"\x04STOP\x10\x01\x12\t\n" +
 	"\x05START\x10\x02\x12\v\n" +
-	"\aRESTART\x10\x03\";\n" +
+	"\aRESTART\x10\x03\"\xac\x01\n" +
 	"\vAwaitedSite\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x12\n" +
-	"\x04host\x18\x02 \x01(\tR\x04host\"\xf0\x04\n" +
+	"\x04host\x18\x02 \x01(\tR\x04host\x12%\n" +
+	"\x0eformer_service\x18\x03 \x01(\tR\rformerService\x12\x14\n" +
+	"\x05proxy\x18\x04 \x01(\tR\x05proxy\x12\x18\n" +
+	"\aforeign\x18\x05 \x01(\bR\aforeign\x12\x18\n" +
+	"\afailure\x18\x06 \x01(\tR\afailure\"\x88\x05\n" +
 	"\x0fDeployedService\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x123\n" +
 	"\x06action\x18\x02 \x01(\x0e2\x1b.skep.v1.StackChange.ActionR\x06action\x12\x18\n" +
@@ -1282,7 +1350,8 @@ const file_api_skep_deploy_proto_rawDesc = "" +
 	"\x06reason\x18\x11 \x01(\tR\x06reason\x12\x14\n" +
 	"\x05rerun\x18\x12 \x01(\bR\x05rerun\x12\x1a\n" +
 	"\brerouted\x18\x13 \x01(\bR\brerouted\x12!\n" +
-	"\fexited_early\x18\x14 \x01(\bR\vexitedEarly\"7\n" +
+	"\fexited_early\x18\x14 \x01(\bR\vexitedEarly\x12\x16\n" +
+	"\x06spared\x18\x15 \x01(\bR\x06spared\"7\n" +
 	"\vDeployFiles\x12(\n" +
 	"\x05parts\x18\x01 \x03(\v2\x12.skep.v1.StackPartR\x05parts\"\xa6\x02\n" +
 	"\vReturnPoint\x12\x14\n" +

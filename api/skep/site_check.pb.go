@@ -636,8 +636,10 @@ func (x *SiteCertificate) GetNotAfter() *timestamppb.Timestamp {
 
 // NodeListSockets asks a swarmd for NodeSockets.
 type NodeListSockets struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	TaskIds       []string               `protobuf:"bytes,1,rep,name=task_ids,json=taskIds,proto3" json:"task_ids,omitempty"`
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	TaskIds []string               `protobuf:"bytes,1,rep,name=task_ids,json=taskIds,proto3" json:"task_ids,omitempty"`
+	// Also return their TaskWork.
+	Work          bool `protobuf:"varint,2,opt,name=work,proto3" json:"work,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -677,6 +679,13 @@ func (x *NodeListSockets) GetTaskIds() []string {
 		return x.TaskIds
 	}
 	return nil
+}
+
+func (x *NodeListSockets) GetWork() bool {
+	if x != nil {
+		return x.Work
+	}
+	return false
 }
 
 type NodeSockets struct {
@@ -727,8 +736,11 @@ func (x *NodeSockets) GetTasks() map[string]*TaskSockets {
 type TaskSockets struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The addresses of its listening TCP sockets, such as "[::]:8080".
-	Listening     []string `protobuf:"bytes,1,rep,name=listening,proto3" json:"listening,omitempty"`
-	Paused        bool     `protobuf:"varint,2,opt,name=paused,proto3" json:"paused,omitempty"`
+	Listening []string `protobuf:"bytes,1,rep,name=listening,proto3" json:"listening,omitempty"`
+	Paused    bool     `protobuf:"varint,2,opt,name=paused,proto3" json:"paused,omitempty"`
+	// It has passed a health check, which may be that of its image.
+	Healthy       bool      `protobuf:"varint,3,opt,name=healthy,proto3" json:"healthy,omitempty"`
+	Work          *TaskWork `protobuf:"bytes,4,opt,name=work,proto3" json:"work,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -777,20 +789,90 @@ func (x *TaskSockets) GetPaused() bool {
 	return false
 }
 
+func (x *TaskSockets) GetHealthy() bool {
+	if x != nil {
+		return x.Healthy
+	}
+	return false
+}
+
+func (x *TaskSockets) GetWork() *TaskWork {
+	if x != nil {
+		return x.Work
+	}
+	return nil
+}
+
+// TaskWork is what the main process of a task and its descendants have used so far. Health checks are not among them.
+type TaskWork struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Cpu   *durationpb.Duration   `protobuf:"bytes,1,opt,name=cpu,proto3" json:"cpu,omitempty"`
+	// Read from storage and written to it.
+	DiskBytes     uint64 `protobuf:"varint,2,opt,name=disk_bytes,json=diskBytes,proto3" json:"disk_bytes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TaskWork) Reset() {
+	*x = TaskWork{}
+	mi := &file_api_skep_site_check_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TaskWork) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TaskWork) ProtoMessage() {}
+
+func (x *TaskWork) ProtoReflect() protoreflect.Message {
+	mi := &file_api_skep_site_check_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TaskWork.ProtoReflect.Descriptor instead.
+func (*TaskWork) Descriptor() ([]byte, []int) {
+	return file_api_skep_site_check_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *TaskWork) GetCpu() *durationpb.Duration {
+	if x != nil {
+		return x.Cpu
+	}
+	return nil
+}
+
+func (x *TaskWork) GetDiskBytes() uint64 {
+	if x != nil {
+		return x.DiskBytes
+	}
+	return 0
+}
+
 // NodeRequestSites has a swarmd send requests to a task of its engine. It replies with NodeSiteAnswers.
 type NodeRequestSites struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
 	ProxyTaskId string                 `protobuf:"bytes,1,opt,name=proxy_task_id,json=proxyTaskId,proto3" json:"proxy_task_id,omitempty"`
 	Requests    []*SiteRequest         `protobuf:"bytes,2,rep,name=requests,proto3" json:"requests,omitempty"`
 	// For each request.
-	Timeout       *durationpb.Duration `protobuf:"bytes,3,opt,name=timeout,proto3" json:"timeout,omitempty"`
+	Timeout *durationpb.Duration `protobuf:"bytes,3,opt,name=timeout,proto3" json:"timeout,omitempty"`
+	// The task is the application, not its proxy. The answers have only a status.
+	Direct        bool `protobuf:"varint,4,opt,name=direct,proto3" json:"direct,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *NodeRequestSites) Reset() {
 	*x = NodeRequestSites{}
-	mi := &file_api_skep_site_check_proto_msgTypes[12]
+	mi := &file_api_skep_site_check_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -802,7 +884,7 @@ func (x *NodeRequestSites) String() string {
 func (*NodeRequestSites) ProtoMessage() {}
 
 func (x *NodeRequestSites) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_site_check_proto_msgTypes[12]
+	mi := &file_api_skep_site_check_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -815,7 +897,7 @@ func (x *NodeRequestSites) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeRequestSites.ProtoReflect.Descriptor instead.
 func (*NodeRequestSites) Descriptor() ([]byte, []int) {
-	return file_api_skep_site_check_proto_rawDescGZIP(), []int{12}
+	return file_api_skep_site_check_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *NodeRequestSites) GetProxyTaskId() string {
@@ -839,6 +921,13 @@ func (x *NodeRequestSites) GetTimeout() *durationpb.Duration {
 	return nil
 }
 
+func (x *NodeRequestSites) GetDirect() bool {
+	if x != nil {
+		return x.Direct
+	}
+	return false
+}
+
 type SiteRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// It is sent in the request, and never resolved.
@@ -848,13 +937,15 @@ type SiteRequest struct {
 	EntryPoints []*EntryPoint `protobuf:"bytes,3,rep,name=entry_points,json=entryPoints,proto3" json:"entry_points,omitempty"`
 	// Only read the certificate, and send no request.
 	HandshakeOnly bool `protobuf:"varint,4,opt,name=handshake_only,json=handshakeOnly,proto3" json:"handshake_only,omitempty"`
+	// In a direct request: the entry point of the proxy, for the X-Forwarded headers.
+	ForwardedFrom *EntryPoint `protobuf:"bytes,5,opt,name=forwarded_from,json=forwardedFrom,proto3" json:"forwarded_from,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *SiteRequest) Reset() {
 	*x = SiteRequest{}
-	mi := &file_api_skep_site_check_proto_msgTypes[13]
+	mi := &file_api_skep_site_check_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -866,7 +957,7 @@ func (x *SiteRequest) String() string {
 func (*SiteRequest) ProtoMessage() {}
 
 func (x *SiteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_site_check_proto_msgTypes[13]
+	mi := &file_api_skep_site_check_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -879,7 +970,7 @@ func (x *SiteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SiteRequest.ProtoReflect.Descriptor instead.
 func (*SiteRequest) Descriptor() ([]byte, []int) {
-	return file_api_skep_site_check_proto_rawDescGZIP(), []int{13}
+	return file_api_skep_site_check_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *SiteRequest) GetHost() string {
@@ -910,6 +1001,13 @@ func (x *SiteRequest) GetHandshakeOnly() bool {
 	return false
 }
 
+func (x *SiteRequest) GetForwardedFrom() *EntryPoint {
+	if x != nil {
+		return x.ForwardedFrom
+	}
+	return nil
+}
+
 // EntryPoint is a port of the proxy's task.
 type EntryPoint struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -921,7 +1019,7 @@ type EntryPoint struct {
 
 func (x *EntryPoint) Reset() {
 	*x = EntryPoint{}
-	mi := &file_api_skep_site_check_proto_msgTypes[14]
+	mi := &file_api_skep_site_check_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -933,7 +1031,7 @@ func (x *EntryPoint) String() string {
 func (*EntryPoint) ProtoMessage() {}
 
 func (x *EntryPoint) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_site_check_proto_msgTypes[14]
+	mi := &file_api_skep_site_check_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -946,7 +1044,7 @@ func (x *EntryPoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EntryPoint.ProtoReflect.Descriptor instead.
 func (*EntryPoint) Descriptor() ([]byte, []int) {
-	return file_api_skep_site_check_proto_rawDescGZIP(), []int{14}
+	return file_api_skep_site_check_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *EntryPoint) GetPort() uint32 {
@@ -966,14 +1064,16 @@ func (x *EntryPoint) GetTls() bool {
 type NodeSiteAnswers struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// One for each request, in order.
-	Answers       []*SiteAnswer `protobuf:"bytes,1,rep,name=answers,proto3" json:"answers,omitempty"`
+	Answers []*SiteAnswer `protobuf:"bytes,1,rep,name=answers,proto3" json:"answers,omitempty"`
+	// As in the request. Release 0.6.0 never sets it.
+	Direct        bool `protobuf:"varint,2,opt,name=direct,proto3" json:"direct,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *NodeSiteAnswers) Reset() {
 	*x = NodeSiteAnswers{}
-	mi := &file_api_skep_site_check_proto_msgTypes[15]
+	mi := &file_api_skep_site_check_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -985,7 +1085,7 @@ func (x *NodeSiteAnswers) String() string {
 func (*NodeSiteAnswers) ProtoMessage() {}
 
 func (x *NodeSiteAnswers) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_site_check_proto_msgTypes[15]
+	mi := &file_api_skep_site_check_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -998,7 +1098,7 @@ func (x *NodeSiteAnswers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeSiteAnswers.ProtoReflect.Descriptor instead.
 func (*NodeSiteAnswers) Descriptor() ([]byte, []int) {
-	return file_api_skep_site_check_proto_rawDescGZIP(), []int{15}
+	return file_api_skep_site_check_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *NodeSiteAnswers) GetAnswers() []*SiteAnswer {
@@ -1006,6 +1106,13 @@ func (x *NodeSiteAnswers) GetAnswers() []*SiteAnswer {
 		return x.Answers
 	}
 	return nil
+}
+
+func (x *NodeSiteAnswers) GetDirect() bool {
+	if x != nil {
+		return x.Direct
+	}
+	return false
 }
 
 type SiteAnswer struct {
@@ -1021,7 +1128,7 @@ type SiteAnswer struct {
 
 func (x *SiteAnswer) Reset() {
 	*x = SiteAnswer{}
-	mi := &file_api_skep_site_check_proto_msgTypes[16]
+	mi := &file_api_skep_site_check_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1033,7 +1140,7 @@ func (x *SiteAnswer) String() string {
 func (*SiteAnswer) ProtoMessage() {}
 
 func (x *SiteAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_site_check_proto_msgTypes[16]
+	mi := &file_api_skep_site_check_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1046,7 +1153,7 @@ func (x *SiteAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SiteAnswer.ProtoReflect.Descriptor instead.
 func (*SiteAnswer) Descriptor() ([]byte, []int) {
-	return file_api_skep_site_check_proto_rawDescGZIP(), []int{16}
+	return file_api_skep_site_check_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *SiteAnswer) GetFault() SiteFault {
@@ -1124,33 +1231,43 @@ const file_api_skep_site_check_proto_rawDesc = "" +
 	"\x0fSiteCertificate\x129\n" +
 	"\n" +
 	"not_before\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\tnotBefore\x127\n" +
-	"\tnot_after\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\bnotAfter\",\n" +
+	"\tnot_after\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\bnotAfter\"@\n" +
 	"\x0fNodeListSockets\x12\x19\n" +
-	"\btask_ids\x18\x01 \x03(\tR\ataskIds\"\x94\x01\n" +
+	"\btask_ids\x18\x01 \x03(\tR\ataskIds\x12\x12\n" +
+	"\x04work\x18\x02 \x01(\bR\x04work\"\x94\x01\n" +
 	"\vNodeSockets\x125\n" +
 	"\x05tasks\x18\x01 \x03(\v2\x1f.skep.v1.NodeSockets.TasksEntryR\x05tasks\x1aN\n" +
 	"\n" +
 	"TasksEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12*\n" +
-	"\x05value\x18\x02 \x01(\v2\x14.skep.v1.TaskSocketsR\x05value:\x028\x01\"C\n" +
+	"\x05value\x18\x02 \x01(\v2\x14.skep.v1.TaskSocketsR\x05value:\x028\x01\"\x84\x01\n" +
 	"\vTaskSockets\x12\x1c\n" +
 	"\tlistening\x18\x01 \x03(\tR\tlistening\x12\x16\n" +
-	"\x06paused\x18\x02 \x01(\bR\x06paused\"\x9d\x01\n" +
+	"\x06paused\x18\x02 \x01(\bR\x06paused\x12\x18\n" +
+	"\ahealthy\x18\x03 \x01(\bR\ahealthy\x12%\n" +
+	"\x04work\x18\x04 \x01(\v2\x11.skep.v1.TaskWorkR\x04work\"V\n" +
+	"\bTaskWork\x12+\n" +
+	"\x03cpu\x18\x01 \x01(\v2\x19.google.protobuf.DurationR\x03cpu\x12\x1d\n" +
+	"\n" +
+	"disk_bytes\x18\x02 \x01(\x04R\tdiskBytes\"\xb5\x01\n" +
 	"\x10NodeRequestSites\x12\"\n" +
 	"\rproxy_task_id\x18\x01 \x01(\tR\vproxyTaskId\x120\n" +
 	"\brequests\x18\x02 \x03(\v2\x14.skep.v1.SiteRequestR\brequests\x123\n" +
-	"\atimeout\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\atimeout\"\x94\x01\n" +
+	"\atimeout\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\atimeout\x12\x16\n" +
+	"\x06direct\x18\x04 \x01(\bR\x06direct\"\xd0\x01\n" +
 	"\vSiteRequest\x12\x12\n" +
 	"\x04host\x18\x01 \x01(\tR\x04host\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x126\n" +
 	"\fentry_points\x18\x03 \x03(\v2\x13.skep.v1.EntryPointR\ventryPoints\x12%\n" +
-	"\x0ehandshake_only\x18\x04 \x01(\bR\rhandshakeOnly\"2\n" +
+	"\x0ehandshake_only\x18\x04 \x01(\bR\rhandshakeOnly\x12:\n" +
+	"\x0eforwarded_from\x18\x05 \x01(\v2\x13.skep.v1.EntryPointR\rforwardedFrom\"2\n" +
 	"\n" +
 	"EntryPoint\x12\x12\n" +
 	"\x04port\x18\x01 \x01(\rR\x04port\x12\x10\n" +
-	"\x03tls\x18\x02 \x01(\bR\x03tls\"@\n" +
+	"\x03tls\x18\x02 \x01(\bR\x03tls\"X\n" +
 	"\x0fNodeSiteAnswers\x12-\n" +
-	"\aanswers\x18\x01 \x03(\v2\x13.skep.v1.SiteAnswerR\aanswers\"\xbb\x01\n" +
+	"\aanswers\x18\x01 \x03(\v2\x13.skep.v1.SiteAnswerR\aanswers\x12\x16\n" +
+	"\x06direct\x18\x02 \x01(\bR\x06direct\"\xbb\x01\n" +
 	"\n" +
 	"SiteAnswer\x12(\n" +
 	"\x05fault\x18\x01 \x01(\x0e2\x12.skep.v1.SiteFaultR\x05fault\x12\x16\n" +
@@ -1185,7 +1302,7 @@ func file_api_skep_site_check_proto_rawDescGZIP() []byte {
 }
 
 var file_api_skep_site_check_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_api_skep_site_check_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
+var file_api_skep_site_check_proto_msgTypes = make([]protoimpl.MessageInfo, 21)
 var file_api_skep_site_check_proto_goTypes = []any{
 	(SiteFault)(0),                // 0: skep.v1.SiteFault
 	(*CheckSitesRequest)(nil),     // 1: skep.v1.CheckSitesRequest
@@ -1200,50 +1317,54 @@ var file_api_skep_site_check_proto_goTypes = []any{
 	(*NodeListSockets)(nil),       // 10: skep.v1.NodeListSockets
 	(*NodeSockets)(nil),           // 11: skep.v1.NodeSockets
 	(*TaskSockets)(nil),           // 12: skep.v1.TaskSockets
-	(*NodeRequestSites)(nil),      // 13: skep.v1.NodeRequestSites
-	(*SiteRequest)(nil),           // 14: skep.v1.SiteRequest
-	(*EntryPoint)(nil),            // 15: skep.v1.EntryPoint
-	(*NodeSiteAnswers)(nil),       // 16: skep.v1.NodeSiteAnswers
-	(*SiteAnswer)(nil),            // 17: skep.v1.SiteAnswer
-	nil,                           // 18: skep.v1.SiteFindings.ServicesEntry
-	nil,                           // 19: skep.v1.ServiceFindings.SitesEntry
-	nil,                           // 20: skep.v1.NodeSockets.TasksEntry
-	(*Problem)(nil),               // 21: skep.v1.Problem
-	(*timestamppb.Timestamp)(nil), // 22: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),   // 23: google.protobuf.Duration
+	(*TaskWork)(nil),              // 13: skep.v1.TaskWork
+	(*NodeRequestSites)(nil),      // 14: skep.v1.NodeRequestSites
+	(*SiteRequest)(nil),           // 15: skep.v1.SiteRequest
+	(*EntryPoint)(nil),            // 16: skep.v1.EntryPoint
+	(*NodeSiteAnswers)(nil),       // 17: skep.v1.NodeSiteAnswers
+	(*SiteAnswer)(nil),            // 18: skep.v1.SiteAnswer
+	nil,                           // 19: skep.v1.SiteFindings.ServicesEntry
+	nil,                           // 20: skep.v1.ServiceFindings.SitesEntry
+	nil,                           // 21: skep.v1.NodeSockets.TasksEntry
+	(*Problem)(nil),               // 22: skep.v1.Problem
+	(*timestamppb.Timestamp)(nil), // 23: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),   // 24: google.protobuf.Duration
 }
 var file_api_skep_site_check_proto_depIdxs = []int32{
-	21, // 0: skep.v1.CheckSitesResponse.problems:type_name -> skep.v1.Problem
-	18, // 1: skep.v1.SiteFindings.services:type_name -> skep.v1.SiteFindings.ServicesEntry
+	22, // 0: skep.v1.CheckSitesResponse.problems:type_name -> skep.v1.Problem
+	19, // 1: skep.v1.SiteFindings.services:type_name -> skep.v1.SiteFindings.ServicesEntry
 	7,  // 2: skep.v1.ServiceFindings.closed:type_name -> skep.v1.ClosedPorts
-	19, // 3: skep.v1.ServiceFindings.sites:type_name -> skep.v1.ServiceFindings.SitesEntry
+	20, // 3: skep.v1.ServiceFindings.sites:type_name -> skep.v1.ServiceFindings.SitesEntry
 	5,  // 4: skep.v1.ServiceFindings.host_ports:type_name -> skep.v1.HostPortHistory
 	6,  // 5: skep.v1.HostPortHistory.current:type_name -> skep.v1.HostAddress
 	6,  // 6: skep.v1.HostPortHistory.former:type_name -> skep.v1.HostAddress
-	22, // 7: skep.v1.HostPortHistory.moved_at:type_name -> google.protobuf.Timestamp
-	22, // 8: skep.v1.ClosedPorts.running_since:type_name -> google.protobuf.Timestamp
+	23, // 7: skep.v1.HostPortHistory.moved_at:type_name -> google.protobuf.Timestamp
+	23, // 8: skep.v1.ClosedPorts.running_since:type_name -> google.protobuf.Timestamp
 	0,  // 9: skep.v1.SiteFinding.fault:type_name -> skep.v1.SiteFault
 	9,  // 10: skep.v1.SiteFinding.certificate:type_name -> skep.v1.SiteCertificate
-	22, // 11: skep.v1.SiteFinding.default_certificate_since:type_name -> google.protobuf.Timestamp
-	22, // 12: skep.v1.SiteCertificate.not_before:type_name -> google.protobuf.Timestamp
-	22, // 13: skep.v1.SiteCertificate.not_after:type_name -> google.protobuf.Timestamp
-	20, // 14: skep.v1.NodeSockets.tasks:type_name -> skep.v1.NodeSockets.TasksEntry
-	14, // 15: skep.v1.NodeRequestSites.requests:type_name -> skep.v1.SiteRequest
-	23, // 16: skep.v1.NodeRequestSites.timeout:type_name -> google.protobuf.Duration
-	15, // 17: skep.v1.SiteRequest.entry_points:type_name -> skep.v1.EntryPoint
-	17, // 18: skep.v1.NodeSiteAnswers.answers:type_name -> skep.v1.SiteAnswer
-	0,  // 19: skep.v1.SiteAnswer.fault:type_name -> skep.v1.SiteFault
-	9,  // 20: skep.v1.SiteAnswer.certificate:type_name -> skep.v1.SiteCertificate
-	4,  // 21: skep.v1.SiteFindings.ServicesEntry.value:type_name -> skep.v1.ServiceFindings
-	8,  // 22: skep.v1.ServiceFindings.SitesEntry.value:type_name -> skep.v1.SiteFinding
-	12, // 23: skep.v1.NodeSockets.TasksEntry.value:type_name -> skep.v1.TaskSockets
-	1,  // 24: skep.v1.SiteChecks.CheckSites:input_type -> skep.v1.CheckSitesRequest
-	2,  // 25: skep.v1.SiteChecks.CheckSites:output_type -> skep.v1.CheckSitesResponse
-	25, // [25:26] is the sub-list for method output_type
-	24, // [24:25] is the sub-list for method input_type
-	24, // [24:24] is the sub-list for extension type_name
-	24, // [24:24] is the sub-list for extension extendee
-	0,  // [0:24] is the sub-list for field type_name
+	23, // 11: skep.v1.SiteFinding.default_certificate_since:type_name -> google.protobuf.Timestamp
+	23, // 12: skep.v1.SiteCertificate.not_before:type_name -> google.protobuf.Timestamp
+	23, // 13: skep.v1.SiteCertificate.not_after:type_name -> google.protobuf.Timestamp
+	21, // 14: skep.v1.NodeSockets.tasks:type_name -> skep.v1.NodeSockets.TasksEntry
+	13, // 15: skep.v1.TaskSockets.work:type_name -> skep.v1.TaskWork
+	24, // 16: skep.v1.TaskWork.cpu:type_name -> google.protobuf.Duration
+	15, // 17: skep.v1.NodeRequestSites.requests:type_name -> skep.v1.SiteRequest
+	24, // 18: skep.v1.NodeRequestSites.timeout:type_name -> google.protobuf.Duration
+	16, // 19: skep.v1.SiteRequest.entry_points:type_name -> skep.v1.EntryPoint
+	16, // 20: skep.v1.SiteRequest.forwarded_from:type_name -> skep.v1.EntryPoint
+	18, // 21: skep.v1.NodeSiteAnswers.answers:type_name -> skep.v1.SiteAnswer
+	0,  // 22: skep.v1.SiteAnswer.fault:type_name -> skep.v1.SiteFault
+	9,  // 23: skep.v1.SiteAnswer.certificate:type_name -> skep.v1.SiteCertificate
+	4,  // 24: skep.v1.SiteFindings.ServicesEntry.value:type_name -> skep.v1.ServiceFindings
+	8,  // 25: skep.v1.ServiceFindings.SitesEntry.value:type_name -> skep.v1.SiteFinding
+	12, // 26: skep.v1.NodeSockets.TasksEntry.value:type_name -> skep.v1.TaskSockets
+	1,  // 27: skep.v1.SiteChecks.CheckSites:input_type -> skep.v1.CheckSitesRequest
+	2,  // 28: skep.v1.SiteChecks.CheckSites:output_type -> skep.v1.CheckSitesResponse
+	28, // [28:29] is the sub-list for method output_type
+	27, // [27:28] is the sub-list for method input_type
+	27, // [27:27] is the sub-list for extension type_name
+	27, // [27:27] is the sub-list for extension extendee
+	0,  // [0:27] is the sub-list for field type_name
 }
 
 func init() { file_api_skep_site_check_proto_init() }
@@ -1258,7 +1379,7 @@ func file_api_skep_site_check_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_api_skep_site_check_proto_rawDesc), len(file_api_skep_site_check_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   20,
+			NumMessages:   21,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

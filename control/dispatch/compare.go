@@ -40,12 +40,16 @@ func AffectsAssignments(c store.Change) bool {
 }
 
 // asSent returns a task as its node sees it. One that waits out a stop delay is still meant to run there.
+// An engine that reconnects and finds other labels on a task stops waiting for its health check.
 func asSent(t *api.Task) *api.Task {
-	if !state.Withdrawn(t) {
+	if !state.Withdrawn(t) && !state.HasStartLabels(t) {
 		return t
 	}
 	sent := model.Shallow(t)
 	sent.DesiredState = state.DesiredOnNode(t)
+	if state.HasStartLabels(t) {
+		state.ClearStartLabels(sent)
+	}
 	return sent
 }
 

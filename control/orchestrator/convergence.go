@@ -271,7 +271,7 @@ func (c *convergence) diagnose(tasks []*api.Task, oldRuns bool) {
 }
 
 func (c *convergence) noteAwaited(t *api.Task) {
-	if c.awaited == nil && state.AwaitsPort(t) {
+	if c.awaited == nil && state.KeptStarting(t) {
 		c.awaited = t
 	}
 }

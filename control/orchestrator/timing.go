@@ -62,7 +62,7 @@ func (u *updater) timing() timing {
 func (u *updater) startDeadline(g *progress) time.Time {
 	t := g.evidence.starting
 	since, changed := u.past(g.since), u.past(model.StateChangedAt(t))
-	if state.AwaitsPort(t) {
+	if state.KeptStarting(t) {
 		return later(since, changed).Add(listenDeadline(u.svc, t))
 	}
 	if u.r.spare > 0 && assigned(t) {

@@ -178,7 +178,7 @@ func (u *updater) fail(t *api.Task) {
 			reason += ": " + problem // the task is about to be stopped, and then loses it
 		}
 	}
-	if state.AwaitsPort(t) {
+	if state.KeptStarting(t) {
 		reason = fmt.Sprintf("because task %s was not ready after %s of %s; correct the address or the port, "+
 			"or allow more time with healthcheck.start_period", t.GetId(), listenDeadline(u.svc, t), t.GetStatus().GetMessage())
 	}

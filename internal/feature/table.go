@@ -153,8 +153,8 @@ func workloads() []Feature {
 		Labels: []string{state.MissedPortsLabel},
 		Trial:  AllowedInTrial, Revert: IgnoredByDocker, Older: SafeWithOlder,
 	}, {
-		Name:   "waiting until a task listens",
-		Labels: []string{state.ListensLabel},
+		Name:   "waiting until a task is ready",
+		Labels: []string{state.ListensLabel, state.WaitLabel},
 		Trial:  AllowedInTrial, Revert: IgnoredByDocker, Older: SafeWithOlder,
 	}, {
 		Name:   "the default update order",

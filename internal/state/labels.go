@@ -22,6 +22,7 @@ const (
 	ReattemptLabel     = "skep.reattempt"
 	MissedPortsLabel   = "skep.ports.missed"
 	ListensLabel       = "skep.listens"
+	WaitLabel          = "skep.wait"
 )
 
 // Service labels. Users write them.
@@ -152,7 +153,7 @@ func LabelsOn(object Object) []string {
 		return []string{
 			StoppedLabel, RanLabel, ReplacesLabel, OutgoingLabel, TriesLabel, CrashesLabel, OrderLabel,
 			DisconnectedLabel, ReconnectedLabel, MoveLabel, MoveCancelledLabel, WithdrawnLabel, MissedPortsLabel,
-			RetryLabel, StagedForLabel, ReattemptLabel, ListensLabel,
+			RetryLabel, StagedForLabel, ReattemptLabel, ListensLabel, WaitLabel,
 		}
 	case OnService:
 		return []string{

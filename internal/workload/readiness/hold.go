@@ -48,7 +48,7 @@ func repeatsStart(stored *api.Task, reported *api.TaskStatus) bool {
 		return false
 	}
 	status := stored.GetStatus()
-	started := state.AwaitsPort(stored) || status.GetState() == api.TaskState_RUNNING
+	started := state.KeptStarting(stored) || status.GetState() == api.TaskState_RUNNING
 	return started && status.GetErr() == reported.GetErr() && proto.Equal(status.GetContainer(), reported.GetContainer())
 }
 

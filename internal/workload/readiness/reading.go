@@ -34,7 +34,7 @@ func (r reading) apply(s *store.Snapshot, t *api.Task, now time.Time) *api.Task 
 	service, _ := s.Services.Get(t.GetServiceId())
 	svc, isServer := serverOf(s, service)
 	answers := isServer && svc.CanAnswer(t, r.sockets, r.proxies)
-	if !state.AwaitsPort(t) {
+	if !state.KeptStarting(t) {
 		if !answers || state.Listens(t) {
 			return nil
 		}

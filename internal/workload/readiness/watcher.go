@@ -68,7 +68,7 @@ func concernsProject(c store.Change) bool {
 				return true
 			}
 		case *api.Task:
-			if state.AwaitsPort(o) || o.GetServiceAnnotations().GetLabels()[state.ComposeLabel] != "" {
+			if state.KeptStarting(o) || o.GetServiceAnnotations().GetLabels()[state.ComposeLabel] != "" {
 				return true
 			}
 		}
@@ -83,7 +83,7 @@ func watchesOf(s *store.Snapshot, earlier map[string]*watch) map[string]*watch {
 		svc, isServer := serverOf(s, service)
 		for t := range s.TasksOf(service.GetId()) {
 			unmarked := isServer && runs(t) && !state.Listens(t) && svc.ServingPorts(t) != ""
-			if !unmarked && !state.AwaitsPort(t) {
+			if !unmarked && !state.KeptStarting(t) {
 				continue
 			}
 			next := earlier[t.GetId()]
@@ -153,7 +153,7 @@ func (w *Watcher) read(ctx context.Context, due []*watch) {
 			x.heardAt = now
 		}
 		limit := maxInterval
-		if state.AwaitsPort(x.task) {
+		if state.KeptStarting(x.task) {
 			limit = maxHeldInterval
 		}
 		x.due = now.Add(min(max(now.Sub(x.began)/10, minInterval), limit))
