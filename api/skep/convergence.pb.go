@@ -90,7 +90,9 @@ type ConvergenceRequest struct {
 	ServiceIds []string               `protobuf:"bytes,1,rep,name=service_ids,json=serviceIds,proto3" json:"service_ids,omitempty"`
 	// Report a scheduled job as FAILED if its last run failed, and as STALLED if it is overdue. Set it to
 	// show a status. Leave it unset to wait for a change, which the runs of a job must not hold up.
-	WithRuns      bool `protobuf:"varint,2,opt,name=with_runs,json=withRuns,proto3" json:"with_runs,omitempty"`
+	WithRuns bool `protobuf:"varint,2,opt,name=with_runs,json=withRuns,proto3" json:"with_runs,omitempty"`
+	// By service name: loopback ports, as in a StackService. The services may have been removed.
+	LoopbackPorts map[string]string `protobuf:"bytes,40,rep,name=loopback_ports,json=loopbackPorts,proto3" json:"loopback_ports,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -139,12 +141,21 @@ func (x *ConvergenceRequest) GetWithRuns() bool {
 	return false
 }
 
+func (x *ConvergenceRequest) GetLoopbackPorts() map[string]string {
+	if x != nil {
+		return x.LoopbackPorts
+	}
+	return nil
+}
+
 type ConvergenceResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Keyed by service ID. Unknown services are omitted.
 	Services map[string]*ServiceConvergence `protobuf:"bytes,1,rep,name=services,proto3" json:"services,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// Repeats the request's field. Managers up to 0.3.0 ignore that, and leave this unset.
-	WithRuns      bool `protobuf:"varint,2,opt,name=with_runs,json=withRuns,proto3" json:"with_runs,omitempty"`
+	WithRuns bool `protobuf:"varint,2,opt,name=with_runs,json=withRuns,proto3" json:"with_runs,omitempty"`
+	// The names of the reachable nodes that have the loopback_ports of one of those services open. Sorted.
+	LoopbackNodes []string `protobuf:"bytes,40,rep,name=loopback_nodes,json=loopbackNodes,proto3" json:"loopback_nodes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -191,6 +202,13 @@ func (x *ConvergenceResponse) GetWithRuns() bool {
 		return x.WithRuns
 	}
 	return false
+}
+
+func (x *ConvergenceResponse) GetLoopbackNodes() []string {
+	if x != nil {
+		return x.LoopbackNodes
+	}
+	return nil
 }
 
 // ServiceConvergence is the status of a service or job. Counts are of slots, or of nodes in the
@@ -398,14 +416,19 @@ var File_api_skep_convergence_proto protoreflect.FileDescriptor
 
 const file_api_skep_convergence_proto_rawDesc = "" +
 	"\n" +
-	"\x1aapi/skep/convergence.proto\x12\askep.v1\x1a\x10api/plugin.proto\x1a\x0fapi/types.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"R\n" +
+	"\x1aapi/skep/convergence.proto\x12\askep.v1\x1a\x10api/plugin.proto\x1a\x0fapi/types.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xeb\x01\n" +
 	"\x12ConvergenceRequest\x12\x1f\n" +
 	"\vservice_ids\x18\x01 \x03(\tR\n" +
 	"serviceIds\x12\x1b\n" +
-	"\twith_runs\x18\x02 \x01(\bR\bwithRuns\"\xd4\x01\n" +
+	"\twith_runs\x18\x02 \x01(\bR\bwithRuns\x12U\n" +
+	"\x0eloopback_ports\x18( \x03(\v2..skep.v1.ConvergenceRequest.LoopbackPortsEntryR\rloopbackPorts\x1a@\n" +
+	"\x12LoopbackPortsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xfb\x01\n" +
 	"\x13ConvergenceResponse\x12F\n" +
 	"\bservices\x18\x01 \x03(\v2*.skep.v1.ConvergenceResponse.ServicesEntryR\bservices\x12\x1b\n" +
-	"\twith_runs\x18\x02 \x01(\bR\bwithRuns\x1aX\n" +
+	"\twith_runs\x18\x02 \x01(\bR\bwithRuns\x12%\n" +
+	"\x0eloopback_nodes\x18( \x03(\tR\rloopbackNodes\x1aX\n" +
 	"\rServicesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x121\n" +
 	"\x05value\x18\x02 \x01(\v2\x1b.skep.v1.ServiceConvergenceR\x05value:\x028\x01\"\xc1\x05\n" +
@@ -454,29 +477,31 @@ func file_api_skep_convergence_proto_rawDescGZIP() []byte {
 }
 
 var file_api_skep_convergence_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_api_skep_convergence_proto_msgTypes = make([]protoimpl.MessageInfo, 4)
+var file_api_skep_convergence_proto_msgTypes = make([]protoimpl.MessageInfo, 5)
 var file_api_skep_convergence_proto_goTypes = []any{
 	(ServiceConvergence_State)(0), // 0: skep.v1.ServiceConvergence.State
 	(*ConvergenceRequest)(nil),    // 1: skep.v1.ConvergenceRequest
 	(*ConvergenceResponse)(nil),   // 2: skep.v1.ConvergenceResponse
 	(*ServiceConvergence)(nil),    // 3: skep.v1.ServiceConvergence
-	nil,                           // 4: skep.v1.ConvergenceResponse.ServicesEntry
-	(*timestamppb.Timestamp)(nil), // 5: google.protobuf.Timestamp
-	(*api.UpdateStatus)(nil),      // 6: docker.swarmkit.v1.UpdateStatus
+	nil,                           // 4: skep.v1.ConvergenceRequest.LoopbackPortsEntry
+	nil,                           // 5: skep.v1.ConvergenceResponse.ServicesEntry
+	(*timestamppb.Timestamp)(nil), // 6: google.protobuf.Timestamp
+	(*api.UpdateStatus)(nil),      // 7: docker.swarmkit.v1.UpdateStatus
 }
 var file_api_skep_convergence_proto_depIdxs = []int32{
-	4, // 0: skep.v1.ConvergenceResponse.services:type_name -> skep.v1.ConvergenceResponse.ServicesEntry
-	0, // 1: skep.v1.ServiceConvergence.state:type_name -> skep.v1.ServiceConvergence.State
-	5, // 2: skep.v1.ServiceConvergence.running_since:type_name -> google.protobuf.Timestamp
-	6, // 3: skep.v1.ServiceConvergence.update:type_name -> docker.swarmkit.v1.UpdateStatus
-	3, // 4: skep.v1.ConvergenceResponse.ServicesEntry.value:type_name -> skep.v1.ServiceConvergence
-	1, // 5: skep.v1.ServiceInsight.Convergence:input_type -> skep.v1.ConvergenceRequest
-	2, // 6: skep.v1.ServiceInsight.Convergence:output_type -> skep.v1.ConvergenceResponse
-	6, // [6:7] is the sub-list for method output_type
-	5, // [5:6] is the sub-list for method input_type
-	5, // [5:5] is the sub-list for extension type_name
-	5, // [5:5] is the sub-list for extension extendee
-	0, // [0:5] is the sub-list for field type_name
+	4, // 0: skep.v1.ConvergenceRequest.loopback_ports:type_name -> skep.v1.ConvergenceRequest.LoopbackPortsEntry
+	5, // 1: skep.v1.ConvergenceResponse.services:type_name -> skep.v1.ConvergenceResponse.ServicesEntry
+	0, // 2: skep.v1.ServiceConvergence.state:type_name -> skep.v1.ServiceConvergence.State
+	6, // 3: skep.v1.ServiceConvergence.running_since:type_name -> google.protobuf.Timestamp
+	7, // 4: skep.v1.ServiceConvergence.update:type_name -> docker.swarmkit.v1.UpdateStatus
+	3, // 5: skep.v1.ConvergenceResponse.ServicesEntry.value:type_name -> skep.v1.ServiceConvergence
+	1, // 6: skep.v1.ServiceInsight.Convergence:input_type -> skep.v1.ConvergenceRequest
+	2, // 7: skep.v1.ServiceInsight.Convergence:output_type -> skep.v1.ConvergenceResponse
+	7, // [7:8] is the sub-list for method output_type
+	6, // [6:7] is the sub-list for method input_type
+	6, // [6:6] is the sub-list for extension type_name
+	6, // [6:6] is the sub-list for extension extendee
+	0, // [0:6] is the sub-list for field type_name
 }
 
 func init() { file_api_skep_convergence_proto_init() }
@@ -490,7 +515,7 @@ func file_api_skep_convergence_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_api_skep_convergence_proto_rawDesc), len(file_api_skep_convergence_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   4,
+			NumMessages:   5,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -9,6 +9,7 @@ package skep
 import (
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
+	timestamppb "google.golang.org/protobuf/types/known/timestamppb"
 	reflect "reflect"
 	_ "skep/api"
 	sync "sync"
@@ -619,7 +620,9 @@ type NodeTakeInventory struct {
 	// The node that the engine must be. Otherwise the swarmd writes and reports nothing.
 	EngineNodeId string `protobuf:"bytes,3,opt,name=engine_node_id,json=engineNodeId,proto3" json:"engine_node_id,omitempty"`
 	// Nothing waits for the report. The swarmd may reuse its engine's last answers unless an event has outdated them.
-	Routine       bool `protobuf:"varint,22,opt,name=routine,proto3" json:"routine,omitempty"`
+	Routine bool `protobuf:"varint,22,opt,name=routine,proto3" json:"routine,omitempty"`
+	// Report which of these differ from their files.
+	Copies        []*CopyCheck `protobuf:"bytes,40,rep,name=copies,proto3" json:"copies,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -694,6 +697,13 @@ func (x *NodeTakeInventory) GetRoutine() bool {
 		return x.Routine
 	}
 	return false
+}
+
+func (x *NodeTakeInventory) GetCopies() []*CopyCheck {
+	if x != nil {
+		return x.Copies
+	}
+	return nil
 }
 
 // VolumeFile is a path inside a volume.
@@ -840,8 +850,10 @@ type VolumeReport struct {
 	Containers []*TaskContainer `protobuf:"bytes,5,rep,name=containers,proto3" json:"containers,omitempty"`
 	// No such container is missing. It is false if the report had no room for some, and in reports of release 0.4.0.
 	ContainersComplete bool `protobuf:"varint,6,opt,name=containers_complete,json=containersComplete,proto3" json:"containers_complete,omitempty"`
-	unknownFields      protoimpl.UnknownFields
-	sizeCache          protoimpl.SizeCache
+	// Those of the requested copies that differ from their files, with only id and differs_since.
+	StaleCopies   []*CopyCheck `protobuf:"bytes,40,rep,name=stale_copies,json=staleCopies,proto3" json:"stale_copies,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *VolumeReport) Reset() {
@@ -921,6 +933,13 @@ func (x *VolumeReport) GetContainersComplete() bool {
 		return x.ContainersComplete
 	}
 	return false
+}
+
+func (x *VolumeReport) GetStaleCopies() []*CopyCheck {
+	if x != nil {
+		return x.StaleCopies
+	}
+	return nil
 }
 
 // TaskContainer is the container of a task as its engine describes it. The swarm may no longer have the task.
@@ -1199,8 +1218,10 @@ type ReportedVolume struct {
 	SizeBytes *uint64             `protobuf:"varint,7,opt,name=size_bytes,json=sizeBytes,proto3,oneof" json:"size_bytes,omitempty"`
 	// The leader stores no marks of other swarms. It sets this if they say that the volume is an outdated copy.
 	LeftByOtherSwarm bool `protobuf:"varint,8,opt,name=left_by_other_swarm,json=leftByOtherSwarm,proto3" json:"left_by_other_swarm,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// For a defined volume of the driver "local": a digest of the driver and its options. Empty up to release 0.6.0.
+	Definition    string `protobuf:"bytes,40,opt,name=definition,proto3" json:"definition,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ReportedVolume) Reset() {
@@ -1287,6 +1308,13 @@ func (x *ReportedVolume) GetLeftByOtherSwarm() bool {
 		return x.LeftByOtherSwarm
 	}
 	return false
+}
+
+func (x *ReportedVolume) GetDefinition() string {
+	if x != nil {
+		return x.Definition
+	}
+	return ""
 }
 
 // OutsideContainer is a running container that is no task.
@@ -1452,6 +1480,78 @@ func (x *NodeInventory) GetUnknownGeneration() uint64 {
 	return 0
 }
 
+// CopyCheck compares a config or a secret with the file on a node from which a deploy has copied it.
+type CopyCheck struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The ID of the config or secret.
+	Id   string `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Path string `protobuf:"bytes,2,opt,name=path,proto3" json:"path,omitempty"`
+	// Of the copy's content.
+	Sha256 []byte `protobuf:"bytes,3,opt,name=sha256,proto3" json:"sha256,omitempty"`
+	// When the leader first saw the difference. Absent in a request if the last report had none.
+	DiffersSince  *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=differs_since,json=differsSince,proto3" json:"differs_since,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CopyCheck) Reset() {
+	*x = CopyCheck{}
+	mi := &file_api_skep_inventory_proto_msgTypes[18]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CopyCheck) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CopyCheck) ProtoMessage() {}
+
+func (x *CopyCheck) ProtoReflect() protoreflect.Message {
+	mi := &file_api_skep_inventory_proto_msgTypes[18]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CopyCheck.ProtoReflect.Descriptor instead.
+func (*CopyCheck) Descriptor() ([]byte, []int) {
+	return file_api_skep_inventory_proto_rawDescGZIP(), []int{18}
+}
+
+func (x *CopyCheck) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *CopyCheck) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
+func (x *CopyCheck) GetSha256() []byte {
+	if x != nil {
+		return x.Sha256
+	}
+	return nil
+}
+
+func (x *CopyCheck) GetDiffersSince() *timestamppb.Timestamp {
+	if x != nil {
+		return x.DiffersSince
+	}
+	return nil
+}
+
 type FolderLayout_Directory struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Relative to the volume, which is ".".
@@ -1466,7 +1566,7 @@ type FolderLayout_Directory struct {
 
 func (x *FolderLayout_Directory) Reset() {
 	*x = FolderLayout_Directory{}
-	mi := &file_api_skep_inventory_proto_msgTypes[18]
+	mi := &file_api_skep_inventory_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1478,7 +1578,7 @@ func (x *FolderLayout_Directory) String() string {
 func (*FolderLayout_Directory) ProtoMessage() {}
 
 func (x *FolderLayout_Directory) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_inventory_proto_msgTypes[18]
+	mi := &file_api_skep_inventory_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1526,7 +1626,7 @@ var File_api_skep_inventory_proto protoreflect.FileDescriptor
 
 const file_api_skep_inventory_proto_rawDesc = "" +
 	"\n" +
-	"\x18api/skep/inventory.proto\x12\askep.v1\x1a\x10api/plugin.proto\x1a\x15api/skep/claims.proto\"/\n" +
+	"\x18api/skep/inventory.proto\x12\askep.v1\x1a\x10api/plugin.proto\x1a\x15api/skep/claims.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"/\n" +
 	"\x17ListLocalVolumesRequest\x12\x14\n" +
 	"\x05sizes\x18\x01 \x01(\bR\x05sizes\"f\n" +
 	"\x18ListLocalVolumesResponse\x12.\n" +
@@ -1568,7 +1668,7 @@ const file_api_skep_inventory_proto_rawDesc = "" +
 	"\vVolumeStamp\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x1b\n" +
 	"\tvolume_id\x18\x02 \x01(\tR\bvolumeId\x12'\n" +
-	"\x04mark\x18\x03 \x01(\v2\x13.skep.v1.VolumeMarkR\x04mark\"\xfa\x01\n" +
+	"\x04mark\x18\x03 \x01(\v2\x13.skep.v1.VolumeMarkR\x04mark\"\xa6\x02\n" +
 	"\x11NodeTakeInventory\x12,\n" +
 	"\x06stamps\x18\x01 \x03(\v2\x14.skep.v1.VolumeStampR\x06stamps\x12\x14\n" +
 	"\x05sizes\x18\x02 \x01(\bR\x05sizes\x12)\n" +
@@ -1576,7 +1676,8 @@ const file_api_skep_inventory_proto_rawDesc = "" +
 	"\vnew_folders\x18\x15 \x03(\v2\x15.skep.v1.FolderLayoutR\n" +
 	"newFolders\x12$\n" +
 	"\x0eengine_node_id\x18\x03 \x01(\tR\fengineNodeId\x12\x18\n" +
-	"\aroutine\x18\x16 \x01(\bR\aroutine\"Y\n" +
+	"\aroutine\x18\x16 \x01(\bR\aroutine\x12*\n" +
+	"\x06copies\x18( \x03(\v2\x12.skep.v1.CopyCheckR\x06copies\"Y\n" +
 	"\n" +
 	"VolumeFile\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x12\n" +
@@ -1591,7 +1692,7 @@ const file_api_skep_inventory_proto_rawDesc = "" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x12\n" +
 	"\x04mode\x18\x02 \x01(\rR\x04mode\x12\x10\n" +
 	"\x03uid\x18\x03 \x01(\rR\x03uid\x12\x10\n" +
-	"\x03gid\x18\x04 \x01(\rR\x03gid\"\xdf\x02\n" +
+	"\x03gid\x18\x04 \x01(\rR\x03gid\"\x96\x03\n" +
 	"\fVolumeReport\x121\n" +
 	"\avolumes\x18\x01 \x03(\v2\x17.skep.v1.ReportedVolumeR\avolumes\x12\x1e\n" +
 	"\n" +
@@ -1603,7 +1704,8 @@ const file_api_skep_inventory_proto_rawDesc = "" +
 	"\n" +
 	"containers\x18\x05 \x03(\v2\x16.skep.v1.TaskContainerR\n" +
 	"containers\x12/\n" +
-	"\x13containers_complete\x18\x06 \x01(\bR\x12containersComplete\"\xed\x01\n" +
+	"\x13containers_complete\x18\x06 \x01(\bR\x12containersComplete\x125\n" +
+	"\fstale_copies\x18( \x03(\v2\x12.skep.v1.CopyCheckR\vstaleCopies\"\xed\x01\n" +
 	"\rTaskContainer\x12\x17\n" +
 	"\atask_id\x18\x01 \x01(\tR\x06taskId\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x122\n" +
@@ -1630,7 +1732,7 @@ const file_api_skep_inventory_proto_rawDesc = "" +
 	"\fproject_path\x18\x03 \x01(\tR\vprojectPath\x12\x12\n" +
 	"\x04path\x18\x04 \x01(\tR\x04path\x12\x16\n" +
 	"\x06target\x18\x05 \x01(\tR\x06target\x12\x16\n" +
-	"\x06writer\x18\x06 \x01(\tR\x06writer\"\xc3\x02\n" +
+	"\x06writer\x18\x06 \x01(\tR\x06writer\"\xe3\x02\n" +
 	"\x0eReportedVolume\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12-\n" +
 	"\x06record\x18\x02 \x01(\v2\x15.skep.v1.VolumeRecordR\x06record\x12\x1e\n" +
@@ -1642,7 +1744,10 @@ const file_api_skep_inventory_proto_rawDesc = "" +
 	"\toutsiders\x18\x06 \x03(\v2\x19.skep.v1.OutsideContainerR\toutsiders\x12\"\n" +
 	"\n" +
 	"size_bytes\x18\a \x01(\x04H\x00R\tsizeBytes\x88\x01\x01\x12-\n" +
-	"\x13left_by_other_swarm\x18\b \x01(\bR\x10leftByOtherSwarmB\r\n" +
+	"\x13left_by_other_swarm\x18\b \x01(\bR\x10leftByOtherSwarm\x12\x1e\n" +
+	"\n" +
+	"definition\x18( \x01(\tR\n" +
+	"definitionB\r\n" +
 	"\v_size_bytes\"g\n" +
 	"\x10OutsideContainer\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12'\n" +
@@ -1655,7 +1760,12 @@ const file_api_skep_inventory_proto_rawDesc = "" +
 	"\trequested\x18\x04 \x01(\x04R\trequested\x12\x1a\n" +
 	"\banswered\x18\x05 \x01(\x04R\banswered\x120\n" +
 	"\breleases\x18\x06 \x03(\v2\x14.skep.v1.VolumeStampR\breleases\x12-\n" +
-	"\x12unknown_generation\x18\a \x01(\x04R\x11unknownGeneration2\xe5\x01\n" +
+	"\x12unknown_generation\x18\a \x01(\x04R\x11unknownGeneration\"\x88\x01\n" +
+	"\tCopyCheck\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
+	"\x04path\x18\x02 \x01(\tR\x04path\x12\x16\n" +
+	"\x06sha256\x18\x03 \x01(\fR\x06sha256\x12?\n" +
+	"\rdiffers_since\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\fdiffersSince2\xe5\x01\n" +
 	"\fLocalVolumes\x12n\n" +
 	"\x10ListLocalVolumes\x12 .skep.v1.ListLocalVolumesRequest\x1a!.skep.v1.ListLocalVolumesResponse\"\x15ʮ\xee\x98\x02\x0f\n" +
 	"\rswarm-manager\x12e\n" +
@@ -1675,7 +1785,7 @@ func file_api_skep_inventory_proto_rawDescGZIP() []byte {
 }
 
 var file_api_skep_inventory_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_api_skep_inventory_proto_msgTypes = make([]protoimpl.MessageInfo, 19)
+var file_api_skep_inventory_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
 var file_api_skep_inventory_proto_goTypes = []any{
 	(TaskContainer_State)(0),         // 0: skep.v1.TaskContainer.State
 	(*ListLocalVolumesRequest)(nil),  // 1: skep.v1.ListLocalVolumesRequest
@@ -1696,39 +1806,44 @@ var file_api_skep_inventory_proto_goTypes = []any{
 	(*ReportedVolume)(nil),           // 16: skep.v1.ReportedVolume
 	(*OutsideContainer)(nil),         // 17: skep.v1.OutsideContainer
 	(*NodeInventory)(nil),            // 18: skep.v1.NodeInventory
-	(*FolderLayout_Directory)(nil),   // 19: skep.v1.FolderLayout.Directory
-	(*VolumeClaim)(nil),              // 20: skep.v1.VolumeClaim
-	(*DataSighting)(nil),             // 21: skep.v1.DataSighting
+	(*CopyCheck)(nil),                // 19: skep.v1.CopyCheck
+	(*FolderLayout_Directory)(nil),   // 20: skep.v1.FolderLayout.Directory
+	(*VolumeClaim)(nil),              // 21: skep.v1.VolumeClaim
+	(*DataSighting)(nil),             // 22: skep.v1.DataSighting
+	(*timestamppb.Timestamp)(nil),    // 23: google.protobuf.Timestamp
 }
 var file_api_skep_inventory_proto_depIdxs = []int32{
 	3,  // 0: skep.v1.ListLocalVolumesResponse.volumes:type_name -> skep.v1.LocalVolume
-	20, // 1: skep.v1.ConfirmClaimsResponse.confirmed:type_name -> skep.v1.VolumeClaim
+	21, // 1: skep.v1.ConfirmClaimsResponse.confirmed:type_name -> skep.v1.VolumeClaim
 	7,  // 2: skep.v1.VolumeRecord.marks:type_name -> skep.v1.VolumeMark
-	21, // 3: skep.v1.VolumeMark.last_known:type_name -> skep.v1.DataSighting
+	22, // 3: skep.v1.VolumeMark.last_known:type_name -> skep.v1.DataSighting
 	7,  // 4: skep.v1.VolumeStamp.mark:type_name -> skep.v1.VolumeMark
 	8,  // 5: skep.v1.NodeTakeInventory.stamps:type_name -> skep.v1.VolumeStamp
 	10, // 6: skep.v1.NodeTakeInventory.files:type_name -> skep.v1.VolumeFile
 	11, // 7: skep.v1.NodeTakeInventory.new_folders:type_name -> skep.v1.FolderLayout
-	19, // 8: skep.v1.FolderLayout.directories:type_name -> skep.v1.FolderLayout.Directory
-	16, // 9: skep.v1.VolumeReport.volumes:type_name -> skep.v1.ReportedVolume
-	10, // 10: skep.v1.VolumeReport.files:type_name -> skep.v1.VolumeFile
-	15, // 11: skep.v1.VolumeReport.compose_folders:type_name -> skep.v1.ComposeFolder
-	13, // 12: skep.v1.VolumeReport.containers:type_name -> skep.v1.TaskContainer
-	0,  // 13: skep.v1.TaskContainer.state:type_name -> skep.v1.TaskContainer.State
-	14, // 14: skep.v1.TaskContainer.mounts:type_name -> skep.v1.WritableMount
-	6,  // 15: skep.v1.ReportedVolume.record:type_name -> skep.v1.VolumeRecord
-	17, // 16: skep.v1.ReportedVolume.outsiders:type_name -> skep.v1.OutsideContainer
-	12, // 17: skep.v1.NodeInventory.report:type_name -> skep.v1.VolumeReport
-	8,  // 18: skep.v1.NodeInventory.releases:type_name -> skep.v1.VolumeStamp
-	1,  // 19: skep.v1.LocalVolumes.ListLocalVolumes:input_type -> skep.v1.ListLocalVolumesRequest
-	4,  // 20: skep.v1.LocalVolumes.ConfirmClaims:input_type -> skep.v1.ConfirmClaimsRequest
-	2,  // 21: skep.v1.LocalVolumes.ListLocalVolumes:output_type -> skep.v1.ListLocalVolumesResponse
-	5,  // 22: skep.v1.LocalVolumes.ConfirmClaims:output_type -> skep.v1.ConfirmClaimsResponse
-	21, // [21:23] is the sub-list for method output_type
-	19, // [19:21] is the sub-list for method input_type
-	19, // [19:19] is the sub-list for extension type_name
-	19, // [19:19] is the sub-list for extension extendee
-	0,  // [0:19] is the sub-list for field type_name
+	19, // 8: skep.v1.NodeTakeInventory.copies:type_name -> skep.v1.CopyCheck
+	20, // 9: skep.v1.FolderLayout.directories:type_name -> skep.v1.FolderLayout.Directory
+	16, // 10: skep.v1.VolumeReport.volumes:type_name -> skep.v1.ReportedVolume
+	10, // 11: skep.v1.VolumeReport.files:type_name -> skep.v1.VolumeFile
+	15, // 12: skep.v1.VolumeReport.compose_folders:type_name -> skep.v1.ComposeFolder
+	13, // 13: skep.v1.VolumeReport.containers:type_name -> skep.v1.TaskContainer
+	19, // 14: skep.v1.VolumeReport.stale_copies:type_name -> skep.v1.CopyCheck
+	0,  // 15: skep.v1.TaskContainer.state:type_name -> skep.v1.TaskContainer.State
+	14, // 16: skep.v1.TaskContainer.mounts:type_name -> skep.v1.WritableMount
+	6,  // 17: skep.v1.ReportedVolume.record:type_name -> skep.v1.VolumeRecord
+	17, // 18: skep.v1.ReportedVolume.outsiders:type_name -> skep.v1.OutsideContainer
+	12, // 19: skep.v1.NodeInventory.report:type_name -> skep.v1.VolumeReport
+	8,  // 20: skep.v1.NodeInventory.releases:type_name -> skep.v1.VolumeStamp
+	23, // 21: skep.v1.CopyCheck.differs_since:type_name -> google.protobuf.Timestamp
+	1,  // 22: skep.v1.LocalVolumes.ListLocalVolumes:input_type -> skep.v1.ListLocalVolumesRequest
+	4,  // 23: skep.v1.LocalVolumes.ConfirmClaims:input_type -> skep.v1.ConfirmClaimsRequest
+	2,  // 24: skep.v1.LocalVolumes.ListLocalVolumes:output_type -> skep.v1.ListLocalVolumesResponse
+	5,  // 25: skep.v1.LocalVolumes.ConfirmClaims:output_type -> skep.v1.ConfirmClaimsResponse
+	24, // [24:26] is the sub-list for method output_type
+	22, // [22:24] is the sub-list for method input_type
+	22, // [22:22] is the sub-list for extension type_name
+	22, // [22:22] is the sub-list for extension extendee
+	0,  // [0:22] is the sub-list for field type_name
 }
 
 func init() { file_api_skep_inventory_proto_init() }
@@ -1745,7 +1860,7 @@ func file_api_skep_inventory_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_api_skep_inventory_proto_rawDesc), len(file_api_skep_inventory_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   19,
+			NumMessages:   20,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

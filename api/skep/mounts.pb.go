@@ -84,6 +84,8 @@ type MountFacts struct {
 	Paths []*NodePath `protobuf:"bytes,2,rep,name=paths,proto3" json:"paths,omitempty"`
 	// If the image changes: the targets of the folder volumes into which an engine copies files of the deployed image.
 	SeededFolders []string `protobuf:"bytes,10,rep,name=seeded_folders,json=seededFolders,proto3" json:"seeded_folders,omitempty"`
+	// Those of its bind mounts that were edited under a running task of any service.
+	Edited        []*EditedMount `protobuf:"bytes,40,rep,name=edited,proto3" json:"edited,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -135,6 +137,13 @@ func (x *MountFacts) GetPaths() []*NodePath {
 func (x *MountFacts) GetSeededFolders() []string {
 	if x != nil {
 		return x.SeededFolders
+	}
+	return nil
+}
+
+func (x *MountFacts) GetEdited() []*EditedMount {
+	if x != nil {
+		return x.Edited
 	}
 	return nil
 }
@@ -382,8 +391,10 @@ func (x *ImageQuery) GetFolders() []string {
 type NodeMounts struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// By service.
-	Images        map[string]*ImageVolumes `protobuf:"bytes,1,rep,name=images,proto3" json:"images,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	Paths         map[string]NodePath_Kind `protobuf:"bytes,2,rep,name=paths,proto3" json:"paths,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value,enum=skep.v1.NodePath_Kind"`
+	Images map[string]*ImageVolumes `protobuf:"bytes,1,rep,name=images,proto3" json:"images,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	Paths  map[string]NodePath_Kind `protobuf:"bytes,2,rep,name=paths,proto3" json:"paths,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value,enum=skep.v1.NodePath_Kind"`
+	// Only for the requested paths.
+	Edited        []*EditedMount `protobuf:"bytes,40,rep,name=edited,proto3" json:"edited,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -432,17 +443,78 @@ func (x *NodeMounts) GetPaths() map[string]NodePath_Kind {
 	return nil
 }
 
+func (x *NodeMounts) GetEdited() []*EditedMount {
+	if x != nil {
+		return x.Edited
+	}
+	return nil
+}
+
+// EditedMount is a bind mount with settings that have changed since a running task started.
+type EditedMount struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	TaskId        string                 `protobuf:"bytes,1,opt,name=task_id,json=taskId,proto3" json:"task_id,omitempty"`
+	Path          string                 `protobuf:"bytes,2,opt,name=path,proto3" json:"path,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *EditedMount) Reset() {
+	*x = EditedMount{}
+	mi := &file_api_skep_mounts_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *EditedMount) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*EditedMount) ProtoMessage() {}
+
+func (x *EditedMount) ProtoReflect() protoreflect.Message {
+	mi := &file_api_skep_mounts_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use EditedMount.ProtoReflect.Descriptor instead.
+func (*EditedMount) Descriptor() ([]byte, []int) {
+	return file_api_skep_mounts_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *EditedMount) GetTaskId() string {
+	if x != nil {
+		return x.TaskId
+	}
+	return ""
+}
+
+func (x *EditedMount) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
 var File_api_skep_mounts_proto protoreflect.FileDescriptor
 
 const file_api_skep_mounts_proto_rawDesc = "" +
 	"\n" +
-	"\x15api/skep/mounts.proto\x12\askep.v1\"\x89\x01\n" +
+	"\x15api/skep/mounts.proto\x12\askep.v1\"\xb7\x01\n" +
 	"\n" +
 	"MountFacts\x12+\n" +
 	"\x05image\x18\x01 \x01(\v2\x15.skep.v1.ImageVolumesR\x05image\x12'\n" +
 	"\x05paths\x18\x02 \x03(\v2\x11.skep.v1.NodePathR\x05paths\x12%\n" +
 	"\x0eseeded_folders\x18\n" +
-	" \x03(\tR\rseededFolders\"C\n" +
+	" \x03(\tR\rseededFolders\x12,\n" +
+	"\x06edited\x18( \x03(\v2\x14.skep.v1.EditedMountR\x06edited\"C\n" +
 	"\fImageVolumes\x12\x14\n" +
 	"\x05paths\x18\x01 \x03(\tR\x05paths\x12\x1d\n" +
 	"\n" +
@@ -465,18 +537,22 @@ const file_api_skep_mounts_proto_rawDesc = "" +
 	"\x05image\x18\x02 \x01(\tR\x05image\x12\x18\n" +
 	"\amounted\x18\x03 \x03(\tR\amounted\x12\x18\n" +
 	"\afolders\x18\n" +
-	" \x03(\tR\afolders\"\x9f\x02\n" +
+	" \x03(\tR\afolders\"\xcd\x02\n" +
 	"\n" +
 	"NodeMounts\x127\n" +
 	"\x06images\x18\x01 \x03(\v2\x1f.skep.v1.NodeMounts.ImagesEntryR\x06images\x124\n" +
-	"\x05paths\x18\x02 \x03(\v2\x1e.skep.v1.NodeMounts.PathsEntryR\x05paths\x1aP\n" +
+	"\x05paths\x18\x02 \x03(\v2\x1e.skep.v1.NodeMounts.PathsEntryR\x05paths\x12,\n" +
+	"\x06edited\x18( \x03(\v2\x14.skep.v1.EditedMountR\x06edited\x1aP\n" +
 	"\vImagesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12+\n" +
 	"\x05value\x18\x02 \x01(\v2\x15.skep.v1.ImageVolumesR\x05value:\x028\x01\x1aP\n" +
 	"\n" +
 	"PathsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12,\n" +
-	"\x05value\x18\x02 \x01(\x0e2\x16.skep.v1.NodePath.KindR\x05value:\x028\x01B\x14Z\x12skep/api/skep;skepb\x06proto3"
+	"\x05value\x18\x02 \x01(\x0e2\x16.skep.v1.NodePath.KindR\x05value:\x028\x01\":\n" +
+	"\vEditedMount\x12\x17\n" +
+	"\atask_id\x18\x01 \x01(\tR\x06taskId\x12\x12\n" +
+	"\x04path\x18\x02 \x01(\tR\x04pathB\x14Z\x12skep/api/skep;skepb\x06proto3"
 
 var (
 	file_api_skep_mounts_proto_rawDescOnce sync.Once
@@ -491,7 +567,7 @@ func file_api_skep_mounts_proto_rawDescGZIP() []byte {
 }
 
 var file_api_skep_mounts_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_api_skep_mounts_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
+var file_api_skep_mounts_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
 var file_api_skep_mounts_proto_goTypes = []any{
 	(NodePath_Kind)(0),        // 0: skep.v1.NodePath.Kind
 	(*MountFacts)(nil),        // 1: skep.v1.MountFacts
@@ -500,23 +576,26 @@ var file_api_skep_mounts_proto_goTypes = []any{
 	(*NodeInspectMounts)(nil), // 4: skep.v1.NodeInspectMounts
 	(*ImageQuery)(nil),        // 5: skep.v1.ImageQuery
 	(*NodeMounts)(nil),        // 6: skep.v1.NodeMounts
-	nil,                       // 7: skep.v1.NodeMounts.ImagesEntry
-	nil,                       // 8: skep.v1.NodeMounts.PathsEntry
+	(*EditedMount)(nil),       // 7: skep.v1.EditedMount
+	nil,                       // 8: skep.v1.NodeMounts.ImagesEntry
+	nil,                       // 9: skep.v1.NodeMounts.PathsEntry
 }
 var file_api_skep_mounts_proto_depIdxs = []int32{
-	2, // 0: skep.v1.MountFacts.image:type_name -> skep.v1.ImageVolumes
-	3, // 1: skep.v1.MountFacts.paths:type_name -> skep.v1.NodePath
-	0, // 2: skep.v1.NodePath.kind:type_name -> skep.v1.NodePath.Kind
-	5, // 3: skep.v1.NodeInspectMounts.images:type_name -> skep.v1.ImageQuery
-	7, // 4: skep.v1.NodeMounts.images:type_name -> skep.v1.NodeMounts.ImagesEntry
-	8, // 5: skep.v1.NodeMounts.paths:type_name -> skep.v1.NodeMounts.PathsEntry
-	2, // 6: skep.v1.NodeMounts.ImagesEntry.value:type_name -> skep.v1.ImageVolumes
-	0, // 7: skep.v1.NodeMounts.PathsEntry.value:type_name -> skep.v1.NodePath.Kind
-	8, // [8:8] is the sub-list for method output_type
-	8, // [8:8] is the sub-list for method input_type
-	8, // [8:8] is the sub-list for extension type_name
-	8, // [8:8] is the sub-list for extension extendee
-	0, // [0:8] is the sub-list for field type_name
+	2,  // 0: skep.v1.MountFacts.image:type_name -> skep.v1.ImageVolumes
+	3,  // 1: skep.v1.MountFacts.paths:type_name -> skep.v1.NodePath
+	7,  // 2: skep.v1.MountFacts.edited:type_name -> skep.v1.EditedMount
+	0,  // 3: skep.v1.NodePath.kind:type_name -> skep.v1.NodePath.Kind
+	5,  // 4: skep.v1.NodeInspectMounts.images:type_name -> skep.v1.ImageQuery
+	8,  // 5: skep.v1.NodeMounts.images:type_name -> skep.v1.NodeMounts.ImagesEntry
+	9,  // 6: skep.v1.NodeMounts.paths:type_name -> skep.v1.NodeMounts.PathsEntry
+	7,  // 7: skep.v1.NodeMounts.edited:type_name -> skep.v1.EditedMount
+	2,  // 8: skep.v1.NodeMounts.ImagesEntry.value:type_name -> skep.v1.ImageVolumes
+	0,  // 9: skep.v1.NodeMounts.PathsEntry.value:type_name -> skep.v1.NodePath.Kind
+	10, // [10:10] is the sub-list for method output_type
+	10, // [10:10] is the sub-list for method input_type
+	10, // [10:10] is the sub-list for extension type_name
+	10, // [10:10] is the sub-list for extension extendee
+	0,  // [0:10] is the sub-list for field type_name
 }
 
 func init() { file_api_skep_mounts_proto_init() }
@@ -530,7 +609,7 @@ func file_api_skep_mounts_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_api_skep_mounts_proto_rawDesc), len(file_api_skep_mounts_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   8,
+			NumMessages:   9,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -655,9 +655,11 @@ func (x *TCPProbe) GetPort() uint32 {
 }
 
 type StatusRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Also ask the engine for attached_containers. Only an admin gets them.
+	WithAttachedContainers bool `protobuf:"varint,1,opt,name=with_attached_containers,json=withAttachedContainers,proto3" json:"with_attached_containers,omitempty"`
+	unknownFields          protoimpl.UnknownFields
+	sizeCache              protoimpl.SizeCache
 }
 
 func (x *StatusRequest) Reset() {
@@ -690,6 +692,13 @@ func (*StatusRequest) Descriptor() ([]byte, []int) {
 	return file_api_skep_skep_proto_rawDescGZIP(), []int{7}
 }
 
+func (x *StatusRequest) GetWithAttachedContainers() bool {
+	if x != nil {
+		return x.WithAttachedContainers
+	}
+	return false
+}
+
 type StatusResponse struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	NodeId    string                 `protobuf:"bytes,1,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
@@ -708,9 +717,11 @@ type StatusResponse struct {
 	// Address at which others reach this manager; empty on a worker.
 	Addr string `protobuf:"bytes,9,opt,name=addr,proto3" json:"addr,omitempty"`
 	// URL of this node's dashboard; empty without --listen-ui.
-	DashboardUrl  string `protobuf:"bytes,10,opt,name=dashboard_url,json=dashboardUrl,proto3" json:"dashboard_url,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	DashboardUrl string `protobuf:"bytes,10,opt,name=dashboard_url,json=dashboardUrl,proto3" json:"dashboard_url,omitempty"`
+	// The running containers on overlay networks that are not tasks, each as "NAME (NETWORK)". Sorted.
+	AttachedContainers []string `protobuf:"bytes,11,rep,name=attached_containers,json=attachedContainers,proto3" json:"attached_containers,omitempty"`
+	unknownFields      protoimpl.UnknownFields
+	sizeCache          protoimpl.SizeCache
 }
 
 func (x *StatusResponse) Reset() {
@@ -811,6 +822,13 @@ func (x *StatusResponse) GetDashboardUrl() string {
 		return x.DashboardUrl
 	}
 	return ""
+}
+
+func (x *StatusResponse) GetAttachedContainers() []string {
+	if x != nil {
+		return x.AttachedContainers
+	}
+	return nil
 }
 
 type UnlockRequest struct {
@@ -1030,8 +1048,9 @@ const file_api_skep_skep_proto_rawDesc = "" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x12\n" +
 	"\x04port\x18\x02 \x01(\rR\x04port\"\x1e\n" +
 	"\bTCPProbe\x12\x12\n" +
-	"\x04port\x18\x01 \x01(\rR\x04port\"\x0f\n" +
-	"\rStatusRequest\"\x8f\x03\n" +
+	"\x04port\x18\x01 \x01(\rR\x04port\"I\n" +
+	"\rStatusRequest\x128\n" +
+	"\x18with_attached_containers\x18\x01 \x01(\bR\x16withAttachedContainers\"\xc0\x03\n" +
 	"\x0eStatusResponse\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x1d\n" +
 	"\n" +
@@ -1044,7 +1063,8 @@ const file_api_skep_skep_proto_rawDesc = "" +
 	"\x05state\x18\b \x01(\x0e2\x1d.skep.v1.StatusResponse.StateR\x05state\x12\x12\n" +
 	"\x04addr\x18\t \x01(\tR\x04addr\x12#\n" +
 	"\rdashboard_url\x18\n" +
-	" \x01(\tR\fdashboardUrl\"U\n" +
+	" \x01(\tR\fdashboardUrl\x12/\n" +
+	"\x13attached_containers\x18\v \x03(\tR\x12attachedContainers\"U\n" +
 	"\x05State\x12\v\n" +
 	"\aUNKNOWN\x10\x00\x12\v\n" +
 	"\aJOINING\x10\x01\x12\n" +

@@ -534,7 +534,9 @@ type DeployOptions struct {
 	// The tasks of a new service must also stay up for as long as an update would monitor them.
 	MonitorNewServices bool `protobuf:"varint,6,opt,name=monitor_new_services,json=monitorNewServices,proto3" json:"monitor_new_services,omitempty"`
 	// Hashes of the notes that the client has about the files, so that the next deploy need not repeat them.
-	NoteHashes    []uint64 `protobuf:"fixed64,7,rep,packed,name=note_hashes,json=noteHashes,proto3" json:"note_hashes,omitempty"`
+	NoteHashes []uint64 `protobuf:"fixed64,7,rep,packed,name=note_hashes,json=noteHashes,proto3" json:"note_hashes,omitempty"`
+	// Where a project's configs and secrets come from. Absent if none comes from a file.
+	Files         *ProjectFiles `protobuf:"bytes,40,opt,name=files,proto3" json:"files,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -614,6 +616,13 @@ func (x *DeployOptions) GetMonitorNewServices() bool {
 func (x *DeployOptions) GetNoteHashes() []uint64 {
 	if x != nil {
 		return x.NoteHashes
+	}
+	return nil
+}
+
+func (x *DeployOptions) GetFiles() *ProjectFiles {
+	if x != nil {
+		return x.Files
 	}
 	return nil
 }
@@ -964,6 +973,8 @@ type StackPlan struct {
 	Losses []*StackLoss `protobuf:"bytes,31,rep,name=losses,proto3" json:"losses,omitempty"`
 	// The manager knows the field losses.
 	LossesChecked bool `protobuf:"varint,32,opt,name=losses_checked,json=lossesChecked,proto3" json:"losses_checked,omitempty"`
+	// How the stack may differ from its files even after a deploy. Each is a clause that can follow "but".
+	Caveats       []string `protobuf:"bytes,40,rep,name=caveats,proto3" json:"caveats,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1059,6 +1070,13 @@ func (x *StackPlan) GetLossesChecked() bool {
 		return x.LossesChecked
 	}
 	return false
+}
+
+func (x *StackPlan) GetCaveats() []string {
+	if x != nil {
+		return x.Caveats
+	}
+	return nil
 }
 
 // StackLoss is something that a service has now, and that a deploy would take away.
@@ -1736,6 +1754,172 @@ func (x *StackSummary) GetStopped() bool {
 	return false
 }
 
+// ProjectFiles describes the files that a deploy has copied into the swarm. Relative paths start at folder.
+type ProjectFiles struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The absolute path of the project's folder, and the node that has it. node_id is empty for a remote client.
+	Folder string      `protobuf:"bytes,1,opt,name=folder,proto3" json:"folder,omitempty"`
+	NodeId string      `protobuf:"bytes,2,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
+	Copies []*FileCopy `protobuf:"bytes,3,rep,name=copies,proto3" json:"copies,omitempty"`
+	// The flags that read the project in the same way again.
+	ComposeFiles      []string `protobuf:"bytes,4,rep,name=compose_files,json=composeFiles,proto3" json:"compose_files,omitempty"`
+	EnvFiles          []string `protobuf:"bytes,5,rep,name=env_files,json=envFiles,proto3" json:"env_files,omitempty"`
+	Profiles          []string `protobuf:"bytes,6,rep,name=profiles,proto3" json:"profiles,omitempty"`
+	IgnoreUnsupported bool     `protobuf:"varint,7,opt,name=ignore_unsupported,json=ignoreUnsupported,proto3" json:"ignore_unsupported,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
+}
+
+func (x *ProjectFiles) Reset() {
+	*x = ProjectFiles{}
+	mi := &file_api_skep_stack_proto_msgTypes[18]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ProjectFiles) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ProjectFiles) ProtoMessage() {}
+
+func (x *ProjectFiles) ProtoReflect() protoreflect.Message {
+	mi := &file_api_skep_stack_proto_msgTypes[18]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ProjectFiles.ProtoReflect.Descriptor instead.
+func (*ProjectFiles) Descriptor() ([]byte, []int) {
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{18}
+}
+
+func (x *ProjectFiles) GetFolder() string {
+	if x != nil {
+		return x.Folder
+	}
+	return ""
+}
+
+func (x *ProjectFiles) GetNodeId() string {
+	if x != nil {
+		return x.NodeId
+	}
+	return ""
+}
+
+func (x *ProjectFiles) GetCopies() []*FileCopy {
+	if x != nil {
+		return x.Copies
+	}
+	return nil
+}
+
+func (x *ProjectFiles) GetComposeFiles() []string {
+	if x != nil {
+		return x.ComposeFiles
+	}
+	return nil
+}
+
+func (x *ProjectFiles) GetEnvFiles() []string {
+	if x != nil {
+		return x.EnvFiles
+	}
+	return nil
+}
+
+func (x *ProjectFiles) GetProfiles() []string {
+	if x != nil {
+		return x.Profiles
+	}
+	return nil
+}
+
+func (x *ProjectFiles) GetIgnoreUnsupported() bool {
+	if x != nil {
+		return x.IgnoreUnsupported
+	}
+	return false
+}
+
+// FileCopy is a config or a secret with the content of a file.
+type FileCopy struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The name of its first version.
+	Name   string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Secret bool   `protobuf:"varint,2,opt,name=secret,proto3" json:"secret,omitempty"`
+	Path   string `protobuf:"bytes,3,opt,name=path,proto3" json:"path,omitempty"`
+	// For a secret, whose content no client can compare: the file's modification time.
+	ModifiedAt    *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=modified_at,json=modifiedAt,proto3" json:"modified_at,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FileCopy) Reset() {
+	*x = FileCopy{}
+	mi := &file_api_skep_stack_proto_msgTypes[19]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FileCopy) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FileCopy) ProtoMessage() {}
+
+func (x *FileCopy) ProtoReflect() protoreflect.Message {
+	mi := &file_api_skep_stack_proto_msgTypes[19]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FileCopy.ProtoReflect.Descriptor instead.
+func (*FileCopy) Descriptor() ([]byte, []int) {
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{19}
+}
+
+func (x *FileCopy) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *FileCopy) GetSecret() bool {
+	if x != nil {
+		return x.Secret
+	}
+	return false
+}
+
+func (x *FileCopy) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
+func (x *FileCopy) GetModifiedAt() *timestamppb.Timestamp {
+	if x != nil {
+		return x.ModifiedAt
+	}
+	return nil
+}
+
 var File_api_skep_stack_proto protoreflect.FileDescriptor
 
 const file_api_skep_stack_proto_rawDesc = "" +
@@ -1776,7 +1960,7 @@ const file_api_skep_stack_proto_rawDesc = "" +
 	"\x06reruns\x18\x1d \x03(\tR\x06reruns\x1a<\n" +
 	"\x0eRevisionsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xa8\x02\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xd5\x02\n" +
 	"\rDeployOptions\x12\x16\n" +
 	"\x06atomic\x18\x01 \x01(\bR\x06atomic\x12\x16\n" +
 	"\x06detach\x18\x02 \x01(\bR\x06detach\x123\n" +
@@ -1785,7 +1969,8 @@ const file_api_skep_stack_proto_rawDesc = "" +
 	"\x06stable\x18\x05 \x01(\v2\x19.google.protobuf.DurationR\x06stable\x120\n" +
 	"\x14monitor_new_services\x18\x06 \x01(\bR\x12monitorNewServices\x12\x1f\n" +
 	"\vnote_hashes\x18\a \x03(\x06R\n" +
-	"noteHashes\"S\n" +
+	"noteHashes\x12+\n" +
+	"\x05files\x18( \x01(\v2\x15.skep.v1.ProjectFilesR\x05files\"S\n" +
 	"\vStackRecord\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x12\x1a\n" +
@@ -1811,7 +1996,7 @@ const file_api_skep_stack_proto_rawDesc = "" +
 	"\x0fStackDependency\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x1c\n" +
 	"\tcondition\x18\x02 \x01(\tR\tcondition\x12\x1a\n" +
-	"\boptional\x18\x03 \x01(\bR\boptional\"\xe8\x02\n" +
+	"\boptional\x18\x03 \x01(\bR\boptional\"\x82\x03\n" +
 	"\tStackPlan\x12\x14\n" +
 	"\x05stack\x18\x01 \x01(\tR\x05stack\x12\x1d\n" +
 	"\achanged\x18\x02 \x01(\bH\x00R\achanged\x88\x01\x01\x12.\n" +
@@ -1821,7 +2006,8 @@ const file_api_skep_stack_proto_rawDesc = "" +
 	"\tneed_room\x18\x14 \x03(\tR\bneedRoom\x12)\n" +
 	"\x10loopback_decided\x18\x1e \x01(\bR\x0floopbackDecided\x12*\n" +
 	"\x06losses\x18\x1f \x03(\v2\x12.skep.v1.StackLossR\x06losses\x12%\n" +
-	"\x0elosses_checked\x18  \x01(\bR\rlossesCheckedB\n" +
+	"\x0elosses_checked\x18  \x01(\bR\rlossesChecked\x12\x18\n" +
+	"\acaveats\x18( \x03(\tR\acaveatsB\n" +
 	"\n" +
 	"\b_changed\"S\n" +
 	"\tStackLoss\x12\x12\n" +
@@ -1895,7 +2081,21 @@ const file_api_skep_stack_proto_rawDesc = "" +
 	"\tconverged\x18\x03 \x01(\rR\tconverged\x12\x14\n" +
 	"\x05state\x18\x04 \x01(\tR\x05state\x12\x16\n" +
 	"\x06reason\x18\x05 \x01(\tR\x06reason\x12\x18\n" +
-	"\astopped\x18\x06 \x01(\bR\astopped2\xa4\x01\n" +
+	"\astopped\x18\x06 \x01(\bR\astopped\"\xf7\x01\n" +
+	"\fProjectFiles\x12\x16\n" +
+	"\x06folder\x18\x01 \x01(\tR\x06folder\x12\x17\n" +
+	"\anode_id\x18\x02 \x01(\tR\x06nodeId\x12)\n" +
+	"\x06copies\x18\x03 \x03(\v2\x11.skep.v1.FileCopyR\x06copies\x12#\n" +
+	"\rcompose_files\x18\x04 \x03(\tR\fcomposeFiles\x12\x1b\n" +
+	"\tenv_files\x18\x05 \x03(\tR\benvFiles\x12\x1a\n" +
+	"\bprofiles\x18\x06 \x03(\tR\bprofiles\x12-\n" +
+	"\x12ignore_unsupported\x18\a \x01(\bR\x11ignoreUnsupported\"\x87\x01\n" +
+	"\bFileCopy\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
+	"\x06secret\x18\x02 \x01(\bR\x06secret\x12\x12\n" +
+	"\x04path\x18\x03 \x01(\tR\x04path\x12;\n" +
+	"\vmodified_at\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\n" +
+	"modifiedAt2\xa4\x01\n" +
 	"\x06Stacks\x12G\n" +
 	"\x04Plan\x12\x12.skep.v1.StackPart\x1a\x12.skep.v1.StackPlan\"\x15ʮ\xee\x98\x02\x0f\n" +
 	"\rswarm-manager(\x01\x12Q\n" +
@@ -1918,7 +2118,7 @@ func file_api_skep_stack_proto_rawDescGZIP() []byte {
 }
 
 var file_api_skep_stack_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_api_skep_stack_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
+var file_api_skep_stack_proto_msgTypes = make([]protoimpl.MessageInfo, 22)
 var file_api_skep_stack_proto_goTypes = []any{
 	(StackChange_Action)(0),                // 0: skep.v1.StackChange.Action
 	(*PreviewUpdateRequest)(nil),           // 1: skep.v1.PreviewUpdateRequest
@@ -1939,60 +2139,65 @@ var file_api_skep_stack_proto_goTypes = []any{
 	(*PlannedTask)(nil),                    // 16: skep.v1.PlannedTask
 	(*UnplacedTasks)(nil),                  // 17: skep.v1.UnplacedTasks
 	(*StackSummary)(nil),                   // 18: skep.v1.StackSummary
-	nil,                                    // 19: skep.v1.StackOptions.RevisionsEntry
-	nil,                                    // 20: skep.v1.ApplyStackResponse.WaitingEntry
-	(*api.ServiceSpec)(nil),                // 21: docker.swarmkit.v1.ServiceSpec
-	(api.UpdateServiceRequest_Rollback)(0), // 22: docker.swarmkit.v1.UpdateServiceRequest.Rollback
-	(*api.NetworkSpec)(nil),                // 23: docker.swarmkit.v1.NetworkSpec
-	(*api.SecretSpec)(nil),                 // 24: docker.swarmkit.v1.SecretSpec
-	(*api.ConfigSpec)(nil),                 // 25: docker.swarmkit.v1.ConfigSpec
-	(*durationpb.Duration)(nil),            // 26: google.protobuf.Duration
-	(*FolderLayout)(nil),                   // 27: skep.v1.FolderLayout
-	(*MountFacts)(nil),                     // 28: skep.v1.MountFacts
-	(*timestamppb.Timestamp)(nil),          // 29: google.protobuf.Timestamp
-	(*api.Service)(nil),                    // 30: docker.swarmkit.v1.Service
+	(*ProjectFiles)(nil),                   // 19: skep.v1.ProjectFiles
+	(*FileCopy)(nil),                       // 20: skep.v1.FileCopy
+	nil,                                    // 21: skep.v1.StackOptions.RevisionsEntry
+	nil,                                    // 22: skep.v1.ApplyStackResponse.WaitingEntry
+	(*api.ServiceSpec)(nil),                // 23: docker.swarmkit.v1.ServiceSpec
+	(api.UpdateServiceRequest_Rollback)(0), // 24: docker.swarmkit.v1.UpdateServiceRequest.Rollback
+	(*api.NetworkSpec)(nil),                // 25: docker.swarmkit.v1.NetworkSpec
+	(*api.SecretSpec)(nil),                 // 26: docker.swarmkit.v1.SecretSpec
+	(*api.ConfigSpec)(nil),                 // 27: docker.swarmkit.v1.ConfigSpec
+	(*durationpb.Duration)(nil),            // 28: google.protobuf.Duration
+	(*FolderLayout)(nil),                   // 29: skep.v1.FolderLayout
+	(*MountFacts)(nil),                     // 30: skep.v1.MountFacts
+	(*timestamppb.Timestamp)(nil),          // 31: google.protobuf.Timestamp
+	(*api.Service)(nil),                    // 32: docker.swarmkit.v1.Service
 }
 var file_api_skep_stack_proto_depIdxs = []int32{
-	21, // 0: skep.v1.PreviewUpdateRequest.spec:type_name -> docker.swarmkit.v1.ServiceSpec
-	22, // 1: skep.v1.PreviewUpdateRequest.rollback:type_name -> docker.swarmkit.v1.UpdateServiceRequest.Rollback
+	23, // 0: skep.v1.PreviewUpdateRequest.spec:type_name -> docker.swarmkit.v1.ServiceSpec
+	24, // 1: skep.v1.PreviewUpdateRequest.rollback:type_name -> docker.swarmkit.v1.UpdateServiceRequest.Rollback
 	4,  // 2: skep.v1.StackPart.options:type_name -> skep.v1.StackOptions
-	23, // 3: skep.v1.StackPart.network:type_name -> docker.swarmkit.v1.NetworkSpec
-	24, // 4: skep.v1.StackPart.secret:type_name -> docker.swarmkit.v1.SecretSpec
-	25, // 5: skep.v1.StackPart.config:type_name -> docker.swarmkit.v1.ConfigSpec
+	25, // 3: skep.v1.StackPart.network:type_name -> docker.swarmkit.v1.NetworkSpec
+	26, // 4: skep.v1.StackPart.secret:type_name -> docker.swarmkit.v1.SecretSpec
+	27, // 5: skep.v1.StackPart.config:type_name -> docker.swarmkit.v1.ConfigSpec
 	7,  // 6: skep.v1.StackPart.service:type_name -> skep.v1.StackService
-	19, // 7: skep.v1.StackOptions.revisions:type_name -> skep.v1.StackOptions.RevisionsEntry
+	21, // 7: skep.v1.StackOptions.revisions:type_name -> skep.v1.StackOptions.RevisionsEntry
 	6,  // 8: skep.v1.StackOptions.record:type_name -> skep.v1.StackRecord
 	5,  // 9: skep.v1.StackOptions.deploy:type_name -> skep.v1.DeployOptions
-	26, // 10: skep.v1.DeployOptions.timeout:type_name -> google.protobuf.Duration
-	26, // 11: skep.v1.DeployOptions.stable:type_name -> google.protobuf.Duration
-	21, // 12: skep.v1.StackService.spec:type_name -> docker.swarmkit.v1.ServiceSpec
-	9,  // 13: skep.v1.StackService.depends_on:type_name -> skep.v1.StackDependency
-	27, // 14: skep.v1.StackService.folder_layouts:type_name -> skep.v1.FolderLayout
-	28, // 15: skep.v1.StackService.mount_facts:type_name -> skep.v1.MountFacts
-	8,  // 16: skep.v1.StackService.unset_variables:type_name -> skep.v1.UnsetVariable
-	29, // 17: skep.v1.StackService.files_changed_at:type_name -> google.protobuf.Timestamp
-	14, // 18: skep.v1.StackPlan.changes:type_name -> skep.v1.StackChange
-	13, // 19: skep.v1.StackPlan.problems:type_name -> skep.v1.StackProblem
-	11, // 20: skep.v1.StackPlan.losses:type_name -> skep.v1.StackLoss
-	14, // 21: skep.v1.ApplyStackResponse.changes:type_name -> skep.v1.StackChange
-	30, // 22: skep.v1.ApplyStackResponse.services:type_name -> docker.swarmkit.v1.Service
-	20, // 23: skep.v1.ApplyStackResponse.waiting:type_name -> skep.v1.ApplyStackResponse.WaitingEntry
-	0,  // 24: skep.v1.StackChange.action:type_name -> skep.v1.StackChange.Action
-	15, // 25: skep.v1.StackChange.fields:type_name -> skep.v1.FieldChange
-	16, // 26: skep.v1.StackChange.replaced:type_name -> skep.v1.PlannedTask
-	16, // 27: skep.v1.StackChange.stopped:type_name -> skep.v1.PlannedTask
-	17, // 28: skep.v1.StackChange.unplaced:type_name -> skep.v1.UnplacedTasks
-	3,  // 29: skep.v1.Stacks.Plan:input_type -> skep.v1.StackPart
-	3,  // 30: skep.v1.Stacks.Apply:input_type -> skep.v1.StackPart
-	1,  // 31: skep.v1.Previews.PreviewUpdate:input_type -> skep.v1.PreviewUpdateRequest
-	10, // 32: skep.v1.Stacks.Plan:output_type -> skep.v1.StackPlan
-	12, // 33: skep.v1.Stacks.Apply:output_type -> skep.v1.ApplyStackResponse
-	2,  // 34: skep.v1.Previews.PreviewUpdate:output_type -> skep.v1.PreviewUpdateResponse
-	32, // [32:35] is the sub-list for method output_type
-	29, // [29:32] is the sub-list for method input_type
-	29, // [29:29] is the sub-list for extension type_name
-	29, // [29:29] is the sub-list for extension extendee
-	0,  // [0:29] is the sub-list for field type_name
+	28, // 10: skep.v1.DeployOptions.timeout:type_name -> google.protobuf.Duration
+	28, // 11: skep.v1.DeployOptions.stable:type_name -> google.protobuf.Duration
+	19, // 12: skep.v1.DeployOptions.files:type_name -> skep.v1.ProjectFiles
+	23, // 13: skep.v1.StackService.spec:type_name -> docker.swarmkit.v1.ServiceSpec
+	9,  // 14: skep.v1.StackService.depends_on:type_name -> skep.v1.StackDependency
+	29, // 15: skep.v1.StackService.folder_layouts:type_name -> skep.v1.FolderLayout
+	30, // 16: skep.v1.StackService.mount_facts:type_name -> skep.v1.MountFacts
+	8,  // 17: skep.v1.StackService.unset_variables:type_name -> skep.v1.UnsetVariable
+	31, // 18: skep.v1.StackService.files_changed_at:type_name -> google.protobuf.Timestamp
+	14, // 19: skep.v1.StackPlan.changes:type_name -> skep.v1.StackChange
+	13, // 20: skep.v1.StackPlan.problems:type_name -> skep.v1.StackProblem
+	11, // 21: skep.v1.StackPlan.losses:type_name -> skep.v1.StackLoss
+	14, // 22: skep.v1.ApplyStackResponse.changes:type_name -> skep.v1.StackChange
+	32, // 23: skep.v1.ApplyStackResponse.services:type_name -> docker.swarmkit.v1.Service
+	22, // 24: skep.v1.ApplyStackResponse.waiting:type_name -> skep.v1.ApplyStackResponse.WaitingEntry
+	0,  // 25: skep.v1.StackChange.action:type_name -> skep.v1.StackChange.Action
+	15, // 26: skep.v1.StackChange.fields:type_name -> skep.v1.FieldChange
+	16, // 27: skep.v1.StackChange.replaced:type_name -> skep.v1.PlannedTask
+	16, // 28: skep.v1.StackChange.stopped:type_name -> skep.v1.PlannedTask
+	17, // 29: skep.v1.StackChange.unplaced:type_name -> skep.v1.UnplacedTasks
+	20, // 30: skep.v1.ProjectFiles.copies:type_name -> skep.v1.FileCopy
+	31, // 31: skep.v1.FileCopy.modified_at:type_name -> google.protobuf.Timestamp
+	3,  // 32: skep.v1.Stacks.Plan:input_type -> skep.v1.StackPart
+	3,  // 33: skep.v1.Stacks.Apply:input_type -> skep.v1.StackPart
+	1,  // 34: skep.v1.Previews.PreviewUpdate:input_type -> skep.v1.PreviewUpdateRequest
+	10, // 35: skep.v1.Stacks.Plan:output_type -> skep.v1.StackPlan
+	12, // 36: skep.v1.Stacks.Apply:output_type -> skep.v1.ApplyStackResponse
+	2,  // 37: skep.v1.Previews.PreviewUpdate:output_type -> skep.v1.PreviewUpdateResponse
+	35, // [35:38] is the sub-list for method output_type
+	32, // [32:35] is the sub-list for method input_type
+	32, // [32:32] is the sub-list for extension type_name
+	32, // [32:32] is the sub-list for extension extendee
+	0,  // [0:32] is the sub-list for field type_name
 }
 
 func init() { file_api_skep_stack_proto_init() }
@@ -2018,7 +2223,7 @@ func file_api_skep_stack_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_api_skep_stack_proto_rawDesc), len(file_api_skep_stack_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   20,
+			NumMessages:   22,
 			NumExtensions: 0,
 			NumServices:   2,
 		},
