@@ -20,13 +20,22 @@ import (
 func (m *Manager) newBackups(links *relay.Links, images *imageserver.Server) *runs.Leader {
 	cache := filepath.Join(filepath.Dir(m.cfg.Dir), restic.CacheName)
 	return &runs.Leader{
-		Store: m.store, Ask: runs.RecordingHolders(m.store, links.Ask), Now: m.cfg.Now, Log: m.cfg.Log, Images: images.Archive,
+		Store: m.store, Ask: m.askAboutBackups(links), Now: m.cfg.Now, Log: m.cfg.Log, Images: images.Archive,
 		AuthorizeCommand: m.authorizeBackupCommand, Current: m.oncePaired,
 		Open: func(r *skep.BackupRepository) runs.Repository {
-			return restic.Repository{BackupRepository: r, CacheDir: cache}
+			record := func(ctx context.Context, damage error) { m.backupDamage().Record(ctx, r, damage.Error()) }
+			return restic.Repository{BackupRepository: r, CacheDir: cache, OnDamage: record}
 		},
 		WriteState: func(w io.Writer, publicKey string) error { return m.backupServer().Write(w, publicKey) },
 	}
+}
+
+func (m *Manager) backupDamage() runs.DamageRecorder {
+	return runs.DamageRecorder{Store: m.store, Log: m.cfg.Log}
+}
+
+func (m *Manager) askAboutBackups(links *relay.Links) runs.AskFunc {
+	return m.backupDamage().Watching(runs.RecordingHolders(m.store, links.Ask))
 }
 
 // authorizeBackupCommand audits a backup command, or its refusal.
@@ -41,7 +50,7 @@ func (m *Manager) authorizeBackupCommand(ctx context.Context, s *store.Snapshot,
 }
 
 func (m *Manager) newRestorer(links *relay.Links) *restore.Restorer {
-	ask := runs.RecordingHolders(m.store, links.Ask)
+	ask := m.askAboutBackups(links)
 	return &restore.Restorer{Ask: ask, UpdateService: func(ctx context.Context, r *api.UpdateServiceRequest) error {
 		_, err := m.services.control.UpdateService(controlapi.WithoutRerun(ctx), r)
 		return err

@@ -9,7 +9,7 @@ import (
 // RepairAdvice says what to do about [Damage].
 const RepairAdvice = `follow "Repair a damaged repository" in docs/backups.md`
 
-// Damage returns the damage that a check has found and that is not known to be gone, or "". plan may be nil.
+// Damage returns the damage that restic has found and that is not known to be gone, or "". plan may be nil.
 func Damage(plan *skep.BackupPlan) string {
 	if strings.Contains(plan.GetCheckError(), "repository contains errors") { // the only record of a leader up to 0.5.0
 		return "a check has found errors in the repository"

@@ -2,26 +2,12 @@ package restic
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
-	"regexp"
 )
 
 // CheckParts is the number of parts into which checks divide the data.
 const CheckParts = 8
-
-// ErrDamaged means that a file of the repository is lost or has changed.
-var ErrDamaged = errors.New("the repository is damaged")
-
-var (
-	// damageVerdict matches the messages with which a check or a prune gives up on a repository.
-	damageVerdict = regexp.MustCompile(`repository contains errors|ciphertext verification failed`)
-	// damageDetail matches the messages that say what is damaged.
-	damageDetail = regexp.MustCompile(`(?i)^(pack |error: )|not found in|ciphertext verification failed`)
-	// notInIndex matches the messages of a backup about a file or a directory that the repository no longer has.
-	notInIndex = regexp.MustCompile(`storing the file again|is not known; the repository could be damaged`)
-)
 
 // Check verifies the structure of the repository, and reads one of the [CheckParts] parts of its data, counted from 0.
 func (r Repository) Check(ctx context.Context, part uint32) error {

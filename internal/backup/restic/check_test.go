@@ -15,6 +15,7 @@ func TestStorageThatResticWouldRetryStopsIt(t *testing.T) {
 		"Remove(<snapshot/aa>) returned error, retrying after 1s: Error response code ObjectLockedByBucketPolicy.": ErrAppendOnly,
 		"Remove(<lock/aa>) returned error, retrying after 1s: The object is locked by the bucket policy.":          ErrLocksStay,
 		"Save(<data/aa>) returned error, retrying after 21.5s: 507 Insufficient Storage":                           ErrFull,
+		"Load(<data/aa>, 9, 0) returned error, retrying after 21.5s: 403 Forbidden":                                errReadFailed,
 		"Save(<data/aa>) returned error, retrying after 1.2s: 507 Insufficient Storage":                            nil,
 		"Save(<data/aa>) returned error, retrying after 21.5s: Quota exceeded for requests per minute":             nil,
 	} {

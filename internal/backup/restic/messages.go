@@ -41,6 +41,9 @@ func MentionsLock(failure string) bool { return strings.Contains(failure, errLoc
 // openRetry matches the start of the message about a failed attempt to open the repository.
 var openRetry = regexp.MustCompile(`^Stat\(<config/\w*>\) returned error, retrying after \S+ `)
 
+// notInIndex matches the messages of a backup about a file or a directory that the repository no longer has.
+var notInIndex = regexp.MustCompile(`storing the file again|is not known; the repository could be damaged`)
+
 // lineSplitter passes each line that is written to it, cut to maxLine bytes, to a function.
 type lineSplitter struct{ partial []byte }
 
@@ -64,12 +67,10 @@ type messageLog struct {
 	lock string
 	// unexplained is set if restic has given no cause for a file that it could not read.
 	unexplained bool
-	// damaged is set if restic has found the repository damaged, and damage is the first detail that it has given.
-	damaged bool
-	damage  string
 	// storedAgain is set if the previous snapshot refers to data that a repair has removed from the index.
 	storedAgain bool
 	storage     storageLog
+	reads       readLog
 	// giveUp stops restic.
 	giveUp       func()
 	openAttempts int
@@ -111,6 +112,9 @@ func (m *messageLog) add(line []byte) {
 	if m.storage.add(text) {
 		m.giveUp()
 	}
+	if m.reads.add(text) {
+		m.giveUp()
+	}
 	if retry := openRetry.FindString(text); retry != "" {
 		text = "unable to open the repository: " + text[len(retry):]
 		if m.openAttempts++; m.openAttempts == maxOpenAttempts {
@@ -124,9 +128,8 @@ func (m *messageLog) add(line []byte) {
 	m.wrongPassword = m.wrongPassword || strings.Contains(text, "wrong password")
 	m.diskFull = m.diskFull || strings.Contains(text, syscall.ENOSPC.Error())
 	m.storedAgain = m.storedAgain || notInIndex.MatchString(text)
-	m.damaged = m.damaged || damageVerdict.MatchString(text)
-	if m.damage == "" && damageDetail.MatchString(text) {
-		m.damage, _, _ = strings.Cut(text, ": [") // a list of hashes follows
+	if repairAdvice.MatchString(text) { // following it would truncate files in whole snapshots
+		return
 	}
 	stackTrace := strings.HasPrefix(string(line), "\t") || !strings.Contains(text, " ")
 	if !stackTrace && m.openAttempts < maxOpenAttempts && !slices.Contains(m.lines, text) {
@@ -137,11 +140,7 @@ func (m *messageLog) add(line []byte) {
 // failure returns the error of a call that has failed. interrupted is the error of the call's context.
 func (m *messageLog) failure(r *skep.BackupRepository, status int, interrupted error) error {
 	m.add(m.partial)
-	printable := func(text string) string {
-		text = strings.ReplaceAll(text, "Fatal: ", "")
-		return strings.ToValidUTF8(scrub(r, strings.Join(strings.Fields(text), " ")), "?")
-	}
-	text := printable(strings.Join(m.lines, "; "))
+	text, unread := printable(r, strings.Join(m.lines, "; ")), m.readFailure(r)
 	switch {
 	case errors.Is(interrupted, context.DeadlineExceeded):
 		return fmt.Errorf("restic did not finish in time: %.600s", cmp.Or(text, "the repository did not answer"))
@@ -152,7 +151,7 @@ func (m *messageLog) failure(r *skep.BackupRepository, status int, interrupted e
 	case m.storage.lock != nil:
 		return m.storage.lock
 	case m.storage.full != "":
-		return fmt.Errorf("%w: give it more room, or remove old backups with 'swarmctl backup prune'; restic: %.300s", ErrFull, printable(m.storage.full))
+		return fmt.Errorf("%w: give it more room, or remove old backups with 'swarmctl backup prune'; restic: %.300s", ErrFull, printable(r, m.storage.full))
 	case m.storage.refused != nil:
 		return *m.storage.refused
 	case m.lock != "":
@@ -162,6 +161,8 @@ func (m *messageLog) failure(r *skep.BackupRepository, status int, interrupted e
 		return errStoredAgain
 	case status == exitIncomplete && m.vanished > 0 && m.unreadable == 0:
 		return ErrVanished
+	case status == exitIncomplete && unread != nil:
+		return fmt.Errorf("%w: %w", ErrUnreadable, unread)
 	case status == exitIncomplete && m.unexplained: // versions 0.15 to 0.17.0
 		return fmt.Errorf("%w, and this restic does not say whether they were only deleted: %s; restic: %.400s",
 			ErrUnreadable, installAdvice, text)
@@ -169,8 +170,25 @@ func (m *messageLog) failure(r *skep.BackupRepository, status int, interrupted e
 		return fmt.Errorf("%w: %.600s", ErrUnreadable, text)
 	case m.diskFull:
 		return fmt.Errorf("a disk is full: restic: %.600s", text)
-	case m.damaged: // its last lines advise a repair that would truncate files in whole snapshots
-		return fmt.Errorf("%w: %.200s", ErrDamaged, cmp.Or(printable(m.damage), "'restic check --read-data' shows where"))
+	case unread != nil:
+		return unread
 	}
 	return fmt.Errorf("restic: %.600s", cmp.Or(text, fmt.Sprintf("exit status %d", status)))
+}
+
+// readFailure returns the damage or the fault of the storage that restic has met, or nil.
+func (m *messageLog) readFailure(r *skep.BackupRepository) error {
+	if damage := m.reads.damage(); damage != "" {
+		return fmt.Errorf("%w: %.200s", ErrDamaged, printable(r, damage))
+	}
+	if cause := m.reads.fault(); cause != "" {
+		return fmt.Errorf("%w: %.300s; check its credentials, download limits and connection", errReadFailed, printable(r, cause))
+	}
+	return nil
+}
+
+// printable returns a message of restic as one line without credentials.
+func printable(r *skep.BackupRepository, text string) string {
+	text = strings.ReplaceAll(text, "Fatal: ", "")
+	return strings.ToValidUTF8(scrub(r, strings.Join(strings.Fields(text), " ")), "?")
 }

@@ -36,6 +36,8 @@ type Repository struct {
 	*skep.BackupRepository
 	// CacheDir may be empty, for no cache.
 	CacheDir string
+	// OnDamage, if set, receives each [ErrDamaged], also that of a call which succeeds without the damaged file.
+	OnDamage func(context.Context, error)
 	// stallLimit, if set, replaces StallLimit.
 	stallLimit time.Duration
 }
@@ -144,13 +146,20 @@ func (r Repository) run(ctx context.Context, c call) error {
 	if interrupted := ctx.Err() != nil || stalled; interrupted && cmd.Process != nil && c.args[0] != "unlock" {
 		r.unlockAfterInterrupt(ctx)
 	}
+	unread := messages.readFailure(r.BackupRepository)
+	if r.OnDamage != nil && errors.Is(unread, ErrDamaged) {
+		r.OnDamage(ctx, unread)
+	}
+	if stalled && unread != nil {
+		return fmt.Errorf("restic has made %w for %v: %w", ErrStalled, limit, unread)
+	}
 	if stalled {
 		return fmt.Errorf("restic has made %w for %v: check that the storage of the repository answers", ErrStalled, limit)
 	}
 	if exit, exited := errors.AsType[*exec.ExitError](err); exited {
 		return cmp.Or(program.checkVersion(ctx), messages.failure(r.BackupRepository, exit.ExitCode(), ctx.Err()))
 	}
-	if messages.storage.failed() {
+	if messages.storage.failed() || messages.reads.incomplete() {
 		return messages.failure(r.BackupRepository, 0, ctx.Err())
 	}
 	return err

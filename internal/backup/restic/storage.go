@@ -8,9 +8,9 @@ import (
 	"time"
 )
 
-// fullPatience is the delay between two of restic's attempts at which it is stopped on full storage. It reaches that
-// within a minute, and would go on for 15.
-const fullPatience = 15 * time.Second
+// retryPatience is the delay between two of restic's attempts at which it is stopped if the storage is full or
+// refuses a read. It reaches that within a minute, and would go on for 15.
+const retryPatience = 15 * time.Second
 
 var (
 	// ErrFull means that the storage has no room for a file.
@@ -67,7 +67,7 @@ func (s *storageLog) add(line string) (stop bool) {
 	removing, fileType, name, final, cause := parts[1] == "Remove", parts[2], parts[3], parts[4] == "", parts[5]
 	if parts[1] == "Save" {
 		delay, _ := time.ParseDuration(parts[4]) // 0 if it is final
-		if fullCause.MatchString(cause) && (final || delay >= fullPatience) {
+		if fullCause.MatchString(cause) && (final || delay >= retryPatience) {
 			s.full = cause
 			return !final
 		}

@@ -22,8 +22,9 @@ type batch struct {
 	expired string
 }
 
-// left returns what the run has yet to save: dumps, then paused data, then the rest. An application writes a file before
-// the row that names it, so in this order no row lacks its file.
+// left returns what the run can save next, in order. An application writes a file before the row that names it, so the
+// files of a stack are left out until its dumps are saved, and paused data precedes live data. The dumps come after
+// all other files, because one may hang.
 func (r *runner) left(s *store.Snapshot) []batch {
 	var dumps, paused, others []batch
 	due := map[string]bool{}
@@ -41,7 +42,8 @@ func (r *runner) left(s *store.Snapshot) []batch {
 	for _, p := range coverage.JointPauses(allGroups(s)) {
 		paused = append(paused, r.batchesOf(s, p, due)...)
 	}
-	return slices.Concat(dumps, paused, others)
+	files := slices.DeleteFunc(slices.Concat(paused, others), func(b batch) bool { return slices.ContainsFunc(dumps, b.follows) })
+	return slices.Concat(files, dumps)
 }
 
 // batchesOf returns one batch with the due items of a joint pause or, if that pause has failed, one for each group.
@@ -64,9 +66,12 @@ func (r *runner) batchesOf(s *store.Snapshot, p coverage.JointPause, due map[str
 	return []batch{{items: slices.Concat(together...), limit: together.Limit(), joint: digest}}
 }
 
-// follows reports whether b must wait until an item is saved.
-func (b batch) follows(i *coverage.Item) bool {
-	return i.Command != nil && b.items[0].Command == nil && slices.ContainsFunc(b.items, i.SameStack)
+// follows reports whether b has files of the stack or the service of a dump.
+func (b batch) follows(dump batch) bool {
+	output := dump.items[0]
+	return slices.ContainsFunc(b.items, func(i *coverage.Item) bool {
+		return i.SameStack(output) || slices.Contains(i.Services, store.NameOf(output.Command.Service))
+	})
 }
 
 // results returns the result of each item, given the reply of the node or the error of the request.

@@ -30,11 +30,16 @@ func TestStackIsSavedInOnePause(t *testing.T) {
 	t.Parallel()
 	others := "; cdn a assets skep.backup=live" + inShop + "; far b logs" + inShop + "; blog a posts; pg a rows skep.backup.command=dump" + inShop
 	configured(t, "after its dumps, and before its live data", shop+" skep.backup.max-pause=5m"+others, func(f *fixture) {
-		f.expectSaves("save rows", "save data files", "save logs", "save posts", "save assets")
+		f.expectSaves("save posts", "save rows", "save data files", "save logs", "save assets")
 		data, files := coverage.Result(f.Store.Read(), "data@a"), coverage.Result(f.Store.Read(), "files@a")
 		if !data.SavedAt.AsTime().Equal(files.SavedAt.AsTime()) || files.PauseLimitSeconds != 30 {
 			f.t.Errorf("got %v and %v, want one time and the shorter limit", data, files)
 		}
+	})
+	inWiki := " " + model.StackLabel + "=wiki"
+	wiki := "; sql a tables skep.backup.command=dump" + inWiki + "; wiki a pages" + inWiki
+	configured(t, "before the dump of the next stack", shop+others+wiki, func(f *fixture) {
+		f.expectSaves("save posts", "save rows", "save data files", "save logs", "save assets", "save tables", "save pages")
 	})
 	configured(t, "only its own files wait for a dump", shop+others, func(f *fixture) {
 		f.fail("enter pg-a", model.Errorf(model.Unavailable, "it restarts"))

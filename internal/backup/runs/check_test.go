@@ -61,6 +61,17 @@ func TestDamage(t *testing.T) {
 		f.expectSteps("check", "prune")
 		f.expectDamage(false)
 	})
+	for _, step := range []string{"save data", "read data"} {
+		configured(t, "that a node finds at "+step, one, func(f *fixture) {
+			f.fail("check", errors.New("no route"))
+			f.fail(step, fmt.Errorf("the backup command exited with status 1: %w: of git", restic.ErrDamaged))
+			f.request(skep.ControlBackupsRequest_RUN)
+			f.expectDamage(false)
+			f.fail(step, fmt.Errorf("%w: pack aa", restic.ErrDamaged))
+			f.request(skep.ControlBackupsRequest_RUN)
+			f.expectDamage(true)
+		})
+	}
 	configured(t, "that release 0.5.0 has found", one, func(f *fixture) {
 		f.editPlan(func(p *skep.BackupPlan) { p.CheckError = "restic: repository contains errors" })
 		f.request(skep.ControlBackupsRequest_CHECK)

@@ -59,7 +59,8 @@ func newFixture(t *testing.T, services string) *fixture {
 	f := &fixture{Swarm: backuptest.New(t, services), t: t, faults: map[string]error{}, repository: &repository{}}
 	f.leader = &runs.Leader{
 		Current: func(context.Context) (*store.Snapshot, error) { return f.Store.Read(), nil },
-		Store:   f.Store, Ask: f.ask, Open: func(*skep.BackupRepository) runs.Repository { return f },
+		Store:   f.Store, Ask: runs.DamageRecorder{Store: f.Store, Log: slog.New(slog.DiscardHandler)}.Watching(f.ask),
+		Open:       func(*skep.BackupRepository) runs.Repository { return f },
 		WriteState: func(io.Writer, string) error { return nil }, Now: time.Now, Log: slog.New(slog.DiscardHandler),
 		AuthorizeCommand: func(_ context.Context, _ *store.Snapshot, _ *api.Service, t *api.Task) error {
 			return f.fault("enter " + t.Id)

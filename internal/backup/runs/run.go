@@ -117,11 +117,7 @@ func allGroups(s *store.Snapshot) [][]*coverage.Item {
 // saveNext saves the first batch that does not have to wait, and records the results. If all do, it waits a moment.
 func (r *runner) saveNext(ctx context.Context, left []batch) error {
 	var waitsFor string
-	var waiting []*coverage.Item
 	for _, b := range left {
-		if slices.ContainsFunc(waiting, b.follows) {
-			continue
-		}
 		items, began := b.items, r.Now()
 		var results []*skep.DataBackup
 		var err error
@@ -139,7 +135,6 @@ func (r *runner) saveNext(ctx context.Context, left []batch) error {
 				return nil // the other items may be outdated by now
 			}
 			waitsFor = cmp.Or(waitsFor, describe(items)+": "+err.Error())
-			waiting = append(waiting, items...)
 			continue
 		case b.joint != "" && (err != nil || pauseFailed(results)):
 			return r.Store.Update(ctx, func(tx *store.Tx) error { return r.separate(tx, b, results) })
