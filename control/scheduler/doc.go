@@ -30,6 +30,7 @@
 // package claims those of the claims. Before such a task starts, the paired nodes that matter report their
 // volumes again (reports.go), and the earlier containers on its data must have stopped (writers.go).
 // The services of a project that volumes link go to one node, which is chosen for all of them (linked.go).
+// Next, the only replica of a service with a fixed host port stays on its node, if that can run it (hostport.go).
 //
 // A preassigned task is checked only against its own node. A task that fits nowhere stays PENDING, and
 // its status gives the number of nodes rejected by each filter. It is retried only when a candidate

@@ -74,8 +74,10 @@ func (p *planner) steerParked(k key) {
 	}
 }
 
-// steered reports whether the node of t depends on more than its class: on its data or its predecessor.
-func steered(t *api.Task) bool { return claims.Possible(t.GetSpec()) || needsPredecessorsRoom(t) }
+// steered reports whether the node of t depends on more than its class: on its data, its predecessor or its port.
+func steered(t *api.Task) bool {
+	return claims.Possible(t.GetSpec()) || needsPredecessorsRoom(t) || hasFixedHostPort(t)
+}
 
 // steer assigns a pending task to the node with its data, or parks it there. It also places a staged task.
 // It returns false if the task is in its group afterwards, to be scheduled like any other.
@@ -107,7 +109,10 @@ func (p *planner) steer(id string) bool {
 	case r.to != nil:
 		r = p.awaitUnknownWriter(t, r)
 	default: // only now, because the reports may show a volume of a linked service
-		if r = p.routeWithLinked(t, d); r.waitFor != "" {
+		if r = p.routeWithLinked(t, d); r == (route{}) {
+			r = p.routeToHostPort(t, d)
+		}
+		if r.waitFor != "" {
 			delete(p.inquiries, id)
 		}
 	}

@@ -6,7 +6,10 @@ import (
 	"strings"
 
 	"skep/api"
+	"skep/api/skep"
 	"skep/internal/docker/ingress"
+	"skep/internal/health/site"
+	"skep/internal/stack/object"
 	"skep/internal/state"
 	"skep/model"
 )
@@ -59,4 +62,25 @@ func (s *simulation) stopsAllFirst(svc *api.Service, replaced []*api.Task) bool 
 	}
 	limit := model.UpdateRules(svc).GetParallelism()
 	return running > 0 && (limit == 0 || limit >= running)
+}
+
+// hostPortWarnings says from which machine to which the update of svc takes its fixed host ports.
+func (s *simulation) hostPortWarnings(old, svc *api.Service, replaced []*api.Task) (warnings []string) {
+	if site.HostPorts(old) == "" {
+		return nil
+	}
+	after := s.Store.Read()
+	var serving []*skep.HostAddress
+	for t := range after.TasksOf(svc.GetId()) {
+		if n, placed := after.Nodes.Get(t.NodeId); placed && object.Live(t) {
+			serving = append(serving, site.AddressOf(n))
+		}
+	}
+	for _, t := range replaced {
+		stillServes := slices.ContainsFunc(serving, func(a *skep.HostAddress) bool { return a.NodeId == t.NodeId })
+		if n, placed := s.Before.Nodes.Get(t.NodeId); placed && !stillServes {
+			warnings = append(warnings, site.PortWarnings(svc, site.AddressOf(n), serving...)...)
+		}
+	}
+	return warnings
 }

@@ -42,3 +42,17 @@ func TestPlanAnnouncesAClosedPort(t *testing.T) {
 	}
 	stacktest.ExpectWarning(t, plan, "port 8080/tcp moves here from web")
 }
+
+func TestPlanAnnouncesAMovedHostPort(t *testing.T) {
+	t.Parallel()
+	f := stacktest.New(t, 2)
+	proxy := func(image string, order api.UpdateConfig_UpdateOrder) *skep.StackPart {
+		spec := stacktest.ContainerService("proxy", image, 1)
+		spec.Update = &api.UpdateConfig{Order: order}
+		spec.Endpoint = &api.EndpointSpec{Ports: []*api.PortConfig{{PublishedPort: 80, TargetPort: 80, PublishMode: api.PortConfig_HOST}}}
+		return stacktest.ServicePart(spec)
+	}
+	f.MustApply(proxy("nginx:1", api.UpdateConfig_STOP_FIRST))
+	stacktest.ExpectWarning(t, f.MustPlan(proxy("nginx:2", api.UpdateConfig_STOP_FIRST)), "")
+	stacktest.ExpectWarning(t, f.MustPlan(proxy("nginx:2", api.UpdateConfig_START_FIRST)), "takes host port 80 from n0 to n1")
+}

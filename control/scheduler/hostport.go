@@ -1,0 +1,63 @@
+package scheduler
+
+import (
+	"fmt"
+	"strings"
+
+	"skep/api"
+	"skep/internal/state"
+	"skep/internal/workload/fit"
+	"skep/model"
+)
+
+// DNS points at the node of a service's only replica, if that has a fixed host port. So each new task of its slot
+// goes to the same node: that of an update, and also the restarts and the rollback that follow a bad one.
+
+func hasFixedHostPort(t *api.Task) bool {
+	return len(fit.NeedsOf(nil, t.GetEndpoint().GetPorts()).Ports) > 0
+}
+
+// routeToHostPort leads t to the node that has had its port, if that node can run it.
+func (p *planner) routeToHostPort(t *api.Task, d *requirements) route {
+	svc, _ := p.s.Services.Get(t.GetServiceId())
+	if !hasFixedHostPort(t) || svc.GetSpec().GetReplicated().GetReplicas() != 1 {
+		return route{}
+	}
+	last := p.lastWithHostPort(t)
+	n := p.byID[last.GetNodeId()]
+	if n == nil || n.object == nil {
+		return route{}
+	}
+	// A program that exits would do so on any node. One that cannot be started may find its port free on another.
+	cannotStart := !programFailed(last) && p.failures.count(groupOf(t), n.id, p.now) >= failureThreshold
+	switch {
+	case cannotStart, n.stopping:
+		return route{}
+	case fit.Staged(t) && reconnecting(n.object, t):
+		return route{waitFor: n.id, reason: fmt.Sprintf("its host port is on node %s, which has not reconnected yet", state.NodeName(n.object))}
+	case d.eligible(n.object) && p.hasRoom(t, d, n):
+		return route{to: n}
+	}
+	return route{}
+}
+
+// lastWithHostPort returns the task in the slot of t that holds a fixed host port, or else the newest that did, or nil.
+func (p *planner) lastWithHostPort(t *api.Task) (last *api.Task) {
+	if old := p.predecessor(t); hasFixedHostPort(old) {
+		return old
+	}
+	for other := range p.s.TasksInSlot(t.GetServiceId(), t.GetSlot()) {
+		if other.GetNodeId() == "" || !hasFixedHostPort(other) {
+			continue
+		}
+		if last == nil || model.ByCreation(other, last) > 0 {
+			last = other
+		}
+	}
+	return last
+}
+
+// programFailed reports whether t was started, and then exited with an error or failed its health check.
+func programFailed(t *api.Task) bool {
+	return strings.HasPrefix(t.GetStatus().GetErr(), "task: non-zero exit") || state.Unhealthy(t)
+}
