@@ -29,6 +29,10 @@ func repositoryOf(spec *api.ServiceSpec) string {
 	return state.RepositoryOf(spec.GetTask().GetContainer().GetImage())
 }
 
+func changesShipping(old, spec *api.ServiceSpec) bool {
+	return state.UsesShippedImage(old.GetTask()) != state.UsesShippedImage(spec.GetTask())
+}
+
 // otherProject returns a warning for one of the declared services if the stack seems to belong to another project:
 // at least half of its services have images that the files lack, and the files bring others.
 func otherProject(r *apply.Request, before *store.Snapshot) (service, warning string) {
@@ -38,6 +42,11 @@ func otherProject(r *apply.Request, before *store.Snapshot) (service, warning st
 	running, wanted := map[string]bool{}, map[string]bool{}
 	for _, spec := range r.Specs() {
 		wanted[repositoryOf(spec)] = true
+		// Shipping an image gives it another name, so the two names of such a service say nothing.
+		if old, exists := before.Services.Named(spec.Annotations.Name); exists && changesShipping(old.Spec, spec) {
+			wanted[repositoryOf(old.Spec)] = true
+			running[repositoryOf(spec)] = true
+		}
 	}
 	var foreign []string
 	for _, v := range deployed {
