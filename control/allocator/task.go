@@ -115,12 +115,3 @@ func (p *planner) reportBlocked(t *api.Task, svc *api.Service, blocked *blocker)
 	}
 	p.out.Update(t)
 }
-
-// logDriver returns the log driver of t, or else the cluster default.
-func (p *planner) logDriver(t *api.Task) *api.Driver {
-	if own := t.GetSpec().GetLogDriver(); own != nil {
-		return own
-	}
-	cluster, _ := p.s.Clusters.Named(model.ClusterName)
-	return cluster.GetSpec().GetTaskDefaults().GetLogDriver()
-}
