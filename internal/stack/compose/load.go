@@ -57,8 +57,6 @@ type reader struct {
 
 // Load reads, validates and merges the files of a stack. Faults in the files are returned as an [Error].
 func Load(ctx context.Context, o Options) (*Stack, error) {
-	// Both loaders log warnings without a position, which either repeat ours or concern accepted syntax.
-	logrus.SetOutput(io.Discard)
 	r := newReader(o)
 	read := r.readStackFiles
 	if o.Compose {
@@ -87,6 +85,8 @@ func Load(ctx context.Context, o Options) (*Stack, error) {
 }
 
 func newReader(o Options) *reader {
+	// Both loaders log warnings that repeat ours or concern accepted syntax, and that can quote a part of a password.
+	logrus.SetOutput(io.Discard)
 	r := &reader{
 		options: o, name: o.Name, env: map[string]string{}, fileOrder: map[string]int{},
 		inherited: map[string][]base{}, extras: map[string]*serviceExtras{}, failed: map[string]bool{},

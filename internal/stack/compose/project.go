@@ -143,6 +143,7 @@ func (r *reader) loadProject(ctx context.Context, details spec.ConfigDetails) (_
 		return nil, err
 	}
 	delete(model, "version")
+	keepEmptyLists(model)
 	if malformed = schema.Validate(model); malformed != nil {
 		merged := newReader(Options{}).newDocument("", nil) // diagnose reports the violations in each file
 		merged.root = model
@@ -159,6 +160,21 @@ func (r *reader) loadProject(ctx context.Context, details spec.ConfigDetails) (_
 		project, err = loader.ModelToProject(model, options, details)
 	}
 	return project, cmp.Or(malformed, err)
+}
+
+// keepEmptyLists replaces the nil lists that compose-go leaves, as after a !reset of the only item. The schema would
+// reject them as null.
+func keepEmptyLists(m mapping) {
+	for key, value := range m {
+		switch value := value.(type) {
+		case mapping:
+			keepEmptyLists(value)
+		case []any:
+			if value == nil {
+				m[key] = []any{}
+			}
+		}
+	}
 }
 
 // catch turns a panic into an error. compose-go panics on some values of the wrong type, which it
