@@ -58,7 +58,11 @@ func sshDestination(u *url.URL) (args []string) {
 
 // sshArguments returns the arguments with which ssh runs a command on s.
 func (s Server) sshArguments(ctx context.Context, command string) []string {
-	options := append([]string{"-T"}, timeoutOption(s.sshConfig(ctx))...)
+	config := s.sshConfig(ctx)
+	options := append([]string{"-T"}, timeoutOption(config)...)
+	if isSet(config, "remotecommand") { // ssh refuses to run it together with ours
+		options = append(options, "-o", "RemoteCommand=none")
+	}
 	if s.controlPath != "" {
 		options = append(options, "-S", s.controlPath)
 	}
