@@ -482,7 +482,7 @@ var courses = map[problem.Kind]course{
 	problem.ServiceMisrouted: {
 		start: step{siteLabel("traefik.http.routers.web.middlewares", "login@docker"),
 			"service web has a routing mistake", "unknown middleware login@docker", "replace @docker with @swarm"},
-		end: siteLabel("traefik.http.routers.web.middlewares", "login@file"),
+		end: siteLabel("traefik.http.routers.web.middlewares", "login@http"),
 	},
 	problem.HostPortMoved: {
 		start: step{(*world).moveHostPort, "service edge has taken host port 80 from a (10.0.1.1) to b (10.0.1.2)", "old address", "DNS"},

@@ -25,6 +25,11 @@ type identity struct{ protocol, kind, name string }
 
 func (id identity) String() string { return "Traefik " + id.kind + " " + id.name }
 
+// label returns the label that sets an option.
+func (id identity) label(option string) string {
+	return "traefik." + id.protocol + "." + id.kind + "s." + id.name + "." + option
+}
+
 // declaration is a router, service or middleware in the labels of a service.
 type declaration struct {
 	identity

@@ -116,6 +116,9 @@ func (p *provider) mistakes(svc *labelledService) (all []Mistake) {
 		if d.kind == routerKind {
 			add(p.routerMistake(d), p.ruleConflict(d))
 		}
+		if d.kind == serviceKind {
+			add(p.middlewareMistake(d))
+		}
 	}
 	add(p.networkMistake(svc))
 	return all

@@ -70,7 +70,12 @@ func TestMistakesDependOnTheProxies(t *testing.T) {
 		{version2, "+back swarm.network=edge", "traefik.docker.network=edge"},
 		{version2, "docker.network=edge swarm.network=edge http.routers.r.rule=Host(`a`,`b`)", ""},
 		{swarm + "--core.defaultRuleSyntax=v2", "http.routers.r.rule=Host(`a`,`b`)", ""},
-		{swarm + "--providers.docker", "http.routers.r.middlewares=m@docker,n@file", ""},
+		{swarm + "--providers.docker --providers.file.directory=/a", "http.routers.r.middlewares=m@docker,n@file", ""},
+		{swarm, "http.routers.r.middlewares=n@file", "router r names the unknown middleware n@file"},
+		{swarm, "http.services.s.middlewares=next-replica@file", "label traefik.http.services.s.middlewares names the unknown"},
+		{swarm + "--providers.file.filename=/a.yml", "http.services.s.middlewares=next-replica@file", ""},
+		{swarm + "/etc/traefik/traefik.yml", "http.services.s.middlewares=next-replica@file", ""},
+		{version2, "http.services.s.middlewares=next-replica@file", "before 3.7"},
 		{swarm + "--entrypoints.out.address=:80|" + swarm + "--entrypoints.in.address=:80", "http.routers.r.entrypoints=in", ""},
 		{"--providers.swarm.constraints=Label(`a`,`b`)|" + swarm, "+back", "address on back"},
 	} {

@@ -124,7 +124,7 @@ func (p *provider) routerMistake(router declaration) *Mistake {
 		return dropped("has an invalid rule", "write it like Host(`a.example`) || Host(`b.example`)")
 	}
 	if router.lacksService() {
-		return dropped("could lead to several services", "set the service label traefik."+router.protocol+".routers."+router.name+".service")
+		return dropped("could lead to several services", "set the service label "+router.label("service"))
 	}
 	entryPoints := router.options.list("entrypoints")
 	if len(entryPoints) > 0 && !slices.ContainsFunc(entryPoints, p.mayHaveEntryPoint) {
@@ -155,6 +155,9 @@ func (p *provider) unresolved(protocol, kind, reference string) (remedy string) 
 	name, source, _ := strings.Cut(reference, "@")
 	if source == "docker" && p.optionsKnown && !p.options.enables("providers.docker") {
 		return "replace @docker with @swarm"
+	}
+	if source == "file" && p.filesLack(name) {
+		return "remove it from the label, or declare it in the proxy's file provider, as examples/https/proxy does"
 	}
 	fromLabels := source == "" || source == p.name()
 	if fromLabels && p.Service != nil && len(p.byIdentity[identity{protocol, kind, name}]) == 0 {
