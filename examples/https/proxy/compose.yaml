@@ -11,12 +11,13 @@ services:
       - --providers.swarm.refreshSeconds=1 # a new version gets requests sooner, and the old one stops sooner
       - --providers.providersThrottleDuration=100ms
       - --providers.file.filename=/retry.yaml
-      - --serversTransport.forwardingTimeouts.dialTimeout=500ms # the address of a task that is gone does not refuse
+      - --serversTransport.forwardingTimeouts.dialTimeout=1500ms # gives up on a lost task, but not after one lost packet
       - --serversTransport.forwardingTimeouts.idleConnTimeout=1s # each open connection to it costs a request
       - --entrypoints.http.address=:80
       - --entrypoints.http.http.redirections.entrypoint.to=https
       - --entrypoints.https.address=:443
       - --entrypoints.https.asDefault=true
+      - --entrypoints.https.transport.respondingTimeouts.readTimeout=30m # the longest upload
       - --entrypoints.https.http.tls.certresolver=acme
       - --certificatesresolvers.acme.acme.caserver=${ACME_SERVER:-https://acme-v02.api.letsencrypt.org/directory}
       - --certificatesresolvers.acme.acme.httpchallenge.entrypoint=http
