@@ -23,7 +23,8 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
-          go-version-file: go.mod
+          go-version: "1.26" # the tools need a later patch than go.mod names
+          check-latest: true
           cache: false # the tests run as root, which has its own cache
       - uses: mamba-org/setup-micromamba@v2
         with:

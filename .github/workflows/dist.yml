@@ -5,7 +5,7 @@ on:
     tags: ["**"]
 
 permissions:
-  contents: read
+  contents: write # for the draft release
 
 jobs:
   dist:
@@ -17,13 +17,12 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
-          go-version-file: go.mod
+          go-version: "1.26" # the tools need a later patch than go.mod names
+          check-latest: true
           cache: false
       - run: make dist
       - run: sha256sum --check SHA256SUMS
         working-directory: dist
-      - uses: actions/upload-artifact@v4
-        with:
-          name: skep-dist
-          path: dist/
-          if-no-files-found: error
+      - run: gh release create "$GITHUB_REF_NAME" --draft --verify-tag --title "Skep $GITHUB_REF_NAME" --notes "See CHANGELOG.md." dist/*
+        env:
+          GH_TOKEN: ${{ github.token }}
