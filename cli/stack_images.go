@@ -13,6 +13,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/stack/compose"
 	"skep/internal/state"
+	"skep/internal/workload/converge"
 )
 
 // The values of --resolve-image.
@@ -64,12 +65,13 @@ func (a *app) prepareImages(ctx context.Context, r *stackRequest) error {
 	r.uncheckedTags = uncheckedTags(lookups)
 	if len(r.uncheckedTags) > 0 && r.flags.resolveImage == resolveRequired {
 		return fmt.Errorf("%s\nNothing was changed, because --resolve-image is required",
-			strings.Join(lookupFailures(lookups), "\n"))
+			strings.Join(append(lookupFailures(lookups), loginAdvice(lookups)...), "\n"))
 	}
 	if err := a.checkLocalBuilds(ctx, r, current, byService); err != nil {
 		return err
 	}
 	a.warn(lookupWarnings(lookups)...)
+	a.warn(loginAdvice(lookups)...)
 	for _, s := range r.Services {
 		if name := s.Spec.Annotations.Name; s.Spec.GetTask().GetContainer() != nil && !r.built[name] {
 			a.warn(scheduleWarnings(s.Spec, byService[name])...)
@@ -168,4 +170,17 @@ func lookUpImages(ctx context.Context, manager skep.RegistriesClient, lookups ma
 		})
 	}
 	running.Wait()
+}
+
+// loginAdvice returns a line for each registry that has refused a lookup.
+func loginAdvice(lookups map[string]*imageLookup) (lines []string) {
+	for _, image := range sortedKeys(lookups) {
+		if !lookups[image].denied {
+			continue
+		}
+		if advice := converge.LoginAdvice(image, lookups[image].err.Error()); advice != "" && !slices.Contains(lines, advice) {
+			lines = append(lines, advice)
+		}
+	}
+	return lines
 }

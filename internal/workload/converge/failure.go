@@ -50,6 +50,9 @@ func Details(failure string, t *api.Task, read Reader) string {
 		text += fmt.Sprintf("\nTask %s: %s", describe.TaskName(t), escape.Line(cause))
 	}
 	if t.GetStatus().GetState() == api.TaskState_REJECTED {
+		if advice := LoginAdvice(t.GetSpec().GetContainer().GetImage(), state.ErrorOf(t)); advice != "" {
+			text += "\n" + advice
+		}
 		return text
 	}
 	output := read.CheckOutput(t.Id)
