@@ -251,7 +251,9 @@ type ServiceConvergence struct {
 	// The name of a node that is down or disconnected, and has not confirmed that a task has stopped.
 	UnreachedNode string `protobuf:"bytes,17,opt,name=unreached_node,json=unreachedNode,proto3" json:"unreached_node,omitempty"`
 	// With CONVERGED: the service was stopped with its stack, so desired is 0.
-	Stopped       bool `protobuf:"varint,18,opt,name=stopped,proto3" json:"stopped,omitempty"`
+	Stopped bool `protobuf:"varint,18,opt,name=stopped,proto3" json:"stopped,omitempty"`
+	// Set while a new task is not ready.
+	Wait          *Wait `protobuf:"bytes,19,opt,name=wait,proto3" json:"wait,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -412,6 +414,77 @@ func (x *ServiceConvergence) GetStopped() bool {
 	return false
 }
 
+func (x *ServiceConvergence) GetWait() *Wait {
+	if x != nil {
+		return x.Wait
+	}
+	return nil
+}
+
+// Wait is what a service is waiting for.
+type Wait struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// What is awaited, such as "web.1: waiting for its health check".
+	Text string `protobuf:"bytes,1,opt,name=text,proto3" json:"text,omitempty"`
+	// The task, once it is starting. Its TaskExplanation has the output of a failing health check.
+	TaskId string `protobuf:"bytes,2,opt,name=task_id,json=taskId,proto3" json:"task_id,omitempty"`
+	// About when the wait fails. Absent if no limit is running, or if the limit is unknown.
+	Deadline      *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=deadline,proto3" json:"deadline,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Wait) Reset() {
+	*x = Wait{}
+	mi := &file_api_skep_convergence_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Wait) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Wait) ProtoMessage() {}
+
+func (x *Wait) ProtoReflect() protoreflect.Message {
+	mi := &file_api_skep_convergence_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Wait.ProtoReflect.Descriptor instead.
+func (*Wait) Descriptor() ([]byte, []int) {
+	return file_api_skep_convergence_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *Wait) GetText() string {
+	if x != nil {
+		return x.Text
+	}
+	return ""
+}
+
+func (x *Wait) GetTaskId() string {
+	if x != nil {
+		return x.TaskId
+	}
+	return ""
+}
+
+func (x *Wait) GetDeadline() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Deadline
+	}
+	return nil
+}
+
 var File_api_skep_convergence_proto protoreflect.FileDescriptor
 
 const file_api_skep_convergence_proto_rawDesc = "" +
@@ -431,7 +504,7 @@ const file_api_skep_convergence_proto_rawDesc = "" +
 	"\x0eloopback_nodes\x18( \x03(\tR\rloopbackNodes\x1aX\n" +
 	"\rServicesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x121\n" +
-	"\x05value\x18\x02 \x01(\v2\x1b.skep.v1.ServiceConvergenceR\x05value:\x028\x01\"\xc1\x05\n" +
+	"\x05value\x18\x02 \x01(\v2\x1b.skep.v1.ServiceConvergenceR\x05value:\x028\x01\"\xe4\x05\n" +
 	"\x12ServiceConvergence\x127\n" +
 	"\x05state\x18\x01 \x01(\x0e2!.skep.v1.ServiceConvergence.StateR\x05state\x12\x18\n" +
 	"\adesired\x18\x02 \x01(\x04R\adesired\x12\x18\n" +
@@ -452,14 +525,19 @@ const file_api_skep_convergence_proto_rawDesc = "" +
 	"\x04down\x18\x0f \x01(\bR\x04down\x12\x1a\n" +
 	"\bstopping\x18\x10 \x01(\x04R\bstopping\x12%\n" +
 	"\x0eunreached_node\x18\x11 \x01(\tR\runreachedNode\x12\x18\n" +
-	"\astopped\x18\x12 \x01(\bR\astopped\"M\n" +
+	"\astopped\x18\x12 \x01(\bR\astopped\x12!\n" +
+	"\x04wait\x18\x13 \x01(\v2\r.skep.v1.WaitR\x04wait\"M\n" +
 	"\x05State\x12\v\n" +
 	"\aUNKNOWN\x10\x00\x12\r\n" +
 	"\tCONVERGED\x10\x01\x12\x0f\n" +
 	"\vPROGRESSING\x10\x02\x12\v\n" +
 	"\aSTALLED\x10\x03\x12\n" +
 	"\n" +
-	"\x06FAILED\x10\x042q\n" +
+	"\x06FAILED\x10\x04\"k\n" +
+	"\x04Wait\x12\x12\n" +
+	"\x04text\x18\x01 \x01(\tR\x04text\x12\x17\n" +
+	"\atask_id\x18\x02 \x01(\tR\x06taskId\x126\n" +
+	"\bdeadline\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\bdeadline2q\n" +
 	"\x0eServiceInsight\x12_\n" +
 	"\vConvergence\x12\x1b.skep.v1.ConvergenceRequest\x1a\x1c.skep.v1.ConvergenceResponse\"\x15ʮ\xee\x98\x02\x0f\n" +
 	"\rswarm-managerB\x14Z\x12skep/api/skep;skepb\x06proto3"
@@ -477,31 +555,34 @@ func file_api_skep_convergence_proto_rawDescGZIP() []byte {
 }
 
 var file_api_skep_convergence_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_api_skep_convergence_proto_msgTypes = make([]protoimpl.MessageInfo, 5)
+var file_api_skep_convergence_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
 var file_api_skep_convergence_proto_goTypes = []any{
 	(ServiceConvergence_State)(0), // 0: skep.v1.ServiceConvergence.State
 	(*ConvergenceRequest)(nil),    // 1: skep.v1.ConvergenceRequest
 	(*ConvergenceResponse)(nil),   // 2: skep.v1.ConvergenceResponse
 	(*ServiceConvergence)(nil),    // 3: skep.v1.ServiceConvergence
-	nil,                           // 4: skep.v1.ConvergenceRequest.LoopbackPortsEntry
-	nil,                           // 5: skep.v1.ConvergenceResponse.ServicesEntry
-	(*timestamppb.Timestamp)(nil), // 6: google.protobuf.Timestamp
-	(*api.UpdateStatus)(nil),      // 7: docker.swarmkit.v1.UpdateStatus
+	(*Wait)(nil),                  // 4: skep.v1.Wait
+	nil,                           // 5: skep.v1.ConvergenceRequest.LoopbackPortsEntry
+	nil,                           // 6: skep.v1.ConvergenceResponse.ServicesEntry
+	(*timestamppb.Timestamp)(nil), // 7: google.protobuf.Timestamp
+	(*api.UpdateStatus)(nil),      // 8: docker.swarmkit.v1.UpdateStatus
 }
 var file_api_skep_convergence_proto_depIdxs = []int32{
-	4, // 0: skep.v1.ConvergenceRequest.loopback_ports:type_name -> skep.v1.ConvergenceRequest.LoopbackPortsEntry
-	5, // 1: skep.v1.ConvergenceResponse.services:type_name -> skep.v1.ConvergenceResponse.ServicesEntry
+	5, // 0: skep.v1.ConvergenceRequest.loopback_ports:type_name -> skep.v1.ConvergenceRequest.LoopbackPortsEntry
+	6, // 1: skep.v1.ConvergenceResponse.services:type_name -> skep.v1.ConvergenceResponse.ServicesEntry
 	0, // 2: skep.v1.ServiceConvergence.state:type_name -> skep.v1.ServiceConvergence.State
-	6, // 3: skep.v1.ServiceConvergence.running_since:type_name -> google.protobuf.Timestamp
-	7, // 4: skep.v1.ServiceConvergence.update:type_name -> docker.swarmkit.v1.UpdateStatus
-	3, // 5: skep.v1.ConvergenceResponse.ServicesEntry.value:type_name -> skep.v1.ServiceConvergence
-	1, // 6: skep.v1.ServiceInsight.Convergence:input_type -> skep.v1.ConvergenceRequest
-	2, // 7: skep.v1.ServiceInsight.Convergence:output_type -> skep.v1.ConvergenceResponse
-	7, // [7:8] is the sub-list for method output_type
-	6, // [6:7] is the sub-list for method input_type
-	6, // [6:6] is the sub-list for extension type_name
-	6, // [6:6] is the sub-list for extension extendee
-	0, // [0:6] is the sub-list for field type_name
+	7, // 3: skep.v1.ServiceConvergence.running_since:type_name -> google.protobuf.Timestamp
+	8, // 4: skep.v1.ServiceConvergence.update:type_name -> docker.swarmkit.v1.UpdateStatus
+	4, // 5: skep.v1.ServiceConvergence.wait:type_name -> skep.v1.Wait
+	7, // 6: skep.v1.Wait.deadline:type_name -> google.protobuf.Timestamp
+	3, // 7: skep.v1.ConvergenceResponse.ServicesEntry.value:type_name -> skep.v1.ServiceConvergence
+	1, // 8: skep.v1.ServiceInsight.Convergence:input_type -> skep.v1.ConvergenceRequest
+	2, // 9: skep.v1.ServiceInsight.Convergence:output_type -> skep.v1.ConvergenceResponse
+	9, // [9:10] is the sub-list for method output_type
+	8, // [8:9] is the sub-list for method input_type
+	8, // [8:8] is the sub-list for extension type_name
+	8, // [8:8] is the sub-list for extension extendee
+	0, // [0:8] is the sub-list for field type_name
 }
 
 func init() { file_api_skep_convergence_proto_init() }
@@ -515,7 +596,7 @@ func file_api_skep_convergence_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_api_skep_convergence_proto_rawDesc), len(file_api_skep_convergence_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   5,
+			NumMessages:   6,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

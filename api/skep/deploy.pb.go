@@ -914,7 +914,9 @@ type DeployedService struct {
 	// It has exited while the name of a dependency did not resolve, and is restarted once that name does.
 	ExitedEarly bool `protobuf:"varint,20,opt,name=exited_early,json=exitedEarly,proto3" json:"exited_early,omitempty"`
 	// An undo leaves it alone unless a site fails, because its new image may have converted its data.
-	Spared        bool `protobuf:"varint,21,opt,name=spared,proto3" json:"spared,omitempty"`
+	Spared bool `protobuf:"varint,21,opt,name=spared,proto3" json:"spared,omitempty"`
+	// As in ServiceConvergence, without the text.
+	Wait          *Wait `protobuf:"bytes,30,opt,name=wait,proto3" json:"wait,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1096,6 +1098,13 @@ func (x *DeployedService) GetSpared() bool {
 	return false
 }
 
+func (x *DeployedService) GetWait() *Wait {
+	if x != nil {
+		return x.Wait
+	}
+	return nil
+}
+
 type DeployFiles struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Parts         []*StackPart           `protobuf:"bytes,1,rep,name=parts,proto3" json:"parts,omitempty"`
@@ -1242,7 +1251,7 @@ var File_api_skep_deploy_proto protoreflect.FileDescriptor
 
 const file_api_skep_deploy_proto_rawDesc = "" +
 	"\n" +
-	"\x15api/skep/deploy.proto\x12\askep.v1\x1a\x10api/plugin.proto\x1a\x15api/skep/rights.proto\x1a\x14api/skep/stack.proto\x1a\x0fapi/specs.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xab\x01\n" +
+	"\x15api/skep/deploy.proto\x12\askep.v1\x1a\x10api/plugin.proto\x1a\x1aapi/skep/convergence.proto\x1a\x15api/skep/rights.proto\x1a\x14api/skep/stack.proto\x1a\x0fapi/specs.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xab\x01\n" +
 	"\x13OperateStackRequest\x12\x14\n" +
 	"\x05stack\x18\x01 \x01(\tR\x05stack\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12<\n" +
@@ -1324,7 +1333,7 @@ const file_api_skep_deploy_proto_rawDesc = "" +
 	"\x0eformer_service\x18\x03 \x01(\tR\rformerService\x12\x14\n" +
 	"\x05proxy\x18\x04 \x01(\tR\x05proxy\x12\x18\n" +
 	"\aforeign\x18\x05 \x01(\bR\aforeign\x12\x18\n" +
-	"\afailure\x18\x06 \x01(\tR\afailure\"\x88\x05\n" +
+	"\afailure\x18\x06 \x01(\tR\afailure\"\xab\x05\n" +
 	"\x0fDeployedService\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x123\n" +
 	"\x06action\x18\x02 \x01(\x0e2\x1b.skep.v1.StackChange.ActionR\x06action\x12\x18\n" +
@@ -1351,7 +1360,8 @@ const file_api_skep_deploy_proto_rawDesc = "" +
 	"\x05rerun\x18\x12 \x01(\bR\x05rerun\x12\x1a\n" +
 	"\brerouted\x18\x13 \x01(\bR\brerouted\x12!\n" +
 	"\fexited_early\x18\x14 \x01(\bR\vexitedEarly\x12\x16\n" +
-	"\x06spared\x18\x15 \x01(\bR\x06spared\"7\n" +
+	"\x06spared\x18\x15 \x01(\bR\x06spared\x12!\n" +
+	"\x04wait\x18\x1e \x01(\v2\r.skep.v1.WaitR\x04wait\"7\n" +
 	"\vDeployFiles\x12(\n" +
 	"\x05parts\x18\x01 \x03(\v2\x12.skep.v1.StackPartR\x05parts\"\xa6\x02\n" +
 	"\vReturnPoint\x12\x14\n" +
@@ -1408,9 +1418,10 @@ var file_api_skep_deploy_proto_goTypes = []any{
 	(*CallerMetadata)(nil),        // 17: skep.v1.CallerMetadata
 	(*StackChange)(nil),           // 18: skep.v1.StackChange
 	(StackChange_Action)(0),       // 19: skep.v1.StackChange.Action
-	(*StackPart)(nil),             // 20: skep.v1.StackPart
-	(*api.ServiceSpec)(nil),       // 21: docker.swarmkit.v1.ServiceSpec
-	(*api.TaskSpec)(nil),          // 22: docker.swarmkit.v1.TaskSpec
+	(*Wait)(nil),                  // 20: skep.v1.Wait
+	(*StackPart)(nil),             // 21: skep.v1.StackPart
+	(*api.ServiceSpec)(nil),       // 22: docker.swarmkit.v1.ServiceSpec
+	(*api.TaskSpec)(nil),          // 23: docker.swarmkit.v1.TaskSpec
 }
 var file_api_skep_deploy_proto_depIdxs = []int32{
 	2,  // 0: skep.v1.OperateStackRequest.operation:type_name -> skep.v1.StackDeploy.Operation
@@ -1429,21 +1440,22 @@ var file_api_skep_deploy_proto_depIdxs = []int32{
 	10, // 13: skep.v1.StackDeploy.sites:type_name -> skep.v1.AwaitedSite
 	19, // 14: skep.v1.DeployedService.action:type_name -> skep.v1.StackChange.Action
 	16, // 15: skep.v1.DeployedService.written_at:type_name -> google.protobuf.Timestamp
-	20, // 16: skep.v1.DeployFiles.parts:type_name -> skep.v1.StackPart
-	21, // 17: skep.v1.ReturnPoint.spec:type_name -> docker.swarmkit.v1.ServiceSpec
-	21, // 18: skep.v1.ReturnPoint.written:type_name -> docker.swarmkit.v1.ServiceSpec
-	22, // 19: skep.v1.ReturnPoint.superseded:type_name -> docker.swarmkit.v1.TaskSpec
-	5,  // 20: skep.v1.Deploys.ListDeploys:input_type -> skep.v1.ListDeploysRequest
-	7,  // 21: skep.v1.Deploys.CancelDeploy:input_type -> skep.v1.CancelDeployRequest
-	3,  // 22: skep.v1.StackOperations.OperateStack:input_type -> skep.v1.OperateStackRequest
-	6,  // 23: skep.v1.Deploys.ListDeploys:output_type -> skep.v1.ListDeploysResponse
-	8,  // 24: skep.v1.Deploys.CancelDeploy:output_type -> skep.v1.CancelDeployResponse
-	4,  // 25: skep.v1.StackOperations.OperateStack:output_type -> skep.v1.OperateStackResponse
-	23, // [23:26] is the sub-list for method output_type
-	20, // [20:23] is the sub-list for method input_type
-	20, // [20:20] is the sub-list for extension type_name
-	20, // [20:20] is the sub-list for extension extendee
-	0,  // [0:20] is the sub-list for field type_name
+	20, // 16: skep.v1.DeployedService.wait:type_name -> skep.v1.Wait
+	21, // 17: skep.v1.DeployFiles.parts:type_name -> skep.v1.StackPart
+	22, // 18: skep.v1.ReturnPoint.spec:type_name -> docker.swarmkit.v1.ServiceSpec
+	22, // 19: skep.v1.ReturnPoint.written:type_name -> docker.swarmkit.v1.ServiceSpec
+	23, // 20: skep.v1.ReturnPoint.superseded:type_name -> docker.swarmkit.v1.TaskSpec
+	5,  // 21: skep.v1.Deploys.ListDeploys:input_type -> skep.v1.ListDeploysRequest
+	7,  // 22: skep.v1.Deploys.CancelDeploy:input_type -> skep.v1.CancelDeployRequest
+	3,  // 23: skep.v1.StackOperations.OperateStack:input_type -> skep.v1.OperateStackRequest
+	6,  // 24: skep.v1.Deploys.ListDeploys:output_type -> skep.v1.ListDeploysResponse
+	8,  // 25: skep.v1.Deploys.CancelDeploy:output_type -> skep.v1.CancelDeployResponse
+	4,  // 26: skep.v1.StackOperations.OperateStack:output_type -> skep.v1.OperateStackResponse
+	24, // [24:27] is the sub-list for method output_type
+	21, // [21:24] is the sub-list for method input_type
+	21, // [21:21] is the sub-list for extension type_name
+	21, // [21:21] is the sub-list for extension extendee
+	0,  // [0:21] is the sub-list for field type_name
 }
 
 func init() { file_api_skep_deploy_proto_init() }
@@ -1451,6 +1463,7 @@ func file_api_skep_deploy_proto_init() {
 	if File_api_skep_deploy_proto != nil {
 		return
 	}
+	file_api_skep_convergence_proto_init()
 	file_api_skep_rights_proto_init()
 	file_api_skep_stack_proto_init()
 	type x struct{}

@@ -398,7 +398,7 @@ type TaskExplanation struct {
 	Nearest    []*NearMiss  `protobuf:"bytes,10,rep,name=nearest,proto3" json:"nearest,omitempty"`
 	// Up to five earlier tasks of the same slot, newest first.
 	Attempts []*Attempt `protobuf:"bytes,11,rep,name=attempts,proto3" json:"attempts,omitempty"`
-	// If a health check killed the task, or the attempt before a task that has not ended: the check's
+	// If the task's health check fails, or has killed the task or the attempt before it: the check's
 	// last output, as one line of at most 500 bytes. Only a paired node reports it, and only to callers
 	// that may read logs.
 	CheckOutput   string `protobuf:"bytes,12,opt,name=check_output,json=checkOutput,proto3" json:"check_output,omitempty"`
@@ -740,7 +740,7 @@ type ServiceExplanation struct {
 	// The suggested action, if any.
 	Next        string              `protobuf:"bytes,8,opt,name=next,proto3" json:"next,omitempty"`
 	Convergence *ServiceConvergence `protobuf:"bytes,9,opt,name=convergence,proto3" json:"convergence,omitempty"`
-	// As in a TaskExplanation, for the task that failed last.
+	// As in a TaskExplanation, for the task that is awaited, or else the one that failed last.
 	CheckOutput   string `protobuf:"bytes,10,opt,name=check_output,json=checkOutput,proto3" json:"check_output,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -154,9 +154,11 @@ type ImageVolumes struct {
 	// Sorted.
 	Paths []string `protobuf:"bytes,1,rep,name=paths,proto3" json:"paths,omitempty"`
 	// Those in which the image is known to have files. The mounted paths of the ImageQuery are not examined.
-	WithFiles     []string `protobuf:"bytes,2,rep,name=with_files,json=withFiles,proto3" json:"with_files,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	WithFiles []string `protobuf:"bytes,2,rep,name=with_files,json=withFiles,proto3" json:"with_files,omitempty"`
+	// The image sets no start interval for its health check. Releases up to 0.6.0 never say so.
+	LacksStartInterval bool `protobuf:"varint,10,opt,name=lacks_start_interval,json=lacksStartInterval,proto3" json:"lacks_start_interval,omitempty"`
+	unknownFields      protoimpl.UnknownFields
+	sizeCache          protoimpl.SizeCache
 }
 
 func (x *ImageVolumes) Reset() {
@@ -201,6 +203,13 @@ func (x *ImageVolumes) GetWithFiles() []string {
 		return x.WithFiles
 	}
 	return nil
+}
+
+func (x *ImageVolumes) GetLacksStartInterval() bool {
+	if x != nil {
+		return x.LacksStartInterval
+	}
+	return false
 }
 
 // NodePath is a path of one node.
@@ -514,11 +523,13 @@ const file_api_skep_mounts_proto_rawDesc = "" +
 	"\x05paths\x18\x02 \x03(\v2\x11.skep.v1.NodePathR\x05paths\x12%\n" +
 	"\x0eseeded_folders\x18\n" +
 	" \x03(\tR\rseededFolders\x12,\n" +
-	"\x06edited\x18( \x03(\v2\x14.skep.v1.EditedMountR\x06edited\"C\n" +
+	"\x06edited\x18( \x03(\v2\x14.skep.v1.EditedMountR\x06edited\"u\n" +
 	"\fImageVolumes\x12\x14\n" +
 	"\x05paths\x18\x01 \x03(\tR\x05paths\x12\x1d\n" +
 	"\n" +
-	"with_files\x18\x02 \x03(\tR\twithFiles\"\xa2\x01\n" +
+	"with_files\x18\x02 \x03(\tR\twithFiles\x120\n" +
+	"\x14lacks_start_interval\x18\n" +
+	" \x01(\bR\x12lacksStartInterval\"\xa2\x01\n" +
 	"\bNodePath\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12*\n" +

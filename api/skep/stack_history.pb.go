@@ -89,9 +89,11 @@ type StackRevision struct {
 	// The bytes of compressed content. It is 0 if the content was too large to keep.
 	Size uint64 `protobuf:"varint,8,opt,name=size,proto3" json:"size,omitempty"`
 	// The ID of the StackRecord.
-	RecordId      string `protobuf:"bytes,9,opt,name=record_id,json=recordId,proto3" json:"record_id,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	RecordId string `protobuf:"bytes,9,opt,name=record_id,json=recordId,proto3" json:"record_id,omitempty"`
+	// As in ImageVolumes, for each image that the deploy has inspected, by a hash of its name. Responses omit it.
+	LacksStartInterval map[uint64]bool `protobuf:"bytes,20,rep,name=lacks_start_interval,json=lacksStartInterval,proto3" json:"lacks_start_interval,omitempty" protobuf_key:"fixed64,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	unknownFields      protoimpl.UnknownFields
+	sizeCache          protoimpl.SizeCache
 }
 
 func (x *StackRevision) Reset() {
@@ -185,6 +187,13 @@ func (x *StackRevision) GetRecordId() string {
 		return x.RecordId
 	}
 	return ""
+}
+
+func (x *StackRevision) GetLacksStartInterval() map[uint64]bool {
+	if x != nil {
+		return x.LacksStartInterval
+	}
+	return nil
 }
 
 type ListStackRevisionsRequest struct {
@@ -725,7 +734,7 @@ var File_api_skep_stack_history_proto protoreflect.FileDescriptor
 
 const file_api_skep_stack_history_proto_rawDesc = "" +
 	"\n" +
-	"\x1capi/skep/stack_history.proto\x12\askep.v1\x1a\x10api/plugin.proto\x1a\x14api/skep/stack.proto\x1a\x0fapi/specs.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xde\x02\n" +
+	"\x1capi/skep/stack_history.proto\x12\askep.v1\x1a\x10api/plugin.proto\x1a\x14api/skep/stack.proto\x1a\x0fapi/specs.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\x87\x04\n" +
 	"\rStackRevision\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12.\n" +
 	"\x04time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12\x12\n" +
@@ -735,7 +744,11 @@ const file_api_skep_stack_history_proto_rawDesc = "" +
 	"\brollback\x18\x06 \x01(\bR\brollback\x12\x1a\n" +
 	"\brestores\x18\a \x01(\x04R\brestores\x12\x12\n" +
 	"\x04size\x18\b \x01(\x04R\x04size\x12\x1b\n" +
-	"\trecord_id\x18\t \x01(\tR\brecordId\"4\n" +
+	"\trecord_id\x18\t \x01(\tR\brecordId\x12`\n" +
+	"\x14lacks_start_interval\x18\x14 \x03(\v2..skep.v1.StackRevision.LacksStartIntervalEntryR\x12lacksStartInterval\x1aE\n" +
+	"\x17LacksStartIntervalEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\x06R\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\bR\x05value:\x028\x01\"4\n" +
 	"\aOutcome\x12\x0e\n" +
 	"\n" +
 	"UNFINISHED\x10\x00\x12\r\n" +
@@ -800,7 +813,7 @@ func file_api_skep_stack_history_proto_rawDescGZIP() []byte {
 }
 
 var file_api_skep_stack_history_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_api_skep_stack_history_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
+var file_api_skep_stack_history_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
 var file_api_skep_stack_history_proto_goTypes = []any{
 	(StackRevision_Outcome)(0),           // 0: skep.v1.StackRevision.Outcome
 	(*StackRevision)(nil),                // 1: skep.v1.StackRevision
@@ -814,41 +827,43 @@ var file_api_skep_stack_history_proto_goTypes = []any{
 	(*RemoveStackRevisionsResponse)(nil), // 9: skep.v1.RemoveStackRevisionsResponse
 	(*StackRevisions)(nil),               // 10: skep.v1.StackRevisions
 	(*StackContent)(nil),                 // 11: skep.v1.StackContent
-	nil,                                  // 12: skep.v1.StackContent.SecretNamesEntry
-	(*timestamppb.Timestamp)(nil),        // 13: google.protobuf.Timestamp
-	(*StackChange)(nil),                  // 14: skep.v1.StackChange
-	(*StackService)(nil),                 // 15: skep.v1.StackService
-	(*api.NetworkSpec)(nil),              // 16: docker.swarmkit.v1.NetworkSpec
-	(*api.ConfigSpec)(nil),               // 17: docker.swarmkit.v1.ConfigSpec
-	(*StackPlan)(nil),                    // 18: skep.v1.StackPlan
-	(*StackPart)(nil),                    // 19: skep.v1.StackPart
+	nil,                                  // 12: skep.v1.StackRevision.LacksStartIntervalEntry
+	nil,                                  // 13: skep.v1.StackContent.SecretNamesEntry
+	(*timestamppb.Timestamp)(nil),        // 14: google.protobuf.Timestamp
+	(*StackChange)(nil),                  // 15: skep.v1.StackChange
+	(*StackService)(nil),                 // 16: skep.v1.StackService
+	(*api.NetworkSpec)(nil),              // 17: docker.swarmkit.v1.NetworkSpec
+	(*api.ConfigSpec)(nil),               // 18: docker.swarmkit.v1.ConfigSpec
+	(*StackPlan)(nil),                    // 19: skep.v1.StackPlan
+	(*StackPart)(nil),                    // 20: skep.v1.StackPart
 }
 var file_api_skep_stack_history_proto_depIdxs = []int32{
-	13, // 0: skep.v1.StackRevision.time:type_name -> google.protobuf.Timestamp
+	14, // 0: skep.v1.StackRevision.time:type_name -> google.protobuf.Timestamp
 	0,  // 1: skep.v1.StackRevision.outcome:type_name -> skep.v1.StackRevision.Outcome
-	1,  // 2: skep.v1.ListStackRevisionsResponse.revisions:type_name -> skep.v1.StackRevision
-	14, // 3: skep.v1.ListStackRevisionsResponse.drift:type_name -> skep.v1.StackChange
-	0,  // 4: skep.v1.FinishStackRevisionRequest.outcome:type_name -> skep.v1.StackRevision.Outcome
-	1,  // 5: skep.v1.StackRevisions.revisions:type_name -> skep.v1.StackRevision
-	15, // 6: skep.v1.StackContent.services:type_name -> skep.v1.StackService
-	16, // 7: skep.v1.StackContent.networks:type_name -> docker.swarmkit.v1.NetworkSpec
-	17, // 8: skep.v1.StackContent.configs:type_name -> docker.swarmkit.v1.ConfigSpec
-	12, // 9: skep.v1.StackContent.secret_names:type_name -> skep.v1.StackContent.SecretNamesEntry
-	2,  // 10: skep.v1.StackHistory.ListRevisions:input_type -> skep.v1.ListStackRevisionsRequest
-	4,  // 11: skep.v1.StackHistory.DiffRevision:input_type -> skep.v1.DiffStackRevisionRequest
-	5,  // 12: skep.v1.StackHistory.ReadRevision:input_type -> skep.v1.ReadStackRevisionRequest
-	6,  // 13: skep.v1.StackHistory.FinishRevision:input_type -> skep.v1.FinishStackRevisionRequest
-	8,  // 14: skep.v1.StackHistory.RemoveRevisions:input_type -> skep.v1.RemoveStackRevisionsRequest
-	3,  // 15: skep.v1.StackHistory.ListRevisions:output_type -> skep.v1.ListStackRevisionsResponse
-	18, // 16: skep.v1.StackHistory.DiffRevision:output_type -> skep.v1.StackPlan
-	19, // 17: skep.v1.StackHistory.ReadRevision:output_type -> skep.v1.StackPart
-	7,  // 18: skep.v1.StackHistory.FinishRevision:output_type -> skep.v1.FinishStackRevisionResponse
-	9,  // 19: skep.v1.StackHistory.RemoveRevisions:output_type -> skep.v1.RemoveStackRevisionsResponse
-	15, // [15:20] is the sub-list for method output_type
-	10, // [10:15] is the sub-list for method input_type
-	10, // [10:10] is the sub-list for extension type_name
-	10, // [10:10] is the sub-list for extension extendee
-	0,  // [0:10] is the sub-list for field type_name
+	12, // 2: skep.v1.StackRevision.lacks_start_interval:type_name -> skep.v1.StackRevision.LacksStartIntervalEntry
+	1,  // 3: skep.v1.ListStackRevisionsResponse.revisions:type_name -> skep.v1.StackRevision
+	15, // 4: skep.v1.ListStackRevisionsResponse.drift:type_name -> skep.v1.StackChange
+	0,  // 5: skep.v1.FinishStackRevisionRequest.outcome:type_name -> skep.v1.StackRevision.Outcome
+	1,  // 6: skep.v1.StackRevisions.revisions:type_name -> skep.v1.StackRevision
+	16, // 7: skep.v1.StackContent.services:type_name -> skep.v1.StackService
+	17, // 8: skep.v1.StackContent.networks:type_name -> docker.swarmkit.v1.NetworkSpec
+	18, // 9: skep.v1.StackContent.configs:type_name -> docker.swarmkit.v1.ConfigSpec
+	13, // 10: skep.v1.StackContent.secret_names:type_name -> skep.v1.StackContent.SecretNamesEntry
+	2,  // 11: skep.v1.StackHistory.ListRevisions:input_type -> skep.v1.ListStackRevisionsRequest
+	4,  // 12: skep.v1.StackHistory.DiffRevision:input_type -> skep.v1.DiffStackRevisionRequest
+	5,  // 13: skep.v1.StackHistory.ReadRevision:input_type -> skep.v1.ReadStackRevisionRequest
+	6,  // 14: skep.v1.StackHistory.FinishRevision:input_type -> skep.v1.FinishStackRevisionRequest
+	8,  // 15: skep.v1.StackHistory.RemoveRevisions:input_type -> skep.v1.RemoveStackRevisionsRequest
+	3,  // 16: skep.v1.StackHistory.ListRevisions:output_type -> skep.v1.ListStackRevisionsResponse
+	19, // 17: skep.v1.StackHistory.DiffRevision:output_type -> skep.v1.StackPlan
+	20, // 18: skep.v1.StackHistory.ReadRevision:output_type -> skep.v1.StackPart
+	7,  // 19: skep.v1.StackHistory.FinishRevision:output_type -> skep.v1.FinishStackRevisionResponse
+	9,  // 20: skep.v1.StackHistory.RemoveRevisions:output_type -> skep.v1.RemoveStackRevisionsResponse
+	16, // [16:21] is the sub-list for method output_type
+	11, // [11:16] is the sub-list for method input_type
+	11, // [11:11] is the sub-list for extension type_name
+	11, // [11:11] is the sub-list for extension extendee
+	0,  // [0:11] is the sub-list for field type_name
 }
 
 func init() { file_api_skep_stack_history_proto_init() }
@@ -863,7 +878,7 @@ func file_api_skep_stack_history_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_api_skep_stack_history_proto_rawDesc), len(file_api_skep_stack_history_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   12,
+			NumMessages:   13,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

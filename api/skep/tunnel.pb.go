@@ -2296,7 +2296,7 @@ func (x *NodeVolumes) GetDefined() []string {
 	return nil
 }
 
-// NodeReadCheck asks a swarmd for the NodeCheck of a task that has ended.
+// NodeReadCheck asks a swarmd for the NodeCheck of a task.
 type NodeReadCheck struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	TaskId        string                 `protobuf:"bytes,1,opt,name=task_id,json=taskId,proto3" json:"task_id,omitempty"`
@@ -2341,12 +2341,12 @@ func (x *NodeReadCheck) GetTaskId() string {
 	return ""
 }
 
-// NodeCheck is what a paired engine knows about the end of a task, such as the last result of its health check.
+// NodeCheck is what a paired engine knows about the health check of a task, and about its end.
 type NodeCheck struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The check had failed often enough for the engine to kill the task.
 	Killed bool `protobuf:"varint,1,opt,name=killed,proto3" json:"killed,omitempty"`
-	// The end of what the check printed, or else its exit code. It is set only with killed.
+	// If the last check has failed: what it printed, or else its exit code. Releases up to 0.6.0 set it only with killed.
 	Output string `protobuf:"bytes,2,opt,name=output,proto3" json:"output,omitempty"`
 	// The kernel killed the task for lack of memory. Release 0.4.0 never sets it.
 	OutOfMemory   bool `protobuf:"varint,3,opt,name=out_of_memory,json=outOfMemory,proto3" json:"out_of_memory,omitempty"`

@@ -85,7 +85,7 @@ func (d *Dispatcher) assign(ctx context.Context, id, holding string, send func(*
 		if stopping {
 			messages = onlyStops(append(messages, set.Sync(tasks.Resync())...))
 		}
-		d.redirectSockets(s.node, messages)
+		d.adaptTasks(s.node, messages)
 		d.attachLogins(messages)
 		if err := s.paceAttachments(ctx, messages); err != nil {
 			return err

@@ -9,6 +9,7 @@ import (
 
 	"skep/api"
 	"skep/internal/state/pair"
+	"skep/internal/workload/startcheck"
 	"skep/model"
 )
 
@@ -107,15 +108,16 @@ func withChallenge(managers []*api.WeightedPeer, challenge *string) []*api.Weigh
 	})
 }
 
-// redirectSockets applies a node's Docker socket redirect to the tasks in messages. The
+// adaptTasks applies a node's Docker socket redirect, and the settings of health checks, to the tasks in messages. The
 // stored tasks are not modified.
-func (d *Dispatcher) redirectSockets(nodeID string, messages []*api.AssignmentsMessage) {
-	node, _ := d.store.Read().Nodes.Get(nodeID)
+func (d *Dispatcher) adaptTasks(nodeID string, messages []*api.AssignmentsMessage) {
+	snapshot := d.store.Read()
+	node, _ := snapshot.Nodes.Get(nodeID)
 	redirect := pair.RecordOf(node).Redirect
 	for _, message := range messages {
 		for _, change := range message.GetChanges() {
 			if item, ok := change.GetAssignment().GetItem().(*api.Assignment_Task); ok {
-				item.Task = redirect.Apply(item.Task)
+				item.Task = startcheck.Apply(snapshot, redirect.Apply(item.Task))
 			}
 		}
 	}

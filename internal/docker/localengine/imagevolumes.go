@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"maps"
 	"slices"
 	"time"
 
@@ -37,8 +36,11 @@ func (d *Disk) InspectMounts(ctx context.Context, request *skep.NodeInspectMount
 			reply.Images[query.Service] = &skep.ImageVolumes{WithFiles: d.pathsWithFiles(ctx, engine, image.ID, query.Folders)}
 			continue
 		}
-		paths := slices.Collect(maps.Keys(image.Config.Volumes))
-		reply.Images[query.Service] = declared.Volumes(paths, query.Mounted, func(paths []string) []string {
+		config := declared.Config{Volumes: image.Config.Volumes}
+		if check := image.Config.Healthcheck; check != nil {
+			config.Healthcheck.StartInterval = check.StartInterval
+		}
+		reply.Images[query.Service] = declared.Volumes(config, query.Mounted, func(paths []string) []string {
 			return d.pathsWithFiles(ctx, engine, image.ID, paths)
 		})
 	}

@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"io"
-	"maps"
-	"slices"
 	"time"
 
 	"github.com/distribution/reference"
@@ -53,12 +51,12 @@ func readVolumes(ctx context.Context, repo orasregistry.Repository, digest strin
 	if err != nil {
 		return nil, err
 	}
-	image, err := decode[ocispec.Image](body, manifest.Config)
+	image, err := decode[struct{ Config declared.Config }](body, manifest.Config)
 	if err != nil {
 		return nil, err
 	}
 	open := func(i int) (io.ReadCloser, error) { return fetchBlob(ctx, repo, manifest.Layers[i]) }
-	return declared.Volumes(slices.Collect(maps.Keys(image.Config.Volumes)), mounted, func(paths []string) []string {
+	return declared.Volumes(image.Config, mounted, func(paths []string) []string {
 		found, _ := declared.InLayers(paths, len(manifest.Layers), open) // see the comment of that package
 		return found
 	}), nil

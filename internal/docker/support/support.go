@@ -16,16 +16,23 @@ import (
 // The first major version of Docker whose swarm agent applies each setting.
 const (
 	SecurityOptions = 25
+	StartInterval   = 25
 	Swap            = 29
 )
+
+// Major returns the major version of a node's engine, or 0.
+func Major(n *api.Node) int {
+	first, _, _ := strings.Cut(n.GetDescription().GetEngine().GetEngineVersion(), ".")
+	major, _ := strconv.Atoi(first)
+	return major
+}
 
 // Lacking returns the sorted hostnames of the engines that may get the task and predate the version.
 func Lacking(version int, nodes []*api.Node, task *api.TaskSpec) []string {
 	const oldestSwarm = 17 // a lower number is not a version of Docker
 	var hosts []string
 	for _, n := range nodes {
-		first, _, _ := strings.Cut(n.GetDescription().GetEngine().GetEngineVersion(), ".")
-		major, _ := strconv.Atoi(first)
+		major := Major(n)
 		if major >= oldestSwarm && major < version && model.MeetsConstraints(n, task.GetPlacement()) {
 			hosts = append(hosts, n.GetDescription().GetHostname())
 		}

@@ -56,7 +56,7 @@ func TestInLayers(t *testing.T) {
 
 func TestVolumesExaminesOnlyUnmountedPaths(t *testing.T) {
 	t.Parallel()
-	got := Volumes([]string{"/b/", "/a", "/b", "/", "relative", "/{{.Task.ID}}"}, []string{"/a"}, slices.Clone)
+	got := Volumes(Config{Volumes: map[string]struct{}{"/b/": {}, "/a": {}, "/b": {}, "/": {}, "relative": {}, "/{{.Task.ID}}": {}}}, []string{"/a"}, slices.Clone)
 	if !slices.Equal(got.Paths, []string{"/a", "/b"}) || !slices.Equal(got.WithFiles, []string{"/b"}) {
 		t.Errorf("got %v", got)
 	}

@@ -4,9 +4,11 @@ import (
 	"archive/tar"
 	"errors"
 	"io"
+	"maps"
 	"path"
 	"slices"
 	"strings"
+	"time"
 
 	"skep/api/skep"
 )
@@ -29,9 +31,18 @@ func Paths(declared []string) []string {
 	return paths[:min(len(paths), maxPaths)]
 }
 
-// Volumes describes the declared paths of an image. It calls withFiles for those that are not mounted, if there are any.
-func Volumes(declared, mounted []string, withFiles func(paths []string) []string) *skep.ImageVolumes {
-	volumes := &skep.ImageVolumes{Paths: Paths(declared)}
+// Config holds the fields that this package reads from the configuration of an image.
+type Config struct {
+	Volumes     map[string]struct{}
+	Healthcheck struct{ StartInterval time.Duration }
+}
+
+// Volumes describes an image. It calls withFiles for the declared paths that are not mounted, if there are any.
+func Volumes(config Config, mounted []string, withFiles func(paths []string) []string) *skep.ImageVolumes {
+	volumes := &skep.ImageVolumes{
+		Paths:              Paths(slices.Collect(maps.Keys(config.Volumes))),
+		LacksStartInterval: config.Healthcheck.StartInterval == 0,
+	}
 	unmounted := slices.DeleteFunc(slices.Clone(volumes.Paths), func(p string) bool { return slices.Contains(mounted, p) })
 	if len(unmounted) > 0 {
 		volumes.WithFiles = withFiles(unmounted)

@@ -4,10 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"io"
-	"maps"
-	"slices"
-
-	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 
 	"skep/api/skep"
 	"skep/internal/images/declared"
@@ -20,7 +16,7 @@ import (
 func (s *Server) Volumes(ctx context.Context, name string, mounted []string) *skep.ImageVolumes {
 	image, _ := collection.ShippedImages().Get(s.Store.Read(), state.ShippedImageID(name))
 	variants := oci.Variants(image)
-	var config ocispec.Image
+	var config struct{ Config declared.Config }
 	if len(variants) == 0 || json.Unmarshal(variants[0].Config, &config) != nil {
 		return nil
 	}
@@ -33,7 +29,7 @@ func (s *Server) Volumes(ctx context.Context, name string, mounted []string) *sk
 		go func() { w.CloseWithError(s.Layers.Copy(w, digests[i], 0)) }()
 		return r, nil
 	}
-	return declared.Volumes(slices.Collect(maps.Keys(config.Config.Volumes)), mounted, func(paths []string) []string {
+	return declared.Volumes(config.Config, mounted, func(paths []string) []string {
 		found, _ := declared.InLayers(paths, len(digests), open) // see the comment of that package
 		return found
 	})

@@ -37,6 +37,7 @@ func capture(s *store.Snapshot, stack string, instead map[string]*skep.StackServ
 	}
 	for _, v := range object.ServicesOf(s, stack) {
 		service := proto.CloneOf(cmp.Or(instead[store.NameOf(v)], &skep.StackService{Spec: v.Spec}))
+		service.MountFacts = nil
 		service.Spec = state.WithStackStopped(service.Spec, false)
 		task := service.Spec.Task
 		task.ForceUpdate = 0

@@ -90,6 +90,9 @@ func Add(ctx context.Context, in *store.Store, next Planned, now time.Time) (uin
 	if caller := access.From(ctx); caller != nil {
 		added.User = caller.Name
 	}
+	for _, service := range next.Services {
+		revision.NoteImage(added, service)
+	}
 	err = revision.Add(ctx, in, name, added, content)
 	return added.Number, err
 }

@@ -30,6 +30,9 @@ func (s *Server) ListRevisions(_ context.Context, r *skep.ListStackRevisionsRequ
 	if len(h.revisions) == 0 {
 		return nil, h.errNone()
 	}
+	for _, listed := range h.revisions {
+		listed.LacksStartInterval = nil
+	}
 	return &skep.ListStackRevisionsResponse{Revisions: h.revisions, Drift: h.drift}, nil
 }
 

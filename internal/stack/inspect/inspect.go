@@ -175,6 +175,7 @@ func factsFrom(answers []answer, service *skep.StackService) *skep.MountFacts {
 		sameImage := hasDigest || model.MeetsConstraints(a.node, task.GetPlacement())
 		if facts.Image == nil && image != nil && sameImage {
 			facts.Image = &skep.ImageVolumes{Paths: declared.Paths(image.Paths), WithFiles: declared.Paths(image.WithFiles)}
+			facts.Image.LacksStartInterval = image.LacksStartInterval
 		}
 		for _, p := range paths {
 			if kind, known := a.GetPaths()[p]; known {

@@ -145,7 +145,7 @@ func (d *dryDeployment) stage(ctx context.Context, services []*skep.StackService
 	for _, s := range services {
 		if d.SkipsOneShot(s) {
 			if v, exists := d.sim.Store.Read().Services.Named(s.Spec.Annotations.Name); exists {
-				d.planned[store.NameOf(v)] = &skep.StackService{Spec: v.Spec, DependsOn: s.DependsOn}
+				d.planned[store.NameOf(v)] = &skep.StackService{Spec: v.Spec, DependsOn: s.DependsOn, MountFacts: s.MountFacts}
 			}
 			continue
 		}

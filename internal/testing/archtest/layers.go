@@ -121,6 +121,8 @@ var layers = map[string]int{
 
 	"internal/workload/readiness": 7,
 
+	"internal/workload/startcheck": 7,
+
 	"internal/images/declared":    3,
 	"internal/images/oci":         4,
 	"internal/images/loopback":    4,

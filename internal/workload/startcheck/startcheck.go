@@ -1,0 +1,45 @@
+package startcheck
+
+import (
+	"time"
+
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	"skep/api"
+	"skep/internal/docker/support"
+	"skep/internal/stack/revision"
+	"skep/internal/state"
+	"skep/model"
+	"skep/store"
+)
+
+// interval replaces Docker's five seconds between the checks of a starting task, which prolong every stop-first update.
+const interval = time.Second
+
+// Apply returns t as its node gets it. It does not modify t.
+func Apply(s *store.Snapshot, t *api.Task) *api.Task {
+	if t.GetSpec().GetContainer().GetHealthcheck() == nil || !state.FromCompose(&api.ServiceSpec{Annotations: t.GetServiceAnnotations()}) {
+		return t
+	}
+	sent := model.Shallow(t)
+	sent.Spec = proto.CloneOf(t.Spec)
+	check := sent.Spec.GetContainer().Healthcheck
+	if needsInterval(s, t) {
+		check.StartInterval = durationpb.New(interval)
+	}
+	return sent
+}
+
+// needsInterval reports whether the engine of t knows start intervals, and neither the files nor the image set one.
+func needsInterval(s *store.Snapshot, t *api.Task) bool {
+	container := t.GetSpec().GetContainer()
+	if container.GetHealthcheck().GetStartInterval().AsDuration() > 0 {
+		return false
+	}
+	if node, _ := s.Nodes.Get(t.GetNodeId()); support.Major(node) < support.StartInterval {
+		return false
+	}
+	revisions := revision.List(s, t.GetServiceAnnotations().GetLabels()[model.StackLabel])
+	return revision.LacksStartInterval(revisions, container.GetImage(), t.GetMeta().GetCreatedAt().AsTime())
+}
