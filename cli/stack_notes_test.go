@@ -40,7 +40,7 @@ services:
 		notes := []string{"NOT_1 is not set", "becomes on-failure", `label "skep.typo" has no effect`}
 		s.write("stack.yml", file)
 		first := s.stack("plan", "--compose")
-		first.expect(t, ExitChanges, "    ! "+notes[2], "    # the routing mesh", notes[0], "(also NOT_2, NOT_3, NOT_4 and 1 more)", "Note: ", notes[1])
+		first.expect(t, ExitChanges, "    ! "+notes[2], "    ! the routing mesh", notes[0], "(also NOT_2, NOT_3, NOT_4 and 1 more)", "Note: ", notes[1])
 		s.stack("deploy", "--compose").expect(t, ExitOK, notes...)
 		s.stack("plan", "--compose").lacks(t, "Warning", "!")
 		s.deploy(strings.Replace(file, "image: web", "image: web:2", 1), "--compose").lacks(t, "Warning:", "Note:")

@@ -28,6 +28,11 @@ func (s *simulation) addAddressWarnings(c *skep.StackChange, svc *api.Service) {
 			}
 		}
 	}
+	if state.FromCompose(svc.GetSpec()) && slices.ContainsFunc(svc.GetSpec().GetEndpoint().GetPorts(), isWebPortOfMesh) {
+		object.AddStanding(c, "the routing mesh gives every client of ports 80 and 443 a private address, so an allow list of "+
+			"private ranges admits the internet; to keep the addresses, publish the ports with mode: host")
+		return
+	}
 	newPort := slices.ContainsFunc(c.Fields, func(f *skep.FieldChange) bool { return specdiff.SectionOf(f.Path) == specdiff.SectionEndpoint })
 	if newPort && usesMesh(svc) && state.FromCompose(svc.GetSpec()) {
 		object.AddNeutral(c, "the routing mesh replaces the addresses of its clients; to keep them, publish its ports with mode: host")
@@ -38,6 +43,10 @@ func usesMesh(svc *api.Service) bool {
 	return slices.ContainsFunc(svc.GetSpec().GetEndpoint().GetPorts(), func(p *api.PortConfig) bool {
 		return p.PublishMode == api.PortConfig_INGRESS
 	})
+}
+
+func isWebPortOfMesh(p *api.PortConfig) bool {
+	return p.PublishMode == api.PortConfig_INGRESS && (p.PublishedPort == 80 || p.PublishedPort == 443)
 }
 
 func hasAllowList(svc *api.Service) bool {
