@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
@@ -12,6 +13,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"skep/api/skep"
 	"skep/internal/text/escape"
 )
 
@@ -76,6 +78,29 @@ type step struct {
 	parts     []part
 	// delayed means that a task is waiting out its stop delay, which the default timeout does not count.
 	delayed bool
+	wait
+	// timeout is when the whole wait ends. await supplies the command's own.
+	timeout time.Time
+}
+
+// wait is what a step or a part shows besides its text.
+type wait struct {
+	// taskID names a starting task, and check is the output of its failing health check.
+	taskID, check string
+	// deadline is when the swarm gives up. It is zero or past if there is none.
+	deadline time.Time
+}
+
+func waitOf(w *skep.Wait) wait {
+	return wait{taskID: w.GetTaskId(), deadline: w.GetDeadline().AsTime()}
+}
+
+// lines returns text and the output of the check, escaped for a terminal.
+func (w wait) lines(text string) []string {
+	if w.check == "" {
+		return []string{escape.Line(text)}
+	}
+	return []string{escape.Line(text), "    | health check: " + escape.Line(w.check)}
 }
 
 // part is the progress of a piece of an operation, such as one service of a stack.
@@ -84,27 +109,25 @@ type part struct {
 	finished   bool
 	// brief marks a state that ends at once, and so gets no line in a pipe.
 	brief bool
-}
-
-// unfinished returns an indented line for each unfinished part. If that would exceed maxLines, the
-// last line counts the rest.
-func (s step) unfinished(maxLines int) []string {
-	var lines []string
-	for _, p := range s.parts {
-		if !p.finished {
-			lines = append(lines, "  "+escape.Line(p.name+" "+p.text))
-		}
-	}
-	if shown := maxLines - 1; len(lines) > maxLines {
-		return append(lines[:shown], fmt.Sprintf("  and %d more", len(lines)-shown))
-	}
-	return lines
+	wait
 }
 
 // String formats s for an error message.
 func (s step) String() string {
-	const maxLines = 10
-	return strings.Join(append([]string{escape.Line(s.text)}, s.unfinished(maxLines)...), "\n")
+	const maxParts = 10
+	lines, parts := s.lines(s.text), s.unfinished()
+	for i, p := range parts {
+		if i == maxParts-1 && len(parts) > maxParts {
+			lines = append(lines, fmt.Sprintf("  and %d more", len(parts)-i))
+			break
+		}
+		lines = append(lines, p.lines("  "+p.name+" "+p.text)...)
+	}
+	return strings.Join(lines, "\n")
+}
+
+func (s step) unfinished() []part {
+	return slices.DeleteFunc(slices.Clone(s.parts), func(p part) bool { return p.finished })
 }
 
 // poller waits for operations and reports their progress.
@@ -127,6 +150,10 @@ func (p poller) await(ctx context.Context, o operation) error {
 	began := cmp.Or(o.began, new(polled))
 	reporter := cmp.Or(o.reporter, p.reporter(o.name, o.flags))
 	defer reporter.end()
+	checks := newCheckWatch(p.conn)
+	defer checks.requests.Wait()
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
 	var last step
 	for {
 		waiting, cancel := context.WithDeadline(ctx, began.Add(o.flags.timeout))
@@ -139,13 +166,15 @@ func (p poller) await(ctx context.Context, o operation) error {
 		polled = time.Now()
 		switch {
 		case err == nil:
-			last = now
+			last = checks.complete(ctx, now)
+			last.timeout = cmp.Or(last.timeout, began.Add(o.flags.timeout))
 			reporter.report(last)
 			if last.reached {
 				return nil
 			}
 		case (status.Code(err) == codes.Unavailable || outcomeUnknown(err)) && !expired:
 			last.text = "waiting for a manager: " + p.conn.errorText(err)
+			last.timeout = began.Add(o.flags.timeout)
 			reporter.report(last)
 		// The manager may notice the deadline before we do.
 		case expired, status.Code(err) == codes.DeadlineExceeded: // reported below

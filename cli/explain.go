@@ -40,7 +40,7 @@ Fields of -o json (empty fields are omitted):
   exclusions  Why nodes were rejected: text, nodes, alone (nodes with no other reason)
   nearest     The closest matches: node_id, hostname, lacks
   attempts    Earlier tasks of the slot, newest first: task_id, node_id, ended_at, state, error
-  check_output  The last output of a health check that killed the task, from a paired node`,
+  check_output  The last output of a failed health check, from a paired node`,
 		Example: "  swarmctl task explain web.3\n  swarmctl task explain web.3 -o json",
 		RunE: func(c *cobra.Command, args []string) error {
 			control, err := a.conn.control()
@@ -71,7 +71,7 @@ func newServiceExplainCommand(a *app) *cobra.Command {
 
 Fields of -o json (empty fields are omitted):
 
-  convergence  state (CONVERGED, PROGRESSING, STALLED or FAILED), down, reason, and the
+  convergence  state (CONVERGED, PROGRESSING, STALLED or FAILED), down, reason, wait, and the
                counts desired, running, up_to_date, completed and given_up
   verdict      Task counts as a sentence
   update       Status of the latest update
@@ -79,7 +79,7 @@ Fields of -o json (empty fields are omitted):
   tasks        The first 20 tasks that are not running, as in 'swarmctl task explain'
   more         Number of further tasks that are not running
   left_out     Nodes without a task of a global service: node_id, hostname, lacks
-  check_output The last output of a health check that killed a task, from a paired node`,
+  check_output The last output of a failed health check, from a paired node`,
 		Example: "  swarmctl service explain web",
 		RunE: func(c *cobra.Command, args []string) error {
 			control, err := a.conn.control()
@@ -101,7 +101,10 @@ Fields of -o json (empty fields are omitted):
 			err = inspect(a.console, e, func(s *summary) {
 				s.line("Service", e.Name)
 				if c := e.Convergence; c != nil {
-					s.line("State", strings.TrimSuffix(title(c.State)+": "+c.Reason, ": "))
+					s.line("State", strings.TrimSuffix(title(c.State)+": "+cmp.Or(c.Reason, c.Wait.GetText()), ": "))
+					if left := time.Until(c.Wait.GetDeadline().AsTime()); left > 0 {
+						s.line("Time left", left.Round(time.Second).String())
+					}
 				}
 				s.line("Verdict", e.Verdict)
 				s.line("Health check", e.CheckOutput)

@@ -19,6 +19,8 @@ const (
 	minLineInterval = time.Second
 	maxLineInterval = 30 * time.Second
 	barWidth        = 30
+	// countdownAfter is how long a report runs before it shows the time that is left.
+	countdownAfter = 3 * time.Second
 )
 
 // reporter prints the progress of an operation.
@@ -30,34 +32,115 @@ type reporter interface {
 
 func newReporter(out io.Writer, name string) reporter {
 	if isTerminal(out) {
-		return &screenReporter{out: out, name: name, size: func() (int, int) { return terminalSize(out) }}
+		return &screenReporter{out: out, name: name, began: time.Now(), size: func() (int, int) { return terminalSize(out) }}
 	}
-	return &lineReporter{out: out, name: name, printed: map[string]string{}}
+	return &lineReporter{out: out, name: name, began: time.Now(), printed: map[string]printedPart{}}
 }
 
-// screenReporter redraws a summary, and below it one line for each unfinished part.
-type screenReporter struct {
-	out  io.Writer
-	name string
-	size func() (columns, rows int)
+// reportWhile runs work, and reports s if that takes a while.
+func reportWhile(r reporter, s step, work func()) {
+	defer r.end()
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		work()
+	}()
+	for pause := countdownAfter; ; pause = minLineInterval {
+		select {
+		case <-done:
+			return
+		case <-time.After(pause):
+			r.report(s)
+		}
+	}
+}
 
-	drawn []string
+// countdown returns a clause with the first limit that a wait of s reaches, or "".
+func countdown(began time.Time, s step, w wait) string {
+	own, whole := time.Until(w.deadline).Round(time.Second), time.Until(s.timeout).Round(time.Second)
+	switch {
+	case s.reached || time.Since(began) < countdownAfter:
+		return ""
+	case own > 0 && (own < whole || whole <= 0):
+		return "; giving up in " + own.String()
+	case whole > 0:
+		return "; timeout in " + whole.String()
+	}
+	return ""
+}
+
+// screenReporter redraws a summary, and below it each unfinished part.
+type screenReporter struct {
+	out   io.Writer
+	name  string
+	began time.Time
+	size  func() (columns, rows int)
+
+	summary string
+	drawn   []string
 }
 
 func (r *screenReporter) report(s step) {
 	if s.text == "" {
 		return
 	}
-	lines := []string{r.name + bar(s.done, s.all) + " " + s.text}
-	// A line that has scrolled off the screen cannot be redrawn.
-	_, rows := r.size()
-	r.draw(append(lines, s.unfinished(max(rows-2, 1))...))
+	r.summary = r.name + bar(s.done, s.all) + " " + s.text
+	summary, parts := r.summary, s.unfinished()
+	if len(parts) == 0 {
+		summary += countdown(r.began, s, s.wait)
+	}
+	// A line that the terminal wraps, or that has scrolled off the screen, cannot be redrawn.
+	columns, rows := r.size()
+	room := max(rows-1, 2)
+	lines := wrapLines(columns-1, s.lines(summary)...)
+	for i, p := range parts {
+		next := wrapLines(columns-1, p.lines("  "+p.name+" "+p.text+countdown(r.began, s, p.wait))...)
+		if forRest := min(len(parts)-1-i, 1); len(lines)+len(next)+forRest > room {
+			lines = append(lines, fmt.Sprintf("  and %d more", len(parts)-i))
+			break
+		}
+		lines = append(lines, next...)
+	}
+	r.draw(lines[:min(len(lines), room)])
+}
+
+// wrapLines breaks lines at spaces, and indents their continuations.
+func wrapLines(columns int, lines ...string) (wrapped []string) {
+	const indent = "      "
+	columns = max(columns, 2*len(indent))
+	for _, line := range lines {
+		for end := fitting(line, columns); end < len(line); end = fitting(line, columns) {
+			if space := strings.LastIndexByte(line[:end+1], ' '); space > len(indent) {
+				end = space
+			}
+			wrapped = append(wrapped, line[:end])
+			line = indent + strings.TrimLeft(line[end:], " ")
+		}
+		wrapped = append(wrapped, line)
+	}
+	return wrapped
+}
+
+// fitting returns how many bytes of line are sure to fit in columns.
+func fitting(line string, columns int) int {
+	const firstWide = '\u1100' // from here on, a character may take two columns
+	for i, c := range line {
+		columns--
+		if c >= firstWide {
+			columns--
+		}
+		if columns < 0 {
+			return i
+		}
+	}
+	return len(line)
 }
 
 // end leaves only the summary on the screen.
 func (r *screenReporter) end() {
 	if len(r.drawn) > 0 {
-		r.draw(r.drawn[:1])
+		columns, _ := r.size()
+		r.draw(wrapLines(columns-1, escape.Line(r.summary)))
 		fmt.Fprintln(r.out)
 		r.drawn = nil
 	}
@@ -73,77 +156,75 @@ func (r *screenReporter) draw(lines []string) {
 		fmt.Fprintf(&screen, "\x1b[%dA", len(r.drawn)-1) // cursor up
 	}
 	screen.WriteString("\r\x1b[J") // erase from here down
-	columns, _ := r.size()
-	for i, text := range lines {
-		if i > 0 {
-			screen.WriteString("\n")
-		}
-		line := []rune(escape.Line(text))
-		screen.WriteString(string(line[:min(len(line), columns-1)])) // a wrapped line cannot be redrawn
-	}
+	screen.WriteString(strings.Join(lines, "\n"))
 	fmt.Fprint(r.out, screen.String())
 	r.drawn = lines
 }
 
-// lineReporter prints a timestamped line for each change, at most once a second. The summary of an
-// operation without parts is also repeated every 30 seconds.
+// lineReporter prints a timestamped line for each change, at most once a second. It repeats what is unfinished
+// every 30 seconds.
 type lineReporter struct {
-	out  io.Writer
-	name string
+	out   io.Writer
+	name  string
+	began time.Time
 
 	mu      sync.Mutex
 	latest  step
-	summary string            // as last printed
-	printed map[string]string // the last printed text of each part
+	printed map[string]printedPart // by name, which is "" for the summary
 	at      time.Time
 	timer   *time.Timer
+}
+
+type printedPart struct {
+	text, check string
+	at          time.Time
 }
 
 func (r *lineReporter) report(s step) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if s.text == r.latest.text && slices.Equal(s.parts, r.latest.parts) {
-		return
-	}
 	r.latest = s
+	r.print()
+}
+
+// print writes what is due. It goes on by itself, because a poll may hang. The caller holds r.mu.
+func (r *lineReporter) print() {
 	if remaining := minLineInterval - time.Since(r.at); remaining > 0 {
 		r.printAfter(remaining)
 		return
 	}
-	r.print()
-}
-
-// print writes what is due, and schedules the next repetition. The caller holds r.mu.
-func (r *lineReporter) print() {
-	if len(r.latest.parts) == 0 {
-		r.printSummary()
-		r.printAfter(maxLineInterval)
-	}
 	r.printChanges()
+	r.printAfter(minLineInterval)
 }
 
 func (r *lineReporter) printChanges() {
-	for _, p := range r.latest.parts {
-		before, mentioned := r.printed[p.name]
-		neverUnfinished := p.finished && !mentioned
-		if p.text != before && !neverUnfinished && !p.brief {
-			r.printed[p.name] = p.text
-			r.printLine(p.name + " " + p.text)
+	s := r.latest
+	for _, p := range s.parts {
+		_, mentioned := r.printed[p.name]
+		if neverUnfinished := p.finished && !mentioned; !neverUnfinished && !p.brief {
+			r.printIfDue(p)
 		}
 	}
-	if r.latest.text != r.summary {
-		r.printSummary()
+	if s.text != "" {
+		r.printIfDue(part{text: s.text, wait: s.wait, finished: s.reached || len(s.unfinished()) > 0})
 	}
 }
 
-func (r *lineReporter) printSummary() {
-	r.summary = r.latest.text
-	r.printLine(r.summary)
-}
-
-func (r *lineReporter) printLine(text string) {
+func (r *lineReporter) printIfDue(p part) {
+	before := r.printed[p.name]
+	repeats := !p.finished && time.Since(before.at) >= maxLineInterval
+	if p.text == before.text && p.check == before.check && !repeats {
+		return
+	}
 	r.at = time.Now()
-	fmt.Fprintf(r.out, "%s %s: %s\n", r.at.Format(time.RFC3339), r.name, escape.Line(text))
+	r.printed[p.name] = printedPart{p.text, p.check, r.at}
+	text := strings.TrimPrefix(p.name+" "+p.text, " ")
+	if !p.finished {
+		text += countdown(r.began, r.latest, p.wait)
+	}
+	for _, line := range p.lines(text) {
+		fmt.Fprintf(r.out, "%s %s: %s\n", r.at.Format(time.RFC3339), r.name, line)
+	}
 }
 
 func (r *lineReporter) printAfter(d time.Duration) {

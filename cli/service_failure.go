@@ -9,6 +9,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/stack/deploy"
 	"skep/internal/text/escape"
 	"skep/internal/workload/converge"
 )
@@ -27,6 +28,20 @@ func (a *app) failureDetails(ctx context.Context, failure, serviceID, taskID str
 	defer cancel()
 	tasks, _ := tasksOfServices(ctx, control, &api.Service{Id: serviceID}) // the failure matters more than its details
 	return converge.Details(failure, converge.FailedTask(tasks, taskID, since), a.taskReader(ctx, control))
+}
+
+// deployDetails is failureDetails for a deploy. The leader has stored them if it has undone the deploy.
+func (a *app) deployDetails(ctx context.Context, d *skep.StackDeploy) string {
+	control, err := a.conn.control()
+	if err != nil || d.Text != "" {
+		return d.Text
+	}
+	ctx, cancel := context.WithTimeout(ctx, failureBudget)
+	defer cancel()
+	return deploy.Details(d, func(id string) []*api.Task {
+		tasks, _ := tasksOfServices(ctx, control, &api.Service{Id: id})
+		return tasks
+	}, a.taskReader(ctx, control))
 }
 
 // printLogsOfFailure prints the last log lines of a failed task, if there is one and it has run.

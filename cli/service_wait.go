@@ -52,7 +52,7 @@ func (a *app) wait(ctx context.Context, svc *api.Service, flags waitFlags) error
 				latest = statuses[svc.Id]
 				switch p, failure := w.Step(time.Now(), latest); {
 				case failure == nil:
-					return step{text: p.Text, done: p.Done, all: p.All, reached: p.Reached, delayed: p.Delayed}, nil
+					return step{text: p.Text, done: p.Done, all: p.All, reached: p.Reached, delayed: p.Delayed, wait: waitOf(latest.Wait)}, nil
 				case failure.Removed:
 					return step{}, exitf(ExitNotFound, "%s", failure.Text)
 				default:

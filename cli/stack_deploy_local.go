@@ -202,8 +202,8 @@ func (r *localRun) Save(ctx context.Context, d *skep.StackDeploy) error {
 	if !deploy.Decided(d) {
 		return nil
 	}
-	if s := failedService(d); s != nil && d.Phase == skep.StackDeploy_UNDOING && d.Outcome == skep.StackDeploy_FAILED && d.Text == "" {
-		d.Text = r.failureDetails(ctx, d.Cause, s.Id, s.FailedTaskId, s.WrittenAt.AsTime())
+	if d.Phase == skep.StackDeploy_UNDOING {
+		d.Text = r.deployDetails(ctx, d)
 	}
 	outcome := deploy.RevisionOutcome(d)
 	if d.Revision == 0 || outcome == skep.StackRevision_UNFINISHED {

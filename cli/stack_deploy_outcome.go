@@ -116,16 +116,14 @@ func failedService(d *skep.StackDeploy) *skep.DeployedService {
 func (w *deployWatch) causeOf(ctx context.Context, d *skep.StackDeploy) string {
 	switch d.Outcome {
 	case skep.StackDeploy_TIMED_OUT:
-		return fmt.Sprintf("timed out after %s waiting for stack %s to converge: %s", d.Options.GetTimeout().AsDuration(), w.stack, progressOf(d))
+		return fmt.Sprintf("timed out after %s waiting for stack %s to converge: %s%s",
+			d.Options.GetTimeout().AsDuration(), w.stack, progressOf(d), w.deployDetails(ctx, d))
 	case skep.StackDeploy_CANCELLED:
 		return "the deploy was stopped: " + d.Cause
 	}
-	text, culprit := d.Cause+d.Text, failedService(d)
+	text, culprit := d.Cause+w.deployDetails(ctx, d), failedService(d)
 	if culprit == nil {
 		return text
-	}
-	if d.Text == "" && culprit.Id != "" && d.Outcome == skep.StackDeploy_FAILED {
-		text += w.failureDetails(ctx, d.Cause, culprit.Id, culprit.FailedTaskId, culprit.WrittenAt.AsTime())
 	}
 	others := step{text: "Other services:"}
 	for _, s := range d.Services {

@@ -121,6 +121,9 @@ func (w *deployWatch) watch(ctx context.Context, id string, over func(*skep.Stac
 			if s := progressOf(d); !news && !slices.ContainsFunc(s.parts, func(p part) bool { return p.text == "" }) {
 				w.progress = s
 			}
+			if !w.ownTimeout || d.Deadline.AsTime().Before(w.began.Add(w.flags.timeout)) {
+				w.progress.timeout = d.Deadline.AsTime()
+			}
 			w.progress.reached = news || over(d)
 			return w.progress, nil
 		})
@@ -175,7 +178,7 @@ func progressOf(d *skep.StackDeploy) step {
 }
 
 func partOf(s *skep.DeployedService) part {
-	return part{name: s.Name, text: s.Text, finished: s.Finished, brief: s.Ready}
+	return part{name: s.Name, text: s.Text, finished: s.Finished, brief: s.Ready, wait: waitOf(s.Wait)}
 }
 
 // say prints a line, unless the output is reserved for JSON.

@@ -44,7 +44,7 @@ func TestFailedLookupsAreGroupedByCause(t *testing.T) {
 	}
 }
 
-func TestStackProgressInAPipeHasOnlyChanges(t *testing.T) {
+func TestStackProgressInAPipeRepeatsOnlyWaits(t *testing.T) {
 	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
 		s.write("stack.yml", `
 services:
@@ -54,6 +54,9 @@ services:
 `)
 		r := s.stack("deploy", "--timeout", "70s")
 		r.expect(s.t, ExitTimeout, "app: app_web waits for app_db", "app: app_db 1/1 running\n", "app: 2/3 services\n")
+		if n := strings.Count(r.errs, "app: app_gpu 0/1 running"); n != 3 || !strings.Contains(r.errs, "; timeout in ") {
+			s.t.Errorf("want the wait at once and every 30 seconds, with the time that is left:\n%s", r.errs)
+		}
 		seen := map[string]bool{}
 		for line := range strings.Lines(r.errs) {
 			if _, text, isProgress := strings.Cut(line, " app: "); isProgress && seen[text] {
@@ -82,11 +85,11 @@ func TestProgressOnATerminalHasALinePerUnfinishedPart(t *testing.T) {
 		{name: "db", text: "1/1", finished: true}, {name: "web", text: "waits for something long"},
 	}}
 	r.report(later)
-	expect("\x1b[3A\r\x1b[Japp 1/2\n  web waits for som")
+	expect("\x1b[3A\r\x1b[Japp 1/2\n  web waits for\n      something\n      long")
 	r.report(later)
 	expect("")
 	r.end()
-	expect("\x1b[1A\r\x1b[Japp 1/2\n")
+	expect("\x1b[3A\r\x1b[Japp 1/2\n")
 }
 
 func TestNetworksInPlansAndInspect(t *testing.T) {

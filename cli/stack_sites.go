@@ -23,7 +23,11 @@ func (w *deployWatch) reportSites(ctx context.Context) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, siteCheckTimeout)
 	defer cancel()
-	r, err := skep.NewSiteChecksClient(conn).CheckSites(ctx, &skep.CheckSitesRequest{Stack: w.stack})
+	deadline, _ := ctx.Deadline()
+	var r *skep.CheckSitesResponse
+	reportWhile(w.reporter, step{text: "checking its ports and sites", timeout: deadline}, func() {
+		r, err = skep.NewSiteChecksClient(conn).CheckSites(ctx, &skep.CheckSitesRequest{Stack: w.stack})
+	})
 	if code := status.Code(err); code != codes.OK && code != codes.Unimplemented { // older managers check nothing
 		fmt.Fprintln(w.Err, "Note: the ports and sites of the stack were not checked:", escape.Line(status.Convert(err).Message()))
 	}

@@ -92,8 +92,8 @@ func TestOutputOfAFailedHealthCheck(t *testing.T) {
 	task := newTask(web, 1, "m1", api.TaskState_FAILED, "task: non-zero exit (137): dockerexec: unhealthy container")
 	task.DesiredState = api.TaskState_SHUTDOWN
 	f.create(web, task)
-	f.await("/services/web", "The check printed", "service&#39;s &lt;[hidden]&gt;")
-	f.await("/tasks/web-1", "The check printed", "task&#39;s &lt;[hidden]&gt;")
+	f.await("/services/web", "The health check printed", "service&#39;s &lt;[hidden]&gt;")
+	f.await("/tasks/web-1", "The health check printed", "task&#39;s &lt;[hidden]&gt;")
 }
 
 func TestNodeBarsShowRealUse(t *testing.T) {

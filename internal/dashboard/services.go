@@ -107,7 +107,7 @@ func (s *Server) servicesPage(r request) page {
 type serviceDetail struct {
 	serviceRow
 	ID, Mode, Verdict, Next string
-	CheckOutput             string
+	CheckOutput, Deadline   string
 	// NextTry is when the first task that waits for its restart delay starts.
 	NextTry          string
 	Stack            link
@@ -158,7 +158,13 @@ func (s *Server) servicePage(r request) page {
 	if d.Schedule != nil {
 		d.Schedule.omitRepeatedCauses(d.Reason)
 	}
-	d.CheckOutput = s.checkOutput(r, svc.GetId(), "", d.Reason, redactor)
+	d.CheckOutput = s.checkOutput(r, svc.GetId(), "", redactor)
+	if wait := e.Convergence.Wait; wait != nil {
+		d.Reason = cmp.Or(d.Reason, redactor.message(wait.Text))
+		if wait.Deadline.AsTime().After(r.now) {
+			d.Deadline = timestamp(wait.Deadline.AsTime())
+		}
+	}
 	return page{"service", d}
 }
 

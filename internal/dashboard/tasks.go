@@ -177,7 +177,7 @@ func (s *Server) taskPage(r request) page {
 		Ports:       portTexts(t.GetStatus().GetPortStatus().GetPorts()),
 		Explanation: newExplanation(r, explain.New(r.now, r.snapshot).Task(t), redactor),
 	}
-	d.CheckOutput = s.checkOutput(r, "", t.GetId(), d.Cause, redactor)
+	d.CheckOutput = s.checkOutput(r, "", t.GetId(), redactor)
 	if strings.Contains(d.Explanation.Verdict, strings.TrimPrefix(d.Cause, describe.EarlierFailurePrefix)) {
 		d.Cause = ""
 	}

@@ -10,11 +10,14 @@ import (
 var unhealthyError = regexp.MustCompile(
 	`^task: (?:non-zero exit \(-?\d+\): dockerexec: unhealthy container$|unhealthy (?:container|process))`)
 
+// UnhealthyError is the error that the leader stores for a task that its health check ended with status 0.
+const UnhealthyError = "task: unhealthy container"
+
 // KilledByCheck is how an error starts if a health check ended the task.
 const KilledByCheck = "killed by its health check"
 
-// Unhealthy reports whether the node of t says that a health check ended it. A Docker Engine does not say
-// so if the container then exits with status 0.
+// Unhealthy reports whether a health check is known to have ended t. If the container then exits with status 0, that is
+// known only of a paired engine.
 func Unhealthy(t *api.Task) bool { return unhealthyError.MatchString(t.GetStatus().GetErr()) }
 
 // ErrorOf returns the error in the status of t for display. It omits the exit status of a task that a health

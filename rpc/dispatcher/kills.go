@@ -20,27 +20,32 @@ const (
 	maxCauseRequests = 4
 )
 
-// addCausesOfKills completes the errors of the tasks that a paired engine has lost for lack of memory. The engine
-// records that cause without reporting it. The first status must have it, because a deploy fails with that one.
+// addCausesOfKills completes the errors of the tasks that a paired engine has lost for lack of memory, or that their
+// health check has ended with status 0. The engine records those causes without reporting them. The first status must
+// have the cause, because a deploy fails with that one.
 func (d *Dispatcher) addCausesOfKills(ctx context.Context, nodeID string, updates []*statusUpdate) {
 	var requests errgroup.Group
 	requests.SetLimit(maxCauseRequests)
 	s, deadline := d.store.Read(), time.Now().Add(causeTimeout)
 	for _, update := range updates {
-		if update.GetStatus().GetErr() != state.KilledError {
+		if update.GetStatus().GetErr() != state.KilledError && update.GetStatus().GetState() != api.TaskState_COMPLETE {
 			continue
 		}
 		t, _ := s.Tasks.Get(update.GetTaskId())
 		n, _ := s.Nodes.Get(nodeID)
 		m := pair.MachineOf(s.Nodes.Get, n)
 		switch {
-		case t.GetNodeId() != nodeID:
-		case state.OutOfMemory(t): // an engine repeats its statuses in each session
+		case t.GetNodeId() != nodeID, m.Engine != n:
+		case state.OutOfMemory(t), state.Unhealthy(t): // an engine repeats its statuses in each session
 			update.Status.Err = t.Status.Err
 		case d.cfg.Ask != nil && m.Paired() && !model.Terminal(t.GetStatus().GetState()):
 			requests.Go(func() error {
-				if d.killedForMemory(ctx, deadline, m, t) {
+				check, completed := d.readCheck(ctx, deadline, m, t), update.Status.State == api.TaskState_COMPLETE
+				switch {
+				case check.GetOutOfMemory() && !completed:
 					update.Status.Err = state.OutOfMemoryError(t)
+				case check.GetKilled() && completed:
+					update.Status.Err = state.UnhealthyError
 				}
 				return nil
 			})
@@ -49,11 +54,11 @@ func (d *Dispatcher) addCausesOfKills(ctx context.Context, nodeID string, update
 	_ = requests.Wait() // none fails
 }
 
-// killedForMemory is false if the swarmd of m does not answer in time.
-func (d *Dispatcher) killedForMemory(ctx context.Context, deadline time.Time, m pair.Machine, t *api.Task) bool {
+// readCheck returns nil if the swarmd of m does not answer in time.
+func (d *Dispatcher) readCheck(ctx context.Context, deadline time.Time, m pair.Machine, t *api.Task) *skep.NodeCheck {
 	ctx, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
 	request := &skep.ManagerMessage_ReadCheck{ReadCheck: &skep.NodeReadCheck{TaskId: t.GetId()}}
-	reply, err := d.cfg.Ask(ctx, m, &skep.ManagerMessage{Message: request})
-	return err == nil && reply.GetCheck().GetOutOfMemory()
+	reply, _ := d.cfg.Ask(ctx, m, &skep.ManagerMessage{Message: request})
+	return reply.GetCheck()
 }

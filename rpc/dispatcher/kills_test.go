@@ -13,21 +13,22 @@ import (
 	"skep/model"
 )
 
-// ask poses as a swarmd whose engine has killed the task "hog" for memory, and that hangs if asked about "silent".
+// ask poses as a swarmd whose engine has killed the task "hog" for memory and "ill" for its check. It hangs if asked about "silent".
 func ask(ctx context.Context, _ pair.Machine, request *skep.ManagerMessage) (*skep.NodeMessage, error) {
 	id := request.GetReadCheck().GetTaskId()
 	if id == "silent" {
 		<-ctx.Done()
 		return nil, ctx.Err()
 	}
-	return &skep.NodeMessage{Message: &skep.NodeMessage_Check{Check: &skep.NodeCheck{OutOfMemory: id == "hog"}}}, nil
+	return &skep.NodeMessage{Message: &skep.NodeMessage_Check{Check: &skep.NodeCheck{OutOfMemory: id == "hog", Killed: id == "ill"}}}, nil
 }
 
-func TestKillForMemoryIsStoredWithItsCause(t *testing.T) {
+func TestKillIsStoredWithItsCause(t *testing.T) {
 	inBubble(t, func(c *cluster) {
 		c.create(pair.WithRecord(&api.Node{Id: "engine"}, pair.Record{Swarmd: "swarmd"}))
 		c.create(pair.WithRecord(&api.Node{Id: "swarmd"}, pair.Record{Engine: "engine"}))
 		want := map[string]string{"hog": "out of memory (limit 32MiB)", "killed": state.KilledError, "silent": state.KilledError}
+		want["ill"], want["finished"] = state.KilledByCheck, ""
 		for id := range want {
 			limited := task(id, "engine")
 			limited.Spec.Resources = &api.ResourceRequirements{Limits: &api.Resources{MemoryBytes: 32 << 20}}
@@ -41,6 +42,9 @@ func TestKillForMemoryIsStoredWithItsCause(t *testing.T) {
 			for id := range want {
 				failed := update(id, api.TaskState_FAILED)
 				failed.Status.Err = state.KilledError
+				if id == "ill" || id == "finished" {
+					failed = update(id, api.TaskState_COMPLETE)
+				}
 				updates = append(updates, failed)
 			}
 			codeOf(c.T, n.report(session, updates...), codes.OK)

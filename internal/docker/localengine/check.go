@@ -16,7 +16,7 @@ import (
 // defaultRetries is how often a health check must fail in a row if it does not say.
 const defaultRetries = 3
 
-// ReadCheck returns the last result of the health check of a task that has ended, and whether it ran out of memory.
+// ReadCheck returns the last result of the health check of a task, and whether it ran out of memory.
 func (e *Engine) ReadCheck(ctx context.Context, taskID string) (*skep.NodeCheck, error) {
 	c, err := e.findContainer(ctx, taskID, client.ContainerListOptions{All: true, Filters: client.Filters{}})
 	if err != nil {
@@ -31,21 +31,23 @@ func (e *Engine) ReadCheck(ctx context.Context, taskID string) (*skep.NodeCheck,
 	return check, nil
 }
 
-// lastCheck goes by the failures in a row, because an engine lists every stopped container as unhealthy.
+// lastCheck tells a kill by the failures in a row, because an engine lists every stopped container as unhealthy.
 func lastCheck(c container.InspectResponse) *skep.NodeCheck {
 	if c.State == nil || c.State.Health == nil || c.Config == nil || c.Config.Healthcheck == nil {
 		return &skep.NodeCheck{}
 	}
 	health := c.State.Health
-	if health.FailingStreak < cmp.Or(c.Config.Healthcheck.Retries, defaultRetries) || len(health.Log) == 0 {
-		return &skep.NodeCheck{}
-	}
-	// The last probe may have been killed with the container before it printed anything.
-	failures := health.Log[max(len(health.Log)-health.FailingStreak, 0):]
-	for _, probe := range slices.Backward(failures) {
-		if strings.TrimSpace(probe.Output) != "" {
-			return &skep.NodeCheck{Killed: true, Output: strings.ToValidUTF8(probe.Output, "\uFFFD")}
+	check := &skep.NodeCheck{Killed: health.FailingStreak >= cmp.Or(c.Config.Healthcheck.Retries, defaultRetries)}
+	// The streak omits the start period. The last probe may have been killed with the container before it printed anything.
+	for _, probe := range slices.Backward(health.Log) {
+		if probe.ExitCode == 0 {
+			break
 		}
+		if strings.TrimSpace(probe.Output) != "" {
+			check.Output = strings.ToValidUTF8(probe.Output, "\uFFFD")
+			break
+		}
+		check.Output = fmt.Sprintf("no output, exit status %d", probe.ExitCode)
 	}
-	return &skep.NodeCheck{Killed: true, Output: fmt.Sprintf("no output, exit status %d", failures[0].ExitCode)}
+	return check
 }

@@ -11,23 +11,29 @@ func TestLastCheck(t *testing.T) {
 	for name, c := range map[string]struct {
 		retries, streak int
 		outputs         []string
-		want            string // empty if the check did not kill the task
+		want            string
+		killed          bool
 	}{
-		"stopped while healthy":  {1, 0, []string{"ok"}, ""},
-		"stopped while failing":  {0, 2, []string{"first", "second"}, ""},
-		"killed":                 {0, 3, []string{"first", "second", "third"}, "third"},
-		"probe killed with it":   {1, 9, []string{"refused", ""}, "refused"},
-		"silent after a success": {1, 1, []string{"ok", "\n"}, "no output, exit status 1"},
-		"binary":                 {1, 1, []string{"a\xff"}, "a\uFFFD"},
+		"healthy":                {1, 0, []string{"refused", "ok"}, "", false},
+		"in its start period":    {1, 0, []string{"first", "second"}, "second", false},
+		"failing":                {0, 2, []string{"first", "second"}, "second", false},
+		"killed":                 {0, 3, []string{"first", "second", "third"}, "third", true},
+		"probe killed with it":   {1, 9, []string{"refused", ""}, "refused", true},
+		"silent after a success": {1, 1, []string{"ok", "\n"}, "no output, exit status 1", true},
+		"binary":                 {1, 1, []string{"a\xff"}, "a\uFFFD", true},
 	} {
 		health := &container.Health{Status: container.Unhealthy, FailingStreak: c.streak}
 		for _, output := range c.outputs {
-			health.Log = append(health.Log, &container.HealthcheckResult{ExitCode: 1, Output: output})
+			probe := &container.HealthcheckResult{Output: output}
+			if output != "ok" {
+				probe.ExitCode = 1
+			}
+			health.Log = append(health.Log, probe)
 		}
 		got := lastCheck(container.InspectResponse{
 			State: &container.State{Health: health}, Config: &container.Config{Healthcheck: &container.HealthConfig{Retries: c.retries}},
 		})
-		if got.Output != c.want || got.Killed != (c.want != "") {
+		if got.Output != c.want || got.Killed != c.killed {
 			t.Errorf("%s: got %v, want %q", name, got, c.want)
 		}
 	}

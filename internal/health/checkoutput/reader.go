@@ -1,6 +1,7 @@
 package checkoutput
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -13,6 +14,7 @@ import (
 	"skep/internal/state"
 	"skep/internal/state/pair"
 	"skep/internal/text/escape"
+	"skep/internal/workload/converge"
 	"skep/model"
 	"skep/store"
 )
@@ -22,7 +24,7 @@ const (
 	maxOutput = 500
 	// engineLimit is the size at which a Docker Engine cuts an output off.
 	engineLimit = 4096
-	// maxRequests limits the requests to nodes for one health report.
+	// maxRequests limits the requests to nodes for one response.
 	maxRequests = 5
 	// timeout is short because the user waits for it.
 	timeout = 2 * time.Second
@@ -38,9 +40,11 @@ type Reader struct {
 // AddToTask completes the explanation of a task.
 func (r Reader) AddToTask(ctx context.Context, e *skep.TaskExplanation) {
 	t, _ := r.Snapshot.Tasks.Get(e.TaskId)
-	if status := t.GetStatus().GetState(); status == api.TaskState_RUNNING {
+	if mayFailCheck(t) {
+		e.CheckOutput, _ = r.ask(ctx, t)
 		return
-	} else if !model.Terminal(status) && len(e.Attempts) > 0 {
+	}
+	if !model.Terminal(t.GetStatus().GetState()) && len(e.Attempts) > 0 {
 		t, _ = r.Snapshot.Tasks.Get(e.Attempts[0].TaskId)
 	}
 	e.CheckOutput = r.read(ctx, t)
@@ -51,12 +55,39 @@ func (r Reader) AddToTask(ctx context.Context, e *skep.TaskExplanation) {
 
 // AddToService completes the explanation of a service.
 func (r Reader) AddToService(ctx context.Context, e *skep.ServiceExplanation) {
+	if e.CheckOutput = r.readFailing(ctx, e); e.CheckOutput != "" {
+		return
+	}
 	if c := e.Convergence; c.GetState() != skep.ServiceConvergence_CONVERGED || c.GetRestarts() > 0 {
 		t := r.lastExit(e.ServiceId)
 		if e.CheckOutput = r.read(ctx, t); e.CheckOutput != "" && !state.Unhealthy(t) {
 			e.Verdict += " The last task to exit was " + state.KilledByCheck + "."
 		}
 	}
+}
+
+// readFailing returns the output of a check that fails in one of the newest tasks of a service, or "".
+func (r Reader) readFailing(ctx context.Context, e *skep.ServiceExplanation) string {
+	tasks := slices.SortedFunc(r.Snapshot.TasksOf(e.ServiceId), model.ByCreation)
+	tasks = slices.DeleteFunc(tasks, func(t *api.Task) bool {
+		matters := model.Wanted(t.GetDesiredState()) || t.GetId() == e.Convergence.GetFailedTaskId()
+		return !matters || !mayFailCheck(t)
+	})
+	slices.Reverse(tasks)
+	outputs := make([]string, min(len(tasks), maxRequests))
+	var requests sync.WaitGroup
+	for i := range outputs {
+		requests.Go(func() { outputs[i], _ = r.ask(ctx, tasks[i]) })
+	}
+	requests.Wait()
+	return cmp.Or(outputs...)
+}
+
+// mayFailCheck reports whether t has started and not exited by itself. Of the stopped tasks, only those count that were
+// never ready, because a check also fails during a shutdown.
+func mayFailCheck(t *api.Task) bool {
+	reached := t.GetStatus().GetState()
+	return reached == api.TaskState_STARTING || reached == api.TaskState_RUNNING || converge.NeverReady(t)
 }
 
 // AddToProblems completes the first few problems of services whose last exit may be due to a health check.
@@ -96,22 +127,33 @@ func suspected(t *api.Task) bool {
 
 // read returns the output of the check that killed t, or "" if none did or that is unknown.
 func (r Reader) read(ctx context.Context, t *api.Task) string {
-	n, known := r.Snapshot.Nodes.Get(t.GetNodeId())
-	if r.Ask == nil || !known || !suspected(t) {
+	if !suspected(t) {
 		return ""
+	}
+	if output, killed := r.ask(ctx, t); killed || state.Unhealthy(t) {
+		return output
+	}
+	return ""
+}
+
+// ask returns the output of the last check of t if that has failed, and whether the engine has killed t for it.
+func (r Reader) ask(ctx context.Context, t *api.Task) (output string, killed bool) {
+	n, known := r.Snapshot.Nodes.Get(t.GetNodeId())
+	if r.Ask == nil || !known {
+		return "", false
 	}
 	m := pair.MachineOf(r.Snapshot.Nodes.Get, n)
 	if !m.Paired() || m.Engine != n {
-		return ""
+		return "", false
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	request := &skep.ManagerMessage_ReadCheck{ReadCheck: &skep.NodeReadCheck{TaskId: t.GetId()}}
 	reply, err := r.Ask(ctx, m, &skep.ManagerMessage{Message: request})
-	if err != nil || !reply.GetCheck().GetKilled() {
-		return ""
+	if err != nil || reply.GetCheck().GetOutput() == "" {
+		return "", false
 	}
-	return oneLine(reply.GetCheck().GetOutput(), redact.NewFinder(r.Snapshot).Service(t.GetServiceId()))
+	return oneLine(reply.GetCheck().Output, redact.NewFinder(r.Snapshot).Service(t.GetServiceId())), reply.GetCheck().Killed
 }
 
 // oneLine makes an output safe to show. It hides values first, because one that was escaped or cut in two would

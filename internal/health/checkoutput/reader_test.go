@@ -84,3 +84,18 @@ func TestOnlyAKilledTaskGetsAnOutput(t *testing.T) {
 		}
 	}
 }
+
+func TestFailingCheckIsShownBeforeItKills(t *testing.T) {
+	t.Parallel()
+	for reached, want := range map[api.TaskState]string{
+		api.TaskState_PREPARING: "", api.TaskState_STARTING: "503", api.TaskState_RUNNING: "503", api.TaskState_COMPLETE: "",
+	} {
+		r := readerFor(t, &api.TaskStatus{State: reached}, &skep.NodeCheck{Output: "503"})
+		task, service := &skep.TaskExplanation{TaskId: "t"}, &skep.ServiceExplanation{ServiceId: "web"}
+		r.AddToTask(t.Context(), task)
+		r.AddToService(t.Context(), service)
+		if task.CheckOutput != want || service.CheckOutput != want || task.Verdict+service.Verdict != "" {
+			t.Errorf("%s: got %v and %v, want only the output %q", reached, task, service, want)
+		}
+	}
+}

@@ -17,6 +17,7 @@ import (
 	"skep/internal/state"
 	"skep/internal/state/pair"
 	"skep/internal/volumes/claims"
+	"skep/internal/workload/converge"
 	"skep/internal/workload/fit"
 	"skep/model"
 	"skep/store"
@@ -108,7 +109,10 @@ func (x *Explainer) Task(t *api.Task) *skep.TaskExplanation {
 // explainEnd explains a task in a terminal state.
 func explainEnd(now time.Time, s *store.Snapshot, t *api.Task, e *skep.TaskExplanation) {
 	svc, _ := s.Services.Get(t.GetServiceId())
-	name, failed := svc.GetSpec().GetAnnotations().GetName(), t.GetStatus().GetState() != api.TaskState_COMPLETE && model.WhyStopped(t) == ""
+	name := store.NameOf(svc)
+	restartsAlways := svc.GetSpec().GetTask().GetRestart() == nil || svc.Spec.Task.Restart.Condition == api.RestartPolicy_ANY
+	finished := t.GetStatus().GetState() == api.TaskState_COMPLETE && !restartsAlways && !state.Unhealthy(t)
+	failed := !finished && model.WhyStopped(t) == ""
 	e.Cause, e.Verdict = skep.TaskExplanation_ENDED, fmt.Sprintf("The task has exited: %s.", outcome(attempt(t)))
 	switch {
 	case failed && model.UpdatePaused(svc) && t.GetSpecVersion().GetIndex() == svc.GetSpecVersion().GetIndex():
@@ -122,7 +126,7 @@ func explainEnd(now time.Time, s *store.Snapshot, t *api.Task, e *skep.TaskExpla
 		if model.Job(svc.GetSpec()) {
 			e.Next = fmt.Sprintf("retry with 'swarmctl job run %s'", name)
 		}
-	case slices.Contains(exitedServers(s, svc), t):
+	case !restartsAlways && slices.Contains(exitedServers(s, svc), t):
 		e.Cause = skep.TaskExplanation_GIVEN_UP
 		e.Verdict += " The restart policy does not restart a task that exits with status 0."
 		e.Next = fmt.Sprintf("keep it running with 'swarmctl service update %s --restart-condition any'; "+
@@ -162,7 +166,7 @@ func explainStart(t *api.Task, e *skep.TaskExplanation, node string) {
 	status := t.GetStatus()
 	e.Cause = skep.TaskExplanation_STARTING
 	e.Verdict = fmt.Sprintf("Node %s is starting the task: %s.", node, cmp.Or(status.GetErr(), status.GetMessage(), strings.ToLower(status.GetState().String())))
-	if p, err := model.Process(t.GetSpec()); err == nil && p.GetHealth() != nil && status.GetState() == api.TaskState_STARTING && status.GetErr() == "" {
+	if converge.AwaitsCheck(t) && status.GetErr() == "" {
 		e.Verdict = fmt.Sprintf("Node %s has started the task and is waiting for its health check.", node)
 	}
 }

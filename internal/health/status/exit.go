@@ -11,6 +11,7 @@ import (
 	"skep/control/orchestrator"
 	"skep/internal/observe/describe"
 	"skep/internal/stack/revision"
+	"skep/internal/state"
 	"skep/internal/workload/converge"
 	"skep/model"
 	"skep/store"
@@ -22,6 +23,9 @@ import (
 func Convergence(now time.Time, s *store.Snapshot, svc *api.Service) *skep.ServiceConvergence {
 	c := orchestrator.ConvergenceAt(now, svc, s.TasksOf(svc.GetId()), &s.Nodes)
 	showPaused(c, s, svc)
+	if c.State != skep.ServiceConvergence_CONVERGED {
+		c.Wait = waitOf(s, svc)
+	}
 	if ports, reason := loopbackState(s, svc); reason != "" && c.State == skep.ServiceConvergence_CONVERGED {
 		c.State, c.Reason = ports, reason
 	}
@@ -34,6 +38,9 @@ func Convergence(now time.Time, s *store.Snapshot, svc *api.Service) *skep.Servi
 	}
 	c.State, c.Reason = skep.ServiceConvergence_FAILED, "it exited with status 0 and will not be restarted"
 	if exited := Exited(s, svc); len(exited) > 0 {
+		if state.Unhealthy(exited[0]) {
+			c.Reason = state.KilledByCheck + "; " + c.Reason
+		}
 		c.Reason, c.FailedTaskId = describe.TaskName(exited[0])+": "+c.Reason, exited[0].GetId()
 	}
 	return c
@@ -58,7 +65,9 @@ func Exited(s *store.Snapshot, svc *api.Service) []*api.Task {
 		if model.IsGlobal(svc.GetSpec()) {
 			slot = t.GetNodeId()
 		}
-		newest[slot] = t
+		if earlier := newest[slot]; earlier == nil || !model.Wanted(earlier.GetDesiredState()) || model.Wanted(t.GetDesiredState()) {
+			newest[slot] = t // the failed task of a start-first update leaves the slot to its predecessor
+		}
 	}
 	return slices.DeleteFunc(slices.SortedFunc(maps.Values(newest), model.ByCreation), func(t *api.Task) bool {
 		return t.GetStatus().GetState() != api.TaskState_COMPLETE || t.GetDesiredState() == api.TaskState_REMOVE

@@ -31,6 +31,7 @@ func (r *Run) observe(now time.Time, statuses map[string]*skep.ServiceConvergenc
 		}
 		if s.waiter == nil {
 			s.waiter = converge.NewWaiter(s.declared.Spec, s.ExpectsRollback, s.stablePeriod(r.record.Options))
+			s.waiter.GoesBack = r.record.Rollback
 		}
 		s.status = statuses[s.Id]
 		s.progress, failures[s] = s.waiter.Step(now, s.status)

@@ -37,6 +37,10 @@ func (r *Run) describe(d *skep.StackDeploy, now time.Time) {
 		if out.Finished && !s.declared.AwaitedToComplete {
 			out.Reason = cmp.Or(converge.Exited(s.declared.Spec, s.status), out.Reason)
 		}
+		out.Wait = nil
+		if w := s.status.GetWait(); w != nil && !s.Failed {
+			out.Wait = &skep.Wait{TaskId: w.TaskId, Deadline: w.Deadline}
+		}
 		text := s.progress.Text
 		switch unmet := r.unmet(s); {
 		case s.Failed:

@@ -18,7 +18,6 @@ import (
 	"skep/internal/stack/revision"
 	"skep/internal/state"
 	"skep/internal/state/collection"
-	"skep/internal/workload/converge"
 	"skep/model"
 	"skep/store"
 )
@@ -221,15 +220,10 @@ func (r *run) Save(ctx context.Context, record *skep.StackDeploy) error {
 
 // failureDetails returns the error and the output of the failed task, which an undo may remove.
 func (r *run) failureDetails(ctx context.Context) string {
-	i := slices.IndexFunc(r.record.Services, func(s *skep.DeployedService) bool { return s.Name == r.record.FailedService })
-	if i < 0 || r.record.Services[i].Id == "" || r.record.Outcome != skep.StackDeploy_FAILED {
-		return ""
-	}
 	ctx, cancel := context.WithTimeout(ctx, logsBudget)
 	defer cancel()
-	s := r.record.Services[i]
-	tasks := slices.Collect(r.leader.planner.Store.Read().TasksOf(s.Id))
-	return converge.Details(r.record.Cause, converge.FailedTask(tasks, s.FailedTaskId, s.WrittenAt.AsTime()), r.leader.cfg.Tasks(ctx))
+	tasksOf := func(id string) []*api.Task { return slices.Collect(r.leader.planner.Store.Read().TasksOf(id)) }
+	return deploy.Details(r.record, tasksOf, r.leader.cfg.Tasks(ctx))
 }
 
 // putDeploy stores a record and, once its outcome is final, that of its revision.

@@ -1,6 +1,7 @@
 package converge
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -20,23 +21,34 @@ const LogLines = 10
 type Reader struct {
 	// Logs returns the last [LogLines] lines of its output, escaped for a terminal.
 	Logs func(taskID string) (string, error)
-	// CheckOutput returns the last output of the health check that killed it, or "".
+	// CheckOutput returns the last output of its health check if that has failed, or "".
 	CheckOutput func(taskID string) string
 }
 
-// FailedTask returns the task with the ID that a status has named. Without one, it returns the last that has
-// failed since a time. It returns nil if there is none.
+// FailedTask returns the task with the ID that a status has named. Without one, it returns the last that has failed
+// since a time, or else the first that was not ready in time. It returns nil if there is none.
 func FailedTask(tasks []*api.Task, id string, since time.Time) *api.Task {
-	tasks = slices.DeleteFunc(slices.Clone(tasks), func(t *api.Task) bool {
-		if id != "" {
-			return t.Id != id
+	var failed, late *api.Task
+	for _, t := range slices.SortedFunc(slices.Values(tasks), model.ByCreation) {
+		recent := !model.StateChangedAt(t).Before(since)
+		switch {
+		case t.Id == id:
+			return t
+		case recent && model.EndedByItself(t) && t.GetStatus().GetErr() != "":
+			failed = t
+		case NeverReady(t) && (model.Wanted(t.DesiredState) || !t.GetMeta().GetCreatedAt().AsTime().Before(since)):
+			late = cmp.Or(late, t)
 		}
-		return !model.EndedByItself(t) || t.GetStatus().GetErr() == "" || model.StateChangedAt(t).Before(since)
-	})
-	if len(tasks) == 0 {
-		return nil
 	}
-	return slices.MaxFunc(tasks, model.ByCreation)
+	return cmp.Or(failed, late)
+}
+
+// NeverReady reports whether t is still starting, or was to replace another task and was stopped before it was ready.
+func NeverReady(t *api.Task) bool {
+	if t.GetStatus().GetState() == api.TaskState_SHUTDOWN {
+		return state.Replaces(t) != "" && t.Status.GetContainer().GetContainerId() != "" && model.RanAt(t).IsZero()
+	}
+	return t.GetStatus().GetState() == api.TaskState_STARTING
 }
 
 // Details returns the lines to add to the text of a failure: the error of t, unless the text has it, and its
@@ -57,9 +69,9 @@ func Details(failure string, t *api.Task, read Reader) string {
 	}
 	output := read.CheckOutput(t.Id)
 	if output != "" {
-		text += fmt.Sprintf("\nLast output of the health check that killed %s:\n  | %s", describe.TaskName(t), escape.Line(output))
+		text += fmt.Sprintf("\nLast output of the health check of %s:\n  | %s", describe.TaskName(t), escape.Line(output))
 	}
-	if output != "" || state.Unhealthy(t) {
+	if output != "" && model.EndedByItself(t) || state.Unhealthy(t) {
 		text += "\nA swarm replaces an unhealthy task. If it needs longer to start, set a longer healthcheck.start_period " +
 			"(--health-start-period), which also applies to a check that the image defines."
 	}

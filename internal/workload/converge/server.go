@@ -5,6 +5,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/state"
 	"skep/internal/workload/stopdelay"
 	"skep/model"
 )
@@ -22,6 +23,11 @@ func Serves(spec *api.ServiceSpec) bool {
 func HasHealthCheck(spec *api.ServiceSpec) bool {
 	test := spec.GetTask().GetContainer().GetHealthcheck().GetTest()
 	return ChecksProcess(spec) || len(test) > 0 && test[0] != "NONE"
+}
+
+// AwaitsCheck reports whether t has started, and has yet to pass the health check of its spec.
+func AwaitsCheck(t *api.Task) bool {
+	return t.GetStatus().GetState() == api.TaskState_STARTING && !state.KeptStarting(t) && HasHealthCheck(&api.ServiceSpec{Task: t.GetSpec()})
 }
 
 // hasRouterLabel reports whether the labels of a service ask Traefik or Caddy for a route.

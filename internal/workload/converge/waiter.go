@@ -17,8 +17,11 @@ import (
 type Waiter struct {
 	// Kind is "service" or "job", and Goal the verb for what it has to do.
 	Name, Kind, Goal string
+	// GoesBack is set if the change returns to an earlier version.
+	GoesBack bool
 
 	job, scheduled  bool
+	serves          bool
 	expectsRollback bool
 	stable          time.Duration
 
@@ -45,7 +48,7 @@ type Failure struct {
 // check. expectsRollback is the result of [ExpectsRollback] at the start of the wait.
 func NewWaiter(spec *api.ServiceSpec, expectsRollback bool, stable time.Duration) *Waiter {
 	w := &Waiter{
-		Name: spec.GetAnnotations().GetName(), Kind: "service", Goal: "converge",
+		Name: spec.GetAnnotations().GetName(), Kind: "service", Goal: "converge", serves: Serves(spec),
 		job: model.Job(spec), scheduled: state.Scheduled(spec), expectsRollback: expectsRollback, stable: stable,
 	}
 	if w.job {
@@ -94,10 +97,35 @@ func (w *Waiter) Step(now time.Time, c *skep.ServiceConvergence) (Progress, *Fai
 		p.Reached = true
 	case c.Reason != "":
 		p.Text += " (" + c.Reason + ")"
+	case c.Wait != nil:
+		p.Text += " (" + c.Wait.Text + ")"
 	case p.Done == p.All:
 		p.Text += ", verifying that tasks are stable"
 	}
+	p.Text += w.oldVersion(c)
 	return p, nil
+}
+
+// oldVersion returns a clause that says what has become of the version that is being replaced, or "".
+func (w *Waiter) oldVersion(c *skep.ServiceConvergence) string {
+	subject, update := "; the old version ", c.Update.GetState()
+	if w.GoesBack || update == api.UpdateStatus_ROLLBACK_STARTED || update == api.UpdateStatus_ROLLBACK_PAUSED {
+		subject = "; the version to undo "
+	}
+	updating := update == api.UpdateStatus_UPDATING || update == api.UpdateStatus_ROLLBACK_STARTED
+	switch {
+	case w.job:
+		return ""
+	case c.Running > c.UpToDate && w.serves:
+		return subject + "keeps serving"
+	case c.Running > c.UpToDate:
+		return subject + "keeps running"
+	case !updating || c.Running+c.Withdrawn+c.Unknown > 0:
+		return ""
+	case c.Stopping > 0:
+		return subject + "is stopping"
+	}
+	return subject + "is not running"
 }
 
 func (w *Waiter) failure(c *skep.ServiceConvergence) *Failure {
@@ -113,7 +141,11 @@ func (w *Waiter) failure(c *skep.ServiceConvergence) *Failure {
 		if c.FailedTaskId != "" {
 			see += " and 'swarmctl task logs " + c.FailedTaskId + "'"
 		}
-		return &Failure{Text: fmt.Sprintf("%s %s failed to %s: %s\nSee %s.", w.Kind, w.Name, w.Goal, escape.Line(c.Reason), see)}
+		cause := escape.Line(c.Reason)
+		if c.Update.GetState() == api.UpdateStatus_PAUSED {
+			cause += w.oldVersion(c)
+		}
+		return &Failure{Text: fmt.Sprintf("%s %s failed to %s: %s\nSee %s.", w.Kind, w.Name, w.Goal, cause, see)}
 	}
 	return nil
 }
@@ -130,11 +162,11 @@ func (w *Waiter) counts(c *skep.ServiceConvergence) Progress {
 		return p
 	}
 	p := Progress{Text: fmt.Sprintf("%d/%d running", c.UpToDate, c.Desired), Done: int(c.UpToDate + c.Completed), All: int(c.Desired)}
+	if c.Running > c.UpToDate {
+		p.Text = fmt.Sprintf("%d/%d updated", c.UpToDate, c.Desired)
+	}
 	if c.Completed > 0 {
 		p.Text += fmt.Sprintf(", %d completed", c.Completed)
-	}
-	if c.Running > c.UpToDate {
-		p.Text += fmt.Sprintf(", %d outdated", c.Running-c.UpToDate)
 	}
 	return p
 }

@@ -19,7 +19,7 @@ const interval = time.Second
 
 // Apply returns t as its node gets it. It does not modify t.
 func Apply(s *store.Snapshot, t *api.Task) *api.Task {
-	if t.GetSpec().GetContainer().GetHealthcheck() == nil || !state.FromCompose(&api.ServiceSpec{Annotations: t.GetServiceAnnotations()}) {
+	if t.GetSpec().GetContainer().GetHealthcheck() == nil || !state.InProject(t) {
 		return t
 	}
 	sent := model.Shallow(t)

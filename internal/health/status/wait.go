@@ -1,0 +1,88 @@
+package status
+
+import (
+	"cmp"
+	"time"
+
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/internal/observe/describe"
+	"skep/internal/state"
+	"skep/internal/workload/converge"
+	"skep/internal/workload/stopdelay"
+	"skep/model"
+	"skep/store"
+)
+
+// waitOf describes the wait for the oldest of the tasks that have come furthest without being ready, or returns nil.
+func waitOf(s *store.Snapshot, svc *api.Service) *skep.Wait {
+	var awaited *api.Task
+	for t := range s.TasksOf(svc.GetId()) {
+		reached := t.GetStatus().GetState()
+		if !model.Wanted(t.GetDesiredState()) || reached >= api.TaskState_RUNNING {
+			continue
+		}
+		if awaited == nil || cmp.Or(cmp.Compare(awaited.GetStatus().GetState(), reached), model.ByCreation(t, awaited)) < 0 {
+			awaited = t
+		}
+	}
+	if awaited == nil {
+		return nil
+	}
+	w := &skep.Wait{Text: describe.TaskName(awaited) + ": " + waitText(awaited)}
+	if awaited.GetStatus().GetState() == api.TaskState_STARTING {
+		w.TaskId = awaited.GetId()
+	}
+	if deadline := givesUpAt(svc, awaited); !deadline.IsZero() {
+		w.Deadline = timestamppb.New(deadline)
+	}
+	return w
+}
+
+// waitText says what a task that is not running yet waits for.
+func waitText(t *api.Task) string {
+	switch status := t.GetStatus(); {
+	case status.GetState() < api.TaskState_ASSIGNED:
+		return "waiting for a node"
+	case status.GetState() == api.TaskState_PREPARING && t.GetSpec().GetContainer() != nil:
+		return "preparing its image and container"
+	case status.GetState() < api.TaskState_READY:
+		return "waiting for its node to prepare it"
+	case status.GetState() == api.TaskState_READY:
+		return "ready to start"
+	case converge.AwaitsCheck(t):
+		return "waiting for its health check"
+	default:
+		return cmp.Or(status.GetMessage(), "starting")
+	}
+}
+
+// givesUpAt estimates when t fails unless it becomes ready. It returns the zero time if it knows no limit.
+func givesUpAt(svc *api.Service, t *api.Task) time.Time {
+	killed := killedAt(t)
+	if !model.Updating(svc) {
+		return killed
+	}
+	if state.KeptStarting(t) {
+		period := t.GetSpec().GetContainer().GetHealthcheck().GetStartPeriod().AsDuration()
+		return model.StateChangedAt(t).Add(cmp.Or(state.UpdateDeadline(svc.GetSpec()), period, state.DefaultStartPeriod))
+	}
+	late := t.GetMeta().GetCreatedAt().AsTime().Add(stopdelay.StartDeadline(svc, t))
+	if killed.IsZero() || late.Before(killed) {
+		return late
+	}
+	return killed
+}
+
+// killedAt estimates when an engine kills the starting task t if its health check keeps failing, or returns the zero time.
+func killedAt(t *api.Task) time.Time {
+	const defaultInterval, defaultRetries = 30 * time.Second, 3
+	check := t.GetSpec().GetContainer().GetHealthcheck()
+	if check == nil || t.GetStatus().GetState() != api.TaskState_STARTING || state.KeptStarting(t) {
+		return time.Time{}
+	}
+	failing := cmp.Or(check.GetInterval().AsDuration(), defaultInterval) * time.Duration(cmp.Or(check.GetRetries(), defaultRetries))
+	return model.StateChangedAt(t).Add(check.GetStartPeriod().AsDuration()).Add(failing)
+}

@@ -1,0 +1,28 @@
+package deploy
+
+import (
+	"skep/api"
+	"skep/api/skep"
+	"skep/internal/workload/converge"
+)
+
+// maxDetailed limits the services whose output the error of a timeout quotes.
+const maxDetailed = 3
+
+// Details returns [converge.Details] for the service that has failed a deploy, or for those that it awaited at its timeout.
+func Details(d *skep.StackDeploy, tasksOf func(serviceID string) []*api.Task, read converge.Reader) string {
+	var text string
+	detailed := 0
+	for _, s := range d.Services {
+		failed := d.Outcome == skep.StackDeploy_FAILED && s.Name == d.FailedService
+		late := d.Outcome == skep.StackDeploy_TIMED_OUT && !s.Finished
+		if s.Id == "" || !failed && !late {
+			continue
+		}
+		if t := converge.FailedTask(tasksOf(s.Id), s.FailedTaskId, s.WrittenAt.AsTime()); t != nil && detailed < maxDetailed {
+			text += converge.Details(d.Cause+s.Text, t, read)
+			detailed++
+		}
+	}
+	return text
+}
