@@ -33,7 +33,11 @@ The DATA column identifies the data, and stays the same after a move or a restor
 				case len(args) == 1 && (all || args[0] == ""):
 					return usageError(c, errors.New("give either the name of a volume or --all"))
 				case len(args) == 1:
-					return a.listSnapshots(c.Context(), client, dataName(args[0]))
+					name, err := a.findData(c.Context(), args[0])
+					if err != nil {
+						return err
+					}
+					return a.listSnapshots(c.Context(), client, name)
 				case all:
 					return a.listSnapshots(c.Context(), client, "")
 				}

@@ -121,6 +121,9 @@ func (a *app) openStack(c *cobra.Command, args []string, flags stackFlags) (*sta
 	if err != nil {
 		return nil, err
 	}
+	if err := refuseReplacedCopy(stack.Files); err != nil {
+		return nil, err
+	}
 	r := &stackRequest{Stack: stack, flags: flags}
 	if r.control, err = a.conn.control(); err == nil {
 		if err := r.refuseServiceAsName(c.Context()); err != nil {

@@ -8,6 +8,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"skep/api/skep"
+	"skep/internal/backup/coverage"
+	"skep/internal/state"
 	"skep/internal/text/escape"
 )
 
@@ -21,13 +23,16 @@ failover. The containers of the finished tasks that used it are also deleted.
 
 If the volume was moved and the new node confirms that it has the data, the copy is
 deleted at once. Otherwise the command explains what may be lost, and asks for
-confirmation. It never deletes a volume that a service claims.`,
+confirmation. It never deletes a volume that a service claims.
+
+VOLUME may also be a volume or a folder that a restore has replaced, as listed by
+'swarmctl volume restores'. It is refused while a service or a container mounts it.`,
 		Example: "  swarmctl volume discard shop_data --node host-1",
 		RunE: func(c *cobra.Command, args []string) error {
 			if node == "" {
 				return usageError(c, errors.New("--node is required: specify the node that has the copy"))
 			}
-			return a.discardVolume(c.Context(), args[0], node, yes)
+			return a.discardVolume(c.Context(), dataName(args[0]), node, yes)
 		},
 	}
 	c.Flags().StringVar(&node, "node", "", "The `NODE` with the copy")
@@ -55,7 +60,7 @@ func (a *app) discardVolume(ctx context.Context, volume, node string, yes bool) 
 		if _, err := client.DiscardVolumeCopy(ctx, request); err != nil {
 			return err
 		}
-		fmt.Fprintln(a.Out, escape.Line(fmt.Sprintf("Deleted the outdated copy of volume %s on node %s.", volume, node)))
+		fmt.Fprintln(a.Out, escape.Line(fmt.Sprintf("Deleted the outdated copy of %s on node %s.", coverage.Title(volume), node)))
 		return nil
 	})
 }
@@ -63,6 +68,9 @@ func (a *app) discardVolume(ctx context.Context, volume, node string, yes bool) 
 // discardLoss returns what discarding a volume may lose. It is empty if the manager is too old to say; such a manager
 // discards nothing that could be missed.
 func (c *connection) discardLoss(ctx context.Context, volume, nodeID string) (string, error) {
+	if state.IsReplacedCopy(volume) {
+		return volume + " has the data from before a restore, which may be in no backup", nil
+	}
 	conn, err := c.dial()
 	if err != nil {
 		return "", err

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"path"
 	"slices"
 	"strings"
 	"time"
@@ -25,21 +24,31 @@ func newVolumeRestoreCommand(a *app) *cobra.Command {
 	var all, yes bool
 	request := &skep.PlanVolumeRestoresRequest{}
 	c := &cobra.Command{
-		Use: "restore VOLUME|--stack STACK|--all", Short: "Restore a local volume or a folder from its backup", Args: arguments(0, 1),
-		Long: `Restore a local volume, or the folder at an absolute path, from its last good backup.
+		Use: "restore VOLUME|--stack STACK|--all|--undo ID", Short: "Restore a local volume or a folder from its backup", Args: arguments(0, 1),
+		Long: `Restore a local volume or a folder from its last good backup. In a project's folder,
+the names of its Compose files also work, such as ./data or uploads.
 
 The snapshot is downloaded and verified while the services run. The services then stop
-while their data is replaced. The old data stays on the node until you remove it. If the
-node is lost, the services and all their data are restored on another node.
+while their data is replaced. The old data stays on the node, and --undo returns to it.
+If the node is lost, the services and all their data are restored on another node.
 
 --stack restores all of a stack's data from one backup run, and stops its services once.
 To choose the run for --stack or --all, pass any of its snapshots as --snapshot.
+
+A dump is loaded into new volumes by the command in the service label
+skep.backup.load-command. For the user and the database "shop", use:
+
+  pg_dump -Fc    pg_restore -U shop -d template1 --clean --if-exists --create --exit-on-error
+  pg_dump        psql -U shop -v ON_ERROR_STOP=1 shop
+  pg_dumpall     dropdb -U shop shop && sed "/^CREATE ROLE shop;/d" | psql -U shop -v ON_ERROR_STOP=1 postgres
+  mariadb-dump   mariadb -ushop -p"$MARIADB_PASSWORD" shop
 
 The restore continues if this command is interrupted.`,
 		Example: `  swarmctl volume restore shop_data
   swarmctl volume restore shop_data --snapshot 4f2a91c0 --as shop_monday
   swarmctl volume restore --stack shop
-  swarmctl volume restore --all`,
+  swarmctl volume restore --all
+  swarmctl volume restore --undo k3v9x1qa`,
 		RunE: func(c *cobra.Command, args []string) error {
 			if len(args) == 1 {
 				request.Name, request.As = dataName(args[0]), dataName(request.As)
@@ -48,13 +57,21 @@ The restore continues if this command is interrupted.`,
 			if ofStack && (all || len(args) == 1) {
 				return usageError(c, errors.New("--stack cannot be combined with the name of a volume or --all"))
 			}
-			if !ofStack && (all == (len(args) == 1) || !all && request.Name == "") {
+			undoes := c.Flags().Changed("undo")
+			if undoes && all {
+				return usageError(c, errors.New("--undo cannot be combined with --all"))
+			}
+			if !ofStack && !undoes && (all == (len(args) == 1) || !all && request.Name == "") {
 				return usageError(c, errors.New("give either the name of a volume, --stack or --all"))
 			}
-			for _, name := range []string{"stack", "snapshot", "to", "as"} { // an unset variable must not replace the live data
+			for _, name := range []string{"stack", "snapshot", "to", "as", "undo"} { // an unset variable must not replace the live data
 				if value, _ := c.Flags().GetString(name); value == "" && c.Flags().Changed(name) {
 					return usageError(c, fmt.Errorf("--%s needs a value", name))
 				}
+			}
+			var err error
+			if request.Name, err = a.findData(c.Context(), request.Name); err != nil {
+				return err
 			}
 			if err := a.nodeIDs(c.Context(), &request.To); err != nil {
 				return err
@@ -67,6 +84,7 @@ The restore continues if this command is interrupted.`,
 	c.Flags().StringVar(&request.Snapshot, "snapshot", "", "Restore the snapshot with this `ID`, from 'swarmctl backup ls VOLUME'")
 	c.Flags().StringVar(&request.To, "to", "", "Restore on this `NODE`")
 	c.Flags().StringVar(&request.As, "as", "", "Restore into a new volume or folder with this `NAME`; no service stops")
+	c.Flags().StringVar(&request.Undo, "undo", "", "Take back the restore with this `ID`, from 'swarmctl volume restores'")
 	c.Flags().BoolVarP(&yes, "yes", "y", false, "Do not ask for confirmation")
 	return c
 }
@@ -102,10 +120,16 @@ func (a *app) restoreData(ctx context.Context, client skep.VolumeRestoresClient,
 		return err
 	}
 	failures := append(a.printRestored(started), plan.Obstacles...)
+	a.printReplaced(started)
+	if slices.ContainsFunc(started, (*skep.VolumeRestore).GetRestored) {
+		for _, note := range plan.Notes {
+			fmt.Fprintln(a.Out, escape.Line(note))
+		}
+	}
 	if len(failures) > 0 {
 		return exitf(ExitFailed, "%s", escape.Lines(strings.Join(failures, "\n")))
 	}
-	if request.Stack != "" {
+	if plan.RevisionNote != "" { // a stack with services
 		fmt.Fprintln(a.Out, "Services without local data were left alone. If one has a cache or does not reconnect, run 'swarmctl service restart SERVICE'.")
 	}
 	return nil
@@ -118,6 +142,9 @@ func (a *app) planRestores(
 	plan, err := client.PlanVolumeRestores(ctx, request)
 	if err == nil && plan.Stack != request.Stack {
 		return nil, errors.New("the leader is too old for --stack: upgrade the managers, or restore each volume by name")
+	}
+	if err == nil && plan.Undo != request.Undo {
+		return nil, errors.New("the leader is too old for --undo: upgrade the managers")
 	}
 	if err != nil || plan.Waiting == "" {
 		return plan, err
@@ -140,13 +167,18 @@ func (a *app) printRestorePlan(plan *skep.PlanVolumeRestoresResponse) {
 			if d.Path != "" {
 				source = "created empty if it is missing"
 			}
-			if s := d.Snapshot; s != nil {
+			if d.ReplacedCopy != "" {
+				source = fmt.Sprintf("as it was before the restore of %s", timeInZone(d.Snapshot.GetTime(), nil))
+			} else if s := d.Snapshot; s != nil {
 				source = fmt.Sprintf("snapshot %.8s of %s, from %s", s.Id, timeInZone(s.Time, nil), s.Hostname)
 				if s.SizeBytes != nil {
 					source += ", " + snapshotSize(s)
 				}
 			}
 			lines = append(lines, fmt.Sprintf("  %s: %s", coverage.Title(d.Name), source))
+		}
+		for _, l := range r.Loads {
+			lines = append(lines, fmt.Sprintf("  loaded from the dump of %s: %s", l.Service, strings.Join(l.Volumes, ", ")))
 		}
 		if len(r.Services) > 0 {
 			lines = append(lines, "  stopped for the exchange: "+strings.Join(r.Services, ", "))
@@ -192,16 +224,8 @@ func restoreProgress(restores []*skep.VolumeRestore) step {
 // printRestored reports what has succeeded, and returns the failures.
 func (a *app) printRestored(restores []*skep.VolumeRestore) (failures []string) {
 	for _, r := range restores {
-		var lines []string
 		if r.Restored {
-			lines = append(lines, fmt.Sprintf("Restored %s on %s.", restoredNames(r), r.To.Hostname))
-		}
-		for _, name := range r.Replaced {
-			command := map[bool]string{true: "rm -r", false: "docker volume rm"}[path.IsAbs(name)]
-			lines = append(lines, fmt.Sprintf("The replaced data is kept. To delete it, run on %s: %s %s", r.To.Hostname, command, escape.Argument(name)))
-		}
-		for _, line := range lines {
-			fmt.Fprintln(a.Out, escape.Line(line))
+			fmt.Fprintln(a.Out, escape.Line(fmt.Sprintf("Restored %s on %s.", restoredNames(r), r.To.Hostname)))
 		}
 		a.warn(r.Warnings...)
 		if r.Failure != "" {
@@ -245,7 +269,7 @@ func restoreReport(r *skep.VolumeRestore) string {
 
 func newVolumeRestoresCommand(a *app) *cobra.Command {
 	return &cobra.Command{
-		Use: "restores", Short: "List the running restores and those of the last day", Args: arguments(0, 0),
+		Use: "restores", Short: "List the restores of the last day, and those with replaced data", Args: arguments(0, 0),
 		Example: "  swarmctl volume restores",
 		RunE: func(c *cobra.Command, _ []string) error {
 			return a.withVolumeRestores(func(client skep.VolumeRestoresClient) error {
@@ -264,6 +288,7 @@ func newVolumeRestoresCommand(a *app) *cobra.Command {
 					{"NODE", func(r *skep.VolumeRestore) string { return r.To.Hostname }},
 					{"STARTED", func(r *skep.VolumeRestore) string { return age(time.Now(), r.StartedAt) }},
 					{"REPLACED DATA", func(r *skep.VolumeRestore) string { return strings.Join(r.Replaced, ", ") }},
+					{"ID", func(r *skep.VolumeRestore) string { return fmt.Sprintf("%.8s", r.Id) }},
 					{"STATE", restoreState},
 				})
 			})

@@ -50,9 +50,14 @@ func (m *Manager) authorizeBackupCommand(ctx context.Context, s *store.Snapshot,
 }
 
 func (m *Manager) newRestorer(links *relay.Links) *restore.Restorer {
-	ask := m.askAboutBackups(links)
-	return &restore.Restorer{Ask: ask, UpdateService: func(ctx context.Context, r *api.UpdateServiceRequest) error {
-		_, err := m.services.control.UpdateService(controlapi.WithoutRerun(ctx), r)
-		return err
-	}}
+	return &restore.Restorer{
+		Store: m.store, Ask: m.askAboutBackups(links), Audit: m.audit.Accessed,
+		CreateService: func(ctx context.Context, r *api.CreateServiceRequest) (*api.CreateServiceResponse, error) {
+			return m.services.control.CreateService(ctx, r)
+		},
+		UpdateService: func(ctx context.Context, r *api.UpdateServiceRequest) error {
+			_, err := m.services.control.UpdateService(controlapi.WithoutRerun(ctx), r)
+			return err
+		},
+	}
 }

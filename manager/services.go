@@ -214,7 +214,9 @@ func (m *Manager) registerShared(r grpc.ServiceRegistrar) {
 	skep.RegisterMaintenanceServer(r, s.control.Maintenance())
 	skep.RegisterVolumeClaimsServer(r, s.control.VolumeClaims())
 	skep.RegisterLocalVolumesServer(r, s.inventory)
-	skep.RegisterVolumeMovesServer(r, &move.Server{Store: m.store, Mover: s.mover, Current: m.oncePaired, NewID: newID, Now: m.cfg.Now})
+	skep.RegisterVolumeMovesServer(r, &move.Server{
+		Store: m.store, Mover: s.mover, Current: m.oncePaired, NewID: newID, Now: m.cfg.Now, DiscardReplaced: s.restorer.DiscardReplaced,
+	})
 	skep.RegisterDataBackupsServer(r, s.backups)
 	skep.RegisterVolumeRestoresServer(r, &restore.Server{
 		Store: m.store, Restorer: s.restorer, Current: m.oncePaired, NewID: newID, Now: m.cfg.Now,

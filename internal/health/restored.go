@@ -29,7 +29,7 @@ func unrestored(s *store.Snapshot, x *claims.Index) []*coverage.Item {
 	unheard := x.Unheard(s)
 	return slices.DeleteFunc(coverage.Items(s), func(i *coverage.Item) bool {
 		isOutOfReach := i.Lost() || slices.Contains(unheard, i.Node)
-		isRestorable := i.Off || i.CoveredBy == nil && coverage.Result(s, i.Id).SavedAt != nil
+		isRestorable := i.Off || coverage.LastSaved(s, i).SavedAt != nil
 		return !isOutOfReach || !isRestorable || !slices.ContainsFunc(i.Claims, isAbsent)
 	})
 }
@@ -61,6 +61,11 @@ func (h *check) reportUnrestored(items []*coverage.Item) {
 		f.next = fmt.Sprintf("first bring back %s, where the data may be later than its backup: start each machine that still exists, "+
 			"set --join-addr %s in its /etc/default/swarmd and run 'systemctl restart swarmd'; "+
 			"for those that are lost, then run 'swarmctl volume restore --all'", someNames(slices.Compact(silent)), h.managers[0].Addr)
+	}
+	for _, i := range items {
+		if i.NeedsLoadCommand(h.Snapshot) && i == i.Output.Command.Source {
+			f.why += fmt.Sprintf("; the dump %s was never loaded: %s", i.Output.Name, coverage.LoadAdvice(i.Output))
+		}
 	}
 	if operation.Restoring(h.Snapshot) {
 		f.next = "wait; 'swarmctl volume restores' shows the progress"

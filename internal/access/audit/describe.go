@@ -131,6 +131,9 @@ func resourceName(r *api.Resource) string {
 		return fmt.Sprintf("%s from %s to %s", m.Volumes[0].Name, m.From.GetHostname(), m.To.GetHostname())
 	}
 	if restore, ok := state.VolumeRestoreOf(r); ok && len(restore.Data) > 0 {
+		if kept := restore.Data[0].ReplacedCopy; kept != "" {
+			return fmt.Sprintf("%s on %s from %s", restore.Data[0].Name, restore.To.GetHostname(), kept)
+		}
 		return fmt.Sprintf("%s on %s from snapshot %.8s", restore.Data[0].Name, restore.To.GetHostname(), restore.Data[0].Snapshot.GetId())
 	}
 	if image, ok := state.ShippedImageOf(r); ok {

@@ -130,13 +130,19 @@ func TestNoRecordShowsAReaderTheMessagesOfABackupCommand(t *testing.T) {
 
 func TestNoFormOfABackupCommandShowsAReaderItsPassword(t *testing.T) {
 	t.Parallel()
+	expectHiddenPasswords(t, state.BackupCommandLabel)
+	expectHiddenPasswords(t, state.BackupLoadLabel)
+}
+
+func expectHiddenPasswords(t *testing.T, label string) {
+	t.Helper()
 	for _, command := range []string{
 		`mysqldump -phorse-staple`, `["mysqldump","-phorse-staple"]`, `["mongodump", "--password", "my horse-staple"]`,
 		`["redis-cli","-a","horse-staple","--rdb","-"]`, `["sh","-c","PGPASSWORD=\"horse-staple\" pg_dump"]`,
 		`["pg_dump","postgres:\/\/me:horse-staple@db"]`,
 	} {
 		spec := Service(t, "shop", "shop_web", "")
-		spec.Annotations.Labels[state.BackupCommandLabel] = command
+		spec.Annotations.Labels[label] = command
 		service := &api.Service{Id: "web", Spec: spec}
 		s := swarm(t, service).Read()
 		task := &api.Task{ServiceId: "web", ServiceAnnotations: spec.Annotations, Status: &api.TaskStatus{Err: "not my horse-staple"}}

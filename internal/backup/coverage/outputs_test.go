@@ -57,7 +57,7 @@ func TestResultOfRelease04BelongsToTheOutput(t *testing.T) {
 		}
 	}
 	claim := coverage.Items(s.Store.Read())[0].Claims[0]
-	if got := coverage.RestoreAdvice(s.Store.Read(), claim, time.Now()); !strings.Contains(got, "'swarmctl volume restore data --as data_output'") {
+	if got := coverage.RestoreAdvice(s.Store.Read(), claim, time.Now()); !strings.Contains(got, "its dump output:db") {
 		t.Errorf("got the advice %q", got)
 	}
 }

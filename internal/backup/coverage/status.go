@@ -154,11 +154,11 @@ func RestoreAdvice(s *store.Snapshot, claim *skep.VolumeClaim, now time.Time) st
 		if !i.Has(claim) {
 			continue
 		}
-		if output := i.Output; output != nil && LastSaved(s, i).Id == output.Id {
-			return fmt.Sprintf("to get the output of its backup command from %s ago as a file, run '%s'",
-				Age(Result(s, output.Id), now), FetchCommand(output.Command.Source.Name))
+		if i.NeedsLoadCommand(s) {
+			return fmt.Sprintf("its dump %s from %s ago was never loaded: %s, and then 'swarmctl volume restore %s'",
+				i.Output.Name, Age(LastSaved(s, i), now), LoadAdvice(i.Output), escape.Argument(i.Name))
 		}
-		if b := Result(s, i.Id); b.SavedAt != nil {
+		if b := LastSaved(s, i); b.SavedAt != nil {
 			return fmt.Sprintf("to restore its backup from %s ago, run 'swarmctl volume restore %s'", Age(b, now), escape.Argument(i.Name))
 		}
 	}

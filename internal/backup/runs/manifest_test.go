@@ -41,7 +41,7 @@ func (f *fixture) restorePlan() (chosen *skep.BackupSnapshot, warnings string) {
 	f.t.Helper()
 	snapshots, err := f.leader.Snapshots(f.t.Context())
 	f.must(err)
-	plan := restore.Plan(f.Store.Read(), snapshots, &skep.PlanVolumeRestoresRequest{Name: "data"})
+	plan := restore.Plan(f.Store.Read(), snapshots, nil, &skep.PlanVolumeRestoresRequest{Name: "data"})
 	if len(plan.Restores) != 1 {
 		f.t.Fatalf("got the plan %v", plan)
 	}

@@ -32,6 +32,9 @@ func (l *Leader) ListBackups(context.Context, *skep.ListBackupsRequest) (*skep.L
 			b.Error = full // the guard hides it from all but admins
 		}
 	}
+	if all != nil { // the swarm's state stays last
+		all = slices.Insert(all, len(all)-1, coverage.OfRemovedServices(s, all)...)
+	}
 	return &skep.ListBackupsResponse{Backups: all, Configured: all != nil}, nil
 }
 

@@ -6,5 +6,6 @@
 // known to be whole.
 //
 // A restore fills a staging area on the same file system, and exchanges it with the data in one rename. Every step
-// can be repeated, and none deletes data that was replaced.
+// can be repeated, and none deletes data that was replaced. A dump is loaded by a temporary task, whose volumes
+// become the staged data. An undo exchanges the data with its replaced copy, which keeps its name.
 package worker

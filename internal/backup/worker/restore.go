@@ -13,30 +13,35 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/backup/restic"
+	"skep/internal/state"
 	"skep/model"
 )
 
 // stageOf returns the stage of some data. That of a volume is inside another volume, which puts it on the right file
 // system and later holds the replaced data. Unless create is set, a missing one gives errAbsent.
 func (w *Worker) stageOf(ctx context.Context, restoreID string, d *skep.NodeData, create bool) (stage, error) {
-	suffix := fmt.Sprintf("replaced-%.8s", restoreID)
+	suffix, undoes := state.ReplacedSuffix(restoreID), d.ReplacedCopy != ""
 	if d.Path != "" {
 		target, err := w.targetOf(ctx, d)
 		parent, base := filepath.Split(target)
 		if err == nil && create {
 			err = os.MkdirAll(parent, 0o755)
 		}
-		kept := target + "." + suffix
-		return stage{dir: filepath.Join(parent, "."+base+".skep-"+restoreID), keepAt: kept, keptName: kept}, err
+		kept := cmp.Or(d.ReplacedCopy, target+"."+suffix)
+		return stage{dir: filepath.Join(parent, "."+base+".skep-"+restoreID), keepAt: kept, keptName: kept, undoes: undoes}, err
 	}
-	holder := &skep.NodeData{Name: d.Name + "-" + suffix}
+	holder := &skep.NodeData{Name: cmp.Or(d.ReplacedCopy, d.Name+"-"+suffix)}
 	if create {
 		if _, err := w.Engine.Docker(ctx).VolumeCreate(ctx, client.VolumeCreateOptions{Name: holder.Name}); err != nil {
 			return stage{}, err
 		}
 	}
 	dir, err := w.locate(ctx, holder)
-	return stage{dir: filepath.Join(filepath.Dir(dir), "restore"), keepAt: dir, keptName: holder.Name}, err
+	s := stage{dir: filepath.Join(filepath.Dir(dir), "restore"), keepAt: dir, keptName: holder.Name, undoes: undoes}
+	if undoes { // several restores use this holder in turn
+		s.dir += "-" + restoreID
+	}
+	return s, err
 }
 
 // targetOf returns where restored data belongs. It creates a missing volume.
@@ -65,39 +70,51 @@ func toExchange(data []*skep.NodeData) []*skep.NodeData {
 	})
 }
 
-func (w *Worker) fetch(ctx context.Context, repository restic.Repository, r *skep.NodeBackupRequest) error {
+func (w *Worker) fetch(ctx context.Context, repository restic.Repository, r *skep.NodeBackupRequest) (*skep.NodeBackupReply, error) {
 	if err := w.fetches.Acquire(ctx, 1); err != nil {
-		return err
+		return nil, err
 	}
 	defer w.fetches.Release(1)
+	reply := &skep.NodeBackupReply{StagedPaths: map[string]string{}}
 	for _, d := range toExchange(r.Data) {
 		// The leader cannot see folders, and a restore under another name must replace nothing.
 		if renamed := d.Snapshot != nil && d.Snapshot.Name != d.Name; renamed && d.Path != "" && hasData(d.Path) {
-			return lasting(ctx, d, errors.New("it exists already: choose another name with --as"))
+			return nil, lasting(ctx, d, errors.New("it exists already: choose another name with --as"))
 		}
 		s, err := w.stageOf(ctx, r.RestoreId, d, true)
 		if err == nil && !s.verified() {
 			err = w.fill(ctx, repository, s, d)
 		}
 		if err != nil {
-			return lasting(ctx, d, err)
+			return nil, lasting(ctx, d, err)
 		}
+		reply.StagedPaths[d.Name] = s.tree()
 	}
-	return nil
+	return reply, nil
 }
 
-// fill fetches a snapshot into its stage. It first refuses what would fail in the exchange, after the tasks have stopped.
-func (w *Worker) fill(ctx context.Context, repository restic.Repository, s stage, d *skep.NodeData) error {
+// prepare empties a stage, and refuses what would fail in the exchange, after the tasks have stopped. It returns the
+// path of the present data, or "".
+func (w *Worker) prepare(ctx context.Context, s stage, d *skep.NodeData) (string, error) {
 	target, err := w.locate(ctx, d)
 	if err != nil && !errors.Is(err, errAbsent) {
-		return err
+		return "", err
 	}
 	mounts, err := os.ReadFile("/proc/self/mountinfo")
 	if err != nil {
+		return "", err
+	}
+	return target, cmp.Or(checkMounts(string(mounts), d, target), s.reset(), s.tryExchange())
+}
+
+// fill fetches a snapshot into its stage.
+func (w *Worker) fill(ctx context.Context, repository restic.Repository, s stage, d *skep.NodeData) error {
+	target, err := w.prepare(ctx, s, d)
+	if err != nil {
 		return err
 	}
-	if err := cmp.Or(checkMounts(string(mounts), d, target), s.reset(), s.tryExchange()); err != nil {
-		return err
+	if s.undoes {
+		return s.reuse()
 	}
 	if id := d.Snapshot.GetId(); id != "" {
 		if err := checkRoom(ctx, repository, s, d, target); err != nil {
@@ -220,7 +237,7 @@ func (w *Worker) takeBack(ctx context.Context, restoreID string, d *skep.NodeDat
 
 // clean removes the stages, and returns where the replaced data is.
 func (w *Worker) clean(ctx context.Context, r *skep.NodeBackupRequest) (*skep.NodeBackupReply, error) {
-	reply := &skep.NodeBackupReply{}
+	reply := &skep.NodeBackupReply{ReplacedCopies: map[string]string{}}
 	for _, d := range r.Data {
 		s, err := w.stageOf(ctx, r.RestoreId, d, false)
 		if errors.Is(err, errAbsent) || model.KindOf(err) == model.Precondition {
@@ -237,6 +254,7 @@ func (w *Worker) clean(ctx context.Context, r *skep.NodeBackupRequest) (*skep.No
 		}
 		if kept {
 			reply.Replaced = append(reply.Replaced, s.keptName)
+			reply.ReplacedCopies[d.Name] = s.keptName
 		}
 	}
 	return reply, nil

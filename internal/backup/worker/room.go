@@ -23,11 +23,10 @@ const spareBytes = 64 << 20
 
 // checkRoom returns an error unless the disk of a stage can hold the snapshot of d. target has the present data, or is "".
 func checkRoom(ctx context.Context, repository restic.Repository, s stage, d *skep.NodeData, target string) error {
-	var disk unix.Statfs_t
-	if err := unix.Statfs(s.dir, &disk); err != nil {
+	free, err := freeBytes(s.dir)
+	if err != nil {
 		return err
 	}
-	free := disk.Bavail * uint64(disk.Bsize)
 	size, err := repository.Size(ctx, d.Snapshot.Id)
 	if err == nil && size+spareBytes > free {
 		size, err = repository.WithoutHoles(ctx, d.Snapshot.Id, size)
@@ -45,6 +44,12 @@ func checkRoom(ctx context.Context, repository restic.Repository, s stage, d *sk
 			fmt.Sprintf("repeat this restore with --snapshot %.8s", d.Snapshot.Id))
 	}
 	return errors.New(text)
+}
+
+func freeBytes(dir string) (uint64, error) {
+	var disk unix.Statfs_t
+	err := unix.Statfs(dir, &disk)
+	return disk.Bavail * uint64(disk.Bsize), err
 }
 
 // checkMounts returns an error if a mount keeps the present data at target from being exchanged. mounts is the text of
@@ -71,10 +76,13 @@ func checkMounts(mounts string, d *skep.NodeData, target string) error {
 
 // stepsForMountPoint returns steps that need room only on the mounted disk.
 func stepsForMountPoint(d *skep.NodeData, target string) string {
-	if info, err := os.Stat(target); err != nil || !info.IsDir() || d.Snapshot == nil {
+	if info, err := os.Stat(target); err != nil || !info.IsDir() || d.Snapshot.GetId() == "" {
 		return ": unmount it for the restore"
 	}
 	dir := escape.Argument(target)
+	if d.Path == "" && d.Snapshot.Method == skep.BackupMethod_BACKUP_METHOD_OUTPUT {
+		return ": choose another node with --to, or get the dump with --as and load it yourself"
+	}
 	if d.Path == "" { // Docker needs its own directory there
 		return whileStopped(
 			fmt.Sprintf("fetch the backup: swarmctl volume restore %s --snapshot %.8s --as %s/.restored", d.Snapshot.Name, d.Snapshot.Id, dir),

@@ -20,13 +20,20 @@ type stage struct {
 	dir string
 	// keepAt is where the data goes that the restore replaces, and keptName is how a user refers to that place.
 	keepAt, keptName string
+	// undoes means that the data to restore is at keepAt, where an earlier restore has left it.
+	undoes bool
 }
 
 // fetched is where restic writes.
 func (s stage) fetched() string { return filepath.Join(s.dir, "fetched") }
 
 // tree holds the restored data until the exchange, and then the replaced data.
-func (s stage) tree() string { return filepath.Join(s.dir, "tree") }
+func (s stage) tree() string {
+	if s.undoes {
+		return s.keepAt
+	}
+	return filepath.Join(s.dir, "tree")
+}
 
 // marker is a symbolic link whose target is the inode number of the verified data.
 func (s stage) marker() string { return filepath.Join(s.dir, "verified") }
@@ -43,8 +50,14 @@ func (s stage) holds(path string) bool {
 	return err == nil && inode == verified
 }
 
-// reset empties a stage that has no verified data.
+// reset empties a stage, unless it holds replaced data.
 func (s stage) reset() error {
+	if s.verified() && !s.holds(s.tree()) {
+		return errors.New("it has been exchanged already")
+	}
+	if err := os.Remove(s.marker()); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
 	if err := os.RemoveAll(s.dir); err != nil {
 		return err
 	}
@@ -53,13 +66,14 @@ func (s stage) reset() error {
 
 // tryExchange fails if the file system of an empty stage cannot exchange directories, as NFS cannot.
 func (s stage) tryExchange() error {
-	if err := os.Mkdir(s.tree(), 0o755); err != nil {
+	other := filepath.Join(s.dir, "trial")
+	if err := os.Mkdir(other, 0o755); err != nil {
 		return err
 	}
-	if err := unix.Renameat2(unix.AT_FDCWD, s.tree(), unix.AT_FDCWD, s.fetched(), unix.RENAME_EXCHANGE); err != nil {
+	if err := unix.Renameat2(unix.AT_FDCWD, other, unix.AT_FDCWD, s.fetched(), unix.RENAME_EXCHANGE); err != nil {
 		return fmt.Errorf("its file system cannot exchange folders (%w): restore it on another file system with --as, and copy the files", err)
 	}
-	return os.Remove(s.tree())
+	return os.Remove(other)
 }
 
 // adopt makes what restic has written the verified data. For a volume, a lone file is left in a directory.
@@ -78,6 +92,11 @@ func (s stage) adopt(forVolume bool) error {
 	if err := os.Rename(source, s.tree()); err != nil {
 		return err
 	}
+	return s.markVerified()
+}
+
+// markVerified flushes the tree to the disk, and then sets the marker.
+func (s stage) markVerified() error {
 	inode, err := inodeOf(s.tree())
 	if err != nil {
 		return err
@@ -106,7 +125,7 @@ func (s stage) swap(target string) error {
 	if err != nil {
 		return fmt.Errorf("exchange %s: %w; if it is a mount point or on a network file system, restore with --as", target, err)
 	}
-	return cmp.Or(vfs.OS().SyncDir(filepath.Dir(target)), vfs.OS().SyncDir(s.dir))
+	return cmp.Or(vfs.OS().SyncDir(filepath.Dir(target)), vfs.OS().SyncDir(filepath.Dir(s.tree())))
 }
 
 // remove deletes the stage. If it has replaced data, that moves to its place first. kept reports whether there is any.

@@ -33,6 +33,10 @@ type Engine interface {
 	// Docker returns a client for one operation.
 	Docker(context.Context) *client.Client
 	Task(ctx context.Context, taskID string) (tunnel.Task, error)
+	// InspectTask describes the container of a task, even if it has exited.
+	InspectTask(ctx context.Context, taskID string) (container.InspectResponse, error)
+	// Listening returns the addresses of a running container's listening TCP sockets.
+	Listening(container.InspectResponse) ([]string, error)
 	// EnsureVolumeID returns the ID of the volume at mountpoint, and gives it one if it has none.
 	EnsureVolumeID(mountpoint string) string
 }
@@ -44,7 +48,7 @@ type Config struct {
 	CacheDir string
 	// PauseRecord is the path of the file that records a pause.
 	PauseRecord string
-	// NoExec refuses backup commands.
+	// NoExec refuses backup and load commands.
 	NoExec bool
 }
 
@@ -83,7 +87,11 @@ func (w *Worker) Do(ctx context.Context, r *skep.NodeBackupRequest) (*skep.NodeB
 	case skep.NodeBackupRequest_MEASURE:
 		return &skep.NodeBackupReply{Saved: w.measure(ctx, r.Data)}, nil
 	case skep.NodeBackupRequest_FETCH:
-		return &skep.NodeBackupReply{}, w.fetch(ctx, repository, r)
+		return w.fetch(ctx, repository, r)
+	case skep.NodeBackupRequest_LOAD:
+		return w.load(ctx, repository, r)
+	case skep.NodeBackupRequest_DISCARD:
+		return w.alone(ctx, r, w.discard)
 	case skep.NodeBackupRequest_EXCHANGE:
 		return w.alone(ctx, r, w.exchange)
 	case skep.NodeBackupRequest_CLEAN:

@@ -5,6 +5,7 @@ import (
 	"context"
 
 	"skep/api/skep"
+	"skep/internal/state"
 	"skep/internal/volumes/claims"
 	"skep/internal/volumes/operation"
 	"skep/model"
@@ -22,6 +23,12 @@ func (s *Server) DiscardVolumeCopy(ctx context.Context, r *skep.DiscardVolumeCop
 		return nil, err
 	}
 	x, name := claims.NewIndex(current), r.GetVolume()
+	if state.IsReplacedCopy(name) {
+		if r.GetAcceptedLoss() == "" {
+			return nil, model.Errorf(model.Precondition, "nothing was deleted: deleting a replaced copy needs a confirmation; upgrade swarmctl")
+		}
+		return &skep.DiscardVolumeCopyResponse{}, s.DiscardReplaced(ctx, at, name)
+	}
 	n, _ := current.Nodes.Get(at.NodeId)
 	leftover, err := x.Leftover(current, n, name)
 	if err != nil {

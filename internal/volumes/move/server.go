@@ -26,8 +26,10 @@ type Server struct {
 	Mover *Mover
 	// Current returns the state of the swarm with the reports that the nodes give now.
 	Current func(context.Context) (*store.Snapshot, error)
-	NewID   func() string
-	Now     func() time.Time
+	// DiscardReplaced deletes a copy that a restore has replaced.
+	DiscardReplaced func(ctx context.Context, at *skep.MoveEndpoint, name string) error
+	NewID           func() string
+	Now             func() time.Time
 }
 
 // PlanVolumeMoves implements skep.VolumeMovesServer.

@@ -6,4 +6,6 @@
 //
 // Packages move and restore supply the phases. This package has the loop with its deadlines, retries and cancellation,
 // the check of a destination, the judgement of whether the tasks have arrived, and the answer to "is this data busy?".
+//
+// Its tests are in internal/testing/sim/datasim.
 package operation

@@ -25,6 +25,7 @@ func (p *planner) planAll() {
 			p.refuse(p.planGroup(group, nil, nil))
 		}
 	}
+	p.awaitLoads()
 	for _, i := range p.items {
 		p.refuse(p.failedOver(i))
 	}

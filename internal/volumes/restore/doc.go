@@ -14,5 +14,9 @@
 //     cancelled or the node is removed, its failure says that the data may have been exchanged.
 //   - The restores of a stack stop no task until all have fetched their data, and start none until all have exchanged
 //     it. If one is given up, so are those that have not begun their exchange.
-//   - The data that is replaced stays on the node under another name.
+//   - The data that is replaced stays on the node under another name. An undo is a restore that exchanges the two
+//     again, and the record of a restore lasts as long as its copies.
+//   - A dump is loaded in FETCHING, by a one-off task on new volumes. An interrupted load starts again from nothing.
+//
+// The plans are tested here, the phases in internal/testing/sim/datasim, and loads and undos in test/engines.
 package restore

@@ -53,8 +53,11 @@ func enter(r *skep.VolumeRestore, phase skep.VolumeRestore_Phase, now time.Time)
 
 // advance changes r if its phase is over, and otherwise does what the phase requires.
 func (p step) advance(r *skep.VolumeRestore) {
+	p.removeJobs(r)
 	if ended(r) {
-		p.Tidy(r)
+		if r.Staged || !keepsCopies(p.Snapshot, r) { // an undo needs the record
+			p.Tidy(r)
+		}
 		return
 	}
 	if reason := p.against(r); reason != "" {
@@ -250,6 +253,7 @@ func (p step) moveClaims(r *skep.VolumeRestore, to *api.Node) {
 		}
 		claims.NewIndex(p.Snapshot).Restored(p.Snapshot, claimed, d, to, r.VolumeIds[d.Name], p.Now).Plan(p.Snapshot, p.Out)
 	}
+	p.takeOverCopies(r)
 	r.Restored = true
 	enter(r, skep.VolumeRestore_PINNING, p.Now)
 }

@@ -18,8 +18,7 @@ import (
 )
 
 // Apart returns a warning for each stack, and each restore of other data, whose snapshots do not show one moment.
-// manifestOf returns the manifest of a run, or nil.
-func Apart(s *store.Snapshot, restores []*skep.VolumeRestore, manifestOf func(*skep.BackupMark) *skep.BackupManifest) (warnings []string) {
+func Apart(s *store.Snapshot, restores []*skep.VolumeRestore, manifestOf Manifests) (warnings []string) {
 	related := map[string][]*skep.BackupSnapshot{}
 	for i, r := range restores {
 		key := cmp.Or(r.Stack, stackOf(s, r.Services), fmt.Sprint("#", i))
@@ -32,7 +31,9 @@ func Apart(s *store.Snapshot, restores []*skep.VolumeRestore, manifestOf func(*s
 		moments := map[time.Time]bool{}
 		var parts []string
 		for _, snapshot := range related[key] {
-			moments[momentOf(snapshot, related[key][0], manifestOf)] = true
+			if !dumpedFirst(snapshot, related[key]) {
+				moments[momentOf(snapshot, related[key][0], manifestOf)] = true
+			}
 			parts = append(parts, coverage.Title(snapshot.Name)+" at "+timeText(snapshot.Time.AsTime()))
 		}
 		if len(moments) > 1 {
@@ -42,8 +43,16 @@ func Apart(s *store.Snapshot, restores []*skep.VolumeRestore, manifestOf func(*s
 	return warnings
 }
 
+// dumpedFirst reports whether s is a dump that one run made before all the files, which thus have what it refers to.
+func dumpedFirst(s *skep.BackupSnapshot, all []*skep.BackupSnapshot) bool {
+	return holdsOutput(s) && !slices.ContainsFunc(all, func(o *skep.BackupSnapshot) bool {
+		earlierFiles := !holdsOutput(o) && o.Time.AsTime().Before(s.Time.AsTime())
+		return earlierFiles || !restic.Order(o).Equal(restic.Order(s))
+	})
+}
+
 // momentOf returns a time that is equal for the snapshots of one pause. first is one of those that s is compared with.
-func momentOf(s, first *skep.BackupSnapshot, manifestOf func(*skep.BackupMark) *skep.BackupManifest) time.Time {
+func momentOf(s, first *skep.BackupSnapshot, manifestOf Manifests) time.Time {
 	if s.Mark == nil && restic.Order(s).Sub(restic.Order(first)).Abs() <= time.Hour { // release 0.4.0 recorded no pauses
 		return first.Time.AsTime()
 	}
@@ -61,7 +70,7 @@ func (p *planner) warnOfRestOfStack() {
 	stacks := map[string]bool{}
 	for _, r := range p.plan.Restores {
 		names, services = append(names, operation.RestoredNames(r)...), append(services, r.Services...)
-		stacks[stackOf(p.s, r.Services)] = r.Stack == ""
+		stacks[stackOf(p.s, r.Services)] = p.request.Stack == ""
 	}
 	for _, i := range p.items {
 		stack := stackOf(p.s, i.Services)

@@ -2,10 +2,8 @@ package restore
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"google.golang.org/protobuf/proto"
 
@@ -75,88 +73,6 @@ func (p *planner) restOf(claimed []*skep.VolumeClaim, group []*coverage.Item) *c
 		}
 	}
 	return nil
-}
-
-// destination returns the node for a group, which is empty for data that no service has. rest is the result of
-// [planner.restOf]. beside means that the services stay where they are.
-func (p *planner) destination(group []*coverage.Item, rest *coverage.Item, beside bool) (*api.Node, error) {
-	var home *api.Node
-	var from string
-	if len(group) > 0 {
-		home, from = group[0].Node, group[0].NodeID
-	}
-	services := servicesOf(group)
-	suits := func(n *api.Node) bool {
-		return beside || n.GetSpec().GetAvailability() == api.NodeSpec_ACTIVE && unsuited(p.s, services, from, n) == nil
-	}
-	fits := func(n *api.Node) bool { return suits(n) && (beside || p.withoutRoom(group, n) == nil) }
-	var candidates []*api.Node
-	for _, m := range claims.Paired(p.s) {
-		if p.usable(m.Engine) && (beside || p.collision(group, m.Engine) == nil) {
-			candidates = append(candidates, m.Engine)
-		}
-	}
-	slices.SortFunc(candidates, func(a, b *api.Node) int {
-		return cmp.Or(p.load(a)-p.load(b), strings.Compare(state.NodeName(a), state.NodeName(b)), strings.Compare(a.Id, b.Id))
-	})
-	present := func(i *coverage.Item) bool { return !i.Lost() }
-	var chosen *api.Node
-	suited, fitting := slices.IndexFunc(candidates, suits), slices.IndexFunc(candidates, fits)
-	switch {
-	case p.request.To != "":
-		n, exists := p.s.Nodes.Get(p.request.To)
-		if !exists {
-			return nil, fmt.Errorf("node %.80q was not found", p.request.To)
-		}
-		chosen = pair.MachineOf(p.s.Nodes.Get, n).Engine
-		if _, err := operation.MachineOf(p.s, endpointOf(chosen)); err != nil || beside {
-			return chosen, err
-		}
-		// The services would stop, or start elsewhere without the data.
-		if chosen != home && !suits(chosen) && (suited >= 0 || !model.NodeLost(home)) {
-			return nil, fmt.Errorf("node %s takes no new tasks, or does not suit the services %s: choose another node",
-				state.NodeName(chosen), strings.Join(services, ", "))
-		}
-		if err := p.collision(group, chosen); err != nil {
-			return nil, err
-		}
-		if svc := p.withoutRoom(group, chosen); svc != nil && (fitting >= 0 || !model.NodeLost(home)) {
-			return nil, fmt.Errorf("%s: make room, or choose another node", operation.NoRoom(state.NodeName(chosen), svc))
-		}
-	case rest != nil && slices.Contains(candidates, rest.Node) && !slices.ContainsFunc(group, present):
-		chosen = rest.Node
-	case p.usable(home):
-		chosen = home
-	case !model.NodeLost(home):
-		_, err := operation.MachineOf(p.s, endpointOf(home))
-		return nil, fmt.Errorf("%w: fix that problem, or choose another node with --to", err)
-	case len(candidates) == 0:
-		return nil, errors.New("no node can take it: join a Docker Engine with swarmd that has no volume or folder with the same name")
-	case fitting >= 0:
-		chosen = candidates[fitting]
-	default:
-		chosen = candidates[max(suited, 0)]
-	}
-	if rest != nil && chosen != rest.Node && len(group) > 0 {
-		return nil, fmt.Errorf("its services could not start on node %s, because they also need %s of node %s: "+
-			"restore it there with --to, or first move or release that data", state.NodeName(chosen), coverage.Title(rest.Name), rest.Hostname)
-	}
-	switch availability := chosen.GetSpec().GetAvailability(); {
-	case beside || len(services) == 0:
-	case availability == api.NodeSpec_PAUSE && chosen == home:
-		return nil, fmt.Errorf("node %s is paused, so the services %s would stop and not start again: "+
-			"make it active, or choose another node with --to", state.NodeName(chosen), strings.Join(services, ", "))
-	case availability != api.NodeSpec_ACTIVE:
-		p.warn("node %s takes no new tasks, so the services %s will wait until it is active", state.NodeName(chosen), strings.Join(services, ", "))
-	}
-	if svc := unsuited(p.s, services, from, chosen); svc != nil && !beside {
-		p.warn("service %s will wait, because node %s does not meet its constraints (%s): label the node, or change them",
-			store.NameOf(svc), state.NodeName(chosen), strings.Join(svc.Spec.Task.GetPlacement().GetConstraints(), ", "))
-	}
-	if svc := p.withoutRoom(group, chosen); svc != nil && !beside {
-		p.warn("%s, which will wait until you make room", operation.NoRoom(state.NodeName(chosen), svc))
-	}
-	return chosen, nil
 }
 
 // withoutRoom returns a service of a group that does not fit on n, or nil. They fit where they are.

@@ -37,16 +37,27 @@ type planner struct {
 	// run is a snapshot of the run to which the plan is limited, or nil.
 	run *skep.BackupSnapshot
 	// ofStack holds the data of the request's stack, which is replaced even if it is not lost.
-	ofStack []*coverage.Item
+	ofStack    []*coverage.Item
+	manifestOf Manifests
 }
 
+// Manifests returns the manifest of a run, or nil.
+type Manifests func(*skep.BackupMark) *skep.BackupManifest
+
 // Plan answers a request, given the swarm with its current reports and the whole snapshots, oldest first.
-func Plan(s *store.Snapshot, snapshots []*skep.BackupSnapshot, r *skep.PlanVolumeRestoresRequest) *skep.PlanVolumeRestoresResponse {
+func Plan(s *store.Snapshot, snapshots []*skep.BackupSnapshot, manifestOf Manifests, r *skep.PlanVolumeRestoresRequest) *skep.PlanVolumeRestoresResponse {
 	p := newPlanner(s, snapshots, r)
+	p.manifestOf = manifestOf
+	if r.GetUndo() != "" {
+		p.refuse(p.planUndo())
+		p.noteReleases()
+		return p.plan
+	}
 	run, err := chosenRun(snapshots, r)
 	if run != nil {
 		p.limitTo(run)
 	}
+	p.adoptDumps()
 	switch {
 	case err != nil:
 		p.refuse(err)
@@ -61,13 +72,14 @@ func Plan(s *store.Snapshot, snapshots []*skep.BackupSnapshot, r *skep.PlanVolum
 	p.warnOfSilentNodes()
 	p.warnOfRestOfStack()
 	p.nameExcluded()
+	p.noteReleases()
 	return p.plan
 }
 
 func newPlanner(s *store.Snapshot, snapshots []*skep.BackupSnapshot, r *skep.PlanVolumeRestoresRequest) *planner {
 	return &planner{
 		s: s, request: r, items: coverage.Items(s), claims: claims.List(s), snapshots: coverage.WithAliases(s, snapshots),
-		plan: &skep.PlanVolumeRestoresResponse{Stack: r.GetStack()},
+		plan: &skep.PlanVolumeRestoresResponse{Stack: r.GetStack(), Undo: r.GetUndo()},
 	}
 }
 
@@ -111,6 +123,10 @@ func (p *planner) warn(format string, args ...any) {
 	p.plan.Warnings = append(p.plan.Warnings, fmt.Sprintf(format, args...))
 }
 
+func (p *planner) note(format string, args ...any) {
+	p.plan.Notes = append(p.plan.Notes, fmt.Sprintf(format, args...))
+}
+
 func (p *planner) planNamed() (err error) {
 	name := p.request.Name
 	if name == coverage.StateName {
@@ -128,7 +144,11 @@ func (p *planner) planNamed() (err error) {
 	}
 	if snapshot == nil {
 		if err := p.coveredElsewhere(item); err != nil {
-			return err
+			if !item.Loadable() || p.request.As != "" {
+				return err
+			}
+			item = item.Output.Command.Source // its dump fills both
+			name = item.Name
 		}
 		series, err := p.defaultSeries(name, item)
 		if err != nil {
@@ -141,8 +161,8 @@ func (p *planner) planNamed() (err error) {
 	switch {
 	case p.request.As != "":
 		return p.planBeside(group, snapshot, p.request.As)
-	case snapshot.Method == skep.BackupMethod_BACKUP_METHOD_OUTPUT:
-		return p.needsNewVolume(snapshot)
+	case holdsOutput(snapshot) && !item.Loadable():
+		return p.needsNewVolume(snapshot, item)
 	case item != nil:
 		return p.planGroup(group, item, snapshot)
 	}
@@ -203,7 +223,7 @@ func (p *planner) warnAbout(chosen *skep.BackupSnapshot, item *coverage.Item) {
 	}
 	if full := p.lastFull(chosen); full != nil {
 		p.warn("%s had shrunk by snapshot %s; the last full one is %s: to restore that, run 'swarmctl volume restore %s --snapshot %.*s%s'",
-			coverage.Title(chosen.Name), describeSnapshot(chosen), describeSnapshot(full), escape.Argument(chosen.Name), shortID, full.Id, p.asFlag(full))
+			coverage.Title(chosen.Name), describeSnapshot(chosen), describeSnapshot(full), escape.Argument(chosen.Name), shortID, full.Id, p.asFlag(full, item))
 	}
 	if chosen.Foreign {
 		p.warn("snapshot %.*s was made by another swarm than the one that has the repository now", shortID, chosen.Id)
@@ -214,11 +234,11 @@ func (p *planner) warnAbout(chosen *skep.BackupSnapshot, item *coverage.Item) {
 }
 
 // asFlag returns the option that a command must repeat so that it replaces no more than the request does.
-func (p *planner) asFlag(s *skep.BackupSnapshot) string {
+func (p *planner) asFlag(s *skep.BackupSnapshot, item *coverage.Item) string {
 	switch {
 	case p.request.As != "":
 		return " --as " + escape.Argument(p.request.As)
-	case holdsOutput(s):
+	case holdsOutput(s) && !item.Loadable():
 		return " --as " + coverage.OutputVolume(s.Name)
 	}
 	return ""
@@ -279,24 +299,38 @@ func (p *planner) planGroup(group []*coverage.Item, named *coverage.Item, snapsh
 		return fmt.Errorf("%s: %w", coverage.Title(cmp.Or(named, group[0]).Name), err)
 	}
 	r := &skep.VolumeRestore{From: &skep.MoveEndpoint{NodeId: group[0].NodeID, Hostname: group[0].Hostname}, To: endpointOf(to)}
+	dumps, err := p.planLoads(r, group, named, snapshot)
+	if err != nil {
+		return err
+	}
 	var restored []*coverage.Item
 	claimed := 0
 	for _, i := range group {
 		d := proto.CloneOf(i.NodeData)
-		switch d.Snapshot = snapshot; {
+		dump, covered := dumps[i]
+		switch present := i.Node == to && !i.Lost(); {
+		case dump != nil:
+			d.Snapshot = dump
+		case covered && present:
+			continue
+		case covered:
+			p.warn("%s starts empty, because its service saves a dump instead and does not write to it", coverage.Title(i.Name))
+		case i == named && holdsOutput(snapshot):
+			return p.needsNewVolume(snapshot, i)
 		case i == named:
-		case i.Node == to && !i.Lost() && !i.Off && slices.Contains(p.ofStack, i):
-			if d.Snapshot, err = p.companion(group, i, nil); err != nil {
-				p.refuse(fmt.Errorf("%s stays as it is: %w", coverage.Title(i.Name), err))
+			d.Snapshot = snapshot
+		case present && !i.Off && slices.Contains(p.ofStack, i):
+			if d.Snapshot, err = p.companion(i, nil); err != nil {
+				p.keep(i, err)
 				continue
 			}
-		case i.Node == to && !i.Lost():
+		case present:
 			if named != nil && i.Exempt() == "" {
 				p.warn("%s stays as it is; if it must match, restore it too", coverage.Title(i.Name))
 			}
 			continue
 		default:
-			if d.Snapshot, err = p.companion(group, i, snapshot); err != nil && !i.Lost() {
+			if d.Snapshot, err = p.companion(i, snapshot); err != nil && !i.Lost() {
 				return fmt.Errorf("%s must come along to node %s, but %w", coverage.Title(i.Name), r.To.Hostname, err)
 			} else if err != nil {
 				p.leave(i, named != nil, err)
@@ -318,7 +352,7 @@ func (p *planner) planGroup(group []*coverage.Item, named *coverage.Item, snapsh
 
 // companion returns the snapshot of an item that goes with another one, or else its latest. It is nil for data that is
 // not backed up on purpose.
-func (p *planner) companion(group []*coverage.Item, i *coverage.Item, with *skep.BackupSnapshot) (*skep.BackupSnapshot, error) {
+func (p *planner) companion(i *coverage.Item, with *skep.BackupSnapshot) (*skep.BackupSnapshot, error) {
 	if i.Excluded && i.Path != "" { // no restore creates it: see nameExcluded
 		return nil, errors.New(i.Exempt())
 	}
@@ -338,9 +372,7 @@ func (p *planner) companion(group []*coverage.Item, i *coverage.Item, with *skep
 		return nil, err
 	}
 	snapshot := last(series)
-	if p.run != nil && !p.sameRun(snapshot, p.run) {
-		p.warn("that run has no good snapshot of %s, which gets the earlier snapshot %s", coverage.Title(i.Name), describeSnapshot(snapshot))
-	}
+	p.warnIfBeforeRun(snapshot)
 	if p.request.Snapshot != "" { // which may be of the data that the group has got after a failover
 		series = append(series, p.series(i.Name, i.Id)...)
 	}
@@ -351,10 +383,7 @@ func (p *planner) companion(group []*coverage.Item, i *coverage.Item, with *skep
 		p.warnAbout(snapshot, i)
 		return snapshot, nil
 	}
-	if with == nil && p.planBeside(group, snapshot, coverage.OutputVolume(i.Name)) == nil {
-		return nil, fmt.Errorf("its backup is the output of a command, which goes to volume %s for you to load", coverage.OutputVolume(i.Name))
-	}
-	return nil, fmt.Errorf("its backup is the output of a command: get that with '%s'", p.fetchCommand(i.Name))
+	return nil, errors.New("its backup is a dump: " + p.howToLoad(i))
 }
 
 // leave reports lost data that the plan does not bring back. That is an obstacle if it was asked for.

@@ -97,7 +97,7 @@ func TestPlan(t *testing.T) {
 		"an output at a path":      {snapshots: "data@a:OUTPUT", request: &request{Name: "data", As: "/dump"}, want: "a: /dump=s0", says: "will be a file"},
 		"the state":                {request: &request{Name: "@swarm"}, says: "swarmd restore"},
 		"of an earlier swarm":      {snapshots: "data@old", request: data, want: "a: data=s0", says: "of other data"},
-		"earlier and present data": {snapshots: "data@old data@a", request: data, says: "choose one with --snapshot"},
+		"earlier and present data": {snapshots: "data@old data@a", request: data, says: "may have replaced other data: choose one with --snapshot"},
 		"earlier and lost data":    {arrange: loseA, snapshots: "data@old data@a", request: all, want: "b: data=s1"},
 		"before the deploy":        {snapshots: "new@old", request: &request{Name: "new"}, want: "b: new=s0", says: "no service has"},
 
@@ -106,7 +106,7 @@ func TestPlan(t *testing.T) {
 		"after two failovers":             {arrange: func(s swarm) { failOver(s); s.FailOver("b", "c") }, snapshots: "data@a data@b data@c", request: data, want: "c: data=s0", says: "of other data"},
 		"after a return":                  {arrange: func(s swarm) { s.FailOver("a", "b"); s.FailOver("b", "a") }, snapshots: "data@a data@b data@a", request: data, want: "a: data=s2"},
 		"a failover names the other data": {arrange: failOver, snapshots: "data@a data@b", request: data, want: "b: data=s0", says: "whose latest snapshot is s1"},
-		"lost twice":                      {arrange: loseTwice, snapshots: "data@a data@b", request: data, says: "choose one with --snapshot"},
+		"lost twice":                      {arrange: loseTwice, snapshots: "data@a data@b", request: data, says: "lost its data twice: choose one with --snapshot"},
 		"all, lost twice":                 {arrange: loseTwice, snapshots: "data@a data@b", request: all, says: "choose one with --snapshot"},
 		"lost twice, saved once":          {arrange: loseTwice, snapshots: "data@a", request: all, want: "c: data=s0", says: "of other data"},
 		"a group's first data": {services: "db a data log", arrange: loseTwice, snapshots: "data@a log@a - data@b log@b",
@@ -117,17 +117,24 @@ func TestPlan(t *testing.T) {
 			request: &request{Name: "data", Snapshot: "s0", To: "c"}, want: "c: data=s0 log=s1", says: "of other data"},
 		"data before the record's": {arrange: failOver, snapshots: "data@old data@a data@b", request: data, says: "choose one with --snapshot"},
 
-		"nothing is lost":       {snapshots: "data@a", request: all},
-		"the emptiest node":     {services: "db a data; web b files", arrange: loseA, snapshots: "data@a", request: all, want: "c: data=s0"},
-		"constraints":           {services: "db a data node.hostname==c", arrange: loseA, snapshots: "data@a", request: all, want: "c: data=s0"},
-		"no node suits":         {services: "db a data node.hostname==a", arrange: loseA, snapshots: "data@a", request: all, want: "b: data=s0", says: "db will wait"},
-		"an unsuited node":      {services: "db a data node.hostname==a", snapshots: "data@a", request: &request{Name: "data", To: "b"}, says: "does not suit"},
-		"a drained node":        {arrange: availability("b", api.NodeSpec_DRAIN), snapshots: "data@a", request: &request{Name: "data", To: "b"}, says: "takes no new tasks"},
-		"in place, paused":      {arrange: availability("a", api.NodeSpec_PAUSE), snapshots: "data@a", request: data, says: "would stop and not start again"},
-		"in place, drained":     {arrange: availability("a", api.NodeSpec_DRAIN), snapshots: "data@a", request: data, want: "a: data=s0", says: "will wait until it is active"},
-		"a node without swarmd": {snapshots: "data@a", request: &request{Name: "data", To: "plain"}, says: "not a Docker Engine with swarmd"},
-		"no node is left":       {arrange: func(s swarm) { s.Lose("a", "b", "c") }, snapshots: "data@a", request: all, says: "no node can take it"},
-		"pinned":                {services: "web a /p skep.backup.paths=/p node.id==a", arrange: loseA, snapshots: "/p@a", request: all, want: "b: /p=s0"},
+		"only unknown data": {snapshots: "data@old data@older", request: data, says: "no record of any"},
+		"replicas with different claims": {services: "db a,b data", arrange: func(s swarm) {
+			s.EditClaims(func(c *skep.VolumeClaim) { c.DataId, c.NodeId, c.Hostname = c.VolumeId, "a", "a" })
+		}, snapshots: "data@a data@b", request: data, says: "replicas with different data"},
+
+		"at home without swarmd":       {services: "db plain data", snapshots: "data@plain", request: data, says: "fix that problem"},
+		"a suitable node without room": {services: "db a data node.hostname==c", arrange: memory(1, 2), snapshots: "data@a", request: all, want: "c: data=s0", says: "make room"},
+		"nothing is lost":              {snapshots: "data@a", request: all},
+		"the emptiest node":            {services: "db a data; web b files", arrange: loseA, snapshots: "data@a", request: all, want: "c: data=s0"},
+		"constraints":                  {services: "db a data node.hostname==c", arrange: loseA, snapshots: "data@a", request: all, want: "c: data=s0"},
+		"no node suits":                {services: "db a data node.hostname==a", arrange: loseA, snapshots: "data@a", request: all, want: "b: data=s0", says: "db will wait"},
+		"an unsuited node":             {services: "db a data node.hostname==a", snapshots: "data@a", request: &request{Name: "data", To: "b"}, says: "does not suit"},
+		"a drained node":               {arrange: availability("b", api.NodeSpec_DRAIN), snapshots: "data@a", request: &request{Name: "data", To: "b"}, says: "takes no new tasks"},
+		"in place, paused":             {arrange: availability("a", api.NodeSpec_PAUSE), snapshots: "data@a", request: data, says: "would stop and not start again"},
+		"in place, drained":            {arrange: availability("a", api.NodeSpec_DRAIN), snapshots: "data@a", request: data, want: "a: data=s0", says: "will wait until it is active"},
+		"a node without swarmd":        {snapshots: "data@a", request: &request{Name: "data", To: "plain"}, says: "not a Docker Engine with swarmd"},
+		"no node is left":              {arrange: func(s swarm) { s.Lose("a", "b", "c") }, snapshots: "data@a", request: all, says: "no node can take it"},
+		"pinned":                       {services: "web a /p skep.backup.paths=/p node.id==a", arrange: loseA, snapshots: "/p@a", request: all, want: "b: /p=s0"},
 
 		"the node with room":      {arrange: memory(1, 16), snapshots: "data@a", request: all, want: "c: data=s0"},
 		"room for the whole plan": {services: "db a data; web a files; mail c spool", arrange: memory(4, 16), snapshots: "data@a files@a", request: all, want: "b: data=s0; c: files=s1"},
@@ -143,7 +150,7 @@ func TestPlan(t *testing.T) {
 		"in place, apart":       {services: "db a data log", arrange: split, snapshots: "data@a", request: data, says: "also need volume log of node b"},
 		"a group from two runs": {services: "db a data log", arrange: loseA, snapshots: "data@a log@a - data@a", request: all, want: "b: data=s2 log=s1", says: "may not match"},
 		"a part that is off":    {services: "db a data; cache a tmp data skep.backup=off", arrange: loseA, snapshots: "data@a", request: all, want: "b: data=s0 tmp=", says: "tmp starts empty"},
-		"all with an output":    {arrange: loseA, snapshots: "data@a:OUTPUT", request: all, want: "b: data_output=s0", says: "for you to load"},
+		"all with an output":    {arrange: loseA, snapshots: "data@a:OUTPUT", request: all, says: "to get it as a file, run 'swarmctl volume restore data --as data_output'"},
 
 		"an excluded volume": {services: "db a data tmp skep.backup.exclude=tmp", arrange: loseA, snapshots: "data@a", request: all, want: "b: data=s0 tmp=", says: "tmp starts empty"},
 		"an excluded folder": {services: "db a data /m skep.backup.exclude=/m", arrange: loseA, snapshots: "data@a", request: data, want: "b: data=s0", says: "on node b, and run 'swarmctl volume release /m --node a'"},
@@ -155,7 +162,7 @@ func TestPlan(t *testing.T) {
 		"a covered volume":                   {services: dumped, snapshots: "data@a data@a-output:OUTPUT", request: data, says: "the files of volume data is s0"},
 		"a covered volume, beside":           {services: dumped, snapshots: "data@a-output:OUTPUT", request: &request{Name: "data", As: "copy"}, want: "a: copy=s0"},
 		"a second covered volume":            {services: dumped, snapshots: "log@a data@a-output:OUTPUT", request: &request{Name: "log"}, says: "restore data --as data_output"},
-		"all with covered volumes":           {services: dumped, arrange: loseA, snapshots: "data@a-output:OUTPUT", request: all, want: "b: data_output=s0", says: "log is covered by"},
+		"all with covered volumes":           {services: dumped, arrange: loseA, snapshots: "data@a-output:OUTPUT", request: all, says: "log is covered by"},
 		"an output of 0.4.0 by its new name": {services: dumped, snapshots: "data@a:OUTPUT", request: &request{Name: "output:db", As: "copy"}, want: "b: copy=s0"},
 		"the output from before a failover": {services: dumped, arrange: failOver, snapshots: "data@a-output:OUTPUT data@b-output:OUTPUT",
 			request: &request{Name: "data", As: "copy"}, want: "b: copy=s0"},
@@ -173,7 +180,7 @@ func TestPlan(t *testing.T) {
 		"a node per replica":    {services: "db a,b data", arrange: func(s swarm) { s.Lose("a", "b") }, snapshots: "data@a data@b", request: all, want: "c: data=s0", says: "no node can take it"},
 		"not another replica's": {services: "db a,b data", arrange: func(s swarm) { s.FailOver("b", "c"); s.Lose("a") }, snapshots: "data@b", request: data, says: "no good backup"},
 		"two replicas in one volume": {services: "db a,b data", arrange: func(s swarm) { s.FailOver("b", "a") }, snapshots: "data@b data@a",
-			request: data, says: "choose one with --snapshot"},
+			request: data, says: "replicas has left its data: choose one with --snapshot"},
 		"a replica by what it left": {services: "db a,b data", arrange: func(s swarm) { s.FailOver("b", "c"); s.Lose("a") }, snapshots: "data@a data@b",
 			request: &request{Name: "data", Snapshot: "s1"}, want: "c: data=s1", says: "of other data"},
 	} {
@@ -181,10 +188,21 @@ func TestPlan(t *testing.T) {
 		if c.arrange != nil {
 			c.arrange(s)
 		}
-		plan := restore.Plan(s.Store.Read(), snapshotsOf(c.snapshots), c.request)
+		plan := restore.Plan(s.Store.Read(), snapshotsOf(c.snapshots), noManifest, c.request)
 		plan.Warnings = append(plan.Warnings, restore.Apart(s.Store.Read(), plan.Restores, noManifest)...)
 		expectPlan(t, name, plan, c.want, c.says)
 	}
+}
+
+func TestDataThatWasFirstSavedAfterAFailoverIsNoDefault(t *testing.T) {
+	t.Parallel()
+	s, snapshots := backuptest.New(t, "db a data"), snapshotsOf("data@b data@a")
+	s.FailOver("a", "b")
+	for i, snapshot := range snapshots {
+		snapshot.Time = timestamppb.New(time.Now().AddDate(0, 0, 1+i))
+	}
+	plan := restore.Plan(s.Store.Read(), snapshots, noManifest, &request{Name: "data"})
+	expectPlan(t, "by name", plan, "", "first saved after a failover")
 }
 
 func expectPlan(t *testing.T, name string, plan *skep.PlanVolumeRestoresResponse, want, part string) {
@@ -194,6 +212,9 @@ func expectPlan(t *testing.T, name string, plan *skep.PlanVolumeRestoresResponse
 		text := r.To.NodeId + ":"
 		for _, d := range r.Data {
 			text += " " + d.Name + "=" + d.Snapshot.GetId()
+		}
+		for _, l := range r.Loads {
+			text += fmt.Sprint(" load", l.Volumes)
 		}
 		restores = append(restores, text)
 	}

@@ -52,6 +52,12 @@ func (p *planner) seriesOf(i *coverage.Item) ([]*skep.BackupSnapshot, error) {
 	return p.defaultSeries(i.Name, i)
 }
 
+func (p *planner) warnIfBeforeRun(s *skep.BackupSnapshot) {
+	if p.run != nil && !p.sameRun(s, p.run) {
+		p.warn("that run has no good snapshot of %s, which gets the earlier snapshot %s", coverage.Title(s.Name), describeSnapshot(s))
+	}
+}
+
 // warnIfLaterThanState warns if a swarm that was restored from an earlier run gets later data by default. After a
 // break-in, that data is the intruder's.
 func (p *planner) warnIfLaterThanState() {

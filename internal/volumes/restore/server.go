@@ -49,6 +49,9 @@ func (s *Server) PlanVolumeRestores(ctx context.Context, r *skep.PlanVolumeResto
 	if r.GetName() == "" && r.GetAs() != "" {
 		return nil, model.Errorf(model.Invalid, "--as needs the name of a volume")
 	}
+	if r.GetUndo() != "" {
+		return s.planUndo(ctx, r)
+	}
 	if wantsAll(r) {
 		if waiting := undecided(s.Store.Read()); waiting != "" && coverage.Plan(s.Store.Read()) != nil {
 			return &skep.PlanVolumeRestoresResponse{Waiting: waiting}, nil
@@ -67,7 +70,8 @@ func (s *Server) PlanVolumeRestores(ctx context.Context, r *skep.PlanVolumeResto
 			return &skep.PlanVolumeRestoresResponse{Waiting: waiting}, nil
 		}
 	}
-	plan := Plan(current, snapshots, r)
+	manifestOf := s.manifests(ctx, manifest)
+	plan := Plan(current, snapshots, manifestOf, r)
 	if wantsAll(r) {
 		if run, _ := chosenRun(snapshots, r); run != nil { // the plan has the error
 			snapshots = upTo(snapshots, restic.RunOf(snapshots, run))
@@ -78,14 +82,26 @@ func (s *Server) PlanVolumeRestores(ctx context.Context, r *skep.PlanVolumeResto
 		plan.Restores = plan.Restores[:maxRestores]
 		plan.Obstacles = append(plan.Obstacles, "more data is lost than one command restores: run it again afterwards")
 	}
-	plan.Warnings = append(plan.Warnings, Apart(current, plan.Restores, s.manifests(ctx, manifest))...)
+	plan.Warnings = append(plan.Warnings, Apart(current, plan.Restores, manifestOf)...)
 	return plan, nil
+}
+
+// planUndo works without the repository.
+func (s *Server) planUndo(ctx context.Context, r *skep.PlanVolumeRestoresRequest) (*skep.PlanVolumeRestoresResponse, error) {
+	if !proto.Equal(r, &skep.PlanVolumeRestoresRequest{Undo: r.Undo}) {
+		return nil, model.Errorf(model.Invalid, "--undo cannot be combined with a name, --stack, --snapshot, --to or --as")
+	}
+	current, err := s.Current(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return Plan(current, nil, nil, r), nil
 }
 
 func wantsAll(r *skep.PlanVolumeRestoresRequest) bool { return r.GetName() == "" && r.GetStack() == "" }
 
 // manifests returns a function that reads the manifest of each run once. known may be nil.
-func (s *Server) manifests(ctx context.Context, known *skep.BackupManifest) func(*skep.BackupMark) *skep.BackupManifest {
+func (s *Server) manifests(ctx context.Context, known *skep.BackupManifest) Manifests {
 	read := map[string]*skep.BackupManifest{known.GetMark().String(): known}
 	return func(run *skep.BackupMark) *skep.BackupManifest {
 		if _, done := read[run.String()]; !done && run != nil {

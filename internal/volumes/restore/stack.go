@@ -8,23 +8,25 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/backup/coverage"
-	"skep/internal/backup/restic"
 	"skep/internal/stack/revision"
-	"skep/internal/text/escape"
 	"skep/internal/volumes/claims"
 )
 
 // planStack returns the data of a stack to one run, with one restore for each node.
 func (p *planner) planStack() error {
-	p.ofStack = p.stackData()
-	if err := p.chooseRun(); err != nil {
-		return err
+	choose := p.chooseDeployed
+	if !p.hasServices(p.request.Stack) {
+		choose = p.planRemoved
 	}
+	err := choose()
 	for _, group := range p.stackGroups() {
-		if err := p.planGroup(group, nil, nil); err != nil {
-			p.plan.Restores = nil // a part of the stack would not match the rest
-			return err
+		if err == nil {
+			err = p.planGroup(group, nil, nil)
 		}
+	}
+	if err != nil {
+		p.plan.Restores = nil // a part of the stack would not match the rest
+		return err
 	}
 	for _, r := range p.plan.Restores {
 		r.Stack = p.request.Stack
@@ -34,12 +36,21 @@ func (p *planner) planStack() error {
 			p.warn("%s is not loaded: get it with '%s'", coverage.Title(i.Name), p.fetchCommand(i.Name))
 		}
 	}
-	p.plan.RevisionNote = p.revisionNote()
 	return nil
 }
 
-// stackData returns the items that belong to the stack, and warns of the others that it uses.
-func (p *planner) stackData() (items []*coverage.Item) {
+// chooseDeployed chooses the data and the run for a stack that has services.
+func (p *planner) chooseDeployed() error {
+	p.includeStackData()
+	if err := p.chooseRun(); err != nil {
+		return err
+	}
+	p.plan.RevisionNote = p.revisionNote(p.request.Stack, p.run)
+	return p.refuseUnloadable()
+}
+
+// includeStackData calls include for the items that the stack uses.
+func (p *planner) includeStackData() {
 	stack, former := p.request.Stack, map[string]bool{} // a rollback brings removed services back
 	for _, r := range revision.List(p.s, stack) {
 		content, _ := revision.Content(p.s, stack, r) // nil if it was not kept
@@ -52,16 +63,19 @@ func (p *planner) stackData() (items []*coverage.Item) {
 		return claims.StackOf(svc) == stack || !exists && former[name]
 	}
 	for _, i := range p.items {
-		if i.NodeID == "" || !slices.ContainsFunc(i.Services, inStack) {
-			continue
+		if i.NodeID != "" && slices.ContainsFunc(i.Services, inStack) {
+			p.include(i)
 		}
-		if !i.Lost() && !p.owns(i) {
-			p.warn("%s is shared with services outside the stack; if it must match, restore it by name", coverage.Title(i.Name))
-			continue
-		}
-		items = append(items, i)
 	}
-	return items
+}
+
+// include adds an item to the stack's data if it belongs to the stack, and otherwise warns.
+func (p *planner) include(i *coverage.Item) {
+	if !i.Lost() && !p.owns(i) {
+		p.warn("%s is shared with services outside the stack; if it must match, restore it by name", coverage.Title(i.Name))
+		return
+	}
+	p.ofStack = append(p.ofStack, i)
 }
 
 // owns reports whether only the stack uses an item, or the item is named after the stack and after none of its other users.
@@ -102,12 +116,12 @@ func (p *planner) chooseRun() error {
 		}
 	}
 	if len(all) == 0 {
-		return fmt.Errorf("stack %.200q has no data with a backup from that time or earlier: see 'swarmctl backup ls'", p.request.Stack)
+		return p.errNoData()
 	}
 	if p.run != nil {
 		return nil
 	}
-	latest := slices.MaxFunc(slices.Concat(all...), func(a, b *skep.BackupSnapshot) int { return restic.Order(a).Compare(restic.Order(b)) })
+	latest := slices.MaxFunc(slices.Concat(all...), byOrder)
 	complete := slices.Clone(all[0])
 	for _, series := range all {
 		complete = slices.DeleteFunc(complete, func(run *skep.BackupSnapshot) bool {
@@ -123,22 +137,28 @@ func (p *planner) chooseRun() error {
 	return nil
 }
 
-// revisionNote names the last revision of the stack that was deployed successfully before the run.
-func (p *planner) revisionNote() string {
-	stack, at := p.request.Stack, p.run.Time.AsTime()
-	forgotten := slices.ContainsFunc(coverage.Plan(p.s).GetForgotten(), func(period *skep.ForgottenPeriod) bool {
-		return restic.Order(p.run).After(period.From.AsTime()) && at.Before(period.To.AsTime())
-	})
-	revisions := revision.List(p.s, stack)
-	for _, r := range slices.Backward(revisions) {
-		switch {
-		case forgotten, r.Time.AsTime().After(at), r.Outcome != skep.StackRevision_SUCCEEDED:
-		case r == revision.Newest(revisions):
-			return fmt.Sprintf("The backup is of revision %d, which is still the latest.", r.Number)
-		default:
-			return fmt.Sprintf("The backup is of revision %d. To return to that too, run 'swarmctl stack rollback --to %[1]d %s'.",
-				r.Number, escape.Argument(stack))
+func (p *planner) errNoData() error {
+	return fmt.Errorf("stack %.200q has no data with a backup from that time or earlier: see 'swarmctl backup ls --all'", p.request.Stack)
+}
+
+// keep reports data of the stack that the run cannot restore. That is no failure if it was only added since.
+func (p *planner) keep(i *coverage.Item, why error) {
+	manifest := p.manifestOf(p.run.GetMark())
+	existed := slices.ContainsFunc(manifest.GetData(), func(saved *skep.DataBackup) bool { return saved.Name == i.Name })
+	if manifest == nil || existed || !errors.Is(why, errNoBackup) {
+		p.refuse(fmt.Errorf("%s stays as it is: %w", coverage.Title(i.Name), why))
+		return
+	}
+	for _, saved := range manifest.Data {
+		sameUser := slices.ContainsFunc(saved.Services, func(name string) bool { return slices.Contains(i.Services, name) || p.wasInStack(name) })
+		stillUsed := slices.ContainsFunc(coverage.All(p.s), func(o *coverage.Item) bool {
+			return o.Name == saved.Name && (len(o.Claims) == 0 || p.mountOf(o) != nil)
+		})
+		if saved.SnapshotId != "" && sameUser && !stillUsed {
+			p.refuse(fmt.Errorf("%s stays as it is, but has replaced %s of that run: roll the stack back, and restore it again",
+				coverage.Title(i.Name), coverage.Title(saved.Name)))
+			return
 		}
 	}
-	return "The stack's history does not have the revision that ran at the time of the backup."
+	p.note("The stack got %s after that backup, so it stays as it is.", coverage.Title(i.Name))
 }

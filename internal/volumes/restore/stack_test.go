@@ -85,7 +85,7 @@ func TestPlanOfARun(t *testing.T) {
 		"shared data stays":   {services: "db a data files SHOP; web a files", request: stack, want: "a: data=s2", says: "files is shared"},
 		"its own shared data": {services: "db a shop_data SHOP; web a shop_data", snapshots: "shop_data@a", request: stack, want: "a: shop_data=s0"},
 		"a dump": {services: "db a data SHOP skep.backup.command=dump; web a files SHOP", snapshots: "data@a-output:OUTPUT files@a - data@a-output:OUTPUT",
-			request: &request{Stack: "shop", Snapshot: "s1"}, want: "a: data_output=s0; a: files=s1", says: "for you to load"},
+			request: &request{Stack: "shop", Snapshot: "s1"}, says: "run: swarmctl volume restore files --snapshot s1"},
 
 		"an earlier state":     {arrange: fromFirstRun, request: all, want: "b: data=s2; c: files=s3", says: "add --snapshot s1"},
 		"by name":              {arrange: fromFirstRun, request: &request{Name: "data"}, want: "b: data=s2", says: "add --snapshot s0"},
@@ -105,7 +105,7 @@ func TestPlanOfARun(t *testing.T) {
 		if c.arrange != nil {
 			c.arrange(s)
 		}
-		plan := restore.Plan(s.Store.Read(), runsOf(cmp.Or(c.snapshots, twoRuns)), c.request)
+		plan := restore.Plan(s.Store.Read(), runsOf(cmp.Or(c.snapshots, twoRuns)), noManifest, c.request)
 		expectPlan(t, name, plan, c.want, c.says)
 	}
 }
@@ -127,7 +127,7 @@ func TestPlanNamesTheRevisionOfTheRun(t *testing.T) {
 		"stack rollback --to 1":        {Stack: "shop", Snapshot: "s1", To: "b"},
 		"2, which is still the latest": {Stack: "shop"},
 	} {
-		if got := restore.Plan(s.Store.Read(), snapshots, r).RevisionNote; !strings.Contains(got, want) {
+		if got := restore.Plan(s.Store.Read(), snapshots, noManifest, r).RevisionNote; !strings.Contains(got, want) {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}
@@ -137,7 +137,7 @@ func TestOnlyOnePauseIsOneMoment(t *testing.T) {
 	t.Parallel()
 	s, snapshots := backuptest.New(t, "db a data log"), runsOf("data@a log@a")
 	s.Lose("a")
-	plan := restore.Plan(s.Store.Read(), snapshots, &request{})
+	plan := restore.Plan(s.Store.Read(), snapshots, noManifest, &request{})
 	for name, c := range map[string]struct {
 		savedAt  []int64
 		warnings int

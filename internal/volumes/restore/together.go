@@ -17,12 +17,16 @@ func peer(s *store.Snapshot, r *skep.VolumeRestore, meets func(*skep.VolumeResto
 	}
 	all := collection.VolumeRestores().All(s)
 	at := slices.IndexFunc(all, func(o *skep.VolumeRestore) bool {
-		return o.Id != r.Id && o.Stack == r.Stack && proto.Equal(o.StartedAt, r.StartedAt) && meets(o)
+		return arePeers(r, o) && meets(o)
 	})
 	if at < 0 {
 		return nil
 	}
 	return all[at]
+}
+
+func arePeers(a, b *skep.VolumeRestore) bool {
+	return a.Id != b.Id && a.Stack != "" && a.Stack == b.Stack && proto.Equal(a.StartedAt, b.StartedAt)
 }
 
 // awaitedPeer returns a peer that has yet to finish the phase that r has finished, or nil. So no task stops until all

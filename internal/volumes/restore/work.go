@@ -15,7 +15,11 @@ import (
 
 // Restorer runs the restores of a leader. All exported fields are required.
 type Restorer struct {
-	Ask operation.Sender
+	Store *store.Store
+	Ask   operation.Sender
+	// Audit records that a command runs in a task.
+	Audit         func(ctx context.Context, action, detail string)
+	CreateService func(context.Context, *api.CreateServiceRequest) (*api.CreateServiceResponse, error)
 	// UpdateService changes a spec without running a job again.
 	UpdateService func(context.Context, *api.UpdateServiceRequest) error
 
@@ -30,8 +34,7 @@ func (rs *Restorer) perform(ctx context.Context, s *store.Snapshot, r *skep.Volu
 	phaseDone := func(r *skep.VolumeRestore) { r.PhaseDone = true }
 	switch r.Phase {
 	case skep.VolumeRestore_FETCHING:
-		_, err := rs.ask(ctx, s, r, skep.NodeBackupRequest_FETCH)
-		return phaseDone, err
+		return phaseDone, rs.fetch(ctx, s, r)
 	case skep.VolumeRestore_EXCHANGING:
 		reply, err := rs.ask(ctx, s, r, skep.NodeBackupRequest_EXCHANGE)
 		return func(r *skep.VolumeRestore) {
@@ -57,16 +60,31 @@ func (rs *Restorer) clean(ctx context.Context, s *store.Snapshot, r *skep.Volume
 		}
 	}
 	reply, err := rs.ask(ctx, s, r, skep.NodeBackupRequest_CLEAN)
-	return func(r *skep.VolumeRestore) { r.Replaced = reply.GetReplaced() }, err
+	return func(r *skep.VolumeRestore) {
+		if r.Undoes != "" && !r.Restored { // the copies still belong to the earlier restore
+			return
+		}
+		r.Replaced = reply.GetReplaced()
+		if r.From == nil || inPlace(r) { // on another node, the services never used what was replaced
+			r.ReplacedCopies = reply.GetReplacedCopies()
+		}
+	}, err
 }
 
 // ask has the destination of r act on all of its data.
 func (rs *Restorer) ask(
 	ctx context.Context, s *store.Snapshot, r *skep.VolumeRestore, action skep.NodeBackupRequest_Action,
 ) (*skep.NodeBackupReply, error) {
-	request := &skep.NodeBackupRequest{Action: action, RestoreId: r.Id, Data: r.Data}
-	hasSnapshot := func(d *skep.NodeData) bool { return d.Snapshot != nil }
-	if action == skep.NodeBackupRequest_FETCH && slices.ContainsFunc(r.Data, hasSnapshot) {
+	return rs.send(ctx, s, r, &skep.NodeBackupRequest{Action: action, Data: r.Data})
+}
+
+// send sends a request to the destination of r, with the credentials of the repository if it needs them.
+func (rs *Restorer) send(
+	ctx context.Context, s *store.Snapshot, r *skep.VolumeRestore, request *skep.NodeBackupRequest,
+) (*skep.NodeBackupReply, error) {
+	request.RestoreId = r.Id
+	downloads := request.Action == skep.NodeBackupRequest_FETCH || request.Action == skep.NodeBackupRequest_LOAD
+	if downloads && slices.ContainsFunc(request.Data, func(d *skep.NodeData) bool { return d.Snapshot.GetId() != "" }) {
 		keys, _ := collection.BackupKeys().Get(s, state.BackupKeysKind)
 		request.Repository = keys.GetRepository()
 	}

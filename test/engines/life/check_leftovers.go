@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// removeReplacedData deletes the volumes in which the round's restores have kept the replaced data, as they advise.
+// removeReplacedData deletes the volumes in which the round's restores have kept the replaced data.
 func (r *round) removeReplacedData() error {
 	for _, restore := range r.restores {
 		n, err := r.swarm.nodeNamed(restore.To.Hostname)

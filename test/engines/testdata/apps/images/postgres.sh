@@ -1,5 +1,5 @@
 # PostgreSQL. Its first start creates POSTGRES_DB for POSTGRES_USER with POSTGRES_PASSWORD.
-packages postgresql
+packages postgresql bash sed
 account postgres 999
 ln -sr usr/lib/postgresql/*/bin/* usr/local/bin
 install -d -o 999 -g 999 -m 700 var/lib/postgresql/data var/run/postgresql

@@ -1,0 +1,73 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"skep/api/skep"
+	"skep/internal/stack/compose"
+	"skep/internal/state"
+	"skep/internal/text/escape"
+	"skep/internal/volumes/claims"
+)
+
+// findData is [dataName] for an argument that may also be a relative path, or a volume key of the working directory's
+// project. A name that the backups know keeps its meaning.
+func (a *app) findData(ctx context.Context, argument string) (string, error) {
+	if argument == "" || filepath.IsAbs(argument) {
+		return dataName(argument), nil
+	}
+	names := append([]string{argument}, compose.VolumeNames(ctx, compose.Options{Env: os.Environ()}, argument)...)
+	folder, _ := filepath.Abs(argument) // without a working directory, nothing matches
+	folder = state.LivePath(folder)
+	isPath := strings.HasPrefix(argument, ".") || strings.Contains(argument, "/")
+	if isPath {
+		physical, _ := liveFolder(".")
+		names = append(names, folder, filepath.Join(physical, argument))
+	}
+	if len(names) == 1 {
+		return argument, nil
+	}
+	inUse, saved, err := a.knownData(ctx)
+	if err != nil || saved[argument] {
+		return argument, err
+	}
+	for _, known := range []map[string]bool{inUse, saved} {
+		for _, name := range names {
+			if known[name] {
+				return name, nil
+			}
+		}
+	}
+	if !isPath {
+		return argument, nil
+	}
+	for parent := range inUse {
+		if claims.Within(folder, parent) {
+			return "", fmt.Errorf("%q is saved as a part of the folder %s: give that folder instead", argument, escape.Argument(parent))
+		}
+	}
+	return "", exitf(ExitNotFound, "no backup is of %q or of a volume that stands for it: use a name from 'swarmctl backup ls'", folder)
+}
+
+// knownData returns the names of the data that the swarm has, and of that in the repository.
+func (a *app) knownData(ctx context.Context) (inUse, saved map[string]bool, _ error) {
+	inUse, saved = map[string]bool{}, map[string]bool{}
+	return inUse, saved, a.withBackups(func(client skep.DataBackupsClient) error {
+		listed, err := client.ListBackups(ctx, &skep.ListBackupsRequest{})
+		if err != nil {
+			return err
+		}
+		for _, b := range listed.Backups {
+			inUse[b.Name] = true
+		}
+		all, err := client.ListSnapshots(ctx, &skep.ListSnapshotsRequest{})
+		for _, s := range all.GetSnapshots() {
+			saved[s.Name] = true
+		}
+		return err
+	})
+}

@@ -1,0 +1,31 @@
+package localengine
+
+import (
+	"context"
+	"fmt"
+	"os"
+
+	"github.com/moby/moby/api/types/container"
+	"github.com/moby/moby/client"
+
+	"skep/internal/health/siteprobe"
+)
+
+// InspectTask describes the container of a task, even if it has exited.
+func (e *Engine) InspectTask(ctx context.Context, taskID string) (container.InspectResponse, error) {
+	c, err := e.findContainer(ctx, taskID, client.ContainerListOptions{All: true, Filters: client.Filters{}})
+	if err != nil {
+		return container.InspectResponse{}, err
+	}
+	r, err := c.docker.ContainerInspect(ctx, c.id, client.ContainerInspectOptions{})
+	return r.Container, err
+}
+
+// Listening returns the addresses of a running container's listening TCP sockets.
+func (*Engine) Listening(c container.InspectResponse) ([]string, error) {
+	pid, err := (&taskContainer{id: c.ID}).localPID(c.State.Pid)
+	if err != nil {
+		return nil, err
+	}
+	return siteprobe.Listening(os.DirFS(fmt.Sprintf("/proc/%d/net", pid)))
+}

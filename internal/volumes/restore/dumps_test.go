@@ -1,0 +1,97 @@
+package restore_test
+
+import (
+	"cmp"
+	"strings"
+	"testing"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/internal/backup/backuptest"
+	"skep/internal/volumes/claims"
+	"skep/internal/volumes/restore"
+	"skep/model"
+	"skep/store"
+)
+
+func shopSwarm(t *testing.T, services string) swarm {
+	t.Helper()
+	labels := strings.NewReplacer("SHOP", model.StackLabel+"=shop", "DUMP", "skep.backup.command=dump", "LOAD", "skep.backup.load-command=load")
+	return backuptest.New(t, labels.Replace(services))
+}
+
+func TestPlanOfADump(t *testing.T) {
+	t.Parallel()
+	const (
+		twoVolumes = "db a data log DUMP LOAD"
+		noLabel    = "db a data SHOP DUMP; web a files SHOP"
+	)
+	stack, all := &request{Stack: "shop"}, &request{}
+	loseA := func(s swarm) { s.Lose("a") }
+	drainA := func(s swarm) { s.EditNode("a", func(n *api.Node) { n.Spec.Availability = api.NodeSpec_DRAIN }) }
+	reportOnly := func(names ...string) func(swarm) {
+		return func(s swarm) {
+			s.EditClaims(func(c *skep.VolumeClaim) { c.ServiceId = c.Service })
+			report := &skep.VolumeReport{}
+			for _, name := range names {
+				report.Volumes = append(report.Volumes, &skep.ReportedVolume{Name: name, Record: &skep.VolumeRecord{Id: name + "@a"}})
+			}
+			s.Do(func(tx *store.Tx) error { return claims.Request{NodeID: "a"}.Record(tx, report) })
+		}
+	}
+	for name, c := range map[string]struct {
+		services, snapshots string
+		arrange             func(swarm)
+		request             *request
+		want, says          string
+	}{
+		"a stack":                  {request: stack, want: "a: data=s0 files=s1 load[data]"},
+		"a dump after the files":   {snapshots: "files@a data@a-output:OUTPUT", request: stack, want: "a: data=s1 files=s0 load[data]", says: "different moments"},
+		"saved as files":           {services: "db a data SHOP DUMP LOAD", snapshots: "data@a-output:OUTPUT - data@a", request: stack, want: "a: data=s1"},
+		"a dump of 0.4.0":          {snapshots: "data@a:OUTPUT files@a", request: stack, want: "a: data=s0 files=s1 load[data]"},
+		"a lost node":              {arrange: loseA, request: all, want: "b: data=s0 load[data]; c: files=s1"},
+		"a drained node":           {arrange: drainA, request: stack, says: "cannot load a dump"},
+		"only the files":           {services: "db a data files DUMP LOAD; web a files", request: &request{Name: "files"}, want: "a: files=s1"},
+		"by its second volume":     {services: twoVolumes, request: &request{Name: "log"}, want: "a: data=s0 log=s0 load[data log]"},
+		"beside":                   {services: twoVolumes, request: &request{Name: "data", As: "copy"}, want: "a: copy=s0"},
+		"one volume is lost":       {services: twoVolumes, arrange: reportOnly("data"), request: all, says: "also replaces volumes that are not"},
+		"a read-only volume stays": {services: "db a data keys:ro SHOP DUMP LOAD", request: stack, want: "a: data=s0 load[data]"},
+		"a lost read-only volume":  {services: "db a data keys:ro DUMP LOAD", arrange: loseA, request: all, want: "b: data=s0 keys= load[data]", says: "keys starts empty"},
+		"a stack without a label":  {services: noLabel, request: stack, says: "service update db --detach --label-add 'skep.backup.load-command="},
+		"all without a label":      {services: noLabel, arrange: loseA, request: all, want: "b: files=s1", says: "--label-add"},
+		"an earlier download":      {services: noLabel, arrange: reportOnly("data", "files", "data_output"), request: &request{Name: "data"}, says: "--as data_output2"},
+	} {
+		s := shopSwarm(t, cmp.Or(c.services, "db a data SHOP DUMP LOAD; web a files SHOP"))
+		if c.arrange != nil {
+			c.arrange(s)
+		}
+		plan := restore.Plan(s.Store.Read(), runsOf(cmp.Or(c.snapshots, "data@a-output:OUTPUT files@a")), noManifest, c.request)
+		plan.Warnings = append(plan.Warnings, restore.Apart(s.Store.Read(), plan.Restores, noManifest)...)
+		expectPlan(t, name, plan, c.want, c.says)
+	}
+}
+
+func TestPlanWithAManifest(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		// manifest has words such as "VOLUME:SERVICE".
+		services, manifest, want, says string
+	}{
+		"an added volume":         {"shop_db a data new SHOP", "data:shop_db", "a: data=s0", ""},
+		"a volume that failed":    {"shop_db a data new SHOP", "data:shop_db new:shop_db", "a: data=s0", "no good backup"},
+		"a renamed volume":        {"shop_db a data new SHOP", "data:shop_db old:shop_db", "a: data=s0", "has replaced volume old"},
+		"a renamed service":       {"shop_db a data SHOP; shop_app a new SHOP", "data:shop_db old:shop_web", "a: data=s0", "has replaced volume old"},
+		"a removed stack":         {"blog a posts", "data:shop_db old:blog_db", "a: data=s0", ""},
+		"a longer name":           {"shop_test_web a " + model.StackLabel + "=shop_test", "data:shop_db old:shop_test_db", "a: data=s0", ""},
+		"another stack has taken": {"blog a old", "data:shop_db old:shop_db", "a: data=s0", "old is shared"},
+	} {
+		manifest := &skep.BackupManifest{}
+		for word := range strings.FieldsSeq(c.manifest) {
+			volume, service, _ := strings.Cut(word, ":")
+			manifest.Data = append(manifest.Data, &skep.DataBackup{Id: volume + "@a", Name: volume, Services: []string{service}, SnapshotId: "s"})
+		}
+		manifestOf := func(*skep.BackupMark) *skep.BackupManifest { return manifest }
+		plan := restore.Plan(shopSwarm(t, c.services).Store.Read(), runsOf("data@a old@a"), manifestOf, &request{Stack: "shop"})
+		expectPlan(t, name, plan, c.want, c.says)
+	}
+}

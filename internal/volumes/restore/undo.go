@@ -1,0 +1,88 @@
+package restore
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"skep/api/skep"
+	"skep/internal/backup/coverage"
+	"skep/internal/state"
+	"skep/internal/state/collection"
+	"skep/internal/volumes/operation"
+)
+
+// planUndo exchanges the data of a restore, and of the restores that ran together with it, with the replaced copies.
+func (p *planner) planUndo() error {
+	all := collection.VolumeRestores().All(p.s)
+	slices.SortFunc(all, func(a, b *skep.VolumeRestore) int { return strings.Compare(a.Id, b.Id) })
+	found := slices.DeleteFunc(slices.Clone(all), func(r *skep.VolumeRestore) bool { return !strings.HasPrefix(r.Id, p.request.Undo) })
+	if len(found) != 1 {
+		return fmt.Errorf("%d restores have an ID that begins with %.64q: 'swarmctl volume restores' lists them", len(found), p.request.Undo)
+	}
+	for _, r := range all {
+		if r != found[0] && !arePeers(r, found[0]) {
+			continue
+		}
+		if err := p.undo(r); err != nil {
+			p.plan.Restores = nil // a part of the stack would not match the rest
+			return err
+		}
+	}
+	if len(p.plan.Restores) == 0 {
+		return fmt.Errorf("restore %.*s has no replaced copy to return to: it replaced nothing, was undone, or its copies were deleted; "+
+			"see 'swarmctl volume restores'", shortID, found[0].Id)
+	}
+	return nil
+}
+
+func (p *planner) undo(earlier *skep.VolumeRestore) error {
+	if earlier.Staged {
+		return fmt.Errorf("the restore on node %s has not finished: see 'swarmctl volume restores'", earlier.To.Hostname)
+	}
+	if _, err := operation.MachineOf(p.s, earlier.To); err != nil {
+		return err
+	}
+	r := &skep.VolumeRestore{To: earlier.To, Stack: earlier.Stack, Undoes: earlier.Id}
+	var items []*coverage.Item
+	for _, d := range earlier.Data {
+		kept := earlier.ReplacedCopies[d.Name]
+		if kept == "" {
+			p.warn("%s stays as it is, because it has no replaced copy", coverage.Title(d.Name))
+			continue
+		}
+		if err := copyInUse(p.s, kept); err != nil {
+			return err
+		}
+		// The claims return to the identity that the data had before.
+		before := &skep.BackupSnapshot{Name: d.Name, DataId: d.Id, Hostname: r.To.Hostname, Time: earlier.StartedAt}
+		data := &skep.NodeData{Name: d.Name, Path: d.Path, Labels: d.Labels, Snapshot: before, ReplacedCopy: kept}
+		r.Data = append(r.Data, data)
+		named := slices.DeleteFunc(slices.Clone(p.items), func(i *coverage.Item) bool { return i.Name != d.Name })
+		if at := slices.IndexFunc(named, func(i *coverage.Item) bool { return i.Node.GetId() == r.To.NodeId }); at >= 0 {
+			data.Id = named[at].Id
+			items = append(items, named[at])
+		} else if len(named) > 0 {
+			return fmt.Errorf("%s is on node %s now, and its replaced copy on node %s: move it back first",
+				coverage.Title(d.Name), named[0].Hostname, r.To.Hostname)
+		}
+	}
+	if len(r.Data) == 0 {
+		return nil
+	}
+	if len(items) > 0 {
+		if _, err := p.destination(items, nil, false); err != nil {
+			return err
+		}
+		r.From, r.Services = r.To, servicesOf(items)
+	}
+	return p.add(r)
+}
+
+// takeOverCopies takes the replaced copies from the restore that r has undone: they now hold what r has replaced.
+func (p step) takeOverCopies(r *skep.VolumeRestore) {
+	if earlier, exists := collection.VolumeRestores().Get(p.Snapshot, state.VolumeRestoreID(r.Undoes)); exists {
+		earlier.Replaced, earlier.ReplacedCopies = nil, nil
+		p.Put(earlier)
+	}
+}
