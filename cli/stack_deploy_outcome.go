@@ -93,13 +93,17 @@ func (w *deployWatch) failed(ctx context.Context, d *skep.StackDeploy) error {
 	switch {
 	case d.Outcome == skep.StackDeploy_SUPERSEDED:
 		return exitf(ExitConflict, "%s\nFor its outcome, run 'swarmctl stack wait %s'.", lines[0], w.stack)
+	case len(d.AtWork) > 0:
+		lines = append(lines, fmt.Sprintf("Still at work on data: %s. Nothing was undone, because an interruption could damage that data.\n"+
+			"To wait for the work, run the same deploy again with '--timeout 1h'. To watch it, run 'swarmctl service logs --follow %s'.",
+			strings.Join(d.AtWork, ", "), d.AtWork[0]))
 	case d.Options.GetAtomic() && d.Outcome == skep.StackDeploy_FAILED && !failedService(d).GetChanged():
 		lines = append(lines, "The deploy did not change "+d.FailedService+", so nothing was undone.")
 	case d.Outcome == skep.StackDeploy_TIMED_OUT && !d.Options.GetAtomic():
 		lines = append(lines, "The operation continues, see 'swarmctl stack ps "+w.stack+"'.")
 	}
 	lines = append(lines, w.remainder(d))
-	if statusOf(d) == ExitFailed && d.Operation == skep.StackDeploy_DEPLOY {
+	if (statusOf(d) == ExitFailed || len(d.AtWork) > 0) && d.Operation == skep.StackDeploy_DEPLOY {
 		lines = append(lines, w.wayBack(ctx, d)...)
 	}
 	return exitf(statusOf(d), "%s", strings.Join(slices.DeleteFunc(lines, func(line string) bool { return line == "" }), "\n"))
@@ -192,6 +196,9 @@ func (w *deployWatch) wayBack(ctx context.Context, d *skep.StackDeploy) []string
 func (w *deployWatch) resultOfUndo(ctx context.Context, undo *skep.StackDeploy) string {
 	w.warnOf(ctx, undo)
 	target := restoredState(undo.Restores)
+	if spared := deploy.Spared(undo); len(spared) > 0 {
+		target += " (except for " + strings.Join(spared, " and ") + ", whose new image stays because it may have converted the data)"
+	}
 	switch undo.Outcome {
 	case skep.StackDeploy_SUCCEEDED:
 		if len(undo.Warnings) > 0 {

@@ -81,7 +81,7 @@ type convergence struct {
 	failure  string    // why it does
 	leaving  *api.Task // the first running task that a drain or rebalance has yet to move
 	silent   *api.Task // the first running task that is unconfirmed
-	awaited  *api.Task // the first task that has started, but does not listen yet
+	awaited  *api.Task // the first task that has started, but is not ready yet
 	starting bool      // a wanted task is not running yet
 
 	withdrawn *api.Task // the first task that waits out its stop delay
@@ -241,6 +241,9 @@ func (c *convergence) diagnose(tasks []*api.Task, oldRuns bool) {
 	}
 	crashes := crashSeriesOf(c.svc, tasks)
 	exit := crashes.latest
+	if refusedForAnswer(exit) && state.KeptStarting(last) {
+		exit = nil // the next attempt says what it answers now
+	}
 	if !c.job && wanted(last) {
 		c.Restarts += uint64(crashes.count)
 	}
@@ -261,6 +264,10 @@ func (c *convergence) diagnose(tasks []*api.Task, oldRuns bool) {
 		c.Completed++
 		return
 	case c.job: // the restart policy limits a job's attempts
+	case alive(last) && state.WaitOf(last).Late:
+		c.fail(last, "it keeps running")
+	case refusedForAnswer(exit):
+		c.fail(exit, "it is started again")
 	case crashes.isLoop():
 		c.fail(cmp.Or(exit, last), crashes.String())
 	case endingOf(c.svc, exit).kind == endRejected:
@@ -300,6 +307,9 @@ func (c *convergence) conclude() {
 	updating := model.Updating(c.svc)
 	settled := done && !updating && !c.unproven
 	switch {
+	case model.UpdatePaused(c.svc) && refusedForAnswer(c.problem):
+		c.State, c.Reason = skep.ServiceConvergence_FAILED, c.describe(c.problem)+"; the update is paused"
+		c.FailedTaskId = taskWithLogs(c.problem)
 	case model.UpdatePaused(c.svc):
 		c.State, c.Reason = skep.ServiceConvergence_FAILED, c.Update.GetMessage()
 		if c.problem != nil {

@@ -20,6 +20,9 @@ func (c *convergence) taskError(t *api.Task) string {
 	if n := c.nodeOf(t); t.GetNodeId() != "" && !ended(t) && lost(n) {
 		return "node " + cmp.Or(state.NodeName(n), t.GetNodeId()) + " is down"
 	}
+	if w := state.WaitOf(t); w.Late && alive(t) && !model.UpdatePaused(c.svc) { // a pause has the same text
+		return w.Failure
+	}
 	return model.TaskCause(t)
 }
 

@@ -211,8 +211,6 @@ func (o *orchestrator) taskKeys(prev, cur *api.Task, dirty func(key)) {
 			dirty(at) // a start-first handover may be due
 		}
 		dirty(key{aspect: aspectUpdate, id: service})
-	case state.KeptStarting(cur) && !state.KeptStarting(prev):
-		dirty(key{aspect: aspectUpdate, id: service}) // its start deadline is shorter now
 	case stranded(cur), blocksHandover(prev, cur):
 		dirty(at)
 	}

@@ -27,7 +27,7 @@ const (
 const exitReportWait = 5 * time.Second
 
 // readinessOf decides whether t is ready, for updates, moves, scaling and statuses. A node reports RUNNING only after
-// the task has passed its health check, and package readiness holds that report back until a server listens.
+// the task has passed its health check, and package readiness holds that report back until a server listens and answers.
 func readinessOf(t *api.Task) readiness {
 	switch c := t.GetStatus().GetContainer(); {
 	case !runs(t):

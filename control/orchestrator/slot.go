@@ -76,6 +76,7 @@ func (p *planner) advanceTask(s *slot) {
 		p.startWhenDue(s, t)
 	case slotHandover:
 		p.unblockHandover(s)
+		p.applyStopFirst(s)
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"skep/api"
+	"skep/internal/state"
 	"skep/model"
 )
 
@@ -121,6 +122,9 @@ func (p *planner) stateOf(s *slot) slotState {
 // emptyState classifies a slot without a wanted task.
 func (p *planner) emptyState(s *slot) slotState {
 	last := lastOccupant(s.tasks)
+	if model.UpdatePaused(s.svc) && state.WaitOf(last).Refused {
+		last = incumbent(s.svc, s.tasks) // the restart policy applies to the task that served
+	}
 	scaledAway := !s.pinned() && last == nil
 	eligibleAgain := s.pinned() && !endingOf(s.svc, last).attempt
 	switch {

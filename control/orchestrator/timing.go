@@ -1,7 +1,6 @@
 package orchestrator
 
 import (
-	"cmp"
 	"time"
 
 	"skep/api"
@@ -43,7 +42,7 @@ func (u *updater) timing() timing {
 			if !m.busyUntil(u.past(g.evidence.reached).Add(delay), u.env.Now) {
 				delete(u.r.active, at)
 			}
-		case g.since.IsZero():
+		case g.since.IsZero(), u.leftToReadiness(g.evidence.starting):
 			m.busy++ // there is no deadline, and the slot's next change requeues the update
 		case !excused[at]:
 			deadline := u.startDeadline(g)
@@ -63,18 +62,12 @@ func (u *updater) startDeadline(g *progress) time.Time {
 	t := g.evidence.starting
 	since, changed := u.past(g.since), u.past(model.StateChangedAt(t))
 	if state.KeptStarting(t) {
-		return later(since, changed).Add(listenDeadline(u.svc, t))
+		return u.past(state.WaitOf(t).Deadline)
 	}
 	if u.r.spare > 0 && assigned(t) {
 		since = later(since, changed) // it may have been excused until then
 	}
 	return since.Add(stopdelay.StartDeadline(u.svc, t))
-}
-
-// listenDeadline returns how long the started task t may take to listen on its port.
-func listenDeadline(svc *api.Service, t *api.Task) time.Duration {
-	startPeriod := t.GetSpec().GetContainer().GetHealthcheck().GetStartPeriod().AsDuration()
-	return cmp.Or(state.UpdateDeadline(svc.GetSpec()), startPeriod, state.DefaultStartPeriod)
 }
 
 // busyUntil counts a slot as busy if end is after now, and reports whether it did.

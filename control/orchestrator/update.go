@@ -69,6 +69,7 @@ func (p *planner) update(svc *api.Service, k key) {
 	if !model.Updating(svc) {
 		delete(p.rollouts, k.id)
 		p.noticeRecovery(svc, k)
+		p.resumeForLateTask(svc)
 		return
 	}
 	if p.awaitsScaleDown(svc) {
@@ -173,14 +174,13 @@ func (u *updater) replace(at slotID) {
 func (u *updater) fail(t *api.Task) {
 	reason := "due to failure or early termination of task " + t.GetId()
 	if !ended(t) {
-		reason = fmt.Sprintf("because task %s did not start within %s", t.GetId(), stopdelay.StartDeadline(u.svc, t))
+		reason = becauseLate(t) + fmt.Sprintf("did not start within %s", stopdelay.StartDeadline(u.svc, t))
 		if problem := t.GetStatus().GetErr(); fit.Staged(t) && problem != "" {
 			reason += ": " + problem // the task is about to be stopped, and then loses it
 		}
 	}
-	if state.KeptStarting(t) {
-		reason = fmt.Sprintf("because task %s was not ready after %s of %s; correct the address or the port, "+
-			"or allow more time with healthcheck.start_period", t.GetId(), listenDeadline(u.svc, t), t.GetStatus().GetMessage())
+	if w := state.WaitOf(t); w.Late && !ended(t) {
+		reason = becauseLate(t) + w.Failure
 	}
 	if state.OutOfMemory(t) {
 		reason += ": " + state.ErrorOf(t)

@@ -36,6 +36,10 @@ func (s *Sites) Sockets(ctx context.Context, r *skep.NodeListSockets) (*skep.Nod
 		return nil, err
 	}
 	reply := &skep.NodeSockets{Tasks: map[string]*skep.TaskSockets{}}
+	var processes siteprobe.Processes
+	if r.GetWork() {
+		processes = siteprobe.ReadProcesses(os.DirFS("/proc"))
+	}
 	for _, id := range r.GetTaskIds() {
 		c, running := containers[id]
 		if !running {
@@ -46,13 +50,16 @@ func (s *Sites) Sockets(ctx context.Context, r *skep.NodeListSockets) (*skep.Nod
 			continue
 		}
 		if listening, err := siteprobe.Listening(os.DirFS(fmt.Sprintf("/proc/%d/net", pid))); err == nil {
-			reply.Tasks[id] = &skep.TaskSockets{Listening: listening, Paused: c.State == container.StatePaused}
+			reply.Tasks[id] = &skep.TaskSockets{
+				Listening: listening, Paused: c.State == container.StatePaused,
+				Healthy: strings.HasSuffix(c.Status, "(healthy)"), Work: processes.WorkOf(pid),
+			}
 		}
 	}
 	return reply, nil
 }
 
-// Request requests sites from the container of a proxy. It connects from the container's network namespace to the
+// Request requests sites from a proxy or an application. It connects from the container's network namespace to the
 // container's own address, and not to loopback, which allow lists tend to trust.
 func (s *Sites) Request(ctx context.Context, r *skep.NodeRequestSites) (*skep.NodeSiteAnswers, error) {
 	containers, err := s.taskContainers(ctx)
@@ -61,7 +68,7 @@ func (s *Sites) Request(ctx context.Context, r *skep.NodeRequestSites) (*skep.No
 	}
 	c := containers[r.GetProxyTaskId()]
 	if c.State != container.StateRunning {
-		return nil, model.Errorf(model.NotFound, "the proxy's container is paused or does not run")
+		return nil, model.Errorf(model.NotFound, "the container is paused or does not run")
 	}
 	pid, err := s.pidOf(ctx, c.ID)
 	if err != nil {
@@ -75,15 +82,30 @@ func (s *Sites) Request(ctx context.Context, r *skep.NodeRequestSites) (*skep.No
 	if err := inNetwork(namespace, func() error { return nil }); err != nil { // this is no fault of the sites
 		return nil, err
 	}
-	address := ownAddress(c)
+	var listening []string
+	if r.GetDirect() {
+		listening, _ = siteprobe.Listening(os.DirFS(fmt.Sprintf("/proc/%d/net", pid))) // without them, any address is tried
+	}
 	return siteprobe.Request(ctx, func(ctx context.Context, port uint32) (conn net.Conn, _ error) {
 		err := inNetwork(namespace, func() (err error) {
 			// With a single literal address, the dialer creates the socket on this thread.
-			conn, err = new(net.Dialer).DialContext(ctx, "tcp", netip.AddrPortFrom(address, uint16(port)).String())
+			conn, err = new(net.Dialer).DialContext(ctx, "tcp", addressOf(c, listening, uint16(port)).String())
 			return err
 		})
 		return conn, err
 	}, r), nil
+}
+
+// addressOf returns where to connect to a port. A program that binds to its host name listens on only one network.
+func addressOf(c container.Summary, listening []string, port uint16) netip.AddrPort {
+	if c.NetworkSettings != nil {
+		for _, endpoint := range c.NetworkSettings.Networks {
+			if endpoint != nil && slices.Contains(listening, netip.AddrPortFrom(endpoint.IPAddress, port).String()) {
+				return netip.AddrPortFrom(endpoint.IPAddress, port)
+			}
+		}
+	}
+	return netip.AddrPortFrom(ownAddress(c), port)
 }
 
 // ownAddress returns an address of a container. One on the host's network has only loopback.

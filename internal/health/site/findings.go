@@ -53,6 +53,15 @@ type Verdict struct {
 	Failure, TaskID string
 	// Note says why the result is unknown.
 	Note string
-	// Premature means that a service behind the site may still be starting, so the failure does not count yet.
-	Premature bool
+	// Seen is the answer in short, and Deadline is when a failure has lasted. It is zero while that time does not run.
+	Seen     string
+	Deadline time.Time
+}
+
+// Observer follows the check at the end of a deploy. Its methods are called concurrently.
+type Observer interface {
+	// Patient reports whether failures do not count at present.
+	Patient() bool
+	// Saw receives each verdict on the site with an index, before it is final.
+	Saw(index int, verdict Verdict)
 }

@@ -78,7 +78,7 @@ func DrainWarnings(s *store.Snapshot, svc *api.Service, from *api.Node) []string
 		return nil
 	}
 	var candidates []*skep.HostAddress
-	running := runningTasks(s, svc)
+	running := RunningTasks(s, svc)
 	for n := range s.Nodes.All() {
 		available := !model.NodeLost(n) && n.GetSpec().GetAvailability() == api.NodeSpec_ACTIVE
 		portsTaken := slices.ContainsFunc(running, func(t *api.Task) bool { return t.GetNodeId() == n.GetId() })

@@ -56,22 +56,26 @@ func (s settings) routedPorts() []uint32 { return s.portsOfRouters(s.redirects) 
 func (s settings) portsOfRouters(skips func(router settings) bool) []uint32 {
 	var ports []uint32
 	for _, protocol := range []string{"http", "tcp"} {
-		services := s.sections(protocol + ".services.")
 		for _, router := range s.sections(protocol + ".routers.") {
 			if skips(router) {
 				continue
 			}
-			name := localName(router["service"])
-			if name == "" && len(services) == 1 {
-				name = slices.Collect(maps.Keys(services))[0]
-			}
-			if port, _ := strconv.ParseUint(services[name]["loadbalancer.server.port"], 10, 16); port != 0 {
+			if port, _ := strconv.ParseUint(s.serviceOf(protocol, router)["loadbalancer.server.port"], 10, 16); port != 0 {
 				ports = append(ports, uint32(port))
 			}
 		}
 	}
 	slices.Sort(ports)
 	return slices.Compact(ports)
+}
+
+// serviceOf returns the settings of the Traefik service to which a router leads.
+func (s settings) serviceOf(protocol string, router settings) settings {
+	services, name := s.sections(protocol+".services."), localName(router["service"])
+	if name == "" && len(services) == 1 {
+		name = slices.Collect(maps.Keys(services))[0]
+	}
+	return services[name]
 }
 
 // localName returns the name by which the labels declare what a router refers to.

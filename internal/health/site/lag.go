@@ -28,7 +28,7 @@ func ProxyLag(s *store.Snapshot) time.Duration {
 		if !runsTraefik(svc.GetSpec().GetTask()) {
 			continue
 		}
-		for _, t := range runningTasks(s, svc) {
+		for _, t := range RunningTasks(s, svc) {
 			slowest = max(slowest, lagOf(t.GetSpec()))
 		}
 	}

@@ -68,7 +68,7 @@ func Proxies(s *store.Snapshot) []Proxy {
 
 func proxyOf(s *store.Snapshot, svc *api.Service) Proxy {
 	var tasks []Proxy
-	for _, t := range runningTasks(s, svc) {
+	for _, t := range RunningTasks(s, svc) {
 		node, _ := s.Nodes.Get(t.GetNodeId())
 		if m := pair.MachineOf(s.Nodes.Get, node); m.Paired() && !model.NodeLost(m.Swarmd) {
 			tasks = append(tasks, Proxy{Service: svc, Task: t, Machine: m, options: optionsOf(t.GetSpec())})

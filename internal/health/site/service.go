@@ -58,7 +58,7 @@ func ServiceOf(s *store.Snapshot, stored *api.Service) (Service, bool) {
 	if len(svc.Sites)+len(svc.RoutedPorts)+len(targetPorts(spec.GetEndpoint().GetPorts())) == 0 {
 		return Service{}, false
 	}
-	svc.Tasks = runningTasks(s, stored)
+	svc.Tasks = RunningTasks(s, stored)
 	return svc, true
 }
 
@@ -73,7 +73,8 @@ func stopped(svc *api.Service) bool {
 	return state.StackStopped(svc.GetSpec()) || replicated != nil && replicated.GetReplicas() == 0
 }
 
-func runningTasks(s *store.Snapshot, svc *api.Service) []*api.Task {
+// RunningTasks returns the wanted tasks of svc that run, oldest first.
+func RunningTasks(s *store.Snapshot, svc *api.Service) []*api.Task {
 	var tasks []*api.Task
 	for t := range s.TasksOf(svc.GetId()) {
 		node, _ := s.Nodes.Get(t.GetNodeId())

@@ -1,6 +1,7 @@
 package sitecheck
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -43,29 +44,52 @@ func (s *Server) Working(ctx context.Context, services []string) (working []*ske
 			case a.SiteAnswer == nil:
 				notes = append(notes, siteName(snapshot, o, st)+" could not be checked before the deploy")
 			case a.fault(true) == skep.SiteFault_SITE_FAULT_NONE && randomNetwork(snapshot, o) == nil:
-				working = append(working, &skep.AwaitedSite{Service: o.Name(), Host: st.Host})
+				working = append(working, &skep.AwaitedSite{Service: o.Name(), Host: st.Host, Proxy: a.proxy.Name()})
 			}
 		}
 	}
 	return working, notes
 }
 
+// Listening reports for each service, by name, whether it listens on any port. It omits those that have no running task,
+// or whose nodes cannot tell.
+func (s *Server) Listening(ctx context.Context, services []*api.Service) map[string]bool {
+	ctx, cancel := context.WithTimeout(ctx, baselineTimeout)
+	defer cancel()
+	snapshot := s.cfg.Store.Read()
+	var tasks []*api.Task
+	for _, svc := range services {
+		running := site.RunningTasks(snapshot, svc)
+		tasks = append(tasks, running[:min(len(running), tasksPerService)]...)
+	}
+	replies, listening := s.listSockets(ctx, snapshot, tasks), map[string]bool{}
+	for _, t := range tasks {
+		if sockets := replies[t.GetNodeId()].GetTasks()[t.GetId()]; sockets != nil {
+			name := t.GetServiceAnnotations().GetName()
+			listening[name] = listening[name] || len(sockets.Listening) > 0
+		}
+	}
+	return listening
+}
+
 // Await requests the sites at the end of a deploy, until each works or has a lasting fault. rerouted is when the
 // deploy last changed Traefik's labels, or zero. It returns a verdict for each site.
-func (s *Server) Await(ctx context.Context, sites []*skep.AwaitedSite, rerouted time.Time) []site.Verdict {
+func (s *Server) Await(ctx context.Context, sites []*skep.AwaitedSite, rerouted time.Time, observer site.Observer) []site.Verdict {
 	lag := site.ProxyLag(s.cfg.Store.Read())
 	routesCurrent := time.Now().Add(lag - min(max(s.cfg.Now().Sub(rerouted), 0), lag))
 	verdicts := make([]site.Verdict, len(sites))
 	var waiting sync.WaitGroup
 	for i, awaited := range sites {
-		waiting.Go(func() { verdicts[i] = s.awaitSite(ctx, awaited, routesCurrent, max(settling, lag)) })
+		waiting.Go(func() { verdicts[i] = s.awaitSite(ctx, awaited, routesCurrent, max(settling, lag), observer, i) })
 	}
 	waiting.Wait()
 	return verdicts
 }
 
 // awaitSite sends no request before from, because an outdated route could answer it. A fault must last for patience.
-func (s *Server) awaitSite(ctx context.Context, awaited *skep.AwaitedSite, from time.Time, patience time.Duration) site.Verdict {
+func (s *Server) awaitSite(
+	ctx context.Context, awaited *skep.AwaitedSite, from time.Time, patience time.Duration, observer site.Observer, index int,
+) site.Verdict {
 	var firstFailure time.Time
 	lastKnown := from
 	for delay := time.Until(from); ; delay = sitePoll {
@@ -75,16 +99,20 @@ func (s *Server) awaitSite(ctx context.Context, awaited *skep.AwaitedSite, from 
 			return site.Verdict{}
 		}
 		verdict := s.verdictOn(ctx, awaited)
+		var final bool
 		switch {
-		case verdict.Failure != "":
+		case verdict.Failure == "":
+			final = verdict.Note == "" || time.Since(lastKnown) >= unknownPatience
+		case observer.Patient():
+			lastKnown, firstFailure = time.Now(), time.Time{}
+		default:
 			lastKnown = time.Now()
-			if firstFailure.IsZero() || verdict.Premature {
-				firstFailure = lastKnown
-			}
-			if time.Since(firstFailure) >= patience {
-				return verdict
-			}
-		case verdict.Note == "", time.Since(lastKnown) >= unknownPatience:
+			firstFailure = cmp.Or(firstFailure, lastKnown)
+			verdict.Deadline = s.cfg.Now().Add(patience - time.Since(firstFailure))
+			final = time.Since(firstFailure) >= patience
+		}
+		observer.Saw(index, verdict)
+		if final {
 			return verdict
 		}
 	}
@@ -120,6 +148,7 @@ func (s *Server) verdictOn(ctx context.Context, awaited *skep.AwaitedSite) site.
 		s.readSockets(ctx, snapshot, only)
 	}
 	switch {
+	case answered && awaited.Proxy != "" && !o.paused && fault != skep.SiteFault_SITE_FAULT_NONE: // the deploy answers for its proxy too
 	case !answered, fault == skep.SiteFault_SITE_FAULT_REFUSED, timedOut && s.proxyHangs(ctx, a.proxy, st):
 		return unknown("its proxy does not answer")
 	case o.paused:
@@ -127,12 +156,11 @@ func (s *Server) verdictOn(ctx context.Context, awaited *skep.AwaitedSite) site.
 	case fault == skep.SiteFault_SITE_FAULT_NONE:
 		return site.Verdict{}
 	}
-	verdict := site.Verdict{Failure: siteName(snapshot, o, st) + " no longer works: visitors get " + site.FaultText(fault)}
+	verdict := site.Verdict{Seen: "visitors get " + site.FaultText(fault)}
+	verdict.Failure = siteName(snapshot, o, st) + " no longer works: " + verdict.Seen
 	if len(o.Tasks) > 0 {
 		verdict.TaskID = o.Tasks[0].GetId()
 	}
-	lacksUpstream := timedOut || fault == skep.SiteFault_SITE_FAULT_BAD_GATEWAY || fault == skep.SiteFault_SITE_FAULT_GATEWAY_TIMEOUT
-	verdict.Premature = lacksUpstream && s.backendMayBeStarting(ctx, snapshot, o)
 	return verdict
 }
 
@@ -155,7 +183,11 @@ func observationOf(s *store.Snapshot, awaited *skep.AwaitedSite) *observation {
 		return nil
 	}
 	o := found[0]
-	st, intended := o.Intended(s, awaited.Host, o.proxies)
+	selecting := o.proxies
+	if awaited.Foreign {
+		selecting = nil // its labels have not changed, so a proxy that no longer selects it has broken it
+	}
+	st, intended := o.Intended(s, awaited.Host, selecting)
 	if !intended {
 		return nil
 	}

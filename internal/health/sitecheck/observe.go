@@ -81,11 +81,21 @@ func (o *observation) tasksToRead() []*api.Task {
 
 // readSockets asks the nodes where the tasks listen.
 func (s *Server) readSockets(ctx context.Context, snapshot *store.Snapshot, all []*observation) {
-	byNode := map[string][]string{}
+	var tasks []*api.Task
 	for _, o := range all {
-		for _, t := range o.tasksToRead() {
-			byNode[t.GetNodeId()] = append(byNode[t.GetNodeId()], t.GetId())
-		}
+		tasks = append(tasks, o.tasksToRead()...)
+	}
+	replies := s.listSockets(ctx, snapshot, tasks)
+	for _, o := range all {
+		o.compareSockets(replies)
+	}
+}
+
+// listSockets returns the replies by node ID.
+func (s *Server) listSockets(ctx context.Context, snapshot *store.Snapshot, tasks []*api.Task) map[string]*skep.NodeSockets {
+	byNode := map[string][]string{}
+	for _, t := range tasks {
+		byNode[t.GetNodeId()] = append(byNode[t.GetNodeId()], t.GetId())
 	}
 	ctx, cancel := context.WithTimeout(ctx, nodeTimeout)
 	defer cancel()
@@ -107,9 +117,7 @@ func (s *Server) readSockets(ctx context.Context, snapshot *store.Snapshot, all 
 		})
 	}
 	asking.Wait()
-	for _, o := range all {
-		o.compareSockets(replies)
-	}
+	return replies
 }
 
 // compareSockets notes the closed ports of the oldest task that has any. replies is keyed by node ID.

@@ -342,6 +342,12 @@ func TestServerErrorCountsOnceTheSiteHasWorked(t *testing.T) {
 	})
 }
 
+// workUntil is a deploy with a task that is at work until that time.
+type workUntil time.Time
+
+func (w workUntil) Patient() bool       { return time.Now().Before(time.Time(w)) }
+func (workUntil) Saw(int, site.Verdict) {}
+
 func TestVerdictOfADeploy(t *testing.T) {
 	t.Parallel()
 	label := func(key, value string) func(*swarm) {
@@ -381,13 +387,18 @@ func TestVerdictOfADeploy(t *testing.T) {
 		change                   func(*swarm)
 		rerouted, fails, unknown bool
 		seconds                  float64
+		work                     time.Duration
+		changedProxy             string
 	}{
 		"good":                {node: healthy()},
 		"new labels":          {node: healthy(), rerouted: true, seconds: 20},
 		"maintenance page":    {node: answering(503)},
 		"server error":        {node: answering(500), fails: true, seconds: 30},
 		"bad gateway":         {node: faulty(skep.SiteFault_SITE_FAULT_BAD_GATEWAY), fails: true, seconds: 30},
-		"slow application":    {node: faulty(skep.SiteFault_SITE_FAULT_BAD_GATEWAY), change: silentApp, fails: true, seconds: 329},
+		"502 with a worker":   {node: faulty(skep.SiteFault_SITE_FAULT_BAD_GATEWAY), change: silentApp, fails: true, seconds: 30},
+		"work on data":        {node: answering(500), work: time.Hour, fails: true, seconds: 3630},
+		"work, but no fault":  {node: healthy(), work: time.Hour},
+		"new proxy refuses":   {node: faulty(skep.SiteFault_SITE_FAULT_REFUSED), changedProxy: "proxy", fails: true, seconds: 30},
 		"error with a worker": {node: answering(500), change: silentApp, fails: true, seconds: 30},
 		"proxy refuses":       {node: faulty(skep.SiteFault_SITE_FAULT_REFUSED), unknown: true, seconds: 15},
 		"proxy hangs":         {node: faulty(skep.SiteFault_SITE_FAULT_TIMEOUT), unknown: true, seconds: 15},
@@ -409,6 +420,7 @@ func TestVerdictOfADeploy(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			inSwarm(t, healthy(), func(s *swarm) {
 				working, _ := s.server.Working(s.t.Context(), []string{"web"})
+				working[0].Proxy = test.changedProxy
 				s.after(0, test.node)
 				if test.change != nil {
 					test.change(s)
@@ -417,7 +429,7 @@ func TestVerdictOfADeploy(t *testing.T) {
 				if test.rerouted {
 					rerouted = began
 				}
-				got := s.server.Await(s.t.Context(), working, rerouted)[0]
+				got := s.server.Await(s.t.Context(), working, rerouted, workUntil(began.Add(test.work)))[0]
 				if (got.Failure != "") != test.fails || (got.Note != "") != test.unknown || time.Since(began).Seconds() != test.seconds {
 					s.t.Errorf("got %+v after %v", got, time.Since(began))
 				}

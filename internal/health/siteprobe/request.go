@@ -34,10 +34,10 @@ const (
 // ownLength matches the sizes of Traefik's 404 and 503.
 var ownLength = regexp.MustCompile(`\r\nContent-Length: (19|20)\b`)
 
-// Dial connects to a port of the proxy.
+// Dial connects to a port of the task that gets the requests.
 type Dial func(ctx context.Context, port uint32) (net.Conn, error)
 
-// Request sends the requests to a proxy, and returns an answer for each.
+// Request sends the requests to a task, and returns an answer for each.
 func Request(ctx context.Context, dial Dial, r *skep.NodeRequestSites) *skep.NodeSiteAnswers {
 	answers := make([]*skep.SiteAnswer, len(r.GetRequests()))
 	var group errgroup.Group
@@ -47,11 +47,14 @@ func Request(ctx context.Context, dial Dial, r *skep.NodeRequestSites) *skep.Nod
 			ctx, cancel := context.WithTimeout(ctx, r.GetTimeout().AsDuration())
 			defer cancel()
 			answers[i] = tryEntryPoints(ctx, dial, request)
+			if r.GetDirect() {
+				answers[i] = &skep.SiteAnswer{Status: answers[i].Status}
+			}
 			return nil
 		})
 	}
 	_ = group.Wait()
-	return &skep.NodeSiteAnswers{Answers: answers}
+	return &skep.NodeSiteAnswers{Answers: answers, Direct: r.GetDirect()}
 }
 
 // tryEntryPoints returns the answer of the first entry point that serves the site, or else of the first that is open.
@@ -129,6 +132,9 @@ func get(conn net.Conn, r *skep.SiteRequest) (response, error) {
 		Method: http.MethodGet, URL: &url.URL{Host: r.GetHost(), Path: r.GetPath()}, Close: true,
 		Header: http.Header{"User-Agent": {UserAgent}, "Accept": {"*/*"}},
 	}
+	if r.GetForwardedFrom() != nil {
+		forward(request.Header, r, conn.LocalAddr())
+	}
 	if err := request.Write(conn); err != nil {
 		return response{}, err
 	}
@@ -143,6 +149,20 @@ func get(conn net.Conn, r *skep.SiteRequest) (response, error) {
 			return response{head.StatusCode, head.Header.Get("Location"), isOwnError(received.Bytes())}, nil
 		}
 	}
+}
+
+// forward adds the headers with which Traefik passes on a request.
+func forward(header http.Header, r *skep.SiteRequest, client net.Addr) {
+	scheme, port := "http", "80" // Traefik takes the port from the Host header, which has none
+	if r.GetForwardedFrom().GetTls() {
+		scheme, port = "https", "443"
+	}
+	address, _, _ := net.SplitHostPort(client.String())
+	header.Set("X-Forwarded-For", address)
+	header.Set("X-Real-Ip", address)
+	header.Set("X-Forwarded-Host", r.GetHost())
+	header.Set("X-Forwarded-Port", port)
+	header.Set("X-Forwarded-Proto", scheme)
 }
 
 // isOwnError tells Traefik's error pages from those of an application in Go, which have the same headers and text.

@@ -52,7 +52,7 @@ func waitText(t *api.Task) string {
 		return "waiting for its node to prepare it"
 	case status.GetState() == api.TaskState_READY:
 		return "ready to start"
-	case converge.AwaitsCheck(t):
+	case converge.AwaitsCheck(t) && state.WaitOf(t).Since.IsZero(): // later, the leader writes the message
 		return "waiting for its health check"
 	default:
 		return cmp.Or(status.GetMessage(), "starting")
@@ -62,12 +62,8 @@ func waitText(t *api.Task) string {
 // givesUpAt estimates when t fails unless it becomes ready. It returns the zero time if it knows no limit.
 func givesUpAt(svc *api.Service, t *api.Task) time.Time {
 	killed := killedAt(t)
-	if !model.Updating(svc) {
+	if !model.Updating(svc) || converge.TimedByLeader(svc, t) {
 		return killed
-	}
-	if state.KeptStarting(t) {
-		period := t.GetSpec().GetContainer().GetHealthcheck().GetStartPeriod().AsDuration()
-		return model.StateChangedAt(t).Add(cmp.Or(state.UpdateDeadline(svc.GetSpec()), period, state.DefaultStartPeriod))
 	}
 	late := t.GetMeta().GetCreatedAt().AsTime().Add(stopdelay.StartDeadline(svc, t))
 	if killed.IsZero() || late.Before(killed) {
@@ -76,11 +72,14 @@ func givesUpAt(svc *api.Service, t *api.Task) time.Time {
 	return killed
 }
 
-// killedAt estimates when an engine kills the starting task t if its health check keeps failing, or returns the zero time.
+// killedAt estimates when the leader or its engine gives up on the starting task t, or returns the zero time.
 func killedAt(t *api.Task) time.Time {
+	if state.KeptStarting(t) || state.LeaderTimesCheck(t) {
+		return state.WaitOf(t).Deadline
+	}
 	const defaultInterval, defaultRetries = 30 * time.Second, 3
 	check := t.GetSpec().GetContainer().GetHealthcheck()
-	if check == nil || t.GetStatus().GetState() != api.TaskState_STARTING || state.KeptStarting(t) {
+	if check == nil || t.GetStatus().GetState() != api.TaskState_STARTING {
 		return time.Time{}
 	}
 	failing := cmp.Or(check.GetInterval().AsDuration(), defaultInterval) * time.Duration(cmp.Or(check.GetRetries(), defaultRetries))

@@ -10,6 +10,8 @@
 //   - Nothing is pruned last or collected until every change works.
 //   - An atomic deploy is undone unless every change works. A service that it does not change never causes that,
 //     except through its site.
+//   - Only a cancellation undoes a deploy while a task is at work on data, as package readiness decides.
+//   - An undo reverts a spared service only if a site fails without that.
 //   - An undo writes every service that it returns, whatever happens to the others and however long it takes.
 //     So does a stop, a start or a restart.
 //   - An undo leaves what another client has changed.

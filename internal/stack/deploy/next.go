@@ -26,6 +26,7 @@ func (r *Run) observe(now time.Time, statuses map[string]*skep.ServiceConvergenc
 	}
 	failures, delayed := map[*service]*converge.Failure{}, false
 	for _, s := range r.services {
+		s.failing = false
 		if !s.watched() {
 			continue
 		}
@@ -36,10 +37,12 @@ func (r *Run) observe(now time.Time, statuses map[string]*skep.ServiceConvergenc
 		s.status = statuses[s.Id]
 		s.progress, failures[s] = s.waiter.Step(now, s.status)
 		s.observeName(now)
-		delayed = delayed || s.progress.Delayed
+		s.failing = failures[s] != nil
+		delayed = delayed || s.progress.Delayed || s.waits(onlyForAnyPort)
 	}
 	for _, s := range r.services {
-		if excused := r.excuse(s, failures[s]); failures[s] != nil && !excused && !Decided(r.record) {
+		excused := r.excuse(s, failures[s])
+		if s.failing && !excused && !Decided(r.record) && !r.postponeFailure(s, now) {
 			r.serviceFailed(s, failures[s])
 		}
 	}
@@ -83,35 +86,13 @@ func (r *Run) next(now time.Time) *skep.StackOptions {
 	}
 }
 
-// judge ends the writing of a deploy once there is no reason to wait.
-func (r *Run) judge(now time.Time) {
-	atomic, failed := r.record.Options.GetAtomic(), r.record.Outcome != skep.StackDeploy_PENDING
-	expired, stuck := r.attempted && r.expired(now), r.stuck(now)
-	changeFailed := r.any(func(s *service) bool { return s.Changed && s.Failed })
-	changesWork := !changeFailed && !r.any(func(s *service) bool { return s.Changed && !s.done() })
-	unfinished := r.any(func(s *service) bool { return !s.done() })
-	switch {
-	case r.record.Options.GetDetach() && len(Unwritten(r.record)) == 0:
-		r.enter(skep.StackDeploy_PRUNING)
-	case !unfinished && changesWork:
-		r.finishWriting()
-	case atomic && changesWork && (expired || stuck):
-		r.giveUpOnUnchanged()
-		r.finishWriting()
-	case !unfinished, (expired || stuck) && (changeFailed || failed && !atomic):
-		r.conclude()
-	case expired:
-		r.Stop(skep.StackDeploy_TIMED_OUT, "")
-	}
-}
-
 // judgeAll ends the writing of a run that never leaves a service unwritten.
 func (r *Run) judgeAll(now time.Time) {
 	failed := r.record.Outcome != skep.StackDeploy_PENDING
 	finished := !r.any(func(s *service) bool { return !s.done() })
 	switch {
-	case r.any(func(s *service) bool { return !s.Written && !s.Failed }):
-	case finished && !failed:
+	case r.any(func(s *service) bool { return !s.Written && !s.done() }):
+	case finished && (!failed || r.any((*service).GetSpared)):
 		r.finishWriting()
 	case finished, failed && r.stuck(now):
 		r.enter(skep.StackDeploy_PRUNING)
@@ -147,7 +128,7 @@ func (r *Run) ready(now time.Time) []*service {
 	for _, s := range r.services {
 		// A clock that was set back must not delay the next attempt.
 		due := now.Sub(s.lastAttempt).Abs() >= handoverInterval
-		first := !s.Written && (r.unmet(s) == nil || r.writesAll() && r.expired(now))
+		first := !s.Written && !s.Spared && (r.unmet(s) == nil || r.writesAll() && r.expired(now))
 		again := s.ExitedEarly && r.unresolved(s) == nil
 		if !s.Failed && due && (first || again) {
 			ready = append(ready, s)
@@ -160,7 +141,7 @@ func (r *Run) ready(now time.Time) []*service {
 func (r *Run) unmet(s *service) *skep.StackDependency {
 	for _, dependency := range s.declared.DependsOn {
 		switch other := r.byName[dependency.Service]; {
-		case s.unwatched, other == nil, other.unwatched, other.Failed, other.Written && other.Id == "":
+		case s.unwatched, other == nil, other.unwatched, other.Failed, other.Spared, other.Written && other.Id == "":
 		case r.writesAll() && other.stalled():
 		case !other.meets(dependency.Condition):
 			return dependency

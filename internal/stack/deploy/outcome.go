@@ -72,11 +72,20 @@ func (r *Run) stopFor(outcome skep.StackDeploy_Outcome, cause, service string) {
 // conclude makes the outcome final.
 func (r *Run) conclude() {
 	r.describe(r.record, r.observedAt)
-	if r.record.Options.GetAtomic() && r.record.Phase == skep.StackDeploy_WRITING && !r.undoes() {
+	onRequest := r.record.Outcome == skep.StackDeploy_CANCELLED || r.record.Outcome == skep.StackDeploy_SUPERSEDED
+	if r.undoable() && !onRequest || r.record.Outcome == skep.StackDeploy_TIMED_OUT {
+		r.record.AtWork = r.atWork()
+	}
+	if r.undoable() && len(r.record.AtWork) == 0 {
 		r.enter(skep.StackDeploy_UNDOING)
 		return
 	}
 	r.enter(skep.StackDeploy_ENDED)
+}
+
+// undoable reports whether a failure would be undone.
+func (r *Run) undoable() bool {
+	return r.record.Options.GetAtomic() && r.record.Phase == skep.StackDeploy_WRITING && !r.undoes()
 }
 
 func (r *Run) enter(phase skep.StackDeploy_Phase) { r.record.Phase, r.unsaved = phase, true }

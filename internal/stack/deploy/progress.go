@@ -46,7 +46,10 @@ func (r *Run) describe(d *skep.StackDeploy, now time.Time) {
 		case s.Failed:
 			text = s.Text
 		case r.awaitsSiteOf(s):
-			text, out.Finished = "waits for its site to answer", false
+			text, out.Wait = r.siteProgress(s)
+			out.Finished = false
+		case s.Spared:
+			text = "keeps its new image"
 		case s.Written:
 		case unmet != nil && unmet == r.unresolved(s) && r.byName[unmet.Service].status.Starting > 0:
 			text = "waits up to a minute for the name of " + unmet.Service + ", which resolves once that service is healthy"

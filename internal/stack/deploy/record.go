@@ -116,7 +116,7 @@ func Touched(d *skep.StackDeploy) map[string]bool {
 func Unwritten(d *skep.StackDeploy) []string {
 	var names []string
 	for _, s := range d.Services {
-		if !s.Written && s.Action != skep.StackChange_NONE {
+		if !s.Written && !s.Spared && s.Action != skep.StackChange_NONE {
 			names = append(names, s.Name)
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"skep/api/skep"
+	"skep/internal/health/site"
 	"skep/internal/workload/converge"
 	"skep/model"
 	"skep/store"
@@ -41,6 +42,8 @@ type Run struct {
 	stalledSince time.Time
 	// awaitsSites is set while only the check of the sites is missing. A new leader repeats an unfinished check.
 	awaitsSites, sitesChecked bool
+	// verdicts has the latest result of that check for each site.
+	verdicts []site.Verdict
 	// prunedAt is when the run pruned ahead of that check.
 	prunedAt time.Time
 }

@@ -6,6 +6,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/state"
 	"skep/internal/workload/converge"
 	"skep/model"
 )
@@ -31,6 +32,10 @@ type service struct {
 	waiter   *converge.Waiter
 	status   *skep.ServiceConvergence
 	progress converge.Progress
+	// failing is set if its latest status is a failure.
+	failing bool
+	// tasks has the wait of each started task.
+	tasks []state.Wait
 	// startingSince is when a task was first seen starting. nameOverdue is set namePatience later.
 	startingSince time.Time
 	nameOverdue   bool
@@ -57,7 +62,7 @@ func (s *service) done() bool { return s.Failed || s.settled() }
 // settled reports whether s has converged and, if another service waits for that, completed.
 func (s *service) settled() bool {
 	if s.Failed || s.Id == "" {
-		return !s.Failed && s.Written
+		return !s.Failed && (s.Written || s.Spared)
 	}
 	return s.progress.Reached && (!s.declared.AwaitedToComplete || s.meets(conditionCompleted))
 }
@@ -65,6 +70,9 @@ func (s *service) settled() bool {
 func (s *service) meets(condition string) bool {
 	if s.status == nil {
 		return false
+	}
+	if s.waits(onlyForAnswer) && condition != conditionCompleted && condition != conditionStopped {
+		return true // a good answer may need the dependent service, such as a migration
 	}
 	switch condition {
 	case conditionCompleted:

@@ -157,3 +157,37 @@ func merged(base, other *skep.StackContent, names map[string]bool) *skep.StackCo
 		Services: sortedValues(services), Networks: sortedValues(networks), Configs: sortedValues(configs), SecretNames: secretNames,
 	}
 }
+
+// RecordSpared gives the revision of an undo the services that it has left alone. A rollback to that revision would
+// otherwise downgrade them.
+func RecordSpared(ctx context.Context, in *store.Store, d *skep.StackDeploy) error {
+	spared := map[string]bool{}
+	for _, name := range deploy.Spared(d) {
+		spared[name] = true
+	}
+	if len(spared) == 0 {
+		return nil
+	}
+	s := in.Read()
+	for _, r := range revision.List(s, d.Stack) {
+		if r.Number != d.Revision {
+			continue
+		}
+		content, err := revision.Content(s, d.Stack, r)
+		if err != nil {
+			continue // nothing can return to it
+		}
+		current := map[string]*skep.StackService{}
+		for _, service := range content.Services {
+			if v, exists := s.Services.Named(service.Spec.Annotations.Name); exists {
+				current[store.NameOf(v)] = &skep.StackService{Spec: v.Spec, DependsOn: service.DependsOn}
+			}
+		}
+		left, err := capture(s, d.Stack, current)
+		if err != nil {
+			return err
+		}
+		return revision.Replace(ctx, in, d.Stack, r.Number, merged(content, left, spared))
+	}
+	return nil
+}

@@ -6,4 +6,5 @@
 // Running deploys of one stack never write the same service.
 //
 // Steps and requests take turns. Package deploysim tests the leader, and kills it before each transaction.
+// The stack tests of package cli run it in a swarm, and the scripts in test/engines test its checks of sites.
 package leader

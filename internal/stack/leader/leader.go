@@ -14,6 +14,7 @@ import (
 	"skep/internal/stack/plan"
 	"skep/internal/state"
 	"skep/internal/workload/converge"
+	"skep/internal/workload/readiness"
 	"skep/model"
 	"skep/store"
 )
@@ -138,6 +139,7 @@ func (l *Leader) advance(ctx context.Context, r *run) error {
 	if cause := withdrawal(l.planner.Store.Read(), r.record); cause != "" {
 		r.Cancel(cause)
 	}
+	r.NoteWaits(readiness.Waits(l.planner.Store.Read(), r.record.Stack))
 	err := r.Advance(ctx, r, l.planner.Now)
 	if err == nil {
 		err = l.checkSites(ctx, r)

@@ -207,6 +207,9 @@ func (r *run) Save(ctx context.Context, record *skep.StackDeploy) error {
 	if err == nil && record.Phase == skep.StackDeploy_ENDED && record.Outcome != skep.StackDeploy_SUPERSEDED && record.Undoes == "" {
 		err = history.CorrectLaterRevisions(ctx, r.leader.planner.Store, record, r.leader.planner.Now())
 	}
+	if err == nil && record.Phase == skep.StackDeploy_ENDED {
+		err = history.RecordSpared(ctx, r.leader.planner.Store, record)
+	}
 	if err == nil {
 		err = r.leader.planner.Store.Update(ctx, func(tx *store.Tx) error { return putDeploy(tx, record) })
 	}

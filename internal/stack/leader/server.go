@@ -39,6 +39,7 @@ func (l *Leader) ListDeploys(ctx context.Context, r *skep.ListDeploysRequest) (*
 			deploys[i] = proto.CloneOf(l.reports[id].StackDeploy)
 		}
 		deploys[i].Caller = &skep.CallerMetadata{Name: d.Caller.GetName()} // its rights may name other stacks
+		showForeignSites(ctx, deploys[i])
 	}
 	return &skep.ListDeploysResponse{Deploys: deploys}, nil
 }

@@ -2,15 +2,15 @@ package leader
 
 import (
 	"context"
+	"slices"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/access"
 	"skep/internal/health/site"
-	"skep/internal/stack/apply"
-	"skep/internal/stack/object"
-	"skep/internal/state"
-	"skep/store"
 )
 
 // Sites requests sites through their proxies. Its methods can take long, so they are not called within the turn.
@@ -18,71 +18,39 @@ type Sites interface {
 	// Working returns the sites of the named services that work, and a note for each that cannot be checked.
 	Working(ctx context.Context, services []string) (working []*skep.AwaitedSite, notes []string)
 	// Await returns a verdict for each site. rerouted is when Traefik's labels last changed.
-	Await(ctx context.Context, sites []*skep.AwaitedSite, rerouted time.Time) []site.Verdict
+	Await(ctx context.Context, sites []*skep.AwaitedSite, rerouted time.Time, observer site.Observer) []site.Verdict
+	// Listening reports by name whether services listen on any port. It omits those that cannot be read.
+	Listening(ctx context.Context, services []*api.Service) map[string]bool
 }
 
-// baseline is the result of [Sites.Working] just before a deploy.
-type baseline struct {
-	working []*skep.AwaitedSite
-	notes   []string
-}
+// patienceLease is how long a check stays patient after a step. The check of a run that was dropped must end.
+const patienceLease = 2 * time.Second
 
-// baselineOf requests only the sites of a project. Those of a stack file do not decide its deploy.
-func (l *Leader) baselineOf(ctx context.Context, r *apply.Request) (b baseline) {
-	s := l.planner.Store.Read()
-	var names []string
-	for _, spec := range r.Specs() {
-		current, _ := s.Services.Named(spec.Annotations.Name)
-		deployed := object.Belongs(current.GetSpec().GetAnnotations(), r.Options.Name)
-		if deployed && state.FromCompose(spec) && !state.SiteCheckOff(spec) {
-			names = append(names, spec.Annotations.Name)
-		}
-	}
-	heirs := hostsOfNewServices(s, r)
-	for _, current := range object.ServicesOf(s, r.Options.Name) {
-		if len(heirs) > 0 && !r.Declares(store.KindService, store.NameOf(current)) {
-			names = append(names, store.NameOf(current))
-		}
-	}
-	if len(names) > 0 && l.cfg.Sites != nil {
-		b.working, b.notes = l.cfg.Sites.Working(ctx, names)
-	}
-	for _, st := range b.working {
-		if renamed := heirs[st.Host] != "" && !r.Declares(store.KindService, st.Service); renamed {
-			st.Service = heirs[st.Host]
-		}
-	}
-	return b
-}
-
-// hostsOfNewServices returns the names of the services that a project adds, by the hosts of their sites.
-func hostsOfNewServices(s *store.Snapshot, r *apply.Request) map[string]string {
-	byHost := map[string]string{}
-	for _, spec := range r.Specs() {
-		if _, deployed := s.Services.Named(spec.Annotations.Name); deployed || !state.FromCompose(spec) {
-			continue
-		}
-		svc, _ := site.ServiceOf(s, &api.Service{Spec: spec})
-		for _, st := range svc.Sites {
-			byHost[st.Host] = spec.Annotations.Name
-		}
-	}
-	return byHost
-}
-
-// owedSites returns the sites that the latest deploy of a stack has not seen working at its end.
-func owedSites(s *store.Snapshot, stack string) []*skep.AwaitedSite {
-	deploys := object.FileDeploysOf(s, stack)
-	if len(deploys) == 0 {
-		return nil
-	}
-	return deploys[len(deploys)-1].Sites
-}
-
-// siteCheck is a call of [Sites.Await] in progress.
+// siteCheck is a call of [Sites.Await] in progress. It implements [site.Observer].
 type siteCheck struct {
-	verdicts chan []site.Verdict
-	cancel   context.CancelFunc
+	verdicts     chan []site.Verdict
+	cancel       context.CancelFunc
+	patientUntil atomic.Pointer[time.Time]
+
+	mu     sync.Mutex
+	latest []site.Verdict
+}
+
+func (c *siteCheck) Patient() bool {
+	until := c.patientUntil.Load()
+	return until != nil && time.Now().Before(*until)
+}
+
+func (c *siteCheck) Saw(index int, verdict site.Verdict) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.latest[index] = verdict
+}
+
+func (c *siteCheck) seen() []site.Verdict {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return slices.Clone(c.latest)
 }
 
 // checkSites runs the check of the sites for as long as r waits for it, and passes on its verdicts.
@@ -90,12 +58,12 @@ func (l *Leader) checkSites(ctx context.Context, r *run) error {
 	switch {
 	case r.AwaitsSites() && r.check == nil:
 		ctx, cancel := context.WithCancel(ctx)
-		check := &siteCheck{make(chan []site.Verdict, 1), cancel}
 		sites, rerouted := r.record.Sites, r.ReroutedAt()
+		check := &siteCheck{verdicts: make(chan []site.Verdict, 1), cancel: cancel, latest: make([]site.Verdict, len(sites))}
 		r.check = check
 		l.checks.Go(func() {
 			defer cancel()
-			if verdicts := l.cfg.Sites.Await(ctx, sites, rerouted); ctx.Err() == nil {
+			if verdicts := l.cfg.Sites.Await(ctx, sites, rerouted, check); ctx.Err() == nil {
 				check.verdicts <- verdicts
 			}
 		})
@@ -103,9 +71,29 @@ func (l *Leader) checkSites(ctx context.Context, r *run) error {
 	case !r.AwaitsSites():
 		r.check.cancel()
 		r.check = nil
+		r.NoteSites(nil)
 	case len(r.check.verdicts) > 0:
 		r.JudgeSites(<-r.check.verdicts)
+		r.check = nil
 		return r.Advance(ctx, r, l.planner.Now)
+	default:
+		if r.Patient(l.planner.Now()) {
+			r.check.patientUntil.Store(new(time.Now().Add(patienceLease)))
+		}
+		r.NoteSites(r.check.seen())
 	}
 	return nil
+}
+
+// showForeignSites removes the sites of other stacks from d, or names those that have failed if the caller is an admin.
+func showForeignSites(ctx context.Context, d *skep.StackDeploy) {
+	if access.From(ctx).Restricted() {
+		d.Sites = slices.DeleteFunc(d.Sites, (*skep.AwaitedSite).GetForeign)
+		return
+	}
+	for _, st := range d.Sites {
+		if st.Failure != "" {
+			d.Cause += "\nThe " + st.Failure + "."
+		}
+	}
 }

@@ -93,8 +93,7 @@ func (l *Leader) submitInTurn(ctx context.Context, r *apply.Request, before base
 	}
 	files := deploy.Files{Options: whole.Options, Services: whole.Services}
 	d := deploy.NewRecord(record.Id, files, r.Options.Deploy, p.Plan, l.planner.Now())
-	deploy.Resume(d, files).ExpectSites(before.working, owedSites(l.planner.Store.Read(), name))
-	d.Notes = before.notes
+	before.addTo(d, l.planner.Store.Read(), files)
 	d.Warnings = l.planner.CreateFolders(ctx, whole, p)
 	return &skep.ApplyStackResponse{DeployId: d.Id}, l.startFor(ctx, d, whole, record, p, older)
 }

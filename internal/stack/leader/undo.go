@@ -9,6 +9,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/health/status"
 	"skep/internal/stack/apply"
 	"skep/internal/stack/deploy"
 	"skep/internal/stack/history"
@@ -16,6 +17,8 @@ import (
 	"skep/internal/stack/plan"
 	"skep/internal/state"
 	"skep/internal/state/collection"
+	"skep/internal/workload/readiness"
+	"skep/model"
 	"skep/store"
 )
 
@@ -80,7 +83,11 @@ func (l *Leader) startUndo(ctx context.Context, of *run, id string, u deploy.Und
 	}
 	d := deploy.NewRecord(id, deploy.Files{Options: r.Options, Services: r.Services}, runOptions, p.Plan, l.planner.Now())
 	d.Undoes, d.Caller, d.Warnings = of.record.Id, of.record.Caller, u.Warnings
-	d.Sites = of.record.Sites
+	s := l.planner.Store.Read()
+	d.Sites, d.Listening = followHosts(s, d, r.Services, of.record.Sites), of.record.Listening
+	for i, target := range r.Services {
+		d.Services[i].Spared = of.spares(s, target.Spec)
+	}
 	record := &skep.StackRecord{Id: id}
 	if refusal != "" {
 		d.Outcome, d.Cause = skep.StackDeploy_REFUSED, refusal
@@ -92,6 +99,31 @@ func (l *Leader) startUndo(ctx context.Context, of *run, id string, u deploy.Und
 		record.Restores = history.RestoredByUndo(of.record, p.Before, p.After, intended)
 	}
 	return l.start(ctx, d, r, record, p, nil)
+}
+
+// spares reports whether the undo of r first leaves alone the service that it would give the spec target. A database
+// that has started with a new image has often converted its files, and the old image may damage them.
+func (r *run) spares(s *store.Snapshot, target *api.ServiceSpec) bool {
+	name := target.Annotations.Name
+	v, _ := s.Services.Named(name)
+	sameImage := v.GetSpec().GetTask().GetContainer().GetImage() == target.GetTask().GetContainer().GetImage()
+	if sameImage || !state.FromCompose(v.GetSpec()) || model.Job(v.Spec) {
+		return false
+	}
+	failed := slices.ContainsFunc(r.record.Services, func(d *skep.DeployedService) bool { return d.Name == name && d.Failed })
+	late := slices.ContainsFunc(readiness.Waits(s, r.record.Stack)[name], func(w state.Wait) bool { return w.Late })
+	c := status.Convergence(r.leader.planner.Now(), s, v)
+	if ready := c.State != skep.ServiceConvergence_FAILED && c.UpToDate > 0; !ready || failed || late {
+		return false
+	}
+	return slices.ContainsFunc(readiness.DataMounts(v.Spec.Task), func(m *api.Mount) bool {
+		for other := range s.Services.All() {
+			if other != v && !state.IsOneOff(other.Spec) && mounts(other.Spec, m) {
+				return false
+			}
+		}
+		return m.Source != ""
+	})
 }
 
 // predictUndo leaves out the services that cannot return, for example because their secret was removed, so that

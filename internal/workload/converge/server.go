@@ -30,6 +30,12 @@ func AwaitsCheck(t *api.Task) bool {
 	return t.GetStatus().GetState() == api.TaskState_STARTING && !state.KeptStarting(t) && HasHealthCheck(&api.ServiceSpec{Task: t.GetSpec()})
 }
 
+// TimedByLeader reports whether the deadline in the [state.Wait] of t replaces the start deadline of an update.
+func TimedByLeader(svc *api.Service, t *api.Task) bool {
+	defaultCheck := state.LeaderTimesCheck(t) && state.UpdateDeadline(svc.GetSpec()) == 0
+	return state.KeptStarting(t) || defaultCheck && t.GetStatus().GetState() == api.TaskState_STARTING
+}
+
 // hasRouterLabel reports whether the labels of a service ask Traefik or Caddy for a route.
 func hasRouterLabel(spec *api.ServiceSpec) bool {
 	labels := spec.GetAnnotations().GetLabels()

@@ -1,12 +1,10 @@
-// Package readiness keeps a project's new task STARTING until it listens on its port, as a health check would.
+// Package readiness decides when a project's new task is ready, how long it may take, and whether it is at work on data.
+// rules.go has the decisions, and docs/reference/deploy-checks.md states them for users.
 //
 // An engine reports a task without a health check as RUNNING as soon as its process exists. [Hold] changes that report
-// before the dispatcher stores it, and the [Watcher] stores RUNNING once the task's node lists the socket. Updates,
-// statuses and proxies read only the stored state, so they need no rule of their own. The engine itself does not know,
-// and already sends the task requests through virtual IPs.
+// before the dispatcher stores it, and the [Watcher] stores RUNNING once the task listens and answers. Proxies read only
+// the stored state. The engine itself does not know, and already sends the task requests through virtual IPs.
 //
-// Only a service that has been seen to listen is held, because many files publish ports that their program never opens.
-// The Watcher marks the tasks that listen, and new tasks inherit the mark.
-//
-// All state is in the tasks. An engine repeats its reports to each new leader, so one that lacks this package stores RUNNING.
+// Every decision is stored in the task as a [state.Wait]. Updates, statuses and deploys act on that record, and a new
+// leader continues from it. An engine repeats its reports to each new leader, so one that lacks this package stores RUNNING.
 package readiness

@@ -1,68 +1,56 @@
 package readiness
 
 import (
-	"slices"
-
 	"google.golang.org/protobuf/proto"
 
 	"skep/api"
-	"skep/internal/health/site"
 	"skep/internal/state"
-	"skep/internal/state/pair"
-	"skep/internal/workload/converge"
 	"skep/model"
 	"skep/store"
 )
 
 // Hold returns the task to store when a node reports a status for it, or nil if the report changes nothing.
 func Hold(s *store.Snapshot, stored *api.Task, reported *api.TaskStatus) *api.Task {
-	if repeatsStart(stored, reported) {
-		return nil
-	}
 	t := model.Shallow(stored)
 	t.Status = reported
-	if stored.GetStatus().GetState() >= api.TaskState_RUNNING {
+	wait := state.WaitOf(stored)
+	switch {
+	case !state.InProject(t):
+		return t
+	case wait.Refused && !model.Terminal(stored.GetStatus().GetState()) && model.Terminal(reported.GetState()):
+		t.Status = model.Shallow(reported)
+		t.Status.State, t.Status.Err = api.TaskState_FAILED, wait.Failure
+		return t
+	case wait.Refused, repeatsStart(stored, reported):
+		return nil
+	case stored.GetStatus().GetState() >= api.TaskState_RUNNING:
 		return t
 	}
-	service, _ := s.Services.Get(t.GetServiceId())
-	svc, watched := serverOf(s, service)
-	if !watched || !slices.ContainsFunc(slices.Collect(s.TasksOf(svc.GetId())), state.Listens) {
+	c := candidateOf(s, t)
+	if c.inheritsListening() {
+		state.SetListens(t) // with the first report, because the predecessor may be deleted before t starts
+	}
+	if reported.GetState() != api.TaskState_RUNNING {
 		return t
 	}
-	state.SetListens(t) // with the first report, because the predecessor may be deleted before t starts
-
-	ports := svc.ServingPorts(t)
-	hasCheck := converge.HasHealthCheck(&api.ServiceSpec{Task: t.GetSpec()})
-	if reported.GetState() != api.TaskState_RUNNING || ports == "" || hasCheck || !listsSockets(machineOf(s, t)) {
-		return t
+	if !wait.ByLeader() {
+		wait = c.firstWait(wait)
 	}
-	t.Status = model.Shallow(reported)
-	t.Status.State = api.TaskState_STARTING
-	t.Status.Message = state.AwaitingPort + ports
+	state.SetWait(t, wait)
+	if wait.ByLeader() {
+		t.Status = model.Shallow(reported)
+		t.Status.State, t.Status.Message = api.TaskState_STARTING, c.message(wait)
+	}
 	return t
 }
 
 // repeatsStart reports whether a node says again that a task runs. The stored status then differs only by this package's work.
 func repeatsStart(stored *api.Task, reported *api.TaskStatus) bool {
-	if reported.GetState() != api.TaskState_RUNNING || !state.Listens(stored) {
-		return false
-	}
 	status := stored.GetStatus()
 	started := state.KeptStarting(stored) || status.GetState() == api.TaskState_RUNNING
-	return started && status.GetErr() == reported.GetErr() && proto.Equal(status.GetContainer(), reported.GetContainer())
-}
-
-// serverOf returns false unless svc, which may be nil, is of a project and has a port or a route that is checked.
-func serverOf(s *store.Snapshot, svc *api.Service) (site.Service, bool) {
-	if !state.FromCompose(svc.GetSpec()) {
-		return site.Service{}, false
+	if !started || reported.GetState() != api.TaskState_RUNNING {
+		return false
 	}
-	return site.ServiceOf(s, svc)
+	samePorts := proto.Equal(status.GetPortStatus(), reported.GetPortStatus())
+	return samePorts && status.GetErr() == reported.GetErr() && proto.Equal(status.GetContainer(), reported.GetContainer())
 }
-
-func machineOf(s *store.Snapshot, t *api.Task) pair.Machine {
-	node, _ := s.Nodes.Get(t.GetNodeId())
-	return pair.MachineOf(s.Nodes.Get, node)
-}
-
-func listsSockets(m pair.Machine) bool { return m.Paired() && !model.NodeLost(m.Swarmd) }

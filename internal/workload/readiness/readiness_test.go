@@ -5,6 +5,7 @@ import (
 	"errors"
 	"log/slog"
 	"maps"
+	"slices"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -38,6 +39,11 @@ type swarm struct {
 	sockets map[string]*skep.TaskSockets
 	silent  bool
 	reads   int
+	// statuses holds what each task answers. older is set for a node that knows no direct requests.
+	statuses map[string]uint32
+	older    bool
+	// busy is the task that uses the disk.
+	busy string
 }
 
 func inSwarm(t *testing.T, test func(*swarm)) {
@@ -47,7 +53,9 @@ func inSwarm(t *testing.T, test func(*swarm)) {
 		node := func(id string, r pair.Record) *api.Node {
 			return pair.WithRecord(&api.Node{Id: id, Spec: &api.NodeSpec{}, Status: &api.NodeStatus{State: api.NodeStatus_READY}}, r)
 		}
-		labels := map[string]string{state.ComposeLabel: "true", "traefik.http.routers.web.rule": "Host(`shop.example`)", portLabel: "80"}
+		labels := map[string]string{
+			state.ComposeLabel: "true", model.StackLabel: "shop", "traefik.http.routers.web.rule": "Host(`shop.example`)", portLabel: "80",
+		}
 		web := &api.Service{Id: "web", Spec: &api.ServiceSpec{
 			Annotations: &api.Annotations{Name: "web", Labels: labels},
 			Task:        &api.TaskSpec{Runtime: &api.TaskSpec_Container{Container: &api.ContainerSpec{Image: "web"}}},
@@ -75,12 +83,24 @@ func (s *swarm) elect() {
 	}
 }
 
-func (s *swarm) ask(context.Context, pair.Machine, *skep.ManagerMessage) (*skep.NodeMessage, error) {
+func (s *swarm) ask(_ context.Context, _ pair.Machine, m *skep.ManagerMessage) (*skep.NodeMessage, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.reads++
 	if s.silent {
 		return nil, errors.New("no answer")
+	}
+	if r := m.GetReadCheck(); r != nil {
+		check := &skep.NodeCheck{Output: map[string]string{"new": "connection refused"}[r.TaskId]}
+		return &skep.NodeMessage{Message: &skep.NodeMessage_Check{Check: check}}, nil
+	}
+	if r := m.GetRequestSites(); r != nil {
+		answers := &skep.NodeSiteAnswers{Direct: !s.older, Answers: []*skep.SiteAnswer{{Status: s.statuses[r.ProxyTaskId]}}}
+		return &skep.NodeMessage{Message: &skep.NodeMessage_SiteAnswers{SiteAnswers: answers}}, nil
+	}
+	if slices.Contains(m.GetListSockets().TaskIds, s.busy) {
+		before := s.sockets[s.busy]
+		s.sockets[s.busy] = &skep.TaskSockets{Listening: before.Listening, Work: &skep.TaskWork{DiskBytes: before.Work.DiskBytes + 1<<20}}
 	}
 	return &skep.NodeMessage{Message: &skep.NodeMessage_Sockets{Sockets: &skep.NodeSockets{Tasks: maps.Clone(s.sockets)}}}, nil
 }
@@ -106,7 +126,7 @@ func (s *swarm) edit(change func(*api.ServiceSpec)) {
 func (s *swarm) listen(id string, addresses ...string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.sockets[id] = &skep.TaskSockets{Listening: addresses}
+	s.sockets[id] = &skep.TaskSockets{Listening: addresses, Work: &skep.TaskWork{}}
 }
 
 func (s *swarm) silence() {

@@ -1,14 +1,17 @@
 package readiness
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"sync"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/health/site"
 	"skep/internal/state"
 	"skep/internal/state/pair"
 	"skep/model"
@@ -25,7 +28,7 @@ const (
 	maxPendingChanges = 1000
 )
 
-// Watcher asks the nodes where tasks listen. All fields are required.
+// Watcher asks the nodes where tasks listen, what they answer and how busy they are. All fields are required.
 type Watcher struct {
 	Store *store.Store
 	// Ask sends a request to the swarmd of a machine and returns its reply.
@@ -33,13 +36,30 @@ type Watcher struct {
 	Log *slog.Logger
 }
 
-// watch is a task that has not been seen to listen.
+// watch is a task that the watcher reads.
 type watch struct {
 	task *api.Task
+	// metered is set while its work counts for a task of its stack.
+	metered bool
+	meter   meter
 	// heardAt is when its node last listed its sockets, or else when the watch began.
 	began, heardAt, due time.Time
 	// sockets is the latest reading, and nil if the node gave none.
-	sockets *skep.TaskSockets
+	sockets     *skep.TaskSockets
+	checkFailed bool
+
+	// asking is set while a request for its sites is under way, which then owns served.
+	asking bool
+	served map[string]bool
+	answer answer
+	// unansweredSince is when the nodes began to fail to send that request, or zero.
+	askedAt, unansweredSince time.Time
+}
+
+// reply is the result of a request for the sites of a task.
+type reply struct {
+	watch  *watch
+	answer answer
 }
 
 // Run watches the tasks until ctx is done. Only the leader runs it.
@@ -47,7 +67,9 @@ func (w *Watcher) Run(ctx context.Context) error {
 	snapshot, changes := w.Store.SubscribeWhere(concernsProject, maxPendingChanges,
 		store.KindKey(store.KindTask), store.KindKey(store.KindService))
 	defer changes.Close()
-	watches := watchesOf(snapshot, nil)
+	watches, replies := watchesOf(snapshot, nil), make(chan reply)
+	var requests sync.WaitGroup
+	defer requests.Wait()
 	for {
 		select {
 		case <-ctx.Done():
@@ -55,7 +77,13 @@ func (w *Watcher) Run(ctx context.Context) error {
 		case <-changes.Ready():
 			watches = watchesOf(changes.Resync(), watches)
 		case <-whenDue(watches):
-			w.readDue(ctx, watches)
+			for _, x := range w.readDue(ctx, watches) {
+				w.record(ctx, x, watches)
+				w.startRequest(ctx, x, &requests, replies)
+			}
+		case r := <-replies:
+			r.watch.noteAnswer(r.answer)
+			w.record(ctx, r.watch, watches)
 		}
 	}
 }
@@ -68,7 +96,7 @@ func concernsProject(c store.Change) bool {
 				return true
 			}
 		case *api.Task:
-			if state.KeptStarting(o) || o.GetServiceAnnotations().GetLabels()[state.ComposeLabel] != "" {
+			if state.KeptStarting(o) || state.InProject(o) {
 				return true
 			}
 		}
@@ -78,27 +106,36 @@ func concernsProject(c store.Change) bool {
 
 // watchesOf returns the watches for a snapshot by task ID, continuing the earlier ones.
 func watchesOf(s *store.Snapshot, earlier map[string]*watch) map[string]*watch {
+	var tasks []*api.Task
+	metered := map[string]bool{} // by stack
+	for t := range s.Tasks.All() {
+		if !started(t) || !state.InProject(t) && !state.KeptStarting(t) {
+			continue
+		}
+		tasks = append(tasks, t)
+		if state.WaitOf(t).Data {
+			metered[stackOf(t.GetServiceAnnotations())] = true
+		}
+	}
 	watches, now := map[string]*watch{}, time.Now()
-	for service := range s.Services.All() {
-		svc, isServer := serverOf(s, service)
-		for t := range s.TasksOf(service.GetId()) {
-			unmarked := isServer && runs(t) && !state.Listens(t) && svc.ServingPorts(t) != ""
-			if !unmarked && !state.KeptStarting(t) {
-				continue
-			}
-			next := earlier[t.GetId()]
-			if next == nil {
-				next = &watch{began: now, heardAt: now, due: now}
-			}
-			next.task = t
-			watches[t.GetId()] = next
+	for _, t := range tasks {
+		x := cmp.Or(earlier[t.GetId()], &watch{began: now, heardAt: now, due: now, served: map[string]bool{}})
+		awaited, counts := state.WaitOf(t).For, metered[stackOf(t.GetServiceAnnotations())] && hasData(t)
+		switch {
+		case x.task == nil && awaited == state.ForCheck:
+			x.due = now.Add(maxHeldInterval) // a task without a check has started by then
+		case awaited != state.WaitOf(x.task).For:
+			x.due, x.heardAt = now, now
+		case counts && !x.metered:
+			x.due, x.meter = now, nil
+		}
+		x.task, x.metered = t, counts
+		unmarked := !state.Listens(t) && candidateOf(s, t).ports() != ""
+		if awaited != "" || counts || unmarked {
+			watches[t.GetId()] = x
 		}
 	}
 	return watches
-}
-
-func runs(t *api.Task) bool {
-	return t.GetStatus().GetState() == api.TaskState_RUNNING && model.Wanted(t.GetDesiredState())
 }
 
 // whenDue returns nil if there is no watch.
@@ -113,8 +150,8 @@ func whenDue(watches map[string]*watch) <-chan time.Time {
 	return time.After(wait)
 }
 
-// readDue reads the tasks that are due, with one request for each node.
-func (w *Watcher) readDue(ctx context.Context, watches map[string]*watch) {
+// readDue reads the tasks that are due, with one request for each node, and returns them.
+func (w *Watcher) readDue(ctx context.Context, watches map[string]*watch) (all []*watch) {
 	byNode := map[string][]*watch{}
 	for _, x := range watches {
 		if time.Until(x.due) <= minInterval/2 {
@@ -123,14 +160,11 @@ func (w *Watcher) readDue(ctx context.Context, watches map[string]*watch) {
 	}
 	var nodes sync.WaitGroup
 	for _, due := range byNode {
-		nodes.Go(func() {
-			w.read(ctx, due)
-			for _, x := range due {
-				w.record(ctx, x)
-			}
-		})
+		all = append(all, due...)
+		nodes.Go(func() { w.read(ctx, due) })
 	}
 	nodes.Wait()
+	return all
 }
 
 // read asks one node for the sockets of its tasks.
@@ -140,6 +174,9 @@ func (w *Watcher) read(ctx context.Context, due []*watch) {
 	request := &skep.NodeListSockets{}
 	for _, x := range due {
 		request.TaskIds = append(request.TaskIds, x.task.GetId())
+		if x.metered && (len(x.meter) == 0 || time.Since(x.meter[len(x.meter)-1].at) >= maxHeldInterval) {
+			request.Work = true
+		}
 	}
 	var reply *skep.NodeMessage
 	if m := machineOf(w.Store.Read(), due[0].task); listsSockets(m) {
@@ -151,26 +188,117 @@ func (w *Watcher) read(ctx context.Context, due []*watch) {
 		x.sockets = reply.GetSockets().GetTasks()[x.task.GetId()]
 		if x.sockets != nil {
 			x.heardAt = now
+			w.readCheck(ctx, x)
+		}
+		if work := x.sockets.GetWork(); work != nil {
+			x.meter = x.meter.with(work, now)
 		}
 		limit := maxInterval
-		if state.KeptStarting(x.task) {
+		if x.metered || !runs(x.task) {
 			limit = maxHeldInterval
 		}
 		x.due = now.Add(min(max(now.Sub(x.began)/10, minInterval), limit))
 	}
 }
 
+// readCheck finds out whether the health check of an overdue task has failed at all.
+func (w *Watcher) readCheck(ctx context.Context, x *watch) {
+	if wait := state.WaitOf(x.task); wait.For != state.ForCheck || wait.Deadline.IsZero() || time.Now().Before(wait.Deadline) {
+		return
+	}
+	request := &skep.ManagerMessage_ReadCheck{ReadCheck: &skep.NodeReadCheck{TaskId: x.task.GetId()}}
+	result, _ := w.Ask(ctx, machineOf(w.Store.Read(), x.task), &skep.ManagerMessage{Message: request})
+	x.checkFailed = result.GetCheck().GetOutput() != ""
+}
+
+// startRequest requests the sites of a task if its answer matters. A task that hangs must not delay the others.
+func (w *Watcher) startRequest(ctx context.Context, x *watch, requests *sync.WaitGroup, replies chan<- reply) {
+	wait := state.WaitOf(x.task)
+	matters := wait.For == state.ForAnswer || wait.For == "" && wait.AtWork
+	if !matters || x.asking || time.Since(x.askedAt) < maxHeldInterval {
+		return
+	}
+	c := candidateOf(w.Store.Read(), x.task)
+	if wait.Refused || len(c.requests(x.task)) == 0 {
+		return
+	}
+	x.asking, x.askedAt = true, time.Now()
+	requests.Go(func() {
+		select {
+		case replies <- reply{x, w.requestSites(ctx, c, x.served)}:
+		case <-ctx.Done():
+		}
+	})
+}
+
+func (x *watch) noteAnswer(a answer) {
+	x.asking = false
+	if a.kind == answerPending {
+		x.unansweredSince = cmp.Or(x.unansweredSince, time.Now())
+		return
+	}
+	x.answer, x.unansweredSince = a, time.Time{}
+}
+
+func (x *watch) reading(all map[string]*watch) reading {
+	r := reading{sockets: x.sockets, answer: x.answer, measured: x.meter.full(), watched: time.Since(x.began)}
+	r.checkFailed = x.checkFailed
+	if x.sockets == nil {
+		r.silence = time.Since(x.heardAt)
+	}
+	if !x.unansweredSince.IsZero() {
+		r.unanswered = time.Since(x.unansweredSince)
+	}
+	// An older node measures nothing.
+	r.measured = r.measured || len(x.meter) == 0 && x.sockets != nil && r.watched >= maxSilence
+	for _, other := range all {
+		sameStack := stackOf(other.task.GetServiceAnnotations()) == stackOf(x.task.GetServiceAnnotations())
+		counts := other == x || sameStack && other.sockets != nil && other.task.GetServiceId() != x.task.GetServiceId()
+		if counts && other.metered && other.meter.busy(other.task) {
+			r.busy = true
+		}
+	}
+	return r
+}
+
 // record stores what the latest reading changes.
-func (w *Watcher) record(ctx context.Context, x *watch) {
-	r := reading{sockets: x.sockets, silence: time.Since(x.heardAt), proxies: site.Proxies(w.Store.Read())}
+func (w *Watcher) record(ctx context.Context, x *watch, all map[string]*watch) {
+	r := x.reading(all)
 	err := w.Store.Update(ctx, func(tx *store.Tx) error {
 		stored, _ := tx.Tasks.Get(x.task.GetId())
-		if t := r.apply(tx.Snapshot, stored, tx.Now()); t != nil {
+		c, wait := candidateOf(tx.Snapshot, stored), state.WaitOf(stored)
+		if stale := wait.For != state.WaitOf(x.task).For; stale || c.service == nil || !started(stored) || wait.Refused {
+			return nil
+		}
+		if t := c.after(r, tx.Now()); !proto.Equal(t, stored) {
 			return tx.Update(t)
 		}
 		return nil
 	})
 	if err != nil && ctx.Err() == nil {
-		w.Log.WarnContext(ctx, "failed to store whether a task listens", slog.String("task.id", x.task.GetId()), slog.Any("error", err))
+		w.Log.WarnContext(ctx, "failed to store whether a task is ready", slog.String("task.id", x.task.GetId()), slog.Any("error", err))
 	}
+}
+
+// after returns a copy of the task with the decision for a reading.
+func (c candidate) after(r reading, now time.Time) *api.Task {
+	t, wait := model.Shallow(c.task), c.decide(r, now)
+	if wait != state.WaitOf(t) {
+		state.SetWait(t, wait)
+	}
+	if !state.Listens(t) && c.listens(r) {
+		state.SetListens(t)
+	}
+	t.Status = model.Shallow(t.Status)
+	switch {
+	case wait.For != "":
+		t.Status.Message = c.message(wait)
+	case !runs(t):
+		// The time by its node's clock advances too, so that the wait does not count towards an update's monitor period.
+		waited := max(now.Sub(model.StateChangedAt(t)), 0)
+		t.Status.State, t.Status.Message = api.TaskState_RUNNING, "started"
+		t.Status.Timestamp = timestamppb.New(t.Status.GetTimestamp().AsTime().Add(waited))
+		t.Status.AppliedAt = timestamppb.New(now)
+	}
+	return t
 }

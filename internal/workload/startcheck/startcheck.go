@@ -17,6 +17,10 @@ import (
 // interval replaces Docker's five seconds between the checks of a starting task, which prolong every stop-first update.
 const interval = time.Second
 
+// longPeriod keeps an engine from killing a task that is at work on data. Package readiness enforces the default
+// start period instead. The period ends with the first check that passes.
+const longPeriod = 7 * 24 * time.Hour
+
 // Apply returns t as its node gets it. It does not modify t.
 func Apply(s *store.Snapshot, t *api.Task) *api.Task {
 	if t.GetSpec().GetContainer().GetHealthcheck() == nil || !state.InProject(t) {
@@ -27,6 +31,9 @@ func Apply(s *store.Snapshot, t *api.Task) *api.Task {
 	check := sent.Spec.GetContainer().Healthcheck
 	if needsInterval(s, t) {
 		check.StartInterval = durationpb.New(interval)
+	}
+	if state.LeaderTimesCheck(t) {
+		check.StartPeriod = durationpb.New(longPeriod)
 	}
 	return sent
 }

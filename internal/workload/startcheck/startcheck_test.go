@@ -64,3 +64,15 @@ func TestStartInterval(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyTheDefaultStartPeriodIsProlonged(t *testing.T) {
+	t.Parallel()
+	for written, want := range map[time.Duration]time.Duration{state.DefaultStartPeriod: longPeriod, time.Minute: time.Minute} {
+		task := &api.Task{Spec: specOf("app", 0), ServiceAnnotations: &api.Annotations{Labels: map[string]string{state.ComposeLabel: "true"}}}
+		task.Spec.GetContainer().Healthcheck.StartPeriod = durationpb.New(written)
+		sent := Apply(store.NewLocal(store.Config{}).Read(), task)
+		if got := sent.Spec.GetContainer().Healthcheck.StartPeriod.AsDuration(); got != want {
+			t.Errorf("%s: got %s, want %s", written, got, want)
+		}
+	}
+}

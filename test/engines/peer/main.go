@@ -21,6 +21,10 @@ const usage = `usage: peer                 serve on port 8080, until SIGTERM; /c
        peer listen ADDR    serve there instead; /missing is not found
        peer answer STATUS  serve on port 8080 with that HTTP status
        peer front NAME     serve if the name resolves, and otherwise fail
+       peer needs ADDR STATUS  serve, with that status while ADDR is not ready
+       peer after TIME     serve after that time
+       peer convert TIME   the same, and record the progress in /data/state
+       peer lock FILE      serve once it has the lock of a file
        peer get URL        print what a GET answers
        peer poll URL       GET for ever, and print each answer or failure
        peer slow           serve after three seconds, and finish open requests on SIGTERM
@@ -68,6 +72,21 @@ func run(args []string) error {
 			return err
 		}
 		return serve(":8080")
+	case "needs":
+		status, err := strconv.Atoi(args[len(args)-1])
+		if err != nil {
+			return err
+		}
+		return serveIfReachable(args[1], status)
+	case "after":
+		if err := sleep(what); err != nil {
+			return err
+		}
+		return serve(":8080")
+	case "convert":
+		return convert(what)
+	case "lock":
+		return serveWithLock(what)
 	case "get":
 		return get(what)
 	case "poll":

@@ -1,0 +1,77 @@
+package site
+
+import (
+	"slices"
+	"strconv"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/internal/state"
+	"skep/store"
+)
+
+// DirectRequests returns what a proxy would send to a task for each site of svc. The task may be of an earlier version,
+// or of another service, and have other ports in its labels.
+func (svc Service) DirectRequests(s *store.Snapshot, to *api.Task) (requests []*skep.SiteRequest) {
+	proxies := svc.Proxies(s, Proxies(s))
+	if len(proxies) == 0 || runsTraefik(svc.GetSpec().GetTask()) {
+		return nil
+	}
+	own := settingsOf(to.GetServiceAnnotations().GetLabels())
+	for _, st := range svc.Sites[:min(len(svc.Sites), maxListed)] {
+		if servers := svc.labels.serversOf(st); len(servers) > 0 {
+			request := proxies[0].Request(st)
+			request.ForwardedFrom = request.EntryPoints[0]
+			request.EntryPoints = append(own.serversOf(st), servers...)
+			requests = append(requests, request)
+		}
+	}
+	return requests
+}
+
+// serversOf returns the ports of a task to which the labels send the requests for a host.
+func (s settings) serversOf(wanted Site) (servers []*skep.EntryPoint) {
+	sites := s.sites()
+	i := slices.IndexFunc(sites, func(st Site) bool { return st.Host == wanted.Host })
+	if i < 0 {
+		return nil
+	}
+	for _, router := range sites[i].routers {
+		service := s.serviceOf("http", router)
+		if port, _ := strconv.ParseUint(service["loadbalancer.server.port"], 10, 16); port != 0 {
+			servers = append(servers, &skep.EntryPoint{Port: uint32(port), Tls: service["loadbalancer.server.scheme"] == "https"})
+		}
+	}
+	return servers
+}
+
+// SitesOf returns the sites in the labels of a spec, which may be nil.
+func SitesOf(spec *api.ServiceSpec) []Site {
+	return settingsOf(spec.GetAnnotations().GetLabels()).sites()
+}
+
+// ShareSite reports whether two specs have a site with the same host and path.
+func ShareSite(a, b *api.ServiceSpec) bool {
+	others := SitesOf(b)
+	return slices.ContainsFunc(SitesOf(a), func(st Site) bool {
+		return slices.ContainsFunc(others, func(other Site) bool { return st.Host == other.Host && st.Path == other.Path })
+	})
+}
+
+// OnlyThroughTaskList reports whether visitors reach only those tasks of svc that Traefik is told of. Published ports and
+// virtual IPs lead to every task that has started, and any service on the same network could be another proxy.
+func (svc Service) OnlyThroughTaskList(s *store.Snapshot) bool {
+	spec := svc.GetSpec()
+	published := len(spec.GetEndpoint().GetPorts()) > 0 || spec.GetTask().GetContainer().GetLabels()[state.LoopbackPortsLabel] != ""
+	if published || svc.labels.enables("swarm.lbswarm") || svc.labels.enables("docker.lbswarm") {
+		return false
+	}
+	own := networksOf(s, svc.Service)
+	for other := range s.Services.All() {
+		neighbour := other.GetId() != svc.GetId() && len(common(own, networksOf(s, other))) > 0
+		if neighbour && !runsTraefik(other.GetSpec().GetTask()) {
+			return false
+		}
+	}
+	return !slices.Contains(own, "host")
+}

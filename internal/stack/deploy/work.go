@@ -1,0 +1,86 @@
+package deploy
+
+import (
+	"slices"
+	"time"
+
+	"skep/api/skep"
+	"skep/internal/state"
+	"skep/internal/workload/converge"
+)
+
+// Package readiness decides whether a task is starting or at work. This file keeps an undo from harming its data.
+
+// workDetection is how long after its start a task may be at work without having been measured as busy.
+const workDetection = 5 * time.Second
+
+// NoteWaits takes the waits of the stack's started tasks, by service name.
+func (r *Run) NoteWaits(waits map[string][]state.Wait) {
+	for _, s := range r.services {
+		s.tasks = waits[s.Name]
+	}
+}
+
+func (s *service) waits(as func(state.Wait) bool) bool { return slices.ContainsFunc(s.tasks, as) }
+
+func onlyForAnswer(w state.Wait) bool { return w.For == state.ForAnswer && w.Seen != "" && !w.Refused }
+
+// onlyForAnyPort reports a wait that ends by itself, and that must not use up the default timeout.
+func onlyForAnyPort(w state.Wait) bool { return w.For == state.ForAnyPort && !w.Deadline.IsZero() }
+
+// atWork returns the services that have a task at work. One that is failing has crashed, or has exceeded a limit that
+// the user wrote.
+func (r *Run) atWork() (names []string) {
+	for _, s := range r.services {
+		if !s.failing && !s.Failed && s.waits(func(w state.Wait) bool { return w.AtWork }) {
+			names = append(names, s.Name)
+		}
+	}
+	return names
+}
+
+// Patient reports whether a site that fails now does not count, because a task is at work.
+func (r *Run) Patient(now time.Time) bool { return len(r.atWork()) > 0 && !r.expired(now) }
+
+// postponeFailure reports whether the failure of s has to wait, because its undo would interrupt another service.
+func (r *Run) postponeFailure(s *service, now time.Time) bool {
+	if !r.undoable() || !s.Changed || s.status == nil || r.expired(now) {
+		return false
+	}
+	for _, other := range r.services {
+		vulnerable := func(w state.Wait) bool {
+			startsForIt := w.For != "" && s.dependsOn(other.Name)
+			return w.Data && (w.AtWork || startsForIt || now.Sub(w.Since).Abs() < workDetection)
+		}
+		if !other.failing && !other.Failed && other.waits(vulnerable) {
+			s.progress = converge.Progress{Text: "has failed; the undo waits for " + other.Name + ", which may be at work on its data"}
+			return true
+		}
+	}
+	return false
+}
+
+// Spared returns the services that the undo d leaves alone.
+func Spared(d *skep.StackDeploy) (names []string) {
+	for _, s := range d.Services {
+		if s.Spared {
+			names = append(names, s.Name)
+		}
+	}
+	return names
+}
+
+// revertSpared lets an undo write its spared services after all, and reports whether there are any. Those on which
+// another depends wait for the next round, so that a database comes last.
+func (r *Run) revertSpared() bool {
+	var next []*service
+	for _, s := range r.services {
+		if s.Spared && !r.any(func(other *service) bool { return other.Spared && other.dependsOn(s.Name) }) {
+			next = append(next, s)
+		}
+	}
+	for _, s := range next {
+		s.Spared, r.unsaved = false, true
+	}
+	return len(next) > 0
+}

@@ -1,0 +1,140 @@
+package leader
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync"
+
+	"google.golang.org/protobuf/proto"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/internal/health/site"
+	"skep/internal/stack/apply"
+	"skep/internal/stack/deploy"
+	"skep/internal/stack/object"
+	"skep/internal/state"
+	"skep/internal/workload/readiness"
+	"skep/store"
+)
+
+// baseline is what worked just before a deploy, and therefore has to work after it.
+type baseline struct {
+	working   []*skep.AwaitedSite
+	notes     []string
+	listening map[string]bool
+}
+
+// baselineOf is empty for a stack file, whose sites do not decide its deploy.
+func (l *Leader) baselineOf(ctx context.Context, r *apply.Request) (b baseline) {
+	if l.cfg.Sites == nil || !slices.ContainsFunc(r.Specs(), state.FromCompose) {
+		return b
+	}
+	s := l.planner.Store.Read()
+	hasProxy := slices.ContainsFunc(site.Proxies(s), func(p site.Proxy) bool { return r.Declares(store.KindService, p.Name()) })
+	var own, others []string
+	for _, svc := range site.Services(s) {
+		turnsCheckOff := func(spec *api.ServiceSpec) bool {
+			return spec.Annotations.Name == svc.Name() && state.SiteCheckOff(spec)
+		}
+		switch {
+		case slices.ContainsFunc(r.Specs(), turnsCheckOff):
+		case object.Belongs(svc.GetSpec().GetAnnotations(), r.Options.Name):
+			own = append(own, svc.Name())
+		case hasProxy:
+			others = append(others, svc.Name())
+		}
+	}
+	var foreign []*skep.AwaitedSite
+	var asking sync.WaitGroup
+	asking.Go(func() { b.working, b.notes = l.cfg.Sites.Working(ctx, own) })
+	asking.Go(func() { foreign, _ = l.cfg.Sites.Working(ctx, others) })
+	asking.Go(func() { b.listening = l.cfg.Sites.Listening(ctx, object.ServicesOf(s, r.Options.Name)) })
+	asking.Wait()
+	for _, st := range foreign {
+		st.Foreign = true
+	}
+	b.working = append(b.working, foreign...)
+	return b
+}
+
+// addTo puts the baseline into a new record, with what the stack's previous deploy has left broken.
+func (b baseline) addTo(d *skep.StackDeploy, s *store.Snapshot, files deploy.Files) {
+	previous := &skep.StackDeploy{}
+	if deploys := object.FileDeploysOf(s, d.Stack); len(deploys) > 0 {
+		previous = deploys[len(deploys)-1]
+	}
+	owed := slices.DeleteFunc(slices.Clone(previous.Sites), (*skep.AwaitedSite).GetForeign)
+	deploy.Resume(d, files).ExpectSites(followHosts(s, d, files.Services, b.working), followHosts(s, d, files.Services, owed))
+	d.Notes = b.notes
+
+	listening := map[string]bool{}
+	for _, v := range object.ServicesOf(s, d.Stack) {
+		name := store.NameOf(v)
+		listens, known := b.listening[name]
+		mayBeDown := !known || previous.Outcome != skep.StackDeploy_SUCCEEDED
+		if listenedEarlier := mayBeDown && slices.Contains(previous.Listening, name); !listens && !listenedEarlier {
+			continue
+		}
+		listening[name] = true
+		_, pruned := d.Unpruned[name]
+		for i, heir := range files.Services {
+			hasMount := func(m *api.Mount) bool { return mounts(heir.Spec, m) }
+			takesData := pruned && slices.ContainsFunc(readiness.DataMounts(v.Spec.Task), hasMount)
+			if d.Services[i].Action == skep.StackChange_CREATE && (takesData || site.ShareSite(v.Spec, heir.Spec)) {
+				listening[heir.Spec.Annotations.Name] = true
+			}
+		}
+	}
+	d.Listening = slices.Sorted(maps.Keys(listening))
+}
+
+// mounts reports whether a spec mounts the same volume or folder as m.
+func mounts(spec *api.ServiceSpec, m *api.Mount) bool {
+	return m.Source != "" && slices.ContainsFunc(spec.GetTask().GetContainer().GetMounts(), func(own *api.Mount) bool {
+		return own.Type == m.Type && own.Source == m.Source
+	})
+}
+
+// followHosts returns the sites, each with the service that has its host once d has written some services. It leaves
+// out the hosts that go away with their service.
+func followHosts(s *store.Snapshot, d *skep.StackDeploy, written []*skep.StackService, sites []*skep.AwaitedSite) (found []*skep.AwaitedSite) {
+	after := map[string]*api.ServiceSpec{}
+	for _, v := range object.ServicesOf(s, d.Stack) {
+		if _, pruned := d.Unpruned[store.NameOf(v)]; !pruned {
+			after[store.NameOf(v)] = v.Spec
+		}
+	}
+	for _, service := range written {
+		after[service.Spec.Annotations.Name] = service.Spec
+	}
+	for _, st := range sites {
+		st = proto.CloneOf(st)
+		st.Failure = ""
+		if heir := heirOf(s, st, after); heir != "" {
+			st.Service, st.FormerService = heir, st.Service
+		}
+		if st.Foreign || after[st.Service] != nil {
+			found = append(found, st)
+		}
+	}
+	return found
+}
+
+// heirOf returns the service that takes over the host of a site, or "". It prefers one that has the same path.
+func heirOf(s *store.Snapshot, st *skep.AwaitedSite, after map[string]*api.ServiceSpec) (heir string) {
+	routes := func(name string) bool {
+		return slices.ContainsFunc(site.SitesOf(after[name]), func(own site.Site) bool { return own.Host == st.Host })
+	}
+	if st.Foreign || routes(st.Service) {
+		return ""
+	}
+	before, _ := s.Services.Named(st.Service)
+	for _, name := range slices.Sorted(maps.Keys(after)) {
+		if routes(name) && (heir == "" || site.ShareSite(before.GetSpec(), after[name])) {
+			heir = name
+		}
+	}
+	return heir
+}

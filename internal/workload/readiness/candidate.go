@@ -1,0 +1,176 @@
+package readiness
+
+import (
+	"slices"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/internal/health/site"
+	"skep/internal/state"
+	"skep/internal/state/collection"
+	"skep/internal/state/pair"
+	"skep/internal/workload/converge"
+	"skep/model"
+	"skep/store"
+)
+
+// candidate is a task with what the store says about it. Its methods supply the facts for the rules.
+type candidate struct {
+	s       *store.Snapshot
+	task    *api.Task
+	service *api.Service
+	// server is set if isServer: the service is of a project, and has a port or a route that is checked.
+	server   site.Service
+	isServer bool
+}
+
+func candidateOf(s *store.Snapshot, t *api.Task) candidate {
+	c := candidate{s: s, task: t}
+	c.service, _ = s.Services.Get(t.GetServiceId())
+	if state.FromCompose(c.service.GetSpec()) {
+		c.server, c.isServer = site.ServiceOf(s, c.service)
+	}
+	return c
+}
+
+func stackOf(a *api.Annotations) string { return a.GetLabels()[model.StackLabel] }
+
+func (c candidate) stack() string { return stackOf(c.task.GetServiceAnnotations()) }
+
+func (c candidate) hasCheck() bool {
+	return converge.HasHealthCheck(&api.ServiceSpec{Task: c.task.GetSpec()})
+}
+
+// ports names the routed or published ports, or is "".
+func (c candidate) ports() string {
+	if !c.isServer {
+		return ""
+	}
+	return c.server.ServingPorts(c.task)
+}
+
+func (c candidate) anySibling(is func(*api.Task) bool) bool {
+	return slices.ContainsFunc(slices.Collect(c.s.TasksOf(c.task.GetServiceId())), is)
+}
+
+// inheritsListening is false for the many files that publish a port that their program never opens.
+func (c candidate) inheritsListening() bool {
+	return c.isServer && (c.anySibling(state.Listens) || state.Listens(c.predecessor()))
+}
+
+// listenedBeforeDeploy is false once one replica has shown that the new version does not listen.
+func (c candidate) listenedBeforeDeploy() bool {
+	if model.Job(c.service.GetSpec()) || state.SiteCheckOff(c.service.GetSpec()) {
+		return false
+	}
+	doesNotListen := func(t *api.Task) bool {
+		return runs(t) && state.WaitOf(t).Late && model.SameTask(t.GetSpec(), c.task.GetSpec())
+	}
+	return slices.Contains(c.deploy().GetListening(), c.task.GetServiceAnnotations().GetName()) && !c.anySibling(doesNotListen)
+}
+
+// runningInSlot returns another task that runs in the same slot, or nil.
+func (c candidate) runningInSlot() *api.Task {
+	for t := range c.s.TasksOf(c.task.GetServiceId()) {
+		sameSlot := t.GetSlot() == c.task.GetSlot() && (t.GetSlot() > 0 || t.GetNodeId() == c.task.GetNodeId())
+		if sameSlot && t.GetId() != c.task.GetId() && runs(t) {
+			return t
+		}
+	}
+	return nil
+}
+
+// predecessor returns the running task whose visitors the candidate is to get, or nil. That is the old task of a
+// start-first update or, after a rename, a task of an older service with the same site.
+func (c candidate) predecessor() *api.Task {
+	if old := c.runningInSlot(); old != nil && !model.SameTask(old.GetSpec(), c.task.GetSpec()) {
+		return old
+	}
+	if len(c.server.Sites) == 0 || len(c.server.Tasks) > 0 {
+		return nil
+	}
+	for other := range c.s.Services.All() {
+		older := other.GetMeta().GetCreatedAt().AsTime().Before(c.service.GetMeta().GetCreatedAt().AsTime())
+		if !older || stackOf(other.GetSpec().GetAnnotations()) != c.stack() || !site.ShareSite(other.GetSpec(), c.service.GetSpec()) {
+			continue
+		}
+		if former, _ := site.ServiceOf(c.s, other); len(former.Tasks) > 0 {
+			return former.Tasks[0]
+		}
+	}
+	return nil
+}
+
+// requests returns the requests of the candidate's sites for a task.
+func (c candidate) requests(to *api.Task) []*skep.SiteRequest {
+	if len(c.server.Sites) == 0 {
+		return nil
+	}
+	return c.server.DirectRequests(c.s, to)
+}
+
+// lastDeploy returns the newest deploy that lists the service, or nil.
+func (c candidate) lastDeploy() (last *skep.StackDeploy) {
+	isOwn := func(s *skep.DeployedService) bool { return s.Name == c.task.GetServiceAnnotations().GetName() }
+	for _, d := range collection.Deploys().All(c.s) {
+		if d.Stack == c.stack() && slices.ContainsFunc(d.Services, isOwn) && d.StartedAt.AsTime().After(last.GetStartedAt().AsTime()) {
+			last = d
+		}
+	}
+	return last
+}
+
+// deploy returns the running deploy of the service, or nil.
+func (c candidate) deploy() *skep.StackDeploy {
+	if d := c.lastDeploy(); d.GetPhase() != skep.StackDeploy_ENDED {
+		return d
+	}
+	return nil
+}
+
+// pendingChange returns another service that the deploy changes, and that is neither ready nor waits only for its own
+// answer. It returns "" if there is none.
+func (c candidate) pendingChange() string {
+	for _, other := range c.deploy().GetServices() {
+		if !other.Changed || other.Failed || other.Spared || other.Name == store.NameOf(c.service) {
+			continue
+		}
+		if svc, _ := c.s.Services.Get(other.Id); !other.Written || isStarting(c.s, svc) {
+			return other.Name
+		}
+	}
+	return ""
+}
+
+func isStarting(s *store.Snapshot, svc *api.Service) bool {
+	if svc == nil || state.Scheduled(svc.GetSpec()) {
+		return false
+	}
+	starting := model.Updating(svc)
+	for t := range s.TasksOf(svc.GetId()) {
+		switch {
+		case !model.Wanted(t.GetDesiredState()), model.Terminal(t.GetStatus().GetState()):
+		case state.WaitOf(t).For == state.ForAnswer:
+			return false
+		case !runs(t), model.Job(svc.GetSpec()):
+			starting = true
+		}
+	}
+	return starting
+}
+
+func runs(t *api.Task) bool {
+	return t.GetStatus().GetState() == api.TaskState_RUNNING && model.Wanted(t.GetDesiredState())
+}
+
+// started reports whether t is wanted, and is starting or running.
+func started(t *api.Task) bool {
+	return runs(t) || t.GetStatus().GetState() == api.TaskState_STARTING && model.Wanted(t.GetDesiredState())
+}
+
+func machineOf(s *store.Snapshot, t *api.Task) pair.Machine {
+	node, _ := s.Nodes.Get(t.GetNodeId())
+	return pair.MachineOf(s.Nodes.Get, node)
+}
+
+func listsSockets(m pair.Machine) bool { return m.Paired() && !model.NodeLost(m.Swarmd) }

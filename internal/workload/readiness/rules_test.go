@@ -1,0 +1,201 @@
+package readiness_test
+
+import (
+	"errors"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"google.golang.org/protobuf/types/known/durationpb"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/internal/state"
+	"skep/internal/state/collection"
+	"skep/model"
+	"skep/store"
+)
+
+// outcome lets time pass, and compares the state of a task with "ready", "starting", "late" or "refused".
+func (s *swarm) outcome(after time.Duration, id, want string) *api.Task {
+	s.t.Helper()
+	<-time.After(after)
+	synctest.Wait()
+	t, _ := s.store.Read().Tasks.Get(id)
+	got := "starting"
+	switch {
+	case t.Status.State == api.TaskState_RUNNING:
+		got = "ready"
+	case state.DesiredOnNode(t) == api.TaskState_SHUTDOWN:
+		got = "refused"
+	case state.WaitOf(t).Late:
+		got = "late"
+	}
+	if got != want {
+		s.t.Fatalf("task %s is %s, want %s: %+v", id, got, want, state.WaitOf(t))
+	}
+	return t
+}
+
+func (s *swarm) locked(change func()) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	change()
+}
+
+func (s *swarm) deploy(listening []string, others ...*skep.DeployedService) {
+	s.update(func(tx *store.Tx) error {
+		return collection.Deploys().Put(tx, &skep.StackDeploy{
+			Id: "d", Stack: "shop", StartedAt: timestamppb.Now(), Phase: skep.StackDeploy_WRITING, Listening: listening,
+			Services: append(others, &skep.DeployedService{Name: "web", Changed: true}),
+		})
+	})
+}
+
+// add creates a service of the stack with one running task of the same name.
+func (s *swarm) add(name string, container *api.ContainerSpec) {
+	a := &api.Annotations{Name: name, Labels: map[string]string{state.ComposeLabel: "true", model.StackLabel: "shop"}}
+	spec := &api.TaskSpec{Runtime: &api.TaskSpec_Container{Container: container}}
+	s.listen(name)
+	s.update(func(tx *store.Tx) error {
+		return errors.Join(tx.Create(&api.Service{Id: name, Spec: &api.ServiceSpec{Annotations: a, Task: spec}}), tx.Create(&api.Task{
+			Id: name, ServiceId: name, NodeId: "engine", Spec: spec, ServiceAnnotations: a,
+			DesiredState: api.TaskState_RUNNING, Status: &api.TaskStatus{State: api.TaskState_RUNNING},
+		}))
+	})
+}
+
+func (s *swarm) startFirst(old, next uint32) {
+	s.add("proxy", &api.ContainerSpec{Image: "traefik"})
+	s.start("old", "0.0.0.0:80")
+	s.edit(func(spec *api.ServiceSpec) { spec.Task.ForceUpdate++ })
+	s.locked(func() { s.statuses = map[string]uint32{"old": old, "new": next} })
+	s.start("new", "0.0.0.0:80")
+}
+
+func TestAnswerOfANewTask(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		old, next uint32
+		olderNode bool
+		after     time.Duration
+		want      string
+	}{
+		"good":              {old: 200, next: 302, want: "ready"},
+		"error":             {old: 200, next: 500, after: 30 * time.Second, want: "refused"},
+		"the old one fails": {old: 500, next: 500, want: "ready"},
+		"a new 503":         {old: 200, next: 503, after: time.Minute, want: "ready"},
+		"the same 503":      {old: 503, next: 503, want: "ready"},
+		"no answer":         {old: 200, after: 5 * time.Minute, want: "refused"},
+		"an older node":     {old: 200, next: 500, olderNode: true, want: "ready"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inSwarm(t, func(s *swarm) {
+				s.locked(func() { s.older = c.olderNode })
+				s.startFirst(c.old, c.next)
+				if c.after > 0 {
+					s.outcome(10*time.Second, "new", "starting")
+					s.elect()
+					s.outcome(c.after-11*time.Second, "new", "starting")
+				}
+				s.outcome(3*time.Second, "new", c.want)
+			})
+		})
+	}
+}
+
+func TestErrorsCountOnceTheOtherChangesAreReady(t *testing.T) {
+	inSwarm(t, func(s *swarm) {
+		s.deploy(nil, &skep.DeployedService{Name: "migrate", Changed: true})
+		s.edit(func(spec *api.ServiceSpec) { spec.Annotations.Labels["traefik.swarm.lbswarm"] = "true" })
+		s.startFirst(200, 500)
+		s.outcome(9*time.Minute, "new", "starting")
+		s.deploy(nil)
+		s.outcome(29*time.Second, "new", "starting")
+		s.outcome(3*time.Second, "new", "refused")
+		s.report("new", api.TaskState_RUNNING, "started")
+		s.report("new", api.TaskState_SHUTDOWN, "shutdown")
+		got := s.outcome(0, "new", "refused")
+		if !model.EndedByItself(got) || !strings.Contains(got.Status.Err, "500") || strings.Contains(got.Status.Err, "no visitor") {
+			s.t.Errorf("got %v, want a failure that promises nothing about the virtual IP", got.Status)
+		}
+	})
+}
+
+func TestServiceWithoutARouteIsAwaitedOnlyIfItListened(t *testing.T) {
+	inSwarm(t, func(s *swarm) {
+		s.edit(func(spec *api.ServiceSpec) { spec.Annotations.Labels["traefik.enable"] = "false" })
+		s.deploy(nil)
+		s.start("worker")
+		s.outcome(0, "worker", "ready")
+		s.deploy([]string{"web"})
+		s.start("slow")
+		s.start("quiet")
+		s.outcome(4*time.Minute, "slow", "starting")
+		s.listen("slow", "0.0.0.0:5432")
+		s.outcome(time.Second, "slow", "ready")
+		s.outcome(time.Minute, "quiet", "ready")
+		s.start("replica")
+		s.outcome(0, "replica", "ready")
+	})
+}
+
+func TestWorkPausesOnlyDefaultLimits(t *testing.T) {
+	t.Parallel()
+	volume := []*api.Mount{{Type: api.Mount_VOLUME, Source: "data", Target: "/data"}}
+	const standard, checked, started = state.DefaultStartPeriod, api.TaskState_STARTING, api.TaskState_RUNNING
+	for name, c := range map[string]struct {
+		mounts        []*api.Mount
+		period        time.Duration
+		reported      api.TaskState
+		busy          string
+		during, after string
+	}{
+		"it is busy":             {volume, standard, started, "new", "starting", "late"},
+		"its database is busy":   {volume, standard, started, "db", "starting", "late"},
+		"it hangs":               {volume, standard, started, "", "late", "late"},
+		"it has no data":         {nil, standard, started, "new", "late", "late"},
+		"the user wrote a limit": {volume, time.Minute, started, "new", "late", "late"},
+		"its check waits":        {volume, standard, checked, "new", "starting", "refused"},
+		"its check never passes": {volume, standard, checked, "", "refused", "refused"},
+		"its engine has a limit": {volume, time.Hour, checked, "", "starting", "starting"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inSwarm(t, func(s *swarm) {
+				s.add("db", &api.ContainerSpec{Mounts: volume})
+				s.start("old", "0.0.0.0:80")
+				s.edit(func(spec *api.ServiceSpec) {
+					spec.Task.GetContainer().Mounts = c.mounts
+					spec.Task.GetContainer().Healthcheck = &api.HealthConfig{StartPeriod: durationpb.New(c.period)}
+				})
+				s.locked(func() { s.busy = c.busy })
+				s.listen("new")
+				s.prepare("new")
+				s.report("new", c.reported, "starting")
+				before := s.outcome(10*time.Minute, "new", c.during)
+				s.elect()
+				if s.outcome(time.Minute, "new", c.during) != before {
+					s.t.Error("the task was written although nothing has changed")
+				}
+				s.locked(func() { s.busy = "" })
+				s.outcome(4*time.Minute, "new", c.during)
+				s.outcome(3*time.Minute, "new", c.after)
+			})
+		})
+	}
+}
+
+func TestCheckOfTheImageGetsToRun(t *testing.T) {
+	inSwarm(t, func(s *swarm) {
+		s.edit(func(spec *api.ServiceSpec) {
+			spec.Task.GetContainer().Healthcheck = &api.HealthConfig{StartPeriod: durationpb.New(state.DefaultStartPeriod)}
+		})
+		s.listen("unchecked")
+		s.prepare("unchecked")
+		s.report("unchecked", api.TaskState_STARTING, "starting")
+		s.outcome(time.Hour, "unchecked", "starting")
+		s.outcome(7*time.Minute, "unchecked", "refused")
+	})
+}
