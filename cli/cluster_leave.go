@@ -20,7 +20,8 @@ func newClusterLeaveCommand(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use: "leave", Short: "Leave the swarm", Args: arguments(0, 0),
 		Long: `Remove the local node from the swarm. Its tasks are stopped and its swarm state is
-deleted from disk.
+deleted from disk. Other containers lose their overlay networks: the command names
+them first, and then needs a confirmation or --force.
 
 Demote a manager first with 'swarmctl node demote', so that it no longer counts
 towards the quorum. With --force, a manager asks the leader to remove it, and
@@ -37,11 +38,16 @@ Under the packaged systemd units, the node stays out of any swarm until you remo
 		if err != nil {
 			return err
 		}
-		node, err := local.Status(c.Context(), &skep.StatusRequest{})
+		node, err := local.Status(c.Context(), &skep.StatusRequest{WithAttachedContainers: true})
 		if err != nil {
 			return err
 		}
-		if (node.Manager || node.State == skep.StatusResponse_LOCKED) && !force {
+		cutsOff := len(node.AttachedContainers) > 0
+		if cutsOff {
+			a.warn("leaving deletes the overlay networks of these running containers: " + strings.Join(node.AttachedContainers, ", ") +
+				"; give them a bridge network, and create them again")
+		}
+		if (holdsSwarmState(node) || cutsOff) && !force {
 			if force, err = a.confirmLeave(c.Context(), node); err != nil {
 				return err
 			}
@@ -51,18 +57,26 @@ Under the packaged systemd units, the node stays out of any swarm until you remo
 	return c
 }
 
-// confirmLeave asks the user to confirm that a manager should leave. It fails without a terminal.
+func holdsSwarmState(node *skep.StatusResponse) bool {
+	return node.Manager || node.State == skep.StatusResponse_LOCKED
+}
+
+// confirmLeave asks the user to confirm that a manager, or a node with attached containers, should leave. It fails
+// without a terminal.
 func (a *app) confirmLeave(ctx context.Context, node *skep.StatusResponse) (bool, error) {
-	leaveImpact, last := a.conn.leaveImpact(ctx, node)
+	reason, next := "has containers that would lose their networks.", "Use --force to leave anyway."
+	if holdsSwarmState(node) {
+		impact, last := a.conn.leaveImpact(ctx, node)
+		reason = "is a manager: " + impact
+		if !last {
+			next = fmt.Sprintf("Demote it first with 'swarmctl node demote %s', or use --force.", node.NodeId)
+		}
+	}
 	in, ok := a.In.(*os.File)
 	if !ok || !term.IsTerminal(int(in.Fd())) || !isTerminal(a.Err) {
-		next := fmt.Sprintf("Demote it first with 'swarmctl node demote %s', or use --force.", node.NodeId)
-		if last {
-			next = "Use --force to leave anyway."
-		}
-		return false, fmt.Errorf("this node is a manager: %s\n%s", leaveImpact, next)
+		return false, fmt.Errorf("this node %s\n%s", reason, next)
 	}
-	yes, err := confirm(a.In, a.Err, fmt.Sprintf("This node is a manager: %s\nLeave the swarm?", leaveImpact))
+	yes, err := confirm(a.In, a.Err, fmt.Sprintf("This node %s\nLeave the swarm?", reason))
 	switch {
 	case err != nil:
 		return false, err

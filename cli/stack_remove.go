@@ -13,6 +13,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/state"
 	"skep/internal/text/escape"
 	"skep/model"
 )
@@ -53,13 +54,15 @@ type stackRemoval struct {
 	name    string
 	flags   waitFlags
 
-	found bool
-	kept  []string // why objects could not be removed
+	services []*api.Service // as they were before their removal
+	found    bool
+	kept     []string // why objects could not be removed
 }
 
 func (r *stackRemoval) run(ctx context.Context) error {
 	for _, remove := range []func(context.Context) error{
 		r.endDeploys, r.removeServices, r.awaitTasks, r.removeSecrets, r.removeConfigs, r.removeNetworks, r.removeHistory,
+		r.awaitLoopbackPorts,
 	} {
 		if err := remove(ctx); err != nil {
 			return err
@@ -127,6 +130,29 @@ func (r *stackRemoval) awaitTasks(ctx context.Context) error {
 	return err
 }
 
+// awaitLoopbackPorts waits until another program can take the ports, which a node keeps open for a replacement task.
+func (r *stackRemoval) awaitLoopbackPorts(ctx context.Context) error {
+	request := &skep.ConvergenceRequest{LoopbackPorts: map[string]string{}}
+	for _, s := range r.services {
+		if ports, _ := state.LoopbackPorts(s.Spec.GetTask()); len(ports) > 0 {
+			request.LoopbackPorts[serviceName(s)] = state.FormatLoopbackPorts(ports)
+		}
+	}
+	if len(request.LoopbackPorts) == 0 || r.flags.detach {
+		return nil
+	}
+	return r.poller.await(ctx, operation{
+		name: r.name, what: "the loopback ports of stack " + r.name + " to close", see: "swarmctl cluster health", flags: r.flags,
+		poll: func(ctx context.Context) (step, error) {
+			response, err := skep.NewServiceInsightClient(r.conn.grpc).Convergence(ctx, request)
+			if nodes := response.GetLoopbackNodes(); len(nodes) > 0 {
+				return step{text: "closing the loopback ports on " + strings.Join(nodes, ", ")}, nil
+			}
+			return step{reached: true}, err
+		},
+	})
+}
+
 // removed reports the outcome of a removal. It returns only errors that also prevent the next ones.
 func (r *stackRemoval) removed(kind, name string, err error) error {
 	r.found = true
@@ -147,7 +173,8 @@ func (r *stackRemoval) removeServices(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	keptVolumes, err := r.keptVolumeLines(ctx, services)
+	r.services = services
+	keptData, err := r.keptDataLines(ctx, services)
 	if err != nil {
 		r.warn("the volumes that stay cannot be listed: " + r.conn.errorText(err))
 	}
@@ -158,8 +185,8 @@ func (r *stackRemoval) removeServices(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	for _, line := range keptVolumes {
-		fmt.Fprintln(r.Out, line)
+	for _, line := range slices.Concat(keptData, imageTagLines(services)) {
+		fmt.Fprintln(r.Out, escape.Line(line))
 	}
 	return nil
 }

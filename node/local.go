@@ -8,6 +8,7 @@ import (
 	"google.golang.org/grpc"
 
 	"skep/api/skep"
+	"skep/internal/access"
 	"skep/model"
 	"skep/rpc"
 )
@@ -18,8 +19,12 @@ type localServer struct {
 	n *node
 }
 
-func (l localServer) Status(context.Context, *skep.StatusRequest) (*skep.StatusResponse, error) {
-	return l.n.status(), nil
+func (l localServer) Status(ctx context.Context, r *skep.StatusRequest) (*skep.StatusResponse, error) {
+	response := l.n.status()
+	if r.GetWithAttachedContainers() && l.n.engine != nil && !access.From(ctx).Restricted() {
+		response.AttachedContainers = l.n.engine.AttachedContainers(ctx)
+	}
+	return response, nil
 }
 
 // notReadyReason explains why the node cannot do the work of its role, or returns "" if it can.

@@ -263,6 +263,8 @@ func (p *comparedProject) deploy(event projectEvent) deployOutcome {
 	return outcome
 }
 
+var keptImageVolume = regexp.MustCompile(`^Kept volume [^ .]+\.\d+\.`)
+
 // announcements returns the warnings in the output of swarmctl, each with the name of its object. They include
 // the volumes that "stack rm" keeps, where "docker compose down" abandons an anonymous one.
 func announcements(output string) []string {
@@ -273,7 +275,7 @@ func announcements(output string) []string {
 		switch {
 		case strings.HasPrefix(line, "    ! "):
 			found = append(found, heading+":"+line)
-		case strings.HasPrefix(line, "! "), strings.HasPrefix(line, "Warning: "), strings.HasPrefix(line, "Kept volume "):
+		case strings.HasPrefix(line, "! "), strings.HasPrefix(line, "Warning: "), keptImageVolume.MatchString(line):
 			found = append(found, line)
 		case !strings.HasPrefix(line, " "):
 			heading, _, _ = strings.Cut(strings.TrimLeft(line, "+-~= "), ":")

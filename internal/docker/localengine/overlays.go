@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"slices"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -108,4 +109,23 @@ func (e *Engine) overlayNetworks(ctx context.Context) ([]network.Summary, error)
 	defer cancel()
 	list, err := e.Docker(ctx).NetworkList(ctx, client.NetworkListOptions{Filters: client.Filters{}.Add("driver", model.OverlayDriver)})
 	return list.Items, err
+}
+
+// AttachedContainers describes the running containers on overlay networks that are not tasks. An engine that does not
+// answer has none, so that its node can still leave the swarm.
+func (e *Engine) AttachedContainers(ctx context.Context) (attached []string) {
+	overlays, _ := e.overlayNetworks(ctx)
+	running, _ := e.Containers(ctx)
+	for _, c := range running {
+		if IsTask(c.Labels, c.Names...) || c.NetworkSettings == nil {
+			continue
+		}
+		for _, n := range overlays {
+			if c.NetworkSettings.Networks[n.Name] != nil {
+				attached = append(attached, nameOf(c)+" ("+n.Name+")")
+			}
+		}
+	}
+	slices.Sort(attached)
+	return attached
 }

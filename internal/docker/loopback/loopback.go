@@ -58,6 +58,8 @@ type port struct {
 	listener net.Listener
 	service  string
 	wanted   time.Time
+	// together holds all ports of the task that last wanted this one.
+	together []state.LoopbackPort
 }
 
 // Status returns the ports that are served, and why any other is not.
@@ -124,8 +126,14 @@ func (s *Server) publish(tasks []Task, served state.OpenPorts, problem PortsErro
 	}
 }
 
-// servedOf returns the services that have a task with all its ports open.
+// servedOf returns the services that have a task with all its ports open, or whose last task's ports linger.
 func servedOf(ports map[netip.AddrPort]*port, tasks []Task) (served state.OpenPorts) {
+	tasks = slices.Clone(tasks)
+	for address, p := range ports {
+		if address == p.together[0].Listen { // once for a range of ports
+			tasks = append(tasks, Task{Service: p.service, Ports: p.together})
+		}
+	}
 	for _, t := range tasks {
 		closed := func(p state.LoopbackPort) bool { return ports[p.Listen] == nil || ports[p.Listen].service != t.Service }
 		if !slices.ContainsFunc(t.Ports, closed) {
@@ -145,11 +153,11 @@ func (s *Server) open(ctx context.Context, ports map[netip.AddrPort]*port, tasks
 			case p == nil:
 				var listener net.Listener
 				if listener, err = new(net.ListenConfig).Listen(ctx, "tcp", wanted.Listen.String()); err == nil {
-					ports[wanted.Listen] = &port{listener: listener, service: t.Service, wanted: now}
+					ports[wanted.Listen] = &port{listener: listener, service: t.Service, wanted: now, together: t.Ports}
 					running.Go(func() { s.accept(ctx, listener, t.Service, wanted.Listen, running) })
 				}
 			case p.service == t.Service:
-				p.wanted = now
+				p.wanted, p.together = now, t.Ports
 			default:
 				err = errors.New("service " + p.service + " has it")
 			}
