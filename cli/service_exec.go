@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 	"golang.org/x/term"
 
+	"skep/api"
 	"skep/api/skep"
 	"skep/internal/tunnel"
 )
@@ -105,6 +106,10 @@ func (a *app) exec(interrupted context.Context, target string, command *skep.Exe
 	client, selector, err := a.conn.tunnelTo(interrupted, target)
 	if err != nil {
 		return 0, err
+	}
+	if control, err := a.conn.control(); err == nil {
+		service, _ := control.GetService(interrupted, &api.GetServiceRequest{ServiceId: selector.ServiceId}) // only for the warning
+		a.warnOfStaleCopies(interrupted, control, service.GetService())
 	}
 	// SIGHUP is left out: it ends swarmctl, and the node then sends it to the command.
 	signals := make(chan os.Signal, 8)

@@ -26,6 +26,7 @@ func newServiceRestartCommand(a *app) *cobra.Command {
 				return nil, fmt.Errorf("%s is a scheduled job, which a restart would neither stop nor run: "+
 					"start a run with 'swarmctl job run %[1]s'", serviceName(s))
 			}
+			a.warnOfStaleCopies(ctx, control, s)
 			spec := proto.CloneOf(s.Spec)
 			if spec.Task == nil {
 				spec.Task = &api.TaskSpec{}

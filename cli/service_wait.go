@@ -36,6 +36,14 @@ func newServiceWaitCommand(a *app) *cobra.Command {
 
 // wait polls a service until it converges, fails or the timeout expires.
 func (a *app) wait(ctx context.Context, svc *api.Service, flags waitFlags) error {
+	err := a.awaitService(ctx, svc, flags)
+	if status := ExitStatus(err); status == ExitFailed || status == ExitTimeout {
+		return exitf(status, "%s%s", err, a.liveFilesAdvice(ctx, svc.Id, converge.ExpectsRollback(svc)))
+	}
+	return err
+}
+
+func (a *app) awaitService(ctx context.Context, svc *api.Service, flags waitFlags) error {
 	w := converge.NewWaiter(svc.GetSpec(), converge.ExpectsRollback(svc), flags.stable)
 	var latest *skep.ServiceConvergence
 	var err error

@@ -1,10 +1,15 @@
 package cli
 
-import "strings"
+import (
+	"slices"
+	"strings"
+
+	"skep/api/skep"
+)
 
 // caveat qualifies a report of success with what was not compared or not sent. It is "" if there is no such thing.
-func (r *stackRequest) caveat() string {
-	var clauses []string
+func (r *stackRequest) caveat(plan *skep.StackPlan) string {
+	clauses := slices.Clone(plan.GetCaveats())
 	switch names := firstFew(r.uncheckedTags, strings.Clone); len(r.uncheckedTags) {
 	case 0:
 	case 1:

@@ -61,6 +61,11 @@ With --detach, the command waits only until every service is written. With both
 		if err := createFolders(r.Stack); err != nil {
 			return err
 		}
+		if r.Copied != nil && !a.conn.isRemote() {
+			if r.Copied.NodeId, err = a.localNodeID(c.Context()); err != nil {
+				return err
+			}
+		}
 		r.markExposures(plan)
 		defer func() { err = a.repeatExposures(c.Context(), r, err) }()
 		printNotes(a.Err, r.deployNotes(r.notes.withoutRepeats(plan)))
@@ -80,7 +85,7 @@ With --detach, the command waits only until every service is written. With both
 // deployStack hands a stack to the leader, or deploys it from here if the leader cannot, and reports the result.
 func (a *app) deployStack(ctx context.Context, r *stackRequest, plan *skep.StackPlan, flags deployFlags) error {
 	w := a.newDeployWatch(r.Name, flags.waitFlags)
-	w.caveat = r.caveat()
+	w.caveat = r.caveat(plan)
 	var history *skep.ListStackRevisionsResponse
 	if flags.atomic {
 		var err error
@@ -116,6 +121,7 @@ func (w *deployWatch) submit(ctx context.Context, r *stackRequest, plan *skep.St
 	options := r.options()
 	options.Record, options.Deploy = record, flags.options()
 	options.Deploy.NoteHashes = r.notes.current
+	options.Deploy.Files = r.Copied
 	if r.rollback { // the user has confirmed this plan
 		options.Revisions = map[string]string{}
 		for _, s := range deploy.NewRecord(record.Id, r.files(), options.Deploy, plan, w.began).Services {

@@ -102,6 +102,7 @@ func (w *deployWatch) failed(ctx context.Context, d *skep.StackDeploy) error {
 	case d.Outcome == skep.StackDeploy_TIMED_OUT && !d.Options.GetAtomic():
 		lines = append(lines, "The operation continues, see 'swarmctl stack ps "+w.stack+"'.")
 	}
+	lines[0] += w.liveFilesOfDeploy(ctx, d)
 	lines = append(lines, w.remainder(d))
 	if (statusOf(d) == ExitFailed || len(d.AtWork) > 0) && d.Operation == skep.StackDeploy_DEPLOY {
 		lines = append(lines, w.wayBack(ctx, d)...)
@@ -208,7 +209,7 @@ func (w *deployWatch) resultOfUndo(ctx context.Context, undo *skep.StackDeploy) 
 	case skep.StackDeploy_SUPERSEDED:
 		return fmt.Sprintf("Stack %s was being rolled back to %s, and %s.", w.stack, target, undo.Cause)
 	}
-	return fmt.Sprintf("The rollback to %s failed too: %s", target, w.causeOf(ctx, undo))
+	return fmt.Sprintf("The rollback to %s failed too: %s%s", target, w.causeOf(ctx, undo), w.liveFilesOfDeploy(ctx, undo))
 }
 
 // unfinished returns the error of a watch that ended before its deploy. d may be nil.

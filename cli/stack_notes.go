@@ -36,8 +36,8 @@ func (a *app) recallNotes(ctx context.Context, stack string) noteMemory {
 	return memory
 }
 
-// lastSuccess returns the newest selected deploy of a stack that has succeeded, or nil if the leader supplies none.
-func (a *app) lastSuccess(ctx context.Context, stack string, selected func(*skep.StackDeploy) bool) *skep.StackDeploy {
+// storedDeploys returns the deploys of a stack, oldest first, or nil if the leader supplies none.
+func (a *app) storedDeploys(ctx context.Context, stack string) []*skep.StackDeploy {
 	client, err := a.conn.deploys()
 	if err != nil {
 		return nil
@@ -50,7 +50,12 @@ func (a *app) lastSuccess(ctx context.Context, stack string, selected func(*skep
 	if err != nil {
 		return nil
 	}
-	for _, d := range slices.Backward(listed.GetDeploys()) {
+	return listed.GetDeploys()
+}
+
+// lastSuccess returns the newest selected deploy of a stack that has succeeded, or nil if the leader supplies none.
+func (a *app) lastSuccess(ctx context.Context, stack string, selected func(*skep.StackDeploy) bool) *skep.StackDeploy {
+	for _, d := range slices.Backward(a.storedDeploys(ctx, stack)) {
 		if d.Outcome == skep.StackDeploy_SUCCEEDED && d.Operation == skep.StackDeploy_DEPLOY && selected(d) {
 			return d
 		}

@@ -32,7 +32,7 @@ func newStackRestartCommand(a *app) *cobra.Command {
 	return withOperation(a, skep.StackDeploy_RESTART, &cobra.Command{
 		Use: "restart STACK", Short: "Restart the services of a stack",
 		Long: `Replace the tasks of each service in the order of depends_on, as an update would.
-Stopped services start. No migration runs, and no file is read.`,
+Stopped services start. No migration runs, and no edited file is deployed.`,
 	})
 }
 
@@ -45,13 +45,18 @@ func withOperation(a *app, operation skep.StackDeploy_Operation, c *cobra.Comman
 	}
 	c.Args = stackArguments(1)
 	c.RunE = func(c *cobra.Command, args []string) error {
-		if _, err := a.conn.dial(); err != nil {
+		control, err := a.conn.control()
+		if err != nil {
 			return err
 		}
 		a.nameSubject(args[0])
+		if operation != skep.StackDeploy_STOP {
+			services, _ := stackServices(c.Context(), control, args[0]) // only for the warning
+			a.warnOfStaleCopies(c.Context(), control, services...)
+		}
 		w := a.newDeployWatch(args[0], flags.waitFlags)
 		request := &skep.OperateStackRequest{Stack: w.stack, Id: rand.Text(), Operation: operation, Options: flags.options()}
-		err := w.await(c.Context(), func(ctx context.Context) (step, error) {
+		err = w.await(c.Context(), func(ctx context.Context) (step, error) {
 			conn, err := a.conn.dial()
 			if err == nil {
 				_, err = skep.NewStackOperationsClient(conn).OperateStack(ctx, request)

@@ -38,7 +38,7 @@ network counts, although a deploy cannot apply it.`,
 			err = a.printPlanJSON(plan)
 		} else {
 			r.markJobs(plan)
-			printPlan(a.Out, r.notes.withoutRepeats(plan), r.caveat())
+			printPlan(a.Out, r.notes.withoutRepeats(plan), r.caveat(plan))
 		}
 		if err == nil && plan.GetChanged() {
 			return exitf(ExitChanges, "")

@@ -446,6 +446,14 @@ var courses = map[problem.Kind]course{
 			"volume data is split between nodes a and b", "web.1 and web.2", "'swarmctl service scale web=1'"},
 		end: func(w *world) { w.run("service web replicas=1; task t2 SHUTDOWN") },
 	},
+	problem.StaleCopy: {
+		start: step{func(w *world) {
+			w.deployCopy(skep.Rights_ADMIN)
+			w.copyDiffersFor(time.Hour)
+		}, "/srv/shop/app.conf on node a differs from the copy that stack shop uses", "no reload or restart",
+			"'swarmctl stack deploy --compose -c prod.yaml shop' in /srv/shop"},
+		end: func(w *world) { w.volumes(&skep.ReportedVolume{Name: "data"}) },
+	},
 	problem.AnonymousData: {
 		start: step{func(w *world) {
 			w.startDatabase()

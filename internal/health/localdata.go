@@ -105,6 +105,7 @@ func (h *check) reportSome(findings []finding, more, why string) {
 		h.report(finding{
 			kind: next.kind, about: subject{causedBy: next.about.causedBy},
 			what: fmt.Sprintf("%s, %d in all", more, len(findings)), why: why,
+			minor: !slices.ContainsFunc(findings[maxAboutData:], func(f finding) bool { return !f.minor }),
 		})
 	}
 }

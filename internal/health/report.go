@@ -37,6 +37,7 @@ func Evaluate(f Facts) *skep.ClusterHealthResponse {
 	h.checkLocalData()
 	h.checkWriters()
 	h.checkAnonymousData()
+	h.checkCopies()
 	h.checkBackups()
 	h.checkSchedules()
 	h.checkVersions()

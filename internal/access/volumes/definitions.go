@@ -28,10 +28,9 @@ func Defines(m *api.Mount) bool {
 	return Named(m) && Defined(driver.GetName(), driver.GetOptions())
 }
 
-// digest identifies the driver and options of m. It is empty if the same text could mean another
+// Digest identifies a volume's driver and options. It is empty if the same text could mean another
 // device in another service.
-func digest(m *api.Mount) string {
-	driver := m.GetVolumeOptions().GetDriverConfig()
+func Digest(driver *api.Driver) string {
 	text := fmt.Appendf(nil, "%q", cmp.Or(driver.GetName(), localDriver))
 	for _, key := range slices.Sorted(maps.Keys(driver.GetOptions())) {
 		value := driver.GetOptions()[key]
@@ -55,7 +54,7 @@ func In(s *store.Snapshot, specs ...*api.ServiceSpec) Definitions {
 				continue
 			}
 			for _, name := range Names(s, spec, m) {
-				found = append(found, &skep.VolumeDefinition{Name: name, Digest: digest(m)})
+				found = append(found, &skep.VolumeDefinition{Name: name, Digest: Digest(m.GetVolumeOptions().GetDriverConfig())})
 			}
 		}
 	}
@@ -83,7 +82,7 @@ func (all Definitions) Cover(names []string) bool {
 
 // Repeated reports whether m, whose volume has the given names, defines it exactly as the list does.
 func (all Definitions) Repeated(m *api.Mount, names []string) bool {
-	sum := digest(m)
+	sum := Digest(m.GetVolumeOptions().GetDriverConfig())
 	return sum != "" && slices.ContainsFunc(all, func(d *skep.VolumeDefinition) bool {
 		return d.GetDigest() == sum && AnyOverlap(names, d.GetName())
 	})

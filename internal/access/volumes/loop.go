@@ -83,7 +83,7 @@ func ofService(s *store.Snapshot, id string) Definitions {
 				continue
 			}
 			if name, ok := expand(m.GetSource(), t.GetServiceAnnotations(), n, slot); ok && !found.Cover([]string{name}) {
-				found = append(found, &skep.VolumeDefinition{Name: name, Digest: digest(m)})
+				found = append(found, &skep.VolumeDefinition{Name: name, Digest: Digest(m.GetVolumeOptions().GetDriverConfig())})
 			}
 		}
 	}

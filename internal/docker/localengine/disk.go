@@ -18,6 +18,7 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/health/hostmemory"
+	"skep/internal/stack/copies"
 )
 
 // A disk is low from lowPercent until it is below recoveredPercent. The node keeps that state, so
@@ -44,6 +45,7 @@ type Disk struct {
 	Log            *slog.Logger
 
 	listings listings
+	copies   copies.Checker
 	memory   hostmemory.Gauge
 	// unrotated says, by container ID, whether the log of a running task has no limit.
 	unrotated atomic.Pointer[map[string]bool]

@@ -11,6 +11,7 @@ import (
 	"github.com/moby/moby/api/types/mount"
 	"github.com/moby/moby/client"
 
+	"skep/api"
 	"skep/api/skep"
 	"skep/internal/access/volumes"
 	"skep/internal/volumes/inventory"
@@ -35,6 +36,9 @@ func (d *Disk) TakeInventory(ctx context.Context, request *skep.NodeTakeInventor
 		stamped := func(s *skep.VolumeStamp) bool { return s.Volume == v.Name }
 		if !unnamed.IsAnonymousName(v.Name) || slices.ContainsFunc(request.GetStamps(), stamped) {
 			byName[v.Name] = &skep.ReportedVolume{Name: v.Name, Defined: volumes.Defined(v.Driver, v.Options)}
+			if v.Driver == "local" && len(v.Options) > 0 { // an engine may not know the options of a plugin's volume
+				byName[v.Name].Definition = volumes.Digest(&api.Driver{Options: v.Options})
+			}
 			named = append(named, inventory.Volume{Reported: byName[v.Name], Mountpoint: v.Mountpoint})
 		}
 	}
@@ -52,12 +56,14 @@ func (d *Disk) TakeInventory(ctx context.Context, request *skep.NodeTakeInventor
 			}
 		}
 	}
+	stale := d.copies.Stale(ctx, request.GetCopies())
 	d.Engine.stamping.Lock()
 	defer d.Engine.stamping.Unlock()
 	report := inventory.Take(vfs.OS(), named, request.GetStamps())
 	inventory.AddFiles(report, named, request.GetFiles())
 	inventory.AddComposeFolders(report, d.composeFolders(ctx, l.ofCompose, mountpoints))
 	inventory.AddBridges(report, l.bridges)
+	inventory.AddStaleCopies(report, stale)
 	inventory.AddContainers(report, tasks)
 	return report, nil
 }

@@ -70,6 +70,7 @@ const (
 	TwoWriters
 	VolumeSplit
 	AnonymousData
+	StaleCopy
 
 	ServiceNotListening
 	SiteFailing
@@ -353,6 +354,7 @@ var declarations = [kindCount]declaration{
 		name: "anonymous-data", severity: warning,
 		remedy: "give those paths named volumes; this report then shows the next ones",
 	},
+	StaleCopy: {name: "stale-copy", severity: warning, remedy: "deploy the project again"},
 
 	ServiceNotListening: {
 		name: "service-not-listening", severity: warning, hides: []Kind{SiteFailing},

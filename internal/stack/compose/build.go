@@ -13,6 +13,7 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 	"google.golang.org/protobuf/proto"
 
+	"skep/api/skep"
 	"skep/internal/docker/convert"
 	"skep/internal/stack/limit"
 	"skep/internal/text/userfile"
@@ -152,6 +153,7 @@ func (b *builder) addSecret(name string, o types.FileObjectConfig) {
 	}
 	parsed := convert.ParseSecretSpec(spec)
 	b.measure(key, parsed)
+	b.addCopy(&skep.FileCopy{Name: parsed.Annotations.Name, Secret: true}, o)
 	b.stack.Secrets = append(b.stack.Secrets, Secret{Spec: parsed, Source: b.at(key)})
 }
 
@@ -163,6 +165,7 @@ func (b *builder) addConfig(name string, o types.FileObjectConfig) {
 	spec := swarm.ConfigSpec{Annotations: b.annotations(KindConfig, name, o.Name, o.Labels), Data: b.data(key, o, model.MaxConfigSize), Templating: driver(o.TemplateDriver, nil)}
 	parsed := convert.ParseConfigSpec(spec)
 	b.measure(key, parsed)
+	b.addCopy(&skep.FileCopy{Name: parsed.Annotations.Name}, o)
 	b.stack.Configs = append(b.stack.Configs, Config{Spec: parsed, Source: b.at(key)})
 }
 

@@ -34,6 +34,8 @@ type reader struct {
 	incompleteVariables map[string][]string
 	// deliberate holds, for each referenced variable, whether messages may name it.
 	deliberate map[string]bool
+	// emptyFiles holds the paths of the empty files that have become configs, by the name of the config.
+	emptyFiles map[string]string
 
 	documents    []*document // those that are merged, in that order
 	fileOrder    map[string]int
@@ -88,7 +90,7 @@ func newReader(o Options) *reader {
 	// Both loaders log warnings that repeat ours or concern accepted syntax, and that can quote a part of a password.
 	logrus.SetOutput(io.Discard)
 	r := &reader{
-		options: o, name: o.Name, env: map[string]string{}, fileOrder: map[string]int{},
+		options: o, name: o.Name, env: map[string]string{}, fileOrder: map[string]int{}, emptyFiles: map[string]string{},
 		inherited: map[string][]base{}, extras: map[string]*serviceExtras{}, failed: map[string]bool{},
 		unset: map[string][]string{}, reportedUnset: map[string]bool{}, setToFalse: map[string]bool{},
 		dotEnvGaps: map[string]map[string][]string{}, incompleteVariables: map[string][]string{}, deliberate: map[string]bool{},

@@ -57,6 +57,8 @@ type Stack struct {
 	Inactive []string
 	// Project is the name that a project has without Options.Name.
 	Project string
+	// Copied describes the files that a project's configs and secrets come from, without the node. It may be nil.
+	Copied *skep.ProjectFiles
 
 	builder *builder
 }

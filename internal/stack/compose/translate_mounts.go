@@ -17,6 +17,7 @@ import (
 	spec "github.com/compose-spec/compose-go/v2/types"
 
 	"skep/api"
+	"skep/internal/stack/copies"
 	"skep/internal/state"
 	"skep/internal/volumes/claims"
 	"skep/model"
@@ -210,6 +211,8 @@ func (s serviceTranslator) mountAsConfig(m *relativeMount, v spec.ServiceVolumeC
 	if keepsKind || info.Size() > model.MaxConfigSize {
 		return false
 	}
+	s.informf(s.key+".volumes", "a file that is mounted with :ro is a copy, which a deploy renews, but no reload or restart; "+
+		"a folder that is mounted from a node stays live")
 	s.addFileConfig(path, v.Target)
 	return true
 }
@@ -230,7 +233,8 @@ func (s serviceTranslator) addFileConfig(path, target string) {
 	labels := s.swarm.sentFileLabels(s.name + "_" + name)
 	s.project.Configs[name] = spec.ConfigObjConfig{File: path, Labels: labels}
 	if info.Size() == 0 { // a config cannot be empty, but a template can expand to nothing
-		s.project.Configs[name] = spec.ConfigObjConfig{Content: `{{""}}`, TemplateDriver: "golang", Labels: labels}
+		s.project.Configs[name] = spec.ConfigObjConfig{Content: copies.EmptyTemplate, TemplateDriver: "golang", Labels: labels}
+		s.emptyFiles[s.name+"_"+name] = path
 	}
 
 	if !hasConfigAt(s.swarm.Services[s.serviceName(s.Name)], target) {

@@ -177,6 +177,11 @@ func factsFrom(answers []answer, service *skep.StackService) *skep.MountFacts {
 			facts.Image = &skep.ImageVolumes{Paths: declared.Paths(image.Paths), WithFiles: declared.Paths(image.WithFiles)}
 			facts.Image.LacksStartInterval = image.LacksStartInterval
 		}
+		for _, edited := range a.GetEdited() {
+			if slices.Contains(paths, edited.Path) {
+				facts.Edited = append(facts.Edited, edited)
+			}
+		}
 		for _, p := range paths {
 			if kind, known := a.GetPaths()[p]; known {
 				facts.Paths = append(facts.Paths, &skep.NodePath{NodeId: a.node.GetId(), Path: p, Kind: kind})

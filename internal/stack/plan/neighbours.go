@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"skep/api"
+	"skep/internal/access"
 	"skep/internal/stack/apply"
 	"skep/internal/stack/object"
 	"skep/internal/state"
@@ -64,6 +65,50 @@ func otherProject(r *apply.Request, before *store.Snapshot) (service, warning st
 	return r.Services[stranger].Spec.Annotations.Name, fmt.Sprintf("these files look like another project than the one "+
 		"that runs as %s, with %s, and the two would share services and volumes of the same name; if so, give this stack another name",
 		r.Options.Name, abridged(foreign))
+}
+
+// noteTwinStack tells the first deploy of a project that another stack has the same services, as it does after the
+// project's folder was renamed.
+func noteTwinStack(caller *access.Caller, r *apply.Request, p *Prediction) {
+	isFirst := len(object.ServicesOf(p.Before, r.Options.Name)) == 0 && !r.Options.Rollback
+	if !isFirst || len(p.Plan.Problems) > 0 || !slices.ContainsFunc(r.Specs(), state.FromCompose) {
+		return
+	}
+	var twins []string
+	seen := map[string]bool{"": true}
+	for v := range p.Before.Services.All() {
+		subject := access.SubjectOf(v)
+		if !seen[subject.Stack] && caller.Sees(subject) && hasServicesOf(p.Before, subject.Stack, r) {
+			twins = append(twins, subject.Stack)
+		}
+		seen[subject.Stack] = true
+	}
+	if len(twins) == 0 {
+		return
+	}
+	slices.Sort(twins)
+	name := twins[0]
+	if len(twins) > 1 {
+		name = "STACK"
+	}
+	first := serviceChanges(p.Plan.Changes)[r.Services[0].Spec.Annotations.Name]
+	object.AddNeutral(first, fmt.Sprintf("the same services already run as the stack %s, and %s is a new stack with its own volumes; "+
+		"if you renamed the project's folder, put 'name: %s' at the top of the Compose file", abridged(twins), r.Options.Name, name))
+}
+
+// hasServicesOf reports whether a stack has every service of r, with some version of the same image.
+func hasServicesOf(s *store.Snapshot, stack string, r *apply.Request) bool {
+	for _, spec := range r.Specs() {
+		other, exists := s.Services.Named(stack + strings.TrimPrefix(spec.Annotations.Name, r.Options.Name))
+		if !exists || !object.Belongs(other.Spec.Annotations, stack) {
+			return false
+		}
+		bothBuilt := state.UsesShippedImage(spec.Task) && state.UsesShippedImage(other.Spec.Task) // named after their stacks
+		if !bothBuilt && repositoryOf(spec) != repositoryOf(other.Spec) {
+			return false
+		}
+	}
+	return true
 }
 
 // abridged lists the first names and counts the rest.

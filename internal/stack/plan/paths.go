@@ -9,6 +9,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/stack/object"
 	"skep/internal/state"
+	"skep/internal/volumes/claims"
 	"skep/model"
 )
 
@@ -37,6 +38,25 @@ func (s *simulation) missingPathWarnings(svc *api.Service, facts *skep.MountFact
 		if slices.Sort(lacking); len(lacking) > 0 {
 			warnings = append(warnings, fmt.Sprintf("%.200s does not exist on %s, where a task would fail to start; create it there",
 				m.Source, strings.Join(slices.Compact(lacking), " and ")))
+		}
+	}
+	return warnings
+}
+
+// unlistedFolderWarnings names the writable bind mounts that a service gains, and that its list of paths leaves out of
+// backups without failing them.
+func unlistedFolderWarnings(old, written *api.Service) (warnings []string) {
+	labels := written.GetSpec().GetAnnotations().GetLabels()
+	if old == nil || !state.BackupPathsChosen(labels) || labels[state.BackupLabel] == state.BackupOff {
+		return nil
+	}
+	for _, m := range object.MountsOf(written.Spec.Task) {
+		writesThere := func(o *api.Mount) bool { return o.Source == m.Source && !o.Readonly }
+		isNew := !m.Readonly && !slices.ContainsFunc(object.MountsOf(old.Spec.Task), writesThere)
+		isDecided := claims.Listed(written, m.Source) || claims.Excluded(written, m)
+		if isNew && !isDecided && claims.KindOf(written, m) == claims.Folder {
+			warnings = append(warnings, fmt.Sprintf("backups will not save %.200s, because the label %s does not list it; "+
+				"add it there, or to %s", m.Source, state.BackupPathsLabel, state.BackupExcludeLabel))
 		}
 	}
 	return warnings

@@ -9,6 +9,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/access"
 	"skep/internal/stack/apply"
 	"skep/internal/stack/history"
 	"skep/internal/stack/object"
@@ -53,6 +54,8 @@ func (s *Planner) Plan(ctx context.Context, r *apply.Request) (*skep.StackPlan, 
 		}
 	}
 	warnOfNeighbours(r, p)
+	noteTwinStack(access.From(ctx), r, p)
+	warnOfUnapplied(r, p)
 	warnOfRouting(ctx, r, p)
 	history.NoteDrift(p.Before, p.Plan)
 	return p.Plan, nil

@@ -72,6 +72,7 @@ var layers = map[string]int{
 	"internal/workload/converge": 5,
 	"internal/stack/deploy":      7,
 	"internal/stack/limit":       4,
+	"internal/stack/copies":      6,
 	"internal/stack/revision":    6,
 	"internal/dashboard/uitoken": 6,
 	"internal/docker/ingress":    6,

@@ -13,6 +13,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/stack/copies"
 	"skep/internal/state"
 	"skep/internal/state/collection"
 	"skep/internal/state/pair"
@@ -155,8 +156,10 @@ func (s *Server) poll(
 		timeout = quickTimeout
 	}
 	routine := p.recorded == changes && !p.urgent(request, stored)
-	report, err := s.ask(ctx, m, &skep.NodeTakeInventory{Stamps: request.Stamps, Routine: routine}, timeout)
+	checks := copies.Checks(s.Store.Read(), m.Engine.GetId(), stored.GetReport())
+	report, err := s.ask(ctx, m, &skep.NodeTakeInventory{Stamps: request.Stamps, Routine: routine, Copies: checks}, timeout)
 	if err == nil {
+		copies.Date(report, began)
 		p.failingSince = time.Time{}
 	} else if p.failingSince.IsZero() {
 		p.failingSince = began

@@ -83,6 +83,13 @@ func AddBridges(report *skep.VolumeReport, names []string) {
 	}
 }
 
+// AddStaleCopies adds the copies that differ from their files to a report, if they take at most half of its room.
+func AddStaleCopies(report *skep.VolumeReport, stale []*skep.CopyCheck) {
+	if 2*proto.Size(&skep.VolumeReport{StaleCopies: stale}) <= maxReportBytes-proto.Size(report) {
+		report.StaleCopies = stale
+	}
+}
+
 // AddContainers adds the containers of tasks to a report, as far as it has room. It must come last.
 func AddContainers(report *skep.VolumeReport, containers []*skep.TaskContainer) {
 	const framing = 8

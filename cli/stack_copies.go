@@ -1,0 +1,82 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"slices"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/internal/stack/compose"
+	"skep/internal/stack/copies"
+	"skep/internal/state"
+	"skep/internal/volumes/claims"
+)
+
+// warnOfStaleCopies names the files in the working directory's project of which services have other versions. The
+// services belong to one stack. A failure to compare must not stop the command, so it is ignored.
+func (a *app) warnOfStaleCopies(ctx context.Context, control api.ControlClient, services ...*api.Service) {
+	services = slices.DeleteFunc(slices.Clone(services), func(s *api.Service) bool { return !copies.Possible(s) })
+	if len(services) == 0 {
+		return
+	}
+	stack := claims.StackOf(services[0])
+	files := copies.Origin(a.storedDeploys(ctx, stack)).GetOptions().GetFiles()
+	folder := projectFolder(stack, files)
+	if folder == "" {
+		return
+	}
+	stale := staleCopies(ctx, control, stack, files, folder)
+	var notes []objectNote
+	for _, s := range services {
+		for _, id := range copies.UsedBy(s) {
+			if text, isStale := stale[id]; isStale {
+				notes = append(notes, serviceNote(serviceName(s),
+					fmt.Sprintf("%s; to apply it, run '%s' in %s", text, copies.Command(stack, files), folder)))
+			}
+		}
+	}
+	printNotes(a.Err, notes)
+}
+
+// projectFolder returns the folder of the stack's project if the working directory is in it, or else "".
+func projectFolder(stack string, files *skep.ProjectFiles) string {
+	if files == nil {
+		return ""
+	}
+	options := compose.Options{Env: os.Environ()}
+	if compose.ProjectName(options) == stack {
+		return compose.ProjectFolder(options)
+	}
+	if here, _ := os.Getwd(); here == files.Folder { // it was deployed with other files or another name
+		return here
+	}
+	return ""
+}
+
+// staleCopies says, by ID, how configs and secrets differ from their files in folder.
+func staleCopies(ctx context.Context, control api.ControlClient, stack string, files *skep.ProjectFiles, folder string) map[string]string {
+	stale := map[string]string{}
+	configs, _ := control.ListConfigs(ctx, &api.ListConfigsRequest{Filters: &api.ListConfigsRequest_Filters{Labels: stackFilter(stack)}})
+	for _, config := range configs.GetConfigs() {
+		c := copies.Find(files, state.FirstVersion(config.Spec.Annotations), false)
+		if c != nil && copies.Differs(copies.Path(folder, c), copies.Sum(config.Spec.Data, config.Spec.Templating)) {
+			stale[config.Id] = c.Path + " differs from the deployed copy, which no reload or restart renews"
+		}
+	}
+	if folder != files.Folder { // another checkout has other modification times
+		return stale
+	}
+	secrets, _ := control.ListSecrets(ctx, &api.ListSecretsRequest{Filters: &api.ListSecretsRequest_Filters{Labels: stackFilter(stack)}})
+	for _, secret := range secrets.GetSecrets() {
+		c := copies.Find(files, state.FirstVersion(secret.Spec.Annotations), true)
+		if c == nil {
+			continue
+		}
+		if info, err := os.Stat(copies.Path(folder, c)); err == nil && !info.ModTime().Equal(c.ModifiedAt.AsTime()) {
+			stale[secret.Id] = c.Path + " was modified after a deploy copied it, and no reload or restart renews the copy"
+		}
+	}
+	return stale
+}

@@ -1,0 +1,65 @@
+package localengine
+
+import (
+	"context"
+	"path/filepath"
+	"time"
+
+	"github.com/moby/moby/client"
+
+	"skep/api/skep"
+	"skep/internal/stack/compose"
+	"skep/internal/volumes/claims"
+)
+
+// editsTimeout ends the search for edits early enough for the rest of the reply to reach the leader.
+const editsTimeout = 5 * time.Second
+
+// editedMounts returns those of paths whose settings have changed since a running task mounted them. Both times come
+// from this machine's clock. What cannot be examined is left out.
+func (d *Disk) editedMounts(ctx context.Context, paths map[string]skep.NodePath_Kind) []*skep.EditedMount {
+	if len(paths) == 0 {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, editsTimeout)
+	defer cancel()
+	result := make(chan []*skep.EditedMount, 1)
+	go func() { result <- d.findEdits(ctx, paths) }() // nothing can interrupt a read, so no one waits for it
+	select {
+	case edited := <-result:
+		return edited
+	case <-ctx.Done():
+		return nil
+	}
+}
+
+func (d *Disk) findEdits(ctx context.Context, paths map[string]skep.NodePath_Kind) (edited []*skep.EditedMount) {
+	requested := map[string]string{} // by the path as an engine shows it
+	for path := range paths {
+		if claims.KindOf(nil, claims.Bind(path)) == claims.Folder {
+			requested[filepath.Clean(path)] = path
+		}
+	}
+	running, _ := d.Engine.Containers(ctx)
+	for _, c := range running {
+		for _, m := range c.Mounts {
+			path := requested[filepath.Clean(m.Source)]
+			if path == "" || !IsTask(c.Labels, c.Names...) {
+				continue
+			}
+			if at := compose.LastEdit(path, m.RW); at.Unix() >= c.Created && d.startedBefore(ctx, c.ID, at) {
+				edited = append(edited, &skep.EditedMount{TaskId: c.Labels[taskIDLabel], Path: path})
+			}
+		}
+	}
+	return edited
+}
+
+func (d *Disk) startedBefore(ctx context.Context, containerID string, at time.Time) bool {
+	r, err := d.Engine.Docker(ctx).ContainerInspect(ctx, containerID, client.ContainerInspectOptions{})
+	if err != nil || r.Container.State == nil {
+		return false
+	}
+	started, err := time.Parse(time.RFC3339Nano, r.Container.State.StartedAt)
+	return err == nil && started.Before(at)
+}

@@ -1,0 +1,109 @@
+package plan
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/internal/access/volumes"
+	"skep/internal/stack/apply"
+	"skep/internal/stack/object"
+	"skep/internal/state"
+	"skep/internal/text/escape"
+	"skep/internal/volumes/claims"
+	"skep/model"
+	"skep/store"
+)
+
+// warnOfUnapplied adds to a valid plan the edits that no deploy applies: those of live files and of a volume's options.
+func warnOfUnapplied(r *apply.Request, p *Prediction) {
+	if len(p.Plan.Problems) > 0 {
+		return
+	}
+	changes, reports := serviceChanges(p.Plan.Changes), claims.NewIndex(p.Before)
+	var outdated, redefined []string
+	for _, spec := range r.Specs() {
+		name := spec.Annotations.Name
+		svc, exists := p.After.Services.Named(name)
+		c := changes[name]
+		if !exists || c == nil {
+			continue
+		}
+		if paths := editedPaths(p.After, svc, r.FactsOf(name)); len(paths) > 0 {
+			outdated = append(outdated, name)
+			object.AddNeutral(c, fmt.Sprintf("%s changed after its task started, and a deploy does not restart it for that; "+
+				"unless it has reloaded its settings, run 'swarmctl service restart %s'", abridged(paths), name))
+		}
+		for _, m := range object.MountsOf(svc.Spec.Task) {
+			if nodes := nodesWithOtherOptions(p.Before, reports, svc, m); len(nodes) > 0 {
+				redefined = append(redefined, m.Source)
+				c.Warnings = append(c.Warnings, otherOptionsWarning(r, p.After, m.Source, nodes))
+			}
+		}
+	}
+	if len(outdated) > 0 {
+		p.Plan.Caveats = append(p.Plan.Caveats, abridged(outdated)+" may run with old settings")
+	}
+	slices.Sort(redefined)
+	for _, volume := range slices.Compact(redefined) {
+		p.Plan.Caveats = append(p.Plan.Caveats, "volume "+volume+" keeps its old options")
+	}
+}
+
+// editedPaths returns the bind mounts that were edited under the tasks of svc that a deploy leaves running.
+func editedPaths(after *store.Snapshot, svc *api.Service, facts *skep.MountFacts) (paths []string) {
+	for _, edited := range facts.GetEdited() {
+		t, _ := after.Tasks.Get(edited.TaskId)
+		if t.GetServiceId() == svc.Id && object.Live(t) && !model.Job(svc.Spec) {
+			paths = append(paths, edited.Path)
+		}
+	}
+	slices.Sort(paths)
+	return slices.Compact(paths)
+}
+
+// nodesWithOtherOptions names the nodes on which svc would find the volume of m with another driver or other options.
+func nodesWithOtherOptions(before *store.Snapshot, reports *claims.Index, svc *api.Service, m *api.Mount) (names []string) {
+	wanted := volumes.Digest(m.GetVolumeOptions().GetDriverConfig())
+	if !isNamedVolume(m) || isExternal(svc, m) || wanted == "" {
+		return nil
+	}
+	mountsOthers := func(o *api.Mount) bool {
+		return o.Source == m.Source && volumes.Digest(o.GetVolumeOptions().GetDriverConfig()) != wanted
+	}
+	for _, n := range object.EligibleNodes(before, svc.Spec.Task) {
+		var differs bool
+		switch v := reports.Volume(n.Id, m.Source); {
+		case v == nil && reports.Reports(n):
+			continue
+		case v != nil && v.Defined != volumes.Defines(m):
+			differs = true
+		case v.GetDefinition() != "":
+			differs = v.Definition != wanted
+		case v == nil || v.Defined: // the node cannot tell, but a running task shows what it was given
+			differs = slices.ContainsFunc(object.RunningTasks(before, svc), func(t *api.Task) bool {
+				return t.NodeId == n.Id && slices.ContainsFunc(object.MountsOf(t.Spec), mountsOthers)
+			})
+		}
+		if differs {
+			names = append(names, state.NodeName(n))
+		}
+	}
+	return names
+}
+
+func otherOptionsWarning(r *apply.Request, after *store.Snapshot, volume string, nodes []string) string {
+	var users []string
+	for _, svc := range object.ServicesOf(after, r.Options.Name) {
+		if object.MountsSource(object.MountsOf(svc.Spec.Task), volume) {
+			users = append(users, store.NameOf(svc))
+		}
+	}
+	slices.Sort(users)
+	return fmt.Sprintf("volume %s on %s was created with another driver or other driver_opts, which Docker never changes, so the data "+
+		"stays in the old place; to apply the files, run 'swarmctl service rm %s', copy the data to the new place, "+
+		"run 'docker volume rm %s' there, which can delete the old data, and deploy again; to keep the volume as it is, declare it as external",
+		volume, abridged(nodes), strings.Join(users, " "), escape.Argument(volume))
+}
