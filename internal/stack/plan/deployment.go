@@ -145,7 +145,7 @@ func (d *dryDeployment) stage(ctx context.Context, services []*skep.StackService
 	for _, s := range services {
 		if d.SkipsOneShot(s) {
 			if v, exists := d.sim.Store.Read().Services.Named(s.Spec.Annotations.Name); exists {
-				d.planned[store.NameOf(v)] = &skep.StackService{Spec: v.Spec, DependsOn: s.DependsOn, MountFacts: s.MountFacts}
+				d.planned[store.NameOf(v)] = &skep.StackService{Spec: v.Spec, DependsOn: s.DependsOn}
 			}
 			continue
 		}
@@ -175,7 +175,7 @@ func (d *dryDeployment) deploy(ctx context.Context, s *skep.StackService) error 
 	v, err := d.Service(ctx, s.Spec)
 	if v != nil {
 		d.written[name] = v
-		d.planned[name] = &skep.StackService{Spec: v.Spec, DependsOn: s.DependsOn}
+		d.planned[name] = &skep.StackService{Spec: v.Spec, DependsOn: s.DependsOn, MountFacts: s.MountFacts}
 		d.sim.Follow(v.Id, s.AwaitedToComplete)
 	}
 	if err == nil && !d.Options.Rollback { // a rollback waits for no completion
