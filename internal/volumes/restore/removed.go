@@ -2,6 +2,7 @@ package restore
 
 import (
 	"fmt"
+	"path"
 	"slices"
 	"strings"
 
@@ -60,8 +61,13 @@ func (p *planner) lastSavedOfStack() (found []*skep.BackupSnapshot) {
 	for _, c := range p.claims {
 		series := p.series(c.Volume, claims.DataID(c))
 		listed := slices.ContainsFunc(found, func(s *skep.BackupSnapshot) bool { return s.Name == c.Volume })
-		if claims.StateOf(c) == claims.Discarded && p.wasInStack(c.Service) && len(series) > 0 && !listed {
+		switch {
+		case listed, len(series) == 0, !p.wasInStack(c.Service):
+		case claims.StateOf(c) == claims.Discarded:
 			found = append(found, last(series))
+		case path.IsAbs(c.Volume): // no report tells whether it is still there
+			p.warn("folder %s stays as it is, because that run did not save it; if it was deleted, run 'swarmctl volume restore %s'",
+				c.Volume, escape.Argument(c.Volume))
 		}
 	}
 	return found
