@@ -126,6 +126,23 @@ func TestDeployRefusesToExchangeDataForAnEmptyPlace(t *testing.T) {
 	}
 }
 
+func TestDeployRefusesToReturnToOlderData(t *testing.T) {
+	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
+		const older = `{services: {db: {image: db, volumes: ["v16:/data"]}}, volumes: {v16: }}`
+		newer := strings.ReplaceAll(older, "16", "17")
+		s.deploy(older, "--compose")
+		s.deploy(newer, "--compose", "--accept-loss", "app_v16")
+		s.write("stack.yml", older)
+		s.stack("deploy", "--compose").expect(t, ExitError, "the older data in volume app_v16", "--accept-loss app_v17")
+		s.ctl("stack", "rollback", "app", "--yes").expect(t, ExitOK, "returns to the older data in volume app_v16")
+
+		s.ctl("stack", "rm", "app").expect(t, ExitOK)
+		s.write("stack.yml", newer)
+		s.stack("deploy", "--compose").expect(t, ExitError, "the older data in volume app_v17")
+		s.deploy(older, "--compose")
+	})
+}
+
 func TestPlanOfARenamedVolume(t *testing.T) {
 	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
 		s.deploy(`{services: {db: {image: db, volumes: ["data:/data"]}}, volumes: {data: }}`)

@@ -2,7 +2,6 @@ package cli
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -12,7 +11,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"skep/api"
-	"skep/internal/backup/coverage"
 	"skep/internal/stack/compose"
 )
 
@@ -145,9 +143,6 @@ func (a *app) openStack(c *cobra.Command, args []string, flags stackFlags) (*sta
 	if err != nil || !flags.compose {
 		return r, err
 	}
-	if err := a.pinLocalServices(c.Context(), stack); err != nil {
-		return nil, err
-	}
 	nodes, err := r.control.ListNodes(c.Context(), &api.ListNodesRequest{})
 	if err != nil {
 		return nil, err
@@ -170,23 +165,6 @@ func refuseLocalPaths(stack *compose.Stack) error {
 	}
 	return fmt.Errorf("%s\nA remote swarm cannot bind a volume to a relative path. Remove its driver_opts, "+
 		"use an absolute path on the nodes, or run swarmctl on a manager", strings.Join(mounts, "\n"))
-}
-
-// pinLocalServices keeps the services that mount paths of this machine on its node.
-func (a *app) pinLocalServices(ctx context.Context, stack *compose.Stack) error {
-	local := slices.DeleteFunc(slices.Clone(stack.Services), func(s compose.Service) bool { return !s.Local })
-	if len(local) == 0 {
-		return nil
-	}
-	node, err := a.localNodeID(ctx)
-	if err != nil {
-		return err
-	}
-	for _, s := range local {
-		placement := orNew(&s.Spec.Task.Placement)
-		placement.Constraints = append(placement.Constraints, coverage.PinPrefix+cmp.Or(s.Node, node))
-	}
-	return nil
 }
 
 // createFolders creates the missing sources of relative bind mounts, as docker compose does.

@@ -35,11 +35,11 @@ func (a *app) describeSwarm(ctx context.Context, stack string) (compose.Swarm, e
 		return swarm, err
 	}
 	swarm.Configs = configs.GetConfigs()
-	claims, err := skep.NewVolumeClaimsClient(a.conn.grpc).ListClaims(ctx, &skep.ListClaimsRequest{})
+	listed, err := skep.NewVolumeClaimsClient(a.conn.grpc).ListClaims(ctx, &skep.ListClaimsRequest{MountsOfStack: stack})
 	if err != nil && !isUnimplemented(err) {
 		return swarm, err
 	}
-	swarm.Claims = claims.GetClaims()
+	swarm.Claims, swarm.Stored = listed.GetClaims(), listed.GetMounts()
 	// The audit log records denials, so a deploy user does not ask for the volumes.
 	user, err := skep.NewUsersClient(a.conn.grpc).WhoAmI(ctx, &skep.WhoAmIRequest{})
 	if err == nil && user.GetRights().GetRole() == skep.Rights_DEPLOY {

@@ -143,6 +143,7 @@ func (r *stackRequest) parts() []sourcedPart {
 		name := s.Spec.Annotations.Name
 		service := &skep.StackService{Spec: s.Spec, Stage: stages[name], AwaitedToComplete: awaited[name]}
 		service.EmptyFolders, service.FolderLayouts = s.EmptyFolders, s.FolderLayouts
+		service.Mounts = s.Mounts
 		service.UpdateOrderUnset = s.UpdateOrderUnset
 		service.LoopbackPorts = state.FormatLoopbackPorts(s.Loopback)
 		for _, p := range s.LocalPaths {

@@ -13,7 +13,6 @@ import (
 	"skep/internal/images/imageserver"
 	"skep/internal/tunnel/relay"
 	"skep/internal/volumes/restore"
-	"skep/rpc/controlapi"
 	"skep/store"
 )
 
@@ -54,10 +53,6 @@ func (m *Manager) newRestorer(links *relay.Links) *restore.Restorer {
 		Store: m.store, Ask: m.askAboutBackups(links), Audit: m.audit.Accessed,
 		CreateService: func(ctx context.Context, r *api.CreateServiceRequest) (*api.CreateServiceResponse, error) {
 			return m.services.control.CreateService(ctx, r)
-		},
-		UpdateService: func(ctx context.Context, r *api.UpdateServiceRequest) error {
-			_, err := m.services.control.UpdateService(controlapi.WithoutRerun(ctx), r)
-			return err
 		},
 	}
 }

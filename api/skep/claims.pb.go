@@ -507,7 +507,9 @@ func (x *DataSighting) GetGeneration() uint64 {
 }
 
 type ListClaimsRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Also return the record of this stack's mounts.
+	MountsOfStack string `protobuf:"bytes,1,opt,name=mounts_of_stack,json=mountsOfStack,proto3" json:"mounts_of_stack,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -542,9 +544,18 @@ func (*ListClaimsRequest) Descriptor() ([]byte, []int) {
 	return file_api_skep_claims_proto_rawDescGZIP(), []int{2}
 }
 
+func (x *ListClaimsRequest) GetMountsOfStack() string {
+	if x != nil {
+		return x.MountsOfStack
+	}
+	return ""
+}
+
 type ListClaimsResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Claims        []*VolumeClaim         `protobuf:"bytes,1,rep,name=claims,proto3" json:"claims,omitempty"`
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Claims []*VolumeClaim         `protobuf:"bytes,1,rep,name=claims,proto3" json:"claims,omitempty"`
+	// Sorted by service. Managers up to 0.6.0 return none.
+	Mounts        []*ServiceMounts `protobuf:"bytes,2,rep,name=mounts,proto3" json:"mounts,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -582,6 +593,13 @@ func (*ListClaimsResponse) Descriptor() ([]byte, []int) {
 func (x *ListClaimsResponse) GetClaims() []*VolumeClaim {
 	if x != nil {
 		return x.Claims
+	}
+	return nil
+}
+
+func (x *ListClaimsResponse) GetMounts() []*ServiceMounts {
+	if x != nil {
+		return x.Mounts
 	}
 	return nil
 }
@@ -794,7 +812,7 @@ var File_api_skep_claims_proto protoreflect.FileDescriptor
 
 const file_api_skep_claims_proto_rawDesc = "" +
 	"\n" +
-	"\x15api/skep/claims.proto\x12\askep.v1\x1a\x10api/plugin.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\x87\b\n" +
+	"\x15api/skep/claims.proto\x12\askep.v1\x1a\x10api/plugin.proto\x1a\x15api/skep/mounts.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\x87\b\n" +
 	"\vVolumeClaim\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x16\n" +
 	"\x06source\x18\x02 \x01(\tR\x06source\x12\x18\n" +
@@ -848,10 +866,12 @@ const file_api_skep_claims_proto_rawDesc = "" +
 	"\bhostname\x18\x01 \x01(\tR\bhostname\x12\x1e\n" +
 	"\n" +
 	"generation\x18\x02 \x01(\x04R\n" +
-	"generation\"\x13\n" +
-	"\x11ListClaimsRequest\"B\n" +
+	"generation\";\n" +
+	"\x11ListClaimsRequest\x12&\n" +
+	"\x0fmounts_of_stack\x18\x01 \x01(\tR\rmountsOfStack\"r\n" +
 	"\x12ListClaimsResponse\x12,\n" +
-	"\x06claims\x18\x01 \x03(\v2\x14.skep.v1.VolumeClaimR\x06claims\"B\n" +
+	"\x06claims\x18\x01 \x03(\v2\x14.skep.v1.VolumeClaimR\x06claims\x12.\n" +
+	"\x06mounts\x18\x02 \x03(\v2\x16.skep.v1.ServiceMountsR\x06mounts\"B\n" +
 	"\x14ReleaseClaimsRequest\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\tR\x04node\"I\n" +
@@ -899,6 +919,7 @@ var file_api_skep_claims_proto_goTypes = []any{
 	(*PreviewEvictionRequest)(nil),  // 9: skep.v1.PreviewEvictionRequest
 	(*PreviewEvictionResponse)(nil), // 10: skep.v1.PreviewEvictionResponse
 	(*timestamppb.Timestamp)(nil),   // 11: google.protobuf.Timestamp
+	(*ServiceMounts)(nil),           // 12: skep.v1.ServiceMounts
 }
 var file_api_skep_claims_proto_depIdxs = []int32{
 	0,  // 0: skep.v1.VolumeClaim.state:type_name -> skep.v1.VolumeClaim.State
@@ -907,18 +928,19 @@ var file_api_skep_claims_proto_depIdxs = []int32{
 	1,  // 3: skep.v1.VolumeClaim.check:type_name -> skep.v1.VolumeClaim.Check
 	4,  // 4: skep.v1.VolumeClaim.last_known:type_name -> skep.v1.DataSighting
 	3,  // 5: skep.v1.ListClaimsResponse.claims:type_name -> skep.v1.VolumeClaim
-	3,  // 6: skep.v1.ReleaseClaimsResponse.released:type_name -> skep.v1.VolumeClaim
-	5,  // 7: skep.v1.VolumeClaims.ListClaims:input_type -> skep.v1.ListClaimsRequest
-	7,  // 8: skep.v1.VolumeClaims.ReleaseClaims:input_type -> skep.v1.ReleaseClaimsRequest
-	9,  // 9: skep.v1.VolumeClaims.PreviewEviction:input_type -> skep.v1.PreviewEvictionRequest
-	6,  // 10: skep.v1.VolumeClaims.ListClaims:output_type -> skep.v1.ListClaimsResponse
-	8,  // 11: skep.v1.VolumeClaims.ReleaseClaims:output_type -> skep.v1.ReleaseClaimsResponse
-	10, // 12: skep.v1.VolumeClaims.PreviewEviction:output_type -> skep.v1.PreviewEvictionResponse
-	10, // [10:13] is the sub-list for method output_type
-	7,  // [7:10] is the sub-list for method input_type
-	7,  // [7:7] is the sub-list for extension type_name
-	7,  // [7:7] is the sub-list for extension extendee
-	0,  // [0:7] is the sub-list for field type_name
+	12, // 6: skep.v1.ListClaimsResponse.mounts:type_name -> skep.v1.ServiceMounts
+	3,  // 7: skep.v1.ReleaseClaimsResponse.released:type_name -> skep.v1.VolumeClaim
+	5,  // 8: skep.v1.VolumeClaims.ListClaims:input_type -> skep.v1.ListClaimsRequest
+	7,  // 9: skep.v1.VolumeClaims.ReleaseClaims:input_type -> skep.v1.ReleaseClaimsRequest
+	9,  // 10: skep.v1.VolumeClaims.PreviewEviction:input_type -> skep.v1.PreviewEvictionRequest
+	6,  // 11: skep.v1.VolumeClaims.ListClaims:output_type -> skep.v1.ListClaimsResponse
+	8,  // 12: skep.v1.VolumeClaims.ReleaseClaims:output_type -> skep.v1.ReleaseClaimsResponse
+	10, // 13: skep.v1.VolumeClaims.PreviewEviction:output_type -> skep.v1.PreviewEvictionResponse
+	11, // [11:14] is the sub-list for method output_type
+	8,  // [8:11] is the sub-list for method input_type
+	8,  // [8:8] is the sub-list for extension type_name
+	8,  // [8:8] is the sub-list for extension extendee
+	0,  // [0:8] is the sub-list for field type_name
 }
 
 func init() { file_api_skep_claims_proto_init() }
@@ -926,6 +948,7 @@ func file_api_skep_claims_proto_init() {
 	if File_api_skep_claims_proto != nil {
 		return
 	}
+	file_api_skep_mounts_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

@@ -75,6 +75,62 @@ func (NodePath_Kind) EnumDescriptor() ([]byte, []int) {
 	return file_api_skep_mounts_proto_rawDescGZIP(), []int{2, 0}
 }
 
+type NodePin_Reason int32
+
+const (
+	// The user wrote the constraint.
+	NodePin_USER NodePin_Reason = 0
+	// The service mounts a folder of its project.
+	NodePin_FOLDER NodePin_Reason = 1
+	// It shares a local volume with a service that does.
+	NodePin_SHARED_VOLUME NodePin_Reason = 2
+	// It has a loopback port, or reaches those of its project through the host's network.
+	NodePin_LOOPBACK NodePin_Reason = 3
+)
+
+// Enum value maps for NodePin_Reason.
+var (
+	NodePin_Reason_name = map[int32]string{
+		0: "USER",
+		1: "FOLDER",
+		2: "SHARED_VOLUME",
+		3: "LOOPBACK",
+	}
+	NodePin_Reason_value = map[string]int32{
+		"USER":          0,
+		"FOLDER":        1,
+		"SHARED_VOLUME": 2,
+		"LOOPBACK":      3,
+	}
+)
+
+func (x NodePin_Reason) Enum() *NodePin_Reason {
+	p := new(NodePin_Reason)
+	*p = x
+	return p
+}
+
+func (x NodePin_Reason) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (NodePin_Reason) Descriptor() protoreflect.EnumDescriptor {
+	return file_api_skep_mounts_proto_enumTypes[1].Descriptor()
+}
+
+func (NodePin_Reason) Type() protoreflect.EnumType {
+	return &file_api_skep_mounts_proto_enumTypes[1]
+}
+
+func (x NodePin_Reason) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use NodePin_Reason.Descriptor instead.
+func (NodePin_Reason) EnumDescriptor() ([]byte, []int) {
+	return file_api_skep_mounts_proto_rawDescGZIP(), []int{9, 0}
+}
+
 // MountFacts is what the leader has found out about the data of a service that its spec does not describe.
 type MountFacts struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -512,6 +568,221 @@ func (x *EditedMount) GetPath() string {
 	return ""
 }
 
+// ServiceMounts is one service's part of the record of a project's mounts. It holds what the spec does not say, and is
+// the payload of a resource of kind skep.service-mounts.
+type ServiceMounts struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Stack string                 `protobuf:"bytes,1,opt,name=stack,proto3" json:"stack,omitempty"`
+	// The name of the service, which may have been removed.
+	Service string `protobuf:"bytes,2,opt,name=service,proto3" json:"service,omitempty"`
+	// The paths of the last deploy, and then the earlier ones that have data or that a rollback would mount.
+	Paths []*ProjectPath `protobuf:"bytes,3,rep,name=paths,proto3" json:"paths,omitempty"`
+	Pin   *NodePin       `protobuf:"bytes,4,opt,name=pin,proto3" json:"pin,omitempty"`
+	// The ID of a removed service, and the sources of the mounts that it had last.
+	RemovedId     string   `protobuf:"bytes,5,opt,name=removed_id,json=removedId,proto3" json:"removed_id,omitempty"`
+	LastSources   []string `protobuf:"bytes,6,rep,name=last_sources,json=lastSources,proto3" json:"last_sources,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ServiceMounts) Reset() {
+	*x = ServiceMounts{}
+	mi := &file_api_skep_mounts_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ServiceMounts) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ServiceMounts) ProtoMessage() {}
+
+func (x *ServiceMounts) ProtoReflect() protoreflect.Message {
+	mi := &file_api_skep_mounts_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ServiceMounts.ProtoReflect.Descriptor instead.
+func (*ServiceMounts) Descriptor() ([]byte, []int) {
+	return file_api_skep_mounts_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *ServiceMounts) GetStack() string {
+	if x != nil {
+		return x.Stack
+	}
+	return ""
+}
+
+func (x *ServiceMounts) GetService() string {
+	if x != nil {
+		return x.Service
+	}
+	return ""
+}
+
+func (x *ServiceMounts) GetPaths() []*ProjectPath {
+	if x != nil {
+		return x.Paths
+	}
+	return nil
+}
+
+func (x *ServiceMounts) GetPin() *NodePin {
+	if x != nil {
+		return x.Pin
+	}
+	return nil
+}
+
+func (x *ServiceMounts) GetRemovedId() string {
+	if x != nil {
+		return x.RemovedId
+	}
+	return ""
+}
+
+func (x *ServiceMounts) GetLastSources() []string {
+	if x != nil {
+		return x.LastSources
+	}
+	return nil
+}
+
+// ProjectPath says which folder or volume stands for a path in the files. The label of sent paths lists the others.
+type ProjectPath struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Relative to the project's folder, such as "db/data", unless it starts with "~" or "/".
+	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// The absolute path on a node, or the name of a volume.
+	Source string `protobuf:"bytes,2,opt,name=source,proto3" json:"source,omitempty"`
+	// The node with the data of a removed service. It is derived from the claims, and not stored.
+	NodeId        string `protobuf:"bytes,3,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ProjectPath) Reset() {
+	*x = ProjectPath{}
+	mi := &file_api_skep_mounts_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ProjectPath) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ProjectPath) ProtoMessage() {}
+
+func (x *ProjectPath) ProtoReflect() protoreflect.Message {
+	mi := &file_api_skep_mounts_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ProjectPath.ProtoReflect.Descriptor instead.
+func (*ProjectPath) Descriptor() ([]byte, []int) {
+	return file_api_skep_mounts_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *ProjectPath) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *ProjectPath) GetSource() string {
+	if x != nil {
+		return x.Source
+	}
+	return ""
+}
+
+func (x *ProjectPath) GetNodeId() string {
+	if x != nil {
+		return x.NodeId
+	}
+	return ""
+}
+
+// NodePin says why a service has the constraint node.id==ID.
+type NodePin struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	NodeId string                 `protobuf:"bytes,1,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
+	Reason NodePin_Reason         `protobuf:"varint,2,opt,name=reason,proto3,enum=skep.v1.NodePin_Reason" json:"reason,omitempty"`
+	// The nodes from which moves and restores have taken the service.
+	FormerNodeIds []string `protobuf:"bytes,3,rep,name=former_node_ids,json=formerNodeIds,proto3" json:"former_node_ids,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *NodePin) Reset() {
+	*x = NodePin{}
+	mi := &file_api_skep_mounts_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *NodePin) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*NodePin) ProtoMessage() {}
+
+func (x *NodePin) ProtoReflect() protoreflect.Message {
+	mi := &file_api_skep_mounts_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use NodePin.ProtoReflect.Descriptor instead.
+func (*NodePin) Descriptor() ([]byte, []int) {
+	return file_api_skep_mounts_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *NodePin) GetNodeId() string {
+	if x != nil {
+		return x.NodeId
+	}
+	return ""
+}
+
+func (x *NodePin) GetReason() NodePin_Reason {
+	if x != nil {
+		return x.Reason
+	}
+	return NodePin_USER
+}
+
+func (x *NodePin) GetFormerNodeIds() []string {
+	if x != nil {
+		return x.FormerNodeIds
+	}
+	return nil
+}
+
 var File_api_skep_mounts_proto protoreflect.FileDescriptor
 
 const file_api_skep_mounts_proto_rawDesc = "" +
@@ -563,7 +834,29 @@ const file_api_skep_mounts_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\x0e2\x16.skep.v1.NodePath.KindR\x05value:\x028\x01\":\n" +
 	"\vEditedMount\x12\x17\n" +
 	"\atask_id\x18\x01 \x01(\tR\x06taskId\x12\x12\n" +
-	"\x04path\x18\x02 \x01(\tR\x04pathB\x14Z\x12skep/api/skep;skepb\x06proto3"
+	"\x04path\x18\x02 \x01(\tR\x04path\"\xd1\x01\n" +
+	"\rServiceMounts\x12\x14\n" +
+	"\x05stack\x18\x01 \x01(\tR\x05stack\x12\x18\n" +
+	"\aservice\x18\x02 \x01(\tR\aservice\x12*\n" +
+	"\x05paths\x18\x03 \x03(\v2\x14.skep.v1.ProjectPathR\x05paths\x12\"\n" +
+	"\x03pin\x18\x04 \x01(\v2\x10.skep.v1.NodePinR\x03pin\x12\x1d\n" +
+	"\n" +
+	"removed_id\x18\x05 \x01(\tR\tremovedId\x12!\n" +
+	"\flast_sources\x18\x06 \x03(\tR\vlastSources\"R\n" +
+	"\vProjectPath\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
+	"\x06source\x18\x02 \x01(\tR\x06source\x12\x17\n" +
+	"\anode_id\x18\x03 \x01(\tR\x06nodeId\"\xbc\x01\n" +
+	"\aNodePin\x12\x17\n" +
+	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12/\n" +
+	"\x06reason\x18\x02 \x01(\x0e2\x17.skep.v1.NodePin.ReasonR\x06reason\x12&\n" +
+	"\x0fformer_node_ids\x18\x03 \x03(\tR\rformerNodeIds\"?\n" +
+	"\x06Reason\x12\b\n" +
+	"\x04USER\x10\x00\x12\n" +
+	"\n" +
+	"\x06FOLDER\x10\x01\x12\x11\n" +
+	"\rSHARED_VOLUME\x10\x02\x12\f\n" +
+	"\bLOOPBACK\x10\x03B\x14Z\x12skep/api/skep;skepb\x06proto3"
 
 var (
 	file_api_skep_mounts_proto_rawDescOnce sync.Once
@@ -577,36 +870,43 @@ func file_api_skep_mounts_proto_rawDescGZIP() []byte {
 	return file_api_skep_mounts_proto_rawDescData
 }
 
-var file_api_skep_mounts_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_api_skep_mounts_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
+var file_api_skep_mounts_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
+var file_api_skep_mounts_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
 var file_api_skep_mounts_proto_goTypes = []any{
 	(NodePath_Kind)(0),        // 0: skep.v1.NodePath.Kind
-	(*MountFacts)(nil),        // 1: skep.v1.MountFacts
-	(*ImageVolumes)(nil),      // 2: skep.v1.ImageVolumes
-	(*NodePath)(nil),          // 3: skep.v1.NodePath
-	(*NodeInspectMounts)(nil), // 4: skep.v1.NodeInspectMounts
-	(*ImageQuery)(nil),        // 5: skep.v1.ImageQuery
-	(*NodeMounts)(nil),        // 6: skep.v1.NodeMounts
-	(*EditedMount)(nil),       // 7: skep.v1.EditedMount
-	nil,                       // 8: skep.v1.NodeMounts.ImagesEntry
-	nil,                       // 9: skep.v1.NodeMounts.PathsEntry
+	(NodePin_Reason)(0),       // 1: skep.v1.NodePin.Reason
+	(*MountFacts)(nil),        // 2: skep.v1.MountFacts
+	(*ImageVolumes)(nil),      // 3: skep.v1.ImageVolumes
+	(*NodePath)(nil),          // 4: skep.v1.NodePath
+	(*NodeInspectMounts)(nil), // 5: skep.v1.NodeInspectMounts
+	(*ImageQuery)(nil),        // 6: skep.v1.ImageQuery
+	(*NodeMounts)(nil),        // 7: skep.v1.NodeMounts
+	(*EditedMount)(nil),       // 8: skep.v1.EditedMount
+	(*ServiceMounts)(nil),     // 9: skep.v1.ServiceMounts
+	(*ProjectPath)(nil),       // 10: skep.v1.ProjectPath
+	(*NodePin)(nil),           // 11: skep.v1.NodePin
+	nil,                       // 12: skep.v1.NodeMounts.ImagesEntry
+	nil,                       // 13: skep.v1.NodeMounts.PathsEntry
 }
 var file_api_skep_mounts_proto_depIdxs = []int32{
-	2,  // 0: skep.v1.MountFacts.image:type_name -> skep.v1.ImageVolumes
-	3,  // 1: skep.v1.MountFacts.paths:type_name -> skep.v1.NodePath
-	7,  // 2: skep.v1.MountFacts.edited:type_name -> skep.v1.EditedMount
+	3,  // 0: skep.v1.MountFacts.image:type_name -> skep.v1.ImageVolumes
+	4,  // 1: skep.v1.MountFacts.paths:type_name -> skep.v1.NodePath
+	8,  // 2: skep.v1.MountFacts.edited:type_name -> skep.v1.EditedMount
 	0,  // 3: skep.v1.NodePath.kind:type_name -> skep.v1.NodePath.Kind
-	5,  // 4: skep.v1.NodeInspectMounts.images:type_name -> skep.v1.ImageQuery
-	8,  // 5: skep.v1.NodeMounts.images:type_name -> skep.v1.NodeMounts.ImagesEntry
-	9,  // 6: skep.v1.NodeMounts.paths:type_name -> skep.v1.NodeMounts.PathsEntry
-	7,  // 7: skep.v1.NodeMounts.edited:type_name -> skep.v1.EditedMount
-	2,  // 8: skep.v1.NodeMounts.ImagesEntry.value:type_name -> skep.v1.ImageVolumes
-	0,  // 9: skep.v1.NodeMounts.PathsEntry.value:type_name -> skep.v1.NodePath.Kind
-	10, // [10:10] is the sub-list for method output_type
-	10, // [10:10] is the sub-list for method input_type
-	10, // [10:10] is the sub-list for extension type_name
-	10, // [10:10] is the sub-list for extension extendee
-	0,  // [0:10] is the sub-list for field type_name
+	6,  // 4: skep.v1.NodeInspectMounts.images:type_name -> skep.v1.ImageQuery
+	12, // 5: skep.v1.NodeMounts.images:type_name -> skep.v1.NodeMounts.ImagesEntry
+	13, // 6: skep.v1.NodeMounts.paths:type_name -> skep.v1.NodeMounts.PathsEntry
+	8,  // 7: skep.v1.NodeMounts.edited:type_name -> skep.v1.EditedMount
+	10, // 8: skep.v1.ServiceMounts.paths:type_name -> skep.v1.ProjectPath
+	11, // 9: skep.v1.ServiceMounts.pin:type_name -> skep.v1.NodePin
+	1,  // 10: skep.v1.NodePin.reason:type_name -> skep.v1.NodePin.Reason
+	3,  // 11: skep.v1.NodeMounts.ImagesEntry.value:type_name -> skep.v1.ImageVolumes
+	0,  // 12: skep.v1.NodeMounts.PathsEntry.value:type_name -> skep.v1.NodePath.Kind
+	13, // [13:13] is the sub-list for method output_type
+	13, // [13:13] is the sub-list for method input_type
+	13, // [13:13] is the sub-list for extension type_name
+	13, // [13:13] is the sub-list for extension extendee
+	0,  // [0:13] is the sub-list for field type_name
 }
 
 func init() { file_api_skep_mounts_proto_init() }
@@ -619,8 +919,8 @@ func file_api_skep_mounts_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_api_skep_mounts_proto_rawDesc), len(file_api_skep_mounts_proto_rawDesc)),
-			NumEnums:      1,
-			NumMessages:   9,
+			NumEnums:      2,
+			NumMessages:   12,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -718,8 +718,10 @@ type StackService struct {
 	UnsetVariables []*UnsetVariable `protobuf:"bytes,31,rep,name=unset_variables,json=unsetVariables,proto3" json:"unset_variables,omitempty"`
 	// For a job: when a file last changed in the folders of the project that it mounts from a node.
 	FilesChangedAt *timestamppb.Timestamp `protobuf:"bytes,32,opt,name=files_changed_at,json=filesChangedAt,proto3" json:"files_changed_at,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// For a project: the names of its relative paths, and the reason for a pin in spec. The leader sets the other fields.
+	Mounts        *ServiceMounts `protobuf:"bytes,50,opt,name=mounts,proto3" json:"mounts,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *StackService) Reset() {
@@ -832,6 +834,13 @@ func (x *StackService) GetUnsetVariables() []*UnsetVariable {
 func (x *StackService) GetFilesChangedAt() *timestamppb.Timestamp {
 	if x != nil {
 		return x.FilesChangedAt
+	}
+	return nil
+}
+
+func (x *StackService) GetMounts() *ServiceMounts {
+	if x != nil {
+		return x.Mounts
 	}
 	return nil
 }
@@ -1974,7 +1983,7 @@ const file_api_skep_stack_proto_rawDesc = "" +
 	"\vStackRecord\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x12\x1a\n" +
-	"\brestores\x18\x03 \x01(\x04R\brestores\"\xe0\x04\n" +
+	"\brestores\x18\x03 \x01(\x04R\brestores\"\x90\x05\n" +
 	"\fStackService\x123\n" +
 	"\x04spec\x18\x01 \x01(\v2\x1f.docker.swarmkit.v1.ServiceSpecR\x04spec\x12\x14\n" +
 	"\x05stage\x18\x02 \x01(\rR\x05stage\x12.\n" +
@@ -1989,7 +1998,8 @@ const file_api_skep_stack_proto_rawDesc = "" +
 	"\x12update_order_unset\x18\x17 \x01(\bR\x10updateOrderUnset\x12%\n" +
 	"\x0eloopback_ports\x18\x1e \x01(\tR\rloopbackPorts\x12?\n" +
 	"\x0funset_variables\x18\x1f \x03(\v2\x16.skep.v1.UnsetVariableR\x0eunsetVariables\x12D\n" +
-	"\x10files_changed_at\x18  \x01(\v2\x1a.google.protobuf.TimestampR\x0efilesChangedAt\"9\n" +
+	"\x10files_changed_at\x18  \x01(\v2\x1a.google.protobuf.TimestampR\x0efilesChangedAt\x12.\n" +
+	"\x06mounts\x182 \x01(\v2\x16.skep.v1.ServiceMountsR\x06mounts\"9\n" +
 	"\rUnsetVariable\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05field\x18\x02 \x01(\tR\x05field\"e\n" +
@@ -2152,7 +2162,8 @@ var file_api_skep_stack_proto_goTypes = []any{
 	(*FolderLayout)(nil),                   // 29: skep.v1.FolderLayout
 	(*MountFacts)(nil),                     // 30: skep.v1.MountFacts
 	(*timestamppb.Timestamp)(nil),          // 31: google.protobuf.Timestamp
-	(*api.Service)(nil),                    // 32: docker.swarmkit.v1.Service
+	(*ServiceMounts)(nil),                  // 32: skep.v1.ServiceMounts
+	(*api.Service)(nil),                    // 33: docker.swarmkit.v1.Service
 }
 var file_api_skep_stack_proto_depIdxs = []int32{
 	23, // 0: skep.v1.PreviewUpdateRequest.spec:type_name -> docker.swarmkit.v1.ServiceSpec
@@ -2174,30 +2185,31 @@ var file_api_skep_stack_proto_depIdxs = []int32{
 	30, // 16: skep.v1.StackService.mount_facts:type_name -> skep.v1.MountFacts
 	8,  // 17: skep.v1.StackService.unset_variables:type_name -> skep.v1.UnsetVariable
 	31, // 18: skep.v1.StackService.files_changed_at:type_name -> google.protobuf.Timestamp
-	14, // 19: skep.v1.StackPlan.changes:type_name -> skep.v1.StackChange
-	13, // 20: skep.v1.StackPlan.problems:type_name -> skep.v1.StackProblem
-	11, // 21: skep.v1.StackPlan.losses:type_name -> skep.v1.StackLoss
-	14, // 22: skep.v1.ApplyStackResponse.changes:type_name -> skep.v1.StackChange
-	32, // 23: skep.v1.ApplyStackResponse.services:type_name -> docker.swarmkit.v1.Service
-	22, // 24: skep.v1.ApplyStackResponse.waiting:type_name -> skep.v1.ApplyStackResponse.WaitingEntry
-	0,  // 25: skep.v1.StackChange.action:type_name -> skep.v1.StackChange.Action
-	15, // 26: skep.v1.StackChange.fields:type_name -> skep.v1.FieldChange
-	16, // 27: skep.v1.StackChange.replaced:type_name -> skep.v1.PlannedTask
-	16, // 28: skep.v1.StackChange.stopped:type_name -> skep.v1.PlannedTask
-	17, // 29: skep.v1.StackChange.unplaced:type_name -> skep.v1.UnplacedTasks
-	20, // 30: skep.v1.ProjectFiles.copies:type_name -> skep.v1.FileCopy
-	31, // 31: skep.v1.FileCopy.modified_at:type_name -> google.protobuf.Timestamp
-	3,  // 32: skep.v1.Stacks.Plan:input_type -> skep.v1.StackPart
-	3,  // 33: skep.v1.Stacks.Apply:input_type -> skep.v1.StackPart
-	1,  // 34: skep.v1.Previews.PreviewUpdate:input_type -> skep.v1.PreviewUpdateRequest
-	10, // 35: skep.v1.Stacks.Plan:output_type -> skep.v1.StackPlan
-	12, // 36: skep.v1.Stacks.Apply:output_type -> skep.v1.ApplyStackResponse
-	2,  // 37: skep.v1.Previews.PreviewUpdate:output_type -> skep.v1.PreviewUpdateResponse
-	35, // [35:38] is the sub-list for method output_type
-	32, // [32:35] is the sub-list for method input_type
-	32, // [32:32] is the sub-list for extension type_name
-	32, // [32:32] is the sub-list for extension extendee
-	0,  // [0:32] is the sub-list for field type_name
+	32, // 19: skep.v1.StackService.mounts:type_name -> skep.v1.ServiceMounts
+	14, // 20: skep.v1.StackPlan.changes:type_name -> skep.v1.StackChange
+	13, // 21: skep.v1.StackPlan.problems:type_name -> skep.v1.StackProblem
+	11, // 22: skep.v1.StackPlan.losses:type_name -> skep.v1.StackLoss
+	14, // 23: skep.v1.ApplyStackResponse.changes:type_name -> skep.v1.StackChange
+	33, // 24: skep.v1.ApplyStackResponse.services:type_name -> docker.swarmkit.v1.Service
+	22, // 25: skep.v1.ApplyStackResponse.waiting:type_name -> skep.v1.ApplyStackResponse.WaitingEntry
+	0,  // 26: skep.v1.StackChange.action:type_name -> skep.v1.StackChange.Action
+	15, // 27: skep.v1.StackChange.fields:type_name -> skep.v1.FieldChange
+	16, // 28: skep.v1.StackChange.replaced:type_name -> skep.v1.PlannedTask
+	16, // 29: skep.v1.StackChange.stopped:type_name -> skep.v1.PlannedTask
+	17, // 30: skep.v1.StackChange.unplaced:type_name -> skep.v1.UnplacedTasks
+	20, // 31: skep.v1.ProjectFiles.copies:type_name -> skep.v1.FileCopy
+	31, // 32: skep.v1.FileCopy.modified_at:type_name -> google.protobuf.Timestamp
+	3,  // 33: skep.v1.Stacks.Plan:input_type -> skep.v1.StackPart
+	3,  // 34: skep.v1.Stacks.Apply:input_type -> skep.v1.StackPart
+	1,  // 35: skep.v1.Previews.PreviewUpdate:input_type -> skep.v1.PreviewUpdateRequest
+	10, // 36: skep.v1.Stacks.Plan:output_type -> skep.v1.StackPlan
+	12, // 37: skep.v1.Stacks.Apply:output_type -> skep.v1.ApplyStackResponse
+	2,  // 38: skep.v1.Previews.PreviewUpdate:output_type -> skep.v1.PreviewUpdateResponse
+	36, // [36:39] is the sub-list for method output_type
+	33, // [33:36] is the sub-list for method input_type
+	33, // [33:33] is the sub-list for extension type_name
+	33, // [33:33] is the sub-list for extension extendee
+	0,  // [0:33] is the sub-list for field type_name
 }
 
 func init() { file_api_skep_stack_proto_init() }

@@ -1,10 +1,12 @@
 package orchestrator
 
 import (
+	"cmp"
 	"slices"
 
 	"skep/api"
 	"skep/internal/workload/fit"
+	"skep/internal/workload/pin"
 	"skep/model"
 	"skep/store"
 )
@@ -64,5 +66,14 @@ func withLatestPlacement(svc *api.Service, spec *api.TaskSpec) *api.TaskSpec {
 	if model.SameTask(moved, good) && !model.SameTask(spec, svc.GetSpec().GetTask()) {
 		return good
 	}
-	return spec
+	return withLatestPin(svc, spec)
+}
+
+// withLatestPin replaces a pin that neither spec of svc has any more, as after a move or a restore of its data.
+func withLatestPin(svc *api.Service, spec *api.TaskSpec) *api.TaskSpec {
+	own, previous := pin.Node(spec), pin.Node(svc.GetPreviousSpec().GetTask())
+	if own == previous {
+		return spec
+	}
+	return pin.Moved(spec, own, cmp.Or(pin.Node(svc.GetSpec().GetTask()), previous, own))
 }

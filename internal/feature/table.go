@@ -286,6 +286,10 @@ func workloads() []Feature {
 		Kinds: []string{state.StackJobKind},
 		Trial: AllowedInTrial, Revert: IgnoredByDocker, Older: SafeWithOlder,
 	}, {
+		Name:  "the record of a project's mounts", // what another leader has not recorded is derived from specs and claims
+		Kinds: []string{state.ServiceMountsKind},
+		Trial: AllowedInTrial, Revert: IgnoredByDocker, Older: SafeWithOlder,
+	}, {
 		Name: "the records of deploys", Plural: true,
 		RPCs: []RPC{
 			{skep.Deploys_ListDeploys_FullMethodName, Leader, access.Deployers, Routine},

@@ -25,6 +25,7 @@ const (
 	StackHistoryKind   = "skep.stack-history"
 	StackContentKind   = "skep.stack-content"
 	StackJobKind       = "skep.stack-job"
+	ServiceMountsKind  = "skep.service-mounts"
 	RegistryLoginKind  = "skep.registry-login"
 	ReceiverKind       = "skep.receiver"
 	DrainSilenceKind   = "skep.drain-silence"
@@ -86,6 +87,7 @@ func Kinds() []Kind {
 		{Name: StackHistoryKind, Description: "The revisions of a stack."},
 		{Name: StackContentKind, Description: "A piece of the content of a stack's revision."},
 		{Name: StackJobKind, Description: "The runs of a stack's job."},
+		{Name: ServiceMountsKind, Description: "The relative paths and the pin of a project's service."},
 		{Name: DeployKind, Description: "The running and the latest deploys of stacks."},
 		{Name: DeployFilesKind, Description: "A piece of the stack that a running deploy writes.", Confidential: true},
 		{Name: DeployReturnKind, Description: "The spec to which an undo returns a service.", Confidential: true},

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"skep/api/skep"
+	"skep/internal/stack/mounts"
 	"skep/internal/volumes/claims"
 	"skep/model"
 	"skep/store"
@@ -21,8 +22,13 @@ type volumeClaims struct {
 func (s *Server) VolumeClaims() skep.VolumeClaimsServer { return &volumeClaims{control: s} }
 
 // ListClaims returns all claims.
-func (v *volumeClaims) ListClaims(context.Context, *skep.ListClaimsRequest) (*skep.ListClaimsResponse, error) {
-	return &skep.ListClaimsResponse{Claims: claims.List(v.control.store.Read())}, nil
+func (v *volumeClaims) ListClaims(_ context.Context, r *skep.ListClaimsRequest) (*skep.ListClaimsResponse, error) {
+	s := v.control.store.Read()
+	response := &skep.ListClaimsResponse{Claims: claims.List(s)}
+	if stack := r.GetMountsOfStack(); stack != "" {
+		response.Mounts = mounts.List(s, stack, response.Claims)
+	}
+	return response, nil
 }
 
 // ReleaseClaims deletes the unused claims to a volume on one node, in as many transactions as it takes.

@@ -8,6 +8,7 @@ import (
 	"skep/api"
 	"skep/internal/docker/logins"
 	"skep/internal/jobs/completion"
+	"skep/internal/stack/mounts"
 	"skep/internal/state"
 	"skep/model"
 	"skep/store"
@@ -75,7 +76,7 @@ func (s *Server) CreateService(ctx context.Context, r *api.CreateServiceRequest)
 
 // RemoveService deletes a service. The orchestrator then stops its tasks.
 func (s *Server) RemoveService(ctx context.Context, r *api.RemoveServiceRequest) (*api.RemoveServiceResponse, error) {
-	if err := remove(ctx, s, r.GetServiceId(), func(*store.Tx, *api.Service) error { return nil }); err != nil {
+	if err := remove(ctx, s, r.GetServiceId(), mounts.Removed); err != nil {
 		return nil, err
 	}
 	return &api.RemoveServiceResponse{}, nil

@@ -88,7 +88,7 @@ func isBookkeeping(o store.Object, removed bool) bool {
 	case *api.Resource:
 		switch o.Kind {
 		case state.StackContentKind, state.RemovedNodeKind, state.UserAuthorityKind, state.InventoryKind,
-			state.DeployKind, state.DeployFilesKind, state.DeployReturnKind, state.StackJobKind:
+			state.DeployKind, state.DeployFilesKind, state.DeployReturnKind, state.StackJobKind, state.ServiceMountsKind:
 			return true
 		case state.StackHistoryKind:
 			return !removed

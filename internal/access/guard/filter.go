@@ -140,6 +140,8 @@ func (f *filter) enter(m proto.Message, in scope) (_ scope, visible bool) {
 		service, _ := f.snapshot.Services.Named(m.GetService())
 		in.values = f.valuesOf(cmp.Or(service.GetId(), m.GetServiceId()))
 		return in, f.caller.Sees(access.SubjectOf(service))
+	case *skep.ServiceMounts:
+		return in, f.caller.Deploys(m.GetStack())
 	case *skep.DataBackup:
 		m.Services = slices.DeleteFunc(m.Services, func(name string) bool {
 			service, _ := f.snapshot.Services.Named(name)

@@ -12,6 +12,7 @@ import (
 	"skep/internal/state"
 	"skep/internal/state/pair"
 	"skep/internal/volumes/claims"
+	"skep/internal/workload/pin"
 	"skep/model"
 	"skep/store"
 )
@@ -233,8 +234,9 @@ func (c *collector) addUnclaimed(svc *api.Service) {
 				i.Obstacle = fmt.Sprintf("global service %s has one on every node: make the service replicated, or %s", name, howToExclude(svc, m))
 			}
 		case model.Job(svc.GetSpec()): // it follows the claims of others
+			pinned := pin.Node(svc.Spec.Task)
 			for _, i := range c.items {
-				if i.Name == source && (PinnedTo(svc) == "" || PinnedTo(svc) == i.NodeID) {
+				if i.Name == source && (pinned == "" || pinned == i.NodeID) {
 					i.addUser(name, claims.Excluded(svc, m))
 				}
 			}
@@ -244,7 +246,7 @@ func (c *collector) addUnclaimed(svc *api.Service) {
 
 // nodesOf returns the node to which svc is pinned, or else those of its tasks.
 func (c *collector) nodesOf(svc *api.Service) []string {
-	if id := PinnedTo(svc); id != "" {
+	if id := pin.Node(svc.GetSpec().GetTask()); id != "" {
 		return []string{id}
 	}
 	var ids []string
@@ -273,37 +275,19 @@ func (c *collector) mergeIntoParent(i *Item) bool {
 	return outermost != nil
 }
 
-// PinPrefix, followed by a node's ID, is the constraint that keeps a service with the folders of its Compose project.
-const PinPrefix = "node.id=="
-
-// PinnedTo returns the ID of the only node on which svc may run, or "".
-func PinnedTo(svc *api.Service) string {
-	for _, constraint := range svc.GetSpec().GetTask().GetPlacement().GetConstraints() {
-		if id, pins := strings.CutPrefix(constraint, PinPrefix); pins {
-			return id
-		}
-	}
-	return ""
-}
-
 // Groups divides items into those that belong together: they are on one node, and services connect them.
 func Groups(items []*Item) [][]*Item {
 	var groups [][]*Item
 	for rest := slices.Clone(items); len(rest) > 0; {
-		group := []*Item{rest[0]}
-		rest = rest[1:]
-		for next := 0; next < len(group); next++ {
-			member := group[next]
-			rest = slices.DeleteFunc(rest, func(i *Item) bool {
-				joins := i.NodeID == member.NodeID && slices.ContainsFunc(i.Services, func(name string) bool {
-					return slices.Contains(member.Services, name)
-				})
-				if joins {
-					group = append(group, i)
-				}
-				return joins
-			})
+		first := rest[0]
+		usersOnNode := func(i *Item) []string {
+			if i.NodeID != first.NodeID {
+				return nil
+			}
+			return i.Services
 		}
+		group := append([]*Item{first}, claims.Sharing(rest[1:], usersOnNode, first.Services...)...)
+		rest = slices.DeleteFunc(rest, func(i *Item) bool { return slices.Contains(group, i) })
 		groups = append(groups, group)
 	}
 	return groups

@@ -18,11 +18,10 @@ import (
 	"skep/internal/state/pair"
 	"skep/internal/volumes/claims"
 	"skep/internal/volumes/unnamed"
+	"skep/internal/workload/pin"
 	"skep/model"
 	"skep/store"
 )
-
-const nodePin = "node.id=="
 
 // withLoopback returns want with the loopback ports that a node serves for it, and the notes about them. old is nil
 // for a new service.
@@ -54,7 +53,7 @@ func (d *Deployment) withLoopback(ctx context.Context, s *store.Snapshot, old *a
 	c.Labels[state.LoopbackPortsLabel] = state.FormatLoopbackPorts(ports)
 	where := "each paired node"
 	if !model.IsGlobal(spec) {
-		pin(spec, n)
+		pinOnce(spec, n)
 		where = state.NodeName(n) + ", where the service stays"
 	}
 	return spec, []string{fmt.Sprintf("swarmd serves its loopback ports on %s; they are closed while swarmd is down", where)}, nil
@@ -67,10 +66,9 @@ func optedIn(old *api.Service, spec *api.ServiceSpec) bool {
 	return value == "true" || value == "" && !state.FromCompose(old.GetSpec())
 }
 
-func pin(spec *api.ServiceSpec, n *api.Node) {
-	placement := cmp.Or(spec.Task.Placement, &api.Placement{})
-	if spec.Task.Placement = placement; !slices.Contains(placement.Constraints, nodePin+n.GetId()) {
-		placement.Constraints = append(placement.Constraints, nodePin+n.GetId())
+func pinOnce(spec *api.ServiceSpec, n *api.Node) {
+	if !slices.Contains(spec.Task.GetPlacement().GetConstraints(), pin.To(n.GetId())) {
+		pin.Add(spec.Task, n.GetId())
 	}
 }
 
@@ -92,7 +90,7 @@ func (d *Deployment) keepBesideLoopback(ctx context.Context, s *store.Snapshot, 
 			return []string{fmt.Sprintf("it cannot reach the loopback ports of %s unless it runs on %s",
 				other.Spec.Annotations.Name, state.NodeName(n))}
 		}
-		pin(spec, n)
+		pinOnce(spec, n)
 		break
 	}
 	return nil
@@ -113,11 +111,11 @@ func loopbackNode(ctx context.Context, s *store.Snapshot, service *skep.StackSer
 			return nil, fmt.Sprintf(", or ask an admin for the grant of port %d", p.Listen.Port())
 		}
 	}
-	homes, pinned := dataNodes(s, spec), old.GetSpec().GetTask().GetPlacement().GetConstraints()
+	homes, pinned := dataNodes(s, spec), pin.Node(old.GetSpec().GetTask())
 	var candidates []*api.Node
 	for m := range pair.Machines(s.Nodes.Get, s.Nodes.All()) {
 		n := m.Engine
-		serves := m.ServesLoopback() || len(served) > 0 && slices.Contains(pinned, nodePin+n.GetId())
+		serves := m.ServesLoopback() || len(served) > 0 && pinned == n.GetId()
 		if serves && model.MeetsConstraints(n, spec.Task.Placement) && (len(homes) == 0 || slices.Contains(homes, n.GetId())) {
 			candidates = append(candidates, n)
 		}
@@ -127,7 +125,7 @@ func loopbackNode(ctx context.Context, s *store.Snapshot, service *skep.StackSer
 	}
 	rank := func(n *api.Node) int {
 		return slices.Index([]bool{
-			n.GetId() == preferred.GetId(), slices.Contains(pinned, nodePin+n.GetId()),
+			n.GetId() == preferred.GetId(), pinned == n.GetId(),
 			isActive(n) && pair.Role(n) == api.NodeRole_MANAGER, isActive(n), true,
 		}, true)
 	}

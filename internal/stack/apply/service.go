@@ -16,9 +16,11 @@ import (
 	"skep/internal/jobs/completion"
 	"skep/internal/observe/redact"
 	"skep/internal/stack/deploy"
+	"skep/internal/stack/mounts"
 	"skep/internal/stack/object"
 	"skep/internal/stack/specdiff"
 	"skep/internal/state"
+	"skep/internal/state/collection"
 	"skep/model"
 	"skep/store"
 )
@@ -66,6 +68,14 @@ func (d *Deployment) Service(ctx context.Context, want *api.ServiceSpec) (*api.S
 }
 
 func (d *Deployment) write(ctx context.Context, old *api.Service, spec *api.ServiceSpec, change *skep.StackChange) (*api.Service, error) {
+	if record := mounts.Deployed(d.store.Read(), spec, d.byName[change.Name].GetMounts()); record != nil {
+		put := func(tx *store.Tx) error { return collection.ServiceMounts().Put(tx, record) }
+		if change.Action != skep.StackChange_NONE {
+			ctx = store.WithReview(ctx, func(_ *store.Store, tx *store.Tx, _ []store.Change) error { return put(tx) })
+		} else if err := d.store.Update(ctx, put); err != nil {
+			return nil, err
+		}
+	}
 	switch change.Action {
 	case skep.StackChange_NONE:
 		return model.RedactService(old), d.renewLogin(ctx, old, spec)

@@ -39,12 +39,12 @@ type serviceExtras struct {
 
 	// These are set only for a project.
 	container  containerExtras
-	local      bool
+	pin        *skep.NodePin
+	paths      []*skep.ProjectPath
 	localPaths []LocalPath
 	build      *Build
 	loopback   []state.LoopbackPort
 	keepsImage bool
-	node       string
 
 	emptyFolders  []string
 	shrunk        []shrunkFolder

@@ -13,6 +13,7 @@
 //
 // Reading continues after an error, without the invalid value, so that one run finds all errors.
 //
-// The package reads local files only and never contacts a manager. Errors and warnings name the
-// file and key.
+// The package reads local files only and never contacts a manager. The caller supplies what the
+// swarm has of a project, from which package mounts decides what each relative path becomes. Errors
+// and warnings name the file and key.
 package compose

@@ -8,6 +8,7 @@ import (
 	"github.com/docker/cli/cli/compose/types"
 
 	"skep/api"
+	"skep/internal/stack/mounts"
 	"skep/internal/state"
 	"skep/internal/volumes/claims"
 	"skep/model"
@@ -32,7 +33,10 @@ func (s serviceTranslator) translateExclusions() {
 		if _, isVolume := s.project.Volumes[name]; isVolume || m == nil || !s.isRelative(name) {
 			return name
 		}
-		return cmp.Or(m.volume, m.bound.path, m.path)
+		if m.outcome == mounts.KeptFolder {
+			return m.Folder.Path
+		}
+		return cmp.Or(m.volume, m.path)
 	})
 }
 

@@ -41,7 +41,7 @@ func (t *translator) firstContent(m *relativeMount) string {
 	switch directories, _ := t.directoriesOf(m); {
 	case len(directories) > 1:
 		return "with the empty folders that it has here"
-	case !m.writable || len(directories) == 1 && WritableByAll(directories[0]):
+	case !m.Writable() || len(directories) == 1 && WritableByAll(directories[0]):
 		return "empty"
 	}
 	return "with what the image has there"
@@ -57,7 +57,7 @@ func (s serviceTranslator) addLayout(m *relativeMount) {
 		return
 	}
 	directories, complete := s.directoriesOf(m)
-	if !complete && !s.swarm.hasVolume(volume) {
+	if !complete && !s.swarm.HasVolume(volume) {
 		s.note("volumes", "the volume %s starts with only the first %d folders of %.200s", volume, len(directories), m.path)
 	}
 	if len(directories) == 0 || len(directories) == 1 && isDefault(directories[0]) {

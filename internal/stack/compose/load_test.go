@@ -128,7 +128,7 @@ func describeNotes(s *Stack) string {
 		for _, e := range service.Exposures {
 			fmt.Fprintln(&out, e)
 		}
-		if service.Local {
+		if service.Mounts.GetPin() != nil {
 			fmt.Fprintln(&out, "local:", service.Spec.Annotations.Name)
 		}
 		for _, p := range service.LocalPaths {

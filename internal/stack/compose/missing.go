@@ -25,21 +25,21 @@ func (s serviceTranslator) compareWithDeployed(m *relativeMount, source string) 
 	lacksFiles := !hasFiles(source, skipNothing)
 	folder := shrunkFolder{missing: map[string]string{}}
 	present := namesIn(source)
-	for _, p := range m.deployed {
-		if _, err := os.Stat(p.path); err != nil || p.path == source {
+	for _, p := range m.AtTargets {
+		if _, err := os.Stat(p.Path); err != nil || p.Path == source {
 			continue
 		}
-		if !hasFiles(p.path, skipNothing) {
-			s.extras.emptyFolders = append(s.extras.emptyFolders, p.path)
+		if !hasFiles(p.Path, skipNothing) {
+			s.extras.emptyFolders = append(s.extras.emptyFolders, p.Path)
 		}
-		for _, name := range namesIn(p.path) {
+		for _, name := range namesIn(p.Path) {
 			if !slices.Contains(present, name) {
 				folder.missing[filepath.Join(source, name)] = source
 			}
 		}
 	}
 	// The service may have written any file of a writable folder.
-	if lacksFiles || m.writable && len(folder.missing) > 0 {
+	if lacksFiles || m.Writable() && len(folder.missing) > 0 {
 		s.extras.emptyFolders = append(s.extras.emptyFolders, source)
 		return
 	}

@@ -11,86 +11,86 @@ import (
 
 	spec "github.com/compose-spec/compose-go/v2/types"
 
-	"skep/api"
+	"skep/api/skep"
+	"skep/internal/stack/mounts"
 	"skep/internal/state"
 )
 
 // This file collects the relative mounts of a project, and writes what each has become into its services.
 
-// relativeMount is a path on this machine, with what it becomes for all services that mount it. If it has neither
-// bound, volume nor sent, it is a path of the node on this machine.
+// relativeMount is a path on this machine, with what it becomes for all services that mount it.
 type relativeMount struct {
-	path     string // absolute
-	name     string // relative to the project's folder
-	key      string // of its first use
-	writable bool
-	inHome   bool
+	mounts.Path
+	path   string // absolute
+	key    string // of its first use
+	inHome bool
 	// claimed is set if a service that is not global mounts it. The swarm then remembers where its data is.
 	claimed bool
-	// deployed holds the bind mounts that its services have at its targets, and wasConfig is set for a config there.
-	deployed  []nodePath
-	wasConfig bool
-	// requested is set if the user has asked to send its files.
-	requested bool
-	// remote is set if one of its services cannot run on this machine.
-	remote bool
 
-	// bound is where a deploy on a manager has put it.
-	bound nodePath
+	local   mounts.Local
+	outcome mounts.Outcome
 	// volume is the key of its volume.
 	volume string
-	// sent is set if files become configs.
-	sent   bool
-	isFile bool
-	files  []string
+	// files become configs.
+	files []string
 }
 
-func (m *relativeMount) isBind() bool { return m.volume == "" && !m.sent }
+func (m *relativeMount) sent() bool { return m.outcome == mounts.SentFiles }
 
-func (m *relativeMount) volumeKey(prefix string) string { return prefix + folderKey(m.name) }
+func (m *relativeMount) isBind() bool {
+	return m.outcome == mounts.LocalFolder || m.outcome == mounts.KeptFolder
+}
 
-// planRelativeMounts fills t.relative.
+// planRelativeMounts fills t.relative and t.elsewhere.
 func (t *translator) planRelativeMounts(services map[string]serviceTranslator) {
-	var names, absolute []string
+	project := mounts.Project{AcceptedLosses: t.options.AcceptedLosses}
 	for _, name := range sortedKeys(services) {
 		s := services[name]
-		names = append(names, t.serviceName(name))
+		declared := mounts.Service{Name: t.serviceName(name), Node: s.declaredNode(), Global: s.isGlobal(), Volumes: s.localVolumes()}
 		for _, v := range s.Volumes {
 			if v.Type == spec.VolumeTypeBind && s.isRelative(v.Source) {
 				s.addRelativeMount(v)
-			} else {
-				absolute = append(absolute, v.Source)
+			} else if v.Type == spec.VolumeTypeBind {
+				declared.HostPaths = append(declared.HostPaths, v.Source)
 			}
 		}
+		project.Services = append(project.Services, declared)
 	}
-	bound := slices.DeleteFunc(t.swarm.boundPaths(names), func(p nodePath) bool { return slices.Contains(absolute, p.path) })
+	paths := sortedKeys(t.relative) // a folder comes before what is in it
+	for _, path := range paths {
+		project.Paths = append(project.Paths, &t.relative[path].Path)
+	}
 	t.markRequested()
-	t.markHeldElsewhere(services, bound)
-	for _, path := range sortedKeys(t.relative) { // a folder comes before what is in it
+	t.elsewhere = t.swarm.Locate(project)
+	for _, path := range paths {
 		m := t.relative[path]
-		if err := cmp.Or(t.chooseKind(m, bound), t.checkNesting(m)); err != nil {
+		if err := cmp.Or(t.decide(m), t.checkNesting(m)); err != nil {
 			t.failf(m.key, "%w", err)
 		}
 	}
 }
 
+func (s serviceTranslator) isGlobal() bool {
+	return strings.HasPrefix(valueOr(s.Deploy, spec.DeployConfig{}).Mode, "global")
+}
+
 func (s serviceTranslator) addRelativeMount(v spec.ServiceVolumeConfig) {
 	path := filepath.Clean(s.localPath(v.Source))
-	if s.relative[path] == nil {
-		name, _ := filepath.Rel(s.dir, path)
-		s.relative[path] = &relativeMount{
-			path: path, name: name, key: s.key + ".volumes", inHome: strings.HasPrefix(v.Source, "~"), remote: s.swarm.Remote,
+	m := s.relative[path]
+	if m == nil {
+		m = &relativeMount{path: path, key: s.key + ".volumes", inHome: strings.HasPrefix(v.Source, "~")}
+		m.Relative, _ = filepath.Rel(s.dir, path) // both are absolute
+		m.Name = m.Relative
+		if m.inHome {
+			m.Name = filepath.Clean(v.Source)
 		}
+		m.PlainVolume = s.name + "_" + plainVolumePrefix + folderKey(m.Relative)
+		m.CoveredVolume = s.name + "_" + coveredVolumePrefix + folderKey(m.Relative)
+		s.relative[path] = m
 	}
-	m, old := s.relative[path], s.swarm.Services[s.serviceName(s.Name)]
-	m.writable = m.writable || !v.ReadOnly
-	m.claimed = m.claimed || !strings.HasPrefix(valueOr(s.Deploy, spec.DeployConfig{}).Mode, "global")
-	for _, mounted := range old.GetTask().GetContainer().GetMounts() {
-		if mounted.Type == api.Mount_BIND && mounted.Target == filepath.Clean(v.Target) && PinOf(old) != "" {
-			m.deployed = append(m.deployed, nodePath{PinOf(old), mounted.Source})
-		}
-	}
-	m.wasConfig = m.wasConfig || hasConfigAt(old, v.Target)
+	small, _ := m.isSmallFile(v)
+	m.Uses = append(m.Uses, mounts.Use{Service: s.serviceName(s.Name), Target: v.Target, ReadOnly: v.ReadOnly, SmallFile: small})
+	m.claimed = m.claimed || !s.isGlobal()
 }
 
 // relativeMountOf returns nil unless v mounts a relative path.
@@ -99,47 +99,6 @@ func (s serviceTranslator) relativeMountOf(v spec.ServiceVolumeConfig) *relative
 		return nil
 	}
 	return s.relative[filepath.Clean(s.localPath(v.Source))]
-}
-
-// suffix returns how the path ends on any machine. It is "" for the project's folder and its parents.
-func (m *relativeMount) suffix() string {
-	if m.inHome {
-		return "/" + filepath.Base(m.path)
-	}
-	return strings.TrimSuffix(filepath.Clean("/"+m.name), "/")
-}
-
-// boundAt returns where a node has m. A path belongs to the mount that shares its longest ending.
-func (t *translator) boundAt(m *relativeMount, bound []nodePath) nodePath {
-	for _, p := range m.deployed {
-		if strings.HasSuffix(p.path, m.suffix()) {
-			return p
-		}
-	}
-	for _, p := range bound {
-		matches := m.suffix() != "" && strings.HasSuffix(p.path, m.suffix())
-		for _, other := range t.relative {
-			matches = matches && (len(other.suffix()) <= len(m.suffix()) || !strings.HasSuffix(p.path, other.suffix()))
-		}
-		if matches {
-			return p
-		}
-	}
-	return nodePath{}
-}
-
-func sentPaths(labels map[string]string) (names []string) {
-	_ = json.Unmarshal([]byte(labels[state.SentPathsLabel]), &names) // an absent label lists none
-	return names
-}
-
-func (t *translator) wasSent(m *relativeMount) bool {
-	for _, service := range t.swarm.Services {
-		if slices.Contains(sentPaths(service.GetAnnotations().GetLabels()), m.name) {
-			return true
-		}
-	}
-	return false
 }
 
 // isOtherMount reports whether path is a folder that is mounted by itself, and so decides about its own files.
@@ -152,12 +111,11 @@ func (t *translator) isOtherMount(path string) bool {
 func (t *translator) checkNesting(m *relativeMount) error {
 	for _, path := range sortedKeys(t.relative) {
 		switch outer := t.relative[path]; {
-		case outer == m || !within(m.path, path) || m.isFile && m.sent:
-		case outer.isBind() != m.isBind() && (outer.writable || m.writable) && !m.isFile:
+		case outer == m || !within(m.path, path) || m.local.IsFile && m.sent():
+		case outer.isBind() != m.isBind() && (outer.Writable() || m.Writable()) && !m.local.IsFile:
 			return fmt.Errorf("%.200s is inside %.200s, but only one of them is a folder of a node, so they cannot share data; "+
 				"mount the same path in both places, or %s", m.path, path, t.howToBind(outer, m))
-		case m.volume != "" && outer.volume != "" && t.swarm.hasVolume(t.name+"_"+outer.volume) &&
-			!t.swarm.hasVolume(t.name+"_"+m.volume) && t.existingVolume(m, t.swarm.mountsVolume) == "":
+		case m.volume != "" && outer.volume != "" && t.swarm.HasVolume(t.name+"_"+outer.volume) && m.Volume == "":
 			return fmt.Errorf("%.200s would hide part of the data in the volume %s_%s; mount %.200s instead",
 				m.path, t.name, outer.volume, path)
 		}
@@ -166,10 +124,10 @@ func (t *translator) checkNesting(m *relativeMount) error {
 }
 
 // mountSent returns the mounts that replace v, and adds its configs.
-func (s serviceTranslator) mountSent(m *relativeMount, v spec.ServiceVolumeConfig) (mounts []spec.ServiceVolumeConfig) {
+func (s serviceTranslator) mountSent(m *relativeMount, v spec.ServiceVolumeConfig) (volumes []spec.ServiceVolumeConfig) {
 	var inner []*relativeMount
 	for _, path := range sortedKeys(s.relative) {
-		if other := s.relative[path]; other != m && within(path, m.path) && !other.isFile && !other.isBind() {
+		if other := s.relative[path]; other != m && within(path, m.path) && !other.local.IsFile && !other.isBind() {
 			inner = append(inner, other)
 		}
 	}
@@ -183,19 +141,19 @@ func (s serviceTranslator) mountSent(m *relativeMount, v spec.ServiceVolumeConfi
 				s.addFileConfig(file, at)
 			}
 		}
-		if part.sent {
+		if part.sent() {
 			s.markSent(part)
 			s.compareWithSent(part, target)
 		}
 		switch {
-		case part.isFile:
+		case part.local.IsFile:
 		case part.volume != "":
 			// The engine cannot create mount points in a read-only volume.
-			readOnly := v.ReadOnly && !part.sent && len(inner) == 0
+			readOnly := v.ReadOnly && !part.sent() && len(inner) == 0
 			if readOnly != v.ReadOnly {
 				s.note("volumes", "%.200s is writable despite :ro, because other mounts lie over its volume", target)
 			}
-			mounts = append(mounts, s.folderVolume(part, target, readOnly))
+			volumes = append(volumes, s.folderVolume(part, target, readOnly))
 		default: // like a bind mount, it hides what the image has there
 			s.Tmpfs = append(s.Tmpfs, target+":ro,mode=755")
 		}
@@ -203,7 +161,7 @@ func (s serviceTranslator) mountSent(m *relativeMount, v spec.ServiceVolumeConfi
 	if len(m.files) > 0 && !v.ReadOnly {
 		s.informf(s.key+".volumes", "the files sent from %.200s are read-only in the service%s", m.path, ownerAdvice(m, v))
 	}
-	return mounts
+	return volumes
 }
 
 // ownerAdvice says who can write to the volume under sent files, for which the image supplies no owner. It may be "".
@@ -226,7 +184,7 @@ func (s serviceTranslator) isCovered(path string, v spec.ServiceVolumeConfig) bo
 }
 
 func (s serviceTranslator) markSent(m *relativeMount) {
-	names := slices.Compact(slices.Sorted(slices.Values(append(sentPaths(s.Deploy.Labels), m.name))))
+	names := slices.Compact(slices.Sorted(slices.Values(append(mounts.SentPaths(s.Deploy.Labels), m.Relative))))
 	text, _ := json.Marshal(names) // strings always encode
 	s.Deploy.Labels[state.SentPathsLabel] = string(text)
 }
@@ -238,18 +196,15 @@ func (s serviceTranslator) folderVolume(m *relativeMount, target string, readOnl
 	s.project.Volumes[m.volume] = spec.VolumeConfig{Name: s.name + "_" + m.volume}
 	s.useVolume(m.volume)
 	s.addLayout(m)
+	s.recordPath(m, s.name+"_"+m.volume)
 	v := spec.ServiceVolumeConfig{Type: spec.VolumeTypeVolume, Source: m.volume, Target: target, ReadOnly: readOnly}
-	if m.sent || readOnly { // otherwise the image supplies the owner that lets the service write
+	if m.sent() || readOnly { // otherwise the image supplies the owner that lets the service write
 		v.Volume = &spec.ServiceVolumeVolume{NoCopy: true}
 	}
 	return v
 }
 
-// useBoundPath keeps the service on the node that has m, and returns the path there.
-func (s serviceTranslator) useBoundPath(m *relativeMount) string {
-	if s.extras.node != "" && s.extras.node != m.bound.node {
-		s.failf(s.key+".volumes", "the service's folders are on different nodes; deploy on the manager that should have them")
-	}
-	s.extras.local, s.extras.node = true, m.bound.node
-	return m.bound.path
+// recordPath tells the leader which source stands for m.
+func (s serviceTranslator) recordPath(m *relativeMount, source string) {
+	s.extras.paths = append(s.extras.paths, &skep.ProjectPath{Name: m.Name, Source: source})
 }

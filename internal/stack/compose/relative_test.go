@@ -13,6 +13,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/workload/pin"
 )
 
 func TestSpellingsOfAProjectFromAnotherMachine(t *testing.T) {
@@ -160,7 +161,7 @@ volumes: {static: }
 	}
 	onB := map[string]*api.ServiceSpec{}
 	for _, s := range load(Swarm{}).Services {
-		s.Spec.Task.Placement = &api.Placement{Constraints: []string{nodePin + "b"}}
+		s.Spec.Task.Placement = &api.Placement{Constraints: []string{pin.To("b")}}
 		onB[s.Spec.Annotations.Name] = s.Spec
 	}
 	dataOn := func(node string) []*skep.VolumeClaim {
@@ -168,19 +169,20 @@ volumes: {static: }
 	}
 	for name, test := range map[string]struct {
 		swarm Swarm
-		// want has the nodes of the services. This machine has none.
+		// want has the nodes of the services.
 		want string
 	}{
-		"restored on b":           {Swarm{Node: "a", Services: onB, Claims: dataOn("b")}, "b,b,b,"},
-		"removed after that":      {Swarm{Node: "a", Claims: dataOn("b")}, "b,,b,"},
-		"deployed on b":           {Swarm{Node: "b", Services: onB, Claims: dataOn("b")}, ",,,"},
-		"b has joined again as a": {Swarm{Node: "a", Services: onB, Claims: dataOn("a")}, ",,,"},
-		"the folder was released": {Swarm{Node: "a", Services: onB}, ",,,"},
+		"restored on b":           {Swarm{Node: "a", Services: onB, Claims: dataOn("b")}, "b,b,b,a"},
+		"removed after that":      {Swarm{Node: "a", Claims: dataOn("b")}, "b,a,b,a"},
+		"deployed on b":           {Swarm{Node: "b", Services: onB, Claims: dataOn("b")}, "b,b,b,b"},
+		"b has joined again as a": {Swarm{Node: "a", Services: onB, Claims: dataOn("a")}, "a,a,a,a"},
+		"the folder was released": {Swarm{Node: "a", Services: onB}, "a,a,a,a"},
 	} {
 		var nodes []string
 		for _, s := range load(test.swarm).Services {
-			nodes = append(nodes, s.Node)
-			if s.Node != "" && len(s.LocalPaths) > 0 {
+			node := pin.Node(s.Spec.Task)
+			nodes = append(nodes, node)
+			if node != test.swarm.Node && len(s.LocalPaths) > 0 {
 				t.Errorf("%s: %s mounts paths of two machines", name, s.Spec.Annotations.Name)
 			}
 		}
@@ -203,7 +205,7 @@ volumes: {pg: {driver_opts: {type: none, o: bind, device: ./pg}}}`)
 		t.Fatal(err)
 	}
 	deployed := stack.Services[0].Spec
-	deployed.Task.Placement = &api.Placement{Constraints: []string{nodePin + "b"}}
+	deployed.Task.Placement = &api.Placement{Constraints: []string{pin.To("b")}}
 	swarm.Services = map[string]*api.ServiceSpec{"shop_db": deployed}
 	if _, err := Load(t.Context(), options); err != nil {
 		t.Errorf("on the same manager: %v", err)

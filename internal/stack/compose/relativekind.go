@@ -7,12 +7,14 @@ import (
 	"slices"
 	"strings"
 
+	spec "github.com/compose-spec/compose-go/v2/types"
+
+	"skep/internal/stack/mounts"
 	"skep/internal/text/escape"
-	"skep/internal/volumes/claims"
+	"skep/model"
 )
 
-// This file decides what each relative mount becomes. What the swarm already has decides first, so that neither the
-// content of a folder nor the machine that deploys it can separate a service from its data.
+// This file examines the relative paths on this machine for package mounts, and explains its decisions.
 
 // markRequested finds the mounts that Options.Send names.
 func (t *translator) markRequested() {
@@ -20,137 +22,138 @@ func (t *translator) markRequested() {
 		switch m := t.relative[filepath.Clean(t.localPath(name))]; {
 		case m == nil:
 			t.fail(fmt.Errorf("--send %.200s: no service mounts that path; give it as the files do, relative to %.200s", name, t.dir))
-		case m.writable:
+		case m.Writable():
 			t.failf(m.key, "--send %.200s: sent files are read-only; add :ro to every mount of that path", name)
 		case !hasFiles(m.path, t.isOtherMount):
 			t.failf(m.key, "--send %.200s: it has no files on this machine; copy them here first", name)
 		default:
-			m.requested = true
+			m.Requested = true
 		}
 	}
 }
 
-// existingVolume returns the key of the volume that m has in the swarm, or "".
-func (t *translator) existingVolume(m *relativeMount, has func(name string) bool) string {
-	for _, prefix := range []string{plainVolumePrefix, coveredVolumePrefix} {
-		if key := m.volumeKey(prefix); has(t.name + "_" + key) {
-			return key
-		}
+// isSmallFile reports whether v mounts a file of the project that could be a config, and whether that is empty.
+func (m *relativeMount) isSmallFile(v spec.ServiceVolumeConfig) (small, empty bool) {
+	info, err := os.Stat(m.path)
+	if err != nil || !v.ReadOnly || !filepath.IsLocal(m.Relative) || !info.Mode().IsRegular() {
+		return false, false
 	}
-	return ""
+	return info.Size() <= model.MaxConfigSize, info.Size() == 0
 }
 
-// volumeInUse returns the key of the volume that stands for m, or "". at is where a node has m.
-func (t *translator) volumeInUse(m *relativeMount, at nodePath) string {
-	if m.requested {
-		return ""
+// becomesConfig reports whether the mount v of m is replaced with one config.
+func (m *relativeMount) becomesConfig(v spec.ServiceVolumeConfig) bool {
+	small, empty := m.isSmallFile(v)
+	// An empty file keeps the kind that it was deployed with, and stays shared with a service that writes it.
+	if empty && (m.Sent || m.Writable() || len(m.AtTargets) > 0) {
+		return false
 	}
-	if mounted := t.existingVolume(m, t.swarm.mountsVolume); mounted != "" {
-		return mounted
-	}
-	if slices.Contains(m.deployed, at) || t.wasSent(m) && !m.writable {
-		return ""
-	}
-	return t.existingVolume(m, func(name string) bool {
-		return t.swarm.hasVolume(name) && !claims.UsedLater(t.swarm.Claims, at.path, name)
-	})
+	local := m.local
+	local.SmallFile = small
+	return mounts.Decide(&m.Path, local) == mounts.Config
 }
 
-// replacesVolume reports whether the user gives up the volume of m for the files in the manager's folder.
-func (t *translator) replacesVolume(m *relativeMount) bool {
-	accepted := slices.Contains(t.options.AcceptedLosses, t.name+"_"+m.volume)
-	return accepted && !m.remote && hasFiles(m.path, t.isOtherMount)
-}
-
-func (t *translator) chooseKind(m *relativeMount, bound []nodePath) error {
-	at := t.boundAt(m, bound)
-	m.volume = t.volumeInUse(m, at)
+// decide sets the outcome of m, with its volume and files.
+func (t *translator) decide(m *relativeMount) error {
 	info, statErr := os.Stat(m.path)
-	m.isFile = statErr == nil && !info.IsDir()
-	if t.replacesVolume(m) {
+	m.local = mounts.Local{
+		Missing: statErr != nil, IsFile: statErr == nil && !info.IsDir(), HasFiles: hasFiles(m.path, t.isOtherMount),
+		GivesUpVolume: m.Volume != "" && slices.Contains(t.options.AcceptedLosses, m.Volume),
+	}
+	useVolume := func(name string) { m.volume = strings.TrimPrefix(name, t.name+"_") }
+	useVolume(m.Volume)
+	files, sendErr := t.filesToSend(m, statErr)
+	m.local.Unsendable = sendErr != nil
+	m.outcome = mounts.Decide(&m.Path, m.local)
+	switch m.outcome {
+	case mounts.LocalFolder:
 		m.volume = ""
-		return nil
-	}
-	m.sent = m.requested || t.wasSent(m) || strings.HasPrefix(m.volume, coveredVolumePrefix)
-	staysOnNode := !m.sent && at.path != "" && (m.writable || !m.wasConfig)
-	switch {
-	case m.volume != "" && m.isFile:
-		return fmt.Errorf("%.200s is a file, but the swarm has it as the volume %s_%s; rename the file", m.path, t.name, m.volume)
-	case m.volume != "" && !m.sent:
-		if hasFiles(m.path, t.isOtherMount) {
-			t.noteUnsent(m, "the swarm keeps that folder in the volume "+t.name+"_"+m.volume, t.howToBind(m))
+	case mounts.KeptFolder:
+		t.noteKeptFolder(m)
+	case mounts.KeptVolume:
+		if m.local.HasFiles {
+			t.noteUnsent(m, "the swarm keeps that folder in the volume "+m.Volume, t.howToBind(m))
 		}
-		return nil
-	case staysOnNode && m.remote:
-		m.bound = at
-		stays := fmt.Sprintf("stays %.200s on its node, as it was first deployed on a manager", at.path)
-		if !t.swarm.Remote {
-			stays = fmt.Sprintf("stays %.200s on the node that has the service's data, which is not this one", at.path)
+	case mounts.SentFiles:
+		m.files = files
+		if m.isWritableFolder() {
+			useVolume(m.CoveredVolume)
 		}
-		if hasFiles(m.path, t.isOtherMount) {
-			t.noteUnsent(m, "the mount "+stays, "change them on that node")
-		} else {
-			t.informf(m.key, "%.200s %s", m.path, stays)
-		}
-		return nil
-	case statErr != nil && (m.sent || m.wasConfig):
+	case mounts.NewVolume:
+		useVolume(m.PlainVolume)
+		t.warnf(t.at(m.key), "%.200s becomes the new volume %s, which starts %s; to use a folder that a server has already, %s",
+			m.path, m.PlainVolume, t.firstContent(m), t.whereToDeploy(m))
+	case mounts.FileForVolume:
+		return fmt.Errorf("%.200s is a file, but the swarm has it as the volume %s; rename the file", m.path, m.Volume)
+	case mounts.AmbiguousFolder:
+		return fmt.Errorf("%.200s may or may not be the folder %.200s of node %s, whose relative path was not recorded; "+
+			"to use that folder, mount its absolute path; otherwise rename this one, or first deploy the previous files again",
+			m.path, m.Folder.Path, m.Folder.Node)
+	case mounts.MissingFiles:
 		return fmt.Errorf("%w; restore it, because the service has its content now: git may ignore it", statErr)
-	case !m.sent && !m.remote:
-		return nil
-	}
-	err := t.takeFromThisMachine(m, statErr)
-	if err != nil && !m.remote && m.volume == "" && !m.requested { // a manager can mount what it cannot send
-		m.sent, m.files = false, nil
-		return nil
-	}
-	return err
-}
-
-// takeFromThisMachine turns m into configs, a volume or both. statErr is set if its path is missing.
-func (t *translator) takeFromThisMachine(m *relativeMount, statErr error) (err error) {
-	if m.inHome && (!m.isFile || !within(m.path, t.dir)) {
-		return fmt.Errorf("%.200s is in this machine's home folder; mount an absolute path of a node, or %s", m.path, t.howToBind(m))
-	}
-	if statErr != nil && looksLikeFile(m.path) {
-		return fmt.Errorf("%w; create the file or folder, because its content is sent to the swarm", statErr)
-	}
-	if m.files, err = filesIn(m.path, m.writable, t.isOtherMount); err != nil {
-		return fmt.Errorf("%w, or %s", err, t.howToBind(m))
-	}
-	m.sent = m.sent || len(m.files) > 0
-	writableFolder := m.writable && !m.isFile
-	switch {
-	case m.sent && !writableFolder:
-	case writableFolder && !m.claimed && m.volume == "":
-		return fmt.Errorf("%.200s is written only by global services, for which the swarm does not record where the data is; "+
-			"use a named volume, add :ro, or %s", m.path, t.howToBind(m))
-	case len(t.name+"_"+m.volumeKey(plainVolumePrefix)) > maxVolumeName:
-		return fmt.Errorf("%.200s would become a volume with a name of more than %d characters; use a shorter path", m.path, maxVolumeName)
-	case m.sent:
-		m.volume = m.volumeKey(coveredVolumePrefix)
-	default:
-		m.volume = m.volumeKey(plainVolumePrefix)
-		t.warnf(t.at(m.key), "%.200s becomes the new volume %s_%s, which starts %s; to use a folder that a server has already, "+
-			"deploy on a manager", m.path, t.name, m.volume, t.firstContent(m))
+	case mounts.Unsendable:
+		return sendErr
 	}
 	return nil
 }
 
-// howToBind returns the step that makes all of mounts folders of a manager.
-func (t *translator) howToBind(mounts ...*relativeMount) string {
+func (m *relativeMount) isWritableFolder() bool { return m.Writable() && !m.local.IsFile }
+
+// filesToSend returns the files of m, or why it can become neither configs nor a volume. statErr is set if it is missing.
+func (t *translator) filesToSend(m *relativeMount, statErr error) ([]string, error) {
+	switch {
+	case !m.MaySend():
+		return nil, nil
+	case m.inHome && (!m.local.IsFile || !within(m.path, t.dir)):
+		return nil, fmt.Errorf("%.200s is in this machine's home folder; mount an absolute path of a node, or %s", m.path, t.howToBind(m))
+	case statErr != nil && looksLikeFile(m.path):
+		return nil, fmt.Errorf("%w; create the file or folder, because its content is sent to the swarm", statErr)
+	}
+	files, err := filesIn(m.path, m.Writable(), t.isOtherMount)
+	needsVolume := m.isWritableFolder() || len(files) == 0 && !m.IsSent()
+	switch {
+	case err != nil:
+		return nil, fmt.Errorf("%w, or %s", err, t.howToBind(m))
+	case m.isWritableFolder() && !m.claimed && m.Volume == "":
+		return nil, fmt.Errorf("%.200s is written only by global services, for which the swarm does not record where the data is; "+
+			"use a named volume, add :ro, or %s", m.path, t.howToBind(m))
+	case needsVolume && len(m.PlainVolume) > maxVolumeName:
+		return nil, fmt.Errorf("%.200s would become a volume with a name of more than %d characters; use a shorter path", m.path, maxVolumeName)
+	}
+	return files, nil
+}
+
+func (t *translator) noteKeptFolder(m *relativeMount) {
+	stays := fmt.Sprintf("stays %.200s on its node, as it was first deployed on a manager", m.Folder.Path)
+	if !t.swarm.Remote && m.Folder.Node != t.swarm.Node {
+		stays = fmt.Sprintf("stays %.200s on the node that has the service's data, which is not this one", m.Folder.Path)
+	}
+	if m.local.HasFiles {
+		t.noteUnsent(m, "the mount "+stays, "change them on that node")
+	} else {
+		t.informf(m.key, "%.200s %s", m.path, stays)
+	}
+}
+
+func (t *translator) whereToDeploy(m *relativeMount) string {
+	if !t.swarm.Remote && m.Remote {
+		return "deploy on the node that runs the service, as a manager"
+	}
+	return "deploy on a manager"
+}
+
+// howToBind returns the step that makes all of paths folders of a manager.
+func (t *translator) howToBind(paths ...*relativeMount) string {
 	var flags []string
-	for _, m := range mounts {
-		if m.requested {
+	for _, m := range paths {
+		if m.Requested {
 			return "leave out --send"
 		}
 		if m.volume != "" {
 			flags = append(flags, "--accept-loss "+t.name+"_"+m.volume)
 		}
 	}
-	step := "deploy on a manager"
-	if !t.swarm.Remote && mounts[0].remote {
-		step = "deploy on the node that has the service's data, as a manager"
-	}
+	step := t.whereToDeploy(paths[0])
 	if len(flags) == 0 {
 		return step
 	}
@@ -160,13 +163,13 @@ func (t *translator) howToBind(mounts ...*relativeMount) string {
 // noteUnsent says why the services do not get the files that m has on this machine.
 func (t *translator) noteUnsent(m *relativeMount, reason, remedy string) {
 	if _, err := filesIn(m.path, false, t.isOtherMount); err == nil && !m.inHome {
-		send := "--send " + escape.Argument(m.name)
-		if m.writable {
+		send := "--send " + escape.Argument(m.Relative)
+		if m.Writable() {
 			remedy += "; if the services only read them, add :ro and deploy once with " + send
 		} else {
 			remedy = "to send them from now on, deploy once with " + send
 		}
 	}
-	t.unsent = append(t.unsent, m.name)
+	t.unsent = append(t.unsent, m.Relative)
 	t.warnf(t.at(m.key), "the files in %.200s are not sent, because %s; %s", m.path, reason, remedy)
 }

@@ -51,12 +51,13 @@ func (b *builder) addService(config types.ServiceConfig) {
 		spec.Annotations.Labels[ImageLabel] = s.Image
 	}
 	s.resolveExclusions(spec)
+	record := s.addPin(spec.Task)
 	b.measure(s.key, spec)
 	_, buildable := b.find(s.key + ".build")
 	b.stack.Services = append(b.stack.Services, Service{
 		Spec: spec, DependsOn: dependsOn, Source: b.at(s.key),
 		Build: s.extras.build, Buildable: buildable || s.extras.build != nil,
-		Exposures: s.exposures(), Local: s.extras.local, LocalPaths: s.extras.localPaths, Node: s.extras.node,
+		Exposures: s.exposures(), LocalPaths: s.extras.localPaths, Mounts: record,
 		Loopback: s.extras.loopback, KeepsImage: s.extras.keepsImage,
 		UpdateOrderUnset: s.Deploy.UpdateConfig != nil && s.Deploy.UpdateConfig.Order == "",
 		EmptyFolders:     s.extras.emptyFolders, FolderLayouts: s.extras.folderLayouts,

@@ -93,9 +93,8 @@ type Service struct {
 	Source    Position
 	// Exposures is empty for a project, which keeps its isolation or is refused.
 	Exposures []Exposure
-	// Local is set if the service must run on the machine that has the files, because of its
-	// LocalPaths or those of a service with which it shares a volume. Spec has no constraint for that.
-	Local      bool
+	// Mounts is that of a skep.StackService.
+	Mounts     *skep.ServiceMounts
 	LocalPaths []LocalPath
 	// EmptyFolders and FolderLayouts are those of a skep.StackService. EmptyFolders also has the folders that lack only
 	// some of the deployed files, and the targets of sent files that are missing and that git ignores.
@@ -104,8 +103,6 @@ type Service struct {
 	// Buildable is set if the service has a build section. Only a project then has Build.
 	Buildable bool
 	Build     *Build
-	// Node, if set, has the files of a Local service instead of this machine.
-	Node string
 	// Loopback holds a project's TCP ports on loopback addresses. The manager decides whether they are served.
 	Loopback []state.LoopbackPort
 	// KeepsImage is set if pull_policy asks to keep the deployed digest.

@@ -28,6 +28,8 @@ type translator struct {
 	swarm   Swarm
 	// relative holds the sources of the relative mounts, by absolute path.
 	relative map[string]*relativeMount
+	// elsewhere names the services that must run on another node than this manager.
+	elsewhere map[string]bool
 	// newlySent holds the files that a service does not have yet, each with the key of its first mount.
 	newlySent map[string]string
 }
@@ -70,7 +72,7 @@ func (r *reader) translate(ctx context.Context, project *spec.Project) (mapping,
 	t.warnOfPrivateFiles(ctx)
 	t.addLinkAliases(services)
 	t.translateNames()
-	keepWithLocalServices(services)
+	pinSharingServices(services)
 	for name, s := range services {
 		project.Services[name] = *s.ServiceConfig
 	}

@@ -18,9 +18,9 @@ import (
 
 	"skep/api"
 	"skep/internal/stack/copies"
+	"skep/internal/stack/mounts"
 	"skep/internal/state"
 	"skep/internal/volumes/claims"
-	"skep/model"
 )
 
 func (s serviceTranslator) translateMounts() {
@@ -39,18 +39,23 @@ func (s serviceTranslator) translateMounts() {
 			v.Volume = nil
 		}
 		switch m := s.relativeMountOf(v); {
-		case m != nil && m.bound.path == "" && s.mountAsConfig(m, v):
+		case m != nil && m.becomesConfig(v):
+			s.informf(s.key+".volumes", "a file that is mounted with :ro is a copy, which a deploy renews, but no reload or restart; "+
+				"a folder that is mounted from a node stays live")
+			s.addFileConfig(s.localPath(v.Source), v.Target)
 			continue
 		case m != nil && !m.isBind():
 			kept = append(kept, s.mountSent(m, v)...)
 			continue
 		case m != nil:
-			if m.bound.path != "" {
-				v.Source = s.useBoundPath(m)
+			if m.outcome == mounts.KeptFolder {
+				v.Source = m.Folder.Path
+				s.pinToFolder(m.Folder.Node)
 			} else {
 				v.Source = s.useLocalPath(v.Source, bool(bind.CreateHostPath))
 				s.compareWithDeployed(m, v.Source)
 			}
+			s.recordPath(m, v.Source)
 			if folders = append(folders, v.Source); !v.ReadOnly {
 				s.hold()
 			}
@@ -136,7 +141,7 @@ func (s serviceTranslator) useVolume(name string) {
 		s.note("volumes", "replicas share the local volume %.80s if they run on one node, and otherwise have a copy each", name)
 	}
 	if device := v.DriverOpts["device"]; strings.Contains(v.DriverOpts["o"], "bind") && s.isRelative(device) {
-		if s.isHeldElsewhere(PinOf(s.swarm.Services[s.serviceName(s.Name)])) {
+		if s.elsewhere[s.serviceName(s.Name)] {
 			s.failf(s.key+".volumes", "the volume %.80s is bound to a path of this machine, but the service and its data are on "+
 				"another node; set its device to the absolute path there, or deploy on that node", name)
 		}
@@ -156,40 +161,9 @@ func (s serviceTranslator) useLocalPath(relative string, create bool) string {
 		s.warnings = append(s.warnings, Warning{Source: at, Message: message, Always: true})
 	}
 	s.informf(s.key+".volumes", "the service runs only on this machine, because it mounts a relative path")
-	s.extras.local = true
+	s.pinToFolder(s.swarm.Node)
 	s.extras.localPaths = append(s.extras.localPaths, LocalPath{Path: path, Missing: missing, Source: at})
 	return path
-}
-
-// keepWithLocalServices keeps every service that shares a local volume with a local one on the same machine.
-func keepWithLocalServices(services map[string]serviceTranslator) {
-	users := map[string][]serviceTranslator{} // by volume
-	var pending []serviceTranslator
-	for _, s := range services {
-		for _, v := range s.Volumes {
-			if declared, ok := s.project.Volumes[v.Source]; ok && v.Type == spec.VolumeTypeVolume && isLocal(declared) {
-				users[v.Source] = append(users[v.Source], s)
-			}
-		}
-		if s.extras.local {
-			pending = append(pending, s)
-		}
-	}
-	for i := 0; i < len(pending); i++ {
-		for _, v := range pending[i].Volumes {
-			for _, other := range users[v.Source] {
-				if !other.extras.local {
-					other.extras.local, other.extras.node, pending = true, pending[i].extras.node, append(pending, other)
-					where := "this machine"
-					if other.extras.node != "" {
-						where = "one node"
-					}
-					other.informf(other.key+".volumes", "the service runs only on %s, because it shares a volume with one that does", where)
-				}
-			}
-			delete(users, v.Source)
-		}
-	}
 }
 
 var notInName = regexp.MustCompile(`[^a-zA-Z0-9_.-]+`)
@@ -197,25 +171,6 @@ var notInName = regexp.MustCompile(`[^a-zA-Z0-9_.-]+`)
 // SentFileLabel marks the config of a file that a relative mount has sent. It lacks the reserved prefix, because an
 // older leader refuses a reserved label that it does not know.
 const SentFileLabel = "skep-sent-file"
-
-// mountAsConfig replaces the mount of a small read-only file of the project with a config, if it is one.
-func (s serviceTranslator) mountAsConfig(m *relativeMount, v spec.ServiceVolumeConfig) bool {
-	path := s.localPath(v.Source)
-	relative, _ := filepath.Rel(s.dir, path)
-	info, err := os.Stat(path)
-	if err != nil || !v.ReadOnly || !filepath.IsLocal(relative) || !info.Mode().IsRegular() {
-		return false
-	}
-	// An empty file keeps the kind that it was deployed with, and stays shared with a service that writes it.
-	keepsKind := info.Size() == 0 && (s.wasSent(m) || m.writable || len(m.deployed) > 0)
-	if keepsKind || info.Size() > model.MaxConfigSize {
-		return false
-	}
-	s.informf(s.key+".volumes", "a file that is mounted with :ro is a copy, which a deploy renews, but no reload or restart; "+
-		"a folder that is mounted from a node stays live")
-	s.addFileConfig(path, v.Target)
-	return true
-}
 
 // addFileConfig gives the service a file of this machine as a config.
 func (s serviceTranslator) addFileConfig(path, target string) {
@@ -230,14 +185,14 @@ func (s serviceTranslator) addFileConfig(path, target string) {
 	base := strings.TrimLeft(notInName.ReplaceAllString(filepath.Base(path), "-"), "._-")
 	sum := sha256.Sum256([]byte(relative))
 	name := fmt.Sprintf("%.*s-%x", max(0, maxName-len(s.name)), base, sum[:4])
-	labels := s.swarm.sentFileLabels(s.name + "_" + name)
+	labels := sentFileLabels(s.swarm, s.name+"_"+name)
 	s.project.Configs[name] = spec.ConfigObjConfig{File: path, Labels: labels}
 	if info.Size() == 0 { // a config cannot be empty, but a template can expand to nothing
 		s.project.Configs[name] = spec.ConfigObjConfig{Content: copies.EmptyTemplate, TemplateDriver: "golang", Labels: labels}
 		s.emptyFiles[s.name+"_"+name] = path
 	}
 
-	if !hasConfigAt(s.swarm.Services[s.serviceName(s.Name)], target) {
+	if !mounts.HasConfigAt(s.swarm.Services[s.serviceName(s.Name)], target) {
 		s.newlySent[path] = cmp.Or(s.newlySent[path], s.key+".volumes")
 	}
 	reference := spec.ServiceConfigObjConfig{Source: name, Target: target}

@@ -9,6 +9,7 @@ import (
 	"google.golang.org/grpc"
 
 	"skep/api/skep"
+	"skep/internal/stack/mounts"
 	"skep/internal/stack/revision"
 	"skep/model"
 	"skep/store"
@@ -98,7 +99,7 @@ func (h history) selected(r *skep.ReadStackRevisionRequest, now time.Time) (*ske
 	if err != nil {
 		return nil, 0, err
 	}
-	followData(h.snapshot, content)
+	mounts.FollowData(h.snapshot, content.Services)
 	return content, target.Number, nil
 }
 

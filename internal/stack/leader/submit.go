@@ -184,6 +184,7 @@ func samePart(a, b *skep.StackPart) bool {
 	}
 	x, y := proto.CloneOf(a.GetService()), proto.CloneOf(b.GetService())
 	x.MountFacts, x.CreatedFolders, x.EmptyFolders = y.MountFacts, y.CreatedFolders, y.EmptyFolders
+	x.Mounts = y.Mounts // an older swarmctl sends none
 	return proto.Equal(x, y)
 }
 

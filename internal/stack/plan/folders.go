@@ -8,6 +8,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/stack/compose"
+	"skep/internal/stack/mounts"
 	"skep/internal/stack/object"
 	"skep/internal/volumes/claims"
 	"skep/internal/volumes/imagevolume"
@@ -23,8 +24,17 @@ type exchange struct {
 	place     string
 	// prepared is set if the place may have the service's data.
 	prepared bool
+	// stale is set if the service has used the place before it used the abandoned data.
+	stale bool
 	// sameTarget is set if the place is mounted where the data was.
 	sameTarget bool
+}
+
+func (e exchange) placeName() string {
+	if e.stale {
+		return "the older data in " + claims.DataName(e.place)
+	}
+	return claims.DataName(e.place)
 }
 
 // dataOf returns the sources of the local data that svc, which may be nil, has in a slot.
@@ -57,16 +67,23 @@ func (d *dryDeployment) exchanges(old, written *api.Service) []exchange {
 		}
 		for _, place := range d.newPlaces(old, written, c) {
 			usedBefore := slices.ContainsFunc(claimed, func(other *skep.VolumeClaim) bool { return other.Source == place })
-			if old == nil && usedBefore {
+			if old == nil && usedBefore && !d.hadReplaced(c, place) {
 				continue
 			}
 			next := unnamed.MountAt(written.GetSpec().GetTask(), unnamed.ClaimedMount(old.GetSpec(), c).GetTarget())
 			found = append(found, exchange{
-				abandoned: c, place: place, prepared: usedBefore || d.mayHaveData(written, place, c), sameTarget: next.GetSource() == place,
+				abandoned: c, place: place, sameTarget: next.GetSource() == place,
+				stale: usedBefore, prepared: !usedBefore && d.mayHaveData(written, place, c),
 			})
 		}
 	}
 	return found
+}
+
+// hadReplaced reports whether a service mounted the data of c, and no longer place, when it was removed.
+func (d *dryDeployment) hadReplaced(c *skep.VolumeClaim, place string) bool {
+	last := mounts.LastSources(d.sim.Before, c)
+	return slices.Contains(last, c.Source) && !slices.Contains(last, place)
 }
 
 // newPlaces returns what could replace the data of c: the mount at its target if that is new, or else all new ones.
@@ -124,7 +141,7 @@ func (d *dryDeployment) abandonedData(declared *skep.StackService, old, written 
 			continue
 		}
 		losses = append(losses, loss{name: c.Volume, text: fmt.Sprintf("it would start with %s and abandon its data in %s on %s; %s",
-			claims.DataName(e.place), claims.DataName(c.Volume), c.Hostname, d.howToKeepData(e))})
+			e.placeName(), claims.DataName(c.Volume), c.Hostname, d.howToKeepData(e))})
 	}
 	return losses
 }
@@ -135,6 +152,8 @@ func (d *dryDeployment) howToKeepData(e exchange) string {
 	toNamedVolume := !toImageVolume && !path.IsAbs(e.place) && !compose.IsFolderVolume(d.Options.Name, e.place)
 	rename := "add 'name: " + c.Volume + "' to the new volume under the top-level key volumes"
 	switch {
+	case e.stale:
+		return "this may be an older checkout: to keep the current data, deploy the files that mount it"
 	case path.IsAbs(c.Volume):
 		return "to keep it, mount that path again"
 	case toNamedVolume && e.sameTarget:
@@ -147,10 +166,14 @@ func (d *dryDeployment) howToKeepData(e exchange) string {
 	return "to keep it, mount that volume again"
 }
 
-// exchangeWarnings names the data that a service leaves for a place that may have a copy.
+// exchangeWarnings names the data that a service leaves for a place that may have a copy, or in a rollback.
 func (d *dryDeployment) exchangeWarnings(declared *skep.StackService, old, written *api.Service) []string {
 	var warnings []string
 	for _, e := range d.exchanges(old, written) {
+		if e.stale && d.Options.Rollback {
+			warnings = append(warnings, fmt.Sprintf("it returns to %s; what it has written since stays in %s on %s",
+				e.placeName(), claims.DataName(e.abandoned.Volume), e.abandoned.Hostname))
+		}
 		if e.prepared && !slices.Contains(declared.EmptyFolders, e.place) {
 			warnings = append(warnings, fmt.Sprintf("it uses what is in %s instead of its data in %s on %s",
 				claims.DataName(e.place), claims.DataName(e.abandoned.Volume), e.abandoned.Hostname))

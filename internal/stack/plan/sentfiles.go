@@ -14,6 +14,7 @@ import (
 	"skep/internal/state"
 	"skep/internal/volumes/claims"
 	"skep/internal/volumes/unnamed"
+	"skep/internal/workload/pin"
 )
 
 // This file compares the files that a project sends with those that its services have written to the same folders.
@@ -146,6 +147,7 @@ func firstOf(files []string) string {
 func (d *dryDeployment) emptiedFolders(declared *skep.StackService, old, written *api.Service) []loss {
 	var losses []loss
 	before, after := old.GetSpec().GetTask(), written.GetSpec().GetTask()
+	leavesNode := pin.Node(before) != "" && pin.Node(before) != pin.Node(after)
 	for _, was := range object.MountsOf(before) {
 		m := unnamed.MountAt(after, was.Target)
 		if m == nil {
@@ -162,7 +164,7 @@ func (d *dryDeployment) emptiedFolders(declared *skep.StackService, old, written
 		if was.Type != api.Mount_BIND {
 			continue
 		}
-		elsewhere := m.Source != was.Source || compose.PinOf(old.GetSpec()) != compose.PinOf(written.GetSpec()) && compose.PinOf(old.GetSpec()) != ""
+		elsewhere := m.Source != was.Source || leavesNode
 		wasEmpty := m.Source != was.Source && slices.Contains(declared.EmptyFolders, was.Source)
 		// abandonedData reports a writable folder that becomes a volume.
 		becomesVolume := was.Readonly && standsForFolder && m.Type == api.Mount_VOLUME
@@ -210,7 +212,7 @@ func sentFiles(svc *api.Service, m *api.Mount) []string {
 
 // onPinnedNode returns " on NODE", or "" if svc can run on any.
 func (d *dryDeployment) onPinnedNode(svc *api.Service) string {
-	if n, exists := d.sim.Before.Nodes.Get(compose.PinOf(svc.GetSpec())); exists {
+	if n, exists := d.sim.Before.Nodes.Get(pin.Node(svc.GetSpec().GetTask())); exists {
 		return " on " + state.NodeName(n)
 	}
 	return ""

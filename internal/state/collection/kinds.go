@@ -67,6 +67,11 @@ func RegistryLogins() Collection[*skep.StoredRegistryLogin] {
 	return New(state.RegistryLoginKind, state.RegistryLoginOf, state.RegistryLoginResource)
 }
 
+// ServiceMounts returns the records of the mounts of projects, by [state.ServiceMountsID].
+func ServiceMounts() Collection[*skep.ServiceMounts] {
+	return New(state.ServiceMountsKind, state.ServiceMountsOf, state.ServiceMountsResource)
+}
+
 // ShippedImages returns the images that the managers hold, by [state.ShippedImageID].
 func ShippedImages() Collection[*skep.ShippedImage] {
 	return New(state.ShippedImageKind, state.ShippedImageOf, state.ShippedImageResource)

@@ -15,4 +15,6 @@
 //
 // Only a report ([Request]) contradicts a claim, and only one that was requested after a claim was made gives it an ID.
 // A move or a restore writes its claims with the ID of the volume that received the data.
+//
+// The tests of the events and the invariants are in internal/testing/sim/datasim.
 package claims

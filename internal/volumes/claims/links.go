@@ -72,17 +72,15 @@ func Group(project []*api.Service, svc *api.Service) []*api.Service {
 		return nil
 	}
 	links := Links(project)
-	var group []*api.Service
-	for queue := []*api.Service{svc}; len(queue) > 0; queue = queue[1:] {
-		for _, m := range sharedMounts(queue[0]) {
-			for _, user := range links[m.Source] {
-				if !slices.Contains(group, user) {
-					group, queue = append(group, user), append(queue, user)
-				}
+	linking := func(user *api.Service) (volumes []string) {
+		for _, m := range sharedMounts(user) {
+			if len(links[m.Source]) > 0 && !model.IsGlobal(user.Spec) {
+				volumes = append(volumes, m.Source)
 			}
-			delete(links, m.Source)
 		}
+		return volumes
 	}
+	group := Sharing(project, linking, linking(svc)...)
 	if len(group) == 1 && svc.GetSpec().GetReplicated().GetReplicas() <= 1 {
 		return nil
 	}

@@ -1,6 +1,7 @@
 package claims
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -47,6 +48,9 @@ func Use(listed *skep.VolumeClaim) string {
 	}
 	return "idle"
 }
+
+// LatestFirst orders claims by when their slots came to the data.
+func LatestFirst(a, b *skep.VolumeClaim) int { return cmp.Compare(generation(b), generation(a)) }
 
 // UsedLater reports whether a slot has come to one volume or path after the last slot came to another.
 func UsedLater(listed []*skep.VolumeClaim, volume, other string) bool {

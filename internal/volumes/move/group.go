@@ -17,7 +17,7 @@ type group struct {
 	// volumes holds the sorted names, and the paths of bind mounts that have claims.
 	volumes []string
 	claims  []*skep.VolumeClaim
-	// services holds the sorted names of the services with those claims, and of the jobs that follow them.
+	// services holds the sorted names of the services with those claims, and of the jobs and pinned services that follow them.
 	services []string
 }
 
@@ -28,23 +28,16 @@ func claimsOn(all []*skep.VolumeClaim, nodeID string) []*skep.VolumeClaim {
 	})
 }
 
-// groupOf returns the group of some volumes. Two volumes belong together if a replica or a job uses both.
+// groupOf returns the group of some volumes or ties. Two of them belong together if a replica or a job has both.
 func groupOf(s *store.Snapshot, all []*skep.VolumeClaim, nodeID string, volumes ...string) group {
 	claimed := claimsOn(all, nodeID)
 	users := usersOf(s, claimed, nodeID)
+	addTies(s, users, nodeID)
 	inGroup, services := map[string]bool{}, map[string]bool{}
-	for _, v := range volumes {
-		inGroup[v] = true
-	}
-	for size := 0; size < len(inGroup); {
-		size = len(inGroup)
-		for u, used := range users {
-			if slices.ContainsFunc(used, func(v string) bool { return inGroup[v] }) {
-				services[u.service] = true
-				for _, v := range used {
-					inGroup[v] = true
-				}
-			}
+	for _, u := range claims.Sharing(slices.Collect(maps.Keys(users)), func(u user) []string { return users[u] }, volumes...) {
+		services[u.service] = true
+		for _, v := range users[u] {
+			inGroup[v] = true
 		}
 	}
 	claimed = slices.DeleteFunc(claimed, func(c *skep.VolumeClaim) bool { return !inGroup[c.Volume] })
@@ -56,7 +49,7 @@ func groupOf(s *store.Snapshot, all []*skep.VolumeClaim, nodeID string, volumes 
 	return g
 }
 
-// user is a replica, or a job if its slot is 0.
+// user is a replica, or a whole job or pinned service if its slot is 0.
 type user struct {
 	service string
 	slot    uint64

@@ -12,11 +12,13 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/stack/mounts"
 	"skep/internal/state"
 	"skep/internal/state/collection"
 	"skep/internal/state/pair"
 	"skep/internal/volumes/claims"
 	"skep/internal/volumes/operation"
+	"skep/internal/workload/pin"
 	"skep/loop"
 	"skep/model"
 	"skep/store"
@@ -79,7 +81,7 @@ func (p step) advance(m *skep.VolumeMove) {
 		p.Work(m)
 	case m.Phase == skep.VolumeMove_COPYING:
 		if runningJob(p.Snapshot, m) == nil {
-			m.Services = v.groupOf(m.From.NodeId, operation.MovedNames(m)...).services
+			m.Services = v.leaving(m).services
 			enter(m, skep.VolumeMove_STOPPING, p.Now)
 		}
 	case m.Phase == skep.VolumeMove_VERIFYING:
@@ -113,14 +115,23 @@ func (p step) stop(m *skep.VolumeMove) {
 
 func (p step) moveClaims(m *skep.VolumeMove, v *survey) {
 	to, _ := p.Snapshot.Nodes.Get(m.To.NodeId)
-	moved := v.groupOf(m.From.NodeId, operation.MovedNames(m)...).claims
-	claims.NewIndex(p.Snapshot).Moved(p.Snapshot, moved, to, m.VolumeIds, p.Now).Plan(p.Snapshot, p.Out)
+	g := v.leaving(m)
+	m.Services = g.services
+	claims.NewIndex(p.Snapshot).Moved(p.Snapshot, g.claims, to, m.VolumeIds, p.Now).Plan(p.Snapshot, p.Out)
 	m.Moved = true
 	enter(m, skep.VolumeMove_CONFIRMING, p.Now)
 }
 
 // arrive runs the phases after the claims have moved.
 func (p step) arrive(m *skep.VolumeMove, v *survey) {
+	if m.Phase == skep.VolumeMove_CONFIRMING {
+		// The destination met the user's own constraints, so every pin to the source is Skep's or belongs to an earlier spec.
+		reason := state.Stop{Code: state.StopVolumeMoved, Name: m.Volumes[0].Name}
+		if p.Full() || mounts.Repin(p.Snapshot, p.Out, m.Services, m.From.NodeId, m.To.NodeId, reason) {
+			p.Again()
+			return
+		}
+	}
 	waiting := arrival(v, m, &p.Deadlines)
 	failure, over := waiting.Over(&p.Deadlines, m.PhaseSince.AsTime())
 	switch _, unusable := operation.MachineOf(p.Snapshot, m.To); {
@@ -139,7 +150,11 @@ func arrival(v *survey, m *skep.VolumeMove, d *operation.Deadlines) operation.Wa
 	if m.Phase == skep.VolumeMove_CONFIRMING {
 		return operation.Unconfirmed(v.s, m.To, g.claims)
 	}
-	return operation.Arrival{To: m.To, Since: m.PhaseSince.AsTime(), Claims: g.claims}.Wait(v.s, d)
+	tasks := operation.Arrival{
+		To: m.To, Since: m.PhaseSince.AsTime(), Claims: g.claims, Services: m.Services,
+		Mounts: func(t *api.Task) bool { return pin.Node(t.GetSpec()) == m.To.NodeId },
+	}
+	return cmp.Or(tasks.Wait(v.s, d), closedPorts(v.s, m))
 }
 
 // tidy does what is left of a move that has ended.

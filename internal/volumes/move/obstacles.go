@@ -34,6 +34,15 @@ func (v *survey) groupOf(nodeID string, volumes ...string) group {
 	return groupOf(v.s, v.claims, nodeID, volumes...)
 }
 
+// leaving returns the group that m takes from its source, with some further pinned services.
+func (v *survey) leaving(m *skep.VolumeMove, services ...string) group {
+	names := operation.MovedNames(m)
+	for _, service := range slices.Concat(m.Services, services) {
+		names = append(names, tieOf(service))
+	}
+	return v.groupOf(m.From.NodeId, names...)
+}
+
 // atSource returns what keeps g from leaving its node, whatever the destination.
 func (v *survey) atSource(g group, from *skep.MoveEndpoint) []string {
 	var obstacles []string
@@ -98,7 +107,8 @@ func (v *survey) atDestination(g group, m *skep.VolumeMove) []string {
 		}
 	}
 	for _, svc := range g.existing(v.s) {
-		switch spec := svc.GetSpec().GetTask(); {
+		obstacles = append(obstacles, portObstacles(v.s, svc, machine)...)
+		switch spec := afterMove(v.s, svc, svc.GetSpec().GetTask(), m); {
 		case !model.MeetsConstraints(n, spec.GetPlacement()):
 			obstacles = append(obstacles, fmt.Sprintf("node %s does not meet the constraints of service %s (%s): "+
 				"label the node or remove the constraint; a task stays with its data without one",
@@ -106,31 +116,31 @@ func (v *survey) atDestination(g group, m *skep.VolumeMove) []string {
 		case !model.Suits(n, spec):
 			obstacles = append(obstacles, fmt.Sprintf("node %s lacks the platform or the socket that service %s needs: "+
 				"choose another node", host, store.NameOf(svc)))
-		case model.UpdatePaused(svc) && !suitsEarlierVersions(v.s, n, svc):
+		case model.UpdatePaused(svc) && !suitsEarlierVersions(v.s, n, svc, m):
 			obstacles = append(obstacles, fmt.Sprintf("the update of service %s is paused, and the version with which it restarts "+
 				"cannot run on node %s: first deploy it with constraints that allow both nodes", store.NameOf(svc), host))
 		}
 	}
 	arriving := operation.Arriving(v.s, n.GetId(), v.moves, collection.VolumeRestores().All(v.s))
-	if svc := operation.WithoutRoom(v.s, machine, arriving, operation.Replicas(v.s, g.claims)); svc != nil {
+	if svc := operation.WithoutRoom(v.s, machine, arriving, g.replicas(v.s, m)); svc != nil {
 		obstacles = append(obstacles, operation.NoRoom(host, svc)+": make room, or choose another node")
 	}
 	return obstacles
 }
 
 // suitsEarlierVersions reports whether n could run the specs that the slots of svc keep while its update is paused.
-func suitsEarlierVersions(s *store.Snapshot, n *api.Node, svc *api.Service) bool {
+func suitsEarlierVersions(s *store.Snapshot, n *api.Node, svc *api.Service, m *skep.VolumeMove) bool {
 	for t := range s.TasksOf(svc.GetId()) {
-		if wanted(t) && !model.Suits(n, t.GetSpec()) {
+		if wanted(t) && !model.Suits(n, afterMove(s, svc, t.GetSpec(), m)) {
 			return false
 		}
 	}
-	return svc.GetPreviousSpec() == nil || model.Suits(n, svc.GetPreviousSpec().GetTask())
+	return svc.GetPreviousSpec() == nil || model.Suits(n, afterMove(s, svc, svc.GetPreviousSpec().GetTask(), m))
 }
 
 // against returns why a move whose claims are still on the source must be given up, or "".
 func (v *survey) against(m *skep.VolumeMove) string {
-	g := v.groupOf(m.From.NodeId, operation.MovedNames(m)...)
+	g := v.leaving(m)
 	if obstacles := slices.Concat(v.atSource(g, m.From), v.atDestination(g, m)); len(obstacles) > 0 {
 		return obstacles[0]
 	}

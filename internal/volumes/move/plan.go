@@ -59,7 +59,13 @@ func makePlan(
 		}
 	}
 	if r.GetVolume() == "" {
+		p.takePinnedAlong(from)
 		p.warnOfUnclaimed(from)
+	}
+	for _, m := range p.plan.Moves {
+		for _, warning := range portWarnings(s, m) {
+			p.warn("%s", warning)
+		}
 	}
 	return p.plan, ctx.Err()
 }
@@ -164,11 +170,10 @@ func (p *planner) place(ctx context.Context, g group, from *skep.MoveEndpoint, d
 		}
 		against := p.atDestination(g, m)
 		if len(against) == 0 {
-			against = append(p.unschedulable(g, to), p.inspectDestination(ctx, g, m, source.Remapping)...)
+			against = append(p.unschedulable(g, m), p.inspectDestination(ctx, g, m, source.Remapping)...)
 		}
 		if len(against) == 0 {
 			p.plan.Moves, p.moves = append(p.plan.Moves, m), append(p.moves, m)
-			p.plan.Warnings = append(p.plan.Warnings, site.TransferWarnings(p.s, m)...)
 			for _, b := range p.bindMounts(g) {
 				if !b.GetReadonly() && claims.KindOf(nil, b).IsData() {
 					p.warn("bind mount %s is not copied: the tasks will use what node %s has there", b.Source, to.Hostname)
@@ -246,15 +251,15 @@ func usedOutside(v *skep.InspectedVolume, at *skep.MoveEndpoint) []string {
 }
 
 // unschedulable adds the scheduler's other checks, such as that for plugins, which are too expensive for each step.
-func (p *planner) unschedulable(g group, to *skep.MoveEndpoint) []string {
+func (p *planner) unschedulable(g group, m *skep.VolumeMove) []string {
 	var obstacles []string
 	reporter := scheduler.NewReporter(p.s)
-	for _, t := range operation.Replicas(p.s, g.claims) {
-		t.NodeId = to.NodeId
+	for _, t := range g.replicas(p.s, m) {
 		svc, _ := p.s.Services.Get(t.ServiceId)
+		t.NodeId, t.Spec = m.To.NodeId, afterMove(p.s, svc, t.Spec, m)
 		for _, miss := range reporter.On(t).Misses {
 			obstacles = append(obstacles, fmt.Sprintf("service %s cannot run on node %s, which %s",
-				store.NameOf(svc), to.Hostname, strings.Join(miss.Lacks, " and ")))
+				store.NameOf(svc), m.To.Hostname, strings.Join(miss.Lacks, " and ")))
 		}
 	}
 	return obstacles

@@ -13,6 +13,9 @@ import (
 
 type swarm = *backuptest.Swarm
 
+// readsFolder ends a service that Skep has pinned to node a.
+const readsFolder = " /conf:ro skep.backup.paths=/conf node.id==a skep.stack.compose=true"
+
 func TestGroup(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct{ services, volumes, users string }{
@@ -20,6 +23,7 @@ func TestGroup(t *testing.T) {
 		"the other volumes of a user":  {"db a data log", "data log", "db"},
 		"a chain of shared volumes":    {"db a data log; shipper a log spool; mail a spool", "data log spool", "db mail shipper"},
 		"the same name on other nodes": {"db a data; web b data files", "data", "db"},
+		"a shared folder":              {"db a data" + readsFolder + "; web a" + readsFolder, "data", "db web"},
 		"a job that follows":           {"db a data; dump job data dumps; sync a dumps", "data dumps", "db dump sync"},
 		"a job that runs elsewhere":    {"db a data; dump job data node.hostname==b", "data", "db"},
 	} {
@@ -52,6 +56,8 @@ func TestAgainst(t *testing.T) {
 		"it has no swarmd":           {services: "db a data", to: "plain", want: "not a Docker Engine with swarmd"},
 		"it was removed":             {services: "db a data", to: "gone", want: "was removed"},
 		"a constraint":               {services: "db a data node.hostname==a", want: "does not meet the constraints"},
+		"a pin of Skep":              {services: "db a data" + readsFolder},
+		"the user's own pin":         {services: "db a data node.id==a" + readsFolder, want: "does not meet the constraints"},
 		"a bind mount":               {services: "db a data /srv", want: "keeps data in bind mount /srv"},
 		"a global service":           {services: "db a data; agent global data", want: "global service agent"},
 		"another replica's volume":   {services: "db a,b data", want: "db.2 has its own volume data"},

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"skep/api/skep"
-	"skep/internal/health/site"
 	"skep/internal/observe/describe"
 	"skep/internal/state/collection"
 	"skep/internal/volumes/operation"
@@ -100,7 +99,7 @@ func (s *Server) ListVolumeMoves(context.Context, *skep.ListVolumeMovesRequest) 
 	})
 	for _, m := range moves {
 		if m.Moved {
-			m.Warnings = site.TransferWarnings(snapshot, m)
+			m.Warnings = portWarnings(snapshot, m)
 		}
 		switch {
 		case ended(m):

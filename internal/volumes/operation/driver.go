@@ -90,6 +90,7 @@ type Step[R Record] struct {
 	Snapshot *store.Snapshot
 	Out      *loop.Plan[key]
 	driver   *Driver[R]
+	over     bool
 }
 
 // run changes at most one record, so that each decision sees the writes of the one before.
@@ -99,7 +100,9 @@ func (p *Step[R]) run(records []R) {
 		p.driver.Advance(p, next)
 		if !proto.Equal(r, next) {
 			p.Put(next)
-			p.Out.Again(key{})
+			p.Again()
+		}
+		if p.over {
 			return
 		}
 	}
@@ -114,6 +117,12 @@ func (p *Step[R]) run(records []R) {
 // Put stores a record.
 func (p *Step[R]) Put(r R) {
 	_ = p.driver.Records.Plan(p.Snapshot, p.Out, r) // it was decoded, so it can be encoded
+}
+
+// Again ends this step after the current record, and has the loop called again.
+func (p *Step[R]) Again() {
+	p.over = true
+	p.Out.Again(key{})
 }
 
 // Full reports whether this step can take no more writes. The loop is then called again.

@@ -10,6 +10,7 @@ import (
 	"skep/internal/text/escape"
 	"skep/internal/volumes/claims"
 	"skep/internal/volumes/operation"
+	"skep/internal/workload/pin"
 	"skep/model"
 )
 
@@ -32,8 +33,9 @@ func (p *planner) nameExcluded() {
 			node = "node " + p.plan.Restores[at].To.Hostname
 		}
 		command := claims.ReleaseCommand(p.s, c)
-		if svc, _ := p.s.Services.Named(c.Service); at < 0 && coverage.PinnedTo(svc) == c.NodeId {
-			command += fmt.Sprintf(" && swarmctl service update %s --constraint-rm %s", c.Service, escape.Argument(coverage.PinPrefix+c.NodeId))
+		svc, _ := p.s.Services.Named(c.Service)
+		if pinned := pin.First(svc.GetSpec().GetTask().GetPlacement().GetConstraints()); at < 0 && pin.Parse(pinned) == c.NodeId {
+			command += fmt.Sprintf(" && swarmctl service update %s --constraint-rm %s", c.Service, escape.Argument(pinned))
 		}
 		err := fmt.Errorf("folder %s of node %s is left out of backups, so service %s waits for it: "+
 			"to start without the data, create the folder on %s, and run '%s'", c.Volume, c.Hostname, c.Service, node, command)

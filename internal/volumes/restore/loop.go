@@ -12,6 +12,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/backup/coverage"
+	"skep/internal/stack/mounts"
 	"skep/internal/state"
 	"skep/internal/state/collection"
 	"skep/internal/volumes/claims"
@@ -73,12 +74,10 @@ func (p step) advance(r *skep.VolumeRestore) {
 	case awaitedPeer(p.Snapshot, r) != nil:
 	case r.Phase >= skep.VolumeRestore_CONFIRMING:
 		p.arrive(r)
+	case r.Phase == skep.VolumeRestore_PINNING && !r.PhaseDone:
+		p.repin(r)
 	case !r.PhaseDone:
 		p.Work(r)
-	case r.Phase == skep.VolumeRestore_PINNING:
-		if p.pinPreviousSpecs(r) {
-			enter(r, r.Phase+1, p.Now)
-		}
 	case r.Phase != skep.VolumeRestore_EXCHANGING:
 		enter(r, r.Phase+1, p.Now)
 	case r.Beside:
@@ -103,9 +102,6 @@ func (p step) against(r *skep.VolumeRestore) string {
 	case exchanging && inPlace(r): // only the node knows which data is in place, and the services have no other
 		return ""
 	case r.Phase == skep.VolumeRestore_PINNING && exists: // this needs no node
-		if !r.PhaseDone && p.Expired(since, operation.StartTimeout) {
-			return "its services could not be pinned to node " + r.To.Hostname + ": deploy them again for that node"
-		}
 		return ""
 	case unusable != nil:
 		return unusable.Error()
@@ -258,22 +254,14 @@ func (p step) moveClaims(r *skep.VolumeRestore, to *api.Node) {
 	enter(r, skep.VolumeRestore_PINNING, p.Now)
 }
 
-// pinPreviousSpecs keeps a rollback from returning the services to the former node. It reports whether all are done.
-func (p step) pinPreviousSpecs(r *skep.VolumeRestore) bool {
-	for _, name := range r.Services {
-		svc, _ := p.Snapshot.Services.Named(name)
-		previous := repinned(&api.Service{Spec: svc.GetPreviousSpec()}, r.From.GetNodeId(), r.To.NodeId)
-		if previous == nil {
-			continue
-		}
-		if p.Full() {
-			return false
-		}
-		svc = model.Shallow(svc)
-		svc.PreviousSpec = previous
-		p.Out.Update(svc)
+// repin has the services that were pinned to the former node follow the data.
+func (p step) repin(r *skep.VolumeRestore) {
+	reason := state.Stop{Code: state.StopDataRestored, Name: "its data"}
+	if p.Full() || mounts.Repin(p.Snapshot, p.Out, r.Services, r.From.GetNodeId(), r.To.NodeId, reason) {
+		p.Again()
+		return
 	}
-	return true
+	r.PhaseDone = true
 }
 
 // arrive runs the last phases.

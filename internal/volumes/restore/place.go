@@ -1,11 +1,8 @@
 package restore
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
-
-	"google.golang.org/protobuf/proto"
 
 	"skep/api"
 	"skep/api/skep"
@@ -15,6 +12,7 @@ import (
 	"skep/internal/state/pair"
 	"skep/internal/volumes/claims"
 	"skep/internal/volumes/operation"
+	"skep/internal/workload/pin"
 	"skep/model"
 	"skep/store"
 )
@@ -28,22 +26,11 @@ func (p *planner) usable(n *api.Node) bool {
 	return err == nil
 }
 
-// repinned returns the spec of svc after a restore from one node to another, or nil if it does not change.
-func repinned(svc *api.Service, from, to string) *api.ServiceSpec {
-	if from == to || from == "" || coverage.PinnedTo(svc) != from {
-		return nil
-	}
-	spec := proto.CloneOf(svc.Spec)
-	constraints := spec.Task.Placement.Constraints
-	constraints[slices.Index(constraints, coverage.PinPrefix+from)] = coverage.PinPrefix + to
-	return spec
-}
-
 // unsuited returns the first of some services that could not run on n after a restore from a node, or nil.
 func unsuited(s *store.Snapshot, services []string, from string, n *api.Node) *api.Service {
 	for _, name := range services {
 		if svc, exists := s.Services.Named(name); exists && !model.Job(svc.Spec) {
-			if !model.Suits(n, cmp.Or(repinned(svc, from, n.GetId()), svc.Spec).GetTask()) {
+			if !model.Suits(n, pin.Moved(svc.Spec.GetTask(), from, n.GetId())) {
 				return svc
 			}
 		}

@@ -2,7 +2,6 @@ package restore
 
 import (
 	"context"
-	"fmt"
 	"slices"
 
 	"skep/api"
@@ -20,8 +19,6 @@ type Restorer struct {
 	// Audit records that a command runs in a task.
 	Audit         func(ctx context.Context, action, detail string)
 	CreateService func(context.Context, *api.CreateServiceRequest) (*api.CreateServiceResponse, error)
-	// UpdateService changes a spec without running a job again.
-	UpdateService func(context.Context, *api.UpdateServiceRequest) error
 
 	tracker operation.Tracker
 }
@@ -41,8 +38,6 @@ func (rs *Restorer) perform(ctx context.Context, s *store.Snapshot, r *skep.Volu
 			r.PhaseDone = true
 			r.VolumeIds = reply.GetVolumeIds()
 		}, err
-	case skep.VolumeRestore_PINNING:
-		return phaseDone, rs.pin(ctx, s, r)
 	default:
 		return rs.clean(ctx, s, r)
 	}
@@ -90,18 +85,4 @@ func (rs *Restorer) send(
 	}
 	message := &skep.ManagerMessage{Message: &skep.ManagerMessage_Backup{Backup: request}}
 	return operation.Ask(ctx, s, rs.Ask, r.To, message, (*skep.NodeMessage).GetBackup)
-}
-
-// pin has the services that were pinned to the former node follow the data.
-func (rs *Restorer) pin(ctx context.Context, s *store.Snapshot, r *skep.VolumeRestore) error {
-	for _, name := range r.Services {
-		svc, _ := s.Services.Named(name)
-		if spec := repinned(svc, r.From.GetNodeId(), r.To.NodeId); spec != nil {
-			update := &api.UpdateServiceRequest{ServiceId: svc.Id, ServiceVersion: svc.Meta.Version, Spec: spec}
-			if err := rs.UpdateService(ctx, update); err != nil {
-				return fmt.Errorf("service %s could not be pinned to node %s: %w", name, r.To.Hostname, err)
-			}
-		}
-	}
-	return nil
 }

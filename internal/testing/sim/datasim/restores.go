@@ -55,7 +55,7 @@ func newRestorer(w *world) *restorer {
 	rs := &restorer{w: w, repository: newRepository(), attempts: map[string]*attempt{}, awaited: map[slot]bool{}}
 	ids := 0
 	rs.server = &restore.Server{
-		Restorer:  &restore.Restorer{Ask: rs.ask, UpdateService: rs.updateService},
+		Restorer:  &restore.Restorer{Ask: rs.ask},
 		Current:   func(ctx context.Context) (*store.Snapshot, error) { return w.mover.server.Current(ctx) },
 		Snapshots: func(context.Context) ([]*skep.BackupSnapshot, error) { return slices.Clone(rs.snapshots), nil },
 		LatestManifest: func(context.Context) ([]*skep.BackupSnapshot, *skep.BackupManifest, error) {
@@ -104,13 +104,6 @@ func (rs *restorer) start(request *skep.PlanVolumeRestoresRequest) (obstacles st
 func (rs *restorer) cancel(volume string) error {
 	_, err := rs.server.CancelVolumeRestore(context.Background(), &skep.CancelVolumeRestoreRequest{Name: volume, ShowsWarnings: true})
 	return err
-}
-
-func (rs *restorer) updateService(ctx context.Context, r *api.UpdateServiceRequest) error {
-	return rs.w.Store.Update(ctx, func(tx *store.Tx) error {
-		svc, _ := tx.Services.Get(r.ServiceId)
-		return tx.Update(model.Updated(svc, r.Spec, model.UpdateUnfinished(svc, tx.TasksOf(svc.Id), tx.Nodes.Get), tx.Now()))
-	})
 }
 
 // observe checks the restores whose records have changed.

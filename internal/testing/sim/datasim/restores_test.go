@@ -6,8 +6,13 @@ import (
 	"testing"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"skep/api/skep"
 	"skep/internal/state/collection"
+	"skep/internal/workload/pin"
+	"skep/model"
+	"skep/store"
 )
 
 func TestSeedsWithBackups(t *testing.T) {
@@ -147,8 +152,26 @@ func TestRestores(t *testing.T) {
 		}
 	}
 	restoreScene(t, "a pinned service follows its data", "local-data=hold constraint=node.id==a1", func(s scene) {
+		s.Wait(time.Minute)
+		s.quiesce()
+		before, _ := s.Store.Read().Services.Named("db")
 		s.power(s.a, false)
 		s.mustRestore(all)
+		s.expectRestored(s.b)
+		after, _ := s.Store.Read().Services.Named("db")
+		keepsTarget := proto.Equal(after.PreviousSpec.Task, pin.Moved(before.PreviousSpec.Task, s.a.id, s.b.id))
+		if !keepsTarget || !proto.Equal(after.UpdateStatus, before.UpdateStatus) {
+			s.t.Errorf("the restore was an update from %v to %v", before, after)
+		}
+	})
+	restoreScene(t, "a pinned service follows while its update is paused", "local-data=hold constraint=node.id==a1", func(s scene) {
+		s.must(s.Store.Update(s.t.Context(), func(tx *store.Tx) error {
+			db, _ := tx.Services.Named("db")
+			db = model.Shallow(db)
+			db.UpdateStatus, _ = model.Paused(db)
+			return tx.Update(db)
+		}))
+		s.restoreTo(s.b)
 		s.expectRestored(s.b)
 	})
 	restoreScene(t, "after a failover", "", func(s scene) {
@@ -268,7 +291,7 @@ func TestClaimHasTheIDOfTheVolumeThatReceivedTheData(t *testing.T) {
 	t.Parallel()
 	for name, bring := range map[string]func(scene){
 		"move":    func(s scene) { s.must(s.moveTo(s.b)); s.advanceTo(skep.VolumeMove_CONFIRMING) },
-		"restore": func(s scene) { s.restoreTo(s.b); s.advanceRestoreTo(skep.VolumeRestore_PINNING) },
+		"restore": func(s scene) { s.restoreTo(s.b); s.advanceRestoreTo(skep.VolumeRestore_CONFIRMING) },
 	} {
 		restoreScene(t, name+", then the volume is created again", "local-data=hold", func(s scene) {
 			bring(s)

@@ -1,0 +1,147 @@
+package move
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/internal/docker/loopback"
+	"skep/internal/health/site"
+	"skep/internal/stack/mounts"
+	"skep/internal/state"
+	"skep/internal/state/pair"
+	"skep/internal/volumes/claims"
+	"skep/internal/volumes/operation"
+	"skep/internal/workload/pin"
+	"skep/model"
+	"skep/store"
+)
+
+// A move changes the pins that Skep has added, and none that the user wrote.
+
+// movesPin reports whether Skep has pinned svc to a node.
+func movesPin(s *store.Snapshot, svc *api.Service, nodeID string) bool {
+	p := mounts.PinOf(s, svc)
+	return p.GetNodeId() == nodeID && p.GetReason() != skep.NodePin_USER && !state.IsOneOff(svc.Spec)
+}
+
+func pinnedOn(s *store.Snapshot, nodeID string) []*api.Service {
+	return slices.DeleteFunc(slices.Collect(s.Services.All()), func(svc *api.Service) bool { return !movesPin(s, svc, nodeID) })
+}
+
+// afterMove returns a task spec of svc as m leaves it.
+func afterMove(s *store.Snapshot, svc *api.Service, task *api.TaskSpec, m *skep.VolumeMove) *api.TaskSpec {
+	if !movesPin(s, svc, m.From.NodeId) {
+		return task
+	}
+	return pin.Moved(task, m.From.NodeId, m.To.NodeId)
+}
+
+// tieOf names what keeps the replicas of a pinned service together. No volume has a space in its name.
+func tieOf(service string) string { return "pin " + service }
+
+// addTies adds what the pinned services on a node share besides volumes: the folders of a project, and the loopback ports
+// that one of its services reaches through the host's network.
+func addTies(s *store.Snapshot, users map[user][]string, nodeID string) {
+	pinned := pinnedOn(s, nodeID)
+	for _, svc := range pinned {
+		whole, stack := user{service: store.NameOf(svc)}, claims.StackOf(svc)
+		ties := users[whole]
+		for _, folder := range mounts.ProjectFolders(s, svc) {
+			ties = append(ties, stack+" "+folder)
+		}
+		for _, other := range pinned {
+			if claims.StackOf(other) == stack && mounts.OnHostNetwork(s, svc) && len(mounts.LoopbackPorts(other)) > 0 {
+				ties = append(ties, tieOf(store.NameOf(other)))
+			}
+		}
+		users[whole] = ties
+		for u := range users {
+			if u.service == whole.service {
+				users[u] = append(users[u], tieOf(u.service))
+			}
+		}
+	}
+}
+
+// replicas returns the next tasks of the replicas that m takes along, with or without a claim.
+func (g group) replicas(s *store.Snapshot, m *skep.VolumeMove) []*api.Task {
+	slots := slices.Clone(g.claims)
+	for _, svc := range g.existing(s) {
+		if model.Job(svc.Spec) || !movesPin(s, svc, m.From.NodeId) {
+			continue
+		}
+		for t := range s.TasksOf(svc.Id) {
+			slots = append(slots, &skep.VolumeClaim{Service: store.NameOf(svc), Slot: t.Slot})
+		}
+	}
+	return operation.Replicas(s, slots)
+}
+
+// portObstacles returns why a machine could not serve the loopback ports of svc.
+func portObstacles(s *store.Snapshot, svc *api.Service, to pair.Machine) (obstacles []string) {
+	host := state.NodeName(to.Engine)
+	for _, port := range mounts.LoopbackPorts(svc) {
+		if !to.ServesLoopback() {
+			return []string{fmt.Sprintf("node %s cannot serve the loopback ports of service %s: upgrade its swarmd", host, store.NameOf(svc))}
+		}
+		for t := range s.TasksOn(to.Engine.GetId()) {
+			other, _ := s.Services.Get(t.ServiceId)
+			hasPort := slices.ContainsFunc(mounts.LoopbackPorts(other), func(p state.LoopbackPort) bool { return p.Listen == port.Listen })
+			if hasPort && wanted(t) && other != svc {
+				obstacles = append(obstacles, fmt.Sprintf("service %s needs port %s, which service %s has on node %s: "+
+					"change one of the ports, or choose another node", store.NameOf(svc), port.Listen, store.NameOf(other), host))
+			}
+		}
+	}
+	return obstacles
+}
+
+// portWarnings names the ports that m takes to another node.
+func portWarnings(s *store.Snapshot, m *skep.VolumeMove) []string {
+	warnings := site.TransferWarnings(s, m)
+	for _, svc := range (group{services: m.Services}).existing(s) {
+		for _, port := range mounts.LoopbackPorts(svc) {
+			warnings = append(warnings, fmt.Sprintf("port %s of service %s moves to node %s too: programs on node %s can no longer reach it",
+				port.Listen, store.NameOf(svc), m.To.Hostname, m.From.Hostname))
+		}
+	}
+	return warnings
+}
+
+// closedPorts waits for the destination of m to open the loopback ports of the services that run there.
+func closedPorts(s *store.Snapshot, m *skep.VolumeMove) operation.Wait {
+	to, _ := s.Nodes.Get(m.To.NodeId)
+	machine := pair.MachineOf(s.Nodes.Get, to)
+	for t := range s.TasksOn(m.To.NodeId) {
+		svc, _ := s.Services.Get(t.ServiceId)
+		ports, _ := state.LoopbackPorts(t.Spec) // a stored spec is valid
+		name := store.NameOf(svc)
+		if len(ports) > 0 && wanted(t) && slices.Contains(m.Services, name) && !machine.OpenPorts().Has(name, ports) {
+			taken := loopback.PortsError(machine.Problem()).About(name)
+			text := fmt.Sprintf("node %s has not opened the loopback ports of service %s", m.To.Hostname, name)
+			return operation.Wait{Text: cmp.Or(taken, text), Failing: taken != ""}
+		}
+	}
+	return operation.Wait{}
+}
+
+// takePinnedAlong adds the services that have a pin but no data to the moves of a drain, which would otherwise stop them.
+func (p *planner) takePinnedAlong(from *skep.MoveEndpoint) {
+	for _, svc := range pinnedOn(p.s, from.NodeId) {
+		g := p.groupOf(from.NodeId, tieOf(store.NameOf(svc)))
+		planned := func(m *skep.VolumeMove) bool { return slices.Contains(m.Services, store.NameOf(svc)) }
+		if len(g.claims) > 0 || slices.ContainsFunc(p.plan.Moves, planned) {
+			continue
+		}
+		fits := func(m *skep.VolumeMove) bool { return len(p.atDestination(p.leaving(m, g.services...), m)) == 0 }
+		needsFolder := slices.ContainsFunc(p.bindMounts(g), func(b *api.Mount) bool { return claims.KindOf(nil, b).IsData() })
+		if i := slices.IndexFunc(p.plan.Moves, fits); i >= 0 && !needsFolder {
+			p.plan.Moves[i].Services = p.leaving(p.plan.Moves[i], g.services...).services
+		} else {
+			p.warn("service %s stays pinned to node %s, and does not run while that is drained", store.NameOf(svc), from.Hostname)
+		}
+	}
+}
