@@ -198,7 +198,7 @@ func (w *deployWatch) resultOfUndo(ctx context.Context, undo *skep.StackDeploy) 
 	w.warnOf(ctx, undo)
 	target := restoredState(undo.Restores)
 	if spared := deploy.Spared(undo); len(spared) > 0 {
-		target += " (except for " + strings.Join(spared, " and ") + ", whose new image stays because it may have converted the data)"
+		target += " (except for " + strings.Join(spared, " and ") + ")"
 	}
 	switch undo.Outcome {
 	case skep.StackDeploy_SUCCEEDED:

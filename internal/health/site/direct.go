@@ -1,8 +1,10 @@
 package site
 
 import (
+	"cmp"
 	"slices"
 	"strconv"
+	"strings"
 
 	"skep/api"
 	"skep/api/skep"
@@ -21,12 +23,29 @@ func (svc Service) DirectRequests(s *store.Snapshot, to *api.Task) (requests []*
 	for _, st := range svc.Sites[:min(len(svc.Sites), maxListed)] {
 		if servers := svc.labels.serversOf(st); len(servers) > 0 {
 			request := proxies[0].Request(st)
+			request.Path = svc.labels.forwardedPath(st)
 			request.ForwardedFrom = request.EntryPoints[0]
 			request.EntryPoints = append(own.serversOf(st), servers...)
 			requests = append(requests, request)
 		}
 	}
 	return requests
+}
+
+// forwardedPath returns the path of a site after the middlewares in the labels that strip, add or replace a fixed part.
+func (s settings) forwardedPath(st Site) string {
+	path, middlewares := st.Path, s.sections("http.middlewares.")
+	for reference := range strings.SplitSeq(st.routers[0]["middlewares"], ",") {
+		middleware := middlewares[localName(reference)]
+		for prefix := range strings.SplitSeq(middleware["stripprefix.prefixes"], ",") {
+			if rest, found := strings.CutPrefix(path, strings.TrimSpace(prefix)); found {
+				path = "/" + strings.TrimPrefix(rest, "/")
+				break
+			}
+		}
+		path = cmp.Or(middleware["replacepath.path"], middleware["addprefix.prefix"]+path)
+	}
+	return path
 }
 
 // serversOf returns the ports of a task to which the labels send the requests for a host.

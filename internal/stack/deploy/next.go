@@ -61,6 +61,10 @@ func (r *Run) observe(now time.Time, statuses map[string]*skep.ServiceConvergenc
 // next returns the write that is due, or nil. It also moves the run to its next phase.
 func (r *Run) next(now time.Time) *skep.StackOptions {
 	r.awaitsSites = false
+	if len(r.record.AtWork) > 0 && !Decided(r.record) {
+		r.conclude()
+		return nil
+	}
 	if r.record.Phase == skep.StackDeploy_WRITING {
 		if r.writesAll() {
 			r.judgeAll(now)

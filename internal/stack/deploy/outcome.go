@@ -3,6 +3,7 @@ package deploy
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -69,18 +70,25 @@ func (r *Run) stopFor(outcome skep.StackDeploy_Outcome, cause, service string) {
 	r.conclude()
 }
 
-// conclude makes the outcome final.
+// conclude makes the outcome final. While an undo would interrupt work on data, it only notes that work in the record,
+// and [Run.next] calls it again.
 func (r *Run) conclude() {
 	r.describe(r.record, r.observedAt)
+	var atWork []string
 	onRequest := r.record.Outcome == skep.StackDeploy_CANCELLED || r.record.Outcome == skep.StackDeploy_SUPERSEDED
 	if r.undoable() && !onRequest || r.record.Outcome == skep.StackDeploy_TIMED_OUT {
-		r.record.AtWork = r.atWork()
+		atWork = r.atWork()
 	}
-	if r.undoable() && len(r.record.AtWork) == 0 {
+	if !slices.Equal(atWork, r.record.AtWork) {
+		r.record.AtWork, r.unsaved = atWork, true
+	}
+	switch {
+	case r.undoable() && len(atWork) == 0:
 		r.enter(skep.StackDeploy_UNDOING)
-		return
+	case !r.undoable(), r.expired(r.observedAt):
+		r.noteSpared()
+		r.enter(skep.StackDeploy_ENDED)
 	}
-	r.enter(skep.StackDeploy_ENDED)
 }
 
 // undoable reports whether a failure would be undone.

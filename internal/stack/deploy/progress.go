@@ -3,6 +3,7 @@ package deploy
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -45,6 +46,8 @@ func (r *Run) describe(d *skep.StackDeploy, now time.Time) {
 		switch unmet := r.unmet(s); {
 		case s.Failed:
 			text = s.Text
+		case slices.Contains(r.record.AtWork, s.Name):
+			text, out.Finished = "is at work on its data, so the undo waits", false
 		case r.awaitsSiteOf(s):
 			text, out.Wait = r.siteProgress(s)
 			out.Finished = false

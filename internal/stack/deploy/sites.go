@@ -14,6 +14,9 @@ import (
 	"skep/internal/state"
 )
 
+// failedBefore is the failure of a site that did not work when the deploy began. Reverting a database cannot repair it.
+const failedBefore = "it failed before the deploy"
+
 func isRoute(f *skep.FieldChange) bool {
 	return strings.HasPrefix(strings.ToLower(f.Path), "deploy.labels.traefik.")
 }
@@ -30,7 +33,13 @@ func (r *Run) ExpectSites(working, owed []*skep.AwaitedSite) {
 		switch {
 		case i >= 0:
 			r.record.Sites[i].FormerService = cmp.Or(st.FormerService, r.record.Sites[i].FormerService)
-		case affected, slices.Contains(owed, st):
+			if !slices.Contains(owed, st) {
+				r.record.Sites[i].Failure = ""
+			}
+		case slices.Contains(owed, st):
+			st.Failure = failedBefore
+			r.record.Sites = append(r.record.Sites, st)
+		case affected:
 			r.record.Sites = append(r.record.Sites, st)
 		}
 	}
@@ -129,9 +138,11 @@ func (r *Run) ReroutedAt() time.Time {
 // JudgeSites takes a verdict for each site of the record.
 func (r *Run) JudgeSites(verdicts []site.Verdict) {
 	r.verdicts = nil
-	if slices.ContainsFunc(verdicts, siteFails) && r.revertSpared() {
-		r.awaitsSites = false
-		return
+	for i, verdict := range verdicts {
+		if siteFails(verdict) && r.record.Sites[i].Failure != failedBefore && r.revertSpared() {
+			r.awaitsSites = false
+			return
+		}
 	}
 	sites := r.record.Sites
 	r.record.Sites = nil

@@ -12,7 +12,7 @@ import (
 // Package readiness decides whether a task is starting or at work. This file keeps an undo from harming its data.
 
 // workDetection is how long after its start a task may be at work without having been measured as busy.
-const workDetection = 5 * time.Second
+const workDetection = 12 * time.Second
 
 // NoteWaits takes the waits of the stack's started tasks, by service name.
 func (r *Run) NoteWaits(waits map[string][]state.Wait) {
@@ -68,6 +68,14 @@ func Spared(d *skep.StackDeploy) (names []string) {
 		}
 	}
 	return names
+}
+
+// noteSpared names the spared services in the result of an undo, also for clients of release 0.6.0.
+func (r *Run) noteSpared() {
+	for _, name := range Spared(r.record) {
+		r.record.Notes = append(r.record.Notes,
+			"service "+name+" keeps its new image, which may have converted its data; keep that image in the files")
+	}
 }
 
 // revertSpared lets an undo write its spared services after all, and reports whether there are any. Those on which

@@ -104,3 +104,30 @@ func TestSiteOfAnotherStackCountsOnlyForItsProxy(t *testing.T) {
 		}
 	}
 }
+
+func TestUndoOfARefusalWaitsForWork(t *testing.T) {
+	t.Parallel()
+	r := newTrial(member{name: "db", state: progressing})
+	r.NoteWaits(map[string][]state.Wait{"db": {{Data: true, AtWork: true}}})
+	r.step(t)
+	r.Stop(skep.StackDeploy_REFUSED, "no right")
+	if r.step(t); Decided(r.record) {
+		t.Fatalf("got %v during the work", r.record)
+	}
+	r.NoteWaits(nil)
+	if r.step(t); r.record.Phase != skep.StackDeploy_UNDOING || r.record.Cause != "no right" {
+		t.Errorf("got %v after the work", r.record)
+	}
+}
+
+func TestSiteThatFailedBeforeRevertsNoDatabase(t *testing.T) {
+	t.Parallel()
+	r := newTrial(member{name: "db", state: converged})
+	r.ExpectSites(nil, []*skep.AwaitedSite{{Service: "web"}})
+	r.record.Undoes, r.services[0].Spared = "deploy", true
+	r.step(t)
+	r.JudgeSites([]site.Verdict{{Failure: "502"}})
+	if r.step(t); !r.services[0].Spared || r.record.Outcome != skep.StackDeploy_FAILED || len(r.record.Notes) != 1 {
+		t.Errorf("got %v", r.record)
+	}
+}

@@ -111,7 +111,9 @@ func followHosts(s *store.Snapshot, d *skep.StackDeploy, written []*skep.StackSe
 	}
 	for _, st := range sites {
 		st = proto.CloneOf(st)
-		st.Failure = ""
+		if st.Foreign {
+			st.Failure = ""
+		}
 		if heir := heirOf(s, st, after); heir != "" {
 			st.Service, st.FormerService = heir, st.Service
 		}

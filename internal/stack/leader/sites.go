@@ -92,7 +92,7 @@ func showForeignSites(ctx context.Context, d *skep.StackDeploy) {
 		return
 	}
 	for _, st := range d.Sites {
-		if st.Failure != "" {
+		if st.Foreign && st.Failure != "" {
 			d.Cause += "\nThe " + st.Failure + "."
 		}
 	}

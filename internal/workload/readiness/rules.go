@@ -7,6 +7,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/docker/support"
 	"skep/internal/health/site"
 	"skep/internal/state"
 	"skep/model"
@@ -91,7 +92,7 @@ func (c candidate) whileRunning(w state.Wait) state.Wait {
 
 // decide returns the wait of a task after a reading. If its For is empty, the task is ready.
 func (c candidate) decide(r reading, now time.Time) state.Wait {
-	w := c.withWork(state.WaitOf(c.task), r)
+	w := withWork(waitOf(c.s, c.task), r)
 	if w.For == "" {
 		return c.whileRunning(w)
 	}
@@ -129,17 +130,17 @@ func (c candidate) decide(r reading, now time.Time) state.Wait {
 
 // mayAwaitFirstCheck reports whether the image may have an interval so long that its health check has not run yet.
 func (c candidate) mayAwaitFirstCheck(w state.Wait, r reading) bool {
+	if engine, _ := c.s.Nodes.Get(c.task.GetNodeId()); support.Major(engine) >= support.StartInterval {
+		return false // it checks a starting task every few seconds
+	}
 	interval := c.task.GetSpec().GetContainer().GetHealthcheck().GetInterval().AsDuration()
 	return w.For == state.ForCheck && !c.hasCheck() && interval == 0 && !r.checkFailed
 }
 
 // withWork decides whether the task is at work on data.
-func (c candidate) withWork(w state.Wait, r reading) state.Wait {
-	switch {
-	case r.sockets.GetHealthy(), r.answer.kind == answerGood:
+func withWork(w state.Wait, r reading) state.Wait {
+	if r.sockets.GetHealthy() || r.answer.kind == answerGood {
 		w.Data = false
-	case w.For != "" && w.Since.IsZero(): // this is its first reading
-		w.Data = hasData(c.task) && listsSockets(machineOf(c.s, c.task))
 	}
 	mayStillWork := w.AtWork && !r.measured
 	w.AtWork = w.Data && (r.busy || mayStillWork)
@@ -208,7 +209,6 @@ func (c candidate) limit(awaited state.Awaited) (limit time.Duration, written bo
 
 // withDeadline runs the clocks of a wait. Default limits pause while a task of the stack is at work, or the task cannot be seen.
 func (c candidate) withDeadline(w state.Wait, r reading, now time.Time) state.Wait {
-	w.Since = cmp.Or(w.Since, model.StateChangedAt(c.task))
 	resumedAt := c.service.GetUpdateStatus().GetStartedAt().AsTime()
 	resumed := w.Late && model.Updating(c.service) && resumedAt.After(w.Deadline) && !resumedAt.After(now)
 	if clockSetBack := w.Since.After(now); resumed || clockSetBack {

@@ -45,6 +45,15 @@ func (s *swarm) locked(change func()) {
 	change()
 }
 
+func (s *swarm) setSwarmd(to api.NodeStatus_State) {
+	s.update(func(tx *store.Tx) error {
+		n, _ := tx.Nodes.Get("swarmd")
+		n = model.Shallow(n)
+		n.Status = &api.NodeStatus{State: to}
+		return tx.Update(n)
+	})
+}
+
 func (s *swarm) deploy(listening []string, others ...*skep.DeployedService) {
 	s.update(func(tx *store.Tx) error {
 		return collection.Deploys().Put(tx, &skep.StackDeploy{
@@ -173,7 +182,12 @@ func TestWorkPausesOnlyDefaultLimits(t *testing.T) {
 				s.locked(func() { s.busy = c.busy })
 				s.listen("new")
 				s.prepare("new")
+				if c.reported == checked { // as after a reboot
+					s.setSwarmd(api.NodeStatus_DOWN)
+				}
 				s.report("new", c.reported, "starting")
+				s.outcome(5*time.Second, "new", "starting")
+				s.setSwarmd(api.NodeStatus_READY)
 				before := s.outcome(10*time.Minute, "new", c.during)
 				s.elect()
 				if s.outcome(time.Minute, "new", c.during) != before {

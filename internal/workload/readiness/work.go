@@ -59,6 +59,16 @@ func DataMounts(spec *api.TaskSpec) []*api.Mount {
 
 func hasData(t *api.Task) bool { return len(DataMounts(t.GetSpec())) > 0 }
 
+// waitOf completes the wait of a task that has not been read yet. After a reboot, its swarmd may return after its engine.
+func waitOf(s *store.Snapshot, t *api.Task) state.Wait {
+	w := state.WaitOf(t)
+	if w.For != "" && w.Since.IsZero() {
+		w.Since = model.StateChangedAt(t)
+		w.Data = hasData(t) && machineOf(s, t).Paired()
+	}
+	return w
+}
+
 // Waits returns the waits of the started tasks of a stack, by the name of their service.
 func Waits(s *store.Snapshot, stack string) map[string][]state.Wait {
 	waits := map[string][]state.Wait{}
@@ -68,7 +78,7 @@ func Waits(s *store.Snapshot, stack string) map[string][]state.Wait {
 		}
 		for t := range s.TasksOf(svc.GetId()) {
 			if node, _ := s.Nodes.Get(t.GetNodeId()); started(t) && !model.NodeLost(node) {
-				waits[store.NameOf(svc)] = append(waits[store.NameOf(svc)], state.WaitOf(t))
+				waits[store.NameOf(svc)] = append(waits[store.NameOf(svc)], waitOf(s, t))
 			}
 		}
 	}
