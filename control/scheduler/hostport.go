@@ -1,8 +1,9 @@
 package scheduler
 
 import (
+	"cmp"
 	"fmt"
-	"strings"
+	"regexp"
 
 	"skep/api"
 	"skep/internal/state"
@@ -28,8 +29,7 @@ func (p *planner) routeToHostPort(t *api.Task, d *requirements) route {
 	if n == nil || n.object == nil {
 		return route{}
 	}
-	// A program that exits would do so on any node. One that cannot be started may find its port free on another.
-	cannotStart := !programFailed(last) && p.failures.count(groupOf(t), n.id, p.now) >= failureThreshold
+	cannotStart := mayStartElsewhere(last) && p.failures.count(groupOf(t), n.id, p.now) >= failureThreshold
 	switch {
 	case cannotStart, n.stopping:
 		return route{}
@@ -41,7 +41,7 @@ func (p *planner) routeToHostPort(t *api.Task, d *requirements) route {
 	return route{}
 }
 
-// lastWithHostPort returns the task in the slot of t that holds a fixed host port, or else the newest that did, or nil.
+// lastWithHostPort returns the task in the slot of t that holds a fixed host port, or else the last that did, or nil.
 func (p *planner) lastWithHostPort(t *api.Task) (last *api.Task) {
 	if old := p.predecessor(t); hasFixedHostPort(old) {
 		return old
@@ -50,14 +50,19 @@ func (p *planner) lastWithHostPort(t *api.Task) (last *api.Task) {
 		if other.GetNodeId() == "" || !hasFixedHostPort(other) {
 			continue
 		}
-		if last == nil || model.ByCreation(other, last) > 0 {
+		if other.GetStatus().GetState() == api.TaskState_RUNNING {
+			return other
+		}
+		if last == nil || cmp.Or(model.StateChangedAt(other).Compare(model.StateChangedAt(last)), model.ByCreation(other, last)) > 0 {
 			last = other
 		}
 	}
 	return last
 }
 
-// programFailed reports whether t was started, and then exited with an error or failed its health check.
-func programFailed(t *api.Task) bool {
-	return strings.HasPrefix(t.GetStatus().GetErr(), "task: non-zero exit") || state.Unhealthy(t)
+var portInUse = regexp.MustCompile(`already (in use|allocated)`)
+
+// mayStartElsewhere reports whether t has failed because of its node. A faulty program would fail on any.
+func mayStartElsewhere(t *api.Task) bool {
+	return t.GetStatus().GetState() == api.TaskState_REJECTED || portInUse.MatchString(t.GetStatus().GetErr())
 }
