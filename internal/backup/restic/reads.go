@@ -65,7 +65,7 @@ func (l *readLog) add(line string) (stop bool) {
 		l.faults = slices.DeleteFunc(l.faults, func(f readFault) bool { return f.request == parts[1] })
 		return false
 	}
-	if strings.HasPrefix(line, "check successful on second attempt") {
+	if strings.HasPrefix(line, "check successful on second attempt") || strings.Contains(line, "<lock/") { // no backup is affected
 		return false
 	}
 	l.omitted = l.omitted || omittedSnapshot.MatchString(line)
@@ -110,12 +110,13 @@ func (l *readLog) damage() string {
 	return cmp.Or(l.wrong, l.missing)
 }
 
-// fault returns the cause of the latest read that has not succeeded, or "".
+// fault describes the latest read that has not succeeded, or is "".
 func (l *readLog) fault() string {
 	if len(l.faults) == 0 {
 		return ""
 	}
-	return l.faults[len(l.faults)-1].cause
+	last := l.faults[len(l.faults)-1]
+	return strings.TrimSuffix(last.cause, ".") + ", in " + last.request
 }
 
 // incomplete reports whether a fault has kept a snapshot out of a list. A restore would then choose an older one.
