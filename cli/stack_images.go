@@ -71,7 +71,6 @@ func (a *app) prepareImages(ctx context.Context, r *stackRequest) error {
 		return err
 	}
 	a.warn(lookupWarnings(lookups)...)
-	a.warn(loginAdvice(lookups)...)
 	for _, s := range r.Services {
 		if name := s.Spec.Annotations.Name; s.Spec.GetTask().GetContainer() != nil && !r.built[name] {
 			a.warn(scheduleWarnings(s.Spec, byService[name])...)

@@ -41,12 +41,14 @@ func otherProject(r *apply.Request, before *store.Snapshot) (service, warning st
 		return slices.Contains(r.Options.InactiveServices, store.NameOf(v))
 	})
 	running, wanted := map[string]bool{}, map[string]bool{}
+	anyRenamed := false
 	for _, spec := range r.Specs() {
 		wanted[repositoryOf(spec)] = true
 		// Shipping an image gives it another name, so the two names of such a service say nothing.
 		if old, exists := before.Services.Named(spec.Annotations.Name); exists && changesShipping(old.Spec, spec) {
 			wanted[repositoryOf(old.Spec)] = true
 			running[repositoryOf(spec)] = true
+			anyRenamed = true
 		}
 	}
 	var foreign []string
@@ -57,7 +59,7 @@ func otherProject(r *apply.Request, before *store.Snapshot) (service, warning st
 		}
 	}
 	stranger := slices.IndexFunc(r.Specs(), func(spec *api.ServiceSpec) bool { return !running[repositoryOf(spec)] })
-	onlyNewImage := len(foreign) == 1 && r.Declares(store.KindService, foreign[0]) && len(deployed) == len(r.Services)
+	onlyNewImage := !anyRenamed && len(foreign) == 1 && r.Declares(store.KindService, foreign[0]) && len(deployed) == len(r.Services)
 	if stranger < 0 || len(foreign) == 0 || 2*len(foreign) < len(deployed) || onlyNewImage {
 		return "", ""
 	}

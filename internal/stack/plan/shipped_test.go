@@ -18,4 +18,6 @@ func TestShippingTheImagesMakesNoOtherProject(t *testing.T) {
 	shipped := state.ImageHost + "/app/web" + state.UnbuiltTag
 	plan := f.MustPlan(part("web", shipped), part("worker", shipped))
 	stacktest.ExpectWarning(t, plan, "")
+	f.MustApply(part("web", "shop:1"), part("worker", "queue:1"))
+	stacktest.ExpectWarning(t, f.MustPlan(part("web", shipped), part("worker", "wiki:1")), "another project")
 }

@@ -18,5 +18,5 @@ func LoginAdvice(image, failure string) string {
 		return ""
 	}
 	return "If the image is private, run 'swarmctl registry login " + reference.Domain(name) +
-		" --username USER --password-stdin': the swarm does not use your 'docker login'."
+		" --username USER --password-stdin': 'docker login' alone does not reach the swarm."
 }
