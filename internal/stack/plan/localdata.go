@@ -83,9 +83,19 @@ func (s *simulation) overlap(after *store.Snapshot, svc *api.Service, t *api.Tas
 			return fmt.Sprintf(
 				"node %s is down: the only replica may still be running there when its replacement starts",
 				cmp.Or(state.NodeName(n), old.NodeId))
-		case startsFirst && state.DefaultOrderOf(svc.GetSpec()) != state.OrderAutomatic: // its first deploy has said so
+		case startsFirst && !s.overlapIsRoutine(svc):
 			return "the update is start-first: two copies of the only replica run until the old one has stopped"
 		}
 	}
 	return ""
+}
+
+// overlapIsRoutine reports whether a project's service is start-first by default, as its first deploy has said, or was
+// start-first before this deploy.
+func (s *simulation) overlapIsRoutine(svc *api.Service) bool {
+	if state.DefaultOrderOf(svc.GetSpec()) == state.OrderAutomatic {
+		return true
+	}
+	old, _ := s.Before.Services.Get(svc.GetId())
+	return state.FromCompose(svc.GetSpec()) && old.GetSpec().GetUpdate().GetOrder() == api.UpdateConfig_START_FIRST
 }
