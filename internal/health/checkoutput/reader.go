@@ -42,7 +42,9 @@ func (r Reader) AddToTask(ctx context.Context, e *skep.TaskExplanation) {
 	t, _ := r.Snapshot.Tasks.Get(e.TaskId)
 	if mayFailCheck(t) {
 		e.CheckOutput, _ = r.ask(ctx, t)
-		return
+		if e.CheckOutput != "" || t.GetStatus().GetState() != api.TaskState_STARTING {
+			return
+		}
 	}
 	if !model.Terminal(t.GetStatus().GetState()) && len(e.Attempts) > 0 {
 		t, _ = r.Snapshot.Tasks.Get(e.Attempts[0].TaskId)

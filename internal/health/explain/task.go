@@ -166,7 +166,7 @@ func explainStart(t *api.Task, e *skep.TaskExplanation, node string) {
 	status := t.GetStatus()
 	e.Cause = skep.TaskExplanation_STARTING
 	e.Verdict = fmt.Sprintf("Node %s is starting the task: %s.", node, cmp.Or(status.GetErr(), status.GetMessage(), strings.ToLower(status.GetState().String())))
-	if converge.AwaitsCheck(t) && status.GetErr() == "" {
+	if converge.AwaitsCheck(t) && state.WaitOf(t).Since.IsZero() && status.GetErr() == "" {
 		e.Verdict = fmt.Sprintf("Node %s has started the task and is waiting for its health check.", node)
 	}
 }
