@@ -33,5 +33,5 @@ bench-move: build ## A move, compared with rsync over ssh (BENCH_MIB, BENCH_FILE
 	$(MEASURE) -run=TestMoveNumbers | $(RESULTS)
 bench-ship: build ## A one-line change to an image, compared with a registry (BENCH_MIB=500).
 	$(MEASURE) -run=TestShipNumbers | $(RESULTS)
-bench-deploy: build ## A deploy as its visitors see it, compared with Compose (BENCH_ROUNDS=5).
+bench-deploy: build ## Good and bad deploys as visitors see them, compared with Compose (BENCH_ROUNDS=5).
 	$(MEASURE) -run=TestDeployNumbers | $(RESULTS)

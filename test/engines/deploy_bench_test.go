@@ -2,8 +2,10 @@ package engines
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"os"
+	"os/exec"
 	"slices"
 	"strconv"
 	"testing"
@@ -17,11 +19,13 @@ const (
 	benchVisitTimeout  = 2 * time.Second
 	// settledVisits is how many answers in a row must show the new version before a deploy counts as over.
 	settledVisits = 20
+	// exitFailed is the exit status of a deploy that was undone.
+	exitFailed = 3
 	// deployStagger lengthens the pause before each round, so that deploys meet the proxy's polls at different times.
 	deployStagger = 300 * time.Millisecond
 )
 
-// TestDeployNumbers compares deploys of one changed variable with docker compose up, as visitors see them.
+// TestDeployNumbers compares good and bad deploys with docker compose up, as visitors see them.
 // docs/reference/performance.md has the method.
 func TestDeployNumbers(t *testing.T) {
 	if os.Getenv("SKEP_NUMBERS") == "" {
@@ -72,6 +76,32 @@ func compareDeploys(ts *testscript.TestScript, _ bool, _ []string) {
 	row("gap, s", skep.gap, compose.gap)
 	row("new version, s", skep.newVersion, compose.newVersion)
 	row("whole command, s", skep.whole, compose.whole)
+	fmt.Printf("result: %-9s %-19s Skep %s\n", project, "bad deploy", skep.measureBad(ts))
+}
+
+// measureBad deploys a version that answers 500, with --atomic. Compose has no counterpart: it leaves the site broken.
+func (d *deployer) measureBad(ts *testscript.TestScript) string {
+	d.visitor.take()
+	began := time.Now()
+	err := ts.Exec("sh", "bad.sh")
+	returned := time.Now()
+	if exit, ok := errors.AsType[*exec.ExitError](err); !ok || exit.ExitCode() != exitFailed {
+		ts.Fatalf("the bad deploy ended with %v, want exit status %d", err, exitFailed)
+	}
+	record := d.settle(ts, began, returned)
+	return fmt.Sprintf("%d of %d requests failed, gap %.2f s, whole command %.2f s",
+		len(record.showing(siteDown)), len(record), record.gap().Seconds(), returned.Sub(began).Seconds())
+}
+
+// settle returns the visits until the site shows $VERSION steadily after a command.
+func (d *deployer) settle(ts *testscript.TestScript, began, returned time.Time) visits {
+	record := d.visitor.takeUntil(ts, func(r visits) bool {
+		after := r.since(returned)
+		last := after[max(0, len(after)-settledVisits):]
+		return len(last.showing(ts.Getenv("VERSION"))) == settledVisits
+	})
+	ts.Logf("%s", record.timeline(began))
+	return record
 }
 
 func (d *deployer) measure(ts *testscript.TestScript) {
@@ -79,12 +109,7 @@ func (d *deployer) measure(ts *testscript.TestScript) {
 	began := time.Now()
 	ts.Check(ts.Exec("sh", d.script))
 	returned := time.Now()
-	record := d.visitor.takeUntil(ts, func(r visits) bool {
-		after := r.since(returned)
-		last := after[max(0, len(after)-settledVisits):]
-		return len(last.showing(version)) == settledVisits
-	})
-	ts.Logf("%s", record.timeline(began))
+	record := d.settle(ts, began, returned)
 	d.gap = append(d.gap, record.gap().Seconds())
 	d.newVersion = append(d.newVersion, record.showing(version).answerTimes()[0].Sub(began).Seconds())
 	d.whole = append(d.whole, returned.Sub(began).Seconds())
