@@ -81,6 +81,8 @@ func paramsWithEngines(t *testing.T, paths []string, n int) testscript.Params {
 				return gossip.CheckEncryption() == nil, nil
 			case "ipvs":
 				return hasIPVS(), nil
+			case "docker25":
+				return engineMajor() >= 25, nil
 			case "docker29":
 				return engineMajor() >= 29, nil
 			}

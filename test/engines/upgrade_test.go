@@ -29,6 +29,9 @@ func upgradeFrom(t *testing.T, commit string) {
 	if commit != release4 {
 		scripts["firewall"] = 2
 	}
+	if commit == release6 {
+		scripts["checks"] = 1
+	}
 	for name, engines := range scripts {
 		p := paramsWithEngines(t, []string{"testdata/upgrade/" + name + ".txtar"}, engines)
 		withEngines, otherCondition := p.Setup, p.Condition
