@@ -58,7 +58,9 @@ func setupApp(env *testscript.Env) {
 	ctx, cancel := context.WithCancel(t.Context())
 	var running sync.WaitGroup
 	for _, e := range env.Values[scriptEngines{}].([]*Engine) {
-		running.Go(func() { forwardVirtualIPs(ctx, e, func(err error) { t.Log(err) }) })
+		running.Go(func() {
+			forwardVirtualIPs(ctx, e, filepath.Join(env.WorkDir, "api.sock"), func(err error) { t.Log(err) })
+		})
 	}
 	env.Defer(func() {
 		cancel()

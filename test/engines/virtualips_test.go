@@ -23,7 +23,8 @@ func hasIPVS() bool {
 // forwardVirtualIPs stands in for IPVS until ctx ends. Without IPVS, Docker still resolves a service's name to its
 // virtual IP. The network's load balancer gets that address, and NAT rules that pass connections on to the tasks.
 // Unlike dnsrr, this suits a program such as nginx, which resolves a name only once. It does not serve ingress ports.
-func forwardVirtualIPs(ctx context.Context, e *Engine, report func(error)) {
+// apiSocket is the Docker API of a manager.
+func forwardVirtualIPs(ctx context.Context, e *Engine, apiSocket string, report func(error)) {
 	applied := map[string]virtualIPs{} // by the path of the namespace
 	tick := time.NewTicker(200 * time.Millisecond)
 	defer tick.Stop()
@@ -33,9 +34,10 @@ func forwardVirtualIPs(ctx context.Context, e *Engine, report func(error)) {
 			return
 		case <-tick.C:
 		}
+		stopping := stoppingTasks(ctx, apiSocket)
 		host := string(must(os.ReadFile(e.hostPIDFile())))
 		for _, namespace := range must(filepath.Glob(filepath.Join("/proc", host, "root", e.dir, "exec/netns/lb_*"))) {
-			current, err := virtualIPsOf(ctx, e, strings.TrimPrefix(filepath.Base(namespace), "lb_"))
+			current, err := virtualIPsOf(ctx, e, strings.TrimPrefix(filepath.Base(namespace), "lb_"), stopping)
 			if err == nil && !maps.EqualFunc(current, applied[namespace], slices.Equal) {
 				err = current.apply(namespace)
 			}
@@ -51,23 +53,39 @@ func forwardVirtualIPs(ctx context.Context, e *Engine, report func(error)) {
 // virtualIPs has the addresses of a network's tasks, by the virtual IP of their service.
 type virtualIPs map[string][]string
 
-func virtualIPsOf(ctx context.Context, e *Engine, networkID string) (virtualIPs, error) {
-	request := must(http.NewRequestWithContext(ctx, http.MethodGet, "http://docker/networks/"+networkID+"?verbose=true", nil))
-	response, err := (&dockerSwarm{socket: e.Socket}).RoundTrip(request)
+func getFromDocker[T any](ctx context.Context, socket, path string) (result T, _ error) {
+	response, err := (&dockerSwarm{socket: socket}).RoundTrip(must(http.NewRequestWithContext(ctx, http.MethodGet, "http://docker"+path, nil)))
 	if err != nil {
-		return nil, err
+		return result, err
 	}
 	defer response.Body.Close()
 	if response.StatusCode != http.StatusOK {
-		return nil, fmt.Errorf("inspect network %s: %s", networkID, response.Status)
+		return result, fmt.Errorf("GET %s: %s", path, response.Status)
 	}
-	var network struct {
+	err = json.NewDecoder(response.Body).Decode(&result)
+	return result, err
+}
+
+// stoppingTasks returns the IDs of the tasks that have to stop. An engine gives such a task the weight 0 in IPVS two
+// seconds before its stop signal, but lists it in its network until it has exited.
+func stoppingTasks(ctx context.Context, apiSocket string) map[string]bool {
+	tasks, _ := getFromDocker[[]struct{ ID, DesiredState string }](ctx, apiSocket, "/tasks") // the manager may not run yet
+	stopping := map[string]bool{}
+	for _, t := range tasks {
+		stopping[t.ID] = t.DesiredState == "shutdown" || t.DesiredState == "remove"
+	}
+	return stopping
+}
+
+func virtualIPsOf(ctx context.Context, e *Engine, networkID string, stopping map[string]bool) (virtualIPs, error) {
+	type listing struct {
 		Services map[string]struct {
 			VIP   string
-			Tasks []struct{ EndpointIP string }
+			Tasks []struct{ Name, EndpointIP string }
 		}
 	}
-	if err := json.NewDecoder(response.Body).Decode(&network); err != nil {
+	network, err := getFromDocker[listing](ctx, e.Socket, "/networks/"+networkID+"?verbose=true")
+	if err != nil {
 		return nil, err
 	}
 	backends := virtualIPs{}
@@ -75,7 +93,11 @@ func virtualIPsOf(ctx context.Context, e *Engine, networkID string) (virtualIPs,
 		if net.ParseIP(service.VIP) == nil {
 			continue
 		}
+		backends[service.VIP] = nil
 		for _, task := range service.Tasks {
+			if stopping[strings.TrimPrefix(filepath.Ext(task.Name), ".")] {
+				continue
+			}
 			backends[service.VIP] = append(backends[service.VIP], task.EndpointIP)
 		}
 		slices.Sort(backends[service.VIP])
