@@ -40,8 +40,8 @@ skep.backup.load-command. For the user and the database "shop", use:
 
   pg_dump -Fc    pg_restore -U shop -d template1 --clean --if-exists --create --exit-on-error
   pg_dump        psql -U shop -v ON_ERROR_STOP=1 shop
-  pg_dumpall     dropdb -U shop shop && sed "/^CREATE ROLE shop;/d" | psql -U shop -v ON_ERROR_STOP=1 postgres
-  mariadb-dump   mariadb -ushop -p"$MARIADB_PASSWORD" shop
+  pg_dumpall     dropdb -U shop shop && sed "/^CREATE ROLE shop;/d; /^ALTER ROLE shop WITH/d" | psql -U shop -v ON_ERROR_STOP=1 postgres
+  mariadb-dump   mariadb -uroot -p"$MARIADB_ROOT_PASSWORD" shop
 
 The restore continues if this command is interrupted.`,
 		Example: `  swarmctl volume restore shop_data

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -60,8 +61,14 @@ func (w *Worker) stageLoaded(ctx context.Context, r *skep.NodeBackupRequest) err
 		return err
 	}
 	sources := map[string]string{}
+	written := false
 	for _, m := range c.Mounts {
-		sources[filepath.Clean(m.Destination)] = m.Source
+		target := filepath.Clean(m.Destination)
+		sources[target] = m.Source
+		written = written || r.LoadTargets[target] != "" && hasFiles(m.Source)
+	}
+	if !written {
+		return errors.New("the load wrote no file to it, so the database keeps its data elsewhere: mount the volume at the image's data directory")
 	}
 	for _, d := range r.Data {
 		s, err := w.stageOf(ctx, r.RestoreId, d, false)
@@ -83,6 +90,17 @@ func (w *Worker) stageLoaded(ctx context.Context, r *skep.NodeBackupRequest) err
 	// The engine deletes the volumes after their container, so they were whole if that still exists.
 	_, err = w.Engine.InspectTask(ctx, r.TaskId)
 	return err
+}
+
+func hasFiles(dir string) (found bool) {
+	_ = filepath.WalkDir(dir, func(_ string, entry fs.DirEntry, err error) error { // an unreadable volume counts as empty
+		if err == nil && entry.Type().IsRegular() {
+			found = true
+			return fs.SkipAll
+		}
+		return err
+	})
+	return found
 }
 
 // moveDirectory leaves a directory at from, which the engine expects in a volume.

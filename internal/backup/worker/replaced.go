@@ -16,7 +16,11 @@ import (
 )
 
 // reuse makes the replaced copy of a stage its verified data.
-func (s stage) reuse() error {
+func (w *Worker) reuse(ctx context.Context, s stage) error {
+	if err := w.copies.Acquire(ctx, 1); err != nil {
+		return err
+	}
+	defer w.copies.Release(1)
 	if !hasData(s.keepAt) {
 		return fmt.Errorf("its replaced copy %s was deleted", s.keptName)
 	}
@@ -44,6 +48,10 @@ func (w *Worker) deleteCopy(ctx context.Context, name string) error {
 	if !state.IsReplacedCopy(name) {
 		return errors.New("it is not a replaced copy")
 	}
+	if err := w.copies.Acquire(ctx, 1); err != nil {
+		return err
+	}
+	defer w.copies.Release(1)
 	if err := checkUnmounted(name); err != nil {
 		return err
 	}

@@ -114,7 +114,7 @@ func (w *Worker) fill(ctx context.Context, repository restic.Repository, s stage
 		return err
 	}
 	if s.undoes {
-		return s.reuse()
+		return w.reuse(ctx, s)
 	}
 	if id := d.Snapshot.GetId(); id != "" {
 		if err := checkRoom(ctx, repository, s, d, target); err != nil {

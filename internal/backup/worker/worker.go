@@ -58,13 +58,18 @@ type Worker struct {
 	fetches *semaphore.Weighted
 	// stages lets one request at a time exchange or remove stages. One that the leader has given up may arrive late.
 	stages *semaphore.Weighted
+	// copies keeps an undo from taking a replaced copy that is being deleted.
+	copies *semaphore.Weighted
 	// pauses guards the PauseRecord.
 	pauses *semaphore.Weighted
 }
 
 // New returns a Worker.
 func New(cfg Config) *Worker {
-	return &Worker{Config: cfg, fetches: semaphore.NewWeighted(maxFetches), stages: semaphore.NewWeighted(1), pauses: semaphore.NewWeighted(1)}
+	return &Worker{
+		Config: cfg, fetches: semaphore.NewWeighted(maxFetches),
+		stages: semaphore.NewWeighted(1), copies: semaphore.NewWeighted(1), pauses: semaphore.NewWeighted(1),
+	}
 }
 
 // Do answers a request. An error that a retry cannot help has the kind Precondition.
@@ -91,7 +96,7 @@ func (w *Worker) Do(ctx context.Context, r *skep.NodeBackupRequest) (*skep.NodeB
 	case skep.NodeBackupRequest_LOAD:
 		return w.load(ctx, repository, r)
 	case skep.NodeBackupRequest_DISCARD:
-		return w.alone(ctx, r, w.discard)
+		return w.discard(ctx, r)
 	case skep.NodeBackupRequest_EXCHANGE:
 		return w.alone(ctx, r, w.exchange)
 	case skep.NodeBackupRequest_CLEAN:

@@ -17,7 +17,7 @@ import (
 )
 
 // planLoads adds to r the dumps that a restore of a group loads. It returns the snapshot for each volume that they
-// cover, which is nil if the service does not write to it. The arguments are those of [planner.planGroup].
+// cover, which is nil if a load does not fill it. The arguments are those of [planner.planGroup].
 func (p *planner) planLoads(
 	r *skep.VolumeRestore, group []*coverage.Item, named *coverage.Item, snapshot *skep.BackupSnapshot,
 ) (map[*coverage.Item]*skep.BackupSnapshot, error) {
@@ -25,21 +25,25 @@ func (p *planner) planLoads(
 	to, _ := p.s.Nodes.Get(r.To.NodeId)
 	present := func(i *coverage.Item) bool { return i.Node == to && !i.Lost() }
 	for _, source := range group {
-		if !source.Loadable() || source != source.Output.Command.Source {
+		if source.Output == nil || source != source.Output.Command.Source {
 			continue
 		}
 		command := source.Output.Command
-		written := slices.DeleteFunc(slices.Clone(command.Covers), func(i *coverage.Item) bool {
-			m := p.mountOf(i)
-			return m == nil || m.Readonly
-		})
+		written := p.filledByLoad(command)
 		dump, requested := snapshot, true
 		if !slices.Contains(command.Covers, named) {
 			dump, requested = p.backupOf(command.Covers, snapshot), slices.Contains(p.ofStack, source)
 		}
 		absent := slices.DeleteFunc(slices.Clone(written), present)
 		switch {
-		case !holdsOutput(dump), len(written) == 0, !requested && len(absent) == 0:
+		case !holdsOutput(dump):
+			continue
+		case len(written) == 0 && dump != snapshot: // the database itself is saved as files
+			for _, i := range command.Covers {
+				covered[i] = nil
+			}
+			continue
+		case !source.Loadable(), len(written) == 0, !requested && len(absent) == 0:
 			continue
 		case !requested && len(absent) < len(written):
 			return nil, fmt.Errorf("%s is lost, and its dump also replaces volumes that are not: to load it, run 'swarmctl volume restore %s'",
@@ -64,6 +68,24 @@ func (p *planner) planLoads(
 		r.Loads = append(r.Loads, load)
 	}
 	return covered, nil
+}
+
+// filledByLoad returns the covered volumes that may hold the database. An excluded one counts only if no other does.
+func (p *planner) filledByLoad(command *coverage.Command) []*coverage.Item {
+	var included, excluded []*coverage.Item
+	for _, i := range command.Covers {
+		switch m := p.mountOf(i); {
+		case m == nil, m.Readonly, holdsSocketsOrLogs(m.Target):
+		case claims.Excluded(command.Service, m):
+			excluded = append(excluded, i)
+		default:
+			included = append(included, i)
+		}
+	}
+	if len(included) == 0 {
+		return excluded
+	}
+	return included
 }
 
 // mountOf returns a mount by which the spec of a service has a claimed item, or nil.
@@ -122,7 +144,8 @@ func (p *planner) refuseUnloadable() error {
 		switch s := p.backupOf([]*coverage.Item{i}, nil); {
 		case s == nil, i.Off, p.coveredElsewhere(i) != nil:
 		case !holdsOutput(s):
-			commands = append(commands, fmt.Sprintf("swarmctl volume restore %s --snapshot %.*s", escape.Argument(i.Name), shortID, s.Id))
+			commands = append(commands, restoreCommand(s))
+		case i.Output != nil && len(p.filledByLoad(i.Output.Command)) == 0:
 		case !i.Loadable():
 			advice = append(advice, fmt.Sprintf("the backup of %s is a dump: %s", coverage.Title(i.Name), p.howToLoad(i)))
 		}
@@ -134,6 +157,10 @@ func (p *planner) refuseUnloadable() error {
 		advice = append(advice, "to restore only the files, which will not match the database, run: "+strings.Join(commands, " && "))
 	}
 	return errors.New(strings.Join(advice, "\n  "))
+}
+
+func restoreCommand(s *skep.BackupSnapshot) string {
+	return fmt.Sprintf("swarmctl volume restore %s --snapshot %.*s", escape.Argument(s.Name), shortID, s.Id)
 }
 
 // howToLoad says what to do about an item whose backup is a dump that the plan does not load.

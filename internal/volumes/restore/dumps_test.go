@@ -8,6 +8,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/backup/backuptest"
+	"skep/internal/state/collection"
 	"skep/internal/volumes/claims"
 	"skep/internal/volumes/restore"
 	"skep/model"
@@ -56,6 +57,9 @@ func TestPlanOfADump(t *testing.T) {
 		"beside":                   {services: twoVolumes, request: &request{Name: "data", As: "copy"}, want: "a: copy=s0"},
 		"one volume is lost":       {services: twoVolumes, arrange: reportOnly("data"), request: all, says: "also replaces volumes that are not"},
 		"a read-only volume stays": {services: "db a data keys:ro SHOP DUMP LOAD", request: stack, want: "a: data=s0 load[data]"},
+		"an excluded volume stays": {services: "db a data wal SHOP DUMP LOAD skep.backup.exclude=wal", request: stack, want: "a: data=s0 load[data]"},
+		"an excluded database":     {services: "db a data SHOP DUMP LOAD skep.backup.exclude=data", request: stack, want: "a: data=s0 load[data]"},
+		"nothing to load into":     {services: "db a data:ro files SHOP DUMP; web a files SHOP", request: stack, want: "a: files=s1", says: "is not loaded"},
 		"a lost read-only volume":  {services: "db a data keys:ro DUMP LOAD", arrange: loseA, request: all, want: "b: data=s0 keys= load[data]", says: "keys starts empty"},
 		"a stack without a label":  {services: noLabel, request: stack, says: "service update db --detach --label-add 'skep.backup.load-command="},
 		"all without a label":      {services: noLabel, arrange: loseA, request: all, want: "b: files=s1", says: "--label-add"},
@@ -93,5 +97,21 @@ func TestPlanWithAManifest(t *testing.T) {
 		manifestOf := func(*skep.BackupMark) *skep.BackupManifest { return manifest }
 		plan := restore.Plan(shopSwarm(t, c.services).Store.Read(), runsOf("data@a old@a"), manifestOf, &request{Stack: "shop"})
 		expectPlan(t, name, plan, c.want, c.says)
+	}
+}
+
+func TestUndoNeedsEveryCopy(t *testing.T) {
+	t.Parallel()
+	for kept, c := range map[string]struct{ want, says string }{
+		"old-data old-log": {want: "a: data= log="},
+		"old-log":          {says: "old-data was deleted"},
+	} {
+		s := shopSwarm(t, "db a data log")
+		r := &skep.VolumeRestore{
+			Id: "first", To: &skep.MoveEndpoint{NodeId: "a"}, Phase: skep.VolumeRestore_ENDED, Data: []*skep.NodeData{{Name: "data"}, {Name: "log"}},
+			Replaced: strings.Fields(kept), ReplacedCopies: map[string]string{"data": "old-data", "log": "old-log"},
+		}
+		s.Do(func(tx *store.Tx) error { return collection.VolumeRestores().Put(tx, r) })
+		expectPlan(t, kept, restore.Plan(s.Store.Read(), nil, noManifest, &request{Undo: "first"}), c.want, c.says)
 	}
 }

@@ -31,7 +31,9 @@ func (rs *Restorer) fetch(ctx context.Context, s *store.Snapshot, r *skep.Volume
 	}
 	for _, l := range r.Loads {
 		if err := rs.load(ctx, r, l, reply.StagedPaths); err != nil {
-			return fmt.Errorf("nothing was changed, because the dump of service %s was not loaded: %w", l.Service, err)
+			return fmt.Errorf("nothing was changed, because the dump of service %s was not loaded: %w; correct that and restore again, "+
+				"or restore all else: run 'swarmctl service update %[1]s --detach --label-rm %[3]s', and repeat the restore for the next steps",
+				l.Service, err, state.BackupLoadLabel)
 		}
 	}
 	return nil

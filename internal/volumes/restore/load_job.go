@@ -39,7 +39,7 @@ func loadJob(
 	targets, unmounted := map[string]string{}, slices.Clone(l.Volumes)
 	for _, m := range expanded.Mounts {
 		if !slices.Contains(l.Volumes, m.Source) {
-			mounts = append(mounts, withoutLiveWrites(m, staged))
+			mounts = append(mounts, withoutLiveWrites(svc, m, staged))
 			continue
 		}
 		mounts = append(mounts, newVolume(m))
@@ -83,11 +83,12 @@ func newVolume(m *api.Mount) *api.Mount {
 }
 
 // withoutLiveWrites returns what the task of a load gets in place of a mount that the dump does not cover.
-func withoutLiveWrites(m *api.Mount, staged map[string]string) *api.Mount {
+func withoutLiveWrites(svc *api.Service, m *api.Mount, staged map[string]string) *api.Mount {
 	if m.Source == "" {
 		return m
 	}
-	if !m.Readonly && holdsSocketsOrLogs(m.Target) { // even a read-only socket would lead to the live database
+	excludedVolume := m.Type == api.Mount_VOLUME && claims.Excluded(svc, m)
+	if !m.Readonly && (excludedVolume || holdsSocketsOrLogs(m.Target)) { // even a read-only socket would lead to the live database
 		return newVolume(m)
 	}
 	for name, tree := range staged { // a new node has this data nowhere else yet

@@ -56,7 +56,7 @@ func enter(r *skep.VolumeRestore, phase skep.VolumeRestore_Phase, now time.Time)
 func (p step) advance(r *skep.VolumeRestore) {
 	p.removeJobs(r)
 	if ended(r) {
-		if r.Staged || !keepsCopies(p.Snapshot, r) { // an undo needs the record
+		if r.Staged || !neededForUndo(p.Snapshot, r) {
 			p.Tidy(r)
 		}
 		return

@@ -314,7 +314,7 @@ func (p *planner) planGroup(group []*coverage.Item, named *coverage.Item, snapsh
 		case covered && present:
 			continue
 		case covered:
-			p.warn("%s starts empty, because its service saves a dump instead and does not write to it", coverage.Title(i.Name))
+			p.warn("%s starts empty, because the dump of its service does not fill it", coverage.Title(i.Name))
 		case i == named && holdsOutput(snapshot):
 			return p.needsNewVolume(snapshot, i)
 		case i == named:

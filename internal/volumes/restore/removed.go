@@ -87,7 +87,8 @@ func (p *planner) planRemoved() error {
 	var restores []*skep.VolumeRestore
 	for _, s := range saved {
 		if at := slices.IndexFunc(p.items, func(i *coverage.Item) bool { return i.Name == s.Name }); at >= 0 {
-			p.include(p.items[at]) // it was not deleted
+			p.warn("%s was not deleted, and may be later than its backup: a deploy without a restore keeps it", coverage.Title(s.Name))
+			p.include(p.items[at])
 			continue
 		}
 		if byHost[s.Hostname] == nil {

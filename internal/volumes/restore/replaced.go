@@ -3,7 +3,6 @@ package restore
 import (
 	"context"
 	"fmt"
-	"maps"
 	"path"
 	"slices"
 	"strings"
@@ -31,7 +30,6 @@ func (rs *Restorer) DiscardReplaced(ctx context.Context, at *skep.MoveEndpoint, 
 		for _, r := range collection.VolumeRestores().All(tx.Snapshot) {
 			if r.To.NodeId == at.NodeId && slices.Contains(r.Replaced, name) {
 				r.Replaced = slices.DeleteFunc(r.Replaced, func(kept string) bool { return kept == name })
-				maps.DeleteFunc(r.ReplacedCopies, func(_, kept string) bool { return kept == name })
 				return collection.VolumeRestores().Put(tx, r)
 			}
 		}
@@ -60,6 +58,11 @@ func copyInUse(s *store.Snapshot, name string) error {
 		}
 	}
 	return nil
+}
+
+// neededForUndo reports whether r, or a restore that is undone together with it, keeps copies.
+func neededForUndo(s *store.Snapshot, r *skep.VolumeRestore) bool {
+	return keepsCopies(s, r) || peer(s, r, func(o *skep.VolumeRestore) bool { return keepsCopies(s, o) }) != nil
 }
 
 // keepsCopies reports whether the node of r may still have a copy that r has replaced. No report shows a folder.

@@ -32,7 +32,7 @@ func (p *planner) planStack() error {
 		r.Stack = p.request.Stack
 	}
 	for _, i := range coverage.All(p.s) {
-		if i.Command != nil && len(i.Command.Covers) == 0 && claims.StackOf(i.Command.Service) == p.request.Stack {
+		if i.Command != nil && len(p.filledByLoad(i.Command)) == 0 && claims.StackOf(i.Command.Service) == p.request.Stack {
 			p.warn("%s is not loaded: get it with '%s'", coverage.Title(i.Name), p.fetchCommand(i.Name))
 		}
 	}

@@ -72,6 +72,9 @@ func (p *planner) accountedFor(snapshot *skep.BackupSnapshot) bool {
 		return claims.DataID(c) == id || coverage.OutputID(claims.DataID(c)) == id
 	}
 	restoresIt := func(r *skep.VolumeRestore) bool {
+		if n, _ := p.s.Nodes.Get(r.To.GetNodeId()); ended(r) && model.NodeLost(n) { // what it restored is lost again
+			return false
+		}
 		return !givenUp(r) && slices.ContainsFunc(r.Data, func(d *skep.NodeData) bool { return d.Snapshot.GetDataId() == id })
 	}
 	return slices.ContainsFunc(coverage.All(p.s), hasIt) || slices.ContainsFunc(p.claims, claimsIt) ||

@@ -30,7 +30,7 @@ func (p *planner) planUndo() error {
 		}
 	}
 	if len(p.plan.Restores) == 0 {
-		return fmt.Errorf("restore %.*s has no replaced copy to return to: it replaced nothing, was undone, or its copies were deleted; "+
+		return fmt.Errorf("restore %.*s has no replaced copy to return to: it replaced nothing in place, or was undone; "+
 			"see 'swarmctl volume restores'", shortID, found[0].Id)
 	}
 	return nil
@@ -50,6 +50,10 @@ func (p *planner) undo(earlier *skep.VolumeRestore) error {
 		if kept == "" {
 			p.warn("%s stays as it is, because it has no replaced copy", coverage.Title(d.Name))
 			continue
+		}
+		if !slices.Contains(earlier.Replaced, kept) {
+			return fmt.Errorf("the replaced copy %s was deleted, so the restore cannot be taken back as a whole: "+
+				"copy what you need from the copies that 'swarmctl volume restores' lists", kept)
 		}
 		if err := copyInUse(p.s, kept); err != nil {
 			return err
