@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"skep/api/skep"
@@ -30,4 +31,14 @@ func (r *stackRequest) describeProblems(problems []*skep.StackProblem) string {
 		lines[i] = fmt.Sprintf("%s: %s %s: %s", r.source(p.Kind, p.Name), p.Kind, p.Name, p.Message)
 	}
 	return strings.Join(lines, "\n")
+}
+
+// printFurtherObstacles prints the warnings and losses that would remain once the problems of a plan are corrected.
+func (c *console) printFurtherObstacles(refused *skep.StackPlan) {
+	printNotes(c.Err, slices.DeleteFunc(notesOf(refused), func(n objectNote) bool {
+		return n.neutral || slices.ContainsFunc(refused.Problems, func(p *skep.StackProblem) bool { return p.Message == n.text })
+	}))
+	for _, loss := range lossLines(refused.Losses) {
+		c.warn("a deploy would also be refused for " + loss)
+	}
 }

@@ -13,6 +13,7 @@ import (
 	"skep/internal/text/escape"
 	"skep/internal/volumes/claims"
 	"skep/internal/volumes/unnamed"
+	"skep/model"
 )
 
 // keptDataLines says which nodes have the data of services, and which have other copies. A deploy user sees the
@@ -46,18 +47,46 @@ func (a *app) keptDataLines(ctx context.Context, services []*api.Service) ([]str
 
 // imageTagLines returns the commands that make Compose run the images of a project's services. A node pulls by digest,
 // so its tag may still name an older image.
-func imageTagLines(services []*api.Service) []string {
-	var commands []string
+func imageTagLines(services []*api.Service, tasks []*api.Task) (lines []string) {
+	images := map[string][]string{} // by tag
 	for _, s := range services {
-		image, tag := s.Spec.GetTask().GetContainer().GetImage(), s.Spec.GetAnnotations().GetLabels()[compose.ImageLabel]
-		wasResolved := strings.Contains(image, "@") && tag != "" && !strings.Contains(tag, "@")
-		if wasResolved && state.FromCompose(s.Spec) {
-			commands = append(commands, "  docker tag "+escape.Argument(image)+" "+escape.Argument(tag))
+		tag := s.Spec.GetAnnotations().GetLabels()[compose.ImageLabel]
+		for _, image := range imagesInUse(s, tasks) {
+			// After a failed update, a task may run another tag, whose image must not get this one.
+			own := tag
+			if name, _, _ := strings.Cut(image, "@"); !state.IsShipped(image) {
+				own = name
+			}
+			wasResolved := strings.Contains(image, "@") && tag != "" && !strings.Contains(tag, "@")
+			if wasResolved && state.FromCompose(s.Spec) {
+				images[own] = append(images[own], image)
+			}
 		}
 	}
-	if len(commands) == 0 {
+	for _, tag := range sortedKeys(images) {
+		distinct, prefix := slices.Compact(slices.Sorted(slices.Values(images[tag]))), "  "
+		if len(distinct) > 1 {
+			prefix = "  # several images ran with this tag, so choose one: "
+		}
+		for _, image := range distinct {
+			lines = append(lines, prefix+"docker tag "+escape.Argument(image)+" "+escape.Argument(tag))
+		}
+	}
+	if len(lines) == 0 {
 		return nil
 	}
-	slices.Sort(commands)
-	return append([]string{"If you go back to Compose, first tag the images that ran, or it may start older ones:"}, slices.Compact(commands)...)
+	return append([]string{"If you go back to Compose, first tag the images that ran, or it may start older ones:"}, lines...)
+}
+
+// imagesInUse returns the images of the running tasks of s, or else that of its spec.
+func imagesInUse(s *api.Service, tasks []*api.Task) (images []string) {
+	for _, t := range tasks {
+		if t.ServiceId == s.Id && t.GetStatus().GetState() == api.TaskState_RUNNING && model.Wanted(t.DesiredState) {
+			images = append(images, t.Spec.GetContainer().GetImage())
+		}
+	}
+	if len(images) == 0 {
+		return []string{s.Spec.GetTask().GetContainer().GetImage()}
+	}
+	return images
 }

@@ -170,6 +170,10 @@ func (r *stackRemoval) removed(kind, name string, err error) error {
 
 func (r *stackRemoval) removeServices(ctx context.Context) error {
 	services, err := stackServices(ctx, r.control, r.name)
+	if err != nil || len(services) == 0 {
+		return err
+	}
+	tasks, err := tasksOfServices(ctx, r.control, services...)
 	if err != nil {
 		return err
 	}
@@ -185,7 +189,7 @@ func (r *stackRemoval) removeServices(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	for _, line := range slices.Concat(keptData, imageTagLines(services)) {
+	for _, line := range slices.Concat(keptData, imageTagLines(services, tasks)) {
 		fmt.Fprintln(r.Out, escape.Line(line))
 	}
 	return nil

@@ -79,6 +79,9 @@ func (a *app) planStack(c *cobra.Command, args []string, flags stackFlags) (*sta
 		return nil, nil, err
 	}
 	plan, err := r.plan(ctx)
+	if len(plan.GetProblems()) > 0 {
+		a.printFurtherObstacles(plan)
+	}
 	for _, s := range r.Services {
 		if name := s.Spec.Annotations.Name; err == nil && len(s.Loopback) > 0 && !plan.LoopbackDecided { // an older manager
 			a.warn("service " + name + ": " + compose.UnservedLoopback(name, s.Loopback[0]))
@@ -90,13 +93,13 @@ func (a *app) planStack(c *cobra.Command, args []string, flags stackFlags) (*sta
 	return r, plan, err
 }
 
-// plan has a manager validate and plan the stack.
+// plan has a manager validate and plan the stack. A plan with problems comes with an error.
 func (r *stackRequest) plan(ctx context.Context) (*skep.StackPlan, error) {
 	plan, err := sendStack(ctx, skep.StacksClient.Plan, r, r.options())
 	if err != nil || len(plan.Problems) == 0 {
 		return plan, err
 	}
-	return nil, fmt.Errorf("%s\nNothing was changed", r.describeProblems(plan.Problems))
+	return plan, fmt.Errorf("%s\nNothing was changed", r.describeProblems(plan.Problems))
 }
 
 // deployedSpecs returns the specs that the stack's services have now, by name.

@@ -969,7 +969,7 @@ type StackPlan struct {
 	Changed *bool `protobuf:"varint,2,opt,name=changed,proto3,oneof" json:"changed,omitempty"`
 	// One entry per object, in the order of deployment.
 	Changes []*StackChange `protobuf:"bytes,3,rep,name=changes,proto3" json:"changes,omitempty"`
-	// Why the stack cannot be deployed. If there are any, the other fields are empty.
+	// Why the stack cannot be deployed. If there are any, the other fields may be empty.
 	Problems []*StackProblem `protobuf:"bytes,4,rep,name=problems,proto3" json:"problems,omitempty"`
 	// The simulation reached its limit, so the effects on tasks are incomplete.
 	Truncated bool `protobuf:"varint,5,opt,name=truncated,proto3" json:"truncated,omitempty"`

@@ -451,7 +451,7 @@ var courses = map[problem.Kind]course{
 			w.deployCopy(skep.Rights_ADMIN)
 			w.copyDiffersFor(time.Hour)
 		}, "/srv/shop/app.conf on node a differs from the copy that stack shop uses", "no reload or restart",
-			"'swarmctl stack deploy --compose -c prod.yaml shop' in /srv/shop"},
+			"'swarmctl stack deploy --compose --resolve-image changed --preserve-scale -c prod.yaml shop' in /srv/shop"},
 		end: func(w *world) { w.volumes(&skep.ReportedVolume{Name: "data"}) },
 	},
 	problem.AnonymousData: {

@@ -39,7 +39,9 @@ func (b *builder) addCopy(c *skep.FileCopy, o types.FileObjectConfig) {
 func (b *builder) fromFolder(paths ...string) (names []string) {
 	for _, path := range paths {
 		name, _ := filepath.Abs(path) // locating the project has needed the working directory too
-		if within(name, b.dir) {
+		if path == "-" {              // standard input
+			name = path
+		} else if within(name, b.dir) {
 			name, _ = filepath.Rel(b.dir, name)
 		}
 		names = append(names, name)

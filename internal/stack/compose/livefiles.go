@@ -12,6 +12,10 @@ import (
 	"skep/model"
 )
 
+// entrypointTime is how long after its start a task may change the owner of a file, and with it the change time. Later,
+// that time shows that the file was replaced by one with an old modification time.
+const entrypointTime = time.Minute
+
 // LastEdit returns when the settings in the source of a bind mount last changed. It returns zero for what is plainly
 // data, which includes a writable folder and anything beyond the limits of sent files.
 func LastEdit(root string, writable bool) time.Time {
@@ -35,8 +39,8 @@ func LastEdit(root string, writable bool) time.Time {
 			folders = append(folders, changeTime(target))
 		case !info.Mode().IsRegular() || isPlainlyData(path):
 			hasData = true
-		case writable: // many entrypoints change the owner, and with it the change time
-			edits = append(edits, slices.MinFunc([]time.Time{info.ModTime(), changeTime(target)}, time.Time.Compare))
+		case writable && info.ModTime().Before(changeTime(target)):
+			edits = append(edits, info.ModTime(), changeTime(target).Add(-entrypointTime))
 		default:
 			edits = append(edits, changeTime(target))
 		}

@@ -1,10 +1,12 @@
 package compose
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"strconv"
 	"testing"
+	"time"
 )
 
 func TestLastEditIgnoresData(t *testing.T) {
@@ -30,5 +32,16 @@ func TestLastEditIgnoresData(t *testing.T) {
 		if at := LastEdit(dir, true); !at.IsZero() {
 			t.Errorf("%+v in a writable folder: got %v", c, at)
 		}
+	}
+}
+
+func TestLastEditSeesAnOlderFileInPlace(t *testing.T) {
+	t.Parallel()
+	path, old := filepath.Join(t.TempDir(), "Caddyfile"), time.Unix(1, 0)
+	if err := errors.Join(os.WriteFile(path, []byte("a"), 0o600), os.Chtimes(path, old, old)); err != nil {
+		t.Fatal(err)
+	}
+	if got, want := LastEdit(path, true), changeTime(path).Add(-entrypointTime); !got.Equal(want) {
+		t.Errorf("got %v, want %v", got, want)
 	}
 }

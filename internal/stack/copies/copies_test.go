@@ -14,11 +14,13 @@ import (
 func TestOriginSurvivesFailuresRollbacksAndRestarts(t *testing.T) {
 	t.Parallel()
 	const succeeded, failed = skep.StackDeploy_SUCCEEDED, skep.StackDeploy_FAILED
+	written := []*skep.DeployedService{{Written: true}}
 	deploys := []*skep.StackDeploy{
 		{Outcome: failed}, {Outcome: succeeded}, {Outcome: failed}, {Outcome: succeeded, Rollback: true},
 		{Outcome: succeeded, Operation: skep.StackDeploy_RESTART}, {Outcome: succeeded},
+		{Outcome: failed, Services: written, UndoId: "undo"}, {Outcome: failed, Services: written},
 	}
-	for last, want := range []int{0, 1, 1, 1, 1, 5} {
+	for last, want := range []int{0, 1, 1, 1, 1, 5, 5, 7} {
 		if got := Origin(deploys[:last+1]); got != deploys[want] {
 			t.Errorf("after deploy %d: got %v, want deploy %d", last, got, want)
 		}

@@ -11,14 +11,15 @@ import (
 	"skep/model"
 )
 
-// Origin returns the deploy whose files a stack follows: the newest that has succeeded, or else the newest. deploys are
-// sorted oldest first. The result may be nil.
+// Origin returns the deploy whose files a stack follows: the newest that has taken effect, or else the first. deploys
+// are sorted oldest first. The result may be nil.
 func Origin(deploys []*skep.StackDeploy) (origin *skep.StackDeploy) {
 	for _, d := range deploys {
 		if d.Rollback || d.Operation != skep.StackDeploy_DEPLOY {
 			continue
 		}
-		if d.Outcome == skep.StackDeploy_SUCCEEDED || origin.GetOutcome() != skep.StackDeploy_SUCCEEDED {
+		hasWritten := slices.ContainsFunc(d.Services, (*skep.DeployedService).GetWritten) && d.UndoId == ""
+		if origin == nil || hasWritten || d.Outcome == skep.StackDeploy_SUCCEEDED {
 			origin = d
 		}
 	}
@@ -55,9 +56,10 @@ func Path(folder string, c *skep.FileCopy) string {
 	return filepath.Join(folder, c.Path)
 }
 
-// Command returns the command that deploys a project again, in its folder.
+// Command returns the command that deploys a project again, in its folder. It pulls no newer image, which might
+// replace one that was built, and keeps the replica counts.
 func Command(stack string, files *skep.ProjectFiles) string {
-	command := "swarmctl stack deploy --compose"
+	command := "swarmctl stack deploy --compose --resolve-image changed --preserve-scale"
 	add := func(flag string, values []string) {
 		for _, value := range values {
 			command += " " + flag + " " + escape.Argument(value)

@@ -68,12 +68,19 @@ func (s *Planner) simulate(ctx context.Context, r *apply.Request, before *store.
 			p.unplaced, p.crowded = p.unplaced+n, append(p.crowded, name)
 		}
 	}
-	if err := cmp.Or(d.checkVolumes(), d.problems.add(d.PruneRest(ctx, d.overlapNotes()...))); err != nil {
+	if err := d.problems.add(d.PruneRest(ctx, d.overlapNotes()...)); err != nil {
+		return nil, err
+	}
+	// The problems of volumes do not end the plan, so that a project that still runs under Compose learns the rest.
+	isIncomplete := len(d.problems.list) > 0
+	if err := d.checkVolumes(); err != nil {
 		return nil, err
 	}
 	if len(d.problems.list) > 0 {
 		hideInProblems(r, sim.Store.Read(), d.problems.list)
 		p.Plan.Problems = d.problems.list
+	}
+	if isIncomplete {
 		return p, nil
 	}
 	p.After = sim.Store.Read()

@@ -34,12 +34,12 @@ func warnOfUnapplied(r *apply.Request, p *Prediction) {
 		if paths := editedPaths(p.After, svc, r.FactsOf(name)); len(paths) > 0 {
 			outdated = append(outdated, name)
 			object.AddNeutral(c, fmt.Sprintf("%s changed after its task started, and a deploy does not restart it for that; "+
-				"unless it has reloaded its settings, run 'swarmctl service restart %s'", abridged(paths), name))
+				"to be sure that it has the new settings, run 'swarmctl service restart %s'", abridged(paths), name))
 		}
 		for _, m := range object.MountsOf(svc.Spec.Task) {
 			if nodes := nodesWithOtherOptions(p.Before, reports, svc, m); len(nodes) > 0 {
 				redefined = append(redefined, m.Source)
-				c.Warnings = append(c.Warnings, otherOptionsWarning(r, p.After, m.Source, nodes))
+				c.Warnings = append(c.Warnings, otherOptionsWarning(r, p.After, m, nodes))
 			}
 		}
 	}
@@ -94,16 +94,20 @@ func nodesWithOtherOptions(before *store.Snapshot, reports *claims.Index, svc *a
 	return names
 }
 
-func otherOptionsWarning(r *apply.Request, after *store.Snapshot, volume string, nodes []string) string {
+func otherOptionsWarning(r *apply.Request, after *store.Snapshot, m *api.Mount, nodes []string) string {
 	var users []string
 	for _, svc := range object.ServicesOf(after, r.Options.Name) {
-		if object.MountsSource(object.MountsOf(svc.Spec.Task), volume) {
+		if object.MountsSource(object.MountsOf(svc.Spec.Task), m.Source) {
 			users = append(users, store.NameOf(svc))
 		}
 	}
 	slices.Sort(users)
-	return fmt.Sprintf("volume %s on %s was created with another driver or other driver_opts, which Docker never changes, so the data "+
-		"stays in the old place; to apply the files, run 'swarmctl service rm %s', copy the data to the new place, "+
-		"run 'docker volume rm %s' there, which can delete the old data, and deploy again; to keep the volume as it is, declare it as external",
-		volume, abridged(nodes), strings.Join(users, " "), escape.Argument(volume))
+	name := escape.Argument(m.Source)
+	steps := "copy the data if its place changes, run 'docker volume rm " + name + "' there, which can delete the old data"
+	if !volumes.Defines(m) { // the new place exists only once the volume does
+		steps = "save the data, run 'docker volume rm " + name + " && docker volume create " + name + "' there, copy the data into it"
+	}
+	return fmt.Sprintf("volume %s on %s was created with another driver or other driver_opts, which Docker never changes; "+
+		"to apply the files, run 'swarmctl service rm %s', %s, and deploy again; to keep the volume as it is, declare it as external",
+		m.Source, abridged(nodes), strings.Join(users, " "), steps)
 }
