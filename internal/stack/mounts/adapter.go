@@ -25,7 +25,7 @@ func (p *Path) ending() string {
 // keptAtTarget reports whether f, which a service already mounts at a target of p, stands for p without having its name.
 // The user may also have replaced an absolute path, and a name such as ../shop/data depends on that of the checkout.
 func keptAtTarget(p *Path, f Folder) bool {
-	namesDecide := filepath.IsLocal(f.name) && filepath.IsLocal(p.Name)
+	namesDecide := f.name != "" && !path.IsAbs(f.name) && filepath.IsLocal(p.Name)
 	return !namesDecide && strings.HasSuffix(f.Path, p.ending())
 }
 

@@ -6,7 +6,7 @@
 //
 // The leader stores what a spec does not say: the name of each folder and volume, and the reason for a pin. It does so
 // in the transaction that writes or removes the service. The specs and claims say which of them are in use and on which
-// node, so a rollback cannot make the record wrong. adapter.go derives what an older release has not recorded, and is
+// node, so a rollback cannot make a name wrong. adapter.go derives what an older release has not recorded, and is
 // the only code that compares the endings of paths.
 //
 // Moves and restores change pins with [Repin], and a rollback follows them with [FollowData].

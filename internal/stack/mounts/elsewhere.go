@@ -28,7 +28,7 @@ func (r Record) elsewhere(project Project) map[string]bool {
 	found := map[string]bool{}
 	var data []string
 	for _, s := range project.Services {
-		if r.isOtherNode(s.Node) || r.hasDataElsewhere(project, s) {
+		if r.isOtherNode(s.Node) || r.wasTakenElsewhere(s) || r.hasDataElsewhere(project, s) {
 			found[s.Name] = true
 			data = append(data, shared(s)...)
 		}
@@ -41,6 +41,16 @@ func (r Record) elsewhere(project Project) map[string]bool {
 
 // isOtherNode reports whether this machine is a manager, and id is that of another node.
 func (r Record) isOtherNode(id string) bool { return r.Node != "" && id != "" && id != r.Node }
+
+// wasTakenElsewhere reports whether a move or a restore has pinned s to another node. It may have no data of its own.
+func (r Record) wasTakenElsewhere(s Service) bool {
+	for _, service := range r.Stored {
+		if service.Service == s.Name && slices.Contains(service.Pin.GetFormerNodeIds(), r.Node) {
+			return r.isOtherNode(r.pinOf(s.Name))
+		}
+	}
+	return false
+}
 
 // hasDataElsewhere reports whether s is pinned to another node that has its data, or mounts data that only other nodes have.
 func (r Record) hasDataElsewhere(project Project, s Service) bool {

@@ -105,3 +105,21 @@ func TestEveryPinToANodeMoves(t *testing.T) {
 		t.Errorf("got %q from %v, want %q", got, task, want)
 	}
 }
+
+func TestFolderOfAServiceThatAMoveTookAlong(t *testing.T) {
+	t.Parallel()
+	proxy, _ := backuptest.New(t, "proxy b /prod/conf:ro node.id==b"+ofProject).Store.Read().Services.Named("proxy")
+	spec := proto.CloneOf(proxy.Spec)
+	mountsOf(spec)[0].Target = "/conf"
+	r := Record{Node: "a", Services: map[string]*api.ServiceSpec{"proxy": spec}, Stored: []*skep.ServiceMounts{{
+		Service: "proxy", Paths: []*skep.ProjectPath{{Name: "../prod/conf", Source: "/prod/conf"}},
+		Pin: &skep.NodePin{NodeId: "b", FormerNodeIds: []string{"a"}},
+	}}}
+	for name, want := range map[string]Outcome{"../prod/conf": KeptFolder, "conf": SentFiles} {
+		p := &Path{Name: name, CoveredVolume: "covered", Uses: []Use{{Service: "proxy", Target: "/conf", ReadOnly: true}}}
+		r.Locate(Project{Services: []Service{{Name: "proxy"}}, Paths: []*Path{p}})
+		if got := Decide(p, Local{HasFiles: true}); got != want {
+			t.Errorf("%s: got the outcome %d, want %d", name, got, want)
+		}
+	}
+}

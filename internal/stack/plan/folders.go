@@ -153,7 +153,7 @@ func (d *dryDeployment) howToKeepData(e exchange) string {
 	rename := "add 'name: " + c.Volume + "' to the new volume under the top-level key volumes"
 	switch {
 	case e.stale:
-		return "this may be an older checkout: to keep the current data, deploy the files that mount it"
+		return "this may be an older checkout, or a retry after a rollback: to keep the current data, deploy the files that mount it"
 	case path.IsAbs(c.Volume):
 		return "to keep it, mount that path again"
 	case toNamedVolume && e.sameTarget:

@@ -175,7 +175,7 @@ func (p *planner) place(ctx context.Context, g group, from *skep.MoveEndpoint, d
 		if len(against) == 0 {
 			p.plan.Moves, p.moves = append(p.plan.Moves, m), append(p.moves, m)
 			for _, b := range p.bindMounts(g) {
-				if !b.GetReadonly() && claims.KindOf(nil, b).IsData() {
+				if claims.KindOf(nil, b).IsData() {
 					p.warn("bind mount %s is not copied: the tasks will use what node %s has there", b.Source, to.Hostname)
 				}
 			}
