@@ -276,10 +276,10 @@ func TestRotateCAReportsProgress(t *testing.T) {
 		r := s.ctl("cluster", "rotate-ca")
 		r.expect(t, ExitOK, s.clusterNow().RootCa.CaCertHash+"\n",
 			": 0/3 nodes rotated\n", ": 1/3 nodes", ": 2/3 nodes rotated\n",
-			": 2/3 nodes rotated; waiting for host-w2 (it is down)\n",
+			": 2/3 nodes rotated; waiting for host-w2 (it is down); timeout in ",
 			"waiting for a manager: no manager leads", ": 2/3 nodes",
 			// No blocking reason remains, but there has been no progress for ten seconds.
-			": 2/3 nodes rotated; waiting for host-w2\n",
+			": 2/3 nodes rotated; waiting for host-w2; timeout in ",
 			": 3/3 nodes", "all nodes rotated\n")
 		if waited := time.Since(start); waited < 18*time.Second || waited > 19*time.Second {
 			t.Errorf("returned after %s, want 18s", waited)

@@ -59,7 +59,7 @@ func TestPromoteWaitsForVoter(t *testing.T) {
 		start := time.Now()
 		r := s.ctl("node", "promote", "host-w1")
 		r.expect(t, ExitOK, "host-w1: obtaining a manager certificate\n", "host-w1: joining the raft group\n", "host-w1: catching up: 60 entries to go\n",
-			"host-w1: catching up: 1 entry to go\n", "host-w1: catching up\n", "host-w1: is a voting manager\n")
+			"host-w1: catching up: 1 entry to go; timeout in 9m57s\n", "host-w1: catching up; timeout in ", "host-w1: is a voting manager\n")
 		if waited := time.Since(start); waited != 5*time.Second || r.out != "" {
 			t.Errorf("returned after %s with %q, want 5s and nothing", waited, r.out)
 		}

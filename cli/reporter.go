@@ -21,6 +21,8 @@ const (
 	barWidth        = 30
 	// countdownAfter is how long a report runs before it shows the time that is left.
 	countdownAfter = 3 * time.Second
+	// A timeout beyond maxCountdown stands for a wait without a limit.
+	maxCountdown = 30 * 24 * time.Hour
 )
 
 // reporter prints the progress of an operation.
@@ -63,7 +65,7 @@ func countdown(began time.Time, s step, w wait) string {
 		return ""
 	case own > 0 && (own < whole || whole <= 0):
 		return "; giving up in " + own.String()
-	case whole > 0:
+	case whole > 0 && whole < maxCountdown:
 		return "; timeout in " + whole.String()
 	}
 	return ""

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -90,6 +91,26 @@ func TestProgressOnATerminalHasALinePerUnfinishedPart(t *testing.T) {
 	expect("")
 	r.end()
 	expect("\x1b[3A\r\x1b[Japp 1/2\n")
+}
+
+func TestCountdownShowsTheFirstLimit(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		for _, c := range []struct {
+			own, whole time.Duration
+			want       string
+		}{
+			{time.Second, time.Minute, "; giving up in 1s"},
+			{time.Hour, time.Minute, "; timeout in 1m0s"},
+			{0, time.Minute, "; timeout in 1m0s"},
+			{time.Second, 0, "; giving up in 1s"},
+			{0, 100 * 365 * 24 * time.Hour, ""},
+		} {
+			if got := countdown(time.Time{}, step{timeout: time.Now().Add(c.whole)}, wait{deadline: time.Now().Add(c.own)}); got != c.want {
+				t.Errorf("%v: got %q", c, got)
+			}
+		}
+	})
 }
 
 func TestNetworksInPlansAndInspect(t *testing.T) {

@@ -100,7 +100,7 @@ services:
     labels: [traefik.http.routers.a.rule=Host(a), traefik.http.middlewares.a.ipallowlist.sourcerange=10.0.0.0/8]
   tidy: {image: once, deploy: {mode: replicated-job, labels: {skep.schedule: "*/90 * * * *"}}}
 `)
-		s.stack("plan", "--compose").expect(t, ExitChanges, "replaces the addresses of its clients", "it runs next on",
+		s.stack("plan", "--compose").expect(t, ExitChanges, "! the routing mesh gives every client of ports 80 and 443", "it runs next on",
 			"web-app.loadbalancer.server.port: 8080", "start_period: 5m", "ISOLATION IS LOST", "use --providers.swarm", "use localhost")
 
 		s.deploy("services: {db: {image: db, healthcheck: {test: ok, start_period: 0s}}}", "--compose")
