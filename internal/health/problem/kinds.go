@@ -246,7 +246,7 @@ var declarations = [kindCount]declaration{
 	LogsNotRotated: {
 		name: "logs-not-rotated", severity: note,
 		remedy: "run 'swarmctl cluster update --log-driver json-file --log-opt max-size=10m --log-opt max-file=3'; " +
-			"running tasks get that limit with 'swarmctl service restart'",
+			"running tasks get that limit with 'swarmctl service restart SERVICE'",
 	},
 
 	NetworkBlocked: {
