@@ -7,7 +7,11 @@ import (
 	"testing"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"skep/api/skep"
+	"skep/internal/state/collection"
+	"skep/store"
 )
 
 // phase is a phase of an operation under the name that moves and restores share.
@@ -39,6 +43,15 @@ type phaseOf struct {
 	reach func(scene)
 }
 
+// stopInPinning leaves a restore as an earlier leader may have. The loops pass that phase without waiting for a node, and
+// db has no pin, so only the record differs from the start of the next phase.
+func (s scene) stopInPinning() {
+	s.advanceRestoreTo(skep.VolumeRestore_CONFIRMING)
+	r := proto.CloneOf(s.lastRestore())
+	r.Phase = skep.VolumeRestore_PINNING
+	s.must(s.Store.Update(s.t.Context(), func(tx *store.Tx) error { return collection.VolumeRestores().Put(tx, r) }))
+}
+
 func subjects() []subject {
 	var move, restore []phaseOf
 	for i, p := range []phase{filling, stopping, verifying, exchanging, claimsMoved, starting} {
@@ -49,6 +62,7 @@ func subjects() []subject {
 		own := skep.VolumeRestore_Phase(i)
 		restore = append(restore, phaseOf{p, own.String(), func(s scene) { s.advanceRestoreTo(own) }})
 	}
+	restore[skep.VolumeRestore_PINNING].reach = scene.stopInPinning
 	return []subject{
 		{name: "move", phases: move},
 		{name: "restore elsewhere", restore: true, phases: restore},
