@@ -57,7 +57,7 @@ func (p Processes) WorkOf(root int) *skep.TaskWork {
 	var cpu time.Duration
 	var disk uint64
 	family := []int{root}
-	for i := 0; i < min(len(family), len(p.cpu)); i++ { // a reused process ID could form a cycle
+	for i := 0; i < len(family) && i < len(p.cpu); i++ { // a reused process ID could form a cycle
 		cpu += p.cpu[family[i]]
 		disk += p.diskBytes(family[i])
 		family = append(family, p.children[family[i]]...)

@@ -196,9 +196,9 @@ func (c candidate) limit(awaited state.Awaited) (limit time.Duration, written bo
 	case awaited == state.ForCheck && !state.LeaderTimesCheck(c.task):
 		return 0, true
 	case awaited == state.ForCheck: // like an engine, the leader counts the retries after the start period
-		retries := time.Duration(max(cmp.Or(check.GetRetries(), defaultRetries), 1))
-		interval := min(cmp.Or(check.GetInterval().AsDuration(), defaultInterval), maxRetryTime/retries)
-		return max(label, period+retries*interval), false
+		retries := max(cmp.Or(check.GetRetries(), defaultRetries), 1)
+		interval := min(cmp.Or(check.GetInterval().AsDuration(), defaultInterval), maxRetryTime/time.Duration(retries))
+		return max(label, period+time.Duration(retries)*interval), false
 	case label > 0:
 		return label, true
 	case c.hasCheck(), period == 0, period == state.DefaultStartPeriod:
