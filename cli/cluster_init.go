@@ -20,7 +20,7 @@ import (
 const newSwarmSettings = "cluster update --local-data hold --image-prune --log-driver json-file --log-opt max-size=10m --log-opt max-file=3"
 
 const (
-	afterInit = `  swarmctl stack deploy --compose                # in the folder of a Compose project
+	afterInit = `  swarmctl up                                    # in the folder of a Compose project
   swarmctl backup init REPOSITORY --key-out FILE # nothing is backed up until then
   swarmctl notify add NAME --url-file FILE       # hear about problems
   swarmctl node add ssh://USER@HOST              # add a machine

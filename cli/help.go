@@ -1,11 +1,27 @@
 package cli
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 )
+
+const connectionHelp = `swarmctl uses the first of: --socket, --server, --context, $SWARM_SOCKET,
+$SWARM_HOST, $SWARM_CONTEXT, the current context, .skep/swarmd.sock in the
+working directory (if you own it), and /var/run/swarmd.sock.`
+
+// addHelpFooter ends the help of root with what applies to every command.
+func addHelpFooter(root *cobra.Command) {
+	help := root.HelpFunc()
+	root.SetHelpFunc(func(c *cobra.Command, args []string) {
+		help(c, args)
+		if c == root {
+			fmt.Fprintf(c.OutOrStdout(), "\n%s\n\n%s\n", connectionHelp, exitHelp)
+		}
+	})
+}
 
 // helpSection is a heading in a command's help, with the names of the subcommands below it.
 type helpSection struct{ title, commands string }
@@ -14,7 +30,8 @@ type helpSection struct{ title, commands string }
 func helpSections(name string) []helpSection {
 	return map[string][]helpSection{
 		"swarmctl": {
-			{"Deploy:", "stack service job"},
+			{"The project in this folder:", "up plan rollback status ps logs exec run stop start restart"},
+			{"Stacks and their services:", "stack service job"},
 			{"Data:", "backup volume"},
 			{"Watch:", "ui notify events stats task"},
 			{"Machines:", "cluster node context image registry"},
@@ -48,24 +65,12 @@ func groupCommands(c *cobra.Command) {
 	}
 }
 
-// intendedCommand suggests what to run instead of a subcommand that c lacks but that people guess, such as those of
-// Docker Compose. It returns "" for any other name.
+// intendedCommand suggests what to run instead of a subcommand that c lacks but that people guess.
+// It returns "" for any other name.
 func intendedCommand(c *cobra.Command, name string) string {
 	switch strings.TrimPrefix(c.CommandPath()+" "+name, "swarmctl ") {
-	case "up":
-		return "'swarmctl stack deploy --compose'"
 	case "deploy":
-		return "'swarmctl stack deploy'"
-	case "down":
-		return "'swarmctl stack rm STACK'"
-	case "ps":
-		return "'swarmctl stack ps STACK'"
-	case "logs", "exec", "run":
-		return "'swarmctl service " + name + " SERVICE'"
-	case "stop", "start":
-		return "'swarmctl stack " + name + " STACK'"
-	case "restart":
-		return "'swarmctl stack restart STACK' or 'swarmctl service restart SERVICE'"
+		return "'swarmctl up'"
 	case "init":
 		return "'swarmctl cluster init USER@HOST'"
 	case "upgrade":

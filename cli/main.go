@@ -43,7 +43,7 @@ func (a *app) run(ctx context.Context, args []string) int {
 	a.conn.command = ctx
 	root := newRootCommand(a)
 	acceptDays(root)
-	root.SetArgs(args)
+	root.SetArgs(expandProjectFlags(root, args))
 	root.SetIn(a.In)
 	root.SetOut(a.Out)
 	root.SetErr(a.Err)
@@ -66,19 +66,10 @@ func newRootCommand(a *app) *cobra.Command {
 	root := &cobra.Command{
 		Use:   "swarmctl",
 		Short: "Control a swarm",
-		Long: `swarmctl controls a swarm through a node's control socket, ssh or a user port.
-To deploy the Compose project in this folder, run 'swarmctl stack deploy --compose'.
-Native processes and CSI volumes are set apart in the help of 'service' and 'volume'.
-
-It uses the first of: --socket, --server, --context, $SWARM_SOCKET, $SWARM_HOST,
-$SWARM_CONTEXT, the current context, .skep/swarmd.sock in the working directory
-(if you own it), and /var/run/swarmd.sock.
-
-` + exitHelp,
+		Long:  "swarmctl runs Compose projects on your servers. Use it like 'docker compose'.",
 		Example: `  swarmctl cluster init root@m1.example.com
-  swarmctl stack deploy --compose
-  swarmctl cluster health
-  swarmctl ui open`,
+  swarmctl up
+  swarmctl status`,
 		Version:       version.String(),
 		SilenceUsage:  true,
 		SilenceErrors: true,
@@ -110,6 +101,8 @@ $SWARM_CONTEXT, the current context, .skep/swarmd.sock in the working directory
 		})
 	root.AddCommand(newContextCommand(a), newRelayCommand(a), newUserCommand(a), newWhoAmICommand(a), newAuditCommand(a))
 	root.AddCommand(newNotifyCommand(a), newRegistryCommand(a), newImageCommand(a), newUICommand(a))
+	root.AddCommand(newUpCommand(a), newPlanCommand(a), newRollbackCommand(a), newStopCommand(a), newStartCommand(a), newRestartCommand(a))
+	addHelpFooter(root)
 	groupCommands(root)
 	addUsageHints(root)
 	return root

@@ -263,7 +263,7 @@ func (a *app) checkLocalBuilds(ctx context.Context, r *stackRequest, current map
 		}
 	}
 	if len(stale) > 0 {
-		return fmt.Errorf("%w\nNothing was changed: to build and ship it, deploy with --compose --build; or push it to its registry", errors.Join(stale...))
+		return fmt.Errorf("%w\nNothing was changed: to build and ship it, run 'swarmctl up --build'; or push it to its registry", errors.Join(stale...))
 	}
 	return nil
 }

@@ -23,6 +23,9 @@ func (r *stackRequest) caveat(plan *skep.StackPlan) string {
 	if len(r.Unsent) > 0 {
 		clauses = append(clauses, "this machine's files in "+firstFew(r.Unsent, strings.Clone)+" are neither compared nor sent")
 	}
+	if len(r.Targets) > 0 && len(r.Inactive) > 0 && !r.flags.deploys {
+		clauses = append(clauses, "only the selected services were compared")
+	}
 	if len(clauses) == 0 {
 		return ""
 	}

@@ -19,6 +19,9 @@ type deployFlags struct {
 	waitFlags
 	message string
 	atomic  bool
+	// everyday is set for a project command, and began is when that began.
+	everyday bool
+	began    time.Time
 }
 
 func (f deployFlags) options() *skep.DeployOptions {
@@ -50,42 +53,48 @@ With --detach, the command waits only until every service is written. With both
 	running.stableFlag.Usage += "; unless it is given, a new service is watched for its update_config.monitor"
 	c.Flags().StringVarP(&running.message, "message", "m", "", "Record `TEXT` with the revision")
 	c.Flags().BoolVar(&running.atomic, "atomic", false, "Undo the deploy if a service that it changes fails or the timeout expires")
-	c.RunE = func(c *cobra.Command, args []string) (err error) {
+	c.RunE = func(c *cobra.Command, args []string) error {
 		r, plan, err := a.planStack(c, args, flags)
 		if err != nil {
 			return err
 		}
-		if len(plan.Losses) > 0 {
-			return a.refuseLosses(plan)
-		}
-		if err := createFolders(r.Stack); err != nil {
-			return err
-		}
-		if r.Copied != nil && !a.conn.isRemote() {
-			if r.Copied.NodeId, err = a.localNodeID(c.Context()); err != nil {
-				return err
-			}
-		}
-		r.markExposures(plan)
-		defer func() { err = a.repeatExposures(c.Context(), r, err) }()
-		printNotes(a.Err, r.deployNotes(r.notes.withoutRepeats(plan)))
-		if unbuilt := r.unbuiltCaveat(); unbuilt != "" && running.detach { // otherwise the result says it
-			a.note(unbuilt)
-		}
-		if a.format == "json" {
-			if err := a.printPlanJSON(plan); err != nil {
-				return err
-			}
-		}
-		return r.withBuildAdvice(a.deployStack(c.Context(), r, plan, running))
+		return a.deployPlan(c.Context(), r, plan, running)
 	}
 	return c
+}
+
+// deployPlan prints the notes of a plan, and deploys it unless it has losses.
+func (a *app) deployPlan(ctx context.Context, r *stackRequest, plan *skep.StackPlan, running deployFlags) (err error) {
+	if len(plan.Losses) > 0 {
+		return a.refuseLosses(plan)
+	}
+	if err := createFolders(r.Stack); err != nil {
+		return err
+	}
+	if r.Copied != nil && !a.conn.isRemote() {
+		if r.Copied.NodeId, err = a.localNodeID(ctx); err != nil {
+			return err
+		}
+	}
+	r.markExposures(plan)
+	defer func() { err = a.repeatExposures(ctx, r, err) }()
+	printNotes(a.Err, r.deployNotes(r.notes.withoutRepeats(plan)))
+	if unbuilt := r.unbuiltCaveat(); unbuilt != "" && running.detach { // otherwise the result says it
+		a.note(unbuilt)
+	}
+	if a.format == "json" {
+		if err := a.printPlanJSON(plan); err != nil {
+			return err
+		}
+	}
+	return r.withBuildAdvice(a.deployStack(ctx, r, plan, running))
 }
 
 // deployStack hands a stack to the leader, or deploys it from here if the leader cannot, and reports the result.
 func (a *app) deployStack(ctx context.Context, r *stackRequest, plan *skep.StackPlan, flags deployFlags) error {
 	w := a.newDeployWatch(r.Name, flags.waitFlags)
-	w.caveat = r.caveat(plan)
+	w.caveat, w.everyday, w.commandBegan = r.caveat(plan), flags.everyday, flags.began
+	w.selected = r.Targets
 	var history *skep.ListStackRevisionsResponse
 	if flags.atomic {
 		var err error

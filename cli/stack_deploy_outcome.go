@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"skep/api/skep"
 	"skep/internal/stack/deploy"
@@ -62,13 +63,39 @@ func (w *deployWatch) succeeded(ctx context.Context, d *skep.StackDeploy, detach
 	if detach {
 		return
 	}
-	w.reportSites(ctx)
-	if _, done := operationWords(d.Operation); done != "" {
+	sites := w.reportSites(ctx)
+	switch _, done := operationWords(d.Operation); {
+	case done != "" && len(w.selected) > 0:
+		for _, name := range w.selected {
+			w.say("Service %s has %s", name, done)
+		}
+	case done != "":
 		w.say("Stack %s has %s", w.stack, done)
-	} else if d.Rollback {
+	case d.Rollback:
 		w.say("Stack %s is back at %s", w.stack, restoredState(d.Restores))
-	} else {
+	case w.everyday:
+		w.summarize(d, sites)
+	default:
 		w.say("Stack %s has converged%s", w.stack, w.caveat)
+	}
+}
+
+// summarize ends the output of up.
+func (w *deployWatch) summarize(d *skep.StackDeploy, sites []*skep.CheckedSite) {
+	result := "Nothing to change; checked"
+	if d.Revision != 0 {
+		result = fmt.Sprintf("Deployed revision %d", d.Revision)
+	} else if len(d.Changes) > 0 {
+		result = "Deployed"
+	}
+	w.say("%s in %s%s.", result, time.Since(w.commandBegan).Round(time.Second), w.caveat)
+	var lines []string
+	for _, s := range sites {
+		lines = append(lines, s.Url+" "+describeAnswer(s.Answer)+".")
+	}
+	slices.Sort(lines)
+	for _, line := range slices.Compact(lines) {
+		w.say("%s", line)
 	}
 }
 
@@ -94,9 +121,13 @@ func (w *deployWatch) failed(ctx context.Context, d *skep.StackDeploy) error {
 	case d.Outcome == skep.StackDeploy_SUPERSEDED:
 		return exitf(ExitConflict, "%s\nFor its outcome, run 'swarmctl stack wait %s'.", lines[0], w.stack)
 	case len(d.AtWork) > 0:
+		flag := "--timeout"
+		if w.everyday {
+			flag = "--wait-timeout"
+		}
 		lines = append(lines, fmt.Sprintf("Still at work on data: %s. Nothing was undone, because an interruption could damage that data.\n"+
-			"To wait for the work, run the same deploy again with '--timeout 1h'. To watch it, run 'swarmctl service logs --follow %s'.",
-			strings.Join(d.AtWork, ", "), d.AtWork[0]))
+			"To wait for the work, run the same deploy again with '%s 1h'. To watch it, run 'swarmctl service logs --follow %s'.",
+			strings.Join(d.AtWork, ", "), flag, d.AtWork[0]))
 	case d.Options.GetAtomic() && d.Outcome == skep.StackDeploy_FAILED && !failedService(d).GetChanged():
 		lines = append(lines, "The deploy did not change "+d.FailedService+", so nothing was undone.")
 	case d.Outcome == skep.StackDeploy_TIMED_OUT && !d.Options.GetAtomic():
@@ -189,7 +220,11 @@ func (w *deployWatch) wayBack(ctx context.Context, d *skep.StackDeploy) []string
 	}
 	// Only the leader knows whether there is a revision to go back to.
 	if _, err := w.readRevision(ctx, &skep.ReadStackRevisionRequest{Stack: w.stack}, stackFlags{}); err == nil {
-		lines = append(lines, "To go back to the last revision that succeeded, run 'swarmctl stack rollback "+w.stack+"'.")
+		command := "swarmctl stack rollback " + w.stack
+		if w.everyday && isProjectHere(w.stack) {
+			command = "swarmctl rollback"
+		}
+		lines = append(lines, "To go back to the last revision that succeeded, run '"+command+"'.")
 	}
 	return lines
 }

@@ -33,6 +33,10 @@ type deployWatch struct {
 	began      time.Time
 	ownTimeout bool
 	caveat     string
+	// everyday is set for a project command, which began at commandBegan and has named the selected services, if any.
+	everyday     bool
+	commandBegan time.Time
+	selected     []string
 	// local is set if this command runs the deploy.
 	local *localDeploy
 }

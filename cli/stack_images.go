@@ -27,11 +27,7 @@ const (
 // prepareImages sets the image, platforms and credentials of each service as docker stack deploy
 // does, so that switching between the two replaces no task. Unlike Docker, it keeps the current
 // digest if the registry is unreachable.
-func (a *app) prepareImages(ctx context.Context, r *stackRequest) error {
-	current, err := r.deployedSpecs(ctx)
-	if err != nil {
-		return err
-	}
+func (a *app) prepareImages(ctx context.Context, r *stackRequest, current map[string]*api.ServiceSpec) error {
 	if err := a.buildImages(ctx, r, current); err != nil {
 		return err
 	}
@@ -47,7 +43,11 @@ func (a *app) prepareImages(ctx context.Context, r *stackRequest) error {
 			continue
 		}
 		c.Image = reference.FamiliarString(reference.TagNameOnly(name))
-		if !r.queries(old, s.Spec) || s.KeepsImage && sameImageLabel(old, s.Spec) {
+		kept := s.KeepsImage && sameImageLabel(old, s.Spec)
+		if kept && r.flags.everyday && r.flags.resolveImage == resolveRequired {
+			a.note("service " + s.Spec.Annotations.Name + " keeps its image, because it has a pull_policy")
+		}
+		if kept || !r.queries(old, s.Spec) {
 			continue
 		}
 		known := deployedDigest(old, c.Image)
@@ -62,14 +62,20 @@ func (a *app) prepareImages(ctx context.Context, r *stackRequest) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	r.uncheckedTags = uncheckedTags(lookups)
-	if len(r.uncheckedTags) > 0 && r.flags.resolveImage == resolveRequired {
-		return fmt.Errorf("%s\nNothing was changed, because --resolve-image is required",
-			strings.Join(append(lookupFailures(lookups), loginAdvice(lookups)...), "\n"))
+	if len(uncheckedTags(lookups)) > 0 && r.flags.resolveImage == resolveRequired {
+		reason := "--resolve-image is required"
+		if r.flags.everyday {
+			reason = "--pull always needs the registry"
+		}
+		return fmt.Errorf("%s\nNothing was changed, because %s", strings.Join(append(lookupFailures(lookups), loginAdvice(lookups)...), "\n"), reason)
 	}
 	if err := a.checkLocalBuilds(ctx, r, current, byService); err != nil {
 		return err
 	}
+	if r.flags.keepTags {
+		a.keepUnchangedTags(r, current, byService, lookups)
+	}
+	r.uncheckedTags = uncheckedTags(lookups)
 	a.warn(lookupWarnings(lookups)...)
 	for _, s := range r.Services {
 		if name := s.Spec.Annotations.Name; s.Spec.GetTask().GetContainer() != nil && !r.built[name] {

@@ -20,6 +20,9 @@ type loadFlags struct {
 	compose, ignoreUnsupported bool
 	// Only plan and deploy have these flags.
 	send, acceptedLosses []string
+	// everyday is set for a project command, and targets holds the services that it names.
+	everyday bool
+	targets  []string
 	// offline is set for a command that needs no swarm.
 	offline bool
 }
@@ -47,7 +50,7 @@ func (f *loadFlags) options(args []string) compose.Options {
 	return compose.Options{
 		Name: cmp.Or(args...), Files: f.files, Env: os.Environ(), EnvFiles: f.envFiles,
 		Profiles: f.profiles, Compose: f.compose, IgnoreUnsupported: f.ignoreUnsupported,
-		Send: f.send, AcceptedLosses: f.acceptedLosses,
+		Send: f.send, AcceptedLosses: f.acceptedLosses, Targets: f.targets,
 	}
 }
 
@@ -127,6 +130,7 @@ func (a *app) openStack(c *cobra.Command, args []string, flags stackFlags) (*sta
 		if err := r.refuseServiceAsName(c.Context()); err != nil {
 			return nil, err
 		}
+		a.selectServices(c.Context(), r)
 		a.nameSubject(stack.Name, stack.Files...)
 		r.notes = a.recallNotes(c.Context(), stack.Name)
 		r.newExposures, err = r.findNewExposures(c.Context())

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"skep/api"
 	"skep/api/skep"
 )
 
@@ -49,29 +51,41 @@ func withOperation(a *app, operation skep.StackDeploy_Operation, c *cobra.Comman
 		if err != nil {
 			return err
 		}
-		a.nameSubject(args[0])
-		if operation != skep.StackDeploy_STOP {
-			services, _ := stackServices(c.Context(), control, args[0]) // only for the warning
-			a.warnOfStaleCopies(c.Context(), control, services...)
-		}
-		w := a.newDeployWatch(args[0], flags.waitFlags)
-		request := &skep.OperateStackRequest{Stack: w.stack, Id: rand.Text(), Operation: operation, Options: flags.options()}
-		err = w.await(c.Context(), func(ctx context.Context) (step, error) {
-			conn, err := a.conn.dial()
-			if err == nil {
-				_, err = skep.NewStackOperationsClient(conn).OperateStack(ctx, request)
-			}
-			return step{reached: true}, err
-		})
-		if status.Code(err) == codes.Unimplemented {
-			return fmt.Errorf("this manager or the leader is too old to %s a stack; upgrade every manager", c.Name())
-		}
+		services, _ := stackServices(c.Context(), control, args[0]) // only for a warning
+		return a.operate(c, &skep.OperateStackRequest{Stack: args[0], Operation: operation}, services, flags)
+	}
+	return withProjectName(c)
+}
+
+// operate completes and sends a request that concerns the given services, and follows its operation.
+func (a *app) operate(c *cobra.Command, request *skep.OperateStackRequest, services []*api.Service, flags deployFlags) error {
+	a.nameSubject(request.Stack)
+	if cmp.Or(request.Operation, request.Selected.GetOperation()) != skep.StackDeploy_STOP {
+		control, err := a.conn.control()
 		if err != nil {
 			return err
 		}
-		return w.follow(c.Context(), request.Id, false)
+		a.warnOfStaleCopies(c.Context(), control, services...)
 	}
-	return withProjectName(c)
+	w := a.newDeployWatch(request.Stack, flags.waitFlags)
+	w.selected, w.everyday = request.Selected.GetServices(), flags.everyday
+	request.Id, request.Options = rand.Text(), flags.options()
+	err := w.await(c.Context(), func(ctx context.Context) (step, error) {
+		conn, err := a.conn.dial()
+		if err == nil {
+			_, err = skep.NewStackOperationsClient(conn).OperateStack(ctx, request)
+		}
+		return step{reached: true}, err
+	})
+	switch code := status.Code(err); {
+	case code == codes.Unimplemented:
+		return fmt.Errorf("this manager or the leader is too old to %s a stack; upgrade every manager", c.Name())
+	case code == codes.InvalidArgument && request.Selected != nil && flags.timeout >= 0:
+		return fmt.Errorf("the leader is too old to %s single services; upgrade every manager", c.Name())
+	case err != nil:
+		return err
+	}
+	return w.follow(c.Context(), request.Id, false)
 }
 
 // operationWords returns what an operation does and has done, or "" for a deploy.

@@ -32,20 +32,25 @@ network counts, although a deploy cannot apply it.`,
 		if err != nil {
 			return err
 		}
-		r.markExposures(plan)
-		r.markBuilds(plan)
-		if a.format == "json" {
-			err = a.printPlanJSON(plan)
-		} else {
-			r.markJobs(plan)
-			printPlan(a.Out, r.notes.withoutRepeats(plan), r.caveat(plan))
-		}
-		if err == nil && plan.GetChanged() {
-			return exitf(ExitChanges, "")
-		}
-		return err
+		return a.showPlan(r, plan)
 	}
 	return c
+}
+
+// showPlan prints a plan, and sets the exit status if it has changes.
+func (a *app) showPlan(r *stackRequest, plan *skep.StackPlan) (err error) {
+	r.markExposures(plan)
+	r.markBuilds(plan)
+	if a.format == "json" {
+		err = a.printPlanJSON(plan)
+	} else {
+		r.markJobs(plan)
+		printPlan(a.Out, r.notes.withoutRepeats(plan), r.caveat(plan))
+	}
+	if err == nil && plan.GetChanged() {
+		return exitf(ExitChanges, "")
+	}
+	return err
 }
 
 func (c *console) printPlanJSON(plan *skep.StackPlan) error {

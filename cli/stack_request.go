@@ -25,6 +25,8 @@ type stackFlags struct {
 	resolveImage                             string
 	prune, preserveScale, sendLogin, showEnv bool
 	build                                    bool
+	// Only up and plan set these.
+	keepTags, noDeps, recreate bool
 }
 
 func (f *stackFlags) register(c *cobra.Command) {
@@ -75,7 +77,14 @@ func (a *app) planStack(c *cobra.Command, args []string, flags stackFlags) (*sta
 		return nil, nil, err
 	}
 	r.conn = a.conn
-	if err := a.prepareImages(ctx, r); err != nil {
+	deployed, err := r.deployedSpecs(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	if flags.recreate {
+		r.markRecreation(deployed)
+	}
+	if err := a.prepareImages(ctx, r, deployed); err != nil {
 		return nil, nil, err
 	}
 	plan, err := r.plan(ctx)

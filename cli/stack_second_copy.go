@@ -13,6 +13,9 @@ import (
 // refuseServiceAsName returns an error if the argument STACK seems to mean a service, as in "docker compose up web",
 // and would start a second copy of the project. Only swarmctl can tell, because the project's own name is not sent.
 func (r *stackRequest) refuseServiceAsName(ctx context.Context) error {
+	if r.flags.everyday { // -p is no slip
+		return nil
+	}
 	if !r.flags.compose || r.Project == "" || r.Project == r.Name {
 		return nil
 	}

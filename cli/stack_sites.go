@@ -3,12 +3,15 @@ package cli
 import (
 	"context"
 	"fmt"
+	"net/http"
+	"strings"
 	"time"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	"skep/api/skep"
+	"skep/internal/health/site"
 	"skep/internal/text/escape"
 )
 
@@ -16,10 +19,11 @@ import (
 const siteCheckTimeout = time.Minute
 
 // reportSites prints which ports and sites of a converged stack do not work. That changes no exit status.
-func (w *deployWatch) reportSites(ctx context.Context) {
+// It returns all sites.
+func (w *deployWatch) reportSites(ctx context.Context) []*skep.CheckedSite {
 	conn, err := w.conn.dial()
 	if err != nil {
-		return
+		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, siteCheckTimeout)
 	defer cancel()
@@ -38,4 +42,20 @@ func (w *deployWatch) reportSites(ctx context.Context) {
 		}
 		fmt.Fprintln(w.Err, label, escape.Line(p.What+": "+p.Why+"; "+p.Next))
 	}
+	return r.GetSites()
+}
+
+// describeAnswer continues a sentence that begins with a site. a may be nil.
+func describeAnswer(a *skep.SiteAnswer) string {
+	switch {
+	case a.GetFault() != skep.SiteFault_SITE_FAULT_NONE:
+		return "does not work yet: visitors get " + site.FaultText(a.Fault)
+	case a.GetStatus() == 0:
+		return "was not checked"
+	case a.Status >= http.StatusBadRequest:
+		return strings.TrimSpace(fmt.Sprintf("answers with %d %s", a.Status, http.StatusText(int(a.Status))))
+	case a.DefaultCertificate:
+		return "is up, but has no certificate yet"
+	}
+	return "is up"
 }

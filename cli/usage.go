@@ -28,6 +28,9 @@ func rejectUnknownCommand(c *cobra.Command, args []string) error {
 	if len(args) == 0 {
 		return nil
 	}
+	if advice := composeVerbAdvice(args[0]); advice != "" && !c.HasParent() {
+		return fmt.Errorf("swarmctl has no %q: %s", args[0], advice)
+	}
 	c.SuggestionsMinimumDistance = flagname.MaxEditDistance
 	err := fmt.Errorf("unknown command %q for %q", args[0], c.CommandPath())
 	if intended := intendedCommand(c, args[0]); intended != "" {
@@ -93,7 +96,11 @@ func usageError(c *cobra.Command, err error) error {
 	if isTailSlip(c, err) {
 		return errors.New(tailHint)
 	}
-	if intendedCommand(c, c.Flags().Arg(0)) != "" { // the flag is one of that command
+	if explained := explainComposeFlag(c, err); explained != nil {
+		return explained
+	}
+	verb := c.Flags().Arg(0)
+	if ofCompose := !c.HasParent() && composeVerbAdvice(verb) != ""; ofCompose || intendedCommand(c, verb) != "" { // the flag is one of that command
 		err = rejectUnknownCommand(c, c.Flags().Args())
 	}
 	var invalid *pflag.InvalidValueError

@@ -78,7 +78,7 @@ func (x StackDeploy_Phase) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use StackDeploy_Phase.Descriptor instead.
 func (StackDeploy_Phase) EnumDescriptor() ([]byte, []int) {
-	return file_api_skep_deploy_proto_rawDescGZIP(), []int{6, 0}
+	return file_api_skep_deploy_proto_rawDescGZIP(), []int{7, 0}
 }
 
 type StackDeploy_Outcome int32
@@ -150,7 +150,7 @@ func (x StackDeploy_Outcome) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use StackDeploy_Outcome.Descriptor instead.
 func (StackDeploy_Outcome) EnumDescriptor() ([]byte, []int) {
-	return file_api_skep_deploy_proto_rawDescGZIP(), []int{6, 1}
+	return file_api_skep_deploy_proto_rawDescGZIP(), []int{7, 1}
 }
 
 type StackDeploy_Operation int32
@@ -203,7 +203,7 @@ func (x StackDeploy_Operation) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use StackDeploy_Operation.Descriptor instead.
 func (StackDeploy_Operation) EnumDescriptor() ([]byte, []int) {
-	return file_api_skep_deploy_proto_rawDescGZIP(), []int{6, 2}
+	return file_api_skep_deploy_proto_rawDescGZIP(), []int{7, 2}
 }
 
 type OperateStackRequest struct {
@@ -214,7 +214,9 @@ type OperateStackRequest struct {
 	// STOP, START or RESTART.
 	Operation StackDeploy_Operation `protobuf:"varint,3,opt,name=operation,proto3,enum=skep.v1.StackDeploy_Operation" json:"operation,omitempty"`
 	// Neither atomic nor detach may be set.
-	Options       *DeployOptions `protobuf:"bytes,4,opt,name=options,proto3" json:"options,omitempty"`
+	Options *DeployOptions `protobuf:"bytes,4,opt,name=options,proto3" json:"options,omitempty"`
+	// Instead of operation, so that an older leader refuses the request rather than acting on the whole stack.
+	Selected      *ServicesOperation `protobuf:"bytes,5,opt,name=selected,proto3" json:"selected,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -277,6 +279,66 @@ func (x *OperateStackRequest) GetOptions() *DeployOptions {
 	return nil
 }
 
+func (x *OperateStackRequest) GetSelected() *ServicesOperation {
+	if x != nil {
+		return x.Selected
+	}
+	return nil
+}
+
+// ServicesOperation concerns only the named services of a stack. A start includes their dependencies.
+type ServicesOperation struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Operation     StackDeploy_Operation  `protobuf:"varint,1,opt,name=operation,proto3,enum=skep.v1.StackDeploy_Operation" json:"operation,omitempty"`
+	Services      []string               `protobuf:"bytes,2,rep,name=services,proto3" json:"services,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ServicesOperation) Reset() {
+	*x = ServicesOperation{}
+	mi := &file_api_skep_deploy_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ServicesOperation) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ServicesOperation) ProtoMessage() {}
+
+func (x *ServicesOperation) ProtoReflect() protoreflect.Message {
+	mi := &file_api_skep_deploy_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ServicesOperation.ProtoReflect.Descriptor instead.
+func (*ServicesOperation) Descriptor() ([]byte, []int) {
+	return file_api_skep_deploy_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *ServicesOperation) GetOperation() StackDeploy_Operation {
+	if x != nil {
+		return x.Operation
+	}
+	return StackDeploy_DEPLOY
+}
+
+func (x *ServicesOperation) GetServices() []string {
+	if x != nil {
+		return x.Services
+	}
+	return nil
+}
+
 type OperateStackResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -285,7 +347,7 @@ type OperateStackResponse struct {
 
 func (x *OperateStackResponse) Reset() {
 	*x = OperateStackResponse{}
-	mi := &file_api_skep_deploy_proto_msgTypes[1]
+	mi := &file_api_skep_deploy_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -297,7 +359,7 @@ func (x *OperateStackResponse) String() string {
 func (*OperateStackResponse) ProtoMessage() {}
 
 func (x *OperateStackResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_deploy_proto_msgTypes[1]
+	mi := &file_api_skep_deploy_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -310,7 +372,7 @@ func (x *OperateStackResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperateStackResponse.ProtoReflect.Descriptor instead.
 func (*OperateStackResponse) Descriptor() ([]byte, []int) {
-	return file_api_skep_deploy_proto_rawDescGZIP(), []int{1}
+	return file_api_skep_deploy_proto_rawDescGZIP(), []int{2}
 }
 
 type ListDeploysRequest struct {
@@ -324,7 +386,7 @@ type ListDeploysRequest struct {
 
 func (x *ListDeploysRequest) Reset() {
 	*x = ListDeploysRequest{}
-	mi := &file_api_skep_deploy_proto_msgTypes[2]
+	mi := &file_api_skep_deploy_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -336,7 +398,7 @@ func (x *ListDeploysRequest) String() string {
 func (*ListDeploysRequest) ProtoMessage() {}
 
 func (x *ListDeploysRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_deploy_proto_msgTypes[2]
+	mi := &file_api_skep_deploy_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -349,7 +411,7 @@ func (x *ListDeploysRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDeploysRequest.ProtoReflect.Descriptor instead.
 func (*ListDeploysRequest) Descriptor() ([]byte, []int) {
-	return file_api_skep_deploy_proto_rawDescGZIP(), []int{2}
+	return file_api_skep_deploy_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *ListDeploysRequest) GetStack() string {
@@ -376,7 +438,7 @@ type ListDeploysResponse struct {
 
 func (x *ListDeploysResponse) Reset() {
 	*x = ListDeploysResponse{}
-	mi := &file_api_skep_deploy_proto_msgTypes[3]
+	mi := &file_api_skep_deploy_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -388,7 +450,7 @@ func (x *ListDeploysResponse) String() string {
 func (*ListDeploysResponse) ProtoMessage() {}
 
 func (x *ListDeploysResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_deploy_proto_msgTypes[3]
+	mi := &file_api_skep_deploy_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -401,7 +463,7 @@ func (x *ListDeploysResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDeploysResponse.ProtoReflect.Descriptor instead.
 func (*ListDeploysResponse) Descriptor() ([]byte, []int) {
-	return file_api_skep_deploy_proto_rawDescGZIP(), []int{3}
+	return file_api_skep_deploy_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *ListDeploysResponse) GetDeploys() []*StackDeploy {
@@ -423,7 +485,7 @@ type CancelDeployRequest struct {
 
 func (x *CancelDeployRequest) Reset() {
 	*x = CancelDeployRequest{}
-	mi := &file_api_skep_deploy_proto_msgTypes[4]
+	mi := &file_api_skep_deploy_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -435,7 +497,7 @@ func (x *CancelDeployRequest) String() string {
 func (*CancelDeployRequest) ProtoMessage() {}
 
 func (x *CancelDeployRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_deploy_proto_msgTypes[4]
+	mi := &file_api_skep_deploy_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -448,7 +510,7 @@ func (x *CancelDeployRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelDeployRequest.ProtoReflect.Descriptor instead.
 func (*CancelDeployRequest) Descriptor() ([]byte, []int) {
-	return file_api_skep_deploy_proto_rawDescGZIP(), []int{4}
+	return file_api_skep_deploy_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *CancelDeployRequest) GetStack() string {
@@ -480,7 +542,7 @@ type CancelDeployResponse struct {
 
 func (x *CancelDeployResponse) Reset() {
 	*x = CancelDeployResponse{}
-	mi := &file_api_skep_deploy_proto_msgTypes[5]
+	mi := &file_api_skep_deploy_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -492,7 +554,7 @@ func (x *CancelDeployResponse) String() string {
 func (*CancelDeployResponse) ProtoMessage() {}
 
 func (x *CancelDeployResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_deploy_proto_msgTypes[5]
+	mi := &file_api_skep_deploy_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -505,7 +567,7 @@ func (x *CancelDeployResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelDeployResponse.ProtoReflect.Descriptor instead.
 func (*CancelDeployResponse) Descriptor() ([]byte, []int) {
-	return file_api_skep_deploy_proto_rawDescGZIP(), []int{5}
+	return file_api_skep_deploy_proto_rawDescGZIP(), []int{6}
 }
 
 // StackDeploy is the state of a deploy, or of the undo of one. It is the payload of a resource of kind
@@ -562,7 +624,7 @@ type StackDeploy struct {
 
 func (x *StackDeploy) Reset() {
 	*x = StackDeploy{}
-	mi := &file_api_skep_deploy_proto_msgTypes[6]
+	mi := &file_api_skep_deploy_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -574,7 +636,7 @@ func (x *StackDeploy) String() string {
 func (*StackDeploy) ProtoMessage() {}
 
 func (x *StackDeploy) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_deploy_proto_msgTypes[6]
+	mi := &file_api_skep_deploy_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -587,7 +649,7 @@ func (x *StackDeploy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StackDeploy.ProtoReflect.Descriptor instead.
 func (*StackDeploy) Descriptor() ([]byte, []int) {
-	return file_api_skep_deploy_proto_rawDescGZIP(), []int{6}
+	return file_api_skep_deploy_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *StackDeploy) GetId() string {
@@ -804,7 +866,7 @@ type AwaitedSite struct {
 
 func (x *AwaitedSite) Reset() {
 	*x = AwaitedSite{}
-	mi := &file_api_skep_deploy_proto_msgTypes[7]
+	mi := &file_api_skep_deploy_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -816,7 +878,7 @@ func (x *AwaitedSite) String() string {
 func (*AwaitedSite) ProtoMessage() {}
 
 func (x *AwaitedSite) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_deploy_proto_msgTypes[7]
+	mi := &file_api_skep_deploy_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -829,7 +891,7 @@ func (x *AwaitedSite) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AwaitedSite.ProtoReflect.Descriptor instead.
 func (*AwaitedSite) Descriptor() ([]byte, []int) {
-	return file_api_skep_deploy_proto_rawDescGZIP(), []int{7}
+	return file_api_skep_deploy_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *AwaitedSite) GetService() string {
@@ -923,7 +985,7 @@ type DeployedService struct {
 
 func (x *DeployedService) Reset() {
 	*x = DeployedService{}
-	mi := &file_api_skep_deploy_proto_msgTypes[8]
+	mi := &file_api_skep_deploy_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -935,7 +997,7 @@ func (x *DeployedService) String() string {
 func (*DeployedService) ProtoMessage() {}
 
 func (x *DeployedService) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_deploy_proto_msgTypes[8]
+	mi := &file_api_skep_deploy_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -948,7 +1010,7 @@ func (x *DeployedService) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeployedService.ProtoReflect.Descriptor instead.
 func (*DeployedService) Descriptor() ([]byte, []int) {
-	return file_api_skep_deploy_proto_rawDescGZIP(), []int{8}
+	return file_api_skep_deploy_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *DeployedService) GetName() string {
@@ -1114,7 +1176,7 @@ type DeployFiles struct {
 
 func (x *DeployFiles) Reset() {
 	*x = DeployFiles{}
-	mi := &file_api_skep_deploy_proto_msgTypes[9]
+	mi := &file_api_skep_deploy_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1126,7 +1188,7 @@ func (x *DeployFiles) String() string {
 func (*DeployFiles) ProtoMessage() {}
 
 func (x *DeployFiles) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_deploy_proto_msgTypes[9]
+	mi := &file_api_skep_deploy_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1139,7 +1201,7 @@ func (x *DeployFiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeployFiles.ProtoReflect.Descriptor instead.
 func (*DeployFiles) Descriptor() ([]byte, []int) {
-	return file_api_skep_deploy_proto_rawDescGZIP(), []int{9}
+	return file_api_skep_deploy_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *DeployFiles) GetParts() []*StackPart {
@@ -1170,7 +1232,7 @@ type ReturnPoint struct {
 
 func (x *ReturnPoint) Reset() {
 	*x = ReturnPoint{}
-	mi := &file_api_skep_deploy_proto_msgTypes[10]
+	mi := &file_api_skep_deploy_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1182,7 +1244,7 @@ func (x *ReturnPoint) String() string {
 func (*ReturnPoint) ProtoMessage() {}
 
 func (x *ReturnPoint) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_deploy_proto_msgTypes[10]
+	mi := &file_api_skep_deploy_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1195,7 +1257,7 @@ func (x *ReturnPoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReturnPoint.ProtoReflect.Descriptor instead.
 func (*ReturnPoint) Descriptor() ([]byte, []int) {
-	return file_api_skep_deploy_proto_rawDescGZIP(), []int{10}
+	return file_api_skep_deploy_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ReturnPoint) GetStack() string {
@@ -1251,12 +1313,16 @@ var File_api_skep_deploy_proto protoreflect.FileDescriptor
 
 const file_api_skep_deploy_proto_rawDesc = "" +
 	"\n" +
-	"\x15api/skep/deploy.proto\x12\askep.v1\x1a\x10api/plugin.proto\x1a\x1aapi/skep/convergence.proto\x1a\x15api/skep/rights.proto\x1a\x14api/skep/stack.proto\x1a\x0fapi/specs.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xab\x01\n" +
+	"\x15api/skep/deploy.proto\x12\askep.v1\x1a\x10api/plugin.proto\x1a\x1aapi/skep/convergence.proto\x1a\x15api/skep/rights.proto\x1a\x14api/skep/stack.proto\x1a\x0fapi/specs.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xe3\x01\n" +
 	"\x13OperateStackRequest\x12\x14\n" +
 	"\x05stack\x18\x01 \x01(\tR\x05stack\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12<\n" +
 	"\toperation\x18\x03 \x01(\x0e2\x1e.skep.v1.StackDeploy.OperationR\toperation\x120\n" +
-	"\aoptions\x18\x04 \x01(\v2\x16.skep.v1.DeployOptionsR\aoptions\"\x16\n" +
+	"\aoptions\x18\x04 \x01(\v2\x16.skep.v1.DeployOptionsR\aoptions\x126\n" +
+	"\bselected\x18\x05 \x01(\v2\x1a.skep.v1.ServicesOperationR\bselected\"m\n" +
+	"\x11ServicesOperation\x12<\n" +
+	"\toperation\x18\x01 \x01(\x0e2\x1e.skep.v1.StackDeploy.OperationR\toperation\x12\x1a\n" +
+	"\bservices\x18\x02 \x03(\tR\bservices\"\x16\n" +
 	"\x14OperateStackResponse\":\n" +
 	"\x12ListDeploysRequest\x12\x14\n" +
 	"\x05stack\x18\x01 \x01(\tR\x05stack\x12\x0e\n" +
@@ -1396,66 +1462,69 @@ func file_api_skep_deploy_proto_rawDescGZIP() []byte {
 }
 
 var file_api_skep_deploy_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_api_skep_deploy_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
+var file_api_skep_deploy_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
 var file_api_skep_deploy_proto_goTypes = []any{
 	(StackDeploy_Phase)(0),        // 0: skep.v1.StackDeploy.Phase
 	(StackDeploy_Outcome)(0),      // 1: skep.v1.StackDeploy.Outcome
 	(StackDeploy_Operation)(0),    // 2: skep.v1.StackDeploy.Operation
 	(*OperateStackRequest)(nil),   // 3: skep.v1.OperateStackRequest
-	(*OperateStackResponse)(nil),  // 4: skep.v1.OperateStackResponse
-	(*ListDeploysRequest)(nil),    // 5: skep.v1.ListDeploysRequest
-	(*ListDeploysResponse)(nil),   // 6: skep.v1.ListDeploysResponse
-	(*CancelDeployRequest)(nil),   // 7: skep.v1.CancelDeployRequest
-	(*CancelDeployResponse)(nil),  // 8: skep.v1.CancelDeployResponse
-	(*StackDeploy)(nil),           // 9: skep.v1.StackDeploy
-	(*AwaitedSite)(nil),           // 10: skep.v1.AwaitedSite
-	(*DeployedService)(nil),       // 11: skep.v1.DeployedService
-	(*DeployFiles)(nil),           // 12: skep.v1.DeployFiles
-	(*ReturnPoint)(nil),           // 13: skep.v1.ReturnPoint
-	nil,                           // 14: skep.v1.StackDeploy.UnprunedEntry
-	(*DeployOptions)(nil),         // 15: skep.v1.DeployOptions
-	(*timestamppb.Timestamp)(nil), // 16: google.protobuf.Timestamp
-	(*CallerMetadata)(nil),        // 17: skep.v1.CallerMetadata
-	(*StackChange)(nil),           // 18: skep.v1.StackChange
-	(StackChange_Action)(0),       // 19: skep.v1.StackChange.Action
-	(*Wait)(nil),                  // 20: skep.v1.Wait
-	(*StackPart)(nil),             // 21: skep.v1.StackPart
-	(*api.ServiceSpec)(nil),       // 22: docker.swarmkit.v1.ServiceSpec
-	(*api.TaskSpec)(nil),          // 23: docker.swarmkit.v1.TaskSpec
+	(*ServicesOperation)(nil),     // 4: skep.v1.ServicesOperation
+	(*OperateStackResponse)(nil),  // 5: skep.v1.OperateStackResponse
+	(*ListDeploysRequest)(nil),    // 6: skep.v1.ListDeploysRequest
+	(*ListDeploysResponse)(nil),   // 7: skep.v1.ListDeploysResponse
+	(*CancelDeployRequest)(nil),   // 8: skep.v1.CancelDeployRequest
+	(*CancelDeployResponse)(nil),  // 9: skep.v1.CancelDeployResponse
+	(*StackDeploy)(nil),           // 10: skep.v1.StackDeploy
+	(*AwaitedSite)(nil),           // 11: skep.v1.AwaitedSite
+	(*DeployedService)(nil),       // 12: skep.v1.DeployedService
+	(*DeployFiles)(nil),           // 13: skep.v1.DeployFiles
+	(*ReturnPoint)(nil),           // 14: skep.v1.ReturnPoint
+	nil,                           // 15: skep.v1.StackDeploy.UnprunedEntry
+	(*DeployOptions)(nil),         // 16: skep.v1.DeployOptions
+	(*timestamppb.Timestamp)(nil), // 17: google.protobuf.Timestamp
+	(*CallerMetadata)(nil),        // 18: skep.v1.CallerMetadata
+	(*StackChange)(nil),           // 19: skep.v1.StackChange
+	(StackChange_Action)(0),       // 20: skep.v1.StackChange.Action
+	(*Wait)(nil),                  // 21: skep.v1.Wait
+	(*StackPart)(nil),             // 22: skep.v1.StackPart
+	(*api.ServiceSpec)(nil),       // 23: docker.swarmkit.v1.ServiceSpec
+	(*api.TaskSpec)(nil),          // 24: docker.swarmkit.v1.TaskSpec
 }
 var file_api_skep_deploy_proto_depIdxs = []int32{
 	2,  // 0: skep.v1.OperateStackRequest.operation:type_name -> skep.v1.StackDeploy.Operation
-	15, // 1: skep.v1.OperateStackRequest.options:type_name -> skep.v1.DeployOptions
-	9,  // 2: skep.v1.ListDeploysResponse.deploys:type_name -> skep.v1.StackDeploy
-	16, // 3: skep.v1.StackDeploy.started_at:type_name -> google.protobuf.Timestamp
-	17, // 4: skep.v1.StackDeploy.caller:type_name -> skep.v1.CallerMetadata
-	15, // 5: skep.v1.StackDeploy.options:type_name -> skep.v1.DeployOptions
-	16, // 6: skep.v1.StackDeploy.deadline:type_name -> google.protobuf.Timestamp
-	0,  // 7: skep.v1.StackDeploy.phase:type_name -> skep.v1.StackDeploy.Phase
-	1,  // 8: skep.v1.StackDeploy.outcome:type_name -> skep.v1.StackDeploy.Outcome
-	11, // 9: skep.v1.StackDeploy.services:type_name -> skep.v1.DeployedService
-	14, // 10: skep.v1.StackDeploy.unpruned:type_name -> skep.v1.StackDeploy.UnprunedEntry
-	18, // 11: skep.v1.StackDeploy.changes:type_name -> skep.v1.StackChange
-	2,  // 12: skep.v1.StackDeploy.operation:type_name -> skep.v1.StackDeploy.Operation
-	10, // 13: skep.v1.StackDeploy.sites:type_name -> skep.v1.AwaitedSite
-	19, // 14: skep.v1.DeployedService.action:type_name -> skep.v1.StackChange.Action
-	16, // 15: skep.v1.DeployedService.written_at:type_name -> google.protobuf.Timestamp
-	20, // 16: skep.v1.DeployedService.wait:type_name -> skep.v1.Wait
-	21, // 17: skep.v1.DeployFiles.parts:type_name -> skep.v1.StackPart
-	22, // 18: skep.v1.ReturnPoint.spec:type_name -> docker.swarmkit.v1.ServiceSpec
-	22, // 19: skep.v1.ReturnPoint.written:type_name -> docker.swarmkit.v1.ServiceSpec
-	23, // 20: skep.v1.ReturnPoint.superseded:type_name -> docker.swarmkit.v1.TaskSpec
-	5,  // 21: skep.v1.Deploys.ListDeploys:input_type -> skep.v1.ListDeploysRequest
-	7,  // 22: skep.v1.Deploys.CancelDeploy:input_type -> skep.v1.CancelDeployRequest
-	3,  // 23: skep.v1.StackOperations.OperateStack:input_type -> skep.v1.OperateStackRequest
-	6,  // 24: skep.v1.Deploys.ListDeploys:output_type -> skep.v1.ListDeploysResponse
-	8,  // 25: skep.v1.Deploys.CancelDeploy:output_type -> skep.v1.CancelDeployResponse
-	4,  // 26: skep.v1.StackOperations.OperateStack:output_type -> skep.v1.OperateStackResponse
-	24, // [24:27] is the sub-list for method output_type
-	21, // [21:24] is the sub-list for method input_type
-	21, // [21:21] is the sub-list for extension type_name
-	21, // [21:21] is the sub-list for extension extendee
-	0,  // [0:21] is the sub-list for field type_name
+	16, // 1: skep.v1.OperateStackRequest.options:type_name -> skep.v1.DeployOptions
+	4,  // 2: skep.v1.OperateStackRequest.selected:type_name -> skep.v1.ServicesOperation
+	2,  // 3: skep.v1.ServicesOperation.operation:type_name -> skep.v1.StackDeploy.Operation
+	10, // 4: skep.v1.ListDeploysResponse.deploys:type_name -> skep.v1.StackDeploy
+	17, // 5: skep.v1.StackDeploy.started_at:type_name -> google.protobuf.Timestamp
+	18, // 6: skep.v1.StackDeploy.caller:type_name -> skep.v1.CallerMetadata
+	16, // 7: skep.v1.StackDeploy.options:type_name -> skep.v1.DeployOptions
+	17, // 8: skep.v1.StackDeploy.deadline:type_name -> google.protobuf.Timestamp
+	0,  // 9: skep.v1.StackDeploy.phase:type_name -> skep.v1.StackDeploy.Phase
+	1,  // 10: skep.v1.StackDeploy.outcome:type_name -> skep.v1.StackDeploy.Outcome
+	12, // 11: skep.v1.StackDeploy.services:type_name -> skep.v1.DeployedService
+	15, // 12: skep.v1.StackDeploy.unpruned:type_name -> skep.v1.StackDeploy.UnprunedEntry
+	19, // 13: skep.v1.StackDeploy.changes:type_name -> skep.v1.StackChange
+	2,  // 14: skep.v1.StackDeploy.operation:type_name -> skep.v1.StackDeploy.Operation
+	11, // 15: skep.v1.StackDeploy.sites:type_name -> skep.v1.AwaitedSite
+	20, // 16: skep.v1.DeployedService.action:type_name -> skep.v1.StackChange.Action
+	17, // 17: skep.v1.DeployedService.written_at:type_name -> google.protobuf.Timestamp
+	21, // 18: skep.v1.DeployedService.wait:type_name -> skep.v1.Wait
+	22, // 19: skep.v1.DeployFiles.parts:type_name -> skep.v1.StackPart
+	23, // 20: skep.v1.ReturnPoint.spec:type_name -> docker.swarmkit.v1.ServiceSpec
+	23, // 21: skep.v1.ReturnPoint.written:type_name -> docker.swarmkit.v1.ServiceSpec
+	24, // 22: skep.v1.ReturnPoint.superseded:type_name -> docker.swarmkit.v1.TaskSpec
+	6,  // 23: skep.v1.Deploys.ListDeploys:input_type -> skep.v1.ListDeploysRequest
+	8,  // 24: skep.v1.Deploys.CancelDeploy:input_type -> skep.v1.CancelDeployRequest
+	3,  // 25: skep.v1.StackOperations.OperateStack:input_type -> skep.v1.OperateStackRequest
+	7,  // 26: skep.v1.Deploys.ListDeploys:output_type -> skep.v1.ListDeploysResponse
+	9,  // 27: skep.v1.Deploys.CancelDeploy:output_type -> skep.v1.CancelDeployResponse
+	5,  // 28: skep.v1.StackOperations.OperateStack:output_type -> skep.v1.OperateStackResponse
+	26, // [26:29] is the sub-list for method output_type
+	23, // [23:26] is the sub-list for method input_type
+	23, // [23:23] is the sub-list for extension type_name
+	23, // [23:23] is the sub-list for extension extendee
+	0,  // [0:23] is the sub-list for field type_name
 }
 
 func init() { file_api_skep_deploy_proto_init() }
@@ -1472,7 +1541,7 @@ func file_api_skep_deploy_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_api_skep_deploy_proto_rawDesc), len(file_api_skep_deploy_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   12,
+			NumMessages:   13,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

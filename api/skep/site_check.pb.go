@@ -140,7 +140,9 @@ func (x *CheckSitesRequest) GetStack() string {
 type CheckSitesResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Unlike those of the health report, they need not have lasted. What may be a slow start is a note.
-	Problems      []*Problem `protobuf:"bytes,1,rep,name=problems,proto3" json:"problems,omitempty"`
+	Problems []*Problem `protobuf:"bytes,1,rep,name=problems,proto3" json:"problems,omitempty"`
+	// The sites of the services that are not stopped.
+	Sites         []*CheckedSite `protobuf:"bytes,2,rep,name=sites,proto3" json:"sites,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -182,6 +184,75 @@ func (x *CheckSitesResponse) GetProblems() []*Problem {
 	return nil
 }
 
+func (x *CheckSitesResponse) GetSites() []*CheckedSite {
+	if x != nil {
+		return x.Sites
+	}
+	return nil
+}
+
+type CheckedSite struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Service string                 `protobuf:"bytes,1,opt,name=service,proto3" json:"service,omitempty"`
+	// Without a path. It is only the host if the site has no proxy.
+	Url string `protobuf:"bytes,2,opt,name=url,proto3" json:"url,omitempty"`
+	// Absent if no request was sent.
+	Answer        *SiteAnswer `protobuf:"bytes,3,opt,name=answer,proto3" json:"answer,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CheckedSite) Reset() {
+	*x = CheckedSite{}
+	mi := &file_api_skep_site_check_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CheckedSite) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CheckedSite) ProtoMessage() {}
+
+func (x *CheckedSite) ProtoReflect() protoreflect.Message {
+	mi := &file_api_skep_site_check_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CheckedSite.ProtoReflect.Descriptor instead.
+func (*CheckedSite) Descriptor() ([]byte, []int) {
+	return file_api_skep_site_check_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *CheckedSite) GetService() string {
+	if x != nil {
+		return x.Service
+	}
+	return ""
+}
+
+func (x *CheckedSite) GetUrl() string {
+	if x != nil {
+		return x.Url
+	}
+	return ""
+}
+
+func (x *CheckedSite) GetAnswer() *SiteAnswer {
+	if x != nil {
+		return x.Answer
+	}
+	return nil
+}
+
 // SiteFindings is the payload of the skep.site-findings resource. The leader writes it only when it changes.
 type SiteFindings struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -193,7 +264,7 @@ type SiteFindings struct {
 
 func (x *SiteFindings) Reset() {
 	*x = SiteFindings{}
-	mi := &file_api_skep_site_check_proto_msgTypes[2]
+	mi := &file_api_skep_site_check_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -205,7 +276,7 @@ func (x *SiteFindings) String() string {
 func (*SiteFindings) ProtoMessage() {}
 
 func (x *SiteFindings) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_site_check_proto_msgTypes[2]
+	mi := &file_api_skep_site_check_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -218,7 +289,7 @@ func (x *SiteFindings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SiteFindings.ProtoReflect.Descriptor instead.
 func (*SiteFindings) Descriptor() ([]byte, []int) {
-	return file_api_skep_site_check_proto_rawDescGZIP(), []int{2}
+	return file_api_skep_site_check_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *SiteFindings) GetServices() map[string]*ServiceFindings {
@@ -241,7 +312,7 @@ type ServiceFindings struct {
 
 func (x *ServiceFindings) Reset() {
 	*x = ServiceFindings{}
-	mi := &file_api_skep_site_check_proto_msgTypes[3]
+	mi := &file_api_skep_site_check_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -253,7 +324,7 @@ func (x *ServiceFindings) String() string {
 func (*ServiceFindings) ProtoMessage() {}
 
 func (x *ServiceFindings) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_site_check_proto_msgTypes[3]
+	mi := &file_api_skep_site_check_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -266,7 +337,7 @@ func (x *ServiceFindings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServiceFindings.ProtoReflect.Descriptor instead.
 func (*ServiceFindings) Descriptor() ([]byte, []int) {
-	return file_api_skep_site_check_proto_rawDescGZIP(), []int{3}
+	return file_api_skep_site_check_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *ServiceFindings) GetClosed() *ClosedPorts {
@@ -303,7 +374,7 @@ type HostPortHistory struct {
 
 func (x *HostPortHistory) Reset() {
 	*x = HostPortHistory{}
-	mi := &file_api_skep_site_check_proto_msgTypes[4]
+	mi := &file_api_skep_site_check_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -315,7 +386,7 @@ func (x *HostPortHistory) String() string {
 func (*HostPortHistory) ProtoMessage() {}
 
 func (x *HostPortHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_site_check_proto_msgTypes[4]
+	mi := &file_api_skep_site_check_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -328,7 +399,7 @@ func (x *HostPortHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HostPortHistory.ProtoReflect.Descriptor instead.
 func (*HostPortHistory) Descriptor() ([]byte, []int) {
-	return file_api_skep_site_check_proto_rawDescGZIP(), []int{4}
+	return file_api_skep_site_check_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *HostPortHistory) GetCurrent() *HostAddress {
@@ -364,7 +435,7 @@ type HostAddress struct {
 
 func (x *HostAddress) Reset() {
 	*x = HostAddress{}
-	mi := &file_api_skep_site_check_proto_msgTypes[5]
+	mi := &file_api_skep_site_check_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -376,7 +447,7 @@ func (x *HostAddress) String() string {
 func (*HostAddress) ProtoMessage() {}
 
 func (x *HostAddress) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_site_check_proto_msgTypes[5]
+	mi := &file_api_skep_site_check_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -389,7 +460,7 @@ func (x *HostAddress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HostAddress.ProtoReflect.Descriptor instead.
 func (*HostAddress) Descriptor() ([]byte, []int) {
-	return file_api_skep_site_check_proto_rawDescGZIP(), []int{5}
+	return file_api_skep_site_check_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *HostAddress) GetNodeId() string {
@@ -426,7 +497,7 @@ type ClosedPorts struct {
 
 func (x *ClosedPorts) Reset() {
 	*x = ClosedPorts{}
-	mi := &file_api_skep_site_check_proto_msgTypes[6]
+	mi := &file_api_skep_site_check_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -438,7 +509,7 @@ func (x *ClosedPorts) String() string {
 func (*ClosedPorts) ProtoMessage() {}
 
 func (x *ClosedPorts) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_site_check_proto_msgTypes[6]
+	mi := &file_api_skep_site_check_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -451,7 +522,7 @@ func (x *ClosedPorts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClosedPorts.ProtoReflect.Descriptor instead.
 func (*ClosedPorts) Descriptor() ([]byte, []int) {
-	return file_api_skep_site_check_proto_rawDescGZIP(), []int{6}
+	return file_api_skep_site_check_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *ClosedPorts) GetPorts() []uint32 {
@@ -498,7 +569,7 @@ type SiteFinding struct {
 
 func (x *SiteFinding) Reset() {
 	*x = SiteFinding{}
-	mi := &file_api_skep_site_check_proto_msgTypes[7]
+	mi := &file_api_skep_site_check_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -510,7 +581,7 @@ func (x *SiteFinding) String() string {
 func (*SiteFinding) ProtoMessage() {}
 
 func (x *SiteFinding) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_site_check_proto_msgTypes[7]
+	mi := &file_api_skep_site_check_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -523,7 +594,7 @@ func (x *SiteFinding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SiteFinding.ProtoReflect.Descriptor instead.
 func (*SiteFinding) Descriptor() ([]byte, []int) {
-	return file_api_skep_site_check_proto_rawDescGZIP(), []int{7}
+	return file_api_skep_site_check_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *SiteFinding) GetAnswered() bool {
@@ -592,7 +663,7 @@ type SiteCertificate struct {
 
 func (x *SiteCertificate) Reset() {
 	*x = SiteCertificate{}
-	mi := &file_api_skep_site_check_proto_msgTypes[8]
+	mi := &file_api_skep_site_check_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -604,7 +675,7 @@ func (x *SiteCertificate) String() string {
 func (*SiteCertificate) ProtoMessage() {}
 
 func (x *SiteCertificate) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_site_check_proto_msgTypes[8]
+	mi := &file_api_skep_site_check_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -617,7 +688,7 @@ func (x *SiteCertificate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SiteCertificate.ProtoReflect.Descriptor instead.
 func (*SiteCertificate) Descriptor() ([]byte, []int) {
-	return file_api_skep_site_check_proto_rawDescGZIP(), []int{8}
+	return file_api_skep_site_check_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *SiteCertificate) GetNotBefore() *timestamppb.Timestamp {
@@ -646,7 +717,7 @@ type NodeListSockets struct {
 
 func (x *NodeListSockets) Reset() {
 	*x = NodeListSockets{}
-	mi := &file_api_skep_site_check_proto_msgTypes[9]
+	mi := &file_api_skep_site_check_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -658,7 +729,7 @@ func (x *NodeListSockets) String() string {
 func (*NodeListSockets) ProtoMessage() {}
 
 func (x *NodeListSockets) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_site_check_proto_msgTypes[9]
+	mi := &file_api_skep_site_check_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -671,7 +742,7 @@ func (x *NodeListSockets) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeListSockets.ProtoReflect.Descriptor instead.
 func (*NodeListSockets) Descriptor() ([]byte, []int) {
-	return file_api_skep_site_check_proto_rawDescGZIP(), []int{9}
+	return file_api_skep_site_check_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *NodeListSockets) GetTaskIds() []string {
@@ -698,7 +769,7 @@ type NodeSockets struct {
 
 func (x *NodeSockets) Reset() {
 	*x = NodeSockets{}
-	mi := &file_api_skep_site_check_proto_msgTypes[10]
+	mi := &file_api_skep_site_check_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -710,7 +781,7 @@ func (x *NodeSockets) String() string {
 func (*NodeSockets) ProtoMessage() {}
 
 func (x *NodeSockets) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_site_check_proto_msgTypes[10]
+	mi := &file_api_skep_site_check_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -723,7 +794,7 @@ func (x *NodeSockets) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeSockets.ProtoReflect.Descriptor instead.
 func (*NodeSockets) Descriptor() ([]byte, []int) {
-	return file_api_skep_site_check_proto_rawDescGZIP(), []int{10}
+	return file_api_skep_site_check_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *NodeSockets) GetTasks() map[string]*TaskSockets {
@@ -747,7 +818,7 @@ type TaskSockets struct {
 
 func (x *TaskSockets) Reset() {
 	*x = TaskSockets{}
-	mi := &file_api_skep_site_check_proto_msgTypes[11]
+	mi := &file_api_skep_site_check_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -759,7 +830,7 @@ func (x *TaskSockets) String() string {
 func (*TaskSockets) ProtoMessage() {}
 
 func (x *TaskSockets) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_site_check_proto_msgTypes[11]
+	mi := &file_api_skep_site_check_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -772,7 +843,7 @@ func (x *TaskSockets) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskSockets.ProtoReflect.Descriptor instead.
 func (*TaskSockets) Descriptor() ([]byte, []int) {
-	return file_api_skep_site_check_proto_rawDescGZIP(), []int{11}
+	return file_api_skep_site_check_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *TaskSockets) GetListening() []string {
@@ -815,7 +886,7 @@ type TaskWork struct {
 
 func (x *TaskWork) Reset() {
 	*x = TaskWork{}
-	mi := &file_api_skep_site_check_proto_msgTypes[12]
+	mi := &file_api_skep_site_check_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -827,7 +898,7 @@ func (x *TaskWork) String() string {
 func (*TaskWork) ProtoMessage() {}
 
 func (x *TaskWork) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_site_check_proto_msgTypes[12]
+	mi := &file_api_skep_site_check_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -840,7 +911,7 @@ func (x *TaskWork) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskWork.ProtoReflect.Descriptor instead.
 func (*TaskWork) Descriptor() ([]byte, []int) {
-	return file_api_skep_site_check_proto_rawDescGZIP(), []int{12}
+	return file_api_skep_site_check_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *TaskWork) GetCpu() *durationpb.Duration {
@@ -872,7 +943,7 @@ type NodeRequestSites struct {
 
 func (x *NodeRequestSites) Reset() {
 	*x = NodeRequestSites{}
-	mi := &file_api_skep_site_check_proto_msgTypes[13]
+	mi := &file_api_skep_site_check_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -884,7 +955,7 @@ func (x *NodeRequestSites) String() string {
 func (*NodeRequestSites) ProtoMessage() {}
 
 func (x *NodeRequestSites) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_site_check_proto_msgTypes[13]
+	mi := &file_api_skep_site_check_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -897,7 +968,7 @@ func (x *NodeRequestSites) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeRequestSites.ProtoReflect.Descriptor instead.
 func (*NodeRequestSites) Descriptor() ([]byte, []int) {
-	return file_api_skep_site_check_proto_rawDescGZIP(), []int{13}
+	return file_api_skep_site_check_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *NodeRequestSites) GetProxyTaskId() string {
@@ -945,7 +1016,7 @@ type SiteRequest struct {
 
 func (x *SiteRequest) Reset() {
 	*x = SiteRequest{}
-	mi := &file_api_skep_site_check_proto_msgTypes[14]
+	mi := &file_api_skep_site_check_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -957,7 +1028,7 @@ func (x *SiteRequest) String() string {
 func (*SiteRequest) ProtoMessage() {}
 
 func (x *SiteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_site_check_proto_msgTypes[14]
+	mi := &file_api_skep_site_check_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -970,7 +1041,7 @@ func (x *SiteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SiteRequest.ProtoReflect.Descriptor instead.
 func (*SiteRequest) Descriptor() ([]byte, []int) {
-	return file_api_skep_site_check_proto_rawDescGZIP(), []int{14}
+	return file_api_skep_site_check_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *SiteRequest) GetHost() string {
@@ -1019,7 +1090,7 @@ type EntryPoint struct {
 
 func (x *EntryPoint) Reset() {
 	*x = EntryPoint{}
-	mi := &file_api_skep_site_check_proto_msgTypes[15]
+	mi := &file_api_skep_site_check_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1031,7 +1102,7 @@ func (x *EntryPoint) String() string {
 func (*EntryPoint) ProtoMessage() {}
 
 func (x *EntryPoint) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_site_check_proto_msgTypes[15]
+	mi := &file_api_skep_site_check_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1044,7 +1115,7 @@ func (x *EntryPoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EntryPoint.ProtoReflect.Descriptor instead.
 func (*EntryPoint) Descriptor() ([]byte, []int) {
-	return file_api_skep_site_check_proto_rawDescGZIP(), []int{15}
+	return file_api_skep_site_check_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *EntryPoint) GetPort() uint32 {
@@ -1073,7 +1144,7 @@ type NodeSiteAnswers struct {
 
 func (x *NodeSiteAnswers) Reset() {
 	*x = NodeSiteAnswers{}
-	mi := &file_api_skep_site_check_proto_msgTypes[16]
+	mi := &file_api_skep_site_check_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1085,7 +1156,7 @@ func (x *NodeSiteAnswers) String() string {
 func (*NodeSiteAnswers) ProtoMessage() {}
 
 func (x *NodeSiteAnswers) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_site_check_proto_msgTypes[16]
+	mi := &file_api_skep_site_check_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1098,7 +1169,7 @@ func (x *NodeSiteAnswers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeSiteAnswers.ProtoReflect.Descriptor instead.
 func (*NodeSiteAnswers) Descriptor() ([]byte, []int) {
-	return file_api_skep_site_check_proto_rawDescGZIP(), []int{16}
+	return file_api_skep_site_check_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *NodeSiteAnswers) GetAnswers() []*SiteAnswer {
@@ -1128,7 +1199,7 @@ type SiteAnswer struct {
 
 func (x *SiteAnswer) Reset() {
 	*x = SiteAnswer{}
-	mi := &file_api_skep_site_check_proto_msgTypes[17]
+	mi := &file_api_skep_site_check_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1140,7 +1211,7 @@ func (x *SiteAnswer) String() string {
 func (*SiteAnswer) ProtoMessage() {}
 
 func (x *SiteAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_site_check_proto_msgTypes[17]
+	mi := &file_api_skep_site_check_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1153,7 +1224,7 @@ func (x *SiteAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SiteAnswer.ProtoReflect.Descriptor instead.
 func (*SiteAnswer) Descriptor() ([]byte, []int) {
-	return file_api_skep_site_check_proto_rawDescGZIP(), []int{17}
+	return file_api_skep_site_check_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *SiteAnswer) GetFault() SiteFault {
@@ -1190,9 +1261,14 @@ const file_api_skep_site_check_proto_rawDesc = "" +
 	"\n" +
 	"\x19api/skep/site_check.proto\x12\askep.v1\x1a\x10api/plugin.proto\x1a\x16api/skep/insight.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\")\n" +
 	"\x11CheckSitesRequest\x12\x14\n" +
-	"\x05stack\x18\x01 \x01(\tR\x05stack\"B\n" +
+	"\x05stack\x18\x01 \x01(\tR\x05stack\"n\n" +
 	"\x12CheckSitesResponse\x12,\n" +
-	"\bproblems\x18\x01 \x03(\v2\x10.skep.v1.ProblemR\bproblems\"\xa6\x01\n" +
+	"\bproblems\x18\x01 \x03(\v2\x10.skep.v1.ProblemR\bproblems\x12*\n" +
+	"\x05sites\x18\x02 \x03(\v2\x14.skep.v1.CheckedSiteR\x05sites\"f\n" +
+	"\vCheckedSite\x12\x18\n" +
+	"\aservice\x18\x01 \x01(\tR\aservice\x12\x10\n" +
+	"\x03url\x18\x02 \x01(\tR\x03url\x12+\n" +
+	"\x06answer\x18\x03 \x01(\v2\x13.skep.v1.SiteAnswerR\x06answer\"\xa6\x01\n" +
 	"\fSiteFindings\x12?\n" +
 	"\bservices\x18\x01 \x03(\v2#.skep.v1.SiteFindings.ServicesEntryR\bservices\x1aU\n" +
 	"\rServicesEntry\x12\x10\n" +
@@ -1302,69 +1378,72 @@ func file_api_skep_site_check_proto_rawDescGZIP() []byte {
 }
 
 var file_api_skep_site_check_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_api_skep_site_check_proto_msgTypes = make([]protoimpl.MessageInfo, 21)
+var file_api_skep_site_check_proto_msgTypes = make([]protoimpl.MessageInfo, 22)
 var file_api_skep_site_check_proto_goTypes = []any{
 	(SiteFault)(0),                // 0: skep.v1.SiteFault
 	(*CheckSitesRequest)(nil),     // 1: skep.v1.CheckSitesRequest
 	(*CheckSitesResponse)(nil),    // 2: skep.v1.CheckSitesResponse
-	(*SiteFindings)(nil),          // 3: skep.v1.SiteFindings
-	(*ServiceFindings)(nil),       // 4: skep.v1.ServiceFindings
-	(*HostPortHistory)(nil),       // 5: skep.v1.HostPortHistory
-	(*HostAddress)(nil),           // 6: skep.v1.HostAddress
-	(*ClosedPorts)(nil),           // 7: skep.v1.ClosedPorts
-	(*SiteFinding)(nil),           // 8: skep.v1.SiteFinding
-	(*SiteCertificate)(nil),       // 9: skep.v1.SiteCertificate
-	(*NodeListSockets)(nil),       // 10: skep.v1.NodeListSockets
-	(*NodeSockets)(nil),           // 11: skep.v1.NodeSockets
-	(*TaskSockets)(nil),           // 12: skep.v1.TaskSockets
-	(*TaskWork)(nil),              // 13: skep.v1.TaskWork
-	(*NodeRequestSites)(nil),      // 14: skep.v1.NodeRequestSites
-	(*SiteRequest)(nil),           // 15: skep.v1.SiteRequest
-	(*EntryPoint)(nil),            // 16: skep.v1.EntryPoint
-	(*NodeSiteAnswers)(nil),       // 17: skep.v1.NodeSiteAnswers
-	(*SiteAnswer)(nil),            // 18: skep.v1.SiteAnswer
-	nil,                           // 19: skep.v1.SiteFindings.ServicesEntry
-	nil,                           // 20: skep.v1.ServiceFindings.SitesEntry
-	nil,                           // 21: skep.v1.NodeSockets.TasksEntry
-	(*Problem)(nil),               // 22: skep.v1.Problem
-	(*timestamppb.Timestamp)(nil), // 23: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),   // 24: google.protobuf.Duration
+	(*CheckedSite)(nil),           // 3: skep.v1.CheckedSite
+	(*SiteFindings)(nil),          // 4: skep.v1.SiteFindings
+	(*ServiceFindings)(nil),       // 5: skep.v1.ServiceFindings
+	(*HostPortHistory)(nil),       // 6: skep.v1.HostPortHistory
+	(*HostAddress)(nil),           // 7: skep.v1.HostAddress
+	(*ClosedPorts)(nil),           // 8: skep.v1.ClosedPorts
+	(*SiteFinding)(nil),           // 9: skep.v1.SiteFinding
+	(*SiteCertificate)(nil),       // 10: skep.v1.SiteCertificate
+	(*NodeListSockets)(nil),       // 11: skep.v1.NodeListSockets
+	(*NodeSockets)(nil),           // 12: skep.v1.NodeSockets
+	(*TaskSockets)(nil),           // 13: skep.v1.TaskSockets
+	(*TaskWork)(nil),              // 14: skep.v1.TaskWork
+	(*NodeRequestSites)(nil),      // 15: skep.v1.NodeRequestSites
+	(*SiteRequest)(nil),           // 16: skep.v1.SiteRequest
+	(*EntryPoint)(nil),            // 17: skep.v1.EntryPoint
+	(*NodeSiteAnswers)(nil),       // 18: skep.v1.NodeSiteAnswers
+	(*SiteAnswer)(nil),            // 19: skep.v1.SiteAnswer
+	nil,                           // 20: skep.v1.SiteFindings.ServicesEntry
+	nil,                           // 21: skep.v1.ServiceFindings.SitesEntry
+	nil,                           // 22: skep.v1.NodeSockets.TasksEntry
+	(*Problem)(nil),               // 23: skep.v1.Problem
+	(*timestamppb.Timestamp)(nil), // 24: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),   // 25: google.protobuf.Duration
 }
 var file_api_skep_site_check_proto_depIdxs = []int32{
-	22, // 0: skep.v1.CheckSitesResponse.problems:type_name -> skep.v1.Problem
-	19, // 1: skep.v1.SiteFindings.services:type_name -> skep.v1.SiteFindings.ServicesEntry
-	7,  // 2: skep.v1.ServiceFindings.closed:type_name -> skep.v1.ClosedPorts
-	20, // 3: skep.v1.ServiceFindings.sites:type_name -> skep.v1.ServiceFindings.SitesEntry
-	5,  // 4: skep.v1.ServiceFindings.host_ports:type_name -> skep.v1.HostPortHistory
-	6,  // 5: skep.v1.HostPortHistory.current:type_name -> skep.v1.HostAddress
-	6,  // 6: skep.v1.HostPortHistory.former:type_name -> skep.v1.HostAddress
-	23, // 7: skep.v1.HostPortHistory.moved_at:type_name -> google.protobuf.Timestamp
-	23, // 8: skep.v1.ClosedPorts.running_since:type_name -> google.protobuf.Timestamp
-	0,  // 9: skep.v1.SiteFinding.fault:type_name -> skep.v1.SiteFault
-	9,  // 10: skep.v1.SiteFinding.certificate:type_name -> skep.v1.SiteCertificate
-	23, // 11: skep.v1.SiteFinding.default_certificate_since:type_name -> google.protobuf.Timestamp
-	23, // 12: skep.v1.SiteCertificate.not_before:type_name -> google.protobuf.Timestamp
-	23, // 13: skep.v1.SiteCertificate.not_after:type_name -> google.protobuf.Timestamp
-	21, // 14: skep.v1.NodeSockets.tasks:type_name -> skep.v1.NodeSockets.TasksEntry
-	13, // 15: skep.v1.TaskSockets.work:type_name -> skep.v1.TaskWork
-	24, // 16: skep.v1.TaskWork.cpu:type_name -> google.protobuf.Duration
-	15, // 17: skep.v1.NodeRequestSites.requests:type_name -> skep.v1.SiteRequest
-	24, // 18: skep.v1.NodeRequestSites.timeout:type_name -> google.protobuf.Duration
-	16, // 19: skep.v1.SiteRequest.entry_points:type_name -> skep.v1.EntryPoint
-	16, // 20: skep.v1.SiteRequest.forwarded_from:type_name -> skep.v1.EntryPoint
-	18, // 21: skep.v1.NodeSiteAnswers.answers:type_name -> skep.v1.SiteAnswer
-	0,  // 22: skep.v1.SiteAnswer.fault:type_name -> skep.v1.SiteFault
-	9,  // 23: skep.v1.SiteAnswer.certificate:type_name -> skep.v1.SiteCertificate
-	4,  // 24: skep.v1.SiteFindings.ServicesEntry.value:type_name -> skep.v1.ServiceFindings
-	8,  // 25: skep.v1.ServiceFindings.SitesEntry.value:type_name -> skep.v1.SiteFinding
-	12, // 26: skep.v1.NodeSockets.TasksEntry.value:type_name -> skep.v1.TaskSockets
-	1,  // 27: skep.v1.SiteChecks.CheckSites:input_type -> skep.v1.CheckSitesRequest
-	2,  // 28: skep.v1.SiteChecks.CheckSites:output_type -> skep.v1.CheckSitesResponse
-	28, // [28:29] is the sub-list for method output_type
-	27, // [27:28] is the sub-list for method input_type
-	27, // [27:27] is the sub-list for extension type_name
-	27, // [27:27] is the sub-list for extension extendee
-	0,  // [0:27] is the sub-list for field type_name
+	23, // 0: skep.v1.CheckSitesResponse.problems:type_name -> skep.v1.Problem
+	3,  // 1: skep.v1.CheckSitesResponse.sites:type_name -> skep.v1.CheckedSite
+	19, // 2: skep.v1.CheckedSite.answer:type_name -> skep.v1.SiteAnswer
+	20, // 3: skep.v1.SiteFindings.services:type_name -> skep.v1.SiteFindings.ServicesEntry
+	8,  // 4: skep.v1.ServiceFindings.closed:type_name -> skep.v1.ClosedPorts
+	21, // 5: skep.v1.ServiceFindings.sites:type_name -> skep.v1.ServiceFindings.SitesEntry
+	6,  // 6: skep.v1.ServiceFindings.host_ports:type_name -> skep.v1.HostPortHistory
+	7,  // 7: skep.v1.HostPortHistory.current:type_name -> skep.v1.HostAddress
+	7,  // 8: skep.v1.HostPortHistory.former:type_name -> skep.v1.HostAddress
+	24, // 9: skep.v1.HostPortHistory.moved_at:type_name -> google.protobuf.Timestamp
+	24, // 10: skep.v1.ClosedPorts.running_since:type_name -> google.protobuf.Timestamp
+	0,  // 11: skep.v1.SiteFinding.fault:type_name -> skep.v1.SiteFault
+	10, // 12: skep.v1.SiteFinding.certificate:type_name -> skep.v1.SiteCertificate
+	24, // 13: skep.v1.SiteFinding.default_certificate_since:type_name -> google.protobuf.Timestamp
+	24, // 14: skep.v1.SiteCertificate.not_before:type_name -> google.protobuf.Timestamp
+	24, // 15: skep.v1.SiteCertificate.not_after:type_name -> google.protobuf.Timestamp
+	22, // 16: skep.v1.NodeSockets.tasks:type_name -> skep.v1.NodeSockets.TasksEntry
+	14, // 17: skep.v1.TaskSockets.work:type_name -> skep.v1.TaskWork
+	25, // 18: skep.v1.TaskWork.cpu:type_name -> google.protobuf.Duration
+	16, // 19: skep.v1.NodeRequestSites.requests:type_name -> skep.v1.SiteRequest
+	25, // 20: skep.v1.NodeRequestSites.timeout:type_name -> google.protobuf.Duration
+	17, // 21: skep.v1.SiteRequest.entry_points:type_name -> skep.v1.EntryPoint
+	17, // 22: skep.v1.SiteRequest.forwarded_from:type_name -> skep.v1.EntryPoint
+	19, // 23: skep.v1.NodeSiteAnswers.answers:type_name -> skep.v1.SiteAnswer
+	0,  // 24: skep.v1.SiteAnswer.fault:type_name -> skep.v1.SiteFault
+	10, // 25: skep.v1.SiteAnswer.certificate:type_name -> skep.v1.SiteCertificate
+	5,  // 26: skep.v1.SiteFindings.ServicesEntry.value:type_name -> skep.v1.ServiceFindings
+	9,  // 27: skep.v1.ServiceFindings.SitesEntry.value:type_name -> skep.v1.SiteFinding
+	13, // 28: skep.v1.NodeSockets.TasksEntry.value:type_name -> skep.v1.TaskSockets
+	1,  // 29: skep.v1.SiteChecks.CheckSites:input_type -> skep.v1.CheckSitesRequest
+	2,  // 30: skep.v1.SiteChecks.CheckSites:output_type -> skep.v1.CheckSitesResponse
+	30, // [30:31] is the sub-list for method output_type
+	29, // [29:30] is the sub-list for method input_type
+	29, // [29:29] is the sub-list for extension type_name
+	29, // [29:29] is the sub-list for extension extendee
+	0,  // [0:29] is the sub-list for field type_name
 }
 
 func init() { file_api_skep_site_check_proto_init() }
@@ -1379,7 +1458,7 @@ func file_api_skep_site_check_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_api_skep_site_check_proto_rawDesc), len(file_api_skep_site_check_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   21,
+			NumMessages:   22,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

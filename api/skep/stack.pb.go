@@ -362,7 +362,7 @@ type StackOptions struct {
 	PruneListed bool `protobuf:"varint,26,opt,name=prune_listed,json=pruneListed,proto3" json:"prune_listed,omitempty"`
 	// The names of the losses that the user accepts. See StackLoss.
 	AcceptedLosses []string `protobuf:"bytes,27,rep,name=accepted_losses,json=acceptedLosses,proto3" json:"accepted_losses,omitempty"`
-	// The services that a project declares under profiles that are not selected. Prune leaves them alone.
+	// The services that a project declares, but that are not selected by profile or by name. Prune leaves them alone.
 	InactiveServices []string `protobuf:"bytes,28,rep,name=inactive_services,json=inactiveServices,proto3" json:"inactive_services,omitempty"`
 	// Apply only: the completed jobs that run again although their spec is the same, and the services that restart.
 	Reruns        []string `protobuf:"bytes,29,rep,name=reruns,proto3" json:"reruns,omitempty"`
@@ -693,7 +693,7 @@ func (x *StackRecord) GetRestores() uint64 {
 
 type StackService struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Refers to networks, secrets and configs by name.
+	// Refers to networks, secrets and configs by name. force_update counts only if it exceeds the deployed one.
 	Spec *api.ServiceSpec `protobuf:"bytes,1,opt,name=spec,proto3" json:"spec,omitempty"`
 	// Plan deploys a service once those of all lower stages have settled.
 	Stage uint32 `protobuf:"varint,2,opt,name=stage,proto3" json:"stage,omitempty"`

@@ -55,14 +55,33 @@ func (s *Server) CheckSites(ctx context.Context, r *skep.CheckSitesRequest) (*sk
 	s.submit(recording, all)
 
 	stored, findings := site.Stored(s.cfg.Store.Read()), map[string]*skep.ServiceFindings{}
+	response := &skep.CheckSitesResponse{}
 	for _, o := range all {
 		findings[o.GetId()] = o.current(stored[o.GetId()], s.cfg.Now())
+		response.Sites = append(response.Sites, o.checkedSites()...)
 	}
-	return &skep.CheckSitesResponse{Problems: s.cfg.Problems(s.cfg.Now(), snapshot, findings, access.From(ctx).Restricted())}, nil
+	response.Problems = s.cfg.Problems(s.cfg.Now(), snapshot, findings, access.From(ctx).Restricted())
+	return response, nil
 }
 
-// awaitRoutes repeats the requests for a project's sites that have answered before, until Traefik has had the time to
-// find their new tasks. A stack that was stopped has no other check.
+func (o *observation) checkedSites() (sites []*skep.CheckedSite) {
+	if o.Stopped() {
+		return nil
+	}
+	for _, st := range o.Sites {
+		checked := &skep.CheckedSite{Service: o.Name(), Url: st.Host}
+		if a, asked := o.answers[st.Host]; asked {
+			checked.Url, checked.Answer = a.proxy.URL(st), a.SiteAnswer
+		} else if len(o.proxies) > 0 {
+			checked.Url = o.proxies[0].URL(st)
+		}
+		sites = append(sites, checked)
+	}
+	return sites
+}
+
+// awaitRoutes repeats the requests for a project's sites until Traefik has had the time to find their new tasks.
+// A new site, and a stack that was stopped, have no other check.
 func (s *Server) awaitRoutes(ctx context.Context, snapshot *store.Snapshot, all []*observation, deadline time.Time) {
 	stored, lag := site.Stored(snapshot), site.ProxyLag(snapshot)
 	settled := func(o *observation) bool {
@@ -70,7 +89,8 @@ func (s *Server) awaitRoutes(ctx context.Context, snapshot *store.Snapshot, all 
 			return true
 		}
 		for host, a := range o.answers {
-			if a.GetFault() != skep.SiteFault_SITE_FAULT_NONE && stored[o.GetId()].GetSites()[host].GetAnswered() {
+			failsNow := a.GetFault() != skep.SiteFault_SITE_FAULT_NONE && stored[o.GetId()].GetSites()[host].GetAnswered()
+			if failsNow || a.GetFault() == skep.SiteFault_SITE_FAULT_NO_ROUTER {
 				return false
 			}
 		}

@@ -164,7 +164,10 @@ func sortPorts(spec *api.ServiceSpec) {
 
 // merge copies into spec what a deployment keeps of old, and returns the fields that still differ.
 func (d *Deployment) merge(s *store.Snapshot, old, spec *api.ServiceSpec) []*skep.FieldChange {
-	spec.Task.ForceUpdate, spec.Annotations.Indices = old.GetTask().GetForceUpdate(), old.GetAnnotations().GetIndices()
+	if recreates := spec.Task.ForceUpdate > old.GetTask().GetForceUpdate() && !d.Options.Rollback; !recreates {
+		spec.Task.ForceUpdate = old.GetTask().GetForceUpdate()
+	}
+	spec.Annotations.Indices = old.GetAnnotations().GetIndices()
 	if d.Options.PreserveScale && old.GetReplicated() != nil && spec.GetReplicated() != nil {
 		spec.Mode = old.Mode
 	}

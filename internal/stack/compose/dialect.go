@@ -45,6 +45,7 @@ type serviceExtras struct {
 	build      *Build
 	loopback   []state.LoopbackPort
 	keepsImage bool
+	pullsImage bool
 
 	emptyFolders  []string
 	shrunk        []shrunkFolder

@@ -50,6 +50,9 @@ func (r *reader) readProject(ctx context.Context) ([]*document, error) {
 		r.incomplete = true
 		return nil, nil
 	}
+	if project, err = r.withTargets(project); err != nil {
+		return nil, err
+	}
 	d := r.newDocument("", nil)
 	d.translated = true
 	if d.root, err = r.translate(ctx, project); err != nil {
@@ -109,7 +112,7 @@ func (r *reader) defaultFiles() ([]string, error) {
 			return append(files, r.firstOf(dir, cli.DefaultOverrideFileNames)...), nil
 		}
 		if abs, err := filepath.Abs(dir); err != nil || abs == filepath.Dir(abs) {
-			return nil, fmt.Errorf("no %s in this directory or its parents; specify a file with --compose-file",
+			return nil, fmt.Errorf("no %s in this directory or its parents; go to the project's folder, or name its file",
 				strings.Join(cli.DefaultFileNames, " or "))
 		}
 	}

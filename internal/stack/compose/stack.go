@@ -27,6 +27,8 @@ type Options struct {
 	EnvFiles []string
 	// Profiles, if any, replace those of COMPOSE_PROFILES.
 	Profiles []string
+	// Targets names services of a project, by key or container_name. Their profiles are selected too.
+	Targets []string
 	// Compose reads the files as a project of docker compose.
 	Compose bool
 	// IgnoreUnsupported warns about the settings of a project that a swarm lacks, instead of failing.
@@ -55,6 +57,8 @@ type Stack struct {
 	Files []string
 	// Inactive names the services of a project whose profiles are not selected.
 	Inactive []string
+	// Targets holds the name in the swarm of each of Options.Targets.
+	Targets []string
 	// Project is the name that a project has without Options.Name.
 	Project string
 	// Copied describes the files that a project's configs and secrets come from, without the node. It may be nil.
@@ -105,8 +109,8 @@ type Service struct {
 	Build     *Build
 	// Loopback holds a project's TCP ports on loopback addresses. The manager decides whether they are served.
 	Loopback []state.LoopbackPort
-	// KeepsImage is set if pull_policy asks to keep the deployed digest.
-	KeepsImage bool
+	// KeepsImage is set if pull_policy asks to keep the deployed digest, and PullsImage if it asks for the newest.
+	KeepsImage, PullsImage bool
 	// UpdateOrderUnset is true if the service has an update_config without an order.
 	UpdateOrderUnset bool
 	// Unset lists the variables that leave a gap in Spec.

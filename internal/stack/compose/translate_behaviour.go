@@ -44,7 +44,7 @@ func (s serviceTranslator) translatePullPolicy() {
 	case spec.PullPolicyMissing, spec.PullPolicyIfNotPresent, spec.PullPolicyNever:
 		s.extras.keepsImage, s.PullPolicy = true, ""
 	case spec.PullPolicyAlways:
-		s.PullPolicy = ""
+		s.extras.pullsImage, s.PullPolicy = true, ""
 	}
 }
 

@@ -132,7 +132,9 @@ func (r *Run) ready(now time.Time) []*service {
 	for _, s := range r.services {
 		// A clock that was set back must not delay the next attempt.
 		due := now.Sub(s.lastAttempt).Abs() >= handoverInterval
-		first := !s.Written && !s.Spared && (r.unmet(s) == nil || r.writesAll() && r.expired(now))
+		unwritten := !s.Written && !s.Spared
+		ignoresOrder := r.writesAll() && r.expired(now)
+		first := unwritten && (ignoresOrder || r.unmet(s) == nil)
 		again := s.ExitedEarly && r.unresolved(s) == nil
 		if !s.Failed && due && (first || again) {
 			ready = append(ready, s)

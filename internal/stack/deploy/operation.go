@@ -60,6 +60,19 @@ func PlanOperation(operation skep.StackDeploy_Operation, members []Member, order
 	return services, warnings
 }
 
+// WithDependencies returns the named services, and all that they depend on.
+func (all Dependencies) WithDependencies(names []string) []string {
+	names = slices.Clone(names)
+	for i := 0; i < len(names); i++ {
+		for _, d := range all[names[i]] {
+			if !slices.Contains(names, d.Service) {
+				names = append(names, d.Service)
+			}
+		}
+	}
+	return names
+}
+
 func (all Dependencies) awaitCompletion(name string) bool {
 	awaits := func(d *skep.StackDependency) bool { return d.Service == name && d.Condition == conditionCompleted }
 	for _, dependencies := range all {

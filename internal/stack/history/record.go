@@ -80,7 +80,7 @@ func Add(ctx context.Context, in *store.Store, next Planned, now time.Time) (uin
 	if err != nil {
 		return 0, err
 	}
-	if options.Rollback {
+	if options.Rollback || len(options.InactiveServices) > 0 {
 		h.keepOrder(content, next.Services)
 	}
 	added := &skep.StackRevision{
@@ -97,13 +97,21 @@ func Add(ctx context.Context, in *store.Store, next Planned, now time.Time) (uin
 	return added.Number, err
 }
 
-// keepOrder gives the services that an undo does not write the dependencies that they have now.
+// keepOrder gives the services that a deploy does not write the dependencies that they have now, unless those would
+// form a cycle with the new ones.
 func (h history) keepOrder(content *skep.StackContent, written map[string]*skep.StackService) {
-	removed := func(d *skep.StackDependency) bool { return indexOfService(content, d.Service) < 0 }
+	order := deploy.Dependencies{}
+	for name, service := range written {
+		order[name] = service.DependsOn
+	}
 	for _, service := range h.present.GetServices() {
 		name := service.Spec.Annotations.Name
+		outdated := func(d *skep.StackDependency) bool {
+			return indexOfService(content, d.Service) < 0 || slices.Contains(order.WithDependencies([]string{d.Service}), name)
+		}
 		if i := indexOfService(content, name); i >= 0 && written[name] == nil {
-			content.Services[i].DependsOn = slices.DeleteFunc(slices.Clone(service.DependsOn), removed)
+			order[name] = slices.DeleteFunc(slices.Clone(service.DependsOn), outdated)
+			content.Services[i].DependsOn = order[name]
 		}
 	}
 }

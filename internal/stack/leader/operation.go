@@ -21,8 +21,13 @@ import (
 	"skep/store"
 )
 
-// OperateStack stores a stop, a start or a restart. It takes the place of an earlier one that is still running.
+// OperateStack stores a stop, a start or a restart. It takes the place of an earlier one that is still running for
+// any of the same services.
 func (l *Leader) OperateStack(ctx context.Context, r *skep.OperateStackRequest) (*skep.OperateStackResponse, error) {
+	if r.Selected != nil {
+		r = model.Shallow(r)
+		r.Operation = r.Selected.Operation
+	}
 	if err := l.checkOperation(r); err != nil {
 		return nil, err
 	}
@@ -44,6 +49,9 @@ func (l *Leader) OperateStack(ctx context.Context, r *skep.OperateStackRequest) 
 		if err != nil {
 			return err
 		}
+		if r.Selected != nil {
+			older = slices.DeleteFunc(older, func(other *run) bool { return !other.overlaps(request) })
+		}
 		return l.startFor(ctx, d, request, &skep.StackRecord{Id: r.Id}, &plan.Prediction{}, older)
 	})
 }
@@ -64,8 +72,15 @@ func (l *Leader) checkOperation(r *skep.OperateStackRequest) error {
 // planOperation returns the record and the files of an operation. The caller must have the right to deploy each service.
 func (l *Leader) planOperation(ctx context.Context, r *skep.OperateStackRequest) (*skep.StackDeploy, *apply.Request, error) {
 	s, now := l.planner.Store.Read(), l.planner.Now()
+	order, selected := dependenciesOf(s, r.Stack), r.Selected.GetServices()
+	if r.Operation == skep.StackDeploy_START {
+		selected = order.WithDependencies(selected)
+	}
 	var members []deploy.Member
 	for _, v := range object.ServicesOf(s, r.Stack) {
+		if r.Selected != nil && !slices.Contains(selected, store.NameOf(v)) {
+			continue
+		}
 		if r.Operation == skep.StackDeploy_RESTART && model.UpdatePaused(v) {
 			return nil, nil, model.Errorf(model.Precondition, "the update of service %s is paused, and a restart would give every replica "+
 				"its new version: deploy a fix, or run 'swarmctl stack rollback %s'", store.NameOf(v), r.Stack)
@@ -75,7 +90,7 @@ func (l *Leader) planOperation(ctx context.Context, r *skep.OperateStackRequest)
 	if len(members) == 0 {
 		return nil, nil, model.Errorf(model.NotFound, "stack %.80q not found; 'swarmctl stack ls' lists them", r.Stack)
 	}
-	services, warnings := deploy.PlanOperation(r.Operation, members, dependenciesOf(s, r.Stack))
+	services, warnings := deploy.PlanOperation(r.Operation, members, order)
 	request, planned := apply.NewRequest(&skep.StackOptions{Name: r.Stack}), &skep.StackPlan{}
 	for _, service := range services {
 		name := service.Spec.Annotations.Name
@@ -87,12 +102,30 @@ func (l *Leader) planOperation(ctx context.Context, r *skep.OperateStackRequest)
 		}
 		planned.Changes = append(planned.Changes, updateOf(name))
 	}
+	for _, name := range r.Selected.GetServices() {
+		if r.Operation != skep.StackDeploy_STOP && !request.Declares(store.KindService, name) {
+			return nil, nil, errRunsOnce(s, r.Stack, name)
+		}
+	}
 	d := deploy.NewRecord(r.Id, deploy.Files{Options: request.Options, Services: services}, r.Options, planned, now)
 	d.Operation, d.Warnings = r.Operation, warnings
 	if r.Operation != skep.StackDeploy_STOP {
 		d.Notes = exitedNotes(members)
 	}
 	return d, request, nil
+}
+
+// errRunsOnce refuses to start a service that an operation leaves alone.
+func errRunsOnce(s *store.Snapshot, stack, name string) error {
+	v, _ := s.Services.Named(name)
+	if !object.Belongs(v.GetSpec().GetAnnotations(), stack) {
+		return model.Errorf(model.NotFound, "stack %.80q has no service %.80q", stack, name)
+	}
+	command := "service restart"
+	if model.Job(v.Spec) {
+		command = "job run"
+	}
+	return model.Errorf(model.Precondition, "service %s runs only once; to run it again, use 'swarmctl %s %[1]s'", name, command)
 }
 
 // exitedNotes names the services that stay down because they have exited with status 0. A server that has quit looks

@@ -116,7 +116,7 @@ func (l *Leader) startFor(ctx context.Context, d *skep.StackDeploy, r *apply.Req
 func (l *Leader) start(ctx context.Context, d *skep.StackDeploy, r *apply.Request, record *skep.StackRecord, p *plan.Prediction, older []*run) error {
 	err := writeFiles(ctx, l.planner.Store, d, r)
 	if err == nil && p.After != nil {
-		options := &skep.StackOptions{Name: d.Stack, Rollback: d.Rollback, Record: record}
+		options := &skep.StackOptions{Name: d.Stack, Rollback: d.Rollback, Record: record, InactiveServices: r.Options.InactiveServices}
 		d.Revision, err = l.planner.AddRevision(ctx, options, p, len(older) > 0)
 	}
 	if err != nil {

@@ -104,9 +104,9 @@ func (s *Planner) simulate(ctx context.Context, r *apply.Request, before *store.
 	for _, left := range d.Undeclared() {
 		c := d.Record(store.KindService, store.NameOf(left), skep.StackChange_NONE)
 		if slices.Contains(r.Options.InactiveServices, c.Name) {
-			object.AddNeutral(c, "its profile is not selected, so it stays as it is")
+			object.AddNeutral(c, object.UnselectedNote)
 		} else {
-			object.AddNeutral(c, "it is not in the files and stays; --prune removes it")
+			object.AddNeutral(c, object.OrphanNote)
 		}
 		if note, ok := d.Shared[c.Name]; ok {
 			c.Warnings = append(c.Warnings, note)

@@ -1,0 +1,62 @@
+package cli
+
+import (
+	"fmt"
+	"strings"
+
+	"skep/api"
+	"skep/internal/stack/compose"
+	"skep/internal/state"
+)
+
+// keepUnchangedTags gives each service the image that its tag already has in the stack, as Compose does, and says which
+// tags have moved. It replaces their lookups in byService, and removes the unneeded ones from byImage.
+func (a *app) keepUnchangedTags(r *stackRequest, deployed map[string]*api.ServiceSpec, byService, byImage map[string]*imageLookup) {
+	var moved []string
+	clear(byImage)
+	for _, s := range r.Services {
+		name, tag := s.Spec.Annotations.Name, s.Spec.Task.GetContainer().GetImage()
+		lookup := byService[name]
+		if lookup == nil {
+			continue
+		}
+		holder := r.holderOfTag(s, deployed)
+		if holder == nil || s.PullsImage {
+			byImage[tag] = lookup
+			continue
+		}
+		kept := holder.Task.GetContainer().GetImage()
+		if lookup.err == nil && deployedDigest(holder, tag) != "" && lookup.pinned != kept {
+			moved = append(moved, serviceKey(r.Name, name))
+		}
+		byService[name] = &imageLookup{pinned: kept, platforms: holder.Task.GetPlacement().GetPlatforms()}
+	}
+	if len(moved) > 0 {
+		a.note(fmt.Sprintf("the registry has a newer image for %s; to deploy it, add --pull always", strings.Join(moved, ", ")))
+	}
+}
+
+// holderOfTag returns the deployed spec of s if that has its tag, or else one of another service that keeps that tag.
+// The result may be nil.
+func (r *stackRequest) holderOfTag(s compose.Service, deployed map[string]*api.ServiceSpec) *api.ServiceSpec {
+	tag := s.Spec.Task.GetContainer().GetImage()
+	hasTag := func(old *api.ServiceSpec) bool {
+		image := old.GetTask().GetContainer().GetImage()
+		wasBuilt := state.IsShipped(image) && sameImageLabel(old, s.Spec)
+		return wasBuilt || image == tag || deployedDigest(old, tag) != ""
+	}
+	if own := deployed[s.Spec.Annotations.Name]; hasTag(own) {
+		return own
+	}
+	for _, other := range r.Services {
+		if other.PullsImage && sameImageLabel(other.Spec, s.Spec) {
+			return nil
+		}
+	}
+	for _, name := range sortedKeys(deployed) {
+		if hasTag(deployed[name]) {
+			return deployed[name]
+		}
+	}
+	return nil
+}

@@ -1,0 +1,67 @@
+package cli
+
+import (
+	"github.com/spf13/cobra"
+
+	"skep/api/skep"
+)
+
+func newStopCommand(a *app) *cobra.Command {
+	return withProjectOperation(a, skep.StackDeploy_STOP, &cobra.Command{
+		Use: "stop [SERVICE…]", Short: "Stop the project, or some services",
+		Long: "Stop services until you start or deploy them. They keep their data, logs and history.",
+	})
+}
+
+func newStartCommand(a *app) *cobra.Command {
+	return withProjectOperation(a, skep.StackDeploy_START, &cobra.Command{
+		Use: "start [SERVICE…]", Short: "Start what is stopped",
+		Long: "Start the project, or some services and their dependencies. No migration runs.",
+	})
+}
+
+func newRestartCommand(a *app) *cobra.Command {
+	return withProjectOperation(a, skep.StackDeploy_RESTART, &cobra.Command{
+		Use: "restart [SERVICE…]", Short: "Restart the project, or some services",
+		Long: "Replace the tasks of services. No migration runs, and no edited file is deployed.",
+	})
+}
+
+func withProjectOperation(a *app, operation skep.StackDeploy_Operation, c *cobra.Command) *cobra.Command {
+	var project projectFlags
+	var flags deployFlags
+	flags.registerEveryday(c.Flags())
+	project.register(c)
+	c.RunE = func(c *cobra.Command, args []string) error {
+		stack, services, err := a.projectServices(c.Context(), project, args...)
+		if err != nil {
+			return err
+		}
+		request := &skep.OperateStackRequest{Stack: stack, Operation: operation}
+		if len(args) > 0 {
+			request = &skep.OperateStackRequest{Stack: stack, Selected: &skep.ServicesOperation{Operation: operation}}
+			for _, s := range services {
+				request.Selected.Services = append(request.Selected.Services, serviceName(s))
+			}
+		}
+		return a.operate(c, request, services, flags)
+	}
+	return c
+}
+
+func newRollbackCommand(a *app) *cobra.Command {
+	var project projectFlags
+	c := newStackRollbackCommand(a)
+	c.Use, c.Short, c.Args = "rollback", "Go back to an earlier revision", arguments(0, 0)
+	c.Example = "  swarmctl rollback\n  swarmctl rollback --to 3 --yes"
+	project.register(c)
+	rollBack := c.RunE
+	c.RunE = func(c *cobra.Command, _ []string) error {
+		stack, err := project.stack(c.Context())
+		if err != nil {
+			return err
+		}
+		return rollBack(c, []string{stack})
+	}
+	return c
+}

@@ -1,0 +1,150 @@
+package cli
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"skep/api"
+	"skep/internal/stack/compose"
+)
+
+// everyday runs a project command on stack.yml.
+func (s *stackSwarm) everyday(args ...string) result {
+	if args[0] == "up" || args[0] == "plan" {
+		args = append(args, "--pull", "never")
+	}
+	return s.ctl(append([]string{"-f", filepath.Join(s.dir, "stack.yml"), "-papp"}, args...)...)
+}
+
+const everydayProject = `
+services:
+  db: {image: "db:%d", container_name: postgres, configs: [tuning]}
+  migrate: {image: once, depends_on: [db]}
+  web: {image: "%s", depends_on: {migrate: {condition: service_completed_successfully}}}
+  mail: {image: mail}
+  debug: {image: debug, profiles: [tools]}
+  other: {image: debug, profiles: [tools]}
+configs:
+  tuning: {content: "v%[1]d"}
+`
+
+func TestUpIsUndoneOnceADeployHasSucceeded(t *testing.T) {
+	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
+		up := func(image string) result {
+			s.write("stack.yml", "services: {web: {image: '"+image+"'}}")
+			return s.everyday("up", "-d")
+		}
+		for _, image := range []string{"crash:1", "crash:2"} {
+			up(image).expect(t, ExitFailed, "its services stay")
+			s.expectNames("service", "app_web")
+		}
+		up("web:1").expect(t, ExitOK, "Deployed revision 3 in ")
+		up("web:1").expect(t, ExitOK, "Nothing to change")
+		up("crash:3").expect(t, ExitFailed, "rolled back to revision 3")
+		up("web:2").expect(t, ExitOK)
+		s.everyday("rollback", "-y").expect(t, ExitOK, "web:2 -> web:1")
+		s.write("stack.yml", "services: {web: {image: slow}}")
+		s.everyday("up", "--wait-timeout", "9").expect(t, ExitFailed, "timed out after 9s", "rolled back")
+	})
+}
+
+func TestUpSelectsServices(t *testing.T) {
+	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
+		s.write("stack.yml", fmt.Sprintf(everydayProject, 1, "lingering:1"))
+		s.everyday("up", "wbe").expect(t, ExitError, `no service "wbe"`, "web")
+		s.everyday("up", "postgres").expect(t, ExitOK)
+		s.expectNames("service", "app_db")
+		s.everyday("up", "web", "debug").expect(t, ExitOK)
+		s.everyday("up", "--remove-orphans", "mail").lacks(t, "Error", "not selected")
+		s.expectNames("service", "app_db", "app_debug", "app_mail", "app_migrate", "app_web")
+		s.everyday("plan").expect(t, ExitOK, "matches its files")
+		s.operate("stop", "app_web", "app_db") // the order outlasts a deploy of other services
+		s.everyday("start").expect(t, ExitOK)
+
+		s.everyday("up", "--force-recreate", "web").expect(t, ExitOK)
+		s.expectTaskCount("app_web", 3)
+		s.everyday("up", "--force-recreate", "migrate").expect(t, ExitError, "swarmctl job run app_migrate")
+		s.everyday("plan").expect(t, ExitOK)
+
+		s.write("stack.yml", fmt.Sprintf(everydayProject, 2, "web:2"))
+		s.everyday("up", "--no-deps", "web").lacks(t, "Error", "tuning")
+		s.expectTaskCount("app_web", 4)
+		s.expectTaskCount("app_db", 2)
+		s.everyday("plan", "mail").expect(t, ExitOK, "only the selected services")
+		s.everyday("plan").expect(t, ExitChanges, "db:1 -> db:2")
+
+		s.write("stack.yml", "services: {mail: {image: mail}}")
+		s.everyday("up").expect(t, ExitOK, "--remove-orphans removes it")
+		s.everyday("up", "--remove-orphans").expect(t, ExitOK)
+		s.expectNames("service", "app_mail")
+	})
+}
+
+func TestSingleServicesStopAndStart(t *testing.T) {
+	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
+		s.deploy(fmt.Sprintf(everydayProject, 1, "web"), "--compose")
+		for _, step := range []struct {
+			command string
+			running int
+		}{{"stop", 0}, {"start postgres", 1}, {"stop db", 0}, {"start web", 2}, {"restart web", 2}, {"stop db", 1}, {"up", 3}} {
+			s.everyday(strings.Fields(step.command)...).expect(t, ExitOK)
+			s.expectRunningTasks(step.running)
+		}
+		s.expectTaskCount("app_web", 3)
+		s.expectTaskCount("app_migrate", 1)
+		s.everyday("restart", "migrate").expect(t, ExitError, "swarmctl job run app_migrate")
+		s.everyday("stop", "debug").expect(t, ExitNotFound, "db, mail, migrate, web")
+	})
+}
+
+func TestUnchangedTagsKeepTheirImages(t *testing.T) {
+	t.Parallel()
+	spec := func(name, image string) *api.ServiceSpec {
+		return &api.ServiceSpec{
+			Annotations: &api.Annotations{Name: name, Labels: map[string]string{compose.ImageLabel: "db:1"}},
+			Task:        &api.TaskSpec{Runtime: &api.TaskSpec_Container{Container: &api.ContainerSpec{Image: image}}},
+		}
+	}
+	for _, test := range []struct {
+		name, holder, deployed, want string
+		pulls, moved                 bool
+		err                          error
+	}{
+		{name: "moved", holder: "db", deployed: "db:1@old", want: "db:1@old", moved: true},
+		{name: "pull_policy", holder: "db", deployed: "db:1@old", pulls: true, want: "db:1@new"},
+		{name: "another tag", holder: "db", deployed: "db:0@old", want: "db:1@new"},
+		{name: "never pinned", holder: "db", deployed: "db:1", want: "db:1"},
+		{name: "new beside another service", holder: "other", deployed: "db:1@old", want: "db:1@old", moved: true},
+		{name: "no registry", holder: "db", deployed: "db:1@old", want: "db:1@old", err: errors.New("refused")},
+	} {
+		var notes bytes.Buffer
+		got, lookup := spec("db", "db:1"), &imageLookup{pinned: "db:1@new", err: test.err}
+		r := &stackRequest{Stack: &compose.Stack{Services: []compose.Service{{Spec: got, PullsImage: test.pulls}}}}
+		deployed := map[string]*api.ServiceSpec{test.holder: spec(test.holder, test.deployed)}
+		byService, byImage := map[string]*imageLookup{"db": lookup}, map[string]*imageLookup{"db:1": lookup}
+		newApp(Streams{Err: &notes}, &connection{}).keepUnchangedTags(r, deployed, byService, byImage)
+		setImage(got, deployed["db"], byService["db"])
+		if image := got.Task.GetContainer().Image; image != test.want || (notes.Len() > 0) != test.moved || len(uncheckedTags(byImage)) > 0 {
+			t.Errorf("%s: got %s and %q, want %s", test.name, image, notes.String(), test.want)
+		}
+	}
+}
+
+func TestProjectFlagsBeforeTheVerb(t *testing.T) {
+	t.Parallel()
+	for line, want := range map[string]string{
+		"-f a -n --context up -pb -f=c stop -f d": "--file a -n --context up --project-name=b --file=c stop -f d",
+		"-f name=web service ls":                  "-f name=web service ls",
+		"-f":                                      "-f",
+	} {
+		got := expandProjectFlags(newRootCommand(newApp(Streams{}, &connection{})), strings.Fields(line))
+		if !slices.Equal(got, strings.Fields(want)) {
+			t.Errorf("%s becomes %q, want %s", line, got, want)
+		}
+	}
+}
