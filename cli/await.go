@@ -34,6 +34,13 @@ func (f *waitFlags) register(set *pflag.FlagSet) {
 	f.registerStable(set)
 }
 
+// registerForDeploy is register for a command whose limits the leader enforces.
+func (f *waitFlags) registerForDeploy(set *pflag.FlagSet) {
+	f.register(set)
+	f.timeoutFlag.Usage = "Fail after `TIME`, and apply no more services; the default pauses for stop delays and work on data"
+	f.stableFlag.Usage = "`TIME` that new tasks must stay up; unless it is given, a new service needs its update_config.monitor, normally 5s"
+}
+
 func (f *waitFlags) registerDetach(set *pflag.FlagSet) {
 	set.BoolVarP(&f.detach, "detach", "d", false, "Exit immediately instead of waiting")
 }
@@ -48,7 +55,7 @@ func (f *waitFlags) registerTimeout(set *pflag.FlagSet) {
 func (f *waitFlags) defaultTimeout() bool { return f.timeoutFlag != nil && !f.timeoutFlag.Changed }
 
 func (f *waitFlags) registerStable(set *pflag.FlagSet) {
-	set.DurationVar(&f.stable, "stable", time.Second, "`TIME` that new tasks without a health check must stay up")
+	set.DurationVar(&f.stable, "stable", time.Second, "`TIME` that new tasks must stay up before the wait ends")
 	f.stableFlag = set.Lookup("stable")
 }
 

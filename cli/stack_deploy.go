@@ -48,9 +48,7 @@ With --detach, the command waits only until every service is written. With both
 			"  swarmctl stack deploy --compose",
 	}
 	flags.register(c)
-	running.register(c.Flags())
-	running.timeoutFlag.Usage = "Write no more services after `TIME`, and stop waiting"
-	running.stableFlag.Usage += "; unless it is given, a new service is watched for its update_config.monitor"
+	running.registerForDeploy(c.Flags())
 	c.Flags().StringVarP(&running.message, "message", "m", "", "Record `TEXT` with the revision")
 	c.Flags().BoolVar(&running.atomic, "atomic", false, "Undo the deploy if a service that it changes fails or the timeout expires")
 	c.RunE = func(c *cobra.Command, args []string) error {

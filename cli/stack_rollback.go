@@ -37,7 +37,7 @@ secrets stay as they are, and completed jobs do not run again.`,
 	set.BoolVar(&flags.preserveScale, "preserve-scale", false, "Keep the current replica counts")
 	set.BoolVar(&flags.sendLogin, "with-registry-auth", false, "Send your 'docker login' credentials to the nodes")
 	set.BoolVar(&flags.showEnv, "show-env", false, "Show the values of environment variables in the plan")
-	waiting.register(set)
+	waiting.registerForDeploy(set)
 	c.RunE = func(c *cobra.Command, args []string) error {
 		if set.Changed("to") && number == 0 {
 			return usageError(c, errors.New("invalid --to 0: revisions are numbered from 1"))
