@@ -37,8 +37,9 @@ check-generated: generate ## The generated files are committed.
 	fi
 
 .PHONY: check-workflows
-check-workflows: ## The GitHub workflows pass actionlint.
+check-workflows: ## The GitHub workflows and the one in docs/ci.md pass actionlint.
 	actionlint
+	sed -n '/^name: Deploy$$/,/^```/{/^```/!p}' docs/ci.md | actionlint -stdin-filename docs/ci.md -
 
 .PHONY: cross
 cross: ## The programs compile for arm64 and macOS.

@@ -1,0 +1,4 @@
+# docs/tour.md deploys this on top of stack.yml. The flag is misspelled on purpose.
+services:
+  hello:
+    command: [--greetings, Welcome]
