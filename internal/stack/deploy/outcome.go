@@ -23,11 +23,11 @@ const ModifiedText = "another client changed it during the deployment; wait for 
 const Pulling = "(image)"
 
 // PullError is the result of a write that has removed nothing, because a node cannot get the image of a service.
-type PullError struct{ Service, Node, Cause string }
+type PullError struct{ Service, Image, Node, Cause string }
 
 func (e *PullError) Error() string {
-	return fmt.Sprintf("service %s was not deployed, because node %s cannot get its image: %s\nWhat it replaces keeps running.",
-		e.Service, e.Node, escape.Line(e.Cause))
+	return strings.TrimSpace(fmt.Sprintf("service %s was not deployed, because node %s cannot get its image: %s\nWhat it replaces keeps running.\n%s",
+		e.Service, e.Node, escape.Line(e.Cause), converge.LoginAdvice(e.Image, e.Cause)))
 }
 
 // Cancel stops a deploy that is still writing. An atomic one is then undone.

@@ -11,8 +11,12 @@ import (
 
 // Package readiness decides whether a task is starting or at work. This file keeps an undo from harming its data.
 
-// workDetection is how long after its start a task may be at work without having been measured as busy.
-const workDetection = 12 * time.Second
+const (
+	// workDetection is how long after its start a task may be at work without having been measured as busy.
+	workDetection = 12 * time.Second
+	// slowStart replaces it while the task is not ready, because a program may take a while before it begins its work.
+	slowStart = time.Minute
+)
 
 // NoteWaits takes the waits of the stack's started tasks, by service name.
 func (r *Run) NoteWaits(waits map[string][]state.Wait) {
@@ -49,8 +53,9 @@ func (r *Run) postponeFailure(s *service, now time.Time) bool {
 	}
 	for _, other := range r.services {
 		vulnerable := func(w state.Wait) bool {
-			startsForIt := w.For != "" && s.dependsOn(other.Name)
-			return w.Data && (w.AtWork || startsForIt || now.Sub(w.Since).Abs() < workDetection)
+			age := now.Sub(w.Since).Abs()
+			mayBeginWork := w.For != "" && (age < slowStart || s.dependsOn(other.Name))
+			return w.Data && (w.AtWork || mayBeginWork || age < workDetection)
 		}
 		if !other.failing && !other.Failed && other.waits(vulnerable) {
 			s.progress = converge.Progress{Text: "has failed; the undo waits for " + other.Name + ", which may be at work on its data"}

@@ -84,7 +84,9 @@ func (r *run) pull(ctx context.Context, spec *api.ServiceSpec, inUse map[string]
 			prepared++
 		case reached == api.TaskState_REJECTED:
 			if rejected++; inUse[n.Id] || rejected == len(nodes) {
-				return false, model.Errorf(model.Precondition, "%w", &deploy.PullError{Service: name, Node: state.NodeName(n), Cause: state.ErrorOf(t)})
+				return false, model.Errorf(model.Precondition, "%w", &deploy.PullError{
+					Service: name, Image: spec.GetTask().GetContainer().GetImage(), Node: state.NodeName(n), Cause: state.ErrorOf(t),
+				})
 			}
 		}
 	}

@@ -79,7 +79,7 @@ func (c candidate) failure(w state.Wait, r reading) string {
 	case w.For == state.ForPort && len(r.sockets.GetListening()) > 0:
 		return overdue + "; correct the address or the port, or " + moreTime
 	case w.For == state.ForPort:
-		return overdue + "; if it is only slow, " + moreTime
+		return overdue + "; if it is only slow, " + moreTime + "; unless the update is undone, it resumes once the task listens"
 	case r.answer.kind != answerError:
 		return overdue + "; " + turnOff
 	}
