@@ -15,7 +15,7 @@ func newConfigCommand(a *app) *cobra.Command {
 	name := func(c *api.Config) string { return c.GetSpec().GetAnnotations().GetName() }
 	template := func(c *api.Config) string { return c.GetSpec().GetTemplating().GetName() }
 	return dataCommands[*api.Config]{
-		kind: "config", short: "Manage configs", argument: "CONFIG",
+		kind: "config", short: "Manage configs; for Compose files, see 'stack config'", argument: "CONFIG",
 		example: "  swarmctl config create site.conf ./site.conf\n  swarmctl config create node.conf ./node.conf.tmpl --template",
 		finder:  configFinder, name: name, labels: specLabels[*api.Config], maxSize: model.MaxConfigSize,
 		create: func(ctx context.Context, control api.ControlClient, c content) (*api.Config, error) {

@@ -58,7 +58,7 @@ func expandProjectFlags(root *cobra.Command, args []string) []string {
 	case c.Flags().Lookup("project-name") != nil:
 		return expanded
 	case c == root && i < len(args) && composeVerbAdvice(args[i]) != "":
-		return args[i:] // the verb is refused, rather than its flags
+		return args[i : i+1] // only the verb is refused; "down -v" must not print the version
 	}
 	return args
 }

@@ -99,8 +99,7 @@ func usageError(c *cobra.Command, err error) error {
 	if explained := explainComposeFlag(c, err); explained != nil {
 		return explained
 	}
-	verb := c.Flags().Arg(0)
-	if ofCompose := !c.HasParent() && composeVerbAdvice(verb) != ""; ofCompose || intendedCommand(c, verb) != "" { // the flag is one of that command
+	if intendedCommand(c, c.Flags().Arg(0)) != "" { // the flag is one of that command
 		err = rejectUnknownCommand(c, c.Flags().Args())
 	}
 	var invalid *pflag.InvalidValueError
