@@ -20,7 +20,8 @@ import (
 const newSwarmSettings = "cluster update --local-data hold --image-prune --log-driver json-file --log-opt max-size=10m --log-opt max-file=3"
 
 const (
-	afterInit = `  swarmctl up                                    # in the folder of a Compose project
+	afterInit = `  swarmctl proxy init                            # serve sites over HTTPS
+  swarmctl up                                    # in the folder of a Compose project
   swarmctl backup init REPOSITORY --key-out FILE # nothing is backed up until then
   swarmctl notify add NAME --url-file FILE       # hear about problems
   swarmctl node add ssh://USER@HOST              # add a machine
@@ -109,6 +110,9 @@ func (s *hostSetup) initSwarm(ctx context.Context, stored storedContext) error {
 		return err
 	}
 	if err := s.settle(ctx); err != nil {
+		return err
+	}
+	if err := s.openUserPort(ctx); err != nil {
 		return err
 	}
 	if s.announce("Save the context " + stored.Name); s.dryRun {

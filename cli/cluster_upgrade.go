@@ -152,11 +152,16 @@ func (u *upgrade) unlockKeyFor(ctx context.Context, n *api.Node) (string, error)
 	if !u.health.Autolock || !isManager {
 		return "", nil
 	}
-	conn, err := u.conn.dial()
+	return u.fetchUnlockKey(ctx)
+}
+
+// fetchUnlockKey returns "" if the swarm has no autolock.
+func (a *app) fetchUnlockKey(ctx context.Context) (string, error) {
+	conn, err := a.conn.dial()
 	if err != nil {
 		return "", err
 	}
-	r, err := api.NewCAClient(retryingConn{conn, u.Err}).GetUnlockKey(ctx, &api.GetUnlockKeyRequest{})
+	r, err := api.NewCAClient(retryingConn{conn, a.Err}).GetUnlockKey(ctx, &api.GetUnlockKeyRequest{})
 	if err != nil {
 		return "", err
 	}

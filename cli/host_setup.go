@@ -29,10 +29,11 @@ const packageUsage = "Debian package `FILE` of Skep (default: the host's one bes
 // hostSetup makes a host a node over ssh.
 type hostSetup struct {
 	*app
-	options hostsetup.Options
-	dryRun  bool
-	server  remote.Server
-	host    hostsetup.Host
+	options  hostsetup.Options
+	dryRun   bool
+	userPort bool
+	server   remote.Server
+	host     hostsetup.Host
 	// joining is nil unless the host joins a swarm.
 	joining api.ControlClient
 }
@@ -41,12 +42,16 @@ func (s *hostSetup) register(set *pflag.FlagSet) {
 	set.StringVar(&s.options.Package, "package", "", packageUsage)
 	set.StringVar(&s.options.AdvertiseAddr, "advertise-addr", "", "`IFACE` or address of the host for the traffic between nodes")
 	set.BoolVar(&s.options.InstallDocker, "install-docker", false, "Install the distribution's Docker if the host has none")
+	set.BoolVar(&s.userPort, "user-port", false, "Serve users and CI jobs on TCP port 4243 of a manager; see 'swarmctl user'")
 	set.BoolVar(&s.dryRun, "dry-run", false, "Check the host and print the steps, without changing anything")
 }
 
 func (s *hostSetup) setHost(url string) (err error) {
 	s.options.PackageDirs = packageDirs()
 	s.server, err = parseSSHHost(url)
+	if err == nil && s.userPort {
+		s.options.UserHost = s.server.Hostname()
+	}
 	return err
 }
 
@@ -167,8 +172,10 @@ func (s *hostSetup) awaitReady(ctx context.Context, control api.ControlClient) (
 }
 
 // runCommand runs another command of swarmctl over the open connection.
-func (s *hostSetup) runCommand(ctx context.Context, args ...string) error {
-	root := newRootCommand(newApp(Streams{In: s.In, Out: io.Discard, Err: s.Err}, s.conn))
+func (a *app) runCommand(ctx context.Context, args ...string) error {
+	target := a.conn.flags
+	root := newRootCommand(newApp(Streams{In: a.In, Out: io.Discard, Err: a.Err}, a.conn))
+	a.conn.flags = target // declaring the flags has reset them
 	root.SetArgs(args)
 	return root.ExecuteContext(ctx)
 }

@@ -23,6 +23,7 @@ esac`
 	t.Setenv("PATH", dir)
 	t.Setenv("XDG_CONFIG_HOME", dir)
 	for args, want := range map[string]string{
+		"ssh://root@localhost:22 --advertise-addr eth1 --user-port --dry-run": `0.0.0.0:4243 --user-api-name localhost"`,
 		"one":                  "name the host as USER@HOST",
 		"root@localhost":       "nothing was changed on ssh://root@localhost: it has several addresses",
 		"ssh://root@localhost": "nothing was changed on ssh://root@localhost: it has several addresses",

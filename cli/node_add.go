@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -31,6 +32,9 @@ the other nodes. The node stays paused, and is not made a manager, until it pass
 	s.register(c.Flags())
 	manager := c.Flags().Bool("manager", false, "Make the node a manager, and add it to the context")
 	c.RunE = func(c *cobra.Command, args []string) error {
+		if s.userPort && !*manager {
+			return usageError(c, errors.New("--user-port needs --manager, because only managers serve users"))
+		}
 		if err := s.setHost(args[0]); err != nil {
 			return err
 		}
@@ -46,6 +50,9 @@ the other nodes. The node stays paused, and is not made a manager, until it pass
 			return err
 		}
 		if s.announce("Check the network"); s.dryRun {
+			if err := s.openUserPort(c.Context()); err != nil {
+				return err
+			}
 			fmt.Fprintln(s.Out, "Dry run: nothing was changed.")
 			return nil
 		}
@@ -145,7 +152,7 @@ func (s *hostSetup) admit(ctx context.Context, control api.ControlClient, manage
 	}
 	fmt.Fprintf(s.Out, "\nNode %s is in the swarm.\n", escape.Line(name))
 	s.noteReplicasTogether(ctx)
-	return nil
+	return s.openUserPort(ctx)
 }
 
 // promote waits until n can vote, also if an earlier run has requested that.

@@ -15,6 +15,9 @@ import (
 // IsHost reports whether s is a host that ssh reaches, with the default control socket.
 func (s Server) IsHost() bool { return s.url.Scheme == "ssh" && strings.Trim(s.url.Path, "/") == "" }
 
+// Hostname returns the name or address of a host.
+func (s Server) Hostname() string { return strings.TrimSuffix(s.url.Hostname(), ".") }
+
 // AtHost returns the host at addr, with the ssh user and port of s. s is a host or the zero value.
 func (s Server) AtHost(addr netip.Addr) Server {
 	host := &url.URL{Scheme: "ssh", Host: addr.String()}

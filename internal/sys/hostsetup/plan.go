@@ -1,6 +1,7 @@
 package hostsetup
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"errors"
 	"fmt"
@@ -17,6 +18,8 @@ type Options struct {
 	PackageDirs   []string
 	AdvertiseAddr string
 	InstallDocker bool
+	// UserHost is the name by which users reach the user port. It is empty unless that port is to be opened.
+	UserHost string
 	// Firewall means that the host needs the nft program.
 	Firewall bool
 	// AddressPools are those of a new swarm.
@@ -66,7 +69,7 @@ type Step struct {
 
 // Plan returns the steps that h still needs, or why it cannot become a node.
 func Plan(h Host, o Options) ([]Step, error) {
-	if err := Check(h, o); err != nil {
+	if err := cmp.Or(Check(h, o), checkUserPort(h, o)); err != nil {
 		return nil, err
 	}
 	var steps []Step
@@ -155,6 +158,9 @@ func configure(h Host, o Options) Step {
 	}
 	for _, pool := range o.AddressPools {
 		flags = append(flags, "--default-addr-pool", pool)
+	}
+	if o.UserHost != "" {
+		flags = append(flags, userPortFlags(o))
 	}
 	var token string
 	if o.Join.ID != "" {

@@ -42,6 +42,7 @@ fi
 if { cat ` + daemonFile + ` || true; timeout 60 ` + docker + ` info --format '{{json .}}'; } 2>/dev/null | tr -d ' \t\n' |
   grep -Eq '` + nftablesBackend + `'; then fact nftables-backend; fi
 ip -oneline address show up scope global | while read -r _ link _ address _; do fact address "$link" "$address"; done
+ss -Hltnp | while read -r _ _ _ address _ programs; do fact listener "$address" "$programs"; done
 if ip -4 route show default | grep -q .; then fact routed; fi
 if test -n "${1:-}" && ! timeout 10 bash -c ': </dev/tcp/$0/$1' "$1" "$2" 2>/dev/null; then fact unreachable; fi
 fact time "$(date +%s)"
@@ -68,6 +69,8 @@ type Host struct {
 	// engineAddr is the address with which the engine has joined a swarm.
 	engineAddr netip.Addr
 	addresses  []address
+	// listeners describes the programs that listen on each TCP port.
+	listeners map[string]string
 	// routed means that there is an IPv4 default route.
 	routed, managerUnreachable bool
 	// skew is how far the host's clock is ahead of the caller's.
@@ -84,7 +87,7 @@ func (h Host) Member() bool { return h.member }
 
 // ParseSurvey reads the output of [SurveyScript], which has ended at now.
 func ParseSurvey(output string, now time.Time) (Host, error) {
-	var h Host
+	h := Host{listeners: map[string]string{}}
 	flags := map[string]*bool{
 		"systemd": &h.systemd, "installed": &h.installed, "member": &h.member, "nft": &h.nft,
 		"docker": &h.docker, "snap": &h.snap, "nftables-backend": &h.nftablesBackend, "routed": &h.routed, "unreachable": &h.managerUnreachable,
@@ -102,6 +105,8 @@ func ParseSurvey(output string, now time.Time) (Host, error) {
 			*texts[name] = value
 		case name == "options":
 			h.options = words
+		case name == "listener" && len(words) > 0:
+			h.listeners[portOf(words[0])] += value
 		case name == "time":
 			if seconds, err := strconv.ParseInt(value, 10, 64); err == nil {
 				h.skew = time.Unix(seconds, 0).Sub(now)

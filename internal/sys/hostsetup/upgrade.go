@@ -46,11 +46,8 @@ else
 // NeedsRestart reports whether the output of the step from [PlanUpgrade] says that another swarmd runs than is installed.
 func NeedsRestart(output string) bool { return !strings.Contains(output, upToDate) }
 
-// RestartSwarmd returns the step that restarts swarmd, unlocks it unless unlockKey is empty, and fails if it exits soon
-// after. It does nothing without its whole input, and finishes if the connection is lost: the swarm may not be able to
-// give the key again.
-func RestartSwarmd(unlockKey string) Step {
-	return Step{Title: "Restart swarmd, and watch it for 20 seconds", Input: unlockKey + "\n", Script: `trap '' HUP PIPE
+// restartAndUnlock reads a line with the unlock key, and sets $started to the ID of the new process.
+const restartAndUnlock = `trap '' HUP PIPE
 unlock() {
   for _ in $(seq 600); do
     said=$(echo "$key" | swarmctl --context default cluster unlock --detach 2>&1) && return
@@ -63,6 +60,12 @@ read -r key
 systemctl restart swarmd
 ` + mainPID + `started=$pid
 test -z "$key" || unlock
-sleep 20
+`
+
+// RestartSwarmd returns the step that restarts swarmd, unlocks it unless unlockKey is empty, and fails if it exits soon
+// after. It does nothing without its whole input, and finishes if the connection is lost: the swarm may not be able to
+// give the key again.
+func RestartSwarmd(unlockKey string) Step {
+	return Step{Title: "Restart swarmd, and watch it for 20 seconds", Input: unlockKey + "\n", Script: restartAndUnlock + `sleep 20
 ` + mainPID + `test "$pid" != 0 && test "$pid" = "$started" || { echo "the new swarmd has exited: see 'journalctl -u swarmd' there" >&2; exit 1; }`}
 }
