@@ -16,7 +16,7 @@ import (
 // or of another service, and have other ports in its labels.
 func (svc Service) DirectRequests(s *store.Snapshot, to *api.Task) (requests []*skep.SiteRequest) {
 	proxies := svc.Proxies(s, Proxies(s))
-	if len(proxies) == 0 || runsTraefik(svc.GetSpec().GetTask()) {
+	if len(proxies) == 0 || RunsTraefik(svc.GetSpec().GetTask()) {
 		return nil
 	}
 	own := settingsOf(to.GetServiceAnnotations().GetLabels())
@@ -88,7 +88,7 @@ func (svc Service) OnlyThroughTaskList(s *store.Snapshot) bool {
 	own := networksOf(s, svc.Service)
 	for other := range s.Services.All() {
 		neighbour := other.GetId() != svc.GetId() && len(common(own, networksOf(s, other))) > 0
-		if neighbour && !runsTraefik(other.GetSpec().GetTask()) {
+		if neighbour && !RunsTraefik(other.GetSpec().GetTask()) {
 			return false
 		}
 	}

@@ -25,7 +25,7 @@ const (
 func ProxyLag(s *store.Snapshot) time.Duration {
 	var slowest time.Duration
 	for svc := range s.Services.All() {
-		if !runsTraefik(svc.GetSpec().GetTask()) {
+		if !RunsTraefik(svc.GetSpec().GetTask()) {
 			continue
 		}
 		for _, t := range RunningTasks(s, svc) {

@@ -12,7 +12,7 @@ import (
 // networkMistake finds out whether Traefik can reach the address that it takes. Unless it is given the full name of
 // one of the service's networks, it picks one at random whenever it polls.
 func (p *provider) networkMistake(svc *labelledService) *Mistake {
-	if p.Service == nil || runsTraefik(svc.stored.GetSpec().GetTask()) || len(svc.labels.routedPorts()) == 0 {
+	if p.Service == nil || RunsTraefik(svc.stored.GetSpec().GetTask()) || len(svc.labels.routedPorts()) == 0 {
 		return nil
 	}
 	candidates, reachable := networksOf(p.snapshot, svc.stored), networksOf(p.snapshot, p.Service)

@@ -48,7 +48,7 @@ func EachTask(proxies []Proxy) []Proxy {
 func Proxies(s *store.Snapshot) []Proxy {
 	var all, withSocket []Proxy
 	for svc := range s.Services.All() {
-		if !runsTraefik(svc.GetSpec().GetTask()) || stopped(svc) || model.Job(svc.GetSpec()) {
+		if !RunsTraefik(svc.GetSpec().GetTask()) || stopped(svc) || model.Job(svc.GetSpec()) {
 			continue
 		}
 		p := proxyOf(s, svc)
@@ -81,8 +81,8 @@ func proxyOf(s *store.Snapshot, svc *api.Service) Proxy {
 	return tasks[0]
 }
 
-// runsTraefik knows Traefik by the name of its image, or by the option that makes it read a swarm.
-func runsTraefik(spec *api.TaskSpec) bool {
+// RunsTraefik knows Traefik by the name of its image, or by the option that makes it read a swarm.
+func RunsTraefik(spec *api.TaskSpec) bool {
 	image, _, _ := strings.Cut(spec.GetContainer().GetImage(), "@")
 	name, _, _ := strings.Cut(path.Base(image), ":")
 	return name == "traefik" || optionsOf(spec).enables("providers.swarm")

@@ -46,7 +46,7 @@ func (svc Service) CanAnswerSome(t *api.Task, sockets *skep.TaskSockets, proxies
 
 // awaitedRoutes returns the routed ports, or else those of the routers with a redirect, which often applies only to www.
 func (svc Service) awaitedRoutes() []uint32 {
-	if len(svc.RoutedPorts) > 0 || runsTraefik(svc.GetSpec().GetTask()) {
+	if len(svc.RoutedPorts) > 0 || RunsTraefik(svc.GetSpec().GetTask()) {
 		return svc.RoutedPorts
 	}
 	return svc.labels.portsOfRouters(func(settings) bool { return false })

@@ -52,7 +52,7 @@ func ServiceOf(s *store.Snapshot, stored *api.Service) (Service, bool) {
 	}
 	svc := Service{Service: stored, labels: settingsOf(spec.GetAnnotations().GetLabels())}
 	svc.Sites = svc.labels.sites()
-	if !runsTraefik(spec.GetTask()) { // its own routers redirect, or lead to its dashboard
+	if !RunsTraefik(spec.GetTask()) { // its own routers redirect, or lead to its dashboard
 		svc.RoutedPorts = svc.labels.routedPorts()
 	}
 	if len(svc.Sites)+len(svc.RoutedPorts)+len(targetPorts(spec.GetEndpoint().GetPorts())) == 0 {

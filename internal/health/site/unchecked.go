@@ -36,7 +36,7 @@ func Unchecked(s *store.Snapshot) map[*api.Service]string {
 
 // UncheckedRule says which router of a service has a site that the check cannot request, or returns "". stored may be nil.
 func UncheckedRule(stored *api.Service) string {
-	if spec := stored.GetSpec(); state.SiteCheckOff(spec) || model.Job(spec) || runsTraefik(spec.GetTask()) {
+	if spec := stored.GetSpec(); state.SiteCheckOff(spec) || model.Job(spec) || RunsTraefik(spec.GetTask()) {
 		return ""
 	}
 	svc := readLabels(stored)

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"skep/api"
+	"skep/internal/health/site"
 	"skep/internal/stack/object"
 	"skep/internal/state"
 	"skep/internal/text/escape"
@@ -41,6 +42,10 @@ func (r *resolver) notFound(kind store.Kind, name string) {
 		reason = "it no longer exists, and the revision does not hold it"
 	}
 	err := model.Errorf(model.Invalid, "%s; create it with 'swarmctl %s create' first", reason, kind)
+	if kind == store.KindNetwork && name == site.ProxyNetwork {
+		err = model.Errorf(model.Invalid, "it was not found; start a proxy with 'swarmctl proxy init', "+
+			"or create the network for your own proxy with 'swarmctl network create %s'", name)
+	}
 	r.missing = append(r.missing, object.ErrorOf(kind, name, err))
 }
 

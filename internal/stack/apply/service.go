@@ -13,6 +13,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/docker/registry"
+	"skep/internal/health/site"
 	"skep/internal/jobs/completion"
 	"skep/internal/observe/redact"
 	"skep/internal/stack/deploy"
@@ -106,6 +107,9 @@ func (d *Deployment) decide(s *store.Snapshot, old *api.Service, want *api.Servi
 	d.keepFolderModes(s, old, spec)
 	d.keepImageVolumes(s, old, spec)
 	d.supplyStartPeriod(s, old, spec)
+	if !d.Options.Rollback {
+		site.AddRetry(s, spec)
+	}
 	dataNotes := d.addImageVolumes(s, old, spec)
 	dataNotes = append(dataNotes, d.holdUnnamedData(s, old, spec)...)
 	dataNotes = append(dataNotes, d.avoidNodesWithoutPaths(s, old, spec)...)

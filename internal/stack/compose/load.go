@@ -34,6 +34,8 @@ type reader struct {
 	incompleteVariables map[string][]string
 	// deliberate holds, for each referenced variable, whether messages may name it.
 	deliberate map[string]bool
+	// siteKey is the x-skep for which the network siteNetwork was added, if there is one.
+	siteKey string
 	// emptyFiles holds the paths of the empty files that have become configs, by the name of the config.
 	emptyFiles map[string]string
 
@@ -207,6 +209,9 @@ func (r *reader) find(key string) (Position, bool) {
 
 // at returns where a key of the merged files is set or inherited, or else where its parent is.
 func (r *reader) at(key string) Position {
+	if key == objectKey(KindNetwork, siteNetwork) && r.siteKey != "" {
+		key = r.siteKey
+	}
 	if at, ok := r.find(key); ok {
 		return at
 	}

@@ -17,7 +17,7 @@ import (
 	"skep/model"
 )
 
-// extensionKey is the key of a service that makes it a native process.
+// extensionKey is the key of a service that makes it a native process in a stack file, and a site in a project.
 const extensionKey = "x-skep"
 
 // extension holds the settings of a process that Compose has no key for.

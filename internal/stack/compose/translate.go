@@ -201,7 +201,9 @@ func (s serviceTranslator) translateLabels() {
 	s.Labels, s.LabelFiles = labels, nil
 	// In a swarm, Traefik reads the labels of services instead of containers.
 	forTraefik := func(name string) bool { return strings.HasPrefix(name, "traefik.") }
-	if !slices.ContainsFunc(sortedKeys(s.Deploy.Labels), forTraefik) {
+	if value, isSite := s.Extensions[extensionKey]; isSite {
+		s.translateSite(value)
+	} else if !slices.ContainsFunc(sortedKeys(s.Deploy.Labels), forTraefik) {
 		for name, value := range labels {
 			if forTraefik(name) {
 				s.Deploy.Labels = s.Deploy.Labels.Add(name, value)

@@ -94,12 +94,17 @@ func (s serviceTranslator) addTraefikPorts() {
 	}
 }
 
-func (s serviceTranslator) lowestPort() (lowest int) {
+// containerPorts returns the ports in expose and ports, such as 80 or 53/udp.
+func (s serviceTranslator) containerPorts() []string {
 	entries := slices.Clone([]string(s.Expose))
 	for _, p := range s.Ports {
-		entries = append(entries, fmt.Sprint(p.Target))
+		entries = append(entries, fmt.Sprintf("%d/%s", p.Target, p.Protocol))
 	}
-	for _, entry := range entries {
+	return entries
+}
+
+func (s serviceTranslator) lowestPort() (lowest int) {
+	for _, entry := range s.containerPorts() {
 		var port int
 		if _, err := fmt.Sscanf(entry, "%d", &port); err == nil {
 			lowest = min(cmp.Or(lowest, port), port)

@@ -82,7 +82,7 @@ func (s serviceTranslator) checkSupported() {
 			s.unsupported(join(s.key, c.setting), c.why)
 		}
 	}
-	if _, set := s.find(join(s.key, extensionKey)); set {
+	if _, set := s.find(join(s.key, extensionKey+".process")); set {
 		s.failf(join(s.key, extensionKey), "a project has no process services; deploy the file without --compose")
 	}
 }

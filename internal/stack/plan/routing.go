@@ -17,6 +17,10 @@ import (
 
 // warnOfRouting marks the mistakes in routes that a deployment adds, also those that another stack would suffer from.
 func warnOfRouting(ctx context.Context, r *apply.Request, p *Prediction) {
+	lacksProxy := p.After != nil && len(site.Proxies(p.After)) == 0
+	if lacksProxy && slices.ContainsFunc(r.Specs(), site.Declared) {
+		p.Plan.Caveats = append(p.Plan.Caveats, "no proxy serves its site: start yours, or run 'swarmctl proxy init'")
+	}
 	first := slices.IndexFunc(p.Plan.Changes, func(c *skep.StackChange) bool { return c.Kind == store.KindService.String() && isChange(c) })
 	if first < 0 {
 		return

@@ -1,0 +1,57 @@
+package site
+
+import (
+	"bytes"
+	"slices"
+	"strings"
+
+	"skep/api"
+	"skep/internal/state"
+	"skep/store"
+)
+
+// ProxyNetwork connects the proxy with the sites that x-skep declares.
+const ProxyNetwork = "proxy"
+
+// RouteName returns the name of the Traefik router and service that x-skep gives a service. It is as unique as the
+// service's full name. The leader knows such a site by it, because older leaders would refuse a new reserved label.
+func RouteName(service string) string { return "x-skep-" + service }
+
+func routeOf(spec *api.ServiceSpec) identity {
+	return identity{"http", serviceKind, RouteName(spec.GetAnnotations().GetName())}
+}
+
+// Declared reports whether a service has a site from x-skep.
+func Declared(spec *api.ServiceSpec) bool {
+	return state.FromCompose(spec) && spec.GetAnnotations().GetLabels()[routeOf(spec).label("loadbalancer.server.port")] != ""
+}
+
+// AddRetry gives a site from x-skep the retry of the example proxy, if each of its proxies is known to have that.
+// Any other proxy would answer 404. The retry comes last, so that it repeats none of the user's middlewares.
+func AddRetry(s *store.Snapshot, spec *api.ServiceSpec) {
+	if !Declared(spec) {
+		return
+	}
+	proxies := Service{Service: &api.Service{Spec: spec}}.Proxies(s, Proxies(s))
+	lacksRetry := func(p Proxy) bool { return !newProvider(s, p.Service, nil, nil).hasRetry() }
+	if len(proxies) == 0 || slices.ContainsFunc(proxies, lacksRetry) {
+		return
+	}
+	const retry = exampleRetry + "@file"
+	labels, label := spec.Annotations.Labels, routeOf(spec).label("middlewares")
+	if own := settings(labels).list(label); !slices.Contains(own, retry) {
+		labels[label] = strings.Join(append(own, retry), ",")
+	}
+}
+
+func (p *provider) hasRetry() bool {
+	if p.lacksServiceMiddlewares() || p.options["providers.file.directory"] != "" {
+		return false
+	}
+	for line := range bytes.Lines(p.fileConfig().GetSpec().GetData()) {
+		if setting, _, _ := bytes.Cut(line, []byte("#")); bytes.Contains(setting, []byte(exampleRetry+":")) {
+			return true
+		}
+	}
+	return false
+}

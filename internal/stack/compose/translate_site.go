@@ -1,0 +1,145 @@
+package compose
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	spec "github.com/compose-spec/compose-go/v2/types"
+	"golang.org/x/net/idna"
+
+	"skep/internal/health/site"
+)
+
+// translateSite turns x-skep into Traefik's labels and the proxy's network.
+func (s serviceTranslator) translateSite(value any) {
+	key := join(s.key, extensionKey)
+	settings, _ := value.(mapping)
+	if s.failed[key] {
+		return
+	}
+	for _, name := range sortedKeys(settings) {
+		if known := []string{"site", "port"}; !slices.Contains(known, name) {
+			s.failf(join(key, name), "unknown key; %s", suggest(name, known,
+				"use site and port, with a space after each colon, and for several hosts site: [a.example.com, b.example.com]"))
+			return
+		}
+	}
+	if settings["site"] == nil {
+		s.failf(key, "has no site; write it like x-skep: {site: shop.example.com, port: 8000}")
+		return
+	}
+	name := site.RouteName(s.serviceName(s.Name))
+	labels := spec.Labels{
+		"traefik.enable":                  "true",
+		routerLabels + name + ".rule":     s.siteRule(settings["site"], key+".site"),
+		routerLabels + name + ".service":  name,
+		serviceLabels + name + portOption: s.sitePort(settings["port"], key+".port"),
+	}
+	maps.Copy(labels, s.ownLabels(name))
+	s.Deploy.Labels = labels
+	s.joinProxyNetwork(key)
+}
+
+const (
+	siteNetwork   = "skep-" + site.ProxyNetwork
+	routerLabels  = "traefik.http.routers."
+	serviceLabels = "traefik.http.services."
+	portOption    = ".loadbalancer.server.port"
+)
+
+// ownLabels returns deploy.labels with the Traefik labels of the container. A router without a rule and a Traefik
+// service without a server get the site's name, so that a login also protects a copy of the stack under another name.
+func (s serviceTranslator) ownLabels(siteName string) spec.Labels {
+	own := maps.Clone(s.Labels)
+	maps.DeleteFunc(own, func(label, _ string) bool { return !strings.HasPrefix(label, "traefik.") })
+	maps.Copy(own, s.Deploy.Labels)
+	written, renamed := sortedKeys(own), spec.Labels{}
+	has := func(label string) bool {
+		return slices.ContainsFunc(written, func(other string) bool { return strings.EqualFold(other, label) })
+	}
+	for _, label := range written {
+		target := label
+		if parts := strings.SplitN(label, ".", 5); len(parts) == 5 {
+			kind, section := strings.ToLower(strings.Join(parts[:3], "."))+".", strings.Join(parts[:4], ".")
+			lacksRule := kind == routerLabels && !has(section+".rule")
+			lacksServer := kind == serviceLabels && !has(section+portOption) && !has(section+".loadbalancer.server.url")
+			if lacksRule || lacksServer {
+				target = kind + siteName + "." + strings.ToLower(parts[4])
+			}
+		}
+		if _, taken := renamed[target]; taken {
+			s.failf(s.key+".labels", "%.200s sets an option of the site that another label also sets; keep one of them", label)
+		}
+		renamed[target] = own[label]
+	}
+	return renamed
+}
+
+// siteRule takes a list of hosts, or text with commas or spaces between them, as a variable can hold.
+func (s serviceTranslator) siteRule(value any, key string) string {
+	hostNames := idna.New(idna.MapForLookup(), idna.VerifyDNSLength(true))
+	var rules []string
+	for _, item := range list(value) {
+		for typed := range strings.FieldsSeq(strings.ReplaceAll(text(item), ",", " ")) {
+			host, err := hostNames.ToASCII(strings.TrimSuffix(typed, "."))
+			if _, isText := item.(string); err != nil || !isText {
+				s.failf(key, "%.80q is not a host name; write it like shop.example.com, without a scheme, port, path or wildcard", typed)
+			}
+			rules = append(rules, "Host(`"+host+"`)")
+		}
+	}
+	if len(rules) == 0 {
+		s.failf(key, "is empty; set it to a host name, such as shop.example.com")
+	}
+	return strings.Join(rules, " || ")
+}
+
+// sitePort defaults to the only TCP port in expose and ports.
+func (s serviceTranslator) sitePort(value any, key string) string {
+	if value == nil {
+		named := map[string]bool{}
+		for _, entry := range s.containerPorts() {
+			if port, protocol, _ := strings.Cut(entry, "/"); cmp.Or(protocol, "tcp") == "tcp" {
+				named[port] = true
+			}
+		}
+		if len(named) != 1 {
+			s.failf(key, "is needed, because expose and ports name %d TCP ports; set it to the port on which the container serves HTTP", len(named))
+			return ""
+		}
+		value = sortedKeys(named)[0]
+	}
+	port, err := strconv.ParseUint(strings.TrimSpace(text(value)), 10, 16)
+	if err != nil || port == 0 {
+		s.failf(key, "%.80q is not a port; set it to the one on which the container serves HTTP, such as 8000", text(value))
+	}
+	return fmt.Sprint(port)
+}
+
+// joinProxyNetwork uses the project's own entry for that network, if it has one. compose-go has already put a service
+// without networks on the default one.
+func (s serviceTranslator) joinProxyNetwork(key string) {
+	if s.NetworkMode != "" {
+		s.failf(key, "the proxy cannot reach a service with network_mode; remove one of them")
+		return
+	}
+	networks := spec.Networks{}
+	maps.Copy(networks, s.project.Networks)
+	entry := siteNetwork
+	for _, name := range sortedKeys(networks) {
+		if networks[name].Name == site.ProxyNetwork {
+			entry = name
+		}
+	}
+	if _, declared := networks[entry]; !declared {
+		networks[entry] = spec.NetworkConfig{Name: site.ProxyNetwork, External: true}
+		s.siteKey = key
+	}
+	attachments := map[string]*spec.ServiceNetworkConfig{entry: nil}
+	maps.Copy(attachments, s.Networks)
+	s.project.Networks, s.Networks = networks, attachments
+}

@@ -1,0 +1,84 @@
+package compose
+
+import (
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+
+	"skep/model"
+)
+
+func TestSite(t *testing.T) {
+	t.Parallel()
+	const router, service = "traefik.http.routers.x-skep-app_web", "traefik.http.services.x-skep-app_web"
+	const line = "x-skep: {site: a.test, port: 80}"
+	type labels = map[string]string
+	two := labels{router + ".rule": "Host(`a.test`) || Host(`xn--bcher-kva.test`)"}
+	for _, c := range []struct {
+		service, rest, networks string
+		labels                  labels
+	}{
+		{line, "", "app_default proxy", nil},
+		{"extends: base", "  base: {image: a, profiles: [], " + line + "}", "app_default proxy", nil},
+		{line + ", networks: [back]", "networks: {back: {}}", "app_back proxy", nil},
+		{line + ", networks: [proxy]", "networks: {proxy: {}}", "app_proxy proxy", nil},
+		{line + ", networks: [proxy]", "networks: {proxy: {external: true}}", "proxy", nil},
+		{line, "networks: {edge: {name: proxy}}", "app_default proxy", nil},
+		{"x-skep: {site: a.test}, expose: [80], ports: ['8080:80', '53:53/udp']", "", "app_default proxy", nil},
+		{"x-skep: {site: [A.test., bücher.test], port: '80'}", "", "app_default proxy", two},
+		{"x-skep: {site: '${HOSTS:-a.test, bücher.test}', port: '${PORT:-80}'}", "", "app_default proxy", two},
+		{
+			line + ", labels: {traefik.http.routers.site.middlewares: login, other: a, traefik.http.routers.b.rule: b}," +
+				" deploy: {labels: {traefik.http.services.site.loadBalancer.sticky.cookie: 'true'}}", "", "app_default proxy",
+			labels{router + ".middlewares": "login", service + ".loadbalancer.sticky.cookie": "true", "traefik.http.routers.b.rule": "b"},
+		},
+	} {
+		stack, err := loadProjectIn(t, labels{"compose.yml": "services:\n  web: {image: a, " + c.service + "}\n" + c.rest})
+		if err != nil {
+			t.Fatalf("%s: %v", c.service, err)
+		}
+		want := labels{
+			ImageLabel: "a", model.StackLabel: "app", "skep.stack.compose": "true", "traefik.enable": "true",
+			router + ".rule": "Host(`a.test`)", router + ".service": "x-skep-app_web", service + ".loadbalancer.server.port": "80",
+		}
+		maps.Copy(want, c.labels)
+		web := stack.Services[len(stack.Services)-1].Spec
+		var networks []string
+		for _, n := range web.Task.Networks {
+			networks = append(networks, n.Target)
+		}
+		slices.Sort(networks)
+		if !maps.Equal(web.Annotations.Labels, want) || strings.Join(networks, " ") != c.networks {
+			t.Errorf("%s: got %v on %v", c.service, web.Annotations.Labels, networks)
+		}
+	}
+}
+
+func TestInvalidSite(t *testing.T) {
+	t.Parallel()
+	for value, want := range map[string]string{
+		"a.test":                                 "x-skep: has no site",
+		"null":                                   "x-skep: has no site",
+		"{sites: a.test}":                        "did you mean site?",
+		"{site: '', port: 80}":                   "x-skep.site: is empty",
+		"{site: 'https://a.test', port: 80}":     "is not a host name",
+		"{site: '*.a.test', port: 80}":           "is not a host name",
+		"{site: 'a`b.test', port: 80}":           "is not a host name",
+		"{site: a..test, port: 80}":              "is not a host name",
+		"{site: true, port: 80}":                 "is not a host name",
+		"{site: a.test, b.test, port: 80}":       "site: [a.example.com, b.example.com]",
+		"{site:a.test, port:80}":                 "a space after each colon",
+		"{site: a.test}":                         "name 0 TCP ports",
+		"{site: a.test}, expose: [80, 81]":       "name 2 TCP ports",
+		"{site: a.test}, expose: [80-81]":        "is not a port",
+		"{site: a.test, port: 65536}":            "is not a port",
+		"{site: a, port: 1}, network_mode: host": "cannot reach",
+		"{site: a, port: 1}, labels: [traefik.http.routers.a.middlewares=a, traefik.http.routers.b.middlewares=b]": "keep one of them",
+	} {
+		_, err := loadProjectIn(t, map[string]string{"compose.yml": "services:\n  web: {image: a, x-skep: " + value + "}"})
+		if err == nil || !strings.Contains(err.Error(), want) || !strings.Contains(err.Error(), "compose.yml:2") {
+			t.Errorf("%s: got %v, want %q", value, err, want)
+		}
+	}
+}
