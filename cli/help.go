@@ -34,7 +34,7 @@ func helpSections(name string) []helpSection {
 			{"Stacks and their services:", "stack service job"},
 			{"Data:", "backup volume"},
 			{"Watch:", "ui notify events stats task"},
-			{"Machines:", "cluster node context image registry"},
+			{"Machines:", "cluster node proxy context image registry"},
 			{"Access for others:", "user whoami audit"},
 			{"Without a Compose file, or from Docker Swarm:", "config network secret takeover"},
 		},

@@ -100,7 +100,7 @@ func newRootCommand(a *app) *cobra.Command {
 			Run: func(*cobra.Command, []string) { fmt.Fprintln(a.Out, "swarmctl skep", version.String()) },
 		})
 	root.AddCommand(newContextCommand(a), newRelayCommand(a), newUserCommand(a), newWhoAmICommand(a), newAuditCommand(a))
-	root.AddCommand(newNotifyCommand(a), newRegistryCommand(a), newImageCommand(a), newUICommand(a))
+	root.AddCommand(newNotifyCommand(a), newRegistryCommand(a), newImageCommand(a), newUICommand(a), newProxyCommand(a))
 	root.AddCommand(newUpCommand(a), newPlanCommand(a), newRollbackCommand(a), newStopCommand(a), newStartCommand(a), newRestartCommand(a))
 	addHelpFooter(root)
 	groupCommands(root)

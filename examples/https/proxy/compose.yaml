@@ -44,7 +44,7 @@ networks:
 
 configs:
   # Traefik tries another replica only if it has sent nothing of the request. The interval varies at random, so that
-  # steady traffic cannot lead every attempt to the same replica. Sites turn this on with a label, as ../site does.
+  # steady traffic cannot lead every attempt to the same replica. Skep turns this on for each site from x-skep.
   # Do not add it to the entry point: around a site's own middlewares, it can repeat a POST or send it without its body.
   retry:
     content: "http: {middlewares: {next-replica: {retry: {attempts: 15, initialInterval: 20ms}}}}"

@@ -5,13 +5,4 @@ services:
   web:
     image: traefik/whoami
     restart: always
-    networks: [proxy]
-    labels:
-      traefik.enable: "true"
-      traefik.http.routers.site.rule: Host(`${DOMAIN:?set it to the name of the site}`)
-      traefik.http.services.site.loadbalancer.server.port: "80"
-      traefik.http.services.site.middlewares: next-replica@file
-
-networks:
-  proxy:
-    external: true
+    x-skep: {site: "${DOMAIN:?set it to the name of the site}", port: 80}

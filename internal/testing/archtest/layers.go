@@ -17,6 +17,7 @@ var layers = map[string]int{
 	"internal/health/flap":    1,
 	"internal/text/cleantext": 1,
 	"internal/sys/backoff":    1,
+	"examples/https":          1,
 	"internal/sys/hostsetup":  1,
 	"internal/sys/oomscore":   1,
 	"internal/text/escape":    1,
