@@ -69,7 +69,11 @@ func (s serviceBuilder) checkImage() {
 	key := s.key + ".image"
 	if s.Image == "" && len(s.unset[key]) == 0 {
 		if !s.failed[s.key] { // otherwise the key may be misspelled or invalid
-			s.failf(s.key, "has no image; set image, or x-skep.process for a native process")
+			alternative := "x-skep.process for a native process"
+			if s.options.Compose {
+				alternative = "build"
+			}
+			s.failf(s.key, "has no image; set image, or %s", alternative)
 		}
 	} else if _, err := reference.ParseAnyReference(s.Image); err != nil {
 		s.failf(key, "%.200q is not an image: %w", s.Image, err)

@@ -82,3 +82,11 @@ func TestInvalidSite(t *testing.T) {
 		}
 	}
 }
+
+func TestSiteWithoutImageIsNotToldToBecomeAProcess(t *testing.T) {
+	t.Parallel()
+	_, err := loadProjectIn(t, map[string]string{"compose.yml": "services: {web: {x-skep: {site: a.test, port: 80}}}"})
+	if err == nil || !strings.HasSuffix(err.Error(), "has no image; set image, or build") {
+		t.Errorf("got %v", err)
+	}
+}
