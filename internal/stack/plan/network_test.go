@@ -55,7 +55,7 @@ func TestExternalNetworkThatIsABridge(t *testing.T) {
 	f, web := stacktest.New(t, 1), stacktest.ContainerService("web", "web", 1)
 	web.Task.Networks = []*api.NetworkAttachmentConfig{{Target: "proxy"}}
 	f.Report("n0")
-	stacktest.ExpectRefusal(t, f.MustPlan(stacktest.ServicePart(web)), "but was not found")
+	stacktest.ExpectRefusal(t, f.MustPlan(stacktest.ServicePart(web)), "it was not found; start a proxy")
 	f.WithReports = func(ctx context.Context) (*store.Snapshot, error) {
 		err := f.Store.Update(ctx, func(tx *store.Tx) error {
 			return claims.Request{NodeID: "n0"}.Record(tx, &skep.VolumeReport{BridgeNetworks: []string{"proxy"}})
