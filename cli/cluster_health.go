@@ -110,9 +110,10 @@ func (c *console) printHealth(now time.Time, h *skep.ClusterHealthResponse) erro
 
 func (c *console) printProblems(problems []*skep.Problem) {
 	for _, p := range problems {
-		fmt.Fprintf(c.Out, "\n%s: %s\n", severity(p.Severity), escape.Line(p.What))
+		fmt.Fprintln(c.Out)
+		c.paragraph(severity(p.Severity) + ": " + p.What)
 		if p.Why != "" {
-			fmt.Fprintf(c.Out, "  why:  %s\n", escape.Line(p.Why))
+			c.paragraph("  why:  " + p.Why)
 		}
 		if p.CheckOutput != "" {
 			fmt.Fprintf(c.Out, "        its health check printed: %s\n", escape.Line(p.CheckOutput))

@@ -39,6 +39,8 @@ type connection struct {
 	ssh     *remote.Shared  // nil without shareSSH
 	// acceptsLeaderless lets dial choose a manager without a leader if no server has one.
 	acceptsLeaderless bool
+	// unattended keeps ssh from prompting.
+	unattended bool
 
 	// These are set by dial.
 	path   string // of the socket, or the URL of a remote server

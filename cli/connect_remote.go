@@ -135,6 +135,7 @@ func (c *connection) runOn(ctx context.Context, host remote.Server, command stri
 
 // connect reaches server at once, so that ssh's prompts do not count towards a request's deadline.
 func (c *connection) connect(ctx context.Context, server remote.Server, certPath string) error {
+	server.Unattended = c.unattended
 	server, err := c.ssh.Open(ctx, server, c.notices)
 	if err != nil {
 		return err

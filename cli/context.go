@@ -111,7 +111,7 @@ func newContextListCommand(a *app) *cobra.Command {
 
 func newContextUseCommand(a *app) *cobra.Command {
 	return &cobra.Command{
-		Use: "use NAME", Short: "Set the current context", Args: arguments(1, 1),
+		Use: "use CONTEXT", Short: "Set the current context", Args: arguments(1, 1),
 		Example: "  swarmctl context use prod\n  swarmctl context use default   # the local control socket",
 		RunE: func(_ *cobra.Command, args []string) error {
 			err := editContexts(func(f *contextFile) error {
@@ -133,7 +133,7 @@ func newContextUseCommand(a *app) *cobra.Command {
 
 func newContextRemoveCommand(a *app) *cobra.Command {
 	return &cobra.Command{
-		Use: "rm NAME…", Aliases: []string{"remove"}, Short: "Remove one or more contexts", Args: arguments(1, -1),
+		Use: "rm CONTEXT…", Aliases: []string{"remove"}, Short: "Remove one or more contexts", Args: arguments(1, -1),
 		Example: "  swarmctl context rm staging",
 		RunE: func(_ *cobra.Command, names []string) error {
 			err := editContexts(func(f *contextFile) error {

@@ -50,8 +50,10 @@ func list[T object](c *console, o listOptions, items []T, l listing[T]) error {
 		return writeJSONArray(c.Out, items)
 	case o.format != "" && o.format != "table":
 		return l.printTemplate(c.Out, o.format, items)
+	case o.noTrunc || !isTerminal(c.Out):
+		return writeTable(c.Out, tableCells(items, l.columns))
 	}
-	return rows(c, items, l.columns)
+	return rows(c, items, forTerminal(l.columns))
 }
 
 // annotated is an object whose spec has a name and labels.

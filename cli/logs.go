@@ -34,6 +34,9 @@ type logFlags struct {
 	follow, stdout, stderr, timestamps, raw bool
 	tail                                    tailValue
 	since                                   string
+	// Only the project command sets these. merged prints both streams on standard output.
+	merged, onlyNew, noColour bool
+	until                     time.Time
 }
 
 // tailValue is a line count that also accepts Docker's "all".
@@ -65,7 +68,7 @@ func (f *logFlags) register(c *cobra.Command) {
 // options converts the flags to subscription options.
 func (f *logFlags) options(now time.Time) (*api.LogSubscriptionOptions, error) {
 	o := &api.LogSubscriptionOptions{Follow: f.follow}
-	if f.tail > 0 {
+	if f.tail > 0 || f.onlyNew {
 		o.Tail = -int64(f.tail) - 1
 	}
 	if f.stdout {
@@ -321,7 +324,8 @@ func (p *logPrinter) release(ctx context.Context, n int) error {
 
 // output returns the writer for a message's stream.
 func (p *logPrinter) output(m *api.LogMessage) io.Writer {
-	if m.GetStream() == api.LogStream_LOG_STREAM_STDERR {
+	merged := p.flags.merged && !logstream.IsNotice(m)
+	if m.GetStream() == api.LogStream_LOG_STREAM_STDERR && !merged {
 		return p.Err
 	}
 	return p.Out
@@ -333,6 +337,8 @@ func (p *logPrinter) print(ctx context.Context, m *api.LogMessage) error {
 	if notice { // not task output, and may quote a hostname
 		p.incomplete = true
 		m.Data = []byte(escape.Line(strings.TrimSuffix(string(m.GetData()), "\n")) + "\n")
+	} else if !p.flags.until.IsZero() && m.GetTimestamp().AsTime().After(p.flags.until) {
+		return nil
 	}
 	var line []byte
 	if notice || p.open == nil || p.open.GetContext().GetTaskId() != m.GetContext().GetTaskId() || p.open.GetStream() != m.GetStream() {
@@ -343,7 +349,7 @@ func (p *logPrinter) print(ctx context.Context, m *api.LogMessage) error {
 			line = append(m.GetTimestamp().AsTime().AppendFormat(line, stampLayout), ' ')
 		}
 		if !p.flags.raw {
-			line = append(line, p.prefix(ctx, m.GetContext(), isTerminal(out) && os.Getenv("NO_COLOR") == "")...)
+			line = append(line, p.prefix(ctx, m.GetContext(), isTerminal(out) && !p.flags.noColour && os.Getenv("NO_COLOR") == "")...)
 		}
 	}
 	p.open = nil

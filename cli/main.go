@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"strings"
 
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
@@ -44,6 +45,10 @@ func (a *app) run(ctx context.Context, args []string) int {
 	root := newRootCommand(a)
 	acceptDays(root)
 	root.SetArgs(expandProjectFlags(root, args))
+	if len(args) > 0 && strings.HasPrefix(args[0], cobra.ShellCompRequestCmd) {
+		a.addCompletion(root)
+		root.SetArgs(append([]string{args[0]}, expandProjectFlags(root, args[1:])...))
+	}
 	root.SetIn(a.In)
 	root.SetOut(a.Out)
 	root.SetErr(a.Err)
@@ -102,6 +107,8 @@ func newRootCommand(a *app) *cobra.Command {
 	root.AddCommand(newContextCommand(a), newRelayCommand(a), newUserCommand(a), newWhoAmICommand(a), newAuditCommand(a))
 	root.AddCommand(newNotifyCommand(a), newRegistryCommand(a), newImageCommand(a), newUICommand(a), newProxyCommand(a))
 	root.AddCommand(newUpCommand(a), newPlanCommand(a), newRollbackCommand(a), newStopCommand(a), newStartCommand(a), newRestartCommand(a))
+	root.AddCommand(newStatusCommand(a, "status", "Show problems, services, sites, the last deploy and backup"),
+		newStatusCommand(a, "ps", "The same as status"), newProjectLogsCommand(a), newExecCommand(a), newRunCommand(a))
 	addHelpFooter(root)
 	groupCommands(root)
 	addUsageHints(root)

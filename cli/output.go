@@ -36,21 +36,33 @@ type column[T any] struct {
 	value func(T) string
 }
 
-// rows prints items as a table.
+// rows prints items as a table, which on a terminal fits its width.
 func rows[T any](c *console, items []T, columns []column[T]) error {
-	out := &trimmer{w: c.Out}
-	w := table(out)
-	titles := make([]string, len(columns))
-	for i, column := range columns {
-		titles[i] = column.title
+	cells := tableCells(items, columns)
+	if !isTerminal(c.Out) || len(items) == 0 {
+		return writeTable(c.Out, cells)
 	}
-	fmt.Fprintln(w, strings.Join(titles, "\t"))
-	for _, item := range items {
-		cells := make([]string, len(columns))
-		for i, column := range columns {
-			cells[i] = escape.Line(column.value(item))
+	width, _ := terminalSize(c.Out)
+	_, err := fmt.Fprintln(c.Out, strings.Join(fitTable(cells, width), "\n"))
+	return err
+}
+
+// tableCells returns a row of titles, and a row for each item.
+func tableCells[T any](items []T, columns []column[T]) [][]string {
+	cells := make([][]string, len(items)+1)
+	for _, column := range columns {
+		cells[0] = append(cells[0], column.title)
+		for i, item := range items {
+			cells[i+1] = append(cells[i+1], escape.Line(column.value(item)))
 		}
-		fmt.Fprintln(w, strings.Join(cells, "\t"))
+	}
+	return cells
+}
+
+func writeTable(out io.Writer, cells [][]string) error {
+	w := table(&trimmer{w: out})
+	for _, row := range cells {
+		fmt.Fprintln(w, strings.Join(row, "\t"))
 	}
 	return w.Flush()
 }

@@ -53,6 +53,13 @@ type stackRow struct{ *skep.StackSummary }
 
 func (r stackRow) GetId() string { return r.Name }
 
+func (r stackRow) stateText() string {
+	if r.Stopped {
+		return "Stopped"
+	}
+	return title(skep.ServiceConvergence_State(skep.ServiceConvergence_State_value[r.State]))
+}
+
 func newStackListCommand(a *app) *cobra.Command {
 	var options listOptions
 	supported := filters[stackRow]{"name": commonFilters(stackRow.GetId, nil, nil)["name"]}
@@ -77,12 +84,7 @@ func newStackListCommand(a *app) *cobra.Command {
 					{"NAME", stackRow.GetName},
 					{"SERVICES", func(s stackRow) string { return strconv.Itoa(int(s.Services)) }},
 					{"CONVERGED", func(s stackRow) string { return strconv.Itoa(int(s.Converged)) }},
-					{"STATE", func(s stackRow) string {
-						if s.Stopped {
-							return "Stopped"
-						}
-						return title(skep.ServiceConvergence_State(skep.ServiceConvergence_State_value[s.State]))
-					}},
+					{"STATE", stackRow.stateText},
 					{"ERROR", stackRow.GetReason},
 				},
 			})

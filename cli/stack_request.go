@@ -27,6 +27,8 @@ type stackFlags struct {
 	build                                    bool
 	// Only up and plan set these.
 	keepTags, noDeps, recreate bool
+	// idle deploys the one selected service without replicas, for run.
+	idle bool
 }
 
 func (f *stackFlags) register(c *cobra.Command) {
@@ -73,6 +75,9 @@ func (a *app) planStack(c *cobra.Command, args []string, flags stackFlags) (*sta
 		return nil, nil, usageError(c, fmt.Errorf("invalid --resolve-image %q: choose %s", flags.resolveImage, oneOf(choices)))
 	}
 	r, err := a.openStack(c, args, flags)
+	if err == nil && flags.idle {
+		err = r.makeIdle()
+	}
 	if err != nil {
 		return nil, nil, err
 	}

@@ -80,6 +80,7 @@ func newUITokenListCommand(a *app) *cobra.Command {
 					return err
 				}
 				now := time.Now()
+				options.noTrunc = true // rm needs the whole ID
 				return list(a.console, options, r.Tokens, listing[*skep.DashboardToken]{filters: supported, columns: []column[*skep.DashboardToken]{
 					{"ID", (*skep.DashboardToken).GetId},
 					{"NAME", (*skep.DashboardToken).GetName},

@@ -14,8 +14,10 @@ import (
 	"skep/api/skep"
 	"skep/internal/stack/revision"
 	"skep/internal/state"
+	"skep/internal/state/collection"
 	"skep/internal/state/pair"
 	"skep/model"
+	"skep/store"
 )
 
 func TestServicePageShowsTheSpec(t *testing.T) {
@@ -164,14 +166,21 @@ func TestStackPage(t *testing.T) {
 		{RecordId: "c", Rollback: true, Restores: 1},
 	} {
 		content := &skep.StackContent{Services: []*skep.StackService{{Spec: web.Spec}}}
+		if r.Outcome == skep.StackRevision_FAILED {
+			content.Services[0].Spec = newService("web", 0, "A_TOKEN=undone-value").Spec
+		}
 		if err := revision.Add(t.Context(), f.store, "shop", r, content); err != nil {
 			t.Fatal(err)
 		}
 	}
-	f.page("/", `"/stacks/shop">the deployment of stack shop was rolled back`)
+	failed := &skep.StackDeploy{Id: "b", Stack: "shop", Revision: 2, Phase: skep.StackDeploy_ENDED, Cause: "web rejects undone-value"}
+	if err := f.store.Update(t.Context(), func(tx *store.Tx) error { return collection.Deploys().Put(tx, failed) }); err != nil {
+		t.Fatal(err)
+	}
+	f.page("/", "Last backup: none", "<h2>Problems</h2>", `"/stacks/shop">the deployment of stack shop was rolled back`)
 	f.leaderless.Store(true)
 	page := f.page("/stacks/shop")
-	f.inOrder(page, "Revision 3", "unfinished", "Rollback to 1", "Revision 2", "failed",
+	f.inOrder(page, "Revision 3", "unfinished", "Rollback to 1", "Revision 2", "failed", "web rejects [hidden]",
 		"Revision 1", "succeeded", ">ci<", "&lt;b&gt;[hidden]")
 	if strings.Contains(page, "/services/other") {
 		t.Errorf("the page has a service of no stack:\n%s", page)

@@ -10,6 +10,7 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/access"
+	"skep/internal/backup/coverage"
 	"skep/internal/observe/describe"
 )
 
@@ -29,6 +30,10 @@ type overview struct {
 	Sites                   []siteRow
 	MoreProblems, MoreSites int
 	MoreServices, MoreNodes int
+	// OnlyNotes is set if none of the problems is a warning.
+	OnlyNotes bool
+	// BackedUp is the time of the last backup, if there is one. Backup describes it.
+	BackedUp, Backup string
 }
 
 func (s *Server) overviewPage(r request) page {
@@ -42,6 +47,13 @@ func (s *Server) overviewPage(r request) page {
 	}
 	o.Problems, o.MoreProblems = problems(r.snapshot, health.Problems, redactors)
 	o.Sites, o.MoreSites = siteRows(r, redactors)
+	o.OnlyNotes = len(health.Problems) > 0 && health.Problems[0].Severity == skep.Problem_NOTE
+	backups := coverage.Status(r.snapshot, r.now)
+	at, text := describe.LastBackup(backups, len(backups) > 0)
+	o.Backup = text
+	if at != nil {
+		o.BackedUp = timestamp(at.AsTime())
+	}
 	omitStatedReasons(o.Stacks, o.Problems)
 	return page{"overview", o}
 }

@@ -10,9 +10,10 @@ import (
 )
 
 type siteRow struct {
-	Host    string
-	Service link
-	State   badge
+	// URL is empty if the site has no proxy, or if a part of its host is hidden.
+	Host, URL string
+	Service   link
+	State     badge
 	// Certificate has a text if something is wrong with it. CertificateEnd is empty if it is unknown.
 	Certificate    badge
 	CertificateEnd string
@@ -23,12 +24,16 @@ func siteRows(r request, redactors redactors) ([]siteRow, int) {
 	findings, proxies := site.Stored(r.snapshot), site.Proxies(r.snapshot)
 	var rows []siteRow
 	for _, svc := range site.Services(r.snapshot) {
+		near := svc.Proxies(r.snapshot, proxies)
 		for _, st := range svc.Sites {
 			f := findings[svc.GetId()].GetSites()[st.Host]
 			row := siteRow{
 				Host:    clip(redactors.of(svc.GetId()).redact(st.Name), maxNameLen),
 				Service: link{clip(svc.Name(), maxNameLen), servicePath(svc.GetId())},
-				State:   siteBadge(svc, f, svc.Proxies(r.snapshot, proxies)), Certificate: certificateBadge(f, r.now),
+				State:   siteBadge(svc, f, near), Certificate: certificateBadge(f, r.now),
+			}
+			if row.Host == st.Name && len(near) > 0 {
+				row.URL = near[0].URL(st)
 			}
 			if c := f.GetCertificate(); c != nil {
 				row.CertificateEnd = timestamp(c.GetNotAfter().AsTime())

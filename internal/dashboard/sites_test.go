@@ -32,7 +32,7 @@ func TestOverviewListsSites(t *testing.T) {
 		t.Fatal(err)
 	}
 	page := f.page("/")
-	f.inOrder(page, "<h2>Sites</h2>", "[hidden].example", "502 Bad Gateway", "a.example", ">answers<", "2020-01-02", ">expired<",
+	f.inOrder(page, "<h2>Sites</h2>", "[hidden].example", "502 Bad Gateway", `<a href="https://a.example"`, ">answers<", "2020-01-02", ">expired<",
 		"b.example", "not checked yet", "c.example", ">stopped<")
 	if strings.Contains(page, "leak") {
 		t.Errorf("the page shows a password:\n%s", page)

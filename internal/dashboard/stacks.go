@@ -8,7 +8,10 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/observe/describe"
+	"skep/internal/observe/redact"
+	"skep/internal/stack/object"
 	"skep/internal/stack/revision"
+	"skep/store"
 )
 
 const maxDrift = 20
@@ -35,6 +38,8 @@ type revisionRow struct {
 	Number                      uint64
 	Outcome                     badge
 	Time, User, Action, Message string
+	// Cause says why the revision has failed, while the record of its deploy is kept.
+	Cause string
 }
 
 func (s *Server) stackPage(r request) page {
@@ -53,10 +58,15 @@ func (s *Server) stackPage(r request) page {
 	d := stackDetail{Name: clip(name, maxNameLen)}
 	services, d.Pager = paginate(r, services, rowsPerPage)
 	d.Stacks = stackGroups(summary, services, newRedactors(r.snapshot))
+	causes := map[uint64]string{}
+	for _, deploy := range object.FileDeploysOf(r.snapshot, name) {
+		causes[deploy.Revision] = deploy.Cause
+	}
 	for _, v := range slices.Backward(history.Revisions) {
 		d.Revisions = append(d.Revisions, revisionRow{
 			Number: v.Number, Outcome: outcomeBadge(v.Outcome), Time: timestamp(v.Time.AsTime()),
 			User: clip(v.User, maxNameLen), Action: describe.RevisionAction(v), Message: redactor.message(v.Message),
+			Cause: redactor.message(failureOf(r.snapshot, name, v, causes[v.Number])),
 		})
 	}
 	history.Drift, d.MoreDrift = head(history.Drift, maxDrift)
@@ -64,6 +74,23 @@ func (s *Server) stackPage(r request) page {
 		d.Drift = append(d.Drift, redactor.message(driftText(change)))
 	}
 	return page{"stack", d}
+}
+
+// failureOf returns the first line of the cause of a failed revision. It hides the revision's own values, which no
+// service has after an undo.
+func failureOf(s *store.Snapshot, stack string, v *skep.StackRevision, cause string) string {
+	if cause == "" || v.Outcome == skep.StackRevision_SUCCEEDED {
+		return ""
+	}
+	content, err := revision.Content(s, stack, v)
+	if err != nil {
+		return ""
+	}
+	for _, service := range content.GetServices() {
+		cause = redact.Of(s, nil, service.Spec).Message(cause)
+	}
+	first, _, _ := strings.Cut(cause, "\n")
+	return first
 }
 
 // history returns what 'swarmctl stack history' shows or, without a leader, the revisions as stored.

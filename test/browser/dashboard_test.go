@@ -63,6 +63,8 @@ func (s *scenario) logIn() {
 	s.see("#connection", "^live$")
 	s.see("#quorum", "can lose 1 of its 3 managers")
 	s.see(".good > .headline", "No problems found")
+	s.see("#backup", "^Last backup: none")
+	s.check(`document.querySelector("#problems h2")?.textContent !== "Problems"`)
 }
 
 func (s *scenario) deploy() {

@@ -17,6 +17,9 @@ const connectTimeout = 10 * time.Second
 
 // Server is the address of a swarmd.
 type Server struct {
+	// Unattended makes a connection fail where ssh would prompt.
+	Unattended bool
+
 	url *url.URL
 	// controlPath is the socket of a [Shared] connection, or empty.
 	controlPath string
@@ -81,7 +84,7 @@ func (s Server) String() string {
 func (s Server) Dial(ctx context.Context, certPath string, notices io.Writer) (net.Conn, error) {
 	switch s.url.Scheme {
 	case "ssh":
-		return dialSSH(ctx, s.sshArguments(ctx, relayCommandLine(s.url)), notices)
+		return s.dialSSH(ctx, s.sshArguments(ctx, relayCommandLine(s.url)), notices)
 	case "tcp":
 		return dialTLS(ctx, s.url, certPath)
 	}

@@ -63,6 +63,9 @@ func (s Server) sshArguments(ctx context.Context, command string) []string {
 	if isSet(config, "remotecommand") { // ssh refuses to run it together with ours
 		options = append(options, "-o", "RemoteCommand=none")
 	}
+	if s.Unattended {
+		options = append(options, "-o", "BatchMode=yes")
+	}
 	if s.controlPath != "" {
 		options = append(options, "-S", s.controlPath)
 	}
@@ -99,7 +102,7 @@ func findSSH() (string, error) {
 }
 
 // dialSSH starts ssh, and returns once the remote command has printed the greeting.
-func dialSSH(ctx context.Context, args []string, notices io.Writer) (net.Conn, error) {
+func (s Server) dialSSH(ctx context.Context, args []string, notices io.Writer) (net.Conn, error) {
 	ssh, err := findSSH()
 	if err != nil {
 		return nil, err
@@ -113,6 +116,10 @@ func dialSSH(ctx context.Context, args []string, notices io.Writer) (net.Conn, e
 	running, terminate := context.WithCancel(context.WithoutCancel(ctx))
 	shell := append([]string{"-c", `trap '' INT; exec "$0" "$@"`, ssh}, args...)
 	cmd := exec.CommandContext(running, "/bin/sh", shell...)
+	if s.Unattended { // BatchMode does not reach the ssh for a jump host
+		cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
+		cmd.Env = append(os.Environ(), "SSH_ASKPASS_REQUIRE=never", "DISPLAY=")
+	}
 	stderr := &messages{out: notices}
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = child, child, stderr
 	cmd.Cancel = func() error {

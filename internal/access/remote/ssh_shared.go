@@ -57,7 +57,7 @@ func (s *Shared) Open(ctx context.Context, server Server, notices io.Writer) (Se
 		server.controlPath = filepath.Join(s.dir, strconv.Itoa(len(s.masters)))
 		options = append(options, "-o", "ControlPersist=no")
 	}
-	session, err := dialSSH(ctx, append(options, server.sshArguments(ctx, holdCommand)...), notices)
+	session, err := server.dialSSH(ctx, append(options, server.sshArguments(ctx, holdCommand)...), notices)
 	if err != nil {
 		return server, err
 	}

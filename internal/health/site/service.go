@@ -62,6 +62,14 @@ func ServiceOf(s *store.Snapshot, stored *api.Service) (Service, bool) {
 	return svc, true
 }
 
+// Hosts returns the hosts that a service's routers name.
+func Hosts(spec *api.ServiceSpec) (hosts []string) {
+	for _, site := range settingsOf(spec.GetAnnotations().GetLabels()).sites() {
+		hosts = append(hosts, site.Host)
+	}
+	return hosts
+}
+
 // Name returns the name of the service.
 func (svc Service) Name() string { return store.NameOf(svc.Service) }
 

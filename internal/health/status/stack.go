@@ -42,7 +42,7 @@ func Stacks(services []*api.Service, statuses map[string]*skep.ServiceConvergenc
 			stack.Worst = c
 		}
 		stacks[StackOf(svc)] = stack
-		if c.Stopped {
+		if c.Stopped && !ScaledToZero(svc.GetSpec()) {
 			firstStopped[StackOf(svc)] = cmp.Or(firstStopped[StackOf(svc)], store.NameOf(svc))
 		}
 	}
@@ -55,6 +55,11 @@ func Stacks(services []*api.Service, statuses map[string]*skep.ServiceConvergenc
 		}
 	}
 	return stacks
+}
+
+// ScaledToZero reports whether a service would run nothing even if it were started.
+func ScaledToZero(spec *api.ServiceSpec) bool {
+	return spec.GetReplicated() != nil && spec.GetReplicated().GetReplicas() == 0
 }
 
 // urgency orders statuses by their state, except that an outage is worse than any other. A stack shows as stopped if its

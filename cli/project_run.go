@@ -1,0 +1,182 @@
+package cli
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/internal/health/status"
+	"skep/internal/stack/compose"
+	"skep/internal/stack/deploy"
+	"skep/internal/state"
+)
+
+func newRunCommand(a *app) *cobra.Command {
+	var flags commandFlags
+	var up upFlags
+	var entrypoint string
+	c := &cobra.Command{
+		Use: "run [flags] SERVICE [COMMAND] [ARG…]", Short: "Run a one-off task of a service", Args: arguments(1, -1),
+		Long: `Run one task from the deployed spec of a service, and remove it. A service of a
+profile is deployed first, with no replicas. The exit status is the task's, or
+125 if that is unknown.`,
+		Example: "  swarmctl run web ./manage.py migrate\n  swarmctl run --entrypoint sh web",
+	}
+	set := c.Flags()
+	set.Bool("rm", false, "No effect: the task is always removed")
+	set.StringVar(&entrypoint, "entrypoint", "", "Replace the entrypoint with the command line `CMD`")
+	set.BoolVar(&up.stack.noDeps, "no-deps", false, "Do not start stopped dependencies")
+	set.BoolVar(&up.stack.build, "build", false, "For a service of a profile: as in up")
+	set.BoolVar(&up.stack.ignoreUnsupported, "ignore-unsupported", false, "For a service of a profile: as in up")
+	flags.register(c)
+	c.RunE = func(c *cobra.Command, args []string) (err error) {
+		request := &skep.CreateHeldJobRequest{Argv: commandAfterService(args), User: flags.user, Streams: flags.streams(a.console)}
+		if request.Env, err = flags.variables(); err == nil && set.Changed("entrypoint") {
+			err = setEntrypoint(request, entrypoint)
+		}
+		if err != nil {
+			return usageError(c, err)
+		}
+		if request.Streams.Terminal != nil {
+			request.Env = slices.Insert(request.Env, 0, "TERM="+cmp.Or(os.Getenv("TERM"), "xterm"))
+		}
+		up.project = flags.project
+		if err := a.printingTo(a.Err).prepareRun(c, up, args[0]); err != nil {
+			return a.commandResult(c.Context(), 0, err)
+		}
+		_, services, err := a.projectServices(c.Context(), flags.project, args[0])
+		code := 0
+		if err == nil {
+			code, err = a.runOneOff(c.Context(), services[0].Id, request)
+		}
+		return a.commandResult(c.Context(), code, err)
+	}
+	return c
+}
+
+// printingTo returns an app that leaves the standard input and output to a task.
+func (a *app) printingTo(w io.Writer) *app {
+	streams := Streams{In: strings.NewReader(""), Out: w, Err: w}
+	return &app{console: &console{Streams: streams, format: "table"}, conn: a.conn, poller: a.poller}
+}
+
+// prepareRun does what the project's files ask for before a one-off task. A deployed service can run without them.
+func (a *app) prepareRun(c *cobra.Command, up upFlags, key string) error {
+	ctx := c.Context()
+	files, err := compose.Load(ctx, up.project.options(key))
+	if err != nil {
+		if _, _, missing := a.projectServices(ctx, up.project, key); missing != nil || up.stack.build {
+			return err
+		}
+		a.warn("the deployed spec is used without the project's files: " + err.Error())
+		return nil
+	}
+	_, services, err := a.projectServices(ctx, up.project)
+	if err != nil && ExitStatus(err) != ExitNotFound {
+		return err
+	}
+	name, deployed := files.Targets[0], map[string]*api.ServiceSpec{}
+	for _, s := range services {
+		deployed[serviceName(s)] = s.Spec
+	}
+	plain := up.project.options()
+	plain.Profiles = nil
+	usual, err := compose.Load(ctx, plain)
+	inProfile := err != nil || slices.Contains(usual.Inactive, name) // without profiles, it may have no service
+	idle := deployed[name] == nil || status.ScaledToZero(deployed[name])
+	switch {
+	case inProfile && idle:
+		if err := a.deployIdle(c, up, key); err != nil {
+			return err
+		}
+	case up.stack.build:
+		return fmt.Errorf("run uses the deployed image; 'swarmctl up --build %s' replaces it", key)
+	case deployed[name] == nil:
+		return fmt.Errorf("service %s is not deployed; 'swarmctl up %[1]s' deploys it", key)
+	default:
+		a.warnIfFilesDiffer(c, up, key)
+	}
+	if up.stack.noDeps {
+		return nil
+	}
+	return a.startDependencies(c, files, deployed)
+}
+
+// deployIdle deploys one service with no replicas, unless that would change nothing.
+func (a *app) deployIdle(c *cobra.Command, up upFlags, key string) error {
+	up.stack.noDeps, up.stack.idle, up.stack.deploys = true, true, true
+	r, plan, err := up.plan(a, c, []string{key})
+	if err != nil || !slices.ContainsFunc(plan.Changes, deploy.Changes) {
+		return err
+	}
+	for _, d := range a.storedDeploys(c.Context(), r.Name) {
+		if d.Phase != skep.StackDeploy_ENDED { // a new deploy would supersede it
+			return fmt.Errorf("a deploy is running; try again after 'swarmctl stack wait %s'", r.Name)
+		}
+	}
+	running := everydayWait()
+	running.began = time.Now()
+	running.message = "for 'swarmctl run " + key + "'"
+	return a.deployPlan(c.Context(), r, plan, running)
+}
+
+// makeIdle removes the replicas and ports of the selected service.
+func (r *stackRequest) makeIdle() error {
+	s := &r.Services[0]
+	if s.Spec.GetReplicated() == nil {
+		return fmt.Errorf("a job or global service cannot be deployed without tasks; use 'swarmctl up %s'", r.flags.targets[0])
+	}
+	s.Spec.GetReplicated().Replicas = 0
+	orNew(&s.Spec.Endpoint).Ports, s.Loopback = nil, nil
+	return nil
+}
+
+func (a *app) warnIfFilesDiffer(c *cobra.Command, up upFlags, key string) {
+	up.pull, up.stack = "never", stackFlags{noDeps: true, preserveScale: true, loadFlags: loadFlags{ignoreUnsupported: true}}
+	r, plan, err := up.plan(a.printingTo(io.Discard), c, []string{key})
+	if err != nil {
+		a.warn("the deployed spec was not compared with the files; 'swarmctl plan " + key + "' says why")
+		return
+	}
+	for _, change := range plan.Changes {
+		fields := slices.DeleteFunc(change.Fields, func(f *skep.FieldChange) bool {
+			return f.Path == deploy.CredentialsPath || strings.HasSuffix(f.Path, state.StackStoppedLabel)
+		})
+		if change.Kind == "service" && change.Name == r.Targets[0] && len(fields) > 0 {
+			a.warn(fmt.Sprintf("run uses the deployed spec, but the files differ in %s; 'swarmctl up %s' deploys them",
+				firstFew(fields, (*skep.FieldChange).GetPath), key))
+		}
+	}
+}
+
+// startDependencies starts the stopped services on which the target of files depends.
+func (a *app) startDependencies(c *cobra.Command, files *compose.Stack, deployed map[string]*api.ServiceSpec) error {
+	order := deploy.Dependencies{}
+	for _, s := range (&stackRequest{Stack: files}).files().Services {
+		order[s.Spec.Annotations.Name] = s.DependsOn
+	}
+	start := &skep.ServicesOperation{Operation: skep.StackDeploy_START}
+	for _, name := range order.WithDependencies(files.Targets) {
+		if name == files.Targets[0] || slices.Contains(files.Inactive, name) {
+			continue
+		}
+		if deployed[name] == nil {
+			return fmt.Errorf("the dependency %s is not deployed; run 'swarmctl up %[1]s', or add --no-deps", serviceKey(files.Name, name))
+		}
+		if state.StackStopped(deployed[name]) {
+			start.Services = append(start.Services, name)
+		}
+	}
+	if len(start.Services) == 0 {
+		return nil
+	}
+	return a.operate(c, &skep.OperateStackRequest{Stack: files.Name, Selected: start}, nil, everydayWait())
+}

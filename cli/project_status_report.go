@@ -1,0 +1,139 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/internal/health/site"
+	"skep/internal/health/status"
+	"skep/internal/observe/describe"
+	"skep/model"
+)
+
+// statusReport is what the caller's role may see of a stack or, if stack is empty, of the swarm.
+type statusReport struct {
+	*app
+	control  api.ControlClient
+	stack    string
+	services []*api.Service
+	selected bool // the user has named the services
+	tasks    []*api.Task
+
+	statuses   map[string]*skep.ServiceConvergence
+	sites      map[string][]*skep.CheckedSite // by the name of their service
+	problems   []*skep.Problem
+	lastBackup string
+	elsewhere  bool     // other services have problems
+	unchecked  []string // what could not be seen, and why
+}
+
+func (s *statusReport) gather(ctx context.Context) (err error) {
+	if s.statuses, err = s.conn.listedStatuses(ctx, s.services...); err != nil {
+		return err
+	}
+	s.check(ctx, "the health of the swarm", func(ctx context.Context) error {
+		health, err := skep.NewInsightClient(s.conn.grpc).ClusterHealth(ctx, &skep.ClusterHealthRequest{})
+		s.addProblems(health.GetProblems())
+		return err
+	})
+	s.check(ctx, "the backups", s.gatherBackups)
+	if s.stack != "" && slices.ContainsFunc(s.services, func(v *api.Service) bool { return len(site.Hosts(v.Spec)) > 0 }) {
+		s.check(ctx, "whether the sites answer now", s.gatherSites)
+	}
+	for _, v := range s.services {
+		c := s.statuses[v.Id]
+		atWork := model.Job(v.Spec) && c.GetState() == skep.ServiceConvergence_PROGRESSING
+		reported := slices.ContainsFunc(s.problems, func(p *skep.Problem) bool { return p.ServiceId == v.Id })
+		if c.GetState() == skep.ServiceConvergence_CONVERGED || atWork || reported {
+			continue
+		}
+		p := &skep.Problem{
+			Severity: skep.Problem_WARNING, What: "service " + serviceName(v) + " has not converged",
+			Why: c.GetReason(), Next: "run 'swarmctl service explain " + serviceName(v) + "'",
+		}
+		if c.GetState() == skep.ServiceConvergence_PROGRESSING && !c.Down {
+			p.Severity = skep.Problem_NOTE
+		}
+		s.problems = append(s.problems, p)
+	}
+	slices.SortStableFunc(s.problems, func(x, y *skep.Problem) int { return cmp.Compare(y.Severity, x.Severity) })
+	return ctx.Err()
+}
+
+// check makes a request that the role may deny, or that an older manager may lack.
+func (s *statusReport) check(ctx context.Context, what string, request func(context.Context) error) {
+	if err := s.conn.promptly(ctx, request); err != nil {
+		s.unchecked = append(s.unchecked, what+": "+s.conn.errorText(err))
+	}
+}
+
+// addProblems keeps the problems of the report's services and stack, and the warnings that concern every stack.
+func (s *statusReport) addProblems(problems []*skep.Problem) {
+	for _, p := range problems {
+		serious := p.Severity >= skep.Problem_WARNING
+		relevant := serious
+		if p.ServiceId != "" {
+			relevant = s.stack == "" || s.statuses[p.ServiceId] != nil
+		} else if p.Stack != "" {
+			relevant = s.stack == "" || p.Stack == s.stack
+		}
+		isRepeat := func(known *skep.Problem) bool { return known.Id == p.Id && known.What == p.What }
+		if !relevant {
+			s.elsewhere = s.elsewhere || serious
+		} else if !slices.ContainsFunc(s.problems, isRepeat) {
+			s.problems = append(s.problems, p)
+		}
+	}
+}
+
+func (s *statusReport) gatherSites(ctx context.Context) error {
+	r, err := skep.NewSiteChecksClient(s.conn.grpc).CheckSites(ctx, &skep.CheckSitesRequest{Stack: s.stack})
+	s.addProblems(r.GetProblems())
+	s.sites = map[string][]*skep.CheckedSite{}
+	for _, checked := range r.GetSites() {
+		s.sites[checked.Service] = append(s.sites[checked.Service], checked)
+	}
+	return err
+}
+
+func (s *statusReport) gatherBackups(ctx context.Context) error {
+	r, err := skep.NewDataBackupsClient(s.conn.grpc).ListBackups(ctx, &skep.ListBackupsRequest{})
+	if err != nil {
+		s.lastBackup = "unknown"
+		return err
+	}
+	own := slices.DeleteFunc(r.Backups, func(b *skep.DataBackup) bool {
+		uses := func(v *api.Service) bool { return slices.Contains(b.Services, serviceName(v)) }
+		return s.stack != "" && !slices.ContainsFunc(s.services, uses)
+	})
+	at, text := describe.LastBackup(own, r.Configured)
+	s.lastBackup = strings.TrimPrefix(age(time.Now(), at)+", "+text, ", ")
+	return nil
+}
+
+// verdict says "no problems" only if everything was checked. The problems must be sorted.
+func (s *statusReport) verdict() string {
+	warnings := len(slices.DeleteFunc(slices.Clone(s.problems), func(p *skep.Problem) bool { return p.Severity == skep.Problem_NOTE }))
+	stopped := slices.DeleteFunc(slices.Clone(s.services), func(v *api.Service) bool {
+		return !s.statuses[v.Id].GetStopped() || status.ScaledToZero(v.Spec)
+	})
+	switch {
+	case warnings == 1:
+		return "1 problem"
+	case warnings > 1:
+		return fmt.Sprint(warnings, " problems")
+	case len(s.problems) > 0:
+		return "see the notes below"
+	case len(stopped) > 0:
+		return fmt.Sprintf("%d of %d services stopped", len(stopped), len(s.services))
+	case len(s.unchecked) > 0:
+		return "your services have converged, but not everything was checked"
+	}
+	return "no problems"
+}
