@@ -80,7 +80,7 @@ func (s serviceTranslator) addRelativeMount(v spec.ServiceVolumeConfig) {
 	if m == nil {
 		m = &relativeMount{path: path, key: s.key + ".volumes", inHome: strings.HasPrefix(v.Source, "~")}
 		m.Relative, _ = filepath.Rel(s.dir, path) // both are absolute
-		m.Name = m.Relative
+		m.Name, m.Absolute = m.Relative, path
 		if m.inHome {
 			m.Name = filepath.Clean(v.Source)
 		}

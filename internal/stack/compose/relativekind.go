@@ -87,7 +87,7 @@ func (t *translator) decide(m *relativeMount) error {
 		return fmt.Errorf("%.200s is a file, but the swarm has it as the volume %s; rename the file", m.path, m.Volume)
 	case mounts.AmbiguousFolder:
 		return fmt.Errorf("%.200s may or may not be the folder %.200s of node %s, whose relative path was not recorded; "+
-			"to use that folder, mount its absolute path; otherwise rename this one, or first deploy the previous files again",
+			"to use that folder, deploy once on that node, or mount its absolute path; otherwise rename this one",
 			m.path, m.Folder.Path, m.Folder.Node)
 	case mounts.MissingFiles:
 		return fmt.Errorf("%w; restore it, because the service has its content now: git may ignore it", statErr)

@@ -1,7 +1,6 @@
 package mounts
 
 import (
-	"cmp"
 	"path"
 	"path/filepath"
 	"slices"
@@ -27,26 +26,6 @@ func (p *Path) ending() string {
 func keptAtTarget(p *Path, f Folder) bool {
 	namesDecide := f.name != "" && !path.IsAbs(f.name) && filepath.IsLocal(p.Name)
 	return !namesDecide && strings.HasSuffix(f.Path, p.ending())
-}
-
-// deriveFolder returns a folder without a name that may stand for p, and whether that is ambiguous. It is, unless this
-// is the only such folder and a removed service that mounts p again has left it.
-func (r Record) deriveFolder(project Project, p *Path, folders []Folder) (_ Folder, ambiguous bool) {
-	var found Folder
-	leftByUser := false
-	for _, f := range folders {
-		if f.name != "" || !project.mayStandFor(p, f.Path) {
-			continue
-		}
-		found = cmp.Or(found, f)
-		if found.Node != f.Node || found.Path != f.Path {
-			return found, true
-		}
-		if r.Services[f.service] == nil && p.usedBy(f.service) {
-			leftByUser = true
-		}
-	}
-	return found, found.Path != "" && !leftByUser
 }
 
 // mayStandFor reports whether source ends like p, and no other mount of the project matches it better.

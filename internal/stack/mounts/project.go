@@ -24,6 +24,8 @@ type Service struct {
 type Path struct {
 	// Name is that of a [skep.ProjectPath]. Relative is the same, but also relative to the project for a path below ~.
 	Name, Relative string
+	// Absolute is the path on this machine.
+	Absolute string
 	// PlainVolume and CoveredVolume are the names that its volume would have, without and with sent files over it.
 	PlainVolume, CoveredVolume string
 	Uses                       []Use

@@ -67,7 +67,7 @@ func (r Record) Locate(project Project) (elsewhere map[string]bool) {
 		for _, spec := range r.Services {
 			p.Sent = p.Sent || slices.Contains(SentPaths(spec.GetAnnotations().GetLabels()), p.Relative)
 		}
-		p.Folder, p.Ambiguous = r.folderOf(project, p, folders)
+		p.Folder, p.Ambiguous = project.folderOf(p, folders)
 		p.Volume = r.volumeOf(p)
 	}
 	elsewhere = r.elsewhere(project)
@@ -116,7 +116,7 @@ func (r Record) pinOf(service string) string {
 	return pin.Node(r.Services[service].GetTask())
 }
 
-func (r Record) folderOf(project Project, p *Path, folders []Folder) (_ Folder, ambiguous bool) {
+func (project Project) folderOf(p *Path, folders []Folder) (_ Folder, ambiguous bool) {
 	for _, f := range p.AtTargets {
 		if f.name == p.Name || keptAtTarget(p, f) {
 			return f, false
@@ -127,7 +127,12 @@ func (r Record) folderOf(project Project, p *Path, folders []Folder) (_ Folder, 
 			return f, false
 		}
 	}
-	return r.deriveFolder(project, p, folders)
+	for _, f := range folders {
+		if f.name == "" && project.mayStandFor(p, f.Path) {
+			return f, f.Path != p.Absolute
+		}
+	}
+	return Folder{}, false
 }
 
 // volumeOf returns the volume that stands for p, or "". One that no service mounts counts unless it was replaced.

@@ -36,7 +36,7 @@ func TestLocateFindsAFolderByItsWholeName(t *testing.T) {
 		"unrecorded, at the same target":    {false, false, "db", "db/data", folder},
 		"unrecorded, in another service":    {false, false, "web", "data", "ambiguous"},
 		"unrecorded, with another ending":   {false, false, "web", "web/data", ""},
-		"unrecorded, after its own removal": {false, true, "db", "db/data", folder},
+		"unrecorded, after its own removal": {false, true, "db", "data", "ambiguous"},
 	} {
 		s := backuptest.New(t, "db a "+folder+" node.id==a"+ofProject)
 		db, _ := s.Store.Read().Services.Named("db")

@@ -57,7 +57,7 @@ func claimedOn(listed []*skep.VolumeClaim, service, source string) string {
 }
 
 // Deployed returns the record to store when a deploy gives spec to a service, or nil if it does not change. declared
-// comes from the client, and is nil in a rollback and from an older swarmctl.
+// comes from the client, and is nil in an undo and from an older swarmctl.
 func Deployed(s *store.Snapshot, spec *api.ServiceSpec, declared *skep.ServiceMounts) *skep.ServiceMounts {
 	if declared == nil {
 		return nil
