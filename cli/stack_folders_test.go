@@ -87,6 +87,9 @@ func TestDeployRefusesAFreshCloneOnTheManager(t *testing.T) {
 		s.stack("deploy", "--compose").expect(t, ExitError, "would replace "+first+"/data", `add --accept-loss "app_web:/data"`)
 		s.writeIn("data/rows", "x")
 		s.stack("plan", "--compose").expect(t, ExitChanges, "instead of its data in bind mount "+first+"/data")
+		s.stack("deploy", "--compose").expect(t, ExitOK)
+		s.dir = first
+		s.stack("deploy", "--compose").expect(t, ExitError, "if you have moved that folder back here")
 	})
 }
 

@@ -78,7 +78,7 @@ func imageTagLines(services []*api.Service, tasks []*api.Task) (lines []string) 
 	return append([]string{"If you go back to Compose, first tag the images that ran, or it may start older ones:"}, lines...)
 }
 
-// imagesInUse returns the images of the running tasks of s, or else that of its spec.
+// imagesInUse returns the images of the running tasks of s, or else that of its spec, and the one before a failed update.
 func imagesInUse(s *api.Service, tasks []*api.Task) (images []string) {
 	for _, t := range tasks {
 		if t.ServiceId == s.Id && t.GetStatus().GetState() == api.TaskState_RUNNING && model.Wanted(t.DesiredState) {
@@ -86,7 +86,10 @@ func imagesInUse(s *api.Service, tasks []*api.Task) (images []string) {
 		}
 	}
 	if len(images) == 0 {
-		return []string{s.Spec.GetTask().GetContainer().GetImage()}
+		images = []string{s.Spec.GetTask().GetContainer().GetImage()}
+	}
+	if s.GetUpdateStatus().GetState() == api.UpdateStatus_PAUSED {
+		images = append(images, s.PreviousSpec.GetTask().GetContainer().GetImage())
 	}
 	return images
 }

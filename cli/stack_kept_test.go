@@ -32,4 +32,8 @@ func TestImageTagsFollowTheRunningTasks(t *testing.T) {
 			t.Errorf("with %q running: got %q, want %q", c.running, got, c.want)
 		}
 	}
+	db.PreviousSpec, db.UpdateStatus = &api.ServiceSpec{Task: specOf("db:1@old")}, &api.UpdateStatus{State: api.UpdateStatus_PAUSED}
+	if got := imageTagLines([]*api.Service{db}, nil); !slices.Contains(got, choice+`docker tag "db:1@old" "db:1"`) {
+		t.Errorf("after a failed update: got %q", got)
+	}
 }

@@ -119,7 +119,7 @@ func (a *app) readRevision(ctx context.Context, which *skep.ReadStackRevisionReq
 }
 
 func restoredService(s *skep.StackService) compose.Service {
-	service := compose.Service{Spec: s.Spec}
+	service := compose.Service{Spec: s.Spec, Mounts: s.Mounts}
 	for _, d := range s.DependsOn {
 		service.DependsOn = append(service.DependsOn, compose.Dependency{
 			Service: d.Service, Condition: compose.Condition(d.Condition), Optional: d.Optional,

@@ -182,7 +182,7 @@ func (d *dryDeployment) deploy(ctx context.Context, s *skep.StackService) error 
 	v, err := d.Service(ctx, s.Spec)
 	if v != nil {
 		d.written[name] = v
-		d.planned[name] = &skep.StackService{Spec: v.Spec, DependsOn: s.DependsOn, MountFacts: s.MountFacts}
+		d.planned[name] = &skep.StackService{Spec: v.Spec, DependsOn: s.DependsOn, MountFacts: s.MountFacts, Mounts: s.Mounts}
 		d.sim.Follow(v.Id, s.AwaitedToComplete)
 	}
 	if err == nil && !d.Options.Rollback { // a rollback waits for no completion

@@ -152,8 +152,11 @@ func (d *dryDeployment) howToKeepData(e exchange) string {
 	toNamedVolume := !toImageVolume && !path.IsAbs(e.place) && !compose.IsFolderVolume(d.Options.Name, e.place)
 	rename := "add 'name: " + c.Volume + "' to the new volume under the top-level key volumes"
 	switch {
+	case e.stale && path.IsAbs(e.place) && path.IsAbs(c.Volume):
+		return "if you have moved that folder back here, accepting this loses nothing; otherwise deploy the files that mount it"
 	case e.stale:
-		return "this may be an older checkout, or a retry after a rollback: to keep the current data, deploy the files that mount it"
+		return "the older data lacks what was written since the service left it, even if that was by a rollback: " +
+			"to keep the current data, deploy the files that mount it"
 	case path.IsAbs(c.Volume):
 		return "to keep it, mount that path again"
 	case toNamedVolume && e.sameTarget:

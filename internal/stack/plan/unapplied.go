@@ -108,6 +108,7 @@ func otherOptionsWarning(r *apply.Request, after *store.Snapshot, m *api.Mount, 
 		steps = "save the data, run 'docker volume rm " + name + " && docker volume create " + name + "' there, copy the data into it"
 	}
 	return fmt.Sprintf("volume %s on %s was created with another driver or other driver_opts, which Docker never changes; "+
-		"to apply the files, run 'swarmctl service rm %s', %s, and deploy again; to keep the volume as it is, declare it as external",
+		"to apply the files, run 'swarmctl service rm %s', wait for the containers to be removed, %s, and deploy again; "+
+		"to keep the volume as it is, declare it as external",
 		m.Source, abridged(nodes), strings.Join(users, " "), steps)
 }
