@@ -187,6 +187,8 @@ func (a *app) printMoved(moves []*skep.VolumeMove) error {
 			failures = append(failures, errors.New(escape.Line(fmt.Sprintf("%s stayed on node %s: %s", what, m.From.Hostname, m.Failure))))
 		case m.Failure != "":
 			failures = append(failures, errors.New(escape.Line(fmt.Sprintf("%s moved to node %s, but %s", what, m.To.Hostname, m.Failure))))
+		case len(m.Volumes) == 0:
+			fmt.Fprintln(a.Out, escape.Line(fmt.Sprintf("Moved %s to %s.", what, m.To.Hostname)))
 		default:
 			fmt.Fprintln(a.Out, escape.Line(fmt.Sprintf("Moved %s to %s. To delete the outdated data on %s, run:", what, m.To.Hostname, m.From.Hostname)))
 			for _, v := range m.Volumes {

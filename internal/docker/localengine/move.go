@@ -147,7 +147,7 @@ func (e *Engine) inspectForMove(ctx context.Context, r *skep.NodeMoveRequest) (*
 		reply.Remapping = filepath.Base(info.DockerRootDir)
 	}
 	for _, path := range r.Paths {
-		if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
+		if isMissing(path) {
 			reply.MissingPaths = append(reply.MissingPaths, path)
 		}
 	}
@@ -166,6 +166,16 @@ func (e *Engine) inspectForMove(ctx context.Context, r *skep.NodeMoveRequest) (*
 		}
 	}
 	return reply, nil
+}
+
+// isMissing reports whether a path does not exist. With a final slash, an empty folder is missing too.
+func isMissing(path string) bool {
+	_, err := os.Stat(path)
+	if err == nil && strings.HasSuffix(path, "/") {
+		empty, _ := mirror.Empty(path) // an unreadable folder may have files
+		return empty
+	}
+	return errors.Is(err, fs.ErrNotExist)
 }
 
 // pullMissing keeps the pulls out of the time for which the services are stopped, and finds those that fail before.

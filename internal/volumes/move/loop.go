@@ -126,7 +126,10 @@ func (p step) moveClaims(m *skep.VolumeMove, v *survey) {
 func (p step) arrive(m *skep.VolumeMove, v *survey) {
 	if m.Phase == skep.VolumeMove_CONFIRMING {
 		// The destination met the user's own constraints, so every pin to the source is Skep's or belongs to an earlier spec.
-		reason := state.Stop{Code: state.StopVolumeMoved, Name: m.Volumes[0].Name}
+		reason := state.Stop{Code: state.StopVolumeMoved, Name: "(none)"} // with this code, even a task that never restarts is replaced
+		if len(m.Volumes) > 0 {
+			reason.Name = m.Volumes[0].Name
+		}
 		if p.Full() || mounts.Repin(p.Snapshot, p.Out, m.Services, m.From.NodeId, m.To.NodeId, reason) {
 			p.Again()
 			return

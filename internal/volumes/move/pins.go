@@ -2,6 +2,7 @@ package move
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"slices"
 
@@ -129,19 +130,31 @@ func closedPorts(s *store.Snapshot, m *skep.VolumeMove) operation.Wait {
 }
 
 // takePinnedAlong adds the services that have a pin but no data to the moves of a drain, which would otherwise stop them.
-func (p *planner) takePinnedAlong(from *skep.MoveEndpoint) {
+func (p *planner) takePinnedAlong(ctx context.Context, from *skep.MoveEndpoint, destinations []*skep.MoveEndpoint) {
 	for _, svc := range pinnedOn(p.s, from.NodeId) {
 		g := p.groupOf(from.NodeId, tieOf(store.NameOf(svc)))
 		planned := func(m *skep.VolumeMove) bool { return slices.Contains(m.Services, store.NameOf(svc)) }
 		if len(g.claims) > 0 || slices.ContainsFunc(p.plan.Moves, planned) {
 			continue
 		}
-		fits := func(m *skep.VolumeMove) bool { return len(p.atDestination(p.leaving(m, g.services...), m)) == 0 }
-		needsFolder := slices.ContainsFunc(p.bindMounts(g), func(b *api.Mount) bool { return claims.KindOf(nil, b).IsData() })
-		if i := slices.IndexFunc(p.plan.Moves, fits); i >= 0 && !needsFolder {
-			p.plan.Moves[i].Services = p.leaving(p.plan.Moves[i], g.services...).services
-		} else {
-			p.warn("service %s stays pinned to node %s, and does not run while that is drained", store.NameOf(svc), from.Hostname)
+		if obstacles := p.placePinned(ctx, g, from, destinations); len(obstacles) > 0 {
+			p.warn("service %s stays pinned to node %s, and does not run while that is drained: %s", store.NameOf(svc), from.Hostname, obstacles[0])
 		}
 	}
+}
+
+// placePinned is [planner.place] for a group without claims. It joins a planned move, or else gets one without volumes.
+func (p *planner) placePinned(ctx context.Context, g group, from *skep.MoveEndpoint, destinations []*skep.MoveEndpoint) []string {
+	binds := p.bindMounts(g)
+	for _, b := range binds {
+		if !b.Readonly && claims.KindOf(nil, b).IsData() {
+			return []string{fmt.Sprintf("it writes to bind mount %s, which cannot be moved", b.Source)}
+		}
+	}
+	fits := func(m *skep.VolumeMove) bool { return len(p.atDestination(p.leaving(m, g.services...), m)) == 0 }
+	if i := slices.IndexFunc(p.plan.Moves, fits); i >= 0 && len(binds) == 0 {
+		p.plan.Moves[i].Services = p.leaving(p.plan.Moves[i], g.services...).services
+		return nil
+	}
+	return p.place(ctx, g, from, destinations)
 }

@@ -14,6 +14,7 @@ import (
 	"skep/api/skep"
 	"skep/control/scheduler"
 	"skep/internal/health/site"
+	"skep/internal/stack/mounts"
 	"skep/internal/state"
 	"skep/internal/state/pair"
 	"skep/internal/volumes/claims"
@@ -59,7 +60,7 @@ func makePlan(
 		}
 	}
 	if r.GetVolume() == "" {
-		p.takePinnedAlong(from)
+		p.takePinnedAlong(ctx, from, destinations)
 		p.warnOfUnclaimed(from)
 	}
 	for _, m := range p.plan.Moves {
@@ -170,7 +171,7 @@ func (p *planner) place(ctx context.Context, g group, from *skep.MoveEndpoint, d
 		}
 		against := p.atDestination(g, m)
 		if len(against) == 0 {
-			against = append(p.unschedulable(g, m), p.inspectDestination(ctx, g, m, source.Remapping)...)
+			against = append(p.unschedulable(g, m), p.inspectDestination(ctx, g, m, source)...)
 		}
 		if len(against) == 0 {
 			p.plan.Moves, p.moves = append(p.plan.Moves, m), append(p.moves, m)
@@ -195,9 +196,9 @@ func (p *planner) replaceable(volume string, to *skep.MoveEndpoint) string {
 	return ""
 }
 
-// measure returns the volumes of g, in its order, as the source describes them.
+// measure returns the volumes of g, in its order, as the source describes them, and its empty project folders.
 func (p *planner) measure(ctx context.Context, g group, from *skep.MoveEndpoint) (*skep.NodeMoveReply, []string) {
-	request := &skep.NodeMoveRequest{Action: skep.NodeMoveRequest_MEASURE}
+	request := &skep.NodeMoveRequest{Action: skep.NodeMoveRequest_MEASURE, Paths: p.folderContents(g)}
 	for _, name := range g.volumes {
 		request.Volumes = append(request.Volumes, &skep.MovedVolume{Name: name})
 	}
@@ -206,7 +207,7 @@ func (p *planner) measure(ctx context.Context, g group, from *skep.MoveEndpoint)
 		return nil, []string{err.Error()}
 	}
 	var obstacles []string
-	source := &skep.NodeMoveReply{Remapping: reply.GetRemapping()}
+	source := &skep.NodeMoveReply{Remapping: reply.GetRemapping(), MissingPaths: reply.GetMissingPaths()}
 	for _, name := range g.volumes {
 		v := inspected(reply, name)
 		source.Volumes = append(source.Volumes, v)
@@ -278,9 +279,20 @@ func (p *planner) bindMounts(g group) []*api.Mount {
 	return binds
 }
 
+// folderContents returns the project folders of g with a final slash, for which a node reports an empty one as missing.
+func (p *planner) folderContents(g group) (paths []string) {
+	for _, svc := range g.existing(p.s) {
+		for _, folder := range mounts.ProjectFolders(p.s, svc) {
+			paths = append(paths, path.Clean(folder)+"/")
+		}
+	}
+	return paths
+}
+
 // inspectDestination returns what the destination itself has against m.
-func (p *planner) inspectDestination(ctx context.Context, g group, m *skep.VolumeMove, remapping string) []string {
+func (p *planner) inspectDestination(ctx context.Context, g group, m *skep.VolumeMove, source *skep.NodeMoveReply) []string {
 	request, host := &skep.NodeMoveRequest{Action: skep.NodeMoveRequest_INSPECT, Volumes: m.Volumes}, m.To.Hostname
+	request.Paths = slices.DeleteFunc(p.folderContents(g), func(folder string) bool { return slices.Contains(source.MissingPaths, folder) })
 	for _, b := range p.bindMounts(g) {
 		if !b.GetBindOptions().GetCreatemountpoint() {
 			request.Paths = append(request.Paths, path.Clean(b.Source))
@@ -303,9 +315,10 @@ func (p *planner) inspectDestination(ctx context.Context, g group, m *skep.Volum
 		obstacles = append(obstacles, usedOutside(v, m.To)...)
 	}
 	for _, missing := range reply.GetMissingPaths() {
-		obstacles = append(obstacles, fmt.Sprintf("bind mount %s is not copied, and node %s lacks it: copy it there first", missing, host))
+		obstacles = append(obstacles, fmt.Sprintf("bind mount %s is not copied, and node %s lacks it or its files: copy it there first",
+			path.Clean(missing), host))
 	}
-	if reply.GetRemapping() != remapping {
+	if reply.GetRemapping() != source.Remapping {
 		obstacles = append(obstacles, fmt.Sprintf("the engines on %s and %s map users differently, so the files would "+
 			"change owners: give both the same userns-remap", m.From.Hostname, host))
 	}

@@ -129,7 +129,7 @@ func (s *Server) CancelVolumeMove(ctx context.Context, r *skep.CancelVolumeMoveR
 	response := &skep.CancelVolumeMoveResponse{}
 	err := s.Store.Update(ctx, func(tx *store.Tx) error {
 		for _, m := range collection.VolumeMoves().All(tx.Snapshot) {
-			if ended(m) || !slices.Contains(operation.MovedNames(m), r.GetVolume()) {
+			if _, names := subjects(m); ended(m) || !slices.Contains(names, r.GetVolume()) {
 				continue
 			}
 			if m.Moved {
@@ -145,10 +145,18 @@ func (s *Server) CancelVolumeMove(ctx context.Context, r *skep.CancelVolumeMoveR
 	return response, err
 }
 
-// Summary returns "volume a" or "volumes a, b".
+// Summary returns "volume a" or "volumes a, b". For a move without volumes, it names the services.
 func Summary(m *skep.VolumeMove) string {
-	if len(m.GetVolumes()) == 1 {
-		return "volume " + m.Volumes[0].Name
+	noun, names := subjects(m)
+	if len(names) > 1 {
+		noun += "s"
 	}
-	return "volumes " + strings.Join(operation.MovedNames(m), ", ")
+	return noun + " " + strings.Join(names, ", ")
+}
+
+func subjects(m *skep.VolumeMove) (noun string, names []string) {
+	if len(m.GetVolumes()) == 0 {
+		return "service", m.GetServices()
+	}
+	return "volume", operation.MovedNames(m)
 }
