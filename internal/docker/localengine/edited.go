@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/moby/moby/client"
+	"golang.org/x/sys/unix"
 
 	"skep/api/skep"
 	"skep/internal/stack/compose"
@@ -47,12 +48,25 @@ func (d *Disk) findEdits(ctx context.Context, paths map[string]skep.NodePath_Kin
 			if path == "" || !IsTask(c.Labels, c.Names...) {
 				continue
 			}
-			if at := compose.LastEdit(path, m.RW); at.Unix() >= c.Created && d.startedBefore(ctx, c.ID, at) {
+			at := compose.LastEdit(path, m.RW)
+			if at.IsZero() { // a task keeps a data folder that was deleted and created again
+				at = folderCreated(path)
+			}
+			if at.Unix() >= c.Created && d.startedBefore(ctx, c.ID, at) {
 				edited = append(edited, &skep.EditedMount{TaskId: c.Labels[taskIDLabel], Path: path})
 			}
 		}
 	}
 	return edited
+}
+
+// folderCreated returns zero for a file, and if the file system does not tell.
+func folderCreated(path string) time.Time {
+	var stat unix.Statx_t
+	if err := unix.Statx(unix.AT_FDCWD, path+"/", 0, unix.STATX_BTIME, &stat); err != nil || stat.Mask&unix.STATX_BTIME == 0 {
+		return time.Time{}
+	}
+	return time.Unix(stat.Btime.Sec, int64(stat.Btime.Nsec))
 }
 
 func (d *Disk) startedBefore(ctx context.Context, containerID string, at time.Time) bool {
