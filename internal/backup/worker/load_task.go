@@ -41,12 +41,6 @@ func (t loadTask) load(ctx context.Context, repository restic.Repository, snapsh
 		return err
 	}
 	docker := t.engine.Docker(ctx)
-	// The engine attaches a task without networks to its bridge, through which a load could reach the live database.
-	if _, attached := c.NetworkSettings.Networks["bridge"]; attached {
-		if _, err := docker.NetworkDisconnect(ctx, "bridge", client.NetworkDisconnectOptions{Container: c.ID}); err != nil {
-			return err
-		}
-	}
 	info, err := docker.Info(ctx, client.InfoOptions{})
 	if err != nil {
 		return err
@@ -64,7 +58,7 @@ func (t loadTask) load(ctx context.Context, repository restic.Repository, snapsh
 	return t.stop(ctx, c.ID)
 }
 
-// awaitPort waits until the task listens beyond loopback, which the temporary server of an entrypoint does not.
+// awaitPort isolates the task, and waits until it listens beyond loopback, which the temporary server of an entrypoint does not.
 func (t loadTask) awaitPort(ctx context.Context) (container.InspectResponse, error) {
 	beyondLoopback := func(socket string) bool {
 		address, err := netip.ParseAddrPort(socket)
@@ -78,6 +72,12 @@ func (t loadTask) awaitPort(ctx context.Context) (container.InspectResponse, err
 		}
 		if !c.State.Running {
 			return c, t.withLog(ctx, c, fmt.Sprintf("exited with status %d before the load", c.State.ExitCode))
+		}
+		// The engine attaches a task without networks to its bridge, through which it could reach the live database.
+		if _, attached := c.NetworkSettings.Networks["bridge"]; attached {
+			if _, err := t.engine.Docker(ctx).NetworkDisconnect(ctx, "bridge", client.NetworkDisconnectOptions{Container: c.ID}); err != nil {
+				return c, t.withLog(ctx, c, fmt.Sprintf("could not be disconnected (%v)", err))
+			}
 		}
 		sockets, _ := t.engine.Listening(c) // the next check sees if it has exited
 		passed++
@@ -127,7 +127,7 @@ func (t loadTask) withLog(ctx context.Context, c container.InspectResponse, did 
 
 // feedCommand runs a command with what dump writes as its input. It fails unless both succeed.
 func feedCommand(ctx context.Context, task tunnel.Task, argv []string, dump func(context.Context, io.Writer) error) error {
-	process, err := task.Exec(ctx, &skep.ExecCommand{Argv: failingAsAWhole(argv), Stdin: true})
+	process, err := task.Exec(ctx, &skep.ExecCommand{Argv: readingAllInput(failingAsAWhole(argv)), Stdin: true})
 	if err != nil {
 		return fmt.Errorf("start the load command: %w", err)
 	}
@@ -153,9 +153,20 @@ func feedCommand(ctx context.Context, task tunnel.Task, argv []string, dump func
 	case status != 0:
 		return fmt.Errorf("the command in %s exited with status %d: %s", state.BackupLoadLabel, status, stderr.line())
 	case input.refused:
-		return errors.New("the load command exited before the end of the dump: have it read its standard input")
+		return errors.New(unreadDump)
 	}
 	return nil
+}
+
+const unreadDump = "the load command exited before the end of the dump: have it read its standard input"
+
+// readingAllInput makes a shell command fail if it leaves input unread. A small dump fits in the pipe, so no write fails.
+func readingAllInput(argv []string) []string {
+	const check = `"$@" || exit; if read -r rest || [ -n "$rest" ]; then echo "` + unreadDump + `" >&2; exit 1; fi`
+	if len(argv) == 0 || argv[0] != "/bin/sh" { // the image may have no shell
+		return argv
+	}
+	return append([]string{argv[0], "-c", check, "sh"}, argv...)
 }
 
 // commandInput tells a command that has stopped reading from a dump that cannot be read.
