@@ -20,10 +20,15 @@ func (a *app) findData(ctx context.Context, argument string) (string, error) {
 	if argument == "" || filepath.IsAbs(argument) {
 		return dataName(argument), nil
 	}
-	names := append([]string{argument}, compose.VolumeNames(ctx, compose.Options{Env: os.Environ()}, argument)...)
 	folder, _ := filepath.Abs(argument) // without a working directory, nothing matches
 	folder = state.LivePath(folder)
 	isPath := strings.HasPrefix(argument, ".") || strings.Contains(argument, "/")
+	options := compose.Options{Env: os.Environ()}
+	var swarm compose.Swarm
+	if project := compose.ProjectName(options); isPath && project != "" {
+		swarm, _ = a.describeSwarm(ctx, project) // knownData reports an unreachable swarm
+	}
+	names := append([]string{argument}, compose.VolumeNames(ctx, options, argument, swarm.Stored)...)
 	if isPath {
 		physical, _ := liveFolder(".")
 		names = append(names, folder, filepath.Join(physical, argument))

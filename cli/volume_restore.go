@@ -40,8 +40,9 @@ skep.backup.load-command. For the user and the database "shop", use:
 
   pg_dump -Fc    pg_restore -U shop -d template1 --clean --if-exists --create --exit-on-error
   pg_dump        psql -U shop -v ON_ERROR_STOP=1 shop
-  pg_dumpall     dropdb -U shop shop && sed "/^CREATE ROLE shop;/d; /^ALTER ROLE shop WITH/d" | psql -U shop -v ON_ERROR_STOP=1 postgres
   mariadb-dump   mariadb -uroot -p"$MARIADB_ROOT_PASSWORD" shop
+
+For these and for pg_dumpall, a restore without the label prints the command that sets it.
 
 The restore continues if this command is interrupted.`,
 		Example: `  swarmctl volume restore shop_data
@@ -61,7 +62,9 @@ The restore continues if this command is interrupted.`,
 			if undoes && all {
 				return usageError(c, errors.New("--undo cannot be combined with --all"))
 			}
-			if !ofStack && !undoes && (all == (len(args) == 1) || !all && request.Name == "") {
+			selectsData := ofStack || undoes || all || request.Name != ""
+			allWithName := all && len(args) == 1
+			if !selectsData || allWithName {
 				return usageError(c, errors.New("give either the name of a volume, --stack or --all"))
 			}
 			for _, name := range []string{"stack", "snapshot", "to", "as", "undo"} { // an unset variable must not replace the live data
@@ -178,7 +181,8 @@ func (a *app) printRestorePlan(plan *skep.PlanVolumeRestoresResponse) {
 			lines = append(lines, fmt.Sprintf("  %s: %s", coverage.Title(d.Name), source))
 		}
 		for _, l := range r.Loads {
-			lines = append(lines, fmt.Sprintf("  loaded from the dump of %s: %s", l.Service, strings.Join(l.Volumes, ", ")))
+			lines = append(lines, fmt.Sprintf("  loaded from the dump of %s: %s (users and settings that the dump lacks are reset)",
+				l.Service, strings.Join(l.Volumes, ", ")))
 		}
 		if len(r.Services) > 0 {
 			lines = append(lines, "  stopped for the exchange: "+strings.Join(r.Services, ", "))

@@ -16,7 +16,7 @@ func TestBackups(t *testing.T) {
 		"node_lost": "STORAGE=s3", "all_lost": "STORAGE=sftp", "consistency": "ROUNDS=2", "pause": "STORAGE=folder",
 		"dumps": "STORAGE=folder", "break_in": "STORAGE=rest", "record": "RELEASE=" + releasedBinaries(t, release4),
 		"stack": "STORAGE=folder", "room": "STORAGE=folder", "new_manager": "STORAGE=folder", "elsewhere": "STORAGE=folder",
-		"undo": "STORAGE=folder", "removed": "STORAGE=folder",
+		"undo": "STORAGE=folder", "undo_elsewhere": "STORAGE=folder", "removed": "STORAGE=folder",
 		"mounts":  "RELEASE=" + releasedBinaries(t, release5),
 		"project": "RELEASE=" + releasedBinaries(t, release5),
 	})

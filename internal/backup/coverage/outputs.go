@@ -271,13 +271,6 @@ func (i *Item) Loadable() bool {
 	return i != nil && i.Output != nil && state.LoadCommand(labelsOf(i.Output.Command.Service)) != nil
 }
 
-// LoadAdvice says how to give the service of an output a load command.
-func LoadAdvice(output *Item) string {
-	return fmt.Sprintf("to let a restore load it, run \"swarmctl service update %s --detach --label-add '%s=COMMAND'\", "+
-		"which restarts nothing ('swarmctl volume restore --help' has commands for Postgres and MariaDB)",
-		escape.Argument(store.NameOf(output.Command.Service)), state.BackupLoadLabel)
-}
-
 // NeedsLoadCommand reports whether the last backup of i is a dump that no command loads.
 func (i *Item) NeedsLoadCommand(s *store.Snapshot) bool {
 	return i.Output != nil && LastSaved(s, i).Id == i.Output.Id && !i.Loadable()

@@ -61,7 +61,7 @@ func TestPlanOfADump(t *testing.T) {
 		"an excluded database":     {services: "db a data SHOP DUMP LOAD skep.backup.exclude=data", request: stack, want: "a: data=s0 load[data]"},
 		"nothing to load into":     {services: "db a data:ro files SHOP DUMP; web a files SHOP", request: stack, want: "a: files=s1", says: "is not loaded"},
 		"a lost read-only volume":  {services: "db a data keys:ro DUMP LOAD", arrange: loseA, request: all, want: "b: data=s0 keys= load[data]", says: "keys starts empty"},
-		"a stack without a label":  {services: noLabel, request: stack, says: "service update db --detach --label-add 'skep.backup.load-command="},
+		"a stack without a label":  {services: noLabel, request: stack, says: "service update db --detach --label-add "},
 		"all without a label":      {services: noLabel, arrange: loseA, request: all, want: "b: files=s1", says: "--label-add"},
 		"an earlier download":      {services: noLabel, arrange: reportOnly("data", "files", "data_output"), request: &request{Name: "data"}, says: "--as data_output2"},
 	} {
@@ -98,6 +98,18 @@ func TestPlanWithAManifest(t *testing.T) {
 		plan := restore.Plan(shopSwarm(t, c.services).Store.Read(), runsOf("data@a old@a"), manifestOf, &request{Stack: "shop"})
 		expectPlan(t, name, plan, c.want, c.says)
 	}
+}
+
+func TestRemovedStackStartsItsDatabaseFirst(t *testing.T) {
+	t.Parallel()
+	snapshots, manifest := runsOf("data@a-output:OUTPUT files@a"), &skep.BackupManifest{}
+	snapshots[0].Name = "output:shop_db"
+	for _, s := range snapshots {
+		manifest.Data = append(manifest.Data, &skep.DataBackup{Id: s.DataId, Name: s.Name, Services: []string{"shop_db"}})
+	}
+	manifestOf := func(*skep.BackupMark) *skep.BackupManifest { return manifest }
+	plan := restore.Plan(shopSwarm(t, "blog a posts").Store.Read(), snapshots, manifestOf, &request{Stack: "shop"})
+	expectPlan(t, "shop", plan, "a: files=s1", "up -p shop --no-deps db && swarmctl volume restore --stack shop --snapshot s0 &&")
 }
 
 func TestUndoNeedsEveryCopy(t *testing.T) {

@@ -31,9 +31,12 @@ func (rs *Restorer) fetch(ctx context.Context, s *store.Snapshot, r *skep.Volume
 	}
 	for _, l := range r.Loads {
 		if err := rs.load(ctx, r, l, reply.StagedPaths); err != nil {
-			return fmt.Errorf("nothing was changed, because the dump of service %s was not loaded: %w; correct that and restore again, "+
-				"or restore all else: run 'swarmctl service update %[1]s --detach --label-rm %[3]s', and repeat the restore for the next steps",
-				l.Service, err, state.BackupLoadLabel)
+			advice := "correct that and restore again"
+			if r.Stack != "" || len(r.Data) > len(l.Volumes) {
+				advice += fmt.Sprintf(", or restore all else: run 'swarmctl service update %s --detach --label-rm %s', "+
+					"and repeat the restore for the next steps", l.Service, state.BackupLoadLabel)
+			}
+			return fmt.Errorf("nothing was changed, because the dump of service %s was not loaded: %w; %s", l.Service, err, advice)
 		}
 	}
 	return nil

@@ -79,13 +79,14 @@ func (p *planner) planRemoved() error {
 	if len(saved) == 0 {
 		return p.errNoData()
 	}
-	if at := slices.IndexFunc(saved, holdsOutput); at >= 0 {
-		return fmt.Errorf("stack %s was removed, and only its services can load its dump of %s: deploy it again, and then run "+
-			"'swarmctl volume restore --stack %[1]s --snapshot %.8[3]s'", escape.Argument(stack), timeText(restic.Order(saved[at])), saved[at].Id)
-	}
 	byHost := map[string]*skep.VolumeRestore{}
 	var restores []*skep.VolumeRestore
+	var dumps []*skep.BackupSnapshot
 	for _, s := range saved {
+		if holdsOutput(s) {
+			dumps = append(dumps, s)
+			continue
+		}
 		if at := slices.IndexFunc(p.items, func(i *coverage.Item) bool { return i.Name == s.Name }); at >= 0 {
 			p.warn("%s was not deleted, and may be later than its backup: a deploy without a restore keeps it", coverage.Title(s.Name))
 			p.include(p.items[at])
@@ -109,8 +110,31 @@ func (p *planner) planRemoved() error {
 			return err
 		}
 	}
+	if len(dumps) > 0 {
+		p.refuse(p.errNeedsDatabases(dumps))
+		return nil
+	}
 	p.note("Stack %s has no services. Deploy it again, and they start with this data.", stack)
 	return nil
+}
+
+// errNeedsDatabases returns the steps that load the dumps of a removed stack before its application starts.
+func (p *planner) errNeedsDatabases(dumps []*skep.BackupSnapshot) error {
+	var keys []string
+	for _, dump := range dumps {
+		_, service, _ := strings.Cut(dump.Name, ":")
+		for _, c := range p.claims {
+			if c.Volume == dump.Name && p.wasInStack(c.Service) { // a dump is also listed under the volume that it covers
+				service = c.Service
+			}
+		}
+		keys = append(keys, escape.Argument(strings.TrimPrefix(service, p.request.Stack+"_")))
+	}
+	slices.Sort(keys)
+	return fmt.Errorf("the dump of %[1]s is not loaded yet, because that needs its service: deploy only %[2]s at first, "+
+		"so that the application never sees an empty database; in the project's folder, run:\n  "+
+		"swarmctl up -p %[3]s --no-deps %[2]s && swarmctl volume restore --stack %[3]s --snapshot %.8[4]s && swarmctl up -p %[3]s",
+		timeText(restic.Order(dumps[0])), strings.Join(slices.Compact(keys), " "), escape.Argument(p.request.Stack), dumps[0].Id)
 }
 
 // formerHome returns the node for unclaimed data that was saved on the node with a hostname.

@@ -65,8 +65,11 @@ func neededForUndo(s *store.Snapshot, r *skep.VolumeRestore) bool {
 	return keepsCopies(s, r) || peer(s, r, func(o *skep.VolumeRestore) bool { return keepsCopies(s, o) }) != nil
 }
 
-// keepsCopies reports whether the node of r may still have a copy that r has replaced. No report shows a folder.
+// keepsCopies reports whether a node may still have a copy that r has replaced. No report shows a folder.
 func keepsCopies(s *store.Snapshot, r *skep.VolumeRestore) bool {
+	if len(supersededBy(s, r)) > 0 {
+		return true
+	}
 	n, exists := s.Nodes.Get(r.To.NodeId)
 	if !exists || len(r.Replaced) == 0 {
 		return false

@@ -167,6 +167,12 @@ func (s *Server) ListVolumeRestores(context.Context, *skep.ListVolumeRestoresReq
 		if warning := mixedStack(snapshot, r); warning != "" {
 			r.Warnings = append(r.Warnings, warning)
 		}
+		if canReturn(snapshot, r) { // a superseded copy keeps its name
+			r.ReplacedCopies = map[string]string{}
+			for _, c := range supersededBy(snapshot, r) {
+				r.ReplacedCopies[c.Volume] = c.Volume
+			}
+		}
 		if r.Restored {
 			r.Warnings = append(r.Warnings, site.TransferWarnings(snapshot, r)...)
 		}

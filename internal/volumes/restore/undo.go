@@ -29,16 +29,24 @@ func (p *planner) planUndo() error {
 			return err
 		}
 	}
-	if len(p.plan.Restores) == 0 {
-		return fmt.Errorf("restore %.*s has no replaced copy to return to: it replaced nothing in place, or was undone; "+
-			"see 'swarmctl volume restores'", shortID, found[0].Id)
+	if len(p.plan.Restores) > 0 {
+		return nil
 	}
-	return nil
+	for _, r := range all {
+		if r.Restored && r.Undoes == found[0].Id {
+			return fmt.Errorf("restore %.*s was undone by restore %.*s: see 'swarmctl volume restores'", shortID, r.Undoes, shortID, r.Id)
+		}
+	}
+	return fmt.Errorf("restore %.*s has no replaced copy to return to: it replaced nothing, its former node is down, or it was undone; "+
+		"see 'swarmctl volume restores'", shortID, found[0].Id)
 }
 
 func (p *planner) undo(earlier *skep.VolumeRestore) error {
 	if earlier.Staged {
 		return fmt.Errorf("the restore on node %s has not finished: see 'swarmctl volume restores'", earlier.To.Hostname)
+	}
+	if canReturn(p.s, earlier) {
+		return p.planReturn(earlier)
 	}
 	if _, err := operation.MachineOf(p.s, earlier.To); err != nil {
 		return err
@@ -85,7 +93,7 @@ func (p *planner) undo(earlier *skep.VolumeRestore) error {
 
 // takeOverCopies takes the replaced copies from the restore that r has undone: they now hold what r has replaced.
 func (p step) takeOverCopies(r *skep.VolumeRestore) {
-	if earlier, exists := collection.VolumeRestores().Get(p.Snapshot, state.VolumeRestoreID(r.Undoes)); exists {
+	if earlier, exists := collection.VolumeRestores().Get(p.Snapshot, state.VolumeRestoreID(r.Undoes)); exists && !isReturn(r) {
 		earlier.Replaced, earlier.ReplacedCopies = nil, nil
 		p.Put(earlier)
 	}

@@ -29,6 +29,12 @@ func retries(_ *skep.VolumeRestore, failure error, _ int) bool { return !operati
 // perform does the work of the phase of r.
 func (rs *Restorer) perform(ctx context.Context, s *store.Snapshot, r *skep.VolumeRestore) (func(*skep.VolumeRestore), error) {
 	phaseDone := func(r *skep.VolumeRestore) { r.PhaseDone = true }
+	if isReturn(r) {
+		if ended(r) { // nothing was staged or exchanged
+			return func(r *skep.VolumeRestore) { r.AbandonedCopies = false }, nil
+		}
+		return phaseDone, rs.checkFormerCopies(ctx, s, r)
+	}
 	switch r.Phase {
 	case skep.VolumeRestore_FETCHING:
 		return phaseDone, rs.fetch(ctx, s, r)
