@@ -135,6 +135,9 @@ func itemOf(items []*coverage.Item, r *skep.VolumeRestore, d *skep.NodeData) *co
 func displaced(s *store.Snapshot, r *skep.VolumeRestore) string {
 	items := coverage.Items(s)
 	for _, d := range r.Data {
+		if justDeleted(s, r, itemOf(items, r, d)) {
+			continue
+		}
 		taken := slices.ContainsFunc(items, func(i *coverage.Item) bool { return i.Name == d.Name && i.Node.GetId() == r.To.NodeId })
 		unplanned := func(c *skep.VolumeClaim) bool { return !slices.Contains(r.Services, c.Service) }
 		switch i := itemOf(items, r, d); {
@@ -152,6 +155,19 @@ func displaced(s *store.Snapshot, r *skep.VolumeRestore) string {
 		}
 	}
 	return ""
+}
+
+// justDeleted reports whether i, which may be nil, is a removed stack's volume that the plan of r has found missing. The
+// stored report of its node can be older than the one that the plan had.
+func justDeleted(s *store.Snapshot, r *skep.VolumeRestore, i *coverage.Item) bool {
+	ofRemovedStack := r.Stack != "" && r.From == nil
+	if !ofRemovedStack || i == nil || i.NodeID != r.To.NodeId {
+		return false
+	}
+	return !slices.ContainsFunc(i.Services, func(name string) bool {
+		_, exists := s.Services.Named(name)
+		return exists
+	})
 }
 
 func unclaimed(r *skep.VolumeRestore, d *skep.NodeData) string {

@@ -132,7 +132,7 @@ func (p *planner) errNeedsDatabases(dumps []*skep.BackupSnapshot) error {
 	}
 	slices.Sort(keys)
 	return fmt.Errorf("the dump of %[1]s is not loaded yet, because that needs its service: deploy only %[2]s at first, "+
-		"so that the application never sees an empty database; in the project's folder, run:\n  "+
+		"so that the application never sees an empty database; once all files are restored, run in the project's folder: "+
 		"swarmctl up -p %[3]s --no-deps %[2]s && swarmctl volume restore --stack %[3]s --snapshot %.8[4]s && swarmctl up -p %[3]s",
 		timeText(restic.Order(dumps[0])), strings.Join(slices.Compact(keys), " "), escape.Argument(p.request.Stack), dumps[0].Id)
 }
