@@ -157,7 +157,7 @@ func arrival(v *survey, m *skep.VolumeMove, d *operation.Deadlines) operation.Wa
 		To: m.To, Since: m.PhaseSince.AsTime(), Claims: g.claims, Services: m.Services,
 		Mounts: func(t *api.Task) bool { return pin.Node(t.GetSpec()) == m.To.NodeId },
 	}
-	return cmp.Or(tasks.Wait(v.s, d), closedPorts(v.s, m))
+	return cmp.Or(tasks.Wait(v.s, d), unreplaced(v.s, m), closedPorts(v.s, m))
 }
 
 // tidy does what is left of a move that has ended.

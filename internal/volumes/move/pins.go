@@ -112,6 +112,26 @@ func portWarnings(s *store.Snapshot, m *skep.VolumeMove) []string {
 	return warnings
 }
 
+// unreplaced waits for the orchestrator to replace the tasks that a change of pin has stopped.
+func unreplaced(s *store.Snapshot, m *skep.VolumeMove) operation.Wait {
+	for _, svc := range (group{services: m.Services}).existing(s) {
+		if model.Job(svc.Spec) || state.StackStopped(svc.Spec) {
+			continue
+		}
+		newest := map[uint64]*api.Task{}
+		for _, t := range slices.SortedFunc(s.TasksOf(svc.Id), model.ByCreation) {
+			newest[t.Slot] = t
+		}
+		for _, t := range newest {
+			repinned := state.StoppedForData(t) && pin.Node(t.Spec) == m.From.NodeId
+			if repinned && t.DesiredState != api.TaskState_REMOVE {
+				return operation.Wait{Text: "service " + store.NameOf(svc) + " has no new task yet"}
+			}
+		}
+	}
+	return operation.Wait{}
+}
+
 // closedPorts waits for the destination of m to open the loopback ports of the services that run there.
 func closedPorts(s *store.Snapshot, m *skep.VolumeMove) operation.Wait {
 	to, _ := s.Nodes.Get(m.To.NodeId)
