@@ -29,7 +29,7 @@ var loadCommands = []struct{ dump, load string }{
 	{
 		`pg_dumpall -U ?` + shellName, // the load first drops what the image and its init scripts have created
 		`psql -U $1 -Atc "SELECT format('DROP DATABASE %I;', datname) FROM pg_database WHERE NOT datistemplate" ` +
-			`-c "SELECT format('DROP ROLE %I;', rolname) FROM pg_roles WHERE oid >= 16384 AND rolname <> user" template1 | ` +
+			`-c "SELECT format('DROP ROLE %I;', rolname) FROM pg_roles WHERE left(rolname, 3) <> 'pg_' AND rolname <> user" template1 | ` +
 			`psql -U $1 -v ON_ERROR_STOP=1 template1 && createdb -U $1 postgres && ` +
 			`sed "/^CREATE ROLE $1;/d; /^ALTER ROLE $1 WITH/d" | psql -U $1 -v ON_ERROR_STOP=1 postgres`,
 	},
