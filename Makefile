@@ -77,7 +77,7 @@ generate: ## Regenerate the protobuf code and the CLI reference.
 clean: ## Remove bin/, libexec/ and dist/.
 	rm -rf $(BIN) libexec dist
 
-## Test (see docs/reference/testing.md)
+## Test (see docs/contributing/testing.md)
 
 .PHONY: test
 test: ## Run the unit and cluster tests; needs only Go.

@@ -22,7 +22,7 @@ const (
 )
 
 // TestApps runs real applications behind the HTTPS example, while a visitor judges each step. With -short, the scripts
-// end at "[short] stop". docs/reference/testing.md describes their commands.
+// end at "[short] stop". docs/contributing/testing.md describes their commands.
 func TestApps(t *testing.T) {
 	t.Parallel()
 	p := paramsWithEngines(t, must(filepath.Glob("testdata/apps/*.txtar")), 1)

@@ -1,5 +1,5 @@
 // Package process runs tasks as native processes. It requires Linux 5.10 or newer
-// and no other software. docs/reference/processes.md describes the behaviour that users see.
+// and no other software. docs/advanced/processes.md describes the behaviour that users see.
 //
 // # The shim
 //

@@ -12,7 +12,7 @@ import (
 
 const (
 	faultPage     = "docs/reference/faults.md"
-	faultTestPage = "docs/reference/fault-tests.md"
+	faultTestPage = "docs/contributing/fault-tests.md"
 	lastFault     = 50
 )
 
