@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"skep/api"
+	"skep/internal/health/status"
 	"skep/internal/stack/compose"
 	"skep/internal/state"
 )
@@ -21,7 +22,7 @@ func (a *app) keepUnchangedTags(r *stackRequest, deployed map[string]*api.Servic
 			continue
 		}
 		holder := r.holderOfTag(s, deployed)
-		if holder == nil || s.PullsImage {
+		if holder == nil || s.PullsImage && !r.flags.onlyMissing {
 			byImage[tag] = lookup
 			continue
 		}
@@ -29,10 +30,15 @@ func (a *app) keepUnchangedTags(r *stackRequest, deployed map[string]*api.Servic
 		if lookup.err == nil && deployedDigest(holder, tag) != "" && lookup.pinned != kept {
 			moved = append(moved, serviceKey(r.Name, name))
 		}
+		if lookup.err == nil && !strings.Contains(kept, "@") {
+			a.warn(fmt.Sprintf("service %s has no digest for %s, so any new task may get a newer image; to pin it, run 'swarmctl up --pull always --no-deps %s'",
+				name, tag, serviceKey(r.Name, name)))
+		}
 		byService[name] = &imageLookup{pinned: kept, platforms: holder.Task.GetPlacement().GetPlatforms()}
 	}
-	if len(moved) > 0 {
-		a.note(fmt.Sprintf("the registry has a newer image for %s; to deploy it, add --pull always", strings.Join(moved, ", ")))
+	if len(moved) > 0 && !r.flags.idle {
+		a.note(fmt.Sprintf("the registry has a newer image for %s; to deploy it, run 'swarmctl up --pull always --no-deps %s'",
+			strings.Join(moved, ", "), strings.Join(moved, " ")))
 	}
 }
 
@@ -45,7 +51,8 @@ func (r *stackRequest) holderOfTag(s compose.Service, deployed map[string]*api.S
 		wasBuilt := state.IsShipped(image) && sameImageLabel(old, s.Spec)
 		return wasBuilt || image == tag || deployedDigest(old, tag) != ""
 	}
-	if own := deployed[s.Spec.Annotations.Name]; hasTag(own) {
+	own := deployed[s.Spec.Annotations.Name]
+	if hasTag(own) && !r.flags.idle { // a one-off task must get the image of the services that run
 		return own
 	}
 	for _, other := range r.Services {
@@ -54,9 +61,12 @@ func (r *stackRequest) holderOfTag(s compose.Service, deployed map[string]*api.S
 		}
 	}
 	for _, name := range sortedKeys(deployed) {
-		if hasTag(deployed[name]) {
+		if hasTag(deployed[name]) && !status.ScaledToZero(deployed[name]) {
 			return deployed[name]
 		}
+	}
+	if hasTag(own) {
+		return own
 	}
 	return nil
 }

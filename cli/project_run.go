@@ -110,6 +110,9 @@ func (a *app) prepareRun(c *cobra.Command, up upFlags, key string) error {
 	return a.startDependencies(c, files, deployed)
 }
 
+// idleMessage begins the message of a revision that deployIdle records.
+const idleMessage = "for 'swarmctl run "
+
 // deployIdle deploys one service with no replicas, unless that would change nothing.
 func (a *app) deployIdle(c *cobra.Command, up upFlags, key string) error {
 	up.stack.noDeps, up.stack.idle, up.stack.deploys = true, true, true
@@ -124,7 +127,7 @@ func (a *app) deployIdle(c *cobra.Command, up upFlags, key string) error {
 	}
 	running := everydayWait()
 	running.began = time.Now()
-	running.message = "for 'swarmctl run " + key + "'"
+	running.message = idleMessage + key + "'"
 	return a.deployPlan(c.Context(), r, plan, running)
 }
 

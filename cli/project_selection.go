@@ -90,6 +90,10 @@ func (r *stackRequest) adaptNotes(plan *skep.StackPlan) {
 		if len(r.Targets) > 0 {
 			c.Warnings = slices.DeleteFunc(c.Warnings, func(note string) bool { return note == stackobject.UnselectedNote })
 		}
+		namedJob := slices.Contains(r.Targets, c.Name) && slices.Contains(r.oneShots, c.Name)
+		if namedJob && c.Action == skep.StackChange_NONE {
+			plan.Caveats = append(plan.Caveats, "the job runs again only with 'swarmctl job run "+c.Name+"'")
+		}
 		if i := slices.Index(c.Warnings, stackobject.OrphanNote); i >= 0 {
 			c.Warnings = slices.Delete(c.Warnings, i, i+1)
 			stackobject.AddNeutral(c, strings.Replace(stackobject.OrphanNote, "--prune", "--remove-orphans", 1))

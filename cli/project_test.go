@@ -112,24 +112,29 @@ func TestUnchangedTagsKeepTheirImages(t *testing.T) {
 	}
 	for _, test := range []struct {
 		name, holder, deployed, want string
-		pulls, moved                 bool
+		pulls, idle, noted           bool
 		err                          error
 	}{
-		{name: "moved", holder: "db", deployed: "db:1@old", want: "db:1@old", moved: true},
+		{name: "moved", holder: "db", deployed: "db:1@old", want: "db:1@old", noted: true},
 		{name: "pull_policy", holder: "db", deployed: "db:1@old", pulls: true, want: "db:1@new"},
 		{name: "another tag", holder: "db", deployed: "db:0@old", want: "db:1@new"},
-		{name: "never pinned", holder: "db", deployed: "db:1", want: "db:1"},
-		{name: "new beside another service", holder: "other", deployed: "db:1@old", want: "db:1@old", moved: true},
+		{name: "never pinned", holder: "db", deployed: "db:1", want: "db:1", noted: true},
+		{name: "run", holder: "web", deployed: "db:1@web", want: "db:1@web", idle: true},
+		{name: "new beside another service", holder: "other", deployed: "db:1@old", want: "db:1@old", noted: true},
 		{name: "no registry", holder: "db", deployed: "db:1@old", want: "db:1@old", err: errors.New("refused")},
 	} {
 		var notes bytes.Buffer
 		got, lookup := spec("db", "db:1"), &imageLookup{pinned: "db:1@new", err: test.err}
 		r := &stackRequest{Stack: &compose.Stack{Services: []compose.Service{{Spec: got, PullsImage: test.pulls}}}}
 		deployed := map[string]*api.ServiceSpec{test.holder: spec(test.holder, test.deployed)}
+		if r.flags.idle = test.idle; test.idle {
+			deployed["db"] = spec("db", "db:1@old")
+			deployed["db"].Mode = &api.ServiceSpec_Replicated{Replicated: &api.ReplicatedService{}}
+		}
 		byService, byImage := map[string]*imageLookup{"db": lookup}, map[string]*imageLookup{"db:1": lookup}
 		newApp(Streams{Err: &notes}, &connection{}).keepUnchangedTags(r, deployed, byService, byImage)
 		setImage(got, deployed["db"], byService["db"])
-		if image := got.Task.GetContainer().Image; image != test.want || (notes.Len() > 0) != test.moved || len(uncheckedTags(byImage)) > 0 {
+		if image := got.Task.GetContainer().Image; image != test.want || (notes.Len() > 0) != test.noted || len(uncheckedTags(byImage)) > 0 {
 			t.Errorf("%s: got %s and %q, want %s", test.name, image, notes.String(), test.want)
 		}
 	}
@@ -147,4 +152,22 @@ func TestProjectFlagsBeforeTheVerb(t *testing.T) {
 			t.Errorf("%s becomes %q, want %s", line, got, want)
 		}
 	}
+}
+
+func TestPartialUpLeavesARunningDeployItsUndo(t *testing.T) {
+	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
+		s.deploy(fmt.Sprintf(everydayProject, 1, "web"), "--compose")
+		s.deploy(fmt.Sprintf(everydayProject, 2, "crash"), "--compose", "--atomic", "--detach")
+		s.everyday("up", "db").expect(t, ExitOK, "which also changes")
+		s.everyday("plan").expect(t, ExitChanges, "web:latest -> crash")
+	})
+}
+
+func TestRollbackSkipsRevisionsOfIdleServices(t *testing.T) {
+	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
+		s.deploy("services: {web: {image: 'web:1'}}", "--compose")
+		s.deploy("services: {web: {image: 'web:2'}}", "--compose")
+		s.deploy("services: {web: {image: 'web:2'}, tool: {image: tool, scale: 0}}", "--compose")
+		s.everyday("rollback", "-y").expect(t, ExitOK, "back at revision 1")
+	})
 }

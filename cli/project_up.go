@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -23,7 +24,7 @@ type upFlags struct {
 func (f *upFlags) register(c *cobra.Command) {
 	set, s := c.Flags(), &f.stack
 	set.BoolVar(&s.build, "build", false, "Also build the services that name an image")
-	set.StringVar(&f.pull, "pull", "missing", "`WHEN` a service without pull_policy gets its tag's newest image: always, missing or never")
+	set.StringVar(&f.pull, "pull", "policy", "`WHEN` an unchanged tag gets a new image: always, missing or never")
 	set.BoolVar(&s.noDeps, "no-deps", false, "Leave out the dependencies of the named services")
 	set.BoolVar(&s.recreate, "force-recreate", false, "Replace the tasks of the named services, or of all")
 	set.BoolVar(&s.prune, "remove-orphans", false, "Remove services that are no longer in the files")
@@ -39,6 +40,7 @@ func (f upFlags) plan(a *app, c *cobra.Command, services []string) (*stackReques
 	switch f.pull {
 	case "", "missing", "policy":
 		f.stack.resolveImage, f.stack.keepTags = resolveAlways, true
+		f.stack.onlyMissing = f.pull == "missing"
 	case "always":
 		f.stack.resolveImage = resolveRequired
 	case "never":
@@ -121,7 +123,9 @@ func (a *app) hasWorked(ctx context.Context, r *stackRequest) (bool, error) {
 	if len(revisions) == 0 { // Docker has deployed it
 		return true, err
 	}
-	return slices.ContainsFunc(revisions, func(r *skep.StackRevision) bool { return r.Outcome == skep.StackRevision_SUCCEEDED }), err
+	return slices.ContainsFunc(revisions, func(r *skep.StackRevision) bool {
+		return r.Outcome == skep.StackRevision_SUCCEEDED && !strings.HasPrefix(r.Message, idleMessage)
+	}), err
 }
 
 // everydayWait returns the defaults of the project commands.

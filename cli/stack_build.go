@@ -258,7 +258,7 @@ func (a *app) checkLocalBuilds(ctx context.Context, r *stackRequest, current map
 					s.Source, c.Image))
 			}
 		}
-		if state.IsShipped(running) {
+		if state.IsShipped(running) && !r.flags.keepTags {
 			lookups[name] = nil
 		}
 	}

@@ -43,9 +43,11 @@ func (a *app) prepareImages(ctx context.Context, r *stackRequest, current map[st
 			continue
 		}
 		c.Image = reference.FamiliarString(reference.TagNameOnly(name))
-		kept := s.KeepsImage && sameImageLabel(old, s.Spec)
-		if kept && r.flags.everyday && r.flags.resolveImage == resolveRequired {
-			a.note("service " + s.Spec.Annotations.Name + " keeps its image, because it has a pull_policy")
+		kept := s.KeepsImage && sameImageLabel(old, s.Spec) && !r.flags.idle
+		if pullsAlways := r.flags.everyday && r.flags.resolveImage == resolveRequired; kept && pullsAlways {
+			if kept = !slices.Contains(r.Targets, s.Spec.Annotations.Name); kept {
+				a.note("service " + s.Spec.Annotations.Name + " keeps its image because of its pull_policy, unless the command names it")
+			}
 		}
 		if kept || !r.queries(old, s.Spec) {
 			continue

@@ -26,7 +26,7 @@ type stackFlags struct {
 	prune, preserveScale, sendLogin, showEnv bool
 	build                                    bool
 	// Only up and plan set these.
-	keepTags, noDeps, recreate bool
+	keepTags, onlyMissing, noDeps, recreate bool
 	// idle deploys the one selected service without replicas, for run.
 	idle bool
 }

@@ -190,6 +190,9 @@ func (s serviceBuilder) attachments() []swarm.NetworkAttachmentConfig {
 		if container.NetworkMode(a.Target).IsUserDefined() { // host and bridge have no aliases
 			a.Aliases = append(a.Aliases, s.Name)
 		}
+		if s.options.Compose && name == siteNetwork { // all stacks share it, so a short name could lead to another's service
+			a.Aliases = nil
+		}
 		out = append(out, a)
 	}
 	slices.SortStableFunc(out, func(x, y swarm.NetworkAttachmentConfig) int { return cmp.Compare(x.Target, y.Target) })

@@ -40,6 +40,7 @@ func (s serviceTranslator) translateSite(value any) {
 		serviceLabels + name + portOption: s.sitePort(settings["port"], key+".port"),
 	}
 	maps.Copy(labels, s.ownLabels(name))
+	s.checkRoutersHaveServices(labels, name)
 	s.Deploy.Labels = labels
 	s.joinProxyNetwork(key)
 }
@@ -77,6 +78,28 @@ func (s serviceTranslator) ownLabels(siteName string) spec.Labels {
 		renamed[target] = own[label]
 	}
 	return renamed
+}
+
+// checkRoutersHaveServices refuses a router that Traefik would drop because the site adds a second service. The site
+// would then serve that router's paths without its middlewares, such as a login.
+func (s serviceTranslator) checkRoutersHaveServices(labels spec.Labels, siteName string) {
+	var names []string
+	for _, label := range sortedKeys(labels) {
+		names = append(names, strings.ToLower(label))
+	}
+	ofOtherService := func(label string) bool {
+		return strings.HasPrefix(label, serviceLabels) && !strings.HasPrefix(label, serviceLabels+strings.ToLower(siteName)+".")
+	}
+	other := slices.IndexFunc(names, ofOtherService)
+	if other < 0 {
+		return
+	}
+	for _, label := range names {
+		router, isRule := strings.CutSuffix(label, ".rule")
+		if isRule && strings.HasPrefix(router, routerLabels) && !slices.Contains(names, router+".service") {
+			s.failf(s.key+".labels", "with x-skep there are several Traefik services; add the label %.200s.service, or remove %.200s", router, names[other])
+		}
+	}
 }
 
 // siteRule takes a list of hosts, or text with commas or spaces between them, as a variable can hold.

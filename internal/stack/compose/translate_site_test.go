@@ -58,21 +58,22 @@ func TestSite(t *testing.T) {
 func TestInvalidSite(t *testing.T) {
 	t.Parallel()
 	for value, want := range map[string]string{
-		"a.test":                                 "x-skep: has no site",
-		"null":                                   "x-skep: has no site",
-		"{sites: a.test}":                        "did you mean site?",
-		"{site: '', port: 80}":                   "x-skep.site: is empty",
-		"{site: 'https://a.test', port: 80}":     "is not a host name",
-		"{site: '*.a.test', port: 80}":           "is not a host name",
-		"{site: 'a`b.test', port: 80}":           "is not a host name",
-		"{site: a..test, port: 80}":              "is not a host name",
-		"{site: true, port: 80}":                 "is not a host name",
-		"{site: a.test, b.test, port: 80}":       "site: [a.example.com, b.example.com]",
-		"{site:a.test, port:80}":                 "a space after each colon",
-		"{site: a.test}":                         "name 0 TCP ports",
-		"{site: a.test}, expose: [80, 81]":       "name 2 TCP ports",
-		"{site: a.test}, expose: [80-81]":        "is not a port",
-		"{site: a.test, port: 65536}":            "is not a port",
+		"a.test":                             "x-skep: has no site",
+		"null":                               "x-skep: has no site",
+		"{sites: a.test}":                    "did you mean site?",
+		"{site: '', port: 80}":               "x-skep.site: is empty",
+		"{site: 'https://a.test', port: 80}": "is not a host name",
+		"{site: '*.a.test', port: 80}":       "is not a host name",
+		"{site: 'a`b.test', port: 80}":       "is not a host name",
+		"{site: a..test, port: 80}":          "is not a host name",
+		"{site: true, port: 80}":             "is not a host name",
+		"{site: a.test, b.test, port: 80}":   "site: [a.example.com, b.example.com]",
+		"{site:a.test, port:80}":             "a space after each colon",
+		"{site: a.test}":                     "name 0 TCP ports",
+		"{site: a.test}, expose: [80, 81]":   "name 2 TCP ports",
+		"{site: a.test}, expose: [80-81]":    "is not a port",
+		"{site: a.test, port: 65536}":        "is not a port",
+		"{site: a, port: 1}, labels: [traefik.http.routers.a.rule=a, traefik.http.services.a.loadbalancer.server.port=1]": "routers.a.service",
 		"{site: a, port: 1}, network_mode: host": "cannot reach",
 		"{site: a, port: 1}, labels: [traefik.http.routers.a.middlewares=a, traefik.http.routers.b.middlewares=b]": "keep one of them",
 	} {
@@ -88,5 +89,17 @@ func TestSiteWithoutImageIsNotToldToBecomeAProcess(t *testing.T) {
 	_, err := loadProjectIn(t, map[string]string{"compose.yml": "services: {web: {x-skep: {site: a.test, port: 80}}}"})
 	if err == nil || !strings.HasSuffix(err.Error(), "has no image; set image, or build") {
 		t.Errorf("got %v", err)
+	}
+}
+
+func TestSiteKeepsTheIsolationOfItsService(t *testing.T) {
+	t.Parallel()
+	stack, err := loadProjectIn(t, map[string]string{"compose.yml": "networks: {default: {internal: true}}\n" +
+		"services: {web: {image: a, container_name: api, ports: ['80:80'], x-skep: {site: a.test}}}"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if web := stack.Services[0].Spec; len(web.Endpoint.GetPorts())+len(web.Task.Networks[1].Aliases) > 0 {
+		t.Errorf("got a port, or an alias on the proxy's network: %v", web)
 	}
 }

@@ -135,8 +135,12 @@ func (h history) errNone() error {
 // lastGood returns the last revision that succeeded before the newest, or nil. It skips one without
 // services, which the undoing of a first deployment leaves.
 func (h history) lastGood() *skep.StackRevision {
-	for i := len(h.revisions) - 2; i >= 0; i-- {
-		if h.revisions[i].Outcome != skep.StackRevision_SUCCEEDED {
+	newest := len(h.revisions) - 1
+	for newest > 0 && h.changesOnlyIdleServices(newest) {
+		newest--
+	}
+	for i := newest - 1; i >= 0; i-- {
+		if h.revisions[i].Outcome != skep.StackRevision_SUCCEEDED || h.changesOnlyIdleServices(i) {
 			continue
 		}
 		content, err := revision.Content(h.snapshot, h.stack, h.revisions[i])

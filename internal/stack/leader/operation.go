@@ -51,9 +51,25 @@ func (l *Leader) OperateStack(ctx context.Context, r *skep.OperateStackRequest) 
 		}
 		if r.Selected != nil {
 			older = slices.DeleteFunc(older, func(other *run) bool { return !other.overlaps(request) })
+			if err := checkLeavesNothingUndone(request, older); err != nil {
+				return err
+			}
 		}
 		return l.startFor(ctx, d, request, &skep.StackRecord{Id: r.Id}, &plan.Prediction{}, older)
 	})
+}
+
+// checkLeavesNothingUndone refuses to replace operations that have yet to write other services than those of r.
+func checkLeavesNothingUndone(r *apply.Request, older []*run) error {
+	for _, other := range older {
+		for _, name := range deploy.Unwritten(other.record) {
+			if !r.Declares(store.KindService, name) {
+				return model.Errorf(model.Conflict, "a stop, start or restart has yet to reach %s: wait with 'swarmctl stack wait %s', "+
+					"or use 'swarmctl stack cancel %[2]s'", name, r.Options.Name)
+			}
+		}
+	}
+	return nil
 }
 
 func (l *Leader) checkOperation(r *skep.OperateStackRequest) error {

@@ -86,6 +86,12 @@ func (l *Leader) submitInTurn(ctx context.Context, r *apply.Request, before base
 	if waitsFor, err := l.awaitUndos(ctx, older); waitsFor != "" || err != nil {
 		return &skep.ApplyStackResponse{WaitsFor: waitsFor}, err
 	}
+	for _, other := range older { // the new deploy would neither watch nor undo a service that it leaves out
+		touched := deploy.Touched(other.record)
+		if i := slices.IndexFunc(r.Options.InactiveServices, func(name string) bool { return touched[name] }); i >= 0 {
+			return &skep.ApplyStackResponse{WaitsFor: "the running deploy, which also changes " + r.Options.InactiveServices[i]}, nil
+		}
+	}
 	for _, c := range p.Plan.Changes {
 		if expected, ok := r.Options.Revisions[c.Name]; ok && c.Kind == store.KindService.String() && expected != c.Revision && len(older) == 0 {
 			return nil, object.ErrorOf(store.KindService, c.Name, apply.ErrModified)

@@ -59,7 +59,8 @@ func dueJobs(r *apply.Request, p *Prediction) map[string]string {
 func (j jobReview) reason(job *skep.StackService) string {
 	name := job.Spec.Annotations.Name
 	completedAt, skipped := j.skippedRun(name)
-	if !skipped || len(j.awaiting[name]) == 0 {
+	awaited := job.AwaitedToComplete || len(j.awaiting[name]) > 0
+	if !skipped || !awaited {
 		return ""
 	}
 	if volume := j.newVolume(name, map[string]bool{}); volume != "" {

@@ -82,5 +82,8 @@ func (s *simulation) hostPortWarnings(old, svc *api.Service, replaced []*api.Tas
 			warnings = append(warnings, site.PortWarnings(svc, site.AddressOf(n), serving...)...)
 		}
 	}
+	if len(warnings) == 1 && model.UpdateRules(svc).GetOrder() == api.UpdateConfig_START_FIRST {
+		warnings[0] += ", or set deploy.update_config.order to stop-first"
+	}
 	return warnings
 }

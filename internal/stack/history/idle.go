@@ -1,0 +1,42 @@
+package history
+
+import (
+	"skep/api/skep"
+	"skep/internal/stack/revision"
+	"skep/internal/state"
+	"skep/store"
+)
+
+// changesOnlyIdleServices reports whether the revision with the index i only adds or updates a project's services that
+// have no replicas, as 'swarmctl run' does. It then is no release that a rollback should leave or return to.
+func (h history) changesOnlyIdleServices(i int) bool {
+	before := &skep.StackContent{}
+	after, err := revision.Content(h.snapshot, h.stack, h.revisions[i])
+	if err == nil && i > 0 {
+		before, err = revision.Content(h.snapshot, h.stack, h.revisions[i-1])
+	}
+	if err != nil {
+		return false
+	}
+	found := false
+	for _, c := range compare(h.snapshot, before, after, false) {
+		if c.Kind != store.KindService.String() {
+			continue
+		}
+		wasIdle := c.Action == skep.StackChange_CREATE || isIdle(before, c.Name)
+		if !wasIdle || !isIdle(after, c.Name) {
+			return false
+		}
+		found = true
+	}
+	return found
+}
+
+func isIdle(content *skep.StackContent, name string) bool {
+	i := indexOfService(content, name)
+	if i < 0 {
+		return false
+	}
+	spec := content.Services[i].Spec
+	return state.FromCompose(spec) && spec.GetReplicated() != nil && spec.GetReplicated().Replicas == 0
+}
