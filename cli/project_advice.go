@@ -83,7 +83,6 @@ func unsupportedFlagAdvice(c *cobra.Command, flag string) string {
 		{"exec run", "--privileged --cap-add --cap-drop", "set cap_add or cap_drop in the files"},
 		{"run", "-p --publish -P --service-ports --use-aliases", "a one-off task gets no traffic; use 'swarmctl service port-forward'"},
 		{"run", "-v --volume --env-from-file", "set it in the files, in a service with a profile, and run that service"},
-		{"run", "-w --workdir", "use 'swarmctl exec -w', or set working_dir in the files"},
 		{"run", "--pull --remove-orphans", "pass it to 'swarmctl up' first"},
 		{"run", "--name -l --label -q --quiet --quiet-build --quiet-pull", "leave it out"},
 		{"status ps logs exec run", "--dry-run", "only 'swarmctl plan' previews a change"},

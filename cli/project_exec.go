@@ -26,6 +26,7 @@ func (f *commandFlags) register(c *cobra.Command) {
 	set.SetInterspersed(false)
 	set.StringArrayVarP(&f.env, "env", "e", nil, "Set a variable: `NAME=VALUE`, or NAME to pass your own")
 	set.StringVarP(&f.user, "user", "u", "", "Run as `USER[:GROUP]`")
+	set.StringVarP(&f.workdir, "workdir", "w", "", "Run in the directory `DIR`")
 	set.BoolVarP(&f.noTTY, "no-tty", "T", false, "Use no terminal")
 	set.BoolVarP(&f.tty, "tty", "t", true, "Use a terminal if input and output are one")
 	set.BoolVarP(&f.interactive, "interactive", "i", true, "Pass standard input")
@@ -74,7 +75,6 @@ is unknown. In the image, --env needs the program env, and --workdir needs sh.`,
 		Example: "  swarmctl exec web sh\n  swarmctl exec db psql shop <fix.sql",
 	}
 	c.Flags().Uint32Var(&index, "index", 0, "Use replica `N` instead of the first that runs")
-	c.Flags().StringVarP(&flags.workdir, "workdir", "w", "", "Run in the directory `DIR`")
 	flags.register(c)
 	c.RunE = func(c *cobra.Command, args []string) error {
 		ctx, argv := c.Context(), commandAfterService(args)

@@ -38,7 +38,7 @@ profile is deployed first, with no replicas. The exit status is the task's, or
 	set.BoolVar(&up.stack.ignoreUnsupported, "ignore-unsupported", false, "For a service of a profile: as in up")
 	flags.register(c)
 	c.RunE = func(c *cobra.Command, args []string) (err error) {
-		request := &skep.CreateHeldJobRequest{Argv: commandAfterService(args), User: flags.user, Streams: flags.streams(a.console)}
+		request := &skep.CreateHeldJobRequest{Argv: commandAfterService(args), User: flags.user, Workdir: flags.workdir, Streams: flags.streams(a.console)}
 		if request.Env, err = flags.variables(); err == nil && set.Changed("entrypoint") {
 			err = setEntrypoint(request, entrypoint)
 		}

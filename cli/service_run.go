@@ -130,6 +130,10 @@ func (a *app) runOneOff(ctx context.Context, name string, request *skep.CreateHe
 	conn, uninterrupted := retryingConn{a.conn.grpc, a.Err}, context.WithoutCancel(ctx)
 	code := 0
 	if o.job, err = skep.NewHeldJobsClient(conn).CreateHeldJob(uninterrupted, request); err == nil {
+		if o.job.GetWorkdir() != request.Workdir {
+			o.remove(ctx, nil)
+			return 0, errors.New("nothing was run, because the leader is too old for --workdir: upgrade all managers")
+		}
 		if oneoff.Overrides(request) && !o.job.GetOverridden() {
 			o.remove(ctx, nil)
 			return 0, errors.New("nothing was run, because the leader is too old for --entrypoint and --user: upgrade all managers")
@@ -148,7 +152,7 @@ func (a *app) runOneOff(ctx context.Context, name string, request *skep.CreateHe
 		return 0, fmt.Errorf("nothing was run, because -i and -t need swarmd to attach to the task: %s", reason)
 	}
 	if oneoff.Overrides(request) {
-		return 0, fmt.Errorf("nothing was run, because --entrypoint and --user need swarmd to attach to the task: %s", reason)
+		return 0, fmt.Errorf("nothing was run, because --workdir, --entrypoint and --user need swarmd to attach to the task: %s", reason)
 	}
 	plain := &skep.RunRequest{ServiceId: service.GetId(), Argv: request.GetArgv(), Env: request.GetEnv()}
 	if o.job, err = skep.NewOneOffClient(conn).Run(uninterrupted, plain); err != nil {

@@ -32,7 +32,9 @@ type CreateHeldJobRequest struct {
 	// Replaces the entrypoint, and drops the service's arguments even if argv is empty. Empty keeps both.
 	Entrypoint []string `protobuf:"bytes,5,rep,name=entrypoint,proto3" json:"entrypoint,omitempty"`
 	// "user" or "user:group". Empty keeps the service's user.
-	User          string `protobuf:"bytes,6,opt,name=user,proto3" json:"user,omitempty"`
+	User string `protobuf:"bytes,6,opt,name=user,proto3" json:"user,omitempty"`
+	// Empty keeps the service's working directory.
+	Workdir       string `protobuf:"bytes,7,opt,name=workdir,proto3" json:"workdir,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -105,6 +107,13 @@ func (x *CreateHeldJobRequest) GetEntrypoint() []string {
 func (x *CreateHeldJobRequest) GetUser() string {
 	if x != nil {
 		return x.User
+	}
+	return ""
+}
+
+func (x *CreateHeldJobRequest) GetWorkdir() string {
+	if x != nil {
+		return x.Workdir
 	}
 	return ""
 }
@@ -266,7 +275,7 @@ var File_api_skep_held_jobs_proto protoreflect.FileDescriptor
 
 const file_api_skep_held_jobs_proto_rawDesc = "" +
 	"\n" +
-	"\x18api/skep/held_jobs.proto\x12\askep.v1\x1a\x10api/plugin.proto\x1a\x15api/skep/tunnel.proto\"\xbf\x01\n" +
+	"\x18api/skep/held_jobs.proto\x12\askep.v1\x1a\x10api/plugin.proto\x1a\x15api/skep/tunnel.proto\"\xd9\x01\n" +
 	"\x14CreateHeldJobRequest\x12\x1d\n" +
 	"\n" +
 	"service_id\x18\x01 \x01(\tR\tserviceId\x12\x12\n" +
@@ -276,7 +285,8 @@ const file_api_skep_held_jobs_proto_rawDesc = "" +
 	"\n" +
 	"entrypoint\x18\x05 \x03(\tR\n" +
 	"entrypoint\x12\x12\n" +
-	"\x04user\x18\x06 \x01(\tR\x04user\"M\n" +
+	"\x04user\x18\x06 \x01(\tR\x04user\x12\x18\n" +
+	"\aworkdir\x18\a \x01(\tR\aworkdir\"M\n" +
 	"\x13StartHeldJobRequest\x12\x1d\n" +
 	"\n" +
 	"service_id\x18\x01 \x01(\tR\tserviceId\x12\x17\n" +

@@ -1101,7 +1101,9 @@ type RunResponse struct {
 	Name      string `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
 	// The job has the entrypoint or user of a CreateHeldJobRequest. A leader up to 0.5.0 ignores those
 	// fields, so the caller must check this before it starts the job.
-	Overridden    bool `protobuf:"varint,3,opt,name=overridden,proto3" json:"overridden,omitempty"`
+	Overridden bool `protobuf:"varint,3,opt,name=overridden,proto3" json:"overridden,omitempty"`
+	// Repeats that of a CreateHeldJobRequest, which a leader up to 0.6.0 ignores.
+	Workdir       string `protobuf:"bytes,4,opt,name=workdir,proto3" json:"workdir,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1155,6 +1157,13 @@ func (x *RunResponse) GetOverridden() bool {
 		return x.Overridden
 	}
 	return false
+}
+
+func (x *RunResponse) GetWorkdir() string {
+	if x != nil {
+		return x.Workdir
+	}
+	return ""
 }
 
 type ListenRequest struct {
@@ -2540,14 +2549,15 @@ const file_api_skep_tunnel_proto_rawDesc = "" +
 	"\n" +
 	"service_id\x18\x01 \x01(\tR\tserviceId\x12\x12\n" +
 	"\x04argv\x18\x02 \x03(\tR\x04argv\x12\x10\n" +
-	"\x03env\x18\x03 \x03(\tR\x03env\"`\n" +
+	"\x03env\x18\x03 \x03(\tR\x03env\"z\n" +
 	"\vRunResponse\x12\x1d\n" +
 	"\n" +
 	"service_id\x18\x01 \x01(\tR\tserviceId\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x1e\n" +
 	"\n" +
 	"overridden\x18\x03 \x01(\bR\n" +
-	"overridden\"\x0f\n" +
+	"overridden\x12\x18\n" +
+	"\aworkdir\x18\x04 \x01(\tR\aworkdir\"\x0f\n" +
 	"\rListenRequest\"f\n" +
 	"\n" +
 	"Invitation\x12\x16\n" +

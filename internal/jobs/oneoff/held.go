@@ -37,6 +37,7 @@ func (h HeldJobs) CreateHeldJob(ctx context.Context, r *skep.CreateHeldJobReques
 		return nil, err
 	}
 	response.Overridden = Overrides(r)
+	response.Workdir = r.GetWorkdir()
 	return response, nil
 }
 
