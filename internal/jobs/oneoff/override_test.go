@@ -12,7 +12,8 @@ func TestOverride(t *testing.T) {
 	t.Parallel()
 	const service = `command: "entry" args: "serve" user: "app"`
 	for want, request := range map[string]*skep.CreateHeldJobRequest{
-		service: {},
+		service:                  {},
+		service + ` dir: "/tmp"`: {Workdir: "/tmp"},
 		`command: "entry" args: "serve" user: "0"`: {User: "0"},
 		`command: "sh" user: "app"`:                {Entrypoint: []string{"sh"}},
 		`command: "sh" args: "script" user: "app"`: {Entrypoint: []string{"sh"}, Argv: []string{"script"}},
