@@ -16,7 +16,7 @@ import (
 func composeVerbAdvice(verb string) string {
 	switch verb {
 	case "down":
-		return "'swarmctl stop' stops the project, and 'swarmctl up' applies changes without a stop.\n" +
+		return "'swarmctl stop' stops the project or some services, and 'swarmctl up' applies changes without a stop.\n" +
 			"'swarmctl stack rm STACK' removes it, with the revisions and image digests that keep a deploy safe"
 	case "rm":
 		return "remove the service from the files, and run 'swarmctl up --remove-orphans'"

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"skep/api/skep"
+	"skep/internal/state"
 )
 
 // commandFlags are the flags that exec and run share.
@@ -95,6 +96,9 @@ is unknown. In the image, --env needs the program env, and --workdir needs sh.`,
 		_, services, err := a.projectServices(ctx, flags.project, args[0])
 		if err != nil {
 			return a.commandResult(ctx, 0, err)
+		}
+		if state.StackStopped(services[0].Spec) {
+			return a.commandResult(ctx, 0, fmt.Errorf("service %s is stopped; 'swarmctl start %[1]s' starts it", args[0]))
 		}
 		target, streams := services[0].Id, flags.streams(a.console)
 		if index > 0 {

@@ -33,11 +33,20 @@ func (a *app) warnOfStaleCopies(ctx context.Context, control api.ControlClient, 
 		for _, id := range copies.UsedBy(s) {
 			if text, isStale := stale[id]; isStale {
 				notes = append(notes, serviceNote(serviceName(s),
-					fmt.Sprintf("%s; to apply it, run '%s' in %s", text, copies.Command(stack, files), folder)))
+					fmt.Sprintf("%s; to apply it, run '%s' in %s", text, applyCommand(stack, files), folder)))
 			}
 		}
 	}
 	printNotes(a.Err, notes)
+}
+
+// applyCommand returns the command that deploys a project's files again, in its short form if that needs no flags.
+func applyCommand(stack string, files *skep.ProjectFiles) string {
+	needsFlags := files.IgnoreUnsupported || len(files.ComposeFiles)+len(files.EnvFiles)+len(files.Profiles) > 0
+	if needsFlags || !isProjectHere(stack) {
+		return copies.Command(stack, files)
+	}
+	return "swarmctl up --preserve-scale"
 }
 
 // projectFolder returns the folder of the stack's project if the working directory is in it, or else "".

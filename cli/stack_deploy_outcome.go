@@ -23,8 +23,7 @@ func (w *deployWatch) follow(ctx context.Context, id string, detach bool) error 
 	case err != nil:
 		return w.unfinished(d, err)
 	case d.Outcome == skep.StackDeploy_SUCCEEDED || detached(d):
-		w.succeeded(ctx, d, detach)
-		return nil
+		return w.succeeded(ctx, d, detach)
 	case d.UndoId == "":
 		return w.failed(ctx, d)
 	}
@@ -58,12 +57,12 @@ func statusOf(d *skep.StackDeploy) int {
 	return ExitFailed
 }
 
-func (w *deployWatch) succeeded(ctx context.Context, d *skep.StackDeploy, detach bool) {
+func (w *deployWatch) succeeded(ctx context.Context, d *skep.StackDeploy, detach bool) error {
 	w.warnOf(ctx, d)
 	if detach {
-		return
+		return nil
 	}
-	sites := w.reportSites(ctx)
+	checked := w.reportSites(ctx)
 	switch _, done := operationWords(d.Operation); {
 	case done != "" && len(w.selected) > 0:
 		for _, name := range w.selected {
@@ -74,10 +73,12 @@ func (w *deployWatch) succeeded(ctx context.Context, d *skep.StackDeploy, detach
 	case d.Rollback:
 		w.say("Stack %s is back at %s", w.stack, restoredState(d.Restores))
 	case w.everyday:
-		w.summarize(d, sites)
+		w.summarize(d, checked.GetSites())
+		return errBrokenSite(d, checked)
 	default:
 		w.say("Stack %s has converged%s", w.stack, w.caveat)
 	}
+	return nil
 }
 
 // summarize ends the output of up.

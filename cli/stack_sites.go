@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
@@ -18,9 +19,8 @@ import (
 // siteCheckTimeout exceeds the time for which the leader waits for new tasks and for nodes.
 const siteCheckTimeout = time.Minute
 
-// reportSites prints which ports and sites of a converged stack do not work. That changes no exit status.
-// It returns all sites.
-func (w *deployWatch) reportSites(ctx context.Context) []*skep.CheckedSite {
+// reportSites prints which ports and sites of a converged stack do not work. Its result may be nil.
+func (w *deployWatch) reportSites(ctx context.Context) *skep.CheckSitesResponse {
 	conn, err := w.conn.dial()
 	if err != nil {
 		return nil
@@ -42,7 +42,22 @@ func (w *deployWatch) reportSites(ctx context.Context) []*skep.CheckedSite {
 		}
 		fmt.Fprintln(w.Err, label, escape.Line(p.What+": "+p.Why+"; "+p.Next))
 	}
-	return r.GetSites()
+	return r
+}
+
+// errBrokenSite fails an up whose site cannot work. The leader lets that pass if the site has not worked before either.
+// A site that may only be starting comes with no warning.
+func errBrokenSite(d *skep.StackDeploy, checked *skep.CheckSitesResponse) error {
+	if !slices.ContainsFunc(checked.GetProblems(), func(p *skep.Problem) bool { return p.Severity >= skep.Problem_WARNING }) {
+		return nil
+	}
+	for _, st := range checked.Sites {
+		deployed := slices.ContainsFunc(d.Services, func(s *skep.DeployedService) bool { return s.Name == st.Service })
+		if deployed && st.Answer.GetFault() != skep.SiteFault_SITE_FAULT_NONE {
+			return exitf(ExitFailed, "%s does not work; see the warnings above. Nothing was undone.", st.Url)
+		}
+	}
+	return nil
 }
 
 // describeAnswer continues a sentence that begins with a site. a may be nil.

@@ -51,9 +51,9 @@ func (s *Server) Working(ctx context.Context, services []string) (working []*ske
 	return working, notes
 }
 
-// Listening reports for each service, by name, whether it listens on any port. It omits those that have no running task,
+// Listening returns the addresses on which each service listens, by name. It omits those that have no running task,
 // or whose nodes cannot tell.
-func (s *Server) Listening(ctx context.Context, services []*api.Service) map[string]bool {
+func (s *Server) Listening(ctx context.Context, services []*api.Service) map[string][]string {
 	ctx, cancel := context.WithTimeout(ctx, baselineTimeout)
 	defer cancel()
 	snapshot := s.cfg.Store.Read()
@@ -62,11 +62,11 @@ func (s *Server) Listening(ctx context.Context, services []*api.Service) map[str
 		running := site.RunningTasks(snapshot, svc)
 		tasks = append(tasks, running[:min(len(running), tasksPerService)]...)
 	}
-	replies, listening := s.listSockets(ctx, snapshot, tasks), map[string]bool{}
+	replies, listening := s.listSockets(ctx, snapshot, tasks), map[string][]string{}
 	for _, t := range tasks {
 		if sockets := replies[t.GetNodeId()].GetTasks()[t.GetId()]; sockets != nil {
 			name := t.GetServiceAnnotations().GetName()
-			listening[name] = listening[name] || len(sockets.Listening) > 0
+			listening[name] = append(listening[name], sockets.Listening...)
 		}
 	}
 	return listening

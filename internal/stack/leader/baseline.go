@@ -23,7 +23,7 @@ import (
 type baseline struct {
 	working   []*skep.AwaitedSite
 	notes     []string
-	listening map[string]bool
+	listening map[string][]string
 }
 
 // baselineOf is empty for a stack file, whose sites do not decide its deploy.
@@ -72,9 +72,9 @@ func (b baseline) addTo(d *skep.StackDeploy, s *store.Snapshot, files deploy.Fil
 	listening := map[string]bool{}
 	for _, v := range object.ServicesOf(s, d.Stack) {
 		name := store.NameOf(v)
-		listens, known := b.listening[name]
+		addresses, known := b.listening[name]
 		mayBeDown := !known || previous.Outcome != skep.StackDeploy_SUCCEEDED
-		if listenedEarlier := mayBeDown && slices.Contains(previous.Listening, name); !listens && !listenedEarlier {
+		if listenedEarlier := mayBeDown && slices.Contains(previous.Listening, name); len(addresses) == 0 && !listenedEarlier {
 			continue
 		}
 		listening[name] = true

@@ -19,8 +19,8 @@ type Sites interface {
 	Working(ctx context.Context, services []string) (working []*skep.AwaitedSite, notes []string)
 	// Await returns a verdict for each site. rerouted is when Traefik's labels last changed.
 	Await(ctx context.Context, sites []*skep.AwaitedSite, rerouted time.Time, observer site.Observer) []site.Verdict
-	// Listening reports by name whether services listen on any port. It omits those that cannot be read.
-	Listening(ctx context.Context, services []*api.Service) map[string]bool
+	// Listening returns the addresses on which services listen, by name. It omits those that cannot be read.
+	Listening(ctx context.Context, services []*api.Service) map[string][]string
 }
 
 // patienceLease is how long a check stays patient after a step. The check of a run that was dropped must end.

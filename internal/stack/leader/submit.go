@@ -70,6 +70,9 @@ func (l *Leader) submitInTurn(ctx context.Context, r *apply.Request, before base
 	if err != nil {
 		return nil, err
 	}
+	if err := before.checkSitePorts(whole, p); err != nil {
+		return nil, err
+	}
 	running, err := l.running(name)
 	if err != nil {
 		return nil, err
