@@ -216,6 +216,7 @@ func (m *Manager) registerShared(r grpc.ServiceRegistrar) {
 	skep.RegisterLocalVolumesServer(r, s.inventory)
 	skep.RegisterVolumeMovesServer(r, &move.Server{
 		Store: m.store, Mover: s.mover, Current: m.oncePaired, NewID: newID, Now: m.cfg.Now, DiscardReplaced: s.restorer.DiscardReplaced,
+		SupportsPins: func() error { return m.features.Supported(feature.PinMovesCapability) },
 	})
 	skep.RegisterDataBackupsServer(r, s.backups)
 	skep.RegisterVolumeRestoresServer(r, &restore.Server{

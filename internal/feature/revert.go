@@ -68,10 +68,15 @@ func runningDeploys(s *store.Snapshot) []string {
 // describeVolumeMove names a move that has not ended.
 func describeVolumeMove(r *api.Resource) string {
 	m, _ := state.VolumeMoveOf(r)
-	if len(m.GetVolumes()) == 0 || m.Phase == skep.VolumeMove_ENDED {
-		return ""
+	const remedy = " with 'swarmctl volume cancel-move %[1]s', or wait for it"
+	switch {
+	case m.GetPhase() == skep.VolumeMove_ENDED:
+	case len(m.GetVolumes()) > 0:
+		return fmt.Sprintf("the move of volume %s"+remedy, m.Volumes[0].Name)
+	case len(m.GetServices()) > 0:
+		return fmt.Sprintf("the move of service %s"+remedy, m.Services[0])
 	}
-	return fmt.Sprintf("the move of volume %s with 'swarmctl volume cancel-move %[1]s', or wait for it", m.Volumes[0].Name)
+	return ""
 }
 
 // describeBackups names the repository. Removing it needs the restores to have ended.

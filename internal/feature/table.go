@@ -20,6 +20,9 @@ const DeploysCapability = "deploys"
 // StackOperationsCapability covers stopped stacks, and the deploys that stop, start or restart one.
 const StackOperationsCapability = "stack-operations"
 
+// PinMovesCapability covers the moves that change the node to which a service is pinned.
+const PinMovesCapability = "pin-moves"
+
 // ImagesCapability covers the images that the managers hold.
 const ImagesCapability = "shipped-images"
 
@@ -79,6 +82,10 @@ func workloads() []Feature {
 		Because:    "Docker managers would start tasks on a volume that is being copied",
 		Capability: "volume-moves",
 		Trial:      RefusedInTrial, Revert: BlocksRevert, Older: NeedsCapability,
+	}, {
+		Name:       "moving a pinned service", // an older leader would drain the node, and leave the pin as it is
+		Capability: PinMovesCapability,
+		Trial:      RefusedInTrial, Revert: IgnoredByDocker, Older: HandlerNeedsCapability,
 	}, {
 		Name: "backups of data", Plural: true,
 		RPCs: []RPC{

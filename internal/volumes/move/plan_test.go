@@ -2,6 +2,7 @@ package move
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"strings"
 	"testing"
@@ -9,6 +10,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/backup/backuptest"
 	"skep/internal/state/pair"
+	"skep/store"
 )
 
 // emptyFolders answers for nodes, some of which have no files in /conf.
@@ -19,6 +21,9 @@ type emptyFolders struct {
 
 func (e emptyFolders) Ask(_ context.Context, m pair.Machine, r *skep.ManagerMessage) (*skep.NodeMessage, error) {
 	reply := &skep.NodeMoveReply{AvailableBytes: 1 << 30}
+	if m.Engine.Id == "a" {
+		reply.Volumes = []*skep.InspectedVolume{{Volume: &skep.MovedVolume{Name: "data", Id: "data@a"}}}
+	}
 	if strings.Contains(e.on, m.Engine.Id) && slices.Contains(r.GetMove().Paths, "/conf/") {
 		reply.MissingPaths = []string{"/conf/"}
 	}
@@ -41,6 +46,23 @@ func TestDrainTakesAPinnedServiceToANodeWithItsFiles(t *testing.T) {
 		}
 		if !strings.Contains(got, want) {
 			t.Errorf("empty on %q: got %q, want %q", emptyOn, got, want)
+		}
+	}
+}
+
+func TestOnlyAMoveOfAPinNeedsEveryManagerUpgraded(t *testing.T) {
+	t.Parallel()
+	older := errors.New("upgrade the manager")
+	for services, want := range map[string]error{"web a" + readsFolder: older, "db a data": nil} {
+		s := backuptest.New(t, services).Store.Read()
+		server := &Server{
+			Mover:        &Mover{Nodes: emptyFolders{}},
+			Current:      func(context.Context) (*store.Snapshot, error) { return s, nil },
+			SupportsPins: func() error { return older },
+		}
+		plan, err := server.PlanVolumeMoves(t.Context(), &skep.PlanVolumeMovesRequest{From: "a"})
+		if !errors.Is(err, want) || want == nil && len(plan.Moves) != 1 {
+			t.Errorf("%s: got %v and %v, want the error %v", services, plan, err, want)
 		}
 	}
 }

@@ -27,8 +27,10 @@ type Server struct {
 	Current func(context.Context) (*store.Snapshot, error)
 	// DiscardReplaced deletes a copy that a restore has replaced.
 	DiscardReplaced func(ctx context.Context, at *skep.MoveEndpoint, name string) error
-	NewID           func() string
-	Now             func() time.Time
+	// SupportsPins returns an error unless every manager could continue a move that changes a pin.
+	SupportsPins func() error
+	NewID        func() string
+	Now          func() time.Time
 }
 
 // PlanVolumeMoves implements skep.VolumeMovesServer.
@@ -41,6 +43,11 @@ func (s *Server) PlanVolumeMoves(ctx context.Context, r *skep.PlanVolumeMovesReq
 	if len(plan.GetMoves()) > maxMoves {
 		return nil, model.Errorf(model.Precondition, "the node has %d groups of volumes, and a drain moves at most %d: "+
 			"move some with 'swarmctl volume move' first", len(plan.Moves), maxMoves)
+	}
+	if slices.ContainsFunc(plan.GetMoves(), func(m *skep.VolumeMove) bool { return changesPins(current, m) }) {
+		if err := s.SupportsPins(); err != nil {
+			return nil, err
+		}
 	}
 	return plan, err
 }
