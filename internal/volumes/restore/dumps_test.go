@@ -110,6 +110,11 @@ func TestRemovedStackStartsItsDatabaseFirst(t *testing.T) {
 	manifestOf := func(*skep.BackupMark) *skep.BackupManifest { return manifest }
 	plan := restore.Plan(shopSwarm(t, "blog a posts").Store.Read(), snapshots, manifestOf, &request{Stack: "shop"})
 	expectPlan(t, "shop", plan, "a: files=s1", "up -p shop --no-deps db && swarmctl volume restore --stack shop --snapshot s0 &&")
+
+	kept := shopSwarm(t, "blog a data")
+	kept.EditClaims(func(c *skep.VolumeClaim) { c.Service = "shop_db" })
+	plan = restore.Plan(kept.Store.Read(), snapshots, manifestOf, &request{Stack: "shop"})
+	expectPlan(t, "with its volume", plan, "a: files=s1", "shop_db has data that was not deleted")
 }
 
 func TestUndoNeedsEveryCopy(t *testing.T) {
@@ -126,4 +131,18 @@ func TestUndoNeedsEveryCopy(t *testing.T) {
 		s.Do(func(tx *store.Tx) error { return collection.VolumeRestores().Put(tx, r) })
 		expectPlan(t, kept, restore.Plan(s.Store.Read(), nil, noManifest, &request{Undo: "first"}), c.want, c.says)
 	}
+}
+
+func TestUndoNeedsTheFormerNode(t *testing.T) {
+	t.Parallel()
+	s := shopSwarm(t, "db a data")
+	s.Lose("a")
+	s.FailOver("a", "b")
+	s.EditClaims(func(c *skep.VolumeClaim) { c.Restored = c.NodeId == "a" })
+	r := &skep.VolumeRestore{
+		Id: "first", From: &skep.MoveEndpoint{NodeId: "a", Hostname: "a"}, To: &skep.MoveEndpoint{NodeId: "b"},
+		Phase: skep.VolumeRestore_ENDED, Restored: true, Data: []*skep.NodeData{{Name: "data"}},
+	}
+	s.Do(func(tx *store.Tx) error { return collection.VolumeRestores().Put(tx, r) })
+	expectPlan(t, "undo", restore.Plan(s.Store.Read(), nil, noManifest, &request{Undo: "first"}), "", "earlier data on node a: node a is down")
 }

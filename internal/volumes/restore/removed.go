@@ -128,6 +128,9 @@ func (p *planner) errNeedsDatabases(dumps []*skep.BackupSnapshot) error {
 				service = c.Service
 			}
 		}
+		if slices.ContainsFunc(p.claims, func(c *skep.VolumeClaim) bool { return c.Service == service && claims.StateOf(c) != claims.Discarded }) {
+			p.warn("service %s has data that was not deleted, and may be later than its dump: a deploy without a restore keeps it", service)
+		}
 		keys = append(keys, escape.Argument(strings.TrimPrefix(service, p.request.Stack+"_")))
 	}
 	slices.Sort(keys)

@@ -37,7 +37,7 @@ func (p *planner) planUndo() error {
 			return fmt.Errorf("restore %.*s was undone by restore %.*s: see 'swarmctl volume restores'", shortID, r.Undoes, shortID, r.Id)
 		}
 	}
-	return fmt.Errorf("restore %.*s has no replaced copy to return to: it replaced nothing, its former node is down, or it was undone; "+
+	return fmt.Errorf("restore %.*s has no replaced copy to return to: it replaced nothing, its former node was removed, or it was undone; "+
 		"see 'swarmctl volume restores'", shortID, found[0].Id)
 }
 
@@ -45,7 +45,10 @@ func (p *planner) undo(earlier *skep.VolumeRestore) error {
 	if earlier.Staged {
 		return fmt.Errorf("the restore on node %s has not finished: see 'swarmctl volume restores'", earlier.To.Hostname)
 	}
-	if canReturn(p.s, earlier) {
+	if len(supersededBy(p.s, earlier)) > 0 {
+		if _, err := operation.MachineOf(p.s, earlier.From); err != nil {
+			return fmt.Errorf("the undo needs the earlier data on node %s: %w", earlier.From.Hostname, err)
+		}
 		return p.planReturn(earlier)
 	}
 	if _, err := operation.MachineOf(p.s, earlier.To); err != nil {
