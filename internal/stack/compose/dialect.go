@@ -50,6 +50,8 @@ type serviceExtras struct {
 	emptyFolders  []string
 	shrunk        []shrunkFolder
 	folderLayouts []*skep.FolderLayout
+	// siteNetwork is the key of the network that the service joins only because of x-skep.
+	siteNetwork string
 }
 
 func (r *reader) extrasOf(name string) *serviceExtras {

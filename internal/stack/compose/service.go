@@ -190,7 +190,7 @@ func (s serviceBuilder) attachments() []swarm.NetworkAttachmentConfig {
 		if container.NetworkMode(a.Target).IsUserDefined() { // host and bridge have no aliases
 			a.Aliases = append(a.Aliases, s.Name)
 		}
-		if s.options.Compose && name == siteNetwork { // all stacks share it, so a short name could lead to another's service
+		if s.options.Compose && name == s.extras.siteNetwork { // all stacks share it, so a short name could lead to another's service
 			a.Aliases = nil
 		}
 		out = append(out, a)

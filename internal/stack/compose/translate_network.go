@@ -143,7 +143,7 @@ func (t *translator) addLinkAliases(services map[string]serviceTranslator) {
 // translatePorts keeps the ports that Compose would open on every address.
 func (s serviceTranslator) translatePorts() {
 	networks := sortedKeys(s.Networks)
-	internal := !slices.ContainsFunc(networks, func(name string) bool { return name != siteNetwork && !s.project.Networks[name].Internal })
+	internal := !slices.ContainsFunc(networks, func(name string) bool { return name != s.extras.siteNetwork && !s.project.Networks[name].Internal })
 	if len(s.Ports) > 0 && (internal || slices.ContainsFunc(networks, s.onHost)) {
 		s.note("ports",
 			"not published, as in Compose, because the service is on the host's network or only on internal ones")

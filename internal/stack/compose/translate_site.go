@@ -162,6 +162,9 @@ func (s serviceTranslator) joinProxyNetwork(key string) {
 		networks[entry] = spec.NetworkConfig{Name: site.ProxyNetwork, External: true}
 		s.siteKey = key
 	}
+	if _, joined := s.Networks[entry]; !joined {
+		s.extras.siteNetwork = entry
+	}
 	attachments := map[string]*spec.ServiceNetworkConfig{entry: nil}
 	maps.Copy(attachments, s.Networks)
 	s.project.Networks, s.Networks = networks, attachments

@@ -94,12 +94,14 @@ func TestSiteWithoutImageIsNotToldToBecomeAProcess(t *testing.T) {
 
 func TestSiteKeepsTheIsolationOfItsService(t *testing.T) {
 	t.Parallel()
-	stack, err := loadProjectIn(t, map[string]string{"compose.yml": "networks: {default: {internal: true}}\n" +
-		"services: {web: {image: a, container_name: api, ports: ['80:80'], x-skep: {site: a.test}}}"})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if web := stack.Services[0].Spec; len(web.Endpoint.GetPorts())+len(web.Task.Networks[1].Aliases) > 0 {
-		t.Errorf("got a port, or an alias on the proxy's network: %v", web)
+	for _, other := range []string{"", "worker: {image: a, networks: [proxy]}"} {
+		stack, err := loadProjectIn(t, map[string]string{"compose.yml": "networks: {default: {internal: true}, proxy: {external: true}}\n" +
+			"services: {web: {image: a, container_name: api, ports: ['80:80'], x-skep: {site: a.test}}, " + other + "}"})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if web := stack.Services[0].Spec; len(web.Endpoint.GetPorts())+len(web.Task.Networks[1].Aliases) > 0 {
+			t.Errorf("beside %q: got a port, or an alias on the proxy's network: %v", other, web)
+		}
 	}
 }
