@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"skep/api/skep"
+	"skep/internal/health/problem"
 	"skep/internal/health/site"
 	"skep/internal/text/escape"
 )
@@ -48,12 +49,15 @@ func (w *deployWatch) reportSites(ctx context.Context) *skep.CheckSitesResponse 
 // errBrokenSite fails an up whose site cannot work. The leader lets that pass if the site has not worked before either.
 // A site that may only be starting comes with no warning.
 func errBrokenSite(d *skep.StackDeploy, checked *skep.CheckSitesResponse) error {
-	if !slices.ContainsFunc(checked.GetProblems(), func(p *skep.Problem) bool { return p.Severity >= skep.Problem_WARNING }) {
-		return nil
+	warned := map[string]bool{} // by service ID
+	for _, p := range checked.GetProblems() {
+		if kind, _ := problem.KindOf(p.Id); kind != problem.SiteCertificate && p.Severity >= skep.Problem_WARNING {
+			warned[p.ServiceId] = true
+		}
 	}
-	for _, st := range checked.Sites {
-		deployed := slices.ContainsFunc(d.Services, func(s *skep.DeployedService) bool { return s.Name == st.Service })
-		if deployed && st.Answer.GetFault() != skep.SiteFault_SITE_FAULT_NONE {
+	for _, st := range checked.GetSites() {
+		explained := slices.ContainsFunc(d.Services, func(s *skep.DeployedService) bool { return s.Name == st.Service && warned[s.Id] })
+		if explained && st.Answer.GetFault() != skep.SiteFault_SITE_FAULT_NONE {
 			return exitf(ExitFailed, "%s does not work; see the warnings above. Nothing was undone.", st.Url)
 		}
 	}

@@ -143,7 +143,7 @@ func (c siteCheck) reportClosedPorts(closed *skep.ClosedPorts, explainsSites boo
 		f.what += " for clients outside its container"
 		f.next = "make its program listen on 0.0.0.0; " + problem.SkipSiteCheck
 	case len(closed.GetListening()) > 0:
-		f.next = "correct the port in its ports or its Traefik labels, or make its program listen there; " + problem.SkipSiteCheck
+		f.next = "correct the port in its ports, x-skep or Traefik labels, or make its program listen there; " + problem.SkipSiteCheck
 	case age < listenPatience:
 		f.what, f.minor = f.what+" yet", true
 		f.why = "its task listens on no TCP port, and may still be starting"

@@ -90,7 +90,7 @@ func (s *Server) awaitRoutes(ctx context.Context, snapshot *store.Snapshot, all 
 		}
 		for host, a := range o.answers {
 			failsNow := a.GetFault() != skep.SiteFault_SITE_FAULT_NONE && stored[o.GetId()].GetSites()[host].GetAnswered()
-			if failsNow || a.GetFault() == skep.SiteFault_SITE_FAULT_NO_ROUTER {
+			if failsNow || a.GetFault() == skep.SiteFault_SITE_FAULT_NO_ROUTER || o.contradictsSockets(a.GetFault()) {
 				return false
 			}
 		}
@@ -108,6 +108,14 @@ func (s *Server) awaitRoutes(ctx context.Context, snapshot *store.Snapshot, all 
 		}
 		s.requestSites(ctx, pending, deployTimeout)
 	}
+}
+
+// contradictsSockets reports whether an answer suggests that Traefik still uses the port of an earlier deploy.
+func (o *observation) contradictsSockets(fault skep.SiteFault) bool {
+	if slices.ContainsFunc(o.closed.GetPorts(), func(port uint32) bool { return slices.Contains(o.RoutedPorts, port) }) {
+		return fault == skep.SiteFault_SITE_FAULT_NONE
+	}
+	return fault == skep.SiteFault_SITE_FAULT_BAD_GATEWAY
 }
 
 // mayOpenSoon reports whether a deploy waits for a task. It does not wait for one that listens nowhere, which is how

@@ -437,3 +437,25 @@ func TestVerdictOfADeploy(t *testing.T) {
 		})
 	}
 }
+
+func TestDeployWaitsUntilTraefikUsesANewPort(t *testing.T) {
+	badGateway := faulty(skep.SiteFault_SITE_FAULT_BAD_GATEWAY)
+	inSwarm(t, badGateway, func(s *swarm) {
+		changePort := func(port string, before, after node) {
+			s.after(anyRound, before)
+			s.editWeb(func(spec *api.ServiceSpec) {
+				spec.Annotations.Labels[state.ComposeLabel] = "true"
+				spec.Annotations.Labels["traefik.http.services.web.loadbalancer.server.port"] = port
+			})
+			time.AfterFunc(2500*time.Millisecond, func() {
+				s.mu.Lock()
+				defer s.mu.Unlock()
+				s.node = after
+			})
+		}
+		changePort("80", badGateway, healthy())
+		s.wantDeploy("", 3*time.Second)
+		changePort("81", healthy(), badGateway)
+		s.wantDeploy("WARNING service web does not listen on port 81", 20*time.Second)
+	})
+}

@@ -1,6 +1,7 @@
 package leader
 
 import (
+	"net/netip"
 	"slices"
 	"strings"
 
@@ -28,10 +29,16 @@ func (b baseline) checkSitePorts(r *apply.Request, p *plan.Prediction) error {
 			continue
 		}
 		addresses := slices.Compact(slices.Sorted(slices.Values(b.listening[name])))
-		if len(addresses) > 0 && !slices.ContainsFunc(addresses, func(a string) bool { return strings.HasSuffix(a, ":"+port) }) {
+		if len(addresses) > 0 && !slices.ContainsFunc(addresses, func(a string) bool { return servesProxy(a, port) }) {
 			return model.Errorf(model.Precondition, "nothing was changed: x-skep.port is %.10s, but service %s listens only on %.200s; "+
 				"correct the port, or add --force-recreate if a new task will listen there", port, name, strings.Join(addresses, ", "))
 		}
 	}
 	return nil
+}
+
+// servesProxy reports whether a listening socket accepts connections to a port from outside its container.
+func servesProxy(socket, port string) bool {
+	address, _ := netip.ParseAddrPort(socket)
+	return strings.HasSuffix(socket, ":"+port) && !address.Addr().IsLoopback()
 }
