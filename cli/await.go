@@ -37,7 +37,7 @@ func (f *waitFlags) register(set *pflag.FlagSet) {
 // registerForDeploy is register for a command whose limits the leader enforces.
 func (f *waitFlags) registerForDeploy(set *pflag.FlagSet) {
 	f.register(set)
-	f.timeoutFlag.Usage = "Fail after `TIME`, and apply no more services; the default pauses for stop delays and work on data"
+	f.timeoutFlag.Usage = "Fail after `TIME`, and apply no more services; the default pauses for stop delays"
 	f.stableFlag.Usage = "`TIME` that new tasks must stay up; unless it is given, a new service needs its update_config.monitor, normally 5s"
 }
 
@@ -180,7 +180,7 @@ func (p poller) await(ctx context.Context, o operation) error {
 				return nil
 			}
 		case (status.Code(err) == codes.Unavailable || outcomeUnknown(err)) && !expired:
-			last.text = "waiting for a manager: " + p.conn.errorText(err)
+			last.text, _, _ = strings.Cut("waiting for a manager: "+p.conn.errorText(err), "\n")
 			last.timeout = began.Add(o.flags.timeout)
 			reporter.report(last)
 		// The manager may notice the deadline before we do.

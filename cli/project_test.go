@@ -2,6 +2,7 @@ package cli
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"path/filepath"
@@ -9,7 +10,12 @@ import (
 	"strings"
 	"testing"
 
+	"google.golang.org/grpc"
+	"google.golang.org/protobuf/proto"
+
 	"skep/api"
+	"skep/api/skep"
+	"skep/internal/health/problem"
 	"skep/internal/stack/compose"
 )
 
@@ -170,4 +176,56 @@ func TestRollbackSkipsRevisionsOfIdleServices(t *testing.T) {
 		s.deploy("services: {web: {image: 'web:2'}, tool: {image: tool, scale: 0}}", "--compose")
 		s.everyday("rollback", "-y").expect(t, ExitOK, "back at revision 1")
 	})
+}
+
+// olderAfterPlan makes the leader that applies a stack ignore force_update, as release 0.6 does.
+type olderAfterPlan struct{ grpc.ClientConnInterface }
+
+func (c olderAfterPlan) NewStream(ctx context.Context, d *grpc.StreamDesc, method string, o ...grpc.CallOption) (grpc.ClientStream, error) {
+	stream, err := c.ClientConnInterface.NewStream(ctx, d, method, o...)
+	if method == skep.Stacks_Apply_FullMethodName {
+		stream = withoutForceUpdate{stream}
+	}
+	return stream, err
+}
+
+type withoutForceUpdate struct{ grpc.ClientStream }
+
+func (s withoutForceUpdate) SendMsg(m any) error {
+	if part, _ := m.(*skep.StackPart); part.GetService() != nil {
+		part = proto.CloneOf(part)
+		part.GetService().Spec.Task.ForceUpdate, m = 0, part
+	}
+	return s.ClientStream.SendMsg(m)
+}
+
+func TestUpNoticesAnIgnoredRecreation(t *testing.T) {
+	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
+		s.deploy("services: {web: {image: web}}", "--compose")
+		conn := olderAfterPlan{s.Machine(s.via).Socket()}
+		ctlOver(s.t.Context(), conn, "up", "-papp", "-f", s.dir+"/stack.yml", "--pull", "never", "--force-recreate").
+			expect(t, ExitError, "swarmctl service restart app_web")
+	})
+}
+
+func TestOnlyAWarningAboutItsAnswerFailsAStartingSite(t *testing.T) {
+	t.Parallel()
+	d := &skep.StackDeploy{Services: []*skep.DeployedService{{Name: "app_web", Id: "web"}, {Name: "app_mail", Id: "mail"}}}
+	sites := []*skep.CheckedSite{{Service: "app_web", Answer: &skep.SiteAnswer{Fault: skep.SiteFault_SITE_FAULT_BAD_GATEWAY}}}
+	for _, test := range []struct {
+		kind     problem.Kind
+		service  string
+		severity skep.Problem_Severity
+		fails    bool
+	}{
+		{problem.ServiceNotListening, "web", skep.Problem_WARNING, true},
+		{problem.ServiceNotListening, "web", skep.Problem_NOTE, false},
+		{problem.ServiceNotListening, "mail", skep.Problem_WARNING, false},
+		{problem.SiteCertificate, "web", skep.Problem_WARNING, false},
+	} {
+		p := &skep.Problem{Id: test.kind.ID(test.service), ServiceId: test.service, Severity: test.severity}
+		if err := errBrokenSite(d, &skep.CheckSitesResponse{Sites: sites, Problems: []*skep.Problem{p}}); (err != nil) != test.fails {
+			t.Errorf("%v: got %v", p, err)
+		}
+	}
 }

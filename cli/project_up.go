@@ -107,7 +107,10 @@ func (a *app) up(c *cobra.Command, flags upFlags, running deployFlags, services 
 	}
 	err = a.deployPlan(c.Context(), r, plan, running)
 	if status := ExitStatus(err); !running.atomic && (status == ExitFailed || status == ExitTimeout) {
-		return exitf(ExitFailed, "%s\nNo deploy of %s has succeeded yet, so its services stay for you to examine.", a.conn.errorText(err), r.Name)
+		return exitf(ExitFailed, "%s\nThere is no working revision of %s to return to, so its services stay for you to examine.", a.conn.errorText(err), r.Name)
+	}
+	if err == nil && flags.stack.recreate {
+		return r.confirmRecreation(c.Context())
 	}
 	return err
 }
