@@ -37,6 +37,10 @@ func (s *Server) Finish(r *skep.TakeoverRequest, stream grpc.ServerStreamingServ
 	if phaseOf(state) == finished {
 		return nil
 	}
+	if phaseOf(state) == finishing {
+		s.awaitHosts(ctx)
+		state = s.Store.Read()
+	}
 	hosts, blockers := s.planFinish(ctx)
 	if len(blockers) > 0 {
 		return blocked("finish", blockers)
@@ -91,6 +95,17 @@ func (s *Server) planFinish(ctx context.Context) (hosts map[string]host, blocker
 		}
 	}
 	return hosts, blockers
+}
+
+// awaitHosts gives the engines time to respond after an interrupted command. One that has missed its own demotion
+// hangs until its next election. The plan reports those that stay silent.
+func (s *Server) awaitHosts(ctx context.Context) {
+	_ = poll(ctx, reachTimeout, func(ctx context.Context) error {
+		if _, blockers := s.hosts(ctx); len(blockers) > 0 {
+			return blocked("finish", blockers)
+		}
+		return nil
+	})
 }
 
 func (c command) describeFinish(state *store.Snapshot, hosts map[string]host) {
