@@ -57,8 +57,12 @@ func moveFaults() map[string]string {
 			scripts[name+"-"+phase] = start + reach + fault
 		}
 	}
-	scripts["full"] = "exec sh small-disk.sh\n" + start + await(`copying, .* left`) + "exec sh fill.sh\n" +
-		await("not moved: node engine2: its disk is full")
+	// The copy must not finish before the disk is full.
+	setRate := func(rate string) string {
+		return "exec on-1 tc qdisc change dev eth0 root tbf rate " + rate + " burst 64k latency 100ms\n"
+	}
+	scripts["full"] = "exec sh small-disk.sh\n" + setRate("1mbit") + start + await(`copying, .* left`) + "exec sh fill.sh\n" +
+		setRate("20mbit") + await("not moved: node engine2: its disk is full")
 	return scripts
 }
 
