@@ -23,7 +23,7 @@ services:
       - --entrypoints.https.http.tls.certresolver=acme
       - --certificatesresolvers.acme.acme.caserver=${ACME_SERVER:-https://acme-v02.api.letsencrypt.org/directory}
       - --certificatesresolvers.acme.acme.httpchallenge.entrypoint=challenge
-      - --certificatesresolvers.acme.acme.httpchallenge.delay=20s # the other proxies must find a new one first
+      - --certificatesresolvers.acme.acme.httpchallenge.delay=45s # the other proxies must start and find a new one first
       - --certificatesresolvers.acme.acme.keytype=EC256
       - --certificatesresolvers.acme.acme.storage=/certificates/acme.json
     # Host ports keep the addresses of clients, which the routing mesh would replace. IPv6 clients still appear as
