@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"google.golang.org/grpc"
@@ -38,7 +39,7 @@ func (s *Server) Finish(r *skep.TakeoverRequest, stream grpc.ServerStreamingServ
 		return nil
 	}
 	if phaseOf(state) == finishing {
-		s.awaitHosts(ctx)
+		c.awaitHosts(ctx)
 		state = s.Store.Read()
 	}
 	hosts, blockers := s.planFinish(ctx)
@@ -99,9 +100,11 @@ func (s *Server) planFinish(ctx context.Context) (hosts map[string]host, blocker
 
 // awaitHosts gives the engines time to respond after an interrupted command. One that has missed its own demotion
 // hangs until its next election. The plan reports those that stay silent.
-func (s *Server) awaitHosts(ctx context.Context) {
+func (c command) awaitHosts(ctx context.Context) {
+	announce := sync.OnceFunc(func() { c.report("Waiting up to %s for the managers and their engines to respond", reachTimeout) })
 	_ = poll(ctx, reachTimeout, func(ctx context.Context) error {
-		if _, blockers := s.hosts(ctx); len(blockers) > 0 {
+		if _, blockers := c.hosts(ctx); len(blockers) > 0 {
+			announce()
 			return blocked("finish", blockers)
 		}
 		return nil
