@@ -617,7 +617,9 @@ type StackDeploy struct {
 	// The services that listened on a port when it began, and those that take over their hosts or data.
 	Listening []string `protobuf:"bytes,50,rep,name=listening,proto3" json:"listening,omitempty"`
 	// The services that were at work on data when it failed. It is then not undone.
-	AtWork        []string `protobuf:"bytes,51,rep,name=at_work,json=atWork,proto3" json:"at_work,omitempty"`
+	AtWork []string `protobuf:"bytes,51,rep,name=at_work,json=atWork,proto3" json:"at_work,omitempty"`
+	// The verdict on each site of its stack that it has checked.
+	CheckedSites  []*CheckedSite `protobuf:"bytes,52,rep,name=checked_sites,json=checkedSites,proto3" json:"checked_sites,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -848,6 +850,13 @@ func (x *StackDeploy) GetAtWork() []string {
 	return nil
 }
 
+func (x *StackDeploy) GetCheckedSites() []*CheckedSite {
+	if x != nil {
+		return x.CheckedSites
+	}
+	return nil
+}
+
 // AwaitedSite is a site that worked before a deploy, or before the failed deploys that precede it.
 type AwaitedSite struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
@@ -858,8 +867,10 @@ type AwaitedSite struct {
 	// The site's proxy, if that is a service that the deploy changes.
 	Proxy string `protobuf:"bytes,4,opt,name=proxy,proto3" json:"proxy,omitempty"`
 	// The site belongs to another stack. Only admins get it, and its failure is described only here.
-	Foreign       bool   `protobuf:"varint,5,opt,name=foreign,proto3" json:"foreign,omitempty"`
-	Failure       string `protobuf:"bytes,6,opt,name=failure,proto3" json:"failure,omitempty"`
+	Foreign bool   `protobuf:"varint,5,opt,name=foreign,proto3" json:"foreign,omitempty"`
+	Failure string `protobuf:"bytes,6,opt,name=failure,proto3" json:"failure,omitempty"`
+	// Absent in the records of release 0.7.0 and earlier.
+	Baseline      *SiteBaseline `protobuf:"bytes,7,opt,name=baseline,proto3" json:"baseline,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -934,6 +945,13 @@ func (x *AwaitedSite) GetFailure() string {
 		return x.Failure
 	}
 	return ""
+}
+
+func (x *AwaitedSite) GetBaseline() *SiteBaseline {
+	if x != nil {
+		return x.Baseline
+	}
+	return nil
 }
 
 // DeployedService is the part of a deploy that concerns one service.
@@ -1313,7 +1331,7 @@ var File_api_skep_deploy_proto protoreflect.FileDescriptor
 
 const file_api_skep_deploy_proto_rawDesc = "" +
 	"\n" +
-	"\x15api/skep/deploy.proto\x12\askep.v1\x1a\x10api/plugin.proto\x1a\x1aapi/skep/convergence.proto\x1a\x15api/skep/rights.proto\x1a\x14api/skep/stack.proto\x1a\x0fapi/specs.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xe3\x01\n" +
+	"\x15api/skep/deploy.proto\x12\askep.v1\x1a\x10api/plugin.proto\x1a\x1aapi/skep/convergence.proto\x1a\x15api/skep/rights.proto\x1a\x19api/skep/site_check.proto\x1a\x14api/skep/stack.proto\x1a\x0fapi/specs.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xe3\x01\n" +
 	"\x13OperateStackRequest\x12\x14\n" +
 	"\x05stack\x18\x01 \x01(\tR\x05stack\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12<\n" +
@@ -1333,8 +1351,7 @@ const file_api_skep_deploy_proto_rawDesc = "" +
 	"\x05stack\x18\x01 \x01(\tR\x05stack\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x1a\n" +
 	"\bremoving\x18\x03 \x01(\bR\bremoving\"\x16\n" +
-	"\x14CancelDeployResponse\"\xeb\n" +
-	"\n" +
+	"\x14CancelDeployResponse\"\xa6\v\n" +
 	"\vStackDeploy\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05stack\x18\x02 \x01(\tR\x05stack\x129\n" +
@@ -1365,7 +1382,8 @@ const file_api_skep_deploy_proto_rawDesc = "" +
 	"\x05sites\x18\x19 \x03(\v2\x14.skep.v1.AwaitedSiteR\x05sites\x12\x14\n" +
 	"\x05notes\x18\x1a \x03(\tR\x05notes\x12\x1c\n" +
 	"\tlistening\x182 \x03(\tR\tlistening\x12\x17\n" +
-	"\aat_work\x183 \x03(\tR\x06atWork\x1a;\n" +
+	"\aat_work\x183 \x03(\tR\x06atWork\x129\n" +
+	"\rchecked_sites\x184 \x03(\v2\x14.skep.v1.CheckedSiteR\fcheckedSites\x1a;\n" +
 	"\rUnprunedEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"F\n" +
@@ -1392,14 +1410,15 @@ const file_api_skep_deploy_proto_rawDesc = "" +
 	"\x06DEPLOY\x10\x00\x12\b\n" +
 	"\x04STOP\x10\x01\x12\t\n" +
 	"\x05START\x10\x02\x12\v\n" +
-	"\aRESTART\x10\x03\"\xac\x01\n" +
+	"\aRESTART\x10\x03\"\xdf\x01\n" +
 	"\vAwaitedSite\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x12\n" +
 	"\x04host\x18\x02 \x01(\tR\x04host\x12%\n" +
 	"\x0eformer_service\x18\x03 \x01(\tR\rformerService\x12\x14\n" +
 	"\x05proxy\x18\x04 \x01(\tR\x05proxy\x12\x18\n" +
 	"\aforeign\x18\x05 \x01(\bR\aforeign\x12\x18\n" +
-	"\afailure\x18\x06 \x01(\tR\afailure\"\xab\x05\n" +
+	"\afailure\x18\x06 \x01(\tR\afailure\x121\n" +
+	"\bbaseline\x18\a \x01(\v2\x15.skep.v1.SiteBaselineR\bbaseline\"\xab\x05\n" +
 	"\x0fDeployedService\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x123\n" +
 	"\x06action\x18\x02 \x01(\x0e2\x1b.skep.v1.StackChange.ActionR\x06action\x12\x18\n" +
@@ -1484,11 +1503,13 @@ var file_api_skep_deploy_proto_goTypes = []any{
 	(*timestamppb.Timestamp)(nil), // 17: google.protobuf.Timestamp
 	(*CallerMetadata)(nil),        // 18: skep.v1.CallerMetadata
 	(*StackChange)(nil),           // 19: skep.v1.StackChange
-	(StackChange_Action)(0),       // 20: skep.v1.StackChange.Action
-	(*Wait)(nil),                  // 21: skep.v1.Wait
-	(*StackPart)(nil),             // 22: skep.v1.StackPart
-	(*api.ServiceSpec)(nil),       // 23: docker.swarmkit.v1.ServiceSpec
-	(*api.TaskSpec)(nil),          // 24: docker.swarmkit.v1.TaskSpec
+	(*CheckedSite)(nil),           // 20: skep.v1.CheckedSite
+	(*SiteBaseline)(nil),          // 21: skep.v1.SiteBaseline
+	(StackChange_Action)(0),       // 22: skep.v1.StackChange.Action
+	(*Wait)(nil),                  // 23: skep.v1.Wait
+	(*StackPart)(nil),             // 24: skep.v1.StackPart
+	(*api.ServiceSpec)(nil),       // 25: docker.swarmkit.v1.ServiceSpec
+	(*api.TaskSpec)(nil),          // 26: docker.swarmkit.v1.TaskSpec
 }
 var file_api_skep_deploy_proto_depIdxs = []int32{
 	2,  // 0: skep.v1.OperateStackRequest.operation:type_name -> skep.v1.StackDeploy.Operation
@@ -1507,24 +1528,26 @@ var file_api_skep_deploy_proto_depIdxs = []int32{
 	19, // 13: skep.v1.StackDeploy.changes:type_name -> skep.v1.StackChange
 	2,  // 14: skep.v1.StackDeploy.operation:type_name -> skep.v1.StackDeploy.Operation
 	11, // 15: skep.v1.StackDeploy.sites:type_name -> skep.v1.AwaitedSite
-	20, // 16: skep.v1.DeployedService.action:type_name -> skep.v1.StackChange.Action
-	17, // 17: skep.v1.DeployedService.written_at:type_name -> google.protobuf.Timestamp
-	21, // 18: skep.v1.DeployedService.wait:type_name -> skep.v1.Wait
-	22, // 19: skep.v1.DeployFiles.parts:type_name -> skep.v1.StackPart
-	23, // 20: skep.v1.ReturnPoint.spec:type_name -> docker.swarmkit.v1.ServiceSpec
-	23, // 21: skep.v1.ReturnPoint.written:type_name -> docker.swarmkit.v1.ServiceSpec
-	24, // 22: skep.v1.ReturnPoint.superseded:type_name -> docker.swarmkit.v1.TaskSpec
-	6,  // 23: skep.v1.Deploys.ListDeploys:input_type -> skep.v1.ListDeploysRequest
-	8,  // 24: skep.v1.Deploys.CancelDeploy:input_type -> skep.v1.CancelDeployRequest
-	3,  // 25: skep.v1.StackOperations.OperateStack:input_type -> skep.v1.OperateStackRequest
-	7,  // 26: skep.v1.Deploys.ListDeploys:output_type -> skep.v1.ListDeploysResponse
-	9,  // 27: skep.v1.Deploys.CancelDeploy:output_type -> skep.v1.CancelDeployResponse
-	5,  // 28: skep.v1.StackOperations.OperateStack:output_type -> skep.v1.OperateStackResponse
-	26, // [26:29] is the sub-list for method output_type
-	23, // [23:26] is the sub-list for method input_type
-	23, // [23:23] is the sub-list for extension type_name
-	23, // [23:23] is the sub-list for extension extendee
-	0,  // [0:23] is the sub-list for field type_name
+	20, // 16: skep.v1.StackDeploy.checked_sites:type_name -> skep.v1.CheckedSite
+	21, // 17: skep.v1.AwaitedSite.baseline:type_name -> skep.v1.SiteBaseline
+	22, // 18: skep.v1.DeployedService.action:type_name -> skep.v1.StackChange.Action
+	17, // 19: skep.v1.DeployedService.written_at:type_name -> google.protobuf.Timestamp
+	23, // 20: skep.v1.DeployedService.wait:type_name -> skep.v1.Wait
+	24, // 21: skep.v1.DeployFiles.parts:type_name -> skep.v1.StackPart
+	25, // 22: skep.v1.ReturnPoint.spec:type_name -> docker.swarmkit.v1.ServiceSpec
+	25, // 23: skep.v1.ReturnPoint.written:type_name -> docker.swarmkit.v1.ServiceSpec
+	26, // 24: skep.v1.ReturnPoint.superseded:type_name -> docker.swarmkit.v1.TaskSpec
+	6,  // 25: skep.v1.Deploys.ListDeploys:input_type -> skep.v1.ListDeploysRequest
+	8,  // 26: skep.v1.Deploys.CancelDeploy:input_type -> skep.v1.CancelDeployRequest
+	3,  // 27: skep.v1.StackOperations.OperateStack:input_type -> skep.v1.OperateStackRequest
+	7,  // 28: skep.v1.Deploys.ListDeploys:output_type -> skep.v1.ListDeploysResponse
+	9,  // 29: skep.v1.Deploys.CancelDeploy:output_type -> skep.v1.CancelDeployResponse
+	5,  // 30: skep.v1.StackOperations.OperateStack:output_type -> skep.v1.OperateStackResponse
+	28, // [28:31] is the sub-list for method output_type
+	25, // [25:28] is the sub-list for method input_type
+	25, // [25:25] is the sub-list for extension type_name
+	25, // [25:25] is the sub-list for extension extendee
+	0,  // [0:25] is the sub-list for field type_name
 }
 
 func init() { file_api_skep_deploy_proto_init() }
@@ -1534,6 +1557,7 @@ func file_api_skep_deploy_proto_init() {
 	}
 	file_api_skep_convergence_proto_init()
 	file_api_skep_rights_proto_init()
+	file_api_skep_site_check_proto_init()
 	file_api_skep_stack_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{

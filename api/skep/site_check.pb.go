@@ -40,6 +40,8 @@ const (
 	SiteFault_SITE_FAULT_GATEWAY_TIMEOUT SiteFault = 6
 	// A 500 from a site that has worked. The leader derives it from the status.
 	SiteFault_SITE_FAULT_SERVER_ERROR SiteFault = 7
+	// Another status, such as 404, where a good answer is expected. The leader derives it too.
+	SiteFault_SITE_FAULT_UNEXPECTED_STATUS SiteFault = 8
 )
 
 // Enum value maps for SiteFault.
@@ -53,16 +55,18 @@ var (
 		5: "SITE_FAULT_BAD_GATEWAY",
 		6: "SITE_FAULT_GATEWAY_TIMEOUT",
 		7: "SITE_FAULT_SERVER_ERROR",
+		8: "SITE_FAULT_UNEXPECTED_STATUS",
 	}
 	SiteFault_value = map[string]int32{
-		"SITE_FAULT_NONE":            0,
-		"SITE_FAULT_REFUSED":         1,
-		"SITE_FAULT_TIMEOUT":         2,
-		"SITE_FAULT_NO_ROUTER":       3,
-		"SITE_FAULT_NO_SERVER":       4,
-		"SITE_FAULT_BAD_GATEWAY":     5,
-		"SITE_FAULT_GATEWAY_TIMEOUT": 6,
-		"SITE_FAULT_SERVER_ERROR":    7,
+		"SITE_FAULT_NONE":              0,
+		"SITE_FAULT_REFUSED":           1,
+		"SITE_FAULT_TIMEOUT":           2,
+		"SITE_FAULT_NO_ROUTER":         3,
+		"SITE_FAULT_NO_SERVER":         4,
+		"SITE_FAULT_BAD_GATEWAY":       5,
+		"SITE_FAULT_GATEWAY_TIMEOUT":   6,
+		"SITE_FAULT_SERVER_ERROR":      7,
+		"SITE_FAULT_UNEXPECTED_STATUS": 8,
 	}
 )
 
@@ -91,6 +95,60 @@ func (x SiteFault) Number() protoreflect.EnumNumber {
 // Deprecated: Use SiteFault.Descriptor instead.
 func (SiteFault) EnumDescriptor() ([]byte, []int) {
 	return file_api_skep_site_check_proto_rawDescGZIP(), []int{0}
+}
+
+type CheckedSite_Result int32
+
+const (
+	CheckedSite_NOT_CHECKED CheckedSite_Result = 0
+	// The text says if the answer proves little.
+	CheckedSite_PASSES CheckedSite_Result = 1
+	// It does not work, but that does not fail the deploy.
+	CheckedSite_TOLERATED CheckedSite_Result = 2
+	CheckedSite_BROKEN    CheckedSite_Result = 3
+)
+
+// Enum value maps for CheckedSite_Result.
+var (
+	CheckedSite_Result_name = map[int32]string{
+		0: "NOT_CHECKED",
+		1: "PASSES",
+		2: "TOLERATED",
+		3: "BROKEN",
+	}
+	CheckedSite_Result_value = map[string]int32{
+		"NOT_CHECKED": 0,
+		"PASSES":      1,
+		"TOLERATED":   2,
+		"BROKEN":      3,
+	}
+)
+
+func (x CheckedSite_Result) Enum() *CheckedSite_Result {
+	p := new(CheckedSite_Result)
+	*p = x
+	return p
+}
+
+func (x CheckedSite_Result) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (CheckedSite_Result) Descriptor() protoreflect.EnumDescriptor {
+	return file_api_skep_site_check_proto_enumTypes[1].Descriptor()
+}
+
+func (CheckedSite_Result) Type() protoreflect.EnumType {
+	return &file_api_skep_site_check_proto_enumTypes[1]
+}
+
+func (x CheckedSite_Result) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use CheckedSite_Result.Descriptor instead.
+func (CheckedSite_Result) EnumDescriptor() ([]byte, []int) {
+	return file_api_skep_site_check_proto_rawDescGZIP(), []int{2, 0}
 }
 
 type CheckSitesRequest struct {
@@ -191,13 +249,22 @@ func (x *CheckSitesResponse) GetSites() []*CheckedSite {
 	return nil
 }
 
+// CheckedSite is the leader's verdict on a site. Leaders before release 0.8.0 set only the first three fields.
 type CheckedSite struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Service string                 `protobuf:"bytes,1,opt,name=service,proto3" json:"service,omitempty"`
 	// Without a path. It is only the host if the site has no proxy.
 	Url string `protobuf:"bytes,2,opt,name=url,proto3" json:"url,omitempty"`
 	// Absent if no request was sent.
-	Answer        *SiteAnswer `protobuf:"bytes,3,opt,name=answer,proto3" json:"answer,omitempty"`
+	Answer *SiteAnswer        `protobuf:"bytes,3,opt,name=answer,proto3" json:"answer,omitempty"`
+	Host   string             `protobuf:"bytes,4,opt,name=host,proto3" json:"host,omitempty"`
+	Result CheckedSite_Result `protobuf:"varint,5,opt,name=result,proto3,enum=skep.v1.CheckedSite_Result" json:"result,omitempty"`
+	// It continues a sentence that begins with the site, as "is up" does.
+	Text string `protobuf:"bytes,6,opt,name=text,proto3" json:"text,omitempty"`
+	// What later checks compare with. Absent if the site has not worked.
+	Baseline *SiteBaseline `protobuf:"bytes,7,opt,name=baseline,proto3" json:"baseline,omitempty"`
+	// A task whose log may explain why it does not work.
+	TaskId        string `protobuf:"bytes,8,opt,name=task_id,json=taskId,proto3" json:"task_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -253,6 +320,104 @@ func (x *CheckedSite) GetAnswer() *SiteAnswer {
 	return nil
 }
 
+func (x *CheckedSite) GetHost() string {
+	if x != nil {
+		return x.Host
+	}
+	return ""
+}
+
+func (x *CheckedSite) GetResult() CheckedSite_Result {
+	if x != nil {
+		return x.Result
+	}
+	return CheckedSite_NOT_CHECKED
+}
+
+func (x *CheckedSite) GetText() string {
+	if x != nil {
+		return x.Text
+	}
+	return ""
+}
+
+func (x *CheckedSite) GetBaseline() *SiteBaseline {
+	if x != nil {
+		return x.Baseline
+	}
+	return nil
+}
+
+func (x *CheckedSite) GetTaskId() string {
+	if x != nil {
+		return x.TaskId
+	}
+	return ""
+}
+
+// SiteBaseline is what a site answered while it worked.
+type SiteBaseline struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The HTTP status from its task and through its proxy. Each is 0 if that way gave no good answer.
+	TaskStatus  uint32 `protobuf:"varint,1,opt,name=task_status,json=taskStatus,proto3" json:"task_status,omitempty"`
+	ProxyStatus uint32 `protobuf:"varint,2,opt,name=proxy_status,json=proxyStatus,proto3" json:"proxy_status,omitempty"`
+	// A checksum of the request, whose path may be confidential.
+	Request       uint32 `protobuf:"fixed32,3,opt,name=request,proto3" json:"request,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SiteBaseline) Reset() {
+	*x = SiteBaseline{}
+	mi := &file_api_skep_site_check_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SiteBaseline) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SiteBaseline) ProtoMessage() {}
+
+func (x *SiteBaseline) ProtoReflect() protoreflect.Message {
+	mi := &file_api_skep_site_check_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SiteBaseline.ProtoReflect.Descriptor instead.
+func (*SiteBaseline) Descriptor() ([]byte, []int) {
+	return file_api_skep_site_check_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *SiteBaseline) GetTaskStatus() uint32 {
+	if x != nil {
+		return x.TaskStatus
+	}
+	return 0
+}
+
+func (x *SiteBaseline) GetProxyStatus() uint32 {
+	if x != nil {
+		return x.ProxyStatus
+	}
+	return 0
+}
+
+func (x *SiteBaseline) GetRequest() uint32 {
+	if x != nil {
+		return x.Request
+	}
+	return 0
+}
+
 // SiteFindings is the payload of the skep.site-findings resource. The leader writes it only when it changes.
 type SiteFindings struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -264,7 +429,7 @@ type SiteFindings struct {
 
 func (x *SiteFindings) Reset() {
 	*x = SiteFindings{}
-	mi := &file_api_skep_site_check_proto_msgTypes[3]
+	mi := &file_api_skep_site_check_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -276,7 +441,7 @@ func (x *SiteFindings) String() string {
 func (*SiteFindings) ProtoMessage() {}
 
 func (x *SiteFindings) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_site_check_proto_msgTypes[3]
+	mi := &file_api_skep_site_check_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -289,7 +454,7 @@ func (x *SiteFindings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SiteFindings.ProtoReflect.Descriptor instead.
 func (*SiteFindings) Descriptor() ([]byte, []int) {
-	return file_api_skep_site_check_proto_rawDescGZIP(), []int{3}
+	return file_api_skep_site_check_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *SiteFindings) GetServices() map[string]*ServiceFindings {
@@ -312,7 +477,7 @@ type ServiceFindings struct {
 
 func (x *ServiceFindings) Reset() {
 	*x = ServiceFindings{}
-	mi := &file_api_skep_site_check_proto_msgTypes[4]
+	mi := &file_api_skep_site_check_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -324,7 +489,7 @@ func (x *ServiceFindings) String() string {
 func (*ServiceFindings) ProtoMessage() {}
 
 func (x *ServiceFindings) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_site_check_proto_msgTypes[4]
+	mi := &file_api_skep_site_check_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -337,7 +502,7 @@ func (x *ServiceFindings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServiceFindings.ProtoReflect.Descriptor instead.
 func (*ServiceFindings) Descriptor() ([]byte, []int) {
-	return file_api_skep_site_check_proto_rawDescGZIP(), []int{4}
+	return file_api_skep_site_check_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *ServiceFindings) GetClosed() *ClosedPorts {
@@ -374,7 +539,7 @@ type HostPortHistory struct {
 
 func (x *HostPortHistory) Reset() {
 	*x = HostPortHistory{}
-	mi := &file_api_skep_site_check_proto_msgTypes[5]
+	mi := &file_api_skep_site_check_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -386,7 +551,7 @@ func (x *HostPortHistory) String() string {
 func (*HostPortHistory) ProtoMessage() {}
 
 func (x *HostPortHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_site_check_proto_msgTypes[5]
+	mi := &file_api_skep_site_check_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -399,7 +564,7 @@ func (x *HostPortHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HostPortHistory.ProtoReflect.Descriptor instead.
 func (*HostPortHistory) Descriptor() ([]byte, []int) {
-	return file_api_skep_site_check_proto_rawDescGZIP(), []int{5}
+	return file_api_skep_site_check_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *HostPortHistory) GetCurrent() *HostAddress {
@@ -435,7 +600,7 @@ type HostAddress struct {
 
 func (x *HostAddress) Reset() {
 	*x = HostAddress{}
-	mi := &file_api_skep_site_check_proto_msgTypes[6]
+	mi := &file_api_skep_site_check_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -447,7 +612,7 @@ func (x *HostAddress) String() string {
 func (*HostAddress) ProtoMessage() {}
 
 func (x *HostAddress) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_site_check_proto_msgTypes[6]
+	mi := &file_api_skep_site_check_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -460,7 +625,7 @@ func (x *HostAddress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HostAddress.ProtoReflect.Descriptor instead.
 func (*HostAddress) Descriptor() ([]byte, []int) {
-	return file_api_skep_site_check_proto_rawDescGZIP(), []int{6}
+	return file_api_skep_site_check_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *HostAddress) GetNodeId() string {
@@ -497,7 +662,7 @@ type ClosedPorts struct {
 
 func (x *ClosedPorts) Reset() {
 	*x = ClosedPorts{}
-	mi := &file_api_skep_site_check_proto_msgTypes[7]
+	mi := &file_api_skep_site_check_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -509,7 +674,7 @@ func (x *ClosedPorts) String() string {
 func (*ClosedPorts) ProtoMessage() {}
 
 func (x *ClosedPorts) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_site_check_proto_msgTypes[7]
+	mi := &file_api_skep_site_check_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -522,7 +687,7 @@ func (x *ClosedPorts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClosedPorts.ProtoReflect.Descriptor instead.
 func (*ClosedPorts) Descriptor() ([]byte, []int) {
-	return file_api_skep_site_check_proto_rawDescGZIP(), []int{7}
+	return file_api_skep_site_check_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *ClosedPorts) GetPorts() []uint32 {
@@ -563,13 +728,17 @@ type SiteFinding struct {
 	FaultHostnames []string `protobuf:"bytes,7,rep,name=fault_hostnames,json=faultHostnames,proto3" json:"fault_hostnames,omitempty"`
 	// Likewise for Traefik's default certificate, or else for the certificate above, which is the first to expire.
 	CertificateHostnames []string `protobuf:"bytes,8,rep,name=certificate_hostnames,json=certificateHostnames,proto3" json:"certificate_hostnames,omitempty"`
-	unknownFields        protoimpl.UnknownFields
-	sizeCache            protoimpl.SizeCache
+	// The status of SITE_FAULT_UNEXPECTED_STATUS.
+	Status uint32 `protobuf:"varint,9,opt,name=status,proto3" json:"status,omitempty"`
+	// When the site was first seen to work after the latest deploy that did not show that.
+	RecoveredAt   *timestamppb.Timestamp `protobuf:"bytes,10,opt,name=recovered_at,json=recoveredAt,proto3" json:"recovered_at,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *SiteFinding) Reset() {
 	*x = SiteFinding{}
-	mi := &file_api_skep_site_check_proto_msgTypes[8]
+	mi := &file_api_skep_site_check_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -581,7 +750,7 @@ func (x *SiteFinding) String() string {
 func (*SiteFinding) ProtoMessage() {}
 
 func (x *SiteFinding) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_site_check_proto_msgTypes[8]
+	mi := &file_api_skep_site_check_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -594,7 +763,7 @@ func (x *SiteFinding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SiteFinding.ProtoReflect.Descriptor instead.
 func (*SiteFinding) Descriptor() ([]byte, []int) {
-	return file_api_skep_site_check_proto_rawDescGZIP(), []int{8}
+	return file_api_skep_site_check_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *SiteFinding) GetAnswered() bool {
@@ -653,6 +822,20 @@ func (x *SiteFinding) GetCertificateHostnames() []string {
 	return nil
 }
 
+func (x *SiteFinding) GetStatus() uint32 {
+	if x != nil {
+		return x.Status
+	}
+	return 0
+}
+
+func (x *SiteFinding) GetRecoveredAt() *timestamppb.Timestamp {
+	if x != nil {
+		return x.RecoveredAt
+	}
+	return nil
+}
+
 type SiteCertificate struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	NotBefore     *timestamppb.Timestamp `protobuf:"bytes,1,opt,name=not_before,json=notBefore,proto3" json:"not_before,omitempty"`
@@ -663,7 +846,7 @@ type SiteCertificate struct {
 
 func (x *SiteCertificate) Reset() {
 	*x = SiteCertificate{}
-	mi := &file_api_skep_site_check_proto_msgTypes[9]
+	mi := &file_api_skep_site_check_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -675,7 +858,7 @@ func (x *SiteCertificate) String() string {
 func (*SiteCertificate) ProtoMessage() {}
 
 func (x *SiteCertificate) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_site_check_proto_msgTypes[9]
+	mi := &file_api_skep_site_check_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -688,7 +871,7 @@ func (x *SiteCertificate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SiteCertificate.ProtoReflect.Descriptor instead.
 func (*SiteCertificate) Descriptor() ([]byte, []int) {
-	return file_api_skep_site_check_proto_rawDescGZIP(), []int{9}
+	return file_api_skep_site_check_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *SiteCertificate) GetNotBefore() *timestamppb.Timestamp {
@@ -717,7 +900,7 @@ type NodeListSockets struct {
 
 func (x *NodeListSockets) Reset() {
 	*x = NodeListSockets{}
-	mi := &file_api_skep_site_check_proto_msgTypes[10]
+	mi := &file_api_skep_site_check_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -729,7 +912,7 @@ func (x *NodeListSockets) String() string {
 func (*NodeListSockets) ProtoMessage() {}
 
 func (x *NodeListSockets) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_site_check_proto_msgTypes[10]
+	mi := &file_api_skep_site_check_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -742,7 +925,7 @@ func (x *NodeListSockets) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeListSockets.ProtoReflect.Descriptor instead.
 func (*NodeListSockets) Descriptor() ([]byte, []int) {
-	return file_api_skep_site_check_proto_rawDescGZIP(), []int{10}
+	return file_api_skep_site_check_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *NodeListSockets) GetTaskIds() []string {
@@ -769,7 +952,7 @@ type NodeSockets struct {
 
 func (x *NodeSockets) Reset() {
 	*x = NodeSockets{}
-	mi := &file_api_skep_site_check_proto_msgTypes[11]
+	mi := &file_api_skep_site_check_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -781,7 +964,7 @@ func (x *NodeSockets) String() string {
 func (*NodeSockets) ProtoMessage() {}
 
 func (x *NodeSockets) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_site_check_proto_msgTypes[11]
+	mi := &file_api_skep_site_check_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -794,7 +977,7 @@ func (x *NodeSockets) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeSockets.ProtoReflect.Descriptor instead.
 func (*NodeSockets) Descriptor() ([]byte, []int) {
-	return file_api_skep_site_check_proto_rawDescGZIP(), []int{11}
+	return file_api_skep_site_check_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *NodeSockets) GetTasks() map[string]*TaskSockets {
@@ -818,7 +1001,7 @@ type TaskSockets struct {
 
 func (x *TaskSockets) Reset() {
 	*x = TaskSockets{}
-	mi := &file_api_skep_site_check_proto_msgTypes[12]
+	mi := &file_api_skep_site_check_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -830,7 +1013,7 @@ func (x *TaskSockets) String() string {
 func (*TaskSockets) ProtoMessage() {}
 
 func (x *TaskSockets) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_site_check_proto_msgTypes[12]
+	mi := &file_api_skep_site_check_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -843,7 +1026,7 @@ func (x *TaskSockets) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskSockets.ProtoReflect.Descriptor instead.
 func (*TaskSockets) Descriptor() ([]byte, []int) {
-	return file_api_skep_site_check_proto_rawDescGZIP(), []int{12}
+	return file_api_skep_site_check_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *TaskSockets) GetListening() []string {
@@ -886,7 +1069,7 @@ type TaskWork struct {
 
 func (x *TaskWork) Reset() {
 	*x = TaskWork{}
-	mi := &file_api_skep_site_check_proto_msgTypes[13]
+	mi := &file_api_skep_site_check_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -898,7 +1081,7 @@ func (x *TaskWork) String() string {
 func (*TaskWork) ProtoMessage() {}
 
 func (x *TaskWork) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_site_check_proto_msgTypes[13]
+	mi := &file_api_skep_site_check_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -911,7 +1094,7 @@ func (x *TaskWork) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskWork.ProtoReflect.Descriptor instead.
 func (*TaskWork) Descriptor() ([]byte, []int) {
-	return file_api_skep_site_check_proto_rawDescGZIP(), []int{13}
+	return file_api_skep_site_check_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *TaskWork) GetCpu() *durationpb.Duration {
@@ -943,7 +1126,7 @@ type NodeRequestSites struct {
 
 func (x *NodeRequestSites) Reset() {
 	*x = NodeRequestSites{}
-	mi := &file_api_skep_site_check_proto_msgTypes[14]
+	mi := &file_api_skep_site_check_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -955,7 +1138,7 @@ func (x *NodeRequestSites) String() string {
 func (*NodeRequestSites) ProtoMessage() {}
 
 func (x *NodeRequestSites) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_site_check_proto_msgTypes[14]
+	mi := &file_api_skep_site_check_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -968,7 +1151,7 @@ func (x *NodeRequestSites) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeRequestSites.ProtoReflect.Descriptor instead.
 func (*NodeRequestSites) Descriptor() ([]byte, []int) {
-	return file_api_skep_site_check_proto_rawDescGZIP(), []int{14}
+	return file_api_skep_site_check_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *NodeRequestSites) GetProxyTaskId() string {
@@ -1016,7 +1199,7 @@ type SiteRequest struct {
 
 func (x *SiteRequest) Reset() {
 	*x = SiteRequest{}
-	mi := &file_api_skep_site_check_proto_msgTypes[15]
+	mi := &file_api_skep_site_check_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1028,7 +1211,7 @@ func (x *SiteRequest) String() string {
 func (*SiteRequest) ProtoMessage() {}
 
 func (x *SiteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_site_check_proto_msgTypes[15]
+	mi := &file_api_skep_site_check_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1041,7 +1224,7 @@ func (x *SiteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SiteRequest.ProtoReflect.Descriptor instead.
 func (*SiteRequest) Descriptor() ([]byte, []int) {
-	return file_api_skep_site_check_proto_rawDescGZIP(), []int{15}
+	return file_api_skep_site_check_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *SiteRequest) GetHost() string {
@@ -1090,7 +1273,7 @@ type EntryPoint struct {
 
 func (x *EntryPoint) Reset() {
 	*x = EntryPoint{}
-	mi := &file_api_skep_site_check_proto_msgTypes[16]
+	mi := &file_api_skep_site_check_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1102,7 +1285,7 @@ func (x *EntryPoint) String() string {
 func (*EntryPoint) ProtoMessage() {}
 
 func (x *EntryPoint) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_site_check_proto_msgTypes[16]
+	mi := &file_api_skep_site_check_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1115,7 +1298,7 @@ func (x *EntryPoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EntryPoint.ProtoReflect.Descriptor instead.
 func (*EntryPoint) Descriptor() ([]byte, []int) {
-	return file_api_skep_site_check_proto_rawDescGZIP(), []int{16}
+	return file_api_skep_site_check_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *EntryPoint) GetPort() uint32 {
@@ -1144,7 +1327,7 @@ type NodeSiteAnswers struct {
 
 func (x *NodeSiteAnswers) Reset() {
 	*x = NodeSiteAnswers{}
-	mi := &file_api_skep_site_check_proto_msgTypes[17]
+	mi := &file_api_skep_site_check_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1156,7 +1339,7 @@ func (x *NodeSiteAnswers) String() string {
 func (*NodeSiteAnswers) ProtoMessage() {}
 
 func (x *NodeSiteAnswers) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_site_check_proto_msgTypes[17]
+	mi := &file_api_skep_site_check_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1169,7 +1352,7 @@ func (x *NodeSiteAnswers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeSiteAnswers.ProtoReflect.Descriptor instead.
 func (*NodeSiteAnswers) Descriptor() ([]byte, []int) {
-	return file_api_skep_site_check_proto_rawDescGZIP(), []int{17}
+	return file_api_skep_site_check_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *NodeSiteAnswers) GetAnswers() []*SiteAnswer {
@@ -1199,7 +1382,7 @@ type SiteAnswer struct {
 
 func (x *SiteAnswer) Reset() {
 	*x = SiteAnswer{}
-	mi := &file_api_skep_site_check_proto_msgTypes[18]
+	mi := &file_api_skep_site_check_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1211,7 +1394,7 @@ func (x *SiteAnswer) String() string {
 func (*SiteAnswer) ProtoMessage() {}
 
 func (x *SiteAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_site_check_proto_msgTypes[18]
+	mi := &file_api_skep_site_check_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1224,7 +1407,7 @@ func (x *SiteAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SiteAnswer.ProtoReflect.Descriptor instead.
 func (*SiteAnswer) Descriptor() ([]byte, []int) {
-	return file_api_skep_site_check_proto_rawDescGZIP(), []int{18}
+	return file_api_skep_site_check_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *SiteAnswer) GetFault() SiteFault {
@@ -1264,11 +1447,28 @@ const file_api_skep_site_check_proto_rawDesc = "" +
 	"\x05stack\x18\x01 \x01(\tR\x05stack\"n\n" +
 	"\x12CheckSitesResponse\x12,\n" +
 	"\bproblems\x18\x01 \x03(\v2\x10.skep.v1.ProblemR\bproblems\x12*\n" +
-	"\x05sites\x18\x02 \x03(\v2\x14.skep.v1.CheckedSiteR\x05sites\"f\n" +
+	"\x05sites\x18\x02 \x03(\v2\x14.skep.v1.CheckedSiteR\x05sites\"\xd1\x02\n" +
 	"\vCheckedSite\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x10\n" +
 	"\x03url\x18\x02 \x01(\tR\x03url\x12+\n" +
-	"\x06answer\x18\x03 \x01(\v2\x13.skep.v1.SiteAnswerR\x06answer\"\xa6\x01\n" +
+	"\x06answer\x18\x03 \x01(\v2\x13.skep.v1.SiteAnswerR\x06answer\x12\x12\n" +
+	"\x04host\x18\x04 \x01(\tR\x04host\x123\n" +
+	"\x06result\x18\x05 \x01(\x0e2\x1b.skep.v1.CheckedSite.ResultR\x06result\x12\x12\n" +
+	"\x04text\x18\x06 \x01(\tR\x04text\x121\n" +
+	"\bbaseline\x18\a \x01(\v2\x15.skep.v1.SiteBaselineR\bbaseline\x12\x17\n" +
+	"\atask_id\x18\b \x01(\tR\x06taskId\"@\n" +
+	"\x06Result\x12\x0f\n" +
+	"\vNOT_CHECKED\x10\x00\x12\n" +
+	"\n" +
+	"\x06PASSES\x10\x01\x12\r\n" +
+	"\tTOLERATED\x10\x02\x12\n" +
+	"\n" +
+	"\x06BROKEN\x10\x03\"l\n" +
+	"\fSiteBaseline\x12\x1f\n" +
+	"\vtask_status\x18\x01 \x01(\rR\n" +
+	"taskStatus\x12!\n" +
+	"\fproxy_status\x18\x02 \x01(\rR\vproxyStatus\x12\x18\n" +
+	"\arequest\x18\x03 \x01(\aR\arequest\"\xa6\x01\n" +
 	"\fSiteFindings\x12?\n" +
 	"\bservices\x18\x01 \x03(\v2#.skep.v1.SiteFindings.ServicesEntryR\bservices\x1aU\n" +
 	"\rServicesEntry\x12\x10\n" +
@@ -1294,7 +1494,7 @@ const file_api_skep_site_check_proto_rawDesc = "" +
 	"\vClosedPorts\x12\x14\n" +
 	"\x05ports\x18\x01 \x03(\rR\x05ports\x12\x1c\n" +
 	"\tlistening\x18\x02 \x03(\tR\tlistening\x12?\n" +
-	"\rrunning_since\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\frunningSince\"\xff\x02\n" +
+	"\rrunning_since\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\frunningSince\"\xd6\x03\n" +
 	"\vSiteFinding\x12\x1a\n" +
 	"\banswered\x18\x01 \x01(\bR\banswered\x12(\n" +
 	"\x05fault\x18\x02 \x01(\x0e2\x12.skep.v1.SiteFaultR\x05fault\x12 \n" +
@@ -1303,7 +1503,10 @@ const file_api_skep_site_check_proto_rawDesc = "" +
 	"\x19default_certificate_since\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\x17defaultCertificateSince\x12\x16\n" +
 	"\x06worked\x18\x06 \x01(\bR\x06worked\x12'\n" +
 	"\x0ffault_hostnames\x18\a \x03(\tR\x0efaultHostnames\x123\n" +
-	"\x15certificate_hostnames\x18\b \x03(\tR\x14certificateHostnames\"\x85\x01\n" +
+	"\x15certificate_hostnames\x18\b \x03(\tR\x14certificateHostnames\x12\x16\n" +
+	"\x06status\x18\t \x01(\rR\x06status\x12=\n" +
+	"\frecovered_at\x18\n" +
+	" \x01(\v2\x1a.google.protobuf.TimestampR\vrecoveredAt\"\x85\x01\n" +
 	"\x0fSiteCertificate\x129\n" +
 	"\n" +
 	"not_before\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\tnotBefore\x127\n" +
@@ -1349,7 +1552,7 @@ const file_api_skep_site_check_proto_rawDesc = "" +
 	"\x05fault\x18\x01 \x01(\x0e2\x12.skep.v1.SiteFaultR\x05fault\x12\x16\n" +
 	"\x06status\x18\x02 \x01(\rR\x06status\x12:\n" +
 	"\vcertificate\x18\x03 \x01(\v2\x18.skep.v1.SiteCertificateR\vcertificate\x12/\n" +
-	"\x13default_certificate\x18\x04 \x01(\bR\x12defaultCertificate*\xdd\x01\n" +
+	"\x13default_certificate\x18\x04 \x01(\bR\x12defaultCertificate*\xff\x01\n" +
 	"\tSiteFault\x12\x13\n" +
 	"\x0fSITE_FAULT_NONE\x10\x00\x12\x16\n" +
 	"\x12SITE_FAULT_REFUSED\x10\x01\x12\x16\n" +
@@ -1358,7 +1561,8 @@ const file_api_skep_site_check_proto_rawDesc = "" +
 	"\x14SITE_FAULT_NO_SERVER\x10\x04\x12\x1a\n" +
 	"\x16SITE_FAULT_BAD_GATEWAY\x10\x05\x12\x1e\n" +
 	"\x1aSITE_FAULT_GATEWAY_TIMEOUT\x10\x06\x12\x1b\n" +
-	"\x17SITE_FAULT_SERVER_ERROR\x10\a2j\n" +
+	"\x17SITE_FAULT_SERVER_ERROR\x10\a\x12 \n" +
+	"\x1cSITE_FAULT_UNEXPECTED_STATUS\x10\b2j\n" +
 	"\n" +
 	"SiteChecks\x12\\\n" +
 	"\n" +
@@ -1377,73 +1581,78 @@ func file_api_skep_site_check_proto_rawDescGZIP() []byte {
 	return file_api_skep_site_check_proto_rawDescData
 }
 
-var file_api_skep_site_check_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_api_skep_site_check_proto_msgTypes = make([]protoimpl.MessageInfo, 22)
+var file_api_skep_site_check_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
+var file_api_skep_site_check_proto_msgTypes = make([]protoimpl.MessageInfo, 23)
 var file_api_skep_site_check_proto_goTypes = []any{
 	(SiteFault)(0),                // 0: skep.v1.SiteFault
-	(*CheckSitesRequest)(nil),     // 1: skep.v1.CheckSitesRequest
-	(*CheckSitesResponse)(nil),    // 2: skep.v1.CheckSitesResponse
-	(*CheckedSite)(nil),           // 3: skep.v1.CheckedSite
-	(*SiteFindings)(nil),          // 4: skep.v1.SiteFindings
-	(*ServiceFindings)(nil),       // 5: skep.v1.ServiceFindings
-	(*HostPortHistory)(nil),       // 6: skep.v1.HostPortHistory
-	(*HostAddress)(nil),           // 7: skep.v1.HostAddress
-	(*ClosedPorts)(nil),           // 8: skep.v1.ClosedPorts
-	(*SiteFinding)(nil),           // 9: skep.v1.SiteFinding
-	(*SiteCertificate)(nil),       // 10: skep.v1.SiteCertificate
-	(*NodeListSockets)(nil),       // 11: skep.v1.NodeListSockets
-	(*NodeSockets)(nil),           // 12: skep.v1.NodeSockets
-	(*TaskSockets)(nil),           // 13: skep.v1.TaskSockets
-	(*TaskWork)(nil),              // 14: skep.v1.TaskWork
-	(*NodeRequestSites)(nil),      // 15: skep.v1.NodeRequestSites
-	(*SiteRequest)(nil),           // 16: skep.v1.SiteRequest
-	(*EntryPoint)(nil),            // 17: skep.v1.EntryPoint
-	(*NodeSiteAnswers)(nil),       // 18: skep.v1.NodeSiteAnswers
-	(*SiteAnswer)(nil),            // 19: skep.v1.SiteAnswer
-	nil,                           // 20: skep.v1.SiteFindings.ServicesEntry
-	nil,                           // 21: skep.v1.ServiceFindings.SitesEntry
-	nil,                           // 22: skep.v1.NodeSockets.TasksEntry
-	(*Problem)(nil),               // 23: skep.v1.Problem
-	(*timestamppb.Timestamp)(nil), // 24: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),   // 25: google.protobuf.Duration
+	(CheckedSite_Result)(0),       // 1: skep.v1.CheckedSite.Result
+	(*CheckSitesRequest)(nil),     // 2: skep.v1.CheckSitesRequest
+	(*CheckSitesResponse)(nil),    // 3: skep.v1.CheckSitesResponse
+	(*CheckedSite)(nil),           // 4: skep.v1.CheckedSite
+	(*SiteBaseline)(nil),          // 5: skep.v1.SiteBaseline
+	(*SiteFindings)(nil),          // 6: skep.v1.SiteFindings
+	(*ServiceFindings)(nil),       // 7: skep.v1.ServiceFindings
+	(*HostPortHistory)(nil),       // 8: skep.v1.HostPortHistory
+	(*HostAddress)(nil),           // 9: skep.v1.HostAddress
+	(*ClosedPorts)(nil),           // 10: skep.v1.ClosedPorts
+	(*SiteFinding)(nil),           // 11: skep.v1.SiteFinding
+	(*SiteCertificate)(nil),       // 12: skep.v1.SiteCertificate
+	(*NodeListSockets)(nil),       // 13: skep.v1.NodeListSockets
+	(*NodeSockets)(nil),           // 14: skep.v1.NodeSockets
+	(*TaskSockets)(nil),           // 15: skep.v1.TaskSockets
+	(*TaskWork)(nil),              // 16: skep.v1.TaskWork
+	(*NodeRequestSites)(nil),      // 17: skep.v1.NodeRequestSites
+	(*SiteRequest)(nil),           // 18: skep.v1.SiteRequest
+	(*EntryPoint)(nil),            // 19: skep.v1.EntryPoint
+	(*NodeSiteAnswers)(nil),       // 20: skep.v1.NodeSiteAnswers
+	(*SiteAnswer)(nil),            // 21: skep.v1.SiteAnswer
+	nil,                           // 22: skep.v1.SiteFindings.ServicesEntry
+	nil,                           // 23: skep.v1.ServiceFindings.SitesEntry
+	nil,                           // 24: skep.v1.NodeSockets.TasksEntry
+	(*Problem)(nil),               // 25: skep.v1.Problem
+	(*timestamppb.Timestamp)(nil), // 26: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),   // 27: google.protobuf.Duration
 }
 var file_api_skep_site_check_proto_depIdxs = []int32{
-	23, // 0: skep.v1.CheckSitesResponse.problems:type_name -> skep.v1.Problem
-	3,  // 1: skep.v1.CheckSitesResponse.sites:type_name -> skep.v1.CheckedSite
-	19, // 2: skep.v1.CheckedSite.answer:type_name -> skep.v1.SiteAnswer
-	20, // 3: skep.v1.SiteFindings.services:type_name -> skep.v1.SiteFindings.ServicesEntry
-	8,  // 4: skep.v1.ServiceFindings.closed:type_name -> skep.v1.ClosedPorts
-	21, // 5: skep.v1.ServiceFindings.sites:type_name -> skep.v1.ServiceFindings.SitesEntry
-	6,  // 6: skep.v1.ServiceFindings.host_ports:type_name -> skep.v1.HostPortHistory
-	7,  // 7: skep.v1.HostPortHistory.current:type_name -> skep.v1.HostAddress
-	7,  // 8: skep.v1.HostPortHistory.former:type_name -> skep.v1.HostAddress
-	24, // 9: skep.v1.HostPortHistory.moved_at:type_name -> google.protobuf.Timestamp
-	24, // 10: skep.v1.ClosedPorts.running_since:type_name -> google.protobuf.Timestamp
-	0,  // 11: skep.v1.SiteFinding.fault:type_name -> skep.v1.SiteFault
-	10, // 12: skep.v1.SiteFinding.certificate:type_name -> skep.v1.SiteCertificate
-	24, // 13: skep.v1.SiteFinding.default_certificate_since:type_name -> google.protobuf.Timestamp
-	24, // 14: skep.v1.SiteCertificate.not_before:type_name -> google.protobuf.Timestamp
-	24, // 15: skep.v1.SiteCertificate.not_after:type_name -> google.protobuf.Timestamp
-	22, // 16: skep.v1.NodeSockets.tasks:type_name -> skep.v1.NodeSockets.TasksEntry
-	14, // 17: skep.v1.TaskSockets.work:type_name -> skep.v1.TaskWork
-	25, // 18: skep.v1.TaskWork.cpu:type_name -> google.protobuf.Duration
-	16, // 19: skep.v1.NodeRequestSites.requests:type_name -> skep.v1.SiteRequest
-	25, // 20: skep.v1.NodeRequestSites.timeout:type_name -> google.protobuf.Duration
-	17, // 21: skep.v1.SiteRequest.entry_points:type_name -> skep.v1.EntryPoint
-	17, // 22: skep.v1.SiteRequest.forwarded_from:type_name -> skep.v1.EntryPoint
-	19, // 23: skep.v1.NodeSiteAnswers.answers:type_name -> skep.v1.SiteAnswer
-	0,  // 24: skep.v1.SiteAnswer.fault:type_name -> skep.v1.SiteFault
-	10, // 25: skep.v1.SiteAnswer.certificate:type_name -> skep.v1.SiteCertificate
-	5,  // 26: skep.v1.SiteFindings.ServicesEntry.value:type_name -> skep.v1.ServiceFindings
-	9,  // 27: skep.v1.ServiceFindings.SitesEntry.value:type_name -> skep.v1.SiteFinding
-	13, // 28: skep.v1.NodeSockets.TasksEntry.value:type_name -> skep.v1.TaskSockets
-	1,  // 29: skep.v1.SiteChecks.CheckSites:input_type -> skep.v1.CheckSitesRequest
-	2,  // 30: skep.v1.SiteChecks.CheckSites:output_type -> skep.v1.CheckSitesResponse
-	30, // [30:31] is the sub-list for method output_type
-	29, // [29:30] is the sub-list for method input_type
-	29, // [29:29] is the sub-list for extension type_name
-	29, // [29:29] is the sub-list for extension extendee
-	0,  // [0:29] is the sub-list for field type_name
+	25, // 0: skep.v1.CheckSitesResponse.problems:type_name -> skep.v1.Problem
+	4,  // 1: skep.v1.CheckSitesResponse.sites:type_name -> skep.v1.CheckedSite
+	21, // 2: skep.v1.CheckedSite.answer:type_name -> skep.v1.SiteAnswer
+	1,  // 3: skep.v1.CheckedSite.result:type_name -> skep.v1.CheckedSite.Result
+	5,  // 4: skep.v1.CheckedSite.baseline:type_name -> skep.v1.SiteBaseline
+	22, // 5: skep.v1.SiteFindings.services:type_name -> skep.v1.SiteFindings.ServicesEntry
+	10, // 6: skep.v1.ServiceFindings.closed:type_name -> skep.v1.ClosedPorts
+	23, // 7: skep.v1.ServiceFindings.sites:type_name -> skep.v1.ServiceFindings.SitesEntry
+	8,  // 8: skep.v1.ServiceFindings.host_ports:type_name -> skep.v1.HostPortHistory
+	9,  // 9: skep.v1.HostPortHistory.current:type_name -> skep.v1.HostAddress
+	9,  // 10: skep.v1.HostPortHistory.former:type_name -> skep.v1.HostAddress
+	26, // 11: skep.v1.HostPortHistory.moved_at:type_name -> google.protobuf.Timestamp
+	26, // 12: skep.v1.ClosedPorts.running_since:type_name -> google.protobuf.Timestamp
+	0,  // 13: skep.v1.SiteFinding.fault:type_name -> skep.v1.SiteFault
+	12, // 14: skep.v1.SiteFinding.certificate:type_name -> skep.v1.SiteCertificate
+	26, // 15: skep.v1.SiteFinding.default_certificate_since:type_name -> google.protobuf.Timestamp
+	26, // 16: skep.v1.SiteFinding.recovered_at:type_name -> google.protobuf.Timestamp
+	26, // 17: skep.v1.SiteCertificate.not_before:type_name -> google.protobuf.Timestamp
+	26, // 18: skep.v1.SiteCertificate.not_after:type_name -> google.protobuf.Timestamp
+	24, // 19: skep.v1.NodeSockets.tasks:type_name -> skep.v1.NodeSockets.TasksEntry
+	16, // 20: skep.v1.TaskSockets.work:type_name -> skep.v1.TaskWork
+	27, // 21: skep.v1.TaskWork.cpu:type_name -> google.protobuf.Duration
+	18, // 22: skep.v1.NodeRequestSites.requests:type_name -> skep.v1.SiteRequest
+	27, // 23: skep.v1.NodeRequestSites.timeout:type_name -> google.protobuf.Duration
+	19, // 24: skep.v1.SiteRequest.entry_points:type_name -> skep.v1.EntryPoint
+	19, // 25: skep.v1.SiteRequest.forwarded_from:type_name -> skep.v1.EntryPoint
+	21, // 26: skep.v1.NodeSiteAnswers.answers:type_name -> skep.v1.SiteAnswer
+	0,  // 27: skep.v1.SiteAnswer.fault:type_name -> skep.v1.SiteFault
+	12, // 28: skep.v1.SiteAnswer.certificate:type_name -> skep.v1.SiteCertificate
+	7,  // 29: skep.v1.SiteFindings.ServicesEntry.value:type_name -> skep.v1.ServiceFindings
+	11, // 30: skep.v1.ServiceFindings.SitesEntry.value:type_name -> skep.v1.SiteFinding
+	15, // 31: skep.v1.NodeSockets.TasksEntry.value:type_name -> skep.v1.TaskSockets
+	2,  // 32: skep.v1.SiteChecks.CheckSites:input_type -> skep.v1.CheckSitesRequest
+	3,  // 33: skep.v1.SiteChecks.CheckSites:output_type -> skep.v1.CheckSitesResponse
+	33, // [33:34] is the sub-list for method output_type
+	32, // [32:33] is the sub-list for method input_type
+	32, // [32:32] is the sub-list for extension type_name
+	32, // [32:32] is the sub-list for extension extendee
+	0,  // [0:32] is the sub-list for field type_name
 }
 
 func init() { file_api_skep_site_check_proto_init() }
@@ -1457,8 +1666,8 @@ func file_api_skep_site_check_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_api_skep_site_check_proto_rawDesc), len(file_api_skep_site_check_proto_rawDesc)),
-			NumEnums:      1,
-			NumMessages:   22,
+			NumEnums:      2,
+			NumMessages:   23,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -535,6 +535,9 @@ type DeployOptions struct {
 	MonitorNewServices bool `protobuf:"varint,6,opt,name=monitor_new_services,json=monitorNewServices,proto3" json:"monitor_new_services,omitempty"`
 	// Hashes of the notes that the client has about the files, so that the next deploy need not repeat them.
 	NoteHashes []uint64 `protobuf:"fixed64,7,rep,packed,name=note_hashes,json=noteHashes,proto3" json:"note_hashes,omitempty"`
+	// The deploy is that of 'swarmctl up'. It also waits for the sites that did not work before, and the leader sets
+	// atomic if the stack has a working state to return to.
+	Up bool `protobuf:"varint,8,opt,name=up,proto3" json:"up,omitempty"`
 	// Where a project's configs and secrets come from. Absent if none comes from a file.
 	Files         *ProjectFiles `protobuf:"bytes,40,opt,name=files,proto3" json:"files,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -618,6 +621,13 @@ func (x *DeployOptions) GetNoteHashes() []uint64 {
 		return x.NoteHashes
 	}
 	return nil
+}
+
+func (x *DeployOptions) GetUp() bool {
+	if x != nil {
+		return x.Up
+	}
+	return false
 }
 
 func (x *DeployOptions) GetFiles() *ProjectFiles {
@@ -1969,7 +1979,7 @@ const file_api_skep_stack_proto_rawDesc = "" +
 	"\x06reruns\x18\x1d \x03(\tR\x06reruns\x1a<\n" +
 	"\x0eRevisionsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xd5\x02\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xe5\x02\n" +
 	"\rDeployOptions\x12\x16\n" +
 	"\x06atomic\x18\x01 \x01(\bR\x06atomic\x12\x16\n" +
 	"\x06detach\x18\x02 \x01(\bR\x06detach\x123\n" +
@@ -1978,7 +1988,8 @@ const file_api_skep_stack_proto_rawDesc = "" +
 	"\x06stable\x18\x05 \x01(\v2\x19.google.protobuf.DurationR\x06stable\x120\n" +
 	"\x14monitor_new_services\x18\x06 \x01(\bR\x12monitorNewServices\x12\x1f\n" +
 	"\vnote_hashes\x18\a \x03(\x06R\n" +
-	"noteHashes\x12+\n" +
+	"noteHashes\x12\x0e\n" +
+	"\x02up\x18\b \x01(\bR\x02up\x12+\n" +
 	"\x05files\x18( \x01(\v2\x15.skep.v1.ProjectFilesR\x05files\"S\n" +
 	"\vStackRecord\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +

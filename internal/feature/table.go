@@ -464,6 +464,12 @@ func operations() []Feature {
 		Kinds:    []string{state.SiteFindingsKind},
 		Trial:    AllowedInTrial, Revert: IgnoredByDocker, Older: SafeWithOlder,
 	}, {
+		Name:       "a page for the site check", // an older leader would refuse every update of the service
+		Requested:  func(r proto.Message) bool { return state.SiteCheckPath(serviceSpecOf(r)) != "" },
+		Because:    "Docker managers check no sites",
+		Capability: "site-check-pages",
+		Trial:      RefusedInTrial, Revert: IgnoredByDocker, Older: NeedsCapability,
+	}, {
 		Name: "the firewall", // it filters nothing while the swarm has an older manager, or one of Docker
 		RPCs: []RPC{
 			{skep.HostNetworks_SyncHost_FullMethodName, Leader, access.Admins, Recorded},

@@ -96,7 +96,7 @@ func CheckServiceLabels(labels map[string]string) error {
 	return cmp.Or(
 		CheckLocalDataLabel(labels), checkChoice(labels, StrategyLabel, strategySpread, strategyBinpack),
 		checkStopDelay(labels), checkMinAvailable(labels), checkBackupLabels(labels),
-		checkChoice(labels, LoopbackLabel, "true", "false"), checkChoice(labels, SiteCheckLabel, siteCheckOn, siteCheckOff),
+		checkChoice(labels, LoopbackLabel, "true", "false"), checkSiteCheck(labels),
 	)
 }
 

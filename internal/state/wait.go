@@ -31,12 +31,16 @@ type Wait struct {
 	For Awaited `json:"for,omitempty"`
 	// Seen is the latest finding, such as "it listens on no port". It is empty before the first.
 	Seen string `json:"seen,omitempty"`
+	// Failing is set once the task was seen to lack what it waits for.
+	Failing bool `json:"failing,omitempty"`
 	// Since is when the time limit began, moved forward by its pauses. PausedAt is set during a pause.
 	Since    time.Time `json:"since,omitzero"`
 	PausedAt time.Time `json:"paused_at,omitzero"`
-	// FirstError and First503 begin the time limits for those answers.
-	FirstError time.Time `json:"first_error,omitzero"`
-	First503   time.Time `json:"first_503,omitzero"`
+	// These pairs are the same for the limits on errors and on 503.
+	FirstError    time.Time `json:"first_error,omitzero"`
+	ErrorPausedAt time.Time `json:"error_paused_at,omitzero"`
+	First503      time.Time `json:"first_503,omitzero"`
+	Paused503     time.Time `json:"paused_503,omitzero"`
 	// Deadline is zero while the leader applies no time limit.
 	Deadline time.Time `json:"deadline,omitzero"`
 
@@ -67,6 +71,7 @@ func WaitOf(t *api.Task) (w Wait) {
 	case InProject(t) && t.GetSpec().GetContainer() != nil:
 		w.For = ForCheck
 	}
+	w.Failing = w.Failing || w.Seen != "" // earlier releases stored only the text
 	return w
 }
 

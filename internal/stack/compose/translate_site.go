@@ -12,6 +12,7 @@ import (
 	"golang.org/x/net/idna"
 
 	"skep/internal/health/site"
+	"skep/internal/state"
 )
 
 // translateSite turns x-skep into Traefik's labels and the proxy's network.
@@ -22,9 +23,9 @@ func (s serviceTranslator) translateSite(value any) {
 		return
 	}
 	for _, name := range sortedKeys(settings) {
-		if known := []string{"site", "port"}; !slices.Contains(known, name) {
+		if known := []string{"site", "port", "check"}; !slices.Contains(known, name) {
 			s.failf(join(key, name), "unknown key; %s", suggest(name, known,
-				"use site and port, with a space after each colon, and for several hosts site: [a.example.com, b.example.com]"))
+				"use site, port and check, with a space after each colon, and for several hosts site: [a.example.com, b.example.com]"))
 			return
 		}
 	}
@@ -41,6 +42,9 @@ func (s serviceTranslator) translateSite(value any) {
 	}
 	maps.Copy(labels, s.ownLabels(name))
 	s.checkRoutersHaveServices(labels, name)
+	if page, named := settings["check"]; named {
+		s.addCheck(labels, page, key+".check")
+	}
 	s.Deploy.Labels = labels
 	s.joinProxyNetwork(key)
 }
@@ -141,6 +145,18 @@ func (s serviceTranslator) sitePort(value any, key string) string {
 		s.failf(key, "%.80q is not a port; set it to the one on which the container serves HTTP, such as 8000", text(value))
 	}
 	return fmt.Sprint(port)
+}
+
+// addCheck names the page that the site check requests.
+func (s serviceTranslator) addCheck(labels spec.Labels, value any, key string) {
+	page := strings.TrimSpace(text(value))
+	switch label := cmp.Or(labels[state.SiteCheckLabel], s.Labels[state.SiteCheckLabel]); {
+	case !state.PlainPath.MatchString(page):
+		s.failf(key, "%.80q is not %s", page, state.PlainPathRule)
+	case label != "" && label != page:
+		s.failf(key, "conflicts with the label %s; remove one of them", state.SiteCheckLabel)
+	}
+	labels[state.SiteCheckLabel] = page
 }
 
 // joinProxyNetwork uses the project's own entry for that network, if it has one. compose-go has already put a service
