@@ -1060,6 +1060,13 @@ type DataBackup struct {
 	// Set while the data is saved apart from the rest of its stack, because their joint pause has reached its limit.
 	// It is a digest of the data and the limit of that pause.
 	ExpiredPause string `protobuf:"bytes,41,opt,name=expired_pause,json=expiredPause,proto3" json:"expired_pause,omitempty"`
+	// With expired_pause: how often in a row that pause has reached its limit. 0 stands for once.
+	PauseOverruns uint32 `protobuf:"varint,50,opt,name=pause_overruns,json=pauseOverruns,proto3" json:"pause_overruns,omitempty"`
+	// With error: the node was down, so a scheduled run is repeated when it returns.
+	NodeSilent bool `protobuf:"varint,51,opt,name=node_silent,json=nodeSilent,proto3" json:"node_silent,omitempty"`
+	// The stack of each of its services, or "" for a service outside any stack. An entry outlasts its service.
+	// Empty up to release 0.7.0.
+	Stacks map[string]string `protobuf:"bytes,52,rep,name=stacks,proto3" json:"stacks,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// The remaining fields are not stored. The name of a volume, the path of a folder, or "@swarm".
 	Name     string   `protobuf:"bytes,8,opt,name=name,proto3" json:"name,omitempty"`
 	NodeId   string   `protobuf:"bytes,9,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
@@ -1188,6 +1195,27 @@ func (x *DataBackup) GetExpiredPause() string {
 		return x.ExpiredPause
 	}
 	return ""
+}
+
+func (x *DataBackup) GetPauseOverruns() uint32 {
+	if x != nil {
+		return x.PauseOverruns
+	}
+	return 0
+}
+
+func (x *DataBackup) GetNodeSilent() bool {
+	if x != nil {
+		return x.NodeSilent
+	}
+	return false
+}
+
+func (x *DataBackup) GetStacks() map[string]string {
+	if x != nil {
+		return x.Stacks
+	}
+	return nil
 }
 
 func (x *DataBackup) GetName() string {
@@ -2307,7 +2335,7 @@ const file_api_skep_data_backup_proto_rawDesc = "" +
 	"\x0fForgottenPeriod\x12.\n" +
 	"\x04from\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x04from\x12*\n" +
 	"\x02to\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x02to\x12%\n" +
-	"\x03run\x18\x03 \x01(\v2\x13.skep.v1.BackupMarkR\x03run\"\xba\x05\n" +
+	"\x03run\x18\x03 \x01(\v2\x13.skep.v1.BackupMarkR\x03run\"\xf6\x06\n" +
 	"\n" +
 	"DataBackup\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x10\n" +
@@ -2321,7 +2349,11 @@ const file_api_skep_data_backup_proto_rawDesc = "" +
 	"\x05files\x18\x14 \x01(\x04H\x00R\x05files\x88\x01\x01\x12'\n" +
 	"\x05drops\x18\x15 \x03(\v2\x11.skep.v1.SizeDropR\x05drops\x12.\n" +
 	"\x13pause_limit_seconds\x18( \x01(\x01R\x11pauseLimitSeconds\x12#\n" +
-	"\rexpired_pause\x18) \x01(\tR\fexpiredPause\x12\x12\n" +
+	"\rexpired_pause\x18) \x01(\tR\fexpiredPause\x12%\n" +
+	"\x0epause_overruns\x182 \x01(\rR\rpauseOverruns\x12\x1f\n" +
+	"\vnode_silent\x183 \x01(\bR\n" +
+	"nodeSilent\x127\n" +
+	"\x06stacks\x184 \x03(\v2\x1f.skep.v1.DataBackup.StacksEntryR\x06stacks\x12\x12\n" +
 	"\x04name\x18\b \x01(\tR\x04name\x12\x17\n" +
 	"\anode_id\x18\t \x01(\tR\x06nodeId\x12\x1a\n" +
 	"\bhostname\x18\n" +
@@ -2335,7 +2367,10 @@ const file_api_skep_data_backup_proto_rawDesc = "" +
 	"\awarning\x18\x16 \x01(\tR\awarning\x12\x18\n" +
 	"\asuspect\x18* \x01(\bR\asuspect\x12\x1f\n" +
 	"\vsnapshot_id\x18\x17 \x01(\tR\n" +
-	"snapshotIdB\b\n" +
+	"snapshotId\x1a9\n" +
+	"\vStacksEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01B\b\n" +
 	"\x06_files\"\xbe\x02\n" +
 	"\x0eBackupSnapshot\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12.\n" +
@@ -2482,7 +2517,7 @@ func file_api_skep_data_backup_proto_rawDescGZIP() []byte {
 }
 
 var file_api_skep_data_backup_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_api_skep_data_backup_proto_msgTypes = make([]protoimpl.MessageInfo, 30)
+var file_api_skep_data_backup_proto_msgTypes = make([]protoimpl.MessageInfo, 31)
 var file_api_skep_data_backup_proto_goTypes = []any{
 	(BackupMethod)(0),                 // 0: skep.v1.BackupMethod
 	(ControlBackupsRequest_Action)(0), // 1: skep.v1.ControlBackupsRequest.Action
@@ -2512,76 +2547,78 @@ var file_api_skep_data_backup_proto_goTypes = []any{
 	(*NodeBackupRequest)(nil),         // 25: skep.v1.NodeBackupRequest
 	(*NodeBackupReply)(nil),           // 26: skep.v1.NodeBackupReply
 	nil,                               // 27: skep.v1.BackupRepository.EnvEntry
-	nil,                               // 28: skep.v1.NodeData.LabelsEntry
-	nil,                               // 29: skep.v1.NodeBackupRequest.LoadTargetsEntry
-	nil,                               // 30: skep.v1.NodeBackupReply.VolumeIdsEntry
-	nil,                               // 31: skep.v1.NodeBackupReply.StagedPathsEntry
-	nil,                               // 32: skep.v1.NodeBackupReply.ReplacedCopiesEntry
-	(*JobSchedule)(nil),               // 33: skep.v1.JobSchedule
-	(*timestamppb.Timestamp)(nil),     // 34: google.protobuf.Timestamp
+	nil,                               // 28: skep.v1.DataBackup.StacksEntry
+	nil,                               // 29: skep.v1.NodeData.LabelsEntry
+	nil,                               // 30: skep.v1.NodeBackupRequest.LoadTargetsEntry
+	nil,                               // 31: skep.v1.NodeBackupReply.VolumeIdsEntry
+	nil,                               // 32: skep.v1.NodeBackupReply.StagedPathsEntry
+	nil,                               // 33: skep.v1.NodeBackupReply.ReplacedCopiesEntry
+	(*JobSchedule)(nil),               // 34: skep.v1.JobSchedule
+	(*timestamppb.Timestamp)(nil),     // 35: google.protobuf.Timestamp
 }
 var file_api_skep_data_backup_proto_depIdxs = []int32{
 	27, // 0: skep.v1.BackupRepository.env:type_name -> skep.v1.BackupRepository.EnvEntry
 	3,  // 1: skep.v1.BackupKeys.repository:type_name -> skep.v1.BackupRepository
 	5,  // 2: skep.v1.BackupPlan.keep:type_name -> skep.v1.BackupRetention
-	33, // 3: skep.v1.BackupPlan.schedule:type_name -> skep.v1.JobSchedule
+	34, // 3: skep.v1.BackupPlan.schedule:type_name -> skep.v1.JobSchedule
 	8,  // 4: skep.v1.BackupPlan.writer:type_name -> skep.v1.BackupWriter
-	34, // 5: skep.v1.BackupPlan.waiting_since:type_name -> google.protobuf.Timestamp
-	34, // 6: skep.v1.BackupPlan.since:type_name -> google.protobuf.Timestamp
-	34, // 7: skep.v1.BackupPlan.check_due:type_name -> google.protobuf.Timestamp
-	34, // 8: skep.v1.BackupPlan.checked_at:type_name -> google.protobuf.Timestamp
+	35, // 5: skep.v1.BackupPlan.waiting_since:type_name -> google.protobuf.Timestamp
+	35, // 6: skep.v1.BackupPlan.since:type_name -> google.protobuf.Timestamp
+	35, // 7: skep.v1.BackupPlan.check_due:type_name -> google.protobuf.Timestamp
+	35, // 8: skep.v1.BackupPlan.checked_at:type_name -> google.protobuf.Timestamp
 	11, // 9: skep.v1.BackupPlan.forgotten:type_name -> skep.v1.ForgottenPeriod
-	34, // 10: skep.v1.BackupPlan.damage_found_at:type_name -> google.protobuf.Timestamp
-	34, // 11: skep.v1.BackupMark.order:type_name -> google.protobuf.Timestamp
+	35, // 10: skep.v1.BackupPlan.damage_found_at:type_name -> google.protobuf.Timestamp
+	35, // 11: skep.v1.BackupMark.order:type_name -> google.protobuf.Timestamp
 	7,  // 12: skep.v1.BackupWriter.written:type_name -> skep.v1.BackupMark
 	7,  // 13: skep.v1.BackupWriter.pending:type_name -> skep.v1.BackupMark
 	7,  // 14: skep.v1.BackupWriter.superseded_by:type_name -> skep.v1.BackupMark
 	7,  // 15: skep.v1.BackupManifest.mark:type_name -> skep.v1.BackupMark
 	12, // 16: skep.v1.BackupManifest.data:type_name -> skep.v1.DataBackup
-	34, // 17: skep.v1.SizeDrop.at:type_name -> google.protobuf.Timestamp
-	34, // 18: skep.v1.ForgottenPeriod.from:type_name -> google.protobuf.Timestamp
-	34, // 19: skep.v1.ForgottenPeriod.to:type_name -> google.protobuf.Timestamp
+	35, // 17: skep.v1.SizeDrop.at:type_name -> google.protobuf.Timestamp
+	35, // 18: skep.v1.ForgottenPeriod.from:type_name -> google.protobuf.Timestamp
+	35, // 19: skep.v1.ForgottenPeriod.to:type_name -> google.protobuf.Timestamp
 	7,  // 20: skep.v1.ForgottenPeriod.run:type_name -> skep.v1.BackupMark
-	34, // 21: skep.v1.DataBackup.saved_at:type_name -> google.protobuf.Timestamp
+	35, // 21: skep.v1.DataBackup.saved_at:type_name -> google.protobuf.Timestamp
 	0,  // 22: skep.v1.DataBackup.method:type_name -> skep.v1.BackupMethod
 	10, // 23: skep.v1.DataBackup.drops:type_name -> skep.v1.SizeDrop
-	34, // 24: skep.v1.BackupSnapshot.time:type_name -> google.protobuf.Timestamp
-	0,  // 25: skep.v1.BackupSnapshot.method:type_name -> skep.v1.BackupMethod
-	7,  // 26: skep.v1.BackupSnapshot.mark:type_name -> skep.v1.BackupMark
-	4,  // 27: skep.v1.ConfigureBackupsRequest.keys:type_name -> skep.v1.BackupKeys
-	5,  // 28: skep.v1.ConfigureBackupsRequest.keep:type_name -> skep.v1.BackupRetention
-	6,  // 29: skep.v1.ConfigureBackupsResponse.plan:type_name -> skep.v1.BackupPlan
-	1,  // 30: skep.v1.ControlBackupsRequest.action:type_name -> skep.v1.ControlBackupsRequest.Action
-	6,  // 31: skep.v1.ControlBackupsResponse.plan:type_name -> skep.v1.BackupPlan
-	6,  // 32: skep.v1.GetBackupPlanResponse.plan:type_name -> skep.v1.BackupPlan
-	12, // 33: skep.v1.ListBackupsResponse.backups:type_name -> skep.v1.DataBackup
-	13, // 34: skep.v1.ListSnapshotsResponse.snapshots:type_name -> skep.v1.BackupSnapshot
-	13, // 35: skep.v1.NodeData.snapshot:type_name -> skep.v1.BackupSnapshot
-	28, // 36: skep.v1.NodeData.labels:type_name -> skep.v1.NodeData.LabelsEntry
-	2,  // 37: skep.v1.NodeBackupRequest.action:type_name -> skep.v1.NodeBackupRequest.Action
-	3,  // 38: skep.v1.NodeBackupRequest.repository:type_name -> skep.v1.BackupRepository
-	24, // 39: skep.v1.NodeBackupRequest.data:type_name -> skep.v1.NodeData
-	7,  // 40: skep.v1.NodeBackupRequest.mark:type_name -> skep.v1.BackupMark
-	29, // 41: skep.v1.NodeBackupRequest.load_targets:type_name -> skep.v1.NodeBackupRequest.LoadTargetsEntry
-	12, // 42: skep.v1.NodeBackupReply.saved:type_name -> skep.v1.DataBackup
-	30, // 43: skep.v1.NodeBackupReply.volume_ids:type_name -> skep.v1.NodeBackupReply.VolumeIdsEntry
-	31, // 44: skep.v1.NodeBackupReply.staged_paths:type_name -> skep.v1.NodeBackupReply.StagedPathsEntry
-	32, // 45: skep.v1.NodeBackupReply.replaced_copies:type_name -> skep.v1.NodeBackupReply.ReplacedCopiesEntry
-	14, // 46: skep.v1.DataBackups.ConfigureBackups:input_type -> skep.v1.ConfigureBackupsRequest
-	16, // 47: skep.v1.DataBackups.ControlBackups:input_type -> skep.v1.ControlBackupsRequest
-	18, // 48: skep.v1.DataBackups.GetBackupPlan:input_type -> skep.v1.GetBackupPlanRequest
-	20, // 49: skep.v1.DataBackups.ListBackups:input_type -> skep.v1.ListBackupsRequest
-	22, // 50: skep.v1.DataBackups.ListSnapshots:input_type -> skep.v1.ListSnapshotsRequest
-	15, // 51: skep.v1.DataBackups.ConfigureBackups:output_type -> skep.v1.ConfigureBackupsResponse
-	17, // 52: skep.v1.DataBackups.ControlBackups:output_type -> skep.v1.ControlBackupsResponse
-	19, // 53: skep.v1.DataBackups.GetBackupPlan:output_type -> skep.v1.GetBackupPlanResponse
-	21, // 54: skep.v1.DataBackups.ListBackups:output_type -> skep.v1.ListBackupsResponse
-	23, // 55: skep.v1.DataBackups.ListSnapshots:output_type -> skep.v1.ListSnapshotsResponse
-	51, // [51:56] is the sub-list for method output_type
-	46, // [46:51] is the sub-list for method input_type
-	46, // [46:46] is the sub-list for extension type_name
-	46, // [46:46] is the sub-list for extension extendee
-	0,  // [0:46] is the sub-list for field type_name
+	28, // 24: skep.v1.DataBackup.stacks:type_name -> skep.v1.DataBackup.StacksEntry
+	35, // 25: skep.v1.BackupSnapshot.time:type_name -> google.protobuf.Timestamp
+	0,  // 26: skep.v1.BackupSnapshot.method:type_name -> skep.v1.BackupMethod
+	7,  // 27: skep.v1.BackupSnapshot.mark:type_name -> skep.v1.BackupMark
+	4,  // 28: skep.v1.ConfigureBackupsRequest.keys:type_name -> skep.v1.BackupKeys
+	5,  // 29: skep.v1.ConfigureBackupsRequest.keep:type_name -> skep.v1.BackupRetention
+	6,  // 30: skep.v1.ConfigureBackupsResponse.plan:type_name -> skep.v1.BackupPlan
+	1,  // 31: skep.v1.ControlBackupsRequest.action:type_name -> skep.v1.ControlBackupsRequest.Action
+	6,  // 32: skep.v1.ControlBackupsResponse.plan:type_name -> skep.v1.BackupPlan
+	6,  // 33: skep.v1.GetBackupPlanResponse.plan:type_name -> skep.v1.BackupPlan
+	12, // 34: skep.v1.ListBackupsResponse.backups:type_name -> skep.v1.DataBackup
+	13, // 35: skep.v1.ListSnapshotsResponse.snapshots:type_name -> skep.v1.BackupSnapshot
+	13, // 36: skep.v1.NodeData.snapshot:type_name -> skep.v1.BackupSnapshot
+	29, // 37: skep.v1.NodeData.labels:type_name -> skep.v1.NodeData.LabelsEntry
+	2,  // 38: skep.v1.NodeBackupRequest.action:type_name -> skep.v1.NodeBackupRequest.Action
+	3,  // 39: skep.v1.NodeBackupRequest.repository:type_name -> skep.v1.BackupRepository
+	24, // 40: skep.v1.NodeBackupRequest.data:type_name -> skep.v1.NodeData
+	7,  // 41: skep.v1.NodeBackupRequest.mark:type_name -> skep.v1.BackupMark
+	30, // 42: skep.v1.NodeBackupRequest.load_targets:type_name -> skep.v1.NodeBackupRequest.LoadTargetsEntry
+	12, // 43: skep.v1.NodeBackupReply.saved:type_name -> skep.v1.DataBackup
+	31, // 44: skep.v1.NodeBackupReply.volume_ids:type_name -> skep.v1.NodeBackupReply.VolumeIdsEntry
+	32, // 45: skep.v1.NodeBackupReply.staged_paths:type_name -> skep.v1.NodeBackupReply.StagedPathsEntry
+	33, // 46: skep.v1.NodeBackupReply.replaced_copies:type_name -> skep.v1.NodeBackupReply.ReplacedCopiesEntry
+	14, // 47: skep.v1.DataBackups.ConfigureBackups:input_type -> skep.v1.ConfigureBackupsRequest
+	16, // 48: skep.v1.DataBackups.ControlBackups:input_type -> skep.v1.ControlBackupsRequest
+	18, // 49: skep.v1.DataBackups.GetBackupPlan:input_type -> skep.v1.GetBackupPlanRequest
+	20, // 50: skep.v1.DataBackups.ListBackups:input_type -> skep.v1.ListBackupsRequest
+	22, // 51: skep.v1.DataBackups.ListSnapshots:input_type -> skep.v1.ListSnapshotsRequest
+	15, // 52: skep.v1.DataBackups.ConfigureBackups:output_type -> skep.v1.ConfigureBackupsResponse
+	17, // 53: skep.v1.DataBackups.ControlBackups:output_type -> skep.v1.ControlBackupsResponse
+	19, // 54: skep.v1.DataBackups.GetBackupPlan:output_type -> skep.v1.GetBackupPlanResponse
+	21, // 55: skep.v1.DataBackups.ListBackups:output_type -> skep.v1.ListBackupsResponse
+	23, // 56: skep.v1.DataBackups.ListSnapshots:output_type -> skep.v1.ListSnapshotsResponse
+	52, // [52:57] is the sub-list for method output_type
+	47, // [47:52] is the sub-list for method input_type
+	47, // [47:47] is the sub-list for extension type_name
+	47, // [47:47] is the sub-list for extension extendee
+	0,  // [0:47] is the sub-list for field type_name
 }
 
 func init() { file_api_skep_data_backup_proto_init() }
@@ -2598,7 +2635,7 @@ func file_api_skep_data_backup_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_api_skep_data_backup_proto_rawDesc), len(file_api_skep_data_backup_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   30,
+			NumMessages:   31,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -143,6 +143,10 @@ func workloads() []Feature {
 		Labels:   []string{state.TriesLabel},
 		Trial:    AllowedInTrial, Revert: IgnoredByDocker, Older: SafeWithOlder,
 	}, {
+		Name:   "first start of a database",
+		Labels: []string{state.FirstStartLabel},
+		Trial:  AllowedInTrial, Revert: IgnoredByDocker, Older: SafeWithOlder,
+	}, {
 		Name:   "crash loop detection",
 		Labels: []string{state.CrashesLabel},
 		Trial:  AllowedInTrial, Revert: IgnoredByDocker, Older: SafeWithOlder,

@@ -20,6 +20,7 @@ const (
 	WithdrawnLabel     = "skep.withdrawn"
 	RetryLabel         = "skep.retry"
 	ReattemptLabel     = "skep.reattempt"
+	FirstStartLabel    = "skep.first-start"
 	MissedPortsLabel   = "skep.ports.missed"
 	ListensLabel       = "skep.listens"
 	WaitLabel          = "skep.wait"
@@ -151,7 +152,7 @@ func LabelsOn(object Object) []string {
 	switch object {
 	case OnTask:
 		return []string{
-			StoppedLabel, RanLabel, ReplacesLabel, OutgoingLabel, TriesLabel, CrashesLabel, OrderLabel,
+			StoppedLabel, RanLabel, ReplacesLabel, OutgoingLabel, TriesLabel, CrashesLabel, OrderLabel, FirstStartLabel,
 			DisconnectedLabel, ReconnectedLabel, MoveLabel, MoveCancelledLabel, WithdrawnLabel, MissedPortsLabel,
 			RetryLabel, StagedForLabel, ReattemptLabel, ListensLabel, WaitLabel,
 		}

@@ -178,3 +178,9 @@ func Order(t *api.Task) time.Time {
 
 // SetOrder records the position that [Order] reads.
 func SetOrder(t *api.Task, order time.Time) { setLabel(t, OrderLabel, formatTime(order)) }
+
+// FirstStart reports whether t sets up new data, while another service waits until it is healthy.
+func FirstStart(t *api.Task) bool { return label(t, FirstStartLabel) != "" }
+
+// SetFirstStart sets the mark that [FirstStart] reads.
+func SetFirstStart(t *api.Task) { setLabel(t, FirstStartLabel, "true") }
