@@ -61,7 +61,7 @@ func (w *Watcher) requestSites(ctx context.Context, c candidate, served map[stri
 		if a.kind != answerGood && !served[host] && old != nil {
 			before, err := w.send(ctx, old, c.requests(old)[i:i+1])
 			if err != nil {
-				return answer{}
+				return a // the silence of the old task's node excuses nothing
 			}
 			served[host] = before != nil && answerOf(before[0]).kind == answerGood
 		}

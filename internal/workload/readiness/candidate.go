@@ -94,8 +94,14 @@ func (c candidate) predecessor() *api.Task {
 		if !older || stackOf(other.GetSpec().GetAnnotations()) != c.stack() || !site.ShareSite(other.GetSpec(), c.service.GetSpec()) {
 			continue
 		}
-		if former, _ := site.ServiceOf(c.s, other); len(former.Tasks) > 0 {
+		former, checked := site.ServiceOf(c.s, other)
+		if len(former.Tasks) > 0 {
 			return former.Tasks[0]
+		}
+		for t := range c.s.TasksOf(other.GetId()) {
+			if checked && runs(t) { // its node is silent
+				return t
+			}
 		}
 	}
 	return nil

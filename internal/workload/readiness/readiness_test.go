@@ -44,6 +44,9 @@ type swarm struct {
 	older    bool
 	// busy is the task that uses the disk.
 	busy string
+	// stalled makes every request time out. Those to the task unreachable fail.
+	stalled     bool
+	unreachable string
 }
 
 func inSwarm(t *testing.T, test func(*swarm)) {
@@ -83,11 +86,17 @@ func (s *swarm) elect() {
 	}
 }
 
-func (s *swarm) ask(_ context.Context, _ pair.Machine, m *skep.ManagerMessage) (*skep.NodeMessage, error) {
+func (s *swarm) ask(ctx context.Context, _ pair.Machine, m *skep.ManagerMessage) (*skep.NodeMessage, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.reads++
-	if s.silent {
+	if s.stalled {
+		s.mu.Unlock()
+		<-ctx.Done()
+		s.mu.Lock()
+		return nil, ctx.Err()
+	}
+	if s.silent || s.unreachable != "" && m.GetRequestSites().GetProxyTaskId() == s.unreachable {
 		return nil, errors.New("no answer")
 	}
 	if r := m.GetReadCheck(); r != nil {

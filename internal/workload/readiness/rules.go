@@ -33,6 +33,8 @@ type reading struct {
 	// sockets is nil if its node did not list them, and silence is then how long it has failed to.
 	sockets *skep.TaskSockets
 	silence time.Duration
+	// stalled is set if that request timed out: the node can check the task, but not now.
+	stalled bool
 	// answer is the latest one, and unanswered is how long the nodes have since failed to send the request.
 	answer     answer
 	unanswered time.Duration
@@ -155,8 +157,7 @@ func (c candidate) arrived(w state.Wait, r reading, now time.Time) bool {
 	case state.SiteCheckOff(c.service.GetSpec()):
 		return true
 	case r.silence >= maxSilence:
-		// A task that was last seen not to be ready must not take requests from one that runs.
-		return c.engineReports() && (w.Seen == "" || !c.anySibling(runs) && c.predecessor() == nil)
+		return c.passesUnchecked(w, r)
 	case w.For == state.ForAnyPort:
 		return len(r.sockets.GetListening()) > 0 || r.sockets.GetHealthy()
 	case w.For == state.ForPort:
@@ -164,13 +165,28 @@ func (c candidate) arrived(w state.Wait, r reading, now time.Time) bool {
 	case r.answer.kind == answerGood, c.afterListening() == "":
 		return true
 	case r.unanswered >= maxSilence: // as on a node whose swarmd cannot enter containers
-		return w.Seen == ""
+		return c.passesUnchecked(w, r)
 	case r.answer.kind == answerIncomparable: // the old task may only be failing because its database restarts
 		return c.pendingChange() == ""
 	case r.answer.kind == answerUnavailable:
 		return !w.First503.IsZero() && now.Sub(w.First503).Abs() >= maintenanceLimit
 	}
 	return false
+}
+
+// passesUnchecked reports whether a task counts as ready although its node does not check it.
+func (c candidate) passesUnchecked(w state.Wait, r reading) bool {
+	if !c.engineReports() {
+		return false
+	}
+	othersServe := c.anySibling(runs) || c.predecessor() != nil
+	newVersion := model.Updating(c.service) || model.UpdatePaused(c.service) || c.deploy() != nil
+	onlyRestarts := !othersServe && !newVersion
+	if w.Seen == "" {
+		return onlyRestarts || !r.stalled
+	}
+	// Without its swarmd, a site that restarts after a crash would otherwise never get its route back.
+	return onlyRestarts && !r.stalled
 }
 
 func (c candidate) listens(r reading) bool {
@@ -214,7 +230,7 @@ func (c candidate) withDeadline(w state.Wait, r reading, now time.Time) state.Wa
 	if clockSetBack := w.Since.After(now); resumed || clockSetBack {
 		w.Since, w.Late = now, false
 	}
-	paused := w.AtWork || c.serviceAtWork() != "" || r.sockets.GetPaused() || !c.engineReports()
+	paused := w.AtWork || c.serviceAtWork() != "" || r.sockets.GetPaused() || r.stalled || !c.engineReports()
 	limit, written := c.limit(w.For)
 	w.Deadline = time.Time{}
 	switch {

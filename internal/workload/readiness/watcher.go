@@ -46,6 +46,7 @@ type watch struct {
 	began, heardAt, due time.Time
 	// sockets is the latest reading, and nil if the node gave none.
 	sockets     *skep.TaskSockets
+	stalled     bool
 	checkFailed bool
 
 	// asking is set while a request for its sites is under way, which then owns served.
@@ -184,7 +185,13 @@ func (w *Watcher) read(ctx context.Context, due []*watch) {
 		reply, _ = w.Ask(ctx, m, &skep.ManagerMessage{Message: &skep.ManagerMessage_ListSockets{ListSockets: request}})
 	}
 	now := time.Now()
+	deadline, _ := ctx.Deadline()
+	stalled := reply == nil && !now.Before(deadline)
 	for _, x := range due {
+		if x.stalled && !stalled { // the node gets its full time again
+			x.heardAt, x.unansweredSince = now, time.Time{}
+		}
+		x.stalled = stalled
 		x.sockets = reply.GetSockets().GetTasks()[x.task.GetId()]
 		if x.sockets != nil {
 			x.heardAt = now
@@ -242,7 +249,7 @@ func (x *watch) noteAnswer(a answer) {
 
 func (x *watch) reading(all map[string]*watch) reading {
 	r := reading{sockets: x.sockets, answer: x.answer, measured: x.meter.full(), watched: time.Since(x.began)}
-	r.checkFailed = x.checkFailed
+	r.checkFailed, r.stalled = x.checkFailed, x.stalled
 	if x.sockets == nil {
 		r.silence = time.Since(x.heardAt)
 	}
