@@ -9,13 +9,13 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 )
 
-// The commits of releases 0.4.0, 0.5.0 and 0.6.0.
-const release4, release5, release6 = "9888c0d3", "b2929b82", "cea8cf2d"
+// The commits of releases 0.4.0 to 0.7.0.
+const release4, release5, release6, release7 = "9888c0d3", "b2929b82", "cea8cf2d", "116bc313"
 
 // TestUpgrade runs the scripts that start with the programs of a release, which are in $RELEASE.
 func TestUpgrade(t *testing.T) {
 	t.Parallel()
-	for _, commit := range []string{release4, release5, release6} {
+	for _, commit := range []string{release4, release5, release6, release7} {
 		t.Run(commit, func(t *testing.T) {
 			t.Parallel()
 			upgradeFrom(t, commit)
@@ -29,7 +29,8 @@ func upgradeFrom(t *testing.T, commit string) {
 	if commit != release4 {
 		scripts["firewall"] = 2
 	}
-	if commit == release6 {
+	since6 := commit != release4 && commit != release5
+	if since6 {
 		scripts["checks"] = 1
 	}
 	for name, engines := range scripts {
@@ -43,8 +44,8 @@ func upgradeFrom(t *testing.T, commit string) {
 			switch name {
 			case "release4":
 				return commit == release4, nil
-			case "release6":
-				return commit == release6, nil
+			case "since6":
+				return since6, nil
 			}
 			return otherCondition(name)
 		}

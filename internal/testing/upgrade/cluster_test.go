@@ -35,6 +35,7 @@ const (
 	release4 = "9888c0d3"
 	release5 = "b2929b82"
 	release6 = "cea8cf2d"
+	release7 = "116bc313"
 )
 
 // fromEach runs a test as one subtest per release. The Makefile selects releases by these names.
