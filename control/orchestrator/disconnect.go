@@ -13,10 +13,13 @@ import (
 // tasks are marked with model.DisconnectedLabel, and each is stopped only once another node has
 // been found for its slot. Until then the replacement is a standby with desired state READY. It
 // cannot start, even if the scheduler assigns it to the old node as that returns.
+//
+// In a start-first handover, the old task is kept until the new one is ready. If the node of the new task is down too,
+// that task is kept as well, and its standby continues the handover.
 
 // advanceDisconnected advances a slot whose task is on a node that is down or has just returned.
 func (p *planner) advanceDisconnected(s *slot) {
-	t := s.oldest()
+	t := s.kept()
 	switch s.state {
 	case slotLostWithNode:
 		p.stop(t, nodeReason(state.StopNodeWasDown, p.nodeOf(t)))
@@ -28,9 +31,20 @@ func (p *planner) advanceDisconnected(s *slot) {
 		p.setDisconnected(t, true)
 	case slotNodeReturned:
 		p.discard(s.standbys())
-		p.setDisconnected(t, false)
+		for _, kept := range s.live {
+			if markedDisconnected(kept) && !lost(p.nodeOf(kept)) {
+				p.setDisconnected(kept, false)
+			}
+		}
 	case slotReleased:
 		p.evict(t)
+		p.continueHandover(s)
+	case slotSuccessorLost:
+		p.dropSuccessor(s.svc, s.successor())
+		p.discard(s.standbys())
+	case slotAwaitsSuccessor:
+		p.wakeAfterProbation(s, s.successor())
+		return
 	case slotStandbyOutdated:
 		p.discard(s.standbys())
 	case slotStandby:
@@ -43,6 +57,17 @@ func (p *planner) advanceDisconnected(s *slot) {
 		return
 	}
 	p.out.Again(s.key)
+}
+
+// continueHandover starts the standby of a released successor, so that it has to become ready before the old task stops.
+func (p *planner) continueHandover(s *slot) {
+	if s.kept() == s.oldest() || !p.supersedes(s.svc, s.newest(), s.oldest()) {
+		return
+	}
+	next := model.Shallow(s.newest())
+	next.DesiredState = goal(s.svc)
+	state.SetReplaces(next, s.oldest().GetId())
+	p.out.Update(next)
 }
 
 // reconcileDisconnected advances a slot on a node that takes no tasks, if its task is or was kept there.
@@ -114,7 +139,7 @@ func (p *planner) staleStandby(s *slot) bool {
 	if !p.outdated(s.svc, standby) {
 		return false
 	}
-	next := p.nextSpec(s.svc, s.tasks, s.oldest())
+	next := p.nextSpec(s.svc, s.tasks, s.kept())
 	if next.rule == specInherited {
 		return next.version.GetIndex() != standby.GetSpecVersion().GetIndex()
 	}

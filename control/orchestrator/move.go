@@ -102,6 +102,9 @@ func (p *planner) advanceMove(s *slot) {
 		}
 	}
 	switch s.state {
+	case slotMoveCutOff:
+		p.setDesired(next, api.TaskState_REMOVE)
+		giveUp(nodeReason(state.StopNodeDown, p.nodeOf(old)).String())
 	case slotMoveSourceLost:
 		p.evict(old)
 	case slotMoveOutdated:

@@ -21,9 +21,7 @@ func (p *planner) advance(s *slot) {
 	}
 	for _, t := range s.live {
 		p.noticeDrain(t)
-		if until := p.probationEnd(t); until.After(p.env.Now) {
-			p.out.WakeAt(s.key, until)
-		}
+		p.wakeAfterProbation(s, t)
 	}
 	switch s.state {
 	case slotClosed, slotStaging:
@@ -37,19 +35,25 @@ func (p *planner) advance(s *slot) {
 		p.refill(s, s.lostToShrinking())
 	case slotFinished:
 		p.noticeOutdated(s, lastOccupant(s.tasks))
-	case slotMoveSourceLost, slotMoveOutdated, slotMoveDone, slotMoveFailed, slotMoveMisplaced, slotMoving:
+	case slotMoveCutOff, slotMoveSourceLost, slotMoveOutdated, slotMoveDone, slotMoveFailed, slotMoveMisplaced, slotMoving:
 		p.advanceMove(s)
 	case slotHandoverAbandoned:
 		p.setOutgoing(s.best(), false)
 		p.out.Again(s.key)
 	case slotHandoverFailed:
 		p.stopExtra(s.ranked[2:])
-		p.stop(s.best(), state.Stop{}) // the update decides whether and when to retry
+		p.dropSuccessor(s.svc, s.best())
 	case slotDuplicated:
 		p.stopDuplicates(s)
 		p.out.Again(s.key)
 	default:
 		p.advanceTask(s)
+	}
+}
+
+func (p *planner) wakeAfterProbation(s *slot, t *api.Task) {
+	if until := p.probationEnd(t); until.After(p.env.Now) {
+		p.out.WakeAt(s.key, until)
 	}
 }
 

@@ -13,11 +13,13 @@ import (
 type slotState uint8
 
 const (
-	// The oldest wanted task is on a node that is down or has just returned. See disconnect.go.
+	// The kept task is on a node that is down or has just returned. See disconnect.go.
 	slotLostWithNode    slotState = iota // it exited while the node was down
 	slotNodeDown                         // it can be kept, but is not marked as disconnected yet
 	slotNodeReturned                     // it is still marked as disconnected
-	slotReleased                         // its standby has a node, or it can no longer be kept
+	slotReleased                         // its standby has a node, its successor is ready, or it can no longer be kept
+	slotSuccessorLost                    // the task that was to take over from it cannot
+	slotAwaitsSuccessor                  // that task is starting on another node, or waiting for one
 	slotStandbyOutdated                  // its standby has an outdated spec
 	slotStandby                          // its standby is waiting for a node
 	slotKept                             // it has no standby
@@ -34,6 +36,7 @@ const (
 	slotStaging        // it is being scheduled or prepared
 
 	// A drain or rebalance is moving a task, and its replacement exists. See move.go.
+	slotMoveCutOff     // the old task's node is down, and no other node runs the replacement
 	slotMoveSourceLost // the old task exited or cannot stay
 	slotMoveOutdated   // only the replacement has an outdated spec
 	slotMoveDone       // the replacement has taken over
@@ -66,13 +69,26 @@ type slot struct {
 	key    key
 	state  slotState
 	ranked []*api.Task // the wanted tasks, best first
+	// keptIndex selects the wanted task that a disconnected state is about. That is the oldest, or its successor if a
+	// handover was cut off on both sides.
+	keptIndex int
 }
 
 // best requires that a task is wanted.
 func (s *slot) best() *api.Task { return s.ranked[0] }
 
-// standbys returns the tasks that were created to replace a disconnected one.
-func (s *slot) standbys() []*api.Task { return s.live[1:] }
+func (s *slot) kept() *api.Task { return s.live[s.keptIndex] }
+
+// standbys returns the tasks that were created to replace the kept one.
+func (s *slot) standbys() []*api.Task { return s.live[s.keptIndex+1:] }
+
+// successor returns the task that was told to start while the oldest one runs, or nil.
+func (s *slot) successor() *api.Task {
+	if len(s.live) < 2 || heldBack(s.live[1]) {
+		return nil
+	}
+	return s.live[1]
+}
 
 // pinned reports whether the slot is a node of a global service.
 func (s *slot) pinned() bool { return s.key.slot.pinned() }
@@ -136,26 +152,49 @@ func (p *planner) emptyState(s *slot) slotState {
 	return slotFinished
 }
 
-// outageState classifies a slot whose oldest wanted task is on a node that is down or has just returned.
+// outageState classifies a slot whose kept task is on a node that is down or has just returned.
 // It returns false for any other slot.
 func (p *planner) outageState(s *slot) (slotState, bool) {
-	t := s.oldest()
-	alone, marked := len(s.live) == 1, markedDisconnected(t)
+	t := s.kept()
+	alone, marked := len(s.standbys()) == 0, markedDisconnected(t)
 	switch {
 	case ended(t):
 		return slotLostWithNode, (alone || marked) && endedInOutage(t) && refillsAfterEviction(s.svc, s.key.slot)
 	case !marked:
-		return slotNodeDown, (alone || s.staged()) && p.mayKeep(t)
+		return slotNodeDown, (alone || s.staged() || p.handsOver(s)) && p.mayKeep(t)
 	case !lost(p.nodeOf(t)):
 		return slotNodeReturned, true
 	case alone:
 		return slotKept, p.mayKeep(t)
-	case !p.mayKeep(t) || slices.ContainsFunc(s.standbys(), assigned):
+	case !p.mayKeep(t):
+		return slotReleased, true
+	case t == s.oldest() && s.successor() != nil:
+		return p.cutOffHandoverState(s)
+	case slices.ContainsFunc(s.standbys(), assigned):
 		return slotReleased, true
 	case p.staleStandby(s):
 		return slotStandbyOutdated, true
 	}
 	return slotStandby, true
+}
+
+// handsOver reports whether an update is replacing the slot's oldest task, which was last reported ready.
+func (p *planner) handsOver(s *slot) bool {
+	return ready(s.oldest()) && p.supersedes(s.svc, s.live[1], s.oldest())
+}
+
+// cutOffHandoverState classifies a start-first handover whose old task is kept on a node that is down.
+func (p *planner) cutOffHandoverState(s *slot) (slotState, bool) {
+	switch next := s.successor(); {
+	case p.tookOver(s.svc, next, s.oldest()):
+		return slotReleased, true
+	case ended(next), stranded(next), !p.handsOver(s), p.mustLeave(next) && !p.mayKeep(next):
+		return slotSuccessorLost, true
+	case p.mayKeep(next), markedDisconnected(next):
+		s.keptIndex = 1
+		return p.outageState(s)
+	}
+	return slotAwaitsSuccessor, true
 }
 
 // stagingState classifies a slot whose serving task has a staged replacement.
@@ -172,7 +211,10 @@ func (p *planner) stagingState(s *slot) slotState {
 // moveState classifies a slot whose moving task has a replacement.
 func (p *planner) moveState(s *slot) slotState {
 	old, next := s.oldest(), s.newest()
+	placed := onNode(next) && !p.mustLeave(next)
 	switch {
+	case ready(old) && p.mayKeep(old) && !placed:
+		return slotMoveCutOff
 	case !p.serving(old):
 		return slotMoveSourceLost
 	case !model.UpdatePaused(s.svc) && p.supersedes(s.svc, old, next):

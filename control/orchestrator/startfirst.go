@@ -14,6 +14,18 @@ func (p *planner) setOutgoing(t *api.Task, outgoing bool) {
 	p.out.Update(t)
 }
 
+// dropSuccessor stops the new task of a handover. The update decides whether and when to retry.
+func (p *planner) dropSuccessor(svc *api.Service, t *api.Task) {
+	switch {
+	case endedInOutage(t):
+		p.stop(t, nodeReason(state.StopNodeWasDown, p.nodeOf(t)))
+	case ended(t), p.mustLeave(t):
+		p.evict(t)
+	default:
+		p.stop(t, updateReason(svc))
+	}
+}
+
 // maxHandoverFailures is how often the replacement of a running task may fail before the update leaves
 // the slot alone. The reaper keeps the first and last failure of an update whatever the history limit,
 // so a larger number could not always be counted.

@@ -150,7 +150,7 @@ func (u *updater) replace(at slotID) {
 		case stages && t == slot.running:
 		case ended(t):
 			u.stop(u.withoutEndedDrain(t), state.Stop{})
-		case overlaps && inService(t, u.nodeOf(t)):
+		case overlaps && inService(t, u.nodeOf(t)), overlaps && t == slot.running && u.mayKeep(t):
 			u.setOutgoing(t, true)
 		default:
 			u.stop(u.withoutEndedDrain(t), reason)

@@ -16,6 +16,7 @@
 //   - A start-first update stops a task only after its successor runs, unless no node can run both.
 //   - An update stops a working task only once its replacement is prepared, unless that needs the task's
 //     address or cluster volume, or trades places with another service.
+//   - A running task on a silent node is stopped only once another task can take its place.
 //   - A slot in which the new version was rejected gets or keeps its last good version, if that can start.
 //   - A drain or rebalance follows the update order and keeps the service's minimum running, except by
 //     force or at a drain's deadline. A rebalance stops a task only once its replacement is prepared.
@@ -53,7 +54,8 @@
 // parallelism and delay, and a drain to its parallelism, without exception.
 //
 // After the last event, every update must complete, pause or roll back with the faults still in place.
-// Then all faults are healed, and every service must converge within ten minutes.
+// Then all faults are healed, and every service must converge within ten minutes. It must do so again after
+// engines have stalled during an update.
 //
 // A run is recorded as a looptest script, which can be copied into a loop's testdata and reduced there.
 package sim

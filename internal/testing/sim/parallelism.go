@@ -50,6 +50,7 @@ func (w *world) checkStep(before, after *store.Snapshot) {
 		w.recordRollback(prev, svc)
 		w.checkCompletion(transition{before, after, prev, svc})
 		w.checkPreparedFirst(transition{before, after, prev, svc})
+		w.checkSilenceStopsNothing(transition{before, after, prev, svc})
 		w.checkSlotsKept(transition{before, after, prev, svc})
 		var slots map[string][]*api.Task
 		advanced, moved := false, false

@@ -87,6 +87,7 @@ func runWith(seed uint64, steps int, injected defect) (script string, err error)
 	}
 	w.checkUpdatesEnd()
 	w.heal()
+	w.stallDuringUpdates()
 	return script, nil
 }
 
