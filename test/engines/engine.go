@@ -272,6 +272,12 @@ func eventually(limit time.Duration, f func() error) error {
 	}
 }
 
+// Freeze stalls dockerd until Thaw. Its containers keep running.
+func (e *Engine) Freeze() error { return e.signal(syscall.SIGSTOP) }
+
+// Thaw ends Freeze.
+func (e *Engine) Thaw() error { return e.signal(syscall.SIGCONT) }
+
 // signal sends a signal to dockerd but not to its containers.
 func (e *Engine) signal(s syscall.Signal) error {
 	out, err := exec.Command("pgrep", "--full", "--", "^dockerd --data-root "+e.dir+"/data").Output()

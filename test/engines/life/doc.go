@@ -9,6 +9,7 @@
 //   - every acknowledged row is in the current copy, unless a restore has replaced it and no good backup had it;
 //   - a backup that is listed as ok restores every row that was acknowledged before it;
 //   - every exit status agrees with what has happened;
+//   - a node that was only frozen or cut off still has the containers that no operation has replaced;
 //   - health becomes clean, by itself or when its remedies are pasted;
 //   - no container is paused, and no container or volume is left over;
 //   - every notification so far had a cause: a fault, or an operation that health must warn of.

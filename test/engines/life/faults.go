@@ -2,6 +2,7 @@ package life
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"syscall"
@@ -26,6 +27,8 @@ type harm struct {
 	repair func(context.Context, *node) error
 	// hidesTasks means that a node may be down while its containers run: the victim, or one whose engine was connected to it.
 	hidesTasks bool
+	// onlySilences means that it ends no container.
+	onlySilences bool
 	// sparesNode means that it hits only the client.
 	sparesNode bool
 }
@@ -48,14 +51,26 @@ func (f fault) String() string {
 
 func faults() []fault {
 	cutOff := harm{
-		name: "cut off", hidesTasks: true,
+		name: "cut off", hidesTasks: true, onlySilences: true,
 		inject: func(ctx context.Context, n *node, _ *step) error { return n.filter(ctx, "--insert") },
 		repair: func(ctx context.Context, n *node) error { return n.filter(ctx, "--delete") },
 	}
 	freeze := harm{
-		name: "freeze swarmd on", hidesTasks: true,
+		name: "freeze swarmd on", hidesTasks: true, onlySilences: true,
 		inject: func(_ context.Context, n *node, _ *step) error { return n.swarmd.Process.Signal(syscall.SIGSTOP) },
 		repair: func(_ context.Context, n *node) error { return n.swarmd.Process.Signal(syscall.SIGCONT) },
+	}
+	freezeEngine := harm{
+		name: "freeze dockerd on", hidesTasks: true, onlySilences: true,
+		inject: func(_ context.Context, n *node, _ *step) error { return n.Freeze() },
+		repair: func(_ context.Context, n *node) error { return n.Thaw() },
+	}
+	freezeBoth := harm{
+		name: "freeze dockerd and swarmd on", hidesTasks: true, onlySilences: true,
+		inject: func(ctx context.Context, n *node, s *step) error {
+			return errors.Join(n.Freeze(), freeze.inject(ctx, n, s))
+		},
+		repair: func(ctx context.Context, n *node) error { return errors.Join(n.Thaw(), freeze.repair(ctx, n)) },
 	}
 	kill := harm{
 		name:   "kill swarmd on",
@@ -80,6 +95,11 @@ func faults() []fault {
 		{harm: freeze, victim: leader, weight: 5},
 		{harm: freeze, victim: source, weight: 1},
 		{harm: freeze, victim: destination, weight: 1},
+		{harm: freezeEngine, victim: source, weight: 2, untilDown: true},
+		{harm: freezeEngine, victim: source, weight: 2},
+		{harm: freezeEngine, victim: destination, weight: 1},
+		{harm: freezeBoth, victim: source, weight: 2, untilDown: true},
+		{harm: freezeBoth, victim: leader, weight: 2},
 		{harm: kill, victim: leader, weight: 2},
 		{harm: kill, victim: source, weight: 2},
 		{harm: kill, victim: destination, weight: 1},

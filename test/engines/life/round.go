@@ -37,7 +37,7 @@ func (s *swarm) play(ctx context.Context, p plan) (*round, error) {
 		restores: map[*database]*transfer{}, replaced: map[*database][]ack{},
 	}
 	phases := []func(context.Context) error{
-		r.cast, r.act, r.settle, r.checkRows, r.checkStatuses, r.checkBackups, r.cleanUp, r.checkMessages,
+		r.cast, r.act, r.settle, r.checkRows, r.checkStatuses, r.checkSilence, r.checkBackups, r.cleanUp, r.checkMessages,
 	}
 	for _, phase := range phases {
 		if err := phase(ctx); err != nil {
@@ -202,6 +202,20 @@ func (r *round) checkStatuses(ctx context.Context) error {
 		}
 	}
 	return errors.Join(errs...)
+}
+
+// checkSilence requires that silence alone has stopped no database. Its volume is held, so nothing could replace it.
+func (r *round) checkSilence(context.Context) error {
+	drains := r.hasStep(func(s *step) bool { return s.operation.changes&availability != 0 })
+	if !r.fault.harm.onlySilences || drains {
+		return nil
+	}
+	for _, db := range r.swarm.databases {
+		if before, after := r.before[db], r.after[db]; after.container != before.container && !r.changes(db, spec|data) {
+			return fmt.Errorf("%s went from %s to %s, although a node was only silent", db.stack, before, after)
+		}
+	}
+	return nil
 }
 
 // changes reports whether an operation of the round changes something of a database.
