@@ -952,7 +952,9 @@ type TaskContainer struct {
 	// Within the last day, the kernel has killed one of its processes for lack of memory.
 	OomKilled bool `protobuf:"varint,4,opt,name=oom_killed,json=oomKilled,proto3" json:"oom_killed,omitempty"`
 	// Sorted by target, and empty once it has exited. Bind mounts of system paths, such as sockets, are left out.
-	Mounts        []*WritableMount `protobuf:"bytes,5,rep,name=mounts,proto3" json:"mounts,omitempty"`
+	Mounts []*WritableMount `protobuf:"bytes,5,rep,name=mounts,proto3" json:"mounts,omitempty"`
+	// How many health checks in a row it has failed, if it has a writable mount. Releases up to 0.7.0 never set it.
+	FailedChecks  uint32 `protobuf:"varint,6,opt,name=failed_checks,json=failedChecks,proto3" json:"failed_checks,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1020,6 +1022,13 @@ func (x *TaskContainer) GetMounts() []*WritableMount {
 		return x.Mounts
 	}
 	return nil
+}
+
+func (x *TaskContainer) GetFailedChecks() uint32 {
+	if x != nil {
+		return x.FailedChecks
+	}
+	return 0
 }
 
 // WritableMount is a volume or a path of the node to which a container can write.
@@ -1705,14 +1714,15 @@ const file_api_skep_inventory_proto_rawDesc = "" +
 	"containers\x18\x05 \x03(\v2\x16.skep.v1.TaskContainerR\n" +
 	"containers\x12/\n" +
 	"\x13containers_complete\x18\x06 \x01(\bR\x12containersComplete\x125\n" +
-	"\fstale_copies\x18( \x03(\v2\x12.skep.v1.CopyCheckR\vstaleCopies\"\xed\x01\n" +
+	"\fstale_copies\x18( \x03(\v2\x12.skep.v1.CopyCheckR\vstaleCopies\"\x92\x02\n" +
 	"\rTaskContainer\x12\x17\n" +
 	"\atask_id\x18\x01 \x01(\tR\x06taskId\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x122\n" +
 	"\x05state\x18\x03 \x01(\x0e2\x1c.skep.v1.TaskContainer.StateR\x05state\x12\x1d\n" +
 	"\n" +
 	"oom_killed\x18\x04 \x01(\bR\toomKilled\x12.\n" +
-	"\x06mounts\x18\x05 \x03(\v2\x16.skep.v1.WritableMountR\x06mounts\",\n" +
+	"\x06mounts\x18\x05 \x03(\v2\x16.skep.v1.WritableMountR\x06mounts\x12#\n" +
+	"\rfailed_checks\x18\x06 \x01(\rR\ffailedChecks\",\n" +
 	"\x05State\x12\n" +
 	"\n" +
 	"\x06EXITED\x10\x00\x12\v\n" +

@@ -470,7 +470,9 @@ type ServiceFindings struct {
 	// Keyed by host name.
 	Sites map[string]*SiteFinding `protobuf:"bytes,2,rep,name=sites,proto3" json:"sites,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// Set for a single replica with host ports.
-	HostPorts     *HostPortHistory `protobuf:"bytes,3,opt,name=host_ports,json=hostPorts,proto3" json:"host_ports,omitempty"`
+	HostPorts *HostPortHistory `protobuf:"bytes,3,opt,name=host_ports,json=hostPorts,proto3" json:"host_ports,omitempty"`
+	// A task listens for its proxy on the address of only one of its networks, which its engine has chosen at random.
+	BindsHostName bool `protobuf:"varint,10,opt,name=binds_host_name,json=bindsHostName,proto3" json:"binds_host_name,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -524,6 +526,13 @@ func (x *ServiceFindings) GetHostPorts() *HostPortHistory {
 		return x.HostPorts
 	}
 	return nil
+}
+
+func (x *ServiceFindings) GetBindsHostName() bool {
+	if x != nil {
+		return x.BindsHostName
+	}
+	return false
 }
 
 // HostPortHistory records which machine serves the host ports of a service. It outlasts tasks and nodes.
@@ -1473,12 +1482,14 @@ const file_api_skep_site_check_proto_rawDesc = "" +
 	"\bservices\x18\x01 \x03(\v2#.skep.v1.SiteFindings.ServicesEntryR\bservices\x1aU\n" +
 	"\rServicesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12.\n" +
-	"\x05value\x18\x02 \x01(\v2\x18.skep.v1.ServiceFindingsR\x05value:\x028\x01\"\x83\x02\n" +
+	"\x05value\x18\x02 \x01(\v2\x18.skep.v1.ServiceFindingsR\x05value:\x028\x01\"\xab\x02\n" +
 	"\x0fServiceFindings\x12,\n" +
 	"\x06closed\x18\x01 \x01(\v2\x14.skep.v1.ClosedPortsR\x06closed\x129\n" +
 	"\x05sites\x18\x02 \x03(\v2#.skep.v1.ServiceFindings.SitesEntryR\x05sites\x127\n" +
 	"\n" +
-	"host_ports\x18\x03 \x01(\v2\x18.skep.v1.HostPortHistoryR\thostPorts\x1aN\n" +
+	"host_ports\x18\x03 \x01(\v2\x18.skep.v1.HostPortHistoryR\thostPorts\x12&\n" +
+	"\x0fbinds_host_name\x18\n" +
+	" \x01(\bR\rbindsHostName\x1aN\n" +
 	"\n" +
 	"SitesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12*\n" +

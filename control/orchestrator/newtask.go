@@ -53,6 +53,7 @@ func (p *planner) newTask(svc *api.Service, at slotID, old *api.Task) (*api.Task
 		DesiredState: goal(svc),
 	}
 	labelRestart(svc, t, lastOccupant(others), choice.rule)
+	labelCheckRetries(svc, t)
 	if crashes := crashesInheritedBy(p.env.Now, svc, t, others); crashes > 0 {
 		state.SetCrashes(t, crashes)
 	}

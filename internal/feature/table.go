@@ -151,6 +151,10 @@ func workloads() []Feature {
 		Labels: []string{state.CrashesLabel},
 		Trial:  AllowedInTrial, Revert: IgnoredByDocker, Older: SafeWithOlder,
 	}, {
+		Name:   "time for a database to recover",
+		Labels: []string{state.CheckRetriesLabel},
+		Trial:  AllowedInTrial, Revert: IgnoredByDocker, Older: SafeWithOlder,
+	}, {
 		Name:   "task order",
 		Labels: []string{state.OrderLabel},
 		Trial:  AllowedInTrial, Revert: IgnoredByDocker, Older: SafeWithOlder,

@@ -232,6 +232,15 @@ var courses = map[problem.Kind]course{
 		}, "service web runs out of memory (limit 32MiB)", "a process in web.1, whose main process still runs", "--memory-limit 64MiB"},
 		end: func(w *world) { w.containers() },
 	},
+	problem.CheckFailing: {
+		start: step{func(w *world) {
+			w.startDatabase()
+			w.containers(&skep.TaskContainer{TaskId: "t1", State: skep.TaskContainer_RUNNING, FailedChecks: 3})
+		}, "service web fails its health check", "killed after 61 failures in a row; it has had 3", "'swarmctl service explain web'"},
+		end: func(w *world) {
+			w.containers(&skep.TaskContainer{TaskId: "t1", State: skep.TaskContainer_RUNNING, FailedChecks: 1})
+		},
+	},
 	problem.LogsNotRotated: {
 		start: step{func(w *world) { w.disk(50); w.EngineDisks[0].UnrotatedLogs = true },
 			"container logs are not rotated on a", "no size limit", "--log-opt max-size=10m"},

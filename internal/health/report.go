@@ -26,6 +26,7 @@ func Evaluate(f Facts) *skep.ClusterHealthResponse {
 	h.checkEngineDisks()
 	h.checkMachineMemory()
 	h.checkKills()
+	h.checkHealthChecks()
 	h.checkNetwork()
 	h.checkSites()
 	h.checkHosts()

@@ -24,6 +24,7 @@ const (
 	MissedPortsLabel   = "skep.ports.missed"
 	ListensLabel       = "skep.listens"
 	WaitLabel          = "skep.wait"
+	CheckRetriesLabel  = "skep.check-retries"
 )
 
 // Service labels. Users write them.
@@ -154,7 +155,7 @@ func LabelsOn(object Object) []string {
 		return []string{
 			StoppedLabel, RanLabel, ReplacesLabel, OutgoingLabel, TriesLabel, CrashesLabel, OrderLabel, FirstStartLabel,
 			DisconnectedLabel, ReconnectedLabel, MoveLabel, MoveCancelledLabel, WithdrawnLabel, MissedPortsLabel,
-			RetryLabel, StagedForLabel, ReattemptLabel, ListensLabel, WaitLabel,
+			RetryLabel, StagedForLabel, ReattemptLabel, ListensLabel, WaitLabel, CheckRetriesLabel,
 		}
 	case OnService:
 		return []string{

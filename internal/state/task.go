@@ -89,6 +89,15 @@ func Crashes(t *api.Task) int {
 // SetCrashes records the number that [Crashes] reads.
 func SetCrashes(t *api.Task, n int) { setLabel(t, CrashesLabel, strconv.Itoa(n)) }
 
+// CheckRetries returns the number that replaces the retries of the health check of t on its node, or 0.
+func CheckRetries(t *api.Task) int32 {
+	n, _ := strconv.ParseInt(label(t, CheckRetriesLabel), 10, 32) // 0 if there is none
+	return int32(max(n, 0))
+}
+
+// SetCheckRetries records the number that [CheckRetries] reads.
+func SetCheckRetries(t *api.Task, n int32) { setLabel(t, CheckRetriesLabel, strconv.Itoa(int(n))) }
+
 // Start is when a task reached RUNNING. A task's status keeps only its latest transition.
 type Start struct {
 	ManagerTime time.Time

@@ -31,6 +31,25 @@ func (e *Engine) ReadCheck(ctx context.Context, taskID string) (*skep.NodeCheck,
 	return check, nil
 }
 
+// addFailedChecks inspects the tasks with data and a health check. Until the retries are used up, neither a listing nor
+// a change of status shows that the check fails.
+func (e *Engine) addFailedChecks(ctx context.Context, tasks []*skep.TaskContainer, running []container.Summary) {
+	checked := map[string]bool{}
+	for _, c := range running {
+		checked[nameOf(c)] = strings.Contains(c.Status, "health")
+	}
+	for _, task := range tasks {
+		if len(task.Mounts) == 0 || !checked[task.Name] {
+			continue
+		}
+		r, err := e.Docker(ctx).ContainerInspect(ctx, task.Name, client.ContainerInspectOptions{})
+		if err != nil || r.Container.State == nil || r.Container.State.Health == nil {
+			continue // it may be gone by now
+		}
+		task.FailedChecks = uint32(r.Container.State.Health.FailingStreak)
+	}
+}
+
 // lastCheck tells a kill by the failures in a row, because an engine lists every stopped container as unhealthy.
 func lastCheck(c container.InspectResponse) *skep.NodeCheck {
 	if c.State == nil || c.State.Health == nil || c.Config == nil || c.Config.Healthcheck == nil {

@@ -44,6 +44,7 @@ func (d *Disk) TakeInventory(ctx context.Context, request *skep.NodeTakeInventor
 	}
 	addUsers(byName, l.running)
 	tasks := describeTasks(l, &d.Engine.kills)
+	d.Engine.addFailedChecks(ctx, tasks, l.running)
 	d.anonymous.describe(tasks, l.running, mountpoints)
 	if request.GetSizes() {
 		usage, err := d.Engine.Docker(ctx).DiskUsage(ctx, client.DiskUsageOptions{Volumes: true, Verbose: true})

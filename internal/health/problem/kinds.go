@@ -57,6 +57,7 @@ const (
 	ServiceFailing
 	ReplicasTogether
 	OutOfMemory
+	CheckFailing
 	UpdateRolledBack
 	DeployRolledBack
 	RunFailed
@@ -302,7 +303,8 @@ var declarations = [kindCount]declaration{
 	},
 
 	ServiceFailing: {
-		name: "service-failing", severity: warning, worst: critical, hides: []Kind{ServiceNotListening, SiteFailing, SiteCertificate},
+		name: "service-failing", severity: warning, worst: critical,
+		hides:  []Kind{ServiceNotListening, SiteFailing, SiteCertificate, CheckFailing},
 		remedy: "see 'swarmctl service explain {name}'",
 	},
 	ReplicasTogether: {
@@ -312,6 +314,10 @@ var declarations = [kindCount]declaration{
 	OutOfMemory: {
 		name: "out-of-memory", severity: warning,
 		remedy: "its node had no memory left: see 'swarmctl stats --no-stream', and give the services that grow a memory limit",
+	},
+	CheckFailing: {
+		name: "check-failing", severity: warning,
+		remedy: "see 'swarmctl service logs {name}', and check the load of its machine",
 	},
 	UpdateRolledBack: {
 		name: "update-rolled-back", severity: warning,

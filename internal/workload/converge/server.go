@@ -16,7 +16,7 @@ import (
 
 // Serves reports whether spec looks like that of a server: it has a port, a router label or a health check.
 func Serves(spec *api.ServiceSpec) bool {
-	return len(spec.GetEndpoint().GetPorts()) > 0 || hasRouterLabel(spec) || HasHealthCheck(spec)
+	return len(spec.GetEndpoint().GetPorts()) > 0 || HasRouterLabel(spec) || HasHealthCheck(spec)
 }
 
 // HasHealthCheck cannot see a check that only the image defines.
@@ -36,8 +36,8 @@ func TimedByLeader(svc *api.Service, t *api.Task) bool {
 	return state.KeptStarting(t) || defaultCheck && t.GetStatus().GetState() == api.TaskState_STARTING
 }
 
-// hasRouterLabel reports whether the labels of a service ask Traefik or Caddy for a route.
-func hasRouterLabel(spec *api.ServiceSpec) bool {
+// HasRouterLabel reports whether the labels of a service ask Traefik or Caddy for a route.
+func HasRouterLabel(spec *api.ServiceSpec) bool {
 	labels := spec.GetAnnotations().GetLabels()
 	for key := range labels {
 		if key == "caddy" || strings.HasPrefix(key, "caddy.") || strings.HasPrefix(key, "caddy_") {

@@ -130,8 +130,11 @@ func (c candidate) decide(r reading, now time.Time) state.Wait {
 	return w
 }
 
-// mayAwaitFirstCheck reports whether the image may have an interval so long that its health check has not run yet.
+// mayAwaitFirstCheck reports whether the health check may not have run yet, as with a long interval in the image.
 func (c candidate) mayAwaitFirstCheck(w state.Wait, r reading) bool {
+	if w.For == state.ForCheck && c.engineWaitsTooLong() {
+		return !r.checkFailed // a short limit can pass before the container has started
+	}
 	if engine, _ := c.s.Nodes.Get(c.task.GetNodeId()); support.Major(engine) >= support.StartInterval {
 		return false // it checks a starting task every few seconds
 	}
@@ -204,17 +207,23 @@ func (c candidate) engineReports() bool {
 	return engine.GetStatus().GetState() == api.NodeStatus_READY
 }
 
+// engineWaitsTooLong reports whether the user has written a start period, after which the engine counts raised retries.
+func (c candidate) engineWaitsTooLong() bool {
+	period := c.task.GetSpec().GetContainer().GetHealthcheck().GetStartPeriod().AsDuration()
+	return state.CheckRetries(c.task) > 0 && period > 0 && !state.LeaderTimesCheck(c.task)
+}
+
 // limit returns how long the task may wait, and whether the user has written that. It is 0 if the engine enforces it.
 func (c candidate) limit(awaited state.Awaited) (limit time.Duration, written bool) {
 	check := c.task.GetSpec().GetContainer().GetHealthcheck()
 	label, period := state.UpdateDeadline(c.service.GetSpec()), check.GetStartPeriod().AsDuration()
 	switch {
-	case awaited == state.ForCheck && !state.LeaderTimesCheck(c.task):
+	case awaited == state.ForCheck && !state.LeaderTimesCheck(c.task) && !c.engineWaitsTooLong():
 		return 0, true
 	case awaited == state.ForCheck: // like an engine, the leader counts the retries after the start period
 		retries := max(cmp.Or(check.GetRetries(), defaultRetries), 1)
 		interval := min(cmp.Or(check.GetInterval().AsDuration(), defaultInterval), maxRetryTime/time.Duration(retries))
-		return max(label, period+time.Duration(retries)*interval), false
+		return max(label, period+time.Duration(retries)*interval), c.engineWaitsTooLong()
 	case label > 0:
 		return label, true
 	case c.hasCheck(), period == 0, period == state.DefaultStartPeriod:
@@ -223,19 +232,20 @@ func (c candidate) limit(awaited state.Awaited) (limit time.Duration, written bo
 	return period, true
 }
 
-// withDeadline runs the clocks of a wait. Default limits pause while a task of the stack is at work, or the task cannot be seen.
+// withDeadline runs the clocks of a wait. All limits pause while the node is silent, and default ones during work on data.
 func (c candidate) withDeadline(w state.Wait, r reading, now time.Time) state.Wait {
 	resumedAt := c.service.GetUpdateStatus().GetStartedAt().AsTime()
 	resumed := w.Late && model.Updating(c.service) && resumedAt.After(w.Deadline) && !resumedAt.After(now)
 	if clockSetBack := w.Since.After(now); resumed || clockSetBack {
 		w.Since, w.Late = now, false
 	}
-	paused := w.AtWork || c.serviceAtWork() != "" || r.sockets.GetPaused() || r.stalled || !c.engineReports()
+	silent := r.stalled || !c.engineReports()
+	paused := w.AtWork || c.serviceAtWork() != "" || r.sockets.GetPaused() || silent
 	limit, written := c.limit(w.For)
 	w.Deadline = time.Time{}
 	switch {
 	case limit == 0:
-	case paused && !written && !w.Late:
+	case silent && !w.Late, paused && !written && !w.Late:
 		w.PausedAt = cmp.Or(w.PausedAt, now)
 	case !w.PausedAt.IsZero():
 		w.Since = now.Add(-min(w.PausedAt.Sub(w.Since), max(limit-errorLimit, 0)))

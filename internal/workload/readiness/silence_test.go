@@ -4,7 +4,12 @@ import (
 	"testing"
 	"time"
 
+	"google.golang.org/protobuf/types/known/durationpb"
+
 	"skep/api"
+	"skep/internal/state"
+	"skep/model"
+	"skep/store"
 )
 
 func TestStallDecidesNothing(t *testing.T) {
@@ -38,5 +43,24 @@ func TestLostSwarmdPassesNoFailingVersion(t *testing.T) {
 		s.remove("old")
 		s.setSwarmd(api.NodeStatus_DOWN)
 		s.outcome(time.Minute, "new", "starting")
+	})
+}
+
+func TestRaisedRetriesProlongNoStart(t *testing.T) {
+	inSwarm(t, func(s *swarm) {
+		s.edit(func(spec *api.ServiceSpec) {
+			spec.Task.GetContainer().Healthcheck = &api.HealthConfig{StartPeriod: durationpb.New(time.Minute), Retries: 1}
+		})
+		s.listen("new")
+		s.prepare("new")
+		s.update(func(tx *store.Tx) error {
+			task, _ := tx.Tasks.Get("new")
+			task = model.Shallow(task)
+			state.SetCheckRetries(task, 11)
+			return tx.Update(task)
+		})
+		s.report("new", api.TaskState_STARTING, "starting")
+		s.outcome(89*time.Second, "new", "starting")
+		s.outcome(3*time.Second, "new", "refused")
 	})
 }

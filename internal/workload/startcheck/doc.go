@@ -1,4 +1,4 @@
-// Package startcheck adjusts how an engine checks the health of a project's task while it starts.
+// Package startcheck adjusts how an engine checks the health of a project's task.
 //
 // The settings are only in the copy of a task that the dispatcher sends. Stored specs do not have them, so they appear
 // in no plan and make no task outdated.

@@ -23,6 +23,7 @@ const longPeriod = 7 * 24 * time.Hour
 
 // Apply returns t as its node gets it. It does not modify t.
 func Apply(s *store.Snapshot, t *api.Task) *api.Task {
+	t = withRetries(t)
 	if t.GetSpec().GetContainer().GetHealthcheck() == nil || !state.InProject(t) {
 		return t
 	}
@@ -35,6 +36,22 @@ func Apply(s *store.Snapshot, t *api.Task) *api.Task {
 	if state.LeaderTimesCheck(t) {
 		check.StartPeriod = durationpb.New(longPeriod)
 	}
+	return sent
+}
+
+// withRetries applies the retries that the orchestrator has chosen for t.
+func withRetries(t *api.Task) *api.Task {
+	retries := state.CheckRetries(t)
+	if retries == 0 || t.GetSpec().GetContainer() == nil {
+		return t
+	}
+	sent := model.Shallow(t)
+	sent.Spec = proto.CloneOf(t.Spec)
+	container := sent.Spec.GetContainer()
+	if container.Healthcheck == nil {
+		container.Healthcheck = &api.HealthConfig{} // the engine merges it with that of the image
+	}
+	container.Healthcheck.Retries = retries
 	return sent
 }
 
