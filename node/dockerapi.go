@@ -15,6 +15,7 @@ import (
 	"skep/internal/access"
 	"skep/internal/docker/dockerapi"
 	"skep/internal/sys/unixsocket"
+	"skep/store"
 )
 
 // serveDockerAPI serves the Docker Engine API until stop is called. The handler is a
@@ -71,6 +72,12 @@ func (n *node) serveDockerSocket(ctx context.Context, socket *dockerSocket, serv
 func (n *node) newDockerHandler(conn grpc.ClientConnInterface) *dockerapi.Handler {
 	return dockerapi.New(dockerapi.Config{
 		Conn: conn, Engine: n.cfg.Engine, Log: n.cfg.Log,
+		Snapshot: func() *store.Snapshot {
+			if m := n.role.manager.Load(); m != nil {
+				return m.Store().Read()
+			}
+			return nil
+		},
 		Denied: func(ctx context.Context, action string, reason error) {
 			if m := n.role.manager.Load(); m != nil {
 				m.Denied(ctx, action, reason)

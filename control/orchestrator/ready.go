@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"skep/api"
+	"skep/internal/health/site"
 	"skep/internal/state"
 	"skep/model"
 )
@@ -66,8 +67,11 @@ func (p *planner) probationEnd(t *api.Task) time.Time {
 }
 
 // monitoredBeforeTakeover reports whether the predecessor of t stays for the monitor period of the update. Servers such
-// as gunicorn listen before they load their code, and exit if that fails. An order from the user keeps Docker's meaning.
+// as gunicorn listen before they load their code, and exit if that fails. An order from the user keeps Docker's meaning,
+// unless the predecessor gets no visitors meanwhile.
 func (p *planner) monitoredBeforeTakeover(svc *api.Service, t *api.Task) bool {
-	automatic := state.DefaultOrderOf(svc.GetSpec()) == state.OrderAutomatic
-	return automatic && model.Updating(svc) && wanted(t) && p.serving(t)
+	if !model.Updating(svc) || !wanted(t) || !p.serving(t) {
+		return false
+	}
+	return state.DefaultOrderOf(svc.GetSpec()) == state.OrderAutomatic || site.SwitchesOnce(p.s, svc)
 }

@@ -3,6 +3,7 @@ package orchestrator
 import (
 	"maps"
 	"slices"
+	"time"
 
 	"skep/api"
 	"skep/internal/health/site"
@@ -30,9 +31,39 @@ func planned(reason state.Stop) bool {
 // to be stopped or removed.
 func (p *planner) withdraw(t *api.Task) {
 	svc, _ := p.s.Services.Get(t.GetServiceId())
-	if stopdelay.Of(svc) > 0 && p.mayLinger(t) && p.canAffordDelay(svc, t) {
-		state.SetWithdrawn(t, p.env.Now)
+	if stopdelay.Of(svc) == 0 || !p.mayLinger(t) {
+		return
 	}
+	if p.canAffordDelay(svc, t) || p.awaitsWaitingRoute(svc) {
+		state.SetWithdrawn(t, p.lostVisitorsAt(svc, t))
+	}
+}
+
+// awaitsWaitingRoute reports whether the last task of svc has to run until its proxies hold new requests.
+func (p *planner) awaitsWaitingRoute(svc *api.Service) bool {
+	return model.Updating(svc) && site.HoldsRequests(p.s, svc)
+}
+
+// lostVisitorsAt returns when the stop delay of t begins. A delay in a label may be for another proxy than Traefik,
+// which is told of no switch.
+func (p *planner) lostVisitorsAt(svc *api.Service, t *api.Task) time.Time {
+	next := site.SwitchedTo(p.s, svc, t)
+	if _, labelled := state.StopDelay(svc.GetSpec()); labelled || next == nil {
+		return p.env.Now
+	}
+	return p.past(later(model.StateChangedAt(next), state.ReconnectedAt(next)))
+}
+
+// stopDelay returns how long the withdrawn tasks of svc keep running.
+func (p *planner) stopDelay(svc *api.Service) time.Duration {
+	delay := stopdelay.Behind(svc, site.ProxyLag(p.s))
+	switch {
+	case p.canAffordDelay(svc, nil):
+		return delay
+	case p.awaitsWaitingRoute(svc):
+		return min(delay, site.UsualProxyLag(p.s)) // an engine adds two seconds before the stop signal
+	}
+	return 0
 }
 
 // mayLinger reports whether t can serve requests during a stop delay, and nothing demands that it stop now.
@@ -62,12 +93,11 @@ func (p *planner) release(svc *api.Service, k key) {
 	if len(p.view.withdrawn[k.id]) == 0 {
 		return
 	}
-	delay := stopdelay.Behind(svc, site.ProxyLag(p.s))
-	applies := delay > 0 && p.canAffordDelay(svc, nil)
+	delay := p.stopDelay(svc)
 	var timer alarm
 	for _, id := range slices.Sorted(maps.Keys(p.view.withdrawn[k.id])) {
 		t, _ := p.s.Tasks.Get(id)
-		if end := p.past(state.WithdrawnAt(t)).Add(delay); applies && p.mayLinger(t) && end.After(p.env.Now) {
+		if end := p.past(state.WithdrawnAt(t)).Add(delay); delay > 0 && p.mayLinger(t) && end.After(p.env.Now) {
 			timer.set(end)
 			continue
 		}

@@ -46,8 +46,12 @@ configs:
   # Traefik tries another replica only if it has sent nothing of the request. The interval varies at random, so that
   # steady traffic cannot lead every attempt to the same replica. Skep turns this on for each site from x-skep.
   # Do not add it to the entry point: around a site's own middlewares, it can repeat a POST or send it without its body.
+  # With skep-waiting, visitors of such a site wait while its only replica is replaced.
   retry:
-    content: "http: {middlewares: {next-replica: {retry: {attempts: 15, initialInterval: 20ms}}}}"
+    content: |
+      http:
+        middlewares: {next-replica: {retry: {attempts: 15, initialInterval: 20ms}}}
+        serversTransports: {skep-waiting: {maxIdleConnsPerHost: -1, forwardingTimeouts: {dialTimeout: 300ms}}}
 
 volumes:
   certificates:

@@ -3,7 +3,7 @@
 // Swarm routes become calls to the node's gRPC server, so they get its authorization, validation,
 // leader forwarding and linearizable reads. Package convert translates the objects. All other
 // routes go to the local Docker Engine, if there is one. Networks, volumes, events, info and
-// version combine both sources.
+// version combine both sources. Traefik gets the routes of package routing, from the manager's store.
 //
 // # Guarantees
 //

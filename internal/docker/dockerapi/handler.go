@@ -8,6 +8,7 @@ import (
 	"net/url"
 	"regexp"
 	"runtime"
+	"sync/atomic"
 	"unicode/utf8"
 
 	"github.com/moby/moby/client/pkg/versions"
@@ -18,6 +19,7 @@ import (
 	"skep/internal/access"
 	"skep/internal/docker/convert"
 	"skep/internal/sys/version"
+	"skep/store"
 )
 
 // The supported API versions. The maximum is that of the github.com/moby/moby/api module.
@@ -34,6 +36,8 @@ type Config struct {
 	Conn grpc.ClientConnInterface
 	// Engine is the path of the local Docker Engine's socket, or empty if there is none.
 	Engine string
+	// Snapshot, if set, returns the state of the node's manager, or nil on a worker. Traefik's routes come from it.
+	Snapshot func() *store.Snapshot
 	// Denied, if set, receives the requests that are refused without a gRPC call.
 	Denied func(ctx context.Context, action string, reason error)
 	// Accessed, if set, receives the requests of users before they go to the engine, apart from routine reads.
@@ -50,9 +54,12 @@ type Handler struct {
 	local   skep.LocalClient
 	engine  *engine // nil if there is none
 	history *eventHistory
-	servers *chosenServers
 	denied  func(ctx context.Context, action string, reason error)
 	log     *slog.Logger
+
+	snapshot func() *store.Snapshot
+	lastPoll *atomic.Pointer[poll]
+	resolver *hostResolver
 
 	mux, restricted *http.ServeMux
 }
@@ -65,9 +72,12 @@ func New(cfg Config) *Handler {
 		control: api.NewControlClient(conn),
 		local:   skep.NewLocalClient(conn),
 		history: newEventHistory(),
-		servers: &chosenServers{tasks: map[string][]string{}},
 		denied:  cfg.Denied,
 		log:     cmp.Or(cfg.Log, slog.New(slog.DiscardHandler)),
+
+		snapshot: cfg.Snapshot,
+		lastPoll: new(atomic.Pointer[poll]),
+		resolver: newHostResolver(),
 	}
 	if cfg.Engine != "" {
 		h.engine = newEngine(cfg.Engine, h.log)

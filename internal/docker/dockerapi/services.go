@@ -45,11 +45,9 @@ func (h *Handler) listServices(w http.ResponseWriter, r *http.Request) error {
 		mode := strings.ReplaceAll(model.ModeName(s.Spec), " ", "-")
 		return !f.match("mode", mode) || !slices.Contains(runtimes(f), model.RuntimeOf(s.Spec.GetTask()))
 	})
-	if fromTraefik(r) {
-		for _, s := range services {
-			if err := h.matchPorts(r.Context(), s); err != nil {
-				return err
-			}
+	if h.fromTraefik(r) {
+		if services, err = h.withRoutes(r.Context(), services); err != nil {
+			return err
 		}
 	}
 	var statuses map[string]*swarm.ServiceStatus

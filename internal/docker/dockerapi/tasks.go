@@ -24,6 +24,9 @@ func (h *Handler) listTasks(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
+	if h.fromTraefik(r) && asksForServers(f) {
+		return h.writeServers(ctx, w, f["service"][0])
+	}
 	want := &api.ListTasksRequest_Filters{
 		IdPrefixes:   f["id"],
 		NamePrefixes: f["name"],
@@ -39,9 +42,6 @@ func (h *Handler) listTasks(w http.ResponseWriter, r *http.Request) error {
 	}
 	if want.NodeIds, err = findIDs(ctx, f["node"], h.findNode); err != nil {
 		return err
-	}
-	if asksForServers(r, want) {
-		return h.writeServers(ctx, w, want)
 	}
 	wire, err := h.rawTaskList(ctx, want)
 	if err != nil {

@@ -6,134 +6,130 @@ import (
 	"net/http"
 	"slices"
 	"strings"
-	"sync"
+	"time"
 
 	"github.com/moby/moby/api/types/swarm"
-	"google.golang.org/protobuf/proto"
 
 	"skep/api"
+	"skep/internal/access"
 	"skep/internal/docker/convert"
-	"skep/internal/state"
-	"skep/model"
+	"skep/internal/workload/routing"
+	"skep/store"
 )
 
-// Traefik lists the services, and then sends the requests for each to its running tasks, on the port in its labels.
-// This file corrects those two lists where an update would make Traefik fail requests that a task could answer.
+// Traefik lists the services, and then sends the requests for each to its running tasks, as its labels say. This file
+// gives it those lists as package routing decides.
 
-func fromTraefik(r *http.Request) bool { return strings.HasPrefix(r.UserAgent(), "Traefik") }
+// maxPollAge is how long after its list of services Traefik may ask for the tasks that belong to that list.
+const maxPollAge = 2 * time.Second
 
-// asksForServers reports whether Traefik asks where to send the requests for a service.
-func asksForServers(r *http.Request, f *api.ListTasksRequest_Filters) bool {
-	onlyWanted := slices.Equal(f.DesiredStates, []api.TaskState{api.TaskState_RUNNING})
-	return fromTraefik(r) && len(f.ServiceIds) == 1 && onlyWanted
+// poll is the state from which Traefik got its last list of services. Its lists of tasks come from the same state, so
+// they agree with the labels. They also need no leader: Traefik drops the route of a service whose tasks it cannot list.
+type poll struct {
+	snapshot *store.Snapshot
+	at       time.Time
 }
 
-// writeServers answers Traefik with the tasks of one service.
-func (h *Handler) writeServers(ctx context.Context, w http.ResponseWriter, f *api.ListTasksRequest_Filters) error {
-	if chosen := h.servers.get(f.ServiceIds[0]); len(chosen) > 0 {
-		f.IdPrefixes = chosen
-		f.DesiredStates = nil // a task that was withdrawn a moment ago still serves
-	}
-	wire, err := h.rawTaskList(ctx, f)
-	if err != nil {
-		return err
-	}
-	if len(wire) == 0 {
-		return h.writeLastServers(ctx, w, f)
-	}
-	return writeTaskList(w, wire)
+func (h *Handler) fromTraefik(r *http.Request) bool {
+	return strings.HasPrefix(r.UserAgent(), "Traefik") && h.snapshot != nil
 }
 
-// writeLastServers answers Traefik with the tasks that a stop-first update is stopping, because the service has no
-// other. They still serve: an engine waits for two seconds before it sends the stop signal, and many programs ignore that.
-func (h *Handler) writeLastServers(ctx context.Context, w http.ResponseWriter, f *api.ListTasksRequest_Filters) error {
-	f.DesiredStates = []api.TaskState{api.TaskState_SHUTDOWN}
-	stopped, err := h.control.ListTasks(ctx, &api.ListTasksRequest{Filters: f})
-	if err != nil {
-		return err
+// asksForServers reports whether the filters are those with which Traefik lists the tasks of a service.
+func asksForServers(f filters) bool {
+	return len(f) == 2 && len(f["service"]) == 1 && slices.Equal(f["desired-state"], []string{"running"})
+}
+
+// newPoll must follow a linearizable read, which brings the local store up to date.
+func (h *Handler) newPoll() (*poll, error) {
+	snapshot := h.snapshot()
+	if snapshot == nil {
+		return nil, errorf(http.StatusServiceUnavailable, "this node is no longer a manager; connect to one that is")
 	}
-	servers := []swarm.Task{}
-	for _, t := range stopped.GetTasks() {
-		reason := state.StopOf(t).Code
-		replaced := reason == state.StopUpdated || reason == state.StopRolledBack
-		if replaced && t.GetStatus().GetState() == api.TaskState_RUNNING {
-			servers = append(servers, convert.Task(t))
+	return &poll{snapshot: snapshot, at: time.Now()}, nil
+}
+
+// withRoutes returns the services as Traefik has to see them. It modifies those in listed.
+func (h *Handler) withRoutes(ctx context.Context, listed []*api.Service) ([]*api.Service, error) {
+	p, err := h.newPoll()
+	if err != nil {
+		return nil, err
+	}
+	h.lastPoll.Store(p)
+	var routed []*api.Service
+	for _, svc := range listed {
+		if stored, exists := p.snapshot.Services.Get(svc.Id); exists {
+			routed = append(routed, h.entriesFor(ctx, svc, routing.Of(p.snapshot, stored, p.at))...)
 		}
 	}
-	return writeJSON(w, http.StatusOK, servers)
+	return routed, nil
 }
 
-// matchPorts makes the port labels of svc agree with the tasks that Traefik gets next. While an update changes the
-// port of a project's service, those are the old port and the old tasks until a new task runs, and then the new ones.
-func (h *Handler) matchPorts(ctx context.Context, svc *api.Service) error {
-	previous := otherPorts(svc, svc.GetPreviousSpec().GetAnnotations())
-	if len(previous) == 0 || !replacesTasks(svc) || !state.FromCompose(svc.Spec) {
-		h.servers.set(svc.Id, nil)
-		return nil
+// entriesFor returns svc, its stand-in, or both.
+func (h *Handler) entriesFor(ctx context.Context, svc *api.Service, route routing.Route) (entries []*api.Service) {
+	labels := routing.Labels(svc.GetSpec().GetAnnotations().GetLabels())
+	switch {
+	case route.Kind == routing.Waiting && h.reachesNextTask(ctx, svc):
+		labels.Hold(svc.Id)
+		standIn := standInFor(svc)
+		if !balancesVirtualIP(svc) {
+			routing.Labels(standIn.Spec.Annotations.Labels).DialName(tasksName(svc))
+		}
+		entries = append(entries, standIn)
+	case route.Kind != routing.Direct && len(route.Tasks) == 0:
+		labels.Refuse()
+		return []*api.Service{standInFor(svc)}
 	}
-	filters := &api.ListTasksRequest_Filters{ServiceIds: []string{svc.Id}, DesiredStates: []api.TaskState{api.TaskState_RUNNING}}
-	wanted, err := h.control.ListTasks(ctx, &api.ListTasksRequest{Filters: filters})
+	maps.Copy(labels, route.Ports)
+	return append(entries, svc)
+}
+
+// writeServers answers Traefik with the tasks of one service or stand-in.
+func (h *Handler) writeServers(ctx context.Context, w http.ResponseWriter, ref string) error {
+	ref, isStandIn := strings.CutSuffix(ref, standInSuffix)
+	p, svc, err := h.polledService(ctx, ref)
 	if err != nil {
 		return err
 	}
-	var onOldPort, onNewPort []string
-	for _, t := range wanted.GetTasks() {
-		switch {
-		case t.GetStatus().GetState() != api.TaskState_RUNNING:
-		case len(otherPorts(svc, t.GetServiceAnnotations())) > 0:
-			onOldPort = append(onOldPort, t.Id)
-		default:
-			onNewPort = append(onNewPort, t.Id)
-		}
-	}
-	if len(onNewPort) > 0 {
-		h.servers.set(svc.Id, onNewPort)
+	if isStandIn {
+		writeList(w, []*api.Task{standInTask(svc)}, serverOf)
 		return nil
 	}
-	maps.Copy(svc.Spec.Annotations.Labels, previous)
-	h.servers.set(svc.Id, onOldPort)
+	writeList(w, routing.Of(p.snapshot, svc, p.at).Tasks, serverOf)
 	return nil
 }
 
-// replacesTasks reports whether svc has an update that is unfinished or about to begin.
-func replacesTasks(svc *api.Service) bool {
-	if svc.UpdateStatus == nil {
-		return !proto.Equal(svc.Spec.GetTask().GetContainer(), svc.PreviousSpec.GetTask().GetContainer())
-	}
-	return model.Updating(svc) || model.UpdatePaused(svc)
-}
-
-// otherPorts returns the port labels of an earlier version of svc for which svc has another value.
-func otherPorts(svc *api.Service, earlier *api.Annotations) map[string]string {
-	ports := map[string]string{}
-	for key, port := range earlier.GetLabels() {
-		current, kept := svc.GetSpec().GetAnnotations().GetLabels()[key]
-		if kept && current != port && strings.HasSuffix(strings.ToLower(key), ".loadbalancer.server.port") {
-			ports[key] = port
+// polledService finds a service in the last poll, or else in the current state.
+func (h *Handler) polledService(ctx context.Context, ref string) (*poll, *api.Service, error) {
+	if p := h.lastPoll.Load(); p != nil && time.Since(p.at) < maxPollAge {
+		if svc, exists := p.snapshot.Services.Get(ref); exists && access.From(ctx).Sees(access.SubjectOf(svc)) {
+			return p, svc, nil
 		}
 	}
-	return ports
-}
-
-// chosenServers holds the IDs of the tasks that matchPorts has chosen, by service ID. A new task may begin to run
-// between Traefik's two requests.
-type chosenServers struct {
-	mu    sync.Mutex
-	tasks map[string][]string
-}
-
-func (c *chosenServers) get(service string) []string {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.tasks[service]
-}
-
-func (c *chosenServers) set(service string, tasks []string) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if len(tasks) == 0 {
-		delete(c.tasks, service)
-		return
+	found, err := h.findService(ctx, ref)
+	if err != nil {
+		return nil, nil, err
 	}
-	c.tasks[service] = tasks
+	p, err := h.newPoll()
+	if err != nil {
+		return nil, nil, err
+	}
+	svc, exists := p.snapshot.Services.Get(found.Id)
+	if !exists {
+		return nil, nil, notFound("service", ref)
+	}
+	return p, svc, nil
+}
+
+// serverOf returns only IDs and addresses, because t has not passed the filter for the caller's role. It omits the
+// node, which Traefik would inspect, and drop the task if that failed.
+func serverOf(t *api.Task) swarm.Task {
+	server := swarm.Task{
+		ID: t.GetId(), ServiceID: t.GetServiceId(), Slot: int(t.GetSlot()),
+		DesiredState: swarm.TaskStateRunning, Status: swarm.TaskStatus{State: swarm.TaskStateRunning},
+	}
+	for _, a := range t.GetNetworks() {
+		attachment := swarm.NetworkAttachment{Network: swarm.Network{ID: a.GetNetwork().GetId()}, Addresses: convert.TaskAddresses(a)}
+		server.NetworksAttachments = append(server.NetworksAttachments, attachment)
+	}
+	return server
 }

@@ -29,27 +29,31 @@ func Declared(spec *api.ServiceSpec) bool {
 // AddRetry gives a site from x-skep the retry of the example proxy, if each of its proxies is known to have that.
 // Any other proxy would answer 404. The retry comes last, so that it repeats none of the user's middlewares.
 func AddRetry(s *store.Snapshot, spec *api.ServiceSpec) {
-	if !Declared(spec) {
+	if !Declared(spec) || !proxiesDeclare(s, spec, exampleRetry) {
 		return
 	}
-	proxies := Service{Service: &api.Service{Spec: spec}}.Proxies(s, Proxies(s))
-	lacksRetry := func(p Proxy) bool { return !newProvider(s, p.Service, nil, nil).hasRetry() }
-	if len(proxies) == 0 || slices.ContainsFunc(proxies, lacksRetry) {
-		return
-	}
-	const retry = exampleRetry + "@file"
 	labels, label := spec.Annotations.Labels, routeOf(spec).label("middlewares")
-	if own := settings(labels).list(label); !slices.Contains(own, retry) {
-		labels[label] = strings.Join(append(own, retry), ",")
+	if own := settings(labels).list(label); !slices.Contains(own, RetryMiddleware) {
+		labels[label] = strings.Join(append(own, RetryMiddleware), ",")
 	}
 }
 
-func (p *provider) hasRetry() bool {
+// RetryMiddleware is how a label refers to that retry.
+const RetryMiddleware = exampleRetry + "@file"
+
+// proxiesDeclare reports whether a service has proxies, and each has a name of the example proxy in its file.
+func proxiesDeclare(s *store.Snapshot, spec *api.ServiceSpec, name string) bool {
+	proxies := Service{Service: &api.Service{Spec: spec}}.Proxies(s, Proxies(s))
+	lacksName := func(p Proxy) bool { return !newProvider(s, p.Service, nil, nil).declares(name) }
+	return len(proxies) > 0 && !slices.ContainsFunc(proxies, lacksName)
+}
+
+func (p *provider) declares(name string) bool {
 	if p.lacksServiceMiddlewares() || p.options["providers.file.directory"] != "" {
 		return false
 	}
 	for line := range bytes.Lines(p.fileConfig().GetSpec().GetData()) {
-		if setting, _, _ := bytes.Cut(line, []byte("#")); bytes.Contains(setting, []byte(exampleRetry+":")) {
+		if setting, _, _ := bytes.Cut(line, []byte("#")); bytes.Contains(setting, []byte(name+":")) {
 			return true
 		}
 	}

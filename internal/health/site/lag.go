@@ -22,20 +22,31 @@ const (
 )
 
 // ProxyLag returns how long the slowest Traefik in the swarm may take to notice that a task has come or gone.
-func ProxyLag(s *store.Snapshot) time.Duration {
-	var slowest time.Duration
+func ProxyLag(s *store.Snapshot) time.Duration { return slowestPolling(s).lag }
+
+// UsualProxyLag is [ProxyLag] without the margin for a slow poll.
+func UsualProxyLag(s *store.Snapshot) time.Duration { return ProxyLag(s) - lagMargin }
+
+// polling is how often a Traefik lists the tasks, and how long it may take to apply a change.
+type polling struct{ refresh, lag time.Duration }
+
+func defaultPolling() polling { return polling{refresh: defaultRefresh, lag: stopdelay.BehindTraefik} }
+
+func slowestPolling(s *store.Snapshot) polling {
+	var slowest polling
 	for svc := range s.Services.All() {
 		if !RunsTraefik(svc.GetSpec().GetTask()) {
 			continue
 		}
 		for _, t := range RunningTasks(s, svc) {
-			slowest = max(slowest, lagOf(t.GetSpec()))
+			p := pollingOf(t.GetSpec())
+			slowest = polling{refresh: max(slowest.refresh, p.refresh), lag: max(slowest.lag, p.lag)}
 		}
 	}
-	return cmp.Or(slowest, stopdelay.BehindTraefik)
+	return cmp.Or(slowest, defaultPolling())
 }
 
-func lagOf(spec *api.TaskSpec) time.Duration {
+func pollingOf(spec *api.TaskSpec) polling {
 	c := spec.GetContainer()
 	// Traefik reads only the first source that it finds: a file, its arguments, or its environment.
 	withoutEnv := &api.ContainerSpec{Command: c.GetCommand(), Args: c.GetArgs()}
@@ -44,14 +55,14 @@ func lagOf(spec *api.TaskSpec) time.Duration {
 		options = optionsOf(spec)
 	}
 	if options["configfile"] != "" || mayMountConfigFile(c) {
-		return stopdelay.BehindTraefik
+		return defaultPolling()
 	}
-	refresh := cmp.Or(options["providers.swarm.refreshseconds"], options["providers.docker.swarmmoderefreshseconds"])
-	lag := intervalOf(refresh, defaultRefresh) + intervalOf(options["providers.providersthrottleduration"], defaultThrottle) + lagMargin
+	refresh := intervalOf(cmp.Or(options["providers.swarm.refreshseconds"], options["providers.docker.swarmmoderefreshseconds"]), defaultRefresh)
+	lag := refresh + intervalOf(options["providers.providersthrottleduration"], defaultThrottle) + lagMargin
 	if !slices.ContainsFunc(c.GetMounts(), func(m *api.Mount) bool { return path.Base(m.GetSource()) == "docker.sock" }) {
-		return min(lag, stopdelay.BehindTraefik) // without the socket's grant, any user could slow down other stacks
+		lag = min(lag, stopdelay.BehindTraefik) // without the socket's grant, any user could slow down other stacks
 	}
-	return lag
+	return polling{refresh: refresh, lag: lag}
 }
 
 // intervalOf reads a duration, or a number of seconds.

@@ -125,6 +125,7 @@ var layers = map[string]int{
 	"internal/workload/readiness": 7,
 
 	"internal/workload/startcheck": 7,
+	"internal/workload/routing":    7,
 
 	"internal/images/declared":    3,
 	"internal/images/oci":         4,
