@@ -7,6 +7,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/health/site"
 	"skep/internal/stack/object"
 	"skep/internal/state"
 	"skep/internal/volumes/claims"
@@ -21,6 +22,12 @@ const (
 		"to prevent that, add deploy: {update_config: {order: stop-first}}"
 	keptOrderNote = "an update stops the old version first, so requests fail for some seconds; " +
 		"if two versions may overlap, add deploy: {update_config: {order: start-first}}"
+	ownCodeNote = "an update will stop the old version first, because it writes to %.200s, so a broken version can reach visitors; " +
+		"if two versions may share that data, as with uploads, add deploy: {update_config: {order: start-first}}"
+	sharedDataWarning = "with start-first, two versions write to %.200s during each update, which can corrupt a database server's files; " +
+		"a version that is refused may already have migrated that data"
+	waitingNote = "its visitors get errors during an update; to make them wait, insert '" + site.WaitingDeclaration +
+		",' before 'middlewares:' in the proxy's Compose file, and run 'swarmctl up' in that folder"
 )
 
 // supplyOrder makes a project's stateless service behind Traefik start-first, unless its files name an order. It must
@@ -51,6 +58,10 @@ func (d *Deployment) supplyOrder(s *store.Snapshot, old *api.Service, spec *api.
 
 	spec.Annotations.Labels[state.DefaultOrderLabel] = string(state.OrderAutomatic)
 	if obstacle != "" {
+		getsDefault := old == nil || startedFirst
+		if data := ownCodeData(spec); getsDefault && data != "" {
+			return []string{fmt.Sprintf(ownCodeNote, data)}
+		}
 		if startedFirst {
 			return []string{"its update now stops the old version first, because " + obstacle}
 		}
@@ -96,10 +107,8 @@ func overlapObstacle(s *store.Snapshot, spec *api.ServiceSpec, image *skep.Image
 			return "it uses the host's network"
 		}
 	}
-	for _, m := range object.MountsOf(spec.Task) {
-		if !m.Readonly && claims.KindOf(&api.Service{Spec: spec}, m).IsData() {
-			return fmt.Sprintf("it writes to %.200s", m.Target)
-		}
+	if data := writtenData(spec); data != "" {
+		return fmt.Sprintf("it writes to %.200s", data)
 	}
 	if image == nil {
 		return "its image could not be inspected for volumes"
@@ -110,4 +119,42 @@ func overlapObstacle(s *store.Snapshot, spec *api.ServiceSpec, image *skep.Image
 		}
 	}
 	return ""
+}
+
+// writtenData returns the target of the first mount in which a service can write data, or "".
+func writtenData(spec *api.ServiceSpec) string {
+	for _, m := range object.MountsOf(spec.GetTask()) {
+		if !m.Readonly && claims.KindOf(&api.Service{Spec: spec}, m).IsData() {
+			return m.Target
+		}
+	}
+	return ""
+}
+
+// ownCodeData is writtenData for a service to which start-first may be suggested.
+func ownCodeData(spec *api.ServiceSpec) string {
+	if !site.SuggestsStartFirst(spec) {
+		return ""
+	}
+	return writtenData(spec)
+}
+
+// sharedDataWarnings warns of start-first on a project's data, but only in the deploy that combines the two.
+func sharedDataWarnings(old, spec *api.ServiceSpec) []string {
+	sharesData := func(spec *api.ServiceSpec) bool {
+		return spec.GetUpdate().GetOrder() == api.UpdateConfig_START_FIRST && writtenData(spec) != ""
+	}
+	if !state.FromCompose(spec) || !sharesData(spec) || sharesData(old) {
+		return nil
+	}
+	return []string{fmt.Sprintf(sharedDataWarning, writtenData(spec))}
+}
+
+// waitingNotes says how a proxy of an earlier release can hold the requests that a site's updates now fail.
+func waitingNotes(s *store.Snapshot, spec *api.ServiceSpec) []string {
+	hasGap := spec.GetUpdate().GetOrder() == api.UpdateConfig_STOP_FIRST && spec.GetReplicated().GetReplicas() == 1
+	if !hasGap || !site.NeedsWaitingTransport(s, spec) {
+		return nil
+	}
+	return []string{waitingNote}
 }

@@ -112,3 +112,15 @@ func TestDeployedServiceKeepsItsOrderWithOneNote(t *testing.T) {
 	expectOrder(t, f, routedSite("web:2"), stopFirst, "order: start-first")
 	expectOrder(t, f, routedSite("web:3"), stopFirst, "")
 }
+
+func TestStartFirstOnDataWarnsOnlyWhenItIsSet(t *testing.T) {
+	t.Parallel()
+	chosen := func(s *skep.StackService) {
+		s.Spec.Update = &api.UpdateConfig{Order: startFirst}
+		s.Spec.Rollback = &api.UpdateConfig{Order: startFirst}
+	}
+	f := stacktest.New(t, 1)
+	expectOrder(t, f, routedSite("web:1", withImageVolume), stopFirst, "")
+	expectOrder(t, f, routedSite("web:1", withImageVolume, chosen), startFirst, "two versions write to /data")
+	expectOrder(t, f, routedSite("web:2", withImageVolume, chosen), startFirst, "")
+}

@@ -114,6 +114,7 @@ func (d *Deployment) decide(s *store.Snapshot, old *api.Service, want *api.Servi
 	dataNotes = append(dataNotes, d.holdUnnamedData(s, old, spec)...)
 	dataNotes = append(dataNotes, d.avoidNodesWithoutPaths(s, old, spec)...)
 	dataNotes = append(dataNotes, d.supplyOrder(s, old, spec)...)
+	dataNotes = append(dataNotes, waitingNotes(s, spec)...)
 	change := &skep.StackChange{Kind: store.KindService.String(), Name: name, Action: skep.StackChange_CREATE}
 	object.AddStanding(change, model.ServiceWarnings(spec)...)
 	if old != nil {
@@ -133,6 +134,7 @@ func (d *Deployment) decide(s *store.Snapshot, old *api.Service, want *api.Servi
 		change.Fields = specdiff.NewService(s, spec)
 	}
 	change.Warnings = append(change.Warnings, d.modeWarnings(old, spec)...)
+	change.Warnings = append(change.Warnings, sharedDataWarnings(old.GetSpec(), spec)...)
 	object.AddNeutral(change, dataNotes...)
 	change.Standing = append(change.Standing, dataNotes...)
 	specdiff.Hide(change.Fields, d.confidentialValues(s, spec, old.GetSpec()), d.Options.ShowEnv)

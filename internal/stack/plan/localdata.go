@@ -76,6 +76,9 @@ func (s *simulation) overlap(after *store.Snapshot, svc *api.Service, t *api.Tas
 		startsFirst := overlapped(replaced)
 		switch shared := claims.Shared(svc, t, old); {
 		case startsFirst && len(shared) > 0 && old.NodeId == t.NodeId:
+			if state.FromCompose(svc.GetSpec()) {
+				return "" // only the deploy that sets the order warns
+			}
 			return fmt.Sprintf("the update is start-first: two tasks share %s until the old one has stopped",
 				claims.Names(shared, n))
 		case !claims.Single(svc):
