@@ -5,6 +5,7 @@ import (
 	"net"
 	"slices"
 	"strings"
+	"time"
 
 	"google.golang.org/grpc"
 
@@ -216,7 +217,8 @@ func (m *Manager) registerShared(r grpc.ServiceRegistrar) {
 	skep.RegisterLocalVolumesServer(r, s.inventory)
 	skep.RegisterVolumeMovesServer(r, &move.Server{
 		Store: m.store, Mover: s.mover, Current: m.oncePaired, NewID: newID, Now: m.cfg.Now, DiscardReplaced: s.restorer.DiscardReplaced,
-		SupportsPins: func() error { return m.features.Supported(feature.PinMovesCapability) },
+		SupportsPins:   func() error { return m.features.Supported(feature.PinMovesCapability) },
+		ReportPatience: 30 * time.Second,
 	})
 	skep.RegisterDataBackupsServer(r, s.backups)
 	skep.RegisterVolumeRestoresServer(r, &restore.Server{

@@ -15,7 +15,7 @@ import (
 )
 
 // releaseMoveFaults has each kind of fault and each phase at least once.
-var releaseMoveFaults = []string{"source-copying", "deploy-stopping", "destination-verifying", "leader-starting", "full"}
+var releaseMoveFaults = []string{"source-copying", "deploy-stopping", "destination-verifying", "leader-starting", "full", "stall"}
 
 func TestMoveFaults(t *testing.T) {
 	t.Parallel()
@@ -30,7 +30,8 @@ func TestSoakMoveFaults(t *testing.T) {
 }
 
 // moveFaults returns scripts that kill the source's host, the destination's host and the leader in each phase of a move
-// that lasts long enough to be hit, and that fill the destination's disk. The simulator covers the other phases.
+// that lasts long enough to be hit, that fill the destination's disk, and that stall the engines.
+// The simulator covers the other phases.
 func moveFaults() map[string]string {
 	// The source's link is slow, and the task ignores its stop signal and becomes healthy late.
 	const start = "exec swarmctl volume move data --to engine2 --yes --detach\n"
@@ -63,6 +64,10 @@ func moveFaults() map[string]string {
 	}
 	scripts["full"] = "exec sh small-disk.sh\n" + setRate("1mbit") + start + await(`copying, .* left`) + "exec sh fill.sh\n" +
 		setRate("20mbit") + await("not moved: node engine2: its disk is full")
+	// Each engine is silent for longer than a move waits without progress.
+	scripts["stall"] = setRate("1mbit") + start + await(`copying, .* left`) + "engine stop 1\nengine stop 2\n" +
+		await("is down") + "exec sleep 70\nengine continue 1\nengine continue 2\n" + setRate("20mbit") +
+		await("ago +(not )?moved") + "! stdout 'not moved'\n"
 	return scripts
 }
 

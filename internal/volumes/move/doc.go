@@ -11,6 +11,7 @@
 //   - The claims of all volumes move in one transaction, after the destination has verified and installed every copy.
 //   - Until then, the move is given up if it is cancelled, if the work fails, or if anything that the plan checked
 //     no longer holds. The tasks start again on the source, whose data a move never writes.
+//   - A node that is down gets some time to return, and more for as long as the copy makes progress.
 //   - Afterwards the move never goes back. The destination marks its copy before the tasks start, so that a swarm
 //     that is restored from an older backup finds it.
 package move

@@ -34,6 +34,7 @@ func (mv *Mover) Loop() loop.Any {
 		Tracker:      &mv.tracker,
 		Phase:        func(m *skep.VolumeMove) string { return m.Phase.String() },
 		Ended:        ended,
+		Needs:        needs,
 		End:          end,
 		Unstage:      func(m *skep.VolumeMove) { m.Staged = false },
 		Advance:      func(p *operation.Step[*skep.VolumeMove], m *skep.VolumeMove) { step{p}.advance(m) },
@@ -59,6 +60,20 @@ func end(m *skep.VolumeMove, failure string, now time.Time) {
 	enter(m, skep.VolumeMove_ENDED, now)
 }
 
+func needs(m *skep.VolumeMove) []*skep.MoveEndpoint {
+	if m.Moved || ended(m) {
+		return []*skep.MoveEndpoint{m.To}
+	}
+	return []*skep.MoveEndpoint{m.From, m.To}
+}
+
+func patience(m *skep.VolumeMove) time.Duration {
+	if m.Phase == skep.VolumeMove_COPYING || m.Phase == skep.VolumeMove_STARTING {
+		return operation.Patience
+	}
+	return operation.StoppedPatience
+}
+
 // advance changes m if its phase is over, and otherwise does what the phase requires.
 func (p step) advance(m *skep.VolumeMove) {
 	if ended(m) {
@@ -66,6 +81,9 @@ func (p step) advance(m *skep.VolumeMove) {
 		return
 	}
 	v := newSurvey(p.Snapshot)
+	if p.AwaitsNode(m, patience(m)) && !v.overtaken(m) {
+		return
+	}
 	if !m.Moved {
 		if reason := v.against(m); reason != "" {
 			end(m, reason, p.Now)

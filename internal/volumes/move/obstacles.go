@@ -144,6 +144,16 @@ func (v *survey) against(m *skep.VolumeMove) string {
 	if obstacles := slices.Concat(v.atSource(g, m.From), v.atDestination(g, m)); len(obstacles) > 0 {
 		return obstacles[0]
 	}
+	return v.changedUse(g, m)
+}
+
+// overtaken reports whether m could not go on even if its nodes were up, as after a failover.
+func (v *survey) overtaken(m *skep.VolumeMove) bool {
+	return !m.Moved && v.changedUse(v.leaving(m), m) != ""
+}
+
+// changedUse says how the claims and tasks of the group g no longer match m, or returns "".
+func (v *survey) changedUse(g group, m *skep.VolumeMove) string {
 	for _, volume := range m.Volumes {
 		if !slices.Contains(g.volumes, volume.Name) {
 			return fmt.Sprintf("volume %s is no longer claimed on node %s", volume.Name, m.From.Hostname)

@@ -18,13 +18,15 @@ import (
 // maxClaims limits one group, whose claims move in one transaction, and maxMoves the groups of one drain.
 const maxClaims, maxMoves = 50, 100
 
-// Server implements the VolumeMoves service. All fields are required.
+// Server implements the VolumeMoves service. All fields but ReportPatience are required.
 type Server struct {
 	skep.UnimplementedVolumeMovesServer
 	Store *store.Store
 	Mover *Mover
 	// Current returns the state of the swarm with the reports that the nodes give now.
 	Current func(context.Context) (*store.Snapshot, error)
+	// ReportPatience is how long a plan waits for the source to report its volumes.
+	ReportPatience time.Duration
 	// DiscardReplaced deletes a copy that a restore has replaced.
 	DiscardReplaced func(ctx context.Context, at *skep.MoveEndpoint, name string) error
 	// SupportsPins returns an error unless every manager could continue a move that changes a pin.
@@ -35,7 +37,7 @@ type Server struct {
 
 // PlanVolumeMoves implements skep.VolumeMovesServer.
 func (s *Server) PlanVolumeMoves(ctx context.Context, r *skep.PlanVolumeMovesRequest) (*skep.PlanVolumeMovesResponse, error) {
-	current, err := s.Current(ctx)
+	current, err := s.reported(ctx, r)
 	if err != nil {
 		return nil, err
 	}
@@ -108,8 +110,11 @@ func (s *Server) ListVolumeMoves(context.Context, *skep.ListVolumeMovesRequest) 
 		if m.Moved {
 			m.Warnings = portWarnings(snapshot, m)
 		}
-		switch {
+		switch down := operation.Unreachable(snapshot, needs(m)...); {
 		case ended(m):
+		case down != nil:
+			s.Mover.addProgress(m)
+			m.Waiting = down.Error()
 		case m.Moved:
 			m.Waiting = arrival(newSurvey(snapshot), m, &operation.Deadlines{Now: s.Now()}).Text
 		case m.Phase == skep.VolumeMove_COPYING && m.PhaseDone:

@@ -149,7 +149,7 @@ func (mv *Mover) pass(ctx context.Context, s *store.Snapshot, m *skep.VolumeMove
 	from, unusable := operation.MachineOf(s, m.From)
 	to, other := operation.MachineOf(s, m.To)
 	if unusable != nil || other != nil {
-		return 0, model.Errorf(model.Unavailable, "a node is down") // the loop gives the move up, and says which
+		return 0, model.Errorf(model.Unavailable, "a node is down") // the loop waits for it, or gives the move up
 	}
 	mv.note(m, func(p *operation.Progress) { p.PassBegan, p.DoneBytes, p.Waiting = time.Now(), 0, "" })
 	var before uint64
@@ -157,8 +157,14 @@ func (mv *Mover) pass(ctx context.Context, s *store.Snapshot, m *skep.VolumeMove
 		request := func(action skep.NodeMoveRequest_Action) *skep.NodeMoveRequest {
 			return &skep.NodeMoveRequest{Action: action, MoveId: m.Id, Volumes: []*skep.MovedVolume{v}, LastPass: last}
 		}
-		reply, err := mv.Nodes.Splice(ctx, from, to, request(skep.NodeMoveRequest_SEND), request(skep.NodeMoveRequest_RECEIVE),
-			func(bytes uint64) { mv.note(m, func(p *operation.Progress) { p.DoneBytes = before + bytes }) })
+		advanced := func(bytes uint64) {
+			mv.note(m, func(p *operation.Progress) {
+				if p.DoneBytes != before+bytes {
+					p.DoneBytes, p.AdvancedAt = before+bytes, time.Now()
+				}
+			})
+		}
+		reply, err := mv.Nodes.Splice(ctx, from, to, request(skep.NodeMoveRequest_SEND), request(skep.NodeMoveRequest_RECEIVE), advanced)
 		if err != nil {
 			return 0, err
 		}

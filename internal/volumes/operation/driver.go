@@ -43,6 +43,8 @@ type Driver[R Record] struct {
 	// Phase returns the name of the phase of a record, and Ended whether that is the last.
 	Phase func(R) string
 	Ended func(R) bool
+	// Needs returns the nodes that take part in the phase of a record.
+	Needs func(R) []*skep.MoveEndpoint
 	// End ends an operation, and with that its hold on the tasks. failure is empty if it has succeeded.
 	End func(r R, failure string, now time.Time)
 	// Unstage records that the destination has no stage any more.
@@ -166,7 +168,7 @@ func (p *Step[R]) Tidy(r R) {
 		p.driver.Unstage(r)
 		return
 	}
-	if usable(p.Snapshot, r.GetTo()) {
+	if Unreachable(p.Snapshot, r.GetTo()) == nil {
 		p.Work(r)
 	}
 }

@@ -29,11 +29,6 @@ func MachineOf(s *store.Snapshot, e *skep.MoveEndpoint) (pair.Machine, error) {
 	}
 }
 
-func usable(s *store.Snapshot, e *skep.MoveEndpoint) bool {
-	_, err := MachineOf(s, e)
-	return err == nil
-}
-
 // Sender sends a request to the swarmd of a machine. An error continues a sentence about the node.
 type Sender func(context.Context, pair.Machine, *skep.ManagerMessage) (*skep.NodeMessage, error)
 

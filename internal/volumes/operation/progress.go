@@ -12,6 +12,8 @@ type Progress struct {
 	// PassBegan and DoneBytes describe the current pass over the data.
 	PassBegan time.Time
 	DoneBytes uint64
+	// AdvancedAt is when a node last reported progress.
+	AdvancedAt time.Time
 
 	phase    string
 	attempts int

@@ -46,7 +46,7 @@ func (w work[R]) Do(ctx context.Context, st *store.Store) error {
 	done, failure := d.Perform(whileDue, st.Read(), r)
 	stop()
 	if failure != nil && w.isDue(st.Read()) && w.repeats(ctx, r, failure) {
-		if !usable(st.Read(), r.GetTo()) {
+		if Unreachable(st.Read(), d.Needs(r)...) != nil {
 			d.Tracker.forget(w.id)
 			return nil // the loop gives the operation up, or asks again when the node is back
 		}

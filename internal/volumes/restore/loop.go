@@ -32,6 +32,7 @@ func (rs *Restorer) Loop() loop.Any {
 		Tracker:      &rs.tracker,
 		Phase:        func(r *skep.VolumeRestore) string { return r.Phase.String() },
 		Ended:        ended,
+		Needs:        func(r *skep.VolumeRestore) []*skep.MoveEndpoint { return []*skep.MoveEndpoint{r.To} },
 		End:          end,
 		Unstage:      unstage,
 		Advance:      func(p *operation.Step[*skep.VolumeRestore], r *skep.VolumeRestore) { step{p}.advance(r) },
@@ -59,6 +60,10 @@ func (p step) advance(r *skep.VolumeRestore) {
 		if r.Staged || !neededForUndo(p.Snapshot, r) {
 			p.Tidy(r)
 		}
+		return
+	}
+	holdsNoTask := r.Phase == skep.VolumeRestore_FETCHING || r.Phase == skep.VolumeRestore_STARTING
+	if holdsNoTask && p.AwaitsNode(r, operation.Patience) {
 		return
 	}
 	if reason := p.against(r); reason != "" {

@@ -225,6 +225,25 @@ func TestMoves(t *testing.T) {
 		}
 		s.expectOneCopy(s.a, write)
 	})
+	for _, phase := range []skep.VolumeMove_Phase{skep.VolumeMove_COPYING, skep.VolumeMove_VERIFYING, skep.VolumeMove_STARTING} {
+		moveScene(t, "both swarmds stall in "+phase.String(), "local-data=hold", func(s scene) {
+			write := s.writes
+			s.must(s.moveTo(s.b))
+			s.advanceTo(phase)
+			for _, up := range []bool{false, true} {
+				s.a.swarmdUp, s.b.swarmdUp = up, up
+				s.updateStatuses()
+				for range 10 {
+					s.settle()
+					s.mover.work()
+				}
+			}
+			s.expectOneCopy(s.b, write)
+			if failure := s.lastMove().Failure; failure != "" {
+				s.t.Error(failure)
+			}
+		})
+	}
 	moveScene(t, "the cleanup waits for a destination that is down", "local-data=hold", func(s scene) {
 		s.must(s.moveTo(s.b))
 		s.must(s.mover.cancel("data"))
