@@ -42,7 +42,7 @@ func (h *check) checkBackups() {
 	case plan.AppendOnly:
 		h.report(finding{kind: problem.AppendOnly, what: "removing old backups is left to you", why: "the storage is append-only"})
 	}
-	var failed, uncovered, shrunk, slow []finding
+	var failed, uncovered, shrunk, slow, split []finding
 	status := coverage.Status(h.Snapshot, h.Now)
 	for _, b := range status {
 		switch f := h.aboutBackup(b); {
@@ -62,9 +62,18 @@ func (h *check) checkBackups() {
 			what: p.String(), why: "the pause grows with the files that change",
 		})
 	}
+	for _, p := range coverage.SplitPauses(h.Snapshot) {
+		first := p[0][0]
+		split = append(split, finding{
+			kind: problem.PauseSplit, about: subject{object: first.Id, nodeID: first.NodeID},
+			what: fmt.Sprintf("the volumes of stack %s on node %s are saved at different moments, so their backups may not match", p.Stack(), first.Hostname),
+			why:  fmt.Sprintf("one pause for all of them has reached its limit of %v twice in a row", p.Limit()),
+		})
+	}
 	h.reportSome(failed, "more backups have failed or are overdue", "their data is not protected")
 	h.reportSome(uncovered, "more data cannot be backed up", "'swarmctl backup ls' says why")
 	h.reportSome(shrunk, "more data has shrunk", "it may have been wiped")
+	h.reportSome(split, "more stacks are saved in several pauses", "'swarmctl backup ls' shows them")
 	h.reportSome(slow, "more backups need long pauses", "'swarmctl backup ls' shows them")
 }
 

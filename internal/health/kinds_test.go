@@ -400,6 +400,11 @@ var courses = map[problem.Kind]course{
 		}, "the backup of volume data on node a paused its services for 15.0s of the 30s allowed", "grows", "skep.backup.command"},
 		end: func(w *world) { w.saved("") },
 	},
+	problem.PauseSplit: {
+		start: step{(*world).startSplitStack,
+			"the volumes of stack shop on node a are saved at different moments, so their backups may not match", "twice in a row", "skep.backup.max-pause"},
+		end: func(w *world) { w.saved("") },
+	},
 	problem.RepositoryDamaged: {
 		start: step{func(w *world) { w.backups(&skep.BackupPlan{Damage: "pack 12 is missing"}) },
 			"some backups may not be restorable", "pack 12 is missing", "Repair a damaged repository"},

@@ -25,6 +25,7 @@ import (
 	"skep/internal/testing/sim"
 	"skep/internal/volumes/claims"
 	"skep/loop/looptest"
+	"skep/model"
 	"skep/store"
 )
 
@@ -100,6 +101,22 @@ func (w *world) startDatabase() {
 	w.run("service db local=data; task t1 RUNNING")
 	w.pair("ad", "a", pair.Record{})
 	w.volumes(&skep.ReportedVolume{Name: "data"})
+}
+
+// startSplitStack runs a stack with two volumes, whose joint pause the backups have given up.
+func (w *world) startSplitStack() {
+	w.run("service db local=data; task t1 RUNNING; service web local=files constraint=node.id==a; task t2 RUNNING")
+	for svc := range w.Store.Read().Services.All() {
+		svc = proto.CloneOf(svc)
+		svc.Spec.Annotations.Labels = map[string]string{model.StackLabel: "shop"}
+		w.Do(w.t, func(tx *store.Tx) error { return tx.Update(svc) })
+	}
+	w.pair("ad", "a", pair.Record{})
+	w.volumes(&skep.ReportedVolume{Name: "data"}, &skep.ReportedVolume{Name: "files"})
+	w.backups(&skep.BackupPlan{})
+	p := coverage.JointPauses(coverage.SavedGroups(w.Store.Read()))[0]
+	result := &skep.DataBackup{Id: p[0][0].Id, ExpiredPause: p.Digest(), PauseOverruns: coverage.MaxOverruns}
+	w.Do(w.t, func(tx *store.Tx) error { return collection.DataBackups().Put(tx, result) })
 }
 
 // backups stores a plan that begins now, and is daily unless it has a schedule.

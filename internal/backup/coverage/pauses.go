@@ -9,6 +9,7 @@ import (
 
 	"skep/api/skep"
 	"skep/model"
+	"skep/store"
 )
 
 // JointPause is the data that a stack has on one node, and whose writers are paused. Each element is the share of one
@@ -70,6 +71,33 @@ func (p JointPause) Digest() string {
 		text += " " + i.Id
 	}
 	return fmt.Sprintf("%.8x", sha256.Sum256([]byte(text)))
+}
+
+// MaxOverruns is how often in a row a joint pause may reach its limit before the runs stop trying it.
+const MaxOverruns = 2
+
+// Overruns returns how often in a row the pause has reached its limit.
+func (p JointPause) Overruns(s *store.Snapshot) (overruns uint32) {
+	digest := p.Digest()
+	for _, i := range slices.Concat(p...) {
+		if result := Result(s, i.Id); result.ExpiredPause == digest {
+			overruns = max(overruns, result.PauseOverruns, 1)
+		}
+	}
+	return overruns
+}
+
+// Stack returns the name of the stack whose groups the pause joins.
+func (p JointPause) Stack() string { return p[0][0].stackName() }
+
+// SavedGroups returns the [Groups] of all that a run saves.
+func SavedGroups(s *store.Snapshot) [][]*Item {
+	return Groups(slices.DeleteFunc(All(s), func(i *Item) bool { return i.Exempt() != "" }))
+}
+
+// SplitPauses returns the joint pauses that the runs no longer try.
+func SplitPauses(s *store.Snapshot) []JointPause {
+	return slices.DeleteFunc(JointPauses(SavedGroups(s)), func(p JointPause) bool { return len(p) < 2 || p.Overruns(s) < MaxOverruns })
 }
 
 // LongPause is the data of a pause that has taken at least half of its limit.

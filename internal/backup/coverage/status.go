@@ -69,6 +69,7 @@ func Status(s *store.Snapshot, now time.Time) []*skep.DataBackup {
 	for _, i := range All(s) {
 		b := Result(s, i.Id)
 		b.Name, b.NodeId, b.Hostname, b.Services = i.Name, cmp.Or(i.Node.GetId(), i.NodeID), i.Hostname, i.Services
+		b.Stacks = StacksOf(s, i.Id, i.Services)
 		if i.CoveredBy != nil {
 			b.CoveredBy = i.CoveredBy.Name
 		}

@@ -20,6 +20,8 @@ type batch struct {
 	joint string
 	// expired is that digest if the batch has only one group, because the joint pause has reached its limit.
 	expired string
+	// overruns is how often in a row the joint pause has done so.
+	overruns uint32
 }
 
 // left returns what the run can save next, in order. An application writes a file before the row that names it, so the
@@ -39,7 +41,7 @@ func (r *runner) left(s *store.Snapshot) []batch {
 			others = append(others, batch{items: []*coverage.Item{i}})
 		}
 	}
-	for _, p := range coverage.JointPauses(allGroups(s)) {
+	for _, p := range coverage.JointPauses(coverage.SavedGroups(s)) {
 		paused = append(paused, r.batchesOf(s, p, due)...)
 	}
 	files := slices.DeleteFunc(slices.Concat(paused, others), func(b batch) bool { return slices.ContainsFunc(dumps, b.follows) })
@@ -49,21 +51,22 @@ func (r *runner) left(s *store.Snapshot) []batch {
 // batchesOf returns one batch with the due items of a joint pause or, if that pause has failed, one for each group.
 func (r *runner) batchesOf(s *store.Snapshot, p coverage.JointPause, due map[string]bool) []batch {
 	digest, expired := p.Digest(), ""
-	if slices.ContainsFunc(slices.Concat(p...), func(i *coverage.Item) bool { return coverage.Result(s, i.Id).ExpiredPause == digest }) {
+	overruns := p.Overruns(s)
+	if overruns > 0 {
 		expired = digest
 	}
 	var apart []batch
 	var together coverage.JointPause
 	for _, group := range p {
 		if items := slices.DeleteFunc(slices.Clone(group), func(i *coverage.Item) bool { return !due[i.Id] }); len(items) > 0 {
-			apart = append(apart, batch{items: items, limit: coverage.PauseLimit(items), expired: expired})
+			apart = append(apart, batch{items: items, limit: coverage.PauseLimit(items), expired: expired, overruns: overruns})
 			together = append(together, items)
 		}
 	}
-	if len(apart) < 2 || expired != "" || r.failedPauses[digest] {
+	if len(apart) < 2 || overruns >= coverage.MaxOverruns || r.failedPauses[digest] {
 		return apart
 	}
-	return []batch{{items: slices.Concat(together...), limit: together.Limit(), joint: digest}}
+	return []batch{{items: slices.Concat(together...), limit: together.Limit(), joint: digest, overruns: overruns}}
 }
 
 // follows reports whether b has files of the stack or the service of a dump.
@@ -75,7 +78,7 @@ func (b batch) follows(dump batch) bool {
 }
 
 // results returns the result of each item, given the reply of the node or the error of the request.
-func (b batch) results(reported []*skep.DataBackup, err error) (results []*skep.DataBackup) {
+func (b batch) results(reported []*skep.DataBackup, err error, nodeSilent bool) (results []*skep.DataBackup) {
 	for _, i := range b.items {
 		result := &skep.DataBackup{Id: i.Id, Error: "its swarmd did not report on it"}
 		if at := slices.IndexFunc(reported, func(o *skep.DataBackup) bool { return o.Id == i.Id }); err != nil {
@@ -83,7 +86,12 @@ func (b batch) results(reported []*skep.DataBackup, err error) (results []*skep.
 		} else if at >= 0 {
 			result = reported[at]
 		}
-		result.PauseLimitSeconds, result.ExpiredPause = b.limit.Seconds(), b.expired
+		result.Services = i.Services
+		result.NodeSilent = nodeSilent && result.Error != ""
+		result.PauseLimitSeconds = b.limit.Seconds()
+		if b.expired != "" {
+			result.ExpiredPause, result.PauseOverruns = b.expired, b.overruns
+		}
 		results = append(results, result)
 	}
 	return results
@@ -101,13 +109,13 @@ func pauseExpired(result *skep.DataBackup) bool {
 	return strings.HasPrefix(result.Error, "it could not be read within a pause of")
 }
 
-// separate has the run save the groups of a failed batch apart. After a pause that reached its limit, later runs do so too.
+// separate has the run save the groups of a failed batch apart, and counts a pause that has reached its limit.
 func (r *runner) separate(tx *store.Tx, b batch, results []*skep.DataBackup) error {
 	r.failedPauses[b.joint] = true
 	if !r.current(tx.Snapshot) || !slices.ContainsFunc(results, pauseExpired) {
 		return nil
 	}
 	stored := coverage.Result(tx.Snapshot, b.items[0].Id)
-	stored.ExpiredPause = b.joint
+	stored.ExpiredPause, stored.PauseOverruns = b.joint, b.overruns+1
 	return collection.DataBackups().Put(tx, stored)
 }

@@ -45,8 +45,18 @@ func TestStackIsSavedInOnePause(t *testing.T) {
 		f.fail("enter pg-a", model.Errorf(model.Unavailable, "it restarts"))
 		f.expectSaves("save posts", "save data files", "save logs", "save assets")
 	})
-	configured(t, "apart once it has reached its limit", shop, func(f *fixture) {
-		f.fail("joint pause", errors.New("it could not be read within a pause of 30s"))
+	overrun := errors.New("it could not be read within a pause of 30s")
+	configured(t, "again after each single overrun", shop, func(f *fixture) {
+		for range 2 {
+			f.fail("joint pause", overrun)
+			f.expectSaves("save data files", "save data", "save files")
+			f.fail("joint pause", nil)
+			f.expectSaves("save data files")
+		}
+	})
+	configured(t, "apart after two overruns in a row", shop, func(f *fixture) {
+		f.fail("joint pause", overrun)
+		f.expectSaves("save data files", "save data", "save files")
 		f.expectSaves("save data files", "save data", "save files")
 		f.expectResult("")
 		f.fail("joint pause", nil)

@@ -11,7 +11,9 @@
 //     The retention counts back from the last good backup.
 //   - Damage stays recorded until all data has been read without an error. Until then no snapshot is removed, and a
 //     backup is good only if the leader has read it back.
-//   - If the joint pause of a stack fails, the run saves its groups apart.
+//   - If the joint pause of a stack fails, the run saves its groups apart. Later runs do so only after two overruns in a row.
+//   - A request that fails during a stall is sent again. A scheduled run that fails for a silent node is repeated when
+//     the node is back.
 //   - A swarm that was restored writes nothing to the repository until an operator resumes it, because the
 //     original may still be running. Resuming takes the repository over.
 //   - A swarm that finds a later manifest of its cluster than its own suspends its backups. It looks before a run, before

@@ -127,12 +127,17 @@ func (l *Leader) step(ctx context.Context) (next time.Time, _ error) {
 			return nil
 		})
 	}
+	owed, nodeIsBack := owedRun(s, plan)
 	switch check := plan.CheckDue.AsTime(); {
 	case operation.Restoring(s):
+	case nodeIsBack:
+		return now, l.repeat(ctx)
 	case plan.PruneRequested:
 		return now, l.maintain(ctx, l.prune, recordPrune)
 	case !check.After(now):
 		return now, l.check(ctx, plan)
+	case owed != nil:
+		return now.Add(returnInterval), nil
 	case at == nil || check.Before(at.AsTime()):
 		return check, nil
 	}
@@ -140,6 +145,16 @@ func (l *Leader) step(ctx context.Context) (next time.Time, _ error) {
 		return time.Time{}, nil
 	}
 	return at.AsTime(), nil
+}
+
+// repeat starts the run that is owed. It saves all data, so that a stack on several nodes has one complete run.
+func (l *Leader) repeat(ctx context.Context) error {
+	return l.editPlan(ctx, func(tx *store.Tx, plan *skep.BackupPlan) error {
+		if at, due := owedRun(tx.Snapshot, plan); due && running(plan) == nil {
+			start(plan, nil, tx.Now()).ScheduledAt = at
+		}
+		return nil
+	})
 }
 
 func timetable(plan *skep.BackupPlan) schedule.Timetable {

@@ -39,7 +39,7 @@ type runner struct {
 	names []string
 	// deadlines holds when the run stops waiting for a group.
 	deadlines map[wait]time.Time
-	// repeats counts the requests that were cut off, by the ID of their first item.
+	// repeats counts the requests that were cut off or have failed in a stall, by the ID of their first item.
 	repeats map[string]int
 	// failedPauses holds the digests of the joint pauses that the run has given up.
 	failedPauses map[string]bool
@@ -105,13 +105,9 @@ func (r *runner) run(ctx context.Context) error {
 
 // groups returns what the run must save. A name selects its whole group, whose snapshots belong together.
 func (r *runner) groups(s *store.Snapshot) [][]*coverage.Item {
-	return slices.DeleteFunc(allGroups(s), func(group []*coverage.Item) bool {
+	return slices.DeleteFunc(coverage.SavedGroups(s), func(group []*coverage.Item) bool {
 		return len(r.names) > 0 && !slices.ContainsFunc(group, func(i *coverage.Item) bool { return slices.ContainsFunc(r.names, i.SelectedBy) })
 	})
-}
-
-func allGroups(s *store.Snapshot) [][]*coverage.Item {
-	return coverage.Groups(slices.DeleteFunc(coverage.All(s), func(i *coverage.Item) bool { return i.Exempt() != "" }))
 }
 
 // saveNext saves the first batch that does not have to wait, and records the results. If all do, it waits a moment.
@@ -126,6 +122,7 @@ func (r *runner) saveNext(ctx context.Context, left []batch) error {
 		} else if err = r.compare(ctx); err == nil {
 			return nil // the identities of the items may have changed
 		}
+		nodeSilent := silent(r.Store.Read(), items[0])
 		switch {
 		case ctx.Err() != nil || !r.current(r.Store.Read()):
 			return ctx.Err()
@@ -136,10 +133,11 @@ func (r *runner) saveNext(ctx context.Context, left []batch) error {
 			}
 			waitsFor = cmp.Or(waitsFor, describe(items)+": "+err.Error())
 			continue
+		case nodeSilent: // separate pauses would not help
 		case b.joint != "" && (err != nil || pauseFailed(results)):
 			return r.Store.Update(ctx, func(tx *store.Tx) error { return r.separate(tx, b, results) })
 		}
-		return r.recordAll(ctx, b.results(results, err), items[0].Hostname, began)
+		return r.recordAll(ctx, b.results(results, err, nodeSilent), items[0].Hostname, began)
 	}
 	r.await(waitsFor)
 	return sleep(ctx)
@@ -189,12 +187,16 @@ func (r *runner) record(tx *store.Tx, result *skep.DataBackup, began time.Time) 
 		return nil
 	}
 	stored := coverage.Result(tx.Snapshot, result.Id)
-	if stored.Run, stored.Error = r.number, clip(result.Error); result.Error == "" {
+	stored.Run, stored.Error = r.number, clip(result.Error)
+	stored.NodeSilent = result.NodeSilent
+	stored.ExpiredPause, stored.PauseOverruns = result.ExpiredPause, result.PauseOverruns
+	stored.Stacks = coverage.StacksOf(tx.Snapshot, result.Id, result.Services)
+	if result.Error == "" {
 		r.savedBefore[result.Id] = stored.SavedAt
 		r.noteDrop(stored, result, tx.Now())
 		stored.SavedAt, stored.Method, stored.Files = timestamppb.New(began), result.Method, result.Files
 		stored.SizeBytes, stored.PausedSeconds = result.SizeBytes, result.PausedSeconds
-		stored.PauseLimitSeconds, stored.ExpiredPause = result.PauseLimitSeconds, result.ExpiredPause
+		stored.PauseLimitSeconds = result.PauseLimitSeconds
 	}
 	return collection.DataBackups().Put(tx, stored)
 }
@@ -202,10 +204,6 @@ func (r *runner) record(tx *store.Tx, result *skep.DataBackup, began time.Time) 
 // save has the node of a batch save it. An error of the kind Unavailable may pass.
 func (r *runner) save(ctx context.Context, b batch) ([]*skep.DataBackup, error) {
 	s, items, first := r.Store.Read(), b.items, b.items[0]
-	up := func(s *store.Snapshot) bool {
-		n, _ := s.Nodes.Get(first.Node.GetId())
-		return !model.NodeLost(n)
-	}
 	// A snapshot that goes on during an exchange would give other data the identity of this one.
 	steady := func(s *store.Snapshot) bool {
 		stopped := func(name string) bool { return operation.Stopped(s, name) }
@@ -213,23 +211,32 @@ func (r *runner) save(ctx context.Context, b batch) ([]*skep.DataBackup, error) 
 	}
 	request, err := r.requestFor(ctx, s, b)
 	switch {
-	case up(s) && !steady(s):
+	case !model.NodeLost(first.Node) && !steady(s):
 		return nil, errChangingPlace
 	case err != nil:
 		return nil, err
 	}
 	var reply *skep.NodeBackupReply
-	wanted := func(s *store.Snapshot) bool { return r.current(s) && up(s) && steady(s) }
+	watch := watchStalls(first)
+	wanted := func(s *store.Snapshot) bool {
+		watch.look(s)
+		return r.current(s) && steady(s) && !watch.expired()
+	}
 	r.await(describe(items))
 	err = r.while(ctx, wanted, func(ctx context.Context) (err error) {
 		reply, err = r.ask(ctx, pair.MachineOf(s.Nodes.Get, first.Node), request)
 		return r.repeatIfCutOff(first.Id, err)
 	})
+	watch.look(r.Store.Read())
+	wentDown := watch.expired() || machineLost(r.Store.Read(), first)
+	failedInStall := watch.stalled && slices.ContainsFunc(reply.GetSaved(), func(b *skep.DataBackup) bool { return b.Error != "" })
 	switch {
-	case err != nil && !up(r.Store.Read()):
+	case err != nil && wentDown:
 		return nil, fmt.Errorf("node %s went down", first.Hostname)
 	case errors.Is(err, errInterrupted): // unless the run has ended, which the caller sees
 		return nil, errChangingPlace
+	case failedInStall && r.mayRepeat(first.Id):
+		return nil, model.Errorf(model.Unavailable, "node %s has stalled", first.Hostname)
 	}
 	return reply.GetSaved(), err
 }
@@ -261,8 +268,10 @@ func (r *runner) requestFor(ctx context.Context, s *store.Snapshot, b batch) (*s
 		return nil, errors.New(first.Obstacle)
 	case first.Node == nil:
 		return nil, fmt.Errorf("node %s was removed", first.Hostname)
-	case model.NodeLost(first.Node):
+	case machineLost(s, first):
 		return nil, fmt.Errorf("node %s is down", first.Hostname)
+	case model.NodeLost(first.Node): // its swarmd answers, so the engine may only have stalled
+		return nil, model.Errorf(model.Unavailable, "node %s is down", first.Hostname)
 	case first.Missing != "":
 		return nil, errors.New(first.Missing)
 	case r.unverified != nil:

@@ -143,7 +143,9 @@ func TestRuns(t *testing.T) {
 	configured(t, "a failover does not hide a failure", two, func(f *fixture) {
 		f.run(midStep)
 		f.Lose("a")
-		f.pass(midStep)
+		f.fail("save data", errors.New("the connection was lost"))
+		f.pass(time.Minute)
+		f.fail("save data", nil)
 		f.FailOver("a", "c")
 		f.pass(time.Hour)
 		f.expectResult("volume data: node a went down")

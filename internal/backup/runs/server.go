@@ -16,6 +16,9 @@ import (
 	"skep/store"
 )
 
+// stoppedByUser is the error of a run that 'backup stop' has ended.
+const stoppedByUser = "it was stopped"
+
 // GetBackupPlan implements skep.DataBackupsServer.
 func (l *Leader) GetBackupPlan(context.Context, *skep.GetBackupPlanRequest) (*skep.GetBackupPlanResponse, error) {
 	plan := coverage.Plan(l.Store.Read())
@@ -42,7 +45,8 @@ func (l *Leader) ListBackups(context.Context, *skep.ListBackupsRequest) (*skep.L
 func (l *Leader) ListSnapshots(ctx context.Context, r *skep.ListSnapshotsRequest) (*skep.ListSnapshotsResponse, error) {
 	all, err := l.Snapshots(ctx)
 	if r.GetName() != "" {
-		all = coverage.WithAliases(l.Store.Read(), all)
+		s := l.Store.Read()
+		all = coverage.WithEarlierDumps(coverage.Items(s), coverage.WithAliases(s, all))
 	}
 	others := func(s *skep.BackupSnapshot) bool { return r.GetName() != "" && s.Name != r.Name }
 	return &skep.ListSnapshotsResponse{Snapshots: slices.DeleteFunc(all, others)}, err
@@ -87,7 +91,7 @@ func (l *Leader) ControlBackups(ctx context.Context, r *skep.ControlBackupsReque
 			if running(plan) == nil {
 				return model.Errorf(model.NotFound, "no backup is running")
 			}
-			end(plan, "it was stopped", tx.Now())
+			end(plan, stoppedByUser, tx.Now())
 		case skep.ControlBackupsRequest_CHECK:
 			plan.CheckDue = timestamppb.New(tx.Now())
 		case skep.ControlBackupsRequest_CHECK_ALL:

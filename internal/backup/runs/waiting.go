@@ -11,7 +11,7 @@ import (
 	"skep/model"
 )
 
-// maxRepeats is how often a run saves some data again after its node's swarmd has gone away in the middle.
+// maxRepeats is how often a run saves some data again after its node has stalled or gone away in the middle.
 const maxRepeats = 3
 
 // awaited is what a run is waiting for.
@@ -44,13 +44,21 @@ func describe(items []*coverage.Item) string {
 	return clip(strings.Join(titles, ", ") + " on node " + items[0].Hostname)
 }
 
-// repeatIfCutOff gives the error of a request the kind Unavailable if no answer came, as when swarmd restarts. The
-// node then gets the whole patience to return, however long the request has taken.
+// repeatIfCutOff gives the error of a request the kind Unavailable if no answer came, as when swarmd restarts.
 func (r *runner) repeatIfCutOff(id string, err error) error {
-	if err == nil || model.KindOf(err) != model.Unknown || r.repeats[id] == maxRepeats {
+	if err == nil || model.KindOf(err) != model.Unknown || !r.mayRepeat(id) {
 		return err
+	}
+	return model.Errorf(model.Unavailable, "%w", err)
+}
+
+// mayRepeat uses up one repeat of a request, if any is left. The node then gets the whole patience to return, however
+// long the request has taken.
+func (r *runner) mayRepeat(id string) bool {
+	if r.repeats[id] == maxRepeats {
+		return false
 	}
 	r.repeats[id]++
 	delete(r.deadlines, wait{id, patience})
-	return model.Errorf(model.Unavailable, "%w", err)
+	return true
 }

@@ -87,6 +87,7 @@ const (
 	DataUncovered
 	DataShrunk
 	PauseLong
+	PauseSplit
 	RepositoryDamaged
 	RepositoryFailing
 	AppendOnly
@@ -414,6 +415,10 @@ var declarations = [kindCount]declaration{
 	PauseLong: {
 		name: "backup-pause-long", severity: warning,
 		remedy: "save a dump of the database instead, with the service label skep.backup.command, or raise skep.backup.max-pause",
+	},
+	PauseSplit: {
+		name: "backup-pause-split", severity: warning,
+		remedy: "raise the label skep.backup.max-pause on each of the stack's services with data, or save a dump of the database with skep.backup.command",
 	},
 	RepositoryDamaged: {
 		name: "repository-damaged", severity: critical, hides: []Kind{RepositoryFailing},

@@ -8,6 +8,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/backup/coverage"
 	"skep/internal/stack/object"
 	"skep/internal/state"
 	"skep/internal/state/pair"
@@ -142,6 +143,8 @@ func (s *simulation) emptyStarts(after *store.Snapshot, svc *api.Service, t *api
 		outcome := "it starts with an empty one"
 		if x.Volume(n.GetId(), h.Claim.Volume) != nil {
 			outcome = "it starts with the new volume of that name on " + state.NodeName(n)
+		} else if advice := coverage.DeletedAdvice(s.Before, h.Claim); advice != "" {
+			outcome += "; " + advice
 		}
 		warnings = append(warnings, x.Reason(s.Before, h)+": "+outcome)
 	}

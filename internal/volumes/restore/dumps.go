@@ -117,22 +117,31 @@ func (p *planner) backupOf(items []*coverage.Item, with *skep.BackupSnapshot) *s
 
 func byOrder(a, b *skep.BackupSnapshot) int { return restic.Order(a).Compare(restic.Order(b)) }
 
-// adoptDumps lets a volume without backups find the dumps that its service made of data which the swarm no longer
-// knows, as after a stack was removed and deployed again.
+// adoptDumps lets each volume find the earlier dumps of its service.
 func (p *planner) adoptDumps() {
-	for _, i := range p.items {
-		if i.Output == nil || i != i.Output.Command.Source || len(p.series(i.Name, i.Id)) > 0 {
+	all := coverage.WithEarlierDumps(p.items, p.snapshots)
+	p.adopted = slices.DeleteFunc(slices.Clone(all), func(s *skep.BackupSnapshot) bool { return slices.Contains(p.snapshots, s) })
+	p.snapshots = all
+}
+
+// passedOver reports whether s is an earlier dump that is no default for an item, because the item has backups of its
+// own. item may be nil.
+func (p *planner) passedOver(s *skep.BackupSnapshot, item *coverage.Item) bool {
+	return item != nil && slices.Contains(p.adopted, s) && len(p.series(item.Name, item.Id)) > 0
+}
+
+// warnOfEarlierDump warns if the default for an item, which may be nil, passes over the data that it has replaced.
+func (p *planner) warnOfEarlierDump(chosen *skep.BackupSnapshot, item *coverage.Item) {
+	own := p.series(chosen.Name, chosen.DataId)
+	for _, s := range slices.Backward(p.adopted) {
+		if s.Name != chosen.Name || !p.passedOver(s, item) {
 			continue
 		}
-		for _, s := range p.snapshots {
-			hasAlias := func(o *skep.BackupSnapshot) bool { return o.Id == s.Id && !coverage.IsOutput(o.Name) }
-			if s.Name == i.Output.Name && !slices.ContainsFunc(p.snapshots, hasAlias) {
-				alias := proto.CloneOf(s)
-				alias.Name, alias.DataId = i.Name, strings.TrimSuffix(s.DataId, coverage.OutputID(""))
-				p.snapshots = append(p.snapshots, alias)
-			}
+		if !s.Foreign && restic.Order(s).Before(p.since(own)) {
+			p.warn("snapshot %.*s is of a %s that began empty; the last dump of the earlier data is %s: to restore that, run '%s%s'",
+				shortID, chosen.Id, coverage.Title(chosen.Name), describeSnapshot(s), restoreCommand(s), p.asFlag(s, item))
+			return
 		}
-		slices.SortStableFunc(p.snapshots, byOrder)
 	}
 }
 

@@ -78,24 +78,34 @@ func TestPlanOfADump(t *testing.T) {
 func TestPlanWithAManifest(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
-		// manifest has words such as "VOLUME:SERVICE".
+		// manifest has words such as "VOLUME:SERVICE", or "VOLUME:SERVICE:STACK" if the stack was recorded.
 		services, manifest, want, says string
 	}{
-		"an added volume":         {"shop_db a data new SHOP", "data:shop_db", "a: data=s0", ""},
-		"a volume that failed":    {"shop_db a data new SHOP", "data:shop_db new:shop_db", "a: data=s0", "no good backup"},
-		"a renamed volume":        {"shop_db a data new SHOP", "data:shop_db old:shop_db", "a: data=s0", "has replaced volume old"},
-		"a renamed service":       {"shop_db a data SHOP; shop_app a new SHOP", "data:shop_db old:shop_web", "a: data=s0", "has replaced volume old"},
-		"a removed stack":         {"blog a posts", "data:shop_db old:blog_db", "a: data=s0", ""},
-		"a longer name":           {"shop_test_web a " + model.StackLabel + "=shop_test", "data:shop_db old:shop_test_db", "a: data=s0", ""},
-		"another stack has taken": {"blog a old", "data:shop_db old:shop_db", "a: data=s0", "old is shared"},
+		"an added volume":                 {"shop_db a data new SHOP", "data:shop_db", "a: data=s0", ""},
+		"a volume that failed":            {"shop_db a data new SHOP", "data:shop_db new:shop_db", "a: data=s0", "no good backup"},
+		"a renamed volume":                {"shop_db a data new SHOP", "data:shop_db old:shop_db", "a: data=s0", "has replaced volume old"},
+		"a renamed service":               {"shop_db a data SHOP; shop_app a new SHOP", "data:shop_db old:shop_web", "a: data=s0", "has replaced volume old"},
+		"a removed stack":                 {"blog a posts", "data:shop_db old:blog_db", "a: data=s0", ""},
+		"a longer name":                   {"shop_test_web a " + model.StackLabel + "=shop_test", "data:shop_db old:shop_test_db", "a: data=s0", ""},
+		"a recorded longer name":          {"blog a posts", "data:shop_db:shop old:shop_test_db:shop_test", "a: data=s0", ""},
+		"a recorded long service":         {"blog a posts", "data:shop_db:shop old:shop_test_db:shop", "a: data=s0 old=s1", ""},
+		"a service without a stack":       {"blog a posts", "data:shop_db:shop old:shop_tool:", "a: data=s0", ""},
+		"no record":                       {"blog a posts", "data:shop_db old:shop_test_db", "", "restore data --snapshot s0\n  swarmctl volume restore old --snapshot s1"},
+		"no record, but a telling volume": {"blog a posts", "shop_jobs:shop_mail_worker", "a: shop_jobs=s2", ""},
+		"another stack has taken":         {"blog a old", "data:shop_db old:shop_db", "a: data=s0", "old is shared"},
 	} {
 		manifest := &skep.BackupManifest{}
 		for word := range strings.FieldsSeq(c.manifest) {
 			volume, service, _ := strings.Cut(word, ":")
-			manifest.Data = append(manifest.Data, &skep.DataBackup{Id: volume + "@a", Name: volume, Services: []string{service}, SnapshotId: "s"})
+			service, stack, recorded := strings.Cut(service, ":")
+			saved := &skep.DataBackup{Id: volume + "@a", Name: volume, Services: []string{service}, SnapshotId: "s"}
+			if recorded {
+				saved.Stacks = map[string]string{service: stack}
+			}
+			manifest.Data = append(manifest.Data, saved)
 		}
 		manifestOf := func(*skep.BackupMark) *skep.BackupManifest { return manifest }
-		plan := restore.Plan(shopSwarm(t, c.services).Store.Read(), runsOf("data@a old@a"), manifestOf, &request{Stack: "shop"})
+		plan := restore.Plan(shopSwarm(t, c.services).Store.Read(), runsOf("data@a old@a shop_jobs@a"), manifestOf, &request{Stack: "shop"})
 		expectPlan(t, name, plan, c.want, c.says)
 	}
 }
@@ -115,6 +125,17 @@ func TestRemovedStackStartsItsDatabaseFirst(t *testing.T) {
 	kept.EditClaims(func(c *skep.VolumeClaim) { c.Service = "shop_db" })
 	plan = restore.Plan(kept.Store.Read(), snapshots, manifestOf, &request{Stack: "shop"})
 	expectPlan(t, "with its volume", plan, "a: files=s1", "shop_db has data that was not deleted")
+}
+
+func TestEarlierDumpsOfAVolumeThatBeganEmpty(t *testing.T) {
+	t.Parallel()
+	s, snapshots := shopSwarm(t, "db a data SHOP DUMP LOAD").Store.Read(), runsOf("data@old-output:OUTPUT - data@a-output:OUTPUT")
+	snapshots[0].Name = "output:db"
+	for _, r := range []*request{{Name: "data"}, {Stack: "shop"}} {
+		expectPlan(t, "the default", restore.Plan(s, snapshots, noManifest, r), "a: data=s1 load[data]", "restore data --snapshot s0")
+		r.Snapshot = "s0"
+		expectPlan(t, "by its ID", restore.Plan(s, snapshots, noManifest, r), "a: data=s0 load[data]", "is of other data")
+	}
 }
 
 func TestUndoNeedsEveryCopy(t *testing.T) {

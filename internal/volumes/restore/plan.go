@@ -34,6 +34,8 @@ type planner struct {
 	claims    []*skep.VolumeClaim
 	snapshots []*skep.BackupSnapshot
 	plan      *skep.PlanVolumeRestoresResponse
+	// adopted holds those of snapshots that [planner.adoptDumps] has added.
+	adopted []*skep.BackupSnapshot
 	// run is a snapshot of the run to which the plan is limited, or nil.
 	run *skep.BackupSnapshot
 	// ofStack holds the data of the request's stack, which is replaced even if it is not lost.
@@ -230,6 +232,7 @@ func (p *planner) warnAbout(chosen *skep.BackupSnapshot, item *coverage.Item) {
 	}
 	if p.request.Snapshot == "" {
 		p.warnOfLater(chosen)
+		p.warnOfEarlierDump(chosen, item)
 	}
 }
 

@@ -25,35 +25,29 @@ func (p *planner) hasServices(stack string) bool {
 	return false
 }
 
-// wasInStack reports whether a name is that of a removed service of the request's stack. Only the name is left to tell:
-// shop_test_db counts for shop unless the stack shop_test is deployed.
-func (p *planner) wasInStack(service string) bool {
-	if _, exists := p.s.Services.Named(service); exists || !strings.HasPrefix(service, p.request.Stack+"_") {
-		return false
-	}
-	for end := len(p.request.Stack) + 1; end < len(service); end++ {
-		if service[end] == '_' && p.hasServices(service[:end]) {
-			return false
+// lastSavedOfStack returns the snapshots of a removed stack, from the last manifest that lists any. With ambiguous,
+// some of them may be those of another stack.
+func (p *planner) lastSavedOfStack() (found []*skep.BackupSnapshot, ambiguous bool) {
+	seen, certain := map[string]bool{}, false
+	add := func(s *skep.BackupSnapshot, o ownership) {
+		if o == notOwned || slices.Contains(found, s) {
+			return
 		}
+		found = append(found, s)
+		certain = certain || o == owned
+		ambiguous = ambiguous || o == maybeOwned
 	}
-	return true
-}
-
-// lastSavedOfStack returns the snapshots of a removed stack, from the last manifest that lists any.
-func (p *planner) lastSavedOfStack() (found []*skep.BackupSnapshot) {
-	seen := map[string]bool{}
 	for _, s := range slices.Backward(p.snapshots) {
 		if seen[s.DataId] || s.Foreign { // that run is the last one of some data
 			continue
 		}
 		seen[s.DataId] = true
 		for _, saved := range p.manifestOf(s.Mark).GetData() {
-			series := p.series(saved.Name, saved.Id)
-			if len(series) > 0 && saved.Exempt == "" && slices.ContainsFunc(saved.Services, p.wasInStack) {
-				found = append(found, last(series))
+			if series := p.series(saved.Name, saved.Id); len(series) > 0 && saved.Exempt == "" {
+				add(last(series), p.ownershipOf(saved))
 			}
 		}
-		if len(found) > 0 {
+		if certain {
 			break
 		}
 	}
@@ -61,21 +55,25 @@ func (p *planner) lastSavedOfStack() (found []*skep.BackupSnapshot) {
 	for _, c := range p.claims {
 		series := p.series(c.Volume, claims.DataID(c))
 		listed := slices.ContainsFunc(found, func(s *skep.BackupSnapshot) bool { return s.Name == c.Volume })
-		switch {
-		case listed, len(series) == 0, !p.wasInStack(c.Service):
+		switch o := p.ownershipOfClaimed(c); {
+		case listed, len(series) == 0, o == notOwned:
 		case claims.StateOf(c) == claims.Discarded:
-			found = append(found, last(series))
+			add(last(series), o)
 		case path.IsAbs(c.Volume): // no report tells whether it is still there
 			p.warn("folder %s stays as it is, because that run did not save it; if it was deleted, run 'swarmctl volume restore %s'",
 				c.Volume, escape.Argument(c.Volume))
 		}
 	}
-	return found
+	return found, ambiguous
 }
 
 // planRemoved restores the data of a stack without services, so that its next deploy finds it.
 func (p *planner) planRemoved() error {
-	stack, saved := p.request.Stack, p.lastSavedOfStack()
+	stack := p.request.Stack
+	saved, ambiguous := p.lastSavedOfStack()
+	if ambiguous {
+		return p.errAmbiguousStack(saved)
+	}
 	if len(saved) == 0 {
 		return p.errNoData()
 	}
@@ -124,7 +122,7 @@ func (p *planner) errNeedsDatabases(dumps []*skep.BackupSnapshot) error {
 	for _, dump := range dumps {
 		_, service, _ := strings.Cut(dump.Name, ":")
 		for _, c := range p.claims {
-			if c.Volume == dump.Name && p.wasInStack(c.Service) { // a dump is also listed under the volume that it covers
+			if c.Volume == dump.Name && namedAfter(c.Service, p.request.Stack) { // a dump is also listed under the volume that it covers
 				service = c.Service
 			}
 		}

@@ -82,6 +82,9 @@ func (p *planner) candidatesFor(name string, item *coverage.Item) *candidates {
 	}
 	seen := map[string]bool{}
 	for _, s := range p.snapshots {
+		if p.passedOver(s, item) {
+			continue
+		}
 		if s.Name == name && restic.Good(s) && !seen[s.DataId] {
 			seen[s.DataId] = true
 			c.consider(p.series(name, s.DataId))

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"skep/api/skep"
 	"skep/internal/backup/coverage"
@@ -80,11 +79,10 @@ func (p *planner) include(i *coverage.Item) {
 
 // owns reports whether only the stack uses an item, or the item is named after the stack and after none of its other users.
 func (p *planner) owns(i *coverage.Item) bool {
-	namedAfter := func(stack string) bool { return strings.HasPrefix(i.Name, stack+"_") }
 	return !slices.ContainsFunc(i.Services, func(name string) bool {
 		svc, exists := p.s.Services.Named(name)
 		isOutsider := exists && claims.StackOf(svc) != p.request.Stack
-		return isOutsider && (!namedAfter(p.request.Stack) || namedAfter(claims.StackOf(svc)))
+		return isOutsider && (!namedAfter(i.Name, p.request.Stack) || namedAfter(i.Name, claims.StackOf(svc)))
 	})
 }
 
@@ -150,11 +148,12 @@ func (p *planner) keep(i *coverage.Item, why error) {
 		return
 	}
 	for _, saved := range manifest.Data {
-		sameUser := slices.ContainsFunc(saved.Services, func(name string) bool { return slices.Contains(i.Services, name) || p.wasInStack(name) })
+		sameUser := slices.ContainsFunc(saved.Services, func(name string) bool { return slices.Contains(i.Services, name) })
+		wasInStack := sameUser || p.ownershipOf(saved) != notOwned
 		stillUsed := slices.ContainsFunc(coverage.All(p.s), func(o *coverage.Item) bool {
 			return o.Name == saved.Name && (len(o.Claims) == 0 || p.mountOf(o) != nil)
 		})
-		if saved.SnapshotId != "" && sameUser && !stillUsed {
+		if saved.SnapshotId != "" && wasInStack && !stillUsed {
 			p.refuse(fmt.Errorf("%s stays as it is, but has replaced %s of that run: roll the stack back, and restore it again",
 				coverage.Title(i.Name), coverage.Title(saved.Name)))
 			return

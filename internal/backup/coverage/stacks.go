@@ -1,0 +1,32 @@
+package coverage
+
+import (
+	"skep/api/skep"
+	"skep/internal/state/collection"
+	"skep/internal/volumes/claims"
+	"skep/store"
+)
+
+// StacksOf returns the stack of each service of some data. It omits a removed service whose stack no run has recorded.
+func StacksOf(s *store.Snapshot, dataID string, services []string) map[string]string {
+	stacks := map[string]string{}
+	for _, name := range services {
+		if stack, known := stackOfUser(s, dataID, name); known {
+			stacks[name] = stack
+		}
+	}
+	return stacks
+}
+
+func stackOfUser(s *store.Snapshot, dataID, service string) (_ string, known bool) {
+	if svc, exists := s.Services.Named(service); exists {
+		return claims.StackOf(svc), true
+	}
+	// A volume that a dump has covered has no result of its own.
+	for _, result := range append([]*skep.DataBackup{Result(s, dataID)}, collection.DataBackups().All(s)...) {
+		if stack, recorded := result.Stacks[service]; recorded {
+			return stack, true
+		}
+	}
+	return "", false
+}
