@@ -19,10 +19,17 @@ import (
 	"skep/internal/stack/compose"
 )
 
+// dockerCommand returns a call of the docker program. The nodes decide the platform, so the user's default is cleared.
+func dockerCommand(ctx context.Context, args ...string) *exec.Cmd {
+	c := exec.CommandContext(ctx, "docker", args...)
+	c.Env = append(os.Environ(), "DOCKER_DEFAULT_PLATFORM=")
+	return c
+}
+
 // Docker runs the docker program and returns its output.
 func Docker(ctx context.Context, args ...string) (string, error) {
 	var stderr bytes.Buffer
-	c := exec.CommandContext(ctx, "docker", args...)
+	c := dockerCommand(ctx, args...)
 	c.Stderr, c.WaitDelay = &stderr, time.Second
 	out, err := c.Output()
 	if err != nil {
@@ -136,8 +143,8 @@ func (b *Builder) Build(ctx context.Context, build *compose.Build, platform stri
 		args = append(args, "--platform", platform)
 	}
 	args = slices.Concat(args, []string{"--tag", build.Image, "--tag", tag, "--tag", own}, build.Flags, []string{"--", build.Context})
-	c := exec.CommandContext(ctx, "docker", args...)
-	c.Env = append(os.Environ(), build.Env...)
+	c := dockerCommand(ctx, args...)
+	c.Env = append(c.Env, build.Env...)
 	if build.NeedsBuildKit {
 		c.Env = append(c.Env, "DOCKER_BUILDKIT=1")
 	}

@@ -27,8 +27,6 @@ import (
 // maxAttempts bounds how often an upload continues after a lost connection or a change of the leader.
 const maxAttempts = 6
 
-const gzipMagic = "\x1f\x8b"
-
 // Push ships one image.
 type Push struct {
 	Client      skep.ImagesClient
@@ -126,12 +124,15 @@ func (p *Push) send(ctx context.Context, digest, file string, read func(int)) er
 		return err
 	}
 	defer f.Close()
-	magic := make([]byte, 4)
-	_, _ = f.ReadAt(magic, 0) // the manager rejects a file that is too short
-	if string(magic) == "\x28\xb5\x2f\xfd" {
-		return fmt.Errorf("layer %.19s is compressed with zstd: use a base image with gzip layers", digest)
+	blob := bufio.NewReader(io.TeeReader(f, writerFunc(func(data []byte) (int, error) { read(len(data)); return len(data), nil })))
+	content := io.NopCloser(blob)
+	compressed := hasMagic(blob, gzipMagic) // managers accept no other compression
+	if !compressed {
+		if content, err = decompress(blob); err != nil {
+			return err
+		}
 	}
-	compressed := string(magic[:2]) == gzipMagic
+	defer content.Close()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	stream, err := p.Client.UploadLayer(ctx)
@@ -143,7 +144,6 @@ func (p *Push) send(ctx context.Context, digest, file string, read func(int)) er
 			Stack: p.Stack, Digest: digest, Gzip: compressed || p.Compress, Data: bytes.Clone(data),
 		})
 	}), layers.ChunkBytes)
-	content := io.TeeReader(f, writerFunc(func(data []byte) (int, error) { read(len(data)); return len(data), nil }))
 	if p.Compress && !compressed {
 		w, _ := gzip.NewWriterLevel(chunks, gzip.BestSpeed) // the level is valid
 		_, err = io.Copy(w, content)

@@ -2,7 +2,6 @@ package ship
 
 import (
 	"bufio"
-	"compress/gzip"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -145,14 +144,11 @@ func (r *registry) store(blob io.Reader) (size int64, err error) {
 }
 
 func uncompressedDigest(blob io.Reader) (string, error) {
-	buffered := bufio.NewReaderSize(blob, 256<<10)
-	var content io.Reader = buffered
-	if magic, _ := buffered.Peek(len(gzipMagic)); string(magic) == gzipMagic {
-		var err error
-		if content, err = gzip.NewReader(buffered); err != nil {
-			return "", err
-		}
+	content, err := decompress(bufio.NewReaderSize(blob, readBufferBytes))
+	if err != nil {
+		return "", err
 	}
+	defer content.Close()
 	sum, err := digest.FromReader(content)
 	return sum.String(), err
 }

@@ -10,7 +10,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"os/exec"
 	"path"
 	"slices"
 	"strconv"
@@ -24,7 +23,7 @@ func (i *Image) save(ctx context.Context, prefix string, missing []string, files
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var stderr bytes.Buffer
-	c := exec.CommandContext(ctx, "docker", "image", "save", i.ID)
+	c := dockerCommand(ctx, "image", "save", i.ID)
 	c.Stderr, c.WaitDelay = &stderr, time.Second
 	out, err := c.StdoutPipe()
 	if err := cmp.Or(err, c.Start()); err != nil {
