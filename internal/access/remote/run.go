@@ -44,7 +44,11 @@ func (s Server) Run(ctx context.Context, command string, in io.Reader, notices i
 	stderr := &messages{out: notices}
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = in, &out, stderr
 	cmd.WaitDelay = time.Second // a ControlPersist master keeps standard error open
-	if err := cmd.Run(); err != nil && !errors.Is(err, exec.ErrWaitDelay) {
+	err = cmd.Run()
+	if refusal := refusedUser(out.Bytes()); refusal != nil {
+		return "", refusal
+	}
+	if err != nil && !errors.Is(err, exec.ErrWaitDelay) {
 		if cause := stderr.cause(); cause != "" {
 			return "", errors.New(cause)
 		}

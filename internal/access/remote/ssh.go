@@ -3,13 +3,16 @@ package remote
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"net"
 	"net/url"
 	"os"
 	"os/exec"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -156,11 +159,23 @@ func skipToGreeting(r *bufio.Reader) error {
 		}
 		b, err := r.ReadByte()
 		if err != nil {
-			return err
+			return cmp.Or(refusedUser(seen), err)
 		}
 		seen = append(seen, b)
 	}
 	return nil
+}
+
+// otherUserAdvice matches what the images of cloud providers print instead of running a command as root.
+var otherUserAdvice = regexp.MustCompile(`(?i)^Please log ?in as [ -~]{1,200}$`)
+
+// refusedUser returns an error if the standard output of ssh only asks for another user. Some hosts then exit with 0.
+func refusedUser(output []byte) error {
+	line := otherUserAdvice.Find(bytes.TrimSpace(output))
+	if line == nil {
+		return nil
+	}
+	return fmt.Errorf("the host ran no command, and printed: %s", line)
 }
 
 // socketPair returns a connection, and its other end as a file for a child process.

@@ -1,6 +1,9 @@
 package remote
 
 import (
+	"io"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -20,6 +23,26 @@ func TestFailureNamesItsCause(t *testing.T) {
 		m.Write([]byte(output))
 		if err := m.explainExit(nil); !strings.HasPrefix(err.Error(), want) || shown.String() != output {
 			t.Errorf("%.80q: got %.80q after showing %.80q", output, err, &shown)
+		}
+	}
+}
+
+func TestHostAsksForAnotherUser(t *testing.T) {
+	const advice = `Please login as the user "admin" rather than the user "root".`
+	for _, status := range []string{"142", "0"} {
+		dir := t.TempDir()
+		script := "#!/bin/sh\necho 'Warning: Permanently added a key' >&2; echo '" + advice + "'; echo; exit " + status
+		if err := os.WriteFile(filepath.Join(dir, "ssh"), []byte(script), 0o700); err != nil {
+			t.Fatal(err)
+		}
+		t.Setenv("PATH", dir)
+		server, _ := Parse("ssh://root@one.test")
+		_, runErr := server.Run(t.Context(), "true", nil, io.Discard)
+		_, dialErr := server.Dial(t.Context(), "", io.Discard)
+		for _, err := range []error{runErr, dialErr} {
+			if err == nil || !strings.Contains(err.Error(), advice) {
+				t.Errorf("status %s: got %v", status, err)
+			}
 		}
 	}
 }
