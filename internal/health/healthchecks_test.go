@@ -10,8 +10,8 @@ import (
 	"skep/store"
 )
 
-// startDatabase runs web as a project's service whose task t1 has raised retries.
-func (w *world) startDatabase() {
+// startWithRetries runs web as a project's service whose task t1 has raised retries.
+func (w *world) startWithRetries() {
 	w.startWeb("replicas=1")
 	w.Do(w.t, func(tx *store.Tx) error {
 		svc := proto.CloneOf(w.web())

@@ -234,7 +234,7 @@ var courses = map[problem.Kind]course{
 	},
 	problem.CheckFailing: {
 		start: step{func(w *world) {
-			w.startDatabase()
+			w.startWithRetries()
 			w.containers(&skep.TaskContainer{TaskId: "t1", State: skep.TaskContainer_RUNNING, FailedChecks: 3})
 		}, "service web fails its health check", "killed after 61 failures in a row; it has had 3", "'swarmctl service explain web'"},
 		end: func(w *world) {
