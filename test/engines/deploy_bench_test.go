@@ -16,7 +16,7 @@ import (
 
 const (
 	benchVisitInterval = 50 * time.Millisecond
-	benchVisitTimeout  = 2 * time.Second
+	benchVisitTimeout  = 90 * time.Second // longer than the proxy holds a request
 	// settledVisits is how many answers in a row must show the new version before a deploy counts as over.
 	settledVisits = 20
 	// exitFailed is the exit status of a deploy that was undone.
@@ -42,6 +42,8 @@ type deployer struct {
 	script, address        string
 	visitor                *visitor
 	gap, newVersion, whole []float64
+	slowest, alternation   []float64
+	atRest                 []float64 // in milliseconds
 	requests, failed       int
 }
 
@@ -74,6 +76,10 @@ func compareDeploys(ts *testscript.TestScript, _ bool, _ []string) {
 			project, what, medianAndRange(ours), medianAndRange(theirs), medianAndRange(ratios))
 	}
 	row("gap, s", skep.gap, compose.gap)
+	row("slowest answer, s", skep.slowest, compose.slowest)
+	row("answer at rest, ms", skep.atRest, compose.atRest)
+	fmt.Printf("result: %-9s %-19s Skep %s  Compose %s\n",
+		project, "alternation, s", medianAndRange(skep.alternation), medianAndRange(compose.alternation))
 	row("new version, s", skep.newVersion, compose.newVersion)
 	row("whole command, s", skep.whole, compose.whole)
 	fmt.Printf("result: %-9s %-19s Skep %s\n", project, "bad deploy", skep.measureBad(ts))
@@ -113,6 +119,12 @@ func (d *deployer) measure(ts *testscript.TestScript) {
 	d.gap = append(d.gap, record.gap().Seconds())
 	d.newVersion = append(d.newVersion, record.showing(version).answerTimes()[0].Sub(began).Seconds())
 	d.whole = append(d.whole, returned.Sub(began).Seconds())
+	d.slowest = append(d.slowest, slices.Max(record.durations()).Seconds())
+	d.alternation = append(d.alternation, record.alternation(version).Seconds())
+	rest := d.visitor.takeUntil(ts, func(r visits) bool { return len(r.showing(version)) >= settledVisits })
+	times := rest.durations()
+	d.atRest = append(d.atRest, 1000*times[len(times)/2].Seconds())
+	record = append(record, rest...)
 	d.requests += len(record)
 	d.failed += len(record.showing(siteDown))
 }

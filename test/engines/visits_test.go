@@ -56,6 +56,37 @@ func (r visits) gap() (longest time.Duration) {
 	return longest
 }
 
+// durations returns how long the good answers took, in ascending order.
+func (r visits) durations() (all []time.Duration) {
+	for _, v := range r {
+		if v.failure == "" {
+			all = append(all, v.ended.Sub(v.began))
+		}
+	}
+	slices.Sort(all)
+	return all
+}
+
+// alternation returns for how long after the first answer of a version new requests still got another one.
+func (r visits) alternation(version string) time.Duration {
+	first := r.showing(version).answerTimes()[0]
+	others := r.since(first).where(func(v visit) bool { return v.failure == "" && v.version != version })
+	if len(others) == 0 {
+		return 0
+	}
+	return others[len(others)-1].began.Sub(first)
+}
+
+// droppedTogether reports whether all visits got 502 and were open at the same moment, as when a server exits.
+func (r visits) droppedTogether() bool {
+	for _, v := range r {
+		if !strings.HasPrefix(v.failure, "502 ") || len(r.since(v.ended)) > 0 {
+			return false
+		}
+	}
+	return true
+}
+
 // timeline has a line for each run of equal answers, with its time from origin.
 func (r visits) timeline(origin time.Time) string {
 	var text strings.Builder

@@ -179,7 +179,7 @@ func serve(address string) error {
 	}()
 	http.HandleFunc("/", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "hello from", host) })
 	http.HandleFunc("/missing", http.NotFound)
-	http.HandleFunc("/version", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "version", os.Getenv("VERSION")) })
+	http.HandleFunc("/version", showVersion)
 	http.HandleFunc("/client", func(w http.ResponseWriter, r *http.Request) {
 		client, _, _ := net.SplitHostPort(r.RemoteAddr)
 		fmt.Fprintln(w, client)
@@ -187,6 +187,10 @@ func serve(address string) error {
 	fmt.Println("serves as", host)
 	server := http.Server{Addr: address, ReadHeaderTimeout: 5 * time.Second}
 	return server.ListenAndServe()
+}
+
+func showVersion(w http.ResponseWriter, _ *http.Request) {
+	fmt.Fprintln(w, "version", os.Getenv("VERSION"))
 }
 
 // provide serves a secret driver that returns non-reusable values.
