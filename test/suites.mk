@@ -156,7 +156,7 @@ test-life-short: build ## 20 rounds that mix operations and faults on three mana
 .PHONY: app-images test-apps-short
 app-images:
 	tools/build-app-images $(SKEP_CACHE)/apps
-test-apps-short: build app-images ## WordPress and Django behind Traefik, and a project behind Caddy, judged by a visitor.
+test-apps-short: build app-images ## WordPress, Django and Node behind Traefik, and a project behind Caddy, judged by a visitor.
 	$(ENGINE_TEST) -short -run='^TestApps' . $(TESTFLAGS)
 
 .PHONY: test-power-cuts

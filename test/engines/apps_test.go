@@ -6,6 +6,7 @@ import (
 	"context"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -25,7 +26,17 @@ const (
 // end at "[short] stop". docs/contributing/testing.md describes their commands.
 func TestApps(t *testing.T) {
 	t.Parallel()
-	p := paramsWithEngines(t, must(filepath.Glob("testdata/apps/*.txtar")), 1)
+	runApps(t, "testdata/apps/*.txtar", 1)
+}
+
+// TestAppsOnThreeMachines is TestApps with the proxy, the site and the leader on different machines.
+func TestAppsOnThreeMachines(t *testing.T) {
+	t.Parallel()
+	runApps(t, "testdata/apps/machines/*.txtar", 3)
+}
+
+func runApps(t *testing.T, scripts string, engines int) {
+	p := paramsWithEngines(t, must(filepath.Glob(scripts)), engines)
 	setup := p.Setup
 	p.Setup = func(env *testscript.Env) error {
 		if err := setup(env); err != nil {
@@ -36,6 +47,8 @@ func TestApps(t *testing.T) {
 	}
 	p.Cmds["load-images"] = loadAppImages
 	p.Cmds["visit"] = visitApp
+	p.Cmds["write-notes"] = writeNotes
+	p.Cmds["check-notes"] = checkNotes
 	p.Cmds["step"] = stepApp
 	testscript.Run(t, p)
 }
@@ -44,6 +57,7 @@ func TestApps(t *testing.T) {
 type appSite struct {
 	t       testing.TB
 	visitor *visitor
+	author  *author
 	version string // after the last step
 }
 
@@ -87,23 +101,24 @@ func loadAppImages(ts *testscript.TestScript, neg bool, args []string) {
 	}
 }
 
+// appPace slows down while requests are open. At a fixed rate, the visitor would overload the site on a busy machine.
+func appPace(open int64) time.Duration { return time.Duration(1+open) * appVisitInterval }
+
 // visitApp implements "visit URL PATTERN VERSION", which starts the visitor.
 func visitApp(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) != 3 {
 		ts.Fatalf("usage: visit URL PATTERN VERSION")
 	}
 	site := ts.Value(appSiteKey{}).(*appSite)
-	// At a fixed rate, the visitor would overload the site on a busy machine.
-	pace := func(open int64) time.Duration { return time.Duration(1+open) * appVisitInterval }
-	site.visitor = startVisitor(ts, ts.Getenv("ADDRESS1"), args[0], args[1], pace, appVisitTimeout)
+	site.visitor = startVisitor(ts, ts.Getenv("ADDRESS1"), args[0], args[1], appPace, appVisitTimeout)
 	site.version = args[2]
 }
 
-// stepApp implements "[!] step seamless|disruptive VERSION PROGRAM ARG…". A step that goes wrong fails the test but does
+// stepApp implements "[!] step seamless|held|disruptive VERSION PROGRAM ARG…". A step that goes wrong fails the test but does
 // not end the script, so that one long run reports all of them.
 func stepApp(ts *testscript.TestScript, mustFail bool, args []string) {
-	if len(args) < 3 || (args[0] != "seamless" && args[0] != "disruptive") {
-		ts.Fatalf("usage: [!] step seamless|disruptive VERSION PROGRAM ARG…")
+	if len(args) < 3 || !slices.Contains([]string{"seamless", "held", "disruptive"}, args[0]) {
+		ts.Fatalf("usage: [!] step seamless|held|disruptive VERSION PROGRAM ARG…")
 	}
 	site := ts.Value(appSiteKey{}).(*appSite)
 	step := visitedStep{began: time.Now(), before: site.version, after: args[1], disruptive: args[0] == "disruptive"}
@@ -117,7 +132,9 @@ func stepApp(ts *testscript.TestScript, mustFail bool, args []string) {
 		ts.Logf("FAIL: %s", reason)
 		site.t.Errorf("step %s: %s", strings.Join(args, " "), reason)
 	}
-	if forbidden := record.where(step.forbids); len(forbidden) > 0 {
+	forbidden := record.where(step.forbids)
+	excused := args[0] == "held" && forbidden.droppedTogether()
+	if len(forbidden) > 0 && !excused {
 		fail("the visitor must not have seen:\n" + forbidden.timeline(step.began))
 	}
 	switch {

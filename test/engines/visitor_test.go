@@ -27,6 +27,8 @@ type visitor struct {
 	url    string
 	page   *regexp.Regexp // matches a good page; its first group is the version
 	stop   func()
+	// then, if set, sends the further requests of a visit, given the version of its page.
+	then func(ctx context.Context, version string) error
 
 	mu      sync.Mutex
 	pending []<-chan visit // in the order of their start
@@ -34,6 +36,12 @@ type visitor struct {
 
 // startVisitor waits until the proxy at address serves the page, and then visits it until the script ends.
 func startVisitor(ts *testscript.TestScript, address, url, page string, pace visitPace, timeout time.Duration) *visitor {
+	v := newVisitor(ts, address, url, page, timeout)
+	v.start(ts, pace)
+	return v
+}
+
+func newVisitor(ts *testscript.TestScript, address, url, page string, timeout time.Duration) *visitor {
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM([]byte(ts.ReadFile(ts.Getenv("WORK") + "/root.pem")))
 	transport := &http.Transport{
@@ -42,7 +50,10 @@ func startVisitor(ts *testscript.TestScript, address, url, page string, pace vis
 			return new(net.Dialer).DialContext(ctx, network, address+":443")
 		},
 	}
-	v := &visitor{client: &http.Client{Transport: transport, Timeout: timeout}, url: url, page: regexp.MustCompile(page)}
+	return &visitor{client: &http.Client{Transport: transport, Timeout: timeout}, url: url, page: regexp.MustCompile(page)}
+}
+
+func (v *visitor) start(ts *testscript.TestScript, pace visitPace) {
 	script.Poll(ts, 2*time.Minute, func() string { return v.request(context.Background()).failure })
 
 	ctx, cancel := context.WithCancel(context.Background())
@@ -51,10 +62,9 @@ func startVisitor(ts *testscript.TestScript, address, url, page string, pace vis
 	v.stop = func() {
 		cancel()
 		running.Wait()
-		transport.CloseIdleConnections()
+		v.client.CloseIdleConnections()
 	}
 	ts.Defer(v.stop)
-	return v
 }
 
 func (v *visitor) run(ctx context.Context, pace visitPace) {
@@ -83,6 +93,9 @@ func (v *visitor) run(ctx context.Context, pace visitPace) {
 func (v *visitor) request(ctx context.Context) visit {
 	began := time.Now()
 	version, err := v.getVersion(ctx)
+	if err == nil && v.then != nil {
+		err = v.then(ctx, version)
+	}
 	if err != nil {
 		return visit{began: began, ended: time.Now(), failure: err.Error()}
 	}

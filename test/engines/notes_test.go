@@ -1,0 +1,136 @@
+//go:build slow
+
+package engines
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"crypto/sha256"
+	"fmt"
+	"io"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/rogpeppe/go-internal/testscript"
+)
+
+// notesTimeout is longer than the proxy holds a request.
+const notesTimeout = 2 * time.Minute
+
+// author uses the application in testdata/apps/notes as a browser would. After each page it loads the page's asset,
+// posts a note with an upload, and opens a WebSocket.
+type author struct {
+	*visitor
+
+	notesMu      sync.Mutex
+	acknowledged []string           // the IDs of notes
+	switches     map[[2]string]bool // the versions of a page and of the server that lacked its asset
+}
+
+// writeNotes implements "write-notes VERSION", which starts an author as the script's visitor.
+func writeNotes(ts *testscript.TestScript, neg bool, args []string) {
+	if neg || len(args) != 1 {
+		ts.Fatalf("usage: write-notes VERSION")
+	}
+	a := &author{visitor: newVisitor(ts, ts.Getenv("ADDRESS1"), "https://notes.example/", `release (\w+)`, notesTimeout)}
+	a.switches = map[[2]string]bool{}
+	a.then = a.use
+	a.start(ts, appPace)
+	site := ts.Value(appSiteKey{}).(*appSite)
+	site.author, site.visitor, site.version = a, a.visitor, args[0]
+}
+
+// use sends its requests at once, so that each kind meets the gap of an update.
+func (a *author) use(ctx context.Context, version string) error {
+	var failures [3]error
+	var requests sync.WaitGroup
+	requests.Go(func() { failures[0] = a.loadAsset(ctx, version) })
+	requests.Go(func() { failures[1] = a.post(ctx) })
+	requests.Go(func() { failures[2] = a.openWebSocket(ctx) })
+	requests.Wait()
+	return cmp.Or(failures[:]...)
+}
+
+func (a *author) send(ctx context.Context, method, path, body string) (string, error) {
+	response, err := a.client.Do(must(http.NewRequestWithContext(ctx, method, a.url+path, strings.NewReader(body))))
+	if err != nil {
+		return "", err
+	}
+	defer response.Body.Close()
+	answer, err := io.ReadAll(response.Body)
+	if response.StatusCode != http.StatusOK {
+		return string(answer), fmt.Errorf("%s: %.60q", response.Status, answer)
+	}
+	return string(answer), err
+}
+
+func digest(text string) string { return fmt.Sprintf("%x", sha256.Sum256([]byte(text))) }
+
+// loadAsset accepts that the last pages of a version ask its successor, but not that the versions take turns.
+func (a *author) loadAsset(ctx context.Context, version string) error {
+	answer, err := a.send(ctx, http.MethodGet, "assets/"+digest(version)+".css", "")
+	other, missing := strings.CutPrefix(answer, "not found in release ")
+	if missing && a.switchedFrom(version, other) {
+		return nil
+	}
+	return err
+}
+
+// switchedFrom records a change of version, and reports false if the opposite one was seen since "check-notes".
+func (a *author) switchedFrom(old, next string) bool {
+	a.notesMu.Lock()
+	defer a.notesMu.Unlock()
+	a.switches[[2]string{old, next}] = true
+	return !a.switches[[2]string{next, old}]
+}
+
+func uploadFor(id string) string { return strings.Repeat(id, 1000) }
+
+func (a *author) post(ctx context.Context) error {
+	id := rand.Text()
+	if _, err := a.send(ctx, http.MethodPost, "notes/"+id, uploadFor(id)); err != nil {
+		return err
+	}
+	a.notesMu.Lock()
+	defer a.notesMu.Unlock()
+	a.acknowledged = append(a.acknowledged, id)
+	return nil
+}
+
+func (a *author) openWebSocket(ctx context.Context) error {
+	request := must(http.NewRequestWithContext(ctx, http.MethodGet, a.url+"live", nil))
+	request.Header = http.Header{
+		"Connection": {"Upgrade"}, "Upgrade": {"websocket"},
+		"Sec-Websocket-Version": {"13"}, "Sec-Websocket-Key": {"AAAAAAAAAAAAAAAAAAAAAA=="},
+	}
+	response, err := a.client.Do(request)
+	if err != nil {
+		return err
+	}
+	defer response.Body.Close()
+	if response.StatusCode != http.StatusSwitchingProtocols {
+		return fmt.Errorf("%s for a WebSocket", response.Status)
+	}
+	return nil
+}
+
+// checkNotes implements "check-notes": each acknowledged note is stored once, with its whole upload.
+func checkNotes(ts *testscript.TestScript, _ bool, _ []string) {
+	a := ts.Value(appSiteKey{}).(*appSite).author
+	a.notesMu.Lock()
+	acknowledged := slices.Clone(a.acknowledged)
+	clear(a.switches)
+	a.notesMu.Unlock()
+	stored, err := a.send(context.Background(), http.MethodGet, "notes", "")
+	ts.Check(err)
+	for _, id := range acknowledged {
+		if n := strings.Count(stored, id+" "+digest(uploadFor(id))); n != 1 {
+			ts.Fatalf("note %s is stored %d times with its upload", id, n)
+		}
+	}
+	ts.Logf("%d acknowledged notes are stored once", len(acknowledged))
+}
