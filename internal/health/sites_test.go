@@ -24,7 +24,7 @@ func (w *world) siteFindings(closed *skep.ClosedPorts, f *skep.SiteFinding) {
 	if _, exists := w.Store.Read().Services.Get("web"); !exists {
 		w.run("service web; task t1 RUNNING; service proxy; task t2 RUNNING")
 		w.editSpec("proxy", func(spec *api.ServiceSpec) {
-			spec.Task.GetContainer().Args = []string{"--providers.swarm.exposedByDefault=false"}
+			spec.Task.GetContainer().Args = []string{"--providers.swarm.exposedByDefault=false", "--certificatesresolvers.acme.acme.tlschallenge"}
 			spec.Task.Networks = []*api.NetworkAttachmentConfig{{Target: "edge"}}
 		})
 		w.editSpec("web", func(spec *api.ServiceSpec) {

@@ -69,21 +69,31 @@ func (d declaration) rule() string {
 	return d.protocol + strings.Join(strings.Fields(strings.ReplaceAll(d.options["rule"], `"`, "`")), "")
 }
 
-// ruleConflict returns the first router of another service that takes the same requests elsewhere, or nil.
-func (p *provider) ruleConflict(router declaration) *Mistake {
-	for _, other := range p.byRule[router.rule()] {
-		sameTarget := router.options["service"] != "" && router.options["service"] == other.options["service"]
-		if other.owner == router.owner || sameTarget || !p.listenTogether(router.options, other.options) {
-			continue
-		}
-		return &Mistake{
-			Other: other.owner.stored, Effect: Misrouted, Topic: "the rule " + strings.TrimPrefix(router.rule(), router.protocol),
-			Cause:         fmt.Sprintf("its %v has the same rule as %s, so either may get the requests", router.identity, p.sees.name(other.owner.stored)),
-			Remedy:        "change the rule, or remove the other one",
-			MayBeIntended: router.options["priority"] != other.options["priority"],
+// ruleConflicts returns the routers of other services that take some host's requests elsewhere.
+func (p *provider) ruleConflicts(router declaration) (found []*Mistake) {
+	for _, r := range router.routes() {
+		rivals := p.byRoute[r.key()]
+		for _, other := range rivals[:min(len(rivals), maxListed)] {
+			sameTarget := router.options["service"] != "" && router.options["service"] == other.options["service"]
+			if other.owner == router.owner || sameTarget || !p.listenTogether(router.options, other.options) {
+				continue
+			}
+			shared := "the same rule as"
+			if router.rule() != other.rule() {
+				shared = "the host " + r.host + " in common with"
+			}
+			m := &Mistake{
+				Other: other.owner.stored, Effect: Misrouted, Topic: "the rule " + r.String(), SharedHost: r.host,
+				Cause:  fmt.Sprintf("its %v has %s %s, so either may get the requests", router.identity, shared, p.sees.name(other.owner.stored)),
+				Remedy: "change the rule, or remove the other one",
+			}
+			if router.options["priority"] != other.options["priority"] {
+				m.Effect, m.MayBeIntended = Ranked, true
+			}
+			found = append(found, m)
 		}
 	}
-	return nil
+	return found
 }
 
 func (p *provider) listenTogether(a, b settings) bool {

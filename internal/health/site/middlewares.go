@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"path"
 	"regexp"
+	"slices"
+	"strings"
 
 	"skep/api"
 )
@@ -30,6 +32,37 @@ func (p *provider) middlewareMistake(service declaration) *Mistake {
 		}
 	}
 	return nil
+}
+
+// unusedLogin returns a mistake if a service with routers declares a login or an allow list that nothing refers to.
+func (p *provider) unusedLogin(middleware declaration) *Mistake {
+	guards := slices.ContainsFunc([]string{"basicauth", "digestauth", "forwardauth", "ipallowlist"}, middleware.options.enables)
+	if !guards || len(middleware.owner.declared(middleware.protocol, routerKind)) == 0 {
+		return nil
+	}
+	uses := func(d declaration) bool { return d.options.usesMiddleware(middleware.name) }
+	if p.options.usesMiddleware(middleware.name) || slices.ContainsFunc(p.declarations, uses) {
+		return nil
+	}
+	remedy := "add it to the middlewares of a router"
+	if Declared(middleware.owner.stored.GetSpec()) {
+		remedy = "add " + middleware.name + " to the label traefik.http.routers.site.middlewares"
+	}
+	return &Mistake{
+		Effect: Unprotected, MayBeIntended: true, Remedy: remedy,
+		Cause: "no router uses its " + middleware.String() + ", so it keeps nobody out",
+	}
+}
+
+// usesMiddleware reads the lists of routers, services, chains and entry points alike.
+func (s settings) usesMiddleware(name string) bool {
+	isIt := func(reference string) bool { return localName(reference) == strings.ToLower(name) }
+	for option := range s {
+		if strings.Contains(option, "middlewares") && slices.ContainsFunc(s.list(option), isIt) {
+			return true
+		}
+	}
+	return false
 }
 
 // filesLack reports whether Traefik certainly reads no file that declares a name: it has no file provider, or that

@@ -23,6 +23,12 @@ const (
 	Unreachable
 	// Misrouted: requests may reach another service.
 	Misrouted
+	// Ranked: a priority that the user has written decides which of two services gets the requests.
+	Ranked
+	// Uncertified: Traefik serves its default certificate, which browsers refuse.
+	Uncertified
+	// Unprotected: requests pass no login.
+	Unprotected
 )
 
 // Mistake is something in the specs that keeps requests from the right service.
@@ -32,6 +38,8 @@ type Mistake struct {
 	Effect         Effect
 	// Topic tells the mistakes of one service apart. For a conflict, it says what the two services share.
 	Topic string
+	// SharedHost is the host whose requests both services take, as Service spells it.
+	SharedHost string
 	// Uncompared holds options of Service that may conflict with hidden ones, so any change of them may do harm.
 	Uncompared string
 	// Cause and Remedy speak of Service. They quote its labels, so they may hold a confidential value.
@@ -114,7 +122,11 @@ func (p *provider) mistakes(svc *labelledService) (all []Mistake) {
 	for _, d := range svc.declarations {
 		add(p.nameConflict(d))
 		if d.kind == routerKind {
-			add(p.routerMistake(d), p.ruleConflict(d))
+			add(p.routerMistake(d), p.certificateMistake(d))
+			add(p.ruleConflicts(d)...)
+		}
+		if d.kind == middlewareKind {
+			add(p.unusedLogin(d))
 		}
 		if d.kind == serviceKind {
 			add(p.middlewareMistake(d))

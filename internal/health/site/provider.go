@@ -21,14 +21,15 @@ type provider struct {
 	sees     Viewer
 	// optionsKnown is false if Traefik may read a file, which then replaces its arguments and environment.
 	optionsKnown bool
+	declarations []declaration
 	byIdentity   map[identity][]declaration
-	byRule       map[string][]declaration
+	byRoute      map[route][]declaration
 }
 
 func newProvider(s *store.Snapshot, proxy *api.Service, sees Viewer, services []*labelledService) *provider {
-	p := &provider{snapshot: s, sees: sees, byIdentity: map[identity][]declaration{}, byRule: map[string][]declaration{}}
+	p := &provider{snapshot: s, sees: sees, byIdentity: map[identity][]declaration{}, byRoute: map[route][]declaration{}}
 	p.Proxy = Proxy{Service: proxy, options: optionsOf(proxy.GetSpec().GetTask())}
-	if p.options["configfile"] != "" || mayMountConfigFile(proxy.GetSpec().GetTask().GetContainer()) {
+	if p.mayReadConfigFile() {
 		p.options = nil
 	}
 	p.optionsKnown = p.options.enables("providers")
@@ -44,8 +45,9 @@ func newProvider(s *store.Snapshot, proxy *api.Service, sees Viewer, services []
 				continue
 			}
 			p.byIdentity[d.identity] = append(p.byIdentity[d.identity], d)
-			if d.options["rule"] != "" {
-				p.byRule[d.rule()] = append(p.byRule[d.rule()], d)
+			p.declarations = append(p.declarations, d)
+			for _, r := range d.routes() {
+				p.byRoute[r.key()] = append(p.byRoute[r.key()], d)
 			}
 		}
 	}

@@ -192,14 +192,6 @@ func (p Proxy) entryPointsOf(router settings) []settings {
 	return slices.Collect(maps.Values(all))
 }
 
-// HasResolver reports whether a certificate resolver should supply the certificate of a site. The TLS settings of
-// a router replace those of its entry points.
-func (p Proxy) HasResolver(site Site) bool {
-	ofEntryPoint := func(entry settings) bool { return entry["http.tls.certresolver"] != "" }
-	return slices.ContainsFunc(site.routers, func(router settings) bool {
-		if router.enables("tls") {
-			return router["tls.certresolver"] != ""
-		}
-		return slices.ContainsFunc(p.entryPointsOf(router), ofEntryPoint)
-	})
+func (p Proxy) mayReadConfigFile() bool {
+	return p.options["configfile"] != "" || mayMountConfigFile(p.GetSpec().GetTask().GetContainer())
 }

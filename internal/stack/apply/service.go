@@ -108,6 +108,7 @@ func (d *Deployment) decide(s *store.Snapshot, old *api.Service, want *api.Servi
 	d.keepImageVolumes(s, old, spec)
 	d.supplyStartPeriod(s, old, spec)
 	if !d.Options.Rollback {
+		site.SplitHosts(old.GetSpec(), spec)
 		site.AddRetry(s, spec)
 	}
 	dataNotes := d.addImageVolumes(s, old, spec)

@@ -199,6 +199,7 @@ func (s serviceTranslator) translateLabels() {
 	}
 	maps.Copy(labels, s.Labels)
 	s.Labels, s.LabelFiles = labels, nil
+	s.warnOfStraySite()
 	// In a swarm, Traefik reads the labels of services instead of containers.
 	forTraefik := func(name string) bool { return strings.HasPrefix(name, "traefik.") }
 	if value, isSite := s.Extensions[extensionKey]; isSite {

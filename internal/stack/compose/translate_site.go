@@ -49,6 +49,27 @@ func (s serviceTranslator) translateSite(value any) {
 	s.joinProxyNetwork(key)
 }
 
+// warnOfStraySite finds an x-skep that is misspelled or indented too far. Compose accepts any key that begins with x-.
+func (s serviceTranslator) warnOfStraySite() {
+	sections := map[string]spec.Extensions{s.key: s.Extensions, s.key + ".deploy": s.Deploy.Extensions}
+	if s.HealthCheck != nil {
+		sections[s.key+".healthcheck"] = s.HealthCheck.Extensions
+	}
+	for section, extensions := range sections {
+		for name, value := range extensions {
+			settings, _ := value.(mapping)
+			advice := suggest(name, []string{extensionKey}, "")
+			switch key := join(section, name); {
+			case advice == "", settings["site"] == nil: // it belongs to another tool
+			case section != s.key:
+				s.warnf(s.at(key), "ignored, so it declares no site: put x-skep directly under the service")
+			case name != extensionKey:
+				s.warnf(s.at(key), "ignored, so it declares no site: %s", advice)
+			}
+		}
+	}
+}
+
 const (
 	siteNetwork   = "skep-" + site.ProxyNetwork
 	routerLabels  = "traefik.http.routers."

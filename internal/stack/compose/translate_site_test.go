@@ -105,3 +105,27 @@ func TestSiteKeepsTheIsolationOfItsService(t *testing.T) {
 		}
 	}
 }
+
+func TestStraySite(t *testing.T) {
+	t.Parallel()
+	for line, want := range map[string]string{
+		"x-skpe: {site: a.test}":           "did you mean x-skep?",
+		"deploy: {x-skep: {site: a.test}}": "directly under the service",
+		"x-step: {order: 1}":               "",
+		"x-skep: {site: a.test, port: 80}": "",
+	} {
+		stack, err := loadProjectIn(t, map[string]string{"compose.yml": "services: {web: {image: a, " + line + "}}"})
+		if err != nil {
+			t.Fatal(err)
+		}
+		var got string
+		for _, w := range stack.Warnings {
+			if strings.Contains(w.Message, "declares no site") {
+				got = w.Message
+			}
+		}
+		if !strings.Contains(got, want) || (got == "") != (want == "") {
+			t.Errorf("%s: got %q, want %q", line, got, want)
+		}
+	}
+}

@@ -25,6 +25,7 @@ func warnOfRouting(ctx context.Context, r *apply.Request, p *Prediction) {
 	if first < 0 {
 		return
 	}
+	warnOfDroppedHosts(p)
 	sees := func(o store.Object) bool { return access.From(ctx).Sees(access.SubjectOf(o)) }
 	added := addedMistakes(r, p, sees)
 	changes, finder := serviceChanges(p.Plan.Changes), redact.NewFinder(p.After)
@@ -66,7 +67,9 @@ func addedMistakes(r *apply.Request, p *Prediction, sees site.Viewer) []site.Mis
 	keyOf := func(m site.Mistake) key { return key{store.NameOf(m.Service), m.Topic, m.Uncompared} }
 	old := map[key]bool{}
 	for _, m := range site.Mistakes(p.Before, sees, r.Services) {
-		old[keyOf(m)] = true
+		old[keyOf(m)] = old[keyOf(m)] || m.Effect != site.Ranked
 	}
-	return slices.DeleteFunc(site.Mistakes(p.After, sees, r.Services), func(m site.Mistake) bool { return old[keyOf(m)] })
+	return slices.DeleteFunc(site.Mistakes(p.After, sees, r.Services), func(m site.Mistake) bool {
+		return old[keyOf(m)] || m.Effect == site.Ranked
+	})
 }

@@ -8,6 +8,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/access"
 	"skep/internal/stack/stacktest"
+	"skep/internal/state"
 	"skep/model"
 	"skep/store"
 )
@@ -74,4 +75,30 @@ func TestPlanMarksHarmToAnotherStack(t *testing.T) {
 	f.MustApply(stacktest.ServicePart(routed("app_web", "middlewares.m.compress=true")))
 	stacktest.ExpectWarning(t, planAs(t, f, skep.Rights_ADMIN, routed("app_web")), "blog_proxy: its Traefik router blog names the unknown middleware m")
 	stacktest.ExpectWarning(t, planAs(t, f, skep.Rights_DEPLOY, routed("app_web")), "breaks a route of another stack")
+}
+
+func TestOverlappingHostsAreALoss(t *testing.T) {
+	t.Parallel()
+	const overlap = "routers.b.rule=Host(`a`)||Host(`staging`)"
+	for labels, lost := range map[string]bool{
+		overlap:                                  true,
+		overlap + " routers.b.priority=1":        false,
+		overlap + " routers.b.entrypoints=inner": false,
+		"routers.b.rule=Host(`www`)||Host(`a`)":  false,
+		"routers.b.rule=Host(`a`)&&Path(`/api`)": false,
+	} {
+		f := withNeighbour(t, routed("blog_web", "routers.a.rule=Host(`a`) || Host(`www`)", "routers.a.entrypoints=web"))
+		web := routed("app_web", strings.Fields(labels)...)
+		web.Annotations.Labels[state.ComposeLabel] = "true"
+		if got := planAs(t, f, skep.Rights_DEPLOY, web).Losses; (len(got) == 1 && got[0].Name == "a") != lost {
+			t.Errorf("%s: got %v", labels, got)
+		}
+	}
+}
+
+func TestPlanNamesDroppedHosts(t *testing.T) {
+	t.Parallel()
+	f := stacktest.New(t, 1)
+	f.MustApply(stacktest.ServicePart(routed("app_web", "routers.r.rule=Host(`a`) || Host(`b`) || Host(`c`)")))
+	stacktest.ExpectWarning(t, planAs(t, f, skep.Rights_ADMIN, routed("app_web", "routers.r.rule=Host(`b`)")), "no longer serves a, c")
 }

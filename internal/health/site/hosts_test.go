@@ -1,0 +1,86 @@
+package site
+
+import (
+	"maps"
+	"strings"
+	"testing"
+
+	"skep/api"
+	"skep/internal/state"
+)
+
+func TestSplitHosts(t *testing.T) {
+	t.Parallel()
+	const router, joined = "http.routers.x-skep-shop_web", "Host(`b`) || Host(`a`)"
+	declared := func(rule string, more ...string) *api.ServiceSpec {
+		lines := append(more, router+".rule="+rule, router+".middlewares=login", "http.services.x-skep-shop_web.loadbalancer.server.port=80")
+		spec := service("shop_web", lines...).Spec
+		spec.Annotations.Labels[state.ComposeLabel] = "true"
+		return spec
+	}
+	split := declared("Host(`b`)", router+"+2.rule=Host(`a`)", router+"+2.middlewares=login")
+	for name, c := range map[string]struct{ old, want *api.ServiceSpec }{
+		"new":             {nil, split},
+		"already split":   {split, split},
+		"gains a host":    {declared("Host(`b`)"), split},
+		"changes a host":  {declared("Host(`b`) || Host(`c`)"), split},
+		"keeps its hosts": {declared("Host(`a`) || Host(`b`)"), declared(joined)},
+	} {
+		spec := declared(joined)
+		SplitHosts(c.old, spec)
+		if !maps.Equal(spec.Annotations.Labels, c.want.Annotations.Labels) {
+			t.Errorf("%s: got %v", name, spec.Annotations.Labels)
+		}
+	}
+}
+
+func TestRulesConflictByHost(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		a, b string
+		want bool
+	}{
+		{"Host(`a`)", "Host(`b`) || Host(`A`)", true},
+		{"Host(`a`)", "Host(`a`) && PathPrefix(`/`)", true},
+		{"Host(`a`) && Path(`/x`)", "Path(`/x`) && (Host(`b`) || Host(`a`))", true},
+		{"Path(`/x`)", "Path(`/x`)", true},
+		{"Host(`a`)", "Host(`a`) && Path(`/`)", false},
+		{"Host(`a`)", "Host(`b`) || Host(`a`) && PathPrefix(`/api`)", false},
+		{"Host(`a`)", "!Host(`a`)", false},
+	} {
+		s := snapshotOf(t, service("a_web", "http.routers.a.rule="+c.a), service("b_web", "http.routers.b.rule="+c.b))
+		if got := Mistakes(s, seesAll, nil); (len(got) > 0) != c.want {
+			t.Errorf("%+v: got %v", c, got)
+		}
+	}
+}
+
+func TestMistakesOfCertificatesAndLogins(t *testing.T) {
+	t.Parallel()
+	const acme, tls = "--certificatesresolvers.acme.acme.storage=/a ", "http.routers.r.tls=true "
+	const login = "http.middlewares.m.basicauth.users=a "
+	for _, c := range []struct{ proxy, web, want string }{
+		{acme, tls, "without a certresolver"},
+		{acme, "http.routers.r.tls.certresolver=le", "unknown certresolver le"},
+		{acme, "http.routers.r.tls.certresolver=acme", ""},
+		{"", tls, ""},
+		{acme + "--providers.file.directory=/a", tls, ""},
+		{acme + "/etc/traefik/traefik.yml", tls, ""},
+		{acme + "--entrypoints.https.http.tls.domains[0].sans=*.test", tls, ""},
+		{acme, tls + "http.routers.q.rule=Host(`a.test`)&&Path(`/q`) http.routers.q.tls.certresolver=acme", ""},
+		{"", login, "no router uses its Traefik middleware m"},
+		{"", login + "http.routers.r.middlewares=m@swarm", ""},
+		{"", login + "http.routers.r.middlewares=c http.middlewares.c.chain.middlewares=m", ""},
+		{"--entrypoints.https.http.middlewares=m@swarm", login, ""},
+	} {
+		web := service("shop_web", strings.Fields("+edge http.routers.r.rule=Host(`a.test`) http.services.s.loadbalancer.server.port=80 "+c.web)...)
+		proxy := service("proxy_traefik", strings.Fields("+edge --providers.swarm "+c.proxy)...)
+		got := ""
+		for _, m := range Mistakes(snapshotOf(t, web, proxy), seesAll, nil) {
+			got += m.Cause
+		}
+		if !strings.Contains(got, c.want) || (got == "") != (c.want == "") {
+			t.Errorf("%+v: got %q", c, got)
+		}
+	}
+}

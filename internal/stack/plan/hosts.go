@@ -1,0 +1,87 @@
+package plan
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"skep/api"
+	"skep/internal/access"
+	"skep/internal/health/site"
+	"skep/internal/observe/redact"
+	"skep/model"
+	"skep/store"
+)
+
+// takenHosts returns, by service name, the hosts that the deployment begins to share with another stack. Two stacks with
+// equal hosts may be blue and green, and only get the warning of a routing mistake.
+func takenHosts(caller *access.Caller, p *Prediction) map[string][]loss {
+	type overlap struct{ host, rival string }
+	overlapOf := func(m site.Mistake) overlap { return overlap{strings.ToLower(m.SharedHost), ownerOf(m.Other)} }
+	known := map[overlap]bool{}
+	for _, m := range sharedHosts(p.Before, p.Plan.Stack) {
+		known[overlapOf(m)] = true
+	}
+	losses, own := map[string][]loss{}, hostsOf(p.After, p.Plan.Stack)
+	for _, m := range sharedHosts(p.After, p.Plan.Stack) {
+		if known[overlapOf(m)] || maps.Equal(own, hostsOf(p.After, ownerOf(m.Other))) {
+			continue
+		}
+		known[overlapOf(m)] = true
+		rival := "another stack"
+		if caller.Sees(access.SubjectOf(m.Other)) {
+			rival = "the service " + store.NameOf(m.Other)
+		}
+		advice := "remove the host from one of them"
+		if site.Declared(m.Service.GetSpec()) {
+			advice += " (an override file adds to a list of hosts, unless it says 'site: !override [HOST]')"
+		}
+		name, host := store.NameOf(m.Service), redact.NewFinder(p.After).Service(m.Service.GetId()).Text(m.SharedHost)
+		text := fmt.Sprintf("it could take the visitors of %s from %s; %s", host, rival, advice)
+		losses[name] = append(losses[name], loss{name: host, text: text})
+	}
+	return losses
+}
+
+// sharedHosts returns the conflicts over hosts between a stack and the services outside it.
+func sharedHosts(s *store.Snapshot, stack string) (shared []site.Mistake) {
+	for _, m := range site.Mistakes(s, func(store.Object) bool { return true }, nil) {
+		overHost := m.SharedHost != "" && m.Effect == site.Misrouted
+		if overHost && ownerOf(m.Service) == stack && ownerOf(m.Other) != stack {
+			shared = append(shared, m)
+		}
+	}
+	return shared
+}
+
+// ownerOf returns the stack of a service, or its ID if it has none.
+func ownerOf(svc *api.Service) string {
+	return cmp.Or(svc.GetSpec().GetAnnotations().GetLabels()[model.StackLabel], svc.GetId())
+}
+
+func hostsOf(s *store.Snapshot, owner string) map[string]bool {
+	hosts := map[string]bool{}
+	for svc := range s.Services.All() {
+		if ownerOf(svc) != owner {
+			continue
+		}
+		for _, host := range site.Names(svc) {
+			hosts[strings.ToLower(host)] = true
+		}
+	}
+	return hosts
+}
+
+// warnOfDroppedHosts names the hosts that no service of the stack has after the deployment.
+func warnOfDroppedHosts(p *Prediction) {
+	kept, finder := hostsOf(p.After, p.Plan.Stack), redact.NewFinder(p.Before)
+	for name, c := range serviceChanges(p.Plan.Changes) {
+		before, _ := p.Before.Services.Named(name)
+		dropped := slices.DeleteFunc(site.Names(before), func(host string) bool { return kept[strings.ToLower(host)] })
+		if len(dropped) > 0 {
+			c.Warnings = append(c.Warnings, "it no longer serves "+finder.Service(before.GetId()).Text(strings.Join(dropped, ", ")))
+		}
+	}
+}
