@@ -127,6 +127,9 @@ func serverOf(t *api.Task) swarm.Task {
 		ID: t.GetId(), ServiceID: t.GetServiceId(), Slot: int(t.GetSlot()),
 		DesiredState: swarm.TaskStateRunning, Status: swarm.TaskStatus{State: swarm.TaskStateRunning},
 	}
+	if c := t.GetStatus().GetContainer(); c != nil {
+		server.Status.ContainerStatus = &swarm.ContainerStatus{ContainerID: c.GetContainerId()}
+	}
 	for _, a := range t.GetNetworks() {
 		attachment := swarm.NetworkAttachment{Network: swarm.Network{ID: a.GetNetwork().GetId()}, Addresses: convert.TaskAddresses(a)}
 		server.NetworksAttachments = append(server.NetworksAttachments, attachment)
