@@ -142,7 +142,7 @@ func (s *statusReport) printProject(ctx context.Context) error {
 }
 
 func siteStatus(checked *skep.CheckedSite) string {
-	text := checked.Url + " " + describeAnswer(checked.Answer)
+	text := siteText(checked)
 	if c := checked.Answer.GetCertificate(); c != nil && !checked.Answer.DefaultCertificate {
 		text += " (certificate: " + timeLeft(time.Now(), c.NotAfter) + ")"
 	}

@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -10,6 +9,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/health/problem"
 	"skep/internal/health/site"
 	"skep/internal/health/status"
 	"skep/internal/observe/describe"
@@ -37,15 +37,15 @@ func (s *statusReport) gather(ctx context.Context) (err error) {
 	if s.statuses, err = s.conn.listedStatuses(ctx, s.services...); err != nil {
 		return err
 	}
+	if s.stack != "" && slices.ContainsFunc(s.services, func(v *api.Service) bool { return len(site.Hosts(v.Spec)) > 0 }) {
+		s.gatherSites(ctx) // first, so that health has forgotten the faults that have ended
+	}
 	s.check(ctx, "the health of the swarm", func(ctx context.Context) error {
 		health, err := skep.NewInsightClient(s.conn.grpc).ClusterHealth(ctx, &skep.ClusterHealthRequest{})
-		s.addProblems(health.GetProblems())
+		s.addProblems(slices.DeleteFunc(health.GetProblems(), s.isOutdated))
 		return err
 	})
 	s.check(ctx, "the backups", s.gatherBackups)
-	if s.stack != "" && slices.ContainsFunc(s.services, func(v *api.Service) bool { return len(site.Hosts(v.Spec)) > 0 }) {
-		s.check(ctx, "whether the sites answer now", s.gatherSites)
-	}
 	for _, v := range s.services {
 		c := s.statuses[v.Id]
 		atWork := model.Job(v.Spec) && c.GetState() == skep.ServiceConvergence_PROGRESSING
@@ -62,8 +62,15 @@ func (s *statusReport) gather(ctx context.Context) (err error) {
 		}
 		s.problems = append(s.problems, p)
 	}
-	slices.SortStableFunc(s.problems, func(x, y *skep.Problem) int { return cmp.Compare(y.Severity, x.Severity) })
+	slices.SortStableFunc(s.problems, problem.WorstFirst)
 	return ctx.Err()
+}
+
+// isOutdated reports whether health has a problem with sites that have just been checked again.
+func (s *statusReport) isOutdated(p *skep.Problem) bool {
+	return slices.ContainsFunc(s.services, func(v *api.Service) bool {
+		return p.Id == problem.SiteFailing.ID(v.Id) && len(s.sites[serviceName(v)]) > 0
+	})
 }
 
 // check makes a request that the role may deny, or that an older manager may lack.
@@ -92,14 +99,18 @@ func (s *statusReport) addProblems(problems []*skep.Problem) {
 	}
 }
 
-func (s *statusReport) gatherSites(ctx context.Context) error {
+func (s *statusReport) gatherSites(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, siteCheckTimeout)
+	defer cancel()
 	r, err := skep.NewSiteChecksClient(s.conn.grpc).CheckSites(ctx, &skep.CheckSitesRequest{Stack: s.stack})
 	s.addProblems(r.GetProblems())
 	s.sites = map[string][]*skep.CheckedSite{}
 	for _, checked := range r.GetSites() {
 		s.sites[checked.Service] = append(s.sites[checked.Service], checked)
 	}
-	return err
+	if err != nil {
+		s.unchecked = append(s.unchecked, "whether the sites answer now: "+s.conn.errorText(err))
+	}
 }
 
 func (s *statusReport) gatherBackups(ctx context.Context) error {

@@ -1,11 +1,8 @@
 package cli
 
 import (
-	"context"
 	"fmt"
-	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -105,30 +102,12 @@ func (a *app) up(c *cobra.Command, flags upFlags, running deployFlags, services 
 	if running.atomic, err = a.hasWorked(c.Context(), r); err != nil {
 		return err
 	}
+	running.up = true
 	err = a.deployPlan(c.Context(), r, plan, running)
-	if status := ExitStatus(err); !running.atomic && (status == ExitFailed || status == ExitTimeout) {
-		return exitf(ExitFailed, "%s\nThere is no working revision of %s to return to, so its services stay for you to examine.", a.conn.errorText(err), r.Name)
-	}
 	if err == nil && flags.stack.recreate {
 		return r.confirmRecreation(c.Context())
 	}
 	return err
-}
-
-// hasWorked reports whether a stack has a state that is worth returning to.
-func (a *app) hasWorked(ctx context.Context, r *stackRequest) (bool, error) {
-	services, err := stackServices(ctx, r.control, r.Name)
-	if err != nil || len(services) == 0 {
-		return false, err
-	}
-	history, err := a.revisionsOf(ctx, r.Name)
-	revisions := history.GetRevisions()
-	if len(revisions) == 0 { // Docker has deployed it
-		return true, err
-	}
-	return slices.ContainsFunc(revisions, func(r *skep.StackRevision) bool {
-		return r.Outcome == skep.StackRevision_SUCCEEDED && !strings.HasPrefix(r.Message, idleMessage)
-	}), err
 }
 
 // everydayWait returns the defaults of the project commands.

@@ -79,7 +79,9 @@ type screenReporter struct {
 	size  func() (columns, rows int)
 
 	summary string
-	drawn   []string
+	// stoppedShort is set if the report is over although some parts have not finished.
+	stoppedShort bool
+	drawn        []string
 }
 
 func (r *screenReporter) report(s step) {
@@ -88,6 +90,7 @@ func (r *screenReporter) report(s step) {
 	}
 	r.summary = r.name + bar(s.done, s.all) + " " + s.text
 	summary, parts := r.summary, s.unfinished()
+	r.stoppedShort = s.reached && len(parts) > 0
 	if len(parts) == 0 {
 		summary += countdown(r.began, s, s.wait)
 	}
@@ -138,8 +141,11 @@ func fitting(line string, columns int) int {
 	return len(line)
 }
 
-// end leaves only the summary on the screen.
+// end leaves only the summary on the screen, unless its bar would stay unfinished.
 func (r *screenReporter) end() {
+	if r.stoppedShort {
+		r.draw(nil)
+	}
 	if len(r.drawn) > 0 {
 		columns, _ := r.size()
 		r.draw(wrapLines(columns-1, escape.Line(r.summary)))

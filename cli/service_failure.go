@@ -59,10 +59,10 @@ func (a *app) printLogsOfFailure(ctx context.Context, control api.ControlClient,
 
 func (a *app) taskReader(ctx context.Context, control api.ControlClient) converge.Reader {
 	return converge.Reader{
-		Logs: func(taskID string) (string, error) {
+		Logs: func(taskID string, lines int, until time.Time) (string, error) {
 			var output bytes.Buffer
 			captured := app{console: &console{Streams: Streams{Out: &output, Err: &output}}, conn: a.conn}
-			err := captured.logs(ctx, control, &api.LogSelector{TaskIds: []string{taskID}}, logFlags{tail: converge.LogLines, raw: true})
+			err := captured.logs(ctx, control, &api.LogSelector{TaskIds: []string{taskID}}, logFlags{tail: tailValue(lines), until: until, raw: true})
 			if err != nil {
 				err = errors.New(a.conn.errorText(err))
 			}

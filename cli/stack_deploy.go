@@ -17,8 +17,8 @@ import (
 // deployFlags control how a deploy or a rollback runs.
 type deployFlags struct {
 	waitFlags
-	message string
-	atomic  bool
+	message    string
+	atomic, up bool
 	// everyday is set for a project command, and began is when that began.
 	everyday bool
 	began    time.Time
@@ -26,7 +26,7 @@ type deployFlags struct {
 
 func (f deployFlags) options() *skep.DeployOptions {
 	return &skep.DeployOptions{
-		Atomic: f.atomic, Detach: f.detach && !f.atomic, ExemptStopDelays: f.defaultTimeout(),
+		Up: f.up, Atomic: f.atomic, Detach: f.detach && !f.atomic, ExemptStopDelays: f.defaultTimeout(),
 		Timeout: durationpb.New(max(f.timeout, 0)), Stable: durationpb.New(f.stable),
 		MonitorNewServices: f.stableFlag != nil && !f.stableFlag.Changed,
 	}

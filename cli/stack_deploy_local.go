@@ -87,6 +87,9 @@ func (d *localDeploy) advance(ctx context.Context, id string) (*skep.StackDeploy
 	if id != run.record.Id {
 		run = d.undo
 	}
+	if run.AwaitsSites() { // only a leader can check them
+		run.NoteSightings(time.Now(), nil)
+	}
 	err := run.Advance(ctx, run, time.Now)
 	if err == nil && run.record.Phase == skep.StackDeploy_UNDOING && d.undo == nil {
 		err = d.startUndo(ctx)

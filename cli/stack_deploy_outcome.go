@@ -27,6 +27,7 @@ func (w *deployWatch) follow(ctx context.Context, id string, detach bool) error 
 	case d.UndoId == "":
 		return w.failed(ctx, d)
 	}
+	advice := takeAdvice(d)
 	cause := w.causeOf(ctx, d)
 	undo, err := w.watch(ctx, d.UndoId, concluded)
 	if err != nil {
@@ -36,7 +37,15 @@ func (w *deployWatch) follow(ctx context.Context, id string, detach bool) error 
 	if undo.Outcome == skep.StackDeploy_SUPERSEDED {
 		status = ExitConflict
 	}
-	return exitf(status, "%s\n%s", cause, w.resultOfUndo(ctx, undo))
+	return exitf(status, "%s\n%s", cause, strings.TrimSpace(w.resultOfUndo(ctx, undo)+"\n"+advice))
+}
+
+// takeAdvice removes the next step from the cause of a failed up, whose output ends with it.
+func takeAdvice(d *skep.StackDeploy) (advice string) {
+	if d.Options.GetUp() {
+		d.Cause, advice, _ = strings.Cut(d.Cause, "\n")
+	}
+	return advice
 }
 
 // concluded reports whether nothing follows in d but its undo.
@@ -49,7 +58,7 @@ func statusOf(d *skep.StackDeploy) int {
 	case outcome == skep.StackDeploy_REMOVED:
 		return ExitNotFound
 	case d.Options.GetAtomic():
-	case outcome == skep.StackDeploy_TIMED_OUT:
+	case outcome == skep.StackDeploy_TIMED_OUT && !d.Options.GetUp():
 		return ExitTimeout
 	case outcome == skep.StackDeploy_REFUSED:
 		return ExitError
@@ -62,7 +71,7 @@ func (w *deployWatch) succeeded(ctx context.Context, d *skep.StackDeploy, detach
 	if detach {
 		return nil
 	}
-	checked := w.reportSites(ctx)
+	checked := w.reportSites(ctx, d)
 	switch _, done := operationWords(d.Operation); {
 	case done != "" && len(w.selected) > 0:
 		for _, name := range w.selected {
@@ -73,16 +82,22 @@ func (w *deployWatch) succeeded(ctx context.Context, d *skep.StackDeploy, detach
 	case d.Rollback:
 		w.say("Stack %s is back at %s", w.stack, restoredState(d.Restores))
 	case w.everyday:
-		w.summarize(d, checked.GetSites())
-		return errBrokenSite(d, checked)
+		w.summarize(d)
 	default:
 		w.say("Stack %s has converged%s", w.stack, w.caveat)
+	}
+	if !d.Options.GetUp() {
+		return nil
+	}
+	w.printSites(ctx, d, checked)
+	if w.lacksVerdict(d, checked) {
+		return errBrokenSite(d, checked)
 	}
 	return nil
 }
 
-// summarize ends the output of up.
-func (w *deployWatch) summarize(d *skep.StackDeploy, sites []*skep.CheckedSite) {
+// summarize says what a project command has deployed.
+func (w *deployWatch) summarize(d *skep.StackDeploy) {
 	result := "Nothing to change; checked"
 	if d.Revision != 0 {
 		result = fmt.Sprintf("Deployed revision %d", d.Revision)
@@ -90,14 +105,6 @@ func (w *deployWatch) summarize(d *skep.StackDeploy, sites []*skep.CheckedSite) 
 		result = "Deployed"
 	}
 	w.say("%s in %s%s.", result, time.Since(w.commandBegan).Round(time.Second), w.caveat)
-	var lines []string
-	for _, s := range sites {
-		lines = append(lines, s.Url+" "+describeAnswer(s.Answer)+".")
-	}
-	slices.Sort(lines)
-	for _, line := range slices.Compact(lines) {
-		w.say("%s", line)
-	}
 }
 
 func (w *deployWatch) warnOf(ctx context.Context, d *skep.StackDeploy) {
@@ -117,7 +124,9 @@ func (w *deployWatch) warnOf(ctx context.Context, d *skep.StackDeploy) {
 // failed returns the error of a deploy that has no undo.
 func (w *deployWatch) failed(ctx context.Context, d *skep.StackDeploy) error {
 	w.warn(d.Warnings...)
+	advice := takeAdvice(d)
 	lines := []string{w.causeOf(ctx, d)}
+	hasBrokenSite := slices.ContainsFunc(d.CheckedSites, func(st *skep.CheckedSite) bool { return st.Result == skep.CheckedSite_BROKEN })
 	switch {
 	case d.Outcome == skep.StackDeploy_SUPERSEDED:
 		return exitf(ExitConflict, "%s\nFor its outcome, run 'swarmctl stack wait %s'.", lines[0], w.stack)
@@ -131,11 +140,16 @@ func (w *deployWatch) failed(ctx context.Context, d *skep.StackDeploy) error {
 			strings.Join(d.AtWork, ", "), flag, d.AtWork[0]))
 	case d.Options.GetAtomic() && d.Outcome == skep.StackDeploy_FAILED && !failedService(d).GetChanged():
 		lines = append(lines, "The deploy did not change "+d.FailedService+", so nothing was undone.")
+	case d.Options.GetAtomic() && hasBrokenSite && len(d.Sites) == 0:
+		lines = append(lines, "The site did not work before this deploy either, so nothing was undone.")
 	case d.Outcome == skep.StackDeploy_TIMED_OUT && !d.Options.GetAtomic():
 		lines = append(lines, "The operation continues, see 'swarmctl stack ps "+w.stack+"'.")
 	}
 	lines[0] += w.liveFilesOfDeploy(ctx, d)
-	lines = append(lines, w.remainder(d))
+	if d.Options.GetUp() && !d.Options.Atomic && statusOf(d) == ExitFailed {
+		lines = append(lines, "There is no working revision of "+w.stack+" to return to, so its services stay for you to examine.")
+	}
+	lines = append(lines, advice, w.remainder(d))
 	if (statusOf(d) == ExitFailed || len(d.AtWork) > 0) && d.Operation == skep.StackDeploy_DEPLOY {
 		lines = append(lines, w.wayBack(ctx, d)...)
 	}
@@ -241,7 +255,9 @@ func (w *deployWatch) resultOfUndo(ctx context.Context, undo *skep.StackDeploy) 
 		if len(undo.Warnings) > 0 {
 			target += ", except for what other clients have changed"
 		}
-		return fmt.Sprintf("Stack %s was rolled back to %s. Volumes and the data in them stay as they are.", w.stack, target)
+		result := fmt.Sprintf("Stack %s was rolled back to %s. Volumes and the data in them stay as they are.", w.stack, target)
+		inNotes := func(st *skep.CheckedSite) bool { return st.Result == skep.CheckedSite_NOT_CHECKED }
+		return strings.Join(append([]string{result}, siteLines(slices.DeleteFunc(undo.CheckedSites, inNotes))...), "\n")
 	case skep.StackDeploy_SUPERSEDED:
 		return fmt.Sprintf("Stack %s was being rolled back to %s, and %s.", w.stack, target, undo.Cause)
 	}

@@ -1,9 +1,9 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
-	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -13,7 +13,6 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/health/problem"
-	"skep/internal/health/site"
 	"skep/internal/text/escape"
 )
 
@@ -21,7 +20,7 @@ import (
 const siteCheckTimeout = time.Minute
 
 // reportSites prints which ports and sites of a converged stack do not work. Its result may be nil.
-func (w *deployWatch) reportSites(ctx context.Context) *skep.CheckSitesResponse {
+func (w *deployWatch) reportSites(ctx context.Context, d *skep.StackDeploy) *skep.CheckSitesResponse {
 	conn, err := w.conn.dial()
 	if err != nil {
 		return nil
@@ -37,6 +36,12 @@ func (w *deployWatch) reportSites(ctx context.Context) *skep.CheckSitesResponse 
 		fmt.Fprintln(w.Err, "Note: the ports and sites of the stack were not checked:", escape.Line(status.Convert(err).Message()))
 	}
 	for _, p := range r.GetProblems() {
+		hasVerdict := func(s *skep.DeployedService) bool {
+			return s.Id == p.ServiceId && slices.Contains(toleratedServices(d), s.Name)
+		}
+		if problem.AboutSite(p) && slices.ContainsFunc(d.Services, hasVerdict) {
+			continue
+		}
 		label := "Warning:"
 		if p.Severity < skep.Problem_WARNING {
 			label = "Note:"
@@ -46,35 +51,48 @@ func (w *deployWatch) reportSites(ctx context.Context) *skep.CheckSitesResponse 
 	return r
 }
 
-// errBrokenSite fails an up whose site cannot work. The leader lets that pass if the site has not worked before either.
-// A site that may only be starting comes with no warning.
-func errBrokenSite(d *skep.StackDeploy, checked *skep.CheckSitesResponse) error {
-	warned := map[string]bool{} // by service ID
-	for _, p := range checked.GetProblems() {
-		if kind, _ := problem.KindOf(p.Id); kind != problem.SiteCertificate && p.Severity >= skep.Problem_WARNING {
-			warned[p.ServiceId] = true
+// printSites prints the verdicts that a deploy has stored, and those of the report on any other site.
+func (w *deployWatch) printSites(ctx context.Context, d *skep.StackDeploy, report *skep.CheckSitesResponse) {
+	sites := slices.Clone(d.CheckedSites)
+	for _, st := range report.GetSites() {
+		isStored := func(stored *skep.CheckedSite) bool { return stored.Service == st.Service && stored.Host == st.Host }
+		if !slices.ContainsFunc(d.CheckedSites, isStored) {
+			sites = append(sites, st)
 		}
 	}
-	for _, st := range checked.GetSites() {
-		explained := slices.ContainsFunc(d.Services, func(s *skep.DeployedService) bool { return s.Name == st.Service && warned[s.Id] })
-		if explained && st.Answer.GetFault() != skep.SiteFault_SITE_FAULT_NONE {
-			return exitf(ExitFailed, "%s does not work; see the warnings above. Nothing was undone.", st.Url)
-		}
+	for _, line := range siteLines(sites) {
+		w.say("%s", line)
 	}
-	return nil
+	if logs := w.deployDetails(ctx, d); logs != "" {
+		fmt.Fprintln(w.Err, escape.Lines(strings.TrimSpace(logs)))
+	}
+	for _, name := range toleratedServices(d) {
+		w.warn("a site of service " + name + " does not work; 'swarmctl status' shows when it does")
+	}
 }
 
-// describeAnswer continues a sentence that begins with a site. a may be nil.
-func describeAnswer(a *skep.SiteAnswer) string {
-	switch {
-	case a.GetFault() != skep.SiteFault_SITE_FAULT_NONE:
-		return "does not work yet: visitors get " + site.FaultText(a.Fault)
-	case a.GetStatus() == 0:
-		return "was not checked"
-	case a.Status >= http.StatusBadRequest:
-		return strings.TrimSpace(fmt.Sprintf("answers with %d %s", a.Status, http.StatusText(int(a.Status))))
-	case a.DefaultCertificate:
-		return "is up, but has no certificate yet"
+// toleratedServices returns the services whose sites do not work, but have not failed d.
+func toleratedServices(d *skep.StackDeploy) []string {
+	names := map[string]bool{}
+	for _, st := range d.CheckedSites {
+		if st.Result == skep.CheckedSite_TOLERATED {
+			names[st.Service] = true
+		}
 	}
-	return "is up"
+	return sortedKeys(names)
+}
+
+// siteLines returns a sentence for each site, the failing ones first.
+func siteLines(sites []*skep.CheckedSite) (lines []string) {
+	worstFirst := func(a, b *skep.CheckedSite) int {
+		return cmp.Or(cmp.Compare(b.Result, a.Result), cmp.Compare(a.Url, b.Url))
+	}
+	for _, st := range slices.SortedFunc(slices.Values(sites), worstFirst) {
+		lines = append(lines, escape.Line(siteText(st))+".")
+	}
+	return slices.Compact(lines)
+}
+
+func siteText(st *skep.CheckedSite) string {
+	return st.Url + " " + cmp.Or(st.Text, describeAnswer(st.Answer))
 }

@@ -174,6 +174,7 @@ func New(cfg Config) (*Manager, error) {
 	cfg.Log = slog.New(loghandler.NameNodes(cfg.Log.Handler(), m.hostname))
 	m.cfg.Log = cfg.Log
 	m.features = feature.NewGate(feature.Table(), featureSwarm{m})
+	m.features.Read = func() *store.Snapshot { return m.store.Read() }
 	m.builds.set(cfg.Identity.NodeID(), m.localBuild())
 	m.writes = make(chan struct{}, 1)
 	m.store = store.New(store.Config{Now: cfg.Now, Logger: cfg.Log, Metrics: cfg.Metrics})

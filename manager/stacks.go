@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"time"
 
 	"skep/api"
 	"skep/api/skep"
@@ -58,8 +59,8 @@ func (m *Manager) newStacks(reports *inventory.Server, registries *logins.Server
 
 func (m *Manager) taskReader(ctx context.Context) converge.Reader {
 	return converge.Reader{
-		Logs: func(taskID string) (string, error) {
-			return logstream.Tail(ctx, m.services.logs, taskID, converge.LogLines)
+		Logs: func(taskID string, lines int, until time.Time) (string, error) {
+			return logstream.Tail(ctx, m.services.logs, taskID, lines, until)
 		},
 		CheckOutput: func(taskID string) string {
 			e, _ := m.services.insight.ExplainTask(ctx, &skep.ExplainTaskRequest{TaskId: taskID}) // the failure matters more

@@ -1,12 +1,14 @@
 package dashboard
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 	"time"
 
 	"skep/api/skep"
 	"skep/internal/health/site"
+	"skep/internal/health/verdict"
 )
 
 type siteRow struct {
@@ -19,7 +21,7 @@ type siteRow struct {
 	CertificateEnd string
 }
 
-// siteRows returns the first sites by host, and the number of others.
+// siteRows returns the first sites, the failing ones first and then by host, and the number of others.
 func siteRows(r request, redactors redactors) ([]siteRow, int) {
 	findings, proxies := site.Stored(r.snapshot), site.Proxies(r.snapshot)
 	var rows []siteRow
@@ -41,7 +43,10 @@ func siteRows(r request, redactors redactors) ([]siteRow, int) {
 			rows = append(rows, row)
 		}
 	}
-	slices.SortStableFunc(rows, func(a, b siteRow) int { return strings.Compare(a.Host, b.Host) })
+	slices.SortStableFunc(rows, func(a, b siteRow) int {
+		rank := map[tone]int{toneBad: -2, toneWarning: -1}
+		return cmp.Or(rank[a.State.Tone]-rank[b.State.Tone], strings.Compare(a.Host, b.Host))
+	})
 	return head(rows, rowsPerPage)
 }
 
@@ -54,9 +59,9 @@ func siteBadge(svc site.Service, f *skep.SiteFinding, proxies []site.Proxy) badg
 	case !slices.ContainsFunc(proxies, func(p site.Proxy) bool { return p.Task != nil }):
 		return badge{"no Traefik on a paired node", toneIdle}
 	case f.GetFault() != skep.SiteFault_SITE_FAULT_NONE && f.GetAnswered():
-		return badge{site.FaultText(f.GetFault()), toneBad}
+		return badge{verdict.FaultText(f), toneBad}
 	case f.GetFault() != skep.SiteFault_SITE_FAULT_NONE:
-		return badge{site.FaultText(f.GetFault()), toneWarning}
+		return badge{verdict.FaultText(f), toneWarning}
 	case f.GetAnswered():
 		return badge{"answers", toneGood}
 	}

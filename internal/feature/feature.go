@@ -37,6 +37,8 @@ type Feature struct {
 	Revert RevertRule
 
 	Older OlderRule
+	// InUse, if set, reports whether the gate has admitted the feature before. A manager that is down then blocks nothing.
+	InUse func(*store.Snapshot) bool
 	// Capability is the name by which a manager tells its peers that it has the feature. It is
 	// never reused or withdrawn.
 	Capability string

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoregistry"
 
 	"skep/model"
+	"skep/store"
 )
 
 // ownPackage is the protobuf package of Skep's own RPCs.
@@ -35,6 +36,8 @@ type Member struct {
 // Gate applies a table's rules to requests.
 type Gate struct {
 	swarm Swarm
+	// Read, if set, returns the committed state.
+	Read func() *store.Snapshot
 	// byRequest finds a method's feature by its request type. It is nil for an open method.
 	byRequest map[protoreflect.FullName]*Feature
 	// byContent holds the features that the contents of a request can use.
@@ -104,7 +107,8 @@ func (g *Gate) admit(f *Feature) error {
 			f.Name, verb, cmp.Or(f.Because, "Docker managers lack the feature"))
 	}
 	if f.Older == NeedsCapability && g.swarm.Leading() {
-		return g.Supported(f.Capability)
+		inUse := f.InUse != nil && g.Read != nil && f.InUse(g.Read())
+		return g.supported(f.Capability, inUse)
 	}
 	return nil
 }

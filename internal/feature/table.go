@@ -9,6 +9,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/access"
 	"skep/internal/state"
+	"skep/store"
 )
 
 // PairingCapability covers the records that pair a swarmd with a Docker Engine.
@@ -472,8 +473,11 @@ func operations() []Feature {
 		Kinds:    []string{state.SiteFindingsKind},
 		Trial:    AllowedInTrial, Revert: IgnoredByDocker, Older: SafeWithOlder,
 	}, {
-		Name:       "a page for the site check", // an older leader would refuse every update of the service
-		Requested:  func(r proto.Message) bool { return state.SiteCheckPath(serviceSpecOf(r)) != "" },
+		Name:      "a page for the site check", // an older leader would refuse every update of the service
+		Requested: func(r proto.Message) bool { return state.SiteCheckPath(serviceSpecOf(r)) != "" },
+		InUse: func(s *store.Snapshot) bool {
+			return slices.ContainsFunc(slices.Collect(s.Services.All()), func(v *api.Service) bool { return state.SiteCheckPath(v.Spec) != "" })
+		},
 		Because:    "Docker managers check no sites",
 		Capability: "site-check-pages",
 		Trial:      RefusedInTrial, Revert: IgnoredByDocker, Older: NeedsCapability,

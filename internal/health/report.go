@@ -1,7 +1,6 @@
 package health
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -51,7 +50,7 @@ func Evaluate(f Facts) *skep.ClusterHealthResponse {
 	h.explainDrains()
 	h.raiseCauses()
 	h.hideConfidential()
-	slices.SortStableFunc(r.Problems, func(x, y *skep.Problem) int { return cmp.Compare(y.Severity, x.Severity) })
+	slices.SortStableFunc(r.Problems, problem.WorstFirst)
 	r.State, r.Verdict, r.Headline = h.state(), h.verdict(), h.headline()
 	return r
 }

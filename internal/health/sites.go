@@ -1,7 +1,6 @@
 package health
 
 import (
-	"cmp"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -11,6 +10,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/health/problem"
 	"skep/internal/health/site"
+	"skep/internal/health/verdict"
 	"skep/internal/observe/redact"
 	"skep/store"
 )
@@ -28,14 +28,20 @@ func SiteProblems(now time.Time, s *store.Snapshot, findings map[string]*skep.Se
 	h := newCheck(Facts{Now: now, Snapshot: s})
 	h.checkSiteFindings(findings, restricted)
 	h.hideConfidential()
-	slices.SortStableFunc(h.response.Problems, func(x, y *skep.Problem) int { return cmp.Compare(y.Severity, x.Severity) })
+	slices.SortStableFunc(h.response.Problems, problem.WorstFirst)
 	return h.response.Problems
 }
 
 func (h *check) checkSites() {
 	if h.Snapshot != nil {
 		h.checkHostPorts()
-		h.checkSiteFindings(site.Stored(h.Snapshot), false)
+		findings := site.Stored(h.Snapshot)
+		for _, svc := range site.Services(h.Snapshot) {
+			if len(svc.Tasks) == 0 { // its findings are about tasks that have ended
+				delete(findings, svc.GetId())
+			}
+		}
+		h.checkSiteFindings(findings, false)
 		h.checkRouting()
 	}
 }
@@ -50,7 +56,7 @@ func (h *check) checkSiteFindings(findings map[string]*skep.ServiceFindings, res
 	})
 	allSilent := allSitesTimeOut(findings)
 	for _, svc := range site.Services(h.Snapshot) {
-		if findings[svc.GetId()] == nil || len(svc.Tasks) == 0 {
+		if findings[svc.GetId()] == nil {
 			continue
 		}
 		c := siteCheck{
@@ -58,6 +64,9 @@ func (h *check) checkSiteFindings(findings map[string]*skep.ServiceFindings, res
 			finder: finder, restricted: restricted, allSilent: allSilent, mistakes: mistakes,
 		}
 		closed := c.findings.GetClosed()
+		if len(svc.Tasks) == 0 {
+			closed = nil
+		}
 		explainsSites := slices.ContainsFunc(closed.GetPorts(), func(port uint32) bool { return slices.Contains(svc.RoutedPorts, port) })
 		if closed != nil {
 			c.reportClosedPorts(closed, explainsSites)
@@ -141,7 +150,7 @@ func (c siteCheck) reportClosedPorts(closed *skep.ClosedPorts, explainsSites boo
 	switch age := c.Now.Sub(closed.GetRunningSince().AsTime()); {
 	case slices.ContainsFunc(closed.GetListening(), func(address string) bool { return hidesPort(closed, address) }):
 		f.what += " for clients outside its container"
-		f.next = "make its program listen on 0.0.0.0; " + problem.SkipSiteCheck
+		f.next = verdict.BindToAll + "; " + problem.SkipSiteCheck
 	case len(closed.GetListening()) > 0:
 		f.next = "correct the port in its ports, x-skep or Traefik labels, or make its program listen there; " + problem.SkipSiteCheck
 	case age < listenPatience:
@@ -151,7 +160,7 @@ func (c siteCheck) reportClosedPorts(closed *skep.ClosedPorts, explainsSites boo
 		f.why = fmt.Sprintf("its task started %s ago, and listens on no TCP port", durationText(age))
 	}
 	if failing, _ := c.sitesWhere(c.fails); explainsSites && len(failing) > 0 {
-		f.why += "; visitors of " + c.hosts(failing) + " get " + site.FaultText(c.findingOf(failing[0]).GetFault())
+		f.why += "; visitors of " + c.hosts(failing) + " get " + verdict.FaultText(c.findingOf(failing[0]))
 	}
 	c.report(f)
 }
@@ -174,12 +183,17 @@ func (c siteCheck) checkAnswers() {
 	first := c.findingOf(failing[0])
 	f := finding{
 		kind: problem.SiteFailing, about: ofService(c.svc.Service), worse: answered,
-		what: fmt.Sprintf(title, c.hosts(failing), c.svc.Name()), why: "visitors get " + site.FaultText(first.GetFault()),
+		what: fmt.Sprintf(title, c.hosts(failing), c.svc.Name()), why: "visitors get " + verdict.FaultText(first),
 	}
 	f.why += onNodes(first.GetFaultHostnames())
 	cause, remedy := c.wiringMistake(first.GetFault())
 	switch {
+	case len(c.svc.Tasks) == 0:
+		f.why, f.next = f.why+", because no task is ready", problem.ServiceFailing.Remedy(c.svc.Name())
+	case first.GetFault() == skep.SiteFault_SITE_FAULT_UNEXPECTED_STATUS:
+		f.worse, f.next = true, "see 'swarmctl service logs "+c.svc.Name()+"'; "+verdict.Unexpected.Remedy()
 	case first.GetFault() == skep.SiteFault_SITE_FAULT_SERVER_ERROR:
+		f.worse = true
 		f.next = "see 'swarmctl service logs " + c.svc.Name() + "'"
 	case cause != "":
 		f.why, f.next = f.why+", because "+cause, remedy

@@ -101,3 +101,20 @@ func Unresolved(problems []*skep.Problem) map[string]bool {
 	}
 	return ids
 }
+
+// AboutSite reports whether p says that a site or a port cannot be reached.
+func AboutSite(p *skep.Problem) bool {
+	kind, known := KindOf(p.Id)
+	return known && (kind == SiteFailing || kind == ServiceNotListening)
+}
+
+// WorstFirst orders problems by severity, and then puts those first that visitors notice.
+func WorstFirst(x, y *skep.Problem) int {
+	switch {
+	case x.Severity != y.Severity, AboutSite(x) == AboutSite(y):
+		return int(y.Severity - x.Severity)
+	case AboutSite(x):
+		return -1
+	}
+	return 1
+}

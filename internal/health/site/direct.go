@@ -2,25 +2,59 @@ package site
 
 import (
 	"cmp"
+	"context"
 	"slices"
 	"strconv"
 	"strings"
 
+	"google.golang.org/protobuf/types/known/durationpb"
+
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/health/verdict"
 	"skep/internal/state"
+	"skep/internal/state/pair"
 	"skep/store"
 )
 
-// DirectRequests returns what a proxy would send to a task for each site of svc. The task may be of an earlier version,
+// Ask sends a request to the swarmd of a machine and returns its reply.
+type Ask = func(context.Context, pair.Machine, *skep.ManagerMessage) (*skep.NodeMessage, error)
+
+// AskTask requests some sites of svc from a task, and returns the answers by host. There are none if its node is unpaired
+// or too old to send them.
+func (svc Service) AskTask(ctx context.Context, s *store.Snapshot, ask Ask, to *api.Task, sites []Site) (map[string]*skep.SiteAnswer, error) {
+	node, _ := s.Nodes.Get(to.GetNodeId())
+	machine, requests := pair.MachineOf(s.Nodes.Get, node), svc.DirectRequests(s, to, sites)
+	if !machine.Paired() || len(requests) == 0 {
+		return nil, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, verdict.SilenceLimit)
+	defer cancel()
+	request := &skep.NodeRequestSites{ProxyTaskId: to.GetId(), Requests: requests, Timeout: durationpb.New(verdict.RequestTimeout), Direct: true}
+	reply, err := ask(ctx, machine, &skep.ManagerMessage{Message: &skep.ManagerMessage_RequestSites{RequestSites: request}})
+	answers := reply.GetSiteAnswers()
+	if !answers.GetDirect() || len(answers.Answers) != len(requests) {
+		return nil, err
+	}
+	byHost := map[string]*skep.SiteAnswer{}
+	for i, r := range requests {
+		byHost[r.Host] = answers.Answers[i]
+	}
+	return byHost, nil
+}
+
+// DirectRequests returns what a proxy would send to a task for some sites of svc. The task may be of an earlier version,
 // or of another service, and have other ports in its labels.
-func (svc Service) DirectRequests(s *store.Snapshot, to *api.Task) (requests []*skep.SiteRequest) {
+func (svc Service) DirectRequests(s *store.Snapshot, to *api.Task, sites []Site) (requests []*skep.SiteRequest) {
+	if len(sites) == 0 || RunsTraefik(svc.GetSpec().GetTask()) {
+		return nil
+	}
 	proxies := svc.Proxies(s, Proxies(s))
-	if len(proxies) == 0 || RunsTraefik(svc.GetSpec().GetTask()) {
+	if len(proxies) == 0 {
 		return nil
 	}
 	own := settingsOf(to.GetServiceAnnotations().GetLabels())
-	for _, st := range svc.Sites[:min(len(svc.Sites), maxListed)] {
+	for _, st := range sites[:min(len(sites), maxListed)] {
 		if servers := svc.labels.serversOf(st); len(servers) > 0 {
 			request := proxies[0].Request(st)
 			request.Path = svc.labels.forwardedPath(st)
@@ -34,7 +68,10 @@ func (svc Service) DirectRequests(s *store.Snapshot, to *api.Task) (requests []*
 
 // forwardedPath returns the path of a site after the middlewares in the labels that strip, add or replace a fixed part.
 func (s settings) forwardedPath(st Site) string {
-	path, middlewares := st.Path, s.sections("http.middlewares.")
+	path, middlewares := st.routedPath(), s.sections("http.middlewares.")
+	if st.Check != "" && st.Check != path {
+		return st.Check
+	}
 	for reference := range strings.SplitSeq(st.routers[0]["middlewares"], ",") {
 		middleware := middlewares[localName(reference)]
 		for prefix := range strings.SplitSeq(middleware["stripprefix.prefixes"], ",") {

@@ -100,6 +100,8 @@ type Site struct {
 	Host, Name string
 	// Path is the shortest that the service has for the host. It may be confidential, as that of a webhook is.
 	Path string
+	// Check is the page that the user has named, or "".
+	Check string
 	// routers are those that accept the host and the path.
 	routers []settings
 }

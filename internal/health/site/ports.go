@@ -8,6 +8,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/health/verdict"
 	"skep/model"
 )
 
@@ -31,6 +32,29 @@ func (svc Service) ClosedPorts(t *api.Task, sockets *skep.TaskSockets, proxies [
 	closed := &skep.ClosedPorts{Ports: ports[:min(len(ports), maxListed)], RunningSince: timestamppb.New(model.StateChangedAt(t))}
 	closed.Listening = Listening(sockets)
 	return closed
+}
+
+// PortRow says in which way the port of a site is closed, or returns the zero row. closed may be nil.
+func (svc Service) PortRow(st Site, closed *skep.ClosedPorts) verdict.Row {
+	if closed == nil {
+		return verdict.Unchecked
+	}
+	for _, server := range svc.labels.serversOf(st) {
+		onLoopback := func(socket string) bool {
+			address, _ := netip.ParseAddrPort(socket)
+			return uint32(address.Port()) == server.Port && address.Addr().IsLoopback()
+		}
+		switch {
+		case !slices.Contains(closed.Ports, server.Port):
+		case len(closed.Listening) == 0:
+			return verdict.NoPort
+		case slices.ContainsFunc(closed.Listening, onLoopback):
+			return verdict.Loopback
+		default:
+			return verdict.OtherPort
+		}
+	}
+	return verdict.Unchecked
 }
 
 // Listening returns the first few addresses of a task's sockets, for a message.

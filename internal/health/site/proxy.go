@@ -147,7 +147,7 @@ func (p Proxy) Request(site Site) *skep.SiteRequest {
 	compare := func(a, b *skep.EntryPoint) int { return cmp.Or(rank(a)-rank(b), cmp.Compare(a.Port, b.Port)) }
 	slices.SortFunc(entries, compare)
 	entries = slices.CompactFunc(entries, func(a, b *skep.EntryPoint) bool { return compare(a, b) == 0 })
-	return &skep.SiteRequest{Host: site.Host, Path: site.Path, EntryPoints: entries[:min(len(entries), maxEntryPoints)]}
+	return &skep.SiteRequest{Host: site.Host, Path: site.routedPath(), EntryPoints: entries[:min(len(entries), maxEntryPoints)]}
 }
 
 // portsOf returns where a router listens. Where the options do not tell, it assumes the usual ports.

@@ -6,16 +6,14 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"skep/internal/state"
 )
 
 // These bound the work for one rule.
 const maxHosts, maxPaths = 200, 16
 
-var (
-	hostName = regexp.MustCompile(`^\w[\w.-]{0,252}$`)
-	// plainPath needs no escaping, and has none of the placeholders of Traefik 2.
-	plainPath = regexp.MustCompile(`^/[\w./~@:+-]{0,252}$`)
-)
+var hostName = regexp.MustCompile(`^\w[\w.-]{0,252}$`)
 
 // match is a request of the site check.
 type match struct{ host, path string }
@@ -24,7 +22,7 @@ type match struct{ host, path string }
 // It tries no exact Path, which may be a webhook that a request would set off.
 func matchesOf(text string) (matches []match) {
 	rule := parseExpression(text)
-	hosts, paths := rule.arguments("host", hostName), append([]string{"/"}, rule.arguments("pathprefix", plainPath)...)
+	hosts, paths := rule.arguments("host", hostName), append([]string{"/"}, rule.arguments("pathprefix", state.PlainPath)...)
 	for _, host := range hosts[:min(len(hosts), maxHosts)] {
 		for _, path := range paths[:min(len(paths), maxPaths)] {
 			if m := (match{host, path}); rule.value(rule.root, m.meets) == yes {

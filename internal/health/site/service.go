@@ -52,6 +52,9 @@ func ServiceOf(s *store.Snapshot, stored *api.Service) (Service, bool) {
 	}
 	svc := Service{Service: stored, labels: settingsOf(spec.GetAnnotations().GetLabels())}
 	svc.Sites = svc.labels.sites()
+	for i := range svc.Sites {
+		svc.Sites[i].Check = state.SiteCheckPath(spec)
+	}
 	if !RunsTraefik(spec.GetTask()) { // its own routers redirect, or lead to its dashboard
 		svc.RoutedPorts = svc.labels.routedPorts()
 	}

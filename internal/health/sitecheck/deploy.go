@@ -1,140 +1,258 @@
 package sitecheck
 
 import (
+	"cmp"
 	"context"
+	"fmt"
 	"slices"
-	"time"
+	"strings"
+	"sync"
 
+	"skep/api"
 	"skep/api/skep"
-	"skep/internal/access"
 	"skep/internal/health/site"
-	"skep/internal/state"
-	"skep/internal/workload/stopdelay"
+	"skep/internal/health/verdict"
+	"skep/internal/observe/redact"
 	"skep/model"
 	"skep/store"
 )
 
-const (
-	// deployTimeout is how long a site may delay a deploy.
-	deployTimeout = 2 * time.Second
-	// elsewherePatience is how long a new task may listen only on other ports or on loopback, as MongoDB and RabbitMQ
-	// do while they start.
-	elsewherePatience = 20 * time.Second
-	socketPoll        = 500 * time.Millisecond
-)
+// unroutedHost is a name for which a working proxy answers by itself.
+const unroutedHost = "skep-site-check.invalid"
 
-// CheckSites implements skep.SiteChecksServer.
-func (s *Server) CheckSites(ctx context.Context, r *skep.CheckSitesRequest) (*skep.CheckSitesResponse, error) {
-	if r.GetStack() == "" {
-		return nil, model.Errorf(model.Invalid, "the check needs the name of a stack")
-	}
+// Working requests the sites of the named services before a deploy, and returns those that work.
+func (s *Server) Working(ctx context.Context, services []string) (working []*skep.AwaitedSite, notes []string) {
 	snapshot := s.cfg.Store.Read()
-	all := observationsOf(snapshot, func(svc site.Service) bool {
-		return svc.GetSpec().GetAnnotations().GetLabels()[model.StackLabel] == r.GetStack()
-	})
-	if len(all) == 0 {
-		return &skep.CheckSitesResponse{}, nil
-	}
-	began := time.Now()
-	s.readSockets(ctx, snapshot, all)
-	for slices.ContainsFunc(all, s.mayOpenSoon) && time.Since(began) < elsewherePatience {
-		select {
-		case <-time.After(socketPoll):
-		case <-ctx.Done():
-			return nil, ctx.Err()
-		}
-		s.readSockets(ctx, snapshot, all)
-	}
-	s.requestSites(ctx, all, deployTimeout)
-	s.awaitRoutes(ctx, snapshot, all, began.Add(elsewherePatience))
-	if ctx.Err() != nil {
-		return nil, ctx.Err()
-	}
-	recording, cancel := context.WithTimeout(ctx, nodeTimeout)
-	defer cancel()
-	s.submit(recording, all)
-
-	stored, findings := site.Stored(s.cfg.Store.Read()), map[string]*skep.ServiceFindings{}
-	response := &skep.CheckSitesResponse{}
+	all := observationsOf(snapshot, func(svc site.Service) bool { return slices.Contains(services, svc.Name()) })
+	all = slices.DeleteFunc(all, func(o *observation) bool { return len(o.Tasks) == 0 || len(o.proxies) == 0 })
+	s.askBothWays(ctx, snapshot, all, s.memory.visits)
+	stored := site.Stored(snapshot)
 	for _, o := range all {
-		findings[o.GetId()] = o.current(stored[o.GetId()], s.cfg.Now())
-		response.Sites = append(response.Sites, o.checkedSites()...)
+		s.memory.recallPaused(o)
+		for _, st := range o.Sites {
+			a := o.answers[st.Host]
+			found := &skep.AwaitedSite{Service: o.Name(), Host: st.Host, Baseline: o.evidence(st).NewBaseline()}
+			if verdict.Responded(a.SiteAnswer) {
+				found.Proxy = a.proxy.Name()
+			}
+			// A retry must not take the answer that failed the last deploy for a maintenance page.
+			finding := stored[o.GetId()].GetSites()[st.Host]
+			stillFails := st.Check != "" && o.past[st.Host].inDoubt(finding) && verdict.Judge(o.evidenceAtRest(st, finding)).Row.Fails()
+			switch {
+			case stillFails:
+			case found.Baseline != nil && randomNetwork(snapshot, o) == nil:
+				working = append(working, found)
+			case a.SiteAnswer == nil:
+				notes = append(notes, siteName(snapshot, o, st)+" was not checked before the deploy, because "+o.whyNoAnswer(st))
+			}
+		}
 	}
-	response.Problems = s.cfg.Problems(s.cfg.Now(), snapshot, findings, access.From(ctx).Restricted())
-	return response, nil
+	return working, notes
 }
 
-func (o *observation) checkedSites() (sites []*skep.CheckedSite) {
-	if o.Stopped() {
-		return nil
+// Listening returns the addresses on which each service listens, by name. It omits those that have no running task,
+// or whose nodes cannot tell.
+func (s *Server) Listening(ctx context.Context, services []*api.Service) map[string][]string {
+	snapshot := s.cfg.Store.Read()
+	var tasks []*api.Task
+	for _, svc := range services {
+		running := site.RunningTasks(snapshot, svc)
+		tasks = append(tasks, running[:min(len(running), tasksPerService)]...)
 	}
-	for _, st := range o.Sites {
-		checked := &skep.CheckedSite{Service: o.Name(), Url: st.Host}
-		if a, asked := o.answers[st.Host]; asked {
-			checked.Url, checked.Answer = a.proxy.URL(st), a.SiteAnswer
-		} else if len(o.proxies) > 0 {
-			checked.Url = o.proxies[0].URL(st)
+	replies, listening := s.listSockets(ctx, snapshot, tasks, false), map[string][]string{}
+	for _, t := range tasks {
+		if sockets := replies[t.GetNodeId()].GetTasks()[t.GetId()]; sockets != nil {
+			name := t.GetServiceAnnotations().GetName()
+			listening[name] = append(listening[name], sockets.Listening...)
 		}
-		sites = append(sites, checked)
+	}
+	return listening
+}
+
+// Check checks each site once, at the end of a deploy. Health learns the answers too.
+func (s *Server) Check(ctx context.Context, snapshot *store.Snapshot, sites []*skep.AwaitedSite) []verdict.Sighting {
+	all := observationsOf(snapshot, func(svc site.Service) bool {
+		return !svc.Stopped() && slices.ContainsFunc(sites, func(st *skep.AwaitedSite) bool { return st.Service == svc.Name() })
+	})
+	byName := map[string]*observation{}
+	for _, o := range all {
+		byName[o.Name()], o.metered = o, true
+		o.asked = o.intended(snapshot, sites)
+	}
+	all = slices.DeleteFunc(all, func(o *observation) bool { return hasOutgoingTask(snapshot, o.Service.Service) })
+	s.readSockets(ctx, snapshot, all)
+	s.askBothWays(ctx, snapshot, all, visitEachProxy)
+	sightings := make([]verdict.Sighting, len(sites))
+	var judging sync.WaitGroup
+	for i, awaited := range sites {
+		judging.Go(func() { sightings[i] = s.sight(ctx, snapshot, byName[awaited.Service], awaited) })
+	}
+	judging.Wait()
+	s.submit(ctx, atRest(all))
+	return sightings
+}
+
+// intended returns those of the awaited sites that the labels of the service still mean to route.
+func (o *observation) intended(s *store.Snapshot, awaited []*skep.AwaitedSite) (sites []site.Site) {
+	for _, a := range awaited {
+		if a.Service != o.Name() {
+			continue
+		}
+		selecting := o.proxies
+		if a.Foreign {
+			selecting = nil // its labels have not changed, so a proxy that no longer selects it has broken it
+		}
+		if st, intended := o.Intended(s, a.Host, selecting); intended {
+			sites = append(sites, st)
+			o.past[a.Host] = pastCheck{baseline: a.Baseline, running: true}
+		}
 	}
 	return sites
 }
 
-// awaitRoutes repeats the requests for a project's sites until Traefik has had the time to find their new tasks.
-// A new site, and a stack that was stopped, have no other check.
-func (s *Server) awaitRoutes(ctx context.Context, snapshot *store.Snapshot, all []*observation, deadline time.Time) {
-	stored, lag := site.Stored(snapshot), site.ProxyLag(snapshot)
-	settled := func(o *observation) bool {
-		if !state.FromCompose(o.GetSpec()) || s.cfg.Now().Sub(o.ChangedAt(o.proxies)) >= lag {
+// sight judges one site. o is nil if its service was removed, stopped or taken out of the checks.
+func (s *Server) sight(ctx context.Context, snapshot *store.Snapshot, o *observation, awaited *skep.AwaitedSite) verdict.Sighting {
+	isAwaited := func(st site.Site) bool { return st.Host == awaited.Host }
+	if o == nil || !slices.ContainsFunc(o.asked, isAwaited) {
+		return sightUnrouted(snapshot, awaited)
+	}
+	st := o.asked[slices.IndexFunc(o.asked, isAwaited)]
+	v := verdict.Sighting{
+		Name: siteName(snapshot, o, st), Named: st.Check != "", Work: o.work, TaskSilent: o.taskSilent,
+		HasWorked:  site.Stored(snapshot)[o.GetId()].GetSites()[st.Host].GetWorked(),
+		RouteStale: s.cfg.Now().Sub(o.ChangedAt(o.proxies)).Abs() < site.ProxyLag(snapshot)-verdict.ErrorLimit,
+	}
+	e := o.evidence(st)
+	e.Baseline, e.ProxyMustAnswer = awaited.Baseline, awaited.Proxy != ""
+	if v.ProxySilent = s.proxySilent(ctx, o, st, awaited); v.ProxySilent {
+		e.Proxy = nil
+	}
+	why := o.whyNoAnswer(st)
+	outgoing := hasOutgoingTask(snapshot, o.Service.Service)
+	if outgoing {
+		why = "an old task may still answer"
+	}
+	if outgoing || o.paused {
+		e, v.TaskSilent, v.ProxySilent = verdict.Evidence{}, true, true
+	}
+	v.Finding = verdict.Judge(e)
+	v.Site = o.checkedSite(st, e, why)
+	v.Site.Baseline = cmp.Or(e.NewBaseline(), awaited.Baseline)
+	if len(o.Tasks) > 0 {
+		v.Task = o.Tasks[0]
+	}
+	if m := randomNetwork(snapshot, o); m != nil && awaited.Baseline != nil {
+		v.Finding, v.Cause, v.Remedy = verdict.Finding{Row: verdict.NoRoute}, "it is not reached reliably, because "+m.Cause, m.Remedy
+	} else if v.Row.Fails() {
+		v.Cause, v.Remedy = o.explain(snapshot, v.Finding)
+	}
+	hide := redact.NewFinder(snapshot).Service(o.GetId())
+	v.Cause, v.Remedy = hide.Text(v.Cause), hide.Text(v.Remedy)
+	if t := cmp.Or(v.Task, lastTask(snapshot, o.GetId())); v.Row.Fails() {
+		v.Site.TaskId = t.GetId()
+	}
+	return v
+}
+
+// sightUnrouted returns an empty sighting, unless the site has lost its route by mistake.
+func sightUnrouted(s *store.Snapshot, awaited *skep.AwaitedSite) verdict.Sighting {
+	if stored, _ := s.Services.Named(awaited.Service); !site.HidesRoute(stored, awaited.Host) {
+		return verdict.Sighting{}
+	}
+	return verdict.Sighting{
+		Finding: verdict.Finding{Row: verdict.NoRoute}, Name: "the site of service " + awaited.Service,
+		Site:   &skep.CheckedSite{Service: awaited.Service, Host: awaited.Host, Url: awaited.Host},
+		Cause:  "it has lost its route, because the Traefik labels under deploy.labels hide those under labels",
+		Remedy: "keep them all in one place",
+	}
+}
+
+// proxySilent reports whether the proxy fails to answer for a reason that is not the deploy's.
+func (s *Server) proxySilent(ctx context.Context, o *observation, st site.Site, awaited *skep.AwaitedSite) bool {
+	switch a, answered := o.answers[st.Host]; {
+	case !answered:
+		return o.hasProxyTask() || verdict.ProxyResponded(awaited.Baseline)
+	case awaited.Proxy != "": // the deploy has changed the proxy
+		return false
+	case a.GetFault() == skep.SiteFault_SITE_FAULT_TIMEOUT:
+		return s.proxyHangs(ctx, a.proxy, st)
+	default:
+		return a.GetFault() == skep.SiteFault_SITE_FAULT_REFUSED && verdict.ProxyResponded(awaited.Baseline)
+	}
+}
+
+// explain returns the cause of a failure, and the remedy if there is one besides the logs.
+func (o *observation) explain(s *store.Snapshot, f verdict.Finding) (cause, remedy string) {
+	switch {
+	case len(o.Tasks) == 0:
+		return "its service has no running task", ""
+	case f.Row == verdict.NoPort:
+		return "its task listens on no port", f.Row.Remedy()
+	case f.Row == verdict.OtherPort, f.Row == verdict.Loopback:
+		cause = fmt.Sprintf("its task listens only on %s, so Traefik cannot reach %s", strings.Join(o.closed.Listening, ", "), o.ServingPorts(o.Tasks[0]))
+		return cause, f.Row.Remedy()
+	case f.Direct, f.Answer.GetFault() == skep.SiteFault_SITE_FAULT_NONE:
+		return f.Seen(), f.Row.Remedy()
+	}
+	isOwn := func(object store.Object) bool { return object.GetId() == o.GetId() }
+	for _, m := range site.Mistakes(s, isOwn, nil) {
+		if isOwn(m.Service) && m.Explains(f.Answer.Fault) {
+			return f.Seen() + ", because " + m.Cause, m.Remedy
+		}
+	}
+	if f.Answer.Fault == skep.SiteFault_SITE_FAULT_NO_ROUTER {
+		return f.Seen(), "see Traefik's log for why it has no route"
+	}
+	return f.Seen(), f.Row.Remedy()
+}
+
+// lastTask returns the newest task of a service, or nil.
+func lastTask(s *store.Snapshot, serviceID string) *api.Task {
+	if tasks := slices.Collect(s.TasksOf(serviceID)); len(tasks) > 0 {
+		return slices.MaxFunc(tasks, model.ByCreation)
+	}
+	return nil
+}
+
+// randomNetwork returns the mistake that lets Traefik choose a network on which it cannot reach a service, or nil.
+// It chooses again at every poll, so a good answer proves nothing.
+func randomNetwork(s *store.Snapshot, o *observation) *site.Mistake {
+	for _, m := range site.Mistakes(s, func(store.Object) bool { return true }, nil) {
+		if m.Effect == site.Unreachable && m.Service.GetId() == o.GetId() {
+			return &m
+		}
+	}
+	return nil
+}
+
+// hasOutgoingTask reports whether a task of svc still runs although it has to stop.
+func hasOutgoingTask(s *store.Snapshot, svc *api.Service) bool {
+	for t := range s.TasksOf(svc.GetId()) {
+		node, _ := s.Nodes.Get(t.GetNodeId())
+		if t.GetStatus().GetState() == api.TaskState_RUNNING && !model.Wanted(t.GetDesiredState()) && !model.NodeLost(node) {
 			return true
 		}
-		for host, a := range o.answers {
-			failsNow := a.GetFault() != skep.SiteFault_SITE_FAULT_NONE && stored[o.GetId()].GetSites()[host].GetAnswered()
-			if failsNow || a.GetFault() == skep.SiteFault_SITE_FAULT_NO_ROUTER || o.contradictsSockets(a.GetFault()) {
-				return false
-			}
-		}
-		return true
 	}
-	for time.Now().Before(deadline) {
-		pending := slices.DeleteFunc(slices.Clone(all), settled)
-		if len(pending) == 0 {
-			return
-		}
-		select {
-		case <-time.After(sitePoll):
-		case <-ctx.Done():
-			return
-		}
-		s.requestSites(ctx, pending, deployTimeout)
-	}
+	return false
 }
 
-// contradictsSockets reports whether an answer suggests that Traefik still uses the port of an earlier deploy.
-func (o *observation) contradictsSockets(fault skep.SiteFault) bool {
-	if slices.ContainsFunc(o.closed.GetPorts(), func(port uint32) bool { return slices.Contains(o.RoutedPorts, port) }) {
-		return fault == skep.SiteFault_SITE_FAULT_NONE
+func visitEachProxy(o *observation, st site.Site) []*visit {
+	var visits []*visit
+	for _, proxy := range site.EachTask(o.proxies) {
+		visits = append(visits, &visit{proxy: proxy, request: proxy.Request(st)})
 	}
-	return fault == skep.SiteFault_SITE_FAULT_BAD_GATEWAY
+	return visits
 }
 
-// mayOpenSoon reports whether a deploy waits for a task. It does not wait for one that listens nowhere, which is how
-// every slow start looks.
-func (s *Server) mayOpenSoon(o *observation) bool {
-	return len(o.closed.GetListening()) > 0 && s.cfg.Now().Sub(o.closed.GetRunningSince().AsTime()) < elsewherePatience
+// proxyHangs reports whether a proxy does not even answer a request that reaches no service.
+func (s *Server) proxyHangs(ctx context.Context, proxy site.Proxy, st site.Site) bool {
+	visits := []*visit{{proxy: proxy, request: proxy.Request(st)}}
+	visits[0].request.Host = unroutedHost
+	s.askProxy(ctx, visits)
+	return visits[0].answer == nil || visits[0].answer.Fault == skep.SiteFault_SITE_FAULT_TIMEOUT
 }
 
-// current returns the findings with the faults that have not lasted. Those are unconfirmed that Traefik's next look
-// at the swarm may end, or that only the deploy's short timeout has caused.
-func (o *observation) current(stored *skep.ServiceFindings, wall time.Time) *skep.ServiceFindings {
-	findings := o.applyTo(stored, wall, func(string) bool { return true })
-	justChanged := wall.Sub(o.ChangedAt(o.proxies)) < stopdelay.BehindTraefik
-	for host, f := range findings.Sites {
-		if f.Fault == skep.SiteFault_SITE_FAULT_SERVER_ERROR {
-			continue // the request has reached the application
-		}
-		failedBefore := stored.GetSites()[host].GetFault() != skep.SiteFault_SITE_FAULT_NONE
-		f.Unconfirmed = justChanged || f.Fault == skep.SiteFault_SITE_FAULT_TIMEOUT && !failedBefore
-	}
-	return findings
+// siteName hides confidential values, because the name comes from a label.
+func siteName(s *store.Snapshot, o *observation, st site.Site) string {
+	return fmt.Sprintf("site %s of service %s", redact.NewFinder(s).Service(o.GetId()).Text(st.Name), o.Name())
 }

@@ -1,11 +1,11 @@
 // Package sitecheck is the leader's side of the checks of ports and sites. Package site says what there is to check,
-// and package siteprobe is a node's side.
+// package siteprobe is a node's side, and package verdict judges the answers.
 //
 // Once a minute, and at the end of a deploy, the leader asks the paired nodes where their tasks listen, and has the
 // node of each proxy task request the sites. A task that listens is read less often. A service that seems to have a fault is
 // checked more often, until the fault has lasted or ended. What cannot be checked, as on an older node, stays as it is stored.
 //
-// A deploy compares: [Server.Working] finds the sites that work before it, and [Server.Await] judges them at its end.
+// A deploy compares: [Server.Working] finds the sites that work before it, and [Server.Check] requests them again at its end.
 //
 // Only changes are written to raft: a fault that has lasted, its end, a site's first answer, a new certificate, and
 // the machine that serves a host port.

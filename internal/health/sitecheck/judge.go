@@ -70,7 +70,7 @@ func decisive(visits []*visit, groupOf func(*visit) string) answer {
 	}
 	var failure answer
 	for _, v := range visits {
-		a := answer{SiteAnswer: v.answer, proxy: v.proxy, handshakeOnly: v.request.GetHandshakeOnly()}
+		a := answer{SiteAnswer: v.answer, proxy: v.proxy, recalled: v.request.GetHandshakeOnly()}
 		switch {
 		case v.answer != nil && !failing[groupOf(v)]:
 			return a

@@ -2,22 +2,18 @@ package sitecheck
 
 import (
 	"maps"
-	"net/http"
 	"slices"
 	"sync"
 	"time"
 
 	"google.golang.org/protobuf/proto"
-	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"skep/api/skep"
 	"skep/internal/health/site"
+	"skep/internal/health/verdict"
 )
 
 const (
-	// settling is how long every check must find a fault before it is stored. It exceeds the time that Traefik needs
-	// to notice a change.
-	settling = 30 * time.Second
 	// backOff is the pause after a status for which tools such as fail2ban ban an address.
 	backOff = 30 * time.Minute
 	// maxRepeats limits the requests for a site that has just failed.
@@ -65,6 +61,27 @@ func (m *memory) pauseOf(o *observation, st site.Site) (p pause, paused bool) {
 		p = w.pauses[st.Host]
 	}
 	return p, time.Now().Before(p.until)
+}
+
+// recallPaused gives each site that got no request the answer that began its pause, with its present certificate.
+func (m *memory) recallPaused(o *observation) {
+	for _, st := range o.asked {
+		handshake, asked := o.answers[st.Host]
+		p, paused := m.pauseOf(o, st)
+		if !handshake.recalled && (asked || !paused) {
+			continue
+		}
+		a := p.after
+		if a.SiteAnswer == nil { // the pause has just ended
+			delete(o.answers, st.Host)
+			continue
+		}
+		a.SiteAnswer, a.recalled = proto.CloneOf(a.SiteAnswer), true
+		if handshake.GetCertificate() != nil || handshake.GetDefaultCertificate() {
+			a.Certificate, a.DefaultCertificate, a.certificateOn = handshake.Certificate, handshake.DefaultCertificate, handshake.certificateOn
+		}
+		o.answers[st.Host] = a
+	}
 }
 
 // visits returns the requests for a site. During a pause, that is at most a handshake for its certificate.
@@ -150,7 +167,7 @@ func (m *memory) settle(stored *skep.ServiceFindings, o *observation, wall time.
 		if !suspected {
 			since = time.Now()
 		}
-		if time.Since(since) >= settling {
+		if time.Since(since) >= verdict.ErrorLimit {
 			return true
 		}
 		w.suspects[key] = since
@@ -160,12 +177,15 @@ func (m *memory) settle(stored *skep.ServiceFindings, o *observation, wall time.
 	for _, st := range o.Sites {
 		w.pauses[st.Host] = before.pauses[st.Host]
 		w.failed[st.Host] = o.answers[st.Host].GetFault() != skep.SiteFault_SITE_FAULT_NONE
-		switch a := o.answers[st.Host]; a.GetStatus() {
-		case http.StatusUnauthorized, http.StatusForbidden, http.StatusTooManyRequests:
+		switch a, asked := o.answers[st.Host]; {
+		case !asked, a.recalled:
+		case verdict.Denied(a.SiteAnswer):
 			w.pauses[st.Host] = pause{time.Now().Add(backOff), a}
+		default: // a deploy has removed the login
+			delete(w.pauses, st.Host)
 		}
 	}
-	w.mayRecover = hasFault(findings) && wall.Sub(o.ChangedAt(o.proxies)).Abs() < settling
+	w.mayRecover = hasFault(findings) && wall.Sub(o.ChangedAt(o.proxies)).Abs() < verdict.ErrorLimit
 	return findings
 }
 
@@ -176,63 +196,4 @@ func hasFault(findings *skep.ServiceFindings) bool {
 		}
 	}
 	return findings.GetClosed() != nil
-}
-
-// applyTo returns the findings after the observation. It takes a new fault over only if accept, which gets the keys of
-// watch.suspects, returns true. Good news counts at once.
-func (o *observation) applyTo(stored *skep.ServiceFindings, wall time.Time, accept func(string) bool) *skep.ServiceFindings {
-	findings := &skep.ServiceFindings{Closed: stored.GetClosed(), Sites: map[string]*skep.SiteFinding{}}
-	switch {
-	case o.Stopped(), o.socketsRead && o.closed == nil:
-		findings.Closed = nil
-	case o.socketsRead && !sameClosedPorts(o.closed, findings.Closed) && accept(""):
-		findings.Closed = o.closed
-	}
-	opened := stored.GetClosed() != nil && findings.Closed == nil
-	for _, st := range o.Sites {
-		f := &skep.SiteFinding{Answered: stored.GetSites()[st.Host].GetAnswered(), Worked: stored.GetSites()[st.Host].GetWorked()}
-		if !o.Stopped() && len(o.proxies) > 0 {
-			proto.Merge(f, stored.GetSites()[st.Host])
-		}
-		if opened { // a fault that outlives its cause has to last again
-			f.Fault = skep.SiteFault_SITE_FAULT_NONE
-		}
-		if a, checked := o.answers[st.Host]; checked {
-			a.applyTo(f, wall, func() bool { return accept(st.Host) })
-		}
-		if proto.Size(f) > 0 {
-			findings.Sites[st.Host] = f
-		}
-	}
-	return findings
-}
-
-// sameClosedPorts ignores on which other ports a task listens, because some programs open and close them all the time.
-func sameClosedPorts(a, b *skep.ClosedPorts) bool {
-	essence := func(c *skep.ClosedPorts) *skep.ClosedPorts {
-		return &skep.ClosedPorts{Ports: c.GetPorts(), RunningSince: c.GetRunningSince()}
-	}
-	return proto.Equal(essence(a), essence(b)) && (len(a.GetListening()) == 0) == (len(b.GetListening()) == 0)
-}
-
-func (a answer) applyTo(f *skep.SiteFinding, wall time.Time, accept func() bool) {
-	switch fault := a.fault(f.Worked); {
-	case a.handshakeOnly:
-	case fault == skep.SiteFault_SITE_FAULT_NONE:
-		f.Answered, f.Fault, f.FaultHostnames = true, fault, nil
-		f.Worked = a.GetStatus() != http.StatusInternalServerError
-	case fault == f.Fault, accept():
-		f.Fault, f.FaultHostnames = fault, a.faultOn
-	}
-	// Without a router, Traefik may have served another certificate than the site's.
-	if a.GetFault() == skep.SiteFault_SITE_FAULT_NO_ROUTER || a.GetStatus() == 0 && a.GetCertificate() == nil && !a.GetDefaultCertificate() {
-		return
-	}
-	f.Certificate, f.CertificateHostnames = a.GetCertificate(), a.certificateOn
-	switch {
-	case !a.GetDefaultCertificate():
-		f.DefaultCertificateSince = nil
-	case f.DefaultCertificateSince == nil:
-		f.DefaultCertificateSince = timestamppb.New(wall)
-	}
 }

@@ -2,17 +2,13 @@ package sitecheck
 
 import (
 	"context"
-	"net/http"
 	"slices"
 	"sync"
 	"time"
 
-	"google.golang.org/protobuf/types/known/durationpb"
-
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/health/site"
-	"skep/internal/health/siteprobe"
 	"skep/internal/state/pair"
 	"skep/model"
 	"skep/store"
@@ -29,6 +25,9 @@ const (
 type observation struct {
 	site.Service
 	proxies []site.Proxy
+	// asked are the sites to request, and past is keyed by host.
+	asked []site.Site
+	past  map[string]pastCheck
 	// began is when the check began, and later when it sent its requests.
 	began time.Time
 
@@ -38,23 +37,22 @@ type observation struct {
 	paused      bool
 	// answers holds the sites that were checked, by host.
 	answers map[string]answer
+	// direct holds the answers of the oldest task. taskSilent is set if its node did not reply.
+	direct     map[string]*skep.SiteAnswer
+	taskSilent bool
+	// work is that of the oldest task. It is read only if metered is set.
+	metered bool
+	work    *skep.TaskWork
 }
 
 // answer is the answer of one proxy for a site.
 type answer struct {
 	*skep.SiteAnswer
-	proxy         site.Proxy
-	handshakeOnly bool
+	proxy site.Proxy
+	// recalled is set if the status is that of an earlier request.
+	recalled bool
 	// faultOn and certificateOn are the hostnames of a SiteFinding.
 	faultOn, certificateOn []string
-}
-
-// fault counts a 500 only for a site that has worked, because some applications always give it to the check's request.
-func (a answer) fault(worked bool) skep.SiteFault {
-	if worked && a.GetStatus() == http.StatusInternalServerError {
-		return skep.SiteFault_SITE_FAULT_SERVER_ERROR
-	}
-	return a.GetFault()
 }
 
 // observationsOf returns an empty observation of each service that is wanted.
@@ -66,8 +64,9 @@ func observationsOf(s *store.Snapshot, wanted func(site.Service) bool) []*observ
 	proxies := site.Proxies(s)
 	all := make([]*observation, len(services))
 	for i, svc := range services {
-		all[i] = &observation{Service: svc, proxies: svc.Proxies(s, proxies), began: time.Now(), answers: map[string]answer{}}
+		all[i] = &observation{Service: svc, asked: svc.Sites, proxies: svc.Proxies(s, proxies), began: time.Now(), answers: map[string]answer{}}
 	}
+	readPast(s, all)
 	return all
 }
 
@@ -85,14 +84,14 @@ func (s *Server) readSockets(ctx context.Context, snapshot *store.Snapshot, all 
 	for _, o := range all {
 		tasks = append(tasks, o.tasksToRead()...)
 	}
-	replies := s.listSockets(ctx, snapshot, tasks)
+	replies := s.listSockets(ctx, snapshot, tasks, slices.ContainsFunc(all, func(o *observation) bool { return o.metered }))
 	for _, o := range all {
 		o.compareSockets(replies)
 	}
 }
 
 // listSockets returns the replies by node ID.
-func (s *Server) listSockets(ctx context.Context, snapshot *store.Snapshot, tasks []*api.Task) map[string]*skep.NodeSockets {
+func (s *Server) listSockets(ctx context.Context, snapshot *store.Snapshot, tasks []*api.Task, work bool) map[string]*skep.NodeSockets {
 	byNode := map[string][]string{}
 	for _, t := range tasks {
 		byNode[t.GetNodeId()] = append(byNode[t.GetNodeId()], t.GetId())
@@ -109,7 +108,7 @@ func (s *Server) listSockets(ctx context.Context, snapshot *store.Snapshot, task
 			continue
 		}
 		asking.Go(func() {
-			request := &skep.ManagerMessage_ListSockets{ListSockets: &skep.NodeListSockets{TaskIds: taskIDs}}
+			request := &skep.ManagerMessage_ListSockets{ListSockets: &skep.NodeListSockets{TaskIds: taskIDs, Work: work}}
 			reply := s.ask(ctx, machine, &skep.ManagerMessage{Message: request})
 			mu.Lock()
 			defer mu.Unlock()
@@ -125,77 +124,15 @@ func (o *observation) compareSockets(replies map[string]*skep.NodeSockets) {
 	o.socketsRead, o.closed, o.paused = false, nil, false
 	for _, t := range o.tasksToRead() {
 		sockets, read := replies[t.GetNodeId()].GetTasks()[t.GetId()]
+		if t == o.Tasks[0] {
+			o.work = sockets.GetWork()
+		}
 		switch {
 		case sockets.GetPaused():
 			o.paused = true
 		case read && o.closed == nil:
 			o.socketsRead = true
 			o.closed = o.ClosedPorts(t, sockets, o.proxies)
-		}
-	}
-}
-
-// visit is the request for a site to one proxy task. Its answer is nil if the proxy's node gave none.
-type visit struct {
-	proxy   site.Proxy
-	request *skep.SiteRequest
-	answer  *skep.SiteAnswer
-}
-
-// requestSites requests the sites that are due. A backup pauses tasks, and an outage has a problem of its own.
-func (s *Server) requestSites(ctx context.Context, all []*observation, siteTimeout time.Duration) {
-	due := slices.DeleteFunc(slices.Clone(all), func(o *observation) bool { return len(o.tasksToRead()) == 0 || o.paused })
-	s.visitSites(ctx, due, s.memory.visits, worstAnswer, siteTimeout)
-}
-
-// visitSites has the nodes of the proxies make the visits of each site.
-func (s *Server) visitSites(
-	ctx context.Context, all []*observation, visitsOf func(*observation, site.Site) []*visit, judge func([]*visit) answer, siteTimeout time.Duration,
-) {
-	type siteOf struct {
-		service *observation
-		host    string
-	}
-	bySite, byTask := map[siteOf][]*visit{}, map[string][]*visit{}
-	for _, o := range all {
-		o.began = time.Now()
-		for _, st := range o.Sites {
-			visits := visitsOf(o, st)
-			bySite[siteOf{o, st.Host}] = visits
-			for _, v := range visits {
-				byTask[v.taskID()] = append(byTask[v.taskID()], v)
-			}
-		}
-	}
-	var asking sync.WaitGroup
-	for _, visits := range byTask {
-		asking.Go(func() { s.askProxy(ctx, visits, siteTimeout) })
-	}
-	asking.Wait()
-	for key, visits := range bySite {
-		if a := judge(visits); a.SiteAnswer != nil {
-			key.service.answers[key.host] = a
-		}
-	}
-}
-
-// askProxy fills in the answers of the visits to one proxy task.
-func (s *Server) askProxy(ctx context.Context, visits []*visit, siteTimeout time.Duration) {
-	proxy := visits[0].proxy
-	if proxy.Task == nil {
-		return
-	}
-	request := &skep.NodeRequestSites{ProxyTaskId: proxy.Task.GetId(), Timeout: durationpb.New(siteTimeout)}
-	for _, v := range visits {
-		request.Requests = append(request.Requests, v.request)
-	}
-	batches := 1 + len(visits)/siteprobe.Concurrency
-	ctx, cancel := context.WithTimeout(ctx, nodeTimeout+time.Duration(batches)*siteTimeout)
-	defer cancel()
-	reply := s.ask(ctx, proxy.Machine, &skep.ManagerMessage{Message: &skep.ManagerMessage_RequestSites{RequestSites: request}})
-	if answers := reply.GetSiteAnswers().GetAnswers(); len(answers) == len(visits) {
-		for i, v := range visits {
-			v.answer = answers[i]
 		}
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"log/slog"
 	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -18,12 +19,8 @@ import (
 	"skep/store"
 )
 
-const (
-	// interval is the time between two checks of a service, and followUp the time while it is unsettled.
-	interval, followUp = time.Minute, 10 * time.Second
-	// roundTimeout is how long a site may take in a round.
-	roundTimeout = 10 * time.Second
-)
+// interval is the time between two checks of a service, and followUp the time while it is unsettled.
+const interval, followUp = time.Minute, 10 * time.Second
 
 // Config configures a Server. All fields are required.
 type Config struct {
@@ -105,9 +102,14 @@ func (s *Server) runRounds(ctx context.Context) {
 		snapshot := s.cfg.Store.Read()
 		all := observationsOf(snapshot, func(svc site.Service) bool { return everything || unsettled[svc.GetId()] })
 		s.readSockets(ctx, snapshot, s.memory.dueForSockets(all))
-		s.requestSites(ctx, all, roundTimeout)
+		s.requestSites(ctx, snapshot, atRest(all))
 		s.submit(ctx, all)
 	}
+}
+
+// atRest leaves out the services that are being updated or have no task. Each of those has a problem of its own.
+func atRest(all []*observation) []*observation {
+	return slices.DeleteFunc(slices.Clone(all), func(o *observation) bool { return len(o.tasksToRead()) == 0 })
 }
 
 // submit returns once the observations are recorded, or ctx is done.

@@ -20,6 +20,7 @@ import (
 	"skep/internal/health/site"
 	"skep/internal/health/sitecheck"
 	"skep/internal/state"
+	"skep/internal/state/collection"
 	"skep/internal/state/pair"
 	"skep/model"
 	"skep/store"
@@ -132,7 +133,7 @@ func (s *swarm) ask(_ context.Context, _ pair.Machine, m *skep.ManagerMessage) (
 	}
 	if m.GetListSockets() != nil {
 		s.reads++
-		tasks := map[string]*skep.TaskSockets{"web-1": {Listening: strings.Fields(s.listening), Paused: s.paused}, "app-1": {}}
+		tasks := map[string]*skep.TaskSockets{"web-1": {Listening: strings.Fields(s.listening), Paused: s.paused}}
 		return &skep.NodeMessage{Message: &skep.NodeMessage_Sockets{Sockets: &skep.NodeSockets{Tasks: tasks}}}, nil
 	}
 	answers := &skep.NodeSiteAnswers{}
@@ -342,19 +343,10 @@ func TestServerErrorCountsOnceTheSiteHasWorked(t *testing.T) {
 	})
 }
 
-// workUntil is a deploy with a task that is at work until that time.
-type workUntil time.Time
-
-func (w workUntil) Patient() bool       { return time.Now().Before(time.Time(w)) }
-func (workUntil) Saw(int, site.Verdict) {}
-
 func TestVerdictOfADeploy(t *testing.T) {
 	t.Parallel()
 	label := func(key, value string) func(*swarm) {
 		return func(s *swarm) { s.editWeb(func(spec *api.ServiceSpec) { spec.Annotations.Labels[key] = value }) }
-	}
-	silentApp := func(s *swarm) {
-		s.update(func(tx *store.Tx) error { return create(tx, "app", "app", map[string]string{model.StackLabel: "shop"}) })
 	}
 	// A project's Traefik labels under deploy.labels hide those under labels, which remain on the container.
 	enableOnlyOn := func(container map[string]string) func(*swarm) {
@@ -383,38 +375,31 @@ func TestVerdictOfADeploy(t *testing.T) {
 		})
 	}
 	for name, test := range map[string]struct {
-		node                     node
-		change                   func(*swarm)
-		rerouted, fails, unknown bool
-		seconds                  float64
-		work                     time.Duration
-		changedProxy             string
+		node           node
+		change         func(*swarm)
+		fails, unknown bool
+		changedProxy   string
 	}{
 		"good":                {node: healthy()},
-		"new labels":          {node: healthy(), rerouted: true, seconds: 20},
 		"maintenance page":    {node: answering(503)},
-		"server error":        {node: answering(500), fails: true, seconds: 30},
-		"bad gateway":         {node: faulty(skep.SiteFault_SITE_FAULT_BAD_GATEWAY), fails: true, seconds: 30},
-		"502 with a worker":   {node: faulty(skep.SiteFault_SITE_FAULT_BAD_GATEWAY), change: silentApp, fails: true, seconds: 30},
-		"work on data":        {node: answering(500), work: time.Hour, fails: true, seconds: 3630},
-		"work, but no fault":  {node: healthy(), work: time.Hour},
-		"new proxy refuses":   {node: faulty(skep.SiteFault_SITE_FAULT_REFUSED), changedProxy: "proxy", fails: true, seconds: 30},
-		"error with a worker": {node: answering(500), change: silentApp, fails: true, seconds: 30},
-		"proxy refuses":       {node: faulty(skep.SiteFault_SITE_FAULT_REFUSED), unknown: true, seconds: 15},
-		"proxy hangs":         {node: faulty(skep.SiteFault_SITE_FAULT_TIMEOUT), unknown: true, seconds: 15},
-		"node is silent":      {node: node{old: true}, unknown: true, seconds: 15},
-		"old task still runs": {node: healthy(), change: oldTask, unknown: true, seconds: 15},
+		"server error":        {node: answering(500), fails: true},
+		"bad gateway":         {node: faulty(skep.SiteFault_SITE_FAULT_BAD_GATEWAY), fails: true},
+		"new proxy refuses":   {node: faulty(skep.SiteFault_SITE_FAULT_REFUSED), changedProxy: "proxy", fails: true},
+		"proxy refuses":       {node: faulty(skep.SiteFault_SITE_FAULT_REFUSED), unknown: true},
+		"proxy hangs":         {node: faulty(skep.SiteFault_SITE_FAULT_TIMEOUT), unknown: true},
+		"node is silent":      {node: node{old: true}, unknown: true},
+		"old task still runs": {node: healthy(), change: oldTask, unknown: true},
 		"check is off":        {node: answering(500), change: label(state.SiteCheckLabel, "off")},
 		"route is removed":    {node: answering(500), change: label("traefik.enable", "false")},
-		"router is hidden":    {node: faulty(skep.SiteFault_SITE_FAULT_NO_ROUTER), change: hideRouter, fails: true, seconds: 30},
+		"router is hidden":    {node: faulty(skep.SiteFault_SITE_FAULT_NO_ROUTER), change: hideRouter, fails: true},
 		"enable is removed":   {node: faulty(skep.SiteFault_SITE_FAULT_NO_ROUTER), change: enableOnlyOn(nil)},
 		"enable is hidden": {
 			node: faulty(skep.SiteFault_SITE_FAULT_NO_ROUTER), change: enableOnlyOn(map[string]string{"traefik.enable": "true"}),
-			fails: true, seconds: 30,
+			fails: true,
 		},
 		"rule has a typo": {
 			node: faulty(skep.SiteFault_SITE_FAULT_NO_ROUTER), change: label("traefik.http.routers.web.rule", "Host(shop.example)"),
-			fails: true, seconds: 30,
+			fails: true,
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -425,13 +410,9 @@ func TestVerdictOfADeploy(t *testing.T) {
 				if test.change != nil {
 					test.change(s)
 				}
-				began, rerouted := time.Now(), time.Time{}
-				if test.rerouted {
-					rerouted = began
-				}
-				got := s.server.Await(s.t.Context(), working, rerouted, workUntil(began.Add(test.work)))[0]
-				if (got.Failure != "") != test.fails || (got.Note != "") != test.unknown || time.Since(began).Seconds() != test.seconds {
-					s.t.Errorf("got %+v after %v", got, time.Since(began))
+				got := s.server.Check(s.t.Context(), s.store.Read(), working)[0]
+				if got.Row.Fails() != test.fails || got.ProxySilent != test.unknown || strings.Contains(got.Site.GetText(), "not checked, because") != test.unknown {
+					s.t.Errorf("got %+v", got)
 				}
 			})
 		})
@@ -457,5 +438,20 @@ func TestDeployWaitsUntilTraefikUsesANewPort(t *testing.T) {
 		s.wantDeploy("", 3*time.Second)
 		changePort("81", healthy(), badGateway)
 		s.wantDeploy("WARNING service web does not listen on port 81", 20*time.Second)
+	})
+}
+
+func TestHealthExpectsAPageOnlyUntilItRecoversFromAFailedDeploy(t *testing.T) {
+	inSwarm(t, healthy(), func(s *swarm) {
+		working, _ := s.server.Working(s.t.Context(), []string{"web"})
+		s.update(func(tx *store.Tx) error {
+			return collection.Deploys().Put(tx, &skep.StackDeploy{Id: "d", Stack: "shop", StartedAt: timestamppb.Now(), Phase: skep.StackDeploy_ENDED, Sites: working})
+		})
+		s.after(anyRound, answering(404))
+		s.wantHealth(failing)
+		s.after(anyRound, healthy())
+		s.elect()
+		s.after(anyRound, answering(404))
+		s.wantHealth("")
 	})
 }

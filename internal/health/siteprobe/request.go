@@ -17,6 +17,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"skep/api/skep"
+	"skep/internal/health/verdict"
 )
 
 const (
@@ -48,7 +49,7 @@ func Request(ctx context.Context, dial Dial, r *skep.NodeRequestSites) *skep.Nod
 			defer cancel()
 			answers[i] = tryEntryPoints(ctx, dial, request)
 			if r.GetDirect() {
-				answers[i] = &skep.SiteAnswer{Status: answers[i].Status}
+				answers[i].Fault, answers[i].Certificate, answers[i].DefaultCertificate = skep.SiteFault_SITE_FAULT_NONE, nil, false
 			}
 			return nil
 		})
@@ -115,16 +116,14 @@ func exchange(ctx context.Context, raw net.Conn, secure bool, r *skep.SiteReques
 		answer.Fault = silence(ctx)
 		return answer, false
 	}
-	answer.Status, answer.Fault = uint32(head.status), faultOf(head.status, head.ownError)
-	return answer, !secure && strings.HasPrefix(head.location, "https:")
+	head.Certificate, head.DefaultCertificate = answer.Certificate, answer.DefaultCertificate
+	return head.SiteAnswer, !secure && strings.HasPrefix(head.location, "https:")
 }
 
 // response is the head of a response.
 type response struct {
-	status   int
+	*skep.SiteAnswer
 	location string
-	// ownError is set for an error page of the proxy itself.
-	ownError bool
 }
 
 func get(conn net.Conn, r *skep.SiteRequest) (response, error) {
@@ -145,8 +144,8 @@ func get(conn net.Conn, r *skep.SiteRequest) (response, error) {
 		if err != nil {
 			return response{}, err
 		}
-		if head.StatusCode >= http.StatusOK { // others, such as Early Hints, precede the response
-			return response{head.StatusCode, head.Header.Get("Location"), isOwnError(received.Bytes())}, nil
+		if answer := verdict.AnswerOf(uint32(head.StatusCode), isOwnError(received.Bytes())); answer != nil {
+			return response{answer, head.Header.Get("Location")}, nil
 		}
 	}
 }
@@ -171,18 +170,4 @@ func isOwnError(received []byte) bool {
 	head, _, _ := bytes.Cut(received, []byte("\r\n\r\n"))
 	_, rest, _ := bytes.Cut(head, []byte("\r\nX-Content-Type-Options: nosniff"))
 	return ownLength.Match(head) && bytes.Contains(rest, []byte("\r\nDate: ")) && bytes.Contains(head, []byte("\r\nContent-Type: text/plain"))
-}
-
-func faultOf(status int, ownError bool) skep.SiteFault {
-	switch {
-	case status == http.StatusBadGateway:
-		return skep.SiteFault_SITE_FAULT_BAD_GATEWAY
-	case status == http.StatusGatewayTimeout:
-		return skep.SiteFault_SITE_FAULT_GATEWAY_TIMEOUT
-	case status == http.StatusNotFound && ownError:
-		return skep.SiteFault_SITE_FAULT_NO_ROUTER
-	case status == http.StatusServiceUnavailable && ownError:
-		return skep.SiteFault_SITE_FAULT_NO_SERVER
-	}
-	return skep.SiteFault_SITE_FAULT_NONE
 }

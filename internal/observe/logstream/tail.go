@@ -3,6 +3,7 @@ package logstream
 import (
 	"context"
 	"strings"
+	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
@@ -15,8 +16,9 @@ import (
 const maxTailLine = 1000
 
 // Tail returns the last lines of a task's output from a log broker in this process, escaped for a terminal.
-func Tail(ctx context.Context, broker api.LogsServer, taskID string, lines int) (string, error) {
-	stream := &tailStream{ctx: ctx, limit: lines}
+// It leaves out those after until, unless that is zero.
+func Tail(ctx context.Context, broker api.LogsServer, taskID string, lines int, until time.Time) (string, error) {
+	stream := &tailStream{ctx: ctx, limit: lines, until: until}
 	err := broker.SubscribeLogs(&api.SubscribeLogsRequest{
 		Selector: &api.LogSelector{TaskIds: []string{taskID}}, Options: &api.LogSubscriptionOptions{Tail: -int64(lines) - 1},
 	}, stream)
@@ -28,6 +30,7 @@ type tailStream struct {
 	grpc.ServerStream
 	ctx   context.Context
 	limit int
+	until time.Time
 	lines []string
 }
 
@@ -36,6 +39,9 @@ func (s *tailStream) SendHeader(metadata.MD) error { return nil }
 
 func (s *tailStream) Send(batch *api.SubscribeLogsMessage) error {
 	for _, m := range batch.GetMessages() {
+		if !s.until.IsZero() && m.GetTimestamp().AsTime().After(s.until) {
+			continue
+		}
 		line := strings.TrimRight(string(m.GetData()[:min(len(m.GetData()), maxTailLine)]), "\r\n")
 		s.lines = append(s.lines, escape.Lines(strings.ToValidUTF8(line, "\uFFFD")))
 	}

@@ -9,17 +9,24 @@ import (
 // maxDetailed limits the services whose output the error of a timeout quotes.
 const maxDetailed = 3
 
-// Details returns [converge.Details] for the service that has failed a deploy, or for those that it awaited at its timeout.
+// Details returns [converge.Details] for the service that has failed a deploy, for those that it awaited at its timeout,
+// or for those whose site is not up yet.
 func Details(d *skep.StackDeploy, tasksOf func(serviceID string) []*api.Task, read converge.Reader) string {
 	var text string
 	detailed := 0
 	for _, s := range d.Services {
 		failed := d.Outcome == skep.StackDeploy_FAILED && s.Name == d.FailedService
 		late := d.Outcome == skep.StackDeploy_TIMED_OUT && !s.Finished
+		taskID := s.FailedTaskId
+		for _, st := range d.CheckedSites {
+			if st.Service == s.Name && st.TaskId != "" && d.Outcome == skep.StackDeploy_SUCCEEDED {
+				late, taskID = true, st.TaskId
+			}
+		}
 		if s.Id == "" || !failed && !late {
 			continue
 		}
-		if t := converge.FailedTask(tasksOf(s.Id), s.FailedTaskId, s.WrittenAt.AsTime()); t != nil && detailed < maxDetailed {
+		if t := converge.FailedTask(tasksOf(s.Id), taskID, s.WrittenAt.AsTime()); t != nil && detailed < maxDetailed {
 			text += converge.Details(d.Cause+s.Text, t, read)
 			detailed++
 		}

@@ -33,7 +33,7 @@ func (r *Run) judge(now time.Time) {
 	case hasFailed:
 		r.conclude()
 	case outOfTime:
-		r.awaitsSites = len(r.verdicts) > 0 // so that the result says what the sites answer
+		r.awaitsSites = !r.any(func(s *service) bool { return !s.done() }) // so that the result says what the sites answer
 		r.Stop(skep.StackDeploy_TIMED_OUT, "")
 	}
 }
@@ -44,7 +44,7 @@ func (r *Run) standing(now time.Time) standing {
 	finished := !r.any(func(s *service) bool { return !s.done() })
 	changeFailed := r.any(func(s *service) bool { return s.Changed && s.Failed })
 	changePending := r.any(func(s *service) bool { return s.Changed && !s.done() })
-	siteAwaitsWork := slices.ContainsFunc(r.verdicts, siteFails) && len(r.atWork()) > 0
+	siteAwaitsWork := slices.ContainsFunc(r.checks, func(c *siteCheck) bool { return c.fails() && r.consequenceOf(c) != notUpYet && !c.final }) && len(r.atWork()) > 0
 	worthWaiting := !expired && !r.stuck(now)
 	switch {
 	case r.record.Options.GetDetach() && len(Unwritten(r.record)) == 0:

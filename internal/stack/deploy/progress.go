@@ -48,8 +48,8 @@ func (r *Run) describe(d *skep.StackDeploy, now time.Time) {
 			text = s.Text
 		case slices.Contains(r.record.AtWork, s.Name):
 			text, out.Finished = "is at work on its data, so the undo waits", false
-		case r.awaitsSiteOf(s):
-			text, out.Wait = r.siteProgress(s)
+		case r.checkOf(s) != nil:
+			text, out.Wait = r.siteProgress(r.checkOf(s))
 			out.Finished = false
 		case s.Spared:
 			text = "keeps its new image"

@@ -126,10 +126,12 @@ func Unwritten(d *skep.StackDeploy) []string {
 // RevisionOutcome returns what the history says about a deploy that has its outcome. The services of one that
 // has written everything may still converge after its timeout, but nothing would check its sites then.
 func RevisionOutcome(d *skep.StackDeploy) skep.StackRevision_Outcome {
+	left := len(Unwritten(d)) + len(d.Unpruned) + len(d.Sites)
+	mayConverge := left == 0 && !d.Options.GetAtomic() && !d.Options.GetUp()
 	switch {
 	case d.Outcome == skep.StackDeploy_SUCCEEDED:
 		return skep.StackRevision_SUCCEEDED
-	case d.Outcome == skep.StackDeploy_TIMED_OUT && !d.Options.GetAtomic() && len(Unwritten(d))+len(d.Unpruned)+len(d.Sites) == 0:
+	case d.Outcome == skep.StackDeploy_TIMED_OUT && mayConverge:
 		return skep.StackRevision_UNFINISHED
 	}
 	return skep.StackRevision_FAILED

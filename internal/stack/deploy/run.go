@@ -8,7 +8,6 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"skep/api/skep"
-	"skep/internal/health/site"
 	"skep/internal/workload/converge"
 	"skep/model"
 	"skep/store"
@@ -42,8 +41,8 @@ type Run struct {
 	stalledSince time.Time
 	// awaitsSites is set while only the check of the sites is missing. A new leader repeats an unfinished check.
 	awaitsSites, sitesChecked bool
-	// verdicts has the latest result of that check for each site.
-	verdicts []site.Verdict
+	// checks is nil until that check begins.
+	checks []*siteCheck
 	// prunedAt is when the run pruned ahead of that check.
 	prunedAt time.Time
 }
@@ -180,6 +179,7 @@ func (r *Run) Extend(from time.Time) {
 // Attach adds the options of another request for the same files.
 func (r *Run) Attach(options *skep.DeployOptions, now time.Time) {
 	own := r.record.Options
+	own.Up = own.Up || options.Up
 	if options.Atomic {
 		own.Atomic, own.Detach = true, false
 	}

@@ -2,16 +2,12 @@ package deploy
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
 
-	"google.golang.org/protobuf/types/known/timestamppb"
-
 	"skep/api/skep"
-	"skep/internal/health/site"
-	"skep/internal/state"
+	"skep/internal/health/verdict"
 )
 
 // failedBefore is the failure of a site that did not work when the deploy began. Reverting a database cannot repair it.
@@ -24,25 +20,49 @@ func isRoute(f *skep.FieldChange) bool {
 // ExpectSites chooses the sites that have to answer at the end. Those are the working ones if the run changes anything,
 // and the ones that the previous deploy has not seen working again. Otherwise a retry would turn a failure into a success.
 func (r *Run) ExpectSites(working, owed []*skep.AwaitedSite) {
+	for _, st := range owed {
+		st.Failure = failedBefore
+	}
 	for _, st := range slices.Concat(owed, working) {
 		if proxy := r.byName[st.Proxy]; proxy == nil || !proxy.Changed {
 			st.Proxy = ""
 		}
-		affected := r.changesAny() && (!st.Foreign || st.Proxy != "")
-		i := slices.IndexFunc(r.record.Sites, func(other *skep.AwaitedSite) bool { return st.Service == other.Service && st.Host == other.Host })
-		switch {
-		case i >= 0:
-			r.record.Sites[i].FormerService = cmp.Or(st.FormerService, r.record.Sites[i].FormerService)
-			if !slices.Contains(owed, st) {
-				r.record.Sites[i].Failure = ""
+		affected := r.changesAny() || r.record.Options.GetUp()
+		if st.Foreign {
+			affected = st.Proxy != ""
+		}
+		known := r.expected(st)
+		if known == nil {
+			if affected || st.Failure == failedBefore {
+				r.record.Sites = append(r.record.Sites, st)
 			}
-		case slices.Contains(owed, st):
-			st.Failure = failedBefore
-			r.record.Sites = append(r.record.Sites, st)
-		case affected:
-			r.record.Sites = append(r.record.Sites, st)
+			continue
+		}
+		known.FormerService = cmp.Or(st.FormerService, known.FormerService)
+		if st.Failure == "" && verdict.Meets(st.Baseline, known.Baseline) {
+			known.Failure, known.Baseline = "", st.Baseline
 		}
 	}
+}
+
+// expected returns the entry of the record for a site, or nil.
+func (r *Run) expected(st *skep.AwaitedSite) *skep.AwaitedSite {
+	for _, known := range r.record.Sites {
+		if st.Service == known.Service && st.Host == known.Host {
+			return known
+		}
+	}
+	return nil
+}
+
+// MayHaveBroken reports whether the change that an earlier deploy made to a service may be why one of its sites still
+// failed when this run began. If that deploy changed the site's service or its dependencies, no other service is suspected.
+func (r *Run) MayHaveBroken(earlier *skep.StackDeploy, name string, st *skep.AwaitedSite) bool {
+	if st.Foreign || r.expected(st).GetFailure() != failedBefore {
+		return false
+	}
+	behind, touched := r.behind(st.Service), Touched(earlier)
+	return slices.Contains(behind, name) || !slices.ContainsFunc(behind, func(other string) bool { return touched[other] })
 }
 
 // changesAny decides whether the run can break a site, because many files lack the depends_on that would say so.
@@ -59,42 +79,13 @@ func (r *Run) prunesBeforeCheck() bool {
 	})
 }
 
-// changeBehind returns s if the run changes it, or else a changed service that s depends on, such as the application
-// behind nginx. It returns nil if there is none.
-func (r *Run) changeBehind(s *service, visited map[*service]bool) *service {
-	if s == nil || visited[s] {
-		return nil
+// behind returns a service and all that it depends on, such as the application behind nginx, the nearest first.
+func (r *Run) behind(name string) []string {
+	order := Dependencies{}
+	for _, s := range r.services {
+		order[s.Name] = s.declared.DependsOn
 	}
-	if s.Changed {
-		return s
-	}
-	visited[s] = true
-	for _, d := range s.declared.DependsOn {
-		if changed := r.changeBehind(r.byName[d.Service], visited); changed != nil {
-			return changed
-		}
-	}
-	return nil
-}
-
-// finishWriting goes on to pruning, once the sites are checked. That check has its own time limit.
-func (r *Run) finishWriting() {
-	r.awaitsSites = len(r.record.Sites) > 0 && !r.sitesChecked
-	if !r.awaitsSites {
-		r.enter(skep.StackDeploy_PRUNING)
-	}
-}
-
-// AwaitsSites reports whether the run waits only for [Run.JudgeSites].
-func (r *Run) AwaitsSites() bool { return r.awaitsSites && !Decided(r.record) }
-
-func (r *Run) awaitsSiteOf(s *service) bool {
-	return r.awaitsSites && slices.ContainsFunc(r.record.Sites, func(st *skep.AwaitedSite) bool { return r.showsSite(s, st) })
-}
-
-// showsSite reports whether the progress of s includes a site. An undo may lack the site's own service.
-func (r *Run) showsSite(s *service, st *skep.AwaitedSite) bool {
-	return s == cmp.Or(r.byName[responsibleFor(st)], r.services[0])
+	return order.WithDependencies([]string{name})
 }
 
 // responsibleFor returns the service of the deploy's own stack that answers for a site.
@@ -103,25 +94,6 @@ func responsibleFor(st *skep.AwaitedSite) string {
 		return st.Proxy
 	}
 	return st.Service
-}
-
-// NoteSites takes the verdicts of the check in progress, or nil if there is none.
-func (r *Run) NoteSites(verdicts []site.Verdict) { r.verdicts = verdicts }
-
-func siteFails(v site.Verdict) bool { return v.Failure != "" }
-
-func (r *Run) siteProgress(s *service) (string, *skep.Wait) {
-	const text = "waits for its site to answer"
-	for i, v := range r.verdicts {
-		switch {
-		case v.Seen == "" || !r.showsSite(s, r.record.Sites[i]):
-		case !v.Deadline.IsZero():
-			return text + "; " + v.Seen, &skep.Wait{Deadline: timestamppb.New(v.Deadline)}
-		case len(r.atWork()) > 0:
-			return text + "; " + v.Seen + "; " + r.atWork()[0] + " is at work on its data", nil
-		}
-	}
-	return text, nil
 }
 
 // ReroutedAt returns when the run last changed Traefik's labels, or the zero time. A route can use the labels of any service.
@@ -133,65 +105,4 @@ func (r *Run) ReroutedAt() time.Time {
 		}
 	}
 	return last
-}
-
-// JudgeSites takes a verdict for each site of the record.
-func (r *Run) JudgeSites(verdicts []site.Verdict) {
-	r.verdicts = nil
-	for i, verdict := range verdicts {
-		if siteFails(verdict) && r.record.Sites[i].Failure != failedBefore && r.revertSpared() {
-			r.awaitsSites = false
-			return
-		}
-	}
-	sites := r.record.Sites
-	r.record.Sites = nil
-	r.awaitsSites, r.sitesChecked, r.unsaved = false, true, true
-	for i, verdict := range verdicts {
-		if sites[i].Foreign {
-			sites[i].Failure = verdict.Failure
-			verdict = anonymous(verdict)
-		}
-		if verdict.Note != "" && !slices.Contains(r.record.Notes, verdict.Note) {
-			r.record.Notes = append(r.record.Notes, verdict.Note)
-		}
-		if verdict.Failure != "" {
-			r.record.Sites = append(r.record.Sites, sites[i])
-			r.siteFailed(sites[i], verdict)
-		}
-	}
-}
-
-// anonymous returns the verdict on a site of another stack as a deploy user may see it.
-func anonymous(v site.Verdict) (hidden site.Verdict) {
-	if v.Failure != "" {
-		hidden.Failure = "a site of another stack no longer works behind this proxy"
-	}
-	if v.Note != "" {
-		hidden.Note = "a site of another stack was not checked"
-	}
-	return hidden
-}
-
-func (r *Run) siteFailed(st *skep.AwaitedSite, verdict site.Verdict) {
-	name := responsibleFor(st)
-	s := r.byName[name] // nil if an undo does not write it
-	changed := r.changeBehind(s, map[*service]bool{})
-	advice := "Check its Traefik labels, and see 'swarmctl service logs " + name + "'."
-	if changed != nil && changed != s {
-		advice = fmt.Sprintf("It depends on %s, which this deploy changed: see 'swarmctl service logs %[1]s'.", changed.Name)
-	}
-	cause := fmt.Sprintf("%s\n%s If that answer is intended, give %s the label %s=off.", verdict.Failure, advice, name, state.SiteCheckLabel)
-	if st.Foreign {
-		cause = verdict.Failure + "\nSee 'swarmctl service logs " + name + "'."
-	}
-	if s != nil && !s.Failed {
-		s.Failed, s.Finished = true, false
-		s.Text, s.FailedTaskId = "has a site that no longer works", verdict.TaskID
-	}
-	if !r.undoes() && !Decided(r.record) && r.changesAny() {
-		r.stopFor(skep.StackDeploy_FAILED, cause, name)
-		return
-	}
-	r.setOutcome(skep.StackDeploy_FAILED, cause, name)
 }

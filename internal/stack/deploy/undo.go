@@ -22,6 +22,10 @@ type Observed struct {
 	Unproven bool
 	// Released reports whether the service has its spec from a revision that succeeded.
 	Released func() bool
+	// Restored is set if an undo has returned it to its spec, or has left it there for the sake of its data.
+	Restored bool
+	// BreaksSite is set if its tasks run, but a site has failed ever since it got its spec.
+	BreaksSite bool
 	// PreviousForbidden is set if the deploy's caller could not roll the service back.
 	PreviousForbidden bool
 }
@@ -30,7 +34,11 @@ type Observed struct {
 // released and fails now stays: the cause is then more likely an outage, and the spec before it may not suit the
 // service's data any more.
 func (o Observed) WorkingSpec() *api.ServiceSpec {
-	broken := o.Unproven || o.Status.GetState() == skep.ServiceConvergence_FAILED && !o.Released()
+	if o.Restored {
+		return o.Service.GetSpec()
+	}
+	crashes := o.Status.GetState() == skep.ServiceConvergence_FAILED && !o.Released()
+	broken := o.Unproven || o.BreaksSite || crashes
 	previous := o.Service.GetPreviousSpec()
 	sameStack := previous.GetAnnotations().GetLabels()[model.StackLabel] == o.Service.GetSpec().GetAnnotations().GetLabels()[model.StackLabel]
 	if broken && previous != nil && sameStack && !o.PreviousForbidden {
@@ -167,6 +175,6 @@ func UndoOptions(d *skep.StackDeploy, files Files, u Undo) (*skep.StackOptions, 
 		Name: d.Stack, PreserveScale: files.Options.PreserveScale, Prune: len(u.Remove) > 0, Handover: true, Rollback: true,
 	}
 	run := proto.CloneOf(d.Options)
-	run.Atomic, run.Detach = false, false
+	run.Atomic, run.Detach, run.Up = false, false, false
 	return stack, run
 }

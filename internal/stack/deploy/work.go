@@ -27,7 +27,7 @@ func (r *Run) NoteWaits(waits map[string][]state.Wait) {
 
 func (s *service) waits(as func(state.Wait) bool) bool { return slices.ContainsFunc(s.tasks, as) }
 
-func onlyForAnswer(w state.Wait) bool { return w.For == state.ForAnswer && w.Seen != "" && !w.Refused }
+func onlyForAnswer(w state.Wait) bool { return w.For == state.ForAnswer && w.Failing && !w.Refused }
 
 // onlyForAnyPort reports a wait that ends by itself, and that must not use up the default timeout.
 func onlyForAnyPort(w state.Wait) bool { return w.For == state.ForAnyPort && !w.Deadline.IsZero() }
@@ -42,9 +42,6 @@ func (r *Run) atWork() (names []string) {
 	}
 	return names
 }
-
-// Patient reports whether a site that fails now does not count, because a task is at work.
-func (r *Run) Patient(now time.Time) bool { return len(r.atWork()) > 0 && !r.expired(now) }
 
 // postponeFailure reports whether the failure of s has to wait, because its undo would interrupt another service.
 func (r *Run) postponeFailure(s *service, now time.Time) bool {

@@ -9,7 +9,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"skep/api/skep"
-	"skep/internal/health/site"
+	"skep/internal/health/verdict"
 	"skep/internal/state"
 )
 
@@ -66,7 +66,7 @@ func TestTaskThatAwaitsItsAnswerMeetsDependencies(t *testing.T) {
 	t.Parallel()
 	for awaited, want := range map[state.Awaited]string{state.ForPort: "web", state.ForAnswer: "web migrate"} {
 		r := newTrial(member{name: "web", state: progressing}, member{name: "migrate", after: "web"})
-		r.NoteWaits(map[string][]state.Wait{"web": {{For: awaited, Seen: "a failure"}}})
+		r.NoteWaits(map[string][]state.Wait{"web": {{For: awaited, Failing: true}}})
 		if r.step(t); !slices.Equal(r.swarm.steps, strings.Fields(want)) {
 			t.Errorf("%s: got %q", awaited, r.swarm.steps)
 		}
@@ -79,9 +79,9 @@ func TestUndoRevertsTheDatabaseLast(t *testing.T) {
 		r := newTrial(member{name: "db", state: converged}, member{name: "app", state: converged, after: "db"})
 		r.record.Undoes, r.record.Sites = "deploy", []*skep.AwaitedSite{{Service: "web"}}
 		r.services[0].Spared, r.services[1].Spared = true, true
-		for _, verdict := range append(slices.Repeat([]site.Verdict{{Failure: "502"}}, failedChecks), site.Verdict{}) {
+		for _, row := range append(slices.Repeat([]verdict.Row{verdict.NoRoute}, failedChecks), verdict.Works) {
 			r.step(t)
-			r.JudgeSites([]site.Verdict{verdict})
+			see(r.Run, r.now, row)
 		}
 		r.step(t)
 		if strings.Join(Spared(r.record), " ") != want || len(r.swarm.steps) != failedChecks+1 || r.record.Outcome != skep.StackDeploy_SUCCEEDED {
@@ -96,7 +96,7 @@ func TestSiteOfAnotherStackCountsOnlyForItsProxy(t *testing.T) {
 		r := newTrial(member{name: "proxy", state: converged, unchanged: unchanged}, member{name: "app", state: converged})
 		r.ExpectSites([]*skep.AwaitedSite{{Service: "private", Host: "private.example", Proxy: "proxy", Foreign: true}}, nil)
 		if r.step(t); r.AwaitsSites() {
-			r.JudgeSites([]site.Verdict{{Failure: "private.example fails", TaskID: "private.1"}})
+			see(r.Run, r.now, verdict.NoRoute)
 		}
 		r.record.Sites = nil // deploy users do not get them
 		if (r.record.FailedService == "proxy") == unchanged || strings.Contains(r.record.String(), "private") {
@@ -126,7 +126,7 @@ func TestSiteThatFailedBeforeRevertsNoDatabase(t *testing.T) {
 	r.ExpectSites(nil, []*skep.AwaitedSite{{Service: "web"}})
 	r.record.Undoes, r.services[0].Spared = "deploy", true
 	r.step(t)
-	r.JudgeSites([]site.Verdict{{Failure: "502"}})
+	see(r.Run, r.now, verdict.NoRoute)
 	if r.step(t); !r.services[0].Spared || r.record.Outcome != skep.StackDeploy_FAILED || len(r.record.Notes) != 1 {
 		t.Errorf("got %v", r.record)
 	}

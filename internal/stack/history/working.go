@@ -33,7 +33,31 @@ func Observe(s *store.Snapshot, stack string, v *api.Service, now time.Time) dep
 // isReleased reports whether v has the tasks that the last successful revision gave it.
 func isReleased(s *store.Snapshot, stack string, v *api.Service) bool {
 	for _, r := range slices.Backward(revision.List(s, stack)) {
-		if r.Outcome != skep.StackRevision_SUCCEEDED {
+		if r.Outcome == skep.StackRevision_SUCCEEDED {
+			return HasTasksOf(s, stack, r.Number, v)
+		}
+	}
+	return false
+}
+
+// HasWorked reports whether a stack has a state that is worth returning to.
+func HasWorked(s *store.Snapshot, stack string) bool {
+	if len(object.ServicesOf(s, stack)) == 0 {
+		return false
+	}
+	h := readHistory(s, stack, false)
+	for i, r := range h.revisions {
+		if r.Outcome == skep.StackRevision_SUCCEEDED && !h.changesOnlyIdleServices(i) {
+			return true
+		}
+	}
+	return len(h.revisions) == 0 // Docker has deployed it
+}
+
+// HasTasksOf reports whether v has the tasks that a revision gave it.
+func HasTasksOf(s *store.Snapshot, stack string, number uint64, v *api.Service) bool {
+	for _, r := range revision.List(s, stack) {
+		if r.Number != number {
 			continue
 		}
 		content, _ := revision.Content(s, stack, r) // nil if it was not kept

@@ -28,7 +28,7 @@ type baseline struct {
 
 // baselineOf is empty for a stack file, whose sites do not decide its deploy.
 func (l *Leader) baselineOf(ctx context.Context, r *apply.Request) (b baseline) {
-	if l.cfg.Sites == nil || !slices.ContainsFunc(r.Specs(), state.FromCompose) {
+	if !slices.ContainsFunc(r.Specs(), state.FromCompose) {
 		return b
 	}
 	s := l.planner.Store.Read()
@@ -116,12 +116,26 @@ func followHosts(s *store.Snapshot, d *skep.StackDeploy, written []*skep.StackSe
 		}
 		if heir := heirOf(s, st, after); heir != "" {
 			st.Service, st.FormerService = heir, st.Service
+		} else if host := newHost(st, after[st.Service], sites); host != "" {
+			st.Host = host
 		}
 		if st.Foreign || after[st.Service] != nil {
 			found = append(found, st)
 		}
 	}
 	return found
+}
+
+// newHost returns the host that takes the place of a site's own, if its service keeps none of the awaited ones. Otherwise it is "".
+func newHost(st *skep.AwaitedSite, spec *api.ServiceSpec, awaited []*skep.AwaitedSite) string {
+	hosts := site.Hosts(spec)
+	stays := func(other *skep.AwaitedSite) bool {
+		return other.Service == st.Service && slices.Contains(hosts, other.Host)
+	}
+	if len(hosts) == 0 || slices.ContainsFunc(awaited, stays) {
+		return ""
+	}
+	return hosts[0]
 }
 
 // heirOf returns the service that takes over the host of a site, or "". It prefers one that has the same path.

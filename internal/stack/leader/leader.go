@@ -19,7 +19,7 @@ import (
 	"skep/store"
 )
 
-// Config is what the leader needs to run deploys. All fields but Sites are required.
+// Config is what the leader needs to run deploys. All fields are required.
 type Config struct {
 	// Supported returns why the managers cannot store deploys yet. before is set if they have done so earlier.
 	Supported func(before bool) error
@@ -78,7 +78,7 @@ func New(planner *plan.Planner, cfg Config) *Leader {
 func (l *Leader) Run(ctx context.Context) error {
 	_, submissions := l.planner.Store.SubscribeWhere(isSubmission, 1, store.KindKey(store.KindResource))
 	defer submissions.Close()
-	defer l.checks.Wait()
+	defer l.AwaitChecks()
 	_ = l.Begin(ctx) // it fails only if ctx is done
 	for ctx.Err() == nil {
 		submissions.Resync()

@@ -1,7 +1,6 @@
 package leader
 
 import (
-	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -11,6 +10,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/access"
 	"skep/internal/health/status"
+	"skep/internal/health/verdict"
 	"skep/internal/stack/apply"
 	"skep/internal/stack/deploy"
 	"skep/internal/stack/history"
@@ -34,7 +34,9 @@ type run struct {
 	stored *api.Resource
 	// request and Run are nil once the end of the deploy is stored and swept.
 	request *apply.Request
-	check   *siteCheck
+	// sightings gets the result of the check in progress, if there is one. checkedAt is when the last one ended.
+	sightings chan []verdict.Sighting
+	checkedAt time.Time
 }
 
 func (r *run) active() bool { return r.record.Phase != skep.StackDeploy_ENDED }
@@ -165,34 +167,6 @@ func (r *run) reviewReplacedFiles(_ *store.Store, tx *store.Tx, changes []store.
 		}
 		if err := r.checkRights(tx.Snapshot, next.Spec); err != nil {
 			return model.Errorf(model.Denied, "it cannot return, because one of its secrets or configs was replaced: %w", err)
-		}
-	}
-	return nil
-}
-
-// keepReturnPoints adds to a transaction what undoes its changes to services.
-func (r *run) keepReturnPoints(_ *store.Store, tx *store.Tx, changes []store.Change) error {
-	for _, c := range changes {
-		if c.Kind != store.KindService {
-			continue
-		}
-		old, _ := c.Old.(*api.Service)
-		next, _ := c.New.(*api.Service)
-		name := store.NameOf(cmp.Or(next, old))
-		earlier, _ := collection.ReturnPoints().Get(tx.Snapshot, state.ReturnPointID(r.record.Stack, name))
-		switch {
-		case earlier == nil || owns(r.record, earlier):
-		case !deploy.Touched(r.record)[name]:
-			continue // a retry or a login must not replace the point of another deploy
-		default:
-			earlier = nil
-		}
-		before := history.Observe(tx.Snapshot, r.record.Stack, old, tx.Now())
-		before.PreviousForbidden = old.GetPreviousSpec() != nil && r.checkRights(tx.Snapshot, old.PreviousSpec) != nil
-		p := deploy.ReturnPoint(earlier, before, next.GetSpec())
-		p.Stack, p.Service, p.DeployId = r.record.Stack, name, r.record.Id
-		if err := collection.ReturnPoints().Put(tx, p); err != nil {
-			return err
 		}
 	}
 	return nil

@@ -3,86 +3,70 @@ package leader
 import (
 	"context"
 	"slices"
-	"sync"
-	"sync/atomic"
 	"time"
 
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/access"
 	"skep/internal/health/site"
+	"skep/internal/health/verdict"
+	"skep/internal/stack/object"
+	"skep/store"
 )
 
-// Sites requests sites through their proxies. Its methods can take long, so they are not called within the turn.
+// Sites requests sites from their tasks and proxies. Its methods can take long, so they are not called within the turn.
 type Sites interface {
 	// Working returns the sites of the named services that work, and a note for each that cannot be checked.
 	Working(ctx context.Context, services []string) (working []*skep.AwaitedSite, notes []string)
-	// Await returns a verdict for each site. rerouted is when Traefik's labels last changed.
-	Await(ctx context.Context, sites []*skep.AwaitedSite, rerouted time.Time, observer site.Observer) []site.Verdict
+	// Check returns a sighting of each site.
+	Check(ctx context.Context, s *store.Snapshot, sites []*skep.AwaitedSite) []verdict.Sighting
 	// Listening returns the addresses on which services listen, by name. It omits those that cannot be read.
 	Listening(ctx context.Context, services []*api.Service) map[string][]string
 }
 
-// patienceLease is how long a check stays patient after a step. The check of a run that was dropped must end.
-const patienceLease = 2 * time.Second
+// checkInterval is the time between two checks of a deploy's sites.
+const checkInterval = time.Second
 
-// siteCheck is a call of [Sites.Await] in progress. It implements [site.Observer].
-type siteCheck struct {
-	verdicts     chan []site.Verdict
-	cancel       context.CancelFunc
-	patientUntil atomic.Pointer[time.Time]
-
-	mu     sync.Mutex
-	latest []site.Verdict
-}
-
-func (c *siteCheck) Patient() bool {
-	until := c.patientUntil.Load()
-	return until != nil && time.Now().Before(*until)
-}
-
-func (c *siteCheck) Saw(index int, verdict site.Verdict) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.latest[index] = verdict
-}
-
-func (c *siteCheck) seen() []site.Verdict {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return slices.Clone(c.latest)
-}
-
-// checkSites runs the check of the sites for as long as r waits for it, and passes on its verdicts.
+// checkSites checks the sites for as long as r waits for that, and passes on the sightings.
 func (l *Leader) checkSites(ctx context.Context, r *run) error {
+	s, now := l.planner.Store.Read(), l.planner.Now()
 	switch {
-	case r.AwaitsSites() && r.check == nil:
-		ctx, cancel := context.WithCancel(ctx)
-		sites, rerouted := r.record.Sites, r.ReroutedAt()
-		check := &siteCheck{verdicts: make(chan []site.Verdict, 1), cancel: cancel, latest: make([]site.Verdict, len(sites))}
-		r.check = check
+	case !r.AwaitsSites():
+		r.sightings = nil
+		r.PauseChecks(now)
+	case len(r.sightings) > 0:
+		r.NoteSightings(now, <-r.sightings)
+		r.sightings, r.checkedAt = nil, now
+		return r.Advance(ctx, r, l.planner.Now)
+	case r.sightings == nil && now.Sub(r.checkedAt).Abs() >= checkInterval:
+		sites := r.SitesToCheck(sitesOf(s, r.record.Stack))
+		if outdatedRoutes := now.Sub(r.ReroutedAt()).Abs() < site.ProxyLag(s); outdatedRoutes && len(sites) > 0 {
+			break
+		}
+		sightings := make(chan []verdict.Sighting, 1)
+		r.sightings = sightings
 		l.checks.Go(func() {
-			defer cancel()
-			if verdicts := l.cfg.Sites.Await(ctx, sites, rerouted, check); ctx.Err() == nil {
-				check.verdicts <- verdicts
+			if seen := l.cfg.Sites.Check(ctx, s, sites); ctx.Err() == nil {
+				sightings <- seen
 			}
 		})
-	case r.check == nil:
-	case !r.AwaitsSites():
-		r.check.cancel()
-		r.check = nil
-		r.NoteSites(nil)
-	case len(r.check.verdicts) > 0:
-		r.JudgeSites(<-r.check.verdicts)
-		r.check = nil
-		return r.Advance(ctx, r, l.planner.Now)
-	default:
-		if r.Patient(l.planner.Now()) {
-			r.check.patientUntil.Store(new(time.Now().Add(patienceLease)))
-		}
-		r.NoteSites(r.check.seen())
 	}
 	return nil
+}
+
+// AwaitChecks returns once the checks that earlier steps have started are over.
+func (l *Leader) AwaitChecks() { l.checks.Wait() }
+
+func sitesOf(s *store.Snapshot, stack string) (sites []*skep.AwaitedSite) {
+	for _, svc := range site.Services(s) {
+		if !object.Belongs(svc.GetSpec().GetAnnotations(), stack) {
+			continue
+		}
+		for _, st := range svc.Sites {
+			sites = append(sites, &skep.AwaitedSite{Service: svc.Name(), Host: st.Host})
+		}
+	}
+	return sites
 }
 
 // showForeignSites removes the sites of other stacks from d, or names those that have failed if the caller is an admin.

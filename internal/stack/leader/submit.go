@@ -62,6 +62,10 @@ func (l *Leader) submitInTurn(ctx context.Context, r *apply.Request, before base
 	if _, stored := l.planner.Store.Read().Resources.Get(state.DeployID(name, record.Id)); stored {
 		return &skep.ApplyStackResponse{DeployId: record.Id}, nil
 	}
+	if options := r.Options.Deploy; options.Up {
+		hasWorkingSite := slices.ContainsFunc(before.working, func(st *skep.AwaitedSite) bool { return !st.Foreign })
+		options.Atomic, options.Detach = hasWorkingSite || history.HasWorked(l.planner.Store.Read(), name), false
+	}
 	whole := r.With(&skep.StackOptions{
 		Name: name, Prune: r.Options.Prune, PreserveScale: r.Options.PreserveScale, Rollback: r.Options.Rollback, Handover: true,
 		AcceptedLosses: r.Options.AcceptedLosses, InactiveServices: r.Options.InactiveServices,

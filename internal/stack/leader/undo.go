@@ -106,19 +106,25 @@ func (l *Leader) startUndo(ctx context.Context, of *run, id string, u deploy.Und
 func (r *run) spares(s *store.Snapshot, target *api.ServiceSpec) bool {
 	name := target.Annotations.Name
 	v, _ := s.Services.Named(name)
-	sameImage := v.GetSpec().GetTask().GetContainer().GetImage() == target.GetTask().GetContainer().GetImage()
-	if sameImage || !state.FromCompose(v.GetSpec()) || model.Job(v.Spec) {
+	if !mayHaveConverted(s, v, target) {
 		return false
 	}
 	failed := slices.ContainsFunc(r.record.Services, func(d *skep.DeployedService) bool { return d.Name == name && d.Failed })
 	late := slices.ContainsFunc(readiness.Waits(s, r.record.Stack)[name], func(w state.Wait) bool { return w.Late })
 	c := status.Convergence(r.leader.planner.Now(), s, v)
-	if ready := c.State != skep.ServiceConvergence_FAILED && c.UpToDate > 0; !ready || failed || late {
+	ready := c.State != skep.ServiceConvergence_FAILED && c.UpToDate > 0
+	return ready && !failed && !late
+}
+
+// mayHaveConverted reports whether v has another image than in an earlier spec, and data that only it mounts.
+func mayHaveConverted(s *store.Snapshot, v *api.Service, earlier *api.ServiceSpec) bool {
+	sameImage := v.GetSpec().GetTask().GetContainer().GetImage() == earlier.GetTask().GetContainer().GetImage()
+	if sameImage || !state.FromCompose(v.GetSpec()) || model.Job(v.Spec) {
 		return false
 	}
 	return slices.ContainsFunc(readiness.DataMounts(v.Spec.Task), func(m *api.Mount) bool {
 		for other := range s.Services.All() {
-			if other != v && !state.IsOneOff(other.Spec) && mounts(other.Spec, m) {
+			if other.Id != v.Id && !state.IsOneOff(other.Spec) && mounts(other.Spec, m) {
 				return false
 			}
 		}

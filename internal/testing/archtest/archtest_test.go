@@ -16,6 +16,7 @@ var rules = []struct {
 	{"only rpc creates a gRPC server", Servers},
 	{"only pairing code reads the pairing record", Machines},
 	{"only package claims interprets and writes claims", Claims},
+	{"one function interprets the status of a site", SiteStatuses},
 	{"no forbidden module is imported", Imports},
 	{"there are no init functions", Inits},
 	{"package variables hold no state", Variables},

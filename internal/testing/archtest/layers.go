@@ -46,6 +46,7 @@ var layers = map[string]int{
 	"internal/text/userfile":       3,
 	"model":                        3,
 
+	"internal/health/verdict":       4,
 	"internal/docker/gossipwire":    4,
 	"internal/docker/enginesafe":    4,
 	"internal/workload/pin":         4,

@@ -14,13 +14,17 @@ import (
 	"skep/model"
 )
 
-// LogLines is how many lines of a failed task's output an error shows.
-const LogLines = 10
+const (
+	// logLines is how many lines of a failed task's output an error shows. A stack trace must leave room for its message.
+	logLines = 30
+	// stopLines is how many more are read, because they may follow the signal that stopped the task.
+	stopLines = 70
+)
 
 // Reader fetches what a task has left on its node.
 type Reader struct {
-	// Logs returns the last [LogLines] lines of its output, escaped for a terminal.
-	Logs func(taskID string) (string, error)
+	// Logs returns the last lines of its output, escaped for a terminal. It leaves out those after until, unless that is zero.
+	Logs func(taskID string, lines int, until time.Time) (string, error)
 	// CheckOutput returns the last output of its health check if that has failed, or "".
 	CheckOutput func(taskID string) string
 }
@@ -80,7 +84,7 @@ func Details(failure string, t *api.Task, read Reader) string {
 
 // LastOutput quotes the end of a task's output, or says why there is none.
 func LastOutput(t *api.Task, read Reader) string {
-	switch output, err := read.Logs(t.Id); {
+	switch output, err := outputBeforeStop(t, read); {
 	case output != "":
 		const indent = "\n  | "
 		return "Last log lines of " + describe.TaskName(t) + ":" + indent + strings.ReplaceAll(strings.TrimSuffix(output, "\n"), "\n", indent)
@@ -88,4 +92,15 @@ func LastOutput(t *api.Task, read Reader) string {
 		return "The logs of " + describe.TaskName(t) + " are unavailable: " + err.Error()
 	}
 	return "Task " + describe.TaskName(t) + " wrote no logs."
+}
+
+// outputBeforeStop leaves out how a refused task has reacted to its stop, which would hide why it was refused.
+func outputBeforeStop(t *api.Task, read Reader) (string, error) {
+	if w := state.WaitOf(t); w.Refused {
+		if output, _ := read.Logs(t.Id, logLines+stopLines, w.Deadline); output != "" {
+			lines := slices.Collect(strings.Lines(output))
+			return strings.Join(lines[max(len(lines)-logLines, 0):], ""), nil
+		}
+	}
+	return read.Logs(t.Id, logLines, time.Time{})
 }

@@ -1,92 +1,88 @@
 package readiness
 
 import (
+	"cmp"
 	"context"
-	"net/http"
-	"time"
-
-	"google.golang.org/protobuf/types/known/durationpb"
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/health/site"
+	"skep/internal/health/verdict"
+	"skep/internal/state"
 )
 
-// requestTimeout is how long a task may take to answer.
-const requestTimeout = 10 * time.Second
-
-// answerKind classifies what a task answers for its sites. Of several, the greatest decides.
-type answerKind int
-
-const (
-	answerPending answerKind = iota // no request has returned yet
-	answerGood
-	answerIncomparable // it is not good, but neither is that of the old task, or a node cannot send the request
-	answerUnavailable  // 503
-	answerNone
-	answerError
-)
-
-type answer struct {
-	kind   answerKind
-	status int
-}
-
-func answerOf(a *skep.SiteAnswer) answer {
-	switch status := int(a.GetStatus()); status {
-	case 0:
-		return answer{answerNone, status}
-	case http.StatusServiceUnavailable:
-		return answer{answerUnavailable, status}
-	case http.StatusInternalServerError, http.StatusBadGateway, http.StatusGatewayTimeout:
-		return answer{answerError, status}
-	default:
-		return answer{answerGood, status}
-	}
-}
-
-// requestSites asks the candidate, and its predecessor only if an answer is not good. It adds the hosts for which that
-// has answered well to served, so that one failure of the old task does not let a broken one pass.
-func (w *Watcher) requestSites(ctx context.Context, c candidate, served map[string]bool) answer {
-	requests := c.requests(c.task)
-	replies, err := w.send(ctx, c.task, requests)
+// requestSites returns the worst finding on the candidate's sites, or nil if its node does not reply. The row is
+// Unchecked if the old task gives no good answer either, or if the node cannot send the request. served keeps the good
+// answers of the old task by host, so that one failure of that task does not let a broken one pass.
+func (w *Watcher) requestSites(ctx context.Context, c candidate, served map[string]*skep.SiteBaseline) *verdict.Finding {
+	answers, err := c.server.AskTask(ctx, c.s, w.Ask, c.task, c.server.Sites)
 	if err != nil {
-		return answer{}
+		return nil
 	}
-	if replies == nil {
-		return answer{kind: answerIncomparable}
-	}
-	worst, old := answer{kind: answerGood}, c.predecessor()
-	for i, reply := range replies {
-		a, host := answerOf(reply), requests[i].Host
-		if a.kind != answerGood && !served[host] && old != nil {
-			before, err := w.send(ctx, old, c.requests(old)[i:i+1])
-			if err != nil {
-				return a // the silence of the old task's node excuses nothing
-			}
-			served[host] = before != nil && answerOf(before[0]).kind == answerGood
+	var worst verdict.Finding
+	for _, st := range c.server.Sites {
+		e := verdict.Evidence{Request: st.Request(), Task: answers[st.Host]}
+		if e.Task == nil {
+			continue
 		}
-		if a.kind != answerGood && !served[host] {
-			a.kind = answerIncomparable
+		if verdict.Judge(e).Row != verdict.Works {
+			e.Baseline = w.baseline(ctx, c, st, served)
 		}
-		if a.kind > worst.kind {
-			worst = a
+		if f := verdict.Judge(e); f.Row >= worst.Row {
+			worst = verdict.Finding{Row: f.Row, Answer: e.Task, Direct: true}
 		}
 	}
-	return worst
+	return &worst
 }
 
-// send returns an answer for each request, or nil if the task's node is unpaired or too old to send them.
-func (w *Watcher) send(ctx context.Context, to *api.Task, requests []*skep.SiteRequest) ([]*skep.SiteAnswer, error) {
-	machine := machineOf(w.Store.Read(), to)
-	if !machine.Paired() {
-		return nil, nil
+// baseline returns what the old version answers, or what it answered when the deploy began. It is nil if neither is known.
+func (w *Watcher) baseline(ctx context.Context, c candidate, st site.Site, served map[string]*skep.SiteBaseline) *skep.SiteBaseline {
+	old := c.predecessor()
+	if old == nil || served[st.Host] != nil {
+		return cmp.Or(served[st.Host], c.baselineOfDeploy(st))
 	}
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout+nodeTimeout)
-	defer cancel()
-	request := &skep.NodeRequestSites{ProxyTaskId: to.GetId(), Requests: requests, Timeout: durationpb.New(requestTimeout), Direct: true}
-	reply, err := w.Ask(ctx, machine, &skep.ManagerMessage{Message: &skep.ManagerMessage_RequestSites{RequestSites: request}})
-	if answers := reply.GetSiteAnswers(); answers.GetDirect() && len(answers.Answers) == len(requests) {
-		return answers.Answers, nil
+	incomparable := &skep.SiteBaseline{Request: st.Request().Sum}
+	st.Check = state.SiteCheckPath(&api.ServiceSpec{Annotations: old.GetServiceAnnotations()})
+	answers, err := c.server.AskTask(ctx, c.s, w.Ask, old, []site.Site{st})
+	if err != nil {
+		return c.baselineOfDeploy(st) // the silence of the old task's node excuses nothing
 	}
-	return nil, err
+	e := verdict.Evidence{Request: st.Request(), Task: answers[st.Host]}
+	if verdict.Judge(e).Row.Good() {
+		served[st.Host] = e.NewBaseline()
+	}
+	return cmp.Or(e.NewBaseline(), incomparable)
+}
+
+func (c candidate) baselineOfDeploy(st site.Site) *skep.SiteBaseline {
+	for _, awaited := range c.deploy().GetSites() {
+		if awaited.Service == c.server.Name() && awaited.Host == st.Host {
+			return awaited.Baseline
+		}
+	}
+	return nil
+}
+
+// rowOf returns the row of the verdict's table that a reading has for a wait.
+func (c candidate) rowOf(w state.Wait, r reading) verdict.Row {
+	if w.For != state.ForPort {
+		return r.row()
+	}
+	if r.sockets == nil || !c.isServer {
+		return verdict.Unchecked
+	}
+	closed := c.server.ClosedPorts(c.task, r.sockets, site.Proxies(c.s))
+	for _, st := range c.server.Sites {
+		if c.server.PortRow(st, closed) == verdict.Loopback {
+			return verdict.Loopback
+		}
+	}
+	return verdict.Unchecked // any other closed port has the limit for a start
+}
+
+func (r reading) row() verdict.Row {
+	if r.answer == nil {
+		return verdict.Unchecked
+	}
+	return r.answer.Row
 }

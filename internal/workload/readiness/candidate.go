@@ -107,12 +107,9 @@ func (c candidate) predecessor() *api.Task {
 	return nil
 }
 
-// requests returns the requests of the candidate's sites for a task.
-func (c candidate) requests(to *api.Task) []*skep.SiteRequest {
-	if len(c.server.Sites) == 0 {
-		return nil
-	}
-	return c.server.DirectRequests(c.s, to)
+// hasRequest reports whether the candidate can be asked for a site.
+func (c candidate) hasRequest() bool {
+	return len(c.server.DirectRequests(c.s, c.task, c.server.Sites)) > 0
 }
 
 // lastDeploy returns the newest deploy that lists the service, or nil.

@@ -1,31 +1,20 @@
 package readiness
 
 import (
-	"cmp"
-	"slices"
 	"time"
 
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/docker/support"
 	"skep/internal/health/site"
+	"skep/internal/health/verdict"
 	"skep/internal/state"
 	"skep/model"
 )
 
 const (
-	// errorLimit is how long a new task may answer with errors. A pause leaves any other limit at least this time too.
-	errorLimit = 30 * time.Second
-	// maintenanceLimit is how long a new 503 counts as starting. After that, it may be a maintenance page.
-	maintenanceLimit = time.Minute
-	// maxSilence is how long a task waits for a node that does not reply. It covers a change of the leader.
-	maxSilence = 15 * time.Second
 	// maxImageInterval is how much longer a task waits for the first result of a health check with an unknown interval.
 	maxImageInterval = time.Hour
-
-	// Docker's defaults for a health check.
-	defaultInterval, defaultRetries = 30 * time.Second, 3
-	maxRetryTime                    = 365 * 24 * time.Hour
 )
 
 // reading is what the nodes have said about a task.
@@ -35,16 +24,22 @@ type reading struct {
 	silence time.Duration
 	// stalled is set if that request timed out: the node can check the task, but not now.
 	stalled bool
-	// answer is the latest one, and unanswered is how long the nodes have since failed to send the request.
-	answer     answer
+	// answer is the latest one or nil, and unanswered is how long the nodes have since failed to send the request.
+	answer     *verdict.Finding
 	unanswered time.Duration
-	// busy is set if the task, or another service of its stack that has data, is busy. If it is not set, the task is
-	// known to be idle only if measured is.
-	busy, measured bool
+	activity
 	// checkFailed is read only once the task is overdue.
 	checkFailed bool
 	// watched is for how long this leader has been reading the task.
 	watched time.Duration
+}
+
+// bearsOn reports whether the reading says anything about what is awaited.
+func (r reading) bearsOn(awaited state.Awaited) bool {
+	if awaited == state.ForCheck || r.sockets == nil {
+		return false
+	}
+	return awaited != state.ForAnswer || r.answer != nil && r.answer.Answer != nil
 }
 
 // firstWait returns the wait of a task that its engine has just reported running.
@@ -72,7 +67,7 @@ func (c candidate) firstWait(before state.Wait) state.Wait {
 
 // afterListening returns what a task that listens or is healthy still has to wait for.
 func (c candidate) afterListening() state.Awaited {
-	if c.predecessor() != nil && len(c.requests(c.task)) > 0 {
+	if c.predecessor() != nil && c.hasRequest() {
 		return state.ForAnswer
 	}
 	return ""
@@ -81,20 +76,23 @@ func (c candidate) afterListening() state.Awaited {
 // whileRunning returns what remains of the wait of a ready task. Postgres listens while it recovers, so work is measured
 // until the deploy ends. Work that outlasts a failed deploy also holds back the next one.
 func (c candidate) whileRunning(w state.Wait) state.Wait {
+	// The deploy's last check continues the clock of a 503.
+	ready := state.Wait{Late: w.Late, First503: w.First503, Paused503: w.Paused503}
 	if !w.Data {
-		return state.Wait{Late: w.Late}
+		return ready
 	}
 	last := c.lastDeploy()
 	over := last.GetPhase() == skep.StackDeploy_ENDED && (!w.AtWork || last.Outcome == skep.StackDeploy_SUCCEEDED)
 	if last == nil || over {
-		return state.Wait{Late: w.Late}
+		return ready
 	}
-	return state.Wait{Late: w.Late, Since: w.Since, Data: true, AtWork: w.AtWork}
+	ready.Since, ready.Data, ready.AtWork = w.Since, true, w.AtWork
+	return ready
 }
 
 // decide returns the wait of a task after a reading. If its For is empty, the task is ready.
 func (c candidate) decide(r reading, now time.Time) state.Wait {
-	w := withWork(waitOf(c.s, c.task), r)
+	w := c.withWork(waitOf(c.s, c.task), r)
 	if w.For == "" {
 		return c.whileRunning(w)
 	}
@@ -105,13 +103,15 @@ func (c candidate) decide(r reading, now time.Time) state.Wait {
 		}
 		return state.Wait{For: state.ForAnswer, Since: now, Data: w.Data, AtWork: w.AtWork}
 	}
-	w.Seen = cmp.Or(r.seen(w.For), w.Seen)
+	if r.bearsOn(w.For) {
+		w.Failing, w.Seen = true, r.seen(w.For)
+	}
 	w = c.withDeadline(w, r, now)
 	if w.Deadline.IsZero() || now.Before(w.Deadline) {
 		w.Late, w.Failure = false, ""
 		return w
 	}
-	if _, written := c.limit(w.For); !written && r.watched < maxSilence {
+	if _, written := c.limit(w.For); !written && r.watched < verdict.SilenceLimit {
 		return w // a new leader has yet to measure the work
 	}
 	if c.mayAwaitFirstCheck(w, r) && now.Sub(w.Deadline) < maxImageInterval {
@@ -142,16 +142,6 @@ func (c candidate) mayAwaitFirstCheck(w state.Wait, r reading) bool {
 	return w.For == state.ForCheck && !c.hasCheck() && interval == 0 && !r.checkFailed
 }
 
-// withWork decides whether the task is at work on data.
-func withWork(w state.Wait, r reading) state.Wait {
-	if r.sockets.GetHealthy() || r.answer.kind == answerGood {
-		w.Data = false
-	}
-	mayStillWork := w.AtWork && !r.measured
-	w.AtWork = w.Data && (r.busy || mayStillWork)
-	return w
-}
-
 // arrived reports whether the task has what it waits for. The first row that matches decides.
 func (c candidate) arrived(w state.Wait, r reading, now time.Time) bool {
 	switch {
@@ -159,20 +149,23 @@ func (c candidate) arrived(w state.Wait, r reading, now time.Time) bool {
 		return false
 	case state.SiteCheckOff(c.service.GetSpec()):
 		return true
-	case r.silence >= maxSilence:
+	case r.silence >= verdict.SilenceLimit:
 		return c.passesUnchecked(w, r)
 	case w.For == state.ForAnyPort:
 		return len(r.sockets.GetListening()) > 0 || r.sockets.GetHealthy()
 	case w.For == state.ForPort:
 		return c.ports() == "" || c.listens(r) || c.restartsWithOnePort(r)
-	case r.answer.kind == answerGood, c.afterListening() == "":
+	case r.row().Good(), c.afterListening() == "":
 		return true
-	case r.unanswered >= maxSilence: // as on a node whose swarmd cannot enter containers
+	case r.unanswered >= verdict.SilenceLimit: // as on a node whose swarmd cannot enter containers
 		return c.passesUnchecked(w, r)
-	case r.answer.kind == answerIncomparable: // the old task may only be failing because its database restarts
+	case r.answer == nil:
+		return false
+	case r.row() == verdict.Unchecked, r.row() == verdict.Maintenance: // the old task may only be failing because its database restarts
 		return c.pendingChange() == ""
-	case r.answer.kind == answerUnavailable:
-		return !w.First503.IsZero() && now.Sub(w.First503).Abs() >= maintenanceLimit
+	case r.row() == verdict.NewMaintenance:
+		clocks := clocksOf(w)
+		return verdict.Reached(clocks.Advance(now, r.row(), verdict.Delays{}), now)
 	}
 	return false
 }
@@ -185,7 +178,7 @@ func (c candidate) passesUnchecked(w state.Wait, r reading) bool {
 	othersServe := c.anySibling(runs) || c.predecessor() != nil
 	newVersion := model.Updating(c.service) || model.UpdatePaused(c.service) || c.deploy() != nil
 	onlyRestarts := !othersServe && !newVersion
-	if w.Seen == "" {
+	if !w.Failing {
 		return onlyRestarts || !r.stalled
 	}
 	// Without its swarmd, a site that restarts after a crash would otherwise never get its route back.
@@ -205,71 +198,4 @@ func (c candidate) restartsWithOnePort(r reading) bool {
 func (c candidate) engineReports() bool {
 	engine, _ := c.s.Nodes.Get(c.task.GetNodeId())
 	return engine.GetStatus().GetState() == api.NodeStatus_READY
-}
-
-// engineWaitsTooLong reports whether the user has written a start period, after which the engine counts raised retries.
-func (c candidate) engineWaitsTooLong() bool {
-	period := c.task.GetSpec().GetContainer().GetHealthcheck().GetStartPeriod().AsDuration()
-	return state.CheckRetries(c.task) > 0 && period > 0 && !state.LeaderTimesCheck(c.task)
-}
-
-// limit returns how long the task may wait, and whether the user has written that. It is 0 if the engine enforces it.
-func (c candidate) limit(awaited state.Awaited) (limit time.Duration, written bool) {
-	check := c.task.GetSpec().GetContainer().GetHealthcheck()
-	label, period := state.UpdateDeadline(c.service.GetSpec()), check.GetStartPeriod().AsDuration()
-	switch {
-	case awaited == state.ForCheck && !state.LeaderTimesCheck(c.task) && !c.engineWaitsTooLong():
-		return 0, true
-	case awaited == state.ForCheck: // like an engine, the leader counts the retries after the start period
-		retries := max(cmp.Or(check.GetRetries(), defaultRetries), 1)
-		interval := min(cmp.Or(check.GetInterval().AsDuration(), defaultInterval), maxRetryTime/time.Duration(retries))
-		return max(label, period+time.Duration(retries)*interval), c.engineWaitsTooLong()
-	case label > 0:
-		return label, true
-	case c.hasCheck(), period == 0, period == state.DefaultStartPeriod:
-		return state.DefaultStartPeriod, false
-	}
-	return period, true
-}
-
-// withDeadline runs the clocks of a wait. All limits pause while the node is silent, and default ones during work on data.
-func (c candidate) withDeadline(w state.Wait, r reading, now time.Time) state.Wait {
-	resumedAt := c.service.GetUpdateStatus().GetStartedAt().AsTime()
-	resumed := w.Late && model.Updating(c.service) && resumedAt.After(w.Deadline) && !resumedAt.After(now)
-	if clockSetBack := w.Since.After(now); resumed || clockSetBack {
-		w.Since, w.Late = now, false
-	}
-	silent := r.stalled || !c.engineReports()
-	paused := w.AtWork || c.serviceAtWork() != "" || r.sockets.GetPaused() || silent
-	limit, written := c.limit(w.For)
-	w.Deadline = time.Time{}
-	switch {
-	case limit == 0:
-	case silent && !w.Late, paused && !written && !w.Late:
-		w.PausedAt = cmp.Or(w.PausedAt, now)
-	case !w.PausedAt.IsZero():
-		w.Since = now.Add(-min(w.PausedAt.Sub(w.Since), max(limit-errorLimit, 0)))
-		w.PausedAt = time.Time{}
-		fallthrough
-	default:
-		w.Deadline = w.Since.Add(limit)
-	}
-	if w.For != state.ForAnswer || r.answer.kind == answerNone || r.unanswered >= maxSilence {
-		return w
-	}
-	if !written || r.answer.kind != answerError {
-		w.Deadline = time.Time{} // any other answer has its own limit
-	}
-	switch {
-	case r.answer.kind == answerUnavailable:
-		w.First503 = cmp.Or(w.First503, now)
-	case r.answer.kind != answerError:
-	case paused, c.pendingChange() != "", w.FirstError.After(now):
-		w.FirstError = time.Time{}
-	default:
-		w.FirstError = cmp.Or(w.FirstError, now)
-		end := w.FirstError.Add(errorLimit)
-		w.Deadline = slices.MinFunc([]time.Time{end, cmp.Or(w.Deadline, end)}, time.Time.Compare)
-	}
-	return w
 }

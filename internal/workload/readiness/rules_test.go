@@ -95,6 +95,8 @@ func TestAnswerOfANewTask(t *testing.T) {
 		"good":              {old: 200, next: 302, want: "ready"},
 		"error":             {old: 200, next: 500, after: 30 * time.Second, want: "refused"},
 		"the old one fails": {old: 500, next: 500, want: "ready"},
+		"a page is gone":    {old: 200, next: 404, after: 30 * time.Second, want: "refused"},
+		"the same 404":      {old: 404, next: 404, want: "ready"},
 		"a new 503":         {old: 200, next: 503, after: time.Minute, want: "ready"},
 		"the same 503":      {old: 503, next: 503, want: "ready"},
 		"no answer":         {old: 200, after: 5 * time.Minute, want: "refused"},
@@ -212,4 +214,40 @@ func TestCheckOfTheImageGetsToRun(t *testing.T) {
 		s.outcome(time.Hour, "unchecked", "starting")
 		s.outcome(7*time.Minute, "unchecked", "refused")
 	})
+}
+
+func TestLoopbackIsAnError(t *testing.T) {
+	inSwarm(t, func(s *swarm) {
+		s.start("old", "0.0.0.0:80")
+		s.start("new", "127.0.0.1:80")
+		s.outcome(29*time.Second, "new", "starting")
+		s.outcome(3*time.Second, "new", "late")
+	})
+}
+
+func TestOnlyADatabaseThatGetsBusierDelaysARefusal(t *testing.T) {
+	t.Parallel()
+	volume := []*api.Mount{{Type: api.Mount_VOLUME, Source: "data", Target: "/data"}}
+	for name, c := range map[string]struct {
+		mounts           []*api.Mount
+		busyBefore, want string
+	}{
+		"its usual load":               {volume, "db", "refused"},
+		"a migration":                  {volume, "", "starting"},
+		"a migration without a volume": {nil, "", "starting"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inSwarm(t, func(s *swarm) {
+				s.add("db", &api.ContainerSpec{Mounts: volume})
+				s.locked(func() { s.busy = c.busyBefore })
+				s.outcome(time.Minute, "db", "ready")
+				s.deploy(nil)
+				s.outcome(2*time.Second, "db", "ready")
+				s.edit(func(spec *api.ServiceSpec) { spec.Task.GetContainer().Mounts = c.mounts })
+				s.startFirst(200, 500)
+				s.locked(func() { s.busy = "db" })
+				s.outcome(45*time.Second, "new", c.want)
+			})
+		})
+	}
 }

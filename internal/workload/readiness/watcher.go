@@ -12,6 +12,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/health/verdict"
 	"skep/internal/state"
 	"skep/internal/state/pair"
 	"skep/model"
@@ -23,6 +24,8 @@ const (
 	minInterval     = 100 * time.Millisecond
 	maxHeldInterval = time.Second
 	maxInterval     = time.Minute
+	// workInterval is the least time between two readings of the processes.
+	workInterval = 500 * time.Millisecond
 
 	nodeTimeout       = 5 * time.Second
 	maxPendingChanges = 1000
@@ -41,7 +44,10 @@ type watch struct {
 	task *api.Task
 	// metered is set while its work counts for a task of its stack.
 	metered bool
-	meter   meter
+	meter   verdict.Meter
+	// usual is its load when the deploy began, or nil. It is measured while quiet or needsUsual is set.
+	usual             *verdict.Load
+	quiet, needsUsual bool
 	// heardAt is when its node last listed its sockets, or else when the watch began.
 	began, heardAt, due time.Time
 	// sockets is the latest reading, and nil if the node gave none.
@@ -51,8 +57,8 @@ type watch struct {
 
 	// asking is set while a request for its sites is under way, which then owns served.
 	asking bool
-	served map[string]bool
-	answer answer
+	served map[string]*skep.SiteBaseline
+	answer *verdict.Finding
 	// unansweredSince is when the nodes began to fail to send that request, or zero.
 	askedAt, unansweredSince time.Time
 }
@@ -60,13 +66,13 @@ type watch struct {
 // reply is the result of a request for the sites of a task.
 type reply struct {
 	watch  *watch
-	answer answer
+	answer *verdict.Finding
 }
 
 // Run watches the tasks until ctx is done. Only the leader runs it.
 func (w *Watcher) Run(ctx context.Context) error {
 	snapshot, changes := w.Store.SubscribeWhere(concernsProject, maxPendingChanges,
-		store.KindKey(store.KindTask), store.KindKey(store.KindService))
+		store.KindKey(store.KindTask), store.KindKey(store.KindService), store.KindKey(store.KindResource))
 	defer changes.Close()
 	watches, replies := watchesOf(snapshot, nil), make(chan reply)
 	var requests sync.WaitGroup
@@ -96,6 +102,10 @@ func concernsProject(c store.Change) bool {
 			if state.FromCompose(o.GetSpec()) {
 				return true
 			}
+		case *api.Resource:
+			if o.GetKind() == state.DeployKind {
+				return true
+			}
 		case *api.Task:
 			if state.KeptStarting(o) || state.InProject(o) {
 				return true
@@ -107,30 +117,24 @@ func concernsProject(c store.Change) bool {
 
 // watchesOf returns the watches for a snapshot by task ID, continuing the earlier ones.
 func watchesOf(s *store.Snapshot, earlier map[string]*watch) map[string]*watch {
-	var tasks []*api.Task
-	metered := map[string]bool{} // by stack
+	watches, stacks, now := map[string]*watch{}, meteredStacks(s), time.Now()
 	for t := range s.Tasks.All() {
 		if !started(t) || !state.InProject(t) && !state.KeptStarting(t) {
 			continue
 		}
-		tasks = append(tasks, t)
-		if state.WaitOf(t).Data {
-			metered[stackOf(t.GetServiceAnnotations())] = true
-		}
-	}
-	watches, now := map[string]*watch{}, time.Now()
-	for _, t := range tasks {
-		x := cmp.Or(earlier[t.GetId()], &watch{began: now, heardAt: now, due: now, served: map[string]bool{}})
-		awaited, counts := state.WaitOf(t).For, metered[stackOf(t.GetServiceAnnotations())] && hasData(t)
+		x := cmp.Or(earlier[t.GetId()], &watch{began: now, heardAt: now, due: now, served: map[string]*skep.SiteBaseline{}})
+		awaited, purpose := state.WaitOf(t).For, stacks[stackOf(t.GetServiceAnnotations())]
+		counts := purpose != unmetered && hasData(t) || awaited == state.ForAnswer
 		switch {
 		case x.task == nil && awaited == state.ForCheck:
 			x.due = now.Add(maxHeldInterval) // a task without a check has started by then
 		case awaited != state.WaitOf(x.task).For:
 			x.due, x.heardAt = now, now
 		case counts && !x.metered:
-			x.due, x.meter = now, nil
+			x.due, x.meter, x.usual = now, verdict.Meter{}, nil
 		}
 		x.task, x.metered = t, counts
+		x.quiet = counts && purpose == forUsualLoad
 		unmarked := !state.Listens(t) && candidateOf(s, t).ports() != ""
 		if awaited != "" || counts || unmarked {
 			watches[t.GetId()] = x
@@ -175,7 +179,7 @@ func (w *Watcher) read(ctx context.Context, due []*watch) {
 	request := &skep.NodeListSockets{}
 	for _, x := range due {
 		request.TaskIds = append(request.TaskIds, x.task.GetId())
-		if x.metered && (len(x.meter) == 0 || time.Since(x.meter[len(x.meter)-1].at) >= maxHeldInterval) {
+		if x.metered && time.Since(x.meter.ReadAt()) >= workInterval {
 			request.Work = true
 		}
 	}
@@ -197,14 +201,15 @@ func (w *Watcher) read(ctx context.Context, due []*watch) {
 			x.heardAt = now
 			w.readCheck(ctx, x)
 		}
-		if work := x.sockets.GetWork(); work != nil {
-			x.meter = x.meter.with(work, now)
-		}
+		x.noteWork(x.sockets.GetWork(), now)
 		limit := maxInterval
 		if x.metered || !runs(x.task) {
 			limit = maxHeldInterval
 		}
 		x.due = now.Add(min(max(now.Sub(x.began)/10, minInterval), limit))
+		if onlyMetered := x.metered && runs(x.task) && !state.WaitOf(x.task).Data; onlyMetered && !x.needsUsual {
+			x.due = now.Add(maxHeldInterval)
+		}
 	}
 }
 
@@ -226,7 +231,7 @@ func (w *Watcher) startRequest(ctx context.Context, x *watch, requests *sync.Wai
 		return
 	}
 	c := candidateOf(w.Store.Read(), x.task)
-	if wait.Refused || len(c.requests(x.task)) == 0 {
+	if wait.Refused || !c.hasRequest() {
 		return
 	}
 	x.asking, x.askedAt = true, time.Now()
@@ -238,9 +243,9 @@ func (w *Watcher) startRequest(ctx context.Context, x *watch, requests *sync.Wai
 	})
 }
 
-func (x *watch) noteAnswer(a answer) {
+func (x *watch) noteAnswer(a *verdict.Finding) {
 	x.asking = false
-	if a.kind == answerPending {
+	if a == nil {
 		x.unansweredSince = cmp.Or(x.unansweredSince, time.Now())
 		return
 	}
@@ -248,22 +253,13 @@ func (x *watch) noteAnswer(a answer) {
 }
 
 func (x *watch) reading(all map[string]*watch) reading {
-	r := reading{sockets: x.sockets, answer: x.answer, measured: x.meter.full(), watched: time.Since(x.began)}
+	r := reading{sockets: x.sockets, answer: x.answer, activity: x.activity(all), watched: time.Since(x.began)}
 	r.checkFailed, r.stalled = x.checkFailed, x.stalled
 	if x.sockets == nil {
 		r.silence = time.Since(x.heardAt)
 	}
 	if !x.unansweredSince.IsZero() {
 		r.unanswered = time.Since(x.unansweredSince)
-	}
-	// An older node measures nothing.
-	r.measured = r.measured || len(x.meter) == 0 && x.sockets != nil && r.watched >= maxSilence
-	for _, other := range all {
-		sameStack := stackOf(other.task.GetServiceAnnotations()) == stackOf(x.task.GetServiceAnnotations())
-		counts := other == x || sameStack && other.sockets != nil && other.task.GetServiceId() != x.task.GetServiceId()
-		if counts && other.metered && other.meter.busy(other.task) {
-			r.busy = true
-		}
 	}
 	return r
 }

@@ -7,47 +7,99 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/health/verdict"
 	"skep/internal/state"
+	"skep/internal/state/collection"
 	"skep/internal/volumes/claims"
 	"skep/model"
 	"skep/store"
 )
 
-// A task is busy if it has used busyCPU, or has read and written busyDisk, within busyWindow.
+// activity is how busy a task and the other services of its stack that have data are.
+type activity struct {
+	busy, othersBusy bool
+	// othersBusier is set if one of those is clearly busier than when the deploy began, and othersNew if a busy one was
+	// not measured then.
+	othersBusier, othersNew bool
+	// measured is set if there are enough readings to call them idle.
+	measured bool
+}
+
+func (x *watch) activity(all map[string]*watch) activity {
+	olderNode := x.meter.ReadAt().IsZero() && x.sockets != nil && time.Since(x.began) >= verdict.SilenceLimit
+	a := activity{busy: x.metered && x.meter.Busy(x.task), measured: x.meter.Full() || olderNode}
+	for _, other := range all {
+		sameStack := stackOf(other.task.GetServiceAnnotations()) == stackOf(x.task.GetServiceAnnotations())
+		if !sameStack || other.task.GetServiceId() == x.task.GetServiceId() || !hasData(other.task) {
+			continue
+		}
+		if other.sockets == nil || !other.metered || !other.meter.Busy(other.task) {
+			continue
+		}
+		a.othersBusy = true
+		if other.usual == nil {
+			a.othersNew = true
+		} else if other.meter.BusierThan(other.task, *other.usual) {
+			a.othersBusier = true
+		}
+	}
+	return a
+}
+
+// withWork decides whether the task is at work on data.
+func (c candidate) withWork(w state.Wait, r reading) state.Wait {
+	if r.sockets.GetHealthy() || r.row().Good() {
+		w.Data = false
+	}
+	// The usual load of a database may hide a migration, but not that of a task which is past its start.
+	cannotTell := !c.hasRequest() || r.answer != nil && r.row() == verdict.Unchecked
+	pastStart := c.rowOf(w, r).IsError() || w.For == "" && cannotTell
+	others := r.othersBusy
+	if pastStart {
+		others = r.othersBusier || r.othersNew
+	}
+	mayStillWork := w.AtWork && !r.measured
+	w.AtWork = w.Data && (r.busy || others || mayStillWork)
+	return w
+}
+
+// metering is why the tasks of a stack that have data are measured.
+type metering int
+
 const (
-	busyWindow = 10 * time.Second
-	busyCPU    = 2 * time.Second
-	busyDisk   = 2 << 20
+	unmetered    metering = iota
+	forUsualLoad          // a deploy has yet to start its first task
+	forWork
 )
 
-// meter holds the readings of a task that cover the last busyWindow, oldest first.
-type meter []sample
-
-type sample struct {
-	*skep.TaskWork
-	at time.Time
+// meteredStacks returns the metering of each stack.
+func meteredStacks(s *store.Snapshot) map[string]metering {
+	stacks, began := map[string]metering{}, map[string]time.Time{}
+	for _, d := range collection.Deploys().All(s) {
+		if d.Phase == skep.StackDeploy_WRITING && slices.ContainsFunc(d.Services, (*skep.DeployedService).GetChanged) {
+			stacks[d.Stack], began[d.Stack] = forUsualLoad, d.StartedAt.AsTime()
+		}
+	}
+	for t := range s.Tasks.All() {
+		stack := stackOf(t.GetServiceAnnotations())
+		since, deploying := began[stack]
+		isNew := deploying && !t.GetMeta().GetCreatedAt().AsTime().Before(since)
+		if isNew && t.GetStatus().GetState() >= api.TaskState_STARTING {
+			stacks[stack] = forWork
+		} else if started(t) && state.WaitOf(t).Data {
+			stacks[stack] = forWork
+		}
+	}
+	return stacks
 }
 
-func (m meter) with(work *skep.TaskWork, now time.Time) meter {
-	m = append(m, sample{work, now})
-	for len(m) > 1 && now.Sub(m[1].at) >= busyWindow {
-		m = m[1:]
+// noteWork takes a reading, which may be nil. The usual load needs two, even if the first new task starts between them.
+func (x *watch) noteWork(work *skep.TaskWork, now time.Time) {
+	x.meter.Add(work, now)
+	if x.quiet || x.needsUsual {
+		x.usual = x.meter.Load()
+		x.needsUsual = x.usual == nil
 	}
-	return m
-}
-
-func (m meter) full() bool { return len(m) > 0 && m[len(m)-1].at.Sub(m[0].at) >= busyWindow }
-
-func (m meter) busy(t *api.Task) bool {
-	if len(m) == 0 {
-		return false
-	}
-	threshold := busyCPU
-	if perSecond := t.GetSpec().GetResources().GetLimits().GetNanoCpus(); perSecond > 0 {
-		threshold = min(threshold, time.Duration(perSecond)*(busyWindow/time.Second)/2)
-	}
-	first, last := m[0], m[len(m)-1]
-	return last.Cpu.AsDuration()-first.Cpu.AsDuration() >= threshold || last.DiskBytes >= first.DiskBytes+busyDisk
 }
 
 // DataMounts returns the volumes and folders to which a task can write.

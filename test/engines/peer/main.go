@@ -20,6 +20,7 @@ import (
 const usage = `usage: peer                 serve on port 8080, until SIGTERM; /client shows the caller's address, and /version $VERSION
        peer listen ADDR    serve there instead; /missing is not found
        peer answer STATUS  serve on port 8080 with that HTTP status
+       peer site FLAGS     serve like an application that boots, migrates or fails
        peer broken         serve, but answer / and /version with 500
        peer front NAME     serve if the name resolves, and otherwise fail
        peer needs ADDR STATUS  serve, with that status while ADDR is not ready
@@ -68,6 +69,8 @@ func run(args []string) error {
 		}
 		http.HandleFunc("/{$}", func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(status) })
 		return serve(":8080")
+	case "site":
+		return serveSite(args[1:])
 	case "broken":
 		for _, pattern := range []string{"GET /{$}", "GET /version"} {
 			http.HandleFunc(pattern, func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusInternalServerError) })

@@ -16,7 +16,11 @@ func (w *world) checkWrites(s *store.Snapshot, changes []store.Change) {
 		switch next := c.New.(type) {
 		case *api.Service:
 			w.note("%s becomes %v", store.NameOf(next), settingsOf(next.Spec))
-			w.checkOrder(s, old, next)
+			if w.project {
+				w.checkUndoTarget(s, old, next)
+			} else {
+				w.checkOrder(s, old, next)
+			}
 		case *api.Resource:
 			if d, ok := state.DeployOf(next); ok && d.Phase == skep.StackDeploy_ENDED && !w.judged[d.Id] {
 				w.judged[d.Id] = true

@@ -9,6 +9,8 @@
 //
 //   - Every deploy ends, and leaves no files and no return points.
 //   - When a deploy or an undo succeeds, its services have its specs and run them. The history agrees.
+//   - The outcome from which a client takes its exit status is the one that a later wait and the history get.
+//   - Through overlapping deploys of a project with a site, no undo returns to an image that never worked.
 //   - A deploy of working images succeeds unless another client intervenes.
 //   - A service gets a new image only while the service that it depends on runs its own.
 //   - An atomic deploy ends wholly new or wholly as before, including what it has inherited.

@@ -12,6 +12,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/state"
 	"skep/model"
 )
 
@@ -28,6 +29,7 @@ const (
 	slowImage     = "slow"    // takes slowStart to become healthy
 	missingImage  = "missing" // is rejected
 	crashingImage = "crash"   // exits after crashAfter
+	erringImage   = "error"   // runs, but makes the site answer 500
 )
 
 func kindOf(image string) string { kind, _, _ := strings.Cut(image, ":"); return kind }
@@ -48,6 +50,8 @@ type shape struct {
 	names     []string // dependencies first
 	dependsOn map[string]string
 	updates   map[string]*api.UpdateConfig
+	// project is set for a Compose project, whose service web has a site.
+	project bool
 }
 
 func randomShape(r *rand.Rand) shape {
@@ -137,6 +141,13 @@ func (s shape) spec(name string, v service) *api.ServiceSpec {
 	}
 	if name == oldName || name == newName {
 		spec.Endpoint = &api.EndpointSpec{Ports: []*api.PortConfig{{PublishedPort: 80, TargetPort: 80}}}
+	}
+	if s.project {
+		spec.Annotations.Labels[state.ComposeLabel] = "true"
+	}
+	if s.project && name == oldName {
+		spec.Annotations.Labels["traefik.http.routers.web.rule"] = "Host(`" + siteHost + "`)"
+		spec.Annotations.Labels[state.StopDelayLabel] = "0"
 	}
 	if name == jobName {
 		spec.Mode = &api.ServiceSpec_ReplicatedJob{ReplicatedJob: &api.ReplicatedJob{MaxConcurrent: 1, TotalCompletions: 1}}

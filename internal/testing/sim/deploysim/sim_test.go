@@ -21,6 +21,15 @@ func TestSeeds(t *testing.T) {
 	}
 }
 
+func TestSeedsWithASite(t *testing.T) {
+	t.Parallel()
+	for seed := *first; seed < *first+*seeds; seed++ {
+		if err := deploysim.RunSite(seed); err != nil {
+			t.Fatalf("seed %d (repeat it with -first %[1]d -seeds 1): %v", seed, err)
+		}
+	}
+}
+
 func TestSeedsThatFoundFaults(t *testing.T) {
 	t.Parallel()
 	for name, seed := range map[string]uint64{

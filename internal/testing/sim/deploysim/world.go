@@ -56,6 +56,8 @@ type world struct {
 	// submitted holds the files of the deploys, and judged those whose end was checked, by ID.
 	submitted map[string]files
 	judged    map[string]bool
+	// told holds the outcomes from which the clients have taken their exit statuses.
+	told map[string]skep.StackDeploy_Outcome
 }
 
 // violation is the panic value that aborts a run.
@@ -75,6 +77,7 @@ func newWorld(s shape) *world {
 	w := &world{
 		Cluster: sim.NewCluster(), shape: s, dies: func() bool { return false },
 		started: map[string]time.Time{}, pulled: map[string]bool{}, submitted: map[string]files{}, judged: map[string]bool{},
+		told: map[string]skep.StackDeploy_Outcome{},
 	}
 	ids := 0
 	w.began = w.Now()
@@ -98,9 +101,10 @@ func (w *world) elect() {
 		Restrict:     func(ctx context.Context, _ []*skep.StackPart) context.Context { return ctx },
 		CheckService: func(context.Context, *store.Snapshot, *api.ServiceSpec) error { return nil },
 		Tasks: func(context.Context) converge.Reader {
-			return converge.Reader{Logs: func(string) (string, error) { return "", nil }, CheckOutput: func(string) string { return "" }}
+			return converge.Reader{Logs: func(string, int, time.Time) (string, error) { return "", nil }, CheckOutput: func(string) string { return "" }}
 		},
-		Log: slog.New(slog.DiscardHandler),
+		Sites: visitor{w.Store},
+		Log:   slog.New(slog.DiscardHandler),
 	})
 	w.server = &stack.Server{Planner: planner, Leader: w.leader}
 	w.must(w.leader.Begin(context.Background()))
@@ -144,6 +148,8 @@ func (w *world) step() bool {
 	w.runAgents()
 	w.Settle(w)
 	busy, err := w.leader.Step(w.mortal())
+	w.leader.AwaitChecks()
+	w.watchDeploys()
 	return w.recoverFrom(err) || busy
 }
 
@@ -168,8 +174,8 @@ func (w *world) finish() {
 
 // request is a run of stack deploy.
 type request struct {
-	files         files
-	atomic, prune bool
+	files             files
+	atomic, prune, up bool
 	// impatient makes the client die with the leader, instead of sending its request again.
 	impatient bool
 }
@@ -181,7 +187,7 @@ func (w *world) submit(r request) string {
 	w.note("%s: %+v", id, r)
 	options := &skep.StackOptions{
 		Name: stackName, Prune: r.prune, Handover: true, Record: &skep.StackRecord{Id: id},
-		Deploy: &skep.DeployOptions{Atomic: r.atomic, Timeout: durationpb.New(timeout), Stable: durationpb.New(3 * crashAfter)},
+		Deploy: &skep.DeployOptions{Up: r.up, Atomic: r.atomic, Timeout: durationpb.New(timeout), Stable: durationpb.New(3 * crashAfter)},
 	}
 	for range 1000 {
 		parts := append([]*skep.StackPart{{Part: &skep.StackPart_Options{Options: options}}}, w.parts(r.files)...)

@@ -1,0 +1,24 @@
+package verdict
+
+import (
+	"skep/api"
+	"skep/api/skep"
+)
+
+// Sighting is one check of a site at the end of a deploy.
+type Sighting struct {
+	Finding
+	// Site is the result to store if this check is the last. It is nil if the site was removed or is not to be checked.
+	Site *skep.CheckedSite
+	// Name is the subject of a message. Cause and Remedy are set if the row fails.
+	Name, Cause, Remedy string
+	// TaskSilent and ProxySilent are set for a way that cannot be asked at present.
+	TaskSilent, ProxySilent bool
+	// RouteStale is set while an unusually slow proxy has yet to notice a change.
+	RouteStale bool
+	// HasWorked is set if the site has worked at any time, and Named if the user has named its page.
+	HasWorked, Named bool
+	// Task got the request, and has done Work so far. Both may be nil.
+	Task *api.Task
+	Work *skep.TaskWork
+}

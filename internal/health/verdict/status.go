@@ -1,0 +1,109 @@
+package verdict
+
+import (
+	"cmp"
+	"fmt"
+	"net/http"
+	"strings"
+
+	"skep/api/skep"
+)
+
+// class is the meaning of an HTTP status.
+type class int
+
+const (
+	none class = iota
+	interim
+	success
+	challenge
+	forbidden
+	notFound
+	unavailable
+	serverError
+	badGateway
+	gatewayTimeout
+	other
+)
+
+// classOf is the only function that interprets the status of a site.
+func classOf(status uint32) class {
+	switch status {
+	case 0:
+		return none
+	case http.StatusUnauthorized, http.StatusTooManyRequests:
+		return challenge
+	case http.StatusForbidden:
+		return forbidden
+	case http.StatusNotFound:
+		return notFound
+	case http.StatusServiceUnavailable:
+		return unavailable
+	case http.StatusInternalServerError:
+		return serverError
+	case http.StatusBadGateway:
+		return badGateway
+	case http.StatusGatewayTimeout:
+		return gatewayTimeout
+	}
+	switch {
+	case status < http.StatusOK:
+		return interim
+	case status < http.StatusBadRequest:
+		return success
+	}
+	return other
+}
+
+func (c class) denies() bool { return c == challenge || c == forbidden }
+
+// AnswerOf returns the answer for a response, or nil for one that precedes the answer, such as Early Hints. byProxy is set
+// for an error page of Traefik itself.
+func AnswerOf(status uint32, byProxy bool) *skep.SiteAnswer {
+	a := &skep.SiteAnswer{Status: status}
+	switch c := classOf(status); {
+	case c == interim:
+		return nil
+	case c == badGateway:
+		a.Fault = skep.SiteFault_SITE_FAULT_BAD_GATEWAY
+	case c == gatewayTimeout:
+		a.Fault = skep.SiteFault_SITE_FAULT_GATEWAY_TIMEOUT
+	case c == notFound && byProxy:
+		a.Fault = skep.SiteFault_SITE_FAULT_NO_ROUTER
+	case c == unavailable && byProxy:
+		a.Fault = skep.SiteFault_SITE_FAULT_NO_SERVER
+	}
+	return a
+}
+
+// Responded reports whether a request got an HTTP response.
+func Responded(a *skep.SiteAnswer) bool { return classOf(a.GetStatus()) != none }
+
+// Denied reports an answer that a middleware may give, and for which tools such as fail2ban ban an address.
+func Denied(a *skep.SiteAnswer) bool { return classOf(a.GetStatus()).denies() }
+
+// TaskDenied reports whether the application itself has given such an answer.
+func TaskDenied(b *skep.SiteBaseline) bool { return classOf(b.GetTaskStatus()).denies() }
+
+// ProxyResponded reports whether the proxy has let Skep's request through before.
+func ProxyResponded(b *skep.SiteBaseline) bool { return classOf(b.GetProxyStatus()) != none }
+
+// FaultText says what the visitors of a failing site get, such as "502 Bad Gateway".
+func FaultText(f *skep.SiteFinding) string {
+	return answerText(&skep.SiteAnswer{Fault: f.GetFault(), Status: f.GetStatus()})
+}
+
+func answerText(a *skep.SiteAnswer) string {
+	text := map[skep.SiteFault]string{
+		skep.SiteFault_SITE_FAULT_REFUSED:         "a closed connection",
+		skep.SiteFault_SITE_FAULT_NO_ROUTER:       "Traefik's own 404",
+		skep.SiteFault_SITE_FAULT_NO_SERVER:       "Traefik's own 503",
+		skep.SiteFault_SITE_FAULT_BAD_GATEWAY:     "502 Bad Gateway",
+		skep.SiteFault_SITE_FAULT_GATEWAY_TIMEOUT: "504 Gateway Timeout",
+		skep.SiteFault_SITE_FAULT_SERVER_ERROR:    "500 Internal Server Error",
+	}[a.GetFault()]
+	if text != "" || !Responded(a) {
+		return cmp.Or(text, "no answer")
+	}
+	return strings.TrimSpace(fmt.Sprint(a.Status, " ", http.StatusText(int(a.Status))))
+}

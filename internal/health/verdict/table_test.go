@@ -1,0 +1,69 @@
+package verdict
+
+import (
+	"testing"
+	"time"
+
+	"skep/api/skep"
+)
+
+func status(n uint32) *skep.SiteAnswer { return AnswerOf(n, false) }
+
+func before(task, proxy uint32) *skep.SiteBaseline {
+	return &skep.SiteBaseline{TaskStatus: task, ProxyStatus: proxy}
+}
+
+func TestTable(t *testing.T) {
+	t.Parallel()
+	named, closed := Request{Sum: 1, Named: true, Routed: true}, &skep.SiteAnswer{Fault: skep.SiteFault_SITE_FAULT_REFUSED}
+	for name, c := range map[string]struct {
+		Evidence
+		want Row
+	}{
+		"a redirect":                 {Evidence{Task: status(302), Proxy: status(302), Baseline: before(200, 200)}, Works},
+		"a page is gone":             {Evidence{Task: status(404), Proxy: status(404), Baseline: before(200, 200)}, Unexpected},
+		"another page is requested":  {Evidence{Request: Request{Sum: 2}, Proxy: status(404), Baseline: before(200, 200)}, ProvesLittle},
+		"an API":                     {Evidence{Task: status(404), Proxy: status(404), Baseline: before(404, 404)}, ProvesLittle},
+		"a named page is missing":    {Evidence{Request: named, Proxy: status(404)}, Unexpected},
+		"a named page is not routed": {Evidence{Request: Request{Sum: 1, Named: true}, Task: status(200), Proxy: status(404)}, Works},
+		"a new allow list":           {Evidence{Task: status(200), Proxy: status(403), Baseline: before(200, 200)}, Works},
+		"the application forbids":    {Evidence{Task: status(403), Proxy: status(403), Baseline: before(200, 200)}, Unexpected},
+		"an error behind a login":    {Evidence{Task: status(500), Proxy: status(401), Baseline: before(200, 401)}, ServerError},
+		"it needs a header":          {Evidence{Task: status(500), Proxy: status(200), Baseline: before(0, 200)}, Works},
+		"a new one needs a header":   {Evidence{Task: status(500), Proxy: status(200)}, Works},
+		"it needs a login's header":  {Evidence{Task: status(500), Proxy: status(401), Baseline: before(0, 401)}, Unchecked},
+		"client certificates":        {Evidence{Task: status(200), Proxy: closed}, Works},
+		"a changed proxy refuses":    {Evidence{Task: status(200), Proxy: closed, ProxyMustAnswer: true}, NoAnswer},
+		"no router":                  {Evidence{Task: status(200), Proxy: AnswerOf(404, true)}, NoRoute},
+		"a new 503":                  {Evidence{Proxy: status(503), Baseline: before(200, 200)}, NewMaintenance},
+		"a named page has a new 503": {Evidence{Request: named, Proxy: status(503), Baseline: before(200, 200)}, NamedPageUnavailable},
+		"a named page had 503":       {Evidence{Request: named, Proxy: status(503), Baseline: before(503, 503)}, Maintenance},
+		"loopback":                   {Evidence{Task: status(0), Proxy: status(502), Port: Loopback}, Loopback},
+		"only the proxy redirects":   {Evidence{Task: status(0), Proxy: status(301), Port: NoPort}, Works},
+	} {
+		if got := Judge(c.Evidence).Row; got != c.want {
+			t.Errorf("%s: got row %d, want %d", name, got, c.want)
+		}
+	}
+}
+
+func TestRetryDoesNotLowerTheBaseline(t *testing.T) {
+	t.Parallel()
+	if Meets(before(404, 404), before(200, 200)) || Meets(before(0, 401), before(200, 401)) || !Meets(before(302, 302), before(200, 200)) {
+		t.Error("only a site that has recovered gets a new baseline")
+	}
+}
+
+func TestPauseStopsACountdownAndDoesNotRestartIt(t *testing.T) {
+	t.Parallel()
+	var c Clocks
+	began := time.Unix(1e9, 0)
+	c.Advance(began, ServerError, Delays{})
+	if paused := c.Advance(began.Add(20*time.Second), ServerError, Delays{Paused: true}); !paused.IsZero() {
+		t.Errorf("got the deadline %v during a pause", paused)
+	}
+	later := began.Add(time.Hour)
+	if left := c.Advance(later, NoRoute, Delays{Starting: true}).Sub(later); left != 10*time.Second {
+		t.Errorf("%v are left after the pause", left)
+	}
+}

@@ -1,0 +1,66 @@
+package verdict
+
+import (
+	"skep/api/skep"
+	"skep/internal/state"
+)
+
+// These texts name no host and no path, which may be confidential.
+
+// The remedies that several messages share.
+const (
+	NamePage  = "name a page that must work with x-skep.check, or with the label " + state.SiteCheckLabel + "=/PATH"
+	MoreTime  = "allow more time with healthcheck.start_period"
+	TurnOff   = "to turn this check off, set the label " + state.SiteCheckLabel + "=off"
+	BindToAll = "make its program listen on 0.0.0.0"
+)
+
+// Seen describes the answer of a finding.
+func (f Finding) Seen() string {
+	switch {
+	case !f.Direct:
+		return "visitors get " + answerText(f.Answer)
+	case !Responded(f.Answer):
+		return "it gives no answer"
+	}
+	return "it answers " + answerText(f.Answer)
+}
+
+// Remedy says what to do about a row that fails. It is "" if only the logs can tell.
+func (r Row) Remedy() string {
+	switch r {
+	case NamedPageUnavailable, NoAnswer, NoPort:
+		return "if it is only slow, " + MoreTime
+	case OtherPort:
+		return "correct the address or the port, or " + MoreTime
+	case Unexpected:
+		return "if that page was removed on purpose, " + NamePage
+	case Loopback:
+		return BindToAll
+	}
+	return ""
+}
+
+// Summary continues a sentence that begins with a site. proxy is the answer through the proxy, and may be nil.
+func (f Finding) Summary(proxy *skep.SiteAnswer) string {
+	answers := "answers with " + answerText(f.Answer)
+	switch {
+	case f.Row.Fails():
+		return "does not work: " + f.Seen()
+	case f.Row == Unchecked && f.Direct:
+		return "was not checked, because its proxy does not let the check through, and its task gives " + answerText(f.Answer) + " without the proxy"
+	case f.Row == Unchecked:
+		return "was not checked"
+	case f.Row == ProvesLittle:
+		return answers + ", which proves little; " + NamePage
+	case f.Row != Works:
+		return answers + ", which may be a maintenance page"
+	case !Responded(proxy):
+		return "has a task that " + answers
+	case proxy.DefaultCertificate:
+		return "is up, but has no certificate yet"
+	case Denied(proxy):
+		return "is up, and " + answers
+	}
+	return "is up"
+}

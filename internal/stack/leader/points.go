@@ -1,0 +1,93 @@
+package leader
+
+import (
+	"cmp"
+	"slices"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/internal/health/site"
+	"skep/internal/stack/deploy"
+	"skep/internal/stack/history"
+	"skep/internal/stack/object"
+	"skep/internal/state"
+	"skep/internal/state/collection"
+	"skep/model"
+	"skep/store"
+)
+
+// keepReturnPoints adds to a transaction what undoes its changes to services.
+func (r *run) keepReturnPoints(_ *store.Store, tx *store.Tx, changes []store.Change) error {
+	for _, c := range changes {
+		if c.Kind != store.KindService {
+			continue
+		}
+		old, _ := c.Old.(*api.Service)
+		next, _ := c.New.(*api.Service)
+		name := store.NameOf(cmp.Or(next, old))
+		earlier, _ := collection.ReturnPoints().Get(tx.Snapshot, state.ReturnPointID(r.record.Stack, name))
+		switch {
+		case earlier == nil || owns(r.record, earlier):
+		case !deploy.Touched(r.record)[name]:
+			continue // a retry or a login must not replace the point of another deploy
+		default:
+			earlier = nil
+		}
+		before := history.Observe(tx.Snapshot, r.record.Stack, old, tx.Now())
+		before.PreviousForbidden = old.GetPreviousSpec() != nil && r.checkRights(tx.Snapshot, old.PreviousSpec) != nil
+		before.Restored, before.BreaksSite = r.judgeLastChange(tx.Snapshot, old)
+		if err := keepRollbackTarget(tx, before, next); err != nil {
+			return err
+		}
+		p := deploy.ReturnPoint(earlier, before, next.GetSpec())
+		p.Stack, p.Service, p.DeployId = r.record.Stack, name, r.record.Id
+		if err := collection.ReturnPoints().Put(tx, p); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// judgeLastChange returns what the earlier deploys say about the spec of v, as in a [deploy.Observed]. v may be nil.
+func (r *run) judgeLastChange(s *store.Snapshot, v *api.Service) (restored, breaksSite bool) {
+	if v == nil {
+		return false, false
+	}
+	name := store.NameOf(v)
+	for _, d := range slices.Backward(object.FileDeploysOf(s, r.record.Stack)) {
+		switch {
+		case d.Id == r.record.Id, !deploy.Touched(d)[name]:
+			continue
+		case !history.HasTasksOf(s, d.Stack, d.Revision, v):
+			continue // d did not get to write it, or another client has changed it since
+		case d.Undoes != "":
+			return true, false
+		}
+		return false, slices.ContainsFunc(d.Sites, func(st *skep.AwaitedSite) bool {
+			owner, _ := s.Services.Named(st.Service)
+			recovered := site.Stored(s)[owner.GetId()].GetSites()[st.Host].GetRecoveredAt().AsTime().After(d.StartedAt.AsTime())
+			keepsImage := st.Service != name && mayHaveConverted(s, v, v.PreviousSpec)
+			return !recovered && !keepsImage && r.MayHaveBroken(d, name, st)
+		})
+	}
+	return false, false
+}
+
+// keepRollbackTarget corrects the previous spec of a written service, which the control API has chosen by the tasks alone.
+// The service's own rollback, and the undo of a later deploy, return to that spec. next may be nil.
+func keepRollbackTarget(tx *store.Tx, before deploy.Observed, next *api.Service) error {
+	old := before.Service
+	if next == nil || old.GetPreviousSpec() == nil {
+		return nil
+	}
+	next = model.Shallow(next)
+	switch {
+	case before.Restored && before.Unproven:
+		next.PreviousSpec, next.PreviousSpecVersion = old.Spec, old.SpecVersion
+	case before.BreaksSite && !before.Unproven && !before.PreviousForbidden:
+		next.PreviousSpec, next.PreviousSpecVersion = old.PreviousSpec, old.PreviousSpecVersion
+	default:
+		return nil
+	}
+	return tx.Update(next)
+}

@@ -1,0 +1,70 @@
+package main
+
+import (
+	"flag"
+	"fmt"
+	"net/http"
+	"os"
+	"sync/atomic"
+	"time"
+)
+
+// serveSite serves like an application with the given habits.
+func serveSite(args []string) error {
+	flags := flag.NewFlagSet("site", flag.ExitOnError)
+	boot := flags.Duration("boot", 0, "wait this long before anything else")
+	crash := flags.Bool("crash", false, "then exit")
+	address := flags.String("listen", ":8080", "the address")
+	delay := flags.Duration("delay", 0, "the time for each answer")
+	home := flags.Int("home", http.StatusOK, "the status of /")
+	health := flags.Int("health", http.StatusOK, "the status of /healthz")
+	table := flags.String("table", "", "answer 500 until this file exists")
+	warmUp := flags.Duration("warm-up", 0, "compute for this long, and answer 404 meanwhile")
+	migrate := flags.Duration("migrate", 0, "make the site db write for this long, and answer 500 meanwhile")
+	if err := flags.Parse(args); err != nil {
+		return err
+	}
+	fmt.Println("boots")
+	time.Sleep(*boot)
+	if *crash {
+		return fmt.Errorf("the setting SECRET is missing")
+	}
+	var override atomic.Int64
+	meanwhile := func(d time.Duration, status int64, step func()) {
+		if d == 0 {
+			return
+		}
+		override.Store(status)
+		go func() {
+			for end := time.Now().Add(d); time.Now().Before(end); {
+				step()
+			}
+			override.Store(0)
+		}()
+	}
+	meanwhile(*warmUp, http.StatusNotFound, func() {})
+	meanwhile(*migrate, http.StatusInternalServerError, func() {
+		time.Sleep(time.Second)
+		fmt.Println("migrates:", get("http://tasks.db:8080/write"))
+	})
+	page := func(status int) http.HandlerFunc {
+		return func(w http.ResponseWriter, _ *http.Request) {
+			time.Sleep(*delay)
+			if _, err := os.Stat(*table); *table != "" && err != nil {
+				fmt.Println("no such table")
+				w.WriteHeader(http.StatusInternalServerError)
+			} else if other := override.Load(); other != 0 {
+				w.WriteHeader(int(other))
+			} else {
+				w.WriteHeader(status)
+			}
+			fmt.Fprintln(w, "page of", os.Getenv("HOSTNAME"))
+		}
+	}
+	http.Handle("/{$}", page(*home))
+	http.Handle("/healthz", page(*health))
+	http.HandleFunc("/write", func(w http.ResponseWriter, _ *http.Request) {
+		fmt.Fprintln(w, os.WriteFile("/data/table", make([]byte, 2<<20), 0o600))
+	})
+	return serve(*address)
+}
