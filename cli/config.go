@@ -3,18 +3,21 @@ package cli
 import (
 	"cmp"
 	"context"
+	"errors"
+	"os"
 
 	"github.com/spf13/cobra"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"skep/api"
+	"skep/internal/stack/compose"
 	"skep/model"
 )
 
 func newConfigCommand(a *app) *cobra.Command {
 	name := func(c *api.Config) string { return c.GetSpec().GetAnnotations().GetName() }
 	template := func(c *api.Config) string { return c.GetSpec().GetTemplating().GetName() }
-	return dataCommands[*api.Config]{
+	group := dataCommands[*api.Config]{
 		kind: "config", short: "Manage configs; for Compose files, see 'stack config'", argument: "CONFIG",
 		example: "  swarmctl config create site.conf ./site.conf\n  swarmctl config create node.conf ./node.conf.tmpl --template",
 		finder:  configFinder, name: name, labels: specLabels[*api.Config], maxSize: model.MaxConfigSize,
@@ -37,6 +40,15 @@ func newConfigCommand(a *app) *cobra.Command {
 			out.linef("Size", "%d bytes", len(c.GetSpec().GetData()))
 		},
 	}.command(a)
+	run := group.RunE
+	group.RunE = func(c *cobra.Command, args []string) error {
+		if len(args) == 0 && compose.InProject(os.Environ()) { // a script would take the help for a successful validation
+			return errors.New("nothing was checked: to validate and print the project, run 'swarmctl stack config --compose'; " +
+				"for the swarm's configs, see 'swarmctl config --help'")
+		}
+		return run(c, args)
+	}
+	return group
 }
 
 func configFinder(control api.ControlClient) finder[*api.Config] {

@@ -2,12 +2,15 @@ package cli
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"skep/api"
+	"skep/api/skep"
 	"skep/internal/health/status"
 	"skep/internal/stack/compose"
 	"skep/internal/state"
+	"skep/model"
 )
 
 // keepUnchangedTags gives each service the image that its tag already has in the stack, as Compose does, and says which
@@ -39,6 +42,29 @@ func (a *app) keepUnchangedTags(r *stackRequest, deployed map[string]*api.Servic
 	if len(moved) > 0 && !r.flags.idle {
 		a.note(fmt.Sprintf("the registry has a newer image for %s; to deploy it, run 'swarmctl up --pull always --no-deps %s'",
 			strings.Join(moved, ", "), strings.Join(moved, " ")))
+	}
+}
+
+// noteUnpinnedImages names the services that up leaves running although their tag may name a new image on the node.
+// Compose would recreate them.
+func (a *app) noteUnpinnedImages(r *stackRequest, plan *skep.StackPlan) {
+	if !r.flags.everyday || !r.flags.deploys {
+		return
+	}
+	var keys []string
+	for _, s := range r.Services {
+		name, image := s.Spec.Annotations.Name, s.Spec.Task.GetContainer().GetImage()
+		startsTasks := func(c *skep.StackChange) bool { return c.Name == name && (c.Started > 0 || len(c.Replaced) > 0) }
+		switch {
+		case image == "", strings.Contains(image, "@"):
+		case model.Job(s.Spec), status.ScaledToZero(s.Spec), slices.ContainsFunc(plan.Changes, startsTasks):
+		default:
+			keys = append(keys, serviceKey(r.Name, name))
+		}
+	}
+	if len(keys) > 0 {
+		a.note(fmt.Sprintf("the tasks of %s keep the image that they started with; after 'docker build -t' on the server, run 'swarmctl up --force-recreate %s'",
+			strings.Join(keys, ", "), strings.Join(keys, " ")))
 	}
 }
 

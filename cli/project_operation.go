@@ -44,6 +44,9 @@ func withProjectOperation(a *app, operation skep.StackDeploy_Operation, c *cobra
 				request.Selected.Services = append(request.Selected.Services, serviceName(s))
 			}
 		}
+		if operation == skep.StackDeploy_RESTART {
+			a.note("restart keeps the deployed images and variables; 'swarmctl up' applies changes to .env and the other files")
+		}
 		return a.operate(c, request, services, flags)
 	}
 	return c

@@ -103,11 +103,19 @@ func (a *app) prepareRun(c *cobra.Command, up upFlags, key string) error {
 		return fmt.Errorf("service %s is not deployed; 'swarmctl up %[1]s' deploys it", key)
 	default:
 		a.warnIfFilesDiffer(c, up, key)
+		if isBuilt(files, deployed[name]) {
+			a.note("run uses the deployed image; if the code has changed, first run 'swarmctl up --build " + key + "'")
+		}
 	}
 	if up.stack.noDeps {
 		return nil
 	}
 	return a.startDependencies(c, files, deployed)
+}
+
+// isBuilt reports whether the image of a deployed service comes from the project's code.
+func isBuilt(files *compose.Stack, deployed *api.ServiceSpec) bool {
+	return slices.ContainsFunc(files.Services, func(s compose.Service) bool { return s.Buildable && sameImageLabel(deployed, s.Spec) })
 }
 
 // idleMessage begins the message of a revision that deployIdle records.
@@ -143,7 +151,7 @@ func (r *stackRequest) makeIdle() error {
 }
 
 func (a *app) warnIfFilesDiffer(c *cobra.Command, up upFlags, key string) {
-	up.pull, up.stack = "never", stackFlags{noDeps: true, preserveScale: true, loadFlags: loadFlags{ignoreUnsupported: true}}
+	up.pull, up.stack = "never", stackFlags{preserveScale: true, loadFlags: loadFlags{noDeps: true, ignoreUnsupported: true}}
 	r, plan, err := up.plan(a.printingTo(io.Discard), c, []string{key})
 	if err != nil {
 		a.warn("the deployed spec was not compared with the files; 'swarmctl plan " + key + "' says why")

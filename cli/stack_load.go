@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -23,6 +24,7 @@ type loadFlags struct {
 	// everyday is set for a project command, and targets holds the services that it names.
 	everyday bool
 	targets  []string
+	noDeps   bool
 	// offline is set for a command that needs no swarm.
 	offline bool
 }
@@ -50,7 +52,7 @@ func (f *loadFlags) options(args []string) compose.Options {
 	return compose.Options{
 		Name: cmp.Or(args...), Files: f.files, Env: os.Environ(), EnvFiles: f.envFiles,
 		Profiles: f.profiles, Compose: f.compose, IgnoreUnsupported: f.ignoreUnsupported,
-		Send: f.send, AcceptedLosses: f.acceptedLosses, Targets: f.targets,
+		Send: f.send, AcceptedLosses: f.acceptedLosses, Targets: f.targets, NoDeps: f.noDeps,
 	}
 }
 
@@ -139,6 +141,7 @@ func (a *app) openStack(c *cobra.Command, args []string, flags stackFlags) (*sta
 		if err := refuseLocalPaths(stack); err != nil {
 			return nil, err // the warnings would say that these services run on this machine
 		}
+		stack.Warnings = append(stack.Warnings, overrideWarnings(stack)...)
 	}
 	if flags.deploys {
 		printNotes(a.Err, r.newExposures)
@@ -154,6 +157,18 @@ func (a *app) openStack(c *cobra.Command, args []string, flags stackFlags) (*sta
 	warnings, err := stack.CheckEngines(nodes.Nodes)
 	a.printFileWarnings(r.notes.newWarnings(warnings), firstFew)
 	return r, err
+}
+
+// overrideWarnings warns of an override file that the user has not named. That of the proxy is meant for the server.
+func overrideWarnings(stack *compose.Stack) []compose.Warning {
+	if len(stack.Discovered) < 2 || stack.Name == proxyStack {
+		return nil
+	}
+	return []compose.Warning{{
+		Source: compose.Position{File: stack.Discovered[1]},
+		Message: "this file is deployed too; if it is only for development, leave it out with 'swarmctl -f " +
+			filepath.Base(stack.Discovered[0]) + " up'",
+	}}
 }
 
 // refuseLocalPaths returns the error for a remote swarm if the stack mounts paths of this machine.

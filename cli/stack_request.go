@@ -26,7 +26,7 @@ type stackFlags struct {
 	prune, preserveScale, sendLogin, showEnv bool
 	build                                    bool
 	// Only up and plan set these.
-	keepTags, onlyMissing, noDeps, recreate bool
+	keepTags, onlyMissing, recreate bool
 	// idle deploys the one selected service without replicas, for run.
 	idle bool
 }
@@ -102,6 +102,7 @@ func (a *app) planStack(c *cobra.Command, args []string, flags stackFlags) (*sta
 		}
 	}
 	if err == nil {
+		a.noteUnpinnedImages(r, plan)
 		err = a.checkOlderLeader(ctx, r, plan)
 	}
 	return r, plan, err

@@ -44,6 +44,7 @@ type reader struct {
 	inherited    map[string][]base         // the services that each one extends, by keys such as services.web
 	extras       map[string]*serviceExtras // by the service's key
 	inactive     []string                  // see Stack
+	discovered   []string                  // see Stack
 	targets      []string                  // see Stack
 	ownName      string                    // see Stack.Project
 	mountsPWD    bool                      // an entry of volumes uses $PWD
@@ -85,6 +86,7 @@ func Load(ctx context.Context, o Options) (*Stack, error) {
 	stack.Warnings = r.sorted(r.warnings)
 	stack.Files = slices.SortedFunc(maps.Keys(r.fileOrder), func(a, b string) int { return r.fileOrder[a] - r.fileOrder[b] })
 	stack.Files, stack.Inactive = append(stack.Files, r.envFiles...), r.inactive
+	stack.Discovered = r.discovered
 	stack.Project, stack.Targets = r.ownName, r.targets
 	return stack, nil
 }

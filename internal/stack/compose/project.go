@@ -3,7 +3,9 @@ package compose
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -102,6 +104,15 @@ func defaultEnvFile(dir string) []string {
 	return []string{path}
 }
 
+var errNoProject = fmt.Errorf("no %s in this directory or its parents; go to the project's folder, or name its file",
+	strings.Join(cli.DefaultFileNames, " or "))
+
+// InProject reports whether docker compose would find files here, even if they are invalid.
+func InProject(env []string) bool {
+	_, err := newReader(Options{Compose: true, Env: env}).locateProject()
+	return !errors.Is(err, errNoProject)
+}
+
 // defaultFiles returns the files of COMPOSE_FILE, or else those of the nearest directory that has any.
 func (r *reader) defaultFiles() ([]string, error) {
 	if listed := r.env["COMPOSE_FILE"]; listed != "" {
@@ -109,11 +120,11 @@ func (r *reader) defaultFiles() ([]string, error) {
 	}
 	for dir := "."; ; dir = filepath.Join(dir, "..") {
 		if files := r.firstOf(dir, cli.DefaultFileNames); len(files) > 0 {
-			return append(files, r.firstOf(dir, cli.DefaultOverrideFileNames)...), nil
+			r.discovered = slices.Concat(files, r.firstOf(dir, cli.DefaultOverrideFileNames))
+			return r.discovered, nil
 		}
 		if abs, err := filepath.Abs(dir); err != nil || abs == filepath.Dir(abs) {
-			return nil, fmt.Errorf("no %s in this directory or its parents; go to the project's folder, or name its file",
-				strings.Join(cli.DefaultFileNames, " or "))
+			return nil, errNoProject
 		}
 	}
 }
@@ -152,7 +163,7 @@ func (r *reader) loadProject(ctx context.Context, details spec.ConfigDetails) (_
 		merged.root = model
 		merged.validate()
 		dropRemovedItems(model)
-	} else if err := validation.Validate(model); err != nil {
+	} else if err := validateModel(model); err != nil {
 		return nil, err
 	}
 	options := loader.ToOptions(&details, []func(*loader.Options){configure})
@@ -163,6 +174,22 @@ func (r *reader) loadProject(ctx context.Context, details spec.ConfigDetails) (_
 		project, err = loader.ModelToProject(model, options, details)
 	}
 	return project, cmp.Or(malformed, err)
+}
+
+// validateModel applies the rules that the schema cannot express. compose-go has already given a config the value of its
+// environment as content, and would reject the two together.
+func validateModel(model mapping) error {
+	configs := mapping{}
+	for name := range child(model, "configs") {
+		config := maps.Clone(child(child(model, "configs"), name))
+		if config["environment"] != nil {
+			delete(config, "content")
+		}
+		configs[name] = config
+	}
+	written := maps.Clone(model)
+	written["configs"] = configs
+	return validation.Validate(written)
 }
 
 // keepEmptyLists replaces the nil lists that compose-go leaves, as after a !reset of the only item. The schema would

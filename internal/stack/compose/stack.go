@@ -29,6 +29,8 @@ type Options struct {
 	Profiles []string
 	// Targets names services of a project, by key or container_name. Their profiles are selected too.
 	Targets []string
+	// NoDeps means that the caller does not use the dependencies of Targets.
+	NoDeps bool
 	// Compose reads the files as a project of docker compose.
 	Compose bool
 	// IgnoreUnsupported warns about the settings of a project that a swarm lacks, instead of failing.
@@ -55,6 +57,8 @@ type Stack struct {
 	Unsent []string
 	// Files lists the Compose files in the order in which they were read, and then the files with variables.
 	Files []string
+	// Discovered holds the main file of a project and then its override, if any, unless the user has named the files.
+	Discovered []string
 	// Inactive names the services of a project whose profiles are not selected.
 	Inactive []string
 	// Targets holds the name in the swarm of each of Options.Targets.

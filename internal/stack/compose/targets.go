@@ -28,3 +28,23 @@ func (r *reader) withTargets(project *spec.Project) (*spec.Project, error) {
 	}
 	return project.WithServicesEnabled(targets...)
 }
+
+// selectedServices returns the keys of the services that the caller uses: the targets with their dependencies, or all.
+func (r *reader) selectedServices(project *spec.Project) map[string]bool {
+	selected := map[string]bool{}
+	var add func(key string)
+	add = func(key string) {
+		selected[key] = true
+		for other := range project.Services[key].DependsOn {
+			if !selected[other] && !r.options.NoDeps {
+				add(other)
+			}
+		}
+	}
+	for key := range project.Services {
+		if len(r.targets) == 0 || slices.Contains(r.targets, r.serviceName(key)) {
+			add(key)
+		}
+	}
+	return selected
+}

@@ -23,6 +23,8 @@ type translator struct {
 	project *spec.Project
 	// awaited holds the services whose completion others wait for.
 	awaited map[string]bool
+	// selected holds the result of [reader.selectedServices].
+	selected map[string]bool
 	// devices holds the absolute path of each volume that binds a relative one.
 	devices map[string]string
 	swarm   Swarm
@@ -45,6 +47,7 @@ type serviceTranslator struct {
 func (r *reader) translate(ctx context.Context, project *spec.Project) (mapping, error) {
 	t := &translator{reader: r, project: project, awaited: map[string]bool{}, devices: map[string]string{}}
 	t.relative, t.newlySent = map[string]*relativeMount{}, map[string]string{}
+	t.selected = r.selectedServices(project)
 	if r.options.Swarm != nil {
 		t.swarm = r.options.Swarm(r.name)
 	}
@@ -150,7 +153,8 @@ func (s serviceTranslator) translateEnvironment() {
 	}
 	for _, f := range s.EnvFiles {
 		err := s.readEnvFile(f, outer, vars)
-		if err != nil && (bool(f.Required) || !errors.Is(err, fs.ErrNotExist)) {
+		required := bool(f.Required) && s.selected[s.Name]
+		if err != nil && (required || !errors.Is(err, fs.ErrNotExist)) {
 			s.failf(s.key+".env_file", "%w", err)
 		} else if err != nil {
 			s.extras.addMissingEnvFile(f.Path)

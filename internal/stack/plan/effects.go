@@ -86,6 +86,7 @@ func (s *simulation) describe(c *skep.StackChange, old, written *api.Service) {
 	c.Warnings = append(c.Warnings, s.hostPortWarnings(old, written, replaced)...)
 	c.Warnings = append(c.Warnings, unlistedFolderWarnings(old, written)...)
 	c.Warnings = append(c.Warnings, databaseWarnings(old, written)...)
+	c.Warnings = append(c.Warnings, bypassWarnings(s.Before, old, written)...)
 	for _, f := range c.Fields {
 		f.Restarts = s.restartsFor(specdiff.SectionOf(f.Path), old, written, replaced)
 	}
