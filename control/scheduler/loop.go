@@ -204,6 +204,7 @@ func (p *planner) assign(d *requirements, t *api.Task, n *node) {
 		}
 	}
 	t.Status = p.assigned
+	p.markFirstStart(t)
 	p.out.Update(t)
 	p.publish(t)
 	p.claim(t)

@@ -89,6 +89,20 @@ func (x *Index) Placed(s *store.Snapshot, t *api.Task, now time.Time) Writes {
 	return u
 }
 
+// HasNewData reports whether t, which is about to be placed on its node, is the first to use some of its data there.
+func (x *Index) HasNewData(s *store.Snapshot, t *api.Task) bool {
+	svc, _ := s.Services.Get(t.GetServiceId())
+	n, _ := s.Nodes.Get(t.GetNodeId())
+	return slices.ContainsFunc(Mounts(svc, t), func(m Mount) bool {
+		if own := x.own(svc, t, m); own != nil {
+			if c := x.CopyOf(s, own); c.Node == n {
+				return c.State.Contradicted()
+			}
+		}
+		return x.Volume(n.GetId(), m.NameOn(n)) == nil
+	})
+}
+
 func stopping(t *api.Task) bool { return !model.Wanted(t.GetDesiredState()) }
 
 // mayClaim reports whether the node of t decides the claim of its slot to m.

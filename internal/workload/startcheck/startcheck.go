@@ -1,6 +1,7 @@
 package startcheck
 
 import (
+	"cmp"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -17,6 +18,9 @@ import (
 // interval replaces Docker's five seconds between the checks of a starting task, which prolong every stop-first update.
 const interval = time.Second
 
+// maxFirstInterval limits the interval of a first start. It is also Docker's default for a check without one.
+const maxFirstInterval = 30 * time.Second
+
 // longPeriod keeps an engine from killing a task that is at work on data. Package readiness enforces the default
 // start period instead. The period ends with the first check that passes.
 const longPeriod = 7 * 24 * time.Hour
@@ -31,7 +35,7 @@ func Apply(s *store.Snapshot, t *api.Task) *api.Task {
 	sent.Spec = proto.CloneOf(t.Spec)
 	check := sent.Spec.GetContainer().Healthcheck
 	if needsInterval(s, t) {
-		check.StartInterval = durationpb.New(interval)
+		check.StartInterval = durationpb.New(startInterval(t))
 	}
 	if state.LeaderTimesCheck(t) {
 		check.StartPeriod = durationpb.New(longPeriod)
@@ -66,4 +70,14 @@ func needsInterval(s *store.Snapshot, t *api.Task) bool {
 	}
 	revisions := revision.List(s, t.GetServiceAnnotations().GetLabels()[model.StackLabel])
 	return revision.LacksStartInterval(revisions, container.GetImage(), t.GetMeta().GetCreatedAt().AsTime())
+}
+
+// startInterval returns the time between the checks of t while it starts. A database sets up new data with a temporary
+// server, which passes a check but accepts no other service. Projects rely on their own interval to outlast it.
+func startInterval(t *api.Task) time.Duration {
+	if !state.FirstStart(t) {
+		return interval
+	}
+	own := t.GetSpec().GetContainer().GetHealthcheck().GetInterval().AsDuration()
+	return min(cmp.Or(own, maxFirstInterval), maxFirstInterval)
 }

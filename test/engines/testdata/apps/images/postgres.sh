@@ -1,4 +1,5 @@
 # PostgreSQL. Its first start creates POSTGRES_DB for POSTGRES_USER with POSTGRES_PASSWORD.
+# Init scripts then run on a temporary server, which listens only on its socket.
 packages postgresql bash sed
 account postgres 999
 ln -sr usr/lib/postgresql/*/bin/* usr/local/bin
@@ -10,6 +11,11 @@ if [ "$1" = postgres ] && [ ! -e "$PGDATA/PG_VERSION" ]; then
   echo 'host all all all scram-sha-256' >>"$PGDATA/pg_hba.conf"
   printf '%s\n' "listen_addresses = '*'" 'jit = off' >>"$PGDATA/postgresql.conf"
   echo "CREATE DATABASE $POSTGRES_DB" | postgres --single postgres
+  if [ -d /docker-entrypoint-initdb.d ]; then
+    pg_ctl --options "-c listen_addresses=''" --wait start
+    cat /docker-entrypoint-initdb.d/*.sql | psql --username "$POSTGRES_USER" "$POSTGRES_DB"
+    pg_ctl --mode fast --wait stop
+  fi
 fi
 SCRIPT
 instructions 'ENV PGDATA=/var/lib/postgresql/data' 'VOLUME /var/lib/postgresql/data' 'USER postgres' 'EXPOSE 5432' \
