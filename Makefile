@@ -60,7 +60,8 @@ DIST = GO=$(GO) VERSION=$(VERSION) GO_LDFLAGS='$(GO_LDFLAGS)' packaging/dist
 
 .PHONY: package dist dist-host
 package: ARCHS = amd64
-package: programs ## Build swarmctl and the Debian package (ARCHS=arm64).
+package: ## Build swarmctl and the Debian package (ARCHS=arm64).
+	$(BUILD) -o '$(BIN)/' ./cmd/swarmctl
 	SYSTEMS= $(DIST) $(ARCHS)
 dist: programs ## Write all packages, archives and checksums to dist/.
 	SYSTEMS='$(SYSTEMS)' $(DIST) $(ARCHS)

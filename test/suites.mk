@@ -73,6 +73,7 @@ test-memory: programs ## 100,000 pending replicas fit in a cgroup of 256 MB.
 .PHONY: test-install
 test-install: dist-host ## The package, the archive and `make install` each run a service.
 	packaging/test
+	packaging/test-portable
 
 .PHONY: test-alerts
 test-alerts: ## The Prometheus alert rules.
