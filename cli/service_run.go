@@ -105,6 +105,8 @@ type oneOff struct {
 	control api.ControlClient
 	logs    api.LogsClient
 	job     *skep.RunResponse
+	// prepared is the task of a held job, once its node has prepared or rejected it.
+	prepared *api.Task
 	// attached is set once the task of a held job may start. Another job must not be tried then.
 	attached bool
 	// runsOn is set if the task may have started and does not need swarmctl.
@@ -114,8 +116,8 @@ type oneOff struct {
 // errMayStillRun leaves the job for the leader to remove.
 var errMayStillRun = errors.New("cannot follow the task, which may still run")
 
-// runOneOff runs a task and returns its exit status. It reads the task's log only if it cannot attach.
-func (a *app) runOneOff(ctx context.Context, name string, request *skep.CreateHeldJobRequest) (int, error) {
+// tryOneOff runs a task and returns its exit status. It reads the task's log only if it cannot attach.
+func (a *app) tryOneOff(ctx context.Context, name string, request *skep.CreateHeldJobRequest) (int, error) {
 	control, err := a.conn.control()
 	if err != nil {
 		return 0, err
@@ -140,6 +142,12 @@ func (a *app) runOneOff(ctx context.Context, name string, request *skep.CreateHe
 		}
 		code, err = o.attach(ctx, request.GetStreams())
 		o.remove(ctx, err)
+		if !errors.Is(err, errMayStillRun) {
+			o.awaitNetworkCleanup(ctx)
+		}
+		if o.lostNetwork(err) {
+			return 0, fmt.Errorf("%w: %s", errLostNetwork, a.conn.errorText(err))
+		}
 	}
 	if !isUnimplemented(err) || o.attached || ctx.Err() != nil {
 		return code, err

@@ -29,6 +29,7 @@ func (o *oneOff) attach(ctx context.Context, streams *skep.TaskStreams) (int, er
 	if err != nil {
 		return 0, err
 	}
+	o.prepared = task
 	if !model.Wanted(task.GetDesiredState()) || task.GetStatus().GetState() > api.TaskState_COMPLETE {
 		return 0, notCompleted(task)
 	}

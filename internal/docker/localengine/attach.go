@@ -11,7 +11,9 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/containerd/errdefs"
 	"github.com/moby/moby/api/types/container"
+	"github.com/moby/moby/api/types/network"
 	"github.com/moby/moby/client"
 
 	"skep/api/skep"
@@ -95,6 +97,9 @@ func (c *taskContainer) Attach(ctx context.Context, want *skep.TaskStreams) (tun
 			return nil, fmt.Errorf("prepare the task's input: %w", err)
 		}
 	}
+	if err := c.checkNetworks(ctx, created); err != nil {
+		return nil, err
+	}
 	connect := func(ctx context.Context) (client.HijackedResponse, error) {
 		r, err := c.docker.ContainerAttach(ctx, c.id, client.ContainerAttachOptions{
 			Stream: true, Stdin: config.OpenStdin, Stdout: true, Stderr: true, DetachKeys: detachKeys,
@@ -124,6 +129,23 @@ func (c *taskContainer) Attach(ctx context.Context, want *skep.TaskStreams) (tun
 		p.applySize()
 	})
 	return p, nil
+}
+
+// checkNetworks fails if the engine has removed a network of a container that has yet to start. The start would fail,
+// which closes the streams, and the agent's second attempt would run without them. swarmctl recognizes the error.
+func (c *taskContainer) checkNetworks(ctx context.Context, created container.InspectResponse) error {
+	if created.NetworkSettings == nil {
+		return nil
+	}
+	for name := range created.NetworkSettings.Networks {
+		if name == network.NetworkBridge { // a task without networks lists it, even if the engine has none
+			continue
+		}
+		if _, err := c.docker.NetworkInspect(ctx, name, client.NetworkInspectOptions{}); errdefs.IsNotFound(err) {
+			return model.Errorf(model.Precondition, "network %s not found: its Docker Engine has just removed it, so run the command again", name)
+		}
+	}
+	return nil
 }
 
 func (c *taskContainer) probe(ctx context.Context) (pid int, exited bool, err error) {
