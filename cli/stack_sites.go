@@ -36,6 +36,10 @@ func (w *deployWatch) reportSites(ctx context.Context, d *skep.StackDeploy) *ske
 		fmt.Fprintln(w.Err, "Note: the ports and sites of the stack were not checked:", escape.Line(status.Convert(err).Message()))
 	}
 	for _, p := range r.GetProblems() {
+		isOldBinding := func(s *skep.DeployedService) bool { return !s.Changed && p.Id == problem.BindsHostName.ID(s.Id) }
+		if slices.ContainsFunc(d.Services, isOldBinding) {
+			continue
+		}
 		hasVerdict := func(s *skep.DeployedService) bool {
 			return s.Id == p.ServiceId && slices.Contains(toleratedServices(d), s.Name)
 		}
@@ -53,6 +57,7 @@ func (w *deployWatch) reportSites(ctx context.Context, d *skep.StackDeploy) *ske
 
 // printSites prints the verdicts that a deploy has stored, and those of the report on any other site.
 func (w *deployWatch) printSites(ctx context.Context, d *skep.StackDeploy, report *skep.CheckSitesResponse) {
+	w.printRecords(ctx, uncertifiedHosts(d.Services, report))
 	sites := slices.Clone(d.CheckedSites)
 	for _, st := range report.GetSites() {
 		isStored := func(stored *skep.CheckedSite) bool { return stored.Service == st.Service && stored.Host == st.Host }

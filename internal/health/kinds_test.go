@@ -484,6 +484,13 @@ var courses = map[problem.Kind]course{
 		},
 		end: siteFound(nil, &skep.SiteFinding{}),
 	},
+	problem.BindsHostName: {
+		start: step{func(w *world) {
+			siteFound(nil, &skep.SiteFinding{})(w)
+			w.bindHostName()
+		}, "service web is reachable only by chance", "just one of its networks", "HOSTNAME=0.0.0.0"},
+		end: siteFound(nil, &skep.SiteFinding{}),
+	},
 	problem.SiteFailing: {
 		start: step{siteFound(nil, &skep.SiteFinding{Fault: skep.SiteFault_SITE_FAULT_REFUSED}),
 			"site shop.example of service web does not answer", "may require a client certificate", "skep.site-check=off"},

@@ -70,6 +70,8 @@ func (h *check) checkSiteFindings(findings map[string]*skep.ServiceFindings, res
 		explainsSites := slices.ContainsFunc(closed.GetPorts(), func(port uint32) bool { return slices.Contains(svc.RoutedPorts, port) })
 		if closed != nil {
 			c.reportClosedPorts(closed, explainsSites)
+		} else {
+			c.checkBinding()
 		}
 		if !explainsSites {
 			c.checkAnswers()
@@ -151,6 +153,9 @@ func (c siteCheck) reportClosedPorts(closed *skep.ClosedPorts, explainsSites boo
 	case slices.ContainsFunc(closed.GetListening(), func(address string) bool { return hidesPort(closed, address) }):
 		f.what += " for clients outside its container"
 		f.next = verdict.BindToAll + "; " + problem.SkipSiteCheck
+		if c.findings.GetBindsHostName() {
+			f.next = verdict.SetHostName
+		}
 	case len(closed.GetListening()) > 0:
 		f.next = "correct the port in its ports, x-skep or Traefik labels, or make its program listen there; " + problem.SkipSiteCheck
 	case age < listenPatience:
@@ -163,6 +168,17 @@ func (c siteCheck) reportClosedPorts(closed *skep.ClosedPorts, explainsSites boo
 		f.why += "; visitors of " + c.hosts(failing) + " get " + verdict.FaultText(c.findingOf(failing[0]))
 	}
 	c.report(f)
+}
+
+func (c siteCheck) checkBinding() {
+	if !c.findings.GetBindsHostName() || c.svc.Stopped() {
+		return
+	}
+	c.report(finding{
+		kind: problem.BindsHostName, about: ofService(c.svc.Service), next: verdict.SetHostName,
+		what: "service " + c.svc.Name() + " is reachable only by chance",
+		why:  "it listens on the address of just one of its networks, and its next task may get one that Traefik lacks",
+	})
 }
 
 // hidesPort reports whether a socket has one of the closed ports, which it then has on an address that clients cannot reach.

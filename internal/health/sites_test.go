@@ -152,3 +152,10 @@ func TestProxyIsSuspectedWhenNoSiteAnswers(t *testing.T) {
 		}
 	}
 }
+
+func (w *world) bindHostName() {
+	findings := map[string]*skep.ServiceFindings{"web": {BindsHostName: true}}
+	w.Do(w.t, func(tx *store.Tx) error {
+		return collection.SiteFindings().Put(tx, &skep.SiteFindings{Services: findings})
+	})
+}

@@ -74,6 +74,7 @@ const (
 	StaleCopy
 
 	ServiceNotListening
+	BindsHostName
 	SiteFailing
 	SiteCertificate
 	SiteUnchecked
@@ -364,9 +365,10 @@ var declarations = [kindCount]declaration{
 	StaleCopy: {name: "stale-copy", severity: warning, remedy: "deploy the project again"},
 
 	ServiceNotListening: {
-		name: "service-not-listening", severity: warning, hides: []Kind{SiteFailing},
+		name: "service-not-listening", severity: warning, hides: []Kind{SiteFailing, BindsHostName},
 		remedy: "see 'swarmctl service logs {name}'; " + SkipSiteCheck,
 	},
+	BindsHostName: {name: "binds-host-name", severity: warning, remedy: "set HOSTNAME=0.0.0.0 in its environment"},
 	SiteFailing: {
 		name: "site-failing", severity: note, worst: warning, hides: []Kind{ServiceMisrouted},
 		remedy: "see 'swarmctl service logs {name}', and run 'swarmctl network check'",

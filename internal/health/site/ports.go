@@ -44,10 +44,16 @@ func (svc Service) PortRow(st Site, closed *skep.ClosedPorts) verdict.Row {
 			address, _ := netip.ParseAddrPort(socket)
 			return uint32(address.Port()) == server.Port && address.Addr().IsLoopback()
 		}
+		onOtherNetwork := func(socket string) bool {
+			address, _ := netip.ParseAddrPort(socket)
+			return uint32(address.Port()) == server.Port && !address.Addr().IsLoopback()
+		}
 		switch {
 		case !slices.Contains(closed.Ports, server.Port):
 		case len(closed.Listening) == 0:
 			return verdict.NoPort
+		case slices.ContainsFunc(closed.Listening, onOtherNetwork):
+			return verdict.OtherNetwork
 		case slices.ContainsFunc(closed.Listening, onLoopback):
 			return verdict.Loopback
 		default:
@@ -114,6 +120,12 @@ func networkWith(t *api.Task, address netip.Addr) *api.Network {
 func mayBeOn(proxies []Proxy, network *api.Network) bool {
 	isThere := func(a *api.NetworkAttachment) bool { return a.GetNetwork().GetId() == network.GetId() }
 	return len(proxies) == 0 || slices.ContainsFunc(proxies, func(p Proxy) bool {
-		return p.Task == nil || slices.ContainsFunc(p.Task.GetNetworks(), isThere)
+		if p.Task != nil {
+			return slices.ContainsFunc(p.Task.GetNetworks(), isThere)
+		}
+		// After a reboot, a site can start before its proxy.
+		return slices.ContainsFunc(p.GetSpec().GetTask().GetNetworks(), func(a *api.NetworkAttachmentConfig) bool {
+			return a.GetTarget() == network.GetId() || a.GetTarget() == network.GetSpec().GetAnnotations().GetName()
+		})
 	})
 }

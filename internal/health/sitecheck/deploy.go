@@ -136,6 +136,7 @@ func (s *Server) sight(ctx context.Context, snapshot *store.Snapshot, o *observa
 		e, v.TaskSilent, v.ProxySilent = verdict.Evidence{}, true, true
 	}
 	v.Finding = verdict.Judge(e)
+	v.CertificateOrdered = e.Proxy.GetDefaultCertificate() && o.answers[st.Host].proxy.HasResolver(st)
 	v.Site = o.checkedSite(st, e, why)
 	v.Site.Baseline = cmp.Or(e.NewBaseline(), awaited.Baseline)
 	if len(o.Tasks) > 0 {
@@ -188,7 +189,7 @@ func (o *observation) explain(s *store.Snapshot, f verdict.Finding) (cause, reme
 		return "its service has no running task", ""
 	case f.Row == verdict.NoPort:
 		return "its task listens on no port", f.Row.Remedy()
-	case f.Row == verdict.OtherPort, f.Row == verdict.Loopback:
+	case f.Row == verdict.OtherPort, f.Row == verdict.Loopback, f.Row == verdict.OtherNetwork:
 		cause = fmt.Sprintf("its task listens only on %s, so Traefik cannot reach %s", strings.Join(o.closed.Listening, ", "), o.ServingPorts(o.Tasks[0]))
 		return cause, f.Row.Remedy()
 	case f.Direct, f.Answer.GetFault() == skep.SiteFault_SITE_FAULT_NONE:

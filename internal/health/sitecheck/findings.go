@@ -22,6 +22,8 @@ func (o *observation) applyTo(stored *skep.ServiceFindings, wall time.Time, acce
 	case o.socketsRead && !sameClosedPorts(o.closed, findings.Closed) && accept(""):
 		findings.Closed = o.closed
 	}
+	seenListening := o.socketsRead && o.closed == nil
+	findings.BindsHostName = o.bindsHostName || stored.GetBindsHostName() && !seenListening
 	opened := stored.GetClosed() != nil && findings.Closed == nil
 	for _, st := range o.Sites {
 		before := stored.GetSites()[st.Host]

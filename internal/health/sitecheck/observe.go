@@ -32,9 +32,10 @@ type observation struct {
 	began time.Time
 
 	// socketsRead is false if no node could tell. closed is nil if the tasks listen.
-	socketsRead bool
-	closed      *skep.ClosedPorts
-	paused      bool
+	socketsRead   bool
+	closed        *skep.ClosedPorts
+	paused        bool
+	bindsHostName bool
 	// answers holds the sites that were checked, by host.
 	answers map[string]answer
 	// direct holds the answers of the oldest task. taskSilent is set if its node did not reply.
@@ -122,6 +123,7 @@ func (s *Server) listSockets(ctx context.Context, snapshot *store.Snapshot, task
 // compareSockets notes the closed ports of the oldest task that has any. replies is keyed by node ID.
 func (o *observation) compareSockets(replies map[string]*skep.NodeSockets) {
 	o.socketsRead, o.closed, o.paused = false, nil, false
+	o.bindsHostName = false
 	for _, t := range o.tasksToRead() {
 		sockets, read := replies[t.GetNodeId()].GetTasks()[t.GetId()]
 		if t == o.Tasks[0] {
@@ -133,6 +135,7 @@ func (o *observation) compareSockets(replies map[string]*skep.NodeSockets) {
 		case read && o.closed == nil:
 			o.socketsRead = true
 			o.closed = o.ClosedPorts(t, sockets, o.proxies)
+			o.bindsHostName = o.BindsHostName(t, sockets, o.proxies)
 		}
 	}
 }

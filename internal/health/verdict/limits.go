@@ -17,6 +17,8 @@ const (
 	// FirstStartLimit is how long a deploy waits for a site that has never worked and listens nowhere. It may be waiting
 	// for a migration that follows the deploy.
 	FirstStartLimit = time.Minute
+	// CertificateLimit is how long up waits for the certificate of a new host. An HTTP challenge takes seconds.
+	CertificateLimit = time.Minute
 	// SilenceLimit is how long a check waits for a node that does not reply. It covers a change of the leader.
 	SilenceLimit = 15 * time.Second
 

@@ -16,6 +16,8 @@ type Sighting struct {
 	TaskSilent, ProxySilent bool
 	// RouteStale is set while an unusually slow proxy has yet to notice a change.
 	RouteStale bool
+	// CertificateOrdered is set while the proxy lacks a certificate that it orders for the site.
+	CertificateOrdered bool
 	// HasWorked is set if the site has worked at any time, and Named if the user has named its page.
 	HasWorked, Named bool
 	// Task got the request, and has done Work so far. Both may be nil.

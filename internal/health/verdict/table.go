@@ -19,12 +19,13 @@ const (
 	NewMaintenance                  // a new 503
 	NamedPageUnavailable            // a new 503 for a page that the user has named
 	NoAnswer
-	NoPort      // the task listens nowhere
-	OtherPort   // it listens only where the proxy does not connect
-	Unexpected  // any other status, where a good answer is expected
-	ServerError // 500
-	NoRoute     // 502, 504, or Traefik's own 404 or 503
-	Loopback    // the site's port is open only on loopback
+	NoPort       // the task listens nowhere
+	OtherPort    // it listens only where the proxy does not connect
+	Unexpected   // any other status, where a good answer is expected
+	ServerError  // 500
+	NoRoute      // 502, 504, or Traefik's own 404 or 503
+	Loopback     // the site's port is open only on loopback
+	OtherNetwork // it is open only on a network that the proxy lacks
 )
 
 type rule struct {
@@ -72,7 +73,7 @@ type Evidence struct {
 	Request Request
 	// Task and Proxy are the answers on the two ways. Each is nil if no request was sent.
 	Task, Proxy *skep.SiteAnswer
-	// Port is NoPort, OtherPort or Loopback if the site's port is known to be closed.
+	// Port is NoPort, OtherPort, Loopback or OtherNetwork if the site's port is known to be closed.
 	Port Row
 	// Baseline is nil if the site has not worked.
 	Baseline *skep.SiteBaseline

@@ -9,10 +9,11 @@ import (
 
 // The remedies that several messages share.
 const (
-	NamePage  = "name a page that must work with x-skep.check, or with the label " + state.SiteCheckLabel + "=/PATH"
-	MoreTime  = "allow more time with healthcheck.start_period"
-	TurnOff   = "to turn this check off, set the label " + state.SiteCheckLabel + "=off"
-	BindToAll = "make its program listen on 0.0.0.0"
+	NamePage    = "name a page that must work with x-skep.check, or with the label " + state.SiteCheckLabel + "=/PATH"
+	MoreTime    = "allow more time with healthcheck.start_period"
+	TurnOff     = "to turn this check off, set the label " + state.SiteCheckLabel + "=off"
+	BindToAll   = "make its program listen on 0.0.0.0"
+	SetHostName = BindToAll + "; if it binds to its host name, as Next.js does, set HOSTNAME=0.0.0.0 in its environment"
 )
 
 // Seen describes the answer of a finding.
@@ -37,6 +38,8 @@ func (r Row) Remedy() string {
 		return "if that page was removed on purpose, " + NamePage
 	case Loopback:
 		return BindToAll
+	case OtherNetwork:
+		return SetHostName
 	}
 	return ""
 }

@@ -27,6 +27,8 @@ type siteCheck struct {
 	start   verdict.Clock
 	meter   verdict.Meter
 	silence verdict.Clock
+	// certificate runs while the site lacks only that.
+	certificate verdict.Clock
 	// deadline is when the latest sighting becomes final. It is zero during a pause.
 	deadline time.Time
 	final    bool
@@ -125,7 +127,16 @@ func (r *Run) follow(c *siteCheck, seen verdict.Sighting, now time.Time) time.Ti
 	if c.silence.Set(now, incomplete); incomplete && verdict.Reached(deadline, now) {
 		return c.silence.Deadline(verdict.SilenceLimit)
 	}
+	c.certificate.Set(now, c.awaitsCertificate())
+	if c.awaitsCertificate() && verdict.Reached(deadline, now) && !r.expired(now) {
+		return c.certificate.Deadline(verdict.CertificateLimit)
+	}
 	return deadline
+}
+
+// awaitsCertificate reports whether a new host passes, but browsers still refuse it. That delays the verdict without changing it.
+func (c *siteCheck) awaitsCertificate() bool {
+	return !c.worked && !c.fails() && c.latest.CertificateOrdered
 }
 
 func (c *siteCheck) take(seen verdict.Sighting, now time.Time) {
@@ -157,6 +168,8 @@ func (r *Run) siteProgress(c *siteCheck) (string, *skep.Wait) {
 	switch {
 	case c.latest.Row == verdict.NewMaintenance:
 		return text + "; " + c.latest.Seen() + ", which passes as a maintenance page after a minute", nil
+	case c.awaitsCertificate():
+		return "waits up to a minute for the certificate of its site", nil
 	case !c.fails():
 		return text, nil
 	case c.Foreign:

@@ -73,8 +73,8 @@ func (c candidate) rowOf(w state.Wait, r reading) verdict.Row {
 	}
 	closed := c.server.ClosedPorts(c.task, r.sockets, site.Proxies(c.s))
 	for _, st := range c.server.Sites {
-		if c.server.PortRow(st, closed) == verdict.Loopback {
-			return verdict.Loopback
+		if row := c.server.PortRow(st, closed); row == verdict.Loopback || row == verdict.OtherNetwork {
+			return row
 		}
 	}
 	return verdict.Unchecked // any other closed port has the limit for a start

@@ -50,6 +50,8 @@ func (c candidate) firstWait(before state.Wait) state.Wait {
 	w := state.Wait{Since: model.StateChangedAt(c.task), Data: hasData(c.task) && !c.hasCheck()}
 	w.AtWork = w.Data && before.AtWork
 	switch {
+	case c.knownToBindHostName():
+		w.For = state.ForPort
 	case c.hasCheck():
 		w.For = c.afterListening()
 	case state.Listens(c.task) && c.ports() != "":
@@ -105,6 +107,13 @@ func (c candidate) decide(r reading, now time.Time) state.Wait {
 	}
 	if r.bearsOn(w.For) {
 		w.Failing, w.Seen = true, r.seen(w.For)
+	}
+	if c.drewWrongAddress(w, r) {
+		w.Seen += ", where Traefik cannot reach it; " + verdict.SetHostName
+	}
+	if c.drawsAgain(w, r) {
+		w.Refused, w.Failure = true, c.failure(w, r)
+		return w
 	}
 	w = c.withDeadline(w, r, now)
 	if w.Deadline.IsZero() || now.Before(w.Deadline) {

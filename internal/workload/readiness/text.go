@@ -70,7 +70,9 @@ func (c candidate) failure(w state.Wait, r reading) string {
 	switch {
 	case w.For == state.ForCheck:
 		return fmt.Sprintf("task: unhealthy container, which did not pass within %s%s", limit, order) // see state.Unhealthy
-	case row == verdict.Loopback:
+	case c.drewWrongAddress(w, r):
+		return "drew the wrong address: " + w.Seen
+	case row == verdict.Loopback, row == verdict.OtherNetwork:
 		return "cannot be reached: " + w.Seen + "; " + row.Remedy()
 	case w.For == state.ForPort && len(r.sockets.GetListening()) > 0:
 		return overdue + "; " + verdict.OtherPort.Remedy()
