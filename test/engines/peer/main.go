@@ -34,6 +34,7 @@ const usage = `usage: peer                 serve on port 8080, until SIGTERM; /c
        peer rows ADDR FILE append what is posted to a file, and serve that
        peer shop URL       serve the rows at that URL, uploads and a WebSocket
        peer resolve NAME   print the addresses of a name
+       peer resolver ADDR SERVER  relay DNS queries to a server
        peer cat FILE       print a file, with its mode and owner
        peer env            print the environment
        peer exit STATUS    end
@@ -119,6 +120,9 @@ func run(args []string) error {
 		addresses, err := net.LookupHost(what)
 		fmt.Println(strings.Join(addresses, "\n"))
 		return err
+	case "resolver":
+		address, server, _ := strings.Cut(what, " ")
+		return relayDNS(address, server)
 	case "cat":
 		return show(what)
 	case "env":
