@@ -35,6 +35,16 @@ func HoldsRequests(s *store.Snapshot, svc *api.Service) bool {
 	return !slices.ContainsFunc(EachTask(Service{Service: svc}.Proxies(s, Proxies(s))), readsOtherFile)
 }
 
+// MayStillWait reports whether a proxy may have yet to replace the waiting route of an update. Its answers then say
+// nothing about the route that visitors will get.
+func (svc Service) MayStillWait(s *store.Snapshot, now time.Time) bool {
+	if len(svc.Tasks) == 0 || svc.GetUpdateStatus() == nil {
+		return false
+	}
+	served := now.Sub(model.StateChangedAt(svc.Tasks[0])).Abs()
+	return served < ProxyLag(s) && HoldsRequests(s, svc.Service)
+}
+
 // NeedsWaitingTransport reports whether a site is behind the example proxy of an earlier release, and lacks only
 // [WaitingDeclaration] there.
 func NeedsWaitingTransport(s *store.Snapshot, spec *api.ServiceSpec) bool {

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"skep/api"
 	"skep/api/skep"
@@ -132,7 +133,12 @@ func (s *Server) sight(ctx context.Context, snapshot *store.Snapshot, o *observa
 	if outgoing {
 		why = "an old task may still answer"
 	}
-	if outgoing || o.paused {
+	askedAt := s.cfg.Now().Add(-time.Since(o.began))
+	waiting := o.MayStillWait(snapshot, askedAt)
+	if waiting {
+		why = "its proxy may still hold requests"
+	}
+	if outgoing || waiting || o.paused {
 		e, v.TaskSilent, v.ProxySilent = verdict.Evidence{}, true, true
 	}
 	v.Finding = verdict.Judge(e)
@@ -147,6 +153,7 @@ func (s *Server) sight(ctx context.Context, snapshot *store.Snapshot, o *observa
 	} else if v.Row.Fails() {
 		v.Cause, v.Remedy = o.explain(snapshot, v.Finding)
 	}
+	v.Avoidable = e.TaskBroke() && site.SuggestsStartFirst(o.GetSpec())
 	hide := redact.NewFinder(snapshot).Service(o.GetId())
 	v.Cause, v.Remedy = hide.Text(v.Cause), hide.Text(v.Remedy)
 	if t := cmp.Or(v.Task, lastTask(snapshot, o.GetId())); v.Row.Fails() {

@@ -20,6 +20,8 @@ type Sighting struct {
 	CertificateOrdered bool
 	// HasWorked is set if the site has worked at any time, and Named if the user has named its page.
 	HasWorked, Named bool
+	// Avoidable is set if start-first may suit the site, and would keep such a failure from its visitors.
+	Avoidable bool
 	// Task got the request, and has done Work so far. Both may be nil.
 	Task *api.Task
 	Work *skep.TaskWork

@@ -111,6 +111,11 @@ func (e Evidence) NeedsTask() bool {
 	return e.byProxy().Row == Unchecked || Denied(e.Proxy) || unroutedPage
 }
 
+// TaskBroke reports whether the application itself has answered well before, and now fails.
+func (e Evidence) TaskBroke() bool {
+	return e.Baseline.GetTaskStatus() != 0 && e.byTask().Row.Fails()
+}
+
 // taskCounts is false for a working site whose task gave no good answer, because it may need the headers of a middleware.
 func (e Evidence) taskCounts() bool {
 	if e.Baseline.GetTaskStatus() != 0 {

@@ -123,5 +123,9 @@ func (r *Run) causeOf(c *siteCheck) string {
 	if i := slices.IndexFunc(behind, func(name string) bool { return r.byName[name] != nil && r.byName[name].Changed }); i > 0 {
 		next = fmt.Sprintf("see 'swarmctl service logs %s', because this deploy changed that dependency", behind[i])
 	}
-	return fmt.Sprintf("%s %s\nNext: %s; %s.", c.latest.Name, c.latest.Site.Text, cmp.Or(c.latest.Remedy, next), verdict.TurnOff)
+	cause := fmt.Sprintf("%s %s\nNext: %s; %s.", c.latest.Name, c.latest.Site.Text, cmp.Or(c.latest.Remedy, next), verdict.TurnOff)
+	if s := r.byName[c.Service]; c.latest.Avoidable && s != nil && s.Changed {
+		cause += "\n" + verdict.UseStartFirst
+	}
+	return cause
 }

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"strings"
 	"testing"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -12,6 +13,7 @@ import (
 	"skep/control/orchestrator"
 	"skep/control/scheduler"
 	"skep/examples/https"
+	"skep/internal/health/site"
 	"skep/internal/state"
 	"skep/internal/state/pair"
 	"skep/internal/workload/routing"
@@ -142,6 +144,19 @@ func TestVisitorsWaitOnlyDuringTheGap(t *testing.T) {
 		s.expectOldTaskTold(api.TaskState_SHUTDOWN)
 		s.expect("task t2 SHUTDOWN\ntask t3 STARTING", "waiting")
 		s.expect(end, want)
+	}
+}
+
+func TestWaitingRouteMayOutlastTheGapByOnePoll(t *testing.T) {
+	t.Parallel()
+	s := newSwarm(t, "1", https.Proxy(), "")
+	s.expect("service web image=two\ntask t3 READY\ntask t2 SHUTDOWN\ntask t3 RUNNING", "direct t3")
+	snapshot := s.Store.Read()
+	web := site.Services(snapshot)[0]
+	for after, want := range map[time.Duration]bool{time.Second: true, 5 * time.Second: false} {
+		if got := web.MayStillWait(snapshot, s.Now().Add(after)); got != want {
+			t.Errorf("after %v: got %v, want %v", after, got, want)
+		}
 	}
 }
 
