@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -13,6 +14,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/health/site"
+	"skep/internal/health/verdict"
 	"skep/internal/observe/describe"
 	"skep/internal/stack/compose"
 	"skep/internal/text/escape"
@@ -142,7 +144,7 @@ func (s *statusReport) printProject(ctx context.Context) error {
 }
 
 func siteStatus(checked *skep.CheckedSite) string {
-	text := siteText(checked)
+	text := strings.TrimSuffix(siteText(checked), "; "+verdict.NamePage) // a deploy gives that advice
 	if c := checked.Answer.GetCertificate(); c != nil && !checked.Answer.DefaultCertificate {
 		text += " (certificate: " + timeLeft(time.Now(), c.NotAfter) + ")"
 	}

@@ -69,7 +69,7 @@ func (s *statusReport) gather(ctx context.Context) (err error) {
 // isOutdated reports whether health has a problem with sites that have just been checked again.
 func (s *statusReport) isOutdated(p *skep.Problem) bool {
 	return slices.ContainsFunc(s.services, func(v *api.Service) bool {
-		return p.Id == problem.SiteFailing.ID(v.Id) && len(s.sites[serviceName(v)]) > 0
+		return problem.AboutSite(p) && p.ServiceId == v.Id && len(s.sites[serviceName(v)]) > 0
 	})
 }
 

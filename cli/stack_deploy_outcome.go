@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"skep/api/skep"
+	"skep/internal/health/verdict"
 	"skep/internal/stack/deploy"
 	"skep/internal/text/escape"
 )
@@ -43,7 +44,7 @@ func (w *deployWatch) follow(ctx context.Context, id string, detach bool) error 
 // takeAdvice removes the next step from the cause of a failed up, whose output ends with it.
 func takeAdvice(d *skep.StackDeploy) (advice string) {
 	if d.Options.GetUp() {
-		d.Cause, advice, _ = strings.Cut(d.Cause, "\n")
+		d.Cause, advice, _ = strings.Cut(strings.Replace(d.Cause, ". "+verdict.NextStep, "\n"+verdict.NextStep, 1), "\n")
 	}
 	return advice
 }

@@ -27,3 +27,9 @@ func Overdue(c *skep.SiteCertificate, now time.Time) bool {
 	margin := min(end.Sub(c.GetNotBefore().AsTime())/8, maxRenewalMargin)
 	return c != nil && now.After(end.Add(-margin))
 }
+
+// RecoveredFrom reports whether a site that has not passed the check of a deploy was seen to work afterwards.
+func RecoveredFrom(s *store.Snapshot, d *skep.StackDeploy, service, host string) bool {
+	owner, _ := s.Services.Named(service)
+	return Stored(s)[owner.GetId()].GetSites()[host].GetRecoveredAt().AsTime().After(d.StartedAt.AsTime())
+}

@@ -11,7 +11,7 @@ import (
 // Request describes the request of a site for its verdict.
 func (st Site) Request() verdict.Request {
 	return verdict.Request{
-		Sum:   crc32.ChecksumIEEE([]byte(st.Host + cmp.Or(st.Check, st.Path))),
+		Sum:   crc32.ChecksumIEEE([]byte(cmp.Or(st.Check, st.Path))),
 		Named: st.Check != "", Routed: st.routedPath() == st.Check,
 	}
 }

@@ -25,6 +25,9 @@ const unroutedHost = "skep-site-check.invalid"
 func (s *Server) Working(ctx context.Context, services []string) (working []*skep.AwaitedSite, notes []string) {
 	snapshot := s.cfg.Store.Read()
 	all := observationsOf(snapshot, func(svc site.Service) bool { return slices.Contains(services, svc.Name()) })
+	for _, o := range all {
+		working = append(working, o.workedUntilStopped()...)
+	}
 	all = slices.DeleteFunc(all, func(o *observation) bool { return len(o.Tasks) == 0 || len(o.proxies) == 0 })
 	s.askBothWays(ctx, snapshot, all, s.memory.visits)
 	stored := site.Stored(snapshot)
@@ -36,9 +39,9 @@ func (s *Server) Working(ctx context.Context, services []string) (working []*ske
 			if verdict.Responded(a.SiteAnswer) {
 				found.Proxy = a.proxy.Name()
 			}
-			// A retry must not take the answer that failed the last deploy for a maintenance page.
+			// A retry must not take the answer that failed the last deploy for the usual one.
 			finding := stored[o.GetId()].GetSites()[st.Host]
-			stillFails := st.Check != "" && o.past[st.Host].inDoubt(finding) && verdict.Judge(o.evidenceAtRest(st, finding)).Row.Fails()
+			stillFails := o.past[st.Host].inDoubt(finding) && verdict.Judge(o.evidenceAtRest(st, finding)).Row.Fails()
 			switch {
 			case stillFails:
 			case found.Baseline != nil && randomNetwork(snapshot, o) == nil:
@@ -48,7 +51,18 @@ func (s *Server) Working(ctx context.Context, services []string) (working []*ske
 			}
 		}
 	}
+	s.submit(ctx, atRest(all))
 	return working, notes
+}
+
+// workedUntilStopped returns the sites of a stopped service that passed the check of their last deploy.
+func (o *observation) workedUntilStopped() (sites []*skep.AwaitedSite) {
+	for _, st := range o.Sites {
+		if past := o.past[st.Host]; o.Stopped() && past.baseline != nil && past.failedAt.IsZero() {
+			sites = append(sites, &skep.AwaitedSite{Service: o.Name(), Host: st.Host, Baseline: past.baseline})
+		}
+	}
+	return sites
 }
 
 // Listening returns the addresses on which each service listens, by name. It omits those that have no running task,
@@ -119,7 +133,7 @@ func (s *Server) sight(ctx context.Context, snapshot *store.Snapshot, o *observa
 	}
 	st := o.asked[slices.IndexFunc(o.asked, isAwaited)]
 	v := verdict.Sighting{
-		Name: siteName(snapshot, o, st), Named: st.Check != "", Work: o.work, TaskSilent: o.taskSilent,
+		Name: siteName(snapshot, o, st), Work: o.work, TaskSilent: o.taskSilent,
 		HasWorked:  site.Stored(snapshot)[o.GetId()].GetSites()[st.Host].GetWorked(),
 		RouteStale: s.cfg.Now().Sub(o.ChangedAt(o.proxies)).Abs() < site.ProxyLag(snapshot)-verdict.ErrorLimit,
 	}
@@ -149,13 +163,13 @@ func (s *Server) sight(ctx context.Context, snapshot *store.Snapshot, o *observa
 		v.Task = o.Tasks[0]
 	}
 	if m := randomNetwork(snapshot, o); m != nil && awaited.Baseline != nil {
-		v.Finding, v.Cause, v.Remedy = verdict.Finding{Row: verdict.NoRoute}, "it is not reached reliably, because "+m.Cause, m.Remedy
+		v.Finding, v.Cause, v.Advice = verdict.Finding{Row: verdict.NoRoute}, "it is not reached reliably, because "+m.Cause, m.Remedy
 	} else if v.Row.Fails() {
-		v.Cause, v.Remedy = o.explain(snapshot, v.Finding)
+		v.Cause, v.Advice = o.explain(snapshot, v.Finding)
 	}
 	v.Avoidable = e.TaskBroke() && site.SuggestsStartFirst(o.GetSpec())
 	hide := redact.NewFinder(snapshot).Service(o.GetId())
-	v.Cause, v.Remedy = hide.Text(v.Cause), hide.Text(v.Remedy)
+	v.Cause, v.Advice = hide.Text(v.Cause), hide.Text(v.Advice)
 	if t := cmp.Or(v.Task, lastTask(snapshot, o.GetId())); v.Row.Fails() {
 		v.Site.TaskId = t.GetId()
 	}
@@ -171,7 +185,7 @@ func sightUnrouted(s *store.Snapshot, awaited *skep.AwaitedSite) verdict.Sightin
 		Finding: verdict.Finding{Row: verdict.NoRoute}, Name: "the site of service " + awaited.Service,
 		Site:   &skep.CheckedSite{Service: awaited.Service, Host: awaited.Host, Url: awaited.Host},
 		Cause:  "it has lost its route, because the Traefik labels under deploy.labels hide those under labels",
-		Remedy: "keep them all in one place",
+		Advice: "keep them all in one place",
 	}
 }
 
@@ -195,12 +209,12 @@ func (o *observation) explain(s *store.Snapshot, f verdict.Finding) (cause, reme
 	case len(o.Tasks) == 0:
 		return "its service has no running task", ""
 	case f.Row == verdict.NoPort:
-		return "its task listens on no port", f.Row.Remedy()
+		return "its task listens on no port", f.Remedy()
 	case f.Row == verdict.OtherPort, f.Row == verdict.Loopback, f.Row == verdict.OtherNetwork:
 		cause = fmt.Sprintf("its task listens only on %s, so Traefik cannot reach %s", strings.Join(o.closed.Listening, ", "), o.ServingPorts(o.Tasks[0]))
-		return cause, f.Row.Remedy()
+		return cause, f.Remedy()
 	case f.Direct, f.Answer.GetFault() == skep.SiteFault_SITE_FAULT_NONE:
-		return f.Seen(), f.Row.Remedy()
+		return f.Seen(), f.Remedy()
 	}
 	isOwn := func(object store.Object) bool { return object.GetId() == o.GetId() }
 	for _, m := range site.Mistakes(s, isOwn, nil) {
@@ -211,7 +225,7 @@ func (o *observation) explain(s *store.Snapshot, f verdict.Finding) (cause, reme
 	if f.Answer.Fault == skep.SiteFault_SITE_FAULT_NO_ROUTER {
 		return f.Seen(), "see Traefik's log for why it has no route"
 	}
-	return f.Seen(), f.Row.Remedy()
+	return f.Seen(), f.Remedy()
 }
 
 // lastTask returns the newest task of a service, or nil.

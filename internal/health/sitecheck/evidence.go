@@ -1,11 +1,8 @@
 package sitecheck
 
 import (
-	"cmp"
 	"slices"
 	"time"
-
-	"google.golang.org/protobuf/proto"
 
 	"skep/api/skep"
 	"skep/internal/health/site"
@@ -71,8 +68,7 @@ func (o *observation) evidenceAtRest(st site.Site, stored *skep.SiteFinding) ver
 	e, past := o.evidence(st), o.past[st.Host]
 	e.Baseline, e.ProxyMustAnswer = past.baseline, stored.GetAnswered()
 	if !past.inDoubt(stored) {
-		e.Baseline = cmp.Or(proto.CloneOf(past.baseline), &skep.SiteBaseline{})
-		e.Baseline.Request = 0
+		e.Baseline = verdict.ForAnyPage(past.baseline)
 	}
 	e.Port = verdict.Unchecked // a closed port is a problem of its own
 	return e

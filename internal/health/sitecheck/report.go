@@ -48,9 +48,7 @@ func (s *Server) CheckSites(ctx context.Context, r *skep.CheckSitesRequest) (*sk
 	if ctx.Err() != nil {
 		return nil, ctx.Err()
 	}
-	recording, cancel := context.WithTimeout(ctx, nodeTimeout)
-	defer cancel()
-	s.submit(recording, atRest(all))
+	s.submit(ctx, atRest(all))
 
 	stored, findings := site.Stored(s.cfg.Store.Read()), map[string]*skep.ServiceFindings{}
 	response := &skep.CheckSitesResponse{}

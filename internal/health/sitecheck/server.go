@@ -112,8 +112,10 @@ func atRest(all []*observation) []*observation {
 	return slices.DeleteFunc(slices.Clone(all), func(o *observation) bool { return len(o.tasksToRead()) == 0 })
 }
 
-// submit returns once the observations are recorded, or ctx is done.
+// submit returns once the observations are recorded, or after a while if this manager no longer leads.
 func (s *Server) submit(ctx context.Context, all []*observation) {
+	ctx, cancel := context.WithTimeout(ctx, nodeTimeout)
+	defer cancel()
 	done := make(chan struct{})
 	select {
 	case s.submissions <- submission{all, done}:

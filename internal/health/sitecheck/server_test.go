@@ -449,6 +449,9 @@ func TestHealthExpectsAPageOnlyUntilItRecoversFromAFailedDeploy(t *testing.T) {
 		})
 		s.after(anyRound, answering(404))
 		s.wantHealth(failing)
+		if again, _ := s.server.Working(s.t.Context(), []string{"web"}); len(again) > 0 {
+			s.t.Errorf("a retry would compare with %v", again)
+		}
 		s.after(anyRound, healthy())
 		s.elect()
 		s.after(anyRound, answering(404))

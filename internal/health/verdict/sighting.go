@@ -10,16 +10,16 @@ type Sighting struct {
 	Finding
 	// Site is the result to store if this check is the last. It is nil if the site was removed or is not to be checked.
 	Site *skep.CheckedSite
-	// Name is the subject of a message. Cause and Remedy are set if the row fails.
-	Name, Cause, Remedy string
+	// Name is the subject of a message. Cause and Advice are set if the row fails.
+	Name, Cause, Advice string
 	// TaskSilent and ProxySilent are set for a way that cannot be asked at present.
 	TaskSilent, ProxySilent bool
 	// RouteStale is set while an unusually slow proxy has yet to notice a change.
 	RouteStale bool
 	// CertificateOrdered is set while the proxy lacks a certificate that it orders for the site.
 	CertificateOrdered bool
-	// HasWorked is set if the site has worked at any time, and Named if the user has named its page.
-	HasWorked, Named bool
+	// HasWorked is set if the site has worked at any time.
+	HasWorked bool
 	// Avoidable is set if start-first may suit the site, and would keep such a failure from its visitors.
 	Avoidable bool
 	// Task got the request, and has done Work so far. Both may be nil.

@@ -16,6 +16,7 @@ const (
 	none class = iota
 	interim
 	success
+	redirect
 	challenge
 	forbidden
 	notFound
@@ -49,13 +50,16 @@ func classOf(status uint32) class {
 	switch {
 	case status < http.StatusOK:
 		return interim
-	case status < http.StatusBadRequest:
+	case status < http.StatusMultipleChoices:
 		return success
+	case status < http.StatusBadRequest:
+		return redirect
 	}
 	return other
 }
 
-func (c class) denies() bool { return c == challenge || c == forbidden }
+func (c class) succeeds() bool { return c == success || c == redirect }
+func (c class) denies() bool   { return c == challenge || c == forbidden }
 
 // AnswerOf returns the answer for a response, or nil for one that precedes the answer, such as Early Hints. byProxy is set
 // for an error page of Traefik itself.

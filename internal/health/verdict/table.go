@@ -22,8 +22,9 @@ const (
 	NoPort       // the task listens nowhere
 	OtherPort    // it listens only where the proxy does not connect
 	Unexpected   // any other status, where a good answer is expected
+	BadGateway   // 502, as when a web server starts before the application behind it
 	ServerError  // 500
-	NoRoute      // 502, 504, or Traefik's own 404 or 503
+	NoRoute      // 504, or Traefik's own 404 or 503
 	Loopback     // the site's port is open only on loopback
 	OtherNetwork // it is open only on a network that the proxy lacks
 )
@@ -44,7 +45,7 @@ func (r Row) rule() rule {
 		return rule{limit: UnavailableLimit}
 	case NamedPageUnavailable:
 		return rule{limit: UnavailableLimit, broken: true, mayBeStart: true}
-	case NoAnswer, NoPort, OtherPort, Unexpected:
+	case NoAnswer, NoPort, OtherPort, Unexpected, BadGateway:
 		return rule{limit: ErrorLimit, broken: true, mayBeStart: true}
 	default:
 		return rule{limit: ErrorLimit, broken: true}
@@ -87,6 +88,8 @@ type Finding struct {
 	Answer *skep.SiteAnswer
 	// Direct is set if it comes from the task, and not through the proxy.
 	Direct bool
+	// Named is set if the user has named the page.
+	Named bool
 }
 
 // Judge applies the table to both ways, and returns the finding that decides.
@@ -94,7 +97,7 @@ func Judge(e Evidence) Finding {
 	route, app := e.byProxy(), e.byTask()
 	switch {
 	case e.Port.Fails() && (e.taskCounts() || route.Row.Fails()):
-		return Finding{Row: e.Port, Answer: e.Proxy, Direct: true}
+		return Finding{Row: e.Port, Answer: e.Proxy, Direct: true, Named: e.Request.Named}
 	case e.taskCounts() && app.Row > route.Row:
 		return app
 	case route.Row == ProvesLittle && e.Request.Named && app.Row == Works: // the proxy was asked for another page
@@ -126,16 +129,18 @@ func (e Evidence) taskCounts() bool {
 }
 
 func (e Evidence) byTask() Finding {
-	return Finding{Row: e.rowOf(e.Task, e.Baseline.GetTaskStatus(), e.Request.Named), Answer: e.Task, Direct: true}
+	return Finding{Row: e.rowOf(e.Task, e.Baseline.GetTaskStatus(), e.Request.Named), Answer: e.Task, Direct: true, Named: e.Request.Named}
 }
 
 func (e Evidence) byProxy() Finding {
-	f := Finding{Answer: e.Proxy}
+	f := Finding{Answer: e.Proxy, Named: e.Request.Named}
 	switch fault := e.Proxy.GetFault(); {
 	case fault == skep.SiteFault_SITE_FAULT_REFUSED && !e.ProxyMustAnswer:
 		f.Row = Unchecked
 	case fault == skep.SiteFault_SITE_FAULT_REFUSED, fault == skep.SiteFault_SITE_FAULT_TIMEOUT:
 		f.Row = NoAnswer
+	case fault == skep.SiteFault_SITE_FAULT_BAD_GATEWAY:
+		f.Row = BadGateway
 	case fault != skep.SiteFault_SITE_FAULT_NONE:
 		f.Row = NoRoute
 	case Denied(e.Proxy):
@@ -148,11 +153,11 @@ func (e Evidence) byProxy() Finding {
 
 // rowOf is the table for the application's answer on one way. The first case that matches decides.
 func (e Evidence) rowOf(a *skep.SiteAnswer, before uint32, named bool) Row {
-	answeredWell := classOf(before) == success && e.Baseline.GetRequest() == e.Request.Sum
+	answeredWell := classOf(before).succeeds() && e.Baseline.GetRequest() == e.Request.Sum
 	switch c := classOf(a.GetStatus()); {
 	case a == nil:
 		return Unchecked
-	case c == success, c == challenge:
+	case c.succeeds(), c == challenge:
 		return Works
 	case c == none:
 		return NoAnswer
@@ -164,7 +169,9 @@ func (e Evidence) rowOf(a *skep.SiteAnswer, before uint32, named bool) Row {
 		return NewMaintenance
 	case c == serverError:
 		return ServerError
-	case c == badGateway, c == gatewayTimeout:
+	case c == badGateway:
+		return BadGateway
+	case c == gatewayTimeout:
 		return NoRoute
 	case named, answeredWell:
 		return Unexpected
@@ -184,14 +191,9 @@ func (e Evidence) NewBaseline() *skep.SiteBaseline {
 	return e.Baseline
 }
 
-// Meets reports whether a site with the answers in now is as good as an earlier baseline requires, which may be nil.
-func Meets(now, earlier *skep.SiteBaseline) bool {
-	e := Evidence{Request: Request{Sum: now.GetRequest()}, Task: &skep.SiteAnswer{Status: now.GetTaskStatus()}, Baseline: earlier}
-	if now.GetProxyStatus() != 0 {
-		e.Proxy = &skep.SiteAnswer{Status: now.ProxyStatus}
-	}
-	row := Judge(e).Row
-	return earlier == nil || !row.Fails() && row != NewMaintenance
+// ForAnyPage returns a copy of a baseline that expects a good answer only for a named page. b may be nil.
+func ForAnyPage(b *skep.SiteBaseline) *skep.SiteBaseline {
+	return &skep.SiteBaseline{TaskStatus: b.GetTaskStatus(), ProxyStatus: b.GetProxyStatus()}
 }
 
 // Stored returns the fault with which health reports f, and the status that belongs to it.

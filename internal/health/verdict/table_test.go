@@ -47,13 +47,6 @@ func TestTable(t *testing.T) {
 	}
 }
 
-func TestRetryDoesNotLowerTheBaseline(t *testing.T) {
-	t.Parallel()
-	if Meets(before(404, 404), before(200, 200)) || Meets(before(0, 401), before(200, 401)) || !Meets(before(302, 302), before(200, 200)) {
-		t.Error("only a site that has recovered gets a new baseline")
-	}
-}
-
 func TestPauseStopsACountdownAndDoesNotRestartIt(t *testing.T) {
 	t.Parallel()
 	var c Clocks

@@ -19,6 +19,9 @@ const (
 		"prevent that with deploy: {update_config: {order: start-first}}."
 )
 
+// NextStep precedes the remedies in the text of a failure.
+const NextStep = "Next: "
+
 // Seen describes the answer of a finding.
 func (f Finding) Seen() string {
 	switch {
@@ -33,7 +36,7 @@ func (f Finding) Seen() string {
 // Remedy says what to do about a row that fails. It is "" if only the logs can tell.
 func (r Row) Remedy() string {
 	switch r {
-	case NamedPageUnavailable, NoAnswer, NoPort:
+	case NamedPageUnavailable, NoAnswer, NoPort, BadGateway:
 		return "if it is only slow, " + MoreTime
 	case OtherPort:
 		return "correct the address or the port, or " + MoreTime
@@ -45,6 +48,14 @@ func (r Row) Remedy() string {
 		return SetHostName
 	}
 	return ""
+}
+
+// Remedy is that of the finding's row, unless the user may have named the wrong page.
+func (f Finding) Remedy() string {
+	if f.Row == Unexpected && f.Named {
+		return "if the page has another path, correct x-skep.check or the label " + state.SiteCheckLabel
+	}
+	return f.Row.Remedy()
 }
 
 // Summary continues a sentence that begins with a site. proxy is the answer through the proxy, and may be nil.
@@ -65,6 +76,8 @@ func (f Finding) Summary(proxy *skep.SiteAnswer) string {
 		return "has a task that " + answers
 	case proxy.DefaultCertificate:
 		return "is up, but has no certificate yet"
+	case classOf(proxy.Status) == redirect && !f.Named:
+		return "is up, and redirects to a page that is not requested; " + NamePage
 	case Denied(proxy):
 		return "is up, and " + answers
 	}

@@ -92,6 +92,12 @@ func (r *Run) NoteSightings(now time.Time, sightings []verdict.Sighting) {
 func (c *siteCheck) fails() bool  { return c.latest.Row.Fails() }
 func (c *siteCheck) broken() bool { return c.final && c.fails() }
 
+// boots reports whether a site that had no visitors to lose looks like a slow start.
+func (c *siteCheck) boots() bool {
+	newBehindFront := c.latest.Row == verdict.BadGateway && !c.latest.HasWorked
+	return !c.worked && (c.latest.Row == verdict.NoPort || newBehindFront)
+}
+
 // follow takes a sighting, and returns when the verdict on the site is final.
 func (r *Run) follow(c *siteCheck, seen verdict.Sighting, now time.Time) time.Time {
 	failingWaySilent := seen.ProxySilent
@@ -118,8 +124,7 @@ func (r *Run) follow(c *siteCheck, seen verdict.Sighting, now time.Time) time.Ti
 		if consequence == notUpYet && !written {
 			limit = verdict.FirstStartLimit
 		}
-		boots := c.latest.Row == verdict.NoPort && !c.worked
-		d.Starting = boots || written || c.meter.Busy(c.latest.Task)
+		d.Starting = c.boots() || written || c.meter.Busy(c.latest.Task)
 		d.StartDeadline = c.start.Deadline(limit)
 	}
 	deadline := c.clocks.Advance(now, c.latest.Row, d)

@@ -118,12 +118,13 @@ func (r *Run) causeOf(c *siteCheck) string {
 	if c.Foreign {
 		return "a site of another stack no longer works behind this proxy\nSee 'swarmctl service logs " + c.Proxy + "'."
 	}
-	next := "see 'swarmctl service logs " + c.Service + "'"
+	next := cmp.Or(c.latest.Advice, "see 'swarmctl service logs "+c.Service+"'")
 	behind := r.behind(c.Service)
-	if i := slices.IndexFunc(behind, func(name string) bool { return r.byName[name] != nil && r.byName[name].Changed }); i > 0 {
+	i := slices.IndexFunc(behind, func(name string) bool { return r.byName[name] != nil && r.byName[name].Changed })
+	if i > 0 && c.latest.Row != verdict.Unexpected {
 		next = fmt.Sprintf("see 'swarmctl service logs %s', because this deploy changed that dependency", behind[i])
 	}
-	cause := fmt.Sprintf("%s %s\nNext: %s; %s.", c.latest.Name, c.latest.Site.Text, cmp.Or(c.latest.Remedy, next), verdict.TurnOff)
+	cause := fmt.Sprintf("%s %s\nNext: %s; %s.", c.latest.Name, c.latest.Site.Text, next, verdict.TurnOff)
 	if s := r.byName[c.Service]; c.latest.Avoidable && s != nil && s.Changed {
 		cause += "\n" + verdict.UseStartFirst
 	}

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"skep/api/skep"
-	"skep/internal/health/verdict"
 )
 
 // failedBefore is the failure of a site that did not work when the deploy began. Reverting a database cannot repair it.
@@ -39,7 +38,7 @@ func (r *Run) ExpectSites(working, owed []*skep.AwaitedSite) {
 			continue
 		}
 		known.FormerService = cmp.Or(st.FormerService, known.FormerService)
-		if st.Failure == "" && verdict.Meets(st.Baseline, known.Baseline) {
+		if st.Failure == "" {
 			known.Failure, known.Baseline = "", st.Baseline
 		}
 	}

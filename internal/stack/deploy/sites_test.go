@@ -94,6 +94,7 @@ func TestConsequenceOfASite(t *testing.T) {
 		"a new one has no port":      {"web", false, verdict.NoPort, nil, 60, "SUCCEEDED ENDED"},
 		"a named page has no port":   {"web", false, verdict.NoPort, named, 300, "FAILED ENDED"},
 		"a new one has another port": {"web", false, verdict.OtherPort, nil, 30, "FAILED ENDED"},
+		"a new one is behind nginx":  {"web", false, verdict.BadGateway, nil, 300, "FAILED ENDED"},
 		"its proxy is silent":        {"web", true, verdict.Unchecked, func(_ *trial, _ int, s *verdict.Sighting) { s.ProxySilent = true }, 15, "SUCCEEDED ENDED"},
 		"it was broken before":       {"web", false, verdict.ServerError, func(_ *trial, _ int, s *verdict.Sighting) { s.HasWorked = true }, 30, "FAILED ENDED"},
 	} {

@@ -140,7 +140,7 @@ func (h history) lastGood() *skep.StackRevision {
 		newest--
 	}
 	for i := newest - 1; i >= 0; i-- {
-		if h.revisions[i].Outcome != skep.StackRevision_SUCCEEDED || h.changesOnlyIdleServices(i) {
+		if !h.worked(i) {
 			continue
 		}
 		content, err := revision.Content(h.snapshot, h.stack, h.revisions[i])

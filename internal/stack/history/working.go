@@ -8,6 +8,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/health/site"
 	"skep/internal/health/status"
 	"skep/internal/stack/deploy"
 	"skep/internal/stack/object"
@@ -46,12 +47,28 @@ func HasWorked(s *store.Snapshot, stack string) bool {
 		return false
 	}
 	h := readHistory(s, stack, false)
-	for i, r := range h.revisions {
-		if r.Outcome == skep.StackRevision_SUCCEEDED && !h.changesOnlyIdleServices(i) {
+	for i := range h.revisions {
+		if h.worked(i) {
 			return true
 		}
 	}
 	return len(h.revisions) == 0 // Docker has deployed it
+}
+
+// worked reports whether the revision with the index i is a release that has worked. One that succeeded although none of
+// its sites was up yet counts once a site has been seen to work.
+func (h history) worked(i int) bool {
+	if h.revisions[i].Outcome != skep.StackRevision_SUCCEEDED || h.changesOnlyIdleServices(i) {
+		return false
+	}
+	for _, d := range slices.Backward(object.FileDeploysOf(h.snapshot, h.stack)) {
+		if d.Revision == h.revisions[i].Number && len(d.CheckedSites) > 0 {
+			return slices.ContainsFunc(d.CheckedSites, func(st *skep.CheckedSite) bool {
+				return st.Result != skep.CheckedSite_TOLERATED || site.RecoveredFrom(h.snapshot, d, st.Service, st.Host)
+			})
+		}
+	}
+	return true
 }
 
 // HasTasksOf reports whether v has the tasks that a revision gave it.

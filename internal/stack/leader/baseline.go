@@ -11,6 +11,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/health/site"
+	"skep/internal/health/verdict"
 	"skep/internal/stack/apply"
 	"skep/internal/stack/deploy"
 	"skep/internal/stack/object"
@@ -68,6 +69,11 @@ func (b baseline) addTo(d *skep.StackDeploy, s *store.Snapshot, files deploy.Fil
 	owed := slices.DeleteFunc(slices.Clone(previous.Sites), (*skep.AwaitedSite).GetForeign)
 	deploy.Resume(d, files).ExpectSites(followHosts(s, d, files.Services, b.working), followHosts(s, d, files.Services, owed))
 	d.Notes = b.notes
+	for _, st := range d.Sites {
+		if d.Rollback { // an earlier version may lack the page
+			st.Baseline = verdict.ForAnyPage(st.Baseline)
+		}
+	}
 
 	listening := map[string]bool{}
 	for _, v := range object.ServicesOf(s, d.Stack) {

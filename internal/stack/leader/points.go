@@ -64,8 +64,7 @@ func (r *run) judgeLastChange(s *store.Snapshot, v *api.Service) (restored, brea
 			return true, false
 		}
 		return false, slices.ContainsFunc(d.Sites, func(st *skep.AwaitedSite) bool {
-			owner, _ := s.Services.Named(st.Service)
-			recovered := site.Stored(s)[owner.GetId()].GetSites()[st.Host].GetRecoveredAt().AsTime().After(d.StartedAt.AsTime())
+			recovered := site.RecoveredFrom(s, d, st.Service, st.Host)
 			keepsImage := st.Service != name && mayHaveConverted(s, v, v.PreviousSpec)
 			return !recovered && !keepsImage && r.MayHaveBroken(d, name, st)
 		})

@@ -9,6 +9,7 @@ import (
 	"skep/internal/health/site"
 	"skep/internal/health/verdict"
 	"skep/internal/state"
+	"skep/model"
 )
 
 // requestSites returns the worst finding on the candidate's sites, or nil if its node does not reply. The row is
@@ -28,8 +29,11 @@ func (w *Watcher) requestSites(ctx context.Context, c candidate, served map[stri
 		if verdict.Judge(e).Row != verdict.Works {
 			e.Baseline = w.baseline(ctx, c, st, served)
 		}
+		if e.Baseline != nil && st.Check == "" && c.goesBack() { // an earlier version may lack the page
+			e.Baseline = verdict.ForAnyPage(e.Baseline)
+		}
 		if f := verdict.Judge(e); f.Row >= worst.Row {
-			worst = verdict.Finding{Row: f.Row, Answer: e.Task, Direct: true}
+			worst = verdict.Finding{Row: f.Row, Answer: e.Task, Direct: true, Named: f.Named}
 		}
 	}
 	return &worst
@@ -53,6 +57,8 @@ func (w *Watcher) baseline(ctx context.Context, c candidate, st site.Site, serve
 	}
 	return cmp.Or(e.NewBaseline(), incomparable)
 }
+
+func (c candidate) goesBack() bool { return c.deploy().GetRollback() || model.RollingBack(c.service) }
 
 func (c candidate) baselineOfDeploy(st site.Site) *skep.SiteBaseline {
 	for _, awaited := range c.deploy().GetSites() {

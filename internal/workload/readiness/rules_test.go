@@ -251,3 +251,15 @@ func TestOnlyADatabaseThatGetsBusierDelaysARefusal(t *testing.T) {
 		})
 	}
 }
+
+func TestRollbackMayLoseAPage(t *testing.T) {
+	inSwarm(t, func(s *swarm) {
+		s.update(func(tx *store.Tx) error {
+			return collection.Deploys().Put(tx, &skep.StackDeploy{
+				Id: "d", Stack: "shop", StartedAt: timestamppb.Now(), Rollback: true, Services: []*skep.DeployedService{{Name: "web"}},
+			})
+		})
+		s.startFirst(200, 404)
+		s.outcome(3*time.Second, "new", "ready")
+	})
+}
