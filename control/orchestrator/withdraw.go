@@ -61,7 +61,7 @@ func (p *planner) stopDelay(svc *api.Service) time.Duration {
 	case p.canAffordDelay(svc, nil):
 		return delay
 	case p.awaitsWaitingRoute(svc):
-		return min(delay, site.UsualProxyLag(p.s)) // an engine adds two seconds before the stop signal
+		return min(delay, site.ProxyLag(p.s))
 	}
 	return 0
 }

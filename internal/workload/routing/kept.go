@@ -2,6 +2,7 @@ package routing
 
 import (
 	"cmp"
+	"slices"
 	"time"
 
 	"skep/api"
@@ -55,4 +56,15 @@ func awaitsReplacement(s *store.Snapshot, t *api.Task, silentSince time.Time) bo
 		}
 	}
 	return starting
+}
+
+// newestInSlot keeps a stall from sending visitors back to the old task of a handover. tasks must be oldest first.
+func newestInSlot(tasks []*api.Task) (newest []*api.Task) {
+	for i, t := range tasks {
+		follows := func(next *api.Task) bool { return next.GetSlot() == t.GetSlot() && next.GetNodeId() == t.GetNodeId() }
+		if !slices.ContainsFunc(tasks[i+1:], follows) {
+			newest = append(newest, t)
+		}
+	}
+	return newest
 }

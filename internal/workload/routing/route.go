@@ -55,7 +55,7 @@ func choose(s *store.Snapshot, svc *api.Service, now time.Time) (Kind, []*api.Ta
 	kept := only(tasks, func(t *api.Task) bool { return keepsRoute(s, t, now) })
 	switch {
 	case len(kept) > 0 && !servedElsewhere(s, svc):
-		return Direct, kept
+		return Direct, newestInSlot(kept)
 	case !site.Declared(svc.GetSpec()), servedElsewhere(s, svc):
 		return Direct, leaving
 	case replacedStopFirst(s, svc, tasks) && site.HoldsRequests(s, svc):

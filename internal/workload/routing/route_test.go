@@ -140,7 +140,7 @@ func TestVisitorsWaitOnlyDuringTheGap(t *testing.T) {
 		s.expect("service web image=two", "direct t2")
 		s.expect("task t3 READY", "waiting t2")
 		s.expectOldTaskTold(api.TaskState_RUNNING)
-		s.expect("lead\nwait 1200ms", "waiting t2")
+		s.expect("lead\nwait 4200ms", "waiting t2")
 		s.expectOldTaskTold(api.TaskState_SHUTDOWN)
 		s.expect("task t2 SHUTDOWN\ntask t3 STARTING", "waiting")
 		s.expect(end, want)
@@ -227,4 +227,13 @@ func TestHoldChangesEveryServiceWhateverItsSpelling(t *testing.T) {
 	if !maps.Equal(labels, want) {
 		t.Errorf("got %v, want %v", labels, want)
 	}
+}
+
+func TestStallDoesNotUndoTheSwitch(t *testing.T) {
+	t.Parallel()
+	s := newSwarm(t, "1", https.Proxy(), "")
+	s.edit("web", func(spec *api.ServiceSpec) { spec.Update = &api.UpdateConfig{Order: api.UpdateConfig_START_FIRST} })
+	s.expect("service web image=two", "direct t2")
+	s.expect("task t3 RUNNING", "direct t3")
+	s.expect("wait 15s\nnode a state=down", "direct t3")
 }
