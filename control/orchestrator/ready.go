@@ -49,6 +49,11 @@ func (p *planner) serving(t *api.Task) bool { return ready(t) && p.mayStay(p.s, 
 
 // canTakeOver reports whether the task that t replaces may stop because t is ready.
 func (p *planner) canTakeOver(t *api.Task) bool {
+	// An engine that stalls reports an exit late, so package readiness looks at the task once its monitor period is over.
+	svc, _ := p.s.Services.Get(t.GetServiceId())
+	if unconfirmed := !state.WaitOf(t).Deadline.IsZero(); unconfirmed && p.monitoredBeforeTakeover(svc, t) {
+		return false
+	}
 	return p.serving(t) && !p.probationEnd(t).After(p.env.Now)
 }
 

@@ -92,16 +92,32 @@ func (c candidate) whileRunning(w state.Wait) state.Wait {
 	return ready
 }
 
+// untilConfirmed is whileRunning for a task whose deadline is the end of its monitor period. The deadline stays, and
+// with it the old task, until the node has shown after that time that the new one still runs.
+func (c candidate) untilConfirmed(w state.Wait, r reading, now time.Time) state.Wait {
+	ready := c.whileRunning(w)
+	cannotTell := r.silence >= verdict.SilenceLimit && !r.stalled
+	clockSetBack := now.Before(model.StateChangedAt(c.task))
+	over := clockSetBack || verdict.Reached(w.Deadline, now)
+	if confirmed := over && (r.sockets != nil || cannotTell); !confirmed && c.overlaps() {
+		ready.Deadline = w.Deadline
+	}
+	return ready
+}
+
 // decide returns the wait of a task after a reading. If its For is empty, the task is ready.
 func (c candidate) decide(r reading, now time.Time) state.Wait {
 	w := c.withWork(waitOf(c.s, c.task), r)
 	if w.For == "" {
-		return c.whileRunning(w)
+		return c.untilConfirmed(w, r, now)
 	}
 	if c.arrived(w, r, now) {
 		if w.For == state.ForAnswer || c.afterListening() == "" {
-			w.Late = false
-			return c.whileRunning(w)
+			w.Late, w.Deadline = false, time.Time{}
+			if w.For == state.ForAnswer && r.sockets != nil {
+				w.Deadline = now.Add(model.UpdateRules(c.service).GetMonitor().AsDuration())
+			}
+			return c.untilConfirmed(w, r, now)
 		}
 		return state.Wait{For: state.ForAnswer, Since: now, Data: w.Data, AtWork: w.AtWork}
 	}

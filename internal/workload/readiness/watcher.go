@@ -136,12 +136,15 @@ func watchesOf(s *store.Snapshot, earlier map[string]*watch) map[string]*watch {
 		x.task, x.metered = t, counts
 		x.quiet = counts && purpose == forUsualLoad
 		unmarked := !state.Listens(t) && candidateOf(s, t).ports() != ""
-		if awaited != "" || counts || unmarked {
+		if awaited != "" || counts || unmarked || unconfirmed(t) {
 			watches[t.GetId()] = x
 		}
 	}
 	return watches
 }
+
+// unconfirmed reports whether a running task has yet to be seen after its monitor period.
+func unconfirmed(t *api.Task) bool { return runs(t) && !state.WaitOf(t).Deadline.IsZero() }
 
 // whenDue returns nil if there is no watch.
 func whenDue(watches map[string]*watch) <-chan time.Time {
@@ -203,12 +206,15 @@ func (w *Watcher) read(ctx context.Context, due []*watch) {
 		}
 		x.noteWork(x.sockets.GetWork(), now)
 		limit := maxInterval
-		if x.metered || !runs(x.task) {
+		if x.metered || !runs(x.task) || unconfirmed(x.task) {
 			limit = maxHeldInterval
 		}
 		x.due = now.Add(min(max(now.Sub(x.began)/10, minInterval), limit))
 		if onlyMetered := x.metered && runs(x.task) && !state.WaitOf(x.task).Data; onlyMetered && !x.needsUsual {
 			x.due = now.Add(maxHeldInterval)
+		}
+		if left := time.Until(state.WaitOf(x.task).Deadline); unconfirmed(x.task) && left > 0 {
+			x.due = now.Add(min(left+minInterval, maxHeldInterval))
 		}
 	}
 }

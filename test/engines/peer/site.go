@@ -14,6 +14,7 @@ func serveSite(args []string) error {
 	flags := flag.NewFlagSet("site", flag.ExitOnError)
 	boot := flags.Duration("boot", 0, "wait this long before anything else")
 	crash := flags.Bool("crash", false, "then exit")
+	lifetime := flags.Duration("lifetime", 0, "exit this long after the first request")
 	address := flags.String("listen", ":8080", "the address")
 	delay := flags.Duration("delay", 0, "the time for each answer")
 	home := flags.Int("home", http.StatusOK, "the status of /")
@@ -49,6 +50,9 @@ func serveSite(args []string) error {
 	})
 	page := func(status int) http.HandlerFunc {
 		return func(w http.ResponseWriter, _ *http.Request) {
+			if *lifetime > 0 {
+				time.AfterFunc(*lifetime, func() { os.Exit(1) })
+			}
 			time.Sleep(*delay)
 			if _, err := os.Stat(*table); *table != "" && err != nil {
 				fmt.Println("no such table")
