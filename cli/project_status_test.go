@@ -68,10 +68,10 @@ func TestProjectLogs(t *testing.T) {
 	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
 		s.write("stack.yml", "services: {web: {image: crash, deploy: {restart_policy: {condition: none}}}}")
 		s.everyday("up").expect(t, ExitFailed)
-		s.everyday("logs", "--no-log-prefix", "-n1").expectOutput(t, "line 12 \x1b[2J\n")
+		s.everyday("logs", "--no-log-prefix", "-n1").expectOutput(t, "line 32 \x1b[2J\n")
 		s.everyday("logs", "-n", "0", "web").expectOutput(t, "")
 		s.everyday("logs", "--until", "1h").expectOutput(t, "")
-		s.everyday("logs", "--until", "0s").expect(t, ExitOK, "web.1@m1 | line 01", "line 12")
+		s.everyday("logs", "--until", "0s").expect(t, ExitOK, "web.1@m1 | line 01", "line 32")
 		s.everyday("logs", "-n", "web").expect(t, ExitError, "neither a number")
 	})
 }

@@ -65,7 +65,7 @@ func (s *stackSwarm) script(t *api.Task) fake.Script {
 		return fake.Script{Fail: exec.Prepare, Err: errors.New("No such image: missing")}
 	case "crash", "flaky":
 		script := fake.Script{Run: 200 * time.Millisecond, ExitCode: 7}
-		for i := 1; i <= 12; i++ {
+		for i := 1; i <= 32; i++ {
 			script.Output = append(script.Output, fmt.Sprintf("line %02d \x1b[2J", i))
 		}
 		return script

@@ -191,7 +191,7 @@ services:
 		for _, action := range []string{"pause", "rollback"} {
 			s.write("stack.yml", fmt.Sprintf(file, 2, "crash", action)+"  added: {image: web}\n")
 			r := s.stack("deploy", "--atomic")
-			r.expect(s.t, ExitFailed, "| line 12", "Stack app was rolled back to revision")
+			r.expect(s.t, ExitFailed, "| line 32", "Stack app was rolled back to revision")
 			r.lacks(s.t, "resume", "has converged")
 			s.expectNames("service", "app_api", "app_web")
 			if c := s.container("app_api"); c.Image != "web:1" || c.Secrets[0].SecretName != "app_password" {

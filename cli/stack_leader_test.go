@@ -75,7 +75,7 @@ func TestLeaderFinishesAnInterruptedDeploy(t *testing.T) {
 		s.Wait(3 * time.Minute)
 		s.expectImages("db=slow:1", "web=web:1")
 		s.expectHistory("1 Deploy: Succeeded", "2 Deploy: Failed", "3 Rollback to 1: Succeeded")
-		s.ctl("stack", "wait", "app").expect(s.t, ExitFailed, "app_web failed", "| line 12", "was rolled back to revision 1")
+		s.ctl("stack", "wait", "app").expect(s.t, ExitFailed, "app_web failed", "| line 32", "was rolled back to revision 1")
 		s.expectNoResources(state.DeployFilesKind, state.DeployReturnKind)
 		s.ctl("stack", "rm", "app").expect(s.t, ExitOK)
 		s.expectNoResources(state.DeployKind)
@@ -284,7 +284,7 @@ func TestSwarmctlRunsTheDeployBesideAnOlderLeader(t *testing.T) {
 		}
 		deploy(fmt.Sprintf(orderedStack, 1, "web:1")+"  other: {image: web}\n").expect(s.t, ExitOK, "has converged", "runs the deploy itself")
 		deploy(fmt.Sprintf(orderedStack, 2, "crash")+"  added: {image: web}\n", "--atomic", "--detach").
-			expect(s.t, ExitFailed, "Removed service app_added", "waits despite --detach", "| line 12", "was rolled back to revision 1")
+			expect(s.t, ExitFailed, "Removed service app_added", "waits despite --detach", "| line 32", "was rolled back to revision 1")
 		s.expectImages("db=slow:1", "web=web:1")
 		s.expectNames("service", "app_db", "app_other", "app_web")
 		deploy(fmt.Sprintf(orderedStack, 3, "web:3"), "--detach", "--prune").expect(s.t, ExitOK, "Updated service app_web", "Removed service app_other")

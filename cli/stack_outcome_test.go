@@ -21,7 +21,7 @@ services:
 `)
 		for range 3 {
 			began := time.Now()
-			s.stack("deploy").expect(s.t, ExitFailed, "Error: service app_crash failed", "| line 12",
+			s.stack("deploy").expect(s.t, ExitFailed, "Error: service app_crash failed", "| line 32",
 				"Other services:\n  app_gpu 0/1 running", "constraints not satisfied", "Not deployed yet: app_web")
 			if took := time.Since(began); took > 30*time.Second { // in fake time
 				s.t.Errorf("the deployment took %s", took)
@@ -55,7 +55,7 @@ func TestFailedStackDeployNamesTheWayBack(t *testing.T) {
 		s.stack("plan").lacks(s.t, "com.docker.stack.image")
 		s.stack("deploy").expect(s.t, ExitFailed, "run 'swarmctl stack rollback app'")
 		explained := s.ctl("service", "explain", "app_web")
-		explained.expect(s.t, ExitOK, "Last log lines of app_web.1", "| line 12")
+		explained.expect(s.t, ExitOK, "Last log lines of app_web.1", "| line 32")
 		if strings.Count(explained.out, "update paused") != 1 {
 			s.t.Errorf("the paused update is not named once:\n%s", explained.out)
 		}
@@ -67,12 +67,12 @@ func TestServiceCommandsPrintTheLogsOfTheFailedTask(t *testing.T) {
 	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
 		s.ctl("service", "create", "web", "--image", "web").expect(s.t, ExitOK)
 		s.ctl("service", "update", "web", "--image", "crash", "--update-on-failure", "rollback").
-			expect(s.t, ExitFailed, "was rolled back", "Last log lines of web.1", "| line 03", "| line 12")
+			expect(s.t, ExitFailed, "was rolled back", "Last log lines of web.1", "| line 03", "| line 32")
 		s.ctl("service", "update", "web", "--image", "crash").
-			expect(s.t, ExitFailed, "update paused", "Last log lines of web.1", "| line 12")
+			expect(s.t, ExitFailed, "update paused", "Last log lines of web.1", "| line 32")
 		s.ctl("service", "explain", "web").expect(s.t, ExitOK, "swarmctl service rollback web")
 		s.ctl("job", "run", "once", "--image", "crash", "--restart-condition", "none").
-			expect(s.t, ExitFailed, "Last log lines of once", "| line 12")
+			expect(s.t, ExitFailed, "Last log lines of once", "| line 32")
 	})
 }
 

@@ -152,8 +152,8 @@ services:
 		s.ctl("node", "ps", "nobody").expect(s.t, ExitNotFound)
 
 		r = s.ctl("stack", "logs", "--tail", "2", "app")
-		r.expect(s.t, ExitOK, "app_crash.1@w1 | line 11", "line 12")
-		r.lacks(s.t, "line 10", "outsider")
+		r.expect(s.t, ExitOK, "app_crash.1@w1 | line 31", "line 32")
+		r.lacks(s.t, "line 30", "outsider")
 		s.ctl("stack", "logs", "other").expect(s.t, ExitNotFound)
 		s.ctl("stack", "logs", "").expect(s.t, ExitError, "empty")
 	})

@@ -138,7 +138,7 @@ services:
   web: {image: web, depends_on: {migrate: {condition: service_completed_successfully}}}
 `)
 				r := s.stack("deploy")
-				r.expect(s.t, ExitFailed, "app_migrate failed", "7", "Last log lines of app_migrate", "| line 03", "| line 12", "Not deployed yet: app_web")
+				r.expect(s.t, ExitFailed, "app_migrate failed", "7", "Last log lines of app_migrate", "| line 03", "| line 32", "Not deployed yet: app_web")
 				r.lacks(s.t, "line 02", "\x1b")
 				s.expectNames("service", "app_db", "app_migrate")
 				s.ctl("stack", "ls").expect(s.t, ExitOK, "app", "2", "1", "Failed", "app_migrate")
@@ -160,7 +160,7 @@ func TestStackDeployReportsAFailedUpdate(t *testing.T) {
 		const file = "services: {web: {image: %s, deploy: {replicas: 2, update_config: {failure_action: %s}}}}"
 		s.deploy(fmt.Sprintf(file, "web", "rollback"))
 		s.write("stack.yml", fmt.Sprintf(file, "crash", "rollback"))
-		s.stack("deploy").expect(s.t, ExitFailed, "was rolled back", "Task app_web.1: ", "| line 12")
+		s.stack("deploy").expect(s.t, ExitFailed, "was rolled back", "Task app_web.1: ", "| line 32")
 		s.write("stack.yml", fmt.Sprintf(file, "missing", "pause"))
 		s.stack("deploy").expect(s.t, ExitFailed, "update paused", "No such image: missing")
 		s.stack("plan").expect(s.t, ExitChanges, "resumes the paused update")
