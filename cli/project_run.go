@@ -104,7 +104,8 @@ func (a *app) prepareRun(c *cobra.Command, up upFlags, key string) error {
 	default:
 		a.warnIfFilesDiffer(c, up, key)
 		if isBuilt(files, deployed[name]) {
-			a.note("run uses the deployed image; if the code has changed, first run 'swarmctl up --build " + key + "'")
+			a.note("run uses the deployed image; if the code has changed, first run 'swarmctl up --build " + key + "' with the same -p and -f, " +
+				"or make a migration that it needs a service in depends_on")
 		}
 	}
 	if up.stack.noDeps {

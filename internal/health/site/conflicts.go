@@ -74,6 +74,9 @@ func (p *provider) ruleConflicts(router declaration) (found []*Mistake) {
 	for _, r := range router.routes() {
 		rivals := p.byRoute[r.key()]
 		for _, other := range rivals[:min(len(rivals), maxListed)] {
+			if m := p.bypassedBySite(router, other); m != nil {
+				found = append(found, m)
+			}
 			sameTarget := router.options["service"] != "" && router.options["service"] == other.options["service"]
 			if other.owner == router.owner || sameTarget || !p.listenTogether(router.options, other.options) {
 				continue

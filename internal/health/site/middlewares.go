@@ -36,7 +36,7 @@ func (p *provider) middlewareMistake(service declaration) *Mistake {
 
 // unusedLogin returns a mistake if a service with routers declares a login or an allow list that nothing refers to.
 func (p *provider) unusedLogin(middleware declaration) *Mistake {
-	guards := slices.ContainsFunc([]string{"basicauth", "digestauth", "forwardauth", "ipallowlist"}, middleware.options.enables)
+	guards := slices.ContainsFunc([]string{"basicauth", "digestauth", "forwardauth", "ipallowlist", "ipwhitelist"}, middleware.options.enables)
 	if !guards || len(middleware.owner.declared(middleware.protocol, routerKind)) == 0 {
 		return nil
 	}
@@ -51,6 +51,21 @@ func (p *provider) unusedLogin(middleware declaration) *Mistake {
 	return &Mistake{
 		Effect: Unprotected, MayBeIntended: true, Remedy: remedy,
 		Cause: "no router uses its " + middleware.String() + ", so it keeps nobody out",
+	}
+}
+
+// bypassedBySite returns a mistake if the router of x-skep competes with one of the same service that has other middlewares.
+func (p *provider) bypassedBySite(router, other declaration) *Mistake {
+	ofSite := other.owner == router.owner && strings.HasPrefix(other.name, RouteName(""))
+	competes := router.options["priority"] == other.options["priority"] && p.listenTogether(router.options, other.options)
+	own := router.options.list("middlewares")
+	if !ofSite || !competes || len(common(own, other.options.list("middlewares"))) == len(own) {
+		return nil
+	}
+	return &Mistake{
+		Effect: Unprotected, Topic: "the middlewares of " + router.String(),
+		Cause:  "its " + router.String() + " has a host of x-skep, so visitors may bypass that router's middlewares",
+		Remedy: "remove the router's rule, so that its options apply to the site",
 	}
 }
 

@@ -133,6 +133,13 @@ func (p Proxy) Request(site Site) *skep.SiteRequest {
 	var entries []*skep.EntryPoint
 	for _, router := range site.routers {
 		entries = append(entries, p.portsOf(router)...)
+		for _, entry := range p.entryPointsOf(router) {
+			// Visitors end up there, even if the router does not listen on it.
+			target := settings{"entrypoints": entry["http.redirections.entrypoint.to"], "tls": "true"}
+			if target["entrypoints"] != "" && len(p.entryPointsOf(target)) > 0 {
+				entries = append(entries, p.portsOf(target)...)
+			}
+		}
 	}
 	// TLS comes first, because the plain port often only redirects to it.
 	rank := func(e *skep.EntryPoint) int {

@@ -11,6 +11,7 @@ import (
 	"skep/internal/access"
 	"skep/internal/health/site"
 	"skep/internal/observe/redact"
+	"skep/internal/stack/object"
 	"skep/model"
 	"skep/store"
 )
@@ -74,14 +75,23 @@ func hostsOf(s *store.Snapshot, owner string) map[string]bool {
 	return hosts
 }
 
-// warnOfDroppedHosts names the hosts that no service of the stack has after the deployment.
+// warnOfDroppedHosts names the hosts that no service of the stack has after the deployment, or only for some paths.
 func warnOfDroppedHosts(p *Prediction) {
 	kept, finder := hostsOf(p.After, p.Plan.Stack), redact.NewFinder(p.Before)
 	for name, c := range serviceChanges(p.Plan.Changes) {
 		before, _ := p.Before.Services.Named(name)
-		dropped := slices.DeleteFunc(site.Names(before), func(host string) bool { return kept[strings.ToLower(host)] })
+		dropped := slices.DeleteFunc(site.Names(before), func(host string) bool {
+			host = strings.ToLower(host)
+			hasIt := func(svc *api.Service) bool { return hasHomePage(svc, host) }
+			losesHomePage := hasIt(before) && !slices.ContainsFunc(object.ServicesOf(p.After, p.Plan.Stack), hasIt)
+			return kept[host] && !losesHomePage
+		})
 		if len(dropped) > 0 {
 			c.Warnings = append(c.Warnings, "it no longer serves "+finder.Service(before.GetId()).Text(strings.Join(dropped, ", ")))
 		}
 	}
+}
+
+func hasHomePage(svc *api.Service, host string) bool {
+	return slices.ContainsFunc(site.SitesOf(svc.GetSpec()), func(st site.Site) bool { return st.Host == host && st.Path == "/" })
 }
