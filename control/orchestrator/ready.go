@@ -49,13 +49,16 @@ func (p *planner) serving(t *api.Task) bool { return ready(t) && p.mayStay(p.s, 
 
 // canTakeOver reports whether the task that t replaces may stop because t is ready.
 func (p *planner) canTakeOver(t *api.Task) bool {
-	// An engine that stalls reports an exit late, so package readiness looks at the task once its monitor period is over.
 	svc, _ := p.s.Services.Get(t.GetServiceId())
-	if unconfirmed := !state.WaitOf(t).Deadline.IsZero(); unconfirmed && p.monitoredBeforeTakeover(svc, t) {
+	if awaitsConfirmation(t) && p.monitoredBeforeTakeover(svc, t) {
 		return false
 	}
 	return p.serving(t) && !p.probationEnd(t).After(p.env.Now)
 }
+
+// awaitsConfirmation reports whether package readiness has yet to see t run after its monitor period. An engine that
+// stalls reports an exit late.
+func awaitsConfirmation(t *api.Task) bool { return runs(t) && !state.WaitOf(t).Deadline.IsZero() }
 
 // probationEnd returns until when the ready task t may exit too soon to take over, or the zero time.
 func (p *planner) probationEnd(t *api.Task) time.Time {

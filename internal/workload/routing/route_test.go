@@ -237,3 +237,24 @@ func TestStallDoesNotUndoTheSwitch(t *testing.T) {
 	s.expect("task t3 RUNNING", "direct t3")
 	s.expect("wait 15s\nnode a state=down", "direct t3")
 }
+
+func TestOldTaskStaysUntilTheNewOneIsConfirmed(t *testing.T) {
+	t.Parallel()
+	s := newSwarm(t, "1", https.Proxy(), "")
+	setWait := func(w state.Wait) {
+		s.Do(t, func(tx *store.Tx) error {
+			next, _ := tx.Tasks.Get("t3")
+			next = proto.CloneOf(next)
+			state.SetWait(next, w)
+			return tx.Update(next)
+		})
+	}
+	s.edit("web", func(spec *api.ServiceSpec) { spec.Update = &api.UpdateConfig{Order: api.UpdateConfig_START_FIRST} })
+	s.expect("service web image=two\nsettle\ntask t3 RUNNING", "direct t3")
+	setWait(state.Wait{Deadline: s.Now()})
+	s.expect("wait 1m", "direct t3")
+	s.expectOldTaskTold(api.TaskState_RUNNING)
+	setWait(state.Wait{})
+	s.expect("", "direct t3")
+	s.expectOldTaskTold(api.TaskState_SHUTDOWN)
+}
