@@ -48,7 +48,7 @@ func (w work[R]) Do(ctx context.Context, st *store.Store) error {
 	if failure != nil && w.isDue(st.Read()) && w.repeats(ctx, r, failure) {
 		if Unreachable(st.Read(), d.Needs(r)...) != nil {
 			d.Tracker.forget(w.id)
-			return nil // the loop gives the operation up, or asks again when the node is back
+			return nil //nolint:nilerr // the loop gives the operation up, or asks again when the node is back
 		}
 		return failure
 	}
