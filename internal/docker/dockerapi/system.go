@@ -71,11 +71,19 @@ func (h *Handler) ping(w http.ResponseWriter, r *http.Request) error {
 	return nil
 }
 
-func (h *Handler) getVersion(w http.ResponseWriter, r *http.Request) error {
-	out, err := getFromEngine[system.VersionResponse](r.Context(), h.engine, "/version", nil)
-	if err != nil {
-		out = system.VersionResponse{Version: dockerVersion, Os: runtime.GOOS, Arch: runtime.GOARCH, GoVersion: runtime.Version(), GitCommit: version.Commit()}
+// engineVersion returns the engine's version, or else a substitute. Traefik always gets the substitute, because it asks
+// in every poll: the engine starts programs for each answer, and a busy one would delay every change of a route.
+func (h *Handler) engineVersion(r *http.Request) system.VersionResponse {
+	if !h.fromTraefik(r) {
+		if out, err := getFromEngine[system.VersionResponse](r.Context(), h.engine, "/version", nil); err == nil {
+			return out
+		}
 	}
+	return system.VersionResponse{Version: dockerVersion, Os: runtime.GOOS, Arch: runtime.GOARCH, GoVersion: runtime.Version(), GitCommit: version.Commit()}
+}
+
+func (h *Handler) getVersion(w http.ResponseWriter, r *http.Request) error {
+	out := h.engineVersion(r)
 	out.Platform.Name, out.APIVersion = "Skep", announcedVersion(out.APIVersion)
 	// Skep's routes accept older versions, but those that it passes to the engine do not.
 	if versions.LessThan(out.MinAPIVersion, minAPIVersion) {

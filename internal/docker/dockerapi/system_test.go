@@ -14,6 +14,7 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/docker/dockerapi"
+	"skep/store"
 )
 
 // workerConn answers Local.Status as a running worker.
@@ -46,6 +47,13 @@ func TestAnnouncedVersion(t *testing.T) {
 			t.Errorf("engine %s: /_ping announces %s, want %s", engine, got, want)
 		}
 	}
+}
+
+func TestTraefikDoesNotWaitForTheEngine(t *testing.T) {
+	engine := startEngine(t, "1.51", func(_ http.ResponseWriter, r *http.Request) { t.Errorf("the engine was asked for %s", r.URL) })
+	config := dockerapi.Config{Conn: workerConn{}, Engine: engine.Listener.Addr().String(), Snapshot: func() *store.Snapshot { return nil }}
+	traefik := client{t, dockerapi.New(config), http.Header{"User-Agent": {"Traefik 3.7"}}}
+	traefik.expect("GET /v1.51/version", 200, `"ApiVersion":"1.57"`)
 }
 
 func TestWorkerAddress(t *testing.T) {
