@@ -73,7 +73,7 @@ func pruneProgress(asked, plan *skep.BackupPlan) (step, error) {
 		return step{}, exitf(ExitFailed, "old backups could not be removed: %s", escape.Line(plan.RetentionError))
 	case plan.AppendOnly:
 		return step{}, exitf(ExitFailed, "the storage is append-only: remove old backups from another machine, "+
-			`as "Survive a break-in" in docs/backups.md shows`)
+			`as "Remove old backups yourself" in docs/reference/backups.md shows`)
 	}
 	return step{text: "applied the retention " + retentionText(plan.Keep) + "; to keep less, repeat 'swarmctl backup init' with --keep", reached: true}, nil
 }

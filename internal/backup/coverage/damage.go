@@ -7,7 +7,7 @@ import (
 )
 
 // RepairAdvice says what to do about [Damage].
-const RepairAdvice = `follow "Repair a damaged repository" in docs/backups.md`
+const RepairAdvice = `follow "Repair a damaged repository" in docs/reference/backups.md`
 
 // Damage returns the damage that restic has found and that is not known to be gone, or "". plan may be nil.
 func Damage(plan *skep.BackupPlan) string {

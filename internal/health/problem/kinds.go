@@ -424,7 +424,7 @@ var declarations = [kindCount]declaration{
 	},
 	RepositoryDamaged: {
 		name: "repository-damaged", severity: critical, hides: []Kind{RepositoryFailing},
-		remedy: "follow \"Repair a damaged repository\" in docs/backups.md, which ends with 'swarmctl backup check'",
+		remedy: "follow \"Repair a damaged repository\" in docs/reference/backups.md, which ends with 'swarmctl backup check'",
 	},
 	RepositoryFailing: {
 		name: "repository-failing", severity: warning,
@@ -432,7 +432,7 @@ var declarations = [kindCount]declaration{
 	},
 	AppendOnly: {
 		name: "append-only", severity: note,
-		remedy: "remove them now and then from another machine, as \"Survive a break-in\" in docs/backups.md shows",
+		remedy: "remove them now and then from another machine, as \"Remove old backups yourself\" in docs/reference/backups.md shows",
 	},
 
 	ImageLost: {
