@@ -28,6 +28,10 @@ LINT := $(GO) tool -modfile=$(CURDIR)/tools/golangci-lint/go.mod golangci-lint
 VULN := $(GO) tool -modfile=$(CURDIR)/tools/govulncheck/go.mod govulncheck
 LIST := awk -F ':.*\#\# ' '/^\#\# / { print "\n" substr($$0, 4) } /^[a-z-]+:.*\#\# / { printf "  make %-" width "s %s\n", $$1, $$2 }'
 
+# $(call LOCK_AND_MAKE,TARGETS) takes the machine's lock for the rest of a recipe's line, and makes the targets.
+# As prerequisites, they would be built while another command holds the lock.
+LOCK_AND_MAKE = source .ci/lock; take_lock make $@ $(CHAIN) $(STEPS); $(MAKE) --no-print-directory $(1)
+
 include test/suites.mk test/benchmarks.mk
 
 .PHONY: help
@@ -101,8 +105,8 @@ check-release: ## Test every feature and release once (TARGETS='a b').
 
 .PHONY: test-hosts
 test-hosts: ## Test the package on emulated hosts (CHAIN=upkeep).
-	$(MAKE) dist ARCHS=amd64 SYSTEMS=linux
-	test/hosts/run $(CHAIN) $(STEPS)
+	$(call LOCK_AND_MAKE,dist ARCHS=amd64 SYSTEMS=linux); \
+	PACKAGE_COMMIT=$(COMMIT) exec test/hosts/run $(CHAIN) $(STEPS)
 
 .PHONY: soak
 soak: ## Search for unknown faults (TIME=1h or TARGETS='a b').

@@ -3,35 +3,38 @@
 ## Benchmarks (on an idle machine; all but the first two need root and Docker)
 
 .PHONY: bench bench-scale bench-compare
-bench: commands ## The Go benchmarks and the suite of swarmbench.
-	$(GO) test -run='^$$' -bench=. -benchmem ./...
-	$(BIN)/swarmbench suite --swarmd $(BIN)/swarmd
-bench-scale: commands ## Plot the manager's CPU time and memory by the size of the swarm.
-	$(BIN)/swarmbench scale --swarmd $(BIN)/swarmd --svg $(BIN)/scale.svg $(BENCH_FLAGS)
-bench-compare: commands $(lastword $(RELEASE_APIS)) ## Compare with the latest release, and with Docker 28 or SKEP_ENGINE=DIR.
-	$(if $(SKEP_ENGINE),$(SKEP_ENGINE)/dockerd --version,tools/get-engine 28 $(SKEP_CACHE)/engine28)
-	PATH=$(abspath $(or $(SKEP_ENGINE),$(SKEP_CACHE)/engine28/bin)):$$PATH unshare --net sh -c 'ip link set lo up && exec "$$@"' sh \
+bench: ## The Go benchmarks and the suite of swarmbench.
+	$(call LOCK_AND_MAKE,commands); \
+	$(GO) test -run='^$$' -bench=. -benchmem ./...; \
+	exec $(BIN)/swarmbench suite --swarmd $(BIN)/swarmd
+bench-scale: ## Plot the manager's CPU time and memory by the size of the swarm.
+	$(call LOCK_AND_MAKE,commands); \
+	exec $(BIN)/swarmbench scale --swarmd $(BIN)/swarmd --svg $(BIN)/scale.svg $(BENCH_FLAGS)
+bench-compare: ## Compare with the latest release, and with Docker 28 or SKEP_ENGINE=DIR.
+	$(call LOCK_AND_MAKE,commands $(lastword $(RELEASE_APIS))); \
+	$(if $(SKEP_ENGINE),$(SKEP_ENGINE)/dockerd --version,tools/get-engine 28 $(SKEP_CACHE)/engine28); \
+	PATH=$(abspath $(or $(SKEP_ENGINE),$(SKEP_CACHE)/engine28/bin)):$$PATH exec unshare --net sh -c 'ip link set lo up && exec "$$@"' sh \
 		$(BIN)/swarmbench compare --release $(SKEP_CACHE)/release-$(LATEST)/swarmd $(BENCH_FLAGS)
 
-MEASURE := cd test/engines && SKEP_NUMBERS=1 $(PROGRAM_TEST) -v -timeout=30m .
+MEASURE = $(call LOCK_AND_MAKE,build); cd test/engines && SKEP_NUMBERS=1 $(PROGRAM_TEST) -v -timeout=30m .
 RESULTS := grep -E 'result:|downtime|MiB/s|peak memory|^ok|FAIL'
 
 .PHONY: bench-engines bench-small bench-docker-api bench-pull bench-tunnel bench-backup bench-move bench-ship bench-deploy
-bench-engines: build ## Joins and container starts, compared with Docker.
+bench-engines: ## Joins and container starts, compared with Docker.
 	$(MEASURE) -run=TestNumbers
-bench-small: build ## One and three managers with 20 containers, compared with Docker.
+bench-small: ## One and three managers with 20 containers, compared with Docker.
 	$(MEASURE) -run=TestSmallNumbers
-bench-docker-api: build ## The Docker API, compared with a stock manager (BENCH_SERVICES=1000).
+bench-docker-api: ## The Docker API, compared with a stock manager (BENCH_SERVICES=1000).
 	$(MEASURE) -run=TestDockerAPINumbers
-bench-pull: build ## The downtime of a stop-first update with a slow registry.
+bench-pull: ## The downtime of a stop-first update with a slow registry.
 	$(MEASURE) -run=TestPullNumbers | $(RESULTS)
-bench-tunnel: build ## Exec and a forward, compared with docker exec (BENCH_MIB=1024).
+bench-tunnel: ## Exec and a forward, compared with docker exec (BENCH_MIB=1024).
 	$(MEASURE) -run=TestTunnelNumbers | $(RESULTS)
-bench-backup: build ## A backup, compared with plain restic (BENCH_MIB=2048).
+bench-backup: ## A backup, compared with plain restic (BENCH_MIB=2048).
 	$(MEASURE) -run=TestBackupNumbers | $(RESULTS)
-bench-move: build ## A move, compared with rsync over ssh (BENCH_MIB, BENCH_FILES).
+bench-move: ## A move, compared with rsync over ssh (BENCH_MIB, BENCH_FILES).
 	$(MEASURE) -run=TestMoveNumbers | $(RESULTS)
-bench-ship: build ## A one-line change to an image, compared with a registry (BENCH_MIB=500).
+bench-ship: ## A one-line change to an image, compared with a registry (BENCH_MIB=500).
 	$(MEASURE) -run=TestShipNumbers | $(RESULTS)
-bench-deploy: build ## Good and bad deploys as visitors see them, compared with Compose (BENCH_ROUNDS=5).
+bench-deploy: ## Good and bad deploys as visitors see them, compared with Compose (BENCH_ROUNDS=5).
 	$(MEASURE) -run=TestDeployNumbers | $(RESULTS)

@@ -212,9 +212,10 @@ test-engines-slow: test-engines-network test-engines-moves test-engines-backups 
 
 # The guest would outlive a soak whose time is over.
 .PHONY: test-hosts-idle
-test-hosts-idle: dist-host ## Connections through IPVS outlast 18 idle minutes, on an emulated host.
-	.ci/install hosts
-	trap 'test/hosts/vms down' EXIT; test/hosts/run idle
+test-hosts-idle: ## Connections through IPVS outlast 18 idle minutes, on an emulated host.
+	$(call LOCK_AND_MAKE,dist-host); \
+	.ci/install hosts; \
+	trap 'test/hosts/vms down' EXIT; PACKAGE_COMMIT=$(COMMIT) test/hosts/run idle
 
 .PHONY: other-engines test-docker-api-versions test-takeover
 other-engines:

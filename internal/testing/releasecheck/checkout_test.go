@@ -33,7 +33,7 @@ type checkout struct {
 
 func needPrograms(t *testing.T) {
 	t.Helper()
-	for _, program := range []string{"bash", "git", "make"} {
+	for _, program := range []string{"bash", "git", "make", "flock", "setpriv"} {
 		if _, err := exec.LookPath(program); err != nil {
 			testhost.Lacks(t, program)
 		}
@@ -44,7 +44,7 @@ func newCheckout(t *testing.T) checkout {
 	t.Helper()
 	needPrograms(t)
 	c := checkout{t, t.TempDir()}
-	for _, script := range []string{".ci/common", ".ci/release", ".ci/soak"} {
+	for _, script := range []string{".ci/common", ".ci/lock", ".ci/records", ".ci/release", ".ci/soak"} {
 		c.write("repo/"+script, read(t, root, script))
 	}
 	c.write("repo/.ci/soak-plan", "# a comment\n\nnormal a b c\nidle d\n")
@@ -97,6 +97,7 @@ func (c checkout) command(script string) *exec.Cmd {
 	cmd := exec.Command("bash", "-c", script)
 	cmd.Dir = c.dir
 	cmd.Env = []string{"PATH=" + c.dir + "/bin:" + os.Getenv("PATH"), "HOME=" + c.dir, "TMPDIR=" + c.dir, "SKEP_CACHE=" + filepath.Join(c.dir, "cache")}
+	cmd.Env = append(cmd.Env, "SKEP_LOCK="+filepath.Join(c.dir, "lock")) // a release check may hold the machine's lock
 	return cmd
 }
 
@@ -107,7 +108,7 @@ func (c checkout) shell(script string) {
 	}
 }
 
-// run is a started .ci/release or .ci/soak.
+// run is a started script.
 type run struct {
 	checkout
 	cmd    *exec.Cmd
@@ -116,8 +117,13 @@ type run struct {
 
 func (c checkout) start(command string, variables ...string) run {
 	c.t.Helper()
+	return c.startShell("exec bash repo/.ci/"+command, variables...)
+}
+
+func (c checkout) startShell(script string, variables ...string) run {
+	c.t.Helper()
 	c.write("ran", "")
-	r := run{c, c.command("exec bash repo/.ci/" + command), &bytes.Buffer{}}
+	r := run{c, c.command(script), &bytes.Buffer{}}
 	r.cmd.Env = append(r.cmd.Env, variables...)
 	r.cmd.Stdout, r.cmd.Stderr = r.output, r.output
 	if err := r.cmd.Start(); err != nil {
