@@ -18,6 +18,12 @@ var (
 	// variable matches the settings of restic's storage types. Others could make it run a program.
 	variable = regexp.MustCompile(`^(?:(?:AWS|B2|AZURE|GOOGLE|OS|ST|RESTIC_REST|RESTIC_AWS)_\w+|` +
 		`RESTIC_(?:CACERT|COMPRESSION|PACK_SIZE)|SSL_CERT_(?:FILE|DIR)|(?i:HTTPS?_PROXY|NO_PROXY))$`)
+	// tuningValues matches the values that are passed on. restic rejects others since 0.19, but ignored them before,
+	// so working swarms and their recovery files may have them.
+	tuningValues = map[string]*regexp.Regexp{
+		"RESTIC_COMPRESSION": regexp.MustCompile(`^(?:auto|off|fastest|better|max)$`),
+		"RESTIC_PACK_SIZE":   regexp.MustCompile(`^\d+$`),
+	}
 	// userInfo matches the password in a URL.
 	userInfo = regexp.MustCompile(`(://[^/:@\s]*):[^\s]*@`)
 	// sshTarget matches USER@HOST, and nothing that ssh or restic would split or take for an option.

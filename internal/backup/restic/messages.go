@@ -18,8 +18,12 @@ import (
 const (
 	// exitIncomplete is restic's exit status for a snapshot without some files.
 	exitIncomplete = 3
-	maxLine        = 4096
-	keptLines      = 4
+	// exitUndeleted is the status, since 0.19, of a 'forget' that could not delete a snapshot.
+	exitUndeleted = 3
+	// exitCrashed is the Go runtime's status. In 0.19, 'forget' has a data race when several deletions fail at once.
+	exitCrashed = 2
+	maxLine     = 4096
+	keptLines   = 4
 	// maxOpenAttempts take about 15 seconds. Recent versions of restic would try for 15 minutes, for each volume.
 	maxOpenAttempts = 5
 )
@@ -30,9 +34,10 @@ var (
 	// ErrVanished means that a snapshot lacks only files that were deleted while it was made.
 	ErrVanished = errors.New("files were deleted while they were read")
 	// ErrUnreadable means that a snapshot was stored without some files.
-	ErrUnreadable  = errors.New("some files could not be read")
-	errStoredAgain = fmt.Errorf("%w from the previous snapshot, and were stored again", ErrUnreadable)
-	errLocked      = errors.New("another restic has locked the repository")
+	ErrUnreadable    = errors.New("some files could not be read")
+	errStoredAgain   = fmt.Errorf("%w from the previous snapshot, and were stored again", ErrUnreadable)
+	errLocked        = errors.New("another restic has locked the repository")
+	errCacheUnusable = errors.New("restic cannot open its cache")
 )
 
 // MentionsLock reports whether the text of a failure says that the repository was locked.
@@ -63,6 +68,10 @@ type messageLog struct {
 	lines                   []string
 	vanished, unreadable    int
 	wrongPassword, diskFull bool
+	cacheUnusable           bool
+	// skippedAttribute is set if a file was stored without an extended attribute that could not be read. That fails
+	// no backup, although restic reports it as an error since 0.19.
+	skippedAttribute bool
 	// lock describes the process that holds the lock of the repository, or is empty.
 	lock string
 	// unexplained is set if restic has given no cause for a file that it could not read.
@@ -101,6 +110,9 @@ func (m *messageLog) add(line []byte) {
 		}
 		switch text = cmp.Or(parsed.Message, cause, parsed.Item); {
 		case parsed.Item == "":
+		case strings.HasPrefix(cause, "can not obtain extended attribute "):
+			m.skippedAttribute = true
+			return
 		case strings.HasSuffix(cause, syscall.ENOENT.Error()):
 			m.vanished++
 			return
@@ -126,6 +138,7 @@ func (m *messageLog) add(line []byte) {
 		m.lock = "it is held" + strings.ToValidUTF8(holder, "?")
 	}
 	m.wrongPassword = m.wrongPassword || strings.Contains(text, "wrong password")
+	m.cacheUnusable = m.cacheUnusable || strings.HasPrefix(text, "unable to open cache: ")
 	m.diskFull = m.diskFull || strings.Contains(text, syscall.ENOSPC.Error())
 	m.storedAgain = m.storedAgain || notInIndex.MatchString(text)
 	if repairAdvice.MatchString(text) { // following it would truncate files in whole snapshots
@@ -137,7 +150,8 @@ func (m *messageLog) add(line []byte) {
 	}
 }
 
-// failure returns the error of a call that has failed. interrupted is the error of the call's context.
+// failure returns the error of a call that has failed, or nil if it has only skipped extended attributes.
+// interrupted is the error of the call's context.
 func (m *messageLog) failure(r *skep.BackupRepository, status int, interrupted error) error {
 	m.add(m.partial)
 	text, unread := printable(r, strings.Join(m.lines, "; ")), m.readFailure(r)
@@ -161,6 +175,8 @@ func (m *messageLog) failure(r *skep.BackupRepository, status int, interrupted e
 		return errStoredAgain
 	case status == exitIncomplete && m.vanished > 0 && m.unreadable == 0:
 		return ErrVanished
+	case status == exitIncomplete && m.skippedAttribute && m.unreadable == 0:
+		return nil
 	case status == exitIncomplete && unread != nil:
 		return fmt.Errorf("%w: %w", ErrUnreadable, unread)
 	case status == exitIncomplete && m.unexplained: // versions 0.15 to 0.17.0

@@ -90,7 +90,17 @@ func (r Repository) whenUnlocked(ctx context.Context, attempt func() error) erro
 	}
 }
 
+// run runs restic. A cache that a power cut or a full disk has made unusable does not fail the call.
 func (r Repository) run(ctx context.Context, c call) error {
+	err := r.runOnce(ctx, c)
+	if errors.Is(err, errCacheUnusable) {
+		r.CacheDir = ""
+		return r.runOnce(ctx, c)
+	}
+	return err
+}
+
+func (r Repository) runOnce(ctx context.Context, c call) error {
 	program, err := findProgram()
 	if err == nil && c.args[0] == "init" {
 		err = program.checkVersion(ctx)
@@ -122,10 +132,7 @@ func (r Repository) run(ctx context.Context, c call) error {
 	if c.stdin != nil {
 		cmd.Stdin = c.stdin
 	}
-	cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "RESTIC_REPOSITORY=" + r.Location, "RESTIC_PASSWORD=" + r.Password}
-	for name, value := range r.Env {
-		cmd.Env = append(cmd.Env, name+"="+value)
-	}
+	cmd.Env = r.environment()
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGINT, Setsid: true}
 	cmd.Cancel, cmd.WaitDelay = func() error { return cmd.Process.Signal(os.Interrupt) }, exitPatience
 	err = onOwnThread(func() error {
@@ -143,7 +150,8 @@ func (r Repository) run(ctx context.Context, c call) error {
 		return cmd.Wait()
 	})
 	stalled := err != nil && errors.Is(context.Cause(running), ErrStalled)
-	if interrupted := ctx.Err() != nil || stalled; interrupted && cmd.Process != nil && c.args[0] != "unlock" {
+	crashed := cmd.ProcessState.ExitCode() == exitCrashed
+	if interrupted := ctx.Err() != nil || stalled || crashed; interrupted && cmd.Process != nil && c.args[0] != "unlock" {
 		r.unlockAfterInterrupt(ctx)
 	}
 	unread := messages.readFailure(r.BackupRepository)
@@ -156,8 +164,20 @@ func (r Repository) run(ctx context.Context, c call) error {
 	if stalled {
 		return fmt.Errorf("restic has made %w for %v: check that the storage of the repository answers", ErrStalled, limit)
 	}
+	return r.result(ctx, program, c, &messages, err)
+}
+
+// result returns the error of a call, given the error of its process.
+func (r Repository) result(ctx context.Context, p program, c call, messages *messageLog, err error) error {
 	if exit, exited := errors.AsType[*exec.ExitError](err); exited {
-		return cmp.Or(program.checkVersion(ctx), messages.failure(r.BackupRepository, exit.ExitCode(), ctx.Err()))
+		if messages.cacheUnusable && p.exitsWithoutCache(ctx) {
+			return errCacheUnusable
+		}
+		undeleted := c.args[0] == "forget" && exit.ExitCode() == exitUndeleted
+		if !undeleted || ctx.Err() != nil {
+			return cmp.Or(p.checkVersion(ctx), messages.failure(r.BackupRepository, exit.ExitCode(), ctx.Err()))
+		}
+		err = nil // the messages tell whether the snapshot was already gone, as with versions that exit with 0
 	}
 	if messages.storage.failed() || messages.reads.incomplete() {
 		return messages.failure(r.BackupRepository, 0, ctx.Err())
@@ -165,8 +185,18 @@ func (r Repository) run(ctx context.Context, c call) error {
 	return err
 }
 
+func (r Repository) environment() []string {
+	env := []string{"PATH=" + os.Getenv("PATH"), "RESTIC_REPOSITORY=" + r.Location, "RESTIC_PASSWORD=" + r.Password}
+	for name, value := range r.Env {
+		if valid := tuningValues[name]; valid == nil || valid.MatchString(value) {
+			env = append(env, name+"="+value)
+		}
+	}
+	return env
+}
+
 // unlockAfterInterrupt removes the lock that restic leaves if it is interrupted while it takes one or while its
-// connection hangs, or is killed. Only this machine can tell at once that the lock is stale, and after a move it may
+// connection hangs, is killed or crashes. Only this machine can tell at once that the lock is stale, and after a move it may
 // never use the repository again.
 func (r Repository) unlockAfterInterrupt(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), exitPatience)

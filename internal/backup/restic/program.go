@@ -14,6 +14,8 @@ const (
 	bundledPath = "../libexec/skep/restic"
 	// oldestMinor is that of the first version with the current repository format.
 	oldestMinor = 14
+	// strictCacheMinor is that of the first version that exits if it cannot open its cache.
+	strictCacheMinor = 19
 	// certificatesName is the variable with the files of additional CAs.
 	certificatesName = "RESTIC_CACERT"
 	installAdvice    = "install Skep there from its package, from its archive or with 'make install', which include restic"
@@ -46,13 +48,24 @@ func (p program) checkVersion(ctx context.Context) error {
 	if p.bundled {
 		return nil
 	}
-	out, err := exec.CommandContext(ctx, p.path, "version").Output()
-	var major, minor int
-	if err == nil {
-		_, err = fmt.Sscanf(string(out), "restic %d.%d", &major, &minor)
-	}
-	if tooOld := err == nil && major == 0 && minor < oldestMinor; tooOld {
+	if minor, known := p.minorVersion(ctx); known && minor < oldestMinor {
 		return fmt.Errorf("%s is version 0.%d, and backups need 0.%d or later: %s", p.path, minor, oldestMinor, installAdvice)
 	}
 	return nil
+}
+
+// minorVersion returns N if the program says that its version is 0.N.
+func (p program) minorVersion(ctx context.Context) (minor int, known bool) {
+	out, err := exec.CommandContext(ctx, p.path, "version").Output()
+	if err == nil {
+		_, err = fmt.Sscanf(string(out), "restic 0.%d", &minor)
+	}
+	return minor, err == nil
+}
+
+// exitsWithoutCache reports whether a cache that cannot be opened ends the program before it reads or writes any data.
+// Earlier versions go on without the cache.
+func (p program) exitsWithoutCache(ctx context.Context) bool {
+	minor, known := p.minorVersion(ctx)
+	return known && minor >= strictCacheMinor
 }

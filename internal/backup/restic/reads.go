@@ -27,7 +27,7 @@ var (
 	missingAccount = regexp.MustCompile(`(?i)access key|(bucket|container|account|host) (does )?not`)
 
 	wrongContent = regexp.MustCompile(`(?i)ciphertext verification failed|(invalid|wrong) data returned|unexpected (pack id|file size)|` +
-		`pack (id|size|header size) does not match|not contained in index`)
+		`pack (id|size|header size) does not match|not contained in index|has different data in indexes`)
 	missingContent = regexp.MustCompile(`^pack \w+: does not exist|not found in (the )?(index|repository)$|packs from index missing`)
 	// repairAdvice matches restic's verdict on a check, which is the same for a failed download as for damage.
 	repairAdvice = regexp.MustCompile(`repository contains|must be repaired|^restic (repair|rebuild-index)|^Damaged pack files`)

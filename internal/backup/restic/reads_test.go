@@ -24,6 +24,7 @@ func TestOnlyAMissingOrWrongFileIsDamage(t *testing.T) {
 		changed: damage + "pack aa contains 2 errors",
 
 		load + "failed: The specified key does not exist.":              damage + "Load(<data/aa>",
+		"pack aa has different data in indexes: {bb cc}":                damage + "pack aa",
 		load + "failed: file is too short":                              damage + "Load(<data/aa>",
 		"error: LoadRaw(<index/aa>): invalid data returned":             damage + "error: LoadRaw",
 		load + "failed: 403 Forbidden\n" + changed:                      damage + "pack aa",

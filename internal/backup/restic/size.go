@@ -1,6 +1,7 @@
 package restic
 
 import (
+	"bytes"
 	"context"
 	"crypto/sha256"
 	"encoding/json"
@@ -45,7 +46,8 @@ func (r Repository) stats(ctx context.Context, mode, id string) (uint64, error) 
 	var stats struct {
 		TotalSize uint64 `json:"total_size"`
 	}
-	err = json.Unmarshal(out, &stats)
+	start := max(0, bytes.IndexByte(out, '{')) // restic 0.19.0 prints its progress first
+	err = json.Unmarshal(out[start:], &stats)
 	return stats.TotalSize, err
 }
 

@@ -45,7 +45,7 @@ func (r refusal) names(id string) bool {
 	return slices.ContainsFunc(r.snapshots, func(name string) bool { return strings.HasPrefix(id, name) || strings.HasPrefix(name, id) })
 }
 
-// storageLog keeps what restic says about single files. Its exit status is 0 even if it could delete none.
+// storageLog keeps what restic says about single files. Its exit status may be 0 even if it could delete none.
 type storageLog struct {
 	// tagging is set for a command that ends by itself once it has given up on deleting its snapshot.
 	tagging bool

@@ -1,0 +1,101 @@
+package restic
+
+import (
+	"errors"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"skep/api/skep"
+)
+
+func TestBrokenCacheAndInvalidTuningFailNoBackup(t *testing.T) {
+	t.Parallel()
+	r, ctx := newRepository(t, t.TempDir()), t.Context()
+	r.CacheDir = t.TempDir()
+	r.Env = map[string]string{"RESTIC_PACK_SIZE": "64M", "RESTIC_COMPRESSION": "on"}
+	id, err := r.Probe(ctx)
+	must(t, err)
+	must(t, os.Truncate(filepath.Join(r.CacheDir, id, "version"), 0)) // restic does not sync this file
+	saved, err := saveText(t, r, Subject{DataID: "A"}, "rows")
+	must(t, err)
+	var got strings.Builder
+	must(t, r.Dump(ctx, saved.ID, OutputFile, &got))
+	if got.String() != "rows" {
+		t.Errorf("got %q", got.String())
+	}
+}
+
+// A version that goes on without its cache may have read a part of its input before it fails.
+func TestCallIsRepeatedOnlyIfTheCacheHasEndedIt(t *testing.T) {
+	for version, repeated := range map[string]bool{"0.18.1": false, "0.19.1": true} {
+		fakeProgram(t, version, `[ "$1" = --no-cache ] || { echo 'unable to open cache: readVersion' >&2; exit 1; }`)
+		r := Repository{BackupRepository: &skep.BackupRepository{}, CacheDir: "cache"}
+		if err := r.Dump(t.Context(), "aa", OutputFile, io.Discard); (err == nil) != repeated {
+			t.Errorf("%s: got %v", version, err)
+		}
+	}
+}
+
+func TestOnlyValidTuningIsPassedOn(t *testing.T) {
+	t.Parallel()
+	for setting, passed := range map[string]bool{
+		"RESTIC_PACK_SIZE=64": true, "RESTIC_PACK_SIZE=64M": false, "RESTIC_COMPRESSION=max": true, "RESTIC_COMPRESSION=on": false,
+	} {
+		name, value, _ := strings.Cut(setting, "=")
+		env := Repository{BackupRepository: &skep.BackupRepository{Env: map[string]string{name: value}}}.environment()
+		if (env[len(env)-1] == setting) != passed {
+			t.Errorf("%s: got %v", setting, env)
+		}
+	}
+}
+
+func TestForgetHasOneResultWithEitherExitStatus(t *testing.T) {
+	for version, status := range map[string]string{"0.18.1": "0", "0.19.1": "3"} {
+		for cause, want := range map[string]string{
+			refusedByServer:                     ErrAppendOnly.Error(),
+			"failed: connection reset":          "restic: Remove",
+			"failed: no such file or directory": "",
+		} {
+			fakeProgram(t, version, "echo 'Remove(<snapshot/aa>) "+cause+"' >&2; exit "+status)
+			err := Repository{BackupRepository: &skep.BackupRepository{}}.Forget(t.Context(), []string{"aa"})
+			if (err == nil) != (want == "") || err != nil && !strings.HasPrefix(err.Error(), want) {
+				t.Errorf("%s, %s: got %v, want %q", version, cause, err, want)
+			}
+		}
+	}
+}
+
+func TestCrashedProgramLeavesNoLock(t *testing.T) {
+	dir := fakeProgram(t, "0.19.1", `if [ "$2" = unlock ]; then exec rm lock; fi; : >lock; exit 2`)
+	err := Repository{BackupRepository: &skep.BackupRepository{}}.Forget(t.Context(), []string{"aa"})
+	if _, missing := os.Stat(dir + "/lock"); err == nil || missing == nil {
+		t.Errorf("got %v, and the lock is left: %t", err, missing == nil)
+	}
+}
+
+func TestUnreadableAttributeFailsNoBackup(t *testing.T) {
+	t.Parallel()
+	const (
+		attribute = `{"error":{"message":"can not obtain extended attribute user.x for a: permission denied\n"},"item":"a"}` + "\n"
+		gone      = `{"error":{"message":"open b: no such file or directory"},"item":"/b"}` + "\n"
+		bad       = `{"error":{"message":"read b: input/output error"},"item":"/b"}` + "\n"
+	)
+	for stderr, want := range map[string]error{attribute: nil, attribute + gone: ErrVanished, attribute + bad: ErrUnreadable} {
+		var m messageLog
+		_, _ = io.WriteString(&m, stderr)
+		if got := m.failure(&skep.BackupRepository{}, exitIncomplete, nil); !errors.Is(got, want) {
+			t.Errorf("%s: got %v, want %v", stderr, got, want)
+		}
+	}
+}
+
+func TestSizeAfterALineOfProgress(t *testing.T) {
+	fakeProgram(t, "0.19.0", `echo '[0:00] 100.00%  1 / 1 snapshots, 9 B'; echo '{"total_size":9}'`)
+	size, err := Repository{BackupRepository: &skep.BackupRepository{}}.Size(t.Context(), "aa")
+	if size != 9 || err != nil {
+		t.Errorf("got %d, %v", size, err)
+	}
+}
