@@ -5,26 +5,26 @@ const Prefix = "skep."
 
 // Task labels. Managers write them, and agents ignore them.
 const (
-	StoppedLabel       = "skep.stopped"
-	RanLabel           = "skep.ran"
-	ReplacesLabel      = "skep.replaces"
-	OutgoingLabel      = "skep.outgoing"
-	StagedForLabel     = "skep.staged-for"
-	CrashesLabel       = "skep.crashes"
-	TriesLabel         = "skep.tries"
-	OrderLabel         = "skep.order"
-	DisconnectedLabel  = "skep.disconnected"
-	ReconnectedLabel   = "skep.reconnected"
-	MoveLabel          = "skep.move"
-	MoveCancelledLabel = "skep.move.cancelled"
-	WithdrawnLabel     = "skep.withdrawn"
-	RetryLabel         = "skep.retry"
-	ReattemptLabel     = "skep.reattempt"
+	StoppedLabel       = "skep.stopped"        // why the task was stopped
+	RanLabel           = "skep.ran"            // when an updated task started, by the manager's and the node's clock
+	ReplacesLabel      = "skep.replaces"       // the task that an update displaced
+	OutgoingLabel      = "skep.outgoing"       // present while a replacement is starting or being prepared beside the task
+	StagedForLabel     = "skep.staged-for"     // the task that kept running while this one was prepared
+	CrashesLabel       = "skep.crashes"        // exits in a row before this task, for crash loops
+	TriesLabel         = "skep.tries"          // consecutive failures before this task, when backoff is on
+	OrderLabel         = "skep.order"          // the task's place in its slot's history, if the clock was set back before it was created
+	DisconnectedLabel  = "skep.disconnected"   // when the node of a kept task was found down
+	ReconnectedLabel   = "skep.reconnected"    // when that node returned
+	MoveLabel          = "skep.move"           // the deadline of a drain or rebalance, followed by the rebalance's target node
+	MoveCancelledLabel = "skep.move.cancelled" // why a rebalance left the task where it is
+	WithdrawnLabel     = "skep.withdrawn"      // when its stop delay began
+	RetryLabel         = "skep.retry"          // present if the task replaces one whose start was cancelled
+	ReattemptLabel     = "skep.reattempt"      // present if an update created the task to try its slot again
 	FirstStartLabel    = "skep.first-start"
-	MissedPortsLabel   = "skep.ports.missed"
-	ListensLabel       = "skep.listens"
-	WaitLabel          = "skep.wait"
-	CheckRetriesLabel  = "skep.check-retries"
+	MissedPortsLabel   = "skep.ports.missed"  // the targets of its ingress ports that the task lacks, so that it must be replaced
+	ListensLabel       = "skep.listens"       // present if the task or an earlier one has listened on the service's port
+	WaitLabel          = "skep.wait"          // what a project's task waits for, until when, and whether it is at work on data
+	CheckRetriesLabel  = "skep.check-retries" // the raised retries of its health check
 )
 
 // Service labels. Users write them.
