@@ -122,7 +122,7 @@ MAIN_FEATURES := ^TestDifferential|^TestTakeoverOneMachine$$|^TestBackups$$/^nod
 MAIN_FEATURES := $(MAIN_FEATURES)|^TestScripts$$/^(ci-job|local_data|network|schedule)$$
 MAIN_FEATURES := $(MAIN_FEATURES)|^TestPaired$$/^(compose|exec|firewall|health|move|roles|ship|stack|traffic)$$
 # test-engines-other runs every test that these patterns do not give to another target.
-OWN_TARGETS := ^Test(Apps|PowerCuts|Scripts|Paired|Takeover|Backups|SlowBackups|SlowNetwork|MoveFaults|Soak)|Numbers$$
+OWN_TARGETS := ^Test(Apps|DeployChecks|PowerCuts|Scripts|Paired|Takeover|Backups|SlowBackups|SlowNetwork|MoveFaults|Soak)|Numbers$$
 
 .PHONY: test-engines test-engines-main test-engines-workers test-engines-paired test-engines-other
 test-engines: build releases ## All but the slow tests (TESTFLAGS='-run TestPaired/sites' selects one).
@@ -136,7 +136,9 @@ test-engines-paired: build ## Engines with a swarmd on their host.
 test-engines-other: build releases ## Comparisons with Docker and Compose, and upgrades with data.
 	$(ENGINE_TEST) -parallel=2 -skip='$(OWN_TARGETS)' . $(TESTFLAGS)
 
-.PHONY: test-engines-network test-engines-moves test-engines-backups test-engines-takeover
+.PHONY: test-engines-deploys test-engines-network test-engines-moves test-engines-backups test-engines-takeover
+test-engines-deploys: build ## Slow, broken and stalled deploys behind Traefik.
+	$(ENGINE_TEST) -parallel=2 -run='^TestDeployChecks' . $(TESTFLAGS)
 test-engines-network: build ## Faults of the network between nodes.
 	$(ENGINE_TEST) -parallel=2 -run='^TestSlowNetwork' . $(TESTFLAGS)
 test-engines-moves: build ## Five faults during the move of a volume.
