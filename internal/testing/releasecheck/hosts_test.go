@@ -57,7 +57,7 @@ func TestOnlyAWholeChainAtOneCommitPasses(t *testing.T) {
 	c.start("release").expect(0, "a b c d", "No host chain has a result")
 
 	c.write("b.sh", "echo >generated")
-	c.startHosts("site").expect(0, "a b")
+	c.startHosts("site").expect(1, "a b")
 	c.shell("rm repo/generated")
 	c.write("b.sh", "kill $$")
 	c.startHosts("upkeep").expect(-1, "b")
