@@ -104,11 +104,14 @@ func (m *messageLog) add(line []byte) {
 	if strings.HasPrefix(text, "{") {
 		var parsed message
 		_ = json.Unmarshal([]byte(text), &parsed) // a field of another type stays empty
+		truncated := !json.Valid([]byte(text))
 		cause := parsed.Error.Message
 		if parsed.Error.Err != 0 {
 			cause = parsed.Item + ": " + parsed.Error.Err.Error()
 		}
 		switch text = cmp.Or(parsed.Message, cause, parsed.Item); {
+		case truncated: // at maxLine, as for a file with a long path
+			m.unreadable++
 		case parsed.Item == "":
 		case strings.HasPrefix(cause, "can not obtain extended attribute "):
 			m.skippedAttribute = true
@@ -175,10 +178,10 @@ func (m *messageLog) failure(r *skep.BackupRepository, status int, interrupted e
 		return errStoredAgain
 	case status == exitIncomplete && m.vanished > 0 && m.unreadable == 0:
 		return ErrVanished
-	case status == exitIncomplete && m.skippedAttribute && m.unreadable == 0:
-		return nil
 	case status == exitIncomplete && unread != nil:
 		return fmt.Errorf("%w: %w", ErrUnreadable, unread)
+	case status == exitIncomplete && m.skippedAttribute && m.unreadable == 0:
+		return nil
 	case status == exitIncomplete && m.unexplained: // versions 0.15 to 0.17.0
 		return fmt.Errorf("%w, and this restic does not say whether they were only deleted: %s; restic: %.400s",
 			ErrUnreadable, installAdvice, text)

@@ -9,6 +9,7 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"runtime"
 	"syscall"
 	"time"
@@ -94,10 +95,19 @@ func (r Repository) whenUnlocked(ctx context.Context, attempt func() error) erro
 func (r Repository) run(ctx context.Context, c call) error {
 	err := r.runOnce(ctx, c)
 	if errors.Is(err, errCacheUnusable) {
+		r.repairCache()
 		r.CacheDir = ""
 		return r.runOnce(ctx, c)
 	}
 	return err
+}
+
+// repairCache removes the version files, which restic does not sync. Its next call writes them again.
+func (r Repository) repairCache() {
+	caches, _ := os.ReadDir(r.CacheDir) // after any error, later calls also run without the cache
+	for _, cache := range caches {
+		_ = os.Remove(filepath.Join(r.CacheDir, cache.Name(), "version"))
+	}
 }
 
 func (r Repository) runOnce(ctx context.Context, c call) error {

@@ -28,6 +28,18 @@ func TestBrokenCacheAndInvalidTuningFailNoBackup(t *testing.T) {
 	}
 }
 
+func TestBrokenCacheIsRepaired(t *testing.T) {
+	fakeProgram(t, "0.19.1", `[ "$1" = --no-cache ] || { echo 'unable to open cache: readVersion' >&2; exit 1; }`)
+	r := Repository{BackupRepository: &skep.BackupRepository{}, CacheDir: t.TempDir()}
+	version := filepath.Join(r.CacheDir, "aa", "version")
+	must(t, os.Mkdir(filepath.Dir(version), 0o700))
+	must(t, os.WriteFile(version, nil, 0o600))
+	must(t, r.Dump(t.Context(), "aa", OutputFile, io.Discard))
+	if _, err := os.Stat(version); !errors.Is(err, os.ErrNotExist) {
+		t.Errorf("the empty version file was not removed: %v", err)
+	}
+}
+
 // A version that goes on without its cache may have read a part of its input before it fails.
 func TestCallIsRepeatedOnlyIfTheCacheHasEndedIt(t *testing.T) {
 	for version, repeated := range map[string]bool{"0.18.1": false, "0.19.1": true} {
@@ -83,7 +95,11 @@ func TestUnreadableAttributeFailsNoBackup(t *testing.T) {
 		gone      = `{"error":{"message":"open b: no such file or directory"},"item":"/b"}` + "\n"
 		bad       = `{"error":{"message":"read b: input/output error"},"item":"/b"}` + "\n"
 	)
-	for stderr, want := range map[string]error{attribute: nil, attribute + gone: ErrVanished, attribute + bad: ErrUnreadable} {
+	long := strings.Replace(bad, "/b", strings.Repeat("/b", maxLine), 1)
+	for stderr, want := range map[string]error{
+		attribute: nil, attribute + gone: ErrVanished, attribute + bad: ErrUnreadable,
+		attribute + long: ErrUnreadable, gone + long: ErrUnreadable,
+	} {
 		var m messageLog
 		_, _ = io.WriteString(&m, stderr)
 		if got := m.failure(&skep.BackupRepository{}, exitIncomplete, nil); !errors.Is(got, want) {
