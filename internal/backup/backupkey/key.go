@@ -10,7 +10,7 @@ import (
 )
 
 // Generate returns a new secret key.
-func Generate() (*age.X25519Identity, error) { return age.GenerateX25519Identity() }
+func Generate() (*age.X25519Identity, error) { return age.GenerateX25519Identity() } //nolint:staticcheck // the released format of backup keys
 
 // Parse parses a secret key. It ignores comment lines, such as those that age-keygen writes.
 func Parse(text string) (*age.X25519Identity, error) {
@@ -25,7 +25,7 @@ func Parse(text string) (*age.X25519Identity, error) {
 
 // ParsePublic parses a public key.
 func ParsePublic(text string) (*age.X25519Recipient, error) {
-	key, err := age.ParseX25519Recipient(cleantext.Normalize(text))
+	key, err := age.ParseX25519Recipient(cleantext.Normalize(text)) //nolint:staticcheck // the released format of backup keys
 	if err != nil {
 		return nil, errors.New("invalid public key: expected the 62 characters, starting with age1, that 'swarmctl cluster backup' printed")
 	}

@@ -25,7 +25,7 @@ type backupFile struct {
 
 func takeBackup(c *testcluster.Cluster, name string) backupFile {
 	c.T().Helper()
-	key, err := age.GenerateX25519Identity()
+	key, err := age.GenerateX25519Identity() //nolint:staticcheck // the released format of backup keys
 	if err != nil {
 		c.T().Fatal(err)
 	}
