@@ -14,16 +14,14 @@ import (
 	"skep/api/skep"
 )
 
+const packSizeName = "RESTIC_PACK_SIZE"
+
 var (
 	// variable matches the settings of restic's storage types. Others could make it run a program.
 	variable = regexp.MustCompile(`^(?:(?:AWS|B2|AZURE|GOOGLE|OS|ST|RESTIC_REST|RESTIC_AWS)_\w+|` +
 		`RESTIC_(?:CACERT|COMPRESSION|PACK_SIZE)|SSL_CERT_(?:FILE|DIR)|(?i:HTTPS?_PROXY|NO_PROXY))$`)
-	// tuningValues matches the values that are passed on. restic rejects others since 0.19, but ignored them before,
-	// so working swarms and their recovery files may have them.
-	tuningValues = map[string]*regexp.Regexp{
-		"RESTIC_COMPRESSION": regexp.MustCompile(`^(?:auto|off|fastest|better|max)$`),
-		"RESTIC_PACK_SIZE":   regexp.MustCompile(`^\d+$`),
-	}
+	// packSize matches the values of packSizeName that restic can parse.
+	packSize = regexp.MustCompile(`^\d*$`)
 	// userInfo matches the password in a URL.
 	userInfo = regexp.MustCompile(`(://[^/:@\s]*):[^\s]*@`)
 	// sshTarget matches USER@HOST, and nothing that ssh or restic would split or take for an option.
@@ -55,6 +53,15 @@ func Validate(r *skep.BackupRepository) error {
 		return err
 	}
 	return nil
+}
+
+// ValidateNew is Validate for settings that a user has just given. It also rejects a pack size that restic cannot parse.
+// Stored settings and recovery files may have such a value, because restic ignored it before 0.19.
+func ValidateNew(r *skep.BackupRepository) error {
+	if size := r.GetEnv()[packSizeName]; !packSize.MatchString(size) {
+		return fmt.Errorf("%s is %.40q, but must be a number of MiB, such as 64: correct it in the env file or the recovery file", packSizeName, size)
+	}
+	return Validate(r)
 }
 
 // IsFolder reports whether the repository is a folder on the nodes.

@@ -198,9 +198,10 @@ func (r Repository) result(ctx context.Context, p program, c call, messages *mes
 func (r Repository) environment() []string {
 	env := []string{"PATH=" + os.Getenv("PATH"), "RESTIC_REPOSITORY=" + r.Location, "RESTIC_PASSWORD=" + r.Password}
 	for name, value := range r.Env {
-		if valid := tuningValues[name]; valid == nil || valid.MatchString(value) {
-			env = append(env, name+"="+value)
+		if name == packSizeName && !packSize.MatchString(value) {
+			continue // see ValidateNew
 		}
+		env = append(env, name+"="+value)
 	}
 	return env
 }

@@ -5,17 +5,18 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
 	"skep/api/skep"
 )
 
-func TestBrokenCacheAndInvalidTuningFailNoBackup(t *testing.T) {
+func TestBrokenCacheAndInvalidPackSizeFailNoBackup(t *testing.T) {
 	t.Parallel()
 	r, ctx := newRepository(t, t.TempDir()), t.Context()
 	r.CacheDir = t.TempDir()
-	r.Env = map[string]string{"RESTIC_PACK_SIZE": "64M", "RESTIC_COMPRESSION": "on"}
+	r.Env = map[string]string{"RESTIC_PACK_SIZE": "64M"}
 	id, err := r.Probe(ctx)
 	must(t, err)
 	must(t, os.Truncate(filepath.Join(r.CacheDir, id, "version"), 0)) // restic does not sync this file
@@ -51,16 +52,27 @@ func TestCallIsRepeatedOnlyIfTheCacheHasEndedIt(t *testing.T) {
 	}
 }
 
-func TestOnlyValidTuningIsPassedOn(t *testing.T) {
+func TestInvalidPackSizeIsRejectedWhenNewAndIgnoredWhenStored(t *testing.T) {
 	t.Parallel()
-	for setting, passed := range map[string]bool{
-		"RESTIC_PACK_SIZE=64": true, "RESTIC_PACK_SIZE=64M": false, "RESTIC_COMPRESSION=max": true, "RESTIC_COMPRESSION=on": false,
-	} {
-		name, value, _ := strings.Cut(setting, "=")
-		env := Repository{BackupRepository: &skep.BackupRepository{Env: map[string]string{name: value}}}.environment()
-		if (env[len(env)-1] == setting) != passed {
-			t.Errorf("%s: got %v", setting, env)
+	for size, valid := range map[string]bool{"": true, "64": true, "64M": false, "-1": false} {
+		settings := &skep.BackupRepository{Location: "/mnt/backups", Password: "p", Env: map[string]string{packSizeName: size}}
+		must(t, Validate(settings))
+		if err := ValidateNew(settings); (err == nil) != valid {
+			t.Errorf("%q as a new setting: got %v", size, err)
 		}
+		env := Repository{BackupRepository: settings}.environment()
+		if slices.Contains(env, packSizeName+"="+size) != valid {
+			t.Errorf("%q as a stored setting: got %v", size, env)
+		}
+	}
+}
+
+// The valid modes depend on restic's version.
+func TestCompressionIsLeftForResticToCheck(t *testing.T) {
+	t.Parallel()
+	r := Repository{BackupRepository: &skep.BackupRepository{Env: map[string]string{"RESTIC_COMPRESSION": "high"}}}
+	if env := r.environment(); !slices.Contains(env, "RESTIC_COMPRESSION=high") {
+		t.Errorf("got %v", env)
 	}
 }
 

@@ -45,7 +45,7 @@ func (l *Leader) ConfigureBackups(ctx context.Context, r *skep.ConfigureBackupsR
 	}
 	keys := proto.CloneOf(r.GetKeys())
 	_, keyErr := backupkey.ParsePublic(keys.GetStatePublicKey())
-	if err := cmp.Or(restic.Validate(keys.GetRepository()), keyErr); err != nil {
+	if err := cmp.Or(restic.ValidateNew(keys.GetRepository()), keyErr); err != nil {
 		return nil, model.Errorf(model.Invalid, "%w", err)
 	}
 	if proto.Size(keys) > maxKeysBytes {
