@@ -45,6 +45,10 @@ func (p *planner) advanceDisconnected(s *slot) {
 	case slotAwaitsSuccessor:
 		p.wakeAfterProbation(s, s.successor())
 		return
+	case slotStandbyLost:
+		for _, standby := range s.standbys() {
+			p.dropSuccessor(s.svc, standby) // its history tells an update that the attempt was cut short
+		}
 	case slotStandbyOutdated:
 		p.discard(s.standbys())
 	case slotStandby:
@@ -132,6 +136,10 @@ func (p *planner) createStandby(svc *api.Service, k key, t *api.Task) {
 		}
 	}
 }
+
+// lostStandby reports whether the standby t cannot start on the node that it was given. That is often the kept task's node:
+// the new task of a handover counts as a standby while it waits for the restart delay or for a task to stop.
+func (p *planner) lostStandby(t *api.Task) bool { return assigned(t) && p.mustLeave(t) }
 
 // staleStandby reports whether the standby of a kept task is outdated, and would get another spec now.
 func (p *planner) staleStandby(s *slot) bool {

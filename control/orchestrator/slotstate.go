@@ -20,6 +20,7 @@ const (
 	slotReleased                         // its standby has a node, its successor is ready, or it can no longer be kept
 	slotSuccessorLost                    // the task that was to take over from it cannot
 	slotAwaitsSuccessor                  // that task is starting on another node, or waiting for one
+	slotStandbyLost                      // its standby cannot stay on the node that it was given
 	slotStandbyOutdated                  // its standby has an outdated spec
 	slotStandby                          // its standby is waiting for a node
 	slotKept                             // it has no standby
@@ -170,6 +171,8 @@ func (p *planner) outageState(s *slot) (slotState, bool) {
 		return slotReleased, true
 	case t == s.oldest() && s.successor() != nil:
 		return p.cutOffHandoverState(s)
+	case slices.ContainsFunc(s.standbys(), p.lostStandby):
+		return slotStandbyLost, true
 	case slices.ContainsFunc(s.standbys(), assigned):
 		return slotReleased, true
 	case p.staleStandby(s):

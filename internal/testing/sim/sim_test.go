@@ -81,6 +81,7 @@ func TestSeedsThatFoundFaults(t *testing.T) {
 		"tasks of one version may differ in their constraints":         17000246,
 		"an update starts when a drain replaces its new task":          17000821,
 		"an update waits for a silent task that is being drained":      17001466,
+		"a standby on a node that is down replaces no task":            100,
 	} {
 		if _, err := sim.Run(seed, 500); err != nil {
 			t.Errorf("%s: %v", name, err)

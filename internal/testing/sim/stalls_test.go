@@ -55,3 +55,19 @@ func TestRebootDuringAHandoverFailsNoUpdate(t *testing.T) {
 	s.do("node a state=ready; settle; task t1 FAILED; task t2 FAILED", 20)
 	s.expect(api.UpdateStatus_COMPLETED, "a:2")
 }
+
+// The second attempt has a node while it waits for the restart delay, but that node is as silent as the old task's.
+func TestStallKeepsTheOldTaskWhileASecondAttemptWaits(t *testing.T) {
+	t.Parallel()
+	for _, mode := range []string{"replicas=1", "mode=global"} {
+		t.Run(mode, func(t *testing.T) {
+			s := newScenario(t, "node a; service web image=1 delay=10s update.order=start-first update.ratio=1 "+mode)
+			s.do("service web image=2; settle; task t2 FAILED", 2)
+			s.expectWanted(true, "t1", "t3")
+			s.do("node a state=down", 30)
+			s.expectWanted(true, "t1")
+			s.do("node a state=ready", 30)
+			s.expect(api.UpdateStatus_COMPLETED, "a:2")
+		})
+	}
+}
