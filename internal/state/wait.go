@@ -47,6 +47,8 @@ type Wait struct {
 	// Data is set while the task could be at work on data, and AtWork while it is.
 	Data   bool `json:"data,omitempty"`
 	AtWork bool `json:"at_work,omitempty"`
+	// Busy is set while such a task is busy in any way. A site of its stack may then still be starting.
+	Busy bool `json:"busy,omitempty"`
 
 	// Late is set if the task did not listen by its deadline. It keeps running.
 	Late bool `json:"late,omitempty"`

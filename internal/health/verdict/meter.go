@@ -74,6 +74,12 @@ func (m *Meter) Load() *Load {
 // Busy reports whether t is busy.
 func (m *Meter) Busy(t *api.Task) bool { return m.BusierThan(t, Load{}) }
 
+// BusyOnDisk reports whether the task is busy even without its CPU time.
+func (m *Meter) BusyOnDisk() bool {
+	used, _ := m.used()
+	return used.disk >= busyDisk
+}
+
 // BusierThan reports whether t is busy beyond what its usual load explains.
 func (m *Meter) BusierThan(t *api.Task, usual Load) bool {
 	threshold := busyCPU

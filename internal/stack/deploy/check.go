@@ -124,7 +124,7 @@ func (r *Run) follow(c *siteCheck, seen verdict.Sighting, now time.Time) time.Ti
 		if consequence == notUpYet && !written {
 			limit = verdict.FirstStartLimit
 		}
-		d.Starting = c.boots() || written || c.meter.Busy(c.latest.Task)
+		d.Starting = c.boots() || written || c.meter.Busy(c.latest.Task) || r.any((*service).busy)
 		d.StartDeadline = c.start.Deadline(limit)
 	}
 	deadline := c.clocks.Advance(now, c.latest.Row, d)

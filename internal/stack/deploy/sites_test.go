@@ -74,6 +74,9 @@ func TestConsequenceOfASite(t *testing.T) {
 	worksOnAndOff := func(r *trial, second int, _ *verdict.Sighting) {
 		r.NoteWaits(map[string][]state.Wait{"web": {{AtWork: second/20%2 == 1}}})
 	}
+	backendComputes := func(r *trial, _ int, _ *verdict.Sighting) {
+		r.NoteWaits(map[string][]state.Wait{"web": {{Data: true, Busy: true}}})
+	}
 	for name, c := range map[string]struct {
 		service string
 		worked  bool
@@ -87,6 +90,8 @@ func TestConsequenceOfASite(t *testing.T) {
 		"a maintenance page":         {"web", true, verdict.NewMaintenance, nil, 60, "SUCCEEDED ENDED"},
 		"404 while it is busy":       {"web", true, verdict.Unexpected, busy, 300, "FAILED UNDOING"},
 		"500 while it is busy":       {"web", true, verdict.ServerError, busy, 30, "FAILED UNDOING"},
+		"502 while a task computes":  {"web", true, verdict.BadGateway, backendComputes, 300, "FAILED UNDOING"},
+		"500 while a task computes":  {"web", true, verdict.ServerError, backendComputes, 30, "FAILED UNDOING"},
 		"its node stalls":            {"web", true, verdict.ServerError, stalls, 130, "FAILED UNDOING"},
 		"work comes and goes":        {"web", true, verdict.ServerError, worksOnAndOff, 50, "FAILED UNDOING"},
 		"it is not selected":         {"other", false, verdict.NoRoute, nil, 0, "SUCCEEDED ENDED"},

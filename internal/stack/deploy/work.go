@@ -27,6 +27,9 @@ func (r *Run) NoteWaits(waits map[string][]state.Wait) {
 
 func (s *service) waits(as func(state.Wait) bool) bool { return slices.ContainsFunc(s.tasks, as) }
 
+// busy reports whether s has a busy new task with data, such as the application behind a web server.
+func (s *service) busy() bool { return s.waits(func(w state.Wait) bool { return w.Busy }) }
+
 func onlyForAnswer(w state.Wait) bool { return w.For == state.ForAnswer && w.Failing && !w.Refused }
 
 // onlyForAnyPort reports a wait that ends by itself, and that must not use up the default timeout.

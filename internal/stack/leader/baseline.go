@@ -86,7 +86,7 @@ func (b baseline) addTo(d *skep.StackDeploy, s *store.Snapshot, files deploy.Fil
 		listening[name] = true
 		_, pruned := d.Unpruned[name]
 		for i, heir := range files.Services {
-			hasMount := func(m *api.Mount) bool { return mounts(heir.Spec, m) }
+			hasMount := func(m *api.Mount) bool { return readiness.Mounts(heir.Spec, m) }
 			takesData := pruned && slices.ContainsFunc(readiness.DataMounts(v.Spec.Task), hasMount)
 			if d.Services[i].Action == skep.StackChange_CREATE && (takesData || site.ShareSite(v.Spec, heir.Spec)) {
 				listening[heir.Spec.Annotations.Name] = true
@@ -94,13 +94,6 @@ func (b baseline) addTo(d *skep.StackDeploy, s *store.Snapshot, files deploy.Fil
 		}
 	}
 	d.Listening = slices.Sorted(maps.Keys(listening))
-}
-
-// mounts reports whether a spec mounts the same volume or folder as m.
-func mounts(spec *api.ServiceSpec, m *api.Mount) bool {
-	return m.Source != "" && slices.ContainsFunc(spec.GetTask().GetContainer().GetMounts(), func(own *api.Mount) bool {
-		return own.Type == m.Type && own.Source == m.Source
-	})
 }
 
 // followHosts returns the sites, each with the service that has its host once d has written some services. It leaves

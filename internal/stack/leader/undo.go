@@ -124,7 +124,7 @@ func mayHaveConverted(s *store.Snapshot, v *api.Service, earlier *api.ServiceSpe
 	}
 	return slices.ContainsFunc(readiness.DataMounts(v.Spec.Task), func(m *api.Mount) bool {
 		for other := range s.Services.All() {
-			if other.Id != v.Id && !state.IsOneOff(other.Spec) && mounts(other.Spec, m) {
+			if other.Id != v.Id && !state.IsOneOff(other.Spec) && readiness.Mounts(other.Spec, m) {
 				return false
 			}
 		}

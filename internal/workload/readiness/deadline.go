@@ -62,7 +62,7 @@ func (c candidate) withDeadline(w state.Wait, r reading, now time.Time) state.Wa
 	migrates := r.othersBusier && !verdict.Reached(startDeadline, now)
 	answerDeadline := clocks.Advance(now, row, verdict.Delays{
 		Paused:   silent || working || migrates || c.awaitsOtherChange(w),
-		Starting: written || r.busy || row == verdict.NoAnswer, StartDeadline: startDeadline,
+		Starting: written || r.busy || row == verdict.NoAnswer || c.anyBusy(), StartDeadline: startDeadline,
 	})
 	switch {
 	case row == verdict.NoAnswer, r.unanswered >= verdict.SilenceLimit:

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"skep/api"
@@ -42,8 +43,8 @@ type swarm struct {
 	// statuses holds what each task answers. older is set for a node that knows no direct requests.
 	statuses map[string]uint32
 	older    bool
-	// busy is the task that uses the disk.
-	busy string
+	// busy is the task that uses the disk, and computing the one that uses only the processor.
+	busy, computing string
 	// stalled makes every request time out. Those to the task unreachable fail.
 	stalled     bool
 	unreachable string
@@ -110,6 +111,11 @@ func (s *swarm) ask(ctx context.Context, _ pair.Machine, m *skep.ManagerMessage)
 	if slices.Contains(m.GetListSockets().TaskIds, s.busy) {
 		before := s.sockets[s.busy]
 		s.sockets[s.busy] = &skep.TaskSockets{Listening: before.Listening, Work: &skep.TaskWork{DiskBytes: before.Work.DiskBytes + 1<<20}}
+	}
+	if slices.Contains(m.GetListSockets().TaskIds, s.computing) {
+		before := s.sockets[s.computing]
+		cpu := durationpb.New(before.Work.Cpu.AsDuration() + time.Second)
+		s.sockets[s.computing] = &skep.TaskSockets{Listening: before.Listening, Work: &skep.TaskWork{Cpu: cpu}}
 	}
 	return &skep.NodeMessage{Message: &skep.NodeMessage_Sockets{Sockets: &skep.NodeSockets{Tasks: maps.Clone(s.sockets)}}}, nil
 }

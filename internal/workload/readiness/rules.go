@@ -88,7 +88,7 @@ func (c candidate) whileRunning(w state.Wait) state.Wait {
 	if last == nil || over {
 		return ready
 	}
-	ready.Since, ready.Data, ready.AtWork = w.Since, true, w.AtWork
+	ready.Since, ready.Data, ready.AtWork, ready.Busy = w.Since, true, w.AtWork, w.Busy
 	return ready
 }
 

@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
@@ -250,6 +251,61 @@ func TestOnlyADatabaseThatGetsBusierDelaysARefusal(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestComputingOfABrokenSiteIsNoWorkOnData(t *testing.T) {
+	t.Parallel()
+	volume := func(name string) []*api.Mount {
+		return []*api.Mount{{Type: api.Mount_VOLUME, Source: name, Target: "/data"}}
+	}
+	for name, c := range map[string]struct {
+		status          uint32
+		busy, computing string
+		soon, later     string
+	}{
+		"it computes a 500":                 {500, "", "new", "refused", "refused"},
+		"it computes a 404, as at a start":  {404, "", "new", "starting", "refused"},
+		"it computes behind its web server": {502, "", "new", "starting", "refused"},
+		"it computes without an answer":     {0, "", "new", "starting", "refused"},
+		"it migrates its own files":         {500, "new", "", "starting", "starting"},
+		"a new worker computes":             {500, "", "worker", "refused", "refused"},
+		"a new worker converts the files":   {500, "worker", "", "starting", "starting"},
+		"a new database computes":           {500, "", "db", "starting", "starting"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inSwarm(t, func(s *swarm) {
+				s.deploy(nil)
+				s.edit(func(spec *api.ServiceSpec) { spec.Task.GetContainer().Mounts = volume("uploads") })
+				s.startFirst(200, c.status)
+				s.add("worker", &api.ContainerSpec{Mounts: append(volume("uploads"), volume("logs")...)})
+				s.add("db", &api.ContainerSpec{Mounts: volume("rows")})
+				s.add("backup", &api.ContainerSpec{Mounts: volume("rows")})
+				s.locked(func() { s.busy, s.computing = c.busy, c.computing })
+				s.outcome(45*time.Second, "new", c.soon)
+				s.elect()
+				s.outcome(6*time.Minute, "new", c.later)
+			})
+		})
+	}
+}
+
+func TestWebServerWaitsForAnApplicationThatComputes(t *testing.T) {
+	inSwarm(t, func(s *swarm) {
+		static := []*api.Mount{{Type: api.Mount_VOLUME, Source: "static", Target: "/static"}}
+		s.deploy(nil, &skep.DeployedService{Name: "app"})
+		s.edit(func(spec *api.ServiceSpec) { spec.Task.GetContainer().Mounts = static })
+		s.add("app", &api.ContainerSpec{Mounts: static})
+		s.update(func(tx *store.Tx) error {
+			stored, _ := tx.Tasks.Get("app")
+			app := proto.CloneOf(stored)
+			state.SetWait(app, state.Wait{Data: true, Since: time.Now()})
+			return tx.Update(app)
+		})
+		s.locked(func() { s.computing = "app" })
+		s.startFirst(200, 502)
+		s.outcome(4*time.Minute, "new", "starting")
+		s.outcome(2*time.Minute, "new", "refused")
+	})
 }
 
 func TestRollbackMayLoseAPage(t *testing.T) {

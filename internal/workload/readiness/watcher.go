@@ -45,6 +45,8 @@ type watch struct {
 	// metered is set while its work counts for a task of its stack.
 	metered bool
 	meter   verdict.Meter
+	// application is kept up to date while metered is set.
+	application bool
 	// usual is its load when the deploy began, or nil. It is measured while quiet or needsUsual is set.
 	usual             *verdict.Load
 	quiet, needsUsual bool
@@ -134,6 +136,7 @@ func watchesOf(s *store.Snapshot, earlier map[string]*watch) map[string]*watch {
 			x.due, x.meter, x.usual = now, verdict.Meter{}, nil
 		}
 		x.task, x.metered = t, counts
+		x.application = counts && isApplication(s, t)
 		x.quiet = counts && purpose == forUsualLoad
 		unmarked := !state.Listens(t) && candidateOf(s, t).ports() != ""
 		if awaited != "" || counts || unmarked || unconfirmed(t) {

@@ -10,16 +10,15 @@ import (
 	"skep/internal/health/verdict"
 	"skep/internal/state"
 	"skep/internal/state/collection"
-	"skep/internal/volumes/claims"
 	"skep/model"
 	"skep/store"
 )
 
 // activity is how busy a task and the other services of its stack that have data are.
 type activity struct {
-	busy, othersBusy bool
-	// othersBusier is set if one of those is clearly busier than when the deploy began, and othersNew if a busy one was
-	// not measured then.
+	busy, busyBeyondServing, othersBusy bool
+	// othersBusier is set if one of those is clearly busier than when the deploy began, and othersNew if one that was
+	// not measured then is busy beyond serving.
 	othersBusier, othersNew bool
 	// measured is set if there are enough readings to call them idle.
 	measured bool
@@ -27,7 +26,10 @@ type activity struct {
 
 func (x *watch) activity(all map[string]*watch) activity {
 	olderNode := x.meter.ReadAt().IsZero() && x.sockets != nil && time.Since(x.began) >= verdict.SilenceLimit
-	a := activity{busy: x.metered && x.meter.Busy(x.task), measured: x.meter.Full() || olderNode}
+	a := activity{measured: x.meter.Full() || olderNode}
+	if x.metered {
+		a.busy, a.busyBeyondServing = x.meter.Busy(x.task), x.busyBeyondServing()
+	}
 	for _, other := range all {
 		sameStack := stackOf(other.task.GetServiceAnnotations()) == stackOf(x.task.GetServiceAnnotations())
 		if !sameStack || other.task.GetServiceId() == x.task.GetServiceId() || !hasData(other.task) {
@@ -38,12 +40,21 @@ func (x *watch) activity(all map[string]*watch) activity {
 		}
 		a.othersBusy = true
 		if other.usual == nil {
-			a.othersNew = true
+			a.othersNew = a.othersNew || other.busyBeyondServing()
 		} else if other.meter.BusierThan(other.task, *other.usual) {
 			a.othersBusier = true
 		}
 	}
 	return a
+}
+
+// busyBeyondServing leaves out the CPU time of an application. Its visitors and queues use that whether it works or not,
+// and would keep a broken version in place.
+func (x *watch) busyBeyondServing() bool {
+	if x.application {
+		return x.meter.BusyOnDisk()
+	}
+	return x.meter.Busy(x.task)
 }
 
 // withWork decides whether the task is at work on data.
@@ -54,12 +65,16 @@ func (c candidate) withWork(w state.Wait, r reading) state.Wait {
 	// The usual load of a database may hide a migration, but not that of a task which is past its start.
 	cannotTell := !c.hasRequest() || r.answer != nil && r.row() == verdict.Unchecked
 	pastStart := c.rowOf(w, r).IsError() || w.For == "" && cannotTell
-	others := r.othersBusy
+	own, others := r.busy, r.othersBusy
+	if pastStart || r.row().Fails() {
+		own = r.busyBeyondServing
+	}
 	if pastStart {
 		others = r.othersBusier || r.othersNew
 	}
 	mayStillWork := w.AtWork && !r.measured
-	w.AtWork = w.Data && (r.busy || others || mayStillWork)
+	w.AtWork = w.Data && (own || others || mayStillWork)
+	w.Busy = w.Data && (r.busy || w.Busy && !r.measured)
 	return w
 }
 
@@ -102,15 +117,6 @@ func (x *watch) noteWork(work *skep.TaskWork, now time.Time) {
 	}
 }
 
-// DataMounts returns the volumes and folders to which a task can write.
-func DataMounts(spec *api.TaskSpec) []*api.Mount {
-	return slices.DeleteFunc(slices.Clone(spec.GetContainer().GetMounts()), func(m *api.Mount) bool {
-		return m.GetReadonly() || !claims.KindOf(nil, m).IsData()
-	})
-}
-
-func hasData(t *api.Task) bool { return len(DataMounts(t.GetSpec())) > 0 }
-
 // waitOf completes the wait of a task that has not been read yet. After a reboot, its swarmd may return after its engine.
 func waitOf(s *store.Snapshot, t *api.Task) state.Wait {
 	w := state.WaitOf(t)
@@ -139,9 +145,18 @@ func Waits(s *store.Snapshot, stack string) map[string][]state.Wait {
 
 // serviceAtWork returns a service of the stack that has a task at work, or "".
 func (c candidate) serviceAtWork() string {
+	return c.serviceThatWaits(func(w state.Wait) bool { return w.AtWork })
+}
+
+// anyBusy reports whether a new task of the stack is busy, such as the application behind a web server.
+func (c candidate) anyBusy() bool {
+	return c.serviceThatWaits(func(w state.Wait) bool { return w.Busy }) != ""
+}
+
+func (c candidate) serviceThatWaits(as func(state.Wait) bool) string {
 	waits := Waits(c.s, c.stack())
 	for _, name := range slices.Sorted(maps.Keys(waits)) {
-		if slices.ContainsFunc(waits[name], func(w state.Wait) bool { return w.AtWork }) {
+		if slices.ContainsFunc(waits[name], as) {
 			return name
 		}
 	}

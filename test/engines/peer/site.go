@@ -17,6 +17,7 @@ func serveSite(args []string) error {
 	lifetime := flags.Duration("lifetime", 0, "exit this long after the first request")
 	address := flags.String("listen", ":8080", "the address")
 	delay := flags.Duration("delay", 0, "the time for each answer")
+	compute := flags.Duration("compute", 0, "the CPU time for each answer")
 	home := flags.Int("home", http.StatusOK, "the status of /")
 	health := flags.Int("health", http.StatusOK, "the status of /healthz")
 	table := flags.String("table", "", "answer 500 until this file exists")
@@ -37,9 +38,7 @@ func serveSite(args []string) error {
 		}
 		override.Store(status)
 		go func() {
-			for end := time.Now().Add(d); time.Now().Before(end); {
-				step()
-			}
+			repeat(d, step)
 			override.Store(0)
 		}()
 	}
@@ -54,6 +53,7 @@ func serveSite(args []string) error {
 				time.AfterFunc(*lifetime, func() { os.Exit(1) })
 			}
 			time.Sleep(*delay)
+			repeat(*compute, func() {})
 			if _, err := os.Stat(*table); *table != "" && err != nil {
 				fmt.Println("no such table")
 				w.WriteHeader(http.StatusInternalServerError)
@@ -71,4 +71,11 @@ func serveSite(args []string) error {
 		fmt.Fprintln(w, os.WriteFile("/data/table", make([]byte, 2<<20), 0o600))
 	})
 	return serve(*address)
+}
+
+// repeat calls step for the time d.
+func repeat(d time.Duration, step func()) {
+	for end := time.Now().Add(d); time.Now().Before(end); {
+		step()
+	}
 }
