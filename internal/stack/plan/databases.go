@@ -5,14 +5,9 @@ import (
 	"slices"
 
 	"skep/api"
+	"skep/internal/health/site"
 	"skep/internal/state"
 )
-
-// databasePorts names the databases that usually listen on a TCP port.
-var databasePorts = map[uint32]string{
-	1433: "SQL Server", 1521: "Oracle", 2379: "etcd", 3306: "MySQL", 5432: "PostgreSQL", 5984: "CouchDB", 6379: "Redis",
-	7687: "Neo4j", 8086: "InfluxDB", 9042: "Cassandra", 9200: "Elasticsearch", 11211: "Memcached", 26257: "CockroachDB", 27017: "MongoDB",
-}
 
 // databaseWarnings says which database ports svc opens on all addresses, unless old has done so. Either may be nil.
 func databaseWarnings(old, svc *api.Service) []string {
@@ -22,7 +17,7 @@ func databaseWarnings(old, svc *api.Service) []string {
 		sameTarget := func(o *api.PortConfig) bool {
 			return o.GetTargetPort() == p.GetTargetPort() && o.GetProtocol() == p.GetProtocol()
 		}
-		database := databasePorts[p.GetTargetPort()]
+		database := site.DatabaseOn(p.GetTargetPort())
 		if database == "" || p.GetProtocol() != api.PortConfig_TCP || slices.ContainsFunc(seen, sameTarget) {
 			continue
 		}

@@ -18,7 +18,7 @@ func DataMounts(spec *api.TaskSpec) []*api.Mount {
 
 func hasData(t *api.Task) bool { return len(DataMounts(t.GetSpec())) > 0 }
 
-// isApplication reports whether t has a site, or shares data with one, as PHP-FPM and queue workers do. A database does neither.
+// isApplication reports whether t has a site, or shares data with one, as PHP-FPM and queue workers do.
 func isApplication(s *store.Snapshot, t *api.Task) bool {
 	data := DataMounts(t.GetSpec())
 	for svc := range s.Services.All() {

@@ -271,6 +271,7 @@ func TestComputingOfABrokenSiteIsNoWorkOnData(t *testing.T) {
 		"a new worker computes":             {500, "", "worker", "refused", "refused"},
 		"a new worker converts the files":   {500, "worker", "", "starting", "starting"},
 		"a new database computes":           {500, "", "db", "starting", "starting"},
+		"a database on its volume computes": {500, "", "neighbor", "starting", "starting"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inSwarm(t, func(s *swarm) {
@@ -280,6 +281,9 @@ func TestComputingOfABrokenSiteIsNoWorkOnData(t *testing.T) {
 				s.add("worker", &api.ContainerSpec{Mounts: append(volume("uploads"), volume("logs")...)})
 				s.add("db", &api.ContainerSpec{Mounts: volume("rows")})
 				s.add("backup", &api.ContainerSpec{Mounts: volume("rows")})
+				s.add("neighbor", &api.ContainerSpec{Mounts: volume("uploads")})
+				s.listen("neighbor", "[::]:5432")
+				s.listen("worker", "127.0.0.1:6379", "0.0.0.0:9000")
 				s.locked(func() { s.busy, s.computing = c.busy, c.computing })
 				s.outcome(45*time.Second, "new", c.soon)
 				s.elect()
@@ -305,6 +309,26 @@ func TestWebServerWaitsForAnApplicationThatComputes(t *testing.T) {
 		s.startFirst(200, 502)
 		s.outcome(4*time.Minute, "new", "starting")
 		s.outcome(2*time.Minute, "new", "refused")
+	})
+}
+
+func TestVisitorsOfARecoveredSiteDelayNothing(t *testing.T) {
+	inSwarm(t, func(s *swarm) {
+		s.deploy(nil)
+		s.edit(func(spec *api.ServiceSpec) {
+			spec.Task.GetContainer().Mounts = []*api.Mount{{Type: api.Mount_VOLUME, Source: "uploads", Target: "/data"}}
+		})
+		s.add("proxy", &api.ContainerSpec{Image: "traefik"})
+		s.locked(func() { s.statuses, s.computing = map[string]uint32{"new": 502}, "new" })
+		s.start("new", "0.0.0.0:80")
+		if w := state.WaitOf(s.outcome(30*time.Second, "new", "ready")); !w.Busy || w.AtWork {
+			t.Fatalf("while it answers 502, its wait is %+v, want it only busy", w)
+		}
+
+		s.locked(func() { s.statuses["new"] = 200 })
+		if w := state.WaitOf(s.outcome(30*time.Second, "new", "ready")); w.Busy || w.Data {
+			t.Errorf("once it works, its wait is %+v, want it no longer measured", w)
+		}
 	})
 }
 

@@ -235,7 +235,8 @@ func (w *Watcher) readCheck(ctx context.Context, x *watch) {
 // startRequest requests the sites of a task if its answer matters. A task that hangs must not delay the others.
 func (w *Watcher) startRequest(ctx context.Context, x *watch, requests *sync.WaitGroup, replies chan<- reply) {
 	wait := state.WaitOf(x.task)
-	matters := wait.For == state.ForAnswer || wait.For == "" && wait.AtWork
+	delaysUndo := wait.AtWork || wait.Busy
+	matters := wait.For == state.ForAnswer || wait.For == "" && delaysUndo
 	if !matters || x.asking || time.Since(x.askedAt) < maxHeldInterval {
 		return
 	}

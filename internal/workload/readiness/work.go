@@ -7,6 +7,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/health/site"
 	"skep/internal/health/verdict"
 	"skep/internal/state"
 	"skep/internal/state/collection"
@@ -49,9 +50,9 @@ func (x *watch) activity(all map[string]*watch) activity {
 }
 
 // busyBeyondServing leaves out the CPU time of an application. Its visitors and queues use that whether it works or not,
-// and would keep a broken version in place.
+// and would keep a broken version in place. A database can look like one, if it shares its socket or a folder of dumps with a site.
 func (x *watch) busyBeyondServing() bool {
-	if x.application {
+	if x.application && !site.ServesDatabase(x.sockets) {
 		return x.meter.BusyOnDisk()
 	}
 	return x.meter.Busy(x.task)
