@@ -9,6 +9,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"skep/api"
+	"skep/internal/state/trie"
 	"skep/model"
 )
 
@@ -117,10 +118,10 @@ func appendForDigest(b []byte, o Object) ([]byte, error) {
 
 // since yields the (old, new) pairs that differ from old, a table of the same kind. A
 // missing object is nil.
-func (t *Table[T]) since(old table) iter.Seq2[Object, Object] {
+func (t *tableOf[T]) since(old table) iter.Seq2[Object, Object] {
 	return func(yield func(Object, Object) bool) {
 		same := func(a, b T) bool { return Object(a) == Object(b) }
-		for _, d := range t.objects.Since(old.(*Table[T]).objects, same) {
+		for _, d := range trie.Since(t.objects, old.(*tableOf[T]).objects, same) {
 			if !yield(orNil(d.Old, d.HadOld), orNil(d.New, d.HasNew)) {
 				return
 			}

@@ -6,42 +6,44 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"skep/api"
-	"skep/store/hamt"
+	"skep/internal/state/trie"
 )
 
-// index maps a key to the IDs of the objects that have it.
+// index maps a key to the IDs of the objects that have it. It has no methods, for the reason given at tableOf.
 type index[K comparable] struct {
-	sets hamt.Map[K, ids]
+	sets trie.Map[K, ids]
 }
 
 // ids is a set of IDs, optimized for a single element.
 type ids struct {
 	one  string // set only if there is exactly one
-	many *hamt.Map[string, struct{}]
+	many *trie.Map[string, struct{}]
 }
 
-func (s ids) with(e *hamt.Edit, id string) ids {
+func (s ids) with(e *trie.Edit, id string) ids {
 	switch {
 	case s.many != nil:
-		many := s.many.Set(e, id, struct{}{})
+		many := trie.Set(*s.many, e, id, struct{}{})
 		return ids{many: &many}
 	case s.one == "" || s.one == id:
 		return ids{one: id}
 	}
-	many := hamt.New[string, struct{}](xxhash.Sum64String).Set(e, s.one, struct{}{}).Set(e, id, struct{}{})
+	many := trie.New[string, struct{}](xxhash.Sum64String)
+	many = trie.Set(many, e, s.one, struct{}{})
+	many = trie.Set(many, e, id, struct{}{})
 	return ids{many: &many}
 }
 
-func (s ids) without(e *hamt.Edit, id string) ids {
+func (s ids) without(e *trie.Edit, id string) ids {
 	if s.many == nil {
 		if s.one == id {
 			return ids{}
 		}
 		return s
 	}
-	many := s.many.Delete(e, id)
-	if many.Len() == 1 {
-		for id := range many.All() {
+	many := trie.Delete(*s.many, e, id)
+	if trie.Len(many) == 1 {
+		for id := range trie.All(many) {
 			return ids{one: id}
 		}
 	}
@@ -55,7 +57,7 @@ func (s ids) all() iter.Seq[string] {
 			_ = s.one == "" || yield(s.one)
 			return
 		}
-		for id := range s.many.All() {
+		for id := range trie.All(*s.many) {
 			if !yield(id) {
 				return
 			}
@@ -64,7 +66,7 @@ func (s ids) all() iter.Seq[string] {
 }
 
 func newIndex[K comparable](hash func(K) uint64) index[K] {
-	return index[K]{hamt.New[K, ids](hash)}
+	return index[K]{trie.New[K, ids](hash)}
 }
 
 func groupBy[K comparable, T Object](objects []T, key func(T) K) map[K][]T {
@@ -78,7 +80,7 @@ func groupBy[K comparable, T Object](objects []T, key func(T) K) map[K][]T {
 
 // collect builds an index in bulk, which is much faster than adding each object.
 func collect[K comparable, T Object](hash func(K) uint64, groups map[K][]T) index[K] {
-	return index[K]{hamt.Collect(hash, len(groups), func(yield func(K, ids) bool) {
+	return index[K]{trie.Collect(hash, len(groups), func(yield func(K, ids) bool) {
 		for k, members := range groups {
 			if !yield(k, idsOf(members)) {
 				return
@@ -91,7 +93,7 @@ func idsOf[T Object](members []T) ids {
 	if len(members) == 1 {
 		return ids{one: members[0].GetId()}
 	}
-	many := hamt.Collect(xxhash.Sum64String, len(members), func(yield func(string, struct{}) bool) {
+	many := trie.Collect(xxhash.Sum64String, len(members), func(yield func(string, struct{}) bool) {
 		for _, o := range members {
 			if !yield(o.GetId(), struct{}{}) {
 				return
@@ -101,35 +103,35 @@ func idsOf[T Object](members []T) ids {
 	return ids{many: &many}
 }
 
-func (x *index[K]) add(e *hamt.Edit, k K, id string) {
-	set, _ := x.sets.Get(k)
-	x.sets = x.sets.Set(e, k, set.with(e, id))
+func addID[K comparable](x *index[K], e *trie.Edit, k K, id string) {
+	set, _ := trie.Get(x.sets, k)
+	x.sets = trie.Set(x.sets, e, k, set.with(e, id))
 }
 
-func (x *index[K]) drop(e *hamt.Edit, k K, id string) {
-	set, ok := x.sets.Get(k)
+func dropID[K comparable](x *index[K], e *trie.Edit, k K, id string) {
+	set, ok := trie.Get(x.sets, k)
 	if !ok {
 		return
 	}
 	if set = set.without(e, id); set == (ids{}) {
-		x.sets = x.sets.Delete(e, k)
+		x.sets = trie.Delete(x.sets, e, k)
 		return
 	}
-	x.sets = x.sets.Set(e, k, set)
+	x.sets = trie.Set(x.sets, e, k, set)
 }
 
 // slots indexes tasks by service and slot. Tasks of a global service use slot 0.
 type slots struct {
-	services hamt.Map[string, index[uint64]]
+	services trie.Map[string, index[uint64]]
 }
 
-func newSlots() slots { return slots{hamt.New[string, index[uint64]](xxhash.Sum64String)} }
+func newSlots() slots { return slots{trie.New[string, index[uint64]](xxhash.Sum64String)} }
 
 // collectSlots builds the slot index in bulk.
 func collectSlots(tasks []*api.Task) slots {
 	services := groupBy(tasks, (*api.Task).GetServiceId)
 	delete(services, "")
-	return slots{hamt.Collect(xxhash.Sum64String, len(services), func(yield func(string, index[uint64]) bool) {
+	return slots{trie.Collect(xxhash.Sum64String, len(services), func(yield func(string, index[uint64]) bool) {
 		for id, group := range services {
 			if !yield(id, collect(hashSlot, groupBy(group, (*api.Task).GetSlot))) {
 				return
@@ -145,26 +147,27 @@ func hashSlot(number uint64) uint64 {
 	return number>>block&(1<<(width-block)-1) | number&(1<<block-1)<<(width-block) | number>>width<<width
 }
 
-func (x *slots) add(e *hamt.Edit, t *api.Task) {
-	group, ok := x.services.Get(t.GetServiceId())
+func (x *slots) add(e *trie.Edit, t *api.Task) {
+	group, ok := trie.Get(x.services, t.GetServiceId())
 	if !ok {
 		group = newIndex(hashSlot)
 	}
-	group.add(e, t.GetSlot(), t.GetId())
-	x.services = x.services.Set(e, t.GetServiceId(), group)
+	addID(&group, e, t.GetSlot(), t.GetId())
+	x.services = trie.Set(x.services, e, t.GetServiceId(), group)
 }
 
-func (x *slots) drop(e *hamt.Edit, t *api.Task) {
-	group, _ := x.services.Get(t.GetServiceId())
-	if group.drop(e, t.GetSlot(), t.GetId()); group.sets.Len() == 0 {
-		x.services = x.services.Delete(e, t.GetServiceId())
+func (x *slots) drop(e *trie.Edit, t *api.Task) {
+	group, _ := trie.Get(x.services, t.GetServiceId())
+	dropID(&group, e, t.GetSlot(), t.GetId())
+	if trie.Len(group.sets) == 0 {
+		x.services = trie.Delete(x.services, e, t.GetServiceId())
 		return
 	}
-	x.services = x.services.Set(e, t.GetServiceId(), group)
+	x.services = trie.Set(x.services, e, t.GetServiceId(), group)
 }
 
 // reindexTask updates the node and slot indexes.
-func (s *Snapshot) reindexTask(e *hamt.Edit, old, new *api.Task) {
+func (s *Snapshot) reindexTask(e *trie.Edit, old, new *api.Task) {
 	updateIndex(e, &s.byNode, old, new, (*api.Task).GetNodeId)
 	if old.GetServiceId() == new.GetServiceId() && old.GetSlot() == new.GetSlot() {
 		return
@@ -177,40 +180,40 @@ func (s *Snapshot) reindexTask(e *hamt.Edit, old, new *api.Task) {
 	}
 }
 
-func updateIndex[K comparable, T Object](e *hamt.Edit, x *index[K], old, new T, key func(T) K) {
+func updateIndex[K comparable, T Object](e *trie.Edit, x *index[K], old, new T, key func(T) K) {
 	var none K
 	prev, cur := key(old), key(new)
 	if prev == cur { // a nil object has the zero key
 		return
 	}
 	if prev != none {
-		x.drop(e, prev, old.GetId())
+		dropID(x, e, prev, old.GetId())
 	}
 	if cur != none {
-		x.add(e, cur, new.GetId())
+		addID(x, e, cur, new.GetId())
 	}
 }
 
 // reindexService updates the secret and config indexes.
-func (s *Snapshot) reindexService(e *hamt.Edit, old, new *api.Service) {
+func (s *Snapshot) reindexService(e *trie.Edit, old, new *api.Service) {
 	if old.GetSpec() == new.GetSpec() {
 		return
 	}
 	for kind, id := range references(old.GetSpec().GetTask()) {
-		s.references(kind).drop(e, id, old.GetId())
+		dropID(s.references(kind), e, id, old.GetId())
 	}
 	for kind, id := range references(new.GetSpec().GetTask()) {
-		s.references(kind).add(e, id, new.GetId())
+		addID(s.references(kind), e, id, new.GetId())
 	}
 }
 
 // reindexVolume updates the index of volumes by node.
-func (s *Snapshot) reindexVolume(e *hamt.Edit, old, new *api.Volume) {
+func (s *Snapshot) reindexVolume(e *trie.Edit, old, new *api.Volume) {
 	for _, p := range old.GetPublishStatus() {
-		s.volumesOn.drop(e, p.GetNodeId(), old.GetId())
+		dropID(&s.volumesOn, e, p.GetNodeId(), old.GetId())
 	}
 	for _, p := range new.GetPublishStatus() {
-		s.volumesOn.add(e, p.GetNodeId(), new.GetId())
+		addID(&s.volumesOn, e, p.GetNodeId(), new.GetId())
 	}
 }
 

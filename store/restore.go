@@ -14,8 +14,8 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"skep/api"
+	"skep/internal/state/trie"
 	"skep/model"
-	"skep/store/hamt"
 )
 
 // Restore replaces the state with one written by WriteTo, and forces subscribers to
@@ -226,7 +226,7 @@ func (b recordBatch) decode() recordBatch {
 func (s *Snapshot) indexTasks(tasks []*api.Task) {
 	var group sync.WaitGroup
 	group.Go(func() {
-		s.Tasks.objects = hamt.Collect(xxhash.Sum64String, len(tasks), func(yield func(string, *api.Task) bool) {
+		s.Tasks.objects = trie.Collect(xxhash.Sum64String, len(tasks), func(yield func(string, *api.Task) bool) {
 			for _, t := range tasks {
 				if !yield(t.Id, t) {
 					return

@@ -6,7 +6,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"skep/api"
-	"skep/store/hamt"
+	"skep/internal/state/trie"
 )
 
 // Snapshot is one state of the cluster. Outside a transaction it is immutable. Its
@@ -22,7 +22,7 @@ type Snapshot struct {
 	*coldTables
 
 	version uint64
-	edit    *hamt.Edit // owns the trie nodes created since begin, until seal
+	edit    *trie.Edit // owns the trie nodes created since begin, until seal
 }
 
 // coldTables is the rarely written part of a snapshot. It is copied only on write.
@@ -39,7 +39,7 @@ type coldTables struct {
 	byKind             index[string] // resources
 	volumesOn          index[string] // volumes
 
-	writer *hamt.Edit // identifies the only snapshot that may modify this copy
+	writer *trie.Edit // identifies the only snapshot that may modify this copy
 }
 
 func empty() *Snapshot {
@@ -72,9 +72,9 @@ func (s *Snapshot) Version() uint64 { return s.version }
 func (s *Snapshot) TasksOf(serviceID string) iter.Seq[*api.Task] {
 	return func(yield func(*api.Task) bool) {
 		s.edit.Share()
-		group, _ := s.slots.services.Get(serviceID)
+		group, _ := trie.Get(s.slots.services, serviceID)
 		objects := s.Tasks.objects
-		for _, set := range group.sets.All() {
+		for _, set := range trie.All(group.sets) {
 			if !yieldByID(objects, set, yield) {
 				return
 			}
@@ -86,8 +86,8 @@ func (s *Snapshot) TasksOf(serviceID string) iter.Seq[*api.Task] {
 func (s *Snapshot) TasksInSlot(serviceID string, number uint64) iter.Seq[*api.Task] {
 	return func(yield func(*api.Task) bool) {
 		s.edit.Share()
-		group, _ := s.slots.services.Get(serviceID)
-		set, _ := group.sets.Get(number)
+		group, _ := trie.Get(s.slots.services, serviceID)
+		set, _ := trie.Get(group.sets, number)
 		yieldByID(s.Tasks.objects, set, yield)
 	}
 }
@@ -121,15 +121,15 @@ func (s *Snapshot) VolumesOn(nodeID string) iter.Seq[*api.Volume] {
 func lookUp[K comparable, T Object](s *Snapshot, x *index[K], k K, t *Table[T]) iter.Seq[T] {
 	return func(yield func(T) bool) {
 		s.edit.Share()
-		set, _ := x.sets.Get(k)
+		set, _ := trie.Get(x.sets, k)
 		yieldByID(t.objects, set, yield)
 	}
 }
 
 // yieldByID yields the objects in set. It returns false if yield does.
-func yieldByID[T Object](objects hamt.Map[string, T], set ids, yield func(T) bool) bool {
+func yieldByID[T Object](objects trie.Map[string, T], set ids, yield func(T) bool) bool {
 	for id := range set.all() {
-		if o, ok := objects.Get(id); ok && !yield(o) {
+		if o, ok := trie.Get(objects, id); ok && !yield(o) {
 			return false
 		}
 	}
@@ -150,25 +150,25 @@ func Get[T Object](s *Snapshot, id string) (T, bool) {
 func (s *Snapshot) table(kind Kind) table {
 	switch kind {
 	case KindNode:
-		return &s.Nodes
+		return asTable(&s.Nodes)
 	case KindService:
-		return &s.Services
+		return asTable(&s.Services)
 	case KindTask:
-		return &s.Tasks
+		return asTable(&s.Tasks)
 	case KindNetwork:
-		return &s.Networks
+		return asTable(&s.Networks)
 	case KindCluster:
-		return &s.Clusters
+		return asTable(&s.Clusters)
 	case KindSecret:
-		return &s.Secrets
+		return asTable(&s.Secrets)
 	case KindConfig:
-		return &s.Configs
+		return asTable(&s.Configs)
 	case KindVolume:
-		return &s.Volumes
+		return asTable(&s.Volumes)
 	case KindExtension:
-		return &s.Extensions
+		return asTable(&s.Extensions)
 	case KindResource:
-		return &s.Resources
+		return asTable(&s.Resources)
 	}
 	return nil
 }
@@ -187,7 +187,7 @@ func (s *Snapshot) tables() iter.Seq2[Kind, table] {
 // begin returns a working copy that may be written until it is sealed.
 func (s *Snapshot) begin() *Snapshot {
 	next := *s
-	next.edit = new(hamt.Edit)
+	next.edit = new(trie.Edit)
 	return &next
 }
 

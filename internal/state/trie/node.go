@@ -1,4 +1,4 @@
-package hamt
+package trie
 
 import "math/bits"
 
@@ -77,23 +77,23 @@ func bit(h uint64, shift uint) uint32 { return 1 << (h >> shift & mask) }
 // rank returns how many slots of set come before b.
 func rank(set, b uint32) int { return bits.OnesCount32(set & (b - 1)) }
 
-// entry returns the entry in a slot, or nil.
-func (n *node[K, V]) entry(slot uint32) *entry[K, V] {
+// entryAt returns the entry in a slot, or nil.
+func entryAt[K comparable, V any](n *node[K, V], slot uint32) *entry[K, V] {
 	if n.entryMap&slot == 0 {
 		return nil
 	}
 	return &n.entries[rank(n.entryMap, slot)]
 }
 
-// child returns the node in a slot, or nil.
-func (n *node[K, V]) child(slot uint32) *node[K, V] {
+// childAt returns the node in a slot, or nil.
+func childAt[K comparable, V any](n *node[K, V], slot uint32) *node[K, V] {
 	if n.nodeMap&slot == 0 {
 		return nil
 	}
 	return n.nodes[rank(n.nodeMap, slot)]
 }
 
-func (n *node[K, V]) get(h uint64, k K) (V, bool) {
+func get[K comparable, V any](n *node[K, V], h uint64, k K) (V, bool) {
 	for shift := uint(0); shift < depth; shift += width {
 		b := bit(h, shift)
 		switch {
@@ -119,14 +119,14 @@ func (n *node[K, V]) get(h uint64, k K) (V, bool) {
 	return zero, false
 }
 
-func (n *node[K, V]) all(yield func(K, V) bool) bool {
+func all[K comparable, V any](n *node[K, V], yield func(K, V) bool) bool {
 	for i := range n.entries {
 		if !yield(n.entries[i].key, n.entries[i].val) {
 			return false
 		}
 	}
 	for _, c := range n.nodes {
-		if !c.all(yield) {
+		if !all(c, yield) {
 			return false
 		}
 	}

@@ -1,4 +1,4 @@
-package hamt
+package trie
 
 import (
 	"iter"

@@ -1,4 +1,4 @@
-package hamt
+package trie
 
 import "iter"
 
@@ -12,7 +12,7 @@ type Difference[V any] struct {
 // Since yields the keys whose values differ between old and m, according to same. It
 // skips shared subtrees, so comparing two versions of a map takes time proportional to
 // the changes. Both maps must use the same hash function.
-func (m Map[K, V]) Since(old Map[K, V], same func(a, b V) bool) iter.Seq2[K, Difference[V]] {
+func Since[K comparable, V any](m, old Map[K, V], same func(a, b V) bool) iter.Seq2[K, Difference[V]] {
 	return func(yield func(K, Difference[V]) bool) {
 		c := comparison[K, V]{same: same, yield: yield}
 		c.nodes(old.root, m.root, 0)
@@ -31,9 +31,9 @@ func (c *comparison[K, V]) nodes(a, b *node[K, V], shift uint) bool {
 	case a == b:
 		return true
 	case a == nil:
-		return b.all(func(k K, v V) bool { return c.yield(k, Difference[V]{New: v, HasNew: true}) })
+		return all(b, func(k K, v V) bool { return c.yield(k, Difference[V]{New: v, HasNew: true}) })
 	case b == nil:
-		return a.all(func(k K, v V) bool { return c.yield(k, Difference[V]{Old: v, HadOld: true}) })
+		return all(a, func(k K, v V) bool { return c.yield(k, Difference[V]{Old: v, HadOld: true}) })
 	case shift >= depth:
 		return c.lists(a, b)
 	}
@@ -48,15 +48,15 @@ func (c *comparison[K, V]) nodes(a, b *node[K, V], shift uint) bool {
 
 // slot compares one slot of two nodes.
 func (c *comparison[K, V]) slot(a, b *node[K, V], s uint32, shift uint) bool {
-	switch old, new := a.entry(s), b.entry(s); {
+	switch old, new := entryAt(a, s), entryAt(b, s); {
 	case old != nil && new != nil:
 		return c.entries(old, new)
 	case old != nil:
-		return c.entryAndNode(old, b.child(s), c.emit)
+		return c.entryAndNode(old, childAt(b, s), c.emit)
 	case new != nil:
-		return c.entryAndNode(new, a.child(s), func(k K, cur, prev *V) bool { return c.emit(k, prev, cur) })
+		return c.entryAndNode(new, childAt(a, s), func(k K, cur, prev *V) bool { return c.emit(k, prev, cur) })
 	}
-	return c.nodes(a.child(s), b.child(s), shift+width)
+	return c.nodes(childAt(a, s), childAt(b, s), shift+width)
 }
 
 // entries compares two entries in the same slot.
@@ -71,7 +71,7 @@ func (c *comparison[K, V]) entries(old, new *entry[K, V]) bool {
 // report receives the value from the entry's map first. A missing value is nil.
 func (c *comparison[K, V]) entryAndNode(e *entry[K, V], n *node[K, V], report func(k K, own, others *V) bool) bool {
 	found := false
-	if n != nil && !n.all(func(k K, v V) bool {
+	if n != nil && !all(n, func(k K, v V) bool {
 		if k == e.key {
 			found = true
 			return report(k, &e.val, &v)

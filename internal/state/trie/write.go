@@ -1,4 +1,4 @@
-package hamt
+package trie
 
 import "slices"
 
@@ -31,8 +31,8 @@ func (w writer[K, V]) set(n *node[K, V], shift uint, h uint64, k K, v V) (_ *nod
 		if old := n.entries[i]; old.key != k {
 			below := w.pair(shift+width, w.hash(old.key), old, h, entry[K, V]{k, v})
 			n = w.own(n)
-			n.dropEntry(i, b)
-			n.addNode(below, b)
+			dropEntry(n, i, b)
+			addNode(n, below, b)
 			return n, true
 		}
 		if !w.keep {
@@ -50,7 +50,7 @@ func (w writer[K, V]) set(n *node[K, V], shift uint, h uint64, k K, v V) (_ *nod
 		n.nodes[i] = c
 		return n, added
 	case w.owner != nil && n.owner == w.owner && (len(n.entries) < cap(n.entries) || len(n.nodes) > 0):
-		n.addEntry(entry[K, V]{k, v}, b)
+		addEntry(n, entry[K, V]{k, v}, b)
 		return n, true
 	default: // copy and insert in one step
 		c, i := newNode[K, V](w.owner, len(n.entries)+1, len(n.nodes)), rank(n.entryMap, b)
@@ -112,7 +112,7 @@ func (w writer[K, V]) remove(n *node[K, V], shift uint, h uint64, k K) (_ *node[
 			return n, false
 		}
 		n = w.own(n)
-		n.dropEntry(i, b)
+		dropEntry(n, i, b)
 		return n, true
 	case n.nodeMap&b != 0:
 		i := rank(n.nodeMap, b)
@@ -122,8 +122,8 @@ func (w writer[K, V]) remove(n *node[K, V], shift uint, h uint64, k K) (_ *node[
 			return n, false
 		case len(c.nodes) == 0 && len(c.entries) == 1:
 			n = w.own(n)
-			n.dropNode(i, b)
-			n.addEntry(c.entries[0], b)
+			dropNode(n, i, b)
+			addEntry(n, c.entries[0], b)
 		case c != n.nodes[i]:
 			n = w.own(n)
 			n.nodes[i] = c
@@ -134,24 +134,24 @@ func (w writer[K, V]) remove(n *node[K, V], shift uint, h uint64, k K) (_ *node[
 	}
 }
 
-// The following methods modify n in place. The writer must own n.
+// The following functions modify n in place. The writer must own n.
 
-func (n *node[K, V]) addEntry(e entry[K, V], b uint32) {
+func addEntry[K comparable, V any](n *node[K, V], e entry[K, V], b uint32) {
 	n.entries = insert(n.entries, rank(n.entryMap, b), e)
 	n.entryMap |= b
 }
 
-func (n *node[K, V]) dropEntry(i int, b uint32) {
+func dropEntry[K comparable, V any](n *node[K, V], i int, b uint32) {
 	n.entries = slices.Delete(n.entries, i, i+1)
 	n.entryMap &^= b
 }
 
-func (n *node[K, V]) addNode(c *node[K, V], b uint32) {
+func addNode[K comparable, V any](n *node[K, V], c *node[K, V], b uint32) {
 	n.nodes = insert(n.nodes, rank(n.nodeMap, b), c)
 	n.nodeMap |= b
 }
 
-func (n *node[K, V]) dropNode(i int, b uint32) {
+func dropNode[K comparable, V any](n *node[K, V], i int, b uint32) {
 	n.nodes = slices.Delete(n.nodes, i, i+1)
 	n.nodeMap &^= b
 }

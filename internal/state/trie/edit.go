@@ -1,4 +1,4 @@
-package hamt
+package trie
 
 // Edit lets a writer modify in place the nodes it has created. With a nil *Edit, every
 // write copies its path. Call Share before publishing a map written through an Edit.
