@@ -13,13 +13,17 @@ SYSTEMS ?= linux darwin
 # Earlier releases, other engines and disk images are kept outside the clone, so that every checkout shares them.
 export SKEP_CACHE ?= $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/skep
 # Every target compiles with the settings of the packages, so that all targets and checkouts share Go's build cache.
+# The packages have no information for debuggers, and stack traces and profiles need none.
 export CGO_ENABLED ?= 0
-export GOFLAGS := $(filter-out -trimpath,$(shell $(GO) env GOFLAGS)) -trimpath
+SHARED_FLAGS := -trimpath -gcflags=all=-dwarf=false
+export GOFLAGS := $(SHARED_FLAGS) $(filter-out $(SHARED_FLAGS),$(shell $(GO) env GOFLAGS))
+# Collecting garbage less often saves the compiler and the linker about a fifth of their CPU time.
+FAST_GO := GOGC=400 GOMEMLIMIT=1GiB $(GO)
 
 VERSION := $(shell sed -n 's/^const Number = "\(.*\)"/\1/p' internal/sys/version/version.go)
 COMMIT := $(shell git describe --always --abbrev=7 --dirty=.dirty --exclude='*' 2>/dev/null)
 GO_LDFLAGS := -X skep/internal/sys/version.commit=$(COMMIT)
-BUILD := $(GO) build -ldflags '$(GO_LDFLAGS)'
+BUILD := $(FAST_GO) build -ldflags '-w $(GO_LDFLAGS)'
 
 COMMANDS := $(patsubst %/main.go,./%,$(wildcard cmd/*/main.go examples/*/main.go))
 MODULES := tools/protogen test/interop test/browser test/chaos test/engines
