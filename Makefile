@@ -26,7 +26,7 @@ GO_LDFLAGS := -X skep/internal/sys/version.commit=$(COMMIT)
 BUILD := $(FAST_GO) build -ldflags '-w $(GO_LDFLAGS)'
 
 COMMANDS := $(patsubst %/main.go,./%,$(wildcard cmd/*/main.go examples/*/main.go))
-MODULES := tools/protogen test/interop test/browser test/chaos test/engines
+MODULES := tools/apidiff tools/protogen test/interop test/browser test/chaos test/engines
 
 LINT := $(GO) tool -modfile=$(CURDIR)/tools/golangci-lint/go.mod golangci-lint
 VULN := $(GO) tool -modfile=$(CURDIR)/tools/govulncheck/go.mod govulncheck
@@ -104,7 +104,7 @@ vet:
 check: commands lint test ## Build, lint and test; run this before a commit.
 
 .PHONY: check-release
-check-release: ## Test every feature and release once (TARGETS='a b').
+check-release: ## Test every feature once (TARGETS='a b').
 	@exec .ci/release $(TARGETS)
 
 .PHONY: test-hosts

@@ -11,7 +11,7 @@ bench-scale: ## Plot the manager's CPU time and memory by the size of the swarm.
 	$(call LOCK_AND_MAKE,commands); \
 	exec $(BIN)/swarmbench scale --swarmd $(BIN)/swarmd --svg $(BIN)/scale.svg $(BENCH_FLAGS)
 bench-compare: ## Compare with the latest release, and with Docker 28 or SKEP_ENGINE=DIR.
-	$(call LOCK_AND_MAKE,commands $(lastword $(RELEASE_APIS))); \
+	$(call LOCK_AND_MAKE,commands latest-release); \
 	$(if $(SKEP_ENGINE),$(SKEP_ENGINE)/dockerd --version,tools/get-engine 28 $(SKEP_CACHE)/engine28); \
 	PATH=$(abspath $(or $(SKEP_ENGINE),$(SKEP_CACHE)/engine28/bin)):$$PATH exec unshare --net sh -c 'ip link set lo up && exec "$$@"' sh \
 		$(BIN)/swarmbench compare --release $(SKEP_CACHE)/release-$(LATEST)/swarmd $(BENCH_FLAGS)

@@ -12,16 +12,20 @@ export RAPID_SEED ?= $(SEED)
 UNIT_TEST := GOGC=400 $(GO) test -vet=off
 # Go's test cache does not notice a change to the programs that a test starts.
 PROGRAM_TEST := SKEP_BIN=$${SKEP_BIN:-$(BIN)} $(GO) test -vet=off -count=1
-ENGINE_TEST := cd test/engines && $(PROGRAM_TEST) -tags=slow -timeout=120m
+# Engine tests share one budget of engines. Each has its own time limit, because -timeout would count the wait for them.
+ENGINE_TEST := cd test/engines && $(PROGRAM_TEST) -tags=slow -timeout=0
 
 # The releases that this tree must stay compatible with. internal/testing/upgrade names them too.
-RELEASES := 4cbf4b0 e845c70 810a147 9888c0d3 b2929b82 cea8cf2d 116bc313
+RELEASES := 4cbf4b0 e845c70 810a147 9888c0d3 b2929b82 cea8cf2d 116bc313 da862be5
+EARLIEST := $(firstword $(RELEASES))
 LATEST := $(lastword $(RELEASES))
-RELEASE_APIS := $(RELEASES:%=$(SKEP_CACHE)/release-%/api)
 
-.PHONY: releases
-releases: $(RELEASE_APIS)
-$(SKEP_CACHE)/release-%/api:
+# A release takes minutes to build, so only the soak builds them all.
+.PHONY: first-release latest-release releases
+first-release: $(SKEP_CACHE)/release-$(EARLIEST)/swarmd
+latest-release: $(SKEP_CACHE)/release-$(LATEST)/swarmd
+releases: $(RELEASES:%=$(SKEP_CACHE)/release-%/swarmd)
+$(SKEP_CACHE)/release-%/swarmd:
 	GO=$(GO) tools/build-release $* $(@D)
 
 ## Without Docker
@@ -47,20 +51,18 @@ cross: ## The programs compile for arm64 and macOS.
 	GOOS=darwin GOARCH=amd64 $(GO) build -o /dev/null ./cmd/swarmctl
 
 .PHONY: apidiff
-apidiff: releases ## The exported Go API is compatible with every release.
-	for api in $(RELEASE_APIS); do \
-		changes=$$($(GO) tool -modfile=tools/apidiff/go.mod apidiff -m -incompatible $$api skep); \
-		if [[ -n $$changes ]]; then echo "$$api: $$changes"; exit 1; fi; \
-	done
+apidiff: ## The exported Go API is compatible with every release.
+	cd tools/apidiff && $(UNIT_TEST) . $(TESTFLAGS)
+	$(FAST_GO) run -C tools/apidiff . ../.. $(RELEASES)
 
 UPGRADE_TEST := $(PROGRAM_TEST) -tags=upgrade -timeout=30m ./internal/testing/upgrade
 
-.PHONY: test-upgrade test-upgrade-latest test-upgrade-older
-test-upgrade: apidiff test-upgrade-latest test-upgrade-older
-test-upgrade-latest: commands $(lastword $(RELEASE_APIS)) ## Upgrade a running swarm from the latest release, and go back.
+.PHONY: test-upgrade test-upgrade-latest test-upgrade-first
+test-upgrade: apidiff test-upgrade-latest test-upgrade-first test-upgrade-between
+test-upgrade-latest: commands latest-release ## Upgrade a running swarm from the latest release, and go back.
 	$(UPGRADE_TEST) -run=/$(LATEST) $(TESTFLAGS)
-test-upgrade-older: commands releases ## The same from each earlier release.
-	$(UPGRADE_TEST) -skip=/$(LATEST) $(TESTFLAGS)
+test-upgrade-first: commands first-release ## The same from the first release.
+	$(UPGRADE_TEST) -run=/$(EARLIEST) $(TESTFLAGS)
 
 .PHONY: test-processes rollout test-memory
 test-processes: ## Scripts with real swarmd processes.
@@ -125,15 +127,15 @@ MAIN_FEATURES := $(MAIN_FEATURES)|^TestPaired$$/^(compose|exec|firewall|health|m
 OWN_TARGETS := ^Test(Apps|DeployChecks|PowerCuts|Scripts|Paired|Takeover|Backups|SlowBackups|SlowNetwork|MoveFaults|Soak)|Numbers$$
 
 .PHONY: test-engines test-engines-main test-engines-workers test-engines-paired test-engines-other
-test-engines: build releases ## All but the slow tests (TESTFLAGS='-run TestPaired/sites' selects one).
-	cd test/engines && $(PROGRAM_TEST) -parallel=4 -timeout=60m -skip="$${SKIP_ENGINE_TESTS:-}" ./... $(TESTFLAGS)
-test-engines-main: build releases ## One script for each main feature.
+test-engines: build latest-release ## All but the slow tests (TESTFLAGS='-run TestPaired/sites' selects one).
+	cd test/engines && $(PROGRAM_TEST) -parallel=4 -timeout=0 -skip="$${SKIP_ENGINE_TESTS:-}" ./... $(TESTFLAGS)
+test-engines-main: build latest-release ## One script for each main feature.
 	$(ENGINE_TEST) -parallel=4 -run='$(MAIN_FEATURES)' . $(TESTFLAGS)
 test-engines-workers: build ## Engines that join as workers, without a swarmd.
 	$(ENGINE_TEST) -parallel=3 -run='^TestScripts' . $(TESTFLAGS)
 test-engines-paired: build ## Engines with a swarmd on their host.
 	$(ENGINE_TEST) -parallel=3 -run='^TestPaired' . $(TESTFLAGS)
-test-engines-other: build releases ## Comparisons with Docker and Compose, and upgrades with data.
+test-engines-other: build latest-release ## Comparisons with Docker and Compose, and upgrades with data.
 	$(ENGINE_TEST) -parallel=2 -skip='$(OWN_TARGETS)' . $(TESTFLAGS)
 
 .PHONY: test-engines-deploys test-engines-network test-engines-moves test-engines-backups test-engines-takeover
@@ -143,14 +145,14 @@ test-engines-network: build ## Faults of the network between nodes.
 	$(ENGINE_TEST) -parallel=2 -run='^TestSlowNetwork' . $(TESTFLAGS)
 test-engines-moves: build ## Five faults during the move of a volume.
 	$(ENGINE_TEST) -parallel=2 -run='^TestMoveFaults' . $(TESTFLAGS)
-test-engines-backups: build releases ## Backups, disasters and restores.
+test-engines-backups: build latest-release ## Backups, disasters and restores.
 	$(BUILD) -tags=shortstall -o $(BIN)/shortstall/bin/ ./cmd/swarmd
 	GO=$(GO) tools/build-restic $(BIN)/shortstall/libexec/skep
-	$(ENGINE_TEST) -parallel=2 -run='^Test(Slow)?Backups' . $(TESTFLAGS)
+	$(ENGINE_TEST) -parallel=3 -run='^Test(Slow)?Backups' . $(TESTFLAGS)
 test-engines-takeover: build ## Every takeover, with one version of the engine.
-	$(ENGINE_TEST) -parallel=2 -run='^TestTakeover' . $(TESTFLAGS)
+	$(ENGINE_TEST) -parallel=3 -run='^TestTakeover' . $(TESTFLAGS)
 
-LIFE_TEST = export LIFE_SEED=$${LIFE_SEED:-$(SEED)} LIFE_ROUNDS=$${LIFE_ROUNDS:-$(1)}; $(ENGINE_TEST) -v -timeout=0 ./life
+LIFE_TEST = export LIFE_SEED=$${LIFE_SEED:-$(SEED)} LIFE_ROUNDS=$${LIFE_ROUNDS:-$(1)}; $(ENGINE_TEST) -v ./life
 
 .PHONY: test-life-short
 test-life-short: build ## 20 rounds that mix operations and faults on three managers.
@@ -195,6 +197,10 @@ race-rest: ## The race detector on all other concurrent packages.
 race-real-time:
 	$(RACE_TEST) $(or $(RACE_PACKAGES:%=./%),$(filter-out $(FAKE_TIME),$(CONCURRENT))) $(TESTFLAGS)
 
+.PHONY: test-upgrade-between
+test-upgrade-between: commands releases ## test-upgrade-latest from each release between the first and the latest.
+	$(UPGRADE_TEST) -skip='/($(EARLIEST)|$(LATEST))' $(TESTFLAGS)
+
 .PHONY: chaos test-life
 chaos: commands ## CHAOS_ROUNDS (default 50) rounds, longer faults, and no needless election.
 	$(call CHAOS_TEST,50) -timeout=0 $(TESTFLAGS)
@@ -208,7 +214,7 @@ test-apps: build app-images ## test-apps-short with ten good and three bad deplo
 .PHONY: test-engines-long test-engines-variants test-engines-slow
 test-engines-long: build ## Half an hour without a false alarm, and the real limit of a hung backup.
 	$(ENGINE_TEST) -parallel=4 -run='^TestSoakWaits' . $(TESTFLAGS)
-test-engines-variants: build ## The other faults of moves, types of storage and rounds, and a full subnet.
+test-engines-variants: build releases ## The other faults of moves, types of storage, rounds and releases, and a full subnet.
 	$(ENGINE_TEST) -parallel=2 -run='^TestSoak' -skip='^TestSoakWaits' . $(TESTFLAGS)
 test-engines-slow: test-engines-network test-engines-moves test-engines-backups test-engines-long test-engines-variants
 

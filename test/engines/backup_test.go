@@ -12,13 +12,13 @@ import (
 // TestBackups runs the scripts about backups. Each disaster has one type of storage here, and the other in TestSoakBackups.
 func TestBackups(t *testing.T) {
 	t.Parallel()
+	release := "RELEASE=" + releasedBinaries(t, latestRelease)
 	runBackupScripts(t, map[string]string{
 		"node_lost": "STORAGE=s3", "all_lost": "STORAGE=sftp", "consistency": "ROUNDS=2", "pause": "STORAGE=folder",
-		"dumps": "STORAGE=folder", "break_in": "STORAGE=rest", "record": "RELEASE=" + releasedBinaries(t, release4),
+		"dumps": "STORAGE=folder", "break_in": "STORAGE=rest", "record": release, "project": release,
 		"stack": "STORAGE=folder", "room": "STORAGE=folder", "new_manager": "STORAGE=folder", "elsewhere": "STORAGE=folder",
 		"undo": "STORAGE=folder", "undo_elsewhere": "STORAGE=folder", "removed": "STORAGE=folder",
-		"mounts":  "RELEASE=" + releasedBinaries(t, release5),
-		"project": "RELEASE=" + releasedBinaries(t, release5),
+		"mounts": release + " CLAIMED=listed.sock",
 	})
 }
 

@@ -9,13 +9,20 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 )
 
-// The commits of releases 0.4.0 to 0.7.0.
-const release4, release5, release6, release7 = "9888c0d3", "b2929b82", "cea8cf2d", "116bc313"
+// The commits of releases 0.4.0 to 0.8.0.
+const release4, release5, release6, release7, release8 = "9888c0d3", "b2929b82", "cea8cf2d", "116bc313", "da862be5"
+
+// latestRelease is the only one of these that the release check builds. Tests with the others belong to the soak.
+const latestRelease = release8
 
 // TestUpgrade runs the scripts that start with the programs of a release, which are in $RELEASE.
 func TestUpgrade(t *testing.T) {
 	t.Parallel()
-	for _, commit := range []string{release4, release5, release6, release7} {
+	upgradeFromEach(t, latestRelease)
+}
+
+func upgradeFromEach(t *testing.T, commits ...string) {
+	for _, commit := range commits {
 		t.Run(commit, func(t *testing.T) {
 			t.Parallel()
 			upgradeFrom(t, commit)
@@ -25,39 +32,38 @@ func TestUpgrade(t *testing.T) {
 
 func upgradeFrom(t *testing.T, commit string) {
 	release := releasedBinaries(t, commit)
-	scripts := map[string]int{"projects": 1, "data": 2}
-	if commit != release4 {
-		scripts["firewall"] = 2
-	}
-	since6 := commit != release4 && commit != release5
-	if since6 {
-		scripts["checks"] = 1
-	}
-	for name, engines := range scripts {
-		p := paramsWithEngines(t, []string{"testdata/upgrade/" + name + ".txtar"}, engines)
-		withEngines, otherCondition := p.Setup, p.Condition
-		p.Setup = func(env *testscript.Env) error {
-			env.Setenv("RELEASE", release)
-			return withEngines(env)
+	since5 := commit != release4
+	since6 := since5 && commit != release5
+	since8 := since6 && commit != release6 && commit != release7
+	var paths []string
+	for name, applies := range map[string]bool{"projects": true, "data": true, "firewall": since5, "checks": since6, "sites": since8} {
+		if applies {
+			paths = append(paths, "testdata/upgrade/"+name+".txtar")
 		}
-		p.Condition = func(name string) (bool, error) {
-			switch name {
-			case "release4":
-				return commit == release4, nil
-			case "since6":
-				return since6, nil
-			}
-			return otherCondition(name)
-		}
-		testscript.Run(t, p)
 	}
+	p := paramsWithEngines(t, paths, 2)
+	withEngines, otherCondition := p.Setup, p.Condition
+	p.Setup = func(env *testscript.Env) error {
+		env.Setenv("RELEASE", release)
+		return withEngines(env)
+	}
+	p.Condition = func(name string) (bool, error) {
+		switch name {
+		case "release4":
+			return commit == release4, nil
+		case "since6":
+			return since6, nil
+		}
+		return otherCondition(name)
+	}
+	testscript.Run(t, p)
 }
 
-// releasedBinaries returns a directory with the programs of a commit. It builds them unless "make test-upgrade" has.
+// releasedBinaries returns a directory with the programs of a commit. It builds them unless make has.
 func releasedBinaries(t *testing.T, commit string) string {
 	t.Helper()
 	cached := filepath.Join(os.Getenv("SKEP_CACHE"), "release-"+commit)
-	if _, err := os.Stat(filepath.Join(cached, "api")); err == nil { // written last
+	if _, err := os.Stat(filepath.Join(cached, "swarmd")); err == nil { // written last
 		return cached
 	}
 	dir := t.TempDir()

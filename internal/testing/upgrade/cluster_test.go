@@ -36,6 +36,7 @@ const (
 	release5 = "b2929b82"
 	release6 = "cea8cf2d"
 	release7 = "116bc313"
+	release8 = "da862be5"
 )
 
 // fromEach runs a test as one subtest per release. The Makefile selects releases by these names.

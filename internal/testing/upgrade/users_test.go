@@ -14,7 +14,9 @@ import (
 	"skep/internal/access/remote"
 )
 
-func TestDowngradedManagerRefusesUsers(t *testing.T) { fromEach(t, downgradeWithUsers, release2) }
+func TestDowngradedManagerRefusesUsers(t *testing.T) {
+	fromEach(t, downgradeWithUsers, release1, release2)
+}
 
 func downgradeWithUsers(t *testing.T, release string) {
 	c := emptyCluster(t, release)
