@@ -26,17 +26,17 @@ const (
 // end at "[short] stop". docs/contributing/testing.md describes their commands.
 func TestApps(t *testing.T) {
 	t.Parallel()
-	runApps(t, "testdata/apps/*.txtar", 1)
+	runApps(t, "testdata/apps/*.txtar")
 }
 
 // TestAppsOnThreeMachines is TestApps with the proxy, the site and the leader on different machines.
 func TestAppsOnThreeMachines(t *testing.T) {
 	t.Parallel()
-	runApps(t, "testdata/apps/machines/*.txtar", 3)
+	runApps(t, "testdata/apps/machines/*.txtar")
 }
 
-func runApps(t *testing.T, scripts string, engines int) {
-	p := paramsWithEngines(t, must(filepath.Glob(scripts)), engines)
+func runApps(t *testing.T, scripts string) {
+	p := params(t, must(filepath.Glob(scripts)))
 	setup := p.Setup
 	p.Setup = func(env *testscript.Env) error {
 		if err := setup(env); err != nil {

@@ -42,5 +42,5 @@ func runBackupScripts(t *testing.T, variables map[string]string) {
 			t.Fatal(err)
 		}
 	}
-	testscript.Run(t, paramsWithEngines(t, paths, 3))
+	testscript.Run(t, params(t, paths))
 }

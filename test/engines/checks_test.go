@@ -10,5 +10,5 @@ import (
 // TestDeployChecks runs slow and failing deploys of projects behind Traefik, each on one host.
 func TestDeployChecks(t *testing.T) {
 	t.Parallel()
-	testscript.Run(t, paramsWithEngines(t, must(filepath.Glob("testdata/checks/*.txtar")), 1))
+	testscript.Run(t, params(t, must(filepath.Glob("testdata/checks/*.txtar"))))
 }

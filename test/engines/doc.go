@@ -4,7 +4,8 @@
 // cleans up however it exits. In scripts, `swarmctl` talks to the manager, `docker-1` and `docker-2`
 // talk to the engines, and containers run `peer`, a small HTTP server and client. Each script creates
 // its own swarm. Scripts run in parallel. After `load-database`, $DATABASE names an image with Redis.
-// A script fails after 15 minutes, or after the time of its `deadline` command, and its processes are killed.
+// A script gets as many engines as the highest number that it names, and waits until [Admit] has room for them.
+// From then on, it fails after 15 minutes, or after the time of its `deadline` command, and its processes are killed.
 //
 // Run them with `make test-engines`. It requires root and Debian's docker.io, docker-registry,
 // iproute2 and iptables. The kernel may lack IPVS, so features that need it are checked through

@@ -28,7 +28,9 @@ type dockerSwarm struct {
 // startSwarms starts a stock swarm and a Skep swarm with n hosts each. Only the managers are members.
 func startSwarms(t *testing.T, n int) (stock, skep *dockerSwarm) {
 	t.Helper()
-	stock, skep = &dockerSwarm{t: t, hosts: must(start(t, n))}, &dockerSwarm{t: t, hosts: must(start(t, n))}
+	Admit(t, 2*n)
+	endAfterHang(t)
+	stock, skep = &dockerSwarm{t: t, hosts: must(startLab(t, n))}, &dockerSwarm{t: t, hosts: must(startLab(t, n))}
 	stock.socket, skep.socket = stock.hosts[0].Socket, filepath.Join(skep.hosts[0].dir, "api.sock")
 	must(stock.docker("swarm", "init", "--default-addr-pool", "10.0.0.0/8")) // CLI versions differ in their default
 	skep.swarmd = skep.startSwarmd(skep.hosts[0])

@@ -35,7 +35,7 @@ func TestAppsFromDumps(t *testing.T) {
 		}
 		paths = append(paths, path)
 	}
-	p := paramsWithEngines(t, paths, 2)
+	p := params(t, paths)
 	setup := p.Setup
 	p.Setup = func(env *testscript.Env) error {
 		if err := setup(env); err != nil {

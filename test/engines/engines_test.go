@@ -8,6 +8,8 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
+	"runtime/debug"
 	"strconv"
 	"strings"
 	"sync"
@@ -28,6 +30,9 @@ const image = "localhost:1/peer:1"
 // scriptLimit is how long a script may take, unless it begins with the command "deadline".
 const scriptLimit = 15 * time.Minute
 
+// hangLimit ends the test program if a test hangs. It is longer than the deadline of any script.
+const hangLimit = 75 * time.Minute
+
 func TestMain(m *testing.M) { os.Exit(Isolate(m.Run)) }
 
 func must[T any](v T, err error) T {
@@ -47,7 +52,7 @@ func binaries(t *testing.T) string {
 	return bin
 }
 
-// TestScripts runs the scripts that need two hosts.
+// TestScripts runs the scripts in which engines join a manager outside their hosts.
 func TestScripts(t *testing.T) {
 	t.Parallel()
 	testscript.Run(t, params(t, must(filepath.Glob("testdata/script/*.txtar"))))
@@ -55,15 +60,16 @@ func TestScripts(t *testing.T) {
 
 // params gives each script its own engines, because an engine can be in only one swarm.
 func params(t *testing.T, paths []string) testscript.Params {
-	return paramsWithEngines(t, paths, 2)
-}
-
-func paramsWithEngines(t *testing.T, paths []string, n int) testscript.Params {
 	bin := binaries(t)
+	needed := map[string]int{}
+	for _, path := range paths {
+		needed[strings.TrimSuffix(filepath.Base(path), ".txtar")] = enginesOf(must(os.ReadFile(path)))
+	}
 	return testscript.Params{
 		Files: paths, RequireExplicitExec: true,
 		Setup: func(env *testscript.Env) error {
-			engines, err := start(env.T().(testing.TB), n)
+			name := strings.TrimPrefix(filepath.Base(env.WorkDir), "script-")
+			engines, err := start(env.T().(testing.TB), needed[name])
 			if err != nil {
 				return err
 			}
@@ -91,6 +97,18 @@ func paramsWithEngines(t *testing.T, paths []string, n int) testscript.Params {
 	}
 }
 
+// engineReference matches the ways in which a script names an engine. A swarmd.sh takes the number of its host.
+var engineReference = regexp.MustCompile(`\b(?:docker-|on-|SOCKET|ADDRESS|LOG|engine|engine [a-z]+ |load-postgres |swarmd\.sh )([1-9])\b`)
+
+// enginesOf returns how many engines a script needs: the highest number that it names, and at least one.
+func enginesOf(script []byte) int {
+	highest := 1
+	for _, match := range engineReference.FindAllSubmatch(script, -1) {
+		highest = max(highest, must(strconv.Atoi(string(match[1]))))
+	}
+	return highest
+}
+
 // engineMajor returns the major version of the engine under test.
 func engineMajor() (major int) {
 	must(fmt.Sscanf(string(must(exec.Command("dockerd", "--version").Output())), "Docker version %d.", &major))
@@ -103,9 +121,24 @@ type scriptEngines struct{}
 // labsOpened numbers the networks of all tests, so that the tests can run in parallel.
 var labsOpened atomic.Int64
 
-// start starts n engines on a new network and loads the image. Test cleanup stops them.
-// bins selects the Docker versions of the first engines.
+// start starts all engines of a test, once [Admit] lets it. bins selects the Docker versions of the first engines.
 func start(t testing.TB, n int, bins ...string) ([]*Engine, error) {
+	Admit(t, n)
+	endAfterHang(t)
+	return startLab(t, n, bins...)
+}
+
+// endAfterHang replaces the -timeout of "go test", which would also count the time that tests wait for engines.
+func endAfterHang(t testing.TB) {
+	timer := time.AfterFunc(hangLimit, func() {
+		debug.SetTraceback("all")
+		panic(fmt.Sprintf("%s has not ended after %v", t.Name(), hangLimit))
+	})
+	t.Cleanup(func() { timer.Stop() })
+}
+
+// startLab starts n engines on a new network and loads the image. Test cleanup stops them.
+func startLab(t testing.TB, n int, bins ...string) ([]*Engine, error) {
 	bins = append(bins, make([]string, n)...)
 	lab := Lab((labsOpened.Add(1) - 1) % maxLabs)
 	if err := lab.Open(); err != nil {

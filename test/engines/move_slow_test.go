@@ -86,5 +86,5 @@ func runMoveFaults(t *testing.T, names []string) {
 			t.Fatal(err)
 		}
 	}
-	testscript.Run(t, paramsWithEngines(t, paths, 3))
+	testscript.Run(t, params(t, paths))
 }

@@ -28,6 +28,7 @@ func (e *probedEngine) GossipSocket() uint64 { return e.socket.Load() }
 // TestProbePackets is here because raw sockets need root. The engines of the scripts have no IPv6.
 func TestProbePackets(t *testing.T) {
 	t.Parallel()
+	endAfterHang(t)
 	if err := run("ip", "link", "set", "lo", "up"); err != nil {
 		t.Fatal(err)
 	}

@@ -7,8 +7,8 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 )
 
-// TestPaired runs the scripts in which swarmd shares a host with an engine. Each gets three hosts.
+// TestPaired runs the scripts in which swarmd shares a host with an engine.
 func TestPaired(t *testing.T) {
 	t.Parallel()
-	testscript.Run(t, paramsWithEngines(t, must(filepath.Glob("testdata/paired/*.txtar")), 3))
+	testscript.Run(t, params(t, must(filepath.Glob("testdata/paired/*.txtar"))))
 }

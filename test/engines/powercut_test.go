@@ -35,7 +35,7 @@ func TestPowerCuts(t *testing.T) {
 		}
 		paths = append(paths, path)
 	}
-	p := paramsWithEngines(t, paths, 3)
+	p := params(t, paths)
 	setup := p.Setup
 	p.Setup = func(env *testscript.Env) error {
 		env.Values[appSiteKey{}] = &appSite{t: env.T().(testing.TB)}

@@ -41,7 +41,7 @@ func upgradeFrom(t *testing.T, commit string) {
 			paths = append(paths, "testdata/upgrade/"+name+".txtar")
 		}
 	}
-	p := paramsWithEngines(t, paths, 2)
+	p := params(t, paths)
 	withEngines, otherCondition := p.Setup, p.Condition
 	p.Setup = func(env *testscript.Env) error {
 		env.Setenv("RELEASE", release)

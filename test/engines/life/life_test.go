@@ -17,7 +17,7 @@ import (
 func TestMain(m *testing.M) { os.Exit(engines.Isolate(m.Run)) }
 
 // TestLife shares LIFE_ROUNDS among LIFE_SWARMS swarms, whose seeds count up from LIFE_SEED. The swarms run side by
-// side, because a round mostly waits.
+// side as far as the budget of engines allows, because a round mostly waits.
 func TestLife(t *testing.T) {
 	seed, rounds, swarms := setting(t, "LIFE_SEED", 1), setting(t, "LIFE_ROUNDS", 100), setting(t, "LIFE_SWARMS", 4)
 	bin, err := filepath.Abs(cmp.Or(os.Getenv("SKEP_BIN"), "../../../bin"))
@@ -32,6 +32,7 @@ func TestLife(t *testing.T) {
 		}
 		running.Go(func() {
 			t.Run(fmt.Sprint("seed", run.Seed), func(t *testing.T) {
+				engines.Admit(t, swarmSize)
 				run.Logf = t.Logf
 				if err := run.Play(t.Context()); err != nil {
 					t.Fatal(err)

@@ -13,6 +13,9 @@ import (
 	"skep/test/engines"
 )
 
+// swarmSize is the number of managers, each with its engine.
+const swarmSize = 3
+
 // swarm is three paired managers, two databases with their clients, a backup repository and a receiver.
 type swarm struct {
 	bin, dir  string
@@ -88,7 +91,7 @@ func (s *swarm) startEngines(layer []byte) error {
 	if err := s.lab.Open(); err != nil {
 		return err
 	}
-	for i := range 3 {
+	for i := range swarmSize {
 		e, err := s.lab.NewEngine(s.dir, "", i+1)
 		if err != nil {
 			return err
