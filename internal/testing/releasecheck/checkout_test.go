@@ -17,7 +17,7 @@ import (
 const root = "../../.."
 
 // stubMakefile logs each target, and runs the script of its name if a test has written one.
-const stubMakefile = `build releases:
+const stubMakefile = `build first-release latest-release:
 a b c d:
 	@echo $@ >>../ran
 	@if [ -e ../$@.sh ]; then . ../$@.sh; fi

@@ -18,8 +18,8 @@ type goTest struct {
 	run, skip string
 }
 
-// goTestsOf returns the commands that make would run for the targets. It fails if one of them does not exist.
-func goTestsOf(t *testing.T, targets []string) []goTest {
+// dryRun returns the commands that make would run for the targets. It fails if one of them does not exist.
+func dryRun(t *testing.T, targets []string) string {
 	t.Helper()
 	needPrograms(t)
 	for _, name := range []string{"Makefile", "test/suites.mk"} {
@@ -32,8 +32,13 @@ func goTestsOf(t *testing.T, targets []string) []goTest {
 	if err != nil {
 		t.Fatalf("%v: %v\n%s", cmd, err, out)
 	}
+	return string(out)
+}
+
+func goTestsOf(t *testing.T, targets []string) []goTest {
+	t.Helper()
 	var commands []goTest
-	for line := range strings.Lines(string(out)) {
+	for line := range strings.Lines(dryRun(t, targets)) {
 		// A test must also run without the race detector.
 		if strings.Contains(line, "go test ") && !strings.Contains(line, " -race ") {
 			commands = append(commands, parseGoTest(line))

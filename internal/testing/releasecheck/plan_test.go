@@ -29,6 +29,11 @@ func planned(t *testing.T, plans ...string) []string {
 	return targets
 }
 
+func ciTargets(t *testing.T) []string {
+	t.Helper()
+	return submatches(`^(?:start_lane idle )?run ([a-z -]+)`, read(t, root, ".ci/run"))
+}
+
 // filesEndingIn returns paths relative to the root, outside hidden directories.
 func filesEndingIn(t *testing.T, suffix string) []string {
 	t.Helper()
@@ -69,7 +74,7 @@ func TestPlansHaveEverySuite(t *testing.T) {
 	t.Parallel()
 	leftOut := map[string]string{
 		"build":             "it is no test",
-		"releases":          "it is no test",
+		"latest-release":    "it is no test",
 		"test-engines":      "its parts are planned",
 		"test-engines-main": "it is a selection from planned targets",
 		"sim":               "sim-fixed and sim-new choose its seeds",
@@ -80,7 +85,7 @@ func TestPlansHaveEverySuite(t *testing.T) {
 			t.Errorf("add %s to .ci/release-plan or .ci/soak-plan", target)
 		}
 	}
-	for _, target := range submatches(`^(?:start_lane idle )?run ([a-z -]+)`, read(t, root, ".ci/run")) {
+	for _, target := range ciTargets(t) {
 		if leftOut[target] == "" && !slices.Contains(release, target) {
 			t.Errorf("add %s, which .ci/run has, to .ci/release-plan", target)
 		}
@@ -175,6 +180,22 @@ func TestSelectionsNameExistingTests(t *testing.T) {
 		for name := range strings.SplitSeq(match[2], "|") {
 			read(t, root, "test/engines/testdata", dirs[match[1]], name+".txtar")
 		}
+	}
+}
+
+func TestOnlyTheSoakBuildsTheReleasesBetweenTheFirstAndTheLatest(t *testing.T) {
+	t.Parallel()
+	releases := submatches(`^RELEASES := (.*)`, read(t, root, "test/suites.mk"))
+	built := func(targets []string) []string {
+		commands := dryRun(t, append(targets, "SKEP_CACHE="+t.TempDir()))
+		return slices.Sorted(slices.Values(submatches(`tools/build-release (\w+)`, commands)))
+	}
+	want := slices.Sorted(slices.Values([]string{releases[0], releases[len(releases)-1]}))
+	if got := built(append(planned(t, "release"), ciTargets(t)...)); !slices.Equal(got, want) {
+		t.Errorf("the release check and CI build %v, want %v", got, want)
+	}
+	if got := built([]string{"test-upgrade-between"}); len(got) != len(releases) {
+		t.Errorf("the soak builds %v, want all of %v", got, releases)
 	}
 }
 
