@@ -1,10 +1,25 @@
 package state
 
 import (
+	"cmp"
 	"regexp"
+	"time"
 
 	"skep/api"
 )
+
+// Docker's defaults for a health check.
+const (
+	DefaultCheckInterval = 30 * time.Second
+	DefaultCheckRetries  = 3
+)
+
+// RetryTime returns the least time in which a health check uses up the retries of its spec, up to a year.
+func RetryTime(check *api.HealthConfig) time.Duration {
+	const year = 365 * 24 * time.Hour
+	retries := time.Duration(max(cmp.Or(check.GetRetries(), DefaultCheckRetries), 1))
+	return retries * min(cmp.Or(check.GetInterval().AsDuration(), DefaultCheckInterval), year/retries)
+}
 
 // unhealthyError matches how a Docker Engine, and how swarmd's own executors, report a failed health check.
 var unhealthyError = regexp.MustCompile(

@@ -43,6 +43,8 @@ type Wait struct {
 	Paused503     time.Time `json:"paused_503,omitzero"`
 	// Deadline is zero while the leader applies no time limit.
 	Deadline time.Time `json:"deadline,omitzero"`
+	// Pause is why there is none, if that holds something up.
+	Pause string `json:"pause,omitempty"`
 
 	// Data is set while the task could be at work on data, and AtWork while it is.
 	Data   bool `json:"data,omitempty"`

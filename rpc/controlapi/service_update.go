@@ -88,7 +88,7 @@ func updated(tx *store.Tx, old *api.Service, spec *api.ServiceSpec) (*api.Servic
 
 func writesData(spec *api.ServiceSpec) bool {
 	return slices.ContainsFunc(spec.GetTask().GetContainer().GetMounts(), func(m *api.Mount) bool {
-		return !m.GetReadonly() && claims.KindOf(&api.Service{Spec: spec}, m).IsData()
+		return claims.WritesData(&api.Service{Spec: spec}, m)
 	})
 }
 

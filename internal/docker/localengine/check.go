@@ -11,10 +11,8 @@ import (
 	"github.com/moby/moby/client"
 
 	"skep/api/skep"
+	"skep/internal/state"
 )
-
-// defaultRetries is how often a health check must fail in a row if it does not say.
-const defaultRetries = 3
 
 // ReadCheck returns the last result of the health check of a task, and whether it ran out of memory.
 func (e *Engine) ReadCheck(ctx context.Context, taskID string) (*skep.NodeCheck, error) {
@@ -56,7 +54,7 @@ func lastCheck(c container.InspectResponse) *skep.NodeCheck {
 		return &skep.NodeCheck{}
 	}
 	health := c.State.Health
-	check := &skep.NodeCheck{Killed: health.FailingStreak >= cmp.Or(c.Config.Healthcheck.Retries, defaultRetries)}
+	check := &skep.NodeCheck{Killed: health.FailingStreak >= cmp.Or(c.Config.Healthcheck.Retries, state.DefaultCheckRetries)}
 	// The streak omits the start period. The last probe may have been killed with the container before it printed anything.
 	for _, probe := range slices.Backward(health.Log) {
 		if probe.ExitCode == 0 {

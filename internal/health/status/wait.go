@@ -77,11 +77,9 @@ func killedAt(t *api.Task) time.Time {
 	if state.KeptStarting(t) || state.LeaderTimesCheck(t) {
 		return state.WaitOf(t).Deadline
 	}
-	const defaultInterval, defaultRetries = 30 * time.Second, 3
 	check := t.GetSpec().GetContainer().GetHealthcheck()
 	if check == nil || t.GetStatus().GetState() != api.TaskState_STARTING {
 		return time.Time{}
 	}
-	failing := cmp.Or(check.GetInterval().AsDuration(), defaultInterval) * time.Duration(cmp.Or(check.GetRetries(), defaultRetries))
-	return model.StateChangedAt(t).Add(check.GetStartPeriod().AsDuration()).Add(failing)
+	return model.StateChangedAt(t).Add(check.GetStartPeriod().AsDuration()).Add(state.RetryTime(check))
 }

@@ -34,38 +34,3 @@ func (c *Clock) Deadline(limit time.Duration) time.Time {
 
 // Reached reports whether a deadline is set and has passed.
 func Reached(deadline, now time.Time) bool { return !deadline.IsZero() && !now.Before(deadline) }
-
-// Clocks measure how long a site has not passed.
-type Clocks struct{ Error, Unavailable Clock }
-
-// Delays are the reasons to give a site more time.
-type Delays struct {
-	// Paused is set while no failure counts, as during work on data.
-	Paused bool
-	// Starting is set if there is a sign that the task is still starting. A row that can mean that then lasts until
-	// StartDeadline.
-	Starting      bool
-	StartDeadline time.Time
-}
-
-// Advance runs the clock of a row, and returns when that row becomes final. The time is zero during a pause.
-func (c *Clocks) Advance(now time.Time, row Row, d Delays) time.Time {
-	rule := row.rule()
-	paused := d.Paused && rule.broken
-	starting := d.Starting && rule.mayBeStart
-	counts := rule.limit > 0 && !paused && !starting
-	unavailable := row == NewMaintenance || row == NamedPageUnavailable
-	c.Error.Set(now, counts && !unavailable)
-	c.Unavailable.Set(now, counts && unavailable)
-	switch {
-	case rule.limit == 0:
-		return now
-	case paused:
-		return time.Time{}
-	case starting:
-		return d.StartDeadline
-	case unavailable:
-		return c.Unavailable.Deadline(rule.limit)
-	}
-	return c.Error.Deadline(rule.limit)
-}

@@ -7,8 +7,9 @@ import (
 	"skep/internal/state"
 )
 
+// The limits of a start. docs/reference/deploy-checks.md prints them for users.
 const (
-	// RequestTimeout is how long a site may take to answer. A slow page still works.
+	// RequestTimeout is how long a site may take before it counts as giving no answer.
 	RequestTimeout = 10 * time.Second
 	// ErrorLimit is how long a site may fail. It exceeds the time that Traefik needs to notice a change.
 	ErrorLimit = 30 * time.Second
@@ -21,6 +22,19 @@ const (
 	CertificateLimit = time.Minute
 	// SilenceLimit is how long a check waits for a node that does not reply. It covers a change of the leader.
 	SilenceLimit = 15 * time.Second
+	// FirstCheckLimit is how much longer a task waits for the first result of a health check with an unknown interval.
+	FirstCheckLimit = time.Hour
+	// RecoveryLimit is how long a project's database may fail its health check. Nothing can take over from it, and a
+	// kill adds a crash recovery to whatever has slowed it down.
+	RecoveryLimit = 5 * time.Minute
+)
+
+// The limits of work on data.
+const (
+	// WorkDetection is how long after its start a task may be at work without having been measured as busy.
+	WorkDetection = 12 * time.Second
+	// SlowStart replaces it while the task is not ready, because a program may take a while before it begins its work.
+	SlowStart = time.Minute
 
 	// A task is busy if it has used busyCPU, or has read and written busyDisk, within busyWindow. An idle database
 	// stays well below both.
@@ -31,15 +45,22 @@ const (
 	usualMargin = 2
 )
 
-// StartLimit returns how long a task may take to listen and to answer, and whether the user has written that. The start
-// period of a task with a health check belongs to that check.
-func StartLimit(service *api.ServiceSpec, task *api.TaskSpec, hasCheck bool) (limit time.Duration, written bool) {
+// Limit is how long a task may take to start.
+type Limit struct {
+	Length time.Duration
+	// Written is set if the user has chosen it.
+	Written bool
+}
+
+// StartLimit returns how long a task may take to listen and to answer. The start period of a task with a health check
+// belongs to that check.
+func StartLimit(service *api.ServiceSpec, task *api.TaskSpec, hasCheck bool) Limit {
 	period := task.GetContainer().GetHealthcheck().GetStartPeriod().AsDuration()
 	switch label := state.UpdateDeadline(service); {
 	case label > 0:
-		return label, true
+		return Limit{Length: label, Written: true}
 	case hasCheck, period == 0, period == state.DefaultStartPeriod:
-		return state.DefaultStartPeriod, false
+		return Limit{Length: state.DefaultStartPeriod}
 	}
-	return period, true
+	return Limit{Length: period, Written: true}
 }

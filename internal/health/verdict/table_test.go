@@ -49,14 +49,14 @@ func TestTable(t *testing.T) {
 
 func TestPauseStopsACountdownAndDoesNotRestartIt(t *testing.T) {
 	t.Parallel()
-	var c Clocks
+	var c Timer
 	began := time.Unix(1e9, 0)
-	c.Advance(began, ServerError, Delays{})
-	if paused := c.Advance(began.Add(20*time.Second), ServerError, Delays{Paused: true}); !paused.IsZero() {
+	c.Advance(began, Facts{Row: ServerError})
+	if paused := c.Advance(began.Add(20*time.Second), Facts{Row: ServerError, Silent: true}); !paused.At.IsZero() {
 		t.Errorf("got the deadline %v during a pause", paused)
 	}
 	later := began.Add(time.Hour)
-	if left := c.Advance(later, NoRoute, Delays{Starting: true}).Sub(later); left != 10*time.Second {
+	if left := c.Advance(later, Facts{Row: NoRoute, Busy: true}).At.Sub(later); left != 10*time.Second {
 		t.Errorf("%v are left after the pause", left)
 	}
 }

@@ -124,7 +124,7 @@ func overlapObstacle(s *store.Snapshot, spec *api.ServiceSpec, image *skep.Image
 // writtenData returns the target of the first mount in which a service can write data, or "".
 func writtenData(spec *api.ServiceSpec) string {
 	for _, m := range object.MountsOf(spec.GetTask()) {
-		if !m.Readonly && claims.KindOf(&api.Service{Spec: spec}, m).IsData() {
+		if claims.WritesData(&api.Service{Spec: spec}, m) {
 			return m.Target
 		}
 	}

@@ -13,7 +13,7 @@ import (
 	"skep/internal/workload/converge"
 )
 
-// This file runs the clocks of the check that ends a deploy. A new leader begins that check again.
+// This file runs the timers of the check that ends a deploy. A new leader begins that check again.
 
 // siteCheck is the check of one site.
 type siteCheck struct {
@@ -22,15 +22,14 @@ type siteCheck struct {
 	worked bool
 
 	latest verdict.Sighting
-	clocks verdict.Clocks
-	// start and meter belong to the task of the latest sighting.
-	start   verdict.Clock
+	timer  verdict.Timer
+	// meter belongs to the task of the latest sighting.
 	meter   verdict.Meter
 	silence verdict.Clock
 	// certificate runs while the site lacks only that.
 	certificate verdict.Clock
-	// deadline is when the latest sighting becomes final. It is zero during a pause.
-	deadline time.Time
+	// deadline is when the latest sighting becomes final.
+	deadline verdict.Deadline
 	final    bool
 }
 
@@ -72,7 +71,7 @@ func (r *Run) openChecks() []*siteCheck {
 // PauseChecks stops the clocks while a service has not converged. The sites that have passed are checked again.
 func (r *Run) PauseChecks(now time.Time) {
 	for _, c := range r.checks {
-		c.clocks.Advance(now, c.latest.Row, verdict.Delays{Paused: true})
+		c.timer.Advance(now, verdict.Facts{Row: c.latest.Row, Silent: true})
 		c.silence, c.final = verdict.Clock{}, false
 	}
 }
@@ -81,7 +80,7 @@ func (r *Run) PauseChecks(now time.Time) {
 func (r *Run) NoteSightings(now time.Time, sightings []verdict.Sighting) {
 	for i, c := range r.openChecks() {
 		c.deadline = r.follow(c, sightings[i], now)
-		c.final = verdict.Reached(c.deadline, now)
+		c.final = verdict.Reached(c.deadline.At, now)
 	}
 	mustUndo := slices.ContainsFunc(r.checks, func(c *siteCheck) bool { return c.worked && c.broken() })
 	if mustUndo || len(r.openChecks()) == 0 {
@@ -99,7 +98,7 @@ func (c *siteCheck) boots() bool {
 }
 
 // follow takes a sighting, and returns when the verdict on the site is final.
-func (r *Run) follow(c *siteCheck, seen verdict.Sighting, now time.Time) time.Time {
+func (r *Run) follow(c *siteCheck, seen verdict.Sighting, now time.Time) verdict.Deadline {
 	failingWaySilent := seen.ProxySilent
 	if c.latest.Direct {
 		failingWaySilent = seen.TaskSilent
@@ -108,35 +107,48 @@ func (r *Run) follow(c *siteCheck, seen verdict.Sighting, now time.Time) time.Ti
 	if !stillFails {
 		c.take(seen, now)
 	}
-	s, consequence := r.byName[c.Service], r.consequenceOf(c)
-	if consequence == onlyWarns {
-		return now
+	if r.consequenceOf(c) == onlyWarns {
+		return verdict.Deadline{At: now}
 	}
-	var d verdict.Delays
+	facts := verdict.Facts{Row: c.latest.Row}
 	if !r.expired(now) {
-		awaitsWork := len(r.atWork()) > 0 && consequence != notUpYet
-		d.Paused = stillFails || seen.RouteStale || awaitsWork
+		facts = r.factsOf(c)
+		facts.Silent = stillFails || seen.RouteStale
 	}
-	c.start.Set(now, !d.Paused)
-	if s != nil && !r.expired(now) {
-		spec := s.declared.Spec
-		limit, written := verdict.StartLimit(spec, spec.Task, converge.HasHealthCheck(spec))
-		if consequence == notUpYet && !written {
-			limit = verdict.FirstStartLimit
-		}
-		d.Starting = c.boots() || written || c.meter.Busy(c.latest.Task) || r.any((*service).busy)
-		d.StartDeadline = c.start.Deadline(limit)
-	}
-	deadline := c.clocks.Advance(now, c.latest.Row, d)
+	deadline := c.timer.Advance(now, facts)
+
+	// A site that passes may still lack the answer of one way, or its certificate.
 	incomplete := !c.fails() && (seen.TaskSilent || seen.ProxySilent)
-	if c.silence.Set(now, incomplete); incomplete && verdict.Reached(deadline, now) {
-		return c.silence.Deadline(verdict.SilenceLimit)
-	}
+	c.silence.Set(now, incomplete)
 	c.certificate.Set(now, c.awaitsCertificate())
-	if c.awaitsCertificate() && verdict.Reached(deadline, now) && !r.expired(now) {
-		return c.certificate.Deadline(verdict.CertificateLimit)
+	switch {
+	case !verdict.Reached(deadline.At, now):
+	case incomplete:
+		deadline.At = c.silence.Deadline(verdict.SilenceLimit)
+	case c.awaitsCertificate() && !r.expired(now):
+		deadline.At = c.certificate.Deadline(verdict.CertificateLimit)
 	}
 	return deadline
+}
+
+// factsOf returns the input of a site's timer.
+func (r *Run) factsOf(c *siteCheck) verdict.Facts {
+	f, tolerated := verdict.Facts{Row: c.latest.Row}, r.consequenceOf(c) == notUpYet
+	if atWork := r.atWork(); len(atWork) > 0 && !tolerated {
+		f.AtWork = atWork[0]
+	}
+	s := r.byName[c.Service]
+	if s == nil {
+		return f
+	}
+	spec := s.declared.Spec
+	f.StartLimit = verdict.StartLimit(spec, spec.Task, converge.HasHealthCheck(spec))
+	if tolerated && !f.StartLimit.Written {
+		f.StartLimit.Length = verdict.FirstStartLimit
+	}
+	f.FirstBoot = c.boots()
+	f.Busy = c.meter.Busy(c.latest.Task) || r.any((*service).busy)
+	return f
 }
 
 // awaitsCertificate reports whether a new host passes, but browsers still refuse it. That delays the verdict without changing it.
@@ -146,9 +158,9 @@ func (c *siteCheck) awaitsCertificate() bool {
 
 func (c *siteCheck) take(seen verdict.Sighting, now time.Time) {
 	if seen.Task.GetId() != c.latest.Task.GetId() {
-		c.start, c.meter = verdict.Clock{}, verdict.Meter{}
+		c.timer.Start, c.meter = verdict.Clock{}, verdict.Meter{}
 		held := state.WaitOf(seen.Task) // a start-first update may have waited out its 503 already
-		c.clocks.Unavailable = verdict.Clock{Since: held.First503, PausedAt: held.Paused503}
+		c.timer.Unavailable = verdict.Clock{Since: held.First503, PausedAt: held.Paused503}
 	}
 	c.latest = seen
 	c.meter.Add(seen.Work, now)
@@ -182,11 +194,8 @@ func (r *Run) siteProgress(c *siteCheck) (string, *skep.Wait) {
 	default:
 		text += "; " + c.latest.Cause
 	}
-	switch {
-	case !c.deadline.IsZero():
-		return text, &skep.Wait{Deadline: timestamppb.New(c.deadline)}
-	case len(r.atWork()) > 0:
-		return text + "; " + r.atWork()[0] + " is at work on its data", nil
+	if c.deadline.Reason != "" {
+		return text + "; " + c.deadline.Reason, nil
 	}
-	return text + "; a node or the proxy is slow to respond", nil
+	return text, &skep.Wait{Deadline: timestamppb.New(c.deadline.At)}
 }

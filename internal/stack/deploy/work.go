@@ -5,18 +5,12 @@ import (
 	"time"
 
 	"skep/api/skep"
+	"skep/internal/health/verdict"
 	"skep/internal/state"
 	"skep/internal/workload/converge"
 )
 
 // Package readiness decides whether a task is starting or at work. This file keeps an undo from harming its data.
-
-const (
-	// workDetection is how long after its start a task may be at work without having been measured as busy.
-	workDetection = 12 * time.Second
-	// slowStart replaces it while the task is not ready, because a program may take a while before it begins its work.
-	slowStart = time.Minute
-)
 
 // NoteWaits takes the waits of the stack's started tasks, by service name.
 func (r *Run) NoteWaits(waits map[string][]state.Wait) {
@@ -54,8 +48,8 @@ func (r *Run) postponeFailure(s *service, now time.Time) bool {
 	for _, other := range r.services {
 		vulnerable := func(w state.Wait) bool {
 			age := now.Sub(w.Since).Abs()
-			mayBeginWork := w.For != "" && (age < slowStart || s.dependsOn(other.Name))
-			return w.Data && (w.AtWork || mayBeginWork || age < workDetection)
+			mayBeginWork := w.For != "" && (age < verdict.SlowStart || s.dependsOn(other.Name))
+			return w.Data && (w.AtWork || mayBeginWork || age < verdict.WorkDetection)
 		}
 		if !other.failing && !other.Failed && other.waits(vulnerable) {
 			s.progress = converge.Progress{Text: "has failed; the undo waits for " + other.Name + ", which may be at work on its data"}

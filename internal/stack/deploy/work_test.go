@@ -134,7 +134,7 @@ func TestSiteThatFailedBeforeRevertsNoDatabase(t *testing.T) {
 
 func TestUndoWaitsForADatabaseThatHasYetToBeginItsWork(t *testing.T) {
 	t.Parallel()
-	for age, undone := range map[time.Duration]bool{20 * time.Second: false, slowStart: true} {
+	for age, undone := range map[time.Duration]bool{20 * time.Second: false, verdict.SlowStart: true} {
 		r := newTrial(member{name: "db", state: progressing}, member{name: "web", state: failed})
 		r.NoteWaits(map[string][]state.Wait{"db": {{Data: true, For: state.ForCheck, Since: r.now.Add(-age)}}})
 		if r.step(t); Decided(r.record) != undone {

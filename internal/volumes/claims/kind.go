@@ -44,6 +44,11 @@ func KindOf(svc *api.Service, m *api.Mount) Kind {
 // IsData reports whether the files in such a mount belong to the service.
 func (k Kind) IsData() bool { return k != Volatile && k != SystemPath }
 
+// WritesData reports whether svc, which may be nil as in [KindOf], can change data through a mount.
+func WritesData(svc *api.Service, m *api.Mount) bool {
+	return !m.GetReadonly() && KindOf(svc, m).IsData()
+}
+
 // IsHostPath reports whether such a mount binds a lasting path of its node.
 func (k Kind) IsHostPath() bool { return k == SystemPath || k == Folder }
 

@@ -171,7 +171,7 @@ func (p *planner) takePinnedAlong(ctx context.Context, from *skep.MoveEndpoint, 
 func (p *planner) placePinned(ctx context.Context, g group, from *skep.MoveEndpoint, destinations []*skep.MoveEndpoint) []string {
 	binds := p.bindMounts(g)
 	for _, b := range binds {
-		if !b.Readonly && claims.KindOf(nil, b).IsData() {
+		if claims.WritesData(nil, b) {
 			return []string{fmt.Sprintf("it writes to bind mount %s, which cannot be moved", b.Source)}
 		}
 	}

@@ -375,7 +375,7 @@ func (p *planner) warnOfUnclaimed(from *skep.MoveEndpoint) {
 	}
 	slices.Sort(running.services)
 	for _, b := range p.bindMounts(running) {
-		if !b.GetReadonly() && claims.KindOf(nil, b).IsData() {
+		if claims.WritesData(nil, b) {
 			p.warn("bind mount %s stays on node %s: copy it by hand if its service needs it", b.Source, from.Hostname)
 		}
 	}

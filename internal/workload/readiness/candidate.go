@@ -64,7 +64,7 @@ func (c candidate) listenedBeforeDeploy() bool {
 		return false
 	}
 	doesNotListen := func(t *api.Task) bool {
-		return runs(t) && state.WaitOf(t).Late && model.SameTask(t.GetSpec(), c.task.GetSpec())
+		return isReady(t) && state.WaitOf(t).Late && model.SameTask(t.GetSpec(), c.task.GetSpec())
 	}
 	return slices.Contains(c.deploy().GetListening(), c.task.GetServiceAnnotations().GetName()) && !c.anySibling(doesNotListen)
 }
@@ -73,7 +73,7 @@ func (c candidate) listenedBeforeDeploy() bool {
 func (c candidate) runningInSlot() *api.Task {
 	for t := range c.s.TasksOf(c.task.GetServiceId()) {
 		sameSlot := t.GetSlot() == c.task.GetSlot() && (t.GetSlot() > 0 || t.GetNodeId() == c.task.GetNodeId())
-		if sameSlot && t.GetId() != c.task.GetId() && runs(t) {
+		if sameSlot && t.GetId() != c.task.GetId() && isReady(t) {
 			return t
 		}
 	}
@@ -99,7 +99,7 @@ func (c candidate) predecessor() *api.Task {
 			return former.Tasks[0]
 		}
 		for t := range c.s.TasksOf(other.GetId()) {
-			if checked && runs(t) { // its node is silent
+			if checked && isReady(t) { // its node is silent
 				return t
 			}
 		}
@@ -138,14 +138,14 @@ func (c candidate) pendingChange() string {
 		if !other.Changed || other.Failed || other.Spared || other.Name == store.NameOf(c.service) {
 			continue
 		}
-		if svc, _ := c.s.Services.Get(other.Id); !other.Written || isStarting(c.s, svc) {
+		if svc, _ := c.s.Services.Get(other.Id); !other.Written || hasStartingTask(c.s, svc) {
 			return other.Name
 		}
 	}
 	return ""
 }
 
-func isStarting(s *store.Snapshot, svc *api.Service) bool {
+func hasStartingTask(s *store.Snapshot, svc *api.Service) bool {
 	if svc == nil || state.Scheduled(svc.GetSpec()) {
 		return false
 	}
@@ -155,20 +155,21 @@ func isStarting(s *store.Snapshot, svc *api.Service) bool {
 		case !model.Wanted(t.GetDesiredState()), model.Terminal(t.GetStatus().GetState()):
 		case state.WaitOf(t).For == state.ForAnswer:
 			return false
-		case !runs(t), model.Job(svc.GetSpec()):
+		case !isReady(t), model.Job(svc.GetSpec()):
 			starting = true
 		}
 	}
 	return starting
 }
 
-func runs(t *api.Task) bool {
+// isReady reports whether t is wanted, and has finished its start.
+func isReady(t *api.Task) bool {
 	return t.GetStatus().GetState() == api.TaskState_RUNNING && model.Wanted(t.GetDesiredState())
 }
 
 // started reports whether t is wanted, and is starting or running.
 func started(t *api.Task) bool {
-	return runs(t) || t.GetStatus().GetState() == api.TaskState_STARTING && model.Wanted(t.GetDesiredState())
+	return isReady(t) || t.GetStatus().GetState() == api.TaskState_STARTING && model.Wanted(t.GetDesiredState())
 }
 
 func machineOf(s *store.Snapshot, t *api.Task) pair.Machine {

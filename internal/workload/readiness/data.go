@@ -12,7 +12,7 @@ import (
 // DataMounts returns the volumes and folders to which a task can write.
 func DataMounts(spec *api.TaskSpec) []*api.Mount {
 	return slices.DeleteFunc(slices.Clone(spec.GetContainer().GetMounts()), func(m *api.Mount) bool {
-		return m.GetReadonly() || !claims.KindOf(nil, m).IsData()
+		return !claims.WritesData(nil, m)
 	})
 }
 

@@ -7,12 +7,7 @@ import (
 	"skep/internal/health/verdict"
 	"skep/internal/state"
 	"skep/model"
-)
-
-const (
-	// Docker's defaults for a health check.
-	defaultInterval, defaultRetries = 30 * time.Second, 3
-	maxRetryTime                    = 365 * 24 * time.Hour
+	"skep/store"
 )
 
 // engineWaitsTooLong reports whether the user has written a start period, after which the engine counts raised retries.
@@ -21,68 +16,70 @@ func (c candidate) engineWaitsTooLong() bool {
 	return state.CheckRetries(c.task) > 0 && period > 0 && !state.LeaderTimesCheck(c.task)
 }
 
-// limit returns how long the task may wait, and whether the user has written that. It is 0 if the engine enforces it.
-func (c candidate) limit(awaited state.Awaited) (limit time.Duration, written bool) {
-	check := c.task.GetSpec().GetContainer().GetHealthcheck()
-	label, period := state.UpdateDeadline(c.service.GetSpec()), check.GetStartPeriod().AsDuration()
-	switch {
-	case awaited == state.ForCheck && !state.LeaderTimesCheck(c.task) && !c.engineWaitsTooLong():
-		return 0, true
-	case awaited == state.ForCheck: // like an engine, the leader counts the retries after the start period
-		retries := max(cmp.Or(check.GetRetries(), defaultRetries), 1)
-		interval := min(cmp.Or(check.GetInterval().AsDuration(), defaultInterval), maxRetryTime/time.Duration(retries))
-		return max(label, period+time.Duration(retries)*interval), c.engineWaitsTooLong()
+// limit returns how long the task may wait. Its length is 0 if the engine enforces it.
+func (c candidate) limit(awaited state.Awaited) verdict.Limit {
+	if awaited != state.ForCheck {
+		return verdict.StartLimit(c.service.GetSpec(), c.task.GetSpec(), c.hasCheck())
 	}
-	return verdict.StartLimit(c.service.GetSpec(), c.task.GetSpec(), c.hasCheck())
+	if !state.LeaderTimesCheck(c.task) && !c.engineWaitsTooLong() {
+		return verdict.Limit{Written: true}
+	}
+	// Like an engine, the leader counts the retries after the start period.
+	check := c.task.GetSpec().GetContainer().GetHealthcheck()
+	length := max(state.UpdateDeadline(c.service.GetSpec()), check.GetStartPeriod().AsDuration()+state.RetryTime(check))
+	return verdict.Limit{Length: length, Written: c.engineWaitsTooLong()}
 }
 
-// withDeadline runs the clocks of a wait. All limits pause while the node is silent, and default ones during work on data.
+// facts returns the input of the timer. Nothing but a new limit gives a late task more time.
+func (c candidate) facts(w state.Wait, r reading) verdict.Facts {
+	f := verdict.Facts{Row: c.rowOf(w, r), StartLimit: c.limit(w.For), Held: true}
+	cannotAsk := r.unanswered >= verdict.SilenceLimit
+	f.Starting = c.isStarting(w, r) || cannotAsk
+	if w.Late {
+		return f
+	}
+	f.Busy = r.busy || c.anyBusy()
+	f.Migrating = r.othersBusier
+	f.Silent = r.stalled || !c.engineReports()
+	f.Frozen = r.sockets.GetPaused()
+	f.AtWork = c.serviceAtWork()
+	if w.AtWork {
+		f.AtWork = cmp.Or(f.AtWork, store.NameOf(c.service))
+	}
+	if w.For == state.ForAnswer {
+		f.Pending = c.pendingChange()
+	}
+	return f
+}
+
+// isStarting reports whether the task awaits its health check or its port, and shows no mistake.
+func (c candidate) isStarting(w state.Wait, r reading) bool {
+	return w.For != "" && w.For != state.ForAnswer && !c.rowOf(w, r).Fails()
+}
+
+// withDeadline runs the timer of a wait.
 func (c candidate) withDeadline(w state.Wait, r reading, now time.Time) state.Wait {
-	start, clocks := verdict.Clock{Since: w.Since, PausedAt: w.PausedAt}, clocksOf(w)
+	timer := timerOf(w)
 	if clockSetBack := w.Since.After(now); clockSetBack || c.resumed(w, now) {
-		start, clocks, w.Late = verdict.Clock{Since: now}, verdict.Clocks{}, false
+		timer = verdict.Timer{Start: verdict.Clock{Since: now}}
+		w.Late = false
 	}
 	if w.Late && r.sockets == nil {
 		return w
 	}
-	silent := r.stalled || !c.engineReports()
-	working := w.AtWork || c.serviceAtWork() != "" || r.sockets.GetPaused()
-	if w.Late { // nothing gives it more time but a new limit
-		silent, working, r.othersBusier = false, false, false
-	}
-	limit, written := c.limit(w.For)
-	w.Deadline = time.Time{}
-	if limit == 0 {
+	w.Deadline, w.Pause = time.Time{}, ""
+	f := c.facts(w, r)
+	if f.StartLimit.Length == 0 {
 		return w
 	}
-	start.Set(now, !silent && (written || !working))
-	startDeadline, row := start.Deadline(limit), c.rowOf(w, r)
-
-	// A task without data of its own can migrate a database too.
-	migrates := r.othersBusier && !verdict.Reached(startDeadline, now)
-	answerDeadline := clocks.Advance(now, row, verdict.Delays{
-		Paused:   silent || working || migrates || c.awaitsOtherChange(w),
-		Starting: written || r.busy || row == verdict.NoAnswer || c.anyBusy(), StartDeadline: startDeadline,
-	})
-	switch {
-	case row == verdict.NoAnswer, r.unanswered >= verdict.SilenceLimit:
-		w.Deadline = startDeadline
-	case row.Fails() && written:
-		w.Deadline = earliest(answerDeadline, startDeadline)
-	case row.Fails():
-		w.Deadline = answerDeadline
-	case w.For != state.ForAnswer:
-		w.Deadline = startDeadline
+	deadline := timer.Advance(now, f)
+	if f.Starting || f.Row.Fails() { // otherwise the task is about to pass
+		w.Deadline, w.Pause = deadline.At, deadline.Reason
 	}
-	w.Since, w.PausedAt = start.Since, start.PausedAt
-	w.FirstError, w.ErrorPausedAt = clocks.Error.Since, clocks.Error.PausedAt
-	w.First503, w.Paused503 = clocks.Unavailable.Since, clocks.Unavailable.PausedAt
+	w.Since, w.PausedAt = timer.Start.Since, timer.Start.PausedAt
+	w.FirstError, w.ErrorPausedAt = timer.Error.Since, timer.Error.PausedAt
+	w.First503, w.Paused503 = timer.Unavailable.Since, timer.Unavailable.PausedAt
 	return w
-}
-
-// awaitsOtherChange reports whether a good answer may need a service that is not ready yet.
-func (c candidate) awaitsOtherChange(w state.Wait) bool {
-	return w.For == state.ForAnswer && c.pendingChange() != ""
 }
 
 // resumed reports whether the update of a late task has been resumed, which gives the task its time again.
@@ -94,17 +91,10 @@ func (c candidate) resumed(w state.Wait, now time.Time) bool {
 	return resumedAt.After(w.Deadline) && !resumedAt.After(now)
 }
 
-func clocksOf(w state.Wait) verdict.Clocks {
-	return verdict.Clocks{
+func timerOf(w state.Wait) verdict.Timer {
+	return verdict.Timer{
+		Start:       verdict.Clock{Since: w.Since, PausedAt: w.PausedAt},
 		Error:       verdict.Clock{Since: w.FirstError, PausedAt: w.ErrorPausedAt},
 		Unavailable: verdict.Clock{Since: w.First503, PausedAt: w.Paused503},
 	}
-}
-
-// earliest ignores a deadline that is not set.
-func earliest(a, b time.Time) time.Time {
-	if a.IsZero() || verdict.Reached(b, a) {
-		return b
-	}
-	return a
 }

@@ -12,11 +12,6 @@ import (
 	"skep/model"
 )
 
-const (
-	// maxImageInterval is how much longer a task waits for the first result of a health check with an unknown interval.
-	maxImageInterval = time.Hour
-)
-
 // reading is what the nodes have said about a task.
 type reading struct {
 	// sockets is nil if its node did not list them, and silence is then how long it has failed to.
@@ -136,10 +131,10 @@ func (c candidate) decide(r reading, now time.Time) state.Wait {
 		w.Late, w.Failure = false, ""
 		return w
 	}
-	if _, written := c.limit(w.For); !written && r.watched < verdict.SilenceLimit {
+	if !c.limit(w.For).Written && r.watched < verdict.SilenceLimit {
 		return w // a new leader has yet to measure the work
 	}
-	if c.mayAwaitFirstCheck(w, r) && now.Sub(w.Deadline) < maxImageInterval {
+	if c.mayAwaitFirstCheck(w, r) && now.Sub(w.Deadline) < verdict.FirstCheckLimit {
 		return w
 	}
 	switch w.For {
@@ -189,8 +184,8 @@ func (c candidate) arrived(w state.Wait, r reading, now time.Time) bool {
 	case r.row() == verdict.Unchecked, r.row() == verdict.Maintenance: // the old task may only be failing because its database restarts
 		return c.pendingChange() == ""
 	case r.row() == verdict.NewMaintenance:
-		clocks := clocksOf(w)
-		return verdict.Reached(clocks.Advance(now, r.row(), verdict.Delays{}), now)
+		timer := timerOf(w)
+		return verdict.Reached(timer.Advance(now, verdict.Facts{Row: r.row()}).At, now)
 	}
 	return false
 }
@@ -200,7 +195,7 @@ func (c candidate) passesUnchecked(w state.Wait, r reading) bool {
 	if !c.engineReports() {
 		return false
 	}
-	othersServe := c.anySibling(runs) || c.predecessor() != nil
+	othersServe := c.anySibling(isReady) || c.predecessor() != nil
 	newVersion := model.Updating(c.service) || model.UpdatePaused(c.service) || c.deploy() != nil
 	onlyRestarts := !othersServe && !newVersion
 	if !w.Failing {

@@ -26,6 +26,9 @@ func (r reading) seen(awaited state.Awaited) string {
 }
 
 func (c candidate) waitingFor(w state.Wait) string {
+	if w.For == state.ForCheck && !c.hasCheck() {
+		return "starting" // its image may have no check
+	}
 	text := map[state.Awaited]string{
 		state.ForCheck:   "waiting for its health check",
 		state.ForPort:    state.AwaitingPort + c.ports(),
@@ -41,16 +44,13 @@ func (c candidate) waitingFor(w state.Wait) string {
 // message returns the status message of a task that is STARTING.
 func (c candidate) message(w state.Wait) string {
 	text := c.waitingFor(w)
+	mayAwaitLock := w.Failing && w.FirstError.IsZero() || w.For == state.ForCheck && c.hasCheck()
 	switch {
 	case w.Refused:
 		return text + "; its time is up, and it is being stopped"
-	case w.Deadline.IsZero() && c.serviceAtWork() != "":
-		return text + "; " + c.serviceAtWork() + " is at work on its data"
-	case w.For == state.ForCheck && !c.hasCheck():
-		return "starting" // its image may have no check
-	case w.Failing && c.awaitsOtherChange(w):
-		return text + "; " + c.pendingChange() + " is not ready yet"
-	case c.overlaps() && w.FirstError.IsZero() && (w.Failing || w.For == state.ForCheck):
+	case w.Pause != "":
+		return text + "; " + w.Pause
+	case mayAwaitLock && c.overlaps():
 		return text + "; the order is start-first"
 	}
 	return text
@@ -60,7 +60,7 @@ func (c candidate) overlaps() bool { return c.predecessor().GetServiceId() == c.
 
 // failure explains why a task is late or refused, and what to do.
 func (c candidate) failure(w state.Wait, r reading) string {
-	limit, _ := c.limit(w.For)
+	limit := c.limit(w.For).Length
 	var order string
 	if c.overlaps() {
 		order = "; the order is start-first, so if it needs a lock that the old task holds, set deploy.update_config.order to stop-first"

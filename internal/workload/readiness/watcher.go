@@ -147,7 +147,7 @@ func watchesOf(s *store.Snapshot, earlier map[string]*watch) map[string]*watch {
 }
 
 // unconfirmed reports whether a running task has yet to be seen after its monitor period.
-func unconfirmed(t *api.Task) bool { return runs(t) && !state.WaitOf(t).Deadline.IsZero() }
+func unconfirmed(t *api.Task) bool { return isReady(t) && !state.WaitOf(t).Deadline.IsZero() }
 
 // whenDue returns nil if there is no watch.
 func whenDue(watches map[string]*watch) <-chan time.Time {
@@ -209,11 +209,11 @@ func (w *Watcher) read(ctx context.Context, due []*watch) {
 		}
 		x.noteWork(x.sockets.GetWork(), now)
 		limit := maxInterval
-		if x.metered || !runs(x.task) || unconfirmed(x.task) {
+		if x.metered || !isReady(x.task) || unconfirmed(x.task) {
 			limit = maxHeldInterval
 		}
 		x.due = now.Add(min(max(now.Sub(x.began)/10, minInterval), limit))
-		if onlyMetered := x.metered && runs(x.task) && !state.WaitOf(x.task).Data; onlyMetered && !x.needsUsual {
+		if onlyMetered := x.metered && isReady(x.task) && !state.WaitOf(x.task).Data; onlyMetered && !x.needsUsual {
 			x.due = now.Add(maxHeldInterval)
 		}
 		if left := time.Until(state.WaitOf(x.task).Deadline); unconfirmed(x.task) && left > 0 {
@@ -306,7 +306,7 @@ func (c candidate) after(r reading, now time.Time) *api.Task {
 	switch {
 	case wait.For != "":
 		t.Status.Message = c.message(wait)
-	case !runs(t):
+	case !isReady(t):
 		// The time by its node's clock advances too, so that the wait does not count towards an update's monitor period.
 		waited := max(now.Sub(model.StateChangedAt(t)), 0)
 		t.Status.State, t.Status.Message = api.TaskState_RUNNING, "started"

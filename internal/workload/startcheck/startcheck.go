@@ -18,8 +18,8 @@ import (
 // interval replaces Docker's five seconds between the checks of a starting task, which prolong every stop-first update.
 const interval = time.Second
 
-// maxFirstInterval limits the interval of a first start. It is also Docker's default for a check without one.
-const maxFirstInterval = 30 * time.Second
+// maxFirstInterval limits the interval of a first start.
+const maxFirstInterval = state.DefaultCheckInterval
 
 // longPeriod keeps an engine from killing a task that is at work on data. Package readiness enforces the default
 // start period instead. The period ends with the first check that passes.
