@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -114,6 +115,11 @@ func (w *deployWatch) get(ctx context.Context, id string) (*skep.StackDeploy, er
 
 // watch prints what a deploy does until over is true of it. It returns its last known state, which may be nil.
 func (w *deployWatch) watch(ctx context.Context, id string, over func(*skep.StackDeploy) bool) (d *skep.StackDeploy, _ error) {
+	printedLogs := map[string]string{} // by service
+	hasNewLog := func(s *skep.DeployedService) bool {
+		return s.Log != "" && s.Log != printedLogs[s.Name] && !w.flags.quiet
+	}
+	hasNews := func(printed int) bool { return len(d.Changes) > printed || slices.ContainsFunc(d.Services, hasNewLog) }
 	for printed := -1; ; printed = len(d.Changes) {
 		err := w.await(ctx, func(ctx context.Context) (step, error) {
 			latest, err := w.get(ctx, id)
@@ -121,7 +127,7 @@ func (w *deployWatch) watch(ctx context.Context, id string, over func(*skep.Stac
 				return step{}, err
 			}
 			d = latest
-			news := len(d.Changes) > printed // they come before their progress
+			news := hasNews(printed) // they come before their progress
 			if s := progressOf(d); !news && !slices.ContainsFunc(s.parts, func(p part) bool { return p.text == "" }) {
 				w.progress = s
 			}
@@ -131,7 +137,7 @@ func (w *deployWatch) watch(ctx context.Context, id string, over func(*skep.Stac
 			w.progress.reached = news || over(d)
 			return w.progress, nil
 		})
-		if err != nil || len(d.Changes) <= printed {
+		if err != nil || !hasNews(printed) {
 			return d, err
 		}
 		if printed < 0 {
@@ -141,6 +147,15 @@ func (w *deployWatch) watch(ctx context.Context, id string, over func(*skep.Stac
 			_, done := actionWords(c.Action)
 			doing, _ := operationWords(d.Operation)
 			w.say("%s %s %s%s", cmp.Or(doing, done), c.Kind, c.Name, changeEffects(&skep.StackChange{Version: c.Version}))
+		}
+		for _, s := range d.Services {
+			if !hasNewLog(s) {
+				continue
+			}
+			printedLogs[s.Name] = s.Log
+			for line := range strings.SplitSeq(s.Log, "\n") {
+				w.say("%s", line)
+			}
 		}
 	}
 }

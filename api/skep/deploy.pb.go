@@ -619,9 +619,11 @@ type StackDeploy struct {
 	// The services that were at work on data when it failed. It is then not undone.
 	AtWork []string `protobuf:"bytes,51,rep,name=at_work,json=atWork,proto3" json:"at_work,omitempty"`
 	// The verdict on each site of its stack that it has checked.
-	CheckedSites  []*CheckedSite `protobuf:"bytes,52,rep,name=checked_sites,json=checkedSites,proto3" json:"checked_sites,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	CheckedSites []*CheckedSite `protobuf:"bytes,52,rep,name=checked_sites,json=checkedSites,proto3" json:"checked_sites,omitempty"`
+	// How many bytes a task read and wrote in ten seconds when it began, by the name of each service with data.
+	UsualDiskBytes map[string]uint64 `protobuf:"bytes,53,rep,name=usual_disk_bytes,json=usualDiskBytes,proto3" json:"usual_disk_bytes,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *StackDeploy) Reset() {
@@ -857,6 +859,13 @@ func (x *StackDeploy) GetCheckedSites() []*CheckedSite {
 	return nil
 }
 
+func (x *StackDeploy) GetUsualDiskBytes() map[string]uint64 {
+	if x != nil {
+		return x.UsualDiskBytes
+	}
+	return nil
+}
+
 // AwaitedSite is a site that worked before a deploy, or before the failed deploys that precede it.
 type AwaitedSite struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
@@ -870,7 +879,9 @@ type AwaitedSite struct {
 	Foreign bool   `protobuf:"varint,5,opt,name=foreign,proto3" json:"foreign,omitempty"`
 	Failure string `protobuf:"bytes,6,opt,name=failure,proto3" json:"failure,omitempty"`
 	// Absent in the records of release 0.7.0 and earlier.
-	Baseline      *SiteBaseline `protobuf:"bytes,7,opt,name=baseline,proto3" json:"baseline,omitempty"`
+	Baseline *SiteBaseline `protobuf:"bytes,7,opt,name=baseline,proto3" json:"baseline,omitempty"`
+	// The deploy gives the site this host in place of the one that worked.
+	NewHost       bool `protobuf:"varint,8,opt,name=new_host,json=newHost,proto3" json:"new_host,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -954,6 +965,13 @@ func (x *AwaitedSite) GetBaseline() *SiteBaseline {
 	return nil
 }
 
+func (x *AwaitedSite) GetNewHost() bool {
+	if x != nil {
+		return x.NewHost
+	}
+	return false
+}
+
 // DeployedService is the part of a deploy that concerns one service.
 type DeployedService struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -996,7 +1014,13 @@ type DeployedService struct {
 	// An undo leaves it alone unless a site fails, because its new image may have converted its data.
 	Spared bool `protobuf:"varint,21,opt,name=spared,proto3" json:"spared,omitempty"`
 	// As in ServiceConvergence, without the text.
-	Wait          *Wait `protobuf:"bytes,30,opt,name=wait,proto3" json:"wait,omitempty"`
+	Wait *Wait `protobuf:"bytes,30,opt,name=wait,proto3" json:"wait,omitempty"`
+	// The fixed ports on which it listened when the deploy began. Empty if they are unknown.
+	UsualPorts []uint32 `protobuf:"varint,31,rep,packed,name=usual_ports,json=usualPorts,proto3" json:"usual_ports,omitempty"`
+	// The deploy has changed it, and a site that may need it has failed.
+	Suspected bool `protobuf:"varint,32,opt,name=suspected,proto3" json:"suspected,omitempty"`
+	// The latest log lines of a task that is not ready, or behind a failing site, with a title. It is never stored.
+	Log           string `protobuf:"bytes,33,opt,name=log,proto3" json:"log,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1185,6 +1209,27 @@ func (x *DeployedService) GetWait() *Wait {
 	return nil
 }
 
+func (x *DeployedService) GetUsualPorts() []uint32 {
+	if x != nil {
+		return x.UsualPorts
+	}
+	return nil
+}
+
+func (x *DeployedService) GetSuspected() bool {
+	if x != nil {
+		return x.Suspected
+	}
+	return false
+}
+
+func (x *DeployedService) GetLog() string {
+	if x != nil {
+		return x.Log
+	}
+	return ""
+}
+
 type DeployFiles struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Parts         []*StackPart           `protobuf:"bytes,1,rep,name=parts,proto3" json:"parts,omitempty"`
@@ -1351,7 +1396,7 @@ const file_api_skep_deploy_proto_rawDesc = "" +
 	"\x05stack\x18\x01 \x01(\tR\x05stack\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x1a\n" +
 	"\bremoving\x18\x03 \x01(\bR\bremoving\"\x16\n" +
-	"\x14CancelDeployResponse\"\xa6\v\n" +
+	"\x14CancelDeployResponse\"\xbd\f\n" +
 	"\vStackDeploy\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05stack\x18\x02 \x01(\tR\x05stack\x129\n" +
@@ -1383,10 +1428,14 @@ const file_api_skep_deploy_proto_rawDesc = "" +
 	"\x05notes\x18\x1a \x03(\tR\x05notes\x12\x1c\n" +
 	"\tlistening\x182 \x03(\tR\tlistening\x12\x17\n" +
 	"\aat_work\x183 \x03(\tR\x06atWork\x129\n" +
-	"\rchecked_sites\x184 \x03(\v2\x14.skep.v1.CheckedSiteR\fcheckedSites\x1a;\n" +
+	"\rchecked_sites\x184 \x03(\v2\x14.skep.v1.CheckedSiteR\fcheckedSites\x12R\n" +
+	"\x10usual_disk_bytes\x185 \x03(\v2(.skep.v1.StackDeploy.UsualDiskBytesEntryR\x0eusualDiskBytes\x1a;\n" +
 	"\rUnprunedEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"F\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1aA\n" +
+	"\x13UsualDiskBytesEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"F\n" +
 	"\x05Phase\x12\v\n" +
 	"\aUNKNOWN\x10\x00\x12\v\n" +
 	"\aWRITING\x10\x01\x12\v\n" +
@@ -1410,7 +1459,7 @@ const file_api_skep_deploy_proto_rawDesc = "" +
 	"\x06DEPLOY\x10\x00\x12\b\n" +
 	"\x04STOP\x10\x01\x12\t\n" +
 	"\x05START\x10\x02\x12\v\n" +
-	"\aRESTART\x10\x03\"\xdf\x01\n" +
+	"\aRESTART\x10\x03\"\xfa\x01\n" +
 	"\vAwaitedSite\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x12\n" +
 	"\x04host\x18\x02 \x01(\tR\x04host\x12%\n" +
@@ -1418,7 +1467,8 @@ const file_api_skep_deploy_proto_rawDesc = "" +
 	"\x05proxy\x18\x04 \x01(\tR\x05proxy\x12\x18\n" +
 	"\aforeign\x18\x05 \x01(\bR\aforeign\x12\x18\n" +
 	"\afailure\x18\x06 \x01(\tR\afailure\x121\n" +
-	"\bbaseline\x18\a \x01(\v2\x15.skep.v1.SiteBaselineR\bbaseline\"\xab\x05\n" +
+	"\bbaseline\x18\a \x01(\v2\x15.skep.v1.SiteBaselineR\bbaseline\x12\x19\n" +
+	"\bnew_host\x18\b \x01(\bR\anewHost\"\xfc\x05\n" +
 	"\x0fDeployedService\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x123\n" +
 	"\x06action\x18\x02 \x01(\x0e2\x1b.skep.v1.StackChange.ActionR\x06action\x12\x18\n" +
@@ -1446,7 +1496,11 @@ const file_api_skep_deploy_proto_rawDesc = "" +
 	"\brerouted\x18\x13 \x01(\bR\brerouted\x12!\n" +
 	"\fexited_early\x18\x14 \x01(\bR\vexitedEarly\x12\x16\n" +
 	"\x06spared\x18\x15 \x01(\bR\x06spared\x12!\n" +
-	"\x04wait\x18\x1e \x01(\v2\r.skep.v1.WaitR\x04wait\"7\n" +
+	"\x04wait\x18\x1e \x01(\v2\r.skep.v1.WaitR\x04wait\x12\x1f\n" +
+	"\vusual_ports\x18\x1f \x03(\rR\n" +
+	"usualPorts\x12\x1c\n" +
+	"\tsuspected\x18  \x01(\bR\tsuspected\x12\x10\n" +
+	"\x03log\x18! \x01(\tR\x03log\"7\n" +
 	"\vDeployFiles\x12(\n" +
 	"\x05parts\x18\x01 \x03(\v2\x12.skep.v1.StackPartR\x05parts\"\xa6\x02\n" +
 	"\vReturnPoint\x12\x14\n" +
@@ -1481,7 +1535,7 @@ func file_api_skep_deploy_proto_rawDescGZIP() []byte {
 }
 
 var file_api_skep_deploy_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_api_skep_deploy_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
+var file_api_skep_deploy_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
 var file_api_skep_deploy_proto_goTypes = []any{
 	(StackDeploy_Phase)(0),        // 0: skep.v1.StackDeploy.Phase
 	(StackDeploy_Outcome)(0),      // 1: skep.v1.StackDeploy.Outcome
@@ -1499,55 +1553,57 @@ var file_api_skep_deploy_proto_goTypes = []any{
 	(*DeployFiles)(nil),           // 13: skep.v1.DeployFiles
 	(*ReturnPoint)(nil),           // 14: skep.v1.ReturnPoint
 	nil,                           // 15: skep.v1.StackDeploy.UnprunedEntry
-	(*DeployOptions)(nil),         // 16: skep.v1.DeployOptions
-	(*timestamppb.Timestamp)(nil), // 17: google.protobuf.Timestamp
-	(*CallerMetadata)(nil),        // 18: skep.v1.CallerMetadata
-	(*StackChange)(nil),           // 19: skep.v1.StackChange
-	(*CheckedSite)(nil),           // 20: skep.v1.CheckedSite
-	(*SiteBaseline)(nil),          // 21: skep.v1.SiteBaseline
-	(StackChange_Action)(0),       // 22: skep.v1.StackChange.Action
-	(*Wait)(nil),                  // 23: skep.v1.Wait
-	(*StackPart)(nil),             // 24: skep.v1.StackPart
-	(*api.ServiceSpec)(nil),       // 25: docker.swarmkit.v1.ServiceSpec
-	(*api.TaskSpec)(nil),          // 26: docker.swarmkit.v1.TaskSpec
+	nil,                           // 16: skep.v1.StackDeploy.UsualDiskBytesEntry
+	(*DeployOptions)(nil),         // 17: skep.v1.DeployOptions
+	(*timestamppb.Timestamp)(nil), // 18: google.protobuf.Timestamp
+	(*CallerMetadata)(nil),        // 19: skep.v1.CallerMetadata
+	(*StackChange)(nil),           // 20: skep.v1.StackChange
+	(*CheckedSite)(nil),           // 21: skep.v1.CheckedSite
+	(*SiteBaseline)(nil),          // 22: skep.v1.SiteBaseline
+	(StackChange_Action)(0),       // 23: skep.v1.StackChange.Action
+	(*Wait)(nil),                  // 24: skep.v1.Wait
+	(*StackPart)(nil),             // 25: skep.v1.StackPart
+	(*api.ServiceSpec)(nil),       // 26: docker.swarmkit.v1.ServiceSpec
+	(*api.TaskSpec)(nil),          // 27: docker.swarmkit.v1.TaskSpec
 }
 var file_api_skep_deploy_proto_depIdxs = []int32{
 	2,  // 0: skep.v1.OperateStackRequest.operation:type_name -> skep.v1.StackDeploy.Operation
-	16, // 1: skep.v1.OperateStackRequest.options:type_name -> skep.v1.DeployOptions
+	17, // 1: skep.v1.OperateStackRequest.options:type_name -> skep.v1.DeployOptions
 	4,  // 2: skep.v1.OperateStackRequest.selected:type_name -> skep.v1.ServicesOperation
 	2,  // 3: skep.v1.ServicesOperation.operation:type_name -> skep.v1.StackDeploy.Operation
 	10, // 4: skep.v1.ListDeploysResponse.deploys:type_name -> skep.v1.StackDeploy
-	17, // 5: skep.v1.StackDeploy.started_at:type_name -> google.protobuf.Timestamp
-	18, // 6: skep.v1.StackDeploy.caller:type_name -> skep.v1.CallerMetadata
-	16, // 7: skep.v1.StackDeploy.options:type_name -> skep.v1.DeployOptions
-	17, // 8: skep.v1.StackDeploy.deadline:type_name -> google.protobuf.Timestamp
+	18, // 5: skep.v1.StackDeploy.started_at:type_name -> google.protobuf.Timestamp
+	19, // 6: skep.v1.StackDeploy.caller:type_name -> skep.v1.CallerMetadata
+	17, // 7: skep.v1.StackDeploy.options:type_name -> skep.v1.DeployOptions
+	18, // 8: skep.v1.StackDeploy.deadline:type_name -> google.protobuf.Timestamp
 	0,  // 9: skep.v1.StackDeploy.phase:type_name -> skep.v1.StackDeploy.Phase
 	1,  // 10: skep.v1.StackDeploy.outcome:type_name -> skep.v1.StackDeploy.Outcome
 	12, // 11: skep.v1.StackDeploy.services:type_name -> skep.v1.DeployedService
 	15, // 12: skep.v1.StackDeploy.unpruned:type_name -> skep.v1.StackDeploy.UnprunedEntry
-	19, // 13: skep.v1.StackDeploy.changes:type_name -> skep.v1.StackChange
+	20, // 13: skep.v1.StackDeploy.changes:type_name -> skep.v1.StackChange
 	2,  // 14: skep.v1.StackDeploy.operation:type_name -> skep.v1.StackDeploy.Operation
 	11, // 15: skep.v1.StackDeploy.sites:type_name -> skep.v1.AwaitedSite
-	20, // 16: skep.v1.StackDeploy.checked_sites:type_name -> skep.v1.CheckedSite
-	21, // 17: skep.v1.AwaitedSite.baseline:type_name -> skep.v1.SiteBaseline
-	22, // 18: skep.v1.DeployedService.action:type_name -> skep.v1.StackChange.Action
-	17, // 19: skep.v1.DeployedService.written_at:type_name -> google.protobuf.Timestamp
-	23, // 20: skep.v1.DeployedService.wait:type_name -> skep.v1.Wait
-	24, // 21: skep.v1.DeployFiles.parts:type_name -> skep.v1.StackPart
-	25, // 22: skep.v1.ReturnPoint.spec:type_name -> docker.swarmkit.v1.ServiceSpec
-	25, // 23: skep.v1.ReturnPoint.written:type_name -> docker.swarmkit.v1.ServiceSpec
-	26, // 24: skep.v1.ReturnPoint.superseded:type_name -> docker.swarmkit.v1.TaskSpec
-	6,  // 25: skep.v1.Deploys.ListDeploys:input_type -> skep.v1.ListDeploysRequest
-	8,  // 26: skep.v1.Deploys.CancelDeploy:input_type -> skep.v1.CancelDeployRequest
-	3,  // 27: skep.v1.StackOperations.OperateStack:input_type -> skep.v1.OperateStackRequest
-	7,  // 28: skep.v1.Deploys.ListDeploys:output_type -> skep.v1.ListDeploysResponse
-	9,  // 29: skep.v1.Deploys.CancelDeploy:output_type -> skep.v1.CancelDeployResponse
-	5,  // 30: skep.v1.StackOperations.OperateStack:output_type -> skep.v1.OperateStackResponse
-	28, // [28:31] is the sub-list for method output_type
-	25, // [25:28] is the sub-list for method input_type
-	25, // [25:25] is the sub-list for extension type_name
-	25, // [25:25] is the sub-list for extension extendee
-	0,  // [0:25] is the sub-list for field type_name
+	21, // 16: skep.v1.StackDeploy.checked_sites:type_name -> skep.v1.CheckedSite
+	16, // 17: skep.v1.StackDeploy.usual_disk_bytes:type_name -> skep.v1.StackDeploy.UsualDiskBytesEntry
+	22, // 18: skep.v1.AwaitedSite.baseline:type_name -> skep.v1.SiteBaseline
+	23, // 19: skep.v1.DeployedService.action:type_name -> skep.v1.StackChange.Action
+	18, // 20: skep.v1.DeployedService.written_at:type_name -> google.protobuf.Timestamp
+	24, // 21: skep.v1.DeployedService.wait:type_name -> skep.v1.Wait
+	25, // 22: skep.v1.DeployFiles.parts:type_name -> skep.v1.StackPart
+	26, // 23: skep.v1.ReturnPoint.spec:type_name -> docker.swarmkit.v1.ServiceSpec
+	26, // 24: skep.v1.ReturnPoint.written:type_name -> docker.swarmkit.v1.ServiceSpec
+	27, // 25: skep.v1.ReturnPoint.superseded:type_name -> docker.swarmkit.v1.TaskSpec
+	6,  // 26: skep.v1.Deploys.ListDeploys:input_type -> skep.v1.ListDeploysRequest
+	8,  // 27: skep.v1.Deploys.CancelDeploy:input_type -> skep.v1.CancelDeployRequest
+	3,  // 28: skep.v1.StackOperations.OperateStack:input_type -> skep.v1.OperateStackRequest
+	7,  // 29: skep.v1.Deploys.ListDeploys:output_type -> skep.v1.ListDeploysResponse
+	9,  // 30: skep.v1.Deploys.CancelDeploy:output_type -> skep.v1.CancelDeployResponse
+	5,  // 31: skep.v1.StackOperations.OperateStack:output_type -> skep.v1.OperateStackResponse
+	29, // [29:32] is the sub-list for method output_type
+	26, // [26:29] is the sub-list for method input_type
+	26, // [26:26] is the sub-list for extension type_name
+	26, // [26:26] is the sub-list for extension extendee
+	0,  // [0:26] is the sub-list for field type_name
 }
 
 func init() { file_api_skep_deploy_proto_init() }
@@ -1565,7 +1621,7 @@ func file_api_skep_deploy_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_api_skep_deploy_proto_rawDesc), len(file_api_skep_deploy_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   13,
+			NumMessages:   14,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

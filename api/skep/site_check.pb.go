@@ -1069,7 +1069,8 @@ func (x *TaskSockets) GetWork() *TaskWork {
 // TaskWork is what the main process of a task and its descendants have used so far. Health checks are not among them.
 type TaskWork struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	Cpu   *durationpb.Duration   `protobuf:"bytes,1,opt,name=cpu,proto3" json:"cpu,omitempty"`
+	// After the task's first minute, only that of the processes that have run for 20 seconds. It can therefore fall.
+	Cpu *durationpb.Duration `protobuf:"bytes,1,opt,name=cpu,proto3" json:"cpu,omitempty"`
 	// Read from storage and written to it.
 	DiskBytes     uint64 `protobuf:"varint,2,opt,name=disk_bytes,json=diskBytes,proto3" json:"disk_bytes,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1202,6 +1203,9 @@ type SiteRequest struct {
 	HandshakeOnly bool `protobuf:"varint,4,opt,name=handshake_only,json=handshakeOnly,proto3" json:"handshake_only,omitempty"`
 	// In a direct request: the entry point of the proxy, for the X-Forwarded headers.
 	ForwardedFrom *EntryPoint `protobuf:"bytes,5,opt,name=forwarded_from,json=forwardedFrom,proto3" json:"forwarded_from,omitempty"`
+	// The new task that the answer judges. If it is set, the request stays open after its timeout, and a later one for the
+	// same task gets the late answer. Releases up to 0.8.0 ignore it.
+	JudgedTaskId  string `protobuf:"bytes,6,opt,name=judged_task_id,json=judgedTaskId,proto3" json:"judged_task_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1269,6 +1273,13 @@ func (x *SiteRequest) GetForwardedFrom() *EntryPoint {
 		return x.ForwardedFrom
 	}
 	return nil
+}
+
+func (x *SiteRequest) GetJudgedTaskId() string {
+	if x != nil {
+		return x.JudgedTaskId
+	}
+	return ""
 }
 
 // EntryPoint is a port of the proxy's task.
@@ -1544,13 +1555,14 @@ const file_api_skep_site_check_proto_rawDesc = "" +
 	"\rproxy_task_id\x18\x01 \x01(\tR\vproxyTaskId\x120\n" +
 	"\brequests\x18\x02 \x03(\v2\x14.skep.v1.SiteRequestR\brequests\x123\n" +
 	"\atimeout\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\atimeout\x12\x16\n" +
-	"\x06direct\x18\x04 \x01(\bR\x06direct\"\xd0\x01\n" +
+	"\x06direct\x18\x04 \x01(\bR\x06direct\"\xf6\x01\n" +
 	"\vSiteRequest\x12\x12\n" +
 	"\x04host\x18\x01 \x01(\tR\x04host\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x126\n" +
 	"\fentry_points\x18\x03 \x03(\v2\x13.skep.v1.EntryPointR\ventryPoints\x12%\n" +
 	"\x0ehandshake_only\x18\x04 \x01(\bR\rhandshakeOnly\x12:\n" +
-	"\x0eforwarded_from\x18\x05 \x01(\v2\x13.skep.v1.EntryPointR\rforwardedFrom\"2\n" +
+	"\x0eforwarded_from\x18\x05 \x01(\v2\x13.skep.v1.EntryPointR\rforwardedFrom\x12$\n" +
+	"\x0ejudged_task_id\x18\x06 \x01(\tR\fjudgedTaskId\"2\n" +
 	"\n" +
 	"EntryPoint\x12\x12\n" +
 	"\x04port\x18\x01 \x01(\rR\x04port\x12\x10\n" +

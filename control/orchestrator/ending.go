@@ -126,7 +126,7 @@ const reportWindow = 30 * time.Second
 // which makes the ending endLostWithNode: a service that exits with status 0 when its machine shuts down must start
 // again even under on-failure.
 func endedInOutage(t *api.Task) bool {
-	if !ended(t) || state.WaitOf(t).Refused { // the leader has ended a refused task
+	if !ended(t) || state.WaitOf(t).EndedByLeader() {
 		return false
 	}
 	// An exit long before the return is a later one, on a clock that was set back.

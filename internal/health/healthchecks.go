@@ -44,8 +44,8 @@ func (h *check) checkHealthChecks() {
 		f := finding{kind: problem.CheckFailing, about: ofService(svc)}
 		if t := h.failingCheck(svc, failures); t != nil {
 			f.what = fmt.Sprintf("service %s fails its health check", store.NameOf(svc))
-			f.why = fmt.Sprintf("its task keeps running, and is killed after %d failures in a row; it has had %d",
-				state.CheckRetries(t), failures[t.GetId()])
+			f.why = fmt.Sprintf("it has failed %d times in a row; its task gets at least five minutes to recover before it is replaced",
+				failures[t.GetId()])
 			f.next = fmt.Sprintf("'swarmctl service explain %s' shows what the check prints", store.NameOf(svc))
 			h.report(f)
 		} else if t := h.killedByCheck(svc); t != nil {
@@ -69,7 +69,7 @@ func (h *check) failingCheck(svc *api.Service, failures map[string]uint32) *api.
 	return nil
 }
 
-// killedByCheck returns the newest task of the current spec that has recently used up its raised retries, or nil.
+// killedByCheck returns the newest task of the current spec that has recently used up its time to recover, or nil.
 func (h *check) killedByCheck(svc *api.Service) *api.Task {
 	for _, t := range slices.Backward(slices.SortedFunc(h.Snapshot.TasksOf(svc.GetId()), model.ByCreation)) {
 		killed := state.CheckRetries(t) > 0 && state.Unhealthy(t) && !state.WaitOf(t).Refused

@@ -236,7 +236,7 @@ var courses = map[problem.Kind]course{
 		start: step{func(w *world) {
 			w.startWithRetries()
 			w.containers(&skep.TaskContainer{TaskId: "t1", State: skep.TaskContainer_RUNNING, FailedChecks: 3})
-		}, "service web fails its health check", "killed after 61 failures in a row; it has had 3", "'swarmctl service explain web'"},
+		}, "service web fails its health check", "it has failed 3 times in a row", "'swarmctl service explain web'"},
 		end: func(w *world) {
 			w.containers(&skep.TaskContainer{TaskId: "t1", State: skep.TaskContainer_RUNNING, FailedChecks: 1})
 		},

@@ -11,6 +11,7 @@ import (
 // Docker's defaults for a health check.
 const (
 	DefaultCheckInterval = 30 * time.Second
+	DefaultCheckTimeout  = 30 * time.Second
 	DefaultCheckRetries  = 3
 )
 

@@ -56,7 +56,9 @@ type Wait struct {
 	Late bool `json:"late,omitempty"`
 	// Refused is set if its node has to stop it. It then fails, as if its engine had killed it.
 	Refused bool `json:"refused,omitempty"`
-	// Failure explains either.
+	// Unhealthy has the same effect on a task that was ready, and has since failed its health check for too long.
+	Unhealthy bool `json:"unhealthy,omitempty"`
+	// Failure explains any of these.
 	Failure string `json:"failure,omitempty"`
 }
 
@@ -87,6 +89,9 @@ func SetWait(t *api.Task, w Wait) {
 	}
 	setLabel(t, WaitLabel, string(text))
 }
+
+// EndedByLeader reports whether the task's node has to stop it, although its slot still wants it.
+func (w Wait) EndedByLeader() bool { return w.Refused || w.Unhealthy }
 
 // ByLeader reports whether the task's engine regards it as running already.
 func (w Wait) ByLeader() bool { return w.For != "" && w.For != ForCheck }

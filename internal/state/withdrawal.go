@@ -53,7 +53,7 @@ func SetReleased(t *api.Task) { setLabel(t, WithdrawnLabel, "") }
 
 // DesiredOnNode returns the desired state that the node of t is told.
 func DesiredOnNode(t *api.Task) api.TaskState {
-	if WaitOf(t).Refused {
+	if WaitOf(t).EndedByLeader() {
 		return max(t.GetDesiredState(), api.TaskState_SHUTDOWN)
 	}
 	if Withdrawn(t) {

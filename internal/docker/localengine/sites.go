@@ -23,6 +23,7 @@ import (
 // Sites does a node's part of the site checks.
 type Sites struct {
 	Engine *Engine
+	client siteprobe.Client
 
 	mu sync.Mutex
 	// pids holds the main process of each container, so that a check inspects only new ones.
@@ -74,20 +75,21 @@ func (s *Sites) Request(ctx context.Context, r *skep.NodeRequestSites) (*skep.No
 	if err != nil {
 		return nil, err
 	}
-	namespace, err := netns.GetFromPid(pid)
+	// A request that stays open may dial after this method has returned. Unlike a handle, a closed file then gives an error.
+	namespace, err := os.Open(fmt.Sprintf("/proc/%d/ns/net", pid))
 	if err != nil {
 		return nil, fmt.Errorf("open the container's network, for which swarmd must run as root: %w", err)
 	}
 	defer func() { _ = namespace.Close() }()
-	if err := inNetwork(namespace, func() error { return nil }); err != nil { // this is no fault of the sites
+	if err := inNetworkOf(namespace, func() error { return nil }); err != nil { // this is no fault of the sites
 		return nil, err
 	}
 	var listening []string
 	if r.GetDirect() {
 		listening, _ = siteprobe.Listening(os.DirFS(fmt.Sprintf("/proc/%d/net", pid))) // without them, any address is tried
 	}
-	return siteprobe.Request(ctx, func(ctx context.Context, port uint32) (conn net.Conn, _ error) {
-		err := inNetwork(namespace, func() (err error) {
+	return s.client.Request(ctx, func(ctx context.Context, port uint32) (conn net.Conn, _ error) {
+		err := inNetworkOf(namespace, func() (err error) {
 			// With a single literal address, the dialer creates the socket on this thread.
 			conn, err = new(net.Dialer).DialContext(ctx, "tcp", addressOf(c, listening, uint16(port)).String())
 			return err
@@ -95,6 +97,21 @@ func (s *Sites) Request(ctx context.Context, r *skep.NodeRequestSites) (*skep.No
 		return conn, err
 	}, r), nil
 }
+
+// inNetworkOf is inNetwork for a file that may be closed meanwhile.
+func inNetworkOf(namespace *os.File, f func() error) error {
+	raw, err := namespace.SyscallConn()
+	if err != nil {
+		return err
+	}
+	if closed := raw.Control(func(fd uintptr) { err = inNetwork(netns.NsHandle(fd), f) }); closed != nil {
+		return closed
+	}
+	return err
+}
+
+// Close ends the requests that are still open.
+func (s *Sites) Close() { s.client.Close() }
 
 // addressOf returns where to connect to a port. A program that binds to its host name listens on only one network.
 func addressOf(c container.Summary, listening []string, port uint16) netip.AddrPort {

@@ -21,12 +21,17 @@ import (
 type Ask = func(context.Context, pair.Machine, *skep.ManagerMessage) (*skep.NodeMessage, error)
 
 // AskTask requests some sites of svc from a task, and returns the answers by host. There are none if its node is unpaired
-// or too old to send them.
-func (svc Service) AskTask(ctx context.Context, s *store.Snapshot, ask Ask, to *api.Task, sites []Site) (map[string]*skep.SiteAnswer, error) {
+// or too old to send them. judgedID is the task's ID if the answers decide about it, so that a late one counts, or else "".
+func (svc Service) AskTask(
+	ctx context.Context, s *store.Snapshot, ask Ask, to *api.Task, sites []Site, judgedID string,
+) (map[string]*skep.SiteAnswer, error) {
 	node, _ := s.Nodes.Get(to.GetNodeId())
 	machine, requests := pair.MachineOf(s.Nodes.Get, node), svc.DirectRequests(s, to, sites)
 	if !machine.Paired() || len(requests) == 0 {
 		return nil, nil
+	}
+	for _, r := range requests {
+		r.JudgedTaskId = judgedID
 	}
 	ctx, cancel := context.WithTimeout(ctx, verdict.SilenceLimit)
 	defer cancel()

@@ -72,6 +72,19 @@ func Listening(sockets *skep.TaskSockets) (addresses []string) {
 	return addresses
 }
 
+// FixedPorts returns the ports of those addresses that other containers can reach, in order. It leaves out the range
+// from which Linux chooses a port for a program that names none.
+func FixedPorts(addresses []string) (ports []uint32) {
+	const firstEphemeral = 32768
+	for _, socket := range parseSockets(&skep.TaskSockets{Listening: addresses}) {
+		if !socket.Addr().IsLoopback() && socket.Port() < firstEphemeral {
+			ports = append(ports, uint32(socket.Port()))
+		}
+	}
+	slices.Sort(ports)
+	return slices.Compact(ports)
+}
+
 // openPorts holds the ports on which a task listens: on any address, on one that a published port leads to, and on one
 // that a proxy reaches.
 type openPorts struct{ bound, published, routed map[uint32]bool }

@@ -21,69 +21,6 @@ import (
 // unroutedHost is a name for which a working proxy answers by itself.
 const unroutedHost = "skep-site-check.invalid"
 
-// Working requests the sites of the named services before a deploy, and returns those that work.
-func (s *Server) Working(ctx context.Context, services []string) (working []*skep.AwaitedSite, notes []string) {
-	snapshot := s.cfg.Store.Read()
-	all := observationsOf(snapshot, func(svc site.Service) bool { return slices.Contains(services, svc.Name()) })
-	for _, o := range all {
-		working = append(working, o.workedUntilStopped()...)
-	}
-	all = slices.DeleteFunc(all, func(o *observation) bool { return len(o.Tasks) == 0 || len(o.proxies) == 0 })
-	s.askBothWays(ctx, snapshot, all, s.memory.visits)
-	stored := site.Stored(snapshot)
-	for _, o := range all {
-		s.memory.recallPaused(o)
-		for _, st := range o.Sites {
-			a := o.answers[st.Host]
-			found := &skep.AwaitedSite{Service: o.Name(), Host: st.Host, Baseline: o.evidence(st).NewBaseline()}
-			if verdict.Responded(a.SiteAnswer) {
-				found.Proxy = a.proxy.Name()
-			}
-			// A retry must not take the answer that failed the last deploy for the usual one.
-			finding := stored[o.GetId()].GetSites()[st.Host]
-			stillFails := o.past[st.Host].inDoubt(finding) && verdict.Judge(o.evidenceAtRest(st, finding)).Row.Fails()
-			switch {
-			case stillFails:
-			case found.Baseline != nil && randomNetwork(snapshot, o) == nil:
-				working = append(working, found)
-			case a.SiteAnswer == nil:
-				notes = append(notes, siteName(snapshot, o, st)+" was not checked before the deploy, because "+o.whyNoAnswer(st))
-			}
-		}
-	}
-	s.submit(ctx, atRest(all))
-	return working, notes
-}
-
-// workedUntilStopped returns the sites of a stopped service that passed the check of their last deploy.
-func (o *observation) workedUntilStopped() (sites []*skep.AwaitedSite) {
-	for _, st := range o.Sites {
-		if past := o.past[st.Host]; o.Stopped() && past.baseline != nil && past.failedAt.IsZero() {
-			sites = append(sites, &skep.AwaitedSite{Service: o.Name(), Host: st.Host, Baseline: past.baseline})
-		}
-	}
-	return sites
-}
-
-// Listening returns the addresses on which each service listens, by name. It omits those that have no running task,
-// or whose nodes cannot tell.
-func (s *Server) Listening(ctx context.Context, services []*api.Service) map[string][]string {
-	snapshot := s.cfg.Store.Read()
-	var tasks []*api.Task
-	for _, svc := range services {
-		running := site.RunningTasks(snapshot, svc)
-		tasks = append(tasks, running[:min(len(running), tasksPerService)]...)
-	}
-	replies, listening := s.listSockets(ctx, snapshot, tasks, false), map[string][]string{}
-	for _, t := range tasks {
-		if sockets := replies[t.GetNodeId()].GetTasks()[t.GetId()]; sockets != nil {
-			name := t.GetServiceAnnotations().GetName()
-			listening[name] = append(listening[name], sockets.Listening...)
-		}
-	}
-	return listening
-}
-
 // Check checks each site once, at the end of a deploy. Health learns the answers too.
 func (s *Server) Check(ctx context.Context, snapshot *store.Snapshot, sites []*skep.AwaitedSite) []verdict.Sighting {
 	all := observationsOf(snapshot, func(svc site.Service) bool {
@@ -91,12 +28,15 @@ func (s *Server) Check(ctx context.Context, snapshot *store.Snapshot, sites []*s
 	})
 	byName := map[string]*observation{}
 	for _, o := range all {
-		byName[o.Name()], o.metered = o, true
+		byName[o.Name()] = o
+		if len(o.Tasks) > 0 {
+			o.judgedID = o.Tasks[0].GetId()
+		}
 		o.asked = o.intended(snapshot, sites)
 	}
 	all = slices.DeleteFunc(all, func(o *observation) bool { return hasOutgoingTask(snapshot, o.Service.Service) })
 	s.readSockets(ctx, snapshot, all)
-	s.askBothWays(ctx, snapshot, all, visitEachProxy)
+	s.askBothWays(ctx, snapshot, all, func(o *observation, st site.Site) []*visit { return s.visitEachProxy(snapshot, o, st) })
 	sightings := make([]verdict.Sighting, len(sites))
 	var judging sync.WaitGroup
 	for i, awaited := range sites {
@@ -258,10 +198,14 @@ func hasOutgoingTask(s *store.Snapshot, svc *api.Service) bool {
 	return false
 }
 
-func visitEachProxy(o *observation, st site.Site) []*visit {
+func (s *Server) visitEachProxy(snapshot *store.Snapshot, o *observation, st site.Site) []*visit {
 	var visits []*visit
 	for _, proxy := range site.EachTask(o.proxies) {
-		visits = append(visits, &visit{proxy: proxy, request: proxy.Request(st)})
+		request := proxy.Request(st)
+		if !o.MayStillWait(snapshot, s.cfg.Now()) { // a late answer through the waiting route must not count
+			request.JudgedTaskId = o.judgedID
+		}
+		visits = append(visits, &visit{proxy: proxy, request: request})
 	}
 	return visits
 }

@@ -41,9 +41,9 @@ type observation struct {
 	// direct holds the answers of the oldest task. taskSilent is set if its node did not reply.
 	direct     map[string]*skep.SiteAnswer
 	taskSilent bool
-	// work is that of the oldest task. It is read only if metered is set.
-	metered bool
-	work    *skep.TaskWork
+	// judgedID is that task's ID in the check that ends a deploy, and work is then what it has used.
+	judgedID string
+	work     *skep.TaskWork
 }
 
 // answer is the answer of one proxy for a site.
@@ -85,7 +85,7 @@ func (s *Server) readSockets(ctx context.Context, snapshot *store.Snapshot, all 
 	for _, o := range all {
 		tasks = append(tasks, o.tasksToRead()...)
 	}
-	replies := s.listSockets(ctx, snapshot, tasks, slices.ContainsFunc(all, func(o *observation) bool { return o.metered }))
+	replies := s.listSockets(ctx, snapshot, tasks, slices.ContainsFunc(all, func(o *observation) bool { return o.judgedID != "" }))
 	for _, o := range all {
 		o.compareSockets(replies)
 	}

@@ -49,7 +49,7 @@ func (s *Server) askBothWays(ctx context.Context, snapshot *store.Snapshot, all 
 func (s *Server) askTask(ctx context.Context, snapshot *store.Snapshot, o *observation, sites []site.Site) {
 	if len(o.Tasks) > 0 {
 		var err error
-		o.direct, err = o.AskTask(ctx, snapshot, s.cfg.Ask, o.Tasks[0], sites)
+		o.direct, err = o.AskTask(ctx, snapshot, s.cfg.Ask, o.Tasks[0], sites, o.judgedID)
 		o.taskSilent = err != nil
 	}
 }

@@ -343,6 +343,35 @@ func TestServerErrorCountsOnceTheSiteHasWorked(t *testing.T) {
 	})
 }
 
+func TestMissingAnswerIsNoEvidenceBeforeADeploy(t *testing.T) {
+	t.Parallel()
+	hangs := faulty(skep.SiteFault_SITE_FAULT_TIMEOUT)
+	for name, c := range map[string]struct {
+		earlier []node
+		now     node
+		works   bool
+	}{
+		"it is slow":                  {[]node{healthy()}, hangs, true},
+		"a long build slowed it down": {[]node{healthy(), hangs}, hangs, true},
+		"its node is silent":          {[]node{healthy()}, node{old: true}, true},
+		"it has never worked":         {[]node{hangs}, hangs, false},
+		"it last gave an error":       {[]node{healthy(), answering(500)}, hangs, false},
+		"it gives an error now":       {[]node{healthy()}, answering(500), false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inSwarm(t, c.earlier[0], func(s *swarm) {
+				for _, n := range c.earlier {
+					s.after(anyRound, n)
+				}
+				s.after(0, c.now)
+				if working, _ := s.server.Working(s.t.Context(), []string{"web"}); (len(working) > 0) != c.works {
+					s.t.Errorf("got %v", working)
+				}
+			})
+		})
+	}
+}
+
 func TestVerdictOfADeploy(t *testing.T) {
 	t.Parallel()
 	label := func(key, value string) func(*swarm) {

@@ -35,19 +35,23 @@ const (
 // ownLength matches the sizes of Traefik's 404 and 503.
 var ownLength = regexp.MustCompile(`\r\nContent-Length: (19|20)\b`)
 
-// Dial connects to a port of the task that gets the requests.
+// Dial connects to a port of the task that gets the requests. It may be called after [Client.Request] has returned.
 type Dial func(ctx context.Context, port uint32) (net.Conn, error)
 
 // Request sends the requests to a task, and returns an answer for each.
-func Request(ctx context.Context, dial Dial, r *skep.NodeRequestSites) *skep.NodeSiteAnswers {
+func (c *Client) Request(ctx context.Context, dial Dial, r *skep.NodeRequestSites) *skep.NodeSiteAnswers {
 	answers := make([]*skep.SiteAnswer, len(r.GetRequests()))
 	var group errgroup.Group
 	group.SetLimit(Concurrency)
 	for i, request := range r.GetRequests() {
 		group.Go(func() error {
-			ctx, cancel := context.WithTimeout(ctx, r.GetTimeout().AsDuration())
-			defer cancel()
-			answers[i] = tryEntryPoints(ctx, dial, request)
+			if request.GetJudgedTaskId() != "" {
+				answers[i] = c.askPatiently(ctx, dial, r, request)
+			} else {
+				ctx, cancel := context.WithTimeout(ctx, r.GetTimeout().AsDuration())
+				defer cancel()
+				answers[i] = tryEntryPoints(ctx, dial, request)
+			}
 			if r.GetDirect() {
 				answers[i].Fault, answers[i].Certificate, answers[i].DefaultCertificate = skep.SiteFault_SITE_FAULT_NONE, nil, false
 			}

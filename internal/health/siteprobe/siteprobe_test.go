@@ -107,7 +107,7 @@ func TestRequest(t *testing.T) {
 			request.EntryPoints = []*skep.EntryPoint{secure, plain}
 		}
 		r := &skep.NodeRequestSites{Requests: []*skep.SiteRequest{request}, Timeout: durationpb.New(time.Hour)}
-		got := Request(t.Context(), dial, r).Answers[0]
+		got := new(Client).Request(t.Context(), dial, r).Answers[0]
 		overTLS := test.status != 200 && test.status != 301
 		if got.Fault != test.fault || got.Status != test.status || (got.Certificate != nil) != overTLS {
 			t.Errorf("%s: got %v", test.host, got)
@@ -121,7 +121,7 @@ func TestRequestEndsWithoutAResponse(t *testing.T) {
 	defer peer.Close()
 	request := &skep.SiteRequest{Host: "silent", Path: "/", EntryPoints: []*skep.EntryPoint{{Port: 80}}}
 	r := &skep.NodeRequestSites{Requests: []*skep.SiteRequest{request}, Timeout: durationpb.New(time.Millisecond)}
-	got := Request(t.Context(), func(context.Context, uint32) (net.Conn, error) { return conn, nil }, r).Answers[0]
+	got := new(Client).Request(t.Context(), func(context.Context, uint32) (net.Conn, error) { return conn, nil }, r).Answers[0]
 	if got.Fault != skep.SiteFault_SITE_FAULT_TIMEOUT {
 		t.Errorf("got %v", got)
 	}

@@ -10,13 +10,14 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"skep/api/skep"
+	"skep/internal/health/verdict"
 )
 
 const (
 	// clockTick is the unit of the times in /proc.
 	clockTick = 10 * time.Millisecond
-	// These index the fields of /proc/PID/stat after the name. The times include those of children that have exited.
-	parentField, firstTimeField, lastTimeField = 1, 11, 14
+	// These index the fields of /proc/PID/stat after the name. Each CPU time is two fields, for user and kernel mode.
+	parentField, ownTimeField, reapedTimeField, startField = 1, 11, 13, 19
 )
 
 // Processes are those of a machine. The zero value has none.
@@ -24,26 +25,40 @@ const (
 // A container's own counters would include its health checks, which can make a program that hangs look busy.
 type Processes struct {
 	proc     fs.FS
-	cpu      map[int]time.Duration
+	byID     map[int]process
 	children map[int][]int
+}
+
+type process struct {
+	age time.Duration
+	// cpu is its own time, and reapedCPU that of the children that have exited.
+	cpu, reapedCPU time.Duration
 }
 
 // ReadProcesses reads /proc. It skips the processes that exit meanwhile.
 func ReadProcesses(proc fs.FS) Processes {
-	p := Processes{proc: proc, cpu: map[int]time.Duration{}, children: map[int][]int{}}
+	p := Processes{proc: proc, byID: map[int]process{}, children: map[int][]int{}}
+	uptimes, _ := fs.ReadFile(proc, "uptime")
+	seconds, _, _ := strings.Cut(string(uptimes), " ")
+	uptime, _ := time.ParseDuration(seconds + "s") // without it, every task counts as booting
 	names, _ := fs.Glob(proc, "[1-9]*")
 	for _, name := range names {
 		stat, _ := fs.ReadFile(proc, name+"/stat")
 		fields := strings.Fields(string(stat[bytes.LastIndexByte(stat, ')')+1:]))
-		if len(fields) <= lastTimeField {
+		if len(fields) <= startField {
 			continue
+		}
+		timeAt := func(field int) time.Duration {
+			ticks, _ := strconv.ParseInt(fields[field], 10, 64)
+			return time.Duration(ticks) * clockTick
 		}
 		pid, _ := strconv.Atoi(name)
 		parent, _ := strconv.Atoi(fields[parentField])
 		p.children[parent] = append(p.children[parent], pid)
-		for _, field := range fields[firstTimeField : lastTimeField+1] {
-			ticks, _ := strconv.ParseInt(field, 10, 64)
-			p.cpu[pid] += time.Duration(ticks) * clockTick
+		p.byID[pid] = process{
+			age:       uptime - timeAt(startField),
+			cpu:       timeAt(ownTimeField) + timeAt(ownTimeField+1),
+			reapedCPU: timeAt(reapedTimeField) + timeAt(reapedTimeField+1),
 		}
 	}
 	return p
@@ -51,14 +66,20 @@ func ReadProcesses(proc fs.FS) Processes {
 
 // WorkOf returns what a process and its descendants have used, or nil if it is unknown.
 func (p Processes) WorkOf(root int) *skep.TaskWork {
-	if _, known := p.cpu[root]; !known {
+	main, known := p.byID[root]
+	if !known {
 		return nil
 	}
 	var cpu time.Duration
 	var disk uint64
 	family := []int{root}
-	for i := 0; i < len(family) && i < len(p.cpu); i++ { // a reused process ID could form a cycle
-		cpu += p.cpu[family[i]]
+	for i := 0; i < len(family) && i < len(p.byID); i++ { // a reused process ID could form a cycle
+		switch member := p.byID[family[i]]; {
+		case main.age < verdict.BootTime:
+			cpu += member.cpu + member.reapedCPU
+		case member.age >= verdict.WorkerAge:
+			cpu += member.cpu
+		}
 		disk += p.diskBytes(family[i])
 		family = append(family, p.children[family[i]]...)
 	}

@@ -24,6 +24,8 @@ const (
 	SilenceLimit = 15 * time.Second
 	// FirstCheckLimit is how much longer a task waits for the first result of a health check with an unknown interval.
 	FirstCheckLimit = time.Hour
+	// LogDelay is how long a new task may fail, or not be ready, before a deploy shows its log.
+	LogDelay = 15 * time.Second
 	// RecoveryLimit is how long a project's database may fail its health check. Nothing can take over from it, and a
 	// kill adds a crash recovery to whatever has slowed it down.
 	RecoveryLimit = 5 * time.Minute
@@ -35,6 +37,11 @@ const (
 	WorkDetection = 12 * time.Second
 	// SlowStart replaces it while the task is not ready, because a program may take a while before it begins its work.
 	SlowStart = time.Minute
+	// After BootTime, CPU time counts only in processes that have reached WorkerAge. Others may crash and start again.
+	BootTime, WorkerAge = time.Minute, 20 * time.Second
+	// ErrorLogLimit is how long the disk traffic of a task that answers 500 counts, because it may only be a log file.
+	// With the ErrorLimit that follows, it adds up to the limit of a start.
+	ErrorLogLimit = state.DefaultStartPeriod - ErrorLimit
 
 	// A task is busy if it has used busyCPU, or has read and written busyDisk, within busyWindow. An idle database
 	// stays well below both.

@@ -18,12 +18,6 @@ type sample struct {
 	at time.Time
 }
 
-// Load is what a task uses within busyWindow.
-type Load struct {
-	cpu  time.Duration
-	disk float64
-}
-
 // Add takes a reading, unless that is nil.
 func (m *Meter) Add(work *skep.TaskWork, now time.Time) {
 	if work == nil {
@@ -43,49 +37,43 @@ func (m *Meter) ReadAt() time.Time {
 	return m.samples[len(m.samples)-1].at
 }
 
-// used returns what the task has used between the first reading and the last.
-func (m *Meter) used() (_ Load, within time.Duration) {
-	if len(m.samples) == 0 {
-		return Load{}, 0
+// usage is what a task has used between two readings.
+type usage struct {
+	cpu, within time.Duration
+	disk        uint64
+}
+
+// used adds up the increases, because a counter falls when one of its processes exits.
+func (m *Meter) used() (u usage) {
+	for i := 1; i < len(m.samples); i++ {
+		before, after := m.samples[i-1], m.samples[i]
+		u.cpu += max(after.Cpu.AsDuration()-before.Cpu.AsDuration(), 0)
+		u.disk += after.DiskBytes - min(before.DiskBytes, after.DiskBytes)
+		u.within += after.at.Sub(before.at)
 	}
-	first, last := m.samples[0], m.samples[len(m.samples)-1]
-	return Load{
-		cpu:  max(last.Cpu.AsDuration()-first.Cpu.AsDuration(), 0),
-		disk: max(float64(last.DiskBytes)-float64(first.DiskBytes), 0),
-	}, last.at.Sub(first.at)
+	return u
 }
 
 // Full reports whether there are enough readings to call the task idle.
-func (m *Meter) Full() bool {
-	_, within := m.used()
-	return within >= busyWindow
-}
+func (m *Meter) Full() bool { return m.used().within >= busyWindow }
 
-// Load extrapolates from the readings. It returns nil if there are fewer than two.
-func (m *Meter) Load() *Load {
-	used, within := m.used()
-	if within <= 0 {
-		return nil
+// DiskTraffic extrapolates how many bytes the task reads and writes in busyWindow. It is 0 without two readings.
+func (m *Meter) DiskTraffic() uint64 {
+	used := m.used()
+	if used.within <= 0 {
+		return 0
 	}
-	scale := float64(busyWindow) / float64(within)
-	return &Load{cpu: time.Duration(float64(used.cpu) * scale), disk: used.disk * scale}
+	return uint64(float64(used.disk) * float64(busyWindow) / float64(used.within))
 }
 
-// Busy reports whether t is busy.
-func (m *Meter) Busy(t *api.Task) bool { return m.BusierThan(t, Load{}) }
+// BusyOnDisk reports whether the task has more disk traffic than its usual one explains.
+func (m *Meter) BusyOnDisk(usual uint64) bool { return m.used().disk >= busyDisk+usualMargin*usual }
 
-// BusyOnDisk reports whether the task is busy even without its CPU time.
-func (m *Meter) BusyOnDisk() bool {
-	used, _ := m.used()
-	return used.disk >= busyDisk
-}
-
-// BusierThan reports whether t is busy beyond what its usual load explains.
-func (m *Meter) BusierThan(t *api.Task, usual Load) bool {
+// Busy reports whether t computes, or uses the disk.
+func (m *Meter) Busy(t *api.Task) bool {
 	threshold := busyCPU
 	if perSecond := t.GetSpec().GetResources().GetLimits().GetNanoCpus(); perSecond > 0 {
 		threshold = min(threshold, time.Duration(perSecond)*(busyWindow/time.Second)/2)
 	}
-	used, _ := m.used()
-	return used.cpu >= threshold+usualMargin*usual.cpu || used.disk >= busyDisk+usualMargin*usual.disk
+	return m.used().cpu >= threshold || m.BusyOnDisk(0)
 }

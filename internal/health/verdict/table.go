@@ -58,9 +58,6 @@ func (r Row) Fails() bool { return r.rule().broken }
 // Good reports whether the application serves its visitors, as far as the check can tell.
 func (r Row) Good() bool { return r == Works || r == ProvesLittle }
 
-// IsError reports a failure that is more than the lack of an answer.
-func (r Row) IsError() bool { return r >= Unexpected }
-
 // Request describes the request of a site.
 type Request struct {
 	// Sum tells different requests apart.
@@ -189,6 +186,26 @@ func (e Evidence) NewBaseline() *skep.SiteBaseline {
 		return nil
 	}
 	return e.Baseline
+}
+
+// RenewedBaseline is NewBaseline for a site that was last found to work. A missing answer is no evidence, so that way
+// keeps its status from the earlier baseline, which may be nil.
+func (e Evidence) RenewedBaseline(earlier *skep.SiteBaseline) *skep.SiteBaseline {
+	if !Responded(e.Task) {
+		e.Task = &skep.SiteAnswer{Status: earlier.GetTaskStatus()}
+	}
+	if e.Proxy != nil && e.Proxy.Fault != skep.SiteFault_SITE_FAULT_TIMEOUT {
+		return e.NewBaseline()
+	}
+	e.Baseline = earlier
+	if e.TaskBroke() {
+		return nil
+	}
+	e.Proxy = nil
+	if ProxyResponded(earlier) {
+		e.Proxy = &skep.SiteAnswer{Status: earlier.ProxyStatus}
+	}
+	return cmp.Or(e.NewBaseline(), ForAnyPage(nil))
 }
 
 // ForAnyPage returns a copy of a baseline that expects a good answer only for a named page. b may be nil.

@@ -20,6 +20,8 @@ type siteCheck struct {
 	*skep.AwaitedSite
 	// worked is set for the sites of the record.
 	worked bool
+	// newHost is set if up waits for the certificate of the host.
+	newHost bool
 
 	latest verdict.Sighting
 	timer  verdict.Timer
@@ -50,11 +52,11 @@ func (r *Run) SitesToCheck(present []*skep.AwaitedSite) (sites []*skep.AwaitedSi
 	if r.checks == nil {
 		for _, st := range r.record.Sites {
 			st.Baseline = cmp.Or(st.Baseline, &skep.SiteBaseline{}) // release 0.7.0 stored none
-			r.checks = append(r.checks, &siteCheck{AwaitedSite: st, worked: true})
+			r.checks = append(r.checks, &siteCheck{AwaitedSite: st, worked: true, newHost: st.NewHost && r.record.Options.GetUp()})
 		}
 		for _, st := range present {
 			if _, pruned := r.record.Unpruned[st.Service]; r.record.Options.GetUp() && !pruned && r.expected(st) == nil {
-				r.checks = append(r.checks, &siteCheck{AwaitedSite: st})
+				r.checks = append(r.checks, &siteCheck{AwaitedSite: st, newHost: true})
 			}
 		}
 	}
@@ -153,7 +155,7 @@ func (r *Run) factsOf(c *siteCheck) verdict.Facts {
 
 // awaitsCertificate reports whether a new host passes, but browsers still refuse it. That delays the verdict without changing it.
 func (c *siteCheck) awaitsCertificate() bool {
-	return !c.worked && !c.fails() && c.latest.CertificateOrdered
+	return c.newHost && !c.fails() && c.latest.CertificateOrdered
 }
 
 func (c *siteCheck) take(seen verdict.Sighting, now time.Time) {

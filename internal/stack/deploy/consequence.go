@@ -108,6 +108,11 @@ func (r *Run) markFailed(c *siteCheck) {
 		return
 	}
 	s.Failed, s.Finished, s.Text = true, false, "has a site that does not work"
+	if !s.Changed {
+		for _, suspect := range r.suspects(c.AwaitedSite) {
+			suspect.Suspected = true
+		}
+	}
 	if !c.Foreign {
 		s.FailedTaskId = c.latest.Site.TaskId
 	}

@@ -6,11 +6,11 @@ import (
 	"skep/internal/workload/converge"
 )
 
-// maxDetailed limits the services whose output the error of a timeout quotes.
+// maxDetailed limits the services whose output is quoted at one time.
 const maxDetailed = 3
 
 // Details returns [converge.Details] for the service that has failed a deploy, for those that it awaited at its timeout,
-// or for those whose site is not up yet.
+// or for those whose site is not up yet. It adds the output of the suspected services.
 func Details(d *skep.StackDeploy, tasksOf func(serviceID string) []*api.Task, read converge.Reader) string {
 	var text string
 	detailed := 0
@@ -28,6 +28,15 @@ func Details(d *skep.StackDeploy, tasksOf func(serviceID string) []*api.Task, re
 		}
 		if t := converge.FailedTask(tasksOf(s.Id), taskID, s.WrittenAt.AsTime()); t != nil && detailed < maxDetailed {
 			text += converge.Details(d.Cause+s.Text, t, read)
+			detailed++
+		}
+	}
+	for _, s := range d.Services {
+		if !s.Suspected || d.Outcome != skep.StackDeploy_FAILED || detailed >= maxDetailed {
+			continue
+		}
+		if t := converge.NewestStarted(tasksOf(s.Id)); t != nil {
+			text += "\n" + converge.LastOutput(t, read)
 			detailed++
 		}
 	}

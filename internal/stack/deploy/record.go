@@ -141,3 +141,13 @@ func RevisionOutcome(d *skep.StackDeploy) skep.StackRevision_Outcome {
 func Decided(d *skep.StackDeploy) bool {
 	return d.Phase == skep.StackDeploy_UNDOING || d.Phase == skep.StackDeploy_ENDED
 }
+
+// ServiceOf returns the part of a deploy that concerns the named service, or nil.
+func ServiceOf(d *skep.StackDeploy, name string) *skep.DeployedService {
+	for _, s := range d.Services {
+		if s.Name == name {
+			return s
+		}
+	}
+	return nil
+}

@@ -124,3 +124,40 @@ func TestConsequenceOfASite(t *testing.T) {
 		}
 	}
 }
+
+func TestUpWaitsForTheCertificateOfAChangedHost(t *testing.T) {
+	t.Parallel()
+	for _, newHost := range []bool{true, false} {
+		r := newTrial(member{name: "web", state: converged})
+		r.record.Options.Up = true
+		r.ExpectSites([]*skep.AwaitedSite{{Service: "web", NewHost: newHost}}, nil)
+		r.step(t)
+		r.SitesToCheck(nil)
+		r.NoteSightings(r.now, []verdict.Sighting{{Finding: verdict.Finding{Row: verdict.Works}, Site: &skep.CheckedSite{}, CertificateOrdered: true}})
+		if r.AwaitsSites() != newHost {
+			t.Errorf("with a new host %v: got %v", newHost, r.Report())
+		}
+	}
+}
+
+func TestLogIsThatOfTheChangedService(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		web  member
+		want []string
+	}{
+		"its own":             {member{}, []string{"web"}},
+		"its dependency":      {member{unchanged: true, after: "app"}, []string{"app"}},
+		"it lacks depends_on": {member{unchanged: true}, []string{"app", "worker"}},
+	} {
+		c.web.name, c.web.state = "web", converged
+		r := newTrial(member{name: "app", state: converged}, member{name: "worker", state: converged}, c.web)
+		r.ExpectSites([]*skep.AwaitedSite{{Service: "web"}}, nil)
+		r.step(t)
+		r.SitesToCheck(nil)
+		r.NoteSightings(r.now, []verdict.Sighting{{Finding: verdict.Finding{Row: verdict.BadGateway}}})
+		if got := r.Troubled(); !slices.Equal(got, c.want) {
+			t.Errorf("%s: got %q, want %q", name, got, c.want)
+		}
+	}
+}

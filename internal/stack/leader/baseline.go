@@ -25,7 +25,12 @@ type baseline struct {
 	working   []*skep.AwaitedSite
 	notes     []string
 	listening map[string][]string
+	// diskTraffic tells the usual load of a database from a migration.
+	diskTraffic map[string]uint64
 }
+
+// maxUsualPorts keeps a record small. The ports of a service that has more count as unknown.
+const maxUsualPorts = 20
 
 // baselineOf is empty for a stack file, whose sites do not decide its deploy.
 func (l *Leader) baselineOf(ctx context.Context, r *apply.Request) (b baseline) {
@@ -52,6 +57,10 @@ func (l *Leader) baselineOf(ctx context.Context, r *apply.Request) (b baseline) 
 	asking.Go(func() { b.working, b.notes = l.cfg.Sites.Working(ctx, own) })
 	asking.Go(func() { foreign, _ = l.cfg.Sites.Working(ctx, others) })
 	asking.Go(func() { b.listening = l.cfg.Sites.Listening(ctx, object.ServicesOf(s, r.Options.Name)) })
+	if deployed := object.ServicesOf(s, r.Options.Name); max(len(deployed), len(r.Services)) > 1 { // it counts only for others
+		withData := slices.DeleteFunc(deployed, func(v *api.Service) bool { return len(readiness.DataMounts(v.Spec.Task)) == 0 })
+		asking.Go(func() { b.diskTraffic = l.cfg.Sites.DiskTraffic(ctx, withData) })
+	}
 	asking.Wait()
 	for _, st := range foreign {
 		st.Foreign = true
@@ -75,6 +84,12 @@ func (b baseline) addTo(d *skep.StackDeploy, s *store.Snapshot, files deploy.Fil
 		}
 	}
 
+	d.UsualDiskBytes = b.diskTraffic
+	b.addListening(d, previous, s, files)
+}
+
+// addListening records which services listened, and where. A new service takes after the one whose host or data it gets.
+func (b baseline) addListening(d, previous *skep.StackDeploy, s *store.Snapshot, files deploy.Files) {
 	listening := map[string]bool{}
 	for _, v := range object.ServicesOf(s, d.Stack) {
 		name := store.NameOf(v)
@@ -84,12 +99,21 @@ func (b baseline) addTo(d *skep.StackDeploy, s *store.Snapshot, files deploy.Fil
 			continue
 		}
 		listening[name] = true
+		ports := site.FixedPorts(addresses)
+		if len(addresses) == 0 {
+			ports = deploy.ServiceOf(previous, name).GetUsualPorts()
+		}
 		_, pruned := d.Unpruned[name]
 		for i, heir := range files.Services {
 			hasMount := func(m *api.Mount) bool { return readiness.Mounts(heir.Spec, m) }
 			takesData := pruned && slices.ContainsFunc(readiness.DataMounts(v.Spec.Task), hasMount)
-			if d.Services[i].Action == skep.StackChange_CREATE && (takesData || site.ShareSite(v.Spec, heir.Spec)) {
-				listening[heir.Spec.Annotations.Name] = true
+			inherits := d.Services[i].Action == skep.StackChange_CREATE && (takesData || site.ShareSite(v.Spec, heir.Spec))
+			if !inherits && d.Services[i].Name != name {
+				continue
+			}
+			listening[d.Services[i].Name] = true
+			if len(ports) <= maxUsualPorts {
+				d.Services[i].UsualPorts = ports
 			}
 		}
 	}
@@ -116,7 +140,7 @@ func followHosts(s *store.Snapshot, d *skep.StackDeploy, written []*skep.StackSe
 		if heir := heirOf(s, st, after); heir != "" {
 			st.Service, st.FormerService = heir, st.Service
 		} else if host := newHost(st, after[st.Service], sites); host != "" {
-			st.Host = host
+			st.Host, st.NewHost = host, true
 		}
 		if st.Foreign || after[st.Service] != nil {
 			found = append(found, st)

@@ -53,7 +53,7 @@ type Leader struct {
 	// since is when this manager began to lead.
 	since time.Time
 
-	// checks counts the running checks of sites.
+	// checks counts the running checks of sites and readings of logs.
 	checks sync.WaitGroup
 
 	mu      sync.Mutex
@@ -151,9 +151,11 @@ func (l *Leader) advance(ctx context.Context, r *run) error {
 		delete(l.runs, r.stored.Id) // the store knows which writes have taken effect
 		return err
 	}
+	progress := r.Report()
+	l.readLogs(ctx, r, progress)
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.reports[r.stored.Id] = (report{r.Report(), r.stored}); !r.active() {
+	if l.reports[r.stored.Id] = (report{progress, r.stored}); !r.active() {
 		delete(l.reports, r.stored.Id)
 	}
 	return nil

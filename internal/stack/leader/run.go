@@ -37,6 +37,8 @@ type run struct {
 	// sightings gets the result of the check in progress, if there is one. checkedAt is when the last one ended.
 	sightings chan []verdict.Sighting
 	checkedAt time.Time
+	// logs is keyed by the name of the service.
+	logs map[string]*logWatch
 }
 
 func (r *run) active() bool { return r.record.Phase != skep.StackDeploy_ENDED }
@@ -57,7 +59,7 @@ func (l *Leader) load(id string) (*run, error) {
 	if !ok {
 		return nil, nil
 	}
-	r := &run{leader: l, record: record, stored: stored}
+	r := &run{leader: l, record: record, stored: stored, logs: map[string]*logWatch{}}
 	if r.active() {
 		var err error
 		if r.request, err = readFiles(s, record); err != nil {

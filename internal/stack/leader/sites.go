@@ -22,6 +22,8 @@ type Sites interface {
 	Check(ctx context.Context, s *store.Snapshot, sites []*skep.AwaitedSite) []verdict.Sighting
 	// Listening returns the addresses on which services listen, by name. It omits those that cannot be read.
 	Listening(ctx context.Context, services []*api.Service) map[string][]string
+	// DiskTraffic returns how many bytes a task of each service reads and writes in ten seconds, by name.
+	DiskTraffic(ctx context.Context, services []*api.Service) map[string]uint64
 }
 
 // checkInterval is the time between two checks of a deploy's sites.

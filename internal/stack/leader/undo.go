@@ -85,6 +85,7 @@ func (l *Leader) startUndo(ctx context.Context, of *run, id string, u deploy.Und
 	d.Undoes, d.Caller, d.Warnings = of.record.Id, of.record.Caller, u.Warnings
 	s := l.planner.Store.Read()
 	d.Sites, d.Listening = followHosts(s, d, r.Services, of.record.Sites), of.record.Listening
+	d.UsualDiskBytes = of.record.UsualDiskBytes
 	for i, target := range r.Services {
 		d.Services[i].Spared = of.spares(s, target.Spec)
 	}
@@ -109,7 +110,7 @@ func (r *run) spares(s *store.Snapshot, target *api.ServiceSpec) bool {
 	if !mayHaveConverted(s, v, target) {
 		return false
 	}
-	failed := slices.ContainsFunc(r.record.Services, func(d *skep.DeployedService) bool { return d.Name == name && d.Failed })
+	failed := deploy.ServiceOf(r.record, name).GetFailed()
 	late := slices.ContainsFunc(readiness.Waits(s, r.record.Stack)[name], func(w state.Wait) bool { return w.Late })
 	c := status.Convergence(r.leader.planner.Now(), s, v)
 	ready := c.State != skep.ServiceConvergence_FAILED && c.UpToDate > 0

@@ -107,6 +107,9 @@ func (r *Responder) listenOnce(ctx context.Context, conn grpc.ClientConnInterfac
 
 // Run accepts invitations until ctx is done, and then ends all sessions.
 func (r *Responder) Run(ctx context.Context) {
+	if r.cfg.Sites != nil {
+		defer r.cfg.Sites.Close()
+	}
 	var requests sync.WaitGroup
 	defer requests.Wait()
 	for {

@@ -11,6 +11,8 @@ import (
 type Sites interface {
 	Sockets(context.Context, *skep.NodeListSockets) (*skep.NodeSockets, error)
 	Request(context.Context, *skep.NodeRequestSites) (*skep.NodeSiteAnswers, error)
+	// Close ends the requests that have outlasted their call.
+	Close()
 }
 
 func (r *Responder) answerForSites(ctx context.Context, request *skep.ManagerMessage) (*skep.NodeMessage, error) {

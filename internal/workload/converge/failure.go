@@ -14,21 +14,6 @@ import (
 	"skep/model"
 )
 
-const (
-	// logLines is how many lines of a failed task's output an error shows. A stack trace must leave room for its message.
-	logLines = 30
-	// stopLines is how many more are read, because they may follow the signal that stopped the task.
-	stopLines = 70
-)
-
-// Reader fetches what a task has left on its node.
-type Reader struct {
-	// Logs returns the last lines of its output, escaped for a terminal. It leaves out those after until, unless that is zero.
-	Logs func(taskID string, lines int, until time.Time) (string, error)
-	// CheckOutput returns the last output of its health check if that has failed, or "".
-	CheckOutput func(taskID string) string
-}
-
 // FailedTask returns the task with the ID that a status has named. Without one, it returns the last that has failed
 // since a time, or else the first that was not ready in time. It returns nil if there is none.
 func FailedTask(tasks []*api.Task, id string, since time.Time) *api.Task {
@@ -80,27 +65,4 @@ func Details(failure string, t *api.Task, read Reader) string {
 			"(--health-start-period), which also applies to a check that the image defines."
 	}
 	return text + "\n" + LastOutput(t, read)
-}
-
-// LastOutput quotes the end of a task's output, or says why there is none.
-func LastOutput(t *api.Task, read Reader) string {
-	switch output, err := outputBeforeStop(t, read); {
-	case output != "":
-		const indent = "\n  | "
-		return "Last log lines of " + describe.TaskName(t) + ":" + indent + strings.ReplaceAll(strings.TrimSuffix(output, "\n"), "\n", indent)
-	case err != nil:
-		return "The logs of " + describe.TaskName(t) + " are unavailable: " + err.Error()
-	}
-	return "Task " + describe.TaskName(t) + " wrote no logs."
-}
-
-// outputBeforeStop leaves out how a refused task has reacted to its stop, which would hide why it was refused.
-func outputBeforeStop(t *api.Task, read Reader) (string, error) {
-	if w := state.WaitOf(t); w.Refused {
-		if output, _ := read.Logs(t.Id, logLines+stopLines, w.Deadline); output != "" {
-			lines := slices.Collect(strings.Lines(output))
-			return strings.Join(lines[max(len(lines)-logLines, 0):], ""), nil
-		}
-	}
-	return read.Logs(t.Id, logLines, time.Time{})
 }

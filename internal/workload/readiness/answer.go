@@ -3,6 +3,7 @@ package readiness
 import (
 	"cmp"
 	"context"
+	"slices"
 
 	"skep/api"
 	"skep/api/skep"
@@ -16,7 +17,7 @@ import (
 // Unchecked if the old task gives no good answer either, or if the node cannot send the request. served keeps the good
 // answers of the old task by host, so that one failure of that task does not let a broken one pass.
 func (w *Watcher) requestSites(ctx context.Context, c candidate, served map[string]*skep.SiteBaseline) *verdict.Finding {
-	answers, err := c.server.AskTask(ctx, c.s, w.Ask, c.task, c.server.Sites)
+	answers, err := c.server.AskTask(ctx, c.s, w.Ask, c.task, c.server.Sites, c.task.GetId())
 	if err != nil {
 		return nil
 	}
@@ -47,13 +48,16 @@ func (w *Watcher) baseline(ctx context.Context, c candidate, st site.Site, serve
 	}
 	incomparable := &skep.SiteBaseline{Request: st.Request().Sum}
 	st.Check = state.SiteCheckPath(&api.ServiceSpec{Annotations: old.GetServiceAnnotations()})
-	answers, err := c.server.AskTask(ctx, c.s, w.Ask, old, []site.Site{st})
+	answers, err := c.server.AskTask(ctx, c.s, w.Ask, old, []site.Site{st}, "")
 	if err != nil {
 		return c.baselineOfDeploy(st) // the silence of the old task's node excuses nothing
 	}
 	e := verdict.Evidence{Request: st.Request(), Task: answers[st.Host]}
-	if verdict.Judge(e).Row.Good() {
+	switch row := verdict.Judge(e).Row; {
+	case row.Good():
 		served[st.Host] = e.NewBaseline()
+	case row == verdict.NoAnswer: // nor does a slow answer
+		return cmp.Or(c.baselineOfDeploy(st), incomparable)
 	}
 	return cmp.Or(e.NewBaseline(), incomparable)
 }
@@ -79,11 +83,26 @@ func (c candidate) rowOf(w state.Wait, r reading) verdict.Row {
 	}
 	closed := c.server.ClosedPorts(c.task, r.sockets, site.Proxies(c.s))
 	for _, st := range c.server.Sites {
-		if row := c.server.PortRow(st, closed); row == verdict.Loopback || row == verdict.OtherNetwork {
+		row := c.server.PortRow(st, closed)
+		wrongAddress := row == verdict.Loopback || row == verdict.OtherNetwork
+		if wrongAddress || row == verdict.OtherPort && c.opensNewPort(r.sockets) {
 			return row
 		}
 	}
 	return verdict.Unchecked // any other closed port has the limit for a start
+}
+
+// opensNewPort reports whether the task listens where neither its routes nor its previous version say. A port that it
+// has always had, such as that of its metrics, may open long before the site's.
+func (c candidate) opensNewPort(sockets *skep.TaskSockets) bool {
+	d := c.lastDeploy()
+	usual := c.partOf(d).GetUsualPorts()
+	if len(usual) == 0 || d.Outcome == skep.StackDeploy_SUCCEEDED {
+		return false
+	}
+	return slices.ContainsFunc(site.FixedPorts(sockets.GetListening()), func(port uint32) bool {
+		return !slices.Contains(usual, port) && !slices.Contains(c.server.RoutedPorts, port)
+	})
 }
 
 func (r reading) row() verdict.Row {

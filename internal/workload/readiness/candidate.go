@@ -114,13 +114,22 @@ func (c candidate) hasRequest() bool {
 
 // lastDeploy returns the newest deploy that lists the service, or nil.
 func (c candidate) lastDeploy() (last *skep.StackDeploy) {
-	isOwn := func(s *skep.DeployedService) bool { return s.Name == c.task.GetServiceAnnotations().GetName() }
 	for _, d := range collection.Deploys().All(c.s) {
-		if d.Stack == c.stack() && slices.ContainsFunc(d.Services, isOwn) && d.StartedAt.AsTime().After(last.GetStartedAt().AsTime()) {
+		if d.Stack == c.stack() && c.partOf(d) != nil && d.StartedAt.AsTime().After(last.GetStartedAt().AsTime()) {
 			last = d
 		}
 	}
 	return last
+}
+
+// partOf returns the service's part of a deploy, or nil. d may be nil.
+func (c candidate) partOf(d *skep.StackDeploy) *skep.DeployedService {
+	for _, s := range d.GetServices() {
+		if s.Name == c.task.GetServiceAnnotations().GetName() {
+			return s
+		}
+	}
+	return nil
 }
 
 // deploy returns the running deploy of the service, or nil.

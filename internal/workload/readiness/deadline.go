@@ -39,7 +39,7 @@ func (c candidate) facts(w state.Wait, r reading) verdict.Facts {
 		return f
 	}
 	f.Busy = r.busy || c.anyBusy()
-	f.Migrating = r.othersBusier
+	f.Migrating = r.othersWrite
 	f.Silent = r.stalled || !c.engineReports()
 	f.Frozen = r.sockets.GetPaused()
 	f.AtWork = c.serviceAtWork()
@@ -71,6 +71,9 @@ func (c candidate) withDeadline(w state.Wait, r reading, now time.Time) state.Wa
 	f := c.facts(w, r)
 	if f.StartLimit.Length == 0 {
 		return w
+	}
+	if w.Late && verdict.Reached(timer.Start.Deadline(f.StartLimit.Length), now) {
+		f.Starting = true // or the limit of its row would begin
 	}
 	deadline := timer.Advance(now, f)
 	if f.Starting || f.Row.Fails() { // otherwise the task is about to pass

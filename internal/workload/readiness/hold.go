@@ -17,11 +17,11 @@ func Hold(s *store.Snapshot, stored *api.Task, reported *api.TaskStatus) *api.Ta
 	switch {
 	case !state.InProject(t):
 		return t
-	case wait.Refused && !model.Terminal(stored.GetStatus().GetState()) && model.Terminal(reported.GetState()):
+	case wait.EndedByLeader() && !model.Terminal(stored.GetStatus().GetState()) && model.Terminal(reported.GetState()):
 		t.Status = model.Shallow(reported)
 		t.Status.State, t.Status.Err = api.TaskState_FAILED, wait.Failure
 		return t
-	case wait.Refused, repeatsStart(stored, reported):
+	case wait.EndedByLeader(), repeatsStart(stored, reported):
 		return nil
 	case stored.GetStatus().GetState() >= api.TaskState_RUNNING:
 		return t

@@ -46,6 +46,15 @@ func (s *swarm) locked(change func()) {
 	change()
 }
 
+func (s *swarm) editTask(id string, change func(*api.Task)) {
+	s.update(func(tx *store.Tx) error {
+		stored, _ := tx.Tasks.Get(id)
+		t := proto.CloneOf(stored)
+		change(t)
+		return tx.Update(t)
+	})
+}
+
 func (s *swarm) setSwarmd(to api.NodeStatus_State) {
 	s.update(func(tx *store.Tx) error {
 		n, _ := tx.Nodes.Get("swarmd")
@@ -56,12 +65,13 @@ func (s *swarm) setSwarmd(to api.NodeStatus_State) {
 }
 
 func (s *swarm) deploy(listening []string, others ...*skep.DeployedService) {
-	s.update(func(tx *store.Tx) error {
-		return collection.Deploys().Put(tx, &skep.StackDeploy{
-			Id: "d", Stack: "shop", StartedAt: timestamppb.Now(), Phase: skep.StackDeploy_WRITING, Listening: listening,
-			Services: append(others, &skep.DeployedService{Name: "web", Changed: true}),
-		})
-	})
+	s.begin(&skep.StackDeploy{Listening: listening, Services: append(others, &skep.DeployedService{Name: "web", Changed: true})})
+}
+
+// begin stores a running deploy of the stack.
+func (s *swarm) begin(d *skep.StackDeploy) {
+	d.Id, d.Stack, d.StartedAt, d.Phase = "d", "shop", timestamppb.Now(), skep.StackDeploy_WRITING
+	s.update(func(tx *store.Tx) error { return collection.Deploys().Put(tx, d) })
 }
 
 // add creates a service of the stack with one running task of the same name.
@@ -226,28 +236,81 @@ func TestLoopbackIsAnError(t *testing.T) {
 	})
 }
 
+func TestOnlyANewFixedPortIsAWrongOne(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		usual             []uint32
+		socket, computing string
+		limit             time.Duration
+	}{
+		"a wrong port":          {[]uint32{80, 9100}, "0.0.0.0:8080", "", 30 * time.Second},
+		"it is busy":            {[]uint32{80}, "0.0.0.0:8080", "new", 5 * time.Minute},
+		"its metrics port":      {[]uint32{80, 9100}, "[::]:9100", "", 5 * time.Minute},
+		"a random port":         {[]uint32{80}, "0.0.0.0:41234", "", 5 * time.Minute},
+		"a temporary server":    {[]uint32{80}, "127.0.0.1:5432", "", 5 * time.Minute},
+		"an older leader began": {nil, "0.0.0.0:8080", "", 5 * time.Minute},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inSwarm(t, func(s *swarm) {
+				s.start("old", "0.0.0.0:80")
+				s.begin(&skep.StackDeploy{Services: []*skep.DeployedService{{Name: "web", Changed: true, UsualPorts: c.usual}}})
+				s.start("new", c.socket)
+				s.locked(func() { s.computing = c.computing })
+				s.outcome(c.limit-time.Second, "new", "starting")
+				if failure := state.WaitOf(s.outcome(3*time.Second, "new", "late")).Failure; !strings.Contains(failure, "correct the address or the port") {
+					t.Errorf("got %q", failure)
+				}
+			})
+		})
+	}
+}
+
+func TestLogOfErrorsHoldsUpNoUndo(t *testing.T) {
+	inSwarm(t, func(s *swarm) {
+		volume := []*api.Mount{{Type: api.Mount_VOLUME, Source: "uploads", Target: "/data"}}
+		s.deploy(nil, &skep.DeployedService{Name: "worker", Changed: true})
+		s.edit(func(spec *api.ServiceSpec) { spec.Task.GetContainer().Mounts = volume })
+		s.add("proxy", &api.ContainerSpec{Image: "traefik"})
+		s.add("worker", &api.ContainerSpec{Mounts: volume})
+		s.editTask("worker", func(worker *api.Task) { state.SetWait(worker, state.Wait{Data: true, Since: time.Now()}) })
+		s.start("new", "0.0.0.0:80")
+		s.locked(func() { s.statuses, s.busy = map[string]uint32{"new": 500}, "new" })
+		for _, want := range []struct {
+			after  time.Duration
+			atWork bool
+		}{{4 * time.Minute, true}, {40 * time.Second, false}} {
+			site, worker := s.outcome(want.after, "new", "ready"), s.outcome(0, "worker", "ready")
+			if state.WaitOf(site).AtWork != want.atWork || state.WaitOf(worker).AtWork != want.atWork {
+				t.Fatalf("got %+v and %+v, want at work to be %v", state.WaitOf(site), state.WaitOf(worker), want.atWork)
+			}
+		}
+	})
+}
+
 func TestOnlyADatabaseThatGetsBusierDelaysARefusal(t *testing.T) {
 	t.Parallel()
 	volume := []*api.Mount{{Type: api.Mount_VOLUME, Source: "data", Target: "/data"}}
 	for name, c := range map[string]struct {
-		mounts           []*api.Mount
-		busyBefore, want string
+		mounts []*api.Mount
+		usual  uint64
+		want   string
 	}{
-		"its usual load":               {volume, "db", "refused"},
-		"a migration":                  {volume, "", "starting"},
-		"a migration without a volume": {nil, "", "starting"},
+		"its usual load":               {volume, 20 << 20, "refused"},
+		"a migration":                  {volume, 1 << 20, "starting"},
+		"a migration without a volume": {nil, 1 << 20, "starting"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inSwarm(t, func(s *swarm) {
 				s.add("db", &api.ContainerSpec{Mounts: volume})
-				s.locked(func() { s.busy = c.busyBefore })
-				s.outcome(time.Minute, "db", "ready")
-				s.deploy(nil)
-				s.outcome(2*time.Second, "db", "ready")
+				s.begin(&skep.StackDeploy{
+					Services: []*skep.DeployedService{{Name: "web", Changed: true}}, UsualDiskBytes: map[string]uint64{"db": c.usual},
+				})
 				s.edit(func(spec *api.ServiceSpec) { spec.Task.GetContainer().Mounts = c.mounts })
 				s.startFirst(200, 500)
 				s.locked(func() { s.busy = "db" })
-				s.outcome(45*time.Second, "new", c.want)
+				s.outcome(10*time.Second, "new", "starting")
+				s.elect()
+				s.outcome(35*time.Second, "new", c.want)
 			})
 		})
 	}
@@ -267,11 +330,12 @@ func TestComputingOfABrokenSiteIsNoWorkOnData(t *testing.T) {
 		"it computes a 404, as at a start":  {404, "", "new", "starting", "refused"},
 		"it computes behind its web server": {502, "", "new", "starting", "refused"},
 		"it computes without an answer":     {0, "", "new", "starting", "refused"},
-		"it migrates its own files":         {500, "new", "", "starting", "starting"},
+		"it writes behind its web server":   {502, "new", "", "starting", "starting"},
+		"it writes files or a log":          {500, "new", "", "starting", "refused"},
 		"a new worker computes":             {500, "", "worker", "refused", "refused"},
 		"a new worker converts the files":   {500, "worker", "", "starting", "starting"},
-		"a new database computes":           {500, "", "db", "starting", "starting"},
-		"a database on its volume computes": {500, "", "neighbor", "starting", "starting"},
+		"a new database writes":             {500, "db", "", "starting", "starting"},
+		"a new database computes":           {500, "", "db", "refused", "refused"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inSwarm(t, func(s *swarm) {
@@ -280,10 +344,6 @@ func TestComputingOfABrokenSiteIsNoWorkOnData(t *testing.T) {
 				s.startFirst(200, c.status)
 				s.add("worker", &api.ContainerSpec{Mounts: append(volume("uploads"), volume("logs")...)})
 				s.add("db", &api.ContainerSpec{Mounts: volume("rows")})
-				s.add("backup", &api.ContainerSpec{Mounts: volume("rows")})
-				s.add("neighbor", &api.ContainerSpec{Mounts: volume("uploads")})
-				s.listen("neighbor", "[::]:5432")
-				s.listen("worker", "127.0.0.1:6379", "0.0.0.0:9000")
 				s.locked(func() { s.busy, s.computing = c.busy, c.computing })
 				s.outcome(45*time.Second, "new", c.soon)
 				s.elect()
@@ -299,12 +359,7 @@ func TestWebServerWaitsForAnApplicationThatComputes(t *testing.T) {
 		s.deploy(nil, &skep.DeployedService{Name: "app"})
 		s.edit(func(spec *api.ServiceSpec) { spec.Task.GetContainer().Mounts = static })
 		s.add("app", &api.ContainerSpec{Mounts: static})
-		s.update(func(tx *store.Tx) error {
-			stored, _ := tx.Tasks.Get("app")
-			app := proto.CloneOf(stored)
-			state.SetWait(app, state.Wait{Data: true, Since: time.Now()})
-			return tx.Update(app)
-		})
+		s.editTask("app", func(app *api.Task) { state.SetWait(app, state.Wait{Data: true, Since: time.Now()}) })
 		s.locked(func() { s.computing = "app" })
 		s.startFirst(200, 502)
 		s.outcome(4*time.Minute, "new", "starting")

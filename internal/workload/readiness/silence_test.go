@@ -8,8 +8,6 @@ import (
 
 	"skep/api"
 	"skep/internal/state"
-	"skep/model"
-	"skep/store"
 )
 
 func TestStallDecidesNothing(t *testing.T) {
@@ -53,12 +51,7 @@ func TestRaisedRetriesProlongNoStart(t *testing.T) {
 		})
 		s.listen("new")
 		s.prepare("new")
-		s.update(func(tx *store.Tx) error {
-			task, _ := tx.Tasks.Get("new")
-			task = model.Shallow(task)
-			state.SetCheckRetries(task, 11)
-			return tx.Update(task)
-		})
+		s.editTask("new", func(task *api.Task) { state.SetCheckRetries(task, 11) })
 		s.report("new", api.TaskState_STARTING, "starting")
 		s.outcome(89*time.Second, "new", "starting")
 		s.outcome(3*time.Second, "new", "refused")

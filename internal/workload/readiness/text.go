@@ -74,6 +74,8 @@ func (c candidate) failure(w state.Wait, r reading) string {
 		return "drew the wrong address: " + w.Seen
 	case row == verdict.Loopback, row == verdict.OtherNetwork:
 		return "cannot be reached: " + w.Seen + "; " + row.Remedy()
+	case row == verdict.OtherPort:
+		return "cannot be reached on " + c.ports() + ": " + w.Seen + "; " + row.Remedy()
 	case w.For == state.ForPort && len(r.sockets.GetListening()) > 0:
 		return overdue + "; " + verdict.OtherPort.Remedy()
 	case w.For == state.ForPort:

@@ -45,11 +45,8 @@ type watch struct {
 	// metered is set while its work counts for a task of its stack.
 	metered bool
 	meter   verdict.Meter
-	// application is kept up to date while metered is set.
-	application bool
-	// usual is its load when the deploy began, or nil. It is measured while quiet or needsUsual is set.
-	usual             *verdict.Load
-	quiet, needsUsual bool
+	// usualDisk is kept up to date while metered is set.
+	usualDisk uint64
 	// heardAt is when its node last listed its sockets, or else when the watch began.
 	began, heardAt, due time.Time
 	// sockets is the latest reading, and nil if the node gave none.
@@ -61,6 +58,8 @@ type watch struct {
 	asking bool
 	served map[string]*skep.SiteBaseline
 	answer *verdict.Finding
+	// first500 is when the task began to answer with that status, or zero.
+	first500 time.Time
 	// unansweredSince is when the nodes began to fail to send that request, or zero.
 	askedAt, unansweredSince time.Time
 }
@@ -77,6 +76,7 @@ func (w *Watcher) Run(ctx context.Context) error {
 		store.KindKey(store.KindTask), store.KindKey(store.KindService), store.KindKey(store.KindResource))
 	defer changes.Close()
 	watches, replies := watchesOf(snapshot, nil), make(chan reply)
+	streaks := w.timeFailingChecks(ctx, snapshot, nil)
 	var requests sync.WaitGroup
 	defer requests.Wait()
 	for {
@@ -84,7 +84,8 @@ func (w *Watcher) Run(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		case <-changes.Ready():
-			watches = watchesOf(changes.Resync(), watches)
+			snapshot := changes.Resync()
+			watches, streaks = watchesOf(snapshot, watches), w.timeFailingChecks(ctx, snapshot, streaks)
 		case <-whenDue(watches):
 			for _, x := range w.readDue(ctx, watches) {
 				w.record(ctx, x, watches)
@@ -105,7 +106,7 @@ func concernsProject(c store.Change) bool {
 				return true
 			}
 		case *api.Resource:
-			if o.GetKind() == state.DeployKind {
+			if o.GetKind() == state.DeployKind || o.GetKind() == state.InventoryKind {
 				return true
 			}
 		case *api.Task:
@@ -125,19 +126,21 @@ func watchesOf(s *store.Snapshot, earlier map[string]*watch) map[string]*watch {
 			continue
 		}
 		x := cmp.Or(earlier[t.GetId()], &watch{began: now, heardAt: now, due: now, served: map[string]*skep.SiteBaseline{}})
-		awaited, purpose := state.WaitOf(t).For, stacks[stackOf(t.GetServiceAnnotations())]
-		counts := purpose != unmetered && hasData(t) || awaited == state.ForAnswer
+		awaited := state.WaitOf(t).For
+		mayWork := hasData(t) || awaited == state.ForPort
+		counts := mayWork && stacks[stackOf(t.GetServiceAnnotations())] || awaited == state.ForAnswer
 		switch {
 		case x.task == nil && awaited == state.ForCheck:
 			x.due = now.Add(maxHeldInterval) // a task without a check has started by then
 		case awaited != state.WaitOf(x.task).For:
 			x.due, x.heardAt = now, now
 		case counts && !x.metered:
-			x.due, x.meter, x.usual = now, verdict.Meter{}, nil
+			x.due, x.meter = now, verdict.Meter{}
 		}
 		x.task, x.metered = t, counts
-		x.application = counts && isApplication(s, t)
-		x.quiet = counts && purpose == forUsualLoad
+		if counts {
+			x.usualDisk = usualDisk(s, t)
+		}
 		unmarked := !state.Listens(t) && candidateOf(s, t).ports() != ""
 		if awaited != "" || counts || unmarked || unconfirmed(t) {
 			watches[t.GetId()] = x
@@ -207,13 +210,13 @@ func (w *Watcher) read(ctx context.Context, due []*watch) {
 			x.heardAt = now
 			w.readCheck(ctx, x)
 		}
-		x.noteWork(x.sockets.GetWork(), now)
+		x.meter.Add(x.sockets.GetWork(), now)
 		limit := maxInterval
 		if x.metered || !isReady(x.task) || unconfirmed(x.task) {
 			limit = maxHeldInterval
 		}
 		x.due = now.Add(min(max(now.Sub(x.began)/10, minInterval), limit))
-		if onlyMetered := x.metered && isReady(x.task) && !state.WaitOf(x.task).Data; onlyMetered && !x.needsUsual {
+		if onlyMetered := x.metered && isReady(x.task) && !state.WaitOf(x.task).Data; onlyMetered {
 			x.due = now.Add(maxHeldInterval)
 		}
 		if left := time.Until(state.WaitOf(x.task).Deadline); unconfirmed(x.task) && left > 0 {
@@ -235,13 +238,13 @@ func (w *Watcher) readCheck(ctx context.Context, x *watch) {
 // startRequest requests the sites of a task if its answer matters. A task that hangs must not delay the others.
 func (w *Watcher) startRequest(ctx context.Context, x *watch, requests *sync.WaitGroup, replies chan<- reply) {
 	wait := state.WaitOf(x.task)
-	delaysUndo := wait.AtWork || wait.Busy
+	delaysUndo := wait.AtWork || wait.Busy || x.writes()
 	matters := wait.For == state.ForAnswer || wait.For == "" && delaysUndo
 	if !matters || x.asking || time.Since(x.askedAt) < maxHeldInterval {
 		return
 	}
 	c := candidateOf(w.Store.Read(), x.task)
-	if wait.Refused || !c.hasRequest() {
+	if wait.EndedByLeader() || !c.hasRequest() {
 		return
 	}
 	x.asking, x.askedAt = true, time.Now()
@@ -260,6 +263,12 @@ func (x *watch) noteAnswer(a *verdict.Finding) {
 		return
 	}
 	x.answer, x.unansweredSince = a, time.Time{}
+	switch {
+	case a.Row.Good():
+		x.first500 = time.Time{}
+	case a.Row == verdict.ServerError:
+		x.first500 = cmp.Or(x.first500, time.Now())
+	}
 }
 
 func (x *watch) reading(all map[string]*watch) reading {
@@ -280,7 +289,7 @@ func (w *Watcher) record(ctx context.Context, x *watch, all map[string]*watch) {
 	err := w.Store.Update(ctx, func(tx *store.Tx) error {
 		stored, _ := tx.Tasks.Get(x.task.GetId())
 		c, wait := candidateOf(tx.Snapshot, stored), state.WaitOf(stored)
-		if stale := wait.For != state.WaitOf(x.task).For; stale || c.service == nil || !started(stored) || wait.Refused {
+		if stale := wait.For != state.WaitOf(x.task).For; stale || c.service == nil || !started(stored) || wait.EndedByLeader() {
 			return nil
 		}
 		if t := c.after(r, tx.Now()); !proto.Equal(t, stored) {

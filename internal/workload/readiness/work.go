@@ -7,7 +7,6 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/health/site"
 	"skep/internal/health/verdict"
 	"skep/internal/state"
 	"skep/internal/state/collection"
@@ -15,107 +14,81 @@ import (
 	"skep/store"
 )
 
-// activity is how busy a task and the other services of its stack that have data are.
+// activity is what a task does, and what the other services of its stack that have data do.
 type activity struct {
-	busy, busyBeyondServing, othersBusy bool
-	// othersBusier is set if one of those is clearly busier than when the deploy began, and othersNew if one that was
-	// not measured then is busy beyond serving.
-	othersBusier, othersNew bool
+	// busy means CPU time or any disk traffic, and writes only such disk traffic as can be work on data.
+	busy, writes            bool
+	othersBusy, othersWrite bool
 	// measured is set if there are enough readings to call them idle.
 	measured bool
 }
 
 func (x *watch) activity(all map[string]*watch) activity {
 	olderNode := x.meter.ReadAt().IsZero() && x.sockets != nil && time.Since(x.began) >= verdict.SilenceLimit
-	a := activity{measured: x.meter.Full() || olderNode}
-	if x.metered {
-		a.busy, a.busyBeyondServing = x.meter.Busy(x.task), x.busyBeyondServing()
-	}
+	a := activity{busy: x.busy(), writes: x.writes(), measured: x.meter.Full() || olderNode}
 	for _, other := range all {
 		sameStack := stackOf(other.task.GetServiceAnnotations()) == stackOf(x.task.GetServiceAnnotations())
-		if !sameStack || other.task.GetServiceId() == x.task.GetServiceId() || !hasData(other.task) {
+		sameService := other.task.GetServiceId() == x.task.GetServiceId()
+		if !sameStack || sameService || !hasData(other.task) || other.sockets == nil {
 			continue
 		}
-		if other.sockets == nil || !other.metered || !other.meter.Busy(other.task) {
-			continue
-		}
-		a.othersBusy = true
-		if other.usual == nil {
-			a.othersNew = a.othersNew || other.busyBeyondServing()
-		} else if other.meter.BusierThan(other.task, *other.usual) {
-			a.othersBusier = true
-		}
+		a.othersBusy = a.othersBusy || other.busy()
+		a.othersWrite = a.othersWrite || other.writes()
 	}
 	return a
 }
 
-// busyBeyondServing leaves out the CPU time of an application. Its visitors and queues use that whether it works or not,
-// and would keep a broken version in place. A database can look like one, if it shares its socket or a folder of dumps with a site.
-func (x *watch) busyBeyondServing() bool {
-	if x.application && !site.ServesDatabase(x.sockets) {
-		return x.meter.BusyOnDisk()
-	}
-	return x.meter.Busy(x.task)
+func (x *watch) busy() bool { return x.metered && x.meter.Busy(x.task) }
+
+// writes reports whether the task has more disk traffic than its usual load, or a log of its errors, explains.
+func (x *watch) writes() bool {
+	mayOnlyLog := !x.first500.IsZero() && time.Since(x.first500) >= verdict.ErrorLogLimit
+	return x.metered && !mayOnlyLog && x.meter.BusyOnDisk(x.usualDisk)
 }
 
-// withWork decides whether the task is at work on data.
+// usualDisk returns the disk traffic that does not count. All of it does for a new task, until it has shown that it works.
+func usualDisk(s *store.Snapshot, t *api.Task) uint64 {
+	if waitOf(s, t).Data {
+		return 0
+	}
+	var last *skep.StackDeploy // it need not select the task's service
+	for _, d := range collection.Deploys().All(s) {
+		if d.Stack == stackOf(t.GetServiceAnnotations()) && d.StartedAt.AsTime().After(last.GetStartedAt().AsTime()) {
+			last = d
+		}
+	}
+	return last.GetUsualDiskBytes()[t.GetServiceAnnotations().GetName()]
+}
+
+// withWork decides whether the task is at work on data. Any load may be the migration of a task that is starting.
+// Afterwards, visitors and queues use CPU time whether the task works or not, and would keep a broken version in place.
 func (c candidate) withWork(w state.Wait, r reading) state.Wait {
 	if r.sockets.GetHealthy() || r.row().Good() {
 		w.Data = false
 	}
-	// The usual load of a database may hide a migration, but not that of a task which is past its start.
-	cannotTell := !c.hasRequest() || r.answer != nil && r.row() == verdict.Unchecked
-	pastStart := c.rowOf(w, r).IsError() || w.For == "" && cannotTell
-	own, others := r.busy, r.othersBusy
-	if pastStart || r.row().Fails() {
-		own = r.busyBeyondServing
+	working := r.writes || r.othersWrite
+	if c.isStarting(w, r) {
+		working = r.busy || r.othersBusy
 	}
-	if pastStart {
-		others = r.othersBusier || r.othersNew
-	}
-	mayStillWork := w.AtWork && !r.measured
-	w.AtWork = w.Data && (own || others || mayStillWork)
+	w.AtWork = w.Data && (working || w.AtWork && !r.measured)
 	w.Busy = w.Data && (r.busy || w.Busy && !r.measured)
 	return w
 }
 
-// metering is why the tasks of a stack that have data are measured.
-type metering int
-
-const (
-	unmetered    metering = iota
-	forUsualLoad          // a deploy has yet to start its first task
-	forWork
-)
-
-// meteredStacks returns the metering of each stack.
-func meteredStacks(s *store.Snapshot) map[string]metering {
-	stacks, began := map[string]metering{}, map[string]time.Time{}
+// meteredStacks returns the stacks that a deploy changes, or that have a task which could be at work on data.
+func meteredStacks(s *store.Snapshot) map[string]bool {
+	stacks := map[string]bool{}
 	for _, d := range collection.Deploys().All(s) {
 		if d.Phase == skep.StackDeploy_WRITING && slices.ContainsFunc(d.Services, (*skep.DeployedService).GetChanged) {
-			stacks[d.Stack], began[d.Stack] = forUsualLoad, d.StartedAt.AsTime()
+			stacks[d.Stack] = true
 		}
 	}
 	for t := range s.Tasks.All() {
-		stack := stackOf(t.GetServiceAnnotations())
-		since, deploying := began[stack]
-		isNew := deploying && !t.GetMeta().GetCreatedAt().AsTime().Before(since)
-		if isNew && t.GetStatus().GetState() >= api.TaskState_STARTING {
-			stacks[stack] = forWork
-		} else if started(t) && state.WaitOf(t).Data {
-			stacks[stack] = forWork
+		if started(t) && state.WaitOf(t).Data {
+			stacks[stackOf(t.GetServiceAnnotations())] = true
 		}
 	}
 	return stacks
-}
-
-// noteWork takes a reading, which may be nil. The usual load needs two, even if the first new task starts between them.
-func (x *watch) noteWork(work *skep.TaskWork, now time.Time) {
-	x.meter.Add(work, now)
-	if x.quiet || x.needsUsual {
-		x.usual = x.meter.Load()
-		x.needsUsual = x.usual == nil
-	}
 }
 
 // waitOf completes the wait of a task that has not been read yet. After a reboot, its swarmd may return after its engine.

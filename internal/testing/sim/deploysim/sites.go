@@ -55,6 +55,8 @@ func (visitor) Check(_ context.Context, s *store.Snapshot, sites []*skep.Awaited
 
 func (visitor) Listening(context.Context, []*api.Service) map[string][]string { return nil }
 
+func (visitor) DiskTraffic(context.Context, []*api.Service) map[string]uint64 { return nil }
+
 // RunSite simulates a series of overlapping deploys of a project, with random deaths of the leader.
 func RunSite(seed uint64) error {
 	s := newScenario(seed)

@@ -1,0 +1,54 @@
+package deploy
+
+import (
+	"slices"
+
+	"skep/api/skep"
+)
+
+// suspects returns the changed services that can make a site fail, the nearest first. Many files lack the depends_on
+// that would say which, so without one it returns all.
+func (r *Run) suspects(st *skep.AwaitedSite) (found []*service) {
+	isSuspect := func(s *service) bool {
+		return s != nil && s.Changed && s.Id != "" && !s.job() && !s.declared.AwaitedToComplete
+	}
+	for _, name := range r.behind(responsibleFor(st)) {
+		if s := r.byName[name]; isSuspect(s) {
+			found = append(found, s)
+		}
+	}
+	if len(found) == 0 {
+		found = slices.DeleteFunc(slices.Clone(r.services), func(s *service) bool { return !isSuspect(s) })
+	}
+	return found
+}
+
+// Troubled names the services whose log may say what the run waits for: those with a task that is not ready, and
+// those behind a site that fails.
+func (r *Run) Troubled() (names []string) {
+	if Decided(r.record) {
+		return nil
+	}
+	var found []*service
+	for _, s := range r.services {
+		if s.watched() && s.status.GetWait().GetTaskId() != "" {
+			found = append(found, s)
+		}
+	}
+	for _, c := range r.openChecks() {
+		if !r.awaitsSites || !c.fails() {
+			continue
+		}
+		suspects := r.suspects(c.AwaitedSite)
+		if own := r.byName[c.Service]; len(suspects) == 0 && own != nil {
+			suspects = append(suspects, own)
+		}
+		found = append(found, suspects...)
+	}
+	for _, s := range found {
+		if len(names) < maxDetailed && !slices.Contains(names, s.Name) {
+			names = append(names, s.Name)
+		}
+	}
+	return names
+}
