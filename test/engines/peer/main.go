@@ -21,6 +21,8 @@ const usage = `usage: peer                 serve on port 8080, until SIGTERM; /c
        peer listen ADDR    serve there instead; /missing is not found
        peer answer STATUS  serve on port 8080 with that HTTP status
        peer site FLAGS     serve like an application that boots, migrates or fails
+       peer master TIME    listen without answering, while one worker after another boots for that time and crashes
+       peer compute TIME   use the CPU for that time
        peer broken         serve, but answer / and /version with 500
        peer front NAME     serve if the name resolves, and otherwise fail
        peer needs ADDR STATUS  serve, with that status while ADDR is not ready
@@ -42,6 +44,7 @@ const usage = `usage: peer                 serve on port 8080, until SIGTERM; /c
        peer eat MEBIBYTES  use that much memory, and wait for ever
        peer touch FILE     make an empty file
        peer healthy FILE   end with 0 as long as the server runs and there is no FILE
+       peer hang FILE      end with 0, but wait for an hour first if there is FILE
        peer vault SOCKET   provide secrets: those that are files in this directory`
 
 func main() {
@@ -72,6 +75,12 @@ func run(args []string) error {
 		return serve(":8080")
 	case "site":
 		return serveSite(args[1:])
+	case "master":
+		return restartWorkers(what)
+	case "compute":
+		d, err := time.ParseDuration(what)
+		repeat(d, func() {})
+		return err
 	case "broken":
 		for _, pattern := range []string{"GET /{$}", "GET /version"} {
 			http.HandleFunc(pattern, func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusInternalServerError) })
@@ -149,6 +158,11 @@ func run(args []string) error {
 			return fmt.Errorf("%s is there", what)
 		}
 		return get("http://127.0.0.1:8080")
+	case "hang":
+		if exists(what) {
+			time.Sleep(time.Hour)
+		}
+		return nil
 	case "vault":
 		return provide(what)
 	}

@@ -3,6 +3,7 @@ package main
 import (
 	"flag"
 	"fmt"
+	"net"
 	"net/http"
 	"os"
 	"sync/atomic"
@@ -23,8 +24,26 @@ func serveSite(args []string) error {
 	table := flags.String("table", "", "answer 500 until this file exists")
 	warmUp := flags.Duration("warm-up", 0, "compute for this long, and answer 404 meanwhile")
 	migrate := flags.Duration("migrate", 0, "make the site db write for this long, and answer 500 meanwhile")
+	backend := flags.Duration("backend", 0, "let a child process compute for this long, and answer 502 meanwhile")
+	conversion := flags.Duration("convert", 0, "write to /data for this long, and answer 500 meanwhile")
+	metrics := flags.String("metrics", "", "listen on this address too, before the boot")
+	traces := flags.String("traces", "", "append stack traces to this file for each answer")
+	overload := flags.String("overload", "", "take 11 seconds for each answer while this file exists")
+	oneWorker := flags.Bool("one-worker", false, "answer one request at a time, in the order of their arrival")
+	flags.Func("log", "print this file first, with its variables expanded", func(path string) error {
+		text, err := os.ReadFile(path)
+		fmt.Print(os.ExpandEnv(string(text)))
+		return err
+	})
 	if err := flags.Parse(args); err != nil {
 		return err
+	}
+	if *metrics != "" {
+		listener, err := net.Listen("tcp", *metrics)
+		if err != nil {
+			return err
+		}
+		defer listener.Close()
 	}
 	fmt.Println("boots")
 	time.Sleep(*boot)
@@ -47,14 +66,32 @@ func serveSite(args []string) error {
 		time.Sleep(time.Second)
 		fmt.Println("migrates:", get("http://tasks.db:8080/write"))
 	})
+	meanwhile(*backend, http.StatusBadGateway, func() {
+		fmt.Println("the backend has booted:", computeInChild(backend.String()))
+	})
+	meanwhile(*conversion, http.StatusInternalServerError, func() {
+		time.Sleep(time.Second)
+		fmt.Println("converts:", appendTo("/data/converted", make([]byte, 1<<20)))
+	})
+	worker := make(chan struct{}, 1)
 	page := func(status int) http.HandlerFunc {
 		return func(w http.ResponseWriter, _ *http.Request) {
+			if *oneWorker {
+				worker <- struct{}{}
+				defer func() { <-worker }()
+			}
+			if exists(*overload) {
+				time.Sleep(11 * time.Second)
+			}
+			if *traces != "" {
+				fmt.Println("writes its stack traces:", appendTraces(*traces))
+			}
 			if *lifetime > 0 {
 				time.AfterFunc(*lifetime, func() { os.Exit(1) })
 			}
 			time.Sleep(*delay)
 			repeat(*compute, func() {})
-			if _, err := os.Stat(*table); *table != "" && err != nil {
+			if *table != "" && !exists(*table) {
 				fmt.Println("no such table")
 				w.WriteHeader(http.StatusInternalServerError)
 			} else if other := override.Load(); other != 0 {
