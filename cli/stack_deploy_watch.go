@@ -149,12 +149,9 @@ func (w *deployWatch) watch(ctx context.Context, id string, over func(*skep.Stac
 			w.say("%s %s %s%s", cmp.Or(doing, done), c.Kind, c.Name, changeEffects(&skep.StackChange{Version: c.Version}))
 		}
 		for _, s := range d.Services {
-			if !hasNewLog(s) {
-				continue
-			}
-			printedLogs[s.Name] = s.Log
-			for line := range strings.SplitSeq(s.Log, "\n") {
-				w.say("%s", line)
+			if hasNewLog(s) {
+				printedLogs[s.Name] = s.Log
+				w.sayLines(s.Log)
 			}
 		}
 	}
@@ -204,5 +201,11 @@ func partOf(s *skep.DeployedService) part {
 func (w *deployWatch) say(format string, args ...any) {
 	if w.format != "json" {
 		fmt.Fprintln(w.Out, escape.Line(fmt.Sprintf(format, args...)))
+	}
+}
+
+func (w *deployWatch) sayLines(text string) {
+	for line := range strings.SplitSeq(text, "\n") {
+		w.say("%s", line)
 	}
 }

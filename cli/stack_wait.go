@@ -144,7 +144,7 @@ func (w *deployWatch) cancel(ctx context.Context, id string) error {
 		if undo.Outcome != skep.StackDeploy_SUCCEEDED {
 			return exitf(ExitFailed, "the deploy was stopped\n%s", w.resultOfUndo(ctx, undo))
 		}
-		w.say("%s", w.resultOfUndo(ctx, undo))
+		w.sayLines(w.resultOfUndo(ctx, undo))
 	}
 	return nil
 }
