@@ -189,3 +189,21 @@ func TestStamped(t *testing.T) {
 		}
 	}
 }
+
+func TestClaimOfAnEarlierReleaseToASystemPathIsNeedless(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		source               string
+		serviceRemoved, want bool
+	}{
+		{"/etc/localtime", false, true},
+		{"/etc/localtime", true, false},
+		{"/srv/uploads", false, false},
+	} {
+		claim := claimWith(&skep.VolumeClaim{Volume: c.source, Source: c.source})
+		s := situation{claim: claim, serviceRemoved: c.serviceRemoved}.snapshot(t)
+		if writes, found := NewIndex(s).Needless(s); found != c.want || found && writes.remove[0].Source != c.source {
+			t.Errorf("%+v: got %v", c, writes.remove)
+		}
+	}
+}
