@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	enginesPerCore   = 5
+	enginesPerCore   = 6 // on two cores, the four swarms of TestLife fit at once
 	slotPollInterval = 100 * time.Millisecond
 )
 
