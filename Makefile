@@ -17,8 +17,8 @@ export SKEP_CACHE ?= $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/skep
 export CGO_ENABLED ?= 0
 SHARED_FLAGS := -trimpath -gcflags=all=-dwarf=false
 export GOFLAGS := $(SHARED_FLAGS) $(filter-out $(SHARED_FLAGS),$(shell $(GO) env GOFLAGS))
-# Collecting garbage less often saves the compiler and the linker about a fifth of their CPU time.
-FAST_GO := GOGC=400 GOMEMLIMIT=1GiB $(GO)
+# Collecting garbage less often saves the compiler and the linker about a fifth of their CPU time, and costs memory.
+FAST_GO := GOGC=$(or $(GOGC),400) GOMEMLIMIT=$(or $(GOMEMLIMIT),1GiB) $(GO)
 
 VERSION := $(shell sed -n 's/^const Number = "\(.*\)"/\1/p' internal/sys/version/version.go)
 COMMIT := $(shell git describe --always --abbrev=7 --dirty=.dirty --exclude='*' 2>/dev/null)

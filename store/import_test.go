@@ -11,7 +11,9 @@ const maxImportedFunctions = 300
 
 func TestImportingTheStoreIsCheap(t *testing.T) {
 	t.Parallel()
-	assembly, err := exec.CommandContext(t.Context(), "go", "build", "-gcflags=-S", "./testdata/importer").CombinedOutput()
+	build := exec.CommandContext(t.Context(), "go", "build", "-gcflags=-S", "./testdata/importer")
+	build.Env = append(build.Environ(), "CGO_ENABLED=0") // as in make test, so that a run with -race finds the rest compiled
+	assembly, err := build.CombinedOutput()
 	if err != nil {
 		t.Fatalf("%v: %s", err, assembly)
 	}
