@@ -116,12 +116,16 @@ func (s *Server) mayOpenSoon(o *observation) bool {
 }
 
 // current returns the findings with the faults that have not lasted. Those are unconfirmed that Traefik's next look
-// at the swarm may end.
+// at the swarm may end, or the end of the queue of visitors who have waited for a new task.
 func (o *observation) current(stored *skep.ServiceFindings, wall time.Time, lag time.Duration) *skep.ServiceFindings {
 	findings := o.applyTo(stored, wall, func(string) bool { return true })
-	justChanged := len(o.Tasks) > 0 && wall.Sub(o.ChangedAt(o.proxies)) < lag
+	age := wall.Sub(o.ChangedAt(o.proxies))
+	justChanged := len(o.Tasks) > 0 && age < lag
 	for host, f := range findings.Sites {
-		f.Unconfirmed = justChanged && o.answers[host].GetFault() != skep.SiteFault_SITE_FAULT_NONE
+		fault, past := o.answers[host].GetFault(), o.past[host]
+		justPassed := past.baseline != nil && past.failedAt.IsZero() && age < state.DefaultStartPeriod
+		newlySlow := fault == skep.SiteFault_SITE_FAULT_TIMEOUT && stored.GetSites()[host].GetFault() == skep.SiteFault_SITE_FAULT_NONE
+		f.Unconfirmed = justChanged && fault != skep.SiteFault_SITE_FAULT_NONE || justPassed && newlySlow
 	}
 	return findings
 }
