@@ -147,8 +147,8 @@ func TestLogIsThatOfTheChangedService(t *testing.T) {
 		want []string
 	}{
 		"its own":             {member{}, []string{"web"}},
-		"its dependency":      {member{unchanged: true, after: "app"}, []string{"app"}},
-		"it lacks depends_on": {member{unchanged: true}, []string{"app", "worker"}},
+		"its dependency":      {member{unchanged: true, after: "app"}, []string{"app", "web"}},
+		"it lacks depends_on": {member{unchanged: true}, []string{"app", "worker", "web"}},
 	} {
 		c.web.name, c.web.state = "web", converged
 		r := newTrial(member{name: "app", state: converged}, member{name: "worker", state: converged}, c.web)

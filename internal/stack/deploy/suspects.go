@@ -39,11 +39,10 @@ func (r *Run) Troubled() (names []string) {
 		if !r.awaitsSites || !c.fails() {
 			continue
 		}
-		suspects := r.suspects(c.AwaitedSite)
-		if own := r.byName[c.Service]; len(suspects) == 0 && own != nil {
-			suspects = append(suspects, own)
+		found = append(found, r.suspects(c.AwaitedSite)...)
+		if own := r.byName[c.Service]; own != nil { // PHP-FPM may report its errors to its web server
+			found = append(found, own)
 		}
-		found = append(found, suspects...)
 	}
 	for _, s := range found {
 		if len(names) < maxDetailed && !slices.Contains(names, s.Name) {

@@ -84,8 +84,20 @@ func (b baseline) addTo(d *skep.StackDeploy, s *store.Snapshot, files deploy.Fil
 		}
 	}
 
-	d.UsualDiskBytes = b.diskTraffic
+	d.UsualDiskBytes = b.usualDiskTraffic(previous, readiness.Waits(s, d.Stack))
 	b.addListening(d, previous, s, files)
+}
+
+// usualDiskTraffic keeps the figures of the previous deploy while its migration may be what was measured.
+func (b baseline) usualDiskTraffic(previous *skep.StackDeploy, waits map[string][]state.Wait) map[string]uint64 {
+	unfinished := previous.Id != "" && previous.Phase != skep.StackDeploy_ENDED
+	for _, tasks := range waits {
+		unfinished = unfinished || slices.ContainsFunc(tasks, func(w state.Wait) bool { return w.AtWork })
+	}
+	if unfinished {
+		return previous.UsualDiskBytes
+	}
+	return b.diskTraffic
 }
 
 // addListening records which services listened, and where. A new service takes after the one whose host or data it gets.

@@ -38,7 +38,8 @@ func (c candidate) facts(w state.Wait, r reading) verdict.Facts {
 	if w.Late {
 		return f
 	}
-	f.Busy = r.busy || c.anyBusy()
+	mayMigrate := f.Row == verdict.OtherPort && r.othersBusy // the new port may be an additional one
+	f.Busy = r.busy || c.anyBusy() || mayMigrate
 	f.Migrating = r.othersWrite
 	f.Silent = r.stalled || !c.engineReports()
 	f.Frozen = r.sockets.GetPaused()

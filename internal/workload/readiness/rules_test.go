@@ -245,6 +245,7 @@ func TestOnlyANewFixedPortIsAWrongOne(t *testing.T) {
 	}{
 		"a wrong port":          {[]uint32{80, 9100}, "0.0.0.0:8080", "", 30 * time.Second},
 		"it is busy":            {[]uint32{80}, "0.0.0.0:8080", "new", 5 * time.Minute},
+		"its database is busy":  {[]uint32{80}, "0.0.0.0:8080", "db", 5 * time.Minute},
 		"its metrics port":      {[]uint32{80, 9100}, "[::]:9100", "", 5 * time.Minute},
 		"a random port":         {[]uint32{80}, "0.0.0.0:41234", "", 5 * time.Minute},
 		"a temporary server":    {[]uint32{80}, "127.0.0.1:5432", "", 5 * time.Minute},
@@ -252,6 +253,7 @@ func TestOnlyANewFixedPortIsAWrongOne(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			inSwarm(t, func(s *swarm) {
+				s.add("db", &api.ContainerSpec{Mounts: []*api.Mount{{Type: api.Mount_VOLUME, Source: "rows", Target: "/data"}}})
 				s.start("old", "0.0.0.0:80")
 				s.begin(&skep.StackDeploy{Services: []*skep.DeployedService{{Name: "web", Changed: true, UsualPorts: c.usual}}})
 				s.start("new", c.socket)
@@ -283,6 +285,23 @@ func TestLogOfErrorsHoldsUpNoUndo(t *testing.T) {
 			if state.WaitOf(site).AtWork != want.atWork || state.WaitOf(worker).AtWork != want.atWork {
 				t.Fatalf("got %+v and %+v, want at work to be %v", state.WaitOf(site), state.WaitOf(worker), want.atWork)
 			}
+		}
+	})
+}
+
+func TestEarly500DoesNotLimitLaterWork(t *testing.T) {
+	inSwarm(t, func(s *swarm) {
+		s.deploy(nil)
+		s.edit(func(spec *api.ServiceSpec) {
+			spec.Task.GetContainer().Mounts = []*api.Mount{{Type: api.Mount_VOLUME, Source: "uploads", Target: "/data"}}
+		})
+		s.add("proxy", &api.ContainerSpec{Image: "traefik"})
+		s.start("new", "0.0.0.0:80")
+		s.locked(func() { s.statuses, s.busy = map[string]uint32{"new": 500}, "new" })
+		s.outcome(25*time.Second, "new", "ready")
+		s.locked(func() { s.statuses["new"] = 503 })
+		if w := state.WaitOf(s.outcome(9*time.Minute, "new", "ready")); !w.AtWork {
+			t.Errorf("got %+v, want it at work", w)
 		}
 	})
 }

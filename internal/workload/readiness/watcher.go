@@ -58,8 +58,8 @@ type watch struct {
 	asking bool
 	served map[string]*skep.SiteBaseline
 	answer *verdict.Finding
-	// first500 is when the task began to answer with that status, or zero.
-	first500 time.Time
+	// serverErrors runs while the task answers 500.
+	serverErrors verdict.Clock
 	// unansweredSince is when the nodes began to fail to send that request, or zero.
 	askedAt, unansweredSince time.Time
 }
@@ -263,12 +263,7 @@ func (x *watch) noteAnswer(a *verdict.Finding) {
 		return
 	}
 	x.answer, x.unansweredSince = a, time.Time{}
-	switch {
-	case a.Row.Good():
-		x.first500 = time.Time{}
-	case a.Row == verdict.ServerError:
-		x.first500 = cmp.Or(x.first500, time.Now())
-	}
+	x.serverErrors.Set(time.Now(), a.Row == verdict.ServerError)
 }
 
 func (x *watch) reading(all map[string]*watch) reading {

@@ -42,7 +42,7 @@ func (x *watch) busy() bool { return x.metered && x.meter.Busy(x.task) }
 
 // writes reports whether the task has more disk traffic than its usual load, or a log of its errors, explains.
 func (x *watch) writes() bool {
-	mayOnlyLog := !x.first500.IsZero() && time.Since(x.first500) >= verdict.ErrorLogLimit
+	mayOnlyLog := verdict.Reached(x.serverErrors.Deadline(verdict.ErrorLogLimit), time.Now())
 	return x.metered && !mayOnlyLog && x.meter.BusyOnDisk(x.usualDisk)
 }
 
