@@ -18,8 +18,9 @@ const (
 // RetryTime returns the least time in which a health check uses up the retries of its spec, up to a year.
 func RetryTime(check *api.HealthConfig) time.Duration {
 	const year = 365 * 24 * time.Hour
-	retries := time.Duration(max(cmp.Or(check.GetRetries(), DefaultCheckRetries), 1))
-	return retries * min(cmp.Or(check.GetInterval().AsDuration(), DefaultCheckInterval), year/retries)
+	retries := max(cmp.Or(check.GetRetries(), DefaultCheckRetries), 1)
+	interval := min(cmp.Or(check.GetInterval().AsDuration(), DefaultCheckInterval), year/time.Duration(retries))
+	return time.Duration(retries) * interval
 }
 
 // unhealthyError matches how a Docker Engine, and how swarmd's own executors, report a failed health check.

@@ -37,8 +37,10 @@ const (
 	WorkDetection = 12 * time.Second
 	// SlowStart replaces it while the task is not ready, because a program may take a while before it begins its work.
 	SlowStart = time.Minute
-	// After BootTime, CPU time counts only in processes that have reached WorkerAge. Others may crash and start again.
-	BootTime, WorkerAge = time.Minute, 20 * time.Second
+	// BootTime is how long after a task's start the CPU time of all its processes counts.
+	BootTime = time.Minute
+	// WorkerAge is how long a process must have run to count after that. Younger ones may keep crashing.
+	WorkerAge = 20 * time.Second
 	// ErrorLogLimit is how long the disk traffic of a task that answers 500 counts, because it may only be a log file.
 	// With the ErrorLimit that follows, it adds up to the limit of a start.
 	ErrorLogLimit = state.DefaultStartPeriod - ErrorLimit
