@@ -58,7 +58,7 @@ func loadCommit(repository, commit string) (*apidiff.Module, error) {
 	if err != nil {
 		return nil, err
 	}
-	defer os.RemoveAll(dir)
+	defer func() { _ = os.RemoveAll(dir) }()
 	const extract = `set -o pipefail; git -C "$1" archive "$2" | tar -x -C "$3"`
 	if out, err := exec.Command("bash", "-c", extract, "bash", repository, commit, dir).CombinedOutput(); err != nil {
 		return nil, fmt.Errorf("%w: %sif this clone is shallow, run 'git fetch --unshallow'", err, out)
