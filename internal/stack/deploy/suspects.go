@@ -10,7 +10,11 @@ import (
 // that would say which, so without one it returns all.
 func (r *Run) suspects(st *skep.AwaitedSite) (found []*service) {
 	isSuspect := func(s *service) bool {
-		return s != nil && s.Changed && s.Id != "" && !s.job() && !s.declared.AwaitedToComplete
+		if s == nil || s.Id == "" {
+			return false
+		}
+		runsOnce := s.job() || s.declared.AwaitedToComplete
+		return s.Changed && !runsOnce
 	}
 	for _, name := range r.behind(responsibleFor(st)) {
 		if s := r.byName[name]; isSuspect(s) {
