@@ -48,6 +48,8 @@ type state struct {
 	TaskImages localengine.TaskImages `json:"task_images,omitempty"`
 	// ComposeFolders lists where the engine's Compose projects have had their data.
 	ComposeFolders []localengine.ComposeFolder `json:"compose_folders,omitempty"`
+	// ComposeNames has the host names of their containers.
+	ComposeNames localengine.ComposeNames `json:"compose_names,omitempty"`
 	// LoopbackImages lists the images whose running tasks may have loopback ports.
 	LoopbackImages []string `json:"loopback_images,omitempty"`
 	// Takeover is zero unless the swarm was taken over from Docker.

@@ -239,6 +239,16 @@ func (d *stateDir) editComposeFolders(edit func(*[]localengine.ComposeFolder) bo
 	return d.edit(func(s *state) bool { return edit(&s.ComposeFolders) })
 }
 
+// editComposeNames implements localengine.Disk.EditComposeNames.
+func (d *stateDir) editComposeNames(edit func(localengine.ComposeNames) bool) error {
+	return d.edit(func(s *state) bool {
+		if s.ComposeNames == nil {
+			s.ComposeNames = localengine.ComposeNames{}
+		}
+		return edit(s.ComposeNames)
+	})
+}
+
 // editLoopbackImages implements localengine.Disk.EditLoopbackImages.
 func (d *stateDir) editLoopbackImages(edit func(*[]string) bool) error {
 	return d.edit(func(s *state) bool { return edit(&s.LoopbackImages) })

@@ -125,6 +125,7 @@ func Run(ctx context.Context, cfg Config) error {
 		n.disk = &localengine.Disk{
 			Engine: n.engine, Log: cfg.Log, PausedByBackup: n.dir.pausedByBackup,
 			EditImages: n.dir.editTaskImages, EditFolders: n.dir.editComposeFolders, EditLoopbackImages: n.dir.editLoopbackImages,
+			EditComposeNames: n.dir.editComposeNames,
 		}
 	}
 	if cfg.Govern != nil {

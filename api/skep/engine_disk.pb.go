@@ -140,9 +140,11 @@ type EngineDisk struct {
 	AvailableInodes   uint64 `protobuf:"varint,12,opt,name=available_inodes,json=availableInodes,proto3" json:"available_inodes,omitempty"`
 	LowInodes         bool   `protobuf:"varint,13,opt,name=low_inodes,json=lowInodes,proto3" json:"low_inodes,omitempty"`
 	// The memory of the engine's machine, which is measured with its disks. Absent if it is unknown.
-	Memory        *MachineMemory `protobuf:"bytes,14,opt,name=memory,proto3" json:"memory,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Memory *MachineMemory `protobuf:"bytes,14,opt,name=memory,proto3" json:"memory,omitempty"`
+	// The engine drops the memory limits of containers, because its kernel has no memory cgroup.
+	NoMemoryLimits bool `protobuf:"varint,15,opt,name=no_memory_limits,json=noMemoryLimits,proto3" json:"no_memory_limits,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *EngineDisk) Reset() {
@@ -271,6 +273,13 @@ func (x *EngineDisk) GetMemory() *MachineMemory {
 		return x.Memory
 	}
 	return nil
+}
+
+func (x *EngineDisk) GetNoMemoryLimits() bool {
+	if x != nil {
+		return x.NoMemoryLimits
+	}
+	return false
 }
 
 // MachineMemory says whether a machine is short of memory.
@@ -774,7 +783,7 @@ const file_api_skep_engine_disk_proto_rawDesc = "" +
 	"\x10ListDisksRequest\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\">\n" +
 	"\x11ListDisksResponse\x12)\n" +
-	"\x05disks\x18\x01 \x03(\v2\x13.skep.v1.EngineDiskR\x05disks\"\xef\x03\n" +
+	"\x05disks\x18\x01 \x03(\v2\x13.skep.v1.EngineDiskR\x05disks\"\x99\x04\n" +
 	"\n" +
 	"EngineDisk\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x1a\n" +
@@ -794,7 +803,8 @@ const file_api_skep_engine_disk_proto_rawDesc = "" +
 	"\x10available_inodes\x18\f \x01(\x04R\x0favailableInodes\x12\x1d\n" +
 	"\n" +
 	"low_inodes\x18\r \x01(\bR\tlowInodes\x12.\n" +
-	"\x06memory\x18\x0e \x01(\v2\x16.skep.v1.MachineMemoryR\x06memory\"\xc7\x02\n" +
+	"\x06memory\x18\x0e \x01(\v2\x16.skep.v1.MachineMemoryR\x06memory\x12(\n" +
+	"\x10no_memory_limits\x18\x0f \x01(\bR\x0enoMemoryLimits\"\xc7\x02\n" +
 	"\rMachineMemory\x12\x1f\n" +
 	"\vtotal_bytes\x18\x01 \x01(\x04R\n" +
 	"totalBytes\x12'\n" +

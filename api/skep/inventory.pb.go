@@ -70,7 +70,7 @@ func (x TaskContainer_State) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use TaskContainer_State.Descriptor instead.
 func (TaskContainer_State) EnumDescriptor() ([]byte, []int) {
-	return file_api_skep_inventory_proto_rawDescGZIP(), []int{12, 0}
+	return file_api_skep_inventory_proto_rawDescGZIP(), []int{13, 0}
 }
 
 type ListLocalVolumesRequest struct {
@@ -851,9 +851,12 @@ type VolumeReport struct {
 	// No such container is missing. It is false if the report had no room for some, and in reports of release 0.4.0.
 	ContainersComplete bool `protobuf:"varint,6,opt,name=containers_complete,json=containersComplete,proto3" json:"containers_complete,omitempty"`
 	// Those of the requested copies that differ from their files, with only id and differs_since.
-	StaleCopies   []*CopyCheck `protobuf:"bytes,40,rep,name=stale_copies,json=staleCopies,proto3" json:"stale_copies,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	StaleCopies []*CopyCheck `protobuf:"bytes,40,rep,name=stale_copies,json=staleCopies,proto3" json:"stale_copies,omitempty"`
+	// The host names of the containers of Docker Compose that have had data here, and that no task has succeeded yet.
+	// At most 200, sorted by replica.
+	ComposeHostNames []*ReplicaName `protobuf:"bytes,60,rep,name=compose_host_names,json=composeHostNames,proto3" json:"compose_host_names,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *VolumeReport) Reset() {
@@ -942,6 +945,67 @@ func (x *VolumeReport) GetStaleCopies() []*CopyCheck {
 	return nil
 }
 
+func (x *VolumeReport) GetComposeHostNames() []*ReplicaName {
+	if x != nil {
+		return x.ComposeHostNames
+	}
+	return nil
+}
+
+// ReplicaName is the host name of a project's replica. It is also the payload of a resource of kind skep.host-name.
+type ReplicaName struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The name of the service and the slot, such as "shop_db.1".
+	Replica       string `protobuf:"bytes,1,opt,name=replica,proto3" json:"replica,omitempty"`
+	HostName      string `protobuf:"bytes,2,opt,name=host_name,json=hostName,proto3" json:"host_name,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReplicaName) Reset() {
+	*x = ReplicaName{}
+	mi := &file_api_skep_inventory_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReplicaName) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReplicaName) ProtoMessage() {}
+
+func (x *ReplicaName) ProtoReflect() protoreflect.Message {
+	mi := &file_api_skep_inventory_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReplicaName.ProtoReflect.Descriptor instead.
+func (*ReplicaName) Descriptor() ([]byte, []int) {
+	return file_api_skep_inventory_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *ReplicaName) GetReplica() string {
+	if x != nil {
+		return x.Replica
+	}
+	return ""
+}
+
+func (x *ReplicaName) GetHostName() string {
+	if x != nil {
+		return x.HostName
+	}
+	return ""
+}
+
 // TaskContainer is the container of a task as its engine describes it. The swarm may no longer have the task.
 type TaskContainer struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
@@ -961,7 +1025,7 @@ type TaskContainer struct {
 
 func (x *TaskContainer) Reset() {
 	*x = TaskContainer{}
-	mi := &file_api_skep_inventory_proto_msgTypes[12]
+	mi := &file_api_skep_inventory_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -973,7 +1037,7 @@ func (x *TaskContainer) String() string {
 func (*TaskContainer) ProtoMessage() {}
 
 func (x *TaskContainer) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_inventory_proto_msgTypes[12]
+	mi := &file_api_skep_inventory_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -986,7 +1050,7 @@ func (x *TaskContainer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskContainer.ProtoReflect.Descriptor instead.
 func (*TaskContainer) Descriptor() ([]byte, []int) {
-	return file_api_skep_inventory_proto_rawDescGZIP(), []int{12}
+	return file_api_skep_inventory_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *TaskContainer) GetTaskId() string {
@@ -1053,7 +1117,7 @@ type WritableMount struct {
 
 func (x *WritableMount) Reset() {
 	*x = WritableMount{}
-	mi := &file_api_skep_inventory_proto_msgTypes[13]
+	mi := &file_api_skep_inventory_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1065,7 +1129,7 @@ func (x *WritableMount) String() string {
 func (*WritableMount) ProtoMessage() {}
 
 func (x *WritableMount) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_inventory_proto_msgTypes[13]
+	mi := &file_api_skep_inventory_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1078,7 +1142,7 @@ func (x *WritableMount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WritableMount.ProtoReflect.Descriptor instead.
 func (*WritableMount) Descriptor() ([]byte, []int) {
-	return file_api_skep_inventory_proto_rawDescGZIP(), []int{13}
+	return file_api_skep_inventory_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *WritableMount) GetSource() string {
@@ -1141,7 +1205,7 @@ type ComposeFolder struct {
 
 func (x *ComposeFolder) Reset() {
 	*x = ComposeFolder{}
-	mi := &file_api_skep_inventory_proto_msgTypes[14]
+	mi := &file_api_skep_inventory_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1153,7 +1217,7 @@ func (x *ComposeFolder) String() string {
 func (*ComposeFolder) ProtoMessage() {}
 
 func (x *ComposeFolder) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_inventory_proto_msgTypes[14]
+	mi := &file_api_skep_inventory_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1166,7 +1230,7 @@ func (x *ComposeFolder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ComposeFolder.ProtoReflect.Descriptor instead.
 func (*ComposeFolder) Descriptor() ([]byte, []int) {
-	return file_api_skep_inventory_proto_rawDescGZIP(), []int{14}
+	return file_api_skep_inventory_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ComposeFolder) GetProject() string {
@@ -1235,7 +1299,7 @@ type ReportedVolume struct {
 
 func (x *ReportedVolume) Reset() {
 	*x = ReportedVolume{}
-	mi := &file_api_skep_inventory_proto_msgTypes[15]
+	mi := &file_api_skep_inventory_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1247,7 +1311,7 @@ func (x *ReportedVolume) String() string {
 func (*ReportedVolume) ProtoMessage() {}
 
 func (x *ReportedVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_inventory_proto_msgTypes[15]
+	mi := &file_api_skep_inventory_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1260,7 +1324,7 @@ func (x *ReportedVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportedVolume.ProtoReflect.Descriptor instead.
 func (*ReportedVolume) Descriptor() ([]byte, []int) {
-	return file_api_skep_inventory_proto_rawDescGZIP(), []int{15}
+	return file_api_skep_inventory_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ReportedVolume) GetName() string {
@@ -1339,7 +1403,7 @@ type OutsideContainer struct {
 
 func (x *OutsideContainer) Reset() {
 	*x = OutsideContainer{}
-	mi := &file_api_skep_inventory_proto_msgTypes[16]
+	mi := &file_api_skep_inventory_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1351,7 +1415,7 @@ func (x *OutsideContainer) String() string {
 func (*OutsideContainer) ProtoMessage() {}
 
 func (x *OutsideContainer) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_inventory_proto_msgTypes[16]
+	mi := &file_api_skep_inventory_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1364,7 +1428,7 @@ func (x *OutsideContainer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OutsideContainer.ProtoReflect.Descriptor instead.
 func (*OutsideContainer) Descriptor() ([]byte, []int) {
-	return file_api_skep_inventory_proto_rawDescGZIP(), []int{16}
+	return file_api_skep_inventory_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *OutsideContainer) GetName() string {
@@ -1412,7 +1476,7 @@ type NodeInventory struct {
 
 func (x *NodeInventory) Reset() {
 	*x = NodeInventory{}
-	mi := &file_api_skep_inventory_proto_msgTypes[17]
+	mi := &file_api_skep_inventory_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1424,7 +1488,7 @@ func (x *NodeInventory) String() string {
 func (*NodeInventory) ProtoMessage() {}
 
 func (x *NodeInventory) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_inventory_proto_msgTypes[17]
+	mi := &file_api_skep_inventory_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1437,7 +1501,7 @@ func (x *NodeInventory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeInventory.ProtoReflect.Descriptor instead.
 func (*NodeInventory) Descriptor() ([]byte, []int) {
-	return file_api_skep_inventory_proto_rawDescGZIP(), []int{17}
+	return file_api_skep_inventory_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *NodeInventory) GetNodeId() string {
@@ -1505,7 +1569,7 @@ type CopyCheck struct {
 
 func (x *CopyCheck) Reset() {
 	*x = CopyCheck{}
-	mi := &file_api_skep_inventory_proto_msgTypes[18]
+	mi := &file_api_skep_inventory_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1517,7 +1581,7 @@ func (x *CopyCheck) String() string {
 func (*CopyCheck) ProtoMessage() {}
 
 func (x *CopyCheck) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_inventory_proto_msgTypes[18]
+	mi := &file_api_skep_inventory_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1530,7 +1594,7 @@ func (x *CopyCheck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopyCheck.ProtoReflect.Descriptor instead.
 func (*CopyCheck) Descriptor() ([]byte, []int) {
-	return file_api_skep_inventory_proto_rawDescGZIP(), []int{18}
+	return file_api_skep_inventory_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *CopyCheck) GetId() string {
@@ -1575,7 +1639,7 @@ type FolderLayout_Directory struct {
 
 func (x *FolderLayout_Directory) Reset() {
 	*x = FolderLayout_Directory{}
-	mi := &file_api_skep_inventory_proto_msgTypes[19]
+	mi := &file_api_skep_inventory_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1587,7 +1651,7 @@ func (x *FolderLayout_Directory) String() string {
 func (*FolderLayout_Directory) ProtoMessage() {}
 
 func (x *FolderLayout_Directory) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_inventory_proto_msgTypes[19]
+	mi := &file_api_skep_inventory_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1701,7 +1765,7 @@ const file_api_skep_inventory_proto_rawDesc = "" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x12\n" +
 	"\x04mode\x18\x02 \x01(\rR\x04mode\x12\x10\n" +
 	"\x03uid\x18\x03 \x01(\rR\x03uid\x12\x10\n" +
-	"\x03gid\x18\x04 \x01(\rR\x03gid\"\x96\x03\n" +
+	"\x03gid\x18\x04 \x01(\rR\x03gid\"\xda\x03\n" +
 	"\fVolumeReport\x121\n" +
 	"\avolumes\x18\x01 \x03(\v2\x17.skep.v1.ReportedVolumeR\avolumes\x12\x1e\n" +
 	"\n" +
@@ -1714,7 +1778,11 @@ const file_api_skep_inventory_proto_rawDesc = "" +
 	"containers\x18\x05 \x03(\v2\x16.skep.v1.TaskContainerR\n" +
 	"containers\x12/\n" +
 	"\x13containers_complete\x18\x06 \x01(\bR\x12containersComplete\x125\n" +
-	"\fstale_copies\x18( \x03(\v2\x12.skep.v1.CopyCheckR\vstaleCopies\"\x92\x02\n" +
+	"\fstale_copies\x18( \x03(\v2\x12.skep.v1.CopyCheckR\vstaleCopies\x12B\n" +
+	"\x12compose_host_names\x18< \x03(\v2\x14.skep.v1.ReplicaNameR\x10composeHostNames\"D\n" +
+	"\vReplicaName\x12\x18\n" +
+	"\areplica\x18\x01 \x01(\tR\areplica\x12\x1b\n" +
+	"\thost_name\x18\x02 \x01(\tR\bhostName\"\x92\x02\n" +
 	"\rTaskContainer\x12\x17\n" +
 	"\atask_id\x18\x01 \x01(\tR\x06taskId\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x122\n" +
@@ -1795,7 +1863,7 @@ func file_api_skep_inventory_proto_rawDescGZIP() []byte {
 }
 
 var file_api_skep_inventory_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_api_skep_inventory_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
+var file_api_skep_inventory_proto_msgTypes = make([]protoimpl.MessageInfo, 21)
 var file_api_skep_inventory_proto_goTypes = []any{
 	(TaskContainer_State)(0),         // 0: skep.v1.TaskContainer.State
 	(*ListLocalVolumesRequest)(nil),  // 1: skep.v1.ListLocalVolumesRequest
@@ -1810,50 +1878,52 @@ var file_api_skep_inventory_proto_goTypes = []any{
 	(*VolumeFile)(nil),               // 10: skep.v1.VolumeFile
 	(*FolderLayout)(nil),             // 11: skep.v1.FolderLayout
 	(*VolumeReport)(nil),             // 12: skep.v1.VolumeReport
-	(*TaskContainer)(nil),            // 13: skep.v1.TaskContainer
-	(*WritableMount)(nil),            // 14: skep.v1.WritableMount
-	(*ComposeFolder)(nil),            // 15: skep.v1.ComposeFolder
-	(*ReportedVolume)(nil),           // 16: skep.v1.ReportedVolume
-	(*OutsideContainer)(nil),         // 17: skep.v1.OutsideContainer
-	(*NodeInventory)(nil),            // 18: skep.v1.NodeInventory
-	(*CopyCheck)(nil),                // 19: skep.v1.CopyCheck
-	(*FolderLayout_Directory)(nil),   // 20: skep.v1.FolderLayout.Directory
-	(*VolumeClaim)(nil),              // 21: skep.v1.VolumeClaim
-	(*DataSighting)(nil),             // 22: skep.v1.DataSighting
-	(*timestamppb.Timestamp)(nil),    // 23: google.protobuf.Timestamp
+	(*ReplicaName)(nil),              // 13: skep.v1.ReplicaName
+	(*TaskContainer)(nil),            // 14: skep.v1.TaskContainer
+	(*WritableMount)(nil),            // 15: skep.v1.WritableMount
+	(*ComposeFolder)(nil),            // 16: skep.v1.ComposeFolder
+	(*ReportedVolume)(nil),           // 17: skep.v1.ReportedVolume
+	(*OutsideContainer)(nil),         // 18: skep.v1.OutsideContainer
+	(*NodeInventory)(nil),            // 19: skep.v1.NodeInventory
+	(*CopyCheck)(nil),                // 20: skep.v1.CopyCheck
+	(*FolderLayout_Directory)(nil),   // 21: skep.v1.FolderLayout.Directory
+	(*VolumeClaim)(nil),              // 22: skep.v1.VolumeClaim
+	(*DataSighting)(nil),             // 23: skep.v1.DataSighting
+	(*timestamppb.Timestamp)(nil),    // 24: google.protobuf.Timestamp
 }
 var file_api_skep_inventory_proto_depIdxs = []int32{
 	3,  // 0: skep.v1.ListLocalVolumesResponse.volumes:type_name -> skep.v1.LocalVolume
-	21, // 1: skep.v1.ConfirmClaimsResponse.confirmed:type_name -> skep.v1.VolumeClaim
+	22, // 1: skep.v1.ConfirmClaimsResponse.confirmed:type_name -> skep.v1.VolumeClaim
 	7,  // 2: skep.v1.VolumeRecord.marks:type_name -> skep.v1.VolumeMark
-	22, // 3: skep.v1.VolumeMark.last_known:type_name -> skep.v1.DataSighting
+	23, // 3: skep.v1.VolumeMark.last_known:type_name -> skep.v1.DataSighting
 	7,  // 4: skep.v1.VolumeStamp.mark:type_name -> skep.v1.VolumeMark
 	8,  // 5: skep.v1.NodeTakeInventory.stamps:type_name -> skep.v1.VolumeStamp
 	10, // 6: skep.v1.NodeTakeInventory.files:type_name -> skep.v1.VolumeFile
 	11, // 7: skep.v1.NodeTakeInventory.new_folders:type_name -> skep.v1.FolderLayout
-	19, // 8: skep.v1.NodeTakeInventory.copies:type_name -> skep.v1.CopyCheck
-	20, // 9: skep.v1.FolderLayout.directories:type_name -> skep.v1.FolderLayout.Directory
-	16, // 10: skep.v1.VolumeReport.volumes:type_name -> skep.v1.ReportedVolume
+	20, // 8: skep.v1.NodeTakeInventory.copies:type_name -> skep.v1.CopyCheck
+	21, // 9: skep.v1.FolderLayout.directories:type_name -> skep.v1.FolderLayout.Directory
+	17, // 10: skep.v1.VolumeReport.volumes:type_name -> skep.v1.ReportedVolume
 	10, // 11: skep.v1.VolumeReport.files:type_name -> skep.v1.VolumeFile
-	15, // 12: skep.v1.VolumeReport.compose_folders:type_name -> skep.v1.ComposeFolder
-	13, // 13: skep.v1.VolumeReport.containers:type_name -> skep.v1.TaskContainer
-	19, // 14: skep.v1.VolumeReport.stale_copies:type_name -> skep.v1.CopyCheck
-	0,  // 15: skep.v1.TaskContainer.state:type_name -> skep.v1.TaskContainer.State
-	14, // 16: skep.v1.TaskContainer.mounts:type_name -> skep.v1.WritableMount
-	6,  // 17: skep.v1.ReportedVolume.record:type_name -> skep.v1.VolumeRecord
-	17, // 18: skep.v1.ReportedVolume.outsiders:type_name -> skep.v1.OutsideContainer
-	12, // 19: skep.v1.NodeInventory.report:type_name -> skep.v1.VolumeReport
-	8,  // 20: skep.v1.NodeInventory.releases:type_name -> skep.v1.VolumeStamp
-	23, // 21: skep.v1.CopyCheck.differs_since:type_name -> google.protobuf.Timestamp
-	1,  // 22: skep.v1.LocalVolumes.ListLocalVolumes:input_type -> skep.v1.ListLocalVolumesRequest
-	4,  // 23: skep.v1.LocalVolumes.ConfirmClaims:input_type -> skep.v1.ConfirmClaimsRequest
-	2,  // 24: skep.v1.LocalVolumes.ListLocalVolumes:output_type -> skep.v1.ListLocalVolumesResponse
-	5,  // 25: skep.v1.LocalVolumes.ConfirmClaims:output_type -> skep.v1.ConfirmClaimsResponse
-	24, // [24:26] is the sub-list for method output_type
-	22, // [22:24] is the sub-list for method input_type
-	22, // [22:22] is the sub-list for extension type_name
-	22, // [22:22] is the sub-list for extension extendee
-	0,  // [0:22] is the sub-list for field type_name
+	16, // 12: skep.v1.VolumeReport.compose_folders:type_name -> skep.v1.ComposeFolder
+	14, // 13: skep.v1.VolumeReport.containers:type_name -> skep.v1.TaskContainer
+	20, // 14: skep.v1.VolumeReport.stale_copies:type_name -> skep.v1.CopyCheck
+	13, // 15: skep.v1.VolumeReport.compose_host_names:type_name -> skep.v1.ReplicaName
+	0,  // 16: skep.v1.TaskContainer.state:type_name -> skep.v1.TaskContainer.State
+	15, // 17: skep.v1.TaskContainer.mounts:type_name -> skep.v1.WritableMount
+	6,  // 18: skep.v1.ReportedVolume.record:type_name -> skep.v1.VolumeRecord
+	18, // 19: skep.v1.ReportedVolume.outsiders:type_name -> skep.v1.OutsideContainer
+	12, // 20: skep.v1.NodeInventory.report:type_name -> skep.v1.VolumeReport
+	8,  // 21: skep.v1.NodeInventory.releases:type_name -> skep.v1.VolumeStamp
+	24, // 22: skep.v1.CopyCheck.differs_since:type_name -> google.protobuf.Timestamp
+	1,  // 23: skep.v1.LocalVolumes.ListLocalVolumes:input_type -> skep.v1.ListLocalVolumesRequest
+	4,  // 24: skep.v1.LocalVolumes.ConfirmClaims:input_type -> skep.v1.ConfirmClaimsRequest
+	2,  // 25: skep.v1.LocalVolumes.ListLocalVolumes:output_type -> skep.v1.ListLocalVolumesResponse
+	5,  // 26: skep.v1.LocalVolumes.ConfirmClaims:output_type -> skep.v1.ConfirmClaimsResponse
+	25, // [25:27] is the sub-list for method output_type
+	23, // [23:25] is the sub-list for method input_type
+	23, // [23:23] is the sub-list for extension type_name
+	23, // [23:23] is the sub-list for extension extendee
+	0,  // [0:23] is the sub-list for field type_name
 }
 
 func init() { file_api_skep_inventory_proto_init() }
@@ -1863,14 +1933,14 @@ func file_api_skep_inventory_proto_init() {
 	}
 	file_api_skep_claims_proto_init()
 	file_api_skep_inventory_proto_msgTypes[2].OneofWrappers = []any{}
-	file_api_skep_inventory_proto_msgTypes[15].OneofWrappers = []any{}
+	file_api_skep_inventory_proto_msgTypes[16].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_api_skep_inventory_proto_rawDesc), len(file_api_skep_inventory_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   20,
+			NumMessages:   21,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -7,6 +7,7 @@ import (
 	"skep/api"
 	"skep/internal/state"
 	"skep/internal/volumes/claims"
+	"skep/internal/volumes/claims/hostname"
 	"skep/model"
 	"skep/store"
 )
@@ -35,6 +36,7 @@ const (
 	claimService        // update the claims of the service id
 	claimSlot           // update the claims of one of its slots
 	dropNeedless        // delete the claims to system paths
+	keepNames           // record the host names that the replicas of the service id have
 )
 
 func byDataOp(a, b key) int { return cmp.Compare(b.data.op, a.data.op) }
@@ -103,7 +105,7 @@ func listedPaths(svc *api.Service) string {
 	return svc.GetSpec().GetAnnotations().GetLabels()[state.BackupPathsLabel]
 }
 
-// unclaimedKeys marks the slots whose claims are missing or wrong, as after an upgrade or a takeover.
+// unclaimedKeys marks the slots whose claims or host names are missing or wrong, as after an upgrade or a takeover.
 func (s *scheduler) unclaimedKeys(snap *store.Snapshot, dirty func(key)) {
 	for t := range snap.Tasks.All() {
 		if !holds(t) || !claims.Possible(t.GetSpec()) {
@@ -116,6 +118,11 @@ func (s *scheduler) unclaimedKeys(snap *store.Snapshot, dirty func(key)) {
 	if _, found := s.claims.Needless(snap); found {
 		dirty(key{data: dataKey{op: dropNeedless}})
 	}
+	for svc := range snap.Services.All() {
+		if len(hostname.Unrecorded(snap, svc)) > 0 {
+			dirty(key{data: dataKey{op: keepNames, id: svc.GetId()}})
+		}
+	}
 	for _, t := range claims.LastRuns(snap) {
 		dirty(key{data: dataKey{op: seedTask, id: t.GetId()}})
 	}
@@ -126,6 +133,12 @@ func (p *planner) planData(k key) {
 	case dropNeedless:
 		if writes, found := p.claims.Needless(p.s); found {
 			writes.Plan(p.s, p.out)
+			p.out.Again(k)
+		}
+	case keepNames:
+		svc, _ := p.s.Services.Get(d.id)
+		if names := hostname.Unrecorded(p.s, svc); len(names) > 0 {
+			hostname.Record(p.s, names[0], p.out)
 			p.out.Again(k)
 		}
 	case claimSlot:

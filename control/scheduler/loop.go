@@ -7,6 +7,7 @@ import (
 
 	"skep/api"
 	"skep/internal/volumes/claims"
+	"skep/internal/volumes/claims/hostname"
 	"skep/loop"
 	"skep/model"
 	"skep/store"
@@ -205,6 +206,7 @@ func (p *planner) assign(d *requirements, t *api.Task, n *node) {
 	}
 	t.Status = p.assigned
 	p.markFirstStart(t)
+	hostname.Assign(p.s, t, p.claims.Inventory(n.id).GetReport(), p.out)
 	p.out.Update(t)
 	p.publish(t)
 	p.claim(t)
@@ -229,6 +231,7 @@ func (p *planner) confirm(k key) {
 	next := model.Shallow(t)
 	next.Volumes, _ = p.chooseVolumes(d, n)
 	next.AssignedGenericResources = p.pickGeneric(t, d, n)
+	hostname.Assign(p.s, next, p.claims.Inventory(n.id).GetReport(), p.out)
 	next.Status = &api.TaskStatus{
 		State:     api.TaskState_ASSIGNED,
 		Timestamp: timestamppb.New(p.env.Now),

@@ -156,6 +156,11 @@ func workloads() []Feature {
 		Labels: []string{state.CheckRetriesLabel},
 		Trial:  AllowedInTrial, Revert: IgnoredByDocker, Older: SafeWithOlder,
 	}, {
+		Name:   "the host name of a replica with data",
+		Labels: []string{state.HostNameLabel},
+		Kinds:  []string{state.HostNameKind},
+		Trial:  AllowedInTrial, Revert: IgnoredByDocker, Older: SafeWithOlder,
+	}, {
 		Name:   "task order",
 		Labels: []string{state.OrderLabel},
 		Trial:  AllowedInTrial, Revert: IgnoredByDocker, Older: SafeWithOlder,

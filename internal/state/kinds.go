@@ -26,6 +26,7 @@ const (
 	StackContentKind   = "skep.stack-content"
 	StackJobKind       = "skep.stack-job"
 	ServiceMountsKind  = "skep.service-mounts"
+	HostNameKind       = "skep.host-name"
 	RegistryLoginKind  = "skep.registry-login"
 	ReceiverKind       = "skep.receiver"
 	DrainSilenceKind   = "skep.drain-silence"
@@ -88,6 +89,7 @@ func Kinds() []Kind {
 		{Name: StackContentKind, Description: "A piece of the content of a stack's revision."},
 		{Name: StackJobKind, Description: "The runs of a stack's job."},
 		{Name: ServiceMountsKind, Description: "The relative paths and the pin of a project's service."},
+		{Name: HostNameKind, Description: "The host name of a project's replica with data."},
 		{Name: DeployKind, Description: "The running and the latest deploys of stacks."},
 		{Name: DeployFilesKind, Description: "A piece of the stack that a running deploy writes.", Confidential: true},
 		{Name: DeployReturnKind, Description: "The spec to which an undo returns a service.", Confidential: true},

@@ -25,6 +25,7 @@ const (
 	ListensLabel       = "skep.listens"       // present if the task or an earlier one has listened on the service's port
 	WaitLabel          = "skep.wait"          // what a project's task waits for, until when, and whether it is at work on data
 	CheckRetriesLabel  = "skep.check-retries" // the raised retries of its health check
+	HostNameLabel      = "skep.host-name"     // the host name of its container, which belongs to its replica
 )
 
 // Service labels. Users write them.
@@ -155,7 +156,7 @@ func LabelsOn(object Object) []string {
 		return []string{
 			StoppedLabel, RanLabel, ReplacesLabel, OutgoingLabel, TriesLabel, CrashesLabel, OrderLabel, FirstStartLabel,
 			DisconnectedLabel, ReconnectedLabel, MoveLabel, MoveCancelledLabel, WithdrawnLabel, MissedPortsLabel,
-			RetryLabel, StagedForLabel, ReattemptLabel, ListensLabel, WaitLabel, CheckRetriesLabel,
+			RetryLabel, StagedForLabel, ReattemptLabel, ListensLabel, WaitLabel, CheckRetriesLabel, HostNameLabel,
 		}
 	case OnService:
 		return []string{

@@ -15,7 +15,7 @@ var writers = map[string]map[protoreflect.Name]bool{
 	"volume moves":    fields("desired_state", "annotations"),
 	"volume restores": fields("desired_state", "annotations"),
 	"allocator":       fields("networks", "endpoint", "annotations", "service_annotations", "log_driver", "status"),
-	"scheduler":       fields("node_id", "assigned_generic_resources", "volumes", "status"),
+	"scheduler":       fields("node_id", "assigned_generic_resources", "volumes", "annotations", "status"),
 	"agent":           fields("status"),
 	"orphans":         fields("status"),
 	"reaper":          fields("desired_state", "status", "networks"),

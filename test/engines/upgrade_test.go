@@ -36,7 +36,9 @@ func upgradeFrom(t *testing.T, commit string) {
 	since6 := since5 && commit != release5
 	since8 := since6 && commit != release6 && commit != release7
 	var paths []string
-	for name, applies := range map[string]bool{"projects": true, "data": true, "firewall": since5, "checks": since6, "sites": since8} {
+	for name, applies := range map[string]bool{
+		"projects": true, "data": true, "firewall": since5, "checks": since6, "sites": since8, "rabbitmq": commit == release8,
+	} {
 		if applies {
 			paths = append(paths, "testdata/upgrade/"+name+".txtar")
 		}

@@ -38,6 +38,8 @@ type Disk struct {
 	EditImages func(edit func(TaskImages) bool) error
 	// EditFolders does the same for the folders of Compose projects.
 	EditFolders func(edit func(*[]ComposeFolder) bool) error
+	// EditComposeNames does the same for the host names of their containers.
+	EditComposeNames func(edit func(ComposeNames) bool) error
 	// EditLoopbackImages does the same for the IDs of the images of tasks with loopback ports.
 	EditLoopbackImages func(edit func(*[]string) bool) error
 	// PausedByBackup returns the IDs of the containers that a backup has paused, or is about to.
@@ -78,6 +80,7 @@ func (d *Disk) Measure(ctx context.Context) (*skep.EngineDisk, error) {
 		disk.ImageDisks = d.measureImageDisks(ctx, info, device)
 	}
 	disk.UnrotatedLogs = d.hasUnrotatedLogs(ctx, running)
+	disk.NoMemoryLimits = !info.MemoryLimit
 	disk.Memory = d.memory.Measure(time.Now(), shortNames(running))
 	return disk, nil
 }

@@ -63,6 +63,7 @@ func (d *Disk) TakeInventory(ctx context.Context, request *skep.NodeTakeInventor
 	report := inventory.Take(vfs.OS(), named, request.GetStamps())
 	inventory.AddFiles(report, named, request.GetFiles())
 	inventory.AddComposeFolders(report, d.composeFolders(ctx, l.ofCompose, mountpoints))
+	inventory.AddComposeNames(report, d.composeNames(ctx, l))
 	inventory.AddBridges(report, l.bridges)
 	inventory.AddStaleCopies(report, stale)
 	inventory.AddContainers(report, tasks)

@@ -54,7 +54,8 @@ func TestRoutineReportAsksTheEngineOnlyAfterAnEvent(t *testing.T) {
 	defer engine.Close()
 	d := &Disk{
 		Engine: engine, Log: slog.New(slog.DiscardHandler), PausedByBackup: func() []string { return nil },
-		EditImages: func(func(TaskImages) bool) error { return nil }, EditFolders: func(func(*[]ComposeFolder) bool) error { return nil },
+		EditComposeNames: func(func(ComposeNames) bool) error { return nil },
+		EditImages:       func(func(TaskImages) bool) error { return nil }, EditFolders: func(func(*[]ComposeFolder) bool) error { return nil },
 	}
 	take := func(routine bool) (_ *skep.VolumeReport, asked bool) {
 		before := listed.Load()

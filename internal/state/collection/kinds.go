@@ -32,6 +32,11 @@ func ReturnPoints() Collection[*skep.ReturnPoint] {
 	return New(state.DeployReturnKind, state.ReturnPointOf, state.ReturnPointResource)
 }
 
+// HostNames returns the host names of the replicas with data, by [state.HostNameID].
+func HostNames() Collection[*skep.ReplicaName] {
+	return New(state.HostNameKind, state.HostNameOf, state.HostNameResource)
+}
+
 // HostNetworks returns what the machines have reported of their networks, by [state.HostNetworkID].
 func HostNetworks() Collection[*skep.HostNetwork] {
 	return New(state.HostNetworkKind, state.HostNetworkOf, state.HostNetworkResource)

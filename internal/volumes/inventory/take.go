@@ -74,6 +74,14 @@ func AddComposeFolders(report *skep.VolumeReport, folders []*skep.ComposeFolder)
 	}
 }
 
+// AddComposeNames adds host names to a report, if it has room for them.
+func AddComposeNames(report *skep.VolumeReport, names []*skep.ReplicaName) {
+	report.ComposeHostNames = names
+	if proto.Size(report) > maxReportBytes {
+		report.ComposeHostNames = nil
+	}
+}
+
 // AddBridges adds the names of bridge networks to a report, as far as it has room.
 func AddBridges(report *skep.VolumeReport, names []string) {
 	const maxBridges = 100

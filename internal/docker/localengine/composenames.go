@@ -1,0 +1,74 @@
+package localengine
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/moby/moby/api/types/container"
+
+	"skep/api/skep"
+	"skep/internal/volumes/claims/hostname"
+)
+
+const (
+	composeNumberLabel = "com.docker.compose.container-number"
+
+	maxComposeNames = 200
+)
+
+// ComposeName is the host name of the latest container of a Compose service with data. The node remembers it, because
+// "docker compose down" removes that container before its project is deployed.
+type ComposeName struct {
+	HostName string `json:"host_name"`
+	Created  int64  `json:"created"`
+	// Succeeded is set once a task has run in its place.
+	Succeeded bool `json:"succeeded,omitempty"`
+}
+
+// ComposeNames holds them by the replica that would succeed the container, such as "shop_db.1".
+type ComposeNames map[string]ComposeName
+
+// composeNames returns the host names that the first tasks of a project adopt.
+func (d *Disk) composeNames(ctx context.Context, l *listing) (reported []*skep.ReplicaName) {
+	err := d.EditComposeNames(func(names ComposeNames) bool {
+		before := maps.Clone(names)
+		names.update(l)
+		for _, replica := range slices.Sorted(maps.Keys(names)) {
+			if n := names[replica]; !n.Succeeded {
+				reported = append(reported, &skep.ReplicaName{Replica: replica, HostName: n.HostName})
+			}
+		}
+		return !maps.Equal(before, names)
+	})
+	if err != nil {
+		d.Log.DebugContext(ctx, "failed to remember the host names of Compose projects", slog.Any("error", err))
+	}
+	return reported
+}
+
+func (names ComposeNames) update(l *listing) {
+	for _, c := range l.ofCompose {
+		replica := c.Labels[composeProjectLabel] + "_" + c.Labels[composeServiceLabel] + "." + c.Labels[composeNumberLabel]
+		hasData := isComposeService(c) && c.State != container.StateCreated && len(writableMounts(c.Mounts)) > 0
+		if hasData && c.Created > names[replica].Created {
+			names[replica] = ComposeName{HostName: hostname.OfContainer(c.ID), Created: c.Created}
+		}
+	}
+	for _, c := range l.running {
+		replica := strings.TrimSuffix(nameOf(c), "."+c.Labels[taskIDLabel])
+		if n, known := names[replica]; known && IsTask(c.Labels, c.Names...) {
+			n.Succeeded = true
+			names[replica] = n
+		}
+	}
+	newestFirst := slices.SortedFunc(maps.Keys(names), func(a, b string) int {
+		return cmp.Or(cmp.Compare(names[b].Created, names[a].Created), strings.Compare(a, b))
+	})
+	for _, replica := range newestFirst[min(len(names), maxComposeNames):] {
+		delete(names, replica)
+	}
+}
