@@ -15,6 +15,7 @@ import (
 
 	"skep/api"
 	"skep/internal/access/remote"
+	"skep/internal/health/problem"
 	"skep/internal/sys/hostsetup"
 	"skep/internal/text/escape"
 )
@@ -121,10 +122,15 @@ func (s *hostSetup) install(ctx context.Context, contextName string) error {
 			return exitf(ExitFailed, "the step %q failed on %s: %v\nOnce that is repaired, run this command again.", step.Title, s.server, err)
 		}
 	}
-	if s.dryRun {
-		return nil
+	if !s.dryRun {
+		if err := s.survey(ctx); err != nil {
+			return err
+		}
 	}
-	return s.survey(ctx)
+	if s.host.NoMemoryLimits {
+		s.warn(s.host.Name + " ignores memory limits, because its kernel has no memory cgroup: " + problem.EnableMemoryCgroup)
+	}
+	return nil
 }
 
 // checkAgain checks a host whose engine has just started.

@@ -14,7 +14,7 @@ func TestClusterInitChangesNothingBeforeItsChecksPass(t *testing.T) {
 case "$*" in
 -G*) ;;
 *skep-fact*) printf 'skep-fact %s\n' 'system debian' 'hostname one' systemd installed docker 'engine 28.5.2 false inactive' \
-  'address eth0 192.0.2.1/24' 'address eth1 192.0.2.129/25' end ;;
+  'address eth0 192.0.2.1/24' 'address eth1 192.0.2.129/25' no-memory-limits end ;;
 *) : >"${0%/*}/changed" ;;
 esac`
 	if err := os.WriteFile(filepath.Join(dir, "ssh"), []byte(ssh), 0o755); err != nil {
@@ -24,6 +24,7 @@ esac`
 	t.Setenv("XDG_CONFIG_HOME", dir)
 	for args, want := range map[string]string{
 		"ssh://root@localhost:22 --advertise-addr eth1 --user-port --dry-run": `0.0.0.0:4243 --user-api-name localhost"`,
+		"root@localhost --advertise-addr eth1 --dry-run":                      "one ignores memory limits, because its kernel has no memory cgroup: add 'cgroup_enable=memory'",
 		"one":                  "name the host as USER@HOST",
 		"root@localhost":       "nothing was changed on ssh://root@localhost: it has several addresses",
 		"ssh://root@localhost": "nothing was changed on ssh://root@localhost: it has several addresses",

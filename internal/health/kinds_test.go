@@ -225,6 +225,14 @@ var courses = map[problem.Kind]course{
 		}, "node a is nearly out of memory", "db.1 (1GiB) and web.1 (512MiB)", "'swarmctl stats --no-stream'"},
 		end: func(w *world) { w.disk(2) },
 	},
+	problem.MemoryLimitsIgnored: {
+		start: step{func(w *world) {
+			w.startWeb("replicas=1")
+			w.disk(2)
+			w.EngineDisks[0].NoMemoryLimits = true
+		}, "node a ignores memory limits", "no memory cgroup, so web.1 can", "'cgroup_enable=memory'"},
+		end: func(w *world) { w.run("service web replicas=0; task t1 SHUTDOWN") },
+	},
 	problem.OutOfMemory: {
 		start: step{func(w *world) {
 			w.startWeb("replicas=1")

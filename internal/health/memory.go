@@ -47,6 +47,29 @@ func (h *check) checkMachineMemory() {
 	}
 }
 
+// checkMemoryLimits reports the machines whose engines have dropped the memory limit of a task.
+func (h *check) checkMemoryLimits() {
+	for _, d := range h.EngineDisks {
+		if !d.GetNoMemoryLimits() || h.Snapshot == nil || isDown(h.node(d.GetNodeId())) {
+			continue
+		}
+		var limited []string
+		for t := range h.Snapshot.TasksOn(d.GetNodeId()) {
+			if t.GetStatus().GetState() == api.TaskState_RUNNING && state.MemoryLimit(t.GetSpec()) > 0 {
+				limited = append(limited, describe.TaskName(t))
+			}
+		}
+		if len(limited) == 0 {
+			continue
+		}
+		slices.Sort(limited)
+		h.report(finding{
+			kind: problem.MemoryLimitsIgnored, about: h.ofNode(d.GetNodeId()), what: fmt.Sprintf("node %s ignores memory limits", d.GetHostname()),
+			why: fmt.Sprintf("its kernel has no memory cgroup, so %s can use all of its memory", someNames(limited)),
+		})
+	}
+}
+
 func largestText(containers []*skep.MachineMemory_Container) string {
 	var names []string
 	for _, c := range containers {

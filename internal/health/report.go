@@ -24,6 +24,7 @@ func Evaluate(f Facts) *skep.ClusterHealthResponse {
 	h.checkUsers()
 	h.checkEngineDisks()
 	h.checkMachineMemory()
+	h.checkMemoryLimits()
 	h.checkKills()
 	h.checkHealthChecks()
 	h.checkNetwork()

@@ -40,6 +40,7 @@ const (
 	DiskLow
 	InodesLow
 	MemoryLow
+	MemoryLimitsIgnored
 	LogsNotRotated
 
 	NetworkBlocked
@@ -245,6 +246,10 @@ var declarations = [kindCount]declaration{
 	MemoryLow: {
 		name: "memory-low", severity: warning,
 		remedy: "see 'swarmctl stats --no-stream'; give the services that grow a memory limit, or give {name} more memory or fewer tasks",
+	},
+	MemoryLimitsIgnored: {
+		name: "memory-limits-ignored", severity: warning,
+		remedy: EnableMemoryCgroup,
 	},
 	LogsNotRotated: {
 		name: "logs-not-rotated", severity: note,
@@ -470,3 +475,7 @@ var declarations = [kindCount]declaration{
 		remedy: "try it with 'swarmctl notify test {name}'",
 	},
 }
+
+// EnableMemoryCgroup is the remedy for a machine whose engine drops memory limits.
+const EnableMemoryCgroup = "add 'cgroup_enable=memory' to its kernel's command line, which a Raspberry Pi has in " +
+	"/boot/firmware/cmdline.txt, and reboot it"

@@ -38,6 +38,7 @@ if command -v docker >/dev/null || command -v dockerd >/dev/null; then
   fact docker
   format='{{.ServerVersion}} {{.LiveRestoreEnabled}} {{with .Swarm}}{{.LocalNodeState}} {{.NodeID}} {{.NodeAddr}}{{end}}'
   fact engine "$(timeout 60 ` + docker + ` info --format "$format" 2>/dev/null)"
+  if test "$(timeout 60 ` + docker + ` info --format '{{.MemoryLimit}}' 2>/dev/null)" = false; then fact no-memory-limits; fi
 fi
 if { cat ` + daemonFile + ` || true; timeout 60 ` + docker + ` info --format '{{json .}}'; } 2>/dev/null | tr -d ' \t\n' |
   grep -Eq '` + nftablesBackend + `'; then fact nftables-backend; fi
@@ -53,6 +54,8 @@ type Host struct {
 	Name, Arch string
 	// EngineNodeID is empty unless the engine is in a swarm.
 	EngineNodeID string
+	// NoMemoryLimits means that the engine drops the memory limits of containers.
+	NoMemoryLimits bool
 
 	debian, systemd, installed, nft bool
 	// member means that swarmd has the identity of a node.
@@ -91,6 +94,7 @@ func ParseSurvey(output string, now time.Time) (Host, error) {
 	flags := map[string]*bool{
 		"systemd": &h.systemd, "installed": &h.installed, "member": &h.member, "nft": &h.nft,
 		"docker": &h.docker, "snap": &h.snap, "nftables-backend": &h.nftablesBackend, "routed": &h.routed, "unreachable": &h.managerUnreachable,
+		"no-memory-limits": &h.NoMemoryLimits,
 	}
 	texts := map[string]*string{"hostname": &h.Name, "arch": &h.Arch, "mark": &h.mark}
 	for line := range strings.Lines(output) {
