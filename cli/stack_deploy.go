@@ -128,6 +128,7 @@ func (w *deployWatch) submit(ctx context.Context, r *stackRequest, plan *skep.St
 	options := r.options()
 	options.Record, options.Deploy = record, flags.options()
 	options.Deploy.NoteHashes = r.notes.current
+	options.Deploy.BuildVariables = r.buildVariables
 	options.Deploy.Files = r.Copied
 	if r.rollback { // the user has confirmed this plan
 		options.Revisions = map[string]string{}

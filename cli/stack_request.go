@@ -59,6 +59,8 @@ type stackRequest struct {
 	uncheckedTags []string
 	// built holds the names of the services whose images a deploy builds.
 	built map[string]bool
+	// buildVariables are those of skep.DeployOptions.
+	buildVariables []string
 
 	// rollback is set if the stack comes from the history: from the revision in restores, if that is not 0.
 	rollback bool
@@ -89,6 +91,10 @@ func (a *app) planStack(c *cobra.Command, args []string, flags stackFlags) (*sta
 	if flags.recreate {
 		r.markRecreation(deployed)
 	}
+	buildLosses := a.checkBuildVariables(ctx, r)
+	if len(buildLosses) > 0 && flags.deploys {
+		return nil, nil, a.refuseLosses(&skep.StackPlan{Stack: r.Name, Losses: buildLosses})
+	}
 	if err := a.prepareImages(ctx, r, deployed); err != nil {
 		return nil, nil, err
 	}
@@ -100,6 +106,9 @@ func (a *app) planStack(c *cobra.Command, args []string, flags stackFlags) (*sta
 		if name := s.Spec.Annotations.Name; err == nil && len(s.Loopback) > 0 && !plan.LoopbackDecided { // an older manager
 			a.warn("service " + name + ": " + compose.UnservedLoopback(name, s.Loopback[0]))
 		}
+	}
+	if err == nil && len(buildLosses) > 0 {
+		plan.Losses, plan.Changed = append(plan.Losses, buildLosses...), new(true)
 	}
 	if err == nil {
 		a.noteUnpinnedImages(r, plan)

@@ -539,9 +539,12 @@ type DeployOptions struct {
 	// atomic if the stack has a working state to return to.
 	Up bool `protobuf:"varint,8,opt,name=up,proto3" json:"up,omitempty"`
 	// Where a project's configs and secrets come from. Absent if none comes from a file.
-	Files         *ProjectFiles `protobuf:"bytes,40,opt,name=files,proto3" json:"files,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Files *ProjectFiles `protobuf:"bytes,40,opt,name=files,proto3" json:"files,omitempty"`
+	// The variables that were set for the latest build of each service of a project. An entry has the key of the service,
+	// a space and a hash of the variable's name.
+	BuildVariables []string `protobuf:"bytes,60,rep,name=build_variables,json=buildVariables,proto3" json:"build_variables,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *DeployOptions) Reset() {
@@ -633,6 +636,13 @@ func (x *DeployOptions) GetUp() bool {
 func (x *DeployOptions) GetFiles() *ProjectFiles {
 	if x != nil {
 		return x.Files
+	}
+	return nil
+}
+
+func (x *DeployOptions) GetBuildVariables() []string {
+	if x != nil {
+		return x.BuildVariables
 	}
 	return nil
 }
@@ -1979,7 +1989,7 @@ const file_api_skep_stack_proto_rawDesc = "" +
 	"\x06reruns\x18\x1d \x03(\tR\x06reruns\x1a<\n" +
 	"\x0eRevisionsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xe5\x02\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x8e\x03\n" +
 	"\rDeployOptions\x12\x16\n" +
 	"\x06atomic\x18\x01 \x01(\bR\x06atomic\x12\x16\n" +
 	"\x06detach\x18\x02 \x01(\bR\x06detach\x123\n" +
@@ -1990,7 +2000,8 @@ const file_api_skep_stack_proto_rawDesc = "" +
 	"\vnote_hashes\x18\a \x03(\x06R\n" +
 	"noteHashes\x12\x0e\n" +
 	"\x02up\x18\b \x01(\bR\x02up\x12+\n" +
-	"\x05files\x18( \x01(\v2\x15.skep.v1.ProjectFilesR\x05files\"S\n" +
+	"\x05files\x18( \x01(\v2\x15.skep.v1.ProjectFilesR\x05files\x12'\n" +
+	"\x0fbuild_variables\x18< \x03(\tR\x0ebuildVariables\"S\n" +
 	"\vStackRecord\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x12\x1a\n" +

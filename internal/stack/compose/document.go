@@ -39,11 +39,13 @@ type document struct {
 	rejected map[string]bool
 	// gaps holds the values that lack variables, by keys such as services.web.
 	gaps map[string][]gap
+	// variablesWithValue holds the variables that have filled a part of a value, by its key.
+	variablesWithValue map[string][]string
 }
 
 func (r *reader) newDocument(file string, env map[string]string) *document {
 	return &document{
-		reader: r, file: file, env: env, lines: map[string]int{}, gaps: map[string][]gap{},
+		reader: r, file: file, env: env, lines: map[string]int{}, gaps: map[string][]gap{}, variablesWithValue: map[string][]string{},
 		interpolated: map[string]bool{}, respelled: map[string]bool{}, rejected: map[string]bool{},
 	}
 }

@@ -79,7 +79,11 @@ func (d *document) reportUnset(text, key string) {
 	d.noteReferences(text)
 	var unset []string
 	for _, name := range plainVariables(text) {
-		if _, set := d.env[name]; set {
+		value, set := d.env[name]
+		if value != "" {
+			d.variablesWithValue[key] = append(d.variablesWithValue[key], name)
+		}
+		if set {
 			continue
 		}
 		unset = append(unset, name)

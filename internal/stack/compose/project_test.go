@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -190,6 +191,37 @@ func TestPathsWithPWDAreRelative(t *testing.T) {
 		}
 		if paths := stack.Services[0].LocalPaths; len(stack.Configs) != want || len(paths) != want {
 			t.Errorf("%s: got %d configs and the local paths %v, want %d of each", prefix, len(stack.Configs), paths, want)
+		}
+	}
+}
+
+func TestVariablesOfABuild(t *testing.T) {
+	t.Parallel()
+	s, err := loadProjectIn(t, map[string]string{
+		".env": "HOST=example.com\nEMPTY=\n",
+		"compose.yml": `
+services:
+  base:
+    build: {context: ., args: ["INHERITED=${OF_BASE}", "REPLACED=${UNUSED}"]}
+  web:
+    extends: base
+    build:
+      args: {URL: "${HOST}${PATH_PART}${EMPTY}", LEVEL: "${LEVEL:-1}", REPLACED: fixed, PASSED: }
+      secrets: [token]
+secrets:
+  token: {environment: NPM_TOKEN}
+`})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if b := s.Services[1].Build; !slices.Equal(b.Variables, []string{"HOST"}) || !slices.Equal(b.Unset, []string{"OF_BASE", "PATH_PART"}) {
+		t.Errorf("got the variables %q, and the unset %q", b.Variables, b.Unset)
+	}
+	for _, want := range []string{
+		"PASSED is not set, so the build does not get that argument", "NPM_TOKEN is not set, so the build does not get the secret token",
+	} {
+		if notes := fmt.Sprint(s.Services[1].Build.Omitted); !strings.Contains(notes, want) {
+			t.Errorf("got %s, want %q", notes, want)
 		}
 	}
 }

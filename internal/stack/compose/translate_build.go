@@ -27,6 +27,10 @@ type Build struct {
 	NeedsBuildKit   bool
 	// After holds the builds whose images this one needs as contexts.
 	After []*Build
+	// Variables names the variables that have given its arguments a value, and Unset those that leave a gap in one.
+	Variables, Unset []string
+	// Omitted names the arguments and secrets that it does not get. That matters only if it runs.
+	Omitted []Warning
 }
 
 // translateBuilds takes the build sections out of the project, and names the images that have no name.
@@ -44,6 +48,7 @@ func (t *translator) buildOf(s spec.ServiceConfig, builds map[string]*Build) *Bu
 	if b := builds[s.Name]; b != nil {
 		return b
 	}
+	key := "services." + s.Name + ".build"
 	c, defaultImage := s.Build, strings.ToLower(t.name+"-"+s.Name)
 	b := &Build{
 		Service: s.Name, ID: fmt.Sprintf("%.6x", sha256.Sum256([]byte(t.name+"/"+s.Name))), Image: cmp.Or(s.Image, defaultImage),
@@ -68,10 +73,20 @@ func (t *translator) buildOf(s spec.ServiceConfig, builds map[string]*Build) *Bu
 	case c.Dockerfile != "":
 		add("file", resolve(b.Context, c.Dockerfile))
 	}
+	omit := func(setting, variable, what string) {
+		message := fmt.Sprintf("the variable %.80s is not set, so the build does not get %.100s", variable, what)
+		b.Omitted = append(b.Omitted, Warning{Source: t.at(join(key, setting)), Message: message})
+	}
 	args := c.Args.Resolve(t.lookupEnv).ToMapping()
 	for _, name := range sortedKeys(args) {
 		add("build-arg", name+"="+args[name])
 	}
+	for _, name := range t.passedArguments(s.Name) {
+		if _, resolved := args[name]; !resolved {
+			omit("args", name, "that argument")
+		}
+	}
+	b.Variables, b.Unset = t.argumentVariables("services."+s.Name, args)
 	for _, name := range sortedKeys(c.Labels) {
 		add("label", name+"="+c.Labels[name])
 	}
@@ -101,11 +116,11 @@ func (t *translator) buildOf(s spec.ServiceConfig, builds map[string]*Build) *Bu
 	if c.Privileged {
 		add("allow", "security.insecure")
 	}
-	for _, key := range c.SSH {
-		if key.Path == "" {
-			add("ssh", key.ID)
+	for _, ssh := range c.SSH {
+		if ssh.Path == "" {
+			add("ssh", ssh.ID)
 		} else {
-			add("ssh", key.ID+"="+t.localPath(key.Path))
+			add("ssh", ssh.ID+"="+t.localPath(ssh.Path))
 		}
 	}
 	for _, use := range c.Secrets {
@@ -117,7 +132,9 @@ func (t *translator) buildOf(s spec.ServiceConfig, builds map[string]*Build) *Bu
 			add("secret", id+",env="+secret.Environment)
 			b.Env = append(b.Env, secret.Environment+"="+cmp.Or(secret.Content, value))
 		case secret.Environment == "":
-			t.failf("services."+s.Name+".build.secrets", "secret %.80q needs a file or an environment variable", use.Source)
+			t.failf(key+".secrets", "secret %.80q needs a file or an environment variable", use.Source)
+		default:
+			omit("secrets", secret.Environment, "the secret "+use.Source)
 		}
 	}
 	for _, name := range sortedKeys(c.AdditionalContexts) {

@@ -140,6 +140,58 @@ func (s serviceBuilder) unsetVariables(c *api.ContainerSpec) []UnsetVariable {
 	return slices.Compact(found)
 }
 
+// argumentVariables returns the sorted variables that have a value in the build arguments of a service, and those that
+// leave a gap there. args holds the final arguments.
+func (r *reader) argumentVariables(serviceKey string, args map[string]string) (set, unset []string) {
+	for _, b := range r.definitions(serviceKey) {
+		prefix := b.key + ".build.args."
+		for key, names := range b.variablesWithValue {
+			if strings.HasPrefix(key, prefix) {
+				set = append(set, names...)
+			}
+		}
+		for _, g := range b.gapsBelow() {
+			entry, isArgument := strings.CutPrefix(g.key, prefix)
+			name, value := entryOf(entry, g.value)
+			if isArgument && args[name] == value { // otherwise a later file has replaced it
+				unset = append(unset, g.variables...)
+			}
+		}
+	}
+	slices.Sort(set)
+	slices.Sort(unset)
+	return slices.Compact(set), slices.Compact(unset)
+}
+
+// passedArguments returns the build arguments that the files list without a value. compose-go drops those that are unset.
+func (r *reader) passedArguments(service string) (names []string) {
+	for _, b := range r.definitions("services." + service) {
+		build := child(child(child(b.root, "services"), strings.TrimPrefix(b.key, "services.")), "build")
+		for name, value := range child(build, "args") {
+			if value == nil {
+				names = append(names, name)
+			}
+		}
+		items, _ := build["args"].([]any)
+		for _, item := range items {
+			if !strings.Contains(text(item), "=") {
+				names = append(names, text(item))
+			}
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// entryOf returns the name and the value of an entry of a mapping, which may be written as a list.
+func entryOf(key, text string) (name, value string) {
+	if _, err := strconv.Atoi(key); err != nil {
+		return key, text
+	}
+	name, value, _ = strings.Cut(text, "=")
+	return name, value
+}
+
 // definitions returns the places that may define an object, including the services that it extends.
 func (r *reader) definitions(key string) []base {
 	places := slices.Clone(r.inherited[key])
@@ -181,9 +233,7 @@ func fieldOf(key, value string) (field, fieldValue string) {
 	}
 	switch setting {
 	case "environment", "labels", "deploy.labels", "sysctls":
-		if _, err := strconv.Atoi(rest); err == nil { // an item of a list
-			rest, value, _ = strings.Cut(value, "=")
-		}
+		rest, value = entryOf(rest, value)
 		return setting + "." + rest, value
 	case "image": // that field also changes with the digest
 		return "deploy.labels." + ImageLabel, value
