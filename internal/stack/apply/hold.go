@@ -83,7 +83,7 @@ func (d *Deployment) avoidNodesWithoutPaths(s *store.Snapshot, old *api.Service,
 	if !hasBind || !claimsItsNode || !deploysProject {
 		return nil
 	}
-	complete, lacking := nodesByPaths(d.FactsOf(spec.Annotations.Name))
+	complete, lacking := nodesByPaths(d.FactsOf(spec.Annotations.Name), object.MountsOf(spec.Task))
 	before := old.GetSpec().GetTask().GetPlacement().GetConstraints()
 	nodes := object.EligibleNodes(s, spec.Task)
 	hasAlternative := slices.ContainsFunc(nodes, func(n *api.Node) bool { return complete[n.GetId()] })
@@ -106,11 +106,11 @@ func (d *Deployment) avoidNodesWithoutPaths(s *store.Snapshot, old *api.Service,
 	return notes
 }
 
-// nodesByPaths returns the nodes that have reported no missing path, and a missing path for each of the others.
-func nodesByPaths(facts *skep.MountFacts) (complete map[string]bool, lacking map[string]string) {
+// nodesByPaths returns the nodes that have reported no missing source of the mounts, and one for each of the others.
+func nodesByPaths(facts *skep.MountFacts, mounts []*api.Mount) (complete map[string]bool, lacking map[string]string) {
 	complete, lacking = map[string]bool{}, map[string]string{}
 	for _, p := range facts.GetPaths() {
-		if p.Kind == skep.NodePath_MISSING {
+		if p.Kind == skep.NodePath_MISSING && object.MountsSource(mounts, p.Path) {
 			lacking[p.NodeId] = p.Path
 		}
 		complete[p.NodeId] = lacking[p.NodeId] == ""

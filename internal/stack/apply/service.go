@@ -104,6 +104,7 @@ func (d *Deployment) decide(s *store.Snapshot, old *api.Service, want *api.Servi
 		return nil, nil, err
 	}
 	sortPorts(spec)
+	dataNotes := d.dropMissingTimezone(s, old, spec)
 	d.keepFolderModes(s, old, spec)
 	d.keepImageVolumes(s, old, spec)
 	d.supplyStartPeriod(s, old, spec)
@@ -111,7 +112,7 @@ func (d *Deployment) decide(s *store.Snapshot, old *api.Service, want *api.Servi
 		site.SplitHosts(old.GetSpec(), spec)
 		site.AddRetry(s, spec)
 	}
-	dataNotes := d.addImageVolumes(s, old, spec)
+	dataNotes = append(dataNotes, d.addImageVolumes(s, old, spec)...)
 	dataNotes = append(dataNotes, d.holdUnnamedData(s, old, spec)...)
 	dataNotes = append(dataNotes, d.avoidNodesWithoutPaths(s, old, spec)...)
 	dataNotes = append(dataNotes, d.supplyOrder(s, old, spec)...)

@@ -1,0 +1,45 @@
+package apply
+
+import (
+	"slices"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/internal/stack/object"
+	"skep/internal/state"
+	"skep/internal/state/pair"
+	"skep/store"
+)
+
+// timezoneFile is mounted by many projects out of habit, and recent distributions no longer have it.
+const timezoneFile = "/etc/timezone"
+
+// dropMissingTimezone removes the mount of timezoneFile from a project's service if a node that would need the file
+// lacks it. It returns the notes about that. old is nil for a new service.
+func (d *Deployment) dropMissingTimezone(s *store.Snapshot, old *api.Service, spec *api.ServiceSpec) (notes []string) {
+	if !state.FromCompose(spec) || !object.MountsSource(object.MountsOf(spec.Task), timezoneFile) {
+		return nil
+	}
+	facts, running := d.FactsOf(spec.Annotations.Name), object.RunningTasks(s, old)
+	hadMount := object.MountsSource(object.MountsOf(old.GetSpec().GetTask()), timezoneFile)
+	needsDrop := func(n *api.Node) bool {
+		kind := object.PathKind(facts, n.GetId(), timezoneFile)
+		runsThere := slices.ContainsFunc(running, func(t *api.Task) bool { return t.GetNodeId() == n.GetId() })
+		switch {
+		case hadMount && len(running) > 0 && !runsThere && old.GetSpec().GetGlobal() == nil: // a new node changes no service
+			return false
+		case old != nil && !hadMount && kind == skep.NodePath_UNKNOWN: // nor does a node that is silent
+			return pair.MachineOf(s.Nodes.Get, n).Paired() && !d.Options.Rollback
+		}
+		return kind == skep.NodePath_MISSING
+	}
+	nodes := object.EligibleNodes(s, spec.Task)
+	i := slices.IndexFunc(nodes, needsDrop)
+	if i < 0 {
+		return nil
+	}
+	c := spec.Task.GetContainer()
+	c.Mounts = slices.DeleteFunc(c.Mounts, func(m *api.Mount) bool { return m.Source == timezoneFile })
+	return []string{"it runs without the mount of " + timezoneFile + ", which was not found on " + state.NodeName(nodes[i]) +
+		"; to set its time zone, use the variable TZ"}
+}
