@@ -7,9 +7,11 @@ import (
 
 	"skep/api"
 	"skep/internal/access"
+	"skep/internal/health/site"
 	"skep/internal/stack/apply"
 	"skep/internal/stack/object"
 	"skep/internal/state"
+	"skep/internal/volumes/unnamed"
 	"skep/store"
 )
 
@@ -98,7 +100,8 @@ func noteTwinStack(caller *access.Caller, r *apply.Request, p *Prediction) {
 		"if you renamed the project's folder, put 'name: %s' at the top of the Compose file", abridged(twins), r.Options.Name, name))
 }
 
-// hasServicesOf reports whether a stack has every service of r, with some version of the same image.
+// hasServicesOf reports whether a stack has every service of r, with some version of the same image and the same
+// settings.
 func hasServicesOf(s *store.Snapshot, stack string, r *apply.Request) bool {
 	for _, spec := range r.Specs() {
 		other, exists := s.Services.Named(stack + strings.TrimPrefix(spec.Annotations.Name, r.Options.Name))
@@ -109,8 +112,30 @@ func hasServicesOf(s *store.Snapshot, stack string, r *apply.Request) bool {
 		if !bothBuilt && repositoryOf(spec) != repositoryOf(other.Spec) {
 			return false
 		}
+		if !hasSettingsOf(other.Spec, spec) {
+			return false
+		}
 	}
 	return true
+}
+
+// hasSettingsOf compares what tells two uses of an image apart. A deployed service may have gained mounts.
+func hasSettingsOf(deployed, spec *api.ServiceSpec) bool {
+	a, b := deployed.GetTask().GetContainer(), spec.GetTask().GetContainer()
+	sameProgram := slices.Equal(a.GetArgs(), b.GetArgs()) && slices.Equal(a.GetEnv(), b.GetEnv())
+	sameAddresses := slices.Equal(site.Hosts(deployed), site.Hosts(spec)) && slices.Equal(publishedPorts(deployed), publishedPorts(spec))
+	lacksVolume := slices.ContainsFunc(b.GetMounts(), func(m *api.Mount) bool {
+		return m.Type == api.Mount_VOLUME && unnamed.MountAt(deployed.GetTask(), m.Target) == nil
+	})
+	return sameProgram && sameAddresses && !lacksVolume
+}
+
+func publishedPorts(spec *api.ServiceSpec) (ports []uint32) {
+	for _, p := range spec.GetEndpoint().GetPorts() {
+		ports = append(ports, p.PublishedPort)
+	}
+	slices.Sort(ports)
+	return ports
 }
 
 // abridged lists the first names and counts the rest.
