@@ -31,6 +31,8 @@ const (
 var (
 	// ErrWrongPassword means that the repository exists.
 	ErrWrongPassword = errors.New("the repository has another password")
+	// ErrInvalidSetting means that restic has not tried to open the repository.
+	ErrInvalidSetting = errors.New("restic rejects a setting")
 	// ErrVanished means that a snapshot lacks only files that were deleted while it was made.
 	ErrVanished = errors.New("files were deleted while they were read")
 	// ErrUnreadable means that a snapshot was stored without some files.
@@ -165,6 +167,8 @@ func (m *messageLog) failure(r *skep.BackupRepository, status int, interrupted e
 		return interrupted
 	case m.wrongPassword:
 		return ErrWrongPassword
+	case strings.Contains(text, "invalid value for RESTIC_"):
+		return fmt.Errorf("%w: %.300s; correct it in the env file or the recovery file", ErrInvalidSetting, text)
 	case m.storage.lock != nil:
 		return m.storage.lock
 	case m.storage.full != "":

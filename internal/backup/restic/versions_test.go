@@ -76,6 +76,15 @@ func TestCompressionIsLeftForResticToCheck(t *testing.T) {
 	}
 }
 
+func TestInvalidCompressionNamesTheEnvFile(t *testing.T) {
+	fakeProgram(t, "0.19.1", `echo 'Fatal: invalid value for RESTIC_COMPRESSION "high": invalid compression mode "high"' >&2; exit 1`)
+	r := Repository{BackupRepository: &skep.BackupRepository{Env: map[string]string{"RESTIC_COMPRESSION": "high"}}}
+	_, err := r.Probe(t.Context())
+	if !errors.Is(err, ErrInvalidSetting) || !strings.Contains(err.Error(), "RESTIC_COMPRESSION") || !strings.Contains(err.Error(), "env file") {
+		t.Errorf("got %v", err)
+	}
+}
+
 func TestForgetHasOneResultWithEitherExitStatus(t *testing.T) {
 	for version, status := range map[string]string{"0.18.1": "0", "0.19.1": "3"} {
 		for cause, want := range map[string]string{

@@ -127,7 +127,7 @@ func (l *Leader) openOrCreate(ctx context.Context, r *skep.BackupRepository, res
 	case errors.Is(err, restic.ErrWrongPassword):
 		return "", errors.New("there is a repository with another password: give its recovery file as --key-out, " +
 			"or its password as RESTIC_PASSWORD in the --env-file; if both are lost, choose another location")
-	case errors.Is(err, restic.ErrLocksStay):
+	case errors.Is(err, restic.ErrLocksStay), errors.Is(err, restic.ErrInvalidSetting):
 		return "", err
 	case coverage.Plan(l.Store.Read()).GetLocation() == restic.WithoutPassword(r.Location):
 		// A new repository in its place, such as in a folder that is not mounted, would hide the loss of the old one.

@@ -274,6 +274,13 @@ func TestConfigure(t *testing.T) {
 			}
 		})
 	}
+	scenario(t, "an invalid setting is no reason for a new repository", one, func(f *fixture) {
+		f.configure()
+		f.fail("probe", restic.ErrInvalidSetting)
+		if r := f.configure(); len(r.Failures) != 1 || r.Failures[0] != restic.ErrInvalidSetting.Error() {
+			f.t.Errorf("got %v", r)
+		}
+	})
 	scenario(t, "a repository is created only once", one, func(f *fixture) {
 		for _, want := range []bool{true, false} {
 			f.fail("probe", errors.New("there is none"))
