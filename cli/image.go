@@ -88,7 +88,8 @@ func (c *console) printPrune(r *skep.PruneImagesResponse, dryRun bool) (err erro
 			fmt.Fprintln(c.Err, "Dry run: nothing was removed.")
 		}
 	case len(failures) == 0:
-		fmt.Fprintln(c.Err, "No image can be removed.")
+		fmt.Fprintln(c.Err, "No image can be removed: those that tasks have used are still needed, came from no registry, "+
+			"or had their first task less than a day ago.")
 	}
 	for _, name := range r.GetUnpaired() {
 		c.warn("skipped node " + name + ": its Docker Engine is not paired with a swarmd")

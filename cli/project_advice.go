@@ -31,7 +31,7 @@ func composeVerbAdvice(verb string) string {
 	case "unpause":
 		return "use 'swarmctl start [SERVICE…]'"
 	case "scale":
-		return "set deploy.replicas, or use 'swarmctl service scale SERVICE=N' until the next deploy"
+		return "set deploy.replicas, or use 'swarmctl service scale STACK_SERVICE=N', as in shop_web=3, until the next deploy"
 	case "ls":
 		return "use 'swarmctl stack ls'"
 	case "images", "port":
@@ -45,7 +45,7 @@ func composeVerbAdvice(verb string) string {
 	case "cp":
 		return "use 'swarmctl exec -T SERVICE cat PATH >FILE', or 'swarmctl exec -T SERVICE tee PATH <FILE'"
 	case "wait":
-		return "'swarmctl service wait SERVICE' waits until a job has completed"
+		return "'swarmctl service wait STACK_SERVICE' waits until a job has completed"
 	case "config", "convert":
 		return "'swarmctl stack config --compose' checks and prints the project"
 	case "commit", "export":

@@ -20,6 +20,7 @@ func TestUsageErrors(t *testing.T) {
 		{[]string{"pull"}, []string{"'swarmctl up --pull always'"}},
 		{[]string{"up", "-dt", "5"}, []string{"swarmctl up has no -t: set stop_grace_period"}},
 		{[]string{"up", "--scale", "web=2"}, []string{"deploy.replicas"}},
+		{[]string{"scale", "web=2"}, []string{"'swarmctl service scale STACK_SERVICE=N', as in shop_web=3"}},
 		{[]string{"up", "--pull", "web"}, []string{`invalid --pull "web"`}},
 		{[]string{"config", "-q"}, []string{"'swarmctl stack config --compose'"}},
 		{[]string{"stop"}, []string{"no compose.yaml", "-p NAME"}},
