@@ -846,9 +846,11 @@ func (x *SiteFinding) GetRecoveredAt() *timestamppb.Timestamp {
 }
 
 type SiteCertificate struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	NotBefore     *timestamppb.Timestamp `protobuf:"bytes,1,opt,name=not_before,json=notBefore,proto3" json:"not_before,omitempty"`
-	NotAfter      *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=not_after,json=notAfter,proto3" json:"not_after,omitempty"`
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	NotBefore *timestamppb.Timestamp `protobuf:"bytes,1,opt,name=not_before,json=notBefore,proto3" json:"not_before,omitempty"`
+	NotAfter  *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=not_after,json=notAfter,proto3" json:"not_after,omitempty"`
+	// The staging authority of Let's Encrypt has issued it, so browsers refuse it. Nodes up to release 0.8.0 never set this.
+	Staging       bool `protobuf:"varint,3,opt,name=staging,proto3" json:"staging,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -895,6 +897,13 @@ func (x *SiteCertificate) GetNotAfter() *timestamppb.Timestamp {
 		return x.NotAfter
 	}
 	return nil
+}
+
+func (x *SiteCertificate) GetStaging() bool {
+	if x != nil {
+		return x.Staging
+	}
+	return false
 }
 
 // NodeListSockets asks a swarmd for NodeSockets.
@@ -1528,11 +1537,12 @@ const file_api_skep_site_check_proto_rawDesc = "" +
 	"\x15certificate_hostnames\x18\b \x03(\tR\x14certificateHostnames\x12\x16\n" +
 	"\x06status\x18\t \x01(\rR\x06status\x12=\n" +
 	"\frecovered_at\x18\n" +
-	" \x01(\v2\x1a.google.protobuf.TimestampR\vrecoveredAt\"\x85\x01\n" +
+	" \x01(\v2\x1a.google.protobuf.TimestampR\vrecoveredAt\"\x9f\x01\n" +
 	"\x0fSiteCertificate\x129\n" +
 	"\n" +
 	"not_before\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\tnotBefore\x127\n" +
-	"\tnot_after\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\bnotAfter\"@\n" +
+	"\tnot_after\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\bnotAfter\x12\x18\n" +
+	"\astaging\x18\x03 \x01(\bR\astaging\"@\n" +
 	"\x0fNodeListSockets\x12\x19\n" +
 	"\btask_ids\x18\x01 \x03(\tR\ataskIds\x12\x12\n" +
 	"\x04work\x18\x02 \x01(\bR\x04work\"\x94\x01\n" +

@@ -72,6 +72,8 @@ func certificateBadge(f *skep.SiteFinding, now time.Time) badge {
 	switch c := f.GetCertificate(); {
 	case f.GetDefaultCertificateSince() != nil:
 		return badge{"Traefik's default", toneWarning}
+	case c.GetStaging():
+		return badge{"staging authority", toneBad}
 	case !site.Overdue(c, now):
 		return badge{}
 	case now.After(c.GetNotAfter().AsTime()):

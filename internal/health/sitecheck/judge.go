@@ -41,6 +41,9 @@ func hasWorseCertificate(a, than *skep.SiteAnswer) bool {
 	if a.Certificate == nil || than.Certificate == nil {
 		return a.DefaultCertificate
 	}
+	if a.Certificate.Staging != than.Certificate.Staging {
+		return a.Certificate.Staging
+	}
 	return a.Certificate.NotAfter.AsTime().Before(than.Certificate.NotAfter.AsTime())
 }
 

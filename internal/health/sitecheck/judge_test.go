@@ -19,6 +19,8 @@ func TestAnswersOfTwoProxyTasks(t *testing.T) {
 		return &skep.SiteAnswer{Status: 200, Certificate: &skep.SiteCertificate{NotAfter: &timestamppb.Timestamp{Seconds: seconds}}}
 	}
 	good, expiring := endingAt(2), endingAt(1)
+	staging := endingAt(3)
+	staging.Certificate.Staging = true
 	uncertified := &skep.SiteAnswer{Status: 200, DefaultCertificate: true}
 	hung := &skep.SiteAnswer{Fault: skep.SiteFault_SITE_FAULT_TIMEOUT}
 	on := func(name string, a *skep.SiteAnswer) *visit {
@@ -35,6 +37,7 @@ func TestAnswersOfTwoProxyTasks(t *testing.T) {
 		"a silent node hides no fault": {nil, hung, hung, hung, "", ""},
 		"both nodes are silent":        {},
 		"one has no certificate":       {good, uncertified, good, uncertified, "", "b"},
+		"one is from staging":          {good, staging, good, staging, "", "b"},
 		"one expires first":            {good, expiring, good, expiring, "", "b"},
 	} {
 		visits := []*visit{on("a", c.a), on("b", c.b)}

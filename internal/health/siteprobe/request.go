@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
-	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"skep/api/skep"
 	"skep/internal/health/verdict"
@@ -109,7 +108,7 @@ func exchange(ctx context.Context, raw net.Conn, secure bool, r *skep.SiteReques
 		if leaf := client.ConnectionState().PeerCertificates[0]; leaf.Subject.CommonName == defaultCertificateName {
 			answer.DefaultCertificate = true
 		} else {
-			answer.Certificate = &skep.SiteCertificate{NotBefore: timestamppb.New(leaf.NotBefore), NotAfter: timestamppb.New(leaf.NotAfter)}
+			answer.Certificate = certificateOf(leaf)
 		}
 	}
 	if r.GetHandshakeOnly() {
