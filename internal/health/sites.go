@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -12,6 +13,7 @@ import (
 	"skep/internal/health/site"
 	"skep/internal/health/verdict"
 	"skep/internal/observe/redact"
+	"skep/internal/state"
 	"skep/store"
 )
 
@@ -76,7 +78,9 @@ func (h *check) checkSiteFindings(findings map[string]*skep.ServiceFindings, res
 		if !explainsSites {
 			c.checkAnswers()
 		}
-		c.checkSiteCertificates()
+		if !c.checkStagingCertificates() {
+			c.checkSiteCertificates()
+		}
 	}
 }
 
@@ -206,13 +210,13 @@ func (c siteCheck) checkAnswers() {
 	switch {
 	case len(c.svc.Tasks) == 0:
 		f.why, f.next = f.why+", because no task is ready", problem.ServiceFailing.Remedy(c.svc.Name())
+	case cause != "":
+		f.why, f.next = f.why+", because "+cause, remedy
 	case first.GetFault() == skep.SiteFault_SITE_FAULT_UNEXPECTED_STATUS:
-		f.worse, f.next = true, "see 'swarmctl service logs "+c.svc.Name()+"'; "+verdict.Unexpected.Remedy()
+		f.worse, f.next = true, "see 'swarmctl service logs "+c.svc.Name()+"'; "+verdict.StoredRemedy(first)
 	case first.GetFault() == skep.SiteFault_SITE_FAULT_SERVER_ERROR:
 		f.worse = true
 		f.next = "see 'swarmctl service logs " + c.svc.Name() + "'"
-	case cause != "":
-		f.why, f.next = f.why+", because "+cause, remedy
 	case first.GetUnconfirmed():
 		f.what, f.worse = f.what+" yet", false
 		f.why += " for now; Traefik needs up to 20 seconds to notice a change"
@@ -268,7 +272,7 @@ func (c siteCheck) checkSiteCertificates() {
 		hasResolver := slices.ContainsFunc(c.proxies, func(p site.Proxy) bool { return p.HasResolver(st) })
 		return c.findingOf(st).GetDefaultCertificateSince() != nil && hasResolver && !c.fails(st)
 	}
-	f := finding{kind: problem.SiteCertificate, about: ofService(c.svc.Service)}
+	f, remedy := finding{kind: problem.SiteCertificate, about: ofService(c.svc.Service)}, problem.SiteCertificate.Remedy("")
 	if sites, answered := c.sitesWhere(overdue); len(sites) > 0 {
 		end := func(st site.Site) time.Time { return c.findingOf(st).GetCertificate().GetNotAfter().AsTime() }
 		first := end(slices.MinFunc(sites, func(a, b site.Site) int { return end(a).Compare(end(b)) }))
@@ -280,6 +284,7 @@ func (c siteCheck) checkSiteCertificates() {
 			f.what = certificate + " expires in " + durationText(left)
 			f.why = "it should have been renewed by now"
 		}
+		remedy += `; behind Cloudflare, turn off "Always Use HTTPS", which sends the HTTP challenge to port 443`
 	} else if sites, answered := c.sitesWhere(missing); len(sites) > 0 {
 		hasWaited := func(st site.Site) bool {
 			return c.Now.Sub(c.findingOf(st).GetDefaultCertificateSince().AsTime()) >= resolverPatience
@@ -292,6 +297,53 @@ func (c siteCheck) checkSiteCertificates() {
 	} else {
 		return
 	}
-	f.next = c.proxyLogs() + "; " + problem.SiteCertificate.Remedy("") + "; " + c.orderAgain()
+	if c.proxies[0].UsesOnlyDNSChallenge() {
+		remedy = "check that the proxy's token may edit the name's DNS records"
+	}
+	f.next = c.proxyLogs() + "; " + remedy + "; " + c.orderAgain()
 	c.report(f)
+}
+
+// checkStagingCertificates reports the certificates of the staging authority, and whether there are any.
+func (c siteCheck) checkStagingCertificates() bool {
+	sites, answered := c.sitesWhere(func(st site.Site) bool { return c.findingOf(st).GetCertificate().GetStaging() })
+	if len(sites) == 0 {
+		return false
+	}
+	c.report(finding{
+		kind: problem.SiteCertificate, about: ofService(c.svc.Service), minor: !answered, next: c.replaceCertificates(),
+		what: "browsers refuse the certificate of " + c.hosts(sites) + onNodes(c.findingOf(sites[0]).GetCertificateHostnames()),
+		why:  "it is from the staging authority of Let's Encrypt, and Traefik keeps it even after a change of the authority",
+	})
+	return true
+}
+
+// replaceCertificates returns the steps that make each task of the proxy order all its certificates again.
+func (c siteCheck) replaceCertificates() string {
+	if c.restricted {
+		return "have the proxy's certificates replaced; 'swarmctl cluster health' shows an admin the commands"
+	}
+	proxy := c.proxies[0]
+	var steps []string
+	if proxy.MayOrderFromStaging() {
+		steps = append(steps, "remove any staging caserver from the proxy's options, and deploy it")
+	}
+	files := "PATH/acme.json"
+	if known := proxy.CertificateFiles(); len(known) > 0 {
+		files = strings.Join(known, " ")
+	}
+	targets := []string{proxy.Name()}
+	if tasks := site.EachTask(c.proxies[:1]); len(tasks) > 1 {
+		targets = nil
+		for _, p := range tasks {
+			targets = append(targets, proxy.Name()+"."+state.NodeName(p.Machine.Engine))
+		}
+	}
+	var commands []string
+	for _, target := range targets {
+		commands = append(commands, "swarmctl service exec "+target+" -- rm "+files)
+	}
+	commands = append(commands, "swarmctl service restart "+proxy.Name())
+	steps = append(steps, "order all certificates again with '"+strings.Join(commands, " && ")+"'")
+	return strings.Join(steps, "; then ")
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -158,4 +159,54 @@ func (w *world) bindHostName() {
 	w.Do(w.t, func(tx *store.Tx) error {
 		return collection.SiteFindings().Put(tx, &skep.SiteFindings{Services: findings})
 	})
+}
+
+func TestCertificateRemedyFitsTheProxy(t *testing.T) {
+	t.Parallel()
+	const resolver = "--certificatesresolvers.acme.acme."
+	late, staging := certificateEndsIn(day), certificateEndsIn(80*day)
+	staging.Certificate.Staging = true
+	for _, c := range []struct {
+		found        *skep.SiteFinding
+		option       string
+		restricted   bool
+		want, absent string
+	}{
+		{late, "httpchallenge.entrypoint=http", false, `turn off "Always Use HTTPS"`, "token"},
+		{late, "dnschallenge.provider=cloudflare", false, "token", "80"},
+		{staging, "storage=/c/acme.json", false, "'swarmctl service exec proxy -- rm /c/acme.json && swarmctl service restart proxy'", "caserver"},
+		{staging, "caserver=https://acme-staging-v02.example/directory", false, "remove any staging caserver", "ports"},
+		{staging, "storage=/c/acme.json", true, "shows an admin", "acme.json"},
+	} {
+		w := newWorld(t)
+		w.siteFindings(nil, c.found)
+		w.editSpec("proxy", func(spec *api.ServiceSpec) {
+			spec.Task.GetContainer().Args = []string{"--providers.swarm", resolver + c.option}
+		})
+		got := health.SiteProblems(now(), w.Store.Read(), site.Stored(w.Store.Read()), c.restricted)
+		if len(got) != 1 || !strings.Contains(got[0].Next, c.want) || strings.Contains(got[0].Next, c.absent) {
+			t.Errorf("%s: got %v", c.option, got)
+		}
+	}
+}
+
+func TestHealthNamesThePatternThatCapturesASite(t *testing.T) {
+	t.Parallel()
+	wrongPage := &skep.SiteFinding{Answered: true, Fault: skep.SiteFault_SITE_FAULT_UNEXPECTED_STATUS, Status: 404}
+	for _, found := range []*skep.SiteFinding{{Answered: true}, wrongPage} {
+		w := newWorld(t)
+		w.siteFindings(nil, found)
+		w.editSpec("proxy", func(spec *api.ServiceSpec) {
+			spec.Annotations.Labels = map[string]string{
+				"traefik.enable": "true", "traefik.http.services.tenants.loadbalancer.server.port": "80",
+				"traefik.http.routers.tenants.rule": "HostRegexp(`^.+\\.example$`)",
+			}
+		})
+		namesRemedy := func(p *skep.Problem) bool {
+			return p.Severity == skep.Problem_WARNING && strings.Contains(p.Next, "traefik.http.routers.tenants.priority=1")
+		}
+		if got := w.report().GetProblems(); !slices.ContainsFunc(got, namesRemedy) {
+			t.Errorf("with %v: got %v", found, got)
+		}
+	}
 }

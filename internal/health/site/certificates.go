@@ -27,6 +27,33 @@ func (p Proxy) resolvers() []string {
 	return slices.Sorted(maps.Keys(p.options.sections("certificatesresolvers.")))
 }
 
+// resolverOptions returns the values that the proxy's resolvers have for an option below acme.
+func (p Proxy) resolverOptions(option string) (values []string) {
+	for _, name := range p.resolvers() {
+		if value := p.options["certificatesresolvers."+name+".acme."+option]; value != "" {
+			values = append(values, value)
+		}
+	}
+	return values
+}
+
+// CertificateFiles returns the files in which the proxy keeps its certificates, or nil if its options do not tell.
+func (p Proxy) CertificateFiles() []string {
+	return slices.Compact(slices.Sorted(slices.Values(p.resolverOptions("storage"))))
+}
+
+// MayOrderFromStaging is false if the proxy's options show that no resolver uses the staging authority of Let's Encrypt.
+func (p Proxy) MayOrderFromStaging() bool {
+	isStaging := func(url string) bool { return strings.Contains(url, "acme-staging") }
+	return len(p.resolvers()) == 0 || slices.ContainsFunc(p.resolverOptions("caserver"), isStaging)
+}
+
+// UsesOnlyDNSChallenge reports whether the authority never connects to the proxy.
+func (p Proxy) UsesOnlyDNSChallenge() bool {
+	n := len(p.resolverOptions("dnschallenge.provider"))
+	return n > 0 && n == len(p.resolvers())
+}
+
 // certificateMistake returns why the TLS settings of a router leave one of its hosts without a certificate, or nil.
 func (p *provider) certificateMistake(router declaration) *Mistake {
 	if !p.optionsKnown || !router.options.enables("tls") || p.ordersFor(router.options) {

@@ -30,6 +30,7 @@ func (p *provider) nameConflict(d declaration) *Mistake {
 			continue
 		default:
 			m.Effect, result = Dropped, "Traefik drops both, as their options differ"
+			m.SharedName = d.name
 		}
 		m.Cause = fmt.Sprintf("its %v is also declared by %s, so %s", d.identity, p.sees.name(m.Other), result)
 		return m

@@ -2,6 +2,7 @@ package site
 
 import (
 	"maps"
+	"slices"
 	"strings"
 	"testing"
 
@@ -81,6 +82,21 @@ func TestMistakesOfCertificatesAndLogins(t *testing.T) {
 		}
 		if !strings.Contains(got, c.want) || (got == "") != (c.want == "") {
 			t.Errorf("%+v: got %q", c, got)
+		}
+	}
+}
+
+func TestPatternThatVisitorsDoNotMeetCapturesNothing(t *testing.T) {
+	t.Parallel()
+	proxy := service("proxy_traefik", "+edge", "--providers.swarm", "--entrypoints.web.address=:80", "--entrypoints.tls.address=:443", "--entrypoints.tls.http.tls=true")
+	blog := service("blog_web", "+edge", "http.routers.b.rule=Host(`a.test`)", "http.services.b.loadbalancer.server.port=80")
+	for option, want := range map[string]bool{
+		"entrypoints=tls": true, "entrypoints=web": false, "entrypoints=traefik": false, "middlewares=unknown": false, "service=b@swarm": false, "rulesyntax=v2": false,
+	} {
+		rival := service("saas_web", "+edge", "http.routers.r.rule=HostRegexp(`^.+$`)", "http.routers.r."+option, "http.services.r.loadbalancer.server.port=80")
+		got := Mistakes(snapshotOf(t, proxy, blog, rival), seesAll, nil)
+		if slices.ContainsFunc(got, func(m Mistake) bool { return m.Effect == Captured }) != want {
+			t.Errorf("%s: got %v", option, got)
 		}
 	}
 }

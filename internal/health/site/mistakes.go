@@ -23,6 +23,8 @@ const (
 	Unreachable
 	// Misrouted: requests may reach another service.
 	Misrouted
+	// Captured: a pattern of another service, such as a HostRegexp, gets the requests for a host.
+	Captured
 	// Ranked: a priority that the user has written decides which of two services gets the requests.
 	Ranked
 	// Uncertified: Traefik serves its default certificate, which browsers refuse.
@@ -40,6 +42,8 @@ type Mistake struct {
 	Topic string
 	// SharedHost is the host whose requests both services take, as Service spells it.
 	SharedHost string
+	// SharedName is the router of Other that captures SharedHost, or the router or middleware that Traefik drops in both services.
+	SharedName string
 	// Uncompared holds options of Service that may conflict with hidden ones, so any change of them may do harm.
 	Uncompared string
 	// Cause and Remedy speak of Service. They quote its labels, so they may hold a confidential value.
@@ -132,6 +136,7 @@ func (p *provider) mistakes(svc *labelledService) (all []Mistake) {
 			add(p.middlewareMistake(d))
 		}
 	}
+	add(p.capturedSites(svc)...)
 	add(p.networkMistake(svc))
 	return all
 }
@@ -142,6 +147,9 @@ func stackOf(svc *api.Service) string {
 
 // Explains reports whether the mistake can be the cause of a fault.
 func (m Mistake) Explains(fault skep.SiteFault) bool {
+	if m.Effect == Captured { // the answer is that of another service
+		return true
+	}
 	switch fault {
 	case skep.SiteFault_SITE_FAULT_NO_ROUTER:
 		return m.Effect == Dropped || m.Effect == Isolated // Traefik also ignores a service without any network

@@ -24,6 +24,7 @@ type provider struct {
 	declarations []declaration
 	byIdentity   map[identity][]declaration
 	byRoute      map[route][]declaration
+	patterns     []pattern
 }
 
 func newProvider(s *store.Snapshot, proxy *api.Service, sees Viewer, services []*labelledService) *provider {
@@ -48,6 +49,9 @@ func newProvider(s *store.Snapshot, proxy *api.Service, sees Viewer, services []
 			p.declarations = append(p.declarations, d)
 			for _, r := range d.routes() {
 				p.byRoute[r.key()] = append(p.byRoute[r.key()], d)
+			}
+			if pattern, isPattern := p.patternOf(d); isPattern {
+				p.patterns = append(p.patterns, pattern)
 			}
 		}
 	}
@@ -121,7 +125,7 @@ func (p *provider) routerMistake(router declaration) *Mistake {
 	dropped := func(reason, remedy string) *Mistake {
 		return &Mistake{Cause: fmt.Sprintf("its %v %s, so Traefik drops it", router.identity, reason), Remedy: remedy}
 	}
-	version3 := p.name() == "swarm" && cmp.Or(router.options["rulesyntax"], p.options["core.defaultrulesyntax"]) != "v2"
+	version3 := p.name() == "swarm" && p.ruleSyntax(router) != "v2"
 	if router.protocol == "http" && !validRule(router.options["rule"], version3) {
 		return dropped("has an invalid rule", "write it like Host(`a.example`) || Host(`b.example`)")
 	}
@@ -141,6 +145,10 @@ func (p *provider) routerMistake(router declaration) *Mistake {
 		}
 	}
 	return nil
+}
+
+func (p *provider) ruleSyntax(router declaration) string {
+	return cmp.Or(router.options["rulesyntax"], p.options["core.defaultrulesyntax"])
 }
 
 func (d declaration) lacksService() bool {

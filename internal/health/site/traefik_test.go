@@ -1,6 +1,7 @@
 package site
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -221,6 +222,53 @@ func TestTraefikRoutesEveryRequestOfTheCheck(t *testing.T) {
 			if response.StatusCode != http.StatusTeapot { // the answer of noop@internal
 				t.Errorf("%s: got %s for %s", rule, response.Status, m.path)
 			}
+		}
+	}
+}
+
+func TestCapturedSitesAgreeWithTraefik(t *testing.T) {
+	t.Parallel()
+	const long = "HostRegexp(`^[a-z]+\\.DOMAIN\\.test$`)"
+	rivals := []string{
+		long, long + ";1", long + ";-1", long + ";1000", "HostRegexp(`DOMAIN`)", "HostRegexp(`DOMAIN`);1000", "Host(`*.DOMAIN.test`)",
+		"Host(`*.DOMAIN.test`);1000", "Host(`DOMAIN.test`) || Host(`*.DOMAIN.test`)", long + " && !Host(`blog.DOMAIN.test`)",
+		long + " && PathPrefix(`/api`)", "HostRegexp(`^tenant-[a-z]+\\.DOMAIN\\.test$`)",
+	}
+	sites := []string{"Host(`blog.DOMAIN.test`)", "Host(`Blog.DOMAIN.test`);500", "Host(`blog.DOMAIN.test`) && PathPrefix(`/api`)"}
+	// Each router redirects to its own name.
+	routed := func(name, domain, ruleAndPriority string) *api.Service {
+		rule, priority, _ := strings.Cut(strings.ReplaceAll(ruleAndPriority, "DOMAIN", domain), ";")
+		router := "http.routers." + name
+		return service(name+"_web", "+edge", "enable=true", "http.services."+name+".loadbalancer.server.port=1", router+".rule="+rule,
+			router+".priority="+cmp.Or(priority, "0"), router+".middlewares="+name,
+			"http.middlewares."+name+".redirectregex.regex=.+", "http.middlewares."+name+".redirectregex.replacement=/"+name)
+	}
+	var services []*api.Service
+	for _, rival := range rivals {
+		for _, st := range sites {
+			domain := fmt.Sprintf("d%03d", len(services))
+			services = append(services, routed("site"+domain, domain, st), routed("rival"+domain, domain, rival))
+		}
+	}
+	proxy, web, _ := runTraefik(t, services)
+	captured := map[string]bool{}
+	for _, m := range Mistakes(snapshotOf(t, append(services, proxy)...), seesAll, nil) {
+		captured[m.Service.Id] = m.Effect == Captured
+	}
+	transport := &http.Transport{}
+	defer transport.CloseIdleConnections()
+	for pair := range slices.Chunk(services, 2) {
+		st := SitesOf(pair[0].Spec)[0]
+		request, _ := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+web+st.Path, nil)
+		request.Host = st.Host
+		response, err := transport.RoundTrip(request)
+		if err != nil {
+			t.Fatal(err)
+		}
+		response.Body.Close()
+		want := map[bool]string{false: "/site", true: "/rival"}[captured[pair[0].Id]]
+		if got := response.Header.Get("Location"); !strings.HasPrefix(got, want) {
+			t.Errorf("%v and %v: Traefik chose %q, want %s", pair[0].Spec.Annotations.Labels, pair[1].Spec.Annotations.Labels, got, want)
 		}
 	}
 }

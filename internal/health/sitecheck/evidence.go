@@ -59,6 +59,11 @@ func (o *observation) evidence(st site.Site) verdict.Evidence {
 	if len(o.Tasks) == 0 && verdict.Denied(e.Proxy) { // there is nothing behind the login
 		e.Proxy = &skep.SiteAnswer{Fault: skep.SiteFault_SITE_FAULT_NO_SERVER}
 	}
+	// Another service's answer must not fail the deploy of a site that had no visitors to lose.
+	endsDeploy, hadRoute := o.judgedID != "", verdict.ProxyResponded(o.past[st.Host].baseline)
+	if endsDeploy && !hadRoute && o.captured(st) {
+		e.Proxy = nil
+	}
 	return e
 }
 
@@ -95,6 +100,8 @@ func (o *observation) checkedSite(st site.Site, e verdict.Evidence, why string) 
 	switch {
 	case f.Row.Fails():
 		checked.Result = skep.CheckedSite_BROKEN
+	case o.captured(st):
+		checked.Result, checked.Text = skep.CheckedSite_TOLERATED, "does not get its visitors, because Traefik prefers the rule of another service"
 	case f.Row == verdict.Unchecked && f.Direct:
 	case f.Row == verdict.Unchecked:
 		checked.Text += ", because " + why
@@ -106,6 +113,13 @@ func (o *observation) checkedSite(st site.Site, e verdict.Evidence, why string) 
 		checked.Result = skep.CheckedSite_PASSES
 	}
 	return checked
+}
+
+// captured reports whether the proxy's answer for a site comes from another service.
+func (o *observation) captured(st site.Site) bool {
+	return slices.ContainsFunc(o.mistakes(), func(m site.Mistake) bool {
+		return m.Effect == site.Captured && m.Service.GetId() == o.GetId() && m.SharedHost == st.Name
+	})
 }
 
 func (o *observation) whyNoAnswer(st site.Site) string {

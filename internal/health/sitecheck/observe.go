@@ -30,6 +30,8 @@ type observation struct {
 	past  map[string]pastCheck
 	// began is when the check began, and later when it sent its requests.
 	began time.Time
+	// mistakes returns those of all services. Their texts may name other stacks.
+	mistakes func() []site.Mistake
 
 	// socketsRead is false if no node could tell. closed is nil if the tasks listen.
 	socketsRead   bool
@@ -63,9 +65,11 @@ func observationsOf(s *store.Snapshot, wanted func(site.Service) bool) []*observ
 		return nil
 	}
 	proxies := site.Proxies(s)
+	mistakes := sync.OnceValue(func() []site.Mistake { return site.Mistakes(s, func(store.Object) bool { return true }, nil) })
 	all := make([]*observation, len(services))
 	for i, svc := range services {
 		all[i] = &observation{Service: svc, asked: svc.Sites, proxies: svc.Proxies(s, proxies), began: time.Now(), answers: map[string]answer{}}
+		all[i].mistakes = mistakes
 	}
 	readPast(s, all)
 	return all

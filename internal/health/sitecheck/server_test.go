@@ -487,3 +487,48 @@ func TestHealthExpectsAPageOnlyUntilItRecoversFromAFailedDeploy(t *testing.T) {
 		s.wantHealth("")
 	})
 }
+
+// wantUnwell checks that neither a deploy nor status calls the site up, and that the deploy does not fail.
+func (s *swarm) wantUnwell(text string, result skep.CheckedSite_Result) {
+	s.t.Helper()
+	seen := s.server.Check(s.t.Context(), s.store.Read(), []*skep.AwaitedSite{{Service: "web", Host: "shop.example"}})[0]
+	status, err := s.server.CheckSites(s.t.Context(), &skep.CheckSitesRequest{Stack: "shop"})
+	if err != nil || seen.Row.Fails() {
+		s.t.Fatal(seen, err)
+	}
+	for _, got := range []*skep.CheckedSite{seen.Site, status.Sites[0]} {
+		if !strings.Contains(got.Text, text) || strings.Contains(got.Text, "is up") || got.Result != result {
+			s.t.Errorf("got %v", got)
+		}
+	}
+}
+
+func TestSiteThatAPatternCapturesIsNotUp(t *testing.T) {
+	inSwarm(t, healthy(), func(s *swarm) {
+		s.update(func(tx *store.Tx) error {
+			return create(tx, "saas", "saas", map[string]string{
+				"traefik.http.routers.tenants.rule": "HostRegexp(`^.+\\.example$`)", "traefik.http.services.saas.loadbalancer.server.port": "80",
+			})
+		})
+		s.wantUnwell("does not get its visitors", skep.CheckedSite_TOLERATED)
+
+		s.after(0, answering(500))
+		for baseline, fails := range map[*skep.SiteBaseline]bool{nil: false, {ProxyStatus: 200}: true} {
+			awaited := []*skep.AwaitedSite{{Service: "web", Host: "shop.example", Baseline: baseline}}
+			if got := s.server.Check(s.t.Context(), s.store.Read(), awaited)[0]; got.Row.Fails() != fails {
+				s.t.Errorf("after the answers %v: got %+v", baseline, got)
+			}
+		}
+	})
+}
+
+func TestStagingCertificateIsReported(t *testing.T) {
+	n := healthy()
+	n.answer.Certificate = &skep.SiteCertificate{NotBefore: timestamppb.Now(), NotAfter: timestamppb.New(time.Now().AddDate(0, 3, 0)), Staging: true}
+	inSwarm(t, n, func(s *swarm) {
+		s.after(anyRound, n)
+		s.wantUnwell("staging authority", skep.CheckedSite_PASSES)
+		s.wantHealth("WARNING browsers refuse the certificate of shop.example")
+		s.wantDeploy("WARNING browsers refuse the certificate of shop.example", 0)
+	})
+}

@@ -20,6 +20,8 @@ const (
 	challenge
 	forbidden
 	notFound
+	// onlyGRPC is how a gRPC server answers any other request. Nothing else objects to the type of a GET without a body.
+	onlyGRPC
 	unavailable
 	serverError
 	badGateway
@@ -38,6 +40,8 @@ func classOf(status uint32) class {
 		return forbidden
 	case http.StatusNotFound:
 		return notFound
+	case http.StatusUnsupportedMediaType:
+		return onlyGRPC
 	case http.StatusServiceUnavailable:
 		return unavailable
 	case http.StatusInternalServerError:

@@ -1,6 +1,7 @@
 package verdict
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -58,5 +59,20 @@ func TestPauseStopsACountdownAndDoesNotRestartIt(t *testing.T) {
 	later := began.Add(time.Hour)
 	if left := c.Advance(later, Facts{Row: NoRoute, Busy: true}).At.Sub(later); left != 10*time.Second {
 		t.Errorf("%v are left after the pause", left)
+	}
+}
+
+func TestGRPCServerIsNotToldToNameAPage(t *testing.T) {
+	t.Parallel()
+	grpc := status(415)
+	unnamed := Judge(Evidence{Task: status(0), Proxy: grpc})
+	if got := unnamed.Summary(grpc); !unnamed.Row.Good() || !strings.Contains(got, "gRPC") || strings.Contains(got, "x-skep.check") {
+		t.Errorf("got row %d and %q", unnamed.Row, got)
+	}
+	named := Judge(Evidence{Request: Request{Sum: 1, Named: true, Routed: true}, Proxy: grpc})
+	for _, got := range []string{named.Remedy(), StoredRemedy(&skep.SiteFinding{Status: 415})} {
+		if !strings.Contains(got, "leave out x-skep.check") {
+			t.Errorf("got the remedy %q", got)
+		}
 	}
 }

@@ -52,10 +52,20 @@ func (r Row) Remedy() string {
 
 // Remedy is that of the finding's row, unless the user may have named the wrong page.
 func (f Finding) Remedy() string {
+	if f.Row == Unexpected && f.fromGRPC() {
+		return "a gRPC server has no page to check, so leave out x-skep.check, and give it a healthcheck"
+	}
 	if f.Row == Unexpected && f.Named {
 		return "if the page has another path, correct x-skep.check or the label " + state.SiteCheckLabel
 	}
 	return f.Row.Remedy()
+}
+
+func (f Finding) fromGRPC() bool { return classOf(f.Answer.GetStatus()) == onlyGRPC }
+
+// StoredRemedy says what to do about a site that health has found to answer with an unexpected status.
+func StoredRemedy(f *skep.SiteFinding) string {
+	return Finding{Row: Unexpected, Answer: &skep.SiteAnswer{Status: f.GetStatus()}}.Remedy()
 }
 
 // Summary continues a sentence that begins with a site. proxy is the answer through the proxy, and may be nil.
@@ -68,6 +78,10 @@ func (f Finding) Summary(proxy *skep.SiteAnswer) string {
 		return "was not checked, because its proxy does not let the check through, and its task gives " + answerText(f.Answer) + " without the proxy"
 	case f.Row == Unchecked:
 		return "was not checked"
+	case proxy.GetCertificate().GetStaging():
+		return "answers, but browsers refuse its certificate, which is from the staging authority of Let's Encrypt"
+	case f.Row == ProvesLittle && f.fromGRPC():
+		return answers + ", as a gRPC server does; only a healthcheck can show that it works"
 	case f.Row == ProvesLittle:
 		return answers + ", which proves little; " + NamePage
 	case f.Row != Works:
