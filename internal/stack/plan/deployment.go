@@ -27,8 +27,8 @@ type dryDeployment struct {
 	planned  map[string]*skep.StackService
 	// writtenFiles is the result of findWrittenFiles.
 	writtenFiles map[volumeFile]bool
-	// takenHosts is the result of the function of that name.
-	takenHosts map[string][]loss
+	// routeLosses is the result of the function of that name.
+	routeLosses map[string][]loss
 	// restricted means that the caller must not learn the names in other stacks.
 	restricted bool
 }
@@ -116,7 +116,7 @@ func (s *Planner) simulate(ctx context.Context, r *apply.Request, before *store.
 	}
 	d.writtenFiles, p.newFolders = s.findWrittenFiles(ctx, d), d.newFolders()
 	d.noteFolders(p.newFolders)
-	d.takenHosts = takenHosts(access.From(ctx), p)
+	d.routeLosses = routeLosses(access.From(ctx), p)
 	p.Plan.Losses = d.reviewLosses()
 	differs := func(c *skep.StackChange) bool { return isChange(c) || len(c.Unchangeable) > 0 }
 	p.Plan.Changed = new(slices.ContainsFunc(d.Changes, differs) || len(p.Plan.Losses) > 0)

@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 
@@ -28,7 +29,12 @@ func (s *simulation) addAddressWarnings(c *skep.StackChange, svc *api.Service) {
 			}
 		}
 	}
-	if state.FromCompose(svc.GetSpec()) && slices.ContainsFunc(svc.GetSpec().GetEndpoint().GetPorts(), isWebPortOfMesh) {
+	ports := svc.GetSpec().GetEndpoint().GetPorts()
+	if state.FromCompose(svc.GetSpec()) && slices.ContainsFunc(ports, isMailOrDNSPortOfMesh) {
+		object.AddStanding(c, mailOrDNSWarning(ports))
+		return
+	}
+	if state.FromCompose(svc.GetSpec()) && slices.ContainsFunc(ports, isWebPortOfMesh) {
 		object.AddStanding(c, "the routing mesh gives every client of ports 80 and 443 a private address, so an allow list of "+
 			"private ranges admits the internet; to keep the addresses, publish the ports with mode: host")
 		return
@@ -47,6 +53,35 @@ func usesMesh(svc *api.Service) bool {
 
 func isWebPortOfMesh(p *api.PortConfig) bool {
 	return p.PublishMode == api.PortConfig_INGRESS && (p.PublishedPort == 80 || p.PublishedPort == 443)
+}
+
+func isMailOrDNSPortOfMesh(p *api.PortConfig) bool {
+	return p.PublishMode == api.PortConfig_INGRESS && slices.Contains([]uint32{25, 53, 465, 587}, p.PublishedPort)
+}
+
+// mailOrDNSWarning includes the web ports of the same service, so that one edit corrects them all.
+func mailOrDNSWarning(ports []*api.PortConfig) string {
+	var numbers, lines []string
+	for _, p := range ports {
+		if !isMailOrDNSPortOfMesh(p) && !isWebPortOfMesh(p) {
+			continue
+		}
+		if number := fmt.Sprint(p.PublishedPort); !slices.Contains(numbers, number) {
+			numbers = append(numbers, number)
+		}
+		protocol := ""
+		if p.Protocol != api.PortConfig_TCP {
+			protocol = ", protocol: " + strings.ToLower(p.Protocol.String())
+		}
+		lines = append(lines, fmt.Sprintf("{target: %d, published: %d%s, mode: host}", p.TargetPort, p.PublishedPort, protocol))
+	}
+	noun := "port"
+	if len(numbers) > 1 {
+		noun = "ports"
+	}
+	return fmt.Sprintf("the routing mesh gives every client of %s %s a private address, so a mail or DNS server that trusts private "+
+		"ranges admits the internet; to keep the addresses, write these entries in ports instead: %s",
+		noun, strings.Join(numbers, ", "), strings.Join(lines, ", "))
 }
 
 func hasAllowList(svc *api.Service) bool {

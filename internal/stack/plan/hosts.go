@@ -25,9 +25,9 @@ func takenHosts(caller *access.Caller, p *Prediction) map[string][]loss {
 	for _, m := range sharedHosts(p.Before, p.Plan.Stack) {
 		known[overlapOf(m)] = true
 	}
-	losses, own := map[string][]loss{}, hostsOf(p.After, p.Plan.Stack)
+	losses := map[string][]loss{}
 	for _, m := range sharedHosts(p.After, p.Plan.Stack) {
-		if known[overlapOf(m)] || maps.Equal(own, hostsOf(p.After, ownerOf(m.Other))) {
+		if known[overlapOf(m)] || hasSameHosts(p.After, p.Plan.Stack, ownerOf(m.Other)) {
 			continue
 		}
 		known[overlapOf(m)] = true
@@ -60,6 +60,10 @@ func sharedHosts(s *store.Snapshot, stack string) (shared []site.Mistake) {
 // ownerOf returns the stack of a service, or its ID if it has none.
 func ownerOf(svc *api.Service) string {
 	return cmp.Or(svc.GetSpec().GetAnnotations().GetLabels()[model.StackLabel], svc.GetId())
+}
+
+func hasSameHosts(s *store.Snapshot, a, b string) bool {
+	return maps.Equal(hostsOf(s, a), hostsOf(s, b))
 }
 
 func hostsOf(s *store.Snapshot, owner string) map[string]bool {

@@ -35,7 +35,7 @@ func (d *dryDeployment) lossesOf(declared *skep.StackService, old, written *api.
 		d.sim.exchangedVolumes(old, written),
 		d.lostFolders(declared, old, written),
 		d.addedWriters(old, written),
-		d.takenHosts[declared.Spec.Annotations.Name],
+		d.routeLosses[declared.Spec.Annotations.Name],
 	)
 }
 

@@ -10,8 +10,8 @@ import (
 	"skep/store"
 )
 
-func TestPlanAnnouncesAClosedPort(t *testing.T) {
-	t.Parallel()
+func withIngress(t *testing.T) stacktest.Fixture {
+	t.Helper()
 	f := stacktest.New(t, 2)
 	if err := f.Store.Update(t.Context(), func(tx *store.Tx) error {
 		n, err := allocator.NewNetwork(tx.Snapshot, "in", &api.NetworkSpec{Annotations: &api.Annotations{Name: "ingress"}, Ingress: true})
@@ -22,6 +22,32 @@ func TestPlanAnnouncesAClosedPort(t *testing.T) {
 	}); err != nil {
 		t.Fatal(err)
 	}
+	return f
+}
+
+func TestMailAndDNSPortsOnTheMeshWarn(t *testing.T) {
+	t.Parallel()
+	f := withIngress(t)
+	for want, ports := range map[string][]*api.PortConfig{
+		"instead: {target: 25, published: 25, mode: host}, {target: 1587, published: 587, mode: host}": {
+			{PublishedPort: 25, TargetPort: 25}, {PublishedPort: 587, TargetPort: 1587}, {PublishedPort: 993, TargetPort: 993},
+		},
+		"{target: 53, published: 53, protocol: udp, mode: host}": {{PublishedPort: 53, TargetPort: 53, Protocol: api.PortConfig_UDP}},
+		"client of ports 53, 80 a private address":               {{PublishedPort: 53, TargetPort: 53}, {PublishedPort: 80, TargetPort: 80}},
+		"": {{PublishedPort: 25, TargetPort: 25, PublishMode: api.PortConfig_HOST}},
+	} {
+		spec := ofProject(stacktest.ContainerService("app_server", "server", 1))
+		spec.Endpoint = &api.EndpointSpec{Ports: ports}
+		plan := f.MustPlan(stacktest.ServicePart(spec))
+		if stacktest.ExpectWarning(t, plan, want); len(plan.Changes[0].Neutral) > 0 {
+			t.Errorf("got the notes %q", plan.Changes[0].Neutral)
+		}
+	}
+}
+
+func TestPlanAnnouncesAClosedPort(t *testing.T) {
+	t.Parallel()
+	f := withIngress(t)
 	service := func(name string, target uint32, update *api.UpdateConfig) *skep.StackPart {
 		spec := stacktest.ContainerService(name, "web:1", 2)
 		spec.Update = update

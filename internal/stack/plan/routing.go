@@ -63,8 +63,8 @@ func warnOfRouting(ctx context.Context, r *apply.Request, p *Prediction) {
 }
 
 func addedMistakes(r *apply.Request, p *Prediction, sees site.Viewer) []site.Mistake {
-	type key struct{ service, topic, options string }
-	keyOf := func(m site.Mistake) key { return key{store.NameOf(m.Service), m.Topic, m.Uncompared} }
+	type key struct{ service, topic, host, options string }
+	keyOf := func(m site.Mistake) key { return key{store.NameOf(m.Service), m.Topic, m.SharedHost, m.Uncompared} }
 	old := map[key]bool{}
 	for _, m := range site.Mistakes(p.Before, sees, r.Services) {
 		old[keyOf(m)] = old[keyOf(m)] || m.Effect != site.Ranked

@@ -102,3 +102,66 @@ func TestPlanNamesDroppedHosts(t *testing.T) {
 	f.MustApply(stacktest.ServicePart(routed("app_web", "routers.r.rule=Host(`a`) || Host(`b`) || Host(`c`)")))
 	stacktest.ExpectWarning(t, planAs(t, f, skep.Rights_ADMIN, routed("app_web", "routers.r.rule=Host(`b`)")), "no longer serves a, c")
 }
+
+func ofProject(spec *api.ServiceSpec) *api.ServiceSpec {
+	spec.Annotations.Labels[state.ComposeLabel] = "true"
+	return spec
+}
+
+func expectLoss(t *testing.T, plan *skep.StackPlan, name, text string) {
+	t.Helper()
+	if len(plan.Losses) != 1 || plan.Losses[0].Name != name || !strings.Contains(plan.Losses[0].Message, text) {
+		t.Errorf("got the losses %v, want %s with %q", plan.Losses, name, text)
+	}
+}
+
+func expectNoLoss(t *testing.T, plan *skep.StackPlan) {
+	t.Helper()
+	if len(plan.Losses) > 0 {
+		t.Errorf("got the losses %v", plan.Losses)
+	}
+}
+
+const tenantsRule, blogRule = "routers.tenants.rule=HostRegexp(`^.+\\.saas\\.example$`)", "routers.b.rule=Host(`blog.saas.example`)"
+
+func TestPatternThatTakesAHostIsALoss(t *testing.T) {
+	t.Parallel()
+	f := withNeighbour(t, routed("blog_web", blogRule))
+	expectLoss(t, planAs(t, f, skep.Rights_ADMIN, ofProject(routed("app_web", tenantsRule))), "blog.saas.example", "traefik.http.routers.tenants.priority=1")
+	expectLoss(t, planAs(t, f, skep.Rights_DEPLOY, ofProject(routed("app_web", tenantsRule))), "tenants", "a site of another stack")
+
+	low := planAs(t, f, skep.Rights_ADMIN, ofProject(routed("app_web", tenantsRule, "routers.tenants.priority=1")))
+	if expectNoLoss(t, low); strings.Contains(low.String(), "visitors") {
+		t.Errorf("a low priority is a conflict: %v", low)
+	}
+	f.MustApply(stacktest.ServicePart(routed("app_web", tenantsRule)))
+	expectNoLoss(t, planAs(t, f, skep.Rights_ADMIN, ofProject(routed("app_web", tenantsRule, "routers.tenants.observability.metrics=false"))))
+}
+
+func TestNewHostUnderAPatternWarnsOnce(t *testing.T) {
+	t.Parallel()
+	f := withNeighbour(t, routed("blog_web", tenantsRule))
+	const shop = "routers.s.rule=Host(`shop.saas.example`)"
+	expectNoLoss(t, planAs(t, f, skep.Rights_ADMIN, ofProject(routed("app_web", shop))))
+	stacktest.ExpectWarning(t, planAs(t, f, skep.Rights_ADMIN, routed("app_web", shop)), "traefik.http.routers.tenants.priority=1")
+	stacktest.ExpectWarning(t, planAs(t, f, skep.Rights_DEPLOY, routed("app_web", shop)), "visitors of shop.saas.example to a service of another stack")
+	f.MustApply(stacktest.ServicePart(routed("app_web", shop)))
+	stacktest.ExpectWarning(t, planAs(t, f, skep.Rights_ADMIN, routed("app_web", shop, "routers.s.priority=2")), "")
+	stacktest.ExpectWarning(t, planAs(t, f, skep.Rights_ADMIN, routed("app_web", shop, "routers.t.rule=Host(`t.saas.example`)")), "t.saas.example")
+}
+
+func TestNameThatTraefikWouldDropInAnotherStackIsALoss(t *testing.T) {
+	t.Parallel()
+	const limit = "middlewares.limit.ratelimit.average="
+	f := withNeighbour(t, routed("blog_web", "routers.r.rule=Host(`blog`)", "routers.r.middlewares=limit", limit+"100"))
+	expectLoss(t, planAs(t, f, skep.Rights_ADMIN, ofProject(routed("app_web", limit+"5"))), "limit", "break the routes of the service blog_web")
+	expectLoss(t, planAs(t, f, skep.Rights_ADMIN, ofProject(routed("app_web", "routers.r.rule=Host(`app`)"))), "r", "the Traefik router r")
+	expectNoLoss(t, planAs(t, f, skep.Rights_ADMIN, ofProject(routed("app_web", limit+"100"))))
+
+	uncompared := planAs(t, f, skep.Rights_DEPLOY, ofProject(routed("app_web", limit+"5")))
+	expectNoLoss(t, uncompared)
+	stacktest.ExpectWarning(t, uncompared, "unless their options are the same")
+
+	f.MustApply(stacktest.ServicePart(routed("app_web", limit+"5")))
+	expectNoLoss(t, planAs(t, f, skep.Rights_ADMIN, ofProject(routed("app_web", limit+"6"))))
+}

@@ -1,0 +1,62 @@
+package plan
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"skep/internal/access"
+	"skep/internal/health/site"
+	"skep/internal/observe/redact"
+	"skep/store"
+)
+
+// routeLosses returns, by service name, what the deployment takes from the routes of other stacks.
+func routeLosses(caller *access.Caller, p *Prediction) map[string][]loss {
+	type conflict struct{ victim, topic, host string }
+	conflictOf := func(m site.Mistake) conflict {
+		return conflict{ownerOf(m.Service), m.Topic, strings.ToLower(m.SharedHost)}
+	}
+	// A viewer keeps the options of a stack that the caller cannot see from being compared.
+	sees := func(o store.Object) bool { return caller.Sees(access.SubjectOf(o)) }
+	known := map[conflict]bool{}
+	for _, m := range harmToOthers(p.Before, p.Plan.Stack, sees) {
+		known[conflictOf(m)] = true
+	}
+	losses, finder := takenHosts(caller, p), redact.NewFinder(p.After)
+	for _, m := range harmToOthers(p.After, p.Plan.Stack, sees) {
+		if known[conflictOf(m)] {
+			continue
+		}
+		var l loss
+		switch victim := store.NameOf(m.Service); {
+		case m.Effect == site.Dropped:
+			l.name = m.SharedName
+			l.text = fmt.Sprintf("it would break the routes of the service %s, which declares %s with other options, so that Traefik drops both; %s",
+				victim, m.Topic, m.Remedy)
+		case hasSameHosts(p.After, p.Plan.Stack, ownerOf(m.Service)):
+			continue
+		case sees(m.Service):
+			host := finder.Service(m.Service.GetId()).Text(m.SharedHost)
+			l = capturedHost(host, "of "+host+" from the service "+victim, m.SharedName)
+		default: // a pattern must not reveal the hosts of a hidden stack
+			l = capturedHost(m.SharedName, "of a site of another stack", m.SharedName)
+		}
+		if name := store.NameOf(m.Other); !slices.Contains(losses[name], l) {
+			losses[name] = append(losses[name], l)
+		}
+	}
+	return losses
+}
+
+// harmToOthers returns the sites outside a stack that its patterns capture, and the names there that it makes Traefik drop.
+func harmToOthers(s *store.Snapshot, stack string, sees site.Viewer) []site.Mistake {
+	return slices.DeleteFunc(site.Mistakes(s, sees, nil), func(m site.Mistake) bool {
+		return m.SharedName == "" || ownerOf(m.Other) != stack || ownerOf(m.Service) == stack
+	})
+}
+
+func capturedHost(name, whose, router string) loss {
+	return loss{name: name, text: fmt.Sprintf("its Traefik router %s would take the visitors %s, because its rule also matches there and does not rank lower; "+
+		"give it a low priority, as with the label traefik.http.routers.%[1]s.priority=1", router, whose)}
+}
