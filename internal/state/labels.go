@@ -90,7 +90,7 @@ const (
 	VersionOfLabel = "skep.stack.version-of"
 	// ComposeLabel is "true" on the services of a stack that was deployed with --compose.
 	ComposeLabel = "skep.stack.compose"
-	// DefaultOrderLabel is on a project's service behind Traefik whose files name no update order. See [DefaultOrder].
+	// DefaultOrderLabel is on a project's site, or the application behind it, whose files name no update order. See [DefaultOrder].
 	DefaultOrderLabel = "skep.stack.default-order"
 	// StackStoppedLabel is "true" on the services that "stack stop" has stopped.
 	StackStoppedLabel = "skep.stack.stopped"

@@ -24,6 +24,9 @@ const (
 		"if two versions may overlap, add deploy: {update_config: {order: start-first}}"
 	ownCodeNote = "an update will stop the old version first, because it writes to %.200s, so a broken version can reach visitors; " +
 		"if two versions may share that data, as with uploads, add deploy: {update_config: {order: start-first}}"
+	upstreamNote = "an update stops the old version first, so the requests that %s passes to it fail for some seconds; if two versions " +
+		"may overlap, give it a healthcheck, and add deploy: {update_config: {order: start-first}}; " +
+		"to finish slow requests, PHP-FPM also needs process_control_timeout"
 	sharedDataWarning = "with start-first, two versions write to %.200s during each update, which can corrupt a database server's files; " +
 		"a version that is refused may already have migrated that data"
 	waitingNote = "its visitors get errors during an update; to make them wait, insert '" + site.WaitingDeclaration +
@@ -35,6 +38,9 @@ const (
 func (d *Deployment) supplyOrder(s *store.Snapshot, old *api.Service, spec *api.ServiceSpec) (notes []string) {
 	if !d.choosesOrder(spec) {
 		return nil
+	}
+	if !stopdelay.RoutedByTraefik(spec.Annotations.Labels) {
+		return d.noteGapBehindSite(s, old, spec)
 	}
 	image := d.FactsOf(spec.Annotations.Name).GetImage()
 	before := state.DefaultOrderOf(old.GetSpec())
@@ -82,8 +88,25 @@ func (d *Deployment) choosesOrder(spec *api.ServiceSpec) bool {
 	if d.Options.Rollback || !state.FromCompose(spec) || model.Job(spec) {
 		return false
 	}
-	unset := spec.Update == nil || d.byName[spec.Annotations.Name].GetUpdateOrderUnset()
-	return unset && stopdelay.RoutedByTraefik(spec.Annotations.Labels)
+	return spec.Update == nil || d.byName[spec.Annotations.Name].GetUpdateOrderUnset()
+}
+
+// noteGapBehindSite returns a note for the first deploy that replaces the only task of an application behind a site.
+// Skep does not choose start-first for it, because its virtual IP would lead to a new task that does not listen yet.
+func (d *Deployment) noteGapBehindSite(s *store.Snapshot, old *api.Service, spec *api.ServiceSpec) (notes []string) {
+	if state.DefaultOrderOf(old.GetSpec()) != state.OrderKept {
+		hasGap := old != nil && spec.GetReplicated().GetReplicas() == 1 && replacesTasks(s, old.Spec, spec)
+		if !hasGap {
+			return nil
+		}
+		front := site.FrontOf(s, spec, d.Services)
+		if front == "" {
+			return nil
+		}
+		notes = []string{fmt.Sprintf(upstreamNote, front)}
+	}
+	spec.Annotations.Labels[state.DefaultOrderLabel] = string(state.OrderKept)
+	return notes
 }
 
 // setStartFirst leaves a rollback_config of the files as it is.

@@ -124,3 +124,44 @@ func TestStartFirstOnDataWarnsOnlyWhenItIsSet(t *testing.T) {
 	expectOrder(t, f, routedSite("web:1", withImageVolume, chosen), startFirst, "two versions write to /data")
 	expectOrder(t, f, routedSite("web:2", withImageVolume, chosen), startFirst, "")
 }
+
+func TestApplicationBehindASiteGetsOneNote(t *testing.T) {
+	t.Parallel()
+	nginx := func(edit func(*skep.StackService)) *skep.StackPart {
+		return routedSite("nginx", edit, func(s *skep.StackService) {
+			s.Stage, s.Spec.Annotations.Labels["traefik.http.routers.r.rule"] = 1, "Host(`shop.test`)"
+		})
+	}
+	dependent := nginx(func(s *skep.StackService) { s.DependsOn = []*skep.StackDependency{{Service: "app_php"}} })
+	caller := nginx(func(s *skep.StackService) { s.Spec.Task.GetContainer().Env = []string{"UPSTREAM=php:9000"} })
+	unchanged := func(*skep.StackService) {}
+	for name, c := range map[string]struct {
+		front *skep.StackPart
+		image string
+		edit  func(*skep.StackService)
+		notes int
+	}{
+		"depends_on":     {dependent, "php:fpm", unchanged, 1},
+		"a host name":    {caller, "php:fpm", unchanged, 1},
+		"unrelated":      {nginx(unchanged), "php:fpm", unchanged, 0},
+		"a ready server": {dependent, "redis:v", unchanged, 0},
+		"order given":    {dependent, "php:fpm", func(s *skep.StackService) { s.Spec.Update = &api.UpdateConfig{} }, 0},
+		"two replicas":   {dependent, "php:fpm", func(s *skep.StackService) { s.Spec.GetReplicated().Replicas = 2 }, 0},
+		"a database": {dependent, "php:fpm", func(s *skep.StackService) {
+			s.Spec.Task.GetContainer().Mounts = []*api.Mount{{Type: api.Mount_VOLUME, Source: "data", Target: "/var/lib/mysql"}}
+		}, 0},
+	} {
+		f := stacktest.New(t, 1)
+		for i, version := range []string{"1", "1", "2", "2", "3"} {
+			php := routedSite(c.image+version, withoutRoute, c.edit, func(s *skep.StackService) { s.Spec.Annotations.Name = "app_php" })
+			change := f.MustApply(php, c.front).Changes[0]
+			got, want := strings.Count(strings.Join(change.Warnings, ""), "that app_web passes to it fail"), 0
+			if i == 2 {
+				want = c.notes
+			}
+			if repeated := i%2 == 1; got != want || repeated && change.Action != skep.StackChange_NONE {
+				t.Errorf("%s, deploy %d: got %v", name, i+1, change)
+			}
+		}
+	}
+}
