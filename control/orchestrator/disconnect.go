@@ -49,6 +49,9 @@ func (p *planner) advanceDisconnected(s *slot) {
 		for _, standby := range s.standbys() {
 			p.dropSuccessor(s.svc, standby) // its history tells an update that the attempt was cut short
 		}
+	case slotRetryWaits:
+		p.startWhenDue(s, s.newest())
+		return
 	case slotStandbyOutdated:
 		p.discard(s.standbys())
 	case slotStandby:

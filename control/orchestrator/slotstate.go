@@ -21,6 +21,7 @@ const (
 	slotSuccessorLost                    // the task that was to take over from it cannot
 	slotAwaitsSuccessor                  // that task is starting on another node, or waiting for one
 	slotStandbyLost                      // its standby cannot stay on the node that it was given
+	slotRetryWaits                       // the next attempt of its handover waits on another node for the restart delay
 	slotStandbyOutdated                  // its standby has an outdated spec
 	slotStandby                          // its standby is waiting for a node
 	slotKept                             // it has no standby
@@ -173,6 +174,8 @@ func (p *planner) outageState(s *slot) (slotState, bool) {
 		return p.cutOffHandoverState(s)
 	case slices.ContainsFunc(s.standbys(), p.lostStandby):
 		return slotStandbyLost, true
+	case p.retriesHandover(s):
+		return slotRetryWaits, true
 	case slices.ContainsFunc(s.standbys(), assigned):
 		return slotReleased, true
 	case p.staleStandby(s):
@@ -184,6 +187,16 @@ func (p *planner) outageState(s *slot) (slotState, bool) {
 // handsOver reports whether an update is replacing the slot's oldest task, which was last reported ready.
 func (p *planner) handsOver(s *slot) bool {
 	return ready(s.oldest()) && p.supersedes(s.svc, s.live[1], s.oldest())
+}
+
+// retriesHandover reports whether the only standby is another attempt of a start-first update, and has a node.
+// Its version has yet to prove itself, so the kept task stays.
+func (p *planner) retriesHandover(s *slot) bool {
+	if len(s.live) != 2 || s.staged() || !p.handsOver(s) {
+		return false
+	}
+	next := s.newest()
+	return assigned(next) && !ended(next) && state.Replaces(next) == s.oldest().GetId()
 }
 
 // cutOffHandoverState classifies a start-first handover whose old task is kept on a node that is down.

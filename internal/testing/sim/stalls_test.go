@@ -71,3 +71,17 @@ func TestStallKeepsTheOldTaskWhileASecondAttemptWaits(t *testing.T) {
 		})
 	}
 }
+
+func TestStallKeepsTheOldTaskWhileASecondAttemptWaitsElsewhere(t *testing.T) {
+	t.Parallel()
+	for outcome, keepsOld := range map[string]bool{"RUNNING": false, "FAILED": true} {
+		t.Run(outcome, func(t *testing.T) {
+			s := newScenario(t, "node a; service web image=1 delay=10s update.order=start-first update.ratio=1")
+			s.do("node b; service web image=slow; settle; task t2 FAILED", 2)
+			s.do("node a state=down", 30)
+			s.expectWanted(true, "t1", "t3")
+			s.do("task t3 "+outcome+"; node a state=ready", 1)
+			s.expectWanted(keepsOld, "t1")
+		})
+	}
+}
