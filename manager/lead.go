@@ -11,6 +11,8 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"skep/internal/docker/takeover"
+	"skep/internal/feature"
+	"skep/internal/health/sitecheck"
 	"skep/internal/stack/leader"
 	"skep/internal/sys/backoff"
 	"skep/internal/volumes/move"
@@ -178,6 +180,10 @@ func (m *Manager) serve(ctx context.Context) error {
 
 func (m *Manager) leaderComponents() []component {
 	listeners := &readiness.Watcher{Store: m.store, Ask: m.services.links.Ask, Log: m.cfg.Log}
+	markers := &sitecheck.Markers{
+		Store: m.store, Ask: m.services.links.Ask, Log: m.cfg.Log,
+		Supported: func() error { return m.features.StillSupported(feature.RouteMarkersCapability) },
+	}
 	components := []component{
 		{"dispatcher", m.services.dispatcher.Run},
 		{"readiness", listeners.Run},
@@ -187,6 +193,7 @@ func (m *Manager) leaderComponents() []component {
 		{"image pruning", m.services.disks.Run},
 		{"network checks", m.services.network.Run},
 		{"site checks", m.services.sites.Run},
+		{"route checks", markers.Run},
 		{"deploys", m.services.stacks.Leader.Run},
 		{"volume inventory", m.services.inventory.Run},
 		{"backups", m.services.backups.Run},

@@ -72,9 +72,9 @@ func (n *node) serveDockerSocket(ctx context.Context, socket *dockerSocket, serv
 func (n *node) newDockerHandler(conn grpc.ClientConnInterface) *dockerapi.Handler {
 	return dockerapi.New(dockerapi.Config{
 		Conn: conn, Engine: n.cfg.Engine, Log: n.cfg.Log,
-		Snapshot: func() *store.Snapshot {
+		Store: func() *store.Store {
 			if m := n.role.manager.Load(); m != nil {
-				return m.Store().Read()
+				return m.Store()
 			}
 			return nil
 		},
@@ -93,5 +93,10 @@ func (n *node) newDockerHandler(conn grpc.ClientConnInterface) *dockerapi.Handle
 
 // withUnixUser makes the Unix user at the other end of conn the caller of its requests.
 func withUnixUser(ctx context.Context, conn net.Conn) context.Context {
-	return access.With(ctx, access.Admin(cmp.Or(unixsocket.PeerOf(conn).User, "unknown")))
+	return access.With(withProcess(ctx, conn), access.Admin(cmp.Or(unixsocket.PeerOf(conn).User, "unknown")))
+}
+
+// withProcess tells the Docker API which process is at the other end of conn.
+func withProcess(ctx context.Context, conn net.Conn) context.Context {
+	return dockerapi.WithConnection(ctx, unixsocket.PeerOf(conn).PID)
 }

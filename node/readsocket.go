@@ -27,6 +27,6 @@ func (n *node) serveReadSocket(ctx context.Context, handler http.Handler) (stop 
 		return func() {}
 	}
 	n.readSocket = socket
-	server := &http.Server{Handler: handler, ReadHeaderTimeout: time.Minute}
+	server := &http.Server{Handler: handler, ConnContext: withProcess, ReadHeaderTimeout: time.Minute}
 	return n.serveDockerSocket(access.With(ctx, access.ReadSocket()), socket, server)
 }

@@ -211,7 +211,7 @@ func (o *orchestrator) taskKeys(prev, cur *api.Task, dirty func(key)) {
 			dirty(at) // a start-first handover may be due
 		}
 		dirty(key{aspect: aspectUpdate, id: service})
-	case stranded(cur), blocksHandover(prev, cur), awaitsConfirmation(prev) && !awaitsConfirmation(cur):
+	case stranded(cur), blocksHandover(prev, cur), keepsPredecessor(prev) && !keepsPredecessor(cur):
 		dirty(at)
 	}
 }

@@ -50,7 +50,7 @@ func (p *planner) serving(t *api.Task) bool { return ready(t) && p.mayStay(p.s, 
 // canTakeOver reports whether the task that t replaces may stop because t is ready.
 func (p *planner) canTakeOver(t *api.Task) bool {
 	svc, _ := p.s.Services.Get(t.GetServiceId())
-	if awaitsConfirmation(t) && p.monitoredBeforeTakeover(svc, t) {
+	if keepsPredecessor(t) && p.monitoredBeforeTakeover(svc, t) {
 		return false
 	}
 	return p.serving(t) && !p.probationEnd(t).After(p.env.Now)
@@ -59,6 +59,12 @@ func (p *planner) canTakeOver(t *api.Task) bool {
 // awaitsConfirmation reports whether package readiness has yet to see t run after its monitor period. An engine that
 // stalls reports an exit late.
 func awaitsConfirmation(t *api.Task) bool { return runs(t) && !state.WaitOf(t).Deadline.IsZero() }
+
+// awaitsProxy reports whether a proxy has yet to show that it has switched to t. The old task then still has visitors.
+func awaitsProxy(t *api.Task) bool { return runs(t) && site.SwitchCheck(t).State == state.RouteAwaited }
+
+// keepsPredecessor reports whether the end of its monitor period is not enough for t to take over.
+func keepsPredecessor(t *api.Task) bool { return awaitsConfirmation(t) || awaitsProxy(t) }
 
 // probationEnd returns until when the ready task t may exit too soon to take over, or the zero time.
 func (p *planner) probationEnd(t *api.Task) time.Time {

@@ -34,6 +34,9 @@ func (p *planner) withdraw(t *api.Task) {
 	if stopdelay.Of(svc) == 0 || !p.mayLinger(t) {
 		return
 	}
+	if site.SwitchCheck(p.switchedTo(svc, t)).Over() {
+		return
+	}
 	if p.canAffordDelay(svc, t) || p.awaitsWaitingRoute(svc) {
 		state.SetWithdrawn(t, p.lostVisitorsAt(svc, t))
 	}
@@ -44,14 +47,22 @@ func (p *planner) awaitsWaitingRoute(svc *api.Service) bool {
 	return model.Updating(svc) && site.HoldsRequests(p.s, svc)
 }
 
-// lostVisitorsAt returns when the stop delay of t begins. A delay in a label may be for another proxy than Traefik,
-// which is told of no switch.
+// switchedTo returns the task that has taken the visitors of t, or nil. A delay in a label may be for another proxy than
+// Traefik, which is told of no switch.
+func (p *planner) switchedTo(svc *api.Service, t *api.Task) *api.Task {
+	if _, labelled := state.StopDelay(svc.GetSpec()); labelled {
+		return nil
+	}
+	return site.SwitchedTo(p.s, svc, t)
+}
+
+// lostVisitorsAt returns when the stop delay of t begins.
 func (p *planner) lostVisitorsAt(svc *api.Service, t *api.Task) time.Time {
-	next := site.SwitchedTo(p.s, svc, t)
-	if _, labelled := state.StopDelay(svc.GetSpec()); labelled || next == nil {
+	next := p.switchedTo(svc, t)
+	if next == nil {
 		return p.env.Now
 	}
-	return p.past(later(model.StateChangedAt(next), state.ReconnectedAt(next)))
+	return p.past(later(site.SwitchedAt(next), site.SwitchCheck(next).At))
 }
 
 // stopDelay returns how long the withdrawn tasks of svc keep running.
@@ -97,7 +108,13 @@ func (p *planner) release(svc *api.Service, k key) {
 	var timer alarm
 	for _, id := range slices.Sorted(maps.Keys(p.view.withdrawn[k.id])) {
 		t, _ := p.s.Tasks.Get(id)
-		if end := p.past(state.WithdrawnAt(t)).Add(delay); delay > 0 && p.mayLinger(t) && end.After(p.env.Now) {
+		check := state.RouteCheckOf(t).For(site.WaitingMarker(t))
+		end := p.past(later(state.WithdrawnAt(t), check.At)).Add(delay)
+		switch {
+		case delay == 0, !p.mayLinger(t), check.Over():
+		case check.State == state.RouteAwaited:
+			continue // the next result of the check requeues the service
+		case end.After(p.env.Now):
 			timer.set(end)
 			continue
 		}

@@ -24,6 +24,9 @@ const StackOperationsCapability = "stack-operations"
 // PinMovesCapability covers the moves that change the node to which a service is pinned.
 const PinMovesCapability = "pin-moves"
 
+// RouteMarkersCapability says that a manager adds the marker of a new route to what its Traefik reads.
+const RouteMarkersCapability = "route-markers"
+
 // ImagesCapability covers the images that the managers hold.
 const ImagesCapability = "shipped-images"
 
@@ -194,6 +197,11 @@ func workloads() []Feature {
 		Settings: []string{state.StopDelayLabel},
 		Labels:   []string{state.WithdrawnLabel},
 		Trial:    AllowedInTrial, Revert: IgnoredByDocker, Older: SafeWithOlder,
+	}, {
+		Name:       "asking proxies for their routes",
+		Labels:     []string{state.RouteCheckLabel},
+		Capability: RouteMarkersCapability,
+		Trial:      AllowedInTrial, Revert: IgnoredByDocker, Older: HandlerNeedsCapability,
 	}, {
 		Name:     "keeping tasks on a disconnected node",
 		Settings: []string{state.DisconnectGraceLabel},

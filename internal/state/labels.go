@@ -18,6 +18,7 @@ const (
 	MoveLabel          = "skep.move"           // the deadline of a drain or rebalance, followed by the rebalance's target node
 	MoveCancelledLabel = "skep.move.cancelled" // why a rebalance left the task where it is
 	WithdrawnLabel     = "skep.withdrawn"      // when its stop delay began
+	RouteCheckLabel    = "skep.route-check"    // whether the proxies use the route that the task's stop or start has brought
 	RetryLabel         = "skep.retry"          // present if the task replaces one whose start was cancelled
 	ReattemptLabel     = "skep.reattempt"      // present if an update created the task to try its slot again
 	FirstStartLabel    = "skep.first-start"
@@ -156,7 +157,7 @@ func LabelsOn(object Object) []string {
 		return []string{
 			StoppedLabel, RanLabel, ReplacesLabel, OutgoingLabel, TriesLabel, CrashesLabel, OrderLabel, FirstStartLabel,
 			DisconnectedLabel, ReconnectedLabel, MoveLabel, MoveCancelledLabel, WithdrawnLabel, MissedPortsLabel,
-			RetryLabel, StagedForLabel, ReattemptLabel, ListensLabel, WaitLabel, CheckRetriesLabel, HostNameLabel,
+			RetryLabel, StagedForLabel, ReattemptLabel, ListensLabel, WaitLabel, CheckRetriesLabel, HostNameLabel, RouteCheckLabel,
 		}
 	case OnService:
 		return []string{

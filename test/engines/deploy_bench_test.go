@@ -6,8 +6,10 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"slices"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -133,12 +135,26 @@ func medianAndRange(figures []float64) string {
 	return fmt.Sprintf("%5.2f (%.2f to %.2f)", slices.Sorted(slices.Values(figures))[len(figures)/2], slices.Min(figures), slices.Max(figures))
 }
 
-// reportIdleCPU implements "idle-cpu", which measures the script's first background program.
+// reportIdleCPU implements "idle-cpu", which measures the script's first background program and the proxy on engine 1.
 func reportIdleCPU(ts *testscript.TestScript, _ bool, _ []string) {
-	period := must(time.ParseDuration(cmp.Or(os.Getenv("BENCH_IDLE"), "30s")))
-	pid := ts.BackgroundCmds()[0].Process.Pid
+	period := must(time.ParseDuration(cmp.Or(os.Getenv("BENCH_IDLE"), "1m")))
+	ts.Check(ts.Exec("docker-1", "ps", "-q", "--no-trunc", "--filter", "name=proxy_"))
+	swarmd, traefik := ts.BackgroundCmds()[0].Process.Pid, processOf(ts, strings.TrimSpace(ts.ReadFile("stdout")))
 	time.Sleep(idleSettle)
-	before := cpuNanos(pid)
+	swarmdBefore, traefikBefore := cpuNanos(swarmd), cpuNanos(traefik)
 	time.Sleep(period)
-	fmt.Printf("result: idle swarmd: %.0f ms of CPU time a minute\n", float64(cpuNanos(pid)-before)/1e6/period.Minutes())
+	perMinute := func(nanos int64) float64 { return float64(nanos) / 1e6 / period.Minutes() }
+	fmt.Printf("result: CPU time at rest, ms a minute: swarmd %.0f, Traefik %.0f\n",
+		perMinute(cpuNanos(swarmd)-swarmdBefore), perMinute(cpuNanos(traefik)-traefikBefore))
+}
+
+// processOf returns the ID that the only process of a container has outside its engine's namespaces.
+func processOf(ts *testscript.TestScript, containerID string) int {
+	for _, path := range must(filepath.Glob("/proc/[0-9]*/cgroup")) {
+		if groups, _ := os.ReadFile(path); strings.Contains(string(groups), containerID) {
+			return must(strconv.Atoi(filepath.Base(filepath.Dir(path))))
+		}
+	}
+	ts.Fatalf("container %s has no process", containerID)
+	return 0
 }

@@ -36,8 +36,8 @@ type Config struct {
 	Conn grpc.ClientConnInterface
 	// Engine is the path of the local Docker Engine's socket, or empty if there is none.
 	Engine string
-	// Snapshot, if set, returns the state of the node's manager, or nil on a worker. Traefik's routes come from it.
-	Snapshot func() *store.Snapshot
+	// Store, if set, returns the store of the node's manager, or nil on a worker. Traefik's routes come from it.
+	Store func() *store.Store
 	// Denied, if set, receives the requests that are refused without a gRPC call.
 	Denied func(ctx context.Context, action string, reason error)
 	// Accessed, if set, receives the requests of users before they go to the engine, apart from routine reads.
@@ -57,9 +57,10 @@ type Handler struct {
 	denied  func(ctx context.Context, action string, reason error)
 	log     *slog.Logger
 
-	snapshot func() *store.Snapshot
-	lastPoll *atomic.Pointer[poll]
-	resolver *hostResolver
+	store     func() *store.Store
+	cgroupsOf func(pid int) string
+	lastPoll  *atomic.Pointer[poll]
+	resolver  *hostResolver
 
 	mux, restricted *http.ServeMux
 }
@@ -75,9 +76,10 @@ func New(cfg Config) *Handler {
 		denied:  cfg.Denied,
 		log:     cmp.Or(cfg.Log, slog.New(slog.DiscardHandler)),
 
-		snapshot: cfg.Snapshot,
-		lastPoll: new(atomic.Pointer[poll]),
-		resolver: newHostResolver(),
+		store:     cfg.Store,
+		cgroupsOf: cgroupsOf,
+		lastPoll:  new(atomic.Pointer[poll]),
+		resolver:  newHostResolver(),
 	}
 	if cfg.Engine != "" {
 		h.engine = newEngine(cfg.Engine, h.log)

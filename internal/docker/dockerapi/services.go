@@ -37,18 +37,21 @@ func (h *Handler) listServices(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	services, err := h.selectServices(r.Context(), f.selector())
+	list := func() ([]*api.Service, error) {
+		services, err := h.selectServices(r.Context(), f.selector())
+		return slices.DeleteFunc(services, func(s *api.Service) bool {
+			mode := strings.ReplaceAll(model.ModeName(s.Spec), " ", "-")
+			return !f.match("mode", mode) || !slices.Contains(runtimes(f), model.RuntimeOf(s.Spec.GetTask()))
+		}), err
+	}
+	var services []*api.Service
+	if h.fromTraefik(r) {
+		services, err = h.withRoutes(r.Context(), list)
+	} else {
+		services, err = list()
+	}
 	if err != nil {
 		return err
-	}
-	services = slices.DeleteFunc(services, func(s *api.Service) bool {
-		mode := strings.ReplaceAll(model.ModeName(s.Spec), " ", "-")
-		return !f.match("mode", mode) || !slices.Contains(runtimes(f), model.RuntimeOf(s.Spec.GetTask()))
-	})
-	if h.fromTraefik(r) {
-		if services, err = h.withRoutes(r.Context(), services); err != nil {
-			return err
-		}
 	}
 	var statuses map[string]*swarm.ServiceStatus
 	if boolParam(r, "status") {

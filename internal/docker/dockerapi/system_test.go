@@ -51,7 +51,7 @@ func TestAnnouncedVersion(t *testing.T) {
 
 func TestTraefikDoesNotWaitForTheEngine(t *testing.T) {
 	engine := startEngine(t, "1.51", func(_ http.ResponseWriter, r *http.Request) { t.Errorf("the engine was asked for %s", r.URL) })
-	config := dockerapi.Config{Conn: workerConn{}, Engine: engine.Listener.Addr().String(), Snapshot: func() *store.Snapshot { return nil }}
+	config := dockerapi.Config{Conn: workerConn{}, Engine: engine.Listener.Addr().String(), Store: func() *store.Store { return nil }}
 	traefik := client{t, dockerapi.New(config), http.Header{"User-Agent": {"Traefik 3.7"}}}
 	traefik.expect("GET /v1.51/version", 200, `"ApiVersion":"1.57"`)
 }

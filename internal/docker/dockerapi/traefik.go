@@ -28,10 +28,12 @@ const maxPollAge = 2 * time.Second
 type poll struct {
 	snapshot *store.Snapshot
 	at       time.Time
+	// digest is that of its routes, if the next poll may be held.
+	digest uint64
 }
 
 func (h *Handler) fromTraefik(r *http.Request) bool {
-	return strings.HasPrefix(r.UserAgent(), "Traefik") && h.snapshot != nil
+	return strings.HasPrefix(r.UserAgent(), "Traefik") && h.store != nil
 }
 
 // asksForServers reports whether the filters are those with which Traefik lists the tasks of a service.
@@ -41,20 +43,41 @@ func asksForServers(f filters) bool {
 
 // newPoll must follow a linearizable read, which brings the local store up to date.
 func (h *Handler) newPoll() (*poll, error) {
-	snapshot := h.snapshot()
-	if snapshot == nil {
+	st := h.store()
+	if st == nil {
 		return nil, errorf(http.StatusServiceUnavailable, "this node is no longer a manager; connect to one that is")
 	}
-	return &poll{snapshot: snapshot, at: time.Now()}, nil
+	return &poll{snapshot: st.Read(), at: time.Now()}, nil
 }
 
-// withRoutes returns the services as Traefik has to see them. It modifies those in listed.
-func (h *Handler) withRoutes(ctx context.Context, listed []*api.Service) ([]*api.Service, error) {
+// rememberPoll keeps p for the lists of tasks that follow it. If the routes have changed since the state before, the
+// listed labels may be older than p, so the next poll must not be held.
+func (h *Handler) rememberPoll(ctx context.Context, before *store.Snapshot, p *poll) {
+	if c := connectionOf(ctx); before != nil && h.isPatient(p.snapshot, c) {
+		p.digest = routing.Digest(p.snapshot, p.at)
+		if before == p.snapshot || routing.Digest(before, p.at) == p.digest {
+			c.poll.Store(p)
+		}
+	}
+	h.lastPoll.Store(p)
+}
+
+// withRoutes returns the services of list as Traefik has to see them. It modifies them.
+func (h *Handler) withRoutes(ctx context.Context, list func() ([]*api.Service, error)) ([]*api.Service, error) {
+	h.hold(ctx)
+	var before *store.Snapshot
+	if st := h.store(); st != nil {
+		before = st.Read()
+	}
+	listed, err := list()
+	if err != nil {
+		return nil, err
+	}
 	p, err := h.newPoll()
 	if err != nil {
 		return nil, err
 	}
-	h.lastPoll.Store(p)
+	h.rememberPoll(ctx, before, p)
 	var routed []*api.Service
 	for _, svc := range listed {
 		if stored, exists := p.snapshot.Services.Get(svc.Id); exists {
@@ -67,6 +90,9 @@ func (h *Handler) withRoutes(ctx context.Context, listed []*api.Service) ([]*api
 // entriesFor returns svc, its stand-in, or both.
 func (h *Handler) entriesFor(ctx context.Context, svc *api.Service, route routing.Route) (entries []*api.Service) {
 	labels := routing.Labels(svc.GetSpec().GetAnnotations().GetLabels())
+	if route.Marker != nil {
+		maps.Copy(labels, route.Marker.Labels())
+	}
 	switch {
 	case route.Kind == routing.Waiting && h.reachesNextTask(ctx, svc):
 		labels.Hold(svc.Id)
@@ -75,6 +101,9 @@ func (h *Handler) entriesFor(ctx context.Context, svc *api.Service, route routin
 			routing.Labels(standIn.Spec.Annotations.Labels).DialName(tasksName(svc))
 		}
 		entries = append(entries, standIn)
+		if labels.IgnoresDialTimeout() {
+			return entries // the connection through the stand-in stays with the old task until that exits
+		}
 	case route.Kind != routing.Direct && len(route.Tasks) == 0:
 		labels.Refuse()
 		return []*api.Service{standInFor(svc)}
@@ -88,6 +117,7 @@ func (h *Handler) writeServers(ctx context.Context, w http.ResponseWriter, ref s
 	ref, isStandIn := strings.CutSuffix(ref, standInSuffix)
 	p, svc, err := h.polledService(ctx, ref)
 	if err != nil {
+		connectionOf(ctx).poll.Store(nil) // Traefik drops the route until its next poll
 		return err
 	}
 	if isStandIn {
@@ -98,9 +128,20 @@ func (h *Handler) writeServers(ctx context.Context, w http.ResponseWriter, ref s
 	return nil
 }
 
-// polledService finds a service in the last poll, or else in the current state.
+// currentPoll returns the poll to which a list of tasks belongs, or nil.
+func (h *Handler) currentPoll(ctx context.Context) *poll {
+	if own := connectionOf(ctx).poll.Load(); own != nil {
+		return own
+	}
+	if last := h.lastPoll.Load(); last != nil && time.Since(last.at) < maxPollAge {
+		return last
+	}
+	return nil
+}
+
+// polledService finds a service in the current poll, or else in the current state.
 func (h *Handler) polledService(ctx context.Context, ref string) (*poll, *api.Service, error) {
-	if p := h.lastPoll.Load(); p != nil && time.Since(p.at) < maxPollAge {
+	if p := h.currentPoll(ctx); p != nil {
 		if svc, exists := p.snapshot.Services.Get(ref); exists && access.From(ctx).Sees(access.SubjectOf(svc)) {
 			return p, svc, nil
 		}

@@ -17,6 +17,7 @@ import (
 	"skep/internal/access"
 	"skep/internal/workload/routing"
 	"skep/loop/looptest"
+	"skep/store"
 )
 
 func TestVisitorsAreNotSentToANameThatTheResolverInvents(t *testing.T) {
@@ -33,6 +34,21 @@ func TestVisitorsAreNotSentToANameThatTheResolverInvents(t *testing.T) {
 	}
 }
 
+func TestWaitingCallsOfH2CNeverDialTheOldTask(t *testing.T) {
+	t.Parallel()
+	const server = "traefik.http.services.web.loadbalancer.server."
+	for scheme, want := range map[string]int{"http": 2, "h2c": 1} {
+		h := New(Config{})
+		h.resolver.lookup = func(context.Context, string) ([]string, error) { return nil, errors.New("no such host") }
+		labels := map[string]string{server + "port": "80", server + "scheme": scheme}
+		svc := &api.Service{Spec: &api.ServiceSpec{Annotations: &api.Annotations{Name: "web", Labels: labels}}}
+		entries := h.entriesFor(t.Context(), svc, routing.Route{Kind: routing.Waiting, Tasks: []*api.Task{{Id: "old"}}})
+		if len(entries) != want || entries[0].Id != standInSuffix {
+			t.Errorf("with the scheme %s, Traefik gets %v", scheme, entries)
+		}
+	}
+}
+
 type leaderlessConn struct{ grpc.ClientConnInterface }
 
 func (leaderlessConn) Invoke(context.Context, string, any, any, ...grpc.CallOption) error {
@@ -44,8 +60,8 @@ func TestPollEndsWithoutALeaderAndRevealsNoSpec(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := looptest.New(orchestrator.Loop())
 		c.Draw(t, "node a\nservice web image=confidential\ntask t1 a RUNNING")
-		h := New(Config{Conn: leaderlessConn{}, Snapshot: c.Store.Read})
-		if _, err := h.withRoutes(t.Context(), nil); err != nil {
+		h := New(Config{Conn: leaderlessConn{}, Store: func() *store.Store { return c.Store }})
+		if _, err := h.withRoutes(t.Context(), noServices); err != nil {
 			t.Fatal(err)
 		}
 		for role, want := range map[skep.Rights_Role]bool{skep.Rights_READ: true, skep.Rights_DEPLOY: false} {
@@ -60,3 +76,5 @@ func TestPollEndsWithoutALeaderAndRevealsNoSpec(t *testing.T) {
 		}
 	})
 }
+
+func noServices() ([]*api.Service, error) { return nil, nil }

@@ -45,6 +45,28 @@ func (svc Service) MayStillWait(s *store.Snapshot, now time.Time) bool {
 	return served < ProxyLag(s) && HoldsRequests(s, svc.Service)
 }
 
+// HandsOver reports whether an old task is kept beside its replacement.
+func (svc Service) HandsOver() bool { return slices.ContainsFunc(svc.Tasks, state.Outgoing) }
+
+// OldTaskMayAnswer reports whether a task still runs although it has to stop, and a proxy may still lead to it.
+func (svc Service) OldTaskMayAnswer(s *store.Snapshot) bool {
+	for t := range s.TasksOf(svc.GetId()) {
+		node, _ := s.Nodes.Get(t.GetNodeId())
+		stopping := t.GetStatus().GetState() == api.TaskState_RUNNING && !model.Wanted(t.GetDesiredState())
+		if stopping && !model.NodeLost(node) && !svc.switchedFrom(t) {
+			return true
+		}
+	}
+	return false
+}
+
+// switchedFrom reports whether every proxy has shown the switch to a task that is newer than old.
+func (svc Service) switchedFrom(old *api.Task) bool {
+	return slices.ContainsFunc(svc.Tasks, func(t *api.Task) bool {
+		return model.ByCreation(t, old) > 0 && SwitchCheck(t).State == state.RouteShown
+	})
+}
+
 // NeedsWaitingTransport reports whether a site is behind the example proxy of an earlier release, and lacks only
 // [WaitingDeclaration] there.
 func NeedsWaitingTransport(s *store.Snapshot, spec *api.ServiceSpec) bool {

@@ -31,19 +31,38 @@ func defaultPolling() polling { return polling{refresh: defaultRefresh, lag: sto
 
 func slowestPolling(s *store.Snapshot) polling {
 	var slowest polling
-	for svc := range s.Services.All() {
-		if !RunsTraefik(svc.GetSpec().GetTask()) {
-			continue
-		}
-		for _, t := range RunningTasks(s, svc) {
-			p := pollingOf(t.GetSpec())
-			slowest = polling{refresh: max(slowest.refresh, p.refresh), lag: max(slowest.lag, p.lag)}
-		}
+	for _, t := range traefikTasks(s) {
+		p := pollingOf(t.GetSpec())
+		slowest = polling{refresh: max(slowest.refresh, p.refresh), lag: max(slowest.lag, p.lag)}
 	}
 	return cmp.Or(slowest, defaultPolling())
 }
 
-func pollingOf(spec *api.TaskSpec) polling {
+// traefikTasks returns the running tasks of every Traefik in the swarm.
+func traefikTasks(s *store.Snapshot) (tasks []*api.Task) {
+	for svc := range s.Services.All() {
+		if RunsTraefik(svc.GetSpec().GetTask()) {
+			tasks = append(tasks, RunningTasks(s, svc)...)
+		}
+	}
+	return tasks
+}
+
+// PatientProxies returns the container IDs of the Traefik tasks that are known to wait longer than d for the Docker API.
+func PatientProxies(s *store.Snapshot, d time.Duration) (ids []string) {
+	for _, t := range traefikTasks(s) {
+		options, known := effectiveOptions(t.GetSpec())
+		timeout := intervalOf(cmp.Or(options["providers.swarm.httpclienttimeout"], options["providers.docker.httpclienttimeout"], "0"), d)
+		patient := known && options.enables("providers") && (timeout == 0 || timeout > d)
+		if id := t.GetStatus().GetContainer().GetContainerId(); patient && id != "" {
+			ids = append(ids, id)
+		}
+	}
+	return ids
+}
+
+// effectiveOptions returns the options of a Traefik, and false if they may be in a file.
+func effectiveOptions(spec *api.TaskSpec) (_ settings, known bool) {
 	c := spec.GetContainer()
 	// Traefik reads only the first source that it finds: a file, its arguments, or its environment.
 	withoutEnv := &api.ContainerSpec{Command: c.GetCommand(), Args: c.GetArgs()}
@@ -51,12 +70,17 @@ func pollingOf(spec *api.TaskSpec) polling {
 	if len(options) == 0 {
 		options = optionsOf(spec)
 	}
-	if options["configfile"] != "" || mayMountConfigFile(c) {
+	return options, options["configfile"] == "" && !mayMountConfigFile(c)
+}
+
+func pollingOf(spec *api.TaskSpec) polling {
+	options, known := effectiveOptions(spec)
+	if !known {
 		return defaultPolling()
 	}
 	refresh := intervalOf(cmp.Or(options["providers.swarm.refreshseconds"], options["providers.docker.swarmmoderefreshseconds"]), defaultRefresh)
 	lag := refresh + intervalOf(options["providers.providersthrottleduration"], defaultThrottle) + lagMargin
-	if !slices.ContainsFunc(c.GetMounts(), func(m *api.Mount) bool { return path.Base(m.GetSource()) == "docker.sock" }) {
+	if !slices.ContainsFunc(spec.GetContainer().GetMounts(), func(m *api.Mount) bool { return path.Base(m.GetSource()) == "docker.sock" }) {
 		lag = min(lag, stopdelay.BehindTraefik) // without the socket's grant, any user could slow down other stacks
 	}
 	return polling{refresh: refresh, lag: lag}

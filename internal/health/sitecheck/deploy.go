@@ -34,7 +34,7 @@ func (s *Server) Check(ctx context.Context, snapshot *store.Snapshot, sites []*s
 		}
 		o.asked = o.intended(snapshot, sites)
 	}
-	all = slices.DeleteFunc(all, func(o *observation) bool { return hasOutgoingTask(snapshot, o.Service.Service) })
+	all = slices.DeleteFunc(all, func(o *observation) bool { return o.OldTaskMayAnswer(snapshot) })
 	s.readSockets(ctx, snapshot, all)
 	s.askBothWays(ctx, snapshot, all, func(o *observation, st site.Site) []*visit { return s.visitEachProxy(snapshot, o, st) })
 	sightings := make([]verdict.Sighting, len(sites))
@@ -83,7 +83,7 @@ func (s *Server) sight(ctx context.Context, snapshot *store.Snapshot, o *observa
 		e.Proxy = nil
 	}
 	why := o.whyNoAnswer(st)
-	outgoing := hasOutgoingTask(snapshot, o.Service.Service)
+	outgoing := o.OldTaskMayAnswer(snapshot)
 	if outgoing {
 		why = "an old task may still answer"
 	}
@@ -185,17 +185,6 @@ func randomNetwork(s *store.Snapshot, o *observation) *site.Mistake {
 		}
 	}
 	return nil
-}
-
-// hasOutgoingTask reports whether a task of svc still runs although it has to stop.
-func hasOutgoingTask(s *store.Snapshot, svc *api.Service) bool {
-	for t := range s.TasksOf(svc.GetId()) {
-		node, _ := s.Nodes.Get(t.GetNodeId())
-		if t.GetStatus().GetState() == api.TaskState_RUNNING && !model.Wanted(t.GetDesiredState()) && !model.NodeLost(node) {
-			return true
-		}
-	}
-	return false
 }
 
 func (s *Server) visitEachProxy(snapshot *store.Snapshot, o *observation, st site.Site) []*visit {

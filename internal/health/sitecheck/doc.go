@@ -7,6 +7,8 @@
 //
 // A deploy compares: [Server.Working] finds the sites that work before it, and [Server.Check] requests them again at its end.
 //
+// During an update, [Markers] asks the proxies whether they use the new route of a site.
+//
 // Only changes are written to raft: a fault that has lasted, its end, a site's first answer, a new certificate, and
 // the machine that serves a host port.
 // A new leader therefore reports the same problems as the old one, and knows which sites have answered before.

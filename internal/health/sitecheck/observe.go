@@ -75,9 +75,9 @@ func observationsOf(s *store.Snapshot, wanted func(site.Service) bool) []*observ
 	return all
 }
 
-// tasksToRead is empty during an update, when old tasks run under the new labels.
+// tasksToRead is empty during an update, when old tasks run under the new labels. A deploy checks only after they have gone.
 func (o *observation) tasksToRead() []*api.Task {
-	if model.Updating(o.Service.Service) {
+	if model.Updating(o.Service.Service) && o.judgedID == "" {
 		return nil
 	}
 	return o.Tasks[:min(len(o.Tasks), tasksPerService)]

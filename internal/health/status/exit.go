@@ -25,6 +25,7 @@ func Convergence(now time.Time, s *store.Snapshot, svc *api.Service) *skep.Servi
 	showPaused(c, s, svc)
 	if c.State != skep.ServiceConvergence_CONVERGED {
 		c.Wait = waitOf(s, svc)
+		showAwaitedProxy(c, s, svc)
 	}
 	if ports, reason := loopbackState(s, svc); reason != "" && c.State == skep.ServiceConvergence_CONVERGED {
 		c.State, c.Reason = ports, reason

@@ -41,6 +41,18 @@ func waitOf(s *store.Snapshot, svc *api.Service) *skep.Wait {
 	return w
 }
 
+// showAwaitedProxy names the proxy for which an update waits. No limit of the new task runs meanwhile.
+func showAwaitedProxy(c *skep.ServiceConvergence, s *store.Snapshot, svc *api.Service) {
+	if c.State != skep.ServiceConvergence_PROGRESSING {
+		return
+	}
+	for t := range s.TasksOf(svc.GetId()) {
+		if check := state.RouteCheckOf(t); check.State == state.RouteAwaited {
+			c.Reason, c.Wait = "the old task serves until "+check.Proxy+" uses the new route, for two minutes at most", nil
+		}
+	}
+}
+
 // waitText says what a task that is not running yet waits for.
 func waitText(t *api.Task) string {
 	switch status := t.GetStatus(); {

@@ -22,6 +22,8 @@ const (
 	CertificateLimit = time.Minute
 	// SilenceLimit is how long a check waits for a node that does not reply. It covers a change of the leader.
 	SilenceLimit = 15 * time.Second
+	// RouteLimit is how long an old task keeps serving for a proxy that has not shown its new route.
+	RouteLimit = 2 * time.Minute
 	// FirstCheckLimit is how much longer a task waits for the first result of a health check with an unknown interval.
 	FirstCheckLimit = time.Hour
 	// LogDelay is how long a new task may fail, or not be ready, before a deploy shows its log.

@@ -26,6 +26,7 @@ const (
 	serverError
 	badGateway
 	gatewayTimeout
+	teapot
 	other
 )
 
@@ -50,6 +51,8 @@ func classOf(status uint32) class {
 		return badGateway
 	case http.StatusGatewayTimeout:
 		return gatewayTimeout
+	case http.StatusTeapot:
+		return teapot
 	}
 	switch {
 	case status < http.StatusOK:
@@ -115,3 +118,6 @@ func answerText(a *skep.SiteAnswer) string {
 	}
 	return strings.TrimSpace(fmt.Sprint(a.Status, " ", http.StatusText(int(a.Status))))
 }
+
+// FromMarker reports the answer of Traefik's service noop@internal, to which a marker router leads.
+func FromMarker(a *skep.SiteAnswer) bool { return classOf(a.GetStatus()) == teapot }

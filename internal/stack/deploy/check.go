@@ -35,10 +35,17 @@ type siteCheck struct {
 	final    bool
 }
 
+func (r *Run) needsCheck() bool {
+	hasSites := len(r.record.Sites) > 0 || r.record.Options.GetUp()
+	return hasSites && !r.sitesChecked
+}
+
 // finishWriting goes on to pruning, once the sites are checked. That check has its own time limit.
 func (r *Run) finishWriting() {
-	hasSites := len(r.record.Sites) > 0 || r.record.Options.GetUp()
-	r.awaitsSites = hasSites && !r.sitesChecked
+	if passedAhead := r.checks != nil && len(r.openChecks()) == 0; passedAhead {
+		r.judgeSites()
+	}
+	r.awaitsSites = r.needsCheck()
 	if !r.awaitsSites {
 		r.enter(skep.StackDeploy_PRUNING)
 	}
@@ -46,6 +53,10 @@ func (r *Run) finishWriting() {
 
 // AwaitsSites reports whether the run waits only for [Run.NoteSightings].
 func (r *Run) AwaitsSites() bool { return r.awaitsSites && !Decided(r.record) }
+
+// ChecksAhead reports whether the run takes sightings while it still waits for its services. Until that wait is over,
+// a site can pass but not fail.
+func (r *Run) ChecksAhead() bool { return !r.awaitsSites && !Decided(r.record) && r.mayCheckAhead() }
 
 // SitesToCheck returns the sites that have no final verdict yet. present holds all that the stack has now.
 func (r *Run) SitesToCheck(present []*skep.AwaitedSite) (sites []*skep.AwaitedSite) {
@@ -81,8 +92,16 @@ func (r *Run) PauseChecks(now time.Time) {
 // NoteSightings takes a sighting for each site that [Run.SitesToCheck] has returned.
 func (r *Run) NoteSightings(now time.Time, sightings []verdict.Sighting) {
 	for i, c := range r.openChecks() {
-		c.deadline = r.follow(c, sightings[i], now)
-		c.final = verdict.Reached(c.deadline.At, now)
+		seen := sightings[i]
+		doubtful := seen.Row.Fails() || seen.TaskSilent || seen.ProxySilent
+		if !r.awaitsSites && doubtful {
+			continue
+		}
+		c.deadline = r.follow(c, seen, now)
+		c.final = verdict.Reached(c.deadline.At, now) && (r.awaitsSites || !c.fails())
+	}
+	if !r.awaitsSites {
+		return
 	}
 	mustUndo := slices.ContainsFunc(r.checks, func(c *siteCheck) bool { return c.worked && c.broken() })
 	if mustUndo || len(r.openChecks()) == 0 {

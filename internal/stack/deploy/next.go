@@ -38,7 +38,7 @@ func (r *Run) observe(now time.Time, statuses map[string]*skep.ServiceConvergenc
 		s.progress, failures[s] = s.waiter.Step(now, s.status)
 		s.observeName(now)
 		s.failing = failures[s] != nil
-		delayed = delayed || s.progress.Delayed || s.waits(onlyForAnyPort)
+		delayed = delayed || s.progress.Delayed || s.awaitsProxy() || s.waits(onlyForAnyPort)
 	}
 	for _, s := range r.services {
 		excused := r.excuse(s, failures[s])

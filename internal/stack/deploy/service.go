@@ -35,7 +35,8 @@ type service struct {
 	// failing is set if its latest status is a failure.
 	failing bool
 	// tasks has the wait of each started task.
-	tasks []state.Wait
+	tasks    []state.Wait
+	handover Handover
 	// startingSince is when a task was first seen starting. nameOverdue is set namePatience later.
 	startingSince time.Time
 	nameOverdue   bool

@@ -140,6 +140,7 @@ func (l *Leader) advance(ctx context.Context, r *run) error {
 		r.Cancel(cause)
 	}
 	r.NoteWaits(readiness.Waits(l.planner.Store.Read(), r.record.Stack))
+	r.NoteHandovers(l.handoverOf)
 	err := r.Advance(ctx, r, l.planner.Now)
 	if err == nil {
 		err = l.checkSites(ctx, r)

@@ -10,7 +10,9 @@ import (
 	"skep/internal/access"
 	"skep/internal/health/site"
 	"skep/internal/health/verdict"
+	"skep/internal/stack/deploy"
 	"skep/internal/stack/object"
+	"skep/internal/state"
 	"skep/store"
 )
 
@@ -33,7 +35,7 @@ const checkInterval = time.Second
 func (l *Leader) checkSites(ctx context.Context, r *run) error {
 	s, now := l.planner.Store.Read(), l.planner.Now()
 	switch {
-	case !r.AwaitsSites():
+	case !r.AwaitsSites() && !r.ChecksAhead():
 		r.sightings = nil
 		r.PauseChecks(now)
 	case len(r.sightings) > 0:
@@ -45,6 +47,9 @@ func (l *Leader) checkSites(ctx context.Context, r *run) error {
 		if outdatedRoutes := now.Sub(r.ReroutedAt()).Abs() < site.ProxyLag(s); outdatedRoutes && len(sites) > 0 {
 			break
 		}
+		if r.ChecksAhead() && len(sites) == 0 {
+			break
+		}
 		sightings := make(chan []verdict.Sighting, 1)
 		r.sightings = sightings
 		l.checks.Go(func() {
@@ -54,6 +59,22 @@ func (l *Leader) checkSites(ctx context.Context, r *run) error {
 		})
 	}
 	return nil
+}
+
+func (l *Leader) handoverOf(serviceID string) (h deploy.Handover) {
+	s := l.planner.Store.Read()
+	svc, exists := s.Services.Get(serviceID)
+	if !exists {
+		return h
+	}
+	for t := range s.TasksOf(serviceID) {
+		if check := state.RouteCheckOf(t); check.State != "" {
+			h.Routes = append(h.Routes, check)
+		}
+	}
+	served := site.Service{Service: svc, Tasks: site.RunningTasks(s, svc)}
+	h.Complete = !served.OldTaskMayAnswer(s) && !served.HandsOver() && !served.MayStillWait(s, l.planner.Now())
+	return h
 }
 
 // AwaitChecks returns once the checks that earlier steps have started are over.

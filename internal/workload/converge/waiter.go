@@ -84,9 +84,10 @@ func (w *Waiter) Step(now time.Time, c *skep.ServiceConvergence) (Progress, *Fai
 	if failure := w.failure(c); failure != nil {
 		return Progress{}, failure
 	}
-	if !proto.Equal(c, w.previous) {
-		w.previous, w.changedAt = c, now
+	if !proto.Equal(c, w.previous) && !keepsNewTasks(w.previous, c) {
+		w.changedAt = now
 	}
+	w.previous = c
 	p, converged := w.counts(c), c.State == skep.ServiceConvergence_CONVERGED
 	p.Delayed = c.Withdrawn > 0
 	// A program that exits immediately is also reported running for a moment, and the report of its
@@ -104,6 +105,16 @@ func (w *Waiter) Step(now time.Time, c *skep.ServiceConvergence) (Progress, *Fai
 	}
 	p.Text += w.oldVersion(c)
 	return p, nil
+}
+
+// keepsNewTasks reports whether the same new tasks fill every slot in two statuses. Their stable period then also runs
+// during an update's monitor period, and while old tasks exit.
+func keepsNewTasks(before, after *skep.ServiceConvergence) bool {
+	filled := func(c *skep.ServiceConvergence) bool { return c.GetUpToDate() > 0 && c.GetUpToDate() == c.GetDesired() }
+	if !filled(before) || !filled(after) {
+		return false
+	}
+	return before.Desired == after.Desired && proto.Equal(before.RunningSince, after.RunningSince)
 }
 
 // oldVersion returns a clause that says what has become of the version that is being replaced, or "".

@@ -69,6 +69,17 @@ func (l Labels) DialName(host string) {
 	}
 }
 
+// IgnoresDialTimeout reports whether a service has the scheme h2c, for which Traefik before 3.7.6 dials without a timeout.
+// A dial to a task that has just exited then takes two minutes.
+func (l Labels) IgnoresDialTimeout() bool {
+	for key, value := range l {
+		if strings.HasSuffix(strings.ToLower(key), ".loadbalancer.server.scheme") && value == "h2c" {
+			return true
+		}
+	}
+	return false
+}
+
 // OnlyHTTP removes the TCP and UDP routes, which can neither wait nor answer with a status.
 func (l Labels) OnlyHTTP() {
 	l.take("traefik.tcp.")

@@ -32,6 +32,8 @@ type Route struct {
 	Tasks []*api.Task
 	// Ports replaces the service's port labels for Tasks, if those listen on the ports of the previous version.
 	Ports map[string]string
+	// Marker, if set, lets the leader find out when the proxies use this route.
+	Marker *site.Marker
 }
 
 // Of returns the route of a service.
@@ -39,7 +41,25 @@ func Of(s *store.Snapshot, svc *api.Service, now time.Time) Route {
 	kind, tasks := choose(s, svc, now)
 	route := Route{Kind: kind}
 	route.Tasks, route.Ports = matchPorts(svc, tasks)
+	route.Marker = markerOf(s, svc, kind, tasks)
 	return route
+}
+
+// markerOf returns the marker of a route that lets an old task stop. That of the waiting route stays until the old task
+// has exited, because each change of its routes costs Traefik a new key, its rate limits and its certificate orders.
+func markerOf(s *store.Snapshot, svc *api.Service, kind Kind, tasks []*api.Task) *site.Marker {
+	if len(tasks) == 0 || !model.Updating(svc) {
+		return nil
+	}
+	if old := tasks[len(tasks)-1]; kind == Waiting {
+		return site.NewMarker(s, svc, site.WaitingMarker(old), old)
+	}
+	for _, old := range site.RunningTasks(s, svc) {
+		if next := site.SwitchedTo(s, svc, old); next != nil {
+			return site.NewMarker(s, svc, site.SwitchMarker(next), next)
+		}
+	}
+	return nil
 }
 
 // choose is the rule table. The first rule that applies decides.

@@ -258,3 +258,47 @@ func TestOldTaskStaysUntilTheNewOneIsConfirmed(t *testing.T) {
 	s.expect("", "direct t3")
 	s.expectOldTaskTold(api.TaskState_SHUTDOWN)
 }
+
+func (s swarm) setCheck(id string, marker func(*api.Task) string, check state.RouteCheck) {
+	s.Do(s.t, func(tx *store.Tx) error {
+		task, _ := tx.Tasks.Get(id)
+		task = proto.CloneOf(task)
+		check.Marker = marker(task)
+		state.SetRouteCheck(task, check)
+		return tx.Update(task)
+	})
+}
+
+func TestOldTaskStopsOnceTheProxiesHaveTheRoute(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		options, script, route, task string
+		marker                       func(*api.Task) string
+	}{
+		{"", "task t3 READY", "waiting t2", "t2", site.WaitingMarker},
+		{"update.order=start-first", "task t3 RUNNING", "direct t3", "t3", site.SwitchMarker},
+	} {
+		for result, delay := range map[state.RouteState]string{state.RouteShown: "", state.RouteOverdue: "", state.RouteHidden: "wait 4200ms"} {
+			s := newSwarm(t, "1", https.Proxy(), c.options)
+			s.expect("service web image=two\nsettle\n"+c.script, c.route)
+			s.setCheck(c.task, c.marker, state.RouteCheck{State: state.RouteAwaited})
+			s.expect("wait 1m\nlead", c.route)
+			s.expectOldTaskTold(api.TaskState_RUNNING)
+			s.setCheck(c.task, c.marker, state.RouteCheck{State: result, At: s.Now()})
+			if delay != "" {
+				s.expect("", c.route)
+				s.expectOldTaskTold(api.TaskState_RUNNING)
+			}
+			s.expect(delay, c.route)
+			s.expectOldTaskTold(api.TaskState_SHUTDOWN)
+		}
+	}
+}
+
+func TestEarlierSwitchDoesNotCountForTheWaitingRoute(t *testing.T) {
+	t.Parallel()
+	s := newSwarm(t, "1", https.Proxy(), "")
+	s.setCheck("t2", site.SwitchMarker, state.RouteCheck{State: state.RouteShown})
+	s.expect("service web image=two\ntask t3 READY", "waiting t2")
+	s.expectOldTaskTold(api.TaskState_RUNNING)
+}

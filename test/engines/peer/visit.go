@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"net/http"
 	"os"
@@ -21,9 +22,14 @@ func serveSlowly() error {
 	time.Sleep(3 * time.Second)
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
 	defer stop()
-	http.HandleFunc("/", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "hello from", host) })
+	http.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
+		_, _ = io.Copy(io.Discard, r.Body) // HTTP/2 resets a stream that is answered before its request has ended
+		fmt.Fprintln(w, "hello from", host)
+	})
 	http.HandleFunc("/version", showVersion)
-	server := &http.Server{Addr: ":8080", ReadHeaderTimeout: 5 * time.Second}
+	server := &http.Server{Addr: ":8080", ReadHeaderTimeout: 5 * time.Second, Protocols: new(http.Protocols)}
+	server.Protocols.SetHTTP1(true)
+	server.Protocols.SetUnencryptedHTTP2(true)
 	failed := make(chan error, 1)
 	go func() { failed <- server.ListenAndServe() }()
 	select {

@@ -1,0 +1,93 @@
+package dockerapi
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"skep/internal/health/site"
+	"skep/internal/workload/routing"
+	"skep/store"
+)
+
+// Traefik has no way to watch a swarm. If its list of services returns only once something has changed, it learns of
+// that at once, and both programs rest in between.
+
+const (
+	maxHold = 30 * time.Second
+	// holdMargin is the time that Traefik's timeout must leave for the read that follows a hold.
+	holdMargin = 10 * time.Second
+	// recheckInterval ends a hold for the rules that depend on time, and if this node has ceased to be a manager.
+	recheckInterval = 2 * time.Second
+	// restFactor is how much longer a hold rests than it has taken to compare the routes, so that a busy swarm costs little.
+	restFactor        = 10
+	maxPendingChanges = 1000
+)
+
+// connection is what the handler knows about one connection to a socket.
+type connection struct {
+	// pid is the process at the other end.
+	pid int
+	// poll is the last one of a Traefik whose polls can be held, unless a part of it has failed.
+	poll atomic.Pointer[poll]
+}
+
+type connectionKey struct{}
+
+// WithConnection returns the context for the requests of one connection from a local process.
+func WithConnection(ctx context.Context, pid int) context.Context {
+	return context.WithValue(ctx, connectionKey{}, &connection{pid: pid})
+}
+
+// connectionOf returns a connection without a past if ctx has none.
+func connectionOf(ctx context.Context) *connection {
+	if c, known := ctx.Value(connectionKey{}).(*connection); known {
+		return c
+	}
+	return &connection{}
+}
+
+func cgroupsOf(pid int) string {
+	groups, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cgroup", pid)) // an unknown process is not held
+	return string(groups)
+}
+
+// isPatient reports whether a connection comes straight from a Traefik task that waits long enough. A relay between
+// them, such as a socket proxy, has timeouts of its own.
+func (h *Handler) isPatient(s *store.Snapshot, c *connection) bool {
+	groups := h.cgroupsOf(c.pid)
+	return slices.ContainsFunc(site.PatientProxies(s, maxHold+holdMargin), func(id string) bool { return strings.Contains(groups, id) })
+}
+
+// hold returns once the routes differ from those of the connection's last poll, or after maxHold. The first poll is
+// never held, because Traefik answers 404 until it returns.
+func (h *Handler) hold(ctx context.Context) {
+	last, st := connectionOf(ctx).poll.Swap(nil), h.store()
+	if last == nil || st == nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, maxHold)
+	defer cancel()
+	_, changes := st.Subscribe(maxPendingChanges, store.KindKey(store.KindService), store.KindKey(store.KindTask),
+		store.KindKey(store.KindNode), store.KindKey(store.KindNetwork), store.KindKey(store.KindResource))
+	defer changes.Close()
+	for ctx.Err() == nil && h.store() == st {
+		began := time.Now()
+		if routing.Digest(changes.Resync(), began) != last.digest {
+			return
+		}
+		select {
+		case <-time.After(restFactor * time.Since(began)):
+		case <-ctx.Done():
+		}
+		select {
+		case <-changes.Ready():
+		case <-time.After(recheckInterval):
+		case <-ctx.Done():
+		}
+	}
+}

@@ -1,0 +1,119 @@
+package dockerapi
+
+import (
+	"context"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"skep/api"
+	"skep/control/orchestrator"
+	"skep/loop/looptest"
+	"skep/store"
+)
+
+// polled is a swarm with a site, and with a Traefik whose process has the ID 1.
+type polled struct {
+	*looptest.Cluster
+	t       *testing.T
+	handler *Handler
+}
+
+func newPolled(t *testing.T, options ...string) polled {
+	t.Helper()
+	c := looptest.New(orchestrator.Loop())
+	c.Draw(t, "node a\nservice proxy image=traefik\ntask t1 a RUNNING\nservice web\ntask t2 a RUNNING\nservice worker\ntask t3 a RUNNING")
+	c.Do(t, func(tx *store.Tx) error {
+		proxy, _ := tx.Tasks.Get("t1")
+		proxy = proto.CloneOf(proxy)
+		proxy.Spec.GetContainer().Args = append(options, "--providers.swarm")
+		proxy.Status.RuntimeStatus = &api.TaskStatus_Container{Container: &api.ContainerStatus{ContainerId: "abc"}}
+		return tx.Update(proxy)
+	})
+	p := polled{c, t, New(Config{Store: func() *store.Store { return c.Store }})}
+	p.handler.cgroupsOf = func(pid int) string { return map[int]string{1: "0::/docker-abc.scope"}[pid] }
+	p.label("first")
+	return p
+}
+
+func (p polled) label(value string) {
+	p.Do(p.t, func(tx *store.Tx) error {
+		web, _ := tx.Services.Get("web")
+		web = proto.CloneOf(web)
+		web.Spec.Annotations.Labels = map[string]string{"traefik.http.routers.web.rule": value}
+		return tx.Update(web)
+	})
+}
+
+func (p polled) expectHeld(ctx context.Context, want time.Duration, list func() ([]*api.Service, error)) {
+	p.t.Helper()
+	began := time.Now()
+	if _, err := p.handler.withRoutes(ctx, list); err != nil {
+		p.t.Fatal(err)
+	}
+	if held := time.Since(began); held != want {
+		p.t.Errorf("the poll was held for %v, want %v", held, want)
+	}
+}
+
+func TestWhatEndsAHold(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		change func(p polled, shutDown func())
+		held   time.Duration
+	}{
+		"nothing":             {func(polled, func()) {}, maxHold},
+		"a task of no site":   {func(p polled, _ func()) { p.Draw(p.t, "task t3 FAILED") }, maxHold},
+		"a task of a site":    {func(p polled, _ func()) { p.Draw(p.t, "task t2 FAILED") }, time.Second},
+		"a label":             {func(p polled, _ func()) { p.label("second") }, time.Second},
+		"a removed site":      {func(p polled, _ func()) { p.Draw(p.t, "remove service web") }, time.Second},
+		"the end of a swarmd": {func(_ polled, shutDown func()) { shutDown() }, time.Second},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			synctest.Test(t, func(t *testing.T) {
+				ctx, shutDown := context.WithCancel(WithConnection(t.Context(), 1))
+				defer shutDown()
+				p := newPolled(t)
+				p.expectHeld(ctx, 0, noServices)
+				time.AfterFunc(time.Second, func() { c.change(p, shutDown) })
+				p.expectHeld(ctx, c.held, noServices)
+				p.expectHeld(WithConnection(t.Context(), 1), 0, noServices)
+			})
+		})
+	}
+}
+
+func TestWhosePollIsHeld(t *testing.T) {
+	t.Parallel()
+	for option, c := range map[string]struct {
+		pid  int
+		held time.Duration
+	}{
+		"--providers.swarm.httpClientTimeout=2m": {1, maxHold},
+		"--providers.swarm.httpClientTimeout=30": {1, 0},
+		"--configFile=/options.yml":              {1, 0},
+		"--providers.swarm.endpoint=tcp://relay": {2, 0},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			p, ctx := newPolled(t, option), WithConnection(t.Context(), c.pid)
+			p.expectHeld(ctx, 0, noServices)
+			p.expectHeld(ctx, c.held, noServices)
+		})
+	}
+}
+
+func TestPollWithOutdatedLabelsIsRepeatedAtOnce(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		p, ctx := newPolled(t), WithConnection(t.Context(), 1)
+		p.expectHeld(ctx, 0, func() ([]*api.Service, error) {
+			p.label("changed after the list was read")
+			return nil, nil
+		})
+		p.expectHeld(ctx, 0, noServices)
+		p.expectHeld(ctx, maxHold, noServices)
+	})
+}

@@ -1,0 +1,28 @@
+package converge_test
+
+import (
+	"testing"
+	"time"
+
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/internal/workload/converge"
+)
+
+func TestStablePeriodRunsDuringTheMonitorPeriod(t *testing.T) {
+	t.Parallel()
+	start := time.Unix(1e9, 0)
+	end := start.Add(5 * time.Second)
+	for runningSince, reached := range map[time.Time]bool{start: true, end: false} {
+		w := converge.NewWaiter(&api.ServiceSpec{}, false, time.Second)
+		status := func(state skep.ServiceConvergence_State, since time.Time) *skep.ServiceConvergence {
+			return &skep.ServiceConvergence{State: state, Desired: 1, Running: 1, UpToDate: 1, RunningSince: timestamppb.New(since)}
+		}
+		w.Step(start, status(skep.ServiceConvergence_PROGRESSING, start))
+		if p, _ := w.Step(end, status(skep.ServiceConvergence_CONVERGED, runningSince)); p.Reached != reached {
+			t.Errorf("a task that has run for %v: reached is %v", end.Sub(runningSince), p.Reached)
+		}
+	}
+}
