@@ -70,7 +70,7 @@ func (f *projectFlags) applyTo(flags *loadFlags, services []string) {
 }
 
 func (f *projectFlags) options(services ...string) compose.Options {
-	flags := loadFlags{ignoreUnsupported: true}
+	flags := loadFlags{ignoreUnsupported: true, keepHostSettings: true}
 	f.applyTo(&flags, services)
 	return flags.options([]string{f.name})
 }

@@ -102,7 +102,7 @@ func (a *app) prepareRun(c *cobra.Command, up upFlags, key string) error {
 	case deployed[name] == nil:
 		return fmt.Errorf("service %s is not deployed; 'swarmctl up %[1]s' deploys it", key)
 	default:
-		a.warnIfFilesDiffer(c, up, key)
+		a.warnIfFilesDiffer(c, up, key, deployed[name])
 		if isBuilt(files, deployed[name]) {
 			a.note("run uses the deployed image; if the code has changed, first run 'swarmctl up --build " + key + "' with the same -p and -f, " +
 				"or make a migration that it needs a service in depends_on")
@@ -151,8 +151,9 @@ func (r *stackRequest) makeIdle() error {
 	return nil
 }
 
-func (a *app) warnIfFilesDiffer(c *cobra.Command, up upFlags, key string) {
-	up.pull, up.stack = "never", stackFlags{preserveScale: true, loadFlags: loadFlags{noDeps: true, ignoreUnsupported: true}}
+func (a *app) warnIfFilesDiffer(c *cobra.Command, up upFlags, key string, deployed *api.ServiceSpec) {
+	load := loadFlags{noDeps: true, ignoreUnsupported: true, keepHostSettings: state.HasHostSettings(deployed.GetTask())}
+	up.pull, up.stack = "never", stackFlags{preserveScale: true, loadFlags: load}
 	r, plan, err := up.plan(a.printingTo(io.Discard), c, []string{key})
 	if err != nil {
 		a.warn("the deployed spec was not compared with the files; 'swarmctl plan " + key + "' says why")

@@ -19,6 +19,8 @@ import (
 type loadFlags struct {
 	files, envFiles, profiles  []string
 	compose, ignoreUnsupported bool
+	// keepHostSettings exempts those from ignoreUnsupported.
+	keepHostSettings bool
 	// Only plan and deploy have these flags.
 	send, acceptedLosses []string
 	// everyday is set for a project command, and targets holds the services that it names.
@@ -51,7 +53,7 @@ func (f *loadFlags) register(c *cobra.Command) {
 func (f *loadFlags) options(args []string) compose.Options {
 	return compose.Options{
 		Name: cmp.Or(args...), Files: f.files, Env: os.Environ(), EnvFiles: f.envFiles,
-		Profiles: f.profiles, Compose: f.compose, IgnoreUnsupported: f.ignoreUnsupported,
+		Profiles: f.profiles, Compose: f.compose, IgnoreUnsupported: f.ignoreUnsupported, KeepHostSettings: f.keepHostSettings,
 		Send: f.send, AcceptedLosses: f.acceptedLosses, Targets: f.targets, NoDeps: f.noDeps,
 	}
 }

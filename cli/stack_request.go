@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 	"google.golang.org/grpc"
@@ -171,6 +172,7 @@ func (r *stackRequest) parts() []sourcedPart {
 		service := &skep.StackService{Spec: s.Spec, Stage: stages[name], AwaitedToComplete: awaited[name]}
 		service.EmptyFolders, service.FolderLayouts = s.EmptyFolders, s.FolderLayouts
 		service.Mounts = s.Mounts
+		service.HostSettingsComplete = s.HostSettingsComplete
 		service.UpdateOrderUnset = s.UpdateOrderUnset
 		service.LoopbackPorts = state.FormatLoopbackPorts(s.Loopback)
 		for _, p := range s.LocalPaths {
@@ -271,6 +273,10 @@ func sendStack[Response any](ctx context.Context,
 	if err == nil {
 		err = stream.Send(&skep.StackPart{Part: &skep.StackPart_Options{Options: options}})
 	}
+	usesHostSettings := slices.ContainsFunc(r.Services, func(s compose.Service) bool { return state.HasHostSettings(s.Spec.GetTask()) })
+	if err == nil && usesHostSettings {
+		err = stream.Send(&skep.StackPart{Part: &skep.StackPart_UsesHostSettings{UsesHostSettings: true}})
+	}
 	for _, p := range r.parts() {
 		if err == nil {
 			err = stream.Send(p.part)
@@ -279,6 +285,10 @@ func sendStack[Response any](ctx context.Context,
 	var response *Response
 	if err == nil || errors.Is(err, io.EOF) { // the manager has responded early
 		response, err = stream.CloseAndRecv()
+	}
+	if err != nil && usesHostSettings && strings.Contains(err.Error(), "unexpected part of a stack") {
+		return nil, errors.New("the project has devices or other host settings, which every manager must support: " +
+			"upgrade the managers with 'swarmctl cluster upgrade'")
 	}
 	if isUnimplemented(err) {
 		return nil, fmt.Errorf("this manager or the leader does not support stacks; finish the upgrade or takeover, or use 'docker stack deploy': %w", err)

@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"skep/internal/docker/hostsettings"
 	"skep/internal/docker/takeover"
 	"skep/internal/feature"
 	"skep/internal/health/sitecheck"
@@ -184,9 +185,11 @@ func (m *Manager) leaderComponents() []component {
 		Store: m.store, Ask: m.services.links.Ask, Log: m.cfg.Log,
 		Supported: func() error { return m.features.StillSupported(feature.RouteMarkersCapability) },
 	}
+	hostTasks := &hostsettings.Keeper{Store: m.store, Ask: m.services.links.Ask, Log: m.cfg.Log}
 	components := []component{
 		{"dispatcher", m.services.dispatcher.Run},
 		{"readiness", listeners.Run},
+		{"host settings", hostTasks.Run},
 		{"insight", m.services.insight.Run},
 		{"notifications", m.services.notify.Run},
 		{"disk monitor", m.monitorDisks},

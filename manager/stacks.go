@@ -54,7 +54,7 @@ func (m *Manager) newStacks(reports *inventory.Server, registries *logins.Server
 			return volumes
 		},
 	}
-	return &stack.Server{Planner: planner, Leader: deploys, Inspect: inspector.Inspect}
+	return &stack.Server{Planner: planner, Leader: deploys, Inspect: inspector.Inspect, Ask: reports.Ask}
 }
 
 func (m *Manager) taskReader(ctx context.Context) converge.Reader {

@@ -56,10 +56,10 @@ func (l Level) Value(node *api.Node) string {
 	return node.GetSpec().GetAnnotations().GetLabels()[l.label]
 }
 
-// Suits reports whether node satisfies spec's runtime, platforms, constraints, Docker socket and image.
-// It does not consider resources or availability.
+// Suits reports whether node satisfies spec's runtime, platforms, constraints, Docker socket, image and host
+// settings. It does not consider resources or availability.
 func Suits(node *api.Node, spec *api.TaskSpec) bool {
-	if lacksReadSocket(node, spec) || pair.LacksImage(node, spec.GetContainer().GetImage()) {
+	if lacksReadSocket(node, spec) || pair.LacksImage(node, spec.GetContainer().GetImage()) || len(pair.Lacks(node, spec)) > 0 {
 		return false
 	}
 	p := spec.GetPlacement()

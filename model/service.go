@@ -52,6 +52,9 @@ func CheckService(spec *api.ServiceSpec) error {
 	if _, err := state.LoopbackPorts(spec.GetTask()); err != nil {
 		return Errorf(Invalid, "%w", err)
 	}
+	if err := state.CheckHostSettings(spec); err != nil {
+		return Errorf(Invalid, "%w", err)
+	}
 	if err := checkDisconnectGrace(spec); err != nil {
 		return err
 	}

@@ -2,12 +2,18 @@ package node
 
 import (
 	"context"
+	"crypto/sha256"
+	"fmt"
 	"log/slog"
+	"path/filepath"
 
 	"google.golang.org/grpc"
 
+	"skep/agent/exec"
 	"skep/api/skep"
+	"skep/internal/docker/hostsettings/exchange"
 	"skep/internal/docker/localengine"
+	"skep/internal/docker/taskfiles"
 	"skep/internal/health/netprobe"
 	"skep/internal/tunnel"
 	"skep/internal/tunnel/responder"
@@ -21,13 +27,15 @@ func (n *node) newResponder() *responder.Responder {
 	var move responder.Mover
 	var sites responder.Sites
 	var readCheck func(context.Context, string) (*skep.NodeCheck, error)
+	var host func(context.Context, *skep.NodeHostRequest) (*skep.NodeHostReply, error)
 	if n.engine != nil {
+		host = exchange.New(n.engine.Docker, n.hostFilesDir()).Serve
 		disk, engine, move, readCheck = n.disk, n.engine, n.engine.Move, n.engine.ReadCheck
 		sites = &localengine.Sites{Engine: n.engine}
 	}
 	return responder.New(responder.Config{
 		Find: n.findTask, FindHeld: n.findHeldTask, Disk: disk, NoExec: n.cfg.NoExec, Log: n.cfg.Log,
-		Engine: engine, Move: move, Sites: sites, ReadCheck: readCheck, Backup: n.backups.Do,
+		Engine: engine, Move: move, Sites: sites, ReadCheck: readCheck, Backup: n.backups.Do, Host: host,
 		Dial: func(invitation *skep.Invitation) (*grpc.ClientConn, error) {
 			if invitation.GetManagerId() == n.identity.NodeID() {
 				return n.socket.dial()
@@ -36,6 +44,16 @@ func (n *node) newResponder() *responder.Responder {
 			return n.conn.dialWith(invitation.GetManagerAddr(), grpc.WithWriteBufferSize(2*tunnel.MaxChunk))
 		},
 	})
+}
+
+// hostFilesDir returns where the tasks with host settings have their secrets and configs. Its name belongs to the
+// engine, whose containers outlast this node's identity.
+func (n *node) hostFilesDir() taskfiles.Dir {
+	memory := exec.MemoryDir()
+	if memory == "" {
+		return ""
+	}
+	return taskfiles.Dir(filepath.Join(memory, fmt.Sprintf("skep-engine-%.6x", sha256.Sum256([]byte(n.engine.Socket())))))
 }
 
 // runResponder serves the managers' requests until ctx is done.

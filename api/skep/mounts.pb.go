@@ -86,6 +86,8 @@ const (
 	NodePin_SHARED_VOLUME NodePin_Reason = 2
 	// It has a loopback port, or reaches those of its project through the host's network.
 	NodePin_LOOPBACK NodePin_Reason = 3
+	// It has host settings, such as devices.
+	NodePin_HOST_SETTINGS NodePin_Reason = 4
 )
 
 // Enum value maps for NodePin_Reason.
@@ -95,12 +97,14 @@ var (
 		1: "FOLDER",
 		2: "SHARED_VOLUME",
 		3: "LOOPBACK",
+		4: "HOST_SETTINGS",
 	}
 	NodePin_Reason_value = map[string]int32{
 		"USER":          0,
 		"FOLDER":        1,
 		"SHARED_VOLUME": 2,
 		"LOOPBACK":      3,
+		"HOST_SETTINGS": 4,
 	}
 )
 
@@ -141,7 +145,9 @@ type MountFacts struct {
 	// If the image changes: the targets of the folder volumes into which an engine copies files of the deployed image.
 	SeededFolders []string `protobuf:"bytes,10,rep,name=seeded_folders,json=seededFolders,proto3" json:"seeded_folders,omitempty"`
 	// Those of its bind mounts that were edited under a running task of any service.
-	Edited        []*EditedMount `protobuf:"bytes,40,rep,name=edited,proto3" json:"edited,omitempty"`
+	Edited []*EditedMount `protobuf:"bytes,40,rep,name=edited,proto3" json:"edited,omitempty"`
+	// What the nodes that have answered can provide for its host settings.
+	Needs         []*NodeNeeds `protobuf:"bytes,50,rep,name=needs,proto3" json:"needs,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -200,6 +206,13 @@ func (x *MountFacts) GetSeededFolders() []string {
 func (x *MountFacts) GetEdited() []*EditedMount {
 	if x != nil {
 		return x.Edited
+	}
+	return nil
+}
+
+func (x *MountFacts) GetNeeds() []*NodeNeeds {
+	if x != nil {
+		return x.Needs
 	}
 	return nil
 }
@@ -787,14 +800,15 @@ var File_api_skep_mounts_proto protoreflect.FileDescriptor
 
 const file_api_skep_mounts_proto_rawDesc = "" +
 	"\n" +
-	"\x15api/skep/mounts.proto\x12\askep.v1\"\xb7\x01\n" +
+	"\x15api/skep/mounts.proto\x12\askep.v1\x1a\x1capi/skep/host_settings.proto\"\xe1\x01\n" +
 	"\n" +
 	"MountFacts\x12+\n" +
 	"\x05image\x18\x01 \x01(\v2\x15.skep.v1.ImageVolumesR\x05image\x12'\n" +
 	"\x05paths\x18\x02 \x03(\v2\x11.skep.v1.NodePathR\x05paths\x12%\n" +
 	"\x0eseeded_folders\x18\n" +
 	" \x03(\tR\rseededFolders\x12,\n" +
-	"\x06edited\x18( \x03(\v2\x14.skep.v1.EditedMountR\x06edited\"u\n" +
+	"\x06edited\x18( \x03(\v2\x14.skep.v1.EditedMountR\x06edited\x12(\n" +
+	"\x05needs\x182 \x03(\v2\x12.skep.v1.NodeNeedsR\x05needs\"u\n" +
 	"\fImageVolumes\x12\x14\n" +
 	"\x05paths\x18\x01 \x03(\tR\x05paths\x12\x1d\n" +
 	"\n" +
@@ -846,17 +860,18 @@ const file_api_skep_mounts_proto_rawDesc = "" +
 	"\vProjectPath\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06source\x18\x02 \x01(\tR\x06source\x12\x17\n" +
-	"\anode_id\x18\x03 \x01(\tR\x06nodeId\"\xbc\x01\n" +
+	"\anode_id\x18\x03 \x01(\tR\x06nodeId\"\xcf\x01\n" +
 	"\aNodePin\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12/\n" +
 	"\x06reason\x18\x02 \x01(\x0e2\x17.skep.v1.NodePin.ReasonR\x06reason\x12&\n" +
-	"\x0fformer_node_ids\x18\x03 \x03(\tR\rformerNodeIds\"?\n" +
+	"\x0fformer_node_ids\x18\x03 \x03(\tR\rformerNodeIds\"R\n" +
 	"\x06Reason\x12\b\n" +
 	"\x04USER\x10\x00\x12\n" +
 	"\n" +
 	"\x06FOLDER\x10\x01\x12\x11\n" +
 	"\rSHARED_VOLUME\x10\x02\x12\f\n" +
-	"\bLOOPBACK\x10\x03B\x14Z\x12skep/api/skep;skepb\x06proto3"
+	"\bLOOPBACK\x10\x03\x12\x11\n" +
+	"\rHOST_SETTINGS\x10\x04B\x14Z\x12skep/api/skep;skepb\x06proto3"
 
 var (
 	file_api_skep_mounts_proto_rawDescOnce sync.Once
@@ -887,26 +902,28 @@ var file_api_skep_mounts_proto_goTypes = []any{
 	(*NodePin)(nil),           // 11: skep.v1.NodePin
 	nil,                       // 12: skep.v1.NodeMounts.ImagesEntry
 	nil,                       // 13: skep.v1.NodeMounts.PathsEntry
+	(*NodeNeeds)(nil),         // 14: skep.v1.NodeNeeds
 }
 var file_api_skep_mounts_proto_depIdxs = []int32{
 	3,  // 0: skep.v1.MountFacts.image:type_name -> skep.v1.ImageVolumes
 	4,  // 1: skep.v1.MountFacts.paths:type_name -> skep.v1.NodePath
 	8,  // 2: skep.v1.MountFacts.edited:type_name -> skep.v1.EditedMount
-	0,  // 3: skep.v1.NodePath.kind:type_name -> skep.v1.NodePath.Kind
-	6,  // 4: skep.v1.NodeInspectMounts.images:type_name -> skep.v1.ImageQuery
-	12, // 5: skep.v1.NodeMounts.images:type_name -> skep.v1.NodeMounts.ImagesEntry
-	13, // 6: skep.v1.NodeMounts.paths:type_name -> skep.v1.NodeMounts.PathsEntry
-	8,  // 7: skep.v1.NodeMounts.edited:type_name -> skep.v1.EditedMount
-	10, // 8: skep.v1.ServiceMounts.paths:type_name -> skep.v1.ProjectPath
-	11, // 9: skep.v1.ServiceMounts.pin:type_name -> skep.v1.NodePin
-	1,  // 10: skep.v1.NodePin.reason:type_name -> skep.v1.NodePin.Reason
-	3,  // 11: skep.v1.NodeMounts.ImagesEntry.value:type_name -> skep.v1.ImageVolumes
-	0,  // 12: skep.v1.NodeMounts.PathsEntry.value:type_name -> skep.v1.NodePath.Kind
-	13, // [13:13] is the sub-list for method output_type
-	13, // [13:13] is the sub-list for method input_type
-	13, // [13:13] is the sub-list for extension type_name
-	13, // [13:13] is the sub-list for extension extendee
-	0,  // [0:13] is the sub-list for field type_name
+	14, // 3: skep.v1.MountFacts.needs:type_name -> skep.v1.NodeNeeds
+	0,  // 4: skep.v1.NodePath.kind:type_name -> skep.v1.NodePath.Kind
+	6,  // 5: skep.v1.NodeInspectMounts.images:type_name -> skep.v1.ImageQuery
+	12, // 6: skep.v1.NodeMounts.images:type_name -> skep.v1.NodeMounts.ImagesEntry
+	13, // 7: skep.v1.NodeMounts.paths:type_name -> skep.v1.NodeMounts.PathsEntry
+	8,  // 8: skep.v1.NodeMounts.edited:type_name -> skep.v1.EditedMount
+	10, // 9: skep.v1.ServiceMounts.paths:type_name -> skep.v1.ProjectPath
+	11, // 10: skep.v1.ServiceMounts.pin:type_name -> skep.v1.NodePin
+	1,  // 11: skep.v1.NodePin.reason:type_name -> skep.v1.NodePin.Reason
+	3,  // 12: skep.v1.NodeMounts.ImagesEntry.value:type_name -> skep.v1.ImageVolumes
+	0,  // 13: skep.v1.NodeMounts.PathsEntry.value:type_name -> skep.v1.NodePath.Kind
+	14, // [14:14] is the sub-list for method output_type
+	14, // [14:14] is the sub-list for method input_type
+	14, // [14:14] is the sub-list for extension type_name
+	14, // [14:14] is the sub-list for extension extendee
+	0,  // [0:14] is the sub-list for field type_name
 }
 
 func init() { file_api_skep_mounts_proto_init() }
@@ -914,6 +931,7 @@ func file_api_skep_mounts_proto_init() {
 	if File_api_skep_mounts_proto != nil {
 		return
 	}
+	file_api_skep_host_settings_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

@@ -206,6 +206,7 @@ type StackPart struct {
 	//	*StackPart_Secret
 	//	*StackPart_Config
 	//	*StackPart_Service
+	//	*StackPart_UsesHostSettings
 	Part          isStackPart_Part `protobuf_oneof:"part"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -293,6 +294,15 @@ func (x *StackPart) GetService() *StackService {
 	return nil
 }
 
+func (x *StackPart) GetUsesHostSettings() bool {
+	if x != nil {
+		if x, ok := x.Part.(*StackPart_UsesHostSettings); ok {
+			return x.UsesHostSettings
+		}
+	}
+	return false
+}
+
 type isStackPart_Part interface {
 	isStackPart_Part()
 }
@@ -317,6 +327,12 @@ type StackPart_Service struct {
 	Service *StackService `protobuf:"bytes,5,opt,name=service,proto3,oneof"`
 }
 
+type StackPart_UsesHostSettings struct {
+	// A service has host settings. A manager up to 0.8.0 refuses this part, and so does not stop a task for a version
+	// that it cannot start.
+	UsesHostSettings bool `protobuf:"varint,6,opt,name=uses_host_settings,json=usesHostSettings,proto3,oneof"`
+}
+
 func (*StackPart_Options) isStackPart_Part() {}
 
 func (*StackPart_Network) isStackPart_Part() {}
@@ -326,6 +342,8 @@ func (*StackPart_Secret) isStackPart_Part() {}
 func (*StackPart_Config) isStackPart_Part() {}
 
 func (*StackPart_Service) isStackPart_Part() {}
+
+func (*StackPart_UsesHostSettings) isStackPart_Part() {}
 
 type StackOptions struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -739,9 +757,11 @@ type StackService struct {
 	// For a job: when a file last changed in the folders of the project that it mounts from a node.
 	FilesChangedAt *timestamppb.Timestamp `protobuf:"bytes,32,opt,name=files_changed_at,json=filesChangedAt,proto3" json:"files_changed_at,omitempty"`
 	// For a project: the names of its relative paths, and the reason for a pin in spec. The leader sets the other fields.
-	Mounts        *ServiceMounts `protobuf:"bytes,50,opt,name=mounts,proto3" json:"mounts,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Mounts *ServiceMounts `protobuf:"bytes,50,opt,name=mounts,proto3" json:"mounts,omitempty"`
+	// The spec has exactly the host settings that the files of a project ask for. Otherwise it may have none.
+	HostSettingsComplete bool `protobuf:"varint,60,opt,name=host_settings_complete,json=hostSettingsComplete,proto3" json:"host_settings_complete,omitempty"`
+	unknownFields        protoimpl.UnknownFields
+	sizeCache            protoimpl.SizeCache
 }
 
 func (x *StackService) Reset() {
@@ -863,6 +883,13 @@ func (x *StackService) GetMounts() *ServiceMounts {
 		return x.Mounts
 	}
 	return nil
+}
+
+func (x *StackService) GetHostSettingsComplete() bool {
+	if x != nil {
+		return x.HostSettingsComplete
+	}
+	return false
 }
 
 // UnsetVariable is a variable that leaves a gap in one field of a service.
@@ -1960,13 +1987,14 @@ const file_api_skep_stack_proto_rawDesc = "" +
 	"\x04spec\x18\x02 \x01(\v2\x1f.docker.swarmkit.v1.ServiceSpecR\x04spec\x12M\n" +
 	"\brollback\x18\x03 \x01(\x0e21.docker.swarmkit.v1.UpdateServiceRequest.RollbackR\brollback\"3\n" +
 	"\x15PreviewUpdateResponse\x12\x1a\n" +
-	"\bwarnings\x18\x01 \x03(\tR\bwarnings\"\xaa\x02\n" +
+	"\bwarnings\x18\x01 \x03(\tR\bwarnings\"\xda\x02\n" +
 	"\tStackPart\x121\n" +
 	"\aoptions\x18\x01 \x01(\v2\x15.skep.v1.StackOptionsH\x00R\aoptions\x12;\n" +
 	"\anetwork\x18\x02 \x01(\v2\x1f.docker.swarmkit.v1.NetworkSpecH\x00R\anetwork\x128\n" +
 	"\x06secret\x18\x03 \x01(\v2\x1e.docker.swarmkit.v1.SecretSpecH\x00R\x06secret\x128\n" +
 	"\x06config\x18\x04 \x01(\v2\x1e.docker.swarmkit.v1.ConfigSpecH\x00R\x06config\x121\n" +
-	"\aservice\x18\x05 \x01(\v2\x15.skep.v1.StackServiceH\x00R\aserviceB\x06\n" +
+	"\aservice\x18\x05 \x01(\v2\x15.skep.v1.StackServiceH\x00R\aservice\x12.\n" +
+	"\x12uses_host_settings\x18\x06 \x01(\bH\x00R\x10usesHostSettingsB\x06\n" +
 	"\x04part\"\x94\x05\n" +
 	"\fStackOptions\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
@@ -2005,7 +2033,7 @@ const file_api_skep_stack_proto_rawDesc = "" +
 	"\vStackRecord\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x12\x1a\n" +
-	"\brestores\x18\x03 \x01(\x04R\brestores\"\x90\x05\n" +
+	"\brestores\x18\x03 \x01(\x04R\brestores\"\xc6\x05\n" +
 	"\fStackService\x123\n" +
 	"\x04spec\x18\x01 \x01(\v2\x1f.docker.swarmkit.v1.ServiceSpecR\x04spec\x12\x14\n" +
 	"\x05stage\x18\x02 \x01(\rR\x05stage\x12.\n" +
@@ -2021,7 +2049,8 @@ const file_api_skep_stack_proto_rawDesc = "" +
 	"\x0eloopback_ports\x18\x1e \x01(\tR\rloopbackPorts\x12?\n" +
 	"\x0funset_variables\x18\x1f \x03(\v2\x16.skep.v1.UnsetVariableR\x0eunsetVariables\x12D\n" +
 	"\x10files_changed_at\x18  \x01(\v2\x1a.google.protobuf.TimestampR\x0efilesChangedAt\x12.\n" +
-	"\x06mounts\x182 \x01(\v2\x16.skep.v1.ServiceMountsR\x06mounts\"9\n" +
+	"\x06mounts\x182 \x01(\v2\x16.skep.v1.ServiceMountsR\x06mounts\x124\n" +
+	"\x16host_settings_complete\x18< \x01(\bR\x14hostSettingsComplete\"9\n" +
 	"\rUnsetVariable\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05field\x18\x02 \x01(\tR\x05field\"e\n" +
@@ -2247,6 +2276,7 @@ func file_api_skep_stack_proto_init() {
 		(*StackPart_Secret)(nil),
 		(*StackPart_Config)(nil),
 		(*StackPart_Service)(nil),
+		(*StackPart_UsesHostSettings)(nil),
 	}
 	file_api_skep_stack_proto_msgTypes[9].OneofWrappers = []any{}
 	file_api_skep_stack_proto_msgTypes[11].OneofWrappers = []any{}

@@ -17,7 +17,9 @@ const imageCheckInterval = 5 * time.Second
 // labelCheckRetries gives a new task at least [verdict.RecoveryLimit]. The number is stored, because an engine must get
 // the same task each time, however its service changes.
 func labelCheckRetries(svc *api.Service, t *api.Task) {
-	if !isOnlyHolderOfData(svc, t) {
+	// A VPN container fails its check while it reconnects, and its replacement would also restart its clients.
+	ownsNetwork := state.HostSettingsOf(t.GetSpec()).SharesNetwork
+	if !isOnlyHolderOfData(svc, t) && !ownsNetwork {
 		return
 	}
 	check := t.GetSpec().GetContainer().GetHealthcheck()

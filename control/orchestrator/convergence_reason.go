@@ -66,6 +66,8 @@ func skipReason(spec *api.TaskSpec, n *api.Node) string {
 		return "without the read-only Docker socket"
 	case pair.LacksImage(n, spec.GetContainer().GetImage()):
 		return "without a swarmd that serves shipped images"
+	case len(pair.Lacks(n, spec)) > 0:
+		return "without " + state.NeedsText(pair.Lacks(n, spec))
 	case !model.Suits(n, spec):
 		return "with an unsupported platform or runtime"
 	case drained(n):

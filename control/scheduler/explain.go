@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"skep/api"
+	"skep/internal/state"
 	"skep/internal/state/pair"
 	"skep/internal/workload/fit"
 	"skep/model"
@@ -50,6 +51,11 @@ var filters = []filter{
 	{"shipped images not served on 1 node", "shipped images not served on %d nodes",
 		func(_ *view, d *requirements, n *node) bool { return d.imageOn(n.object) },
 		func(_ *view, _ *requirements, n *node) string { return pair.WhyNoImages(n.object) }},
+	{"host settings not possible on 1 node", "host settings not possible on %d nodes",
+		func(_ *view, d *requirements, n *node) bool { return d.hostNeedsOn(n.object) },
+		func(_ *view, d *requirements, n *node) string {
+			return "lacks " + state.NeedsText(pair.LacksOf(n.object, d.hostNeeds))
+		}},
 	{"host-mode port already in use on 1 node", "host-mode port already in use on %d nodes",
 		func(_ *view, d *requirements, n *node) bool { return n.HasPorts(&d.Needs) }, portsDetail},
 	{"max replicas per node limit exceed on 1 node", "max replicas per node limit exceed on %d nodes",

@@ -22,6 +22,7 @@ type requirements struct {
 	unmeetable  bool   // the constraints do not parse: no node meets them
 	readSocket  bool   // the task needs the Docker socket that has the read role
 	shipped     string // its image, if that comes from the managers
+	hostNeeds   []state.Need
 
 	// Dependent on the node's other tasks.
 	fit.Needs
@@ -52,6 +53,7 @@ func requirementsOf(t *api.Task) *requirements {
 	if state.UsesShippedImage(spec) {
 		n.shipped = spec.GetContainer().GetImage()
 	}
+	n.hostNeeds = state.NeedsOf(spec)
 	n.volumes = model.VolumeMounts(spec)
 	return n
 }
@@ -119,6 +121,9 @@ func (n *requirements) poolKey() string {
 	if n.shipped != "" {
 		fmt.Fprintf(&b, " shipped image %q", n.shipped)
 	}
+	for _, need := range n.hostNeeds {
+		fmt.Fprintf(&b, " need %q", need)
+	}
 	return b.String()
 }
 
@@ -147,7 +152,7 @@ func (n *requirements) classKey(pool string) string {
 // eligible reports whether node meets the load-independent requirements.
 func (n *requirements) eligible(node *api.Node) bool {
 	return fit.Available(node) && model.HasRuntime(node, n.runtime) && n.pluginsOn(node) && n.socketOn(node) &&
-		n.imageOn(node) && n.constraintsMet(node) && model.RunsOn(node.GetDescription().GetPlatform(), n.platforms)
+		n.imageOn(node) && n.hostNeedsOn(node) && n.constraintsMet(node) && model.RunsOn(node.GetDescription().GetPlatform(), n.platforms)
 }
 
 func (n *requirements) socketOn(node *api.Node) bool {
@@ -155,6 +160,10 @@ func (n *requirements) socketOn(node *api.Node) bool {
 }
 
 func (n *requirements) imageOn(node *api.Node) bool { return !pair.LacksImage(node, n.shipped) }
+
+func (n *requirements) hostNeedsOn(node *api.Node) bool {
+	return len(pair.LacksOf(node, n.hostNeeds)) == 0
+}
 
 // pluginsOn reports whether node has the required plugins. A node with no engine description passes,
 // and a node that lists no log drivers is assumed to have them all.

@@ -194,6 +194,16 @@ func hasLoopbackPorts(spec *api.ServiceSpec) bool {
 	return spec.GetTask().GetContainer().GetLabels()[state.LoopbackPortsLabel] != ""
 }
 
+func hostSettingsServices(s *store.Snapshot) []string {
+	var found []string
+	for service := range s.Services.All() {
+		if state.HasHostSettings(service.GetSpec().GetTask()) {
+			found = append(found, "service "+store.NameOf(service)+", which has devices or other host settings")
+		}
+	}
+	return found
+}
+
 func nodesWithoutEngine(s *store.Snapshot) []string {
 	var found []string
 	for n := range s.Nodes.All() {

@@ -536,7 +536,7 @@ func membership() []Feature {
 			state.PairMismatchLabel, state.PairReadSocketLabel, state.PairReadSocketIDLabel, state.PairImagesLabel,
 			state.PairLoopbackLabel, state.PairNoImagesLabel, state.PairCopiesLabel, state.PairOpenPortsLabel,
 			state.PairOnlyManagerLabel,
-			state.PairStoppingLabel,
+			state.PairStoppingLabel, state.PairNeedsMetLabel, state.PairNeedsMissingLabel,
 		},
 		Capability: PairingCapability,
 		Trial:      RefusedInTrial, Revert: ConvertedOnRevert, Older: HandlerNeedsCapability,
@@ -554,6 +554,19 @@ func membership() []Feature {
 		Stored:    loopbackServices,
 		Because:   "only a paired swarmd serves them",
 		Trial:     RefusedInTrial, Revert: BlocksRevert, Older: SafeWithOlder,
+	}, {
+		Name: "devices and other host settings", Plural: true,
+		Labels:     []string{state.HostSettingsLabel},
+		Requested:  func(r proto.Message) bool { return state.HasHostSettings(serviceSpecOf(r).GetTask()) },
+		Stored:     hostSettingsServices,
+		InUse:      func(s *store.Snapshot) bool { return len(hostSettingsServices(s)) > 0 },
+		Because:    "Docker managers cannot start such a service",
+		Capability: "host-settings",
+		Trial:      RefusedInTrial, Revert: BlocksRevert, Older: NeedsCapability,
+	}, {
+		Name:   "the start of a task with host settings", // these exist only for a service of the previous row
+		Labels: []string{state.HostAppliedLabel, state.NetworkOwnerLabel, state.AttachedForLabel},
+		Trial:  AllowedInTrial, Revert: IgnoredByDocker, Older: SafeWithOlder,
 	}, {
 		Name:     "choosing whether loopback ports are served",
 		Settings: []string{state.LoopbackLabel},

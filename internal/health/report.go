@@ -27,6 +27,7 @@ func Evaluate(f Facts) *skep.ClusterHealthResponse {
 	h.checkMemoryLimits()
 	h.checkKills()
 	h.checkHealthChecks()
+	h.checkDevices()
 	h.checkNetwork()
 	h.checkSites()
 	h.checkHosts()

@@ -7,11 +7,14 @@ import (
 	"google.golang.org/grpc"
 
 	"skep/api/skep"
+	"skep/internal/access"
+	"skep/internal/docker/hostsettings"
 	"skep/internal/docker/pairserver"
 	"skep/internal/stack/apply"
 	"skep/internal/stack/history"
 	"skep/internal/stack/leader"
 	"skep/internal/stack/plan"
+	"skep/internal/state"
 )
 
 // Server serves Stacks. Planner and Leader are required.
@@ -21,6 +24,8 @@ type Server struct {
 	Leader  *leader.Leader
 	// Inspect, if set, gives services their MountFacts.
 	Inspect func(context.Context, []*skep.StackService)
+	// Ask, if set, reaches the nodes, which say what they have for host settings.
+	Ask hostsettings.Ask
 }
 
 // History returns the StackHistory service.
@@ -54,19 +59,29 @@ func (s *Server) Apply(stream grpc.ClientStreamingServer[skep.StackPart, skep.Ap
 	return stream.SendAndClose(response)
 }
 
-// receive reads a request. Only a paired node serves loopback ports, so a stack with any waits for the pairing.
+// receive reads a request. Only a paired node serves loopback ports and applies host settings, so a stack with any waits
+// for the pairing.
 func (s *Server) receive(ctx context.Context, recv func() (*skep.StackPart, error)) (*apply.Request, error) {
 	r, err := apply.Receive(recv)
 	if err != nil {
 		return nil, err
 	}
-	if slices.ContainsFunc(r.Services, func(service *skep.StackService) bool { return service.LoopbackPorts != "" }) {
+	needsPair := func(service *skep.StackService) bool {
+		return service.LoopbackPorts != "" || state.HasHostSettings(service.GetSpec().GetTask())
+	}
+	if slices.ContainsFunc(r.Services, needsPair) {
 		if err := pairserver.Await(ctx, s.Planner.Store, s.Planner.Now); err != nil {
 			return nil, err
 		}
 	}
 	if s.Inspect != nil && !r.Options.Rollback {
 		s.Inspect(ctx, r.Services)
+	}
+	if s.Ask != nil && !access.From(ctx).Restricted() {
+		hostsettings.Survey(ctx, s.Planner.Store.Read(), s.Ask, r.Services)
+	}
+	if !r.Options.Rollback {
+		r.PinHostServices(s.Planner.Store.Read())
 	}
 	return r, ctx.Err()
 }

@@ -27,6 +27,9 @@ const (
 	WaitLabel          = "skep.wait"          // what a project's task waits for, until when, and whether it is at work on data
 	CheckRetriesLabel  = "skep.check-retries" // the raised retries of its health check
 	HostNameLabel      = "skep.host-name"     // the host name of its container, which belongs to its replica
+	HostAppliedLabel   = "skep.host-applied"  // present once its engine may start a task with host settings
+	NetworkOwnerLabel  = "skep.network-owner" // the task whose network it has joined
+	AttachedForLabel   = "skep.attached-for"  // on an attachment: the task whose address it has
 )
 
 // Service labels. Users write them.
@@ -76,6 +79,8 @@ const (
 	PairOpenPortsLabel    = PairLabelPrefix + "open-ports"
 	PairOnlyManagerLabel  = PairLabelPrefix + "only-manager"
 	PairStoppingLabel     = PairLabelPrefix + "stopping-until"
+	PairNeedsMetLabel     = PairLabelPrefix + "needs-met"
+	PairNeedsMissingLabel = PairLabelPrefix + "needs-missing"
 )
 
 // Labels of other objects.
@@ -101,6 +106,8 @@ const (
 	// LoopbackPortsLabel is the container label that lists the [LoopbackPort] values of a task. The leader derives it
 	// from a project's ports, if LoopbackLabel is "true".
 	LoopbackPortsLabel = "skep.loopback.ports"
+	// HostSettingsLabel is the container label that holds the [HostSettings] of a project's service.
+	HostSettingsLabel = "skep.host-settings"
 	// OneOffLabel marks a job that "service run" created. It holds the name of the service that was copied.
 	OneOffLabel = "skep.one-off"
 	// HeldLabel is "true" on a one-off job until its caller is attached to its task. The task and its
@@ -158,6 +165,7 @@ func LabelsOn(object Object) []string {
 			StoppedLabel, RanLabel, ReplacesLabel, OutgoingLabel, TriesLabel, CrashesLabel, OrderLabel, FirstStartLabel,
 			DisconnectedLabel, ReconnectedLabel, MoveLabel, MoveCancelledLabel, WithdrawnLabel, MissedPortsLabel,
 			RetryLabel, StagedForLabel, ReattemptLabel, ListensLabel, WaitLabel, CheckRetriesLabel, HostNameLabel, RouteCheckLabel,
+			HostAppliedLabel, NetworkOwnerLabel, AttachedForLabel,
 		}
 	case OnService:
 		return []string{
@@ -167,13 +175,13 @@ func LabelsOn(object Object) []string {
 			BackupLabel, BackupCommandLabel, BackupLoadLabel, BackupExcludeLabel, BackupPathsLabel, BackupPauseLabel, LoopbackLabel, SentPathsLabel,
 		}
 	case OnContainer:
-		return []string{ReadSocketLabel, HeldLabel, LoopbackPortsLabel}
+		return []string{ReadSocketLabel, HeldLabel, LoopbackPortsLabel, HostSettingsLabel}
 	case OnNode:
 		return []string{
 			PairEngineLabel, PairProblemLabel, PairSwarmdLabel, PairManagerLabel, PairHeldLabel,
 			PairEngineSocketLabel, PairAPISocketLabel, PairAPISocketIDLabel, PairMismatchLabel,
 			PairReadSocketLabel, PairReadSocketIDLabel, PairImagesLabel, PairLoopbackLabel, PairNoImagesLabel, PairCopiesLabel,
-			PairOpenPortsLabel, PairOnlyManagerLabel, PairStoppingLabel,
+			PairOpenPortsLabel, PairOnlyManagerLabel, PairStoppingLabel, PairNeedsMetLabel, PairNeedsMissingLabel,
 		}
 	case OnEngine:
 		return []string{ProcessLimitsLabel, ProcessSecretsLabel}

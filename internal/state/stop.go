@@ -41,6 +41,8 @@ const (
 	StopDataRestored
 	StopEngineRestarted
 	StopStackStopped
+	StopDeviceReturned
+	StopOwnerEnded
 	// StopUnrecognized is a reason that another release wrote. Name holds its text. It must be the last code.
 	StopUnrecognized
 )
@@ -77,6 +79,8 @@ func (c StopCode) sentence() string {
 		StopDataRestored:      "%s is being restored",
 		StopEngineRestarted:   "its machine or Docker Engine was shut down or restarted",
 		StopStackStopped:      "its stack was stopped",
+		StopDeviceReturned:    "%s was missing and has returned",
+		StopOwnerEnded:        "the task of %s whose network it used has ended",
 		StopUnrecognized:      "%s",
 	}[c]
 }

@@ -59,5 +59,8 @@ func DesiredOnNode(t *api.Task) api.TaskState {
 	if Withdrawn(t) {
 		return api.TaskState_RUNNING
 	}
+	if t.GetDesiredState() <= api.TaskState_COMPLETE && HeldForHost(t) {
+		return min(t.GetDesiredState(), api.TaskState_READY)
+	}
 	return t.GetDesiredState()
 }

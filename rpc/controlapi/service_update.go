@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skep/api"
+	"skep/internal/docker/hostsettings"
 	"skep/internal/docker/logins"
 	"skep/internal/jobs/completion"
 	"skep/internal/state"
@@ -28,6 +29,9 @@ func (s *Server) UpdateService(ctx context.Context, r *api.UpdateServiceRequest)
 	case api.UpdateServiceRequest_NONE:
 		next = func(tx *store.Tx, old *api.Service) (*api.Service, error) {
 			if err := checkOldJobRun(ctx, old, r.GetSpec()); err != nil {
+				return nil, err
+			}
+			if err := hostsettings.CheckWrite(ctx, old.GetSpec(), r.GetSpec()); err != nil {
 				return nil, err
 			}
 			if err := checkImageReachesNodes(tx.Snapshot, old, r.GetSpec()); err != nil {

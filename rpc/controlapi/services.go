@@ -1,11 +1,13 @@
 package controlapi
 
 import (
+	"cmp"
 	"context"
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"skep/api"
+	"skep/internal/docker/hostsettings"
 	"skep/internal/docker/logins"
 	"skep/internal/jobs/completion"
 	"skep/internal/stack/mounts"
@@ -47,7 +49,7 @@ func (s *Server) CreateService(ctx context.Context, r *api.CreateServiceRequest)
 	if err := s.checkService(r.GetSpec()); err != nil {
 		return nil, err
 	}
-	if err := checkSwap(nil, r.GetSpec()); err != nil {
+	if err := cmp.Or(checkSwap(nil, r.GetSpec()), hostsettings.CheckWrite(ctx, nil, r.GetSpec())); err != nil {
 		return nil, err
 	}
 	service := &api.Service{Id: s.newID(), Spec: state.WithReadSocket(r.GetSpec()), SpecVersion: &api.Version{}}

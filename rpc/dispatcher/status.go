@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"skep/api"
+	"skep/internal/docker/hostsettings"
 	"skep/internal/workload/readiness"
 	"skep/model"
 	"skep/store"
@@ -78,7 +79,7 @@ func (d *Dispatcher) writeStatuses(ctx context.Context, node string, updates []*
 				denied.add(model.Errorf(model.Denied, "task %s is not assigned to node %s", old.GetId(), node))
 				continue
 			}
-			status := d.accept(tx, old, update.GetStatus())
+			status := hostsettings.Hold(old, d.accept(tx, old, update.GetStatus()))
 			if status == nil {
 				continue
 			}

@@ -7,6 +7,7 @@ import (
 
 	"skep/api"
 	"skep/internal/docker/enginesafe"
+	"skep/internal/docker/hostsettings"
 	"skep/model"
 	"skep/rpc"
 	"skep/store"
@@ -48,24 +49,25 @@ func (s *Server) AttachNetwork(ctx context.Context, r *api.AttachNetworkRequest)
 				return model.Errorf(model.NotFound, "network %.80q not found", target)
 			}
 		}
-		if !n.GetSpec().GetAttachable() {
-			return model.Errorf(model.Denied,
-				"network %.80q is not attachable: standalone containers need a network created with --attachable",
-				n.GetSpec().GetAnnotations().GetName())
-		}
 		if problem := enginesafe.NetworkProblem(n); problem != "" {
 			return model.Errorf(model.Precondition, "%s", problem)
 		}
 		config := model.Shallow(r.GetConfig())
 		config.Target = n.GetId()
-		return tx.Create(&api.Task{
+		attachment := &api.Task{
 			Id: id, NodeId: node, DesiredState: api.TaskState_RUNNING,
 			Status: &api.TaskStatus{State: api.TaskState_NEW, Timestamp: timestamppb.New(tx.Now()), Message: "created"},
 			Spec: &api.TaskSpec{
 				Runtime:  &api.TaskSpec_Attachment{Attachment: &api.NetworkAttachmentSpec{ContainerId: r.GetContainerId()}},
 				Networks: []*api.NetworkAttachmentConfig{config},
 			},
-		})
+		}
+		if ofTask := hostsettings.Attachment(tx.Snapshot, attachment); !ofTask && !n.GetSpec().GetAttachable() {
+			return model.Errorf(model.Denied,
+				"network %.80q is not attachable: standalone containers need a network created with --attachable",
+				n.GetSpec().GetAnnotations().GetName())
+		}
+		return tx.Create(attachment)
 	})
 	if err != nil {
 		return nil, err

@@ -10,6 +10,7 @@ import (
 	"github.com/moby/moby/client"
 
 	"skep/agent/exec"
+	"skep/internal/docker/taskfiles"
 	"skep/template"
 )
 
@@ -33,21 +34,20 @@ func (c *controller) create(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	refs := references{spec: spec, deps: c.deps, data: data}
-	files, err := refs.load()
+	files, err := taskfiles.Load(spec, c.deps, data)
 	if err != nil {
 		return err
 	}
-	credentials, err := refs.credentials()
+	credentialSpec, err := credentials(spec, c.deps)
 	if err != nil {
 		return err
 	}
-	options.HostConfig.SecurityOpt = append(options.HostConfig.SecurityOpt, credentials...)
+	options.HostConfig.SecurityOpt = append(options.HostConfig.SecurityOpt, credentialSpec...)
 	pullErr := c.executor.pull(ctx, spec)
 	if context.Cause(ctx) != nil {
 		return context.Cause(ctx)
 	}
-	given, err := c.writeFiles(files)
+	given, err := c.executor.files().Write(c.id, files)
 	if err != nil {
 		return err
 	}

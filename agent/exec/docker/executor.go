@@ -104,7 +104,7 @@ func (e *Executor) Tasks() ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	tasks, err := e.tasksWithFiles()
+	tasks, err := e.files().Tasks()
 	tasks = slices.AppendSeq(tasks, maps.Keys(containers))
 	slices.Sort(tasks)
 	return slices.Compact(tasks), err

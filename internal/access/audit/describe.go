@@ -2,6 +2,7 @@ package audit
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -48,8 +49,8 @@ func changedObjects(changes []store.Change) (listed []*skep.AuditChange, omitted
 	return listed, omitted
 }
 
-// details returns the values that an entry shows: the rights of a user, which are limited in size, or the
-// program of a one-off task.
+// details returns the values that an entry shows: the rights of a user, which are limited in size, the
+// program of a one-off task, and the names of a service's host settings.
 func details(changes []store.Change) string {
 	for _, c := range changes {
 		switch o := c.New.(type) {
@@ -58,15 +59,23 @@ func details(changes []store.Change) string {
 				return users.Describe(user)
 			}
 		case *api.Service:
-			if c.Old != nil || !state.IsOneOff(o.GetSpec()) {
-				continue
-			}
-			if program := programOf(o.GetSpec().GetTask()); program != "" {
-				return fmt.Sprintf("program %q", program)
+			if text := serviceDetails(o.GetSpec(), c.Old == nil); text != "" {
+				return text
 			}
 		}
 	}
 	return ""
+}
+
+func serviceDetails(spec *api.ServiceSpec, created bool) string {
+	var parts []string
+	if created && state.IsOneOff(spec) && programOf(spec.GetTask()) != "" {
+		parts = append(parts, fmt.Sprintf("program %q", programOf(spec.GetTask())))
+	}
+	if settings := state.HostSettingsOf(spec.GetTask()).ByComposeKey(); len(settings) > 0 {
+		parts = append(parts, "host settings: "+clip(strings.Join(slices.Sorted(maps.Keys(settings)), ", ")))
+	}
+	return strings.Join(parts, "; ")
 }
 
 func programOf(task *api.TaskSpec) string {

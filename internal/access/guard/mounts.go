@@ -14,6 +14,7 @@ func (k *specCheck) mount(path string, m *api.Mount) {
 		k.driver(path+".volume_options.driver_config", m.GetVolumeOptions().GetDriverConfig(), "local")
 	}
 	k.labels(path+".volume_options.labels", m.GetVolumeOptions().GetLabels())
+	k.hostServiceData(path, m)
 	switch m.GetType() {
 	case api.Mount_TMPFS:
 	case api.Mount_BIND:

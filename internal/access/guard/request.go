@@ -27,6 +27,9 @@ func checkRequest(c *access.Caller, s *store.Snapshot, request proto.Message, on
 		if r.GetOptions() != nil {
 			return checkStack(c, r.GetOptions().GetName())
 		}
+	case *skep.SuspendJobRequest:
+		job, _ := s.Services.Get(r.GetServiceId())
+		return cmp.Or(checkSeen[*api.Service](c, s, r.GetServiceId()), checkHostService(c, job))
 	case *api.SubscribeLogsRequest:
 		return checkLogs(c, s, r.GetSelector())
 	case *skep.ResolveImageRequest:

@@ -165,6 +165,8 @@ func (k *specCheck) labels(path string, labels map[string]string) {
 					k.require(path, access.PortGrant, fmt.Sprintf("%d/tcp", p.Listen.Port()))
 				}
 			}
+		case key == state.HostSettingsLabel:
+			k.refuse(path, "holds devices or other host settings, which amount to root on the node,")
 		case reserved && !allowedLabel(key):
 			k.refuse(path, "is reserved")
 		}

@@ -21,6 +21,11 @@ func checkChange(c *access.Caller, s *store.Snapshot, change store.Change, onEng
 	if change.Old != nil && !c.Deploys(subjectOf(s, change.Old).Stack) {
 		return c.Admit(access.Admins, "changing a "+change.Kind.String()+" outside the user's stacks")
 	}
+	if old, ok := change.Old.(*api.Service); ok {
+		if err := checkHostService(c, old); err != nil {
+			return err
+		}
+	}
 	var spec proto.Message
 	switch o := change.New.(type) {
 	case nil:

@@ -161,7 +161,8 @@ func (c *taskContainer) localPID(enginePID int) (int, error) {
 		}
 		status, _ := p.NewStatus()
 		ids := status.NSpids // from this process's namespace down to the container's
-		return len(ids) >= 2 && ids[len(ids)-2] == uint64(enginePID)
+		// The engine's namespace is the last but one, or the last with "pid: host".
+		return slices.Contains(ids[max(len(ids)-2, 0):], uint64(enginePID))
 	}
 	if p, err := procfs.NewProc(enginePID); err == nil && matches(p) {
 		return p.PID, nil

@@ -40,6 +40,7 @@ func newClaim(ctx context.Context, s *store.Snapshot, r *skep.PairRequest) (clai
 	record.Images = pair.Images{Served: r.GetServesImages(), Problem: r.GetImagesProblem()}
 	record.Images = imagesOf(s, engine, record)
 	record.ServesLoopback = r.GetServesLoopback()
+	record.Needs = pair.RecordOf(engine).Needs
 	record.StoppingUntil = pair.RecordOf(engine).StoppingUntil
 	if record.Manager && r.GetApiSocket() != "" {
 		record.Redirect = pair.Redirect{

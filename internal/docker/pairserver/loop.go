@@ -76,7 +76,7 @@ func reconcile(s *store.Snapshot, id string) []store.Object {
 	case pair.PartnerID(n) != "" && !m.Paired():
 		return setRecord(s, n, pair.Record{})
 	case record.Manager && !isManager(m.Swarmd):
-		return setRecord(s, n, pair.Record{Swarmd: m.Swarmd.GetId(), Images: record.Images, ServesLoopback: m.ServesLoopback()})
+		return setRecord(s, n, pair.Record{Swarmd: m.Swarmd.GetId(), Images: record.Images, ServesLoopback: m.ServesLoopback(), Needs: record.Needs})
 	case imagesOf(s, n, record) != record.Images:
 		return setRecord(s, n, record)
 	}

@@ -140,6 +140,8 @@ func explainEnd(now time.Time, s *store.Snapshot, t *api.Task, e *skep.TaskExpla
 func explainWait(now time.Time, s *store.Snapshot, t *api.Task, e *skep.TaskExplanation) bool {
 	other, until := orchestrator.Waits(s, t, now)
 	switch {
+	case state.BlockedOnHost(t):
+		e.Cause, e.Verdict = skep.TaskExplanation_STARTING, fmt.Sprintf("The task cannot start yet: %s.", t.GetStatus().GetErr())
 	case other != nil:
 		e.Cause = skep.TaskExplanation_PREDECESSOR
 		e.Verdict = fmt.Sprintf("The task is waiting for its predecessor %s to stop.", other.GetId())

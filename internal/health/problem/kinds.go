@@ -59,6 +59,7 @@ const (
 	ReplicasTogether
 	OutOfMemory
 	CheckFailing
+	DeviceMissing
 	UpdateRolledBack
 	DeployRolledBack
 	RunFailed
@@ -325,6 +326,10 @@ var declarations = [kindCount]declaration{
 	CheckFailing: {
 		name: "check-failing", severity: warning,
 		remedy: "see 'swarmctl service logs {name}', and check the load of its machine",
+	},
+	DeviceMissing: {
+		name: "device-missing", severity: warning,
+		remedy: "connect it again; the task then restarts by itself",
 	},
 	UpdateRolledBack: {
 		name: "update-rolled-back", severity: warning,

@@ -58,6 +58,12 @@ func waitText(t *api.Task) string {
 	switch status := t.GetStatus(); {
 	case status.GetState() < api.TaskState_ASSIGNED:
 		return "waiting for a node"
+	case state.BlockedOnHost(t):
+		return status.GetErr()
+	case state.AwaitsExchange(t) && state.HostSettingsOf(t.GetSpec()).NetworkOf != "":
+		return "waiting for the network of " + state.HostSettingsOf(t.GetSpec()).NetworkOf
+	case state.AwaitsExchange(t), state.HeldForHost(t) && status.GetState() == api.TaskState_READY:
+		return status.GetMessage()
 	case status.GetState() == api.TaskState_PREPARING && t.GetSpec().GetContainer() != nil:
 		return "preparing its image and container"
 	case status.GetState() < api.TaskState_READY:

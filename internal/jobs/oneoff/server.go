@@ -7,6 +7,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/docker/hostsettings"
 	"skep/model"
 	"skep/store"
 )
@@ -46,7 +47,7 @@ func (s *Server) create(
 	if err := s.Screen(create); err != nil {
 		return nil, err
 	}
-	created, err := s.Control.CreateService(ctx, create)
+	created, err := s.Control.CreateService(hostsettings.Allow(ctx), create)
 	if err != nil {
 		return nil, err
 	}

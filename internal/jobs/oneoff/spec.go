@@ -10,6 +10,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/docker/hostsettings"
 	"skep/internal/state"
 	"skep/internal/state/pair"
 	"skep/model"
@@ -51,7 +52,10 @@ func jobSpec(s *store.Snapshot, service *api.Service, r *skep.RunRequest, unique
 		task.LogDriver = &api.Driver{
 			Name: "local", Options: map[string]string{"max-size": "100m", "max-file": "2", "compress": "false"},
 		}
-		return job, adaptContainer(c, r, replica)
+		settings := hostsettings.ForOneOff(task)
+		err := adaptContainer(c, r, replica)
+		state.SetHostSettings(c, settings)
+		return job, err
 	}
 	return job, adaptProcess(task, r)
 }

@@ -118,6 +118,9 @@ func (d *Deployment) yields(name string) bool {
 // Prepare does everything that precedes the services. It passes the outcome for each object to
 // handle, and stops if that returns an error.
 func (d *Deployment) Prepare(ctx context.Context, handle func(error) error) error {
+	if err := d.recordHostNeeds(); err != nil {
+		return err
+	}
 	if !d.Options.Handover || d.Options.PruneRest {
 		if err := handle(d.PruneRest(ctx)); err != nil {
 			return err

@@ -42,7 +42,7 @@ func (d *Deployment) withLoopback(ctx context.Context, s *store.Snapshot, old *a
 	if err != nil {
 		return nil, nil, model.Errorf(model.Invalid, "%w", err)
 	}
-	n, obstacle := loopbackNode(ctx, s, d.Services[i], nil)
+	n, obstacle := loopbackNode(ctx, s, d.Services[i], d.hostNetworkNode(s))
 	if n == nil {
 		return spec, []string{compose.UnservedLoopback(spec.Annotations.Name, ports[0]) + obstacle}, nil
 	}
@@ -72,17 +72,30 @@ func pinOnce(spec *api.ServiceSpec, n *api.Node) {
 	}
 }
 
+func onHostNetwork(spec *api.ServiceSpec) bool {
+	return slices.ContainsFunc(spec.GetTask().GetNetworks(), func(a *api.NetworkAttachmentConfig) bool { return a.Target == "host" })
+}
+
+// hostNetworkNode returns the node of a service on the host's network that cannot follow the loopback ports, or nil.
+func (d *Deployment) hostNetworkNode(s *store.Snapshot) *api.Node {
+	for _, spec := range d.Specs() {
+		if n, pinned := s.Nodes.Get(pin.Node(spec.Task)); pinned && onHostNetwork(spec) && state.HasHostSettings(spec.Task) {
+			return n
+		}
+	}
+	return nil
+}
+
 // keepBesideLoopback pins a service on the host's network, such as a proxy, to the node with the project's loopback ports.
 func (d *Deployment) keepBesideLoopback(ctx context.Context, s *store.Snapshot, old *api.Service, spec *api.ServiceSpec) []string {
-	onHost := slices.ContainsFunc(spec.Task.Networks, func(a *api.NetworkAttachmentConfig) bool { return a.Target == "host" })
-	if !onHost || model.IsGlobal(spec) || !optedIn(old, spec) {
+	if !onHostNetwork(spec) || model.IsGlobal(spec) || !optedIn(old, spec) {
 		return nil
 	}
 	for _, other := range d.Services {
 		if other.LoopbackPorts == "" || model.IsGlobal(other.Spec) {
 			continue
 		}
-		n, _ := loopbackNode(ctx, s, other, nil)
+		n, _ := loopbackNode(ctx, s, other, d.hostNetworkNode(s))
 		if n == nil {
 			continue
 		}

@@ -94,6 +94,9 @@ func (r *Request) Add(part *skep.StackPart) error {
 		kind, annotations = store.KindService, p.Service.GetSpec().GetAnnotations()
 		r.Services = append(r.Services, p.Service)
 		r.byName[annotations.GetName()] = p.Service
+	case *skep.StackPart_UsesHostSettings:
+		r.Parts = append(r.Parts, part)
+		return nil
 	default:
 		return model.Errorf(model.Invalid, "unexpected part of a stack: send a network, secret, config or service after the options")
 	}

@@ -12,6 +12,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/docker/hostsettings"
 	"skep/internal/docker/registry"
 	"skep/internal/health/site"
 	"skep/internal/jobs/completion"
@@ -38,6 +39,9 @@ func (d *Deployment) Service(ctx context.Context, want *api.ServiceSpec) (*api.S
 			return nil, err
 		}
 	}
+	if d.Options.Rollback || d.byName[want.Annotations.Name].GetHostSettingsComplete() {
+		ctx = hostsettings.Allow(ctx)
+	}
 	// The control loops also write to a service, which makes an update fail.
 	const attempts = 10
 	for attempt := 1; ; attempt++ {
@@ -49,6 +53,9 @@ func (d *Deployment) Service(ctx context.Context, want *api.ServiceSpec) (*api.S
 		}
 		spec, change, err := d.decide(s, old, served)
 		if err != nil {
+			return nil, err
+		}
+		if err := d.reviewHostSettings(ctx, s, old, spec, change); err != nil {
 			return nil, err
 		}
 		object.AddStanding(change, notes...)

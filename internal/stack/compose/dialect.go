@@ -47,6 +47,9 @@ type serviceExtras struct {
 	keepsImage bool
 	pullsImage bool
 
+	host                state.HostSettings
+	droppedHostSettings bool
+
 	emptyFolders  []string
 	shrunk        []shrunkFolder
 	folderLayouts []*skep.FolderLayout

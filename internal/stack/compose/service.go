@@ -50,6 +50,7 @@ func (b *builder) addService(config types.ServiceConfig) {
 	} else {
 		spec.Annotations.Labels[ImageLabel] = s.Image
 	}
+	s.addHostSettings(spec)
 	s.resolveExclusions(spec)
 	record := s.addPin(spec.Task)
 	b.measure(s.key, spec)
@@ -61,7 +62,8 @@ func (b *builder) addService(config types.ServiceConfig) {
 		Loopback: s.extras.loopback, KeepsImage: s.extras.keepsImage, PullsImage: s.extras.pullsImage,
 		UpdateOrderUnset: s.Deploy.UpdateConfig != nil && s.Deploy.UpdateConfig.Order == "",
 		EmptyFolders:     s.extras.emptyFolders, FolderLayouts: s.extras.folderLayouts,
-		Unset: s.unsetVariables(spec.GetTask().GetContainer()),
+		HostSettingsComplete: b.options.Compose && !s.extras.droppedHostSettings,
+		Unset:                s.unsetVariables(spec.GetTask().GetContainer()),
 	})
 }
 

@@ -34,7 +34,8 @@ type Options struct {
 	// Compose reads the files as a project of docker compose.
 	Compose bool
 	// IgnoreUnsupported warns about the settings of a project that a swarm lacks, instead of failing.
-	IgnoreUnsupported bool
+	// It also drops the host settings, such as devices, unless KeepHostSettings is set.
+	IgnoreUnsupported, KeepHostSettings bool
 	// Send names read-only relative mounts whose files are sent, although the swarm has them in another form.
 	Send []string
 	// AcceptedLosses can name the volume of a folder, which a deploy on a manager then replaces with the folder.
@@ -117,6 +118,8 @@ type Service struct {
 	KeepsImage, PullsImage bool
 	// UpdateOrderUnset is true if the service has an update_config without an order.
 	UpdateOrderUnset bool
+	// HostSettingsComplete is that of a skep.StackService.
+	HostSettingsComplete bool
 	// Unset lists the variables that leave a gap in Spec.
 	Unset []UnsetVariable
 	// FilesChangedAt is when a file last changed in the LocalPaths of a job, or zero.

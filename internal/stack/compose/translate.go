@@ -121,10 +121,11 @@ func (t *translator) translateSources() {
 }
 
 func (s serviceTranslator) translate() {
-	s.checkSupported()
 	if s.Deploy == nil {
 		s.Deploy = &spec.DeployConfig{}
 	}
+	s.takeHostSettings()
+	s.checkSupported()
 	s.Profiles = nil // compose-go has selected the services
 	s.translateEnvironment()
 	s.translateLabels()

@@ -32,7 +32,7 @@ func (s serviceTranslator) translateHealthCheck() {
 	}
 	for _, name := range []string{s.Name, s.ContainerName} {
 		asHost := regexp.MustCompile(`(://|@|-h ?|--host[= ])` + regexp.QuoteMeta(name) + `([:/ '"]|$)`)
-		if name != "" && name != s.Hostname && asHost.MatchString(strings.Join(h.Test, " ")) {
+		if name != "" && name != s.Hostname && s.extras.host.String() == "" && asHost.MatchString(strings.Join(h.Test, " ")) {
 			s.note("healthcheck", "in a swarm, the name %s leads only to tasks that are healthy already, "+
 				"so this check cannot pass; use localhost", name)
 		}

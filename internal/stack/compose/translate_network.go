@@ -160,7 +160,7 @@ func (s serviceTranslator) translatePorts() {
 		case reach == loopbackOnly:
 			loopback = append(loopback, strings.TrimPrefix(fmt.Sprintf("%s:%d", first, p.Target), ":"))
 		case reach == oneAddress:
-			s.dropUnsupported(s.key+".ports", "a swarm cannot publish a port only on "+p.HostIP)
+			s.addAddressPort(p)
 		case !seen[id]: // IPv4 and IPv6 can each have an entry
 			seen[id] = true
 			if isRange {

@@ -5,8 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	spec "github.com/compose-spec/compose-go/v2/types"
-
 	"skep/api"
 	"skep/internal/docker/support"
 )
@@ -48,27 +46,18 @@ func (t *translator) checkProject() {
 
 func (s serviceTranslator) checkSupported() {
 	const (
-		devices    = "a swarm cannot give a service devices"
-		namespaces = "a swarm cannot share this namespace"
+		namespaces = "a service can share this namespace only with the host"
 		hooks      = "a swarm runs no hooks"
 	)
-	reserved := valueOr(valueOr(s.Deploy, spec.DeployConfig{}).Resources.Reservations, spec.Resource{})
 	for _, c := range []struct {
 		setting string
 		used    bool
 		why     string
 	}{
-		{"privileged", s.Privileged, "a swarm has no privileged services, only cap_add"},
-		{"devices", len(s.Devices) > 0, devices},
-		{"device_cgroup_rules", len(s.DeviceCgroupRules) > 0, devices},
-		{"gpus", len(s.Gpus) > 0, devices},
-		{"deploy.resources.reservations.devices", len(reserved.Devices) > 0, devices},
 		{"pid", s.Pid != "", namespaces},
-		{"ipc", s.Ipc == "host" || strings.Contains(s.Ipc, ":"), namespaces},
+		{"ipc", strings.Contains(s.Ipc, ":"), namespaces},
 		{"uts", s.Uts != "", namespaces},
-		{"cgroup", s.Cgroup == "host", namespaces},
 		{"userns_mode", s.UserNSMode != "", namespaces},
-		{"runtime", s.Runtime != "" && s.Runtime != "runc", "a swarm uses each engine's default runtime"},
 		{"volumes_from", len(s.VolumesFrom) > 0, "services can share only named volumes"},
 		{"volume_driver", s.VolumeDriver != "", "a swarm takes the driver from the volume's declaration"},
 		{"use_api_socket", s.UseAPISocket, "a service gets the Docker socket only from a bind mount"},

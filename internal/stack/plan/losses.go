@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"maps"
 	"slices"
 	"strings"
 
@@ -34,9 +35,20 @@ func (d *dryDeployment) lossesOf(declared *skep.StackService, old, written *api.
 		d.sim.lostComposeVolumes(old, written),
 		d.sim.exchangedVolumes(old, written),
 		d.lostFolders(declared, old, written),
+		lostHostSettings(declared, old),
 		d.addedWriters(old, written),
 		d.routeLosses[declared.Spec.Annotations.Name],
 	)
+}
+
+// lostHostSettings reports the settings that the client has dropped, although the files may still have them.
+func lostHostSettings(declared *skep.StackService, old *api.Service) []loss {
+	if declared.HostSettingsComplete || !state.HasHostSettings(old.GetSpec().GetTask()) {
+		return nil
+	}
+	keys := slices.Sorted(maps.Keys(state.HostSettingsOf(old.Spec.Task).ByComposeKey()))
+	return []loss{{store.NameOf(old) + ":host-settings", "it would run without " + strings.Join(keys, " and ") +
+		"; to keep that, deploy the project with a current swarmctl, and without --ignore-unsupported"}}
 }
 
 // reviewLosses returns the losses that refuse the deployment, and adds the others to the warnings of their services.

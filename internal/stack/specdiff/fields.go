@@ -112,6 +112,9 @@ func ServiceFields(s *store.Snapshot, spec *api.ServiceSpec) Fields {
 			f.set("environment."+name, map[bool]string{true: quote(value), false: Unset}[assigned])
 		}
 		c.Env = nil
+		if state.HasHostSettings(spec.GetTask()) {
+			f.takeHostSettings(c, state.HostSettingsOf(spec.GetTask()))
+		}
 		for _, r := range c.Secrets {
 			r.SecretID = ""
 		}

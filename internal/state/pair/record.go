@@ -20,7 +20,7 @@ const LabelPrefix = state.PairLabelPrefix
 // session that an unmodified engine exposes in its API.
 const ChallengePrefix = "skep-pairing-"
 
-// MaxValueLen is the maximum length in bytes of a string in a Record, other than OpenPorts.
+// MaxValueLen is the maximum length in bytes of a string in a Record, other than OpenPorts and Needs.
 const MaxValueLen = 1024
 
 // Record is the pairing state of one node.
@@ -42,6 +42,7 @@ type Record struct {
 	Images   Images
 	// ServesLoopback is set if its swarmd forwards loopback ports to its tasks.
 	ServesLoopback bool
+	Needs          Needs
 
 	// Held is set on a formerly paired engine that must not act on its promotion yet.
 	Held bool
@@ -75,6 +76,7 @@ func RecordOf(n *api.Node) Record {
 		OnlyManager:     l[state.PairOnlyManagerLabel],
 		ServesLoopback:  l[state.PairLoopbackLabel] != "",
 		StoppingUntil:   stoppingUntil,
+		Needs:           Needs{Met: state.NeedSet(l[state.PairNeedsMetLabel]), Missing: state.NeedSet(l[state.PairNeedsMissingLabel])},
 	}
 }
 
@@ -93,6 +95,8 @@ func WithRecord(n *api.Node, r Record) *api.Node {
 		state.PairReadSocketIDLabel: r.Redirect.ReadSocketID,
 		state.PairNoImagesLabel:     r.Images.Problem,
 		state.PairCopiesLabel:       r.Images.Copies,
+		state.PairNeedsMetLabel:     string(r.Needs.Met),
+		state.PairNeedsMissingLabel: string(r.Needs.Missing),
 	}
 	if r.Manager {
 		stored[state.PairManagerLabel] = "true"

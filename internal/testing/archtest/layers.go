@@ -67,6 +67,7 @@ var layers = map[string]int{
 	"internal/docker/support":       4,
 
 	"internal/access":              5,
+	"internal/docker/taskfiles":    5,
 	"internal/state/collection":    5,
 	"internal/volumes/imagevolume": 5,
 
@@ -126,6 +127,7 @@ var layers = map[string]int{
 
 	"internal/workload/readiness": 7,
 
+	"internal/docker/hostsettings": 7,
 	"internal/workload/startcheck": 7,
 	"internal/workload/routing":    7,
 

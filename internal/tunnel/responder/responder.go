@@ -28,7 +28,7 @@ const (
 	maxQueries = 16
 )
 
-// Config configures a Responder. All fields but Disk, Engine, Move, ReadCheck, Sites and NoExec are required.
+// Config configures a Responder. All fields but Disk, Engine, Host, Move, ReadCheck, Sites and NoExec are required.
 type Config struct {
 	// Find returns a running task of this node.
 	Find func(ctx context.Context, taskID string) (tunnel.Task, error)
@@ -45,6 +45,8 @@ type Config struct {
 	Backup func(context.Context, *skep.NodeBackupRequest) (*skep.NodeBackupReply, error)
 	// ReadCheck returns the last result of the health check of a task. It is nil without a paired engine.
 	ReadCheck func(ctx context.Context, taskID string) (*skep.NodeCheck, error)
+	// Host takes a step for the tasks with host settings. It is nil without a paired engine.
+	Host func(context.Context, *skep.NodeHostRequest) (*skep.NodeHostReply, error)
 	// NoExec refuses commands, forwarded connections and input for one-off tasks.
 	NoExec bool
 	Log    *slog.Logger
@@ -186,6 +188,8 @@ func (r *Responder) answer(ctx context.Context, s *session, request *skep.Manage
 		return r.query(s, account, func() (*skep.NodeMessage, error) { return r.answerForSites(ctx, request) })
 	case *skep.ManagerMessage_ReadCheck:
 		return r.query(s, account, func() (*skep.NodeMessage, error) { return r.readCheck(ctx, m.ReadCheck) })
+	case *skep.ManagerMessage_Host:
+		return r.query(s, account, func() (*skep.NodeMessage, error) { return r.answerForHost(ctx, m.Host) })
 	case *skep.ManagerMessage_MeasureDisk, *skep.ManagerMessage_PruneImages, *skep.ManagerMessage_ListVolumes,
 		*skep.ManagerMessage_TakeInventory, *skep.ManagerMessage_InspectMounts:
 		return r.query(s, account, func() (*skep.NodeMessage, error) { return r.answerForDisk(ctx, request) })

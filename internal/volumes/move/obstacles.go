@@ -9,6 +9,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/state"
 	"skep/internal/state/collection"
+	"skep/internal/state/pair"
 	"skep/internal/volumes/claims"
 	"skep/internal/volumes/operation"
 	"skep/model"
@@ -113,6 +114,9 @@ func (v *survey) atDestination(g group, m *skep.VolumeMove) []string {
 			obstacles = append(obstacles, fmt.Sprintf("node %s does not meet the constraints of service %s (%s): "+
 				"label the node or remove the constraint; a task stays with its data without one",
 				host, store.NameOf(svc), strings.Join(spec.GetPlacement().GetConstraints(), ", ")))
+		case len(pair.LacksNow(n, spec)) > 0:
+			obstacles = append(obstacles, fmt.Sprintf("node %s lacks %s, which service %s needs: choose another node",
+				host, state.NeedsText(pair.LacksNow(n, spec)), store.NameOf(svc)))
 		case !model.Suits(n, spec):
 			obstacles = append(obstacles, fmt.Sprintf("node %s lacks the platform or the socket that service %s needs: "+
 				"choose another node", host, store.NameOf(svc)))

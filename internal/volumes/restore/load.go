@@ -8,6 +8,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/docker/hostsettings"
 	"skep/internal/state"
 	"skep/internal/volumes/operation"
 	"skep/model"
@@ -88,7 +89,7 @@ func (rs *Restorer) startJob(ctx context.Context, spec *api.ServiceSpec) (*api.T
 	if err != nil {
 		return nil, err
 	}
-	created, err := rs.CreateService(ctx, &api.CreateServiceRequest{Spec: spec})
+	created, err := rs.CreateService(hostsettings.Allow(ctx), &api.CreateServiceRequest{Spec: spec})
 	if err != nil {
 		return nil, err
 	}

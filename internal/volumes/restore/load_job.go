@@ -10,6 +10,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/docker/hostsettings"
 	"skep/internal/state"
 	"skep/internal/state/pair"
 	"skep/internal/volumes/claims"
@@ -56,7 +57,10 @@ func loadJob(
 		return nil, nil, model.Errorf(model.Precondition, "the service no longer mounts volume %s: run the restore again", unmounted[0])
 	}
 	c.Mounts = mounts
-	c.Labels = nil // a proxy could route to the task
+	settings := hostsettings.ForOneOff(task)
+	settings.NetworkOf, settings.AfterHealthy = "", false // the job has no network
+	c.Labels = nil                                        // a proxy could route to the task
+	state.SetHostSettings(c, settings)
 	c.Healthcheck = &api.HealthConfig{Test: []string{"NONE"}}
 	c.Tty = false
 	task.Networks = nil

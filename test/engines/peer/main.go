@@ -38,6 +38,8 @@ const usage = `usage: peer                 serve on port 8080, until SIGTERM; /c
        peer resolve NAME   print the addresses of a name
        peer resolver ADDR SERVER  relay DNS queries to a server
        peer cat FILE       print a file, with its mode and owner
+       peer open FILE      open a file, such as a device, for writing
+       peer gate SOCKET ENGINE  relay the Docker API, and withhold the answer that the file "trap" names
        peer env            print the environment
        peer exit STATUS    end
        peer deaf           wait for ever and ignore SIGTERM
@@ -134,6 +136,15 @@ func run(args []string) error {
 		return relayDNS(address, server)
 	case "cat":
 		return show(what)
+	case "open":
+		f, err := os.OpenFile(what, os.O_RDWR, 0)
+		if err != nil {
+			return err
+		}
+		fmt.Println("opened", what)
+		return f.Close()
+	case "gate":
+		return gate(args[1], args[2])
 	case "env":
 		fmt.Println(strings.Join(os.Environ(), "\n"))
 		return nil

@@ -1,0 +1,57 @@
+package guard
+
+import (
+	"skep/api"
+	"skep/internal/access"
+	"skep/internal/access/volumes"
+	"skep/internal/state"
+	"skep/internal/volumes/claims"
+	"skep/store"
+)
+
+// Host settings amount to root on a node. No grant allows them, or a way to decide what such a service runs.
+
+// checkHostService refuses any change to an existing service with host settings, including one that removes them.
+func checkHostService(c *access.Caller, svc *api.Service) error {
+	if !state.HasHostSettings(svc.GetSpec().GetTask()) {
+		return nil
+	}
+	return c.Admit(access.Admins, "changing or running a service with devices or other host settings")
+}
+
+// hostServiceData refuses a mount through which the caller could write to the data of such a service.
+func (k *specCheck) hostServiceData(path string, m *api.Mount) {
+	if m.GetReadonly() || state.HasHostSettings(k.service.GetTask()) {
+		return
+	}
+	for other := range k.snapshot.Services.All() {
+		// An update may not have replaced all tasks yet, and may be rolled back.
+		for _, spec := range append(runningSpecs(k.snapshot, other), rollbackTarget(other)) {
+			if state.HasHostSettings(spec.GetTask()) && sharesData(k.snapshot, k.service, m, spec) {
+				k.refuse(path, "writes to the data of a service with devices or other host settings")
+				return
+			}
+		}
+	}
+}
+
+func rollbackTarget(svc *api.Service) *api.ServiceSpec {
+	if svc.GetUpdateStatus().GetState() == api.UpdateStatus_COMPLETED {
+		return nil
+	}
+	return svc.GetPreviousSpec()
+}
+
+// sharesData reports whether the mount m of a spec overlaps with a volume or a folder of another.
+func sharesData(s *store.Snapshot, spec *api.ServiceSpec, m *api.Mount, other *api.ServiceSpec) bool {
+	if volumes.Named(m) {
+		return mountOf(s, volumes.Names(s, spec, m), other) != ""
+	}
+	for _, o := range other.GetTask().GetContainer().GetMounts() {
+		bothFolders := m.GetType() == api.Mount_BIND && claims.KindOf(nil, o) == claims.Folder
+		if bothFolders && (claims.Within(m.GetSource(), o.GetSource()) || claims.Within(o.GetSource(), m.GetSource())) {
+			return true
+		}
+	}
+	return false
+}

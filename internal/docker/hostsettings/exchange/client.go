@@ -1,0 +1,61 @@
+package exchange
+
+import (
+	"context"
+
+	"github.com/containerd/errdefs"
+	"github.com/moby/moby/api/types/container"
+	"github.com/moby/moby/client"
+
+	"skep/api/skep"
+)
+
+// startClient starts a container in the network of its owner unless it has started before, and says how far it is.
+func startClient(ctx context.Context, docker *client.Client, r *skep.ClientStart) (*skep.NodeHostReply, error) {
+	c, err := inspect(ctx, docker, r.Name)
+	if err != nil {
+		return nil, err
+	}
+	if c.State.Status == container.StateCreated {
+		owner, err := docker.ContainerInspect(ctx, r.NetworkOf, client.ContainerInspectOptions{})
+		if err != nil || !isReady(owner.Container.State, r.AfterHealthy) {
+			return &skep.NodeHostReply{Client: skep.NodeHostReply_WAITING}, ignoreNotFound(err)
+		}
+		_, err = docker.ContainerStart(ctx, c.ID, client.ContainerStartOptions{})
+		if errdefs.IsInvalidArgument(err) || errdefs.IsInternal(err) || errdefs.IsNotFound(err) || errdefs.IsPermissionDenied(err) {
+			return nil, refusal{err}
+		}
+		if err != nil {
+			return nil, err
+		}
+		if c, err = inspect(ctx, docker, c.ID); err != nil {
+			return nil, err
+		}
+	}
+	reply := &skep.NodeHostReply{ContainerId: c.ID, ExitCode: int32(c.State.ExitCode)}
+	switch {
+	case !c.State.Running && c.State.ExitCode != 0:
+		reply.Client = skep.NodeHostReply_EXITED
+	case !c.State.Running, isReady(c.State, true):
+		reply.Client = skep.NodeHostReply_STARTED
+	case c.State.Health.Status == container.Unhealthy:
+		reply.Client = skep.NodeHostReply_UNHEALTHY
+		_, err = docker.ContainerStop(ctx, c.ID, client.ContainerStopOptions{})
+	default:
+		reply.Client = skep.NodeHostReply_STARTING
+	}
+	return reply, err
+}
+
+func inspect(ctx context.Context, docker *client.Client, name string) (container.InspectResponse, error) {
+	r, err := docker.ContainerInspect(ctx, name, client.ContainerInspectOptions{})
+	if errdefs.IsNotFound(err) {
+		return r.Container, errGone
+	}
+	return r.Container, err
+}
+
+// isReady reports whether a container runs and, if that is asked for and it has a health check, is healthy.
+func isReady(s *container.State, healthy bool) bool {
+	return s.Running && (!healthy || s.Health == nil || s.Health.Status == container.Healthy)
+}

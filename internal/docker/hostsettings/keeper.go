@@ -1,0 +1,110 @@
+package hostsettings
+
+import (
+	"context"
+	"log/slog"
+	"sync"
+	"time"
+
+	"skep/api"
+	"skep/internal/state"
+	"skep/internal/state/pair"
+	"skep/store"
+)
+
+// Keeper takes the tasks with host settings through their steps. All fields are required.
+type Keeper struct {
+	Store *store.Store
+	Ask   Ask
+	Log   *slog.Logger
+}
+
+// Run works until ctx is done. Only the leader runs it. Each machine has a goroutine, so that one which hangs delays no other.
+func (k *Keeper) Run(ctx context.Context) error {
+	s, changes := k.Store.SubscribeWhere(concernsKeeper, 1,
+		store.KindKey(store.KindTask), store.KindKey(store.KindService), store.KindKey(store.KindNode))
+	defer changes.Close()
+	machines := map[string]*machine{} // by the engine's node ID
+	var running sync.WaitGroup
+	defer running.Wait()
+	for {
+		for m := range pair.Machines(s.Nodes.Get, s.Nodes.All()) {
+			if id := m.Engine.GetId(); m.Paired() && machines[id] == nil {
+				added := &machine{Keeper: k, id: id, wake: make(chan struct{}, 1)}
+				machines[id] = added
+				running.Go(func() { added.run(ctx) })
+			}
+		}
+		var retry <-chan time.Time
+		for id, m := range machines {
+			if _, exists := s.Nodes.Get(id); !exists {
+				close(m.wake)
+				delete(machines, id)
+				continue
+			}
+			if !k.tidy(ctx, s, id) {
+				retry = time.After(retryInterval)
+			}
+			select {
+			case m.wake <- struct{}{}:
+			default:
+			}
+		}
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-retry:
+		case <-changes.Ready():
+		}
+		s = changes.Resync()
+	}
+}
+
+func concernsKeeper(c store.Change) bool {
+	for _, object := range []store.Object{c.Old, c.New} {
+		switch o := object.(type) {
+		case *api.Node:
+			if pair.PartnerID(o) != "" {
+				return true
+			}
+		case *api.Service:
+			if state.HasHostSettings(o.GetSpec().GetTask()) {
+				return true
+			}
+		case *api.Task:
+			if state.HasHostSettings(o.GetSpec()) || state.AttachedFor(o) != "" {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// tidy makes the changes for which a node's swarmd is not needed. It reports whether they were stored.
+func (k *Keeper) tidy(ctx context.Context, s *store.Snapshot, nodeID string) (stored bool) {
+	stored = true
+	for seen := range s.TasksOn(nodeID) {
+		if !isSpent(s, seen) && !hasLostOwner(s, seen) {
+			continue
+		}
+		stored = k.write(ctx, func(tx *store.Tx) error {
+			switch t, _ := tx.Tasks.Get(seen.GetId()); {
+			case isSpent(tx.Snapshot, t):
+				return tx.Delete(t)
+			case hasLostOwner(tx.Snapshot, t):
+				return tx.Update(stoppedWithOwner(t))
+			}
+			return nil
+		}) && stored
+	}
+	return stored
+}
+
+// write logs a failure, and reports whether there was none.
+func (k *Keeper) write(ctx context.Context, f func(*store.Tx) error) bool {
+	err := k.Store.Update(ctx, f)
+	if err != nil && ctx.Err() == nil {
+		k.Log.WarnContext(ctx, "failed to store a step of a task with host settings; retrying", slog.Any("error", err))
+	}
+	return err == nil
+}

@@ -1,0 +1,220 @@
+package hostsettings
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/internal/state"
+	"skep/internal/state/pair"
+	"skep/model"
+	"skep/store"
+)
+
+const (
+	// surveyInterval is how soon the leader notices that a device of a running task is gone.
+	surveyInterval = 10 * time.Second
+	// retryInterval applies while a task waits.
+	retryInterval = time.Second
+	// stepTimeout leaves an engine the time to fill a new volume from the image.
+	stepTimeout = 5 * time.Minute
+)
+
+// machine does the Keeper's work on one paired engine.
+type machine struct {
+	*Keeper
+	id string
+	// wake is closed when the node has been removed.
+	wake chan struct{}
+
+	surveyed   []state.Need
+	surveyedAt time.Time
+	cleaned    *skep.HostCleanup
+}
+
+func (m *machine) run(ctx context.Context) {
+	var due <-chan time.Time
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case _, exists := <-m.wake:
+			if !exists {
+				return
+			}
+		case <-due:
+		}
+		due = nil
+		if wait := m.pass(ctx); wait > 0 {
+			due = time.After(wait)
+		}
+	}
+}
+
+func (m *machine) current() pair.Machine {
+	s := m.Store.Read()
+	n, _ := s.Nodes.Get(m.id)
+	return pair.MachineOf(s.Nodes.Get, n)
+}
+
+// pass takes the next step of each task. It returns when to look again, or 0 if only a change can bring new work.
+func (m *machine) pass(ctx context.Context) time.Duration {
+	s, node := m.Store.Read(), m.current().Engine
+	needs := needsToSurvey(s, node)
+	if len(needs) == 0 || model.NodeLost(node) {
+		return 0
+	}
+	var waiting []*api.Task
+	for t := range s.TasksOn(m.id) {
+		if awaitsSwarmd(t) {
+			waiting = append(waiting, t)
+			needs = append(needs, state.NeedsOf(t.GetSpec())...)
+		}
+	}
+	lacking, err := m.survey(ctx, state.NeedSetOf(needs).All(), len(waiting) > 0)
+	slices.SortFunc(waiting, model.ByCreation)
+	for _, t := range waiting {
+		missing := common(state.NeedsOf(t.GetSpec()), lacking)
+		switch {
+		case err != nil:
+			m.noteFailure(ctx, t, err)
+		case len(missing) > 0 && t.GetStatus().GetState() < api.TaskState_STARTING:
+			m.noteObstacle(ctx, t, fmt.Sprintf("node %s lacks %s", state.NodeName(node), state.NeedsText(missing)))
+		case state.HostSettingsOf(t.GetSpec()).NetworkOf != "":
+			m.advanceClient(ctx, t)
+		default:
+			m.exchange(ctx, t)
+		}
+	}
+	if err == nil {
+		m.cleanUp(ctx)
+	}
+	if len(waiting) > 0 {
+		return retryInterval
+	}
+	return surveyInterval
+}
+
+// awaitsSwarmd reports whether t, which may be nil, is wanted, has its placeholder, and is not yet left to its engine.
+func awaitsSwarmd(t *api.Task) bool {
+	reached := t.GetStatus().GetState()
+	prepared := state.AwaitsExchange(t) || reached == api.TaskState_READY || reached == api.TaskState_STARTING
+	return prepared && state.HeldForHost(t) && model.Wanted(state.DesiredOnNode(t))
+}
+
+// survey asks for the needs that the machine lacks, and records them. Unless that is urgent or due, it does nothing.
+func (m *machine) survey(ctx context.Context, needs []state.Need, urgent bool) ([]state.Need, error) {
+	if !urgent && slices.Equal(needs, m.surveyed) && time.Since(m.surveyedAt) < surveyInterval {
+		return nil, nil
+	}
+	lacking, err := m.Ask.survey(ctx, m.current(), needs)
+	if err != nil {
+		return nil, err
+	}
+	m.surveyed, m.surveyedAt = needs, time.Now()
+	m.write(ctx, func(tx *store.Tx) error {
+		n, _ := tx.Nodes.Get(m.id)
+		for _, o := range recordNeeds(tx.Snapshot, n, needs, lacking) {
+			if err := tx.Update(o); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	return lacking, nil
+}
+
+// exchange has the node replace the placeholder of t.
+func (m *machine) exchange(ctx context.Context, t *api.Task) {
+	request, err := exchangeOf(m.Store.Read(), t)
+	if err != nil {
+		m.edit(ctx, t, func(t *api.Task) { setState(t, api.TaskState_REJECTED, "preparing", err.Error()) })
+		return
+	}
+	reply, err := m.Ask.send(ctx, m.current(), &skep.NodeHostRequest{Step: &skep.NodeHostRequest_Exchange{Exchange: request}}, stepTimeout)
+	if err != nil {
+		m.noteFailure(ctx, t, err)
+		return
+	}
+	m.edit(ctx, t, func(t *api.Task) {
+		if reply.GetRefusal() != "" {
+			setState(t, api.TaskState_REJECTED, "preparing", reply.GetRefusal())
+			return
+		}
+		setState(t, api.TaskState_READY, "prepared", "")
+		if state.NetworkOwner(t) == "" {
+			state.SetHostApplied(t)
+		}
+	})
+}
+
+// cleanUp tells the node which tasks there are, if that has changed. Only this goroutine has containers exchanged, so
+// the node cannot have one that is newer than the list.
+func (m *machine) cleanUp(ctx context.Context) {
+	cleanup := &skep.HostCleanup{}
+	for _, t := range slices.SortedFunc(m.Store.Read().TasksOn(m.id), model.ByCreation) {
+		switch {
+		case !state.HasHostSettings(t.GetSpec()):
+		case model.Terminal(t.GetStatus().GetState()):
+			cleanup.Ended = append(cleanup.Ended, t.GetId())
+		default:
+			cleanup.Live = append(cleanup.Live, t.GetId())
+		}
+	}
+	if proto.Equal(cleanup, m.cleaned) {
+		return
+	}
+	request := &skep.NodeHostRequest{Step: &skep.NodeHostRequest_Cleanup{Cleanup: cleanup}}
+	if _, err := m.Ask.send(ctx, m.current(), request, stepTimeout); err == nil { // otherwise the next pass tries again
+		m.cleaned = cleanup
+	}
+}
+
+// edit changes the stored task, unless it has ended or been stopped meanwhile. change gets a copy with its own status.
+func (m *machine) edit(ctx context.Context, seen *api.Task, change func(*api.Task)) {
+	m.write(ctx, func(tx *store.Tx) error {
+		stored, _ := tx.Tasks.Get(seen.GetId())
+		if !awaitsSwarmd(stored) {
+			return nil
+		}
+		t := model.Shallow(stored)
+		t.Status = model.Shallow(t.Status)
+		change(t)
+		if t.Status.State != stored.Status.State {
+			// The node's clock dates the other states, and may differ from the leader's.
+			waited := max(tx.Now().Sub(model.StateChangedAt(stored)), 0)
+			t.Status.Timestamp = timestamppb.New(stored.Status.GetTimestamp().AsTime().Add(waited))
+			t.Status.AppliedAt = timestamppb.New(tx.Now())
+		}
+		if proto.Equal(t, stored) {
+			return nil
+		}
+		return tx.Update(t)
+	})
+}
+
+func setState(t *api.Task, to api.TaskState, message, failure string) {
+	t.Status.State, t.Status.Message, t.Status.Err = to, message, failure
+}
+
+// noteObstacle stores why t waits.
+func (m *machine) noteObstacle(ctx context.Context, t *api.Task, obstacle string) {
+	m.edit(ctx, t, func(t *api.Task) { t.Status.Err = obstacle })
+}
+
+// noteFailure stores why the node could not be asked. The step is repeated.
+func (m *machine) noteFailure(ctx context.Context, t *api.Task, err error) {
+	current := m.current()
+	node := state.NodeName(current.Engine)
+	if model.NodeLost(current.Swarmd) {
+		m.noteObstacle(ctx, t, "swarmd on node "+node+" is down, and the task cannot get its host settings without it")
+		return
+	}
+	m.noteObstacle(ctx, t, fmt.Sprintf("swarmd on node %s has not applied its host settings: %.500s", node, err))
+}

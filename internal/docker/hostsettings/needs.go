@@ -1,0 +1,177 @@
+package hostsettings
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/internal/state"
+	"skep/internal/state/pair"
+	"skep/internal/workload/pin"
+	"skep/model"
+	"skep/store"
+)
+
+// This file keeps the record of the needs that each node meets.
+
+const surveyTimeout = 15 * time.Second
+
+// Ask sends a request to the swarmd of a machine and returns its reply.
+type Ask func(context.Context, pair.Machine, *skep.ManagerMessage) (*skep.NodeMessage, error)
+
+func (ask Ask) send(ctx context.Context, m pair.Machine, r *skep.NodeHostRequest, timeout time.Duration) (*skep.NodeHostReply, error) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	reply, err := ask(ctx, m, &skep.ManagerMessage{Message: &skep.ManagerMessage_Host{Host: r}})
+	return reply.GetHost(), err
+}
+
+// survey returns those of needs that m lacks now.
+func (ask Ask) survey(ctx context.Context, m pair.Machine, needs []state.Need) ([]state.Need, error) {
+	request := &skep.NodeHostRequest{Step: &skep.NodeHostRequest_Survey{Survey: &skep.HostSurvey{Needs: convert[string](needs)}}}
+	reply, err := ask.send(ctx, m, request, surveyTimeout)
+	if model.KindOf(err) == model.Unimplemented {
+		return []state.Need{state.NeedSwarmd}, nil
+	}
+	return convert[state.Need](reply.GetLacking()), err
+}
+
+func convert[To, From ~string](from []From) (to []To) {
+	for _, text := range from {
+		to = append(to, To(text))
+	}
+	return to
+}
+
+// metOf returns the needs that a survey has confirmed.
+func metOf(needs, lacking []state.Need) []state.Need {
+	if slices.Contains(lacking, state.NeedSwarmd) {
+		return nil
+	}
+	return without(needs, lacking)
+}
+
+func without(needs, others []state.Need) []state.Need {
+	return slices.DeleteFunc(slices.Clone(needs), func(n state.Need) bool { return slices.Contains(others, n) })
+}
+
+func common(needs, others []state.Need) []state.Need { return without(needs, without(needs, others)) }
+
+// Survey adds to the facts of each service with host settings what the paired nodes say about its needs.
+func Survey(ctx context.Context, s *store.Snapshot, ask Ask, services []*skep.StackService) {
+	var all []state.Need
+	for _, service := range services {
+		all = append(all, state.NeedsOf(service.GetSpec().GetTask())...)
+	}
+	machines := slices.DeleteFunc(slices.Collect(pair.Machines(s.Nodes.Get, s.Nodes.All())), func(m pair.Machine) bool {
+		return len(all) == 0 || !m.Paired() || model.NodeLost(m.Engine)
+	})
+	lacking, errs := make([][]state.Need, len(machines)), make([]error, len(machines))
+	var calls sync.WaitGroup
+	for i, m := range machines {
+		calls.Go(func() { lacking[i], errs[i] = ask.survey(ctx, m, state.NeedSetOf(all).All()) })
+	}
+	calls.Wait()
+	for _, service := range services {
+		needs := state.NeedsOf(service.GetSpec().GetTask())
+		for i, m := range machines {
+			if len(needs) == 0 || errs[i] != nil {
+				continue
+			}
+			if service.MountFacts == nil {
+				service.MountFacts = &skep.MountFacts{}
+			}
+			service.MountFacts.Needs = append(service.MountFacts.Needs, &skep.NodeNeeds{
+				NodeId:  m.Engine.GetId(),
+				Met:     convert[string](metOf(needs, lacking[i])),
+				Lacking: convert[string](common(needs, lacking[i])),
+			})
+		}
+	}
+}
+
+// Lacking returns what n lacks for a task, according to a [Survey]. For a node that has not answered, it goes by the record.
+func Lacking(facts *skep.MountFacts, n *api.Node, task *api.TaskSpec) (_ []state.Need, answered bool) {
+	for _, answer := range facts.GetNeeds() {
+		if answer.NodeId == n.GetId() {
+			return convert[state.Need](answer.Lacking), true
+		}
+	}
+	return pair.LacksNow(n, task), false
+}
+
+// RecordSurvey adds what a [Survey] has confirmed to the record. A deploy does that before it writes a service, which
+// would otherwise fit on no node for a moment. The result may be old by then, so it takes nothing away.
+func RecordSurvey(tx *store.Tx, facts *skep.MountFacts) error {
+	for _, answer := range facts.GetNeeds() {
+		n, _ := tx.Nodes.Get(answer.NodeId)
+		record := pair.RecordOf(n)
+		met := state.NeedSetOf(append(record.Needs.Met.All(), convert[state.Need](answer.Met)...))
+		if met == record.Needs.Met || record.Swarmd == "" {
+			continue
+		}
+		record.Needs.Met = met
+		if err := tx.Update(pair.WithRecord(n, record)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// needsToSurvey returns what n is asked for: the needs of all services, and what it is recorded to meet.
+func needsToSurvey(s *store.Snapshot, n *api.Node) []state.Need {
+	needs := pair.RecordOf(n).Needs.Met.All()
+	for svc := range s.Services.All() {
+		needs = slices.Concat(needs, state.NeedsOf(svc.GetSpec().GetTask()), state.NeedsOf(svc.GetPreviousSpec().GetTask()))
+	}
+	return state.NeedSetOf(needs).All()
+}
+
+// residentNeeds returns the needs of the services that stay on n while it lacks one: those that are pinned to it, and
+// the global ones that have been there.
+func residentNeeds(s *store.Snapshot, n *api.Node) (needs []state.Need) {
+	for svc := range s.Services.All() {
+		if task := svc.GetSpec().GetTask(); pin.Node(task) == n.GetId() {
+			needs = append(needs, state.NeedsOf(task)...)
+		}
+	}
+	for t := range s.TasksOn(n.GetId()) {
+		svc, _ := s.Services.Get(t.GetServiceId())
+		if model.IsGlobal(svc.GetSpec()) {
+			needs = append(needs, state.NeedsOf(svc.GetSpec().GetTask())...)
+		}
+	}
+	return needs
+}
+
+// recordNeeds returns the writes that store the Keeper's own survey of n. They also restart the running tasks whose
+// device has returned, because a container keeps the device that it had at its start.
+func recordNeeds(s *store.Snapshot, n *api.Node, asked, lacking []state.Need) (writes []store.Object) {
+	record := pair.RecordOf(n)
+	before := record.Needs
+	gone := without(lacking, residentNeeds(s, n))
+	met := slices.Concat(without(before.Met.All(), gone), metOf(asked, lacking))
+	missing := common(lacking, met)
+	record.Needs = pair.Needs{Met: state.NeedSetOf(met), Missing: state.NeedSetOf(missing)}
+	if record.Needs == before || record.Swarmd == "" {
+		return nil
+	}
+	returned := metOf(before.Missing.All(), lacking)
+	for t := range s.TasksOn(n.GetId()) {
+		needs := state.NeedsOf(t.GetSpec())
+		i := slices.IndexFunc(returned, func(need state.Need) bool {
+			_, isDevice := need.Name(state.NeedDevice)
+			return isDevice && slices.Contains(needs, need)
+		})
+		runs := t.GetDesiredState() == api.TaskState_RUNNING && t.GetStatus().GetState() == api.TaskState_RUNNING
+		if i >= 0 && runs {
+			t = model.Shallow(t)
+			state.SetStopped(t, state.Stop{Code: state.StopDeviceReturned, Name: string(returned[i])})
+			writes = append(writes, t)
+		}
+	}
+	return append(writes, pair.WithRecord(n, record))
+}

@@ -1,0 +1,38 @@
+package health
+
+import (
+	"fmt"
+	"slices"
+
+	"skep/api"
+	"skep/internal/health/problem"
+	"skep/internal/health/site"
+	"skep/internal/state"
+	"skep/internal/state/pair"
+	"skep/store"
+)
+
+// checkDevices reports the services that run on although their node has lost what their host settings need. A task
+// that waits for it is reported like any other that cannot start.
+func (h *check) checkDevices() {
+	if h.Snapshot == nil {
+		return
+	}
+	services := slices.DeleteFunc(slices.Collect(h.Snapshot.Services.All()), func(svc *api.Service) bool {
+		return !state.HasHostSettings(svc.GetSpec().GetTask())
+	})
+	for _, svc := range services {
+		for _, t := range site.RunningTasks(h.Snapshot, svc) {
+			n, _ := h.Snapshot.Nodes.Get(t.GetNodeId())
+			missing := pair.RecordOf(n).Needs.Missing
+			if lacking := slices.DeleteFunc(state.NeedsOf(t.GetSpec()), func(need state.Need) bool { return !missing.Has(need) }); len(lacking) > 0 {
+				h.report(finding{
+					kind: problem.DeviceMissing, about: ofService(svc),
+					what: fmt.Sprintf("service %s has lost %s", store.NameOf(svc), state.NeedsText(lacking)),
+					why:  fmt.Sprintf("node %s no longer has it, and the task still runs there", state.NodeName(n)),
+				})
+				break
+			}
+		}
+	}
+}

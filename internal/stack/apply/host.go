@@ -1,0 +1,213 @@
+package apply
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/internal/access"
+	"skep/internal/docker/hostsettings"
+	"skep/internal/stack/object"
+	"skep/internal/state"
+	"skep/internal/state/pair"
+	"skep/internal/workload/pin"
+	"skep/model"
+	"skep/store"
+)
+
+// This file places the services that have host settings.
+
+// PinHostServices gives each such service its node, unless it is global or none fits. The leader does that when it
+// receives a stack, so that the scheduler can keep the services that share its volumes there, whichever starts first.
+func (r *Request) PinHostServices(s *store.Snapshot) {
+	for _, service := range r.Services {
+		spec := service.Spec
+		if !state.HasHostSettings(spec.GetTask()) || model.IsGlobal(spec) || pin.Node(spec.Task) != "" {
+			continue
+		}
+		if n := hostNode(s, r.networkGroup(s, service)); n != nil {
+			pin.Add(spec.Task, n.GetId())
+		}
+	}
+}
+
+// networkGroup returns a service with those that use the same network, including the deployed ones that the request leaves out.
+func (r *Request) networkGroup(s *store.Snapshot, service *skep.StackService) []*skep.StackService {
+	all := slices.Clone(r.Services)
+	for _, v := range object.ServicesOf(s, r.Options.Name) {
+		stays := !r.Options.Prune || slices.Contains(r.Options.InactiveServices, store.NameOf(v))
+		if stays && !r.Declares(store.KindService, store.NameOf(v)) {
+			all = append(all, &skep.StackService{Spec: v.Spec})
+		}
+	}
+	return slices.DeleteFunc(all, func(other *skep.StackService) bool {
+		return state.NetworkGroup(other.Spec) != state.NetworkGroup(service.Spec)
+	})
+}
+
+// hostNode returns the node for a group, or nil. It never takes a service away from its data.
+func hostNode(s *store.Snapshot, group []*skep.StackService) *api.Node {
+	var best *api.Node
+	var bestRank []int
+	for m := range pair.Machines(s.Nodes.Get, s.Nodes.All()) {
+		n := m.Engine
+		if slices.ContainsFunc(group, func(member *skep.StackService) bool { return hostObstacle(s, member, n) != "" }) {
+			continue
+		}
+		some := func(is func(*skep.StackService) bool) bool { return slices.ContainsFunc(group, is) }
+		rank := ranks(
+			some(func(member *skep.StackService) bool { return livesOn(s, member.Spec, n) }),
+			isActive(n),
+			!some(func(member *skep.StackService) bool { return lacksPath(member.MountFacts, n) }),
+			pair.Role(n) == api.NodeRole_MANAGER,
+		)
+		if best == nil || cmp.Or(slices.Compare(rank, bestRank), strings.Compare(state.NodeName(n), state.NodeName(best))) < 0 {
+			best, bestRank = n, rank
+		}
+	}
+	return best
+}
+
+// ranks orders candidates by some advantages, the most important first.
+func ranks(advantages ...bool) []int {
+	rank := make([]int, len(advantages))
+	for i, has := range advantages {
+		if !has {
+			rank[i] = 1
+		}
+	}
+	return rank
+}
+
+func lacksPath(facts *skep.MountFacts, n *api.Node) bool {
+	_, lacking := nodesByPaths(facts)
+	return lacking[n.GetId()] != ""
+}
+
+// livesOn reports whether the deployed version of a service is pinned to n, or runs there.
+func livesOn(s *store.Snapshot, spec *api.ServiceSpec, n *api.Node) bool {
+	old, _ := s.Services.Named(spec.Annotations.Name)
+	if pinned := pin.Node(old.GetSpec().GetTask()); pinned != "" {
+		return pinned == n.GetId()
+	}
+	return slices.ContainsFunc(object.RunningTasks(s, old), func(t *api.Task) bool { return t.GetNodeId() == n.GetId() })
+}
+
+// hostObstacle says why a service cannot be pinned to n, or returns "". It continues a sentence about the node. A
+// service stays where it is while a device is unplugged.
+func hostObstacle(s *store.Snapshot, service *skep.StackService, n *api.Node) string {
+	spec := service.Spec
+	if !model.MeetsConstraints(n, spec.Task.GetPlacement()) {
+		return "does not meet the constraints of " + spec.Annotations.Name
+	}
+	old, _ := s.Services.Named(spec.Annotations.Name)
+	had := state.NeedSetOf(state.NeedsOf(old.GetSpec().GetTask()))
+	lacking, _ := hostsettings.Lacking(service.MountFacts, n, spec.Task)
+	if pin.Node(old.GetSpec().GetTask()) == n.GetId() && len(slices.DeleteFunc(lacking, had.Has)) == 0 {
+		return ""
+	}
+	if lack := lackOf(s, service, n); lack != "" {
+		return lack
+	}
+	homes := slices.DeleteFunc(dataNodes(s, spec), func(id string) bool {
+		home, exists := s.Nodes.Get(id)
+		return !exists || !model.MeetsConstraints(home, spec.Task.GetPlacement())
+	})
+	if len(homes) > 0 && !slices.Contains(homes, n.GetId()) {
+		return "does not have the data of " + spec.Annotations.Name + ", which 'swarmctl volume move' can bring there"
+	}
+	return ""
+}
+
+// lackOf says what n lacks now for the host settings of a service, or returns "".
+func lackOf(s *store.Snapshot, service *skep.StackService, n *api.Node) string {
+	switch lacking, answered := hostsettings.Lacking(service.MountFacts, n, service.Spec.Task); {
+	case len(lacking) == 0:
+		return ""
+	case !pair.MachineOf(s.Nodes.Get, n).Paired():
+		return "lacks " + string(state.NeedSwarmd)
+	case !answered:
+		return "has not answered whether it has " + state.NeedsText(lacking)
+	default:
+		return "lacks " + state.NeedsText(lacking)
+	}
+}
+
+// recordHostNeeds stores what the nodes have said about the needs of the services.
+func (d *Deployment) recordHostNeeds() error {
+	if !slices.ContainsFunc(d.Services, func(s *skep.StackService) bool { return len(s.GetMountFacts().GetNeeds()) > 0 }) {
+		return nil
+	}
+	ctx := context.Background() // the caller's rights do not apply to the leader's records
+	return d.store.Update(ctx, func(tx *store.Tx) error {
+		for _, service := range d.Services {
+			if err := hostsettings.RecordSurvey(tx, service.MountFacts); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+// reviewHostSettings refuses a new version that no node could start, and adds the notes about a service with host settings.
+func (d *Deployment) reviewHostSettings(ctx context.Context, s *store.Snapshot, old *api.Service, spec *api.ServiceSpec, change *skep.StackChange) error {
+	if !state.HasHostSettings(spec.Task) || d.Options.Rollback {
+		return nil
+	}
+	if access.From(ctx).Restricted() { // the guard refuses any write, and a retry must not block the other services
+		if change.Action == skep.StackChange_RETRY || change.Action == skep.StackChange_RESUME {
+			change.Action = skep.StackChange_NONE
+			change.Warnings = append(change.Warnings, "it has failed, and only an admin can start a service with host settings again")
+		}
+		return nil
+	}
+	for reference := range model.SecretsOf(spec.Task) {
+		secret, _ := s.Secrets.Get(reference.ID)
+		if err := hostsettings.CheckSecret(secret); err != nil {
+			return err
+		}
+	}
+	fitting, obstacles := d.hostNodes(s, spec)
+	switch {
+	case len(fitting) == 0 && (old == nil || d.changesTasks(s, old, spec) || pin.Node(spec.Task) != pin.Node(old.Spec.Task)):
+		return model.Errorf(model.Precondition, "no node can run it: %s; provide what is missing, or remove the setting", obstacles)
+	case len(fitting) == 0:
+		change.Warnings = append(change.Warnings, "no node can start it at the moment: "+obstacles)
+	case !state.HasHostSettings(old.GetSpec().GetTask()):
+		object.AddNeutral(change, fmt.Sprintf("it has host settings, so it runs on %s; its ports are open only there, "+
+			"and its address changes with each task", strings.Join(fitting, " and ")))
+	}
+	return nil
+}
+
+// hostNodes names the nodes that can start a service now, and says why the others cannot.
+func (d *Deployment) hostNodes(s *store.Snapshot, spec *api.ServiceSpec) (fitting []string, _ string) {
+	service := d.byName[spec.Annotations.Name]
+	unplaced := !model.IsGlobal(spec) && pin.Node(spec.Task) == ""
+	var obstacles []string
+	for m := range pair.Machines(s.Nodes.Get, s.Nodes.All()) {
+		if !model.MeetsConstraints(m.Engine, spec.Task.GetPlacement()) {
+			continue
+		}
+		obstacle := lackOf(s, service, m.Engine)
+		for _, member := range d.networkGroup(s, service) {
+			if unplaced || !model.IsGlobal(spec) && !model.MeetsConstraints(m.Engine, member.Spec.Task.GetPlacement()) {
+				obstacle = cmp.Or(obstacle, hostObstacle(s, member, m.Engine))
+			}
+		}
+		if obstacle == "" {
+			fitting = append(fitting, state.NodeName(m.Engine))
+		} else {
+			obstacles = append(obstacles, state.NodeName(m.Engine)+" "+obstacle)
+		}
+	}
+	slices.Sort(fitting)
+	slices.Sort(obstacles)
+	return fitting, cmp.Or(strings.Join(obstacles[:min(len(obstacles), maxHostObstacles)], ", "), "none meets its constraints")
+}
+
+const maxHostObstacles = 5

@@ -1,0 +1,98 @@
+package state
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"skep/api"
+)
+
+// Need is something that a machine must have for a task with host settings, such as "device /dev/fuse".
+type Need string
+
+// NeedSwarmd is met by every swarmd that answers a survey.
+const NeedSwarmd Need = "an up-to-date swarmd with --engine"
+
+// The other needs consist of one of these and a name.
+const (
+	NeedDevice  = "device "
+	NeedCDI     = "CDI device "
+	NeedDriver  = "the container toolkit for "
+	NeedRuntime = "runtime "
+	NeedAddress = "address "
+)
+
+// AnyGPU follows NeedDriver if a request names no driver.
+const AnyGPU = "a GPU"
+
+// Name returns what follows a kind of need, and false if n is of another kind.
+func (n Need) Name(kind string) (string, bool) { return strings.CutPrefix(string(n), kind) }
+
+// Needs returns the needs of h, sorted.
+func (h HostSettings) Needs() []Need {
+	needs := []Need{NeedSwarmd}
+	add := func(kind, name string) { needs = append(needs, Need(kind+name)) }
+	for _, d := range h.Devices {
+		if d.IsCDI() {
+			add(NeedCDI, d.Source)
+		} else {
+			add(NeedDevice, d.Source)
+		}
+	}
+	for _, r := range slices.Concat(h.GPUs, h.ReservedDevices) {
+		if r.Driver != "cdi" {
+			add(NeedDriver, cmp.Or(r.Driver, AnyGPU))
+			continue
+		}
+		for _, id := range r.IDs {
+			add(NeedCDI, id)
+		}
+	}
+	if h.Runtime != "" {
+		add(NeedRuntime, h.Runtime)
+	}
+	for _, p := range h.Ports {
+		add(NeedAddress, p.Address)
+	}
+	slices.Sort(needs)
+	return slices.Compact(needs)
+}
+
+// NeedsOf returns the needs of a task, or nil if it has no host settings.
+func NeedsOf(spec *api.TaskSpec) []Need {
+	if !HasHostSettings(spec) {
+		return nil
+	}
+	return HostSettingsOf(spec).Needs()
+}
+
+// NeedsText lists needs in a sentence.
+func NeedsText(needs []Need) string { return joinNeeds(needs, " and ") }
+
+func joinNeeds(needs []Need, separator string) string {
+	texts := make([]string, len(needs))
+	for i, n := range needs {
+		texts[i] = string(n)
+	}
+	return strings.Join(texts, separator)
+}
+
+// NeedSet is a set of needs in the form of a node label.
+type NeedSet string
+
+// NeedSetOf returns the same set for any order of needs.
+func NeedSetOf(needs []Need) NeedSet {
+	return NeedSet(joinNeeds(slices.Compact(slices.Sorted(slices.Values(needs))), "\n"))
+}
+
+// All returns the needs in s.
+func (s NeedSet) All() (needs []Need) {
+	for line := range strings.Lines(string(s)) {
+		needs = append(needs, Need(strings.TrimSuffix(line, "\n")))
+	}
+	return needs
+}
+
+// Has reports whether n is in s.
+func (s NeedSet) Has(n Need) bool { return slices.Contains(s.All(), n) }

@@ -1,0 +1,37 @@
+package state
+
+import "skep/api"
+
+// AwaitingExchange is the status message of a task with host settings whose engine has created its placeholder. The
+// task stays PREPARING until swarmd has exchanged that, so READY means for every task that it can start at once.
+const AwaitingExchange = "waiting for swarmd to apply its host settings"
+
+// AwaitsExchange reports whether t has that status.
+func AwaitsExchange(t *api.Task) bool {
+	return t.GetStatus().GetState() == api.TaskState_PREPARING && t.GetStatus().GetMessage() == AwaitingExchange
+}
+
+// HeldForHost reports whether t has host settings, and its engine must not start it yet.
+func HeldForHost(t *api.Task) bool {
+	return HasHostSettings(t.GetSpec()) && label(t, HostAppliedLabel) == ""
+}
+
+// BlockedOnHost reports whether such a task lacks something, which the error in its status names.
+func BlockedOnHost(t *api.Task) bool {
+	return HeldForHost(t) && t.GetStatus().GetState() <= api.TaskState_READY && t.GetStatus().GetErr() != ""
+}
+
+// SetHostApplied lets the engine of t start it.
+func SetHostApplied(t *api.Task) { setLabel(t, HostAppliedLabel, "true") }
+
+// NetworkOwner returns the ID of the task whose network t has joined, or "".
+func NetworkOwner(t *api.Task) string { return label(t, NetworkOwnerLabel) }
+
+// SetNetworkOwner records the ID that [NetworkOwner] reads.
+func SetNetworkOwner(t *api.Task, id string) { setLabel(t, NetworkOwnerLabel, id) }
+
+// AttachedFor returns the ID of the task whose address the attachment t has, or "".
+func AttachedFor(t *api.Task) string { return label(t, AttachedForLabel) }
+
+// SetAttachedFor records the ID that [AttachedFor] reads.
+func SetAttachedFor(t *api.Task, id string) { setLabel(t, AttachedForLabel, id) }
