@@ -243,3 +243,20 @@ func TestRevertBlockers(t *testing.T) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
+
+func TestHostSettingsNeedEverySkepManager(t *testing.T) {
+	t.Parallel()
+	request, c := serviceWith(state.ComposeLabel), &api.ContainerSpec{}
+	state.SetHostSettings(c, state.HostSettings{Privileged: true})
+	request.Spec.Task = &api.TaskSpec{Runtime: &api.TaskSpec_Container{Container: c}}
+	wantRefusal(t, NewGate(Table(), swarm{mixed: true}).Screen(request), "devices and other host settings are unavailable until the takeover")
+	older := swarm{leading: true, members: []Member{{Addr: "old:4242", Connected: true}}}
+	wantRefusal(t, NewGate(Table(), older).Screen(request), "upgrade the manager at old:4242")
+	s, err := store.Import(&api.StoreSnapshot{Services: []*api.Service{{Id: "s", Spec: request.Spec}}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got, want := RevertBlockers(Table(), s), []string{"remove service web, which has devices or other host settings"}; !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}

@@ -240,6 +240,13 @@ var courses = map[problem.Kind]course{
 		}, "service web runs out of memory (limit 32MiB)", "a process in web.1, whose main process still runs", "--memory-limit 64MiB"},
 		end: func(w *world) { w.containers() },
 	},
+	problem.DeviceMissing: {
+		start: step{func(w *world) {
+			w.startWithStick()
+			w.missing("device /dev/stick")
+		}, "service web has lost device /dev/stick", "node a no longer has it", "connect it again"},
+		end: func(w *world) { w.missing("") },
+	},
 	problem.CheckFailing: {
 		start: step{func(w *world) {
 			w.startWithRetries()

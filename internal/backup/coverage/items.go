@@ -29,6 +29,8 @@ type Item struct {
 	Services []string
 	// keptBy names those of them that do not exclude it.
 	keptBy []string
+	// networks holds the [state.NetworkGroup] of each.
+	networks []string
 	// Missing says what the node reports instead of the data.
 	Missing string
 	// Ambiguous means that Missing is about a second copy, which may be the current one. Neither copy is lost.
@@ -106,6 +108,10 @@ func Items(s *store.Snapshot) []*Item {
 	for _, i := range c.items {
 		slices.Sort(i.Services)
 		i.Services = slices.Compact(i.Services)
+		for _, name := range i.Services {
+			svc, _ := s.Services.Named(name)
+			i.networks = append(i.networks, cmp.Or(state.NetworkGroup(svc.GetSpec()), name))
+		}
 		if !model.NodeLost(i.Node) && !pair.MachineOf(s.Nodes.Get, i.Node).Paired() {
 			i.Obstacle = unpairedObstacle(i.Hostname)
 		}
@@ -276,7 +282,13 @@ func (c *collector) mergeIntoParent(i *Item) bool {
 }
 
 // Groups divides items into those that belong together: they are on one node, and services connect them.
+// So does a network that those services share by network_mode.
 func Groups(items []*Item) [][]*Item {
+	return groupsBy(items, func(i *Item) []string { return slices.Concat(i.Services, i.networks) })
+}
+
+// groupsBy divides items into those that are on one node, and that some of their users connect.
+func groupsBy(items []*Item, users func(*Item) []string) [][]*Item {
 	var groups [][]*Item
 	for rest := slices.Clone(items); len(rest) > 0; {
 		first := rest[0]
@@ -284,9 +296,9 @@ func Groups(items []*Item) [][]*Item {
 			if i.NodeID != first.NodeID {
 				return nil
 			}
-			return i.Services
+			return users(i)
 		}
-		group := append([]*Item{first}, claims.Sharing(rest[1:], usersOnNode, first.Services...)...)
+		group := append([]*Item{first}, claims.Sharing(rest[1:], usersOnNode, users(first)...)...)
 		rest = slices.DeleteFunc(rest, func(i *Item) bool { return slices.Contains(group, i) })
 		groups = append(groups, group)
 	}

@@ -92,7 +92,8 @@ func (p JointPause) Stack() string { return p[0][0].stackName() }
 
 // SavedGroups returns the [Groups] of all that a run saves.
 func SavedGroups(s *store.Snapshot) [][]*Item {
-	return Groups(slices.DeleteFunc(All(s), func(i *Item) bool { return i.Exempt() != "" }))
+	saved := slices.DeleteFunc(All(s), func(i *Item) bool { return i.Exempt() != "" })
+	return groupsBy(saved, func(i *Item) []string { return i.Services })
 }
 
 // SplitPauses returns the joint pauses that the runs no longer try.

@@ -10,6 +10,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skep/api"
+	"skep/internal/health/site"
+	"skep/internal/state"
 	"skep/internal/workload/routing"
 	"skep/store"
 )
@@ -29,9 +31,9 @@ func standInFor(svc *api.Service) *api.Service {
 }
 
 // standInTask has the virtual IPs of svc. Traefik demands an address even if it dials a name, or nothing.
-func standInTask(svc *api.Service) *api.Task {
+func standInTask(s *store.Snapshot, svc *api.Service) *api.Task {
 	t := &api.Task{Id: svc.Id + standInSuffix, ServiceId: svc.Id + standInSuffix}
-	for _, network := range svc.GetSpec().GetTask().GetNetworks() {
+	for _, network := range site.NetworkHolder(s, svc).GetSpec().GetTask().GetNetworks() {
 		address := "255.255.255.255/32"
 		for _, ip := range svc.GetEndpoint().GetVirtualIps() {
 			if ip.GetNetworkId() == network.GetTarget() {
@@ -49,8 +51,8 @@ func balancesVirtualIP(svc *api.Service) bool {
 	return err == nil && len(svc.GetEndpoint().GetVirtualIps()) > 0
 }
 
-// tasksName returns the name that Docker resolves to the started tasks of svc.
-func tasksName(svc *api.Service) string { return "tasks." + store.NameOf(svc) + "." }
+// tasksName returns the name that Docker resolves to the started tasks of svc, or of the service whose network it uses.
+func tasksName(svc *api.Service) string { return "tasks." + state.NetworkGroup(svc.GetSpec()) + "." }
 
 const (
 	// resolverTimeout exceeds the time in which the waiting route has to resolve a name and connect.

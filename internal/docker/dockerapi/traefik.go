@@ -121,7 +121,7 @@ func (h *Handler) writeServers(ctx context.Context, w http.ResponseWriter, ref s
 		return err
 	}
 	if isStandIn {
-		writeList(w, []*api.Task{standInTask(svc)}, serverOf)
+		writeList(w, []*api.Task{standInTask(p.snapshot, svc)}, serverOf)
 		return nil
 	}
 	writeList(w, routing.Of(p.snapshot, svc, p.at).Tasks, serverOf)

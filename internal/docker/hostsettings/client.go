@@ -51,12 +51,11 @@ func ownerFor(s *store.Snapshot, client *api.Task) (owner *api.Task, obstacle st
 	}
 	for t := range s.TasksOf(svc.GetId()) {
 		elsewhere := t.GetNodeId() != "" && t.GetNodeId() != client.GetNodeId()
-		if elsewhere || !model.Wanted(t.GetDesiredState()) || hasEnded(t) {
+		if elsewhere || !state.HasHostSettings(t.GetSpec()) || !model.Wanted(t.GetDesiredState()) || hasEnded(t) {
 			continue
 		}
 		obstacle = ""
-		exchanged := state.HasHostSettings(t.GetSpec()) && !state.HeldForHost(t)
-		if exchanged && (owner == nil || model.ByCreation(t, owner) > 0) {
+		if !state.HeldForHost(t) && (owner == nil || model.ByCreation(t, owner) > 0) {
 			owner = t
 		}
 	}

@@ -61,10 +61,10 @@ func meshPorts(svc *api.Service) (ports []uint32) {
 	return ports
 }
 
-// networksOf returns the names of the networks of a service, sorted.
+// networksOf returns the names of the networks on which a service is reached, sorted.
 func networksOf(s *store.Snapshot, svc *api.Service) []string {
 	var names []string
-	for _, attachment := range svc.GetSpec().GetTask().GetNetworks() {
+	for _, attachment := range NetworkHolder(s, svc).GetSpec().GetTask().GetNetworks() {
 		names = append(names, networkName(s, attachment))
 	}
 	slices.Sort(names)

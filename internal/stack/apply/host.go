@@ -13,7 +13,9 @@ import (
 	"skep/internal/docker/hostsettings"
 	"skep/internal/stack/object"
 	"skep/internal/state"
+	"skep/internal/state/collection"
 	"skep/internal/state/pair"
+	"skep/internal/volumes/claims"
 	"skep/internal/workload/pin"
 	"skep/model"
 	"skep/store"
@@ -62,7 +64,7 @@ func hostNode(s *store.Snapshot, group []*skep.StackService) *api.Node {
 		rank := ranks(
 			some(func(member *skep.StackService) bool { return livesOn(s, member.Spec, n) }),
 			isActive(n),
-			!some(func(member *skep.StackService) bool { return lacksPath(member.MountFacts, n) }),
+			!some(func(member *skep.StackService) bool { return lacksPath(member, n) }),
 			pair.Role(n) == api.NodeRole_MANAGER,
 		)
 		if best == nil || cmp.Or(slices.Compare(rank, bestRank), strings.Compare(state.NodeName(n), state.NodeName(best))) < 0 {
@@ -83,8 +85,8 @@ func ranks(advantages ...bool) []int {
 	return rank
 }
 
-func lacksPath(facts *skep.MountFacts, n *api.Node) bool {
-	_, lacking := nodesByPaths(facts)
+func lacksPath(service *skep.StackService, n *api.Node) bool {
+	_, lacking := nodesByPaths(service.MountFacts, object.MountsOf(service.Spec.Task))
 	return lacking[n.GetId()] != ""
 }
 
@@ -171,6 +173,9 @@ func (d *Deployment) reviewHostSettings(ctx context.Context, s *store.Snapshot, 
 			return err
 		}
 	}
+	if err := d.checkForeignWriters(s, old, spec); err != nil {
+		return err
+	}
 	fitting, obstacles := d.hostNodes(s, spec)
 	switch {
 	case len(fitting) == 0 && (old == nil || d.changesTasks(s, old, spec) || pin.Node(spec.Task) != pin.Node(old.Spec.Task)):
@@ -180,6 +185,36 @@ func (d *Deployment) reviewHostSettings(ctx context.Context, s *store.Snapshot, 
 	case !state.HasHostSettings(old.GetSpec().GetTask()):
 		object.AddNeutral(change, fmt.Sprintf("it has host settings, so it runs on %s; its ports are open only there, "+
 			"and its address changes with each task", strings.Join(fitting, " and ")))
+	case state.HostSettingsOf(spec.Task).SharesNetwork && d.changesTasks(s, old, spec):
+		object.AddNeutral(change, "the services that use its network restart with it")
+	}
+	return nil
+}
+
+// checkForeignWriters refuses to combine host settings with data to which a deploy user's service may write already.
+// The guard refuses only that user's later writes. A service in the request gets the spec that the admin has sent.
+func (d *Deployment) checkForeignWriters(s *store.Snapshot, old *api.Service, spec *api.ServiceSpec) error {
+	for _, m := range object.MountsOf(spec.Task) {
+		before := old.GetSpec().GetTask()
+		checkedBefore := state.HasHostSettings(before) && object.MountsSource(object.MountsOf(before), m.Source)
+		if checkedBefore || m.Source == "" || !claims.KindOf(nil, m).IsData() {
+			continue
+		}
+		writes := func(o *api.Mount) bool {
+			return !o.Readonly && o.Source != "" && (claims.Within(o.Source, m.Source) || claims.Within(m.Source, o.Source))
+		}
+		for other := range s.Services.All() {
+			task := other.GetSpec().GetTask()
+			if d.Declares(store.KindService, store.NameOf(other)) || state.HasHostSettings(task) || !slices.ContainsFunc(object.MountsOf(task), writes) {
+				continue
+			}
+			for _, u := range collection.Users().All(s) {
+				if slices.Contains(u.GetRights().GetStacks(), claims.StackOf(other)) {
+					return model.Errorf(model.Precondition, "service %s, which the user %s may have deployed, writes to its data in %.200s, "+
+						"and could gain its host settings that way; deploy the two together, or remove that service", store.NameOf(other), u.GetName(), m.Source)
+				}
+			}
+		}
 	}
 	return nil
 }

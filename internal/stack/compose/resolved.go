@@ -10,6 +10,8 @@ import (
 
 	"github.com/docker/cli/cli/compose/types"
 	"go.yaml.in/yaml/v3"
+
+	"skep/internal/state"
 )
 
 // YAML returns a loaded stack as one Compose file, with only the keys that take effect. It names the
@@ -114,8 +116,45 @@ func (b *builder) resolved() (mapping, error) {
 		return nil, err
 	}
 	root, err := decodeJSON(data)
+	if err != nil {
+		return nil, err
+	}
+	for name := range file.Services {
+		if err := b.showHostSettings(child(child(root, "services"), name), b.extras[name].host); err != nil {
+			return nil, err
+		}
+	}
 	dropDefaults(root, 0)
-	return root, err
+	return root, nil
+}
+
+// showHostSettings gives a resolved service the keys from which h comes.
+func (b *builder) showHostSettings(service mapping, h state.HostSettings) error {
+	owner := h.NetworkOf
+	h.NetworkOf, h.AfterHealthy, h.SharesNetwork = "", false, false
+	keys, err := decodeJSON([]byte(cmp.Or(h.String(), "{}")))
+	for key, value := range keys {
+		switch key {
+		case "ports":
+			service[key] = slices.Concat(list(service[key]), list(value))
+		case "reserved_devices":
+			section := service
+			for _, name := range []string{"deploy", "resources", "reservations"} {
+				if child(section, name) == nil {
+					section[name] = mapping{}
+				}
+				section = child(section, name)
+			}
+			section["devices"] = value
+		default:
+			service[key] = value
+		}
+	}
+	if owner != "" {
+		service["network_mode"] = "service:" + strings.TrimPrefix(owner, b.name+"_")
+		delete(service, "networks")
+	}
+	return err
 }
 
 // decodeJSON returns a Compose file in JSON in the form of a parsed YAML file.

@@ -67,6 +67,7 @@ func (r *reader) translate(ctx context.Context, project *spec.Project) (mapping,
 	t.translateBuilds(services)
 	t.translateSources()
 	t.translateNetworks()
+	t.linkSharedNetworks(services)
 	t.planRelativeMounts(services)
 	for _, name := range sortedKeys(services) {
 		services[name].translate()

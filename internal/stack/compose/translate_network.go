@@ -77,9 +77,8 @@ func (s serviceTranslator) translateNetworkMode() {
 	case strings.Contains(mode, ":"):
 		network = isolated
 		s.dropImpliedRestart(strings.TrimPrefix(mode, spec.ServicePrefix))
-		if s.unsupported(key, "a swarm cannot share a container's network") {
-			s.warnf(s.at(key),
-				"ignored: the service gets an internal network of its own, so that no traffic bypasses %.80s", mode)
+		if s.extras.host.NetworkOf == "" {
+			s.dropSharedNetwork(mode)
 		}
 	}
 	name := "skep-" + strings.TrimPrefix(network.Name, s.name+"_")

@@ -46,7 +46,9 @@ func (s serviceTranslator) translateSite(value any) {
 		s.addCheck(labels, page, key+".check")
 	}
 	s.Deploy.Labels = labels
-	s.joinProxyNetwork(key)
+	if s.extras.host.NetworkOf == "" { // otherwise its owner has joined
+		s.joinProxyNetwork(key)
+	}
 }
 
 // warnOfStraySite finds an x-skep that is misspelled or indented too far. Compose accepts any key that begins with x-.

@@ -164,6 +164,9 @@ func (r *Run) factsOf(c *siteCheck) verdict.Facts {
 	}
 	spec := s.declared.Spec
 	f.StartLimit = verdict.StartLimit(spec, spec.Task, converge.HasHealthCheck(spec))
+	// No task was held back until it listened on a port that the clients of its network serve.
+	portClosed := f.Row == verdict.NoPort || f.Row == verdict.OtherPort
+	f.Starting = portClosed && state.HostSettingsOf(spec.Task).SharesNetwork
 	if tolerated && !f.StartLimit.Written {
 		f.StartLimit.Length = verdict.FirstStartLimit
 	}

@@ -149,6 +149,7 @@ func (r *Run) unmet(s *service) *skep.StackDependency {
 		switch other := r.byName[dependency.Service]; {
 		case s.unwatched, other == nil, other.unwatched, other.Failed, other.Spared, other.Written && other.Id == "":
 		case r.writesAll() && other.stalled():
+		case other.Written && s.startsAfter(dependency):
 		case !other.meets(dependency.Condition):
 			return dependency
 		}

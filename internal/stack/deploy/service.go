@@ -98,6 +98,12 @@ func (s *service) stalled() bool {
 	return s.status.GetState() == skep.ServiceConvergence_STALLED && s.status.Starting == 0 && !freesResourcesSoon
 }
 
+// startsAfter reports whether the tasks of s wait for a dependency themselves, because they use its network. If the
+// deploy waited too, an old version of s would follow the dependency's new task, only to be replaced.
+func (s *service) startsAfter(d *skep.StackDependency) bool {
+	return d.Condition != conditionStopped && d.Service == state.HostSettingsOf(s.declared.Spec.GetTask()).NetworkOf
+}
+
 // requires reports whether s cannot be written without the named service.
 func (s *service) requires(name string) bool {
 	return slices.ContainsFunc(s.declared.DependsOn, func(d *skep.StackDependency) bool { return d.Service == name && !d.Optional })

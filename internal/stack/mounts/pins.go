@@ -162,3 +162,22 @@ func OnHostNetwork(s *store.Snapshot, svc *api.Service) bool {
 		return exists && store.NameOf(network) == "host"
 	})
 }
+
+// WithNetworkPartners appends to the names of some services those that share a network with them by network_mode, and so
+// must be on the same node.
+func WithNetworkPartners(s *store.Snapshot, services []string) []string {
+	shared := map[string]bool{}
+	for _, name := range services {
+		if svc, exists := s.Services.Named(name); exists {
+			shared[state.NetworkGroup(svc.Spec)] = true
+		}
+	}
+	all := slices.Clone(services)
+	for svc := range s.Services.All() {
+		follows := !model.IsGlobal(svc.Spec) && !state.IsOneOff(svc.Spec)
+		if follows && shared[state.NetworkGroup(svc.Spec)] && !slices.Contains(all, store.NameOf(svc)) {
+			all = append(all, store.NameOf(svc))
+		}
+	}
+	return all
+}

@@ -21,6 +21,29 @@ import (
 
 // This file protects the folders and anonymous volumes in which a project has kept its data under Docker Compose.
 
+// outsideSuffix ends the name of the Compose project in which docs/recipes.md keeps the services that a swarm cannot run.
+const outsideSuffix = "-outside"
+
+// comesFrom reports whether a Compose project is where svc has run before. Earlier releases could not run a service with
+// host settings, and advised a second project for it.
+func comesFrom(svc *api.Service, project string) bool {
+	stack := claims.StackOf(svc)
+	return stack != "" && (project == stack || project == stack+outsideSuffix && state.HasHostSettings(svc.GetSpec().GetTask()))
+}
+
+// outsideVolumeNotes refuses a new volume in place of one with the same key in that second project.
+func (s *simulation) outsideVolumeNotes(svc *api.Service) (notes []volumeNote) {
+	project := claims.StackOf(svc) + outsideSuffix
+	for _, m := range object.MountsOf(svc.GetSpec().GetTask()) {
+		key, ofStack := strings.CutPrefix(m.Source, claims.StackOf(svc)+"_")
+		if former := project + "_" + key; ofStack && comesFrom(svc, project) && !s.hasVolume(m.Source) && s.hasVolume(former) {
+			notes = append(notes, volumeNote{fmt.Sprintf("it would start with the new volume %s, without the data in %s; "+
+				"to keep the data, declare it as %s: {name: %[2]s, external: true}", m.Source, former, key), true})
+		}
+	}
+	return notes
+}
+
 // composeFolderNotes compares the mounts that are new to svc with the folders that the nodes report.
 func (s *simulation) composeFolderNotes(svc *api.Service) []volumeNote {
 	if !state.FromCompose(svc.GetSpec()) {
@@ -43,13 +66,13 @@ func (s *simulation) composeFolderNotes(svc *api.Service) []volumeNote {
 				relative, _ := filepath.Rel(f.ProjectPath, f.Path) // both are absolute
 				sameMount := store.NameOf(svc) == stack+"_"+f.Service && m.Target == f.Target
 				switch samePath := compose.OverlapsFolder(stack, m.Source, relative); {
-				case startsEmpty && f.Project == stack && (sameMount || samePath):
-					notes = append(notes, volumeNote{startsWithout(m, f, n) + "; " + howToKeep(f, n), true})
+				case startsEmpty && comesFrom(svc, f.Project) && (sameMount || samePath):
+					notes = append(notes, volumeNote{startsWithout(m, f, n) + "; " + howToKeep(stack, f, n), true})
 				case startsEmpty && sameMount && samePath: // the two machines may name the project's folder differently
 					notes = append(notes, volumeNote{text: startsWithout(m, f, n) + "; if that is this project, give the stack its name"})
-				case writesThere && f.Project == stack && f.Path == m.Source && f.Writer != "":
+				case writesThere && comesFrom(svc, f.Project) && f.Path == m.Source && f.Writer != "":
 					where := fmt.Sprintf("container %s writes to %s on %s", f.Writer, f.Path, state.NodeName(n))
-					notes = append(notes, volumeNote{secondWriter(where, stack), s.index().Reports(n)})
+					notes = append(notes, volumeNote{secondWriter(where, f.Project), s.index().Reports(n)})
 				}
 			}
 		}
@@ -67,7 +90,7 @@ func (s *simulation) lostComposeVolumes(old, written *api.Service) []loss {
 	for n := range s.Before.Nodes.All() {
 		replicas := map[string]uint64{} // by target
 		for _, f := range s.index().Inventory(n.GetId()).GetReport().GetComposeFolders() {
-			if !unnamed.IsAnonymousDirectory(f.Path) || f.Project != stack || name != stack+"_"+f.Service {
+			if !unnamed.IsAnonymousDirectory(f.Path) || !comesFrom(written, f.Project) || name != stack+"_"+f.Service {
 				continue
 			}
 			replicas[f.Target]++
@@ -76,7 +99,7 @@ func (s *simulation) lostComposeVolumes(old, written *api.Service) []loss {
 				continue
 			}
 			text := fmt.Sprintf("it would start without the data that the Compose project %s has in an anonymous volume at %.200s on %s; "+
-				"to keep the data, %s, then deploy again", stack, f.Target, state.NodeName(n), remedy)
+				"to keep the data, %s, then deploy again", f.Project, f.Target, state.NodeName(n), remedy)
 			losses = append(losses, loss{name + ":" + f.Target, text})
 		}
 	}
@@ -131,8 +154,8 @@ func startsWithout(m *api.Mount, f *skep.ComposeFolder, n *api.Node) string {
 		m.Source, f.Project, f.Path, state.NodeName(n))
 }
 
-func howToKeep(f *skep.ComposeFolder, n *api.Node) string {
-	keep := "to keep the data, run 'swarmctl stack deploy --compose " + f.Project + "' there once, after which any machine can deploy"
+func howToKeep(stack string, f *skep.ComposeFolder, n *api.Node) string {
+	keep := "to keep the data, run 'swarmctl stack deploy --compose " + stack + "' there once, after which any machine can deploy"
 	if pair.Role(n) != api.NodeRole_MANAGER {
 		keep = "to keep the data, mount that absolute path and add the constraint node.hostname==" + n.GetDescription().GetHostname()
 	}

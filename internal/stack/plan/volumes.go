@@ -76,17 +76,16 @@ func (d *dryDeployment) checkVolumes() error {
 
 // volumeNotes returns the findings that apply whether or not the deployment changes svc.
 func (s *simulation) volumeNotes(svc *api.Service) []volumeNote {
-	notes := s.composeFolderNotes(svc)
+	notes := append(s.composeFolderNotes(svc), s.outsideVolumeNotes(svc)...)
 	for _, m := range object.MountsOf(svc.GetSpec().GetTask()) {
 		if isExternal(svc, m) {
 			notes = append(notes, s.missingExternal(svc, m.Source)...)
 		}
 	}
-	after, stack := s.Store.Read(), svc.GetSpec().GetAnnotations().GetLabels()[model.StackLabel]
-	for _, w := range s.index().OutsideWriters(after, svc) {
+	for _, w := range s.index().OutsideWriters(s.Store.Read(), svc) {
 		where := fmt.Sprintf("container %s writes to volume %s on %s", w.Container.Name, w.Volume, state.NodeName(w.Node))
-		if stack != "" && w.Container.ComposeProject == stack {
-			notes = append(notes, volumeNote{secondWriter(where, stack), s.index().Reports(w.Node)})
+		if project := w.Container.ComposeProject; comesFrom(svc, project) {
+			notes = append(notes, volumeNote{secondWriter(where, project), s.index().Reports(w.Node)})
 		} else {
 			notes = append(notes, volumeNote{text: where + ", outside the swarm; stop it unless the two can share the data"})
 		}

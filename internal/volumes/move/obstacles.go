@@ -7,6 +7,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/stack/mounts"
 	"skep/internal/state"
 	"skep/internal/state/collection"
 	"skep/internal/state/pair"
@@ -106,6 +107,10 @@ func (v *survey) atDestination(g group, m *skep.VolumeMove) []string {
 			obstacles = append(obstacles, fmt.Sprintf("%s has its own volume %s on node %s: choose another node",
 				claims.SlotName(c), c.Volume, host))
 		}
+	}
+	for _, left := range mounts.WithNetworkPartners(v.s, g.services)[len(g.services):] {
+		obstacles = append(obstacles, fmt.Sprintf("service %s shares a network with one that would move, but its constraints keep it on node %s: "+
+			"remove its constraint node.id, and deploy", left, m.From.Hostname))
 	}
 	for _, svc := range g.existing(v.s) {
 		obstacles = append(obstacles, portObstacles(v.s, svc, machine)...)

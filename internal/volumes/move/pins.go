@@ -47,13 +47,13 @@ func afterMove(s *store.Snapshot, svc *api.Service, task *api.TaskSpec, m *skep.
 // tieOf names what keeps the replicas of a pinned service together. No volume has a space in its name.
 func tieOf(service string) string { return "pin " + service }
 
-// addTies adds what the pinned services on a node share besides volumes: the folders of a project, and the loopback ports
-// that one of its services reaches through the host's network.
+// addTies adds what the pinned services on a node share besides volumes: the folders of a project, the loopback ports
+// that one of its services reaches through the host's network, and the network of another service.
 func addTies(s *store.Snapshot, users map[user][]string, nodeID string) {
 	pinned := pinnedOn(s, nodeID)
 	for _, svc := range pinned {
 		whole, stack := user{service: store.NameOf(svc)}, claims.StackOf(svc)
-		ties := users[whole]
+		ties := append(users[whole], tieOf(state.NetworkGroup(svc.Spec)))
 		for _, folder := range mounts.ProjectFolders(s, svc) {
 			ties = append(ties, stack+" "+folder)
 		}

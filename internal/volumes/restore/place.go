@@ -7,6 +7,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/backup/coverage"
+	"skep/internal/stack/mounts"
 	"skep/internal/state"
 	"skep/internal/state/collection"
 	"skep/internal/state/pair"
@@ -28,7 +29,7 @@ func (p *planner) usable(n *api.Node) bool {
 
 // unsuited returns the first of some services that could not run on n after a restore from a node, or nil.
 func unsuited(s *store.Snapshot, services []string, from string, n *api.Node) *api.Service {
-	for _, name := range services {
+	for _, name := range mounts.WithNetworkPartners(s, services) {
 		if svc, exists := s.Services.Named(name); exists && !model.Job(svc.Spec) {
 			if !model.Suits(n, pin.Moved(svc.Spec.GetTask(), from, n.GetId())) {
 				return svc

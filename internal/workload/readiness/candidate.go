@@ -43,11 +43,14 @@ func (c candidate) hasCheck() bool {
 
 // ports names the routed or published ports, or is "".
 func (c candidate) ports() string {
-	if !c.isServer {
+	if !c.isServer || c.ownsNetwork() {
 		return ""
 	}
 	return c.server.ServingPorts(c.task)
 }
+
+// ownsNetwork reports whether other services use the task's network. They may be the ones that serve its ports.
+func (c candidate) ownsNetwork() bool { return state.HostSettingsOf(c.task.GetSpec()).SharesNetwork }
 
 func (c candidate) anySibling(is func(*api.Task) bool) bool {
 	return slices.ContainsFunc(slices.Collect(c.s.TasksOf(c.task.GetServiceId())), is)
@@ -60,7 +63,7 @@ func (c candidate) inheritsListening() bool {
 
 // listenedBeforeDeploy is false once one replica has shown that the new version does not listen.
 func (c candidate) listenedBeforeDeploy() bool {
-	if model.Job(c.service.GetSpec()) || state.SiteCheckOff(c.service.GetSpec()) {
+	if model.Job(c.service.GetSpec()) || state.SiteCheckOff(c.service.GetSpec()) || c.ownsNetwork() {
 		return false
 	}
 	doesNotListen := func(t *api.Task) bool {

@@ -42,6 +42,9 @@ func Of(s *store.Snapshot, svc *api.Service, now time.Time) Route {
 	route := Route{Kind: kind}
 	route.Tasks, route.Ports = matchPorts(svc, tasks)
 	route.Marker = markerOf(s, svc, kind, tasks)
+	for i, t := range route.Tasks {
+		route.Tasks[i] = site.AsReached(s, t)
+	}
 	return route
 }
 

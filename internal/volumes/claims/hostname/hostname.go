@@ -101,6 +101,9 @@ func applies(svc *api.Service, t *api.Task) bool {
 
 // sharesHostName reports whether t has the host name of something else, with which it shares a namespace.
 func sharesHostName(t *api.Task) bool {
+	if h := state.HostSettingsOf(t.GetSpec()); h.UTS != "" || h.NetworkOf != "" {
+		return true
+	}
 	return slices.ContainsFunc(t.GetNetworks(), func(a *api.NetworkAttachment) bool {
 		return a.GetNetwork().GetSpec().GetAnnotations().GetName() == "host"
 	})
