@@ -28,7 +28,7 @@ func (f *upFlags) register(c *cobra.Command) {
 	set.StringArrayVar(&s.acceptedLosses, "accept-loss", nil, "Accept the loss that the plan calls `NAME`")
 	set.StringArrayVar(&s.send, "send", nil, "Send the files of the read-only mount `PATH` from now on")
 	set.BoolVar(&s.preserveScale, "preserve-scale", false, "Keep the current replica counts")
-	set.BoolVar(&s.ignoreUnsupported, "ignore-unsupported", false, "Drop the settings that a swarm lacks instead of failing")
+	set.BoolVar(&s.ignoreUnsupported, "ignore-unsupported", false, "Drop the settings that a swarm lacks, and also devices and other host settings")
 	f.project.register(c)
 }
 

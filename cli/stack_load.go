@@ -41,7 +41,7 @@ func (f *loadFlags) register(c *cobra.Command) {
 	set.StringArrayVar(&f.envFiles, "env-file", nil, "Read variables from `FILE`, in the syntax of .env")
 	set.StringSliceVar(&f.profiles, "profile", nil, "Include the services with the profile `NAME`")
 	set.BoolVar(&f.ignoreUnsupported, "ignore-unsupported", false,
-		"With --compose, drop the settings that a swarm lacks instead of failing")
+		"With --compose, drop the settings that a swarm lacks, and also devices and other host settings")
 	c.Args = func(c *cobra.Command, args []string) error {
 		if len(args) == 0 { // readStack asks for the name of a stack that is no project
 			return nil

@@ -24,8 +24,8 @@ func (h *check) checkDevices() {
 	for _, svc := range services {
 		for _, t := range site.RunningTasks(h.Snapshot, svc) {
 			n, _ := h.Snapshot.Nodes.Get(t.GetNodeId())
-			missing := pair.RecordOf(n).Needs.Missing
-			if lacking := slices.DeleteFunc(state.NeedsOf(t.GetSpec()), func(need state.Need) bool { return !missing.Has(need) }); len(lacking) > 0 {
+			neverHad := state.NeedSetOf(pair.Lacks(n, t.GetSpec())) // as on a node that is no longer paired
+			if lacking := slices.DeleteFunc(pair.LacksNow(n, t.GetSpec()), neverHad.Has); len(lacking) > 0 {
 				h.report(finding{
 					kind: problem.DeviceMissing, about: ofService(svc),
 					what: fmt.Sprintf("service %s has lost %s", store.NameOf(svc), state.NeedsText(lacking)),

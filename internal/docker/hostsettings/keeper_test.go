@@ -88,7 +88,7 @@ func (s *swarm) after(change func()) {
 	s.mu.Lock()
 	change()
 	s.mu.Unlock()
-	time.Sleep(2 * surveyInterval)
+	<-time.After(2 * surveyInterval) // in fake time
 	synctest.Wait()
 }
 

@@ -31,7 +31,7 @@ func (r *Request) PinHostServices(s *store.Snapshot) {
 		if !state.HasHostSettings(spec.GetTask()) || model.IsGlobal(spec) || pin.Node(spec.Task) != "" {
 			continue
 		}
-		if n := hostNode(s, r.networkGroup(s, service)); n != nil {
+		if n := hostNode(s, r.networkGroup(s, service), r.linkedTo(spec)); n != nil {
 			pin.Add(spec.Task, n.GetId())
 		}
 	}
@@ -51,8 +51,17 @@ func (r *Request) networkGroup(s *store.Snapshot, service *skep.StackService) []
 	})
 }
 
+// linkedTo returns the services in the request that share a volume with spec.
+func (r *Request) linkedTo(spec *api.ServiceSpec) []*api.Service {
+	var project []*api.Service
+	for _, other := range r.Specs() {
+		project = append(project, &api.Service{Spec: other})
+	}
+	return claims.Group(project, &api.Service{Spec: spec})
+}
+
 // hostNode returns the node for a group, or nil. It never takes a service away from its data.
-func hostNode(s *store.Snapshot, group []*skep.StackService) *api.Node {
+func hostNode(s *store.Snapshot, group []*skep.StackService, linked []*api.Service) *api.Node {
 	var best *api.Node
 	var bestRank []int
 	for m := range pair.Machines(s.Nodes.Get, s.Nodes.All()) {
@@ -63,6 +72,8 @@ func hostNode(s *store.Snapshot, group []*skep.StackService) *api.Node {
 		some := func(is func(*skep.StackService) bool) bool { return slices.ContainsFunc(group, is) }
 		rank := ranks(
 			some(func(member *skep.StackService) bool { return livesOn(s, member.Spec, n) }),
+			!slices.ContainsFunc(linked, func(v *api.Service) bool { return !model.MeetsConstraints(n, v.Spec.GetTask().GetPlacement()) }),
+			slices.ContainsFunc(linked, func(v *api.Service) bool { return livesOn(s, v.Spec, n) }),
 			isActive(n),
 			!some(func(member *skep.StackService) bool { return lacksPath(member, n) }),
 			pair.Role(n) == api.NodeRole_MANAGER,
@@ -157,7 +168,7 @@ func (d *Deployment) recordHostNeeds() error {
 
 // reviewHostSettings refuses a new version that no node could start, and adds the notes about a service with host settings.
 func (d *Deployment) reviewHostSettings(ctx context.Context, s *store.Snapshot, old *api.Service, spec *api.ServiceSpec, change *skep.StackChange) error {
-	if !state.HasHostSettings(spec.Task) || d.Options.Rollback {
+	if !state.HasHostSettings(spec.Task) {
 		return nil
 	}
 	if access.From(ctx).Restricted() { // the guard refuses any write, and a retry must not block the other services
@@ -165,6 +176,12 @@ func (d *Deployment) reviewHostSettings(ctx context.Context, s *store.Snapshot, 
 			change.Action = skep.StackChange_NONE
 			change.Warnings = append(change.Warnings, "it has failed, and only an admin can start a service with host settings again")
 		}
+		if len(change.Fields) == 1 && change.Fields[0].Path == credentialsPath {
+			change.Action, change.Fields = skep.StackChange_NONE, nil
+		}
+		return nil
+	}
+	if d.Options.Rollback {
 		return nil
 	}
 	for reference := range model.SecretsOf(spec.Task) {

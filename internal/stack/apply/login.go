@@ -6,7 +6,9 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skep/api"
+	"skep/internal/access"
 	"skep/internal/docker/logins"
+	"skep/internal/state"
 	"skep/model"
 	"skep/store"
 )
@@ -16,6 +18,9 @@ import (
 func (d *Deployment) renewLogin(ctx context.Context, old *api.Service, spec *api.ServiceSpec) error {
 	login := spec.GetTask().GetContainer().GetPullOptions()
 	if login == nil || proto.Equal(login, old.GetSpec().GetTask().GetContainer().GetPullOptions()) {
+		return nil
+	}
+	if access.From(ctx).Restricted() && state.HasHostSettings(spec.Task) { // it keeps the admin's login
 		return nil
 	}
 	return d.store.Update(ctx, func(tx *store.Tx) error {

@@ -83,6 +83,7 @@ func (s serviceTranslator) checkSharing(owner serviceTranslator) {
 			s.failf(join(s.key, setting), "the service uses the network of %s; move this setting there", owner.Name)
 		}
 	}
+	s.Ports = nil
 	own, others := valueOr(s.Deploy, spec.DeployConfig{}), valueOr(owner.Deploy, spec.DeployConfig{})
 	switch key := s.key + ".network_mode"; {
 	case s.awaited[owner.Name] || strings.HasSuffix(others.Mode, "-job"):

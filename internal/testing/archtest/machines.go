@@ -14,12 +14,13 @@ var machineView = []string{
 	"Machine", "MachineOf", "Machines", "Listed", "ID", "EngineID", "PublicID", "StoredIDs", "Role", "Ref",
 	"TaskView", "AsSeenByItself", "ServesReadSocket", "WithSpec", "LabelPrefix",
 	"ServesImages", "MayServeImages", "LacksImage", "WhyNoImages", "EnginePlugin", "WantsEngine",
+	"Lacks", "LacksOf", "LacksNow",
 }
 
-// pairingCode lists the directories and files that create, verify or dissolve pairs.
+// pairingCode lists the directories and files that create, verify or dissolve pairs, or keep a part of their record.
 var pairingCode = []string{
 	"internal/docker/localengine", "internal/docker/pairserver", "internal/docker/takeover",
-	"node/engine.go", "rpc/dispatcher/engines.go", "rpc/dispatcher/stopping.go",
+	"internal/docker/hostsettings", "node/engine.go", "rpc/dispatcher/engines.go", "rpc/dispatcher/stopping.go",
 }
 
 // Machines checks that production code outside pairing sees machines only through pair's view.
