@@ -166,7 +166,7 @@ func TestEveryLabelOfASpecHasARule(t *testing.T) {
 		inSpec := slices.Contains([]state.Object{
 			state.OnService, state.OnContainer, state.OnNetwork, state.OnSecretOrConfig,
 		}, label.On)
-		if inSpec && !allowedLabel(label.Key) {
+		if refused := label.Key == state.HostSettingsLabel; inSpec && !refused && !allowedLabel(label.Key) {
 			t.Errorf("the deploy role cannot set %s: add it to allowedLabel, or list it here as refused", label.Key)
 		}
 	}

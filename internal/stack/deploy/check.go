@@ -158,7 +158,8 @@ func (r *Run) factsOf(c *siteCheck) verdict.Facts {
 	if atWork := r.atWork(); len(atWork) > 0 && !tolerated {
 		f.AtWork = atWork[0]
 	}
-	s := r.byName[c.Service]
+	client := r.clientOf(c.Service)
+	s := cmp.Or(r.byName[c.Service], client)
 	if s == nil {
 		return f
 	}
@@ -166,7 +167,7 @@ func (r *Run) factsOf(c *siteCheck) verdict.Facts {
 	f.StartLimit = verdict.StartLimit(spec, spec.Task, converge.HasHealthCheck(spec))
 	// No task was held back until it listened on a port that the clients of its network serve.
 	portClosed := f.Row == verdict.NoPort || f.Row == verdict.OtherPort
-	f.Starting = portClosed && state.HostSettingsOf(spec.Task).SharesNetwork
+	f.Starting = portClosed && client != nil
 	if tolerated && !f.StartLimit.Written {
 		f.StartLimit.Length = verdict.FirstStartLimit
 	}
