@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"skep/api"
-	"skep/api/skep"
 	"skep/internal/health/problem"
 	"skep/internal/health/site"
 	"skep/internal/state"
@@ -45,10 +44,10 @@ func (h *check) checkRouting() {
 	}
 }
 
-// wiringMistake returns what is wrong in the specs, if that can cause the fault.
-func (c siteCheck) wiringMistake(fault skep.SiteFault) (cause, remedy string) {
+// wiringMistake returns what is wrong in the specs, if that can cause the fault of a site.
+func (c siteCheck) wiringMistake(st site.Site) (cause, remedy string) {
 	for _, m := range c.mistakes() {
-		if m.Service.GetId() == c.svc.GetId() && m.Explains(fault) {
+		if m.Service.GetId() == c.svc.GetId() && m.Explains(st, c.findingOf(st).GetFault()) {
 			return m.Cause, m.Remedy
 		}
 	}

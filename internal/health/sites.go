@@ -206,7 +206,7 @@ func (c siteCheck) checkAnswers() {
 		what: fmt.Sprintf(title, c.hosts(failing), c.svc.Name()), why: "visitors get " + verdict.FaultText(first),
 	}
 	f.why += onNodes(first.GetFaultHostnames())
-	cause, remedy := c.wiringMistake(first.GetFault())
+	cause, remedy := c.wiringMistake(failing[0])
 	switch {
 	case len(c.svc.Tasks) == 0:
 		f.why, f.next = f.why+", because no task is ready", problem.ServiceFailing.Remedy(c.svc.Name())

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"skep/api"
+	"skep/api/skep"
 	"skep/internal/state"
 )
 
@@ -97,6 +98,16 @@ func TestPatternThatVisitorsDoNotMeetCapturesNothing(t *testing.T) {
 		got := Mistakes(snapshotOf(t, proxy, blog, rival), seesAll, nil)
 		if slices.ContainsFunc(got, func(m Mistake) bool { return m.Effect == Captured }) != want {
 			t.Errorf("%s: got %v", option, got)
+		}
+	}
+}
+
+func TestPatternExplainsOnlyTheHostThatItCaptures(t *testing.T) {
+	t.Parallel()
+	m := Mistake{Effect: Captured, SharedHost: "blog.saas.example"}
+	for name, want := range map[string]bool{"blog.saas.example": true, "blog.example": false} {
+		if got := m.Explains(Site{Name: name}, skep.SiteFault_SITE_FAULT_SERVER_ERROR); got != want {
+			t.Errorf("%s: got %v", name, got)
 		}
 	}
 }

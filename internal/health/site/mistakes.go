@@ -145,10 +145,10 @@ func stackOf(svc *api.Service) string {
 	return svc.GetSpec().GetAnnotations().GetLabels()[model.StackLabel]
 }
 
-// Explains reports whether the mistake can be the cause of a fault.
-func (m Mistake) Explains(fault skep.SiteFault) bool {
+// Explains reports whether the mistake can be the cause of a bad answer for a site. fault is NONE if only its status is bad.
+func (m Mistake) Explains(st Site, fault skep.SiteFault) bool {
 	if m.Effect == Captured { // the answer is that of another service
-		return true
+		return m.SharedHost == st.Name
 	}
 	switch fault {
 	case skep.SiteFault_SITE_FAULT_NO_ROUTER:

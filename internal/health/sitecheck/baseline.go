@@ -39,7 +39,7 @@ func (s *Server) Working(ctx context.Context, services []string) (working []*ske
 			stillFails := o.past[st.Host].inDoubt(finding) && verdict.Judge(o.evidenceAtRest(st, finding)).Row.Fails()
 			switch {
 			case stillFails:
-			case found.Baseline != nil && randomNetwork(snapshot, o) == nil:
+			case found.Baseline != nil && o.randomNetwork() == nil:
 				working = append(working, found)
 			case a.SiteAnswer == nil:
 				notes = append(notes, siteName(snapshot, o, st)+" was not checked before the deploy, because "+o.whyNoAnswer(st))

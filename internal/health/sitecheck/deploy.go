@@ -102,10 +102,10 @@ func (s *Server) sight(ctx context.Context, snapshot *store.Snapshot, o *observa
 	if len(o.Tasks) > 0 {
 		v.Task = o.Tasks[0]
 	}
-	if m := randomNetwork(snapshot, o); m != nil && awaited.Baseline != nil {
+	if m := o.randomNetwork(); m != nil && awaited.Baseline != nil {
 		v.Finding, v.Cause, v.Advice = verdict.Finding{Row: verdict.NoRoute}, "it is not reached reliably, because "+m.Cause, m.Remedy
 	} else if v.Row.Fails() {
-		v.Cause, v.Advice = o.explain(snapshot, v.Finding)
+		v.Cause, v.Advice = o.explain(snapshot, st, v.Finding)
 	}
 	v.Avoidable = e.TaskBroke() && site.SuggestsStartFirst(o.GetSpec())
 	hide := redact.NewFinder(snapshot).Service(o.GetId())
@@ -144,7 +144,7 @@ func (s *Server) proxySilent(ctx context.Context, o *observation, st site.Site, 
 }
 
 // explain returns the cause of a failure, and the remedy if there is one besides the logs.
-func (o *observation) explain(s *store.Snapshot, f verdict.Finding) (cause, remedy string) {
+func (o *observation) explain(s *store.Snapshot, st site.Site, f verdict.Finding) (cause, remedy string) {
 	switch {
 	case len(o.Tasks) == 0:
 		return "its service has no running task", ""
@@ -153,16 +153,16 @@ func (o *observation) explain(s *store.Snapshot, f verdict.Finding) (cause, reme
 	case f.Row == verdict.OtherPort, f.Row == verdict.Loopback, f.Row == verdict.OtherNetwork:
 		cause = fmt.Sprintf("its task listens only on %s, so Traefik cannot reach %s", strings.Join(o.closed.Listening, ", "), o.ServingPorts(o.Tasks[0]))
 		return cause, f.Remedy()
-	case f.Direct, f.Answer.GetFault() == skep.SiteFault_SITE_FAULT_NONE:
+	case f.Direct:
 		return f.Seen(), f.Remedy()
 	}
 	isOwn := func(object store.Object) bool { return object.GetId() == o.GetId() }
 	for _, m := range site.Mistakes(s, isOwn, nil) {
-		if isOwn(m.Service) && m.Explains(f.Answer.Fault) {
+		if isOwn(m.Service) && m.Explains(st, f.Answer.GetFault()) {
 			return f.Seen() + ", because " + m.Cause, m.Remedy
 		}
 	}
-	if f.Answer.Fault == skep.SiteFault_SITE_FAULT_NO_ROUTER {
+	if f.Answer.GetFault() == skep.SiteFault_SITE_FAULT_NO_ROUTER {
 		return f.Seen(), "see Traefik's log for why it has no route"
 	}
 	return f.Seen(), f.Remedy()
@@ -178,8 +178,8 @@ func lastTask(s *store.Snapshot, serviceID string) *api.Task {
 
 // randomNetwork returns the mistake that lets Traefik choose a network on which it cannot reach a service, or nil.
 // It chooses again at every poll, so a good answer proves nothing.
-func randomNetwork(s *store.Snapshot, o *observation) *site.Mistake {
-	for _, m := range site.Mistakes(s, func(store.Object) bool { return true }, nil) {
+func (o *observation) randomNetwork() *site.Mistake {
+	for _, m := range o.mistakes() {
 		if m.Effect == site.Unreachable && m.Service.GetId() == o.GetId() {
 			return &m
 		}

@@ -519,6 +519,15 @@ func TestSiteThatAPatternCapturesIsNotUp(t *testing.T) {
 				s.t.Errorf("after the answers %v: got %+v", baseline, got)
 			}
 		}
+
+		s.after(0, healthy())
+		awaited := []*skep.AwaitedSite{{Service: "web", Host: "shop.example", Baseline: &skep.SiteBaseline{ProxyStatus: 200}}}
+		awaited[0].Baseline = s.server.Check(s.t.Context(), s.store.Read(), awaited)[0].Site.Baseline
+		s.after(0, answering(404))
+		got := s.server.Check(s.t.Context(), s.store.Read(), awaited)[0]
+		if !strings.Contains(got.Cause, "whose rule also matches that host") || !strings.Contains(got.Advice, "priority") {
+			s.t.Errorf("the failure does not name the pattern: %+v", got)
+		}
 	})
 }
 
