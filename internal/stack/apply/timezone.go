@@ -30,6 +30,8 @@ func (d *Deployment) dropMissingTimezone(s *store.Snapshot, old *api.Service, sp
 			return false
 		case old != nil && !hadMount && kind == skep.NodePath_UNKNOWN: // nor does a node that is silent
 			return pair.MachineOf(s.Nodes.Get, n).Paired() && !d.Options.Rollback
+		case kind == skep.NodePath_LOCAL_FOLDER: // Compose creates one in place of the missing file, and it cannot cover an image's file
+			return !hadMount
 		}
 		return kind == skep.NodePath_MISSING
 	}
@@ -40,6 +42,6 @@ func (d *Deployment) dropMissingTimezone(s *store.Snapshot, old *api.Service, sp
 	}
 	c := spec.Task.GetContainer()
 	c.Mounts = slices.DeleteFunc(c.Mounts, func(m *api.Mount) bool { return m.Source == timezoneFile })
-	return []string{"it runs without the mount of " + timezoneFile + ", which was not found on " + state.NodeName(nodes[i]) +
+	return []string{"it runs without the mount of " + timezoneFile + ", because no such file was found on " + state.NodeName(nodes[i]) +
 		"; to set its time zone, use the variable TZ"}
 }

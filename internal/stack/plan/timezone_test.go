@@ -24,6 +24,7 @@ func withTimezone(kinds ...skep.NodePath_Kind) func(*skep.StackService) {
 func TestMissingTimezoneFileIsNotMounted(t *testing.T) {
 	t.Parallel()
 	const file, missing, silent = skep.NodePath_OTHER, skep.NodePath_MISSING, skep.NodePath_UNKNOWN
+	const folder = skep.NodePath_LOCAL_FOLDER
 	type kinds = []skep.NodePath_Kind
 	for name, c := range map[string]struct {
 		deploys []kinds // the service runs on n0
@@ -36,6 +37,8 @@ func TestMissingTimezoneFileIsNotMounted(t *testing.T) {
 		"another node lacks it": {[]kinds{{file, file}, {file, missing}}, true},
 		"its node has lost it":  {[]kinds{{file, file}, {missing, file}}, false},
 		"its node is silent":    {[]kinds{{missing, file}, {silent, file}}, false},
+		"Compose left a folder": {[]kinds{{folder, folder}}, false},
+		"a folder has appeared": {[]kinds{{missing, missing}, {folder, missing}, {folder, file}}, false},
 		"it was created":        {[]kinds{{missing, file}, {file, file}}, true},
 	} {
 		t.Run(name, func(t *testing.T) {
