@@ -28,15 +28,16 @@ func (a *app) checkBuildVariables(ctx context.Context, r *stackRequest) (losses 
 			r.buildVariables = append(r.buildVariables, buildVariable(b, name))
 		}
 		for _, name := range b.Unset {
-			service, lost := r.Name+"_"+b.Service, "its build would lose the value of "+name+", which is not set here"
-			switch {
-			case !slices.Contains(previous, buildVariable(b, name)):
-			case slices.Contains(r.flags.acceptedLosses, name):
-				a.warn(fmt.Sprintf("service %s: accepted loss: %s", service, lost))
-			default:
-				message := lost + ", as in a clone without .env; set it in .env or the environment"
-				losses = append(losses, &skep.StackLoss{Name: name, Service: service, Message: message})
+			if !slices.Contains(previous, buildVariable(b, name)) {
+				continue
 			}
+			service, lost := r.Name+"_"+b.Service, "its build would lose the value of "+name+", which is unset or incomplete here"
+			if slices.Contains(r.flags.acceptedLosses, name) {
+				a.warn(fmt.Sprintf("service %s: accepted loss: %s", service, lost))
+				continue
+			}
+			message := lost + ", as in a clone without .env; set it in .env or the environment"
+			losses = append(losses, &skep.StackLoss{Name: name, Service: service, Message: message})
 		}
 	}
 	return losses

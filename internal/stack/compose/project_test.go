@@ -198,7 +198,7 @@ func TestPathsWithPWDAreRelative(t *testing.T) {
 func TestVariablesOfABuild(t *testing.T) {
 	t.Parallel()
 	s, err := loadProjectIn(t, map[string]string{
-		".env": "HOST=example.com\nEMPTY=\n",
+		".env": "HOST=example.com\nEMPTY=\nAPI=https://${DOMAIN}/api\n",
 		"compose.yml": `
 services:
   base:
@@ -206,7 +206,7 @@ services:
   web:
     extends: base
     build:
-      args: {URL: "${HOST}${PATH_PART}${EMPTY}", LEVEL: "${LEVEL:-1}", REPLACED: fixed, PASSED: }
+      args: {URL: "${HOST}${PATH_PART}${EMPTY}", LEVEL: "${LEVEL:-1}", REPLACED: fixed, API: "${API}", PASSED: }
       secrets: [token]
 secrets:
   token: {environment: NPM_TOKEN}
@@ -214,13 +214,14 @@ secrets:
 	if err != nil {
 		t.Fatal(err)
 	}
-	if b := s.Services[1].Build; !slices.Equal(b.Variables, []string{"HOST"}) || !slices.Equal(b.Unset, []string{"OF_BASE", "PATH_PART"}) {
+	b := s.Services[1].Build
+	if !slices.Equal(b.Variables, []string{"HOST"}) || !slices.Equal(b.Unset, []string{"API", "DOMAIN", "OF_BASE", "PATH_PART"}) {
 		t.Errorf("got the variables %q, and the unset %q", b.Variables, b.Unset)
 	}
 	for _, want := range []string{
 		"PASSED is not set, so the build does not get that argument", "NPM_TOKEN is not set, so the build does not get the secret token",
 	} {
-		if notes := fmt.Sprint(s.Services[1].Build.Omitted); !strings.Contains(notes, want) {
+		if notes := fmt.Sprint(b.Omitted); !strings.Contains(notes, want) {
 			t.Errorf("got %s, want %q", notes, want)
 		}
 	}

@@ -158,6 +158,12 @@ func (r *reader) argumentVariables(serviceKey string, args map[string]string) (s
 			}
 		}
 	}
+	for _, name := range set {
+		if len(r.incompleteVariables[name]) > 0 { // its definition in .env lacks another variable
+			unset = append(unset, name)
+		}
+	}
+	set = slices.DeleteFunc(set, func(name string) bool { return slices.Contains(unset, name) })
 	slices.Sort(set)
 	slices.Sort(unset)
 	return slices.Compact(set), slices.Compact(unset)
