@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"skep/api"
@@ -52,6 +53,8 @@ type Marker struct {
 	Unasked bool
 
 	site Site
+	// router has the options that decide where the marker listens.
+	router settings
 }
 
 // NewMarker returns the marker with a host for a change of svc, or nil if the stop delay applies to that service.
@@ -67,7 +70,7 @@ func NewMarker(s *store.Snapshot, stored *api.Service, host string, t *api.Task)
 	if !checked || len(svc.Sites) == 0 {
 		return nil
 	}
-	m, all := &Marker{Host: host, Task: t, site: svc.Sites[0]}, Proxies(s)
+	m, all := &Marker{Host: host, Task: t, site: svc.Sites[0], router: markerRouter(svc.Sites[0])}, Proxies(s)
 	if slices.ContainsFunc(all, m.mayDelayTCP) {
 		return nil
 	}
@@ -77,6 +80,20 @@ func NewMarker(s *store.Snapshot, stored *api.Service, host string, t *api.Task)
 	}
 	m.Unasked = hasUnknownProxyTask(s, EachTask(all))
 	return m
+}
+
+// markerRouter returns options with which every proxy that serves st also has the marker. A proxy drops a router if it
+// has none of its entry points, and may still serve the site through another router.
+func markerRouter(st Site) settings {
+	var names []string
+	for _, router := range st.routers {
+		if router["entrypoints"] == "" {
+			return router // every proxy has default entry points
+		}
+		names = append(names, router.list("entrypoints")...)
+	}
+	slices.Sort(names)
+	return settings{"entrypoints": strings.Join(slices.Compact(names), ",")}
 }
 
 // hasUnknownProxyTask reports whether a Traefik runs that is not among those known, as on a node that is not paired.
@@ -92,9 +109,8 @@ func hasUnknownProxyTask(s *store.Snapshot, known []Proxy) bool {
 // mayDelayTCP reports whether the marker could bring TLS to an entry point of another protocol. Traefik would then wait
 // for each client to speak first, which those of SMTP or MySQL never do.
 func (m *Marker) mayDelayTCP(p Proxy) bool {
-	router := m.site.routers[0]
-	entries := p.portsOf(router)
-	if router["entrypoints"] != "" || router.enables("tls") || len(entries) == 1 {
+	entries := p.portsOf(m.router)
+	if m.router["entrypoints"] != "" || m.router.enables("tls") || len(entries) == 1 {
 		return false
 	}
 	return slices.ContainsFunc(entries, func(e *skep.EntryPoint) bool { return !e.Tls && e.Port != httpPort })
@@ -110,7 +126,7 @@ func (m *Marker) Labels() map[string]string {
 		// With TLS settings of its own, it inherits no certificate resolver, and no redirect of a plain port outranks it.
 		router + "tls": "true",
 	}
-	if entryPoints := m.site.routers[0]["entrypoints"]; entryPoints != "" {
+	if entryPoints := m.router["entrypoints"]; entryPoints != "" {
 		labels[router+"entrypoints"] = entryPoints
 	}
 	return labels
@@ -118,7 +134,7 @@ func (m *Marker) Labels() map[string]string {
 
 // Request returns the request for the marker. Traefik accepts TLS on every entry point.
 func (m *Marker) Request(p Proxy) *skep.SiteRequest {
-	entries := p.portsOf(m.site.routers[0])
+	entries := p.portsOf(m.router)
 	first := slices.MinFunc(entries, func(a, b *skep.EntryPoint) int { return cmp.Compare(a.Port, b.Port) })
 	return &skep.SiteRequest{Host: m.Host, Path: "/", EntryPoints: []*skep.EntryPoint{{Port: first.Port, Tls: true}}}
 }
