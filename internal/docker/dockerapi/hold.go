@@ -24,7 +24,9 @@ const (
 	// recheckInterval ends a hold for the rules that depend on time, and if this node has ceased to be a manager.
 	recheckInterval = 2 * time.Second
 	// restFactor is how much longer a hold rests than it has taken to compare the routes, so that a busy swarm costs little.
-	restFactor        = 10
+	restFactor = 10
+	// maxRest keeps a comparison that has stalled, as on a machine that swaps, from hiding a change for a whole stop delay.
+	maxRest           = time.Second
 	maxPendingChanges = 1000
 )
 
@@ -75,13 +77,13 @@ func (h *Handler) hold(ctx context.Context) {
 	_, changes := st.Subscribe(maxPendingChanges, store.KindKey(store.KindService), store.KindKey(store.KindTask),
 		store.KindKey(store.KindNode), store.KindKey(store.KindNetwork), store.KindKey(store.KindResource))
 	defer changes.Close()
-	for ctx.Err() == nil && h.store() == st {
+	for ctx.Err() == nil {
 		began := time.Now()
-		if routing.Digest(changes.Resync(), began) != last.digest {
+		if h.store() != st || routing.Digest(changes.Resync(), began) != last.digest {
 			return
 		}
 		select {
-		case <-time.After(restFactor * time.Since(began)):
+		case <-time.After(min(restFactor*time.Since(began), maxRest)):
 		case <-ctx.Done():
 		}
 		select {

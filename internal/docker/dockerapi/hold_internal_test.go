@@ -2,6 +2,7 @@ package dockerapi
 
 import (
 	"context"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -115,5 +116,24 @@ func TestPollWithOutdatedLabelsIsRepeatedAtOnce(t *testing.T) {
 		})
 		p.expectHeld(ctx, 0, noServices)
 		p.expectHeld(ctx, maxHold, noServices)
+	})
+}
+
+func TestStalledComparisonDoesNotProlongAHold(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const stall = 3 * time.Second
+		p, ctx := newPolled(t), WithConnection(t.Context(), 1)
+		p.expectHeld(ctx, 0, noServices)
+		var stalls atomic.Bool
+		p.handler.store = func() *store.Store {
+			if stalls.Swap(false) {
+				<-time.After(stall)
+			}
+			return p.Store
+		}
+		time.AfterFunc(recheckInterval/2, func() { stalls.Store(true) })
+		time.AfterFunc(recheckInterval+stall+maxRest/2, func() { p.label("second") })
+		p.expectHeld(ctx, recheckInterval+stall+maxRest, noServices)
 	})
 }
