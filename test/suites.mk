@@ -218,6 +218,12 @@ test-engines-variants: build releases ## The other faults of moves, types of sto
 	$(ENGINE_TEST) -parallel=2 -run='^TestSoak' -skip='^TestSoakWaits' . $(TESTFLAGS)
 test-engines-slow: test-engines-network test-engines-moves test-engines-backups test-engines-long test-engines-variants
 
+.PHONY: test-arm
+test-arm: latest-release ## The arm64 package under qemu-user: a project runs, and its backups restore.
+	$(MAKE) --no-print-directory package ARCHS=arm64
+	.ci/install arm
+	packaging/test-arm dist/skep_$(VERSION)_arm64.deb $(GO) test -C test/engines -vet=off -count=1 -timeout=0 -run='^TestBackups$$/^removed$$' . $(TESTFLAGS)
+
 # The guest would outlive a soak whose time is over.
 .PHONY: test-hosts-idle
 test-hosts-idle: ## Connections through IPVS outlast 18 idle minutes, on an emulated host.
