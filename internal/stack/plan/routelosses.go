@@ -11,7 +11,7 @@ import (
 	"skep/store"
 )
 
-// routeLosses returns, by service name, what the deployment takes from the routes of other stacks.
+// routeLosses returns, by service name, what the deployment takes from the routes of other stacks, or loses to them.
 func routeLosses(caller *access.Caller, p *Prediction) map[string][]loss {
 	type conflict struct{ victim, topic, host string }
 	conflictOf := func(m site.Mistake) conflict {
@@ -46,7 +46,32 @@ func routeLosses(caller *access.Caller, p *Prediction) map[string][]loss {
 			losses[name] = append(losses[name], l)
 		}
 	}
+	for _, m := range surrenderedSites(p, sees) {
+		name, host := store.NameOf(m.Service), finder.Service(m.Service.GetId()).Text(m.SharedHost)
+		losses[name] = append(losses[name], loss{name: host, text: fmt.Sprintf(
+			"it would lose the visitors of %s to a pattern of another stack, which does not rank lower; give the site's router a higher priority", host)})
+	}
 	return losses
+}
+
+// surrenderedSites returns the sites that the stack serves now, and that a pattern of another stack would capture.
+func surrenderedSites(p *Prediction, sees site.Viewer) (surrendered []site.Mistake) {
+	captured := func(s *store.Snapshot) []site.Mistake {
+		return slices.DeleteFunc(site.Mistakes(s, sees, nil), func(m site.Mistake) bool {
+			return m.Effect != site.Captured || ownerOf(m.Service) != p.Plan.Stack || ownerOf(m.Other) == p.Plan.Stack
+		})
+	}
+	served := hostsOf(p.Before, p.Plan.Stack)
+	for _, m := range captured(p.Before) {
+		delete(served, strings.ToLower(m.SharedHost))
+	}
+	for _, m := range captured(p.After) {
+		if host := strings.ToLower(m.SharedHost); served[host] {
+			surrendered = append(surrendered, m)
+			delete(served, host)
+		}
+	}
+	return surrendered
 }
 
 // harmToOthers returns the sites outside a stack that its patterns capture, and the names there that it makes Traefik drop.

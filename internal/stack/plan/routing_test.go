@@ -165,3 +165,15 @@ func TestNameThatTraefikWouldDropInAnotherStackIsALoss(t *testing.T) {
 	f.MustApply(stacktest.ServicePart(routed("app_web", limit+"5")))
 	expectNoLoss(t, planAs(t, f, skep.Rights_ADMIN, ofProject(routed("app_web", limit+"6"))))
 }
+
+func TestWorkingSiteThatFallsUnderAPatternIsALoss(t *testing.T) {
+	t.Parallel()
+	f := withNeighbour(t, routed("blog_web", tenantsRule, "routers.tenants.priority=10"))
+	const shop, low = "routers.s.rule=Host(`shop.saas.example`)", "routers.s.priority=2"
+	f.MustApply(stacktest.ServicePart(routed("app_web", shop)))
+	for _, role := range []skep.Rights_Role{skep.Rights_ADMIN, skep.Rights_DEPLOY} {
+		expectLoss(t, planAs(t, f, role, ofProject(routed("app_web", shop, low))), "shop.saas.example", "would lose the visitors")
+	}
+	f.MustApply(stacktest.ServicePart(routed("app_web", shop, low)))
+	expectNoLoss(t, planAs(t, f, skep.Rights_ADMIN, ofProject(routed("app_web", shop, "routers.s.priority=3"))))
+}
