@@ -9,6 +9,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/health/verdict"
 	"skep/internal/state"
 	"skep/model"
 	"skep/store"
@@ -64,6 +65,9 @@ func NewMarker(s *store.Snapshot, stored *api.Service, host string, t *api.Task)
 		return nil
 	}
 	if !state.FromCompose(spec) || spec.GetReplicated().GetReplicas() != 1 {
+		return nil
+	}
+	if pollsTooRarely := ProxyLag(s) > verdict.RouteLimit; pollsTooRarely {
 		return nil
 	}
 	svc, checked := ServiceOf(s, stored)

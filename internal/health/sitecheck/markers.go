@@ -177,7 +177,7 @@ func (w *markerWatch) result(s *store.Snapshot, now time.Time) state.RouteCheck 
 
 // awaiting returns the result while a proxy has not shown the marker.
 func (w *markerWatch) awaiting(s *store.Snapshot, proxy site.Proxy, now time.Time) state.RouteCheck {
-	if beingUndone(s, w.service) {
+	if w.belongsToUndo(s) {
 		return state.RouteCheck{} // the answers may shorten the stop delay, but not extend it
 	}
 	name := fmt.Sprintf("proxy %s on node %s", proxy.Name(), state.NodeName(proxy.Machine.Engine))
@@ -187,16 +187,21 @@ func (w *markerWatch) awaiting(s *store.Snapshot, proxy site.Proxy, now time.Tim
 	return state.RouteCheck{Marker: w.Host, State: state.RouteAwaited, Proxy: name}
 }
 
-// beingUndone reports whether svc returns from a failed version, or its deploy has failed or was cancelled.
-func beingUndone(s *store.Snapshot, svc *api.Service) bool {
-	stack := svc.GetSpec().GetAnnotations().GetLabels()[model.StackLabel]
-	undoes := func(d *skep.StackDeploy) bool {
-		if d.Stack != stack || d.Phase == skep.StackDeploy_ENDED {
+// belongsToUndo reports whether the wait would delay the return from a failed or cancelled deploy. A switch to that
+// deploy's own task does not: the undo stops that task, and keeps the old one.
+func (w *markerWatch) belongsToUndo(s *store.Snapshot) bool {
+	stack := w.service.GetSpec().GetAnnotations().GetLabels()[model.StackLabel]
+	isSwitch := model.Wanted(w.Task.GetDesiredState())
+	delayed := func(d *skep.StackDeploy) bool {
+		switch {
+		case d.Stack != stack, d.Phase == skep.StackDeploy_ENDED:
 			return false
+		case isSwitch:
+			return d.Undoes != "" && !w.Task.GetMeta().GetCreatedAt().AsTime().Before(d.StartedAt.AsTime())
 		}
 		return d.Undoes != "" || d.Phase == skep.StackDeploy_UNDOING
 	}
-	return model.RollingBack(svc) || slices.ContainsFunc(collection.Deploys().All(s), undoes)
+	return model.RollingBack(w.service) || slices.ContainsFunc(collection.Deploys().All(s), delayed)
 }
 
 // record stores the results that have changed, and ends the waits for markers that are gone. It reports whether it could.

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"skep/api"
 	"skep/api/skep"
@@ -158,11 +159,7 @@ func TestWhatAProxyShows(t *testing.T) {
 func TestWhatEndsTheWaitForAProxy(t *testing.T) {
 	t.Parallel()
 	for name, change := range map[string]func(*swarm){
-		"an undo": func(s *swarm) {
-			s.update(func(tx *store.Tx) error {
-				return collection.Deploys().Put(tx, &skep.StackDeploy{Id: "id", Stack: "shop", Phase: skep.StackDeploy_UNDOING})
-			})
-		},
+		"an undo that has created the task": func(s *swarm) { s.beginUndo(time.Now().Add(-time.Hour)) },
 		"a written stop delay": func(s *swarm) {
 			s.editWeb(func(spec *api.ServiceSpec) { spec.Annotations.Labels[state.StopDelayLabel] = "10s" })
 		},
@@ -193,5 +190,22 @@ func TestNoProxyIsAwaitedBesideAnOlderManager(t *testing.T) {
 		s.beginSwitch()
 		defer s.checkMarkers(withOldRoutes, errors.New("upgrade the manager"))()
 		s.expectRoute(0, state.RouteHidden)
+	})
+}
+
+func (s *swarm) beginUndo(at time.Time) {
+	s.update(func(tx *store.Tx) error {
+		undo := &skep.StackDeploy{Id: "undo", Stack: "shop", Undoes: "id", Phase: skep.StackDeploy_WRITING, StartedAt: timestamppb.New(at)}
+		return collection.Deploys().Put(tx, undo)
+	})
+}
+
+func TestCancelKeepsTheOldTaskOfAnAwaitedSwitch(t *testing.T) {
+	inSwarm(t, healthy(), func(s *swarm) {
+		s.beginSwitch()
+		defer s.checkMarkers(withOldRoutes, nil)()
+		s.expectRoute(time.Minute, state.RouteAwaited)
+		s.beginUndo(time.Now())
+		s.expectRoute(time.Second, state.RouteAwaited)
 	})
 }
