@@ -48,7 +48,9 @@ func (n *Node) Serve(ctx context.Context, r *skep.NodeHostRequest) (*skep.NodeHo
 	var err error
 	switch step := r.GetStep().(type) {
 	case *skep.NodeHostRequest_Exchange:
-		err = n.exchange(ctx, docker, step.Exchange)
+		if err = n.exchange(ctx, docker, step.Exchange); err == nil {
+			err = checkDrivers(ctx, docker, step.Exchange)
+		}
 	case *skep.NodeHostRequest_Start:
 		reply, err = startClient(ctx, docker, step.Start)
 	case *skep.NodeHostRequest_Cleanup:
