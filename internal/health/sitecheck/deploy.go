@@ -14,6 +14,7 @@ import (
 	"skep/internal/health/site"
 	"skep/internal/health/verdict"
 	"skep/internal/observe/redact"
+	"skep/internal/state"
 	"skep/model"
 	"skep/store"
 )
@@ -77,6 +78,8 @@ func (s *Server) sight(ctx context.Context, snapshot *store.Snapshot, o *observa
 		HasWorked:  site.Stored(snapshot)[o.GetId()].GetSites()[st.Host].GetWorked(),
 		RouteStale: s.cfg.Now().Sub(o.ChangedAt(o.proxies)).Abs() < site.ProxyLag(snapshot)-verdict.ErrorLimit,
 	}
+	settings := state.HostSettingsOf(o.GetSpec().GetTask())
+	v.SharedNetwork = settings.SharesNetwork || settings.NetworkOf != ""
 	e := o.evidence(st)
 	e.Baseline, e.ProxyMustAnswer = awaited.Baseline, awaited.Proxy != ""
 	if v.ProxySilent = s.proxySilent(ctx, o, st, awaited); v.ProxySilent {

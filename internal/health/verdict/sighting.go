@@ -22,6 +22,8 @@ type Sighting struct {
 	HasWorked bool
 	// Avoidable is set if start-first may suit the site, and would keep such a failure from its visitors.
 	Avoidable bool
+	// SharedNetwork is set if the site's service uses the network of another, or another uses its network.
+	SharedNetwork bool
 	// Task got the request, and has done Work so far. Both may be nil.
 	Task *api.Task
 	Work *skep.TaskWork

@@ -118,6 +118,15 @@ func (c *siteCheck) boots() bool {
 	return !c.worked && (c.latest.Row == verdict.NoPort || newBehindFront)
 }
 
+// mayAwaitClient reports whether a site in a shared network looks like a client that is still starting. The open ports
+// may be those of other services, and a client restarts with its owner even if it is no part of the run.
+func (c *siteCheck) mayAwaitClient() bool {
+	if !c.latest.SharedNetwork || !c.fails() {
+		return false
+	}
+	return c.latest.Task == nil || c.latest.Row == verdict.NoPort || c.latest.Row == verdict.OtherPort
+}
+
 // follow takes a sighting, and returns when the verdict on the site is final.
 func (r *Run) follow(c *siteCheck, seen verdict.Sighting, now time.Time) verdict.Deadline {
 	failingWaySilent := seen.ProxySilent
@@ -158,16 +167,14 @@ func (r *Run) factsOf(c *siteCheck) verdict.Facts {
 	if atWork := r.atWork(); len(atWork) > 0 && !tolerated {
 		f.AtWork = atWork[0]
 	}
-	client := r.clientOf(c.Service)
-	s := cmp.Or(r.byName[c.Service], client)
+	f.Starting = c.mayAwaitClient()
+	s := r.byName[c.Service]
 	if s == nil {
+		f.StartLimit = verdict.Limit{Length: state.DefaultStartPeriod}
 		return f
 	}
 	spec := s.declared.Spec
 	f.StartLimit = verdict.StartLimit(spec, spec.Task, converge.HasHealthCheck(spec))
-	// No task was held back until it listened on a port that the clients of its network serve.
-	portClosed := f.Row == verdict.NoPort || f.Row == verdict.OtherPort
-	f.Starting = portClosed && client != nil
 	if tolerated && !f.StartLimit.Written {
 		f.StartLimit.Length = verdict.FirstStartLimit
 	}

@@ -104,16 +104,6 @@ func (s *service) startsAfter(d *skep.StackDependency) bool {
 	return d.Condition != conditionStopped && d.Service == state.HostSettingsOf(s.declared.Spec.GetTask()).NetworkOf
 }
 
-// clientOf returns a service of the run that uses the network of the named one, or nil.
-func (r *Run) clientOf(owner string) *service {
-	for _, s := range r.services {
-		if state.HostSettingsOf(s.declared.Spec.GetTask()).NetworkOf == owner {
-			return s
-		}
-	}
-	return nil
-}
-
 // requires reports whether s cannot be written without the named service.
 func (s *service) requires(name string) bool {
 	return slices.ContainsFunc(s.declared.DependsOn, func(d *skep.StackDependency) bool { return d.Service == name && !d.Optional })

@@ -7,6 +7,7 @@ import (
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"skep/api"
 	"skep/api/skep"
 	"skep/internal/health/verdict"
 	"skep/internal/state"
@@ -77,6 +78,8 @@ func TestConsequenceOfASite(t *testing.T) {
 	backendComputes := func(r *trial, _ int, _ *verdict.Sighting) {
 		r.NoteWaits(map[string][]state.Wait{"web": {{Data: true, Busy: true}}})
 	}
+	shared := func(_ *trial, _ int, seen *verdict.Sighting) { seen.SharedNetwork, seen.Task = true, &api.Task{} }
+	clientStarts := func(_ *trial, _ int, seen *verdict.Sighting) { seen.SharedNetwork = true }
 	for name, c := range map[string]struct {
 		service string
 		worked  bool
@@ -100,6 +103,10 @@ func TestConsequenceOfASite(t *testing.T) {
 		"a named page has no port":   {"web", false, verdict.NoPort, named, 300, "FAILED ENDED"},
 		"a new one has another port": {"web", false, verdict.OtherPort, nil, 30, "FAILED ENDED"},
 		"a new one is behind nginx":  {"web", false, verdict.BadGateway, nil, 300, "FAILED ENDED"},
+		"it shares a network":        {"web", false, verdict.OtherPort, shared, 300, "FAILED ENDED"},
+		"500 in a shared network":    {"web", true, verdict.ServerError, shared, 30, "FAILED UNDOING"},
+		"an unselected owner":        {"other", true, verdict.OtherPort, shared, 300, "FAILED UNDOING"},
+		"an unselected client":       {"other", true, verdict.BadGateway, clientStarts, 300, "FAILED UNDOING"},
 		"its proxy is silent":        {"web", true, verdict.Unchecked, func(_ *trial, _ int, s *verdict.Sighting) { s.ProxySilent = true }, 15, "SUCCEEDED ENDED"},
 		"it was broken before":       {"web", false, verdict.ServerError, func(_ *trial, _ int, s *verdict.Sighting) { s.HasWorked = true }, 30, "FAILED ENDED"},
 	} {

@@ -267,6 +267,17 @@ func TestOnlyANewFixedPortIsAWrongOne(t *testing.T) {
 	}
 }
 
+func TestNewPortInASharedNetworkMayBeOfAnotherService(t *testing.T) {
+	inSwarm(t, func(s *swarm) {
+		s.start("old", "0.0.0.0:80")
+		s.begin(&skep.StackDeploy{Services: []*skep.DeployedService{{Name: "web", Changed: true, UsualPorts: []uint32{80}}}})
+		s.start("new", "0.0.0.0:8080")
+		s.editTask("new", func(client *api.Task) { state.SetNetworkOwner(client, "old") })
+		s.outcome(5*time.Minute-time.Second, "new", "starting")
+		s.outcome(3*time.Second, "new", "late")
+	})
+}
+
 func TestLogOfErrorsHoldsUpNoUndo(t *testing.T) {
 	inSwarm(t, func(s *swarm) {
 		volume := []*api.Mount{{Type: api.Mount_VOLUME, Source: "uploads", Target: "/data"}}
