@@ -18,7 +18,7 @@ func startClient(ctx context.Context, docker *client.Client, r *skep.ClientStart
 	}
 	if c.State.Status == container.StateCreated {
 		owner, err := docker.ContainerInspect(ctx, r.NetworkOf, client.ContainerInspectOptions{})
-		if err != nil || !isReady(owner.Container.State, r.AfterHealthy) {
+		if err != nil || !mayJoin(owner.Container.State, r.AfterHealthy) {
 			return &skep.NodeHostReply{Client: skep.NodeHostReply_WAITING}, ignoreNotFound(err)
 		}
 		_, err = docker.ContainerStart(ctx, c.ID, client.ContainerStartOptions{})
@@ -36,7 +36,7 @@ func startClient(ctx context.Context, docker *client.Client, r *skep.ClientStart
 	switch {
 	case !c.State.Running && c.State.ExitCode != 0:
 		reply.Client = skep.NodeHostReply_EXITED
-	case !c.State.Running, isReady(c.State, true):
+	case !c.State.Running, c.State.Health == nil, c.State.Health.Status == container.Healthy:
 		reply.Client = skep.NodeHostReply_STARTED
 	case c.State.Health.Status == container.Unhealthy:
 		reply.Client = skep.NodeHostReply_UNHEALTHY
@@ -55,7 +55,11 @@ func inspect(ctx context.Context, docker *client.Client, name string) (container
 	return r.Container, err
 }
 
-// isReady reports whether a container runs and, if that is asked for and it has a health check, is healthy.
-func isReady(s *container.State, healthy bool) bool {
-	return s.Running && (!healthy || s.Health == nil || s.Health.Status == container.Healthy)
+// mayJoin reports whether a client may start in the network of an owner.
+func mayJoin(owner *container.State, afterHealthy bool) bool {
+	if !afterHealthy || owner.Health == nil {
+		return owner.Running
+	}
+	// An owner has raised retries, so its status stays healthy for minutes while its tunnel is down.
+	return owner.Running && owner.Health.Status == container.Healthy && owner.Health.FailingStreak == 0
 }
