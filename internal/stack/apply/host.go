@@ -193,6 +193,9 @@ func (d *Deployment) reviewHostSettings(ctx context.Context, s *store.Snapshot, 
 	if err := d.checkForeignWriters(s, old, spec); err != nil {
 		return err
 	}
+	if err := d.checkPortsOfClients(s, spec); err != nil {
+		return err
+	}
 	fitting, obstacles := d.hostNodes(s, spec)
 	switch {
 	case len(fitting) == 0 && (old == nil || d.changesTasks(s, old, spec) || pin.Node(spec.Task) != pin.Node(old.Spec.Task)):
@@ -204,6 +207,27 @@ func (d *Deployment) reviewHostSettings(ctx context.Context, s *store.Snapshot, 
 			"and its address changes with each task", strings.Join(fitting, " and ")))
 	case state.HostSettingsOf(spec.Task).SharesNetwork && d.changesTasks(s, old, spec):
 		object.AddNeutral(change, "the services that use its network restart with it")
+	}
+	return nil
+}
+
+// checkPortsOfClients refuses to move a port to an owner from a service that is only now becoming its client. The owner
+// would wait for the port, and the old version of the client for the owner.
+func (d *Deployment) checkPortsOfClients(s *store.Snapshot, owner *api.ServiceSpec) error {
+	for _, client := range d.Specs() {
+		if state.HostSettingsOf(client.Task).NetworkOf != owner.Annotations.Name {
+			continue
+		}
+		deployed, _ := s.Services.Named(client.Annotations.Name)
+		for _, held := range deployed.GetSpec().GetEndpoint().GetPorts() {
+			same := func(p *api.PortConfig) bool {
+				return p.PublishedPort == held.PublishedPort && p.Protocol == held.Protocol
+			}
+			if held.PublishedPort != 0 && slices.ContainsFunc(owner.GetEndpoint().GetPorts(), same) {
+				return model.Errorf(model.Precondition, "service %s still publishes port %d, and cannot hand it over in the deploy that "+
+					"changes its network_mode; deploy once without that port, and then add it", client.Annotations.Name, held.PublishedPort)
+			}
+		}
 	}
 	return nil
 }
