@@ -49,6 +49,9 @@ func ownerFor(s *store.Snapshot, client *api.Task) (owner *api.Task, obstacle st
 	if svc == nil {
 		return nil, obstacle
 	}
+	if state.StackStopped(svc.GetSpec()) {
+		return nil, fmt.Sprintf("service %s, whose network it uses, is stopped", name)
+	}
 	for t := range s.TasksOf(svc.GetId()) {
 		elsewhere := t.GetNodeId() != "" && t.GetNodeId() != client.GetNodeId()
 		if elsewhere || !state.HasHostSettings(t.GetSpec()) || !model.Wanted(t.GetDesiredState()) || hasEnded(t) {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 
 	"google.golang.org/protobuf/proto"
 
@@ -89,8 +90,13 @@ func (l *Leader) checkOperation(r *skep.OperateStackRequest) error {
 func (l *Leader) planOperation(ctx context.Context, r *skep.OperateStackRequest) (*skep.StackDeploy, *apply.Request, error) {
 	s, now := l.planner.Store.Read(), l.planner.Now()
 	order, selected := dependenciesOf(s, r.Stack), r.Selected.GetServices()
-	if r.Operation == skep.StackDeploy_START {
+	clients := otherClients(s, r.Stack, selected)
+	switch r.Operation {
+	case skep.StackDeploy_START:
 		selected = order.WithDependencies(selected)
+	case skep.StackDeploy_RESTART: // the clients restart in any case, and this way the operation waits for them
+		selected = slices.Concat(selected, clients)
+	default:
 	}
 	var members []deploy.Member
 	for _, v := range object.ServicesOf(s, r.Stack) {
@@ -127,8 +133,22 @@ func (l *Leader) planOperation(ctx context.Context, r *skep.OperateStackRequest)
 	d.Operation, d.Warnings = r.Operation, warnings
 	if r.Operation != skep.StackDeploy_STOP {
 		d.Notes = exitedNotes(members)
+	} else if len(clients) > 0 {
+		d.Warnings = append(d.Warnings, "these services use the network of a stopped one, and are down until it starts: "+strings.Join(clients, ", "))
 	}
 	return d, request, nil
+}
+
+// otherClients returns the further services that run in the network of a selected one, sorted.
+func otherClients(s *store.Snapshot, stack string, selected []string) (clients []string) {
+	for _, v := range object.ServicesOf(s, stack) {
+		usesSelected := slices.Contains(selected, state.NetworkGroup(v.Spec)) && !slices.Contains(selected, store.NameOf(v))
+		if usesSelected && !model.Job(v.Spec) && !state.StackStopped(v.Spec) {
+			clients = append(clients, store.NameOf(v))
+		}
+	}
+	slices.Sort(clients)
+	return clients
 }
 
 // errRunsOnce refuses to start a service that an operation leaves alone.
