@@ -57,6 +57,9 @@ const (
 
 // SectionOf returns the section of the field with a path.
 func SectionOf(path string) Section {
+	if path == "ports.host_ip" { // these are among the host settings, not in the endpoint
+		return SectionTask
+	}
 	top, rest, _ := strings.Cut(path, ".")
 	if top == "deploy" {
 		second, _, _ := strings.Cut(rest, ".")
