@@ -136,7 +136,7 @@ func (s *statusReport) printProject(ctx context.Context) error {
 			}
 			return firstFew(sortedKeys(nodes), func(id string) string { return cmp.Or(names[id], id) })
 		}},
-		{"PORTS", func(v *api.Service) string { return every(portTexts(v.GetEndpoint().GetPorts()), escape.Line) }},
+		{"PORTS", func(v *api.Service) string { return every(servicePortTexts(v), escape.Line) }},
 		{"SITE", func(v *api.Service) string {
 			return cmp.Or(every(s.sites[serviceName(v)], siteStatus), every(site.Hosts(v.Spec), escape.Line))
 		}},

@@ -54,7 +54,7 @@ func (a *app) printServices(ctx context.Context, services []*api.Service, option
 		{"STATE", func(s *api.Service) string { return title(statuses[s.Id].GetState()) }},
 		{"RESTARTS", func(s *api.Service) string { return strconv.FormatUint(statuses[s.Id].GetRestarts(), 10) }},
 		{"IMAGE", func(s *api.Service) string { return workload(s.GetSpec().GetTask()) }},
-		{"PORTS", func(s *api.Service) string { return strings.Join(portTexts(s.GetEndpoint().GetPorts()), ",") }},
+		{"PORTS", func(s *api.Service) string { return strings.Join(servicePortTexts(s), ",") }},
 	}})
 }
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"net"
 	"slices"
 	"strings"
 	"time"
@@ -173,6 +174,17 @@ func portTexts(ports []*api.PortConfig) []string {
 		out = append(out, fmt.Sprintf("%d/%s", cmp.Or(p.PublishedPort, p.TargetPort), strings.ToLower(p.Protocol.String())))
 	}
 	return slices.Compact(out) // an engine reports a port for IPv4 and again for IPv6
+}
+
+// servicePortTexts also lists the ports on one address of the host, which are not in the endpoint.
+func servicePortTexts(s *api.Service) []string {
+	out := portTexts(s.GetEndpoint().GetPorts())
+	for _, p := range state.HostSettingsOf(s.GetSpec().GetTask()).Ports {
+		if p.Published != "" {
+			out = append(out, net.JoinHostPort(p.Address, p.Published)+"/"+p.Protocol)
+		}
+	}
+	return out
 }
 
 func newTaskInspectCommand(a *app) *cobra.Command {
