@@ -6,8 +6,11 @@ import (
 	"slices"
 	"strings"
 
+	"google.golang.org/protobuf/proto"
+
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/docker/hostsettings"
 	"skep/internal/state"
 	"skep/internal/state/pair"
 	"skep/internal/workload/fit"
@@ -95,9 +98,9 @@ func checkIngress(s *store.Snapshot, e *api.EndpointSpec) error {
 
 // checkPorts rejects a published port that conflicts with another service. Two services
 // may share a host-mode port, and the scheduler then keeps them on different nodes.
-func checkPorts(s *store.Snapshot, id string, e *api.EndpointSpec) error {
+func checkPorts(s *store.Snapshot, id string, spec *api.ServiceSpec) error {
 	wanted := make(map[port]*api.PortConfig)
-	for _, p := range e.GetPorts() {
+	for _, p := range portsOf(spec) {
 		if p.GetPublishedPort() != 0 {
 			wanted[portOf(p)] = p
 		}
@@ -118,15 +121,25 @@ func checkPorts(s *store.Snapshot, id string, e *api.EndpointSpec) error {
 			continue
 		}
 		name := other.GetSpec().GetAnnotations().GetName()
-		if p := cmp.Or(conflict(other.GetSpec().GetEndpoint().GetPorts()), conflict(other.GetEndpoint().GetPorts())); p != nil {
+		if p := cmp.Or(conflict(portsOf(other.GetSpec())), conflict(other.GetEndpoint().GetPorts())); p != nil {
 			return model.Errorf(model.Invalid, "port %s is already in use by service %q (%s): a port in ingress mode is reserved on every node; publish another port", model.PortText(p), name, other.GetId())
 		}
-		if p := conflict(other.GetPreviousSpec().GetEndpoint().GetPorts()); p != nil && mayRollBack(s, other) {
+		if p := conflict(portsOf(other.GetPreviousSpec())); p != nil && mayRollBack(s, other) {
 			return model.Errorf(model.Invalid, "port %s is already in use by service %q (%s), whose update is unfinished. A rollback would need it; %s",
 				model.PortText(p), name, other.GetId(), untilReleased(other))
 		}
 	}
 	return nil
+}
+
+// portsOf includes the ports on one address of the host, whose traffic the routing mesh would take.
+func portsOf(spec *api.ServiceSpec) []*api.PortConfig {
+	return slices.Concat(spec.GetEndpoint().GetPorts(), hostsettings.AddressPorts(spec.GetTask()))
+}
+
+func samePorts(a, b *api.ServiceSpec) bool {
+	return proto.Equal(a.GetEndpoint(), b.GetEndpoint()) &&
+		slices.Equal(state.HostSettingsOf(a.GetTask()).Ports, state.HostSettingsOf(b.GetTask()).Ports)
 }
 
 // port identifies a published port.

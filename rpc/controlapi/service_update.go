@@ -79,7 +79,7 @@ func updated(tx *store.Tx, old *api.Service, spec *api.ServiceSpec) (*api.Servic
 		spec = model.Shallow(spec)
 		state.RevokeStartFirst(spec)
 	}
-	portsChanged := !proto.Equal(old.GetSpec().GetEndpoint(), spec.GetEndpoint())
+	portsChanged := !samePorts(old.GetSpec(), spec)
 	if err := checkAgainstCluster(tx.Snapshot, old.GetId(), spec, portsChanged); err != nil {
 		return nil, err
 	}
@@ -124,7 +124,7 @@ func rolledBack(tx *store.Tx, old *api.Service) (*api.Service, error) {
 	if old.GetPreviousSpec() == nil {
 		return nil, model.Errorf(model.Precondition, "service %.80q does not have a previous spec: it was never updated, or was already rolled back; update it instead", old.GetSpec().GetAnnotations().GetName())
 	}
-	portsChanged := !proto.Equal(old.GetSpec().GetEndpoint(), old.GetPreviousSpec().GetEndpoint())
+	portsChanged := !samePorts(old.GetSpec(), old.GetPreviousSpec())
 	if err := checkAgainstCluster(tx.Snapshot, old.GetId(), old.GetPreviousSpec(), portsChanged); err != nil {
 		return nil, model.Errorf(model.Precondition, "the previous spec is no longer valid in this cluster: %w", err)
 	}

@@ -99,7 +99,7 @@ func checkAgainstCluster(s *store.Snapshot, id string, spec *api.ServiceSpec, po
 		return err
 	}
 	if portsChanged {
-		if err := checkPorts(s, id, spec.GetEndpoint()); err != nil {
+		if err := checkPorts(s, id, spec); err != nil {
 			return err
 		}
 	}

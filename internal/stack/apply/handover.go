@@ -8,6 +8,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/docker/hostsettings"
 	"skep/internal/stack/object"
 	"skep/internal/state"
 	"skep/internal/workload/fit"
@@ -40,7 +41,7 @@ func holdingsOf(task *api.TaskSpec, ports []*api.PortConfig) []holding {
 	for _, m := range model.VolumeMounts(task) {
 		held = append(held, holding{name: "cluster volume " + m.Source, readOnly: m.ReadOnly})
 	}
-	for _, p := range ports {
+	for _, p := range slices.Concat(ports, hostsettings.AddressPorts(task)) {
 		if p.PublishedPort != 0 {
 			name := fmt.Sprintf("port %d/%s", p.PublishedPort, strings.ToLower(p.Protocol.String()))
 			held = append(held, holding{name: name, port: true})
