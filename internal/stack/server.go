@@ -81,6 +81,7 @@ func (s *Server) receive(ctx context.Context, recv func() (*skep.StackPart, erro
 		hostsettings.Survey(ctx, s.Planner.Store.Read(), s.Ask, r.Services)
 	}
 	if !r.Options.Rollback {
+		r.LeaveOutAbsentDevices(s.Planner.Store.Read())
 		r.PinHostServices(s.Planner.Store.Read())
 	}
 	return r, ctx.Err()

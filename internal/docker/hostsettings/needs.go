@@ -97,7 +97,7 @@ func Survey(ctx context.Context, s *store.Snapshot, ask Ask, services []*skep.St
 func Lacking(facts *skep.MountFacts, n *api.Node, task *api.TaskSpec) (_ []state.Need, answered bool) {
 	for _, answer := range facts.GetNeeds() {
 		if answer.NodeId == n.GetId() {
-			return convert[state.Need](answer.Lacking), true
+			return common(state.NeedsOf(task), convert[state.Need](answer.Lacking)), true
 		}
 	}
 	return pair.LacksNow(n, task), false

@@ -196,6 +196,10 @@ func (d *Deployment) reviewHostSettings(ctx context.Context, s *store.Snapshot, 
 	if err := d.checkPortsOfClients(s, spec); err != nil {
 		return err
 	}
+	if absent := d.absentDevices[spec.Annotations.Name]; len(absent) > 0 {
+		object.AddStanding(change, "it runs without "+state.NeedsText(absent)+", which its node lacks; "+
+			"Docker allows that for a privileged service")
+	}
 	fitting, obstacles := d.hostNodes(s, spec)
 	switch {
 	case len(fitting) == 0 && (old == nil || d.changesTasks(s, old, spec) || pin.Node(spec.Task) != pin.Node(old.Spec.Task)):

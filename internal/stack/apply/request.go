@@ -8,6 +8,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/stack/limit"
 	"skep/internal/stack/object"
+	"skep/internal/state"
 	"skep/model"
 	"skep/store"
 )
@@ -23,11 +24,15 @@ type Request struct {
 	declared map[object.Key]bool
 	// byName holds the Services by name.
 	byName map[string]*skep.StackService
+	// absentDevices holds, by service, what LeaveOutAbsentDevices has removed.
+	absentDevices map[string][]state.Need
 }
 
 // NewRequest returns a stack without objects.
 func NewRequest(options *skep.StackOptions) *Request {
-	return &Request{Options: options, declared: map[object.Key]bool{}, byName: map[string]*skep.StackService{}}
+	return &Request{
+		Options: options, declared: map[object.Key]bool{}, byName: map[string]*skep.StackService{}, absentDevices: map[string][]state.Need{},
+	}
 }
 
 // RequestOf returns the stack that consists of parts.
