@@ -21,18 +21,25 @@ func checkHostService(c *access.Caller, svc *api.Service) error {
 
 // hostServiceData refuses a mount through which the caller could write to the data of such a service.
 func (k *specCheck) hostServiceData(path string, m *api.Mount) {
-	if m.GetReadonly() || state.HasHostSettings(k.service.GetTask()) {
+	if !volumes.MayChange(m) || state.HasHostSettings(k.service.GetTask()) {
 		return
 	}
 	for other := range k.snapshot.Services.All() {
 		// An update may not have replaced all tasks yet, and may be rolled back.
 		for _, spec := range append(runningSpecs(k.snapshot, other), rollbackTarget(other)) {
 			if state.HasHostSettings(spec.GetTask()) && sharesData(k.snapshot, k.service, m, spec) {
-				k.refuse(path, "writes to the data of a service with devices or other host settings")
+				k.refuse(path, hostDataRefusal(m))
 				return
 			}
 		}
 	}
+}
+
+func hostDataRefusal(m *api.Mount) string {
+	if m.GetReadonly() {
+		return "lacks nocopy (write the mode as ro,nocopy), so its image can fill a volume of a service with devices or other host settings"
+	}
+	return "writes to the data of a service with devices or other host settings"
 }
 
 func rollbackTarget(svc *api.Service) *api.ServiceSpec {

@@ -19,6 +19,12 @@ const (
 // Named reports whether m mounts a volume that outlives its task.
 func Named(m *api.Mount) bool { return m.GetType() == api.Mount_VOLUME && m.GetSource() != "" }
 
+// MayChange reports whether a container can put files into the source of m. An engine fills an empty volume from the
+// image even for a read-only mount.
+func MayChange(m *api.Mount) bool {
+	return !m.GetReadonly() || Named(m) && !m.GetVolumeOptions().GetNocopy()
+}
+
 // Names returns the names that the volume of m can have in the tasks of a service, on the present
 // nodes. They may have wildcards; compare them with [AnyOverlap].
 func Names(s *store.Snapshot, spec *api.ServiceSpec, m *api.Mount) []string {

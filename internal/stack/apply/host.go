@@ -10,6 +10,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/access"
+	"skep/internal/access/volumes"
 	"skep/internal/docker/hostsettings"
 	"skep/internal/stack/object"
 	"skep/internal/state"
@@ -246,7 +247,7 @@ func (d *Deployment) checkForeignWriters(s *store.Snapshot, old *api.Service, sp
 			continue
 		}
 		writes := func(o *api.Mount) bool {
-			return !o.Readonly && o.Source != "" && (claims.Within(o.Source, m.Source) || claims.Within(m.Source, o.Source))
+			return volumes.MayChange(o) && o.Source != "" && (claims.Within(o.Source, m.Source) || claims.Within(m.Source, o.Source))
 		}
 		for other := range s.Services.All() {
 			task := other.GetSpec().GetTask()
@@ -255,7 +256,7 @@ func (d *Deployment) checkForeignWriters(s *store.Snapshot, old *api.Service, sp
 			}
 			for _, u := range collection.Users().All(s) {
 				if slices.Contains(u.GetRights().GetStacks(), claims.StackOf(other)) {
-					return model.Errorf(model.Precondition, "service %s, which the user %s may have deployed, writes to its data in %.200s, "+
+					return model.Errorf(model.Precondition, "service %s, which the user %s may have deployed, can write to its data in %.200s, "+
 						"and could gain its host settings that way; deploy the two together, or remove that service", store.NameOf(other), u.GetName(), m.Source)
 				}
 			}
@@ -275,7 +276,8 @@ func (d *Deployment) hostNodes(s *store.Snapshot, spec *api.ServiceSpec) (fittin
 		}
 		obstacle := lackOf(s, service, m.Engine)
 		for _, member := range d.networkGroup(s, service) {
-			if unplaced || !model.IsGlobal(spec) && !model.MeetsConstraints(m.Engine, member.Spec.Task.GetPlacement()) {
+			mustLeave := !model.IsGlobal(spec) && !model.MeetsConstraints(m.Engine, member.Spec.Task.GetPlacement())
+			if unplaced || mustLeave {
 				obstacle = cmp.Or(obstacle, hostObstacle(s, member, m.Engine))
 			}
 		}

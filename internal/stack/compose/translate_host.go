@@ -69,8 +69,8 @@ func (s serviceTranslator) takeHostSettings() {
 	h.Cgroup = take("cgroup", s.Cgroup == "host", &s.Cgroup)
 	h.Runtime = take("runtime", s.Runtime != "" && s.Runtime != "runc", &s.Runtime)
 	if h.String() != "" { // these usual defaults are no reason for an exchange, but an engine may have others
-		h.Cgroup += take("cgroup", s.Cgroup != "", &s.Cgroup)
-		h.Runtime += take("runtime", s.Runtime != "", &s.Runtime)
+		h.Cgroup = cmp.Or(h.Cgroup, take("cgroup", s.Cgroup != "", &s.Cgroup))
+		h.Runtime = cmp.Or(h.Runtime, take("runtime", s.Runtime != "", &s.Runtime))
 	}
 	if h.IPC != "" {
 		s.ShmSize = 0 // the container has the host's /dev/shm
