@@ -119,6 +119,9 @@ func TestStackConfigNeedsNoSwarm(t *testing.T) {
 	r.lacks(t, "hidden")
 	config("--compose", "-o", "json", "shop").expect(t, ExitOK, `"name": "shop"`, `"restart": "on-failure"`)
 	config("--ignore-unsupported").expect(t, ExitError, "needs --compose")
+
+	s.write("stack.yml", `services: {vpn: {image: vpn, devices: [/dev/net/tun]}, app: {image: app, network_mode: "service:vpn"}}`)
+	config("--compose", "shop").expect(t, ExitOK, "network_mode: service:vpn", "source: /dev/net/tun")
 }
 
 func TestRollbackAcrossModes(t *testing.T) {

@@ -201,6 +201,9 @@ func (d *Deployment) reviewHostSettings(ctx context.Context, s *store.Snapshot, 
 		object.AddStanding(change, "it runs without "+state.NeedsText(absent)+", which its node lacks; "+
 			"Docker allows that for a privileged service")
 	}
+	if s.Nodes.Len() == 0 { // the files are being checked without a swarm
+		return nil
+	}
 	fitting, obstacles := d.hostNodes(s, spec)
 	switch {
 	case len(fitting) == 0 && (old == nil || d.changesTasks(s, old, spec) || pin.Node(spec.Task) != pin.Node(old.Spec.Task)):
