@@ -54,6 +54,9 @@ func createBody(inspected client.ContainerInspectResult, x *skep.ContainerExchan
 	if hasDefaultName := placeholder.Config.Hostname == fmt.Sprintf("%.12s", placeholder.ID); hasDefaultName || h.UTS != "" {
 		delete(config, "Hostname")
 	}
+	if len(placeholder.Config.Entrypoint) == 0 {
+		config["Entrypoint"] = []string{""} // otherwise the engine restores the image's, which the service may have cleared
+	}
 	setHostSettings(host, h)
 	if x.NetworkOf != "" {
 		joinNetwork(config, host, x.NetworkOf)

@@ -28,6 +28,7 @@ func TestCreateBody(t *testing.T) {
 	for text, want := range map[string]bool{
 		`"Future":9007199254740993`: true, `"Sysctls":{"net.core.somaxconn":"9"}`: true, `"Privileged":false`: true,
 		`"Driver":"cdi","Count":0,"DeviceIDs":["example.com/card=0"]`: true, "Hostname": false, "MaskedPaths": false,
+		`"Entrypoint":[""]`: true,
 	} {
 		if strings.Contains(string(body), text) != want {
 			t.Errorf("contains %s: want %t in %s", text, want, body)
