@@ -35,6 +35,9 @@ func (s serviceTranslator) takeHostSettings() {
 	h := &s.extras.host
 	if s.takeHostSetting("devices", len(s.Devices) > 0) {
 		for _, d := range s.Devices {
+			if d.Permissions == "ro" { // written as for a volume; under Compose, the "o" has no effect
+				d.Permissions = "r"
+			}
 			h.Devices = append(h.Devices, state.Device{Source: d.Source, Target: cmp.Or(d.Target, d.Source), Permissions: cmp.Or(d.Permissions, "rwm")})
 		}
 	}
