@@ -9,6 +9,7 @@ import (
 	"skep/internal/stack/stacktest"
 	"skep/internal/state"
 	"skep/internal/state/pair"
+	"skep/internal/workload/pin"
 )
 
 // newHostFixture returns a swarm with one node, which is recorded to meet the needs of h.
@@ -130,5 +131,39 @@ func TestPrivilegedServiceRunsWithoutAnAbsentDevice(t *testing.T) {
 				t.Errorf("got the devices %v, want %v", got, want)
 			}
 		})
+	}
+}
+
+func TestPrivilegedServiceStaysWhenAnotherNodeHasItsAbsentDevice(t *testing.T) {
+	t.Parallel()
+	f := stacktest.New(t, 2)
+	f.Report("n0")
+	f.Report("n1")
+	h := state.HostSettings{Privileged: true}
+	f.EditRecord("n0", func(r *pair.Record) { r.Needs.Met = state.NeedSetOf(h.Needs()) })
+	deployed := withHostSettings("nvr", h)
+	pin.Add(deployed.GetService().Spec.Task, "n0")
+	write(t, f, deployed)
+
+	h.Devices = []state.Device{{Source: "/dev/dri", Target: "/dev/dri", Permissions: "rwm"}}
+	answers := []*skep.NodeNeeds{{NodeId: "n0", Lacking: []string{"device /dev/dri"}}, {NodeId: "n1"}}
+	for _, c := range []struct {
+		constraints []string
+		node        string
+		devices     []state.Device
+	}{
+		{node: "n0"},
+		{constraints: []string{"node.hostname==n1"}, node: "n1", devices: h.Devices},
+	} {
+		part := withHostSettings("nvr", h)
+		part.GetService().MountFacts = &skep.MountFacts{Needs: answers}
+		part.GetService().Spec.Task.Placement = &api.Placement{Constraints: c.constraints}
+		r := f.Request([]*skep.StackPart{part})
+		r.LeaveOutAbsentDevices(f.Store.Read())
+		r.PinHostServices(f.Store.Read())
+		task := r.Services[0].Spec.Task
+		if devices := state.HostSettingsOf(task).Devices; pin.Node(task) != c.node || !slices.Equal(devices, c.devices) {
+			t.Errorf("constraints %v: got node %q with %v, want %q with %v", c.constraints, pin.Node(task), devices, c.node, c.devices)
+		}
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"skep/internal/docker/hostsettings"
 	"skep/internal/state"
 	"skep/internal/state/pair"
+	"skep/internal/workload/pin"
 	"skep/model"
 	"skep/store"
 )
@@ -42,6 +43,12 @@ func (r *Request) LeaveOutAbsentDevices(s *store.Snapshot) {
 // record counts only if the service is known to do without.
 func isAbsent(s *store.Snapshot, service *skep.StackService, need state.Need, doesWithout bool) bool {
 	task := service.Spec.Task
+	old, _ := s.Services.Named(service.Spec.Annotations.Name)
+	home, pinned := s.Nodes.Get(pin.Node(old.GetSpec().GetTask()))
+	staysHome := pinned && model.MeetsConstraints(home, task.GetPlacement())
+	if doesWithout && staysHome { // a device on another node must not move the service, or block its deploy
+		return !mayHave(service, home, need, doesWithout)
+	}
 	for m := range pair.Machines(s.Nodes.Get, s.Nodes.All()) {
 		if m.Paired() && model.MeetsConstraints(m.Engine, task.GetPlacement()) && mayHave(service, m.Engine, need, doesWithout) {
 			return false
