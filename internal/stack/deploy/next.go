@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"skep/api/skep"
+	"skep/internal/state"
 	"skep/internal/workload/converge"
 )
 
@@ -38,6 +39,7 @@ func (r *Run) observe(now time.Time, statuses map[string]*skep.ServiceConvergenc
 		s.progress, failures[s] = s.waiter.Step(now, s.status)
 		s.observeName(now)
 		s.failing = failures[s] != nil
+		r.observeClient(s)
 		delayed = delayed || s.progress.Delayed || s.awaitsProxy() || s.waits(onlyForAnyPort)
 	}
 	for _, s := range r.services {
@@ -55,6 +57,22 @@ func (r *Run) observe(now time.Time, statuses map[string]*skep.ServiceConvergenc
 		r.stalledSince = time.Time{}
 	case r.stalledSince.IsZero():
 		r.stalledSince = now
+	}
+}
+
+// observeClient counts a service as changed if it worked until the run changed the service whose network it uses.
+// That has restarted it, so its failure is the deploy's own.
+func (r *Run) observeClient(s *service) {
+	if s.status.GetState() == skep.ServiceConvergence_CONVERGED {
+		s.hasConverged = true
+	}
+	workedBefore := s.hasConverged && s.Action != skep.StackChange_RETRY
+	if !workedBefore || s.status.GetState() != skep.ServiceConvergence_FAILED {
+		return
+	}
+	owner := r.byName[state.HostSettingsOf(s.declared.Spec.GetTask()).NetworkOf]
+	if owner != nil && owner.Changed && !s.Changed {
+		s.Changed, r.unsaved = true, true
 	}
 }
 

@@ -34,6 +34,8 @@ type service struct {
 	progress converge.Progress
 	// failing is set if its latest status is a failure.
 	failing bool
+	// hasConverged is set if any of its statuses has said so.
+	hasConverged bool
 	// tasks has the wait of each started task.
 	tasks    []state.Wait
 	handover Handover
