@@ -8,9 +8,18 @@ import (
 
 func TestOnlyTheStagingAuthorityIsMarked(t *testing.T) {
 	t.Parallel()
-	for organization, want := range map[string]bool{"(STAGING) Let's Encrypt": true, "Let's Encrypt": false, "Our Staging Authority": false} {
-		if got := certificateOf(&x509.Certificate{Issuer: pkix.Name{Organization: []string{organization}}}); got.Staging != want {
-			t.Errorf("%s: got %v", organization, got)
+	for _, c := range []struct {
+		organization, name string
+		want               bool
+	}{
+		{"Let's Encrypt", "(STAGING) Ersatz Emmer YR2", true},
+		{"(STAGING) Let's Encrypt", "(STAGING) Pseudo Plum E5", true},
+		{"Let's Encrypt", "YR2", false},
+		{"Our Staging Authority", "(STAGING) Ours", false},
+	} {
+		issuer := pkix.Name{Organization: []string{c.organization}, CommonName: c.name}
+		if got := certificateOf(&x509.Certificate{Issuer: issuer}); got.Staging != c.want {
+			t.Errorf("%s: got %v", issuer, got)
 		}
 	}
 }
