@@ -56,7 +56,9 @@ func isWebPortOfMesh(p *api.PortConfig) bool {
 }
 
 func isMailOrDNSPortOfMesh(p *api.PortConfig) bool {
-	return p.PublishMode == api.PortConfig_INGRESS && slices.Contains([]uint32{25, 53, 465, 587}, p.PublishedPort)
+	uses := func(port uint32) bool { return p.PublishedPort == port || p.TargetPort == port }
+	hasFixedMeshPort := p.PublishMode == api.PortConfig_INGRESS && p.PublishedPort != 0
+	return hasFixedMeshPort && slices.ContainsFunc([]uint32{25, 53, 465, 587}, uses)
 }
 
 // mailOrDNSWarning includes the web ports of the same service, so that one edit corrects them all.

@@ -33,6 +33,7 @@ func TestMailAndDNSPortsOnTheMeshWarn(t *testing.T) {
 			{PublishedPort: 25, TargetPort: 25}, {PublishedPort: 587, TargetPort: 1587}, {PublishedPort: 993, TargetPort: 993},
 		},
 		"{target: 53, published: 53, protocol: udp, mode: host}": {{PublishedPort: 53, TargetPort: 53, Protocol: api.PortConfig_UDP}},
+		"{target: 25, published: 2525, mode: host}":              {{PublishedPort: 2525, TargetPort: 25}},
 		"client of ports 53, 80 a private address":               {{PublishedPort: 53, TargetPort: 53}, {PublishedPort: 80, TargetPort: 80}},
 		"": {{PublishedPort: 25, TargetPort: 25, PublishMode: api.PortConfig_HOST}},
 	} {
