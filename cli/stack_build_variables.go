@@ -6,6 +6,9 @@ import (
 	"slices"
 	"strings"
 
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
 	"skep/api/skep"
 	"skep/internal/stack/compose"
 	"skep/internal/stack/deploy"
@@ -15,11 +18,16 @@ import (
 
 // checkBuildVariables warns of what the builds do not get, and returns the losses that refuse a deploy. It also decides
 // what the deploy stores for the next one.
-func (a *app) checkBuildVariables(ctx context.Context, r *stackRequest) (losses []*skep.StackLoss) {
+func (a *app) checkBuildVariables(ctx context.Context, r *stackRequest) (losses []*skep.StackLoss, _ error) {
 	if !r.flags.compose {
-		return nil
+		return nil, nil
 	}
-	previous := previousBuildVariables(a.storedDeploys(ctx, r.Name))
+	deploys, err := a.listDeploys(ctx, r.Name)
+	unanswered := err != nil && status.Code(err) != codes.Unimplemented // an older leader has no records
+	if unanswered && slices.ContainsFunc(r.buildSections(), func(b *compose.Build) bool { return len(b.Unset) > 0 }) {
+		return nil, err
+	}
+	previous := previousBuildVariables(deploys)
 	r.buildVariables = slices.Clone(previous)
 	for _, b := range r.buildSections() {
 		a.printFileWarnings(r.notes.newWarnings(b.Omitted), firstFew)
@@ -40,7 +48,7 @@ func (a *app) checkBuildVariables(ctx context.Context, r *stackRequest) (losses 
 			losses = append(losses, &skep.StackLoss{Name: name, Service: service, Message: message})
 		}
 	}
-	return losses
+	return losses, nil
 }
 
 // buildVariable returns an entry of DeployOptions.BuildVariables.

@@ -38,19 +38,21 @@ func (a *app) recallNotes(ctx context.Context, stack string) noteMemory {
 
 // storedDeploys returns the deploys of a stack, oldest first, or nil if the leader supplies none.
 func (a *app) storedDeploys(ctx context.Context, stack string) []*skep.StackDeploy {
+	deploys, _ := a.listDeploys(ctx, stack)
+	return deploys
+}
+
+func (a *app) listDeploys(ctx context.Context, stack string) ([]*skep.StackDeploy, error) {
 	client, err := a.conn.deploys()
 	if err != nil {
-		return nil
+		return nil, err
 	}
 	var listed *skep.ListDeploysResponse
 	err = a.conn.promptly(ctx, func(ctx context.Context) (err error) {
 		listed, err = client.ListDeploys(ctx, &skep.ListDeploysRequest{Stack: stack})
 		return err
 	})
-	if err != nil {
-		return nil
-	}
-	return listed.GetDeploys()
+	return listed.GetDeploys(), err
 }
 
 // lastSuccess returns the newest selected deploy of a stack that has succeeded, or nil if the leader supplies none.

@@ -92,7 +92,10 @@ func (a *app) planStack(c *cobra.Command, args []string, flags stackFlags) (*sta
 	if flags.recreate {
 		r.markRecreation(deployed)
 	}
-	buildLosses := a.checkBuildVariables(ctx, r)
+	buildLosses, err := a.checkBuildVariables(ctx, r)
+	if err != nil {
+		return nil, nil, err
+	}
 	if len(buildLosses) > 0 && flags.deploys {
 		return nil, nil, a.refuseLosses(&skep.StackPlan{Stack: r.Name, Losses: buildLosses})
 	}
