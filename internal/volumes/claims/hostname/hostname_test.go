@@ -101,6 +101,9 @@ func TestWhichTasksGetAName(t *testing.T) {
 	mounting := func(mounts ...*api.Mount) func(*api.ServiceSpec) {
 		return func(s *api.ServiceSpec) { s.Task.GetContainer().Mounts = mounts }
 	}
+	having := func(h state.HostSettings) func(*api.ServiceSpec) {
+		return func(s *api.ServiceSpec) { state.SetHostSettings(s.Task.GetContainer(), h) }
+	}
 	folder := &api.Mount{Type: api.Mount_BIND, Source: "/srv/db"}
 	for name, c := range map[string]struct {
 		edit func(*api.ServiceSpec)
@@ -113,6 +116,9 @@ func TestWhichTasksGetAName(t *testing.T) {
 		"a system path":       {mounting(&api.Mount{Type: api.Mount_BIND, Source: "/etc/localtime"}), ""},
 		"Docker's socket":     {mounting(folder, &api.Mount{Type: api.Mount_BIND, Source: "/var/run/docker.sock"}), ""},
 		"a written name":      {func(s *api.ServiceSpec) { s.Task.GetContainer().Hostname = "own" }, "own"},
+		"uts":                 {having(state.HostSettings{UTS: "host"}), ""},
+		"a shared network":    {having(state.HostSettings{NetworkOf: "shop_vpn"}), ""},
+		"other host settings": {having(state.HostSettings{PID: "host"}), firstName},
 		"a stack file":        {func(s *api.ServiceSpec) { s.Annotations.Labels = nil }, ""},
 		"start-first":         {func(s *api.ServiceSpec) { s.Update = &api.UpdateConfig{Order: api.UpdateConfig_START_FIRST} }, ""},
 		"a job":               {func(s *api.ServiceSpec) { s.Mode = &api.ServiceSpec_ReplicatedJob{ReplicatedJob: &api.ReplicatedJob{}} }, ""},
