@@ -93,6 +93,8 @@ func (p *provider) ruleConflicts(router declaration) (found []*Mistake) {
 			}
 			if router.options["priority"] != other.options["priority"] {
 				m.Effect, m.MayBeIntended = Ranked, true
+			} else if r.host == "" && p.servesTenants(other) {
+				m.SharedName = other.name
 			}
 			found = append(found, m)
 		}

@@ -42,7 +42,8 @@ type Mistake struct {
 	Topic string
 	// SharedHost is the host whose requests both services take, as Service spells it.
 	SharedHost string
-	// SharedName is the router of Other that captures SharedHost, or the router or middleware that Traefik drops in both services.
+	// SharedName is the router of Other that captures SharedHost or has the same pattern, or the router or middleware
+	// that Traefik drops in both services.
 	SharedName string
 	// Uncompared holds options of Service that may conflict with hidden ones, so any change of them may do harm.
 	Uncompared string

@@ -58,6 +58,22 @@ func (r pattern) accepts(st Site) bool {
 	return !slices.ContainsFunc(r.parsed.arguments("host", hostName), isHost)
 }
 
+// servesTenants reports whether a router has a HostRegexp for the sites of one project. Projects can share a redirect, or
+// a router for every host, without harm.
+func (p *provider) servesTenants(router declaration) bool {
+	r, isPattern := p.patternOf(router)
+	if !isPattern || !strings.Contains(strings.ToLower(router.rule()), "hostregexp(") {
+		return false
+	}
+	forEveryHost := r.parsed.value(r.parsed.root, func(c call) truth {
+		if c.name == "hostregexp" {
+			return c.matches("www.unrelated.invalid")
+		}
+		return maybe
+	}) != no
+	return !forEveryHost && !router.owner.labels.redirects(router.options)
+}
+
 // rank returns the priority that Traefik gives a router. Of two equal ones, it may prefer either.
 func rank(router settings) int {
 	written, _ := strconv.Atoi(router["priority"])

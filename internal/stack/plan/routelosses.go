@@ -36,6 +36,10 @@ func routeLosses(caller *access.Caller, p *Prediction) map[string][]loss {
 				victim, m.Topic, m.Remedy)
 		case hasSameHosts(p.After, p.Plan.Stack, ownerOf(m.Service)):
 			continue
+		case m.Effect == site.Misrouted:
+			l.name = m.SharedName
+			l.text = fmt.Sprintf("its Traefik router %s has the same pattern as one of another stack, and could take that stack's visitors; "+
+				"give each stack a pattern of its own", m.SharedName)
 		case sees(m.Service):
 			host := finder.Service(m.Service.GetId()).Text(m.SharedHost)
 			l = capturedHost(host, "of "+host+" from the service "+victim, m.SharedName)

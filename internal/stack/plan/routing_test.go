@@ -138,6 +138,19 @@ func TestPatternThatTakesAHostIsALoss(t *testing.T) {
 	expectNoLoss(t, planAs(t, f, skep.Rights_ADMIN, ofProject(routed("app_web", tenantsRule, "routers.tenants.observability.metrics=false"))))
 }
 
+func TestCopyOfAnotherStacksPatternIsALoss(t *testing.T) {
+	t.Parallel()
+	planCopy := func(rule, host string) *skep.StackPlan {
+		f := withNeighbour(t, routed("blog_web", "routers.b.rule=Host(`saas.example`)", "routers.original.rule="+rule))
+		return planAs(t, f, skep.Rights_ADMIN, ofProject(routed("app_web", "routers.a.rule=Host(`"+host+"`)", "routers.copy.rule="+rule)))
+	}
+	const tenants = "HostRegexp(`^.+\\.saas\\.example$`)"
+	expectLoss(t, planCopy(tenants, "staging.example"), "copy", "the same pattern")
+	expectNoLoss(t, planCopy(tenants, "saas.example")) // blue and green
+	expectNoLoss(t, planCopy("HostRegexp(`.+`)", "staging.example"))
+	expectNoLoss(t, planCopy("HostRegexp(`^www\\.`)", "staging.example"))
+}
+
 func TestNewHostUnderAPatternWarnsOnce(t *testing.T) {
 	t.Parallel()
 	f := withNeighbour(t, routed("blog_web", tenantsRule))
