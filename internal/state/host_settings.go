@@ -9,6 +9,7 @@ import (
 	"net"
 	"net/netip"
 	"path"
+	"regexp"
 	"slices"
 	"strings"
 	"unicode"
@@ -107,7 +108,9 @@ func ParseHostSettings(text string) (h HostSettings, _ error) {
 	return h, h.Check()
 }
 
-// Check validates the values that Skep itself interprets. The engine checks the others.
+var deviceRule = regexp.MustCompile(`^[abc] (\d+|\*):(\d+|\*) [rwm]{1,3}$`)
+
+// Check validates the values that Skep itself interprets, or that the engine rejects only after the old task has stopped.
 func (h HostSettings) Check() error {
 	for _, d := range h.Devices {
 		if !d.IsCDI() && (!path.IsAbs(d.Source) || !path.IsAbs(d.Target)) {
@@ -115,6 +118,11 @@ func (h HostSettings) Check() error {
 		}
 		if d.Permissions == "" || strings.Trim(d.Permissions, "rwm") != "" {
 			return fmt.Errorf("device %.80q has the permissions %.20q: use the letters r, w and m", d.Source, d.Permissions)
+		}
+	}
+	for _, rule := range h.DeviceCgroupRules {
+		if !deviceRule.MatchString(rule) {
+			return fmt.Errorf("the device cgroup rule %.80q needs a type, two numbers and permissions, such as \"c 188:* rwm\"", rule)
 		}
 	}
 	for _, p := range h.Ports {
