@@ -143,5 +143,12 @@ func (m *Marker) Request(p Proxy) *skep.SiteRequest {
 	return &skep.SiteRequest{Host: m.Host, Path: "/", EntryPoints: []*skep.EntryPoint{{Port: first.Port, Tls: true}}}
 }
 
+// UnknownHostRequest returns the request for the marker, but with a host that only a catch-all router matches.
+func (m *Marker) UnknownHostRequest(p Proxy) *skep.SiteRequest {
+	request := m.Request(p)
+	request.Host = "unknown.skep.invalid"
+	return request
+}
+
 // SiteRequest returns a request that shows whether a proxy serves the site at all.
 func (m *Marker) SiteRequest(p Proxy) *skep.SiteRequest { return p.Request(m.site) }

@@ -141,6 +141,9 @@ func (m *Markers) askDue(ctx context.Context, s *store.Snapshot, w *markerWatch,
 		if p.lacksMarker && !p.servesSite && waited > site.ProxyLag(s)/2 {
 			request.Requests = append(request.Requests, w.SiteRequest(proxy))
 		}
+		if p.routed {
+			request.Requests = []*skep.SiteRequest{w.UnknownHostRequest(proxy)}
+		}
 		p.askedAt, p.asking = time.Now(), true
 		requests.Go(func() {
 			limited, cancel := context.WithTimeout(ctx, nodeTimeout+verdict.RequestTimeout)

@@ -23,35 +23,44 @@ import (
 	"skep/store"
 )
 
-// proxy answers a request for the marker or for the site, some time after the switch.
-type proxy func(isMarker bool, after time.Duration) (*skep.SiteAnswer, error)
+// proxy answers a request for a host, some time after the switch.
+type proxy func(host string, after time.Duration) (*skep.SiteAnswer, error)
 
 func withStatus(status uint32) proxy {
-	return func(bool, time.Duration) (*skep.SiteAnswer, error) { return &skep.SiteAnswer{Status: status}, nil }
+	return func(string, time.Duration) (*skep.SiteAnswer, error) { return &skep.SiteAnswer{Status: status}, nil }
 }
 
 func failingWith(fault skep.SiteFault) proxy {
-	return func(bool, time.Duration) (*skep.SiteAnswer, error) { return &skep.SiteAnswer{Fault: fault}, nil }
+	return func(string, time.Duration) (*skep.SiteAnswer, error) { return &skep.SiteAnswer{Fault: fault}, nil }
 }
 
 func unreachable(kind model.Kind) proxy {
-	return func(bool, time.Duration) (*skep.SiteAnswer, error) { return nil, model.Errorf(kind, "failed") }
+	return func(string, time.Duration) (*skep.SiteAnswer, error) { return nil, model.Errorf(kind, "failed") }
 }
 
 // withOldRoutes serves the site, and lacks the marker.
-func withOldRoutes(isMarker bool, _ time.Duration) (*skep.SiteAnswer, error) {
-	if isMarker {
+func withOldRoutes(host string, _ time.Duration) (*skep.SiteAnswer, error) {
+	if strings.HasSuffix(host, ".invalid") {
 		return &skep.SiteAnswer{Status: 404, Fault: skep.SiteFault_SITE_FAULT_NO_ROUTER}, nil
 	}
 	return &skep.SiteAnswer{Status: 200}, nil
 }
 
-func (p proxy) until(end time.Duration, then proxy) proxy {
-	return func(isMarker bool, after time.Duration) (*skep.SiteAnswer, error) {
-		if after < end {
-			return p(isMarker, after)
+func withMarker(status uint32) proxy {
+	return func(host string, after time.Duration) (*skep.SiteAnswer, error) {
+		if strings.HasPrefix(host, "switch-") {
+			return &skep.SiteAnswer{Status: status}, nil
 		}
-		return then(isMarker, after)
+		return withOldRoutes(host, after)
+	}
+}
+
+func (p proxy) until(end time.Duration, then proxy) proxy {
+	return func(host string, after time.Duration) (*skep.SiteAnswer, error) {
+		if after < end {
+			return p(host, after)
+		}
+		return then(host, after)
 	}
 }
 
@@ -84,7 +93,7 @@ func (s *swarm) checkMarkers(p proxy, unsupported error) (stop func()) {
 		Ask: func(_ context.Context, _ pair.Machine, m *skep.ManagerMessage) (*skep.NodeMessage, error) {
 			answers := &skep.NodeSiteAnswers{}
 			for _, request := range m.GetRequestSites().Requests {
-				answer, err := p(strings.HasSuffix(request.Host, ".invalid"), time.Since(began))
+				answer, err := p(request.Host, time.Since(began))
 				if err != nil {
 					return nil, err
 				}
@@ -114,7 +123,7 @@ func (s *swarm) expectRoute(after time.Duration, want state.RouteState) state.Ro
 func TestWhatAProxyShows(t *testing.T) {
 	t.Parallel()
 	const moment, stall = 400 * time.Millisecond, 30 * time.Second
-	marked, stalled := withStatus(418), failingWith(skep.SiteFault_SITE_FAULT_TIMEOUT)
+	marked, stalled := withMarker(418), failingWith(skep.SiteFault_SITE_FAULT_TIMEOUT)
 	for name, c := range map[string]struct {
 		proxy proxy
 		// awaited is for how long the old task has to stay at least.
@@ -127,9 +136,11 @@ func TestWhatAProxyShows(t *testing.T) {
 		"a stall":                   {stalled.until(stall, marked), stall, state.RouteShown, false},
 		"a backup's pause":          {unreachable(model.NotFound).until(stall, marked), stall, state.RouteShown, false},
 		"a node that reconnects":    {unreachable(model.Unavailable).until(10*time.Second, marked), 10 * time.Second, state.RouteShown, false},
-		"a login after a late poll": {proxy(withOldRoutes).until(stall, withStatus(401)), stall, state.RouteShown, false},
+		"a login after a late poll": {proxy(withOldRoutes).until(stall, withMarker(401)), stall, state.RouteShown, false},
 		"a catch-all router":        {proxy: withStatus(200), want: state.RouteHidden},
 		"that after a stall":        {stalled.until(stall, withStatus(200)), stall, state.RouteHidden, true},
+		"418 for every host":        {proxy: withStatus(418), want: state.RouteHidden},
+		"a new catch-all router":    {proxy(withOldRoutes).until(time.Second, withStatus(200)), time.Second, state.RouteHidden, false},
 		"client certificates":       {proxy: failingWith(skep.SiteFault_SITE_FAULT_REFUSED), want: state.RouteHidden},
 		"constraints":               {failingWith(skep.SiteFault_SITE_FAULT_NO_ROUTER), 2 * time.Second, state.RouteHidden, false},
 		"a swarmd without root":     {proxy: unreachable(model.Unknown), want: state.RouteHidden},

@@ -22,6 +22,9 @@ type probe struct {
 	// lacksMarker is set once the proxy has answered that it has no such router.
 	lacksMarker bool
 	servesSite  bool
+	// routed is set once a router has answered as the marker would. A catch-all router can do that too, so the next
+	// request is for an unknown host.
+	routed bool
 	// stalledUntil is when a request last timed out, or found the proxy paused.
 	stalledUntil time.Time
 	// unreachableSince is when its node began to fail to send the requests, or zero.
@@ -44,10 +47,10 @@ func (p *probe) note(answers []*skep.SiteAnswer, err error, now time.Time) {
 	p.unreachableSince, p.unexplained = time.Time{}, 0
 	marker, site := answers[0], answers[1:]
 	switch {
-	case verdict.FromMarker(marker):
-		p.state = state.RouteShown
 	case marker.GetFault() == skep.SiteFault_SITE_FAULT_TIMEOUT:
 		p.stalledUntil = now
+	case p.routed:
+		p.noteUnknownHost(marker)
 	case marker.GetFault() != skep.SiteFault_SITE_FAULT_NO_ROUTER:
 		p.noteOtherAnswer(marker)
 	case len(site) == 0:
@@ -59,11 +62,21 @@ func (p *probe) note(answers []*skep.SiteAnswer, err error, now time.Time) {
 	}
 }
 
-// noteOtherAnswer takes a refused handshake, or the answer of a catch-all router or of the entry point's middleware.
+// noteOtherAnswer takes a refused handshake, or the answer of the marker, a catch-all router or the entry point's middleware.
 func (p *probe) noteOtherAnswer(a *skep.SiteAnswer) {
+	hasNewRouter := p.lacksMarker && verdict.Responded(a)
+	if !hasNewRouter && !verdict.FromMarker(a) {
+		p.state = state.RouteHidden
+		return
+	}
+	p.routed = true
+	p.askedAt = time.Time{} // the next request is due at once
+}
+
+func (p *probe) noteUnknownHost(a *skep.SiteAnswer) {
 	p.state = state.RouteHidden
-	if p.lacksMarker && verdict.Responded(a) {
-		p.state = state.RouteShown // nothing else has brought a router for this host
+	if a.GetFault() == skep.SiteFault_SITE_FAULT_NO_ROUTER {
+		p.state = state.RouteShown
 	}
 }
 
