@@ -1020,7 +1020,11 @@ type DeployedService struct {
 	// The deploy has changed it, and a site that may need it has failed.
 	Suspected bool `protobuf:"varint,32,opt,name=suspected,proto3" json:"suspected,omitempty"`
 	// The latest log lines of a task that is not ready, or behind a failing site, with a title. It is never stored.
-	Log           string `protobuf:"bytes,33,opt,name=log,proto3" json:"log,omitempty"`
+	Log string `protobuf:"bytes,33,opt,name=log,proto3" json:"log,omitempty"`
+	// The IDs, by name, of the unchanged services that use its network and worked when the deploy began.
+	WorkingClients map[string]string `protobuf:"bytes,34,rep,name=working_clients,json=workingClients,proto3" json:"working_clients,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// It has failed only because one of those has.
+	ClientFailed  bool `protobuf:"varint,35,opt,name=client_failed,json=clientFailed,proto3" json:"client_failed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1228,6 +1232,20 @@ func (x *DeployedService) GetLog() string {
 		return x.Log
 	}
 	return ""
+}
+
+func (x *DeployedService) GetWorkingClients() map[string]string {
+	if x != nil {
+		return x.WorkingClients
+	}
+	return nil
+}
+
+func (x *DeployedService) GetClientFailed() bool {
+	if x != nil {
+		return x.ClientFailed
+	}
+	return false
 }
 
 type DeployFiles struct {
@@ -1468,7 +1486,7 @@ const file_api_skep_deploy_proto_rawDesc = "" +
 	"\aforeign\x18\x05 \x01(\bR\aforeign\x12\x18\n" +
 	"\afailure\x18\x06 \x01(\tR\afailure\x121\n" +
 	"\bbaseline\x18\a \x01(\v2\x15.skep.v1.SiteBaselineR\bbaseline\x12\x19\n" +
-	"\bnew_host\x18\b \x01(\bR\anewHost\"\xfc\x05\n" +
+	"\bnew_host\x18\b \x01(\bR\anewHost\"\xbb\a\n" +
 	"\x0fDeployedService\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x123\n" +
 	"\x06action\x18\x02 \x01(\x0e2\x1b.skep.v1.StackChange.ActionR\x06action\x12\x18\n" +
@@ -1500,7 +1518,12 @@ const file_api_skep_deploy_proto_rawDesc = "" +
 	"\vusual_ports\x18\x1f \x03(\rR\n" +
 	"usualPorts\x12\x1c\n" +
 	"\tsuspected\x18  \x01(\bR\tsuspected\x12\x10\n" +
-	"\x03log\x18! \x01(\tR\x03log\"7\n" +
+	"\x03log\x18! \x01(\tR\x03log\x12U\n" +
+	"\x0fworking_clients\x18\" \x03(\v2,.skep.v1.DeployedService.WorkingClientsEntryR\x0eworkingClients\x12#\n" +
+	"\rclient_failed\x18# \x01(\bR\fclientFailed\x1aA\n" +
+	"\x13WorkingClientsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"7\n" +
 	"\vDeployFiles\x12(\n" +
 	"\x05parts\x18\x01 \x03(\v2\x12.skep.v1.StackPartR\x05parts\"\xa6\x02\n" +
 	"\vReturnPoint\x12\x14\n" +
@@ -1535,7 +1558,7 @@ func file_api_skep_deploy_proto_rawDescGZIP() []byte {
 }
 
 var file_api_skep_deploy_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_api_skep_deploy_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
+var file_api_skep_deploy_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
 var file_api_skep_deploy_proto_goTypes = []any{
 	(StackDeploy_Phase)(0),        // 0: skep.v1.StackDeploy.Phase
 	(StackDeploy_Outcome)(0),      // 1: skep.v1.StackDeploy.Outcome
@@ -1554,56 +1577,58 @@ var file_api_skep_deploy_proto_goTypes = []any{
 	(*ReturnPoint)(nil),           // 14: skep.v1.ReturnPoint
 	nil,                           // 15: skep.v1.StackDeploy.UnprunedEntry
 	nil,                           // 16: skep.v1.StackDeploy.UsualDiskBytesEntry
-	(*DeployOptions)(nil),         // 17: skep.v1.DeployOptions
-	(*timestamppb.Timestamp)(nil), // 18: google.protobuf.Timestamp
-	(*CallerMetadata)(nil),        // 19: skep.v1.CallerMetadata
-	(*StackChange)(nil),           // 20: skep.v1.StackChange
-	(*CheckedSite)(nil),           // 21: skep.v1.CheckedSite
-	(*SiteBaseline)(nil),          // 22: skep.v1.SiteBaseline
-	(StackChange_Action)(0),       // 23: skep.v1.StackChange.Action
-	(*Wait)(nil),                  // 24: skep.v1.Wait
-	(*StackPart)(nil),             // 25: skep.v1.StackPart
-	(*api.ServiceSpec)(nil),       // 26: docker.swarmkit.v1.ServiceSpec
-	(*api.TaskSpec)(nil),          // 27: docker.swarmkit.v1.TaskSpec
+	nil,                           // 17: skep.v1.DeployedService.WorkingClientsEntry
+	(*DeployOptions)(nil),         // 18: skep.v1.DeployOptions
+	(*timestamppb.Timestamp)(nil), // 19: google.protobuf.Timestamp
+	(*CallerMetadata)(nil),        // 20: skep.v1.CallerMetadata
+	(*StackChange)(nil),           // 21: skep.v1.StackChange
+	(*CheckedSite)(nil),           // 22: skep.v1.CheckedSite
+	(*SiteBaseline)(nil),          // 23: skep.v1.SiteBaseline
+	(StackChange_Action)(0),       // 24: skep.v1.StackChange.Action
+	(*Wait)(nil),                  // 25: skep.v1.Wait
+	(*StackPart)(nil),             // 26: skep.v1.StackPart
+	(*api.ServiceSpec)(nil),       // 27: docker.swarmkit.v1.ServiceSpec
+	(*api.TaskSpec)(nil),          // 28: docker.swarmkit.v1.TaskSpec
 }
 var file_api_skep_deploy_proto_depIdxs = []int32{
 	2,  // 0: skep.v1.OperateStackRequest.operation:type_name -> skep.v1.StackDeploy.Operation
-	17, // 1: skep.v1.OperateStackRequest.options:type_name -> skep.v1.DeployOptions
+	18, // 1: skep.v1.OperateStackRequest.options:type_name -> skep.v1.DeployOptions
 	4,  // 2: skep.v1.OperateStackRequest.selected:type_name -> skep.v1.ServicesOperation
 	2,  // 3: skep.v1.ServicesOperation.operation:type_name -> skep.v1.StackDeploy.Operation
 	10, // 4: skep.v1.ListDeploysResponse.deploys:type_name -> skep.v1.StackDeploy
-	18, // 5: skep.v1.StackDeploy.started_at:type_name -> google.protobuf.Timestamp
-	19, // 6: skep.v1.StackDeploy.caller:type_name -> skep.v1.CallerMetadata
-	17, // 7: skep.v1.StackDeploy.options:type_name -> skep.v1.DeployOptions
-	18, // 8: skep.v1.StackDeploy.deadline:type_name -> google.protobuf.Timestamp
+	19, // 5: skep.v1.StackDeploy.started_at:type_name -> google.protobuf.Timestamp
+	20, // 6: skep.v1.StackDeploy.caller:type_name -> skep.v1.CallerMetadata
+	18, // 7: skep.v1.StackDeploy.options:type_name -> skep.v1.DeployOptions
+	19, // 8: skep.v1.StackDeploy.deadline:type_name -> google.protobuf.Timestamp
 	0,  // 9: skep.v1.StackDeploy.phase:type_name -> skep.v1.StackDeploy.Phase
 	1,  // 10: skep.v1.StackDeploy.outcome:type_name -> skep.v1.StackDeploy.Outcome
 	12, // 11: skep.v1.StackDeploy.services:type_name -> skep.v1.DeployedService
 	15, // 12: skep.v1.StackDeploy.unpruned:type_name -> skep.v1.StackDeploy.UnprunedEntry
-	20, // 13: skep.v1.StackDeploy.changes:type_name -> skep.v1.StackChange
+	21, // 13: skep.v1.StackDeploy.changes:type_name -> skep.v1.StackChange
 	2,  // 14: skep.v1.StackDeploy.operation:type_name -> skep.v1.StackDeploy.Operation
 	11, // 15: skep.v1.StackDeploy.sites:type_name -> skep.v1.AwaitedSite
-	21, // 16: skep.v1.StackDeploy.checked_sites:type_name -> skep.v1.CheckedSite
+	22, // 16: skep.v1.StackDeploy.checked_sites:type_name -> skep.v1.CheckedSite
 	16, // 17: skep.v1.StackDeploy.usual_disk_bytes:type_name -> skep.v1.StackDeploy.UsualDiskBytesEntry
-	22, // 18: skep.v1.AwaitedSite.baseline:type_name -> skep.v1.SiteBaseline
-	23, // 19: skep.v1.DeployedService.action:type_name -> skep.v1.StackChange.Action
-	18, // 20: skep.v1.DeployedService.written_at:type_name -> google.protobuf.Timestamp
-	24, // 21: skep.v1.DeployedService.wait:type_name -> skep.v1.Wait
-	25, // 22: skep.v1.DeployFiles.parts:type_name -> skep.v1.StackPart
-	26, // 23: skep.v1.ReturnPoint.spec:type_name -> docker.swarmkit.v1.ServiceSpec
-	26, // 24: skep.v1.ReturnPoint.written:type_name -> docker.swarmkit.v1.ServiceSpec
-	27, // 25: skep.v1.ReturnPoint.superseded:type_name -> docker.swarmkit.v1.TaskSpec
-	6,  // 26: skep.v1.Deploys.ListDeploys:input_type -> skep.v1.ListDeploysRequest
-	8,  // 27: skep.v1.Deploys.CancelDeploy:input_type -> skep.v1.CancelDeployRequest
-	3,  // 28: skep.v1.StackOperations.OperateStack:input_type -> skep.v1.OperateStackRequest
-	7,  // 29: skep.v1.Deploys.ListDeploys:output_type -> skep.v1.ListDeploysResponse
-	9,  // 30: skep.v1.Deploys.CancelDeploy:output_type -> skep.v1.CancelDeployResponse
-	5,  // 31: skep.v1.StackOperations.OperateStack:output_type -> skep.v1.OperateStackResponse
-	29, // [29:32] is the sub-list for method output_type
-	26, // [26:29] is the sub-list for method input_type
-	26, // [26:26] is the sub-list for extension type_name
-	26, // [26:26] is the sub-list for extension extendee
-	0,  // [0:26] is the sub-list for field type_name
+	23, // 18: skep.v1.AwaitedSite.baseline:type_name -> skep.v1.SiteBaseline
+	24, // 19: skep.v1.DeployedService.action:type_name -> skep.v1.StackChange.Action
+	19, // 20: skep.v1.DeployedService.written_at:type_name -> google.protobuf.Timestamp
+	25, // 21: skep.v1.DeployedService.wait:type_name -> skep.v1.Wait
+	17, // 22: skep.v1.DeployedService.working_clients:type_name -> skep.v1.DeployedService.WorkingClientsEntry
+	26, // 23: skep.v1.DeployFiles.parts:type_name -> skep.v1.StackPart
+	27, // 24: skep.v1.ReturnPoint.spec:type_name -> docker.swarmkit.v1.ServiceSpec
+	27, // 25: skep.v1.ReturnPoint.written:type_name -> docker.swarmkit.v1.ServiceSpec
+	28, // 26: skep.v1.ReturnPoint.superseded:type_name -> docker.swarmkit.v1.TaskSpec
+	6,  // 27: skep.v1.Deploys.ListDeploys:input_type -> skep.v1.ListDeploysRequest
+	8,  // 28: skep.v1.Deploys.CancelDeploy:input_type -> skep.v1.CancelDeployRequest
+	3,  // 29: skep.v1.StackOperations.OperateStack:input_type -> skep.v1.OperateStackRequest
+	7,  // 30: skep.v1.Deploys.ListDeploys:output_type -> skep.v1.ListDeploysResponse
+	9,  // 31: skep.v1.Deploys.CancelDeploy:output_type -> skep.v1.CancelDeployResponse
+	5,  // 32: skep.v1.StackOperations.OperateStack:output_type -> skep.v1.OperateStackResponse
+	30, // [30:33] is the sub-list for method output_type
+	27, // [27:30] is the sub-list for method input_type
+	27, // [27:27] is the sub-list for extension type_name
+	27, // [27:27] is the sub-list for extension extendee
+	0,  // [0:27] is the sub-list for field type_name
 }
 
 func init() { file_api_skep_deploy_proto_init() }
@@ -1621,7 +1646,7 @@ func file_api_skep_deploy_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_api_skep_deploy_proto_rawDesc), len(file_api_skep_deploy_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   14,
+			NumMessages:   15,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

@@ -1,6 +1,8 @@
 package deploy
 
 import (
+	"slices"
+
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/workload/converge"
@@ -26,7 +28,11 @@ func Details(d *skep.StackDeploy, tasksOf func(serviceID string) []*api.Task, re
 		if s.Id == "" || !failed && !late {
 			continue
 		}
-		if t := converge.FailedTask(tasksOf(s.Id), taskID, s.WrittenAt.AsTime()); t != nil && detailed < maxDetailed {
+		tasks := tasksOf(s.Id)
+		for _, id := range s.WorkingClients {
+			tasks = append(tasks, slices.DeleteFunc(tasksOf(id), func(t *api.Task) bool { return t.Id != taskID })...)
+		}
+		if t := converge.FailedTask(tasks, taskID, s.WrittenAt.AsTime()); t != nil && detailed < maxDetailed {
 			text += converge.Details(d.Cause+s.Text, t, read)
 			detailed++
 		}

@@ -48,7 +48,7 @@ func (s *service) onlyLingers() bool {
 		return false
 	}
 	allRun := s.status.GetDesired() > 0 && s.status.GetUpToDate() == s.status.GetDesired()
-	return allRun && s.handover.Complete
+	return allRun && s.handover.Complete && len(s.clients) == 0
 }
 
 // mayCheckAhead reports whether the sites already answer as they will at the end of the deploy.

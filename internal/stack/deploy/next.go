@@ -1,6 +1,7 @@
 package deploy
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -8,7 +9,6 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"skep/api/skep"
-	"skep/internal/state"
 	"skep/internal/workload/converge"
 )
 
@@ -38,8 +38,8 @@ func (r *Run) observe(now time.Time, statuses map[string]*skep.ServiceConvergenc
 		s.status = statuses[s.Id]
 		s.progress, failures[s] = s.waiter.Step(now, s.status)
 		s.observeName(now)
+		failures[s] = cmp.Or(failures[s], r.observeClients(s, now, statuses))
 		s.failing = failures[s] != nil
-		r.observeClient(s)
 		delayed = delayed || s.progress.Delayed || s.awaitsProxy() || s.waits(onlyForAnyPort)
 	}
 	for _, s := range r.services {
@@ -57,22 +57,6 @@ func (r *Run) observe(now time.Time, statuses map[string]*skep.ServiceConvergenc
 		r.stalledSince = time.Time{}
 	case r.stalledSince.IsZero():
 		r.stalledSince = now
-	}
-}
-
-// observeClient counts a service as changed if it worked until the run changed the service whose network it uses.
-// That has restarted it, so its failure is the deploy's own.
-func (r *Run) observeClient(s *service) {
-	if s.status.GetState() == skep.ServiceConvergence_CONVERGED {
-		s.hasConverged = true
-	}
-	workedBefore := s.hasConverged && s.Action != skep.StackChange_RETRY
-	if !workedBefore || s.status.GetState() != skep.ServiceConvergence_FAILED {
-		return
-	}
-	owner := r.byName[state.HostSettingsOf(s.declared.Spec.GetTask()).NetworkOf]
-	if owner != nil && owner.Changed && !s.Changed {
-		s.Changed, r.unsaved = true, true
 	}
 }
 

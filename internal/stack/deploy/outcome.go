@@ -1,6 +1,7 @@
 package deploy
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -121,8 +122,11 @@ func (r *Run) serviceFailed(s *service, failure *converge.Failure) {
 	if failure.Removed {
 		outcome = skep.StackDeploy_REMOVED
 	}
-	s.RolledBack, s.FailedTaskId = failure.RolledBack, s.status.GetFailedTaskId()
+	s.RolledBack, s.FailedTaskId = failure.RolledBack, cmp.Or(s.awaitedClient, s.status).GetFailedTaskId()
 	summary, _, _ := strings.Cut(strings.TrimPrefix(failure.Text, s.waiter.Kind+" "+s.Name+" "), "\n")
+	if s.awaitedClient != nil {
+		s.ClientFailed, summary = true, "runs, but "+summary
+	}
 	r.fail(s, outcome, failure.Text, summary)
 }
 

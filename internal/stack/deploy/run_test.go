@@ -11,7 +11,6 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/state"
 )
 
 const (
@@ -30,7 +29,8 @@ type member struct {
 	after               string
 	optional, unchanged bool
 	// modified is set if another client has changed it.
-	modified bool
+	modified   bool
+	failedTask string
 }
 
 // swarm is a [Swarm] that accepts every write.
@@ -43,7 +43,7 @@ type swarm struct {
 func (s *swarm) Statuses(_ context.Context, ids []string) (map[string]*skep.ServiceConvergence, error) {
 	statuses := map[string]*skep.ServiceConvergence{}
 	for _, id := range ids {
-		statuses[id] = &skep.ServiceConvergence{State: s.members[id].state, Desired: 1}
+		statuses[id] = &skep.ServiceConvergence{State: s.members[id].state, Desired: 1, FailedTaskId: s.members[id].failedTask}
 	}
 	return statuses, nil
 }
@@ -188,37 +188,6 @@ func TestStepsAndOutcome(t *testing.T) {
 				t.Errorf("got %q, %v and %v; want %q, %v and %v", steps, record.Outcome, record.Phase, test.steps, test.outcome, phase)
 			}
 		})
-	}
-}
-
-func TestFailureOfAnUnchangedClient(t *testing.T) {
-	t.Parallel()
-	for name, test := range map[string]struct {
-		before                 skep.ServiceConvergence_State
-		ownerUnchanged, undone bool
-	}{
-		"its owner's update breaks it": {before: converged, undone: true},
-		"it had failed before":         {before: failed},
-		"it was restarting before":     {before: progressing},
-		"its owner is unchanged":       {before: converged, ownerUnchanged: true},
-	} {
-		swarm, files, plan := newStack([]member{
-			{name: "app", state: test.before, after: "vpn", unchanged: true},
-			{name: "vpn", state: progressing, unchanged: test.ownerUnchanged},
-		})
-		state.SetHostSettings(files.Services[0].Spec.Task.GetContainer(), state.HostSettings{NetworkOf: "vpn"})
-		now := time.Unix(1e9, 0)
-		record := NewRecord("id", files, &skep.DeployOptions{Atomic: true, Timeout: durationpb.New(timeout)}, plan, now)
-		run := Resume(record, files)
-		for range 2 {
-			if err := run.Advance(t.Context(), swarm, func() time.Time { return now }); err != nil {
-				t.Fatal(err)
-			}
-			swarm.members = map[string]member{"app": {state: failed}, "vpn": {state: converged}}
-		}
-		if undone := record.Phase == skep.StackDeploy_UNDOING; undone != test.undone || record.Outcome != skep.StackDeploy_FAILED {
-			t.Errorf("%s: got %v and %v", name, record.Outcome, record.Phase)
-		}
 	}
 }
 

@@ -23,6 +23,7 @@ type service struct {
 	declared *skep.StackService
 	// unwatched is set for the jobs and one-shot services of a rollback, which do not run.
 	unwatched bool
+	clients   []*client
 
 	// predecessor is a removed service that still held one of its volumes or ports at lastAttempt, or Pulling.
 	predecessor string
@@ -34,8 +35,8 @@ type service struct {
 	progress converge.Progress
 	// failing is set if its latest status is a failure.
 	failing bool
-	// hasConverged is set if any of its statuses has said so.
-	hasConverged bool
+	// awaitedClient is the status of a client that has yet to converge after s did, or nil.
+	awaitedClient *skep.ServiceConvergence
 	// tasks has the wait of each started task.
 	tasks    []state.Wait
 	handover Handover
@@ -62,12 +63,13 @@ func (s *service) watched() bool { return s.Id != "" && !s.Failed }
 // done reports whether there is nothing more to write or to wait for.
 func (s *service) done() bool { return s.Failed || s.settled() }
 
-// settled reports whether s has converged and, if another service waits for that, completed.
+// settled reports whether s has converged with its clients and, if another service waits for that, completed.
 func (s *service) settled() bool {
 	if s.Failed || s.Id == "" {
 		return !s.Failed && (s.Written || s.Spared)
 	}
-	return s.progress.Reached && (!s.declared.AwaitedToComplete || s.meets(conditionCompleted))
+	converged := s.progress.Reached && s.awaitedClient == nil
+	return converged && (!s.declared.AwaitedToComplete || s.meets(conditionCompleted))
 }
 
 func (s *service) meets(condition string) bool {

@@ -16,6 +16,9 @@ import (
 func (r *Run) NoteWaits(waits map[string][]state.Wait) {
 	for _, s := range r.services {
 		s.tasks = waits[s.Name]
+		for _, c := range s.clients {
+			c.atWork = slices.ContainsFunc(waits[c.waiter.Name], func(w state.Wait) bool { return w.AtWork })
+		}
 	}
 }
 
@@ -35,6 +38,11 @@ func (r *Run) atWork() (names []string) {
 	for _, s := range r.services {
 		if !s.failing && !s.Failed && s.waits(func(w state.Wait) bool { return w.AtWork }) {
 			names = append(names, s.Name)
+		}
+		for _, c := range s.clients {
+			if c.atWork && !c.failing && r.byName[c.waiter.Name] == nil {
+				names = append(names, c.waiter.Name)
+			}
 		}
 	}
 	return names

@@ -139,18 +139,6 @@ func (l *Leader) planOperation(ctx context.Context, r *skep.OperateStackRequest)
 	return d, request, nil
 }
 
-// otherClients returns the further services that run in the network of a selected one, sorted.
-func otherClients(s *store.Snapshot, stack string, selected []string) (clients []string) {
-	for _, v := range object.ServicesOf(s, stack) {
-		usesSelected := slices.Contains(selected, state.NetworkGroup(v.Spec)) && !slices.Contains(selected, store.NameOf(v))
-		if usesSelected && !model.Job(v.Spec) && !state.StackStopped(v.Spec) {
-			clients = append(clients, store.NameOf(v))
-		}
-	}
-	slices.Sort(clients)
-	return clients
-}
-
 // errRunsOnce refuses to start a service that an operation leaves alone.
 func errRunsOnce(s *store.Snapshot, stack, name string) error {
 	v, _ := s.Services.Named(name)

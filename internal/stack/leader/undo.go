@@ -76,6 +76,8 @@ func (r *run) acceptRollbacks(d *apply.Deployment) {
 }
 
 func (l *Leader) startUndo(ctx context.Context, of *run, id string, u deploy.Undo) error {
+	clients, crashed := of.clientsToAwait(l.planner.Store.Read(), u.Services)
+	u.Services = append(u.Services, clients...)
 	options, runOptions := deploy.UndoOptions(of.record, of.files(), u)
 	r, p, refusal, err := l.predictUndo(ctx, options, u)
 	if err != nil {
@@ -88,6 +90,9 @@ func (l *Leader) startUndo(ctx context.Context, of *run, id string, u deploy.Und
 	d.UsualDiskBytes = of.record.UsualDiskBytes
 	for i, target := range r.Services {
 		d.Services[i].Spared = of.spares(s, target.Spec)
+		if slices.Contains(crashed, d.Services[i].Name) {
+			d.Services[i].Rerun = true
+		}
 	}
 	record := &skep.StackRecord{Id: id}
 	if refusal != "" {
@@ -110,7 +115,8 @@ func (r *run) spares(s *store.Snapshot, target *api.ServiceSpec) bool {
 	if !mayHaveConverted(s, v, target) {
 		return false
 	}
-	failed := deploy.ServiceOf(r.record, name).GetFailed()
+	deployed := deploy.ServiceOf(r.record, name)
+	failed := deployed.GetFailed() && !deployed.GetClientFailed()
 	late := slices.ContainsFunc(readiness.Waits(s, r.record.Stack)[name], func(w state.Wait) bool { return w.Late })
 	c := status.Convergence(r.leader.planner.Now(), s, v)
 	ready := c.State != skep.ServiceConvergence_FAILED && c.UpToDate > 0

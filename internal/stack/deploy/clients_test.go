@@ -1,0 +1,84 @@
+package deploy
+
+import (
+	"testing"
+	"time"
+
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	"skep/api/skep"
+	"skep/internal/state"
+)
+
+func TestOwnerAnswersForItsClients(t *testing.T) {
+	t.Parallel()
+	for name, test := range map[string]struct {
+		owner, client          skep.ServiceConvergence_State
+		declared, brokenBefore bool
+
+		phase   skep.StackDeploy_Phase
+		outcome skep.StackDeploy_Outcome
+	}{
+		"the client follows":         {owner: converged, client: converged, phase: skep.StackDeploy_ENDED, outcome: skep.StackDeploy_SUCCEEDED},
+		"it is still starting":       {owner: converged, client: progressing, phase: skep.StackDeploy_WRITING},
+		"it exits before the tunnel": {owner: progressing, client: failed, phase: skep.StackDeploy_WRITING},
+		"it breaks":                  {owner: converged, client: failed, phase: skep.StackDeploy_UNDOING, outcome: skep.StackDeploy_FAILED},
+		"it is in the files and breaks": {
+			owner: converged, client: failed, declared: true, phase: skep.StackDeploy_UNDOING, outcome: skep.StackDeploy_FAILED,
+		},
+		"it is in the files and was broken": {
+			owner: converged, client: failed, declared: true, brokenBefore: true, phase: skep.StackDeploy_ENDED, outcome: skep.StackDeploy_FAILED,
+		},
+	} {
+		members := []member{{name: "vpn", state: progressing}}
+		if test.declared {
+			members = append(members, member{name: "app", state: progressing, after: "vpn", unchanged: true})
+		}
+		swarm, files, plan := newStack(members)
+		now := time.Unix(1e9, 0)
+		record := NewRecord("id", files, &skep.DeployOptions{Atomic: true, Timeout: durationpb.New(timeout)}, plan, now)
+		if !test.brokenBefore {
+			record.Services[0].WorkingClients = map[string]string{"app": "app"}
+		}
+		for range 2 { // each step has a new leader
+			if err := Resume(record, files).Advance(t.Context(), swarm, func() time.Time { return now }); err != nil {
+				t.Fatal(err)
+			}
+			swarm.members = map[string]member{"app": {state: test.client}, "vpn": {state: test.owner}}
+		}
+		if record.Phase != test.phase || record.Outcome != test.outcome {
+			t.Errorf("%s: got %v and %v", name, record.Phase, record.Outcome)
+		}
+	}
+}
+
+func TestUndoForAClientWaits(t *testing.T) {
+	t.Parallel()
+	swarm, files, plan := newStack([]member{{name: "vpn"}})
+	now := time.Unix(1e9, 0)
+	record := NewRecord("id", files, &skep.DeployOptions{Atomic: true, Timeout: durationpb.New(timeout)}, plan, now)
+	record.Services[0].WorkingClients = map[string]string{"app": "app", "db": "db"}
+	run := Resume(record, files)
+	for _, step := range []struct {
+		name, failedTask string
+		owner            skep.ServiceConvergence_State
+		atWork, undone   bool
+	}{
+		{name: "the client exits before the tunnel is up", owner: progressing, failedTask: "1"},
+		{name: "it has not started since", owner: converged, failedTask: "1"},
+		{name: "it exits again while another is at work", owner: converged, failedTask: "2", atWork: true},
+		{name: "that work has ended", owner: converged, failedTask: "2", undone: true},
+	} {
+		swarm.members = map[string]member{"vpn": {state: step.owner}, "app": {state: failed, failedTask: step.failedTask}}
+		run.NoteWaits(map[string][]state.Wait{"db": {{AtWork: step.atWork}}})
+		if err := run.Advance(t.Context(), swarm, func() time.Time { return now }); err != nil {
+			t.Fatal(err)
+		}
+		if Decided(record) != step.undone {
+			t.Fatalf("%s: got %v", step.name, record.Phase)
+		}
+	}
+	if !record.Services[0].ClientFailed {
+		t.Error("the undo would take the owner itself for broken, and not spare its data")
+	}
+}
