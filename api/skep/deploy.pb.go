@@ -1021,7 +1021,7 @@ type DeployedService struct {
 	Suspected bool `protobuf:"varint,32,opt,name=suspected,proto3" json:"suspected,omitempty"`
 	// The latest log lines of a task that is not ready, or behind a failing site, with a title. It is never stored.
 	Log string `protobuf:"bytes,33,opt,name=log,proto3" json:"log,omitempty"`
-	// The IDs, by name, of the unchanged services that use its network and worked when the deploy began.
+	// The IDs, by name, of the services that worked in its network before it was changed.
 	WorkingClients map[string]string `protobuf:"bytes,34,rep,name=working_clients,json=workingClients,proto3" json:"working_clients,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// It has failed only because one of those has.
 	ClientFailed  bool `protobuf:"varint,35,opt,name=client_failed,json=clientFailed,proto3" json:"client_failed,omitempty"`

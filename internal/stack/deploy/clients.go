@@ -2,6 +2,7 @@ package deploy
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -9,6 +10,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/workload/converge"
+	"skep/store"
 )
 
 // client is an unchanged service that uses the network of a changed one, its owner. It restarts with the owner, so the
@@ -21,10 +23,56 @@ type client struct {
 	failing, atWork bool
 }
 
-func clientsOf(owner *skep.DeployedService, stable time.Duration) (clients []*client) {
+// ExpectClient decides whether v, which uses the network of the named service, has to work after the new deploy d.
+// earlier holds the other deploys of the stack, oldest first.
+func ExpectClient(d *skep.StackDeploy, earlier []*skep.StackDeploy, ownerName string, v *api.Service, status *skep.ServiceConvergence) {
+	owner, name := ServiceOf(d, ownerName), store.NameOf(v)
+	if owner == nil {
+		return
+	}
+	owed, interrupted := owes(earlier, ownerName, v)
+	down := status.State != skep.ServiceConvergence_CONVERGED
+	works := !down && status.Running > 0
+	touched := Touched(d)
+	leftDown := down && ServiceOf(d, name) == nil && !touched[name] && d.Operation == skep.StackDeploy_DEPLOY
+	// A retry must not turn a failure into a success. A change may be the repair, which must not be undone.
+	retries := owed && leftDown && len(touched) == 0
+	switch {
+	case owner.Changed && (works || interrupted), retries:
+		if owner.WorkingClients == nil {
+			owner.WorkingClients = map[string]string{}
+		}
+		owner.WorkingClients[name] = v.Id
+	case leftDown && (owner.Changed || owed):
+		d.Warnings = append(d.Warnings, fmt.Sprintf("this deploy does not wait for service %s, which uses the network of %s "+
+			"and was not ready before; see 'swarmctl service explain %[1]s'", name, ownerName))
+	}
+}
+
+// owes reports whether the last deploy of an owner waited for its client v without success, and whether that was
+// a change which a newer deploy has cut short.
+func owes(earlier []*skep.StackDeploy, ownerName string, v *api.Service) (owed, interrupted bool) {
+	for _, d := range slices.Backward(earlier) {
+		if owner := ServiceOf(d, ownerName); owner != nil {
+			owed = owner.WorkingClients[store.NameOf(v)] == v.Id && d.Outcome != skep.StackDeploy_SUCCEEDED
+			cutShort := d.Phase != skep.StackDeploy_ENDED || d.Outcome == skep.StackDeploy_SUPERSEDED
+			return owed, owed && owner.Changed && cutShort
+		}
+	}
+	return false, false
+}
+
+// clientsOf returns the working clients of an owner, except for those that the run writes itself.
+func (r *Run) clientsOf(owner *skep.DeployedService) (clients []*client) {
+	if r.writesAll() || len(owner.WorkingClients) == 0 {
+		return nil
+	}
+	touched, stable := Touched(r.record), r.record.Options.GetStable().AsDuration()
 	for _, name := range slices.Sorted(maps.Keys(owner.WorkingClients)) {
-		spec := &api.ServiceSpec{Annotations: &api.Annotations{Name: name}}
-		clients = append(clients, &client{id: owner.WorkingClients[name], waiter: converge.NewWaiter(spec, true, stable)})
+		if !touched[name] {
+			spec := &api.ServiceSpec{Annotations: &api.Annotations{Name: name}}
+			clients = append(clients, &client{id: owner.WorkingClients[name], waiter: converge.NewWaiter(spec, true, stable)})
+		}
 	}
 	return clients
 }
@@ -61,4 +109,45 @@ func (r *Run) hasAnotherTry(c *client, status *skep.ServiceConvergence) bool {
 		return true
 	}
 	return c.earlyExit != "" && c.earlyExit == status.FailedTaskId && status.GivenUp == 0
+}
+
+// sparedOwnerOf returns the service that an undo spares, and in whose network s used to work, or nil.
+func (r *Run) sparedOwnerOf(s *service) *service {
+	for _, owner := range r.services {
+		if owner.Spared && owner.WorkingClients[s.Name] != "" && s.status != nil {
+			return owner
+		}
+	}
+	return nil
+}
+
+// revertOwners lets an undo write a spared owner after all, if its client still fails when nothing else is left to try.
+// The clients that are down are then written again, which restarts them.
+func (r *Run) revertOwners(now time.Time) {
+	mayStillHelp := func(s *service) bool {
+		return s.predecessor != "" || s.watched() && !s.done() && !s.failing && !s.stalled()
+	}
+	if r.expired(now) || len(r.ready(now)) > 0 || r.any(mayStillHelp) {
+		return
+	}
+	var owners []*service
+	for _, s := range r.services {
+		if !s.failing || s.Failed || s.ExitedEarly {
+			continue
+		}
+		owner := r.sparedOwnerOf(s)
+		if owner == nil {
+			continue
+		}
+		// It may have failed before another service had returned, and its update then stays paused.
+		othersReturned := r.any(func(other *service) bool { return other != s && other.Changed && !other.Spared })
+		if s.retried || !othersReturned {
+			owners = append(owners, owner)
+		}
+		s.Written, s.Id, s.waiter = false, "", nil
+		s.Rerun, s.retried, r.unsaved = true, true, true
+	}
+	for _, owner := range owners {
+		owner.Spared = false
+	}
 }

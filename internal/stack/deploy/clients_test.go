@@ -1,11 +1,13 @@
 package deploy
 
 import (
+	"strings"
 	"testing"
 	"time"
 
 	"google.golang.org/protobuf/types/known/durationpb"
 
+	"skep/api"
 	"skep/api/skep"
 	"skep/internal/state"
 )
@@ -80,5 +82,78 @@ func TestUndoForAClientWaits(t *testing.T) {
 	}
 	if !record.Services[0].ClientFailed {
 		t.Error("the undo would take the owner itself for broken, and not spare its data")
+	}
+}
+
+func TestExpectClient(t *testing.T) {
+	t.Parallel()
+	ended := func(outcome skep.StackDeploy_Outcome) *skep.StackDeploy {
+		owner := &skep.DeployedService{Name: "vpn", Changed: true, WorkingClients: map[string]string{"app": "id"}}
+		return &skep.StackDeploy{Phase: skep.StackDeploy_ENDED, Outcome: outcome, Services: []*skep.DeployedService{owner}}
+	}
+	type deploys = []*skep.StackDeploy
+	broke, running := ended(skep.StackDeploy_FAILED), ended(skep.StackDeploy_PENDING)
+	running.Phase = skep.StackDeploy_WRITING
+	for name, test := range map[string]struct {
+		client              skep.ServiceConvergence_State
+		earlier             deploys
+		unchanged, declared bool
+
+		awaited, warned bool
+	}{
+		"it works":                      {client: converged, awaited: true},
+		"its owner is unchanged":        {client: converged, unchanged: true},
+		"it has never become ready":     {client: progressing, warned: true},
+		"it is down and in the files":   {client: failed, declared: true},
+		"a running deploy restarts it":  {client: progressing, earlier: deploys{running}, awaited: true},
+		"its undo was hurried":          {client: failed, earlier: deploys{broke, ended(skep.StackDeploy_SUPERSEDED)}, awaited: true},
+		"a retry":                       {client: failed, earlier: deploys{broke}, unchanged: true, awaited: true},
+		"a retry after other services":  {client: failed, earlier: deploys{broke, {}}, unchanged: true, awaited: true},
+		"a repair":                      {client: failed, earlier: deploys{broke}, warned: true},
+		"it broke after the undo ended": {client: failed, earlier: deploys{broke, ended(skep.StackDeploy_SUCCEEDED)}, unchanged: true},
+	} {
+		d := &skep.StackDeploy{Services: []*skep.DeployedService{{Name: "vpn", Changed: !test.unchanged}}}
+		if test.declared {
+			d.Services = append(d.Services, &skep.DeployedService{Name: "app"})
+		}
+		app := &api.Service{Id: "id", Spec: specOf("app", "app", 1)}
+		ExpectClient(d, test.earlier, "vpn", app, &skep.ServiceConvergence{State: test.client, Running: 1})
+		awaited, warned := d.Services[0].WorkingClients["app"] == "id", len(d.Warnings) > 0
+		if awaited != test.awaited || warned != test.warned {
+			t.Errorf("%s: got %v", name, d)
+		}
+	}
+}
+
+func TestUndoRevertsASparedOwnerOnlyForItsClient(t *testing.T) {
+	t.Parallel()
+	for name, test := range map[string]struct {
+		client, cache skep.ServiceConvergence_State
+		brokenBefore  bool
+
+		steps string
+	}{
+		"the client recovers":          {client: converged, cache: converged, steps: "cache, app, prune collect"},
+		"it is slow":                   {client: progressing, cache: converged, steps: "cache, app"},
+		"another service is returning": {client: failed, cache: progressing, steps: "cache, app"},
+		"it did not work before":       {client: failed, cache: converged, brokenBefore: true, steps: "cache, app, prune"},
+		"it still fails":               {client: failed, cache: converged, steps: "cache, app, app, vpn, app, prune"},
+	} {
+		swarm, files, plan := newStack([]member{
+			{name: "cache", state: test.cache}, {name: "app", state: test.client, after: "vpn"}, {name: "vpn", state: converged},
+		})
+		now := time.Unix(1e9, 0)
+		record := NewRecord("id", files, &skep.DeployOptions{Timeout: durationpb.New(timeout)}, plan, now)
+		owner := ServiceOf(record, "vpn")
+		record.Undoes, owner.Spared = "other", true
+		if !test.brokenBefore {
+			owner.WorkingClients = map[string]string{"app": "app"}
+		}
+		if err := Resume(record, files).Advance(t.Context(), swarm, func() time.Time { return now }); err != nil {
+			t.Fatal(err)
+		}
+		if got := strings.Join(swarm.steps, ", "); got != test.steps {
+			t.Errorf("%s: got %q, want %q", name, got, test.steps)
+		}
 	}
 }

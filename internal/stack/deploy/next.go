@@ -69,6 +69,7 @@ func (r *Run) next(now time.Time) *skep.StackOptions {
 	}
 	if r.record.Phase == skep.StackDeploy_WRITING {
 		if r.writesAll() {
+			r.revertOwners(now)
 			r.judgeAll(now)
 		} else {
 			r.judge(now)

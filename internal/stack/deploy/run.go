@@ -2,7 +2,6 @@ package deploy
 
 import (
 	"context"
-	"maps"
 	"slices"
 	"time"
 
@@ -54,7 +53,7 @@ func Resume(record *skep.StackDeploy, files Files) *Run {
 	for i, declared := range files.Services {
 		s := &service{DeployedService: record.Services[i], declared: declared}
 		s.unwatched = record.Rollback && (declared.AwaitedToComplete || s.job())
-		s.clients = clientsOf(s.DeployedService, record.Options.GetStable().AsDuration())
+		s.clients = r.clientsOf(s.DeployedService)
 		r.services, r.byName[s.Name] = append(r.services, s), s
 		r.attempted = r.attempted || s.Written
 	}
@@ -101,7 +100,9 @@ func (r *Run) watchedIDs() []string {
 	for _, s := range r.services {
 		if s.watched() {
 			ids = append(ids, s.Id)
-			ids = slices.AppendSeq(ids, maps.Values(s.WorkingClients))
+			for _, c := range s.clients {
+				ids = append(ids, c.id)
+			}
 		}
 	}
 	return ids

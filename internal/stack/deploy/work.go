@@ -48,8 +48,13 @@ func (r *Run) atWork() (names []string) {
 	return names
 }
 
-// postponeFailure reports whether the failure of s has to wait, because its undo would interrupt another service.
+// postponeFailure reports whether the failure of s has to wait, because its undo would interrupt another service,
+// or because [Run.revertOwners] may repair it.
 func (r *Run) postponeFailure(s *service, now time.Time) bool {
+	if owner := r.sparedOwnerOf(s); owner != nil && !r.expired(now) {
+		s.progress = converge.Progress{Text: "still fails in the network of " + owner.Name}
+		return true
+	}
 	if !r.undoable() || !s.Changed || s.status == nil || r.expired(now) {
 		return false
 	}

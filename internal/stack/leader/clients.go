@@ -3,6 +3,7 @@ package leader
 import (
 	"maps"
 	"slices"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -29,43 +30,30 @@ func otherClients(s *store.Snapshot, stack string, selected []string) (clients [
 	return clients
 }
 
-// noteWorkingClients records the clients that have to work again after d has changed their owner. Those include
-// the ones that an older deploy, which d supersedes, has restarted.
-func (l *Leader) noteWorkingClients(d *skep.StackDeploy, older []*run) {
-	if d.Operation != skep.StackDeploy_DEPLOY || d.Undoes != "" { // these list the clients among their services
+// noteWorkingClients records the clients that have to work after d, and warns of those that it leaves down.
+func noteWorkingClients(d *skep.StackDeploy, s *store.Snapshot, now time.Time) {
+	if d.Undoes != "" { // it has those of the deploy that it undoes
 		return
 	}
-	s := l.planner.Store.Read()
-	for _, name := range otherClients(s, d.Stack, slices.Collect(maps.Keys(deploy.Touched(d)))) {
-		v, _ := s.Services.Named(name)
-		owner := deploy.ServiceOf(d, state.NetworkGroup(v.Spec))
-		if owner == nil || state.IsOneOff(v.Spec) {
-			continue
+	earlier := object.DeploysOf(s, d.Stack)
+	for _, v := range object.ServicesOf(s, d.Stack) {
+		owner := state.HostSettingsOf(v.Spec.GetTask()).NetworkOf
+		keepsRunning := !model.Job(v.Spec) && !state.IsOneOff(v.Spec) && !state.StackStopped(v.Spec)
+		if owner != "" && keepsRunning {
+			deploy.ExpectClient(d, earlier, owner, v, status.Convergence(now, s, v))
 		}
-		c := status.Convergence(l.planner.Now(), s, v)
-		starts := c.State == skep.ServiceConvergence_PROGRESSING && c.Restarts == 0 // as after a restart of its owner
-		works := starts || c.State == skep.ServiceConvergence_CONVERGED && c.Running > 0
-		awaits := func(other *run) bool {
-			return deploy.ServiceOf(other.record, owner.Name).GetWorkingClients()[name] == v.Id
-		}
-		if !works && !slices.ContainsFunc(older, awaits) {
-			continue
-		}
-		if owner.WorkingClients == nil {
-			owner.WorkingClients = map[string]string{}
-		}
-		owner.WorkingClients[name] = v.Id
 	}
 }
 
-// clientsToAwait returns the working clients of the services that the undo of r writes, with their present specs.
+// clientsToAwait returns the further working clients of the services that the undo of r writes, with their present specs.
 // It also names those that have crashed, which may not restart by themselves.
 func (r *run) clientsToAwait(s *store.Snapshot, owners []*skep.StackService) (clients []*skep.StackService, crashed []string) {
 	for _, owner := range owners {
 		ids := deploy.ServiceOf(r.record, owner.Spec.Annotations.Name).GetWorkingClients()
 		for _, name := range slices.Sorted(maps.Keys(ids)) {
 			v, exists := s.Services.Get(ids[name])
-			if !exists {
+			returns := slices.ContainsFunc(owners, func(other *skep.StackService) bool { return other.Spec.Annotations.Name == name })
+			if !exists || returns {
 				continue
 			}
 			clients = append(clients, &skep.StackService{

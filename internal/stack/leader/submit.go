@@ -148,7 +148,7 @@ func (l *Leader) start(ctx context.Context, d *skep.StackDeploy, r *apply.Reques
 		delete(l.runs, other.stored.Id)
 	}
 	deploy.Resume(d, deploy.Files{Options: r.Options, Services: r.Services}).Inherit(slices.Sorted(maps.Keys(inherited)))
-	l.noteWorkingClients(d, older)
+	noteWorkingClients(d, l.planner.Store.Read(), l.planner.Now())
 	return l.planner.Store.Update(ctx, func(tx *store.Tx) error {
 		for _, other := range older {
 			if err := putDeploy(tx, other.record); err != nil {

@@ -90,6 +90,7 @@ func (l *Leader) startUndo(ctx context.Context, of *run, id string, u deploy.Und
 	d.UsualDiskBytes = of.record.UsualDiskBytes
 	for i, target := range r.Services {
 		d.Services[i].Spared = of.spares(s, target.Spec)
+		d.Services[i].WorkingClients = deploy.ServiceOf(of.record, d.Services[i].Name).GetWorkingClients()
 		if slices.Contains(crashed, d.Services[i].Name) {
 			d.Services[i].Rerun = true
 		}
