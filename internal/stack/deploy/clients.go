@@ -37,8 +37,9 @@ func ExpectClient(d *skep.StackDeploy, earlier []*skep.StackDeploy, ownerName st
 	leftDown := down && ServiceOf(d, name) == nil && !touched[name] && d.Operation == skep.StackDeploy_DEPLOY
 	// A retry must not turn a failure into a success. A change may be the repair, which must not be undone.
 	retries := owed && leftDown && len(touched) == 0
+	restarts := interrupted && (status.GivenUp == 0 || !leftDown)
 	switch {
-	case owner.Changed && (works || interrupted), retries:
+	case owner.Changed && (works || restarts), retries:
 		if owner.WorkingClients == nil {
 			owner.WorkingClients = map[string]string{}
 		}
@@ -49,14 +50,20 @@ func ExpectClient(d *skep.StackDeploy, earlier []*skep.StackDeploy, ownerName st
 	}
 }
 
-// owes reports whether the last deploy of an owner waited for its client v without success, and whether that was
-// a change which a newer deploy has cut short.
+// owes reports whether a deploy has waited for the client v since the last one that succeeded for its owner, and
+// whether that was a change which a newer deploy has cut short.
 func owes(earlier []*skep.StackDeploy, ownerName string, v *api.Service) (owed, interrupted bool) {
+	latest := true
 	for _, d := range slices.Backward(earlier) {
-		if owner := ServiceOf(d, ownerName); owner != nil {
-			owed = owner.WorkingClients[store.NameOf(v)] == v.Id && d.Outcome != skep.StackDeploy_SUCCEEDED
+		switch owner := ServiceOf(d, ownerName); {
+		case owner == nil:
+		case d.Outcome == skep.StackDeploy_SUCCEEDED:
+			return false, false
+		case owner.WorkingClients[store.NameOf(v)] == v.Id:
 			cutShort := d.Phase != skep.StackDeploy_ENDED || d.Outcome == skep.StackDeploy_SUPERSEDED
-			return owed, owed && owner.Changed && cutShort
+			return true, latest && owner.Changed && cutShort
+		default:
+			latest = false
 		}
 	}
 	return false, false
@@ -124,27 +131,26 @@ func (r *Run) sparedOwnerOf(s *service) *service {
 // revertOwners lets an undo write a spared owner after all, if its client still fails when nothing else is left to try.
 // The clients that are down are then written again, which restarts them.
 func (r *Run) revertOwners(now time.Time) {
-	mayStillHelp := func(s *service) bool {
-		return s.predecessor != "" || s.watched() && !s.done() && !s.failing && !s.stalled()
+	var down, owners []*service
+	for _, s := range r.services {
+		if s.failing && !s.Failed && !s.ExitedEarly && r.sparedOwnerOf(s) != nil {
+			down = append(down, s)
+		}
 	}
-	if r.expired(now) || len(r.ready(now)) > 0 || r.any(mayStillHelp) {
+	mayStillHelp := func(s *service) bool {
+		starts := s.watched() && !s.done() && !s.failing && !s.stalled()
+		needsClient := slices.ContainsFunc(down, func(c *service) bool { return slices.Contains(r.behind(s.Name), c.Name) })
+		return (starts || s.predecessor != "") && !needsClient
+	}
+	if len(down) == 0 || r.expired(now) || len(r.ready(now)) > 0 || r.any(mayStillHelp) {
 		return
 	}
-	var owners []*service
-	for _, s := range r.services {
-		if !s.failing || s.Failed || s.ExitedEarly {
-			continue
+	for _, s := range down {
+		// It first gets a start with everything else undone, because an earlier failure keeps its update paused.
+		if s.retried {
+			owners = append(owners, r.sparedOwnerOf(s))
 		}
-		owner := r.sparedOwnerOf(s)
-		if owner == nil {
-			continue
-		}
-		// It may have failed before another service had returned, and its update then stays paused.
-		othersReturned := r.any(func(other *service) bool { return other != s && other.Changed && !other.Spared })
-		if s.retried || !othersReturned {
-			owners = append(owners, owner)
-		}
-		s.Written, s.Id, s.waiter = false, "", nil
+		s.Written, s.Id, s.waiter, s.NeedsRoom = false, "", nil, len(r.record.Unpruned) > 0
 		s.Rerun, s.retried, r.unsaved = true, true, true
 	}
 	for _, owner := range owners {

@@ -93,11 +93,13 @@ func TestExpectClient(t *testing.T) {
 	}
 	type deploys = []*skep.StackDeploy
 	broke, running := ended(skep.StackDeploy_FAILED), ended(skep.StackDeploy_PENDING)
+	whole := &skep.StackDeploy{Outcome: skep.StackDeploy_FAILED, Services: []*skep.DeployedService{{Name: "vpn"}, {Name: "app"}}}
 	running.Phase = skep.StackDeploy_WRITING
 	for name, test := range map[string]struct {
 		client              skep.ServiceConvergence_State
 		earlier             deploys
 		unchanged, declared bool
+		givenUp             uint64
 
 		awaited, warned bool
 	}{
@@ -109,6 +111,8 @@ func TestExpectClient(t *testing.T) {
 		"its undo was hurried":          {client: failed, earlier: deploys{broke, ended(skep.StackDeploy_SUPERSEDED)}, awaited: true},
 		"a retry":                       {client: failed, earlier: deploys{broke}, unchanged: true, awaited: true},
 		"a retry after other services":  {client: failed, earlier: deploys{broke, {}}, unchanged: true, awaited: true},
+		"a retry after a whole deploy":  {client: failed, earlier: deploys{broke, whole}, unchanged: true, awaited: true},
+		"nothing would restart it":      {client: failed, givenUp: 1, earlier: deploys{running}, warned: true},
 		"a repair":                      {client: failed, earlier: deploys{broke}, warned: true},
 		"it broke after the undo ended": {client: failed, earlier: deploys{broke, ended(skep.StackDeploy_SUCCEEDED)}, unchanged: true},
 	} {
@@ -117,7 +121,7 @@ func TestExpectClient(t *testing.T) {
 			d.Services = append(d.Services, &skep.DeployedService{Name: "app"})
 		}
 		app := &api.Service{Id: "id", Spec: specOf("app", "app", 1)}
-		ExpectClient(d, test.earlier, "vpn", app, &skep.ServiceConvergence{State: test.client, Running: 1})
+		ExpectClient(d, test.earlier, "vpn", app, &skep.ServiceConvergence{State: test.client, Running: 1, GivenUp: test.givenUp})
 		awaited, warned := d.Services[0].WorkingClients["app"] == "id", len(d.Warnings) > 0
 		if awaited != test.awaited || warned != test.warned {
 			t.Errorf("%s: got %v", name, d)
@@ -128,16 +132,18 @@ func TestExpectClient(t *testing.T) {
 func TestUndoRevertsASparedOwnerOnlyForItsClient(t *testing.T) {
 	t.Parallel()
 	for name, test := range map[string]struct {
-		client, cache skep.ServiceConvergence_State
-		brokenBefore  bool
+		client, cache                  skep.ServiceConvergence_State
+		brokenBefore, added, dependent bool
 
 		steps string
 	}{
-		"the client recovers":          {client: converged, cache: converged, steps: "cache, app, prune collect"},
-		"it is slow":                   {client: progressing, cache: converged, steps: "cache, app"},
-		"another service is returning": {client: failed, cache: progressing, steps: "cache, app"},
-		"it did not work before":       {client: failed, cache: converged, brokenBefore: true, steps: "cache, app, prune"},
-		"it still fails":               {client: failed, cache: converged, steps: "cache, app, app, vpn, app, prune"},
+		"the client recovers":             {client: converged, cache: converged, steps: "cache, app, prune collect"},
+		"it is slow":                      {client: progressing, cache: converged, steps: "cache, app"},
+		"another service is returning":    {client: failed, cache: progressing, steps: "cache, app"},
+		"it did not work before":          {client: failed, cache: converged, brokenBefore: true, steps: "cache, app, prune"},
+		"a new service may be in the way": {client: failed, cache: converged, added: true, steps: "cache, app, app prune, vpn, app prune, prune"},
+		"only its dependent is starting":  {client: failed, cache: progressing, dependent: true, steps: "app, app, vpn, app"},
+		"it still fails":                  {client: failed, cache: converged, steps: "cache, app, app, vpn, app, prune"},
 	} {
 		swarm, files, plan := newStack([]member{
 			{name: "cache", state: test.cache}, {name: "app", state: test.client, after: "vpn"}, {name: "vpn", state: converged},
@@ -146,6 +152,13 @@ func TestUndoRevertsASparedOwnerOnlyForItsClient(t *testing.T) {
 		record := NewRecord("id", files, &skep.DeployOptions{Timeout: durationpb.New(timeout)}, plan, now)
 		owner := ServiceOf(record, "vpn")
 		record.Undoes, owner.Spared = "other", true
+		if test.added {
+			record.Unpruned["sidecar"] = "1"
+		}
+		if test.dependent {
+			files.Services[0].DependsOn = []*skep.StackDependency{{Service: "app"}}
+			record.Services[0].Written, record.Services[0].Id = true, "cache"
+		}
 		if !test.brokenBefore {
 			owner.WorkingClients = map[string]string{"app": "app"}
 		}

@@ -47,13 +47,13 @@ func noteWorkingClients(d *skep.StackDeploy, s *store.Snapshot, now time.Time) {
 
 // clientsToAwait returns the further working clients of the services that the undo of r writes, with their present specs.
 // It also names those that have crashed, which may not restart by themselves.
-func (r *run) clientsToAwait(s *store.Snapshot, owners []*skep.StackService) (clients []*skep.StackService, crashed []string) {
-	for _, owner := range owners {
+func (r *run) clientsToAwait(s *store.Snapshot, u deploy.Undo) (clients []*skep.StackService, crashed []string) {
+	for _, owner := range u.Services {
 		ids := deploy.ServiceOf(r.record, owner.Spec.Annotations.Name).GetWorkingClients()
 		for _, name := range slices.Sorted(maps.Keys(ids)) {
 			v, exists := s.Services.Get(ids[name])
-			returns := slices.ContainsFunc(owners, func(other *skep.StackService) bool { return other.Spec.Annotations.Name == name })
-			if !exists || returns {
+			returns := slices.ContainsFunc(u.Services, func(other *skep.StackService) bool { return other.Spec.Annotations.Name == name })
+			if !exists || returns || slices.Contains(u.Remove, name) {
 				continue
 			}
 			clients = append(clients, &skep.StackService{

@@ -76,7 +76,7 @@ func (r *run) acceptRollbacks(d *apply.Deployment) {
 }
 
 func (l *Leader) startUndo(ctx context.Context, of *run, id string, u deploy.Undo) error {
-	clients, crashed := of.clientsToAwait(l.planner.Store.Read(), u.Services)
+	clients, crashed := of.clientsToAwait(l.planner.Store.Read(), u)
 	u.Services = append(u.Services, clients...)
 	options, runOptions := deploy.UndoOptions(of.record, of.files(), u)
 	r, p, refusal, err := l.predictUndo(ctx, options, u)
