@@ -37,6 +37,7 @@ const (
 	release6 = "cea8cf2d"
 	release7 = "116bc313"
 	release8 = "da862be5"
+	release9 = "b89061fa"
 )
 
 // fromEach runs a test as one subtest per release. The Makefile selects releases by these names.
