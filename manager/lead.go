@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"skep/internal/docker/endedtasks"
 	"skep/internal/docker/hostsettings"
 	"skep/internal/docker/takeover"
 	"skep/internal/feature"
@@ -186,10 +187,12 @@ func (m *Manager) leaderComponents() []component {
 		Supported: func() error { return m.features.StillSupported(feature.RouteMarkersCapability) },
 	}
 	hostTasks := &hostsettings.Keeper{Store: m.store, Ask: m.services.links.Ask, Log: m.cfg.Log}
+	endedTasks := &endedtasks.Keeper{Store: m.store, Ask: m.services.links.Ask, Log: m.cfg.Log}
 	components := []component{
 		{"dispatcher", m.services.dispatcher.Run},
 		{"readiness", listeners.Run},
 		{"host settings", hostTasks.Run},
+		{"ended tasks", endedTasks.Run},
 		{"insight", m.services.insight.Run},
 		{"notifications", m.services.notify.Run},
 		{"disk monitor", m.monitorDisks},

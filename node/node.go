@@ -73,7 +73,8 @@ type node struct {
 	agent    *agent.Agent
 	tunnels  *responder.Responder
 	backups  *worker.Worker
-	disk     *localengine.Disk // nil without Config.Engine
+	disk     *localengine.Disk  // nil without Config.Engine
+	guard    *localengine.Guard // likewise
 
 	// starting describes what the node is waiting for until its components run. It is then nil.
 	starting   atomic.Pointer[string]

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"path/filepath"
+	"sync"
 
 	"google.golang.org/grpc"
 
@@ -28,14 +29,17 @@ func (n *node) newResponder() *responder.Responder {
 	var sites responder.Sites
 	var readCheck func(context.Context, string) (*skep.NodeCheck, error)
 	var host func(context.Context, *skep.NodeHostRequest) (*skep.NodeHostReply, error)
+	var guard func(context.Context, *skep.NodeGuardContainers) (*skep.GuardedContainers, error)
 	if n.engine != nil {
+		n.guard = localengine.NewGuard(n.engine, n.cfg.Log)
+		guard = n.guard.Serve
 		host = exchange.New(n.engine.Docker, n.hostFilesDir()).Serve
 		disk, engine, move, readCheck = n.disk, n.engine, n.engine.Move, n.engine.ReadCheck
 		sites = &localengine.Sites{Engine: n.engine}
 	}
 	return responder.New(responder.Config{
 		Find: n.findTask, FindHeld: n.findHeldTask, Disk: disk, NoExec: n.cfg.NoExec, Log: n.cfg.Log,
-		Engine: engine, Move: move, Sites: sites, ReadCheck: readCheck, Backup: n.backups.Do, Host: host,
+		Engine: engine, Move: move, Sites: sites, ReadCheck: readCheck, Backup: n.backups.Do, Host: host, Guard: guard,
 		Dial: func(invitation *skep.Invitation) (*grpc.ClientConn, error) {
 			if invitation.GetManagerId() == n.identity.NodeID() {
 				return n.socket.dial()
@@ -58,7 +62,10 @@ func (n *node) hostFilesDir() taskfiles.Dir {
 
 // runResponder serves the managers' requests until ctx is done.
 func (n *node) runResponder(ctx context.Context) {
+	var running sync.WaitGroup
+	defer running.Wait()
 	if n.engine != nil {
+		running.Go(func() { n.guard.Run(ctx) })
 		if err := n.engine.RemoveAbandoned(ctx); err != nil && ctx.Err() == nil {
 			n.cfg.Log.WarnContext(ctx, "failed to stop the one-off tasks that lost their input", slog.Any("error", err))
 		}

@@ -1376,6 +1376,7 @@ type ManagerMessage struct {
 	//	*ManagerMessage_Backup
 	//	*ManagerMessage_InspectMounts
 	//	*ManagerMessage_Host
+	//	*ManagerMessage_GuardContainers
 	Message isManagerMessage_Message `protobuf_oneof:"message"`
 	// Identifies the user whose share of the node's limits a request counts against. If empty, only the
 	// limits themselves apply.
@@ -1583,6 +1584,15 @@ func (x *ManagerMessage) GetHost() *NodeHostRequest {
 	return nil
 }
 
+func (x *ManagerMessage) GetGuardContainers() *NodeGuardContainers {
+	if x != nil {
+		if x, ok := x.Message.(*ManagerMessage_GuardContainers); ok {
+			return x.GuardContainers
+		}
+	}
+	return nil
+}
+
 func (x *ManagerMessage) GetAccount() string {
 	if x != nil {
 		return x.Account
@@ -1667,6 +1677,10 @@ type ManagerMessage_Host struct {
 	Host *NodeHostRequest `protobuf:"bytes,50,opt,name=host,proto3,oneof"`
 }
 
+type ManagerMessage_GuardContainers struct {
+	GuardContainers *NodeGuardContainers `protobuf:"bytes,70,opt,name=guard_containers,json=guardContainers,proto3,oneof"`
+}
+
 func (*ManagerMessage_Input) isManagerMessage_Message() {}
 
 func (*ManagerMessage_Exec) isManagerMessage_Message() {}
@@ -1702,6 +1716,8 @@ func (*ManagerMessage_Backup) isManagerMessage_Message() {}
 func (*ManagerMessage_InspectMounts) isManagerMessage_Message() {}
 
 func (*ManagerMessage_Host) isManagerMessage_Message() {}
+
+func (*ManagerMessage_GuardContainers) isManagerMessage_Message() {}
 
 type NodeExec struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1935,6 +1951,7 @@ type NodeMessage struct {
 	//	*NodeMessage_Backup
 	//	*NodeMessage_Mounts
 	//	*NodeMessage_Host
+	//	*NodeMessage_GuardedContainers
 	Message       isNodeMessage_Message `protobuf_oneof:"message"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2139,6 +2156,15 @@ func (x *NodeMessage) GetHost() *NodeHostReply {
 	return nil
 }
 
+func (x *NodeMessage) GetGuardedContainers() *GuardedContainers {
+	if x != nil {
+		if x, ok := x.Message.(*NodeMessage_GuardedContainers); ok {
+			return x.GuardedContainers
+		}
+	}
+	return nil
+}
+
 type isNodeMessage_Message interface {
 	isNodeMessage_Message()
 }
@@ -2218,6 +2244,10 @@ type NodeMessage_Host struct {
 	Host *NodeHostReply `protobuf:"bytes,50,opt,name=host,proto3,oneof"`
 }
 
+type NodeMessage_GuardedContainers struct {
+	GuardedContainers *GuardedContainers `protobuf:"bytes,70,opt,name=guarded_containers,json=guardedContainers,proto3,oneof"`
+}
+
 func (*NodeMessage_Ticket) isNodeMessage_Message() {}
 
 func (*NodeMessage_Failure) isNodeMessage_Message() {}
@@ -2253,6 +2283,8 @@ func (*NodeMessage_Backup) isNodeMessage_Message() {}
 func (*NodeMessage_Mounts) isNodeMessage_Message() {}
 
 func (*NodeMessage_Host) isNodeMessage_Message() {}
+
+func (*NodeMessage_GuardedContainers) isNodeMessage_Message() {}
 
 // NodeListVolumes asks a swarmd for NodeVolumes.
 type NodeListVolumes struct {
@@ -2503,7 +2535,7 @@ var File_api_skep_tunnel_proto protoreflect.FileDescriptor
 
 const file_api_skep_tunnel_proto_rawDesc = "" +
 	"\n" +
-	"\x15api/skep/tunnel.proto\x12\askep.v1\x1a\x10api/plugin.proto\x1a\x1aapi/skep/data_backup.proto\x1a\x1aapi/skep/engine_disk.proto\x1a\x1capi/skep/host_settings.proto\x1a\x18api/skep/inventory.proto\x1a\x15api/skep/mounts.proto\x1a\x1capi/skep/network_check.proto\x1a\x19api/skep/site_check.proto\x1a\x1aapi/skep/volume_move.proto\"I\n" +
+	"\x15api/skep/tunnel.proto\x12\askep.v1\x1a\x10api/plugin.proto\x1a\x1aapi/skep/data_backup.proto\x1a\x1aapi/skep/engine_disk.proto\x1a\x1aapi/skep/ended_tasks.proto\x1a\x1capi/skep/host_settings.proto\x1a\x18api/skep/inventory.proto\x1a\x15api/skep/mounts.proto\x1a\x1capi/skep/network_check.proto\x1a\x19api/skep/site_check.proto\x1a\x1aapi/skep/volume_move.proto\"I\n" +
 	"\fTaskSelector\x12\x1d\n" +
 	"\n" +
 	"service_id\x18\x01 \x01(\tR\tserviceId\x12\x1a\n" +
@@ -2602,7 +2634,7 @@ const file_api_skep_tunnel_proto_rawDesc = "" +
 	"\n" +
 	"invitation\x18\x02 \x01(\v2\x13.skep.v1.InvitationR\n" +
 	"invitation\"\x10\n" +
-	"\x0eInviteResponse\"\xf8\a\n" +
+	"\x0eInviteResponse\"\xc3\b\n" +
 	"\x0eManagerMessage\x12,\n" +
 	"\x05input\x18\x01 \x01(\v2\x14.skep.v1.TunnelInputH\x00R\x05input\x12'\n" +
 	"\x04exec\x18\x02 \x01(\v2\x11.skep.v1.NodeExecH\x00R\x04exec\x12'\n" +
@@ -2623,7 +2655,8 @@ const file_api_skep_tunnel_proto_rawDesc = "" +
 	"\tmove_data\x18\x11 \x01(\fH\x00R\bmoveData\x124\n" +
 	"\x06backup\x18\x13 \x01(\v2\x1a.skep.v1.NodeBackupRequestH\x00R\x06backup\x12C\n" +
 	"\x0einspect_mounts\x18\x14 \x01(\v2\x1a.skep.v1.NodeInspectMountsH\x00R\rinspectMounts\x12.\n" +
-	"\x04host\x182 \x01(\v2\x18.skep.v1.NodeHostRequestH\x00R\x04host\x12\x18\n" +
+	"\x04host\x182 \x01(\v2\x18.skep.v1.NodeHostRequestH\x00R\x04host\x12I\n" +
+	"\x10guard_containers\x18F \x01(\v2\x1c.skep.v1.NodeGuardContainersH\x00R\x0fguardContainers\x12\x18\n" +
 	"\aaccount\x18\x0f \x01(\tR\aaccountB\t\n" +
 	"\amessage\"S\n" +
 	"\bNodeExec\x12\x17\n" +
@@ -2638,7 +2671,7 @@ const file_api_skep_tunnel_proto_rawDesc = "" +
 	"\x04port\x18\x02 \x01(\rR\x04port\"B\n" +
 	"\vNodeMeasure\x12\x19\n" +
 	"\btask_ids\x18\x01 \x03(\tR\ataskIds\x12\x18\n" +
-	"\amachine\x18\x02 \x01(\bR\amachine\"\xde\x06\n" +
+	"\amachine\x18\x02 \x01(\bR\amachine\"\xab\a\n" +
 	"\vNodeMessage\x12\x18\n" +
 	"\x06ticket\x18\x01 \x01(\tH\x00R\x06ticket\x120\n" +
 	"\afailure\x18\x02 \x01(\v2\x14.skep.v1.NodeFailureH\x00R\afailure\x12/\n" +
@@ -2658,7 +2691,8 @@ const file_api_skep_tunnel_proto_rawDesc = "" +
 	"\rmove_progress\x18\x12 \x01(\x04H\x00R\fmoveProgress\x122\n" +
 	"\x06backup\x18\x13 \x01(\v2\x18.skep.v1.NodeBackupReplyH\x00R\x06backup\x12-\n" +
 	"\x06mounts\x18\x14 \x01(\v2\x13.skep.v1.NodeMountsH\x00R\x06mounts\x12,\n" +
-	"\x04host\x182 \x01(\v2\x16.skep.v1.NodeHostReplyH\x00R\x04hostB\t\n" +
+	"\x04host\x182 \x01(\v2\x16.skep.v1.NodeHostReplyH\x00R\x04host\x12K\n" +
+	"\x12guarded_containers\x18F \x01(\v2\x1a.skep.v1.GuardedContainersH\x00R\x11guardedContainersB\t\n" +
 	"\amessage\"\x11\n" +
 	"\x0fNodeListVolumes\"'\n" +
 	"\vNodeVolumes\x12\x18\n" +
@@ -2706,56 +2740,58 @@ func file_api_skep_tunnel_proto_rawDescGZIP() []byte {
 
 var file_api_skep_tunnel_proto_msgTypes = make([]protoimpl.MessageInfo, 30)
 var file_api_skep_tunnel_proto_goTypes = []any{
-	(*TaskSelector)(nil),      // 0: skep.v1.TaskSelector
-	(*ExecRequest)(nil),       // 1: skep.v1.ExecRequest
-	(*ExecCommand)(nil),       // 2: skep.v1.ExecCommand
-	(*TaskStreams)(nil),       // 3: skep.v1.TaskStreams
-	(*TerminalSize)(nil),      // 4: skep.v1.TerminalSize
-	(*ForwardRequest)(nil),    // 5: skep.v1.ForwardRequest
-	(*TunnelInput)(nil),       // 6: skep.v1.TunnelInput
-	(*TunnelOutput)(nil),      // 7: skep.v1.TunnelOutput
-	(*StatsRequest)(nil),      // 8: skep.v1.StatsRequest
-	(*StatsResponse)(nil),     // 9: skep.v1.StatsResponse
-	(*MachineStats)(nil),      // 10: skep.v1.MachineStats
-	(*TaskStats)(nil),         // 11: skep.v1.TaskStats
-	(*SilentNode)(nil),        // 12: skep.v1.SilentNode
-	(*RunRequest)(nil),        // 13: skep.v1.RunRequest
-	(*RunResponse)(nil),       // 14: skep.v1.RunResponse
-	(*ListenRequest)(nil),     // 15: skep.v1.ListenRequest
-	(*Invitation)(nil),        // 16: skep.v1.Invitation
-	(*InviteRequest)(nil),     // 17: skep.v1.InviteRequest
-	(*InviteResponse)(nil),    // 18: skep.v1.InviteResponse
-	(*ManagerMessage)(nil),    // 19: skep.v1.ManagerMessage
-	(*NodeExec)(nil),          // 20: skep.v1.NodeExec
-	(*NodeAttach)(nil),        // 21: skep.v1.NodeAttach
-	(*NodeDial)(nil),          // 22: skep.v1.NodeDial
-	(*NodeMeasure)(nil),       // 23: skep.v1.NodeMeasure
-	(*NodeMessage)(nil),       // 24: skep.v1.NodeMessage
-	(*NodeListVolumes)(nil),   // 25: skep.v1.NodeListVolumes
-	(*NodeVolumes)(nil),       // 26: skep.v1.NodeVolumes
-	(*NodeReadCheck)(nil),     // 27: skep.v1.NodeReadCheck
-	(*NodeCheck)(nil),         // 28: skep.v1.NodeCheck
-	(*NodeFailure)(nil),       // 29: skep.v1.NodeFailure
-	(*NodeMeasureDisk)(nil),   // 30: skep.v1.NodeMeasureDisk
-	(*NodePruneImages)(nil),   // 31: skep.v1.NodePruneImages
-	(*NodeProbe)(nil),         // 32: skep.v1.NodeProbe
-	(*NodeListSockets)(nil),   // 33: skep.v1.NodeListSockets
-	(*NodeRequestSites)(nil),  // 34: skep.v1.NodeRequestSites
-	(*NodeTakeInventory)(nil), // 35: skep.v1.NodeTakeInventory
-	(*NodeMoveRequest)(nil),   // 36: skep.v1.NodeMoveRequest
-	(*NodeBackupRequest)(nil), // 37: skep.v1.NodeBackupRequest
-	(*NodeInspectMounts)(nil), // 38: skep.v1.NodeInspectMounts
-	(*NodeHostRequest)(nil),   // 39: skep.v1.NodeHostRequest
-	(*EngineDisk)(nil),        // 40: skep.v1.EngineDisk
-	(*NodePrune)(nil),         // 41: skep.v1.NodePrune
-	(*NodeProbed)(nil),        // 42: skep.v1.NodeProbed
-	(*NodeSockets)(nil),       // 43: skep.v1.NodeSockets
-	(*NodeSiteAnswers)(nil),   // 44: skep.v1.NodeSiteAnswers
-	(*VolumeReport)(nil),      // 45: skep.v1.VolumeReport
-	(*NodeMoveReply)(nil),     // 46: skep.v1.NodeMoveReply
-	(*NodeBackupReply)(nil),   // 47: skep.v1.NodeBackupReply
-	(*NodeMounts)(nil),        // 48: skep.v1.NodeMounts
-	(*NodeHostReply)(nil),     // 49: skep.v1.NodeHostReply
+	(*TaskSelector)(nil),        // 0: skep.v1.TaskSelector
+	(*ExecRequest)(nil),         // 1: skep.v1.ExecRequest
+	(*ExecCommand)(nil),         // 2: skep.v1.ExecCommand
+	(*TaskStreams)(nil),         // 3: skep.v1.TaskStreams
+	(*TerminalSize)(nil),        // 4: skep.v1.TerminalSize
+	(*ForwardRequest)(nil),      // 5: skep.v1.ForwardRequest
+	(*TunnelInput)(nil),         // 6: skep.v1.TunnelInput
+	(*TunnelOutput)(nil),        // 7: skep.v1.TunnelOutput
+	(*StatsRequest)(nil),        // 8: skep.v1.StatsRequest
+	(*StatsResponse)(nil),       // 9: skep.v1.StatsResponse
+	(*MachineStats)(nil),        // 10: skep.v1.MachineStats
+	(*TaskStats)(nil),           // 11: skep.v1.TaskStats
+	(*SilentNode)(nil),          // 12: skep.v1.SilentNode
+	(*RunRequest)(nil),          // 13: skep.v1.RunRequest
+	(*RunResponse)(nil),         // 14: skep.v1.RunResponse
+	(*ListenRequest)(nil),       // 15: skep.v1.ListenRequest
+	(*Invitation)(nil),          // 16: skep.v1.Invitation
+	(*InviteRequest)(nil),       // 17: skep.v1.InviteRequest
+	(*InviteResponse)(nil),      // 18: skep.v1.InviteResponse
+	(*ManagerMessage)(nil),      // 19: skep.v1.ManagerMessage
+	(*NodeExec)(nil),            // 20: skep.v1.NodeExec
+	(*NodeAttach)(nil),          // 21: skep.v1.NodeAttach
+	(*NodeDial)(nil),            // 22: skep.v1.NodeDial
+	(*NodeMeasure)(nil),         // 23: skep.v1.NodeMeasure
+	(*NodeMessage)(nil),         // 24: skep.v1.NodeMessage
+	(*NodeListVolumes)(nil),     // 25: skep.v1.NodeListVolumes
+	(*NodeVolumes)(nil),         // 26: skep.v1.NodeVolumes
+	(*NodeReadCheck)(nil),       // 27: skep.v1.NodeReadCheck
+	(*NodeCheck)(nil),           // 28: skep.v1.NodeCheck
+	(*NodeFailure)(nil),         // 29: skep.v1.NodeFailure
+	(*NodeMeasureDisk)(nil),     // 30: skep.v1.NodeMeasureDisk
+	(*NodePruneImages)(nil),     // 31: skep.v1.NodePruneImages
+	(*NodeProbe)(nil),           // 32: skep.v1.NodeProbe
+	(*NodeListSockets)(nil),     // 33: skep.v1.NodeListSockets
+	(*NodeRequestSites)(nil),    // 34: skep.v1.NodeRequestSites
+	(*NodeTakeInventory)(nil),   // 35: skep.v1.NodeTakeInventory
+	(*NodeMoveRequest)(nil),     // 36: skep.v1.NodeMoveRequest
+	(*NodeBackupRequest)(nil),   // 37: skep.v1.NodeBackupRequest
+	(*NodeInspectMounts)(nil),   // 38: skep.v1.NodeInspectMounts
+	(*NodeHostRequest)(nil),     // 39: skep.v1.NodeHostRequest
+	(*NodeGuardContainers)(nil), // 40: skep.v1.NodeGuardContainers
+	(*EngineDisk)(nil),          // 41: skep.v1.EngineDisk
+	(*NodePrune)(nil),           // 42: skep.v1.NodePrune
+	(*NodeProbed)(nil),          // 43: skep.v1.NodeProbed
+	(*NodeSockets)(nil),         // 44: skep.v1.NodeSockets
+	(*NodeSiteAnswers)(nil),     // 45: skep.v1.NodeSiteAnswers
+	(*VolumeReport)(nil),        // 46: skep.v1.VolumeReport
+	(*NodeMoveReply)(nil),       // 47: skep.v1.NodeMoveReply
+	(*NodeBackupReply)(nil),     // 48: skep.v1.NodeBackupReply
+	(*NodeMounts)(nil),          // 49: skep.v1.NodeMounts
+	(*NodeHostReply)(nil),       // 50: skep.v1.NodeHostReply
+	(*GuardedContainers)(nil),   // 51: skep.v1.GuardedContainers
 }
 var file_api_skep_tunnel_proto_depIdxs = []int32{
 	0,  // 0: skep.v1.ExecRequest.task:type_name -> skep.v1.TaskSelector
@@ -2787,42 +2823,44 @@ var file_api_skep_tunnel_proto_depIdxs = []int32{
 	37, // 26: skep.v1.ManagerMessage.backup:type_name -> skep.v1.NodeBackupRequest
 	38, // 27: skep.v1.ManagerMessage.inspect_mounts:type_name -> skep.v1.NodeInspectMounts
 	39, // 28: skep.v1.ManagerMessage.host:type_name -> skep.v1.NodeHostRequest
-	2,  // 29: skep.v1.NodeExec.command:type_name -> skep.v1.ExecCommand
-	3,  // 30: skep.v1.NodeAttach.streams:type_name -> skep.v1.TaskStreams
-	29, // 31: skep.v1.NodeMessage.failure:type_name -> skep.v1.NodeFailure
-	7,  // 32: skep.v1.NodeMessage.output:type_name -> skep.v1.TunnelOutput
-	9,  // 33: skep.v1.NodeMessage.measured:type_name -> skep.v1.StatsResponse
-	40, // 34: skep.v1.NodeMessage.disk:type_name -> skep.v1.EngineDisk
-	41, // 35: skep.v1.NodeMessage.pruned:type_name -> skep.v1.NodePrune
-	26, // 36: skep.v1.NodeMessage.volumes:type_name -> skep.v1.NodeVolumes
-	42, // 37: skep.v1.NodeMessage.probed:type_name -> skep.v1.NodeProbed
-	43, // 38: skep.v1.NodeMessage.sockets:type_name -> skep.v1.NodeSockets
-	44, // 39: skep.v1.NodeMessage.site_answers:type_name -> skep.v1.NodeSiteAnswers
-	28, // 40: skep.v1.NodeMessage.check:type_name -> skep.v1.NodeCheck
-	45, // 41: skep.v1.NodeMessage.inventory:type_name -> skep.v1.VolumeReport
-	46, // 42: skep.v1.NodeMessage.move:type_name -> skep.v1.NodeMoveReply
-	47, // 43: skep.v1.NodeMessage.backup:type_name -> skep.v1.NodeBackupReply
-	48, // 44: skep.v1.NodeMessage.mounts:type_name -> skep.v1.NodeMounts
-	49, // 45: skep.v1.NodeMessage.host:type_name -> skep.v1.NodeHostReply
-	1,  // 46: skep.v1.Tunnel.Exec:input_type -> skep.v1.ExecRequest
-	5,  // 47: skep.v1.Tunnel.Forward:input_type -> skep.v1.ForwardRequest
-	8,  // 48: skep.v1.Tunnel.Stats:input_type -> skep.v1.StatsRequest
-	13, // 49: skep.v1.OneOff.Run:input_type -> skep.v1.RunRequest
-	15, // 50: skep.v1.NodeLink.Listen:input_type -> skep.v1.ListenRequest
-	17, // 51: skep.v1.NodeLink.Invite:input_type -> skep.v1.InviteRequest
-	24, // 52: skep.v1.NodeLink.Attach:input_type -> skep.v1.NodeMessage
-	7,  // 53: skep.v1.Tunnel.Exec:output_type -> skep.v1.TunnelOutput
-	7,  // 54: skep.v1.Tunnel.Forward:output_type -> skep.v1.TunnelOutput
-	9,  // 55: skep.v1.Tunnel.Stats:output_type -> skep.v1.StatsResponse
-	14, // 56: skep.v1.OneOff.Run:output_type -> skep.v1.RunResponse
-	16, // 57: skep.v1.NodeLink.Listen:output_type -> skep.v1.Invitation
-	18, // 58: skep.v1.NodeLink.Invite:output_type -> skep.v1.InviteResponse
-	19, // 59: skep.v1.NodeLink.Attach:output_type -> skep.v1.ManagerMessage
-	53, // [53:60] is the sub-list for method output_type
-	46, // [46:53] is the sub-list for method input_type
-	46, // [46:46] is the sub-list for extension type_name
-	46, // [46:46] is the sub-list for extension extendee
-	0,  // [0:46] is the sub-list for field type_name
+	40, // 29: skep.v1.ManagerMessage.guard_containers:type_name -> skep.v1.NodeGuardContainers
+	2,  // 30: skep.v1.NodeExec.command:type_name -> skep.v1.ExecCommand
+	3,  // 31: skep.v1.NodeAttach.streams:type_name -> skep.v1.TaskStreams
+	29, // 32: skep.v1.NodeMessage.failure:type_name -> skep.v1.NodeFailure
+	7,  // 33: skep.v1.NodeMessage.output:type_name -> skep.v1.TunnelOutput
+	9,  // 34: skep.v1.NodeMessage.measured:type_name -> skep.v1.StatsResponse
+	41, // 35: skep.v1.NodeMessage.disk:type_name -> skep.v1.EngineDisk
+	42, // 36: skep.v1.NodeMessage.pruned:type_name -> skep.v1.NodePrune
+	26, // 37: skep.v1.NodeMessage.volumes:type_name -> skep.v1.NodeVolumes
+	43, // 38: skep.v1.NodeMessage.probed:type_name -> skep.v1.NodeProbed
+	44, // 39: skep.v1.NodeMessage.sockets:type_name -> skep.v1.NodeSockets
+	45, // 40: skep.v1.NodeMessage.site_answers:type_name -> skep.v1.NodeSiteAnswers
+	28, // 41: skep.v1.NodeMessage.check:type_name -> skep.v1.NodeCheck
+	46, // 42: skep.v1.NodeMessage.inventory:type_name -> skep.v1.VolumeReport
+	47, // 43: skep.v1.NodeMessage.move:type_name -> skep.v1.NodeMoveReply
+	48, // 44: skep.v1.NodeMessage.backup:type_name -> skep.v1.NodeBackupReply
+	49, // 45: skep.v1.NodeMessage.mounts:type_name -> skep.v1.NodeMounts
+	50, // 46: skep.v1.NodeMessage.host:type_name -> skep.v1.NodeHostReply
+	51, // 47: skep.v1.NodeMessage.guarded_containers:type_name -> skep.v1.GuardedContainers
+	1,  // 48: skep.v1.Tunnel.Exec:input_type -> skep.v1.ExecRequest
+	5,  // 49: skep.v1.Tunnel.Forward:input_type -> skep.v1.ForwardRequest
+	8,  // 50: skep.v1.Tunnel.Stats:input_type -> skep.v1.StatsRequest
+	13, // 51: skep.v1.OneOff.Run:input_type -> skep.v1.RunRequest
+	15, // 52: skep.v1.NodeLink.Listen:input_type -> skep.v1.ListenRequest
+	17, // 53: skep.v1.NodeLink.Invite:input_type -> skep.v1.InviteRequest
+	24, // 54: skep.v1.NodeLink.Attach:input_type -> skep.v1.NodeMessage
+	7,  // 55: skep.v1.Tunnel.Exec:output_type -> skep.v1.TunnelOutput
+	7,  // 56: skep.v1.Tunnel.Forward:output_type -> skep.v1.TunnelOutput
+	9,  // 57: skep.v1.Tunnel.Stats:output_type -> skep.v1.StatsResponse
+	14, // 58: skep.v1.OneOff.Run:output_type -> skep.v1.RunResponse
+	16, // 59: skep.v1.NodeLink.Listen:output_type -> skep.v1.Invitation
+	18, // 60: skep.v1.NodeLink.Invite:output_type -> skep.v1.InviteResponse
+	19, // 61: skep.v1.NodeLink.Attach:output_type -> skep.v1.ManagerMessage
+	55, // [55:62] is the sub-list for method output_type
+	48, // [48:55] is the sub-list for method input_type
+	48, // [48:48] is the sub-list for extension type_name
+	48, // [48:48] is the sub-list for extension extendee
+	0,  // [0:48] is the sub-list for field type_name
 }
 
 func init() { file_api_skep_tunnel_proto_init() }
@@ -2832,6 +2870,7 @@ func file_api_skep_tunnel_proto_init() {
 	}
 	file_api_skep_data_backup_proto_init()
 	file_api_skep_engine_disk_proto_init()
+	file_api_skep_ended_tasks_proto_init()
 	file_api_skep_host_settings_proto_init()
 	file_api_skep_inventory_proto_init()
 	file_api_skep_mounts_proto_init()
@@ -2871,6 +2910,7 @@ func file_api_skep_tunnel_proto_init() {
 		(*ManagerMessage_Backup)(nil),
 		(*ManagerMessage_InspectMounts)(nil),
 		(*ManagerMessage_Host)(nil),
+		(*ManagerMessage_GuardContainers)(nil),
 	}
 	file_api_skep_tunnel_proto_msgTypes[24].OneofWrappers = []any{
 		(*NodeMessage_Ticket)(nil),
@@ -2891,6 +2931,7 @@ func file_api_skep_tunnel_proto_init() {
 		(*NodeMessage_Backup)(nil),
 		(*NodeMessage_Mounts)(nil),
 		(*NodeMessage_Host)(nil),
+		(*NodeMessage_GuardedContainers)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{

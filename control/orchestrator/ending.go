@@ -64,7 +64,7 @@ func endingOf(svc *api.Service, t *api.Task) ending {
 		return ending{kind: endStoppedForData, interrupted: true, alwaysReplaced: true}
 	case state.StopStackStopped:
 		return ending{kind: endStackStopped, interrupted: true, alwaysReplaced: true}
-	case state.StopDeviceReturned, state.StopOwnerEnded: // a one-off task must not run twice
+	case state.StopDeviceReturned, state.StopOwnerEnded, state.StopRestartedFromOutside: // a one-off task must not run twice
 		return ending{kind: endEvicted, interrupted: true, alwaysReplaced: !state.IsOneOff(svc.GetSpec())}
 	case state.StopUpdated, state.StopRolledBack:
 		return ending{kind: endStoppedByUpdate, interrupted: true}

@@ -24,7 +24,7 @@ func Waits(s *store.Snapshot, t *api.Task, now time.Time) (other *api.Task, unti
 	start, known := p.startsAt(svc, others)
 	switch {
 	case !known:
-		return others[slices.IndexFunc(others, p.stopping)], time.Time{}
+		return others[slices.IndexFunc(others, p.inTheWay)], time.Time{}
 	case start.After(now):
 		return nil, start
 	}

@@ -202,6 +202,8 @@ func (o *orchestrator) taskKeys(prev, cur *api.Task, dirty func(key)) {
 			dirty(key{aspect: aspectSpec, id: service}) // see refusedAttempt
 		}
 		dirty(key{aspect: aspectUpdate, id: service})
+	case ended(cur) && prev.GetAnnotations() != cur.GetAnnotations():
+		dirty(at) // its container may no longer block the slot, or was restarted
 	case heldBack(cur) && assigned(cur) && !assigned(prev):
 		dirty(at) // a standby has found a node
 	case fit.Staged(cur) && cur.GetStatus().GetState() == api.TaskState_READY:

@@ -7,6 +7,7 @@ import (
 
 	"skep/api"
 	"skep/internal/state"
+	"skep/internal/state/pair"
 	"skep/model"
 )
 
@@ -164,9 +165,9 @@ func (p *planner) acceptsTasks(k key) bool {
 }
 
 // startsAt returns when the next task of a slot may start, given the slot's other tasks. The time is
-// unknown while a predecessor is still shutting down.
+// unknown while a predecessor is in the way.
 func (p *planner) startsAt(svc *api.Service, others []*api.Task) (start time.Time, known bool) {
-	if slices.ContainsFunc(others, p.stopping) {
+	if slices.ContainsFunc(others, p.inTheWay) {
 		return time.Time{}, false
 	}
 	if len(others) == 0 {
@@ -183,6 +184,18 @@ func (p *planner) startsAt(svc *api.Service, others []*api.Task) (start time.Tim
 
 // stopping reports whether t was told to stop but may still be running.
 func (p *planner) stopping(t *api.Task) bool { return !wanted(t) && !p.stopped(t) }
+
+// inTheWay reports whether the next task in the slot of t must wait for it.
+func (p *planner) inTheWay(t *api.Task) bool { return p.stopping(t) || p.containerBlocksSlot(t) }
+
+// containerBlocksSlot reports whether t has ended, but its container runs again or could still be started. See package endedtasks.
+func (p *planner) containerBlocksSlot(t *api.Task) bool {
+	if !state.EndedContainerOf(t).BlocksSlot {
+		return false
+	}
+	n := p.nodeOf(t)
+	return !lost(n) && pair.MachineOf(p.s.Nodes.Get, n).Paired()
+}
 
 // compare ranks the tasks of a slot. The greater task is up to date, further along, or newer.
 func (p *planner) compare(svc *api.Service, a, b *api.Task) int {

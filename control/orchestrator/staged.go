@@ -89,7 +89,9 @@ func predecessors(svc *api.Service, t *api.Task, others []*api.Task) []*api.Task
 	if state.StagedFor(t) == "" {
 		return others
 	}
-	return slices.DeleteFunc(others, func(o *api.Task) bool { return endingOf(svc, o).attempt })
+	return slices.DeleteFunc(others, func(o *api.Task) bool {
+		return endingOf(svc, o).attempt && !state.EndedContainerOf(o).BlocksSlot
+	})
 }
 
 // mayBeBlocked reports whether t is a staged task that lacks something that an old task can hold.

@@ -107,7 +107,7 @@ func (p *planner) deadlineStart(svc *api.Service, starting *api.Task, tasks []*a
 	for _, t := range tasks {
 		switch {
 		case wanted(t):
-		case !p.stopped(t):
+		case p.inTheWay(t):
 			return time.Time{}
 		case ended(t):
 			since = later(since, p.past(model.StateChangedAt(t)))

@@ -12,6 +12,7 @@
 //   - the newest task of the slot and, while that task waits to start, its predecessor;
 //   - the tasks needed to count restart attempts, if the service limits them;
 //   - the first and latest failure of an update in progress;
+//   - the latest task that was stopped from outside within a day;
 //   - the completed tasks of a job, until the job runs again;
 //   - the earlier runs of a scheduled job, until the orchestrator removes them.
 //

@@ -102,7 +102,7 @@ func plan(env *loop.Env, s *store.Snapshot, keys []key, out *loop.Plan[key]) {
 		case k.service != "":
 			shutDownUnassigned(env.Now, slotTasks(s, k), out)
 			shutDownWithheld(env.Now, slotTasks(s, k), out)
-			reapSlot(s, k, out)
+			reapSlot(env.Now, s, k, out)
 		case k.task != "":
 			t, ok := s.Tasks.Get(k.task)
 			state := t.GetStatus().GetState()
@@ -116,7 +116,7 @@ func plan(env *loop.Env, s *store.Snapshot, keys []key, out *loop.Plan[key]) {
 	}
 }
 
-func reapSlot(s *store.Snapshot, k key, out *loop.Plan[key]) {
+func reapSlot(now time.Time, s *store.Snapshot, k key, out *loop.Plan[key]) {
 	svc, exists := s.Services.Get(k.service)
 	if exists && !model.IsGlobal(svc.GetSpec()) {
 		k.node = "" // the first slot of a job is 0
@@ -151,6 +151,7 @@ func reapSlot(s *store.Snapshot, k key, out *loop.Plan[key]) {
 	if retained >= minStreakRetention {
 		needed[taskhistory.FirstFailure(svc, kept)] = true
 	}
+	needed[lastLeftStopped(now, kept)] = true
 	trim := func(limit int64, counts func(*api.Task) bool) {
 		for _, t := range kept {
 			if counts(t) {
@@ -174,6 +175,17 @@ func reapSlot(s *store.Snapshot, k key, out *loop.Plan[key]) {
 	}
 	trim(min(retained, int64(min(n, 1<<30))+1), model.EndedByItself)
 	trim(retained, func(t *api.Task) bool { return !model.EndedByItself(t) })
+}
+
+// lastLeftStopped returns the latest task of whose stop from outside health may still warn, or nil. tasks is in the order
+// of taskhistory.Sort.
+func lastLeftStopped(now time.Time, tasks []*api.Task) *api.Task {
+	for _, t := range slices.Backward(tasks) {
+		if state.LeftStopped(t) && now.Sub(model.StateChangedAt(t)) < state.OutsideStopMemory {
+			return t
+		}
+	}
+	return nil
 }
 
 // countedAttempts returns the exits that the restart policy can still count: the latest, and up to max

@@ -181,6 +181,10 @@ func workloads() []Feature {
 		Labels: []string{state.ListensLabel, state.WaitLabel},
 		Trial:  AllowedInTrial, Revert: IgnoredByDocker, Older: SafeWithOlder,
 	}, {
+		Name:   "guarding the containers of ended tasks",
+		Labels: []string{state.EndedContainerLabel},
+		Trial:  AllowedInTrial, Revert: IgnoredByDocker, Older: SafeWithOlder,
+	}, {
 		Name:   "the default update order",
 		Labels: []string{state.DefaultOrderLabel},
 		Trial:  AllowedInTrial, Revert: IgnoredByDocker, Older: SafeWithOlder,

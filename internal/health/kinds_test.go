@@ -14,6 +14,7 @@ import (
 	"skep/internal/health"
 	"skep/internal/health/flap"
 	"skep/internal/health/problem"
+	"skep/internal/state"
 	"skep/internal/state/collection"
 	"skep/internal/state/pair"
 	"skep/internal/volumes/claims"
@@ -255,6 +256,20 @@ var courses = map[problem.Kind]course{
 		end: func(w *world) {
 			w.containers(&skep.TaskContainer{TaskId: "t1", State: skep.TaskContainer_RUNNING, FailedChecks: 1})
 		},
+	},
+	problem.StoppedFromOutside: {
+		start: step{func(w *world) {
+			w.startDatabase()
+			w.endFromOutside("t1", state.EndedContainer{StoppedFromOutside: true})
+		}, "task db.1 was stopped from outside and replaced", "a copy taken then may be inconsistent", "'swarmctl stop'"},
+		end: func(w *world) { w.Wait(day) },
+	},
+	problem.UnmanagedContainer: {
+		start: step{func(w *world) {
+			w.startWeb("replicas=1 restart=on-failure")
+			w.endFromOutside("t1", state.EndedContainer{RunsAgain: true})
+		}, "the container of the ended task web.1 was started again on node a", "does not stop it", "'docker stop web.1.t1'"},
+		end: func(w *world) { w.endFromOutside("t1", state.EndedContainer{}) },
 	},
 	problem.LogsNotRotated: {
 		start: step{func(w *world) { w.disk(50); w.EngineDisks[0].UnrotatedLogs = true },

@@ -38,6 +38,7 @@ func Evaluate(f Facts) *skep.ClusterHealthResponse {
 	h.checkImages()
 	h.checkLocalData()
 	h.checkWriters()
+	h.checkEndedContainers()
 	h.checkAnonymousData()
 	h.checkCopies()
 	h.checkBackups()

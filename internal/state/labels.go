@@ -30,6 +30,8 @@ const (
 	HostAppliedLabel   = "skep.host-applied"  // present once its engine may start a task with host settings
 	NetworkOwnerLabel  = "skep.network-owner" // the task whose network it has joined
 	AttachedForLabel   = "skep.attached-for"  // on an attachment: the task whose address it has
+
+	EndedContainerLabel = "skep.ended-container" // whether the container of an ended task runs again, or could still start
 )
 
 // Service labels. Users write them.
@@ -165,7 +167,7 @@ func LabelsOn(object Object) []string {
 			StoppedLabel, RanLabel, ReplacesLabel, OutgoingLabel, TriesLabel, CrashesLabel, OrderLabel, FirstStartLabel,
 			DisconnectedLabel, ReconnectedLabel, MoveLabel, MoveCancelledLabel, WithdrawnLabel, MissedPortsLabel,
 			RetryLabel, StagedForLabel, ReattemptLabel, ListensLabel, WaitLabel, CheckRetriesLabel, HostNameLabel, RouteCheckLabel,
-			HostAppliedLabel, NetworkOwnerLabel, AttachedForLabel,
+			HostAppliedLabel, NetworkOwnerLabel, AttachedForLabel, EndedContainerLabel,
 		}
 	case OnService:
 		return []string{

@@ -43,6 +43,7 @@ const (
 	StopStackStopped
 	StopDeviceReturned
 	StopOwnerEnded
+	StopRestartedFromOutside
 	// StopUnrecognized is a reason that another release wrote. Name holds its text. It must be the last code.
 	StopUnrecognized
 )
@@ -81,7 +82,10 @@ func (c StopCode) sentence() string {
 		StopStackStopped:      "its stack was stopped",
 		StopDeviceReturned:    "%s was missing and has returned",
 		StopOwnerEnded:        "the task of %s whose network it used has ended",
-		StopUnrecognized:      "%s",
+
+		StopRestartedFromOutside: "Docker was told to restart its container",
+
+		StopUnrecognized: "%s",
 	}[c]
 }
 

@@ -89,6 +89,12 @@ func Crashes(t *api.Task) int {
 // SetCrashes records the number that [Crashes] reads.
 func SetCrashes(t *api.Task, n int) { setLabel(t, CrashesLabel, strconv.Itoa(n)) }
 
+// ClearCrashes removes the numbers that [Crashes] and [Tries] read.
+func ClearCrashes(t *api.Task) {
+	setLabel(t, CrashesLabel, "")
+	setLabel(t, TriesLabel, "")
+}
+
 // CheckRetries returns the number that replaces the retries of the health check of t on its node, or 0.
 func CheckRetries(t *api.Task) int32 {
 	n, _ := strconv.ParseInt(label(t, CheckRetriesLabel), 10, 32) // 0 if there is none

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"skep/api"
+	"skep/internal/docker/endedtasks"
 	"skep/internal/docker/hostsettings"
 	"skep/internal/workload/readiness"
 	"skep/model"
@@ -87,6 +88,7 @@ func (d *Dispatcher) writeStatuses(ctx context.Context, node string, updates []*
 			if task == nil {
 				continue
 			}
+			endedtasks.NoteEnd(tx.Snapshot, old, task)
 			if err := tx.Update(task); err != nil {
 				return err
 			}

@@ -142,6 +142,12 @@ func explainWait(now time.Time, s *store.Snapshot, t *api.Task, e *skep.TaskExpl
 	switch {
 	case state.BlockedOnHost(t):
 		e.Cause, e.Verdict = skep.TaskExplanation_STARTING, fmt.Sprintf("The task cannot start yet: %s.", t.GetStatus().GetErr())
+	case other != nil && state.EndedContainerOf(other).RunsAgain:
+		e.Cause = skep.TaskExplanation_PREDECESSOR
+		e.Verdict = fmt.Sprintf("The container of its predecessor %s was started again, and the task is waiting for it to stop.", other.GetId())
+	case other != nil && state.EndedContainerOf(other).BlocksSlot:
+		e.Cause = skep.TaskExplanation_PREDECESSOR
+		e.Verdict = fmt.Sprintf("The task is waiting up to 15 seconds for swarmd to confirm that its predecessor %s cannot start again.", other.GetId())
 	case other != nil:
 		e.Cause = skep.TaskExplanation_PREDECESSOR
 		e.Verdict = fmt.Sprintf("The task is waiting for its predecessor %s to stop.", other.GetId())

@@ -60,6 +60,8 @@ const (
 	OutOfMemory
 	CheckFailing
 	DeviceMissing
+	StoppedFromOutside
+	UnmanagedContainer
 	UpdateRolledBack
 	DeployRolledBack
 	RunFailed
@@ -330,6 +332,14 @@ var declarations = [kindCount]declaration{
 	DeviceMissing: {
 		name: "device-missing", severity: warning,
 		remedy: "connect it again; the task then restarts by itself",
+	},
+	StoppedFromOutside: {
+		name: "stopped-from-outside", severity: warning,
+		remedy: "stop a project's service with 'swarmctl stop'",
+	},
+	UnmanagedContainer: {
+		name: "unmanaged-container", severity: warning,
+		remedy: "let it finish, or stop it with 'docker stop'",
 	},
 	UpdateRolledBack: {
 		name: "update-rolled-back", severity: warning,

@@ -128,6 +128,7 @@ var layers = map[string]int{
 	"internal/workload/readiness": 7,
 
 	"internal/docker/hostsettings": 7,
+	"internal/docker/endedtasks":   7,
 	"internal/workload/startcheck": 7,
 	"internal/workload/routing":    7,
 

@@ -28,7 +28,7 @@ const (
 	maxQueries = 16
 )
 
-// Config configures a Responder. All fields but Disk, Engine, Host, Move, ReadCheck, Sites and NoExec are required.
+// Config configures a Responder. All fields but Disk, Engine, Guard, Host, Move, ReadCheck, Sites and NoExec are required.
 type Config struct {
 	// Find returns a running task of this node.
 	Find func(ctx context.Context, taskID string) (tunnel.Task, error)
@@ -47,6 +47,8 @@ type Config struct {
 	ReadCheck func(ctx context.Context, taskID string) (*skep.NodeCheck, error)
 	// Host takes a step for the tasks with host settings. It is nil without a paired engine.
 	Host func(context.Context, *skep.NodeHostRequest) (*skep.NodeHostReply, error)
+	// Guard stops and locks the containers of ended tasks. It is nil without a paired engine.
+	Guard func(context.Context, *skep.NodeGuardContainers) (*skep.GuardedContainers, error)
 	// NoExec refuses commands, forwarded connections and input for one-off tasks.
 	NoExec bool
 	Log    *slog.Logger
@@ -190,6 +192,8 @@ func (r *Responder) answer(ctx context.Context, s *session, request *skep.Manage
 		return r.query(s, account, func() (*skep.NodeMessage, error) { return r.readCheck(ctx, m.ReadCheck) })
 	case *skep.ManagerMessage_Host:
 		return r.query(s, account, func() (*skep.NodeMessage, error) { return r.answerForHost(ctx, m.Host) })
+	case *skep.ManagerMessage_GuardContainers:
+		return r.query(s, account, func() (*skep.NodeMessage, error) { return r.guardContainers(ctx, m.GuardContainers) })
 	case *skep.ManagerMessage_MeasureDisk, *skep.ManagerMessage_PruneImages, *skep.ManagerMessage_ListVolumes,
 		*skep.ManagerMessage_TakeInventory, *skep.ManagerMessage_InspectMounts:
 		return r.query(s, account, func() (*skep.NodeMessage, error) { return r.answerForDisk(ctx, request) })

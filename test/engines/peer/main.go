@@ -42,6 +42,9 @@ const usage = `usage: peer                 serve on port 8080, until SIGTERM; /c
        peer gate SOCKET ENGINE  relay the Docker API, and withhold the answer that the file "trap" names
        peer env            print the environment
        peer exit STATUS    end
+       peer journal TIME   serve, note each start, overlap and stop in /data/journal, and take that time to stop
+       peer once FILE      make the file and end with 0, or serve if it exists
+       peer boot TIME      serve after that time, and ignore SIGTERM until then, like an entrypoint script
        peer deaf           wait for ever and ignore SIGTERM
        peer eat MEBIBYTES  use that much memory, and wait for ever
        peer touch FILE     make an empty file
@@ -154,6 +157,16 @@ func run(args []string) error {
 			os.Exit(status)
 		}
 		return err
+	case "journal":
+		return keepJournal(what)
+	case "once":
+		return finishOnce(what)
+	case "boot":
+		signal.Ignore(syscall.SIGTERM)
+		if err := sleep(what); err != nil {
+			return err
+		}
+		return serve(":8080")
 	case "deaf":
 		signal.Ignore(syscall.SIGTERM)
 		fmt.Println("deaf")

@@ -7,6 +7,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/containerd/errdefs"
 	"github.com/moby/moby/api/types/container"
@@ -88,6 +89,9 @@ func (n *Node) cleanUp(ctx context.Context, docker *client.Client, r *skep.HostC
 		if runs && !container.NetworkMode(c.HostConfig.NetworkMode).IsContainer() {
 			continue // the agent has started it, and stops it with its grace period
 		}
+		if runs && slices.Contains(r.GetEnded(), id) && ranBefore(ctx, docker, c.ID) {
+			continue // a client of the engine has started it again, and package endedtasks decides what becomes of it
+		}
 		if runs {
 			_, err := docker.ContainerStop(ctx, c.ID, client.ContainerStopOptions{})
 			errs = append(errs, ignoreNotFound(err))
@@ -104,6 +108,16 @@ func (n *Node) cleanUp(ctx context.Context, docker *client.Client, r *skep.HostC
 	}
 	_ = os.Remove(string(n.files)) // fails while tasks have files there
 	return errors.Join(append(errs, err)...)
+}
+
+// ranBefore reports whether a container is known to have exited at least once.
+func ranBefore(ctx context.Context, docker *client.Client, id string) bool {
+	c, err := inspect(ctx, docker, id)
+	if err != nil {
+		return false
+	}
+	finished, err := time.Parse(time.RFC3339Nano, c.State.FinishedAt)
+	return err == nil && !finished.IsZero()
 }
 
 // remove removes a container, if it exists, with its anonymous volumes.

@@ -1,0 +1,116 @@
+package endedtasks
+
+import (
+	"slices"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/internal/state"
+	"skep/internal/state/pair"
+	"skep/model"
+	"skep/store"
+)
+
+// NoteEnd makes next block its slot if it is a task with data that has just ended on a paired engine. next is the
+// caller's copy of the stored task prev, with the status that its node has reported.
+func NoteEnd(s *store.Snapshot, prev, next *api.Task) {
+	justEnded := hasEnded(next) && !model.Terminal(prev.GetStatus().GetState())
+	if !justEnded || isJob(next) || !HasData(s, next) {
+		return
+	}
+	n, _ := s.Nodes.Get(next.GetNodeId())
+	if m := pair.MachineOf(s.Nodes.Get, n); m.Paired() && m.Engine == n {
+		state.SetEndedContainer(next, state.EndedContainer{BlocksSlot: true})
+	}
+}
+
+// changesFor returns the tasks that the reply of a node to some orders changes.
+func changesFor(s *store.Snapshot, nodeID string, orders []*skep.EndedTask, reply *skep.GuardedContainers) []*api.Task {
+	asked := map[string]bool{}
+	for _, order := range orders {
+		asked[order.TaskId] = true
+	}
+	var changed []*api.Task
+	for stored := range s.TasksOn(nodeID) {
+		t := model.Shallow(stored)
+		if asked[t.GetId()] { // the reply says nothing about a task that has ended since
+			state.SetEndedContainer(t, containerOf(s, t, reply))
+		}
+		if slices.Contains(reply.GetRestarted(), t.GetId()) && restartsReplica(s, t) {
+			state.SetStopped(t, state.Stop{Code: state.StopRestartedFromOutside})
+			changed = append(changed, t)
+			if next := replacement(s, t); next != nil && state.Crashes(next)+state.Tries(next) > 0 {
+				changed = append(changed, withoutCrashes(next))
+			}
+		} else if state.EndedContainerOf(t) != state.EndedContainerOf(stored) {
+			changed = append(changed, t)
+		}
+	}
+	return changed
+}
+
+// containerOf returns the record of the ended task t after a reply.
+func containerOf(s *store.Snapshot, t *api.Task, reply *skep.GuardedContainers) state.EndedContainer {
+	c := state.EndedContainerOf(t)
+	c.RunsAgain = slices.Contains(reply.GetRunning(), t.GetId())
+	if slices.Contains(reply.GetStopped(), t.GetId()) && endedWithoutOrder(t) {
+		c.StoppedFromOutside = true
+	}
+	switch {
+	case isJob(t): // its runs may overlap
+	case c.RunsAgain:
+		c.BlocksSlot = HasData(s, t) || occupiesMachine(t)
+	case slices.Contains(reply.GetLocked(), t.GetId()), !HasData(s, t):
+		c.BlocksSlot = false
+	case model.Wanted(t.GetDesiredState()): // the orchestrator has yet to decide on a replacement
+	case replacement(s, t) == nil:
+		c.BlocksSlot = false
+	}
+	return c
+}
+
+// occupiesMachine reports whether the container of t has a port or a device without which its replacement would fail.
+func occupiesMachine(t *api.Task) bool {
+	onHostNetwork := slices.ContainsFunc(t.GetNetworks(), func(a *api.NetworkAttachment) bool {
+		return store.NameOf(a.GetNetwork()) == "host"
+	})
+	return onHostNetwork || len(model.HostPorts(t)) > 0 || state.HasHostSettings(t.GetSpec())
+}
+
+// restartsReplica reports whether it counts as a restart of its replica that the container of t was stopped and started.
+func restartsReplica(s *store.Snapshot, t *api.Task) bool {
+	if isJob(t) || state.HasStopReason(t) || t.GetDesiredState() >= api.TaskState_REMOVE {
+		return false
+	}
+	if !hasEnded(t) {
+		// The engine has yet to report the exit, or has missed it while it waited for the health check.
+		return isLive(t) && !state.WaitOf(t).EndedByLeader()
+	}
+	next := replacement(s, t)
+	if state.Unhealthy(t) {
+		return next == nil // otherwise it counts as the failure that it was
+	}
+	alreadyReplaced := next != nil && toldToStart(next)
+	return state.EndedContainerOf(t).StoppedFromOutside && !alreadyReplaced
+}
+
+// withoutCrashes returns a copy of the replacement of a restarted task. The orchestrator took that end for a crash.
+func withoutCrashes(next *api.Task) *api.Task {
+	next = model.Shallow(next)
+	state.ClearCrashes(next)
+	return next
+}
+
+// changesWithoutReply returns the tasks of a node that change because nothing is known about their containers any more.
+func changesWithoutReply(s *store.Snapshot, nodeID string) []*api.Task {
+	var changed []*api.Task
+	for t := range s.TasksOn(nodeID) {
+		c := state.EndedContainerOf(t)
+		if c.BlocksSlot || c.RunsAgain {
+			t = model.Shallow(t)
+			state.SetEndedContainer(t, state.EndedContainer{StoppedFromOutside: c.StoppedFromOutside})
+			changed = append(changed, t)
+		}
+	}
+	return changed
+}

@@ -1,0 +1,113 @@
+package localengine
+
+import (
+	"context"
+	"crypto/rand"
+	"maps"
+	"sync"
+	"time"
+
+	"github.com/moby/moby/api/types/events"
+	"github.com/moby/moby/client"
+)
+
+// followRetry is the time between two attempts to receive the events of an engine.
+const followRetry = time.Second
+
+// taskEvents knows which containers of tasks an engine was asked to stop. Neither a task's status nor its container
+// shows that. The zero value is ready for use.
+type taskEvents struct {
+	mu    sync.Mutex
+	stops map[string]requestedStop // by task ID
+	// version is replaced, and changed is closed, at each event. Both are made when they are first needed.
+	version string
+	changed chan struct{}
+}
+
+type requestedStop struct {
+	startedAgain bool
+}
+
+func (t *taskEvents) run(ctx context.Context, e *Engine) {
+	for {
+		t.follow(ctx, e)
+		// An engine that shuts down stops all containers. One that has kept running repeats its latest events.
+		t.change(func() { t.stops = nil })
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(followRetry):
+		}
+	}
+}
+
+// follow records the events until the engine ends the stream.
+func (t *taskEvents) follow(ctx context.Context, e *Engine) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	filters := client.Filters{}.Add("type", "container").Add("event", "start", "die", "stop", "destroy")
+	const allThatAreKept = "1"
+	stream := e.Docker(ctx).Events(ctx, client.EventsListOptions{Since: allThatAreKept, Filters: filters})
+	for {
+		select {
+		case <-stream.Err:
+			return
+		case event := <-stream.Messages:
+			if isTaskEvent(event) {
+				t.change(func() { t.record(event.Actor.Attributes[taskIDLabel], event.Action) })
+			}
+		}
+	}
+}
+
+// record requires the lock.
+func (t *taskEvents) record(taskID string, action events.Action) {
+	_, wasStopped := t.stops[taskID]
+	switch {
+	case action == events.ActionDestroy:
+		delete(t.stops, taskID)
+	case action == events.ActionStart && wasStopped:
+		t.stops[taskID] = requestedStop{startedAgain: true}
+	case action == events.ActionStop && !wasStopped:
+		if t.stops == nil {
+			t.stops = map[string]requestedStop{}
+		}
+		t.stops[taskID] = requestedStop{}
+	}
+}
+
+// change runs edit with the lock, and ends the waits.
+func (t *taskEvents) change(edit func()) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	edit()
+	if t.changed != nil {
+		close(t.changed)
+	}
+	t.version, t.changed = "", nil
+}
+
+// current returns the version, and a copy of the stops.
+func (t *taskEvents) current() (version string, stops map[string]requestedStop) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.changed == nil {
+		t.version, t.changed = rand.Text(), make(chan struct{})
+	}
+	return t.version, maps.Clone(t.stops)
+}
+
+// await returns once version is outdated, or after limit.
+func (t *taskEvents) await(ctx context.Context, version string, limit time.Duration) {
+	t.mu.Lock()
+	isCurrent, changed := t.changed != nil && version == t.version, t.changed
+	t.mu.Unlock()
+	if !isCurrent {
+		return
+	}
+	select {
+	case <-ctx.Done():
+	case <-changed:
+	case <-time.After(limit):
+	}
+}
