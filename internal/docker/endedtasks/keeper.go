@@ -65,9 +65,9 @@ func (k *Keeper) Run(ctx context.Context) error {
 
 // concerns reports whether a change can alter the machines or their orders.
 func (k *Keeper) concerns(c store.Change) bool {
-	if n, isNode := cmp.Or(c.Old, c.New).(*api.Node); isNode {
-		changed, _ := c.New.(*api.Node)
-		return pair.PartnerID(n) != "" || pair.PartnerID(changed) != ""
+	if n, isNode := cmp.Or(c.New, c.Old).(*api.Node); isNode {
+		// Pairing writes both halves together, and the swarmd is the one that is not listed.
+		return k.anyMachine.Load() || !pair.Listed(n)
 	}
 	if !k.anyMachine.Load() {
 		return false

@@ -65,7 +65,7 @@ func (g *Guard) Serve(ctx context.Context, request *skep.NodeGuardContainers) (*
 		return nil, ctx.Err()
 	}
 	// The events are read first, so that the version is outdated if a container changes during the rest.
-	version, stops := g.events.current()
+	version, exits := g.events.current()
 	running, err := g.runningTasks(ctx)
 	if err != nil {
 		return nil, err
@@ -74,7 +74,7 @@ func (g *Guard) Serve(ctx context.Context, request *skep.NodeGuardContainers) (*
 	locked := map[string]bool{}
 	for _, order := range request.GetTasks() {
 		id := order.GetTaskId()
-		stop, wasStopped := stops[id]
+		wasStopped := exits[id].stopped
 		needsLock := order.GetLock() && !g.locked[id]
 		mayHaveFailedToStart := wasStopped && order.GetEndedWithoutOrder() && !g.locked[id]
 		found := guarded{locked: g.locked[id], settled: g.locked[id]}
@@ -90,15 +90,16 @@ func (g *Guard) Serve(ctx context.Context, request *skep.NodeGuardContainers) (*
 			reply.Locked = append(reply.Locked, id)
 		}
 		if wasStopped && (found.runs || found.failedToStart) {
-			stop.startedAgain = true
-			stops[id] = stop
+			exits[id] = firstExit{stopped: true, startedAgain: true}
 		}
 		locked[id] = found.locked
 	}
 	g.locked = locked
-	for id, stop := range stops {
-		reply.Stopped = append(reply.Stopped, id)
-		if stop.startedAgain {
+	for id, exit := range exits {
+		if exit.stopped {
+			reply.Stopped = append(reply.Stopped, id)
+		}
+		if exit.stopped && exit.startedAgain {
 			reply.Restarted = append(reply.Restarted, id)
 		}
 	}

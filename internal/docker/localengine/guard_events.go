@@ -18,13 +18,16 @@ const followRetry = time.Second
 // shows that. The zero value is ready for use.
 type taskEvents struct {
 	mu    sync.Mutex
-	stops map[string]requestedStop // by task ID
+	exits map[string]firstExit // by task ID
 	// version is replaced, and changed is closed, at each event. Both are made when they are first needed.
 	version string
 	changed chan struct{}
 }
 
-type requestedStop struct {
+// firstExit is how the first run of a container ended, and what followed.
+type firstExit struct {
+	// stopped is set if the engine was asked to stop it. That event follows the one for the exit.
+	stopped      bool
 	startedAgain bool
 }
 
@@ -32,7 +35,7 @@ func (t *taskEvents) run(ctx context.Context, e *Engine) {
 	for {
 		t.follow(ctx, e)
 		// An engine that shuts down stops all containers. One that has kept running repeats its latest events.
-		t.change(func() { t.stops = nil })
+		t.change(func() { t.exits = nil })
 		select {
 		case <-ctx.Done():
 			return
@@ -62,18 +65,25 @@ func (t *taskEvents) follow(ctx context.Context, e *Engine) {
 
 // record requires the lock.
 func (t *taskEvents) record(taskID string, action events.Action) {
-	_, wasStopped := t.stops[taskID]
-	switch {
-	case action == events.ActionDestroy:
-		delete(t.stops, taskID)
-	case action == events.ActionStart && wasStopped:
-		t.stops[taskID] = requestedStop{startedAgain: true}
-	case action == events.ActionStop && !wasStopped:
-		if t.stops == nil {
-			t.stops = map[string]requestedStop{}
+	exit, hasExited := t.exits[taskID]
+	switch action {
+	case events.ActionDestroy:
+		delete(t.exits, taskID)
+		return
+	case events.ActionStart:
+		if !hasExited {
+			return
 		}
-		t.stops[taskID] = requestedStop{}
+		exit.startedAgain = true
+	case events.ActionStop:
+		if !exit.startedAgain {
+			exit.stopped = true
+		}
 	}
+	if t.exits == nil {
+		t.exits = map[string]firstExit{}
+	}
+	t.exits[taskID] = exit
 }
 
 // change runs edit with the lock, and ends the waits.
@@ -87,14 +97,14 @@ func (t *taskEvents) change(edit func()) {
 	t.version, t.changed = "", nil
 }
 
-// current returns the version, and a copy of the stops.
-func (t *taskEvents) current() (version string, stops map[string]requestedStop) {
+// current returns the version, and a copy of the exits.
+func (t *taskEvents) current() (version string, exits map[string]firstExit) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.changed == nil {
 		t.version, t.changed = rand.Text(), make(chan struct{})
 	}
-	return t.version, maps.Clone(t.stops)
+	return t.version, maps.Clone(t.exits)
 }
 
 // await returns once version is outdated, or after limit.
