@@ -18,5 +18,7 @@
 //   - A colleague's fix stays.
 //   - A job does not run again with the spec of its last successful run.
 //   - A restored swarm writes no service.
+//   - After an undo, the guest in another service's network and the site work again. A service with data keeps its new
+//     image unless they need the old one.
 //   - The death of the leader changes neither the outcome nor the specs.
 package deploysim

@@ -30,6 +30,7 @@ const (
 	missingImage  = "missing" // is rejected
 	crashingImage = "crash"   // exits after crashAfter
 	erringImage   = "error"   // runs, but makes the site answer 500
+	greedyImage   = "greedy"  // runs, but takes the port of the guest in its network
 )
 
 func kindOf(image string) string { kind, _, _ := strings.Cut(image, ":"); return kind }
@@ -52,6 +53,8 @@ type shape struct {
 	updates   map[string]*api.UpdateConfig
 	// project is set for a Compose project, whose service web has a site.
 	project bool
+	// shared is set for a project in which some services use the network of another, and some have data.
+	shared bool
 }
 
 func randomShape(r *rand.Rand) shape {
@@ -117,10 +120,14 @@ func (s shape) parts(f files) []*skep.StackPart {
 			continue
 		}
 		part := &skep.StackService{Spec: s.spec(name, v), Stage: uint32(stage)} //nolint:gosec // there are six
+		part.HostSettingsComplete = s.shared
 		if other := s.dependsOn[name]; f[other].image != "" {
 			condition := "service_healthy"
-			if other == jobName {
+			switch other {
+			case jobName:
 				condition = "service_completed_successfully"
+			case ownerName:
+				condition = "service_started"
 			}
 			part.DependsOn = []*skep.StackDependency{{Service: other, Condition: condition}}
 		}
@@ -148,6 +155,9 @@ func (s shape) spec(name string, v service) *api.ServiceSpec {
 	if s.project && name == oldName {
 		spec.Annotations.Labels["traefik.http.routers.web.rule"] = "Host(`" + siteHost + "`)"
 		spec.Annotations.Labels[state.StopDelayLabel] = "0"
+	}
+	if s.shared {
+		addNetworkAndData(spec)
 	}
 	if name == jobName {
 		spec.Mode = &api.ServiceSpec_ReplicatedJob{ReplicatedJob: &api.ReplicatedJob{MaxConcurrent: 1, TotalCompletions: 1}}

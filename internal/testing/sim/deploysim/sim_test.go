@@ -30,6 +30,25 @@ func TestSeedsWithASite(t *testing.T) {
 	}
 }
 
+func TestDeathBeforeEveryTransactionInASharedNetwork(t *testing.T) {
+	t.Parallel()
+	for name, edit := range map[string]deploysim.Edit{
+		"a new owner":                       {"vpn": "good"},
+		"an owner that takes the port":      {"vpn": "greedy"},
+		"the same, with a new guest":        {"vpn": "greedy", "app": "slow"},
+		"a new owner, and a guest crashes":  {"vpn": "slow", "app": "crash"},
+		"a new database, and a broken site": {"api": "slow", "web": "error"},
+		"a database that breaks the site":   {"api": "error"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			if err := deploysim.RunShared(edit); err != nil {
+				t.Fatal(err)
+			}
+		})
+	}
+}
+
 func TestSeedsThatFoundFaults(t *testing.T) {
 	t.Parallel()
 	for name, seed := range map[string]uint64{

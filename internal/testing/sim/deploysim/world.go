@@ -230,6 +230,9 @@ func (s *clientStream) SendAndClose(response *skep.ApplyStackResponse) error {
 
 // runAgents advances each assigned task by one state.
 func (w *world) runAgents() {
+	if w.shared {
+		w.joinNetworks()
+	}
 	for _, t := range w.Tasks() {
 		current := t.GetStatus().GetState()
 		if current < api.TaskState_ASSIGNED || model.Terminal(current) {
@@ -261,6 +264,8 @@ func (w *world) nextState(t *api.Task) api.TaskState {
 	case current == api.TaskState_STARTING && kind == slowImage && age < slowStart:
 		return current
 	case current == api.TaskState_RUNNING && kind == crashingImage && age >= crashAfter:
+		return api.TaskState_FAILED
+	case current == api.TaskState_RUNNING && w.lacksItsPort(t):
 		return api.TaskState_FAILED
 	case current == api.TaskState_RUNNING && desired == api.TaskState_COMPLETE && age >= jobTakes:
 		return api.TaskState_COMPLETE
