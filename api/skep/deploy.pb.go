@@ -622,8 +622,19 @@ type StackDeploy struct {
 	CheckedSites []*CheckedSite `protobuf:"bytes,52,rep,name=checked_sites,json=checkedSites,proto3" json:"checked_sites,omitempty"`
 	// How many bytes a task read and wrote in ten seconds when it began, by the name of each service with data.
 	UsualDiskBytes map[string]uint64 `protobuf:"bytes,53,rep,name=usual_disk_bytes,json=usualDiskBytes,proto3" json:"usual_disk_bytes,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// The check of its sites is over.
+	SitesChecked bool `protobuf:"varint,60,opt,name=sites_checked,json=sitesChecked,proto3" json:"sites_checked,omitempty"`
+	// When it pruned ahead of the phase PRUNING, if it has.
+	PrunedAt *timestamppb.Timestamp `protobuf:"bytes,61,opt,name=pruned_at,json=prunedAt,proto3" json:"pruned_at,omitempty"`
+	// Set while its timeout pauses for the grace period of an old task. The end of the pause moves the deadline.
+	PausedAt *timestamppb.Timestamp `protobuf:"bytes,62,opt,name=paused_at,json=pausedAt,proto3" json:"paused_at,omitempty"`
+	// The services that were seen to listen on no port when it began.
+	Portless []string `protobuf:"bytes,63,rep,name=portless,proto3" json:"portless,omitempty"`
+	// The sites that fail in the check that is under way, by a hash of service and host. The value is true if the task
+	// itself has given the failing answer, and false if the proxy has.
+	FailingSites  map[string]bool `protobuf:"bytes,64,rep,name=failing_sites,json=failingSites,proto3" json:"failing_sites,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *StackDeploy) Reset() {
@@ -866,6 +877,41 @@ func (x *StackDeploy) GetUsualDiskBytes() map[string]uint64 {
 	return nil
 }
 
+func (x *StackDeploy) GetSitesChecked() bool {
+	if x != nil {
+		return x.SitesChecked
+	}
+	return false
+}
+
+func (x *StackDeploy) GetPrunedAt() *timestamppb.Timestamp {
+	if x != nil {
+		return x.PrunedAt
+	}
+	return nil
+}
+
+func (x *StackDeploy) GetPausedAt() *timestamppb.Timestamp {
+	if x != nil {
+		return x.PausedAt
+	}
+	return nil
+}
+
+func (x *StackDeploy) GetPortless() []string {
+	if x != nil {
+		return x.Portless
+	}
+	return nil
+}
+
+func (x *StackDeploy) GetFailingSites() map[string]bool {
+	if x != nil {
+		return x.FailingSites
+	}
+	return nil
+}
+
 // AwaitedSite is a site that worked before a deploy, or before the failed deploys that precede it.
 type AwaitedSite struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
@@ -1024,7 +1070,11 @@ type DeployedService struct {
 	// The IDs, by name, of the services that worked in its network before it was changed.
 	WorkingClients map[string]string `protobuf:"bytes,34,rep,name=working_clients,json=workingClients,proto3" json:"working_clients,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// It has failed only because one of those has.
-	ClientFailed  bool `protobuf:"varint,35,opt,name=client_failed,json=clientFailed,proto3" json:"client_failed,omitempty"`
+	ClientFailed bool `protobuf:"varint,35,opt,name=client_failed,json=clientFailed,proto3" json:"client_failed,omitempty"`
+	// For each of those by name, the last task that failed before this service had converged.
+	EarlyExits map[string]string `protobuf:"bytes,40,rep,name=early_exits,json=earlyExits,proto3" json:"early_exits,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// An undo has restarted it once everything else was undone.
+	Retried       bool `protobuf:"varint,41,opt,name=retried,proto3" json:"retried,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1248,6 +1298,20 @@ func (x *DeployedService) GetClientFailed() bool {
 	return false
 }
 
+func (x *DeployedService) GetEarlyExits() map[string]string {
+	if x != nil {
+		return x.EarlyExits
+	}
+	return nil
+}
+
+func (x *DeployedService) GetRetried() bool {
+	if x != nil {
+		return x.Retried
+	}
+	return false
+}
+
 type DeployFiles struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Parts         []*StackPart           `protobuf:"bytes,1,rep,name=parts,proto3" json:"parts,omitempty"`
@@ -1414,7 +1478,7 @@ const file_api_skep_deploy_proto_rawDesc = "" +
 	"\x05stack\x18\x01 \x01(\tR\x05stack\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x1a\n" +
 	"\bremoving\x18\x03 \x01(\bR\bremoving\"\x16\n" +
-	"\x14CancelDeployResponse\"\xbd\f\n" +
+	"\x14CancelDeployResponse\"\xfe\x0e\n" +
 	"\vStackDeploy\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05stack\x18\x02 \x01(\tR\x05stack\x129\n" +
@@ -1447,13 +1511,21 @@ const file_api_skep_deploy_proto_rawDesc = "" +
 	"\tlistening\x182 \x03(\tR\tlistening\x12\x17\n" +
 	"\aat_work\x183 \x03(\tR\x06atWork\x129\n" +
 	"\rchecked_sites\x184 \x03(\v2\x14.skep.v1.CheckedSiteR\fcheckedSites\x12R\n" +
-	"\x10usual_disk_bytes\x185 \x03(\v2(.skep.v1.StackDeploy.UsualDiskBytesEntryR\x0eusualDiskBytes\x1a;\n" +
+	"\x10usual_disk_bytes\x185 \x03(\v2(.skep.v1.StackDeploy.UsualDiskBytesEntryR\x0eusualDiskBytes\x12#\n" +
+	"\rsites_checked\x18< \x01(\bR\fsitesChecked\x127\n" +
+	"\tpruned_at\x18= \x01(\v2\x1a.google.protobuf.TimestampR\bprunedAt\x127\n" +
+	"\tpaused_at\x18> \x01(\v2\x1a.google.protobuf.TimestampR\bpausedAt\x12\x1a\n" +
+	"\bportless\x18? \x03(\tR\bportless\x12K\n" +
+	"\rfailing_sites\x18@ \x03(\v2&.skep.v1.StackDeploy.FailingSitesEntryR\ffailingSites\x1a;\n" +
 	"\rUnprunedEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1aA\n" +
 	"\x13UsualDiskBytesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"F\n" +
+	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\x1a?\n" +
+	"\x11FailingSitesEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\bR\x05value:\x028\x01\"F\n" +
 	"\x05Phase\x12\v\n" +
 	"\aUNKNOWN\x10\x00\x12\v\n" +
 	"\aWRITING\x10\x01\x12\v\n" +
@@ -1486,7 +1558,7 @@ const file_api_skep_deploy_proto_rawDesc = "" +
 	"\aforeign\x18\x05 \x01(\bR\aforeign\x12\x18\n" +
 	"\afailure\x18\x06 \x01(\tR\afailure\x121\n" +
 	"\bbaseline\x18\a \x01(\v2\x15.skep.v1.SiteBaselineR\bbaseline\x12\x19\n" +
-	"\bnew_host\x18\b \x01(\bR\anewHost\"\xbb\a\n" +
+	"\bnew_host\x18\b \x01(\bR\anewHost\"\xdf\b\n" +
 	"\x0fDeployedService\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x123\n" +
 	"\x06action\x18\x02 \x01(\x0e2\x1b.skep.v1.StackChange.ActionR\x06action\x12\x18\n" +
@@ -1520,8 +1592,14 @@ const file_api_skep_deploy_proto_rawDesc = "" +
 	"\tsuspected\x18  \x01(\bR\tsuspected\x12\x10\n" +
 	"\x03log\x18! \x01(\tR\x03log\x12U\n" +
 	"\x0fworking_clients\x18\" \x03(\v2,.skep.v1.DeployedService.WorkingClientsEntryR\x0eworkingClients\x12#\n" +
-	"\rclient_failed\x18# \x01(\bR\fclientFailed\x1aA\n" +
+	"\rclient_failed\x18# \x01(\bR\fclientFailed\x12I\n" +
+	"\vearly_exits\x18( \x03(\v2(.skep.v1.DeployedService.EarlyExitsEntryR\n" +
+	"earlyExits\x12\x18\n" +
+	"\aretried\x18) \x01(\bR\aretried\x1aA\n" +
 	"\x13WorkingClientsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a=\n" +
+	"\x0fEarlyExitsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"7\n" +
 	"\vDeployFiles\x12(\n" +
@@ -1558,7 +1636,7 @@ func file_api_skep_deploy_proto_rawDescGZIP() []byte {
 }
 
 var file_api_skep_deploy_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_api_skep_deploy_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
+var file_api_skep_deploy_proto_msgTypes = make([]protoimpl.MessageInfo, 17)
 var file_api_skep_deploy_proto_goTypes = []any{
 	(StackDeploy_Phase)(0),        // 0: skep.v1.StackDeploy.Phase
 	(StackDeploy_Outcome)(0),      // 1: skep.v1.StackDeploy.Outcome
@@ -1577,58 +1655,64 @@ var file_api_skep_deploy_proto_goTypes = []any{
 	(*ReturnPoint)(nil),           // 14: skep.v1.ReturnPoint
 	nil,                           // 15: skep.v1.StackDeploy.UnprunedEntry
 	nil,                           // 16: skep.v1.StackDeploy.UsualDiskBytesEntry
-	nil,                           // 17: skep.v1.DeployedService.WorkingClientsEntry
-	(*DeployOptions)(nil),         // 18: skep.v1.DeployOptions
-	(*timestamppb.Timestamp)(nil), // 19: google.protobuf.Timestamp
-	(*CallerMetadata)(nil),        // 20: skep.v1.CallerMetadata
-	(*StackChange)(nil),           // 21: skep.v1.StackChange
-	(*CheckedSite)(nil),           // 22: skep.v1.CheckedSite
-	(*SiteBaseline)(nil),          // 23: skep.v1.SiteBaseline
-	(StackChange_Action)(0),       // 24: skep.v1.StackChange.Action
-	(*Wait)(nil),                  // 25: skep.v1.Wait
-	(*StackPart)(nil),             // 26: skep.v1.StackPart
-	(*api.ServiceSpec)(nil),       // 27: docker.swarmkit.v1.ServiceSpec
-	(*api.TaskSpec)(nil),          // 28: docker.swarmkit.v1.TaskSpec
+	nil,                           // 17: skep.v1.StackDeploy.FailingSitesEntry
+	nil,                           // 18: skep.v1.DeployedService.WorkingClientsEntry
+	nil,                           // 19: skep.v1.DeployedService.EarlyExitsEntry
+	(*DeployOptions)(nil),         // 20: skep.v1.DeployOptions
+	(*timestamppb.Timestamp)(nil), // 21: google.protobuf.Timestamp
+	(*CallerMetadata)(nil),        // 22: skep.v1.CallerMetadata
+	(*StackChange)(nil),           // 23: skep.v1.StackChange
+	(*CheckedSite)(nil),           // 24: skep.v1.CheckedSite
+	(*SiteBaseline)(nil),          // 25: skep.v1.SiteBaseline
+	(StackChange_Action)(0),       // 26: skep.v1.StackChange.Action
+	(*Wait)(nil),                  // 27: skep.v1.Wait
+	(*StackPart)(nil),             // 28: skep.v1.StackPart
+	(*api.ServiceSpec)(nil),       // 29: docker.swarmkit.v1.ServiceSpec
+	(*api.TaskSpec)(nil),          // 30: docker.swarmkit.v1.TaskSpec
 }
 var file_api_skep_deploy_proto_depIdxs = []int32{
 	2,  // 0: skep.v1.OperateStackRequest.operation:type_name -> skep.v1.StackDeploy.Operation
-	18, // 1: skep.v1.OperateStackRequest.options:type_name -> skep.v1.DeployOptions
+	20, // 1: skep.v1.OperateStackRequest.options:type_name -> skep.v1.DeployOptions
 	4,  // 2: skep.v1.OperateStackRequest.selected:type_name -> skep.v1.ServicesOperation
 	2,  // 3: skep.v1.ServicesOperation.operation:type_name -> skep.v1.StackDeploy.Operation
 	10, // 4: skep.v1.ListDeploysResponse.deploys:type_name -> skep.v1.StackDeploy
-	19, // 5: skep.v1.StackDeploy.started_at:type_name -> google.protobuf.Timestamp
-	20, // 6: skep.v1.StackDeploy.caller:type_name -> skep.v1.CallerMetadata
-	18, // 7: skep.v1.StackDeploy.options:type_name -> skep.v1.DeployOptions
-	19, // 8: skep.v1.StackDeploy.deadline:type_name -> google.protobuf.Timestamp
+	21, // 5: skep.v1.StackDeploy.started_at:type_name -> google.protobuf.Timestamp
+	22, // 6: skep.v1.StackDeploy.caller:type_name -> skep.v1.CallerMetadata
+	20, // 7: skep.v1.StackDeploy.options:type_name -> skep.v1.DeployOptions
+	21, // 8: skep.v1.StackDeploy.deadline:type_name -> google.protobuf.Timestamp
 	0,  // 9: skep.v1.StackDeploy.phase:type_name -> skep.v1.StackDeploy.Phase
 	1,  // 10: skep.v1.StackDeploy.outcome:type_name -> skep.v1.StackDeploy.Outcome
 	12, // 11: skep.v1.StackDeploy.services:type_name -> skep.v1.DeployedService
 	15, // 12: skep.v1.StackDeploy.unpruned:type_name -> skep.v1.StackDeploy.UnprunedEntry
-	21, // 13: skep.v1.StackDeploy.changes:type_name -> skep.v1.StackChange
+	23, // 13: skep.v1.StackDeploy.changes:type_name -> skep.v1.StackChange
 	2,  // 14: skep.v1.StackDeploy.operation:type_name -> skep.v1.StackDeploy.Operation
 	11, // 15: skep.v1.StackDeploy.sites:type_name -> skep.v1.AwaitedSite
-	22, // 16: skep.v1.StackDeploy.checked_sites:type_name -> skep.v1.CheckedSite
+	24, // 16: skep.v1.StackDeploy.checked_sites:type_name -> skep.v1.CheckedSite
 	16, // 17: skep.v1.StackDeploy.usual_disk_bytes:type_name -> skep.v1.StackDeploy.UsualDiskBytesEntry
-	23, // 18: skep.v1.AwaitedSite.baseline:type_name -> skep.v1.SiteBaseline
-	24, // 19: skep.v1.DeployedService.action:type_name -> skep.v1.StackChange.Action
-	19, // 20: skep.v1.DeployedService.written_at:type_name -> google.protobuf.Timestamp
-	25, // 21: skep.v1.DeployedService.wait:type_name -> skep.v1.Wait
-	17, // 22: skep.v1.DeployedService.working_clients:type_name -> skep.v1.DeployedService.WorkingClientsEntry
-	26, // 23: skep.v1.DeployFiles.parts:type_name -> skep.v1.StackPart
-	27, // 24: skep.v1.ReturnPoint.spec:type_name -> docker.swarmkit.v1.ServiceSpec
-	27, // 25: skep.v1.ReturnPoint.written:type_name -> docker.swarmkit.v1.ServiceSpec
-	28, // 26: skep.v1.ReturnPoint.superseded:type_name -> docker.swarmkit.v1.TaskSpec
-	6,  // 27: skep.v1.Deploys.ListDeploys:input_type -> skep.v1.ListDeploysRequest
-	8,  // 28: skep.v1.Deploys.CancelDeploy:input_type -> skep.v1.CancelDeployRequest
-	3,  // 29: skep.v1.StackOperations.OperateStack:input_type -> skep.v1.OperateStackRequest
-	7,  // 30: skep.v1.Deploys.ListDeploys:output_type -> skep.v1.ListDeploysResponse
-	9,  // 31: skep.v1.Deploys.CancelDeploy:output_type -> skep.v1.CancelDeployResponse
-	5,  // 32: skep.v1.StackOperations.OperateStack:output_type -> skep.v1.OperateStackResponse
-	30, // [30:33] is the sub-list for method output_type
-	27, // [27:30] is the sub-list for method input_type
-	27, // [27:27] is the sub-list for extension type_name
-	27, // [27:27] is the sub-list for extension extendee
-	0,  // [0:27] is the sub-list for field type_name
+	21, // 18: skep.v1.StackDeploy.pruned_at:type_name -> google.protobuf.Timestamp
+	21, // 19: skep.v1.StackDeploy.paused_at:type_name -> google.protobuf.Timestamp
+	17, // 20: skep.v1.StackDeploy.failing_sites:type_name -> skep.v1.StackDeploy.FailingSitesEntry
+	25, // 21: skep.v1.AwaitedSite.baseline:type_name -> skep.v1.SiteBaseline
+	26, // 22: skep.v1.DeployedService.action:type_name -> skep.v1.StackChange.Action
+	21, // 23: skep.v1.DeployedService.written_at:type_name -> google.protobuf.Timestamp
+	27, // 24: skep.v1.DeployedService.wait:type_name -> skep.v1.Wait
+	18, // 25: skep.v1.DeployedService.working_clients:type_name -> skep.v1.DeployedService.WorkingClientsEntry
+	19, // 26: skep.v1.DeployedService.early_exits:type_name -> skep.v1.DeployedService.EarlyExitsEntry
+	28, // 27: skep.v1.DeployFiles.parts:type_name -> skep.v1.StackPart
+	29, // 28: skep.v1.ReturnPoint.spec:type_name -> docker.swarmkit.v1.ServiceSpec
+	29, // 29: skep.v1.ReturnPoint.written:type_name -> docker.swarmkit.v1.ServiceSpec
+	30, // 30: skep.v1.ReturnPoint.superseded:type_name -> docker.swarmkit.v1.TaskSpec
+	6,  // 31: skep.v1.Deploys.ListDeploys:input_type -> skep.v1.ListDeploysRequest
+	8,  // 32: skep.v1.Deploys.CancelDeploy:input_type -> skep.v1.CancelDeployRequest
+	3,  // 33: skep.v1.StackOperations.OperateStack:input_type -> skep.v1.OperateStackRequest
+	7,  // 34: skep.v1.Deploys.ListDeploys:output_type -> skep.v1.ListDeploysResponse
+	9,  // 35: skep.v1.Deploys.CancelDeploy:output_type -> skep.v1.CancelDeployResponse
+	5,  // 36: skep.v1.StackOperations.OperateStack:output_type -> skep.v1.OperateStackResponse
+	34, // [34:37] is the sub-list for method output_type
+	31, // [31:34] is the sub-list for method input_type
+	31, // [31:31] is the sub-list for extension type_name
+	31, // [31:31] is the sub-list for extension extendee
+	0,  // [0:31] is the sub-list for field type_name
 }
 
 func init() { file_api_skep_deploy_proto_init() }
@@ -1646,7 +1730,7 @@ func file_api_skep_deploy_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_api_skep_deploy_proto_rawDesc), len(file_api_skep_deploy_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   15,
+			NumMessages:   17,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

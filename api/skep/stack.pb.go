@@ -545,7 +545,7 @@ type DeployOptions struct {
 	Detach bool `protobuf:"varint,2,opt,name=detach,proto3" json:"detach,omitempty"`
 	// How long the deploy may take. An undo gets the same time again.
 	Timeout *durationpb.Duration `protobuf:"bytes,3,opt,name=timeout,proto3" json:"timeout,omitempty"`
-	// The time for which tasks wait out a stop delay does not count towards the timeout.
+	// The timeout is the default one. It pauses while old tasks wait out a stop delay or use a declared grace period.
 	ExemptStopDelays bool `protobuf:"varint,4,opt,name=exempt_stop_delays,json=exemptStopDelays,proto3" json:"exempt_stop_delays,omitempty"`
 	// How long new tasks without a health check must stay up.
 	Stable *durationpb.Duration `protobuf:"bytes,5,opt,name=stable,proto3" json:"stable,omitempty"`

@@ -37,7 +37,7 @@ type siteCheck struct {
 
 func (r *Run) needsCheck() bool {
 	hasSites := len(r.record.Sites) > 0 || r.record.Options.GetUp()
-	return hasSites && !r.sitesChecked
+	return hasSites && !r.record.SitesChecked
 }
 
 // finishWriting goes on to pruning, once the sites are checked. That check has its own time limit.
@@ -129,6 +129,12 @@ func (c *siteCheck) mayAwaitClient() bool {
 
 // follow takes a sighting, and returns when the verdict on the site is final.
 func (r *Run) follow(c *siteCheck, seen verdict.Sighting, now time.Time) verdict.Deadline {
+	key := VariableHash(c.Service + " " + c.Host)
+	direct, failed := r.record.FailingSites[key]
+	if failed && !c.fails() { // an earlier leader has seen that
+		c.latest = seen
+		c.latest.Finding, c.latest.Cause = verdict.Finding{Row: verdict.NoAnswer, Direct: direct}, "it has failed, and could not be requested since"
+	}
 	failingWaySilent := seen.ProxySilent
 	if c.latest.Direct {
 		failingWaySilent = seen.TaskSilent
@@ -137,6 +143,14 @@ func (r *Run) follow(c *siteCheck, seen verdict.Sighting, now time.Time) verdict
 	if !stillFails {
 		c.take(seen, now)
 	}
+	if !c.fails() {
+		delete(r.record.FailingSites, key)
+	} else if r.record.FailingSites == nil {
+		r.record.FailingSites = map[string]bool{key: c.latest.Direct}
+	} else {
+		r.record.FailingSites[key] = c.latest.Direct
+	}
+	r.unsaved = r.unsaved || failed != c.fails() || failed && direct != c.latest.Direct
 	if r.consequenceOf(c) == onlyWarns {
 		return verdict.Deadline{At: now}
 	}

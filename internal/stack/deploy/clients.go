@@ -16,10 +16,8 @@ import (
 // client is an unchanged service that uses the network of a changed one, its owner. It restarts with the owner, so the
 // owner's change works only if the client does. The deploy's files need not include it.
 type client struct {
-	id     string
-	waiter *converge.Waiter
-	// earlyExit is the task that failed last before the owner had converged. It may only have lacked a tunnel.
-	earlyExit       string
+	id              string
+	waiter          *converge.Waiter
 	failing, atWork bool
 }
 
@@ -95,7 +93,7 @@ func (r *Run) observeClients(owner *service, now time.Time, statuses map[string]
 		progress, failure := c.waiter.Step(now, status)
 		c.failing = failure != nil
 		if !owner.progress.Reached {
-			c.earlyExit = status.FailedTaskId
+			r.noteEarlyExit(owner, c, status.FailedTaskId)
 			continue
 		}
 		if progress.Reached {
@@ -103,19 +101,31 @@ func (r *Run) observeClients(owner *service, now time.Time, statuses map[string]
 		}
 		owner.awaitedClient = status
 		owner.progress.Text = "waits for " + c.waiter.Name + ", which uses its network: " + cmp.Or(progress.Text, status.Reason)
-		if c.failing && !r.hasAnotherTry(c, status) {
+		if c.failing && !r.hasAnotherTry(owner, c, status) {
 			return failure
 		}
 	}
 	return nil
 }
 
+// noteEarlyExit stores the task that failed last before the owner had converged. It may only have lacked a tunnel.
+func (r *Run) noteEarlyExit(owner *service, c *client, taskID string) {
+	if taskID == "" || taskID == owner.EarlyExits[c.waiter.Name] {
+		return
+	}
+	if owner.EarlyExits == nil {
+		owner.EarlyExits = map[string]string{}
+	}
+	owner.EarlyExits[c.waiter.Name], r.unsaved = taskID, true
+}
+
 // hasAnotherTry reports whether a failing client has yet to start with all that it depends on.
-func (r *Run) hasAnotherTry(c *client, status *skep.ServiceConvergence) bool {
+func (r *Run) hasAnotherTry(owner *service, c *client, status *skep.ServiceConvergence) bool {
 	if s := r.byName[c.waiter.Name]; s != nil && !s.Failed && (s.ExitedEarly || !s.Written) {
 		return true
 	}
-	return c.earlyExit != "" && c.earlyExit == status.FailedTaskId && status.GivenUp == 0
+	earlyExit := owner.EarlyExits[c.waiter.Name]
+	return earlyExit != "" && earlyExit == status.FailedTaskId && status.GivenUp == 0
 }
 
 // sparedOwnerOf returns the service that an undo spares, and in whose network s used to work, or nil.
@@ -147,11 +157,11 @@ func (r *Run) revertOwners(now time.Time) {
 	}
 	for _, s := range down {
 		// It first gets a start with everything else undone, because an earlier failure keeps its update paused.
-		if s.retried {
+		if s.Retried {
 			owners = append(owners, r.sparedOwnerOf(s))
 		}
 		s.Written, s.Id, s.waiter, s.NeedsRoom = false, "", nil, len(r.record.Unpruned) > 0
-		s.Rerun, s.retried, r.unsaved = true, true, true
+		s.Rerun, s.Retried, r.unsaved = true, true, true
 	}
 	for _, owner := range owners {
 		owner.Spared = false

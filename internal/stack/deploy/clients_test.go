@@ -1,11 +1,7 @@
 package deploy
 
 import (
-	"strings"
 	"testing"
-	"time"
-
-	"google.golang.org/protobuf/types/known/durationpb"
 
 	"skep/api"
 	"skep/api/skep"
@@ -36,32 +32,22 @@ func TestOwnerAnswersForItsClients(t *testing.T) {
 		if test.declared {
 			members = append(members, member{name: "app", state: progressing, after: "vpn", unchanged: true})
 		}
-		swarm, files, plan := newStack(members)
-		now := time.Unix(1e9, 0)
-		record := NewRecord("id", files, &skep.DeployOptions{Atomic: true, Timeout: durationpb.New(timeout)}, plan, now)
-		if !test.brokenBefore {
-			record.Services[0].WorkingClients = map[string]string{"app": "app"}
-		}
-		for range 2 { // each step has a new leader
-			if err := Resume(record, files).Advance(t.Context(), swarm, func() time.Time { return now }); err != nil {
-				t.Fatal(err)
+		tryWithEachLeaderChange(t, name, members, func(r *trial) {
+			if !test.brokenBefore {
+				r.record.Services[0].WorkingClients = map[string]string{"app": "app"}
 			}
-			swarm.members = map[string]member{"app": {state: test.client}, "vpn": {state: test.owner}}
-		}
-		if record.Phase != test.phase || record.Outcome != test.outcome {
-			t.Errorf("%s: got %v and %v", name, record.Phase, record.Outcome)
-		}
+			r.step()
+			r.setState("app", test.client)
+			r.setState("vpn", test.owner)
+			r.step()
+			r.expect(test.phase, test.outcome)
+		})
 	}
 }
 
 func TestUndoForAClientWaits(t *testing.T) {
 	t.Parallel()
-	swarm, files, plan := newStack([]member{{name: "vpn"}})
-	now := time.Unix(1e9, 0)
-	record := NewRecord("id", files, &skep.DeployOptions{Atomic: true, Timeout: durationpb.New(timeout)}, plan, now)
-	record.Services[0].WorkingClients = map[string]string{"app": "app", "db": "db"}
-	run := Resume(record, files)
-	for _, step := range []struct {
+	steps := []struct {
 		name, failedTask string
 		owner            skep.ServiceConvergence_State
 		atWork, undone   bool
@@ -70,19 +56,17 @@ func TestUndoForAClientWaits(t *testing.T) {
 		{name: "it has not started since", owner: converged, failedTask: "1"},
 		{name: "it exits again while another is at work", owner: converged, failedTask: "2", atWork: true},
 		{name: "that work has ended", owner: converged, failedTask: "2", undone: true},
-	} {
-		swarm.members = map[string]member{"vpn": {state: step.owner}, "app": {state: failed, failedTask: step.failedTask}}
-		run.NoteWaits(map[string][]state.Wait{"db": {{AtWork: step.atWork}}})
-		if err := run.Advance(t.Context(), swarm, func() time.Time { return now }); err != nil {
-			t.Fatal(err)
-		}
-		if Decided(record) != step.undone {
-			t.Fatalf("%s: got %v", step.name, record.Phase)
-		}
 	}
-	if !record.Services[0].ClientFailed {
-		t.Error("the undo would take the owner itself for broken, and not spare its data")
-	}
+	tryWithEachLeaderChange(t, "the steps", []member{{name: "vpn"}}, func(r *trial) {
+		r.record.Services[0].WorkingClients = map[string]string{"app": "app", "db": "db"}
+		for _, step := range steps {
+			r.members = map[string]member{"vpn": {state: step.owner}, "app": {state: failed, failedTask: step.failedTask}}
+			r.waits = map[string][]state.Wait{"db": {{AtWork: step.atWork}}}
+			r.step()
+			r.check(Decided(r.record) == step.undone, "%s: got %v", step.name, r.record.Phase)
+		}
+		r.check(r.record.Services[0].ClientFailed, "the undo would take the owner itself for broken, and not spare its data")
+	})
 }
 
 func TestExpectClient(t *testing.T) {
@@ -134,6 +118,7 @@ func TestUndoRevertsASparedOwnerOnlyForItsClient(t *testing.T) {
 	for name, test := range map[string]struct {
 		client, cache                  skep.ServiceConvergence_State
 		brokenBefore, added, dependent bool
+		worksFromWrite                 int
 
 		steps string
 	}{
@@ -141,32 +126,31 @@ func TestUndoRevertsASparedOwnerOnlyForItsClient(t *testing.T) {
 		"it is slow":                      {client: progressing, cache: converged, steps: "cache, app"},
 		"another service is returning":    {client: failed, cache: progressing, steps: "cache, app"},
 		"it did not work before":          {client: failed, cache: converged, brokenBefore: true, steps: "cache, app, prune"},
-		"a new service may be in the way": {client: failed, cache: converged, added: true, steps: "cache, app, app prune, vpn, app prune, prune"},
+		"a new service may be in the way": {client: failed, cache: converged, added: true, steps: "cache, app, app prune, vpn, app, prune"},
 		"only its dependent is starting":  {client: failed, cache: progressing, dependent: true, steps: "app, app, vpn, app"},
+		"its last try succeeds":           {client: failed, cache: converged, worksFromWrite: 2, steps: "cache, app, app, prune collect"},
+		"it needs the old owner":          {client: failed, cache: converged, worksFromWrite: 3, steps: "cache, app, app, vpn, app, prune collect"},
 		"it still fails":                  {client: failed, cache: converged, steps: "cache, app, app, vpn, app, prune"},
 	} {
-		swarm, files, plan := newStack([]member{
-			{name: "cache", state: test.cache}, {name: "app", state: test.client, after: "vpn"}, {name: "vpn", state: converged},
+		members := []member{
+			{name: "cache", state: test.cache},
+			{name: "app", state: test.client, after: "vpn", worksFromWrite: test.worksFromWrite},
+			{name: "vpn", state: converged},
+		}
+		tryWithEachLeaderChange(t, name, members, func(r *trial) {
+			r.makeUndo("vpn")
+			if test.added {
+				r.record.Unpruned["sidecar"] = "1"
+			}
+			if test.dependent {
+				r.files.Services[0].DependsOn = []*skep.StackDependency{{Service: "app"}}
+				r.record.Services[0].Written, r.record.Services[0].Id = true, "cache"
+			}
+			if !test.brokenBefore {
+				ServiceOf(r.record, "vpn").WorkingClients = map[string]string{"app": "app"}
+			}
+			r.step()
+			r.expectWrites(test.steps)
 		})
-		now := time.Unix(1e9, 0)
-		record := NewRecord("id", files, &skep.DeployOptions{Timeout: durationpb.New(timeout)}, plan, now)
-		owner := ServiceOf(record, "vpn")
-		record.Undoes, owner.Spared = "other", true
-		if test.added {
-			record.Unpruned["sidecar"] = "1"
-		}
-		if test.dependent {
-			files.Services[0].DependsOn = []*skep.StackDependency{{Service: "app"}}
-			record.Services[0].Written, record.Services[0].Id = true, "cache"
-		}
-		if !test.brokenBefore {
-			owner.WorkingClients = map[string]string{"app": "app"}
-		}
-		if err := Resume(record, files).Advance(t.Context(), swarm, func() time.Time { return now }); err != nil {
-			t.Fatal(err)
-		}
-		if got := strings.Join(swarm.steps, ", "); got != test.steps {
-			t.Errorf("%s: got %q, want %q", name, got, test.steps)
-		}
 	}
 }

@@ -36,13 +36,13 @@ func (r *Run) consequenceOf(c *siteCheck) consequence {
 // judgeSites ends the check, and stores its results. The sites that worked and have not passed stay in the record.
 func (r *Run) judgeSites() {
 	checks := r.checks
-	r.checks, r.awaitsSites = nil, false
+	r.checks, r.awaitsSites, r.record.FailingSites = nil, false, nil
 	newlyBroken := func(c *siteCheck) bool { return c.broken() && c.Failure != failedBefore }
 	if slices.ContainsFunc(checks, newlyBroken) && r.revertSpared() {
 		return
 	}
 	r.record.Sites, r.record.CheckedSites = nil, nil
-	r.sitesChecked, r.unsaved = true, true
+	r.record.SitesChecked, r.unsaved = true, true
 	var first *siteCheck // those that worked come first
 	for _, c := range checks {
 		if c.worked && (c.fails() || !c.final) {

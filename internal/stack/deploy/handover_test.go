@@ -1,7 +1,6 @@
 package deploy
 
 import (
-	"context"
 	"strings"
 	"testing"
 	"time"
@@ -10,16 +9,6 @@ import (
 	"skep/internal/health/verdict"
 	"skep/internal/state"
 )
-
-// monitored is a swarm whose only service has its new task, unless that has crashed.
-type monitored struct {
-	*swarm
-	status *skep.ServiceConvergence
-}
-
-func (m monitored) Statuses(context.Context, []string) (map[string]*skep.ServiceConvergence, error) {
-	return map[string]*skep.ServiceConvergence{"web": m.status}, nil
-}
 
 func TestCheckAheadCountsOnlyIfItPassesAndTheTaskStays(t *testing.T) {
 	t.Parallel()
@@ -31,46 +20,49 @@ func TestCheckAheadCountsOnlyIfItPassesAndTheTaskStays(t *testing.T) {
 		"it fails":       {row: verdict.NoRoute},
 		"the task exits": {row: verdict.Works, crashes: true},
 	} {
-		base, files, plan := newStack([]member{{name: "web"}})
-		now := time.Unix(1e9, 0)
-		run := Resume(NewRecord("id", files, &skep.DeployOptions{}, plan, now.Add(time.Hour)), files)
-		run.ExpectSites([]*skep.AwaitedSite{{Service: "web"}}, nil)
-		step := func(state skep.ServiceConvergence_State, upToDate uint64, complete bool) {
-			now = now.Add(time.Minute)
-			run.NoteHandovers(func(string) Handover { return Handover{Complete: complete} })
-			run.Advance(t.Context(), monitored{base, &skep.ServiceConvergence{State: state, Desired: 1, UpToDate: upToDate}}, func() time.Time { return now })
-			switch {
-			case run.ChecksAhead() && len(run.SitesToCheck(nil)) > 0:
-				run.NoteSightings(now, []verdict.Sighting{{Finding: verdict.Finding{Row: c.row}, Site: &skep.CheckedSite{}}})
-			case !run.ChecksAhead() && !run.AwaitsSites():
-				run.PauseChecks(now)
+		tryWithEachLeaderChange(t, name, []member{{name: "web"}}, func(r *trial) {
+			r.setTimeout(time.Hour)
+			r.expectSites([]*skep.AwaitedSite{{Service: "web"}}, nil)
+			step := func(state skep.ServiceConvergence_State, upToDate uint64) {
+				r.now = r.now.Add(time.Minute)
+				r.members["web"] = member{status: &skep.ServiceConvergence{State: state, Desired: 1, UpToDate: upToDate}}
+				r.step()
 			}
-		}
-		if step(progressing, 1, false); run.ChecksAhead() {
-			t.Errorf("%s: the site is checked while an old task may answer", name)
-		}
-		step(progressing, 1, true)
-		if step(progressing, 1, true); Decided(run.record) {
-			t.Errorf("%s: the deploy has ended in the monitor period", name)
-		}
-		if c.crashes {
-			step(progressing, 0, true)
-		}
-		if step(converged, 1, true); Decided(run.record) != c.done || run.AwaitsSites() == c.done {
-			t.Errorf("%s: got %v", name, run.record)
-		}
+			r.sight = func() verdict.Sighting {
+				r.check(false, "the site is checked while an old task may answer")
+				return verdict.Sighting{}
+			}
+			step(progressing, 1)
+
+			r.handover.Complete = true
+			r.answer(c.row)
+			step(progressing, 1)
+			step(progressing, 1)
+			r.check(!Decided(r.record), "the deploy has ended in the monitor period")
+			if c.crashes {
+				step(progressing, 0)
+			}
+
+			r.sight = nil
+			step(converged, 1)
+			r.check(Decided(r.record) == c.done || r.fatalCall > 0, "got %s without another check", r.result())
+			r.answer(verdict.Works)
+			r.step()
+			r.expect(skep.StackDeploy_ENDED, skep.StackDeploy_SUCCEEDED)
+		})
 	}
 }
 
 func TestOverdueProxyIsReportedOnce(t *testing.T) {
 	t.Parallel()
-	r := newTrial(member{name: "web", state: progressing})
-	r.step(t)
-	for _, check := range []state.RouteCheck{{Proxy: "earlier"}, {Proxy: "edge", At: r.now}, {Proxy: "edge", At: r.now}} {
-		check.State = state.RouteOverdue
-		r.NoteHandovers(func(string) Handover { return Handover{Routes: []state.RouteCheck{check}} })
-	}
-	if w := r.record.Warnings; len(w) != 1 || !strings.HasPrefix(w[0], "edge did not use the new route of service web") {
-		t.Errorf("got the warnings %q", w)
-	}
+	tryWithEachLeaderChange(t, "two checks", []member{{name: "web", state: progressing}}, func(r *trial) {
+		r.step()
+		for _, check := range []state.RouteCheck{{Proxy: "earlier"}, {Proxy: "edge", At: r.now}, {Proxy: "edge", At: r.now}} {
+			check.State = state.RouteOverdue
+			r.handover.Routes = []state.RouteCheck{check}
+			r.step()
+		}
+		w := r.record.Warnings
+		r.check(len(w) == 1 && strings.HasPrefix(w[0], "edge did not use the new route of service web"), "got the warnings %q", w)
+	})
 }

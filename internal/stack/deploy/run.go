@@ -40,11 +40,9 @@ type Run struct {
 	// stalledSince is when the last service that could make progress stopped doing so, or zero.
 	stalledSince time.Time
 	// awaitsSites is set while only the check of the sites is missing. A new leader repeats an unfinished check.
-	awaitsSites, sitesChecked bool
+	awaitsSites bool
 	// checks is nil until that check begins.
 	checks []*siteCheck
-	// prunedAt is when the run pruned ahead of that check.
-	prunedAt time.Time
 }
 
 // Resume returns the run of a record, and takes ownership of that.
@@ -139,7 +137,7 @@ func (r *Run) Note(now time.Time, response *skep.ApplyStackResponse) {
 func (r *Run) applied(options *skep.StackOptions, response *skep.ApplyStackResponse, err error) {
 	r.attempted = true
 	if r.awaitsSites && options.PruneRest {
-		r.prunedAt = r.observedAt
+		r.record.PrunedAt, r.unsaved = timestamppb.New(r.observedAt), true
 	}
 	if err != nil {
 		r.refused(options, err)

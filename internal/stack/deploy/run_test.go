@@ -1,91 +1,11 @@
 package deploy
 
 import (
-	"context"
-	"slices"
-	"strings"
 	"testing"
-	"time"
-
-	"google.golang.org/protobuf/types/known/durationpb"
 
 	"skep/api"
 	"skep/api/skep"
 )
-
-const (
-	converged   = skep.ServiceConvergence_CONVERGED
-	progressing = skep.ServiceConvergence_PROGRESSING
-	failed      = skep.ServiceConvergence_FAILED
-	timeout     = time.Minute
-)
-
-// member is a service of a test's stack.
-type member struct {
-	name string
-	// state is its status from the moment that it is written.
-	state skep.ServiceConvergence_State
-	// after is the service that it depends on.
-	after               string
-	optional, unchanged bool
-	// modified is set if another client has changed it.
-	modified   bool
-	failedTask string
-}
-
-// swarm is a [Swarm] that accepts every write.
-type swarm struct {
-	members map[string]member
-	// steps has the services of each write, or "prune" and "collect".
-	steps []string
-}
-
-func (s *swarm) Statuses(_ context.Context, ids []string) (map[string]*skep.ServiceConvergence, error) {
-	statuses := map[string]*skep.ServiceConvergence{}
-	for _, id := range ids {
-		statuses[id] = &skep.ServiceConvergence{State: s.members[id].state, Desired: 1, FailedTaskId: s.members[id].failedTask}
-	}
-	return statuses, nil
-}
-
-func (s *swarm) Apply(_ context.Context, options *skep.StackOptions) (*skep.ApplyStackResponse, error) {
-	step, response := slices.Clone(options.Services), &skep.ApplyStackResponse{}
-	if options.PruneRest {
-		step = append(step, "prune")
-	}
-	if options.Collect {
-		step = append(step, "collect")
-	}
-	s.steps = append(s.steps, strings.Join(step, " "))
-	for _, name := range options.Services {
-		if s.members[name].modified {
-			response.Modified = append(response.Modified, name)
-		} else {
-			response.Services = append(response.Services, &api.Service{Id: name, Spec: specOf(name, name, 1)})
-		}
-	}
-	return response, nil
-}
-
-func (*swarm) Save(context.Context, *skep.StackDeploy) error { return nil }
-
-func newStack(members []member) (*swarm, Files, *skep.StackPlan) {
-	s, files, plan := &swarm{members: map[string]member{}}, Files{Options: &skep.StackOptions{Name: "app"}}, &skep.StackPlan{}
-	for _, m := range members {
-		s.members[m.name] = m
-		declared := &skep.StackService{Spec: specOf(m.name, m.name, 1)}
-		if m.after != "" {
-			declared.DependsOn = []*skep.StackDependency{{Service: m.after, Optional: m.optional}}
-		}
-		files.Services = append(files.Services, declared)
-		action := skep.StackChange_CREATE
-		if m.unchanged {
-			action = skep.StackChange_NONE
-		}
-		plan.Changes = append(plan.Changes, change(m.name, action))
-	}
-	return s, files, plan
-}
 
 func TestStepsAndOutcome(t *testing.T) {
 	t.Parallel()
@@ -161,34 +81,37 @@ func TestStepsAndOutcome(t *testing.T) {
 			steps: "db, web, prune collect", outcome: skep.StackDeploy_SUCCEEDED,
 		},
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			swarm, files, plan := newStack(test.members)
-			now := time.Unix(1e9, 0)
-			options := &skep.DeployOptions{Atomic: test.atomic, Detach: test.detach, Timeout: durationpb.New(timeout)}
-			record := NewRecord("id", files, options, plan, now)
+		tryWithEachLeaderChange(t, name, test.members, func(r *trial) {
+			r.record.Options.Atomic, r.record.Options.Detach = test.atomic, test.detach
 			if test.undo {
-				record.Undoes = "another"
+				r.makeUndo()
 			}
-			run := Resume(record, files)
-			for end := now.Add(2 * timeout); !Decided(record) && now.Before(end); now = now.Add(time.Second) {
-				if err := run.Advance(t.Context(), swarm, func() time.Time { return now }); err != nil {
-					t.Fatal(err)
-				}
-				if test.cancel {
-					run.Cancel("a user has cancelled it")
-				}
+			r.step()
+			if test.cancel {
+				r.cancel()
 			}
+			r.runFor(3 * timeout)
 
 			phase := skep.StackDeploy_ENDED
 			if test.undone {
 				phase = skep.StackDeploy_UNDOING
 			}
-			if steps := strings.Join(swarm.steps, ", "); steps != test.steps || record.Outcome != test.outcome || record.Phase != phase {
-				t.Errorf("got %q, %v and %v; want %q, %v and %v", steps, record.Outcome, record.Phase, test.steps, test.outcome, phase)
-			}
+			r.expect(phase, test.outcome)
+			r.expectWrites(test.steps)
 		})
 	}
+}
+
+func TestWaitingStoresNothing(t *testing.T) {
+	t.Parallel()
+	withdrawing := &skep.ServiceConvergence{State: progressing, Desired: 1, Withdrawn: 1}
+	r := newTrial(t, member{name: "web", status: withdrawing})
+	r.record.Options.ExemptStopDelays = true
+	r.step()
+	saves := r.saves
+	r.runFor(3 * timeout)
+	r.expect(skep.StackDeploy_WRITING, skep.StackDeploy_PENDING)
+	r.check(r.saves == saves, "the record was stored %d times during a stop delay", r.saves-saves)
 }
 
 func TestConditionsOfADependency(t *testing.T) {

@@ -24,8 +24,6 @@ type service struct {
 	// unwatched is set for the jobs and one-shot services of a rollback, which do not run.
 	unwatched bool
 	clients   []*client
-	// retried is set once an undo has restarted it in the network of a spared service.
-	retried bool
 
 	// predecessor is a removed service that still held one of its volumes or ports at lastAttempt, or Pulling.
 	predecessor string

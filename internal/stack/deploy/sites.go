@@ -69,7 +69,7 @@ func (r *Run) changesAny() bool { return r.any(func(s *service) bool { return s.
 
 // prunesBeforeCheck reports whether a site has moved to a new service, and the old one could still answer for it.
 func (r *Run) prunesBeforeCheck() bool {
-	if !r.awaitsSites || !r.prunedAt.IsZero() {
+	if !r.awaitsSites || r.record.PrunedAt != nil {
 		return false
 	}
 	return slices.ContainsFunc(r.record.Sites, func(st *skep.AwaitedSite) bool {
@@ -95,9 +95,9 @@ func responsibleFor(st *skep.AwaitedSite) string {
 	return st.Service
 }
 
-// ReroutedAt returns when the run last changed Traefik's labels, or the zero time. A route can use the labels of any service.
+// ReroutedAt returns when the run last changed Traefik's labels. A route can use the labels of any service.
 func (r *Run) ReroutedAt() time.Time {
-	last := r.prunedAt
+	last := r.record.PrunedAt.AsTime()
 	for _, s := range r.services {
 		if s.Rerouted && s.WrittenAt.AsTime().After(last) {
 			last = s.WrittenAt.AsTime()

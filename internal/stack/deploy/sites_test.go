@@ -5,8 +5,6 @@ import (
 	"testing"
 	"time"
 
-	"google.golang.org/protobuf/types/known/timestamppb"
-
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/health/verdict"
@@ -29,34 +27,20 @@ func TestSiteDecidesAnAtomicDeploy(t *testing.T) {
 		"an earlier deploy has broken it": {web: member{unchanged: true}, verdict: broken, owed: true, fails: true},
 	} {
 		test.web.name, test.web.state = "web", converged
-		swarm, files, plan := newStack([]member{{name: "app", state: converged, unchanged: test.owed}, test.web})
-		now := func() time.Time { return time.Unix(1e9, 0) }
-		record := NewRecord("id", files, &skep.DeployOptions{Atomic: true}, plan, now().Add(timeout))
-		run, sites := Resume(record, files), []*skep.AwaitedSite{{Service: "web", Host: "shop.example"}}
-		if test.owed {
-			run.ExpectSites(nil, sites)
-		} else {
-			run.ExpectSites(sites, nil)
-		}
-		run.Advance(t.Context(), swarm, now)
-		run = Resume(record, files) // a new leader
-		run.Advance(t.Context(), swarm, now)
-		if run.AwaitsSites() {
-			see(run, now(), test.verdict)
-			run.Advance(t.Context(), swarm, now)
-		}
-		failed, undone := RevisionOutcome(record) == skep.StackRevision_FAILED, record.Phase == skep.StackDeploy_UNDOING
-		if !Decided(record) || failed != test.fails || undone != test.undone || (len(record.Sites) > 0) != test.fails {
-			t.Errorf("%s: got %v", name, record)
-		}
-	}
-}
-
-// see shows the run the same row for each site until its check ends.
-func see(r *Run, now time.Time, row verdict.Row) {
-	for ; r.AwaitsSites(); now = now.Add(time.Second) {
-		seen := verdict.Sighting{Finding: verdict.Finding{Row: row}, Name: "private.example", Site: &skep.CheckedSite{Result: skep.CheckedSite_PASSES, TaskId: "private.1"}}
-		r.NoteSightings(now, slices.Repeat([]verdict.Sighting{seen}, len(r.SitesToCheck(nil))))
+		members := []member{{name: "app", state: converged, unchanged: test.owed}, test.web}
+		tryWithEachLeaderChange(t, name, members, func(r *trial) {
+			sites := []*skep.AwaitedSite{{Service: "web", Host: "shop.example"}}
+			if test.owed {
+				r.expectSites(nil, sites)
+			} else {
+				r.expectSites(sites, nil)
+			}
+			r.answer(test.verdict)
+			r.runFor(timeout)
+			d := r.record
+			failed, undone := RevisionOutcome(d) == skep.StackRevision_FAILED, d.Phase == skep.StackDeploy_UNDOING
+			r.check(Decided(d) && failed == test.fails && undone == test.undone && (len(d.Sites) > 0) == test.fails, "got %s", r.result())
+		})
 	}
 }
 
@@ -73,10 +57,10 @@ func TestConsequenceOfASite(t *testing.T) {
 		}
 	}
 	worksOnAndOff := func(r *trial, second int, _ *verdict.Sighting) {
-		r.NoteWaits(map[string][]state.Wait{"web": {{AtWork: second/20%2 == 1}}})
+		r.waits = map[string][]state.Wait{"web": {{AtWork: second/20%2 == 1}}}
 	}
 	backendComputes := func(r *trial, _ int, _ *verdict.Sighting) {
-		r.NoteWaits(map[string][]state.Wait{"web": {{Data: true, Busy: true}}})
+		r.waits = map[string][]state.Wait{"web": {{Data: true, Busy: true}}}
 	}
 	shared := func(_ *trial, _ int, seen *verdict.Sighting) { seen.SharedNetwork, seen.Task = true, &api.Task{} }
 	clientStarts := func(_ *trial, _ int, seen *verdict.Sighting) { seen.SharedNetwork = true }
@@ -110,41 +94,68 @@ func TestConsequenceOfASite(t *testing.T) {
 		"its proxy is silent":        {"web", true, verdict.Unchecked, func(_ *trial, _ int, s *verdict.Sighting) { s.ProxySilent = true }, 15, "SUCCEEDED ENDED"},
 		"it was broken before":       {"web", false, verdict.ServerError, func(_ *trial, _ int, s *verdict.Sighting) { s.HasWorked = true }, 30, "FAILED ENDED"},
 	} {
-		r, sites := newTrial(member{name: "web", state: converged}), []*skep.AwaitedSite{{Service: c.service}}
-		r.record.Options.Up, r.record.Deadline = true, timestamppb.New(r.now.Add(time.Hour))
-		if c.worked {
-			r.ExpectSites(sites, nil)
-		}
-		second := -1
-		for r.step(t); r.AwaitsSites(); r.step(t) {
-			second++
-			seen := verdict.Sighting{Finding: verdict.Finding{Row: c.row}, Site: &skep.CheckedSite{}}
-			if c.change != nil {
-				c.change(r, second, &seen)
+		tryWithEachLeaderChange(t, name, []member{{name: "web", state: converged}}, func(r *trial) {
+			r.record.Options.Up, r.present = true, []*skep.AwaitedSite{{Service: c.service}}
+			r.setTimeout(time.Hour)
+			if c.worked {
+				r.expectSites(r.present, nil)
 			}
-			r.SitesToCheck(sites)
-			r.now = r.now.Add(time.Second)
-			r.NoteSightings(r.now, []verdict.Sighting{seen})
-		}
-		if got := r.record.Outcome.String() + " " + r.record.Phase.String(); got != c.want || second != c.seconds || len(r.record.CheckedSites) != 1 {
-			t.Errorf("%s: got %s after %d s: %v", name, got, second, r.record.CheckedSites)
-		}
+			second := 0
+			for ; second < 1000; second += int(tick.Seconds()) {
+				seen := verdict.Sighting{Finding: verdict.Finding{Row: c.row}, Site: &skep.CheckedSite{}}
+				if c.change != nil {
+					c.change(r, second, &seen)
+				}
+				r.sight = func() verdict.Sighting { return seen }
+				if r.step(); Decided(r.record) {
+					break
+				}
+				r.now = r.now.Add(tick)
+			}
+			got := r.record.Outcome.String() + " " + r.record.Phase.String()
+			inTime := second == c.seconds || r.fatalCall > 0 && second > c.seconds
+			r.check(got == c.want && inTime && len(r.record.CheckedSites) == 1, "got %s after %d s", got, second)
+		})
 	}
 }
 
 func TestUpWaitsForTheCertificateOfAChangedHost(t *testing.T) {
 	t.Parallel()
-	for _, newHost := range []bool{true, false} {
-		r := newTrial(member{name: "web", state: converged})
-		r.record.Options.Up = true
-		r.ExpectSites([]*skep.AwaitedSite{{Service: "web", NewHost: newHost}}, nil)
-		r.step(t)
-		r.SitesToCheck(nil)
-		r.NoteSightings(r.now, []verdict.Sighting{{Finding: verdict.Finding{Row: verdict.Works}, Site: &skep.CheckedSite{}, CertificateOrdered: true}})
-		if r.AwaitsSites() != newHost {
-			t.Errorf("with a new host %v: got %v", newHost, r.Report())
-		}
+	for name, newHost := range map[string]bool{"a new host": true, "the same host": false} {
+		tryWithEachLeaderChange(t, name, []member{{name: "web", state: converged}}, func(r *trial) {
+			r.record.Options.Up = true
+			r.expectSites([]*skep.AwaitedSite{{Service: "web", NewHost: newHost}}, nil)
+			r.sight = func() verdict.Sighting {
+				return verdict.Sighting{Finding: verdict.Finding{Row: verdict.Works}, Site: &skep.CheckedSite{}, CertificateOrdered: true}
+			}
+			r.step()
+			r.check(Decided(r.record) != newHost, "got %s", r.result())
+		})
 	}
+}
+
+// A second check would take the site for one that has never worked.
+func TestVerdictOnSitesIsStored(t *testing.T) {
+	t.Parallel()
+	tryWithEachLeaderChange(t, "a site that passes", []member{{name: "web", state: converged}}, func(r *trial) {
+		r.record.Options.Up, r.present = true, []*skep.AwaitedSite{{Service: "web"}}
+		r.expectSites(r.present, nil)
+		r.answer(verdict.Works)
+		r.step()
+		r.check(r.stored.SitesChecked && len(r.stored.CheckedSites) == 1, "the stored record lacks the verdict")
+	})
+}
+
+func TestFormerServiceOfASiteIsPrunedBeforeItsCheck(t *testing.T) {
+	t.Parallel()
+	tryWithEachLeaderChange(t, "a rename", []member{{name: "web", state: converged}}, func(r *trial) {
+		r.record.Unpruned["old"] = "1"
+		r.expectSites([]*skep.AwaitedSite{{Service: "web", FormerService: "old"}}, nil)
+		r.step()
+		r.step()
+		r.expectWrites("web, prune")
+		r.check(r.reroutedAt().Equal(r.now), "the check would not wait for Traefik to drop the old route")
+	})
 }
 
 func TestLogIsThatOfTheChangedService(t *testing.T) {
@@ -158,13 +169,13 @@ func TestLogIsThatOfTheChangedService(t *testing.T) {
 		"it lacks depends_on": {member{unchanged: true}, []string{"app", "worker", "web"}},
 	} {
 		c.web.name, c.web.state = "web", converged
-		r := newTrial(member{name: "app", state: converged}, member{name: "worker", state: converged}, c.web)
-		r.ExpectSites([]*skep.AwaitedSite{{Service: "web"}}, nil)
-		r.step(t)
-		r.SitesToCheck(nil)
-		r.NoteSightings(r.now, []verdict.Sighting{{Finding: verdict.Finding{Row: verdict.BadGateway}}})
-		if got := r.Troubled(); !slices.Equal(got, c.want) {
-			t.Errorf("%s: got %q, want %q", name, got, c.want)
-		}
+		members := []member{{name: "app", state: converged}, {name: "worker", state: converged}, c.web}
+		tryWithEachLeaderChange(t, name, members, func(r *trial) {
+			r.expectSites([]*skep.AwaitedSite{{Service: "web"}}, nil)
+			r.answer(verdict.BadGateway)
+			r.step()
+			got := r.run.Troubled()
+			r.check(slices.Equal(got, c.want), "got %q, want %q", got, c.want)
+		})
 	}
 }
