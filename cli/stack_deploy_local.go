@@ -68,9 +68,8 @@ func (a *app) newLocalDeploy(ctx context.Context, r *stackRequest, plan *skep.St
 
 func (a *app) newLocalRun(r *stackRequest, files deploy.Files, record *skep.StackDeploy, recorded *skep.ApplyStackResponse) *localRun {
 	record.Revision, record.Restores = recorded.GetRecorded(), r.restores
-	run := &localRun{Run: deploy.Resume(record, files), app: a, request: r, record: record, written: map[string]*api.ServiceSpec{}}
-	run.Note(time.Now(), recorded)
-	return run
+	run := deploy.Resume(record, files, deploy.Takeover{Unrecorded: recorded})
+	return &localRun{Run: run, app: a, request: r, record: record, written: map[string]*api.ServiceSpec{}}
 }
 
 func (d *localDeploy) currentServices(ctx context.Context) ([]*api.Service, error) {
@@ -86,9 +85,6 @@ func (d *localDeploy) advance(ctx context.Context, id string) (*skep.StackDeploy
 	run := d.forward
 	if id != run.record.Id {
 		run = d.undo
-	}
-	if run.AwaitsSites() { // only a leader can check them
-		run.NoteSightings(time.Now(), nil)
 	}
 	err := run.Advance(ctx, run, time.Now)
 	if err == nil && run.record.Phase == skep.StackDeploy_UNDOING && d.undo == nil {
@@ -173,17 +169,21 @@ func (d *localDeploy) returnPoints(current map[string]*api.Service) []*skep.Retu
 	return points
 }
 
-// Statuses implements deploy.Swarm.
-func (r *localRun) Statuses(ctx context.Context, ids []string) (map[string]*skep.ServiceConvergence, error) {
+// Observe implements deploy.Swarm.
+func (r *localRun) Observe(ctx context.Context, ids []string) (deploy.Observation, error) {
 	var services []*api.Service
 	for _, id := range ids {
 		services = append(services, &api.Service{Id: id})
 	}
-	return r.conn.convergence(ctx, services...)
+	statuses, err := r.conn.convergence(ctx, services...)
+	return deploy.Observation{Statuses: statuses}, err
 }
 
+// RequestSites implements deploy.Swarm. Only a leader can check sites, so this run awaits none.
+func (r *localRun) RequestSites(context.Context, deploy.SiteRequest) {}
+
 // Apply implements deploy.Swarm.
-func (r *localRun) Apply(ctx context.Context, options *skep.StackOptions) (*skep.ApplyStackResponse, error) {
+func (r *localRun) Apply(ctx context.Context, options *skep.StackOptions) (deploy.Applied, error) {
 	response, err := sendStack(ctx, skep.StacksClient.Apply, r.request, options)
 	for _, s := range response.GetServices() {
 		r.written[serviceName(s)] = s.Spec
@@ -191,13 +191,13 @@ func (r *localRun) Apply(ctx context.Context, options *skep.StackOptions) (*skep
 	kind := model.Invalid
 	switch exit := ExitStatus(err); {
 	case err == nil:
-		return response, nil
+		return deploy.Applied{Response: response}, nil
 	case exit == ExitConflict:
 		kind = model.Conflict
 	case exit == ExitUnavailable, exit == ExitTimeout, exit == ExitInterrupted, outcomeUnknown(err):
 		kind = model.Unavailable
 	}
-	return nil, model.Errorf(kind, "%s", r.conn.errorText(err))
+	return deploy.Applied{}, model.Errorf(kind, "%s", r.conn.errorText(err))
 }
 
 // Save implements deploy.Swarm. It stores only the outcome, on which the command's result does not depend.

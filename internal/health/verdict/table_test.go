@@ -52,12 +52,12 @@ func TestPauseStopsACountdownAndDoesNotRestartIt(t *testing.T) {
 	t.Parallel()
 	var c Timer
 	began := time.Unix(1e9, 0)
-	c.Advance(began, Facts{Row: ServerError})
-	if paused := c.Advance(began.Add(20*time.Second), Facts{Row: ServerError, Silent: true}); !paused.At.IsZero() {
+	c.Advance(began, LimitsOf(Facts{Row: ServerError}))
+	if paused := c.Advance(began.Add(20*time.Second), LimitsOf(Facts{Row: ServerError, Silent: true})); !paused.At.IsZero() {
 		t.Errorf("got the deadline %v during a pause", paused)
 	}
 	later := began.Add(time.Hour)
-	if left := c.Advance(later, Facts{Row: NoRoute, Busy: true}).At.Sub(later); left != 10*time.Second {
+	if left := c.Advance(later, LimitsOf(Facts{Row: NoRoute, Busy: true})).At.Sub(later); left != 10*time.Second {
 		t.Errorf("%v are left after the pause", left)
 	}
 }

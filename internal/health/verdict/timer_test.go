@@ -30,6 +30,12 @@ func TestLimits(t *testing.T) {
 		"work that holds nothing up":  {facts: verdict.Facts{Held: true, Starting: true, AtWork: "db"}, want: paused},
 		"a written limit and work":    {facts: verdict.Facts{Held: true, Row: verdict.ServerError, StartLimit: written, AtWork: "db"}, want: written.Length},
 		"a written limit, when ready": {facts: verdict.Facts{Row: verdict.ServerError, StartLimit: written}, want: errors},
+		"a guest may be starting":     {facts: verdict.Facts{Row: verdict.OtherPort, GuestMayStart: true}, want: start},
+		"a wrong port beside work":    {facts: verdict.Facts{Held: true, Row: verdict.OtherPort, OthersBusy: true}, want: start},
+		"a late task and work":        {facts: verdict.Facts{Held: true, Late: true, Row: verdict.OtherPort, Busy: true, AtWork: "db"}, want: errors},
+		"work after the timeout":      {facts: verdict.Facts{Row: verdict.BadGateway, Busy: true, AtWork: "db", OutOfTime: true}, want: errors},
+		"a first start and work":      {facts: verdict.Facts{Row: verdict.NoPort, FirstBoot: true, NotUpYet: true, AtWork: "db"}, want: time.Minute},
+		"500 before convergence":      {facts: verdict.Facts{Row: verdict.ServerError, Unconverged: true}, want: paused, reason: "a service has not converged"},
 		"a written limit and silence": {
 			facts: verdict.Facts{Held: true, Starting: true, StartLimit: written, Silent: true},
 			want:  paused, reason: "a node or the proxy is slow to respond",
@@ -43,7 +49,7 @@ func TestLimits(t *testing.T) {
 		if c.want == paused {
 			want = verdict.Deadline{Reason: c.reason}
 		}
-		if got := timer.Advance(now, c.facts); got != want {
+		if got := timer.Advance(now, verdict.LimitsOf(c.facts)); got != want {
 			t.Errorf("%s: got %v, want %v", name, got, want)
 		}
 	}
@@ -53,14 +59,14 @@ func TestWorkIsNamedOnceTheStartIsOverdue(t *testing.T) {
 	t.Parallel()
 	now := time.Unix(1e9, 0)
 	timer, facts := verdict.Timer{}, verdict.Facts{Held: true, Starting: true, StartLimit: verdict.Limit{Length: 5 * time.Minute}}
-	timer.Advance(now, facts)
+	timer.Advance(now, verdict.LimitsOf(facts))
 	facts.AtWork = "db"
-	timer.Advance(now.Add(time.Minute), facts)
-	if got := timer.Advance(now.Add(5*time.Minute), facts); got.Reason != "db is at work on its data" {
+	timer.Advance(now.Add(time.Minute), verdict.LimitsOf(facts))
+	if got := timer.Advance(now.Add(5*time.Minute), verdict.LimitsOf(facts)); got.Reason != "db is at work on its data" {
 		t.Errorf("got %v during the work", got)
 	}
 	facts.AtWork = ""
-	if got := timer.Advance(now.Add(time.Hour), facts); !got.At.Equal(now.Add(time.Hour + 4*time.Minute)) {
+	if got := timer.Advance(now.Add(time.Hour), verdict.LimitsOf(facts)); !got.At.Equal(now.Add(time.Hour + 4*time.Minute)) {
 		t.Errorf("got %v, want the four minutes that were left", got)
 	}
 }

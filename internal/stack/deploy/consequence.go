@@ -21,52 +21,73 @@ const (
 
 // consequenceOf is an ordered table: the first row that matches decides.
 func (r *Run) consequenceOf(c *siteCheck) consequence {
-	mayLackMigration := c.latest.Row == verdict.ServerError || c.latest.Row == verdict.NoPort
 	switch {
 	case c.worked:
 		return failsAndIsUndone
 	case r.byName[c.Service] == nil:
 		return onlyWarns
-	case mayLackMigration && !c.latest.HasWorked && !c.latest.Named:
+	case c.mayLackFirstMigration():
 		return notUpYet
 	}
 	return failsAndStays
 }
 
-// judgeSites ends the check, and stores its results. The sites that worked and have not passed stay in the record.
+func (c *siteCheck) mayLackFirstMigration() bool {
+	if c.latest.HasWorked || c.latest.Named {
+		return false
+	}
+	return c.latest.Row == verdict.ServerError || c.latest.Row == verdict.NoPort
+}
+
+// answersForSites reports whether a broken site stops the run. An undo has to finish, and a deploy that has changed
+// nothing has nothing to undo.
+func (r *Run) answersForSites() bool { return !r.isUndo() && changesAny(r.record) }
+
+// judgeSites ends the check. An undo that has spared services reverts those for a broken site, and checks again later.
 func (r *Run) judgeSites() {
 	checks := r.checks
-	r.checks, r.awaitsSites, r.record.FailingSites = nil, false, nil
-	newlyBroken := func(c *siteCheck) bool { return c.broken() && c.Failure != failedBefore }
+	r.checks = nil
+	r.checkMode = checkOff
+	r.record.FailingSites = nil
+	newlyBroken := func(c *siteCheck) bool { return c.broken() && historyOf(c.AwaitedSite) == workedAtStart }
 	if slices.ContainsFunc(checks, newlyBroken) && r.revertSpared() {
 		return
 	}
-	r.record.Sites, r.record.CheckedSites = nil, nil
-	r.record.SitesChecked, r.unsaved = true, true
-	var first *siteCheck // those that worked come first
-	for _, c := range checks {
-		if c.worked && (c.fails() || !c.final) {
-			r.record.Sites = append(r.record.Sites, c.AwaitedSite)
-		}
-		if c.final && c.latest.Site != nil && r.storeResult(c) == skep.CheckedSite_BROKEN {
-			first = cmp.Or(first, c)
-			r.markFailed(c)
-		}
-	}
+	first := r.storeResults(checks)
 	if first == nil {
 		return
 	}
-	name := responsibleFor(first.AwaitedSite)
+	failure := result{outcome: skep.StackDeploy_FAILED, cause: r.causeOf(first), service: responsibleFor(first.AwaitedSite)}
 	switch {
-	case r.undoes(), !r.changesAny():
-		r.setOutcome(skep.StackDeploy_FAILED, r.causeOf(first), name)
-	case first.worked:
-		r.stopFor(skep.StackDeploy_FAILED, r.causeOf(first), name)
+	case !r.answersForSites():
+		r.noteOutcome(siteBroken, failure)
+	case r.consequenceOf(first) == failsAndIsUndone:
+		r.stop(siteBroken, failure)
 	default:
-		r.record.Outcome, r.record.Cause, r.record.FailedService = skep.StackDeploy_FAILED, r.causeOf(first), name
-		r.describe(r.record, r.observedAt)
-		r.enter(skep.StackDeploy_ENDED)
+		r.stopWithoutUndo(siteBroken, failure)
 	}
+}
+
+// storeResults stores the verdicts, and returns the first site that fails the run, or nil. The sites that worked come
+// first. Those of them that have not passed stay in the record, for the undo and the next deploy.
+func (r *Run) storeResults(checks []*siteCheck) (first *siteCheck) {
+	r.record.SitesChecked = true
+	r.record.Sites = nil
+	r.record.CheckedSites = nil
+	for _, c := range checks {
+		passed := c.final && !c.fails()
+		if c.worked && !passed {
+			r.record.Sites = append(r.record.Sites, c.AwaitedSite)
+		}
+		if !c.final || c.latest.Site == nil {
+			continue
+		}
+		if r.storeResult(c) == skep.CheckedSite_BROKEN {
+			first = cmp.Or(first, c)
+			r.blameServices(c)
+		}
+	}
+	return first
 }
 
 // storeResult adds the verdict on a site to the record. Only admins may learn about the sites of other stacks.
@@ -95,19 +116,21 @@ func (r *Run) storeResult(c *siteCheck) skep.CheckedSite_Result {
 	default:
 		note = "a site of another stack " + result.Text
 	}
-	printed := r.record.Options.GetUp() && !c.Foreign
-	if result.Result == skep.CheckedSite_NOT_CHECKED && !printed && !slices.Contains(r.record.Notes, note) {
+	listedByUp := r.record.Options.GetUp() && !c.Foreign
+	needsNote := result.Result == skep.CheckedSite_NOT_CHECKED && !listedByUp
+	if needsNote && !slices.Contains(r.record.Notes, note) {
 		r.record.Notes = append(r.record.Notes, note)
 	}
 	return result.Result
 }
 
-func (r *Run) markFailed(c *siteCheck) {
+// blameServices fails the service of a broken site. If that is unchanged, it marks the changed ones whose logs to show.
+func (r *Run) blameServices(c *siteCheck) {
 	s := r.byName[responsibleFor(c.AwaitedSite)] // nil if an undo does not write it
-	if s == nil || s.Failed {
+	if s == nil || s.state() == stateFailed {
 		return
 	}
-	s.Failed, s.Finished, s.Text = true, false, "has a site that does not work"
+	s.markFailed("has a site that does not work")
 	if !s.Changed {
 		for _, suspect := range r.suspects(c.AwaitedSite) {
 			suspect.Suspected = true
@@ -125,12 +148,12 @@ func (r *Run) causeOf(c *siteCheck) string {
 	}
 	next := cmp.Or(c.latest.Advice, "see 'swarmctl service logs "+c.Service+"'")
 	behind := r.behind(c.Service)
-	i := slices.IndexFunc(behind, func(name string) bool { return r.byName[name] != nil && r.byName[name].Changed })
+	i := slices.IndexFunc(behind, func(name string) bool { return ServiceOf(r.record, name).GetChanged() })
 	if i > 0 && c.latest.Row != verdict.Unexpected {
 		next = fmt.Sprintf("see 'swarmctl service logs %s', because this deploy changed that dependency", behind[i])
 	}
 	cause := fmt.Sprintf("%s %s\nNext: %s; %s.", c.latest.Name, c.latest.Site.Text, next, verdict.TurnOff)
-	if s := r.byName[c.Service]; c.latest.Avoidable && s != nil && s.Changed {
+	if c.latest.Avoidable && ServiceOf(r.record, c.Service).GetChanged() {
 		cause += "\n" + verdict.UseStartFirst
 	}
 	return cause

@@ -29,7 +29,7 @@ func Details(d *skep.StackDeploy, tasksOf func(serviceID string) []*api.Task, re
 			continue
 		}
 		tasks := tasksOf(s.Id)
-		for _, id := range s.WorkingClients {
+		for _, id := range WorkingGuests(s) {
 			tasks = append(tasks, slices.DeleteFunc(tasksOf(id), func(t *api.Task) bool { return t.Id != taskID })...)
 		}
 		if t := converge.FailedTask(tasks, taskID, s.WrittenAt.AsTime()); t != nil && detailed < maxDetailed {

@@ -22,7 +22,7 @@ func TestCheckAheadCountsOnlyIfItPassesAndTheTaskStays(t *testing.T) {
 	} {
 		tryWithEachLeaderChange(t, name, []member{{name: "web"}}, func(r *trial) {
 			r.setTimeout(time.Hour)
-			r.expectSites([]*skep.AwaitedSite{{Service: "web"}}, nil)
+			ExpectSites(r.record, []*skep.AwaitedSite{{Service: "web"}}, nil)
 			step := func(state skep.ServiceConvergence_State, upToDate uint64) {
 				r.now = r.now.Add(time.Minute)
 				r.members["web"] = member{status: &skep.ServiceConvergence{State: state, Desired: 1, UpToDate: upToDate}}

@@ -17,43 +17,50 @@ const namePatience = time.Minute
 
 // lacksName reports whether s is a project's service that is on its way to its first running task.
 func (s *service) lacksName() bool {
-	if !state.FromCompose(s.declared.Spec) || !s.watched() || s.job() || s.stalled() {
+	if !state.FromCompose(s.declared.Spec) || s.job() {
+		return false
+	}
+	if !s.state().watched() || s.state() == stateStalled {
 		return false
 	}
 	return s.status.GetDesired() > 0 && s.status.Running+s.status.Completed == 0
 }
 
-// observeName times the wait for the name of s, from the start of its container.
-func (s *service) observeName(now time.Time) {
-	if s.startingSince.IsZero() && s.status.GetStarting() > 0 {
-		s.startingSince = now
-	}
-	s.nameOverdue = !s.startingSince.IsZero() && now.Sub(s.startingSince).Abs() >= namePatience
+// nameOverdue reports whether the container of s has been starting for namePatience.
+func (r *Run) nameOverdue(s *service) bool {
+	return !s.startingSince.IsZero() && r.now.Sub(s.startingSince).Abs() >= namePatience
 }
 
 // unresolved returns a plain dependency of s whose name does not resolve yet, or nil.
 func (r *Run) unresolved(s *service) *skep.StackDependency {
 	for _, d := range s.declared.DependsOn {
-		if other := r.byName[d.Service]; other != nil && d.Condition == conditionStarted && other.lacksName() {
+		other := r.byName[d.Service]
+		if other == nil || d.Condition != conditionStarted {
+			continue
+		}
+		if other.lacksName() {
 			return d
 		}
 	}
 	return nil
 }
 
-// excuse reports whether a missing name may explain the exits of s. The run then restarts s once the name resolves,
-// because its update may have been paused or rolled back. failure may be nil.
-func (r *Run) excuse(s *service, failure *converge.Failure) bool {
-	if !s.watched() || s.status == nil {
+// excuseMissingName keeps the exits of s from counting as a failure, if a missing name may explain them. The run
+// restarts s once the name resolves, because its update may have been paused or rolled back.
+func (r *Run) excuseMissingName(s *service) {
+	if s.hasExited() && r.unresolved(s) != nil {
+		s.excuseExit()
+	}
+	if s.state() == stateExitedEarly {
+		s.progress = converge.Progress{Text: "has exited, and is restarted once its dependencies run"}
+	}
+}
+
+// hasExited reports whether a task of s has exited since the run wrote it.
+func (s *service) hasExited() bool {
+	if !s.state().watched() || s.status == nil {
 		return false
 	}
 	rollsBack := s.status.Update.GetState() == api.UpdateStatus_ROLLBACK_STARTED && !s.ExpectsRollback
-	exited := failure != nil || s.status.Restarts > 0 || rollsBack
-	if exited && !s.ExitedEarly && r.unresolved(s) != nil {
-		s.ExitedEarly, r.unsaved = true, true
-	}
-	if s.ExitedEarly {
-		s.progress = converge.Progress{Text: "has exited, and is restarted once its dependencies run"}
-	}
-	return s.ExitedEarly
+	return s.failure != nil || s.status.Restarts > 0 || rollsBack
 }

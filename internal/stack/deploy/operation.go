@@ -21,6 +21,32 @@ type Member struct {
 	Status *skep.ServiceConvergence
 }
 
+// hasCompleted reports whether m has done its work, so that there is nothing to stop or start.
+func (m Member) hasCompleted() bool {
+	if state.Scheduled(m.Spec) || state.StackStopped(m.Spec) {
+		return false
+	}
+	return m.Status.Completed > 0 && m.Status.Completed >= m.Status.Desired
+}
+
+// runsOnce reports whether only a deploy may run m.
+func (m Member) runsOnce(order Dependencies) bool {
+	if state.Scheduled(m.Spec) {
+		return false
+	}
+	return model.Job(m.Spec) || order.awaitCompletion(m.Spec.Annotations.Name)
+}
+
+func (m Member) needsNewTasks(operation skep.StackDeploy_Operation) bool {
+	switch {
+	case operation == skep.StackDeploy_STOP, state.Scheduled(m.Spec):
+		return false
+	case m.Status.GivenUp > 0:
+		return true
+	}
+	return operation == skep.StackDeploy_RESTART && !state.StackStopped(m.Spec)
+}
+
 // Dependencies holds the depends_on of each service by name.
 type Dependencies map[string][]*skep.StackDependency
 
@@ -28,20 +54,18 @@ type Dependencies map[string][]*skep.StackDependency
 func PlanOperation(operation skep.StackDeploy_Operation, members []Member, order Dependencies) (services []*skep.StackService, warnings []string) {
 	stops, byName := operation == skep.StackDeploy_STOP, map[string]*skep.StackService{}
 	for _, m := range members {
-		name, stopped, scheduled := m.Spec.Annotations.Name, state.StackStopped(m.Spec), state.Scheduled(m.Spec)
-		completed := m.Status.Completed > 0 && m.Status.Completed >= m.Status.Desired
-		if completed && !scheduled && !stopped {
+		name := m.Spec.Annotations.Name
+		if m.hasCompleted() {
 			continue
 		}
-		if runsOnce := !scheduled && (model.Job(m.Spec) || order.awaitCompletion(name)); runsOnce && !stops {
-			if stopped {
+		if !stops && m.runsOnce(order) {
+			if state.StackStopped(m.Spec) {
 				warnings = append(warnings, name+" had not completed when the stack was stopped; deploy the stack to run it")
 			}
 			continue
 		}
 		spec := proto.CloneOf(state.WithStackStopped(m.Spec, stops))
-		restarts := operation == skep.StackDeploy_RESTART && !stopped
-		if needsNewTasks := restarts || m.Status.GivenUp > 0; needsNewTasks && !stops && !scheduled {
+		if m.needsNewTasks(operation) {
 			spec.Task.ForceUpdate++
 		}
 		byName[name] = &skep.StackService{Spec: spec}

@@ -5,11 +5,12 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"skep/api/skep"
+	"skep/internal/health/verdict"
 	"skep/internal/state"
 	"skep/internal/workload/converge"
 )
@@ -17,56 +18,119 @@ import (
 // maxProgressBytes limits the texts about all services, because a record must fit in a raft entry.
 const maxProgressBytes = 256 << 10
 
-// Report returns a copy of the record with the progress of each service.
+// Report returns a copy of the record with the present deadline, and the progress of each service.
 func (r *Run) Report() *skep.StackDeploy {
 	report := proto.CloneOf(r.record)
 	if !Decided(report) {
-		r.describe(report, r.observedAt)
+		report.Deadline = timestamppb.New(r.deadline)
+		r.describe(report)
 	}
 	return report
 }
 
-// describe fills in the progress of the services of d, which is the record or a copy.
-func (r *Run) describe(d *skep.StackDeploy, now time.Time) {
+// describe fills in the progress of the services of d, which is a copy of the record, or the record as the run concludes.
+func (r *Run) describe(d *skep.StackDeploy) {
 	limit := maxProgressBytes / 2 / max(len(r.services), 1)
 	for i, s := range r.services {
 		out := d.Services[i]
-		out.Finished, out.Reason, out.Ready = s.settled(), clip(s.status.GetReason(), limit), false
-		if out.Finished && out.Reason == "" && !state.Scheduled(s.declared.Spec) {
-			out.Reason = converge.Unreached(s.status)
-		}
-		if out.Finished && !s.declared.AwaitedToComplete {
-			out.Reason = cmp.Or(converge.Exited(s.declared.Spec, s.status), out.Reason)
-		}
-		out.Wait = nil
-		if w := s.status.GetWait(); w != nil && !s.Failed {
-			out.Wait = &skep.Wait{TaskId: w.TaskId, Deadline: w.Deadline}
-		}
-		text := s.progress.Text
-		switch unmet := r.unmet(s); {
-		case s.Failed:
-			text = s.Text
-		case slices.Contains(r.record.AtWork, s.Name):
-			text, out.Finished = "is at work on its data, so the undo waits", false
-		case r.checkOf(s) != nil:
-			text, out.Wait = r.siteProgress(r.checkOf(s))
-			out.Finished = false
-		case s.Spared:
-			text = "keeps its new image"
-		case s.Written:
-		case unmet != nil && unmet == r.unresolved(s) && r.byName[unmet.Service].status.Starting > 0:
-			text = "waits up to a minute for the name of " + unmet.Service + ", which resolves once that service is healthy"
-		case unmet != nil && (!r.writesAll() || !r.expired(now)):
-			text = fmt.Sprintf("waits for %s (%s)", unmet.Service, unmet.Condition)
-		case s.predecessor == Pulling:
-			text = "waits for its image to be pulled"
-		case s.predecessor != "":
-			text = "waits for " + s.predecessor + " to stop"
-		default:
-			text, out.Ready = "is ready to be deployed", true
-		}
-		out.Text = clip(text, limit)
+		out.Reason = s.reason(limit)
+		r.describeService(s, out)
+		out.Text = clip(out.Text, limit)
 	}
+}
+
+// reason returns why s has not converged, or else a warning about it.
+func (s *service) reason(limit int) string {
+	reason := clip(s.status.GetReason(), limit)
+	if !s.state().succeeded() {
+		return reason
+	}
+	if reason == "" && !state.Scheduled(s.declared.Spec) {
+		reason = converge.Unreached(s.status)
+	}
+	if s.declared.AwaitedToComplete {
+		return reason
+	}
+	return cmp.Or(converge.Exited(s.declared.Spec, s.status), reason)
+}
+
+func (r *Run) describeService(s *service, out *skep.DeployedService) {
+	out.Finished, out.Ready, out.Wait = false, false, nil
+	if s.state() == stateFailed {
+		return // it has its text
+	}
+	if w := s.status.GetWait(); w != nil {
+		out.Wait = &skep.Wait{TaskId: w.TaskId, Deadline: w.Deadline}
+	}
+	check := r.shownCheck(s)
+	switch {
+	case slices.Contains(r.record.AtWork, s.Name):
+		out.Text = "is at work on its data, so the undo waits"
+	case check != nil:
+		out.Text, out.Wait = check.progress()
+	case s.state().unwritten():
+		out.Text = r.whyUnwritten(s)
+		if out.Text == "" {
+			out.Text, out.Ready = "is ready to be deployed", true
+		}
+	case s.state() == stateSpared:
+		out.Text, out.Finished = "keeps its new image", true
+	default:
+		out.Text, out.Finished = s.progress.Text, s.state().succeeded()
+	}
+}
+
+// whyUnwritten says what the write of s waits for, or returns "".
+func (r *Run) whyUnwritten(s *service) string {
+	if d := r.awaitedDependency(s); d != nil {
+		if d == r.unresolved(s) && r.byName[d.Service].status.Starting > 0 {
+			return "waits up to a minute for the name of " + d.Service + ", which resolves once that service is healthy"
+		}
+		return fmt.Sprintf("waits for %s (%s)", d.Service, d.Condition)
+	}
+	switch {
+	case s.state() != stateBlocked:
+		return ""
+	case s.obstacle.predecessor == "":
+		return "waits for its image to be pulled"
+	}
+	return "waits for " + s.obstacle.predecessor + " to stop"
+}
+
+// shownCheck returns the check that the progress of s shows, or nil. An undo may lack the site's own service.
+func (r *Run) shownCheck(s *service) (worst *siteCheck) {
+	if r.checkMode != checkDue {
+		return nil
+	}
+	for _, c := range r.openChecks() {
+		if s != cmp.Or(r.byName[responsibleFor(c.AwaitedSite)], r.services[0]) {
+			continue
+		}
+		if worst == nil || c.latest.Row > worst.latest.Row {
+			worst = c
+		}
+	}
+	return worst
+}
+
+func (c *siteCheck) progress() (string, *skep.Wait) {
+	text := "waits for its site to answer"
+	switch {
+	case c.latest.Row == verdict.NewMaintenance:
+		return text + "; " + c.latest.Seen() + ", which passes as a maintenance page after a minute", nil
+	case c.awaitsCertificate():
+		return "waits up to a minute for the certificate of its site", nil
+	case !c.fails():
+		return text, nil
+	case c.Foreign:
+		text = "waits for a site of another stack to answer"
+	default:
+		text += "; " + c.latest.Cause
+	}
+	if c.deadline.Reason != "" {
+		return text + "; " + c.deadline.Reason, nil
+	}
+	return text, &skep.Wait{Deadline: timestamppb.New(c.deadline.At)}
 }
 
 func clip(text string, limit int) string {

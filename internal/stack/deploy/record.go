@@ -34,11 +34,12 @@ func NewRecord(id string, files Files, options *skep.DeployOptions, plan *skep.S
 	}
 	planned := map[string]*skep.StackChange{}
 	for _, c := range plan.Changes {
-		switch {
-		case c.Kind != store.KindService.String():
-		case c.Action == skep.StackChange_REMOVE:
+		if c.Kind != store.KindService.String() {
+			continue
+		}
+		if c.Action == skep.StackChange_REMOVE {
 			d.Unpruned[c.Name] = c.Revision
-		default:
+		} else {
 			planned[c.Name] = c
 		}
 	}
@@ -84,10 +85,26 @@ func Covers(d *skep.StackDeploy, plan *skep.StackPlan) bool {
 			pending[s.Name] = s.Revision
 		}
 	}
-	return !slices.ContainsFunc(plan.Changes, func(c *skep.StackChange) bool {
-		revision, isPending := pending[c.Name]
-		return c.Kind == store.KindService.String() && Changes(c) && (!isPending || revision != c.Revision)
-	})
+	for _, c := range plan.Changes {
+		if c.Kind != store.KindService.String() || !Changes(c) {
+			continue
+		}
+		if revision, isPending := pending[c.Name]; !isPending || revision != c.Revision {
+			return false
+		}
+	}
+	return true
+}
+
+// Inherit makes the services that superseded deploys have written part of the new deploy d.
+func Inherit(d *skep.StackDeploy, names []string) {
+	d.Inherited = slices.Clone(names)
+	for _, name := range names {
+		if s := ServiceOf(d, name); s != nil {
+			s.Changed = true
+			s.Rerouted = true
+		}
+	}
 }
 
 // Touched returns the services that d has changed or removed, is going to, or has inherited.

@@ -133,12 +133,12 @@ func TestConditionsOfADependency(t *testing.T) {
 		"stable but not completed":    {condition: conditionCompleted, status: &skep.ServiceConvergence{Desired: 1, UpToDate: 1}, reached: true},
 		"completed":                   {condition: conditionCompleted, status: &skep.ServiceConvergence{Desired: 1, Completed: 1}, reached: true, want: true},
 	} {
-		s := &service{declared: &skep.StackService{Spec: specOf("db", "db", 1)}, status: test.status}
-		s.progress.Reached = test.reached
+		s := &service{DeployedService: &skep.DeployedService{}, declared: &skep.StackService{Spec: specOf("db", "db", 1)}}
+		s.status, s.progress.Reached = test.status, test.reached
 		if test.healthCheck {
 			s.declared.Spec.Task.GetContainer().Healthcheck = &api.HealthConfig{Test: []string{"CMD", "check"}}
 		}
-		if got := s.meets(test.condition); got != test.want {
+		if got := new(Run).meets(s, test.condition); got != test.want {
 			t.Errorf("%s: got %t", name, got)
 		}
 	}

@@ -11,108 +11,97 @@ import (
 	"skep/model"
 )
 
-// The conditions of depends_on. Any other waits until the service has converged.
-const (
-	conditionStarted   = "service_started"
-	conditionCompleted = "service_completed_successfully"
-)
-
-// service is one service of a run.
+// service is one service of a run. Rules ask for its [service.state], and only the methods in this file change the
+// stored fields from which that is derived.
 type service struct {
 	*skep.DeployedService
 	declared *skep.StackService
-	// unwatched is set for the jobs and one-shot services of a rollback, which do not run.
-	unwatched bool
-	clients   []*client
+	// neverRuns is set for the jobs and one-shot services of a rollback, which are written but not run.
+	neverRuns bool
+	guests    []*guest
 
-	// predecessor is a removed service that still held one of its volumes or ports at lastAttempt, or Pulling.
+	// obstacle is why the last attempt to write it had to wait, or nil.
+	obstacle *obstacle
+	// waits has the wait of each started task, whether or not it is written.
+	waits []state.Wait
+	// watch is empty until it is written and has been observed.
+	watch
+}
+
+// obstacle is what keeps a service from being written, although its dependencies are met.
+type obstacle struct {
+	// predecessor is a removed service that still holds one of its volumes or ports. If it is "", a node is pulling its image.
 	predecessor string
-	lastAttempt time.Time
+	metAt       time.Time
+}
 
-	// These are set once it is written and has been observed.
-	waiter   *converge.Waiter
+// watch is what a run has observed of a service since it last wrote it.
+type watch struct {
+	waiter *converge.Waiter
+	// status is nil if the service no longer exists.
 	status   *skep.ServiceConvergence
 	progress converge.Progress
-	// failing is set if its latest status is a failure.
-	failing bool
-	// awaitedClient is the status of a client that has yet to converge after s did, or nil.
-	awaitedClient *skep.ServiceConvergence
-	// tasks has the wait of each started task.
-	tasks    []state.Wait
-	handover Handover
-	// startingSince is when a task was first seen starting. nameOverdue is set namePatience later.
+	// failure is set if its latest status, or that of awaitedGuest, is a failure.
+	failure *converge.Failure
+	// awaitedGuest is the status of a guest that has yet to converge after the service did, or nil.
+	awaitedGuest *skep.ServiceConvergence
+	handover     Handover
+	// startingSince is when a task was first seen starting.
 	startingSince time.Time
-	nameOverdue   bool
+}
+
+// markWritten begins the wait for a service that was just written, for the first time or again.
+func (s *service) markWritten(written *api.Service) {
+	s.Written = true
+	s.Id = written.Id
+	s.WrittenAt = written.GetMeta().GetUpdatedAt()
+	s.ExpectsRollback = converge.ExpectsRollback(written)
+	s.ExitedEarly = false
+	s.obstacle = nil
+	s.waiter = nil
+}
+
+// block makes the next attempt to write s wait a moment.
+func (s *service) block(predecessor string, now time.Time) {
+	s.obstacle = &obstacle{predecessor: predecessor, metAt: now}
+}
+
+// skip ends the run's interest in s, without a failure.
+func (s *service) skip() {
+	s.Written = true
+	s.Id = ""
+	s.obstacle = nil
+}
+
+// excuseExit has s written again once the names of its dependencies resolve.
+func (s *service) excuseExit() { s.ExitedEarly = true }
+
+func (s *service) withdrawExcuse() { s.ExitedEarly = false }
+
+// markFailed gives up on s. summary completes a sentence that begins with its name.
+func (s *service) markFailed(summary string) {
+	s.Failed = true
+	s.Text = summary
+	s.obstacle = nil
+}
+
+// stopSparing has an undo write s after all.
+func (s *service) stopSparing() { s.Spared = false }
+
+// scheduleRestart makes s pending again, so that an undo gives it new tasks.
+func (r *Run) scheduleRestart(s *service) {
+	s.Written = false
+	s.Id = ""
+	s.Rerun = true
+	s.Retried = true
+	s.NeedsRoom = len(r.record.Unpruned) > 0 // a service that the undo removes may be in its way
+	s.watch = watch{}
 }
 
 func (s *service) job() bool { return model.Job(s.declared.Spec) }
 
-// stablePeriod returns how long the new tasks of s must stay up. Those of an existing service are also monitored by
-// its update.
-func (s *service) stablePeriod(options *skep.DeployOptions) time.Duration {
-	stable := options.GetStable().AsDuration()
-	if s.Action != skep.StackChange_CREATE || !options.GetMonitorNewServices() {
-		return stable
-	}
-	return max(stable, model.UpdateRules(&api.Service{Spec: s.declared.Spec}).GetMonitor().AsDuration())
-}
+// runsOnce reports whether s is a job, or a one-shot service such as a migration.
+func (s *service) runsOnce() bool { return s.job() || s.declared.AwaitedToComplete }
 
-// watched reports whether the run follows the status of s.
-func (s *service) watched() bool { return s.Id != "" && !s.Failed }
-
-// done reports whether there is nothing more to write or to wait for.
-func (s *service) done() bool { return s.Failed || s.settled() }
-
-// settled reports whether s has converged with its clients and, if another service waits for that, completed.
-func (s *service) settled() bool {
-	if s.Failed || s.Id == "" {
-		return !s.Failed && (s.Written || s.Spared)
-	}
-	converged := s.progress.Reached && s.awaitedClient == nil
-	return converged && (!s.declared.AwaitedToComplete || s.meets(conditionCompleted))
-}
-
-func (s *service) meets(condition string) bool {
-	if s.status == nil {
-		return false
-	}
-	if s.waits(onlyForAnswer) && condition != conditionCompleted && condition != conditionStopped {
-		return true // a good answer may need the dependent service, such as a migration
-	}
-	switch condition {
-	case conditionCompleted:
-		return s.progress.Reached && s.status.Completed >= s.status.Desired
-	case conditionStarted:
-		if s.lacksName() {
-			return s.nameOverdue
-		}
-		started := s.status.UpToDate + s.status.Completed
-		if converge.HasHealthCheck(s.declared.Spec) {
-			started += s.status.Starting // such a task is not reported running until it is healthy
-		}
-		return started >= s.status.Desired || s.job() && started > 0
-	default:
-		return s.progress.Reached
-	}
-}
-
-// stalled reports whether s cannot make progress until something changes in the swarm.
-func (s *service) stalled() bool {
-	freesResourcesSoon := (s.job() && s.status.GetRunning() > 0) || s.progress.Delayed
-	return s.status.GetState() == skep.ServiceConvergence_STALLED && s.status.Starting == 0 && !freesResourcesSoon
-}
-
-// startsAfter reports whether the tasks of s wait for a dependency themselves, because they use its network. If the
-// deploy waited too, an old version of s would follow the dependency's new task, only to be replaced.
-func (s *service) startsAfter(d *skep.StackDependency) bool {
-	return d.Condition != conditionStopped && d.Service == state.HostSettingsOf(s.declared.Spec.GetTask()).NetworkOf
-}
-
-// requires reports whether s cannot be written without the named service.
-func (s *service) requires(name string) bool {
-	return slices.ContainsFunc(s.declared.DependsOn, func(d *skep.StackDependency) bool { return d.Service == name && !d.Optional })
-}
-
-func (s *service) dependsOn(name string) bool {
-	return slices.ContainsFunc(s.declared.DependsOn, func(d *skep.StackDependency) bool { return d.Service == name })
-}
+// anyTask reports whether a started task of s has a wait of some kind.
+func (s *service) anyTask(is func(state.Wait) bool) bool { return slices.ContainsFunc(s.waits, is) }

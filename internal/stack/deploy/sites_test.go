@@ -31,9 +31,9 @@ func TestSiteDecidesAnAtomicDeploy(t *testing.T) {
 		tryWithEachLeaderChange(t, name, members, func(r *trial) {
 			sites := []*skep.AwaitedSite{{Service: "web", Host: "shop.example"}}
 			if test.owed {
-				r.expectSites(nil, sites)
+				ExpectSites(r.record, nil, sites)
 			} else {
-				r.expectSites(sites, nil)
+				ExpectSites(r.record, sites, nil)
 			}
 			r.answer(test.verdict)
 			r.runFor(timeout)
@@ -98,7 +98,7 @@ func TestConsequenceOfASite(t *testing.T) {
 			r.record.Options.Up, r.present = true, []*skep.AwaitedSite{{Service: c.service}}
 			r.setTimeout(time.Hour)
 			if c.worked {
-				r.expectSites(r.present, nil)
+				ExpectSites(r.record, r.present, nil)
 			}
 			second := 0
 			for ; second < 1000; second += int(tick.Seconds()) {
@@ -124,7 +124,7 @@ func TestUpWaitsForTheCertificateOfAChangedHost(t *testing.T) {
 	for name, newHost := range map[string]bool{"a new host": true, "the same host": false} {
 		tryWithEachLeaderChange(t, name, []member{{name: "web", state: converged}}, func(r *trial) {
 			r.record.Options.Up = true
-			r.expectSites([]*skep.AwaitedSite{{Service: "web", NewHost: newHost}}, nil)
+			ExpectSites(r.record, []*skep.AwaitedSite{{Service: "web", NewHost: newHost}}, nil)
 			r.sight = func() verdict.Sighting {
 				return verdict.Sighting{Finding: verdict.Finding{Row: verdict.Works}, Site: &skep.CheckedSite{}, CertificateOrdered: true}
 			}
@@ -139,7 +139,7 @@ func TestVerdictOnSitesIsStored(t *testing.T) {
 	t.Parallel()
 	tryWithEachLeaderChange(t, "a site that passes", []member{{name: "web", state: converged}}, func(r *trial) {
 		r.record.Options.Up, r.present = true, []*skep.AwaitedSite{{Service: "web"}}
-		r.expectSites(r.present, nil)
+		ExpectSites(r.record, r.present, nil)
 		r.answer(verdict.Works)
 		r.step()
 		r.check(r.stored.SitesChecked && len(r.stored.CheckedSites) == 1, "the stored record lacks the verdict")
@@ -150,11 +150,11 @@ func TestFormerServiceOfASiteIsPrunedBeforeItsCheck(t *testing.T) {
 	t.Parallel()
 	tryWithEachLeaderChange(t, "a rename", []member{{name: "web", state: converged}}, func(r *trial) {
 		r.record.Unpruned["old"] = "1"
-		r.expectSites([]*skep.AwaitedSite{{Service: "web", FormerService: "old"}}, nil)
+		ExpectSites(r.record, []*skep.AwaitedSite{{Service: "web", FormerService: "old"}}, nil)
 		r.step()
 		r.step()
 		r.expectWrites("web, prune")
-		r.check(r.reroutedAt().Equal(r.now), "the check would not wait for Traefik to drop the old route")
+		r.check(r.request.ReroutedAt.Equal(r.now), "the check would not wait for Traefik to drop the old route")
 	})
 }
 
@@ -171,7 +171,7 @@ func TestLogIsThatOfTheChangedService(t *testing.T) {
 		c.web.name, c.web.state = "web", converged
 		members := []member{{name: "app", state: converged}, {name: "worker", state: converged}, c.web}
 		tryWithEachLeaderChange(t, name, members, func(r *trial) {
-			r.expectSites([]*skep.AwaitedSite{{Service: "web"}}, nil)
+			ExpectSites(r.record, []*skep.AwaitedSite{{Service: "web"}}, nil)
 			r.answer(verdict.BadGateway)
 			r.step()
 			got := r.run.Troubled()

@@ -9,23 +9,19 @@ import (
 // suspects returns the changed services that can make a site fail, the nearest first. Many files lack the depends_on
 // that would say which, so without one it returns all.
 func (r *Run) suspects(st *skep.AwaitedSite) (found []*service) {
-	isSuspect := func(s *service) bool {
-		if s == nil || s.Id == "" {
-			return false
-		}
-		runsOnce := s.job() || s.declared.AwaitedToComplete
-		return s.Changed && !runsOnce
-	}
 	for _, name := range r.behind(responsibleFor(st)) {
-		if s := r.byName[name]; isSuspect(s) {
+		if s := r.byName[name]; s != nil && s.runsNewVersion() {
 			found = append(found, s)
 		}
 	}
-	if len(found) == 0 {
-		found = slices.DeleteFunc(slices.Clone(r.services), func(s *service) bool { return !isSuspect(s) })
+	if len(found) > 0 {
+		return found
 	}
-	return found
+	return slices.DeleteFunc(slices.Clone(r.services), func(s *service) bool { return !s.runsNewVersion() })
 }
+
+// runsNewVersion reports whether the run has given a lasting service a new version, which may have failed since.
+func (s *service) runsNewVersion() bool { return s.Changed && s.Id != "" && !s.runsOnce() }
 
 // Troubled names the services whose log may say what the run waits for: those with a task that is not ready, and
 // those behind a site that fails.
@@ -35,12 +31,12 @@ func (r *Run) Troubled() (names []string) {
 	}
 	var found []*service
 	for _, s := range r.services {
-		if s.watched() && s.status.GetWait().GetTaskId() != "" {
+		if s.state().watched() && s.status.GetWait().GetTaskId() != "" {
 			found = append(found, s)
 		}
 	}
 	for _, c := range r.openChecks() {
-		if !r.awaitsSites || !c.fails() {
+		if r.checkMode != checkDue || !c.fails() {
 			continue
 		}
 		found = append(found, r.suspects(c.AwaitedSite)...)

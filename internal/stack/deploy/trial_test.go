@@ -60,6 +60,7 @@ type trial struct {
 	// present holds the sites that the stack has. sight returns what each site answers, and is nil if none does.
 	present []*skep.AwaitedSite
 	sight   func() verdict.Sighting
+	request SiteRequest
 	// refusal is the error of every write.
 	refusal error
 
@@ -167,6 +168,17 @@ func (r *trial) runFor(limit time.Duration) (passed time.Duration) {
 	return passed
 }
 
+// step takes the steps that are due. The run advances twice, so that it gets the sightings that it requests.
+func (r *trial) step() {
+	r.lead(func() error {
+		now := func() time.Time { return r.now }
+		if err := r.run.Advance(r.t.Context(), r, now); err != nil {
+			return err
+		}
+		return r.run.Advance(r.t.Context(), r, now)
+	})
+}
+
 func (r *trial) cancel() {
 	r.lead(func() error {
 		r.run.Cancel("a user has cancelled it")
@@ -179,11 +191,11 @@ func (r *trial) cancel() {
 func (r *trial) lead(action func() error) {
 	if r.run == nil {
 		r.stored = proto.CloneOf(r.record)
-		r.resume()
+		r.run = Resume(r.record, r.files, Takeover{At: r.now})
 	}
 	for action() != nil {
-		r.record, r.steps = proto.CloneOf(r.stored), r.steps[:r.storedSteps]
-		r.resume()
+		r.record, r.steps, r.request = proto.CloneOf(r.stored), r.steps[:r.storedSteps], SiteRequest{}
+		r.run = Resume(r.record, r.files, Takeover{At: r.now})
 	}
 }
 
@@ -250,46 +262,31 @@ func (r *trial) Save(_ context.Context, record *skep.StackDeploy) error {
 	return nil
 }
 
-func (r *trial) resume() {
-	r.run = Resume(r.record, r.files)
-	r.run.Extend(r.now)
-}
-
-func (r *trial) expectSites(working, owed []*skep.AwaitedSite) {
-	Resume(r.record, r.files).ExpectSites(working, owed)
-}
-
-// step takes the steps that are due, with one check of the sites.
-func (r *trial) step() {
-	r.lead(func() error {
-		now := func() time.Time { return r.now }
-		r.run.NoteWaits(r.waits)
-		r.run.NoteHandovers(func(string) Handover { return r.handover })
-		if err := r.run.Advance(r.t.Context(), r, now); err != nil {
-			return err
+func (r *trial) Observe(_ context.Context, ids []string) (Observation, error) {
+	o := Observation{
+		Statuses: r.statuses(ids), Waits: r.waits, Handovers: map[string]Handover{}, Sightings: map[*skep.AwaitedSite]verdict.Sighting{},
+		PresentSites: func() []*skep.AwaitedSite { return r.present },
+	}
+	for _, id := range ids {
+		o.Handovers[id] = r.handover
+	}
+	if r.sight != nil {
+		for _, st := range r.request.Sites {
+			o.Sightings[st] = r.sight()
 		}
-		if !r.run.AwaitsSites() && !r.run.ChecksAhead() {
-			r.run.PauseChecks(r.now)
-		} else if sites := r.run.SitesToCheck(r.present); r.sight != nil {
-			r.run.NoteSightings(r.now, slices.Repeat([]verdict.Sighting{r.sight()}, len(sites)))
-		}
-		r.run.NoteHandovers(func(string) Handover { return r.handover })
-		return r.run.Advance(r.t.Context(), r, now)
-	})
+	}
+	r.request = SiteRequest{}
+	return o, r.call()
 }
 
-func (r *trial) Statuses(_ context.Context, ids []string) (map[string]*skep.ServiceConvergence, error) {
-	return r.statuses(ids), r.call()
-}
-
-func (r *trial) Apply(_ context.Context, options *skep.StackOptions) (*skep.ApplyStackResponse, error) {
+func (r *trial) Apply(_ context.Context, options *skep.StackOptions) (Applied, error) {
 	if err := r.call(); err != nil {
-		return nil, err
+		return Applied{}, err
 	}
 	if r.refusal != nil {
-		return nil, r.refusal
+		return Applied{}, r.refusal
 	}
-	return r.write(options), nil
+	return Applied{Response: r.write(options)}, nil
 }
 
-func (r *trial) reroutedAt() time.Time { return r.run.ReroutedAt() }
+func (r *trial) RequestSites(_ context.Context, request SiteRequest) { r.request = request }

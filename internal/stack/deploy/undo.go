@@ -39,12 +39,19 @@ func (o Observed) WorkingSpec() *api.ServiceSpec {
 	}
 	crashes := o.Status.GetState() == skep.ServiceConvergence_FAILED && !o.Released()
 	broken := o.Unproven || o.BreaksSite || crashes
-	previous := o.Service.GetPreviousSpec()
-	sameStack := previous.GetAnnotations().GetLabels()[model.StackLabel] == o.Service.GetSpec().GetAnnotations().GetLabels()[model.StackLabel]
-	if broken && previous != nil && sameStack && !o.PreviousForbidden {
-		return state.WithStackStopped(previous, state.StackStopped(o.Service.Spec))
+	if broken && o.mayGoBack() {
+		return state.WithStackStopped(o.Service.PreviousSpec, state.StackStopped(o.Service.Spec))
 	}
 	return o.Service.GetSpec()
+}
+
+// mayGoBack reports whether the service has a previous spec in the same stack, which the caller could restore.
+func (o Observed) mayGoBack() bool {
+	previous := o.Service.GetPreviousSpec()
+	if previous == nil || o.PreviousForbidden {
+		return false
+	}
+	return previous.GetAnnotations().GetLabels()[model.StackLabel] == o.Service.GetSpec().GetAnnotations().GetLabels()[model.StackLabel]
 }
 
 // ReturnPoint returns the point that undoes a write to a service. before.Service is nil for a new service, and
@@ -103,9 +110,15 @@ func PlanUndo(files Files, points []*skep.ReturnPoint, current map[string]*api.S
 	points = slices.SortedFunc(slices.Values(points), func(a, b *skep.ReturnPoint) int { return strings.Compare(a.Service, b.Service) })
 	stackRemoved := len(current) == 0 && slices.ContainsFunc(points, func(p *skep.ReturnPoint) bool { return p.Written != nil })
 	var u Undo
+	if stackRemoved {
+		return u
+	}
 	for _, p := range points {
-		switch now := current[p.Service].GetSpec(); {
-		case stackRemoved, now == nil && p.Spec == nil:
+		now := current[p.Service].GetSpec()
+		if alreadyRemoved := now == nil && p.Spec == nil; alreadyRemoved {
+			continue
+		}
+		switch {
 		case !isOurs(p, now):
 			u.Warnings = append(u.Warnings, staysChanged(p.Service))
 		case p.Spec == nil:
@@ -167,6 +180,19 @@ func restoredLabels(before, current, written map[string]string) map[string]strin
 		}
 	}
 	return labels
+}
+
+// LinkUndo makes a new record the undo of d, and gives it what d has learned about the stack before it began.
+func LinkUndo(undo, d *skep.StackDeploy) {
+	undo.Undoes = d.Id
+	undo.Caller = d.Caller
+	undo.Listening = d.Listening
+	undo.UsualDiskBytes = d.UsualDiskBytes
+	for _, s := range undo.Services {
+		for name, id := range WorkingGuests(ServiceOf(d, s.Name)) {
+			addWorkingGuest(s, name, id)
+		}
+	}
 }
 
 // UndoOptions returns the options of the stack and of the run that undo a deploy.

@@ -95,7 +95,7 @@ func TestSiteOfAnotherStackCountsOnlyForItsProxy(t *testing.T) {
 	for name, unchanged := range map[string]bool{"the proxy stays": true, "it changes": false} {
 		members := []member{{name: "proxy", state: converged, unchanged: unchanged}, {name: "app", state: converged}}
 		tryWithEachLeaderChange(t, name, members, func(r *trial) {
-			r.expectSites([]*skep.AwaitedSite{{Service: "private", Host: "private.example", Proxy: "proxy", Foreign: true}}, nil)
+			ExpectSites(r.record, []*skep.AwaitedSite{{Service: "private", Host: "private.example", Proxy: "proxy", Foreign: true}}, nil)
 			r.answer(verdict.NoRoute)
 			r.runFor(timeout)
 			r.record.Sites = nil // deploy users do not get them
@@ -121,7 +121,7 @@ func TestUndoOfARefusalWaitsForWork(t *testing.T) {
 func TestSiteThatFailedBeforeRevertsNoDatabase(t *testing.T) {
 	t.Parallel()
 	tryWithEachLeaderChange(t, "an undo", []member{{name: "db", state: converged}}, func(r *trial) {
-		r.expectSites(nil, []*skep.AwaitedSite{{Service: "web"}})
+		ExpectSites(r.record, nil, []*skep.AwaitedSite{{Service: "web"}})
 		r.makeUndo("db")
 		r.answer(verdict.NoRoute)
 		r.runFor(timeout)

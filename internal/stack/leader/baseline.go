@@ -76,7 +76,7 @@ func (b baseline) addTo(d *skep.StackDeploy, s *store.Snapshot, files deploy.Fil
 		previous = deploys[len(deploys)-1]
 	}
 	owed := slices.DeleteFunc(slices.Clone(previous.Sites), (*skep.AwaitedSite).GetForeign)
-	deploy.Resume(d, files).ExpectSites(followHosts(s, d, files.Services, b.working), followHosts(s, d, files.Services, owed))
+	deploy.ExpectSites(d, followHosts(s, d, files.Services, b.working), followHosts(s, d, files.Services, owed))
 	d.Notes = b.notes
 	for _, st := range d.Sites {
 		if d.Rollback { // an earlier version may lack the page

@@ -14,7 +14,6 @@ import (
 	"skep/internal/stack/plan"
 	"skep/internal/state"
 	"skep/internal/workload/converge"
-	"skep/internal/workload/readiness"
 	"skep/model"
 	"skep/store"
 )
@@ -139,12 +138,7 @@ func (l *Leader) advance(ctx context.Context, r *run) error {
 	if cause := withdrawal(l.planner.Store.Read(), r.record); cause != "" {
 		r.Cancel(cause)
 	}
-	r.NoteWaits(readiness.Waits(l.planner.Store.Read(), r.record.Stack))
-	r.NoteHandovers(l.handoverOf)
 	err := r.Advance(ctx, r, l.planner.Now)
-	if err == nil {
-		err = l.checkSites(ctx, r)
-	}
 	if err == nil && r.record.Phase == skep.StackDeploy_UNDOING {
 		err = l.undo(ctx, r)
 	}

@@ -90,12 +90,12 @@ func (l *Leader) checkOperation(r *skep.OperateStackRequest) error {
 func (l *Leader) planOperation(ctx context.Context, r *skep.OperateStackRequest) (*skep.StackDeploy, *apply.Request, error) {
 	s, now := l.planner.Store.Read(), l.planner.Now()
 	order, selected := dependenciesOf(s, r.Stack), r.Selected.GetServices()
-	clients := otherClients(s, r.Stack, selected)
+	guests := otherGuests(s, r.Stack, selected)
 	switch r.Operation {
 	case skep.StackDeploy_START:
 		selected = order.WithDependencies(selected)
-	case skep.StackDeploy_RESTART: // the clients restart in any case, and this way the operation waits for them
-		selected = slices.Concat(selected, clients)
+	case skep.StackDeploy_RESTART: // the guests restart in any case, and this way the operation waits for them
+		selected = slices.Concat(selected, guests)
 	default:
 	}
 	var members []deploy.Member
@@ -133,8 +133,8 @@ func (l *Leader) planOperation(ctx context.Context, r *skep.OperateStackRequest)
 	d.Operation, d.Warnings = r.Operation, warnings
 	if r.Operation != skep.StackDeploy_STOP {
 		d.Notes = exitedNotes(members)
-	} else if len(clients) > 0 {
-		d.Warnings = append(d.Warnings, "these services use the network of a stopped one, and are down until it starts: "+strings.Join(clients, ", "))
+	} else if len(guests) > 0 {
+		d.Warnings = append(d.Warnings, "these services use the network of a stopped one, and are down until it starts: "+strings.Join(guests, ", "))
 	}
 	return d, request, nil
 }

@@ -9,7 +9,6 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/access"
-	"skep/internal/health/status"
 	"skep/internal/health/verdict"
 	"skep/internal/stack/apply"
 	"skep/internal/stack/deploy"
@@ -35,7 +34,7 @@ type run struct {
 	// request and Run are nil once the end of the deploy is stored and swept.
 	request *apply.Request
 	// sightings gets the result of the check in progress, if there is one. checkedAt is when the last one ended.
-	sightings chan []verdict.Sighting
+	sightings chan map[*skep.AwaitedSite]verdict.Sighting
 	checkedAt time.Time
 	// logs is keyed by the name of the service.
 	logs map[string]*logWatch
@@ -73,13 +72,12 @@ func (l *Leader) load(id string) (*run, error) {
 
 func (r *run) resume(s *store.Snapshot) {
 	l := r.leader
-	r.Run = deploy.Resume(r.record, r.files())
-	r.Note(l.planner.Now(), r.unrecordedWrites(s))
+	expiredBeforeTerm := r.record.Deadline.AsTime().Before(l.since)
+	r.Run = deploy.Resume(r.record, r.files(), deploy.Takeover{Unrecorded: r.unrecordedWrites(s), At: l.since})
 	// A leader that does not run deploys may have come between, and served newer ones.
-	if r.record.Deadline.AsTime().Before(l.since) && overtaken(s, r.record) {
+	if expiredBeforeTerm && overtaken(s, r.record) {
 		r.Close(skep.StackDeploy_SUPERSEDED, "a newer deploy has changed the stack")
 	}
-	r.Extend(l.since)
 }
 
 // unrecordedWrites returns the writes that have a return point, and are not in the record.
@@ -102,26 +100,16 @@ func (r *run) unrecordedWrites(s *store.Snapshot) *skep.ApplyStackResponse {
 	return writes
 }
 
-// Statuses implements deploy.Swarm.
-func (r *run) Statuses(_ context.Context, ids []string) (map[string]*skep.ServiceConvergence, error) {
-	s, statuses := r.leader.planner.Store.Read(), map[string]*skep.ServiceConvergence{}
-	for _, id := range ids {
-		if v, exists := s.Services.Get(id); exists {
-			statuses[id] = status.Convergence(r.leader.planner.Now(), s, v)
-		}
-	}
-	return statuses, nil
-}
-
 // Apply implements deploy.Swarm. The caller's rights do not limit an undo that returns to what was there.
-func (r *run) Apply(ctx context.Context, options *skep.StackOptions) (*skep.ApplyStackResponse, error) {
+func (r *run) Apply(ctx context.Context, options *skep.StackOptions) (deploy.Applied, error) {
 	if r.record.Operation != skep.StackDeploy_DEPLOY {
-		return r.operate(ctx, options)
+		response, err := r.operate(ctx, options)
+		return deploy.Applied{Response: response}, err
 	}
 	l := r.leader
 	pulling, err := r.pullAhead(ctx, options)
 	if err != nil {
-		return nil, err
+		return deploy.Applied{}, err
 	}
 	ctx = l.cfg.Audit(r.asCaller(ctx))
 	if r.record.Undoes == "" {
@@ -136,10 +124,7 @@ func (r *run) Apply(ctx context.Context, options *skep.StackOptions) (*skep.Appl
 		r.acceptRollbacks(d)
 	}
 	response, err := d.Apply(ctx)
-	for _, name := range pulling {
-		response.Waiting[name] = deploy.Pulling
-	}
-	return response, err
+	return deploy.Applied{Response: response, Pulling: pulling}, err
 }
 
 func (r *run) asCaller(ctx context.Context) context.Context {

@@ -12,7 +12,6 @@ import (
 	"skep/internal/health/verdict"
 	"skep/internal/stack/deploy"
 	"skep/internal/stack/object"
-	"skep/internal/state"
 	"skep/store"
 )
 
@@ -31,50 +30,42 @@ type Sites interface {
 // checkInterval is the time between two checks of a deploy's sites.
 const checkInterval = time.Second
 
-// checkSites checks the sites for as long as r waits for that, and passes on the sightings.
-func (l *Leader) checkSites(ctx context.Context, r *run) error {
-	s, now := l.planner.Store.Read(), l.planner.Now()
-	switch {
-	case !r.AwaitsSites() && !r.ChecksAhead():
+// RequestSites implements deploy.Swarm.
+func (r *run) RequestSites(ctx context.Context, request deploy.SiteRequest) {
+	if len(request.Sites) == 0 {
 		r.sightings = nil
-		r.PauseChecks(now)
-	case len(r.sightings) > 0:
-		r.NoteSightings(now, <-r.sightings)
-		r.sightings, r.checkedAt = nil, now
-		return r.Advance(ctx, r, l.planner.Now)
-	case r.sightings == nil && now.Sub(r.checkedAt).Abs() >= checkInterval:
-		sites := r.SitesToCheck(sitesOf(s, r.record.Stack))
-		if outdatedRoutes := now.Sub(r.ReroutedAt()).Abs() < site.ProxyLag(s); outdatedRoutes && len(sites) > 0 {
-			break
-		}
-		if r.ChecksAhead() && len(sites) == 0 {
-			break
-		}
-		sightings := make(chan []verdict.Sighting, 1)
-		r.sightings = sightings
-		l.checks.Go(func() {
-			if seen := l.cfg.Sites.Check(ctx, s, sites); ctx.Err() == nil {
-				sightings <- seen
-			}
-		})
+		return
 	}
-	return nil
+	l := r.leader
+	s, now := l.planner.Store.Read(), l.planner.Now()
+	if r.sightings != nil || now.Sub(r.checkedAt).Abs() < checkInterval {
+		return
+	}
+	if now.Sub(request.ReroutedAt).Abs() < site.ProxyLag(s) {
+		return // a proxy may still use the old route
+	}
+	result := make(chan map[*skep.AwaitedSite]verdict.Sighting, 1)
+	r.sightings = result
+	l.checks.Go(func() {
+		bySite := map[*skep.AwaitedSite]verdict.Sighting{}
+		for i, seen := range l.cfg.Sites.Check(ctx, s, request.Sites) {
+			bySite[request.Sites[i]] = seen
+		}
+		if ctx.Err() == nil {
+			result <- bySite
+		}
+	})
 }
 
-func (l *Leader) handoverOf(serviceID string) (h deploy.Handover) {
-	s := l.planner.Store.Read()
-	svc, exists := s.Services.Get(serviceID)
-	if !exists {
-		return h
+// takeSightings returns the result of a check that has ended, or nil.
+func (r *run) takeSightings(now time.Time) map[*skep.AwaitedSite]verdict.Sighting {
+	select {
+	case sightings := <-r.sightings:
+		r.sightings, r.checkedAt = nil, now
+		return sightings
+	default:
+		return nil
 	}
-	for t := range s.TasksOf(serviceID) {
-		if check := state.RouteCheckOf(t); check.State != "" {
-			h.Routes = append(h.Routes, check)
-		}
-	}
-	served := site.Service{Service: svc, Tasks: site.RunningTasks(s, svc)}
-	h.Complete = !served.OldTaskMayAnswer(s) && !served.HandsOver() && !served.MayStillWait(s, l.planner.Now())
-	return h
 }
 
 // AwaitChecks returns once the checks that earlier steps have started are over.

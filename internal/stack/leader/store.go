@@ -157,13 +157,7 @@ func CloseDeploys(ctx context.Context, in *store.Store) error {
 		if d.Phase == skep.StackDeploy_ENDED {
 			continue
 		}
-		const restored = "the swarm was restored, so the deploy was neither continued nor undone"
-		if deploy.Decided(d) {
-			d.Warnings = append(d.Warnings, restored)
-		} else {
-			d.Outcome, d.Cause, d.FailedService = skep.StackDeploy_CANCELLED, restored, ""
-		}
-		d.Phase = skep.StackDeploy_ENDED
+		deploy.Abandon(d, "the swarm was restored, so the deploy was neither continued nor undone")
 		if err := in.Update(ctx, func(tx *store.Tx) error { return putDeploy(tx, d) }); err != nil {
 			return err
 		}

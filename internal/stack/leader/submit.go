@@ -147,8 +147,8 @@ func (l *Leader) start(ctx context.Context, d *skep.StackDeploy, r *apply.Reques
 		other.Close(skep.StackDeploy_SUPERSEDED, supersededBy(d))
 		delete(l.runs, other.stored.Id)
 	}
-	deploy.Resume(d, deploy.Files{Options: r.Options, Services: r.Services}).Inherit(slices.Sorted(maps.Keys(inherited)))
-	noteWorkingClients(d, l.planner.Store.Read(), l.planner.Now())
+	deploy.Inherit(d, slices.Sorted(maps.Keys(inherited)))
+	noteWorkingGuests(d, l.planner.Store.Read(), l.planner.Now())
 	return l.planner.Store.Update(ctx, func(tx *store.Tx) error {
 		for _, other := range older {
 			if err := putDeploy(tx, other.record); err != nil {

@@ -30,6 +30,7 @@ func (l *Leader) undo(ctx context.Context, r *run) error {
 	case started && r.record.UndoId == "":
 		r.Undoing(id)
 	case started && undo.Phase != skep.StackDeploy_ENDED:
+		return nil
 	case r.record.UndoId != "":
 		r.Undone()
 	default:
@@ -76,28 +77,27 @@ func (r *run) acceptRollbacks(d *apply.Deployment) {
 }
 
 func (l *Leader) startUndo(ctx context.Context, of *run, id string, u deploy.Undo) error {
-	clients, crashed := of.clientsToAwait(l.planner.Store.Read(), u)
-	u.Services = append(u.Services, clients...)
+	guests, crashed := of.guestsToAwait(l.planner.Store.Read(), u)
+	u.Services = append(u.Services, guests...)
 	options, runOptions := deploy.UndoOptions(of.record, of.files(), u)
 	r, p, refusal, err := l.predictUndo(ctx, options, u)
 	if err != nil {
 		return err
 	}
 	d := deploy.NewRecord(id, deploy.Files{Options: r.Options, Services: r.Services}, runOptions, p.Plan, l.planner.Now())
-	d.Undoes, d.Caller, d.Warnings = of.record.Id, of.record.Caller, u.Warnings
+	deploy.LinkUndo(d, of.record)
+	d.Warnings = u.Warnings
 	s := l.planner.Store.Read()
-	d.Sites, d.Listening = followHosts(s, d, r.Services, of.record.Sites), of.record.Listening
-	d.UsualDiskBytes = of.record.UsualDiskBytes
+	d.Sites = followHosts(s, d, r.Services, of.record.Sites)
 	for i, target := range r.Services {
 		d.Services[i].Spared = of.spares(s, target.Spec)
-		d.Services[i].WorkingClients = deploy.ServiceOf(of.record, d.Services[i].Name).GetWorkingClients()
 		if slices.Contains(crashed, d.Services[i].Name) {
 			d.Services[i].Rerun = true
 		}
 	}
 	record := &skep.StackRecord{Id: id}
 	if refusal != "" {
-		d.Outcome, d.Cause = skep.StackDeploy_REFUSED, refusal
+		deploy.NoteRefusal(d, refusal)
 	} else {
 		intended := map[string]*skep.StackService{}
 		for _, service := range r.Services {
@@ -116,8 +116,7 @@ func (r *run) spares(s *store.Snapshot, target *api.ServiceSpec) bool {
 	if !mayHaveConverted(s, v, target) {
 		return false
 	}
-	deployed := deploy.ServiceOf(r.record, name)
-	failed := deployed.GetFailed() && !deployed.GetClientFailed()
+	failed := deploy.FailedItself(deploy.ServiceOf(r.record, name))
 	late := slices.ContainsFunc(readiness.Waits(s, r.record.Stack)[name], func(w state.Wait) bool { return w.Late })
 	c := status.Convergence(r.leader.planner.Now(), s, v)
 	ready := c.State != skep.ServiceConvergence_FAILED && c.UpToDate > 0

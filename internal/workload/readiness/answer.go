@@ -95,7 +95,7 @@ func (c candidate) rowOf(w state.Wait, r reading) verdict.Row {
 // opensNewPort reports whether the task listens where neither its routes nor its previous version say. A port that it
 // has always had, such as that of its metrics, may open long before the site's.
 func (c candidate) opensNewPort(sockets *skep.TaskSockets) bool {
-	if state.NetworkOwner(c.task) != "" { // the port may be that of its owner, or of another client
+	if state.NetworkOwner(c.task) != "" { // the port may be that of its owner, or of another guest
 		return false
 	}
 	d := c.lastDeploy()

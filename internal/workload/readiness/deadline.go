@@ -30,20 +30,19 @@ func (c candidate) limit(awaited state.Awaited) verdict.Limit {
 	return verdict.Limit{Length: length, Written: c.engineWaitsTooLong()}
 }
 
-// facts returns the input of the timer. Nothing but a new limit gives a late task more time.
+// facts returns what is known about a task that is not ready yet.
 func (c candidate) facts(w state.Wait, r reading) verdict.Facts {
-	f := verdict.Facts{Row: c.rowOf(w, r), StartLimit: c.limit(w.For), Held: true}
-	cannotAsk := r.unanswered >= verdict.SilenceLimit
-	f.Starting = c.isStarting(w, r) || cannotAsk
-	if w.Late {
-		return f
+	f := verdict.Facts{
+		Row: c.rowOf(w, r), StartLimit: c.limit(w.For), Held: true, Late: w.Late,
+		Starting:   c.isStarting(w, r),
+		Unaskable:  r.unanswered >= verdict.SilenceLimit,
+		Busy:       r.busy || c.anyBusy(),
+		OthersBusy: r.othersBusy,
+		Migrating:  r.othersWrite,
+		Silent:     r.stalled || !c.engineReports(),
+		Frozen:     r.sockets.GetPaused(),
+		AtWork:     c.serviceAtWork(),
 	}
-	mayMigrate := f.Row == verdict.OtherPort && r.othersBusy // the new port may be an additional one
-	f.Busy = r.busy || c.anyBusy() || mayMigrate
-	f.Migrating = r.othersWrite
-	f.Silent = r.stalled || !c.engineReports()
-	f.Frozen = r.sockets.GetPaused()
-	f.AtWork = c.serviceAtWork()
 	if w.AtWork {
 		f.AtWork = cmp.Or(f.AtWork, store.NameOf(c.service))
 	}
@@ -73,11 +72,10 @@ func (c candidate) withDeadline(w state.Wait, r reading, now time.Time) state.Wa
 	if f.StartLimit.Length == 0 {
 		return w
 	}
-	if w.Late && verdict.Reached(timer.Start.Deadline(f.StartLimit.Length), now) {
-		f.Starting = true // or the limit of its row would begin
-	}
-	deadline := timer.Advance(now, f)
-	if f.Starting || f.Row.Fails() { // otherwise the task is about to pass
+	f.StartUsedUp = w.Late && verdict.Reached(timer.Start.Deadline(f.StartLimit.Length), now)
+	limits := verdict.LimitsOf(f)
+	deadline := timer.Advance(now, limits)
+	if limits.Start.Applies || f.Row.Fails() { // otherwise the task is about to pass
 		w.Deadline, w.Pause = deadline.At, deadline.Reason
 	}
 	w.Since, w.PausedAt = timer.Start.Since, timer.Start.PausedAt

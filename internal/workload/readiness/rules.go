@@ -185,7 +185,7 @@ func (c candidate) arrived(w state.Wait, r reading, now time.Time) bool {
 		return c.pendingChange() == ""
 	case r.row() == verdict.NewMaintenance:
 		timer := timerOf(w)
-		return verdict.Reached(timer.Advance(now, verdict.Facts{Row: r.row()}).At, now)
+		return verdict.Reached(timer.Advance(now, verdict.LimitsOf(verdict.Facts{Row: r.row(), Held: true})).At, now)
 	}
 	return false
 }

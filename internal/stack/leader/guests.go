@@ -16,22 +16,22 @@ import (
 	"skep/store"
 )
 
-// This file includes clients in what is done to their owner, the service whose network they use.
+// This file includes guests in what is done to their owner, the service whose network they use.
 
-// otherClients returns the further services that run in the network of a selected one, sorted.
-func otherClients(s *store.Snapshot, stack string, selected []string) (clients []string) {
+// otherGuests returns the further services that run in the network of a selected one, sorted.
+func otherGuests(s *store.Snapshot, stack string, selected []string) (guests []string) {
 	for _, v := range object.ServicesOf(s, stack) {
 		usesSelected := slices.Contains(selected, state.NetworkGroup(v.Spec)) && !slices.Contains(selected, store.NameOf(v))
 		if usesSelected && !model.Job(v.Spec) && !state.StackStopped(v.Spec) {
-			clients = append(clients, store.NameOf(v))
+			guests = append(guests, store.NameOf(v))
 		}
 	}
-	slices.Sort(clients)
-	return clients
+	slices.Sort(guests)
+	return guests
 }
 
-// noteWorkingClients records the clients that have to work after d, and warns of those that it leaves down.
-func noteWorkingClients(d *skep.StackDeploy, s *store.Snapshot, now time.Time) {
+// noteWorkingGuests records the guests that have to work after d, and warns of those that it leaves down.
+func noteWorkingGuests(d *skep.StackDeploy, s *store.Snapshot, now time.Time) {
 	if d.Undoes != "" { // it has those of the deploy that it undoes
 		return
 	}
@@ -40,23 +40,23 @@ func noteWorkingClients(d *skep.StackDeploy, s *store.Snapshot, now time.Time) {
 		owner := state.HostSettingsOf(v.Spec.GetTask()).NetworkOf
 		keepsRunning := !model.Job(v.Spec) && !state.IsOneOff(v.Spec) && !state.StackStopped(v.Spec)
 		if owner != "" && keepsRunning {
-			deploy.ExpectClient(d, earlier, owner, v, status.Convergence(now, s, v))
+			deploy.ExpectGuest(d, earlier, owner, v, status.Convergence(now, s, v))
 		}
 	}
 }
 
-// clientsToAwait returns the further working clients of the services that the undo of r writes, with their present specs.
+// guestsToAwait returns the further working guests of the services that the undo of r writes, with their present specs.
 // It also names those that have crashed, which may not restart by themselves.
-func (r *run) clientsToAwait(s *store.Snapshot, u deploy.Undo) (clients []*skep.StackService, crashed []string) {
+func (r *run) guestsToAwait(s *store.Snapshot, u deploy.Undo) (guests []*skep.StackService, crashed []string) {
 	for _, owner := range u.Services {
-		ids := deploy.ServiceOf(r.record, owner.Spec.Annotations.Name).GetWorkingClients()
+		ids := deploy.WorkingGuests(deploy.ServiceOf(r.record, owner.Spec.Annotations.Name))
 		for _, name := range slices.Sorted(maps.Keys(ids)) {
 			v, exists := s.Services.Get(ids[name])
 			returns := slices.ContainsFunc(u.Services, func(other *skep.StackService) bool { return other.Spec.Annotations.Name == name })
 			if !exists || returns || slices.Contains(u.Remove, name) {
 				continue
 			}
-			clients = append(clients, &skep.StackService{
+			guests = append(guests, &skep.StackService{
 				Spec: proto.CloneOf(v.Spec), Stage: owner.Stage + 1, DependsOn: dependenciesOf(s, r.record.Stack)[name],
 			})
 			if c := status.Convergence(r.leader.planner.Now(), s, v); c.State == skep.ServiceConvergence_FAILED || c.Restarts > 0 {
@@ -64,5 +64,5 @@ func (r *run) clientsToAwait(s *store.Snapshot, u deploy.Undo) (clients []*skep.
 			}
 		}
 	}
-	return clients, crashed
+	return guests, crashed
 }

@@ -8,24 +8,24 @@ import (
 	"skep/internal/state"
 )
 
-func TestOwnerAnswersForItsClients(t *testing.T) {
+func TestOwnerAnswersForItsGuests(t *testing.T) {
 	t.Parallel()
 	for name, test := range map[string]struct {
-		owner, client          skep.ServiceConvergence_State
+		owner, guest           skep.ServiceConvergence_State
 		declared, brokenBefore bool
 
 		phase   skep.StackDeploy_Phase
 		outcome skep.StackDeploy_Outcome
 	}{
-		"the client follows":         {owner: converged, client: converged, phase: skep.StackDeploy_ENDED, outcome: skep.StackDeploy_SUCCEEDED},
-		"it is still starting":       {owner: converged, client: progressing, phase: skep.StackDeploy_WRITING},
-		"it exits before the tunnel": {owner: progressing, client: failed, phase: skep.StackDeploy_WRITING},
-		"it breaks":                  {owner: converged, client: failed, phase: skep.StackDeploy_UNDOING, outcome: skep.StackDeploy_FAILED},
+		"the guest follows":          {owner: converged, guest: converged, phase: skep.StackDeploy_ENDED, outcome: skep.StackDeploy_SUCCEEDED},
+		"it is still starting":       {owner: converged, guest: progressing, phase: skep.StackDeploy_WRITING},
+		"it exits before the tunnel": {owner: progressing, guest: failed, phase: skep.StackDeploy_WRITING},
+		"it breaks":                  {owner: converged, guest: failed, phase: skep.StackDeploy_UNDOING, outcome: skep.StackDeploy_FAILED},
 		"it is in the files and breaks": {
-			owner: converged, client: failed, declared: true, phase: skep.StackDeploy_UNDOING, outcome: skep.StackDeploy_FAILED,
+			owner: converged, guest: failed, declared: true, phase: skep.StackDeploy_UNDOING, outcome: skep.StackDeploy_FAILED,
 		},
 		"it is in the files and was broken": {
-			owner: converged, client: failed, declared: true, brokenBefore: true, phase: skep.StackDeploy_ENDED, outcome: skep.StackDeploy_FAILED,
+			owner: converged, guest: failed, declared: true, brokenBefore: true, phase: skep.StackDeploy_ENDED, outcome: skep.StackDeploy_FAILED,
 		},
 	} {
 		members := []member{{name: "vpn", state: progressing}}
@@ -37,7 +37,7 @@ func TestOwnerAnswersForItsClients(t *testing.T) {
 				r.record.Services[0].WorkingClients = map[string]string{"app": "app"}
 			}
 			r.step()
-			r.setState("app", test.client)
+			r.setState("app", test.guest)
 			r.setState("vpn", test.owner)
 			r.step()
 			r.expect(test.phase, test.outcome)
@@ -45,14 +45,14 @@ func TestOwnerAnswersForItsClients(t *testing.T) {
 	}
 }
 
-func TestUndoForAClientWaits(t *testing.T) {
+func TestUndoForAGuestWaits(t *testing.T) {
 	t.Parallel()
 	steps := []struct {
 		name, failedTask string
 		owner            skep.ServiceConvergence_State
 		atWork, undone   bool
 	}{
-		{name: "the client exits before the tunnel is up", owner: progressing, failedTask: "1"},
+		{name: "the guest exits before the tunnel is up", owner: progressing, failedTask: "1"},
 		{name: "it has not started since", owner: converged, failedTask: "1"},
 		{name: "it exits again while another is at work", owner: converged, failedTask: "2", atWork: true},
 		{name: "that work has ended", owner: converged, failedTask: "2", undone: true},
@@ -69,7 +69,7 @@ func TestUndoForAClientWaits(t *testing.T) {
 	})
 }
 
-func TestExpectClient(t *testing.T) {
+func TestExpectGuest(t *testing.T) {
 	t.Parallel()
 	ended := func(outcome skep.StackDeploy_Outcome) *skep.StackDeploy {
 		owner := &skep.DeployedService{Name: "vpn", Changed: true, WorkingClients: map[string]string{"app": "id"}}
@@ -80,32 +80,32 @@ func TestExpectClient(t *testing.T) {
 	whole := &skep.StackDeploy{Outcome: skep.StackDeploy_FAILED, Services: []*skep.DeployedService{{Name: "vpn"}, {Name: "app"}}}
 	running.Phase = skep.StackDeploy_WRITING
 	for name, test := range map[string]struct {
-		client              skep.ServiceConvergence_State
+		guest               skep.ServiceConvergence_State
 		earlier             deploys
 		unchanged, declared bool
 		givenUp             uint64
 
 		awaited, warned bool
 	}{
-		"it works":                      {client: converged, awaited: true},
-		"its owner is unchanged":        {client: converged, unchanged: true},
-		"it has never become ready":     {client: progressing, warned: true},
-		"it is down and in the files":   {client: failed, declared: true},
-		"a running deploy restarts it":  {client: progressing, earlier: deploys{running}, awaited: true},
-		"its undo was hurried":          {client: failed, earlier: deploys{broke, ended(skep.StackDeploy_SUPERSEDED)}, awaited: true},
-		"a retry":                       {client: failed, earlier: deploys{broke}, unchanged: true, awaited: true},
-		"a retry after other services":  {client: failed, earlier: deploys{broke, {}}, unchanged: true, awaited: true},
-		"a retry after a whole deploy":  {client: failed, earlier: deploys{broke, whole}, unchanged: true, awaited: true},
-		"nothing would restart it":      {client: failed, givenUp: 1, earlier: deploys{running}, warned: true},
-		"a repair":                      {client: failed, earlier: deploys{broke}, warned: true},
-		"it broke after the undo ended": {client: failed, earlier: deploys{broke, ended(skep.StackDeploy_SUCCEEDED)}, unchanged: true},
+		"it works":                      {guest: converged, awaited: true},
+		"its owner is unchanged":        {guest: converged, unchanged: true},
+		"it has never become ready":     {guest: progressing, warned: true},
+		"it is down and in the files":   {guest: failed, declared: true},
+		"a running deploy restarts it":  {guest: progressing, earlier: deploys{running}, awaited: true},
+		"its undo was hurried":          {guest: failed, earlier: deploys{broke, ended(skep.StackDeploy_SUPERSEDED)}, awaited: true},
+		"a retry":                       {guest: failed, earlier: deploys{broke}, unchanged: true, awaited: true},
+		"a retry after other services":  {guest: failed, earlier: deploys{broke, {}}, unchanged: true, awaited: true},
+		"a retry after a whole deploy":  {guest: failed, earlier: deploys{broke, whole}, unchanged: true, awaited: true},
+		"nothing would restart it":      {guest: failed, givenUp: 1, earlier: deploys{running}, warned: true},
+		"a repair":                      {guest: failed, earlier: deploys{broke}, warned: true},
+		"it broke after the undo ended": {guest: failed, earlier: deploys{broke, ended(skep.StackDeploy_SUCCEEDED)}, unchanged: true},
 	} {
 		d := &skep.StackDeploy{Services: []*skep.DeployedService{{Name: "vpn", Changed: !test.unchanged}}}
 		if test.declared {
 			d.Services = append(d.Services, &skep.DeployedService{Name: "app"})
 		}
 		app := &api.Service{Id: "id", Spec: specOf("app", "app", 1)}
-		ExpectClient(d, test.earlier, "vpn", app, &skep.ServiceConvergence{State: test.client, Running: 1, GivenUp: test.givenUp})
+		ExpectGuest(d, test.earlier, "vpn", app, &skep.ServiceConvergence{State: test.guest, Running: 1, GivenUp: test.givenUp})
 		awaited, warned := d.Services[0].WorkingClients["app"] == "id", len(d.Warnings) > 0
 		if awaited != test.awaited || warned != test.warned {
 			t.Errorf("%s: got %v", name, d)
@@ -113,28 +113,28 @@ func TestExpectClient(t *testing.T) {
 	}
 }
 
-func TestUndoRevertsASparedOwnerOnlyForItsClient(t *testing.T) {
+func TestUndoRevertsASparedOwnerOnlyForItsGuest(t *testing.T) {
 	t.Parallel()
 	for name, test := range map[string]struct {
-		client, cache                  skep.ServiceConvergence_State
+		guest, cache                   skep.ServiceConvergence_State
 		brokenBefore, added, dependent bool
 		worksFromWrite                 int
 
 		steps string
 	}{
-		"the client recovers":             {client: converged, cache: converged, steps: "cache, app, prune collect"},
-		"it is slow":                      {client: progressing, cache: converged, steps: "cache, app"},
-		"another service is returning":    {client: failed, cache: progressing, steps: "cache, app"},
-		"it did not work before":          {client: failed, cache: converged, brokenBefore: true, steps: "cache, app, prune"},
-		"a new service may be in the way": {client: failed, cache: converged, added: true, steps: "cache, app, app prune, vpn, app, prune"},
-		"only its dependent is starting":  {client: failed, cache: progressing, dependent: true, steps: "app, app, vpn, app"},
-		"its last try succeeds":           {client: failed, cache: converged, worksFromWrite: 2, steps: "cache, app, app, prune collect"},
-		"it needs the old owner":          {client: failed, cache: converged, worksFromWrite: 3, steps: "cache, app, app, vpn, app, prune collect"},
-		"it still fails":                  {client: failed, cache: converged, steps: "cache, app, app, vpn, app, prune"},
+		"the guest recovers":              {guest: converged, cache: converged, steps: "cache, app, prune collect"},
+		"it is slow":                      {guest: progressing, cache: converged, steps: "cache, app"},
+		"another service is returning":    {guest: failed, cache: progressing, steps: "cache, app"},
+		"it did not work before":          {guest: failed, cache: converged, brokenBefore: true, steps: "cache, app, prune"},
+		"a new service may be in the way": {guest: failed, cache: converged, added: true, steps: "cache, app, app prune, vpn, app, prune"},
+		"only its dependent is starting":  {guest: failed, cache: progressing, dependent: true, steps: "app, app, vpn, app"},
+		"its last try succeeds":           {guest: failed, cache: converged, worksFromWrite: 2, steps: "cache, app, app, prune collect"},
+		"it needs the old owner":          {guest: failed, cache: converged, worksFromWrite: 3, steps: "cache, app, app, vpn, app, prune collect"},
+		"it still fails":                  {guest: failed, cache: converged, steps: "cache, app, app, vpn, app, prune"},
 	} {
 		members := []member{
 			{name: "cache", state: test.cache},
-			{name: "app", state: test.client, after: "vpn", worksFromWrite: test.worksFromWrite},
+			{name: "app", state: test.guest, after: "vpn", worksFromWrite: test.worksFromWrite},
 			{name: "vpn", state: converged},
 		}
 		tryWithEachLeaderChange(t, name, members, func(r *trial) {

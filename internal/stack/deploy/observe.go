@@ -1,0 +1,77 @@
+package deploy
+
+import (
+	"time"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/internal/workload/converge"
+	"skep/model"
+)
+
+// watchedIDs returns the IDs of the services whose statuses the next observation needs.
+func (r *Run) watchedIDs() []string {
+	var ids []string
+	for _, s := range r.services {
+		if !s.state().watched() {
+			continue
+		}
+		ids = append(ids, s.Id)
+		for _, g := range s.guests {
+			ids = append(ids, g.id)
+		}
+	}
+	return ids
+}
+
+// observe updates the facts from which the states of the services follow, and acts on their failures.
+func (r *Run) observe(now time.Time, o Observation) {
+	previous := r.now
+	r.now = now
+	for _, s := range r.services {
+		s.observeWaits(o.Waits)
+	}
+	if r.record.Phase != skep.StackDeploy_WRITING {
+		return
+	}
+	for _, s := range r.services {
+		if s.state().watched() {
+			r.observeService(s, o)
+		}
+	}
+	r.exemptDelays(previous)
+
+	// What a failure means depends on the other services, so those are all observed first.
+	for _, s := range r.services {
+		r.excuseMissingName(s)
+		if s.state() == stateFailing && !Decided(r.record) {
+			r.handleFailure(s)
+		}
+	}
+	r.timeStall()
+}
+
+func (r *Run) observeService(s *service, o Observation) {
+	if s.waiter == nil {
+		s.waiter = converge.NewWaiter(s.declared.Spec, s.ExpectsRollback, r.stablePeriod(s))
+		s.waiter.GoesBack = r.record.Rollback
+	}
+	s.status = o.Statuses[s.Id]
+	s.progress, s.failure = s.waiter.Step(r.now, s.status)
+	if s.startingSince.IsZero() && s.status.GetStarting() > 0 {
+		s.startingSince = r.now
+	}
+	s.handover = o.Handovers[s.Id]
+	r.warnOfOverdueProxies(s)
+	r.observeGuests(s, o.Statuses)
+}
+
+// stablePeriod returns how long the new tasks of s must stay up. Those of an existing service are also monitored by
+// its update.
+func (r *Run) stablePeriod(s *service) time.Duration {
+	stable := r.record.Options.GetStable().AsDuration()
+	if s.Action != skep.StackChange_CREATE || !r.record.Options.GetMonitorNewServices() {
+		return stable
+	}
+	return max(stable, model.UpdateRules(&api.Service{Spec: s.declared.Spec}).GetMonitor().AsDuration())
+}

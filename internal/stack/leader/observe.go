@@ -1,0 +1,45 @@
+package leader
+
+import (
+	"context"
+	"time"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/internal/health/site"
+	"skep/internal/health/status"
+	"skep/internal/stack/deploy"
+	"skep/internal/state"
+	"skep/internal/workload/readiness"
+	"skep/store"
+)
+
+// Observe implements deploy.Swarm. Its facts come from one snapshot.
+func (r *run) Observe(_ context.Context, serviceIDs []string) (deploy.Observation, error) {
+	s, now := r.leader.planner.Store.Read(), r.leader.planner.Now()
+	o := deploy.Observation{
+		Statuses:     map[string]*skep.ServiceConvergence{},
+		Handovers:    map[string]deploy.Handover{},
+		Waits:        readiness.Waits(s, r.record.Stack),
+		Sightings:    r.takeSightings(now),
+		PresentSites: func() []*skep.AwaitedSite { return sitesOf(s, r.record.Stack) },
+	}
+	for _, id := range serviceIDs {
+		if v, exists := s.Services.Get(id); exists {
+			o.Statuses[id] = status.Convergence(now, s, v)
+			o.Handovers[id] = handoverOf(s, v, now)
+		}
+	}
+	return o, nil
+}
+
+func handoverOf(s *store.Snapshot, v *api.Service, now time.Time) (h deploy.Handover) {
+	for t := range s.TasksOf(v.Id) {
+		if check := state.RouteCheckOf(t); check.State != "" {
+			h.Routes = append(h.Routes, check)
+		}
+	}
+	served := site.Service{Service: v, Tasks: site.RunningTasks(s, v)}
+	h.Complete = !served.OldTaskMayAnswer(s) && !served.HandsOver() && !served.MayStillWait(s, now)
+	return h
+}
