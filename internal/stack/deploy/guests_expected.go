@@ -31,7 +31,7 @@ func ExpectGuest(d *skep.StackDeploy, earlier []*skep.StackDeploy, ownerName str
 	switch {
 	case mustWork(d, owner, status, debt, leftDown):
 		addWorkingGuest(owner, name, v.Id)
-	case leftDown && (owner.Changed || debt != nothingOwed):
+	case leftDown:
 		d.Warnings = append(d.Warnings, fmt.Sprintf("this deploy does not wait for service %s, which uses the network of %s "+
 			"and was not ready before; see 'swarmctl service explain %[1]s'", name, ownerName))
 	}

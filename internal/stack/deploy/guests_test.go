@@ -98,7 +98,8 @@ func TestExpectGuest(t *testing.T) {
 		"a retry after a whole deploy":  {guest: failed, earlier: deploys{broke, whole}, unchanged: true, awaited: true},
 		"nothing would restart it":      {guest: failed, givenUp: 1, earlier: deploys{running}, warned: true},
 		"a repair":                      {guest: failed, earlier: deploys{broke}, warned: true},
-		"it broke after the undo ended": {guest: failed, earlier: deploys{broke, ended(skep.StackDeploy_SUCCEEDED)}, unchanged: true},
+		"it broke after the undo ended": {guest: failed, earlier: deploys{broke, ended(skep.StackDeploy_SUCCEEDED)}, unchanged: true, warned: true},
+		"it is down at a second up":     {guest: failed, unchanged: true, warned: true},
 	} {
 		d := &skep.StackDeploy{Services: []*skep.DeployedService{{Name: "vpn", Changed: !test.unchanged}}}
 		if test.declared {
