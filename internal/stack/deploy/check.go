@@ -15,9 +15,10 @@ import (
 type checkMode uint8
 
 const (
-	checkOff   checkMode = iota // a service is unfinished, so no site is requested and their limits pause
-	checkAhead                  // the unfinished services only linger: a site can pass, but not fail
-	checkDue                    // the run is done with its services: a site can pass or fail
+	checkOff        checkMode = iota // a service is unfinished, so no site is requested and their limits pause
+	checkAhead                       // the unfinished services only linger: a site can pass, but not fail
+	checkDuringStop                  // an old task stops slowly: a site that has worked can fail unless it may need a service, but not pass
+	checkDue                         // the run is done with its services: a site can pass or fail
 )
 
 // siteCheck is the check of one site.
@@ -38,6 +39,10 @@ type siteCheck struct {
 	// deadline is when the latest sighting becomes final.
 	deadline verdict.Deadline
 	final    bool
+
+	// During a slow stop, delayed is set while the site cannot fail, and the site is not requested before restsUntil.
+	delayed    bool
+	restsUntil time.Time
 }
 
 func (c *siteCheck) fails() bool  { return c.latest.Row.Fails() }
@@ -55,6 +60,8 @@ func (r *Run) earlyCheckMode() checkMode {
 	switch {
 	case !r.needsCheck(), r.record.Options.GetDetach():
 		return checkOff
+	case r.awaitsSlowStop():
+		return checkDuringStop
 	case r.sitesAnswerAsAtEnd():
 		return checkAhead
 	}
@@ -71,19 +78,17 @@ func (r *Run) sitesAnswerAsAtEnd() bool {
 
 // checkSites takes the sightings of an observation, and ends the check once its result is certain.
 func (r *Run) checkSites(mode checkMode, o Observation) {
+	if r.previousMode == checkDuringStop && mode != checkDuringStop {
+		mode = checkOff // one step without a request discards the sightings from before the end of the stop
+	}
 	r.checkMode = mode
-	if mode == checkOff {
-		for _, c := range r.checks {
+	if mode != checkOff {
+		r.beginChecks(o)
+		r.takeSightings(o.Sightings)
+	}
+	for _, c := range r.checks {
+		if !r.limitRuns(c) {
 			c.suspend(r.now)
-		}
-		return
-	}
-	if r.checks == nil {
-		r.checks = r.newChecks(o)
-	}
-	for _, c := range r.openChecks() {
-		if seen, requested := o.Sightings[c.AwaitedSite]; requested {
-			r.takeSighting(c, seen)
 		}
 	}
 	workingSiteBroke := slices.ContainsFunc(r.checks, func(c *siteCheck) bool { return c.worked && c.broken() })
@@ -93,15 +98,28 @@ func (r *Run) checkSites(mode checkMode, o Observation) {
 	}
 }
 
-// newChecks returns a check for each site that has worked and, for up, for the stack's other sites.
-func (r *Run) newChecks(o Observation) (checks []*siteCheck) {
+// beginChecks adds a check for each site that has worked. Once every service is written, up also checks the other sites.
+func (r *Run) beginChecks(o Observation) {
 	up := r.record.Options.GetUp()
-	for _, st := range r.record.Sites {
-		st.Baseline = cmp.Or(st.Baseline, &skep.SiteBaseline{}) // release 0.7.0 stored none
-		checks = append(checks, &siteCheck{AwaitedSite: st, worked: true, newHost: st.NewHost && up})
+	if r.checks == nil {
+		for _, st := range r.record.Sites {
+			st.Baseline = cmp.Or(st.Baseline, &skep.SiteBaseline{}) // release 0.7.0 stored none
+			r.checks = append(r.checks, &siteCheck{AwaitedSite: st, worked: true, newHost: st.NewHost && up})
+		}
 	}
-	if !up || o.PresentSites == nil {
-		return checks
+	if r.checkMode == checkDuringStop {
+		r.updateDelays()
+		return
+	}
+	if up && !r.checksComplete {
+		r.checks = append(r.checks, r.checksOfOtherSites(o)...)
+		r.checksComplete = true
+	}
+}
+
+func (r *Run) checksOfOtherSites(o Observation) (checks []*siteCheck) {
+	if o.PresentSites == nil {
+		return nil
 	}
 	for _, st := range o.PresentSites() {
 		_, goesAway := r.record.Unpruned[st.Service]
@@ -112,18 +130,45 @@ func (r *Run) newChecks(o Observation) (checks []*siteCheck) {
 	return checks
 }
 
+// limitRuns reports whether the site can get its verdict in this step.
+func (r *Run) limitRuns(c *siteCheck) bool {
+	if r.checkMode != checkDuringStop {
+		return r.checkMode != checkOff
+	}
+	return c.worked && c.fails() && !c.delayed
+}
+
+// decisiveChecks returns the open checks that can fail the run now.
+func (r *Run) decisiveChecks() []*siteCheck {
+	if r.checkMode == checkAhead {
+		return nil
+	}
+	return slices.DeleteFunc(r.openChecks(), func(c *siteCheck) bool { return !r.limitRuns(c) })
+}
+
 func (r *Run) openChecks() []*siteCheck {
 	return slices.DeleteFunc(slices.Clone(r.checks), func(c *siteCheck) bool { return c.final })
 }
 
-// takeSighting gives a sighting the weight that the mode allows.
-func (r *Run) takeSighting(c *siteCheck, seen verdict.Sighting) {
-	doubtful := seen.Row.Fails() || seen.TaskSilent || seen.ProxySilent
-	if r.checkMode == checkAhead && doubtful {
-		return
+func (r *Run) takeSightings(sightings map[*skep.AwaitedSite]verdict.Sighting) {
+	for _, c := range r.openChecks() {
+		seen, requested := sightings[c.AwaitedSite]
+		if !requested {
+			continue
+		}
+		if r.checkMode == checkAhead && isDoubtful(seen) {
+			continue
+		}
+		c.deadline = r.follow(c, seen)
+		c.final = verdict.Reached(c.deadline.At, r.now)
+		if r.checkMode == checkDuringStop && !c.fails() {
+			c.rest(r.now)
+		}
 	}
-	c.deadline = r.follow(c, seen)
-	c.final = verdict.Reached(c.deadline.At, r.now)
+}
+
+func isDoubtful(seen verdict.Sighting) bool {
+	return seen.Row.Fails() || seen.TaskSilent || seen.ProxySilent
 }
 
 // siteRequest asks for the sites that have no final verdict yet.
@@ -132,7 +177,10 @@ func (r *Run) siteRequest() (request SiteRequest) {
 		return request
 	}
 	for _, c := range r.openChecks() {
-		request.Sites = append(request.Sites, c.AwaitedSite)
+		leftAlone := !c.worked || r.now.Before(c.restsUntil)
+		if r.checkMode != checkDuringStop || !leftAlone {
+			request.Sites = append(request.Sites, c.AwaitedSite)
+		}
 	}
 	request.ReroutedAt = r.reroutedAt()
 	return request
@@ -151,10 +199,16 @@ func (r *Run) reroutedAt() time.Time {
 
 // prunesBeforeCheck reports whether a site has moved to a new service, and the old one has to go before the check.
 func (r *Run) prunesBeforeCheck() bool {
-	if r.checkMode != checkDue {
-		return false
+	for _, c := range r.checks {
+		undelayed := r.checkMode == checkDuringStop && !c.delayed
+		if r.checkMode != checkDue && !undelayed {
+			continue
+		}
+		if r.formerServiceMayAnswer(c.AwaitedSite) {
+			return true
+		}
 	}
-	return slices.ContainsFunc(r.record.Sites, r.formerServiceMayAnswer)
+	return false
 }
 
 func (r *Run) formerServiceMayAnswer(st *skep.AwaitedSite) bool {

@@ -47,6 +47,7 @@ func (r *Run) answersForSites() bool { return !r.isUndo() && changesAny(r.record
 func (r *Run) judgeSites() {
 	checks := r.checks
 	r.checks = nil
+	r.checksComplete = false
 	r.checkMode = checkOff
 	r.record.FailingSites = nil
 	newlyBroken := func(c *siteCheck) bool { return c.broken() && historyOf(c.AwaitedSite) == workedAtStart }

@@ -7,15 +7,17 @@ import "slices"
 // fails again, the undo reverts the owner after all, and restarts the guest once more.
 func (r *Run) retryGuests() {
 	var down, owners []*service
+	var names []string
 	for _, s := range r.services {
 		if s.state() == stateFailing && r.sparedOwnerOf(s) != nil {
 			down = append(down, s)
+			names = append(names, s.Name)
 		}
 	}
 	if len(down) == 0 || r.expired() {
 		return
 	}
-	if r.any(func(s *service) bool { return r.mayStillHelp(s, down) }) {
+	if r.any(func(s *service) bool { return r.mayStillHelp(s, names) }) {
 		return
 	}
 	for _, s := range down {
@@ -39,15 +41,16 @@ func (r *Run) sparedOwnerOf(s *service) *service {
 	return nil
 }
 
-// mayStillHelp reports whether s is on its way back, which may be all that the guests need.
-func (r *Run) mayStillHelp(s *service, guests []*service) bool {
+// mayStillHelp reports whether s is on its way back, which may be all that the named guests need.
+func (r *Run) mayStillHelp(s *service, guests []string) bool {
 	if r.mayWrite(s) {
 		return true
 	}
 	if !s.state().progresses() || s.failure != nil {
 		return false
 	}
-	behind := r.behind(s.Name)
-	waitsForGuest := slices.ContainsFunc(guests, func(g *service) bool { return slices.Contains(behind, g.Name) })
-	return !waitsForGuest
+	if slices.ContainsFunc(r.behind(s.Name), func(name string) bool { return slices.Contains(guests, name) }) {
+		return false // it waits for them
+	}
+	return r.mayMatter(s, r.order.WithDependencies(guests))
 }

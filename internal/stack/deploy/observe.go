@@ -28,6 +28,7 @@ func (r *Run) watchedIDs() []string {
 func (r *Run) observe(now time.Time, o Observation) {
 	previous := r.now
 	r.now = now
+	r.stopping = o.Stopping
 	for _, s := range r.services {
 		s.observeWaits(o.Waits)
 	}
@@ -39,6 +40,7 @@ func (r *Run) observe(now time.Time, o Observation) {
 			r.observeService(s, o)
 		}
 	}
+	r.updatePause()
 	r.exemptDelays(previous)
 
 	// What a failure means depends on the other services, so those are all observed first.
@@ -61,6 +63,7 @@ func (r *Run) observeService(s *service, o Observation) {
 	if s.startingSince.IsZero() && s.status.GetStarting() > 0 {
 		s.startingSince = r.now
 	}
+	s.usesGrace = o.Stopping[s.Name].Grace > 0
 	s.handover = o.Handovers[s.Id]
 	r.warnOfOverdueProxies(s)
 	r.observeGuests(s, o.Statuses)

@@ -22,7 +22,7 @@ const maxProgressBytes = 256 << 10
 func (r *Run) Report() *skep.StackDeploy {
 	report := proto.CloneOf(r.record)
 	if !Decided(report) {
-		report.Deadline = timestamppb.New(r.deadline)
+		report.Deadline = timestamppb.New(r.deadlineAt(r.now))
 		r.describe(report)
 	}
 	return report
@@ -35,7 +35,7 @@ func (r *Run) describe(d *skep.StackDeploy) {
 		out := d.Services[i]
 		out.Reason = s.reason(limit)
 		r.describeService(s, out)
-		out.Text = clip(out.Text, limit)
+		out.Text = clip(out.Text+r.graceText(s), limit)
 	}
 }
 
@@ -80,6 +80,18 @@ func (r *Run) describeService(s *service, out *skep.DeployedService) {
 	}
 }
 
+// graceText returns a clause about the slow stop that s waits for, or "".
+func (r *Run) graceText(s *service) string {
+	grace := r.awaitedGrace(s)
+	switch {
+	case grace == 0:
+		return ""
+	case r.paused():
+		return fmt.Sprintf("; the timeout pauses while an old task uses its grace period of %s", grace)
+	}
+	return fmt.Sprintf("; an old task uses its grace period of %s", grace)
+}
+
 // whyUnwritten says what the write of s waits for, or returns "".
 func (r *Run) whyUnwritten(s *service) string {
 	if d := r.awaitedDependency(s); d != nil {
@@ -99,10 +111,7 @@ func (r *Run) whyUnwritten(s *service) string {
 
 // shownCheck returns the check that the progress of s shows, or nil. An undo may lack the site's own service.
 func (r *Run) shownCheck(s *service) (worst *siteCheck) {
-	if r.checkMode != checkDue {
-		return nil
-	}
-	for _, c := range r.openChecks() {
+	for _, c := range r.decisiveChecks() {
 		if s != cmp.Or(r.byName[responsibleFor(c.AwaitedSite)], r.services[0]) {
 			continue
 		}

@@ -23,6 +23,19 @@ type Files struct {
 	// Options are those that the stack was planned with.
 	Options  *skep.StackOptions
 	Services []*skep.StackService
+	// StackOrder has the depends_on of the whole stack, because a selection or an undo lacks some services. It may be nil.
+	StackOrder Dependencies
+}
+
+// order returns all dependencies that are known.
+func (f Files) order() Dependencies {
+	order := Dependencies{}
+	maps.Copy(order, f.StackOrder)
+	for _, s := range f.Services {
+		name := s.Spec.Annotations.Name
+		order[name] = slices.Concat(order[name], s.DependsOn)
+	}
+	return order
 }
 
 // NewRecord returns the record of a deploy that has yet to write anything.

@@ -8,7 +8,7 @@ import (
 
 // This file has what others can ask of a run between its steps. The caller saves the run afterwards.
 
-// Attach adds the options of another request for the same files.
+// Attach adds the options of another request for the same files. The timeout that ends later applies.
 func (r *Run) Attach(options *skep.DeployOptions, now time.Time) {
 	own := r.record.Options
 	if options.Up {
@@ -18,8 +18,9 @@ func (r *Run) Attach(options *skep.DeployOptions, now time.Time) {
 		own.Atomic = true
 		own.Detach = false
 	}
-	if deadline := now.Add(options.Timeout.AsDuration()); deadline.After(r.deadline) {
+	if deadline := now.Add(options.Timeout.AsDuration()); deadline.After(r.deadlineAt(now)) {
 		own.Timeout = options.Timeout
+		own.ExemptStopDelays = options.ExemptStopDelays
 		r.setDeadline(deadline)
 	}
 }

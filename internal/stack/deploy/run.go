@@ -22,20 +22,24 @@ type Run struct {
 	options        *skep.StackOptions
 	services       []*service
 	byName         map[string]*service
+	order          Dependencies
 
 	// A new leader loses the remaining fields, which only makes it wait longer.
 
-	// now is the time of the latest observation.
-	now time.Time
+	// now is the time of the latest observation, and stopping is part of that.
+	now      time.Time
+	stopping map[string]Stopping
 	// deadline is that of the record, or later. See timeout.go.
 	deadline time.Time
 	// attempted is set by the first write, which even a timeout of zero allows.
 	attempted bool
 	// stalledSince is when the last service that could make progress stopped doing so, or zero.
 	stalledSince time.Time
-	// checks is nil until the check of the sites begins. checkMode is what their sightings can decide at present.
-	checks    []*siteCheck
-	checkMode checkMode
+	// checks is nil until the check of the sites begins. checksComplete is set once it also has those that only up checks.
+	checks         []*siteCheck
+	checksComplete bool
+	// checkMode is what a sighting can decide in this step, and previousMode what it could in the one before.
+	checkMode, previousMode checkMode
 }
 
 // Takeover is what has happened to a run beyond its record.
@@ -50,7 +54,7 @@ type Takeover struct {
 func Resume(record *skep.StackDeploy, files Files, takeover Takeover) *Run {
 	r := &Run{
 		record: record, stored: proto.CloneOf(record), options: files.Options,
-		byName: map[string]*service{}, deadline: record.Deadline.AsTime(),
+		byName: map[string]*service{}, order: files.order(), deadline: record.Deadline.AsTime(),
 	}
 	for i, declared := range files.Services {
 		s := &service{DeployedService: record.Services[i], declared: declared}
@@ -112,7 +116,7 @@ func resultUnknown(ctx context.Context, err error) bool {
 // step takes one observation, and returns the write that is due, or nil. It does no I/O.
 func (r *Run) step(now time.Time, o Observation) *skep.StackOptions {
 	r.observe(now, o)
-	r.checkMode = checkOff
+	r.previousMode, r.checkMode = r.checkMode, checkOff
 	switch {
 	case r.undoWaitsForWork():
 		r.conclude()

@@ -46,6 +46,8 @@ type watch struct {
 	// awaitedGuest is the status of a guest that has yet to converge after the service did, or nil.
 	awaitedGuest *skep.ServiceConvergence
 	handover     Handover
+	// usesGrace is set while an old task uses a declared grace period.
+	usesGrace bool
 	// startingSince is when a task was first seen starting.
 	startingSince time.Time
 }

@@ -35,8 +35,8 @@ func (r *Run) Troubled() (names []string) {
 			found = append(found, s)
 		}
 	}
-	for _, c := range r.openChecks() {
-		if r.checkMode != checkDue || !c.fails() {
+	for _, c := range r.decisiveChecks() {
+		if !c.fails() {
 			continue
 		}
 		found = append(found, r.suspects(c.AwaitedSite)...)

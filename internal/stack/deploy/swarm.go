@@ -33,6 +33,8 @@ type Observation struct {
 	Handovers map[string]Handover
 	// Waits has the wait of each started task of the stack, by the name of its service.
 	Waits map[string][]state.Wait
+	// Stopping has the services with old tasks that still run, by name. It includes removed services.
+	Stopping map[string]Stopping
 	// Sightings has the result of a [SiteRequest], if one has just ended.
 	Sightings map[*skep.AwaitedSite]verdict.Sighting
 	// PresentSites lists all sites that the stack has now. It may be nil.

@@ -57,6 +57,7 @@ type trial struct {
 	members  map[string]member
 	waits    map[string][]state.Wait
 	handover Handover
+	stopping map[string]Stopping
 	// present holds the sites that the stack has. sight returns what each site answers, and is nil if none does.
 	present []*skep.AwaitedSite
 	sight   func() verdict.Sighting
@@ -264,7 +265,8 @@ func (r *trial) Save(_ context.Context, record *skep.StackDeploy) error {
 
 func (r *trial) Observe(_ context.Context, ids []string) (Observation, error) {
 	o := Observation{
-		Statuses: r.statuses(ids), Waits: r.waits, Handovers: map[string]Handover{}, Sightings: map[*skep.AwaitedSite]verdict.Sighting{},
+		Statuses: r.statuses(ids), Waits: r.waits, Stopping: r.stopping,
+		Handovers: map[string]Handover{}, Sightings: map[*skep.AwaitedSite]verdict.Sighting{},
 		PresentSites: func() []*skep.AwaitedSite { return r.present },
 	}
 	for _, id := range ids {

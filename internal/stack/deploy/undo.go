@@ -187,6 +187,7 @@ func LinkUndo(undo, d *skep.StackDeploy) {
 	undo.Undoes = d.Id
 	undo.Caller = d.Caller
 	undo.Listening = d.Listening
+	undo.Portless = d.Portless
 	undo.UsualDiskBytes = d.UsualDiskBytes
 	for _, s := range undo.Services {
 		for name, id := range WorkingGuests(ServiceOf(d, s.Name)) {

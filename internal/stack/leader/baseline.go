@@ -86,6 +86,25 @@ func (b baseline) addTo(d *skep.StackDeploy, s *store.Snapshot, files deploy.Fil
 
 	d.UsualDiskBytes = b.usualDiskTraffic(previous, readiness.Waits(s, d.Stack))
 	b.addListening(d, previous, s, files)
+	var deployed []string
+	for _, v := range object.ServicesOf(s, d.Stack) {
+		deployed = append(deployed, store.NameOf(v))
+	}
+	d.Portless = b.portless(d, previous, deployed)
+}
+
+// portless returns those of the named services that are known to listen on no port. For one that cannot be read, for
+// example because it is stopping, the previous deploy decides.
+func (b baseline) portless(d, previous *skep.StackDeploy, names []string) (found []string) {
+	for _, name := range names {
+		if slices.Contains(d.Listening, name) {
+			continue
+		}
+		if _, read := b.listening[name]; read || slices.Contains(previous.Portless, name) {
+			found = append(found, name)
+		}
+	}
+	return found
 }
 
 // usualDiskTraffic keeps the figures of the previous deploy while its migration may be what was measured.

@@ -21,6 +21,7 @@ func (r *run) Observe(_ context.Context, serviceIDs []string) (deploy.Observatio
 		Statuses:     map[string]*skep.ServiceConvergence{},
 		Handovers:    map[string]deploy.Handover{},
 		Waits:        readiness.Waits(s, r.record.Stack),
+		Stopping:     stoppingOf(s, r.record.Stack, now),
 		Sightings:    r.takeSightings(now),
 		PresentSites: func() []*skep.AwaitedSite { return sitesOf(s, r.record.Stack) },
 	}

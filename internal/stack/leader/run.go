@@ -73,7 +73,9 @@ func (l *Leader) load(id string) (*run, error) {
 func (r *run) resume(s *store.Snapshot) {
 	l := r.leader
 	expiredBeforeTerm := r.record.Deadline.AsTime().Before(l.since)
-	r.Run = deploy.Resume(r.record, r.files(), deploy.Takeover{Unrecorded: r.unrecordedWrites(s), At: l.since})
+	files := r.files()
+	files.StackOrder = dependenciesOf(s, r.record.Stack)
+	r.Run = deploy.Resume(r.record, files, deploy.Takeover{Unrecorded: r.unrecordedWrites(s), At: l.since})
 	// A leader that does not run deploys may have come between, and served newer ones.
 	if expiredBeforeTerm && overtaken(s, r.record) {
 		r.Close(skep.StackDeploy_SUPERSEDED, "a newer deploy has changed the stack")

@@ -20,5 +20,6 @@
 //   - A restored swarm writes no service.
 //   - After an undo, the guest in another service's network and the site work again. A service with data keeps its new
 //     image unless they need the old one.
+//   - A worker that stops slowly neither fails a deploy nor keeps its site broken.
 //   - The death of the leader changes neither the outcome nor the specs.
 package deploysim

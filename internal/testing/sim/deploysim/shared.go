@@ -6,8 +6,11 @@ import (
 	"slices"
 	"time"
 
+	"google.golang.org/protobuf/types/known/durationpb"
+
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/health/verdict"
 	"skep/internal/state"
 	"skep/internal/state/pair"
 	"skep/model"
@@ -16,6 +19,13 @@ import (
 
 // The guest and the sidecar use the network of the owner. The owner and the site's backend have data, so an undo spares them.
 const ownerName, guestName, sidecarName, backendName = "vpn", "app", "sidecar", "api"
+
+// The worker listens on no port, and needs longer than the timeout of a deploy to finish its job.
+const (
+	workerName  = "worker"
+	workerGrace = 30 * time.Minute
+	workerStop  = timeout + time.Minute
+)
 
 // Edit names the kind of the new image of each service that a release changes or adds.
 type Edit map[string]string
@@ -46,7 +56,7 @@ func RunShared(edit Edit) error {
 func newSharedScenario() *scenario {
 	s := &scenario{world: newWorld(shape{
 		project: true, shared: true,
-		names:     []string{ownerName, guestName, sidecarName, backendName, oldName},
+		names:     []string{ownerName, guestName, sidecarName, backendName, oldName, workerName},
 		dependsOn: map[string]string{guestName: ownerName, sidecarName: ownerName, oldName: backendName},
 	})}
 	s.Do(s, func(tx *store.Tx) error { // only this node can apply host settings
@@ -67,6 +77,7 @@ func (s *scenario) prepareShared(edit Edit) {
 	s.submit(request{files: s.before, up: true})
 	s.finish()
 	s.idle(10 * time.Second)
+	s.outage = 0
 	s.request = request{files: maps.Clone(s.before), up: true, prune: true}
 	for name, kind := range edit {
 		s.request.files[name] = service{image: kind + ":2", replicas: 1}
@@ -85,6 +96,9 @@ func (s *scenario) checkShared(id string) {
 	if undo := s.record(d.UndoId); d.Outcome != skep.StackDeploy_FAILED || undo.GetOutcome() != skep.StackDeploy_SUCCEEDED {
 		s.Fatalf("%s is %s, and its undo is %s: %s", id, d.Outcome, undo.GetOutcome(), undo.GetCause())
 	}
+	if s.outage >= timeout {
+		s.Fatalf("the site was broken for %v", s.outage)
+	}
 	want := maps.Clone(s.before)
 	for _, name := range []string{ownerName, backendName} {
 		if next := s.request.files[name]; works(next.image) {
@@ -99,6 +113,9 @@ func addNetworkAndData(spec *api.ServiceSpec) {
 	name, container := spec.Annotations.Name, spec.Task.GetContainer()
 	if name == ownerName || name == backendName {
 		container.Mounts = []*api.Mount{{Type: api.Mount_VOLUME, Source: name, Target: "/data"}}
+	}
+	if name == workerName {
+		container.StopGracePeriod = durationpb.New(workerGrace)
 	}
 	switch name {
 	case ownerName:
@@ -149,6 +166,25 @@ func runningOwner(tasks []*api.Task) *api.Task {
 		}
 	}
 	return nil
+}
+
+// stillStops reports whether a task that has to stop is still finishing its work.
+func (w *world) stillStops(t *api.Task) bool {
+	if !w.shared || !isRunning(t) {
+		return false
+	}
+	if _, told := w.toldToStop[t.Id]; !told {
+		w.toldToStop[t.Id] = w.Now()
+	}
+	takes := map[string]time.Duration{workerName: workerStop}[t.GetServiceAnnotations().GetName()]
+	return w.Now().Sub(w.toldToStop[t.Id]) < takes
+}
+
+// measureOutage adds a tick if the site is broken.
+func (w *world) measureOutage() {
+	if verdict.Judge(visit(w.Store.Read())).Row.Fails() {
+		w.outage += tick
+	}
 }
 
 func isRunning(t *api.Task) bool { return t.GetStatus().GetState() == api.TaskState_RUNNING }

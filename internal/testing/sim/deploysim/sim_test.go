@@ -33,6 +33,8 @@ func TestSeedsWithASite(t *testing.T) {
 func TestDeathBeforeEveryTransactionInASharedNetwork(t *testing.T) {
 	t.Parallel()
 	for name, edit := range map[string]deploysim.Edit{
+		"a worker that stops slowly":        {"worker": "good", "web": "good"},
+		"the same, and a broken site":       {"worker": "good", "api": "error"},
 		"a new owner":                       {"vpn": "good"},
 		"an owner that takes the port":      {"vpn": "greedy"},
 		"the same, with a new guest":        {"vpn": "greedy", "app": "slow"},

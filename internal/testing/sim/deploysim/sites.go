@@ -53,7 +53,9 @@ func (visitor) Check(_ context.Context, s *store.Snapshot, sites []*skep.Awaited
 	return seen
 }
 
-func (visitor) Listening(context.Context, []*api.Service) map[string][]string { return nil }
+func (visitor) Listening(context.Context, []*api.Service) map[string][]string {
+	return map[string][]string{workerName: nil}
+}
 
 func (visitor) DiskTraffic(context.Context, []*api.Service) map[string]uint64 { return nil }
 

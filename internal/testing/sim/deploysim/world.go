@@ -48,8 +48,11 @@ type world struct {
 	dies func() bool
 	dead bool
 
-	started map[string]time.Time // by task ID
-	pulled  map[string]bool      // the images that a node has prepared a task of
+	started    map[string]time.Time // by task ID
+	toldToStop map[string]time.Time // by task ID
+	// outage is for how long the site has been broken.
+	outage time.Duration
+	pulled map[string]bool // the images that a node has prepared a task of
 	// lastRun is the spec of the job's last successful run, and jobID the service that had it.
 	lastRun service
 	jobID   string
@@ -77,7 +80,7 @@ func newWorld(s shape) *world {
 	w := &world{
 		Cluster: sim.NewCluster(), shape: s, dies: func() bool { return false },
 		started: map[string]time.Time{}, pulled: map[string]bool{}, submitted: map[string]files{}, judged: map[string]bool{},
-		told: map[string]skep.StackDeploy_Outcome{},
+		toldToStop: map[string]time.Time{}, told: map[string]skep.StackDeploy_Outcome{},
 	}
 	ids := 0
 	w.began = w.Now()
@@ -187,7 +190,9 @@ func (w *world) submit(r request) string {
 	w.note("%s: %+v", id, r)
 	options := &skep.StackOptions{
 		Name: stackName, Prune: r.prune, Handover: true, Record: &skep.StackRecord{Id: id},
-		Deploy: &skep.DeployOptions{Up: r.up, Atomic: r.atomic, Timeout: durationpb.New(timeout), Stable: durationpb.New(3 * crashAfter)},
+		Deploy: &skep.DeployOptions{
+			Up: r.up, Atomic: r.atomic, Timeout: durationpb.New(timeout), ExemptStopDelays: w.shared, Stable: durationpb.New(3 * crashAfter),
+		},
 	}
 	for range 1000 {
 		parts := append([]*skep.StackPart{{Part: &skep.StackPart_Options{Options: options}}}, w.parts(r.files)...)
@@ -232,6 +237,7 @@ func (s *clientStream) SendAndClose(response *skep.ApplyStackResponse) error {
 func (w *world) runAgents() {
 	if w.shared {
 		w.joinNetworks()
+		w.measureOutage()
 	}
 	for _, t := range w.Tasks() {
 		current := t.GetStatus().GetState()
@@ -252,6 +258,8 @@ func (w *world) nextState(t *api.Task) api.TaskState {
 	kind, desired := kindOf(t.GetSpec().GetContainer().GetImage()), state.DesiredOnNode(t)
 	age := w.Now().Sub(w.started[t.Id])
 	switch current := t.GetStatus().GetState(); {
+	case !model.Wanted(desired) && w.stillStops(t):
+		return current
 	case !model.Wanted(desired):
 		return api.TaskState_SHUTDOWN
 	case kind == missingImage:
