@@ -36,7 +36,7 @@ func (r *Run) whyFailureWaits(s *service) string {
 	if r.expired() || s.removed() {
 		return ""
 	}
-	if owner := r.sparedOwnerOf(s); owner != nil { // retryGuests may repair it
+	if owner := r.repairableOwnerOf(s); owner != nil { // retryGuests may repair it
 		return "still fails in the network of " + owner.Name
 	}
 	if !r.undoable() || !s.Changed {

@@ -6,6 +6,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/state"
+	"skep/model"
 )
 
 func TestOwnerAnswersForItsGuests(t *testing.T) {
@@ -127,7 +128,7 @@ func TestUndoRevertsASparedOwnerOnlyForItsGuest(t *testing.T) {
 		"it is slow":                      {guest: progressing, cache: converged, steps: "cache, app"},
 		"another service is returning":    {guest: failed, cache: progressing, steps: "cache, app"},
 		"it did not work before":          {guest: failed, cache: converged, brokenBefore: true, steps: "cache, app, prune"},
-		"a new service may be in the way": {guest: failed, cache: converged, added: true, steps: "cache, app, app prune, vpn, app, prune"},
+		"a new service may be in the way": {guest: failed, cache: converged, added: true, steps: "cache, app, prune, app, vpn, app, prune"},
 		"only its dependent is starting":  {guest: failed, cache: progressing, dependent: true, steps: "app, app, vpn, app"},
 		"its last try succeeds":           {guest: failed, cache: converged, worksFromWrite: 2, steps: "cache, app, app, prune collect"},
 		"it needs the old owner":          {guest: failed, cache: converged, worksFromWrite: 3, steps: "cache, app, app, vpn, app, prune collect"},
@@ -154,4 +155,59 @@ func TestUndoRevertsASparedOwnerOnlyForItsGuest(t *testing.T) {
 			r.expectWrites(test.steps)
 		})
 	}
+}
+
+func TestLastTryOfAGuestWaitsForARemovedSidecar(t *testing.T) {
+	t.Parallel()
+	members := []member{{name: "vpn", state: converged}, {name: "app", state: failed, after: "vpn"}}
+	for name, test := range map[string]struct {
+		spared          []string
+		neverStops      bool
+		before, finally string
+		outcome         skep.StackDeploy_Outcome
+	}{
+		"the owner is spared": {
+			spared: []string{"vpn"}, before: "app, prune", finally: "app, prune, app, prune collect", outcome: skep.StackDeploy_SUCCEEDED,
+		},
+		"it is reverted anyway": {
+			before: "vpn, app, prune", finally: "vpn, app, prune, app, prune collect", outcome: skep.StackDeploy_SUCCEEDED,
+		},
+		"the sidecar never stops": {
+			spared: []string{"vpn"}, neverStops: true, before: "app, prune", finally: "app, prune, app, prune", outcome: skep.StackDeploy_FAILED,
+		},
+	} {
+		tryWithEachLeaderChange(t, name, members, func(r *trial) {
+			r.makeUndo(test.spared...)
+			state.SetHostSettings(r.files.Services[1].Spec.Task.GetContainer(), state.HostSettings{NetworkOf: "vpn"})
+			ServiceOf(r.record, "vpn").WorkingClients = map[string]string{"app": "app"}
+			r.record.Unpruned["sidecar"] = "1"
+			r.stopping = map[string]Stopping{"sidecar": {LeavesNetworkOf: "vpn"}}
+			r.runFor(timeout / 2)
+			r.expectWrites(test.before)
+			text := ServiceOf(r.run.Report(), "app").Text
+			r.check(text == "waits for sidecar to stop", "got the progress %q", text)
+
+			if !test.neverStops {
+				r.stopping = nil
+				r.setState("app", converged)
+			}
+			r.runFor(2 * timeout)
+			r.expectWrites(test.finally)
+			r.expect(skep.StackDeploy_ENDED, test.outcome)
+		})
+	}
+}
+
+func TestUndoRestartsAGuestAlthoughItCannotPrune(t *testing.T) {
+	t.Parallel()
+	members := []member{{name: "vpn"}, {name: "app", state: failed, worksFromWrite: 2}}
+	tryWithEachLeaderChange(t, "a refusal", members, func(r *trial) {
+		r.makeUndo("vpn")
+		ServiceOf(r.record, "vpn").WorkingClients = map[string]string{"app": "app"}
+		r.record.Unpruned["sidecar"] = "1"
+		r.pruningRefusal = model.Errorf(model.Denied, "no right")
+		r.step()
+		r.expectWrites("app, app")
+		r.expect(skep.StackDeploy_ENDED, skep.StackDeploy_REFUSED)
+	})
 }

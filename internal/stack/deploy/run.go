@@ -123,6 +123,7 @@ func (r *Run) step(now time.Time, o Observation) *skep.StackOptions {
 		return nil
 	case r.record.Phase == skep.StackDeploy_WRITING:
 		r.retryGuests()
+		r.holdRestarts()
 		r.judge(o)
 	}
 	return r.nextWrite()

@@ -30,7 +30,7 @@ type service struct {
 
 // obstacle is what keeps a service from being written, although its dependencies are met.
 type obstacle struct {
-	// predecessor is a removed service that still holds one of its volumes or ports. If it is "", a node is pulling its image.
+	// predecessor is a removed service that may still hold one of its volumes or ports. If it is "", a node is pulling its image.
 	predecessor string
 	metAt       time.Time
 }
@@ -91,12 +91,11 @@ func (s *service) markFailed(summary string) {
 func (s *service) stopSparing() { s.Spared = false }
 
 // scheduleRestart makes s pending again, so that an undo gives it new tasks.
-func (r *Run) scheduleRestart(s *service) {
+func (s *service) scheduleRestart() {
 	s.Written = false
 	s.Id = ""
 	s.Rerun = true
 	s.Retried = true
-	s.NeedsRoom = len(r.record.Unpruned) > 0 // a service that the undo removes may be in its way
 	s.watch = watch{}
 }
 

@@ -62,8 +62,8 @@ type trial struct {
 	present []*skep.AwaitedSite
 	sight   func() verdict.Sighting
 	request SiteRequest
-	// refusal is the error of every write.
-	refusal error
+	// refusal is the error of every write, and pruningRefusal that of one which prunes.
+	refusal, pruningRefusal error
 
 	// steps has the services of each write, or "prune" and "collect". The first storedSteps are in the stored record.
 	steps       []string
@@ -287,6 +287,9 @@ func (r *trial) Apply(_ context.Context, options *skep.StackOptions) (Applied, e
 	}
 	if r.refusal != nil {
 		return Applied{}, r.refusal
+	}
+	if r.pruningRefusal != nil && options.PruneRest {
+		return Applied{}, r.pruningRefusal
 	}
 	return Applied{Response: r.write(options)}, nil
 }

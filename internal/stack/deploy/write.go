@@ -25,7 +25,7 @@ func (r *Run) nextWrite() *skep.StackOptions {
 		write.Collect = !r.hasOutcome() // after a failure, a rollback may need the old secrets and configs
 		return write
 	}
-	if r.prunesBeforeCheck() {
+	if r.prunesBeforeCheck() || r.prunesBeforeRestart() {
 		return r.pruning()
 	}
 	ready := r.ready()
@@ -164,6 +164,9 @@ func (r *Run) writeRefused(write *skep.StackOptions, err error) {
 	switch {
 	case r.writesAll() && len(write.Services) == 1:
 		r.fail(r.byName[write.Services[0]], refusal.outcome, refusal.cause, "could not be written")
+	case r.writesAll() && r.anyIn(serviceState.unwritten): // it has tried to prune early, and goes on without that
+		r.record.PrunedAt = timestamppb.New(r.now)
+		r.noteOutcome(sideFailure, refusal)
 	case !isLastWrite:
 		r.stop(cannotContinue, refusal)
 	case refusal.outcome == skep.StackDeploy_CONFLICT:

@@ -27,6 +27,9 @@ const (
 	workerStop  = timeout + time.Minute
 )
 
+// sidecarStop is long enough for the guest to use up its tries.
+const sidecarStop = 40 * time.Second
+
 // Edit names the kind of the new image of each service that a release changes or adds.
 type Edit map[string]string
 
@@ -176,7 +179,7 @@ func (w *world) stillStops(t *api.Task) bool {
 	if _, told := w.toldToStop[t.Id]; !told {
 		w.toldToStop[t.Id] = w.Now()
 	}
-	takes := map[string]time.Duration{workerName: workerStop}[t.GetServiceAnnotations().GetName()]
+	takes := map[string]time.Duration{workerName: workerStop, sidecarName: sidecarStop}[t.GetServiceAnnotations().GetName()]
 	return w.Now().Sub(w.toldToStop[t.Id]) < takes
 }
 

@@ -35,6 +35,7 @@ func TestDeathBeforeEveryTransactionInASharedNetwork(t *testing.T) {
 	for name, edit := range map[string]deploysim.Edit{
 		"a worker that stops slowly":        {"worker": "good", "web": "good"},
 		"the same, and a broken site":       {"worker": "good", "api": "error"},
+		"a new sidecar takes the port":      {"vpn": "good", "sidecar": "greedy"},
 		"a new owner":                       {"vpn": "good"},
 		"an owner that takes the port":      {"vpn": "greedy"},
 		"the same, with a new guest":        {"vpn": "greedy", "app": "slow"},
