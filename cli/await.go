@@ -37,7 +37,7 @@ func (f *waitFlags) register(set *pflag.FlagSet) {
 // registerForDeploy is register for a command whose limits the leader enforces.
 func (f *waitFlags) registerForDeploy(set *pflag.FlagSet) {
 	f.register(set)
-	f.timeoutFlag.Usage = "Fail after `TIME`, and apply no more services; the default pauses for stop delays"
+	f.timeoutFlag.Usage = "Fail after `TIME`, and apply no more services; the default pauses for stop delays and grace periods"
 	f.stableFlag.Usage = "`TIME` that new tasks must stay up; unless it is given, a new service needs its update_config.monitor, normally 5s"
 }
 
