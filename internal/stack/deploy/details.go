@@ -2,6 +2,7 @@ package deploy
 
 import (
 	"slices"
+	"strings"
 
 	"skep/api"
 	"skep/api/skep"
@@ -14,37 +15,48 @@ const maxDetailed = 3
 // Details returns [converge.Details] for the service that has failed a deploy, for those that it awaited at its timeout,
 // or for those whose site is not up yet. It adds the output of the suspected services.
 func Details(d *skep.StackDeploy, tasksOf func(serviceID string) []*api.Task, read converge.Reader) string {
-	var text string
-	detailed := 0
+	var texts []string
 	for _, s := range d.Services {
-		failed := d.Outcome == skep.StackDeploy_FAILED && s.Name == d.FailedService
-		late := d.Outcome == skep.StackDeploy_TIMED_OUT && !s.Finished
-		taskID := s.FailedTaskId
+		if t := taskToExplain(d, s, tasksOf); t != nil {
+			texts = append(texts, converge.Details(d.Cause+s.Text, t, read))
+		}
+		if len(texts) == maxDetailed {
+			return strings.Join(texts, "")
+		}
+	}
+	for _, s := range d.Services {
+		if !s.Suspected || d.Outcome != skep.StackDeploy_FAILED {
+			continue
+		}
+		if t := converge.NewestStarted(tasksOf(s.Id)); t != nil && len(texts) < maxDetailed {
+			texts = append(texts, "\n"+converge.LastOutput(t, read))
+		}
+	}
+	return strings.Join(texts, "")
+}
+
+// taskToExplain returns the task of s, or of one of its guests, that may explain the outcome of d. It may be nil.
+func taskToExplain(d *skep.StackDeploy, s *skep.DeployedService, tasksOf func(serviceID string) []*api.Task) *api.Task {
+	taskID, matters := s.FailedTaskId, false
+	switch d.Outcome {
+	case skep.StackDeploy_FAILED:
+		matters = s.Name == d.FailedService
+	case skep.StackDeploy_TIMED_OUT:
+		matters = !s.Finished
+	case skep.StackDeploy_SUCCEEDED:
 		for _, st := range d.CheckedSites {
-			if st.Service == s.Name && st.TaskId != "" && d.Outcome == skep.StackDeploy_SUCCEEDED {
-				late, taskID = true, st.TaskId
+			if st.Service == s.Name && st.TaskId != "" { // its site is not up yet
+				taskID, matters = st.TaskId, true
 			}
 		}
-		if s.Id == "" || !failed && !late {
-			continue
-		}
-		tasks := tasksOf(s.Id)
-		for _, id := range WorkingGuests(s) {
-			tasks = append(tasks, slices.DeleteFunc(tasksOf(id), func(t *api.Task) bool { return t.Id != taskID })...)
-		}
-		if t := converge.FailedTask(tasks, taskID, s.WrittenAt.AsTime()); t != nil && detailed < maxDetailed {
-			text += converge.Details(d.Cause+s.Text, t, read)
-			detailed++
-		}
+	default:
 	}
-	for _, s := range d.Services {
-		if !s.Suspected || d.Outcome != skep.StackDeploy_FAILED || detailed >= maxDetailed {
-			continue
-		}
-		if t := converge.NewestStarted(tasksOf(s.Id)); t != nil {
-			text += "\n" + converge.LastOutput(t, read)
-			detailed++
-		}
+	if !matters || s.Id == "" {
+		return nil
 	}
-	return text
+	tasks := tasksOf(s.Id)
+	for _, id := range WorkingGuests(s) {
+		tasks = append(tasks, slices.DeleteFunc(tasksOf(id), func(t *api.Task) bool { return t.Id != taskID })...)
+	}
+	return converge.FailedTask(tasks, taskID, s.WrittenAt.AsTime())
 }

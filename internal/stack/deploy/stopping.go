@@ -83,7 +83,7 @@ func (r *Run) onlyWaitsForAnother(s *service) bool {
 func (r *Run) updateDelays() {
 	for _, c := range r.checks {
 		delayed := r.verdictDelayed(c.AwaitedSite)
-		if delayed != c.delayed {
+		if delayed != c.delayed || r.previousMode != checkDuringStop {
 			c.restsUntil = time.Time{} // another version may answer now
 		}
 		c.delayed = delayed

@@ -26,11 +26,10 @@ func (r *run) keepReturnPoints(_ *store.Store, tx *store.Tx, changes []store.Cha
 		next, _ := c.New.(*api.Service)
 		name := store.NameOf(cmp.Or(next, old))
 		earlier, _ := collection.ReturnPoints().Get(tx.Snapshot, state.ReturnPointID(r.record.Stack, name))
-		switch {
-		case earlier == nil || owns(r.record, earlier):
-		case !deploy.Touched(r.record)[name]:
-			continue // a retry or a login must not replace the point of another deploy
-		default:
+		if earlier != nil && !owns(r.record, earlier) {
+			if !deploy.Touched(r.record)[name] {
+				continue // a retry or a login must not replace the point of another deploy
+			}
 			earlier = nil
 		}
 		before := history.Observe(tx.Snapshot, r.record.Stack, old, tx.Now())

@@ -86,17 +86,25 @@ func (r *run) resume(s *store.Snapshot) {
 func (r *run) unrecordedWrites(s *store.Snapshot) *skep.ApplyStackResponse {
 	writes, d := &skep.ApplyStackResponse{}, r.leader.planner.NewDeployment(r.request, r.leader.planner.Store)
 	for _, p := range pointsOf(s, r.record) {
+		if p.DeployId != r.record.Id {
+			continue // it is inherited
+		}
 		change := &skep.StackChange{Kind: store.KindService.String(), Name: p.Service, Action: skep.StackChange_REMOVE}
-		_, unpruned := r.record.Unpruned[p.Service]
-		i := slices.IndexFunc(r.record.Services, func(s *skep.DeployedService) bool { return s.Name == p.Service && !s.Written })
-		switch current, exists := s.Services.Named(p.Service); {
-		case p.DeployId != r.record.Id:
-		case p.Written == nil && unpruned:
-			writes.Changes = append(writes.Changes, change)
-		case p.Written != nil && i >= 0 && exists:
+		if p.Written == nil {
+			if _, unrecorded := r.record.Unpruned[p.Service]; unrecorded {
+				writes.Changes = append(writes.Changes, change)
+			}
+			continue
+		}
+		recorded := deploy.ServiceOf(r.record, p.Service)
+		if recorded == nil || recorded.Written {
+			continue
+		}
+		if current, exists := s.Services.Named(p.Service); exists {
 			written := &api.Service{Id: current.Id, Meta: current.Meta, Spec: p.Written}
-			change.Action, change.Revision = r.record.Services[i].Action, d.Revision(written)
-			writes.Changes, writes.Services = append(writes.Changes, change), append(writes.Services, written)
+			change.Action, change.Revision = recorded.Action, d.Revision(written)
+			writes.Changes = append(writes.Changes, change)
+			writes.Services = append(writes.Services, written)
 		}
 	}
 	return writes
