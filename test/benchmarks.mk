@@ -19,7 +19,7 @@ bench-compare: ## Compare with the latest release, and with Docker 28 or SKEP_EN
 MEASURE = $(call LOCK_AND_MAKE,build); cd test/engines && SKEP_NUMBERS=1 $(PROGRAM_TEST) -v -timeout=30m .
 RESULTS := grep -E 'result:|downtime|MiB/s|peak memory|^ok|FAIL'
 
-.PHONY: bench-engines bench-small bench-docker-api bench-pull bench-tunnel bench-backup bench-move bench-ship bench-deploy
+.PHONY: bench-engines bench-small bench-docker-api bench-pull bench-tunnel bench-backup bench-move bench-ship bench-deploy bench-restart
 bench-engines: ## Joins and container starts, compared with Docker.
 	$(MEASURE) -run=TestNumbers
 bench-small: ## One and three managers with 20 containers, compared with Docker.
@@ -38,3 +38,5 @@ bench-ship: ## A one-line change to an image, compared with a registry (BENCH_MI
 	$(MEASURE) -run=TestShipNumbers | $(RESULTS)
 bench-deploy: ## Good and bad deploys as visitors see them, compared with Compose (BENCH_ROUNDS=5).
 	$(MEASURE) -run=TestDeployNumbers | $(RESULTS)
+bench-restart: ## Services with host settings after a restart of Docker, compared with Compose (BENCH_SERVICES=30).
+	$(MEASURE) -run=TestRestartNumbers | $(RESULTS)

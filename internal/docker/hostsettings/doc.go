@@ -13,7 +13,8 @@
 // The client of another task's network is started by swarmd, because the agent would fail it. The engine takes over
 // once it is healthy. It is bound to one task of its owner, and is stopped when that ends.
 //
-// Every step can be repeated, and the next one follows from the stored task, so a new leader continues.
+// Every step can be repeated, and the next one follows from the stored task, so a new leader continues. The steps of
+// different tasks run at the same time, and the clean-up spares a task until its step has ended.
 //
 // The Keeper also records which needs each node meets. The scheduler, moves and restores place tasks by that record.
 package hostsettings

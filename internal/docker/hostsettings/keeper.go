@@ -30,7 +30,7 @@ func (k *Keeper) Run(ctx context.Context) error {
 	for {
 		for m := range pair.Machines(s.Nodes.Get, s.Nodes.All()) {
 			if id := m.Engine.GetId(); m.Paired() && machines[id] == nil {
-				added := &machine{Keeper: k, id: id, wake: make(chan struct{}, 1)}
+				added := newMachine(k, id)
 				machines[id] = added
 				running.Go(func() { added.run(ctx) })
 			}

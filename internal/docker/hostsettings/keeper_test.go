@@ -38,6 +38,8 @@ type swarm struct {
 	client    skep.NodeHostReply_Client
 	exchanged []*skep.ContainerExchange
 	cleanup   *skep.HostCleanup
+	// stalled holds back the exchange of a task, or with "" the clean-up, until its channel is closed.
+	stalled map[string]chan struct{}
 }
 
 func inSwarm(t *testing.T, test func(*testing.T, *swarm)) {
@@ -61,7 +63,8 @@ func (s *swarm) lead() {
 	s.stop = func() { cancel(); running.Wait() }
 }
 
-func (s *swarm) ask(_ context.Context, _ pair.Machine, m *skep.ManagerMessage) (*skep.NodeMessage, error) {
+func (s *swarm) ask(ctx context.Context, _ pair.Machine, m *skep.ManagerMessage) (*skep.NodeMessage, error) {
+	s.stall(ctx, m.GetHost())
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.failure != nil {

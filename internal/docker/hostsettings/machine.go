@@ -26,7 +26,7 @@ const (
 	stepTimeout = 5 * time.Minute
 )
 
-// machine does the Keeper's work on one paired engine.
+// machine does the Keeper's work on one paired engine. A step has its own goroutine, and changes no field.
 type machine struct {
 	*Keeper
 	id string
@@ -35,10 +35,17 @@ type machine struct {
 
 	surveyed   []state.Need
 	surveyedAt time.Time
-	cleaned    *skep.HostCleanup
+	steps      *steps
+}
+
+func newMachine(k *Keeper, id string) *machine {
+	return &machine{Keeper: k, id: id, wake: make(chan struct{}, 1), steps: newSteps()}
 }
 
 func (m *machine) run(ctx context.Context) {
+	defer m.steps.goroutines.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
 	var due <-chan time.Time
 	for {
 		select {
@@ -48,7 +55,13 @@ func (m *machine) run(ctx context.Context) {
 			if !exists {
 				return
 			}
+			m.steps.allowRepeats()
 		case <-due:
+			m.steps.allowRepeats()
+		case taskID := <-m.steps.ended:
+			m.steps.end(taskID)
+		case succeeded := <-m.steps.cleanupEnded:
+			m.steps.endCleanup(succeeded)
 		}
 		due = nil
 		if wait := m.pass(ctx); wait > 0 {
@@ -63,7 +76,7 @@ func (m *machine) current() pair.Machine {
 	return pair.MachineOf(s.Nodes.Get, n)
 }
 
-// pass takes the next step of each task. It returns when to look again, or 0 if only a change can bring new work.
+// pass begins the next step of each task. It returns when to look again, or 0 if only a change can bring new work.
 func (m *machine) pass(ctx context.Context) time.Duration {
 	s, node := m.Store.Read(), m.current().Engine
 	needs := needsToSurvey(s, node)
@@ -77,19 +90,11 @@ func (m *machine) pass(ctx context.Context) time.Duration {
 			needs = append(needs, state.NeedsOf(t.GetSpec())...)
 		}
 	}
-	lacking, err := m.survey(ctx, state.NeedSetOf(needs).All(), len(waiting) > 0)
 	slices.SortFunc(waiting, model.ByCreation)
+	lacking, err := m.survey(ctx, state.NeedSetOf(needs).All(), slices.ContainsFunc(waiting, m.steps.mayBegin))
 	for _, t := range waiting {
-		missing := common(state.NeedsOf(t.GetSpec()), lacking)
-		switch {
-		case err != nil:
-			m.noteFailure(ctx, t, err)
-		case len(missing) > 0 && t.GetStatus().GetState() < api.TaskState_STARTING:
-			m.noteObstacle(ctx, t, fmt.Sprintf("node %s lacks %s", state.NodeName(node), state.NeedsText(missing)))
-		case state.HostSettingsOf(t.GetSpec()).NetworkOf != "":
-			m.advanceClient(ctx, t)
-		default:
-			m.exchange(ctx, t)
+		if m.steps.mayBegin(t) {
+			m.steps.begin(t, func() { m.advance(ctx, t, lacking, err) })
 		}
 	}
 	if err == nil {
@@ -99,6 +104,21 @@ func (m *machine) pass(ctx context.Context) time.Duration {
 		return retryInterval
 	}
 	return surveyInterval
+}
+
+// advance takes the next step of t, after a survey that has found some needs lacking or has failed.
+func (m *machine) advance(ctx context.Context, t *api.Task, lacking []state.Need, surveyErr error) {
+	missing := common(state.NeedsOf(t.GetSpec()), lacking)
+	switch {
+	case surveyErr != nil:
+		m.noteFailure(ctx, t, surveyErr)
+	case len(missing) > 0 && t.GetStatus().GetState() < api.TaskState_STARTING:
+		m.noteObstacle(ctx, t, fmt.Sprintf("node %s lacks %s", state.NodeName(m.current().Engine), state.NeedsText(missing)))
+	case state.HostSettingsOf(t.GetSpec()).NetworkOf != "":
+		m.advanceClient(ctx, t)
+	default:
+		m.exchange(ctx, t)
+	}
 }
 
 // awaitsSwarmd reports whether t, which may be nil, is wanted, has its placeholder, and is not yet left to its engine.
@@ -154,26 +174,27 @@ func (m *machine) exchange(ctx context.Context, t *api.Task) {
 	})
 }
 
-// cleanUp tells the node which tasks there are, if that has changed. Only this goroutine has containers exchanged, so
-// the node cannot have one that is newer than the list.
+// cleanUp tells the node which tasks there are, if that has changed. A task counts as live until its step has ended.
 func (m *machine) cleanUp(ctx context.Context) {
-	cleanup := &skep.HostCleanup{}
-	for _, t := range slices.SortedFunc(m.Store.Read().TasksOn(m.id), model.ByCreation) {
+	cleanup := &skep.HostCleanup{Live: m.steps.tasks()}
+	for t := range m.Store.Read().TasksOn(m.id) {
 		switch {
-		case !state.HasHostSettings(t.GetSpec()):
+		case !state.HasHostSettings(t.GetSpec()), m.steps.inProgress[t.GetId()]:
 		case model.Terminal(t.GetStatus().GetState()):
 			cleanup.Ended = append(cleanup.Ended, t.GetId())
 		default:
 			cleanup.Live = append(cleanup.Live, t.GetId())
 		}
 	}
-	if proto.Equal(cleanup, m.cleaned) {
+	slices.Sort(cleanup.Live)
+	slices.Sort(cleanup.Ended)
+	if !m.steps.mayCleanUp(cleanup) {
 		return
 	}
-	request := &skep.NodeHostRequest{Step: &skep.NodeHostRequest_Cleanup{Cleanup: cleanup}}
-	if _, err := m.Ask.send(ctx, m.current(), request, stepTimeout); err == nil { // otherwise the next pass tries again
-		m.cleaned = cleanup
-	}
+	m.steps.beginCleanup(cleanup, func() error {
+		_, err := m.Ask.send(ctx, m.current(), &skep.NodeHostRequest{Step: &skep.NodeHostRequest_Cleanup{Cleanup: cleanup}}, stepTimeout)
+		return err
+	})
 }
 
 // edit changes the stored task, unless it has ended or been stopped meanwhile. change gets a copy with its own status.

@@ -36,7 +36,9 @@ func (n *Node) exchange(ctx context.Context, docker *client.Client, x *skep.Cont
 	if err := remove(ctx, docker, x.Name+newSuffix); err != nil { // an earlier attempt may not have completed it
 		return err
 	}
+	n.filesMu.Lock()
 	mounts, err := n.files.Write(x.TaskId, x.Files)
+	n.filesMu.Unlock()
 	if err != nil {
 		return refusal{err}
 	}

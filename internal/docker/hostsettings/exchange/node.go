@@ -7,6 +7,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/containerd/errdefs"
@@ -23,13 +24,14 @@ import (
 type Node struct {
 	docker func(context.Context) *client.Client
 	files  taskfiles.Dir
-	// turn orders the steps. That of a former leader may still be under way.
-	turn chan struct{}
+	turns  turns
+	// filesMu keeps a clean-up from removing the empty directory while an exchange begins to write there.
+	filesMu sync.Mutex
 }
 
 // New returns a Node. docker returns a client for one operation.
 func New(docker func(context.Context) *client.Client, files taskfiles.Dir) *Node {
-	return &Node{docker: docker, files: files, turn: make(chan struct{}, 1)}
+	return &Node{docker: docker, files: files}
 }
 
 // Serve takes one step. After an error, a repeat may succeed.
@@ -39,14 +41,12 @@ func (n *Node) Serve(ctx context.Context, r *skep.NodeHostRequest) (*skep.NodeHo
 		lacking, err := lacking(ctx, docker, survey.GetNeeds())
 		return &skep.NodeHostReply{Lacking: lacking}, err
 	}
-	select {
-	case n.turn <- struct{}{}:
-		defer func() { <-n.turn }()
-	case <-ctx.Done():
-		return nil, ctx.Err()
+	turn, err := n.turns.take(ctx, r)
+	if err != nil {
+		return nil, err
 	}
+	defer n.turns.end(turn)
 	reply := &skep.NodeHostReply{}
-	var err error
 	switch step := r.GetStep().(type) {
 	case *skep.NodeHostRequest_Exchange:
 		if err = n.exchange(ctx, docker, step.Exchange); err == nil {
@@ -55,7 +55,7 @@ func (n *Node) Serve(ctx context.Context, r *skep.NodeHostRequest) (*skep.NodeHo
 	case *skep.NodeHostRequest_Start:
 		reply, err = startClient(ctx, docker, step.Start)
 	case *skep.NodeHostRequest_Cleanup:
-		err = n.cleanUp(ctx, docker, step.Cleanup)
+		err = n.cleanUp(ctx, docker, step.Cleanup, turn.busy)
 	default:
 		err = model.Errorf(model.Unimplemented, "its swarmd does not know this request: upgrade it")
 	}
@@ -72,17 +72,21 @@ type refusal struct{ error }
 var errGone = refusal{errors.New("its container was removed before it had started")}
 
 // cleanUp removes what an engine's agent has missed, because it stopped or removed a task during a step. It also
-// removes the files of the tasks that have ended.
-func (n *Node) cleanUp(ctx context.Context, docker *client.Client, r *skep.HostCleanup) error {
+// removes the files of the tasks that have ended. It spares the busy tasks, and then fails so that the leader repeats it.
+func (n *Node) cleanUp(ctx context.Context, docker *client.Client, r *skep.HostCleanup, busy []string) error {
+	spared := slices.Concat(r.GetLive(), busy)
 	found, err := docker.ContainerList(ctx, client.ContainerListOptions{All: true, Filters: client.Filters{}.Add("label", state.HostAppliedLabel)})
 	errs := []error{err}
+	if len(busy) > 0 {
+		errs = append(errs, fmt.Errorf("a step of task %s is still in progress", busy[0]))
+	}
 	for _, c := range found.Items {
 		id := c.Labels[state.HostAppliedLabel]
 		named := func(suffix string) bool {
 			return slices.ContainsFunc(c.Names, func(name string) bool { return strings.HasSuffix(name, suffix) })
 		}
 		unfinished := named("." + id + newSuffix)
-		if fromImage := !unfinished && !named("."+id); fromImage || slices.Contains(r.GetLive(), id) {
+		if fromImage := !unfinished && !named("."+id); fromImage || slices.Contains(spared, id) {
 			continue
 		}
 		runs := c.State == container.StateRunning || c.State == container.StatePaused
@@ -102,11 +106,13 @@ func (n *Node) cleanUp(ctx context.Context, docker *client.Client, r *skep.HostC
 	}
 	withFiles, err := n.files.Tasks()
 	for _, id := range withFiles {
-		if !slices.Contains(r.GetLive(), id) {
+		if !slices.Contains(spared, id) {
 			errs = append(errs, n.files.Remove(id))
 		}
 	}
+	n.filesMu.Lock()
 	_ = os.Remove(string(n.files)) // fails while tasks have files there
+	n.filesMu.Unlock()
 	return errors.Join(append(errs, err)...)
 }
 
