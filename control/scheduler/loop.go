@@ -7,7 +7,6 @@ import (
 
 	"skep/api"
 	"skep/internal/volumes/claims"
-	"skep/internal/volumes/claims/hostname"
 	"skep/loop"
 	"skep/model"
 	"skep/store"
@@ -206,7 +205,7 @@ func (p *planner) assign(d *requirements, t *api.Task, n *node) {
 	}
 	t.Status = p.assigned
 	p.markFirstStart(t)
-	hostname.Assign(p.s, t, p.claims.Inventory(n.id).GetReport(), p.out)
+	p.name(t, n)
 	p.out.Update(t)
 	p.publish(t)
 	p.claim(t)
@@ -231,7 +230,7 @@ func (p *planner) confirm(k key) {
 	next := model.Shallow(t)
 	next.Volumes, _ = p.chooseVolumes(d, n)
 	next.AssignedGenericResources = p.pickGeneric(t, d, n)
-	hostname.Assign(p.s, next, p.claims.Inventory(n.id).GetReport(), p.out)
+	p.name(next, n)
 	next.Status = &api.TaskStatus{
 		State:     api.TaskState_ASSIGNED,
 		Timestamp: timestamppb.New(p.env.Now),

@@ -164,6 +164,10 @@ func workloads() []Feature {
 		Kinds:  []string{state.HostNameKind},
 		Trial:  AllowedInTrial, Revert: IgnoredByDocker, Older: SafeWithOlder,
 	}, {
+		Name:   "resolving a replica's own names",
+		Labels: []string{state.OwnNamesLabel},
+		Trial:  AllowedInTrial, Revert: IgnoredByDocker, Older: SafeWithOlder,
+	}, {
 		Name:   "task order",
 		Labels: []string{state.OrderLabel},
 		Trial:  AllowedInTrial, Revert: IgnoredByDocker, Older: SafeWithOlder,

@@ -27,6 +27,7 @@ const (
 	WaitLabel          = "skep.wait"          // what a project's task waits for, until when, and whether it is at work on data
 	CheckRetriesLabel  = "skep.check-retries" // the raised retries of its health check
 	HostNameLabel      = "skep.host-name"     // the host name of its container, which belongs to its replica
+	OwnNamesLabel      = "skep.own-names"     // the entries of /etc/hosts for the names of its service
 	HostAppliedLabel   = "skep.host-applied"  // present once its engine may start a task with host settings
 	NetworkOwnerLabel  = "skep.network-owner" // the task whose network it has joined
 	AttachedForLabel   = "skep.attached-for"  // on an attachment: the task whose address it has
@@ -166,6 +167,7 @@ func LabelsOn(object Object) []string {
 		return []string{
 			StoppedLabel, RanLabel, ReplacesLabel, OutgoingLabel, TriesLabel, CrashesLabel, OrderLabel, FirstStartLabel,
 			DisconnectedLabel, ReconnectedLabel, MoveLabel, MoveCancelledLabel, WithdrawnLabel, MissedPortsLabel,
+			OwnNamesLabel,
 			RetryLabel, StagedForLabel, ReattemptLabel, ListensLabel, WaitLabel, CheckRetriesLabel, HostNameLabel, RouteCheckLabel,
 			HostAppliedLabel, NetworkOwnerLabel, AttachedForLabel, EndedContainerLabel,
 		}

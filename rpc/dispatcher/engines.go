@@ -10,6 +10,7 @@ import (
 	"skep/api"
 	"skep/internal/state/pair"
 	"skep/internal/volumes/claims/hostname"
+	"skep/internal/workload/ownnames"
 	"skep/internal/workload/startcheck"
 	"skep/model"
 )
@@ -109,8 +110,8 @@ func withChallenge(managers []*api.WeightedPeer, challenge *string) []*api.Weigh
 	})
 }
 
-// adaptTasks applies a node's Docker socket redirect, the host names and the settings of health checks to the tasks in
-// messages. The stored tasks are not modified.
+// adaptTasks applies a node's Docker socket redirect, the host names, the own names and the settings of health checks to
+// the tasks in messages. The stored tasks are not modified.
 func (d *Dispatcher) adaptTasks(nodeID string, messages []*api.AssignmentsMessage) {
 	snapshot := d.store.Read()
 	node, _ := snapshot.Nodes.Get(nodeID)
@@ -118,7 +119,7 @@ func (d *Dispatcher) adaptTasks(nodeID string, messages []*api.AssignmentsMessag
 	for _, message := range messages {
 		for _, change := range message.GetChanges() {
 			if item, ok := change.GetAssignment().GetItem().(*api.Assignment_Task); ok {
-				item.Task = startcheck.Apply(snapshot, hostname.Apply(redirect.Apply(item.Task)))
+				item.Task = startcheck.Apply(snapshot, ownnames.Apply(hostname.Apply(redirect.Apply(item.Task))))
 			}
 		}
 	}

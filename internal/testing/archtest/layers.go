@@ -75,6 +75,7 @@ var layers = map[string]int{
 	"ca":                         6,
 	"internal/jobs/completion":   6,
 	"internal/workload/converge": 5,
+	"internal/workload/ownnames": 5,
 	"internal/stack/deploy":      7,
 	"internal/stack/limit":       4,
 	"internal/stack/copies":      6,
