@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/moby/moby/api/types/container"
+	"github.com/moby/moby/client"
 
 	"skep/api/skep"
 	"skep/internal/volumes/claims/hostname"
@@ -50,13 +51,48 @@ func (d *Disk) composeNames(ctx context.Context, l *listing) (reported []*skep.R
 	return reported
 }
 
+// hasHadData reports whether c belongs to a Compose service, and has run with a writable mount.
+func hasHadData(c container.Summary) bool {
+	return isComposeService(c) && c.State != container.StateCreated && len(writableMounts(c.Mounts)) > 0
+}
+
+// readHostNames returns the host names of the containers with data, by ID. The ID does not tell the name: a tool such as
+// Watchtower gives a new container the name of the old one. Each container is inspected once. Those that a busy engine
+// leaves out are tried again for the next listing.
+func (d *Disk) readHostNames(ctx context.Context, containers []container.Summary) map[string]string {
+	ctx, cancel := context.WithTimeout(ctx, detailTimeout)
+	defer cancel()
+	known := *cmp.Or(d.hostNames.Load(), new(map[string]string))
+	names := map[string]string{}
+	for _, c := range containers {
+		if name, read := known[c.ID]; read {
+			names[c.ID] = name
+			continue
+		}
+		if !hasHadData(c) {
+			continue
+		}
+		r, err := d.Engine.Docker(ctx).ContainerInspect(ctx, c.ID, client.ContainerInspectOptions{})
+		if err == nil && r.Container.Config != nil {
+			names[c.ID] = r.Container.Config.Hostname
+		}
+	}
+	d.hostNames.Store(&names)
+	return names
+}
+
 func (names ComposeNames) update(l *listing) {
 	for _, c := range l.ofCompose {
 		replica := c.Labels[composeProjectLabel] + "_" + c.Labels[composeServiceLabel] + "." + c.Labels[composeNumberLabel]
-		hasData := isComposeService(c) && c.State != container.StateCreated && len(writableMounts(c.Mounts)) > 0
-		if hasData && c.Created > names[replica].Created {
-			names[replica] = ComposeName{HostName: hostname.OfContainer(c.ID), Created: c.Created}
+		n := names[replica]
+		if !hasHadData(c) || c.Created < n.Created {
+			continue
 		}
+		if c.Created > n.Created {
+			n = ComposeName{HostName: hostname.OfContainer(c.ID), Created: c.Created} // until the engine tells the name
+		}
+		n.HostName = cmp.Or(l.hostNames[c.ID], n.HostName)
+		names[replica] = n
 	}
 	for _, c := range l.running {
 		replica := strings.TrimSuffix(nameOf(c), "."+c.Labels[taskIDLabel])

@@ -20,6 +20,7 @@ func TestComposeNameIsReportedUntilATaskSucceedsItsContainer(t *testing.T) {
 	oneOff := ofCompose("c", 3)
 	oneOff[0].Labels[composeOneOffLabel] = "True"
 	task := []container.Summary{{Names: []string{"/shop_db.1.t1"}, Labels: map[string]string{taskIDLabel: "t1"}}}
+	inherited := map[string]string{strings.Repeat("a", 64): "first"}
 	stored := ComposeNames{}
 	d := &Disk{EditComposeNames: func(edit func(ComposeNames) bool) error { edit(stored); return nil }}
 	for _, step := range []struct {
@@ -28,8 +29,10 @@ func TestComposeNameIsReportedUntilATaskSucceedsItsContainer(t *testing.T) {
 		want string
 	}{
 		{"compose up", listing{ofCompose: ofCompose("a", 1)}, "shop_db.1 aaaaaaaaaaaa"},
-		{"compose run", listing{ofCompose: oneOff}, "shop_db.1 aaaaaaaaaaaa"},
-		{"compose down", listing{}, "shop_db.1 aaaaaaaaaaaa"},
+		{"the engine tells the name", listing{ofCompose: ofCompose("a", 1), hostNames: inherited}, "shop_db.1 first"},
+		{"the engine is busy", listing{ofCompose: ofCompose("a", 1)}, "shop_db.1 first"},
+		{"compose run", listing{ofCompose: oneOff}, "shop_db.1 first"},
+		{"compose down", listing{}, "shop_db.1 first"},
 		{"a task runs", listing{running: task}, ""},
 		{"the container is still there", listing{ofCompose: ofCompose("a", 1)}, ""},
 		{"back under Compose", listing{ofCompose: ofCompose("b", 2)}, "shop_db.1 bbbbbbbbbbbb"},

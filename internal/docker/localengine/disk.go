@@ -59,6 +59,9 @@ type Disk struct {
 	ofCompose  anonymousVolumes
 	imageFiles sync.Map // whether an imagePath has files
 
+	// hostNames is the latest result of readHostNames.
+	hostNames atomic.Pointer[map[string]string]
+
 	pruning atomic.Bool
 	// low and lowInodes have the paths whose disk is low on space, and on inodes.
 	low, lowInodes sync.Map
