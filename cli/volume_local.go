@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"skep/api/skep"
+	"skep/internal/text/escape"
 )
 
 // localVolume is listed under its name, because it has no ID.
@@ -127,7 +128,10 @@ func newVolumeConfirmCommand(a *app) *cobra.Command {
 
 Use this after you have restored a volume by hand. Also use it for a node without
 swarmd, which cannot confirm its volumes after it rejoins or the swarm is restored.
-For a bind mount, VOLUME is its path.`,
+For a bind mount, VOLUME is its path.
+
+A task also waits while the disk with one of its folders is not mounted. If that disk
+is gone for good, confirm the folder, and the task starts with what the folder has now.`,
 		Example: "  swarmctl volume confirm shop_db --node host-1",
 		RunE: func(c *cobra.Command, args []string) error {
 			client, err := a.conn.localVolumes()
@@ -139,9 +143,16 @@ For a bind mount, VOLUME is its path.`,
 			if err != nil {
 				return err
 			}
+			if folder := r.GetAccepted(); folder != nil && a.format != "json" {
+				fmt.Fprintln(a.Out, escape.Line(fmt.Sprintf("Accepted folder %s on node %s as it is, without the disk at %s.",
+					folder.Path, r.AcceptedOn, folder.MountPoint)))
+				if len(r.Confirmed) == 0 {
+					return nil
+				}
+			}
 			return a.printClaims(r.Confirmed)
 		},
 	}
-	c.Flags().StringVar(&request.Node, "node", "", "Hostname or ID of the `NODE`, if several nodes have claims")
+	c.Flags().StringVar(&request.Node, "node", "", "Hostname or ID of the `NODE`, if several nodes have the volume")
 	return c
 }

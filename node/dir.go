@@ -50,6 +50,8 @@ type state struct {
 	ComposeFolders []localengine.ComposeFolder `json:"compose_folders,omitempty"`
 	// ComposeNames has the host names of their containers.
 	ComposeNames localengine.ComposeNames `json:"compose_names,omitempty"`
+	// MountPoints has the mount point that holds each folder of a task.
+	MountPoints localengine.MountPoints `json:"mount_points,omitempty"`
 	// LoopbackImages lists the images whose running tasks may have loopback ports.
 	LoopbackImages []string `json:"loopback_images,omitempty"`
 	// Takeover is zero unless the swarm was taken over from Docker.

@@ -249,6 +249,16 @@ func (d *stateDir) editComposeNames(edit func(localengine.ComposeNames) bool) er
 	})
 }
 
+// editMountPoints implements localengine.Disk.EditMountPoints.
+func (d *stateDir) editMountPoints(edit func(localengine.MountPoints) bool) error {
+	return d.edit(func(s *state) bool {
+		if s.MountPoints == nil {
+			s.MountPoints = localengine.MountPoints{}
+		}
+		return edit(s.MountPoints)
+	})
+}
+
 // editLoopbackImages implements localengine.Disk.EditLoopbackImages.
 func (d *stateDir) editLoopbackImages(edit func(*[]string) bool) error {
 	return d.edit(func(s *state) bool { return edit(&s.LoopbackImages) })

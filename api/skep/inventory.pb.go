@@ -70,7 +70,7 @@ func (x TaskContainer_State) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use TaskContainer_State.Descriptor instead.
 func (TaskContainer_State) EnumDescriptor() ([]byte, []int) {
-	return file_api_skep_inventory_proto_rawDescGZIP(), []int{13, 0}
+	return file_api_skep_inventory_proto_rawDescGZIP(), []int{17, 0}
 }
 
 type ListLocalVolumesRequest struct {
@@ -332,8 +332,12 @@ func (x *ConfirmClaimsRequest) GetNode() string {
 }
 
 type ConfirmClaimsResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Confirmed     []*VolumeClaim         `protobuf:"bytes,1,rep,name=confirmed,proto3" json:"confirmed,omitempty"`
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Confirmed []*VolumeClaim         `protobuf:"bytes,1,rep,name=confirmed,proto3" json:"confirmed,omitempty"`
+	// Set if a node has accepted the folder without its disk.
+	Accepted *UnmountedFolder `protobuf:"bytes,2,opt,name=accepted,proto3" json:"accepted,omitempty"`
+	// The hostname of that node.
+	AcceptedOn    string `protobuf:"bytes,3,opt,name=accepted_on,json=acceptedOn,proto3" json:"accepted_on,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -375,6 +379,174 @@ func (x *ConfirmClaimsResponse) GetConfirmed() []*VolumeClaim {
 	return nil
 }
 
+func (x *ConfirmClaimsResponse) GetAccepted() *UnmountedFolder {
+	if x != nil {
+		return x.Accepted
+	}
+	return nil
+}
+
+func (x *ConfirmClaimsResponse) GetAcceptedOn() string {
+	if x != nil {
+		return x.AcceptedOn
+	}
+	return ""
+}
+
+// NodeCheckFolders asks a swarmd for NodeFolders. It also records the mount points that hold the other folders.
+type NodeCheckFolders struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Absolute and clean paths.
+	Folders []string `protobuf:"bytes,1,rep,name=folders,proto3" json:"folders,omitempty"`
+	// Forget the mount points of the folders in the reply.
+	Accept        bool `protobuf:"varint,2,opt,name=accept,proto3" json:"accept,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *NodeCheckFolders) Reset() {
+	*x = NodeCheckFolders{}
+	mi := &file_api_skep_inventory_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *NodeCheckFolders) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*NodeCheckFolders) ProtoMessage() {}
+
+func (x *NodeCheckFolders) ProtoReflect() protoreflect.Message {
+	mi := &file_api_skep_inventory_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use NodeCheckFolders.ProtoReflect.Descriptor instead.
+func (*NodeCheckFolders) Descriptor() ([]byte, []int) {
+	return file_api_skep_inventory_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *NodeCheckFolders) GetFolders() []string {
+	if x != nil {
+		return x.Folders
+	}
+	return nil
+}
+
+func (x *NodeCheckFolders) GetAccept() bool {
+	if x != nil {
+		return x.Accept
+	}
+	return false
+}
+
+type NodeFolders struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Those of the requested folders whose recorded mount point is not mounted.
+	Unmounted     []*UnmountedFolder `protobuf:"bytes,1,rep,name=unmounted,proto3" json:"unmounted,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *NodeFolders) Reset() {
+	*x = NodeFolders{}
+	mi := &file_api_skep_inventory_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *NodeFolders) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*NodeFolders) ProtoMessage() {}
+
+func (x *NodeFolders) ProtoReflect() protoreflect.Message {
+	mi := &file_api_skep_inventory_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use NodeFolders.ProtoReflect.Descriptor instead.
+func (*NodeFolders) Descriptor() ([]byte, []int) {
+	return file_api_skep_inventory_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *NodeFolders) GetUnmounted() []*UnmountedFolder {
+	if x != nil {
+		return x.Unmounted
+	}
+	return nil
+}
+
+// UnmountedFolder is a folder whose disk is not mounted.
+type UnmountedFolder struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Path  string                 `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
+	// Where the disk was mounted when the node last saw the folder on it.
+	MountPoint    string `protobuf:"bytes,2,opt,name=mount_point,json=mountPoint,proto3" json:"mount_point,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *UnmountedFolder) Reset() {
+	*x = UnmountedFolder{}
+	mi := &file_api_skep_inventory_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *UnmountedFolder) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*UnmountedFolder) ProtoMessage() {}
+
+func (x *UnmountedFolder) ProtoReflect() protoreflect.Message {
+	mi := &file_api_skep_inventory_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use UnmountedFolder.ProtoReflect.Descriptor instead.
+func (*UnmountedFolder) Descriptor() ([]byte, []int) {
+	return file_api_skep_inventory_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *UnmountedFolder) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
+func (x *UnmountedFolder) GetMountPoint() string {
+	if x != nil {
+		return x.MountPoint
+	}
+	return ""
+}
+
 // VolumeRecord is the file that swarmd keeps beside the _data directory of a claimed volume. No container sees
 // it, 'docker volume rm' removes it, and a restore of the swarm does not change it.
 type VolumeRecord struct {
@@ -388,7 +560,7 @@ type VolumeRecord struct {
 
 func (x *VolumeRecord) Reset() {
 	*x = VolumeRecord{}
-	mi := &file_api_skep_inventory_proto_msgTypes[5]
+	mi := &file_api_skep_inventory_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -400,7 +572,7 @@ func (x *VolumeRecord) String() string {
 func (*VolumeRecord) ProtoMessage() {}
 
 func (x *VolumeRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_inventory_proto_msgTypes[5]
+	mi := &file_api_skep_inventory_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -413,7 +585,7 @@ func (x *VolumeRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeRecord.ProtoReflect.Descriptor instead.
 func (*VolumeRecord) Descriptor() ([]byte, []int) {
-	return file_api_skep_inventory_proto_rawDescGZIP(), []int{5}
+	return file_api_skep_inventory_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *VolumeRecord) GetId() string {
@@ -454,7 +626,7 @@ type VolumeMark struct {
 
 func (x *VolumeMark) Reset() {
 	*x = VolumeMark{}
-	mi := &file_api_skep_inventory_proto_msgTypes[6]
+	mi := &file_api_skep_inventory_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -466,7 +638,7 @@ func (x *VolumeMark) String() string {
 func (*VolumeMark) ProtoMessage() {}
 
 func (x *VolumeMark) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_inventory_proto_msgTypes[6]
+	mi := &file_api_skep_inventory_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -479,7 +651,7 @@ func (x *VolumeMark) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeMark.ProtoReflect.Descriptor instead.
 func (*VolumeMark) Descriptor() ([]byte, []int) {
-	return file_api_skep_inventory_proto_rawDescGZIP(), []int{6}
+	return file_api_skep_inventory_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *VolumeMark) GetSource() string {
@@ -559,7 +731,7 @@ type VolumeStamp struct {
 
 func (x *VolumeStamp) Reset() {
 	*x = VolumeStamp{}
-	mi := &file_api_skep_inventory_proto_msgTypes[7]
+	mi := &file_api_skep_inventory_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -571,7 +743,7 @@ func (x *VolumeStamp) String() string {
 func (*VolumeStamp) ProtoMessage() {}
 
 func (x *VolumeStamp) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_inventory_proto_msgTypes[7]
+	mi := &file_api_skep_inventory_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -584,7 +756,7 @@ func (x *VolumeStamp) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeStamp.ProtoReflect.Descriptor instead.
 func (*VolumeStamp) Descriptor() ([]byte, []int) {
-	return file_api_skep_inventory_proto_rawDescGZIP(), []int{7}
+	return file_api_skep_inventory_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *VolumeStamp) GetVolume() string {
@@ -622,14 +794,16 @@ type NodeTakeInventory struct {
 	// Nothing waits for the report. The swarmd may reuse its engine's last answers unless an event has outdated them.
 	Routine bool `protobuf:"varint,22,opt,name=routine,proto3" json:"routine,omitempty"`
 	// Report which of these differ from their files.
-	Copies        []*CopyCheck `protobuf:"bytes,40,rep,name=copies,proto3" json:"copies,omitempty"`
+	Copies []*CopyCheck `protobuf:"bytes,40,rep,name=copies,proto3" json:"copies,omitempty"`
+	// The folders of the node's tasks. The swarmd records the mount point of each that has none yet.
+	Folders       []string `protobuf:"bytes,70,rep,name=folders,proto3" json:"folders,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *NodeTakeInventory) Reset() {
 	*x = NodeTakeInventory{}
-	mi := &file_api_skep_inventory_proto_msgTypes[8]
+	mi := &file_api_skep_inventory_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -641,7 +815,7 @@ func (x *NodeTakeInventory) String() string {
 func (*NodeTakeInventory) ProtoMessage() {}
 
 func (x *NodeTakeInventory) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_inventory_proto_msgTypes[8]
+	mi := &file_api_skep_inventory_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -654,7 +828,7 @@ func (x *NodeTakeInventory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeTakeInventory.ProtoReflect.Descriptor instead.
 func (*NodeTakeInventory) Descriptor() ([]byte, []int) {
-	return file_api_skep_inventory_proto_rawDescGZIP(), []int{8}
+	return file_api_skep_inventory_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *NodeTakeInventory) GetStamps() []*VolumeStamp {
@@ -706,6 +880,13 @@ func (x *NodeTakeInventory) GetCopies() []*CopyCheck {
 	return nil
 }
 
+func (x *NodeTakeInventory) GetFolders() []string {
+	if x != nil {
+		return x.Folders
+	}
+	return nil
+}
+
 // VolumeFile is a path inside a volume.
 type VolumeFile struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
@@ -720,7 +901,7 @@ type VolumeFile struct {
 
 func (x *VolumeFile) Reset() {
 	*x = VolumeFile{}
-	mi := &file_api_skep_inventory_proto_msgTypes[9]
+	mi := &file_api_skep_inventory_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -732,7 +913,7 @@ func (x *VolumeFile) String() string {
 func (*VolumeFile) ProtoMessage() {}
 
 func (x *VolumeFile) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_inventory_proto_msgTypes[9]
+	mi := &file_api_skep_inventory_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -745,7 +926,7 @@ func (x *VolumeFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeFile.ProtoReflect.Descriptor instead.
 func (*VolumeFile) Descriptor() ([]byte, []int) {
-	return file_api_skep_inventory_proto_rawDescGZIP(), []int{9}
+	return file_api_skep_inventory_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *VolumeFile) GetVolume() string {
@@ -783,7 +964,7 @@ type FolderLayout struct {
 
 func (x *FolderLayout) Reset() {
 	*x = FolderLayout{}
-	mi := &file_api_skep_inventory_proto_msgTypes[10]
+	mi := &file_api_skep_inventory_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -795,7 +976,7 @@ func (x *FolderLayout) String() string {
 func (*FolderLayout) ProtoMessage() {}
 
 func (x *FolderLayout) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_inventory_proto_msgTypes[10]
+	mi := &file_api_skep_inventory_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -808,7 +989,7 @@ func (x *FolderLayout) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FolderLayout.ProtoReflect.Descriptor instead.
 func (*FolderLayout) Descriptor() ([]byte, []int) {
-	return file_api_skep_inventory_proto_rawDescGZIP(), []int{10}
+	return file_api_skep_inventory_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *FolderLayout) GetVolume() string {
@@ -855,13 +1036,15 @@ type VolumeReport struct {
 	// The host names of the containers of Docker Compose that have had data here, and that no task has succeeded yet.
 	// At most 200, sorted by replica.
 	ComposeHostNames []*ReplicaName `protobuf:"bytes,60,rep,name=compose_host_names,json=composeHostNames,proto3" json:"compose_host_names,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// The running containers of Compose services that have a writable mount, sorted by name. Empty up to release 0.9.0.
+	ComposeContainers []*ComposeContainer `protobuf:"bytes,70,rep,name=compose_containers,json=composeContainers,proto3" json:"compose_containers,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *VolumeReport) Reset() {
 	*x = VolumeReport{}
-	mi := &file_api_skep_inventory_proto_msgTypes[11]
+	mi := &file_api_skep_inventory_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -873,7 +1056,7 @@ func (x *VolumeReport) String() string {
 func (*VolumeReport) ProtoMessage() {}
 
 func (x *VolumeReport) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_inventory_proto_msgTypes[11]
+	mi := &file_api_skep_inventory_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -886,7 +1069,7 @@ func (x *VolumeReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeReport.ProtoReflect.Descriptor instead.
 func (*VolumeReport) Descriptor() ([]byte, []int) {
-	return file_api_skep_inventory_proto_rawDescGZIP(), []int{11}
+	return file_api_skep_inventory_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *VolumeReport) GetVolumes() []*ReportedVolume {
@@ -952,6 +1135,84 @@ func (x *VolumeReport) GetComposeHostNames() []*ReplicaName {
 	return nil
 }
 
+func (x *VolumeReport) GetComposeContainers() []*ComposeContainer {
+	if x != nil {
+		return x.ComposeContainers
+	}
+	return nil
+}
+
+// ComposeContainer is a container that "docker compose up" has started.
+type ComposeContainer struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Name    string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Project string                 `protobuf:"bytes,2,opt,name=project,proto3" json:"project,omitempty"`
+	// The key of the service in the project.
+	Service string `protobuf:"bytes,3,opt,name=service,proto3" json:"service,omitempty"`
+	// Only the source and the target are set. Anonymous volumes are left out.
+	Mounts        []*WritableMount `protobuf:"bytes,4,rep,name=mounts,proto3" json:"mounts,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ComposeContainer) Reset() {
+	*x = ComposeContainer{}
+	mi := &file_api_skep_inventory_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ComposeContainer) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ComposeContainer) ProtoMessage() {}
+
+func (x *ComposeContainer) ProtoReflect() protoreflect.Message {
+	mi := &file_api_skep_inventory_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ComposeContainer.ProtoReflect.Descriptor instead.
+func (*ComposeContainer) Descriptor() ([]byte, []int) {
+	return file_api_skep_inventory_proto_rawDescGZIP(), []int{15}
+}
+
+func (x *ComposeContainer) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *ComposeContainer) GetProject() string {
+	if x != nil {
+		return x.Project
+	}
+	return ""
+}
+
+func (x *ComposeContainer) GetService() string {
+	if x != nil {
+		return x.Service
+	}
+	return ""
+}
+
+func (x *ComposeContainer) GetMounts() []*WritableMount {
+	if x != nil {
+		return x.Mounts
+	}
+	return nil
+}
+
 // ReplicaName is the host name of a project's replica. It is also the payload of a resource of kind skep.host-name.
 type ReplicaName struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -964,7 +1225,7 @@ type ReplicaName struct {
 
 func (x *ReplicaName) Reset() {
 	*x = ReplicaName{}
-	mi := &file_api_skep_inventory_proto_msgTypes[12]
+	mi := &file_api_skep_inventory_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -976,7 +1237,7 @@ func (x *ReplicaName) String() string {
 func (*ReplicaName) ProtoMessage() {}
 
 func (x *ReplicaName) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_inventory_proto_msgTypes[12]
+	mi := &file_api_skep_inventory_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -989,7 +1250,7 @@ func (x *ReplicaName) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaName.ProtoReflect.Descriptor instead.
 func (*ReplicaName) Descriptor() ([]byte, []int) {
-	return file_api_skep_inventory_proto_rawDescGZIP(), []int{12}
+	return file_api_skep_inventory_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ReplicaName) GetReplica() string {
@@ -1025,7 +1286,7 @@ type TaskContainer struct {
 
 func (x *TaskContainer) Reset() {
 	*x = TaskContainer{}
-	mi := &file_api_skep_inventory_proto_msgTypes[13]
+	mi := &file_api_skep_inventory_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1037,7 +1298,7 @@ func (x *TaskContainer) String() string {
 func (*TaskContainer) ProtoMessage() {}
 
 func (x *TaskContainer) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_inventory_proto_msgTypes[13]
+	mi := &file_api_skep_inventory_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1050,7 +1311,7 @@ func (x *TaskContainer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskContainer.ProtoReflect.Descriptor instead.
 func (*TaskContainer) Descriptor() ([]byte, []int) {
-	return file_api_skep_inventory_proto_rawDescGZIP(), []int{13}
+	return file_api_skep_inventory_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *TaskContainer) GetTaskId() string {
@@ -1117,7 +1378,7 @@ type WritableMount struct {
 
 func (x *WritableMount) Reset() {
 	*x = WritableMount{}
-	mi := &file_api_skep_inventory_proto_msgTypes[14]
+	mi := &file_api_skep_inventory_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1129,7 +1390,7 @@ func (x *WritableMount) String() string {
 func (*WritableMount) ProtoMessage() {}
 
 func (x *WritableMount) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_inventory_proto_msgTypes[14]
+	mi := &file_api_skep_inventory_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1142,7 +1403,7 @@ func (x *WritableMount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WritableMount.ProtoReflect.Descriptor instead.
 func (*WritableMount) Descriptor() ([]byte, []int) {
-	return file_api_skep_inventory_proto_rawDescGZIP(), []int{14}
+	return file_api_skep_inventory_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *WritableMount) GetSource() string {
@@ -1205,7 +1466,7 @@ type ComposeFolder struct {
 
 func (x *ComposeFolder) Reset() {
 	*x = ComposeFolder{}
-	mi := &file_api_skep_inventory_proto_msgTypes[15]
+	mi := &file_api_skep_inventory_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1217,7 +1478,7 @@ func (x *ComposeFolder) String() string {
 func (*ComposeFolder) ProtoMessage() {}
 
 func (x *ComposeFolder) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_inventory_proto_msgTypes[15]
+	mi := &file_api_skep_inventory_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1230,7 +1491,7 @@ func (x *ComposeFolder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ComposeFolder.ProtoReflect.Descriptor instead.
 func (*ComposeFolder) Descriptor() ([]byte, []int) {
-	return file_api_skep_inventory_proto_rawDescGZIP(), []int{15}
+	return file_api_skep_inventory_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ComposeFolder) GetProject() string {
@@ -1299,7 +1560,7 @@ type ReportedVolume struct {
 
 func (x *ReportedVolume) Reset() {
 	*x = ReportedVolume{}
-	mi := &file_api_skep_inventory_proto_msgTypes[16]
+	mi := &file_api_skep_inventory_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1311,7 +1572,7 @@ func (x *ReportedVolume) String() string {
 func (*ReportedVolume) ProtoMessage() {}
 
 func (x *ReportedVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_inventory_proto_msgTypes[16]
+	mi := &file_api_skep_inventory_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1324,7 +1585,7 @@ func (x *ReportedVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportedVolume.ProtoReflect.Descriptor instead.
 func (*ReportedVolume) Descriptor() ([]byte, []int) {
-	return file_api_skep_inventory_proto_rawDescGZIP(), []int{16}
+	return file_api_skep_inventory_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ReportedVolume) GetName() string {
@@ -1403,7 +1664,7 @@ type OutsideContainer struct {
 
 func (x *OutsideContainer) Reset() {
 	*x = OutsideContainer{}
-	mi := &file_api_skep_inventory_proto_msgTypes[17]
+	mi := &file_api_skep_inventory_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1415,7 +1676,7 @@ func (x *OutsideContainer) String() string {
 func (*OutsideContainer) ProtoMessage() {}
 
 func (x *OutsideContainer) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_inventory_proto_msgTypes[17]
+	mi := &file_api_skep_inventory_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1428,7 +1689,7 @@ func (x *OutsideContainer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OutsideContainer.ProtoReflect.Descriptor instead.
 func (*OutsideContainer) Descriptor() ([]byte, []int) {
-	return file_api_skep_inventory_proto_rawDescGZIP(), []int{17}
+	return file_api_skep_inventory_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *OutsideContainer) GetName() string {
@@ -1476,7 +1737,7 @@ type NodeInventory struct {
 
 func (x *NodeInventory) Reset() {
 	*x = NodeInventory{}
-	mi := &file_api_skep_inventory_proto_msgTypes[18]
+	mi := &file_api_skep_inventory_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1488,7 +1749,7 @@ func (x *NodeInventory) String() string {
 func (*NodeInventory) ProtoMessage() {}
 
 func (x *NodeInventory) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_inventory_proto_msgTypes[18]
+	mi := &file_api_skep_inventory_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1501,7 +1762,7 @@ func (x *NodeInventory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeInventory.ProtoReflect.Descriptor instead.
 func (*NodeInventory) Descriptor() ([]byte, []int) {
-	return file_api_skep_inventory_proto_rawDescGZIP(), []int{18}
+	return file_api_skep_inventory_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *NodeInventory) GetNodeId() string {
@@ -1569,7 +1830,7 @@ type CopyCheck struct {
 
 func (x *CopyCheck) Reset() {
 	*x = CopyCheck{}
-	mi := &file_api_skep_inventory_proto_msgTypes[19]
+	mi := &file_api_skep_inventory_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1581,7 +1842,7 @@ func (x *CopyCheck) String() string {
 func (*CopyCheck) ProtoMessage() {}
 
 func (x *CopyCheck) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_inventory_proto_msgTypes[19]
+	mi := &file_api_skep_inventory_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1594,7 +1855,7 @@ func (x *CopyCheck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopyCheck.ProtoReflect.Descriptor instead.
 func (*CopyCheck) Descriptor() ([]byte, []int) {
-	return file_api_skep_inventory_proto_rawDescGZIP(), []int{19}
+	return file_api_skep_inventory_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *CopyCheck) GetId() string {
@@ -1639,7 +1900,7 @@ type FolderLayout_Directory struct {
 
 func (x *FolderLayout_Directory) Reset() {
 	*x = FolderLayout_Directory{}
-	mi := &file_api_skep_inventory_proto_msgTypes[20]
+	mi := &file_api_skep_inventory_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1651,7 +1912,7 @@ func (x *FolderLayout_Directory) String() string {
 func (*FolderLayout_Directory) ProtoMessage() {}
 
 func (x *FolderLayout_Directory) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_inventory_proto_msgTypes[20]
+	mi := &file_api_skep_inventory_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1664,7 +1925,7 @@ func (x *FolderLayout_Directory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FolderLayout_Directory.ProtoReflect.Descriptor instead.
 func (*FolderLayout_Directory) Descriptor() ([]byte, []int) {
-	return file_api_skep_inventory_proto_rawDescGZIP(), []int{10, 0}
+	return file_api_skep_inventory_proto_rawDescGZIP(), []int{13, 0}
 }
 
 func (x *FolderLayout_Directory) GetPath() string {
@@ -1718,9 +1979,21 @@ const file_api_skep_inventory_proto_rawDesc = "" +
 	"\v_size_bytes\"B\n" +
 	"\x14ConfirmClaimsRequest\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x12\n" +
-	"\x04node\x18\x02 \x01(\tR\x04node\"K\n" +
+	"\x04node\x18\x02 \x01(\tR\x04node\"\xa2\x01\n" +
 	"\x15ConfirmClaimsResponse\x122\n" +
-	"\tconfirmed\x18\x01 \x03(\v2\x14.skep.v1.VolumeClaimR\tconfirmed\"I\n" +
+	"\tconfirmed\x18\x01 \x03(\v2\x14.skep.v1.VolumeClaimR\tconfirmed\x124\n" +
+	"\baccepted\x18\x02 \x01(\v2\x18.skep.v1.UnmountedFolderR\baccepted\x12\x1f\n" +
+	"\vaccepted_on\x18\x03 \x01(\tR\n" +
+	"acceptedOn\"D\n" +
+	"\x10NodeCheckFolders\x12\x18\n" +
+	"\afolders\x18\x01 \x03(\tR\afolders\x12\x16\n" +
+	"\x06accept\x18\x02 \x01(\bR\x06accept\"E\n" +
+	"\vNodeFolders\x126\n" +
+	"\tunmounted\x18\x01 \x03(\v2\x18.skep.v1.UnmountedFolderR\tunmounted\"F\n" +
+	"\x0fUnmountedFolder\x12\x12\n" +
+	"\x04path\x18\x01 \x01(\tR\x04path\x12\x1f\n" +
+	"\vmount_point\x18\x02 \x01(\tR\n" +
+	"mountPoint\"I\n" +
 	"\fVolumeRecord\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12)\n" +
 	"\x05marks\x18\x02 \x03(\v2\x13.skep.v1.VolumeMarkR\x05marks\"\x93\x02\n" +
@@ -1741,7 +2014,7 @@ const file_api_skep_inventory_proto_rawDesc = "" +
 	"\vVolumeStamp\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x1b\n" +
 	"\tvolume_id\x18\x02 \x01(\tR\bvolumeId\x12'\n" +
-	"\x04mark\x18\x03 \x01(\v2\x13.skep.v1.VolumeMarkR\x04mark\"\xa6\x02\n" +
+	"\x04mark\x18\x03 \x01(\v2\x13.skep.v1.VolumeMarkR\x04mark\"\xc0\x02\n" +
 	"\x11NodeTakeInventory\x12,\n" +
 	"\x06stamps\x18\x01 \x03(\v2\x14.skep.v1.VolumeStampR\x06stamps\x12\x14\n" +
 	"\x05sizes\x18\x02 \x01(\bR\x05sizes\x12)\n" +
@@ -1750,7 +2023,8 @@ const file_api_skep_inventory_proto_rawDesc = "" +
 	"newFolders\x12$\n" +
 	"\x0eengine_node_id\x18\x03 \x01(\tR\fengineNodeId\x12\x18\n" +
 	"\aroutine\x18\x16 \x01(\bR\aroutine\x12*\n" +
-	"\x06copies\x18( \x03(\v2\x12.skep.v1.CopyCheckR\x06copies\"Y\n" +
+	"\x06copies\x18( \x03(\v2\x12.skep.v1.CopyCheckR\x06copies\x12\x18\n" +
+	"\afolders\x18F \x03(\tR\afolders\"Y\n" +
 	"\n" +
 	"VolumeFile\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x12\n" +
@@ -1765,7 +2039,7 @@ const file_api_skep_inventory_proto_rawDesc = "" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x12\n" +
 	"\x04mode\x18\x02 \x01(\rR\x04mode\x12\x10\n" +
 	"\x03uid\x18\x03 \x01(\rR\x03uid\x12\x10\n" +
-	"\x03gid\x18\x04 \x01(\rR\x03gid\"\xda\x03\n" +
+	"\x03gid\x18\x04 \x01(\rR\x03gid\"\xa4\x04\n" +
 	"\fVolumeReport\x121\n" +
 	"\avolumes\x18\x01 \x03(\v2\x17.skep.v1.ReportedVolumeR\avolumes\x12\x1e\n" +
 	"\n" +
@@ -1779,7 +2053,13 @@ const file_api_skep_inventory_proto_rawDesc = "" +
 	"containers\x12/\n" +
 	"\x13containers_complete\x18\x06 \x01(\bR\x12containersComplete\x125\n" +
 	"\fstale_copies\x18( \x03(\v2\x12.skep.v1.CopyCheckR\vstaleCopies\x12B\n" +
-	"\x12compose_host_names\x18< \x03(\v2\x14.skep.v1.ReplicaNameR\x10composeHostNames\"D\n" +
+	"\x12compose_host_names\x18< \x03(\v2\x14.skep.v1.ReplicaNameR\x10composeHostNames\x12H\n" +
+	"\x12compose_containers\x18F \x03(\v2\x19.skep.v1.ComposeContainerR\x11composeContainers\"\x8a\x01\n" +
+	"\x10ComposeContainer\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
+	"\aproject\x18\x02 \x01(\tR\aproject\x12\x18\n" +
+	"\aservice\x18\x03 \x01(\tR\aservice\x12.\n" +
+	"\x06mounts\x18\x04 \x03(\v2\x16.skep.v1.WritableMountR\x06mounts\"D\n" +
 	"\vReplicaName\x12\x18\n" +
 	"\areplica\x18\x01 \x01(\tR\areplica\x12\x1b\n" +
 	"\thost_name\x18\x02 \x01(\tR\bhostName\"\x92\x02\n" +
@@ -1863,7 +2143,7 @@ func file_api_skep_inventory_proto_rawDescGZIP() []byte {
 }
 
 var file_api_skep_inventory_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_api_skep_inventory_proto_msgTypes = make([]protoimpl.MessageInfo, 21)
+var file_api_skep_inventory_proto_msgTypes = make([]protoimpl.MessageInfo, 25)
 var file_api_skep_inventory_proto_goTypes = []any{
 	(TaskContainer_State)(0),         // 0: skep.v1.TaskContainer.State
 	(*ListLocalVolumesRequest)(nil),  // 1: skep.v1.ListLocalVolumesRequest
@@ -1871,59 +2151,67 @@ var file_api_skep_inventory_proto_goTypes = []any{
 	(*LocalVolume)(nil),              // 3: skep.v1.LocalVolume
 	(*ConfirmClaimsRequest)(nil),     // 4: skep.v1.ConfirmClaimsRequest
 	(*ConfirmClaimsResponse)(nil),    // 5: skep.v1.ConfirmClaimsResponse
-	(*VolumeRecord)(nil),             // 6: skep.v1.VolumeRecord
-	(*VolumeMark)(nil),               // 7: skep.v1.VolumeMark
-	(*VolumeStamp)(nil),              // 8: skep.v1.VolumeStamp
-	(*NodeTakeInventory)(nil),        // 9: skep.v1.NodeTakeInventory
-	(*VolumeFile)(nil),               // 10: skep.v1.VolumeFile
-	(*FolderLayout)(nil),             // 11: skep.v1.FolderLayout
-	(*VolumeReport)(nil),             // 12: skep.v1.VolumeReport
-	(*ReplicaName)(nil),              // 13: skep.v1.ReplicaName
-	(*TaskContainer)(nil),            // 14: skep.v1.TaskContainer
-	(*WritableMount)(nil),            // 15: skep.v1.WritableMount
-	(*ComposeFolder)(nil),            // 16: skep.v1.ComposeFolder
-	(*ReportedVolume)(nil),           // 17: skep.v1.ReportedVolume
-	(*OutsideContainer)(nil),         // 18: skep.v1.OutsideContainer
-	(*NodeInventory)(nil),            // 19: skep.v1.NodeInventory
-	(*CopyCheck)(nil),                // 20: skep.v1.CopyCheck
-	(*FolderLayout_Directory)(nil),   // 21: skep.v1.FolderLayout.Directory
-	(*VolumeClaim)(nil),              // 22: skep.v1.VolumeClaim
-	(*DataSighting)(nil),             // 23: skep.v1.DataSighting
-	(*timestamppb.Timestamp)(nil),    // 24: google.protobuf.Timestamp
+	(*NodeCheckFolders)(nil),         // 6: skep.v1.NodeCheckFolders
+	(*NodeFolders)(nil),              // 7: skep.v1.NodeFolders
+	(*UnmountedFolder)(nil),          // 8: skep.v1.UnmountedFolder
+	(*VolumeRecord)(nil),             // 9: skep.v1.VolumeRecord
+	(*VolumeMark)(nil),               // 10: skep.v1.VolumeMark
+	(*VolumeStamp)(nil),              // 11: skep.v1.VolumeStamp
+	(*NodeTakeInventory)(nil),        // 12: skep.v1.NodeTakeInventory
+	(*VolumeFile)(nil),               // 13: skep.v1.VolumeFile
+	(*FolderLayout)(nil),             // 14: skep.v1.FolderLayout
+	(*VolumeReport)(nil),             // 15: skep.v1.VolumeReport
+	(*ComposeContainer)(nil),         // 16: skep.v1.ComposeContainer
+	(*ReplicaName)(nil),              // 17: skep.v1.ReplicaName
+	(*TaskContainer)(nil),            // 18: skep.v1.TaskContainer
+	(*WritableMount)(nil),            // 19: skep.v1.WritableMount
+	(*ComposeFolder)(nil),            // 20: skep.v1.ComposeFolder
+	(*ReportedVolume)(nil),           // 21: skep.v1.ReportedVolume
+	(*OutsideContainer)(nil),         // 22: skep.v1.OutsideContainer
+	(*NodeInventory)(nil),            // 23: skep.v1.NodeInventory
+	(*CopyCheck)(nil),                // 24: skep.v1.CopyCheck
+	(*FolderLayout_Directory)(nil),   // 25: skep.v1.FolderLayout.Directory
+	(*VolumeClaim)(nil),              // 26: skep.v1.VolumeClaim
+	(*DataSighting)(nil),             // 27: skep.v1.DataSighting
+	(*timestamppb.Timestamp)(nil),    // 28: google.protobuf.Timestamp
 }
 var file_api_skep_inventory_proto_depIdxs = []int32{
 	3,  // 0: skep.v1.ListLocalVolumesResponse.volumes:type_name -> skep.v1.LocalVolume
-	22, // 1: skep.v1.ConfirmClaimsResponse.confirmed:type_name -> skep.v1.VolumeClaim
-	7,  // 2: skep.v1.VolumeRecord.marks:type_name -> skep.v1.VolumeMark
-	23, // 3: skep.v1.VolumeMark.last_known:type_name -> skep.v1.DataSighting
-	7,  // 4: skep.v1.VolumeStamp.mark:type_name -> skep.v1.VolumeMark
-	8,  // 5: skep.v1.NodeTakeInventory.stamps:type_name -> skep.v1.VolumeStamp
-	10, // 6: skep.v1.NodeTakeInventory.files:type_name -> skep.v1.VolumeFile
-	11, // 7: skep.v1.NodeTakeInventory.new_folders:type_name -> skep.v1.FolderLayout
-	20, // 8: skep.v1.NodeTakeInventory.copies:type_name -> skep.v1.CopyCheck
-	21, // 9: skep.v1.FolderLayout.directories:type_name -> skep.v1.FolderLayout.Directory
-	17, // 10: skep.v1.VolumeReport.volumes:type_name -> skep.v1.ReportedVolume
-	10, // 11: skep.v1.VolumeReport.files:type_name -> skep.v1.VolumeFile
-	16, // 12: skep.v1.VolumeReport.compose_folders:type_name -> skep.v1.ComposeFolder
-	14, // 13: skep.v1.VolumeReport.containers:type_name -> skep.v1.TaskContainer
-	20, // 14: skep.v1.VolumeReport.stale_copies:type_name -> skep.v1.CopyCheck
-	13, // 15: skep.v1.VolumeReport.compose_host_names:type_name -> skep.v1.ReplicaName
-	0,  // 16: skep.v1.TaskContainer.state:type_name -> skep.v1.TaskContainer.State
-	15, // 17: skep.v1.TaskContainer.mounts:type_name -> skep.v1.WritableMount
-	6,  // 18: skep.v1.ReportedVolume.record:type_name -> skep.v1.VolumeRecord
-	18, // 19: skep.v1.ReportedVolume.outsiders:type_name -> skep.v1.OutsideContainer
-	12, // 20: skep.v1.NodeInventory.report:type_name -> skep.v1.VolumeReport
-	8,  // 21: skep.v1.NodeInventory.releases:type_name -> skep.v1.VolumeStamp
-	24, // 22: skep.v1.CopyCheck.differs_since:type_name -> google.protobuf.Timestamp
-	1,  // 23: skep.v1.LocalVolumes.ListLocalVolumes:input_type -> skep.v1.ListLocalVolumesRequest
-	4,  // 24: skep.v1.LocalVolumes.ConfirmClaims:input_type -> skep.v1.ConfirmClaimsRequest
-	2,  // 25: skep.v1.LocalVolumes.ListLocalVolumes:output_type -> skep.v1.ListLocalVolumesResponse
-	5,  // 26: skep.v1.LocalVolumes.ConfirmClaims:output_type -> skep.v1.ConfirmClaimsResponse
-	25, // [25:27] is the sub-list for method output_type
-	23, // [23:25] is the sub-list for method input_type
-	23, // [23:23] is the sub-list for extension type_name
-	23, // [23:23] is the sub-list for extension extendee
-	0,  // [0:23] is the sub-list for field type_name
+	26, // 1: skep.v1.ConfirmClaimsResponse.confirmed:type_name -> skep.v1.VolumeClaim
+	8,  // 2: skep.v1.ConfirmClaimsResponse.accepted:type_name -> skep.v1.UnmountedFolder
+	8,  // 3: skep.v1.NodeFolders.unmounted:type_name -> skep.v1.UnmountedFolder
+	10, // 4: skep.v1.VolumeRecord.marks:type_name -> skep.v1.VolumeMark
+	27, // 5: skep.v1.VolumeMark.last_known:type_name -> skep.v1.DataSighting
+	10, // 6: skep.v1.VolumeStamp.mark:type_name -> skep.v1.VolumeMark
+	11, // 7: skep.v1.NodeTakeInventory.stamps:type_name -> skep.v1.VolumeStamp
+	13, // 8: skep.v1.NodeTakeInventory.files:type_name -> skep.v1.VolumeFile
+	14, // 9: skep.v1.NodeTakeInventory.new_folders:type_name -> skep.v1.FolderLayout
+	24, // 10: skep.v1.NodeTakeInventory.copies:type_name -> skep.v1.CopyCheck
+	25, // 11: skep.v1.FolderLayout.directories:type_name -> skep.v1.FolderLayout.Directory
+	21, // 12: skep.v1.VolumeReport.volumes:type_name -> skep.v1.ReportedVolume
+	13, // 13: skep.v1.VolumeReport.files:type_name -> skep.v1.VolumeFile
+	20, // 14: skep.v1.VolumeReport.compose_folders:type_name -> skep.v1.ComposeFolder
+	18, // 15: skep.v1.VolumeReport.containers:type_name -> skep.v1.TaskContainer
+	24, // 16: skep.v1.VolumeReport.stale_copies:type_name -> skep.v1.CopyCheck
+	17, // 17: skep.v1.VolumeReport.compose_host_names:type_name -> skep.v1.ReplicaName
+	16, // 18: skep.v1.VolumeReport.compose_containers:type_name -> skep.v1.ComposeContainer
+	19, // 19: skep.v1.ComposeContainer.mounts:type_name -> skep.v1.WritableMount
+	0,  // 20: skep.v1.TaskContainer.state:type_name -> skep.v1.TaskContainer.State
+	19, // 21: skep.v1.TaskContainer.mounts:type_name -> skep.v1.WritableMount
+	9,  // 22: skep.v1.ReportedVolume.record:type_name -> skep.v1.VolumeRecord
+	22, // 23: skep.v1.ReportedVolume.outsiders:type_name -> skep.v1.OutsideContainer
+	15, // 24: skep.v1.NodeInventory.report:type_name -> skep.v1.VolumeReport
+	11, // 25: skep.v1.NodeInventory.releases:type_name -> skep.v1.VolumeStamp
+	28, // 26: skep.v1.CopyCheck.differs_since:type_name -> google.protobuf.Timestamp
+	1,  // 27: skep.v1.LocalVolumes.ListLocalVolumes:input_type -> skep.v1.ListLocalVolumesRequest
+	4,  // 28: skep.v1.LocalVolumes.ConfirmClaims:input_type -> skep.v1.ConfirmClaimsRequest
+	2,  // 29: skep.v1.LocalVolumes.ListLocalVolumes:output_type -> skep.v1.ListLocalVolumesResponse
+	5,  // 30: skep.v1.LocalVolumes.ConfirmClaims:output_type -> skep.v1.ConfirmClaimsResponse
+	29, // [29:31] is the sub-list for method output_type
+	27, // [27:29] is the sub-list for method input_type
+	27, // [27:27] is the sub-list for extension type_name
+	27, // [27:27] is the sub-list for extension extendee
+	0,  // [0:27] is the sub-list for field type_name
 }
 
 func init() { file_api_skep_inventory_proto_init() }
@@ -1933,14 +2221,14 @@ func file_api_skep_inventory_proto_init() {
 	}
 	file_api_skep_claims_proto_init()
 	file_api_skep_inventory_proto_msgTypes[2].OneofWrappers = []any{}
-	file_api_skep_inventory_proto_msgTypes[16].OneofWrappers = []any{}
+	file_api_skep_inventory_proto_msgTypes[20].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_api_skep_inventory_proto_rawDesc), len(file_api_skep_inventory_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   21,
+			NumMessages:   25,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

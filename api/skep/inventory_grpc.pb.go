@@ -32,6 +32,7 @@ type LocalVolumesClient interface {
 	// ListLocalVolumes asks the paired nodes for their volumes, and adds those that only a claim names.
 	ListLocalVolumes(ctx context.Context, in *ListLocalVolumesRequest, opts ...grpc.CallOption) (*ListLocalVolumesResponse, error)
 	// ConfirmClaims declares that a volume, as it is now, holds the current data of the claims to it on one node.
+	// It also accepts a folder whose disk is not mounted, which needs no claim.
 	ConfirmClaims(ctx context.Context, in *ConfirmClaimsRequest, opts ...grpc.CallOption) (*ConfirmClaimsResponse, error)
 }
 
@@ -72,6 +73,7 @@ type LocalVolumesServer interface {
 	// ListLocalVolumes asks the paired nodes for their volumes, and adds those that only a claim names.
 	ListLocalVolumes(context.Context, *ListLocalVolumesRequest) (*ListLocalVolumesResponse, error)
 	// ConfirmClaims declares that a volume, as it is now, holds the current data of the claims to it on one node.
+	// It also accepts a folder whose disk is not mounted, which needs no claim.
 	ConfirmClaims(context.Context, *ConfirmClaimsRequest) (*ConfirmClaimsResponse, error)
 	mustEmbedUnimplementedLocalVolumesServer()
 }

@@ -1375,6 +1375,7 @@ type ManagerMessage struct {
 	//	*ManagerMessage_MoveData
 	//	*ManagerMessage_Backup
 	//	*ManagerMessage_InspectMounts
+	//	*ManagerMessage_CheckFolders
 	//	*ManagerMessage_Host
 	//	*ManagerMessage_GuardContainers
 	Message isManagerMessage_Message `protobuf_oneof:"message"`
@@ -1575,6 +1576,15 @@ func (x *ManagerMessage) GetInspectMounts() *NodeInspectMounts {
 	return nil
 }
 
+func (x *ManagerMessage) GetCheckFolders() *NodeCheckFolders {
+	if x != nil {
+		if x, ok := x.Message.(*ManagerMessage_CheckFolders); ok {
+			return x.CheckFolders
+		}
+	}
+	return nil
+}
+
 func (x *ManagerMessage) GetHost() *NodeHostRequest {
 	if x != nil {
 		if x, ok := x.Message.(*ManagerMessage_Host); ok {
@@ -1673,6 +1683,10 @@ type ManagerMessage_InspectMounts struct {
 	InspectMounts *NodeInspectMounts `protobuf:"bytes,20,opt,name=inspect_mounts,json=inspectMounts,proto3,oneof"`
 }
 
+type ManagerMessage_CheckFolders struct {
+	CheckFolders *NodeCheckFolders `protobuf:"bytes,75,opt,name=check_folders,json=checkFolders,proto3,oneof"`
+}
+
 type ManagerMessage_Host struct {
 	Host *NodeHostRequest `protobuf:"bytes,50,opt,name=host,proto3,oneof"`
 }
@@ -1714,6 +1728,8 @@ func (*ManagerMessage_MoveData) isManagerMessage_Message() {}
 func (*ManagerMessage_Backup) isManagerMessage_Message() {}
 
 func (*ManagerMessage_InspectMounts) isManagerMessage_Message() {}
+
+func (*ManagerMessage_CheckFolders) isManagerMessage_Message() {}
 
 func (*ManagerMessage_Host) isManagerMessage_Message() {}
 
@@ -1950,6 +1966,7 @@ type NodeMessage struct {
 	//	*NodeMessage_MoveProgress
 	//	*NodeMessage_Backup
 	//	*NodeMessage_Mounts
+	//	*NodeMessage_Folders
 	//	*NodeMessage_Host
 	//	*NodeMessage_GuardedContainers
 	Message       isNodeMessage_Message `protobuf_oneof:"message"`
@@ -2147,6 +2164,15 @@ func (x *NodeMessage) GetMounts() *NodeMounts {
 	return nil
 }
 
+func (x *NodeMessage) GetFolders() *NodeFolders {
+	if x != nil {
+		if x, ok := x.Message.(*NodeMessage_Folders); ok {
+			return x.Folders
+		}
+	}
+	return nil
+}
+
 func (x *NodeMessage) GetHost() *NodeHostReply {
 	if x != nil {
 		if x, ok := x.Message.(*NodeMessage_Host); ok {
@@ -2240,6 +2266,10 @@ type NodeMessage_Mounts struct {
 	Mounts *NodeMounts `protobuf:"bytes,20,opt,name=mounts,proto3,oneof"`
 }
 
+type NodeMessage_Folders struct {
+	Folders *NodeFolders `protobuf:"bytes,75,opt,name=folders,proto3,oneof"`
+}
+
 type NodeMessage_Host struct {
 	Host *NodeHostReply `protobuf:"bytes,50,opt,name=host,proto3,oneof"`
 }
@@ -2281,6 +2311,8 @@ func (*NodeMessage_MoveProgress) isNodeMessage_Message() {}
 func (*NodeMessage_Backup) isNodeMessage_Message() {}
 
 func (*NodeMessage_Mounts) isNodeMessage_Message() {}
+
+func (*NodeMessage_Folders) isNodeMessage_Message() {}
 
 func (*NodeMessage_Host) isNodeMessage_Message() {}
 
@@ -2634,7 +2666,7 @@ const file_api_skep_tunnel_proto_rawDesc = "" +
 	"\n" +
 	"invitation\x18\x02 \x01(\v2\x13.skep.v1.InvitationR\n" +
 	"invitation\"\x10\n" +
-	"\x0eInviteResponse\"\xc3\b\n" +
+	"\x0eInviteResponse\"\x85\t\n" +
 	"\x0eManagerMessage\x12,\n" +
 	"\x05input\x18\x01 \x01(\v2\x14.skep.v1.TunnelInputH\x00R\x05input\x12'\n" +
 	"\x04exec\x18\x02 \x01(\v2\x11.skep.v1.NodeExecH\x00R\x04exec\x12'\n" +
@@ -2654,7 +2686,8 @@ const file_api_skep_tunnel_proto_rawDesc = "" +
 	"\x04move\x18\x10 \x01(\v2\x18.skep.v1.NodeMoveRequestH\x00R\x04move\x12\x1d\n" +
 	"\tmove_data\x18\x11 \x01(\fH\x00R\bmoveData\x124\n" +
 	"\x06backup\x18\x13 \x01(\v2\x1a.skep.v1.NodeBackupRequestH\x00R\x06backup\x12C\n" +
-	"\x0einspect_mounts\x18\x14 \x01(\v2\x1a.skep.v1.NodeInspectMountsH\x00R\rinspectMounts\x12.\n" +
+	"\x0einspect_mounts\x18\x14 \x01(\v2\x1a.skep.v1.NodeInspectMountsH\x00R\rinspectMounts\x12@\n" +
+	"\rcheck_folders\x18K \x01(\v2\x19.skep.v1.NodeCheckFoldersH\x00R\fcheckFolders\x12.\n" +
 	"\x04host\x182 \x01(\v2\x18.skep.v1.NodeHostRequestH\x00R\x04host\x12I\n" +
 	"\x10guard_containers\x18F \x01(\v2\x1c.skep.v1.NodeGuardContainersH\x00R\x0fguardContainers\x12\x18\n" +
 	"\aaccount\x18\x0f \x01(\tR\aaccountB\t\n" +
@@ -2671,7 +2704,7 @@ const file_api_skep_tunnel_proto_rawDesc = "" +
 	"\x04port\x18\x02 \x01(\rR\x04port\"B\n" +
 	"\vNodeMeasure\x12\x19\n" +
 	"\btask_ids\x18\x01 \x03(\tR\ataskIds\x12\x18\n" +
-	"\amachine\x18\x02 \x01(\bR\amachine\"\xab\a\n" +
+	"\amachine\x18\x02 \x01(\bR\amachine\"\xdd\a\n" +
 	"\vNodeMessage\x12\x18\n" +
 	"\x06ticket\x18\x01 \x01(\tH\x00R\x06ticket\x120\n" +
 	"\afailure\x18\x02 \x01(\v2\x14.skep.v1.NodeFailureH\x00R\afailure\x12/\n" +
@@ -2690,7 +2723,8 @@ const file_api_skep_tunnel_proto_rawDesc = "" +
 	"\tmove_data\x18\x11 \x01(\fH\x00R\bmoveData\x12%\n" +
 	"\rmove_progress\x18\x12 \x01(\x04H\x00R\fmoveProgress\x122\n" +
 	"\x06backup\x18\x13 \x01(\v2\x18.skep.v1.NodeBackupReplyH\x00R\x06backup\x12-\n" +
-	"\x06mounts\x18\x14 \x01(\v2\x13.skep.v1.NodeMountsH\x00R\x06mounts\x12,\n" +
+	"\x06mounts\x18\x14 \x01(\v2\x13.skep.v1.NodeMountsH\x00R\x06mounts\x120\n" +
+	"\afolders\x18K \x01(\v2\x14.skep.v1.NodeFoldersH\x00R\afolders\x12,\n" +
 	"\x04host\x182 \x01(\v2\x16.skep.v1.NodeHostReplyH\x00R\x04host\x12K\n" +
 	"\x12guarded_containers\x18F \x01(\v2\x1a.skep.v1.GuardedContainersH\x00R\x11guardedContainersB\t\n" +
 	"\amessage\"\x11\n" +
@@ -2779,19 +2813,21 @@ var file_api_skep_tunnel_proto_goTypes = []any{
 	(*NodeMoveRequest)(nil),     // 36: skep.v1.NodeMoveRequest
 	(*NodeBackupRequest)(nil),   // 37: skep.v1.NodeBackupRequest
 	(*NodeInspectMounts)(nil),   // 38: skep.v1.NodeInspectMounts
-	(*NodeHostRequest)(nil),     // 39: skep.v1.NodeHostRequest
-	(*NodeGuardContainers)(nil), // 40: skep.v1.NodeGuardContainers
-	(*EngineDisk)(nil),          // 41: skep.v1.EngineDisk
-	(*NodePrune)(nil),           // 42: skep.v1.NodePrune
-	(*NodeProbed)(nil),          // 43: skep.v1.NodeProbed
-	(*NodeSockets)(nil),         // 44: skep.v1.NodeSockets
-	(*NodeSiteAnswers)(nil),     // 45: skep.v1.NodeSiteAnswers
-	(*VolumeReport)(nil),        // 46: skep.v1.VolumeReport
-	(*NodeMoveReply)(nil),       // 47: skep.v1.NodeMoveReply
-	(*NodeBackupReply)(nil),     // 48: skep.v1.NodeBackupReply
-	(*NodeMounts)(nil),          // 49: skep.v1.NodeMounts
-	(*NodeHostReply)(nil),       // 50: skep.v1.NodeHostReply
-	(*GuardedContainers)(nil),   // 51: skep.v1.GuardedContainers
+	(*NodeCheckFolders)(nil),    // 39: skep.v1.NodeCheckFolders
+	(*NodeHostRequest)(nil),     // 40: skep.v1.NodeHostRequest
+	(*NodeGuardContainers)(nil), // 41: skep.v1.NodeGuardContainers
+	(*EngineDisk)(nil),          // 42: skep.v1.EngineDisk
+	(*NodePrune)(nil),           // 43: skep.v1.NodePrune
+	(*NodeProbed)(nil),          // 44: skep.v1.NodeProbed
+	(*NodeSockets)(nil),         // 45: skep.v1.NodeSockets
+	(*NodeSiteAnswers)(nil),     // 46: skep.v1.NodeSiteAnswers
+	(*VolumeReport)(nil),        // 47: skep.v1.VolumeReport
+	(*NodeMoveReply)(nil),       // 48: skep.v1.NodeMoveReply
+	(*NodeBackupReply)(nil),     // 49: skep.v1.NodeBackupReply
+	(*NodeMounts)(nil),          // 50: skep.v1.NodeMounts
+	(*NodeFolders)(nil),         // 51: skep.v1.NodeFolders
+	(*NodeHostReply)(nil),       // 52: skep.v1.NodeHostReply
+	(*GuardedContainers)(nil),   // 53: skep.v1.GuardedContainers
 }
 var file_api_skep_tunnel_proto_depIdxs = []int32{
 	0,  // 0: skep.v1.ExecRequest.task:type_name -> skep.v1.TaskSelector
@@ -2822,45 +2858,47 @@ var file_api_skep_tunnel_proto_depIdxs = []int32{
 	36, // 25: skep.v1.ManagerMessage.move:type_name -> skep.v1.NodeMoveRequest
 	37, // 26: skep.v1.ManagerMessage.backup:type_name -> skep.v1.NodeBackupRequest
 	38, // 27: skep.v1.ManagerMessage.inspect_mounts:type_name -> skep.v1.NodeInspectMounts
-	39, // 28: skep.v1.ManagerMessage.host:type_name -> skep.v1.NodeHostRequest
-	40, // 29: skep.v1.ManagerMessage.guard_containers:type_name -> skep.v1.NodeGuardContainers
-	2,  // 30: skep.v1.NodeExec.command:type_name -> skep.v1.ExecCommand
-	3,  // 31: skep.v1.NodeAttach.streams:type_name -> skep.v1.TaskStreams
-	29, // 32: skep.v1.NodeMessage.failure:type_name -> skep.v1.NodeFailure
-	7,  // 33: skep.v1.NodeMessage.output:type_name -> skep.v1.TunnelOutput
-	9,  // 34: skep.v1.NodeMessage.measured:type_name -> skep.v1.StatsResponse
-	41, // 35: skep.v1.NodeMessage.disk:type_name -> skep.v1.EngineDisk
-	42, // 36: skep.v1.NodeMessage.pruned:type_name -> skep.v1.NodePrune
-	26, // 37: skep.v1.NodeMessage.volumes:type_name -> skep.v1.NodeVolumes
-	43, // 38: skep.v1.NodeMessage.probed:type_name -> skep.v1.NodeProbed
-	44, // 39: skep.v1.NodeMessage.sockets:type_name -> skep.v1.NodeSockets
-	45, // 40: skep.v1.NodeMessage.site_answers:type_name -> skep.v1.NodeSiteAnswers
-	28, // 41: skep.v1.NodeMessage.check:type_name -> skep.v1.NodeCheck
-	46, // 42: skep.v1.NodeMessage.inventory:type_name -> skep.v1.VolumeReport
-	47, // 43: skep.v1.NodeMessage.move:type_name -> skep.v1.NodeMoveReply
-	48, // 44: skep.v1.NodeMessage.backup:type_name -> skep.v1.NodeBackupReply
-	49, // 45: skep.v1.NodeMessage.mounts:type_name -> skep.v1.NodeMounts
-	50, // 46: skep.v1.NodeMessage.host:type_name -> skep.v1.NodeHostReply
-	51, // 47: skep.v1.NodeMessage.guarded_containers:type_name -> skep.v1.GuardedContainers
-	1,  // 48: skep.v1.Tunnel.Exec:input_type -> skep.v1.ExecRequest
-	5,  // 49: skep.v1.Tunnel.Forward:input_type -> skep.v1.ForwardRequest
-	8,  // 50: skep.v1.Tunnel.Stats:input_type -> skep.v1.StatsRequest
-	13, // 51: skep.v1.OneOff.Run:input_type -> skep.v1.RunRequest
-	15, // 52: skep.v1.NodeLink.Listen:input_type -> skep.v1.ListenRequest
-	17, // 53: skep.v1.NodeLink.Invite:input_type -> skep.v1.InviteRequest
-	24, // 54: skep.v1.NodeLink.Attach:input_type -> skep.v1.NodeMessage
-	7,  // 55: skep.v1.Tunnel.Exec:output_type -> skep.v1.TunnelOutput
-	7,  // 56: skep.v1.Tunnel.Forward:output_type -> skep.v1.TunnelOutput
-	9,  // 57: skep.v1.Tunnel.Stats:output_type -> skep.v1.StatsResponse
-	14, // 58: skep.v1.OneOff.Run:output_type -> skep.v1.RunResponse
-	16, // 59: skep.v1.NodeLink.Listen:output_type -> skep.v1.Invitation
-	18, // 60: skep.v1.NodeLink.Invite:output_type -> skep.v1.InviteResponse
-	19, // 61: skep.v1.NodeLink.Attach:output_type -> skep.v1.ManagerMessage
-	55, // [55:62] is the sub-list for method output_type
-	48, // [48:55] is the sub-list for method input_type
-	48, // [48:48] is the sub-list for extension type_name
-	48, // [48:48] is the sub-list for extension extendee
-	0,  // [0:48] is the sub-list for field type_name
+	39, // 28: skep.v1.ManagerMessage.check_folders:type_name -> skep.v1.NodeCheckFolders
+	40, // 29: skep.v1.ManagerMessage.host:type_name -> skep.v1.NodeHostRequest
+	41, // 30: skep.v1.ManagerMessage.guard_containers:type_name -> skep.v1.NodeGuardContainers
+	2,  // 31: skep.v1.NodeExec.command:type_name -> skep.v1.ExecCommand
+	3,  // 32: skep.v1.NodeAttach.streams:type_name -> skep.v1.TaskStreams
+	29, // 33: skep.v1.NodeMessage.failure:type_name -> skep.v1.NodeFailure
+	7,  // 34: skep.v1.NodeMessage.output:type_name -> skep.v1.TunnelOutput
+	9,  // 35: skep.v1.NodeMessage.measured:type_name -> skep.v1.StatsResponse
+	42, // 36: skep.v1.NodeMessage.disk:type_name -> skep.v1.EngineDisk
+	43, // 37: skep.v1.NodeMessage.pruned:type_name -> skep.v1.NodePrune
+	26, // 38: skep.v1.NodeMessage.volumes:type_name -> skep.v1.NodeVolumes
+	44, // 39: skep.v1.NodeMessage.probed:type_name -> skep.v1.NodeProbed
+	45, // 40: skep.v1.NodeMessage.sockets:type_name -> skep.v1.NodeSockets
+	46, // 41: skep.v1.NodeMessage.site_answers:type_name -> skep.v1.NodeSiteAnswers
+	28, // 42: skep.v1.NodeMessage.check:type_name -> skep.v1.NodeCheck
+	47, // 43: skep.v1.NodeMessage.inventory:type_name -> skep.v1.VolumeReport
+	48, // 44: skep.v1.NodeMessage.move:type_name -> skep.v1.NodeMoveReply
+	49, // 45: skep.v1.NodeMessage.backup:type_name -> skep.v1.NodeBackupReply
+	50, // 46: skep.v1.NodeMessage.mounts:type_name -> skep.v1.NodeMounts
+	51, // 47: skep.v1.NodeMessage.folders:type_name -> skep.v1.NodeFolders
+	52, // 48: skep.v1.NodeMessage.host:type_name -> skep.v1.NodeHostReply
+	53, // 49: skep.v1.NodeMessage.guarded_containers:type_name -> skep.v1.GuardedContainers
+	1,  // 50: skep.v1.Tunnel.Exec:input_type -> skep.v1.ExecRequest
+	5,  // 51: skep.v1.Tunnel.Forward:input_type -> skep.v1.ForwardRequest
+	8,  // 52: skep.v1.Tunnel.Stats:input_type -> skep.v1.StatsRequest
+	13, // 53: skep.v1.OneOff.Run:input_type -> skep.v1.RunRequest
+	15, // 54: skep.v1.NodeLink.Listen:input_type -> skep.v1.ListenRequest
+	17, // 55: skep.v1.NodeLink.Invite:input_type -> skep.v1.InviteRequest
+	24, // 56: skep.v1.NodeLink.Attach:input_type -> skep.v1.NodeMessage
+	7,  // 57: skep.v1.Tunnel.Exec:output_type -> skep.v1.TunnelOutput
+	7,  // 58: skep.v1.Tunnel.Forward:output_type -> skep.v1.TunnelOutput
+	9,  // 59: skep.v1.Tunnel.Stats:output_type -> skep.v1.StatsResponse
+	14, // 60: skep.v1.OneOff.Run:output_type -> skep.v1.RunResponse
+	16, // 61: skep.v1.NodeLink.Listen:output_type -> skep.v1.Invitation
+	18, // 62: skep.v1.NodeLink.Invite:output_type -> skep.v1.InviteResponse
+	19, // 63: skep.v1.NodeLink.Attach:output_type -> skep.v1.ManagerMessage
+	57, // [57:64] is the sub-list for method output_type
+	50, // [50:57] is the sub-list for method input_type
+	50, // [50:50] is the sub-list for extension type_name
+	50, // [50:50] is the sub-list for extension extendee
+	0,  // [0:50] is the sub-list for field type_name
 }
 
 func init() { file_api_skep_tunnel_proto_init() }
@@ -2909,6 +2947,7 @@ func file_api_skep_tunnel_proto_init() {
 		(*ManagerMessage_MoveData)(nil),
 		(*ManagerMessage_Backup)(nil),
 		(*ManagerMessage_InspectMounts)(nil),
+		(*ManagerMessage_CheckFolders)(nil),
 		(*ManagerMessage_Host)(nil),
 		(*ManagerMessage_GuardContainers)(nil),
 	}
@@ -2930,6 +2969,7 @@ func file_api_skep_tunnel_proto_init() {
 		(*NodeMessage_MoveProgress)(nil),
 		(*NodeMessage_Backup)(nil),
 		(*NodeMessage_Mounts)(nil),
+		(*NodeMessage_Folders)(nil),
 		(*NodeMessage_Host)(nil),
 		(*NodeMessage_GuardedContainers)(nil),
 	}

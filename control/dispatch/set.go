@@ -22,6 +22,9 @@ type Set struct {
 	// AwaitsLogin, if set, reports whether a task's registry login must be fetched first. Such a task is
 	// withheld like one that awaits secrets; see [Set.Lacking].
 	AwaitsLogin func(*store.Snapshot, *api.Task) bool
+	// AwaitsFolders, if set, reports whether a task must not start before its node has checked its folders. Such a task
+	// is withheld, or only told to be ready if the worker may have it already; see [Set.Held].
+	AwaitsFolders func(*store.Snapshot, *api.Task) bool
 
 	node  string
 	tasks map[string]*assigned
@@ -30,6 +33,8 @@ type Set struct {
 	// waiting for some.
 	provided map[string]*api.Secret
 	lacking  map[string]*api.Task
+	// held holds the tasks that await their folders.
+	held map[string]*api.Task
 	// volumes holds the volumes that are published to the node or being unpublished from it.
 	volumes map[string]*volume
 	// version increases whenever the keys of deps change.
@@ -77,7 +82,7 @@ func (s *Set) Complete(snapshot *store.Snapshot) []*api.AssignmentsMessage {
 // statuses. If the digest matches snapshot, Resume returns one empty INCREMENTAL message that applies to
 // the digest. This is the usual case after a leader change.
 func (s *Set) Resume(snapshot *store.Snapshot, holding string) []*api.AssignmentsMessage {
-	*s = Set{AwaitsLogin: s.AwaitsLogin, node: s.node, version: s.version + 1, provided: s.provided}
+	*s = Set{AwaitsLogin: s.AwaitsLogin, AwaitsFolders: s.AwaitsFolders, node: s.node, version: s.version + 1, provided: s.provided}
 	s.load(snapshot)
 	maps.DeleteFunc(s.provided, func(id string, _ *api.Secret) bool { return s.deps[dependency{store.KindSecret, id}] == nil })
 	if holding != "" && s.digest(snapshot) == holding {
@@ -242,6 +247,7 @@ func (s *Set) load(snapshot *store.Snapshot) {
 	s.loadVolumes(snapshot)
 	s.syncs++
 	clear(s.lacking)
+	clear(s.held)
 	for task := range snapshot.TasksOn(s.node) {
 		s.put(snapshot, task.GetId(), task)
 		if a := s.tasks[task.GetId()]; a != nil {
@@ -256,18 +262,24 @@ func (s *Set) load(snapshot *store.Snapshot) {
 }
 
 // put stores a task, or removes it if task is nil. A task that the worker does not have yet is withheld
-// while it awaits secrets or a login.
+// while it awaits secrets, a login or its folders.
 func (s *Set) put(snapshot *store.Snapshot, id string, task *api.Task) {
 	a := s.tasks[id]
 	task = asSent(task)
 	state := task.GetStatus().GetState()
 	belongs := task.GetNodeId() == s.node && state >= api.TaskState_ASSIGNED && enginesafe.TaskProblem(task) == ""
 	delete(s.lacking, id)
+	delete(s.held, id)
+	awaitsFolders := belongs && s.holdForFolders(snapshot, task)
 	if belongs && (s.awaitsSecrets(snapshot, task) || s.awaitsLogin(snapshot, task)) {
 		if s.lacking == nil {
 			s.lacking = make(map[string]*api.Task)
 		}
 		s.lacking[id] = task
+		belongs = a != nil || state > api.TaskState_ASSIGNED
+	}
+	if awaitsFolders {
+		task = onlyPrepared(task)
 		belongs = a != nil || state > api.TaskState_ASSIGNED
 	}
 	switch {

@@ -10,6 +10,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/state"
 	"skep/internal/state/pair"
+	"skep/internal/volumes/claims"
 	"skep/model"
 )
 
@@ -252,7 +253,7 @@ func (c *convergence) diagnose(tasks []*api.Task, oldRuns bool) {
 		c.fail(last, "the previous version keeps running")
 	case wanted(last) && last.GetStatus().GetState() <= api.TaskState_ASSIGNED && last.GetStatus().GetErr() != "":
 		c.blocked = cmp.Or(c.blocked, last)
-	case model.Disconnected(last), wanted(last) && state.BlockedOnHost(last):
+	case model.Disconnected(last), wanted(last) && state.BlockedOnHost(last), claims.AwaitsDisk(last):
 		c.blocked = cmp.Or(c.blocked, last)
 	case c.job && completed(last) && wanted(last): // it was interrupted, and runs again
 	case oldRuns: // the update decides whether to try again

@@ -10,6 +10,7 @@ import (
 
 	"skep/api"
 	"skep/control/dispatch"
+	"skep/internal/volumes/inventory"
 	"skep/model"
 	"skep/store"
 )
@@ -64,18 +65,29 @@ func (d *Dispatcher) assign(ctx context.Context, id, holding string, send func(*
 	defer deps.close()
 	fetcher := secretFetcher{dispatcher: d, session: s}
 	defer fetcher.close()
+	folders := inventory.NewFolderGate(d.store, d.cfg.Ask, d.log, s.node)
+	defer folders.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
 
 	set := dispatch.NewSet(s.node)
 	if d.cfg.Logins != nil {
 		set.AwaitsLogin = d.cfg.Logins.Awaits
 	}
+	set.AwaitsFolders = folders.Holds
 	var messages []*api.AssignmentsMessage
 	d.cpu.Do(func() { messages = set.Resume(snapshot, holding) })
+	if len(set.Held()) > 0 {
+		awaitFirstCheck(ctx, folders, set)
+		snapshot = tasks.Resync()
+		d.cpu.Do(func() { messages = set.Resume(snapshot, holding) })
+	}
 	if fetcher.await(ctx, set, snapshot) {
 		d.cpu.Do(func() { messages = set.Resume(snapshot, holding) })
 	}
 	for {
 		fetcher.follow(ctx, set)
+		folders.Check(ctx, set.Held())
 		// Resolve new dependencies against their subscription's snapshot, so that no change is
 		// missed.
 		if snapshot := deps.follow(set); snapshot != nil {
@@ -119,7 +131,22 @@ func (d *Dispatcher) assign(ctx context.Context, id, holding string, send func(*
 			messages = set.Resolve(deps.take())
 		case result := <-fetcher.results:
 			messages = fetcher.take(set, d.store.Read(), result)
+		case result := <-folders.Results():
+			folders.Take(result)
+			d.cpu.Do(func() { messages = set.Sync(tasks.Resync()) })
 		}
+	}
+}
+
+// awaitFirstCheck gives the check of folders a moment before a stream's first message. An engine removes the tasks that
+// the message omits, and may have started one without having reported it yet.
+func awaitFirstCheck(ctx context.Context, folders *inventory.FolderGate, set *dispatch.Set) {
+	folders.Check(ctx, set.Held())
+	select {
+	case result := <-folders.Results():
+		folders.Take(result)
+	case <-time.After(initialFetchWait):
+	case <-ctx.Done():
 	}
 }
 

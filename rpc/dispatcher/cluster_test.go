@@ -39,6 +39,7 @@ type cluster struct {
 	mu         sync.Mutex
 	ids        int
 	driver     driver
+	disk       atomic.Int32 // see cluster.ask
 	stall      atomic.Int64 // how long the next call to Config.Peers blocks Run
 }
 
@@ -99,7 +100,7 @@ func newCluster(t *testing.T) *cluster {
 	}
 	c.logins = logins.New(logins.Config{Store: c.store, Now: time.Now, RunHelper: c.runHelper})
 	c.dispatcher = dispatcher.New(dispatcher.Config{
-		Store: c.store, NodeID: "m", Logins: c.logins, Ask: ask,
+		Store: c.store, NodeID: "m", Logins: c.logins, Ask: c.ask,
 		Peers: func() ([]*api.WeightedPeer, <-chan struct{}) {
 			if stall := c.stall.Swap(0); stall > 0 {
 				advance(time.Duration(stall))

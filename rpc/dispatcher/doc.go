@@ -17,11 +17,13 @@
 //     error. Only a stream's first message waits for drivers, for up to a second.
 //   - A task that may still pull its image is sent with its current registry login. A
 //     credential helper delays only the tasks that use it.
+//   - A paired engine is told to start a task with folders only after its swarmd has checked, during
+//     that stream, that their disks are mounted, or has failed to answer (inventory.FolderGate).
 //   - UpdateTaskStatus returns after the commit. It rejects other nodes' tasks
 //     individually, and ignores unknown tasks and stale statuses.
 //   - When Run returns, every session fails with Aborted within two seconds, and its agent
 //     registers with the next leader.
 //
 // The dispatcher writes node status and description, task status from ACCEPTED to REJECTED,
-// secret driver errors on ASSIGNED tasks, and volume publish status.
+// why a task waits for a secret driver or a disk, and volume publish status.
 package dispatcher

@@ -40,6 +40,8 @@ type Disk struct {
 	EditFolders func(edit func(*[]ComposeFolder) bool) error
 	// EditComposeNames does the same for the host names of their containers.
 	EditComposeNames func(edit func(ComposeNames) bool) error
+	// EditMountPoints does the same for the mount points that hold the folders of tasks.
+	EditMountPoints func(edit func(MountPoints) bool) error
 	// EditLoopbackImages does the same for the IDs of the images of tasks with loopback ports.
 	EditLoopbackImages func(edit func(*[]string) bool) error
 	// PausedByBackup returns the IDs of the containers that a backup has paused, or is about to.
@@ -59,6 +61,7 @@ type Disk struct {
 	ofCompose  anonymousVolumes
 	imageFiles sync.Map // whether an imagePath has files
 
+	resolver pathResolver
 	// hostNames is the latest result of readHostNames.
 	hostNames atomic.Pointer[map[string]string]
 

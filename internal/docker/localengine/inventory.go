@@ -24,6 +24,7 @@ const composeProjectLabel = "com.docker.compose.project"
 // TakeInventory writes the requested stamps, and reports the engine's named volumes and their users, the
 // containers of its tasks, and the folders of its Compose projects.
 func (d *Disk) TakeInventory(ctx context.Context, request *skep.NodeTakeInventory) (*skep.VolumeReport, error) {
+	d.recordNewFolders(ctx, request.GetFolders())
 	l, err := d.listFor(ctx, request)
 	if err != nil {
 		return nil, err

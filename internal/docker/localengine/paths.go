@@ -20,7 +20,7 @@ const pathsTimeout = 2 * time.Second
 func pathKinds(ctx context.Context, paths []string) map[string]skep.NodePath_Kind {
 	ctx, cancel := context.WithTimeout(ctx, pathsTimeout)
 	defer cancel()
-	table, _ := os.ReadFile("/proc/self/mounts") // without it, every folder counts as local
+	table, _ := os.ReadFile(mountTableFile) // without it, every folder counts as local
 	results := make(chan *skep.NodePath, len(paths))
 	for _, p := range paths {
 		go func() { results <- &skep.NodePath{Path: p, Kind: pathKind(string(table), p)} }()
@@ -55,23 +55,8 @@ func pathKind(table, path string) skep.NodePath_Kind {
 	return skep.NodePath_LOCAL_FOLDER
 }
 
-// fileSystemOf returns the type of the file system that has a path without symbolic links. Of the mounts above the
-// path, the last one hides the others.
-func fileSystemOf(table, path string) (kind string) {
-	unescape := strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", `\134`, `\`)
-	for line := range strings.Lines(table) {
-		fields := strings.Fields(line)
-		if len(fields) < 3 {
-			continue
-		}
-		dir := strings.TrimSuffix(unescape.Replace(fields[1]), "/")
-		isLateRoot := dir == "" && kind != "" // a table can list the root after the mounts on it
-		if strings.HasPrefix(path+"/", dir+"/") && !isLateRoot {
-			kind = fields[2]
-		}
-	}
-	return kind
-}
+// fileSystemOf returns the type of the file system that has a path without symbolic links.
+func fileSystemOf(table, path string) string { return parseMounts(table).holderOf(path).kind }
 
 func isNetworkFileSystem(kind string) bool {
 	return slices.Contains([]string{

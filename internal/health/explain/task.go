@@ -89,6 +89,9 @@ func (x *Explainer) Task(t *api.Task) *skep.TaskExplanation {
 		explainMove(now, s, t, e)
 	case state == api.TaskState_NEW:
 		set(skep.TaskExplanation_NETWORK, "", "The task is waiting for the allocator: %s.", cmp.Or(t.GetStatus().GetErr(), "queued"))
+	case claims.AwaitsDisk(t):
+		reason, remedy := claims.AwaitedDisk(t)
+		set(skep.TaskExplanation_LOCAL_DATA, remedy, "The task is waiting for its data: %s.", reason)
 	case state <= api.TaskState_READY && x.explainWriter(t, e):
 	case state == api.TaskState_PENDING && explainLocalData(now, s, x.claims(), t, e, reporter()):
 	case state == api.TaskState_PENDING:

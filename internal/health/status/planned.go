@@ -21,7 +21,7 @@ func waitsAsPlanned(now time.Time, s *store.Snapshot, svc *api.Service) bool {
 		if !model.Wanted(t.GetDesiredState()) {
 			continue
 		}
-		if model.Disconnected(t) {
+		if model.Disconnected(t) || claims.AwaitsDisk(t) {
 			return false
 		}
 		if isBlocked := t.GetStatus().GetState() <= api.TaskState_ASSIGNED && t.GetStatus().GetErr() != ""; !isBlocked {

@@ -10,6 +10,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/observe/describe"
 	"skep/internal/state"
+	"skep/internal/volumes/claims"
 	"skep/internal/workload/converge"
 	"skep/internal/workload/stopdelay"
 	"skep/model"
@@ -58,7 +59,7 @@ func waitText(t *api.Task) string {
 	switch status := t.GetStatus(); {
 	case status.GetState() < api.TaskState_ASSIGNED:
 		return "waiting for a node"
-	case state.BlockedOnHost(t):
+	case state.BlockedOnHost(t), claims.AwaitsDisk(t):
 		return status.GetErr()
 	case state.AwaitsExchange(t) && state.HostSettingsOf(t.GetSpec()).NetworkOf != "":
 		return "waiting for the network of " + state.HostSettingsOf(t.GetSpec()).NetworkOf

@@ -14,6 +14,7 @@ type Disk interface {
 	Volumes(context.Context) (*skep.NodeVolumes, error)
 	TakeInventory(context.Context, *skep.NodeTakeInventory) (*skep.VolumeReport, error)
 	InspectMounts(context.Context, *skep.NodeInspectMounts) *skep.NodeMounts
+	CheckFolders(context.Context, *skep.NodeCheckFolders) (*skep.NodeFolders, error)
 }
 
 func (r *Responder) answerForDisk(ctx context.Context, request *skep.ManagerMessage) (*skep.NodeMessage, error) {
@@ -30,6 +31,10 @@ func (r *Responder) answerForDisk(ctx context.Context, request *skep.ManagerMess
 	}
 	if inspect := request.GetInspectMounts(); inspect != nil {
 		return &skep.NodeMessage{Message: &skep.NodeMessage_Mounts{Mounts: r.cfg.Disk.InspectMounts(ctx, inspect)}}, nil
+	}
+	if check := request.GetCheckFolders(); check != nil {
+		folders, err := r.cfg.Disk.CheckFolders(ctx, check)
+		return &skep.NodeMessage{Message: &skep.NodeMessage_Folders{Folders: folders}}, err
 	}
 	if request.GetListVolumes() != nil {
 		volumes, err := r.cfg.Disk.Volumes(ctx)

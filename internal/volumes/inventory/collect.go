@@ -34,6 +34,14 @@ const (
 	reconnectPatience = time.Minute
 )
 
+// patienceWith returns how long tasks wait for a machine whose swarmd does not answer.
+func patienceWith(m pair.Machine) time.Duration {
+	if m.Swarmd.GetStatus().GetState() == api.NodeStatus_UNKNOWN {
+		return reconnectPatience
+	}
+	return patience
+}
+
 // poller is the state of asking one machine. While busy is set, only the goroutine that asks uses the other fields.
 type poller struct {
 	busy bool
@@ -148,16 +156,14 @@ func awaited(i *skep.NodeInventory) bool { return i.GetAnswered() < i.GetRequest
 func (s *Server) poll(
 	ctx context.Context, p *poller, m pair.Machine, request claims.Request, stored *skep.NodeInventory, changes uint64,
 ) {
-	began, timeout, limit := time.Now(), askTimeout, patience
-	if m.Swarmd.GetStatus().GetState() == api.NodeStatus_UNKNOWN {
-		limit = reconnectPatience
-	}
+	began, timeout, limit := time.Now(), askTimeout, patienceWith(m)
 	if !p.failingSince.IsZero() && stored.GetError() != "" && awaited(stored) {
 		timeout = quickTimeout
 	}
 	routine := p.recorded == changes && !p.urgent(request, stored)
 	checks := copies.Checks(s.Store.Read(), m.Engine.GetId(), stored.GetReport())
-	report, err := s.ask(ctx, m, &skep.NodeTakeInventory{Stamps: request.Stamps, Routine: routine, Copies: checks}, timeout)
+	folders := claims.FoldersOn(s.Store.Read(), m.Engine)
+	report, err := s.ask(ctx, m, &skep.NodeTakeInventory{Stamps: request.Stamps, Routine: routine, Copies: checks, Folders: folders}, timeout)
 	if err == nil {
 		copies.Date(report, began)
 		p.failingSince = time.Time{}

@@ -19,13 +19,15 @@ import (
 // A caller waits for currentTimeout, or for sizeTimeout if the engines measure their volumes.
 const currentTimeout, sizeTimeout = 5 * time.Second, 5 * time.Minute
 
+// Ask sends a request to the swarmd of a machine and returns its reply.
+type Ask = func(context.Context, pair.Machine, *skep.ManagerMessage) (*skep.NodeMessage, error)
+
 // Server collects the reports and implements the LocalVolumes service. All fields are required.
 type Server struct {
 	skep.UnimplementedLocalVolumesServer
 	Store *store.Store
-	// Ask sends a request to the swarmd of a machine and returns its reply.
-	Ask func(context.Context, pair.Machine, *skep.ManagerMessage) (*skep.NodeMessage, error)
-	Log *slog.Logger
+	Ask   Ask
+	Log   *slog.Logger
 }
 
 // ask returns the report of a machine. An error continues a sentence about the node.
@@ -104,22 +106,4 @@ func (s *Server) ListLocalVolumes(
 		return nil, err
 	}
 	return list(snapshot), nil
-}
-
-// ConfirmClaims implements skep.LocalVolumesServer.
-func (s *Server) ConfirmClaims(ctx context.Context, r *skep.ConfirmClaimsRequest) (*skep.ConfirmClaimsResponse, error) {
-	current, err := s.Current(ctx)
-	if err != nil {
-		return nil, err
-	}
-	response := &skep.ConfirmClaimsResponse{}
-	err = s.Store.Update(ctx, func(tx *store.Tx) error {
-		writes, err := claims.NewIndex(tx.Snapshot).Confirmed(tx.Snapshot, claims.NewIndex(current), r, tx.Now())
-		if err != nil {
-			return err
-		}
-		response.Confirmed = writes.Claims()
-		return writes.Apply(tx)
-	})
-	return response, err
 }
