@@ -41,15 +41,20 @@ func (h *check) checkLocalData() {
 			found[f.kind] = append(found[f.kind], f)
 		}
 	}
-	var written []finding
+	var written, doubled []finding
 	for svc := range s.Services.All() {
-		written = append(written, outsideWriters(s, x, svc)...)
+		underCompose := composeWriters(s, x, svc)
+		for _, w := range underCompose {
+			doubled = append(doubled, runsUnderCompose(svc, w))
+		}
+		written = append(written, outsideWriters(s, x, svc, underCompose)...)
 	}
 	h.reportSome(found[problem.DataLeftBehind], "more volumes were left behind", "their tasks moved to other nodes")
 	h.reportSome(found[problem.OutdatedCopy], "more nodes have outdated copies of volumes", "the volumes were moved")
 	h.reportSome(found[problem.DataMissing], "more replicas do not have their data", "the nodes report other volumes than the claims name")
 	h.reportSome(found[problem.DataUnconfirmed], "more claims are unconfirmed", "the swarm was restored, or their nodes joined again")
 	h.reportSome(splitVolumes(s, listed), "more volumes are split between nodes", "their replicas each have their own copy")
+	h.reportSome(doubled, "more services also run under Docker Compose, on the same data", "two writers can destroy the data")
 	h.reportSome(written, "more containers outside the swarm write to its volumes", "two writers can destroy the data")
 }
 
@@ -119,10 +124,12 @@ func ofClaim(c *skep.VolumeClaim, n *api.Node) subject {
 	return about
 }
 
-func outsideWriters(s *store.Snapshot, x *claims.Index, svc *api.Service) []finding {
+// outsideWriters leaves out the containers in reported.
+func outsideWriters(s *store.Snapshot, x *claims.Index, svc *api.Service, reported []claims.ComposeWriter) []finding {
 	var findings []finding
 	for _, w := range x.OutsideWriters(s, svc) {
-		if onlyReads(svc, w.Volume) {
+		isSame := func(o claims.ComposeWriter) bool { return o.Node == w.Node && o.Container.Name == w.Container.Name }
+		if onlyReads(svc, w.Volume) || slices.ContainsFunc(reported, isSame) {
 			continue
 		}
 		node := state.NodeName(w.Node)

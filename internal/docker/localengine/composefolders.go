@@ -149,7 +149,7 @@ func folderOf(c container.Summary, m container.MountPoint) ComposeFolder {
 
 // writerOf returns the name of c if it runs and can write to m, and otherwise "".
 func writerOf(c container.Summary, m container.MountPoint) string {
-	if !m.RW || c.State == container.StateExited || c.State == container.StateCreated || c.State == container.StateDead {
+	if !m.RW || !mayWrite(c) {
 		return ""
 	}
 	return nameOf(c)

@@ -63,6 +63,7 @@ func (d *Disk) TakeInventory(ctx context.Context, request *skep.NodeTakeInventor
 	defer d.Engine.stamping.Unlock()
 	report := inventory.Take(vfs.OS(), named, request.GetStamps())
 	inventory.AddFiles(report, named, request.GetFiles())
+	inventory.AddComposeContainers(report, describeComposeContainers(l.ofCompose))
 	inventory.AddComposeFolders(report, d.composeFolders(ctx, l.ofCompose, mountpoints))
 	inventory.AddComposeNames(report, d.composeNames(ctx, l))
 	inventory.AddBridges(report, l.bridges)

@@ -21,22 +21,13 @@ import (
 
 // This file protects the folders and anonymous volumes in which a project has kept its data under Docker Compose.
 
-// outsideSuffix ends the name of the Compose project in which docs/recipes.md keeps the services that a swarm cannot run.
-const outsideSuffix = "-outside"
-
-// comesFrom reports whether a Compose project is where svc has run before. Earlier releases could not run a service with
-// host settings, and advised a second project for it.
-func comesFrom(svc *api.Service, project string) bool {
-	stack := claims.StackOf(svc)
-	return stack != "" && (project == stack || project == stack+outsideSuffix && state.HasHostSettings(svc.GetSpec().GetTask()))
-}
-
-// outsideVolumeNotes refuses a new volume in place of one with the same key in that second project.
+// outsideVolumeNotes refuses a new volume in place of one with the same key in the project that an earlier
+// release has left under Compose.
 func (s *simulation) outsideVolumeNotes(svc *api.Service) (notes []volumeNote) {
-	project := claims.StackOf(svc) + outsideSuffix
+	project := claims.StackOf(svc) + claims.OutsideSuffix
 	for _, m := range object.MountsOf(svc.GetSpec().GetTask()) {
 		key, ofStack := strings.CutPrefix(m.Source, claims.StackOf(svc)+"_")
-		if former := project + "_" + key; ofStack && comesFrom(svc, project) && !s.hasVolume(m.Source) && s.hasVolume(former) {
+		if former := project + "_" + key; ofStack && claims.ComesFrom(svc, project) && !s.hasVolume(m.Source) && s.hasVolume(former) {
 			notes = append(notes, volumeNote{fmt.Sprintf("it would start with the new volume %s, without the data in %s; "+
 				"to keep the data, declare it as %s: {name: %[2]s, external: true}", m.Source, former, key), true})
 		}
@@ -66,11 +57,11 @@ func (s *simulation) composeFolderNotes(svc *api.Service) []volumeNote {
 				relative, _ := filepath.Rel(f.ProjectPath, f.Path) // both are absolute
 				sameMount := store.NameOf(svc) == stack+"_"+f.Service && m.Target == f.Target
 				switch samePath := compose.OverlapsFolder(stack, m.Source, relative); {
-				case startsEmpty && comesFrom(svc, f.Project) && (sameMount || samePath):
+				case startsEmpty && claims.ComesFrom(svc, f.Project) && (sameMount || samePath):
 					notes = append(notes, volumeNote{startsWithout(m, f, n) + "; " + howToKeep(stack, f, n), true})
 				case startsEmpty && sameMount && samePath: // the two machines may name the project's folder differently
 					notes = append(notes, volumeNote{text: startsWithout(m, f, n) + "; if that is this project, give the stack its name"})
-				case writesThere && comesFrom(svc, f.Project) && f.Path == m.Source && f.Writer != "":
+				case writesThere && claims.ComesFrom(svc, f.Project) && f.Path == m.Source && f.Writer != "":
 					where := fmt.Sprintf("container %s writes to %s on %s", f.Writer, f.Path, state.NodeName(n))
 					notes = append(notes, volumeNote{secondWriter(where, f.Project), s.index().Reports(n)})
 				}
@@ -90,7 +81,7 @@ func (s *simulation) lostComposeVolumes(old, written *api.Service) []loss {
 	for n := range s.Before.Nodes.All() {
 		replicas := map[string]uint64{} // by target
 		for _, f := range s.index().Inventory(n.GetId()).GetReport().GetComposeFolders() {
-			if !unnamed.IsAnonymousDirectory(f.Path) || !comesFrom(written, f.Project) || name != stack+"_"+f.Service {
+			if !unnamed.IsAnonymousDirectory(f.Path) || !claims.ComesFrom(written, f.Project) || name != stack+"_"+f.Service {
 				continue
 			}
 			replicas[f.Target]++

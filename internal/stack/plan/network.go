@@ -1,9 +1,12 @@
 package plan
 
 import (
+	"slices"
+
 	"skep/api"
 	"skep/internal/health/netfault"
 	"skep/internal/stack/apply"
+	"skep/internal/state/collection"
 	"skep/store"
 )
 
@@ -12,13 +15,18 @@ func (s *simulation) networkWarnings(svc *api.Service) []string {
 	return netfault.ServiceWarnings(s.Store.Read(), svc.GetId())
 }
 
-// lacksNetwork reports whether a service uses a network that neither the swarm nor the stack has.
-func lacksNetwork(r *apply.Request, s *store.Snapshot) bool {
+// mayMeetBridge reports whether a service uses a network that is new to the swarm, or whose name a bridge had in the
+// latest report of a node.
+func mayMeetBridge(r *apply.Request, s *store.Snapshot) bool {
+	var bridges []string
+	for _, i := range collection.Inventories().All(s) {
+		bridges = append(bridges, i.GetReport().GetBridgeNetworks()...)
+	}
 	for _, spec := range r.Specs() {
 		for _, a := range spec.GetTask().GetNetworks() {
 			_, named := s.Networks.Named(a.Target)
 			_, byID := s.Networks.Get(a.Target)
-			if !named && !byID && !r.Declares(store.KindNetwork, a.Target) {
+			if !named && !byID || slices.Contains(bridges, a.Target) {
 				return true
 			}
 		}

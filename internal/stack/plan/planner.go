@@ -79,9 +79,8 @@ type Prediction struct {
 // Predict deploys the stack to a fork of the store. Which jobs run again depends on what happens without them.
 func (s *Planner) Predict(ctx context.Context, r *apply.Request) (*Prediction, error) {
 	before, err := s.stateFor(ctx, r.Specs()...)
-	mayHaveBridge := err == nil && lacksNetwork(r, before)
-	mayHaveData := err == nil && !slices.ContainsFunc(r.Specs(), hasData) && slices.ContainsFunc(r.Services, mayHaveUnnamedData)
-	if s.WithReports != nil && (mayHaveBridge || mayHaveData) {
+	lacksReports := err == nil && s.WithReports != nil && !slices.ContainsFunc(r.Specs(), hasData)
+	if lacksReports && (mayMeetBridge(r, before) || slices.ContainsFunc(r.Services, mayHaveUnnamedData)) {
 		before, err = s.WithReports(ctx)
 	}
 	if err != nil {

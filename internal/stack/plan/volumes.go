@@ -20,7 +20,7 @@ import (
 // This file compares a simulated deployment with the volumes that the nodes report.
 
 // stateFor returns the state from which a simulation of specs starts. It asks the nodes only if a spec has a volume,
-// or a folder of its project.
+// or a folder that it writes to or that belongs to its project.
 func (s *Planner) stateFor(ctx context.Context, specs ...*api.ServiceSpec) (*store.Snapshot, error) {
 	if s.WithReports == nil || !slices.ContainsFunc(specs, hasData) {
 		return s.Store.Read(), nil
@@ -30,7 +30,7 @@ func (s *Planner) stateFor(ctx context.Context, specs ...*api.ServiceSpec) (*sto
 
 func hasData(spec *api.ServiceSpec) bool {
 	hasFolder := state.FromCompose(spec) && spec.GetAnnotations().GetLabels()[state.BackupPathsLabel] != ""
-	return hasFolder || slices.ContainsFunc(object.MountsOf(spec.GetTask()), isNamedVolume)
+	return hasFolder || claims.Possible(spec.GetTask()) || slices.ContainsFunc(object.MountsOf(spec.GetTask()), isNamedVolume)
 }
 
 func isNamedVolume(m *api.Mount) bool { return m.GetType() == api.Mount_VOLUME && m.GetSource() != "" }
@@ -84,10 +84,15 @@ func (s *simulation) volumeNotes(svc *api.Service) []volumeNote {
 	}
 	for _, w := range s.index().OutsideWriters(s.Store.Read(), svc) {
 		where := fmt.Sprintf("container %s writes to volume %s on %s", w.Container.Name, w.Volume, state.NodeName(w.Node))
-		if project := w.Container.ComposeProject; comesFrom(svc, project) {
+		if project := w.Container.ComposeProject; claims.ComesFrom(svc, project) {
 			notes = append(notes, volumeNote{secondWriter(where, project), s.index().Reports(w.Node)})
 		} else {
 			notes = append(notes, volumeNote{text: where + ", outside the swarm; stop it unless the two can share the data"})
+		}
+	}
+	for _, note := range append(s.composeWriterNotes(svc), s.bridgeNotes(svc)...) {
+		if !slices.Contains(notes, note) {
+			notes = append(notes, note)
 		}
 	}
 	return notes

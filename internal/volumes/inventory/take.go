@@ -74,6 +74,17 @@ func AddComposeFolders(report *skep.VolumeReport, folders []*skep.ComposeFolder)
 	}
 }
 
+// AddComposeContainers adds containers to a report, as far as it has room.
+func AddComposeContainers(report *skep.VolumeReport, containers []*skep.ComposeContainer) {
+	const framing = 8
+	room := maxReportBytes - proto.Size(report)
+	for _, c := range containers {
+		if size := proto.Size(c) + framing; size <= room {
+			report.ComposeContainers, room = append(report.ComposeContainers, c), room-size
+		}
+	}
+}
+
 // AddComposeNames adds host names to a report, if it has room for them.
 func AddComposeNames(report *skep.VolumeReport, names []*skep.ReplicaName) {
 	report.ComposeHostNames = names

@@ -1,0 +1,78 @@
+package plan
+
+import (
+	"fmt"
+	"path"
+	"slices"
+
+	"skep/api"
+	"skep/internal/state"
+	"skep/internal/text/escape"
+	"skep/internal/volumes/claims"
+	"skep/model"
+	"skep/store"
+)
+
+// This file refuses a service that would run beside its own project under Docker Compose.
+
+// composeWriterNotes refuses a service that Compose still runs on the same data.
+func (s *simulation) composeWriterNotes(svc *api.Service) (notes []volumeNote) {
+	after := s.Store.Read()
+	_, existed := s.Before.Services.Get(svc.GetId())
+	for n := range after.Nodes.All() {
+		if len(s.index().Inventory(n.GetId()).GetReport().GetComposeContainers()) == 0 {
+			continue
+		}
+		for _, t := range s.wantedTasks(svc) {
+			// Nothing ties a new service to the node that the simulation has chosen.
+			mayGoThere := !existed && model.MeetsConstraints(n, t.GetSpec().GetPlacement())
+			if n.GetId() != t.GetNodeId() && !mayGoThere {
+				continue
+			}
+			for _, w := range s.index().ComposeWriters(after, n, t) {
+				where := fmt.Sprintf("container %s writes to %s on %s", w.Container.Name, dataText(w.Data), state.NodeName(n))
+				notes = append(notes, volumeNote{secondWriter(where, w.Container.Project), true})
+			}
+		}
+	}
+	return notes
+}
+
+// dataText names a volume or a folder as the other notes about writers do.
+func dataText(source string) string {
+	if path.IsAbs(source) {
+		return source
+	}
+	return "volume " + source
+}
+
+// bridgeNotes refuses a task whose node has a bridge network with the name of one of the task's networks. Compose
+// leaves such a bridge until "down", and the engine would take it for the overlay.
+func (s *simulation) bridgeNotes(svc *api.Service) (notes []volumeNote) {
+	for _, t := range s.wantedTasks(svc) {
+		n, _ := s.Before.Nodes.Get(t.GetNodeId())
+		before, _ := s.Before.Tasks.Get(t.GetId())
+		if !s.index().Reports(n) || before.GetStatus().GetState() >= api.TaskState_STARTING {
+			continue
+		}
+		for _, a := range t.GetNetworks() {
+			name := store.NameOf(a.GetNetwork())
+			isOverlay := a.GetNetwork().GetDriverState().GetName() == "overlay"
+			if !isOverlay || !slices.Contains(s.index().Inventory(n.GetId()).GetReport().GetBridgeNetworks(), name) {
+				continue
+			}
+			notes = append(notes, volumeNote{fmt.Sprintf("it cannot join network %s on %s, which has a bridge network of that name; "+
+				"run 'docker compose -p %s down' there first, without --volumes, or 'docker network rm %s' if Compose has not created it",
+				name, state.NodeName(n), claims.StackOf(svc), escape.Argument(name)), true})
+		}
+	}
+	return notes
+}
+
+// wantedTasks returns the tasks that svc has after the deployment, oldest first. It leaves out those that had ended before.
+func (s *simulation) wantedTasks(svc *api.Service) []*api.Task {
+	return slices.DeleteFunc(slices.SortedFunc(s.Store.Read().TasksOf(svc.GetId()), model.ByCreation), func(t *api.Task) bool {
+		before, _ := s.Before.Tasks.Get(t.GetId())
+		return !model.Wanted(t.GetDesiredState()) || model.Terminal(before.GetStatus().GetState())
+	})
+}
