@@ -7,6 +7,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/state"
+	"skep/internal/volumes/claims"
 	"skep/internal/workload/fit"
 	"skep/model"
 	"skep/store"
@@ -24,6 +25,7 @@ func (m *machine) advanceClient(ctx context.Context, t *api.Task) {
 	case !exists || hasLostOwner(s, t): // the Keeper stops it
 	case state.AwaitsExchange(t):
 		m.exchange(ctx, t)
+	case claims.AwaitsDisk(t): // it was prepared before a reboot, and the dispatcher cannot keep swarmd from starting it
 	case t.GetDesiredState() > api.TaskState_READY:
 		m.start(ctx, t, owner)
 	}

@@ -18,6 +18,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/state"
 	"skep/internal/state/pair"
+	"skep/internal/volumes/claims"
 	"skep/internal/workload/pin"
 	"skep/model"
 	"skep/store"
@@ -270,6 +271,21 @@ func TestClientFollowsItsOwner(t *testing.T) {
 		if owner := state.NetworkOwner(s.task("app2")); owner != "vpn2" {
 			t.Errorf("got the owner %q", owner)
 		}
+	})
+}
+
+func TestPreparedClientWaitsForItsDisk(t *testing.T) {
+	t.Parallel()
+	inSwarm(t, func(t *testing.T, s *swarm) {
+		s.deploy("vpn", state.HostSettings{SharesNetwork: true})
+		s.deploy("app", state.HostSettings{NetworkOf: "vpn"})
+		engine, _ := s.store.Read().Nodes.Get("engine")
+		reason := claims.UnmountedError(s.store.Read(), engine, &skep.UnmountedFolder{Path: "/media/app", MountPoint: "/media"})
+		s.edit("app1", func(t *api.Task) { t.Status.Err = reason })
+		s.after(func() { s.client = skep.NodeHostReply_STARTED })
+		s.expect("app1", "READY told READY "+reason)
+		s.edit("app1", func(t *api.Task) { t.Status.Err = "" })
+		s.expect("app1", "READY told RUNNING")
 	})
 }
 
