@@ -40,9 +40,9 @@ type siteCheck struct {
 	deadline verdict.Deadline
 	final    bool
 
-	// During a slow stop, delayed is set while the site cannot fail, and the site is not requested before restsUntil.
-	delayed    bool
-	restsUntil time.Time
+	// During a slow stop, verdictWaits is set while the site cannot fail, and the site is not requested before restsUntil.
+	verdictWaits bool
+	restsUntil   time.Time
 }
 
 func (c *siteCheck) fails() bool  { return c.latest.Row.Fails() }
@@ -108,7 +108,7 @@ func (r *Run) beginChecks(o Observation) {
 		}
 	}
 	if r.checkMode == checkDuringStop {
-		r.updateDelays()
+		r.updateVerdictWaits()
 		return
 	}
 	if up && !r.checksComplete {
@@ -135,7 +135,7 @@ func (r *Run) limitRuns(c *siteCheck) bool {
 	if r.checkMode != checkDuringStop {
 		return r.checkMode != checkOff
 	}
-	return c.worked && c.fails() && !c.delayed
+	return c.worked && c.fails() && !c.verdictWaits
 }
 
 // decisiveChecks returns the open checks that can fail the run now.
@@ -200,8 +200,8 @@ func (r *Run) reroutedAt() time.Time {
 // prunesBeforeCheck reports whether a site has moved to a new service, and the old one has to go before the check.
 func (r *Run) prunesBeforeCheck() bool {
 	for _, c := range r.checks {
-		undelayed := r.checkMode == checkDuringStop && !c.delayed
-		if r.checkMode != checkDue && !undelayed {
+		canFail := r.checkMode == checkDuringStop && !c.verdictWaits
+		if r.checkMode != checkDue && !canFail {
 			continue
 		}
 		if r.formerServiceMayAnswer(c.AwaitedSite) {

@@ -8,7 +8,8 @@
 //
 // The leader runs it and stores its record. Where the leader cannot, swarmctl runs it and keeps the record in memory.
 // The record has everything that decides the outcome. Memory holds only observations and clocks, so a new leader may wait
-// longer, but reaches the same outcome. A leader of an earlier release can continue the record too.
+// longer, but reaches the same outcome. A leader of an earlier release can continue the record too, but does not
+// pause its timeout.
 //
 // # One step
 //
@@ -27,7 +28,9 @@
 //
 //   - A service is changed if the files alter it. A run also writes and watches the unchanged ones, which only restarts
 //     those that have failed.
-//   - A guest is a service that uses the network of another, its owner. A client is a caller of the API.
+//   - A guest is a service that uses the network of another, its owner. Package leader adds the guests that worked to
+//     the undo of their owner, even if the deploy did not change them.
+//   - A client is a caller of the API.
 //   - An undo spares a service whose new image may have converted its data, by leaving it that image (spared.go).
 //   - To prune is to remove the services that the files lack, and to collect is to remove unused secrets and configs.
 //

@@ -108,5 +108,5 @@ func (r *Run) mayStillHelp(s *service, guests []string) bool {
 	if slices.ContainsFunc(r.behind(s.Name), func(name string) bool { return slices.Contains(guests, name) }) {
 		return false // it waits for them
 	}
-	return r.mayMatter(s, r.order.WithDependencies(guests))
+	return r.worthWaitingFor(s, r.order.WithDependencies(guests))
 }

@@ -8,7 +8,8 @@ import (
 
 // This file has what others can ask of a run between its steps. The caller saves the run afterwards.
 
-// Attach adds the options of another request for the same files. The timeout that ends later applies.
+// Attach adds the options of another request for the same files. The timeout that ends later applies. A paused
+// timeout has no end yet, so it stays: a retry must not undo a deploy that only waits for a grace period.
 func (r *Run) Attach(options *skep.DeployOptions, now time.Time) {
 	own := r.record.Options
 	if options.Up {
@@ -17,6 +18,9 @@ func (r *Run) Attach(options *skep.DeployOptions, now time.Time) {
 	if options.Atomic {
 		own.Atomic = true
 		own.Detach = false
+	}
+	if r.paused() && !options.ExemptStopDelays {
+		return
 	}
 	if deadline := now.Add(options.Timeout.AsDuration()); deadline.After(r.deadlineAt(now)) {
 		own.Timeout = options.Timeout

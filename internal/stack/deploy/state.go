@@ -15,7 +15,7 @@ const (
 	stateExitedEarly // it has exited while a dependency's name did not resolve, and is written again once that does
 	stateFailing     // it or one of its guests fails, but the run has yet to act on that
 	stateAwaitsGuest // it has converged, and a service that uses its network has not
-	stateLingering   // its new tasks have the visitors, and only a monitor period or an old task remains
+	stateLingering   // every proxy has switched to its new tasks, and only a monitor period or an old task remains
 	stateStopping    // an old task uses a grace period that its spec declares, and no new one is starting
 	stateStalled     // it cannot start until something changes in the swarm
 	stateConverging  // its tasks are being replaced or started, or its job runs

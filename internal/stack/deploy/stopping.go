@@ -46,18 +46,18 @@ func (r *Run) awaitsSlowStop() bool {
 	return r.any(func(s *service) bool { return r.awaitedGrace(s) > 0 })
 }
 
-// verdictDelayed reports whether a site may be failing only because the run has not finished.
-func (r *Run) verdictDelayed(st *skep.AwaitedSite) bool {
+// verdictWaitsForService reports whether a site may be failing only because the run has not finished.
+func (r *Run) verdictWaitsForService(st *skep.AwaitedSite) bool {
 	if r.formerServiceMayAnswer(st) && !r.isUndo() {
 		return true // a deploy prunes that service only once its changes work
 	}
 	needed := r.order.WithDependencies([]string{responsibleFor(st)})
-	return r.any(func(s *service) bool { return r.mayMatter(s, needed) })
+	return r.any(func(s *service) bool { return r.worthWaitingFor(s, needed) })
 }
 
-// mayMatter reports whether it is worth waiting for s on behalf of a site or a guest. needed holds that service, and all
+// worthWaitingFor reports whether it is worth waiting for s on behalf of a site or a guest. needed holds that service, and all
 // that it depends on. The first row that matches decides.
-func (r *Run) mayMatter(s *service, needed []string) bool {
+func (r *Run) worthWaitingFor(s *service, needed []string) bool {
 	switch {
 	case !s.state().unfinished():
 		return false
@@ -79,19 +79,21 @@ func (r *Run) onlyWaitsForAnother(s *service) bool {
 	return owner != nil && owner.state() == stateStopping
 }
 
-// updateDelays decides for each site whether it can fail during a slow stop.
-func (r *Run) updateDelays() {
+// updateVerdictWaits decides for each site whether it can fail during a slow stop.
+func (r *Run) updateVerdictWaits() {
 	for _, c := range r.checks {
-		delayed := r.verdictDelayed(c.AwaitedSite)
-		if delayed != c.delayed || r.previousMode != checkDuringStop {
+		waits := r.verdictWaitsForService(c.AwaitedSite)
+		if waits != c.verdictWaits || r.previousMode != checkDuringStop {
 			c.restsUntil = time.Time{} // another version may answer now
 		}
-		c.delayed = delayed
+		c.verdictWaits = waits
 	}
 }
 
-// rest spaces out the requests to a site that passes during a slow stop.
+// rest spaces out the requests to a site that passes during a slow stop. Its limits begin again, because short failures
+// that are minutes apart must not add up.
 func (c *siteCheck) rest(now time.Time) {
+	c.timer = verdict.Timer{}
 	if verdict.Denied(c.latest.Answer) {
 		c.restsUntil = now.Add(restAfterDenial)
 	} else {

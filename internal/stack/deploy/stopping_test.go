@@ -88,20 +88,40 @@ func TestPauseKeepsTheTimeThatWasLeft(t *testing.T) {
 	r.check(r.runFor(timeout) == 40*time.Second, "the deploy did not end at that deadline")
 }
 
-func TestRequestsEndAPause(t *testing.T) {
+func TestNewerDeployEndsThePauseOfAnUndo(t *testing.T) {
 	t.Parallel()
-	for name, request := range map[string]func(*trial){
-		"an explicit timeout": func(r *trial) { r.run.Attach(&skep.DeployOptions{Timeout: durationpb.New(2 * timeout)}, r.now) },
-		"a newer deploy":      func(r *trial) { r.run.Hurry("", r.now) },
-	} {
-		r := newTrial(t, serving("web"), member{name: "worker", state: progressing})
-		r.stopSlowly("worker")
-		r.makeUndo()
-		r.runFor(3 * timeout)
-		request(r)
-		r.runFor(2 * timeout)
-		r.check(Decided(r.record), "%s: the run still waits", name)
+	r := newTrial(t, serving("web"), member{name: "worker", state: progressing})
+	r.stopSlowly("worker")
+	r.makeUndo()
+	r.runFor(3 * timeout)
+	r.run.Hurry("", r.now)
+	r.runFor(2 * timeout)
+	r.check(Decided(r.record), "the run still waits")
+}
+
+func TestRetryWithATimeoutKeepsAPause(t *testing.T) {
+	t.Parallel()
+	r := newTrial(t, serving("web"), member{name: "worker", state: progressing})
+	r.stopSlowly("worker")
+	r.answer(verdict.Works)
+	r.runFor(3 * timeout)
+	r.run.Attach(&skep.DeployOptions{Timeout: durationpb.New(2 * timeout)}, r.now)
+	r.runFor(4 * timeout)
+	r.check(!Decided(r.record), "the retry has ended the deploy: %v", r.record.Outcome)
+}
+
+func TestShortFailuresDuringASlowStopDoNotAddUp(t *testing.T) {
+	t.Parallel()
+	r := newTrial(t, serving("web"), member{name: "worker", state: progressing})
+	r.setTimeout(10 * time.Minute)
+	r.stopSlowly("worker")
+	for range 10 {
+		r.answer(verdict.Works)
+		r.runFor(time.Minute)
+		r.answer(verdict.ServerError)
+		r.runFor(20 * time.Second)
 	}
+	r.check(!Decided(r.record), "the deploy has ended: %v", r.record.Outcome)
 }
 
 func TestBrokenSiteDuringASlowStop(t *testing.T) {
