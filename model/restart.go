@@ -22,10 +22,10 @@ const (
 )
 
 // TriesAfter returns the consecutive failure count for the replacement of last. It is 0 if
-// backoff is disabled or last ran long enough to reset it.
+// backoff is disabled, or last ran long enough to reset it or is a worker that exited by design.
 func TriesAfter(s *api.Service, last *api.Task) int {
 	maxDelay := state.MaxRestartDelay(s.GetSpec())
-	if maxDelay == 0 {
+	if maxDelay == 0 || state.RoutineExit(last) {
 		return 0
 	}
 	before := state.Tries(last)

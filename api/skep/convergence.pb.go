@@ -28,7 +28,7 @@ type ServiceConvergence_State int32
 const (
 	// Some tasks are on disconnected nodes, so the managers cannot tell whether they run.
 	ServiceConvergence_UNKNOWN ServiceConvergence_State = 0
-	// Every slot runs the current spec or has completed. For a job, every slot has completed.
+	// Every slot runs the current spec, is restarting or has completed. For a job, every slot has completed.
 	ServiceConvergence_CONVERGED ServiceConvergence_State = 1
 	// Tasks are starting, restarting or being updated.
 	ServiceConvergence_PROGRESSING ServiceConvergence_State = 2
@@ -231,7 +231,7 @@ type ServiceConvergence struct {
 	Reason string `protobuf:"bytes,7,opt,name=reason,proto3" json:"reason,omitempty"`
 	// With FAILED: a task whose logs may show the cause.
 	FailedTaskId string `protobuf:"bytes,8,opt,name=failed_task_id,json=failedTaskId,proto3" json:"failed_task_id,omitempty"`
-	// When the newest up-to-date task was reported running.
+	// When the newest up-to-date task was reported running. A worker's restart after an exit by design does not count.
 	RunningSince *timestamppb.Timestamp `protobuf:"bytes,9,opt,name=running_since,json=runningSince,proto3" json:"running_since,omitempty"`
 	// The latest update, from the same snapshot as the counts.
 	Update *api.UpdateStatus `protobuf:"bytes,10,opt,name=update,proto3" json:"update,omitempty"`
@@ -253,7 +253,9 @@ type ServiceConvergence struct {
 	// With CONVERGED: the service was stopped with its stack, so desired is 0.
 	Stopped bool `protobuf:"varint,18,opt,name=stopped,proto3" json:"stopped,omitempty"`
 	// Set while a new task is not ready.
-	Wait          *Wait `protobuf:"bytes,19,opt,name=wait,proto3" json:"wait,omitempty"`
+	Wait *Wait `protobuf:"bytes,19,opt,name=wait,proto3" json:"wait,omitempty"`
+	// Slots whose worker has exited with status 0 by design, and is being started again. They do not prevent CONVERGED.
+	Restarting    uint64 `protobuf:"varint,20,opt,name=restarting,proto3" json:"restarting,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -421,6 +423,13 @@ func (x *ServiceConvergence) GetWait() *Wait {
 	return nil
 }
 
+func (x *ServiceConvergence) GetRestarting() uint64 {
+	if x != nil {
+		return x.Restarting
+	}
+	return 0
+}
+
 // Wait is what a service is waiting for.
 type Wait struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -504,7 +513,7 @@ const file_api_skep_convergence_proto_rawDesc = "" +
 	"\x0eloopback_nodes\x18( \x03(\tR\rloopbackNodes\x1aX\n" +
 	"\rServicesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x121\n" +
-	"\x05value\x18\x02 \x01(\v2\x1b.skep.v1.ServiceConvergenceR\x05value:\x028\x01\"\xe4\x05\n" +
+	"\x05value\x18\x02 \x01(\v2\x1b.skep.v1.ServiceConvergenceR\x05value:\x028\x01\"\x84\x06\n" +
 	"\x12ServiceConvergence\x127\n" +
 	"\x05state\x18\x01 \x01(\x0e2!.skep.v1.ServiceConvergence.StateR\x05state\x12\x18\n" +
 	"\adesired\x18\x02 \x01(\x04R\adesired\x12\x18\n" +
@@ -526,7 +535,10 @@ const file_api_skep_convergence_proto_rawDesc = "" +
 	"\bstopping\x18\x10 \x01(\x04R\bstopping\x12%\n" +
 	"\x0eunreached_node\x18\x11 \x01(\tR\runreachedNode\x12\x18\n" +
 	"\astopped\x18\x12 \x01(\bR\astopped\x12!\n" +
-	"\x04wait\x18\x13 \x01(\v2\r.skep.v1.WaitR\x04wait\"M\n" +
+	"\x04wait\x18\x13 \x01(\v2\r.skep.v1.WaitR\x04wait\x12\x1e\n" +
+	"\n" +
+	"restarting\x18\x14 \x01(\x04R\n" +
+	"restarting\"M\n" +
 	"\x05State\x12\v\n" +
 	"\aUNKNOWN\x10\x00\x12\r\n" +
 	"\tCONVERGED\x10\x01\x12\x0f\n" +

@@ -9,6 +9,7 @@ package skep
 import (
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
+	durationpb "google.golang.org/protobuf/types/known/durationpb"
 	reflect "reflect"
 	_ "skep/api"
 	sync "sync"
@@ -2454,7 +2455,9 @@ type NodeCheck struct {
 	// If the last check has failed: what it printed, or else its exit code. Releases up to 0.6.0 set it only with killed.
 	Output string `protobuf:"bytes,2,opt,name=output,proto3" json:"output,omitempty"`
 	// The kernel killed the task for lack of memory. Release 0.4.0 never sets it.
-	OutOfMemory   bool `protobuf:"varint,3,opt,name=out_of_memory,json=outOfMemory,proto3" json:"out_of_memory,omitempty"`
+	OutOfMemory bool `protobuf:"varint,3,opt,name=out_of_memory,json=outOfMemory,proto3" json:"out_of_memory,omitempty"`
+	// How long the container ran, if it has exited. Releases up to 0.9.0 never set it.
+	RunTime       *durationpb.Duration `protobuf:"bytes,4,opt,name=run_time,json=runTime,proto3" json:"run_time,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2508,6 +2511,13 @@ func (x *NodeCheck) GetOutOfMemory() bool {
 		return x.OutOfMemory
 	}
 	return false
+}
+
+func (x *NodeCheck) GetRunTime() *durationpb.Duration {
+	if x != nil {
+		return x.RunTime
+	}
+	return nil
 }
 
 type NodeFailure struct {
@@ -2567,7 +2577,7 @@ var File_api_skep_tunnel_proto protoreflect.FileDescriptor
 
 const file_api_skep_tunnel_proto_rawDesc = "" +
 	"\n" +
-	"\x15api/skep/tunnel.proto\x12\askep.v1\x1a\x10api/plugin.proto\x1a\x1aapi/skep/data_backup.proto\x1a\x1aapi/skep/engine_disk.proto\x1a\x1aapi/skep/ended_tasks.proto\x1a\x1capi/skep/host_settings.proto\x1a\x18api/skep/inventory.proto\x1a\x15api/skep/mounts.proto\x1a\x1capi/skep/network_check.proto\x1a\x19api/skep/site_check.proto\x1a\x1aapi/skep/volume_move.proto\"I\n" +
+	"\x15api/skep/tunnel.proto\x12\askep.v1\x1a\x10api/plugin.proto\x1a\x1aapi/skep/data_backup.proto\x1a\x1aapi/skep/engine_disk.proto\x1a\x1aapi/skep/ended_tasks.proto\x1a\x1capi/skep/host_settings.proto\x1a\x18api/skep/inventory.proto\x1a\x15api/skep/mounts.proto\x1a\x1capi/skep/network_check.proto\x1a\x19api/skep/site_check.proto\x1a\x1aapi/skep/volume_move.proto\x1a\x1egoogle/protobuf/duration.proto\"I\n" +
 	"\fTaskSelector\x12\x1d\n" +
 	"\n" +
 	"service_id\x18\x01 \x01(\tR\tserviceId\x12\x1a\n" +
@@ -2732,11 +2742,12 @@ const file_api_skep_tunnel_proto_rawDesc = "" +
 	"\vNodeVolumes\x12\x18\n" +
 	"\adefined\x18\x01 \x03(\tR\adefined\"(\n" +
 	"\rNodeReadCheck\x12\x17\n" +
-	"\atask_id\x18\x01 \x01(\tR\x06taskId\"_\n" +
+	"\atask_id\x18\x01 \x01(\tR\x06taskId\"\x95\x01\n" +
 	"\tNodeCheck\x12\x16\n" +
 	"\x06killed\x18\x01 \x01(\bR\x06killed\x12\x16\n" +
 	"\x06output\x18\x02 \x01(\tR\x06output\x12\"\n" +
-	"\rout_of_memory\x18\x03 \x01(\bR\voutOfMemory\";\n" +
+	"\rout_of_memory\x18\x03 \x01(\bR\voutOfMemory\x124\n" +
+	"\brun_time\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\arunTime\";\n" +
 	"\vNodeFailure\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\rR\x04code\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage2\xfd\x01\n" +
@@ -2828,6 +2839,7 @@ var file_api_skep_tunnel_proto_goTypes = []any{
 	(*NodeFolders)(nil),         // 51: skep.v1.NodeFolders
 	(*NodeHostReply)(nil),       // 52: skep.v1.NodeHostReply
 	(*GuardedContainers)(nil),   // 53: skep.v1.GuardedContainers
+	(*durationpb.Duration)(nil), // 54: google.protobuf.Duration
 }
 var file_api_skep_tunnel_proto_depIdxs = []int32{
 	0,  // 0: skep.v1.ExecRequest.task:type_name -> skep.v1.TaskSelector
@@ -2880,25 +2892,26 @@ var file_api_skep_tunnel_proto_depIdxs = []int32{
 	51, // 47: skep.v1.NodeMessage.folders:type_name -> skep.v1.NodeFolders
 	52, // 48: skep.v1.NodeMessage.host:type_name -> skep.v1.NodeHostReply
 	53, // 49: skep.v1.NodeMessage.guarded_containers:type_name -> skep.v1.GuardedContainers
-	1,  // 50: skep.v1.Tunnel.Exec:input_type -> skep.v1.ExecRequest
-	5,  // 51: skep.v1.Tunnel.Forward:input_type -> skep.v1.ForwardRequest
-	8,  // 52: skep.v1.Tunnel.Stats:input_type -> skep.v1.StatsRequest
-	13, // 53: skep.v1.OneOff.Run:input_type -> skep.v1.RunRequest
-	15, // 54: skep.v1.NodeLink.Listen:input_type -> skep.v1.ListenRequest
-	17, // 55: skep.v1.NodeLink.Invite:input_type -> skep.v1.InviteRequest
-	24, // 56: skep.v1.NodeLink.Attach:input_type -> skep.v1.NodeMessage
-	7,  // 57: skep.v1.Tunnel.Exec:output_type -> skep.v1.TunnelOutput
-	7,  // 58: skep.v1.Tunnel.Forward:output_type -> skep.v1.TunnelOutput
-	9,  // 59: skep.v1.Tunnel.Stats:output_type -> skep.v1.StatsResponse
-	14, // 60: skep.v1.OneOff.Run:output_type -> skep.v1.RunResponse
-	16, // 61: skep.v1.NodeLink.Listen:output_type -> skep.v1.Invitation
-	18, // 62: skep.v1.NodeLink.Invite:output_type -> skep.v1.InviteResponse
-	19, // 63: skep.v1.NodeLink.Attach:output_type -> skep.v1.ManagerMessage
-	57, // [57:64] is the sub-list for method output_type
-	50, // [50:57] is the sub-list for method input_type
-	50, // [50:50] is the sub-list for extension type_name
-	50, // [50:50] is the sub-list for extension extendee
-	0,  // [0:50] is the sub-list for field type_name
+	54, // 50: skep.v1.NodeCheck.run_time:type_name -> google.protobuf.Duration
+	1,  // 51: skep.v1.Tunnel.Exec:input_type -> skep.v1.ExecRequest
+	5,  // 52: skep.v1.Tunnel.Forward:input_type -> skep.v1.ForwardRequest
+	8,  // 53: skep.v1.Tunnel.Stats:input_type -> skep.v1.StatsRequest
+	13, // 54: skep.v1.OneOff.Run:input_type -> skep.v1.RunRequest
+	15, // 55: skep.v1.NodeLink.Listen:input_type -> skep.v1.ListenRequest
+	17, // 56: skep.v1.NodeLink.Invite:input_type -> skep.v1.InviteRequest
+	24, // 57: skep.v1.NodeLink.Attach:input_type -> skep.v1.NodeMessage
+	7,  // 58: skep.v1.Tunnel.Exec:output_type -> skep.v1.TunnelOutput
+	7,  // 59: skep.v1.Tunnel.Forward:output_type -> skep.v1.TunnelOutput
+	9,  // 60: skep.v1.Tunnel.Stats:output_type -> skep.v1.StatsResponse
+	14, // 61: skep.v1.OneOff.Run:output_type -> skep.v1.RunResponse
+	16, // 62: skep.v1.NodeLink.Listen:output_type -> skep.v1.Invitation
+	18, // 63: skep.v1.NodeLink.Invite:output_type -> skep.v1.InviteResponse
+	19, // 64: skep.v1.NodeLink.Attach:output_type -> skep.v1.ManagerMessage
+	58, // [58:65] is the sub-list for method output_type
+	51, // [51:58] is the sub-list for method input_type
+	51, // [51:51] is the sub-list for extension type_name
+	51, // [51:51] is the sub-list for extension extendee
+	0,  // [0:51] is the sub-list for field type_name
 }
 
 func init() { file_api_skep_tunnel_proto_init() }

@@ -27,7 +27,7 @@ func Convergence(svc *api.Service, tasks iter.Seq[*api.Task], nodes Nodes) *skep
 
 // ConvergenceAt computes the status of a service from its tasks. It is the source of every status
 // that users see, and it applies the orchestrator's own rules for outdated tasks, restarts and
-// eligible nodes. The result depends on now only while its Restarts is not 0.
+// eligible nodes. The result depends on now only while its Restarts or Restarting is not 0.
 func ConvergenceAt(now time.Time, svc *api.Service, tasks iter.Seq[*api.Task], nodes Nodes) *skep.ServiceConvergence {
 	c := convergence{
 		ServiceConvergence: &skep.ServiceConvergence{Update: svc.GetUpdateStatus()},
@@ -199,7 +199,8 @@ func (c *convergence) countSlot(tasks []*api.Task) {
 		case c.serving(t):
 			upToDate = true
 			c.noteRestarted(t, tasks)
-			if at := t.GetStatus().GetAppliedAt(); at.AsTime().After(c.RunningSince.AsTime()) {
+			proven := state.RoutineCount(t) > 0 // so nobody has to wait for it to stay up
+			if at := t.GetStatus().GetAppliedAt(); !proven && at.AsTime().After(c.RunningSince.AsTime()) {
 				c.RunningSince = at
 			}
 		}
@@ -213,9 +214,13 @@ func (c *convergence) countSlot(tasks []*api.Task) {
 		return
 	}
 	leaves := c.noteMove(readSlot(c.nodes, tasks))
-	if upToDate {
+	switch {
+	case upToDate:
 		c.UpToDate++
-	} else if len(tasks) > 0 && !leaves {
+	case len(tasks) == 0, leaves:
+	case !running && c.restartsRoutinely(tasks):
+		c.Restarting++
+	default:
 		c.Starting += uint64(boolToInt(starting))
 		c.diagnose(tasks, running)
 	}
@@ -297,12 +302,12 @@ func (c *convergence) fail(t *api.Task, why string) {
 }
 
 func (c *convergence) conclude() {
-	if c.rejected != nil && c.UpToDate+c.Completed == 0 {
+	if c.rejected != nil && c.UpToDate+c.Restarting+c.Completed == 0 {
 		c.fail(c.rejected, "the node rejected it")
 	}
 	done := c.Completed >= c.Desired
 	if !c.job {
-		done = !c.excess && c.leaving == nil && c.withdrawn == nil && c.UpToDate+c.Completed == c.Desired
+		done = !c.excess && c.leaving == nil && c.withdrawn == nil && c.UpToDate+c.Restarting+c.Completed == c.Desired
 	}
 	// While an update runs, its own rules decide about success and failure.
 	updating := model.Updating(c.svc)

@@ -37,7 +37,7 @@ func crashSeriesOf(svc *api.Service, tasks []*api.Task) crashSeries {
 	switch end := endingOf(svc, last); {
 	case !ended(last), end.kind == endCancelled:
 		tasks, recorded = tasks[:len(tasks)-1], state.Crashes(last)
-	case end.attempt:
+	case end.crash():
 		recorded = crashesUpTo(svc, last)
 	}
 	var s crashSeries
@@ -48,7 +48,7 @@ func crashSeriesOf(svc *api.Service, tasks []*api.Task) crashSeries {
 		}
 		inherited := next != t && state.Crashes(next) > 0
 		next = t
-		crashed := endingOf(svc, t).attempt
+		crashed := endingOf(svc, t).crash()
 		if !crashed && inherited {
 			continue // it was evicted in the middle of the series
 		}
@@ -91,6 +91,8 @@ func crashesInheritedBy(now time.Time, svc *api.Service, t *api.Task, history []
 	last := lastOccupant(history)
 	switch {
 	case last == nil, model.Job(svc.GetSpec()), replacementRejected(last), !sameTaskSpec(t, last):
+		return 0
+	case endingOf(svc, last).kind == endRoutine:
 		return 0
 	case endingOf(svc, last).attempt:
 		return crashesUpTo(svc, last)

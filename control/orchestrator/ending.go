@@ -30,6 +30,7 @@ const (
 	// The task ended by itself.
 	endRejected         // its node could not prepare it
 	endFailed           // it could not start, or exited with an error
+	endRoutine          // it is a worker that exited with status 0 by design, and is restarted
 	endQuit             // it exited with status 0, but was meant to keep running
 	endFinishedInOutage // it exited with status 0, possibly because its machine shut down
 	endFinished         // it exited with status 0, as the service expects
@@ -42,13 +43,16 @@ type ending struct {
 	attempt bool
 	// failure: the spec is at fault. Within the monitor period, that counts against an update.
 	failure bool
-	// proof: the spec works, even if the task was never seen running. Only endFinished also redeems an update that has failed.
+	// proof: the spec works, even if the task was never seen running. Only endFinished and endRoutine also redeem a failed update.
 	proof bool
 	// interrupted: the cause lies outside the task, so an update waits for its replacement.
 	interrupted bool
 	// alwaysReplaced: the task is replaced whatever the restart policy.
 	alwaysReplaced bool
 }
+
+// crash reports whether the end counts towards a crash loop.
+func (e ending) crash() bool { return e.attempt && e.kind != endRoutine }
 
 // endingOf is the table that classifies how a task ended. The first row that matches decides. A recorded stop reason
 // precedes the reported state, because a program that is stopped may exit with any status.
@@ -84,6 +88,8 @@ func endingOf(svc *api.Service, t *api.Task) ending {
 		return ending{kind: endFailed, attempt: true, failure: true}
 	case reported != api.TaskState_COMPLETE:
 		return ending{kind: endShutDown}
+	case state.RoutineExit(t):
+		return ending{kind: endRoutine, attempt: true, proof: true}
 	case !exitedAsExpected(svc, t):
 		return ending{kind: endQuit, attempt: true, failure: true}
 	case endedInOutage(t):

@@ -57,6 +57,9 @@ func (p *planner) newTask(svc *api.Service, at slotID, old *api.Task) (*api.Task
 	if crashes := crashesInheritedBy(p.env.Now, svc, t, others); crashes > 0 {
 		state.SetCrashes(t, crashes)
 	}
+	if count := routineCountInheritedBy(svc, t, lastOccupant(others)); count > 0 {
+		state.SetRoutineCount(t, count)
+	}
 	taskhistory.Append(others, t, p.env.Now)
 	if !p.mayStart(svc, others) {
 		t.DesiredState = api.TaskState_READY

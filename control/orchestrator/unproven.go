@@ -99,7 +99,8 @@ func (p *planner) noticeRecovery(svc *api.Service, k key) {
 	var next alarm
 	for t := range p.s.TasksOf(svc.GetId()) {
 		running := inService(t, p.nodeOf(t)) && !silent(p.nodeOf(t))
-		finished := occupies(t) && endingOf(svc, t).kind == endFinished
+		end := endingOf(svc, t).kind
+		finished := occupies(t) && (end == endFinished || end == endRoutine)
 		if works := running || finished; !works || p.outdated(svc, t) {
 			continue
 		}

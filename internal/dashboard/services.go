@@ -46,7 +46,7 @@ func doneSlots(s serviceStatus) uint64 {
 	if model.Job(s.service.GetSpec()) {
 		return s.convergence.Completed
 	}
-	return s.convergence.UpToDate + s.convergence.Completed
+	return s.convergence.UpToDate + s.convergence.Restarting + s.convergence.Completed
 }
 
 func convergenceBadge(c *skep.ServiceConvergence) badge {

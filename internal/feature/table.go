@@ -152,7 +152,7 @@ func workloads() []Feature {
 		Trial:  AllowedInTrial, Revert: IgnoredByDocker, Older: SafeWithOlder,
 	}, {
 		Name:   "crash loop detection",
-		Labels: []string{state.CrashesLabel},
+		Labels: []string{state.CrashesLabel, state.RoutineExitLabel, state.RoutineCountLabel},
 		Trial:  AllowedInTrial, Revert: IgnoredByDocker, Older: SafeWithOlder,
 	}, {
 		Name:   "time for a database to recover",

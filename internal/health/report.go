@@ -128,7 +128,9 @@ func (h *check) headline() string {
 	}
 	var text string
 	told := 1
-	starting := slices.IndexFunc(problems, func(p *skep.Problem) bool { return p.ServiceId != "" })
+	starting := slices.IndexFunc(problems, func(p *skep.Problem) bool {
+		return p.ServiceId != "" && p.Id != problem.RoutineExits.ID(p.ServiceId)
+	})
 	switch {
 	case h.response.Voters == 0:
 		return h.verdict()

@@ -54,6 +54,9 @@ func (h *check) checkService(svc *api.Service, explainer *explain.Explainer) {
 	c, name := status.Service(h.Now, h.Snapshot, svc), store.NameOf(svc)
 	title, minor := serviceTitle(svc, c)
 	if title == "" {
+		if c.State == skep.ServiceConvergence_CONVERGED {
+			h.noteRoutineExits(svc)
+		}
 		return
 	}
 	f := finding{

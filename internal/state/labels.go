@@ -11,6 +11,8 @@ const (
 	OutgoingLabel      = "skep.outgoing"       // present while a replacement is starting or being prepared beside the task
 	StagedForLabel     = "skep.staged-for"     // the task that kept running while this one was prepared
 	CrashesLabel       = "skep.crashes"        // exits in a row before this task, for crash loops
+	RoutineExitLabel   = "skep.routine-exit"   // present if the task is a worker that has exited by design
+	RoutineCountLabel  = "skep.routine-count"  // such exits in a row before this task
 	TriesLabel         = "skep.tries"          // consecutive failures before this task, when backoff is on
 	OrderLabel         = "skep.order"          // the task's place in its slot's history, if the clock was set back before it was created
 	DisconnectedLabel  = "skep.disconnected"   // when the node of a kept task was found down
@@ -168,6 +170,7 @@ func LabelsOn(object Object) []string {
 			StoppedLabel, RanLabel, ReplacesLabel, OutgoingLabel, TriesLabel, CrashesLabel, OrderLabel, FirstStartLabel,
 			DisconnectedLabel, ReconnectedLabel, MoveLabel, MoveCancelledLabel, WithdrawnLabel, MissedPortsLabel,
 			OwnNamesLabel,
+			RoutineExitLabel, RoutineCountLabel,
 			RetryLabel, StagedForLabel, ReattemptLabel, ListensLabel, WaitLabel, CheckRetriesLabel, HostNameLabel, RouteCheckLabel,
 			HostAppliedLabel, NetworkOwnerLabel, AttachedForLabel, EndedContainerLabel,
 		}

@@ -2,6 +2,7 @@ package dispatcher
 
 import (
 	"context"
+	"sync"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -22,8 +23,10 @@ const (
 
 // addCausesOfKills completes the errors of the tasks that a paired engine has lost for lack of memory, or that their
 // health check has ended with status 0. The engine records those causes without reporting them. The first status must
-// have the cause, because a deploy fails with that one.
-func (d *Dispatcher) addCausesOfKills(ctx context.Context, nodeID string, updates []*statusUpdate) {
+// have the cause, because a deploy fails with that one. It returns what the engine has recorded, by task ID.
+func (d *Dispatcher) addCausesOfKills(ctx context.Context, nodeID string, updates []*statusUpdate) map[string]*skep.NodeCheck {
+	var mu sync.Mutex
+	checks := map[string]*skep.NodeCheck{}
 	var requests errgroup.Group
 	requests.SetLimit(maxCauseRequests)
 	s, deadline := d.store.Read(), time.Now().Add(causeTimeout)
@@ -47,11 +50,15 @@ func (d *Dispatcher) addCausesOfKills(ctx context.Context, nodeID string, update
 				case check.GetKilled() && completed:
 					update.Status.Err = state.UnhealthyError
 				}
+				mu.Lock()
+				defer mu.Unlock()
+				checks[t.GetId()] = check
 				return nil
 			})
 		}
 	}
 	_ = requests.Wait() // none fails
+	return checks
 }
 
 // readCheck returns nil if the swarmd of m does not answer in time.

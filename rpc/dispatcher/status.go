@@ -11,8 +11,11 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"skep/api"
+	"skep/api/skep"
 	"skep/internal/docker/endedtasks"
 	"skep/internal/docker/hostsettings"
+	"skep/internal/state"
+	"skep/internal/workload/converge"
 	"skep/internal/workload/readiness"
 	"skep/model"
 	"skep/store"
@@ -31,10 +34,10 @@ func (d *Dispatcher) UpdateTaskStatus(ctx context.Context, request *api.UpdateTa
 	if err != nil {
 		return nil, err
 	}
-	d.addCausesOfKills(ctx, s.node, request.GetUpdates())
+	checks := d.addCausesOfKills(ctx, s.node, request.GetUpdates())
 	var refused refusals
 	for batch := range slices.Chunk(request.GetUpdates(), batchSize) {
-		if err := d.writeStatuses(ctx, s.node, batch, &refused); err != nil {
+		if err := d.writeStatuses(ctx, s.node, batch, checks, &refused); err != nil {
 			return nil, err
 		}
 	}
@@ -67,7 +70,9 @@ func (r *refusals) err() error {
 
 // writeStatuses applies updates in one transaction, and bisects it if it is too large. A
 // single update that is too large is rejected.
-func (d *Dispatcher) writeStatuses(ctx context.Context, node string, updates []*statusUpdate, refused *refusals) error {
+func (d *Dispatcher) writeStatuses(ctx context.Context, node string, updates []*statusUpdate, checks map[string]*skep.NodeCheck,
+	refused *refusals,
+) error {
 	var denied refusals
 	var ran []*api.Task
 	err := d.store.Update(ctx, func(tx *store.Tx) error {
@@ -89,6 +94,7 @@ func (d *Dispatcher) writeStatuses(ctx context.Context, node string, updates []*
 				continue
 			}
 			endedtasks.NoteEnd(tx.Snapshot, old, task)
+			markRoutineExit(tx.Snapshot, converge.Exit{Before: old, After: task, Check: checks[old.GetId()]})
 			if err := tx.Update(task); err != nil {
 				return err
 			}
@@ -104,10 +110,10 @@ func (d *Dispatcher) writeStatuses(ctx context.Context, node string, updates []*
 			return nil
 		}
 		half := len(updates) / 2
-		if err := d.writeStatuses(ctx, node, updates[:half], refused); err != nil {
+		if err := d.writeStatuses(ctx, node, updates[:half], checks, refused); err != nil {
 			return err
 		}
-		return d.writeStatuses(ctx, node, updates[half:], refused)
+		return d.writeStatuses(ctx, node, updates[half:], checks, refused)
 	}
 	if denied.first != nil {
 		refused.add(denied.err())
@@ -119,6 +125,15 @@ func (d *Dispatcher) writeStatuses(ctx context.Context, node string, updates []*
 		d.delay.Observe(task.GetStatus().GetAppliedAt().AsTime().Sub(task.GetMeta().GetCreatedAt().AsTime()).Seconds())
 	}
 	return nil
+}
+
+// markRoutineExit records in the task to store that it is a worker which has exited by design. Later, its start and
+// the record of its engine would be gone.
+func markRoutineExit(s *store.Snapshot, exit converge.Exit) {
+	svc, _ := s.Services.Get(exit.After.GetServiceId())
+	if exit.IsRoutine(svc.GetSpec()) {
+		state.SetRoutineExit(exit.After)
+	}
 }
 
 // accept returns the status to store, or nil to ignore the report. A task's state never

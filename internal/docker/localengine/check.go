@@ -6,15 +6,17 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/client"
+	"google.golang.org/protobuf/types/known/durationpb"
 
 	"skep/api/skep"
 	"skep/internal/state"
 )
 
-// ReadCheck returns the last result of the health check of a task, and whether it ran out of memory.
+// ReadCheck returns the last result of the health check of a task, whether it ran out of memory, and how long it ran.
 func (e *Engine) ReadCheck(ctx context.Context, taskID string) (*skep.NodeCheck, error) {
 	c, err := e.findContainer(ctx, taskID, client.ContainerListOptions{All: true, Filters: client.Filters{}})
 	if err != nil {
@@ -26,7 +28,21 @@ func (e *Engine) ReadCheck(ctx context.Context, taskID string) (*skep.NodeCheck,
 	}
 	check := lastCheck(r.Container)
 	check.OutOfMemory = e.kills.ended(r.Container)
+	check.RunTime = runTime(r.Container.State)
 	return check, nil
+}
+
+// runTime returns how long a container ran, or nil if it has not exited.
+func runTime(s *container.State) *durationpb.Duration {
+	if s == nil || s.Running {
+		return nil
+	}
+	started, _ := time.Parse(time.RFC3339Nano, s.StartedAt) // zero if it never started
+	finished, _ := time.Parse(time.RFC3339Nano, s.FinishedAt)
+	if started.IsZero() || finished.Before(started) {
+		return nil
+	}
+	return durationpb.New(finished.Sub(started))
 }
 
 // addFailedChecks inspects the tasks with data and a health check. Until the retries are used up, neither a listing nor

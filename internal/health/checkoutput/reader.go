@@ -124,7 +124,7 @@ func (r Reader) lastExit(serviceID string) (last *api.Task) {
 
 // suspected reports whether a health check may have ended t, which may be nil.
 func suspected(t *api.Task) bool {
-	return state.Unhealthy(t) || t.GetStatus().GetState() == api.TaskState_COMPLETE
+	return state.Unhealthy(t) || t.GetStatus().GetState() == api.TaskState_COMPLETE && !state.RoutineExit(t)
 }
 
 // read returns the output of the check that killed t, or "" if none did or that is unknown.

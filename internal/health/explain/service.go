@@ -65,6 +65,9 @@ func Counts(svc *api.Service, c *skep.ServiceConvergence) string {
 	} else if c.Completed > 0 {
 		verdict += fmt.Sprintf(", %d completed", c.Completed)
 	}
+	if c.Restarting > 0 {
+		verdict += fmt.Sprintf(", %d restarting", c.Restarting)
+	}
 	if c.Unknown > 0 {
 		verdict += fmt.Sprintf(", %d unknown", c.Unknown)
 	}

@@ -56,6 +56,7 @@ const (
 	SubnetOverlap
 
 	ServiceFailing
+	RoutineExits
 	ReplicasTogether
 	OutOfMemory
 	CheckFailing
@@ -316,6 +317,10 @@ var declarations = [kindCount]declaration{
 		name: "service-failing", severity: warning, worst: critical,
 		hides:  []Kind{ServiceNotListening, SiteFailing, SiteCertificate, CheckFailing},
 		remedy: "see 'swarmctl service explain {name}'",
+	},
+	RoutineExits: {
+		name: "routine-exits", severity: note,
+		remedy: "if it is not meant to exit, see 'swarmctl service logs {name}'",
 	},
 	ReplicasTogether: {
 		name: "replicas-together", severity: note,

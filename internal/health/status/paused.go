@@ -38,7 +38,7 @@ func showPaused(c *skep.ServiceConvergence, s *store.Snapshot, svc *api.Service)
 	if len(paused) == 0 {
 		return
 	}
-	allStarted := c.State == skep.ServiceConvergence_PROGRESSING && c.UpToDate+c.Completed >= c.Desired
+	allStarted := c.State == skep.ServiceConvergence_PROGRESSING && c.UpToDate+c.Restarting+c.Completed >= c.Desired
 	c.Running -= min(uint64(len(paused)), c.Running)
 	c.UpToDate = min(c.UpToDate, c.Running)
 	if c.State == skep.ServiceConvergence_CONVERGED || allStarted {

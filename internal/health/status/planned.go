@@ -51,7 +51,7 @@ func awaitsPredecessor(now time.Time, s *store.Snapshot, t *api.Task) bool {
 	return false
 }
 
-// givesWayTo reports whether old was told to stop so that t can run, and not because of its node.
+// givesWayTo reports whether old has exited by design, or was told to stop so that t can run and not because of its node.
 func givesWayTo(old, t *api.Task) bool {
 	if old.GetDesiredState() == api.TaskState_REMOVE { // the service was scaled down, and up again
 		return true
@@ -59,6 +59,9 @@ func givesWayTo(old, t *api.Task) bool {
 	isGlobal := t.GetSlot() == 0
 	if old.GetSlot() != t.GetSlot() || isGlobal && old.GetNodeId() != t.GetNodeId() {
 		return false
+	}
+	if state.RoutineExit(old) {
+		return true
 	}
 	switch state.StopOf(old).Code {
 	case state.StopUpdated, state.StopRolledBack, state.StopRebalanced, state.StopVolumeMoved, state.StopDataRestored,

@@ -34,15 +34,16 @@ func Service(now time.Time, s *store.Snapshot, svc *api.Service) *skep.ServiceCo
 		c.State, c.Down = skep.ServiceConvergence_STALLED, true
 	case LacksTasks(svc, c):
 		c.Down = c.State != skep.ServiceConvergence_PROGRESSING || c.Restarts > 0 || startsSlowly(now, s, svc)
-	case c.State == skep.ServiceConvergence_FAILED && c.Restarts > 0 && c.Unknown+c.Withdrawn == 0:
+	case c.State == skep.ServiceConvergence_FAILED && c.Restarts > 0 && c.Restarting+c.Unknown+c.Withdrawn == 0:
 		c.Down = runsOnlyBriefly(now, s, svc)
 	}
 	return c
 }
 
-// LacksTasks reports whether a service should have a running task and has none, even if one is starting.
+// LacksTasks reports whether a service should have a running task and has none, even if one is starting. A worker
+// that restarts by design lacks none.
 func LacksTasks(svc *api.Service, c *skep.ServiceConvergence) bool {
-	return !model.Job(svc.GetSpec()) && c.Running+c.Unknown+c.Withdrawn == 0 && c.Completed < c.Desired
+	return !model.Job(svc.GetSpec()) && c.Running+c.Restarting+c.Unknown+c.Withdrawn == 0 && c.Completed < c.Desired
 }
 
 // Changing reports whether the status c of svc can change as time passes, without a write to the store.
@@ -50,7 +51,7 @@ func Changing(svc *api.Service, c *skep.ServiceConvergence) bool {
 	runInProgress := state.Scheduled(svc.GetSpec()) && c.Completed+c.GivenUp < c.Desired && svc.GetJobStatus().GetLastExecution() != nil
 	awaitsTasks := c.State == skep.ServiceConvergence_PROGRESSING && c.Running+c.Completed < c.Desired
 	mayGoDown := (awaitsTasks || LacksTasks(svc, c)) && !c.Down
-	return c.Restarts > 0 || runInProgress || mayGoDown
+	return c.Restarts > 0 || c.Restarting > 0 || runInProgress || mayGoDown
 }
 
 // lostItsNodes reports whether svc is a global service that some node suits. If it has no task all the same,

@@ -68,7 +68,7 @@ func urgency(c *skep.ServiceConvergence) int {
 	if c.Stopped {
 		return -1
 	}
-	if idle := c.State == skep.ServiceConvergence_CONVERGED && c.Running == 0 && c.Reason == ""; idle {
+	if idle := c.State == skep.ServiceConvergence_CONVERGED && c.Running+c.Restarting == 0 && c.Reason == ""; idle {
 		return -2
 	}
 	order := []skep.ServiceConvergence_State{

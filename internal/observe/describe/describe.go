@@ -31,6 +31,9 @@ func Replicas(c *skep.ServiceConvergence) string {
 	if c.GetCompleted() > 0 {
 		text += fmt.Sprintf(" (%d completed)", c.GetCompleted())
 	}
+	if c.GetRestarting() > 0 {
+		text += fmt.Sprintf(" (%d restarting)", c.GetRestarting())
+	}
 	if c.GetUnknown() > 0 {
 		text += fmt.Sprintf(" (%d unknown)", c.GetUnknown())
 	}

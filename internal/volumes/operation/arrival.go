@@ -134,6 +134,8 @@ func (a Arrival) judge(svc *api.Service, tasks []*api.Task, d *Deadlines) Wait {
 	var current *api.Task
 	for _, t := range tasks {
 		switch recent := t.GetNodeId() == a.To.NodeId && model.StateChangedAt(t).After(a.Since); {
+		case state.RoutineExit(t) && recent:
+			return Wait{} // it has run on the data for longer than any probation
 		case model.EndedByItself(t) && recent:
 			exits = append(exits, t)
 		case model.EndedByItself(t):

@@ -172,9 +172,13 @@ func (w *Waiter) counts(c *skep.ServiceConvergence) Progress {
 		}
 		return p
 	}
-	p := Progress{Text: fmt.Sprintf("%d/%d running", c.UpToDate, c.Desired), Done: int(c.UpToDate + c.Completed), All: int(c.Desired)}
+	done := c.UpToDate + c.Restarting + c.Completed
+	p := Progress{Text: fmt.Sprintf("%d/%d running", c.UpToDate, c.Desired), Done: int(done), All: int(c.Desired)}
 	if c.Running > c.UpToDate {
 		p.Text = fmt.Sprintf("%d/%d updated", c.UpToDate, c.Desired)
+	}
+	if c.Restarting > 0 {
+		p.Text += fmt.Sprintf(", %d restarting", c.Restarting)
 	}
 	if c.Completed > 0 {
 		p.Text += fmt.Sprintf(", %d completed", c.Completed)

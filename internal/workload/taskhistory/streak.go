@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"skep/api"
+	"skep/internal/state"
 	"skep/model"
 )
 
@@ -51,6 +52,9 @@ func repeats(first, t *api.Task) bool {
 func recovered(svc *api.Service, first, t *api.Task) bool {
 	if !model.Terminal(t.GetStatus().GetState()) || t.GetNodeId() == "" {
 		return false
+	}
+	if state.RoutineExit(t) {
+		return true
 	}
 	return RunTime(svc, t) > min(max(2*RunTime(svc, first), MinRecovery), StableRunTime)
 }
