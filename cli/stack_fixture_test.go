@@ -59,6 +59,12 @@ func (s *stackSwarm) script(t *api.Task) fake.Script {
 		return fake.Script{Stopping: 8 * time.Second}
 	case "once":
 		return fake.Script{Run: 10 * time.Second}
+	case "worker":
+		return fake.Script{Run: 40 * time.Second}
+	case "slow-pull":
+		return fake.Script{Preparing: time.Minute, Run: 20 * time.Second}
+	case "leaking":
+		return fake.Script{Run: 3 * time.Second, ExitCode: 7, Output: []string{"refused heron-at-dawn and otter-at-dusk"}}
 	case "brief":
 		return fake.Script{Run: 3 * time.Second, ExitCode: 7}
 	case "missing":

@@ -98,6 +98,9 @@ func TestEndings(t *testing.T) {
 			{"shut down", daemon, taskIn(api.TaskState_SHUTDOWN)},
 			{"orphaned", daemon, taskIn(api.TaskState_ORPHANED)},
 		}},
+		{ending{kind: endRoutine, attempt: true, proof: true}, []example{
+			{"worker exits by design", daemon, taskIn(api.TaskState_COMPLETE, state.SetRoutineExit)},
+		}},
 		{ending{kind: endQuit, attempt: true, failure: true}, []example{
 			{"daemon exits", daemon, taskIn(api.TaskState_COMPLETE)},
 			{"server never became healthy", server, taskIn(api.TaskState_COMPLETE, replacing)},

@@ -248,6 +248,11 @@ var courses = map[problem.Kind]course{
 		}, "service web has lost device /dev/stick", "node a no longer has it", "connect it again"},
 		end: func(w *world) { w.missing("") },
 	},
+	problem.RoutineExits: {
+		start: step{func(w *world) { w.startWeb("replicas=1"); w.exitRoutinely(3) },
+			"service web has exited with status 0 and been restarted 3 times in a row", "queue worker", "'swarmctl service logs web'"},
+		end: func(w *world) { w.Wait(11 * time.Minute) },
+	},
 	problem.CheckFailing: {
 		start: step{func(w *world) {
 			w.startWithRetries()

@@ -53,7 +53,7 @@ func mustWork(d *skep.StackDeploy, owner *skep.DeployedService, status *skep.Ser
 		return true // a retry must not turn a failure into a success
 	case !owner.Changed:
 		return false
-	case status.State == skep.ServiceConvergence_CONVERGED && status.Running > 0:
+	case status.State == skep.ServiceConvergence_CONVERGED && status.Running+status.Restarting > 0:
 		return true
 	case debt != restartCutShort:
 		return false // the change may be the repair, which must not be undone

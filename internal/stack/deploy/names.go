@@ -23,7 +23,7 @@ func (s *service) lacksName() bool {
 	if !s.state().watched() || s.state() == stateStalled {
 		return false
 	}
-	return s.status.GetDesired() > 0 && s.status.Running+s.status.Completed == 0
+	return s.status.GetDesired() > 0 && s.status.Running+s.status.Restarting+s.status.Completed == 0
 }
 
 // nameOverdue reports whether the container of s has been starting for namePatience.

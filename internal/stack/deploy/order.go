@@ -102,7 +102,7 @@ func lacksOnlyGoodAnswer(w state.Wait) bool {
 
 // hasStarted reports whether every container of s has started, or any one of a job.
 func (s *service) hasStarted() bool {
-	started := s.status.UpToDate + s.status.Completed
+	started := s.status.UpToDate + s.status.Restarting + s.status.Completed
 	if converge.HasHealthCheck(s.declared.Spec) {
 		started += s.status.Starting // such a task is not reported running until it is healthy
 	}

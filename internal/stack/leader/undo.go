@@ -119,7 +119,7 @@ func (r *run) spares(s *store.Snapshot, target *api.ServiceSpec) bool {
 	failed := deploy.FailedItself(deploy.ServiceOf(r.record, name))
 	late := slices.ContainsFunc(readiness.Waits(s, r.record.Stack)[name], func(w state.Wait) bool { return w.Late })
 	c := status.Convergence(r.leader.planner.Now(), s, v)
-	ready := c.State != skep.ServiceConvergence_FAILED && c.UpToDate > 0
+	ready := c.State != skep.ServiceConvergence_FAILED && c.UpToDate+c.Restarting > 0
 	return ready && !failed && !late
 }
 
