@@ -1,6 +1,8 @@
 package guard
 
 import (
+	"slices"
+
 	"skep/api"
 	"skep/internal/access"
 	"skep/internal/access/volumes"
@@ -24,13 +26,14 @@ func (k *specCheck) hostServiceData(path string, m *api.Mount) {
 	if !volumes.MayChange(m) || state.HasHostSettings(k.service.GetTask()) {
 		return
 	}
+	specs := volumes.RemovedSpecs(k.snapshot)
 	for other := range k.snapshot.Services.All() {
-		// An update may not have replaced all tasks yet, and may be rolled back.
-		for _, spec := range append(runningSpecs(k.snapshot, other), rollbackTarget(other)) {
-			if state.HasHostSettings(spec.GetTask()) && sharesData(k.snapshot, k.service, m, spec) {
-				k.refuse(path, hostDataRefusal(m))
-				return
-			}
+		specs = append(specs, volumes.PossibleSpecs(k.snapshot, other)...)
+	}
+	for _, spec := range specs {
+		if state.HasHostSettings(spec.GetTask()) && sharesData(k.snapshot, k.service, m, spec) {
+			k.refuse(path, hostDataRefusal(m))
+			return
 		}
 	}
 }
@@ -42,23 +45,9 @@ func hostDataRefusal(m *api.Mount) string {
 	return "writes to the data of a service with devices or other host settings"
 }
 
-func rollbackTarget(svc *api.Service) *api.ServiceSpec {
-	if svc.GetUpdateStatus().GetState() == api.UpdateStatus_COMPLETED {
-		return nil
-	}
-	return svc.GetPreviousSpec()
-}
-
 // sharesData reports whether the mount m of a spec overlaps with a volume or a folder of another.
 func sharesData(s *store.Snapshot, spec *api.ServiceSpec, m *api.Mount, other *api.ServiceSpec) bool {
-	if volumes.Named(m) {
-		return mountOf(s, volumes.Names(s, spec, m), other) != ""
-	}
-	for _, o := range other.GetTask().GetContainer().GetMounts() {
-		bothFolders := m.GetType() == api.Mount_BIND && claims.KindOf(nil, o) == claims.Folder
-		if bothFolders && (claims.Within(m.GetSource(), o.GetSource()) || claims.Within(o.GetSource(), m.GetSource())) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(other.GetTask().GetContainer().GetMounts(), func(o *api.Mount) bool {
+		return claims.KindOf(nil, o).IsData() && volumes.Overlap(s, spec, m, other, o)
+	})
 }

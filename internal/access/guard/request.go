@@ -2,13 +2,13 @@ package guard
 
 import (
 	"cmp"
-	"slices"
 
 	"google.golang.org/protobuf/proto"
 
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/access"
+	"skep/internal/access/volumes"
 	"skep/model"
 	"skep/store"
 )
@@ -102,26 +102,11 @@ func checkExec(c *access.Caller, s *store.Snapshot, serviceID string, onEngines 
 		return err
 	}
 	service, _ := s.Services.Get(serviceID)
-	for _, spec := range runningSpecs(s, service) {
+	for _, spec := range volumes.RunningSpecs(s, service) {
 		spec.Endpoint = nil // a task cannot change the published ports
 		if err := checkSpec(c, s, spec, onEngines...); err != nil {
 			return err
 		}
 	}
 	return nil
-}
-
-// runningSpecs returns shallow copies of a service's spec: as it is, and with each older task spec that
-// may still run.
-func runningSpecs(s *store.Snapshot, service *api.Service) []*api.ServiceSpec {
-	specs := []*api.ServiceSpec{model.Shallow(service.GetSpec())}
-	for t := range s.TasksOf(service.GetId()) {
-		listed := slices.ContainsFunc(specs, func(spec *api.ServiceSpec) bool { return spec.GetTask() == t.GetSpec() })
-		if !listed && !model.Terminal(t.GetStatus().GetState()) {
-			spec := model.Shallow(service.GetSpec())
-			spec.Task = t.GetSpec()
-			specs = append(specs, spec)
-		}
-	}
-	return specs
 }

@@ -118,7 +118,7 @@ func needsEngineVolumes(c *access.Caller, s *store.Snapshot, request proto.Messa
 		serviceID = r.GetServiceId()
 	}
 	if service, ok := s.Services.Get(serviceID); ok && c.Sees(access.SubjectOf(service)) {
-		specs = append(specs, runningSpecs(s, service)...)
+		specs = append(specs, volumes.RunningSpecs(s, service)...)
 	}
 	return slices.ContainsFunc(specs, func(spec *api.ServiceSpec) bool {
 		return slices.ContainsFunc(spec.GetTask().GetContainer().GetMounts(), func(m *api.Mount) bool {
@@ -153,11 +153,7 @@ func reviewDefinitions(_ *store.Store, tx *store.Tx, changes []store.Change) err
 // checkMountsOf returns an error if a service other than definer mounts the volume for a user without the grant.
 func checkMountsOf(s *store.Snapshot, d *skep.VolumeDefinition, definer *api.Service) error {
 	for service := range s.Services.All() {
-		specs := runningSpecs(s, service)
-		if service.GetUpdateStatus().GetState() != api.UpdateStatus_COMPLETED { // it may still roll back
-			specs = append(specs, service.GetPreviousSpec())
-		}
-		name := mountOf(s, []string{d.GetName()}, specs...)
+		name := mountOf(s, []string{d.GetName()}, volumes.PossibleSpecs(s, service)...)
 		if name == "" || service.GetId() == definer.GetId() {
 			continue
 		}

@@ -7,4 +7,7 @@
 //   - [Loop] records every definition in a service or task. A record is never removed, because nothing
 //     tells that every engine has removed the volume.
 //   - [OnEngines] asks the paired engines, which also know the volumes that were created by hand.
+//
+// The package also tells whether the mounts of two services can reach the same files (sharing.go). The guard and
+// deploys use that to keep deploy users from the data of services with host settings.
 package volumes

@@ -10,11 +10,9 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/access"
-	"skep/internal/access/volumes"
 	"skep/internal/docker/hostsettings"
 	"skep/internal/stack/object"
 	"skep/internal/state"
-	"skep/internal/state/collection"
 	"skep/internal/state/pair"
 	"skep/internal/volumes/claims"
 	"skep/internal/workload/pin"
@@ -234,34 +232,6 @@ func (d *Deployment) checkPortsOfClients(s *store.Snapshot, owner *api.ServiceSp
 			if held.PublishedPort != 0 && slices.ContainsFunc(owner.GetEndpoint().GetPorts(), same) {
 				return model.Errorf(model.Precondition, "service %s still publishes port %d, and cannot hand it over in the deploy that "+
 					"changes its network_mode; deploy once without that port, and then add it", client.Annotations.Name, held.PublishedPort)
-			}
-		}
-	}
-	return nil
-}
-
-// checkForeignWriters refuses to combine host settings with data to which a deploy user's service may write already.
-// The guard refuses only that user's later writes. A service in the request gets the spec that the admin has sent.
-func (d *Deployment) checkForeignWriters(s *store.Snapshot, old *api.Service, spec *api.ServiceSpec) error {
-	for _, m := range object.MountsOf(spec.Task) {
-		before := old.GetSpec().GetTask()
-		checkedBefore := state.HasHostSettings(before) && object.MountsSource(object.MountsOf(before), m.Source)
-		if checkedBefore || m.Source == "" || !claims.KindOf(nil, m).IsData() {
-			continue
-		}
-		writes := func(o *api.Mount) bool {
-			return volumes.MayChange(o) && o.Source != "" && (claims.Within(o.Source, m.Source) || claims.Within(m.Source, o.Source))
-		}
-		for other := range s.Services.All() {
-			task := other.GetSpec().GetTask()
-			if d.Declares(store.KindService, store.NameOf(other)) || state.HasHostSettings(task) || !slices.ContainsFunc(object.MountsOf(task), writes) {
-				continue
-			}
-			for _, u := range collection.Users().All(s) {
-				if slices.Contains(u.GetRights().GetStacks(), claims.StackOf(other)) {
-					return model.Errorf(model.Precondition, "service %s, which the user %s may have deployed, can write to its data in %.200s, "+
-						"and could gain its host settings that way; deploy the two together, or remove that service", store.NameOf(other), u.GetName(), m.Source)
-				}
 			}
 		}
 	}
