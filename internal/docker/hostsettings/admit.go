@@ -23,6 +23,19 @@ func CheckWrite(ctx context.Context, old, spec *api.ServiceSpec) error {
 		state.HostSettingsLabel)
 }
 
+// CheckScale refuses more replicas of a service whose network others use. An earlier release may have stored
+// several. They can stay, and a stored spec can bring them back, so that no undo fails.
+func CheckScale(ctx context.Context, old, spec *api.ServiceSpec) error {
+	replicas := spec.GetReplicated().GetReplicas()
+	grows := replicas > 1 && replicas > old.GetReplicated().GetReplicas()
+	if !grows || !state.HostSettingsOf(spec.GetTask()).SharesNetwork || ctx.Value(allowedKey{}) != nil {
+		return nil
+	}
+	return model.Errorf(model.Invalid, "service %.80s cannot have %d replicas, because other services use its network "+
+		"(network_mode: service:), and each replica would have a network of its own; scale it to 0 or 1",
+		spec.GetAnnotations().GetName(), replicas)
+}
+
 // ForOneOff returns the settings of a task for a copy that runs at the same time, and so cannot have its ports.
 func ForOneOff(task *api.TaskSpec) state.HostSettings {
 	h := state.HostSettingsOf(task)

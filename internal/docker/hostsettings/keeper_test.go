@@ -289,6 +289,36 @@ func TestPreparedClientWaitsForItsDisk(t *testing.T) {
 	})
 }
 
+func TestOwnerGetsNoSecondReplica(t *testing.T) {
+	t.Parallel()
+	scaled := func(h state.HostSettings, replicas uint64) *api.ServiceSpec {
+		c := &api.ContainerSpec{}
+		state.SetHostSettings(c, h)
+		return &api.ServiceSpec{
+			Task: &api.TaskSpec{Runtime: &api.TaskSpec_Container{Container: c}},
+			Mode: &api.ServiceSpec_Replicated{Replicated: &api.ReplicatedService{Replicas: replicas}},
+		}
+	}
+	owner := state.HostSettings{SharesNetwork: true}
+	for _, c := range []struct {
+		settings state.HostSettings
+		from, to uint64
+		refused  bool
+	}{
+		{owner, 1, 2, true}, {owner, 0, 2, true}, {owner, 2, 3, true},
+		{owner, 1, 0, false}, {owner, 0, 1, false}, {owner, 2, 2, false}, {owner, 3, 2, false},
+		{state.HostSettings{NetworkOf: "vpn"}, 1, 2, false},
+	} {
+		old, spec := scaled(c.settings, c.from), scaled(c.settings, c.to)
+		if err := CheckScale(t.Context(), old, spec); (err != nil) != c.refused {
+			t.Errorf("%v from %d to %d: got %v", c.settings, c.from, c.to, err)
+		}
+		if err := CheckScale(Allow(t.Context()), old, spec); err != nil {
+			t.Errorf("an undo cannot bring %d replicas back: %v", c.to, err)
+		}
+	}
+}
+
 func TestOnlyProjectsWriteSettings(t *testing.T) {
 	t.Parallel()
 	specWith := func(h state.HostSettings) *api.ServiceSpec {
