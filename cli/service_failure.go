@@ -9,6 +9,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/observe/logstream"
 	"skep/internal/stack/deploy"
 	"skep/internal/text/escape"
 	"skep/internal/workload/converge"
@@ -62,7 +63,8 @@ func (a *app) taskReader(ctx context.Context, control api.ControlClient) converg
 		Logs: func(taskID string, lines int, until time.Time) (string, error) {
 			var output bytes.Buffer
 			captured := app{console: &console{Streams: Streams{Out: &output, Err: &output}}, conn: a.conn}
-			err := captured.logs(ctx, control, &api.LogSelector{TaskIds: []string{taskID}}, logFlags{tail: tailValue(lines), until: until, raw: true})
+			flags := logFlags{tail: tailValue(lines), until: until, raw: true}
+			err := captured.logs(logstream.HideCredentials(ctx), control, &api.LogSelector{TaskIds: []string{taskID}}, flags)
 			if err != nil {
 				err = errors.New(a.conn.errorText(err))
 			}

@@ -8,6 +8,7 @@ import (
 
 	"skep/ca"
 	"skep/internal/access"
+	"skep/internal/observe/logstream"
 	"skep/model"
 )
 
@@ -64,7 +65,7 @@ func first(md metadata.MD, key string) string {
 func (s *server) outgoing(ctx context.Context, id Identity) context.Context {
 	md := metadata.MD{}
 	if in, ok := metadata.FromIncomingContext(ctx); ok {
-		for _, key := range []string{ca.VersionMetadata, model.HoldingMetadata, access.UnattendedKey} {
+		for _, key := range []string{ca.VersionMetadata, model.HoldingMetadata, access.UnattendedKey, logstream.HideCredentialsKey} {
 			if values := in.Get(key); len(values) > 0 {
 				md.Set(key, values...)
 			}

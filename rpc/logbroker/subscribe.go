@@ -13,6 +13,7 @@ import (
 	"skep/control/dispatch"
 	"skep/internal/access"
 	"skep/internal/observe/logstream"
+	"skep/internal/observe/redact"
 	"skep/model"
 	"skep/store"
 )
@@ -176,10 +177,29 @@ func (s *subscriber) send(messages []*api.LogMessage) error {
 	if len(messages) == 0 {
 		return nil
 	}
+	if logstream.HidesCredentials(s.stream.Context()) {
+		messages = withoutCredentials(s.cfg.Store.Read(), messages)
+	}
 	began := time.Now()
 	err := s.stream.Send(&api.SubscribeLogsMessage{Messages: messages})
 	s.blocked += time.Since(began)
 	return err
+}
+
+// withoutCredentials returns copies of messages in which the credentials of their services are hidden.
+func withoutCredentials(s *store.Snapshot, messages []*api.LogMessage) []*api.LogMessage {
+	finder := redact.NewFinder(s)
+	credentials := map[string]redact.Values{} // by service ID
+	hidden := make([]*api.LogMessage, len(messages))
+	for i, m := range messages {
+		id := m.GetContext().GetServiceId()
+		if credentials[id] == nil {
+			credentials[id] = finder.Service(id).Credentials()
+		}
+		hidden[i] = model.Shallow(m)
+		hidden[i].Data = []byte(credentials[id].Text(string(m.GetData())))
+	}
+	return hidden
 }
 
 // forward sends the new messages of a batch and updates the tracker.

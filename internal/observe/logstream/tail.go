@@ -16,8 +16,9 @@ import (
 const maxTailLine = 1000
 
 // Tail returns the last lines of a task's output from a log broker in this process, escaped for a terminal.
-// It leaves out those after until, unless that is zero.
+// It hides credentials, and leaves out the lines after until, unless that is zero.
 func Tail(ctx context.Context, broker api.LogsServer, taskID string, lines int, until time.Time) (string, error) {
+	ctx = metadata.NewIncomingContext(ctx, metadata.Pairs(HideCredentialsKey, "true"))
 	stream := &tailStream{ctx: ctx, limit: lines, until: until}
 	err := broker.SubscribeLogs(&api.SubscribeLogsRequest{
 		Selector: &api.LogSelector{TaskIds: []string{taskID}}, Options: &api.LogSubscriptionOptions{Tail: -int64(lines) - 1},

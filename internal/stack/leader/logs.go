@@ -7,7 +7,6 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/health/verdict"
-	"skep/internal/observe/redact"
 	"skep/internal/workload/converge"
 )
 
@@ -52,7 +51,7 @@ func (l *Leader) readLogs(ctx context.Context, r *run, progress *skep.StackDeplo
 	}
 }
 
-// newLogLines hides credentials, because even a good deploy may print these lines in the log of a CI job.
+// newLogLines quotes the lines of the newest task of a service that are not in shown.
 func (l *Leader) newLogLines(ctx context.Context, serviceID string, shown map[string]bool) string {
 	ctx, cancel := context.WithTimeout(ctx, logsBudget)
 	defer cancel()
@@ -62,5 +61,5 @@ func (l *Leader) newLogLines(ctx context.Context, serviceID string, shown map[st
 		return ""
 	}
 	output, _ := converge.OutputBeforeStop(t, l.cfg.Tasks(ctx)) // the next reading tries again
-	return converge.Quote(t, redact.NewFinder(s).Service(serviceID).Credentials().Text(output), shown)
+	return converge.Quote(t, output, shown)
 }

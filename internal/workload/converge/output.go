@@ -21,7 +21,8 @@ const (
 
 // Reader fetches what a task has left on its node.
 type Reader struct {
-	// Logs returns the last lines of its output, escaped for a terminal. It leaves out those after until, unless that is zero.
+	// Logs returns the last lines of its output, escaped for a terminal and without credentials. It leaves out
+	// those after until, unless that is zero.
 	Logs func(taskID string, lines int, until time.Time) (string, error)
 	// CheckOutput returns the last output of its health check if that has failed, or "".
 	CheckOutput func(taskID string) string
