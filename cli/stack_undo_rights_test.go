@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -90,6 +91,47 @@ func TestUserCannotSetOffTheUndoOfAnAdminsDeploy(t *testing.T) {
 				}
 				if s.Wait(30 * time.Second); len(s.container("app_proxy").Mounts) > 0 {
 					s.t.Error("the user has brought back the mount")
+				}
+			})
+		})
+	}
+}
+
+func TestAdminsUndoDoesNotGiveAUsersFileToAServiceWithMorePrivileges(t *testing.T) {
+	t.Parallel()
+	const stack = `
+%[1]ss: {script: {file: script}}
+services:
+  proxy: {image: 'web:%[2]d', volumes: ['/etc:/host'], %[1]ss: [script]}
+  plain: {image: 'web:%[2]d', %[1]ss: [script]}
+  web: {image: 'web:%[2]d', depends_on: [proxy]}
+`
+	for name, c := range map[string]struct {
+		kind   string
+		byUser bool
+		proxy  string
+	}{
+		"user's config":           {kind: "config", byUser: true, proxy: "proxy=web:2"},
+		"user's secret":           {kind: "secret", byUser: true, proxy: "proxy=web:2"},
+		"no user could create it": {kind: "secret", proxy: "proxy=web:1"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			runStackSwarm(t, 1, 0, func(s *stackSwarm) {
+				s.write("script", "first")
+				s.deploy(fmt.Sprintf(stack, c.kind, 1))
+				creator := s.ctl
+				if c.byUser {
+					creator = s.deployUser()
+				}
+				s.write("script", "second")
+				s.deploy(fmt.Sprintf(stack, c.kind, 2)+"  waiting: "+unplaceable, "--atomic", "--detach", "--timeout", "2m")
+				s.Wait(time.Minute)
+				s.write("script", "planted")
+				creator(c.kind, "rm", "app_script").expect(s.t, ExitOK)
+				creator(c.kind, "create", "-l", "com.docker.stack.namespace=app", "app_script", s.dir+"/script").expect(s.t, ExitOK)
+				r := s.ctl("stack", "wait", "app")
+				if s.expectImages("plain=web:1", c.proxy, "web=web:1"); c.byUser {
+					r.expect(s.t, ExitFailed, "app_proxy", "app_script", "the user ci")
 				}
 			})
 		})

@@ -2,7 +2,6 @@ package leader
 
 import (
 	"context"
-	"maps"
 	"slices"
 	"time"
 
@@ -13,7 +12,6 @@ import (
 	"skep/internal/stack/apply"
 	"skep/internal/stack/deploy"
 	"skep/internal/stack/history"
-	"skep/internal/stack/object"
 	"skep/internal/stack/revision"
 	"skep/internal/state"
 	"skep/internal/state/collection"
@@ -148,25 +146,6 @@ func (r *run) asCaller(ctx context.Context) context.Context {
 // checkRights returns why the caller could not have written a spec.
 func (r *run) checkRights(s *store.Snapshot, spec *api.ServiceSpec) error {
 	return r.leader.cfg.CheckService(r.asCaller(context.Background()), s, spec)
-}
-
-// reviewReplacedFiles applies the caller's rights to a service whose secret or config was created again under its
-// name. The caller could otherwise choose what a service with more privileges reads.
-func (r *run) reviewReplacedFiles(_ *store.Store, tx *store.Tx, changes []store.Change) error {
-	for _, c := range changes {
-		next, _ := c.New.(*api.Service)
-		replaced := next != nil && slices.ContainsFunc(r.request.Services, func(s *skep.StackService) bool {
-			return s.Spec.Annotations.Name == store.NameOf(next) &&
-				!maps.Equal(maps.Collect(object.FileIDs(s.Spec.Task)), maps.Collect(object.FileIDs(next.Spec.Task)))
-		})
-		if !replaced {
-			continue
-		}
-		if err := r.checkRights(tx.Snapshot, next.Spec); err != nil {
-			return model.Errorf(model.Denied, "it cannot return, because one of its secrets or configs was replaced: %w", err)
-		}
-	}
-	return nil
 }
 
 // Save implements deploy.Swarm.
