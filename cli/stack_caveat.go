@@ -7,7 +7,7 @@ import (
 	"skep/api/skep"
 )
 
-// caveat qualifies a report of success with what was not compared or not sent. It is "" if there is no such thing.
+// caveat qualifies a report of success with what was not compared, sent or restored. It is "" if there is no such thing.
 func (r *stackRequest) caveat(plan *skep.StackPlan) string {
 	clauses := slices.Clone(plan.GetCaveats())
 	switch names := firstFew(r.uncheckedTags, strings.Clone); len(r.uncheckedTags) {
@@ -18,6 +18,9 @@ func (r *stackRequest) caveat(plan *skep.StackPlan) string {
 		clauses = append(clauses, "the tags of "+names+" were not checked")
 	}
 	if clause := r.unbuiltCaveat(); clause != "" {
+		clauses = append(clauses, clause)
+	}
+	if clause := r.keptSecretsCaveat(); clause != "" {
 		clauses = append(clauses, clause)
 	}
 	if len(r.Unsent) > 0 {

@@ -81,7 +81,7 @@ func (w *deployWatch) succeeded(ctx context.Context, d *skep.StackDeploy, detach
 	case done != "":
 		w.say("Stack %s has %s", w.stack, done)
 	case d.Rollback:
-		w.say("Stack %s is back at %s", w.stack, restoredState(d.Restores))
+		w.say("Stack %s is back at %s%s", w.stack, restoredState(d.Restores), w.caveat)
 	case w.everyday:
 		w.summarize(d)
 	default:

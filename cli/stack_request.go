@@ -66,6 +66,8 @@ type stackRequest struct {
 	// rollback is set if the stack comes from the history: from the revision in restores, if that is not 0.
 	rollback bool
 	restores uint64
+	// keptSecrets names the secrets that have changed since that revision.
+	keptSecrets []string
 	// oneShots names services that must not run again, although no other waits for them.
 	oneShots []string
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"strings"
 
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
@@ -13,6 +14,7 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/stack/compose"
+	"skep/internal/text/escape"
 )
 
 const rollbackNote = "Volumes, the data in them and secrets stay as they are, and completed jobs do not run again."
@@ -60,8 +62,9 @@ secrets stay as they are, and completed jobs do not run again.`,
 			memory := a.recallNotes(c.Context(), r.Name)
 			printPlan(a.Out, memory.withoutRepeats(plan), "")
 		} else {
-			fmt.Fprintf(a.Out, "No changes: the stack matches %s.\n", r.rollbackTarget())
+			fmt.Fprintf(a.Out, "No changes: the stack matches %s%s.\n", r.rollbackTarget(), escape.Line(r.caveat(plan)))
 		}
+		a.warn(r.keptSecretWarnings()...)
 		if err == nil && plan.GetChanged() {
 			fmt.Fprintf(a.Err, "This restores %s. %s\n", r.rollbackTarget(), rollbackNote)
 			err = a.confirmRollback(yes)
@@ -104,6 +107,7 @@ func (a *app) readRevision(ctx context.Context, which *skep.ReadStackRevisionReq
 		switch p := part.GetPart().(type) {
 		case *skep.StackPart_Options:
 			r.restores = p.Options.GetRecord().GetRestores()
+			r.keptSecrets = p.Options.GetKeptSecrets()
 		case *skep.StackPart_Network:
 			r.Networks = append(r.Networks, compose.Network{Spec: p.Network})
 		case *skep.StackPart_Config:
@@ -126,6 +130,28 @@ func restoredService(s *skep.StackService) compose.Service {
 		})
 	}
 	return service
+}
+
+// keptSecretsCaveat names the secrets that a rollback does not restore, or is "".
+func (r *stackRequest) keptSecretsCaveat() string {
+	switch names := firstFew(r.keptSecrets, strings.Clone); len(r.keptSecrets) {
+	case 0:
+		return ""
+	case 1:
+		return "the secret " + names + " keeps its new value"
+	default:
+		return "the secrets " + names + " keep their new values"
+	}
+}
+
+// keptSecretWarnings says how to restore those secrets.
+func (r *stackRequest) keptSecretWarnings() []string {
+	var warnings []string
+	for _, name := range r.keptSecrets {
+		warnings = append(warnings, fmt.Sprintf("a rollback does not restore the secret %s, which has changed since %s; "+
+			"to set the old value, put it back into the secret's file or variable, and deploy again", name, r.rollbackTarget()))
+	}
+	return warnings
 }
 
 func (r *stackRequest) rollbackTarget() string { return restoredState(r.restores) }

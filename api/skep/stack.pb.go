@@ -383,7 +383,9 @@ type StackOptions struct {
 	// The services that a project declares, but that are not selected by profile or by name. Prune leaves them alone.
 	InactiveServices []string `protobuf:"bytes,28,rep,name=inactive_services,json=inactiveServices,proto3" json:"inactive_services,omitempty"`
 	// Apply only: the completed jobs that run again although their spec is the same, and the services that restart.
-	Reruns        []string `protobuf:"bytes,29,rep,name=reruns,proto3" json:"reruns,omitempty"`
+	Reruns []string `protobuf:"bytes,29,rep,name=reruns,proto3" json:"reruns,omitempty"`
+	// ReadRevision only: the secrets that have changed since the revision, and keep their new content.
+	KeptSecrets   []string `protobuf:"bytes,35,rep,name=kept_secrets,json=keptSecrets,proto3" json:"kept_secrets,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -533,6 +535,13 @@ func (x *StackOptions) GetInactiveServices() []string {
 func (x *StackOptions) GetReruns() []string {
 	if x != nil {
 		return x.Reruns
+	}
+	return nil
+}
+
+func (x *StackOptions) GetKeptSecrets() []string {
+	if x != nil {
+		return x.KeptSecrets
 	}
 	return nil
 }
@@ -1995,7 +2004,7 @@ const file_api_skep_stack_proto_rawDesc = "" +
 	"\x06config\x18\x04 \x01(\v2\x1e.docker.swarmkit.v1.ConfigSpecH\x00R\x06config\x121\n" +
 	"\aservice\x18\x05 \x01(\v2\x15.skep.v1.StackServiceH\x00R\aservice\x12.\n" +
 	"\x12uses_host_settings\x18\x06 \x01(\bH\x00R\x10usesHostSettingsB\x06\n" +
-	"\x04part\"\x94\x05\n" +
+	"\x04part\"\xb7\x05\n" +
 	"\fStackOptions\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05prune\x18\x02 \x01(\bR\x05prune\x12%\n" +
@@ -2014,7 +2023,8 @@ const file_api_skep_stack_proto_rawDesc = "" +
 	"\fprune_listed\x18\x1a \x01(\bR\vpruneListed\x12'\n" +
 	"\x0faccepted_losses\x18\x1b \x03(\tR\x0eacceptedLosses\x12+\n" +
 	"\x11inactive_services\x18\x1c \x03(\tR\x10inactiveServices\x12\x16\n" +
-	"\x06reruns\x18\x1d \x03(\tR\x06reruns\x1a<\n" +
+	"\x06reruns\x18\x1d \x03(\tR\x06reruns\x12!\n" +
+	"\fkept_secrets\x18# \x03(\tR\vkeptSecrets\x1a<\n" +
 	"\x0eRevisionsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x8e\x03\n" +

@@ -75,8 +75,11 @@ func (s *Server) ReadRevision(r *skep.ReadStackRevisionRequest, stream grpc.Serv
 	if err != nil {
 		return err
 	}
-	parts, err := restoringParts(h.snapshot, content, r.GetUndoNext())
 	options := &skep.StackOptions{Name: h.stack, Rollback: true, Record: &skep.StackRecord{Restores: number}}
+	if !r.GetUndoNext() {
+		options.KeptSecrets = changedSecrets(h.snapshot, content)
+	}
+	parts, err := restoringParts(h.snapshot, content, r.GetUndoNext())
 	for _, part := range slices.Insert(parts, 0, &skep.StackPart{Part: &skep.StackPart_Options{Options: options}}) {
 		if err == nil {
 			err = stream.Send(part)
