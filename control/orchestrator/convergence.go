@@ -199,7 +199,7 @@ func (c *convergence) countSlot(tasks []*api.Task) {
 		case c.serving(t):
 			upToDate = true
 			c.noteRestarted(t, tasks)
-			proven := state.RoutineCount(t) > 0 // so nobody has to wait for it to stay up
+			proven := followsRegularExits(t) // so nobody has to wait for it to stay up
 			if at := t.GetStatus().GetAppliedAt(); !proven && at.AsTime().After(c.RunningSince.AsTime()) {
 				c.RunningSince = at
 			}

@@ -9,22 +9,38 @@ import (
 	"skep/model"
 )
 
-// routineStart is how long after its restart delay the next task of a worker may take to run. Until then, the slot
-// does not keep its service from being converged.
-const routineStart = time.Minute
+const (
+	// regularExits is how many routine exits in a row show that they are a worker's habit. A database that is stopped
+	// once also exits with status 0, and its service must not count as converged until it runs again.
+	regularExits = 2
+	// routineStart is how long after its restart delay the next task of such a worker may take to run. Until then,
+	// the slot does not keep its service from being converged.
+	routineStart = time.Minute
+)
 
 // routineCountInheritedBy returns the number of routine exits that the new task t follows. last may be nil.
 func routineCountInheritedBy(svc *api.Service, t, last *api.Task) int {
-	if endingOf(svc, last).kind != endRoutine || !sameTaskSpec(t, last) {
+	if last == nil || !sameTaskSpec(t, last) {
 		return 0
 	}
-	if taskhistory.RunTime(svc, last) > stableLifetime {
-		return 1
-	}
-	return state.RoutineCount(last) + 1
+	return routineExitsUpTo(svc, last)
 }
 
-// restartsRoutinely reports whether a slot is between a routine exit and the next run, and nothing holds that up.
+// routineExitsUpTo returns the length of the series of routine exits that ends with t, or 0.
+func routineExitsUpTo(svc *api.Service, t *api.Task) int {
+	if endingOf(svc, t).kind != endRoutine {
+		return 0
+	}
+	if taskhistory.RunTime(svc, t) > stableLifetime {
+		return 1
+	}
+	return state.RoutineCount(t) + 1
+}
+
+// followsRegularExits reports whether t is the next run of a worker that keeps exiting by design.
+func followsRegularExits(t *api.Task) bool { return state.RoutineCount(t) >= regularExits }
+
+// restartsRoutinely reports whether a slot is between two runs of such a worker, and nothing holds that up.
 // tasks is sorted oldest first.
 func (c *convergence) restartsRoutinely(tasks []*api.Task) bool {
 	last, earlier := tasks[len(tasks)-1], tasks[:len(tasks)-1]
@@ -32,9 +48,9 @@ func (c *convergence) restartsRoutinely(tasks []*api.Task) bool {
 		return false
 	}
 	if ended(last) {
-		return endingOf(c.svc, last).kind == endRoutine && shouldReplace(c.svc, last, earlier)
+		return routineExitsUpTo(c.svc, last) >= regularExits && shouldReplace(c.svc, last, earlier)
 	}
-	if state.RoutineCount(last) == 0 || c.taskError(last) != "" {
+	if !followsRegularExits(last) || c.taskError(last) != "" {
 		return false
 	}
 	waited := c.now.Sub(last.GetMeta().GetCreatedAt().AsTime())

@@ -61,7 +61,12 @@ func TestRoutineExitEndsACrashLoopAndItsBackoff(t *testing.T) {
 	if c := w.webStatus(); c.State != skep.ServiceConvergence_FAILED {
 		t.Fatalf("got %v, want a crash loop", c)
 	}
-	for range 4 {
+	w.exitAfter(time.Minute, true)
+	if c := w.webStatus(); c.State != skep.ServiceConvergence_PROGRESSING || c.Down || c.Restarts > 0 {
+		t.Fatalf("got %v, want a service that is only starting", c)
+	}
+	w.startNext()
+	for range 3 {
 		w.exitAfter(time.Minute, true)
 		want := &skep.ServiceConvergence{State: skep.ServiceConvergence_CONVERGED, Desired: 1, Restarting: 1}
 		c := w.webStatus()
