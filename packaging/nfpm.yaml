@@ -24,6 +24,8 @@ contents:
   - {src: share/doc/skep/LICENSE, dst: /usr/share/doc/skep/copyright}
   - {src: share/doc/skep/LICENSE.restic, dst: /usr/share/doc/skep/LICENSE.restic}
   - {src: share/doc/skep/swarmd.env, dst: /usr/share/skep/swarmd.env}
+  # As a conffile, it could stop an upgrade with a question.
+  - {src: share/doc/skep/needrestart.conf, dst: /etc/needrestart/conf.d/skep.conf}
 scripts:
   postinstall: ../debian/postinst
   preremove: ../debian/prerm
