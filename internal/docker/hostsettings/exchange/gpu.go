@@ -3,7 +3,7 @@ package exchange
 import (
 	"context"
 	"fmt"
-	"strings"
+	"regexp"
 
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/client"
@@ -11,6 +11,10 @@ import (
 	"skep/api/skep"
 	"skep/internal/state"
 )
+
+// lacksDriver matches the errors of an engine that has started without the GPU's toolkit. Since Docker 29.3, such an
+// engine gives a request without a driver to its driver for AMD, which finds no CDI spec, or only that of NVIDIA.
+var lacksDriver = regexp.MustCompile(`could not select device driver|failed to discover GPU vendor from CDI|AMD CDI spec not found`)
 
 // checkDrivers refuses an exchanged container whose device requests no driver of the engine serves. Docker 20.10
 // crashes if its agent starts such a container. The engine does not list its drivers, so this starts a container with
@@ -44,10 +48,15 @@ func checkDrivers(ctx context.Context, docker *client.Client, x *skep.ContainerE
 	if err := remove(ctx, docker, name); err != nil {
 		return err
 	}
+	return explainStart(failure)
+}
+
+// explainStart returns nil if that container has failed only for lack of a program, or for a reason that the agent reports.
+func explainStart(failure error) error {
 	switch {
 	case client.IsErrConnectionFailed(failure):
 		return failure
-	case failure != nil && strings.Contains(failure.Error(), "could not select device driver"):
+	case failure != nil && lacksDriver.MatchString(failure.Error()):
 		return refusal{fmt.Errorf("%w; restart Docker if the GPU's container toolkit is new", failure)}
 	}
 	return nil
