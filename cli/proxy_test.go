@@ -40,6 +40,27 @@ func TestSiteGetsTheRetryOnlyFromAProxyThatHasIt(t *testing.T) {
 	})
 }
 
+func TestSiteWithHTTP2GetsNoRetry(t *testing.T) {
+	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
+		s.write("proxy.yml", strings.Replace(https.Proxy(), "- /var/run/docker.sock:/var/run/docker.sock", "", 1))
+		if r := s.ctl("stack", "deploy", "--compose", "--detach", "--resolve-image", "never", "-c", filepath.Join(s.dir, "proxy.yml")); r.status != ExitOK {
+			s.t.Fatalf("got %+v", r)
+		}
+		for _, c := range []struct{ scheme, middlewares string }{{"http", "next-replica@file"}, {"h2c", ""}, {"https", ""}} {
+			label := "traefik.http.services.site.loadBalancer.server.scheme=" + c.scheme
+			s.write("stack.yml", "services: {web: {image: a, x-skep: {site: a.test, port: 80}, labels: ["+label+"]}}")
+			if r := s.stack("deploy", "--compose"); r.status != ExitOK {
+				s.t.Fatalf("%v: got %+v", c, r)
+			}
+			services, err := stackServices(s.t.Context(), s.Machine(s.via).Client().Control, "app")
+			if err != nil || services[0].Spec.Annotations.Labels["traefik.http.services.x-skep-app_web.middlewares"] != c.middlewares {
+				s.t.Fatalf("%v: got %v, %v", c, services, err)
+			}
+		}
+		s.expectTaskCount("app_web", 1)
+	})
+}
+
 func TestProxyInitRefusesBeforeItWrites(t *testing.T) {
 	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
 		s.write(proxyOverride, "services: {traefik: {image: 'localhost:1/traefik'}}")

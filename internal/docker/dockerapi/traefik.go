@@ -89,7 +89,7 @@ func (h *Handler) withRoutes(ctx context.Context, list func() ([]*api.Service, e
 
 // entriesFor returns svc, its stand-in, or both.
 func (h *Handler) entriesFor(ctx context.Context, svc *api.Service, route routing.Route) (entries []*api.Service) {
-	labels := routing.Labels(svc.GetSpec().GetAnnotations().GetLabels())
+	labels := routing.LabelsOf(svc)
 	if route.Marker != nil {
 		maps.Copy(labels, route.Marker.Labels())
 	}

@@ -29,13 +29,24 @@ func Declared(spec *api.ServiceSpec) bool {
 // AddRetry gives a site from x-skep the retry of the example proxy, if each of its proxies is known to have that.
 // Any other proxy would answer 404. The retry comes last, so that it repeats none of the user's middlewares.
 func AddRetry(s *store.Snapshot, spec *api.ServiceSpec) {
-	if !Declared(spec) || !proxiesDeclare(s, spec, exampleRetry) {
+	if !Declared(spec) || RetryLosesAnswers(spec) || !proxiesDeclare(s, spec, exampleRetry) {
 		return
 	}
 	labels, label := spec.Annotations.Labels, routeOf(spec).label("middlewares")
 	if own := settings(labels).list(label); !slices.Contains(own, RetryMiddleware) {
 		labels[label] = strings.Join(append(own, RetryMiddleware), ",")
 	}
+}
+
+// RetryLosesAnswers reports whether Traefik may speak HTTP/2 to a site from x-skep. Its retry then discards an answer
+// that arrives before it has noted the request as sent, and the visitor gets an empty 200.
+func RetryLosesAnswers(spec *api.ServiceSpec) bool {
+	if !Declared(spec) {
+		return false
+	}
+	services := settingsOf(spec.GetAnnotations().GetLabels()).sections("http.services.")
+	scheme := strings.ToLower(services[strings.ToLower(routeOf(spec).name)]["loadbalancer.server.scheme"])
+	return scheme == "h2c" || scheme == "https"
 }
 
 // RetryMiddleware is how a label refers to that retry.

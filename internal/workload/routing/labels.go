@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"skep/api"
 	"skep/internal/health/site"
 )
 
@@ -27,6 +28,28 @@ const (
 // would serve its paths without its middlewares, such as a login.
 type Labels map[string]string
 
+// LabelsOf returns the labels of svc without those that would break any of its routes. It changes them in place.
+func LabelsOf(svc *api.Service) Labels {
+	spec := svc.GetSpec()
+	l := Labels(spec.GetAnnotations().GetLabels())
+	if site.RetryLosesAnswers(spec) { // Skep up to 0.9.0 stored the retry for such a site too
+		service := servicePrefix + site.RouteName(spec.GetAnnotations().GetName()) + "."
+		if own := l.takeOwnMiddlewares(service); len(own) > 0 {
+			l[service+"middlewares"] = strings.Join(own, ",")
+		}
+	}
+	if lacksVirtualIP(svc) { // with either label, Traefik would drop the service instead of asking for its tasks
+		l.take("traefik.swarm.lbswarm")
+		l.take("traefik.docker.lbswarm")
+	}
+	return l
+}
+
+// lacksVirtualIP is true of every service with host settings. One that has just got them may still list its former addresses.
+func lacksVirtualIP(svc *api.Service) bool {
+	return svc.GetSpec().GetEndpoint().GetMode() == api.EndpointSpec_DNSRR || len(svc.GetEndpoint().GetVirtualIps()) == 0
+}
+
 // Hold makes Traefik dial again and again until a server accepts a request. It never repeats one that it has begun to send.
 func (l Labels) Hold(serviceID string) {
 	limit, retry := "skep-limit-"+serviceID, "skep-wait-"+serviceID
@@ -38,9 +61,7 @@ func (l Labels) Hold(serviceID string) {
 	l[middleware+retry+".retry.initialinterval"] = waitInterval
 	for _, service := range l.services() {
 		l.resetBalancing(service)
-		own := strings.Fields(strings.ReplaceAll(l.take(service+"middlewares"), ",", " "))
-		own = slices.DeleteFunc(own, func(name string) bool { return name == site.RetryMiddleware })
-		l[service+"middlewares"] = strings.Join(append(own, limit, retry), ",")
+		l[service+"middlewares"] = strings.Join(append(l.takeOwnMiddlewares(service), limit, retry), ",")
 		l[service+"loadbalancer.serverstransport"] = site.WaitingTransport + "@file"
 		// This prefers the server with fewer open requests, and so avoids an old task once dials to it hang.
 		l[service+"loadbalancer.strategy"] = "p2c"
@@ -94,6 +115,12 @@ func (l Labels) services() (prefixes []string) {
 		}
 	}
 	return prefixes
+}
+
+// takeOwnMiddlewares removes the middlewares of a service, and returns them without Skep's retry.
+func (l Labels) takeOwnMiddlewares(service string) []string {
+	all := strings.Fields(strings.ReplaceAll(l.take(service+"middlewares"), ",", " "))
+	return slices.DeleteFunc(all, func(name string) bool { return name == site.RetryMiddleware })
 }
 
 // resetBalancing removes the options that would tie a visitor to a dead server, or take a starting one out of the route.
