@@ -66,6 +66,7 @@ func TestCandidatesForGuessedAddress(t *testing.T) {
 func TestAdvertisedNamesThatAreAwaited(t *testing.T) {
 	t.Parallel()
 	addrs := []hostAddr{{iface: "eth0", ip: netip.MustParseAddr("192.0.2.1")}, {iface: "eth1", ip: netip.MustParseAddr("fe80::1")}}
+	addrs = append(addrs, hostAddr{iface: "eth2", ip: netip.MustParseAddr("2001:db8::1")})
 	stored := []string{"m1:4242"}
 	for about, c := range map[string]struct {
 		name             string
@@ -75,6 +76,8 @@ func TestAdvertisedNamesThatAreAwaited(t *testing.T) {
 	}{
 		"an interface":                 {name: "eth0", known: state{AdvertisedInterface: "eth0"}, usable: true},
 		"one without its address":      {name: "eth1"},
+		"one with only IPv6":           {name: "eth2", known: state{AdvertisedInterface: "eth0", AdvertisedIPv4: true}, usable: true},
+		"one whose IPv4 is late":       {name: "eth2", known: state{AdvertisedInterface: "eth2", AdvertisedIPv4: true}, waited: time.Hour},
 		"a missing one":                {name: "wg0", waited: time.Hour},
 		"a missing VLAN":               {name: "enp0s31f6.4000"},
 		"a missing one that resolves":  {name: "wg0", known: state{AdvertisedInterface: "wg0"}, resolves: true},

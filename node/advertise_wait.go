@@ -31,9 +31,20 @@ type advertisedName struct {
 	resolves func(ctx context.Context, name string) bool
 }
 
+// awaitsIPv4 reports whether swarmd has last advertised an IPv4 address of this interface. After a boot, its IPv6
+// address may arrive first.
+func (a advertisedName) awaitsIPv4() bool {
+	return a.known.AdvertisedIPv4 && a.name == a.known.AdvertisedInterface
+}
+
 // isInterface reports whether an interface of that name is up and has an address.
 func (a advertisedName) isInterface() bool {
-	return slices.ContainsFunc(a.addrs(), func(h hostAddr) bool { return h.iface == a.name && !h.ip.IsLinkLocalUnicast() })
+	return slices.ContainsFunc(a.addrs(), func(h hostAddr) bool {
+		if h.iface != a.name || h.ip.IsLinkLocalUnicast() {
+			return false
+		}
+		return h.ip.Is4() || !a.awaitsIPv4()
+	})
 }
 
 // usable reports whether the name may be advertised, after swarmd has waited for the given time.
@@ -76,7 +87,9 @@ func (n *node) resolveAdvertised(ctx context.Context, known state) (err error) {
 		return fmt.Errorf("--advertise-remote-api: %w", err)
 	}
 	if n.cfg.Advertise != given {
+		host, _ := splitOptionalPort(n.cfg.Advertise)
 		n.advertisedInterface = name
+		n.advertisedIPv4 = net.ParseIP(host).To4() != nil
 	}
 	return nil
 }
@@ -84,6 +97,10 @@ func (n *node) resolveAdvertised(ctx context.Context, known state) (err error) {
 func (n *node) awaitAdvertised(ctx context.Context, advertised advertisedName) error {
 	reason := fmt.Sprintf("swarmd waits for its --advertise-addr %s: bring that interface up, "+
 		"or make the name resolve on this machine if it is a host name", advertised.name)
+	if advertised.awaitsIPv4() {
+		reason = fmt.Sprintf("swarmd waits for its --advertise-addr %s: bring that interface up with an IPv4 address, "+
+			"or give the flag its IPv6 address", advertised.name)
+	}
 	n.cfg.Log.WarnContext(ctx, "the advertised address is not available yet", slog.String("reason", reason))
 	stop, err := n.serveStarting(startingServer{message: reason, refusal: reason})
 	if err != nil {

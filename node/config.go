@@ -32,7 +32,7 @@ type Config struct {
 	// Listen is the "host:port" that a manager listens on. Port 0 picks a free port.
 	Listen string
 	// Advertise is the address at which other nodes reach a manager. It defaults to the
-	// source address of the default route, or to loopback without one.
+	// source address of the default route, or without one to the previous address or loopback.
 	Advertise string
 	// DataPathAddr is the IP address or interface for the overlay traffic of Engine. It defaults to
 	// the engine's advertised address, and takes effect when the engine joins.

@@ -6,10 +6,12 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"net/netip"
 	"path"
 	"path/filepath"
 	"slices"
 	"sync"
+	"time"
 
 	"skep/internal/docker/localengine"
 	"skep/vfs"
@@ -42,8 +44,14 @@ type state struct {
 	EngineJoinedDrained bool `json:"engine_joined_drained,omitempty"`
 	// EngineAddr is the last address of the engine that an interface of this machine had.
 	EngineAddr string `json:"engine_addr,omitempty"`
+	// EngineAddressedStart is the last start of the engine after which this machine has had the engine's addresses.
+	EngineAddressedStart time.Time `json:"engine_addressed_start,omitzero"`
+	// GuessedAddr is the address of the default route that the manager last advertised, if any.
+	GuessedAddr netip.Addr `json:"guessed_addr,omitzero"`
 	// AdvertisedInterface is the interface that --advertise-addr named in the last session, if any.
 	AdvertisedInterface string `json:"advertised_interface,omitempty"`
+	// AdvertisedIPv4 is set if the address of that interface was one of IPv4.
+	AdvertisedIPv4 bool `json:"advertised_ipv4,omitempty"`
 	// TaskImages lists the engine's images that a prune may remove.
 	TaskImages localengine.TaskImages `json:"task_images,omitempty"`
 	// ComposeFolders lists where the engine's Compose projects have had their data.

@@ -127,6 +127,7 @@ func (p *pairer) maintain(ctx context.Context) {
 	link.Loopback = p.loopback.Status
 	link.Checked = p.overlays.Checked
 	link.Network = p.network
+	link.StopTasks = p.stopEngineTasks
 	link.DataPathAddr = p.cfg.DataPathAddr
 	if s := p.dockerAPI; s != nil {
 		link.APISocket, link.APISocketID = s.path, s.id
@@ -155,12 +156,16 @@ func (p *pairer) unpair(ctx context.Context) error {
 // leaveEngine stops the paired engine's tasks, and takes it out of the swarm.
 func (p *pairer) leaveEngine(ctx context.Context) error {
 	p.stop() // or it would join the engine again
-	if err := enginestop.BeforeLeave(ctx, p.engine.Docker(ctx), p.engineID(), p.cfg.Log); err != nil {
+	if err := p.stopEngineTasks(ctx); err != nil {
 		p.cfg.Log.WarnContext(ctx, "the engine's tasks may not get their grace period", slog.Any("error", err))
 	}
 	ctx, cancel := context.WithTimeout(ctx, engineCallTimeout)
 	defer cancel()
 	return p.engine.Leave(ctx, p.engineID())
+}
+
+func (p *pairer) stopEngineTasks(ctx context.Context) error {
+	return enginestop.BeforeLeave(ctx, p.engine.Docker(ctx), p.engineID(), p.cfg.Log)
 }
 
 // linkedNode implements localengine.Node and hostnet.Node.
@@ -209,6 +214,23 @@ func (p linkedNode) LostAddress(ip string) (lost bool) {
 		return present && !known
 	})
 	return lost
+}
+
+func (linkedNode) HasAddress(ip string) bool { return hostnet.HasAddress(ip) }
+
+func (linkedNode) SourceTowards(host string) string { return hostnet.SourceTowards(host) }
+
+func (p linkedNode) AddressedStart() time.Time {
+	s, _ := p.dir.load() // zero means unknown
+	return s.EngineAddressedStart
+}
+
+func (p linkedNode) SetAddressedStart(at time.Time) error {
+	return p.dir.edit(func(s *state) bool {
+		changed := !s.EngineAddressedStart.Equal(at)
+		s.EngineAddressedStart = at
+		return changed
+	})
 }
 
 func (p linkedNode) JoinedDrained() (bool, error) {

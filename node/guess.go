@@ -20,10 +20,8 @@ type hostAddr struct {
 	mtu   int
 }
 
-// guessAddr returns the source address of the default route, or loopback without one. It warns if
-// the operator may have meant another address.
-func (n *node) guessAddr(ctx context.Context) netip.Addr {
-	ip := defaultSource()
+// warnOfGuess warns if the operator may have meant another address than ip, the result of defaultSource.
+func (n *node) warnOfGuess(ctx context.Context, ip netip.Addr) {
 	candidates := slog.String("candidates", strings.Join(describeCandidates(hostAddrs(), ip), ", "))
 	switch {
 	case ip.IsLoopback():
@@ -34,7 +32,6 @@ func (n *node) guessAddr(ctx context.Context) netip.Addr {
 			"route; overlay traffic is unencrypted by default, so choose a private one with --advertise-addr",
 			slog.Any("addr", ip), candidates)
 	}
-	return ip
 }
 
 // defaultSource returns the source address of the IPv4 or else the IPv6 default route, or loopback.

@@ -19,7 +19,7 @@ import (
 	"skep/rpc"
 )
 
-// runManager runs a manager for as long as the node has that role.
+// runManager runs a manager for as long as the node has that role, or until it has to advertise another address.
 func (n *node) runManager(ctx context.Context) error {
 	ctx, end := n.roleContext(ctx, api.NodeRole_MANAGER)
 	defer end()
@@ -29,12 +29,18 @@ func (n *node) runManager(ctx context.Context) error {
 	}
 	metrics := &scopedRegisterer{Registerer: n.cfg.Metrics}
 	defer metrics.unregisterAll()
-	m, err := n.newManager(ctx, remote.Addr(), metrics)
+	addr, awaited, err := n.managerAddr(ctx, remote.Addr())
+	if err != nil {
+		return errors.Join(err, remote.Close())
+	}
+	m, err := n.newManager(ctx, addr, metrics)
 	if err != nil {
 		return errors.Join(err, remote.Close())
 	}
 	defer n.role.clearManager()
-	err = n.serveManager(ctx, m, remote)
+	serving, stopWatching := n.untilOtherAddr(ctx, awaited)
+	defer stopWatching()
+	err = n.serveManager(serving, m, remote)
 	switch {
 	case n.leaving.await(ctx): // the state is deleted on exit
 		return nil
@@ -67,11 +73,7 @@ func (n *node) listenRemote(ctx context.Context) (net.Listener, error) {
 	return l, err
 }
 
-func (n *node) newManager(ctx context.Context, listening net.Addr, metrics *scopedRegisterer) (*manager.Manager, error) {
-	addr, err := advertiseAddr(n.cfg.Advertise, listening, func() netip.Addr { return n.guessAddr(ctx) })
-	if err != nil {
-		return nil, err
-	}
+func (n *node) newManager(ctx context.Context, addr string, metrics *scopedRegisterer) (*manager.Manager, error) {
 	if err := n.adoptUnlockKey(ctx, addr); err != nil {
 		return nil, err
 	}

@@ -60,6 +60,7 @@ type node struct {
 	dashboardURL string
 	// advertisedInterface is empty unless Config.Advertise named an interface.
 	advertisedInterface string
+	advertisedIPv4      bool
 
 	files    *ca.Files
 	managers *client.Managers // shared; never reassigned once components run
@@ -317,11 +318,13 @@ func (n *node) notify(m *api.SessionMessage) {
 		addrs = append(addrs, p.GetPeer().GetAddr())
 	}
 	if err := n.dir.edit(func(s *state) bool {
-		if slices.Equal(s.Managers, addrs) && s.AdvertisedInterface == n.advertisedInterface {
+		sameInterface := s.AdvertisedInterface == n.advertisedInterface && s.AdvertisedIPv4 == n.advertisedIPv4
+		if sameInterface && slices.Equal(s.Managers, addrs) {
 			return false
 		}
 		s.Managers = addrs
 		s.AdvertisedInterface = n.advertisedInterface
+		s.AdvertisedIPv4 = n.advertisedIPv4
 		return true
 	}); err != nil {
 		n.cfg.Log.Warn("failed to save the list of managers", slog.Any("error", err))

@@ -129,9 +129,13 @@ func (n *node) awaitRevert(ctx context.Context) error {
 	for await(ctx, dismissalInterval, nil, nil) {
 		m := n.role.manager.Load()
 		working := n.registered.Load() && (n.pairing.engineID() != "" || m != nil && m.Waits() == "")
-		if !working && n.dismissed(ctx) {
-			return errReverted
+		if working || !n.dismissed(ctx) {
+			continue
 		}
+		if err := n.engine.ForgetLocalAddr(ctx); err != nil {
+			n.cfg.Log.WarnContext(ctx, "the Docker Engine keeps its address even if the machine gets another", slog.Any("error", err))
+		}
+		return errReverted
 	}
 	return nil
 }

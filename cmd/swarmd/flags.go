@@ -106,7 +106,7 @@ from --unlock-key-file, --unlock-key or $` + unlockKeyVariable + `. Without one 
 	f.StringVar(&o.dockerAPI, "listen-docker-api", "", "unix socket `PATH` that serves the Docker Engine API; access means root on every node")
 	f.StringVar(&o.dockerAPIGroup, "docker-api-group", "", "`GROUP` (name or ID) that may use the Docker Engine API socket (default: the group of the --engine socket)")
 	f.StringVar(&o.listen, "listen-remote-api", "0.0.0.0:4242", "`ADDRESS` to listen on for other nodes (port 0 picks a free port)")
-	f.StringVar(&o.advertise, "advertise-remote-api", "", "`ADDRESS` or network interface advertised to other nodes (default: the source address of the default route, or loopback)")
+	f.StringVar(&o.advertise, "advertise-remote-api", "", "`ADDRESS` or network interface advertised to other nodes (default: the source address of the default route, or else the previous address or loopback)")
 	f.StringVar(&o.dataPathAddr, "data-path-addr", "", "IP `ADDRESS` or network interface for the overlay traffic of --engine (default: the advertised address)")
 	f.StringVar(&o.firewallFile, "firewall-file", "",
 		"keep an nftables table while the swarm's firewall is on, and save it in `FILE` for the next boot; the systemd unit sets this")

@@ -88,7 +88,12 @@ func (l Lab) NewEngine(dir, bin string, n int) (*Engine, error) {
 }
 
 // Start starts the engine, or restarts it after Kill.
-func (e *Engine) Start() error {
+func (e *Engine) Start() error { return e.boot(true) }
+
+// StartWithoutAddress is Start for a host whose router is not up yet. Its interface eth0 has no address and no route.
+func (e *Engine) StartWithoutAddress() error { return e.boot(false) }
+
+func (e *Engine) boot(withAddress bool) error {
 	log, err := os.OpenFile(e.log(), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	if err != nil {
 		return err
@@ -128,7 +133,7 @@ func (e *Engine) Start() error {
 	if err := os.WriteFile(e.hostPIDFile(), []byte(strconv.Itoa(e.host.Process.Pid)), 0o600); err != nil {
 		return err
 	}
-	return e.connect()
+	return e.connect(withAddress)
 }
 
 // hostPIDFile names a process in the host's network and UTS namespaces.
@@ -165,7 +170,7 @@ func (e *Engine) Restart() error {
 func (e *Engine) log() string { return filepath.Join(e.dir, "log") }
 
 // connect sets up the veth pair and lets the engine start.
-func (e *Engine) connect() error {
+func (e *Engine) connect(withAddress bool) error {
 	wire, pid := e.wire(), strconv.Itoa(e.host.Process.Pid)
 	inside := func(args ...string) error {
 		return run("nsenter", append([]string{"--target", pid, "--net"}, args...)...)
@@ -175,17 +180,19 @@ func (e *Engine) connect() error {
 	}
 	// With a new address after each restart, the host would be unreachable until ARP entries expire.
 	mac := fmt.Sprintf("02:00:00:00:%02x:%02x", e.number, int(e.lab))
-	for _, step := range []error{
+	steps := []error{
 		run("ip", "link", "add", wire, "type", "veth", "peer", "name", "eth0", "address", mac, "netns", pid),
 		run("ip", "link", "set", wire, "master", e.lab.bridge(), "up"),
 		inside("ip", "link", "set", "lo", "up"),
-		inside("ip", "addr", "add", e.Addr+"/24", "dev", "eth0"),
 		inside("ip", "link", "set", "eth0", "up"),
-		inside("ip", "route", "add", "default", "via", e.lab.Manager()),
-	} {
-		if step != nil {
-			return step
-		}
+	}
+	if withAddress {
+		steps = append(steps,
+			inside("ip", "addr", "add", e.Addr+"/24", "dev", "eth0"),
+			inside("ip", "route", "add", "default", "via", e.lab.Manager()))
+	}
+	if err := errors.Join(steps...); err != nil {
+		return err
 	}
 	_, err := io.WriteString(e.begin, "\n")
 	return err

@@ -99,7 +99,7 @@ func params(t *testing.T, paths []string) testscript.Params {
 }
 
 // engineReference matches the ways in which a script names an engine. A swarmd.sh takes the number of its host.
-var engineReference = regexp.MustCompile(`\b(?:docker-|on-|SOCKET|ADDRESS|LOG|engine|engine [a-z]+ |load-postgres |swarmd\.sh )([1-9])\b`)
+var engineReference = regexp.MustCompile(`\b(?:docker-|on-|SOCKET|ADDRESS|LOG|engine|engine [a-z-]+ |load-postgres |swarmd\.sh )([1-9])\b`)
 
 // enginesOf returns how many engines a script needs: the highest number that it names, and at least one.
 func enginesOf(script []byte) int {
@@ -265,10 +265,10 @@ func setup(env *testscript.Env, bin string, engines []*Engine) error {
 	return nil
 }
 
-// engine implements "engine kill|start|restart|stop|continue N".
+// engine implements "engine kill|start|start-without-address|restart|stop|continue N".
 func engine(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) != 2 {
-		ts.Fatalf("usage: engine kill|start|restart|stop|continue N")
+		ts.Fatalf("usage: engine kill|start|start-without-address|restart|stop|continue N")
 	}
 	n, err := strconv.Atoi(args[1])
 	ts.Check(err)
@@ -278,6 +278,9 @@ func engine(ts *testscript.TestScript, neg bool, args []string) {
 		ts.Check(e.Kill())
 	case "start":
 		ts.Check(e.Start())
+		ts.Check(e.Await())
+	case "start-without-address":
+		ts.Check(e.StartWithoutAddress())
 		ts.Check(e.Await())
 	case "restart":
 		ts.Check(e.Restart())

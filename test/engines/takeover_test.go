@@ -155,6 +155,11 @@ func (s *takeoverSwarm) verifySocketMounts(docker, socket string) {
 	s.verify(docker)
 }
 
+// storedMembership returns the command that prints the addresses with which the engine starts.
+func (h *shellHost) storedMembership() string {
+	return "cat " + h.dir + "/data/swarm/docker-state.json"
+}
+
 // roundTrip takes the swarm over and hands it back, making changes in every phase.
 func (s *takeoverSwarm) roundTrip() {
 	h := s.first
@@ -187,8 +192,16 @@ func (s *takeoverSwarm) roundTrip() {
 	s.verify(viaSkep)
 	proxyTasks(viaSkep, 2)
 
+	for _, m := range s.managers {
+		m.until(m.storedMembership(), `"LocalAddr":"`+m.Addr+`"`)
+	}
+
 	leader := s.managers[len(s.managers)-1]
 	s.revert(leader)
+	s.first.run(s.first.storedMembership(), `"LocalAddr":"`+s.first.Addr+`"`) // as 'docker swarm init' stored it
+	for _, m := range s.managers[1:] {
+		m.run(m.storedMembership(), `"LocalAddr":""`)
+	}
 	h.deploy(viaDocker, "shop")
 	leader.deploy(viaDocker, "extra") // an older manager would drop fields that the leader has stored
 	h.run("docker stack ps -q -f _up-to-date=true -f desired-state=running extra", `\A`+extraTask+`\z`)

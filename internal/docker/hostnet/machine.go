@@ -57,6 +57,20 @@ func publicAddress(own []string) string {
 	return ""
 }
 
+// HasAddress reports whether an interface of the machine has the IP address. It returns true if it cannot read them,
+// so that no address counts as lost.
+func HasAddress(ip string) bool {
+	wanted := net.ParseIP(ip)
+	if wanted == nil {
+		return false
+	}
+	addrs, err := net.InterfaceAddrs()
+	return err != nil || slices.ContainsFunc(addrs, func(addr net.Addr) bool {
+		subnet, ok := addr.(*net.IPNet)
+		return ok && subnet.IP.Equal(wanted)
+	})
+}
+
 // SourceTowards returns the address from which the machine sends to a host, or "" if it has no route.
 func SourceTowards(host string) string {
 	conn, err := net.Dial("udp", net.JoinHostPort(host, "9")) // this sends nothing

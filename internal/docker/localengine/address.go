@@ -1,21 +1,13 @@
 package localengine
 
 import (
-	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"log/slog"
 	"net"
 	"net/netip"
-	"os"
 	"slices"
 	"strings"
-
-	"github.com/moby/moby/api/types/container"
-	"github.com/moby/moby/api/types/system"
-	"github.com/moby/moby/client"
 )
 
 // addressMismatchError reports an engine that joined with an address that no longer holds. An engine keeps its
@@ -24,6 +16,8 @@ type addressMismatchError struct {
 	reason string
 	// restartFirst means that swarmd has no better address to give it.
 	restartFirst bool
+	// sinceStart means that the engine has started again since the machine last had the address, as after a boot.
+	sinceStart bool
 }
 
 func (e addressMismatchError) Error() string { return e.reason }
@@ -45,12 +39,11 @@ func (e *Engine) Addresses(ctx context.Context) (addr, dataPath string, err erro
 // checkAddresses compares the addresses of the engine with those of the machine, of the operator's flags and of
 // the managers. managerAddr is where the engine would join.
 func (l *Link) checkAddresses(ctx context.Context, m Membership, managerAddr string) error {
-	if l.Node.LostAddress(m.addr) {
-		manager, _, _ := net.SplitHostPort(managerAddr)
-		hasNoRoute := net.ParseIP(manager).IsLoopback()
+	if lost := l.lostAddress(m); lost != "" {
 		return addressMismatchError{
-			reason:       fmt.Sprintf("the machine no longer has the address %s, which its Docker Engine joined with", m.addr),
-			restartFirst: l.Advertise == m.addr || manager == m.addr || hasNoRoute,
+			reason:       fmt.Sprintf("the machine no longer has the address %s, which its Docker Engine joined with", lost),
+			restartFirst: !l.hasBetterAddress(ctx, lost, managerAddr),
+			sinceStart:   l.startedWithoutAddress(m),
 		}
 	}
 	if l.Advertise != "" && !mayResolveTo(ctx, l.Advertise, m.addr) {
@@ -68,54 +61,36 @@ func (l *Link) checkAddresses(ctx context.Context, m Membership, managerAddr str
 	return nil
 }
 
-// readdress takes an engine with an outdated address out of the swarm, unless a container needs it. The next
-// check joins it again as the same node. It tries once for each reason, in case joining changes nothing.
-func (l *Link) readdress(ctx context.Context, mismatch addressMismatchError) error {
-	if mismatch.restartFirst || mismatch.reason == l.readdressedFor {
-		return nil
+// lostAddress returns an address of the engine that the machine no longer has, or "".
+func (l *Link) lostAddress(m Membership) string {
+	if l.Node.LostAddress(m.addr) {
+		return m.addr
 	}
-	if inUse, err := l.Engine.usesSwarm(ctx); err != nil || inUse {
-		return err
+	if local := m.stored.LocalAddr; local != "" && !l.Node.HasAddress(local) {
+		return local
 	}
-	m, err := l.Engine.Membership(ctx)
-	if err != nil || m.NodeID != l.Node.EngineID() {
-		return err
-	}
-	if err := m.certificates().save(); err != nil {
-		return err
-	}
-	l.Log.InfoContext(ctx, "the Docker Engine runs no task, and joins again with the current addresses", slog.String("reason", mismatch.reason))
-	if _, err := l.Engine.Docker(ctx).SwarmLeave(ctx, client.SwarmLeaveOptions{}); err != nil {
-		return err
-	}
-	l.readdressedFor = mismatch.reason
-	return nil
+	return ""
 }
 
-// usesSwarm reports whether a container would be harmed if the engine left its swarm. That stops a task, and takes
-// the swarm's networks from any other container for good.
-func (e *Engine) usesSwarm(ctx context.Context) (bool, error) {
-	containers, err := e.Containers(ctx)
-	if err != nil {
-		return false, err
+// hasBetterAddress reports whether the engine could join the manager at managerAddr without the lost address.
+func (l *Link) hasBetterAddress(ctx context.Context, lost, managerAddr string) bool {
+	manager, _, _ := net.SplitHostPort(managerAddr)
+	if manager == lost || l.DataPathAddr == lost {
+		return false
 	}
-	if slices.ContainsFunc(containers, func(c container.Summary) bool { return IsTask(c.Labels, c.Names...) }) {
-		return true, nil
+	if l.Advertise != "" && mayResolveTo(ctx, l.Advertise, lost) {
+		return false
 	}
-	ctx, cancel := context.WithTimeout(ctx, infoTimeout)
-	defer cancel()
-	networks, err := e.Docker(ctx).NetworkList(ctx, client.NetworkListOptions{Filters: client.Filters{}.Add("scope", "swarm")})
-	if err != nil {
-		return false, err
+	return net.ParseIP(l.Node.SourceTowards(manager)).IsGlobalUnicast()
+}
+
+// startedWithoutAddress is false if that is unknown, as just after an upgrade.
+func (l *Link) startedWithoutAddress(m Membership) bool {
+	addressed, current := l.Node.AddressedStart(), m.stored.writtenAt
+	if addressed.IsZero() || current.IsZero() {
+		return false
 	}
-	for _, c := range containers {
-		for _, n := range networks.Items {
-			if c.NetworkSettings != nil && c.NetworkSettings.Networks[n.Name] != nil {
-				return true, nil
-			}
-		}
-	}
-	return false, nil
+	return !current.Equal(addressed)
 }
 
 // mayResolveTo is false only if host is known not to be addr.
@@ -128,15 +103,4 @@ func mayResolveTo(ctx context.Context, host, addr string) bool {
 	// A machine often resolves its own name to loopback, which says nothing about what others get.
 	ips = slices.DeleteFunc(ips, netip.Addr.IsLoopback)
 	return len(ips) == 0 || slices.ContainsFunc(ips, func(ip netip.Addr) bool { return ip.Unmap() == want.Unmap() })
-}
-
-// dataPathAddr returns the address of the engine's overlay traffic, or "" if it is unknown. The
-// engine's API does not report it.
-func dataPathAddr(info system.Info) string {
-	var state struct{ DataPathAddr string }
-	data, err := os.ReadFile(membershipFile(info))
-	if err != nil || json.Unmarshal(data, &state) != nil {
-		return ""
-	}
-	return cmp.Or(state.DataPathAddr, info.Swarm.NodeAddr)
 }

@@ -6,18 +6,34 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 )
 
 // machineAt has moved from 192.0.2.9 to 192.0.2.1, where the only manager is.
-type machineAt struct{ Node }
+type machineAt struct {
+	Node
+	addressedStart *time.Time
+}
 
-func (machineAt) Managers() []string         { return []string{"192.0.2.1:4242"} }
-func (machineAt) LostAddress(ip string) bool { return ip == "192.0.2.9" }
+func (machineAt) Managers() []string          { return []string{"192.0.2.1:4242"} }
+func (machineAt) LostAddress(ip string) bool  { return ip == "192.0.2.9" }
+func (machineAt) HasAddress(ip string) bool   { return ip == "192.0.2.1" || ip == "10.0.0.1" }
+func (m machineAt) AddressedStart() time.Time { return *m.addressedStart }
+
+func (m machineAt) SetAddressedStart(at time.Time) error {
+	*m.addressedStart = at
+	return nil
+}
+
+func (machineAt) SourceTowards(host string) string {
+	return map[string]string{"192.0.2.1": "192.0.2.1", "192.0.2.9": "192.0.2.1", "127.0.0.1": "127.0.0.1"}[host]
+}
 
 func TestAddressMismatch(t *testing.T) {
 	t.Parallel()
 	joined := Membership{addr: "192.0.2.1", dataPathAddr: "2001:db8::1", managers: []string{"192.0.2.1:4242", "192.0.2.2:4242"}}
 	moved := Membership{addr: "192.0.2.9"}
+	translated := Membership{addr: "203.0.113.1", stored: storedMembership{LocalAddr: "192.0.2.9"}}
 	const current, gone = "192.0.2.1:4242", "no longer has the address 192.0.2.9"
 	for name, c := range map[string]struct {
 		link         Link
@@ -26,19 +42,22 @@ func TestAddressMismatch(t *testing.T) {
 		reason       string
 		restartFirst bool
 	}{
-		"no flags":                {Link{}, joined, current, "", false},
-		"same addresses":          {Link{Advertise: "192.0.2.1", DataPathAddr: "2001:db8:0::1"}, joined, current, "", false},
-		"name of loopback":        {Link{Advertise: "localhost"}, joined, current, "", false},
-		"unreadable data path":    {Link{DataPathAddr: "10.0.0.1"}, Membership{addr: "192.0.2.1"}, current, "", false},
-		"other address":           {Link{Advertise: "10.0.0.1"}, joined, current, "--advertise-addr", false},
-		"other data path":         {Link{DataPathAddr: "192.0.2.1"}, joined, current, "--data-path-addr", false},
-		"managers moved":          {Link{}, Membership{managers: []string{"192.0.2.9:4242"}}, current, "looks for the managers at 192.0.2.9:4242", false},
-		"machine moved":           {Link{}, moved, current, gone, false},
-		"swarmd has not noticed":  {Link{}, moved, "192.0.2.9:4242", gone, true},
-		"flag has the old one":    {Link{Advertise: "192.0.2.9"}, moved, current, gone, true},
-		"booted without a router": {Link{}, moved, "127.0.0.1:4242", gone, true},
+		"no flags":                   {Link{}, joined, current, "", false},
+		"same addresses":             {Link{Advertise: "192.0.2.1", DataPathAddr: "2001:db8:0::1"}, joined, current, "", false},
+		"name of loopback":           {Link{Advertise: "localhost"}, joined, current, "", false},
+		"unreadable data path":       {Link{DataPathAddr: "10.0.0.1"}, Membership{addr: "192.0.2.1"}, current, "", false},
+		"other address":              {Link{Advertise: "10.0.0.1"}, joined, current, "--advertise-addr", false},
+		"other data path":            {Link{DataPathAddr: "192.0.2.1"}, joined, current, "--data-path-addr", false},
+		"managers moved":             {Link{}, Membership{managers: []string{"192.0.2.9:4242"}}, current, "looks for the managers at 192.0.2.9:4242", false},
+		"machine moved":              {Link{}, moved, current, gone, false},
+		"swarmd has not noticed":     {Link{}, moved, "192.0.2.9:4242", gone, true},
+		"flag has the old one":       {Link{Advertise: "192.0.2.9"}, moved, current, gone, true},
+		"booted without a router":    {Link{}, moved, "127.0.0.1:4242", gone, true},
+		"no route to the manager":    {Link{}, moved, "203.0.113.1:4242", gone, true},
+		"moved behind NAT":           {Link{Advertise: "203.0.113.1"}, translated, current, gone, false},
+		"flag has the old data path": {Link{DataPathAddr: "192.0.2.9"}, translated, current, gone, true},
 	} {
-		c.link.Node = machineAt{}
+		c.link.Node = machineAt{addressedStart: new(time.Time)}
 		mismatch, found := errors.AsType[addressMismatchError](c.link.checkAddresses(t.Context(), c.engine, c.manager))
 		if found != (c.reason != "") || !strings.Contains(mismatch.reason, c.reason) || mismatch.restartFirst != c.restartFirst {
 			t.Errorf("%s: got %+v, want %q and restartFirst %v", name, mismatch, c.reason, c.restartFirst)

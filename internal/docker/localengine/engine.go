@@ -93,6 +93,9 @@ type Membership struct {
 	addr, dataPathAddr string
 	managers           []string // as HOST:PORT, sorted
 	authorization      []string // plugins
+	// file is the path of the membership file, and stored its content.
+	file   string
+	stored storedMembership
 }
 
 func (m Membership) certificates() certificates {
@@ -124,7 +127,9 @@ func (e *Engine) Membership(ctx context.Context) (Membership, error) {
 
 		authorization: all.Plugins.Authorization,
 	}
-	m.addr, m.dataPathAddr = info.NodeAddr, dataPathAddr(all)
+	m.file = membershipFile(all)
+	m.stored = readMembership(m.file)
+	m.addr, m.dataPathAddr = info.NodeAddr, m.stored.dataPathAddr(info.NodeAddr)
 	for _, peer := range info.RemoteManagers {
 		if challenge, ok := strings.CutPrefix(peer.NodeID, pair.ChallengePrefix); ok {
 			m.challenge = challenge

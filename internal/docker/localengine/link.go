@@ -42,6 +42,14 @@ type Node interface {
 	// LostAddress reports whether this machine had the IP address at an earlier call, even before a restart, and
 	// no longer has it. An address that it never had may be translated by a router.
 	LostAddress(ip string) bool
+	// HasAddress reports whether this machine has the IP address now.
+	HasAddress(ip string) bool
+	// SourceTowards returns the address from which this machine sends to a host, or "" if it has no route.
+	SourceTowards(host string) string
+	// AddressedStart returns the value last passed to SetAddressedStart, even after a restart. It is the last start of
+	// the engine after which the machine has had the engine's addresses.
+	AddressedStart() time.Time
+	SetAddressedStart(time.Time) error
 	// EngineID returns the node ID of the paired engine, or "".
 	EngineID() string
 	// JoinedDrained returns the value last passed to SetJoinedDrained, even after a restart.
@@ -69,6 +77,8 @@ type Link struct {
 	Loopback func() (state.OpenPorts, error)
 	// Network learns the engine's addresses, and has the firewalls of the other nodes admit them.
 	Network *hostnet.Keeper
+	// StopTasks stops the engine's tasks with their grace periods, so that the leader replaces them.
+	StopTasks func(context.Context) error
 	// Checked learns after each check whether the engine is paired and a leader has answered.
 	Checked func(healthy bool)
 	// Paused, if set, suspends the checks while it returns true.
@@ -77,13 +87,14 @@ type Link struct {
 	Wake <-chan struct{}
 	Log  *slog.Logger
 
-	port           gossipPort
-	plugins        pluginWarning
-	failingSince   time.Time
-	logged         string
-	imagesProblem  string
-	readdressedFor string  // see readdress
-	reported       *string // nil until the leader has accepted a report
+	port             gossipPort
+	plugins          pluginWarning
+	failingSince     time.Time
+	logged           string
+	imagesProblem    string
+	localAddrProblem string
+	readdressedFor   string  // see readdress
+	reported         *string // nil until the leader has accepted a report
 }
 
 // Run maintains the pairing until ctx is canceled.
@@ -113,6 +124,7 @@ func (l *Link) check(ctx context.Context) bool {
 		return false
 	}
 	l.serveImages(ctx)
+	untimed := ctx
 	ctx, cancel := context.WithTimeout(ctx, syncTimeout)
 	defer cancel()
 	conn, addr, err := l.Node.DialManager()
@@ -146,7 +158,7 @@ func (l *Link) check(ctx context.Context) bool {
 		l.reported = &problem
 	}
 	if mismatch {
-		if err := l.readdress(ctx, outdated); err != nil {
+		if err := l.readdress(untimed, outdated); err != nil {
 			l.Log.WarnContext(ctx, "failed to change the addresses of the Docker Engine; retrying", slog.Any("error", err))
 		}
 	}
@@ -207,6 +219,7 @@ func (l *Link) sync(ctx context.Context, conn *grpc.ClientConn, managerAddr stri
 	// An engine that cannot reach the managers gets no challenge, so its addresses are checked first.
 	var mismatch error
 	if isMember := status.Code(err) != codes.NotFound; isMember && m.NodeID == l.Node.EngineID() {
+		l.keepLocalAddr(ctx, m, status.Code(err) != codes.Unimplemented)
 		mismatch = l.checkAddresses(ctx, m, managerAddr)
 	}
 	if mismatch != nil {

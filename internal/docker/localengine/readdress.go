@@ -1,0 +1,143 @@
+package localengine
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"time"
+
+	"github.com/moby/moby/api/types/container"
+	"github.com/moby/moby/api/types/network"
+	"github.com/moby/moby/client"
+)
+
+// readdressTimeout includes the grace periods of the containers.
+const readdressTimeout = 15 * time.Minute
+
+// readdress takes an engine with an outdated address out of the swarm. The next check joins it again as the same node.
+// It tries once for each reason, in case joining changes nothing.
+//
+// It stops containers for that only if the engine has started without its address. Those have never been reachable from
+// other nodes, and the engine may get them before swarmd has a leader.
+func (l *Link) readdress(ctx context.Context, mismatch addressMismatchError) error {
+	if mismatch.restartFirst || mismatch.reason == l.readdressedFor {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, readdressTimeout)
+	defer cancel()
+	users, err := l.Engine.swarmUsers(ctx)
+	if err != nil {
+		return err
+	}
+	inUse := users.hasTasks || len(users.standalone) > 0
+	if inUse && !mismatch.sinceStart {
+		return nil
+	}
+	if restartable, err := l.Engine.haveRestartPolicies(ctx, users.standalone); err != nil || !restartable {
+		return err
+	}
+	m, err := l.Engine.Membership(ctx)
+	if err != nil || m.NodeID != l.Node.EngineID() {
+		return err
+	}
+	if err := m.certificates().save(); err != nil {
+		return err
+	}
+	l.Log.InfoContext(ctx, "the Docker Engine joins again with the current addresses", slog.String("reason", mismatch.reason))
+	if mismatch.sinceStart { // also without a task, because one may be about to start
+		if err := l.StopTasks(ctx); err != nil && users.hasTasks {
+			return fmt.Errorf("stop its tasks: %w", err)
+		}
+	}
+	if err := l.Engine.leaveWithout(ctx, users.standalone); err != nil {
+		return err
+	}
+	l.readdressedFor = mismatch.reason
+	return nil
+}
+
+// swarmUsers are the running containers that would be harmed if the engine left its swarm. That stops a task, and takes
+// the swarm's networks from any other container for good.
+type swarmUsers struct {
+	hasTasks bool
+	// standalone lists the other containers on the swarm's networks, and then those that share their network.
+	standalone []container.Summary
+}
+
+func (e *Engine) swarmUsers(ctx context.Context) (swarmUsers, error) {
+	containers, err := e.Containers(ctx)
+	if err != nil {
+		return swarmUsers{}, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, infoTimeout)
+	defer cancel()
+	networks, err := e.Docker(ctx).NetworkList(ctx, client.NetworkListOptions{Filters: client.Filters{}.Add("scope", "swarm")})
+	if err != nil {
+		return swarmUsers{}, err
+	}
+	var users swarmUsers
+	var attached, sharers []container.Summary
+	for _, c := range containers {
+		if IsTask(c.Labels, c.Names...) {
+			users.hasTasks = true
+		} else if isOnAny(c, networks.Items) {
+			attached = append(attached, c)
+		}
+	}
+	for _, c := range containers {
+		if slices.ContainsFunc(attached, func(owner container.Summary) bool { return sharesNetwork(c, owner) }) {
+			sharers = append(sharers, c)
+		}
+	}
+	users.standalone = slices.Concat(attached, sharers)
+	return users, nil
+}
+
+func isOnAny(c container.Summary, networks []network.Summary) bool {
+	if c.NetworkSettings == nil {
+		return false
+	}
+	return slices.ContainsFunc(networks, func(n network.Summary) bool { return c.NetworkSettings.Networks[n.Name] != nil })
+}
+
+func sharesNetwork(c, owner container.Summary) bool {
+	shared := container.NetworkMode(c.HostConfig.NetworkMode).ConnectedContainer()
+	return shared == owner.ID || shared == nameOf(owner)
+}
+
+// haveRestartPolicies reports whether each container is meant to outlast a restart of the engine.
+func (e *Engine) haveRestartPolicies(ctx context.Context, containers []container.Summary) (bool, error) {
+	for _, c := range containers {
+		r, err := e.Docker(ctx).ContainerInspect(ctx, c.ID, client.ContainerInspectOptions{})
+		if err != nil {
+			return false, err
+		}
+		if config := r.Container.HostConfig; config == nil || config.RestartPolicy.IsNone() {
+			return false, nil
+		}
+	}
+	return true, nil
+}
+
+// leaveWithout stops some containers, so that they keep their networks, and takes the engine out of its swarm. It then
+// starts them, which fails if the engine has left. They are stranded as after a boot without a leader, and [Overlays]
+// starts them once the engine has joined again.
+func (e *Engine) leaveWithout(ctx context.Context, containers []container.Summary) error {
+	docker := e.Docker(ctx)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), attemptTimeout) // an interruption would leave them stopped
+	defer cancel()
+	var err error
+	for _, c := range slices.Backward(containers) {
+		_, stopErr := docker.ContainerStop(ctx, c.ID, client.ContainerStopOptions{})
+		err = errors.Join(err, stopErr)
+	}
+	if err == nil {
+		_, err = docker.SwarmLeave(ctx, client.SwarmLeaveOptions{})
+	}
+	for _, c := range containers {
+		_, _ = docker.ContainerStart(ctx, c.ID, client.ContainerStartOptions{})
+	}
+	return err
+}
