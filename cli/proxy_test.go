@@ -48,7 +48,7 @@ func TestSiteWithHTTP2GetsNoRetry(t *testing.T) {
 		}
 		for _, c := range []struct{ scheme, middlewares string }{{"http", "next-replica@file"}, {"h2c", ""}, {"https", ""}} {
 			label := "traefik.http.services.site.loadBalancer.server.scheme=" + c.scheme
-			s.write("stack.yml", "services: {web: {image: a, x-skep: {site: a.test, port: 80}, labels: ["+label+"]}}")
+			s.write("stack.yml", "services: {web: {image: a, x-skep: {site: a.test, port: 80}, deploy: {labels: ["+label+"]}}}")
 			if r := s.stack("deploy", "--compose"); r.status != ExitOK {
 				s.t.Fatalf("%v: got %+v", c, r)
 			}
