@@ -47,7 +47,7 @@ func dataText(source string) string {
 }
 
 // bridgeNotes refuses a task whose node has a bridge network with the name of one of the task's networks. Compose
-// leaves such a bridge until "down", and the engine would take it for the overlay.
+// leaves such a bridge until "down", and Docker 29 takes it for the overlay.
 func (s *simulation) bridgeNotes(svc *api.Service) (notes []volumeNote) {
 	for _, t := range s.wantedTasks(svc) {
 		n, _ := s.Before.Nodes.Get(t.GetNodeId())
@@ -61,12 +61,26 @@ func (s *simulation) bridgeNotes(svc *api.Service) (notes []volumeNote) {
 			if !isOverlay || !slices.Contains(s.index().Inventory(n.GetId()).GetReport().GetBridgeNetworks(), name) {
 				continue
 			}
+			if s.runsOnNetwork(n, a.GetNetwork()) { // an engine as old as 20.10 tells the two apart
+				continue
+			}
 			notes = append(notes, volumeNote{fmt.Sprintf("it cannot join network %s on %s, which has a bridge network of that name; "+
 				"run 'docker compose -p %s down' there first, without --volumes, or 'docker network rm %s' if Compose has not created it",
 				name, state.NodeName(n), claims.StackOf(svc), escape.Argument(name)), true})
 		}
 	}
 	return notes
+}
+
+// runsOnNetwork reports whether a task runs on n with a network already.
+func (s *simulation) runsOnNetwork(n *api.Node, network *api.Network) bool {
+	isSame := func(a *api.NetworkAttachment) bool { return a.GetNetwork().GetId() == network.GetId() }
+	for t := range s.Before.TasksOn(n.GetId()) {
+		if t.GetStatus().GetState() == api.TaskState_RUNNING && slices.ContainsFunc(t.GetNetworks(), isSame) {
+			return true
+		}
+	}
+	return false
 }
 
 // wantedTasks returns the tasks that svc has after the deployment, oldest first. It leaves out those that had ended before.

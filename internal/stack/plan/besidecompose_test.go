@@ -65,4 +65,11 @@ func TestPlanBesideTheBridgeOfAComposeProject(t *testing.T) {
 	if problems := f.MustPlan(parts...).Problems; len(problems) > 0 {
 		t.Errorf("got %v", problems)
 	}
+
+	f.MustApply(parts...)
+	answerPlansWith(f, &skep.VolumeReport{BridgeNetworks: []string{"app_default"}})
+	web.Task.GetContainer().Image = "web:2"
+	if problems := f.MustPlan(parts...).Problems; len(problems) > 0 {
+		t.Errorf("got %v, although the engine runs a task beside the bridge", problems)
+	}
 }
