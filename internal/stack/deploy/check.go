@@ -17,7 +17,7 @@ type checkMode uint8
 const (
 	checkOff        checkMode = iota // a service is unfinished, so no site is requested and their limits pause
 	checkAhead                       // the unfinished services only linger: a site can pass, but not fail
-	checkDuringStop                  // an old task stops slowly: a site that has worked can fail unless it may need a service, but not pass
+	checkDuringStop                  // an old task stops slowly: a site can fail, as stopping.go decides, but not pass
 	checkDue                         // the run is done with its services: a site can pass or fail
 )
 

@@ -14,7 +14,7 @@ type guestDebt uint8
 
 const (
 	nothingOwed     guestDebt = iota
-	owed                      // a deploy has waited for the guest, and none has succeeded for the owner since
+	recoveryOwed              // a deploy has waited for the guest, and none has succeeded for the owner since
 	restartCutShort           // the same, and that was the latest change of the owner, which has not run to its end
 )
 
@@ -81,7 +81,7 @@ func debtTo(guest *api.Service, ownerName string, earlier []*skep.StackDeploy) g
 		if latest && owner.Changed && cutShort {
 			return restartCutShort
 		}
-		return owed
+		return recoveryOwed
 	}
 	return nothingOwed
 }
