@@ -113,9 +113,13 @@ func (a *app) readStack(c *cobra.Command, args []string, f loadFlags) (*compose.
 	}
 	options := f.options(args)
 	options.Stdin, options.Swarm = a.In, swarm
+	networks := &swarmNetworks{ctx: c.Context(), conn: a.conn}
+	if !f.offline {
+		options.Networks = networks
+	}
 	stack, err := compose.Load(c.Context(), options)
-	if unreachable != nil {
-		return nil, unreachable
+	if err := cmp.Or(unreachable, networks.err); err != nil {
+		return nil, err
 	}
 	return stack, err
 }

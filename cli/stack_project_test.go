@@ -215,10 +215,10 @@ configs: {outside: {external: true}}
 `).expect(t, ExitOK)
 
 	const pinned = "services:\n  db: {image: db, networks: {default: {ipv4_address: 10.0.0.2}}}\n"
-	const refusal = "a swarm chooses the addresses of its tasks"
+	const kept = "ipv4_address: 10.0.0.2"
 	s.write("hosts", "10.0.0.2 db")
 	config(pinned+"  web: {image: web, dns: 10.0.0.20}", "--compose").expect(t, ExitOK, "ipv4_address: ignored")
-	config(pinned+`  web: {image: web, environment: [DB=10.0.0.2:5432]}`, "--compose").expect(t, ExitError, refusal)
-	config(pinned+"  web: {image: web, volumes: [./hosts:/hosts]}", "--compose").expect(t, ExitError, refusal)
-	config(pinned+"networks: {default: {external: true, name: lan}}", "--compose").expect(t, ExitError, refusal)
+	config(pinned+`  web: {image: web, environment: [DB=10.0.0.2:5432]}`, "--compose").expect(t, ExitOK, kept)
+	config(pinned+"  web: {image: web, volumes: [./hosts:/hosts]}", "--compose").expect(t, ExitOK, kept)
+	config(pinned+"networks: {default: {external: true, name: lan}}", "--compose").expect(t, ExitOK, kept)
 }

@@ -23,7 +23,8 @@ func newStackRemoveCommand(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use: "rm STACK…", Aliases: []string{"remove", "down"}, Short: "Remove one or more stacks", Args: stackArguments(-1),
 		Long: `Remove the services of a stack, wait until their tasks are gone, and then remove its
-secrets, configs, networks and history. Volumes and external objects stay.`,
+secrets, configs, networks and history. Volumes and external objects stay, and so does a
+local network that is in use or that Skep has not created.`,
 	}
 	waiting.registerDetach(c.Flags())
 	waiting.registerTimeout(c.Flags())
@@ -62,7 +63,7 @@ type stackRemoval struct {
 func (r *stackRemoval) run(ctx context.Context) error {
 	for _, remove := range []func(context.Context) error{
 		r.endDeploys, r.removeServices, r.awaitTasks, r.removeSecrets, r.removeConfigs, r.removeNetworks, r.removeHistory,
-		r.awaitLoopbackPorts,
+		r.removeLocalNetworks, r.awaitLoopbackPorts,
 	} {
 		if err := remove(ctx); err != nil {
 			return err

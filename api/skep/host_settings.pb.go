@@ -78,7 +78,7 @@ func (x NodeHostReply_Client) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use NodeHostReply_Client.Descriptor instead.
 func (NodeHostReply_Client) EnumDescriptor() ([]byte, []int) {
-	return file_api_skep_host_settings_proto_rawDescGZIP(), []int{7, 0}
+	return file_api_skep_host_settings_proto_rawDescGZIP(), []int{8, 0}
 }
 
 // NodeHostRequest asks a paired swarmd for one step in the life of the tasks with host settings. Each can be repeated.
@@ -90,6 +90,7 @@ type NodeHostRequest struct {
 	//	*NodeHostRequest_Exchange
 	//	*NodeHostRequest_Start
 	//	*NodeHostRequest_Cleanup
+	//	*NodeHostRequest_RemoveNetworks
 	Step          isNodeHostRequest_Step `protobuf_oneof:"step"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -168,6 +169,15 @@ func (x *NodeHostRequest) GetCleanup() *HostCleanup {
 	return nil
 }
 
+func (x *NodeHostRequest) GetRemoveNetworks() *NetworkRemoval {
+	if x != nil {
+		if x, ok := x.Step.(*NodeHostRequest_RemoveNetworks); ok {
+			return x.RemoveNetworks
+		}
+	}
+	return nil
+}
+
 type isNodeHostRequest_Step interface {
 	isNodeHostRequest_Step()
 }
@@ -188,6 +198,10 @@ type NodeHostRequest_Cleanup struct {
 	Cleanup *HostCleanup `protobuf:"bytes,4,opt,name=cleanup,proto3,oneof"`
 }
 
+type NodeHostRequest_RemoveNetworks struct {
+	RemoveNetworks *NetworkRemoval `protobuf:"bytes,10,opt,name=remove_networks,json=removeNetworks,proto3,oneof"`
+}
+
 func (*NodeHostRequest_Survey) isNodeHostRequest_Step() {}
 
 func (*NodeHostRequest_Exchange) isNodeHostRequest_Step() {}
@@ -196,11 +210,15 @@ func (*NodeHostRequest_Start) isNodeHostRequest_Step() {}
 
 func (*NodeHostRequest_Cleanup) isNodeHostRequest_Step() {}
 
+func (*NodeHostRequest_RemoveNetworks) isNodeHostRequest_Step() {}
+
 // HostSurvey asks which needs a machine meets now.
 type HostSurvey struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Such as "device /dev/fuse".
-	Needs         []string `protobuf:"bytes,1,rep,name=needs,proto3" json:"needs,omitempty"`
+	Needs []string `protobuf:"bytes,1,rep,name=needs,proto3" json:"needs,omitempty"`
+	// The names of the local networks to describe.
+	Networks      []string `protobuf:"bytes,2,rep,name=networks,proto3" json:"networks,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -242,6 +260,67 @@ func (x *HostSurvey) GetNeeds() []string {
 	return nil
 }
 
+func (x *HostSurvey) GetNetworks() []string {
+	if x != nil {
+		return x.Networks
+	}
+	return nil
+}
+
+// NetworkRemoval removes the unused local networks that swarmd has created for a stack.
+type NetworkRemoval struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Stack string                 `protobuf:"bytes,1,opt,name=stack,proto3" json:"stack,omitempty"`
+	// These networks stay, even if no container is on them.
+	UsedByServices []string `protobuf:"bytes,2,rep,name=used_by_services,json=usedByServices,proto3" json:"used_by_services,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
+}
+
+func (x *NetworkRemoval) Reset() {
+	*x = NetworkRemoval{}
+	mi := &file_api_skep_host_settings_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *NetworkRemoval) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*NetworkRemoval) ProtoMessage() {}
+
+func (x *NetworkRemoval) ProtoReflect() protoreflect.Message {
+	mi := &file_api_skep_host_settings_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use NetworkRemoval.ProtoReflect.Descriptor instead.
+func (*NetworkRemoval) Descriptor() ([]byte, []int) {
+	return file_api_skep_host_settings_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *NetworkRemoval) GetStack() string {
+	if x != nil {
+		return x.Stack
+	}
+	return ""
+}
+
+func (x *NetworkRemoval) GetUsedByServices() []string {
+	if x != nil {
+		return x.UsedByServices
+	}
+	return nil
+}
+
 // ContainerExchange replaces the placeholder that the engine has created for a task with a container that has its settings.
 type ContainerExchange struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -260,7 +339,7 @@ type ContainerExchange struct {
 
 func (x *ContainerExchange) Reset() {
 	*x = ContainerExchange{}
-	mi := &file_api_skep_host_settings_proto_msgTypes[2]
+	mi := &file_api_skep_host_settings_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -272,7 +351,7 @@ func (x *ContainerExchange) String() string {
 func (*ContainerExchange) ProtoMessage() {}
 
 func (x *ContainerExchange) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_host_settings_proto_msgTypes[2]
+	mi := &file_api_skep_host_settings_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -285,7 +364,7 @@ func (x *ContainerExchange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ContainerExchange.ProtoReflect.Descriptor instead.
 func (*ContainerExchange) Descriptor() ([]byte, []int) {
-	return file_api_skep_host_settings_proto_rawDescGZIP(), []int{2}
+	return file_api_skep_host_settings_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *ContainerExchange) GetName() string {
@@ -346,7 +425,7 @@ type ContainerEndpoint struct {
 
 func (x *ContainerEndpoint) Reset() {
 	*x = ContainerEndpoint{}
-	mi := &file_api_skep_host_settings_proto_msgTypes[3]
+	mi := &file_api_skep_host_settings_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -358,7 +437,7 @@ func (x *ContainerEndpoint) String() string {
 func (*ContainerEndpoint) ProtoMessage() {}
 
 func (x *ContainerEndpoint) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_host_settings_proto_msgTypes[3]
+	mi := &file_api_skep_host_settings_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -371,7 +450,7 @@ func (x *ContainerEndpoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ContainerEndpoint.ProtoReflect.Descriptor instead.
 func (*ContainerEndpoint) Descriptor() ([]byte, []int) {
-	return file_api_skep_host_settings_proto_rawDescGZIP(), []int{3}
+	return file_api_skep_host_settings_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *ContainerEndpoint) GetNetworkId() string {
@@ -431,7 +510,7 @@ type ContainerFile struct {
 
 func (x *ContainerFile) Reset() {
 	*x = ContainerFile{}
-	mi := &file_api_skep_host_settings_proto_msgTypes[4]
+	mi := &file_api_skep_host_settings_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -443,7 +522,7 @@ func (x *ContainerFile) String() string {
 func (*ContainerFile) ProtoMessage() {}
 
 func (x *ContainerFile) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_host_settings_proto_msgTypes[4]
+	mi := &file_api_skep_host_settings_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -456,7 +535,7 @@ func (x *ContainerFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ContainerFile.ProtoReflect.Descriptor instead.
 func (*ContainerFile) Descriptor() ([]byte, []int) {
-	return file_api_skep_host_settings_proto_rawDescGZIP(), []int{4}
+	return file_api_skep_host_settings_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *ContainerFile) GetTarget() string {
@@ -508,7 +587,7 @@ type ClientStart struct {
 
 func (x *ClientStart) Reset() {
 	*x = ClientStart{}
-	mi := &file_api_skep_host_settings_proto_msgTypes[5]
+	mi := &file_api_skep_host_settings_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -520,7 +599,7 @@ func (x *ClientStart) String() string {
 func (*ClientStart) ProtoMessage() {}
 
 func (x *ClientStart) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_host_settings_proto_msgTypes[5]
+	mi := &file_api_skep_host_settings_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -533,7 +612,7 @@ func (x *ClientStart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClientStart.ProtoReflect.Descriptor instead.
 func (*ClientStart) Descriptor() ([]byte, []int) {
-	return file_api_skep_host_settings_proto_rawDescGZIP(), []int{5}
+	return file_api_skep_host_settings_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *ClientStart) GetName() string {
@@ -569,7 +648,7 @@ type HostCleanup struct {
 
 func (x *HostCleanup) Reset() {
 	*x = HostCleanup{}
-	mi := &file_api_skep_host_settings_proto_msgTypes[6]
+	mi := &file_api_skep_host_settings_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -581,7 +660,7 @@ func (x *HostCleanup) String() string {
 func (*HostCleanup) ProtoMessage() {}
 
 func (x *HostCleanup) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_host_settings_proto_msgTypes[6]
+	mi := &file_api_skep_host_settings_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -594,7 +673,7 @@ func (x *HostCleanup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HostCleanup.ProtoReflect.Descriptor instead.
 func (*HostCleanup) Descriptor() ([]byte, []int) {
-	return file_api_skep_host_settings_proto_rawDescGZIP(), []int{6}
+	return file_api_skep_host_settings_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *HostCleanup) GetLive() []string {
@@ -621,14 +700,17 @@ type NodeHostReply struct {
 	ContainerId string               `protobuf:"bytes,3,opt,name=container_id,json=containerId,proto3" json:"container_id,omitempty"`
 	ExitCode    int32                `protobuf:"varint,4,opt,name=exit_code,json=exitCode,proto3" json:"exit_code,omitempty"`
 	// For an exchange or a start: why the engine has refused it. A repeat would not help.
-	Refusal       string `protobuf:"bytes,5,opt,name=refusal,proto3" json:"refusal,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Refusal string `protobuf:"bytes,5,opt,name=refusal,proto3" json:"refusal,omitempty"`
+	// For a survey: the requested networks that exist. For a removal: those that stay.
+	Networks        []*LocalNetwork `protobuf:"bytes,10,rep,name=networks,proto3" json:"networks,omitempty"`
+	RemovedNetworks []*LocalNetwork `protobuf:"bytes,11,rep,name=removed_networks,json=removedNetworks,proto3" json:"removed_networks,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *NodeHostReply) Reset() {
 	*x = NodeHostReply{}
-	mi := &file_api_skep_host_settings_proto_msgTypes[7]
+	mi := &file_api_skep_host_settings_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -640,7 +722,7 @@ func (x *NodeHostReply) String() string {
 func (*NodeHostReply) ProtoMessage() {}
 
 func (x *NodeHostReply) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_host_settings_proto_msgTypes[7]
+	mi := &file_api_skep_host_settings_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -653,7 +735,7 @@ func (x *NodeHostReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeHostReply.ProtoReflect.Descriptor instead.
 func (*NodeHostReply) Descriptor() ([]byte, []int) {
-	return file_api_skep_host_settings_proto_rawDescGZIP(), []int{7}
+	return file_api_skep_host_settings_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *NodeHostReply) GetLacking() []string {
@@ -691,19 +773,35 @@ func (x *NodeHostReply) GetRefusal() string {
 	return ""
 }
 
+func (x *NodeHostReply) GetNetworks() []*LocalNetwork {
+	if x != nil {
+		return x.Networks
+	}
+	return nil
+}
+
+func (x *NodeHostReply) GetRemovedNetworks() []*LocalNetwork {
+	if x != nil {
+		return x.RemovedNetworks
+	}
+	return nil
+}
+
 // NodeNeeds is the result of a HostSurvey of one node.
 type NodeNeeds struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	NodeId        string                 `protobuf:"bytes,1,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
-	Met           []string               `protobuf:"bytes,2,rep,name=met,proto3" json:"met,omitempty"`
-	Lacking       []string               `protobuf:"bytes,3,rep,name=lacking,proto3" json:"lacking,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	NodeId  string                 `protobuf:"bytes,1,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
+	Met     []string               `protobuf:"bytes,2,rep,name=met,proto3" json:"met,omitempty"`
+	Lacking []string               `protobuf:"bytes,3,rep,name=lacking,proto3" json:"lacking,omitempty"`
+	// The service's local networks on which the node has containers that are no tasks.
+	OccupiedNetworks []string `protobuf:"bytes,4,rep,name=occupied_networks,json=occupiedNetworks,proto3" json:"occupied_networks,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *NodeNeeds) Reset() {
 	*x = NodeNeeds{}
-	mi := &file_api_skep_host_settings_proto_msgTypes[8]
+	mi := &file_api_skep_host_settings_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -715,7 +813,7 @@ func (x *NodeNeeds) String() string {
 func (*NodeNeeds) ProtoMessage() {}
 
 func (x *NodeNeeds) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_host_settings_proto_msgTypes[8]
+	mi := &file_api_skep_host_settings_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -728,7 +826,7 @@ func (x *NodeNeeds) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeNeeds.ProtoReflect.Descriptor instead.
 func (*NodeNeeds) Descriptor() ([]byte, []int) {
-	return file_api_skep_host_settings_proto_rawDescGZIP(), []int{8}
+	return file_api_skep_host_settings_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *NodeNeeds) GetNodeId() string {
@@ -752,20 +850,33 @@ func (x *NodeNeeds) GetLacking() []string {
 	return nil
 }
 
+func (x *NodeNeeds) GetOccupiedNetworks() []string {
+	if x != nil {
+		return x.OccupiedNetworks
+	}
+	return nil
+}
+
 var File_api_skep_host_settings_proto protoreflect.FileDescriptor
 
 const file_api_skep_host_settings_proto_rawDesc = "" +
 	"\n" +
-	"\x1capi/skep/host_settings.proto\x12\askep.v1\"\xe2\x01\n" +
+	"\x1capi/skep/host_settings.proto\x12\askep.v1\x1a\x1dapi/skep/local_networks.proto\"\xa6\x02\n" +
 	"\x0fNodeHostRequest\x12-\n" +
 	"\x06survey\x18\x01 \x01(\v2\x13.skep.v1.HostSurveyH\x00R\x06survey\x128\n" +
 	"\bexchange\x18\x02 \x01(\v2\x1a.skep.v1.ContainerExchangeH\x00R\bexchange\x12,\n" +
 	"\x05start\x18\x03 \x01(\v2\x14.skep.v1.ClientStartH\x00R\x05start\x120\n" +
-	"\acleanup\x18\x04 \x01(\v2\x14.skep.v1.HostCleanupH\x00R\acleanupB\x06\n" +
-	"\x04step\"\"\n" +
+	"\acleanup\x18\x04 \x01(\v2\x14.skep.v1.HostCleanupH\x00R\acleanup\x12B\n" +
+	"\x0fremove_networks\x18\n" +
+	" \x01(\v2\x17.skep.v1.NetworkRemovalH\x00R\x0eremoveNetworksB\x06\n" +
+	"\x04step\">\n" +
 	"\n" +
 	"HostSurvey\x12\x14\n" +
-	"\x05needs\x18\x01 \x03(\tR\x05needs\"\xe3\x01\n" +
+	"\x05needs\x18\x01 \x03(\tR\x05needs\x12\x1a\n" +
+	"\bnetworks\x18\x02 \x03(\tR\bnetworks\"P\n" +
+	"\x0eNetworkRemoval\x12\x14\n" +
+	"\x05stack\x18\x01 \x01(\tR\x05stack\x12(\n" +
+	"\x10used_by_services\x18\x02 \x03(\tR\x0eusedByServices\"\xe3\x01\n" +
 	"\x11ContainerExchange\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x17\n" +
 	"\atask_id\x18\x02 \x01(\tR\x06taskId\x12\x1a\n" +
@@ -798,24 +909,28 @@ const file_api_skep_host_settings_proto_rawDesc = "" +
 	"\rafter_healthy\x18\x03 \x01(\bR\fafterHealthy\"7\n" +
 	"\vHostCleanup\x12\x12\n" +
 	"\x04live\x18\x01 \x03(\tR\x04live\x12\x14\n" +
-	"\x05ended\x18\x02 \x03(\tR\x05ended\"\x87\x02\n" +
+	"\x05ended\x18\x02 \x03(\tR\x05ended\"\xfc\x02\n" +
 	"\rNodeHostReply\x12\x18\n" +
 	"\alacking\x18\x01 \x03(\tR\alacking\x125\n" +
 	"\x06client\x18\x02 \x01(\x0e2\x1d.skep.v1.NodeHostReply.ClientR\x06client\x12!\n" +
 	"\fcontainer_id\x18\x03 \x01(\tR\vcontainerId\x12\x1b\n" +
 	"\texit_code\x18\x04 \x01(\x05R\bexitCode\x12\x18\n" +
-	"\arefusal\x18\x05 \x01(\tR\arefusal\"K\n" +
+	"\arefusal\x18\x05 \x01(\tR\arefusal\x121\n" +
+	"\bnetworks\x18\n" +
+	" \x03(\v2\x15.skep.v1.LocalNetworkR\bnetworks\x12@\n" +
+	"\x10removed_networks\x18\v \x03(\v2\x15.skep.v1.LocalNetworkR\x0fremovedNetworks\"K\n" +
 	"\x06Client\x12\v\n" +
 	"\aWAITING\x10\x00\x12\f\n" +
 	"\bSTARTING\x10\x01\x12\v\n" +
 	"\aSTARTED\x10\x02\x12\n" +
 	"\n" +
 	"\x06EXITED\x10\x03\x12\r\n" +
-	"\tUNHEALTHY\x10\x04\"P\n" +
+	"\tUNHEALTHY\x10\x04\"}\n" +
 	"\tNodeNeeds\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x10\n" +
 	"\x03met\x18\x02 \x03(\tR\x03met\x12\x18\n" +
-	"\alacking\x18\x03 \x03(\tR\alackingB\x14Z\x12skep/api/skep;skepb\x06proto3"
+	"\alacking\x18\x03 \x03(\tR\alacking\x12+\n" +
+	"\x11occupied_networks\x18\x04 \x03(\tR\x10occupiedNetworksB\x14Z\x12skep/api/skep;skepb\x06proto3"
 
 var (
 	file_api_skep_host_settings_proto_rawDescOnce sync.Once
@@ -830,34 +945,39 @@ func file_api_skep_host_settings_proto_rawDescGZIP() []byte {
 }
 
 var file_api_skep_host_settings_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_api_skep_host_settings_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
+var file_api_skep_host_settings_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
 var file_api_skep_host_settings_proto_goTypes = []any{
 	(NodeHostReply_Client)(0), // 0: skep.v1.NodeHostReply.Client
 	(*NodeHostRequest)(nil),   // 1: skep.v1.NodeHostRequest
 	(*HostSurvey)(nil),        // 2: skep.v1.HostSurvey
-	(*ContainerExchange)(nil), // 3: skep.v1.ContainerExchange
-	(*ContainerEndpoint)(nil), // 4: skep.v1.ContainerEndpoint
-	(*ContainerFile)(nil),     // 5: skep.v1.ContainerFile
-	(*ClientStart)(nil),       // 6: skep.v1.ClientStart
-	(*HostCleanup)(nil),       // 7: skep.v1.HostCleanup
-	(*NodeHostReply)(nil),     // 8: skep.v1.NodeHostReply
-	(*NodeNeeds)(nil),         // 9: skep.v1.NodeNeeds
-	nil,                       // 10: skep.v1.ContainerEndpoint.DriverOptionsEntry
+	(*NetworkRemoval)(nil),    // 3: skep.v1.NetworkRemoval
+	(*ContainerExchange)(nil), // 4: skep.v1.ContainerExchange
+	(*ContainerEndpoint)(nil), // 5: skep.v1.ContainerEndpoint
+	(*ContainerFile)(nil),     // 6: skep.v1.ContainerFile
+	(*ClientStart)(nil),       // 7: skep.v1.ClientStart
+	(*HostCleanup)(nil),       // 8: skep.v1.HostCleanup
+	(*NodeHostReply)(nil),     // 9: skep.v1.NodeHostReply
+	(*NodeNeeds)(nil),         // 10: skep.v1.NodeNeeds
+	nil,                       // 11: skep.v1.ContainerEndpoint.DriverOptionsEntry
+	(*LocalNetwork)(nil),      // 12: skep.v1.LocalNetwork
 }
 var file_api_skep_host_settings_proto_depIdxs = []int32{
 	2,  // 0: skep.v1.NodeHostRequest.survey:type_name -> skep.v1.HostSurvey
-	3,  // 1: skep.v1.NodeHostRequest.exchange:type_name -> skep.v1.ContainerExchange
-	6,  // 2: skep.v1.NodeHostRequest.start:type_name -> skep.v1.ClientStart
-	7,  // 3: skep.v1.NodeHostRequest.cleanup:type_name -> skep.v1.HostCleanup
-	4,  // 4: skep.v1.ContainerExchange.endpoints:type_name -> skep.v1.ContainerEndpoint
-	5,  // 5: skep.v1.ContainerExchange.files:type_name -> skep.v1.ContainerFile
-	10, // 6: skep.v1.ContainerEndpoint.driver_options:type_name -> skep.v1.ContainerEndpoint.DriverOptionsEntry
-	0,  // 7: skep.v1.NodeHostReply.client:type_name -> skep.v1.NodeHostReply.Client
-	8,  // [8:8] is the sub-list for method output_type
-	8,  // [8:8] is the sub-list for method input_type
-	8,  // [8:8] is the sub-list for extension type_name
-	8,  // [8:8] is the sub-list for extension extendee
-	0,  // [0:8] is the sub-list for field type_name
+	4,  // 1: skep.v1.NodeHostRequest.exchange:type_name -> skep.v1.ContainerExchange
+	7,  // 2: skep.v1.NodeHostRequest.start:type_name -> skep.v1.ClientStart
+	8,  // 3: skep.v1.NodeHostRequest.cleanup:type_name -> skep.v1.HostCleanup
+	3,  // 4: skep.v1.NodeHostRequest.remove_networks:type_name -> skep.v1.NetworkRemoval
+	5,  // 5: skep.v1.ContainerExchange.endpoints:type_name -> skep.v1.ContainerEndpoint
+	6,  // 6: skep.v1.ContainerExchange.files:type_name -> skep.v1.ContainerFile
+	11, // 7: skep.v1.ContainerEndpoint.driver_options:type_name -> skep.v1.ContainerEndpoint.DriverOptionsEntry
+	0,  // 8: skep.v1.NodeHostReply.client:type_name -> skep.v1.NodeHostReply.Client
+	12, // 9: skep.v1.NodeHostReply.networks:type_name -> skep.v1.LocalNetwork
+	12, // 10: skep.v1.NodeHostReply.removed_networks:type_name -> skep.v1.LocalNetwork
+	11, // [11:11] is the sub-list for method output_type
+	11, // [11:11] is the sub-list for method input_type
+	11, // [11:11] is the sub-list for extension type_name
+	11, // [11:11] is the sub-list for extension extendee
+	0,  // [0:11] is the sub-list for field type_name
 }
 
 func init() { file_api_skep_host_settings_proto_init() }
@@ -865,11 +985,13 @@ func file_api_skep_host_settings_proto_init() {
 	if File_api_skep_host_settings_proto != nil {
 		return
 	}
+	file_api_skep_local_networks_proto_init()
 	file_api_skep_host_settings_proto_msgTypes[0].OneofWrappers = []any{
 		(*NodeHostRequest_Survey)(nil),
 		(*NodeHostRequest_Exchange)(nil),
 		(*NodeHostRequest_Start)(nil),
 		(*NodeHostRequest_Cleanup)(nil),
+		(*NodeHostRequest_RemoveNetworks)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -877,7 +999,7 @@ func file_api_skep_host_settings_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_api_skep_host_settings_proto_rawDesc), len(file_api_skep_host_settings_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   10,
+			NumMessages:   11,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -204,6 +204,15 @@ func hostSettingsServices(s *store.Snapshot) []string {
 	return found
 }
 
+func usesLocalNetworks(s *store.Snapshot) bool {
+	for service := range s.Services.All() {
+		if len(state.LocalNetworksOf(service.GetSpec().GetTask())) > 0 {
+			return true
+		}
+	}
+	return false
+}
+
 func nodesWithoutEngine(s *store.Snapshot) []string {
 	var found []string
 	for n := range s.Nodes.All() {

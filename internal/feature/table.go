@@ -572,7 +572,18 @@ func membership() []Feature {
 		Capability: "host-settings",
 		Trial:      RefusedInTrial, Revert: BlocksRevert, Older: NeedsCapability,
 	}, {
-		Name:   "the start of a task with host settings", // these exist only for a service of the previous row
+		Name: "local networks", Plural: true,
+		OpenRPCs: []RPC{
+			{skep.LocalNetworks_ListLocalNetworks_FullMethodName, Leader, access.Admins, Routine},
+			{skep.LocalNetworks_RemoveLocalNetworks_FullMethodName, Leader, access.Admins, Recorded},
+		},
+		Requested:  func(r proto.Message) bool { return len(state.LocalNetworksOf(serviceSpecOf(r).GetTask())) > 0 },
+		InUse:      usesLocalNetworks,
+		Because:    "Docker managers cannot start such a service",
+		Capability: "local-networks",
+		Trial:      RefusedInTrial, Revert: IgnoredByDocker, Older: NeedsCapability, // the previous row blocks a revert
+	}, {
+		Name:   "the start of a task with host settings", // these exist only for a service with them
 		Labels: []string{state.HostAppliedLabel, state.NetworkOwnerLabel, state.AttachedForLabel},
 		Trial:  AllowedInTrial, Revert: IgnoredByDocker, Older: SafeWithOlder,
 	}, {

@@ -33,6 +33,14 @@ func (s *Server) History() skep.StackHistoryServer {
 	return &history.Server{Store: s.Planner.Store, Now: s.Planner.Now, ForgetDeploys: s.Leader.Forget}
 }
 
+// LocalNetworks returns the LocalNetworks service. It needs Ask, and WithReports of the Planner.
+func (s *Server) LocalNetworks() skep.LocalNetworksServer {
+	return &hostsettings.NetworkServer{
+		Store: s.Planner.Store, Ask: s.Ask, WithReports: s.Planner.WithReports,
+		AwaitPairing: func(ctx context.Context) error { return pairserver.Await(ctx, s.Planner.Store, s.Planner.Now) },
+	}
+}
+
 // Plan reports what deploying a stack would do.
 func (s *Server) Plan(stream grpc.ClientStreamingServer[skep.StackPart, skep.StackPlan]) error {
 	r, err := s.receive(stream.Context(), stream.Recv)

@@ -14,6 +14,9 @@ type Need string
 // NeedSwarmd is met by every swarmd that answers a survey.
 const NeedSwarmd Need = "an up-to-date swarmd with --engine"
 
+// NeedLocalNetworks is met by a swarmd that knows local networks. That of release 0.9.0 lacks every need unknown to it.
+const NeedLocalNetworks Need = "an upgrade of swarmd for local networks"
+
 // The other needs consist of one of these and a name.
 const (
 	NeedDevice  = "device "
@@ -21,6 +24,9 @@ const (
 	NeedDriver  = "the container toolkit for "
 	NeedRuntime = "runtime "
 	NeedAddress = "address "
+
+	NeedNetwork   = "network "
+	NeedInterface = "the network interface "
 )
 
 // AnyGPU follows NeedDriver if a request names no driver.
@@ -54,6 +60,9 @@ func (h HostSettings) Needs() []Need {
 	}
 	for _, p := range h.Ports {
 		add(NeedAddress, p.Address)
+	}
+	for _, n := range h.Networks {
+		needs = append(needs, n.needs()...)
 	}
 	slices.Sort(needs)
 	return slices.Compact(needs)

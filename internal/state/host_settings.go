@@ -33,6 +33,10 @@ type HostSettings struct {
 	Cgroup            string          `json:"cgroup,omitempty"`
 	// Ports holds those on one address of the host. The others are in the endpoint of the service.
 	Ports []HostPort `json:"ports,omitempty"`
+	// Networks holds the local networks. The swarm's networks are in the task spec.
+	Networks []LocalNetwork `json:"networks,omitempty"`
+	// Expose holds ports such as 80, 53/udp or 8000-8010, among which Traefik's docker provider chooses.
+	Expose []string `json:"expose,omitempty"`
 
 	// NetworkOf is the name of the service whose network this one joins. That is the owner, and this is its client.
 	NetworkOf string `json:"network_of,omitempty"`
@@ -130,8 +134,13 @@ func (h HostSettings) Check() error {
 			return fmt.Errorf("the address %.80q of a port is not an IP address", p.Address)
 		}
 	}
+	for _, n := range h.Networks {
+		if err := n.check(); err != nil {
+			return err
+		}
+	}
 	if slices.ContainsFunc(h.Needs(), func(n Need) bool { return strings.ContainsFunc(string(n), unicode.IsControl) }) {
-		return errors.New("the name of a device, a driver or a runtime has a control character")
+		return errors.New("the name of a device, a driver, a runtime or a network has a control character")
 	}
 	return nil
 }
@@ -190,7 +199,7 @@ func CheckHostSettings(spec *api.ServiceSpec) error {
 	case h.NetworkOf != "" && len(endpoint.GetPorts()) > 0:
 		return fmt.Errorf("the service uses the network of %.80s: publish the port there", h.NetworkOf)
 	}
-	return nil
+	return checkExclusiveAddresses(spec, h.Networks)
 }
 
 // NetworkGroup returns the name of the service whose network a service uses: that of its owner, or its own.
@@ -204,7 +213,10 @@ func (h HostSettings) ByComposeKey() map[string]string {
 		"devices": list(h.Devices), "device_cgroup_rules": list(h.DeviceCgroupRules),
 		"gpus": list(h.GPUs), "deploy.resources.reservations.devices": list(h.ReservedDevices),
 		"runtime": h.Runtime, "pid": h.PID, "ipc": h.IPC, "uts": h.UTS, "userns_mode": h.UsernsMode, "cgroup": h.Cgroup,
-		"ports.host_ip": list(h.Ports),
+		"ports.host_ip": list(h.Ports), "expose": list(h.Expose),
+	}
+	for _, n := range h.Networks {
+		n.addFields(fields)
 	}
 	if h.Privileged {
 		fields["privileged"] = "true"

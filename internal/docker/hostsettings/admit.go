@@ -36,9 +36,13 @@ func CheckScale(ctx context.Context, old, spec *api.ServiceSpec) error {
 		spec.GetAnnotations().GetName(), replicas)
 }
 
-// ForOneOff returns the settings of a task for a copy that runs at the same time, and so cannot have its ports.
+// ForOneOff returns the settings of a task for a copy that runs at the same time, and so cannot have its ports,
+// names and addresses.
 func ForOneOff(task *api.TaskSpec) state.HostSettings {
 	h := state.HostSettingsOf(task)
 	h.Ports, h.SharesNetwork = nil, false
+	for i, n := range h.Networks {
+		h.Networks[i] = n.Anonymous()
+	}
 	return h
 }

@@ -13,6 +13,9 @@
 // The client of another task's network is started by swarmd, because the agent would fail it. The engine takes over
 // once it is healthy. It is bound to one task of its owner, and is stopped when that ends.
 //
+// A local network, such as a bridge of the node, is a host setting too. The exchange creates a declared one that is
+// missing, and an external one is a need. The [NetworkServer] lists and removes them.
+//
 // Every step can be repeated, and the next one follows from the stored task, so a new leader continues. The steps of
 // different tasks run at the same time, and the clean-up spares a task until its step has ended.
 //

@@ -31,12 +31,18 @@ func (ask Ask) send(ctx context.Context, m pair.Machine, r *skep.NodeHostRequest
 
 // survey returns those of needs that m lacks now.
 func (ask Ask) survey(ctx context.Context, m pair.Machine, needs []state.Need) ([]state.Need, error) {
-	request := &skep.NodeHostRequest{Step: &skep.NodeHostRequest_Survey{Survey: &skep.HostSurvey{Needs: convert[string](needs)}}}
-	reply, err := ask.send(ctx, m, request, surveyTimeout)
-	if model.KindOf(err) == model.Unimplemented {
-		return []state.Need{state.NeedSwarmd}, nil
-	}
+	reply, err := ask.surveyWith(ctx, m, needs, nil)
 	return convert[state.Need](reply.GetLacking()), err
+}
+
+// surveyWith also asks m to describe some local networks.
+func (ask Ask) surveyWith(ctx context.Context, m pair.Machine, needs []state.Need, networks []string) (*skep.NodeHostReply, error) {
+	survey := &skep.HostSurvey{Needs: convert[string](needs), Networks: networks}
+	reply, err := ask.send(ctx, m, &skep.NodeHostRequest{Step: &skep.NodeHostRequest_Survey{Survey: survey}}, surveyTimeout)
+	if model.KindOf(err) == model.Unimplemented {
+		return &skep.NodeHostReply{Lacking: []string{string(state.NeedSwarmd)}}, nil
+	}
+	return reply, err
 }
 
 func convert[To, From ~string](from []From) (to []To) {
@@ -63,16 +69,21 @@ func common(needs, others []state.Need) []state.Need { return without(needs, wit
 // Survey adds to the facts of each service with host settings what the paired nodes say about its needs.
 func Survey(ctx context.Context, s *store.Snapshot, ask Ask, services []*skep.StackService) {
 	var all []state.Need
+	var tasks []*api.TaskSpec
 	for _, service := range services {
 		all = append(all, state.NeedsOf(service.GetSpec().GetTask())...)
+		tasks = append(tasks, service.GetSpec().GetTask())
 	}
-	machines := slices.DeleteFunc(slices.Collect(pair.Machines(s.Nodes.Get, s.Nodes.All())), func(m pair.Machine) bool {
-		return len(all) == 0 || !m.Paired() || model.NodeLost(m.Engine)
-	})
-	lacking, errs := make([][]state.Need, len(machines)), make([]error, len(machines))
+	if len(all) == 0 {
+		return
+	}
+	machines := pairedMachines(s)
+	replies, errs := make([]*skep.NodeHostReply, len(machines)), make([]error, len(machines))
 	var calls sync.WaitGroup
 	for i, m := range machines {
-		calls.Go(func() { lacking[i], errs[i] = ask.survey(ctx, m, state.NeedSetOf(all).All()) })
+		calls.Go(func() {
+			replies[i], errs[i] = ask.surveyWith(ctx, m, state.NeedSetOf(all).All(), state.LocalNetworkNames(tasks...))
+		})
 	}
 	calls.Wait()
 	for _, service := range services {
@@ -84,13 +95,26 @@ func Survey(ctx context.Context, s *store.Snapshot, ask Ask, services []*skep.St
 			if service.MountFacts == nil {
 				service.MountFacts = &skep.MountFacts{}
 			}
+			lacking := convert[state.Need](replies[i].GetLacking())
 			service.MountFacts.Needs = append(service.MountFacts.Needs, &skep.NodeNeeds{
 				NodeId:  m.Engine.GetId(),
-				Met:     convert[string](metOf(needs, lacking[i])),
-				Lacking: convert[string](common(needs, lacking[i])),
+				Met:     convert[string](metOf(needs, lacking)),
+				Lacking: convert[string](common(needs, lacking)),
+
+				OccupiedNetworks: occupied(replies[i].GetNetworks(), service.GetSpec().GetTask()),
 			})
 		}
 	}
+}
+
+// occupied names those local networks of a task that have members.
+func occupied(networks []*skep.LocalNetwork, task *api.TaskSpec) (names []string) {
+	for _, n := range networks {
+		if _, joins := state.LocalNetworkOf(task, n.Name); joins && len(n.Members) > 0 {
+			names = append(names, n.Name)
+		}
+	}
+	return names
 }
 
 // Lacking returns what n lacks for a task, according to a [Survey]. For a node that has not answered, it goes by the record.

@@ -32,6 +32,12 @@ func exchangeOf(s *store.Snapshot, t *api.Task) (*skep.ContainerExchange, error)
 		}
 		settings.Ports = append(settings.Ports, port)
 	}
+	for i, n := range settings.Networks {
+		if n.ReplicaPrefix != "" {
+			number := max(t.GetSlot(), 1) // a task of a global service has no slot
+			settings.Networks[i].Aliases = append(n.Aliases, n.ReplicaPrefix+strconv.FormatUint(number, 10))
+		}
+	}
 	x := &skep.ContainerExchange{Name: containerName(t), TaskId: t.GetId(), Settings: settings.String()}
 	if owner, bound := s.Tasks.Get(state.NetworkOwner(t)); bound {
 		x.NetworkOf = containerName(owner)

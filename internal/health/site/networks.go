@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"skep/api"
+	"skep/internal/state"
 	"skep/store"
 )
 
@@ -63,8 +64,9 @@ func meshPorts(svc *api.Service) (ports []uint32) {
 
 // networksOf returns the names of the networks on which a service is reached, sorted.
 func networksOf(s *store.Snapshot, svc *api.Service) []string {
-	var names []string
-	for _, attachment := range NetworkHolder(s, svc).GetSpec().GetTask().GetNetworks() {
+	task := NetworkHolder(s, svc).GetSpec().GetTask()
+	names := state.LocalNetworkNames(task)
+	for _, attachment := range task.GetNetworks() {
 		names = append(names, networkName(s, attachment))
 	}
 	slices.Sort(names)

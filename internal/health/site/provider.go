@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"skep/api"
+	"skep/internal/state"
 	"skep/store"
 )
 
@@ -34,7 +35,8 @@ func newProvider(s *store.Snapshot, proxy *api.Service, sees Viewer, services []
 		p.options = nil
 	}
 	p.optionsKnown = p.options.enables("providers")
-	if readsContainers := p.optionsKnown && p.name() == ""; readsContainers {
+	onLocalNetwork := len(state.LocalNetworksOf(proxy.GetSpec().GetTask())) > 0 // where only the docker provider can route
+	if readsContainers := p.name() == "" && (p.optionsKnown || onLocalNetwork); readsContainers {
 		p.Proxy, p.optionsKnown = Proxy{}, false
 	}
 	for _, svc := range services {

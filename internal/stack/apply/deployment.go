@@ -152,6 +152,9 @@ func (d *Deployment) network(ctx context.Context, spec *api.NetworkSpec) error {
 	name := spec.Annotations.Name
 	old, exists := d.store.Read().Networks.Named(name)
 	if !exists {
+		if err := checkNotLocal(d.store.Read(), name); err != nil {
+			return err
+		}
 		if _, err := d.control.CreateNetwork(ctx, &api.CreateNetworkRequest{Spec: spec}); err != nil {
 			return raced(err)
 		}

@@ -45,9 +45,7 @@ func (r *Request) networkGroup(s *store.Snapshot, service *skep.StackService) []
 			all = append(all, &skep.StackService{Spec: v.Spec})
 		}
 	}
-	return slices.DeleteFunc(all, func(other *skep.StackService) bool {
-		return state.NetworkGroup(other.Spec) != state.NetworkGroup(service.Spec)
-	})
+	return claims.Sharing(all, networkTies, networkTies(service)...)
 }
 
 // linkedTo returns the services in the request that share a volume with spec.
@@ -61,13 +59,13 @@ func (r *Request) linkedTo(spec *api.ServiceSpec) []*api.Service {
 
 // hostNode returns the node for a group, or nil. It never takes a service away from its data.
 func hostNode(s *store.Snapshot, group []*skep.StackService, linked []*api.Service) *api.Node {
+	fitting := fittingNodes(s, group)
+	if needsConstraint(s, group, fitting) {
+		return nil
+	}
 	var best *api.Node
 	var bestRank []int
-	for m := range pair.Machines(s.Nodes.Get, s.Nodes.All()) {
-		n := m.Engine
-		if slices.ContainsFunc(group, func(member *skep.StackService) bool { return hostObstacle(s, member, n) != "" }) {
-			continue
-		}
+	for _, n := range fitting {
 		some := func(is func(*skep.StackService) bool) bool { return slices.ContainsFunc(group, is) }
 		rank := ranks(
 			some(func(member *skep.StackService) bool { return livesOn(s, member.Spec, n) }),
@@ -82,6 +80,15 @@ func hostNode(s *store.Snapshot, group []*skep.StackService, linked []*api.Servi
 		}
 	}
 	return best
+}
+
+func fittingNodes(s *store.Snapshot, group []*skep.StackService) (fitting []*api.Node) {
+	for m := range pair.Machines(s.Nodes.Get, s.Nodes.All()) {
+		if !slices.ContainsFunc(group, func(member *skep.StackService) bool { return hostObstacle(s, member, m.Engine) != "" }) {
+			fitting = append(fitting, m.Engine)
+		}
+	}
+	return fitting
 }
 
 // ranks orders candidates by some advantages, the most important first.
@@ -120,7 +127,7 @@ func hostObstacle(s *store.Snapshot, service *skep.StackService, n *api.Node) st
 	had := state.NeedSetOf(state.NeedsOf(old.GetSpec().GetTask()))
 	lacking, _ := hostsettings.Lacking(service.MountFacts, n, spec.Task)
 	if pin.Node(old.GetSpec().GetTask()) == n.GetId() && len(slices.DeleteFunc(lacking, had.Has)) == 0 {
-		return ""
+		return networkObstacle(s, service, n)
 	}
 	if lack := lackOf(s, service, n); lack != "" {
 		return lack
@@ -139,7 +146,7 @@ func hostObstacle(s *store.Snapshot, service *skep.StackService, n *api.Node) st
 func lackOf(s *store.Snapshot, service *skep.StackService, n *api.Node) string {
 	switch lacking, answered := hostsettings.Lacking(service.MountFacts, n, service.Spec.Task); {
 	case len(lacking) == 0:
-		return ""
+		return networkObstacle(s, service, n)
 	case !pair.MachineOf(s.Nodes.Get, n).Paired():
 		return "lacks " + string(state.NeedSwarmd)
 	case !answered:
@@ -203,11 +210,16 @@ func (d *Deployment) reviewHostSettings(ctx context.Context, s *store.Snapshot, 
 		return nil
 	}
 	fitting, obstacles := d.hostNodes(s, spec)
+	if isUnplaced := !model.IsGlobal(spec) && pin.Node(spec.Task) == ""; isUnplaced && len(fitting) > 1 && len(state.LocalNetworksOf(spec.Task)) > 0 {
+		return constraintNeeded(fitting)
+	}
 	switch {
 	case len(fitting) == 0 && (old == nil || d.changesTasks(s, old, spec) || pin.Node(spec.Task) != pin.Node(old.Spec.Task)):
 		return model.Errorf(model.Precondition, "no node can run it: %s; provide what is missing, or remove the setting", obstacles)
 	case len(fitting) == 0:
 		change.Warnings = append(change.Warnings, "no node can start it at the moment: "+obstacles)
+	case joinsFirstLocalNetwork(old, spec):
+		object.AddNeutral(change, localNetworkCosts(spec, fitting))
 	case !state.HasHostSettings(old.GetSpec().GetTask()):
 		object.AddNeutral(change, fmt.Sprintf("it has host settings, so it runs on %s; its ports are open only there, "+
 			"and its address changes with each task", strings.Join(fitting, " and ")))

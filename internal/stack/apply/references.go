@@ -10,7 +10,6 @@ import (
 	"skep/internal/health/site"
 	"skep/internal/stack/object"
 	"skep/internal/state"
-	"skep/internal/text/escape"
 	"skep/internal/volumes/claims"
 	"skep/model"
 	"skep/store"
@@ -93,7 +92,6 @@ func onlyABridge(s *store.Snapshot, name string) error {
 		return nil
 	}
 	slices.Sort(nodes)
-	return model.Errorf(model.Invalid, "it is a bridge network on %s, and a service needs an overlay; to replace it, "+
-		"disconnect its containers there with 'docker network disconnect %s CONTAINER', run 'docker network rm %[2]s' and "+
-		"'swarmctl network create --attachable %[2]s', and connect them again", strings.Join(nodes, " and "), escape.Argument(name))
+	return model.Errorf(model.Invalid, "it is a bridge network on %s, which only a Compose project can join; an admin must deploy "+
+		"that with a current swarmctl; to change to an overlay, see %s", strings.Join(nodes, " and "), localNetworksGuide)
 }

@@ -39,7 +39,8 @@ func (d *Deployment) Service(ctx context.Context, want *api.ServiceSpec) (*api.S
 			return nil, err
 		}
 	}
-	if d.Options.Rollback || d.byName[want.Annotations.Name].GetHostSettingsComplete() {
+	keepsLocalNetworks := state.FromCompose(want) && len(state.LocalNetworksOf(want.Task)) > 0 // even with --ignore-unsupported
+	if d.Options.Rollback || d.byName[want.Annotations.Name].GetHostSettingsComplete() || keepsLocalNetworks {
 		ctx = hostsettings.Allow(ctx)
 	}
 	// The control loops also write to a service, which makes an update fail.

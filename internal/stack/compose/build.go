@@ -16,6 +16,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/docker/convert"
 	"skep/internal/stack/limit"
+	"skep/internal/state"
 	"skep/internal/text/userfile"
 	"skep/model"
 )
@@ -138,6 +139,9 @@ func (b *builder) addNetwork(name string, n types.NetworkConfig) {
 func driverAdvice(driver string) string {
 	if driver == "bridge" {
 		return "remove the driver, or add --compose"
+	}
+	if state.IsLocalDriver(driver) {
+		return "an admin can deploy this one in a Compose project, without --ignore-unsupported, once the managers are upgraded"
 	}
 	return "create the network with --scope swarm and declare it as external"
 }

@@ -54,7 +54,12 @@ type serviceExtras struct {
 	shrunk        []shrunkFolder
 	folderLayouts []*skep.FolderLayout
 	// siteNetwork is the key of the network that the service joins only because of x-skep.
-	siteNetwork string
+	siteNetwork  string
+	declaresSite bool
+	// expose holds the entries of that key.
+	expose []string
+	// guessedPorts holds the labels for Traefik's swarm provider that the files lack, each with its port, or 0 if there is none.
+	guessedPorts map[string]int
 }
 
 func (r *reader) extrasOf(name string) *serviceExtras {

@@ -120,6 +120,9 @@ func (b *builder) resolved() (mapping, error) {
 		return nil, err
 	}
 	for name := range file.Services {
+		if err := showLocalNetworks(root, name, b.extras[name].host.Networks); err != nil {
+			return nil, err
+		}
 		if err := b.showHostSettings(child(child(root, "services"), name), b.extras[name].host); err != nil {
 			return nil, err
 		}
@@ -128,10 +131,44 @@ func (b *builder) resolved() (mapping, error) {
 	return root, nil
 }
 
+// showLocalNetworks adds the local networks of a service to a resolved file, under their names.
+func showLocalNetworks(root mapping, service string, networks []state.LocalNetwork) error {
+	for _, n := range networks {
+		declaration, err := decodeJSON([]byte(`{"external": true}`))
+		if n.Definition != nil {
+			declaration, err = decodeJSON([]byte(n.Definition.String()))
+		}
+		if err != nil {
+			return err
+		}
+		declaration["name"] = n.Name
+		data, _ := json.Marshal(n) // it has only plain fields
+		attachment, err := decodeJSON(data)
+		if err != nil {
+			return err
+		}
+		for _, key := range []string{"name", "definition", "replica_prefix"} {
+			delete(attachment, key)
+		}
+		networksOf(root)[n.Name] = declaration
+		networksOf(child(child(root, "services"), service))[n.Name] = attachment
+	}
+	return nil
+}
+
+// networksOf returns the networks of a file or a service, and adds that section if it is missing.
+func networksOf(parent mapping) mapping {
+	if child(parent, "networks") == nil {
+		parent["networks"] = mapping{}
+	}
+	return child(parent, "networks")
+}
+
 // showHostSettings gives a resolved service the keys from which h comes.
 func (b *builder) showHostSettings(service mapping, h state.HostSettings) error {
 	owner := h.NetworkOf
 	h.NetworkOf, h.AfterHealthy, h.SharesNetwork = "", false, false
+	h.Networks = nil
 	keys, err := decodeJSON([]byte(cmp.Or(h.String(), "{}")))
 	for key, value := range keys {
 		switch key {

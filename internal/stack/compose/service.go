@@ -177,7 +177,7 @@ func (s serviceBuilder) attachments() []swarm.NetworkAttachmentConfig {
 		return nil
 	}
 	names := sortedKeys(s.Networks)
-	if len(names) == 0 {
+	if len(names) == 0 && len(s.extras.host.Networks) == 0 {
 		names = []string{defaultNetwork}
 	}
 	s.usedNetworks = append(s.usedNetworks, names...)

@@ -42,6 +42,8 @@ type Options struct {
 	AcceptedLosses []string
 	// Swarm, if set, describes the destination of the project with the given name.
 	Swarm func(stack string) Swarm
+	// Networks, if set, describes its networks.
+	Networks Networks
 }
 
 // Stack is what docker stack deploy would send to a manager. Each list is sorted by name.

@@ -26,8 +26,11 @@ type translator struct {
 	// selected holds the result of [reader.selectedServices].
 	selected map[string]bool
 	// devices holds the absolute path of each volume that binds a relative one.
-	devices map[string]string
-	swarm   Swarm
+	devices  map[string]string
+	swarm    Swarm
+	networks Networks
+	// written holds all services with their network_mode as the files have it.
+	written spec.Services
 	// relative holds the sources of the relative mounts, by absolute path.
 	relative map[string]*relativeMount
 	// elsewhere names the services that must run on another node than this manager.
@@ -51,6 +54,7 @@ func (r *reader) translate(ctx context.Context, project *spec.Project) (mapping,
 	if r.options.Swarm != nil {
 		t.swarm = r.options.Swarm(r.name)
 	}
+	t.networks, t.written = cmp.Or[Networks](r.options.Networks, noNetworks{}), project.AllServices()
 	t.checkProject()
 	for _, name := range sortedKeys(project.DisabledServices) {
 		r.inactive = append(r.inactive, r.serviceName(name))
@@ -66,7 +70,6 @@ func (r *reader) translate(ctx context.Context, project *spec.Project) (mapping,
 	}
 	t.translateBuilds(services)
 	t.translateSources()
-	t.translateNetworks()
 	t.linkSharedNetworks(services)
 	t.planRelativeMounts(services)
 	for _, name := range sortedKeys(services) {
@@ -75,22 +78,33 @@ func (r *reader) translate(ctx context.Context, project *spec.Project) (mapping,
 	}
 	t.warnOfPrivateFiles(ctx)
 	t.addLinkAliases(services)
-	t.translateNames()
 	pinSharingServices(services)
-	for name, s := range services {
-		project.Services[name] = *s.ServiceConfig
-	}
 	for name, path := range t.devices {
 		project.Volumes[name].DriverOpts["device"] = path
 	}
-	data, err := project.MarshalJSON()
+	withAddresses, err := t.encode(services)
 	if err != nil {
 		return nil, err
 	}
-	t.checkStaticAddresses(data)
+	t.takeLocalNetworks(services, withAddresses)
+	t.translateNetworks()
+	t.checkStaticAddresses(withAddresses)
+	t.translateNames()
+	data, err := t.encode(services)
+	if err != nil {
+		return nil, err
+	}
 	root, err := decodeJSON(data)
 	delete(root, "name")
 	return root, err
+}
+
+// encode stores the services in the project, and returns that as JSON.
+func (t *translator) encode(services map[string]serviceTranslator) ([]byte, error) {
+	for name, s := range services {
+		t.project.Services[name] = *s.ServiceConfig
+	}
+	return t.project.MarshalJSON()
 }
 
 // localPath resolves a path in a project.
@@ -134,7 +148,6 @@ func (s serviceTranslator) translate() {
 	s.translateRestart()
 	s.translateHealthCheck()
 	s.translatePullPolicy()
-	s.checkTraefikProvider()
 	s.translateResources()
 	s.translateAttachments()
 	s.translatePorts()
@@ -207,12 +220,12 @@ func (s serviceTranslator) translateLabels() {
 	s.Labels, s.LabelFiles = labels, nil
 	s.warnOfStraySite()
 	// In a swarm, Traefik reads the labels of services instead of containers.
-	forTraefik := func(name string) bool { return strings.HasPrefix(name, "traefik.") }
 	if value, isSite := s.Extensions[extensionKey]; isSite {
+		s.extras.declaresSite = true
 		s.translateSite(value)
-	} else if !slices.ContainsFunc(sortedKeys(s.Deploy.Labels), forTraefik) {
+	} else if !slices.ContainsFunc(sortedKeys(s.Deploy.Labels), isTraefikLabel) {
 		for name, value := range labels {
-			if forTraefik(name) {
+			if isTraefikLabel(name) {
 				s.Deploy.Labels = s.Deploy.Labels.Add(name, value)
 			}
 		}

@@ -50,11 +50,36 @@ func (s serviceTranslator) translatePullPolicy() {
 
 var dockerProvider = regexp.MustCompile(`(?i)(--providers\.docker|TRAEFIK_PROVIDERS_DOCKER)([._ ]|=true|$)`)
 
-func (s serviceTranslator) checkTraefikProvider() {
+var swarmProvider = regexp.MustCompile(`(?i)(--providers\.swarm|TRAEFIK_PROVIDERS_SWARM|providers.docker.swarmmode)`)
+
+// traefikProviders reports which providers a service enables in its command and its environment.
+func (s serviceTranslator) traefikProviders() (docker, swarm bool) {
 	settings := strings.Join(slices.Concat([]string(s.Command), s.Environment.ToMapping().Values()), " ")
-	if dockerProvider.MatchString(settings) && !strings.Contains(strings.ToLower(settings), "swarmmode") {
+	docker = dockerProvider.MatchString(settings) && !strings.Contains(strings.ToLower(settings), "swarmmode")
+	return docker, swarmProvider.MatchString(settings)
+}
+
+// adviseOnSwarmProvider is for a service that is reached on overlays, where Traefik needs that provider.
+func (s serviceTranslator) adviseOnSwarmProvider() {
+	if docker, _ := s.traefikProviders(); docker {
 		s.note("command", "Traefik's docker provider sees only one node, and drops a router that two replicas share; "+
 			"use --providers.swarm")
+	}
+	for _, label := range sortedKeys(s.extras.guessedPorts) {
+		if port := s.extras.guessedPorts[label]; port == 0 {
+			s.note("labels", "Traefik's swarm provider cannot find the service's port, and will answer 404; add the label %s", label)
+		} else {
+			s.informf(s.key+".labels", "Traefik gets port %d, the lowest in expose and ports; to choose another, add the label %s", port, label)
+		}
+	}
+}
+
+// checkProviderOnLocalNetwork refuses a Traefik that could route to nothing.
+func (s serviceTranslator) checkProviderOnLocalNetwork() {
+	docker, swarm := s.traefikProviders()
+	if swarm && !docker && len(s.Networks) == 0 {
+		s.failf(s.key+".command", "Traefik's swarm provider cannot route on the local network %s; "+
+			"use --providers.docker, or follow \"Change to an overlay\" in docs/local-networks.md", s.extras.host.Networks[0].Name)
 	}
 }
 
@@ -82,14 +107,15 @@ func (s serviceTranslator) addTraefikPorts() {
 			hasPort[prefix+strings.NewReplacer("_", "-", ".", "-").Replace(s.Name+"-"+s.name)] = false
 		}
 	}
+	s.extras.guessedPorts = map[string]int{}
 	for _, service := range sortedKeys(hasPort) {
-		switch label, port := service+".loadbalancer.server.port", s.lowestPort(); {
-		case hasPort[service]:
-		case port == 0:
-			s.note("labels", "Traefik's swarm provider cannot find the service's port, and will answer 404; add the label %s", label)
-		default:
+		if hasPort[service] {
+			continue
+		}
+		label, port := service+".loadbalancer.server.port", s.lowestPort()
+		s.extras.guessedPorts[label] = port
+		if port != 0 {
 			s.Deploy.Labels[label] = strconv.Itoa(port)
-			s.informf(s.key+".labels", "Traefik gets port %d, the lowest in expose and ports; to choose another, add the label %s", port, label)
 		}
 	}
 }

@@ -58,6 +58,7 @@ func (s serviceTranslator) translateAttachments() {
 			s.addAlias(name, s.Hostname)
 		}
 	}
+	s.extras.expose = s.Expose
 	s.ContainerName, s.Expose = "", nil // every port is open to the service's networks
 }
 

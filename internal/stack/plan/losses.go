@@ -46,7 +46,14 @@ func lostHostSettings(declared *skep.StackService, old *api.Service) []loss {
 	if declared.HostSettingsComplete || !state.HasHostSettings(old.GetSpec().GetTask()) {
 		return nil
 	}
-	keys := slices.Sorted(maps.Keys(state.HostSettingsOf(old.Spec.Task).ByComposeKey()))
+	lost := state.HostSettingsOf(old.Spec.Task)
+	if len(state.LocalNetworksOf(declared.Spec.GetTask())) > 0 { // a client that sends any has dropped none
+		lost.Networks, lost.Expose = nil, nil
+	}
+	keys := slices.Sorted(maps.Keys(lost.ByComposeKey()))
+	if len(keys) == 0 {
+		return nil
+	}
 	return []loss{{store.NameOf(old) + ":host-settings", "it would run without " + strings.Join(keys, " and ") +
 		"; to keep that, deploy the project with a current swarmctl, and without --ignore-unsupported"}}
 }

@@ -108,7 +108,8 @@ func (v *survey) atDestination(g group, m *skep.VolumeMove) []string {
 				claims.SlotName(c), c.Volume, host))
 		}
 	}
-	for _, left := range mounts.WithNetworkPartners(v.s, g.services)[len(g.services):] {
+	partners := mounts.WithNetworkPartners(v.s, g.services)[len(g.services):]
+	for _, left := range append(partners, mounts.LeftOnLocalNetworks(v.s, g.services, m.From.NodeId)...) {
 		obstacles = append(obstacles, fmt.Sprintf("service %s shares a network with one that would move, but its constraints keep it on node %s: "+
 			"remove its constraint node.id, and deploy", left, m.From.Hostname))
 	}

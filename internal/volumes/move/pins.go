@@ -41,19 +41,20 @@ func afterMove(s *store.Snapshot, svc *api.Service, task *api.TaskSpec, m *skep.
 	if !movesPin(s, svc, m.From.NodeId) {
 		return task
 	}
-	return pin.Moved(task, m.From.NodeId, m.To.NodeId)
+	return pin.Moved(mounts.WithNetworksOf(s, m.From.NodeId, task), m.From.NodeId, m.To.NodeId)
 }
 
 // tieOf names what keeps the replicas of a pinned service together. No volume has a space in its name.
 func tieOf(service string) string { return "pin " + service }
 
 // addTies adds what the pinned services on a node share besides volumes: the folders of a project, the loopback ports
-// that one of its services reaches through the host's network, and the network of another service.
+// that one of its services reaches through the host's network, the network of another service, and local networks.
 func addTies(s *store.Snapshot, users map[user][]string, nodeID string) {
 	pinned := pinnedOn(s, nodeID)
 	for _, svc := range pinned {
 		whole, stack := user{service: store.NameOf(svc)}, claims.StackOf(svc)
 		ties := append(users[whole], tieOf(state.NetworkGroup(svc.Spec)))
+		ties = append(ties, mounts.LocalNetworkTies(svc)...)
 		for _, folder := range mounts.ProjectFolders(s, svc) {
 			ties = append(ties, stack+" "+folder)
 		}
@@ -161,7 +162,10 @@ func (p *planner) takePinnedAlong(ctx context.Context, from *skep.MoveEndpoint, 
 		if len(g.claims) > 0 || slices.ContainsFunc(p.plan.Moves, planned) {
 			continue
 		}
-		if obstacles := p.placePinned(ctx, g, from, destinations); len(obstacles) > 0 {
+		obstacles := p.placePinned(ctx, g, from, destinations)
+		if len(g.localNetworks(p.s)) > 0 {
+			p.addObstacles(obstacles)
+		} else if len(obstacles) > 0 {
 			p.warn("service %s stays pinned to node %s, and does not run while that is drained: %s", store.NameOf(svc), from.Hostname, obstacles[0])
 		}
 	}

@@ -47,28 +47,39 @@ func makePlan(
 		return nil, err
 	}
 	for _, g := range p.groups(r, from) {
+		if r.GetVolume() != "" {
+			if split := p.splitNetworks(ctx, g, r.Volume, from); len(split) > 0 {
+				p.addObstacles(split)
+				continue
+			}
+		}
 		obstacles := p.place(ctx, g, from, destinations)
-		dispensable := !slices.ContainsFunc(g.claims, func(c *skep.VolumeClaim) bool { return mustFollow(s, c) })
+		dispensable := len(g.localNetworks(s)) == 0 && !slices.ContainsFunc(g.claims, func(c *skep.VolumeClaim) bool { return mustFollow(s, c) })
 		if r.GetVolume() == "" && dispensable && len(obstacles) > 0 {
 			p.warn("%s stays, as the label %s=move allows: %s", claims.Summary(g.claims), state.LocalDataLabel, obstacles[0])
 			continue
 		}
-		for _, obstacle := range obstacles {
-			if !slices.Contains(p.plan.Obstacles, obstacle) {
-				p.plan.Obstacles = append(p.plan.Obstacles, obstacle)
-			}
-		}
+		p.addObstacles(obstacles)
 	}
 	if r.GetVolume() == "" {
 		p.takePinnedAlong(ctx, from, destinations)
 		p.warnOfUnclaimed(from)
 	}
 	for _, m := range p.plan.Moves {
+		p.warnOfContainersLeft(ctx, m)
 		for _, warning := range portWarnings(s, m) {
 			p.warn("%s", warning)
 		}
 	}
 	return p.plan, ctx.Err()
+}
+
+func (p *planner) addObstacles(obstacles []string) {
+	for _, obstacle := range obstacles {
+		if !slices.Contains(p.plan.Obstacles, obstacle) {
+			p.plan.Obstacles = append(p.plan.Obstacles, obstacle)
+		}
+	}
 }
 
 func (p *planner) warn(format string, args ...any) {

@@ -35,6 +35,7 @@ var destinationRules = []func(*placement) (*api.Node, error){
 	(*placement).requestedNode,
 	(*placement).nodeWithRestOfReplica,
 	(*placement).homeUnlessLost,
+	(*placement).nodeWithRestOfNetwork,
 	(*placement).emptiestNodeWithRoom,
 	(*placement).emptiestSuitableNode,
 	(*placement).emptiestNode,
@@ -135,6 +136,9 @@ func (c *placement) checkServices(n *api.Node) error {
 	services, name := servicesOf(c.group), state.NodeName(n)
 	if c.beside || len(services) == 0 {
 		return nil
+	}
+	if err := c.checkNetworks(n); err != nil {
+		return err
 	}
 	switch availability := n.GetSpec().GetAvailability(); {
 	case c.rest != nil && n != c.rest.Node:

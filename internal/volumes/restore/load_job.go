@@ -59,7 +59,8 @@ func loadJob(
 	c.Mounts = mounts
 	settings := hostsettings.ForOneOff(task)
 	settings.NetworkOf, settings.AfterHealthy = "", false // the job has no network
-	c.Labels = nil                                        // a proxy could route to the task
+	settings.Networks, settings.Expose = nil, nil
+	c.Labels = nil // a proxy could route to the task
 	state.SetHostSettings(c, settings)
 	c.Healthcheck = &api.HealthConfig{Test: []string{"NONE"}}
 	c.Tty = false

@@ -278,7 +278,7 @@ func (p step) moveClaims(r *skep.VolumeRestore, to *api.Node) {
 // repin has the services that were pinned to the former node follow the data.
 func (p step) repin(r *skep.VolumeRestore) {
 	reason := state.Stop{Code: state.StopDataRestored, Name: "its data"}
-	services := mounts.WithNetworkPartners(p.Snapshot, r.Services)
+	services := withFollowers(p.Snapshot, r.Services, r.From.GetNodeId())
 	if p.Full() || mounts.Repin(p.Snapshot, p.Out, services, r.From.GetNodeId(), r.To.NodeId, reason) {
 		p.Again()
 		return

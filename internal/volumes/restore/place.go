@@ -31,7 +31,7 @@ func (p *planner) usable(n *api.Node) bool {
 func unsuited(s *store.Snapshot, services []string, from string, n *api.Node) *api.Service {
 	for _, name := range mounts.WithNetworkPartners(s, services) {
 		if svc, exists := s.Services.Named(name); exists && !model.Job(svc.Spec) {
-			if !model.Suits(n, pin.Moved(svc.Spec.GetTask(), from, n.GetId())) {
+			if !model.Suits(n, pin.Moved(mounts.WithNetworksOf(s, from, svc.Spec.GetTask()), from, n.GetId())) {
 				return svc
 			}
 		}

@@ -21,10 +21,10 @@ import (
 type object map[string]any
 
 // createBody returns the request for a container that is like the placeholder, but has the settings of x and some further mounts.
-func createBody(inspected client.ContainerInspectResult, x *skep.ContainerExchange, files []mount.Mount) ([]byte, error) {
-	h, err := state.ParseHostSettings(x.Settings)
+func createBody(inspected client.ContainerInspectResult, x *skep.ContainerExchange, files []mount.Mount, apiVersion string) ([]byte, error) {
+	h, err := settingsOf(x)
 	if err != nil {
-		return nil, fmt.Errorf("its swarmd cannot read the host settings, so upgrade it: %w", err)
+		return nil, err
 	}
 	if (h.NetworkOf == "") != (x.NetworkOf == "") {
 		return nil, errors.New("the container whose network it uses is gone")
@@ -61,13 +61,25 @@ func createBody(inspected client.ContainerInspectResult, x *skep.ContainerExchan
 	if x.NetworkOf != "" {
 		joinNetwork(config, host, x.NetworkOf)
 	} else {
-		if err := publish(config, host, placeholder.Config.ExposedPorts, h.Ports); err != nil {
+		if err := publish(config, host, placeholder.Config.ExposedPorts, h); err != nil {
 			return nil, err
 		}
-		connect(config, host, x.Endpoints)
+		endpoints := endpointsOf(h, x.Endpoints)
+		connect(config, host, endpoints)
+		if err := setLegacyMAC(config, endpoints, apiVersion); err != nil {
+			return nil, err
+		}
 	}
 	config["HostConfig"] = host
 	return json.Marshal(config)
+}
+
+func settingsOf(x *skep.ContainerExchange) (state.HostSettings, error) {
+	h, err := state.ParseHostSettings(x.Settings)
+	if err != nil {
+		return h, fmt.Errorf("its swarmd cannot read the host settings, so upgrade it: %w", err)
+	}
+	return h, nil
 }
 
 func objectOf(fields map[string]json.RawMessage) object {
@@ -114,10 +126,19 @@ func deviceRequest(r state.DeviceRequest) container.DeviceRequest {
 }
 
 // publish replaces the port bindings. An engine's agent keeps only one for each port of the container.
-func publish(config, host object, exposedBefore network.PortSet, ports []state.HostPort) error {
+func publish(config, host object, exposedBefore network.PortSet, h state.HostSettings) error {
 	exposed, bindings := network.PortSet{}, network.PortMap{}
 	maps.Copy(exposed, exposedBefore)
-	for _, p := range ports {
+	for _, entry := range h.Expose {
+		ports, err := network.ParsePortRange(entry)
+		if err != nil {
+			return err
+		}
+		for port := range ports.All() {
+			exposed[port] = struct{}{}
+		}
+	}
+	for _, p := range h.Ports {
 		port, err := network.ParsePort(fmt.Sprintf("%d/%s", p.Target, p.Protocol))
 		if err != nil {
 			return err
@@ -132,14 +153,14 @@ func publish(config, host object, exposedBefore network.PortSet, ports []state.H
 }
 
 // connect gives the container its first endpoint, if it has any.
-func connect(config, host object, endpoints []*skep.ContainerEndpoint) {
+func connect(config, host object, endpoints []endpoint) {
 	if len(endpoints) == 0 {
 		return
 	}
 	first := endpoints[0]
-	host["NetworkMode"] = first.NetworkName
+	host["NetworkMode"] = first.network
 	config["NetworkingConfig"] = network.NetworkingConfig{
-		EndpointsConfig: map[string]*network.EndpointSettings{first.NetworkName: endpointSettings(first)},
+		EndpointsConfig: map[string]*network.EndpointSettings{first.network: first.settings},
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/moby/moby/api/types/network"
 	"github.com/moby/moby/api/types/system"
 	"github.com/moby/moby/client"
 
@@ -21,7 +22,7 @@ func TestCreateBody(t *testing.T) {
 		t.Fatal(err)
 	}
 	card := state.Device{Source: "example.com/card=0", Target: "example.com/card=0", Permissions: "rwm"}
-	body, err := createBody(placeholder, &skep.ContainerExchange{Settings: state.HostSettings{Devices: []state.Device{card}}.String()}, nil)
+	body, err := createBody(placeholder, &skep.ContainerExchange{Settings: state.HostSettings{Devices: []state.Device{card}}.String()}, nil, "1.44")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -35,7 +36,7 @@ func TestCreateBody(t *testing.T) {
 		}
 	}
 	for _, settings := range []string{`{"of_a_later_release":true}`, `{"network_of":"vpn"}`} {
-		if _, err := createBody(placeholder, &skep.ContainerExchange{Settings: settings}, nil); err == nil {
+		if _, err := createBody(placeholder, &skep.ContainerExchange{Settings: settings}, nil, "1.44"); err == nil {
 			t.Errorf("got a container without %s", settings)
 		}
 	}
@@ -47,13 +48,18 @@ func TestNeedsOfTheEngine(t *testing.T) {
 		Runtimes:          map[string]system.RuntimeWithStatus{"runsc": {}},
 		DiscoveredDevices: []system.DeviceInfo{{ID: "amd.com/gpu=0"}},
 	}
+	networks := []network.Summary{
+		{Network: network.Network{Name: "proxy", Driver: "bridge", Scope: "local"}},
+		{Network: network.Network{Name: "shared", Driver: "overlay", Scope: "swarm"}},
+	}
 	for need, want := range map[state.Need]bool{
 		state.NeedRuntime + "runsc": true, state.NeedRuntime + "io.containerd.absent.v1": false,
 		state.NeedCDI + "amd.com/gpu=0": true, state.NeedCDI + "amd.com/gpu=1": false,
 		state.NeedDriver + "amd": true, state.NeedDriver + state.AnyGPU: true, state.NeedDriver + "other": false,
 		state.NeedDevice + "/dev/null": true, state.NeedAddress + "192.0.2.9": false, "of a later release": false,
+		state.NeedNetwork + "proxy": true, state.NeedNetwork + "shared": false, state.NeedInterface + "absent0": false,
 	} {
-		if got := meets(need, func() system.Info { return engine }); got != want {
+		if got := meets(need, func() system.Info { return engine }, func() []network.Summary { return networks }); got != want {
 			t.Errorf("%s: got %t", need, got)
 		}
 	}

@@ -36,23 +36,31 @@ func (n *Node) exchange(ctx context.Context, docker *client.Client, x *skep.Cont
 	if err := remove(ctx, docker, x.Name+newSuffix); err != nil { // an earlier attempt may not have completed it
 		return err
 	}
+	settings, err := settingsOf(x)
+	if err != nil {
+		return refusal{err}
+	}
+	if err := n.createNetworks(ctx, docker, settings.Networks); err != nil {
+		return err
+	}
 	n.filesMu.Lock()
 	mounts, err := n.files.Write(x.TaskId, x.Files)
 	n.filesMu.Unlock()
 	if err != nil {
 		return refusal{err}
 	}
-	body, err := createBody(placeholder, x, mounts)
+	body, err := createBody(placeholder, x, mounts, docker.ClientVersion())
 	if err != nil {
 		return refusal{err}
 	}
 	if err := create(ctx, docker, x.Name+newSuffix, body); err != nil {
 		return err
 	}
-	for _, e := range x.Endpoints[min(1, len(x.Endpoints)):] { // before Docker 25, a create takes one network
-		options := client.NetworkConnectOptions{Container: x.Name + newSuffix, EndpointConfig: endpointSettings(e)}
-		if _, err := docker.NetworkConnect(ctx, e.NetworkName, options); err != nil {
-			return fmt.Errorf("connect the container to network %s: %w", e.NetworkName, err)
+	endpoints := endpointsOf(settings, x.Endpoints)
+	for _, e := range endpoints[min(1, len(endpoints)):] { // before Docker 25, a create takes one network
+		options := client.NetworkConnectOptions{Container: x.Name + newSuffix, EndpointConfig: e.settings}
+		if _, err := docker.NetworkConnect(ctx, e.network, options); err != nil {
+			return fmt.Errorf("connect the container to network %s: %w", e.network, err)
 		}
 	}
 	if err := remove(ctx, docker, placeholder.Container.ID); err != nil {

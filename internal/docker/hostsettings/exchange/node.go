@@ -24,7 +24,9 @@ import (
 type Node struct {
 	docker func(context.Context) *client.Client
 	files  taskfiles.Dir
-	turns  turns
+	// changingNetworks keeps two steps from creating a network each. Docker 20.10 would accept the same name twice.
+	changingNetworks sync.Mutex
+	turns            turns
 	// filesMu keeps a clean-up from removing the empty directory while an exchange begins to write there.
 	filesMu sync.Mutex
 }
@@ -38,8 +40,10 @@ func New(docker func(context.Context) *client.Client, files taskfiles.Dir) *Node
 func (n *Node) Serve(ctx context.Context, r *skep.NodeHostRequest) (*skep.NodeHostReply, error) {
 	docker := n.docker(ctx)
 	if survey := r.GetSurvey(); survey != nil {
-		lacking, err := lacking(ctx, docker, survey.GetNeeds())
-		return &skep.NodeHostReply{Lacking: lacking}, err
+		return answerSurvey(ctx, docker, survey)
+	}
+	if removal := r.GetRemoveNetworks(); removal != nil {
+		return n.removeNetworks(ctx, docker, removal)
 	}
 	turn, err := n.turns.take(ctx, r)
 	if err != nil {

@@ -3,6 +3,7 @@ package exchange
 import (
 	"bytes"
 	"context"
+	"errors"
 	"net"
 	"net/netip"
 	"os"
@@ -12,11 +13,23 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/moby/moby/api/types/network"
 	"github.com/moby/moby/api/types/system"
 	"github.com/moby/moby/client"
 
+	"skep/api/skep"
 	"skep/internal/state"
 )
+
+func answerSurvey(ctx context.Context, docker *client.Client, survey *skep.HostSurvey) (*skep.NodeHostReply, error) {
+	lacks, err := lacking(ctx, docker, survey.GetNeeds())
+	reply := &skep.NodeHostReply{Lacking: lacks}
+	if err != nil || len(survey.GetNetworks()) == 0 {
+		return reply, err
+	}
+	reply.Networks, err = describeNetworks(ctx, docker, func(n network.Summary) bool { return slices.Contains(survey.Networks, n.Name) })
+	return reply, err
+}
 
 // lacking returns the needs that this machine does not meet, including any that it does not know.
 func lacking(ctx context.Context, docker *client.Client, needs []string) (lacks []string, err error) {
@@ -25,15 +38,20 @@ func lacking(ctx context.Context, docker *client.Client, needs []string) (lacks 
 		r, err = docker.Info(ctx, client.InfoOptions{})
 		return r.Info
 	})
+	var listErr error
+	networks := sync.OnceValue(func() (listed []network.Summary) {
+		listed, listErr = listNetworks(ctx, docker)
+		return listed
+	})
 	for _, need := range needs {
-		if !meets(state.Need(need), engine) {
+		if !meets(state.Need(need), engine, networks) {
 			lacks = append(lacks, need)
 		}
 	}
-	return lacks, err
+	return lacks, errors.Join(err, listErr)
 }
 
-func meets(need state.Need, engine func() system.Info) bool {
+func meets(need state.Need, engine func() system.Info, networks func() []network.Summary) bool {
 	if path, ok := need.Name(state.NeedDevice); ok {
 		_, err := os.Stat(path)
 		return err == nil
@@ -50,7 +68,14 @@ func meets(need state.Need, engine func() system.Info) bool {
 	if address, ok := need.Name(state.NeedAddress); ok {
 		return hasAddress(address)
 	}
-	return need == state.NeedSwarmd
+	if name, ok := need.Name(state.NeedNetwork); ok {
+		return slices.ContainsFunc(networks(), func(n network.Summary) bool { return n.Name == name && isLocal(n) })
+	}
+	if name, ok := need.Name(state.NeedInterface); ok {
+		_, err := net.InterfaceByName(name)
+		return err == nil
+	}
+	return need == state.NeedSwarmd || need == state.NeedLocalNetworks
 }
 
 // hasCDIDevice looks for the kind of a device in the CDI specs if the engine lists no devices, as before Docker 28.2.

@@ -1,0 +1,106 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/internal/docker/hostsettings"
+	"skep/internal/state"
+	"skep/internal/text/escape"
+)
+
+// swarmNetworks implements compose.Networks. It asks the manager each question at most once.
+type swarmNetworks struct {
+	ctx  context.Context
+	conn *connection
+	// err is the first failure, after which the answers mean nothing.
+	err error
+
+	inSwarm map[string]bool
+	local   map[string][]*skep.LocalNetwork
+	lacking string
+}
+
+func (n *swarmNetworks) InSwarm(name string) bool {
+	if n.inSwarm != nil || n.err != nil {
+		return n.inSwarm[name]
+	}
+	control, err := n.conn.control()
+	if err != nil {
+		n.err = err
+		return false
+	}
+	listed, err := control.ListNetworks(n.ctx, &api.ListNetworksRequest{})
+	n.inSwarm, n.err = map[string]bool{}, err
+	for _, network := range listed.GetNetworks() {
+		n.inSwarm[network.GetId()] = true
+		n.inSwarm[network.GetSpec().GetAnnotations().GetName()] = true
+	}
+	return n.inSwarm[name]
+}
+
+func (n *swarmNetworks) Local(name string) ([]*skep.LocalNetwork, string) {
+	if found, asked := n.local[name]; asked || n.lacking != "" || n.err != nil {
+		return found, n.lacking
+	}
+	conn, err := n.conn.dial()
+	if err != nil {
+		n.err = err
+		return nil, ""
+	}
+	if n.local == nil && n.conn.isRestricted(n.ctx) {
+		n.lacking = "an admin to deploy the project"
+		return nil, n.lacking
+	}
+	listed, err := skep.NewLocalNetworksClient(conn).ListLocalNetworks(n.ctx, &skep.ListLocalNetworksRequest{Names: []string{name}})
+	if isUnimplemented(err) {
+		n.lacking = "a later release on the managers: run 'swarmctl cluster upgrade'"
+		return nil, n.lacking
+	}
+	if n.local == nil {
+		n.local = map[string][]*skep.LocalNetwork{}
+	}
+	n.local[name], n.err = listed.GetNetworks(), err
+	return n.local[name], ""
+}
+
+// isRestricted reports whether the caller is known to be no admin. The audit log records denials, so such a user does
+// not try an admin's requests. The connection must be open.
+func (c *connection) isRestricted(ctx context.Context) bool {
+	user, err := skep.NewUsersClient(c.grpc).WhoAmI(ctx, &skep.WhoAmIRequest{})
+	return err == nil && user.GetRights().GetRole() != skep.Rights_ADMIN
+}
+
+// removeLocalNetworks removes the networks that the nodes have created for the stack.
+func (r *stackRemoval) removeLocalNetworks(ctx context.Context) error {
+	if r.conn.isRestricted(ctx) {
+		return nil
+	}
+	response, err := skep.NewLocalNetworksClient(r.conn.grpc).RemoveLocalNetworks(ctx, &skep.RemoveLocalNetworksRequest{Stack: r.name})
+	if isUnimplemented(err) {
+		return nil
+	}
+	for _, n := range response.GetRemoved() {
+		r.found = true
+		fmt.Fprintln(r.Out, escape.Line("Removed network "+n.Name+" on "+n.NodeName))
+	}
+	for _, n := range response.GetKept() {
+		r.found = true
+		reason := "it is used by " + hostsettings.MemberNames(n)
+		if len(n.Members) == 0 {
+			reason = "tasks still run on it; run the command again once they have stopped"
+		}
+		fmt.Fprintln(r.Out, escape.Line("Kept network "+n.Name+" on "+n.NodeName+", because "+reason))
+	}
+	declaresNetwork := func(s *api.Service) bool {
+		return slices.ContainsFunc(state.LocalNetworksOf(s.GetSpec().GetTask()), func(n state.LocalNetwork) bool { return n.Definition != nil })
+	}
+	if failed := response.GetFailedNodes(); len(failed) > 0 && slices.ContainsFunc(r.services, declaresNetwork) {
+		r.warn("the stack's local networks may remain on " + strings.Join(failed, ", ") + "; run the command again to remove them")
+	}
+	return err
+}

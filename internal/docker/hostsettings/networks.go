@@ -1,0 +1,174 @@
+package hostsettings
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"sync"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/internal/state"
+	"skep/internal/state/pair"
+	"skep/internal/volumes/claims"
+	"skep/internal/workload/pin"
+	"skep/model"
+	"skep/store"
+)
+
+// NetworkServer serves LocalNetworks. All fields are required.
+type NetworkServer struct {
+	skep.UnimplementedLocalNetworksServer
+	Store *store.Store
+	Ask   Ask
+	// AwaitPairing returns once no engine is about to be paired.
+	AwaitPairing func(context.Context) error
+	// WithReports returns the state of Store with the reports that the nodes give now.
+	WithReports func(context.Context) (*store.Snapshot, error)
+}
+
+// ListLocalNetworks asks the nodes for the networks with the given names.
+func (server *NetworkServer) ListLocalNetworks(ctx context.Context, r *skep.ListLocalNetworksRequest) (*skep.ListLocalNetworksResponse, error) {
+	if err := server.AwaitPairing(ctx); err != nil {
+		return nil, err
+	}
+	networks := server.list(ctx, server.Store.Read(), r.GetNames())
+	if slices.ContainsFunc(networks, (*skep.LocalNetwork).GetMembersUnknown) { // the network may be gone since that report
+		current, err := server.WithReports(ctx)
+		if err != nil {
+			return nil, err
+		}
+		networks = server.list(ctx, current, r.GetNames())
+	}
+	return &skep.ListLocalNetworksResponse{Networks: networks}, ctx.Err()
+}
+
+func (server *NetworkServer) list(ctx context.Context, s *store.Snapshot, names []string) []*skep.LocalNetwork {
+	machines := pairedMachines(s)
+	found := make([][]*skep.LocalNetwork, len(machines))
+	var calls sync.WaitGroup
+	for i, m := range machines {
+		calls.Go(func() { found[i] = server.Ask.Networks(ctx, s, m, names) })
+	}
+	calls.Wait()
+	networks := slices.Concat(found...)
+	for _, name := range names {
+		networks = addServices(s, networks, name)
+	}
+	return networks
+}
+
+// pairedMachines returns the paired machines whose engine is up, by name.
+func pairedMachines(s *store.Snapshot) []pair.Machine {
+	machines := slices.DeleteFunc(slices.Collect(pair.Machines(s.Nodes.Get, s.Nodes.All())), func(m pair.Machine) bool {
+		return !m.Paired() || model.NodeLost(m.Engine)
+	})
+	slices.SortFunc(machines, func(a, b pair.Machine) int {
+		return strings.Compare(state.NodeName(a.Engine), state.NodeName(b.Engine))
+	})
+	return machines
+}
+
+// Networks returns those of some local networks that m has, with the containers on them that are no tasks.
+func (ask Ask) Networks(ctx context.Context, s *store.Snapshot, m pair.Machine, names []string) []*skep.LocalNetwork {
+	reply, err := ask.surveyWith(ctx, m, []state.Need{state.NeedLocalNetworks}, names)
+	networks := reply.GetNetworks()
+	if err != nil || len(reply.GetLacking()) > 0 {
+		reported := claims.NewIndex(s).Inventory(m.Engine.GetId()).GetReport().GetBridgeNetworks()
+		for _, name := range names {
+			if slices.Contains(reported, name) {
+				networks = append(networks, &skep.LocalNetwork{Name: name, MembersUnknown: true})
+			}
+		}
+	}
+	for _, n := range networks {
+		n.NodeName = state.NodeName(m.Engine)
+	}
+	return networks
+}
+
+// addServices adds the services on the network with the given name to its members, also where a node lacks it now.
+func addServices(s *store.Snapshot, networks []*skep.LocalNetwork, name string) []*skep.LocalNetwork {
+	for node := range s.Nodes.All() {
+		members := ServiceMembers(s, node.GetId(), name)
+		if len(members) == 0 {
+			continue
+		}
+		i := slices.IndexFunc(networks, func(n *skep.LocalNetwork) bool { return n.Name == name && n.NodeName == state.NodeName(node) })
+		if i < 0 {
+			i = len(networks)
+			networks = append(networks, &skep.LocalNetwork{Name: name, NodeName: state.NodeName(node)})
+		}
+		networks[i].Members = append(networks[i].Members, members...)
+	}
+	return networks
+}
+
+// ServiceMembers describes the services that use a local network of a node.
+func ServiceMembers(s *store.Snapshot, nodeID, network string) (members []*skep.LocalNetworkMember) {
+	for svc := range s.Services.All() {
+		if _, joins := state.LocalNetworkOf(svc.GetSpec().GetTask(), network); joins && belongsOn(s, svc, nodeID) {
+			members = append(members, &skep.LocalNetworkMember{Name: store.NameOf(svc), Project: claims.StackOf(svc)})
+		}
+	}
+	return members
+}
+
+// belongsOn reports whether svc is pinned to a node, or is global and has a task there.
+func belongsOn(s *store.Snapshot, svc *api.Service, nodeID string) bool {
+	if pinned := pin.Node(svc.GetSpec().GetTask()); pinned != "" {
+		return pinned == nodeID
+	}
+	return slices.ContainsFunc(slices.Collect(s.TasksOf(svc.GetId())), func(t *api.Task) bool { return t.GetNodeId() == nodeID })
+}
+
+// RemoveLocalNetworks removes the networks that swarmd has created for a stack, unless they are in use.
+func (server *NetworkServer) RemoveLocalNetworks(ctx context.Context, r *skep.RemoveLocalNetworksRequest) (*skep.RemoveLocalNetworksResponse, error) {
+	if r.GetStack() == "" {
+		return nil, model.Errorf(model.Invalid, "the request names no stack")
+	}
+	s := server.Store.Read()
+	response := &skep.RemoveLocalNetworksResponse{}
+	for _, m := range pairedMachines(s) {
+		node := state.NodeName(m.Engine)
+		removal := &skep.NetworkRemoval{Stack: r.Stack, UsedByServices: networksUsedOn(s, m.Engine.GetId())}
+		reply, err := server.Ask.send(ctx, m, &skep.NodeHostRequest{Step: &skep.NodeHostRequest_RemoveNetworks{RemoveNetworks: removal}}, surveyTimeout)
+		if createsNone := model.KindOf(err) == model.Unimplemented; err != nil && !createsNone {
+			response.FailedNodes = append(response.FailedNodes, node)
+		}
+		for _, n := range reply.GetRemovedNetworks() {
+			n.NodeName = node
+			response.Removed = append(response.Removed, n)
+		}
+		for _, n := range reply.GetNetworks() {
+			n.NodeName = node
+			n.Members = append(n.Members, ServiceMembers(s, m.Engine.GetId(), n.Name)...)
+			response.Kept = append(response.Kept, n)
+		}
+	}
+	return response, ctx.Err()
+}
+
+func networksUsedOn(s *store.Snapshot, nodeID string) []string {
+	var specs []*api.TaskSpec
+	for svc := range s.Services.All() {
+		if task := svc.GetSpec().GetTask(); state.HasHostSettings(task) && belongsOn(s, svc, nodeID) {
+			specs = append(specs, task)
+		}
+	}
+	return state.LocalNetworkNames(specs...)
+}
+
+// MemberNames lists the first members of a network in a sentence.
+func MemberNames(n *skep.LocalNetwork) string {
+	const shown = 10
+	var names []string
+	for _, m := range n.GetMembers() {
+		names = append(names, m.Name)
+	}
+	slices.Sort(names)
+	if len(names) > shown {
+		return strings.Join(names[:shown], ", ") + " and more"
+	}
+	return strings.Join(names, ", ")
+}

@@ -1,0 +1,119 @@
+package apply
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/internal/docker/hostsettings"
+	"skep/internal/state"
+	"skep/internal/state/pair"
+	"skep/model"
+	"skep/store"
+)
+
+// This file keeps the services on a local network with the network's other containers.
+
+const localNetworksGuide = "docs/local-networks.md"
+
+// networkTies returns what a service shares with those that must be on its node: its network namespace, and the local
+// networks that its project declares. An external network can exist on several nodes.
+func networkTies(service *skep.StackService) []string {
+	ties := []string{"service " + state.NetworkGroup(service.Spec)}
+	for _, n := range state.LocalNetworksOf(service.Spec.GetTask()) {
+		if n.Definition != nil && !model.IsGlobal(service.Spec) {
+			ties = append(ties, "network "+n.Name)
+		}
+	}
+	return ties
+}
+
+// networkHomes returns the nodes on which a local network has containers or services.
+func networkHomes(s *store.Snapshot, service *skep.StackService, network string) (homes []*api.Node) {
+	for m := range pair.Machines(s.Nodes.Get, s.Nodes.All()) {
+		hasContainers := slices.ContainsFunc(service.GetMountFacts().GetNeeds(), func(answer *skep.NodeNeeds) bool {
+			return answer.NodeId == m.Engine.GetId() && slices.Contains(answer.OccupiedNetworks, network)
+		})
+		if hasContainers || len(hostsettings.ServiceMembers(s, m.Engine.GetId(), network)) > 0 {
+			homes = append(homes, m.Engine)
+		}
+	}
+	return homes
+}
+
+// networkObstacle says why a service would be cut off from the other containers of a local network on n, or returns "".
+// It continues a sentence about the node. The user's own constraints may choose such a node.
+func networkObstacle(s *store.Snapshot, service *skep.StackService, n *api.Node) string {
+	if model.IsGlobal(service.Spec) {
+		return ""
+	}
+	reason := service.GetMounts().GetPin().GetReason()
+	pinnedToFolder := reason == skep.NodePin_FOLDER || reason == skep.NodePin_SHARED_VOLUME
+	isAllowed := func(home *api.Node) bool { return model.MeetsConstraints(home, service.Spec.Task.GetPlacement()) }
+	for _, network := range state.LocalNetworksOf(service.Spec.GetTask()) {
+		homes := networkHomes(s, service, network.Name)
+		if len(homes) == 0 || slices.Contains(homes, n) { // the deployed version of the service counts too
+			continue
+		}
+		wouldCreateAnother := pinnedToFolder && network.Definition != nil
+		if wouldCreateAnother || slices.ContainsFunc(homes, isAllowed) {
+			return fmt.Sprintf("does not run the other containers of network %s, which are on %s", network.Name, nodeNames(homes))
+		}
+	}
+	return ""
+}
+
+func nodeNames(nodes []*api.Node) string {
+	var names []string
+	for _, n := range nodes {
+		names = append(names, state.NodeName(n))
+	}
+	slices.Sort(names)
+	return strings.Join(names, " and ")
+}
+
+// needsConstraint reports whether only the user can choose among the nodes that fit a group, because each has a network
+// of the same name.
+func needsConstraint(s *store.Snapshot, group []*skep.StackService, fitting []*api.Node) bool {
+	if len(fitting) < 2 {
+		return false
+	}
+	joinsExisting := false
+	for _, member := range group {
+		if slices.ContainsFunc(fitting, func(n *api.Node) bool { return livesOn(s, member.Spec, n) }) {
+			return false
+		}
+		for _, network := range state.LocalNetworksOf(member.Spec.GetTask()) {
+			joinsExisting = joinsExisting || network.Definition == nil || len(networkHomes(s, member, network.Name)) > 0
+		}
+	}
+	return joinsExisting
+}
+
+func constraintNeeded(fitting []string) error {
+	return model.Errorf(model.Precondition, "%s each have the local network that it needs; choose one with "+
+		"deploy: {placement: {constraints: [node.hostname==%s]}}", strings.Join(fitting, " and "), fitting[0])
+}
+
+func joinsFirstLocalNetwork(old *api.Service, spec *api.ServiceSpec) bool {
+	return len(state.LocalNetworksOf(spec.Task)) > 0 && len(state.LocalNetworksOf(old.GetSpec().GetTask())) == 0
+}
+
+func localNetworkCosts(spec *api.ServiceSpec, nodes []string) string {
+	return fmt.Sprintf("it joins the local network %s, so it runs only on %s, is updated stop-first whatever the files say, "+
+		"and cannot be changed by deploy users; to change to an overlay, see %s",
+		strings.Join(state.LocalNetworkNames(spec.Task), " and "), strings.Join(nodes, " and "), localNetworksGuide)
+}
+
+// checkNotLocal refuses an overlay that would have the name of a local network in use. An engine cannot tell them apart.
+func checkNotLocal(s *store.Snapshot, name string) error {
+	for svc := range s.Services.All() {
+		if _, joins := state.LocalNetworkOf(svc.GetSpec().GetTask(), name); joins {
+			return model.Errorf(model.Precondition, "services use a local network of this name; to join it, an admin must deploy "+
+				"the project with a current swarmctl; otherwise choose another name, or see %s", localNetworksGuide)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,133 @@
+package compose
+
+import (
+	"slices"
+
+	"skep/api/skep"
+	"skep/internal/state"
+)
+
+// This file decides which network a project gets for each of those in its files.
+
+// Networks answers the translation's questions about the networks of its destination.
+type Networks interface {
+	// InSwarm reports whether the swarm has a network.
+	InSwarm(name string) bool
+	// Local returns the networks with a name on the paired nodes. If the caller cannot use local networks, it returns
+	// the reason, which completes "a local network needs …".
+	Local(name string) (found []*skep.LocalNetwork, lacking string)
+}
+
+// noNetworks is a swarm that has no networks, and an admin.
+type noNetworks struct{}
+
+func (noNetworks) InSwarm(string) bool                         { return false }
+func (noNetworks) Local(string) ([]*skep.LocalNetwork, string) { return nil, "" }
+
+// networkFacts describes one network of the files.
+type networkFacts struct {
+	project  string
+	external bool
+	// inSwarm is set if the swarm has a network of that name, and deployedLocal if a deployed service of the project
+	// joins a local one.
+	inSwarm, deployedLocal bool
+	// needsLocal is set if the files ask for something that an overlay cannot provide.
+	needsLocal bool
+	// dropsSettings is set by --ignore-unsupported.
+	dropsSettings bool
+	// local asks the nodes, which most deploys do not need.
+	local func() (found []*skep.LocalNetwork, lacking string)
+}
+
+// networkRule is a row of the table.
+type networkRule struct {
+	name    string
+	matches func(networkFacts) bool
+	local   bool
+}
+
+// networkRules returns the table. The first row that matches decides, and a network that matches none is an overlay.
+func networkRules() []networkRule {
+	return []networkRule{
+		{name: "deployed on a local network", matches: networkFacts.staysLocal, local: true},
+		{name: "in the swarm", matches: func(f networkFacts) bool { return f.inSwarm }},
+		{name: "external, and on a node", matches: func(f networkFacts) bool { return f.external && f.existsOnNode() }, local: true},
+		{name: "shared with other projects", matches: networkFacts.sharedWithOthers, local: true},
+		{name: "impossible as an overlay", matches: networkFacts.mustBeLocal, local: true},
+	}
+}
+
+func (f networkFacts) isLocal() bool {
+	for _, rule := range networkRules() {
+		if rule.matches(f) {
+			return rule.local
+		}
+	}
+	return false
+}
+
+// staysLocal keeps a deployed choice until the user has replaced the local network with an overlay.
+func (f networkFacts) staysLocal() bool {
+	if !f.deployedLocal || !f.inSwarm {
+		return f.deployedLocal
+	}
+	found, lacking := f.local()
+	isOnNode := func(n *skep.LocalNetwork) bool { return len(n.Subnets) > 0 || n.MembersUnknown }
+	return lacking != "" || slices.ContainsFunc(found, isOnNode)
+}
+
+func (f networkFacts) existsOnNode() bool {
+	found, _ := f.local()
+	return len(found) > 0
+}
+
+// sharedWithOthers also counts a network whose users are unknown. The deploy is then refused.
+func (f networkFacts) sharedWithOthers() bool {
+	found, _ := f.local()
+	isForeign := func(m *skep.LocalNetworkMember) bool { return m.Project != f.project }
+	return slices.ContainsFunc(found, func(n *skep.LocalNetwork) bool {
+		return n.MembersUnknown || slices.ContainsFunc(n.Members, isForeign)
+	})
+}
+
+func (f networkFacts) mustBeLocal() bool {
+	if !f.needsLocal || f.dropsSettings {
+		return false
+	}
+	_, lacking := f.local()
+	return lacking == ""
+}
+
+// factsOf describes the network with the given key. encoded is the translated project.
+func (t *translator) factsOf(key string, encoded []byte) networkFacts {
+	n := t.project.Networks[key]
+	f := networkFacts{
+		project: t.name, external: bool(n.External), dropsSettings: t.dropsHostSettings(),
+		inSwarm: t.swarmHasNetwork(key),
+		local:   func() ([]*skep.LocalNetwork, string) { return t.networks.Local(n.Name) },
+	}
+	_, f.deployedLocal = t.deployedLocalNetwork(n.Name)
+	f.needsLocal = n.Driver == "macvlan" || n.Driver == "ipvlan"
+	for _, a := range t.staticAddresses(key) {
+		f.needsLocal = f.needsLocal || managesNetwork(t.project.Services[a.service].CapAdd) || t.isNeeded(a, encoded)
+	}
+	return f
+}
+
+func (t *translator) swarmHasNetwork(key string) bool {
+	n := t.project.Networks[key]
+	if n.External {
+		return t.networks.InSwarm(n.Name)
+	}
+	return t.networks.InSwarm(swarmName(n.Name))
+}
+
+// deployedLocalNetwork returns how some deployed service of the project joins a local network, if any does.
+func (t *translator) deployedLocalNetwork(name string) (state.LocalNetwork, bool) {
+	for _, service := range sortedKeys(t.swarm.Services) {
+		if n, joins := state.LocalNetworkOf(t.swarm.Services[service].GetTask(), name); joins {
+			return n, true
+		}
+	}
+	return state.LocalNetwork{}, false
+}
