@@ -54,14 +54,14 @@ func (svc Service) DirectRequests(s *store.Snapshot, to *api.Task, sites []Site)
 	if len(sites) == 0 || RunsTraefik(svc.GetSpec().GetTask()) {
 		return nil
 	}
-	proxies := svc.Proxies(s, Proxies(s))
-	if len(proxies) == 0 {
-		return nil
+	var proxy Proxy // one outside the swarm is taken to have the usual entry points
+	if proxies := svc.Proxies(s, Proxies(s)); len(proxies) > 0 {
+		proxy = proxies[0]
 	}
 	own := settingsOf(to.GetServiceAnnotations().GetLabels())
 	for _, st := range sites[:min(len(sites), maxListed)] {
 		if servers := svc.labels.serversOf(st); len(servers) > 0 {
-			request := proxies[0].Request(st)
+			request := proxy.Request(st)
 			request.Path = svc.labels.forwardedPath(st)
 			request.ForwardedFrom = request.EntryPoints[0]
 			request.EntryPoints = append(own.serversOf(st), servers...)

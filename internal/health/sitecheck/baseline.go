@@ -24,7 +24,7 @@ func (s *Server) Working(ctx context.Context, services []string) (working []*ske
 	for _, o := range all {
 		working = append(working, o.workedUntilStopped()...)
 	}
-	all = slices.DeleteFunc(all, func(o *observation) bool { return len(o.Tasks) == 0 || len(o.proxies) == 0 })
+	all = slices.DeleteFunc(all, func(o *observation) bool { return len(o.Tasks) == 0 })
 	s.askBothWays(ctx, snapshot, all, s.memory.visits)
 	stored := site.Stored(snapshot)
 	for _, o := range all {
@@ -32,6 +32,9 @@ func (s *Server) Working(ctx context.Context, services []string) (working []*ske
 		for _, st := range o.Sites {
 			a, finding := o.answers[st.Host], stored[o.GetId()].GetSites()[st.Host]
 			found := &skep.AwaitedSite{Service: o.Name(), Host: st.Host, Baseline: o.baselineOf(st, finding)}
+			if o.lacksProxy() {
+				found.Baseline = taskBaseline(found.Baseline, st)
+			}
 			if verdict.Responded(a.SiteAnswer) {
 				found.Proxy = a.proxy.Name()
 			}
@@ -41,6 +44,8 @@ func (s *Server) Working(ctx context.Context, services []string) (working []*ske
 			case stillFails:
 			case found.Baseline != nil && o.randomNetwork() == nil:
 				working = append(working, found)
+			case o.lacksProxy():
+				notes = append(notes, siteName(snapshot, o, st)+" was not checked, because "+o.whyNoTaskBaseline(st))
 			case a.SiteAnswer == nil:
 				notes = append(notes, siteName(snapshot, o, st)+" was not checked before the deploy, because "+o.whyNoAnswer(st))
 			}

@@ -82,6 +82,9 @@ func (s *Server) sight(ctx context.Context, snapshot *store.Snapshot, o *observa
 	v.SharedNetwork = settings.SharesNetwork || settings.NetworkOf != ""
 	e := o.evidence(st)
 	e.Baseline, e.ProxyMustAnswer = awaited.Baseline, awaited.Proxy != ""
+	if o.lacksProxy() && !comparesTask(e) {
+		e.Task = nil
+	}
 	if v.ProxySilent = s.proxySilent(ctx, o, st, awaited); v.ProxySilent {
 		e.Proxy = nil
 	}

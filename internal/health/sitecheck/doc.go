@@ -6,6 +6,7 @@
 // checked more often, until the fault has lasted or ended. What cannot be checked, as on an older node, stays as it is stored.
 //
 // A deploy compares: [Server.Working] finds the sites that work before it, and [Server.Check] requests them again at its end.
+// If the proxy is no service of the swarm, they ask only the task; see outside.go.
 //
 // During an update, [Markers] asks the proxies whether they use the new route of a site.
 //

@@ -81,6 +81,9 @@ func (o *observation) evidenceAtRest(st site.Site, stored *skep.SiteFinding) ver
 
 // needsTask reports whether a check at rest also asks the task, because the proxy's answer does not settle the matter.
 func (o *observation) needsTask(st site.Site, stored *skep.SiteFinding) bool {
+	if o.lacksProxy() { // only deploys check such a site
+		return false
+	}
 	past, deployed := o.past[st.Host]
 	if !deployed || verdict.TaskDenied(past.baseline) && !past.inDoubt(stored) {
 		return false
@@ -126,6 +129,8 @@ func (o *observation) whyNoAnswer(st site.Site) string {
 	switch {
 	case o.paused:
 		return "its container is paused"
+	case o.lacksProxy():
+		return noProxy
 	case !o.hasProxyTask():
 		return "no Traefik service runs on a paired node"
 	case o.answers[st.Host].GetFault() == skep.SiteFault_SITE_FAULT_REFUSED:

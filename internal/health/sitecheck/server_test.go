@@ -41,6 +41,8 @@ type swarm struct {
 	mu sync.Mutex
 	node
 	requests, reads int
+	// asksTasks is set if the node knows requests to the task itself.
+	asksTasks bool
 }
 
 // node is what the node answers.
@@ -136,7 +138,7 @@ func (s *swarm) ask(_ context.Context, _ pair.Machine, m *skep.ManagerMessage) (
 		tasks := map[string]*skep.TaskSockets{"web-1": {Listening: strings.Fields(s.listening), Paused: s.paused}}
 		return &skep.NodeMessage{Message: &skep.NodeMessage_Sockets{Sockets: &skep.NodeSockets{Tasks: tasks}}}, nil
 	}
-	answers := &skep.NodeSiteAnswers{}
+	answers := &skep.NodeSiteAnswers{Direct: s.asksTasks && m.GetRequestSites().Direct}
 	for _, request := range m.GetRequestSites().Requests {
 		answer := proto.CloneOf(s.answer)
 		if request.HandshakeOnly {

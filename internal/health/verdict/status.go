@@ -96,6 +96,13 @@ func Denied(a *skep.SiteAnswer) bool { return classOf(a.GetStatus()).denies() }
 // TaskDenied reports whether the application itself has given such an answer.
 func TaskDenied(b *skep.SiteBaseline) bool { return classOf(b.GetTaskStatus()).denies() }
 
+// TaskServed reports whether the application has answered a request well. A baseline for any page counts for each request.
+func TaskServed(b *skep.SiteBaseline, r Request) bool {
+	c := classOf(b.GetTaskStatus())
+	sameRequest := b.GetRequest() == r.Sum || b.GetRequest() == 0
+	return sameRequest && (c.succeeds() || c == challenge)
+}
+
 // ProxyResponded reports whether the proxy has let Skep's request through before.
 func ProxyResponded(b *skep.SiteBaseline) bool { return classOf(b.GetProxyStatus()) != none }
 

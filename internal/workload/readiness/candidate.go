@@ -110,8 +110,11 @@ func (c candidate) predecessor() *api.Task {
 	return nil
 }
 
-// hasRequest reports whether the candidate can be asked for a site.
+// hasRequest reports whether the candidate can be asked for a site. A proxy outside the swarm may not wait for the answer.
 func (c candidate) hasRequest() bool {
+	if len(c.server.Sites) == 0 || len(c.server.Proxies(c.s, site.Proxies(c.s))) == 0 {
+		return false
+	}
 	return len(c.server.DirectRequests(c.s, c.task, c.server.Sites)) > 0
 }
 
