@@ -632,9 +632,11 @@ type StackDeploy struct {
 	Portless []string `protobuf:"bytes,63,rep,name=portless,proto3" json:"portless,omitempty"`
 	// The sites that fail in the check that is under way, by a hash of service and host. The value is true if the task
 	// itself has given the failing answer, and false if the proxy has.
-	FailingSites  map[string]bool `protobuf:"bytes,64,rep,name=failing_sites,json=failingSites,proto3" json:"failing_sites,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	FailingSites map[string]bool `protobuf:"bytes,64,rep,name=failing_sites,json=failingSites,proto3" json:"failing_sites,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	// The addresses that each service had on its local networks when the deploy began, by its name. Unknown ones are absent.
+	LocalAddresses map[string]string `protobuf:"bytes,80,rep,name=local_addresses,json=localAddresses,proto3" json:"local_addresses,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *StackDeploy) Reset() {
@@ -908,6 +910,13 @@ func (x *StackDeploy) GetPortless() []string {
 func (x *StackDeploy) GetFailingSites() map[string]bool {
 	if x != nil {
 		return x.FailingSites
+	}
+	return nil
+}
+
+func (x *StackDeploy) GetLocalAddresses() map[string]string {
+	if x != nil {
+		return x.LocalAddresses
 	}
 	return nil
 }
@@ -1478,7 +1487,7 @@ const file_api_skep_deploy_proto_rawDesc = "" +
 	"\x05stack\x18\x01 \x01(\tR\x05stack\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x1a\n" +
 	"\bremoving\x18\x03 \x01(\bR\bremoving\"\x16\n" +
-	"\x14CancelDeployResponse\"\xfe\x0e\n" +
+	"\x14CancelDeployResponse\"\x94\x10\n" +
 	"\vStackDeploy\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05stack\x18\x02 \x01(\tR\x05stack\x129\n" +
@@ -1516,7 +1525,8 @@ const file_api_skep_deploy_proto_rawDesc = "" +
 	"\tpruned_at\x18= \x01(\v2\x1a.google.protobuf.TimestampR\bprunedAt\x127\n" +
 	"\tpaused_at\x18> \x01(\v2\x1a.google.protobuf.TimestampR\bpausedAt\x12\x1a\n" +
 	"\bportless\x18? \x03(\tR\bportless\x12K\n" +
-	"\rfailing_sites\x18@ \x03(\v2&.skep.v1.StackDeploy.FailingSitesEntryR\ffailingSites\x1a;\n" +
+	"\rfailing_sites\x18@ \x03(\v2&.skep.v1.StackDeploy.FailingSitesEntryR\ffailingSites\x12Q\n" +
+	"\x0flocal_addresses\x18P \x03(\v2(.skep.v1.StackDeploy.LocalAddressesEntryR\x0elocalAddresses\x1a;\n" +
 	"\rUnprunedEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1aA\n" +
@@ -1525,7 +1535,10 @@ const file_api_skep_deploy_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\x1a?\n" +
 	"\x11FailingSitesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\bR\x05value:\x028\x01\"F\n" +
+	"\x05value\x18\x02 \x01(\bR\x05value:\x028\x01\x1aA\n" +
+	"\x13LocalAddressesEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"F\n" +
 	"\x05Phase\x12\v\n" +
 	"\aUNKNOWN\x10\x00\x12\v\n" +
 	"\aWRITING\x10\x01\x12\v\n" +
@@ -1636,7 +1649,7 @@ func file_api_skep_deploy_proto_rawDescGZIP() []byte {
 }
 
 var file_api_skep_deploy_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_api_skep_deploy_proto_msgTypes = make([]protoimpl.MessageInfo, 17)
+var file_api_skep_deploy_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
 var file_api_skep_deploy_proto_goTypes = []any{
 	(StackDeploy_Phase)(0),        // 0: skep.v1.StackDeploy.Phase
 	(StackDeploy_Outcome)(0),      // 1: skep.v1.StackDeploy.Outcome
@@ -1656,63 +1669,65 @@ var file_api_skep_deploy_proto_goTypes = []any{
 	nil,                           // 15: skep.v1.StackDeploy.UnprunedEntry
 	nil,                           // 16: skep.v1.StackDeploy.UsualDiskBytesEntry
 	nil,                           // 17: skep.v1.StackDeploy.FailingSitesEntry
-	nil,                           // 18: skep.v1.DeployedService.WorkingClientsEntry
-	nil,                           // 19: skep.v1.DeployedService.EarlyExitsEntry
-	(*DeployOptions)(nil),         // 20: skep.v1.DeployOptions
-	(*timestamppb.Timestamp)(nil), // 21: google.protobuf.Timestamp
-	(*CallerMetadata)(nil),        // 22: skep.v1.CallerMetadata
-	(*StackChange)(nil),           // 23: skep.v1.StackChange
-	(*CheckedSite)(nil),           // 24: skep.v1.CheckedSite
-	(*SiteBaseline)(nil),          // 25: skep.v1.SiteBaseline
-	(StackChange_Action)(0),       // 26: skep.v1.StackChange.Action
-	(*Wait)(nil),                  // 27: skep.v1.Wait
-	(*StackPart)(nil),             // 28: skep.v1.StackPart
-	(*api.ServiceSpec)(nil),       // 29: docker.swarmkit.v1.ServiceSpec
-	(*api.TaskSpec)(nil),          // 30: docker.swarmkit.v1.TaskSpec
+	nil,                           // 18: skep.v1.StackDeploy.LocalAddressesEntry
+	nil,                           // 19: skep.v1.DeployedService.WorkingClientsEntry
+	nil,                           // 20: skep.v1.DeployedService.EarlyExitsEntry
+	(*DeployOptions)(nil),         // 21: skep.v1.DeployOptions
+	(*timestamppb.Timestamp)(nil), // 22: google.protobuf.Timestamp
+	(*CallerMetadata)(nil),        // 23: skep.v1.CallerMetadata
+	(*StackChange)(nil),           // 24: skep.v1.StackChange
+	(*CheckedSite)(nil),           // 25: skep.v1.CheckedSite
+	(*SiteBaseline)(nil),          // 26: skep.v1.SiteBaseline
+	(StackChange_Action)(0),       // 27: skep.v1.StackChange.Action
+	(*Wait)(nil),                  // 28: skep.v1.Wait
+	(*StackPart)(nil),             // 29: skep.v1.StackPart
+	(*api.ServiceSpec)(nil),       // 30: docker.swarmkit.v1.ServiceSpec
+	(*api.TaskSpec)(nil),          // 31: docker.swarmkit.v1.TaskSpec
 }
 var file_api_skep_deploy_proto_depIdxs = []int32{
 	2,  // 0: skep.v1.OperateStackRequest.operation:type_name -> skep.v1.StackDeploy.Operation
-	20, // 1: skep.v1.OperateStackRequest.options:type_name -> skep.v1.DeployOptions
+	21, // 1: skep.v1.OperateStackRequest.options:type_name -> skep.v1.DeployOptions
 	4,  // 2: skep.v1.OperateStackRequest.selected:type_name -> skep.v1.ServicesOperation
 	2,  // 3: skep.v1.ServicesOperation.operation:type_name -> skep.v1.StackDeploy.Operation
 	10, // 4: skep.v1.ListDeploysResponse.deploys:type_name -> skep.v1.StackDeploy
-	21, // 5: skep.v1.StackDeploy.started_at:type_name -> google.protobuf.Timestamp
-	22, // 6: skep.v1.StackDeploy.caller:type_name -> skep.v1.CallerMetadata
-	20, // 7: skep.v1.StackDeploy.options:type_name -> skep.v1.DeployOptions
-	21, // 8: skep.v1.StackDeploy.deadline:type_name -> google.protobuf.Timestamp
+	22, // 5: skep.v1.StackDeploy.started_at:type_name -> google.protobuf.Timestamp
+	23, // 6: skep.v1.StackDeploy.caller:type_name -> skep.v1.CallerMetadata
+	21, // 7: skep.v1.StackDeploy.options:type_name -> skep.v1.DeployOptions
+	22, // 8: skep.v1.StackDeploy.deadline:type_name -> google.protobuf.Timestamp
 	0,  // 9: skep.v1.StackDeploy.phase:type_name -> skep.v1.StackDeploy.Phase
 	1,  // 10: skep.v1.StackDeploy.outcome:type_name -> skep.v1.StackDeploy.Outcome
 	12, // 11: skep.v1.StackDeploy.services:type_name -> skep.v1.DeployedService
 	15, // 12: skep.v1.StackDeploy.unpruned:type_name -> skep.v1.StackDeploy.UnprunedEntry
-	23, // 13: skep.v1.StackDeploy.changes:type_name -> skep.v1.StackChange
+	24, // 13: skep.v1.StackDeploy.changes:type_name -> skep.v1.StackChange
 	2,  // 14: skep.v1.StackDeploy.operation:type_name -> skep.v1.StackDeploy.Operation
 	11, // 15: skep.v1.StackDeploy.sites:type_name -> skep.v1.AwaitedSite
-	24, // 16: skep.v1.StackDeploy.checked_sites:type_name -> skep.v1.CheckedSite
+	25, // 16: skep.v1.StackDeploy.checked_sites:type_name -> skep.v1.CheckedSite
 	16, // 17: skep.v1.StackDeploy.usual_disk_bytes:type_name -> skep.v1.StackDeploy.UsualDiskBytesEntry
-	21, // 18: skep.v1.StackDeploy.pruned_at:type_name -> google.protobuf.Timestamp
-	21, // 19: skep.v1.StackDeploy.paused_at:type_name -> google.protobuf.Timestamp
+	22, // 18: skep.v1.StackDeploy.pruned_at:type_name -> google.protobuf.Timestamp
+	22, // 19: skep.v1.StackDeploy.paused_at:type_name -> google.protobuf.Timestamp
 	17, // 20: skep.v1.StackDeploy.failing_sites:type_name -> skep.v1.StackDeploy.FailingSitesEntry
-	25, // 21: skep.v1.AwaitedSite.baseline:type_name -> skep.v1.SiteBaseline
-	26, // 22: skep.v1.DeployedService.action:type_name -> skep.v1.StackChange.Action
-	21, // 23: skep.v1.DeployedService.written_at:type_name -> google.protobuf.Timestamp
-	27, // 24: skep.v1.DeployedService.wait:type_name -> skep.v1.Wait
-	18, // 25: skep.v1.DeployedService.working_clients:type_name -> skep.v1.DeployedService.WorkingClientsEntry
-	19, // 26: skep.v1.DeployedService.early_exits:type_name -> skep.v1.DeployedService.EarlyExitsEntry
-	28, // 27: skep.v1.DeployFiles.parts:type_name -> skep.v1.StackPart
-	29, // 28: skep.v1.ReturnPoint.spec:type_name -> docker.swarmkit.v1.ServiceSpec
-	29, // 29: skep.v1.ReturnPoint.written:type_name -> docker.swarmkit.v1.ServiceSpec
-	30, // 30: skep.v1.ReturnPoint.superseded:type_name -> docker.swarmkit.v1.TaskSpec
-	6,  // 31: skep.v1.Deploys.ListDeploys:input_type -> skep.v1.ListDeploysRequest
-	8,  // 32: skep.v1.Deploys.CancelDeploy:input_type -> skep.v1.CancelDeployRequest
-	3,  // 33: skep.v1.StackOperations.OperateStack:input_type -> skep.v1.OperateStackRequest
-	7,  // 34: skep.v1.Deploys.ListDeploys:output_type -> skep.v1.ListDeploysResponse
-	9,  // 35: skep.v1.Deploys.CancelDeploy:output_type -> skep.v1.CancelDeployResponse
-	5,  // 36: skep.v1.StackOperations.OperateStack:output_type -> skep.v1.OperateStackResponse
-	34, // [34:37] is the sub-list for method output_type
-	31, // [31:34] is the sub-list for method input_type
-	31, // [31:31] is the sub-list for extension type_name
-	31, // [31:31] is the sub-list for extension extendee
-	0,  // [0:31] is the sub-list for field type_name
+	18, // 21: skep.v1.StackDeploy.local_addresses:type_name -> skep.v1.StackDeploy.LocalAddressesEntry
+	26, // 22: skep.v1.AwaitedSite.baseline:type_name -> skep.v1.SiteBaseline
+	27, // 23: skep.v1.DeployedService.action:type_name -> skep.v1.StackChange.Action
+	22, // 24: skep.v1.DeployedService.written_at:type_name -> google.protobuf.Timestamp
+	28, // 25: skep.v1.DeployedService.wait:type_name -> skep.v1.Wait
+	19, // 26: skep.v1.DeployedService.working_clients:type_name -> skep.v1.DeployedService.WorkingClientsEntry
+	20, // 27: skep.v1.DeployedService.early_exits:type_name -> skep.v1.DeployedService.EarlyExitsEntry
+	29, // 28: skep.v1.DeployFiles.parts:type_name -> skep.v1.StackPart
+	30, // 29: skep.v1.ReturnPoint.spec:type_name -> docker.swarmkit.v1.ServiceSpec
+	30, // 30: skep.v1.ReturnPoint.written:type_name -> docker.swarmkit.v1.ServiceSpec
+	31, // 31: skep.v1.ReturnPoint.superseded:type_name -> docker.swarmkit.v1.TaskSpec
+	6,  // 32: skep.v1.Deploys.ListDeploys:input_type -> skep.v1.ListDeploysRequest
+	8,  // 33: skep.v1.Deploys.CancelDeploy:input_type -> skep.v1.CancelDeployRequest
+	3,  // 34: skep.v1.StackOperations.OperateStack:input_type -> skep.v1.OperateStackRequest
+	7,  // 35: skep.v1.Deploys.ListDeploys:output_type -> skep.v1.ListDeploysResponse
+	9,  // 36: skep.v1.Deploys.CancelDeploy:output_type -> skep.v1.CancelDeployResponse
+	5,  // 37: skep.v1.StackOperations.OperateStack:output_type -> skep.v1.OperateStackResponse
+	35, // [35:38] is the sub-list for method output_type
+	32, // [32:35] is the sub-list for method input_type
+	32, // [32:32] is the sub-list for extension type_name
+	32, // [32:32] is the sub-list for extension extendee
+	0,  // [0:32] is the sub-list for field type_name
 }
 
 func init() { file_api_skep_deploy_proto_init() }
@@ -1730,7 +1745,7 @@ func file_api_skep_deploy_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_api_skep_deploy_proto_rawDesc), len(file_api_skep_deploy_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   17,
+			NumMessages:   18,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

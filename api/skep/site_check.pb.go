@@ -1011,8 +1011,10 @@ type TaskSockets struct {
 	Listening []string `protobuf:"bytes,1,rep,name=listening,proto3" json:"listening,omitempty"`
 	Paused    bool     `protobuf:"varint,2,opt,name=paused,proto3" json:"paused,omitempty"`
 	// It has passed a health check, which may be that of its image.
-	Healthy       bool      `protobuf:"varint,3,opt,name=healthy,proto3" json:"healthy,omitempty"`
-	Work          *TaskWork `protobuf:"bytes,4,opt,name=work,proto3" json:"work,omitempty"`
+	Healthy bool      `protobuf:"varint,3,opt,name=healthy,proto3" json:"healthy,omitempty"`
+	Work    *TaskWork `protobuf:"bytes,4,opt,name=work,proto3" json:"work,omitempty"`
+	// The IPv4 address of its container on each network, by the network's name.
+	Addresses     map[string]string `protobuf:"bytes,5,rep,name=addresses,proto3" json:"addresses,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1071,6 +1073,13 @@ func (x *TaskSockets) GetHealthy() bool {
 func (x *TaskSockets) GetWork() *TaskWork {
 	if x != nil {
 		return x.Work
+	}
+	return nil
+}
+
+func (x *TaskSockets) GetAddresses() map[string]string {
+	if x != nil {
+		return x.Addresses
 	}
 	return nil
 }
@@ -1551,12 +1560,16 @@ const file_api_skep_site_check_proto_rawDesc = "" +
 	"\n" +
 	"TasksEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12*\n" +
-	"\x05value\x18\x02 \x01(\v2\x14.skep.v1.TaskSocketsR\x05value:\x028\x01\"\x84\x01\n" +
+	"\x05value\x18\x02 \x01(\v2\x14.skep.v1.TaskSocketsR\x05value:\x028\x01\"\x85\x02\n" +
 	"\vTaskSockets\x12\x1c\n" +
 	"\tlistening\x18\x01 \x03(\tR\tlistening\x12\x16\n" +
 	"\x06paused\x18\x02 \x01(\bR\x06paused\x12\x18\n" +
 	"\ahealthy\x18\x03 \x01(\bR\ahealthy\x12%\n" +
-	"\x04work\x18\x04 \x01(\v2\x11.skep.v1.TaskWorkR\x04work\"V\n" +
+	"\x04work\x18\x04 \x01(\v2\x11.skep.v1.TaskWorkR\x04work\x12A\n" +
+	"\taddresses\x18\x05 \x03(\v2#.skep.v1.TaskSockets.AddressesEntryR\taddresses\x1a<\n" +
+	"\x0eAddressesEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"V\n" +
 	"\bTaskWork\x12+\n" +
 	"\x03cpu\x18\x01 \x01(\v2\x19.google.protobuf.DurationR\x03cpu\x12\x1d\n" +
 	"\n" +
@@ -1615,7 +1628,7 @@ func file_api_skep_site_check_proto_rawDescGZIP() []byte {
 }
 
 var file_api_skep_site_check_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_api_skep_site_check_proto_msgTypes = make([]protoimpl.MessageInfo, 23)
+var file_api_skep_site_check_proto_msgTypes = make([]protoimpl.MessageInfo, 24)
 var file_api_skep_site_check_proto_goTypes = []any{
 	(SiteFault)(0),                // 0: skep.v1.SiteFault
 	(CheckedSite_Result)(0),       // 1: skep.v1.CheckedSite.Result
@@ -1642,12 +1655,13 @@ var file_api_skep_site_check_proto_goTypes = []any{
 	nil,                           // 22: skep.v1.SiteFindings.ServicesEntry
 	nil,                           // 23: skep.v1.ServiceFindings.SitesEntry
 	nil,                           // 24: skep.v1.NodeSockets.TasksEntry
-	(*Problem)(nil),               // 25: skep.v1.Problem
-	(*timestamppb.Timestamp)(nil), // 26: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),   // 27: google.protobuf.Duration
+	nil,                           // 25: skep.v1.TaskSockets.AddressesEntry
+	(*Problem)(nil),               // 26: skep.v1.Problem
+	(*timestamppb.Timestamp)(nil), // 27: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),   // 28: google.protobuf.Duration
 }
 var file_api_skep_site_check_proto_depIdxs = []int32{
-	25, // 0: skep.v1.CheckSitesResponse.problems:type_name -> skep.v1.Problem
+	26, // 0: skep.v1.CheckSitesResponse.problems:type_name -> skep.v1.Problem
 	4,  // 1: skep.v1.CheckSitesResponse.sites:type_name -> skep.v1.CheckedSite
 	21, // 2: skep.v1.CheckedSite.answer:type_name -> skep.v1.SiteAnswer
 	1,  // 3: skep.v1.CheckedSite.result:type_name -> skep.v1.CheckedSite.Result
@@ -1658,34 +1672,35 @@ var file_api_skep_site_check_proto_depIdxs = []int32{
 	8,  // 8: skep.v1.ServiceFindings.host_ports:type_name -> skep.v1.HostPortHistory
 	9,  // 9: skep.v1.HostPortHistory.current:type_name -> skep.v1.HostAddress
 	9,  // 10: skep.v1.HostPortHistory.former:type_name -> skep.v1.HostAddress
-	26, // 11: skep.v1.HostPortHistory.moved_at:type_name -> google.protobuf.Timestamp
-	26, // 12: skep.v1.ClosedPorts.running_since:type_name -> google.protobuf.Timestamp
+	27, // 11: skep.v1.HostPortHistory.moved_at:type_name -> google.protobuf.Timestamp
+	27, // 12: skep.v1.ClosedPorts.running_since:type_name -> google.protobuf.Timestamp
 	0,  // 13: skep.v1.SiteFinding.fault:type_name -> skep.v1.SiteFault
 	12, // 14: skep.v1.SiteFinding.certificate:type_name -> skep.v1.SiteCertificate
-	26, // 15: skep.v1.SiteFinding.default_certificate_since:type_name -> google.protobuf.Timestamp
-	26, // 16: skep.v1.SiteFinding.recovered_at:type_name -> google.protobuf.Timestamp
-	26, // 17: skep.v1.SiteCertificate.not_before:type_name -> google.protobuf.Timestamp
-	26, // 18: skep.v1.SiteCertificate.not_after:type_name -> google.protobuf.Timestamp
+	27, // 15: skep.v1.SiteFinding.default_certificate_since:type_name -> google.protobuf.Timestamp
+	27, // 16: skep.v1.SiteFinding.recovered_at:type_name -> google.protobuf.Timestamp
+	27, // 17: skep.v1.SiteCertificate.not_before:type_name -> google.protobuf.Timestamp
+	27, // 18: skep.v1.SiteCertificate.not_after:type_name -> google.protobuf.Timestamp
 	24, // 19: skep.v1.NodeSockets.tasks:type_name -> skep.v1.NodeSockets.TasksEntry
 	16, // 20: skep.v1.TaskSockets.work:type_name -> skep.v1.TaskWork
-	27, // 21: skep.v1.TaskWork.cpu:type_name -> google.protobuf.Duration
-	18, // 22: skep.v1.NodeRequestSites.requests:type_name -> skep.v1.SiteRequest
-	27, // 23: skep.v1.NodeRequestSites.timeout:type_name -> google.protobuf.Duration
-	19, // 24: skep.v1.SiteRequest.entry_points:type_name -> skep.v1.EntryPoint
-	19, // 25: skep.v1.SiteRequest.forwarded_from:type_name -> skep.v1.EntryPoint
-	21, // 26: skep.v1.NodeSiteAnswers.answers:type_name -> skep.v1.SiteAnswer
-	0,  // 27: skep.v1.SiteAnswer.fault:type_name -> skep.v1.SiteFault
-	12, // 28: skep.v1.SiteAnswer.certificate:type_name -> skep.v1.SiteCertificate
-	7,  // 29: skep.v1.SiteFindings.ServicesEntry.value:type_name -> skep.v1.ServiceFindings
-	11, // 30: skep.v1.ServiceFindings.SitesEntry.value:type_name -> skep.v1.SiteFinding
-	15, // 31: skep.v1.NodeSockets.TasksEntry.value:type_name -> skep.v1.TaskSockets
-	2,  // 32: skep.v1.SiteChecks.CheckSites:input_type -> skep.v1.CheckSitesRequest
-	3,  // 33: skep.v1.SiteChecks.CheckSites:output_type -> skep.v1.CheckSitesResponse
-	33, // [33:34] is the sub-list for method output_type
-	32, // [32:33] is the sub-list for method input_type
-	32, // [32:32] is the sub-list for extension type_name
-	32, // [32:32] is the sub-list for extension extendee
-	0,  // [0:32] is the sub-list for field type_name
+	25, // 21: skep.v1.TaskSockets.addresses:type_name -> skep.v1.TaskSockets.AddressesEntry
+	28, // 22: skep.v1.TaskWork.cpu:type_name -> google.protobuf.Duration
+	18, // 23: skep.v1.NodeRequestSites.requests:type_name -> skep.v1.SiteRequest
+	28, // 24: skep.v1.NodeRequestSites.timeout:type_name -> google.protobuf.Duration
+	19, // 25: skep.v1.SiteRequest.entry_points:type_name -> skep.v1.EntryPoint
+	19, // 26: skep.v1.SiteRequest.forwarded_from:type_name -> skep.v1.EntryPoint
+	21, // 27: skep.v1.NodeSiteAnswers.answers:type_name -> skep.v1.SiteAnswer
+	0,  // 28: skep.v1.SiteAnswer.fault:type_name -> skep.v1.SiteFault
+	12, // 29: skep.v1.SiteAnswer.certificate:type_name -> skep.v1.SiteCertificate
+	7,  // 30: skep.v1.SiteFindings.ServicesEntry.value:type_name -> skep.v1.ServiceFindings
+	11, // 31: skep.v1.ServiceFindings.SitesEntry.value:type_name -> skep.v1.SiteFinding
+	15, // 32: skep.v1.NodeSockets.TasksEntry.value:type_name -> skep.v1.TaskSockets
+	2,  // 33: skep.v1.SiteChecks.CheckSites:input_type -> skep.v1.CheckSitesRequest
+	3,  // 34: skep.v1.SiteChecks.CheckSites:output_type -> skep.v1.CheckSitesResponse
+	34, // [34:35] is the sub-list for method output_type
+	33, // [33:34] is the sub-list for method input_type
+	33, // [33:33] is the sub-list for extension type_name
+	33, // [33:33] is the sub-list for extension extendee
+	0,  // [0:33] is the sub-list for field type_name
 }
 
 func init() { file_api_skep_site_check_proto_init() }
@@ -1700,7 +1715,7 @@ func file_api_skep_site_check_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_api_skep_site_check_proto_rawDesc), len(file_api_skep_site_check_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   23,
+			NumMessages:   24,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

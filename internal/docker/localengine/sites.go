@@ -53,7 +53,7 @@ func (s *Sites) Sockets(ctx context.Context, r *skep.NodeListSockets) (*skep.Nod
 		if listening, err := siteprobe.Listening(os.DirFS(fmt.Sprintf("/proc/%d/net", pid))); err == nil {
 			reply.Tasks[id] = &skep.TaskSockets{
 				Listening: listening, Paused: c.State == container.StatePaused,
-				Healthy: strings.HasSuffix(c.Status, "(healthy)"), Work: processes.WorkOf(pid),
+				Healthy: strings.HasSuffix(c.Status, "(healthy)"), Work: processes.WorkOf(pid), Addresses: addressesOf(c),
 			}
 		}
 	}
@@ -123,6 +123,20 @@ func addressOf(c container.Summary, listening []string, port uint16) netip.AddrP
 		}
 	}
 	return netip.AddrPortFrom(ownAddress(c), port)
+}
+
+// addressesOf returns the IPv4 addresses of a container by the name of their network.
+func addressesOf(c container.Summary) map[string]string {
+	if c.NetworkSettings == nil {
+		return nil
+	}
+	addresses := map[string]string{}
+	for name, endpoint := range c.NetworkSettings.Networks {
+		if endpoint != nil && endpoint.IPAddress.IsValid() {
+			addresses[name] = endpoint.IPAddress.String()
+		}
+	}
+	return addresses
 }
 
 // ownAddress returns an address of a container. One on the host's network has only loopback.

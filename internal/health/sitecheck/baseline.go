@@ -3,12 +3,14 @@ package sitecheck
 import (
 	"context"
 	"slices"
+	"strings"
 	"time"
 
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/health/site"
 	"skep/internal/health/verdict"
+	"skep/internal/state"
 	"skep/store"
 )
 
@@ -89,6 +91,28 @@ func (s *Server) Listening(ctx context.Context, services []*api.Service) map[str
 		}
 	}
 	return listening
+}
+
+// LocalAddresses returns the addresses of each service on its local networks as one text, by name. It omits the services
+// that have none, or whose nodes cannot tell.
+func (s *Server) LocalAddresses(ctx context.Context, services []*api.Service) map[string]string {
+	snapshot := s.cfg.Store.Read()
+	tasks := slices.DeleteFunc(someTasksOf(snapshot, services), func(t *api.Task) bool { return len(state.LocalNetworksOf(t.GetSpec())) == 0 })
+	replies, byService := s.listSockets(ctx, snapshot, tasks, false), map[string][]string{}
+	for _, t := range tasks {
+		name, addresses := t.GetServiceAnnotations().GetName(), replies[t.GetNodeId()].GetTasks()[t.GetId()].GetAddresses()
+		for _, network := range state.LocalNetworksOf(t.GetSpec()) {
+			if address := addresses[network.Name]; address != "" {
+				byService[name] = append(byService[name], address)
+			}
+		}
+	}
+	texts := map[string]string{}
+	for name, addresses := range byService {
+		slices.Sort(addresses)
+		texts[name] = strings.Join(addresses, " ")
+	}
+	return texts
 }
 
 // DiskTraffic returns that of the busiest task of each service, by name.

@@ -25,6 +25,7 @@ type baseline struct {
 	working   []*skep.AwaitedSite
 	notes     []string
 	listening map[string][]string
+	addresses map[string]string
 	// diskTraffic tells the usual load of a database from a migration.
 	diskTraffic map[string]uint64
 }
@@ -57,6 +58,7 @@ func (l *Leader) baselineOf(ctx context.Context, r *apply.Request) (b baseline) 
 	asking.Go(func() { b.working, b.notes = l.cfg.Sites.Working(ctx, own) })
 	asking.Go(func() { foreign, _ = l.cfg.Sites.Working(ctx, others) })
 	asking.Go(func() { b.listening = l.cfg.Sites.Listening(ctx, object.ServicesOf(s, r.Options.Name)) })
+	asking.Go(func() { b.addresses = l.cfg.Sites.LocalAddresses(ctx, object.ServicesOf(s, r.Options.Name)) })
 	if deployed := object.ServicesOf(s, r.Options.Name); max(len(deployed), len(r.Services)) > 1 { // it counts only for others
 		withData := slices.DeleteFunc(deployed, func(v *api.Service) bool { return len(readiness.DataMounts(v.Spec.Task)) == 0 })
 		asking.Go(func() { b.diskTraffic = l.cfg.Sites.DiskTraffic(ctx, withData) })
@@ -78,6 +80,7 @@ func (b baseline) addTo(d *skep.StackDeploy, s *store.Snapshot, files deploy.Fil
 	owed := slices.DeleteFunc(slices.Clone(previous.Sites), (*skep.AwaitedSite).GetForeign)
 	deploy.ExpectSites(d, followHosts(s, d, files.Services, b.working), followHosts(s, d, files.Services, owed))
 	d.Notes = b.notes
+	d.LocalAddresses = b.addresses
 	for _, st := range d.Sites {
 		if d.Rollback { // an earlier version may lack the page
 			st.Baseline = verdict.ForAnyPage(st.Baseline)

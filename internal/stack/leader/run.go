@@ -153,6 +153,9 @@ func (r *run) Save(ctx context.Context, record *skep.StackDeploy) error {
 	if record.Phase == skep.StackDeploy_UNDOING && record.UndoId == "" && record.Text == "" {
 		record.Text = r.failureDetails(ctx)
 	}
+	if record.Phase == skep.StackDeploy_ENDED && record.UndoId == "" {
+		r.leader.adviseReload(ctx, record)
+	}
 	err := r.leader.removePulls(ctx, record)
 	if err == nil && record.Phase == skep.StackDeploy_ENDED && record.Outcome != skep.StackDeploy_SUPERSEDED && record.Undoes == "" {
 		err = history.CorrectLaterRevisions(ctx, r.leader.planner.Store, record, r.leader.planner.Now())

@@ -23,6 +23,8 @@ type Sites interface {
 	Check(ctx context.Context, s *store.Snapshot, sites []*skep.AwaitedSite) []verdict.Sighting
 	// Listening returns the addresses on which services listen, by name. It omits those that cannot be read.
 	Listening(ctx context.Context, services []*api.Service) map[string][]string
+	// LocalAddresses returns the addresses of services on their local networks, by name. It omits those that cannot be read.
+	LocalAddresses(ctx context.Context, services []*api.Service) map[string]string
 	// DiskTraffic returns how many bytes a task of each service reads and writes in ten seconds, by name.
 	DiskTraffic(ctx context.Context, services []*api.Service) map[string]uint64
 }

@@ -59,6 +59,8 @@ func (visitor) Listening(context.Context, []*api.Service) map[string][]string {
 
 func (visitor) DiskTraffic(context.Context, []*api.Service) map[string]uint64 { return nil }
 
+func (visitor) LocalAddresses(context.Context, []*api.Service) map[string]string { return nil }
+
 // RunSite simulates a series of overlapping deploys of a project, with random deaths of the leader.
 func RunSite(seed uint64) error {
 	s := newScenario(seed)

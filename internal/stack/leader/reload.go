@@ -1,0 +1,136 @@
+package leader
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/internal/health/site"
+	"skep/internal/stack/object"
+	"skep/internal/state"
+	"skep/internal/state/collection"
+	"skep/internal/workload/stopdelay"
+	"skep/model"
+	"skep/store"
+)
+
+// This file says when to reload a proxy. nginx resolves a name only once, and so loses a service without a virtual IP
+// when that gets another address.
+
+// addressBudget is how long the end of a deploy waits for the nodes to report addresses.
+const addressBudget = 2 * time.Second
+
+// adviseReload adds one line to a run that has ended, if it has changed such an address.
+func (l *Leader) adviseReload(ctx context.Context, d *skep.StackDeploy) {
+	s := l.planner.Store.Read()
+	origin := d
+	if undone, isUndo := collection.Deploys().Get(s, state.DeployID(d.Stack, d.Undoes)); isUndo {
+		origin = undone
+	}
+	replaced := replacedWithoutVirtualIP(s, origin)
+	if len(replaced) == 0 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, addressBudget)
+	defer cancel()
+	advice := reloadAdvice(s, origin, replaced, l.cfg.Sites.LocalAddresses(ctx, replaced))
+	lines := &d.Notes
+	if d.Outcome != skep.StackDeploy_SUCCEEDED && d.Undoes == "" { // clients print only the warnings of a failure
+		lines = &d.Warnings
+	}
+	if advice != "" && !slices.Contains(*lines, advice) {
+		*lines = append(*lines, advice)
+	}
+}
+
+// replacedWithoutVirtualIP returns those services that run a task which is newer than d. It leaves out the ones that
+// Traefik routes to, because that follows each task.
+func replacedWithoutVirtualIP(s *store.Snapshot, d *skep.StackDeploy) (replaced []*api.Service) {
+	isNew := func(t *api.Task) bool { return !t.GetMeta().GetCreatedAt().AsTime().Before(d.StartedAt.AsTime()) }
+	for _, v := range object.ServicesOf(s, d.Stack) {
+		if v.Spec.GetEndpoint().GetMode() != api.EndpointSpec_DNSRR || model.Job(v.Spec) {
+			continue
+		}
+		if stopdelay.RoutedByTraefik(v.Spec.Annotations.Labels) {
+			continue
+		}
+		if slices.ContainsFunc(site.RunningTasks(s, v), isNew) {
+			replaced = append(replaced, v)
+		}
+	}
+	return replaced
+}
+
+// reloadAdvice returns "" if no proxy can have lost one of the replaced services. addresses are their present ones on
+// local networks.
+func reloadAdvice(s *store.Snapshot, d *skep.StackDeploy, replaced []*api.Service, addresses map[string]string) string {
+	var names []string
+	verb := "has changed"
+	for _, v := range replaced {
+		name := store.NameOf(v)
+		created := !v.GetMeta().GetCreatedAt().AsTime().Before(d.StartedAt.AsTime())
+		before, now := d.LocalAddresses[name], addresses[name]
+		known := before != "" && now != ""
+		switch {
+		case known && before != now, !created && hasProxyOnOverlay(s, v):
+			names = append(names, name)
+		case !known && mayChangeLocalAddress(v, created):
+			names = append(names, name)
+			verb = "may have changed"
+		}
+	}
+	if len(names) == 0 {
+		return ""
+	}
+	slices.Sort(names)
+	return "the address of " + strings.Join(names, " and ") + " " + verb + ": reload any proxy that keeps an address, as nginx does"
+}
+
+// mayChangeLocalAddress reports whether the engine chooses the address of v on a local network. A service that is new
+// to the swarm may have run on an external one under Compose.
+func mayChangeLocalAddress(v *api.Service, created bool) bool {
+	return slices.ContainsFunc(state.LocalNetworksOf(v.Spec.Task), func(n state.LocalNetwork) bool {
+		return n.IPv4Address == "" && (!created || n.Definition == nil)
+	})
+}
+
+// hasProxyOnOverlay reports whether a proxy may keep the address that an earlier task of v had on an overlay network.
+func hasProxyOnOverlay(s *store.Snapshot, v *api.Service) bool {
+	newest := slices.MaxFunc(site.RunningTasks(s, v), model.ByCreation)
+	for _, a := range v.Spec.Task.GetNetworks() {
+		network, _ := s.Networks.Get(a.GetTarget())
+		isOverlay := network.GetDriverState().GetName() == model.OverlayDriver
+		if !isOverlay || len(a.GetAddresses()) > 0 {
+			continue
+		}
+		if network.GetSpec().GetAttachable() { // the proxy may run under Compose
+			return true
+		}
+		for other := range s.Services.All() {
+			if other.Id != v.Id && mayBeProxyOn(other, network) && runsSince(s, other, model.StateChangedAt(newest)) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// mayBeProxyOn reports whether visitors can reach a service on the network, other than Traefik.
+func mayBeProxyOn(v *api.Service, network *api.Network) bool {
+	task := v.Spec.GetTask()
+	isThere := func(a *api.NetworkAttachmentConfig) bool { return a.GetTarget() == network.GetId() }
+	if !slices.ContainsFunc(task.GetNetworks(), isThere) || site.RunsTraefik(task) {
+		return false
+	}
+	published := len(v.Spec.GetEndpoint().GetPorts()) > 0 || task.GetContainer().GetLabels()[state.LoopbackPortsLabel] != ""
+	host := state.HostSettingsOf(task)
+	return published || len(host.Ports) > 0 || len(host.Networks) > 0 || stopdelay.RoutedByTraefik(v.Spec.GetAnnotations().GetLabels())
+}
+
+// runsSince reports whether a task of v was already running at a time.
+func runsSince(s *store.Snapshot, v *api.Service, at time.Time) bool {
+	return slices.ContainsFunc(site.RunningTasks(s, v), func(t *api.Task) bool { return model.StateChangedAt(t).Before(at) })
+}
