@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 	"strings"
+	"sync"
 
 	"skep/api"
 	"skep/api/skep"
@@ -75,9 +76,7 @@ func Mistakes(s *store.Snapshot, sees Viewer, declared []*skep.StackService) []M
 		}
 	}
 	proxies := Proxies(s)
-	if len(proxies) == 0 {
-		proxies = []Proxy{{}} // Traefik may come later, or run outside the swarm
-	}
+	unknown := sync.OnceValue(func() *provider { return newProvider(s, nil, sees, labelled) })
 	providers := map[*api.Service]*provider{}
 	for _, p := range proxies {
 		providers[p.Service] = newProvider(s, p.Service, sees, labelled)
@@ -87,6 +86,9 @@ func Mistakes(s *store.Snapshot, sees Viewer, declared []*skep.StackService) []M
 		var near []*provider
 		for _, p := range (Service{Service: svc.stored}).Proxies(s, proxies) {
 			near = append(near, providers[p.Service])
+		}
+		if len(near) == 0 { // Traefik may come later, or run outside the swarm
+			near = append(near, unknown())
 		}
 		all = append(all, svc.mistakesUnder(near)...)
 	}

@@ -11,6 +11,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/state"
 	"skep/internal/state/pair"
 	"skep/model"
 	"skep/store"
@@ -118,14 +119,19 @@ func optionsOf(spec *api.TaskSpec) settings {
 // Name returns the name of the proxy's service.
 func (p Proxy) Name() string { return store.NameOf(p.Service) }
 
-// Proxies returns those of all that share a network with the service, or all of them if none does.
+// Proxies returns those of all that share a network with the service, or all of them if none does. But a service on an
+// external local network may have its proxy there, outside the swarm. Then only those on the host's network remain.
 func (svc Service) Proxies(s *store.Snapshot, all []Proxy) []Proxy {
 	own := networksOf(s, svc.Service)
 	near := slices.DeleteFunc(slices.Clone(all), func(p Proxy) bool { return len(common(own, networksOf(s, p.Service))) == 0 })
-	if len(near) == 0 {
+	if len(near) > 0 {
+		return near
+	}
+	isExternal := func(n state.LocalNetwork) bool { return n.Definition == nil }
+	if !slices.ContainsFunc(state.LocalNetworksOf(NetworkHolder(s, svc.Service).GetSpec().GetTask()), isExternal) {
 		return all
 	}
-	return near
+	return slices.DeleteFunc(slices.Clone(all), func(p Proxy) bool { return !slices.Contains(networksOf(s, p.Service), "host") })
 }
 
 // Request returns the request for a site.

@@ -5,7 +5,10 @@ import (
 	"testing"
 	"time"
 
+	"skep/api"
 	"skep/api/skep"
+	"skep/internal/health/site"
+	"skep/internal/state"
 	"skep/store"
 )
 
@@ -47,6 +50,21 @@ func TestSiteBehindAProxyOutsideTheSwarm(t *testing.T) {
 		}
 		if requests := s.after(time.Hour, healthy()); requests != 0 {
 			s.t.Errorf("got %d requests between deploys", requests)
+		}
+	})
+}
+
+func TestProxyOfTheSwarmIsNotAskedForASiteOnAnotherBridge(t *testing.T) {
+	inSwarm(t, healthy(), func(s *swarm) {
+		s.editWeb(func(spec *api.ServiceSpec) {
+			spec.Task.Networks = nil
+			state.SetHostSettings(spec.Task.GetContainer(), state.HostSettings{Networks: []state.LocalNetwork{{Name: "edge"}}})
+		})
+		if requests := s.after(time.Hour, faulty(skep.SiteFault_SITE_FAULT_NO_ROUTER)); requests != 0 {
+			s.t.Errorf("the proxy got %d requests", requests)
+		}
+		if mistakes := site.Mistakes(s.store.Read(), func(store.Object) bool { return true }, nil); len(mistakes) > 0 {
+			s.t.Errorf("got the mistakes %+v", mistakes)
 		}
 	})
 }
