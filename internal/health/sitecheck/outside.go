@@ -18,7 +18,7 @@ func taskBaseline(b *skep.SiteBaseline, st site.Site) *skep.SiteBaseline {
 	if !verdict.TaskServed(b, st.Request()) {
 		return nil
 	}
-	return &skep.SiteBaseline{TaskStatus: b.TaskStatus, Request: b.Request}
+	return verdict.WithoutProxy(b)
 }
 
 // comparesTask reports whether the task's answer counts at the end of a deploy.

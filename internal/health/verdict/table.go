@@ -213,6 +213,11 @@ func ForAnyPage(b *skep.SiteBaseline) *skep.SiteBaseline {
 	return &skep.SiteBaseline{TaskStatus: b.GetTaskStatus(), ProxyStatus: b.GetProxyStatus()}
 }
 
+// WithoutProxy returns a copy of a baseline that expects no answer of a proxy.
+func WithoutProxy(b *skep.SiteBaseline) *skep.SiteBaseline {
+	return &skep.SiteBaseline{TaskStatus: b.GetTaskStatus(), Request: b.GetRequest()}
+}
+
 // Stored returns the fault with which health reports f, and the status that belongs to it.
 func (f Finding) Stored() (_ skep.SiteFault, status uint32) {
 	switch {
