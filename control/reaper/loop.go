@@ -181,7 +181,7 @@ func reapSlot(now time.Time, s *store.Snapshot, k key, out *loop.Plan[key]) {
 // of taskhistory.Sort.
 func lastLeftStopped(now time.Time, tasks []*api.Task) *api.Task {
 	for _, t := range slices.Backward(tasks) {
-		if state.LeftStopped(t) && now.Sub(model.StateChangedAt(t)) < state.OutsideStopMemory {
+		if state.LeftStopped(t) && now.Sub(state.EndedContainerOf(t).StoppedAt) < state.OutsideStopMemory {
 			return t
 		}
 	}

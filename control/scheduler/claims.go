@@ -57,7 +57,7 @@ func (s *scheduler) dataKeys(c store.Change, dirty func(key)) {
 		if prepared(cur) && !prepared(prev) && claims.Possible(cur.GetSpec()) {
 			dirty(key{data: dataKey{op: sightTask, id: cur.GetId()}})
 		}
-		if holds(prev) && !holds(cur) && claims.Possible(prev.GetSpec()) {
+		if containerStopped(prev, cur) && claims.Possible(prev.GetSpec()) {
 			dirty(key{data: dataKey{op: stopOnNode, id: prev.GetNodeId()}})
 		}
 		// Room on one node can end the wait for a container on another: the task no longer goes just anywhere.

@@ -2,6 +2,7 @@ package scheduler
 
 import (
 	"skep/api"
+	"skep/internal/state"
 	"skep/internal/state/pair"
 	"skep/internal/volumes/claims"
 	"skep/model"
@@ -27,6 +28,14 @@ func (p *planner) awaitUnknownWriter(t *api.Task, r route) route {
 	}
 	p.out.WakeAt(key{data: dataKey{op: steerTask, id: t.GetId()}}, until)
 	return route{waitFor: r.to.id}
+}
+
+// containerStopped reports whether a change ends a task on its node, or shows that its container no longer runs again.
+func containerStopped(prev, cur *api.Task) bool {
+	if holds(prev) {
+		return !holds(cur)
+	}
+	return state.EndedContainerOf(prev).RunsAgain && !state.EndedContainerOf(cur).RunsAgain
 }
 
 // confirmStop asks for the report that shows whether the container of a task that has ended on a node is gone. It does

@@ -40,14 +40,16 @@ func (h *check) checkOutsideStops(svc *api.Service, tasks []*api.Task) {
 		if !state.LeftStopped(t) || model.Job(svc.GetSpec()) {
 			continue
 		}
-		name, since := describe.TaskName(t), h.Now.Sub(model.StateChangedAt(t))
+		name, since := describe.TaskName(t), h.Now.Sub(state.EndedContainerOf(t).StoppedAt)
 		f := finding{kind: problem.StoppedFromOutside, about: ofService(svc)}
-		switch replaced := endedtasks.WasReplaced(h.Snapshot, t); {
+		replaced := endedtasks.WasReplaced(h.Snapshot, t)
+		replacedAtOnce := replaced && endedtasks.PolicyReplaces(t) // otherwise it stayed stopped until a user started it
+		switch {
 		case !replaced && !state.StackStopped(svc.GetSpec()):
 			f.what = fmt.Sprintf("task %s was stopped from outside, and is not running", name)
 			f.why = fmt.Sprintf("Docker was told to stop its container %s ago, and its restart policy allows no replacement", durationText(since))
 			f.next = fmt.Sprintf("run 'swarmctl service restart %s'", store.NameOf(svc))
-		case replaced && since < state.OutsideStopMemory && endedtasks.HasData(h.Snapshot, t):
+		case replacedAtOnce && since < state.OutsideStopMemory && endedtasks.HasData(h.Snapshot, t):
 			f.what = fmt.Sprintf("task %s was stopped from outside and replaced", name)
 			f.why = fmt.Sprintf("Docker was told to stop its container %s ago, and a new task took over its data, "+
 				"so a copy taken then may be inconsistent; this warning ends after a day", durationText(since))

@@ -265,7 +265,7 @@ var courses = map[problem.Kind]course{
 	problem.StoppedFromOutside: {
 		start: step{func(w *world) {
 			w.startDatabase()
-			w.endFromOutside("t1", state.EndedContainer{StoppedFromOutside: true})
+			w.endFromOutside("t1", state.EndedContainer{StoppedAt: w.Cluster.Now()})
 		}, "task db.1 was stopped from outside and replaced", "a copy taken then may be inconsistent", "'swarmctl stop'"},
 		end: func(w *world) { w.Wait(day) },
 	},

@@ -17,9 +17,13 @@ type EndedContainer struct {
 	BlocksSlot bool `json:"blocks_slot,omitempty"`
 	// RunsAgain is set while the container runs.
 	RunsAgain bool `json:"runs_again,omitempty"`
-	// StoppedFromOutside is set if a client of the engine ended the task, as with 'docker stop' or 'docker restart'.
-	StoppedFromOutside bool `json:"stopped_from_outside,omitempty"`
+	// StoppedAt is set if a client of the engine ended the task, as with 'docker stop' or 'docker restart'. The time in
+	// the status is no substitute, because an engine reports its tasks again after a restart.
+	StoppedAt time.Time `json:"stopped_at,omitzero"`
 }
+
+// StoppedFromOutside reports whether a client of the engine ended the task.
+func (c EndedContainer) StoppedFromOutside() bool { return !c.StoppedAt.IsZero() }
 
 // EndedContainerOf returns the record of t, which may be nil.
 func EndedContainerOf(t *api.Task) (c EndedContainer) {
@@ -40,5 +44,5 @@ func SetEndedContainer(t *api.Task, c EndedContainer) {
 
 // LeftStopped reports whether t was stopped from outside, and its container was not started again before its replacement.
 func LeftStopped(t *api.Task) bool {
-	return EndedContainerOf(t).StoppedFromOutside && StopOf(t).Code != StopRestartedFromOutside
+	return EndedContainerOf(t).StoppedFromOutside() && StopOf(t).Code != StopRestartedFromOutside
 }

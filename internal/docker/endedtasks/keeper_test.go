@@ -12,6 +12,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/durationpb"
+	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"skep/api"
 	"skep/api/skep"
@@ -22,6 +23,8 @@ import (
 )
 
 const grace = time.Minute
+
+func endedAt() time.Time { return time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC) }
 
 // swarm is a leader with one paired machine. Its service db has the task "old".
 type swarm struct {
@@ -150,7 +153,7 @@ func (s *swarm) end(reached api.TaskState, replaced bool) {
 	s.write(func(tx *store.Tx) error {
 		prev, _ := tx.Tasks.Get("old")
 		t := model.Shallow(prev)
-		t.Status, t.DesiredState = &api.TaskStatus{State: reached}, api.TaskState_SHUTDOWN
+		t.Status, t.DesiredState = &api.TaskStatus{State: reached, AppliedAt: timestamppb.New(endedAt())}, api.TaskState_SHUTDOWN
 		NoteEnd(tx.Snapshot, prev, t)
 		if !replaced {
 			return tx.Update(t)
@@ -187,7 +190,7 @@ func TestStoppedContainerIsLockedAtOnce(t *testing.T) {
 	inSwarm(t, nil, func(t *testing.T, s *swarm) {
 		s.set(func() { s.stopped = true })
 		s.end(api.TaskState_FAILED, true)
-		s.expect(state.EndedContainer{StoppedFromOutside: true}, lockAndStop())
+		s.expect(state.EndedContainer{StoppedAt: endedAt()}, lockAndStop())
 		if !state.LeftStopped(s.task("old")) {
 			t.Error("the stop counts as a restart")
 		}
@@ -212,12 +215,12 @@ func TestRestartedContainerBlocksItsSlotUntilItHasStopped(t *testing.T) {
 		s.end(api.TaskState_FAILED, true)
 		s.lead()
 		s.wait(time.Hour)
-		s.expect(state.EndedContainer{BlocksSlot: true, RunsAgain: true, StoppedFromOutside: true}, lockAndStop())
+		s.expect(state.EndedContainer{BlocksSlot: true, RunsAgain: true, StoppedAt: endedAt()}, lockAndStop())
 		if !s.wasRestarted() || state.Crashes(s.task("new")) != 0 {
 			t.Error("the restart counts as a crash")
 		}
 		s.after(func() { s.runs = false })
-		s.expect(state.EndedContainer{StoppedFromOutside: true}, lockAndStop())
+		s.expect(state.EndedContainer{StoppedAt: endedAt()}, lockAndStop())
 	})
 }
 
@@ -226,16 +229,35 @@ func TestContainerIsStoppedOnlyOnceItHasAReplacement(t *testing.T) {
 	inSwarm(t, nil, func(t *testing.T, s *swarm) {
 		s.set(func() { s.stopped = true })
 		s.end(api.TaskState_COMPLETE, false)
-		s.expect(state.EndedContainer{StoppedFromOutside: true}, &skep.EndedTask{})
+		s.expect(state.EndedContainer{StoppedAt: endedAt()}, &skep.EndedTask{})
 
 		s.after(func() { s.runs, s.restarted = true, true })
-		running := state.EndedContainer{BlocksSlot: true, RunsAgain: true, StoppedFromOutside: true}
+		running := state.EndedContainer{BlocksSlot: true, RunsAgain: true, StoppedAt: endedAt()}
 		s.expect(running, &skep.EndedTask{})
 		if !s.wasRestarted() {
 			t.Fatal("the orchestrator has no reason to replace the task")
 		}
 		s.create(newTask("new", api.TaskState_READY))
 		s.expect(running, lockAndStop())
+	})
+}
+
+func TestStopIsRememberedThroughARestartOfTheEngine(t *testing.T) {
+	t.Parallel()
+	inSwarm(t, nil, func(t *testing.T, s *swarm) {
+		s.set(func() { s.stopped = true })
+		s.end(api.TaskState_COMPLETE, false)
+		s.after(func() { s.stopped = false })
+		s.write(func(tx *store.Tx) error {
+			reported := model.Shallow(s.task("old"))
+			reported.Status = &api.TaskStatus{State: api.TaskState_COMPLETE, AppliedAt: timestamppb.New(tx.Now())}
+			return tx.Update(reported)
+		})
+		s.after(func() { s.runs = true })
+		s.expect(state.EndedContainer{BlocksSlot: true, RunsAgain: true, StoppedAt: endedAt()}, &skep.EndedTask{})
+		if !s.wasRestarted() {
+			t.Error("the container runs on without a task")
+		}
 	})
 }
 
@@ -261,7 +283,7 @@ func TestOneOffWorkIsNeverStopped(t *testing.T) {
 	inSwarm(t, job, func(t *testing.T, s *swarm) {
 		s.set(func() { s.runs, s.stopped, s.restarted = true, true, true })
 		s.end(api.TaskState_FAILED, true)
-		s.expect(state.EndedContainer{RunsAgain: true, StoppedFromOutside: true}, &skep.EndedTask{})
+		s.expect(state.EndedContainer{RunsAgain: true, StoppedAt: endedAt()}, &skep.EndedTask{})
 		if s.wasRestarted() {
 			t.Error("the job would run once more")
 		}
@@ -303,7 +325,7 @@ func TestSilentSwarmdDelaysAReplacementByFifteenSeconds(t *testing.T) {
 			})
 			s.after(func() { s.hangs, s.failure, s.runs, s.stopped, s.restarted = false, nil, true, true, true })
 			kill := &skep.EndedTask{Lock: true, StopGrace: durationpb.New(0)}
-			s.expect(state.EndedContainer{BlocksSlot: true, RunsAgain: true, StoppedFromOutside: true}, kill)
+			s.expect(state.EndedContainer{BlocksSlot: true, RunsAgain: true, StoppedAt: endedAt()}, kill)
 			if s.wasRestarted() {
 				t.Error("health would not warn")
 			}

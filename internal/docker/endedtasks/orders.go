@@ -64,10 +64,11 @@ func replacement(s *store.Snapshot, t *api.Task) *api.Task {
 	return nil
 }
 
-// WasReplaced reports whether the slot of the ended task t has a live task, or had one that began after the end of t.
+// WasReplaced reports whether the slot of t, which was stopped from outside, has a live task or has had one since.
 func WasReplaced(s *store.Snapshot, t *api.Task) bool {
+	stoppedAt := state.EndedContainerOf(t).StoppedAt
 	return slices.ContainsFunc(restOfSlot(s, t), func(other *api.Task) bool {
-		return isLive(other) || !other.GetMeta().GetCreatedAt().AsTime().Before(model.StateChangedAt(t))
+		return isLive(other) || !other.GetMeta().GetCreatedAt().AsTime().Before(stoppedAt)
 	})
 }
 
@@ -122,13 +123,18 @@ func endedWithoutOrder(t *api.Task) bool {
 
 // finishedByItself reports whether t was one-off work, such as a migration, that has succeeded.
 func finishedByItself(t *api.Task) bool {
+	if t.GetStatus().GetState() != api.TaskState_COMPLETE || PolicyReplaces(t) {
+		return false
+	}
+	interrupted := state.HasStopReason(t) || state.EndedContainerOf(t).StoppedFromOutside()
+	return endedWithoutOrder(t) && !interrupted
+}
+
+// PolicyReplaces reports whether the restart policy of t asks for a replacement after the way in which it has exited.
+func PolicyReplaces(t *api.Task) bool {
 	policy := t.GetSpec().GetRestart()
 	if policy == nil || policy.GetCondition() == api.RestartPolicy_ANY {
-		return false
+		return true
 	}
-	if t.GetStatus().GetState() != api.TaskState_COMPLETE {
-		return false
-	}
-	interrupted := state.HasStopReason(t) || state.EndedContainerOf(t).StoppedFromOutside
-	return endedWithoutOrder(t) && !interrupted
+	return policy.GetCondition() == api.RestartPolicy_ON_FAILURE && t.GetStatus().GetState() != api.TaskState_COMPLETE
 }

@@ -36,7 +36,7 @@ func changesFor(s *store.Snapshot, nodeID string, orders []*skep.EndedTask, repl
 		if asked[t.GetId()] { // the reply says nothing about a task that has ended since
 			state.SetEndedContainer(t, containerOf(s, t, reply))
 		}
-		if slices.Contains(reply.GetRestarted(), t.GetId()) && restartsReplica(s, t) {
+		if wasStartedAgain(t, reply) && restartsReplica(s, t) {
 			state.SetStopped(t, state.Stop{Code: state.StopRestartedFromOutside})
 			changed = append(changed, t)
 			if next := replacement(s, t); next != nil && state.Crashes(next)+state.Tries(next) > 0 {
@@ -53,8 +53,8 @@ func changesFor(s *store.Snapshot, nodeID string, orders []*skep.EndedTask, repl
 func containerOf(s *store.Snapshot, t *api.Task, reply *skep.GuardedContainers) state.EndedContainer {
 	c := state.EndedContainerOf(t)
 	c.RunsAgain = slices.Contains(reply.GetRunning(), t.GetId())
-	if slices.Contains(reply.GetStopped(), t.GetId()) && endedWithoutOrder(t) {
-		c.StoppedFromOutside = true
+	if slices.Contains(reply.GetStopped(), t.GetId()) && endedWithoutOrder(t) && !c.StoppedFromOutside() {
+		c.StoppedAt = model.StateChangedAt(t)
 	}
 	switch {
 	case isJob(t): // its runs may overlap
@@ -67,6 +67,12 @@ func containerOf(s *store.Snapshot, t *api.Task, reply *skep.GuardedContainers) 
 		c.BlocksSlot = false
 	}
 	return c
+}
+
+// wasStartedAgain reports whether the container of t was started after a stop. The node forgets a stop when its engine restarts.
+func wasStartedAgain(t *api.Task, reply *skep.GuardedContainers) bool {
+	c := state.EndedContainerOf(t)
+	return slices.Contains(reply.GetRestarted(), t.GetId()) || c.StoppedFromOutside() && c.RunsAgain
 }
 
 // occupiesMachine reports whether the container of t has a port or a device without which its replacement would fail.
@@ -91,7 +97,7 @@ func restartsReplica(s *store.Snapshot, t *api.Task) bool {
 		return next == nil // otherwise it counts as the failure that it was
 	}
 	alreadyReplaced := next != nil && toldToStart(next)
-	return state.EndedContainerOf(t).StoppedFromOutside && !alreadyReplaced
+	return state.EndedContainerOf(t).StoppedFromOutside() && !alreadyReplaced
 }
 
 // withoutCrashes returns a copy of the replacement of a restarted task. The orchestrator took that end for a crash.
@@ -108,7 +114,7 @@ func changesWithoutReply(s *store.Snapshot, nodeID string) []*api.Task {
 		c := state.EndedContainerOf(t)
 		if c.BlocksSlot || c.RunsAgain {
 			t = model.Shallow(t)
-			state.SetEndedContainer(t, state.EndedContainer{StoppedFromOutside: c.StoppedFromOutside})
+			state.SetEndedContainer(t, state.EndedContainer{StoppedAt: c.StoppedAt})
 			changed = append(changed, t)
 		}
 	}

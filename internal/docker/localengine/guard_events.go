@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"maps"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/moby/moby/api/types/events"
@@ -26,7 +27,7 @@ type taskEvents struct {
 
 // firstExit is how the first run of a container ended, and what followed.
 type firstExit struct {
-	// stopped is set if the engine was asked to stop it. That event follows the one for the exit.
+	// stopped is set if the engine was asked to stop it. That event may come before or after the one for the exit.
 	stopped      bool
 	startedAgain bool
 }
@@ -48,7 +49,7 @@ func (t *taskEvents) run(ctx context.Context, e *Engine) {
 func (t *taskEvents) follow(ctx context.Context, e *Engine) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	filters := client.Filters{}.Add("type", "container").Add("event", "start", "die", "stop", "destroy")
+	filters := client.Filters{}.Add("type", "container").Add("event", "start", "kill", "die", "stop", "destroy")
 	const allThatAreKept = "1"
 	stream := e.Docker(ctx).Events(ctx, client.EventsListOptions{Since: allThatAreKept, Filters: filters})
 	for {
@@ -56,10 +57,25 @@ func (t *taskEvents) follow(ctx context.Context, e *Engine) {
 		case <-stream.Err:
 			return
 		case event := <-stream.Messages:
-			if isTaskEvent(event) {
-				t.change(func() { t.record(event.Actor.Attributes[taskIDLabel], event.Action) })
+			action := event.Action
+			if action == events.ActionKill && asksToExit(event.Actor.Attributes["signal"]) {
+				action = events.ActionStop
+			}
+			if isTaskEvent(event) && action != events.ActionKill {
+				t.change(func() { t.record(event.Actor.Attributes[taskIDLabel], action) })
 			}
 		}
+	}
+}
+
+// asksToExit reports whether a signal is one at which programs shut down, often with status 0. Others reload a program,
+// or end it as a crash does.
+func asksToExit(signal string) bool {
+	switch syscall.Signal(signalNumber(signal)) {
+	case syscall.SIGINT, syscall.SIGQUIT, syscall.SIGTERM:
+		return true
+	default:
+		return false
 	}
 }
 

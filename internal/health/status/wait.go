@@ -8,6 +8,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/control/orchestrator"
 	"skep/internal/observe/describe"
 	"skep/internal/state"
 	"skep/internal/volumes/claims"
@@ -33,6 +34,10 @@ func waitOf(s *store.Snapshot, svc *api.Service) *skep.Wait {
 		return nil
 	}
 	w := &skep.Wait{Text: describe.TaskName(awaited) + ": " + waitText(awaited)}
+	if old := runningAgainBefore(s, awaited); old != nil {
+		w.Text = describe.TaskName(awaited) + ": waiting for the container " + model.TaskName(old) + ", which was started again, to stop"
+		return w
+	}
 	if awaited.GetStatus().GetState() == api.TaskState_STARTING {
 		w.TaskId = awaited.GetId()
 	}
@@ -40,6 +45,19 @@ func waitOf(s *store.Snapshot, svc *api.Service) *skep.Wait {
 		w.Deadline = timestamppb.New(deadline)
 	}
 	return w
+}
+
+// runningAgainBefore returns the ended task whose container keeps t from starting, or nil.
+func runningAgainBefore(s *store.Snapshot, t *api.Task) *api.Task {
+	if t.GetDesiredState() > api.TaskState_READY {
+		return nil
+	}
+	for _, other := range orchestrator.Before(s, t) {
+		if c := state.EndedContainerOf(other); c.RunsAgain && c.BlocksSlot {
+			return other
+		}
+	}
+	return nil
 }
 
 // showAwaitedProxy names the proxy for which an update waits. No limit of the new task runs meanwhile.
