@@ -3,6 +3,7 @@ package health
 import (
 	"fmt"
 	"net"
+	"strings"
 
 	"skep/api"
 	"skep/gossip"
@@ -23,6 +24,8 @@ func (h *check) checkEngines() {
 				what: fmt.Sprintf("swarmd on node %s is down", name),
 				why:  "its Docker Engine keeps running containers, but the node cannot become a manager",
 			})
+		case awaitsAddress(m):
+			h.report(h.withoutAddress(problem.AddressMismatch, m))
 		case m.AddressMismatch() && !isDown(m.Swarmd):
 			h.report(finding{
 				kind: problem.AddressMismatch, about: h.ofNode(id),
@@ -44,6 +47,21 @@ func (h *check) checkEngines() {
 		case !m.Paired() && model.BuildsOverlays(m.Engine):
 			h.checkUnpairedEngine(m.Engine)
 		}
+	}
+}
+
+// awaitsAddress reports whether m has booted without an address, and has not got one since.
+func awaitsAddress(m pair.Machine) bool {
+	return m.AddressMismatch() && !isDown(m.Swarmd) && strings.HasPrefix(m.Problem(), problem.NoAddress)
+}
+
+func (h *check) withoutAddress(kind problem.Kind, m pair.Machine) finding {
+	name := state.NodeName(m.Engine)
+	return finding{
+		kind: kind, about: h.ofNode(m.Engine.GetId()),
+		what: fmt.Sprintf("node %s has no address yet", name),
+		why:  m.Problem() + "; its services start by themselves when an address arrives",
+		next: fmt.Sprintf("wait; if no address arrives, check the network connection of %s and its router", name),
 	}
 }
 

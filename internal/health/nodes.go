@@ -31,6 +31,8 @@ func (h *check) downNode(m pair.Machine) finding {
 		why: cmp.Or(m.Engine.GetStatus().GetMessage(), "it sends no heartbeats"), minor: h.isSilenced(m.Engine),
 	}
 	switch former := m.OnlyManager(); {
+	case awaitsAddress(m):
+		return h.withoutAddress(problem.NodeDown, m)
 	case !isDown(m.Swarmd) && m.AddressMismatch():
 		f.what = fmt.Sprintf("the Docker Engine of node %s is down", name)
 		f.why, f.next = "it uses an outdated address", problem.AddressMismatch.Remedy(f.about.name)

@@ -124,3 +124,23 @@ func TestDownNodeNamesAChangeOfAddress(t *testing.T) {
 		}
 	}
 }
+
+func TestMachineWithoutAnAddressOnlyHasToWait(t *testing.T) {
+	t.Parallel()
+	for _, engineDown := range []bool{false, true} {
+		w := newWorld(t)
+		w.managers(1)
+		w.pair("ad", "a", pair.Record{Problem: problem.NoAddress + " 10.0.1.1", AddressMismatch: true})
+		if engineDown {
+			w.run("node a state=down")
+		}
+		var text string
+		for _, p := range w.report().Problems {
+			text += p.String()
+		}
+		misleads := strings.Contains(text, "outdated") || strings.Contains(text, "stop-containers")
+		if misleads || !strings.Contains(text, "node a has no address yet") || !strings.Contains(text, "start by themselves") {
+			t.Errorf("engine down %t: got %s", engineDown, text)
+		}
+	}
+}

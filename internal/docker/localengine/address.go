@@ -8,6 +8,8 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+
+	"skep/internal/health/problem"
 )
 
 // addressMismatchError reports an engine that joined with an address that no longer holds. An engine keeps its
@@ -40,11 +42,16 @@ func (e *Engine) Addresses(ctx context.Context) (addr, dataPath string, err erro
 // the managers. managerAddr is where the engine would join.
 func (l *Link) checkAddresses(ctx context.Context, m Membership, managerAddr string) error {
 	if lost := l.lostAddress(m); lost != "" {
-		return addressMismatchError{
+		mismatch := addressMismatchError{
 			reason:       fmt.Sprintf("the machine no longer has the address %s, which its Docker Engine joined with", lost),
 			restartFirst: !l.hasBetterAddress(ctx, lost, managerAddr),
 			sinceStart:   l.startedWithoutAddress(m),
 		}
+		isOffline := mismatch.restartFirst && l.Node.SourceTowards(lost) == ""
+		if isOffline && mismatch.sinceStart {
+			mismatch.reason = problem.NoAddress + " " + lost
+		}
+		return mismatch
 	}
 	if l.Advertise != "" && !mayResolveTo(ctx, l.Advertise, m.addr) {
 		return flagMismatch("--advertise-addr", l.Advertise, m.addr)

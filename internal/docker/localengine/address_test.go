@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"skep/internal/health/problem"
 )
 
 // machineAt has moved from 192.0.2.9 to 192.0.2.1, where the only manager is.
@@ -86,5 +88,26 @@ func TestCertificatesOutlastALeaveOnlyForTheirNode(t *testing.T) {
 	}
 	if restored, err := id.restore(); restored || err != nil {
 		t.Errorf("after forget: got %v, %v", restored, err)
+	}
+}
+
+func TestBootWithoutAnAddress(t *testing.T) {
+	t.Parallel()
+	addressed := time.Unix(1, 0)
+	link := Link{Node: machineAt{addressedStart: &addressed}}
+	for name, c := range map[string]struct {
+		lost    string
+		started time.Time
+		want    bool
+	}{
+		"booted without a route":  {"198.51.100.9", addressed.Add(time.Hour), true},
+		"booted with another one": {"192.0.2.9", addressed.Add(time.Hour), false},
+		"lost since the boot":     {"198.51.100.9", addressed, false},
+	} {
+		m := Membership{stored: storedMembership{LocalAddr: c.lost, writtenAt: c.started}}
+		err := link.checkAddresses(t.Context(), m, c.lost+":4242")
+		if err == nil || strings.HasPrefix(err.Error(), problem.NoAddress) != c.want {
+			t.Errorf("%s: got %v", name, err)
+		}
 	}
 }
