@@ -50,6 +50,11 @@ func (l *Leader) OperateStack(ctx context.Context, r *skep.OperateStackRequest) 
 		if err != nil {
 			return err
 		}
+		if r.Operation != skep.StackDeploy_STOP {
+			if err := l.planner.CheckStart(ctx, request.Specs()); err != nil {
+				return err
+			}
+		}
 		if r.Selected != nil {
 			older = slices.DeleteFunc(older, func(other *run) bool { return !other.overlaps(request) })
 			if err := checkLeavesNothingUndone(request, older); err != nil {

@@ -1,11 +1,13 @@
 package plan
 
 import (
+	"context"
 	"fmt"
 	"path"
 	"slices"
 
 	"skep/api"
+	"skep/internal/stack/object"
 	"skep/internal/state"
 	"skep/internal/text/escape"
 	"skep/internal/volumes/claims"
@@ -14,6 +16,44 @@ import (
 )
 
 // This file refuses a service that would run beside its own project under Docker Compose.
+
+// CheckStart refuses a start or a restart, which gives existing services these specs, if Compose runs one of them
+// on the same data.
+func (s *Planner) CheckStart(ctx context.Context, specs []*api.ServiceSpec) error {
+	if !slices.ContainsFunc(specs, hasData) {
+		return nil
+	}
+	before, err := s.stateFor(ctx, specs...)
+	if err != nil {
+		return err
+	}
+	sim := newSimulation(before, s.Now())
+	defer sim.Close()
+	var started []*api.Service
+	for _, spec := range specs {
+		old, exists := before.Services.Named(spec.GetAnnotations().GetName())
+		if !exists || !hasData(spec) {
+			continue
+		}
+		svc := model.Updated(old, spec, false, s.Now())
+		if _, err := sim.Store.Propose(func(tx *store.Tx) error { return tx.Update(svc) }); err != nil {
+			return err
+		}
+		sim.Follow(svc.Id, false)
+		started = append(started, svc)
+	}
+	if err := sim.Settle(ctx); err != nil {
+		return err
+	}
+	for _, svc := range started {
+		for _, note := range sim.writerNotes(svc) {
+			if note.refuses {
+				return object.ErrorOf(store.KindService, store.NameOf(svc), model.Errorf(model.Precondition, "%s", note.text))
+			}
+		}
+	}
+	return nil
+}
 
 // composeWriterNotes refuses a service that Compose still runs on the same data.
 func (s *simulation) composeWriterNotes(svc *api.Service) (notes []volumeNote) {

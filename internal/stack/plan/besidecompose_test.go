@@ -2,13 +2,17 @@ package plan_test
 
 import (
 	"context"
+	"errors"
+	"strings"
 	"testing"
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/stack/dryrun"
 	"skep/internal/stack/stacktest"
 	"skep/internal/state"
 	"skep/internal/volumes/claims"
+	"skep/model"
 	"skep/store"
 )
 
@@ -72,4 +76,53 @@ func TestPlanBesideTheBridgeOfAComposeProject(t *testing.T) {
 	if problems := f.MustPlan(parts...).Problems; len(problems) > 0 {
 		t.Errorf("got %v, although the engine runs a task beside the bridge", problems)
 	}
+}
+
+func TestStoppedServiceDoesNotStartWhileComposeRunsIt(t *testing.T) {
+	t.Parallel()
+	for source, kind := range map[string]api.Mount_Type{"/mnt/db": api.Mount_BIND, "app_data": api.Mount_VOLUME} {
+		f, db := stacktest.New(t, 1), stacktest.ContainerService("app_db", "db", 1)
+		db.Annotations.Labels[state.ComposeLabel] = "true"
+		db.Task.GetContainer().Mounts = []*api.Mount{{Type: kind, Source: source, Target: "/data"}}
+		f.Report("n0")
+		f.MustApply(stacktest.ServicePart(db))
+		report := &skep.VolumeReport{Volumes: []*skep.ReportedVolume{{Name: "app_data"}}, ComposeContainers: []*skep.ComposeContainer{
+			{Name: "old", Project: "app", Service: "db", Mounts: []*skep.WritableMount{{Source: source}}},
+		}}
+		answerPlansWith(f, report)
+		const want = "run 'docker compose -p app down' there first"
+		rollback := f.Request([]*skep.StackPart{stacktest.ServicePart(db)})
+		rollback.Options.Rollback = true
+		if _, err := f.PredictValid(t.Context(), rollback); err != nil {
+			t.Errorf("%s: the rollback of a running service got %v", source, err)
+		}
+
+		stop(t, f, "app_db")
+		if _, err := f.PredictValid(t.Context(), rollback); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: the rollback got %v", source, err)
+		}
+		if err := f.CheckStart(t.Context(), []*api.ServiceSpec{db}); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: the start got %v", source, err)
+		}
+		report.ComposeContainers = nil
+		if err := f.CheckStart(t.Context(), []*api.ServiceSpec{db}); err != nil {
+			t.Errorf("%s: the start without Compose got %v", source, err)
+		}
+	}
+}
+
+// stop stops a service as 'swarmctl stop' does.
+func stop(t *testing.T, f stacktest.Fixture, name string) {
+	t.Helper()
+	sim := dryrun.New(f.Store.Read(), f.Now())
+	defer sim.Close()
+	old, _ := f.Store.Read().Services.Named(name)
+	svc := model.Shallow(old)
+	svc.Spec = state.WithStackStopped(svc.Spec, true)
+	sim.Follow(svc.Id, false)
+	_, err := sim.Store.Propose(func(tx *store.Tx) error { return tx.Update(svc) })
+	if err := errors.Join(err, sim.Settle(t.Context())); err != nil {
+		t.Fatal(err)
+	}
+	f.Store = sim.Store
 }

@@ -50,18 +50,14 @@ type volumeNote struct {
 	refuses bool
 }
 
-// checkVolumes adds the problems that the volumes of the written services have. A rollback must not be blocked,
-// so it only gets the warnings.
+// checkVolumes adds the problems that the volumes of the written services have.
 func (d *dryDeployment) checkVolumes() error {
-	if d.Options.Rollback {
-		return nil
-	}
 	for _, s := range d.Services {
 		name := s.Spec.Annotations.Name
 		if d.written[name] == nil {
 			continue
 		}
-		for _, note := range d.sim.volumeNotes(d.written[name]) {
+		for _, note := range d.notesToEnforce(d.written[name]) {
 			if !note.refuses {
 				continue
 			}
@@ -74,6 +70,20 @@ func (d *dryDeployment) checkVolumes() error {
 	return nil
 }
 
+// notesToEnforce returns the notes that may refuse the deployment of svc. A rollback is the way out of an outage, so
+// it is refused only if it would start a stopped service as a second writer.
+func (d *dryDeployment) notesToEnforce(svc *api.Service) []volumeNote {
+	if !d.Options.Rollback {
+		return d.sim.volumeNotes(svc)
+	}
+	for t := range d.sim.Before.TasksOf(svc.GetId()) {
+		if model.Wanted(t.GetDesiredState()) {
+			return nil
+		}
+	}
+	return d.sim.writerNotes(svc)
+}
+
 // volumeNotes returns the findings that apply whether or not the deployment changes svc.
 func (s *simulation) volumeNotes(svc *api.Service) []volumeNote {
 	notes := append(s.composeFolderNotes(svc), s.outsideVolumeNotes(svc)...)
@@ -82,6 +92,16 @@ func (s *simulation) volumeNotes(svc *api.Service) []volumeNote {
 			notes = append(notes, s.missingExternal(svc, m.Source)...)
 		}
 	}
+	for _, note := range append(s.writerNotes(svc), s.bridgeNotes(svc)...) {
+		if !slices.Contains(notes, note) {
+			notes = append(notes, note)
+		}
+	}
+	return notes
+}
+
+// writerNotes returns the findings about containers outside the swarm that write to the data of svc.
+func (s *simulation) writerNotes(svc *api.Service) (notes []volumeNote) {
 	for _, w := range s.index().OutsideWriters(s.Store.Read(), svc) {
 		where := fmt.Sprintf("container %s writes to volume %s on %s", w.Container.Name, w.Volume, state.NodeName(w.Node))
 		if project := w.Container.ComposeProject; claims.ComesFrom(svc, project) {
@@ -90,7 +110,7 @@ func (s *simulation) volumeNotes(svc *api.Service) []volumeNote {
 			notes = append(notes, volumeNote{text: where + ", outside the swarm; stop it unless the two can share the data"})
 		}
 	}
-	for _, note := range append(s.composeWriterNotes(svc), s.bridgeNotes(svc)...) {
+	for _, note := range s.composeWriterNotes(svc) {
 		if !slices.Contains(notes, note) {
 			notes = append(notes, note)
 		}
