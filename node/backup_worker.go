@@ -17,6 +17,7 @@ func (n *node) startBackupWorker(ctx context.Context) (stop func()) {
 		return func() {}
 	}
 	cfg.Engine = n.engine
+	cfg.RequireMounted = n.disk.RequireMounted
 	n.backups = worker.New(cfg)
 	ctx, cancel := context.WithCancel(ctx)
 	var resuming sync.WaitGroup

@@ -34,7 +34,7 @@ func (n *node) newResponder() *responder.Responder {
 		n.guard = localengine.NewGuard(n.engine, n.cfg.Log)
 		guard = n.guard.Serve
 		host = exchange.New(n.engine.Docker, n.hostFilesDir()).Serve
-		disk, engine, move, readCheck = n.disk, n.engine, n.engine.Move, n.engine.ReadCheck
+		disk, engine, move, readCheck = n.disk, n.engine, n.disk.Move, n.engine.ReadCheck
 		sites = &localengine.Sites{Engine: n.engine}
 	}
 	return responder.New(responder.Config{

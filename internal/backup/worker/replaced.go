@@ -59,6 +59,11 @@ func (w *Worker) deleteCopy(ctx context.Context, name string) error {
 		_, err := w.Engine.Docker(ctx).VolumeRemove(ctx, name, client.VolumeRemoveOptions{})
 		return err
 	}
+	// Without its disk, the copy would seem to be gone already.
+	original := strings.TrimSuffix(name, filepath.Ext(name))
+	if err := w.RequireMounted(ctx, original); err != nil {
+		return err
+	}
 	// No undo may find a half-deleted copy.
 	doomed := name + ".deleting"
 	if err := os.RemoveAll(doomed); err != nil {

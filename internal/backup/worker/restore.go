@@ -151,9 +151,9 @@ func (w *Worker) exchange(ctx context.Context, r *skep.NodeBackupRequest) (*skep
 		}
 		targets[i], targetErr = w.targetOf(ctx, d)
 		writers, err := w.writers(ctx, d)
-		switch err = errors.Join(stageErr, targetErr, err); {
+		switch err = cmp.Or(stageErr, targetErr, err); {
 		case err != nil && model.KindOf(err) != model.Precondition:
-			return nil, err // the engine may answer later
+			return nil, err // the engine may answer later, or the disk be mounted
 		case err != nil:
 			failure = lasting(ctx, d, err)
 		case stages[i].holds(targets[i]):
@@ -215,7 +215,7 @@ func (w *Worker) takeBack(ctx context.Context, restoreID string, d *skep.NodeDat
 	if errors.Is(stageErr, errAbsent) || errors.Is(targetErr, errAbsent) {
 		return nil
 	}
-	if err := errors.Join(stageErr, targetErr); err != nil || !s.holds(target) {
+	if err := cmp.Or(stageErr, targetErr); err != nil || !s.holds(target) {
 		return err
 	}
 	writers, err := w.writers(ctx, d)

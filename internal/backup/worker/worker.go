@@ -44,8 +44,11 @@ type Engine interface {
 // Config configures a Worker.
 type Config struct {
 	// Engine is nil without a paired engine. The worker can then only probe a repository.
-	Engine   Engine
-	CacheDir string
+	Engine Engine
+	// RequireMounted is required with an Engine. It returns an error of the kind Unavailable if the disk with a folder
+	// is not mounted. An exchange or a cleanup is then repeated, because an earlier attempt may have changed that disk.
+	RequireMounted func(ctx context.Context, folder string) error
+	CacheDir       string
 	// PauseRecord is the path of the file that records a pause.
 	PauseRecord string
 	// NoExec refuses backup and load commands.
@@ -151,10 +154,14 @@ func (w *Worker) onDiskOf(ctx context.Context, folder string, data []*skep.NodeD
 // errAbsent means that the node has no such volume or folder.
 var errAbsent = errors.New("it does not exist")
 
-// locate returns the path of some data, free of links.
+// locate returns the path of some data, free of links. It fails for a folder whose disk is not mounted.
 func (w *Worker) locate(ctx context.Context, d *skep.NodeData) (string, error) {
 	path := d.Path
-	if path == "" {
+	if path != "" {
+		if err := w.RequireMounted(ctx, path); err != nil {
+			return "", err
+		}
+	} else {
 		found, err := w.Engine.Docker(ctx).VolumeInspect(ctx, d.Name, client.VolumeInspectOptions{})
 		switch {
 		case errdefs.IsNotFound(err):
