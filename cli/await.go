@@ -83,7 +83,7 @@ type step struct {
 	done, all int // for the progress bar; zero if there is nothing to count
 	reached   bool
 	parts     []part
-	// delayed means that a task is waiting out its stop delay, which the default timeout does not count.
+	// delayed means that a task is waiting out its stop delay, or a deploy its grace period, which the default timeout does not count.
 	delayed bool
 	wait
 	// timeout is when the whole wait ends. await supplies the command's own.

@@ -131,6 +131,10 @@ func (w *deployWatch) watch(ctx context.Context, id string, over func(*skep.Stac
 			if s := progressOf(d); !news && !slices.ContainsFunc(s.parts, func(p part) bool { return p.text == "" }) {
 				w.progress = s
 			}
+			w.progress.delayed = d.PausedAt != nil
+			if d.PausedAt != nil && !w.flags.defaultTimeout() {
+				w.ownTimeout = true // the command follows another's deploy, and its own timeout must not pause
+			}
 			if !w.ownTimeout || d.Deadline.AsTime().Before(w.began.Add(w.flags.timeout)) {
 				w.progress.timeout = d.Deadline.AsTime()
 			}

@@ -149,7 +149,7 @@ func (r *stackRequest) keptSecretWarnings() []string {
 	var warnings []string
 	for _, name := range r.keptSecrets {
 		warnings = append(warnings, fmt.Sprintf("a rollback does not restore the secret %s, which has changed since %s; "+
-			"to set the old value, put it back into the secret's file or variable, and deploy again", name, r.rollbackTarget()))
+			"to set the old value, put it back into the secret's file or variable, and deploy again with the Compose files of that time", name, r.rollbackTarget()))
 	}
 	return warnings
 }

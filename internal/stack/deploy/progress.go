@@ -35,7 +35,7 @@ func (r *Run) describe(d *skep.StackDeploy) {
 		out := d.Services[i]
 		out.Reason = s.reason(limit)
 		r.describeService(s, out)
-		out.Text = clip(out.Text+r.graceText(s), limit)
+		out.Text = clip(out.Text+r.graceText(s)+r.waitingVerdictText(s), limit)
 	}
 }
 
@@ -90,6 +90,21 @@ func (r *Run) graceText(s *service) string {
 		return fmt.Sprintf("; the timeout pauses while an old task uses its grace period of %s", grace)
 	}
 	return fmt.Sprintf("; an old task uses its grace period of %s", grace)
+}
+
+// waitingVerdictText returns a clause about a failing site whose verdict waits for the slow stop of s, or "".
+func (r *Run) waitingVerdictText(s *service) string {
+	if r.checkMode != checkDuringStop || r.isUndo() || r.awaitedGrace(s) == 0 {
+		return ""
+	}
+	for _, c := range r.openChecks() {
+		hasBroken := c.worked && c.fails() && historyOf(c.AwaitedSite) != brokenAtStart
+		if hasBroken && c.verdictWaits {
+			return fmt.Sprintf("; meanwhile, a site of %s fails (%s), and 'swarmctl stack cancel %s' stops the deploy now",
+				responsibleFor(c.AwaitedSite), c.latest.Cause, r.record.Stack)
+		}
+	}
+	return ""
 }
 
 // whyUnwritten says what the write of s waits for, or returns "".

@@ -124,6 +124,17 @@ func TestShortFailuresDuringASlowStopDoNotAddUp(t *testing.T) {
 	r.check(!Decided(r.record), "the deploy has ended: %v", r.record.Outcome)
 }
 
+func TestProgressNamesASiteWhoseVerdictWaits(t *testing.T) {
+	t.Parallel()
+	r := newTrial(t, serving("web"), member{name: "db", state: progressing})
+	r.setTimeout(time.Hour)
+	r.stopSlowly("db")
+	r.answer(verdict.ServerError)
+	r.runFor(time.Minute)
+	text := ServiceOf(r.run.Report(), "db").Text
+	r.check(strings.Contains(text, "meanwhile, a site of web fails"), "the progress is %q", text)
+}
+
 func TestBrokenSiteDuringASlowStop(t *testing.T) {
 	t.Parallel()
 	worker, db := member{name: "worker", state: progressing}, member{name: "db", state: progressing}
