@@ -77,6 +77,7 @@ func offered(r grpc.ServiceRegistrar) {
 	skep.RegisterSchedulesServer(r, skep.UnimplementedSchedulesServer{})
 	skep.RegisterVolumeClaimsServer(r, skep.UnimplementedVolumeClaimsServer{})
 	skep.RegisterLocalVolumesServer(r, skep.UnimplementedLocalVolumesServer{})
+	skep.RegisterLocalNetworksServer(r, skep.UnimplementedLocalNetworksServer{})
 	skep.RegisterVolumeMovesServer(r, skep.UnimplementedVolumeMovesServer{})
 	skep.RegisterDataBackupsServer(r, skep.UnimplementedDataBackupsServer{})
 	skep.RegisterVolumeRestoresServer(r, skep.UnimplementedVolumeRestoresServer{})

@@ -42,7 +42,7 @@ func NewGuard(e *Engine, log *slog.Logger) *Guard {
 func (g *Guard) Run(ctx context.Context) {
 	var running sync.WaitGroup
 	defer running.Wait()
-	running.Go(func() { g.events.run(ctx, g.engine) })
+	running.Go(func() { g.events.run(ctx, g.engine, g.log) })
 	for {
 		select {
 		case <-ctx.Done():

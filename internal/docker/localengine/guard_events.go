@@ -3,6 +3,7 @@ package localengine
 import (
 	"context"
 	"crypto/rand"
+	"log/slog"
 	"maps"
 	"sync"
 	"syscall"
@@ -32,9 +33,10 @@ type firstExit struct {
 	startedAgain bool
 }
 
-func (t *taskEvents) run(ctx context.Context, e *Engine) {
+func (t *taskEvents) run(ctx context.Context, e *Engine, log *slog.Logger) {
 	for {
-		t.follow(ctx, e)
+		err := t.follow(ctx, e)
+		log.DebugContext(ctx, "stopped following the events of the engine's tasks", slog.Any("error", err))
 		// An engine that shuts down stops all containers. One that has kept running repeats its latest events.
 		t.change(func() { t.exits = nil })
 		select {
@@ -46,7 +48,7 @@ func (t *taskEvents) run(ctx context.Context, e *Engine) {
 }
 
 // follow records the events until the engine ends the stream.
-func (t *taskEvents) follow(ctx context.Context, e *Engine) {
+func (t *taskEvents) follow(ctx context.Context, e *Engine) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	filters := client.Filters{}.Add("type", "container").Add("event", "start", "kill", "die", "stop", "destroy")
@@ -54,8 +56,8 @@ func (t *taskEvents) follow(ctx context.Context, e *Engine) {
 	stream := e.Docker(ctx).Events(ctx, client.EventsListOptions{Since: allThatAreKept, Filters: filters})
 	for {
 		select {
-		case <-stream.Err:
-			return
+		case err := <-stream.Err:
+			return err
 		case event := <-stream.Messages:
 			action := event.Action
 			if action == events.ActionKill && asksToExit(event.Actor.Attributes["signal"]) {
