@@ -139,11 +139,12 @@ func addressesOf(c container.Summary) map[string]string {
 	return addresses
 }
 
-// ownAddress returns an address of a container. One on the host's network has only loopback.
+// ownAddress returns an address of a container, or else loopback. The engine drops a container's own connections to its
+// address on the ingress network.
 func ownAddress(c container.Summary) netip.Addr {
 	if c.NetworkSettings != nil {
 		for _, name := range slices.Sorted(maps.Keys(c.NetworkSettings.Networks)) {
-			if endpoint := c.NetworkSettings.Networks[name]; endpoint != nil && endpoint.IPAddress.IsValid() {
+			if endpoint := c.NetworkSettings.Networks[name]; name != "ingress" && endpoint != nil && endpoint.IPAddress.IsValid() {
 				return endpoint.IPAddress
 			}
 		}
