@@ -13,6 +13,7 @@ import (
 	"skep/api"
 	"skep/internal/access"
 	"skep/internal/docker/convert"
+	"skep/internal/health/site"
 	"skep/internal/workload/routing"
 	"skep/store"
 )
@@ -80,7 +81,7 @@ func (h *Handler) withRoutes(ctx context.Context, list func() ([]*api.Service, e
 	h.rememberPoll(ctx, before, p)
 	var routed []*api.Service
 	for _, svc := range listed {
-		if stored, exists := p.snapshot.Services.Get(svc.Id); exists {
+		if stored, exists := p.snapshot.Services.Get(svc.Id); exists && !site.ReachedLocally(p.snapshot, stored) {
 			routed = append(routed, h.entriesFor(ctx, svc, routing.Of(p.snapshot, stored, p.at))...)
 		}
 	}

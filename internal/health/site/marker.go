@@ -71,7 +71,7 @@ func NewMarker(s *store.Snapshot, stored *api.Service, host string, t *api.Task)
 		return nil
 	}
 	svc, checked := ServiceOf(s, stored)
-	if !checked || len(svc.Sites) == 0 {
+	if !checked || len(svc.Sites) == 0 || ReachedLocally(s, stored) {
 		return nil
 	}
 	m, all := &Marker{Host: host, Task: t, site: svc.Sites[0], router: markerRouter(svc.Sites[0])}, Proxies(s)

@@ -25,6 +25,9 @@ func (p *provider) networkMistake(svc *labelledService) *Mistake {
 		}
 		return m
 	}
+	if ReachedLocally(p.snapshot, svc.stored) {
+		return nil // the swarm provider is not told of it
+	}
 	published, routed := meshPorts(svc.stored), svc.labels.routedPorts()
 	openOnIngress := len(meshPorts(p.Service)) > 0 && slices.Equal(common(routed, published), routed)
 	if len(published) > 0 && !openOnIngress {
