@@ -95,6 +95,7 @@ services:
   proxy: {image: traefik, command: [--providers.docker], ports: ["80:80"]}
   web:
     image: web
+    scale: 2
     expose: [9000, 8080]
     healthcheck: {test: "curl http://web:8080"}
     labels: [traefik.http.routers.a.rule=Host(a), traefik.http.middlewares.a.ipallowlist.sourcerange=10.0.0.0/8]

@@ -30,6 +30,10 @@ func (s serviceTranslator) translateHealthCheck() {
 	if h.StartPeriod == nil && !reruns {
 		h.StartPeriod = new(spec.Duration(DefaultStartPeriod))
 	}
+	replicas := valueOr(cmp.Or(s.Scale, s.Deploy.Replicas), 1)
+	if resolvesOwnNames := cmp.Or(s.Deploy.Mode, "replicated") == "replicated" && replicas <= 1; resolvesOwnNames {
+		return
+	}
 	for _, name := range []string{s.Name, s.ContainerName} {
 		asHost := regexp.MustCompile(`(://|@|-h ?|--host[= ])` + regexp.QuoteMeta(name) + `([:/ '"]|$)`)
 		if name != "" && name != s.Hostname && s.extras.host.String() == "" && asHost.MatchString(strings.Join(h.Test, " ")) {
