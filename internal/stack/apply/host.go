@@ -188,7 +188,7 @@ func (d *Deployment) reviewHostSettings(ctx context.Context, s *store.Snapshot, 
 		return nil
 	}
 	if d.Options.Rollback {
-		return nil
+		return d.checkStillLocal(s, spec)
 	}
 	for reference := range model.SecretsOf(spec.Task) {
 		secret, _ := s.Secrets.Get(reference.ID)

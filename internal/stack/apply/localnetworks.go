@@ -8,6 +8,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/docker/hostsettings"
+	"skep/internal/stack/object"
 	"skep/internal/state"
 	"skep/internal/state/pair"
 	"skep/model"
@@ -113,6 +114,24 @@ func checkNotLocal(s *store.Snapshot, name string) error {
 		if _, joins := state.LocalNetworkOf(svc.GetSpec().GetTask(), name); joins {
 			return model.Errorf(model.Precondition, "services use a local network of this name; to join it, an admin must deploy "+
 				"the project with a current swarmctl; otherwise choose another name, or see %s", localNetworksGuide)
+		}
+	}
+	return nil
+}
+
+// checkStillLocal refuses to roll back to a local network that the stack has left for an overlay of the same name.
+func (d *Deployment) checkStillLocal(s *store.Snapshot, spec *api.ServiceSpec) error {
+	for _, name := range state.LocalNetworkNames(spec.Task) {
+		if _, inSwarm := s.Networks.Named(name); !inSwarm {
+			continue
+		}
+		joins := func(v *api.Service) bool {
+			_, joined := state.LocalNetworkOf(v.GetSpec().GetTask(), name)
+			return joined
+		}
+		if !slices.ContainsFunc(object.ServicesOf(s, d.Options.Name), joins) {
+			return model.Errorf(model.Precondition, "the revision has %s as a local network, but that is now a network of the swarm; "+
+				"choose a later revision, or deploy the earlier files with 'swarmctl up'", name)
 		}
 	}
 	return nil
