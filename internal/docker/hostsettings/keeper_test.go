@@ -36,6 +36,7 @@ type swarm struct {
 	unplugged bool
 	failure   error
 	refusal   string
+	taken     []*skep.LocalNetwork
 	client    skep.NodeHostReply_Client
 	exchanged []*skep.ContainerExchange
 	cleanup   *skep.HostCleanup
@@ -79,6 +80,7 @@ func (s *swarm) ask(ctx context.Context, _ pair.Machine, m *skep.ManagerMessage)
 		}
 	case *skep.NodeHostRequest_Exchange:
 		s.exchanged, reply.Refusal = append(s.exchanged, step.Exchange), s.refusal
+		reply.Networks = s.taken
 	case *skep.NodeHostRequest_Start:
 		reply.Client = s.client
 	case *skep.NodeHostRequest_Cleanup:

@@ -116,6 +116,8 @@ func (m *machine) advance(ctx context.Context, t *api.Task, lacking []state.Need
 		m.noteObstacle(ctx, t, fmt.Sprintf("node %s lacks %s", state.NodeName(m.current().Engine), state.NeedsText(missing)))
 	case state.HostSettingsOf(t.GetSpec()).NetworkOf != "":
 		m.advanceClient(ctx, t)
+	case yieldsAddress(m.Store.Read(), t, time.Now()):
+		m.noteObstacle(ctx, t, "")
 	default:
 		m.exchange(ctx, t)
 	}
@@ -160,6 +162,10 @@ func (m *machine) exchange(ctx context.Context, t *api.Task) {
 	reply, err := m.Ask.send(ctx, m.current(), &skep.NodeHostRequest{Step: &skep.NodeHostRequest_Exchange{Exchange: request}}, stepTimeout)
 	if err != nil {
 		m.noteFailure(ctx, t, err)
+		return
+	}
+	if taken := reply.GetNetworks(); len(taken) > 0 {
+		m.reclaimAddress(ctx, t, taken[0])
 		return
 	}
 	m.edit(ctx, t, func(t *api.Task) {

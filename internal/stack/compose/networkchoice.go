@@ -3,6 +3,8 @@ package compose
 import (
 	"slices"
 
+	spec "github.com/compose-spec/compose-go/v2/types"
+
 	"skep/api/skep"
 	"skep/internal/state"
 )
@@ -107,11 +109,32 @@ func (t *translator) factsOf(key string, encoded []byte) networkFacts {
 		local:   func() ([]*skep.LocalNetwork, string) { return t.networks.Local(n.Name) },
 	}
 	_, f.deployedLocal = t.deployedLocalNetwork(n.Name)
-	f.needsLocal = n.Driver == "macvlan" || n.Driver == "ipvlan"
+	f.needsLocal = isOnLAN(n) || t.carriesPorts(key)
 	for _, a := range t.staticAddresses(key) {
 		f.needsLocal = f.needsLocal || managesNetwork(t.project.Services[a.service].CapAdd) || t.isNeeded(a, encoded)
 	}
 	return f
+}
+
+func isOnLAN(n spec.NetworkConfig) bool { return n.Driver == "macvlan" || n.Driver == "ipvlan" }
+
+// carriesPorts reports whether a service needs a network as a bridge for its published ports. Its macvlan or ipvlan would
+// take the default route from an overlay, and the engine would open none of them.
+func (t *translator) carriesPorts(key string) bool {
+	if n := t.project.Networks[key]; bool(n.External) || n.Internal {
+		return false
+	}
+	takesRoute := func(other string) bool {
+		return isOnLAN(t.project.Networks[other]) && !t.project.Networks[other].Internal
+	}
+	for name, s := range t.project.Services {
+		_, joins := s.Networks[key]
+		publishes := len(s.Ports)+len(t.extrasOf(name).host.Ports) > 0
+		if joins && publishes && slices.ContainsFunc(sortedKeys(s.Networks), takesRoute) {
+			return true
+		}
+	}
+	return false
 }
 
 func (t *translator) swarmHasNetwork(key string) bool {

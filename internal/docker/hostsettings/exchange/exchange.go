@@ -43,6 +43,9 @@ func (n *Node) exchange(ctx context.Context, docker *client.Client, x *skep.Cont
 	if err := n.createNetworks(ctx, docker, settings.Networks); err != nil {
 		return err
 	}
+	if err := checkPortsOpen(ctx, docker, settings, x); err != nil {
+		return err
+	}
 	n.filesMu.Lock()
 	mounts, err := n.files.Write(x.TaskId, x.Files)
 	n.filesMu.Unlock()

@@ -7,7 +7,6 @@ import (
 	"net"
 	"net/netip"
 	"slices"
-	"strings"
 
 	"github.com/containerd/errdefs"
 	"github.com/moby/moby/api/types/network"
@@ -153,8 +152,7 @@ func describeNetworks(ctx context.Context, docker *client.Client, selects func(n
 				continue
 			}
 			if endpoints := c.NetworkSettings.Networks; endpoints[n.Name] != nil || endpoints[n.ID] != nil {
-				name := c.Names[0][strings.LastIndex(c.Names[0], "/")+1:]
-				d.Members = append(d.Members, &skep.LocalNetworkMember{Name: name, Project: c.Labels[state.ComposeProjectLabel]})
+				d.Members = append(d.Members, &skep.LocalNetworkMember{Name: nameOf(c), Project: c.Labels[state.ComposeProjectLabel]})
 			}
 		}
 		described = append(described, d)

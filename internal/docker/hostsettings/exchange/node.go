@@ -53,6 +53,9 @@ func (n *Node) Serve(ctx context.Context, r *skep.NodeHostRequest) (*skep.NodeHo
 	reply := &skep.NodeHostReply{}
 	switch step := r.GetStep().(type) {
 	case *skep.NodeHostRequest_Exchange:
+		if reply.Networks, err = takenAddresses(ctx, docker, step.Exchange); err != nil || len(reply.Networks) > 0 {
+			return reply, err
+		}
 		if err = n.exchange(ctx, docker, step.Exchange); err == nil {
 			err = checkDrivers(ctx, docker, step.Exchange)
 		}
