@@ -64,7 +64,8 @@ type Limit struct {
 }
 
 // StartLimit returns how long a task may take to listen and to answer. The start period of a task with a health check
-// belongs to that check.
+// belongs to that check. A start period of exactly the default length counts as not written, because the translation
+// of a project supplies that value.
 func StartLimit(service *api.ServiceSpec, task *api.TaskSpec, hasCheck bool) Limit {
 	period := task.GetContainer().GetHealthcheck().GetStartPeriod().AsDuration()
 	switch label := state.UpdateDeadline(service); {

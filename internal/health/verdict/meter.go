@@ -69,7 +69,8 @@ func (m *Meter) DiskTraffic() uint64 {
 // BusyOnDisk reports whether the task has more disk traffic than its usual one explains.
 func (m *Meter) BusyOnDisk(usual uint64) bool { return m.used().disk >= busyDisk+usualMargin*usual }
 
-// Busy reports whether t computes, or uses the disk.
+// Busy reports whether t computes, or uses the disk. A task with a low CPU limit could never reach busyCPU, so half
+// of its limit is enough.
 func (m *Meter) Busy(t *api.Task) bool {
 	threshold := busyCPU
 	if perSecond := t.GetSpec().GetResources().GetLimits().GetNanoCpus(); perSecond > 0 {

@@ -18,7 +18,7 @@ const (
 	// the dial timeout of site.WaitingTransport. The retry must have no timeout of its own: if that expires during a
 	// dial, Traefik answers with an empty 200.
 	waitAttempts, waitInterval = "90", "350ms"
-	// maxWaiting keeps the retries of one site from starving the others.
+	// maxWaiting keeps the retries of one site from starving the others. Traefik restarts its count whenever a route changes.
 	maxWaiting = "400"
 )
 

@@ -14,7 +14,8 @@ import (
 // tasks every 15 seconds and applies a change up to 2 seconds later.
 const BehindTraefik = 20 * time.Second
 
-// Of is [Behind] for a Traefik with its default options.
+// Of is [Behind] for a Traefik with its default options. Deadlines use it, so they count a delay that is derived from
+// Traefik as [BehindTraefik], whatever its real length.
 func Of(svc *api.Service) time.Duration { return Behind(svc, BehindTraefik) }
 
 // Behind returns how long the managers wait between withdrawing a task of svc and telling its node, if Traefik needs
