@@ -44,6 +44,7 @@ const (
 	StopDeviceReturned
 	StopOwnerEnded
 	StopRestartedFromOutside
+	StopAddressNeeded
 	// StopUnrecognized is a reason that another release wrote. Name holds its text. It must be the last code.
 	StopUnrecognized
 )
@@ -84,6 +85,7 @@ func (c StopCode) sentence() string {
 		StopOwnerEnded:        "the task of %s whose network it used has ended",
 
 		StopRestartedFromOutside: "Docker was told to restart its container",
+		StopAddressNeeded:        "it had the static address of %s",
 
 		StopUnrecognized: "%s",
 	}[c]

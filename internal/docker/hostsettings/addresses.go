@@ -79,11 +79,12 @@ func isAssignable(n state.LocalNetwork, text string) bool {
 	})
 }
 
-// reclaimAddress replaces the task that has got the static address of t on a network. It only names any other container.
+// reclaimAddress replaces the task that has got the static address of t on a network. It only names a container that has to stay.
 func (m *machine) reclaimAddress(ctx context.Context, t *api.Task, taken *skep.LocalNetwork) {
 	name := MemberNames(taken)
-	holder := replaceableTask(m.Store.Read(), m.id, name)
-	if holder == nil {
+	s := m.Store.Read()
+	holder := taskWithContainer(s, m.id, name)
+	if holder == nil || !mayReplace(s, holder, t) {
 		m.noteObstacle(ctx, t, fmt.Sprintf("container %s has its static address on network %s; "+
 			"stop that container, or give one of them another address", name, taken.GetName()))
 		return
@@ -98,15 +99,41 @@ func (m *machine) reclaimAddress(ctx context.Context, t *api.Task, taken *skep.L
 			return nil
 		}
 		stopped := model.Shallow(stored)
-		state.SetStopped(stopped, state.Stop{Code: state.StopUnrecognized, Name: "it had the static address of " + t.GetServiceAnnotations().GetName()})
+		state.SetStopped(stopped, state.Stop{Code: state.StopAddressNeeded, Name: t.GetServiceAnnotations().GetName()})
 		return tx.Update(stopped)
 	})
 }
 
-// replaceableTask returns the task on a node that has a container with the given name, unless it is a run of a job.
-func replaceableTask(s *store.Snapshot, nodeID, container string) *api.Task {
+// mayReplace reports whether holder can be replaced so that owner gets its static address.
+func mayReplace(s *store.Snapshot, holder, owner *api.Task) bool {
+	svc, _ := s.Services.Get(holder.GetServiceId())
+	policy := state.RestartPolicy(svc.GetSpec())
+	restartsAlways := policy == nil || policy.GetCondition() == api.RestartPolicy_ANY
+	if holder.GetJobIteration() != nil || !restartsAlways {
+		return false // it may get no replacement, or be a migration
+	}
+	// An owner that keeps crashing leaves its address to each replacement, and must not take a working service down with it.
+	return state.Crashes(owner) == 0 || !followsReclaim(s, holder)
+}
+
+// followsReclaim reports whether the task before t in its slot was stopped because it had a static address.
+func followsReclaim(s *store.Snapshot, t *api.Task) bool {
+	var previous *api.Task
+	for _, other := range slices.SortedFunc(s.TasksOn(t.GetNodeId()), model.ByCreation) {
+		if other.GetId() == t.GetId() {
+			break
+		}
+		if other.GetServiceId() == t.GetServiceId() && other.GetSlot() == t.GetSlot() {
+			previous = other
+		}
+	}
+	return state.StopOf(previous).Code == state.StopAddressNeeded
+}
+
+// taskWithContainer returns the task with host settings whose container has the given name, or nil.
+func taskWithContainer(s *store.Snapshot, nodeID, container string) *api.Task {
 	for t := range s.TasksOn(nodeID) {
-		if state.HasHostSettings(t.GetSpec()) && t.GetJobIteration() == nil && containerName(t) == container {
+		if state.HasHostSettings(t.GetSpec()) && containerName(t) == container {
 			return t
 		}
 	}

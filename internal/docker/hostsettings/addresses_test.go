@@ -5,11 +5,13 @@ import (
 	"testing"
 	"time"
 
+	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/state"
+	"skep/store"
 )
 
 func onBridge(address string) state.HostSettings {
@@ -52,11 +54,12 @@ func TestAddressOutsideTheRangeDelaysNoTask(t *testing.T) {
 	})
 }
 
+func heldBy(container string) []*skep.LocalNetwork {
+	return []*skep.LocalNetwork{{Name: "lan", Members: []*skep.LocalNetworkMember{{Name: container}}}}
+}
+
 func TestStaticAddressIsReclaimed(t *testing.T) {
 	t.Parallel()
-	heldBy := func(container string) []*skep.LocalNetwork {
-		return []*skep.LocalNetwork{{Name: "lan", Members: []*skep.LocalNetworkMember{{Name: container}}}}
-	}
 	inSwarm(t, func(_ *testing.T, s *swarm) {
 		s.deployNow("app", onBridge(""))
 		s.report("app1", api.TaskState_RUNNING)
@@ -69,5 +72,51 @@ func TestStaticAddressIsReclaimed(t *testing.T) {
 		s.expect("dns1", "PREPARING told READY")
 		s.after(func() { s.taken = nil })
 		s.expect("dns1", "READY told RUNNING")
+	})
+}
+
+func TestTaskThatMayNotReturnKeepsAStaticAddress(t *testing.T) {
+	t.Parallel()
+	for _, condition := range []api.RestartPolicy_RestartCondition{api.RestartPolicy_NONE, api.RestartPolicy_ON_FAILURE} {
+		inSwarm(t, func(_ *testing.T, s *swarm) {
+			s.deployNow("app", onBridge(""))
+			s.report("app1", api.TaskState_RUNNING)
+			s.write(func(tx *store.Tx) error {
+				svc, _ := tx.Services.Get("app")
+				svc = proto.CloneOf(svc)
+				svc.Spec.Task.Restart = &api.RestartPolicy{Condition: condition}
+				return tx.Update(svc)
+			})
+			s.after(func() { s.taken = heldBy("app.1.app1") })
+			s.deployNow("dns", onBridge("10.1.0.2"))
+			s.expect("app1", "RUNNING told RUNNING")
+			s.expect("dns1", "PREPARING told READY container app.1.app1 has its static address on network lan; "+
+				"stop that container, or give one of them another address")
+		})
+	}
+}
+
+func TestCrashingServiceReclaimsItsAddressOnlyOnce(t *testing.T) {
+	t.Parallel()
+	inSwarm(t, func(_ *testing.T, s *swarm) {
+		s.deployNow("app", onBridge(""))
+		s.report("app1", api.TaskState_RUNNING)
+		s.after(func() { s.taken = heldBy("stranger") })
+		s.deployNow("dns", onBridge("10.1.0.2"))
+		s.edit("dns1", func(t *api.Task) { state.SetCrashes(t, 3) })
+		s.after(func() { s.taken = heldBy("app.1.app1") })
+		s.expect("app1", "RUNNING told SHUTDOWN it had the static address of dns")
+
+		s.stop()
+		s.report("app1", api.TaskState_SHUTDOWN)
+		s.addTask("app", "app2")
+		s.edit("app2", state.SetHostApplied)
+		s.report("app2", api.TaskState_RUNNING)
+		s.lead()
+		s.after(func() { s.taken = heldBy("app.1.app2") })
+		s.expect("app2", "RUNNING told RUNNING")
+
+		s.edit("dns1", state.ClearCrashes) // as after a deploy or a restart
+		s.expect("app2", "RUNNING told SHUTDOWN it had the static address of dns")
 	})
 }
