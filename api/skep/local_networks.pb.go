@@ -226,8 +226,10 @@ type LocalNetwork struct {
 	Members []*LocalNetworkMember `protobuf:"bytes,4,rep,name=members,proto3" json:"members,omitempty"`
 	// Only an earlier report names the network, because the node's swarmd is too old or has not answered.
 	MembersUnknown bool `protobuf:"varint,5,opt,name=members_unknown,json=membersUnknown,proto3" json:"members_unknown,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// bridge, macvlan or ipvlan. It is empty unless the node has described the network.
+	Driver        string `protobuf:"bytes,6,opt,name=driver,proto3" json:"driver,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *LocalNetwork) Reset() {
@@ -293,6 +295,13 @@ func (x *LocalNetwork) GetMembersUnknown() bool {
 		return x.MembersUnknown
 	}
 	return false
+}
+
+func (x *LocalNetwork) GetDriver() string {
+	if x != nil {
+		return x.Driver
+	}
+	return ""
 }
 
 // LocalNetworkMember is a service of the swarm, or a container that is no task, even a stopped one.
@@ -363,13 +372,14 @@ const file_api_skep_local_networks_proto_rawDesc = "" +
 	"\x1bRemoveLocalNetworksResponse\x12/\n" +
 	"\aremoved\x18\x01 \x03(\v2\x15.skep.v1.LocalNetworkR\aremoved\x12)\n" +
 	"\x04kept\x18\x02 \x03(\v2\x15.skep.v1.LocalNetworkR\x04kept\x12!\n" +
-	"\ffailed_nodes\x18\x03 \x03(\tR\vfailedNodes\"\xb9\x01\n" +
+	"\ffailed_nodes\x18\x03 \x03(\tR\vfailedNodes\"\xd1\x01\n" +
 	"\fLocalNetwork\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1b\n" +
 	"\tnode_name\x18\x02 \x01(\tR\bnodeName\x12\x18\n" +
 	"\asubnets\x18\x03 \x03(\tR\asubnets\x125\n" +
 	"\amembers\x18\x04 \x03(\v2\x1b.skep.v1.LocalNetworkMemberR\amembers\x12'\n" +
-	"\x0fmembers_unknown\x18\x05 \x01(\bR\x0emembersUnknown\"B\n" +
+	"\x0fmembers_unknown\x18\x05 \x01(\bR\x0emembersUnknown\x12\x16\n" +
+	"\x06driver\x18\x06 \x01(\tR\x06driver\"B\n" +
 	"\x12LocalNetworkMember\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aproject\x18\x02 \x01(\tR\aproject2\xfb\x01\n" +

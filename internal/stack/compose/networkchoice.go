@@ -3,8 +3,6 @@ package compose
 import (
 	"slices"
 
-	spec "github.com/compose-spec/compose-go/v2/types"
-
 	"skep/api/skep"
 	"skep/internal/state"
 )
@@ -109,14 +107,27 @@ func (t *translator) factsOf(key string, encoded []byte) networkFacts {
 		local:   func() ([]*skep.LocalNetwork, string) { return t.networks.Local(n.Name) },
 	}
 	_, f.deployedLocal = t.deployedLocalNetwork(n.Name)
-	f.needsLocal = isOnLAN(n) || t.carriesPorts(key)
+	f.needsLocal = isLANDriver(n.Driver) || t.carriesPorts(key)
 	for _, a := range t.staticAddresses(key) {
 		f.needsLocal = f.needsLocal || managesNetwork(t.project.Services[a.service].CapAdd) || t.isNeeded(a, encoded)
 	}
 	return f
 }
 
-func isOnLAN(n spec.NetworkConfig) bool { return n.Driver == "macvlan" || n.Driver == "ipvlan" }
+func isLANDriver(driver string) bool { return driver == "macvlan" || driver == "ipvlan" }
+
+// takesDefaultRoute reports whether a network is a local macvlan or ipvlan with a way out.
+func (t *translator) takesDefaultRoute(key string) bool {
+	if t.swarmHasNetwork(key) {
+		return false
+	}
+	n := t.project.Networks[key]
+	if !n.External {
+		return isLANDriver(n.Driver) && !n.Internal
+	}
+	found, _ := t.networks.Local(n.Name)
+	return slices.ContainsFunc(found, func(local *skep.LocalNetwork) bool { return isLANDriver(local.Driver) })
+}
 
 // carriesPorts reports whether a service needs a network as a bridge for its published ports. Its macvlan or ipvlan would
 // take the default route from an overlay, and the engine would open none of them.
@@ -124,13 +135,10 @@ func (t *translator) carriesPorts(key string) bool {
 	if n := t.project.Networks[key]; bool(n.External) || n.Internal {
 		return false
 	}
-	takesRoute := func(other string) bool {
-		return isOnLAN(t.project.Networks[other]) && !t.project.Networks[other].Internal
-	}
 	for name, s := range t.project.Services {
 		_, joins := s.Networks[key]
 		publishes := len(s.Ports)+len(t.extrasOf(name).host.Ports) > 0
-		if joins && publishes && slices.ContainsFunc(sortedKeys(s.Networks), takesRoute) {
+		if joins && publishes && slices.ContainsFunc(sortedKeys(s.Networks), t.takesDefaultRoute) {
 			return true
 		}
 	}

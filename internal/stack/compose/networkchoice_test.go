@@ -97,3 +97,20 @@ func TestNetworkChoice(t *testing.T) {
 		}
 	}
 }
+
+func TestPortsGetABridgeOnlyWithAnExternalMacvlan(t *testing.T) {
+	t.Parallel()
+	const file = "services: {web: {image: web, ports: ['80:80'], networks: [default, net]}}\nnetworks: {net: {external: true}}"
+	for driver, want := range map[string][]string{"macvlan": {"app_default", "net"}, "bridge": {"net"}} {
+		stack, err := Load(t.Context(), Options{
+			Name: "app", Compose: true, Files: []string{write(t, t.TempDir(), "compose.yaml", file)},
+			Networks: fakeNetworks{onNode: &skep.LocalNetwork{Name: "net", Driver: driver}},
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := state.LocalNetworkNames(stack.Services[0].Spec.Task); !slices.Equal(got, want) {
+			t.Errorf("%s: got the local networks %v, want %v", driver, got, want)
+		}
+	}
+}

@@ -143,7 +143,7 @@ func describeNetworks(ctx context.Context, docker *client.Client, selects func(n
 	}
 	var described []*skep.LocalNetwork
 	for _, n := range networks {
-		d := &skep.LocalNetwork{Name: n.Name}
+		d := &skep.LocalNetwork{Name: n.Name, Driver: n.Driver}
 		for _, pool := range n.IPAM.Config {
 			d.Subnets = append(d.Subnets, pool.Subnet.String())
 		}
