@@ -113,7 +113,7 @@ func (s *statusReport) print(ctx context.Context) error {
 	}
 	s.paragraph("Last backup: " + s.lastBackup)
 	if s.elsewhere {
-		s.paragraph("Other services have problems: see 'swarmctl cluster health'.")
+		s.paragraph("The rest of the swarm has problems: see 'swarmctl cluster health'.")
 	}
 	for _, text := range s.unchecked {
 		s.paragraph("Not checked: " + text)

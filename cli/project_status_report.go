@@ -29,7 +29,7 @@ type statusReport struct {
 	sites      map[string][]*skep.CheckedSite // by the name of their service
 	problems   []*skep.Problem
 	lastBackup string
-	elsewhere  bool     // other services have problems
+	elsewhere  bool     // the rest of the swarm has problems
 	unchecked  []string // what could not be seen, and why
 }
 
@@ -41,7 +41,7 @@ func (s *statusReport) gather(ctx context.Context) (err error) {
 		s.gatherSites(ctx) // first, so that health has forgotten the faults that have ended
 	}
 	s.check(ctx, "the health of the swarm", func(ctx context.Context) error {
-		health, err := skep.NewInsightClient(s.conn.grpc).ClusterHealth(ctx, &skep.ClusterHealthRequest{})
+		health, err := skep.NewInsightClient(s.conn.grpc).ClusterHealth(ctx, &skep.ClusterHealthRequest{Stack: s.stack})
 		s.addProblems(slices.DeleteFunc(health.GetProblems(), s.isOutdated))
 		return err
 	})
@@ -80,24 +80,40 @@ func (s *statusReport) check(ctx context.Context, what string, request func(cont
 	}
 }
 
-// addProblems keeps the problems of the report's services and stack, and the warnings that concern every stack.
+// addProblems keeps the problems that concern the report, and the absences of nodes that cause them.
 func (s *statusReport) addProblems(problems []*skep.Problem) {
+	causes := map[string]bool{}
 	for _, p := range problems {
-		serious := p.Severity >= skep.Problem_WARNING
-		relevant := serious
-		if p.ServiceId != "" {
-			relevant = s.stack == "" || s.statuses[p.ServiceId] != nil
-		} else if p.Stack != "" {
-			relevant = s.stack == "" || p.Stack == s.stack
+		if p.CausedBy != "" && s.concerns(p) {
+			causes[p.CausedBy] = true
 		}
+	}
+	for _, p := range problems {
 		isRepeat := func(known *skep.Problem) bool { return known.Id == p.Id && known.What == p.What }
-		if !relevant {
-			s.elsewhere = s.elsewhere || serious
+		isCause := causes[p.Id] && isSerious(p)
+		if !s.concerns(p) && !isCause {
+			s.elsewhere = s.elsewhere || isSerious(p)
 		} else if !slices.ContainsFunc(s.problems, isRepeat) {
 			s.problems = append(s.problems, p)
 		}
 	}
 }
+
+// concerns reports whether p belongs in the report. Of the notes, only those of its services and its stack do. An older
+// leader sets no relation, so all its warnings about machines and data count.
+func (s *statusReport) concerns(p *skep.Problem) bool {
+	switch {
+	case p.ServiceId != "" && (s.stack == "" || s.statuses[p.ServiceId] != nil):
+		return true
+	case p.ServiceId != "":
+		return isSerious(p) && p.Relation == skep.Problem_SHARED
+	case p.Stack != "":
+		return s.stack == "" || p.Stack == s.stack
+	}
+	return isSerious(p) && p.Relation != skep.Problem_UNRELATED
+}
+
+func isSerious(p *skep.Problem) bool { return p.Severity >= skep.Problem_WARNING }
 
 func (s *statusReport) gatherSites(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, siteCheckTimeout)

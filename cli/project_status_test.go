@@ -48,7 +48,7 @@ func TestProjectStatus(t *testing.T) {
 
 		s.ctl("service", "create", "-d", "broken", "--image", "crash").expect(t, ExitOK)
 		s.Wait(3 * time.Minute)
-		status("-papp").expect(t, ExitOK, "no problems", "Other services have problems")
+		status("-papp").expect(t, ExitOK, "no problems", "The rest of the swarm has problems")
 		status().expect(t, ExitOK, "1 problem", "broken", "next:", "STACK")
 		ci("status").lacks(t, "broken", "no problems", "Error")
 
@@ -120,5 +120,29 @@ func TestProjectCompletion(t *testing.T) {
 				t.Errorf("%q: got %+v, want %q", line, r, want)
 			}
 		}
+	})
+}
+
+func TestProjectStatusLeavesOutWhatTheProjectDoesNotUse(t *testing.T) {
+	runStackSwarm(t, 1, 1, func(s *stackSwarm) {
+		status := func(stack string) result {
+			return ctlOver(s.t.Context(), withoutPairingWarning{s.Machine(s.via).Socket()}, "-p", stack, "status")
+		}
+		const other = `
+services:
+  db: {image: db, volumes: ["data:/data"], deploy: {placement: {constraints: [node.hostname==%s]}}}
+volumes: {data: }`
+		s.deploy("services: {web: {image: web, deploy: {placement: {constraints: [node.hostname==m1]}}}}")
+		for _, node := range []string{"m1", "w1"} {
+			s.write("other.yml", fmt.Sprintf(other, node))
+			s.ctl("stack", "deploy", "--resolve-image", "never", "-c", filepath.Join(s.dir, "other.yml"), "other").expect(t, ExitOK)
+		}
+		status("other").expect(t, ExitOK, "1 problem", "left volume other_data behind on node m1")
+		status("app").expect(t, ExitOK, "no problems", "The rest of the swarm has problems")
+
+		s.ctl("service", "create", "-d", "caddy", "--image", "crash", "--network", "app_default", "--publish", "443:443").expect(t, ExitOK)
+		s.Wait(3 * time.Minute)
+		status("app").expect(t, ExitOK, "1 problem", "service caddy")
+		status("other").lacks(t, "caddy")
 	})
 }

@@ -290,6 +290,61 @@ func (Problem_Severity) EnumDescriptor() ([]byte, []int) {
 	return file_api_skep_insight_proto_rawDescGZIP(), []int{13, 0}
 }
 
+type Problem_Relation int32
+
+const (
+	// The request has named no stack, or the leader has ignored it.
+	Problem_UNSPECIFIED Problem_Relation = 0
+	// The problem is about the stack, its services or their data.
+	Problem_OWN Problem_Relation = 1
+	// It is about a machine or a proxy that the stack uses, or about the whole swarm.
+	Problem_SHARED    Problem_Relation = 2
+	Problem_UNRELATED Problem_Relation = 3
+)
+
+// Enum value maps for Problem_Relation.
+var (
+	Problem_Relation_name = map[int32]string{
+		0: "UNSPECIFIED",
+		1: "OWN",
+		2: "SHARED",
+		3: "UNRELATED",
+	}
+	Problem_Relation_value = map[string]int32{
+		"UNSPECIFIED": 0,
+		"OWN":         1,
+		"SHARED":      2,
+		"UNRELATED":   3,
+	}
+)
+
+func (x Problem_Relation) Enum() *Problem_Relation {
+	p := new(Problem_Relation)
+	*p = x
+	return p
+}
+
+func (x Problem_Relation) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (Problem_Relation) Descriptor() protoreflect.EnumDescriptor {
+	return file_api_skep_insight_proto_enumTypes[4].Descriptor()
+}
+
+func (Problem_Relation) Type() protoreflect.EnumType {
+	return &file_api_skep_insight_proto_enumTypes[4]
+}
+
+func (x Problem_Relation) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use Problem_Relation.Descriptor instead.
+func (Problem_Relation) EnumDescriptor() ([]byte, []int) {
+	return file_api_skep_insight_proto_rawDescGZIP(), []int{13, 1}
+}
+
 type ExplainTaskRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	TaskId        string                 `protobuf:"bytes,1,opt,name=task_id,json=taskId,proto3" json:"task_id,omitempty"`
@@ -847,7 +902,9 @@ func (x *ServiceExplanation) GetCheckOutput() string {
 }
 
 type ClusterHealthRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// If set, each problem has its relation to this stack. Managers up to 0.9.0 ignore it.
+	Stack         string `protobuf:"bytes,1,opt,name=stack,proto3" json:"stack,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -880,6 +937,13 @@ func (x *ClusterHealthRequest) ProtoReflect() protoreflect.Message {
 // Deprecated: Use ClusterHealthRequest.ProtoReflect.Descriptor instead.
 func (*ClusterHealthRequest) Descriptor() ([]byte, []int) {
 	return file_api_skep_insight_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *ClusterHealthRequest) GetStack() string {
+	if x != nil {
+		return x.Stack
+	}
+	return ""
 }
 
 type ClusterHealthResponse struct {
@@ -1414,7 +1478,9 @@ type Problem struct {
 	// For a service that waits for the data of a restored swarm, it is data-not-restored.
 	CausedBy string `protobuf:"bytes,8,opt,name=caused_by,json=causedBy,proto3" json:"caused_by,omitempty"`
 	// As in a ServiceExplanation. Notifications never carry it.
-	CheckOutput   string `protobuf:"bytes,20,opt,name=check_output,json=checkOutput,proto3" json:"check_output,omitempty"`
+	CheckOutput string `protobuf:"bytes,20,opt,name=check_output,json=checkOutput,proto3" json:"check_output,omitempty"`
+	// How it concerns the stack of the request.
+	Relation      Problem_Relation `protobuf:"varint,21,opt,name=relation,proto3,enum=skep.v1.Problem_Relation" json:"relation,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1517,6 +1583,13 @@ func (x *Problem) GetCheckOutput() string {
 		return x.CheckOutput
 	}
 	return ""
+}
+
+func (x *Problem) GetRelation() Problem_Relation {
+	if x != nil {
+		return x.Relation
+	}
+	return Problem_UNSPECIFIED
 }
 
 type AddressesRequest struct {
@@ -1929,8 +2002,9 @@ const file_api_skep_insight_proto_rawDesc = "" +
 	"\x04next\x18\b \x01(\tR\x04next\x12=\n" +
 	"\vconvergence\x18\t \x01(\v2\x1b.skep.v1.ServiceConvergenceR\vconvergence\x12!\n" +
 	"\fcheck_output\x18\n" +
-	" \x01(\tR\vcheckOutput\"\x16\n" +
-	"\x14ClusterHealthRequest\"\x8f\x05\n" +
+	" \x01(\tR\vcheckOutput\",\n" +
+	"\x14ClusterHealthRequest\x12\x14\n" +
+	"\x05stack\x18\x01 \x01(\tR\x05stack\"\x8f\x05\n" +
 	"\x15ClusterHealthResponse\x12:\n" +
 	"\x05state\x18\x01 \x01(\x0e2$.skep.v1.ClusterHealthResponse.StateR\x05state\x12\x18\n" +
 	"\averdict\x18\x02 \x01(\tR\averdict\x122\n" +
@@ -1989,7 +2063,7 @@ const file_api_skep_insight_proto_rawDesc = "" +
 	"\vWaitingNode\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x1a\n" +
 	"\bhostname\x18\x02 \x01(\tR\bhostname\x12\x16\n" +
-	"\x06reason\x18\x03 \x01(\tR\x06reason\"\xd6\x02\n" +
+	"\x06reason\x18\x03 \x01(\tR\x06reason\"\xce\x03\n" +
 	"\aProblem\x125\n" +
 	"\bseverity\x18\x01 \x01(\x0e2\x19.skep.v1.Problem.SeverityR\bseverity\x12\x12\n" +
 	"\x04what\x18\x02 \x01(\tR\x04what\x12\x10\n" +
@@ -2001,12 +2075,19 @@ const file_api_skep_insight_proto_rawDesc = "" +
 	"\anode_id\x18\a \x01(\tR\x06nodeId\x12\x14\n" +
 	"\x05stack\x18\t \x01(\tR\x05stack\x12\x1b\n" +
 	"\tcaused_by\x18\b \x01(\tR\bcausedBy\x12!\n" +
-	"\fcheck_output\x18\x14 \x01(\tR\vcheckOutput\"<\n" +
+	"\fcheck_output\x18\x14 \x01(\tR\vcheckOutput\x125\n" +
+	"\brelation\x18\x15 \x01(\x0e2\x19.skep.v1.Problem.RelationR\brelation\"<\n" +
 	"\bSeverity\x12\v\n" +
 	"\aUNKNOWN\x10\x00\x12\b\n" +
 	"\x04NOTE\x10\x01\x12\v\n" +
 	"\aWARNING\x10\x02\x12\f\n" +
-	"\bCRITICAL\x10\x03\"1\n" +
+	"\bCRITICAL\x10\x03\"?\n" +
+	"\bRelation\x12\x0f\n" +
+	"\vUNSPECIFIED\x10\x00\x12\a\n" +
+	"\x03OWN\x10\x01\x12\n" +
+	"\n" +
+	"\x06SHARED\x10\x02\x12\r\n" +
+	"\tUNRELATED\x10\x03\"1\n" +
 	"\x10AddressesRequest\x12\x1d\n" +
 	"\n" +
 	"network_id\x18\x01 \x01(\tR\tnetworkId\"\xaa\x01\n" +
@@ -2056,72 +2137,74 @@ func file_api_skep_insight_proto_rawDescGZIP() []byte {
 	return file_api_skep_insight_proto_rawDescData
 }
 
-var file_api_skep_insight_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
+var file_api_skep_insight_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
 var file_api_skep_insight_proto_msgTypes = make([]protoimpl.MessageInfo, 19)
 var file_api_skep_insight_proto_goTypes = []any{
 	(TaskExplanation_Cause)(0),       // 0: skep.v1.TaskExplanation.Cause
 	(ClusterHealthResponse_State)(0), // 1: skep.v1.ClusterHealthResponse.State
 	(ManagerHealth_Reachability)(0),  // 2: skep.v1.ManagerHealth.Reachability
 	(Problem_Severity)(0),            // 3: skep.v1.Problem.Severity
-	(*ExplainTaskRequest)(nil),       // 4: skep.v1.ExplainTaskRequest
-	(*ExplainServiceRequest)(nil),    // 5: skep.v1.ExplainServiceRequest
-	(*TaskExplanation)(nil),          // 6: skep.v1.TaskExplanation
-	(*Exclusion)(nil),                // 7: skep.v1.Exclusion
-	(*NearMiss)(nil),                 // 8: skep.v1.NearMiss
-	(*Attempt)(nil),                  // 9: skep.v1.Attempt
-	(*ServiceExplanation)(nil),       // 10: skep.v1.ServiceExplanation
-	(*ClusterHealthRequest)(nil),     // 11: skep.v1.ClusterHealthRequest
-	(*ClusterHealthResponse)(nil),    // 12: skep.v1.ClusterHealthResponse
-	(*MachineLoss)(nil),              // 13: skep.v1.MachineLoss
-	(*ManagerHealth)(nil),            // 14: skep.v1.ManagerHealth
-	(*RootRotationProgress)(nil),     // 15: skep.v1.RootRotationProgress
-	(*WaitingNode)(nil),              // 16: skep.v1.WaitingNode
-	(*Problem)(nil),                  // 17: skep.v1.Problem
-	(*AddressesRequest)(nil),         // 18: skep.v1.AddressesRequest
-	(*AddressesResponse)(nil),        // 19: skep.v1.AddressesResponse
-	(*SubnetAddresses)(nil),          // 20: skep.v1.SubnetAddresses
-	(*AddressPool)(nil),              // 21: skep.v1.AddressPool
-	(*NetworkAddresses)(nil),         // 22: skep.v1.NetworkAddresses
-	(*timestamppb.Timestamp)(nil),    // 23: google.protobuf.Timestamp
-	(*ServiceConvergence)(nil),       // 24: skep.v1.ServiceConvergence
+	(Problem_Relation)(0),            // 4: skep.v1.Problem.Relation
+	(*ExplainTaskRequest)(nil),       // 5: skep.v1.ExplainTaskRequest
+	(*ExplainServiceRequest)(nil),    // 6: skep.v1.ExplainServiceRequest
+	(*TaskExplanation)(nil),          // 7: skep.v1.TaskExplanation
+	(*Exclusion)(nil),                // 8: skep.v1.Exclusion
+	(*NearMiss)(nil),                 // 9: skep.v1.NearMiss
+	(*Attempt)(nil),                  // 10: skep.v1.Attempt
+	(*ServiceExplanation)(nil),       // 11: skep.v1.ServiceExplanation
+	(*ClusterHealthRequest)(nil),     // 12: skep.v1.ClusterHealthRequest
+	(*ClusterHealthResponse)(nil),    // 13: skep.v1.ClusterHealthResponse
+	(*MachineLoss)(nil),              // 14: skep.v1.MachineLoss
+	(*ManagerHealth)(nil),            // 15: skep.v1.ManagerHealth
+	(*RootRotationProgress)(nil),     // 16: skep.v1.RootRotationProgress
+	(*WaitingNode)(nil),              // 17: skep.v1.WaitingNode
+	(*Problem)(nil),                  // 18: skep.v1.Problem
+	(*AddressesRequest)(nil),         // 19: skep.v1.AddressesRequest
+	(*AddressesResponse)(nil),        // 20: skep.v1.AddressesResponse
+	(*SubnetAddresses)(nil),          // 21: skep.v1.SubnetAddresses
+	(*AddressPool)(nil),              // 22: skep.v1.AddressPool
+	(*NetworkAddresses)(nil),         // 23: skep.v1.NetworkAddresses
+	(*timestamppb.Timestamp)(nil),    // 24: google.protobuf.Timestamp
+	(*ServiceConvergence)(nil),       // 25: skep.v1.ServiceConvergence
 }
 var file_api_skep_insight_proto_depIdxs = []int32{
 	0,  // 0: skep.v1.TaskExplanation.cause:type_name -> skep.v1.TaskExplanation.Cause
-	23, // 1: skep.v1.TaskExplanation.since:type_name -> google.protobuf.Timestamp
-	23, // 2: skep.v1.TaskExplanation.next_try:type_name -> google.protobuf.Timestamp
-	7,  // 3: skep.v1.TaskExplanation.exclusions:type_name -> skep.v1.Exclusion
-	8,  // 4: skep.v1.TaskExplanation.nearest:type_name -> skep.v1.NearMiss
-	9,  // 5: skep.v1.TaskExplanation.attempts:type_name -> skep.v1.Attempt
-	23, // 6: skep.v1.Attempt.ended_at:type_name -> google.protobuf.Timestamp
-	6,  // 7: skep.v1.ServiceExplanation.tasks:type_name -> skep.v1.TaskExplanation
-	8,  // 8: skep.v1.ServiceExplanation.left_out:type_name -> skep.v1.NearMiss
-	24, // 9: skep.v1.ServiceExplanation.convergence:type_name -> skep.v1.ServiceConvergence
+	24, // 1: skep.v1.TaskExplanation.since:type_name -> google.protobuf.Timestamp
+	24, // 2: skep.v1.TaskExplanation.next_try:type_name -> google.protobuf.Timestamp
+	8,  // 3: skep.v1.TaskExplanation.exclusions:type_name -> skep.v1.Exclusion
+	9,  // 4: skep.v1.TaskExplanation.nearest:type_name -> skep.v1.NearMiss
+	10, // 5: skep.v1.TaskExplanation.attempts:type_name -> skep.v1.Attempt
+	24, // 6: skep.v1.Attempt.ended_at:type_name -> google.protobuf.Timestamp
+	7,  // 7: skep.v1.ServiceExplanation.tasks:type_name -> skep.v1.TaskExplanation
+	9,  // 8: skep.v1.ServiceExplanation.left_out:type_name -> skep.v1.NearMiss
+	25, // 9: skep.v1.ServiceExplanation.convergence:type_name -> skep.v1.ServiceConvergence
 	1,  // 10: skep.v1.ClusterHealthResponse.state:type_name -> skep.v1.ClusterHealthResponse.State
-	14, // 11: skep.v1.ClusterHealthResponse.managers:type_name -> skep.v1.ManagerHealth
-	15, // 12: skep.v1.ClusterHealthResponse.root_rotation:type_name -> skep.v1.RootRotationProgress
-	17, // 13: skep.v1.ClusterHealthResponse.problems:type_name -> skep.v1.Problem
-	13, // 14: skep.v1.ClusterHealthResponse.losses:type_name -> skep.v1.MachineLoss
+	15, // 11: skep.v1.ClusterHealthResponse.managers:type_name -> skep.v1.ManagerHealth
+	16, // 12: skep.v1.ClusterHealthResponse.root_rotation:type_name -> skep.v1.RootRotationProgress
+	18, // 13: skep.v1.ClusterHealthResponse.problems:type_name -> skep.v1.Problem
+	14, // 14: skep.v1.ClusterHealthResponse.losses:type_name -> skep.v1.MachineLoss
 	2,  // 15: skep.v1.ManagerHealth.reachability:type_name -> skep.v1.ManagerHealth.Reachability
-	23, // 16: skep.v1.ManagerHealth.unreachable_since:type_name -> google.protobuf.Timestamp
-	23, // 17: skep.v1.ManagerHealth.certificate_expires_at:type_name -> google.protobuf.Timestamp
-	16, // 18: skep.v1.RootRotationProgress.waiting:type_name -> skep.v1.WaitingNode
+	24, // 16: skep.v1.ManagerHealth.unreachable_since:type_name -> google.protobuf.Timestamp
+	24, // 17: skep.v1.ManagerHealth.certificate_expires_at:type_name -> google.protobuf.Timestamp
+	17, // 18: skep.v1.RootRotationProgress.waiting:type_name -> skep.v1.WaitingNode
 	3,  // 19: skep.v1.Problem.severity:type_name -> skep.v1.Problem.Severity
-	21, // 20: skep.v1.AddressesResponse.pools:type_name -> skep.v1.AddressPool
-	22, // 21: skep.v1.AddressesResponse.networks:type_name -> skep.v1.NetworkAddresses
-	20, // 22: skep.v1.AddressesResponse.subnets:type_name -> skep.v1.SubnetAddresses
-	11, // 23: skep.v1.Insight.ClusterHealth:input_type -> skep.v1.ClusterHealthRequest
-	4,  // 24: skep.v1.Insight.ExplainTask:input_type -> skep.v1.ExplainTaskRequest
-	5,  // 25: skep.v1.Insight.ExplainService:input_type -> skep.v1.ExplainServiceRequest
-	18, // 26: skep.v1.Insight.Addresses:input_type -> skep.v1.AddressesRequest
-	12, // 27: skep.v1.Insight.ClusterHealth:output_type -> skep.v1.ClusterHealthResponse
-	6,  // 28: skep.v1.Insight.ExplainTask:output_type -> skep.v1.TaskExplanation
-	10, // 29: skep.v1.Insight.ExplainService:output_type -> skep.v1.ServiceExplanation
-	19, // 30: skep.v1.Insight.Addresses:output_type -> skep.v1.AddressesResponse
-	27, // [27:31] is the sub-list for method output_type
-	23, // [23:27] is the sub-list for method input_type
-	23, // [23:23] is the sub-list for extension type_name
-	23, // [23:23] is the sub-list for extension extendee
-	0,  // [0:23] is the sub-list for field type_name
+	4,  // 20: skep.v1.Problem.relation:type_name -> skep.v1.Problem.Relation
+	22, // 21: skep.v1.AddressesResponse.pools:type_name -> skep.v1.AddressPool
+	23, // 22: skep.v1.AddressesResponse.networks:type_name -> skep.v1.NetworkAddresses
+	21, // 23: skep.v1.AddressesResponse.subnets:type_name -> skep.v1.SubnetAddresses
+	12, // 24: skep.v1.Insight.ClusterHealth:input_type -> skep.v1.ClusterHealthRequest
+	5,  // 25: skep.v1.Insight.ExplainTask:input_type -> skep.v1.ExplainTaskRequest
+	6,  // 26: skep.v1.Insight.ExplainService:input_type -> skep.v1.ExplainServiceRequest
+	19, // 27: skep.v1.Insight.Addresses:input_type -> skep.v1.AddressesRequest
+	13, // 28: skep.v1.Insight.ClusterHealth:output_type -> skep.v1.ClusterHealthResponse
+	7,  // 29: skep.v1.Insight.ExplainTask:output_type -> skep.v1.TaskExplanation
+	11, // 30: skep.v1.Insight.ExplainService:output_type -> skep.v1.ServiceExplanation
+	20, // 31: skep.v1.Insight.Addresses:output_type -> skep.v1.AddressesResponse
+	28, // [28:32] is the sub-list for method output_type
+	24, // [24:28] is the sub-list for method input_type
+	24, // [24:24] is the sub-list for extension type_name
+	24, // [24:24] is the sub-list for extension extendee
+	0,  // [0:24] is the sub-list for field type_name
 }
 
 func init() { file_api_skep_insight_proto_init() }
@@ -2135,7 +2218,7 @@ func file_api_skep_insight_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_api_skep_insight_proto_rawDesc), len(file_api_skep_insight_proto_rawDesc)),
-			NumEnums:      4,
+			NumEnums:      5,
 			NumMessages:   19,
 			NumExtensions: 0,
 			NumServices:   1,

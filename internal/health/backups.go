@@ -57,15 +57,19 @@ func (h *check) checkBackups() {
 		}
 	}
 	for _, p := range coverage.LongPauses(status) {
+		about := subject{object: p[0].Id, nodeID: p[0].NodeId}
+		for _, b := range p {
+			about.services = append(about.services, b.Services...)
+		}
 		slow = append(slow, finding{
-			kind: problem.PauseLong, about: subject{object: p[0].Id, nodeID: p[0].NodeId},
+			kind: problem.PauseLong, about: about,
 			what: p.String(), why: "the pause grows with the files that change",
 		})
 	}
 	for _, p := range coverage.SplitPauses(h.Snapshot) {
 		first := p[0][0]
 		split = append(split, finding{
-			kind: problem.PauseSplit, about: subject{object: first.Id, nodeID: first.NodeID},
+			kind: problem.PauseSplit, about: subject{object: first.Id, nodeID: first.NodeID, services: first.Services},
 			what: fmt.Sprintf("the volumes of stack %s on node %s are saved at different moments, so their backups may not match", p.Stack(), first.Hostname),
 			why:  fmt.Sprintf("one pause for all of them has reached its limit of %v twice in a row", p.Limit()),
 		})
@@ -84,7 +88,7 @@ func (h *check) aboutDrop(b *skep.DataBackup) finding {
 		restore = coverage.FetchCommand(b.Name)
 	}
 	return finding{
-		kind: problem.DataShrunk, about: subject{object: b.Id, name: escape.Argument(b.Name), nodeID: b.NodeId},
+		kind: problem.DataShrunk, about: subject{object: b.Id, name: escape.Argument(b.Name), nodeID: b.NodeId, services: b.Services},
 		what: fmt.Sprintf("%s has shrunk from %s to %s", backupTitle(b), coverage.SizeText(drop.FromBytes), coverage.SizeText(b.SizeBytes)),
 		why:  "it may have been wiped, or its disk may not be mounted",
 		next: fmt.Sprintf("to get the last full backup, which is kept for a month, run '%s --snapshot %.8s'", restore, drop.SnapshotId),
@@ -93,7 +97,7 @@ func (h *check) aboutDrop(b *skep.DataBackup) finding {
 
 // aboutBackup describes a backup that has failed or is overdue. Both are one problem, which ends with a good backup.
 func (h *check) aboutBackup(b *skep.DataBackup) finding {
-	about := subject{object: b.Id, name: escape.Argument(b.Name), nodeID: b.NodeId}
+	about := subject{object: b.Id, name: escape.Argument(b.Name), nodeID: b.NodeId, services: b.Services}
 	if b.Name == coverage.StateName {
 		about.name = b.Name
 	}

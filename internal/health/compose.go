@@ -58,6 +58,7 @@ func runsUnderCompose(svc *api.Service, w claims.ComposeWriter) finding {
 	node := state.NodeName(w.Node)
 	about := ofName(fmt.Sprintf("%s/%s/%s", w.Node.GetId(), svc.GetId(), w.Container.Name))
 	about.nodeID = w.Node.GetId()
+	about.services, about.data = []string{store.NameOf(svc)}, w.Data
 	return finding{
 		kind: problem.TwoWriters, about: about,
 		what: fmt.Sprintf("service %s and container %s both write to %s on node %s",

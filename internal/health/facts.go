@@ -35,6 +35,8 @@ type Facts struct {
 
 	// PredictsLosses adds what the loss of each machine would cost, which no notification needs.
 	PredictsLosses bool
+	// Stack, if set, gives each problem its relation to that stack. It needs a Snapshot.
+	Stack string
 
 	// EngineDisks describes the disks of the paired engines.
 	EngineDisks []*skep.EngineDisk
@@ -63,6 +65,8 @@ type check struct {
 	present uint32
 	// localData needs a Snapshot.
 	localData func() []*coverage.Item
+	// scope is nil unless the facts name a stack.
+	scope *stackScope
 
 	response *skep.ClusterHealthResponse
 	outages  []outage
@@ -86,6 +90,9 @@ func (m *manager) diskFull() bool { return m.DiskError != "" }
 func newCheck(f Facts) *check {
 	h := &check{Facts: f, machines: machinesOf(f.Nodes), byID: map[string]pair.Machine{}}
 	h.localData = sync.OnceValue(func() []*coverage.Item { return coverage.Items(f.Snapshot) })
+	if f.Stack != "" {
+		h.scope = newStackScope(f.Snapshot, f.Stack)
+	}
 	for _, m := range h.machines {
 		h.listed, h.byID[m.Engine.GetId()] = append(h.listed, m.Engine), m
 	}

@@ -30,6 +30,10 @@ type subject struct {
 	// name is how a command refers to the object.
 	name                               string
 	serviceID, nodeID, stack, causedBy string
+	// services names those that a problem with data, a port, a network, an image or a login affects.
+	services []string
+	// data is the volume or folder on the node that has a second writer.
+	data string
 }
 
 // ofName is for anything but a node, a service or a stack.
@@ -70,6 +74,7 @@ func (h *check) report(f finding) {
 		Id: f.kind.ID(f.about.object), Severity: severity, CausedBy: f.about.causedBy,
 		ServiceId: f.about.serviceID, NodeId: f.about.nodeID, Stack: f.about.stack,
 		What: f.what, Why: f.why, Next: cmp.Or(f.next, f.kind.Remedy(f.about.name)),
+		Relation: h.relationOf(f),
 	})
 }
 

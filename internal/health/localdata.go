@@ -97,11 +97,13 @@ func (h *check) aboutCopy(x *claims.Index, c claims.Copy) (_ finding, wrong bool
 	default:
 		return finding{}, false
 	}
+	f.about.services = []string{claim.Service}
 	return f, true
 }
 
 // reportSome reports the first findings of one kind, and one more that counts all of them.
 func (h *check) reportSome(findings []finding, more, why string) {
+	findings = h.relatedFirst(findings)
 	for _, f := range findings[:min(len(findings), maxAboutData)] {
 		h.report(f)
 	}
@@ -112,6 +114,7 @@ func (h *check) reportSome(findings []finding, more, why string) {
 			what: fmt.Sprintf("%s, %d in all", more, len(findings)), why: why,
 			minor: !slices.ContainsFunc(findings[maxAboutData:], func(f finding) bool { return !f.minor }),
 		})
+		h.response.Problems[len(h.response.Problems)-1].Relation = h.relationOf(next)
 	}
 }
 
@@ -135,6 +138,7 @@ func outsideWriters(s *store.Snapshot, x *claims.Index, svc *api.Service, report
 		node := state.NodeName(w.Node)
 		about := ofName(fmt.Sprintf("%s/%s/%s/%s", w.Node.GetId(), svc.GetId(), w.Volume, w.Container.Name))
 		about.nodeID = w.Node.GetId()
+		about.services, about.data = []string{store.NameOf(svc)}, w.Volume
 		findings = append(findings, finding{
 			kind: problem.OutsideWriter, about: about,
 			what: fmt.Sprintf("container %s writes to volume %s of service %s on node %s",

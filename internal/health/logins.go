@@ -19,6 +19,7 @@ func (h *check) checkLogins() {
 			f.kind, f.what = problem.LoginRefused, "the registry refuses the stored login for "+r.Scope
 		default:
 			f.kind = problem.DeployedLoginRefused
+			f.about.services = r.Services
 			f.what = fmt.Sprintf("the registry %s refuses the login that was deployed with %s", r.Scope, someNames(r.Services))
 		}
 		h.report(f)

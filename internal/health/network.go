@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"skep/api"
 	"skep/api/skep"
 	"skep/internal/health/netfault"
 	"skep/internal/health/problem"
@@ -183,8 +184,14 @@ func (h *check) checkListeners(nodes []*skep.ProbedNode) {
 		if len(closed) > 1 {
 			noun = "ports"
 		}
+		about := h.ofNode(n.GetNodeId())
+		about.services = h.servicesWhere(func(svc *api.Service) bool {
+			return slices.ContainsFunc(svc.GetEndpoint().GetPorts(), func(p *api.PortConfig) bool {
+				return slices.Contains(closed, fmt.Sprintf("%d/%s", p.GetPublishedPort(), strings.ToLower(p.GetProtocol().String())))
+			})
+		})
 		h.report(finding{
-			kind: problem.PortNotListening, about: h.ofNode(n.GetNodeId()),
+			kind: problem.PortNotListening, about: about,
 			what: fmt.Sprintf("node %s does not listen on the published %s %s", h.hostname(n.GetNodeId()), noun, someNames(closed)),
 			why:  "its Docker Engine should while the service has a running task, so clients of this node may be refused",
 		})

@@ -69,6 +69,7 @@ func (h *check) reportOverlap(n *api.Network, o overlap) {
 		what: fmt.Sprintf("network %s (%s) overlaps the route to %s of node %s", name, o.subnet, o.route, o.node),
 		why:  fmt.Sprintf("its tasks cannot reach machines in %s, or answer them", o.subnet),
 	}
+	f.about.services = h.servicesWhere(func(svc *api.Service) bool { return isAttached(svc, n) })
 	unavoidable := h.coversPools(o.route)
 	if model.IsIngress(n.GetSpec()) {
 		f.why = fmt.Sprintf("tasks with a port on the routing mesh cannot reach machines in %s", o.subnet)
@@ -83,6 +84,13 @@ func (h *check) reportOverlap(n *api.Network, o overlap) {
 			"and create it again with a subnet outside %s", o.route)
 	}
 	h.report(f)
+}
+
+// isAttached reports whether the tasks of svc join n, which may be the ingress network.
+func isAttached(svc *api.Service, n *api.Network) bool {
+	hasAddress := func(ip *api.Endpoint_VirtualIP) bool { return ip.GetNetworkId() == n.GetId() }
+	joins := func(a *api.NetworkAttachmentConfig) bool { return a.GetTarget() == n.GetId() }
+	return slices.ContainsFunc(svc.GetEndpoint().GetVirtualIps(), hasAddress) || slices.ContainsFunc(svc.GetSpec().GetTask().GetNetworks(), joins)
 }
 
 // coversPools reports whether a route leaves the allocator no other subnet.

@@ -39,9 +39,10 @@ func (h *check) reportUnrestored(items []*coverage.Item) {
 	if len(items) == 0 {
 		return
 	}
-	var titles, silent []string
+	var titles, silent, services []string
 	for _, i := range items {
 		titles = append(titles, coverage.Title(i.Name))
+		services = append(services, i.Services...)
 		if i.Missing == "" && i.Node != nil && pair.MachineOf(h.Snapshot.Nodes.Get, i.Node).Paired() {
 			silent = append(silent, i.Hostname)
 		}
@@ -53,7 +54,7 @@ func (h *check) reportUnrestored(items []*coverage.Item) {
 		}
 	}
 	f := finding{
-		kind: problem.DataNotRestored, what: "the restored swarm does not have its data yet",
+		kind: problem.DataNotRestored, about: subject{services: services}, what: "the restored swarm does not have its data yet",
 		why: "no node has come back with " + someNames(slices.Compact(titles)),
 	}
 	if len(silent) > 0 && len(h.managers) > 0 && !coverage.IsDrill(h.Snapshot) { // a drill must not take the original's nodes

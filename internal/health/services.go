@@ -117,10 +117,13 @@ func (h *check) checkStacks() (rolledBack []string) {
 	for _, name := range revision.Stacks(h.Snapshot) {
 		if undone := revision.Undone(revision.List(h.Snapshot, name)); undone != nil {
 			rolledBack = append(rolledBack, name)
+			why := fmt.Sprintf("revision %d failed", undone.Number)
+			if cause := explain.RevisionFailure(h.Snapshot, name, undone); cause != "" {
+				why = fmt.Sprintf("in revision %d, %s", undone.Number, cause)
+			}
 			h.report(finding{
 				kind: problem.DeployRolledBack, about: ofStack(name),
-				what: fmt.Sprintf("the deployment of stack %s was rolled back", name),
-				why:  fmt.Sprintf("revision %d failed", undone.Number),
+				what: fmt.Sprintf("the deployment of stack %s was rolled back", name), why: why,
 			})
 		}
 	}

@@ -34,8 +34,10 @@ func splitVolumes(s *store.Snapshot, listed []*skep.VolumeClaim) []finding {
 			continue
 		}
 		reported[volume] = true
+		about := ofName(volume.stack + "/" + c.Volume)
+		about.services = []string{c.Service}
 		findings = append(findings, finding{
-			kind: problem.VolumeSplit, about: ofName(volume.stack + "/" + c.Volume),
+			kind: problem.VolumeSplit, about: about,
 			what: fmt.Sprintf("volume %s is split between nodes %s and %s", c.Volume, kept.Hostname, c.Hostname),
 			why:  fmt.Sprintf("%s and %s each have their own copy, and do not see each other's files", claims.SlotName(kept), claims.SlotName(c)),
 			next: explain.HowToUnite(s, kept, c),

@@ -39,6 +39,7 @@ func twoWriters(svc *api.Service, other, current *claims.TaskWriter) finding {
 	node := state.NodeName(current.Node)
 	about := ofName(current.TaskID)
 	about.nodeID = current.Node.GetId()
+	about.services, about.data = []string{store.NameOf(svc)}, current.Data
 	return finding{
 		kind: problem.TwoWriters, about: about,
 		what: fmt.Sprintf("two containers of one replica of service %s write to %s on node %s",

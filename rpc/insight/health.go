@@ -29,13 +29,14 @@ func managerFacts(now time.Time, raft Raft, cluster *api.Cluster, nodes iter.Seq
 }
 
 // ClusterHealth reports the current health of the swarm.
-func (s *Server) ClusterHealth(ctx context.Context, _ *skep.ClusterHealthRequest) (*skep.ClusterHealthResponse, error) {
+func (s *Server) ClusterHealth(ctx context.Context, request *skep.ClusterHealthRequest) (*skep.ClusterHealthResponse, error) {
 	refusedLogins := s.cfg.Logins.Refusals
 	if access.Unattended(ctx) {
 		refusedLogins = s.cfg.Logins.PeriodicRefusals
 	}
 	facts := s.facts(ctx, refusedLogins)
 	facts.PredictsLosses = true
+	facts.Stack = request.GetStack()
 	report := health.Evaluate(facts)
 	checkoutput.Reader{Snapshot: facts.Snapshot, Ask: s.cfg.Ask}.AddToProblems(ctx, report.Problems)
 	return report, nil

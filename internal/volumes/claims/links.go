@@ -19,6 +19,15 @@ func StackOf(svc *api.Service) string {
 	return svc.GetSpec().GetAnnotations().GetLabels()[model.StackLabel]
 }
 
+// BelongsTo reports whether the named service is in a stack. A claim outlasts its service, of which only the name is
+// then known.
+func BelongsTo(s *store.Snapshot, service, stack string) bool {
+	if svc, exists := s.Services.Named(service); exists {
+		return StackOf(svc) == stack
+	}
+	return strings.HasPrefix(service, stack+"_")
+}
+
 // Project returns the services in the stack of svc.
 func Project(s *store.Snapshot, svc *api.Service) []*api.Service {
 	return slices.DeleteFunc(slices.Collect(s.Services.All()), func(o *api.Service) bool { return StackOf(o) != StackOf(svc) })
