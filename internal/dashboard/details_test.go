@@ -259,6 +259,36 @@ func TestNodePageShowsDiskAndClaims(t *testing.T) {
 	}
 }
 
+func TestStackPageShowsVolumesAndHostnames(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	db := newService("db", 0)
+	db.Spec.Annotations.Labels[model.StackLabel] = "shop"
+	db.Spec.Task.Placement = &api.Placement{Constraints: []string{"node.id==m1"}}
+	f.create(db)
+	for _, c := range []*skep.VolumeClaim{
+		{Volume: "data", Service: "db", NodeId: "m1"},
+		{Volume: "old", Service: "shop_gone", NodeId: "removed", Hostname: "birch"},
+		{Volume: "foreign", Service: "blog_db", NodeId: "m1"},
+	} {
+		c.Source, c.Slot = c.Volume, 1
+		claim, err := state.VolumeClaimResource(c)
+		if err != nil {
+			t.Fatal(err)
+		}
+		f.create(claim)
+	}
+	page := f.page("/stacks/shop", "Last good backup", ">data<", `<a href="/nodes/m1">host-m1`, ">old<", "<td>birch</td>")
+	if strings.Contains(page, "foreign") {
+		t.Errorf("the page has a volume of another stack:\n%s", page)
+	}
+	f.page("/services/db", "node == host-m1")
+	const text, want = "task agent.m1 on host-m1 needs node.id != m1 or node.id==gone", "task agent.host-m1 on host-m1 needs node != host-m1 or node.id==gone"
+	if got := withHostnames(f.store.Read(), text); got != want {
+		t.Errorf("got %q", got)
+	}
+}
+
 func TestEffectsAreListedUnderTheirCause(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t).store.Read()

@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	"skep/internal/feature"
-	"skep/internal/state"
 )
 
 type label struct{ Key, Value string }
@@ -15,21 +14,11 @@ type labelList struct {
 	More  int
 }
 
-// isInternal reports whether Docker or Skep keeps its own records in a label. The labels with which users
-// configure Skep are not internal.
-func isInternal(key string) bool {
-	if strings.HasPrefix(key, state.Prefix) {
-		return slices.ContainsFunc(feature.Table(), func(f feature.Feature) bool { return slices.Contains(f.Labels, key) })
-	}
-	return slices.ContainsFunc([]string{"com.docker.stack.", "com.docker.swarm.", "com.docker.compose."},
-		func(prefix string) bool { return strings.HasPrefix(key, prefix) })
-}
-
 // labels prepares the labels that users wrote for display, sorted by key.
 func (r redactor) labels(labels map[string]string) labelList {
 	var all []label
 	for key, value := range labels {
-		if !isInternal(key) {
+		if !feature.IsInternalLabel(key) {
 			all = append(all, label{key, value})
 		}
 	}

@@ -2,9 +2,11 @@ package dashboard
 
 import (
 	"cmp"
+	"regexp"
 	"slices"
 
 	"skep/api"
+	"skep/api/skep"
 	"skep/internal/state/pair"
 	"skep/model"
 	"skep/store"
@@ -19,6 +21,25 @@ func nodeLink(s *store.Snapshot, id string) link {
 		return link{Text: id}
 	}
 	return link{nodeName(n), nodePath(pair.ID(n))}
+}
+
+// possibleNodeID matches a word, with the start of a constraint on a node's ID if that precedes it.
+var possibleNodeID = regexp.MustCompile(`(?:node\.id *([=!]=) *)?([\w-]+)`)
+
+// withHostnames replaces the IDs of nodes in a text with their names. A constraint on an ID becomes "node == NAME".
+func withHostnames(s *store.Snapshot, text string) string {
+	return possibleNodeID.ReplaceAllStringFunc(text, func(match string) string {
+		parts := possibleNodeID.FindStringSubmatch(match)
+		operator, id := parts[1], parts[2]
+		n, isNode := s.Nodes.Get(id)
+		switch {
+		case !isNode:
+			return match
+		case operator != "":
+			return "node " + operator + " " + nodeName(n)
+		}
+		return nodeName(n)
+	})
 }
 
 type nodeBox struct {
@@ -158,6 +179,6 @@ func (s *Server) nodePage(r request) page {
 	if m.Paired() {
 		d.Disks = s.disks(r, n.GetId())
 	}
-	d.Claims, d.MoreClaims = claimRows(r.snapshot, n.GetId())
+	d.Claims, d.MoreClaims = claimRows(r.snapshot, func(c *skep.VolumeClaim) bool { return c.NodeId == n.GetId() })
 	return page{"node", d}
 }

@@ -39,7 +39,11 @@ func settings(s *store.Snapshot, svc *api.Service, redactor redactor) []setting 
 			all[i].More++
 			continue
 		}
-		all[i].Values = append(all[i].Values, clip(redactor.redact(f.Value), maxLabelLen))
+		value := redactor.redact(f.Value)
+		if f.Name == "Constraint" {
+			value = withHostnames(s, value)
+		}
+		all[i].Values = append(all[i].Values, clip(value, maxLabelLen))
 	}
 	return all
 }

@@ -7,11 +7,10 @@ import (
 	"strings"
 
 	"skep/api/skep"
+	"skep/internal/health/explain"
 	"skep/internal/observe/describe"
-	"skep/internal/observe/redact"
-	"skep/internal/stack/object"
 	"skep/internal/stack/revision"
-	"skep/store"
+	"skep/internal/volumes/claims"
 )
 
 const maxDrift = 20
@@ -26,7 +25,9 @@ func stackLink(name string) link {
 
 type stackDetail struct {
 	serviceList
-	Name string
+	Name       string
+	Claims     []claimRow
+	MoreClaims int
 	// Revisions are sorted newest first.
 	Revisions []revisionRow
 	// Drift names what differs from the newest revision, without the values.
@@ -58,15 +59,17 @@ func (s *Server) stackPage(r request) page {
 	d := stackDetail{Name: clip(name, maxNameLen)}
 	services, d.Pager = paginate(r, services, rowsPerPage)
 	d.Stacks = stackGroups(summary, services, newRedactors(r.snapshot))
-	causes := map[uint64]string{}
-	for _, deploy := range object.FileDeploysOf(r.snapshot, name) {
-		causes[deploy.Revision] = deploy.Cause
+	for _, group := range d.Stacks {
+		for i, row := range group.Services {
+			group.Services[i].Reason = withHostnames(r.snapshot, row.Reason)
+		}
 	}
+	d.Claims, d.MoreClaims = claimRows(r.snapshot, func(c *skep.VolumeClaim) bool { return claims.BelongsTo(r.snapshot, c.Service, name) })
 	for _, v := range slices.Backward(history.Revisions) {
 		d.Revisions = append(d.Revisions, revisionRow{
 			Number: v.Number, Outcome: outcomeBadge(v.Outcome), Time: timestamp(v.Time.AsTime()),
 			User: clip(v.User, maxNameLen), Action: describe.RevisionAction(v), Message: redactor.message(v.Message),
-			Cause: redactor.message(failureOf(r.snapshot, name, v, causes[v.Number])),
+			Cause: withHostnames(r.snapshot, redactor.message(explain.RevisionFailure(r.snapshot, name, v))),
 		})
 	}
 	history.Drift, d.MoreDrift = head(history.Drift, maxDrift)
@@ -74,23 +77,6 @@ func (s *Server) stackPage(r request) page {
 		d.Drift = append(d.Drift, redactor.message(driftText(change)))
 	}
 	return page{"stack", d}
-}
-
-// failureOf returns the first line of the cause of a failed revision. It hides the revision's own values, which no
-// service has after an undo.
-func failureOf(s *store.Snapshot, stack string, v *skep.StackRevision, cause string) string {
-	if cause == "" || v.Outcome == skep.StackRevision_SUCCEEDED {
-		return ""
-	}
-	content, err := revision.Content(s, stack, v)
-	if err != nil {
-		return ""
-	}
-	for _, service := range content.GetServices() {
-		cause = redact.Of(s, nil, service.Spec).Message(cause)
-	}
-	first, _, _ := strings.Cut(cause, "\n")
-	return first
 }
 
 // history returns what 'swarmctl stack history' shows or, without a leader, the revisions as stored.

@@ -45,23 +45,26 @@ func meterOf(label string, d *skep.EngineDisk, failure string) diskMeter {
 }
 
 type claimRow struct {
-	Volume, Since string
-	Slot, MovedTo link
-	State         badge
+	Volume, Since       string
+	Node, Slot, MovedTo link
+	State               badge
 	// BackedUp is the time of the last good backup. Backup is set if there is more to say.
 	BackedUp string
 	Backup   badge
 }
 
-// claimRows returns the first volume claims on a node, and the number of others.
-func claimRows(s *store.Snapshot, nodeID string) (rows []claimRow, more int) {
-	elsewhere := func(c *skep.VolumeClaim) bool { return c.NodeId != nodeID }
-	listed, more := head(slices.DeleteFunc(claims.List(s), elsewhere), rowsPerPage)
+// claimRows returns the first of the selected volume claims, and the number of others.
+func claimRows(s *store.Snapshot, selected func(*skep.VolumeClaim) bool) (rows []claimRow, more int) {
+	listed, more := head(slices.DeleteFunc(claims.List(s), func(c *skep.VolumeClaim) bool { return !selected(c) }), rowsPerPage)
 	backups := coverage.Status(s, time.Now())
 	for _, c := range listed {
 		row := claimRow{
 			Volume: clip(c.Volume, maxLabelLen), Since: timestamp(c.Since.AsTime()),
 			Slot: link{Text: claims.SlotName(c)}, State: claimBadge(c),
+		}
+		row.Node = nodeLink(s, c.NodeId)
+		if row.Node.Path == "" { // a claim outlasts its node
+			row.Node.Text = clip(cmp.Or(c.Hostname, c.NodeId), maxNameLen)
 		}
 		if svc, ok := s.Services.Named(c.Service); ok {
 			row.Slot.Path = servicePath(svc.GetId())
