@@ -120,8 +120,9 @@ func keepsNewTasks(before, after *skep.ServiceConvergence) bool {
 // oldVersion returns a clause that says what has become of the version that is being replaced, or "".
 func (w *Waiter) oldVersion(c *skep.ServiceConvergence) string {
 	subject, update := "; the old version ", c.Update.GetState()
-	if w.GoesBack || update == api.UpdateStatus_ROLLBACK_STARTED || update == api.UpdateStatus_ROLLBACK_PAUSED {
-		subject = "; the version to undo "
+	goesBack := w.GoesBack || update == api.UpdateStatus_ROLLBACK_STARTED || update == api.UpdateStatus_ROLLBACK_PAUSED
+	if goesBack {
+		subject = "; the version that is being rolled back "
 	}
 	updating := update == api.UpdateStatus_UPDATING || update == api.UpdateStatus_ROLLBACK_STARTED
 	switch {
@@ -135,6 +136,8 @@ func (w *Waiter) oldVersion(c *skep.ServiceConvergence) string {
 		return ""
 	case c.Stopping > 0:
 		return subject + "is stopping"
+	case goesBack:
+		return "; the service is down until its earlier version has started"
 	}
 	return subject + "is not running"
 }

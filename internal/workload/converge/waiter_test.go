@@ -26,3 +26,16 @@ func TestStablePeriodRunsDuringTheMonitorPeriod(t *testing.T) {
 		}
 	}
 }
+
+func TestProgressOfARollback(t *testing.T) {
+	t.Parallel()
+	for want, c := range map[string]*skep.ServiceConvergence{
+		"0/1 running; the service is down until its earlier version has started": {},
+		"0/1 running; the version that is being rolled back is stopping":         {Stopping: 1},
+	} {
+		c.Desired, c.Update = 1, &api.UpdateStatus{State: api.UpdateStatus_ROLLBACK_STARTED}
+		if p, _ := converge.NewWaiter(&api.ServiceSpec{}, true, 0).Step(time.Time{}, c); p.Text != want {
+			t.Errorf("got %q, want %q", p.Text, want)
+		}
+	}
+}

@@ -156,6 +156,7 @@ func TestServiceWithoutARouteIsAwaitedOnlyIfItListened(t *testing.T) {
 		s.start("slow")
 		s.start("quiet")
 		s.outcome(4*time.Minute, "slow", "starting")
+		s.expect(0, "slow", "STARTING waiting for it to listen on a port, as it did before the deploy")
 		s.listen("slow", "0.0.0.0:5432")
 		s.outcome(time.Second, "slow", "ready")
 		s.outcome(time.Minute, "quiet", "ready")

@@ -14,11 +14,13 @@ import (
 
 // These texts name no host and no path, which may be confidential.
 
+const listensNowhere = "it listens on no port"
+
 // seen describes a reading that bears on what is awaited.
 func (r reading) seen(awaited state.Awaited) string {
 	switch {
 	case awaited != state.ForAnswer && len(site.Listening(r.sockets)) == 0:
-		return "it listens on no port"
+		return listensNowhere
 	case awaited != state.ForAnswer:
 		return "it listens only on " + strings.Join(site.Listening(r.sockets), ", ")
 	}
@@ -32,10 +34,11 @@ func (c candidate) waitingFor(w state.Wait) string {
 	text := map[state.Awaited]string{
 		state.ForCheck:   "waiting for its health check",
 		state.ForPort:    state.AwaitingPort + c.ports(),
-		state.ForAnyPort: state.AwaitingPort + "any port",
+		state.ForAnyPort: state.AwaitingPort + "a port, as it did before the deploy",
 		state.ForAnswer:  "waiting for a good answer to its site's request",
 	}[w.For]
-	if w.Failing {
+	repeatsWait := w.For == state.ForAnyPort && w.Seen == listensNowhere
+	if w.Failing && !repeatsWait {
 		text += "; " + w.Seen
 	}
 	return text
