@@ -55,7 +55,7 @@ reference by which services use it. The swarm keeps an unused image for a day.`,
 // push ships an image and shows the progress.
 func (a *app) push(ctx context.Context, push *ship.Push) (string, error) {
 	const steps = 100
-	progress := newReporter(a.Err, push.Name)
+	progress := newTransferReporter(a.Err, push.Name)
 	summary, shown := "the swarm has all of its layers", -1
 	push.Compress = a.conn.isRemote()
 	push.Progress = func(layers int, done, all int64) {

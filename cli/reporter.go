@@ -6,7 +6,6 @@ import (
 	"os"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"golang.org/x/term"
@@ -16,9 +15,10 @@ import (
 
 const (
 	// Bounds on the time between progress lines when the output is not a terminal.
-	minLineInterval = time.Second
-	maxLineInterval = 30 * time.Second
-	barWidth        = 30
+	minLineInterval      = time.Second
+	maxLineInterval      = 30 * time.Second
+	transferLineInterval = 10 * time.Second
+	barWidth             = 30
 	// countdownAfter is how long a report runs before it shows the time that is left.
 	countdownAfter = 3 * time.Second
 	// A timeout beyond maxCountdown stands for a wait without a limit.
@@ -36,7 +36,17 @@ func newReporter(out io.Writer, name string) reporter {
 	if isTerminal(out) {
 		return &screenReporter{out: out, name: name, began: time.Now(), size: func() (int, int) { return terminalSize(out) }}
 	}
-	return &lineReporter{out: out, name: name, began: time.Now(), printed: map[string]printedPart{}}
+	return newLineReporter(out, name)
+}
+
+// newTransferReporter is for a count of bytes, which changes all the time. The caller prints the result.
+func newTransferReporter(out io.Writer, name string) reporter {
+	if isTerminal(out) {
+		return newReporter(out, name)
+	}
+	r := newLineReporter(out, name)
+	r.interval, r.omitsLast = transferLineInterval, true
+	return r
 }
 
 // reportWhile runs work, and reports s if that takes a while.
@@ -167,95 +177,6 @@ func (r *screenReporter) draw(lines []string) {
 	screen.WriteString(strings.Join(lines, "\n"))
 	fmt.Fprint(r.out, screen.String())
 	r.drawn = lines
-}
-
-// lineReporter prints a timestamped line for each change, at most once a second. It repeats what is unfinished
-// every 30 seconds.
-type lineReporter struct {
-	out   io.Writer
-	name  string
-	began time.Time
-
-	mu      sync.Mutex
-	latest  step
-	printed map[string]printedPart // by name, which is "" for the summary
-	at      time.Time
-	timer   *time.Timer
-}
-
-type printedPart struct {
-	text, check string
-	at          time.Time
-}
-
-func (r *lineReporter) report(s step) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.latest = s
-	r.print()
-}
-
-// print writes what is due. It goes on by itself, because a poll may hang. The caller holds r.mu.
-func (r *lineReporter) print() {
-	if remaining := minLineInterval - time.Since(r.at); remaining > 0 {
-		r.printAfter(remaining)
-		return
-	}
-	r.printChanges()
-	r.printAfter(minLineInterval)
-}
-
-func (r *lineReporter) printChanges() {
-	s := r.latest
-	for _, p := range s.parts {
-		_, mentioned := r.printed[p.name]
-		if neverUnfinished := p.finished && !mentioned; !neverUnfinished && !p.brief {
-			r.printIfDue(p)
-		}
-	}
-	if s.text != "" {
-		r.printIfDue(part{text: s.text, wait: s.wait, finished: s.reached || len(s.unfinished()) > 0})
-	}
-}
-
-func (r *lineReporter) printIfDue(p part) {
-	before := r.printed[p.name]
-	repeats := !p.finished && time.Since(before.at) >= maxLineInterval
-	if p.text == before.text && p.check == before.check && !repeats {
-		return
-	}
-	r.at = time.Now()
-	r.printed[p.name] = printedPart{p.text, p.check, r.at}
-	text := strings.TrimPrefix(p.name+" "+p.text, " ")
-	if !p.finished {
-		text += countdown(r.began, r.latest, p.wait)
-	}
-	for _, line := range p.lines(text) {
-		fmt.Fprintf(r.out, "%s %s: %s\n", r.at.Format(time.RFC3339), r.name, line)
-	}
-}
-
-func (r *lineReporter) printAfter(d time.Duration) {
-	if r.timer != nil {
-		r.timer.Stop()
-	}
-	r.timer = time.AfterFunc(d, func() {
-		r.mu.Lock()
-		defer r.mu.Unlock()
-		if r.timer != nil {
-			r.print()
-		}
-	})
-}
-
-func (r *lineReporter) end() {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.timer != nil {
-		r.timer.Stop()
-		r.timer = nil
-	}
-	r.printChanges()
 }
 
 func bar(done, all int) string {

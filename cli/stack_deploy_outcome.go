@@ -38,7 +38,25 @@ func (w *deployWatch) follow(ctx context.Context, id string, detach bool) error 
 	if undo.Outcome == skep.StackDeploy_SUPERSEDED {
 		status = ExitConflict
 	}
+	if hasRemoved(undo, d.FailedService) {
+		cause, advice = withoutAdviceOn(d.FailedService, cause), withoutAdviceOn(d.FailedService, advice)
+		advice = "The rollback has removed the new service " + d.FailedService + ", with its tasks and logs.\n" + advice
+	}
 	return exitf(status, "%s\n%s", cause, strings.TrimSpace(w.resultOfUndo(ctx, undo)+"\n"+advice))
+}
+
+func hasRemoved(d *skep.StackDeploy, service string) bool {
+	return slices.ContainsFunc(d.Changes, func(c *skep.StackChange) bool {
+		return c.Action == skep.StackChange_REMOVE && c.Kind == "service" && c.Name == service
+	})
+}
+
+// withoutAdviceOn removes the commands that examine a service from the text of a failure.
+func withoutAdviceOn(service, text string) string {
+	lines := strings.Split(strings.ReplaceAll(text, "see 'swarmctl service logs "+service+"'; ", ""), "\n")
+	return strings.Join(slices.DeleteFunc(lines, func(line string) bool {
+		return strings.HasPrefix(line, "See 'swarmctl ") && strings.Contains(line, " "+service+"'")
+	}), "\n")
 }
 
 // takeAdvice removes the next step from the cause of a failed up, whose output ends with it.
@@ -173,22 +191,29 @@ func (w *deployWatch) causeOf(ctx context.Context, d *skep.StackDeploy) string {
 	case skep.StackDeploy_CANCELLED:
 		return "the deploy was stopped: " + d.Cause
 	}
-	text, culprit := d.Cause+w.deployDetails(ctx, d), failedService(d)
+	return d.Cause + w.deployDetails(ctx, d) + otherServices(d)
+}
+
+// otherServices returns the lines on the troubled services that the cause of a failure is not about, or "".
+func otherServices(d *skep.StackDeploy) string {
+	culprit := failedService(d)
 	if culprit == nil {
-		return text
+		return ""
 	}
 	others := step{text: "Other services:"}
 	for _, s := range d.Services {
+		// The owner of a network is the culprit if a guest fails, but the cause is about the guest.
+		isCause := s == culprit || strings.HasPrefix(d.Cause, "service "+s.Name+" ")
 		// A service that has merely not started yet says nothing about a failure that stopped the deploy.
 		troubled := s.Failed || s.Reason != "" || !culprit.Changed
-		if s != culprit && s.Id != "" && !s.Finished && troubled {
+		if !isCause && s.Id != "" && !s.Finished && troubled {
 			others.parts = append(others.parts, partOf(s))
 		}
 	}
-	if len(others.parts) > 0 {
-		text += "\n" + others.String()
+	if len(others.parts) == 0 {
+		return ""
 	}
-	return text
+	return "\n" + others.String()
 }
 
 // remainder lists what a deploy has left to do, or is "".

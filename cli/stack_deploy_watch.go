@@ -34,6 +34,7 @@ type deployWatch struct {
 	began      time.Time
 	ownTimeout bool
 	caveat     string
+	logs       logBudget
 	// everyday is set for a project command, which began at commandBegan and has named the selected services, if any.
 	everyday     bool
 	commandBegan time.Time
@@ -155,9 +156,20 @@ func (w *deployWatch) watch(ctx context.Context, id string, over func(*skep.Stac
 		for _, s := range d.Services {
 			if hasNewLog(s) {
 				printedLogs[s.Name] = s.Log
-				w.sayLines(s.Log)
+				w.sayLog(s)
 			}
 		}
+	}
+}
+
+// sayLog prints the latest log lines of a service that holds up the deploy.
+func (w *deployWatch) sayLog(s *skep.DeployedService) {
+	excerpt := s.Log
+	if !isTerminal(w.Out) {
+		excerpt = w.logs.take(s.Name, excerpt)
+	}
+	if excerpt != "" {
+		w.sayLines(excerpt)
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"skep/api/skep"
 	"skep/model"
 )
 
@@ -121,4 +122,36 @@ func TestOversizedStackIsAnError(t *testing.T) {
 		s.write("stack.yml", file)
 		s.stack("plan").expect(s.t, ExitError, "stack.yml:", "the stack is too large", "64 MiB")
 	})
+}
+
+func TestUndoGivesNoAdviceOnAServiceThatItHasRemoved(t *testing.T) {
+	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
+		s.write("stack.yml", "services: {web: {image: web, restart: always}}")
+		s.everyday("up").expect(t, ExitOK)
+		s.write("stack.yml", "services: {web: {image: web, restart: always}, new: {image: crash, restart: always}}")
+		for _, r := range []result{s.everyday("up"), s.stack("deploy", "--compose", "--atomic")} {
+			r.expect(t, ExitFailed, "service app_new failed", "| line 32", "has removed the new service app_new")
+			r.lacks(t, "ps --all", "task logs")
+		}
+		s.everyday("status").expect(t, ExitOK, "was rolled back", "in revision 4, service app_new failed")
+		s.write("stack.yml", "services: {web: {image: crash, restart: always}}")
+		r := s.everyday("up")
+		r.expect(t, ExitFailed, "See 'swarmctl service ps --all app_web'")
+		r.lacks(t, "has removed")
+	})
+}
+
+func TestOtherServicesLackTheGuestThatHasFailed(t *testing.T) {
+	t.Parallel()
+	got := otherServices(&skep.StackDeploy{
+		FailedService: "vpn", Cause: "service side failed to converge: exit 1",
+		Services: []*skep.DeployedService{
+			{Name: "vpn", Id: "1", Failed: true, Changed: true, Text: "runs, but service side failed to converge"},
+			{Name: "side", Id: "2", Reason: "exit 1", Text: "0/1 running"},
+			{Name: "sidecar", Id: "3", Reason: "no node", Text: "0/1 running"},
+		},
+	})
+	if got != "\nOther services:\n  sidecar 0/1 running" {
+		t.Errorf("got %q", got)
+	}
 }

@@ -158,3 +158,33 @@ services:
 		s.ctl("stack", "logs", "").expect(s.t, ExitError, "empty")
 	})
 }
+
+func TestNoteOnSeveralServicesIsAboutEach(t *testing.T) {
+	t.Parallel()
+	got := noteLines(groupNotes([]objectNote{
+		serviceNote("a", "it has host settings"), serviceNote("b", "it has host settings"), serviceNote("c", "it has exited"),
+		serviceNote("a", "its image is old"), serviceNote("b", "its image is old"),
+	}))
+	want := []string{"services a, b: each has host settings", "service c: it has exited", "services a, b: for each, its image is old"}
+	if !slices.Equal(got, want) {
+		t.Errorf("got %q", got)
+	}
+}
+
+func TestTextPlanOfANewServiceLacksInternalLabels(t *testing.T) {
+	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
+		s.write("site.conf", "listen 80")
+		s.write("stack.yml", `
+services:
+  db: {image: db, volumes: ["data:/data", "tagged:/tagged", "./site.conf:/site.conf:ro"], labels: {team: a}, ports: ["127.0.0.1:5432:5432"]}
+  web: {image: web, restart: always, healthcheck: {test: "true"}, ports: ["80:80"], depends_on: [db]}
+volumes:
+  data:
+  tagged: {labels: {owner: "a, b"}}
+`)
+		r := s.everyday("plan")
+		r.expect(t, ExitChanges, "+ labels.team: a", "+ volumes./data: {source: app_data, type: volume}\n", `volume_options.labels.owner: "a, b"}`)
+		r.lacks(t, "com.docker.", "skep.stack.", "skep.loopback.ports")
+		s.everyday("plan", "-o", "json").expect(t, ExitChanges, "volume_options.labels.com.docker.stack.namespace: app")
+	})
+}

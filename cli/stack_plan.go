@@ -10,6 +10,7 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/stack/compose"
+	"skep/internal/stack/specdiff"
 	"skep/internal/text/escape"
 )
 
@@ -118,7 +119,11 @@ func printChange(w io.Writer, c *skep.StackChange, notes []objectNote) {
 	sign, _ := actionWords(c.Action)
 	fmt.Fprintln(w, escape.Line(fmt.Sprintf("%s %s %s%s", sign, c.Kind, c.Name, changeEffects(c))))
 	newImage := slices.ContainsFunc(c.Fields, func(f *skep.FieldChange) bool { return f.Path == "image" })
-	for _, f := range c.Fields {
+	fields := c.Fields
+	if c.Action == skep.StackChange_CREATE {
+		fields = specdiff.WithoutInternalLabels(fields)
+	}
+	for _, f := range fields {
 		if newImage && f.Path == "deploy.labels."+compose.ImageLabel {
 			continue // it repeats the image
 		}

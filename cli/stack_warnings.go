@@ -140,14 +140,25 @@ func groupNotes(notes []objectNote) [][]objectNote {
 func noteLines(groups [][]objectNote) []string {
 	var lines []string
 	for _, same := range groups {
-		kind := same[0].kind
+		kind, text := same[0].kind, same[0].text
 		if len(same) > 1 {
-			kind += "s"
+			kind, text = kind+"s", aboutEach(text)
 		}
 		names := firstFew(same, func(n objectNote) string { return n.name })
-		lines = append(lines, fmt.Sprintf("%s %s: %s", kind, names, same[0].text))
+		lines = append(lines, fmt.Sprintf("%s %s: %s", kind, names, text))
 	}
 	return lines
+}
+
+// aboutEach adapts a note that begins with a pronoun for one object to several.
+func aboutEach(note string) string {
+	if rest, found := strings.CutPrefix(note, "it "); found {
+		return "each " + rest
+	}
+	if strings.HasPrefix(note, "its ") {
+		return "for each, " + note
+	}
+	return note
 }
 
 // lookupWarnings returns lookupFailures with their consequence.

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"fmt"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -9,6 +10,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"skep/api/skep"
+	"skep/internal/text/escape"
 	"skep/internal/volumes/claims"
 )
 
@@ -64,11 +66,24 @@ kept. Run the command again to release those too.`,
 			if err != nil {
 				return err
 			}
-			return a.printClaims(r.Released)
+			return a.printReleased(r.Released)
 		},
 	}
 	c.Flags().StringVar(&request.Node, "node", "", "Hostname or ID of the `NODE`, if several nodes have unused claims")
 	return c
+}
+
+func (c *console) printReleased(released []*skep.VolumeClaim) error {
+	if c.format == "json" {
+		return writeJSONArray(c.Out, released)
+	}
+	for _, claim := range released {
+		line := fmt.Sprintf("Released the claim of %s to %s on node %s (%s).",
+			claims.SlotName(claim), claims.DataName(claim.Volume), claim.Hostname, claims.Use(claim))
+		fmt.Fprintln(c.Out, escape.Line(line))
+	}
+	fmt.Fprintln(c.Out, "No data was deleted.")
+	return nil
 }
 
 func (c *console) printClaims(listed []*skep.VolumeClaim) error {

@@ -58,7 +58,8 @@ func TestMovingAwayFromLocalDataIsNeverSilent(t *testing.T) {
 			expect(s.t, ExitOK, "volume app_data of app_db.1: moved to "+other+" (the old data stays on node "+home+")")
 		s.ctl("cluster", "health").expect(s.t, ExitOK, "app_db.1 left volume app_data behind on node "+home,
 			"swarmctl volume release app_data --node "+home)
-		s.ctl("volume", "release", "app_data").expect(s.t, ExitOK, home, "left behind")
+		s.ctl("volume", "release", "app_data").expectOutput(s.t,
+			"Released the claim of app_db.1 to volume app_data on node "+home+" (left behind).\nNo data was deleted.\n")
 		s.ctl("cluster", "health").lacks(s.t, "app_data")
 
 		s.deploy(fmt.Sprintf(dataStack, 1, "update_config: {order: start-first}"))
