@@ -129,6 +129,26 @@ func TestUndoSparesAJobThatIsNotHealthyYet(t *testing.T) {
 	})
 }
 
+func TestTimeoutDoesNotStopAMigrationThatTheDeployAdded(t *testing.T) {
+	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
+		s.deploy("services: {web: {image: 'web:1'}}", "--compose")
+		s.Machine(s.via).Script = func(task *api.Task) fake.Script {
+			if task.GetJobIteration() != nil {
+				return fake.Script{Run: time.Minute}
+			}
+			return s.script(task)
+		}
+		s.write("stack.yml", fmt.Sprintf(retriedMigration, "once", "web:2"))
+		result := s.stack("deploy", "--compose", "--atomic", "--timeout", "20s")
+		result.expect(t, ExitFailed, "Still at work on data: app_migrate")
+
+		s.stack("deploy", "--compose", "--atomic").expect(t, ExitOK)
+		if tasks := s.tasks("app_migrate"); tasks[0].Status.State != api.TaskState_COMPLETE {
+			t.Errorf("the first run has not finished: %v", tasks[0])
+		}
+	})
+}
+
 func TestTaskOfAnUndoneDeployDoesNotStandForANewRun(t *testing.T) {
 	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
 		failing := s.failMigrations()

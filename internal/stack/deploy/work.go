@@ -27,10 +27,20 @@ func (s *service) busy() bool { return s.anyTask(func(w state.Wait) bool { retur
 // otherwise keep a broken version in place.
 func (s *service) deservesPatience() bool { return s.state() != stateFailed && s.failure == nil }
 
+// runsNewMigration reports whether this deploy has added s, others wait for it to complete, and it is running. An undo
+// would remove it, and so stop it halfway. A migration that existed before finishes its run during an undo.
+func (s *service) runsNewMigration() bool {
+	if s.Action != skep.StackChange_CREATE || !s.declared.AwaitedToComplete {
+		return false
+	}
+	return s.status.GetRunning()+s.status.GetStarting() > 0
+}
+
 // atWork returns the services and guests that have a task at work on data.
 func (r *Run) atWork() (names []string) {
 	for _, s := range r.services {
-		if s.deservesPatience() && s.anyTask(isAtWork) {
+		works := s.anyTask(isAtWork) || s.runsNewMigration()
+		if works && s.deservesPatience() {
 			names = append(names, s.Name)
 		}
 		for _, g := range s.guests {
