@@ -23,7 +23,7 @@ func composeVerbAdvice(verb string) string {
 	case "pull":
 		return "'swarmctl plan' names the newer images, and 'swarmctl up --pull always' deploys them"
 	case "build":
-		return "'swarmctl up --build' builds and deploys; 'docker compose build' only builds"
+		return "'swarmctl up --build' builds and deploys; with --prepare, it deploys nothing"
 	case "create":
 		return "'swarmctl plan' shows what 'swarmctl up' would create"
 	case "kill", "pause":

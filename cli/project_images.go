@@ -48,7 +48,7 @@ func (a *app) keepUnchangedTags(r *stackRequest, deployed map[string]*api.Servic
 // noteUnpinnedImages names the services that up leaves running although their tag may name a new image on the node.
 // Compose would recreate them.
 func (a *app) noteUnpinnedImages(r *stackRequest, plan *skep.StackPlan) {
-	if !r.flags.everyday || !r.flags.deploys {
+	if !r.flags.everyday || !r.flags.deploys || r.flags.prepares {
 		return
 	}
 	var keys []string

@@ -55,7 +55,7 @@ func (f upFlags) plan(a *app, c *cobra.Command, services []string) (*stackReques
 }
 
 func newPlanCommand(a *app) *cobra.Command {
-	var flags upFlags
+	flags := upFlags{stack: stackFlags{showsPlan: true}}
 	c := &cobra.Command{
 		Use: "plan [SERVICE…]", Short: "Show what up would change",
 		Long: "Show what 'swarmctl up' would change, and which tasks it would restart.\nThe exit status is 2 if there are changes.",
@@ -80,13 +80,14 @@ func newUpCommand(a *app) *cobra.Command {
 		Long: `Deploy the project, or some services and their dependencies, and wait until it
 works. A deploy that fails is undone, unless none has succeeded yet. The leader
 runs the deploy, so it goes on if this command is interrupted.`,
-		Example: "  swarmctl up\n  swarmctl up --pull always web\n  swarmctl -f compose.yaml -f prod.yaml up",
+		Example: "  swarmctl up\n  swarmctl up --pull always web\n  swarmctl up --prepare\n  swarmctl -f compose.yaml -f prod.yaml up",
 		RunE:    func(c *cobra.Command, args []string) error { return a.up(c, flags, running, args) },
 	}
 	set := c.Flags()
 	set.BoolP("detach", "d", false, "No effect: up always waits, and never follows the logs")
 	set.Bool("wait", false, "No effect: up always waits")
 	set.StringVarP(&running.message, "message", "m", "", "Record `TEXT` with the revision")
+	set.BoolVar(&flags.stack.prepares, "prepare", false, "Only build, upload and pull the images; this works while Compose runs the project")
 	running.registerEveryday(set)
 	flags.register(c)
 	return c
@@ -98,6 +99,9 @@ func (a *app) up(c *cobra.Command, flags upFlags, running deployFlags, services 
 	r, plan, err := flags.plan(a, c, services)
 	if err != nil {
 		return err
+	}
+	if flags.stack.prepares {
+		return a.prepare(c.Context(), r, plan, running.waitFlags)
 	}
 	if running.atomic, err = a.hasWorked(c.Context(), r); err != nil {
 		return err

@@ -88,9 +88,9 @@ func (a *app) buildImages(ctx context.Context, r *stackRequest, current map[stri
 			}
 			defer builder.Close(ctx)
 			for i, b := range builds {
-				pushes[i] = &ship.Push{Client: client, Stack: r.Name, Name: b.Service, ForDeploy: true}
+				pushes[i] = &ship.Push{Client: client, Stack: r.Name, Name: b.Service, ForDeploy: !r.flags.prepares}
 				for _, platform := range b.platforms {
-					image, err := a.build(ctx, builder, b.Build, platform, map[*compose.Build]bool{})
+					image, err := a.buildOrReuse(ctx, builder, r, b, platform, current)
 					if err != nil {
 						return fmt.Errorf("%s: %w\nNothing was changed", b.users[0].Source, err)
 					}

@@ -33,6 +33,20 @@ func (r *stackRequest) describeProblems(problems []*skep.StackProblem) string {
 	return strings.Join(lines, "\n")
 }
 
+// faultsOf returns the problems that remain once Compose has stopped, or nil. It removes the warnings that repeat them.
+func (r *stackRequest) faultsOf(p *skep.StackPlan) error {
+	faults := slices.DeleteFunc(slices.Clone(p.Problems), (*skep.StackProblem).GetUntilComposeStops)
+	if len(faults) == 0 {
+		return nil
+	}
+	for _, c := range p.Changes {
+		c.Warnings = slices.DeleteFunc(c.Warnings, func(text string) bool {
+			return slices.ContainsFunc(faults, func(f *skep.StackProblem) bool { return f.Name == c.Name && f.Message == text })
+		})
+	}
+	return errors.New(r.describeProblems(faults))
+}
+
 // printFurtherObstacles prints the warnings and losses that would remain once the problems of a plan are corrected.
 func (c *console) printFurtherObstacles(refused *skep.StackPlan) {
 	printNotes(c.Err, slices.DeleteFunc(notesOf(refused), func(n objectNote) bool {

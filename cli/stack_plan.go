@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -15,7 +16,7 @@ import (
 )
 
 func newStackPlanCommand(a *app) *cobra.Command {
-	var flags stackFlags
+	flags := stackFlags{showsPlan: true}
 	c := &cobra.Command{
 		Use: "plan [--compose] -c FILE [STACK]", Short: "Show what deploying a stack would change",
 		Long: `Show what 'swarmctl stack deploy' would change, which tasks it would restart, and
@@ -38,20 +39,40 @@ network counts, although a deploy cannot apply it.`,
 	return c
 }
 
-// showPlan prints a plan, and sets the exit status if it has changes.
-func (a *app) showPlan(r *stackRequest, plan *skep.StackPlan) (err error) {
-	r.markExposures(plan)
-	r.markBuilds(plan)
-	if a.format == "json" {
-		err = a.printPlanJSON(plan)
-	} else {
-		r.markJobs(plan)
-		printPlan(a.Out, r.notes.withoutRepeats(plan), r.caveat(plan))
+// showPlan prints a plan, and sets the exit status if it has changes or problems.
+func (a *app) showPlan(r *stackRequest, plan *skep.StackPlan) error {
+	if plan.ComposeMustStop != "" {
+		return a.showPlanBesideCompose(r, plan)
 	}
+	err := a.writePlan(r, plan)
 	if err == nil && plan.GetChanged() {
 		return exitf(ExitChanges, "")
 	}
 	return err
+}
+
+// showPlanBesideCompose prints the faults of the files, the plan unless they leave none, and last that Compose has to stop.
+func (a *app) showPlanBesideCompose(r *stackRequest, plan *skep.StackPlan) error {
+	if err := r.faultsOf(plan); err != nil {
+		a.printError(err)
+	}
+	if len(plan.Changes) > 0 {
+		if err := a.writePlan(r, plan); err != nil {
+			return err
+		}
+	}
+	return errors.New(plan.ComposeMustStop)
+}
+
+func (a *app) writePlan(r *stackRequest, plan *skep.StackPlan) error {
+	r.markExposures(plan)
+	r.markBuilds(plan)
+	if a.format == "json" {
+		return a.printPlanJSON(plan)
+	}
+	r.markJobs(plan)
+	printPlan(a.Out, r.notes.withoutRepeats(plan), r.caveat(plan))
+	return nil
 }
 
 func (c *console) printPlanJSON(plan *skep.StackPlan) error {

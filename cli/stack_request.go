@@ -26,11 +26,17 @@ type stackFlags struct {
 	resolveImage                             string
 	prune, preserveScale, sendLogin, showEnv bool
 	build                                    bool
+	showsPlan                                bool // the command is plan
 	// Only up and plan set these.
 	keepTags, onlyMissing, recreate bool
+	// prepares is set together with deploys for up --prepare, which stops before the deploy.
+	prepares bool
 	// idle deploys the one selected service without replicas, for run.
 	idle bool
 }
+
+// worksBesideCompose reports whether the command goes on if Compose still runs the project.
+func (f *stackFlags) worksBesideCompose() bool { return f.showsPlan || f.prepares }
 
 func (f *stackFlags) register(c *cobra.Command) {
 	f.loadFlags.register(c)
@@ -105,7 +111,9 @@ func (a *app) planStack(c *cobra.Command, args []string, flags stackFlags) (*sta
 		return nil, nil, err
 	}
 	plan, err := r.plan(ctx)
-	if len(plan.GetProblems()) > 0 {
+	if flags.worksBesideCompose() && plan.GetComposeMustStop() != "" {
+		err = nil // the caller reports the problems
+	} else if len(plan.GetProblems()) > 0 {
 		a.printFurtherObstacles(plan)
 	}
 	for _, s := range r.Services {
@@ -268,13 +276,25 @@ func sendStack[Response any](ctx context.Context,
 	open func(skep.StacksClient, context.Context, ...grpc.CallOption) (grpc.ClientStreamingClient[skep.StackPart, Response], error),
 	r *stackRequest, options *skep.StackOptions,
 ) (*Response, error) {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
 	conn, err := r.conn.dial()
 	if err != nil {
 		return nil, err
 	}
-	stream, err := open(skep.NewStacksClient(conn), ctx)
+	response, err := streamStack(ctx, skep.NewStacksClient(conn), open, r, options)
+	if isUnimplemented(err) {
+		return nil, fmt.Errorf("this manager or the leader does not support stacks; finish the upgrade or takeover, or use 'docker stack deploy': %w", err)
+	}
+	return response, err
+}
+
+// streamStack streams a stack to a method of client.
+func streamStack[Client, Response any](ctx context.Context, client Client,
+	open func(Client, context.Context, ...grpc.CallOption) (grpc.ClientStreamingClient[skep.StackPart, Response], error),
+	r *stackRequest, options *skep.StackOptions,
+) (*Response, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	stream, err := open(client, ctx)
 	if err == nil {
 		err = stream.Send(&skep.StackPart{Part: &skep.StackPart_Options{Options: options}})
 	}
@@ -294,9 +314,6 @@ func sendStack[Response any](ctx context.Context,
 	if err != nil && usesHostSettings && strings.Contains(err.Error(), "unexpected part of a stack") {
 		return nil, errors.New("the project has devices or other host settings, which every manager must support: " +
 			"upgrade the managers with 'swarmctl cluster upgrade'")
-	}
-	if isUnimplemented(err) {
-		return nil, fmt.Errorf("this manager or the leader does not support stacks; finish the upgrade or takeover, or use 'docker stack deploy': %w", err)
 	}
 	return response, err
 }

@@ -56,6 +56,8 @@ type state struct {
 	TaskImages localengine.TaskImages `json:"task_images,omitempty"`
 	// ComposeFolders lists where the engine's Compose projects have had their data.
 	ComposeFolders []localengine.ComposeFolder `json:"compose_folders,omitempty"`
+	// SmallComposeVolumes lists their anonymous volumes with little or no data.
+	SmallComposeVolumes []localengine.ComposeFolder `json:"small_compose_volumes,omitempty"`
 	// ComposeNames has the host names of their containers.
 	ComposeNames localengine.ComposeNames `json:"compose_names,omitempty"`
 	// MountPoints has the mount point that holds each folder of a task.

@@ -261,6 +261,11 @@ func (d *stateDir) editComposeFolders(edit func(*[]localengine.ComposeFolder) bo
 	return d.edit(func(s *state) bool { return edit(&s.ComposeFolders) })
 }
 
+// editSmallComposeVolumes implements localengine.Disk.EditSmallVolumes.
+func (d *stateDir) editSmallComposeVolumes(edit func(*[]localengine.ComposeFolder) bool) error {
+	return d.edit(func(s *state) bool { return edit(&s.SmallComposeVolumes) })
+}
+
 // editComposeNames implements localengine.Disk.EditComposeNames.
 func (d *stateDir) editComposeNames(edit func(localengine.ComposeNames) bool) error {
 	return d.edit(func(s *state) bool {

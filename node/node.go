@@ -127,7 +127,7 @@ func Run(ctx context.Context, cfg Config) error {
 		n.disk = &localengine.Disk{
 			Engine: n.engine, Log: cfg.Log, PausedByBackup: n.dir.pausedByBackup,
 			EditImages: n.dir.editTaskImages, EditFolders: n.dir.editComposeFolders, EditLoopbackImages: n.dir.editLoopbackImages,
-			EditComposeNames: n.dir.editComposeNames, EditMountPoints: n.dir.editMountPoints,
+			EditComposeNames: n.dir.editComposeNames, EditMountPoints: n.dir.editMountPoints, EditSmallVolumes: n.dir.editSmallComposeVolumes,
 		}
 	}
 	if cfg.Govern != nil {

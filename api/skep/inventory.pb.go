@@ -1038,8 +1038,11 @@ type VolumeReport struct {
 	ComposeHostNames []*ReplicaName `protobuf:"bytes,60,rep,name=compose_host_names,json=composeHostNames,proto3" json:"compose_host_names,omitempty"`
 	// The running containers of Compose services that have a writable mount, sorted by name. Empty up to release 0.9.0.
 	ComposeContainers []*ComposeContainer `protobuf:"bytes,70,rep,name=compose_containers,json=composeContainers,proto3" json:"compose_containers,omitempty"`
-	unknownFields     protoimpl.UnknownFields
-	sizeCache         protoimpl.SizeCache
+	// The anonymous volumes of Compose that have too little data for compose_folders, in the same order. At most 200.
+	// Empty up to release 0.9.0.
+	SmallComposeVolumes []*ComposeFolder `protobuf:"bytes,80,rep,name=small_compose_volumes,json=smallComposeVolumes,proto3" json:"small_compose_volumes,omitempty"`
+	unknownFields       protoimpl.UnknownFields
+	sizeCache           protoimpl.SizeCache
 }
 
 func (x *VolumeReport) Reset() {
@@ -1138,6 +1141,13 @@ func (x *VolumeReport) GetComposeHostNames() []*ReplicaName {
 func (x *VolumeReport) GetComposeContainers() []*ComposeContainer {
 	if x != nil {
 		return x.ComposeContainers
+	}
+	return nil
+}
+
+func (x *VolumeReport) GetSmallComposeVolumes() []*ComposeFolder {
+	if x != nil {
+		return x.SmallComposeVolumes
 	}
 	return nil
 }
@@ -1459,7 +1469,9 @@ type ComposeFolder struct {
 	Path        string `protobuf:"bytes,4,opt,name=path,proto3" json:"path,omitempty"`
 	Target      string `protobuf:"bytes,5,opt,name=target,proto3" json:"target,omitempty"`
 	// The name of a running container that can write to it, if there is one.
-	Writer        string `protobuf:"bytes,6,opt,name=writer,proto3" json:"writer,omitempty"`
+	Writer string `protobuf:"bytes,6,opt,name=writer,proto3" json:"writer,omitempty"`
+	// Only in small_compose_volumes: nothing has been written to it so far.
+	Unwritten     bool `protobuf:"varint,7,opt,name=unwritten,proto3" json:"unwritten,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1534,6 +1546,13 @@ func (x *ComposeFolder) GetWriter() string {
 		return x.Writer
 	}
 	return ""
+}
+
+func (x *ComposeFolder) GetUnwritten() bool {
+	if x != nil {
+		return x.Unwritten
+	}
+	return false
 }
 
 type ReportedVolume struct {
@@ -2039,7 +2058,7 @@ const file_api_skep_inventory_proto_rawDesc = "" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x12\n" +
 	"\x04mode\x18\x02 \x01(\rR\x04mode\x12\x10\n" +
 	"\x03uid\x18\x03 \x01(\rR\x03uid\x12\x10\n" +
-	"\x03gid\x18\x04 \x01(\rR\x03gid\"\xa4\x04\n" +
+	"\x03gid\x18\x04 \x01(\rR\x03gid\"\xf0\x04\n" +
 	"\fVolumeReport\x121\n" +
 	"\avolumes\x18\x01 \x03(\v2\x17.skep.v1.ReportedVolumeR\avolumes\x12\x1e\n" +
 	"\n" +
@@ -2054,7 +2073,8 @@ const file_api_skep_inventory_proto_rawDesc = "" +
 	"\x13containers_complete\x18\x06 \x01(\bR\x12containersComplete\x125\n" +
 	"\fstale_copies\x18( \x03(\v2\x12.skep.v1.CopyCheckR\vstaleCopies\x12B\n" +
 	"\x12compose_host_names\x18< \x03(\v2\x14.skep.v1.ReplicaNameR\x10composeHostNames\x12H\n" +
-	"\x12compose_containers\x18F \x03(\v2\x19.skep.v1.ComposeContainerR\x11composeContainers\"\x8a\x01\n" +
+	"\x12compose_containers\x18F \x03(\v2\x19.skep.v1.ComposeContainerR\x11composeContainers\x12J\n" +
+	"\x15small_compose_volumes\x18P \x03(\v2\x16.skep.v1.ComposeFolderR\x13smallComposeVolumes\"\x8a\x01\n" +
 	"\x10ComposeContainer\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aproject\x18\x02 \x01(\tR\aproject\x12\x18\n" +
@@ -2083,14 +2103,15 @@ const file_api_skep_inventory_proto_rawDesc = "" +
 	"\tanonymous\x18\x03 \x01(\bR\tanonymous\x12\x1c\n" +
 	"\tdirectory\x18\x04 \x01(\tR\tdirectory\x12\x19\n" +
 	"\bhas_data\x18\x05 \x01(\bR\ahasData\x12\x1c\n" +
-	"\tunwritten\x18\x06 \x01(\bR\tunwritten\"\xaa\x01\n" +
+	"\tunwritten\x18\x06 \x01(\bR\tunwritten\"\xc8\x01\n" +
 	"\rComposeFolder\x12\x18\n" +
 	"\aproject\x18\x01 \x01(\tR\aproject\x12\x18\n" +
 	"\aservice\x18\x02 \x01(\tR\aservice\x12!\n" +
 	"\fproject_path\x18\x03 \x01(\tR\vprojectPath\x12\x12\n" +
 	"\x04path\x18\x04 \x01(\tR\x04path\x12\x16\n" +
 	"\x06target\x18\x05 \x01(\tR\x06target\x12\x16\n" +
-	"\x06writer\x18\x06 \x01(\tR\x06writer\"\xe3\x02\n" +
+	"\x06writer\x18\x06 \x01(\tR\x06writer\x12\x1c\n" +
+	"\tunwritten\x18\a \x01(\bR\tunwritten\"\xe3\x02\n" +
 	"\x0eReportedVolume\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12-\n" +
 	"\x06record\x18\x02 \x01(\v2\x15.skep.v1.VolumeRecordR\x06record\x12\x1e\n" +
@@ -2195,23 +2216,24 @@ var file_api_skep_inventory_proto_depIdxs = []int32{
 	24, // 16: skep.v1.VolumeReport.stale_copies:type_name -> skep.v1.CopyCheck
 	17, // 17: skep.v1.VolumeReport.compose_host_names:type_name -> skep.v1.ReplicaName
 	16, // 18: skep.v1.VolumeReport.compose_containers:type_name -> skep.v1.ComposeContainer
-	19, // 19: skep.v1.ComposeContainer.mounts:type_name -> skep.v1.WritableMount
-	0,  // 20: skep.v1.TaskContainer.state:type_name -> skep.v1.TaskContainer.State
-	19, // 21: skep.v1.TaskContainer.mounts:type_name -> skep.v1.WritableMount
-	9,  // 22: skep.v1.ReportedVolume.record:type_name -> skep.v1.VolumeRecord
-	22, // 23: skep.v1.ReportedVolume.outsiders:type_name -> skep.v1.OutsideContainer
-	15, // 24: skep.v1.NodeInventory.report:type_name -> skep.v1.VolumeReport
-	11, // 25: skep.v1.NodeInventory.releases:type_name -> skep.v1.VolumeStamp
-	28, // 26: skep.v1.CopyCheck.differs_since:type_name -> google.protobuf.Timestamp
-	1,  // 27: skep.v1.LocalVolumes.ListLocalVolumes:input_type -> skep.v1.ListLocalVolumesRequest
-	4,  // 28: skep.v1.LocalVolumes.ConfirmClaims:input_type -> skep.v1.ConfirmClaimsRequest
-	2,  // 29: skep.v1.LocalVolumes.ListLocalVolumes:output_type -> skep.v1.ListLocalVolumesResponse
-	5,  // 30: skep.v1.LocalVolumes.ConfirmClaims:output_type -> skep.v1.ConfirmClaimsResponse
-	29, // [29:31] is the sub-list for method output_type
-	27, // [27:29] is the sub-list for method input_type
-	27, // [27:27] is the sub-list for extension type_name
-	27, // [27:27] is the sub-list for extension extendee
-	0,  // [0:27] is the sub-list for field type_name
+	20, // 19: skep.v1.VolumeReport.small_compose_volumes:type_name -> skep.v1.ComposeFolder
+	19, // 20: skep.v1.ComposeContainer.mounts:type_name -> skep.v1.WritableMount
+	0,  // 21: skep.v1.TaskContainer.state:type_name -> skep.v1.TaskContainer.State
+	19, // 22: skep.v1.TaskContainer.mounts:type_name -> skep.v1.WritableMount
+	9,  // 23: skep.v1.ReportedVolume.record:type_name -> skep.v1.VolumeRecord
+	22, // 24: skep.v1.ReportedVolume.outsiders:type_name -> skep.v1.OutsideContainer
+	15, // 25: skep.v1.NodeInventory.report:type_name -> skep.v1.VolumeReport
+	11, // 26: skep.v1.NodeInventory.releases:type_name -> skep.v1.VolumeStamp
+	28, // 27: skep.v1.CopyCheck.differs_since:type_name -> google.protobuf.Timestamp
+	1,  // 28: skep.v1.LocalVolumes.ListLocalVolumes:input_type -> skep.v1.ListLocalVolumesRequest
+	4,  // 29: skep.v1.LocalVolumes.ConfirmClaims:input_type -> skep.v1.ConfirmClaimsRequest
+	2,  // 30: skep.v1.LocalVolumes.ListLocalVolumes:output_type -> skep.v1.ListLocalVolumesResponse
+	5,  // 31: skep.v1.LocalVolumes.ConfirmClaims:output_type -> skep.v1.ConfirmClaimsResponse
+	30, // [30:32] is the sub-list for method output_type
+	28, // [28:30] is the sub-list for method input_type
+	28, // [28:28] is the sub-list for extension type_name
+	28, // [28:28] is the sub-list for extension extendee
+	0,  // [0:28] is the sub-list for field type_name
 }
 
 func init() { file_api_skep_inventory_proto_init() }

@@ -88,7 +88,123 @@ func (x StackChange_Action) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use StackChange_Action.Descriptor instead.
 func (StackChange_Action) EnumDescriptor() ([]byte, []int) {
-	return file_api_skep_stack_proto_rawDescGZIP(), []int{13, 0}
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{15, 0}
+}
+
+type PullImagesResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The pulls that have not ended.
+	Pending []*ImagePull `protobuf:"bytes,1,rep,name=pending,proto3" json:"pending,omitempty"`
+	// The pulls that have failed on nodes that the deploy can do without.
+	Failed        []*ImagePull `protobuf:"bytes,2,rep,name=failed,proto3" json:"failed,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PullImagesResponse) Reset() {
+	*x = PullImagesResponse{}
+	mi := &file_api_skep_stack_proto_msgTypes[0]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PullImagesResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PullImagesResponse) ProtoMessage() {}
+
+func (x *PullImagesResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_api_skep_stack_proto_msgTypes[0]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PullImagesResponse.ProtoReflect.Descriptor instead.
+func (*PullImagesResponse) Descriptor() ([]byte, []int) {
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{0}
+}
+
+func (x *PullImagesResponse) GetPending() []*ImagePull {
+	if x != nil {
+		return x.Pending
+	}
+	return nil
+}
+
+func (x *PullImagesResponse) GetFailed() []*ImagePull {
+	if x != nil {
+		return x.Failed
+	}
+	return nil
+}
+
+// ImagePull is the pull of a service's image on one node.
+type ImagePull struct {
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Service  string                 `protobuf:"bytes,1,opt,name=service,proto3" json:"service,omitempty"`
+	NodeName string                 `protobuf:"bytes,2,opt,name=node_name,json=nodeName,proto3" json:"node_name,omitempty"`
+	// Why the pull has failed, or why it cannot begin yet.
+	Error         string `protobuf:"bytes,3,opt,name=error,proto3" json:"error,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ImagePull) Reset() {
+	*x = ImagePull{}
+	mi := &file_api_skep_stack_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ImagePull) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ImagePull) ProtoMessage() {}
+
+func (x *ImagePull) ProtoReflect() protoreflect.Message {
+	mi := &file_api_skep_stack_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ImagePull.ProtoReflect.Descriptor instead.
+func (*ImagePull) Descriptor() ([]byte, []int) {
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *ImagePull) GetService() string {
+	if x != nil {
+		return x.Service
+	}
+	return ""
+}
+
+func (x *ImagePull) GetNodeName() string {
+	if x != nil {
+		return x.NodeName
+	}
+	return ""
+}
+
+func (x *ImagePull) GetError() string {
+	if x != nil {
+		return x.Error
+	}
+	return ""
 }
 
 // PreviewUpdateRequest is an UpdateServiceRequest without a version.
@@ -103,7 +219,7 @@ type PreviewUpdateRequest struct {
 
 func (x *PreviewUpdateRequest) Reset() {
 	*x = PreviewUpdateRequest{}
-	mi := &file_api_skep_stack_proto_msgTypes[0]
+	mi := &file_api_skep_stack_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -115,7 +231,7 @@ func (x *PreviewUpdateRequest) String() string {
 func (*PreviewUpdateRequest) ProtoMessage() {}
 
 func (x *PreviewUpdateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_stack_proto_msgTypes[0]
+	mi := &file_api_skep_stack_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -128,7 +244,7 @@ func (x *PreviewUpdateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewUpdateRequest.ProtoReflect.Descriptor instead.
 func (*PreviewUpdateRequest) Descriptor() ([]byte, []int) {
-	return file_api_skep_stack_proto_rawDescGZIP(), []int{0}
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *PreviewUpdateRequest) GetServiceId() string {
@@ -162,7 +278,7 @@ type PreviewUpdateResponse struct {
 
 func (x *PreviewUpdateResponse) Reset() {
 	*x = PreviewUpdateResponse{}
-	mi := &file_api_skep_stack_proto_msgTypes[1]
+	mi := &file_api_skep_stack_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -174,7 +290,7 @@ func (x *PreviewUpdateResponse) String() string {
 func (*PreviewUpdateResponse) ProtoMessage() {}
 
 func (x *PreviewUpdateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_stack_proto_msgTypes[1]
+	mi := &file_api_skep_stack_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -187,7 +303,7 @@ func (x *PreviewUpdateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewUpdateResponse.ProtoReflect.Descriptor instead.
 func (*PreviewUpdateResponse) Descriptor() ([]byte, []int) {
-	return file_api_skep_stack_proto_rawDescGZIP(), []int{1}
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *PreviewUpdateResponse) GetWarnings() []string {
@@ -214,7 +330,7 @@ type StackPart struct {
 
 func (x *StackPart) Reset() {
 	*x = StackPart{}
-	mi := &file_api_skep_stack_proto_msgTypes[2]
+	mi := &file_api_skep_stack_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -226,7 +342,7 @@ func (x *StackPart) String() string {
 func (*StackPart) ProtoMessage() {}
 
 func (x *StackPart) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_stack_proto_msgTypes[2]
+	mi := &file_api_skep_stack_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -239,7 +355,7 @@ func (x *StackPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StackPart.ProtoReflect.Descriptor instead.
 func (*StackPart) Descriptor() ([]byte, []int) {
-	return file_api_skep_stack_proto_rawDescGZIP(), []int{2}
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *StackPart) GetPart() isStackPart_Part {
@@ -392,7 +508,7 @@ type StackOptions struct {
 
 func (x *StackOptions) Reset() {
 	*x = StackOptions{}
-	mi := &file_api_skep_stack_proto_msgTypes[3]
+	mi := &file_api_skep_stack_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -404,7 +520,7 @@ func (x *StackOptions) String() string {
 func (*StackOptions) ProtoMessage() {}
 
 func (x *StackOptions) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_stack_proto_msgTypes[3]
+	mi := &file_api_skep_stack_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -417,7 +533,7 @@ func (x *StackOptions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StackOptions.ProtoReflect.Descriptor instead.
 func (*StackOptions) Descriptor() ([]byte, []int) {
-	return file_api_skep_stack_proto_rawDescGZIP(), []int{3}
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *StackOptions) GetName() string {
@@ -576,7 +692,7 @@ type DeployOptions struct {
 
 func (x *DeployOptions) Reset() {
 	*x = DeployOptions{}
-	mi := &file_api_skep_stack_proto_msgTypes[4]
+	mi := &file_api_skep_stack_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -588,7 +704,7 @@ func (x *DeployOptions) String() string {
 func (*DeployOptions) ProtoMessage() {}
 
 func (x *DeployOptions) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_stack_proto_msgTypes[4]
+	mi := &file_api_skep_stack_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -601,7 +717,7 @@ func (x *DeployOptions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeployOptions.ProtoReflect.Descriptor instead.
 func (*DeployOptions) Descriptor() ([]byte, []int) {
-	return file_api_skep_stack_proto_rawDescGZIP(), []int{4}
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *DeployOptions) GetAtomic() bool {
@@ -689,7 +805,7 @@ type StackRecord struct {
 
 func (x *StackRecord) Reset() {
 	*x = StackRecord{}
-	mi := &file_api_skep_stack_proto_msgTypes[5]
+	mi := &file_api_skep_stack_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -701,7 +817,7 @@ func (x *StackRecord) String() string {
 func (*StackRecord) ProtoMessage() {}
 
 func (x *StackRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_stack_proto_msgTypes[5]
+	mi := &file_api_skep_stack_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -714,7 +830,7 @@ func (x *StackRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StackRecord.ProtoReflect.Descriptor instead.
 func (*StackRecord) Descriptor() ([]byte, []int) {
-	return file_api_skep_stack_proto_rawDescGZIP(), []int{5}
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *StackRecord) GetId() string {
@@ -775,7 +891,7 @@ type StackService struct {
 
 func (x *StackService) Reset() {
 	*x = StackService{}
-	mi := &file_api_skep_stack_proto_msgTypes[6]
+	mi := &file_api_skep_stack_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -787,7 +903,7 @@ func (x *StackService) String() string {
 func (*StackService) ProtoMessage() {}
 
 func (x *StackService) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_stack_proto_msgTypes[6]
+	mi := &file_api_skep_stack_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -800,7 +916,7 @@ func (x *StackService) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StackService.ProtoReflect.Descriptor instead.
 func (*StackService) Descriptor() ([]byte, []int) {
-	return file_api_skep_stack_proto_rawDescGZIP(), []int{6}
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *StackService) GetSpec() *api.ServiceSpec {
@@ -914,7 +1030,7 @@ type UnsetVariable struct {
 
 func (x *UnsetVariable) Reset() {
 	*x = UnsetVariable{}
-	mi := &file_api_skep_stack_proto_msgTypes[7]
+	mi := &file_api_skep_stack_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -926,7 +1042,7 @@ func (x *UnsetVariable) String() string {
 func (*UnsetVariable) ProtoMessage() {}
 
 func (x *UnsetVariable) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_stack_proto_msgTypes[7]
+	mi := &file_api_skep_stack_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -939,7 +1055,7 @@ func (x *UnsetVariable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnsetVariable.ProtoReflect.Descriptor instead.
 func (*UnsetVariable) Descriptor() ([]byte, []int) {
-	return file_api_skep_stack_proto_rawDescGZIP(), []int{7}
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *UnsetVariable) GetName() string {
@@ -969,7 +1085,7 @@ type StackDependency struct {
 
 func (x *StackDependency) Reset() {
 	*x = StackDependency{}
-	mi := &file_api_skep_stack_proto_msgTypes[8]
+	mi := &file_api_skep_stack_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -981,7 +1097,7 @@ func (x *StackDependency) String() string {
 func (*StackDependency) ProtoMessage() {}
 
 func (x *StackDependency) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_stack_proto_msgTypes[8]
+	mi := &file_api_skep_stack_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -994,7 +1110,7 @@ func (x *StackDependency) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StackDependency.ProtoReflect.Descriptor instead.
 func (*StackDependency) Descriptor() ([]byte, []int) {
-	return file_api_skep_stack_proto_rawDescGZIP(), []int{8}
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *StackDependency) GetService() string {
@@ -1039,14 +1155,16 @@ type StackPlan struct {
 	// The manager knows the field losses.
 	LossesChecked bool `protobuf:"varint,32,opt,name=losses_checked,json=lossesChecked,proto3" json:"losses_checked,omitempty"`
 	// How the stack may differ from its files even after a deploy. Each is a clause that can follow "but".
-	Caveats       []string `protobuf:"bytes,40,rep,name=caveats,proto3" json:"caveats,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Caveats []string `protobuf:"bytes,40,rep,name=caveats,proto3" json:"caveats,omitempty"`
+	// If a problem has until_compose_stops: one sentence for all of those, which says where to stop Compose.
+	ComposeMustStop string `protobuf:"bytes,50,opt,name=compose_must_stop,json=composeMustStop,proto3" json:"compose_must_stop,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *StackPlan) Reset() {
 	*x = StackPlan{}
-	mi := &file_api_skep_stack_proto_msgTypes[9]
+	mi := &file_api_skep_stack_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1058,7 +1176,7 @@ func (x *StackPlan) String() string {
 func (*StackPlan) ProtoMessage() {}
 
 func (x *StackPlan) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_stack_proto_msgTypes[9]
+	mi := &file_api_skep_stack_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1071,7 +1189,7 @@ func (x *StackPlan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StackPlan.ProtoReflect.Descriptor instead.
 func (*StackPlan) Descriptor() ([]byte, []int) {
-	return file_api_skep_stack_proto_rawDescGZIP(), []int{9}
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *StackPlan) GetStack() string {
@@ -1144,6 +1262,13 @@ func (x *StackPlan) GetCaveats() []string {
 	return nil
 }
 
+func (x *StackPlan) GetComposeMustStop() string {
+	if x != nil {
+		return x.ComposeMustStop
+	}
+	return ""
+}
+
 // StackLoss is something that a service has now, and that a deploy would take away.
 type StackLoss struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1158,7 +1283,7 @@ type StackLoss struct {
 
 func (x *StackLoss) Reset() {
 	*x = StackLoss{}
-	mi := &file_api_skep_stack_proto_msgTypes[10]
+	mi := &file_api_skep_stack_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1170,7 +1295,7 @@ func (x *StackLoss) String() string {
 func (*StackLoss) ProtoMessage() {}
 
 func (x *StackLoss) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_stack_proto_msgTypes[10]
+	mi := &file_api_skep_stack_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1183,7 +1308,7 @@ func (x *StackLoss) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StackLoss.ProtoReflect.Descriptor instead.
 func (*StackLoss) Descriptor() ([]byte, []int) {
-	return file_api_skep_stack_proto_rawDescGZIP(), []int{10}
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *StackLoss) GetName() string {
@@ -1234,7 +1359,7 @@ type ApplyStackResponse struct {
 
 func (x *ApplyStackResponse) Reset() {
 	*x = ApplyStackResponse{}
-	mi := &file_api_skep_stack_proto_msgTypes[11]
+	mi := &file_api_skep_stack_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1246,7 +1371,7 @@ func (x *ApplyStackResponse) String() string {
 func (*ApplyStackResponse) ProtoMessage() {}
 
 func (x *ApplyStackResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_stack_proto_msgTypes[11]
+	mi := &file_api_skep_stack_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1259,7 +1384,7 @@ func (x *ApplyStackResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyStackResponse.ProtoReflect.Descriptor instead.
 func (*ApplyStackResponse) Descriptor() ([]byte, []int) {
-	return file_api_skep_stack_proto_rawDescGZIP(), []int{11}
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ApplyStackResponse) GetChanges() []*StackChange {
@@ -1320,17 +1445,19 @@ func (x *ApplyStackResponse) GetReason() string {
 
 // StackProblem is an object that is invalid, or external and missing.
 type StackProblem struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Kind          string                 `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
-	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
-	Message       string                 `protobuf:"bytes,3,opt,name=message,proto3" json:"message,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Kind    string                 `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
+	Name    string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	Message string                 `protobuf:"bytes,3,opt,name=message,proto3" json:"message,omitempty"`
+	// The problem ends with "docker compose down". It does not make the rest of the plan incomplete.
+	UntilComposeStops bool `protobuf:"varint,4,opt,name=until_compose_stops,json=untilComposeStops,proto3" json:"until_compose_stops,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *StackProblem) Reset() {
 	*x = StackProblem{}
-	mi := &file_api_skep_stack_proto_msgTypes[12]
+	mi := &file_api_skep_stack_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1342,7 +1469,7 @@ func (x *StackProblem) String() string {
 func (*StackProblem) ProtoMessage() {}
 
 func (x *StackProblem) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_stack_proto_msgTypes[12]
+	mi := &file_api_skep_stack_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1355,7 +1482,7 @@ func (x *StackProblem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StackProblem.ProtoReflect.Descriptor instead.
 func (*StackProblem) Descriptor() ([]byte, []int) {
-	return file_api_skep_stack_proto_rawDescGZIP(), []int{12}
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *StackProblem) GetKind() string {
@@ -1377,6 +1504,13 @@ func (x *StackProblem) GetMessage() string {
 		return x.Message
 	}
 	return ""
+}
+
+func (x *StackProblem) GetUntilComposeStops() bool {
+	if x != nil {
+		return x.UntilComposeStops
+	}
+	return false
 }
 
 type StackChange struct {
@@ -1412,7 +1546,7 @@ type StackChange struct {
 
 func (x *StackChange) Reset() {
 	*x = StackChange{}
-	mi := &file_api_skep_stack_proto_msgTypes[13]
+	mi := &file_api_skep_stack_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1424,7 +1558,7 @@ func (x *StackChange) String() string {
 func (*StackChange) ProtoMessage() {}
 
 func (x *StackChange) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_stack_proto_msgTypes[13]
+	mi := &file_api_skep_stack_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1437,7 +1571,7 @@ func (x *StackChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StackChange.ProtoReflect.Descriptor instead.
 func (*StackChange) Descriptor() ([]byte, []int) {
-	return file_api_skep_stack_proto_rawDescGZIP(), []int{13}
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *StackChange) GetKind() string {
@@ -1561,7 +1695,7 @@ type FieldChange struct {
 
 func (x *FieldChange) Reset() {
 	*x = FieldChange{}
-	mi := &file_api_skep_stack_proto_msgTypes[14]
+	mi := &file_api_skep_stack_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1573,7 +1707,7 @@ func (x *FieldChange) String() string {
 func (*FieldChange) ProtoMessage() {}
 
 func (x *FieldChange) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_stack_proto_msgTypes[14]
+	mi := &file_api_skep_stack_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1586,7 +1720,7 @@ func (x *FieldChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FieldChange.ProtoReflect.Descriptor instead.
 func (*FieldChange) Descriptor() ([]byte, []int) {
-	return file_api_skep_stack_proto_rawDescGZIP(), []int{14}
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *FieldChange) GetPath() string {
@@ -1629,7 +1763,7 @@ type PlannedTask struct {
 
 func (x *PlannedTask) Reset() {
 	*x = PlannedTask{}
-	mi := &file_api_skep_stack_proto_msgTypes[15]
+	mi := &file_api_skep_stack_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1641,7 +1775,7 @@ func (x *PlannedTask) String() string {
 func (*PlannedTask) ProtoMessage() {}
 
 func (x *PlannedTask) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_stack_proto_msgTypes[15]
+	mi := &file_api_skep_stack_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1654,7 +1788,7 @@ func (x *PlannedTask) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlannedTask.ProtoReflect.Descriptor instead.
 func (*PlannedTask) Descriptor() ([]byte, []int) {
-	return file_api_skep_stack_proto_rawDescGZIP(), []int{15}
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *PlannedTask) GetId() string {
@@ -1689,7 +1823,7 @@ type UnplacedTasks struct {
 
 func (x *UnplacedTasks) Reset() {
 	*x = UnplacedTasks{}
-	mi := &file_api_skep_stack_proto_msgTypes[16]
+	mi := &file_api_skep_stack_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1701,7 +1835,7 @@ func (x *UnplacedTasks) String() string {
 func (*UnplacedTasks) ProtoMessage() {}
 
 func (x *UnplacedTasks) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_stack_proto_msgTypes[16]
+	mi := &file_api_skep_stack_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1714,7 +1848,7 @@ func (x *UnplacedTasks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnplacedTasks.ProtoReflect.Descriptor instead.
 func (*UnplacedTasks) Descriptor() ([]byte, []int) {
-	return file_api_skep_stack_proto_rawDescGZIP(), []int{16}
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *UnplacedTasks) GetCount() uint32 {
@@ -1749,7 +1883,7 @@ type StackSummary struct {
 
 func (x *StackSummary) Reset() {
 	*x = StackSummary{}
-	mi := &file_api_skep_stack_proto_msgTypes[17]
+	mi := &file_api_skep_stack_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1761,7 +1895,7 @@ func (x *StackSummary) String() string {
 func (*StackSummary) ProtoMessage() {}
 
 func (x *StackSummary) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_stack_proto_msgTypes[17]
+	mi := &file_api_skep_stack_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1774,7 +1908,7 @@ func (x *StackSummary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StackSummary.ProtoReflect.Descriptor instead.
 func (*StackSummary) Descriptor() ([]byte, []int) {
-	return file_api_skep_stack_proto_rawDescGZIP(), []int{17}
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *StackSummary) GetName() string {
@@ -1837,7 +1971,7 @@ type ProjectFiles struct {
 
 func (x *ProjectFiles) Reset() {
 	*x = ProjectFiles{}
-	mi := &file_api_skep_stack_proto_msgTypes[18]
+	mi := &file_api_skep_stack_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1849,7 +1983,7 @@ func (x *ProjectFiles) String() string {
 func (*ProjectFiles) ProtoMessage() {}
 
 func (x *ProjectFiles) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_stack_proto_msgTypes[18]
+	mi := &file_api_skep_stack_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1862,7 +1996,7 @@ func (x *ProjectFiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProjectFiles.ProtoReflect.Descriptor instead.
 func (*ProjectFiles) Descriptor() ([]byte, []int) {
-	return file_api_skep_stack_proto_rawDescGZIP(), []int{18}
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ProjectFiles) GetFolder() string {
@@ -1929,7 +2063,7 @@ type FileCopy struct {
 
 func (x *FileCopy) Reset() {
 	*x = FileCopy{}
-	mi := &file_api_skep_stack_proto_msgTypes[19]
+	mi := &file_api_skep_stack_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1941,7 +2075,7 @@ func (x *FileCopy) String() string {
 func (*FileCopy) ProtoMessage() {}
 
 func (x *FileCopy) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_stack_proto_msgTypes[19]
+	mi := &file_api_skep_stack_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1954,7 +2088,7 @@ func (x *FileCopy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FileCopy.ProtoReflect.Descriptor instead.
 func (*FileCopy) Descriptor() ([]byte, []int) {
-	return file_api_skep_stack_proto_rawDescGZIP(), []int{19}
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *FileCopy) GetName() string {
@@ -1989,7 +2123,14 @@ var File_api_skep_stack_proto protoreflect.FileDescriptor
 
 const file_api_skep_stack_proto_rawDesc = "" +
 	"\n" +
-	"\x14api/skep/stack.proto\x12\askep.v1\x1a\x11api/control.proto\x1a\x11api/objects.proto\x1a\x10api/plugin.proto\x1a\x18api/skep/inventory.proto\x1a\x15api/skep/mounts.proto\x1a\x0fapi/specs.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xb9\x01\n" +
+	"\x14api/skep/stack.proto\x12\askep.v1\x1a\x11api/control.proto\x1a\x11api/objects.proto\x1a\x10api/plugin.proto\x1a\x18api/skep/inventory.proto\x1a\x15api/skep/mounts.proto\x1a\x0fapi/specs.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"n\n" +
+	"\x12PullImagesResponse\x12,\n" +
+	"\apending\x18\x01 \x03(\v2\x12.skep.v1.ImagePullR\apending\x12*\n" +
+	"\x06failed\x18\x02 \x03(\v2\x12.skep.v1.ImagePullR\x06failed\"X\n" +
+	"\tImagePull\x12\x18\n" +
+	"\aservice\x18\x01 \x01(\tR\aservice\x12\x1b\n" +
+	"\tnode_name\x18\x02 \x01(\tR\bnodeName\x12\x14\n" +
+	"\x05error\x18\x03 \x01(\tR\x05error\"\xb9\x01\n" +
 	"\x14PreviewUpdateRequest\x12\x1d\n" +
 	"\n" +
 	"service_id\x18\x01 \x01(\tR\tserviceId\x123\n" +
@@ -2067,7 +2208,7 @@ const file_api_skep_stack_proto_rawDesc = "" +
 	"\x0fStackDependency\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x1c\n" +
 	"\tcondition\x18\x02 \x01(\tR\tcondition\x12\x1a\n" +
-	"\boptional\x18\x03 \x01(\bR\boptional\"\x82\x03\n" +
+	"\boptional\x18\x03 \x01(\bR\boptional\"\xae\x03\n" +
 	"\tStackPlan\x12\x14\n" +
 	"\x05stack\x18\x01 \x01(\tR\x05stack\x12\x1d\n" +
 	"\achanged\x18\x02 \x01(\bH\x00R\achanged\x88\x01\x01\x12.\n" +
@@ -2078,7 +2219,8 @@ const file_api_skep_stack_proto_rawDesc = "" +
 	"\x10loopback_decided\x18\x1e \x01(\bR\x0floopbackDecided\x12*\n" +
 	"\x06losses\x18\x1f \x03(\v2\x12.skep.v1.StackLossR\x06losses\x12%\n" +
 	"\x0elosses_checked\x18  \x01(\bR\rlossesChecked\x12\x18\n" +
-	"\acaveats\x18( \x03(\tR\acaveatsB\n" +
+	"\acaveats\x18( \x03(\tR\acaveats\x12*\n" +
+	"\x11compose_must_stop\x182 \x01(\tR\x0fcomposeMustStopB\n" +
 	"\n" +
 	"\b_changed\"S\n" +
 	"\tStackLoss\x12\x12\n" +
@@ -2097,11 +2239,12 @@ const file_api_skep_stack_proto_rawDesc = "" +
 	"\fWaitingEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01B\v\n" +
-	"\t_recorded\"P\n" +
+	"\t_recorded\"\x80\x01\n" +
 	"\fStackProblem\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x18\n" +
-	"\amessage\x18\x03 \x01(\tR\amessage\"\xf3\x04\n" +
+	"\amessage\x18\x03 \x01(\tR\amessage\x12.\n" +
+	"\x13until_compose_stops\x18\x04 \x01(\bR\x11untilComposeStops\"\xf3\x04\n" +
 	"\vStackChange\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x123\n" +
@@ -2171,6 +2314,10 @@ const file_api_skep_stack_proto_rawDesc = "" +
 	"\x04Plan\x12\x12.skep.v1.StackPart\x1a\x12.skep.v1.StackPlan\"\x15ʮ\xee\x98\x02\x0f\n" +
 	"\rswarm-manager(\x01\x12Q\n" +
 	"\x05Apply\x12\x12.skep.v1.StackPart\x1a\x1b.skep.v1.ApplyStackResponse\"\x15ʮ\xee\x98\x02\x0f\n" +
+	"\rswarm-manager(\x012f\n" +
+	"\fPreparations\x12V\n" +
+	"\n" +
+	"PullImages\x12\x12.skep.v1.StackPart\x1a\x1b.skep.v1.PullImagesResponse\"\x15ʮ\xee\x98\x02\x0f\n" +
 	"\rswarm-manager(\x012q\n" +
 	"\bPreviews\x12e\n" +
 	"\rPreviewUpdate\x12\x1d.skep.v1.PreviewUpdateRequest\x1a\x1e.skep.v1.PreviewUpdateResponse\"\x15ʮ\xee\x98\x02\x0f\n" +
@@ -2189,88 +2336,94 @@ func file_api_skep_stack_proto_rawDescGZIP() []byte {
 }
 
 var file_api_skep_stack_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_api_skep_stack_proto_msgTypes = make([]protoimpl.MessageInfo, 22)
+var file_api_skep_stack_proto_msgTypes = make([]protoimpl.MessageInfo, 24)
 var file_api_skep_stack_proto_goTypes = []any{
 	(StackChange_Action)(0),                // 0: skep.v1.StackChange.Action
-	(*PreviewUpdateRequest)(nil),           // 1: skep.v1.PreviewUpdateRequest
-	(*PreviewUpdateResponse)(nil),          // 2: skep.v1.PreviewUpdateResponse
-	(*StackPart)(nil),                      // 3: skep.v1.StackPart
-	(*StackOptions)(nil),                   // 4: skep.v1.StackOptions
-	(*DeployOptions)(nil),                  // 5: skep.v1.DeployOptions
-	(*StackRecord)(nil),                    // 6: skep.v1.StackRecord
-	(*StackService)(nil),                   // 7: skep.v1.StackService
-	(*UnsetVariable)(nil),                  // 8: skep.v1.UnsetVariable
-	(*StackDependency)(nil),                // 9: skep.v1.StackDependency
-	(*StackPlan)(nil),                      // 10: skep.v1.StackPlan
-	(*StackLoss)(nil),                      // 11: skep.v1.StackLoss
-	(*ApplyStackResponse)(nil),             // 12: skep.v1.ApplyStackResponse
-	(*StackProblem)(nil),                   // 13: skep.v1.StackProblem
-	(*StackChange)(nil),                    // 14: skep.v1.StackChange
-	(*FieldChange)(nil),                    // 15: skep.v1.FieldChange
-	(*PlannedTask)(nil),                    // 16: skep.v1.PlannedTask
-	(*UnplacedTasks)(nil),                  // 17: skep.v1.UnplacedTasks
-	(*StackSummary)(nil),                   // 18: skep.v1.StackSummary
-	(*ProjectFiles)(nil),                   // 19: skep.v1.ProjectFiles
-	(*FileCopy)(nil),                       // 20: skep.v1.FileCopy
-	nil,                                    // 21: skep.v1.StackOptions.RevisionsEntry
-	nil,                                    // 22: skep.v1.ApplyStackResponse.WaitingEntry
-	(*api.ServiceSpec)(nil),                // 23: docker.swarmkit.v1.ServiceSpec
-	(api.UpdateServiceRequest_Rollback)(0), // 24: docker.swarmkit.v1.UpdateServiceRequest.Rollback
-	(*api.NetworkSpec)(nil),                // 25: docker.swarmkit.v1.NetworkSpec
-	(*api.SecretSpec)(nil),                 // 26: docker.swarmkit.v1.SecretSpec
-	(*api.ConfigSpec)(nil),                 // 27: docker.swarmkit.v1.ConfigSpec
-	(*durationpb.Duration)(nil),            // 28: google.protobuf.Duration
-	(*FolderLayout)(nil),                   // 29: skep.v1.FolderLayout
-	(*MountFacts)(nil),                     // 30: skep.v1.MountFacts
-	(*timestamppb.Timestamp)(nil),          // 31: google.protobuf.Timestamp
-	(*ServiceMounts)(nil),                  // 32: skep.v1.ServiceMounts
-	(*api.Service)(nil),                    // 33: docker.swarmkit.v1.Service
+	(*PullImagesResponse)(nil),             // 1: skep.v1.PullImagesResponse
+	(*ImagePull)(nil),                      // 2: skep.v1.ImagePull
+	(*PreviewUpdateRequest)(nil),           // 3: skep.v1.PreviewUpdateRequest
+	(*PreviewUpdateResponse)(nil),          // 4: skep.v1.PreviewUpdateResponse
+	(*StackPart)(nil),                      // 5: skep.v1.StackPart
+	(*StackOptions)(nil),                   // 6: skep.v1.StackOptions
+	(*DeployOptions)(nil),                  // 7: skep.v1.DeployOptions
+	(*StackRecord)(nil),                    // 8: skep.v1.StackRecord
+	(*StackService)(nil),                   // 9: skep.v1.StackService
+	(*UnsetVariable)(nil),                  // 10: skep.v1.UnsetVariable
+	(*StackDependency)(nil),                // 11: skep.v1.StackDependency
+	(*StackPlan)(nil),                      // 12: skep.v1.StackPlan
+	(*StackLoss)(nil),                      // 13: skep.v1.StackLoss
+	(*ApplyStackResponse)(nil),             // 14: skep.v1.ApplyStackResponse
+	(*StackProblem)(nil),                   // 15: skep.v1.StackProblem
+	(*StackChange)(nil),                    // 16: skep.v1.StackChange
+	(*FieldChange)(nil),                    // 17: skep.v1.FieldChange
+	(*PlannedTask)(nil),                    // 18: skep.v1.PlannedTask
+	(*UnplacedTasks)(nil),                  // 19: skep.v1.UnplacedTasks
+	(*StackSummary)(nil),                   // 20: skep.v1.StackSummary
+	(*ProjectFiles)(nil),                   // 21: skep.v1.ProjectFiles
+	(*FileCopy)(nil),                       // 22: skep.v1.FileCopy
+	nil,                                    // 23: skep.v1.StackOptions.RevisionsEntry
+	nil,                                    // 24: skep.v1.ApplyStackResponse.WaitingEntry
+	(*api.ServiceSpec)(nil),                // 25: docker.swarmkit.v1.ServiceSpec
+	(api.UpdateServiceRequest_Rollback)(0), // 26: docker.swarmkit.v1.UpdateServiceRequest.Rollback
+	(*api.NetworkSpec)(nil),                // 27: docker.swarmkit.v1.NetworkSpec
+	(*api.SecretSpec)(nil),                 // 28: docker.swarmkit.v1.SecretSpec
+	(*api.ConfigSpec)(nil),                 // 29: docker.swarmkit.v1.ConfigSpec
+	(*durationpb.Duration)(nil),            // 30: google.protobuf.Duration
+	(*FolderLayout)(nil),                   // 31: skep.v1.FolderLayout
+	(*MountFacts)(nil),                     // 32: skep.v1.MountFacts
+	(*timestamppb.Timestamp)(nil),          // 33: google.protobuf.Timestamp
+	(*ServiceMounts)(nil),                  // 34: skep.v1.ServiceMounts
+	(*api.Service)(nil),                    // 35: docker.swarmkit.v1.Service
 }
 var file_api_skep_stack_proto_depIdxs = []int32{
-	23, // 0: skep.v1.PreviewUpdateRequest.spec:type_name -> docker.swarmkit.v1.ServiceSpec
-	24, // 1: skep.v1.PreviewUpdateRequest.rollback:type_name -> docker.swarmkit.v1.UpdateServiceRequest.Rollback
-	4,  // 2: skep.v1.StackPart.options:type_name -> skep.v1.StackOptions
-	25, // 3: skep.v1.StackPart.network:type_name -> docker.swarmkit.v1.NetworkSpec
-	26, // 4: skep.v1.StackPart.secret:type_name -> docker.swarmkit.v1.SecretSpec
-	27, // 5: skep.v1.StackPart.config:type_name -> docker.swarmkit.v1.ConfigSpec
-	7,  // 6: skep.v1.StackPart.service:type_name -> skep.v1.StackService
-	21, // 7: skep.v1.StackOptions.revisions:type_name -> skep.v1.StackOptions.RevisionsEntry
-	6,  // 8: skep.v1.StackOptions.record:type_name -> skep.v1.StackRecord
-	5,  // 9: skep.v1.StackOptions.deploy:type_name -> skep.v1.DeployOptions
-	28, // 10: skep.v1.DeployOptions.timeout:type_name -> google.protobuf.Duration
-	28, // 11: skep.v1.DeployOptions.stable:type_name -> google.protobuf.Duration
-	19, // 12: skep.v1.DeployOptions.files:type_name -> skep.v1.ProjectFiles
-	23, // 13: skep.v1.StackService.spec:type_name -> docker.swarmkit.v1.ServiceSpec
-	9,  // 14: skep.v1.StackService.depends_on:type_name -> skep.v1.StackDependency
-	29, // 15: skep.v1.StackService.folder_layouts:type_name -> skep.v1.FolderLayout
-	30, // 16: skep.v1.StackService.mount_facts:type_name -> skep.v1.MountFacts
-	8,  // 17: skep.v1.StackService.unset_variables:type_name -> skep.v1.UnsetVariable
-	31, // 18: skep.v1.StackService.files_changed_at:type_name -> google.protobuf.Timestamp
-	32, // 19: skep.v1.StackService.mounts:type_name -> skep.v1.ServiceMounts
-	14, // 20: skep.v1.StackPlan.changes:type_name -> skep.v1.StackChange
-	13, // 21: skep.v1.StackPlan.problems:type_name -> skep.v1.StackProblem
-	11, // 22: skep.v1.StackPlan.losses:type_name -> skep.v1.StackLoss
-	14, // 23: skep.v1.ApplyStackResponse.changes:type_name -> skep.v1.StackChange
-	33, // 24: skep.v1.ApplyStackResponse.services:type_name -> docker.swarmkit.v1.Service
-	22, // 25: skep.v1.ApplyStackResponse.waiting:type_name -> skep.v1.ApplyStackResponse.WaitingEntry
-	0,  // 26: skep.v1.StackChange.action:type_name -> skep.v1.StackChange.Action
-	15, // 27: skep.v1.StackChange.fields:type_name -> skep.v1.FieldChange
-	16, // 28: skep.v1.StackChange.replaced:type_name -> skep.v1.PlannedTask
-	16, // 29: skep.v1.StackChange.stopped:type_name -> skep.v1.PlannedTask
-	17, // 30: skep.v1.StackChange.unplaced:type_name -> skep.v1.UnplacedTasks
-	20, // 31: skep.v1.ProjectFiles.copies:type_name -> skep.v1.FileCopy
-	31, // 32: skep.v1.FileCopy.modified_at:type_name -> google.protobuf.Timestamp
-	3,  // 33: skep.v1.Stacks.Plan:input_type -> skep.v1.StackPart
-	3,  // 34: skep.v1.Stacks.Apply:input_type -> skep.v1.StackPart
-	1,  // 35: skep.v1.Previews.PreviewUpdate:input_type -> skep.v1.PreviewUpdateRequest
-	10, // 36: skep.v1.Stacks.Plan:output_type -> skep.v1.StackPlan
-	12, // 37: skep.v1.Stacks.Apply:output_type -> skep.v1.ApplyStackResponse
-	2,  // 38: skep.v1.Previews.PreviewUpdate:output_type -> skep.v1.PreviewUpdateResponse
-	36, // [36:39] is the sub-list for method output_type
-	33, // [33:36] is the sub-list for method input_type
-	33, // [33:33] is the sub-list for extension type_name
-	33, // [33:33] is the sub-list for extension extendee
-	0,  // [0:33] is the sub-list for field type_name
+	2,  // 0: skep.v1.PullImagesResponse.pending:type_name -> skep.v1.ImagePull
+	2,  // 1: skep.v1.PullImagesResponse.failed:type_name -> skep.v1.ImagePull
+	25, // 2: skep.v1.PreviewUpdateRequest.spec:type_name -> docker.swarmkit.v1.ServiceSpec
+	26, // 3: skep.v1.PreviewUpdateRequest.rollback:type_name -> docker.swarmkit.v1.UpdateServiceRequest.Rollback
+	6,  // 4: skep.v1.StackPart.options:type_name -> skep.v1.StackOptions
+	27, // 5: skep.v1.StackPart.network:type_name -> docker.swarmkit.v1.NetworkSpec
+	28, // 6: skep.v1.StackPart.secret:type_name -> docker.swarmkit.v1.SecretSpec
+	29, // 7: skep.v1.StackPart.config:type_name -> docker.swarmkit.v1.ConfigSpec
+	9,  // 8: skep.v1.StackPart.service:type_name -> skep.v1.StackService
+	23, // 9: skep.v1.StackOptions.revisions:type_name -> skep.v1.StackOptions.RevisionsEntry
+	8,  // 10: skep.v1.StackOptions.record:type_name -> skep.v1.StackRecord
+	7,  // 11: skep.v1.StackOptions.deploy:type_name -> skep.v1.DeployOptions
+	30, // 12: skep.v1.DeployOptions.timeout:type_name -> google.protobuf.Duration
+	30, // 13: skep.v1.DeployOptions.stable:type_name -> google.protobuf.Duration
+	21, // 14: skep.v1.DeployOptions.files:type_name -> skep.v1.ProjectFiles
+	25, // 15: skep.v1.StackService.spec:type_name -> docker.swarmkit.v1.ServiceSpec
+	11, // 16: skep.v1.StackService.depends_on:type_name -> skep.v1.StackDependency
+	31, // 17: skep.v1.StackService.folder_layouts:type_name -> skep.v1.FolderLayout
+	32, // 18: skep.v1.StackService.mount_facts:type_name -> skep.v1.MountFacts
+	10, // 19: skep.v1.StackService.unset_variables:type_name -> skep.v1.UnsetVariable
+	33, // 20: skep.v1.StackService.files_changed_at:type_name -> google.protobuf.Timestamp
+	34, // 21: skep.v1.StackService.mounts:type_name -> skep.v1.ServiceMounts
+	16, // 22: skep.v1.StackPlan.changes:type_name -> skep.v1.StackChange
+	15, // 23: skep.v1.StackPlan.problems:type_name -> skep.v1.StackProblem
+	13, // 24: skep.v1.StackPlan.losses:type_name -> skep.v1.StackLoss
+	16, // 25: skep.v1.ApplyStackResponse.changes:type_name -> skep.v1.StackChange
+	35, // 26: skep.v1.ApplyStackResponse.services:type_name -> docker.swarmkit.v1.Service
+	24, // 27: skep.v1.ApplyStackResponse.waiting:type_name -> skep.v1.ApplyStackResponse.WaitingEntry
+	0,  // 28: skep.v1.StackChange.action:type_name -> skep.v1.StackChange.Action
+	17, // 29: skep.v1.StackChange.fields:type_name -> skep.v1.FieldChange
+	18, // 30: skep.v1.StackChange.replaced:type_name -> skep.v1.PlannedTask
+	18, // 31: skep.v1.StackChange.stopped:type_name -> skep.v1.PlannedTask
+	19, // 32: skep.v1.StackChange.unplaced:type_name -> skep.v1.UnplacedTasks
+	22, // 33: skep.v1.ProjectFiles.copies:type_name -> skep.v1.FileCopy
+	33, // 34: skep.v1.FileCopy.modified_at:type_name -> google.protobuf.Timestamp
+	5,  // 35: skep.v1.Stacks.Plan:input_type -> skep.v1.StackPart
+	5,  // 36: skep.v1.Stacks.Apply:input_type -> skep.v1.StackPart
+	5,  // 37: skep.v1.Preparations.PullImages:input_type -> skep.v1.StackPart
+	3,  // 38: skep.v1.Previews.PreviewUpdate:input_type -> skep.v1.PreviewUpdateRequest
+	12, // 39: skep.v1.Stacks.Plan:output_type -> skep.v1.StackPlan
+	14, // 40: skep.v1.Stacks.Apply:output_type -> skep.v1.ApplyStackResponse
+	1,  // 41: skep.v1.Preparations.PullImages:output_type -> skep.v1.PullImagesResponse
+	4,  // 42: skep.v1.Previews.PreviewUpdate:output_type -> skep.v1.PreviewUpdateResponse
+	39, // [39:43] is the sub-list for method output_type
+	35, // [35:39] is the sub-list for method input_type
+	35, // [35:35] is the sub-list for extension type_name
+	35, // [35:35] is the sub-list for extension extendee
+	0,  // [0:35] is the sub-list for field type_name
 }
 
 func init() { file_api_skep_stack_proto_init() }
@@ -2280,7 +2433,7 @@ func file_api_skep_stack_proto_init() {
 	}
 	file_api_skep_inventory_proto_init()
 	file_api_skep_mounts_proto_init()
-	file_api_skep_stack_proto_msgTypes[2].OneofWrappers = []any{
+	file_api_skep_stack_proto_msgTypes[4].OneofWrappers = []any{
 		(*StackPart_Options)(nil),
 		(*StackPart_Network)(nil),
 		(*StackPart_Secret)(nil),
@@ -2288,18 +2441,18 @@ func file_api_skep_stack_proto_init() {
 		(*StackPart_Service)(nil),
 		(*StackPart_UsesHostSettings)(nil),
 	}
-	file_api_skep_stack_proto_msgTypes[9].OneofWrappers = []any{}
 	file_api_skep_stack_proto_msgTypes[11].OneofWrappers = []any{}
-	file_api_skep_stack_proto_msgTypes[14].OneofWrappers = []any{}
+	file_api_skep_stack_proto_msgTypes[13].OneofWrappers = []any{}
+	file_api_skep_stack_proto_msgTypes[16].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_api_skep_stack_proto_rawDesc), len(file_api_skep_stack_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   22,
+			NumMessages:   24,
 			NumExtensions: 0,
-			NumServices:   2,
+			NumServices:   3,
 		},
 		GoTypes:           file_api_skep_stack_proto_goTypes,
 		DependencyIndexes: file_api_skep_stack_proto_depIdxs,

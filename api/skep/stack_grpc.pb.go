@@ -157,6 +157,109 @@ var Stacks_ServiceDesc = grpc.ServiceDesc{
 }
 
 const (
+	Preparations_PullImages_FullMethodName = "/skep.v1.Preparations/PullImages"
+)
+
+// PreparationsClient is the client API for Preparations service.
+//
+// For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
+//
+// Preparations does the slow part of a deploy ahead of it.
+type PreparationsClient interface {
+	// PullImages has the nodes pull the images of the tasks that a deploy of the stack would start. It changes nothing
+	// of the stack. The client repeats the request, with the same options.record.id, until no pull is pending.
+	PullImages(ctx context.Context, opts ...grpc.CallOption) (grpc.ClientStreamingClient[StackPart, PullImagesResponse], error)
+}
+
+type preparationsClient struct {
+	cc grpc.ClientConnInterface
+}
+
+func NewPreparationsClient(cc grpc.ClientConnInterface) PreparationsClient {
+	return &preparationsClient{cc}
+}
+
+func (c *preparationsClient) PullImages(ctx context.Context, opts ...grpc.CallOption) (grpc.ClientStreamingClient[StackPart, PullImagesResponse], error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	stream, err := c.cc.NewStream(ctx, &Preparations_ServiceDesc.Streams[0], Preparations_PullImages_FullMethodName, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	x := &grpc.GenericClientStream[StackPart, PullImagesResponse]{ClientStream: stream}
+	return x, nil
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type Preparations_PullImagesClient = grpc.ClientStreamingClient[StackPart, PullImagesResponse]
+
+// PreparationsServer is the server API for Preparations service.
+// All implementations must embed UnimplementedPreparationsServer
+// for forward compatibility.
+//
+// Preparations does the slow part of a deploy ahead of it.
+type PreparationsServer interface {
+	// PullImages has the nodes pull the images of the tasks that a deploy of the stack would start. It changes nothing
+	// of the stack. The client repeats the request, with the same options.record.id, until no pull is pending.
+	PullImages(grpc.ClientStreamingServer[StackPart, PullImagesResponse]) error
+	mustEmbedUnimplementedPreparationsServer()
+}
+
+// UnimplementedPreparationsServer must be embedded to have
+// forward compatible implementations.
+//
+// NOTE: this should be embedded by value instead of pointer to avoid a nil
+// pointer dereference when methods are called.
+type UnimplementedPreparationsServer struct{}
+
+func (UnimplementedPreparationsServer) PullImages(grpc.ClientStreamingServer[StackPart, PullImagesResponse]) error {
+	return status.Error(codes.Unimplemented, "method PullImages not implemented")
+}
+func (UnimplementedPreparationsServer) mustEmbedUnimplementedPreparationsServer() {}
+func (UnimplementedPreparationsServer) testEmbeddedByValue()                      {}
+
+// UnsafePreparationsServer may be embedded to opt out of forward compatibility for this service.
+// Use of this interface is not recommended, as added methods to PreparationsServer will
+// result in compilation errors.
+type UnsafePreparationsServer interface {
+	mustEmbedUnimplementedPreparationsServer()
+}
+
+func RegisterPreparationsServer(s grpc.ServiceRegistrar, srv PreparationsServer) {
+	// If the following call panics, it indicates UnimplementedPreparationsServer was
+	// embedded by pointer and is nil.  This will cause panics if an
+	// unimplemented method is ever invoked, so we test this at initialization
+	// time to prevent it from happening at runtime later due to I/O.
+	if t, ok := srv.(interface{ testEmbeddedByValue() }); ok {
+		t.testEmbeddedByValue()
+	}
+	s.RegisterService(&Preparations_ServiceDesc, srv)
+}
+
+func _Preparations_PullImages_Handler(srv interface{}, stream grpc.ServerStream) error {
+	return srv.(PreparationsServer).PullImages(&grpc.GenericServerStream[StackPart, PullImagesResponse]{ServerStream: stream})
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type Preparations_PullImagesServer = grpc.ClientStreamingServer[StackPart, PullImagesResponse]
+
+// Preparations_ServiceDesc is the grpc.ServiceDesc for Preparations service.
+// It's only intended for direct use with grpc.RegisterService,
+// and not to be introspected or modified (even as a copy)
+var Preparations_ServiceDesc = grpc.ServiceDesc{
+	ServiceName: "skep.v1.Preparations",
+	HandlerType: (*PreparationsServer)(nil),
+	Methods:     []grpc.MethodDesc{},
+	Streams: []grpc.StreamDesc{
+		{
+			StreamName:    "PullImages",
+			Handler:       _Preparations_PullImages_Handler,
+			ClientStreams: true,
+		},
+	},
+	Metadata: "api/skep/stack.proto",
+}
+
+const (
 	Previews_PreviewUpdate_FullMethodName = "/skep.v1.Previews/PreviewUpdate"
 )
 

@@ -302,6 +302,7 @@ func workloads() []Feature {
 			// A plan would tell a reader whether it guessed a secret.
 			{skep.Stacks_Plan_FullMethodName, Read, access.Deployers, Routine},
 			{skep.Stacks_Apply_FullMethodName, Leader, access.Deployers, Routine},
+			{skep.Preparations_PullImages_FullMethodName, Leader, access.Deployers, Routine},
 			{skep.Previews_PreviewUpdate_FullMethodName, Read, access.Deployers, Routine},
 		},
 		Labels: []string{state.VersionOfLabel, state.ComposeLabel, state.SentPathsLabel},

@@ -66,14 +66,14 @@ func (a *anonymousVolumes) describe(tasks []*skep.TaskContainer, running []conta
 	}
 }
 
-// withData returns those of the volumes' directories to which a substantial amount was written. Compose passes a volume
-// on to the next container, so what counts is the age of the volume.
-func (a *anonymousVolumes) withData(dirs []string) map[string]bool {
+// searchAll returns what was written to each of the volumes' directories that exists. Compose passes a volume on to
+// the next container, so what counts is the age of the volume.
+func (a *anonymousVolumes) searchAll(dirs []string) map[string]search {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	before, now := a.searched, time.Now()
 	a.searched = map[string]search{}
-	found := map[string]bool{}
+	found := map[string]search{}
 	for _, dir := range dirs {
 		volume, err := os.Stat(filepath.Dir(dir)) // the engine modifies it only when it creates the volume
 		if err != nil {
@@ -82,9 +82,11 @@ func (a *anonymousVolumes) withData(dirs []string) map[string]bool {
 		name := volume.Name()
 		s := before[name]
 		if !s.hasData && !now.Before(s.next) {
+			wasWritten := s.written // a report must not change with every temporary file
 			s = searchVolume(dir, volume.ModTime(), now.Add(searchTimeout))
+			s.written = s.written || wasWritten
 		}
-		a.searched[name], found[dir] = s, s.hasData
+		a.searched[name], found[dir] = s, s
 	}
 	return found
 }

@@ -18,8 +18,6 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/stack/compose"
-	"skep/internal/volumes/claims"
-	"skep/internal/volumes/unnamed"
 )
 
 const (
@@ -45,13 +43,19 @@ func (f ComposeFolder) compare(o ComposeFolder) int {
 		strings.Compare(f.Target, o.Target), strings.Compare(f.ProjectPath, o.ProjectPath))
 }
 
-// composeFolders returns the folders with files that the containers mount, or that earlier ones did. mountpoints has
-// the directories of the volumes by name.
-func (d *Disk) composeFolders(ctx context.Context, containers []container.Summary, mountpoints map[string]string) []*skep.ComposeFolder {
+func (f ComposeFolder) reported(writer string) *skep.ComposeFolder {
+	return &skep.ComposeFolder{Project: f.Project, Service: f.Service, ProjectPath: f.ProjectPath, Path: f.Path, Target: f.Target, Writer: writer}
+}
+
+// composeFolders returns the folders with files that the containers mount, or that earlier ones did, and the anonymous
+// volumes that have too little data to count among them. mountpoints has the directories of the volumes by name.
+func (d *Disk) composeFolders(ctx context.Context, containers []container.Summary, mountpoints map[string]string,
+) (reported, small []*skep.ComposeFolder) {
 	var stored []ComposeFolder
 	err := d.EditFolders(func(folders *[]ComposeFolder) bool { stored = *folders; return false })
 	writers := mountedFolders(containers)
-	maps.Copy(writers, d.anonymousFolders(containers, mountpoints, stored))
+	withData, small := d.composeVolumes(ctx, containers, mountpoints, stored)
+	maps.Copy(writers, withData)
 	// The folders that are mounted now come first, and so are the last to exceed the limit.
 	current := slices.DeleteFunc(slices.SortedFunc(maps.Keys(writers), ComposeFolder.compare), func(f ComposeFolder) bool {
 		empty, _ := holdsNothing(f.Path) // swarmd may see other files than the engine
@@ -72,13 +76,10 @@ func (d *Disk) composeFolders(ctx context.Context, containers []container.Summar
 	if err != nil {
 		d.Log.DebugContext(ctx, "failed to remember the folders of Compose projects", slog.Any("error", err))
 	}
-	var reported []*skep.ComposeFolder
 	for _, f := range current {
-		reported = append(reported, &skep.ComposeFolder{
-			Project: f.Project, Service: f.Service, ProjectPath: f.ProjectPath, Path: f.Path, Target: f.Target, Writer: writers[f],
-		})
+		reported = append(reported, f.reported(writers[f]))
 	}
-	return reported
+	return reported, small
 }
 
 // mountedFolders returns the paths in or beside their projects that containers mount, each with its running writer or "".
@@ -100,39 +101,6 @@ func mountedFolders(containers []container.Summary) map[ComposeFolder]string {
 		}
 	}
 	return writers
-}
-
-// anonymousFolders returns the directories of the containers' anonymous volumes that have data, each with its running
-// writer or "". The stored ones are known to have some.
-func (d *Disk) anonymousFolders(containers []container.Summary, mountpoints map[string]string, stored []ComposeFolder) map[ComposeFolder]string {
-	writers := map[ComposeFolder]string{}
-	var unknown []string
-	for _, c := range containers {
-		if !isComposeService(c) {
-			continue
-		}
-		for _, m := range c.Mounts {
-			m.Source = mountpoints[m.Name] // a list of containers may lack it
-			if !unnamed.IsAnonymousDirectory(m.Source) || claims.Temporary(m.Destination) {
-				continue
-			}
-			f := folderOf(c, m)
-			writers[f] = max(writers[f], writerOf(c, m))
-			if !slices.Contains(stored, f) {
-				unknown = append(unknown, f.Path)
-			}
-		}
-	}
-	hasData := d.ofCompose.withData(unknown)
-	maps.DeleteFunc(writers, func(f ComposeFolder, _ string) bool { return !hasData[f.Path] && !slices.Contains(stored, f) })
-	return writers
-}
-
-// isReplacedVolume reports whether f, which no container mounts, is an anonymous volume that its service has given up.
-func isReplacedVolume(f ComposeFolder, containers []container.Summary) bool {
-	return unnamed.IsAnonymousDirectory(f.Path) && slices.ContainsFunc(containers, func(c container.Summary) bool {
-		return isComposeService(c) && c.Labels[composeProjectLabel] == f.Project && c.Labels[composeServiceLabel] == f.Service
-	})
 }
 
 // isComposeService reports whether "docker compose up" has created c.

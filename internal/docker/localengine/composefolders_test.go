@@ -1,6 +1,7 @@
 package localengine
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -39,11 +40,12 @@ func TestComposeFoldersOutlastTheirContainers(t *testing.T) {
 			saves++
 		}
 		return nil
-	}}
+	}, EditSmallVolumes: editOf(new([]ComposeFolder))}
 	expect := func(containers []container.Summary, want ...string) {
 		t.Helper()
 		var got []string
-		for _, f := range d.composeFolders(t.Context(), containers, nil) {
+		folders, _ := d.composeFolders(t.Context(), containers, nil)
+		for _, f := range folders {
 			got = append(got, filepath.Base(f.Path)+":"+f.Writer)
 		}
 		if !slices.Equal(got, want) {
@@ -81,12 +83,12 @@ func TestAnonymousVolumesOfComposeCountOnceTheyHaveData(t *testing.T) {
 		Labels: map[string]string{composeProjectLabel: "shop", composeServiceLabel: "db", composePathLabel: "/srv/shop"},
 		Mounts: []container.MountPoint{{Type: mount.TypeVolume, Name: name, Destination: "/data", RW: true}},
 	}
-	var stored []ComposeFolder
-	d := &Disk{EditFolders: func(edit func(*[]ComposeFolder) bool) error { edit(&stored); return nil }}
+	d := &Disk{EditFolders: editOf(new([]ComposeFolder)), EditSmallVolumes: editOf(new([]ComposeFolder))}
 	expect := func(want string, containers ...container.Summary) {
 		t.Helper()
 		var got string
-		for _, f := range d.composeFolders(t.Context(), containers, map[string]string{name: dir}) {
+		folders, _ := d.composeFolders(t.Context(), containers, map[string]string{name: dir})
+		for _, f := range folders {
 			got += f.Path + ":" + f.Writer
 		}
 		if got != want {
@@ -102,4 +104,46 @@ func TestAnonymousVolumesOfComposeCountOnceTheyHaveData(t *testing.T) {
 	expect(dir + ":")
 	c.Mounts = nil
 	expect("", c)
+}
+
+func editOf(stored *[]ComposeFolder) func(func(*[]ComposeFolder) bool) error {
+	return func(edit func(*[]ComposeFolder) bool) error { edit(stored); return nil }
+}
+
+func TestAnonymousVolumeThatIsWrittenOnlyAsItsContainerStops(t *testing.T) {
+	t.Parallel()
+	for size, afterwards := range map[int]string{0: "", 90: "small, unwritten false", unnamed.SubstantialBytes: "substantial"} {
+		name := strings.Repeat("a", 64)
+		dir := filepath.Join(t.TempDir(), name, "_data")
+		if err := os.MkdirAll(dir, 0o700); err != nil {
+			t.Fatal(err)
+		}
+		var folders, volumes []ComposeFolder
+		expect := func(want string, containers ...container.Summary) {
+			t.Helper()
+			d := &Disk{EditFolders: editOf(&folders), EditSmallVolumes: editOf(&volumes)} // as after a restart of swarmd
+			substantial, small := d.composeFolders(t.Context(), containers, map[string]string{name: dir})
+			got := strings.Repeat("substantial", len(substantial))
+			for _, v := range small {
+				got += fmt.Sprint("small, unwritten ", v.Unwritten)
+			}
+			if got != want {
+				t.Errorf("%d bytes: got %q, want %q", size, got, want)
+			}
+		}
+		expect("small, unwritten true", container.Summary{
+			Names: []string{"/shop-db-1"}, State: container.StateRunning,
+			Labels: map[string]string{composeProjectLabel: "shop", composeServiceLabel: "db", composePathLabel: "/srv/shop"},
+			Mounts: []container.MountPoint{{Type: mount.TypeVolume, Name: name, Destination: "/data", RW: true}},
+		})
+		if err := os.WriteFile(filepath.Join(dir, "dump.rdb"), make([]byte, size), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		expect(afterwards)
+		expect(afterwards)
+		if err := os.RemoveAll(filepath.Dir(dir)); err != nil {
+			t.Fatal(err)
+		}
+		expect("")
+	}
 }

@@ -38,6 +38,8 @@ type Disk struct {
 	EditImages func(edit func(TaskImages) bool) error
 	// EditFolders does the same for the folders of Compose projects.
 	EditFolders func(edit func(*[]ComposeFolder) bool) error
+	// EditSmallVolumes does the same for their anonymous volumes with little or no data.
+	EditSmallVolumes func(edit func(*[]ComposeFolder) bool) error
 	// EditComposeNames does the same for the host names of their containers.
 	EditComposeNames func(edit func(ComposeNames) bool) error
 	// EditMountPoints does the same for the mount points that hold the folders of tasks.

@@ -64,10 +64,12 @@ func (d *Disk) TakeInventory(ctx context.Context, request *skep.NodeTakeInventor
 	report := inventory.Take(vfs.OS(), named, request.GetStamps())
 	inventory.AddFiles(report, named, request.GetFiles())
 	inventory.AddComposeContainers(report, describeComposeContainers(l.ofCompose))
-	inventory.AddComposeFolders(report, d.composeFolders(ctx, l.ofCompose, mountpoints))
+	folders, smallVolumes := d.composeFolders(ctx, l.ofCompose, mountpoints)
+	inventory.AddComposeFolders(report, folders)
 	inventory.AddComposeNames(report, d.composeNames(ctx, l))
 	inventory.AddBridges(report, l.bridges)
 	inventory.AddStaleCopies(report, stale)
+	inventory.AddSmallComposeVolumes(report, smallVolumes)
 	inventory.AddContainers(report, tasks)
 	return report, nil
 }

@@ -25,6 +25,8 @@ type Build struct {
 	Context, Inline string
 	Flags, Env      []string
 	NeedsBuildKit   bool
+	// Sources lists the local files and folders from which it is built.
+	Sources []string
 	// After holds the builds whose images this one needs as contexts.
 	After []*Build
 	// Variables names the variables that have given its arguments a value, and Unset those that leave a gap in one.
@@ -65,6 +67,12 @@ func (t *translator) buildOf(s spec.ServiceConfig, builds map[string]*Build) *Bu
 			}
 		}
 	}
+	addSource := func(path string) {
+		if !isRemote(path) {
+			b.Sources = append(b.Sources, path)
+		}
+	}
+	addSource(b.Context)
 	switch {
 	case b.Inline != "":
 		add("file", "-")
@@ -72,6 +80,7 @@ func (t *translator) buildOf(s spec.ServiceConfig, builds map[string]*Build) *Bu
 		add("file", c.Dockerfile)
 	case c.Dockerfile != "":
 		add("file", resolve(b.Context, c.Dockerfile))
+		addSource(resolve(b.Context, c.Dockerfile))
 	}
 	omit := func(setting, variable, what string) {
 		message := fmt.Sprintf("the variable %.80s is not set, so the build does not get %.100s", variable, what)
@@ -141,6 +150,7 @@ func (t *translator) buildOf(s spec.ServiceConfig, builds map[string]*Build) *Bu
 		source := c.AdditionalContexts[name]
 		if service, named := strings.CutPrefix(source, spec.ServicePrefix); !named {
 			source = t.contextPath(source)
+			addSource(source)
 		} else if other := t.project.AllServices()[service]; other.Build != nil {
 			base := t.buildOf(other, builds)
 			source, b.After = "docker-image://"+base.Image, append(b.After, base)

@@ -76,7 +76,7 @@ func (r *run) pull(ctx context.Context, spec *api.ServiceSpec, inUse map[string]
 	nodes = nodes[:min(len(nodes), maxPullNodes)]
 	prepared, rejected := 0, 0
 	for _, n := range nodes {
-		t, err := r.pullTask(ctx, spec, n)
+		t, err := r.leader.pullTask(ctx, pullSpec(s, pullPrefix(r.record.Id, name)+shortHash(n.Id), spec, n))
 		switch reached := t.GetStatus().GetState(); {
 		case err != nil:
 			return false, object.ErrorOf(store.KindService, name, err)
@@ -93,13 +93,12 @@ func (r *run) pull(ctx context.Context, spec *api.ServiceSpec, inUse map[string]
 	return prepared+rejected == len(nodes), nil
 }
 
-// pullTask returns the task that pulls the image of spec on n, or nil if there is none yet.
-func (r *run) pullTask(ctx context.Context, spec *api.ServiceSpec, n *api.Node) (*api.Task, error) {
-	s, control := r.leader.planner.Store.Read(), r.leader.planner.Control(r.leader.planner.Store)
-	name := pullPrefix(r.record, spec.Annotations.Name) + shortHash(n.Id)
-	job, exists := s.Services.Named(name)
+// pullTask creates a pull job unless it exists, and returns its task, or nil if there is none yet.
+func (l *Leader) pullTask(ctx context.Context, spec *api.ServiceSpec) (*api.Task, error) {
+	s, control := l.planner.Store.Read(), l.planner.Control(l.planner.Store)
+	job, exists := s.Services.Named(spec.Annotations.Name)
 	if !exists {
-		_, err := control.CreateService(ctx, &api.CreateServiceRequest{Spec: pullSpec(s, name, spec, n)})
+		_, err := control.CreateService(ctx, &api.CreateServiceRequest{Spec: spec})
 		return nil, err
 	}
 	for t := range s.TasksOf(job.Id) {
@@ -136,9 +135,9 @@ func pullSpec(s *store.Snapshot, name string, of *api.ServiceSpec, n *api.Node) 
 	}
 }
 
-// pullPrefix begins the names of the jobs with which a deploy pulls the image of a service.
-func pullPrefix(d *skep.StackDeploy, service string) string {
-	return fmt.Sprintf("%.40s-pull-%s", service, shortHash(d.Id+"\n"+service))
+// pullPrefix begins the names of the jobs with which a deploy or a preparation pulls the image of a service.
+func pullPrefix(id, service string) string {
+	return fmt.Sprintf("%.40s-pull-%s", service, shortHash(id+"\n"+service))
 }
 
 func shortHash(text string) string { return fmt.Sprintf("%.4x", sha256.Sum256([]byte(text))) }
@@ -177,7 +176,7 @@ func (l *Leader) removePulls(ctx context.Context, current *skep.StackDeploy) err
 			continue
 		}
 		for _, service := range deploy.Unwritten(d) {
-			jobs = slices.DeleteFunc(jobs, func(v *api.Service) bool { return strings.HasPrefix(store.NameOf(v), pullPrefix(d, service)) })
+			jobs = slices.DeleteFunc(jobs, func(v *api.Service) bool { return strings.HasPrefix(store.NameOf(v), pullPrefix(d.Id, service)) })
 		}
 	}
 	for _, job := range jobs {

@@ -71,7 +71,7 @@ func (s *simulation) composeWriterNotes(svc *api.Service) (notes []volumeNote) {
 			}
 			for _, w := range s.index().ComposeWriters(after, n, t) {
 				where := fmt.Sprintf("container %s writes to %s on %s", w.Container.Name, dataText(w.Data), state.NodeName(n))
-				notes = append(notes, volumeNote{secondWriter(where, w.Container.Project), true})
+				notes = append(notes, secondWriter(where, w.Container.Project, n, true))
 			}
 		}
 	}
@@ -104,9 +104,11 @@ func (s *simulation) bridgeNotes(svc *api.Service) (notes []volumeNote) {
 			if s.runsOnNetwork(n, a.GetNetwork()) { // an engine as old as 20.10 tells the two apart
 				continue
 			}
-			notes = append(notes, volumeNote{fmt.Sprintf("it cannot join network %s on %s, which has a bridge network of that name; "+
+			text := fmt.Sprintf("it cannot join network %s on %s, which has a bridge network of that name; "+
 				"run 'docker compose -p %s down' there first, without --volumes, or 'docker network rm %s' if Compose has not created it",
-				name, state.NodeName(n), claims.StackOf(svc), escape.Argument(name)), true})
+				name, state.NodeName(n), claims.StackOf(svc), escape.Argument(name))
+			obstacle := composeObstacle{project: claims.StackOf(svc), node: state.NodeName(n), bridge: name}
+			notes = append(notes, volumeNote{text: text, refuses: true, obstacle: obstacle})
 		}
 	}
 	return notes

@@ -21,6 +21,8 @@ type dryDeployment struct {
 	*apply.Deployment
 	sim      *simulation
 	problems problems
+	// untilComposeStops holds the further problems that end with "docker compose down".
+	untilComposeStops []composeNote
 	// needRoom is sorted. See skep.StackPlan.
 	needRoom []string
 	written  map[string]*api.Service
@@ -78,9 +80,10 @@ func (s *Planner) simulate(ctx context.Context, r *apply.Request, before *store.
 	if err := d.checkVolumes(); err != nil {
 		return nil, err
 	}
-	if len(d.problems.list) > 0 {
-		hideInProblems(r, sim.Store.Read(), d.problems.list)
-		p.Plan.Problems = d.problems.list
+	p.Plan.Problems = slices.Concat(d.problems.list, composeProblems(d.untilComposeStops))
+	p.Plan.ComposeMustStop = composeMustStop(d.untilComposeStops)
+	if len(p.Plan.Problems) > 0 {
+		hideInProblems(r, sim.Store.Read(), p.Plan.Problems)
 	}
 	if isIncomplete {
 		return p, nil
@@ -100,6 +103,7 @@ func (s *Planner) simulate(ctx context.Context, r *apply.Request, before *store.
 					c.Warnings = append(c.Warnings, sim.namesakeWarnings(d.written[c.Name], d.written)...)
 				}
 				sim.describe(c, old, d.written[c.Name])
+				dropComposeWarnings(c, d.untilComposeStops)
 			}
 		}
 	}

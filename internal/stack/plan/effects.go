@@ -81,12 +81,14 @@ func (s *simulation) describe(c *skep.StackChange, old, written *api.Service) {
 	c.Started = uint32(len(started))
 	c.Warnings = append(c.Warnings, s.dataWarnings(service)...)
 	c.Warnings = append(c.Warnings, s.anonymousWarnings(old, written)...)
+	s.noteSmallComposeVolumes(c, old, written)
 	c.Warnings = append(c.Warnings, s.pullWarnings(service)...)
 	c.Warnings = append(c.Warnings, s.portWarnings(old, written, replaced)...)
 	c.Warnings = append(c.Warnings, s.hostPortWarnings(old, written, replaced)...)
 	c.Warnings = append(c.Warnings, unlistedFolderWarnings(old, written)...)
 	c.Warnings = append(c.Warnings, databaseWarnings(old, written)...)
 	c.Warnings = append(c.Warnings, bypassWarnings(s.Before, old, written)...)
+	c.Warnings = append(c.Warnings, toolLabelWarnings(old, written)...)
 	for _, f := range c.Fields {
 		f.Restarts = s.restartsFor(specdiff.SectionOf(f.Path), old, written, replaced)
 	}

@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"cmp"
 	"fmt"
 	"path/filepath"
 	"slices"
@@ -14,6 +15,7 @@ import (
 	"skep/internal/state/pair"
 	"skep/internal/text/escape"
 	"skep/internal/volumes/claims"
+	"skep/internal/volumes/imagevolume"
 	"skep/internal/volumes/unnamed"
 	"skep/model"
 	"skep/store"
@@ -28,8 +30,8 @@ func (s *simulation) outsideVolumeNotes(svc *api.Service) (notes []volumeNote) {
 	for _, m := range object.MountsOf(svc.GetSpec().GetTask()) {
 		key, ofStack := strings.CutPrefix(m.Source, claims.StackOf(svc)+"_")
 		if former := project + "_" + key; ofStack && claims.ComesFrom(svc, project) && !s.hasVolume(m.Source) && s.hasVolume(former) {
-			notes = append(notes, volumeNote{fmt.Sprintf("it would start with the new volume %s, without the data in %s; "+
-				"to keep the data, declare it as %s: {name: %[2]s, external: true}", m.Source, former, key), true})
+			notes = append(notes, volumeNote{text: fmt.Sprintf("it would start with the new volume %s, without the data in %s; "+
+				"to keep the data, declare it as %s: {name: %[2]s, external: true}", m.Source, former, key), refuses: true})
 		}
 	}
 	return notes
@@ -58,12 +60,12 @@ func (s *simulation) composeFolderNotes(svc *api.Service) []volumeNote {
 				sameMount := store.NameOf(svc) == stack+"_"+f.Service && m.Target == f.Target
 				switch samePath := compose.OverlapsFolder(stack, m.Source, relative); {
 				case startsEmpty && claims.ComesFrom(svc, f.Project) && (sameMount || samePath):
-					notes = append(notes, volumeNote{startsWithout(m, f, n) + "; " + howToKeep(stack, f, n), true})
+					notes = append(notes, volumeNote{text: startsWithout(m, f, n) + "; " + howToKeep(stack, f, n), refuses: true})
 				case startsEmpty && sameMount && samePath: // the two machines may name the project's folder differently
 					notes = append(notes, volumeNote{text: startsWithout(m, f, n) + "; if that is this project, give the stack its name"})
 				case writesThere && claims.ComesFrom(svc, f.Project) && f.Path == m.Source && f.Writer != "":
 					where := fmt.Sprintf("container %s writes to %s on %s", f.Writer, f.Path, state.NodeName(n))
-					notes = append(notes, volumeNote{secondWriter(where, f.Project), s.index().Reports(n)})
+					notes = append(notes, secondWriter(where, f.Project, n, s.index().Reports(n)))
 				}
 			}
 		}
@@ -71,31 +73,67 @@ func (s *simulation) composeFolderNotes(svc *api.Service) []volumeNote {
 	return slices.Compact(notes)
 }
 
-// lostComposeVolumes returns a loss for each anonymous volume in which a new service has kept data under Docker Compose.
-func (s *simulation) lostComposeVolumes(old, written *api.Service) []loss {
+// leftVolume is an anonymous volume of Docker Compose that a new service starts without.
+type leftVolume struct {
+	*skep.ComposeFolder
+	// small is set if it has too little data to refuse a deploy.
+	small        bool
+	node, remedy string
+}
+
+// leftComposeVolumes returns the anonymous volumes that a new service has had under Docker Compose, and would not get.
+func (s *simulation) leftComposeVolumes(old, written *api.Service) (left []leftVolume) {
 	if old != nil || written == nil || model.Job(written.Spec) {
 		return nil
 	}
 	name, stack := store.NameOf(written), written.Spec.GetAnnotations().GetLabels()[model.StackLabel]
-	var losses []loss
 	for n := range s.Before.Nodes.All() {
+		report := s.index().Inventory(n.GetId()).GetReport()
 		replicas := map[string]uint64{} // by target
-		for _, f := range s.index().Inventory(n.GetId()).GetReport().GetComposeFolders() {
+		for i, f := range slices.Concat(report.GetComposeFolders(), report.GetSmallComposeVolumes()) {
 			if !unnamed.IsAnonymousDirectory(f.Path) || !claims.ComesFrom(written, f.Project) || name != stack+"_"+f.Service {
 				continue
 			}
 			replicas[f.Target]++
-			remedy := s.howToKeepVolume(written.Spec, f, replicas[f.Target])
-			if remedy == "" {
-				continue
+			if remedy := s.howToKeepVolume(written.Spec, f, replicas[f.Target]); remedy != "" {
+				left = append(left, leftVolume{f, i >= len(report.GetComposeFolders()), state.NodeName(n), remedy})
 			}
-			text := fmt.Sprintf("it would start without the data that the Compose project %s has in an anonymous volume at %.200s on %s; "+
-				"to keep the data, %s, then deploy again", f.Project, f.Target, state.NodeName(n), remedy)
-			losses = append(losses, loss{name + ":" + f.Target, text})
 		}
 	}
-	slices.SortFunc(losses, func(a, b loss) int { return strings.Compare(a.text, b.text) })
+	slices.SortStableFunc(left, func(a, b leftVolume) int {
+		return cmp.Or(strings.Compare(a.Target, b.Target), strings.Compare(a.node, b.node))
+	})
+	return left
+}
+
+// lostComposeVolumes returns a loss for each anonymous volume in which a new service has kept data under Docker Compose.
+func (s *simulation) lostComposeVolumes(old, written *api.Service) (losses []loss) {
+	for _, v := range s.leftComposeVolumes(old, written) {
+		if v.small {
+			continue
+		}
+		text := fmt.Sprintf("it would start without the data that the Compose project %s has in an anonymous volume at %.200s on %s; "+
+			"to keep the data, %s, then deploy again", v.Project, v.Target, v.node, v.remedy)
+		losses = append(losses, loss{store.NameOf(written) + ":" + v.Target, text})
+	}
 	return losses
+}
+
+// noteSmallComposeVolumes names the anonymous volumes of Docker Compose that have too little data for a loss.
+func (s *simulation) noteSmallComposeVolumes(c *skep.StackChange, old, written *api.Service) {
+	for _, v := range s.leftComposeVolumes(old, written) {
+		imageKeepsData := imagevolume.Is(store.NameOf(written), unnamed.MountAt(written.Spec.GetTask(), v.Target))
+		switch {
+		case !v.small:
+		case !v.Unwritten:
+			c.Warnings = append(c.Warnings, fmt.Sprintf("it starts without the data, less than %d KiB, that the Compose project %s has in the "+
+				"anonymous volume %s at %.200s on %s; to keep the data, %s before the deploy",
+				unnamed.SubstantialBytes>>10, v.Project, filepath.Base(filepath.Dir(v.Path)), v.Target, v.node, v.remedy))
+		case v.Writer != "" && imageKeepsData:
+			object.AddNeutral(c, fmt.Sprintf("container %s has not written to its anonymous volume at %.200s on %s yet, but may do so when it "+
+				"stops, as Redis does; to keep that data, %s before the deploy", v.Writer, v.Target, v.node, v.remedy))
+		}
+	}
 }
 
 // howToKeepVolume returns the step that gives a slot the data of the anonymous volume f. It returns "" if that has been
@@ -158,8 +196,9 @@ func howToKeep(stack string, f *skep.ComposeFolder, n *api.Node) string {
 		escape.Argument(f.ProjectPath), f.Project, keep, gone)
 }
 
-// secondWriter continues a sentence that says where a container of a stack's Compose project writes.
-func secondWriter(where, stack string) string {
-	return where + " for the Compose project " + stack + ", and a second writer can destroy the data; " +
-		"run 'docker compose -p " + stack + " down' there first, without --volumes"
+// secondWriter continues a sentence that says where on n a container of a stack's Compose project writes.
+func secondWriter(where, project string, n *api.Node, refuses bool) volumeNote {
+	text := where + " for the Compose project " + project + ", and a second writer can destroy the data; " +
+		"run 'docker compose -p " + project + " down' there first, without --volumes"
+	return volumeNote{text: text, refuses: refuses, obstacle: composeObstacle{project: project, node: state.NodeName(n)}}
 }

@@ -1,6 +1,7 @@
 package plan_test
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -99,4 +100,38 @@ func TestPlanWithTheAnonymousVolumeOfAComposeProject(t *testing.T) {
 	f.MustApply(imageDB())
 	report("app", "app-db-1")
 	expectDataLoss(t, f.MustPlan(imageDB()))
+}
+
+func TestPlanNamesASmallAnonymousVolumeOfAComposeProject(t *testing.T) {
+	t.Parallel()
+	f := stacktest.New(t, 1)
+	f.Report("n0")
+	name := strings.Repeat("a", 64)
+	for title, test := range map[string]struct {
+		writer, want               string
+		unwritten, copied, neutral bool
+	}{
+		"written":           {want: "less than 256 KiB, that the Compose project app has in the anonymous volume " + name + " at /var/db on n0"},
+		"copied":            {copied: true},
+		"not written yet":   {writer: "app-db-1", unwritten: true, want: "may do so when it stops", neutral: true},
+		"never written":     {unwritten: true},
+		"written, and runs": {writer: "app-db-1", want: "docker volume create app_db.1.var.db"},
+	} {
+		report := &skep.VolumeReport{SmallComposeVolumes: []*skep.ComposeFolder{
+			{Project: "app", Service: "db", Path: "/volumes/" + name + "/_data", Target: "/var/db", Writer: test.writer, Unwritten: test.unwritten},
+		}}
+		if test.copied {
+			report.Volumes = []*skep.ReportedVolume{{Name: "app_db.1.var.db"}}
+		}
+		answerPlansWith(f, report)
+		plan := f.MustPlan(imageDB())
+		expectDataLoss(t, plan)
+		c, got := plan.Changes[0], ""
+		if i := slices.IndexFunc(c.Warnings, func(w string) bool { return strings.Contains(w, "anonymous volume") }); i >= 0 {
+			got = c.Warnings[i]
+		}
+		if !strings.Contains(got, test.want) || (got == "") != (test.want == "") || slices.Contains(c.Neutral, got) != test.neutral {
+			t.Errorf("%s: got %v, want %q", title, c, test.want)
+		}
+	}
 }

@@ -30,7 +30,7 @@ type jobReview struct {
 
 // dueJobs returns the reason for each awaited job that has to run again, by name. A rollback or an undo runs none.
 func dueJobs(r *apply.Request, p *Prediction) map[string]string {
-	if r.Options.Rollback || len(p.Plan.Problems) > 0 {
+	if r.Options.Rollback || HasFaults(p.Plan) {
 		return nil
 	}
 	j := jobReview{

@@ -19,7 +19,7 @@ import (
 
 // warnOfNeighbours adds its warnings to the changes of a valid plan.
 func warnOfNeighbours(r *apply.Request, p *Prediction) {
-	if r.Options.Rollback || len(p.Plan.Problems) > 0 {
+	if r.Options.Rollback || HasFaults(p.Plan) {
 		return
 	}
 	changes := serviceChanges(p.Plan.Changes)
@@ -75,7 +75,7 @@ func otherProject(r *apply.Request, before *store.Snapshot) (service, warning st
 // project's folder was renamed.
 func noteTwinStack(caller *access.Caller, r *apply.Request, p *Prediction) {
 	isFirst := len(object.ServicesOf(p.Before, r.Options.Name)) == 0 && !r.Options.Rollback
-	if !isFirst || len(p.Plan.Problems) > 0 || !slices.ContainsFunc(r.Specs(), state.FromCompose) {
+	if !isFirst || HasFaults(p.Plan) || !slices.ContainsFunc(r.Specs(), state.FromCompose) {
 		return
 	}
 	var twins []string

@@ -19,7 +19,7 @@ import (
 
 // warnOfUnapplied adds to a valid plan the edits that no deploy applies: those of live files and of a volume's options.
 func warnOfUnapplied(r *apply.Request, p *Prediction) {
-	if len(p.Plan.Problems) > 0 {
+	if HasFaults(p.Plan) {
 		return
 	}
 	changes, reports := serviceChanges(p.Plan.Changes), claims.NewIndex(p.Before)

@@ -48,9 +48,12 @@ func isExternal(svc *api.Service, m *api.Mount) bool {
 type volumeNote struct {
 	text    string
 	refuses bool
+	// obstacle is set if the finding ends with "docker compose down".
+	obstacle composeObstacle
 }
 
-// checkVolumes adds the problems that the volumes of the written services have.
+// checkVolumes adds the problems that the volumes of the written services have. It keeps those apart that end when
+// Compose stops.
 func (d *dryDeployment) checkVolumes() error {
 	for _, s := range d.Services {
 		name := s.Spec.Annotations.Name
@@ -59,6 +62,10 @@ func (d *dryDeployment) checkVolumes() error {
 		}
 		for _, note := range d.notesToEnforce(d.written[name]) {
 			if !note.refuses {
+				continue
+			}
+			if note.obstacle != (composeObstacle{}) {
+				d.untilComposeStops = append(d.untilComposeStops, composeNote{name, note})
 				continue
 			}
 			refusal := model.Errorf(model.Precondition, "%s", note.text)
@@ -105,7 +112,7 @@ func (s *simulation) writerNotes(svc *api.Service) (notes []volumeNote) {
 	for _, w := range s.index().OutsideWriters(s.Store.Read(), svc) {
 		where := fmt.Sprintf("container %s writes to volume %s on %s", w.Container.Name, w.Volume, state.NodeName(w.Node))
 		if project := w.Container.ComposeProject; claims.ComesFrom(svc, project) {
-			notes = append(notes, volumeNote{secondWriter(where, project), s.index().Reports(w.Node)})
+			notes = append(notes, secondWriter(where, project, w.Node, s.index().Reports(w.Node)))
 		} else {
 			notes = append(notes, volumeNote{text: where + ", outside the swarm; stop it unless the two can share the data"})
 		}
@@ -142,7 +149,7 @@ func (s *simulation) missingExternal(svc *api.Service, name string) []volumeNote
 		return []volumeNote{{text: fmt.Sprintf("the external volume %s is on no node that reports its volumes; "+
 			"if it is on %s, constrain the service to that node", name, strings.Join(silent, " or "))}}
 	case state.FromCompose(svc.GetSpec()):
-		return []volumeNote{{fmt.Sprintf("the external volume %s exists on no node; %s", name, remedy), true}}
+		return []volumeNote{{text: fmt.Sprintf("the external volume %s exists on no node; %s", name, remedy), refuses: true}}
 	default:
 		return []volumeNote{{text: fmt.Sprintf("the external volume %s exists on no node, "+
 			"and a task that starts creates it empty; %s", name, remedy)}}

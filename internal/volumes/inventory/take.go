@@ -109,6 +109,13 @@ func AddStaleCopies(report *skep.VolumeReport, stale []*skep.CopyCheck) {
 	}
 }
 
+// AddSmallComposeVolumes adds anonymous volumes with little data to a report, if they take at most half of its room.
+func AddSmallComposeVolumes(report *skep.VolumeReport, volumes []*skep.ComposeFolder) {
+	if 2*proto.Size(&skep.VolumeReport{SmallComposeVolumes: volumes}) <= maxReportBytes-proto.Size(report) {
+		report.SmallComposeVolumes = volumes
+	}
+}
+
 // AddContainers adds the containers of tasks to a report, as far as it has room. It must come last.
 func AddContainers(report *skep.VolumeReport, containers []*skep.TaskContainer) {
 	const framing = 8

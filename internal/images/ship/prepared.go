@@ -1,0 +1,129 @@
+package ship
+
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"skep/internal/stack/compose"
+)
+
+// PreparedFor is how long a prepared build can be reused. The managers keep its upload at least as long.
+const PreparedFor = 24 * time.Hour
+
+// ErrSourcesChanged means that a build was prepared from other files or settings than it has now.
+var ErrSourcesChanged = errors.New("its files or build settings have changed")
+
+// Preparation lets a later command use the image of a build without building again. Docker's cache is not enough
+// for that: it has to read the whole context, and misses if that includes data, which changes until its container stops.
+type Preparation struct {
+	Build    *compose.Build
+	Platform string
+	// Data lists the paths to which containers write. Changes in them do not count, unless the path is a whole source.
+	Data []string
+}
+
+// file returns the path of the record, which has a fingerprint and the ID of the image.
+func (p Preparation) file() (string, error) {
+	cache, err := os.UserCacheDir()
+	key := sha256.Sum256(fmt.Appendf(nil, "%q %q %q", p.Build.ID, p.Build.Context, p.Platform))
+	return filepath.Join(cache, "swarmctl", "prepared", fmt.Sprintf("%.16x", key)), err
+}
+
+// Fingerprint identifies the settings of the build, and the names, sizes and times of its files.
+func (p Preparation) Fingerprint() string {
+	hash := sha256.New()
+	p.describe(hash, p.Build, map[*compose.Build]bool{})
+	return fmt.Sprintf("%x", hash.Sum(nil))
+}
+
+func (p Preparation) describe(w io.Writer, b *compose.Build, described map[*compose.Build]bool) {
+	if described[b] {
+		return
+	}
+	described[b] = true
+	fmt.Fprintf(w, "%q %q %q %q\n", b.Context, b.Inline, b.Flags, b.Env)
+	for _, source := range b.Sources {
+		p.describeFiles(w, source)
+	}
+	for _, base := range b.After {
+		p.describe(w, base, described)
+	}
+}
+
+// describeFiles leaves out what it cannot read, because a build cannot read that either.
+func (p Preparation) describeFiles(w io.Writer, source string) {
+	root, err := filepath.EvalSymlinks(source)
+	if err != nil {
+		return
+	}
+	_ = filepath.WalkDir(root, func(path string, entry fs.DirEntry, err error) error { // the function returns no error
+		name := strings.TrimPrefix(path, root)
+		isData := name != "" && slices.Contains(p.Data, filepath.Join(source, name))
+		switch {
+		case err != nil:
+		case isData && entry.IsDir():
+			return fs.SkipDir
+		case isData:
+		case entry.IsDir(): // its time also changes with temporary files
+			fmt.Fprintf(w, "%q\n", path)
+		default:
+			if info, err := entry.Info(); err == nil {
+				fmt.Fprintf(w, "%q %s %d %d\n", path, info.Mode(), info.Size(), info.ModTime().UnixNano())
+			}
+		}
+		return nil
+	})
+}
+
+// Record notes the image of the build, with the fingerprint from before the build began.
+func (p Preparation) Record(fingerprint string, image *Image) error {
+	file, err := p.file()
+	if err != nil {
+		return err
+	}
+	if err := os.MkdirAll(filepath.Dir(file), 0o700); err != nil {
+		return err
+	}
+	return os.WriteFile(file, []byte(fingerprint+" "+image.ID), 0o600)
+}
+
+// Image returns the recorded image. The error is [ErrSourcesChanged] if that is outdated, and any other if there is none.
+func (p Preparation) Image(ctx context.Context) (*Image, error) {
+	id, err := p.imageID()
+	if err != nil {
+		return nil, err
+	}
+	return Inspect(ctx, id)
+}
+
+func (p Preparation) imageID() (string, error) {
+	file, err := p.file()
+	if err != nil {
+		return "", err
+	}
+	info, err := os.Stat(file)
+	if err != nil {
+		return "", err
+	}
+	if time.Since(info.ModTime()) > PreparedFor {
+		return "", errors.Join(fs.ErrNotExist, os.Remove(file))
+	}
+	record, err := os.ReadFile(file)
+	if err != nil {
+		return "", err
+	}
+	fingerprint, id, _ := strings.Cut(string(record), " ")
+	if fingerprint != p.Fingerprint() {
+		return "", ErrSourcesChanged
+	}
+	return id, nil
+}

@@ -1,0 +1,57 @@
+package ship
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"skep/internal/stack/compose"
+)
+
+func TestPreparedBuildLastsUntilItsSourcesChange(t *testing.T) {
+	t.Setenv("HOME", t.TempDir())
+	t.Setenv("XDG_CACHE_HOME", t.TempDir())
+	dir := t.TempDir()
+	check := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	write := func(name, content string) func() {
+		return func() {
+			check(os.MkdirAll(filepath.Dir(filepath.Join(dir, name)), 0o700))
+			check(os.WriteFile(filepath.Join(dir, name), []byte(content), 0o600))
+		}
+	}
+	app := filepath.Join(dir, "app")
+	base := &compose.Build{Sources: []string{filepath.Join(dir, "base")}}
+	build := &compose.Build{ID: "web", Context: app, Sources: []string{app}, After: []*compose.Build{base}}
+	p := Preparation{Build: build, Platform: "linux/amd64", Data: []string{app, filepath.Join(app, "data"), filepath.Join(app, "db.sqlite")}}
+	write("app/main.py", "1")()
+	record, err := p.file()
+	check(err)
+	for _, test := range []struct {
+		name   string
+		change func()
+		want   error
+	}{
+		{"a data folder", write("app/data/rows", "row"), nil},
+		{"a data file", write("app/db.sqlite", "row"), nil},
+		{"an edit", write("app/main.py", "22"), ErrSourcesChanged},
+		{"a removed file", func() { check(os.Remove(filepath.Join(app, "main.py"))) }, ErrSourcesChanged},
+		{"a base", write("base/Dockerfile", "FROM scratch"), ErrSourcesChanged},
+		{"an argument", func() { build.Flags = []string{"--build-arg=A=1"} }, ErrSourcesChanged},
+		{"a day", func() { check(os.Chtimes(record, time.Time{}, time.Now().Add(-PreparedFor-time.Minute))) }, fs.ErrNotExist},
+		{"a platform", func() { p.Platform = "linux/arm64" }, fs.ErrNotExist},
+	} {
+		check(p.Record(p.Fingerprint(), &Image{ID: "sha256:1"}))
+		test.change()
+		if id, err := p.imageID(); !errors.Is(err, test.want) || err == nil && id != "sha256:1" {
+			t.Errorf("after %s: got %q and %v, want %v", test.name, id, err, test.want)
+		}
+	}
+}

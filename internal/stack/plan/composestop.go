@@ -1,0 +1,79 @@
+package plan
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"skep/api/skep"
+	"skep/internal/text/escape"
+	"skep/store"
+)
+
+// This file reports the problems that end with "docker compose down". A user plans a move while Compose runs, so they
+// are expected, and must not hide the rest of the plan.
+
+// composeObstacle is a Compose project that is in the way on a node.
+type composeObstacle struct {
+	project, node string
+	// bridge is the network that is in the way. It is "" if a container is.
+	bridge string
+}
+
+// composeNote is a note with an obstacle, and the service that it refuses.
+type composeNote struct {
+	service string
+	volumeNote
+}
+
+// composeProblems returns the first note of each service as a problem.
+func composeProblems(notes []composeNote) (problems []*skep.StackProblem) {
+	for _, n := range notes {
+		if !slices.ContainsFunc(problems, func(p *skep.StackProblem) bool { return p.Name == n.service }) {
+			problems = append(problems, &skep.StackProblem{Kind: store.KindService.String(), Name: n.service, Message: n.text, UntilComposeStops: true})
+		}
+	}
+	return problems
+}
+
+// composeMustStop returns skep.StackPlan.ComposeMustStop. It mentions a bridge only where no container shows that
+// Compose has the project.
+func composeMustStop(notes []composeNote) string {
+	var clauses []string
+	for _, n := range notes {
+		o := n.obstacle
+		down := "run 'docker compose -p " + o.project + " down' there before the deploy, without --volumes"
+		runsThere := slices.ContainsFunc(notes, func(other composeNote) bool {
+			return other.obstacle == composeObstacle{project: o.project, node: o.node}
+		})
+		if runsThere {
+			clauses = append(clauses, fmt.Sprintf("Compose still runs the project %s on %s: %s", o.project, o.node, down))
+			continue
+		}
+		var bridges []string
+		for _, other := range notes {
+			if other.obstacle.node == o.node && other.obstacle.bridge != "" {
+				bridges = append(bridges, escape.Argument(other.obstacle.bridge))
+			}
+		}
+		slices.Sort(bridges)
+		clauses = append(clauses, fmt.Sprintf("Compose still has the project %s on %s: %s, or 'docker network rm %s' if Compose has not created that",
+			o.project, o.node, down, strings.Join(slices.Compact(bridges), " ")))
+	}
+	slices.Sort(clauses)
+	return strings.Join(slices.Compact(clauses), "; ")
+}
+
+// dropComposeWarnings removes the warnings of a service that only repeat that Compose has to stop.
+func dropComposeWarnings(c *skep.StackChange, notes []composeNote) {
+	repeats := func(text string) bool {
+		return slices.ContainsFunc(notes, func(n composeNote) bool { return n.service == c.Name && n.text == text })
+	}
+	c.Warnings = slices.DeleteFunc(c.Warnings, repeats)
+	c.Neutral = slices.DeleteFunc(c.Neutral, repeats)
+}
+
+// HasFaults reports whether a plan has a problem that remains once Compose has stopped.
+func HasFaults(p *skep.StackPlan) bool {
+	return slices.ContainsFunc(p.GetProblems(), func(problem *skep.StackProblem) bool { return !problem.UntilComposeStops })
+}
