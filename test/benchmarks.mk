@@ -19,7 +19,7 @@ bench-compare: ## Compare with the latest release, and with Docker 28 or SKEP_EN
 MEASURE = $(call LOCK_AND_MAKE,build); cd test/engines && SKEP_NUMBERS=1 $(PROGRAM_TEST) -v -timeout=30m .
 RESULTS := grep -E 'result:|downtime|MiB/s|peak memory|^ok|FAIL'
 
-.PHONY: bench-engines bench-small bench-docker-api bench-pull bench-tunnel bench-backup bench-move bench-ship bench-deploy bench-restart
+.PHONY: bench-engines bench-small bench-docker-api bench-pull bench-tunnel bench-backup bench-move bench-ship bench-deploy bench-restart bench-from-compose
 bench-engines: ## Joins and container starts, compared with Docker.
 	$(MEASURE) -run=TestNumbers
 bench-small: ## One and three managers with 20 containers, compared with Docker.
@@ -40,3 +40,5 @@ bench-deploy: ## Good and bad deploys as visitors see them, compared with Compos
 	$(MEASURE) -run=TestDeployNumbers | $(RESULTS)
 bench-restart: ## Services with host settings after a restart of Docker, compared with Compose (BENCH_SERVICES=30).
 	$(MEASURE) -run=TestRestartNumbers | $(RESULTS)
+bench-from-compose: ## The downtime of a move from Compose, compared with down and up -d (BENCH_MIB=500, BENCH_ROUNDS=3).
+	$(MEASURE) -run=TestFromComposeNumbers | $(RESULTS)
