@@ -133,7 +133,7 @@ func TestUndoGivesNoAdviceOnAServiceThatItHasRemoved(t *testing.T) {
 			r.expect(t, ExitFailed, "service app_new failed", "| line 32", "has removed the new service app_new")
 			r.lacks(t, "ps --all", "task logs")
 		}
-		s.everyday("status").expect(t, ExitOK, "was rolled back", "in revision 4, service app_new failed")
+		s.everyday("status").expect(t, ExitOK, "was rolled back", "revision 4 failed with the error: service app_new failed")
 		s.write("stack.yml", "services: {web: {image: crash, restart: always}}")
 		r := s.everyday("up")
 		r.expect(t, ExitFailed, "See 'swarmctl service ps --all app_web'")

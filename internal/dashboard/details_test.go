@@ -283,7 +283,8 @@ func TestStackPageShowsVolumesAndHostnames(t *testing.T) {
 		t.Errorf("the page has a volume of another stack:\n%s", page)
 	}
 	f.page("/services/db", "node == host-m1")
-	const text, want = "task agent.m1 on host-m1 needs node.id != m1 or node.id==gone", "task agent.host-m1 on host-m1 needs node != host-m1 or node.id==gone"
+	const text = "task agent.m1 on host-m1 needs node.id != m1 or node.id==gone"
+	const want = "task agent.host-m1 on host-m1 needs node != host-m1 or node.id==gone"
 	if got := withHostnames(f.store.Read(), text); got != want {
 		t.Errorf("got %q", got)
 	}

@@ -107,8 +107,8 @@ func TestClosedPortConcernsOnlyItsStack(t *testing.T) {
 func TestRolledBackDeployHasItsCause(t *testing.T) {
 	t.Parallel()
 	for want, d := range map[string]*skep.StackDeploy{
-		"in revision 1, service web has crashed": {Outcome: skep.StackDeploy_FAILED, Cause: "service web has crashed\nSee its log."},
-		"in revision 1, the deploy timed out after 1m0s waiting for web: 0/1 running": {
+		"revision 1 failed with the error: service web has crashed": {Outcome: skep.StackDeploy_FAILED, Cause: "service web has crashed\nSee its log."},
+		"revision 1 failed with the error: the deploy timed out after 1m0s waiting for web: 0/1 running": {
 			Outcome: skep.StackDeploy_TIMED_OUT, Options: &skep.DeployOptions{Timeout: durationpb.New(time.Minute)},
 			Services: []*skep.DeployedService{{Name: "web", Written: true, Text: "0/1 running"}},
 		},

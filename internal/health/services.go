@@ -119,7 +119,7 @@ func (h *check) checkStacks() (rolledBack []string) {
 			rolledBack = append(rolledBack, name)
 			why := fmt.Sprintf("revision %d failed", undone.Number)
 			if cause := explain.RevisionFailure(h.Snapshot, name, undone); cause != "" {
-				why = fmt.Sprintf("in revision %d, %s", undone.Number, cause)
+				why += " with the error: " + cause
 			}
 			h.report(finding{
 				kind: problem.DeployRolledBack, about: ofStack(name),
