@@ -113,6 +113,22 @@ func TestNewFormatsNeedEveryManager(t *testing.T) {
 	}
 }
 
+func TestUnconfinedPathsNeedEveryManager(t *testing.T) {
+	t.Parallel()
+	gate := NewGate(Table(), swarm{leading: true, members: []Member{{Connected: true, Capabilities: []string{"host-settings"}}}})
+	for _, unconfined := range []bool{false, true} {
+		c, h := &api.ContainerSpec{}, state.HostSettings{Privileged: true, UnconfinedPaths: unconfined}
+		state.SetHostSettings(c, h)
+		spec := &api.ServiceSpec{Task: &api.TaskSpec{Runtime: &api.TaskSpec_Container{Container: c}}}
+		if err := gate.Screen(&api.CreateServiceRequest{Spec: spec}); (err != nil) != unconfined {
+			t.Errorf("%v with a manager of 0.9.0: got %v", h, err)
+		}
+		if needsUpgrade := slices.Contains(h.Needs(), state.NeedUnconfinedPaths); needsUpgrade != unconfined {
+			t.Errorf("%v has the needs %q", h, h.Needs())
+		}
+	}
+}
+
 func TestRowsAreUnambiguous(t *testing.T) {
 	t.Parallel()
 	rules := map[protoreflect.FullName]string{}

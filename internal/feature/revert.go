@@ -213,6 +213,15 @@ func usesLocalNetworks(s *store.Snapshot) bool {
 	return false
 }
 
+func usesUnconfinedPaths(s *store.Snapshot) bool {
+	for service := range s.Services.All() {
+		if state.HostSettingsOf(service.GetSpec().GetTask()).UnconfinedPaths {
+			return true
+		}
+	}
+	return false
+}
+
 func nodesWithoutEngine(s *store.Snapshot) []string {
 	var found []string
 	for n := range s.Nodes.All() {

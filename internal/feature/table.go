@@ -584,6 +584,13 @@ func membership() []Feature {
 		Capability: "local-networks",
 		Trial:      RefusedInTrial, Revert: IgnoredByDocker, Older: NeedsCapability, // the previous row blocks a revert
 	}, {
+		Name:       state.UnconfinedPathsOption,
+		Requested:  func(r proto.Message) bool { return state.HostSettingsOf(serviceSpecOf(r).GetTask()).UnconfinedPaths },
+		InUse:      usesUnconfinedPaths,
+		Because:    "Docker managers cannot start such a service",
+		Capability: "unconfined-paths",
+		Trial:      RefusedInTrial, Revert: IgnoredByDocker, Older: NeedsCapability, // as a host setting, it blocks a revert
+	}, {
 		Name:   "the start of a task with host settings", // these exist only for a service with them
 		Labels: []string{state.HostAppliedLabel, state.NetworkOwnerLabel, state.AttachedForLabel},
 		Trial:  AllowedInTrial, Revert: IgnoredByDocker, Older: SafeWithOlder,

@@ -17,6 +17,9 @@ const NeedSwarmd Need = "an up-to-date swarmd with --engine"
 // NeedLocalNetworks is met by a swarmd that knows local networks. That of release 0.9.0 lacks every need unknown to it.
 const NeedLocalNetworks Need = "an upgrade of swarmd for local networks"
 
+// NeedUnconfinedPaths is met by a swarmd that knows [UnconfinedPathsOption].
+const NeedUnconfinedPaths Need = "an upgrade of swarmd for " + UnconfinedPathsOption
+
 // The other needs consist of one of these and a name.
 const (
 	NeedDevice  = "device "
@@ -57,6 +60,9 @@ func (h HostSettings) Needs() []Need {
 	}
 	if h.Runtime != "" {
 		add(NeedRuntime, h.Runtime)
+	}
+	if h.UnconfinedPaths {
+		needs = append(needs, NeedUnconfinedPaths)
 	}
 	for _, p := range h.Ports {
 		add(NeedAddress, p.Address)

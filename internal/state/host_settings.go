@@ -31,6 +31,8 @@ type HostSettings struct {
 	UTS               string          `json:"uts,omitempty"`
 	UsernsMode        string          `json:"userns_mode,omitempty"`
 	Cgroup            string          `json:"cgroup,omitempty"`
+	// UnconfinedPaths stands for [UnconfinedPathsOption].
+	UnconfinedPaths bool `json:"unconfined_paths,omitempty"`
 	// Ports holds those on one address of the host. The others are in the endpoint of the service.
 	Ports []HostPort `json:"ports,omitempty"`
 	// Networks holds the local networks. The swarm's networks are in the task spec.
@@ -45,6 +47,9 @@ type HostSettings struct {
 	// SharesNetwork is set on an owner.
 	SharesNetwork bool `json:"shares_network,omitempty"`
 }
+
+// UnconfinedPathsOption is the entry of security_opt with which no path in /proc and /sys is masked or made read-only.
+const UnconfinedPathsOption = "systempaths=unconfined"
 
 // Device is a device of the host, or the name of a CDI device.
 type Device struct {
@@ -220,6 +225,9 @@ func (h HostSettings) ByComposeKey() map[string]string {
 	}
 	if h.Privileged {
 		fields["privileged"] = "true"
+	}
+	if h.UnconfinedPaths {
+		fields["security_opt.systempaths"] = "unconfined"
 	}
 	if h.NetworkOf != "" {
 		fields["network_mode"] = "service:" + h.NetworkOf

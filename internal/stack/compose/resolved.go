@@ -174,6 +174,8 @@ func (b *builder) showHostSettings(service mapping, h state.HostSettings) error 
 		switch key {
 		case "ports":
 			service[key] = slices.Concat(list(service[key]), list(value))
+		case "unconfined_paths":
+			service["security_opt"] = append(list(service["security_opt"]), state.UnconfinedPathsOption)
 		case "reserved_devices":
 			section := service
 			for _, name := range []string{"deploy", "resources", "reservations"} {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"path"
 	"slices"
 	"strconv"
 	"strings"
@@ -37,8 +38,10 @@ func (x containerExtras) apply(c *swarm.ContainerSpec) {
 func (s serviceTranslator) takeContainerExtras() {
 	x := &s.extras.container
 	x.groups, x.dnsOptions, x.oomScore, x.tmpfs = s.GroupAdd, s.DNSOpts, s.OomScoreAdj, s.Tmpfs
-	if s.ShmSize > 0 {
-		x.tmpfs = append(x.tmpfs, fmt.Sprintf("/dev/shm:size=%d", s.ShmSize))
+	if s.ShmSize > 0 && s.mountsAt(sharedMemory) {
+		s.informf(s.key+".shm_size", "has no effect, as in Compose, because the service has a mount at %s", sharedMemory)
+	} else if s.ShmSize > 0 {
+		x.tmpfs = append(x.tmpfs, fmt.Sprintf("%s:size=%d", sharedMemory, s.ShmSize))
 	}
 	for _, entry := range x.tmpfs {
 		x.mounts = append(x.mounts, s.tmpfsMount(entry))
@@ -54,6 +57,21 @@ func (s serviceTranslator) takeContainerExtras() {
 		}
 	}
 	s.GroupAdd, s.DNSOpts, s.OomScoreAdj, s.Tmpfs, s.ShmSize, s.SecurityOpt = nil, nil, 0, nil, 0, nil
+}
+
+const sharedMemory = "/dev/shm"
+
+// mountsAt reports whether an entry of volumes or tmpfs has a target.
+func (s serviceTranslator) mountsAt(target string) bool {
+	var targets []string
+	for _, v := range s.Volumes {
+		targets = append(targets, path.Clean(v.Target))
+	}
+	for _, entry := range s.Tmpfs {
+		written, _, _ := strings.Cut(entry, ":")
+		targets = append(targets, path.Clean(written))
+	}
+	return slices.Contains(targets, target)
 }
 
 // tmpfsMount parses TARGET[:OPTION,…].

@@ -55,6 +55,8 @@ func (s serviceTranslator) takeHostSettings() {
 	}
 	h.Privileged = s.takeHostSetting("privileged", s.Privileged)
 	s.Devices, s.DeviceCgroupRules, s.Gpus, s.Privileged = nil, nil, nil, false
+	h.UnconfinedPaths = s.takeHostSetting("security_opt", slices.ContainsFunc(s.SecurityOpt, unconfinesPaths))
+	s.SecurityOpt = slices.DeleteFunc(s.SecurityOpt, unconfinesPaths)
 
 	take := func(setting string, used bool, from *string) (value string) {
 		if s.takeHostSetting(setting, used) {
@@ -78,6 +80,11 @@ func (s serviceTranslator) takeHostSettings() {
 	if h.IPC != "" {
 		s.ShmSize = 0 // the container has the host's /dev/shm
 	}
+}
+
+// unconfinesPaths accepts a colon for the equals sign, like the other security options.
+func unconfinesPaths(option string) bool {
+	return strings.Replace(option, ":", "=", 1) == state.UnconfinedPathsOption
 }
 
 func deviceRequests(written []spec.DeviceRequest) (requests []state.DeviceRequest) {

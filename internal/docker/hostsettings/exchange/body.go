@@ -117,6 +117,10 @@ func setHostSettings(host object, h state.HostSettings) {
 		"Runtime": h.Runtime, "Privileged": h.Privileged,
 		"PidMode": h.PID, "IpcMode": h.IPC, "UTSMode": h.UTS, "UsernsMode": h.UsernsMode, "CgroupnsMode": h.Cgroup,
 	})
+	if h.UnconfinedPaths { // here, only an absent list gets the default
+		host["MaskedPaths"] = []string{}
+		host["ReadonlyPaths"] = []string{}
+	}
 }
 
 func deviceRequest(r state.DeviceRequest) container.DeviceRequest {

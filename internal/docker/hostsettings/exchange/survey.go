@@ -75,7 +75,7 @@ func meets(need state.Need, engine func() system.Info, networks func() []network
 		_, err := net.InterfaceByName(name)
 		return err == nil
 	}
-	return need == state.NeedSwarmd || need == state.NeedLocalNetworks
+	return slices.Contains([]state.Need{state.NeedSwarmd, state.NeedLocalNetworks, state.NeedUnconfinedPaths}, need)
 }
 
 // hasCDIDevice looks for the kind of a device in the CDI specs if the engine lists no devices, as before Docker 28.2.
