@@ -160,6 +160,7 @@ func (a *app) runBackup(ctx context.Context, client skep.DataBackupsClient, requ
 	for _, p := range coverage.LongPauses(results) {
 		a.warn(p.String() + ": " + problem.PauseLong.Remedy(""))
 	}
+	a.adviseOnFolders(ctx, results)
 	switch {
 	case run.Result == skep.JobRun_SUCCEEDED:
 		return nil

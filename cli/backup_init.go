@@ -100,6 +100,8 @@ func (a *app) initBackups(ctx context.Context, client skep.DataBackupsClient, lo
 	if changed && existed {
 		a.warn(f.keyOut + " has changed, so the copy that you have stored is stale and may no longer open the backups: replace it")
 	}
+	list, _ := client.ListBackups(ctx, &skep.ListBackupsRequest{}) // the warnings have named the command that repeats this
+	a.adviseOnFolders(ctx, list.GetBackups())
 	fmt.Fprintf(a.Out, "Keep %s safe, and not on the swarm's machines: no backup can be read without it.\n", escape.Line(f.keyOut))
 	fmt.Fprintln(a.Out, "To back up now, run 'swarmctl backup run'.")
 	return nil

@@ -59,6 +59,7 @@ func (a *app) listBackups(ctx context.Context, client skep.DataBackupsClient) er
 	case a.format == "json":
 		return writeJSONArray(a.Out, r.Backups)
 	}
+	defer a.adviseOnFolders(ctx, r.Backups)
 	return rows(a.console, r.Backups, []column[*skep.DataBackup]{
 		{"NAME", (*skep.DataBackup).GetName},
 		{"NODE", (*skep.DataBackup).GetHostname},

@@ -1078,6 +1078,8 @@ type DataBackup struct {
 	CoveredBy string `protobuf:"bytes,30,opt,name=covered_by,json=coveredBy,proto3" json:"covered_by,omitempty"`
 	// Why it cannot be saved, and what to do.
 	Obstacle string `protobuf:"bytes,13,opt,name=obstacle,proto3" json:"obstacle,omitempty"`
+	// With obstacle: the service of a stack whose labels must say whether to save this folder.
+	UndecidedBy string `protobuf:"bytes,60,opt,name=undecided_by,json=undecidedBy,proto3" json:"undecided_by,omitempty"`
 	// It has had no good backup for two periods.
 	Overdue bool `protobuf:"varint,14,opt,name=overdue,proto3" json:"overdue,omitempty"`
 	// Says that the data has shrunk lately.
@@ -1263,6 +1265,13 @@ func (x *DataBackup) GetCoveredBy() string {
 func (x *DataBackup) GetObstacle() string {
 	if x != nil {
 		return x.Obstacle
+	}
+	return ""
+}
+
+func (x *DataBackup) GetUndecidedBy() string {
+	if x != nil {
+		return x.UndecidedBy
 	}
 	return ""
 }
@@ -2335,7 +2344,7 @@ const file_api_skep_data_backup_proto_rawDesc = "" +
 	"\x0fForgottenPeriod\x12.\n" +
 	"\x04from\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x04from\x12*\n" +
 	"\x02to\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x02to\x12%\n" +
-	"\x03run\x18\x03 \x01(\v2\x13.skep.v1.BackupMarkR\x03run\"\xf6\x06\n" +
+	"\x03run\x18\x03 \x01(\v2\x13.skep.v1.BackupMarkR\x03run\"\x99\a\n" +
 	"\n" +
 	"DataBackup\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x10\n" +
@@ -2362,7 +2371,8 @@ const file_api_skep_data_backup_proto_rawDesc = "" +
 	"\x06exempt\x18\f \x01(\tR\x06exempt\x12\x1d\n" +
 	"\n" +
 	"covered_by\x18\x1e \x01(\tR\tcoveredBy\x12\x1a\n" +
-	"\bobstacle\x18\r \x01(\tR\bobstacle\x12\x18\n" +
+	"\bobstacle\x18\r \x01(\tR\bobstacle\x12!\n" +
+	"\fundecided_by\x18< \x01(\tR\vundecidedBy\x12\x18\n" +
 	"\aoverdue\x18\x0e \x01(\bR\aoverdue\x12\x18\n" +
 	"\awarning\x18\x16 \x01(\tR\awarning\x12\x18\n" +
 	"\asuspect\x18* \x01(\bR\asuspect\x12\x1f\n" +

@@ -37,6 +37,8 @@ type Item struct {
 	Ambiguous bool
 	// Obstacle says why the data cannot be saved, and what to do.
 	Obstacle string
+	// undecidedBy is set with the obstacle of a folder. See [Item.UndecidedBy].
+	undecidedBy string
 	// leftOut says why an output, or one of the [Unsaved] mounts, needs no backup.
 	leftOut string
 	Policy
@@ -211,7 +213,7 @@ func (c *collector) addFolder(id string, svc *api.Service, claim *skep.VolumeCla
 	case listed:
 		i.Obstacle = ""
 	case len(i.keptBy) == 1:
-		i.Obstacle = undecidedFolder(svc, mount)
+		i.setUndecided(svc, mount)
 	}
 	return i
 }

@@ -74,7 +74,7 @@ func Status(s *store.Snapshot, now time.Time) []*skep.DataBackup {
 			b.CoveredBy = i.CoveredBy.Name
 		}
 		if b.Exempt = i.Exempt(); b.Exempt == "" {
-			b.Obstacle = i.Obstacle
+			b.Obstacle, b.UndecidedBy = i.Obstacle, i.UndecidedBy()
 		}
 		if b.Exempt != "" || b.Obstacle != "" {
 			b.Error = ""
@@ -101,6 +101,7 @@ func Status(s *store.Snapshot, now time.Time) []*skep.DataBackup {
 func unsavedStatus(plan *skep.BackupPlan, i *Item) *skep.DataBackup {
 	b := &skep.DataBackup{
 		Id: i.Id, Name: i.Name, NodeId: i.NodeID, Hostname: i.Hostname, Services: i.Services, Exempt: i.Exempt(), Obstacle: i.Obstacle,
+		UndecidedBy: i.UndecidedBy(),
 	}
 	if i.CoveredBy != nil {
 		b.CoveredBy = i.CoveredBy.Name

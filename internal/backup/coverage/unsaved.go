@@ -191,7 +191,7 @@ func (t taskMounts) judgeFolder(i *Item, m *api.Mount) {
 	case state.BackupPathsChosen(labelsOf(t.svc)):
 		i.leftOut = state.BackupPathsLabel + " does not list it"
 	default:
-		i.Obstacle = undecidedFolder(t.svc, m)
+		i.setUndecided(t.svc, m)
 	}
 }
 
@@ -207,9 +207,25 @@ func (t taskMounts) judgeRemote(i *Item, m *api.Mount) {
 	}
 }
 
-func undecidedFolder(svc *api.Service, m *api.Mount) string {
-	return fmt.Sprintf("service %s does not say whether to save it: to save it, set the service label %s; to leave it out, %s",
-		store.NameOf(svc), suggestedList(svc, m), howToExclude(svc, m))
+// setUndecided gives i the obstacle that svc neither lists nor excludes its mount m.
+func (i *Item) setUndecided(svc *api.Service, m *api.Mount) {
+	i.Obstacle = fmt.Sprintf("service %s does not say whether to save it: ", store.NameOf(svc))
+	if claims.StackOf(svc) == "" {
+		i.Obstacle += fmt.Sprintf("to save it, set the service label %s; to leave it out, %s",
+			escape.Argument(state.BackupPathsLabel+"="+SuggestedPaths(svc)), howToExclude(svc, m))
+		return
+	}
+	i.undecidedBy = store.NameOf(svc)
+	i.Obstacle += fmt.Sprintf("list it in %s or %s under deploy.labels; 'swarmctl backup ls' prints the YAML",
+		state.BackupPathsLabel, state.BackupExcludeLabel)
+}
+
+// UndecidedBy returns the service of a stack whose labels must say whether to save i, or "".
+func (i *Item) UndecidedBy() string {
+	if i.Obstacle == "" { // another service or a label has decided after all
+		return ""
+	}
+	return i.undecidedBy
 }
 
 // howToExclude returns the advice that leaves out one more mount of svc, which may be nil.
@@ -222,18 +238,17 @@ func howToExclude(svc *api.Service, m *api.Mount) string {
 	return "set the service label " + escape.Argument(state.BackupExcludeLabel+"="+state.FormatBackupPaths(names))
 }
 
-// suggestedList returns the label that saves all folders of a service, including those that are saved already.
-// It leaves out no mount, not even one that is added later.
-func suggestedList(svc *api.Service, undecided *api.Mount) string {
+// SuggestedPaths returns the value of skep.backup.paths that saves all folders of a service, including those that
+// are saved already.
+func SuggestedPaths(svc *api.Service) string {
 	paths, _ := state.BackupPaths(labelsOf(svc))
-	paths = append(paths, listedFor(undecided.GetSource()))
 	for _, m := range mountsOf(svc) {
 		if !m.GetReadonly() && claims.KindOf(svc, m) == claims.Folder && !claims.Excluded(svc, m) {
 			paths = append(paths, listedFor(m.GetSource()))
 		}
 	}
 	slices.Sort(paths)
-	return escape.Argument(state.BackupPathsLabel + "=" + state.FormatSomeBackupPaths(slices.Compact(paths)))
+	return state.FormatBackupPaths(slices.Compact(paths))
 }
 
 // listedFor returns the path that covers the source of a bind mount, whatever its templates expand to.

@@ -49,7 +49,7 @@ func TestEveryWritableMountIsSavedOrNamed(t *testing.T) {
 		"left out by another":       {services: "db a /m skep.backup.paths=; web a /m skep.local-data=", want: "/m! service web does not say"},
 		"saved by another":          {services: "db a /m/x skep.local-data=; web a /m skep.backup.paths=/m", want: "/m saved"},
 		"beside a project's folder": {services: "db a /p /srv skep.backup.paths=/p/.",
-			want: `/p saved; /srv! service db does not say whether to save it: to save it, set the service label "skep.backup.paths=/p,/srv/."`},
+			want: `/p saved; /srv! service db does not say whether to save it: to save it, set the service label "skep.backup.paths=/p,/srv"`},
 		"excluded": {services: "db a /p /m data tmp skep.backup.paths=/p,/m skep.backup.exclude=/m/,tmp",
 			want: "/p saved; data saved; tmp skep.backup.exclude lists it; /m skep.backup.exclude lists it"},
 		"excluded by its key": {services: "db a shop_tmp com.docker.stack.namespace=shop skep.backup.exclude=tmp", want: "shop_tmp skep.backup.exclude"},
