@@ -102,11 +102,7 @@ func (a *app) moveData(ctx context.Context, flags *dataMoveFlags) (moved bool, _
 			return err
 		}
 		if len(plan.Obstacles) > 0 {
-			text := "nothing was moved:"
-			for _, obstacle := range plan.Obstacles {
-				text += "\n  " + escape.Line(obstacle)
-			}
-			return errors.New(text)
+			return a.refusedMove(plan)
 		}
 		a.printMovePlan(plan)
 		if moved = len(plan.Moves) > 0; !moved {
@@ -133,6 +129,24 @@ func (a *app) moveData(ctx context.Context, flags *dataMoveFlags) (moved bool, _
 		return a.printMoved(started)
 	})
 	return moved, err
+}
+
+// refusedMove returns the error for a plan with obstacles. Its steps can be pasted at once, and end at the first failure.
+func (a *app) refusedMove(plan *skep.PlanVolumeMovesResponse) error {
+	text := "nothing was moved:"
+	for _, obstacle := range plan.Obstacles {
+		text += "\n  " + escape.Line(obstacle)
+	}
+	if len(plan.Steps) == 0 {
+		return errors.New(text)
+	}
+	a.warn(plan.Warnings...)
+	steps := make([]string, len(plan.Steps))
+	for i, command := range plan.Steps {
+		steps[i] = "  " + escape.Line(command)
+	}
+	return errors.New(text + "\nThese steps copy the data and drain the node. The services are down until the last one. " +
+		"You need SSH access to both nodes as root.\n\n" + strings.Join(steps, " &&\n"))
 }
 
 func (a *app) printMovePlan(plan *skep.PlanVolumeMovesResponse) {

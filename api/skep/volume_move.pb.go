@@ -575,8 +575,11 @@ type PlanVolumeMovesResponse struct {
 	// They have no ID yet.
 	Moves []*VolumeMove `protobuf:"bytes,1,rep,name=moves,proto3" json:"moves,omitempty"`
 	// Each says what cannot move and what to do instead. With any of them, nothing starts.
-	Obstacles     []string `protobuf:"bytes,2,rep,name=obstacles,proto3" json:"obstacles,omitempty"`
-	Warnings      []string `protobuf:"bytes,3,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	Obstacles []string `protobuf:"bytes,2,rep,name=obstacles,proto3" json:"obstacles,omitempty"`
+	Warnings  []string `protobuf:"bytes,3,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	// For a drain whose only obstacles are bind mounts: the shell commands that copy those and complete the drain.
+	// The warnings then apply to these commands.
+	Steps         []string `protobuf:"bytes,4,rep,name=steps,proto3" json:"steps,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -628,6 +631,13 @@ func (x *PlanVolumeMovesResponse) GetObstacles() []string {
 func (x *PlanVolumeMovesResponse) GetWarnings() []string {
 	if x != nil {
 		return x.Warnings
+	}
+	return nil
+}
+
+func (x *PlanVolumeMovesResponse) GetSteps() []string {
+	if x != nil {
+		return x.Steps
 	}
 	return nil
 }
@@ -1356,11 +1366,12 @@ const file_api_skep_volume_move_proto_rawDesc = "" +
 	"\x16PlanVolumeMovesRequest\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x12\n" +
 	"\x04from\x18\x02 \x01(\tR\x04from\x12\x0e\n" +
-	"\x02to\x18\x03 \x01(\tR\x02to\"~\n" +
+	"\x02to\x18\x03 \x01(\tR\x02to\"\x94\x01\n" +
 	"\x17PlanVolumeMovesResponse\x12)\n" +
 	"\x05moves\x18\x01 \x03(\v2\x13.skep.v1.VolumeMoveR\x05moves\x12\x1c\n" +
 	"\tobstacles\x18\x02 \x03(\tR\tobstacles\x12\x1a\n" +
-	"\bwarnings\x18\x03 \x03(\tR\bwarnings\"\x81\x01\n" +
+	"\bwarnings\x18\x03 \x03(\tR\bwarnings\x12\x14\n" +
+	"\x05steps\x18\x04 \x03(\tR\x05steps\"\x81\x01\n" +
 	"\x17StartVolumeMovesRequest\x123\n" +
 	"\x04plan\x18\x01 \x01(\v2\x1f.skep.v1.PlanVolumeMovesRequestR\x04plan\x121\n" +
 	"\tconfirmed\x18\x02 \x03(\v2\x13.skep.v1.VolumeMoveR\tconfirmed\"E\n" +

@@ -163,7 +163,8 @@ func (p *planner) takePinnedAlong(ctx context.Context, from *skep.MoveEndpoint, 
 			continue
 		}
 		obstacles := p.placePinned(ctx, g, from, destinations)
-		if len(g.localNetworks(p.s)) > 0 {
+		awaitsItsFolders := isStopped(svc) && slices.ContainsFunc(foldersOf(svc), func(b *api.Mount) bool { return p.willBeCopied(b.Source) })
+		if len(g.localNetworks(p.s)) > 0 || awaitsItsFolders {
 			p.addObstacles(obstacles)
 		} else if len(obstacles) > 0 {
 			p.warn("service %s stays pinned to node %s, and does not run while that is drained: %s", store.NameOf(svc), from.Hostname, obstacles[0])
@@ -173,12 +174,15 @@ func (p *planner) takePinnedAlong(ctx context.Context, from *skep.MoveEndpoint, 
 
 // placePinned is [planner.place] for a group without claims. It joins a planned move, or else gets one without volumes.
 func (p *planner) placePinned(ctx context.Context, g group, from *skep.MoveEndpoint, destinations []*skep.MoveEndpoint) []string {
-	binds := p.bindMounts(g)
-	for _, b := range binds {
-		if claims.WritesData(nil, b) {
-			return []string{fmt.Sprintf("it writes to bind mount %s, which cannot be moved", b.Source)}
+	for _, svc := range g.existing(p.s) {
+		for _, b := range foldersOf(svc) {
+			if !b.Readonly && !isStopped(svc) {
+				return []string{fmt.Sprintf("service %s writes to bind mount %s: to take it along, first stop it and copy or mount that path "+
+					"on the other node", store.NameOf(svc), b.Source)}
+			}
 		}
 	}
+	binds := p.bindMounts(g)
 	fits := func(m *skep.VolumeMove) bool { return len(p.atDestination(p.leaving(m, g.services...), m)) == 0 }
 	if i := slices.IndexFunc(p.plan.Moves, fits); i >= 0 && len(binds) == 0 {
 		p.plan.Moves[i].Services = p.leaving(p.plan.Moves[i], g.services...).services

@@ -31,6 +31,8 @@ type planner struct {
 	*survey
 	nodes Nodes
 	plan  *skep.PlanVolumeMovesResponse
+	// copied holds the bind mounts that the user will have copied before the planned moves begin.
+	copied []string
 }
 
 // makePlan asks the nodes about a request, given a snapshot with their current reports.
@@ -46,6 +48,15 @@ func makePlan(
 	if err != nil {
 		return nil, err
 	}
+	if isDrain := r.GetVolume() == ""; isDrain && len(destinations) > 0 && len(p.folderClaims(from.NodeId)) > 0 {
+		return p.plan, cmp.Or(p.planSteps(ctx, from, destinations), ctx.Err())
+	}
+	p.planMoves(ctx, r, from, destinations)
+	return p.plan, ctx.Err()
+}
+
+func (p *planner) planMoves(ctx context.Context, r *skep.PlanVolumeMovesRequest, from *skep.MoveEndpoint, destinations []*skep.MoveEndpoint) {
+	s := p.s
 	for _, g := range p.groups(r, from) {
 		if r.GetVolume() != "" {
 			if split := p.splitNetworks(ctx, g, r.Volume, from); len(split) > 0 {
@@ -71,7 +82,10 @@ func makePlan(
 			p.warn("%s", warning)
 		}
 	}
-	return p.plan, ctx.Err()
+}
+
+func (p *planner) willBeCopied(source string) bool {
+	return slices.Contains(p.copied, path.Clean(source))
 }
 
 func (p *planner) addObstacles(obstacles []string) {
@@ -187,7 +201,7 @@ func (p *planner) place(ctx context.Context, g group, from *skep.MoveEndpoint, d
 		if len(against) == 0 {
 			p.plan.Moves, p.moves = append(p.plan.Moves, m), append(p.moves, m)
 			for _, b := range p.bindMounts(g) {
-				if claims.KindOf(nil, b).IsData() {
+				if claims.KindOf(nil, b).IsData() && !p.willBeCopied(b.Source) {
 					p.warn("bind mount %s is not copied: the tasks will use what node %s has there", b.Source, to.Hostname)
 				}
 			}
@@ -290,11 +304,17 @@ func (p *planner) bindMounts(g group) []*api.Mount {
 	return binds
 }
 
-// folderContents returns the project folders of g with a final slash, for which a node reports an empty one as missing.
+// folderContents returns the project folders of g, and the folders to which its stopped services write, which the user
+// must have copied. They have a final slash, for which a node reports an empty one as missing.
 func (p *planner) folderContents(g group) (paths []string) {
 	for _, svc := range g.existing(p.s) {
 		for _, folder := range mounts.ProjectFolders(p.s, svc) {
 			paths = append(paths, path.Clean(folder)+"/")
+		}
+		for _, folder := range foldersOf(svc) {
+			if isStopped(svc) && !folder.Readonly {
+				paths = append(paths, path.Clean(folder.Source)+"/")
+			}
 		}
 	}
 	return paths
@@ -309,6 +329,7 @@ func (p *planner) inspectDestination(ctx context.Context, g group, m *skep.Volum
 			request.Paths = append(request.Paths, path.Clean(b.Source))
 		}
 	}
+	request.Paths = slices.DeleteFunc(request.Paths, p.willBeCopied)
 	reply, err := ask(ctx, p.s, p.nodes, m.To, request)
 	if err != nil {
 		return []string{err.Error()}
@@ -386,7 +407,7 @@ func (p *planner) warnOfUnclaimed(from *skep.MoveEndpoint) {
 	}
 	slices.Sort(running.services)
 	for _, b := range p.bindMounts(running) {
-		if claims.WritesData(nil, b) {
+		if claims.WritesData(nil, b) && !p.willBeCopied(b.Source) {
 			p.warn("bind mount %s stays on node %s: copy it by hand if its service needs it", b.Source, from.Hostname)
 		}
 	}
