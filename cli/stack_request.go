@@ -185,6 +185,7 @@ func (r *stackRequest) parts() []sourcedPart {
 		service := &skep.StackService{Spec: s.Spec, Stage: stages[name], AwaitedToComplete: awaited[name]}
 		service.EmptyFolders, service.FolderLayouts = s.EmptyFolders, s.FolderLayouts
 		service.Mounts = s.Mounts
+		service.CreatablePaths = s.CreatablePaths
 		service.HostSettingsComplete = s.HostSettingsComplete
 		service.UpdateOrderUnset = s.UpdateOrderUnset
 		service.LoopbackPorts = state.FormatLoopbackPorts(s.Loopback)

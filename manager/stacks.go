@@ -26,7 +26,7 @@ import (
 // newStacks returns the Stacks service, with the leader component that runs its deploys.
 func (m *Manager) newStacks(reports *inventory.Server, registries *logins.Server, images *imageserver.Server, sites leader.Sites) *stack.Server {
 	planner := &plan.Planner{
-		Store: m.store, Now: m.cfg.Now, Screen: m.Screen, WithReports: reports.Current, AskNode: reports.AskNode,
+		Store: m.store, Now: m.cfg.Now, Screen: m.Screen, WithReports: reports.Current, AskNode: reports.AskNode, Ask: reports.Ask,
 		Control: func(over *store.Store) api.ControlServer { return m.services.control.WithStore(over) },
 	}
 	deploys := leader.New(planner, leader.Config{

@@ -132,7 +132,7 @@ func (x NodePin_Reason) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use NodePin_Reason.Descriptor instead.
 func (NodePin_Reason) EnumDescriptor() ([]byte, []int) {
-	return file_api_skep_mounts_proto_rawDescGZIP(), []int{9, 0}
+	return file_api_skep_mounts_proto_rawDescGZIP(), []int{11, 0}
 }
 
 // MountFacts is what the leader has found out about the data of a service that its spec does not describe.
@@ -283,10 +283,12 @@ func (x *ImageVolumes) GetLacksStartInterval() bool {
 
 // NodePath is a path of one node.
 type NodePath struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	NodeId        string                 `protobuf:"bytes,1,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
-	Path          string                 `protobuf:"bytes,2,opt,name=path,proto3" json:"path,omitempty"`
-	Kind          NodePath_Kind          `protobuf:"varint,3,opt,name=kind,proto3,enum=skep.v1.NodePath_Kind" json:"kind,omitempty"`
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	NodeId string                 `protobuf:"bytes,1,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
+	Path   string                 `protobuf:"bytes,2,opt,name=path,proto3" json:"path,omitempty"`
+	Kind   NodePath_Kind          `protobuf:"varint,3,opt,name=kind,proto3,enum=skep.v1.NodePath_Kind" json:"kind,omitempty"`
+	// For a missing path. Absent up to release 0.9.0, whose swarmd creates no folders.
+	Prospect      *FolderProspect `protobuf:"bytes,4,opt,name=prospect,proto3" json:"prospect,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -342,6 +344,113 @@ func (x *NodePath) GetKind() NodePath_Kind {
 	return NodePath_UNKNOWN
 }
 
+func (x *NodePath) GetProspect() *FolderProspect {
+	if x != nil {
+		return x.Prospect
+	}
+	return nil
+}
+
+// FolderProspect says whether a node would create a missing path as a folder.
+type FolderProspect struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Why it would not, such as "/srv/shop is empty". If there is none, kind is that of the new folder.
+	Obstacle      string        `protobuf:"bytes,1,opt,name=obstacle,proto3" json:"obstacle,omitempty"`
+	Kind          NodePath_Kind `protobuf:"varint,2,opt,name=kind,proto3,enum=skep.v1.NodePath_Kind" json:"kind,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FolderProspect) Reset() {
+	*x = FolderProspect{}
+	mi := &file_api_skep_mounts_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FolderProspect) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FolderProspect) ProtoMessage() {}
+
+func (x *FolderProspect) ProtoReflect() protoreflect.Message {
+	mi := &file_api_skep_mounts_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FolderProspect.ProtoReflect.Descriptor instead.
+func (*FolderProspect) Descriptor() ([]byte, []int) {
+	return file_api_skep_mounts_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *FolderProspect) GetObstacle() string {
+	if x != nil {
+		return x.Obstacle
+	}
+	return ""
+}
+
+func (x *FolderProspect) GetKind() NodePath_Kind {
+	if x != nil {
+		return x.Kind
+	}
+	return NodePath_UNKNOWN
+}
+
+// NodeCreateFolders asks a paired swarmd to create the missing ones of some folders, or none if any has an obstacle.
+// The reply is an empty NodeMounts.
+type NodeCreateFolders struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Paths         []string               `protobuf:"bytes,1,rep,name=paths,proto3" json:"paths,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *NodeCreateFolders) Reset() {
+	*x = NodeCreateFolders{}
+	mi := &file_api_skep_mounts_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *NodeCreateFolders) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*NodeCreateFolders) ProtoMessage() {}
+
+func (x *NodeCreateFolders) ProtoReflect() protoreflect.Message {
+	mi := &file_api_skep_mounts_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use NodeCreateFolders.ProtoReflect.Descriptor instead.
+func (*NodeCreateFolders) Descriptor() ([]byte, []int) {
+	return file_api_skep_mounts_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *NodeCreateFolders) GetPaths() []string {
+	if x != nil {
+		return x.Paths
+	}
+	return nil
+}
+
 // NodeInspectMounts asks a paired swarmd about images of its engine and about paths. It pulls nothing.
 type NodeInspectMounts struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -353,7 +462,7 @@ type NodeInspectMounts struct {
 
 func (x *NodeInspectMounts) Reset() {
 	*x = NodeInspectMounts{}
-	mi := &file_api_skep_mounts_proto_msgTypes[3]
+	mi := &file_api_skep_mounts_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -365,7 +474,7 @@ func (x *NodeInspectMounts) String() string {
 func (*NodeInspectMounts) ProtoMessage() {}
 
 func (x *NodeInspectMounts) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_mounts_proto_msgTypes[3]
+	mi := &file_api_skep_mounts_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -378,7 +487,7 @@ func (x *NodeInspectMounts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeInspectMounts.ProtoReflect.Descriptor instead.
 func (*NodeInspectMounts) Descriptor() ([]byte, []int) {
-	return file_api_skep_mounts_proto_rawDescGZIP(), []int{3}
+	return file_api_skep_mounts_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *NodeInspectMounts) GetImages() []*ImageQuery {
@@ -409,7 +518,7 @@ type ImageQuery struct {
 
 func (x *ImageQuery) Reset() {
 	*x = ImageQuery{}
-	mi := &file_api_skep_mounts_proto_msgTypes[4]
+	mi := &file_api_skep_mounts_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -421,7 +530,7 @@ func (x *ImageQuery) String() string {
 func (*ImageQuery) ProtoMessage() {}
 
 func (x *ImageQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_mounts_proto_msgTypes[4]
+	mi := &file_api_skep_mounts_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -434,7 +543,7 @@ func (x *ImageQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImageQuery.ProtoReflect.Descriptor instead.
 func (*ImageQuery) Descriptor() ([]byte, []int) {
-	return file_api_skep_mounts_proto_rawDescGZIP(), []int{4}
+	return file_api_skep_mounts_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *ImageQuery) GetService() string {
@@ -471,6 +580,8 @@ type NodeMounts struct {
 	// By service.
 	Images map[string]*ImageVolumes `protobuf:"bytes,1,rep,name=images,proto3" json:"images,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	Paths  map[string]NodePath_Kind `protobuf:"bytes,2,rep,name=paths,proto3" json:"paths,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value,enum=skep.v1.NodePath_Kind"`
+	// For the missing paths.
+	Prospects map[string]*FolderProspect `protobuf:"bytes,3,rep,name=prospects,proto3" json:"prospects,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// Only for the requested paths.
 	Edited        []*EditedMount `protobuf:"bytes,40,rep,name=edited,proto3" json:"edited,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -479,7 +590,7 @@ type NodeMounts struct {
 
 func (x *NodeMounts) Reset() {
 	*x = NodeMounts{}
-	mi := &file_api_skep_mounts_proto_msgTypes[5]
+	mi := &file_api_skep_mounts_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -491,7 +602,7 @@ func (x *NodeMounts) String() string {
 func (*NodeMounts) ProtoMessage() {}
 
 func (x *NodeMounts) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_mounts_proto_msgTypes[5]
+	mi := &file_api_skep_mounts_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -504,7 +615,7 @@ func (x *NodeMounts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeMounts.ProtoReflect.Descriptor instead.
 func (*NodeMounts) Descriptor() ([]byte, []int) {
-	return file_api_skep_mounts_proto_rawDescGZIP(), []int{5}
+	return file_api_skep_mounts_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *NodeMounts) GetImages() map[string]*ImageVolumes {
@@ -517,6 +628,13 @@ func (x *NodeMounts) GetImages() map[string]*ImageVolumes {
 func (x *NodeMounts) GetPaths() map[string]NodePath_Kind {
 	if x != nil {
 		return x.Paths
+	}
+	return nil
+}
+
+func (x *NodeMounts) GetProspects() map[string]*FolderProspect {
+	if x != nil {
+		return x.Prospects
 	}
 	return nil
 }
@@ -539,7 +657,7 @@ type EditedMount struct {
 
 func (x *EditedMount) Reset() {
 	*x = EditedMount{}
-	mi := &file_api_skep_mounts_proto_msgTypes[6]
+	mi := &file_api_skep_mounts_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -551,7 +669,7 @@ func (x *EditedMount) String() string {
 func (*EditedMount) ProtoMessage() {}
 
 func (x *EditedMount) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_mounts_proto_msgTypes[6]
+	mi := &file_api_skep_mounts_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -564,7 +682,7 @@ func (x *EditedMount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EditedMount.ProtoReflect.Descriptor instead.
 func (*EditedMount) Descriptor() ([]byte, []int) {
-	return file_api_skep_mounts_proto_rawDescGZIP(), []int{6}
+	return file_api_skep_mounts_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *EditedMount) GetTaskId() string {
@@ -600,7 +718,7 @@ type ServiceMounts struct {
 
 func (x *ServiceMounts) Reset() {
 	*x = ServiceMounts{}
-	mi := &file_api_skep_mounts_proto_msgTypes[7]
+	mi := &file_api_skep_mounts_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -612,7 +730,7 @@ func (x *ServiceMounts) String() string {
 func (*ServiceMounts) ProtoMessage() {}
 
 func (x *ServiceMounts) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_mounts_proto_msgTypes[7]
+	mi := &file_api_skep_mounts_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -625,7 +743,7 @@ func (x *ServiceMounts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServiceMounts.ProtoReflect.Descriptor instead.
 func (*ServiceMounts) Descriptor() ([]byte, []int) {
-	return file_api_skep_mounts_proto_rawDescGZIP(), []int{7}
+	return file_api_skep_mounts_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *ServiceMounts) GetStack() string {
@@ -685,7 +803,7 @@ type ProjectPath struct {
 
 func (x *ProjectPath) Reset() {
 	*x = ProjectPath{}
-	mi := &file_api_skep_mounts_proto_msgTypes[8]
+	mi := &file_api_skep_mounts_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -697,7 +815,7 @@ func (x *ProjectPath) String() string {
 func (*ProjectPath) ProtoMessage() {}
 
 func (x *ProjectPath) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_mounts_proto_msgTypes[8]
+	mi := &file_api_skep_mounts_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -710,7 +828,7 @@ func (x *ProjectPath) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProjectPath.ProtoReflect.Descriptor instead.
 func (*ProjectPath) Descriptor() ([]byte, []int) {
-	return file_api_skep_mounts_proto_rawDescGZIP(), []int{8}
+	return file_api_skep_mounts_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *ProjectPath) GetName() string {
@@ -747,7 +865,7 @@ type NodePin struct {
 
 func (x *NodePin) Reset() {
 	*x = NodePin{}
-	mi := &file_api_skep_mounts_proto_msgTypes[9]
+	mi := &file_api_skep_mounts_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -759,7 +877,7 @@ func (x *NodePin) String() string {
 func (*NodePin) ProtoMessage() {}
 
 func (x *NodePin) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_mounts_proto_msgTypes[9]
+	mi := &file_api_skep_mounts_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -772,7 +890,7 @@ func (x *NodePin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodePin.ProtoReflect.Descriptor instead.
 func (*NodePin) Descriptor() ([]byte, []int) {
-	return file_api_skep_mounts_proto_rawDescGZIP(), []int{9}
+	return file_api_skep_mounts_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *NodePin) GetNodeId() string {
@@ -814,16 +932,22 @@ const file_api_skep_mounts_proto_rawDesc = "" +
 	"\n" +
 	"with_files\x18\x02 \x03(\tR\twithFiles\x120\n" +
 	"\x14lacks_start_interval\x18\n" +
-	" \x01(\bR\x12lacksStartInterval\"\xa2\x01\n" +
+	" \x01(\bR\x12lacksStartInterval\"\xd7\x01\n" +
 	"\bNodePath\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12*\n" +
-	"\x04kind\x18\x03 \x01(\x0e2\x16.skep.v1.NodePath.KindR\x04kind\"=\n" +
+	"\x04kind\x18\x03 \x01(\x0e2\x16.skep.v1.NodePath.KindR\x04kind\x123\n" +
+	"\bprospect\x18\x04 \x01(\v2\x17.skep.v1.FolderProspectR\bprospect\"=\n" +
 	"\x04Kind\x12\v\n" +
 	"\aUNKNOWN\x10\x00\x12\v\n" +
 	"\aMISSING\x10\x01\x12\x10\n" +
 	"\fLOCAL_FOLDER\x10\x02\x12\t\n" +
-	"\x05OTHER\x10\x03\"V\n" +
+	"\x05OTHER\x10\x03\"X\n" +
+	"\x0eFolderProspect\x12\x1a\n" +
+	"\bobstacle\x18\x01 \x01(\tR\bobstacle\x12*\n" +
+	"\x04kind\x18\x02 \x01(\x0e2\x16.skep.v1.NodePath.KindR\x04kind\")\n" +
+	"\x11NodeCreateFolders\x12\x14\n" +
+	"\x05paths\x18\x01 \x03(\tR\x05paths\"V\n" +
 	"\x11NodeInspectMounts\x12+\n" +
 	"\x06images\x18\x01 \x03(\v2\x13.skep.v1.ImageQueryR\x06images\x12\x14\n" +
 	"\x05paths\x18\x02 \x03(\tR\x05paths\"p\n" +
@@ -833,11 +957,12 @@ const file_api_skep_mounts_proto_rawDesc = "" +
 	"\x05image\x18\x02 \x01(\tR\x05image\x12\x18\n" +
 	"\amounted\x18\x03 \x03(\tR\amounted\x12\x18\n" +
 	"\afolders\x18\n" +
-	" \x03(\tR\afolders\"\xcd\x02\n" +
+	" \x03(\tR\afolders\"\xe6\x03\n" +
 	"\n" +
 	"NodeMounts\x127\n" +
 	"\x06images\x18\x01 \x03(\v2\x1f.skep.v1.NodeMounts.ImagesEntryR\x06images\x124\n" +
-	"\x05paths\x18\x02 \x03(\v2\x1e.skep.v1.NodeMounts.PathsEntryR\x05paths\x12,\n" +
+	"\x05paths\x18\x02 \x03(\v2\x1e.skep.v1.NodeMounts.PathsEntryR\x05paths\x12@\n" +
+	"\tprospects\x18\x03 \x03(\v2\".skep.v1.NodeMounts.ProspectsEntryR\tprospects\x12,\n" +
 	"\x06edited\x18( \x03(\v2\x14.skep.v1.EditedMountR\x06edited\x1aP\n" +
 	"\vImagesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12+\n" +
@@ -845,7 +970,10 @@ const file_api_skep_mounts_proto_rawDesc = "" +
 	"\n" +
 	"PathsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12,\n" +
-	"\x05value\x18\x02 \x01(\x0e2\x16.skep.v1.NodePath.KindR\x05value:\x028\x01\":\n" +
+	"\x05value\x18\x02 \x01(\x0e2\x16.skep.v1.NodePath.KindR\x05value:\x028\x01\x1aU\n" +
+	"\x0eProspectsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12-\n" +
+	"\x05value\x18\x02 \x01(\v2\x17.skep.v1.FolderProspectR\x05value:\x028\x01\":\n" +
 	"\vEditedMount\x12\x17\n" +
 	"\atask_id\x18\x01 \x01(\tR\x06taskId\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\"\xd1\x01\n" +
@@ -886,44 +1014,51 @@ func file_api_skep_mounts_proto_rawDescGZIP() []byte {
 }
 
 var file_api_skep_mounts_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_api_skep_mounts_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
+var file_api_skep_mounts_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
 var file_api_skep_mounts_proto_goTypes = []any{
 	(NodePath_Kind)(0),        // 0: skep.v1.NodePath.Kind
 	(NodePin_Reason)(0),       // 1: skep.v1.NodePin.Reason
 	(*MountFacts)(nil),        // 2: skep.v1.MountFacts
 	(*ImageVolumes)(nil),      // 3: skep.v1.ImageVolumes
 	(*NodePath)(nil),          // 4: skep.v1.NodePath
-	(*NodeInspectMounts)(nil), // 5: skep.v1.NodeInspectMounts
-	(*ImageQuery)(nil),        // 6: skep.v1.ImageQuery
-	(*NodeMounts)(nil),        // 7: skep.v1.NodeMounts
-	(*EditedMount)(nil),       // 8: skep.v1.EditedMount
-	(*ServiceMounts)(nil),     // 9: skep.v1.ServiceMounts
-	(*ProjectPath)(nil),       // 10: skep.v1.ProjectPath
-	(*NodePin)(nil),           // 11: skep.v1.NodePin
-	nil,                       // 12: skep.v1.NodeMounts.ImagesEntry
-	nil,                       // 13: skep.v1.NodeMounts.PathsEntry
-	(*NodeNeeds)(nil),         // 14: skep.v1.NodeNeeds
+	(*FolderProspect)(nil),    // 5: skep.v1.FolderProspect
+	(*NodeCreateFolders)(nil), // 6: skep.v1.NodeCreateFolders
+	(*NodeInspectMounts)(nil), // 7: skep.v1.NodeInspectMounts
+	(*ImageQuery)(nil),        // 8: skep.v1.ImageQuery
+	(*NodeMounts)(nil),        // 9: skep.v1.NodeMounts
+	(*EditedMount)(nil),       // 10: skep.v1.EditedMount
+	(*ServiceMounts)(nil),     // 11: skep.v1.ServiceMounts
+	(*ProjectPath)(nil),       // 12: skep.v1.ProjectPath
+	(*NodePin)(nil),           // 13: skep.v1.NodePin
+	nil,                       // 14: skep.v1.NodeMounts.ImagesEntry
+	nil,                       // 15: skep.v1.NodeMounts.PathsEntry
+	nil,                       // 16: skep.v1.NodeMounts.ProspectsEntry
+	(*NodeNeeds)(nil),         // 17: skep.v1.NodeNeeds
 }
 var file_api_skep_mounts_proto_depIdxs = []int32{
 	3,  // 0: skep.v1.MountFacts.image:type_name -> skep.v1.ImageVolumes
 	4,  // 1: skep.v1.MountFacts.paths:type_name -> skep.v1.NodePath
-	8,  // 2: skep.v1.MountFacts.edited:type_name -> skep.v1.EditedMount
-	14, // 3: skep.v1.MountFacts.needs:type_name -> skep.v1.NodeNeeds
+	10, // 2: skep.v1.MountFacts.edited:type_name -> skep.v1.EditedMount
+	17, // 3: skep.v1.MountFacts.needs:type_name -> skep.v1.NodeNeeds
 	0,  // 4: skep.v1.NodePath.kind:type_name -> skep.v1.NodePath.Kind
-	6,  // 5: skep.v1.NodeInspectMounts.images:type_name -> skep.v1.ImageQuery
-	12, // 6: skep.v1.NodeMounts.images:type_name -> skep.v1.NodeMounts.ImagesEntry
-	13, // 7: skep.v1.NodeMounts.paths:type_name -> skep.v1.NodeMounts.PathsEntry
-	8,  // 8: skep.v1.NodeMounts.edited:type_name -> skep.v1.EditedMount
-	10, // 9: skep.v1.ServiceMounts.paths:type_name -> skep.v1.ProjectPath
-	11, // 10: skep.v1.ServiceMounts.pin:type_name -> skep.v1.NodePin
-	1,  // 11: skep.v1.NodePin.reason:type_name -> skep.v1.NodePin.Reason
-	3,  // 12: skep.v1.NodeMounts.ImagesEntry.value:type_name -> skep.v1.ImageVolumes
-	0,  // 13: skep.v1.NodeMounts.PathsEntry.value:type_name -> skep.v1.NodePath.Kind
-	14, // [14:14] is the sub-list for method output_type
-	14, // [14:14] is the sub-list for method input_type
-	14, // [14:14] is the sub-list for extension type_name
-	14, // [14:14] is the sub-list for extension extendee
-	0,  // [0:14] is the sub-list for field type_name
+	5,  // 5: skep.v1.NodePath.prospect:type_name -> skep.v1.FolderProspect
+	0,  // 6: skep.v1.FolderProspect.kind:type_name -> skep.v1.NodePath.Kind
+	8,  // 7: skep.v1.NodeInspectMounts.images:type_name -> skep.v1.ImageQuery
+	14, // 8: skep.v1.NodeMounts.images:type_name -> skep.v1.NodeMounts.ImagesEntry
+	15, // 9: skep.v1.NodeMounts.paths:type_name -> skep.v1.NodeMounts.PathsEntry
+	16, // 10: skep.v1.NodeMounts.prospects:type_name -> skep.v1.NodeMounts.ProspectsEntry
+	10, // 11: skep.v1.NodeMounts.edited:type_name -> skep.v1.EditedMount
+	12, // 12: skep.v1.ServiceMounts.paths:type_name -> skep.v1.ProjectPath
+	13, // 13: skep.v1.ServiceMounts.pin:type_name -> skep.v1.NodePin
+	1,  // 14: skep.v1.NodePin.reason:type_name -> skep.v1.NodePin.Reason
+	3,  // 15: skep.v1.NodeMounts.ImagesEntry.value:type_name -> skep.v1.ImageVolumes
+	0,  // 16: skep.v1.NodeMounts.PathsEntry.value:type_name -> skep.v1.NodePath.Kind
+	5,  // 17: skep.v1.NodeMounts.ProspectsEntry.value:type_name -> skep.v1.FolderProspect
+	18, // [18:18] is the sub-list for method output_type
+	18, // [18:18] is the sub-list for method input_type
+	18, // [18:18] is the sub-list for extension type_name
+	18, // [18:18] is the sub-list for extension extendee
+	0,  // [0:18] is the sub-list for field type_name
 }
 
 func init() { file_api_skep_mounts_proto_init() }
@@ -938,7 +1073,7 @@ func file_api_skep_mounts_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_api_skep_mounts_proto_rawDesc), len(file_api_skep_mounts_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   12,
+			NumMessages:   15,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

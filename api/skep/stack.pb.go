@@ -872,6 +872,9 @@ type StackService struct {
 	MountFacts *MountFacts `protobuf:"bytes,21,opt,name=mount_facts,json=mountFacts,proto3" json:"mount_facts,omitempty"`
 	// The sources of bind mounts that are missing, and that the client creates before it deploys.
 	CreatedFolders []string `protobuf:"bytes,22,rep,name=created_folders,json=createdFolders,proto3" json:"created_folders,omitempty"`
+	// For a project: the absolute sources of the bind mounts without "create_host_path: false". The leader decides
+	// whether a node creates a missing one.
+	CreatablePaths []string `protobuf:"bytes,24,rep,name=creatable_paths,json=creatablePaths,proto3" json:"creatable_paths,omitempty"`
 	// The files have an update_config that names no order. A spec cannot tell that from stop-first.
 	UpdateOrderUnset bool `protobuf:"varint,23,opt,name=update_order_unset,json=updateOrderUnset,proto3" json:"update_order_unset,omitempty"`
 	// The TCP ports that a project binds to a loopback address, such as "127.0.0.1:8080:80,[::1]:9000:9000". The
@@ -971,6 +974,13 @@ func (x *StackService) GetMountFacts() *MountFacts {
 func (x *StackService) GetCreatedFolders() []string {
 	if x != nil {
 		return x.CreatedFolders
+	}
+	return nil
+}
+
+func (x *StackService) GetCreatablePaths() []string {
+	if x != nil {
+		return x.CreatablePaths
 	}
 	return nil
 }
@@ -2184,7 +2194,7 @@ const file_api_skep_stack_proto_rawDesc = "" +
 	"\vStackRecord\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x12\x1a\n" +
-	"\brestores\x18\x03 \x01(\x04R\brestores\"\xc6\x05\n" +
+	"\brestores\x18\x03 \x01(\x04R\brestores\"\xef\x05\n" +
 	"\fStackService\x123\n" +
 	"\x04spec\x18\x01 \x01(\v2\x1f.docker.swarmkit.v1.ServiceSpecR\x04spec\x12\x14\n" +
 	"\x05stage\x18\x02 \x01(\rR\x05stage\x12.\n" +
@@ -2195,7 +2205,8 @@ const file_api_skep_stack_proto_rawDesc = "" +
 	"\x0efolder_layouts\x18) \x03(\v2\x15.skep.v1.FolderLayoutR\rfolderLayouts\x124\n" +
 	"\vmount_facts\x18\x15 \x01(\v2\x13.skep.v1.MountFactsR\n" +
 	"mountFacts\x12'\n" +
-	"\x0fcreated_folders\x18\x16 \x03(\tR\x0ecreatedFolders\x12,\n" +
+	"\x0fcreated_folders\x18\x16 \x03(\tR\x0ecreatedFolders\x12'\n" +
+	"\x0fcreatable_paths\x18\x18 \x03(\tR\x0ecreatablePaths\x12,\n" +
 	"\x12update_order_unset\x18\x17 \x01(\bR\x10updateOrderUnset\x12%\n" +
 	"\x0eloopback_ports\x18\x1e \x01(\tR\rloopbackPorts\x12?\n" +
 	"\x0funset_variables\x18\x1f \x03(\v2\x16.skep.v1.UnsetVariableR\x0eunsetVariables\x12D\n" +

@@ -1377,6 +1377,7 @@ type ManagerMessage struct {
 	//	*ManagerMessage_Backup
 	//	*ManagerMessage_InspectMounts
 	//	*ManagerMessage_CheckFolders
+	//	*ManagerMessage_CreateFolders
 	//	*ManagerMessage_Host
 	//	*ManagerMessage_GuardContainers
 	Message isManagerMessage_Message `protobuf_oneof:"message"`
@@ -1586,6 +1587,15 @@ func (x *ManagerMessage) GetCheckFolders() *NodeCheckFolders {
 	return nil
 }
 
+func (x *ManagerMessage) GetCreateFolders() *NodeCreateFolders {
+	if x != nil {
+		if x, ok := x.Message.(*ManagerMessage_CreateFolders); ok {
+			return x.CreateFolders
+		}
+	}
+	return nil
+}
+
 func (x *ManagerMessage) GetHost() *NodeHostRequest {
 	if x != nil {
 		if x, ok := x.Message.(*ManagerMessage_Host); ok {
@@ -1688,6 +1698,10 @@ type ManagerMessage_CheckFolders struct {
 	CheckFolders *NodeCheckFolders `protobuf:"bytes,75,opt,name=check_folders,json=checkFolders,proto3,oneof"`
 }
 
+type ManagerMessage_CreateFolders struct {
+	CreateFolders *NodeCreateFolders `protobuf:"bytes,76,opt,name=create_folders,json=createFolders,proto3,oneof"`
+}
+
 type ManagerMessage_Host struct {
 	Host *NodeHostRequest `protobuf:"bytes,50,opt,name=host,proto3,oneof"`
 }
@@ -1731,6 +1745,8 @@ func (*ManagerMessage_Backup) isManagerMessage_Message() {}
 func (*ManagerMessage_InspectMounts) isManagerMessage_Message() {}
 
 func (*ManagerMessage_CheckFolders) isManagerMessage_Message() {}
+
+func (*ManagerMessage_CreateFolders) isManagerMessage_Message() {}
 
 func (*ManagerMessage_Host) isManagerMessage_Message() {}
 
@@ -2676,7 +2692,7 @@ const file_api_skep_tunnel_proto_rawDesc = "" +
 	"\n" +
 	"invitation\x18\x02 \x01(\v2\x13.skep.v1.InvitationR\n" +
 	"invitation\"\x10\n" +
-	"\x0eInviteResponse\"\x85\t\n" +
+	"\x0eInviteResponse\"\xca\t\n" +
 	"\x0eManagerMessage\x12,\n" +
 	"\x05input\x18\x01 \x01(\v2\x14.skep.v1.TunnelInputH\x00R\x05input\x12'\n" +
 	"\x04exec\x18\x02 \x01(\v2\x11.skep.v1.NodeExecH\x00R\x04exec\x12'\n" +
@@ -2697,7 +2713,8 @@ const file_api_skep_tunnel_proto_rawDesc = "" +
 	"\tmove_data\x18\x11 \x01(\fH\x00R\bmoveData\x124\n" +
 	"\x06backup\x18\x13 \x01(\v2\x1a.skep.v1.NodeBackupRequestH\x00R\x06backup\x12C\n" +
 	"\x0einspect_mounts\x18\x14 \x01(\v2\x1a.skep.v1.NodeInspectMountsH\x00R\rinspectMounts\x12@\n" +
-	"\rcheck_folders\x18K \x01(\v2\x19.skep.v1.NodeCheckFoldersH\x00R\fcheckFolders\x12.\n" +
+	"\rcheck_folders\x18K \x01(\v2\x19.skep.v1.NodeCheckFoldersH\x00R\fcheckFolders\x12C\n" +
+	"\x0ecreate_folders\x18L \x01(\v2\x1a.skep.v1.NodeCreateFoldersH\x00R\rcreateFolders\x12.\n" +
 	"\x04host\x182 \x01(\v2\x18.skep.v1.NodeHostRequestH\x00R\x04host\x12I\n" +
 	"\x10guard_containers\x18F \x01(\v2\x1c.skep.v1.NodeGuardContainersH\x00R\x0fguardContainers\x12\x18\n" +
 	"\aaccount\x18\x0f \x01(\tR\aaccountB\t\n" +
@@ -2825,21 +2842,22 @@ var file_api_skep_tunnel_proto_goTypes = []any{
 	(*NodeBackupRequest)(nil),   // 37: skep.v1.NodeBackupRequest
 	(*NodeInspectMounts)(nil),   // 38: skep.v1.NodeInspectMounts
 	(*NodeCheckFolders)(nil),    // 39: skep.v1.NodeCheckFolders
-	(*NodeHostRequest)(nil),     // 40: skep.v1.NodeHostRequest
-	(*NodeGuardContainers)(nil), // 41: skep.v1.NodeGuardContainers
-	(*EngineDisk)(nil),          // 42: skep.v1.EngineDisk
-	(*NodePrune)(nil),           // 43: skep.v1.NodePrune
-	(*NodeProbed)(nil),          // 44: skep.v1.NodeProbed
-	(*NodeSockets)(nil),         // 45: skep.v1.NodeSockets
-	(*NodeSiteAnswers)(nil),     // 46: skep.v1.NodeSiteAnswers
-	(*VolumeReport)(nil),        // 47: skep.v1.VolumeReport
-	(*NodeMoveReply)(nil),       // 48: skep.v1.NodeMoveReply
-	(*NodeBackupReply)(nil),     // 49: skep.v1.NodeBackupReply
-	(*NodeMounts)(nil),          // 50: skep.v1.NodeMounts
-	(*NodeFolders)(nil),         // 51: skep.v1.NodeFolders
-	(*NodeHostReply)(nil),       // 52: skep.v1.NodeHostReply
-	(*GuardedContainers)(nil),   // 53: skep.v1.GuardedContainers
-	(*durationpb.Duration)(nil), // 54: google.protobuf.Duration
+	(*NodeCreateFolders)(nil),   // 40: skep.v1.NodeCreateFolders
+	(*NodeHostRequest)(nil),     // 41: skep.v1.NodeHostRequest
+	(*NodeGuardContainers)(nil), // 42: skep.v1.NodeGuardContainers
+	(*EngineDisk)(nil),          // 43: skep.v1.EngineDisk
+	(*NodePrune)(nil),           // 44: skep.v1.NodePrune
+	(*NodeProbed)(nil),          // 45: skep.v1.NodeProbed
+	(*NodeSockets)(nil),         // 46: skep.v1.NodeSockets
+	(*NodeSiteAnswers)(nil),     // 47: skep.v1.NodeSiteAnswers
+	(*VolumeReport)(nil),        // 48: skep.v1.VolumeReport
+	(*NodeMoveReply)(nil),       // 49: skep.v1.NodeMoveReply
+	(*NodeBackupReply)(nil),     // 50: skep.v1.NodeBackupReply
+	(*NodeMounts)(nil),          // 51: skep.v1.NodeMounts
+	(*NodeFolders)(nil),         // 52: skep.v1.NodeFolders
+	(*NodeHostReply)(nil),       // 53: skep.v1.NodeHostReply
+	(*GuardedContainers)(nil),   // 54: skep.v1.GuardedContainers
+	(*durationpb.Duration)(nil), // 55: google.protobuf.Duration
 }
 var file_api_skep_tunnel_proto_depIdxs = []int32{
 	0,  // 0: skep.v1.ExecRequest.task:type_name -> skep.v1.TaskSelector
@@ -2871,47 +2889,48 @@ var file_api_skep_tunnel_proto_depIdxs = []int32{
 	37, // 26: skep.v1.ManagerMessage.backup:type_name -> skep.v1.NodeBackupRequest
 	38, // 27: skep.v1.ManagerMessage.inspect_mounts:type_name -> skep.v1.NodeInspectMounts
 	39, // 28: skep.v1.ManagerMessage.check_folders:type_name -> skep.v1.NodeCheckFolders
-	40, // 29: skep.v1.ManagerMessage.host:type_name -> skep.v1.NodeHostRequest
-	41, // 30: skep.v1.ManagerMessage.guard_containers:type_name -> skep.v1.NodeGuardContainers
-	2,  // 31: skep.v1.NodeExec.command:type_name -> skep.v1.ExecCommand
-	3,  // 32: skep.v1.NodeAttach.streams:type_name -> skep.v1.TaskStreams
-	29, // 33: skep.v1.NodeMessage.failure:type_name -> skep.v1.NodeFailure
-	7,  // 34: skep.v1.NodeMessage.output:type_name -> skep.v1.TunnelOutput
-	9,  // 35: skep.v1.NodeMessage.measured:type_name -> skep.v1.StatsResponse
-	42, // 36: skep.v1.NodeMessage.disk:type_name -> skep.v1.EngineDisk
-	43, // 37: skep.v1.NodeMessage.pruned:type_name -> skep.v1.NodePrune
-	26, // 38: skep.v1.NodeMessage.volumes:type_name -> skep.v1.NodeVolumes
-	44, // 39: skep.v1.NodeMessage.probed:type_name -> skep.v1.NodeProbed
-	45, // 40: skep.v1.NodeMessage.sockets:type_name -> skep.v1.NodeSockets
-	46, // 41: skep.v1.NodeMessage.site_answers:type_name -> skep.v1.NodeSiteAnswers
-	28, // 42: skep.v1.NodeMessage.check:type_name -> skep.v1.NodeCheck
-	47, // 43: skep.v1.NodeMessage.inventory:type_name -> skep.v1.VolumeReport
-	48, // 44: skep.v1.NodeMessage.move:type_name -> skep.v1.NodeMoveReply
-	49, // 45: skep.v1.NodeMessage.backup:type_name -> skep.v1.NodeBackupReply
-	50, // 46: skep.v1.NodeMessage.mounts:type_name -> skep.v1.NodeMounts
-	51, // 47: skep.v1.NodeMessage.folders:type_name -> skep.v1.NodeFolders
-	52, // 48: skep.v1.NodeMessage.host:type_name -> skep.v1.NodeHostReply
-	53, // 49: skep.v1.NodeMessage.guarded_containers:type_name -> skep.v1.GuardedContainers
-	54, // 50: skep.v1.NodeCheck.run_time:type_name -> google.protobuf.Duration
-	1,  // 51: skep.v1.Tunnel.Exec:input_type -> skep.v1.ExecRequest
-	5,  // 52: skep.v1.Tunnel.Forward:input_type -> skep.v1.ForwardRequest
-	8,  // 53: skep.v1.Tunnel.Stats:input_type -> skep.v1.StatsRequest
-	13, // 54: skep.v1.OneOff.Run:input_type -> skep.v1.RunRequest
-	15, // 55: skep.v1.NodeLink.Listen:input_type -> skep.v1.ListenRequest
-	17, // 56: skep.v1.NodeLink.Invite:input_type -> skep.v1.InviteRequest
-	24, // 57: skep.v1.NodeLink.Attach:input_type -> skep.v1.NodeMessage
-	7,  // 58: skep.v1.Tunnel.Exec:output_type -> skep.v1.TunnelOutput
-	7,  // 59: skep.v1.Tunnel.Forward:output_type -> skep.v1.TunnelOutput
-	9,  // 60: skep.v1.Tunnel.Stats:output_type -> skep.v1.StatsResponse
-	14, // 61: skep.v1.OneOff.Run:output_type -> skep.v1.RunResponse
-	16, // 62: skep.v1.NodeLink.Listen:output_type -> skep.v1.Invitation
-	18, // 63: skep.v1.NodeLink.Invite:output_type -> skep.v1.InviteResponse
-	19, // 64: skep.v1.NodeLink.Attach:output_type -> skep.v1.ManagerMessage
-	58, // [58:65] is the sub-list for method output_type
-	51, // [51:58] is the sub-list for method input_type
-	51, // [51:51] is the sub-list for extension type_name
-	51, // [51:51] is the sub-list for extension extendee
-	0,  // [0:51] is the sub-list for field type_name
+	40, // 29: skep.v1.ManagerMessage.create_folders:type_name -> skep.v1.NodeCreateFolders
+	41, // 30: skep.v1.ManagerMessage.host:type_name -> skep.v1.NodeHostRequest
+	42, // 31: skep.v1.ManagerMessage.guard_containers:type_name -> skep.v1.NodeGuardContainers
+	2,  // 32: skep.v1.NodeExec.command:type_name -> skep.v1.ExecCommand
+	3,  // 33: skep.v1.NodeAttach.streams:type_name -> skep.v1.TaskStreams
+	29, // 34: skep.v1.NodeMessage.failure:type_name -> skep.v1.NodeFailure
+	7,  // 35: skep.v1.NodeMessage.output:type_name -> skep.v1.TunnelOutput
+	9,  // 36: skep.v1.NodeMessage.measured:type_name -> skep.v1.StatsResponse
+	43, // 37: skep.v1.NodeMessage.disk:type_name -> skep.v1.EngineDisk
+	44, // 38: skep.v1.NodeMessage.pruned:type_name -> skep.v1.NodePrune
+	26, // 39: skep.v1.NodeMessage.volumes:type_name -> skep.v1.NodeVolumes
+	45, // 40: skep.v1.NodeMessage.probed:type_name -> skep.v1.NodeProbed
+	46, // 41: skep.v1.NodeMessage.sockets:type_name -> skep.v1.NodeSockets
+	47, // 42: skep.v1.NodeMessage.site_answers:type_name -> skep.v1.NodeSiteAnswers
+	28, // 43: skep.v1.NodeMessage.check:type_name -> skep.v1.NodeCheck
+	48, // 44: skep.v1.NodeMessage.inventory:type_name -> skep.v1.VolumeReport
+	49, // 45: skep.v1.NodeMessage.move:type_name -> skep.v1.NodeMoveReply
+	50, // 46: skep.v1.NodeMessage.backup:type_name -> skep.v1.NodeBackupReply
+	51, // 47: skep.v1.NodeMessage.mounts:type_name -> skep.v1.NodeMounts
+	52, // 48: skep.v1.NodeMessage.folders:type_name -> skep.v1.NodeFolders
+	53, // 49: skep.v1.NodeMessage.host:type_name -> skep.v1.NodeHostReply
+	54, // 50: skep.v1.NodeMessage.guarded_containers:type_name -> skep.v1.GuardedContainers
+	55, // 51: skep.v1.NodeCheck.run_time:type_name -> google.protobuf.Duration
+	1,  // 52: skep.v1.Tunnel.Exec:input_type -> skep.v1.ExecRequest
+	5,  // 53: skep.v1.Tunnel.Forward:input_type -> skep.v1.ForwardRequest
+	8,  // 54: skep.v1.Tunnel.Stats:input_type -> skep.v1.StatsRequest
+	13, // 55: skep.v1.OneOff.Run:input_type -> skep.v1.RunRequest
+	15, // 56: skep.v1.NodeLink.Listen:input_type -> skep.v1.ListenRequest
+	17, // 57: skep.v1.NodeLink.Invite:input_type -> skep.v1.InviteRequest
+	24, // 58: skep.v1.NodeLink.Attach:input_type -> skep.v1.NodeMessage
+	7,  // 59: skep.v1.Tunnel.Exec:output_type -> skep.v1.TunnelOutput
+	7,  // 60: skep.v1.Tunnel.Forward:output_type -> skep.v1.TunnelOutput
+	9,  // 61: skep.v1.Tunnel.Stats:output_type -> skep.v1.StatsResponse
+	14, // 62: skep.v1.OneOff.Run:output_type -> skep.v1.RunResponse
+	16, // 63: skep.v1.NodeLink.Listen:output_type -> skep.v1.Invitation
+	18, // 64: skep.v1.NodeLink.Invite:output_type -> skep.v1.InviteResponse
+	19, // 65: skep.v1.NodeLink.Attach:output_type -> skep.v1.ManagerMessage
+	59, // [59:66] is the sub-list for method output_type
+	52, // [52:59] is the sub-list for method input_type
+	52, // [52:52] is the sub-list for extension type_name
+	52, // [52:52] is the sub-list for extension extendee
+	0,  // [0:52] is the sub-list for field type_name
 }
 
 func init() { file_api_skep_tunnel_proto_init() }
@@ -2961,6 +2980,7 @@ func file_api_skep_tunnel_proto_init() {
 		(*ManagerMessage_Backup)(nil),
 		(*ManagerMessage_InspectMounts)(nil),
 		(*ManagerMessage_CheckFolders)(nil),
+		(*ManagerMessage_CreateFolders)(nil),
 		(*ManagerMessage_Host)(nil),
 		(*ManagerMessage_GuardContainers)(nil),
 	}

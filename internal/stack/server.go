@@ -89,6 +89,7 @@ func (s *Server) receive(ctx context.Context, recv func() (*skep.StackPart, erro
 		hostsettings.Survey(ctx, s.Planner.Store.Read(), s.Ask, r.Services)
 	}
 	if !r.Options.Rollback {
+		r.DecideMissingFolders(ctx, s.Planner.Store.Read())
 		r.LeaveOutAbsentDevices(s.Planner.Store.Read())
 		r.PinHostServices(s.Planner.Store.Read())
 	}

@@ -22,6 +22,7 @@ type imagePath struct{ id, path string }
 func (d *Disk) InspectMounts(ctx context.Context, request *skep.NodeInspectMounts) *skep.NodeMounts {
 	reply := &skep.NodeMounts{Images: map[string]*skep.ImageVolumes{}, Paths: pathKinds(ctx, request.GetPaths())}
 	engine := d.Engine.client.Current(ctx)
+	reply.Prospects = d.prospects(ctx, reply.Paths)
 	reply.Edited = d.editedMounts(ctx, reply.Paths)
 	inspected := map[string]client.ImageInspectResult{}
 	for _, query := range request.GetImages() {

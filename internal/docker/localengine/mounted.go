@@ -5,7 +5,6 @@ import (
 	"io"
 	"log/slog"
 	"maps"
-	"os"
 	"path/filepath"
 	"slices"
 
@@ -20,21 +19,17 @@ import (
 // RequireMounted returns an error of the kind Unavailable if a recorded disk with files of a folder is not mounted.
 // It does not access the folder, so it never hangs. If it cannot read the records, it returns nil.
 func (d *Disk) RequireMounted(ctx context.Context, folder string) error {
-	var points MountPoints
-	text, err := os.ReadFile(mountTableFile)
-	if err == nil {
-		err = d.EditMountPoints(func(stored MountPoints) bool { points = maps.Clone(stored); return false })
-	}
+	machine, err := d.readDisks()
 	if err != nil {
 		d.Log.WarnContext(ctx, "using a folder without knowing whether its disk is mounted", slog.String("folder", folder), slog.Any("error", err))
 		return nil
 	}
-	missing := points.unmounted(parseMounts(string(text)), filepath.Clean(folder))
+	missing := machine.recorded.unmounted(machine.table, filepath.Clean(folder))
 	if missing == "" {
 		return nil
 	}
 	return model.Errorf(model.Unavailable, "folder %s is on the disk at %s, which is not mounted; "+
-		"mount the disk, or run 'swarmctl volume confirm %s' to use the folder as it is", missing, points[missing], escape.Argument(missing))
+		"mount the disk, or run 'swarmctl volume confirm %s' to use the folder as it is", missing, machine.recorded[missing], escape.Argument(missing))
 }
 
 // unmounted returns a recorded folder that shares files with path and lacks its disk, or "".

@@ -21,7 +21,9 @@ type Request struct {
 	Networks []*api.NetworkSpec
 	files    []object.File
 	Services []*skep.StackService
-	declared map[object.Key]bool
+	// MissingFolders is the result of DecideMissingFolders.
+	MissingFolders []MissingFolder
+	declared       map[object.Key]bool
 	// byName holds the Services by name.
 	byName map[string]*skep.StackService
 	// absentDevices holds, by service, what LeaveOutAbsentDevices has removed.

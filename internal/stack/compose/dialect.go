@@ -42,6 +42,7 @@ type serviceExtras struct {
 	pin        *skep.NodePin
 	paths      []*skep.ProjectPath
 	localPaths []LocalPath
+	creatable  []string
 	build      *Build
 	loopback   []state.LoopbackPort
 	keepsImage bool

@@ -33,8 +33,8 @@ func IsPlaceholder(name string) bool {
 	}, name)
 }
 
-// looksLikeFile reports whether a path that does not exist was meant to be a file.
-func looksLikeFile(path string) bool {
+// LooksLikeFile reports whether a path that does not exist was meant to be a file.
+func LooksLikeFile(path string) bool {
 	return slices.Contains(strings.Fields(".cfg .cnf .conf .crt .db .env .ini .json .key .pem .sh .sql .sqlite .toml "+
 		".txt .xml .yaml .yml"), filepath.Ext(path))
 }

@@ -106,7 +106,7 @@ func (t *translator) filesToSend(m *relativeMount, statErr error) ([]string, err
 		return nil, nil
 	case m.inHome && (!m.local.IsFile || !within(m.path, t.dir)):
 		return nil, fmt.Errorf("%.200s is in this machine's home folder; mount an absolute path of a node, or %s", m.path, t.howToBind(m))
-	case statErr != nil && looksLikeFile(m.path):
+	case statErr != nil && LooksLikeFile(m.path):
 		return nil, fmt.Errorf("%w; create the file or folder, because its content is sent to the swarm", statErr)
 	}
 	files, err := filesIn(m.path, m.Writable(), t.isOtherMount)

@@ -58,7 +58,7 @@ func (b *builder) addService(config types.ServiceConfig) {
 	b.stack.Services = append(b.stack.Services, Service{
 		Spec: spec, DependsOn: dependsOn, Source: b.at(s.key),
 		Build: s.extras.build, Buildable: buildable || s.extras.build != nil,
-		Exposures: s.exposures(), LocalPaths: s.extras.localPaths, Mounts: record,
+		Exposures: s.exposures(), LocalPaths: s.extras.localPaths, CreatablePaths: s.extras.creatable, Mounts: record,
 		Loopback: s.extras.loopback, KeepsImage: s.extras.keepsImage, PullsImage: s.extras.pullsImage,
 		UpdateOrderUnset: s.Deploy.UpdateConfig != nil && s.Deploy.UpdateConfig.Order == "",
 		EmptyFolders:     s.extras.emptyFolders, FolderLayouts: s.extras.folderLayouts,

@@ -107,6 +107,8 @@ type Service struct {
 	// Mounts is that of a skep.StackService.
 	Mounts     *skep.ServiceMounts
 	LocalPaths []LocalPath
+	// CreatablePaths is that of a skep.StackService.
+	CreatablePaths []string
 	// EmptyFolders and FolderLayouts are those of a skep.StackService. EmptyFolders also has the folders that lack only
 	// some of the deployed files, and the targets of sent files that are missing and that git ignores.
 	EmptyFolders  []string

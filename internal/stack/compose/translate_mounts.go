@@ -28,6 +28,7 @@ func (s serviceTranslator) translateMounts() {
 	var folders []string
 	for _, v := range s.Volumes {
 		bind := valueOr(v.Bind, spec.ServiceVolumeBind{})
+		mayCreate := v.Bind == nil || bool(v.Bind.CreateHostPath)
 		// Drop what the short syntax always sets. What remains of bind gets a warning or is applied.
 		hasOptions := bind.SELinux != "" || bind.Propagation != "" || bind.Recursive != ""
 		v.Bind = nil
@@ -59,6 +60,8 @@ func (s serviceTranslator) translateMounts() {
 			if folders = append(folders, v.Source); !v.ReadOnly {
 				s.hold()
 			}
+		case v.Type == spec.VolumeTypeBind && mayCreate:
+			s.extras.creatable = append(s.extras.creatable, filepath.Clean(v.Source))
 		case v.Type == spec.VolumeTypeTmpfs && v.Tmpfs != nil && v.Tmpfs.Mode != 0: // Docker's type has no mode
 			access := map[bool]string{true: "ro", false: "rw"}[v.ReadOnly]
 			s.Tmpfs = append(s.Tmpfs,

@@ -184,7 +184,7 @@ func factsFrom(answers []answer, service *skep.StackService) *skep.MountFacts {
 		}
 		for _, p := range paths {
 			if kind, known := a.GetPaths()[p]; known {
-				facts.Paths = append(facts.Paths, &skep.NodePath{NodeId: a.node.GetId(), Path: p, Kind: kind})
+				facts.Paths = append(facts.Paths, &skep.NodePath{NodeId: a.node.GetId(), Path: p, Kind: kind, Prospect: a.GetProspects()[p]})
 			}
 		}
 	}

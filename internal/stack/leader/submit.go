@@ -104,6 +104,9 @@ func (l *Leader) submitInTurn(ctx context.Context, r *apply.Request, before base
 			return nil, object.ErrorOf(store.KindService, c.Name, apply.ErrModified)
 		}
 	}
+	if err := l.planner.CreateMissingFolders(ctx, whole); err != nil {
+		return nil, err
+	}
 	files := deploy.Files{Options: whole.Options, Services: whole.Services}
 	d := deploy.NewRecord(record.Id, files, r.Options.Deploy, p.Plan, l.planner.Now())
 	before.addTo(d, l.planner.Store.Read(), files)
@@ -198,7 +201,7 @@ func samePart(a, b *skep.StackPart) bool {
 	}
 	x, y := proto.CloneOf(a.GetService()), proto.CloneOf(b.GetService())
 	x.MountFacts, x.CreatedFolders, x.EmptyFolders = y.MountFacts, y.CreatedFolders, y.EmptyFolders
-	x.Mounts = y.Mounts // an older swarmctl sends none
+	x.Mounts, x.CreatablePaths = y.Mounts, y.CreatablePaths // an older swarmctl sends none
 	return proto.Equal(x, y)
 }
 

@@ -35,6 +35,16 @@ func PathKind(facts *skep.MountFacts, nodeID, source string) skep.NodePath_Kind 
 	return skep.NodePath_UNKNOWN
 }
 
+// ProspectOf returns whether a node would create the missing source of a bind mount, or nil if it has not said so.
+func ProspectOf(facts *skep.MountFacts, nodeID, source string) *skep.FolderProspect {
+	for _, p := range facts.GetPaths() {
+		if p.NodeId == nodeID && p.Path == source {
+			return p.Prospect
+		}
+	}
+	return nil
+}
+
 // MissingOnAll reports whether there are nodes, and each has said that it lacks the source of a bind mount.
 func MissingOnAll(facts *skep.MountFacts, nodes []*api.Node, source string) bool {
 	mayHave := func(n *api.Node) bool { return PathKind(facts, n.GetId(), source) != skep.NodePath_MISSING }

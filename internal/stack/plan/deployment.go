@@ -77,6 +77,7 @@ func (s *Planner) simulate(ctx context.Context, r *apply.Request, before *store.
 	}
 	// The problems of volumes do not end the plan, so that a project that still runs under Compose learns the rest.
 	isIncomplete := len(d.problems.list) > 0
+	d.checkMissingFolders()
 	if err := d.checkVolumes(); err != nil {
 		return nil, err
 	}
@@ -97,7 +98,7 @@ func (s *Planner) simulate(ctx context.Context, r *apply.Request, before *store.
 			old, _ := before.Services.Named(c.Name)
 			c.Revision = d.Revision(old)
 			if old != nil || d.written[c.Name] != nil { // a rollback creates no job
-				c.Warnings = append(c.Warnings, sim.missingPathWarnings(d.written[c.Name], d.FactsOf(c.Name))...)
+				c.Warnings = append(c.Warnings, d.missingPathWarnings(c.Name)...)
 				c.Warnings = append(c.Warnings, sim.unmountedVolumeWarnings(d.written[c.Name], d.FactsOf(c.Name))...)
 				if old == nil {
 					c.Warnings = append(c.Warnings, sim.namesakeWarnings(d.written[c.Name], d.written)...)

@@ -13,16 +13,20 @@ import (
 	"skep/model"
 )
 
-// missingPathWarnings names the sources of bind mounts for which the nodes would reject the tasks of svc, which
-// may be nil.
-func (s *simulation) missingPathWarnings(svc *api.Service, facts *skep.MountFacts) []string {
+// missingPathWarnings names the sources of a service's bind mounts that are created, or for which the nodes would
+// reject its tasks.
+func (d *dryDeployment) missingPathWarnings(service string) []string {
+	svc, facts := d.written[service], d.FactsOf(service)
 	if svc == nil || len(facts.GetPaths()) == 0 {
 		return nil
 	}
-	after := s.Store.Read()
+	after := d.sim.Store.Read()
 	eligible := object.EligibleNodes(after, svc.Spec.Task)
-	var warnings []string
+	warnings := d.createdFolderWarnings(service)
 	for _, m := range object.MountsOf(svc.Spec.Task) {
+		if d.isRefusedFor(service, m) {
+			continue
+		}
 		if object.MissingOnAll(facts, eligible, m.Source) {
 			warnings = append(warnings, fmt.Sprintf("%.200s exists on no node that can run it, so no task can start; "+
 				"correct the path, or create it and deploy again", m.Source))

@@ -14,6 +14,7 @@ import (
 	"skep/internal/stack/history"
 	"skep/internal/stack/object"
 	"skep/internal/state"
+	"skep/internal/state/pair"
 	"skep/model"
 	"skep/store"
 )
@@ -29,6 +30,8 @@ type Planner struct {
 	WithReports func(context.Context) (*store.Snapshot, error)
 	// AskNode, if set, sends a request about volumes to the swarmd of an engine.
 	AskNode func(ctx context.Context, nodeID string, request *skep.NodeTakeInventory) (*skep.VolumeReport, error)
+	// Ask, if set, sends any request to the swarmd of a machine.
+	Ask func(context.Context, pair.Machine, *skep.ManagerMessage) (*skep.NodeMessage, error)
 	// Screen, if set, may refuse a service as it would refuse a request to create it.
 	Screen func(request proto.Message) error
 }

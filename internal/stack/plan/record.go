@@ -10,7 +10,8 @@ import (
 	"skep/internal/stack/history"
 )
 
-// Record stores the stack that r will leave as a revision, for a client that runs the deploy itself.
+// Record stores the stack that r will leave as a revision, for a client that runs the deploy itself. It also
+// creates the missing folders.
 func (s *Planner) Record(ctx context.Context, r *apply.Request) (uint64, error) {
 	if err := history.CheckRecord(r.Options.Record); err != nil {
 		return 0, err
@@ -19,6 +20,9 @@ func (s *Planner) Record(ctx context.Context, r *apply.Request) (uint64, error) 
 	whole.Options.Revisions = nil // Apply checks them
 	p, err := s.PredictValid(ctx, whole)
 	if err != nil {
+		return 0, err
+	}
+	if err := s.CreateMissingFolders(ctx, r); err != nil {
 		return 0, err
 	}
 	return s.AddRevision(ctx, r.Options, p, false)

@@ -15,6 +15,7 @@ type Disk interface {
 	TakeInventory(context.Context, *skep.NodeTakeInventory) (*skep.VolumeReport, error)
 	InspectMounts(context.Context, *skep.NodeInspectMounts) *skep.NodeMounts
 	CheckFolders(context.Context, *skep.NodeCheckFolders) (*skep.NodeFolders, error)
+	CreateFolders(context.Context, *skep.NodeCreateFolders) error
 }
 
 func (r *Responder) answerForDisk(ctx context.Context, request *skep.ManagerMessage) (*skep.NodeMessage, error) {
@@ -35,6 +36,9 @@ func (r *Responder) answerForDisk(ctx context.Context, request *skep.ManagerMess
 	if check := request.GetCheckFolders(); check != nil {
 		folders, err := r.cfg.Disk.CheckFolders(ctx, check)
 		return &skep.NodeMessage{Message: &skep.NodeMessage_Folders{Folders: folders}}, err
+	}
+	if create := request.GetCreateFolders(); create != nil {
+		return &skep.NodeMessage{Message: &skep.NodeMessage_Mounts{Mounts: &skep.NodeMounts{}}}, r.cfg.Disk.CreateFolders(ctx, create)
 	}
 	if request.GetListVolumes() != nil {
 		volumes, err := r.cfg.Disk.Volumes(ctx)

@@ -1,0 +1,156 @@
+package apply
+
+import (
+	"context"
+	"fmt"
+	"path"
+	"slices"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/internal/access"
+	"skep/internal/stack/compose"
+	"skep/internal/stack/mounts"
+	"skep/internal/stack/object"
+	"skep/internal/state"
+	"skep/internal/state/pair"
+	"skep/internal/volumes/claims"
+	"skep/internal/workload/pin"
+	"skep/model"
+	"skep/store"
+)
+
+// This file decides which of a project's missing folders a deploy creates. A typo or a disk that is not mounted must
+// not start a service on an empty folder.
+
+// MissingFolder is the source of a bind mount that no node which can run its service has.
+type MissingFolder struct {
+	Service string
+	Mount   *api.Mount
+	// Node is nil if several nodes could be meant.
+	Node *api.Node
+	// Obstacle says why the deploy does not create the folder, and is empty if it does.
+	Obstacle string
+}
+
+// DecideMissingFolders sets MissingFolders. It records the folders that the deploy creates in the facts of the
+// services, so that the plan and every later step place a service as they would if its folder existed already.
+func (r *Request) DecideMissingFolders(ctx context.Context, s *store.Snapshot) {
+	restricted := access.From(ctx).Restricted()
+	for _, service := range r.Services {
+		for _, m := range missingMounts(s, service) {
+			f := MissingFolder{Service: service.Spec.Annotations.Name, Mount: m, Node: onlyNode(s, service.Spec)}
+			f.Obstacle = folderObstacle(s, service, f, restricted)
+			r.MissingFolders = append(r.MissingFolders, f)
+		}
+	}
+	for _, f := range r.MissingFolders {
+		if f.Obstacle == "" {
+			r.assumeCreated(f)
+		}
+	}
+	// A service may read what another one writes.
+	r.MissingFolders = slices.DeleteFunc(r.MissingFolders, func(f MissingFolder) bool {
+		service := r.byName[f.Service]
+		isNewReader := f.Mount.Readonly && !hadMountAt(s, f)
+		return isNewReader && !slices.Contains(missingMounts(s, service), f.Mount)
+	})
+}
+
+func missingMounts(s *store.Snapshot, service *skep.StackService) (missing []*api.Mount) {
+	if !state.FromCompose(service.Spec) || len(service.GetMountFacts().GetPaths()) == 0 {
+		return nil
+	}
+	eligible := object.EligibleNodes(s, service.Spec.Task)
+	for _, m := range object.MountsOf(service.Spec.Task) {
+		if claims.KindOf(nil, m) == claims.Folder && object.MissingOnAll(service.MountFacts, eligible, m.Source) {
+			missing = append(missing, m)
+		}
+	}
+	return missing
+}
+
+func (r *Request) assumeCreated(f MissingFolder) {
+	for _, service := range r.Services {
+		for _, p := range service.GetMountFacts().GetPaths() {
+			if p.NodeId == f.Node.GetId() && path.Clean(p.Path) == path.Clean(f.Mount.Source) {
+				p.Kind = p.GetProspect().GetKind()
+			}
+		}
+	}
+}
+
+// onlyNode returns the one node on which a service can be meant to run, or nil. A node that is drained or down counts,
+// because it may have the folder.
+func onlyNode(s *store.Snapshot, spec *api.ServiceSpec) *api.Node {
+	var candidates []*api.Node
+	for m := range pair.Machines(s.Nodes.Get, s.Nodes.All()) {
+		hasEngine := m.Paired() || !model.RunsSwarmd(m.Engine)
+		if hasEngine && model.MeetsConstraints(m.Engine, spec.Task.GetPlacement()) {
+			candidates = append(candidates, m.Engine)
+		}
+	}
+	if len(candidates) > 1 && claims.Single(&api.Service{Spec: spec}) {
+		old, _ := s.Services.Named(spec.Annotations.Name)
+		homes := append(dataNodes(s, spec), pin.Node(old.GetSpec().GetTask()))
+		candidates = slices.DeleteFunc(candidates, func(n *api.Node) bool { return !slices.Contains(homes, n.GetId()) })
+	}
+	if len(candidates) != 1 {
+		return nil
+	}
+	return candidates[0]
+}
+
+// folderObstacle says why a deploy must not create a folder, or returns "".
+func folderObstacle(s *store.Snapshot, service *skep.StackService, f MissingFolder, restricted bool) string {
+	prospect := object.ProspectOf(service.MountFacts, f.Node.GetId(), f.Mount.Source)
+	switch claim := earlierData(s, service.Spec, f); {
+	case restricted:
+		return "only an admin's deploy creates a folder"
+	case compose.LooksLikeFile(f.Mount.Source):
+		return "it looks like a file"
+	case prospect.GetObstacle() != "":
+		return prospect.Obstacle
+	case hadMountAt(s, f):
+		return fmt.Sprintf("the service already has a mount at %.200s", f.Mount.Target)
+	case claim != nil:
+		return fmt.Sprintf("%s has had its data in %.200s on %s", claim.Service, claims.DataName(claim.Volume), claim.Hostname)
+	case f.Mount.Readonly:
+		return "it is mounted read-only"
+	case !slices.Contains(service.CreatablePaths, path.Clean(f.Mount.Source)):
+		return "its mount has create_host_path: false, or swarmctl needs an upgrade"
+	case f.Node == nil:
+		return "several nodes could be meant"
+	case prospect == nil:
+		return "the node's swarmd needs an upgrade for that, or has not answered in time"
+	}
+	return ""
+}
+
+func hadMountAt(s *store.Snapshot, f MissingFolder) bool {
+	old, _ := s.Services.Named(f.Service)
+	return slices.ContainsFunc(object.MountsOf(old.GetSpec().GetTask()), func(m *api.Mount) bool {
+		return path.Clean(m.Target) == path.Clean(f.Mount.Target)
+	})
+}
+
+// earlierData returns a claim to the folder itself, or to data that it may replace in a service that was removed.
+// The swarm does not know the targets of such a service's mounts.
+func earlierData(s *store.Snapshot, spec *api.ServiceSpec, f MissingFolder) *skep.VolumeClaim {
+	_, isDeployed := s.Services.Named(f.Service)
+	for _, c := range claims.List(s) {
+		if !claims.StateOf(c).Places() || !path.IsAbs(c.Volume) {
+			continue
+		}
+		if claims.Within(c.Volume, f.Mount.Source) {
+			return c
+		}
+		if isDeployed || c.Service != f.Service || object.MountsSource(object.MountsOf(spec.Task), c.Source) {
+			continue
+		}
+		if last := mounts.LastSources(s, c); len(last) == 0 || slices.Contains(last, c.Source) {
+			return c
+		}
+	}
+	return nil
+}

@@ -1,0 +1,154 @@
+package plan
+
+import (
+	"context"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/internal/stack/apply"
+	"skep/internal/stack/compose"
+	"skep/internal/stack/object"
+	"skep/internal/state"
+	"skep/internal/state/pair"
+	"skep/internal/text/escape"
+	"skep/internal/volumes/claims"
+	"skep/model"
+	"skep/store"
+)
+
+// This file reports the missing folders of a project, and has the nodes create those that have no obstacle.
+
+const createTimeout = 10 * time.Second
+
+// refusesFor reports whether a missing folder refuses the deployment. Otherwise it is created, or gets a warning.
+func (d *dryDeployment) refusesFor(f apply.MissingFolder) bool {
+	written := d.written[f.Service]
+	if f.Obstacle == "" || written == nil {
+		return false
+	}
+	if replicated := written.Spec.GetReplicated(); replicated != nil && replicated.Replicas == 0 {
+		return false
+	}
+	if serviceChanges(d.Changes)[f.Service].GetAction() == skep.StackChange_NONE { // it must not block the other services
+		return false
+	}
+	return !d.dependencyMayCreate(f)
+}
+
+// dependencyMayCreate reports whether a service that starts earlier writes to a folder above the missing one.
+func (d *dryDeployment) dependencyMayCreate(f apply.MissingFolder) bool {
+	for _, dependency := range d.planned[f.Service].GetDependsOn() {
+		for _, m := range object.MountsOf(d.planned[dependency.Service].GetSpec().GetTask()) {
+			isAbove := claims.Within(path.Dir(path.Clean(f.Mount.Source)), m.Source)
+			if isAbove && claims.WritesData(nil, m) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// checkMissingFolders adds a problem for each folder that refuses the deployment. The last one has the commands for all.
+func (d *dryDeployment) checkMissingFolders() {
+	var last *skep.StackProblem
+	for _, f := range d.MissingFolders {
+		if !d.refusesFor(f) {
+			continue
+		}
+		last = &skep.StackProblem{Kind: store.KindService.String(), Name: f.Service, Message: fmt.Sprintf(
+			"%.200s does not exist on %s, and is not created: %s", f.Mount.Source, placeOf(f), f.Obstacle)}
+		if compose.LooksLikeFile(f.Mount.Source) {
+			last.Message += "; put the file there, or if it is a folder, run '" + mkdirCommand(f.Mount.Source) + "'"
+		}
+		d.problems.list = append(d.problems.list, last)
+	}
+	if advice := mkdirAdvice(d.MissingFolders); last != nil && advice != "" {
+		last.Message += "; if the paths are right and their disks are mounted, " + advice
+	}
+}
+
+func placeOf(f apply.MissingFolder) string {
+	if f.Node == nil {
+		return "any node that can run the service"
+	}
+	return state.NodeName(f.Node)
+}
+
+// mkdirAdvice says how to create all of some folders, or returns "" if they all look like files.
+func mkdirAdvice(folders []apply.MissingFolder) string {
+	byPlace := map[string][]string{}
+	for _, f := range folders {
+		place := "the node that is to have the data"
+		if f.Node != nil {
+			place = state.NodeName(f.Node)
+		}
+		if !compose.LooksLikeFile(f.Mount.Source) {
+			byPlace[place] = append(byPlace[place], f.Mount.Source)
+		}
+	}
+	var commands []string
+	for place, paths := range byPlace {
+		commands = append(commands, fmt.Sprintf("run '%s' as root on %s", mkdirCommand(paths...), place))
+	}
+	slices.Sort(commands)
+	return strings.Join(commands, ", and ")
+}
+
+func mkdirCommand(paths ...string) string {
+	command := "mkdir -p"
+	for _, p := range slices.Compact(slices.Sorted(slices.Values(paths))) {
+		command += " " + escape.Argument(p)
+	}
+	return command
+}
+
+// createdFolderWarnings names the folders that the deployment creates for a service.
+func (d *dryDeployment) createdFolderWarnings(service string) (warnings []string) {
+	for _, f := range d.MissingFolders {
+		if f.Service == service && f.Obstacle == "" {
+			warnings = append(warnings, fmt.Sprintf("%.200s does not exist on %s, and will be created as an empty folder", f.Mount.Source, placeOf(f)))
+		}
+	}
+	return warnings
+}
+
+// isRefusedFor reports whether a problem already names a mount of a service.
+func (d *dryDeployment) isRefusedFor(service string, m *api.Mount) bool {
+	return slices.ContainsFunc(d.MissingFolders, func(f apply.MissingFolder) bool {
+		return f.Service == service && f.Mount.Source == m.Source && d.refusesFor(f)
+	})
+}
+
+// CreateMissingFolders has the nodes create the folders that a plan has announced. Nothing may refuse the deploy
+// afterwards. A repetition does no harm.
+func (s *Planner) CreateMissingFolders(ctx context.Context, r *apply.Request) error {
+	folders := slices.DeleteFunc(slices.Clone(r.MissingFolders), func(f apply.MissingFolder) bool { return f.Obstacle != "" })
+	if len(folders) == 0 || s.Ask == nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, createTimeout)
+	defer cancel()
+	for remaining := folders; len(remaining) > 0; {
+		n, request := remaining[0].Node, &skep.NodeCreateFolders{}
+		var elsewhere []apply.MissingFolder
+		for _, f := range remaining {
+			if f.Node.GetId() == n.GetId() {
+				request.Paths = append(request.Paths, f.Mount.Source)
+			} else {
+				elsewhere = append(elsewhere, f)
+			}
+		}
+		message := &skep.ManagerMessage{Message: &skep.ManagerMessage_CreateFolders{CreateFolders: request}}
+		if _, err := s.Ask(ctx, pair.MachineOf(s.Store.Read().Nodes.Get, n), message); err != nil {
+			return model.Errorf(model.Precondition, "nothing was deployed, because node %s has not created the missing folders: %s; "+
+				"if their disks are mounted, %s", state.NodeName(n), err.Error(), mkdirAdvice(remaining))
+		}
+		remaining = elsewhere
+	}
+	return nil
+}
