@@ -19,9 +19,13 @@ import (
 const tarOptions = "--numeric-owner --acls --xattrs"
 
 // copyPlan says how to copy the bind mounts of a manualMove.
-type copyPlan struct{ commands, warnings, obstacles []string }
+type copyPlan struct {
+	// checks come before the services stop, and commands after that.
+	checks, commands    []string
+	warnings, obstacles []string
+}
 
-// planCopies asks both nodes about the paths. None of its commands overwrites a file.
+// planCopies asks both nodes about the paths. It copies only to a path that has no files.
 func (p *planner) planCopies(ctx context.Context, m manualMove) (plan copyPlan) {
 	// With a final slash, a file has no kind, and an empty folder is missing.
 	var queries []string
@@ -66,17 +70,36 @@ func (p *planner) planCopies(ctx context.Context, m manualMove) (plan copyPlan) 
 			plan.warnings = append(plan.warnings, fmt.Sprintf("%s is not copied: the tasks will use what node %s has there", source, m.to.Hostname))
 		}
 	}
+	if len(copied) > 0 {
+		plan.checks = []string{m.vacancyCheck(copied)}
+	}
 	return plan
 }
 
+// vacancyCheck returns a command that fails if the destination has files at one of the paths. Without it, steps that
+// are pasted again would overwrite the moved services' data with the old copy.
+func (m manualMove) vacancyCheck(paths []string) string {
+	script := "for p in"
+	for _, p := range paths {
+		script += " " + escape.Argument(p)
+	}
+	script += `; do if [ -n "$(ls -A "$p" 2>/dev/null)" ]; then echo "$p already has files, so nothing was changed" >&2; exit 1; fi; done`
+	return m.ssh(m.to) + " " + singleQuoted(script)
+}
+
+// singleQuoted is easier to read than [escape.Argument] for a command that has double quotes.
+func singleQuoted(text string) string { return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'" }
+
+// copyCommand needs pipefail: if the first tar cannot read a file, it still completes the archive, and the second succeeds.
 func (m manualMove) copyCommand(source string, kind skep.NodePath_Kind) string {
 	dir, members := escape.Argument(source), "."
 	if kind != skep.NodePath_LOCAL_FOLDER { // a bind mount of a link to a file shows that file
 		dir, members = escape.Argument(path.Dir(source)), "--dereference -- "+escape.Argument(path.Base(source))
 	}
 	pack := fmt.Sprintf("tar -C %s -cSf - %s %s", dir, tarOptions, members)
-	unpack := fmt.Sprintf("mkdir -p %s && tar -C %[1]s -xpf - %s --xattrs-include='*'", dir, tarOptions)
-	return m.onNode(m.from, pack) + " | " + m.onNode(m.to, unpack)
+	unpack := fmt.Sprintf(`mkdir -p %s && tar -C %[1]s -xpf - %s --xattrs-include="*"`, dir, tarOptions)
+	pipeline := fmt.Sprintf("%s %s | %s %s", m.ssh(m.from), escape.Argument(pack), m.ssh(m.to), escape.Argument(unpack))
+	return "bash -o pipefail -c " + singleQuoted(pipeline)
 }
 
 // awaitsCopy reports whether a path holds the services' data. One that is released while they are stopped has been copied.

@@ -90,7 +90,7 @@ func (p *planner) planSteps(ctx context.Context, from *skep.MoveEndpoint, destin
 			continue
 		}
 		stop, start, stayStopped := m.stopAndStart()
-		p.plan.Steps = slices.Concat(stop, copies.commands, m.placements(), m.releases(), []string{m.drain()}, start)
+		p.plan.Steps = slices.Concat(copies.checks, stop, copies.commands, m.placements(), m.releases(), []string{m.drain()}, start)
 		p.plan.Warnings = slices.Concat(copies.warnings, stayStopped, final.Warnings)
 		further = nil
 		break
@@ -236,12 +236,12 @@ func (m manualMove) ref(at *skep.MoveEndpoint) string {
 	return pair.Ref(m.s.Nodes.All(), n)
 }
 
-// onNode returns the command that runs another one as root on a node.
-func (m manualMove) onNode(at *skep.MoveEndpoint, command string) string {
+// ssh returns the command that runs its argument as root on a node.
+func (m manualMove) ssh(at *skep.MoveEndpoint) string {
 	n, _ := m.s.Nodes.Get(at.NodeId)
 	host := escape.Argument(at.Hostname)
 	if address, err := netip.ParseAddr(n.GetStatus().GetAddr()); err == nil && address.IsGlobalUnicast() {
 		host = address.String()
 	}
-	return "ssh root@" + host + " " + escape.Argument(command)
+	return "ssh root@" + host
 }
