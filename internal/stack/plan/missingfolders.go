@@ -34,20 +34,31 @@ func (d *dryDeployment) refusesFor(f apply.MissingFolder) bool {
 	if replicated := written.Spec.GetReplicated(); replicated != nil && replicated.Replicas == 0 {
 		return false
 	}
+	if state.Scheduled(written.Spec) { // the deploy starts no task, and the disk may be mounted only for a run
+		return false
+	}
 	if serviceChanges(d.Changes)[f.Service].GetAction() == skep.StackChange_NONE { // it must not block the other services
 		return false
 	}
 	return !d.dependencyMayCreate(f)
 }
 
-// dependencyMayCreate reports whether a service that starts earlier writes to a folder above the missing one.
+// dependencyMayCreate reports whether a direct or indirect dependency can write to a folder above the missing one.
 func (d *dryDeployment) dependencyMayCreate(f apply.MissingFolder) bool {
-	for _, dependency := range d.planned[f.Service].GetDependsOn() {
-		for _, m := range object.MountsOf(d.planned[dependency.Service].GetSpec().GetTask()) {
-			isAbove := claims.Within(path.Dir(path.Clean(f.Mount.Source)), m.Source)
-			if isAbove && claims.WritesData(nil, m) {
+	parent := path.Dir(path.Clean(f.Mount.Source))
+	writesAbove := func(m *api.Mount) bool {
+		return m.Type == api.Mount_BIND && !m.Readonly && claims.Within(parent, m.Source)
+	}
+	reached := []string{f.Service}
+	for i := 0; i < len(reached); i++ {
+		for _, dependency := range d.planned[reached[i]].GetDependsOn() {
+			if slices.Contains(reached, dependency.Service) {
+				continue
+			}
+			if slices.ContainsFunc(object.MountsOf(d.planned[dependency.Service].GetSpec().GetTask()), writesAbove) {
 				return true
 			}
+			reached = append(reached, dependency.Service)
 		}
 	}
 	return false

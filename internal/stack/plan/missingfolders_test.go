@@ -13,6 +13,7 @@ import (
 	"skep/internal/access"
 	"skep/internal/stack/apply"
 	"skep/internal/stack/stacktest"
+	"skep/internal/state"
 	"skep/internal/state/pair"
 	"skep/store"
 )
@@ -49,6 +50,14 @@ func TestMissingFolders(t *testing.T) {
 	onN1 := func(s *skep.StackService) {
 		s.Spec.Task.Placement = &api.Placement{Constraints: []string{"node.id==n1"}}
 	}
+	after := func(dependency string) serviceEdit {
+		return func(s *skep.StackService) { s.DependsOn = []*skep.StackDependency{{Service: dependency}} }
+	}
+	scheduled := func(s *skep.StackService) {
+		s.Spec.Annotations.Labels[state.ScheduleLabel] = "@daily"
+		s.Spec.Mode = &api.ServiceSpec_ReplicatedJob{ReplicatedJob: &api.ReplicatedJob{MaxConcurrent: 1, TotalCompletions: 1}}
+		s.Spec.Update, s.Spec.Rollback = nil, nil
+	}
 	deployed := func(f stacktest.Fixture) { f.MustApply(imageDB(withFolder(local, local))) }
 	removed := func(f stacktest.Fixture) {
 		deployed(f)
@@ -60,7 +69,7 @@ func TestMissingFolders(t *testing.T) {
 	for name, c := range map[string]struct {
 		secondNode, restricted bool
 		arrange                func(stacktest.Fixture)
-		db, web                []serviceEdit
+		db, web, worker        []serviceEdit
 		warning, problem       string
 	}{
 		"new":             {db: []serviceEdit{missing}, warning: created},
@@ -93,10 +102,15 @@ func TestMissingFolders(t *testing.T) {
 		},
 		"made by a dependency": {
 			db: []serviceEdit{withFolder(local)}, warning: "exists on no node",
-			web: []serviceEdit{named, withMissing("/srv/db/conf", "/x"), readOnly, func(s *skep.StackService) {
-				s.DependsOn = []*skep.StackDependency{{Service: "app_db"}}
+			web: []serviceEdit{named, withMissing("/srv/db/conf", "/x"), readOnly, after("app_db")},
+		},
+		"made by an indirect dependency": {
+			db: []serviceEdit{withFolder(local)}, web: []serviceEdit{named, after("app_db")}, warning: "exists on no node",
+			worker: []serviceEdit{withMissing("/srv/db/conf", "/x"), readOnly, after("app_web"), func(s *skep.StackService) {
+				s.Spec.Annotations.Name = "app_worker"
 			}},
 		},
+		"a scheduled job": {db: []serviceEdit{missing, readOnly, scheduled}, warning: "exists on no node"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -109,8 +123,10 @@ func TestMissingFolders(t *testing.T) {
 				c.arrange(f)
 			}
 			parts := []*skep.StackPart{imageDB(c.db...)}
-			if c.web != nil {
-				parts = append(parts, imageDB(c.web...))
+			for _, edits := range [][]serviceEdit{c.web, c.worker} {
+				if edits != nil {
+					parts = append(parts, imageDB(edits...))
+				}
 			}
 			caller := ctx
 			if c.restricted {
