@@ -96,14 +96,15 @@ func (a *app) buildOrReuse(ctx context.Context, builder *ship.Builder, r *stackR
 	current map[string]*api.ServiceSpec,
 ) (*ship.Image, error) {
 	build := func() (*ship.Image, error) {
+		r.hasBuilt = true
 		return a.build(ctx, builder, b.Build, platform, map[*compose.Build]bool{})
 	}
-	if slices.ContainsFunc(b.users, func(s compose.Service) bool { return current[s.Spec.Annotations.Name] != nil }) {
+	preparation := ship.Preparation{Build: b.Build, Platform: platform, Data: r.writablePaths()}
+	if !r.mayUse(preparation, b.users, current) {
 		return build()
 	}
-	preparation := ship.Preparation{Build: b.Build, Platform: platform, Data: r.writablePaths()}
 	if r.flags.prepares {
-		fingerprint := preparation.Fingerprint()
+		fingerprint := preparation.Fingerprint(ctx)
 		image, err := build()
 		if err != nil {
 			return nil, err
@@ -122,6 +123,15 @@ func (a *app) buildOrReuse(ctx context.Context, builder *ship.Builder, r *stackR
 		a.note(fmt.Sprintf("the prepared image of %s is not used, because %v", b.Service, err))
 	}
 	return build()
+}
+
+// mayUse reports whether the command records or reuses the preparation of a build for some services.
+func (r *stackRequest) mayUse(p ship.Preparation, users []compose.Service, current map[string]*api.ServiceSpec) bool {
+	if r.hasBuilt && !r.flags.prepares { // the new image may be the base of this one
+		return false
+	}
+	isDeployed := func(s compose.Service) bool { return current[s.Spec.Annotations.Name] != nil }
+	return p.Reusable() && !slices.ContainsFunc(users, isDeployed)
 }
 
 // writablePaths returns the sources of the bind mounts to which the services can write.

@@ -12,6 +12,7 @@ import (
 	"skep/agent/exec/fake"
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/images/ship"
 	"skep/internal/stack/compose"
 )
 
@@ -66,6 +67,35 @@ func TestPullsOfAnAbandonedPreparationExpire(t *testing.T) {
 		s.everyday("up", "--prepare", "--wait-timeout", "20").expect(t, ExitTimeout, "pulling the image of app_web on m1")
 		s.Wait(10 * time.Minute)
 		s.expectNames("service")
+	})
+}
+
+func TestPreparedImageIsNotUsedIfItMayBeStale(t *testing.T) {
+	t.Parallel()
+	local := &compose.Build{Context: "/app", Sources: []string{"/app"}}
+	users := []compose.Service{{Spec: &api.ServiceSpec{Annotations: &api.Annotations{Name: "app_web"}}}}
+	for name, c := range map[string]struct {
+		build                    *compose.Build
+		current                  map[string]*api.ServiceSpec
+		hasBuilt, prepares, want bool
+	}{
+		"a first deploy":          {build: local, want: true},
+		"a later deploy":          {build: local, current: map[string]*api.ServiceSpec{"app_web": users[0].Spec}},
+		"a remote context":        {build: &compose.Build{Context: "https://example.com/app.git"}},
+		"after another build":     {build: local, hasBuilt: true},
+		"a second one to prepare": {build: local, hasBuilt: true, prepares: true, want: true},
+	} {
+		r := &stackRequest{hasBuilt: c.hasBuilt, flags: stackFlags{prepares: c.prepares}}
+		if got := r.mayUse(ship.Preparation{Build: c.build}, users, c.current); got != c.want {
+			t.Errorf("%s: got %v", name, got)
+		}
+	}
+}
+
+func TestPreparePullsForATaskThatHasNoRoomYet(t *testing.T) {
+	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
+		s.write("stack.yml", "services: {web: {image: missing, mem_reservation: 1000g}}")
+		s.everyday("up", "--prepare").expect(t, ExitOK, "node m1 cannot get its image")
 	})
 }
 

@@ -8,6 +8,7 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -27,9 +28,13 @@ var ErrSourcesChanged = errors.New("its files or build settings have changed")
 type Preparation struct {
 	Build    *compose.Build
 	Platform string
-	// Data lists the paths to which containers write. Changes in them do not count, unless the path is a whole source.
+	// Data lists the paths to which containers write. Changes in them do not count, unless the path is a whole source,
+	// or Git tracks the file: one service may mount the code that another one has in its image.
 	Data []string
 }
+
+// Reusable reports whether the fingerprint shows a change of the build's files. Those of a remote context are unknown.
+func (p Preparation) Reusable() bool { return slices.Contains(p.Build.Sources, p.Build.Context) }
 
 // file returns the path of the record, which has a fingerprint and the ID of the image.
 func (p Preparation) file() (string, error) {
@@ -39,28 +44,28 @@ func (p Preparation) file() (string, error) {
 }
 
 // Fingerprint identifies the settings of the build, and the names, sizes and times of its files.
-func (p Preparation) Fingerprint() string {
+func (p Preparation) Fingerprint(ctx context.Context) string {
 	hash := sha256.New()
-	p.describe(hash, p.Build, map[*compose.Build]bool{})
+	p.describe(ctx, hash, p.Build, map[*compose.Build]bool{})
 	return fmt.Sprintf("%x", hash.Sum(nil))
 }
 
-func (p Preparation) describe(w io.Writer, b *compose.Build, described map[*compose.Build]bool) {
+func (p Preparation) describe(ctx context.Context, w io.Writer, b *compose.Build, described map[*compose.Build]bool) {
 	if described[b] {
 		return
 	}
 	described[b] = true
 	fmt.Fprintf(w, "%q %q %q %q\n", b.Context, b.Inline, b.Flags, b.Env)
 	for _, source := range b.Sources {
-		p.describeFiles(w, source)
+		p.describeFiles(ctx, w, source)
 	}
 	for _, base := range b.After {
-		p.describe(w, base, described)
+		p.describe(ctx, w, base, described)
 	}
 }
 
 // describeFiles leaves out what it cannot read, because a build cannot read that either.
-func (p Preparation) describeFiles(w io.Writer, source string) {
+func (p Preparation) describeFiles(ctx context.Context, w io.Writer, source string) {
 	root, err := filepath.EvalSymlinks(source)
 	if err != nil {
 		return
@@ -70,18 +75,37 @@ func (p Preparation) describeFiles(w io.Writer, source string) {
 		isData := name != "" && slices.Contains(p.Data, filepath.Join(source, name))
 		switch {
 		case err != nil:
-		case isData && entry.IsDir():
-			return fs.SkipDir
 		case isData:
+			for _, tracked := range trackedByGit(ctx, path) {
+				describeFile(w, tracked)
+			}
+			if entry.IsDir() {
+				return fs.SkipDir
+			}
 		case entry.IsDir(): // its time also changes with temporary files
 			fmt.Fprintf(w, "%q\n", path)
 		default:
-			if info, err := entry.Info(); err == nil {
-				fmt.Fprintf(w, "%q %s %d %d\n", path, info.Mode(), info.Size(), info.ModTime().UnixNano())
-			}
+			describeFile(w, path)
 		}
 		return nil
 	})
+}
+
+func describeFile(w io.Writer, path string) {
+	if info, err := os.Lstat(path); err == nil {
+		fmt.Fprintf(w, "%q %s %d %d\n", path, info.Mode(), info.Size(), info.ModTime().UnixNano())
+	}
+}
+
+// trackedByGit returns the tracked files at or below a path. Without git or a repository, there are none.
+func trackedByGit(ctx context.Context, path string) (files []string) {
+	git := exec.CommandContext(ctx, "git", "-c", "core.fsmonitor=false", "--literal-pathspecs", "ls-files", "-z", "--", filepath.Base(path))
+	git.Dir = filepath.Dir(path)
+	out, _ := git.Output()
+	for name := range strings.FieldsFuncSeq(string(out), func(r rune) bool { return r == 0 }) {
+		files = append(files, filepath.Join(git.Dir, name))
+	}
+	return files
 }
 
 // Record notes the image of the build, with the fingerprint from before the build began.
@@ -98,14 +122,14 @@ func (p Preparation) Record(fingerprint string, image *Image) error {
 
 // Image returns the recorded image. The error is [ErrSourcesChanged] if that is outdated, and any other if there is none.
 func (p Preparation) Image(ctx context.Context) (*Image, error) {
-	id, err := p.imageID()
+	id, err := p.imageID(ctx)
 	if err != nil {
 		return nil, err
 	}
 	return Inspect(ctx, id)
 }
 
-func (p Preparation) imageID() (string, error) {
+func (p Preparation) imageID(ctx context.Context) (string, error) {
 	file, err := p.file()
 	if err != nil {
 		return "", err
@@ -122,7 +146,7 @@ func (p Preparation) imageID() (string, error) {
 		return "", err
 	}
 	fingerprint, id, _ := strings.Cut(string(record), " ")
-	if fingerprint != p.Fingerprint() {
+	if fingerprint != p.Fingerprint(ctx) {
 		return "", ErrSourcesChanged
 	}
 	return id, nil

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io/fs"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"testing"
 	"time"
@@ -32,6 +33,9 @@ func TestPreparedBuildLastsUntilItsSourcesChange(t *testing.T) {
 	build := &compose.Build{ID: "web", Context: app, Sources: []string{app}, After: []*compose.Build{base}}
 	p := Preparation{Build: build, Platform: "linux/amd64", Data: []string{app, filepath.Join(app, "data"), filepath.Join(app, "db.sqlite")}}
 	write("app/main.py", "1")()
+	write("app/data/schema.py", "1")()
+	check(exec.CommandContext(t.Context(), "git", "init", "-q", dir).Run())
+	check(exec.CommandContext(t.Context(), "git", "-C", dir, "add", "app").Run())
 	record, err := p.file()
 	check(err)
 	for _, test := range []struct {
@@ -42,15 +46,16 @@ func TestPreparedBuildLastsUntilItsSourcesChange(t *testing.T) {
 		{"a data folder", write("app/data/rows", "row"), nil},
 		{"a data file", write("app/db.sqlite", "row"), nil},
 		{"an edit", write("app/main.py", "22"), ErrSourcesChanged},
+		{"an edit of mounted code", write("app/data/schema.py", "22"), ErrSourcesChanged},
 		{"a removed file", func() { check(os.Remove(filepath.Join(app, "main.py"))) }, ErrSourcesChanged},
 		{"a base", write("base/Dockerfile", "FROM scratch"), ErrSourcesChanged},
 		{"an argument", func() { build.Flags = []string{"--build-arg=A=1"} }, ErrSourcesChanged},
 		{"a day", func() { check(os.Chtimes(record, time.Time{}, time.Now().Add(-PreparedFor-time.Minute))) }, fs.ErrNotExist},
 		{"a platform", func() { p.Platform = "linux/arm64" }, fs.ErrNotExist},
 	} {
-		check(p.Record(p.Fingerprint(), &Image{ID: "sha256:1"}))
+		check(p.Record(p.Fingerprint(t.Context()), &Image{ID: "sha256:1"}))
 		test.change()
-		if id, err := p.imageID(); !errors.Is(err, test.want) || err == nil && id != "sha256:1" {
+		if id, err := p.imageID(t.Context()); !errors.Is(err, test.want) || err == nil && id != "sha256:1" {
 			t.Errorf("after %s: got %q and %v, want %v", test.name, id, err, test.want)
 		}
 	}

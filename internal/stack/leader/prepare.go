@@ -84,16 +84,20 @@ func preparedPulls(r *apply.Request, p *plan.Prediction) (pulls []preparedPull) 
 			continue
 		}
 		starts := map[string]bool{} // by node
-		followsData := false
+		hasNewTask, followsData := false, false
 		for t := range p.After.TasksOf(planned.Id) {
-			if _, existed := p.Before.Tasks.Get(t.Id); existed || t.NodeId == "" {
+			if _, existed := p.Before.Tasks.Get(t.Id); existed {
+				continue
+			}
+			hasNewTask = true
+			if t.NodeId == "" { // it may get a node by the time of the deploy
 				continue
 			}
 			starts[t.NodeId] = true
 			hasVolume := func(m *api.Mount) bool { return reports.Volume(t.NodeId, m.Source) != nil }
 			followsData = followsData || slices.ContainsFunc(object.MountsOf(t.Spec), hasVolume)
 		}
-		if len(starts) == 0 {
+		if !hasNewTask {
 			continue
 		}
 		spare := maxPullNodes - len(starts)
