@@ -107,7 +107,7 @@ func folderObstacle(s *store.Snapshot, service *skep.StackService, f MissingFold
 	switch claim := earlierData(s, service.Spec, f); {
 	case restricted:
 		return "only an admin's deploy creates a folder"
-	case compose.LooksLikeFile(f.Mount.Source):
+	case compose.MayBeFile(f.Mount.Source, f.Mount.Target):
 		return "it looks like a file"
 	case prospect.GetObstacle() != "":
 		return prospect.Obstacle

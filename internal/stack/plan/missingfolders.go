@@ -73,7 +73,7 @@ func (d *dryDeployment) checkMissingFolders() {
 		}
 		last = &skep.StackProblem{Kind: store.KindService.String(), Name: f.Service, Message: fmt.Sprintf(
 			"%.200s does not exist on %s, and is not created: %s", f.Mount.Source, placeOf(f), f.Obstacle)}
-		if compose.LooksLikeFile(f.Mount.Source) {
+		if compose.MayBeFile(f.Mount.Source, f.Mount.Target) {
 			last.Message += "; put the file there, or if it is a folder, run '" + mkdirCommand(f.Mount.Source) + "'"
 		}
 		d.problems.list = append(d.problems.list, last)
@@ -98,7 +98,7 @@ func mkdirAdvice(folders []apply.MissingFolder) string {
 		if f.Node != nil {
 			place = state.NodeName(f.Node)
 		}
-		if !compose.LooksLikeFile(f.Mount.Source) {
+		if !compose.MayBeFile(f.Mount.Source, f.Mount.Target) {
 			byPlace[place] = append(byPlace[place], f.Mount.Source)
 		}
 	}
