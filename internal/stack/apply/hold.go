@@ -42,8 +42,17 @@ func (d *Deployment) holdUnnamedData(s *store.Snapshot, old *api.Service, spec *
 	if len(folders) == 0 || isHeld(old.GetSpec()) {
 		return nil
 	}
-	return []string{fmt.Sprintf("it writes to %.200s, so it stays on one node; a backup saves only the paths in %s",
-		strings.Join(folders, " and "), state.BackupPathsLabel)}
+	return []string{fmt.Sprintf("it writes to %s, so it stays on one node; a backup saves only the paths in %s",
+		nameFolders(folders), state.BackupPathsLabel)}
+}
+
+// nameFolders names the first folders, and counts the others.
+func nameFolders(folders []string) string {
+	const maxNamed = 3
+	if len(folders) <= maxNamed {
+		return strings.Join(folders, " and ")
+	}
+	return fmt.Sprintf("%s and %d more", strings.Join(folders[:maxNamed], ", "), len(folders)-maxNamed)
 }
 
 func isHeld(spec *api.ServiceSpec) bool {

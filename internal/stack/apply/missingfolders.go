@@ -111,6 +111,8 @@ func folderObstacle(s *store.Snapshot, service *skep.StackService, f MissingFold
 		return "it looks like a file"
 	case prospect.GetObstacle() != "":
 		return prospect.Obstacle
+	case hadSource(s, f):
+		return "the service already mounts it, so it has vanished (is its disk mounted?)"
 	case hadMountAt(s, f):
 		return fmt.Sprintf("the service already has a mount at %.200s", f.Mount.Target)
 	case claim != nil:
@@ -125,6 +127,13 @@ func folderObstacle(s *store.Snapshot, service *skep.StackService, f MissingFold
 		return "the node's swarmd needs an upgrade for that, or has not answered in time"
 	}
 	return ""
+}
+
+func hadSource(s *store.Snapshot, f MissingFolder) bool {
+	old, _ := s.Services.Named(f.Service)
+	return slices.ContainsFunc(object.MountsOf(old.GetSpec().GetTask()), func(m *api.Mount) bool {
+		return path.Clean(m.Source) == path.Clean(f.Mount.Source) && path.Clean(m.Target) == path.Clean(f.Mount.Target)
+	})
 }
 
 func hadMountAt(s *store.Snapshot, f MissingFolder) bool {

@@ -85,6 +85,15 @@ func TestMissingFolders(t *testing.T) {
 		"gone after rm":   {arrange: removed, db: []serviceEdit{withMissing("/srv/db", "/db")}, problem: "has had its data in"},
 		"unchanged":       {arrange: deployed, db: []serviceEdit{withMissing("/srv/db", "/db")}, warning: "exists on no node"},
 		"a stack file":    {db: []serviceEdit{missing, asStackFile}, warning: "exists on no node"},
+		"vanished": {
+			arrange: deployed, db: []serviceEdit{withMissing("/srv/db", "/db"), missing}, problem: "has vanished (is its disk mounted?)",
+		},
+		"many long paths": {
+			db: []serviceEdit{
+				withMissing("/srv/"+strings.Repeat("a", 190), "/a"), withMissing("/srv/b", "/b"), withMissing("/srv/c", "/c"), missing,
+			},
+			warning: ", /srv/b, /srv/c and 1 more, so it stays",
+		},
 		"not allowed": {
 			db: []serviceEdit{missing, func(s *skep.StackService) { s.CreatablePaths = nil }}, problem: "create_host_path: false",
 		},
