@@ -122,10 +122,21 @@ func mkdirCommand(paths ...string) string {
 func (d *dryDeployment) createdFolderWarnings(service string) (warnings []string) {
 	for _, f := range d.MissingFolders {
 		if f.Service == service && f.Obstacle == "" {
-			warnings = append(warnings, fmt.Sprintf("%.200s does not exist on %s, and will be created as an empty folder", f.Mount.Source, placeOf(f)))
+			warnings = append(warnings, fmt.Sprintf("%.200s does not exist on %s, and will be created as an empty folder%s",
+				f.Mount.Source, placeOf(f), ownerAdvice(d.planned[service].GetSpec().GetTask().GetContainer().GetUser(), f.Mount.Source)))
 		}
 	}
 	return warnings
+}
+
+// ownerAdvice says how to give a new folder to a service's user. It returns "" for root, and for a name, which only the
+// image can resolve.
+func ownerAdvice(user, folder string) string {
+	uid, _, _ := strings.Cut(user, ":")
+	if isNumeric := strings.Trim(user, "0123456789:") == ""; !isNumeric || uid == "" || uid == "0" {
+		return ""
+	}
+	return fmt.Sprintf(" that belongs to root; to let the service write to it, run 'chown %s %s' as root there", user, escape.Argument(folder))
 }
 
 // isRefusedFor reports whether a problem already names a mount of a service.

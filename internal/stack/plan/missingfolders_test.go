@@ -94,6 +94,10 @@ func TestMissingFolders(t *testing.T) {
 			},
 			warning: ", /srv/b, /srv/c and 1 more, so it stays",
 		},
+		"another user": {
+			db:      []serviceEdit{missing, func(s *skep.StackService) { s.Spec.Task.GetContainer().User = "1000:1000" }},
+			warning: "run 'chown 1000:1000 /srv/new' as root",
+		},
 		"not allowed": {
 			db: []serviceEdit{missing, func(s *skep.StackService) { s.CreatablePaths = nil }}, problem: "create_host_path: false",
 		},
