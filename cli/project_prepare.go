@@ -99,7 +99,7 @@ func (a *app) buildOrReuse(ctx context.Context, builder *ship.Builder, r *stackR
 		r.hasBuilt = true
 		return a.build(ctx, builder, b.Build, platform, map[*compose.Build]bool{})
 	}
-	preparation := ship.Preparation{Build: b.Build, Platform: platform, Data: r.writablePaths()}
+	preparation := ship.Preparation{Build: b.Build, Platform: platform, Data: dataPaths(r.Services, r.builds(), b.Context)}
 	if !r.mayUse(preparation, b.users, current) {
 		return build()
 	}
@@ -109,7 +109,7 @@ func (a *app) buildOrReuse(ctx context.Context, builder *ship.Builder, r *stackR
 		if err != nil {
 			return nil, err
 		}
-		if err := preparation.Record(fingerprint, image); err != nil {
+		if err := preparation.Record(ctx, fingerprint, image); err != nil {
 			a.warn(fmt.Sprintf("the deploy will build %s again, from Docker's cache, because this build cannot be recorded: %v", b.Service, err))
 		}
 		return image, nil
@@ -117,6 +117,10 @@ func (a *app) buildOrReuse(ctx context.Context, builder *ship.Builder, r *stackR
 	image, err := preparation.Image(ctx)
 	if err == nil {
 		fmt.Fprintf(a.Err, "Using the image of %s for %s that 'swarmctl up --prepare' has built\n", b.Service, platform)
+		if ignored := preparation.Ignored(); len(ignored) > 0 {
+			a.note(fmt.Sprintf("the image of %s lacks any change made to %s since then; 'swarmctl up --build' includes those",
+				b.Service, strings.Join(ignored, ", ")))
+		}
 		return image, nil
 	}
 	if errors.Is(err, ship.ErrSourcesChanged) {
@@ -127,20 +131,41 @@ func (a *app) buildOrReuse(ctx context.Context, builder *ship.Builder, r *stackR
 
 // mayUse reports whether the command records or reuses the preparation of a build for some services.
 func (r *stackRequest) mayUse(p ship.Preparation, users []compose.Service, current map[string]*api.ServiceSpec) bool {
-	if r.hasBuilt && !r.flags.prepares { // the new image may be the base of this one
+	asksForBuild := r.flags.build || r.flags.resolveImage == resolveRequired
+	if (asksForBuild || r.hasBuilt) && !r.flags.prepares { // an image just built may be the base of this one
 		return false
 	}
 	isDeployed := func(s compose.Service) bool { return current[s.Spec.Annotations.Name] != nil }
 	return p.Reusable() && !slices.ContainsFunc(users, isDeployed)
 }
 
-// writablePaths returns the sources of the bind mounts to which the services can write.
-func (r *stackRequest) writablePaths() (paths []string) {
-	for _, s := range r.Services {
-		for _, m := range stackobject.MountsOf(s.Spec.GetTask()) {
-			if m.Type == api.Mount_BIND && !m.Readonly {
-				paths = append(paths, m.Source)
+// dataPaths returns the sources of the writable bind mounts that may be data to a build of a context. One that only some
+// of the services built from the context mount is left out: the others may run their image's copy of it.
+func dataPaths(services []compose.Service, builds []*stackBuild, buildContext string) (paths []string) {
+	var built []compose.Service
+	for _, b := range builds {
+		if b.Context == buildContext {
+			built = append(built, b.users...)
+		}
+	}
+	for _, s := range services {
+		for _, path := range writablePaths(s) {
+			mounts := func(s compose.Service) bool { return slices.Contains(writablePaths(s), path) }
+			lacks := func(s compose.Service) bool { return !mounts(s) }
+			if mayBeCode := slices.ContainsFunc(built, mounts) && slices.ContainsFunc(built, lacks); !mayBeCode {
+				paths = append(paths, path)
 			}
+		}
+	}
+	slices.Sort(paths)
+	return slices.Compact(paths)
+}
+
+// writablePaths returns the sources of the bind mounts to which a service can write.
+func writablePaths(s compose.Service) (paths []string) {
+	for _, m := range stackobject.MountsOf(s.Spec.GetTask()) {
+		if m.Type == api.Mount_BIND && !m.Readonly {
+			paths = append(paths, m.Source)
 		}
 	}
 	return paths

@@ -121,3 +121,29 @@ func TestPlanBesideComposePrintsFaultsFirstAndComposeLast(t *testing.T) {
 		t.Errorf("got the error %v", err)
 	}
 }
+
+func TestUpBuildsIfItsFlagsAskForIt(t *testing.T) {
+	t.Parallel()
+	p := ship.Preparation{Build: &compose.Build{Context: "/app", Sources: []string{"/app"}}}
+	for _, flags := range []stackFlags{{build: true}, {resolveImage: resolveRequired}} {
+		if r := (&stackRequest{flags: flags}); r.mayUse(p, nil, nil) {
+			t.Errorf("%+v reuses the image", flags)
+		}
+	}
+}
+
+func TestFolderThatOnlySomeBuiltServicesMountIsNoData(t *testing.T) {
+	t.Parallel()
+	mounting := func(paths ...string) compose.Service {
+		c := &api.ContainerSpec{}
+		for _, path := range paths {
+			c.Mounts = append(c.Mounts, &api.Mount{Type: api.Mount_BIND, Source: path})
+		}
+		return compose.Service{Spec: &api.ServiceSpec{Task: &api.TaskSpec{Runtime: &api.TaskSpec_Container{Container: c}}}}
+	}
+	services := []compose.Service{mounting("/app/src", "/app/media"), mounting("/app/media"), mounting("/app/db")}
+	builds := []*stackBuild{{Build: &compose.Build{Context: "/app"}, users: services[:2]}}
+	if got := dataPaths(services, builds, "/app"); !slices.Equal(got, []string{"/app/db", "/app/media"}) {
+		t.Errorf("got %q", got)
+	}
+}

@@ -21,7 +21,7 @@ import (
 const PreparedFor = 24 * time.Hour
 
 // ErrSourcesChanged means that a build was prepared from other files or settings than it has now.
-var ErrSourcesChanged = errors.New("its files or build settings have changed")
+var ErrSourcesChanged = errors.New("its files, base images or build settings have changed")
 
 // Preparation lets a later command use the image of a build without building again. Docker's cache is not enough
 // for that: it has to read the whole context, and misses if that includes data, which changes until its container stops.
@@ -108,8 +108,41 @@ func trackedByGit(ctx context.Context, path string) (files []string) {
 	return files
 }
 
+// Ignored returns the paths of Data that are inside a source of the build, so that its image may have a copy of them.
+func (p Preparation) Ignored() []string {
+	return slices.DeleteFunc(slices.Clone(p.Data), func(path string) bool {
+		return !slices.ContainsFunc(p.Build.Sources, func(source string) bool { return strings.HasPrefix(path, source+string(filepath.Separator)) })
+	})
+}
+
+// bases identifies the local images that the build may use: those whose repository its Dockerfile or settings mention.
+func (p Preparation) bases(ctx context.Context) (string, error) {
+	listing, err := Docker(ctx, "image", "ls", "--no-trunc", "--format", "{{.Repository}} {{.Tag}} {{.ID}}")
+	if err != nil {
+		return "", err
+	}
+	text := fmt.Sprintln(p.Build.Inline, p.Build.Flags, p.Build.Env)
+	for _, file := range append([]string{filepath.Join(p.Build.Context, "Dockerfile")}, p.Build.Sources...) {
+		if content, err := os.ReadFile(file); err == nil { // most sources are folders
+			text += string(content)
+		}
+	}
+	var images []string
+	for line := range strings.SplitSeq(listing, "\n") {
+		if repository, _, _ := strings.Cut(line, " "); strings.Contains(text, repository) && !strings.Contains(line, "<none>") {
+			images = append(images, line)
+		}
+	}
+	slices.Sort(images)
+	return fmt.Sprintf("%x", sha256.Sum256(fmt.Append(nil, images))), nil
+}
+
 // Record notes the image of the build, with the fingerprint from before the build began.
-func (p Preparation) Record(fingerprint string, image *Image) error {
+func (p Preparation) Record(ctx context.Context, fingerprint string, image *Image) error {
+	bases, err := p.bases(ctx) // only now, because the build may have pulled one
+	if err != nil {
+		return err
+	}
 	file, err := p.file()
 	if err != nil {
 		return err
@@ -117,7 +150,7 @@ func (p Preparation) Record(fingerprint string, image *Image) error {
 	if err := os.MkdirAll(filepath.Dir(file), 0o700); err != nil {
 		return err
 	}
-	return os.WriteFile(file, []byte(fingerprint+" "+image.ID), 0o600)
+	return os.WriteFile(file, []byte(fingerprint+bases+" "+image.ID), 0o600)
 }
 
 // Image returns the recorded image. The error is [ErrSourcesChanged] if that is outdated, and any other if there is none.
@@ -146,7 +179,11 @@ func (p Preparation) imageID(ctx context.Context) (string, error) {
 		return "", err
 	}
 	fingerprint, id, _ := strings.Cut(string(record), " ")
-	if fingerprint != p.Fingerprint(ctx) {
+	bases, err := p.bases(ctx)
+	if err != nil {
+		return "", err
+	}
+	if fingerprint != p.Fingerprint(ctx)+bases {
 		return "", ErrSourcesChanged
 	}
 	return id, nil

@@ -108,6 +108,9 @@ func (s *simulation) bridgeNotes(svc *api.Service) (notes []volumeNote) {
 				"run 'docker compose -p %s down' there first, without --volumes, or 'docker network rm %s' if Compose has not created it",
 				name, state.NodeName(n), claims.StackOf(svc), escape.Argument(name))
 			obstacle := composeObstacle{project: claims.StackOf(svc), node: state.NodeName(n), bridge: name}
+			if hasComposeWriter(s.index().Inventory(n.GetId()).GetReport(), obstacle.project) {
+				obstacle.bridge = ""
+			}
 			notes = append(notes, volumeNote{text: text, refuses: true, obstacle: obstacle})
 		}
 	}

@@ -77,3 +77,10 @@ func dropComposeWarnings(c *skep.StackChange, notes []composeNote) {
 func HasFaults(p *skep.StackPlan) bool {
 	return slices.ContainsFunc(p.GetProblems(), func(problem *skep.StackProblem) bool { return !problem.UntilComposeStops })
 }
+
+// hasComposeWriter reports whether a running container of a Compose project has a folder or an anonymous volume on a node.
+func hasComposeWriter(report *skep.VolumeReport, project string) bool {
+	return slices.ContainsFunc(slices.Concat(report.GetComposeFolders(), report.GetSmallComposeVolumes()), func(f *skep.ComposeFolder) bool {
+		return f.Project == project && f.Writer != ""
+	})
+}

@@ -127,13 +127,28 @@ func (s *simulation) noteSmallComposeVolumes(c *skep.StackChange, old, written *
 		case !v.small:
 		case !v.Unwritten:
 			c.Warnings = append(c.Warnings, fmt.Sprintf("it starts without the data, less than %d KiB, that the Compose project %s has in the "+
-				"anonymous volume %s at %.200s on %s; to keep the data, %s before the deploy",
-				unnamed.SubstantialBytes>>10, v.Project, filepath.Base(filepath.Dir(v.Path)), v.Target, v.node, v.remedy))
+				"anonymous volume %s at %.200s on %s; to keep the data, %s before the deploy%s",
+				unnamed.SubstantialBytes>>10, v.Project, filepath.Base(filepath.Dir(v.Path)), v.Target, v.node, v.remedy, lateRemedy(written, v)))
 		case v.Writer != "" && imageKeepsData:
 			object.AddNeutral(c, fmt.Sprintf("container %s has not written to its anonymous volume at %.200s on %s yet, but may do so when it "+
 				"stops, as Redis does; to keep that data, %s before the deploy", v.Writer, v.Target, v.node, v.remedy))
 		}
 	}
+}
+
+// lateRemedy returns the clause that says how to get the data of v once the service runs, because a deploy prints its
+// warnings and goes on. It returns "" unless the service has one task, with a whole local volume at that path.
+func lateRemedy(svc *api.Service, v leftVolume) string {
+	m := unnamed.MountAt(svc.Spec.GetTask(), v.Target)
+	if m == nil || unnamed.IsAnonymous(m) || !claims.IsLocalVolume(m) || m.GetVolumeOptions().GetSubpath() != "" {
+		return ""
+	}
+	volume := unnamed.SourceInSlot(m, 1)
+	if strings.Contains(volume, "{{") || svc.Spec.GetReplicated().GetReplicas() > 1 {
+		return ""
+	}
+	command, aside := unnamed.ReplaceCommand(v.Path, volume, claims.StackOf(svc), v.Service)
+	return fmt.Sprintf("; after the deploy, run '%s' instead, which moves what the service has written meanwhile to %s", command, aside)
 }
 
 // howToKeepVolume returns the step that gives a slot the data of the anonymous volume f. It returns "" if that has been

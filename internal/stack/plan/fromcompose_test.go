@@ -85,7 +85,8 @@ func TestPlanWithTheAnonymousVolumeOfAComposeProject(t *testing.T) {
 
 	report("app", "")
 	expectDataLoss(t, f.MustPlan(imageDB()), "app_db:/var/db: it would start without the data that the Compose project app has",
-		"'docker compose -p app down && cp -aT "+dir+" "+dir+".copy && docker volume create app_db.1.var.db && "+
+		"'docker compose -p app down && ! docker ps -q --filter volume=app_db.1.var.db | grep . && "+
+			"! ls -A /volumes/app_db.1.var.db/_data 2>/dev/null | grep . && cp -aT "+dir+" "+dir+".copy && docker volume create app_db.1.var.db && "+
 			"mv -T "+dir+".copy /volumes/app_db.1.var.db/_data'")
 	expectDataLoss(t, f.MustPlan(imageDB(mounting(api.Mount_VOLUME, "app_folder.db", "/var/db"))), "docker volume create app_folder.db")
 	expectDataLoss(t, f.MustPlan(imageDB(uninspected)), "add '- db-db:/var/db'")
@@ -112,6 +113,7 @@ func TestPlanNamesASmallAnonymousVolumeOfAComposeProject(t *testing.T) {
 		unwritten, copied, neutral bool
 	}{
 		"written":           {want: "less than 256 KiB, that the Compose project app has in the anonymous volume " + name + " at /var/db on n0"},
+		"after the deploy":  {want: "swarmctl -p app stop db && ! docker ps -q --filter volume=app_db.1.var.db | grep . && mv -T "},
 		"copied":            {copied: true},
 		"not written yet":   {writer: "app-db-1", unwritten: true, want: "may do so when it stops", neutral: true},
 		"never written":     {unwritten: true},

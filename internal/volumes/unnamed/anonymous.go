@@ -77,14 +77,40 @@ func (a Anonymous) HowToCopy(name string) string {
 
 // CopyCommand returns the shell command that copies the directory of a volume to a new volume of the same engine, or
 // to a folder if the name is an absolute path. A plan takes the volume as proof of the copy, so it is created last.
+// The command fails and changes nothing if the volume is in use or has data.
 func CopyCommand(dir, name string) string {
 	if path.IsAbs(name) {
 		return fmt.Sprintf("cp -a %s %s", escape.Argument(dir+"/."), escape.Argument(name))
 	}
 	stage := escape.Argument(dir + ".copy")
-	destination := path.Join(path.Dir(path.Dir(dir)), name, path.Base(dir))
-	return fmt.Sprintf("cp -aT %s %s && docker volume create %s && mv -T %s %s",
-		escape.Argument(dir), stage, escape.Argument(name), stage, escape.Argument(destination))
+	destination := escape.Argument(siblingDirectory(dir, name))
+	return fmt.Sprintf("%s && ! ls -A %s 2>/dev/null | grep . && cp -aT %s %s && docker volume create %s && mv -T %s %[2]s",
+		failIfUsed(name), destination, escape.Argument(dir), stage, escape.Argument(name), stage)
+}
+
+// ReplaceCommand is like [CopyCommand] for a volume that a service of a stack already uses. It stops the service
+// meanwhile, and keeps what the volume had in the folder aside. If that exists, it fails and changes nothing.
+func ReplaceCommand(dir, name, stack, service string) (command, aside string) {
+	destination := siblingDirectory(dir, name)
+	aside = destination + ".replaced"
+	to, kept, stage := escape.Argument(destination), escape.Argument(aside), escape.Argument(dir+".copy")
+	swarmctl := func(verb string) string {
+		return "swarmctl -p " + escape.Argument(stack) + " " + verb + " " + escape.Argument(service)
+	}
+	return strings.Join([]string{
+		"ls -d " + to, "! ls -d " + kept + " 2>/dev/null", "cp -aT " + escape.Argument(dir) + " " + stage, swarmctl("stop"), failIfUsed(name),
+		"mv -T " + to + " " + kept, "mv -T " + stage + " " + to, swarmctl("start"),
+	}, " && "), aside
+}
+
+// failIfUsed returns a shell command that lists the running containers with a volume, and fails if there is one.
+func failIfUsed(name string) string {
+	return "! docker ps -q --filter volume=" + escape.Argument(name) + " | grep ."
+}
+
+// siblingDirectory returns the directory of a volume on the engine that has another one in dir.
+func siblingDirectory(dir, name string) string {
+	return path.Join(path.Dir(path.Dir(dir)), name, path.Base(dir))
 }
 
 // SuggestedSource returns the name of the volume that [HowToMount] gives a path.
