@@ -60,6 +60,8 @@ type state struct {
 	SmallComposeVolumes []localengine.ComposeFolder `json:"small_compose_volumes,omitempty"`
 	// ComposeNames has the host names of their containers.
 	ComposeNames localengine.ComposeNames `json:"compose_names,omitempty"`
+	// ComposePredecessors has the mounts and images of those containers.
+	ComposePredecessors []localengine.ComposePredecessor `json:"compose_predecessors,omitempty"`
 	// MountPoints has the mount point that holds each folder of a task.
 	MountPoints localengine.MountPoints `json:"mount_points,omitempty"`
 	// LoopbackImages lists the images whose running tasks may have loopback ports.

@@ -276,6 +276,11 @@ func (d *stateDir) editComposeNames(edit func(localengine.ComposeNames) bool) er
 	})
 }
 
+// editComposePredecessors implements localengine.Disk.EditPredecessors.
+func (d *stateDir) editComposePredecessors(edit func(*[]localengine.ComposePredecessor) bool) error {
+	return d.edit(func(s *state) bool { return edit(&s.ComposePredecessors) })
+}
+
 // editMountPoints implements localengine.Disk.EditMountPoints.
 func (d *stateDir) editMountPoints(edit func(localengine.MountPoints) bool) error {
 	return d.edit(func(s *state) bool {

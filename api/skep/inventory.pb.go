@@ -70,7 +70,7 @@ func (x TaskContainer_State) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use TaskContainer_State.Descriptor instead.
 func (TaskContainer_State) EnumDescriptor() ([]byte, []int) {
-	return file_api_skep_inventory_proto_rawDescGZIP(), []int{17, 0}
+	return file_api_skep_inventory_proto_rawDescGZIP(), []int{18, 0}
 }
 
 type ListLocalVolumesRequest struct {
@@ -1041,6 +1041,8 @@ type VolumeReport struct {
 	// The anonymous volumes of Compose that have too little data for compose_folders, in the same order. At most 200.
 	// Empty up to release 0.9.0.
 	SmallComposeVolumes []*ComposeFolder `protobuf:"bytes,80,rep,name=small_compose_volumes,json=smallComposeVolumes,proto3" json:"small_compose_volumes,omitempty"`
+	// At most 200, sorted by project and service. Empty up to release 0.9.0.
+	ComposePredecessors []*ComposePredecessor `protobuf:"bytes,81,rep,name=compose_predecessors,json=composePredecessors,proto3" json:"compose_predecessors,omitempty"`
 	unknownFields       protoimpl.UnknownFields
 	sizeCache           protoimpl.SizeCache
 }
@@ -1152,6 +1154,95 @@ func (x *VolumeReport) GetSmallComposeVolumes() []*ComposeFolder {
 	return nil
 }
 
+func (x *VolumeReport) GetComposePredecessors() []*ComposePredecessor {
+	if x != nil {
+		return x.ComposePredecessors
+	}
+	return nil
+}
+
+// ComposePredecessor is the latest container of a Compose service, until a task has run in its place. It may have been
+// removed.
+type ComposePredecessor struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Project string                 `protobuf:"bytes,1,opt,name=project,proto3" json:"project,omitempty"`
+	// The key of the service in the project.
+	Service string `protobuf:"bytes,2,opt,name=service,proto3" json:"service,omitempty"`
+	// Only the source and the target are set. Anonymous volumes are left out.
+	Mounts []*WritableMount `protobuf:"bytes,3,rep,name=mounts,proto3" json:"mounts,omitempty"`
+	// The image that the container has named, such as "postgres:17". Empty unless there are digests.
+	Tag string `protobuf:"bytes,4,opt,name=tag,proto3" json:"tag,omitempty"`
+	// The digests by which the engine has pulled the container's image from the repository of tag.
+	Digests       []string `protobuf:"bytes,5,rep,name=digests,proto3" json:"digests,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ComposePredecessor) Reset() {
+	*x = ComposePredecessor{}
+	mi := &file_api_skep_inventory_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ComposePredecessor) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ComposePredecessor) ProtoMessage() {}
+
+func (x *ComposePredecessor) ProtoReflect() protoreflect.Message {
+	mi := &file_api_skep_inventory_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ComposePredecessor.ProtoReflect.Descriptor instead.
+func (*ComposePredecessor) Descriptor() ([]byte, []int) {
+	return file_api_skep_inventory_proto_rawDescGZIP(), []int{15}
+}
+
+func (x *ComposePredecessor) GetProject() string {
+	if x != nil {
+		return x.Project
+	}
+	return ""
+}
+
+func (x *ComposePredecessor) GetService() string {
+	if x != nil {
+		return x.Service
+	}
+	return ""
+}
+
+func (x *ComposePredecessor) GetMounts() []*WritableMount {
+	if x != nil {
+		return x.Mounts
+	}
+	return nil
+}
+
+func (x *ComposePredecessor) GetTag() string {
+	if x != nil {
+		return x.Tag
+	}
+	return ""
+}
+
+func (x *ComposePredecessor) GetDigests() []string {
+	if x != nil {
+		return x.Digests
+	}
+	return nil
+}
+
 // ComposeContainer is a container that "docker compose up" has started.
 type ComposeContainer struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
@@ -1167,7 +1258,7 @@ type ComposeContainer struct {
 
 func (x *ComposeContainer) Reset() {
 	*x = ComposeContainer{}
-	mi := &file_api_skep_inventory_proto_msgTypes[15]
+	mi := &file_api_skep_inventory_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1179,7 +1270,7 @@ func (x *ComposeContainer) String() string {
 func (*ComposeContainer) ProtoMessage() {}
 
 func (x *ComposeContainer) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_inventory_proto_msgTypes[15]
+	mi := &file_api_skep_inventory_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1192,7 +1283,7 @@ func (x *ComposeContainer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ComposeContainer.ProtoReflect.Descriptor instead.
 func (*ComposeContainer) Descriptor() ([]byte, []int) {
-	return file_api_skep_inventory_proto_rawDescGZIP(), []int{15}
+	return file_api_skep_inventory_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ComposeContainer) GetName() string {
@@ -1235,7 +1326,7 @@ type ReplicaName struct {
 
 func (x *ReplicaName) Reset() {
 	*x = ReplicaName{}
-	mi := &file_api_skep_inventory_proto_msgTypes[16]
+	mi := &file_api_skep_inventory_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1247,7 +1338,7 @@ func (x *ReplicaName) String() string {
 func (*ReplicaName) ProtoMessage() {}
 
 func (x *ReplicaName) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_inventory_proto_msgTypes[16]
+	mi := &file_api_skep_inventory_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1260,7 +1351,7 @@ func (x *ReplicaName) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaName.ProtoReflect.Descriptor instead.
 func (*ReplicaName) Descriptor() ([]byte, []int) {
-	return file_api_skep_inventory_proto_rawDescGZIP(), []int{16}
+	return file_api_skep_inventory_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ReplicaName) GetReplica() string {
@@ -1296,7 +1387,7 @@ type TaskContainer struct {
 
 func (x *TaskContainer) Reset() {
 	*x = TaskContainer{}
-	mi := &file_api_skep_inventory_proto_msgTypes[17]
+	mi := &file_api_skep_inventory_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1308,7 +1399,7 @@ func (x *TaskContainer) String() string {
 func (*TaskContainer) ProtoMessage() {}
 
 func (x *TaskContainer) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_inventory_proto_msgTypes[17]
+	mi := &file_api_skep_inventory_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1321,7 +1412,7 @@ func (x *TaskContainer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskContainer.ProtoReflect.Descriptor instead.
 func (*TaskContainer) Descriptor() ([]byte, []int) {
-	return file_api_skep_inventory_proto_rawDescGZIP(), []int{17}
+	return file_api_skep_inventory_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *TaskContainer) GetTaskId() string {
@@ -1388,7 +1479,7 @@ type WritableMount struct {
 
 func (x *WritableMount) Reset() {
 	*x = WritableMount{}
-	mi := &file_api_skep_inventory_proto_msgTypes[18]
+	mi := &file_api_skep_inventory_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1400,7 +1491,7 @@ func (x *WritableMount) String() string {
 func (*WritableMount) ProtoMessage() {}
 
 func (x *WritableMount) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_inventory_proto_msgTypes[18]
+	mi := &file_api_skep_inventory_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1413,7 +1504,7 @@ func (x *WritableMount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WritableMount.ProtoReflect.Descriptor instead.
 func (*WritableMount) Descriptor() ([]byte, []int) {
-	return file_api_skep_inventory_proto_rawDescGZIP(), []int{18}
+	return file_api_skep_inventory_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *WritableMount) GetSource() string {
@@ -1478,7 +1569,7 @@ type ComposeFolder struct {
 
 func (x *ComposeFolder) Reset() {
 	*x = ComposeFolder{}
-	mi := &file_api_skep_inventory_proto_msgTypes[19]
+	mi := &file_api_skep_inventory_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1490,7 +1581,7 @@ func (x *ComposeFolder) String() string {
 func (*ComposeFolder) ProtoMessage() {}
 
 func (x *ComposeFolder) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_inventory_proto_msgTypes[19]
+	mi := &file_api_skep_inventory_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1503,7 +1594,7 @@ func (x *ComposeFolder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ComposeFolder.ProtoReflect.Descriptor instead.
 func (*ComposeFolder) Descriptor() ([]byte, []int) {
-	return file_api_skep_inventory_proto_rawDescGZIP(), []int{19}
+	return file_api_skep_inventory_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ComposeFolder) GetProject() string {
@@ -1579,7 +1670,7 @@ type ReportedVolume struct {
 
 func (x *ReportedVolume) Reset() {
 	*x = ReportedVolume{}
-	mi := &file_api_skep_inventory_proto_msgTypes[20]
+	mi := &file_api_skep_inventory_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1591,7 +1682,7 @@ func (x *ReportedVolume) String() string {
 func (*ReportedVolume) ProtoMessage() {}
 
 func (x *ReportedVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_inventory_proto_msgTypes[20]
+	mi := &file_api_skep_inventory_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1604,7 +1695,7 @@ func (x *ReportedVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportedVolume.ProtoReflect.Descriptor instead.
 func (*ReportedVolume) Descriptor() ([]byte, []int) {
-	return file_api_skep_inventory_proto_rawDescGZIP(), []int{20}
+	return file_api_skep_inventory_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ReportedVolume) GetName() string {
@@ -1683,7 +1774,7 @@ type OutsideContainer struct {
 
 func (x *OutsideContainer) Reset() {
 	*x = OutsideContainer{}
-	mi := &file_api_skep_inventory_proto_msgTypes[21]
+	mi := &file_api_skep_inventory_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1695,7 +1786,7 @@ func (x *OutsideContainer) String() string {
 func (*OutsideContainer) ProtoMessage() {}
 
 func (x *OutsideContainer) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_inventory_proto_msgTypes[21]
+	mi := &file_api_skep_inventory_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1708,7 +1799,7 @@ func (x *OutsideContainer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OutsideContainer.ProtoReflect.Descriptor instead.
 func (*OutsideContainer) Descriptor() ([]byte, []int) {
-	return file_api_skep_inventory_proto_rawDescGZIP(), []int{21}
+	return file_api_skep_inventory_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *OutsideContainer) GetName() string {
@@ -1756,7 +1847,7 @@ type NodeInventory struct {
 
 func (x *NodeInventory) Reset() {
 	*x = NodeInventory{}
-	mi := &file_api_skep_inventory_proto_msgTypes[22]
+	mi := &file_api_skep_inventory_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1768,7 +1859,7 @@ func (x *NodeInventory) String() string {
 func (*NodeInventory) ProtoMessage() {}
 
 func (x *NodeInventory) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_inventory_proto_msgTypes[22]
+	mi := &file_api_skep_inventory_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1781,7 +1872,7 @@ func (x *NodeInventory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeInventory.ProtoReflect.Descriptor instead.
 func (*NodeInventory) Descriptor() ([]byte, []int) {
-	return file_api_skep_inventory_proto_rawDescGZIP(), []int{22}
+	return file_api_skep_inventory_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *NodeInventory) GetNodeId() string {
@@ -1849,7 +1940,7 @@ type CopyCheck struct {
 
 func (x *CopyCheck) Reset() {
 	*x = CopyCheck{}
-	mi := &file_api_skep_inventory_proto_msgTypes[23]
+	mi := &file_api_skep_inventory_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1861,7 +1952,7 @@ func (x *CopyCheck) String() string {
 func (*CopyCheck) ProtoMessage() {}
 
 func (x *CopyCheck) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_inventory_proto_msgTypes[23]
+	mi := &file_api_skep_inventory_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1874,7 +1965,7 @@ func (x *CopyCheck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopyCheck.ProtoReflect.Descriptor instead.
 func (*CopyCheck) Descriptor() ([]byte, []int) {
-	return file_api_skep_inventory_proto_rawDescGZIP(), []int{23}
+	return file_api_skep_inventory_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *CopyCheck) GetId() string {
@@ -1919,7 +2010,7 @@ type FolderLayout_Directory struct {
 
 func (x *FolderLayout_Directory) Reset() {
 	*x = FolderLayout_Directory{}
-	mi := &file_api_skep_inventory_proto_msgTypes[24]
+	mi := &file_api_skep_inventory_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1931,7 +2022,7 @@ func (x *FolderLayout_Directory) String() string {
 func (*FolderLayout_Directory) ProtoMessage() {}
 
 func (x *FolderLayout_Directory) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_inventory_proto_msgTypes[24]
+	mi := &file_api_skep_inventory_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2058,7 +2149,7 @@ const file_api_skep_inventory_proto_rawDesc = "" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x12\n" +
 	"\x04mode\x18\x02 \x01(\rR\x04mode\x12\x10\n" +
 	"\x03uid\x18\x03 \x01(\rR\x03uid\x12\x10\n" +
-	"\x03gid\x18\x04 \x01(\rR\x03gid\"\xf0\x04\n" +
+	"\x03gid\x18\x04 \x01(\rR\x03gid\"\xc0\x05\n" +
 	"\fVolumeReport\x121\n" +
 	"\avolumes\x18\x01 \x03(\v2\x17.skep.v1.ReportedVolumeR\avolumes\x12\x1e\n" +
 	"\n" +
@@ -2074,7 +2165,14 @@ const file_api_skep_inventory_proto_rawDesc = "" +
 	"\fstale_copies\x18( \x03(\v2\x12.skep.v1.CopyCheckR\vstaleCopies\x12B\n" +
 	"\x12compose_host_names\x18< \x03(\v2\x14.skep.v1.ReplicaNameR\x10composeHostNames\x12H\n" +
 	"\x12compose_containers\x18F \x03(\v2\x19.skep.v1.ComposeContainerR\x11composeContainers\x12J\n" +
-	"\x15small_compose_volumes\x18P \x03(\v2\x16.skep.v1.ComposeFolderR\x13smallComposeVolumes\"\x8a\x01\n" +
+	"\x15small_compose_volumes\x18P \x03(\v2\x16.skep.v1.ComposeFolderR\x13smallComposeVolumes\x12N\n" +
+	"\x14compose_predecessors\x18Q \x03(\v2\x1b.skep.v1.ComposePredecessorR\x13composePredecessors\"\xa4\x01\n" +
+	"\x12ComposePredecessor\x12\x18\n" +
+	"\aproject\x18\x01 \x01(\tR\aproject\x12\x18\n" +
+	"\aservice\x18\x02 \x01(\tR\aservice\x12.\n" +
+	"\x06mounts\x18\x03 \x03(\v2\x16.skep.v1.WritableMountR\x06mounts\x12\x10\n" +
+	"\x03tag\x18\x04 \x01(\tR\x03tag\x12\x18\n" +
+	"\adigests\x18\x05 \x03(\tR\adigests\"\x8a\x01\n" +
 	"\x10ComposeContainer\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aproject\x18\x02 \x01(\tR\aproject\x12\x18\n" +
@@ -2164,7 +2262,7 @@ func file_api_skep_inventory_proto_rawDescGZIP() []byte {
 }
 
 var file_api_skep_inventory_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_api_skep_inventory_proto_msgTypes = make([]protoimpl.MessageInfo, 25)
+var file_api_skep_inventory_proto_msgTypes = make([]protoimpl.MessageInfo, 26)
 var file_api_skep_inventory_proto_goTypes = []any{
 	(TaskContainer_State)(0),         // 0: skep.v1.TaskContainer.State
 	(*ListLocalVolumesRequest)(nil),  // 1: skep.v1.ListLocalVolumesRequest
@@ -2182,58 +2280,61 @@ var file_api_skep_inventory_proto_goTypes = []any{
 	(*VolumeFile)(nil),               // 13: skep.v1.VolumeFile
 	(*FolderLayout)(nil),             // 14: skep.v1.FolderLayout
 	(*VolumeReport)(nil),             // 15: skep.v1.VolumeReport
-	(*ComposeContainer)(nil),         // 16: skep.v1.ComposeContainer
-	(*ReplicaName)(nil),              // 17: skep.v1.ReplicaName
-	(*TaskContainer)(nil),            // 18: skep.v1.TaskContainer
-	(*WritableMount)(nil),            // 19: skep.v1.WritableMount
-	(*ComposeFolder)(nil),            // 20: skep.v1.ComposeFolder
-	(*ReportedVolume)(nil),           // 21: skep.v1.ReportedVolume
-	(*OutsideContainer)(nil),         // 22: skep.v1.OutsideContainer
-	(*NodeInventory)(nil),            // 23: skep.v1.NodeInventory
-	(*CopyCheck)(nil),                // 24: skep.v1.CopyCheck
-	(*FolderLayout_Directory)(nil),   // 25: skep.v1.FolderLayout.Directory
-	(*VolumeClaim)(nil),              // 26: skep.v1.VolumeClaim
-	(*DataSighting)(nil),             // 27: skep.v1.DataSighting
-	(*timestamppb.Timestamp)(nil),    // 28: google.protobuf.Timestamp
+	(*ComposePredecessor)(nil),       // 16: skep.v1.ComposePredecessor
+	(*ComposeContainer)(nil),         // 17: skep.v1.ComposeContainer
+	(*ReplicaName)(nil),              // 18: skep.v1.ReplicaName
+	(*TaskContainer)(nil),            // 19: skep.v1.TaskContainer
+	(*WritableMount)(nil),            // 20: skep.v1.WritableMount
+	(*ComposeFolder)(nil),            // 21: skep.v1.ComposeFolder
+	(*ReportedVolume)(nil),           // 22: skep.v1.ReportedVolume
+	(*OutsideContainer)(nil),         // 23: skep.v1.OutsideContainer
+	(*NodeInventory)(nil),            // 24: skep.v1.NodeInventory
+	(*CopyCheck)(nil),                // 25: skep.v1.CopyCheck
+	(*FolderLayout_Directory)(nil),   // 26: skep.v1.FolderLayout.Directory
+	(*VolumeClaim)(nil),              // 27: skep.v1.VolumeClaim
+	(*DataSighting)(nil),             // 28: skep.v1.DataSighting
+	(*timestamppb.Timestamp)(nil),    // 29: google.protobuf.Timestamp
 }
 var file_api_skep_inventory_proto_depIdxs = []int32{
 	3,  // 0: skep.v1.ListLocalVolumesResponse.volumes:type_name -> skep.v1.LocalVolume
-	26, // 1: skep.v1.ConfirmClaimsResponse.confirmed:type_name -> skep.v1.VolumeClaim
+	27, // 1: skep.v1.ConfirmClaimsResponse.confirmed:type_name -> skep.v1.VolumeClaim
 	8,  // 2: skep.v1.ConfirmClaimsResponse.accepted:type_name -> skep.v1.UnmountedFolder
 	8,  // 3: skep.v1.NodeFolders.unmounted:type_name -> skep.v1.UnmountedFolder
 	10, // 4: skep.v1.VolumeRecord.marks:type_name -> skep.v1.VolumeMark
-	27, // 5: skep.v1.VolumeMark.last_known:type_name -> skep.v1.DataSighting
+	28, // 5: skep.v1.VolumeMark.last_known:type_name -> skep.v1.DataSighting
 	10, // 6: skep.v1.VolumeStamp.mark:type_name -> skep.v1.VolumeMark
 	11, // 7: skep.v1.NodeTakeInventory.stamps:type_name -> skep.v1.VolumeStamp
 	13, // 8: skep.v1.NodeTakeInventory.files:type_name -> skep.v1.VolumeFile
 	14, // 9: skep.v1.NodeTakeInventory.new_folders:type_name -> skep.v1.FolderLayout
-	24, // 10: skep.v1.NodeTakeInventory.copies:type_name -> skep.v1.CopyCheck
-	25, // 11: skep.v1.FolderLayout.directories:type_name -> skep.v1.FolderLayout.Directory
-	21, // 12: skep.v1.VolumeReport.volumes:type_name -> skep.v1.ReportedVolume
+	25, // 10: skep.v1.NodeTakeInventory.copies:type_name -> skep.v1.CopyCheck
+	26, // 11: skep.v1.FolderLayout.directories:type_name -> skep.v1.FolderLayout.Directory
+	22, // 12: skep.v1.VolumeReport.volumes:type_name -> skep.v1.ReportedVolume
 	13, // 13: skep.v1.VolumeReport.files:type_name -> skep.v1.VolumeFile
-	20, // 14: skep.v1.VolumeReport.compose_folders:type_name -> skep.v1.ComposeFolder
-	18, // 15: skep.v1.VolumeReport.containers:type_name -> skep.v1.TaskContainer
-	24, // 16: skep.v1.VolumeReport.stale_copies:type_name -> skep.v1.CopyCheck
-	17, // 17: skep.v1.VolumeReport.compose_host_names:type_name -> skep.v1.ReplicaName
-	16, // 18: skep.v1.VolumeReport.compose_containers:type_name -> skep.v1.ComposeContainer
-	20, // 19: skep.v1.VolumeReport.small_compose_volumes:type_name -> skep.v1.ComposeFolder
-	19, // 20: skep.v1.ComposeContainer.mounts:type_name -> skep.v1.WritableMount
-	0,  // 21: skep.v1.TaskContainer.state:type_name -> skep.v1.TaskContainer.State
-	19, // 22: skep.v1.TaskContainer.mounts:type_name -> skep.v1.WritableMount
-	9,  // 23: skep.v1.ReportedVolume.record:type_name -> skep.v1.VolumeRecord
-	22, // 24: skep.v1.ReportedVolume.outsiders:type_name -> skep.v1.OutsideContainer
-	15, // 25: skep.v1.NodeInventory.report:type_name -> skep.v1.VolumeReport
-	11, // 26: skep.v1.NodeInventory.releases:type_name -> skep.v1.VolumeStamp
-	28, // 27: skep.v1.CopyCheck.differs_since:type_name -> google.protobuf.Timestamp
-	1,  // 28: skep.v1.LocalVolumes.ListLocalVolumes:input_type -> skep.v1.ListLocalVolumesRequest
-	4,  // 29: skep.v1.LocalVolumes.ConfirmClaims:input_type -> skep.v1.ConfirmClaimsRequest
-	2,  // 30: skep.v1.LocalVolumes.ListLocalVolumes:output_type -> skep.v1.ListLocalVolumesResponse
-	5,  // 31: skep.v1.LocalVolumes.ConfirmClaims:output_type -> skep.v1.ConfirmClaimsResponse
-	30, // [30:32] is the sub-list for method output_type
-	28, // [28:30] is the sub-list for method input_type
-	28, // [28:28] is the sub-list for extension type_name
-	28, // [28:28] is the sub-list for extension extendee
-	0,  // [0:28] is the sub-list for field type_name
+	21, // 14: skep.v1.VolumeReport.compose_folders:type_name -> skep.v1.ComposeFolder
+	19, // 15: skep.v1.VolumeReport.containers:type_name -> skep.v1.TaskContainer
+	25, // 16: skep.v1.VolumeReport.stale_copies:type_name -> skep.v1.CopyCheck
+	18, // 17: skep.v1.VolumeReport.compose_host_names:type_name -> skep.v1.ReplicaName
+	17, // 18: skep.v1.VolumeReport.compose_containers:type_name -> skep.v1.ComposeContainer
+	21, // 19: skep.v1.VolumeReport.small_compose_volumes:type_name -> skep.v1.ComposeFolder
+	16, // 20: skep.v1.VolumeReport.compose_predecessors:type_name -> skep.v1.ComposePredecessor
+	20, // 21: skep.v1.ComposePredecessor.mounts:type_name -> skep.v1.WritableMount
+	20, // 22: skep.v1.ComposeContainer.mounts:type_name -> skep.v1.WritableMount
+	0,  // 23: skep.v1.TaskContainer.state:type_name -> skep.v1.TaskContainer.State
+	20, // 24: skep.v1.TaskContainer.mounts:type_name -> skep.v1.WritableMount
+	9,  // 25: skep.v1.ReportedVolume.record:type_name -> skep.v1.VolumeRecord
+	23, // 26: skep.v1.ReportedVolume.outsiders:type_name -> skep.v1.OutsideContainer
+	15, // 27: skep.v1.NodeInventory.report:type_name -> skep.v1.VolumeReport
+	11, // 28: skep.v1.NodeInventory.releases:type_name -> skep.v1.VolumeStamp
+	29, // 29: skep.v1.CopyCheck.differs_since:type_name -> google.protobuf.Timestamp
+	1,  // 30: skep.v1.LocalVolumes.ListLocalVolumes:input_type -> skep.v1.ListLocalVolumesRequest
+	4,  // 31: skep.v1.LocalVolumes.ConfirmClaims:input_type -> skep.v1.ConfirmClaimsRequest
+	2,  // 32: skep.v1.LocalVolumes.ListLocalVolumes:output_type -> skep.v1.ListLocalVolumesResponse
+	5,  // 33: skep.v1.LocalVolumes.ConfirmClaims:output_type -> skep.v1.ConfirmClaimsResponse
+	32, // [32:34] is the sub-list for method output_type
+	30, // [30:32] is the sub-list for method input_type
+	30, // [30:30] is the sub-list for extension type_name
+	30, // [30:30] is the sub-list for extension extendee
+	0,  // [0:30] is the sub-list for field type_name
 }
 
 func init() { file_api_skep_inventory_proto_init() }
@@ -2243,14 +2344,14 @@ func file_api_skep_inventory_proto_init() {
 	}
 	file_api_skep_claims_proto_init()
 	file_api_skep_inventory_proto_msgTypes[2].OneofWrappers = []any{}
-	file_api_skep_inventory_proto_msgTypes[20].OneofWrappers = []any{}
+	file_api_skep_inventory_proto_msgTypes[21].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_api_skep_inventory_proto_rawDesc), len(file_api_skep_inventory_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   25,
+			NumMessages:   26,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

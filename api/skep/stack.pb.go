@@ -88,7 +88,96 @@ func (x StackChange_Action) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use StackChange_Action.Descriptor instead.
 func (StackChange_Action) EnumDescriptor() ([]byte, []int) {
-	return file_api_skep_stack_proto_rawDescGZIP(), []int{15, 0}
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{17, 0}
+}
+
+type ListComposeImagesRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Stack         string                 `protobuf:"bytes,1,opt,name=stack,proto3" json:"stack,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListComposeImagesRequest) Reset() {
+	*x = ListComposeImagesRequest{}
+	mi := &file_api_skep_stack_proto_msgTypes[0]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListComposeImagesRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListComposeImagesRequest) ProtoMessage() {}
+
+func (x *ListComposeImagesRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_api_skep_stack_proto_msgTypes[0]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListComposeImagesRequest.ProtoReflect.Descriptor instead.
+func (*ListComposeImagesRequest) Descriptor() ([]byte, []int) {
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{0}
+}
+
+func (x *ListComposeImagesRequest) GetStack() string {
+	if x != nil {
+		return x.Stack
+	}
+	return ""
+}
+
+type ListComposeImagesResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Those with digests, without their mounts.
+	Predecessors  []*ComposePredecessor `protobuf:"bytes,1,rep,name=predecessors,proto3" json:"predecessors,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListComposeImagesResponse) Reset() {
+	*x = ListComposeImagesResponse{}
+	mi := &file_api_skep_stack_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListComposeImagesResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListComposeImagesResponse) ProtoMessage() {}
+
+func (x *ListComposeImagesResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_api_skep_stack_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListComposeImagesResponse.ProtoReflect.Descriptor instead.
+func (*ListComposeImagesResponse) Descriptor() ([]byte, []int) {
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *ListComposeImagesResponse) GetPredecessors() []*ComposePredecessor {
+	if x != nil {
+		return x.Predecessors
+	}
+	return nil
 }
 
 type PullImagesResponse struct {
@@ -103,7 +192,7 @@ type PullImagesResponse struct {
 
 func (x *PullImagesResponse) Reset() {
 	*x = PullImagesResponse{}
-	mi := &file_api_skep_stack_proto_msgTypes[0]
+	mi := &file_api_skep_stack_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -115,7 +204,7 @@ func (x *PullImagesResponse) String() string {
 func (*PullImagesResponse) ProtoMessage() {}
 
 func (x *PullImagesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_stack_proto_msgTypes[0]
+	mi := &file_api_skep_stack_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -128,7 +217,7 @@ func (x *PullImagesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PullImagesResponse.ProtoReflect.Descriptor instead.
 func (*PullImagesResponse) Descriptor() ([]byte, []int) {
-	return file_api_skep_stack_proto_rawDescGZIP(), []int{0}
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *PullImagesResponse) GetPending() []*ImagePull {
@@ -158,7 +247,7 @@ type ImagePull struct {
 
 func (x *ImagePull) Reset() {
 	*x = ImagePull{}
-	mi := &file_api_skep_stack_proto_msgTypes[1]
+	mi := &file_api_skep_stack_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -170,7 +259,7 @@ func (x *ImagePull) String() string {
 func (*ImagePull) ProtoMessage() {}
 
 func (x *ImagePull) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_stack_proto_msgTypes[1]
+	mi := &file_api_skep_stack_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -183,7 +272,7 @@ func (x *ImagePull) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImagePull.ProtoReflect.Descriptor instead.
 func (*ImagePull) Descriptor() ([]byte, []int) {
-	return file_api_skep_stack_proto_rawDescGZIP(), []int{1}
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *ImagePull) GetService() string {
@@ -219,7 +308,7 @@ type PreviewUpdateRequest struct {
 
 func (x *PreviewUpdateRequest) Reset() {
 	*x = PreviewUpdateRequest{}
-	mi := &file_api_skep_stack_proto_msgTypes[2]
+	mi := &file_api_skep_stack_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -231,7 +320,7 @@ func (x *PreviewUpdateRequest) String() string {
 func (*PreviewUpdateRequest) ProtoMessage() {}
 
 func (x *PreviewUpdateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_stack_proto_msgTypes[2]
+	mi := &file_api_skep_stack_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -244,7 +333,7 @@ func (x *PreviewUpdateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewUpdateRequest.ProtoReflect.Descriptor instead.
 func (*PreviewUpdateRequest) Descriptor() ([]byte, []int) {
-	return file_api_skep_stack_proto_rawDescGZIP(), []int{2}
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *PreviewUpdateRequest) GetServiceId() string {
@@ -278,7 +367,7 @@ type PreviewUpdateResponse struct {
 
 func (x *PreviewUpdateResponse) Reset() {
 	*x = PreviewUpdateResponse{}
-	mi := &file_api_skep_stack_proto_msgTypes[3]
+	mi := &file_api_skep_stack_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -290,7 +379,7 @@ func (x *PreviewUpdateResponse) String() string {
 func (*PreviewUpdateResponse) ProtoMessage() {}
 
 func (x *PreviewUpdateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_stack_proto_msgTypes[3]
+	mi := &file_api_skep_stack_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -303,7 +392,7 @@ func (x *PreviewUpdateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewUpdateResponse.ProtoReflect.Descriptor instead.
 func (*PreviewUpdateResponse) Descriptor() ([]byte, []int) {
-	return file_api_skep_stack_proto_rawDescGZIP(), []int{3}
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *PreviewUpdateResponse) GetWarnings() []string {
@@ -330,7 +419,7 @@ type StackPart struct {
 
 func (x *StackPart) Reset() {
 	*x = StackPart{}
-	mi := &file_api_skep_stack_proto_msgTypes[4]
+	mi := &file_api_skep_stack_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -342,7 +431,7 @@ func (x *StackPart) String() string {
 func (*StackPart) ProtoMessage() {}
 
 func (x *StackPart) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_stack_proto_msgTypes[4]
+	mi := &file_api_skep_stack_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -355,7 +444,7 @@ func (x *StackPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StackPart.ProtoReflect.Descriptor instead.
 func (*StackPart) Descriptor() ([]byte, []int) {
-	return file_api_skep_stack_proto_rawDescGZIP(), []int{4}
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *StackPart) GetPart() isStackPart_Part {
@@ -508,7 +597,7 @@ type StackOptions struct {
 
 func (x *StackOptions) Reset() {
 	*x = StackOptions{}
-	mi := &file_api_skep_stack_proto_msgTypes[5]
+	mi := &file_api_skep_stack_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -520,7 +609,7 @@ func (x *StackOptions) String() string {
 func (*StackOptions) ProtoMessage() {}
 
 func (x *StackOptions) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_stack_proto_msgTypes[5]
+	mi := &file_api_skep_stack_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -533,7 +622,7 @@ func (x *StackOptions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StackOptions.ProtoReflect.Descriptor instead.
 func (*StackOptions) Descriptor() ([]byte, []int) {
-	return file_api_skep_stack_proto_rawDescGZIP(), []int{5}
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *StackOptions) GetName() string {
@@ -692,7 +781,7 @@ type DeployOptions struct {
 
 func (x *DeployOptions) Reset() {
 	*x = DeployOptions{}
-	mi := &file_api_skep_stack_proto_msgTypes[6]
+	mi := &file_api_skep_stack_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -704,7 +793,7 @@ func (x *DeployOptions) String() string {
 func (*DeployOptions) ProtoMessage() {}
 
 func (x *DeployOptions) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_stack_proto_msgTypes[6]
+	mi := &file_api_skep_stack_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -717,7 +806,7 @@ func (x *DeployOptions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeployOptions.ProtoReflect.Descriptor instead.
 func (*DeployOptions) Descriptor() ([]byte, []int) {
-	return file_api_skep_stack_proto_rawDescGZIP(), []int{6}
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *DeployOptions) GetAtomic() bool {
@@ -805,7 +894,7 @@ type StackRecord struct {
 
 func (x *StackRecord) Reset() {
 	*x = StackRecord{}
-	mi := &file_api_skep_stack_proto_msgTypes[7]
+	mi := &file_api_skep_stack_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -817,7 +906,7 @@ func (x *StackRecord) String() string {
 func (*StackRecord) ProtoMessage() {}
 
 func (x *StackRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_stack_proto_msgTypes[7]
+	mi := &file_api_skep_stack_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -830,7 +919,7 @@ func (x *StackRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StackRecord.ProtoReflect.Descriptor instead.
 func (*StackRecord) Descriptor() ([]byte, []int) {
-	return file_api_skep_stack_proto_rawDescGZIP(), []int{7}
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *StackRecord) GetId() string {
@@ -894,7 +983,7 @@ type StackService struct {
 
 func (x *StackService) Reset() {
 	*x = StackService{}
-	mi := &file_api_skep_stack_proto_msgTypes[8]
+	mi := &file_api_skep_stack_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -906,7 +995,7 @@ func (x *StackService) String() string {
 func (*StackService) ProtoMessage() {}
 
 func (x *StackService) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_stack_proto_msgTypes[8]
+	mi := &file_api_skep_stack_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -919,7 +1008,7 @@ func (x *StackService) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StackService.ProtoReflect.Descriptor instead.
 func (*StackService) Descriptor() ([]byte, []int) {
-	return file_api_skep_stack_proto_rawDescGZIP(), []int{8}
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *StackService) GetSpec() *api.ServiceSpec {
@@ -1040,7 +1129,7 @@ type UnsetVariable struct {
 
 func (x *UnsetVariable) Reset() {
 	*x = UnsetVariable{}
-	mi := &file_api_skep_stack_proto_msgTypes[9]
+	mi := &file_api_skep_stack_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1052,7 +1141,7 @@ func (x *UnsetVariable) String() string {
 func (*UnsetVariable) ProtoMessage() {}
 
 func (x *UnsetVariable) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_stack_proto_msgTypes[9]
+	mi := &file_api_skep_stack_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1065,7 +1154,7 @@ func (x *UnsetVariable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnsetVariable.ProtoReflect.Descriptor instead.
 func (*UnsetVariable) Descriptor() ([]byte, []int) {
-	return file_api_skep_stack_proto_rawDescGZIP(), []int{9}
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *UnsetVariable) GetName() string {
@@ -1095,7 +1184,7 @@ type StackDependency struct {
 
 func (x *StackDependency) Reset() {
 	*x = StackDependency{}
-	mi := &file_api_skep_stack_proto_msgTypes[10]
+	mi := &file_api_skep_stack_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1107,7 +1196,7 @@ func (x *StackDependency) String() string {
 func (*StackDependency) ProtoMessage() {}
 
 func (x *StackDependency) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_stack_proto_msgTypes[10]
+	mi := &file_api_skep_stack_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1120,7 +1209,7 @@ func (x *StackDependency) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StackDependency.ProtoReflect.Descriptor instead.
 func (*StackDependency) Descriptor() ([]byte, []int) {
-	return file_api_skep_stack_proto_rawDescGZIP(), []int{10}
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *StackDependency) GetService() string {
@@ -1174,7 +1263,7 @@ type StackPlan struct {
 
 func (x *StackPlan) Reset() {
 	*x = StackPlan{}
-	mi := &file_api_skep_stack_proto_msgTypes[11]
+	mi := &file_api_skep_stack_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1186,7 +1275,7 @@ func (x *StackPlan) String() string {
 func (*StackPlan) ProtoMessage() {}
 
 func (x *StackPlan) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_stack_proto_msgTypes[11]
+	mi := &file_api_skep_stack_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1199,7 +1288,7 @@ func (x *StackPlan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StackPlan.ProtoReflect.Descriptor instead.
 func (*StackPlan) Descriptor() ([]byte, []int) {
-	return file_api_skep_stack_proto_rawDescGZIP(), []int{11}
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *StackPlan) GetStack() string {
@@ -1293,7 +1382,7 @@ type StackLoss struct {
 
 func (x *StackLoss) Reset() {
 	*x = StackLoss{}
-	mi := &file_api_skep_stack_proto_msgTypes[12]
+	mi := &file_api_skep_stack_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1305,7 +1394,7 @@ func (x *StackLoss) String() string {
 func (*StackLoss) ProtoMessage() {}
 
 func (x *StackLoss) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_stack_proto_msgTypes[12]
+	mi := &file_api_skep_stack_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1318,7 +1407,7 @@ func (x *StackLoss) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StackLoss.ProtoReflect.Descriptor instead.
 func (*StackLoss) Descriptor() ([]byte, []int) {
-	return file_api_skep_stack_proto_rawDescGZIP(), []int{12}
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *StackLoss) GetName() string {
@@ -1369,7 +1458,7 @@ type ApplyStackResponse struct {
 
 func (x *ApplyStackResponse) Reset() {
 	*x = ApplyStackResponse{}
-	mi := &file_api_skep_stack_proto_msgTypes[13]
+	mi := &file_api_skep_stack_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1381,7 +1470,7 @@ func (x *ApplyStackResponse) String() string {
 func (*ApplyStackResponse) ProtoMessage() {}
 
 func (x *ApplyStackResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_stack_proto_msgTypes[13]
+	mi := &file_api_skep_stack_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1394,7 +1483,7 @@ func (x *ApplyStackResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyStackResponse.ProtoReflect.Descriptor instead.
 func (*ApplyStackResponse) Descriptor() ([]byte, []int) {
-	return file_api_skep_stack_proto_rawDescGZIP(), []int{13}
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ApplyStackResponse) GetChanges() []*StackChange {
@@ -1467,7 +1556,7 @@ type StackProblem struct {
 
 func (x *StackProblem) Reset() {
 	*x = StackProblem{}
-	mi := &file_api_skep_stack_proto_msgTypes[14]
+	mi := &file_api_skep_stack_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1479,7 +1568,7 @@ func (x *StackProblem) String() string {
 func (*StackProblem) ProtoMessage() {}
 
 func (x *StackProblem) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_stack_proto_msgTypes[14]
+	mi := &file_api_skep_stack_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1492,7 +1581,7 @@ func (x *StackProblem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StackProblem.ProtoReflect.Descriptor instead.
 func (*StackProblem) Descriptor() ([]byte, []int) {
-	return file_api_skep_stack_proto_rawDescGZIP(), []int{14}
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *StackProblem) GetKind() string {
@@ -1556,7 +1645,7 @@ type StackChange struct {
 
 func (x *StackChange) Reset() {
 	*x = StackChange{}
-	mi := &file_api_skep_stack_proto_msgTypes[15]
+	mi := &file_api_skep_stack_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1568,7 +1657,7 @@ func (x *StackChange) String() string {
 func (*StackChange) ProtoMessage() {}
 
 func (x *StackChange) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_stack_proto_msgTypes[15]
+	mi := &file_api_skep_stack_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1581,7 +1670,7 @@ func (x *StackChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StackChange.ProtoReflect.Descriptor instead.
 func (*StackChange) Descriptor() ([]byte, []int) {
-	return file_api_skep_stack_proto_rawDescGZIP(), []int{15}
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *StackChange) GetKind() string {
@@ -1705,7 +1794,7 @@ type FieldChange struct {
 
 func (x *FieldChange) Reset() {
 	*x = FieldChange{}
-	mi := &file_api_skep_stack_proto_msgTypes[16]
+	mi := &file_api_skep_stack_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1717,7 +1806,7 @@ func (x *FieldChange) String() string {
 func (*FieldChange) ProtoMessage() {}
 
 func (x *FieldChange) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_stack_proto_msgTypes[16]
+	mi := &file_api_skep_stack_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1730,7 +1819,7 @@ func (x *FieldChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FieldChange.ProtoReflect.Descriptor instead.
 func (*FieldChange) Descriptor() ([]byte, []int) {
-	return file_api_skep_stack_proto_rawDescGZIP(), []int{16}
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *FieldChange) GetPath() string {
@@ -1773,7 +1862,7 @@ type PlannedTask struct {
 
 func (x *PlannedTask) Reset() {
 	*x = PlannedTask{}
-	mi := &file_api_skep_stack_proto_msgTypes[17]
+	mi := &file_api_skep_stack_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1785,7 +1874,7 @@ func (x *PlannedTask) String() string {
 func (*PlannedTask) ProtoMessage() {}
 
 func (x *PlannedTask) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_stack_proto_msgTypes[17]
+	mi := &file_api_skep_stack_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1798,7 +1887,7 @@ func (x *PlannedTask) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlannedTask.ProtoReflect.Descriptor instead.
 func (*PlannedTask) Descriptor() ([]byte, []int) {
-	return file_api_skep_stack_proto_rawDescGZIP(), []int{17}
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *PlannedTask) GetId() string {
@@ -1833,7 +1922,7 @@ type UnplacedTasks struct {
 
 func (x *UnplacedTasks) Reset() {
 	*x = UnplacedTasks{}
-	mi := &file_api_skep_stack_proto_msgTypes[18]
+	mi := &file_api_skep_stack_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1845,7 +1934,7 @@ func (x *UnplacedTasks) String() string {
 func (*UnplacedTasks) ProtoMessage() {}
 
 func (x *UnplacedTasks) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_stack_proto_msgTypes[18]
+	mi := &file_api_skep_stack_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1858,7 +1947,7 @@ func (x *UnplacedTasks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnplacedTasks.ProtoReflect.Descriptor instead.
 func (*UnplacedTasks) Descriptor() ([]byte, []int) {
-	return file_api_skep_stack_proto_rawDescGZIP(), []int{18}
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *UnplacedTasks) GetCount() uint32 {
@@ -1893,7 +1982,7 @@ type StackSummary struct {
 
 func (x *StackSummary) Reset() {
 	*x = StackSummary{}
-	mi := &file_api_skep_stack_proto_msgTypes[19]
+	mi := &file_api_skep_stack_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1905,7 +1994,7 @@ func (x *StackSummary) String() string {
 func (*StackSummary) ProtoMessage() {}
 
 func (x *StackSummary) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_stack_proto_msgTypes[19]
+	mi := &file_api_skep_stack_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1918,7 +2007,7 @@ func (x *StackSummary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StackSummary.ProtoReflect.Descriptor instead.
 func (*StackSummary) Descriptor() ([]byte, []int) {
-	return file_api_skep_stack_proto_rawDescGZIP(), []int{19}
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *StackSummary) GetName() string {
@@ -1981,7 +2070,7 @@ type ProjectFiles struct {
 
 func (x *ProjectFiles) Reset() {
 	*x = ProjectFiles{}
-	mi := &file_api_skep_stack_proto_msgTypes[20]
+	mi := &file_api_skep_stack_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1993,7 +2082,7 @@ func (x *ProjectFiles) String() string {
 func (*ProjectFiles) ProtoMessage() {}
 
 func (x *ProjectFiles) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_stack_proto_msgTypes[20]
+	mi := &file_api_skep_stack_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2006,7 +2095,7 @@ func (x *ProjectFiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProjectFiles.ProtoReflect.Descriptor instead.
 func (*ProjectFiles) Descriptor() ([]byte, []int) {
-	return file_api_skep_stack_proto_rawDescGZIP(), []int{20}
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ProjectFiles) GetFolder() string {
@@ -2073,7 +2162,7 @@ type FileCopy struct {
 
 func (x *FileCopy) Reset() {
 	*x = FileCopy{}
-	mi := &file_api_skep_stack_proto_msgTypes[21]
+	mi := &file_api_skep_stack_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2085,7 +2174,7 @@ func (x *FileCopy) String() string {
 func (*FileCopy) ProtoMessage() {}
 
 func (x *FileCopy) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_stack_proto_msgTypes[21]
+	mi := &file_api_skep_stack_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2098,7 +2187,7 @@ func (x *FileCopy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FileCopy.ProtoReflect.Descriptor instead.
 func (*FileCopy) Descriptor() ([]byte, []int) {
-	return file_api_skep_stack_proto_rawDescGZIP(), []int{21}
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *FileCopy) GetName() string {
@@ -2133,7 +2222,11 @@ var File_api_skep_stack_proto protoreflect.FileDescriptor
 
 const file_api_skep_stack_proto_rawDesc = "" +
 	"\n" +
-	"\x14api/skep/stack.proto\x12\askep.v1\x1a\x11api/control.proto\x1a\x11api/objects.proto\x1a\x10api/plugin.proto\x1a\x18api/skep/inventory.proto\x1a\x15api/skep/mounts.proto\x1a\x0fapi/specs.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"n\n" +
+	"\x14api/skep/stack.proto\x12\askep.v1\x1a\x11api/control.proto\x1a\x11api/objects.proto\x1a\x10api/plugin.proto\x1a\x18api/skep/inventory.proto\x1a\x15api/skep/mounts.proto\x1a\x0fapi/specs.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"0\n" +
+	"\x18ListComposeImagesRequest\x12\x14\n" +
+	"\x05stack\x18\x01 \x01(\tR\x05stack\"\\\n" +
+	"\x19ListComposeImagesResponse\x12?\n" +
+	"\fpredecessors\x18\x01 \x03(\v2\x1b.skep.v1.ComposePredecessorR\fpredecessors\"n\n" +
 	"\x12PullImagesResponse\x12,\n" +
 	"\apending\x18\x01 \x03(\v2\x12.skep.v1.ImagePullR\apending\x12*\n" +
 	"\x06failed\x18\x02 \x03(\v2\x12.skep.v1.ImagePullR\x06failed\"X\n" +
@@ -2325,11 +2418,13 @@ const file_api_skep_stack_proto_rawDesc = "" +
 	"\x04Plan\x12\x12.skep.v1.StackPart\x1a\x12.skep.v1.StackPlan\"\x15ʮ\xee\x98\x02\x0f\n" +
 	"\rswarm-manager(\x01\x12Q\n" +
 	"\x05Apply\x12\x12.skep.v1.StackPart\x1a\x1b.skep.v1.ApplyStackResponse\"\x15ʮ\xee\x98\x02\x0f\n" +
-	"\rswarm-manager(\x012f\n" +
+	"\rswarm-manager(\x012\xd9\x01\n" +
 	"\fPreparations\x12V\n" +
 	"\n" +
 	"PullImages\x12\x12.skep.v1.StackPart\x1a\x1b.skep.v1.PullImagesResponse\"\x15ʮ\xee\x98\x02\x0f\n" +
-	"\rswarm-manager(\x012q\n" +
+	"\rswarm-manager(\x01\x12q\n" +
+	"\x11ListComposeImages\x12!.skep.v1.ListComposeImagesRequest\x1a\".skep.v1.ListComposeImagesResponse\"\x15ʮ\xee\x98\x02\x0f\n" +
+	"\rswarm-manager2q\n" +
 	"\bPreviews\x12e\n" +
 	"\rPreviewUpdate\x12\x1d.skep.v1.PreviewUpdateRequest\x1a\x1e.skep.v1.PreviewUpdateResponse\"\x15ʮ\xee\x98\x02\x0f\n" +
 	"\rswarm-managerB\x14Z\x12skep/api/skep;skepb\x06proto3"
@@ -2347,94 +2442,100 @@ func file_api_skep_stack_proto_rawDescGZIP() []byte {
 }
 
 var file_api_skep_stack_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_api_skep_stack_proto_msgTypes = make([]protoimpl.MessageInfo, 24)
+var file_api_skep_stack_proto_msgTypes = make([]protoimpl.MessageInfo, 26)
 var file_api_skep_stack_proto_goTypes = []any{
 	(StackChange_Action)(0),                // 0: skep.v1.StackChange.Action
-	(*PullImagesResponse)(nil),             // 1: skep.v1.PullImagesResponse
-	(*ImagePull)(nil),                      // 2: skep.v1.ImagePull
-	(*PreviewUpdateRequest)(nil),           // 3: skep.v1.PreviewUpdateRequest
-	(*PreviewUpdateResponse)(nil),          // 4: skep.v1.PreviewUpdateResponse
-	(*StackPart)(nil),                      // 5: skep.v1.StackPart
-	(*StackOptions)(nil),                   // 6: skep.v1.StackOptions
-	(*DeployOptions)(nil),                  // 7: skep.v1.DeployOptions
-	(*StackRecord)(nil),                    // 8: skep.v1.StackRecord
-	(*StackService)(nil),                   // 9: skep.v1.StackService
-	(*UnsetVariable)(nil),                  // 10: skep.v1.UnsetVariable
-	(*StackDependency)(nil),                // 11: skep.v1.StackDependency
-	(*StackPlan)(nil),                      // 12: skep.v1.StackPlan
-	(*StackLoss)(nil),                      // 13: skep.v1.StackLoss
-	(*ApplyStackResponse)(nil),             // 14: skep.v1.ApplyStackResponse
-	(*StackProblem)(nil),                   // 15: skep.v1.StackProblem
-	(*StackChange)(nil),                    // 16: skep.v1.StackChange
-	(*FieldChange)(nil),                    // 17: skep.v1.FieldChange
-	(*PlannedTask)(nil),                    // 18: skep.v1.PlannedTask
-	(*UnplacedTasks)(nil),                  // 19: skep.v1.UnplacedTasks
-	(*StackSummary)(nil),                   // 20: skep.v1.StackSummary
-	(*ProjectFiles)(nil),                   // 21: skep.v1.ProjectFiles
-	(*FileCopy)(nil),                       // 22: skep.v1.FileCopy
-	nil,                                    // 23: skep.v1.StackOptions.RevisionsEntry
-	nil,                                    // 24: skep.v1.ApplyStackResponse.WaitingEntry
-	(*api.ServiceSpec)(nil),                // 25: docker.swarmkit.v1.ServiceSpec
-	(api.UpdateServiceRequest_Rollback)(0), // 26: docker.swarmkit.v1.UpdateServiceRequest.Rollback
-	(*api.NetworkSpec)(nil),                // 27: docker.swarmkit.v1.NetworkSpec
-	(*api.SecretSpec)(nil),                 // 28: docker.swarmkit.v1.SecretSpec
-	(*api.ConfigSpec)(nil),                 // 29: docker.swarmkit.v1.ConfigSpec
-	(*durationpb.Duration)(nil),            // 30: google.protobuf.Duration
-	(*FolderLayout)(nil),                   // 31: skep.v1.FolderLayout
-	(*MountFacts)(nil),                     // 32: skep.v1.MountFacts
-	(*timestamppb.Timestamp)(nil),          // 33: google.protobuf.Timestamp
-	(*ServiceMounts)(nil),                  // 34: skep.v1.ServiceMounts
-	(*api.Service)(nil),                    // 35: docker.swarmkit.v1.Service
+	(*ListComposeImagesRequest)(nil),       // 1: skep.v1.ListComposeImagesRequest
+	(*ListComposeImagesResponse)(nil),      // 2: skep.v1.ListComposeImagesResponse
+	(*PullImagesResponse)(nil),             // 3: skep.v1.PullImagesResponse
+	(*ImagePull)(nil),                      // 4: skep.v1.ImagePull
+	(*PreviewUpdateRequest)(nil),           // 5: skep.v1.PreviewUpdateRequest
+	(*PreviewUpdateResponse)(nil),          // 6: skep.v1.PreviewUpdateResponse
+	(*StackPart)(nil),                      // 7: skep.v1.StackPart
+	(*StackOptions)(nil),                   // 8: skep.v1.StackOptions
+	(*DeployOptions)(nil),                  // 9: skep.v1.DeployOptions
+	(*StackRecord)(nil),                    // 10: skep.v1.StackRecord
+	(*StackService)(nil),                   // 11: skep.v1.StackService
+	(*UnsetVariable)(nil),                  // 12: skep.v1.UnsetVariable
+	(*StackDependency)(nil),                // 13: skep.v1.StackDependency
+	(*StackPlan)(nil),                      // 14: skep.v1.StackPlan
+	(*StackLoss)(nil),                      // 15: skep.v1.StackLoss
+	(*ApplyStackResponse)(nil),             // 16: skep.v1.ApplyStackResponse
+	(*StackProblem)(nil),                   // 17: skep.v1.StackProblem
+	(*StackChange)(nil),                    // 18: skep.v1.StackChange
+	(*FieldChange)(nil),                    // 19: skep.v1.FieldChange
+	(*PlannedTask)(nil),                    // 20: skep.v1.PlannedTask
+	(*UnplacedTasks)(nil),                  // 21: skep.v1.UnplacedTasks
+	(*StackSummary)(nil),                   // 22: skep.v1.StackSummary
+	(*ProjectFiles)(nil),                   // 23: skep.v1.ProjectFiles
+	(*FileCopy)(nil),                       // 24: skep.v1.FileCopy
+	nil,                                    // 25: skep.v1.StackOptions.RevisionsEntry
+	nil,                                    // 26: skep.v1.ApplyStackResponse.WaitingEntry
+	(*ComposePredecessor)(nil),             // 27: skep.v1.ComposePredecessor
+	(*api.ServiceSpec)(nil),                // 28: docker.swarmkit.v1.ServiceSpec
+	(api.UpdateServiceRequest_Rollback)(0), // 29: docker.swarmkit.v1.UpdateServiceRequest.Rollback
+	(*api.NetworkSpec)(nil),                // 30: docker.swarmkit.v1.NetworkSpec
+	(*api.SecretSpec)(nil),                 // 31: docker.swarmkit.v1.SecretSpec
+	(*api.ConfigSpec)(nil),                 // 32: docker.swarmkit.v1.ConfigSpec
+	(*durationpb.Duration)(nil),            // 33: google.protobuf.Duration
+	(*FolderLayout)(nil),                   // 34: skep.v1.FolderLayout
+	(*MountFacts)(nil),                     // 35: skep.v1.MountFacts
+	(*timestamppb.Timestamp)(nil),          // 36: google.protobuf.Timestamp
+	(*ServiceMounts)(nil),                  // 37: skep.v1.ServiceMounts
+	(*api.Service)(nil),                    // 38: docker.swarmkit.v1.Service
 }
 var file_api_skep_stack_proto_depIdxs = []int32{
-	2,  // 0: skep.v1.PullImagesResponse.pending:type_name -> skep.v1.ImagePull
-	2,  // 1: skep.v1.PullImagesResponse.failed:type_name -> skep.v1.ImagePull
-	25, // 2: skep.v1.PreviewUpdateRequest.spec:type_name -> docker.swarmkit.v1.ServiceSpec
-	26, // 3: skep.v1.PreviewUpdateRequest.rollback:type_name -> docker.swarmkit.v1.UpdateServiceRequest.Rollback
-	6,  // 4: skep.v1.StackPart.options:type_name -> skep.v1.StackOptions
-	27, // 5: skep.v1.StackPart.network:type_name -> docker.swarmkit.v1.NetworkSpec
-	28, // 6: skep.v1.StackPart.secret:type_name -> docker.swarmkit.v1.SecretSpec
-	29, // 7: skep.v1.StackPart.config:type_name -> docker.swarmkit.v1.ConfigSpec
-	9,  // 8: skep.v1.StackPart.service:type_name -> skep.v1.StackService
-	23, // 9: skep.v1.StackOptions.revisions:type_name -> skep.v1.StackOptions.RevisionsEntry
-	8,  // 10: skep.v1.StackOptions.record:type_name -> skep.v1.StackRecord
-	7,  // 11: skep.v1.StackOptions.deploy:type_name -> skep.v1.DeployOptions
-	30, // 12: skep.v1.DeployOptions.timeout:type_name -> google.protobuf.Duration
-	30, // 13: skep.v1.DeployOptions.stable:type_name -> google.protobuf.Duration
-	21, // 14: skep.v1.DeployOptions.files:type_name -> skep.v1.ProjectFiles
-	25, // 15: skep.v1.StackService.spec:type_name -> docker.swarmkit.v1.ServiceSpec
-	11, // 16: skep.v1.StackService.depends_on:type_name -> skep.v1.StackDependency
-	31, // 17: skep.v1.StackService.folder_layouts:type_name -> skep.v1.FolderLayout
-	32, // 18: skep.v1.StackService.mount_facts:type_name -> skep.v1.MountFacts
-	10, // 19: skep.v1.StackService.unset_variables:type_name -> skep.v1.UnsetVariable
-	33, // 20: skep.v1.StackService.files_changed_at:type_name -> google.protobuf.Timestamp
-	34, // 21: skep.v1.StackService.mounts:type_name -> skep.v1.ServiceMounts
-	16, // 22: skep.v1.StackPlan.changes:type_name -> skep.v1.StackChange
-	15, // 23: skep.v1.StackPlan.problems:type_name -> skep.v1.StackProblem
-	13, // 24: skep.v1.StackPlan.losses:type_name -> skep.v1.StackLoss
-	16, // 25: skep.v1.ApplyStackResponse.changes:type_name -> skep.v1.StackChange
-	35, // 26: skep.v1.ApplyStackResponse.services:type_name -> docker.swarmkit.v1.Service
-	24, // 27: skep.v1.ApplyStackResponse.waiting:type_name -> skep.v1.ApplyStackResponse.WaitingEntry
-	0,  // 28: skep.v1.StackChange.action:type_name -> skep.v1.StackChange.Action
-	17, // 29: skep.v1.StackChange.fields:type_name -> skep.v1.FieldChange
-	18, // 30: skep.v1.StackChange.replaced:type_name -> skep.v1.PlannedTask
-	18, // 31: skep.v1.StackChange.stopped:type_name -> skep.v1.PlannedTask
-	19, // 32: skep.v1.StackChange.unplaced:type_name -> skep.v1.UnplacedTasks
-	22, // 33: skep.v1.ProjectFiles.copies:type_name -> skep.v1.FileCopy
-	33, // 34: skep.v1.FileCopy.modified_at:type_name -> google.protobuf.Timestamp
-	5,  // 35: skep.v1.Stacks.Plan:input_type -> skep.v1.StackPart
-	5,  // 36: skep.v1.Stacks.Apply:input_type -> skep.v1.StackPart
-	5,  // 37: skep.v1.Preparations.PullImages:input_type -> skep.v1.StackPart
-	3,  // 38: skep.v1.Previews.PreviewUpdate:input_type -> skep.v1.PreviewUpdateRequest
-	12, // 39: skep.v1.Stacks.Plan:output_type -> skep.v1.StackPlan
-	14, // 40: skep.v1.Stacks.Apply:output_type -> skep.v1.ApplyStackResponse
-	1,  // 41: skep.v1.Preparations.PullImages:output_type -> skep.v1.PullImagesResponse
-	4,  // 42: skep.v1.Previews.PreviewUpdate:output_type -> skep.v1.PreviewUpdateResponse
-	39, // [39:43] is the sub-list for method output_type
-	35, // [35:39] is the sub-list for method input_type
-	35, // [35:35] is the sub-list for extension type_name
-	35, // [35:35] is the sub-list for extension extendee
-	0,  // [0:35] is the sub-list for field type_name
+	27, // 0: skep.v1.ListComposeImagesResponse.predecessors:type_name -> skep.v1.ComposePredecessor
+	4,  // 1: skep.v1.PullImagesResponse.pending:type_name -> skep.v1.ImagePull
+	4,  // 2: skep.v1.PullImagesResponse.failed:type_name -> skep.v1.ImagePull
+	28, // 3: skep.v1.PreviewUpdateRequest.spec:type_name -> docker.swarmkit.v1.ServiceSpec
+	29, // 4: skep.v1.PreviewUpdateRequest.rollback:type_name -> docker.swarmkit.v1.UpdateServiceRequest.Rollback
+	8,  // 5: skep.v1.StackPart.options:type_name -> skep.v1.StackOptions
+	30, // 6: skep.v1.StackPart.network:type_name -> docker.swarmkit.v1.NetworkSpec
+	31, // 7: skep.v1.StackPart.secret:type_name -> docker.swarmkit.v1.SecretSpec
+	32, // 8: skep.v1.StackPart.config:type_name -> docker.swarmkit.v1.ConfigSpec
+	11, // 9: skep.v1.StackPart.service:type_name -> skep.v1.StackService
+	25, // 10: skep.v1.StackOptions.revisions:type_name -> skep.v1.StackOptions.RevisionsEntry
+	10, // 11: skep.v1.StackOptions.record:type_name -> skep.v1.StackRecord
+	9,  // 12: skep.v1.StackOptions.deploy:type_name -> skep.v1.DeployOptions
+	33, // 13: skep.v1.DeployOptions.timeout:type_name -> google.protobuf.Duration
+	33, // 14: skep.v1.DeployOptions.stable:type_name -> google.protobuf.Duration
+	23, // 15: skep.v1.DeployOptions.files:type_name -> skep.v1.ProjectFiles
+	28, // 16: skep.v1.StackService.spec:type_name -> docker.swarmkit.v1.ServiceSpec
+	13, // 17: skep.v1.StackService.depends_on:type_name -> skep.v1.StackDependency
+	34, // 18: skep.v1.StackService.folder_layouts:type_name -> skep.v1.FolderLayout
+	35, // 19: skep.v1.StackService.mount_facts:type_name -> skep.v1.MountFacts
+	12, // 20: skep.v1.StackService.unset_variables:type_name -> skep.v1.UnsetVariable
+	36, // 21: skep.v1.StackService.files_changed_at:type_name -> google.protobuf.Timestamp
+	37, // 22: skep.v1.StackService.mounts:type_name -> skep.v1.ServiceMounts
+	18, // 23: skep.v1.StackPlan.changes:type_name -> skep.v1.StackChange
+	17, // 24: skep.v1.StackPlan.problems:type_name -> skep.v1.StackProblem
+	15, // 25: skep.v1.StackPlan.losses:type_name -> skep.v1.StackLoss
+	18, // 26: skep.v1.ApplyStackResponse.changes:type_name -> skep.v1.StackChange
+	38, // 27: skep.v1.ApplyStackResponse.services:type_name -> docker.swarmkit.v1.Service
+	26, // 28: skep.v1.ApplyStackResponse.waiting:type_name -> skep.v1.ApplyStackResponse.WaitingEntry
+	0,  // 29: skep.v1.StackChange.action:type_name -> skep.v1.StackChange.Action
+	19, // 30: skep.v1.StackChange.fields:type_name -> skep.v1.FieldChange
+	20, // 31: skep.v1.StackChange.replaced:type_name -> skep.v1.PlannedTask
+	20, // 32: skep.v1.StackChange.stopped:type_name -> skep.v1.PlannedTask
+	21, // 33: skep.v1.StackChange.unplaced:type_name -> skep.v1.UnplacedTasks
+	24, // 34: skep.v1.ProjectFiles.copies:type_name -> skep.v1.FileCopy
+	36, // 35: skep.v1.FileCopy.modified_at:type_name -> google.protobuf.Timestamp
+	7,  // 36: skep.v1.Stacks.Plan:input_type -> skep.v1.StackPart
+	7,  // 37: skep.v1.Stacks.Apply:input_type -> skep.v1.StackPart
+	7,  // 38: skep.v1.Preparations.PullImages:input_type -> skep.v1.StackPart
+	1,  // 39: skep.v1.Preparations.ListComposeImages:input_type -> skep.v1.ListComposeImagesRequest
+	5,  // 40: skep.v1.Previews.PreviewUpdate:input_type -> skep.v1.PreviewUpdateRequest
+	14, // 41: skep.v1.Stacks.Plan:output_type -> skep.v1.StackPlan
+	16, // 42: skep.v1.Stacks.Apply:output_type -> skep.v1.ApplyStackResponse
+	3,  // 43: skep.v1.Preparations.PullImages:output_type -> skep.v1.PullImagesResponse
+	2,  // 44: skep.v1.Preparations.ListComposeImages:output_type -> skep.v1.ListComposeImagesResponse
+	6,  // 45: skep.v1.Previews.PreviewUpdate:output_type -> skep.v1.PreviewUpdateResponse
+	41, // [41:46] is the sub-list for method output_type
+	36, // [36:41] is the sub-list for method input_type
+	36, // [36:36] is the sub-list for extension type_name
+	36, // [36:36] is the sub-list for extension extendee
+	0,  // [0:36] is the sub-list for field type_name
 }
 
 func init() { file_api_skep_stack_proto_init() }
@@ -2444,7 +2545,7 @@ func file_api_skep_stack_proto_init() {
 	}
 	file_api_skep_inventory_proto_init()
 	file_api_skep_mounts_proto_init()
-	file_api_skep_stack_proto_msgTypes[4].OneofWrappers = []any{
+	file_api_skep_stack_proto_msgTypes[6].OneofWrappers = []any{
 		(*StackPart_Options)(nil),
 		(*StackPart_Network)(nil),
 		(*StackPart_Secret)(nil),
@@ -2452,16 +2553,16 @@ func file_api_skep_stack_proto_init() {
 		(*StackPart_Service)(nil),
 		(*StackPart_UsesHostSettings)(nil),
 	}
-	file_api_skep_stack_proto_msgTypes[11].OneofWrappers = []any{}
 	file_api_skep_stack_proto_msgTypes[13].OneofWrappers = []any{}
-	file_api_skep_stack_proto_msgTypes[16].OneofWrappers = []any{}
+	file_api_skep_stack_proto_msgTypes[15].OneofWrappers = []any{}
+	file_api_skep_stack_proto_msgTypes[18].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_api_skep_stack_proto_rawDesc), len(file_api_skep_stack_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   24,
+			NumMessages:   26,
 			NumExtensions: 0,
 			NumServices:   3,
 		},

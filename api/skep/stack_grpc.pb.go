@@ -157,7 +157,8 @@ var Stacks_ServiceDesc = grpc.ServiceDesc{
 }
 
 const (
-	Preparations_PullImages_FullMethodName = "/skep.v1.Preparations/PullImages"
+	Preparations_PullImages_FullMethodName        = "/skep.v1.Preparations/PullImages"
+	Preparations_ListComposeImages_FullMethodName = "/skep.v1.Preparations/ListComposeImages"
 )
 
 // PreparationsClient is the client API for Preparations service.
@@ -169,6 +170,8 @@ type PreparationsClient interface {
 	// PullImages has the nodes pull the images of the tasks that a deploy of the stack would start. It changes nothing
 	// of the stack. The client repeats the request, with the same options.record.id, until no pull is pending.
 	PullImages(ctx context.Context, opts ...grpc.CallOption) (grpc.ClientStreamingClient[StackPart, PullImagesResponse], error)
+	// ListComposeImages says which images the services of a project have run under Docker Compose, on any node.
+	ListComposeImages(ctx context.Context, in *ListComposeImagesRequest, opts ...grpc.CallOption) (*ListComposeImagesResponse, error)
 }
 
 type preparationsClient struct {
@@ -192,6 +195,16 @@ func (c *preparationsClient) PullImages(ctx context.Context, opts ...grpc.CallOp
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type Preparations_PullImagesClient = grpc.ClientStreamingClient[StackPart, PullImagesResponse]
 
+func (c *preparationsClient) ListComposeImages(ctx context.Context, in *ListComposeImagesRequest, opts ...grpc.CallOption) (*ListComposeImagesResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ListComposeImagesResponse)
+	err := c.cc.Invoke(ctx, Preparations_ListComposeImages_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // PreparationsServer is the server API for Preparations service.
 // All implementations must embed UnimplementedPreparationsServer
 // for forward compatibility.
@@ -201,6 +214,8 @@ type PreparationsServer interface {
 	// PullImages has the nodes pull the images of the tasks that a deploy of the stack would start. It changes nothing
 	// of the stack. The client repeats the request, with the same options.record.id, until no pull is pending.
 	PullImages(grpc.ClientStreamingServer[StackPart, PullImagesResponse]) error
+	// ListComposeImages says which images the services of a project have run under Docker Compose, on any node.
+	ListComposeImages(context.Context, *ListComposeImagesRequest) (*ListComposeImagesResponse, error)
 	mustEmbedUnimplementedPreparationsServer()
 }
 
@@ -213,6 +228,9 @@ type UnimplementedPreparationsServer struct{}
 
 func (UnimplementedPreparationsServer) PullImages(grpc.ClientStreamingServer[StackPart, PullImagesResponse]) error {
 	return status.Error(codes.Unimplemented, "method PullImages not implemented")
+}
+func (UnimplementedPreparationsServer) ListComposeImages(context.Context, *ListComposeImagesRequest) (*ListComposeImagesResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ListComposeImages not implemented")
 }
 func (UnimplementedPreparationsServer) mustEmbedUnimplementedPreparationsServer() {}
 func (UnimplementedPreparationsServer) testEmbeddedByValue()                      {}
@@ -242,13 +260,36 @@ func _Preparations_PullImages_Handler(srv interface{}, stream grpc.ServerStream)
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type Preparations_PullImagesServer = grpc.ClientStreamingServer[StackPart, PullImagesResponse]
 
+func _Preparations_ListComposeImages_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ListComposeImagesRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(PreparationsServer).ListComposeImages(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Preparations_ListComposeImages_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(PreparationsServer).ListComposeImages(ctx, req.(*ListComposeImagesRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // Preparations_ServiceDesc is the grpc.ServiceDesc for Preparations service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
 var Preparations_ServiceDesc = grpc.ServiceDesc{
 	ServiceName: "skep.v1.Preparations",
 	HandlerType: (*PreparationsServer)(nil),
-	Methods:     []grpc.MethodDesc{},
+	Methods: []grpc.MethodDesc{
+		{
+			MethodName: "ListComposeImages",
+			Handler:    _Preparations_ListComposeImages_Handler,
+		},
+	},
 	Streams: []grpc.StreamDesc{
 		{
 			StreamName:    "PullImages",

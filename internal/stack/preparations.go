@@ -1,9 +1,13 @@
 package stack
 
 import (
+	"context"
+
 	"google.golang.org/grpc"
 
 	"skep/api/skep"
+	"skep/internal/access"
+	"skep/internal/volumes/claims"
 )
 
 // preparations serves Preparations.
@@ -26,4 +30,20 @@ func (p preparations) PullImages(stream grpc.ClientStreamingServer[skep.StackPar
 		return err
 	}
 	return stream.SendAndClose(response)
+}
+
+// ListComposeImages returns the images that a project has run under Docker Compose.
+func (p preparations) ListComposeImages(ctx context.Context, r *skep.ListComposeImagesRequest) (*skep.ListComposeImagesResponse, error) {
+	if caller := access.From(ctx); !caller.Deploys(r.Stack) {
+		return nil, caller.Admit(access.Admins, "listing the images of another stack")
+	}
+	s := p.stacks.Planner.Store.Read()
+	response := &skep.ListComposeImagesResponse{}
+	for _, c := range claims.NewIndex(s).ComposePredecessors(s, r.Stack) {
+		if len(c.Digests) > 0 {
+			response.Predecessors = append(response.Predecessors,
+				&skep.ComposePredecessor{Project: c.Project, Service: c.Service, Tag: c.Tag, Digests: c.Digests})
+		}
+	}
+	return response, nil
 }

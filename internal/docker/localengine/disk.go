@@ -42,6 +42,8 @@ type Disk struct {
 	EditSmallVolumes func(edit func(*[]ComposeFolder) bool) error
 	// EditComposeNames does the same for the host names of their containers.
 	EditComposeNames func(edit func(ComposeNames) bool) error
+	// EditPredecessors does the same for the mounts and images of those containers.
+	EditPredecessors func(edit func(*[]ComposePredecessor) bool) error
 	// EditMountPoints does the same for the mount points that hold the folders of tasks.
 	EditMountPoints func(edit func(MountPoints) bool) error
 	// EditLoopbackImages does the same for the IDs of the images of tasks with loopback ports.

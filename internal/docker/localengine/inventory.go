@@ -69,6 +69,7 @@ func (d *Disk) TakeInventory(ctx context.Context, request *skep.NodeTakeInventor
 	inventory.AddComposeNames(report, d.composeNames(ctx, l))
 	inventory.AddBridges(report, l.bridges)
 	inventory.AddStaleCopies(report, stale)
+	inventory.AddComposePredecessors(report, d.composePredecessors(ctx, l))
 	inventory.AddSmallComposeVolumes(report, smallVolumes)
 	inventory.AddContainers(report, tasks)
 	return report, nil

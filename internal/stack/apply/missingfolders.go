@@ -104,6 +104,7 @@ func onlyNode(s *store.Snapshot, spec *api.ServiceSpec) *api.Node {
 // folderObstacle says why a deploy must not create a folder, or returns "".
 func folderObstacle(s *store.Snapshot, service *skep.StackService, f MissingFolder, restricted bool) string {
 	prospect := object.ProspectOf(service.MountFacts, f.Node.GetId(), f.Mount.Source)
+	underCompose := composeSource(s, service.Spec, f)
 	switch claim := earlierData(s, service.Spec, f); {
 	case restricted:
 		return "only an admin's deploy creates a folder"
@@ -115,6 +116,10 @@ func folderObstacle(s *store.Snapshot, service *skep.StackService, f MissingFold
 		return "the service already mounts it, so it has vanished (is its disk mounted?)"
 	case hadMountAt(s, f):
 		return fmt.Sprintf("the service already has a mount at %.200s", f.Mount.Target)
+	case underCompose == path.Clean(f.Mount.Source):
+		return "the service has mounted it under Compose (is its disk mounted, and is this the same machine?)"
+	case underCompose != "":
+		return fmt.Sprintf("under Compose, the service has mounted %.200s at %.200s", underCompose, f.Mount.Target)
 	case claim != nil:
 		return fmt.Sprintf("%s has had its data in %.200s on %s", claim.Service, claims.DataName(claim.Volume), claim.Hostname)
 	case f.Mount.Readonly:
@@ -141,6 +146,22 @@ func hadMountAt(s *store.Snapshot, f MissingFolder) bool {
 	return slices.ContainsFunc(object.MountsOf(old.GetSpec().GetTask()), func(m *api.Mount) bool {
 		return path.Clean(m.Target) == path.Clean(f.Mount.Target)
 	})
+}
+
+// composeSource returns the folder or volume that a service has had at the target of f under Docker Compose, or "".
+func composeSource(s *store.Snapshot, spec *api.ServiceSpec, f MissingFolder) string {
+	stack := spec.Annotations.Labels[model.StackLabel]
+	for _, p := range claims.NewIndex(s).ComposePredecessors(s, stack) {
+		if f.Service != stack+"_"+p.Service {
+			continue
+		}
+		for _, m := range p.Mounts {
+			if path.Clean(m.Target) == path.Clean(f.Mount.Target) {
+				return path.Clean(m.Source)
+			}
+		}
+	}
+	return ""
 }
 
 // earlierData returns a claim to the folder itself, or to data that it may replace in a service that was removed.

@@ -51,6 +51,18 @@ func (x *Index) ComposeWriters(s *store.Snapshot, n *api.Node, t *api.Task) []Co
 	return writers
 }
 
+// ComposePredecessors returns what the nodes remember of the containers of a Compose project.
+func (x *Index) ComposePredecessors(s *store.Snapshot, project string) (found []*skep.ComposePredecessor) {
+	for n := range s.Nodes.All() {
+		for _, p := range x.Inventory(n.GetId()).GetReport().GetComposePredecessors() {
+			if p.Project == project {
+				found = append(found, p)
+			}
+		}
+	}
+	return found
+}
+
 // overlaps reports whether two volumes or folders have files in common.
 func overlaps(a, b string) bool {
 	if !isBind(a) || !isBind(b) {

@@ -116,6 +116,17 @@ func AddSmallComposeVolumes(report *skep.VolumeReport, volumes []*skep.ComposeFo
 	}
 }
 
+// AddComposePredecessors adds predecessors to a report, as far as they take at most half of its room.
+func AddComposePredecessors(report *skep.VolumeReport, predecessors []*skep.ComposePredecessor) {
+	const framing = 8
+	room := (maxReportBytes - proto.Size(report)) / 2
+	for _, p := range predecessors {
+		if size := proto.Size(p) + framing; size <= room {
+			report.ComposePredecessors, room = append(report.ComposePredecessors, p), room-size
+		}
+	}
+}
+
 // AddContainers adds the containers of tasks to a report, as far as it has room. It must come last.
 func AddContainers(report *skep.VolumeReport, containers []*skep.TaskContainer) {
 	const framing = 8
