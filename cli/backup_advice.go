@@ -11,8 +11,8 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/backup/coverage"
-	"skep/internal/stack/compose"
 	"skep/internal/state"
+	"skep/internal/state/swarmname"
 	"skep/internal/text/escape"
 	"skep/internal/volumes/claims"
 )
@@ -63,7 +63,7 @@ func folderAdvice(stack string, services []*api.Service) string {
 func keyInFiles(stack string, svc *api.Service) string {
 	for _, network := range svc.GetSpec().GetTask().GetNetworks() {
 		for _, alias := range network.Aliases {
-			if compose.ServiceName(stack, alias) == serviceName(svc) {
+			if swarmname.OfService(stack, alias) == serviceName(svc) {
 				return alias
 			}
 		}

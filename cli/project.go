@@ -11,6 +11,7 @@ import (
 
 	"skep/api"
 	"skep/internal/stack/compose"
+	"skep/internal/state/swarmname"
 )
 
 // projectFlags select a Compose project, as the global flags of docker compose do.
@@ -108,7 +109,7 @@ func (a *app) projectServices(ctx context.Context, f projectFlags, keys ...strin
 	}
 	var found []*api.Service
 	for _, key := range keys {
-		s := cmp.Or(byName[compose.ServiceName(stack, key)], byName[key])
+		s := cmp.Or(byName[swarmname.OfService(stack, key)], byName[key])
 		if s == nil { // only a container_name needs the files
 			if files, err := compose.Load(ctx, f.options(key)); err == nil {
 				s = byName[files.Targets[0]]

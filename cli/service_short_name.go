@@ -8,6 +8,7 @@ import (
 
 	"skep/api"
 	"skep/internal/stack/compose"
+	"skep/internal/state/swarmname"
 )
 
 // projectServiceFinder is a serviceFinder that also accepts the keys in the files of the working directory's project.
@@ -46,7 +47,7 @@ func projectService(ctx context.Context, control api.ControlClient, key string) 
 	}
 	services, err := stackServices(ctx, control, project)
 	for _, s := range services {
-		if serviceName(s) == compose.ServiceName(project, key) {
+		if serviceName(s) == swarmname.OfService(project, key) {
 			return s, nil
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/stack/compose"
 	"skep/internal/stack/deploy"
+	"skep/internal/state/swarmname"
 )
 
 // This file finds the build arguments that would lose a value. The leader cannot, because it gets only the built image.
@@ -39,7 +40,7 @@ func (a *app) checkBuildVariables(ctx context.Context, r *stackRequest) (losses 
 			if !slices.Contains(previous, buildVariable(b, name)) {
 				continue
 			}
-			service, lost := r.Name+"_"+b.Service, "its build would lose the value of "+name+", which is unset or incomplete here"
+			service, lost := swarmname.OfService(r.Name, b.Service), "its build would lose the value of "+name+", which is unset or incomplete here"
 			if slices.Contains(r.flags.acceptedLosses, name) {
 				a.warn(fmt.Sprintf("service %s: accepted loss: %s", service, lost))
 				continue

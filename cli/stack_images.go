@@ -76,9 +76,9 @@ func (a *app) prepareImages(ctx context.Context, r *stackRequest, current map[st
 	}
 	if r.flags.keepTags {
 		a.keepUnchangedTags(r, current, byService, lookups)
-		if err := a.keepComposeImages(ctx, r, current, byService, lookups); err != nil {
-			return err
-		}
+	}
+	if err := a.keepComposeImages(ctx, r, current, byService, lookups); err != nil {
+		return err
 	}
 	r.uncheckedTags = uncheckedTags(lookups)
 	a.warn(lookupWarnings(lookups)...)

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"skep/api"
-	"skep/internal/stack/compose"
+	"skep/internal/state/swarmname"
 )
 
 // refuseServiceAsName returns an error if the argument STACK seems to mean a service, as in "docker compose up web",
@@ -26,7 +26,7 @@ func (r *stackRequest) refuseServiceAsName(ctx context.Context) error {
 	// isService accepts both "web" and "shop_web".
 	isService := func(name string) bool {
 		key := strings.TrimPrefix(name, r.Project+"_")
-		return slices.Contains(declared, compose.ServiceName(r.Name, name)) || slices.Contains(declared, compose.ServiceName(r.Name, key))
+		return slices.Contains(declared, swarmname.OfService(r.Name, name)) || slices.Contains(declared, swarmname.OfService(r.Name, key))
 	}
 	if !isService(r.Name) {
 		return nil

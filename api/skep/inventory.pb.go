@@ -796,7 +796,9 @@ type NodeTakeInventory struct {
 	// Report which of these differ from their files.
 	Copies []*CopyCheck `protobuf:"bytes,40,rep,name=copies,proto3" json:"copies,omitempty"`
 	// The folders of the node's tasks. The swarmd records the mount point of each that has none yet.
-	Folders       []string `protobuf:"bytes,70,rep,name=folders,proto3" json:"folders,omitempty"`
+	Folders []string `protobuf:"bytes,70,rep,name=folders,proto3" json:"folders,omitempty"`
+	// The ComposePredecessors that are superseded, each as "PROJECT_SERVICE". The swarmd no longer reports them.
+	Superseded    []string `protobuf:"bytes,81,rep,name=superseded,proto3" json:"superseded,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -883,6 +885,13 @@ func (x *NodeTakeInventory) GetCopies() []*CopyCheck {
 func (x *NodeTakeInventory) GetFolders() []string {
 	if x != nil {
 		return x.Folders
+	}
+	return nil
+}
+
+func (x *NodeTakeInventory) GetSuperseded() []string {
+	if x != nil {
+		return x.Superseded
 	}
 	return nil
 }
@@ -1161,8 +1170,8 @@ func (x *VolumeReport) GetComposePredecessors() []*ComposePredecessor {
 	return nil
 }
 
-// ComposePredecessor is the latest container of a Compose service, until a task has run in its place. It may have been
-// removed.
+// ComposePredecessor is the latest container of a Compose service, until its stack has gone on to another image. It may
+// have been removed.
 type ComposePredecessor struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Project string                 `protobuf:"bytes,1,opt,name=project,proto3" json:"project,omitempty"`
@@ -2124,7 +2133,7 @@ const file_api_skep_inventory_proto_rawDesc = "" +
 	"\vVolumeStamp\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x1b\n" +
 	"\tvolume_id\x18\x02 \x01(\tR\bvolumeId\x12'\n" +
-	"\x04mark\x18\x03 \x01(\v2\x13.skep.v1.VolumeMarkR\x04mark\"\xc0\x02\n" +
+	"\x04mark\x18\x03 \x01(\v2\x13.skep.v1.VolumeMarkR\x04mark\"\xe0\x02\n" +
 	"\x11NodeTakeInventory\x12,\n" +
 	"\x06stamps\x18\x01 \x03(\v2\x14.skep.v1.VolumeStampR\x06stamps\x12\x14\n" +
 	"\x05sizes\x18\x02 \x01(\bR\x05sizes\x12)\n" +
@@ -2134,7 +2143,10 @@ const file_api_skep_inventory_proto_rawDesc = "" +
 	"\x0eengine_node_id\x18\x03 \x01(\tR\fengineNodeId\x12\x18\n" +
 	"\aroutine\x18\x16 \x01(\bR\aroutine\x12*\n" +
 	"\x06copies\x18( \x03(\v2\x12.skep.v1.CopyCheckR\x06copies\x12\x18\n" +
-	"\afolders\x18F \x03(\tR\afolders\"Y\n" +
+	"\afolders\x18F \x03(\tR\afolders\x12\x1e\n" +
+	"\n" +
+	"superseded\x18Q \x03(\tR\n" +
+	"superseded\"Y\n" +
 	"\n" +
 	"VolumeFile\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x12\n" +

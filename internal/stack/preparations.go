@@ -34,7 +34,7 @@ func (p preparations) PullImages(stream grpc.ClientStreamingServer[skep.StackPar
 
 // ListComposeImages returns the images that a project has run under Docker Compose.
 func (p preparations) ListComposeImages(ctx context.Context, r *skep.ListComposeImagesRequest) (*skep.ListComposeImagesResponse, error) {
-	if caller := access.From(ctx); !caller.Deploys(r.Stack) {
+	if caller := access.From(ctx); caller.Restricted() && !caller.Deploys(r.Stack) {
 		return nil, caller.Admit(access.Admins, "listing the images of another stack")
 	}
 	s := p.stacks.Planner.Store.Read()

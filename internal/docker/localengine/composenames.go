@@ -12,6 +12,7 @@ import (
 	"github.com/moby/moby/client"
 
 	"skep/api/skep"
+	"skep/internal/state/swarmname"
 	"skep/internal/volumes/claims/hostname"
 )
 
@@ -83,7 +84,7 @@ func (d *Disk) readHostNames(ctx context.Context, containers []container.Summary
 
 func (names ComposeNames) update(l *listing) {
 	for _, c := range l.ofCompose {
-		replica := c.Labels[composeProjectLabel] + "_" + c.Labels[composeServiceLabel] + "." + c.Labels[composeNumberLabel]
+		replica := swarmname.OfService(c.Labels[composeProjectLabel], c.Labels[composeServiceLabel]) + "." + c.Labels[composeNumberLabel]
 		n := names[replica]
 		if !hasHadData(c) || c.Created < n.Created {
 			continue

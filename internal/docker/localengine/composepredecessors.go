@@ -19,8 +19,7 @@ import (
 
 const (
 	maxPredecessors = 200
-	// predecessorLifetime is how long a removed container is remembered. The node does not see a successor that runs
-	// on another node.
+	// predecessorLifetime is how long a removed container is remembered.
 	predecessorLifetime = 30 * 24 * time.Hour
 )
 
@@ -37,8 +36,8 @@ type ComposePredecessor struct {
 	Digests   []string `json:"digests,omitempty"`
 	// Removed is the Unix time at which the node first missed the container.
 	Removed int64 `json:"removed,omitempty"`
-	// Succeeded is set once a task has run in its place.
-	Succeeded bool `json:"succeeded,omitempty"`
+	// Superseded is set once the leader has said so.
+	Superseded bool `json:"superseded,omitempty"`
 }
 
 // ComposeMount is a named volume or a folder to which a container can write.
@@ -58,12 +57,14 @@ func (p ComposePredecessor) reported() *skep.ComposePredecessor {
 	return reported
 }
 
-// composePredecessors brings the remembered containers up to date, and returns those without a successor.
-func (d *Disk) composePredecessors(ctx context.Context, l *listing) (reported []*skep.ComposePredecessor) {
+// composePredecessors brings the remembered containers up to date, and returns those that are not superseded.
+func (d *Disk) composePredecessors(ctx context.Context, l *listing, superseded []string) (reported []*skep.ComposePredecessor) {
+	d.editingPredecessors.Lock() // a concurrent report must not store a list that lacks what the leader has said
+	defer d.editingPredecessors.Unlock()
 	var stored []ComposePredecessor
 	err := d.EditPredecessors(func(list *[]ComposePredecessor) bool { stored = *list; return false })
 	latest := latestContainers(l.ofCompose)
-	current := nextPredecessors(stored, latest, l)
+	current := nextPredecessors(stored, latest, superseded, l.at)
 	d.readImages(ctx, current, latest)
 	if err == nil && !reflect.DeepEqual(current, stored) {
 		err = d.EditPredecessors(func(list *[]ComposePredecessor) bool { *list = current; return true })
@@ -71,20 +72,8 @@ func (d *Disk) composePredecessors(ctx context.Context, l *listing) (reported []
 	if err != nil {
 		d.Log.DebugContext(ctx, "failed to remember the containers of Compose projects", slog.Any("error", err))
 	}
-	return withoutSuccessor(current)
-}
-
-// withoutSuccessor returns the predecessors that no task has succeeded. It leaves out the image of a tag that a task
-// of the project has run: the stack may have gone on to a newer one, and the old one must not return to its data.
-func withoutSuccessor(predecessors []ComposePredecessor) (reported []*skep.ComposePredecessor) {
-	for _, p := range predecessors {
-		hasRunTag := func(other ComposePredecessor) bool {
-			return other.Succeeded && other.Project == p.Project && other.Tag == p.Tag
-		}
-		if slices.ContainsFunc(predecessors, hasRunTag) {
-			p.Tag, p.Digests = "", nil
-		}
-		if !p.Succeeded {
+	for _, p := range current {
+		if !p.Superseded {
 			reported = append(reported, p.reported())
 		}
 	}
@@ -103,10 +92,12 @@ func latestContainers(containers []container.Summary) map[composeService]contain
 	return latest
 }
 
-// nextPredecessors returns what follows from the stored predecessors and a listing, sorted by project and service.
-func nextPredecessors(stored []ComposePredecessor, latest map[composeService]container.Summary, l *listing) (next []ComposePredecessor) {
+// nextPredecessors returns what follows from the stored predecessors and the latest containers, sorted by project and service.
+func nextPredecessors(stored []ComposePredecessor, latest map[composeService]container.Summary, superseded []string, now time.Time,
+) (next []ComposePredecessor) {
 	known := map[composeService]ComposePredecessor{}
 	for _, p := range stored {
+		p.Superseded = p.Superseded || slices.Contains(superseded, p.Project+"_"+p.Service)
 		known[composeService{p.Project, p.Service}] = p
 	}
 	for key, c := range latest {
@@ -115,14 +106,10 @@ func nextPredecessors(stored []ComposePredecessor, latest map[composeService]con
 		}
 	}
 	for key, p := range known {
-		isSuccessor := func(c container.Summary) bool {
-			return IsTask(c.Labels, c.Names...) && c.Labels[serviceNameLabel] == key.project+"_"+key.service
-		}
-		p.Succeeded = p.Succeeded || slices.ContainsFunc(l.running, isSuccessor)
 		if _, exists := latest[key]; !exists && p.Removed == 0 {
-			p.Removed = l.at.Unix()
+			p.Removed = now.Unix()
 		}
-		if p.Removed == 0 || l.at.Sub(time.Unix(p.Removed, 0)) < predecessorLifetime {
+		if p.Removed == 0 || now.Sub(time.Unix(p.Removed, 0)) < predecessorLifetime {
 			next = append(next, p)
 		}
 	}
@@ -130,7 +117,7 @@ func nextPredecessors(stored []ComposePredecessor, latest map[composeService]con
 		return cmp.Or(strings.Compare(a.Project, b.Project), strings.Compare(a.Service, b.Service))
 	}
 	// The containers that were removed first are the first to exceed the limit.
-	lastSeen := func(p ComposePredecessor) int64 { return cmp.Or(p.Removed, l.at.Unix()+1) }
+	lastSeen := func(p ComposePredecessor) int64 { return cmp.Or(p.Removed, now.Unix()+1) }
 	slices.SortFunc(next, func(a, b ComposePredecessor) int { return cmp.Or(cmp.Compare(lastSeen(b), lastSeen(a)), byName(a, b)) })
 	next = next[:min(len(next), maxPredecessors)]
 	slices.SortFunc(next, byName)

@@ -58,6 +58,8 @@ type Disk struct {
 	// unrotated says, by container ID, whether the log of a running task has no limit.
 	unrotated atomic.Pointer[map[string]bool]
 
+	editingPredecessors sync.Mutex
+
 	loadChecked sync.Once
 	checked     []string // see checkedImages
 

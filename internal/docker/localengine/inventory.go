@@ -58,6 +58,7 @@ func (d *Disk) TakeInventory(ctx context.Context, request *skep.NodeTakeInventor
 			}
 		}
 	}
+	predecessors := d.composePredecessors(ctx, l, request.GetSuperseded())
 	stale := d.copies.Stale(ctx, request.GetCopies())
 	d.Engine.stamping.Lock()
 	defer d.Engine.stamping.Unlock()
@@ -69,7 +70,7 @@ func (d *Disk) TakeInventory(ctx context.Context, request *skep.NodeTakeInventor
 	inventory.AddComposeNames(report, d.composeNames(ctx, l))
 	inventory.AddBridges(report, l.bridges)
 	inventory.AddStaleCopies(report, stale)
-	inventory.AddComposePredecessors(report, d.composePredecessors(ctx, l))
+	inventory.AddComposePredecessors(report, predecessors)
 	inventory.AddSmallComposeVolumes(report, smallVolumes)
 	inventory.AddContainers(report, tasks)
 	return report, nil

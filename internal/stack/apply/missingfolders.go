@@ -14,6 +14,7 @@ import (
 	"skep/internal/stack/object"
 	"skep/internal/state"
 	"skep/internal/state/pair"
+	"skep/internal/state/swarmname"
 	"skep/internal/volumes/claims"
 	"skep/internal/workload/pin"
 	"skep/model"
@@ -108,8 +109,6 @@ func folderObstacle(s *store.Snapshot, service *skep.StackService, f MissingFold
 	switch claim := earlierData(s, service.Spec, f); {
 	case restricted:
 		return "only an admin's deploy creates a folder"
-	case compose.MayBeFile(f.Mount.Source, f.Mount.Target):
-		return "it looks like a file"
 	case prospect.GetObstacle() != "":
 		return prospect.Obstacle
 	case hadSource(s, f):
@@ -122,6 +121,8 @@ func folderObstacle(s *store.Snapshot, service *skep.StackService, f MissingFold
 		return fmt.Sprintf("under Compose, the service has mounted %.200s at %.200s", underCompose, f.Mount.Target)
 	case claim != nil:
 		return fmt.Sprintf("%s has had its data in %.200s on %s", claim.Service, claims.DataName(claim.Volume), claim.Hostname)
+	case compose.MayBeFile(f.Mount.Source, f.Mount.Target):
+		return "it looks like a file"
 	case f.Mount.Readonly:
 		return "it is mounted read-only"
 	case !slices.Contains(service.CreatablePaths, path.Clean(f.Mount.Source)):
@@ -152,7 +153,7 @@ func hadMountAt(s *store.Snapshot, f MissingFolder) bool {
 func composeSource(s *store.Snapshot, spec *api.ServiceSpec, f MissingFolder) string {
 	stack := spec.Annotations.Labels[model.StackLabel]
 	for _, p := range claims.NewIndex(s).ComposePredecessors(s, stack) {
-		if f.Service != stack+"_"+p.Service {
+		if f.Service != swarmname.OfService(stack, p.Service) {
 			continue
 		}
 		for _, m := range p.Mounts {

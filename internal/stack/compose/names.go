@@ -2,15 +2,12 @@ package compose
 
 import (
 	"cmp"
-	"crypto/sha256"
-	"fmt"
 	"path/filepath"
-	"strings"
 
 	"github.com/compose-spec/compose-go/v2/loader"
 	spec "github.com/compose-spec/compose-go/v2/types"
 
-	"skep/model"
+	"skep/internal/state/swarmname"
 )
 
 // ProjectName returns the name that the files of a project give it, or "" if there are none.
@@ -41,20 +38,7 @@ func (r *reader) serviceName(key string) string {
 	if !r.options.Compose {
 		return r.name + "_" + key
 	}
-	return ServiceName(r.name, key)
-}
-
-// ServiceName returns the name that the service with the given key in a project's files has in the swarm.
-func ServiceName(project, key string) string { return swarmName(project + "_" + key) }
-
-// swarmName returns name if a swarm accepts it, or else a similar one with a hash that keeps it distinct.
-func swarmName(name string) string {
-	if model.CheckName("object", name) == nil {
-		return name
-	}
-	sum := sha256.Sum256([]byte(name))
-	valid := strings.ReplaceAll(notInName.ReplaceAllString(name, "-"), ".", "-")
-	return fmt.Sprintf("%.56s-%x", strings.TrimLeft(valid, "-_"), sum[:3])
+	return swarmname.OfService(r.name, key)
 }
 
 // translateNames renames the services and networks whose names only Compose accepts.
@@ -66,7 +50,7 @@ func (t *translator) translateNames() {
 		}
 	}
 	for key, n := range t.project.Networks {
-		if name := swarmName(n.Name); name != n.Name && n.Name != "" && !bool(n.External) {
+		if name := swarmname.Of(n.Name); name != n.Name && n.Name != "" && !bool(n.External) {
 			n.Name = name
 			t.project.Networks[key] = n
 			t.warnf(t.at("networks."+key), format, name)

@@ -5,6 +5,7 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/state"
+	"skep/internal/state/swarmname"
 )
 
 // This file decides which network a project gets for each of those in its files.
@@ -150,7 +151,7 @@ func (t *translator) swarmHasNetwork(key string) bool {
 	if n.External {
 		return t.networks.InSwarm(n.Name)
 	}
-	return t.networks.InSwarm(swarmName(n.Name))
+	return t.networks.InSwarm(swarmname.Of(n.Name))
 }
 
 // deployedLocalNetwork returns how some deployed service of the project joins a local network, if any does.

@@ -13,6 +13,7 @@ import (
 	"skep/internal/stack/object"
 	"skep/internal/state"
 	"skep/internal/state/pair"
+	"skep/internal/state/swarmname"
 	"skep/internal/text/escape"
 	"skep/internal/volumes/claims"
 	"skep/internal/volumes/imagevolume"
@@ -57,7 +58,7 @@ func (s *simulation) composeFolderNotes(svc *api.Service) []volumeNote {
 					continue
 				}
 				relative, _ := filepath.Rel(f.ProjectPath, f.Path) // both are absolute
-				sameMount := store.NameOf(svc) == stack+"_"+f.Service && m.Target == f.Target
+				sameMount := store.NameOf(svc) == swarmname.OfService(stack, f.Service) && m.Target == f.Target
 				switch samePath := compose.OverlapsFolder(stack, m.Source, relative); {
 				case startsEmpty && claims.ComesFrom(svc, f.Project) && (sameMount || samePath):
 					notes = append(notes, volumeNote{text: startsWithout(m, f, n) + "; " + howToKeep(stack, f, n), refuses: true})
@@ -91,7 +92,8 @@ func (s *simulation) leftComposeVolumes(old, written *api.Service) (left []leftV
 		report := s.index().Inventory(n.GetId()).GetReport()
 		replicas := map[string]uint64{} // by target
 		for i, f := range slices.Concat(report.GetComposeFolders(), report.GetSmallComposeVolumes()) {
-			if !unnamed.IsAnonymousDirectory(f.Path) || !claims.ComesFrom(written, f.Project) || name != stack+"_"+f.Service {
+			isOwn := claims.ComesFrom(written, f.Project) && name == swarmname.OfService(stack, f.Service)
+			if !isOwn || !unnamed.IsAnonymousDirectory(f.Path) {
 				continue
 			}
 			replicas[f.Target]++
@@ -148,7 +150,8 @@ func lateRemedy(svc *api.Service, v leftVolume) string {
 		return ""
 	}
 	command, aside := unnamed.ReplaceCommand(v.Path, volume, claims.StackOf(svc), v.Service)
-	return fmt.Sprintf("; after the deploy, run '%s' instead, which moves what the service has written meanwhile to %s", command, aside)
+	return fmt.Sprintf("; after the deploy, run '%s' instead, which moves what the service has written meanwhile to %s "+
+		"(if it fails, start the service again)", command, aside)
 }
 
 // howToKeepVolume returns the step that gives a slot the data of the anonymous volume f. It returns "" if that has been
@@ -199,7 +202,7 @@ func startsWithout(m *api.Mount, f *skep.ComposeFolder, n *api.Node) string {
 }
 
 func howToKeep(stack string, f *skep.ComposeFolder, n *api.Node) string {
-	keep := "to keep the data, run 'swarmctl stack deploy --compose " + stack + "' there once, after which any machine can deploy"
+	keep := "to keep the data, run 'swarmctl -p " + stack + " up' there once, after which any machine can deploy"
 	if pair.Role(n) != api.NodeRole_MANAGER {
 		keep = "to keep the data, mount that absolute path and add the constraint node.hostname==" + n.GetDescription().GetHostname()
 	}

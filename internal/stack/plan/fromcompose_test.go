@@ -41,7 +41,7 @@ func TestPlanWithTheFoldersOfAComposeProject(t *testing.T) {
 	report("app", "")
 	stacktest.ExpectRefusal(t, plan("app_db", api.Mount_VOLUME, "app_folder.data", "/data"), "add the constraint node.hostname==n0")
 	f.EditRecord("n0", func(r *pair.Record) { r.Manager = true })
-	stacktest.ExpectRefusal(t, plan("app_db", api.Mount_VOLUME, "app_files.data", "/data"), "'swarmctl stack deploy --compose app' there once")
+	stacktest.ExpectRefusal(t, plan("app_db", api.Mount_VOLUME, "app_files.data", "/data"), "'swarmctl -p app up' there once")
 	stacktest.ExpectRefusal(t, plan("app_db", api.Mount_VOLUME, "app_folder.renamed", "/data"), lost)
 	stacktest.ExpectRefusal(t, plan("app_renamed", api.Mount_VOLUME, "app_folder.data.inner", "/db"), lost)
 	stacktest.ExpectWarning(t, plan("app_db", api.Mount_VOLUME, "app_folder.logs", "/logs"), "")

@@ -74,7 +74,7 @@ func (d *dryDeployment) checkMissingFolders() {
 		last = &skep.StackProblem{Kind: store.KindService.String(), Name: f.Service, Message: fmt.Sprintf(
 			"%.200s does not exist on %s, and is not created: %s", f.Mount.Source, placeOf(f), f.Obstacle)}
 		if compose.MayBeFile(f.Mount.Source, f.Mount.Target) {
-			last.Message += "; put the file there, or if it is a folder, run '" + mkdirCommand(f.Mount.Source) + "'"
+			last.Message += "; put the file there, or if it is a folder and its disk is mounted, run '" + mkdirCommand(f.Mount.Source) + "'"
 		}
 		d.problems.list = append(d.problems.list, last)
 	}

@@ -109,6 +109,13 @@ func TestMissingFolders(t *testing.T) {
 			db:      []serviceEdit{missing, func(s *skep.StackService) { s.MountFacts.Paths[0].Prospect.Obstacle = "/srv is not mounted" }},
 			problem: "/srv is not mounted",
 		},
+		"named like a file, on an unmounted disk": {
+			db: []serviceEdit{
+				withMissing("/srv/example.com", "/www"),
+				func(s *skep.StackService) { s.MountFacts.Paths[0].Prospect.Obstacle = "/srv is not mounted" },
+			},
+			problem: "/srv is not mounted",
+		},
 		"all at once": {
 			db: []serviceEdit{missing}, web: []serviceEdit{named, withMissing("/srv/my files", "/x"), readOnly},
 			problem: `mkdir -p "/srv/my files" /srv/new`,

@@ -154,10 +154,10 @@ func TestADeployedServiceGetsItsVolumeWhenItsTasksChange(t *testing.T) {
 	reportAnonymous(t, f, true, skep.TaskContainer_RUNNING)
 	expectDataLoss(t, f.MustPlan(imageDB()))
 	expectDataLoss(t, f.MustPlan(imageDB(mounting(api.Mount_TMPFS, "", "/var/db"))))
-	expectDataLoss(t, f.MustPlan(imageDB(newLevel)), "app_db:/var/db: app_db.1 has data", "'docker pause container && "+
-		"! docker ps -q --filter volume=app_db.1.var.db | grep . && ! ls -A /docker/volumes/app_db.1.var.db/_data 2>/dev/null | grep . && "+
-		"cp -aT /docker/volumes/abc/_data /docker/volumes/abc/_data.copy && docker volume create app_db.1.var.db && "+
-		"mv -T /docker/volumes/abc/_data.copy /docker/volumes/app_db.1.var.db/_data' as root on n0")
+	expectDataLoss(t, f.MustPlan(imageDB(newLevel)), "app_db:/var/db: app_db.1 has data",
+		"'! docker ps -q --filter volume=app_db.1.var.db | grep . && ! ls -A /docker/volumes/app_db.1.var.db/_data 2>/dev/null | grep . && "+
+			"docker pause container && cp -aT /docker/volumes/abc/_data /docker/volumes/abc/_data.copy && docker volume create app_db.1.var.db && "+
+			"mv -T /docker/volumes/abc/_data.copy /docker/volumes/app_db.1.var.db/_data' as root on n0")
 	expectDataLoss(t, f.MustPlan(imageDB(mounting(api.Mount_VOLUME, "app_own", "/var/db"))), "docker volume create app_own")
 	stacktest.ExpectWarning(t, f.MustPlan(imageDB(newLevel, asStackFile)), "start without what the old ones wrote")
 

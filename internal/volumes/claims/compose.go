@@ -3,10 +3,12 @@ package claims
 import (
 	"path"
 	"slices"
+	"strings"
 
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/state"
+	"skep/internal/state/swarmname"
 	"skep/store"
 )
 
@@ -37,7 +39,7 @@ func (x *Index) ComposeWriters(s *store.Snapshot, n *api.Node, t *api.Task) []Co
 	svc, _ := s.Services.Get(t.GetServiceId())
 	var writers []ComposeWriter
 	for _, c := range x.Inventory(n.GetId()).GetReport().GetComposeContainers() {
-		if !ComesFrom(svc, c.Project) || store.NameOf(svc) != StackOf(svc)+"_"+c.Service {
+		if !ComesFrom(svc, c.Project) || store.NameOf(svc) != swarmname.OfService(StackOf(svc), c.Service) {
 			continue
 		}
 		for _, source := range writtenSources(s, t) {
@@ -61,6 +63,32 @@ func (x *Index) ComposePredecessors(s *store.Snapshot, project string) (found []
 		}
 	}
 	return found
+}
+
+// supersededOn returns the predecessors on n whose stack has gone on to another image, each as "PROJECT_SERVICE". The
+// node has to remember that: after "stack rm", the old image must not return to data that a newer one has written.
+func (x *Index) supersededOn(s *store.Snapshot, n *api.Node) (names []string) {
+	predecessors := x.Inventory(n.GetId()).GetReport().GetComposePredecessors()
+	if len(predecessors) == 0 {
+		return nil
+	}
+	byStack := map[string][]*api.Service{}
+	for svc := range s.Services.All() {
+		byStack[StackOf(svc)] = append(byStack[StackOf(svc)], svc)
+	}
+	for _, p := range predecessors {
+		if slices.ContainsFunc(byStack[p.Project], func(svc *api.Service) bool { return supersedes(svc, p) }) {
+			names = append(names, p.Project+"_"+p.Service)
+		}
+	}
+	return names
+}
+
+// supersedes reports whether a service of the stack of p has its name or its tag, and another image.
+func supersedes(svc *api.Service, p *skep.ComposePredecessor) bool {
+	tag, digest, _ := strings.Cut(svc.GetSpec().GetTask().GetContainer().GetImage(), "@")
+	isRelated := store.NameOf(svc) == swarmname.OfService(p.Project, p.Service) || p.Tag != "" && tag == p.Tag
+	return isRelated && !slices.Contains(p.Digests, digest)
 }
 
 // overlaps reports whether two volumes or folders have files in common.

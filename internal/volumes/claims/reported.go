@@ -23,6 +23,8 @@ const maxWrites = 250
 type Request struct {
 	NodeID string
 	Stamps []*skep.VolumeStamp
+	// Superseded is the field of that name of skep.NodeTakeInventory.
+	Superseded []string
 	// claims were there before the request was sent, so the report is not older than they are. Each has the ID that
 	// its service had then.
 	claims    []*skep.VolumeClaim
@@ -37,6 +39,7 @@ func (x *Index) Request(s *store.Snapshot, n *api.Node) Request {
 	stored := x.Inventory(n.GetId())
 	r := Request{NodeID: n.GetId(), releases: stored.GetReleases(), requested: stored.GetRequested(), unknownGeneration: 1}
 	r.Stamps = append(unsigned(stored.GetReport()), r.releases...)
+	r.Superseded = x.supersededOn(s, n)
 	data := x.Data(s)
 	for _, c := range x.all() {
 		if isBind(c.Source) || x.nodeOf(s, c) != n {

@@ -50,6 +50,7 @@ type poller struct {
 	retrying     bool
 	failingSince time.Time
 	sent         []*skep.VolumeStamp
+	superseded   []string
 	// recorded is the collector's count of changes when the latest report was recorded.
 	recorded uint64
 }
@@ -101,9 +102,15 @@ func (c *collector) relevant(change store.Change) bool {
 		return c.anyPaired.Load() || !pair.Listed(o) || !pair.Listed(old)
 	case *api.Resource:
 		return o.GetKind() == state.InventoryKind || o.GetKind() == state.VolumeClaimKind
+	case *api.Service:
+		if old, _ := change.Old.(*api.Service); c.anyPaired.Load() && imageOf(old) != imageOf(o) {
+			return true
+		}
 	}
 	return change.Old == nil || change.New == nil
 }
+
+func imageOf(svc *api.Service) string { return svc.GetSpec().GetTask().GetContainer().GetImage() }
 
 // startDue starts the requests that are due without waiting for them, so that a node that hangs delays no other.
 // It returns when the next one is due, or zero.
@@ -144,10 +151,11 @@ func (c *collector) startDue(ctx context.Context) (next time.Time) {
 	return next
 }
 
-// urgent reports whether a task waits for the answer to a request, or its claims have changed.
+// urgent reports whether a task waits for the answer to a request, or it has news for the node.
 func (p *poller) urgent(request claims.Request, stored *skep.NodeInventory) bool {
 	sameStamps := slices.EqualFunc(request.Stamps, p.sent, func(a, b *skep.VolumeStamp) bool { return proto.Equal(a, b) })
-	return awaited(stored) || !sameStamps
+	supersedesMore := len(request.Superseded) > 0 && !slices.Equal(request.Superseded, p.superseded)
+	return awaited(stored) || !sameStamps || supersedesMore
 }
 
 func awaited(i *skep.NodeInventory) bool { return i.GetAnswered() < i.GetRequested() }
@@ -163,7 +171,9 @@ func (s *Server) poll(
 	routine := p.recorded == changes && !p.urgent(request, stored)
 	checks := copies.Checks(s.Store.Read(), m.Engine.GetId(), stored.GetReport())
 	folders := claims.FoldersOn(s.Store.Read(), m.Engine)
-	report, err := s.ask(ctx, m, &skep.NodeTakeInventory{Stamps: request.Stamps, Routine: routine, Copies: checks, Folders: folders}, timeout)
+	report, err := s.ask(ctx, m, &skep.NodeTakeInventory{
+		Stamps: request.Stamps, Superseded: request.Superseded, Routine: routine, Copies: checks, Folders: folders,
+	}, timeout)
 	if err == nil {
 		copies.Date(report, began)
 		p.failingSince = time.Time{}
@@ -182,7 +192,8 @@ func (s *Server) poll(
 		p.next = time.Now().Add(retryInterval)
 		return
 	}
-	p.next, p.sent, p.recorded = time.Now().Add(pollInterval), request.Stamps, changes
+	p.next, p.recorded = time.Now().Add(pollInterval), changes
+	p.sent, p.superseded = request.Stamps, request.Superseded
 }
 
 func (s *Server) write(ctx context.Context, m pair.Machine, f func(*store.Tx) error) error {

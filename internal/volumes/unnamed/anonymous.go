@@ -68,25 +68,34 @@ func (a Anonymous) Expand(source string) string {
 // HowToCopy returns the step that copies the data to a new volume, or to a folder if the name is an absolute path.
 // The container stays paused, so that it accepts no write that the copy lacks.
 func (a Anonymous) HowToCopy(name string) string {
-	command := CopyCommand(a.Directory, name)
+	commands, copying := copySteps(a.Directory, name)
 	if a.Container.State != skep.TaskContainer_PAUSED {
-		command = "docker pause " + a.Container.Name + " && " + command
+		commands = append(commands, "docker pause "+a.Container.Name)
 	}
-	return fmt.Sprintf("run '%s' as root on %s", command, state.NodeName(a.Node))
+	return fmt.Sprintf("run '%s' as root on %s", strings.Join(append(commands, copying...), " && "), state.NodeName(a.Node))
 }
 
 // CopyCommand returns the shell command that copies the directory of a volume to a new volume of the same engine, or
 // to a folder if the name is an absolute path. A plan takes the volume as proof of the copy, so it is created last.
-// The command fails and changes nothing if the volume is in use or has data.
+// The command fails and changes nothing if the destination is in use or has files.
 func CopyCommand(dir, name string) string {
-	if path.IsAbs(name) {
-		return fmt.Sprintf("cp -a %s %s", escape.Argument(dir+"/."), escape.Argument(name))
-	}
-	stage := escape.Argument(dir + ".copy")
-	destination := escape.Argument(siblingDirectory(dir, name))
-	return fmt.Sprintf("%s && ! ls -A %s 2>/dev/null | grep . && cp -aT %s %s && docker volume create %s && mv -T %s %[2]s",
-		failIfUsed(name), destination, escape.Argument(dir), stage, escape.Argument(name), stage)
+	checks, copying := copySteps(dir, name)
+	return strings.Join(append(checks, copying...), " && ")
 }
+
+// copySteps returns the commands of [CopyCommand]: those that only check, and those that copy.
+func copySteps(dir, name string) (checks, copying []string) {
+	if path.IsAbs(name) {
+		folder := escape.Argument(name)
+		return []string{failIfNotEmpty(folder)}, []string{"cp -a " + escape.Argument(dir+"/.") + " " + folder}
+	}
+	stage, destination := escape.Argument(dir+".copy"), escape.Argument(siblingDirectory(dir, name))
+	return []string{failIfUsed(name), failIfNotEmpty(destination)},
+		[]string{"cp -aT " + escape.Argument(dir) + " " + stage, "docker volume create " + escape.Argument(name), "mv -T " + stage + " " + destination}
+}
+
+// failIfNotEmpty returns a shell command that lists the files of a folder, which is quoted, and fails if there is one.
+func failIfNotEmpty(folder string) string { return "! ls -A " + folder + " 2>/dev/null | grep ." }
 
 // ReplaceCommand is like [CopyCommand] for a volume that a service of a stack already uses. It stops the service
 // meanwhile, and keeps what the volume had in the folder aside. If that exists, it fails and changes nothing.
