@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -19,56 +20,77 @@ import (
 func (a *app) keepComposeImages(ctx context.Context, r *stackRequest, deployed map[string]*api.ServiceSpec,
 	byService, byImage map[string]*imageLookup,
 ) error {
-	looksUpNoTag := r.flags.everyday && r.flags.resolveImage == resolveNever // the engine would still pull the tag
 	candidates := slices.DeleteFunc(slices.Clone(r.Services), func(s compose.Service) bool {
 		name := s.Spec.Annotations.Name
-		if deployed[name] != nil || r.built[name] {
-			return true
-		}
 		lookup := byService[name]
 		takesNewest := lookup != nil && lookup.err == nil && lookup == byImage[s.Spec.Task.GetContainer().GetImage()]
-		keepsTag := r.flags.keepTags && takesNewest && !r.asksForNewest(s)
-		return !keepsTag && !looksUpNoTag
+		mayKeep := r.flags.keepTags && takesNewest && !r.asksForNewest(s) || r.flags.pullsNever()
+		return !mayKeep || deployed[name] != nil || r.built[name]
 	})
-	if len(candidates) == 0 {
-		return nil
-	}
-	listed, err := skep.NewPreparationsClient(a.conn.grpc).ListComposeImages(ctx, &skep.ListComposeImagesRequest{Stack: r.Name})
-	if isUnimplemented(err) {
-		return nil
-	}
+	earlier, err := a.composeImages(ctx, r.Name, candidates)
 	if err != nil {
 		return err
 	}
+	lookups := map[string]*imageLookup{}
+	for _, s := range candidates {
+		c := s.Spec.Task.GetContainer()
+		if images := earlier[s.Spec.Annotations.Name]; len(images) > 0 {
+			lookups[images[0]] = &imageLookup{login: c.GetPullOptions().GetRegistryAuth()}
+			if r.flags.pullsNever() {
+				lookups[c.Image] = &imageLookup{login: c.GetPullOptions().GetRegistryAuth()}
+			}
+		}
+	}
+	lookUpImages(ctx, skep.NewRegistriesClient(a.conn.grpc), lookups)
 	var kept []string
 	for _, s := range candidates {
-		name, tag := s.Spec.Annotations.Name, s.Spec.Task.GetContainer().GetImage()
-		key, newest := serviceKey(r.Name, name), byService[name]
-		digests, err := composeDigests(listed.Predecessors, name, tag)
-		if err != nil {
-			return err
-		}
-		isNewest := func(digest string) bool { return newest != nil && strings.HasSuffix(newest.pinned, "@"+digest) }
-		if len(digests) == 0 || slices.ContainsFunc(digests, isNewest) {
+		name := s.Spec.Annotations.Name
+		images, newest := earlier[name], cmp.Or(byService[name], lookups[s.Spec.Task.GetContainer().GetImage()])
+		// A tag that no registry has may be built on the node, and must then be followed there.
+		if len(images) == 0 || newest.err != nil || slices.Contains(images, newest.pinned) {
 			continue
 		}
-		image := tag + "@" + digests[0]
-		earlier := &imageLookup{login: s.Spec.Task.GetContainer().GetPullOptions().GetRegistryAuth()}
-		earlier.run(ctx, skep.NewRegistriesClient(a.conn.grpc), image)
-		if looksUpNoTag && earlier.err != nil { // it may have been built on the node, whose tag is then to be followed
-			continue
-		}
-		if earlier.denied {
+		key, found := serviceKey(r.Name, name), lookups[images[0]]
+		if found.denied {
 			a.warn(fmt.Sprintf("the registry lacks the image that Compose has run for %s, so only the machine that ran it can start the service", key))
 		}
-		byService[name] = &imageLookup{pinned: image, platforms: earlier.platforms}
+		byService[name] = &imageLookup{pinned: images[0], platforms: found.platforms}
 		kept = append(kept, key)
 	}
-	if len(kept) > 0 && !looksUpNoTag {
+	if len(kept) > 0 {
 		a.note(fmt.Sprintf("the image that Compose has run is kept for %s, although the registry has another one; "+
 			"to deploy that, run 'swarmctl up --pull always --no-deps %s'", strings.Join(kept, ", "), strings.Join(kept, " ")))
 	}
-	return nil
+	return ctx.Err()
+}
+
+// pullsNever reports whether the command is up or plan with --pull never. An engine still pulls a tag without a digest.
+func (f *stackFlags) pullsNever() bool { return f.everyday && f.resolveImage == resolveNever }
+
+// composeImages returns, by the name of a service, the references with a digest to the image that it ran under Compose.
+func (a *app) composeImages(ctx context.Context, stack string, services []compose.Service) (map[string][]string, error) {
+	images := map[string][]string{}
+	if len(services) == 0 {
+		return images, nil
+	}
+	listed, err := skep.NewPreparationsClient(a.conn.grpc).ListComposeImages(ctx, &skep.ListComposeImagesRequest{Stack: stack})
+	if isUnimplemented(err) {
+		return images, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	for _, s := range services {
+		name, tag := s.Spec.Annotations.Name, s.Spec.Task.GetContainer().GetImage()
+		digests, err := composeDigests(listed.Predecessors, name, tag)
+		if err != nil {
+			return nil, err
+		}
+		for _, digest := range digests {
+			images[name] = append(images[name], tag+"@"+digest)
+		}
+	}
+	return images, nil
 }
 
 // asksForNewest reports whether the pull_policy of s, or of another service with its tag, asks for the newest image.
@@ -92,7 +114,8 @@ func composeDigests(predecessors []*skep.ComposePredecessor, name, tag string) (
 			own = p.Digests
 		default:
 			return nil, fmt.Errorf("service %s has run under Compose on several machines, with different images of %s: %s and %s\n"+
-				"Nothing was changed. Write the image that fits its data as %[2]s@DIGEST, or take the newest with --pull always",
+				"Nothing was changed. Write its image as %[2]s@DIGEST, with the digest that 'docker image ls --digests' shows on the machine "+
+				"with its data; or take the newest with 'swarmctl up --pull always --no-deps %[1]s'",
 				p.Service, tag, own[0], p.Digests[0])
 		}
 	}

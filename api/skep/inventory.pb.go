@@ -797,7 +797,8 @@ type NodeTakeInventory struct {
 	Copies []*CopyCheck `protobuf:"bytes,40,rep,name=copies,proto3" json:"copies,omitempty"`
 	// The folders of the node's tasks. The swarmd records the mount point of each that has none yet.
 	Folders []string `protobuf:"bytes,70,rep,name=folders,proto3" json:"folders,omitempty"`
-	// The ComposePredecessors that are superseded, each as "PROJECT_SERVICE". The swarmd no longer reports them.
+	// The ComposePredecessors whose stack has gone on to another image, each as "PROJECT_SERVICE". The swarmd forgets
+	// their images.
 	Superseded    []string `protobuf:"bytes,81,rep,name=superseded,proto3" json:"superseded,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1170,8 +1171,7 @@ func (x *VolumeReport) GetComposePredecessors() []*ComposePredecessor {
 	return nil
 }
 
-// ComposePredecessor is the latest container of a Compose service, until its stack has gone on to another image. It may
-// have been removed.
+// ComposePredecessor is the latest container of a Compose service. It may have been removed, up to 30 days ago.
 type ComposePredecessor struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Project string                 `protobuf:"bytes,1,opt,name=project,proto3" json:"project,omitempty"`

@@ -303,7 +303,7 @@ func workloads() []Feature {
 			{skep.Stacks_Plan_FullMethodName, Read, access.Deployers, Routine},
 			{skep.Stacks_Apply_FullMethodName, Leader, access.Deployers, Routine},
 			{skep.Preparations_PullImages_FullMethodName, Leader, access.Deployers, Routine},
-			{skep.Preparations_ListComposeImages_FullMethodName, Leader, access.Deployers, Routine},
+			{skep.Preparations_ListComposeImages_FullMethodName, Read, access.Deployers, Routine},
 			{skep.Previews_PreviewUpdate_FullMethodName, Read, access.Deployers, Routine},
 		},
 		Labels: []string{state.VersionOfLabel, state.ComposeLabel, state.SentPathsLabel},

@@ -30,14 +30,12 @@ type ComposePredecessor struct {
 	Service string         `json:"service"`
 	Created int64          `json:"created"`
 	Mounts  []ComposeMount `json:"mounts,omitempty"`
-	// ImageRead is set once the engine has told Tag and Digests.
+	// ImageRead is set once the engine has told Tag and Digests. They are cleared when the image is superseded.
 	ImageRead bool     `json:"image_read,omitempty"`
 	Tag       string   `json:"tag,omitempty"`
 	Digests   []string `json:"digests,omitempty"`
 	// Removed is the Unix time at which the node first missed the container.
 	Removed int64 `json:"removed,omitempty"`
-	// Superseded is set once the leader has said so.
-	Superseded bool `json:"superseded,omitempty"`
 }
 
 // ComposeMount is a named volume or a folder to which a container can write.
@@ -57,7 +55,7 @@ func (p ComposePredecessor) reported() *skep.ComposePredecessor {
 	return reported
 }
 
-// composePredecessors brings the remembered containers up to date, and returns those that are not superseded.
+// composePredecessors brings the remembered containers up to date, and returns them.
 func (d *Disk) composePredecessors(ctx context.Context, l *listing, superseded []string) (reported []*skep.ComposePredecessor) {
 	d.editingPredecessors.Lock() // a concurrent report must not store a list that lacks what the leader has said
 	defer d.editingPredecessors.Unlock()
@@ -73,9 +71,7 @@ func (d *Disk) composePredecessors(ctx context.Context, l *listing, superseded [
 		d.Log.DebugContext(ctx, "failed to remember the containers of Compose projects", slog.Any("error", err))
 	}
 	for _, p := range current {
-		if !p.Superseded {
-			reported = append(reported, p.reported())
-		}
+		reported = append(reported, p.reported())
 	}
 	return reported
 }
@@ -97,7 +93,9 @@ func nextPredecessors(stored []ComposePredecessor, latest map[composeService]con
 ) (next []ComposePredecessor) {
 	known := map[composeService]ComposePredecessor{}
 	for _, p := range stored {
-		p.Superseded = p.Superseded || slices.Contains(superseded, p.Project+"_"+p.Service)
+		if slices.Contains(superseded, p.Project+"_"+p.Service) {
+			p.Tag, p.Digests = "", nil
+		}
 		known[composeService{p.Project, p.Service}] = p
 	}
 	for key, c := range latest {

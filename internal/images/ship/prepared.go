@@ -71,10 +71,10 @@ func (p Preparation) describeFiles(ctx context.Context, w io.Writer, source stri
 		return
 	}
 	_ = filepath.WalkDir(root, func(path string, entry fs.DirEntry, err error) error { // the function returns no error
-		name := strings.TrimPrefix(path, root)
+		name, isReadable := strings.TrimPrefix(path, root), err == nil
 		isData := name != "" && slices.Contains(p.Data, filepath.Join(source, name))
 		switch {
-		case err != nil:
+		case !isReadable:
 		case isData:
 			for _, tracked := range trackedByGit(ctx, path) {
 				describeFile(w, tracked)

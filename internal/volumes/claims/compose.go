@@ -9,6 +9,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/state"
 	"skep/internal/state/swarmname"
+	"skep/model"
 	"skep/store"
 )
 
@@ -53,11 +54,16 @@ func (x *Index) ComposeWriters(s *store.Snapshot, n *api.Node, t *api.Task) []Co
 	return writers
 }
 
-// ComposePredecessors returns what the nodes remember of the containers of a Compose project.
+// ComposePredecessors returns what the nodes remember of the containers of a Compose project. A node that is down may
+// not have heard that an image is superseded, so its images are left out.
 func (x *Index) ComposePredecessors(s *store.Snapshot, project string) (found []*skep.ComposePredecessor) {
 	for n := range s.Nodes.All() {
 		for _, p := range x.Inventory(n.GetId()).GetReport().GetComposePredecessors() {
-			if p.Project == project {
+			switch {
+			case p.Project != project:
+			case model.NodeLost(n):
+				found = append(found, &skep.ComposePredecessor{Project: p.Project, Service: p.Service, Mounts: p.Mounts})
+			default:
 				found = append(found, p)
 			}
 		}
@@ -86,8 +92,11 @@ func (x *Index) supersededOn(s *store.Snapshot, n *api.Node) (names []string) {
 
 // supersedes reports whether a service of the stack of p has its name or its tag, and another image.
 func supersedes(svc *api.Service, p *skep.ComposePredecessor) bool {
+	if _, onlyPulls := svc.GetSpec().GetAnnotations().GetLabels()[state.HeldLabel]; onlyPulls || len(p.Digests) == 0 {
+		return false
+	}
 	tag, digest, _ := strings.Cut(svc.GetSpec().GetTask().GetContainer().GetImage(), "@")
-	isRelated := store.NameOf(svc) == swarmname.OfService(p.Project, p.Service) || p.Tag != "" && tag == p.Tag
+	isRelated := store.NameOf(svc) == swarmname.OfService(p.Project, p.Service) || tag == p.Tag
 	return isRelated && !slices.Contains(p.Digests, digest)
 }
 

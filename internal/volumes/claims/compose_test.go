@@ -5,6 +5,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/state"
 	"skep/internal/state/swarmname"
 )
 
@@ -28,6 +29,10 @@ func TestOnlyAnotherImageSupersedesAPredecessor(t *testing.T) {
 		}}
 		if got := supersedes(svc, predecessor); got != c.want {
 			t.Errorf("%s with %s: got %v", c.key, c.image, got)
+		}
+		svc.Spec.Annotations.Labels = map[string]string{state.HeldLabel: "true"}
+		if supersedes(svc, predecessor) {
+			t.Errorf("%s with %s: a job that only pulls supersedes it", c.key, c.image)
 		}
 	}
 }

@@ -72,7 +72,11 @@ func (a Anonymous) HowToCopy(name string) string {
 	if a.Container.State != skep.TaskContainer_PAUSED {
 		commands = append(commands, "docker pause "+a.Container.Name)
 	}
-	return fmt.Sprintf("run '%s' as root on %s", strings.Join(append(commands, copying...), " && "), state.NodeName(a.Node))
+	step := fmt.Sprintf("run '%s' as root on %s", strings.Join(append(commands, copying...), " && "), state.NodeName(a.Node))
+	if path.IsAbs(name) {
+		step += " (it copies only to an empty folder, so remove what a failed copy has left)"
+	}
+	return step
 }
 
 // CopyCommand returns the shell command that copies the directory of a volume to a new volume of the same engine, or
@@ -87,15 +91,12 @@ func CopyCommand(dir, name string) string {
 func copySteps(dir, name string) (checks, copying []string) {
 	if path.IsAbs(name) {
 		folder := escape.Argument(name)
-		return []string{failIfNotEmpty(folder)}, []string{"cp -a " + escape.Argument(dir+"/.") + " " + folder}
+		return []string{"! ls -A " + folder + " 2>/dev/null | grep -vx -e lost+found -e .gitkeep"}, []string{"cp -a " + escape.Argument(dir+"/.") + " " + folder}
 	}
 	stage, destination := escape.Argument(dir+".copy"), escape.Argument(siblingDirectory(dir, name))
-	return []string{failIfUsed(name), failIfNotEmpty(destination)},
+	return []string{failIfUsed(name), "! ls -A " + destination + " 2>/dev/null | grep ."},
 		[]string{"cp -aT " + escape.Argument(dir) + " " + stage, "docker volume create " + escape.Argument(name), "mv -T " + stage + " " + destination}
 }
-
-// failIfNotEmpty returns a shell command that lists the files of a folder, which is quoted, and fails if there is one.
-func failIfNotEmpty(folder string) string { return "! ls -A " + folder + " 2>/dev/null | grep ." }
 
 // ReplaceCommand is like [CopyCommand] for a volume that a service of a stack already uses. It stops the service
 // meanwhile, and keeps what the volume had in the folder aside. If that exists, it fails and changes nothing.
