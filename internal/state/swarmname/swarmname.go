@@ -1,4 +1,3 @@
-// Package swarmname gives the objects of a Compose project names that a swarm accepts.
 package swarmname
 
 import (

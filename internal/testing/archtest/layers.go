@@ -47,6 +47,7 @@ var layers = map[string]int{
 	"internal/text/userfile":       3,
 	"model":                        3,
 
+	"internal/state/swarmname":      4,
 	"internal/health/verdict":       4,
 	"internal/docker/gossipwire":    4,
 	"internal/docker/enginesafe":    4,
