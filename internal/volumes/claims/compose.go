@@ -55,13 +55,14 @@ func (x *Index) ComposeWriters(s *store.Snapshot, n *api.Node, t *api.Task) []Co
 }
 
 // ComposePredecessors returns what the nodes remember of the containers of a Compose project. A node that is down may
-// not have heard that an image is superseded, so its images are left out.
+// not have heard that an image is superseded, so its images are left out once the project has had data in the swarm.
 func (x *Index) ComposePredecessors(s *store.Snapshot, project string) (found []*skep.ComposePredecessor) {
+	hasHadData := slices.ContainsFunc(x.all(), func(c *skep.VolumeClaim) bool { return strings.HasPrefix(c.Service, project+"_") })
 	for n := range s.Nodes.All() {
 		for _, p := range x.Inventory(n.GetId()).GetReport().GetComposePredecessors() {
 			switch {
 			case p.Project != project:
-			case model.NodeLost(n):
+			case hasHadData && model.NodeLost(n):
 				found = append(found, &skep.ComposePredecessor{Project: p.Project, Service: p.Service, Mounts: p.Mounts})
 			default:
 				found = append(found, p)
