@@ -27,7 +27,7 @@ func (a *app) keepComposeImages(ctx context.Context, r *stackRequest, deployed m
 		mayKeep := r.flags.keepTags && takesNewest && !r.asksForNewest(s) || r.flags.pullsNever()
 		return !mayKeep || deployed[name] != nil || r.built[name]
 	})
-	earlier, err := a.composeImages(ctx, r.Name, candidates)
+	earlier, err := r.composeImages(candidates)
 	if err != nil {
 		return err
 	}
@@ -67,22 +67,28 @@ func (a *app) keepComposeImages(ctx context.Context, r *stackRequest, deployed m
 // pullsNever reports whether the command is up or plan with --pull never. An engine still pulls a tag without a digest.
 func (f *stackFlags) pullsNever() bool { return f.everyday && f.resolveImage == resolveNever }
 
-// composeImages returns, by the name of a service, the references with a digest to the image that it ran under Compose.
-func (a *app) composeImages(ctx context.Context, stack string, services []compose.Service) (map[string][]string, error) {
-	images := map[string][]string{}
-	if len(services) == 0 {
-		return images, nil
+// readComposeImages sets r.predecessors if r has a new service that may keep its image from Compose.
+func (a *app) readComposeImages(ctx context.Context, r *stackRequest, deployed map[string]*api.ServiceSpec) error {
+	hasNewService := slices.ContainsFunc(r.Services, func(s compose.Service) bool {
+		return deployed[s.Spec.Annotations.Name] == nil && !r.built[s.Spec.Annotations.Name]
+	})
+	if keepsImages := r.flags.keepTags || r.flags.pullsNever(); !keepsImages || !hasNewService {
+		return nil
 	}
-	listed, err := skep.NewPreparationsClient(a.conn.grpc).ListComposeImages(ctx, &skep.ListComposeImagesRequest{Stack: stack})
+	listed, err := skep.NewPreparationsClient(a.conn.grpc).ListComposeImages(ctx, &skep.ListComposeImagesRequest{Stack: r.Name})
 	if isUnimplemented(err) {
-		return images, nil
+		return nil
 	}
-	if err != nil {
-		return nil, err
-	}
+	r.predecessors = listed.GetPredecessors()
+	return err
+}
+
+// composeImages returns, by the name of a service, the references with a digest to the image that it ran under Compose.
+func (r *stackRequest) composeImages(services []compose.Service) (map[string][]string, error) {
+	images := map[string][]string{}
 	for _, s := range services {
 		name, tag := s.Spec.Annotations.Name, s.Spec.Task.GetContainer().GetImage()
-		digests, err := composeDigests(listed.Predecessors, name, tag)
+		digests, err := composeDigests(r.predecessors, name, tag)
 		if err != nil {
 			return nil, err
 		}
@@ -93,6 +99,16 @@ func (a *app) composeImages(ctx context.Context, stack string, services []compos
 	return images, nil
 }
 
+// ranOtherImage reports whether s has run its tag under Compose with another digest than the deployed service holder has.
+func (r *stackRequest) ranOtherImage(s compose.Service, holder *api.ServiceSpec) bool {
+	tag := s.Spec.Task.GetContainer().GetImage()
+	digest := deployedDigest(holder, tag)
+	return digest != "" && slices.ContainsFunc(r.predecessors, func(p *skep.ComposePredecessor) bool {
+		isOwn := swarmname.OfService(p.Project, p.Service) == s.Spec.Annotations.Name
+		return isOwn && p.Tag == tag && !slices.Contains(p.Digests, digest)
+	})
+}
+
 // asksForNewest reports whether the pull_policy of s, or of another service with its tag, asks for the newest image.
 func (r *stackRequest) asksForNewest(s compose.Service) bool {
 	return !r.flags.onlyMissing && slices.ContainsFunc(r.Services, func(other compose.Service) bool {
@@ -100,17 +116,21 @@ func (r *stackRequest) asksForNewest(s compose.Service) bool {
 	})
 }
 
-// composeDigests returns the digests that a tag has had for the service of that name, or else for another service.
-// It fails if that service has run different images on several machines.
+// composeDigests returns the digests that a tag has had for the service of that name, or else for the other services if
+// they agree. It fails if that service has run different images on several machines.
 func composeDigests(predecessors []*skep.ComposePredecessor, name, tag string) ([]string, error) {
 	var own, other []string
+	othersAgree := true
 	for _, p := range predecessors {
-		agrees := own == nil || slices.ContainsFunc(p.Digests, func(digest string) bool { return slices.Contains(own, digest) })
+		agreesWith := func(known []string) bool {
+			return known == nil || slices.ContainsFunc(p.Digests, func(digest string) bool { return slices.Contains(known, digest) })
+		}
 		switch {
 		case p.Tag != tag:
 		case swarmname.OfService(p.Project, p.Service) != name:
+			othersAgree = othersAgree && agreesWith(other)
 			other = p.Digests
-		case agrees:
+		case agreesWith(own):
 			own = p.Digests
 		default:
 			return nil, fmt.Errorf("service %s has run under Compose on several machines, with different images of %s: %s and %s\n"+
@@ -119,7 +139,7 @@ func composeDigests(predecessors []*skep.ComposePredecessor, name, tag string) (
 				p.Service, tag, own[0], p.Digests[0])
 		}
 	}
-	if own == nil {
+	if own == nil && othersAgree {
 		return other, nil
 	}
 	return own, nil

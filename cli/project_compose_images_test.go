@@ -18,7 +18,7 @@ func TestComposeDigests(t *testing.T) {
 		{Project: "shop", Service: "cache", Tag: "cache:1", Digests: []string{"e"}},
 	}
 	for _, c := range []struct{ key, tag, want string }{
-		{"db", "db:1", "a"}, {"replica", "db:1", "b"}, {"db", "db:2", ""}, {"new", "cache:1", "e"},
+		{"db", "db:1", "a"}, {"replica", "db:1", "b"}, {"db", "db:2", ""}, {"new", "cache:1", "e"}, {"new", "db:1", ""},
 	} {
 		if got, err := composeDigests(predecessors, "shop_"+c.key, c.tag); err != nil || strings.Join(got, " ") != c.want {
 			t.Errorf("%s with %s: got %v, %v, want %q", c.key, c.tag, got, err, c.want)

@@ -69,7 +69,7 @@ func (a *app) noteUnpinnedImages(r *stackRequest, plan *skep.StackPlan) {
 }
 
 // holderOfTag returns the deployed spec of s if that has its tag, or else one of another service that keeps that tag.
-// The result may be nil.
+// A new service prefers the image that it has run under Compose. The result may be nil.
 func (r *stackRequest) holderOfTag(s compose.Service, deployed map[string]*api.ServiceSpec) *api.ServiceSpec {
 	tag := s.Spec.Task.GetContainer().GetImage()
 	hasTag := func(old *api.ServiceSpec) bool {
@@ -87,7 +87,8 @@ func (r *stackRequest) holderOfTag(s compose.Service, deployed map[string]*api.S
 		}
 	}
 	for _, name := range sortedKeys(deployed) {
-		if hasTag(deployed[name]) && !status.ScaledToZero(deployed[name]) {
+		keepsComposeImage := own == nil && !r.flags.idle && r.ranOtherImage(s, deployed[name])
+		if hasTag(deployed[name]) && !status.ScaledToZero(deployed[name]) && !keepsComposeImage {
 			return deployed[name]
 		}
 	}

@@ -74,6 +74,9 @@ func (a *app) prepareImages(ctx context.Context, r *stackRequest, current map[st
 	if err := a.checkLocalBuilds(ctx, r, current, byService); err != nil {
 		return err
 	}
+	if err := a.readComposeImages(ctx, r, current); err != nil {
+		return err
+	}
 	if r.flags.keepTags {
 		a.keepUnchangedTags(r, current, byService, lookups)
 	}

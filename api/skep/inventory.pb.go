@@ -1850,8 +1850,10 @@ type NodeInventory struct {
 	// The report was requested before the node had any claim of this generation or a higher one, so it cannot
 	// contradict such a claim. Release 0.4.0 leaves it 0, which says nothing.
 	UnknownGeneration uint64 `protobuf:"varint,7,opt,name=unknown_generation,json=unknownGeneration,proto3" json:"unknown_generation,omitempty"`
-	unknownFields     protoimpl.UnknownFields
-	sizeCache         protoimpl.SizeCache
+	// The predecessors whose images the node has yet to forget. Only the project, the service and the digests are set.
+	Superseded    []*ComposePredecessor `protobuf:"bytes,81,rep,name=superseded,proto3" json:"superseded,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *NodeInventory) Reset() {
@@ -1931,6 +1933,13 @@ func (x *NodeInventory) GetUnknownGeneration() uint64 {
 		return x.UnknownGeneration
 	}
 	return 0
+}
+
+func (x *NodeInventory) GetSuperseded() []*ComposePredecessor {
+	if x != nil {
+		return x.Superseded
+	}
+	return nil
 }
 
 // CopyCheck compares a config or a secret with the file on a node from which a deploy has copied it.
@@ -2241,7 +2250,7 @@ const file_api_skep_inventory_proto_rawDesc = "" +
 	"\x10OutsideContainer\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12'\n" +
 	"\x0fcompose_project\x18\x02 \x01(\tR\x0ecomposeProject\x12\x16\n" +
-	"\x06writes\x18\x03 \x01(\bR\x06writes\"\x88\x02\n" +
+	"\x06writes\x18\x03 \x01(\bR\x06writes\"\xc5\x02\n" +
 	"\rNodeInventory\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12-\n" +
 	"\x06report\x18\x02 \x01(\v2\x15.skep.v1.VolumeReportR\x06report\x12\x14\n" +
@@ -2249,7 +2258,10 @@ const file_api_skep_inventory_proto_rawDesc = "" +
 	"\trequested\x18\x04 \x01(\x04R\trequested\x12\x1a\n" +
 	"\banswered\x18\x05 \x01(\x04R\banswered\x120\n" +
 	"\breleases\x18\x06 \x03(\v2\x14.skep.v1.VolumeStampR\breleases\x12-\n" +
-	"\x12unknown_generation\x18\a \x01(\x04R\x11unknownGeneration\"\x88\x01\n" +
+	"\x12unknown_generation\x18\a \x01(\x04R\x11unknownGeneration\x12;\n" +
+	"\n" +
+	"superseded\x18Q \x03(\v2\x1b.skep.v1.ComposePredecessorR\n" +
+	"superseded\"\x88\x01\n" +
 	"\tCopyCheck\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x16\n" +
@@ -2337,16 +2349,17 @@ var file_api_skep_inventory_proto_depIdxs = []int32{
 	23, // 26: skep.v1.ReportedVolume.outsiders:type_name -> skep.v1.OutsideContainer
 	15, // 27: skep.v1.NodeInventory.report:type_name -> skep.v1.VolumeReport
 	11, // 28: skep.v1.NodeInventory.releases:type_name -> skep.v1.VolumeStamp
-	29, // 29: skep.v1.CopyCheck.differs_since:type_name -> google.protobuf.Timestamp
-	1,  // 30: skep.v1.LocalVolumes.ListLocalVolumes:input_type -> skep.v1.ListLocalVolumesRequest
-	4,  // 31: skep.v1.LocalVolumes.ConfirmClaims:input_type -> skep.v1.ConfirmClaimsRequest
-	2,  // 32: skep.v1.LocalVolumes.ListLocalVolumes:output_type -> skep.v1.ListLocalVolumesResponse
-	5,  // 33: skep.v1.LocalVolumes.ConfirmClaims:output_type -> skep.v1.ConfirmClaimsResponse
-	32, // [32:34] is the sub-list for method output_type
-	30, // [30:32] is the sub-list for method input_type
-	30, // [30:30] is the sub-list for extension type_name
-	30, // [30:30] is the sub-list for extension extendee
-	0,  // [0:30] is the sub-list for field type_name
+	16, // 29: skep.v1.NodeInventory.superseded:type_name -> skep.v1.ComposePredecessor
+	29, // 30: skep.v1.CopyCheck.differs_since:type_name -> google.protobuf.Timestamp
+	1,  // 31: skep.v1.LocalVolumes.ListLocalVolumes:input_type -> skep.v1.ListLocalVolumesRequest
+	4,  // 32: skep.v1.LocalVolumes.ConfirmClaims:input_type -> skep.v1.ConfirmClaimsRequest
+	2,  // 33: skep.v1.LocalVolumes.ListLocalVolumes:output_type -> skep.v1.ListLocalVolumesResponse
+	5,  // 34: skep.v1.LocalVolumes.ConfirmClaims:output_type -> skep.v1.ConfirmClaimsResponse
+	33, // [33:35] is the sub-list for method output_type
+	31, // [31:33] is the sub-list for method input_type
+	31, // [31:31] is the sub-list for extension type_name
+	31, // [31:31] is the sub-list for extension extendee
+	0,  // [0:31] is the sub-list for field type_name
 }
 
 func init() { file_api_skep_inventory_proto_init() }

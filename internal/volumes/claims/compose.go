@@ -3,13 +3,11 @@ package claims
 import (
 	"path"
 	"slices"
-	"strings"
 
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/state"
 	"skep/internal/state/swarmname"
-	"skep/model"
 	"skep/store"
 )
 
@@ -52,53 +50,6 @@ func (x *Index) ComposeWriters(s *store.Snapshot, n *api.Node, t *api.Task) []Co
 		}
 	}
 	return writers
-}
-
-// ComposePredecessors returns what the nodes remember of the containers of a Compose project. A node that is down may
-// not have heard that an image is superseded, so its images are left out once the project has had data in the swarm.
-func (x *Index) ComposePredecessors(s *store.Snapshot, project string) (found []*skep.ComposePredecessor) {
-	hasHadData := slices.ContainsFunc(x.all(), func(c *skep.VolumeClaim) bool { return strings.HasPrefix(c.Service, project+"_") })
-	for n := range s.Nodes.All() {
-		for _, p := range x.Inventory(n.GetId()).GetReport().GetComposePredecessors() {
-			switch {
-			case p.Project != project:
-			case hasHadData && model.NodeLost(n):
-				found = append(found, &skep.ComposePredecessor{Project: p.Project, Service: p.Service, Mounts: p.Mounts})
-			default:
-				found = append(found, p)
-			}
-		}
-	}
-	return found
-}
-
-// supersededOn returns the predecessors on n whose stack has gone on to another image, each as "PROJECT_SERVICE". The
-// node has to remember that: after "stack rm", the old image must not return to data that a newer one has written.
-func (x *Index) supersededOn(s *store.Snapshot, n *api.Node) (names []string) {
-	predecessors := x.Inventory(n.GetId()).GetReport().GetComposePredecessors()
-	if len(predecessors) == 0 {
-		return nil
-	}
-	byStack := map[string][]*api.Service{}
-	for svc := range s.Services.All() {
-		byStack[StackOf(svc)] = append(byStack[StackOf(svc)], svc)
-	}
-	for _, p := range predecessors {
-		if slices.ContainsFunc(byStack[p.Project], func(svc *api.Service) bool { return supersedes(svc, p) }) {
-			names = append(names, p.Project+"_"+p.Service)
-		}
-	}
-	return names
-}
-
-// supersedes reports whether a service of the stack of p has its name or its tag, and another image.
-func supersedes(svc *api.Service, p *skep.ComposePredecessor) bool {
-	if _, onlyPulls := svc.GetSpec().GetAnnotations().GetLabels()[state.HeldLabel]; onlyPulls || len(p.Digests) == 0 {
-		return false
-	}
-	tag, digest, _ := strings.Cut(svc.GetSpec().GetTask().GetContainer().GetImage(), "@")
-	isRelated := store.NameOf(svc) == swarmname.OfService(p.Project, p.Service) || tag == p.Tag
-	return isRelated && !slices.Contains(p.Digests, digest)
 }
 
 // overlaps reports whether two volumes or folders have files in common.

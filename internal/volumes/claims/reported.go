@@ -39,7 +39,9 @@ func (x *Index) Request(s *store.Snapshot, n *api.Node) Request {
 	stored := x.Inventory(n.GetId())
 	r := Request{NodeID: n.GetId(), releases: stored.GetReleases(), requested: stored.GetRequested(), unknownGeneration: 1}
 	r.Stamps = append(unsigned(stored.GetReport()), r.releases...)
-	r.Superseded = x.supersededOn(s, n)
+	for _, p := range x.supersededOn(s, n.GetId()) {
+		r.Superseded = append(r.Superseded, p.Project+"_"+p.Service)
+	}
 	data := x.Data(s)
 	for _, c := range x.all() {
 		if isBind(c.Source) || x.nodeOf(s, c) != n {
@@ -92,6 +94,9 @@ func (r Request) Record(tx *store.Tx, report *skep.VolumeReport) error {
 		i.Releases = slices.DeleteFunc(i.Releases, func(pending *skep.VolumeStamp) bool {
 			sent := slices.ContainsFunc(r.releases, func(o *skep.VolumeStamp) bool { return proto.Equal(o, pending) })
 			return sent && written(report, pending)
+		})
+		i.Superseded = slices.DeleteFunc(i.Superseded, func(p *skep.ComposePredecessor) bool {
+			return !hasImageOf(report.GetComposePredecessors(), p)
 		})
 	})
 	for _, phase := range []func(*Index) []*skep.VolumeClaim{

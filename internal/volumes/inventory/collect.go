@@ -125,6 +125,9 @@ func (c *collector) startDue(ctx context.Context) (next time.Time) {
 	x := claims.NewIndex(s)
 	for _, m := range machines {
 		id := m.Engine.GetId()
+		if superseded := x.NewlySuperseded(s, id); len(superseded) > 0 {
+			_ = c.write(ctx, m, func(tx *store.Tx) error { return claims.RecordSuperseded(tx, id, superseded) }) // the next pass tries again
+		}
 		p := before[id]
 		if p == nil || !p.busy && model.NodeLost(m.Engine) { // a machine that returns gets the full patience
 			p = &poller{}
