@@ -99,7 +99,7 @@ func (r *stackRequest) composeImages(services []compose.Service) (map[string][]s
 	return images, nil
 }
 
-// ranOtherImage reports whether s has run its tag under Compose with another digest than the deployed service holder has.
+// ranOtherImage reports whether the image that s has run under Compose differs from the one that holder has for that tag.
 func (r *stackRequest) ranOtherImage(s compose.Service, holder *api.ServiceSpec) bool {
 	tag := s.Spec.Task.GetContainer().GetImage()
 	digest := deployedDigest(holder, tag)
