@@ -11,6 +11,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/stack/compose"
 	"skep/internal/state/swarmname"
+	"skep/internal/volumes/claims"
 )
 
 // This file keeps a move from Compose from upgrading an image, which may convert a database's files for good.
@@ -23,7 +24,7 @@ func (a *app) keepComposeImages(ctx context.Context, r *stackRequest, deployed m
 	candidates := slices.DeleteFunc(slices.Clone(r.Services), func(s compose.Service) bool {
 		name := s.Spec.Annotations.Name
 		lookup := byService[name]
-		takesNewest := lookup != nil && lookup.err == nil && lookup == byImage[s.Spec.Task.GetContainer().GetImage()]
+		takesNewest := lookup != nil && lookup == byImage[s.Spec.Task.GetContainer().GetImage()]
 		mayKeep := r.flags.keepTags && takesNewest && !r.asksForNewest(s) || r.flags.pullsNever()
 		return !mayKeep || deployed[name] != nil || r.built[name]
 	})
@@ -88,7 +89,7 @@ func (r *stackRequest) composeImages(services []compose.Service) (map[string][]s
 	images := map[string][]string{}
 	for _, s := range services {
 		name, tag := s.Spec.Annotations.Name, s.Spec.Task.GetContainer().GetImage()
-		digests, err := composeDigests(r.predecessors, name, tag)
+		digests, err := composeDigests(r.predecessors, r.Name, s.Spec)
 		if err != nil {
 			return nil, err
 		}
@@ -99,14 +100,13 @@ func (r *stackRequest) composeImages(services []compose.Service) (map[string][]s
 	return images, nil
 }
 
-// ranOtherImage reports whether the image that s has run under Compose differs from the one that holder has for that tag.
-func (r *stackRequest) ranOtherImage(s compose.Service, holder *api.ServiceSpec) bool {
-	tag := s.Spec.Task.GetContainer().GetImage()
-	digest := deployedDigest(holder, tag)
-	return digest != "" && slices.ContainsFunc(r.predecessors, func(p *skep.ComposePredecessor) bool {
-		isOwn := swarmname.OfService(p.Project, p.Service) == s.Spec.Annotations.Name
-		return isOwn && p.Tag == tag && !slices.Contains(p.Digests, digest)
-	})
+// mayHaveRunOtherImage reports whether the image that s has run under Compose is in doubt, or differs from the one that
+// holder has for that tag.
+func (r *stackRequest) mayHaveRunOtherImage(s compose.Service, holder *api.ServiceSpec) bool {
+	ran, doubt := composeDigests(r.predecessors, r.Name, s.Spec)
+	held := deployedDigest(holder, s.Spec.Task.GetContainer().GetImage())
+	differs := held != "" && len(ran) > 0 && !slices.Contains(ran, held)
+	return doubt != nil || differs
 }
 
 // asksForNewest reports whether the pull_policy of s, or of another service with its tag, asks for the newest image.
@@ -116,31 +116,54 @@ func (r *stackRequest) asksForNewest(s compose.Service) bool {
 	})
 }
 
-// composeDigests returns the digests that a tag has had for the service of that name, or else for the other services if
-// they agree. It fails if that service has run different images on several machines.
-func composeDigests(predecessors []*skep.ComposePredecessor, name, tag string) ([]string, error) {
-	var own, other []string
-	othersAgree := true
+// composeDigests returns the digests that the tag of a service has had for it under Compose. A service without any may have
+// been renamed, so it gets those of the project's other services. It fails if a guess could run the wrong image on data.
+func composeDigests(predecessors []*skep.ComposePredecessor, stack string, spec *api.ServiceSpec) ([]string, error) {
+	name, tag := spec.Annotations.Name, spec.Task.GetContainer().GetImage()
+	var own, others []*skep.ComposePredecessor
 	for _, p := range predecessors {
-		agreesWith := func(known []string) bool {
-			return known == nil || slices.ContainsFunc(p.Digests, func(digest string) bool { return slices.Contains(known, digest) })
-		}
 		switch {
 		case p.Tag != tag:
-		case swarmname.OfService(p.Project, p.Service) != name:
-			othersAgree = othersAgree && agreesWith(other)
-			other = p.Digests
-		case agreesWith(own):
-			own = p.Digests
-		default:
-			return nil, fmt.Errorf("service %s has run under Compose on several machines, with different images of %s: %s and %s\n"+
-				"Nothing was changed. Write its image as %[2]s@DIGEST, with the digest that 'docker image ls --digests' shows on the machine "+
-				"with its data; or take the newest with 'swarmctl up --pull always --no-deps %[1]s'",
-				p.Service, tag, own[0], p.Digests[0])
+		case swarmname.OfService(stack, p.Service) == name:
+			own = append(own, p)
+		case p.Project == stack:
+			others = append(others, p)
 		}
 	}
-	if own == nil && othersAgree {
-		return other, nil
+	candidates := own
+	if len(own) == 0 {
+		candidates = others
 	}
-	return own, nil
+	if len(candidates) == 0 {
+		return nil, nil
+	}
+	first := candidates[0]
+	differing := slices.IndexFunc(candidates, func(p *skep.ComposePredecessor) bool { return !haveSameImage(first, p) })
+	switch {
+	case differing < 0:
+		return first.Digests, nil
+	case len(own) == 0 && !writesData(spec):
+		return nil, nil
+	}
+	// Advice to take the newest image would also upgrade the other services with this tag that have yet to move.
+	return nil, fmt.Errorf("service %s may have run several images of %s under Compose, such as %s or %s\n"+
+		"Nothing was changed. Write its image as %[2]s@DIGEST, with the digest of the image that last wrote its data; "+
+		"'docker image ls --digests' shows it on the machine with that data. If it has no data yet, either one will do. "+
+		"You can remove the digest after that deploy",
+		serviceKey(stack, name), tag, describeImage(first), describeImage(candidates[differing]))
+}
+
+func haveSameImage(a, b *skep.ComposePredecessor) bool {
+	return slices.ContainsFunc(a.Digests, func(digest string) bool { return slices.Contains(b.Digests, digest) })
+}
+
+func describeImage(p *skep.ComposePredecessor) string {
+	return fmt.Sprintf("%s (service %s of project %s)", p.Digests[0], p.Service, p.Project)
+}
+
+// writesData reports whether a service can write to a named volume or a folder.
+func writesData(spec *api.ServiceSpec) bool {
+	return slices.ContainsFunc(spec.Task.GetContainer().GetMounts(), func(m *api.Mount) bool {
+		return m.Source != "" && claims.WritesData(&api.Service{Spec: spec}, m)
+	})
 }

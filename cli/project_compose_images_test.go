@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"skep/api"
 	"skep/api/skep"
 )
 
@@ -16,15 +17,37 @@ func TestComposeDigests(t *testing.T) {
 		{Project: "shop", Service: "web", Tag: "web:1", Digests: []string{"c"}},
 		{Project: "shop", Service: "web", Tag: "web:1", Digests: []string{"d"}},
 		{Project: "shop", Service: "cache", Tag: "cache:1", Digests: []string{"e"}},
+		{Project: "shop-outside", Service: "hub", Tag: "cache:1", Digests: []string{"f"}},
+		{Project: "shop", Service: "radio", Tag: "radio:1", Digests: []string{"g"}},
+		{Project: "shop-outside", Service: "radio", Tag: "radio:1", Digests: []string{"h"}},
 	}
-	for _, c := range []struct{ key, tag, want string }{
-		{"db", "db:1", "a"}, {"replica", "db:1", "b"}, {"db", "db:2", ""}, {"new", "cache:1", "e"}, {"new", "db:1", ""},
+	data := []*api.Mount{{Type: api.Mount_VOLUME, Source: "shop_data", Target: "/data"}}
+	for _, c := range []struct {
+		key, tag      string
+		mounts        []*api.Mount
+		want, refusal string
+	}{
+		{key: "db", tag: "db:1", want: "a"},
+		{key: "replica", tag: "db:1", want: "b"},
+		{key: "db", tag: "db:2"},
+		{key: "hub", tag: "cache:1", want: "f"},
+		{key: "new", tag: "cache:1", mounts: data, want: "e"},
+		{key: "new", tag: "db:1"},
+		{key: "new", tag: "db:1", mounts: []*api.Mount{{Type: api.Mount_VOLUME, Target: "/anonymous"}}},
+		{key: "new", tag: "db:1", mounts: data, refusal: "a (service db of project shop) or b (service replica of project shop)"},
+		{key: "web", tag: "web:1", refusal: "c (service web of project shop) or d (service web of project shop)"},
+		{key: "radio", tag: "radio:1", refusal: "g (service radio of project shop) or h (service radio of project shop-outside)"},
 	} {
-		if got, err := composeDigests(predecessors, "shop_"+c.key, c.tag); err != nil || strings.Join(got, " ") != c.want {
+		got, err := composeDigests(predecessors, "shop", &api.ServiceSpec{
+			Annotations: &api.Annotations{Name: "shop_" + c.key},
+			Task:        &api.TaskSpec{Runtime: &api.TaskSpec_Container{Container: &api.ContainerSpec{Image: c.tag, Mounts: c.mounts}}},
+		})
+		if c.refusal != "" {
+			if err == nil || !strings.Contains(err.Error(), c.refusal) {
+				t.Errorf("%s with %s: got %v, %v, want a refusal with %q", c.key, c.tag, got, err, c.refusal)
+			}
+		} else if err != nil || strings.Join(got, " ") != c.want {
 			t.Errorf("%s with %s: got %v, %v, want %q", c.key, c.tag, got, err, c.want)
 		}
-	}
-	if _, err := composeDigests(predecessors, "shop_web", "web:1"); err == nil || !strings.Contains(err.Error(), "c and d") {
-		t.Errorf("different images on two machines: got %v", err)
 	}
 }

@@ -87,7 +87,7 @@ func (r *stackRequest) holderOfTag(s compose.Service, deployed map[string]*api.S
 		}
 	}
 	for _, name := range sortedKeys(deployed) {
-		keepsComposeImage := own == nil && !r.flags.idle && r.ranOtherImage(s, deployed[name])
+		keepsComposeImage := own == nil && !r.flags.idle && r.mayHaveRunOtherImage(s, deployed[name])
 		if hasTag(deployed[name]) && !status.ScaledToZero(deployed[name]) && !keepsComposeImage {
 			return deployed[name]
 		}

@@ -32,17 +32,20 @@ func (p preparations) PullImages(stream grpc.ClientStreamingServer[skep.StackPar
 	return stream.SendAndClose(response)
 }
 
-// ListComposeImages returns the images that a project has run under Docker Compose.
+// ListComposeImages returns the images that the services of a stack have run under Docker Compose.
 func (p preparations) ListComposeImages(ctx context.Context, r *skep.ListComposeImagesRequest) (*skep.ListComposeImagesResponse, error) {
 	if caller := access.From(ctx); caller.Restricted() && !caller.Deploys(r.Stack) {
 		return nil, caller.Admit(access.Admins, "listing the images of another stack")
 	}
 	s := p.stacks.Planner.Store.Read()
+	index := claims.NewIndex(s)
 	response := &skep.ListComposeImagesResponse{}
-	for _, c := range claims.NewIndex(s).ComposePredecessors(s, r.Stack) {
-		if len(c.Digests) > 0 {
-			response.Predecessors = append(response.Predecessors,
-				&skep.ComposePredecessor{Project: c.Project, Service: c.Service, Tag: c.Tag, Digests: c.Digests})
+	for _, project := range []string{r.Stack, r.Stack + claims.OutsideSuffix} {
+		for _, c := range index.ComposePredecessors(s, project) {
+			if len(c.Digests) > 0 {
+				response.Predecessors = append(response.Predecessors,
+					&skep.ComposePredecessor{Project: c.Project, Service: c.Service, Tag: c.Tag, Digests: c.Digests})
+			}
 		}
 	}
 	return response, nil

@@ -61,7 +61,11 @@ func (x *Index) supersededOn(s *store.Snapshot, nodeID string) (superseded []*sk
 		}
 	}
 	for _, p := range predecessors {
-		hasGoneOn := slices.ContainsFunc(byStack[p.Project], func(svc *api.Service) bool { return x.supersedes(svc, p) })
+		services := byStack[p.Project]
+		if stack, isOutside := strings.CutSuffix(p.Project, OutsideSuffix); isOutside {
+			services = slices.Concat(services, byStack[stack])
+		}
+		hasGoneOn := slices.ContainsFunc(services, func(svc *api.Service) bool { return x.supersedes(svc, p) })
 		if len(p.Digests) > 0 && (hasGoneOn || hasImageOf(stored.Superseded, p)) {
 			superseded = append(superseded, p)
 		}
@@ -69,26 +73,34 @@ func (x *Index) supersededOn(s *store.Snapshot, nodeID string) (superseded []*sk
 	return superseded
 }
 
-// supersedes reports whether a service of the stack of p has gone on from its image. The tag counts too, because a service
+// supersedes reports whether svc has gone on from the image of p. Within one project the tag counts too, because a service
 // without an image of its own from Compose gets that of another one.
 func (x *Index) supersedes(svc *api.Service, p *skep.ComposePredecessor) bool {
 	tag, digest, _ := strings.Cut(svc.GetSpec().GetTask().GetContainer().GetImage(), "@")
-	if store.NameOf(svc) == swarmname.OfService(p.Project, p.Service) {
+	if hasKeyOf(svc, p) {
 		return !slices.Contains(p.Digests, digest)
 	}
-	return tag == p.Tag && !x.ranUnderCompose(p.Project, digest)
+	return StackOf(svc) == p.Project && tag == p.Tag && !x.ranUnderCompose(svc, digest)
 }
 
-// ranUnderCompose reports whether any node remembers that a service of a project has run the image with that digest.
-func (x *Index) ranUnderCompose(project, digest string) bool {
+// ranUnderCompose reports whether any node remembers that the project of svc has run the image with that digest, or that
+// svc has run it outside the project.
+func (x *Index) ranUnderCompose(svc *api.Service, digest string) bool {
+	stack := StackOf(svc)
 	for _, i := range x.inventories {
 		for _, p := range i.GetReport().GetComposePredecessors() {
-			if p.Project == project && slices.Contains(p.Digests, digest) {
+			isOwnOutside := p.Project == stack+OutsideSuffix && hasKeyOf(svc, p)
+			if (p.Project == stack || isOwnOutside) && slices.Contains(p.Digests, digest) {
 				return true
 			}
 		}
 	}
 	return false
+}
+
+// hasKeyOf reports whether svc has the same key in its stack as p has in its project.
+func hasKeyOf(svc *api.Service, p *skep.ComposePredecessor) bool {
+	return store.NameOf(svc) == swarmname.OfService(StackOf(svc), p.Service)
 }
 
 // hasImageOf reports whether a list has the service of p with the same image.

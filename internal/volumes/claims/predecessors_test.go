@@ -16,6 +16,7 @@ func TestOnlyAnotherImageSupersedesAPredecessor(t *testing.T) {
 	report := &skep.VolumeReport{ComposePredecessors: []*skep.ComposePredecessor{
 		{Project: "shop", Service: "db.main", Tag: "db:1", Digests: []string{"old"}},
 		{Project: "shop", Service: "archive", Tag: "db:1", Digests: []string{"older"}},
+		{Project: "shop-outside", Service: "hub", Tag: "db:1", Digests: []string{"outside"}},
 	}}
 	for _, c := range []struct {
 		images map[string]string // by the key of a service
@@ -32,6 +33,8 @@ func TestOnlyAnotherImageSupersedesAPredecessor(t *testing.T) {
 		{map[string]string{"archive": "db:1@older"}, false},
 		{map[string]string{"archive": "db:1@new"}, true},
 		{map[string]string{"web": "web:1@new"}, false},
+		{map[string]string{"hub": "db:1@outside"}, false},
+		{map[string]string{"tools": "db:1@outside"}, true},
 	} {
 		for _, onlyPulls := range []bool{false, true} {
 			s := storeWithImages(t, report, c.images, onlyPulls)
@@ -39,6 +42,26 @@ func TestOnlyAnotherImageSupersedesAPredecessor(t *testing.T) {
 			if superseded != (c.want && !onlyPulls) {
 				t.Errorf("with %v, in jobs that only pull: %t: superseded is %t", c.images, onlyPulls, superseded)
 			}
+		}
+	}
+}
+
+func TestOnlyItsOwnServiceSupersedesAPredecessorFromOutside(t *testing.T) {
+	t.Parallel()
+	report := &skep.VolumeReport{ComposePredecessors: []*skep.ComposePredecessor{
+		{Project: "shop-outside", Service: "hub", Tag: "hub:1", Digests: []string{"old"}},
+	}}
+	for _, c := range []struct {
+		key, image string
+		want       bool
+	}{
+		{"hub", "hub:1@old", false},
+		{"hub", "hub:1@new", true},
+		{"tools", "hub:1@new", false},
+	} {
+		s := storeWithImages(t, report, map[string]string{c.key: c.image}, false)
+		if superseded := len(NewIndex(s).ComposePredecessors(s, "shop-outside")[0].Digests) == 0; superseded != c.want {
+			t.Errorf("with %s for %s: superseded is %t", c.image, c.key, superseded)
 		}
 	}
 }
