@@ -34,8 +34,9 @@ func (a *app) keepComposeImages(ctx context.Context, r *stackRequest, deployed m
 	}
 	lookups := map[string]*imageLookup{}
 	for _, s := range candidates {
-		c := s.Spec.Task.GetContainer()
-		if images := earlier[s.Spec.Annotations.Name]; len(images) > 0 {
+		name, c := s.Spec.Annotations.Name, s.Spec.Task.GetContainer()
+		tagLookupFailed := byService[name] != nil && byService[name].err != nil
+		if images := earlier[name]; len(images) > 0 && !tagLookupFailed {
 			lookups[images[0]] = &imageLookup{login: c.GetPullOptions().GetRegistryAuth()}
 			if r.flags.pullsNever() {
 				lookups[c.Image] = &imageLookup{login: c.GetPullOptions().GetRegistryAuth()}
@@ -116,8 +117,9 @@ func (r *stackRequest) asksForNewest(s compose.Service) bool {
 	})
 }
 
-// composeDigests returns the digests that the tag of a service has had for it under Compose. A service without any may have
-// been renamed, so it gets those of the project's other services. It fails if a guess could run the wrong image on data.
+// composeDigests returns the digests of the image that a service has run under Compose. A service that Compose has not run
+// may have been renamed, so it gets the image that its tag had for the project's other services. The error is a refusal:
+// there are several such images, and a guess could start the wrong one on data.
 func composeDigests(predecessors []*skep.ComposePredecessor, stack string, spec *api.ServiceSpec) ([]string, error) {
 	name, tag := spec.Annotations.Name, spec.Task.GetContainer().GetImage()
 	var own, others []*skep.ComposePredecessor
