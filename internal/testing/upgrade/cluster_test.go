@@ -29,15 +29,16 @@ const timeout = 2 * time.Minute
 
 // The released commits. "make test-upgrade" builds each into $SKEP_CACHE/release-COMMIT.
 const (
-	release1 = "4cbf4b0"
-	release2 = "e845c70"
-	release3 = "810a147"
-	release4 = "9888c0d3"
-	release5 = "b2929b82"
-	release6 = "cea8cf2d"
-	release7 = "116bc313"
-	release8 = "da862be5"
-	release9 = "b89061fa"
+	release1  = "4cbf4b0"
+	release2  = "e845c70"
+	release3  = "810a147"
+	release4  = "9888c0d3"
+	release5  = "b2929b82"
+	release6  = "cea8cf2d"
+	release7  = "116bc313"
+	release8  = "da862be5"
+	release9  = "b89061fa"
+	release10 = "16e7d66e"
 )
 
 // fromEach runs a test as one subtest per release. The Makefile selects releases by these names.
