@@ -162,7 +162,7 @@ func (x ControlBackupsRequest_Action) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ControlBackupsRequest_Action.Descriptor instead.
 func (ControlBackupsRequest_Action) EnumDescriptor() ([]byte, []int) {
-	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{13, 0}
+	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{15, 0}
 }
 
 type NodeBackupRequest_Action int32
@@ -242,7 +242,7 @@ func (x NodeBackupRequest_Action) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use NodeBackupRequest_Action.Descriptor instead.
 func (NodeBackupRequest_Action) EnumDescriptor() ([]byte, []int) {
-	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{22, 0}
+	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{24, 0}
 }
 
 // BackupRepository is all that restic needs to open a repository.
@@ -1036,6 +1036,159 @@ func (x *ForgottenPeriod) GetRun() *BackupMark {
 	return nil
 }
 
+// BackupContext describes the services of some data at the time of one of its snapshots. It is a stored format.
+type BackupContext struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The saved_at of the DataBackup. An older leader changes that field, and leaves the context as it is.
+	SavedAt *timestamppb.Timestamp `protobuf:"bytes,1,opt,name=saved_at,json=savedAt,proto3" json:"saved_at,omitempty"`
+	// The stacks that used the data and had a history, by name.
+	Stacks []*BackedUpStack `protobuf:"bytes,2,rep,name=stacks,proto3" json:"stacks,omitempty"`
+	// The services of the data that were in a crash loop, or had failed and were no longer restarted.
+	Crashing []string `protobuf:"bytes,3,rep,name=crashing,proto3" json:"crashing,omitempty"`
+	// The stack for whose update the run was made. It is set only if the run has saved all of that stack's data.
+	UpdateOf      string `protobuf:"bytes,4,opt,name=update_of,json=updateOf,proto3" json:"update_of,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BackupContext) Reset() {
+	*x = BackupContext{}
+	mi := &file_api_skep_data_backup_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BackupContext) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BackupContext) ProtoMessage() {}
+
+func (x *BackupContext) ProtoReflect() protoreflect.Message {
+	mi := &file_api_skep_data_backup_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BackupContext.ProtoReflect.Descriptor instead.
+func (*BackupContext) Descriptor() ([]byte, []int) {
+	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *BackupContext) GetSavedAt() *timestamppb.Timestamp {
+	if x != nil {
+		return x.SavedAt
+	}
+	return nil
+}
+
+func (x *BackupContext) GetStacks() []*BackedUpStack {
+	if x != nil {
+		return x.Stacks
+	}
+	return nil
+}
+
+func (x *BackupContext) GetCrashing() []string {
+	if x != nil {
+		return x.Crashing
+	}
+	return nil
+}
+
+func (x *BackupContext) GetUpdateOf() string {
+	if x != nil {
+		return x.UpdateOf
+	}
+	return ""
+}
+
+// BackedUpStack is a stack at the time of a snapshot.
+type BackedUpStack struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// The number and the time of its newest revision. The numbers begin again after the stack is removed.
+	Revision   uint64                 `protobuf:"varint,2,opt,name=revision,proto3" json:"revision,omitempty"`
+	DeployedAt *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=deployed_at,json=deployedAt,proto3" json:"deployed_at,omitempty"`
+	// The stack did not run that revision: a deploy was under way, or a service was missing or had another image.
+	Differs bool `protobuf:"varint,4,opt,name=differs,proto3" json:"differs,omitempty"`
+	// An undo or a rollback had failed, and no deploy had succeeded since. A later revision may have migrated the data.
+	AfterFailedRollback bool `protobuf:"varint,5,opt,name=after_failed_rollback,json=afterFailedRollback,proto3" json:"after_failed_rollback,omitempty"`
+	unknownFields       protoimpl.UnknownFields
+	sizeCache           protoimpl.SizeCache
+}
+
+func (x *BackedUpStack) Reset() {
+	*x = BackedUpStack{}
+	mi := &file_api_skep_data_backup_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BackedUpStack) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BackedUpStack) ProtoMessage() {}
+
+func (x *BackedUpStack) ProtoReflect() protoreflect.Message {
+	mi := &file_api_skep_data_backup_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BackedUpStack.ProtoReflect.Descriptor instead.
+func (*BackedUpStack) Descriptor() ([]byte, []int) {
+	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *BackedUpStack) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *BackedUpStack) GetRevision() uint64 {
+	if x != nil {
+		return x.Revision
+	}
+	return 0
+}
+
+func (x *BackedUpStack) GetDeployedAt() *timestamppb.Timestamp {
+	if x != nil {
+		return x.DeployedAt
+	}
+	return nil
+}
+
+func (x *BackedUpStack) GetDiffers() bool {
+	if x != nil {
+		return x.Differs
+	}
+	return false
+}
+
+func (x *BackedUpStack) GetAfterFailedRollback() bool {
+	if x != nil {
+		return x.AfterFailedRollback
+	}
+	return false
+}
+
 // DataBackup is the status of a volume, of a folder, or of the swarm's state. It is also the payload of a resource of
 // kind skep.data-backup.
 type DataBackup struct {
@@ -1067,6 +1220,8 @@ type DataBackup struct {
 	// The stack of each of its services, or "" for a service outside any stack. An entry outlasts its service.
 	// Empty up to release 0.7.0.
 	Stacks map[string]string `protobuf:"bytes,52,rep,name=stacks,proto3" json:"stacks,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// Of the latest good backup. Unset up to release 0.10.0.
+	Context *BackupContext `protobuf:"bytes,70,opt,name=context,proto3" json:"context,omitempty"`
 	// The remaining fields are not stored. The name of a volume, the path of a folder, or "@swarm".
 	Name     string   `protobuf:"bytes,8,opt,name=name,proto3" json:"name,omitempty"`
 	NodeId   string   `protobuf:"bytes,9,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
@@ -1094,7 +1249,7 @@ type DataBackup struct {
 
 func (x *DataBackup) Reset() {
 	*x = DataBackup{}
-	mi := &file_api_skep_data_backup_proto_msgTypes[9]
+	mi := &file_api_skep_data_backup_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1106,7 +1261,7 @@ func (x *DataBackup) String() string {
 func (*DataBackup) ProtoMessage() {}
 
 func (x *DataBackup) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_data_backup_proto_msgTypes[9]
+	mi := &file_api_skep_data_backup_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1119,7 +1274,7 @@ func (x *DataBackup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DataBackup.ProtoReflect.Descriptor instead.
 func (*DataBackup) Descriptor() ([]byte, []int) {
-	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{9}
+	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *DataBackup) GetId() string {
@@ -1216,6 +1371,13 @@ func (x *DataBackup) GetNodeSilent() bool {
 func (x *DataBackup) GetStacks() map[string]string {
 	if x != nil {
 		return x.Stacks
+	}
+	return nil
+}
+
+func (x *DataBackup) GetContext() *BackupContext {
+	if x != nil {
+		return x.Context
 	}
 	return nil
 }
@@ -1319,14 +1481,16 @@ type BackupSnapshot struct {
 	// Unset for a snapshot of release 0.4.0.
 	Mark *BackupMark `protobuf:"bytes,21,opt,name=mark,proto3" json:"mark,omitempty"`
 	// Another swarm has made it: one that was superseded, or another cluster that saves the same data.
-	Foreign       bool `protobuf:"varint,22,opt,name=foreign,proto3" json:"foreign,omitempty"`
+	Foreign bool `protobuf:"varint,22,opt,name=foreign,proto3" json:"foreign,omitempty"`
+	// Unset if its run has no manifest, or is of release 0.10.0 or earlier.
+	Context       *BackupContext `protobuf:"bytes,30,opt,name=context,proto3" json:"context,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *BackupSnapshot) Reset() {
 	*x = BackupSnapshot{}
-	mi := &file_api_skep_data_backup_proto_msgTypes[10]
+	mi := &file_api_skep_data_backup_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1338,7 +1502,7 @@ func (x *BackupSnapshot) String() string {
 func (*BackupSnapshot) ProtoMessage() {}
 
 func (x *BackupSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_data_backup_proto_msgTypes[10]
+	mi := &file_api_skep_data_backup_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1351,7 +1515,7 @@ func (x *BackupSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupSnapshot.ProtoReflect.Descriptor instead.
 func (*BackupSnapshot) Descriptor() ([]byte, []int) {
-	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{10}
+	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *BackupSnapshot) GetId() string {
@@ -1417,6 +1581,13 @@ func (x *BackupSnapshot) GetForeign() bool {
 	return false
 }
 
+func (x *BackupSnapshot) GetContext() *BackupContext {
+	if x != nil {
+		return x.Context
+	}
+	return nil
+}
+
 type ConfigureBackupsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Keys  *BackupKeys            `protobuf:"bytes,1,opt,name=keys,proto3" json:"keys,omitempty"`
@@ -1430,7 +1601,7 @@ type ConfigureBackupsRequest struct {
 
 func (x *ConfigureBackupsRequest) Reset() {
 	*x = ConfigureBackupsRequest{}
-	mi := &file_api_skep_data_backup_proto_msgTypes[11]
+	mi := &file_api_skep_data_backup_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1442,7 +1613,7 @@ func (x *ConfigureBackupsRequest) String() string {
 func (*ConfigureBackupsRequest) ProtoMessage() {}
 
 func (x *ConfigureBackupsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_data_backup_proto_msgTypes[11]
+	mi := &file_api_skep_data_backup_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1455,7 +1626,7 @@ func (x *ConfigureBackupsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfigureBackupsRequest.ProtoReflect.Descriptor instead.
 func (*ConfigureBackupsRequest) Descriptor() ([]byte, []int) {
-	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{11}
+	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ConfigureBackupsRequest) GetKeys() *BackupKeys {
@@ -1502,7 +1673,7 @@ type ConfigureBackupsResponse struct {
 
 func (x *ConfigureBackupsResponse) Reset() {
 	*x = ConfigureBackupsResponse{}
-	mi := &file_api_skep_data_backup_proto_msgTypes[12]
+	mi := &file_api_skep_data_backup_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1514,7 +1685,7 @@ func (x *ConfigureBackupsResponse) String() string {
 func (*ConfigureBackupsResponse) ProtoMessage() {}
 
 func (x *ConfigureBackupsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_data_backup_proto_msgTypes[12]
+	mi := &file_api_skep_data_backup_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1527,7 +1698,7 @@ func (x *ConfigureBackupsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfigureBackupsResponse.ProtoReflect.Descriptor instead.
 func (*ConfigureBackupsResponse) Descriptor() ([]byte, []int) {
-	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{12}
+	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ConfigureBackupsResponse) GetPlan() *BackupPlan {
@@ -1576,7 +1747,7 @@ type ControlBackupsRequest struct {
 
 func (x *ControlBackupsRequest) Reset() {
 	*x = ControlBackupsRequest{}
-	mi := &file_api_skep_data_backup_proto_msgTypes[13]
+	mi := &file_api_skep_data_backup_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1588,7 +1759,7 @@ func (x *ControlBackupsRequest) String() string {
 func (*ControlBackupsRequest) ProtoMessage() {}
 
 func (x *ControlBackupsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_data_backup_proto_msgTypes[13]
+	mi := &file_api_skep_data_backup_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1601,7 +1772,7 @@ func (x *ControlBackupsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlBackupsRequest.ProtoReflect.Descriptor instead.
 func (*ControlBackupsRequest) Descriptor() ([]byte, []int) {
-	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{13}
+	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ControlBackupsRequest) GetAction() ControlBackupsRequest_Action {
@@ -1629,7 +1800,7 @@ type ControlBackupsResponse struct {
 
 func (x *ControlBackupsResponse) Reset() {
 	*x = ControlBackupsResponse{}
-	mi := &file_api_skep_data_backup_proto_msgTypes[14]
+	mi := &file_api_skep_data_backup_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1641,7 +1812,7 @@ func (x *ControlBackupsResponse) String() string {
 func (*ControlBackupsResponse) ProtoMessage() {}
 
 func (x *ControlBackupsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_data_backup_proto_msgTypes[14]
+	mi := &file_api_skep_data_backup_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1654,7 +1825,7 @@ func (x *ControlBackupsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlBackupsResponse.ProtoReflect.Descriptor instead.
 func (*ControlBackupsResponse) Descriptor() ([]byte, []int) {
-	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{14}
+	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ControlBackupsResponse) GetPlan() *BackupPlan {
@@ -1679,7 +1850,7 @@ type GetBackupPlanRequest struct {
 
 func (x *GetBackupPlanRequest) Reset() {
 	*x = GetBackupPlanRequest{}
-	mi := &file_api_skep_data_backup_proto_msgTypes[15]
+	mi := &file_api_skep_data_backup_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1691,7 +1862,7 @@ func (x *GetBackupPlanRequest) String() string {
 func (*GetBackupPlanRequest) ProtoMessage() {}
 
 func (x *GetBackupPlanRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_data_backup_proto_msgTypes[15]
+	mi := &file_api_skep_data_backup_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1704,7 +1875,7 @@ func (x *GetBackupPlanRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetBackupPlanRequest.ProtoReflect.Descriptor instead.
 func (*GetBackupPlanRequest) Descriptor() ([]byte, []int) {
-	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{15}
+	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{17}
 }
 
 type GetBackupPlanResponse struct {
@@ -1717,7 +1888,7 @@ type GetBackupPlanResponse struct {
 
 func (x *GetBackupPlanResponse) Reset() {
 	*x = GetBackupPlanResponse{}
-	mi := &file_api_skep_data_backup_proto_msgTypes[16]
+	mi := &file_api_skep_data_backup_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1729,7 +1900,7 @@ func (x *GetBackupPlanResponse) String() string {
 func (*GetBackupPlanResponse) ProtoMessage() {}
 
 func (x *GetBackupPlanResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_data_backup_proto_msgTypes[16]
+	mi := &file_api_skep_data_backup_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1742,7 +1913,7 @@ func (x *GetBackupPlanResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetBackupPlanResponse.ProtoReflect.Descriptor instead.
 func (*GetBackupPlanResponse) Descriptor() ([]byte, []int) {
-	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{16}
+	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *GetBackupPlanResponse) GetPlan() *BackupPlan {
@@ -1760,7 +1931,7 @@ type ListBackupsRequest struct {
 
 func (x *ListBackupsRequest) Reset() {
 	*x = ListBackupsRequest{}
-	mi := &file_api_skep_data_backup_proto_msgTypes[17]
+	mi := &file_api_skep_data_backup_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1772,7 +1943,7 @@ func (x *ListBackupsRequest) String() string {
 func (*ListBackupsRequest) ProtoMessage() {}
 
 func (x *ListBackupsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_data_backup_proto_msgTypes[17]
+	mi := &file_api_skep_data_backup_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1785,7 +1956,7 @@ func (x *ListBackupsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListBackupsRequest.ProtoReflect.Descriptor instead.
 func (*ListBackupsRequest) Descriptor() ([]byte, []int) {
-	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{17}
+	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{19}
 }
 
 type ListBackupsResponse struct {
@@ -1799,7 +1970,7 @@ type ListBackupsResponse struct {
 
 func (x *ListBackupsResponse) Reset() {
 	*x = ListBackupsResponse{}
-	mi := &file_api_skep_data_backup_proto_msgTypes[18]
+	mi := &file_api_skep_data_backup_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1811,7 +1982,7 @@ func (x *ListBackupsResponse) String() string {
 func (*ListBackupsResponse) ProtoMessage() {}
 
 func (x *ListBackupsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_data_backup_proto_msgTypes[18]
+	mi := &file_api_skep_data_backup_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1824,7 +1995,7 @@ func (x *ListBackupsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListBackupsResponse.ProtoReflect.Descriptor instead.
 func (*ListBackupsResponse) Descriptor() ([]byte, []int) {
-	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{18}
+	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ListBackupsResponse) GetBackups() []*DataBackup {
@@ -1850,7 +2021,7 @@ type ListSnapshotsRequest struct {
 
 func (x *ListSnapshotsRequest) Reset() {
 	*x = ListSnapshotsRequest{}
-	mi := &file_api_skep_data_backup_proto_msgTypes[19]
+	mi := &file_api_skep_data_backup_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1862,7 +2033,7 @@ func (x *ListSnapshotsRequest) String() string {
 func (*ListSnapshotsRequest) ProtoMessage() {}
 
 func (x *ListSnapshotsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_data_backup_proto_msgTypes[19]
+	mi := &file_api_skep_data_backup_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1875,7 +2046,7 @@ func (x *ListSnapshotsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSnapshotsRequest.ProtoReflect.Descriptor instead.
 func (*ListSnapshotsRequest) Descriptor() ([]byte, []int) {
-	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{19}
+	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ListSnapshotsRequest) GetName() string {
@@ -1894,7 +2065,7 @@ type ListSnapshotsResponse struct {
 
 func (x *ListSnapshotsResponse) Reset() {
 	*x = ListSnapshotsResponse{}
-	mi := &file_api_skep_data_backup_proto_msgTypes[20]
+	mi := &file_api_skep_data_backup_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1906,7 +2077,7 @@ func (x *ListSnapshotsResponse) String() string {
 func (*ListSnapshotsResponse) ProtoMessage() {}
 
 func (x *ListSnapshotsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_data_backup_proto_msgTypes[20]
+	mi := &file_api_skep_data_backup_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1919,7 +2090,7 @@ func (x *ListSnapshotsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSnapshotsResponse.ProtoReflect.Descriptor instead.
 func (*ListSnapshotsResponse) Descriptor() ([]byte, []int) {
-	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{20}
+	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ListSnapshotsResponse) GetSnapshots() []*BackupSnapshot {
@@ -1951,7 +2122,7 @@ type NodeData struct {
 
 func (x *NodeData) Reset() {
 	*x = NodeData{}
-	mi := &file_api_skep_data_backup_proto_msgTypes[21]
+	mi := &file_api_skep_data_backup_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1963,7 +2134,7 @@ func (x *NodeData) String() string {
 func (*NodeData) ProtoMessage() {}
 
 func (x *NodeData) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_data_backup_proto_msgTypes[21]
+	mi := &file_api_skep_data_backup_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1976,7 +2147,7 @@ func (x *NodeData) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeData.ProtoReflect.Descriptor instead.
 func (*NodeData) Descriptor() ([]byte, []int) {
-	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{21}
+	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *NodeData) GetId() string {
@@ -2055,7 +2226,7 @@ type NodeBackupRequest struct {
 
 func (x *NodeBackupRequest) Reset() {
 	*x = NodeBackupRequest{}
-	mi := &file_api_skep_data_backup_proto_msgTypes[22]
+	mi := &file_api_skep_data_backup_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2067,7 +2238,7 @@ func (x *NodeBackupRequest) String() string {
 func (*NodeBackupRequest) ProtoMessage() {}
 
 func (x *NodeBackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_data_backup_proto_msgTypes[22]
+	mi := &file_api_skep_data_backup_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2080,7 +2251,7 @@ func (x *NodeBackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeBackupRequest.ProtoReflect.Descriptor instead.
 func (*NodeBackupRequest) Descriptor() ([]byte, []int) {
-	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{22}
+	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *NodeBackupRequest) GetAction() NodeBackupRequest_Action {
@@ -2182,7 +2353,7 @@ type NodeBackupReply struct {
 
 func (x *NodeBackupReply) Reset() {
 	*x = NodeBackupReply{}
-	mi := &file_api_skep_data_backup_proto_msgTypes[23]
+	mi := &file_api_skep_data_backup_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2194,7 +2365,7 @@ func (x *NodeBackupReply) String() string {
 func (*NodeBackupReply) ProtoMessage() {}
 
 func (x *NodeBackupReply) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_data_backup_proto_msgTypes[23]
+	mi := &file_api_skep_data_backup_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2207,7 +2378,7 @@ func (x *NodeBackupReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeBackupReply.ProtoReflect.Descriptor instead.
 func (*NodeBackupReply) Descriptor() ([]byte, []int) {
-	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{23}
+	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *NodeBackupReply) GetRepositoryId() string {
@@ -2344,7 +2515,19 @@ const file_api_skep_data_backup_proto_rawDesc = "" +
 	"\x0fForgottenPeriod\x12.\n" +
 	"\x04from\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x04from\x12*\n" +
 	"\x02to\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x02to\x12%\n" +
-	"\x03run\x18\x03 \x01(\v2\x13.skep.v1.BackupMarkR\x03run\"\x99\a\n" +
+	"\x03run\x18\x03 \x01(\v2\x13.skep.v1.BackupMarkR\x03run\"\xaf\x01\n" +
+	"\rBackupContext\x125\n" +
+	"\bsaved_at\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\asavedAt\x12.\n" +
+	"\x06stacks\x18\x02 \x03(\v2\x16.skep.v1.BackedUpStackR\x06stacks\x12\x1a\n" +
+	"\bcrashing\x18\x03 \x03(\tR\bcrashing\x12\x1b\n" +
+	"\tupdate_of\x18\x04 \x01(\tR\bupdateOf\"\xca\x01\n" +
+	"\rBackedUpStack\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1a\n" +
+	"\brevision\x18\x02 \x01(\x04R\brevision\x12;\n" +
+	"\vdeployed_at\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\n" +
+	"deployedAt\x12\x18\n" +
+	"\adiffers\x18\x04 \x01(\bR\adiffers\x122\n" +
+	"\x15after_failed_rollback\x18\x05 \x01(\bR\x13afterFailedRollback\"\xcb\a\n" +
 	"\n" +
 	"DataBackup\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x10\n" +
@@ -2362,7 +2545,8 @@ const file_api_skep_data_backup_proto_rawDesc = "" +
 	"\x0epause_overruns\x182 \x01(\rR\rpauseOverruns\x12\x1f\n" +
 	"\vnode_silent\x183 \x01(\bR\n" +
 	"nodeSilent\x127\n" +
-	"\x06stacks\x184 \x03(\v2\x1f.skep.v1.DataBackup.StacksEntryR\x06stacks\x12\x12\n" +
+	"\x06stacks\x184 \x03(\v2\x1f.skep.v1.DataBackup.StacksEntryR\x06stacks\x120\n" +
+	"\acontext\x18F \x01(\v2\x16.skep.v1.BackupContextR\acontext\x12\x12\n" +
 	"\x04name\x18\b \x01(\tR\x04name\x12\x17\n" +
 	"\anode_id\x18\t \x01(\tR\x06nodeId\x12\x1a\n" +
 	"\bhostname\x18\n" +
@@ -2381,7 +2565,7 @@ const file_api_skep_data_backup_proto_rawDesc = "" +
 	"\vStacksEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01B\b\n" +
-	"\x06_files\"\xbe\x02\n" +
+	"\x06_files\"\xf0\x02\n" +
 	"\x0eBackupSnapshot\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12.\n" +
 	"\x04time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12\x17\n" +
@@ -2392,7 +2576,8 @@ const file_api_skep_data_backup_proto_rawDesc = "" +
 	"\n" +
 	"size_bytes\x18\x14 \x01(\x04H\x00R\tsizeBytes\x88\x01\x01\x12'\n" +
 	"\x04mark\x18\x15 \x01(\v2\x13.skep.v1.BackupMarkR\x04mark\x12\x18\n" +
-	"\aforeign\x18\x16 \x01(\bR\aforeignB\r\n" +
+	"\aforeign\x18\x16 \x01(\bR\aforeign\x120\n" +
+	"\acontext\x18\x1e \x01(\v2\x16.skep.v1.BackupContextR\acontextB\r\n" +
 	"\v_size_bytes\"\xa8\x01\n" +
 	"\x17ConfigureBackupsRequest\x12'\n" +
 	"\x04keys\x18\x01 \x01(\v2\x13.skep.v1.BackupKeysR\x04keys\x12\x1a\n" +
@@ -2527,7 +2712,7 @@ func file_api_skep_data_backup_proto_rawDescGZIP() []byte {
 }
 
 var file_api_skep_data_backup_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_api_skep_data_backup_proto_msgTypes = make([]protoimpl.MessageInfo, 31)
+var file_api_skep_data_backup_proto_msgTypes = make([]protoimpl.MessageInfo, 33)
 var file_api_skep_data_backup_proto_goTypes = []any{
 	(BackupMethod)(0),                 // 0: skep.v1.BackupMethod
 	(ControlBackupsRequest_Action)(0), // 1: skep.v1.ControlBackupsRequest.Action
@@ -2541,94 +2726,101 @@ var file_api_skep_data_backup_proto_goTypes = []any{
 	(*BackupManifest)(nil),            // 9: skep.v1.BackupManifest
 	(*SizeDrop)(nil),                  // 10: skep.v1.SizeDrop
 	(*ForgottenPeriod)(nil),           // 11: skep.v1.ForgottenPeriod
-	(*DataBackup)(nil),                // 12: skep.v1.DataBackup
-	(*BackupSnapshot)(nil),            // 13: skep.v1.BackupSnapshot
-	(*ConfigureBackupsRequest)(nil),   // 14: skep.v1.ConfigureBackupsRequest
-	(*ConfigureBackupsResponse)(nil),  // 15: skep.v1.ConfigureBackupsResponse
-	(*ControlBackupsRequest)(nil),     // 16: skep.v1.ControlBackupsRequest
-	(*ControlBackupsResponse)(nil),    // 17: skep.v1.ControlBackupsResponse
-	(*GetBackupPlanRequest)(nil),      // 18: skep.v1.GetBackupPlanRequest
-	(*GetBackupPlanResponse)(nil),     // 19: skep.v1.GetBackupPlanResponse
-	(*ListBackupsRequest)(nil),        // 20: skep.v1.ListBackupsRequest
-	(*ListBackupsResponse)(nil),       // 21: skep.v1.ListBackupsResponse
-	(*ListSnapshotsRequest)(nil),      // 22: skep.v1.ListSnapshotsRequest
-	(*ListSnapshotsResponse)(nil),     // 23: skep.v1.ListSnapshotsResponse
-	(*NodeData)(nil),                  // 24: skep.v1.NodeData
-	(*NodeBackupRequest)(nil),         // 25: skep.v1.NodeBackupRequest
-	(*NodeBackupReply)(nil),           // 26: skep.v1.NodeBackupReply
-	nil,                               // 27: skep.v1.BackupRepository.EnvEntry
-	nil,                               // 28: skep.v1.DataBackup.StacksEntry
-	nil,                               // 29: skep.v1.NodeData.LabelsEntry
-	nil,                               // 30: skep.v1.NodeBackupRequest.LoadTargetsEntry
-	nil,                               // 31: skep.v1.NodeBackupReply.VolumeIdsEntry
-	nil,                               // 32: skep.v1.NodeBackupReply.StagedPathsEntry
-	nil,                               // 33: skep.v1.NodeBackupReply.ReplacedCopiesEntry
-	(*JobSchedule)(nil),               // 34: skep.v1.JobSchedule
-	(*timestamppb.Timestamp)(nil),     // 35: google.protobuf.Timestamp
+	(*BackupContext)(nil),             // 12: skep.v1.BackupContext
+	(*BackedUpStack)(nil),             // 13: skep.v1.BackedUpStack
+	(*DataBackup)(nil),                // 14: skep.v1.DataBackup
+	(*BackupSnapshot)(nil),            // 15: skep.v1.BackupSnapshot
+	(*ConfigureBackupsRequest)(nil),   // 16: skep.v1.ConfigureBackupsRequest
+	(*ConfigureBackupsResponse)(nil),  // 17: skep.v1.ConfigureBackupsResponse
+	(*ControlBackupsRequest)(nil),     // 18: skep.v1.ControlBackupsRequest
+	(*ControlBackupsResponse)(nil),    // 19: skep.v1.ControlBackupsResponse
+	(*GetBackupPlanRequest)(nil),      // 20: skep.v1.GetBackupPlanRequest
+	(*GetBackupPlanResponse)(nil),     // 21: skep.v1.GetBackupPlanResponse
+	(*ListBackupsRequest)(nil),        // 22: skep.v1.ListBackupsRequest
+	(*ListBackupsResponse)(nil),       // 23: skep.v1.ListBackupsResponse
+	(*ListSnapshotsRequest)(nil),      // 24: skep.v1.ListSnapshotsRequest
+	(*ListSnapshotsResponse)(nil),     // 25: skep.v1.ListSnapshotsResponse
+	(*NodeData)(nil),                  // 26: skep.v1.NodeData
+	(*NodeBackupRequest)(nil),         // 27: skep.v1.NodeBackupRequest
+	(*NodeBackupReply)(nil),           // 28: skep.v1.NodeBackupReply
+	nil,                               // 29: skep.v1.BackupRepository.EnvEntry
+	nil,                               // 30: skep.v1.DataBackup.StacksEntry
+	nil,                               // 31: skep.v1.NodeData.LabelsEntry
+	nil,                               // 32: skep.v1.NodeBackupRequest.LoadTargetsEntry
+	nil,                               // 33: skep.v1.NodeBackupReply.VolumeIdsEntry
+	nil,                               // 34: skep.v1.NodeBackupReply.StagedPathsEntry
+	nil,                               // 35: skep.v1.NodeBackupReply.ReplacedCopiesEntry
+	(*JobSchedule)(nil),               // 36: skep.v1.JobSchedule
+	(*timestamppb.Timestamp)(nil),     // 37: google.protobuf.Timestamp
 }
 var file_api_skep_data_backup_proto_depIdxs = []int32{
-	27, // 0: skep.v1.BackupRepository.env:type_name -> skep.v1.BackupRepository.EnvEntry
+	29, // 0: skep.v1.BackupRepository.env:type_name -> skep.v1.BackupRepository.EnvEntry
 	3,  // 1: skep.v1.BackupKeys.repository:type_name -> skep.v1.BackupRepository
 	5,  // 2: skep.v1.BackupPlan.keep:type_name -> skep.v1.BackupRetention
-	34, // 3: skep.v1.BackupPlan.schedule:type_name -> skep.v1.JobSchedule
+	36, // 3: skep.v1.BackupPlan.schedule:type_name -> skep.v1.JobSchedule
 	8,  // 4: skep.v1.BackupPlan.writer:type_name -> skep.v1.BackupWriter
-	35, // 5: skep.v1.BackupPlan.waiting_since:type_name -> google.protobuf.Timestamp
-	35, // 6: skep.v1.BackupPlan.since:type_name -> google.protobuf.Timestamp
-	35, // 7: skep.v1.BackupPlan.check_due:type_name -> google.protobuf.Timestamp
-	35, // 8: skep.v1.BackupPlan.checked_at:type_name -> google.protobuf.Timestamp
+	37, // 5: skep.v1.BackupPlan.waiting_since:type_name -> google.protobuf.Timestamp
+	37, // 6: skep.v1.BackupPlan.since:type_name -> google.protobuf.Timestamp
+	37, // 7: skep.v1.BackupPlan.check_due:type_name -> google.protobuf.Timestamp
+	37, // 8: skep.v1.BackupPlan.checked_at:type_name -> google.protobuf.Timestamp
 	11, // 9: skep.v1.BackupPlan.forgotten:type_name -> skep.v1.ForgottenPeriod
-	35, // 10: skep.v1.BackupPlan.damage_found_at:type_name -> google.protobuf.Timestamp
-	35, // 11: skep.v1.BackupMark.order:type_name -> google.protobuf.Timestamp
+	37, // 10: skep.v1.BackupPlan.damage_found_at:type_name -> google.protobuf.Timestamp
+	37, // 11: skep.v1.BackupMark.order:type_name -> google.protobuf.Timestamp
 	7,  // 12: skep.v1.BackupWriter.written:type_name -> skep.v1.BackupMark
 	7,  // 13: skep.v1.BackupWriter.pending:type_name -> skep.v1.BackupMark
 	7,  // 14: skep.v1.BackupWriter.superseded_by:type_name -> skep.v1.BackupMark
 	7,  // 15: skep.v1.BackupManifest.mark:type_name -> skep.v1.BackupMark
-	12, // 16: skep.v1.BackupManifest.data:type_name -> skep.v1.DataBackup
-	35, // 17: skep.v1.SizeDrop.at:type_name -> google.protobuf.Timestamp
-	35, // 18: skep.v1.ForgottenPeriod.from:type_name -> google.protobuf.Timestamp
-	35, // 19: skep.v1.ForgottenPeriod.to:type_name -> google.protobuf.Timestamp
+	14, // 16: skep.v1.BackupManifest.data:type_name -> skep.v1.DataBackup
+	37, // 17: skep.v1.SizeDrop.at:type_name -> google.protobuf.Timestamp
+	37, // 18: skep.v1.ForgottenPeriod.from:type_name -> google.protobuf.Timestamp
+	37, // 19: skep.v1.ForgottenPeriod.to:type_name -> google.protobuf.Timestamp
 	7,  // 20: skep.v1.ForgottenPeriod.run:type_name -> skep.v1.BackupMark
-	35, // 21: skep.v1.DataBackup.saved_at:type_name -> google.protobuf.Timestamp
-	0,  // 22: skep.v1.DataBackup.method:type_name -> skep.v1.BackupMethod
-	10, // 23: skep.v1.DataBackup.drops:type_name -> skep.v1.SizeDrop
-	28, // 24: skep.v1.DataBackup.stacks:type_name -> skep.v1.DataBackup.StacksEntry
-	35, // 25: skep.v1.BackupSnapshot.time:type_name -> google.protobuf.Timestamp
-	0,  // 26: skep.v1.BackupSnapshot.method:type_name -> skep.v1.BackupMethod
-	7,  // 27: skep.v1.BackupSnapshot.mark:type_name -> skep.v1.BackupMark
-	4,  // 28: skep.v1.ConfigureBackupsRequest.keys:type_name -> skep.v1.BackupKeys
-	5,  // 29: skep.v1.ConfigureBackupsRequest.keep:type_name -> skep.v1.BackupRetention
-	6,  // 30: skep.v1.ConfigureBackupsResponse.plan:type_name -> skep.v1.BackupPlan
-	1,  // 31: skep.v1.ControlBackupsRequest.action:type_name -> skep.v1.ControlBackupsRequest.Action
-	6,  // 32: skep.v1.ControlBackupsResponse.plan:type_name -> skep.v1.BackupPlan
-	6,  // 33: skep.v1.GetBackupPlanResponse.plan:type_name -> skep.v1.BackupPlan
-	12, // 34: skep.v1.ListBackupsResponse.backups:type_name -> skep.v1.DataBackup
-	13, // 35: skep.v1.ListSnapshotsResponse.snapshots:type_name -> skep.v1.BackupSnapshot
-	13, // 36: skep.v1.NodeData.snapshot:type_name -> skep.v1.BackupSnapshot
-	29, // 37: skep.v1.NodeData.labels:type_name -> skep.v1.NodeData.LabelsEntry
-	2,  // 38: skep.v1.NodeBackupRequest.action:type_name -> skep.v1.NodeBackupRequest.Action
-	3,  // 39: skep.v1.NodeBackupRequest.repository:type_name -> skep.v1.BackupRepository
-	24, // 40: skep.v1.NodeBackupRequest.data:type_name -> skep.v1.NodeData
-	7,  // 41: skep.v1.NodeBackupRequest.mark:type_name -> skep.v1.BackupMark
-	30, // 42: skep.v1.NodeBackupRequest.load_targets:type_name -> skep.v1.NodeBackupRequest.LoadTargetsEntry
-	12, // 43: skep.v1.NodeBackupReply.saved:type_name -> skep.v1.DataBackup
-	31, // 44: skep.v1.NodeBackupReply.volume_ids:type_name -> skep.v1.NodeBackupReply.VolumeIdsEntry
-	32, // 45: skep.v1.NodeBackupReply.staged_paths:type_name -> skep.v1.NodeBackupReply.StagedPathsEntry
-	33, // 46: skep.v1.NodeBackupReply.replaced_copies:type_name -> skep.v1.NodeBackupReply.ReplacedCopiesEntry
-	14, // 47: skep.v1.DataBackups.ConfigureBackups:input_type -> skep.v1.ConfigureBackupsRequest
-	16, // 48: skep.v1.DataBackups.ControlBackups:input_type -> skep.v1.ControlBackupsRequest
-	18, // 49: skep.v1.DataBackups.GetBackupPlan:input_type -> skep.v1.GetBackupPlanRequest
-	20, // 50: skep.v1.DataBackups.ListBackups:input_type -> skep.v1.ListBackupsRequest
-	22, // 51: skep.v1.DataBackups.ListSnapshots:input_type -> skep.v1.ListSnapshotsRequest
-	15, // 52: skep.v1.DataBackups.ConfigureBackups:output_type -> skep.v1.ConfigureBackupsResponse
-	17, // 53: skep.v1.DataBackups.ControlBackups:output_type -> skep.v1.ControlBackupsResponse
-	19, // 54: skep.v1.DataBackups.GetBackupPlan:output_type -> skep.v1.GetBackupPlanResponse
-	21, // 55: skep.v1.DataBackups.ListBackups:output_type -> skep.v1.ListBackupsResponse
-	23, // 56: skep.v1.DataBackups.ListSnapshots:output_type -> skep.v1.ListSnapshotsResponse
-	52, // [52:57] is the sub-list for method output_type
-	47, // [47:52] is the sub-list for method input_type
-	47, // [47:47] is the sub-list for extension type_name
-	47, // [47:47] is the sub-list for extension extendee
-	0,  // [0:47] is the sub-list for field type_name
+	37, // 21: skep.v1.BackupContext.saved_at:type_name -> google.protobuf.Timestamp
+	13, // 22: skep.v1.BackupContext.stacks:type_name -> skep.v1.BackedUpStack
+	37, // 23: skep.v1.BackedUpStack.deployed_at:type_name -> google.protobuf.Timestamp
+	37, // 24: skep.v1.DataBackup.saved_at:type_name -> google.protobuf.Timestamp
+	0,  // 25: skep.v1.DataBackup.method:type_name -> skep.v1.BackupMethod
+	10, // 26: skep.v1.DataBackup.drops:type_name -> skep.v1.SizeDrop
+	30, // 27: skep.v1.DataBackup.stacks:type_name -> skep.v1.DataBackup.StacksEntry
+	12, // 28: skep.v1.DataBackup.context:type_name -> skep.v1.BackupContext
+	37, // 29: skep.v1.BackupSnapshot.time:type_name -> google.protobuf.Timestamp
+	0,  // 30: skep.v1.BackupSnapshot.method:type_name -> skep.v1.BackupMethod
+	7,  // 31: skep.v1.BackupSnapshot.mark:type_name -> skep.v1.BackupMark
+	12, // 32: skep.v1.BackupSnapshot.context:type_name -> skep.v1.BackupContext
+	4,  // 33: skep.v1.ConfigureBackupsRequest.keys:type_name -> skep.v1.BackupKeys
+	5,  // 34: skep.v1.ConfigureBackupsRequest.keep:type_name -> skep.v1.BackupRetention
+	6,  // 35: skep.v1.ConfigureBackupsResponse.plan:type_name -> skep.v1.BackupPlan
+	1,  // 36: skep.v1.ControlBackupsRequest.action:type_name -> skep.v1.ControlBackupsRequest.Action
+	6,  // 37: skep.v1.ControlBackupsResponse.plan:type_name -> skep.v1.BackupPlan
+	6,  // 38: skep.v1.GetBackupPlanResponse.plan:type_name -> skep.v1.BackupPlan
+	14, // 39: skep.v1.ListBackupsResponse.backups:type_name -> skep.v1.DataBackup
+	15, // 40: skep.v1.ListSnapshotsResponse.snapshots:type_name -> skep.v1.BackupSnapshot
+	15, // 41: skep.v1.NodeData.snapshot:type_name -> skep.v1.BackupSnapshot
+	31, // 42: skep.v1.NodeData.labels:type_name -> skep.v1.NodeData.LabelsEntry
+	2,  // 43: skep.v1.NodeBackupRequest.action:type_name -> skep.v1.NodeBackupRequest.Action
+	3,  // 44: skep.v1.NodeBackupRequest.repository:type_name -> skep.v1.BackupRepository
+	26, // 45: skep.v1.NodeBackupRequest.data:type_name -> skep.v1.NodeData
+	7,  // 46: skep.v1.NodeBackupRequest.mark:type_name -> skep.v1.BackupMark
+	32, // 47: skep.v1.NodeBackupRequest.load_targets:type_name -> skep.v1.NodeBackupRequest.LoadTargetsEntry
+	14, // 48: skep.v1.NodeBackupReply.saved:type_name -> skep.v1.DataBackup
+	33, // 49: skep.v1.NodeBackupReply.volume_ids:type_name -> skep.v1.NodeBackupReply.VolumeIdsEntry
+	34, // 50: skep.v1.NodeBackupReply.staged_paths:type_name -> skep.v1.NodeBackupReply.StagedPathsEntry
+	35, // 51: skep.v1.NodeBackupReply.replaced_copies:type_name -> skep.v1.NodeBackupReply.ReplacedCopiesEntry
+	16, // 52: skep.v1.DataBackups.ConfigureBackups:input_type -> skep.v1.ConfigureBackupsRequest
+	18, // 53: skep.v1.DataBackups.ControlBackups:input_type -> skep.v1.ControlBackupsRequest
+	20, // 54: skep.v1.DataBackups.GetBackupPlan:input_type -> skep.v1.GetBackupPlanRequest
+	22, // 55: skep.v1.DataBackups.ListBackups:input_type -> skep.v1.ListBackupsRequest
+	24, // 56: skep.v1.DataBackups.ListSnapshots:input_type -> skep.v1.ListSnapshotsRequest
+	17, // 57: skep.v1.DataBackups.ConfigureBackups:output_type -> skep.v1.ConfigureBackupsResponse
+	19, // 58: skep.v1.DataBackups.ControlBackups:output_type -> skep.v1.ControlBackupsResponse
+	21, // 59: skep.v1.DataBackups.GetBackupPlan:output_type -> skep.v1.GetBackupPlanResponse
+	23, // 60: skep.v1.DataBackups.ListBackups:output_type -> skep.v1.ListBackupsResponse
+	25, // 61: skep.v1.DataBackups.ListSnapshots:output_type -> skep.v1.ListSnapshotsResponse
+	57, // [57:62] is the sub-list for method output_type
+	52, // [52:57] is the sub-list for method input_type
+	52, // [52:52] is the sub-list for extension type_name
+	52, // [52:52] is the sub-list for extension extendee
+	0,  // [0:52] is the sub-list for field type_name
 }
 
 func init() { file_api_skep_data_backup_proto_init() }
@@ -2637,15 +2829,15 @@ func file_api_skep_data_backup_proto_init() {
 		return
 	}
 	file_api_skep_schedule_proto_init()
-	file_api_skep_data_backup_proto_msgTypes[9].OneofWrappers = []any{}
-	file_api_skep_data_backup_proto_msgTypes[10].OneofWrappers = []any{}
+	file_api_skep_data_backup_proto_msgTypes[11].OneofWrappers = []any{}
+	file_api_skep_data_backup_proto_msgTypes[12].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_api_skep_data_backup_proto_rawDesc), len(file_api_skep_data_backup_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   31,
+			NumMessages:   33,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -147,8 +147,8 @@ func (f *filter) enter(m proto.Message, in scope) (_ scope, visible bool) {
 			service, _ := f.snapshot.Services.Named(name)
 			return !f.caller.Sees(access.SubjectOf(service))
 		})
-		m.Stacks = nil     // it names the hidden services too
-		if m.Error != "" { // restic's messages name the repository, and a command's may hold anything
+		m.Stacks, m.Context = nil, nil // they name the hidden services too
+		if m.Error != "" {             // restic's messages name the repository, and a command's may hold anything
 			m.Error = "an admin can see why"
 		}
 		in.values = f.valuesOfNamed(m.Services)

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"strings"
 
+	"google.golang.org/protobuf/proto"
+
 	"skep/api/skep"
 	"skep/internal/state"
 	"skep/internal/state/collection"
@@ -15,6 +17,9 @@ import (
 func Result(s *store.Snapshot, dataID string) *skep.DataBackup {
 	b := storedResult(s, dataID)
 	b.Error = state.WithoutCommandMessages(b.Error)
+	if !proto.Equal(b.Context.GetSavedAt(), b.SavedAt) { // it describes another backup
+		b.Context = nil
+	}
 	return b
 }
 

@@ -2,6 +2,7 @@ package restic
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -22,7 +23,9 @@ type History struct {
 func NewHistory(snapshots []*skep.BackupSnapshot, manifests []Manifest) History {
 	h := History{Manifests: slices.SortedStableFunc(slices.Values(manifests), func(a, b Manifest) int { return CompareMarks(a.Mark, b.Mark) })}
 	sizes, adopters := map[string]uint64{}, map[string]*skep.BackupMark{}
+	contexts := map[string]*skep.BackupContext{}
 	for _, m := range h.Manifests {
+		maps.Copy(contexts, m.Contexts)
 		for reference, size := range m.Sizes {
 			sizes[reference] = size
 		}
@@ -36,6 +39,7 @@ func NewHistory(snapshots []*skep.BackupSnapshot, manifests []Manifest) History 
 			s.SizeBytes = &size
 		}
 		s.Mark = cmp.Or(s.Mark, adopters[Reference(s.Id)])
+		s.Context = contexts[Reference(s.Id)]
 		s.Foreign = superseded(s, lineage)
 		if s.Method == skep.BackupMethod_BACKUP_METHOD_UNSPECIFIED {
 			h.Unfinished = append(h.Unfinished, s)

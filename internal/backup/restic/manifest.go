@@ -3,6 +3,7 @@ package restic
 import (
 	"bytes"
 	"context"
+	"encoding/base64"
 	"errors"
 	"fmt"
 	"io"
@@ -13,6 +14,7 @@ import (
 	"time"
 
 	"google.golang.org/protobuf/encoding/protojson"
+	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"skep/api/skep"
@@ -34,6 +36,7 @@ const (
 	dataTag      = "data="
 	sizeTag      = "size="
 	adoptsTag    = "adopts="
+	contextTag   = "context="
 )
 
 const (
@@ -56,6 +59,8 @@ type Manifest struct {
 	Continues *skep.BackupMark
 	// Sizes holds the sizes of snapshots, by their [Reference].
 	Sizes map[string]uint64
+	// Contexts holds the contexts of the run's snapshots, by their [Reference].
+	Contexts map[string]*skep.BackupContext
 	// Adopted holds the references of the run's snapshots that lack its mark, because release 0.4.0 has made them. For a
 	// takeover, it holds the snapshots after Continues that are the swarm's own: those of interrupted runs.
 	Adopted []string
@@ -106,13 +111,33 @@ func (m Manifest) tags() []string {
 	for _, reference := range m.Adopted {
 		tags = append(tags, adoptsTag+reference)
 	}
+	for _, reference := range slices.Sorted(maps.Keys(m.Contexts)) {
+		if encoded, err := proto.Marshal(m.Contexts[reference]); err == nil { // it came from the store, so it is valid
+			tags = append(tags, contextTag+reference+":"+base64.RawURLEncoding.EncodeToString(encoded))
+		}
+	}
 	return tags
+}
+
+// contextsIn returns the contexts among the tags of a manifest. It skips those that it cannot read.
+func contextsIn(tags []string) map[string]*skep.BackupContext {
+	contexts := map[string]*skep.BackupContext{}
+	for _, value := range tagValues(tags, contextTag) {
+		reference, text, _ := strings.Cut(value, ":")
+		encoded, err := base64.RawURLEncoding.DecodeString(text)
+		decoded := &skep.BackupContext{}
+		if err == nil && proto.Unmarshal(encoded, decoded) == nil {
+			contexts[reference] = decoded
+		}
+	}
+	return contexts
 }
 
 func manifestIn(id string, tags []string) Manifest {
 	m := Manifest{
 		ID: id, Mark: markIn(tags), Takeover: slices.Contains(tags, takeoverTag),
 		DataIDs: tagValues(tags, dataTag), Sizes: map[string]uint64{}, Adopted: tagValues(tags, adoptsTag),
+		Contexts: contextsIn(tags),
 	}
 	number, writer, _ := strings.Cut(tagValue(tags, continuesTag), ":")
 	if sequence, err := strconv.ParseUint(number, 10, 64); err == nil {

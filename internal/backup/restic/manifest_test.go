@@ -2,6 +2,7 @@ package restic
 
 import (
 	"math"
+	"slices"
 	"strings"
 	"testing"
 
@@ -26,5 +27,21 @@ func TestManifestThatNobodyCouldReadIsRefused(t *testing.T) {
 	m := Manifest{Mark: &skep.BackupMark{Sequence: math.MaxInt64 + 1, Order: timestamppb.Now()}}
 	if err := (Repository{}).WriteManifest(t.Context(), m, nil); err == nil || !strings.Contains(err.Error(), "false snapshot") {
 		t.Errorf("got %v", err)
+	}
+}
+
+func TestTagsOfAManifestHaveTheContextsOfItsSnapshots(t *testing.T) {
+	t.Parallel()
+	want := &skep.BackupContext{
+		Stacks: []*skep.BackedUpStack{{Name: "shop", Revision: 7, AfterFailedRollback: true}}, Crashing: []string{"shop_db"}, UpdateOf: "shop",
+	}
+	const stored = "context=0123456789abcdef:EgoKBHNob3AQBygBGgdzaG9wX2RiIgRzaG9w"
+	m := Manifest{Contexts: map[string]*skep.BackupContext{"0123456789abcdef": want}}
+	if tags := m.tags(); !slices.Contains(tags, stored) {
+		t.Errorf("got the tags %q", tags)
+	}
+	got := manifestIn("id", []string{stored, "context=invalid:!", "context=truncated:EgoK"}).Contexts
+	if len(got) != 1 || !proto.Equal(got["0123456789abcdef"], want) {
+		t.Errorf("got %v, want %v", got, want)
 	}
 }

@@ -49,7 +49,7 @@ func (r *runner) writeManifest(ctx context.Context, keys *skep.BackupKeys, repor
 	if err != nil {
 		return h, err
 	}
-	m := restic.Manifest{Mark: r.mark, Sizes: map[string]uint64{}}
+	m := restic.Manifest{Mark: r.mark, Sizes: map[string]uint64{}, Contexts: map[string]*skep.BackupContext{}}
 	for _, b := range data {
 		if err := r.addToManifest(ctx, &m, h, b); err != nil {
 			return h, err
@@ -71,6 +71,9 @@ func (r *runner) addToManifest(ctx context.Context, m *restic.Manifest, h restic
 	if savedNow {
 		if snapshot := r.snapshotOf(h, b); snapshot != nil {
 			b.SnapshotId, m.Sizes[restic.Reference(snapshot.Id)] = snapshot.Id, b.SizeBytes
+			if b.Context != nil {
+				m.Contexts[restic.Reference(snapshot.Id)] = b.Context
+			}
 			if snapshot.Mark == nil {
 				m.Adopted = append(m.Adopted, restic.Reference(snapshot.Id))
 			}

@@ -114,7 +114,7 @@ func (r *runner) groups(s *store.Snapshot) [][]*coverage.Item {
 func (r *runner) saveNext(ctx context.Context, left []batch) error {
 	var waitsFor string
 	for _, b := range left {
-		items, began := b.items, r.Now()
+		items, began := b.items, r.moment()
 		var results []*skep.DataBackup
 		var err error
 		if !slices.ContainsFunc(items, uncompared) {
@@ -128,7 +128,7 @@ func (r *runner) saveNext(ctx context.Context, left []batch) error {
 			return ctx.Err()
 		case errors.Is(err, errChangingPlace) && r.waits(wait{items[0].Id, changePatience}),
 			model.KindOf(err) == model.Unavailable && r.waits(wait{items[0].Id, patience}):
-			if r.Now().Sub(began) > pollInterval {
+			if r.Now().Sub(began.at) > pollInterval {
 				return nil // the other items may be outdated by now
 			}
 			waitsFor = cmp.Or(waitsFor, describe(items)+": "+err.Error())
@@ -159,7 +159,7 @@ var errChangingPlace = errors.New("it is being moved or restored: see 'swarmctl 
 
 // recordAll stores the results of a request to a node. They get the same time, by which a restore knows that they
 // show one moment.
-func (r *runner) recordAll(ctx context.Context, results []*skep.DataBackup, hostname string, began time.Time) error {
+func (r *runner) recordAll(ctx context.Context, results []*skep.DataBackup, hostname string, began moment) error {
 	for _, result := range results {
 		if result.Error != "" {
 			continue
@@ -181,8 +181,8 @@ func (r *runner) recordAll(ctx context.Context, results []*skep.DataBackup, host
 	})
 }
 
-// record stores the result of an attempt that began at a time.
-func (r *runner) record(tx *store.Tx, result *skep.DataBackup, began time.Time) error {
+// record stores the result of an attempt that began at a moment.
+func (r *runner) record(tx *store.Tx, result *skep.DataBackup, began moment) error {
 	if !r.current(tx.Snapshot) {
 		return nil
 	}
@@ -194,9 +194,10 @@ func (r *runner) record(tx *store.Tx, result *skep.DataBackup, began time.Time) 
 	if result.Error == "" {
 		r.savedBefore[result.Id] = stored.SavedAt
 		r.noteDrop(stored, result, tx.Now())
-		stored.SavedAt, stored.Method, stored.Files = timestamppb.New(began), result.Method, result.Files
+		stored.SavedAt, stored.Method, stored.Files = timestamppb.New(began.at), result.Method, result.Files
 		stored.SizeBytes, stored.PausedSeconds = result.SizeBytes, result.PausedSeconds
 		stored.PauseLimitSeconds = result.PauseLimitSeconds
+		stored.Context = contextOf(result.Services, began, moment{at: tx.Now(), swarm: tx.Snapshot})
 	}
 	return collection.DataBackups().Put(tx, stored)
 }
@@ -380,7 +381,7 @@ func (r *runner) judge(s *store.Snapshot) (good, failures []string) {
 }
 
 func (r *runner) saveState(ctx context.Context, keys *skep.BackupKeys) error {
-	began, result := r.Now(), &skep.DataBackup{Id: coverage.StateID(r.Store.Read()), Method: skep.BackupMethod_BACKUP_METHOD_STATE}
+	began, result := r.moment(), &skep.DataBackup{Id: coverage.StateID(r.Store.Read()), Method: skep.BackupMethod_BACKUP_METHOD_STATE}
 	failure := r.while(ctx, r.current, func(ctx context.Context) error {
 		if r.unverified != nil {
 			return r.unverified

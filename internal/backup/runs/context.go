@@ -1,0 +1,110 @@
+package runs
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/control/orchestrator"
+	"skep/internal/stack/revision"
+	"skep/internal/state/collection"
+	"skep/internal/volumes/claims"
+	"skep/model"
+	"skep/store"
+)
+
+// This file records what a later restore cannot find out: the history of a stack is short, and a retry changes its outcomes.
+
+// moment is the swarm at a time.
+type moment struct {
+	at    time.Time
+	swarm *store.Snapshot
+}
+
+func (r *runner) moment() moment { return moment{at: r.Now(), swarm: r.Store.Read()} }
+
+// contextOf describes the services of some data that was saved between two moments. It is nil without services.
+func contextOf(services []string, began, ended moment) *skep.BackupContext {
+	if len(services) == 0 {
+		return nil
+	}
+	c := &skep.BackupContext{SavedAt: timestamppb.New(began.at)}
+	stacks := map[string]bool{}
+	for _, name := range services {
+		if began.crashes(name) || ended.crashes(name) {
+			c.Crashing = append(c.Crashing, name)
+		}
+		svc, _ := ended.swarm.Services.Named(name)
+		stacks[claims.StackOf(svc)] = true
+	}
+	for _, name := range slices.Sorted(maps.Keys(stacks)) {
+		before, after := began.stack(name), ended.stack(name)
+		if after == nil {
+			continue
+		}
+		deployedMeanwhile := before.GetRevision() != after.Revision
+		after.Differs = after.Differs || before.GetDiffers() || deployedMeanwhile
+		after.AfterFailedRollback = after.AfterFailedRollback || before.GetAfterFailedRollback()
+		c.Stacks = append(c.Stacks, after)
+	}
+	return c
+}
+
+// crashes reports whether a service is in a crash loop, or has failed and is no longer restarted.
+func (m moment) crashes(service string) bool {
+	svc, exists := m.swarm.Services.Named(service)
+	if !exists || model.Job(svc.GetSpec()) {
+		return false
+	}
+	status := orchestrator.ConvergenceAt(m.at, svc, m.swarm.TasksOf(svc.Id), &m.swarm.Nodes)
+	return status.State == skep.ServiceConvergence_FAILED && status.Restarts+status.GivenUp > 0
+}
+
+// stack describes a stack, or returns nil if it has no history.
+func (m moment) stack(name string) *skep.BackedUpStack {
+	revisions := revision.List(m.swarm, name)
+	newest := revision.Newest(revisions)
+	if newest == nil {
+		return nil
+	}
+	return &skep.BackedUpStack{
+		Name: name, Revision: newest.Number, DeployedAt: newest.Time,
+		Differs:             m.deploys(name) || m.hasOtherImages(name, newest),
+		AfterFailedRollback: followsFailedRollback(revisions),
+	}
+}
+
+// deploys reports whether a deploy or an undo of a stack has yet to end. A stop, a start or a restart changes no spec.
+func (m moment) deploys(stack string) bool {
+	return slices.ContainsFunc(collection.Deploys().All(m.swarm), func(d *skep.StackDeploy) bool {
+		return d.Stack == stack && d.Operation == skep.StackDeploy_DEPLOY && d.Phase != skep.StackDeploy_ENDED
+	})
+}
+
+// hasOtherImages reports whether a service of a revision is missing, or has got another image without a deploy.
+func (m moment) hasOtherImages(stack string, r *skep.StackRevision) bool {
+	content, _ := revision.Content(m.swarm, stack, r) // nil if it was not kept
+	return slices.ContainsFunc(content.GetServices(), func(recorded *skep.StackService) bool {
+		svc, _ := m.swarm.Services.Named(recorded.Spec.Annotations.Name)
+		return imageOf(svc.GetSpec()) != imageOf(recorded.Spec)
+	})
+}
+
+func imageOf(spec *api.ServiceSpec) string { return spec.GetTask().GetContainer().GetImage() }
+
+// followsFailedRollback reports whether an undo or a rollback has failed since the last revision that succeeded.
+func followsFailedRollback(revisions []*skep.StackRevision) bool {
+	for _, r := range slices.Backward(revisions) {
+		if r.Outcome == skep.StackRevision_SUCCEEDED {
+			return false
+		}
+		if r.Rollback && r.Outcome == skep.StackRevision_FAILED {
+			return true
+		}
+	}
+	return false
+}
