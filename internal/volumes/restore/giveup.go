@@ -1,9 +1,7 @@
 package restore
 
 import (
-	"cmp"
 	"context"
-	"fmt"
 	"slices"
 	"time"
 
@@ -25,13 +23,6 @@ const (
 // inPlace reports whether r replaces the very copy that its services use. A machine that joins again keeps its name.
 func inPlace(r *skep.VolumeRestore) bool {
 	return r.From != nil && (r.From.NodeId == r.To.NodeId || r.From.Hostname == r.To.Hostname)
-}
-
-// end ends a restore, and with that its hold on the tasks. failure is empty if this phase has succeeded.
-func end(r *skep.VolumeRestore, failure string, now time.Time) {
-	r.Failure = fmt.Sprintf("%.2000s", cmp.Or(failure, r.Failure))
-	r.AbandonedCopies = r.Phase == skep.VolumeRestore_EXCHANGING && !r.Restored && !inPlace(r)
-	enter(r, skep.VolumeRestore_ENDED, now)
 }
 
 // unstage records that nothing more can be cleaned up on the destination.
@@ -66,7 +57,7 @@ func cancel(s *store.Snapshot, r *skep.VolumeRestore, showsWarning bool, now tim
 	if r.Restored {
 		return "", model.Errorf(model.Precondition, "node %s has exchanged the data already: wait for the restore to end", r.To.Hostname)
 	}
-	if r.Phase < skep.VolumeRestore_EXCHANGING || !inPlace(r) {
+	if beforeExchange(r) || !inPlace(r) {
 		end(r, "it was cancelled", now)
 		return mixedStack(s, r), nil
 	}

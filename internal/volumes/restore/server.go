@@ -145,8 +145,7 @@ func Start(tx *store.Tx, restores []*skep.VolumeRestore) error {
 	}
 	items := coverage.Items(tx.Snapshot)
 	for _, r := range restores {
-		enter(r, skep.VolumeRestore_FETCHING, tx.Now())
-		r.StartedAt, r.Staged = r.PhaseSince, true
+		becomeFetching(r, tx.Now())
 		r.ClaimIds = claimIDs(items, r)
 		if err := collection.VolumeRestores().Put(tx, r); err != nil {
 			return err

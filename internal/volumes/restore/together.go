@@ -35,7 +35,7 @@ func awaitedPeer(s *store.Snapshot, r *skep.VolumeRestore) *skep.VolumeRestore {
 	if !r.PhaseDone || r.Phase == skep.VolumeRestore_EXCHANGING { // the claims must follow an exchange at once
 		return nil
 	}
-	return peer(s, r, func(o *skep.VolumeRestore) bool { return o.Phase < r.Phase || o.Phase == r.Phase && !o.PhaseDone })
+	return peer(s, r, func(o *skep.VolumeRestore) bool { return !hasFinished(o, r.Phase) })
 }
 
 func givenUp(r *skep.VolumeRestore) bool { return ended(r) && !r.Restored }
