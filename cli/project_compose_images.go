@@ -165,7 +165,6 @@ func describeImage(p *skep.ComposePredecessor) string {
 
 // writesData reports whether a service can write to a named volume or a folder.
 func writesData(spec *api.ServiceSpec) bool {
-	return slices.ContainsFunc(spec.Task.GetContainer().GetMounts(), func(m *api.Mount) bool {
-		return m.Source != "" && claims.WritesData(&api.Service{Spec: spec}, m)
-	})
+	svc := &api.Service{Spec: spec}
+	return claims.WritesLastingData(svc, claims.FirstTask(svc))
 }

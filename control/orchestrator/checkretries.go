@@ -44,7 +44,5 @@ func isOnlyHolderOfData(svc *api.Service, t *api.Task) bool {
 	if !state.FromCompose(spec) || spec.GetReplicated().GetReplicas() != 1 || converge.HasRouterLabel(spec) {
 		return false
 	}
-	return slices.ContainsFunc(t.GetSpec().GetContainer().GetMounts(), func(m *api.Mount) bool {
-		return claims.WritesData(nil, m)
-	})
+	return claims.CanWriteData(nil, t.GetSpec())
 }

@@ -78,7 +78,7 @@ func updated(tx *store.Tx, old *api.Service, spec *api.ServiceSpec) (*api.Servic
 		return nil, err
 	}
 	spec = keepPortOrder(old.GetSpec(), spec)
-	if writesData(spec) && !writesData(old.GetSpec()) {
+	if claims.CanWriteData(&api.Service{Spec: spec}, spec.GetTask()) && !claims.CanWriteData(old, old.GetSpec().GetTask()) {
 		spec = model.Shallow(spec)
 		state.RevokeStartFirst(spec)
 	}
@@ -91,12 +91,6 @@ func updated(tx *store.Tx, old *api.Service, spec *api.ServiceSpec) (*api.Servic
 	}
 	unfinished := model.UpdateUnfinished(old, tx.TasksOf(old.GetId()), tx.Nodes.Get)
 	return model.Updated(old, model.KeepCredentials(old.GetSpec(), spec), unfinished, tx.Now()), nil
-}
-
-func writesData(spec *api.ServiceSpec) bool {
-	return slices.ContainsFunc(spec.GetTask().GetContainer().GetMounts(), func(m *api.Mount) bool {
-		return claims.WritesData(&api.Service{Spec: spec}, m)
-	})
 }
 
 // keepPortOrder returns spec with the ports of old, if a container's ports differ only in their order.

@@ -90,9 +90,7 @@ func restOfSlot(s *store.Snapshot, t *api.Task) []*api.Task {
 // HasData reports whether t can write to a volume or a folder that its replacement would get too.
 func HasData(s *store.Snapshot, t *api.Task) bool {
 	svc, _ := s.Services.Get(t.GetServiceId())
-	return slices.ContainsFunc(t.GetSpec().GetContainer().GetMounts(), func(m *api.Mount) bool {
-		return claims.WritesData(svc, m) && claims.Lasts(svc, t, m) && m.GetSource() != ""
-	})
+	return claims.WritesLastingData(svc, t)
 }
 
 // hasEnded reports whether the engine of t is done with its container. It has yet to stop that of an orphaned task.

@@ -22,14 +22,6 @@ type Mount struct {
 	perSlot bool
 }
 
-// Possible reports whether a task with this spec can have local data. It is cheaper than [Mounts].
-func Possible(spec *api.TaskSpec) bool {
-	return slices.ContainsFunc(spec.GetContainer().GetMounts(), func(m *api.Mount) bool {
-		kind := KindOf(nil, m) // a label can make a system path a folder
-		return kind == LocalVolume || kind.IsHostPath() && !m.GetReadonly()
-	})
-}
-
 // Mounts returns the local data of a task of svc. It is empty if svc is global or nil.
 func Mounts(svc *api.Service, t *api.Task) []Mount {
 	if svc == nil || model.IsGlobal(svc.GetSpec()) {
@@ -57,9 +49,7 @@ func Lasts(svc *api.Service, t *api.Task, m *api.Mount) bool {
 }
 
 // Tracked reports whether the new tasks of svc have local data.
-func Tracked(svc *api.Service) bool {
-	return len(Mounts(svc, &api.Task{ServiceId: svc.GetId(), Slot: 1, Spec: svc.GetSpec().GetTask()})) > 0
-}
+func Tracked(svc *api.Service) bool { return len(Mounts(svc, FirstTask(svc))) > 0 }
 
 // IsLocalVolume reports whether m is a named volume on the disk of its node.
 func IsLocalVolume(m *api.Mount) bool {

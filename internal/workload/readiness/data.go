@@ -14,7 +14,7 @@ func DataMounts(spec *api.TaskSpec) []*api.Mount {
 	})
 }
 
-func hasData(t *api.Task) bool { return len(DataMounts(t.GetSpec())) > 0 }
+func hasData(t *api.Task) bool { return claims.CanWriteData(nil, t.GetSpec()) }
 
 // Mounts reports whether a spec mounts the same volume or folder as m.
 func Mounts(spec *api.ServiceSpec, m *api.Mount) bool {

@@ -83,9 +83,6 @@ func Apply(t *api.Task) *api.Task {
 // applies reports whether a task of svc, which may be nil, gets the name of its replica.
 func applies(svc *api.Service, t *api.Task) bool {
 	spec, container := svc.GetSpec(), t.GetSpec().GetContainer()
-	keepsData := func(m *api.Mount) bool {
-		return m.GetSource() != "" && claims.WritesData(svc, m) && claims.Lasts(svc, t, m)
-	}
 	switch {
 	case !state.FromCompose(spec), spec.GetReplicated() == nil:
 		return false
@@ -96,7 +93,7 @@ func applies(svc *api.Service, t *api.Task) bool {
 	case slices.ContainsFunc(container.GetMounts(), isDockerSocket): // such programs find their container by the host name
 		return false
 	}
-	return slices.ContainsFunc(container.GetMounts(), keepsData)
+	return claims.WritesLastingData(svc, t)
 }
 
 // sharesHostName reports whether t has the host name of something else, with which it shares a namespace.
