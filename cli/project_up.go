@@ -32,8 +32,8 @@ func (f *upFlags) register(c *cobra.Command) {
 	f.project.register(c)
 }
 
-// plan has a manager plan the given services of the project, or all.
-func (f upFlags) plan(a *app, c *cobra.Command, services []string) (*stackRequest, *skep.StackPlan, error) {
+// applyPull translates --pull into the flags of a stack.
+func (f *upFlags) applyPull() error {
 	switch f.pull {
 	case "", "missing", "policy":
 		f.stack.resolveImage, f.stack.keepTags = resolveAlways, true
@@ -43,7 +43,15 @@ func (f upFlags) plan(a *app, c *cobra.Command, services []string) (*stackReques
 	case "never":
 		f.stack.resolveImage = resolveNever
 	default:
-		return nil, nil, usageError(c, fmt.Errorf("invalid --pull %q: choose always, missing or never", f.pull))
+		return fmt.Errorf("invalid --pull %q: choose always, missing or never", f.pull)
+	}
+	return nil
+}
+
+// plan has a manager plan the given services of the project, or all.
+func (f upFlags) plan(a *app, c *cobra.Command, services []string) (*stackRequest, *skep.StackPlan, error) {
+	if err := f.applyPull(); err != nil {
+		return nil, nil, usageError(c, err)
 	}
 	f.project.applyTo(&f.stack.loadFlags, services)
 	r, plan, err := a.planStack(c, []string{f.project.name}, f.stack)

@@ -1,0 +1,212 @@
+package cli
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"flag"
+	"fmt"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/opencontainers/go-digest"
+	"github.com/rogpeppe/go-internal/txtar"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/internal/stack/compose"
+	"skep/model"
+)
+
+var recordImages = flag.Bool("record-images", false, "rewrite the results in testdata/images.txtar")
+
+// TestImageChoices runs each case of testdata/images.txtar with every command that chooses images.
+func TestImageChoices(t *testing.T) {
+	t.Parallel()
+	const file, separator = "testdata/images.txtar", "=>\n"
+	cases, err := txtar.ParseFile(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for i, c := range cases.Files {
+		facts, want, _ := strings.Cut(string(c.Data), separator)
+		got := chooseWithEveryCommand(t, facts)
+		if got != want && !*recordImages {
+			t.Errorf("%s: got\n%swant\n%s", c.Name, got, want)
+		}
+		cases.Files[i].Data = []byte(facts + separator + got)
+	}
+	if *recordImages {
+		if err := os.WriteFile(file, txtar.Format(cases), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+// chooseWithEveryCommand prints each result once, below the commands that have it.
+func chooseWithEveryCommand(t *testing.T, facts string) string {
+	commands := []string{
+		"up", "plan", "up missing", "up never", "up always", "run", "deploy always", "deploy required", "deploy changed", "deploy never",
+	}
+	results := map[string]string{}
+	for _, command := range commands {
+		results[command] = newImageCase(t, facts).choose(t, command)
+	}
+	var text strings.Builder
+	for _, group := range groupBy(commands, func(command string) string { return results[command] }) {
+		fmt.Fprintf(&text, "%s:\n%s", strings.Join(group, ", "), results[group[0]])
+	}
+	return text.String() + "\n"
+}
+
+// imageCase is a project, and a manager that answers from the facts of a case.
+type imageCase struct {
+	grpc.ClientConnInterface
+	stack        *compose.Stack
+	deployed     map[string]*api.ServiceSpec
+	registry     map[string]string // digests by reference
+	predecessors []*skep.ComposePredecessor
+	names        []string // pairs of a digest and its name
+
+	mu      sync.Mutex
+	lookups []string
+}
+
+func newImageCase(t *testing.T, facts string) *imageCase {
+	c := &imageCase{stack: &compose.Stack{Name: "app"}, deployed: map[string]*api.ServiceSpec{}, registry: map[string]string{}}
+	for line := range strings.Lines(facts) {
+		words := strings.Fields(regexp.MustCompile(`@\w+`).ReplaceAllStringFunc(line, c.digestNamed))
+		options := map[string]string{}
+		for _, word := range words {
+			key, value, _ := strings.Cut(word, "=")
+			options[key] = cmp.Or(value, "true")
+		}
+		c.add(t, words, options)
+	}
+	return c
+}
+
+func (c *imageCase) digestNamed(name string) string {
+	full := "@" + digest.FromString(name).String()
+	c.names = append(c.names, full[1:], name[1:])
+	return full
+}
+
+func (c *imageCase) add(t *testing.T, words []string, options map[string]string) {
+	switch words[0] {
+	case "file":
+		spec, policy := imageCaseSpec(words[1], words[2], words[2], options), options["pull_policy"]
+		c.stack.Services = append(c.stack.Services, compose.Service{
+			Spec: spec, PullsImage: policy == "always", KeepsImage: policy == "missing" || policy == "never",
+		})
+		if options["named"] != "" {
+			c.stack.Targets = append(c.stack.Targets, spec.Annotations.Name)
+		}
+	case "deployed":
+		tag, _, _ := strings.Cut(words[2], "@")
+		spec := imageCaseSpec(words[1], words[2], cmp.Or(options["label"], tag), options)
+		if tag != words[2] {
+			spec.Task.Placement = &api.Placement{Platforms: []*api.Platform{{Architecture: "deployed"}}}
+		}
+		c.deployed[spec.Annotations.Name] = spec
+	case "registry":
+		for _, image := range slices.Backward(words[1:]) {
+			tag, sum, _ := strings.Cut(image, "@")
+			c.registry[tag], c.registry[image] = sum, sum
+		}
+	case "compose":
+		tag, sum, _ := strings.Cut(words[2], "@")
+		c.predecessors = append(c.predecessors,
+			&skep.ComposePredecessor{Project: cmp.Or(options["project"], "app"), Service: words[1], Tag: tag, Digests: []string{sum}})
+	default:
+		t.Fatalf("unknown fact %q", words[0])
+	}
+}
+
+func imageCaseSpec(key, image, label string, options map[string]string) *api.ServiceSpec {
+	container := &api.ContainerSpec{Image: image}
+	for volume := range strings.FieldsFuncSeq(options["data"], func(r rune) bool { return r == ',' }) {
+		container.Mounts = append(container.Mounts, &api.Mount{Type: api.Mount_VOLUME, Source: volume, Target: "/" + volume})
+	}
+	replicated := &api.ReplicatedService{Replicas: 1}
+	if options["idle"] != "" {
+		replicated.Replicas = 0
+	}
+	return &api.ServiceSpec{
+		Annotations: &api.Annotations{Name: "app_" + key, Labels: map[string]string{compose.ImageLabel: label, model.StackLabel: "app"}},
+		Task:        &api.TaskSpec{Runtime: &api.TaskSpec_Container{Container: container}},
+		Mode:        &api.ServiceSpec_Replicated{Replicated: replicated},
+	}
+}
+
+func (c *imageCase) Invoke(_ context.Context, method string, request, response any, _ ...grpc.CallOption) error {
+	switch response := response.(type) {
+	case *skep.ResolveImageResponse:
+		c.resolve(strings.TrimPrefix(request.(*skep.ResolveImageRequest).Image, "docker.io/library/"), response)
+	case *skep.ListComposeImagesResponse:
+		response.Predecessors = c.predecessors
+	default:
+		return status.Error(codes.Unimplemented, method)
+	}
+	return nil
+}
+
+func (c *imageCase) resolve(image string, response *skep.ResolveImageResponse) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.lookups = append(c.lookups, image)
+	if response.Digest = c.registry[image]; response.Digest == "" {
+		response.Error = image + ": no answer"
+		return
+	}
+	response.Platforms = []*skep.ResolveImageResponse_Platform{{Architecture: "registry"}}
+}
+
+// choose returns the images that a command chooses, with what it prints and looks up.
+func (c *imageCase) choose(t *testing.T, command string) string {
+	verb, choice, _ := strings.Cut(command, " ")
+	flags := stackFlags{resolveImage: choice, deploys: true}
+	if verb != "deploy" {
+		up := upFlags{pull: choice, stack: stackFlags{deploys: verb != "plan", showsPlan: verb == "plan", idle: verb == "run"}}
+		if err := up.applyPull(); err != nil {
+			t.Fatal(err)
+		}
+		flags = up.stack
+		flags.everyday = true
+	}
+	if flags.idle {
+		c.stack.Services = c.stack.Services[:1]
+	}
+	var out bytes.Buffer
+	a := newApp(Streams{Err: &out}, &connection{grpc: c})
+	r := &stackRequest{Stack: c.stack, flags: flags, conn: a.conn}
+	if err := a.prepareImages(t.Context(), r, c.deployed); err != nil {
+		fmt.Fprintln(&out, "Error:", err)
+	} else {
+		describeImages(&out, r)
+	}
+	if slices.Sort(c.lookups); len(c.lookups) > 0 {
+		fmt.Fprintln(&out, "looks up", strings.Join(c.lookups, ", "))
+	}
+	return regexp.MustCompile(`(?m)^.`).ReplaceAllString(strings.NewReplacer(c.names...).Replace(out.String()), "  $0")
+}
+
+func describeImages(out *bytes.Buffer, r *stackRequest) {
+	for _, s := range r.Services {
+		fmt.Fprint(out, serviceKey(r.Name, s.Spec.Annotations.Name), " gets ", s.Spec.Task.GetContainer().GetImage())
+		for _, p := range s.Spec.Task.GetPlacement().GetPlatforms() {
+			fmt.Fprint(out, ", with the platforms from: ", p.Architecture)
+		}
+		fmt.Fprintln(out)
+	}
+	if len(r.uncheckedTags) > 0 {
+		fmt.Fprintln(out, "leaves unchecked", strings.Join(r.uncheckedTags, ", "))
+	}
+}
