@@ -16,6 +16,7 @@ import (
 	"skep/internal/health/status"
 	"skep/internal/stack/compose"
 	"skep/internal/stack/deploy"
+	"skep/internal/stack/imagechoice"
 	"skep/internal/state"
 )
 
@@ -116,7 +117,9 @@ func (a *app) prepareRun(c *cobra.Command, up upFlags, key string) error {
 
 // isBuilt reports whether the image of a deployed service comes from the project's code.
 func isBuilt(files *compose.Stack, deployed *api.ServiceSpec) bool {
-	return slices.ContainsFunc(files.Services, func(s compose.Service) bool { return s.Buildable && sameImageLabel(deployed, s.Spec) })
+	return slices.ContainsFunc(files.Services, func(s compose.Service) bool {
+		return s.Buildable && imagechoice.SameImageInFiles(deployed, s.Spec)
+	})
 }
 
 // idleMessage begins the message of a revision that deployIdle records.

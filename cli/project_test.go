@@ -1,9 +1,7 @@
 package cli
 
 import (
-	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"path/filepath"
 	"slices"
@@ -13,10 +11,8 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/proto"
 
-	"skep/api"
 	"skep/api/skep"
 	"skep/internal/health/problem"
-	"skep/internal/stack/compose"
 )
 
 // everyday runs a project command on stack.yml.
@@ -106,44 +102,6 @@ func TestSingleServicesStopAndStart(t *testing.T) {
 		s.everyday("restart", "migrate").expect(t, ExitError, "swarmctl job run app_migrate")
 		s.everyday("stop", "debug").expect(t, ExitNotFound, "db, mail, migrate, web")
 	})
-}
-
-func TestUnchangedTagsKeepTheirImages(t *testing.T) {
-	t.Parallel()
-	spec := func(name, image string) *api.ServiceSpec {
-		return &api.ServiceSpec{
-			Annotations: &api.Annotations{Name: name, Labels: map[string]string{compose.ImageLabel: "db:1"}},
-			Task:        &api.TaskSpec{Runtime: &api.TaskSpec_Container{Container: &api.ContainerSpec{Image: image}}},
-		}
-	}
-	for _, test := range []struct {
-		name, holder, deployed, want string
-		pulls, idle, noted           bool
-		err                          error
-	}{
-		{name: "moved", holder: "db", deployed: "db:1@old", want: "db:1@old", noted: true},
-		{name: "pull_policy", holder: "db", deployed: "db:1@old", pulls: true, want: "db:1@new"},
-		{name: "another tag", holder: "db", deployed: "db:0@old", want: "db:1@new"},
-		{name: "never pinned", holder: "db", deployed: "db:1", want: "db:1", noted: true},
-		{name: "run", holder: "web", deployed: "db:1@web", want: "db:1@web", idle: true},
-		{name: "new beside another service", holder: "other", deployed: "db:1@old", want: "db:1@old", noted: true},
-		{name: "no registry", holder: "db", deployed: "db:1@old", want: "db:1@old", err: errors.New("refused")},
-	} {
-		var notes bytes.Buffer
-		got, lookup := spec("db", "db:1"), &imageLookup{pinned: "db:1@new", err: test.err}
-		r := &stackRequest{Stack: &compose.Stack{Services: []compose.Service{{Spec: got, PullsImage: test.pulls}}}}
-		deployed := map[string]*api.ServiceSpec{test.holder: spec(test.holder, test.deployed)}
-		if r.flags.idle = test.idle; test.idle {
-			deployed["db"] = spec("db", "db:1@old")
-			deployed["db"].Mode = &api.ServiceSpec_Replicated{Replicated: &api.ReplicatedService{}}
-		}
-		byService, byImage := map[string]*imageLookup{"db": lookup}, map[string]*imageLookup{"db:1": lookup}
-		newApp(Streams{Err: &notes}, &connection{}).keepUnchangedTags(r, deployed, byService, byImage)
-		setImage(got, deployed["db"], byService["db"])
-		if image := got.Task.GetContainer().Image; image != test.want || (notes.Len() > 0) != test.noted || len(uncheckedTags(byImage)) > 0 {
-			t.Errorf("%s: got %s and %q, want %s", test.name, image, notes.String(), test.want)
-		}
-	}
 }
 
 func TestProjectFlagsBeforeTheVerb(t *testing.T) {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/distribution/reference"
 	"github.com/opencontainers/go-digest"
@@ -14,6 +15,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/docker/registry"
+	"skep/internal/workload/converge"
 )
 
 // onTheManager separates the error of a direct lookup from that of the manager's.
@@ -110,4 +112,39 @@ func placementPlatforms(found *skep.ResolveImageResponse) []*api.Platform {
 		}
 	}
 	return platforms
+}
+
+// uncheckedTags returns the images without a digest of their own whose lookup failed.
+func uncheckedTags(lookups map[string]*imageLookup) []string {
+	return slices.DeleteFunc(sortedKeys(lookups), func(image string) bool {
+		return lookups[image].err == nil || strings.Contains(image, "@")
+	})
+}
+
+// lookUpImages fills in the lookups, a few at a time.
+func lookUpImages(ctx context.Context, manager skep.RegistriesClient, lookups map[string]*imageLookup) {
+	const concurrency = 8
+	slots := make(chan struct{}, concurrency)
+	var running sync.WaitGroup
+	for image, lookup := range lookups {
+		slots <- struct{}{}
+		running.Go(func() {
+			defer func() { <-slots }()
+			lookup.run(ctx, manager, image)
+		})
+	}
+	running.Wait()
+}
+
+// loginAdvice returns a line for each registry that has refused a lookup.
+func loginAdvice(lookups map[string]*imageLookup) (lines []string) {
+	for _, image := range sortedKeys(lookups) {
+		if !lookups[image].denied {
+			continue
+		}
+		if advice := converge.LoginAdvice(image, lookups[image].err.Error()); advice != "" && !slices.Contains(lines, advice) {
+			lines = append(lines, advice)
+		}
+	}
+	return lines
 }

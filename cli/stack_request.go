@@ -66,8 +66,6 @@ type stackRequest struct {
 	uncheckedTags []string
 	// built holds the names of the services whose images a deploy builds.
 	built map[string]bool
-	// predecessors has the images that the project has run under Compose.
-	predecessors []*skep.ComposePredecessor
 	// hasBuilt is set once this command has run a build.
 	hasBuilt bool
 	// buildVariables are those of skep.DeployOptions.

@@ -173,6 +173,7 @@ var layers = map[string]int{
 	"internal/dashboard":         9,
 
 	"internal/stack/compose":      8,
+	"internal/stack/imagechoice":  9,
 	"internal/stack/object":       8,
 	"internal/stack/specdiff":     8,
 	"internal/images/ship":        9,
