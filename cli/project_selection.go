@@ -17,7 +17,7 @@ import (
 
 // selectServices reduces a project to the named services and what they need. The whole project has been read, so
 // they have the same specs as in a deploy of all.
-func (a *app) selectServices(ctx context.Context, r *stackRequest) {
+func (r *stackRequest) selectServices() {
 	if len(r.Targets) == 0 {
 		return
 	}
@@ -49,7 +49,7 @@ func (a *app) selectServices(ctx context.Context, r *stackRequest) {
 	}
 	r.Secrets = slices.DeleteFunc(r.Secrets, func(s compose.Secret) bool { return !secrets[s.Spec.Annotations.Name] })
 	r.Configs = slices.DeleteFunc(r.Configs, func(c compose.Config) bool { return !configs[c.Spec.Annotations.Name] })
-	deployed := copies.Origin(a.storedDeploys(ctx, r.Name)).GetOptions().GetFiles()
+	deployed := copies.Origin(r.facts.storedDeploys()).GetOptions().GetFiles()
 	for _, c := range r.Copied.GetCopies() {
 		if c.Secret && !secrets[c.Name] { // the swarm keeps the older copy
 			c.ModifiedAt = copies.Find(deployed, c.Name, true).GetModifiedAt()

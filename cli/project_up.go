@@ -111,7 +111,7 @@ func (a *app) up(c *cobra.Command, flags upFlags, running deployFlags, services 
 	if flags.stack.prepares {
 		return a.prepare(c.Context(), r, plan, running.waitFlags)
 	}
-	if running.atomic, err = a.hasWorked(c.Context(), r); err != nil {
+	if running.atomic, err = r.hasWorked(); err != nil {
 		return err
 	}
 	running.up = true

@@ -55,7 +55,7 @@ func (a *app) initProxy(c *cobra.Command, folder string) error {
 	if err := checkRoomForProxy(ctx, control); err != nil {
 		return fmt.Errorf("%w\nNothing was changed", err)
 	}
-	networks := &swarmNetworks{ctx: ctx, conn: a.conn}
+	networks := &swarmNetworks{ctx: ctx, conn: a.conn, facts: a.newSwarmFacts(ctx, proxyStack)}
 	if found, _ := networks.Local(site.ProxyNetwork); len(found) > 0 {
 		return fmt.Errorf("node %s has a local network named %s, and this proxy needs an overlay of that name: "+
 			"keep your own proxy, or follow \"Change to an overlay\" in docs/local-networks.md\nNothing was changed", found[0].NodeName, site.ProxyNetwork)

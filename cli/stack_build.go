@@ -191,11 +191,11 @@ func (r *stackRequest) choosePlatforms(ctx context.Context, client skep.ImagesCl
 	if serving.GetProblem() != "" {
 		return fmt.Errorf("%s: no node can run a built image: %s", builds[0].users[0].Source, serving.GetProblem())
 	}
-	list, err := r.control.ListNodes(ctx, &api.ListNodesRequest{})
+	all, err := r.facts.nodes()
 	if err != nil {
 		return err
 	}
-	nodes := slices.DeleteFunc(list.Nodes, func(n *api.Node) bool { return !slices.Contains(serving.NodeIds, n.GetId()) })
+	nodes := slices.DeleteFunc(slices.Clone(all), func(n *api.Node) bool { return !slices.Contains(serving.NodeIds, n.GetId()) })
 	if len(nodes) == 0 {
 		return fmt.Errorf("%s: no node can run a built image: start swarmd with --engine, or push the image to a registry and set image",
 			builds[0].users[0].Source)

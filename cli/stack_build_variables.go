@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -19,11 +18,11 @@ import (
 
 // checkBuildVariables warns of what the builds do not get, and returns the losses that refuse a deploy. It also decides
 // what the deploy stores for the next one.
-func (a *app) checkBuildVariables(ctx context.Context, r *stackRequest) (losses []*skep.StackLoss, _ error) {
+func (a *app) checkBuildVariables(r *stackRequest) (losses []*skep.StackLoss, _ error) {
 	if !r.flags.compose {
 		return nil, nil
 	}
-	deploys, err := a.listDeploys(ctx, r.Name)
+	deploys, err := r.facts.deploys()
 	unanswered := err != nil && status.Code(err) != codes.Unimplemented // an older leader has no records
 	if unanswered && slices.ContainsFunc(r.buildSections(), func(b *compose.Build) bool { return len(b.Unset) > 0 }) {
 		return nil, err

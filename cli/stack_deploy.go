@@ -70,7 +70,7 @@ func (a *app) deployPlan(ctx context.Context, r *stackRequest, plan *skep.StackP
 		return err
 	}
 	if r.Copied != nil && !a.conn.isRemote() {
-		if r.Copied.NodeId, err = a.localNodeID(ctx); err != nil {
+		if r.Copied.NodeId, err = r.facts.localNode(); err != nil {
 			return err
 		}
 	}
@@ -96,7 +96,7 @@ func (a *app) deployStack(ctx context.Context, r *stackRequest, plan *skep.Stack
 	var history *skep.ListStackRevisionsResponse
 	if flags.atomic {
 		var err error
-		if history, err = a.revisionsOf(ctx, r.Name); err != nil {
+		if history, err = r.facts.history(); err != nil {
 			return fmt.Errorf("--atomic: %w", err)
 		}
 	}

@@ -16,7 +16,7 @@ func (w *deployWatch) exitNotes(ctx context.Context, d *skep.StackDeploy) []obje
 	if !slices.ContainsFunc(d.Services, hasExited) {
 		return nil
 	}
-	previous := w.lastSuccess(ctx, w.stack, func(o *skep.StackDeploy) bool {
+	previous := lastSuccess(w.storedDeploys(ctx, w.stack), func(o *skep.StackDeploy) bool {
 		return o.Id != d.Id && !o.Rollback && !o.Options.GetDetach()
 	})
 	exitedBefore := map[string]bool{}

@@ -22,11 +22,11 @@ func exposureNotes(stack *compose.Stack, selected func(service string, e compose
 }
 
 // findNewExposures describes the isolation that a deploy would be the first to give up.
-func (r *stackRequest) findNewExposures(ctx context.Context) ([]objectNote, error) {
+func (r *stackRequest) findNewExposures() ([]objectNote, error) {
 	if !slices.ContainsFunc(r.Services, func(s compose.Service) bool { return len(s.Exposures) > 0 }) {
 		return nil, nil
 	}
-	current, err := r.deployedSpecs(ctx)
+	current, err := r.facts.specs()
 	if err != nil {
 		return nil, err
 	}

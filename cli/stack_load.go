@@ -11,7 +11,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"skep/api"
 	"skep/internal/stack/compose"
 )
 
@@ -27,8 +26,6 @@ type loadFlags struct {
 	everyday bool
 	targets  []string
 	noDeps   bool
-	// offline is set for a command that needs no swarm.
-	offline bool
 }
 
 // register adds the flags, and the rule that only a project can do without the argument STACK.
@@ -58,9 +55,10 @@ func (f *loadFlags) options(args []string) compose.Options {
 	}
 }
 
-// loadStack reads the files of a stack. If they are invalid, it prints their warnings.
-func (a *app) loadStack(c *cobra.Command, args []string, f loadFlags) (*compose.Stack, error) {
-	stack, err := a.readStack(c, args, f)
+// loadStack reads the files of a stack. If they are invalid, it prints their warnings. facts is nil for a command that
+// needs no swarm.
+func (a *app) loadStack(c *cobra.Command, args []string, f loadFlags, facts *swarmFacts) (*compose.Stack, error) {
+	stack, err := a.readStack(c, args, f, facts)
 	return stack, a.explainInvalid(err)
 }
 
@@ -74,14 +72,14 @@ func (a *app) explainInvalid(err error) error {
 
 // loadDeployable is loadStack for plan and deploy. What is an error without --compose is read with it, if the stack
 // was deployed that way. flags then has it too.
-func (a *app) loadDeployable(c *cobra.Command, args []string, flags *stackFlags) (*compose.Stack, error) {
+func (a *app) loadDeployable(c *cobra.Command, args []string, flags *stackFlags, facts *swarmFacts) (*compose.Stack, error) {
 	if flags.compose {
-		return a.loadStack(c, args, flags.loadFlags)
+		return a.loadStack(c, args, flags.loadFlags, facts)
 	}
 	var stack *compose.Stack
 	err := usageError(c, errors.New("--build needs --compose"))
 	if !flags.build {
-		stack, err = a.readStack(c, args, flags.loadFlags)
+		stack, err = a.readStack(c, args, flags.loadFlags, facts)
 	}
 	_, wasRead := errors.AsType[*compose.Error](err)
 	inputIsGone := wasRead && slices.Contains(flags.files, "-")
@@ -89,10 +87,10 @@ func (a *app) loadDeployable(c *cobra.Command, args []string, flags *stackFlags)
 		return stack, a.explainInvalid(err)
 	}
 	flags.compose = true
-	return a.loadStack(c, args, flags.loadFlags)
+	return a.loadStack(c, args, flags.loadFlags, facts)
 }
 
-func (a *app) readStack(c *cobra.Command, args []string, f loadFlags) (*compose.Stack, error) {
+func (a *app) readStack(c *cobra.Command, args []string, f loadFlags, facts *swarmFacts) (*compose.Stack, error) {
 	switch {
 	case f.compose:
 	case len(f.files) == 0:
@@ -106,15 +104,16 @@ func (a *app) readStack(c *cobra.Command, args []string, f loadFlags) (*compose.
 	}
 	var unreachable error
 	swarm := func(name string) (swarm compose.Swarm) {
-		if !f.offline {
-			swarm, unreachable = a.describeSwarm(c.Context(), name)
+		if facts != nil {
+			facts.stack = name
+			swarm, unreachable = a.describeSwarm(c.Context(), facts)
 		}
 		return swarm
 	}
 	options := f.options(args)
 	options.Stdin, options.Swarm = a.In, swarm
-	networks := &swarmNetworks{ctx: c.Context(), conn: a.conn}
-	if !f.offline {
+	networks := &swarmNetworks{ctx: c.Context(), conn: a.conn, facts: facts}
+	if facts != nil {
 		options.Networks = networks
 	}
 	stack, err := compose.Load(c.Context(), options)
@@ -126,22 +125,24 @@ func (a *app) readStack(c *cobra.Command, args []string, f loadFlags) (*compose.
 
 // openStack loads a stack, prints its warnings and prepares it for the swarm.
 func (a *app) openStack(c *cobra.Command, args []string, flags stackFlags) (*stackRequest, error) {
-	stack, err := a.loadDeployable(c, args, &flags)
+	facts := a.newSwarmFacts(c.Context(), "")
+	stack, err := a.loadDeployable(c, args, &flags, facts)
 	if err != nil {
 		return nil, err
 	}
 	if err := refuseReplacedCopy(stack.Files); err != nil {
 		return nil, err
 	}
-	r := &stackRequest{Stack: stack, flags: flags}
+	facts.stack = stack.Name
+	r := &stackRequest{Stack: stack, flags: flags, facts: facts}
 	if r.control, err = a.conn.control(); err == nil {
 		if err := r.refuseServiceAsName(c.Context()); err != nil {
 			return nil, err
 		}
-		a.selectServices(c.Context(), r)
+		r.selectServices()
 		a.nameSubject(stack.Name, stack.Files...)
-		r.notes = a.recallNotes(c.Context(), stack.Name)
-		r.newExposures, err = r.findNewExposures(c.Context())
+		r.notes = notesOfLastSuccess(facts.storedDeploys())
+		r.newExposures, err = r.findNewExposures()
 	}
 	if err == nil && a.conn.isRemote() {
 		if err := refuseLocalPaths(stack); err != nil {
@@ -156,11 +157,11 @@ func (a *app) openStack(c *cobra.Command, args []string, flags stackFlags) (*sta
 	if err != nil || !flags.compose {
 		return r, err
 	}
-	nodes, err := r.control.ListNodes(c.Context(), &api.ListNodesRequest{})
+	nodes, err := facts.nodes()
 	if err != nil {
 		return nil, err
 	}
-	warnings, err := stack.CheckEngines(nodes.Nodes)
+	warnings, err := stack.CheckEngines(nodes)
 	a.printFileWarnings(r.notes.newWarnings(warnings), firstFew)
 	return r, err
 }
@@ -208,7 +209,7 @@ func createFolders(stack *compose.Stack) error {
 }
 
 func newStackConfigCommand(a *app) *cobra.Command {
-	flags := loadFlags{offline: true}
+	var flags loadFlags
 	c := &cobra.Command{
 		Use: "config [--compose] -c FILE [STACK]", Short: "Print the resolved stack",
 		Long: `Print a stack as one Compose file, with variables expanded, files merged, and only
@@ -223,7 +224,7 @@ The output has the values of environment variables, but not the content of secre
 		if !flags.compose {
 			args = append(args, "STACK") // the name appears only in warnings
 		}
-		stack, err := a.loadStack(c, args, flags)
+		stack, err := a.loadStack(c, args, flags, nil)
 		if err != nil {
 			return err
 		}

@@ -15,8 +15,9 @@ import (
 
 // swarmNetworks implements compose.Networks. It asks the manager each question at most once.
 type swarmNetworks struct {
-	ctx  context.Context
-	conn *connection
+	ctx   context.Context
+	conn  *connection
+	facts *swarmFacts
 	// err is the first failure, after which the answers mean nothing.
 	err error
 
@@ -52,7 +53,7 @@ func (n *swarmNetworks) Local(name string) ([]*skep.LocalNetwork, string) {
 		n.err = err
 		return nil, ""
 	}
-	if n.local == nil && n.conn.isRestricted(n.ctx) {
+	if n.local == nil && isRestricted(n.facts.rights()) {
 		n.lacking = "an admin to deploy the project"
 		return nil, n.lacking
 	}
@@ -68,16 +69,9 @@ func (n *swarmNetworks) Local(name string) ([]*skep.LocalNetwork, string) {
 	return n.local[name], ""
 }
 
-// isRestricted reports whether the caller is known to be no admin. The audit log records denials, so such a user does
-// not try an admin's requests. The connection must be open.
-func (c *connection) isRestricted(ctx context.Context) bool {
-	user, err := skep.NewUsersClient(c.grpc).WhoAmI(ctx, &skep.WhoAmIRequest{})
-	return err == nil && user.GetRights().GetRole() != skep.Rights_ADMIN
-}
-
 // removeLocalNetworks removes the networks that the nodes have created for the stack.
 func (r *stackRemoval) removeLocalNetworks(ctx context.Context) error {
-	if r.conn.isRestricted(ctx) {
+	if isRestricted(r.conn.rights(ctx)) {
 		return nil
 	}
 	response, err := skep.NewLocalNetworksClient(r.conn.grpc).RemoveLocalNetworks(ctx, &skep.RemoveLocalNetworksRequest{Stack: r.name})

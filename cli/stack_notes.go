@@ -28,8 +28,12 @@ type noteMemory struct {
 
 // recallNotes returns the memory of a stack. If the leader cannot supply it, all notes appear.
 func (a *app) recallNotes(ctx context.Context, stack string) noteMemory {
+	return notesOfLastSuccess(a.storedDeploys(ctx, stack))
+}
+
+func notesOfLastSuccess(deploys []*skep.StackDeploy) noteMemory {
 	memory := noteMemory{known: map[uint64]bool{}}
-	last := a.lastSuccess(ctx, stack, func(d *skep.StackDeploy) bool { return !d.Rollback })
+	last := lastSuccess(deploys, func(d *skep.StackDeploy) bool { return !d.Rollback })
 	for _, hash := range last.GetOptions().GetNoteHashes() {
 		memory.known[hash] = true
 	}
@@ -55,9 +59,9 @@ func (a *app) listDeploys(ctx context.Context, stack string) ([]*skep.StackDeplo
 	return listed.GetDeploys(), err
 }
 
-// lastSuccess returns the newest selected deploy of a stack that has succeeded, or nil if the leader supplies none.
-func (a *app) lastSuccess(ctx context.Context, stack string, selected func(*skep.StackDeploy) bool) *skep.StackDeploy {
-	for _, d := range slices.Backward(a.storedDeploys(ctx, stack)) {
+// lastSuccess returns the newest selected deploy that has succeeded, or nil.
+func lastSuccess(deploys []*skep.StackDeploy, selected func(*skep.StackDeploy) bool) *skep.StackDeploy {
+	for _, d := range slices.Backward(deploys) {
 		if d.Outcome == skep.StackDeploy_SUCCEEDED && d.Operation == skep.StackDeploy_DEPLOY && selected(d) {
 			return d
 		}

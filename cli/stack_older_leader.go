@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"context"
 	"fmt"
 	"slices"
 
@@ -12,7 +11,7 @@ import (
 )
 
 // checkOlderLeader says what a leader of 0.4 or earlier does not do for a project, and refuses what it would lose.
-func (a *app) checkOlderLeader(ctx context.Context, r *stackRequest, plan *skep.StackPlan) error {
+func (a *app) checkOlderLeader(r *stackRequest, plan *skep.StackPlan) error {
 	if plan.LossesChecked || !r.flags.compose {
 		return nil
 	}
@@ -27,7 +26,7 @@ func (a *app) checkOlderLeader(ctx context.Context, r *stackRequest, plan *skep.
 	if !updates {
 		return nil
 	}
-	deployed, err := r.deployedSpecs(ctx)
+	deployed, err := r.facts.specs()
 	if err != nil {
 		return err
 	}

@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"context"
 	"slices"
 	"strings"
 
@@ -14,12 +13,12 @@ import (
 // has what swarmctl then decides itself.
 
 // hasWorked reports whether a stack has a state that is worth returning to. A newer leader ignores the result.
-func (a *app) hasWorked(ctx context.Context, r *stackRequest) (bool, error) {
-	services, err := stackServices(ctx, r.control, r.Name)
+func (r *stackRequest) hasWorked() (bool, error) {
+	services, err := r.facts.specs()
 	if err != nil || len(services) == 0 {
 		return false, err
 	}
-	history, err := a.revisionsOf(ctx, r.Name)
+	history, err := r.facts.history()
 	revisions := history.GetRevisions()
 	if len(revisions) == 0 { // Docker has deployed it
 		return true, err

@@ -15,19 +15,19 @@ import (
 )
 
 // describeSwarm returns what the swarm has of a project.
-func (a *app) describeSwarm(ctx context.Context, stack string) (compose.Swarm, error) {
+func (a *app) describeSwarm(ctx context.Context, facts *swarmFacts) (compose.Swarm, error) {
+	stack := facts.stack
 	swarm := compose.Swarm{Remote: a.conn.isRemote()}
 	control, err := a.conn.control()
 	if err != nil {
 		return swarm, err
 	}
 	if !swarm.Remote {
-		if swarm.Node, err = a.localNodeID(ctx); err != nil {
+		if swarm.Node, err = facts.localNode(); err != nil {
 			return swarm, err
 		}
 	}
-	r := stackRequest{Stack: &compose.Stack{Name: stack}, control: control}
-	if swarm.Services, err = r.deployedSpecs(ctx); err != nil {
+	if swarm.Services, err = facts.specs(); err != nil {
 		return swarm, err
 	}
 	configs, err := control.ListConfigs(ctx, &api.ListConfigsRequest{Filters: &api.ListConfigsRequest_Filters{Labels: stackFilter(stack)}})
@@ -41,8 +41,7 @@ func (a *app) describeSwarm(ctx context.Context, stack string) (compose.Swarm, e
 	}
 	swarm.Claims, swarm.Stored = listed.GetClaims(), listed.GetMounts()
 	// The audit log records denials, so a deploy user does not ask for the volumes.
-	user, err := skep.NewUsersClient(a.conn.grpc).WhoAmI(ctx, &skep.WhoAmIRequest{})
-	if err == nil && user.GetRights().GetRole() == skep.Rights_DEPLOY {
+	if rights := facts.rights(); rights != nil && rights.Role == skep.Rights_DEPLOY {
 		return swarm, nil
 	}
 	volumes, err := skep.NewLocalVolumesClient(a.conn.grpc).ListLocalVolumes(ctx, &skep.ListLocalVolumesRequest{})

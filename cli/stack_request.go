@@ -62,6 +62,7 @@ type stackRequest struct {
 	flags   stackFlags
 	control api.ControlClient
 	conn    *connection
+	facts   *swarmFacts
 	// uncheckedTags lists the images whose lookup failed.
 	uncheckedTags []string
 	// built holds the names of the services whose images a deploy builds.
@@ -95,14 +96,14 @@ func (a *app) planStack(c *cobra.Command, args []string, flags stackFlags) (*sta
 		return nil, nil, err
 	}
 	r.conn = a.conn
-	deployed, err := r.deployedSpecs(ctx)
+	deployed, err := r.facts.specs()
 	if err != nil {
 		return nil, nil, err
 	}
 	if flags.recreate {
 		r.markRecreation(deployed)
 	}
-	buildLosses, err := a.checkBuildVariables(ctx, r)
+	buildLosses, err := a.checkBuildVariables(r)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -128,7 +129,7 @@ func (a *app) planStack(c *cobra.Command, args []string, flags stackFlags) (*sta
 	}
 	if err == nil {
 		a.noteUnpinnedImages(r, plan)
-		err = a.checkOlderLeader(ctx, r, plan)
+		err = a.checkOlderLeader(r, plan)
 	}
 	return r, plan, err
 }
@@ -140,16 +141,6 @@ func (r *stackRequest) plan(ctx context.Context) (*skep.StackPlan, error) {
 		return plan, err
 	}
 	return plan, fmt.Errorf("%s\nNothing was changed", r.describeProblems(plan.Problems))
-}
-
-// deployedSpecs returns the specs that the stack's services have now, by name.
-func (r *stackRequest) deployedSpecs(ctx context.Context) (map[string]*api.ServiceSpec, error) {
-	services, err := stackServices(ctx, r.control, r.Name)
-	specs := map[string]*api.ServiceSpec{}
-	for _, s := range services {
-		specs[serviceName(s)] = s.Spec
-	}
-	return specs, err
 }
 
 func (r *stackRequest) options() *skep.StackOptions {

@@ -100,6 +100,7 @@ func (a *app) readRevision(ctx context.Context, which *skep.ReadStackRevisionReq
 	}
 	flags.prune = true
 	r := &stackRequest{Stack: &compose.Stack{Name: which.Stack}, flags: flags, rollback: true, conn: a.conn}
+	r.facts = a.newSwarmFacts(ctx, which.Stack)
 	stream, err := history.ReadRevision(ctx, which)
 	for err == nil {
 		var part *skep.StackPart
