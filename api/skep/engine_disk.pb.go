@@ -721,6 +721,53 @@ func (x *NodePruneImages) GetDryRun() bool {
 	return false
 }
 
+// NodeKeepImages tells a swarmd which images to give a keeper tag, now and when its engine gets them. It takes the tag
+// off all others, and deletes no image. The reply is an empty NodePrune, and does not wait for the engine.
+type NodeKeepImages struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The images that the swarm needs and names by digest, as specs name them. Sorted.
+	Pinned        []string `protobuf:"bytes,1,rep,name=pinned,proto3" json:"pinned,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *NodeKeepImages) Reset() {
+	*x = NodeKeepImages{}
+	mi := &file_api_skep_engine_disk_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *NodeKeepImages) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*NodeKeepImages) ProtoMessage() {}
+
+func (x *NodeKeepImages) ProtoReflect() protoreflect.Message {
+	mi := &file_api_skep_engine_disk_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use NodeKeepImages.ProtoReflect.Descriptor instead.
+func (*NodeKeepImages) Descriptor() ([]byte, []int) {
+	return file_api_skep_engine_disk_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *NodeKeepImages) GetPinned() []string {
+	if x != nil {
+		return x.Pinned
+	}
+	return nil
+}
+
 type MachineMemory_Container struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// A slot such as "db.1", or the name of a container that is no task.
@@ -733,7 +780,7 @@ type MachineMemory_Container struct {
 
 func (x *MachineMemory_Container) Reset() {
 	*x = MachineMemory_Container{}
-	mi := &file_api_skep_engine_disk_proto_msgTypes[10]
+	mi := &file_api_skep_engine_disk_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -745,7 +792,7 @@ func (x *MachineMemory_Container) String() string {
 func (*MachineMemory_Container) ProtoMessage() {}
 
 func (x *MachineMemory_Container) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_engine_disk_proto_msgTypes[10]
+	mi := &file_api_skep_engine_disk_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -838,7 +885,9 @@ const file_api_skep_engine_disk_proto_rawDesc = "" +
 	"\x0fNodeMeasureDisk\"B\n" +
 	"\x0fNodePruneImages\x12\x16\n" +
 	"\x06needed\x18\x01 \x03(\tR\x06needed\x12\x17\n" +
-	"\adry_run\x18\x02 \x01(\bR\x06dryRun2\xc9\x01\n" +
+	"\adry_run\x18\x02 \x01(\bR\x06dryRun\"(\n" +
+	"\x0eNodeKeepImages\x12\x16\n" +
+	"\x06pinned\x18\x01 \x03(\tR\x06pinned2\xc9\x01\n" +
 	"\vEngineDisks\x12Y\n" +
 	"\tListDisks\x12\x19.skep.v1.ListDisksRequest\x1a\x1a.skep.v1.ListDisksResponse\"\x15ʮ\xee\x98\x02\x0f\n" +
 	"\rswarm-manager\x12_\n" +
@@ -857,7 +906,7 @@ func file_api_skep_engine_disk_proto_rawDescGZIP() []byte {
 	return file_api_skep_engine_disk_proto_rawDescData
 }
 
-var file_api_skep_engine_disk_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
+var file_api_skep_engine_disk_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
 var file_api_skep_engine_disk_proto_goTypes = []any{
 	(*ListDisksRequest)(nil),        // 0: skep.v1.ListDisksRequest
 	(*ListDisksResponse)(nil),       // 1: skep.v1.ListDisksResponse
@@ -869,15 +918,16 @@ var file_api_skep_engine_disk_proto_goTypes = []any{
 	(*PrunedImage)(nil),             // 7: skep.v1.PrunedImage
 	(*NodeMeasureDisk)(nil),         // 8: skep.v1.NodeMeasureDisk
 	(*NodePruneImages)(nil),         // 9: skep.v1.NodePruneImages
-	(*MachineMemory_Container)(nil), // 10: skep.v1.MachineMemory.Container
-	(*timestamppb.Timestamp)(nil),   // 11: google.protobuf.Timestamp
+	(*NodeKeepImages)(nil),          // 10: skep.v1.NodeKeepImages
+	(*MachineMemory_Container)(nil), // 11: skep.v1.MachineMemory.Container
+	(*timestamppb.Timestamp)(nil),   // 12: google.protobuf.Timestamp
 }
 var file_api_skep_engine_disk_proto_depIdxs = []int32{
 	2,  // 0: skep.v1.ListDisksResponse.disks:type_name -> skep.v1.EngineDisk
 	2,  // 1: skep.v1.EngineDisk.image_disks:type_name -> skep.v1.EngineDisk
 	3,  // 2: skep.v1.EngineDisk.memory:type_name -> skep.v1.MachineMemory
-	11, // 3: skep.v1.MachineMemory.killed_at:type_name -> google.protobuf.Timestamp
-	10, // 4: skep.v1.MachineMemory.largest:type_name -> skep.v1.MachineMemory.Container
+	12, // 3: skep.v1.MachineMemory.killed_at:type_name -> google.protobuf.Timestamp
+	11, // 4: skep.v1.MachineMemory.largest:type_name -> skep.v1.MachineMemory.Container
 	6,  // 5: skep.v1.PruneImagesResponse.nodes:type_name -> skep.v1.NodePrune
 	7,  // 6: skep.v1.NodePrune.images:type_name -> skep.v1.PrunedImage
 	0,  // 7: skep.v1.EngineDisks.ListDisks:input_type -> skep.v1.ListDisksRequest
@@ -902,7 +952,7 @@ func file_api_skep_engine_disk_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_api_skep_engine_disk_proto_rawDesc), len(file_api_skep_engine_disk_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   11,
+			NumMessages:   12,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -1366,6 +1366,7 @@ type ManagerMessage struct {
 	//	*ManagerMessage_Measure
 	//	*ManagerMessage_MeasureDisk
 	//	*ManagerMessage_PruneImages
+	//	*ManagerMessage_KeepImages
 	//	*ManagerMessage_ListVolumes
 	//	*ManagerMessage_Probe
 	//	*ManagerMessage_ListSockets
@@ -1483,6 +1484,15 @@ func (x *ManagerMessage) GetPruneImages() *NodePruneImages {
 	if x != nil {
 		if x, ok := x.Message.(*ManagerMessage_PruneImages); ok {
 			return x.PruneImages
+		}
+	}
+	return nil
+}
+
+func (x *ManagerMessage) GetKeepImages() *NodeKeepImages {
+	if x != nil {
+		if x, ok := x.Message.(*ManagerMessage_KeepImages); ok {
+			return x.KeepImages
 		}
 	}
 	return nil
@@ -1653,6 +1663,10 @@ type ManagerMessage_PruneImages struct {
 	PruneImages *NodePruneImages `protobuf:"bytes,6,opt,name=prune_images,json=pruneImages,proto3,oneof"`
 }
 
+type ManagerMessage_KeepImages struct {
+	KeepImages *NodeKeepImages `protobuf:"bytes,90,opt,name=keep_images,json=keepImages,proto3,oneof"`
+}
+
 type ManagerMessage_ListVolumes struct {
 	ListVolumes *NodeListVolumes `protobuf:"bytes,10,opt,name=list_volumes,json=listVolumes,proto3,oneof"`
 }
@@ -1723,6 +1737,8 @@ func (*ManagerMessage_Measure) isManagerMessage_Message() {}
 func (*ManagerMessage_MeasureDisk) isManagerMessage_Message() {}
 
 func (*ManagerMessage_PruneImages) isManagerMessage_Message() {}
+
+func (*ManagerMessage_KeepImages) isManagerMessage_Message() {}
 
 func (*ManagerMessage_ListVolumes) isManagerMessage_Message() {}
 
@@ -2692,7 +2708,8 @@ const file_api_skep_tunnel_proto_rawDesc = "" +
 	"\n" +
 	"invitation\x18\x02 \x01(\v2\x13.skep.v1.InvitationR\n" +
 	"invitation\"\x10\n" +
-	"\x0eInviteResponse\"\xca\t\n" +
+	"\x0eInviteResponse\"\x86\n" +
+	"\n" +
 	"\x0eManagerMessage\x12,\n" +
 	"\x05input\x18\x01 \x01(\v2\x14.skep.v1.TunnelInputH\x00R\x05input\x12'\n" +
 	"\x04exec\x18\x02 \x01(\v2\x11.skep.v1.NodeExecH\x00R\x04exec\x12'\n" +
@@ -2700,7 +2717,9 @@ const file_api_skep_tunnel_proto_rawDesc = "" +
 	"\x06attach\x18\f \x01(\v2\x13.skep.v1.NodeAttachH\x00R\x06attach\x120\n" +
 	"\ameasure\x18\x04 \x01(\v2\x14.skep.v1.NodeMeasureH\x00R\ameasure\x12=\n" +
 	"\fmeasure_disk\x18\x05 \x01(\v2\x18.skep.v1.NodeMeasureDiskH\x00R\vmeasureDisk\x12=\n" +
-	"\fprune_images\x18\x06 \x01(\v2\x18.skep.v1.NodePruneImagesH\x00R\vpruneImages\x12=\n" +
+	"\fprune_images\x18\x06 \x01(\v2\x18.skep.v1.NodePruneImagesH\x00R\vpruneImages\x12:\n" +
+	"\vkeep_images\x18Z \x01(\v2\x17.skep.v1.NodeKeepImagesH\x00R\n" +
+	"keepImages\x12=\n" +
 	"\flist_volumes\x18\n" +
 	" \x01(\v2\x18.skep.v1.NodeListVolumesH\x00R\vlistVolumes\x12*\n" +
 	"\x05probe\x18\r \x01(\v2\x12.skep.v1.NodeProbeH\x00R\x05probe\x12=\n" +
@@ -2834,30 +2853,31 @@ var file_api_skep_tunnel_proto_goTypes = []any{
 	(*NodeFailure)(nil),         // 29: skep.v1.NodeFailure
 	(*NodeMeasureDisk)(nil),     // 30: skep.v1.NodeMeasureDisk
 	(*NodePruneImages)(nil),     // 31: skep.v1.NodePruneImages
-	(*NodeProbe)(nil),           // 32: skep.v1.NodeProbe
-	(*NodeListSockets)(nil),     // 33: skep.v1.NodeListSockets
-	(*NodeRequestSites)(nil),    // 34: skep.v1.NodeRequestSites
-	(*NodeTakeInventory)(nil),   // 35: skep.v1.NodeTakeInventory
-	(*NodeMoveRequest)(nil),     // 36: skep.v1.NodeMoveRequest
-	(*NodeBackupRequest)(nil),   // 37: skep.v1.NodeBackupRequest
-	(*NodeInspectMounts)(nil),   // 38: skep.v1.NodeInspectMounts
-	(*NodeCheckFolders)(nil),    // 39: skep.v1.NodeCheckFolders
-	(*NodeCreateFolders)(nil),   // 40: skep.v1.NodeCreateFolders
-	(*NodeHostRequest)(nil),     // 41: skep.v1.NodeHostRequest
-	(*NodeGuardContainers)(nil), // 42: skep.v1.NodeGuardContainers
-	(*EngineDisk)(nil),          // 43: skep.v1.EngineDisk
-	(*NodePrune)(nil),           // 44: skep.v1.NodePrune
-	(*NodeProbed)(nil),          // 45: skep.v1.NodeProbed
-	(*NodeSockets)(nil),         // 46: skep.v1.NodeSockets
-	(*NodeSiteAnswers)(nil),     // 47: skep.v1.NodeSiteAnswers
-	(*VolumeReport)(nil),        // 48: skep.v1.VolumeReport
-	(*NodeMoveReply)(nil),       // 49: skep.v1.NodeMoveReply
-	(*NodeBackupReply)(nil),     // 50: skep.v1.NodeBackupReply
-	(*NodeMounts)(nil),          // 51: skep.v1.NodeMounts
-	(*NodeFolders)(nil),         // 52: skep.v1.NodeFolders
-	(*NodeHostReply)(nil),       // 53: skep.v1.NodeHostReply
-	(*GuardedContainers)(nil),   // 54: skep.v1.GuardedContainers
-	(*durationpb.Duration)(nil), // 55: google.protobuf.Duration
+	(*NodeKeepImages)(nil),      // 32: skep.v1.NodeKeepImages
+	(*NodeProbe)(nil),           // 33: skep.v1.NodeProbe
+	(*NodeListSockets)(nil),     // 34: skep.v1.NodeListSockets
+	(*NodeRequestSites)(nil),    // 35: skep.v1.NodeRequestSites
+	(*NodeTakeInventory)(nil),   // 36: skep.v1.NodeTakeInventory
+	(*NodeMoveRequest)(nil),     // 37: skep.v1.NodeMoveRequest
+	(*NodeBackupRequest)(nil),   // 38: skep.v1.NodeBackupRequest
+	(*NodeInspectMounts)(nil),   // 39: skep.v1.NodeInspectMounts
+	(*NodeCheckFolders)(nil),    // 40: skep.v1.NodeCheckFolders
+	(*NodeCreateFolders)(nil),   // 41: skep.v1.NodeCreateFolders
+	(*NodeHostRequest)(nil),     // 42: skep.v1.NodeHostRequest
+	(*NodeGuardContainers)(nil), // 43: skep.v1.NodeGuardContainers
+	(*EngineDisk)(nil),          // 44: skep.v1.EngineDisk
+	(*NodePrune)(nil),           // 45: skep.v1.NodePrune
+	(*NodeProbed)(nil),          // 46: skep.v1.NodeProbed
+	(*NodeSockets)(nil),         // 47: skep.v1.NodeSockets
+	(*NodeSiteAnswers)(nil),     // 48: skep.v1.NodeSiteAnswers
+	(*VolumeReport)(nil),        // 49: skep.v1.VolumeReport
+	(*NodeMoveReply)(nil),       // 50: skep.v1.NodeMoveReply
+	(*NodeBackupReply)(nil),     // 51: skep.v1.NodeBackupReply
+	(*NodeMounts)(nil),          // 52: skep.v1.NodeMounts
+	(*NodeFolders)(nil),         // 53: skep.v1.NodeFolders
+	(*NodeHostReply)(nil),       // 54: skep.v1.NodeHostReply
+	(*GuardedContainers)(nil),   // 55: skep.v1.GuardedContainers
+	(*durationpb.Duration)(nil), // 56: google.protobuf.Duration
 }
 var file_api_skep_tunnel_proto_depIdxs = []int32{
 	0,  // 0: skep.v1.ExecRequest.task:type_name -> skep.v1.TaskSelector
@@ -2879,58 +2899,59 @@ var file_api_skep_tunnel_proto_depIdxs = []int32{
 	23, // 16: skep.v1.ManagerMessage.measure:type_name -> skep.v1.NodeMeasure
 	30, // 17: skep.v1.ManagerMessage.measure_disk:type_name -> skep.v1.NodeMeasureDisk
 	31, // 18: skep.v1.ManagerMessage.prune_images:type_name -> skep.v1.NodePruneImages
-	25, // 19: skep.v1.ManagerMessage.list_volumes:type_name -> skep.v1.NodeListVolumes
-	32, // 20: skep.v1.ManagerMessage.probe:type_name -> skep.v1.NodeProbe
-	33, // 21: skep.v1.ManagerMessage.list_sockets:type_name -> skep.v1.NodeListSockets
-	34, // 22: skep.v1.ManagerMessage.request_sites:type_name -> skep.v1.NodeRequestSites
-	27, // 23: skep.v1.ManagerMessage.read_check:type_name -> skep.v1.NodeReadCheck
-	35, // 24: skep.v1.ManagerMessage.take_inventory:type_name -> skep.v1.NodeTakeInventory
-	36, // 25: skep.v1.ManagerMessage.move:type_name -> skep.v1.NodeMoveRequest
-	37, // 26: skep.v1.ManagerMessage.backup:type_name -> skep.v1.NodeBackupRequest
-	38, // 27: skep.v1.ManagerMessage.inspect_mounts:type_name -> skep.v1.NodeInspectMounts
-	39, // 28: skep.v1.ManagerMessage.check_folders:type_name -> skep.v1.NodeCheckFolders
-	40, // 29: skep.v1.ManagerMessage.create_folders:type_name -> skep.v1.NodeCreateFolders
-	41, // 30: skep.v1.ManagerMessage.host:type_name -> skep.v1.NodeHostRequest
-	42, // 31: skep.v1.ManagerMessage.guard_containers:type_name -> skep.v1.NodeGuardContainers
-	2,  // 32: skep.v1.NodeExec.command:type_name -> skep.v1.ExecCommand
-	3,  // 33: skep.v1.NodeAttach.streams:type_name -> skep.v1.TaskStreams
-	29, // 34: skep.v1.NodeMessage.failure:type_name -> skep.v1.NodeFailure
-	7,  // 35: skep.v1.NodeMessage.output:type_name -> skep.v1.TunnelOutput
-	9,  // 36: skep.v1.NodeMessage.measured:type_name -> skep.v1.StatsResponse
-	43, // 37: skep.v1.NodeMessage.disk:type_name -> skep.v1.EngineDisk
-	44, // 38: skep.v1.NodeMessage.pruned:type_name -> skep.v1.NodePrune
-	26, // 39: skep.v1.NodeMessage.volumes:type_name -> skep.v1.NodeVolumes
-	45, // 40: skep.v1.NodeMessage.probed:type_name -> skep.v1.NodeProbed
-	46, // 41: skep.v1.NodeMessage.sockets:type_name -> skep.v1.NodeSockets
-	47, // 42: skep.v1.NodeMessage.site_answers:type_name -> skep.v1.NodeSiteAnswers
-	28, // 43: skep.v1.NodeMessage.check:type_name -> skep.v1.NodeCheck
-	48, // 44: skep.v1.NodeMessage.inventory:type_name -> skep.v1.VolumeReport
-	49, // 45: skep.v1.NodeMessage.move:type_name -> skep.v1.NodeMoveReply
-	50, // 46: skep.v1.NodeMessage.backup:type_name -> skep.v1.NodeBackupReply
-	51, // 47: skep.v1.NodeMessage.mounts:type_name -> skep.v1.NodeMounts
-	52, // 48: skep.v1.NodeMessage.folders:type_name -> skep.v1.NodeFolders
-	53, // 49: skep.v1.NodeMessage.host:type_name -> skep.v1.NodeHostReply
-	54, // 50: skep.v1.NodeMessage.guarded_containers:type_name -> skep.v1.GuardedContainers
-	55, // 51: skep.v1.NodeCheck.run_time:type_name -> google.protobuf.Duration
-	1,  // 52: skep.v1.Tunnel.Exec:input_type -> skep.v1.ExecRequest
-	5,  // 53: skep.v1.Tunnel.Forward:input_type -> skep.v1.ForwardRequest
-	8,  // 54: skep.v1.Tunnel.Stats:input_type -> skep.v1.StatsRequest
-	13, // 55: skep.v1.OneOff.Run:input_type -> skep.v1.RunRequest
-	15, // 56: skep.v1.NodeLink.Listen:input_type -> skep.v1.ListenRequest
-	17, // 57: skep.v1.NodeLink.Invite:input_type -> skep.v1.InviteRequest
-	24, // 58: skep.v1.NodeLink.Attach:input_type -> skep.v1.NodeMessage
-	7,  // 59: skep.v1.Tunnel.Exec:output_type -> skep.v1.TunnelOutput
-	7,  // 60: skep.v1.Tunnel.Forward:output_type -> skep.v1.TunnelOutput
-	9,  // 61: skep.v1.Tunnel.Stats:output_type -> skep.v1.StatsResponse
-	14, // 62: skep.v1.OneOff.Run:output_type -> skep.v1.RunResponse
-	16, // 63: skep.v1.NodeLink.Listen:output_type -> skep.v1.Invitation
-	18, // 64: skep.v1.NodeLink.Invite:output_type -> skep.v1.InviteResponse
-	19, // 65: skep.v1.NodeLink.Attach:output_type -> skep.v1.ManagerMessage
-	59, // [59:66] is the sub-list for method output_type
-	52, // [52:59] is the sub-list for method input_type
-	52, // [52:52] is the sub-list for extension type_name
-	52, // [52:52] is the sub-list for extension extendee
-	0,  // [0:52] is the sub-list for field type_name
+	32, // 19: skep.v1.ManagerMessage.keep_images:type_name -> skep.v1.NodeKeepImages
+	25, // 20: skep.v1.ManagerMessage.list_volumes:type_name -> skep.v1.NodeListVolumes
+	33, // 21: skep.v1.ManagerMessage.probe:type_name -> skep.v1.NodeProbe
+	34, // 22: skep.v1.ManagerMessage.list_sockets:type_name -> skep.v1.NodeListSockets
+	35, // 23: skep.v1.ManagerMessage.request_sites:type_name -> skep.v1.NodeRequestSites
+	27, // 24: skep.v1.ManagerMessage.read_check:type_name -> skep.v1.NodeReadCheck
+	36, // 25: skep.v1.ManagerMessage.take_inventory:type_name -> skep.v1.NodeTakeInventory
+	37, // 26: skep.v1.ManagerMessage.move:type_name -> skep.v1.NodeMoveRequest
+	38, // 27: skep.v1.ManagerMessage.backup:type_name -> skep.v1.NodeBackupRequest
+	39, // 28: skep.v1.ManagerMessage.inspect_mounts:type_name -> skep.v1.NodeInspectMounts
+	40, // 29: skep.v1.ManagerMessage.check_folders:type_name -> skep.v1.NodeCheckFolders
+	41, // 30: skep.v1.ManagerMessage.create_folders:type_name -> skep.v1.NodeCreateFolders
+	42, // 31: skep.v1.ManagerMessage.host:type_name -> skep.v1.NodeHostRequest
+	43, // 32: skep.v1.ManagerMessage.guard_containers:type_name -> skep.v1.NodeGuardContainers
+	2,  // 33: skep.v1.NodeExec.command:type_name -> skep.v1.ExecCommand
+	3,  // 34: skep.v1.NodeAttach.streams:type_name -> skep.v1.TaskStreams
+	29, // 35: skep.v1.NodeMessage.failure:type_name -> skep.v1.NodeFailure
+	7,  // 36: skep.v1.NodeMessage.output:type_name -> skep.v1.TunnelOutput
+	9,  // 37: skep.v1.NodeMessage.measured:type_name -> skep.v1.StatsResponse
+	44, // 38: skep.v1.NodeMessage.disk:type_name -> skep.v1.EngineDisk
+	45, // 39: skep.v1.NodeMessage.pruned:type_name -> skep.v1.NodePrune
+	26, // 40: skep.v1.NodeMessage.volumes:type_name -> skep.v1.NodeVolumes
+	46, // 41: skep.v1.NodeMessage.probed:type_name -> skep.v1.NodeProbed
+	47, // 42: skep.v1.NodeMessage.sockets:type_name -> skep.v1.NodeSockets
+	48, // 43: skep.v1.NodeMessage.site_answers:type_name -> skep.v1.NodeSiteAnswers
+	28, // 44: skep.v1.NodeMessage.check:type_name -> skep.v1.NodeCheck
+	49, // 45: skep.v1.NodeMessage.inventory:type_name -> skep.v1.VolumeReport
+	50, // 46: skep.v1.NodeMessage.move:type_name -> skep.v1.NodeMoveReply
+	51, // 47: skep.v1.NodeMessage.backup:type_name -> skep.v1.NodeBackupReply
+	52, // 48: skep.v1.NodeMessage.mounts:type_name -> skep.v1.NodeMounts
+	53, // 49: skep.v1.NodeMessage.folders:type_name -> skep.v1.NodeFolders
+	54, // 50: skep.v1.NodeMessage.host:type_name -> skep.v1.NodeHostReply
+	55, // 51: skep.v1.NodeMessage.guarded_containers:type_name -> skep.v1.GuardedContainers
+	56, // 52: skep.v1.NodeCheck.run_time:type_name -> google.protobuf.Duration
+	1,  // 53: skep.v1.Tunnel.Exec:input_type -> skep.v1.ExecRequest
+	5,  // 54: skep.v1.Tunnel.Forward:input_type -> skep.v1.ForwardRequest
+	8,  // 55: skep.v1.Tunnel.Stats:input_type -> skep.v1.StatsRequest
+	13, // 56: skep.v1.OneOff.Run:input_type -> skep.v1.RunRequest
+	15, // 57: skep.v1.NodeLink.Listen:input_type -> skep.v1.ListenRequest
+	17, // 58: skep.v1.NodeLink.Invite:input_type -> skep.v1.InviteRequest
+	24, // 59: skep.v1.NodeLink.Attach:input_type -> skep.v1.NodeMessage
+	7,  // 60: skep.v1.Tunnel.Exec:output_type -> skep.v1.TunnelOutput
+	7,  // 61: skep.v1.Tunnel.Forward:output_type -> skep.v1.TunnelOutput
+	9,  // 62: skep.v1.Tunnel.Stats:output_type -> skep.v1.StatsResponse
+	14, // 63: skep.v1.OneOff.Run:output_type -> skep.v1.RunResponse
+	16, // 64: skep.v1.NodeLink.Listen:output_type -> skep.v1.Invitation
+	18, // 65: skep.v1.NodeLink.Invite:output_type -> skep.v1.InviteResponse
+	19, // 66: skep.v1.NodeLink.Attach:output_type -> skep.v1.ManagerMessage
+	60, // [60:67] is the sub-list for method output_type
+	53, // [53:60] is the sub-list for method input_type
+	53, // [53:53] is the sub-list for extension type_name
+	53, // [53:53] is the sub-list for extension extendee
+	0,  // [0:53] is the sub-list for field type_name
 }
 
 func init() { file_api_skep_tunnel_proto_init() }
@@ -2969,6 +2990,7 @@ func file_api_skep_tunnel_proto_init() {
 		(*ManagerMessage_Measure)(nil),
 		(*ManagerMessage_MeasureDisk)(nil),
 		(*ManagerMessage_PruneImages)(nil),
+		(*ManagerMessage_KeepImages)(nil),
 		(*ManagerMessage_ListVolumes)(nil),
 		(*ManagerMessage_Probe)(nil),
 		(*ManagerMessage_ListSockets)(nil),

@@ -40,12 +40,14 @@ func (a attempt) due(full bool) bool {
 	return time.Since(a.at) >= pruneInterval
 }
 
-// Run prunes the nodes while the cluster's setting is on, until ctx is done. Only the leader runs it.
+// Run tells the nodes which images to keep, and prunes them while the cluster's setting is on, until ctx is done. Only the
+// leader runs it.
 func (s *Server) Run(ctx context.Context) error {
 	_, changes := s.Store.Subscribe(1, store.ObjectKey(store.KindCluster, s.ClusterID))
 	defer changes.Close()
 	var running sync.WaitGroup
 	defer running.Wait()
+	running.Go(func() { s.announcePinnedImages(ctx) })
 	var nodes map[string]*pruner
 	for {
 		var next <-chan time.Time

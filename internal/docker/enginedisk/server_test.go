@@ -28,6 +28,7 @@ type swarm struct {
 	percent, measures, prunes atomic.Uint32
 	imagePercent              atomic.Uint32
 	silent                    atomic.Bool
+	pinned                    atomic.Pointer[skep.NodeKeepImages]
 }
 
 func newSwarm(t *testing.T) *swarm {
@@ -69,6 +70,10 @@ func (s *swarm) answer(ctx context.Context, _ pair.Machine, r *skep.ManagerMessa
 	if s.silent.Load() {
 		<-ctx.Done()
 		return nil, ctx.Err()
+	}
+	if keep := r.GetKeepImages(); keep != nil {
+		s.pinned.Store(keep)
+		return &skep.NodeMessage{}, nil
 	}
 	if r.GetPruneImages() != nil {
 		s.prunes.Add(1)

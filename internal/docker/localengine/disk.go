@@ -53,6 +53,7 @@ type Disk struct {
 	Log            *slog.Logger
 
 	listings listings
+	pinned   pinnedImages
 	copies   copies.Checker
 	memory   hostmemory.Gauge
 	// unrotated says, by container ID, whether the log of a running task has no limit.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 	"strconv"
+	"sync"
 	"time"
 
 	"github.com/moby/moby/api/types/events"
@@ -14,8 +15,12 @@ import (
 )
 
 // Run follows the engine's events until ctx is done. It records the images of tasks, which neither the engine nor the
-// managers remember once a task is deleted, and the kills for memory. It also ends the reuse of a listing.
+// managers remember once a task is deleted, and the kills for memory. It also ends the reuse of a listing, and
+// maintains the keeper tags.
 func (d *Disk) Run(ctx context.Context) {
+	var tagging sync.WaitGroup
+	defer tagging.Wait()
+	tagging.Go(func() { d.maintainKeeperTags(ctx) })
 	retry := backoff.Backoff{Initial: time.Second, Max: time.Minute}
 	for {
 		err := d.followEvents(ctx)
@@ -30,7 +35,7 @@ func (d *Disk) followEvents(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	filters := client.Filters{}.Add("type", "container", "image", "volume", "network").
-		Add("event", "create", "start", "die", "destroy", "pause", "unpause", "rename", "oom", "delete")
+		Add("event", "create", "start", "die", "destroy", "pause", "unpause", "rename", "oom", "delete", "pull", "load", "tag", "untag")
 	// The engine repeats its latest events, with the kills that happened while swarmd did not follow it.
 	began := time.Now()
 	since := strconv.FormatInt(began.Add(-state.KillMemory).Unix(), 10)
@@ -39,6 +44,7 @@ func (d *Disk) followEvents(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	d.pinned.outdate()
 	d.listings.follow(true)
 	defer d.listings.follow(false)
 	for {
@@ -48,6 +54,9 @@ func (d *Disk) followEvents(ctx context.Context) error {
 		case event := <-stream.Messages:
 			d.listings.outdate()
 			d.Engine.kills.record(event)
+			if event.Type == events.ImageEventType {
+				d.pinned.outdate()
+			}
 			if isNew := event.TimeNano >= began.UnixNano(); isNew {
 				d.recordImage(ctx, event, stock.containerdStore)
 			}

@@ -93,7 +93,8 @@ func (s stock) removable(needed []string, now time.Time) []image.Summary {
 
 // nameOf returns the name under which a removable image is reported.
 func (s stock) nameOf(i image.Summary) string {
-	if names := namesOf(i); len(names) > 0 {
+	names := slices.DeleteFunc(namesOf(i), func(name string) bool { return isKeeperTag(name, i.ID) })
+	if len(names) > 0 {
 		return names[0]
 	}
 	return s.pullSources[i.ID][0] + "@" + i.ID

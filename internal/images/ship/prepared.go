@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"skep/internal/stack/compose"
+	"skep/internal/state"
 )
 
 // PreparedFor is how long a prepared build can be reused. The managers keep its upload at least as long.
@@ -129,7 +130,12 @@ func (p Preparation) bases(ctx context.Context) (string, error) {
 	}
 	var images []string
 	for line := range strings.SplitSeq(listing, "\n") {
-		if repository, _, _ := strings.Cut(line, " "); strings.Contains(text, repository) && !strings.Contains(line, "<none>") {
+		fields := strings.Fields(line)
+		if len(fields) != 3 || slices.Contains(fields, "<none>") {
+			continue
+		}
+		repository, tag, id := fields[0], fields[1], fields[2]
+		if strings.Contains(text, repository) && tag != state.KeeperTag(id) { // swarmd adds that at any time
 			images = append(images, line)
 		}
 	}

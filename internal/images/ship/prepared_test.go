@@ -55,6 +55,7 @@ func TestPreparedBuildLastsUntilItsSourcesChange(t *testing.T) {
 		{"a data folder", write("app/data/rows", "row"), nil},
 		{"a data file", write("app/db.sqlite", "row"), nil},
 		{"another image", write("bin/docker.images", "python 3 a\nredis 7 c\n"), nil},
+		{"a keeper tag", write("bin/docker.images", "python 3 a\npython skep-e sha256:e\nredis 7 c\n"), nil},
 		{"a base image", write("bin/docker.images", "python 3 d\nredis 7 c\n"), ErrSourcesChanged},
 		{"an edit", write("app/main.py", "22"), ErrSourcesChanged},
 		{"an edit of mounted code", write("app/data/schema.py", "22"), ErrSourcesChanged},

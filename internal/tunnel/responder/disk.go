@@ -11,6 +11,7 @@ import (
 type Disk interface {
 	Measure(context.Context) (*skep.EngineDisk, error)
 	Prune(context.Context, *skep.NodePruneImages) (*skep.NodePrune, error)
+	KeepImages(*skep.NodeKeepImages)
 	Volumes(context.Context) (*skep.NodeVolumes, error)
 	TakeInventory(context.Context, *skep.NodeTakeInventory) (*skep.VolumeReport, error)
 	InspectMounts(context.Context, *skep.NodeInspectMounts) *skep.NodeMounts
@@ -25,6 +26,10 @@ func (r *Responder) answerForDisk(ctx context.Context, request *skep.ManagerMess
 	if prune := request.GetPruneImages(); prune != nil {
 		pruned, err := r.cfg.Disk.Prune(ctx, prune)
 		return &skep.NodeMessage{Message: &skep.NodeMessage_Pruned{Pruned: pruned}}, err
+	}
+	if keep := request.GetKeepImages(); keep != nil {
+		r.cfg.Disk.KeepImages(keep)
+		return &skep.NodeMessage{Message: &skep.NodeMessage_Pruned{Pruned: &skep.NodePrune{}}}, nil
 	}
 	if take := request.GetTakeInventory(); take != nil {
 		report, err := r.cfg.Disk.TakeInventory(ctx, take)
