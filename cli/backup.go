@@ -156,6 +156,9 @@ func (a *app) runBackup(ctx context.Context, client skep.DataBackupsClient, requ
 		if b.Warning != "" {
 			a.warn(coverage.Title(b.Name) + " has " + b.Warning)
 		}
+		if text := crashText(b.Context); text != "" && b.Error == "" {
+			a.warn(coverage.Title(b.Name) + " was " + text)
+		}
 	}
 	for _, p := range coverage.LongPauses(results) {
 		a.warn(p.String() + ": " + problem.PauseLong.Remedy(""))
@@ -210,10 +213,21 @@ func newBackupHistoryCommand(a *app) *cobra.Command {
 				}
 				a.printBackupPlan(r.Plan)
 				fmt.Fprintln(a.Out)
-				return rows(a.console, r.Plan.Schedule.Runs, runColumns(r.Plan.Schedule))
+				return rows(a.console, r.Plan.Schedule.Runs, backupRunColumns(r.Plan))
 			})
 		},
 	}
+}
+
+// backupRunColumns tells the runs that have saved only one stack from the others.
+func backupRunColumns(plan *skep.BackupPlan) []column[*skep.JobRun] {
+	columns := runColumns(plan.Schedule)
+	if len(plan.Updates) == 0 {
+		return columns
+	}
+	return slices.Insert(columns, 2, column[*skep.JobRun]{"ONLY STACK", func(r *skep.JobRun) string {
+		return coverage.UpdateBackupOfRun(plan, r.Number).GetStack()
+	}})
 }
 
 func (a *app) printBackupPlan(plan *skep.BackupPlan) {

@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -25,7 +27,8 @@ func newBackupListCommand(a *app) *cobra.Command {
 Each writable mount that is not saved is listed with the reason.
 
 With the name of a volume or the path of a folder, list its snapshots in the repository.
-The DATA column identifies the data, and stays the same after a move or a restore.`,
+The DATA column identifies the data, and stays the same after a move or a restore.
+REVISION is the revision that the data's stack had at the time.`,
 		Example: "  swarmctl backup ls\n  swarmctl backup ls shop_data",
 		RunE: func(c *cobra.Command, args []string) error {
 			return a.withBackups(func(client skep.DataBackupsClient) error {
@@ -91,10 +94,53 @@ func backupStatus(b *skep.DataBackup) string {
 		return "may be damaged: run 'swarmctl backup run'"
 	case b.Warning != "":
 		return b.Warning
+	case crashText(b.Context) != "":
+		return crashText(b.Context)
 	case b.SavedAt == nil:
 		return "waits for the next run"
 	}
 	return "ok"
+}
+
+// crashText says that a backup was made while a service crashed, and names the one from before. Otherwise it is "".
+func crashText(c *skep.BackupContext) string {
+	if len(c.GetCrashing()) == 0 {
+		return ""
+	}
+	text := "saved while " + strings.Join(c.Crashing, " and ") + " was crashing"
+	if c.BeforeCrash != "" {
+		text += fmt.Sprintf("; the last snapshot from before is %.8s", c.BeforeCrash)
+	}
+	return text
+}
+
+// snapshotRevision returns the revision of the stack that has used the data. If several have, each is named.
+func snapshotRevision(s *skep.BackupSnapshot) string {
+	stacks := s.Context.GetStacks()
+	return every(stacks, func(stack *skep.BackedUpStack) string {
+		if len(stacks) > 1 {
+			return fmt.Sprintf("%s %d", stack.Name, stack.Revision)
+		}
+		return strconv.FormatUint(stack.Revision, 10)
+	})
+}
+
+// snapshotNote says what matters for the choice of a snapshot, the worst first.
+func snapshotNote(s *skep.BackupSnapshot) string {
+	var notes []string
+	if text := crashText(s.Context); text != "" {
+		notes = append(notes, text)
+	}
+	if slices.ContainsFunc(s.Context.GetStacks(), (*skep.BackedUpStack).GetAfterFailedRollback) {
+		notes = append(notes, "after a failed rollback")
+	}
+	if slices.ContainsFunc(s.Context.GetStacks(), (*skep.BackedUpStack).GetDiffers) {
+		notes = append(notes, "the stack differed from its revision")
+	}
+	if s.Context.GetUpdateOf() != "" {
+		notes = append(notes, "before an update")
+	}
+	return strings.Join(notes, "; ")
 }
 
 func (a *app) listSnapshots(ctx context.Context, client skep.DataBackupsClient, name string) error {
@@ -114,6 +160,12 @@ func (a *app) listSnapshots(ctx context.Context, client skep.DataBackupsClient, 
 		{"SIZE", snapshotSize},
 		{"METHOD", func(s *skep.BackupSnapshot) string { return coverage.MethodName(s.Method) }},
 		{"DATA", func(s *skep.BackupSnapshot) string { return fmt.Sprintf("%.8s", s.DataId) }},
+	}
+	if slices.ContainsFunc(r.Snapshots, func(s *skep.BackupSnapshot) bool { return snapshotRevision(s) != "" }) {
+		columns = slices.Insert(columns, 2, column[*skep.BackupSnapshot]{"REVISION", snapshotRevision})
+	}
+	if slices.ContainsFunc(r.Snapshots, func(s *skep.BackupSnapshot) bool { return snapshotNote(s) != "" }) {
+		columns = append(columns, column[*skep.BackupSnapshot]{"NOTE", snapshotNote})
 	}
 	if slices.ContainsFunc(r.Snapshots, (*skep.BackupSnapshot).GetForeign) {
 		columns = append(columns, column[*skep.BackupSnapshot]{"MADE BY", func(s *skep.BackupSnapshot) string {

@@ -72,6 +72,7 @@ func newPlanCommand(a *app) *cobra.Command {
 			if err != nil {
 				return err
 			}
+			defer a.noteLastBackup(plan)
 			return a.showPlan(r, plan)
 		},
 	}
@@ -88,7 +89,7 @@ func newUpCommand(a *app) *cobra.Command {
 		Long: `Deploy the project, or some services and their dependencies, and wait until it
 works. A deploy that fails is undone, unless none has succeeded yet. The leader
 runs the deploy, so it goes on if this command is interrupted.`,
-		Example: "  swarmctl up\n  swarmctl up --pull always web\n  swarmctl up --prepare\n  swarmctl -f compose.yaml -f prod.yaml up",
+		Example: "  swarmctl up\n  swarmctl up --pull always web\n  swarmctl up --pull always --backup\n  swarmctl up --prepare\n  swarmctl -f compose.yaml -f prod.yaml up",
 		RunE:    func(c *cobra.Command, args []string) error { return a.up(c, flags, running, args) },
 	}
 	set := c.Flags()
@@ -97,6 +98,8 @@ runs the deploy, so it goes on if this command is interrupted.`,
 	set.StringVarP(&running.message, "message", "m", "", "Record `TEXT` with the revision")
 	set.BoolVar(&flags.stack.prepares, "prepare", false, "Only build, upload and pull the images; this works while Compose runs the project")
 	running.registerEveryday(set)
+	set.BoolVar(&running.backup, "backup", false, "Save the project's data just before the first change, for 'rollback --with-data'")
+	c.MarkFlagsMutuallyExclusive("backup", "prepare")
 	flags.register(c)
 	return c
 }
@@ -110,6 +113,11 @@ func (a *app) up(c *cobra.Command, flags upFlags, running deployFlags, services 
 	}
 	if flags.stack.prepares {
 		return a.prepare(c.Context(), r, plan, running.waitFlags)
+	}
+	if running.backup {
+		if err := a.checkUpdateBackup(c.Context(), r.Name); err != nil {
+			return err
+		}
 	}
 	if running.atomic, err = r.hasWorked(); err != nil {
 		return err

@@ -19,6 +19,7 @@ type deployFlags struct {
 	waitFlags
 	message    string
 	atomic, up bool
+	backup     bool
 	// everyday is set for a project command, and began is when that began.
 	everyday bool
 	began    time.Time
@@ -26,7 +27,7 @@ type deployFlags struct {
 
 func (f deployFlags) options() *skep.DeployOptions {
 	return &skep.DeployOptions{
-		Up: f.up, Atomic: f.atomic, Detach: f.detach && !f.atomic, ExemptStopDelays: f.defaultTimeout(),
+		Up: f.up, Backup: f.backup, Atomic: f.atomic, Detach: f.detach && !f.atomic, ExemptStopDelays: f.defaultTimeout(),
 		Timeout: durationpb.New(max(f.timeout, 0)), Stable: durationpb.New(f.stable),
 		MonitorNewServices: f.stableFlag != nil && !f.stableFlag.Changed,
 	}
@@ -77,6 +78,9 @@ func (a *app) deployPlan(ctx context.Context, r *stackRequest, plan *skep.StackP
 	r.markExposures(plan)
 	defer func() { err = a.repeatExposures(ctx, r, err) }()
 	printNotes(a.Err, r.deployNotes(r.notes.withoutRepeats(plan)))
+	if running.up && !running.backup {
+		a.noteLastBackup(plan)
+	}
 	if unbuilt := r.unbuiltCaveat(); unbuilt != "" && running.detach { // otherwise the result says it
 		a.note(unbuilt)
 	}
@@ -101,7 +105,11 @@ func (a *app) deployStack(ctx context.Context, r *stackRequest, plan *skep.Stack
 		}
 	}
 	record := &skep.StackRecord{Id: rand.Text(), Message: flags.message, Restores: r.restores}
-	response, err := w.submit(ctx, r, plan, record, flags)
+	submit := w.submit
+	if flags.backup {
+		submit = w.submitWithBackup
+	}
+	response, err := submit(ctx, r, plan, record, flags)
 	switch {
 	case err != nil:
 		return err

@@ -124,6 +124,9 @@ func (w *deployWatch) summarize(d *skep.StackDeploy) {
 		result = "Deployed"
 	}
 	w.say("%s in %s%s.", result, time.Since(w.commandBegan).Round(time.Second), w.caveat)
+	if w.backedUp && d.Revision != 0 {
+		w.sayWayBack()
+	}
 }
 
 func (w *deployWatch) warnOf(ctx context.Context, d *skep.StackDeploy) {

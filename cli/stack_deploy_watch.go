@@ -39,6 +39,8 @@ type deployWatch struct {
 	everyday     bool
 	commandBegan time.Time
 	selected     []string
+	// backedUp is set once the stack has been saved for this deploy.
+	backedUp bool
 	// local is set if this command runs the deploy.
 	local *localDeploy
 }

@@ -114,12 +114,13 @@ func (m *Manager) newServices(external *ca.External) services {
 	})
 	reports := &inventory.Server{Store: m.store, Ask: links.Ask, Log: m.cfg.Log}
 	images := m.newImages()
+	backups := m.newBackups(links, images)
 	return services{
 		images:   images,
 		network:  network,
 		sites:    sites,
 		hosts:    &hostserver.Server{Store: m.store, Stop: m.stopping},
-		stacks:   m.newStacks(reports, registries, images, sites),
+		stacks:   m.newStacks(reports, registries, images, sites, backups),
 		notify:   notifications,
 		logins:   registries,
 		rejected: rejected,
@@ -148,7 +149,7 @@ func (m *Manager) newServices(external *ca.External) services {
 		disks:    disks,
 
 		inventory: reports,
-		backups:   m.newBackups(links, images),
+		backups:   backups,
 		restorer:  m.newRestorer(links),
 		mover:     &move.Mover{Nodes: links, Login: registries.Of},
 
@@ -221,6 +222,7 @@ func (m *Manager) registerShared(r grpc.ServiceRegistrar) {
 		ReportPatience: 30 * time.Second,
 	})
 	skep.RegisterDataBackupsServer(r, s.backups)
+	skep.RegisterUpdateBackupsServer(r, s.backups)
 	skep.RegisterVolumeRestoresServer(r, &restore.Server{
 		Store: m.store, Restorer: s.restorer, Current: m.oncePaired, NewID: newID, Now: m.cfg.Now,
 		Snapshots: s.backups.Snapshots, LatestManifest: s.backups.LatestManifest, ManifestOf: s.backups.ManifestOf,

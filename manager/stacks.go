@@ -9,6 +9,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/access/guard"
+	"skep/internal/backup/runs"
 	"skep/internal/docker/logins"
 	"skep/internal/feature"
 	"skep/internal/images/imageserver"
@@ -24,7 +25,9 @@ import (
 )
 
 // newStacks returns the Stacks service, with the leader component that runs its deploys.
-func (m *Manager) newStacks(reports *inventory.Server, registries *logins.Server, images *imageserver.Server, sites leader.Sites) *stack.Server {
+func (m *Manager) newStacks(
+	reports *inventory.Server, registries *logins.Server, images *imageserver.Server, sites leader.Sites, backups *runs.Leader,
+) *stack.Server {
 	planner := &plan.Planner{
 		Store: m.store, Now: m.cfg.Now, Screen: m.Screen, WithReports: reports.Current, AskNode: reports.AskNode, Ask: reports.Ask,
 		Control: func(over *store.Store) api.ControlServer { return m.services.control.WithStore(over) },
@@ -39,6 +42,7 @@ func (m *Manager) newStacks(reports *inventory.Server, registries *logins.Server
 		CheckService: guard.CheckService,
 		Tasks:        m.taskReader,
 		Sites:        sites,
+		BackUp:       backups.BackUpForDeploy,
 		Log:          m.cfg.Log,
 	})
 	inspector := &inspect.Inspector{

@@ -521,8 +521,10 @@ type BackupPlan struct {
 	DamageFoundAt *timestamppb.Timestamp `protobuf:"bytes,43,opt,name=damage_found_at,json=damageFoundAt,proto3" json:"damage_found_at,omitempty"`
 	// Set from a PRUNE request until retention_error and append_only have its result.
 	PruneRequested bool `protobuf:"varint,44,opt,name=prune_requested,json=pruneRequested,proto3" json:"prune_requested,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// Those of the recent runs that were made for a deploy.
+	Updates       []*UpdateBackup `protobuf:"bytes,50,rep,name=updates,proto3" json:"updates,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *BackupPlan) Reset() {
@@ -693,6 +695,13 @@ func (x *BackupPlan) GetPruneRequested() bool {
 		return x.PruneRequested
 	}
 	return false
+}
+
+func (x *BackupPlan) GetUpdates() []*UpdateBackup {
+	if x != nil {
+		return x.Updates
+	}
+	return nil
 }
 
 // BackupMark places a run in the history of a repository. Its snapshots and its manifest have it as tags.
@@ -1046,7 +1055,9 @@ type BackupContext struct {
 	// The services of the data that were in a crash loop, or had failed and were no longer restarted.
 	Crashing []string `protobuf:"bytes,3,rep,name=crashing,proto3" json:"crashing,omitempty"`
 	// The stack for whose update the run was made. It is set only if the run has saved all of that stack's data.
-	UpdateOf      string `protobuf:"bytes,4,opt,name=update_of,json=updateOf,proto3" json:"update_of,omitempty"`
+	UpdateOf string `protobuf:"bytes,4,opt,name=update_of,json=updateOf,proto3" json:"update_of,omitempty"`
+	// With crashing: the ID of the data's last good snapshot from before, if it had one.
+	BeforeCrash   string `protobuf:"bytes,5,opt,name=before_crash,json=beforeCrash,proto3" json:"before_crash,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1105,6 +1116,13 @@ func (x *BackupContext) GetCrashing() []string {
 func (x *BackupContext) GetUpdateOf() string {
 	if x != nil {
 		return x.UpdateOf
+	}
+	return ""
+}
+
+func (x *BackupContext) GetBeforeCrash() string {
+	if x != nil {
+		return x.BeforeCrash
 	}
 	return ""
 }
@@ -2434,7 +2452,7 @@ var File_api_skep_data_backup_proto protoreflect.FileDescriptor
 
 const file_api_skep_data_backup_proto_rawDesc = "" +
 	"\n" +
-	"\x1aapi/skep/data_backup.proto\x12\askep.v1\x1a\x10api/plugin.proto\x1a\x17api/skep/schedule.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\x8e\x02\n" +
+	"\x1aapi/skep/data_backup.proto\x12\askep.v1\x1a\x10api/plugin.proto\x1a\x17api/skep/schedule.proto\x1a\x1capi/skep/update_backup.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\x8e\x02\n" +
 	"\x10BackupRepository\x12\x1a\n" +
 	"\blocation\x18\x01 \x01(\tR\blocation\x12\x1a\n" +
 	"\bpassword\x18\x02 \x01(\tR\bpassword\x124\n" +
@@ -2460,7 +2478,7 @@ const file_api_skep_data_backup_proto_rawDesc = "" +
 	"\x06weekly\x18\x04 \x01(\rR\x06weekly\x12\x18\n" +
 	"\amonthly\x18\x05 \x01(\rR\amonthly\x12\x16\n" +
 	"\x06yearly\x18\x06 \x01(\rR\x06yearly\x12!\n" +
-	"\fwithin_hours\x18\a \x01(\rR\vwithinHours\"\xee\x06\n" +
+	"\fwithin_hours\x18\a \x01(\rR\vwithinHours\"\x9f\a\n" +
 	"\n" +
 	"BackupPlan\x12\x1a\n" +
 	"\blocation\x18\x01 \x01(\tR\blocation\x12,\n" +
@@ -2489,7 +2507,8 @@ const file_api_skep_data_backup_proto_rawDesc = "" +
 	"\x10check_parts_left\x18) \x01(\rR\x0echeckPartsLeft\x12\x16\n" +
 	"\x06damage\x18* \x01(\tR\x06damage\x12B\n" +
 	"\x0fdamage_found_at\x18+ \x01(\v2\x1a.google.protobuf.TimestampR\rdamageFoundAt\x12'\n" +
-	"\x0fprune_requested\x18, \x01(\bR\x0epruneRequested\"\x8d\x01\n" +
+	"\x0fprune_requested\x18, \x01(\bR\x0epruneRequested\x12/\n" +
+	"\aupdates\x182 \x03(\v2\x15.skep.v1.UpdateBackupR\aupdates\"\x8d\x01\n" +
 	"\n" +
 	"BackupMark\x12\x19\n" +
 	"\bswarm_id\x18\x01 \x01(\tR\aswarmId\x12\x1a\n" +
@@ -2515,12 +2534,13 @@ const file_api_skep_data_backup_proto_rawDesc = "" +
 	"\x0fForgottenPeriod\x12.\n" +
 	"\x04from\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x04from\x12*\n" +
 	"\x02to\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x02to\x12%\n" +
-	"\x03run\x18\x03 \x01(\v2\x13.skep.v1.BackupMarkR\x03run\"\xaf\x01\n" +
+	"\x03run\x18\x03 \x01(\v2\x13.skep.v1.BackupMarkR\x03run\"\xd2\x01\n" +
 	"\rBackupContext\x125\n" +
 	"\bsaved_at\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\asavedAt\x12.\n" +
 	"\x06stacks\x18\x02 \x03(\v2\x16.skep.v1.BackedUpStackR\x06stacks\x12\x1a\n" +
 	"\bcrashing\x18\x03 \x03(\tR\bcrashing\x12\x1b\n" +
-	"\tupdate_of\x18\x04 \x01(\tR\bupdateOf\"\xca\x01\n" +
+	"\tupdate_of\x18\x04 \x01(\tR\bupdateOf\x12!\n" +
+	"\fbefore_crash\x18\x05 \x01(\tR\vbeforeCrash\"\xca\x01\n" +
 	"\rBackedUpStack\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\x12;\n" +
@@ -2752,6 +2772,7 @@ var file_api_skep_data_backup_proto_goTypes = []any{
 	nil,                               // 35: skep.v1.NodeBackupReply.ReplacedCopiesEntry
 	(*JobSchedule)(nil),               // 36: skep.v1.JobSchedule
 	(*timestamppb.Timestamp)(nil),     // 37: google.protobuf.Timestamp
+	(*UpdateBackup)(nil),              // 38: skep.v1.UpdateBackup
 }
 var file_api_skep_data_backup_proto_depIdxs = []int32{
 	29, // 0: skep.v1.BackupRepository.env:type_name -> skep.v1.BackupRepository.EnvEntry
@@ -2765,62 +2786,63 @@ var file_api_skep_data_backup_proto_depIdxs = []int32{
 	37, // 8: skep.v1.BackupPlan.checked_at:type_name -> google.protobuf.Timestamp
 	11, // 9: skep.v1.BackupPlan.forgotten:type_name -> skep.v1.ForgottenPeriod
 	37, // 10: skep.v1.BackupPlan.damage_found_at:type_name -> google.protobuf.Timestamp
-	37, // 11: skep.v1.BackupMark.order:type_name -> google.protobuf.Timestamp
-	7,  // 12: skep.v1.BackupWriter.written:type_name -> skep.v1.BackupMark
-	7,  // 13: skep.v1.BackupWriter.pending:type_name -> skep.v1.BackupMark
-	7,  // 14: skep.v1.BackupWriter.superseded_by:type_name -> skep.v1.BackupMark
-	7,  // 15: skep.v1.BackupManifest.mark:type_name -> skep.v1.BackupMark
-	14, // 16: skep.v1.BackupManifest.data:type_name -> skep.v1.DataBackup
-	37, // 17: skep.v1.SizeDrop.at:type_name -> google.protobuf.Timestamp
-	37, // 18: skep.v1.ForgottenPeriod.from:type_name -> google.protobuf.Timestamp
-	37, // 19: skep.v1.ForgottenPeriod.to:type_name -> google.protobuf.Timestamp
-	7,  // 20: skep.v1.ForgottenPeriod.run:type_name -> skep.v1.BackupMark
-	37, // 21: skep.v1.BackupContext.saved_at:type_name -> google.protobuf.Timestamp
-	13, // 22: skep.v1.BackupContext.stacks:type_name -> skep.v1.BackedUpStack
-	37, // 23: skep.v1.BackedUpStack.deployed_at:type_name -> google.protobuf.Timestamp
-	37, // 24: skep.v1.DataBackup.saved_at:type_name -> google.protobuf.Timestamp
-	0,  // 25: skep.v1.DataBackup.method:type_name -> skep.v1.BackupMethod
-	10, // 26: skep.v1.DataBackup.drops:type_name -> skep.v1.SizeDrop
-	30, // 27: skep.v1.DataBackup.stacks:type_name -> skep.v1.DataBackup.StacksEntry
-	12, // 28: skep.v1.DataBackup.context:type_name -> skep.v1.BackupContext
-	37, // 29: skep.v1.BackupSnapshot.time:type_name -> google.protobuf.Timestamp
-	0,  // 30: skep.v1.BackupSnapshot.method:type_name -> skep.v1.BackupMethod
-	7,  // 31: skep.v1.BackupSnapshot.mark:type_name -> skep.v1.BackupMark
-	12, // 32: skep.v1.BackupSnapshot.context:type_name -> skep.v1.BackupContext
-	4,  // 33: skep.v1.ConfigureBackupsRequest.keys:type_name -> skep.v1.BackupKeys
-	5,  // 34: skep.v1.ConfigureBackupsRequest.keep:type_name -> skep.v1.BackupRetention
-	6,  // 35: skep.v1.ConfigureBackupsResponse.plan:type_name -> skep.v1.BackupPlan
-	1,  // 36: skep.v1.ControlBackupsRequest.action:type_name -> skep.v1.ControlBackupsRequest.Action
-	6,  // 37: skep.v1.ControlBackupsResponse.plan:type_name -> skep.v1.BackupPlan
-	6,  // 38: skep.v1.GetBackupPlanResponse.plan:type_name -> skep.v1.BackupPlan
-	14, // 39: skep.v1.ListBackupsResponse.backups:type_name -> skep.v1.DataBackup
-	15, // 40: skep.v1.ListSnapshotsResponse.snapshots:type_name -> skep.v1.BackupSnapshot
-	15, // 41: skep.v1.NodeData.snapshot:type_name -> skep.v1.BackupSnapshot
-	31, // 42: skep.v1.NodeData.labels:type_name -> skep.v1.NodeData.LabelsEntry
-	2,  // 43: skep.v1.NodeBackupRequest.action:type_name -> skep.v1.NodeBackupRequest.Action
-	3,  // 44: skep.v1.NodeBackupRequest.repository:type_name -> skep.v1.BackupRepository
-	26, // 45: skep.v1.NodeBackupRequest.data:type_name -> skep.v1.NodeData
-	7,  // 46: skep.v1.NodeBackupRequest.mark:type_name -> skep.v1.BackupMark
-	32, // 47: skep.v1.NodeBackupRequest.load_targets:type_name -> skep.v1.NodeBackupRequest.LoadTargetsEntry
-	14, // 48: skep.v1.NodeBackupReply.saved:type_name -> skep.v1.DataBackup
-	33, // 49: skep.v1.NodeBackupReply.volume_ids:type_name -> skep.v1.NodeBackupReply.VolumeIdsEntry
-	34, // 50: skep.v1.NodeBackupReply.staged_paths:type_name -> skep.v1.NodeBackupReply.StagedPathsEntry
-	35, // 51: skep.v1.NodeBackupReply.replaced_copies:type_name -> skep.v1.NodeBackupReply.ReplacedCopiesEntry
-	16, // 52: skep.v1.DataBackups.ConfigureBackups:input_type -> skep.v1.ConfigureBackupsRequest
-	18, // 53: skep.v1.DataBackups.ControlBackups:input_type -> skep.v1.ControlBackupsRequest
-	20, // 54: skep.v1.DataBackups.GetBackupPlan:input_type -> skep.v1.GetBackupPlanRequest
-	22, // 55: skep.v1.DataBackups.ListBackups:input_type -> skep.v1.ListBackupsRequest
-	24, // 56: skep.v1.DataBackups.ListSnapshots:input_type -> skep.v1.ListSnapshotsRequest
-	17, // 57: skep.v1.DataBackups.ConfigureBackups:output_type -> skep.v1.ConfigureBackupsResponse
-	19, // 58: skep.v1.DataBackups.ControlBackups:output_type -> skep.v1.ControlBackupsResponse
-	21, // 59: skep.v1.DataBackups.GetBackupPlan:output_type -> skep.v1.GetBackupPlanResponse
-	23, // 60: skep.v1.DataBackups.ListBackups:output_type -> skep.v1.ListBackupsResponse
-	25, // 61: skep.v1.DataBackups.ListSnapshots:output_type -> skep.v1.ListSnapshotsResponse
-	57, // [57:62] is the sub-list for method output_type
-	52, // [52:57] is the sub-list for method input_type
-	52, // [52:52] is the sub-list for extension type_name
-	52, // [52:52] is the sub-list for extension extendee
-	0,  // [0:52] is the sub-list for field type_name
+	38, // 11: skep.v1.BackupPlan.updates:type_name -> skep.v1.UpdateBackup
+	37, // 12: skep.v1.BackupMark.order:type_name -> google.protobuf.Timestamp
+	7,  // 13: skep.v1.BackupWriter.written:type_name -> skep.v1.BackupMark
+	7,  // 14: skep.v1.BackupWriter.pending:type_name -> skep.v1.BackupMark
+	7,  // 15: skep.v1.BackupWriter.superseded_by:type_name -> skep.v1.BackupMark
+	7,  // 16: skep.v1.BackupManifest.mark:type_name -> skep.v1.BackupMark
+	14, // 17: skep.v1.BackupManifest.data:type_name -> skep.v1.DataBackup
+	37, // 18: skep.v1.SizeDrop.at:type_name -> google.protobuf.Timestamp
+	37, // 19: skep.v1.ForgottenPeriod.from:type_name -> google.protobuf.Timestamp
+	37, // 20: skep.v1.ForgottenPeriod.to:type_name -> google.protobuf.Timestamp
+	7,  // 21: skep.v1.ForgottenPeriod.run:type_name -> skep.v1.BackupMark
+	37, // 22: skep.v1.BackupContext.saved_at:type_name -> google.protobuf.Timestamp
+	13, // 23: skep.v1.BackupContext.stacks:type_name -> skep.v1.BackedUpStack
+	37, // 24: skep.v1.BackedUpStack.deployed_at:type_name -> google.protobuf.Timestamp
+	37, // 25: skep.v1.DataBackup.saved_at:type_name -> google.protobuf.Timestamp
+	0,  // 26: skep.v1.DataBackup.method:type_name -> skep.v1.BackupMethod
+	10, // 27: skep.v1.DataBackup.drops:type_name -> skep.v1.SizeDrop
+	30, // 28: skep.v1.DataBackup.stacks:type_name -> skep.v1.DataBackup.StacksEntry
+	12, // 29: skep.v1.DataBackup.context:type_name -> skep.v1.BackupContext
+	37, // 30: skep.v1.BackupSnapshot.time:type_name -> google.protobuf.Timestamp
+	0,  // 31: skep.v1.BackupSnapshot.method:type_name -> skep.v1.BackupMethod
+	7,  // 32: skep.v1.BackupSnapshot.mark:type_name -> skep.v1.BackupMark
+	12, // 33: skep.v1.BackupSnapshot.context:type_name -> skep.v1.BackupContext
+	4,  // 34: skep.v1.ConfigureBackupsRequest.keys:type_name -> skep.v1.BackupKeys
+	5,  // 35: skep.v1.ConfigureBackupsRequest.keep:type_name -> skep.v1.BackupRetention
+	6,  // 36: skep.v1.ConfigureBackupsResponse.plan:type_name -> skep.v1.BackupPlan
+	1,  // 37: skep.v1.ControlBackupsRequest.action:type_name -> skep.v1.ControlBackupsRequest.Action
+	6,  // 38: skep.v1.ControlBackupsResponse.plan:type_name -> skep.v1.BackupPlan
+	6,  // 39: skep.v1.GetBackupPlanResponse.plan:type_name -> skep.v1.BackupPlan
+	14, // 40: skep.v1.ListBackupsResponse.backups:type_name -> skep.v1.DataBackup
+	15, // 41: skep.v1.ListSnapshotsResponse.snapshots:type_name -> skep.v1.BackupSnapshot
+	15, // 42: skep.v1.NodeData.snapshot:type_name -> skep.v1.BackupSnapshot
+	31, // 43: skep.v1.NodeData.labels:type_name -> skep.v1.NodeData.LabelsEntry
+	2,  // 44: skep.v1.NodeBackupRequest.action:type_name -> skep.v1.NodeBackupRequest.Action
+	3,  // 45: skep.v1.NodeBackupRequest.repository:type_name -> skep.v1.BackupRepository
+	26, // 46: skep.v1.NodeBackupRequest.data:type_name -> skep.v1.NodeData
+	7,  // 47: skep.v1.NodeBackupRequest.mark:type_name -> skep.v1.BackupMark
+	32, // 48: skep.v1.NodeBackupRequest.load_targets:type_name -> skep.v1.NodeBackupRequest.LoadTargetsEntry
+	14, // 49: skep.v1.NodeBackupReply.saved:type_name -> skep.v1.DataBackup
+	33, // 50: skep.v1.NodeBackupReply.volume_ids:type_name -> skep.v1.NodeBackupReply.VolumeIdsEntry
+	34, // 51: skep.v1.NodeBackupReply.staged_paths:type_name -> skep.v1.NodeBackupReply.StagedPathsEntry
+	35, // 52: skep.v1.NodeBackupReply.replaced_copies:type_name -> skep.v1.NodeBackupReply.ReplacedCopiesEntry
+	16, // 53: skep.v1.DataBackups.ConfigureBackups:input_type -> skep.v1.ConfigureBackupsRequest
+	18, // 54: skep.v1.DataBackups.ControlBackups:input_type -> skep.v1.ControlBackupsRequest
+	20, // 55: skep.v1.DataBackups.GetBackupPlan:input_type -> skep.v1.GetBackupPlanRequest
+	22, // 56: skep.v1.DataBackups.ListBackups:input_type -> skep.v1.ListBackupsRequest
+	24, // 57: skep.v1.DataBackups.ListSnapshots:input_type -> skep.v1.ListSnapshotsRequest
+	17, // 58: skep.v1.DataBackups.ConfigureBackups:output_type -> skep.v1.ConfigureBackupsResponse
+	19, // 59: skep.v1.DataBackups.ControlBackups:output_type -> skep.v1.ControlBackupsResponse
+	21, // 60: skep.v1.DataBackups.GetBackupPlan:output_type -> skep.v1.GetBackupPlanResponse
+	23, // 61: skep.v1.DataBackups.ListBackups:output_type -> skep.v1.ListBackupsResponse
+	25, // 62: skep.v1.DataBackups.ListSnapshots:output_type -> skep.v1.ListSnapshotsResponse
+	58, // [58:63] is the sub-list for method output_type
+	53, // [53:58] is the sub-list for method input_type
+	53, // [53:53] is the sub-list for extension type_name
+	53, // [53:53] is the sub-list for extension extendee
+	0,  // [0:53] is the sub-list for field type_name
 }
 
 func init() { file_api_skep_data_backup_proto_init() }
@@ -2829,6 +2851,7 @@ func file_api_skep_data_backup_proto_init() {
 		return
 	}
 	file_api_skep_schedule_proto_init()
+	file_api_skep_update_backup_proto_init()
 	file_api_skep_data_backup_proto_msgTypes[11].OneofWrappers = []any{}
 	file_api_skep_data_backup_proto_msgTypes[12].OneofWrappers = []any{}
 	type x struct{}

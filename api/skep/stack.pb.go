@@ -770,6 +770,8 @@ type DeployOptions struct {
 	// The deploy is that of 'swarmctl up'. It also waits for the sites that did not work before, and the leader sets
 	// atomic if the stack has a working state to return to.
 	Up bool `protobuf:"varint,8,opt,name=up,proto3" json:"up,omitempty"`
+	// Save the stack's data just before the first change. It needs the admin role. See UpdateBackups.
+	Backup bool `protobuf:"varint,70,opt,name=backup,proto3" json:"backup,omitempty"`
 	// Where a project's configs and secrets come from. Absent if none comes from a file.
 	Files *ProjectFiles `protobuf:"bytes,40,opt,name=files,proto3" json:"files,omitempty"`
 	// The variables that were set for the latest build of each service of a project. An entry has the key of the service,
@@ -861,6 +863,13 @@ func (x *DeployOptions) GetNoteHashes() []uint64 {
 func (x *DeployOptions) GetUp() bool {
 	if x != nil {
 		return x.Up
+	}
+	return false
+}
+
+func (x *DeployOptions) GetBackup() bool {
+	if x != nil {
+		return x.Backup
 	}
 	return false
 }
@@ -1257,8 +1266,10 @@ type StackPlan struct {
 	Caveats []string `protobuf:"bytes,40,rep,name=caveats,proto3" json:"caveats,omitempty"`
 	// If a problem has until_compose_stops: one sentence for all of those, which says where to stop Compose.
 	ComposeMustStop string `protobuf:"bytes,50,opt,name=compose_must_stop,json=composeMustStop,proto3" json:"compose_must_stop,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// If a project with data gets a new image from a registry: how old its last backup is, and how to make one.
+	BackupNote    string `protobuf:"bytes,70,opt,name=backup_note,json=backupNote,proto3" json:"backup_note,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *StackPlan) Reset() {
@@ -1368,6 +1379,13 @@ func (x *StackPlan) GetComposeMustStop() string {
 	return ""
 }
 
+func (x *StackPlan) GetBackupNote() string {
+	if x != nil {
+		return x.BackupNote
+	}
+	return ""
+}
+
 // StackLoss is something that a service has now, and that a deploy would take away.
 type StackLoss struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1439,6 +1457,9 @@ type ApplyStackResponse struct {
 	Services []*api.Service `protobuf:"bytes,2,rep,name=services,proto3" json:"services,omitempty"`
 	// The selected services that were not written yet, each with the removed service that it waits for.
 	Waiting map[string]string `protobuf:"bytes,20,rep,name=waiting,proto3" json:"waiting,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// With deploy.backup: nothing was written, because a backup run has to end first. That is the deploy's own if the
+	// BackupPlan lists it, and otherwise an earlier one. Repeat the request afterwards.
+	AwaitsBackup bool `protobuf:"varint,70,opt,name=awaits_backup,json=awaitsBackup,proto3" json:"awaits_backup,omitempty"`
 	// With record: the revision whose outcome the client reports, or 0 if there is none. A manager
 	// that keeps no history leaves it out.
 	Recorded *uint64 `protobuf:"varint,21,opt,name=recorded,proto3,oneof" json:"recorded,omitempty"`
@@ -1505,6 +1526,13 @@ func (x *ApplyStackResponse) GetWaiting() map[string]string {
 		return x.Waiting
 	}
 	return nil
+}
+
+func (x *ApplyStackResponse) GetAwaitsBackup() bool {
+	if x != nil {
+		return x.AwaitsBackup
+	}
+	return false
 }
 
 func (x *ApplyStackResponse) GetRecorded() uint64 {
@@ -2271,7 +2299,7 @@ const file_api_skep_stack_proto_rawDesc = "" +
 	"\fkept_secrets\x18# \x03(\tR\vkeptSecrets\x1a<\n" +
 	"\x0eRevisionsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x8e\x03\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xa6\x03\n" +
 	"\rDeployOptions\x12\x16\n" +
 	"\x06atomic\x18\x01 \x01(\bR\x06atomic\x12\x16\n" +
 	"\x06detach\x18\x02 \x01(\bR\x06detach\x123\n" +
@@ -2281,7 +2309,8 @@ const file_api_skep_stack_proto_rawDesc = "" +
 	"\x14monitor_new_services\x18\x06 \x01(\bR\x12monitorNewServices\x12\x1f\n" +
 	"\vnote_hashes\x18\a \x03(\x06R\n" +
 	"noteHashes\x12\x0e\n" +
-	"\x02up\x18\b \x01(\bR\x02up\x12+\n" +
+	"\x02up\x18\b \x01(\bR\x02up\x12\x16\n" +
+	"\x06backup\x18F \x01(\bR\x06backup\x12+\n" +
 	"\x05files\x18( \x01(\v2\x15.skep.v1.ProjectFilesR\x05files\x12'\n" +
 	"\x0fbuild_variables\x18< \x03(\tR\x0ebuildVariables\"S\n" +
 	"\vStackRecord\x12\x0e\n" +
@@ -2312,7 +2341,7 @@ const file_api_skep_stack_proto_rawDesc = "" +
 	"\x0fStackDependency\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x1c\n" +
 	"\tcondition\x18\x02 \x01(\tR\tcondition\x12\x1a\n" +
-	"\boptional\x18\x03 \x01(\bR\boptional\"\xae\x03\n" +
+	"\boptional\x18\x03 \x01(\bR\boptional\"\xcf\x03\n" +
 	"\tStackPlan\x12\x14\n" +
 	"\x05stack\x18\x01 \x01(\tR\x05stack\x12\x1d\n" +
 	"\achanged\x18\x02 \x01(\bH\x00R\achanged\x88\x01\x01\x12.\n" +
@@ -2324,17 +2353,20 @@ const file_api_skep_stack_proto_rawDesc = "" +
 	"\x06losses\x18\x1f \x03(\v2\x12.skep.v1.StackLossR\x06losses\x12%\n" +
 	"\x0elosses_checked\x18  \x01(\bR\rlossesChecked\x12\x18\n" +
 	"\acaveats\x18( \x03(\tR\acaveats\x12*\n" +
-	"\x11compose_must_stop\x182 \x01(\tR\x0fcomposeMustStopB\n" +
+	"\x11compose_must_stop\x182 \x01(\tR\x0fcomposeMustStop\x12\x1f\n" +
+	"\vbackup_note\x18F \x01(\tR\n" +
+	"backupNoteB\n" +
 	"\n" +
 	"\b_changed\"S\n" +
 	"\tStackLoss\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aservice\x18\x02 \x01(\tR\aservice\x12\x18\n" +
-	"\amessage\x18\x03 \x01(\tR\amessage\"\x99\x03\n" +
+	"\amessage\x18\x03 \x01(\tR\amessage\"\xbe\x03\n" +
 	"\x12ApplyStackResponse\x12.\n" +
 	"\achanges\x18\x01 \x03(\v2\x14.skep.v1.StackChangeR\achanges\x127\n" +
 	"\bservices\x18\x02 \x03(\v2\x1b.docker.swarmkit.v1.ServiceR\bservices\x12B\n" +
-	"\awaiting\x18\x14 \x03(\v2(.skep.v1.ApplyStackResponse.WaitingEntryR\awaiting\x12\x1f\n" +
+	"\awaiting\x18\x14 \x03(\v2(.skep.v1.ApplyStackResponse.WaitingEntryR\awaiting\x12#\n" +
+	"\rawaits_backup\x18F \x01(\bR\fawaitsBackup\x12\x1f\n" +
 	"\brecorded\x18\x15 \x01(\x04H\x00R\brecorded\x88\x01\x01\x12\x1a\n" +
 	"\bmodified\x18\x16 \x03(\tR\bmodified\x12\x1b\n" +
 	"\tdeploy_id\x18\x17 \x01(\tR\bdeployId\x12\x1b\n" +

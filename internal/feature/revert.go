@@ -8,6 +8,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/state"
+	"skep/internal/state/collection"
 	"skep/internal/state/pair"
 	"skep/model"
 	"skep/store"
@@ -211,6 +212,11 @@ func usesLocalNetworks(s *store.Snapshot) bool {
 		}
 	}
 	return false
+}
+
+func hasUpdateBackups(s *store.Snapshot) bool {
+	plan, _ := collection.BackupPlans().Get(s, state.BackupPlanKind)
+	return len(plan.GetUpdates()) > 0
 }
 
 func usesUnconfinedPaths(s *store.Snapshot) bool {

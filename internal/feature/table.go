@@ -117,6 +117,19 @@ func workloads() []Feature {
 		},
 		Trial: AllowedInTrial, Revert: IgnoredByDocker, Older: SafeWithOlder,
 	}, {
+		Name: "a backup before a deploy", // an older leader would deploy without it
+		RPCs: []RPC{
+			{skep.UpdateBackups_CheckUpdateBackup_FullMethodName, Leader, access.Admins, Routine},
+		},
+		Requested: func(r proto.Message) bool {
+			part, _ := r.(*skep.StackPart)
+			return part.GetOptions().GetDeploy().GetBackup()
+		},
+		InUse:      hasUpdateBackups,
+		Because:    "Docker managers save nothing",
+		Capability: "update-backups",
+		Trial:      RefusedInTrial, Revert: IgnoredByDocker, Older: NeedsCapability,
+	}, {
 		Name: "loading a dump or undoing a restore", // an older leader would continue either as a restore of files
 		Requested: func(r proto.Message) bool {
 			start, _ := r.(*skep.StartVolumeRestoresRequest)

@@ -15,6 +15,7 @@ import (
 	"skep/internal/stack/leader"
 	"skep/internal/stack/plan"
 	"skep/internal/state"
+	"skep/model"
 )
 
 // Server serves Stacks. Planner and Leader are required.
@@ -101,6 +102,9 @@ func (s *Server) apply(ctx context.Context, r *apply.Request) (*skep.ApplyStackR
 	if r.Options.Deploy != nil {
 		if reason = s.Leader.Declines(r); reason == "" {
 			return s.Leader.Submit(ctx, r)
+		}
+		if r.Options.Deploy.Backup {
+			return nil, model.Errorf(model.Precondition, "--backup needs a deploy that the leader runs, but %s\nNothing was changed", reason)
 		}
 	}
 	var recorded *uint64

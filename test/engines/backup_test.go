@@ -17,7 +17,7 @@ func TestBackups(t *testing.T) {
 		"node_lost": "STORAGE=s3", "all_lost": "STORAGE=sftp", "consistency": "ROUNDS=2", "pause": "STORAGE=folder",
 		"dumps": "STORAGE=folder", "break_in": "STORAGE=rest", "record": release, "project": release,
 		"stack": "STORAGE=folder", "room": "STORAGE=folder", "new_manager": "STORAGE=folder", "elsewhere": "STORAGE=folder",
-		"undo": "STORAGE=folder", "undo_elsewhere": "STORAGE=folder", "removed": "STORAGE=folder",
+		"undo": "STORAGE=folder", "undo_elsewhere": "STORAGE=folder", "removed": "STORAGE=folder", "update": "STORAGE=folder",
 		"mounts": release + " CLAIMED=listed.sock",
 	})
 }

@@ -24,6 +24,9 @@ func checkRequest(c *access.Caller, s *store.Snapshot, request proto.Message, on
 	}
 	switch r := request.(type) {
 	case *skep.StackPart:
+		if r.GetOptions().GetDeploy().GetBackup() {
+			return c.Admit(access.Admins, "a backup before a deploy")
+		}
 		if r.GetOptions() != nil {
 			return checkStack(c, r.GetOptions().GetName())
 		}

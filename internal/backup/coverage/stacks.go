@@ -1,6 +1,10 @@
 package coverage
 
 import (
+	"maps"
+	"slices"
+	"strings"
+
 	"skep/api/skep"
 	"skep/internal/state/collection"
 	"skep/internal/volumes/claims"
@@ -16,6 +20,19 @@ func StacksOf(s *store.Snapshot, dataID string, services []string) map[string]st
 		}
 	}
 	return stacks
+}
+
+// OfStack returns those of some items that a stack uses, without the volumes that it borrows from another stack.
+func OfStack(s *store.Snapshot, items []*Item, stack string) []*Item {
+	return slices.DeleteFunc(slices.Clone(items), func(i *Item) bool {
+		users := slices.Sorted(maps.Values(StacksOf(s, i.Id, i.Services)))
+		for _, user := range slices.Backward(users) { // of the stacks shop and shop_test, shop_test_data is the latter's
+			if user != "" && strings.HasPrefix(i.Name, user+"_") {
+				return user != stack
+			}
+		}
+		return !slices.Contains(users, stack)
+	})
 }
 
 func stackOfUser(s *store.Snapshot, dataID, service string) (_ string, known bool) {

@@ -81,6 +81,16 @@ func Good(s *skep.BackupSnapshot) bool {
 	return s.Method != skep.BackupMethod_BACKUP_METHOD_INCONSISTENT
 }
 
+// StackIn returns a stack as it was at the time of a snapshot, or nil if that was not recorded.
+func StackIn(s *skep.BackupSnapshot, stack string) *skep.BackedUpStack {
+	for _, saved := range s.GetContext().GetStacks() {
+		if saved.Name == stack {
+			return saved
+		}
+	}
+	return nil
+}
+
 // lineage returns the manifests, latest first, without those that a takeover has disowned.
 func (h History) lineage() (lineage []Manifest) {
 	continued := map[string]*skep.BackupMark{} // by cluster

@@ -12,6 +12,12 @@ import (
 // maxForgotten limits the arguments of one command. The next run removes the rest.
 const maxForgotten = 5000
 
+// The last updatesKept backups for the updates of each stack stay for updateRetention, whatever else is kept.
+const (
+	updatesKept     = 3
+	updateRetention = 30 * 24 * time.Hour
+)
+
 // Retention says which snapshots a swarm keeps.
 type Retention struct {
 	SwarmID string
@@ -25,6 +31,8 @@ type Retention struct {
 	Zone *time.Location
 	// Pinned holds the IDs of snapshots that stay in any case.
 	Pinned []string
+	// Now is the time from which the age of a backup for an update counts.
+	Now time.Time
 }
 
 // Expired returns the IDs of what a retention does not keep: snapshots that are too old or never became whole, and the
@@ -47,15 +55,16 @@ func (h History) Expired(r Retention) []string {
 	}
 	policies := map[series]*policy{}
 	var expired []string
-	kept := map[uint64]bool{h.LatestMark(r.SwarmID).GetSequence(): true}
+	kept, updates := map[uint64]bool{h.LatestMark(r.SwarmID).GetSequence(): true}, h.keptUpdates(r)
 	for _, s := range slices.Backward(h.Snapshots) {
 		of := series{s.DataId, Good(s), s.Method == skep.BackupMethod_BACKUP_METHOD_OUTPUT}
 		at := s.Time.AsTime().In(r.Zone)
 		if thinned(s) && policies[of] == nil {
 			policies[of] = newPolicy(r.Keep, at)
 		}
+		pinned := slices.Contains(r.Pinned, s.Id) || updates[s.Mark.GetSequence()]
 		switch {
-		case thinned(s) && !policies[of].keeps(at) && !slices.Contains(r.Pinned, s.Id):
+		case thinned(s) && !policies[of].keeps(at) && !pinned:
 			expired = append(expired, s.Id)
 		case s.Mark.GetSwarmId() == r.SwarmID:
 			kept[s.Mark.GetSequence()] = true
@@ -72,6 +81,29 @@ func (h History) Expired(r Retention) []string {
 		}
 	}
 	return expired[:min(len(expired), maxForgotten)]
+}
+
+// keptUpdates returns the sequence numbers of the runs that stay because they were made for an update. Retries after a
+// failed rollback save data that may be migrated, so the last run from before stays however many there are.
+func (h History) keptUpdates(r Retention) map[uint64]bool {
+	kept, seen := map[uint64]bool{}, map[uint64]bool{}
+	counts, hasGoodOne := map[string]int{}, map[string]bool{} // by stack
+	for _, s := range slices.Backward(h.Snapshots) {
+		stack, run := s.Context.GetUpdateOf(), s.Mark.GetSequence()
+		if stack == "" || seen[run] || s.Foreign || s.Mark.GetSwarmId() != r.SwarmID {
+			continue
+		}
+		seen[run] = true
+		if r.Now.Sub(s.Time.AsTime()) > updateRetention {
+			continue
+		}
+		counts[stack]++
+		saved := StackIn(s, stack)
+		isGood := !saved.GetAfterFailedRollback() && !saved.GetDiffers()
+		kept[run] = counts[stack] <= updatesKept || isGood && !hasGoodOne[stack]
+		hasGoodOne[stack] = hasGoodOne[stack] || isGood
+	}
+	return kept
 }
 
 // policy applies a retention to one series of snapshots, latest first. restic's own would order them by their times.

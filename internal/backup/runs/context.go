@@ -54,6 +54,16 @@ func contextOf(services []string, began, ended moment) *skep.BackupContext {
 	return c
 }
 
+// noteCrash names the last snapshot from before, if a backup was made while a service crashed. The data may be the cause.
+func (r *runner) noteCrash(b *skep.DataBackup) {
+	if len(b.Context.GetCrashing()) == 0 {
+		return
+	}
+	b.Context.BeforeCrash = latest(r.before, b.Id, func(s *skep.BackupSnapshot) bool {
+		return !s.Foreign && !r.hasMark(s) && len(s.Context.GetCrashing()) == 0
+	}).GetId()
+}
+
 // crashes reports whether a service is in a crash loop, or has failed and is no longer restarted.
 func (m moment) crashes(service string) bool {
 	svc, exists := m.swarm.Services.Named(service)

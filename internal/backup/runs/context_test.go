@@ -149,3 +149,20 @@ func TestContextDoesNotOutlastItsBackup(t *testing.T) {
 		}
 	})
 }
+
+func TestLastBackupBeforeACrashLoopIsKept(t *testing.T) {
+	t.Parallel()
+	configured(t, "although later runs of its day displace it", one, func(f *fixture) {
+		f.hurried.Store(true)
+		f.run(time.Hour)
+		intact := f.repository.series("data@a")[0].Id
+		f.pass(2*time.Hour - time.Second)
+		for range 3 {
+			f.setCrashes(5)
+			f.pass(day)
+		}
+		if got := f.lastContext().BeforeCrash; got != intact || f.repository.series("data@a")[0].Id != intact {
+			f.t.Errorf("the last backup names snapshot %q, want %s; the repository has %v", got, intact, f.repository.series("data@a"))
+		}
+	})
+}

@@ -9,6 +9,8 @@
 //   - A run succeeds only if everything in it was saved whole, apart from what a label exempts.
 //   - Snapshots are removed only for data that has just had a good backup, or on request, and never during a restore.
 //     The retention counts back from the last good backup.
+//   - A run for a deploy saves only the data of that stack, and the swarm's state. It counts as that deploy's backup only
+//     if the repository has all of that data and the manifest.
 //   - Damage stays recorded until all data has been read without an error. Until then no snapshot is removed, and a
 //     backup is good only if the leader has read it back.
 //   - If the joint pause of a stack fails, the run saves its groups apart. Later runs do so only after two overruns in a row.

@@ -53,9 +53,10 @@ type Repository interface {
 	Prune(context.Context) error
 }
 
-// Leader runs the backups and implements the DataBackups service. All fields but Images are required.
+// Leader runs the backups and implements the DataBackups and UpdateBackups services. All fields but Images are required.
 type Leader struct {
 	skep.UnimplementedDataBackupsServer
+	skep.UnimplementedUpdateBackupsServer
 	Store *store.Store
 	// Ask sends a request to the swarmd of a machine. An error continues a sentence about the node.
 	Ask  func(context.Context, pair.Machine, *skep.ManagerMessage) (*skep.NodeMessage, error)
@@ -112,7 +113,7 @@ func (l *Leader) step(ctx context.Context) (next time.Time, _ error) {
 		return time.Time{}, nil
 	}
 	if run := running(plan); run != nil {
-		return now, (&runner{Leader: l, number: run.Number, names: plan.RunNames}).run(ctx)
+		return now, (&runner{Leader: l, number: run.Number, names: plan.RunNames, update: coverage.UpdateBackupOfRun(plan, run.Number)}).run(ctx)
 	}
 	at := plan.Schedule.NextAt
 	if at != nil && !at.AsTime().After(now) || schedule.ClockWentBack(plan.Schedule, now) {

@@ -23,10 +23,10 @@ import (
 const measureTimeout = 15 * time.Second
 
 // withReports returns the state of the swarm with the mounts that the nodes have now, or else with their last reports.
-func (r *runner) withReports(ctx context.Context) *store.Snapshot {
-	s, err := r.Current(ctx)
+func (l *Leader) withReports(ctx context.Context) *store.Snapshot {
+	s, err := l.Current(ctx)
 	if err != nil {
-		return r.Store.Read()
+		return l.Store.Read()
 	}
 	return s
 }
@@ -53,6 +53,11 @@ func (r *runner) writeManifest(ctx context.Context, keys *skep.BackupKeys, repor
 	for _, b := range data {
 		if err := r.addToManifest(ctx, &m, h, b); err != nil {
 			return h, err
+		}
+	}
+	if r.update != nil && r.savedAllData(reported) {
+		for _, c := range m.Contexts {
+			c.UpdateOf = r.update.Stack
 		}
 	}
 	err = r.while(ctx, r.current, func(ctx context.Context) error { return r.Open(keys.Repository).WriteManifest(ctx, m, data) })
@@ -194,10 +199,14 @@ func (r *runner) applyRetention(ctx context.Context, keys *skep.BackupKeys, h re
 
 // unsavedMounts returns a failure for each mount that the run should have saved, and that no label has decided.
 func (r *runner) unsavedMounts(reported *store.Snapshot) (failures []string) {
-	if len(r.names) > 0 {
-		return nil
+	var unsaved []*coverage.Item
+	switch {
+	case r.update != nil:
+		unsaved = coverage.OfStack(reported, coverage.Unsaved(reported), r.update.Stack)
+	case len(r.names) == 0:
+		unsaved = coverage.Unsaved(reported)
 	}
-	for _, i := range coverage.Unsaved(reported) {
+	for _, i := range unsaved {
 		if i.Exempt() == "" {
 			failures = append(failures, coverage.Title(i.Name)+": "+i.Obstacle)
 		}

@@ -20,10 +20,13 @@ import (
 func (l *Leader) retention(s *store.Snapshot) (restic.Retention, error) {
 	plan := coverage.Plan(s)
 	zone, err := cron.Zone(plan.GetSchedule().GetTimezone())
-	retention := restic.Retention{SwarmID: coverage.StateID(s), Keep: plan.GetKeep(), Zone: zone}
+	retention := restic.Retention{SwarmID: coverage.StateID(s), Keep: plan.GetKeep(), Zone: zone, Now: l.Now()}
 	for _, b := range collection.DataBackups().All(s) {
 		for _, drop := range coverage.RecentDrops(b, l.Now()) {
 			retention.Pinned = append(retention.Pinned, drop.SnapshotId)
+		}
+		if id := b.Context.GetBeforeCrash(); id != "" { // for as long as the service crashes
+			retention.Pinned = append(retention.Pinned, id)
 		}
 	}
 	return retention, err

@@ -37,6 +37,8 @@ type runner struct {
 	number uint64
 	// names limits the run, unless it is empty.
 	names []string
+	// update is set if the run saves one stack for a deploy. Other stacks may have data with the same names.
+	update *skep.UpdateBackup
 	// deadlines holds when the run stops waiting for a group.
 	deadlines map[wait]time.Time
 	// repeats counts the requests that were cut off or have failed in a stall, by the ID of their first item.
@@ -105,6 +107,9 @@ func (r *runner) run(ctx context.Context) error {
 
 // groups returns what the run must save. A name selects its whole group, whose snapshots belong together.
 func (r *runner) groups(s *store.Snapshot) [][]*coverage.Item {
+	if r.update != nil {
+		return [][]*coverage.Item{savedItemsOf(s, r.update.Stack)}
+	}
 	return slices.DeleteFunc(coverage.SavedGroups(s), func(group []*coverage.Item) bool {
 		return len(r.names) > 0 && !slices.ContainsFunc(group, func(i *coverage.Item) bool { return slices.ContainsFunc(r.names, i.SelectedBy) })
 	})
@@ -198,6 +203,7 @@ func (r *runner) record(tx *store.Tx, result *skep.DataBackup, began moment) err
 		stored.SizeBytes, stored.PausedSeconds = result.SizeBytes, result.PausedSeconds
 		stored.PauseLimitSeconds = result.PauseLimitSeconds
 		stored.Context = contextOf(result.Services, began, moment{at: tx.Now(), swarm: tx.Snapshot})
+		r.noteCrash(stored)
 	}
 	return collection.DataBackups().Put(tx, stored)
 }
@@ -321,6 +327,7 @@ func (r *runner) finish(ctx context.Context) error {
 	}
 	good, failures := r.judge(r.Store.Read())
 	failures = append(failures, r.unsavedMounts(reported)...)
+	savedForUpdate := recorded && r.recordedUpdate(history)
 	retention := errInterrupted
 	if recorded {
 		retention = r.applyRetention(ctx, keys, history, good)
@@ -336,6 +343,9 @@ func (r *runner) finish(ctx context.Context) error {
 		if recorded {
 			plan.Writer = &skep.BackupWriter{Written: r.mark}
 		}
+		if savedForUpdate {
+			r.markSaved(tx.Snapshot, plan)
+		}
 		end(plan, strings.Join(failures, "; "), tx.Now())
 		return forgetUnused(tx)
 	})
@@ -343,6 +353,22 @@ func (r *runner) finish(ctx context.Context) error {
 
 // judge returns the identities of the data that the run has saved, and its failures.
 func (r *runner) judge(s *store.Snapshot) (good, failures []string) {
+	good, failures = r.judgeData(s)
+	switch result := coverage.Result(s, coverage.StateID(s)); {
+	case result.Run != r.number:
+	case result.Error != "":
+		failures = append(failures, coverage.Title(coverage.StateName)+": "+result.Error)
+	default:
+		good = append(good, result.Id)
+	}
+	if r.savedImages {
+		good = append(good, restic.ImagesID(coverage.StateID(s)))
+	}
+	return good, failures
+}
+
+// judgeData is judge without the swarm's state.
+func (r *runner) judgeData(s *store.Snapshot) (good, failures []string) {
 	judged := map[string]bool{}
 	tried := func(id, name string) bool {
 		switch result := coverage.Result(s, id); {
@@ -372,10 +398,6 @@ func (r *runner) judge(s *store.Snapshot) (good, failures []string) {
 	}
 	for _, name := range missing {
 		failures = append(failures, coverage.Title(name)+": its service or its claim has changed during the run")
-	}
-	tried(coverage.StateID(s), coverage.StateName)
-	if r.savedImages {
-		good = append(good, restic.ImagesID(coverage.StateID(s)))
 	}
 	return good, failures
 }

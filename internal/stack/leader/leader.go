@@ -33,7 +33,10 @@ type Config struct {
 	// Tasks returns a reader for the output of a failed task, which stops when ctx is done.
 	Tasks func(context.Context) converge.Reader
 	Sites Sites
-	Log   *slog.Logger
+	// BackUp starts the backup of a stack's data for a deploy, and reports whether the deploy may begin. It is called again
+	// until then. Only deploys with the option backup need it.
+	BackUp func(ctx context.Context, stack, deployID string) (done bool, _ error)
+	Log    *slog.Logger
 }
 
 // Leader runs the stored deploys, and serves Deploys and StackOperations.

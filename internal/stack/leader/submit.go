@@ -104,6 +104,9 @@ func (l *Leader) submitInTurn(ctx context.Context, r *apply.Request, before base
 			return nil, object.ErrorOf(store.KindService, c.Name, apply.ErrModified)
 		}
 	}
+	if wait, err := l.awaitBackup(ctx, r, p); wait != nil || err != nil {
+		return wait, err
+	}
 	if err := l.planner.CreateMissingFolders(ctx, whole); err != nil {
 		return nil, err
 	}

@@ -148,14 +148,27 @@ func nearest(series []*skep.BackupSnapshot, to *skep.BackupSnapshot) *skep.Backu
 }
 
 // lastFull returns the latest snapshot from which the data has shrunk to that of chosen within the month before, or nil.
+// A dump is often much smaller than the files of its database, so it is compared only with dumps.
 func (p *planner) lastFull(chosen *skep.BackupSnapshot) *skep.BackupSnapshot {
-	series := p.series(chosen.Name, chosen.DataId)
+	series := slices.DeleteFunc(p.series(chosen.Name, chosen.DataId), func(s *skep.BackupSnapshot) bool {
+		return holdsOutput(s) != holdsOutput(chosen)
+	})
 	for at := slices.Index(series, chosen); at > 0 && chosen.SizeBytes != nil; at-- {
 		if restic.Order(chosen).Sub(restic.Order(series[at])) > coverage.DropRetention {
 			break
 		}
 		if earlier := series[at-1]; coverage.Shrunk(earlier.GetSizeBytes(), *chosen.SizeBytes) {
 			return earlier
+		}
+	}
+	return nil
+}
+
+// lastBeforeCrash returns the last snapshot before chosen during which no service of the data crashed, or nil.
+func (p *planner) lastBeforeCrash(chosen *skep.BackupSnapshot) *skep.BackupSnapshot {
+	for _, s := range slices.Backward(p.series(chosen.Name, chosen.DataId)) {
+		if byOrder(s, chosen) < 0 && len(s.Context.GetCrashing()) == 0 {
+			return s
 		}
 	}
 	return nil

@@ -227,6 +227,7 @@ func (p *planner) warnAbout(chosen *skep.BackupSnapshot, item *coverage.Item) {
 		p.warn("%s had shrunk by snapshot %s; the last full one is %s: to restore that, run 'swarmctl volume restore %s --snapshot %.*s%s'",
 			coverage.Title(chosen.Name), describeSnapshot(chosen), describeSnapshot(full), escape.Argument(chosen.Name), shortID, full.Id, p.asFlag(full, item))
 	}
+	p.warnOfCrash(chosen)
 	if chosen.Foreign {
 		p.warn("snapshot %.*s was made by another swarm than the one that has the repository now", shortID, chosen.Id)
 	}
@@ -234,6 +235,20 @@ func (p *planner) warnAbout(chosen *skep.BackupSnapshot, item *coverage.Item) {
 		p.warnOfLater(chosen)
 		p.warnOfEarlierDump(chosen, item)
 	}
+}
+
+// warnOfCrash warns if a snapshot may hold the damage that has made its service crash.
+func (p *planner) warnOfCrash(chosen *skep.BackupSnapshot) {
+	crashing := chosen.Context.GetCrashing()
+	if len(crashing) == 0 {
+		return
+	}
+	advice := "the repository has none from before"
+	if earlier := p.lastBeforeCrash(chosen); earlier != nil {
+		advice = fmt.Sprintf("the last one from before is %s: to restore that, use --snapshot %.*s", describeSnapshot(earlier), shortID, earlier.Id)
+	}
+	p.warn("snapshot %.*s of %s was made while %s was crashing, so its data may be damaged; %s",
+		shortID, chosen.Id, coverage.Title(chosen.Name), strings.Join(crashing, " and "), advice)
 }
 
 // asFlag returns the option that a command must repeat so that it replaces no more than the request does.

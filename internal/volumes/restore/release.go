@@ -6,12 +6,15 @@ import (
 	"slices"
 	"strings"
 
+	"google.golang.org/protobuf/proto"
+
 	"skep/api/skep"
 	"skep/internal/backup/coverage"
 	"skep/internal/backup/restic"
 	"skep/internal/stack/revision"
 	"skep/internal/state"
 	"skep/internal/text/escape"
+	"skep/internal/volumes/claims"
 	"skep/model"
 )
 
@@ -28,11 +31,14 @@ func (p *planner) noteReleases() {
 			continue
 		}
 		noted[stack] = true
-		p.note("Stack %s was deployed after this data was saved. To migrate the data for the current release, run '%s'.",
-			stack, p.migrationCommand(stack, newest))
-		if p.plan.RevisionNote == "" {
-			p.note("%s", p.revisionNote(stack, oldest))
+		if p.plan.RevisionNote == "" && p.request.Undo == "" { // the user must see it before the data is replaced
+			p.plan.RevisionNote = p.revisionNote(stack, oldest)
 		}
+		p.note("Stack %s was deployed after this data was saved.", stack)
+		if r := p.revisionOf(stack, oldest); r != nil && r.Number != newest.Number {
+			p.note("To run the data with revision %d, which has written it, run '%s'.", r.Number, p.rollbackCommand(stack, r, oldest))
+		}
+		p.note("To migrate the data for the current release, run '%s'.", p.migrationCommand(stack, newest))
 	}
 }
 
@@ -56,22 +62,65 @@ func (p *planner) migrationCommand(stack string, deployed *skep.StackRevision) s
 	return cmp.Or(strings.Join(commands, " && "), "swarmctl stack restart "+escape.Argument(stack))
 }
 
-// revisionNote names the last revision of the stack that was deployed successfully before a snapshot.
-func (p *planner) revisionNote(stack string, of *skep.BackupSnapshot) string {
+// revisionOf returns the revision that has written the data of a snapshot, or nil if the stack's history does not have it.
+func (p *planner) revisionOf(stack string, of *skep.BackupSnapshot) *skep.StackRevision {
+	revisions := revision.List(p.s, stack)
+	if saved := restic.StackIn(of, stack); saved != nil {
+		at := slices.IndexFunc(revisions, func(r *skep.StackRevision) bool {
+			return r.Number == saved.Revision && proto.Equal(r.Time, saved.DeployedAt)
+		})
+		if at < 0 || saved.Differs || saved.AfterFailedRollback {
+			return nil
+		}
+		return revisions[at]
+	}
+	// Up to release 0.10.0, and for the swarm's state, only the times tell.
 	at := of.Time.AsTime()
 	forgotten := slices.ContainsFunc(coverage.Plan(p.s).GetForgotten(), func(period *skep.ForgottenPeriod) bool {
 		return restic.Order(of).After(period.From.AsTime()) && at.Before(period.To.AsTime())
 	})
-	revisions := revision.List(p.s, stack)
 	for _, r := range slices.Backward(revisions) {
-		switch {
-		case forgotten, r.Time.AsTime().After(at), r.Outcome != skep.StackRevision_SUCCEEDED:
-		case r == revision.Newest(revisions):
-			return fmt.Sprintf("The backup is of revision %d, which is still the latest.", r.Number)
-		default:
-			return fmt.Sprintf("The backup is of revision %d. To return to that too, run 'swarmctl stack rollback --to %[1]d %s'.",
-				r.Number, escape.Argument(stack))
+		if !forgotten && !r.Time.AsTime().After(at) && r.Outcome == skep.StackRevision_SUCCEEDED {
+			return r
 		}
 	}
-	return "The stack's history does not have the revision that ran at the time of the backup."
+	return nil
+}
+
+// revisionNote says which revision of a stack belongs to a snapshot.
+func (p *planner) revisionNote(stack string, of *skep.BackupSnapshot) string {
+	saved, r := restic.StackIn(of, stack), p.revisionOf(stack, of)
+	switch {
+	case saved.GetAfterFailedRollback():
+		return fmt.Sprintf("The backup was made after the rollback of revision %d had failed, so a newer version may have migrated its data.", saved.Revision)
+	case saved.GetDiffers():
+		return fmt.Sprintf("The backup was made during a deploy, or while a service had another image than in revision %d.", saved.Revision)
+	case r == nil:
+		return "The stack's history does not have the revision that ran at the time of the backup."
+	case r.Number == revision.Newest(revision.List(p.s, stack)).Number:
+		return fmt.Sprintf("The backup is of revision %d, which is still the latest.", r.Number)
+	case p.isStopped(stack):
+		return fmt.Sprintf("The backup is of revision %d. To return to that too, run '%s' afterwards.", r.Number, p.rollbackCommand(stack, r, of))
+	}
+	return fmt.Sprintf("The backup is of revision %d, and the current release may migrate its data as it starts. To return to that revision too, run '%s' instead.",
+		r.Number, p.rollbackCommand(stack, r, of))
+}
+
+// rollbackCommand returns the command that runs a revision on the data of its snapshot. Unless the stack is stopped, the
+// current release gets to see the restored data, which must then be restored again.
+func (p *planner) rollbackCommand(stack string, to *skep.StackRevision, of *skep.BackupSnapshot) string {
+	if p.isStopped(stack) || p.request.Undo != "" { // a replaced copy has no snapshot
+		return fmt.Sprintf("swarmctl stack rollback --to %d %s", to.Number, escape.Argument(stack))
+	}
+	return fmt.Sprintf("swarmctl stack rollback --to %d --with-data --snapshot %.*s %s", to.Number, shortID, of.Id, escape.Argument(stack))
+}
+
+// isStopped reports whether all services of a stack are stopped.
+func (p *planner) isStopped(stack string) bool {
+	for svc := range p.s.Services.All() {
+		if claims.StackOf(svc) == stack && !state.IsOneOff(svc.GetSpec()) && !state.StackStopped(svc.GetSpec()) {
+			return false
+		}
+	}
+	return true
 }

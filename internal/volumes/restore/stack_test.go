@@ -122,10 +122,10 @@ func TestPlanNamesTheRevisionOfTheRun(t *testing.T) {
 		}
 	}
 	for want, r := range map[string]*request{
-		"does not have the revision":   {Stack: "shop", Snapshot: "s0"},
-		"rollback --to 1 shop":         {Stack: "shop", Snapshot: "s1"},
-		"stack rollback --to 1":        {Stack: "shop", Snapshot: "s1", To: "b"},
-		"2, which is still the latest": {Stack: "shop"},
+		"does not have the revision":     {Stack: "shop", Snapshot: "s0"},
+		"--with-data --snapshot s1 shop": {Stack: "shop", Snapshot: "s1"},
+		"stack rollback --to 1":          {Stack: "shop", Snapshot: "s1", To: "b"},
+		"2, which is still the latest":   {Stack: "shop"},
 	} {
 		if got := restore.Plan(s.Store.Read(), snapshots, noManifest, r).RevisionNote; !strings.Contains(got, want) {
 			t.Errorf("got %q, want %q", got, want)

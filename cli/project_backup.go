@@ -1,0 +1,104 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/internal/backup/coverage"
+	"skep/internal/jobs/schedule"
+	"skep/internal/stack/deploy"
+	"skep/internal/state"
+	"skep/internal/text/escape"
+)
+
+// This file implements up --backup. The leader decides when the backup begins, and whether one is needed.
+
+// checkUpdateBackup fails unless every manager supports the flag, and the data of the stack can be saved.
+func (a *app) checkUpdateBackup(ctx context.Context, stack string) error {
+	return withClient(a.conn, skep.NewUpdateBackupsClient, "--backup", func(client skep.UpdateBackupsClient) error {
+		r, err := client.CheckUpdateBackup(ctx, &skep.CheckUpdateBackupRequest{Stack: stack})
+		a.warn(r.GetWarnings()...)
+		return err
+	})
+}
+
+// noteLastBackup prints the plan's note on the last backup, if it has one.
+func (a *app) noteLastBackup(plan *skep.StackPlan) {
+	if plan.BackupNote != "" {
+		a.note(plan.BackupNote)
+	}
+}
+
+// submitWithBackup is submit for a deploy that first saves its stack. The nodes pull the images before, so that the backup
+// is as recent as possible, and a missing image costs none.
+func (w *deployWatch) submitWithBackup(ctx context.Context, r *stackRequest, plan *skep.StackPlan, record *skep.StackRecord, flags deployFlags,
+) (*skep.ApplyStackResponse, error) {
+	if slices.ContainsFunc(plan.Changes, deploy.Changes) {
+		if err := w.pullImages(ctx, r, flags.waitFlags); err != nil {
+			return nil, err
+		}
+	}
+	for {
+		w.began = time.Now()
+		response, err := w.submit(ctx, r, plan, record, flags)
+		if err != nil || !response.AwaitsBackup {
+			return response, err
+		}
+		if err := w.awaitBackup(ctx, record.Id); err != nil {
+			return nil, err
+		}
+	}
+}
+
+// awaitBackup waits for the run of a deploy, or for the run that keeps it from starting. The leader reports a failure.
+func (w *deployWatch) awaitBackup(ctx context.Context, deployID string) error {
+	var awaited uint64
+	var update *skep.UpdateBackup
+	err := w.withBackups(func(client skep.DataBackupsClient) error {
+		return w.awaitPlan(ctx, client, func(_ context.Context, plan *skep.BackupPlan) (step, error) {
+			update = coverage.UpdateBackup(plan, deployID)
+			if awaited == 0 {
+				awaited = schedule.LastRun(plan.Schedule).GetNumber()
+			}
+			switch run := state.RunOf(plan.Schedule, &api.Version{Index: awaited}); {
+			case run.GetResult() != skep.JobRun_RUNNING:
+				return step{text: fmt.Sprintf("run %d %s", awaited, schedule.ResultText(run)), reached: true}, nil
+			case update.GetRun() == awaited:
+				return step{text: "saving stack " + w.stack + waitingText(plan)}, nil
+			}
+			return step{text: "another backup is running" + waitingText(plan) + "; 'swarmctl backup stop' ends it"}, nil
+		})
+	})
+	switch {
+	case errors.Is(ctx.Err(), context.Canceled):
+		return exitf(ExitInterrupted, "interrupted; nothing was deployed\nThe backup goes on. To stop it, run 'swarmctl backup stop'.")
+	case err != nil:
+		return exitf(ExitStatus(err), "%s\nNothing was deployed.", w.conn.errorText(err))
+	case update.GetSaved():
+		w.backedUp = true
+		w.say("Saved stack %s (%s).", w.stack, savedText(update))
+	}
+	return nil
+}
+
+func savedText(update *skep.UpdateBackup) string {
+	size := coverage.SizeText(update.SizeBytes)
+	if update.PausedSeconds == 0 {
+		return size
+	}
+	return fmt.Sprintf("%s, paused %.1fs", size, update.PausedSeconds)
+}
+
+// sayWayBack names the command that takes a successful deploy back to its backup.
+func (w *deployWatch) sayWayBack() {
+	command := "swarmctl -p " + escape.Argument(w.stack) + " rollback --with-data"
+	if isProjectHere(w.stack) {
+		command = "swarmctl rollback --with-data"
+	}
+	w.say("To take it back with its data, run '%s'.", command)
+}

@@ -1,0 +1,195 @@
+package runs_test
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"skep/api/skep"
+	"skep/internal/backup/coverage"
+	"skep/internal/backup/runs"
+	"skep/internal/state"
+	"skep/model"
+)
+
+const (
+	inBlog      = " " + model.StackLabel + "=blog"
+	shopAndBlog = shop + "; wiki b pages" + inBlog
+)
+
+// expectBackUp asks for the backup of the stack shop for a deploy. want is "done", "waits" or a part of the error.
+func (f *fixture) expectBackUp(deployID, want string) {
+	f.t.Helper()
+	done, err := f.leader.BackUpForDeploy(f.t.Context(), "shop", deployID)
+	got := map[bool]string{true: "done", false: "waits"}[done]
+	if err != nil {
+		got = err.Error()
+	}
+	if !strings.Contains(got, want) || done && want != "done" {
+		f.t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+// backUp makes the backup for a deploy, and returns the ID of its snapshot of the volume data.
+func (f *fixture) backUp(deployID string) string {
+	f.t.Helper()
+	f.expectBackUp(deployID, "waits")
+	f.pass(10 * time.Minute)
+	f.expectBackUp(deployID, "done")
+	series := f.repository.series("data@a")
+	return series[len(series)-1].Id
+}
+
+func TestBackupForADeploy(t *testing.T) {
+	t.Parallel()
+	broken := errors.New("broken")
+	configured(t, "saves only that stack", shopAndBlog, func(f *fixture) {
+		f.fail("save pages", broken)
+		f.setNodes(node{size: 5})
+		f.backUp("1")
+		f.expectSteps("save data files", "state", "forget data@a files@a swarm")
+		if got := f.lastContext().GetUpdateOf(); got != "shop" {
+			f.t.Errorf("the snapshot is for the update of %q", got)
+		}
+		if other := coverage.Result(f.Store.Read(), "pages@b"); other.SavedAt != nil || other.Run != 0 {
+			f.t.Errorf("the other stack has the result %v", other)
+		}
+		if update := coverage.UpdateBackup(f.plan(), "1"); update.SizeBytes != 10 {
+			f.t.Errorf("got %v", update)
+		}
+	})
+	configured(t, "leaves out a volume that it borrows, and the data beside it", shop+"; web2 a blog_pages:ro"+inShop+"; wiki a blog_pages more"+inBlog,
+		func(f *fixture) {
+			f.backUp("1")
+			f.expectSteps("save data files", "state", "forget data@a files@a swarm")
+		})
+	configured(t, "does not replace the scheduled run", shopAndBlog, func(f *fixture) {
+		f.pass(3*time.Hour - midStep)
+		f.backUp("1")
+		if steps := f.takeSteps(); !slices.Contains(steps, "save pages") {
+			f.t.Errorf("got the steps %q", steps)
+		}
+	})
+	configured(t, "follows a run that is in progress", shopAndBlog, func(f *fixture) {
+		f.fail("save pages", broken)
+		f.run(midStep)
+		f.expectBackUp("1", "waits")
+		f.pass(time.Hour)
+		f.takeSteps()
+		f.backUp("1")
+		f.expectSteps("save data files", "state", "forget data@a files@a swarm")
+	})
+	configured(t, "continues under a new leader", shopAndBlog, func(f *fixture) {
+		f.expectBackUp("1", "waits")
+		f.pass(time.Minute + midStep)
+		f.resign()
+		f.lead()
+		f.backUp("1")
+		f.expectSteps("save data files", "state", "state", "forget data@a files@a swarm")
+		if got := f.lastContext().GetUpdateOf(); got != "shop" {
+			f.t.Errorf("the snapshot is for the update of %q", got)
+		}
+	})
+	configured(t, "is made again if another deploy has come between", shop, func(f *fixture) {
+		first := f.backUp("1")
+		f.addRevision(succeeded())
+		if f.backUp("1") == first {
+			f.t.Error("the deploy has the backup of the revision before")
+		}
+	})
+	configured(t, "does not need the swarm's state", shop, func(f *fixture) {
+		f.fail("state", broken)
+		f.backUp("1")
+		f.expectResult("the swarm's state: on the leader: broken")
+	})
+	configured(t, "has nothing to do without data", "web a"+inShop+"; wiki b pages"+inBlog, func(f *fixture) {
+		f.expectBackUp("1", "done")
+		f.pass(time.Hour)
+		f.expectSteps()
+	})
+	for _, step := range []string{"read files", "store files", "manifest", "list"} {
+		configured(t, "fails with "+step, shop, func(f *fixture) {
+			f.fail(step, broken)
+			f.expectBackUp("1", "waits")
+			f.pass(time.Hour)
+			f.expectBackUp("1", "the backup of stack shop failed")
+			if slices.ContainsFunc(f.repository.history().Snapshots, func(s *skep.BackupSnapshot) bool { return s.Context.GetUpdateOf() != "" }) {
+				f.t.Error("a part of the stack counts as the backup for its update")
+			}
+		})
+	}
+	configured(t, "fails if it is stopped", shop, func(f *fixture) {
+		f.expectBackUp("1", "waits")
+		f.must(f.control(skep.ControlBackupsRequest_STOP))
+		f.expectBackUp("1", "failed: it was stopped")
+	})
+}
+
+func TestBackupForADeployIsRefused(t *testing.T) {
+	t.Parallel()
+	expect := func(f *fixture, want string) {
+		f.t.Helper()
+		f.expectBackUp("1", want)
+		if _, err := f.leader.CheckUpdateBackup(f.t.Context(), &skep.CheckUpdateBackupRequest{Stack: "shop"}); !strings.Contains(fmt.Sprint(err), want) {
+			f.t.Errorf("the check has the result %v, want %q", err, want)
+		}
+		f.expectSteps()
+	}
+	scenario(t, "without a repository", shop, func(f *fixture) { expect(f, "swarmctl backup init") })
+	configured(t, "in a restored swarm", shop, func(f *fixture) {
+		f.must(runs.Suspend(f.t.Context(), f.Store))
+		expect(f, "swarmctl backup resume")
+	})
+	configured(t, "for a folder without a label", shop+"; media a /srv/media"+inShop, func(f *fixture) {
+		expect(f, "deploy new labels first: with the old tags")
+	})
+	configured(t, "if labels exclude all data", "db a data "+state.BackupLabel+"=off"+inShop, func(f *fixture) {
+		expect(f, "exclude all of its data")
+	})
+	configured(t, "but not for the folder of another stack", shop+"; media a /srv/media"+inBlog, func(f *fixture) { f.backUp("1") })
+}
+
+func TestRetentionKeepsTheBackupsForUpdates(t *testing.T) {
+	t.Parallel()
+	kept := func(f *fixture, ids []string) (found []bool) {
+		for _, id := range ids {
+			found = append(found, slices.ContainsFunc(f.repository.series("data@a"), func(s *skep.BackupSnapshot) bool {
+				return s.Id == id && s.Context.GetUpdateOf() == "shop" // which takes its manifest too
+			}))
+		}
+		return found
+	}
+	for name, c := range map[string]struct {
+		undo skep.StackRevision_Outcome
+		want []bool
+	}{
+		"the last three":                   {skep.StackRevision_SUCCEEDED, []bool{false, false, true, true, true}},
+		"and the one before a failed undo": {skep.StackRevision_FAILED, []bool{true, false, true, true, true}},
+	} {
+		configured(t, name, shopAndBlog, func(f *fixture) {
+			f.hurried.Store(true)
+			f.addRevision(succeeded())
+			var ids []string
+			for attempt := range c.want {
+				ids = append(ids, f.backUp(fmt.Sprint(attempt)))
+				f.failUpdate(c.undo)
+			}
+			for _, deployID := range []string{"a", "b", "c"} { // the updates of another stack do not count
+				_, err := f.leader.BackUpForDeploy(f.t.Context(), "blog", deployID)
+				f.must(err)
+				f.pass(time.Minute)
+			}
+			f.pass(29 * day)
+			if got := kept(f, ids); !slices.Equal(got, c.want) {
+				f.t.Errorf("after 29 days, got %v, want %v", got, c.want)
+			}
+			f.pass(2 * day)
+			if got := kept(f, ids); slices.Contains(got, true) {
+				f.t.Errorf("after 31 days, got %v", got)
+			}
+		})
+	}
+}

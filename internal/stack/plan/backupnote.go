@@ -1,0 +1,65 @@
+package plan
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/internal/access"
+	"skep/internal/backup/coverage"
+	"skep/internal/stack/apply"
+	"skep/internal/state"
+)
+
+// backupNote says how old the last backup is, if a project with data gets a new image from a registry. Otherwise it is "".
+func backupNote(caller *access.Caller, r *apply.Request, p *Prediction, now time.Time) string {
+	if r.Options.Rollback || p.After == nil || !slices.ContainsFunc(r.Specs(), p.getsPulledImage) {
+		return ""
+	}
+	s := p.Before
+	var saved []*skep.DataBackup
+	for _, i := range coverage.OfStack(s, coverage.All(s), r.Options.Name) {
+		if i.Exempt() == "" {
+			saved = append(saved, coverage.LastSaved(s, i))
+		}
+	}
+	if len(saved) == 0 {
+		return ""
+	}
+	fact := "its last backup is from " + coverage.Age(slices.MinFunc(saved, coverage.BySavedAt), now) + " ago"
+	switch {
+	case slices.MaxFunc(saved, coverage.BySavedAt).SavedAt == nil:
+		fact = "it has no backup"
+	case slices.MinFunc(saved, coverage.BySavedAt).SavedAt == nil:
+		fact = "some of it has no backup"
+	}
+	advice := "'swarmctl up --backup' saves it first"
+	if coverage.Plan(s) == nil {
+		advice = "after 'swarmctl backup init', " + advice
+	}
+	if caller.Restricted() {
+		advice += ", which needs the admin role"
+	}
+	return fmt.Sprintf("a new image may migrate the data of %s, and %s; %s", r.Options.Name, fact, advice)
+}
+
+// getsPulledImage reports whether the deploy replaces the image of a project's service with another one from a registry.
+func (p *Prediction) getsPulledImage(spec *api.ServiceSpec) bool {
+	old, existed := p.Before.Services.Named(spec.Annotations.Name)
+	written, exists := p.After.Services.Named(spec.Annotations.Name)
+	if !existed || !exists || !state.FromCompose(spec) {
+		return false
+	}
+	image := written.Spec.GetTask().GetContainer().GetImage()
+	return !state.IsShipped(image) && contentOf(image) != contentOf(old.Spec.GetTask().GetContainer().GetImage())
+}
+
+// contentOf returns the digest of an image, which another tag may have too, or else its name.
+func contentOf(image string) string {
+	name, digest, _ := strings.Cut(image, "@")
+	return cmp.Or(digest, name)
+}
