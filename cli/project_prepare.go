@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -91,13 +92,14 @@ func pullStep(pending []*skep.ImagePull) step {
 }
 
 // buildOrReuse returns the image of a build for one platform. The first deploy of a service uses the image that up
-// --prepare has built, because a project that comes from Compose is down meanwhile. Later deploys always build.
+// --prepare has built, because a project that comes from Compose is down meanwhile. Later deploys always build. The
+// bases in adopted are not built.
 func (a *app) buildOrReuse(ctx context.Context, builder *ship.Builder, r *stackRequest, b *stackBuild, platform string,
-	current map[string]*api.ServiceSpec,
+	adopted map[*compose.Build]bool, current map[string]*api.ServiceSpec,
 ) (*ship.Image, error) {
 	build := func() (*ship.Image, error) {
 		r.hasBuilt = true
-		return a.build(ctx, builder, b.Build, platform, map[*compose.Build]bool{})
+		return a.build(ctx, builder, b.Build, platform, maps.Clone(adopted))
 	}
 	preparation := ship.Preparation{Build: b.Build, Platform: platform, Data: dataPaths(r.Services, r.builds(), b.Context)}
 	if !r.mayUse(preparation, b.users, current) {
@@ -121,7 +123,7 @@ func (a *app) buildOrReuse(ctx context.Context, builder *ship.Builder, r *stackR
 			a.note(fmt.Sprintf("the image of %s lacks any change made to %s since then; 'swarmctl up --build' includes those",
 				b.Service, strings.Join(ignored, ", ")))
 		}
-		return image, nil
+		return image, ship.SetComposeTags(ctx, b.Build, image) // which --prepare has left alone
 	}
 	if errors.Is(err, ship.ErrSourcesChanged) {
 		a.note(fmt.Sprintf("the prepared image of %s is not used, because %v", b.Service, err))

@@ -24,6 +24,8 @@ type stackBuild struct {
 	*compose.Build
 	users     []compose.Service
 	platforms []string
+	// kept is the image from Compose that is shipped instead of a build, or nil.
+	kept *ship.Image
 }
 
 // sameImage reports whether two names select the same tag.
@@ -62,8 +64,12 @@ func (r *stackRequest) builds() []*stackBuild {
 // sameBuild reports whether one build serves for both. A name is not enough: services may give the same one to
 // different targets.
 func sameBuild(a, b *compose.Build) bool {
-	return sameImage(a.Image, b.Image) && a.Context == b.Context && a.Inline == b.Inline &&
-		slices.Equal(a.Flags, b.Flags) && slices.Equal(a.Platforms, b.Platforms)
+	return sameImage(a.Image, b.Image) && sameRecipe(a, b)
+}
+
+// sameRecipe reports whether two builds differ at most in the name of their image.
+func sameRecipe(a, b *compose.Build) bool {
+	return a.Context == b.Context && a.Inline == b.Inline && slices.Equal(a.Flags, b.Flags) && slices.Equal(a.Platforms, b.Platforms)
 }
 
 // buildImages gives the services that are built their shipped images. It uploads only for a deploy, and only once
@@ -73,27 +79,26 @@ func (a *app) buildImages(ctx context.Context, r *stackRequest, current map[stri
 	if len(builds) == 0 {
 		return nil
 	}
-	r.built = map[string]bool{}
+	r.built, r.keptBuilds = map[string]bool{}, map[string]bool{}
 	return withClient(a.conn, skep.NewImagesClient, "shipped images", func(client skep.ImagesClient) error {
 		if err := r.choosePlatforms(ctx, client, builds); err != nil {
 			return err
 		}
-		pushes := make([]*ship.Push, len(builds))
+		builds, err := a.keepComposeBuilds(ctx, r, builds, current)
+		if err != nil {
+			return err
+		}
+		var pushes []*ship.Push
 		if r.flags.deploys || r.flags.build {
 			builder, err := ship.NewBuilder(ctx, a.Err)
 			if err != nil {
 				return err
 			}
 			defer builder.Close(ctx)
-			for i, b := range builds {
-				pushes[i] = &ship.Push{Client: client, Stack: r.Name, Name: b.Service, ForDeploy: !r.flags.prepares}
-				for _, platform := range b.platforms {
-					image, err := a.buildOrReuse(ctx, builder, r, b, platform, current)
-					if err != nil {
-						return fmt.Errorf("%s: %w\nNothing was changed", b.users[0].Source, err)
-					}
-					pushes[i].Images = append(pushes[i].Images, image)
-				}
+			changesServices := r.flags.deploys && !r.flags.prepares
+			builder.LeavesTags = !changesServices && hasNewUser(builds, current)
+			if pushes, err = a.buildAll(ctx, builder, r, builds, client, current); err != nil {
+				return err
 			}
 		}
 		for i, b := range builds {
@@ -113,6 +118,38 @@ func (a *app) buildImages(ctx context.Context, r *stackRequest, current map[stri
 	})
 }
 
+// buildAll returns the upload of each build.
+func (a *app) buildAll(ctx context.Context, builder *ship.Builder, r *stackRequest, builds []*stackBuild, client skep.ImagesClient,
+	current map[string]*api.ServiceSpec,
+) (pushes []*ship.Push, _ error) {
+	adopted := map[*compose.Build]bool{}
+	for _, b := range builds {
+		push := &ship.Push{Client: client, Stack: r.Name, Name: b.Service, ForDeploy: !r.flags.prepares}
+		pushes = append(pushes, push)
+		if b.kept == nil {
+			continue
+		}
+		if err := builder.Adopt(ctx, b.Build, b.kept); err != nil {
+			return nil, fmt.Errorf("%s: %w\nNothing was changed", b.users[0].Source, err)
+		}
+		push.Images, adopted[b.Build] = []*ship.Image{b.kept}, true
+	}
+	for i, b := range builds {
+		if b.kept != nil {
+			continue
+		}
+		for _, platform := range b.platforms {
+			image, err := a.buildOrReuse(ctx, builder, r, b, platform, adopted, current)
+			if err != nil {
+				return nil, fmt.Errorf("%s: %w\nNothing was changed", b.users[0].Source, err)
+			}
+			pushes[i].Images = append(pushes[i].Images, image)
+		}
+	}
+	return pushes, nil
+}
+
+// build builds an image, after those of its bases that are not in begun.
 func (a *app) build(ctx context.Context, builder *ship.Builder, b *compose.Build, platform string, begun map[*compose.Build]bool,
 ) (*ship.Image, error) {
 	begun[b] = true
@@ -138,6 +175,7 @@ func (r *stackRequest) useBuild(b *stackBuild, image string, current map[string]
 	for _, s := range b.users {
 		name, c := s.Spec.Annotations.Name, s.Spec.Task.GetContainer()
 		r.built[name], c.Image = true, image
+		r.keptBuilds[name] = b.kept != nil
 		orNew(&s.Spec.Task.Placement).Platforms = placementPlatforms(found)
 		switch old := current[name].GetTask().GetContainer().GetImage(); {
 		case image != "":
@@ -152,7 +190,7 @@ func (r *stackRequest) useBuild(b *stackBuild, image string, current map[string]
 // markBuilds adds to a plan which services a deploy would build.
 func (r *stackRequest) markBuilds(plan *skep.StackPlan) {
 	for _, c := range plan.Changes {
-		if c.Kind == "service" && r.built[c.Name] && !r.flags.build {
+		if c.Kind == "service" && r.built[c.Name] && !r.keptBuilds[c.Name] && !r.flags.build {
 			stackobject.AddNeutral(c, "a deploy builds its image; add --build to build it now and compare it")
 		}
 	}

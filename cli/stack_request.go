@@ -67,6 +67,8 @@ type stackRequest struct {
 	uncheckedTags []string
 	// built holds the names of the services whose images a deploy builds.
 	built map[string]bool
+	// keptBuilds is true for those of them that get an existing image instead, because they move from Compose.
+	keptBuilds map[string]bool
 	// hasBuilt is set once this command has run a build.
 	hasBuilt bool
 	// buildVariables are those of skep.DeployOptions.

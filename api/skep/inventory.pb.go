@@ -70,7 +70,7 @@ func (x TaskContainer_State) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use TaskContainer_State.Descriptor instead.
 func (TaskContainer_State) EnumDescriptor() ([]byte, []int) {
-	return file_api_skep_inventory_proto_rawDescGZIP(), []int{18, 0}
+	return file_api_skep_inventory_proto_rawDescGZIP(), []int{19, 0}
 }
 
 type ListLocalVolumesRequest struct {
@@ -1182,7 +1182,9 @@ type ComposePredecessor struct {
 	// The image that the container has named, such as "postgres:17". Empty unless there are digests.
 	Tag string `protobuf:"bytes,4,opt,name=tag,proto3" json:"tag,omitempty"`
 	// The digests by which the engine has pulled the container's image from the repository of tag.
-	Digests       []string `protobuf:"bytes,5,rep,name=digests,proto3" json:"digests,omitempty"`
+	Digests []string `protobuf:"bytes,5,rep,name=digests,proto3" json:"digests,omitempty"`
+	// Only the fields of the image and the times are set. Absent up to release 0.10.0.
+	Build         *ComposeBuild `protobuf:"bytes,20,opt,name=build,proto3" json:"build,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1252,6 +1254,111 @@ func (x *ComposePredecessor) GetDigests() []string {
 	return nil
 }
 
+func (x *ComposePredecessor) GetBuild() *ComposeBuild {
+	if x != nil {
+		return x.Build
+	}
+	return nil
+}
+
+// ComposeBuild identifies the image of a ComposePredecessor on its machine. It may have been pulled rather than built.
+type ComposeBuild struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Project string                 `protobuf:"bytes,1,opt,name=project,proto3" json:"project,omitempty"`
+	// The key of the service in the project.
+	Service string `protobuf:"bytes,2,opt,name=service,proto3" json:"service,omitempty"`
+	// The container could write to a named volume or a folder.
+	HasData bool `protobuf:"varint,3,opt,name=has_data,json=hasData,proto3" json:"has_data,omitempty"`
+	// The name by which the container was created, such as "shop-db".
+	ImageName string `protobuf:"bytes,4,opt,name=image_name,json=imageName,proto3" json:"image_name,omitempty"`
+	ImageId   string `protobuf:"bytes,5,opt,name=image_id,json=imageId,proto3" json:"image_id,omitempty"`
+	// When the container was created.
+	CreatedAt *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
+	// The image of the latest task that has run as this service on that machine since then, if any.
+	TaskImage     string `protobuf:"bytes,7,opt,name=task_image,json=taskImage,proto3" json:"task_image,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ComposeBuild) Reset() {
+	*x = ComposeBuild{}
+	mi := &file_api_skep_inventory_proto_msgTypes[16]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ComposeBuild) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ComposeBuild) ProtoMessage() {}
+
+func (x *ComposeBuild) ProtoReflect() protoreflect.Message {
+	mi := &file_api_skep_inventory_proto_msgTypes[16]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ComposeBuild.ProtoReflect.Descriptor instead.
+func (*ComposeBuild) Descriptor() ([]byte, []int) {
+	return file_api_skep_inventory_proto_rawDescGZIP(), []int{16}
+}
+
+func (x *ComposeBuild) GetProject() string {
+	if x != nil {
+		return x.Project
+	}
+	return ""
+}
+
+func (x *ComposeBuild) GetService() string {
+	if x != nil {
+		return x.Service
+	}
+	return ""
+}
+
+func (x *ComposeBuild) GetHasData() bool {
+	if x != nil {
+		return x.HasData
+	}
+	return false
+}
+
+func (x *ComposeBuild) GetImageName() string {
+	if x != nil {
+		return x.ImageName
+	}
+	return ""
+}
+
+func (x *ComposeBuild) GetImageId() string {
+	if x != nil {
+		return x.ImageId
+	}
+	return ""
+}
+
+func (x *ComposeBuild) GetCreatedAt() *timestamppb.Timestamp {
+	if x != nil {
+		return x.CreatedAt
+	}
+	return nil
+}
+
+func (x *ComposeBuild) GetTaskImage() string {
+	if x != nil {
+		return x.TaskImage
+	}
+	return ""
+}
+
 // ComposeContainer is a container that "docker compose up" has started.
 type ComposeContainer struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
@@ -1267,7 +1374,7 @@ type ComposeContainer struct {
 
 func (x *ComposeContainer) Reset() {
 	*x = ComposeContainer{}
-	mi := &file_api_skep_inventory_proto_msgTypes[16]
+	mi := &file_api_skep_inventory_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1279,7 +1386,7 @@ func (x *ComposeContainer) String() string {
 func (*ComposeContainer) ProtoMessage() {}
 
 func (x *ComposeContainer) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_inventory_proto_msgTypes[16]
+	mi := &file_api_skep_inventory_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1292,7 +1399,7 @@ func (x *ComposeContainer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ComposeContainer.ProtoReflect.Descriptor instead.
 func (*ComposeContainer) Descriptor() ([]byte, []int) {
-	return file_api_skep_inventory_proto_rawDescGZIP(), []int{16}
+	return file_api_skep_inventory_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ComposeContainer) GetName() string {
@@ -1335,7 +1442,7 @@ type ReplicaName struct {
 
 func (x *ReplicaName) Reset() {
 	*x = ReplicaName{}
-	mi := &file_api_skep_inventory_proto_msgTypes[17]
+	mi := &file_api_skep_inventory_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1347,7 +1454,7 @@ func (x *ReplicaName) String() string {
 func (*ReplicaName) ProtoMessage() {}
 
 func (x *ReplicaName) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_inventory_proto_msgTypes[17]
+	mi := &file_api_skep_inventory_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1360,7 +1467,7 @@ func (x *ReplicaName) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaName.ProtoReflect.Descriptor instead.
 func (*ReplicaName) Descriptor() ([]byte, []int) {
-	return file_api_skep_inventory_proto_rawDescGZIP(), []int{17}
+	return file_api_skep_inventory_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ReplicaName) GetReplica() string {
@@ -1396,7 +1503,7 @@ type TaskContainer struct {
 
 func (x *TaskContainer) Reset() {
 	*x = TaskContainer{}
-	mi := &file_api_skep_inventory_proto_msgTypes[18]
+	mi := &file_api_skep_inventory_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1408,7 +1515,7 @@ func (x *TaskContainer) String() string {
 func (*TaskContainer) ProtoMessage() {}
 
 func (x *TaskContainer) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_inventory_proto_msgTypes[18]
+	mi := &file_api_skep_inventory_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1421,7 +1528,7 @@ func (x *TaskContainer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskContainer.ProtoReflect.Descriptor instead.
 func (*TaskContainer) Descriptor() ([]byte, []int) {
-	return file_api_skep_inventory_proto_rawDescGZIP(), []int{18}
+	return file_api_skep_inventory_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *TaskContainer) GetTaskId() string {
@@ -1488,7 +1595,7 @@ type WritableMount struct {
 
 func (x *WritableMount) Reset() {
 	*x = WritableMount{}
-	mi := &file_api_skep_inventory_proto_msgTypes[19]
+	mi := &file_api_skep_inventory_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1500,7 +1607,7 @@ func (x *WritableMount) String() string {
 func (*WritableMount) ProtoMessage() {}
 
 func (x *WritableMount) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_inventory_proto_msgTypes[19]
+	mi := &file_api_skep_inventory_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1513,7 +1620,7 @@ func (x *WritableMount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WritableMount.ProtoReflect.Descriptor instead.
 func (*WritableMount) Descriptor() ([]byte, []int) {
-	return file_api_skep_inventory_proto_rawDescGZIP(), []int{19}
+	return file_api_skep_inventory_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *WritableMount) GetSource() string {
@@ -1578,7 +1685,7 @@ type ComposeFolder struct {
 
 func (x *ComposeFolder) Reset() {
 	*x = ComposeFolder{}
-	mi := &file_api_skep_inventory_proto_msgTypes[20]
+	mi := &file_api_skep_inventory_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1590,7 +1697,7 @@ func (x *ComposeFolder) String() string {
 func (*ComposeFolder) ProtoMessage() {}
 
 func (x *ComposeFolder) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_inventory_proto_msgTypes[20]
+	mi := &file_api_skep_inventory_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1603,7 +1710,7 @@ func (x *ComposeFolder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ComposeFolder.ProtoReflect.Descriptor instead.
 func (*ComposeFolder) Descriptor() ([]byte, []int) {
-	return file_api_skep_inventory_proto_rawDescGZIP(), []int{20}
+	return file_api_skep_inventory_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ComposeFolder) GetProject() string {
@@ -1679,7 +1786,7 @@ type ReportedVolume struct {
 
 func (x *ReportedVolume) Reset() {
 	*x = ReportedVolume{}
-	mi := &file_api_skep_inventory_proto_msgTypes[21]
+	mi := &file_api_skep_inventory_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1691,7 +1798,7 @@ func (x *ReportedVolume) String() string {
 func (*ReportedVolume) ProtoMessage() {}
 
 func (x *ReportedVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_inventory_proto_msgTypes[21]
+	mi := &file_api_skep_inventory_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1704,7 +1811,7 @@ func (x *ReportedVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportedVolume.ProtoReflect.Descriptor instead.
 func (*ReportedVolume) Descriptor() ([]byte, []int) {
-	return file_api_skep_inventory_proto_rawDescGZIP(), []int{21}
+	return file_api_skep_inventory_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ReportedVolume) GetName() string {
@@ -1783,7 +1890,7 @@ type OutsideContainer struct {
 
 func (x *OutsideContainer) Reset() {
 	*x = OutsideContainer{}
-	mi := &file_api_skep_inventory_proto_msgTypes[22]
+	mi := &file_api_skep_inventory_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1795,7 +1902,7 @@ func (x *OutsideContainer) String() string {
 func (*OutsideContainer) ProtoMessage() {}
 
 func (x *OutsideContainer) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_inventory_proto_msgTypes[22]
+	mi := &file_api_skep_inventory_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1808,7 +1915,7 @@ func (x *OutsideContainer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OutsideContainer.ProtoReflect.Descriptor instead.
 func (*OutsideContainer) Descriptor() ([]byte, []int) {
-	return file_api_skep_inventory_proto_rawDescGZIP(), []int{22}
+	return file_api_skep_inventory_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *OutsideContainer) GetName() string {
@@ -1858,7 +1965,7 @@ type NodeInventory struct {
 
 func (x *NodeInventory) Reset() {
 	*x = NodeInventory{}
-	mi := &file_api_skep_inventory_proto_msgTypes[23]
+	mi := &file_api_skep_inventory_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1870,7 +1977,7 @@ func (x *NodeInventory) String() string {
 func (*NodeInventory) ProtoMessage() {}
 
 func (x *NodeInventory) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_inventory_proto_msgTypes[23]
+	mi := &file_api_skep_inventory_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1883,7 +1990,7 @@ func (x *NodeInventory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeInventory.ProtoReflect.Descriptor instead.
 func (*NodeInventory) Descriptor() ([]byte, []int) {
-	return file_api_skep_inventory_proto_rawDescGZIP(), []int{23}
+	return file_api_skep_inventory_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *NodeInventory) GetNodeId() string {
@@ -1958,7 +2065,7 @@ type CopyCheck struct {
 
 func (x *CopyCheck) Reset() {
 	*x = CopyCheck{}
-	mi := &file_api_skep_inventory_proto_msgTypes[24]
+	mi := &file_api_skep_inventory_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1970,7 +2077,7 @@ func (x *CopyCheck) String() string {
 func (*CopyCheck) ProtoMessage() {}
 
 func (x *CopyCheck) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_inventory_proto_msgTypes[24]
+	mi := &file_api_skep_inventory_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1983,7 +2090,7 @@ func (x *CopyCheck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopyCheck.ProtoReflect.Descriptor instead.
 func (*CopyCheck) Descriptor() ([]byte, []int) {
-	return file_api_skep_inventory_proto_rawDescGZIP(), []int{24}
+	return file_api_skep_inventory_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *CopyCheck) GetId() string {
@@ -2028,7 +2135,7 @@ type FolderLayout_Directory struct {
 
 func (x *FolderLayout_Directory) Reset() {
 	*x = FolderLayout_Directory{}
-	mi := &file_api_skep_inventory_proto_msgTypes[25]
+	mi := &file_api_skep_inventory_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2040,7 +2147,7 @@ func (x *FolderLayout_Directory) String() string {
 func (*FolderLayout_Directory) ProtoMessage() {}
 
 func (x *FolderLayout_Directory) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_inventory_proto_msgTypes[25]
+	mi := &file_api_skep_inventory_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2187,13 +2294,25 @@ const file_api_skep_inventory_proto_rawDesc = "" +
 	"\x12compose_host_names\x18< \x03(\v2\x14.skep.v1.ReplicaNameR\x10composeHostNames\x12H\n" +
 	"\x12compose_containers\x18F \x03(\v2\x19.skep.v1.ComposeContainerR\x11composeContainers\x12J\n" +
 	"\x15small_compose_volumes\x18P \x03(\v2\x16.skep.v1.ComposeFolderR\x13smallComposeVolumes\x12N\n" +
-	"\x14compose_predecessors\x18Q \x03(\v2\x1b.skep.v1.ComposePredecessorR\x13composePredecessors\"\xa4\x01\n" +
+	"\x14compose_predecessors\x18Q \x03(\v2\x1b.skep.v1.ComposePredecessorR\x13composePredecessors\"\xd1\x01\n" +
 	"\x12ComposePredecessor\x12\x18\n" +
 	"\aproject\x18\x01 \x01(\tR\aproject\x12\x18\n" +
 	"\aservice\x18\x02 \x01(\tR\aservice\x12.\n" +
 	"\x06mounts\x18\x03 \x03(\v2\x16.skep.v1.WritableMountR\x06mounts\x12\x10\n" +
 	"\x03tag\x18\x04 \x01(\tR\x03tag\x12\x18\n" +
-	"\adigests\x18\x05 \x03(\tR\adigests\"\x8a\x01\n" +
+	"\adigests\x18\x05 \x03(\tR\adigests\x12+\n" +
+	"\x05build\x18\x14 \x01(\v2\x15.skep.v1.ComposeBuildR\x05build\"\xf1\x01\n" +
+	"\fComposeBuild\x12\x18\n" +
+	"\aproject\x18\x01 \x01(\tR\aproject\x12\x18\n" +
+	"\aservice\x18\x02 \x01(\tR\aservice\x12\x19\n" +
+	"\bhas_data\x18\x03 \x01(\bR\ahasData\x12\x1d\n" +
+	"\n" +
+	"image_name\x18\x04 \x01(\tR\timageName\x12\x19\n" +
+	"\bimage_id\x18\x05 \x01(\tR\aimageId\x129\n" +
+	"\n" +
+	"created_at\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\tcreatedAt\x12\x1d\n" +
+	"\n" +
+	"task_image\x18\a \x01(\tR\ttaskImage\"\x8a\x01\n" +
 	"\x10ComposeContainer\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aproject\x18\x02 \x01(\tR\aproject\x12\x18\n" +
@@ -2286,7 +2405,7 @@ func file_api_skep_inventory_proto_rawDescGZIP() []byte {
 }
 
 var file_api_skep_inventory_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_api_skep_inventory_proto_msgTypes = make([]protoimpl.MessageInfo, 26)
+var file_api_skep_inventory_proto_msgTypes = make([]protoimpl.MessageInfo, 27)
 var file_api_skep_inventory_proto_goTypes = []any{
 	(TaskContainer_State)(0),         // 0: skep.v1.TaskContainer.State
 	(*ListLocalVolumesRequest)(nil),  // 1: skep.v1.ListLocalVolumesRequest
@@ -2305,61 +2424,64 @@ var file_api_skep_inventory_proto_goTypes = []any{
 	(*FolderLayout)(nil),             // 14: skep.v1.FolderLayout
 	(*VolumeReport)(nil),             // 15: skep.v1.VolumeReport
 	(*ComposePredecessor)(nil),       // 16: skep.v1.ComposePredecessor
-	(*ComposeContainer)(nil),         // 17: skep.v1.ComposeContainer
-	(*ReplicaName)(nil),              // 18: skep.v1.ReplicaName
-	(*TaskContainer)(nil),            // 19: skep.v1.TaskContainer
-	(*WritableMount)(nil),            // 20: skep.v1.WritableMount
-	(*ComposeFolder)(nil),            // 21: skep.v1.ComposeFolder
-	(*ReportedVolume)(nil),           // 22: skep.v1.ReportedVolume
-	(*OutsideContainer)(nil),         // 23: skep.v1.OutsideContainer
-	(*NodeInventory)(nil),            // 24: skep.v1.NodeInventory
-	(*CopyCheck)(nil),                // 25: skep.v1.CopyCheck
-	(*FolderLayout_Directory)(nil),   // 26: skep.v1.FolderLayout.Directory
-	(*VolumeClaim)(nil),              // 27: skep.v1.VolumeClaim
-	(*DataSighting)(nil),             // 28: skep.v1.DataSighting
-	(*timestamppb.Timestamp)(nil),    // 29: google.protobuf.Timestamp
+	(*ComposeBuild)(nil),             // 17: skep.v1.ComposeBuild
+	(*ComposeContainer)(nil),         // 18: skep.v1.ComposeContainer
+	(*ReplicaName)(nil),              // 19: skep.v1.ReplicaName
+	(*TaskContainer)(nil),            // 20: skep.v1.TaskContainer
+	(*WritableMount)(nil),            // 21: skep.v1.WritableMount
+	(*ComposeFolder)(nil),            // 22: skep.v1.ComposeFolder
+	(*ReportedVolume)(nil),           // 23: skep.v1.ReportedVolume
+	(*OutsideContainer)(nil),         // 24: skep.v1.OutsideContainer
+	(*NodeInventory)(nil),            // 25: skep.v1.NodeInventory
+	(*CopyCheck)(nil),                // 26: skep.v1.CopyCheck
+	(*FolderLayout_Directory)(nil),   // 27: skep.v1.FolderLayout.Directory
+	(*VolumeClaim)(nil),              // 28: skep.v1.VolumeClaim
+	(*DataSighting)(nil),             // 29: skep.v1.DataSighting
+	(*timestamppb.Timestamp)(nil),    // 30: google.protobuf.Timestamp
 }
 var file_api_skep_inventory_proto_depIdxs = []int32{
 	3,  // 0: skep.v1.ListLocalVolumesResponse.volumes:type_name -> skep.v1.LocalVolume
-	27, // 1: skep.v1.ConfirmClaimsResponse.confirmed:type_name -> skep.v1.VolumeClaim
+	28, // 1: skep.v1.ConfirmClaimsResponse.confirmed:type_name -> skep.v1.VolumeClaim
 	8,  // 2: skep.v1.ConfirmClaimsResponse.accepted:type_name -> skep.v1.UnmountedFolder
 	8,  // 3: skep.v1.NodeFolders.unmounted:type_name -> skep.v1.UnmountedFolder
 	10, // 4: skep.v1.VolumeRecord.marks:type_name -> skep.v1.VolumeMark
-	28, // 5: skep.v1.VolumeMark.last_known:type_name -> skep.v1.DataSighting
+	29, // 5: skep.v1.VolumeMark.last_known:type_name -> skep.v1.DataSighting
 	10, // 6: skep.v1.VolumeStamp.mark:type_name -> skep.v1.VolumeMark
 	11, // 7: skep.v1.NodeTakeInventory.stamps:type_name -> skep.v1.VolumeStamp
 	13, // 8: skep.v1.NodeTakeInventory.files:type_name -> skep.v1.VolumeFile
 	14, // 9: skep.v1.NodeTakeInventory.new_folders:type_name -> skep.v1.FolderLayout
-	25, // 10: skep.v1.NodeTakeInventory.copies:type_name -> skep.v1.CopyCheck
-	26, // 11: skep.v1.FolderLayout.directories:type_name -> skep.v1.FolderLayout.Directory
-	22, // 12: skep.v1.VolumeReport.volumes:type_name -> skep.v1.ReportedVolume
+	26, // 10: skep.v1.NodeTakeInventory.copies:type_name -> skep.v1.CopyCheck
+	27, // 11: skep.v1.FolderLayout.directories:type_name -> skep.v1.FolderLayout.Directory
+	23, // 12: skep.v1.VolumeReport.volumes:type_name -> skep.v1.ReportedVolume
 	13, // 13: skep.v1.VolumeReport.files:type_name -> skep.v1.VolumeFile
-	21, // 14: skep.v1.VolumeReport.compose_folders:type_name -> skep.v1.ComposeFolder
-	19, // 15: skep.v1.VolumeReport.containers:type_name -> skep.v1.TaskContainer
-	25, // 16: skep.v1.VolumeReport.stale_copies:type_name -> skep.v1.CopyCheck
-	18, // 17: skep.v1.VolumeReport.compose_host_names:type_name -> skep.v1.ReplicaName
-	17, // 18: skep.v1.VolumeReport.compose_containers:type_name -> skep.v1.ComposeContainer
-	21, // 19: skep.v1.VolumeReport.small_compose_volumes:type_name -> skep.v1.ComposeFolder
+	22, // 14: skep.v1.VolumeReport.compose_folders:type_name -> skep.v1.ComposeFolder
+	20, // 15: skep.v1.VolumeReport.containers:type_name -> skep.v1.TaskContainer
+	26, // 16: skep.v1.VolumeReport.stale_copies:type_name -> skep.v1.CopyCheck
+	19, // 17: skep.v1.VolumeReport.compose_host_names:type_name -> skep.v1.ReplicaName
+	18, // 18: skep.v1.VolumeReport.compose_containers:type_name -> skep.v1.ComposeContainer
+	22, // 19: skep.v1.VolumeReport.small_compose_volumes:type_name -> skep.v1.ComposeFolder
 	16, // 20: skep.v1.VolumeReport.compose_predecessors:type_name -> skep.v1.ComposePredecessor
-	20, // 21: skep.v1.ComposePredecessor.mounts:type_name -> skep.v1.WritableMount
-	20, // 22: skep.v1.ComposeContainer.mounts:type_name -> skep.v1.WritableMount
-	0,  // 23: skep.v1.TaskContainer.state:type_name -> skep.v1.TaskContainer.State
-	20, // 24: skep.v1.TaskContainer.mounts:type_name -> skep.v1.WritableMount
-	9,  // 25: skep.v1.ReportedVolume.record:type_name -> skep.v1.VolumeRecord
-	23, // 26: skep.v1.ReportedVolume.outsiders:type_name -> skep.v1.OutsideContainer
-	15, // 27: skep.v1.NodeInventory.report:type_name -> skep.v1.VolumeReport
-	11, // 28: skep.v1.NodeInventory.releases:type_name -> skep.v1.VolumeStamp
-	16, // 29: skep.v1.NodeInventory.superseded:type_name -> skep.v1.ComposePredecessor
-	29, // 30: skep.v1.CopyCheck.differs_since:type_name -> google.protobuf.Timestamp
-	1,  // 31: skep.v1.LocalVolumes.ListLocalVolumes:input_type -> skep.v1.ListLocalVolumesRequest
-	4,  // 32: skep.v1.LocalVolumes.ConfirmClaims:input_type -> skep.v1.ConfirmClaimsRequest
-	2,  // 33: skep.v1.LocalVolumes.ListLocalVolumes:output_type -> skep.v1.ListLocalVolumesResponse
-	5,  // 34: skep.v1.LocalVolumes.ConfirmClaims:output_type -> skep.v1.ConfirmClaimsResponse
-	33, // [33:35] is the sub-list for method output_type
-	31, // [31:33] is the sub-list for method input_type
-	31, // [31:31] is the sub-list for extension type_name
-	31, // [31:31] is the sub-list for extension extendee
-	0,  // [0:31] is the sub-list for field type_name
+	21, // 21: skep.v1.ComposePredecessor.mounts:type_name -> skep.v1.WritableMount
+	17, // 22: skep.v1.ComposePredecessor.build:type_name -> skep.v1.ComposeBuild
+	30, // 23: skep.v1.ComposeBuild.created_at:type_name -> google.protobuf.Timestamp
+	21, // 24: skep.v1.ComposeContainer.mounts:type_name -> skep.v1.WritableMount
+	0,  // 25: skep.v1.TaskContainer.state:type_name -> skep.v1.TaskContainer.State
+	21, // 26: skep.v1.TaskContainer.mounts:type_name -> skep.v1.WritableMount
+	9,  // 27: skep.v1.ReportedVolume.record:type_name -> skep.v1.VolumeRecord
+	24, // 28: skep.v1.ReportedVolume.outsiders:type_name -> skep.v1.OutsideContainer
+	15, // 29: skep.v1.NodeInventory.report:type_name -> skep.v1.VolumeReport
+	11, // 30: skep.v1.NodeInventory.releases:type_name -> skep.v1.VolumeStamp
+	16, // 31: skep.v1.NodeInventory.superseded:type_name -> skep.v1.ComposePredecessor
+	30, // 32: skep.v1.CopyCheck.differs_since:type_name -> google.protobuf.Timestamp
+	1,  // 33: skep.v1.LocalVolumes.ListLocalVolumes:input_type -> skep.v1.ListLocalVolumesRequest
+	4,  // 34: skep.v1.LocalVolumes.ConfirmClaims:input_type -> skep.v1.ConfirmClaimsRequest
+	2,  // 35: skep.v1.LocalVolumes.ListLocalVolumes:output_type -> skep.v1.ListLocalVolumesResponse
+	5,  // 36: skep.v1.LocalVolumes.ConfirmClaims:output_type -> skep.v1.ConfirmClaimsResponse
+	35, // [35:37] is the sub-list for method output_type
+	33, // [33:35] is the sub-list for method input_type
+	33, // [33:33] is the sub-list for extension type_name
+	33, // [33:33] is the sub-list for extension extendee
+	0,  // [0:33] is the sub-list for field type_name
 }
 
 func init() { file_api_skep_inventory_proto_init() }
@@ -2369,14 +2491,14 @@ func file_api_skep_inventory_proto_init() {
 	}
 	file_api_skep_claims_proto_init()
 	file_api_skep_inventory_proto_msgTypes[2].OneofWrappers = []any{}
-	file_api_skep_inventory_proto_msgTypes[21].OneofWrappers = []any{}
+	file_api_skep_inventory_proto_msgTypes[22].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_api_skep_inventory_proto_rawDesc), len(file_api_skep_inventory_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   26,
+			NumMessages:   27,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

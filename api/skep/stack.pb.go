@@ -138,7 +138,9 @@ func (x *ListComposeImagesRequest) GetStack() string {
 type ListComposeImagesResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Those with digests, without their mounts.
-	Predecessors  []*ComposePredecessor `protobuf:"bytes,1,rep,name=predecessors,proto3" json:"predecessors,omitempty"`
+	Predecessors []*ComposePredecessor `protobuf:"bytes,1,rep,name=predecessors,proto3" json:"predecessors,omitempty"`
+	// Also those of the project STACK-outside. Empty up to release 0.10.0.
+	Builds        []*ComposeBuild `protobuf:"bytes,20,rep,name=builds,proto3" json:"builds,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -176,6 +178,13 @@ func (*ListComposeImagesResponse) Descriptor() ([]byte, []int) {
 func (x *ListComposeImagesResponse) GetPredecessors() []*ComposePredecessor {
 	if x != nil {
 		return x.Predecessors
+	}
+	return nil
+}
+
+func (x *ListComposeImagesResponse) GetBuilds() []*ComposeBuild {
+	if x != nil {
+		return x.Builds
 	}
 	return nil
 }
@@ -2252,9 +2261,10 @@ const file_api_skep_stack_proto_rawDesc = "" +
 	"\n" +
 	"\x14api/skep/stack.proto\x12\askep.v1\x1a\x11api/control.proto\x1a\x11api/objects.proto\x1a\x10api/plugin.proto\x1a\x18api/skep/inventory.proto\x1a\x15api/skep/mounts.proto\x1a\x0fapi/specs.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"0\n" +
 	"\x18ListComposeImagesRequest\x12\x14\n" +
-	"\x05stack\x18\x01 \x01(\tR\x05stack\"\\\n" +
+	"\x05stack\x18\x01 \x01(\tR\x05stack\"\x8b\x01\n" +
 	"\x19ListComposeImagesResponse\x12?\n" +
-	"\fpredecessors\x18\x01 \x03(\v2\x1b.skep.v1.ComposePredecessorR\fpredecessors\"n\n" +
+	"\fpredecessors\x18\x01 \x03(\v2\x1b.skep.v1.ComposePredecessorR\fpredecessors\x12-\n" +
+	"\x06builds\x18\x14 \x03(\v2\x15.skep.v1.ComposeBuildR\x06builds\"n\n" +
 	"\x12PullImagesResponse\x12,\n" +
 	"\apending\x18\x01 \x03(\v2\x12.skep.v1.ImagePullR\apending\x12*\n" +
 	"\x06failed\x18\x02 \x03(\v2\x12.skep.v1.ImagePullR\x06failed\"X\n" +
@@ -2504,70 +2514,72 @@ var file_api_skep_stack_proto_goTypes = []any{
 	nil,                                    // 25: skep.v1.StackOptions.RevisionsEntry
 	nil,                                    // 26: skep.v1.ApplyStackResponse.WaitingEntry
 	(*ComposePredecessor)(nil),             // 27: skep.v1.ComposePredecessor
-	(*api.ServiceSpec)(nil),                // 28: docker.swarmkit.v1.ServiceSpec
-	(api.UpdateServiceRequest_Rollback)(0), // 29: docker.swarmkit.v1.UpdateServiceRequest.Rollback
-	(*api.NetworkSpec)(nil),                // 30: docker.swarmkit.v1.NetworkSpec
-	(*api.SecretSpec)(nil),                 // 31: docker.swarmkit.v1.SecretSpec
-	(*api.ConfigSpec)(nil),                 // 32: docker.swarmkit.v1.ConfigSpec
-	(*durationpb.Duration)(nil),            // 33: google.protobuf.Duration
-	(*FolderLayout)(nil),                   // 34: skep.v1.FolderLayout
-	(*MountFacts)(nil),                     // 35: skep.v1.MountFacts
-	(*timestamppb.Timestamp)(nil),          // 36: google.protobuf.Timestamp
-	(*ServiceMounts)(nil),                  // 37: skep.v1.ServiceMounts
-	(*api.Service)(nil),                    // 38: docker.swarmkit.v1.Service
+	(*ComposeBuild)(nil),                   // 28: skep.v1.ComposeBuild
+	(*api.ServiceSpec)(nil),                // 29: docker.swarmkit.v1.ServiceSpec
+	(api.UpdateServiceRequest_Rollback)(0), // 30: docker.swarmkit.v1.UpdateServiceRequest.Rollback
+	(*api.NetworkSpec)(nil),                // 31: docker.swarmkit.v1.NetworkSpec
+	(*api.SecretSpec)(nil),                 // 32: docker.swarmkit.v1.SecretSpec
+	(*api.ConfigSpec)(nil),                 // 33: docker.swarmkit.v1.ConfigSpec
+	(*durationpb.Duration)(nil),            // 34: google.protobuf.Duration
+	(*FolderLayout)(nil),                   // 35: skep.v1.FolderLayout
+	(*MountFacts)(nil),                     // 36: skep.v1.MountFacts
+	(*timestamppb.Timestamp)(nil),          // 37: google.protobuf.Timestamp
+	(*ServiceMounts)(nil),                  // 38: skep.v1.ServiceMounts
+	(*api.Service)(nil),                    // 39: docker.swarmkit.v1.Service
 }
 var file_api_skep_stack_proto_depIdxs = []int32{
 	27, // 0: skep.v1.ListComposeImagesResponse.predecessors:type_name -> skep.v1.ComposePredecessor
-	4,  // 1: skep.v1.PullImagesResponse.pending:type_name -> skep.v1.ImagePull
-	4,  // 2: skep.v1.PullImagesResponse.failed:type_name -> skep.v1.ImagePull
-	28, // 3: skep.v1.PreviewUpdateRequest.spec:type_name -> docker.swarmkit.v1.ServiceSpec
-	29, // 4: skep.v1.PreviewUpdateRequest.rollback:type_name -> docker.swarmkit.v1.UpdateServiceRequest.Rollback
-	8,  // 5: skep.v1.StackPart.options:type_name -> skep.v1.StackOptions
-	30, // 6: skep.v1.StackPart.network:type_name -> docker.swarmkit.v1.NetworkSpec
-	31, // 7: skep.v1.StackPart.secret:type_name -> docker.swarmkit.v1.SecretSpec
-	32, // 8: skep.v1.StackPart.config:type_name -> docker.swarmkit.v1.ConfigSpec
-	11, // 9: skep.v1.StackPart.service:type_name -> skep.v1.StackService
-	25, // 10: skep.v1.StackOptions.revisions:type_name -> skep.v1.StackOptions.RevisionsEntry
-	10, // 11: skep.v1.StackOptions.record:type_name -> skep.v1.StackRecord
-	9,  // 12: skep.v1.StackOptions.deploy:type_name -> skep.v1.DeployOptions
-	33, // 13: skep.v1.DeployOptions.timeout:type_name -> google.protobuf.Duration
-	33, // 14: skep.v1.DeployOptions.stable:type_name -> google.protobuf.Duration
-	23, // 15: skep.v1.DeployOptions.files:type_name -> skep.v1.ProjectFiles
-	28, // 16: skep.v1.StackService.spec:type_name -> docker.swarmkit.v1.ServiceSpec
-	13, // 17: skep.v1.StackService.depends_on:type_name -> skep.v1.StackDependency
-	34, // 18: skep.v1.StackService.folder_layouts:type_name -> skep.v1.FolderLayout
-	35, // 19: skep.v1.StackService.mount_facts:type_name -> skep.v1.MountFacts
-	12, // 20: skep.v1.StackService.unset_variables:type_name -> skep.v1.UnsetVariable
-	36, // 21: skep.v1.StackService.files_changed_at:type_name -> google.protobuf.Timestamp
-	37, // 22: skep.v1.StackService.mounts:type_name -> skep.v1.ServiceMounts
-	18, // 23: skep.v1.StackPlan.changes:type_name -> skep.v1.StackChange
-	17, // 24: skep.v1.StackPlan.problems:type_name -> skep.v1.StackProblem
-	15, // 25: skep.v1.StackPlan.losses:type_name -> skep.v1.StackLoss
-	18, // 26: skep.v1.ApplyStackResponse.changes:type_name -> skep.v1.StackChange
-	38, // 27: skep.v1.ApplyStackResponse.services:type_name -> docker.swarmkit.v1.Service
-	26, // 28: skep.v1.ApplyStackResponse.waiting:type_name -> skep.v1.ApplyStackResponse.WaitingEntry
-	0,  // 29: skep.v1.StackChange.action:type_name -> skep.v1.StackChange.Action
-	19, // 30: skep.v1.StackChange.fields:type_name -> skep.v1.FieldChange
-	20, // 31: skep.v1.StackChange.replaced:type_name -> skep.v1.PlannedTask
-	20, // 32: skep.v1.StackChange.stopped:type_name -> skep.v1.PlannedTask
-	21, // 33: skep.v1.StackChange.unplaced:type_name -> skep.v1.UnplacedTasks
-	24, // 34: skep.v1.ProjectFiles.copies:type_name -> skep.v1.FileCopy
-	36, // 35: skep.v1.FileCopy.modified_at:type_name -> google.protobuf.Timestamp
-	7,  // 36: skep.v1.Stacks.Plan:input_type -> skep.v1.StackPart
-	7,  // 37: skep.v1.Stacks.Apply:input_type -> skep.v1.StackPart
-	7,  // 38: skep.v1.Preparations.PullImages:input_type -> skep.v1.StackPart
-	1,  // 39: skep.v1.Preparations.ListComposeImages:input_type -> skep.v1.ListComposeImagesRequest
-	5,  // 40: skep.v1.Previews.PreviewUpdate:input_type -> skep.v1.PreviewUpdateRequest
-	14, // 41: skep.v1.Stacks.Plan:output_type -> skep.v1.StackPlan
-	16, // 42: skep.v1.Stacks.Apply:output_type -> skep.v1.ApplyStackResponse
-	3,  // 43: skep.v1.Preparations.PullImages:output_type -> skep.v1.PullImagesResponse
-	2,  // 44: skep.v1.Preparations.ListComposeImages:output_type -> skep.v1.ListComposeImagesResponse
-	6,  // 45: skep.v1.Previews.PreviewUpdate:output_type -> skep.v1.PreviewUpdateResponse
-	41, // [41:46] is the sub-list for method output_type
-	36, // [36:41] is the sub-list for method input_type
-	36, // [36:36] is the sub-list for extension type_name
-	36, // [36:36] is the sub-list for extension extendee
-	0,  // [0:36] is the sub-list for field type_name
+	28, // 1: skep.v1.ListComposeImagesResponse.builds:type_name -> skep.v1.ComposeBuild
+	4,  // 2: skep.v1.PullImagesResponse.pending:type_name -> skep.v1.ImagePull
+	4,  // 3: skep.v1.PullImagesResponse.failed:type_name -> skep.v1.ImagePull
+	29, // 4: skep.v1.PreviewUpdateRequest.spec:type_name -> docker.swarmkit.v1.ServiceSpec
+	30, // 5: skep.v1.PreviewUpdateRequest.rollback:type_name -> docker.swarmkit.v1.UpdateServiceRequest.Rollback
+	8,  // 6: skep.v1.StackPart.options:type_name -> skep.v1.StackOptions
+	31, // 7: skep.v1.StackPart.network:type_name -> docker.swarmkit.v1.NetworkSpec
+	32, // 8: skep.v1.StackPart.secret:type_name -> docker.swarmkit.v1.SecretSpec
+	33, // 9: skep.v1.StackPart.config:type_name -> docker.swarmkit.v1.ConfigSpec
+	11, // 10: skep.v1.StackPart.service:type_name -> skep.v1.StackService
+	25, // 11: skep.v1.StackOptions.revisions:type_name -> skep.v1.StackOptions.RevisionsEntry
+	10, // 12: skep.v1.StackOptions.record:type_name -> skep.v1.StackRecord
+	9,  // 13: skep.v1.StackOptions.deploy:type_name -> skep.v1.DeployOptions
+	34, // 14: skep.v1.DeployOptions.timeout:type_name -> google.protobuf.Duration
+	34, // 15: skep.v1.DeployOptions.stable:type_name -> google.protobuf.Duration
+	23, // 16: skep.v1.DeployOptions.files:type_name -> skep.v1.ProjectFiles
+	29, // 17: skep.v1.StackService.spec:type_name -> docker.swarmkit.v1.ServiceSpec
+	13, // 18: skep.v1.StackService.depends_on:type_name -> skep.v1.StackDependency
+	35, // 19: skep.v1.StackService.folder_layouts:type_name -> skep.v1.FolderLayout
+	36, // 20: skep.v1.StackService.mount_facts:type_name -> skep.v1.MountFacts
+	12, // 21: skep.v1.StackService.unset_variables:type_name -> skep.v1.UnsetVariable
+	37, // 22: skep.v1.StackService.files_changed_at:type_name -> google.protobuf.Timestamp
+	38, // 23: skep.v1.StackService.mounts:type_name -> skep.v1.ServiceMounts
+	18, // 24: skep.v1.StackPlan.changes:type_name -> skep.v1.StackChange
+	17, // 25: skep.v1.StackPlan.problems:type_name -> skep.v1.StackProblem
+	15, // 26: skep.v1.StackPlan.losses:type_name -> skep.v1.StackLoss
+	18, // 27: skep.v1.ApplyStackResponse.changes:type_name -> skep.v1.StackChange
+	39, // 28: skep.v1.ApplyStackResponse.services:type_name -> docker.swarmkit.v1.Service
+	26, // 29: skep.v1.ApplyStackResponse.waiting:type_name -> skep.v1.ApplyStackResponse.WaitingEntry
+	0,  // 30: skep.v1.StackChange.action:type_name -> skep.v1.StackChange.Action
+	19, // 31: skep.v1.StackChange.fields:type_name -> skep.v1.FieldChange
+	20, // 32: skep.v1.StackChange.replaced:type_name -> skep.v1.PlannedTask
+	20, // 33: skep.v1.StackChange.stopped:type_name -> skep.v1.PlannedTask
+	21, // 34: skep.v1.StackChange.unplaced:type_name -> skep.v1.UnplacedTasks
+	24, // 35: skep.v1.ProjectFiles.copies:type_name -> skep.v1.FileCopy
+	37, // 36: skep.v1.FileCopy.modified_at:type_name -> google.protobuf.Timestamp
+	7,  // 37: skep.v1.Stacks.Plan:input_type -> skep.v1.StackPart
+	7,  // 38: skep.v1.Stacks.Apply:input_type -> skep.v1.StackPart
+	7,  // 39: skep.v1.Preparations.PullImages:input_type -> skep.v1.StackPart
+	1,  // 40: skep.v1.Preparations.ListComposeImages:input_type -> skep.v1.ListComposeImagesRequest
+	5,  // 41: skep.v1.Previews.PreviewUpdate:input_type -> skep.v1.PreviewUpdateRequest
+	14, // 42: skep.v1.Stacks.Plan:output_type -> skep.v1.StackPlan
+	16, // 43: skep.v1.Stacks.Apply:output_type -> skep.v1.ApplyStackResponse
+	3,  // 44: skep.v1.Preparations.PullImages:output_type -> skep.v1.PullImagesResponse
+	2,  // 45: skep.v1.Preparations.ListComposeImages:output_type -> skep.v1.ListComposeImagesResponse
+	6,  // 46: skep.v1.Previews.PreviewUpdate:output_type -> skep.v1.PreviewUpdateResponse
+	42, // [42:47] is the sub-list for method output_type
+	37, // [37:42] is the sub-list for method input_type
+	37, // [37:37] is the sub-list for extension type_name
+	37, // [37:37] is the sub-list for extension extendee
+	0,  // [0:37] is the sub-list for field type_name
 }
 
 func init() { file_api_skep_stack_proto_init() }

@@ -38,8 +38,14 @@ func (p preparations) ListComposeImages(ctx context.Context, r *skep.ListCompose
 		return nil, caller.Admit(access.Admins, "listing the images of another stack")
 	}
 	s := p.stacks.Planner.Store.Read()
+	if withReports := p.stacks.Planner.WithReports; withReports != nil { // a stored report may lack the latest task
+		var err error
+		if s, err = withReports(ctx); err != nil {
+			return nil, err
+		}
+	}
 	index := claims.NewIndex(s)
-	response := &skep.ListComposeImagesResponse{}
+	response := &skep.ListComposeImagesResponse{Builds: index.ComposeBuilds(s, r.Stack)}
 	for _, project := range []string{r.Stack, r.Stack + claims.OutsideSuffix} {
 		for _, c := range index.ComposePredecessors(s, project) {
 			if len(c.Digests) > 0 {

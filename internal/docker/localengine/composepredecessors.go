@@ -31,9 +31,10 @@ type ComposePredecessor struct {
 	Created int64          `json:"created"`
 	Mounts  []ComposeMount `json:"mounts,omitempty"`
 	// ImageRead is set once the engine has told Tag and Digests. They are cleared when the image is superseded.
-	ImageRead bool     `json:"image_read,omitempty"`
-	Tag       string   `json:"tag,omitempty"`
-	Digests   []string `json:"digests,omitempty"`
+	ImageRead bool         `json:"image_read,omitempty"`
+	Tag       string       `json:"tag,omitempty"`
+	Digests   []string     `json:"digests,omitempty"`
+	Build     ComposeBuild `json:"build,omitzero"`
 	// Removed is the Unix time at which the node first missed the container.
 	Removed int64 `json:"removed,omitempty"`
 }
@@ -49,6 +50,7 @@ type composeService struct{ project, service string }
 
 func (p ComposePredecessor) reported() *skep.ComposePredecessor {
 	reported := &skep.ComposePredecessor{Project: p.Project, Service: p.Service, Tag: p.Tag, Digests: p.Digests}
+	reported.Build = p.Build.reported()
 	for _, m := range p.Mounts {
 		reported.Mounts = append(reported.Mounts, &skep.WritableMount{Source: m.Source, Target: m.Target})
 	}
@@ -63,6 +65,7 @@ func (d *Disk) composePredecessors(ctx context.Context, l *listing, superseded [
 	err := d.EditPredecessors(func(list *[]ComposePredecessor) bool { stored = *list; return false })
 	latest := latestContainers(l.ofCompose)
 	current := nextPredecessors(stored, latest, superseded, l.at)
+	d.readBuilds(ctx, current, l)
 	d.readImages(ctx, current, latest)
 	if err == nil && !reflect.DeepEqual(current, stored) {
 		err = d.EditPredecessors(func(list *[]ComposePredecessor) bool { *list = current; return true })

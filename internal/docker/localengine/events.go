@@ -54,6 +54,7 @@ func (d *Disk) followEvents(ctx context.Context) error {
 		case event := <-stream.Messages:
 			d.listings.outdate()
 			d.Engine.kills.record(event)
+			d.recordTaskStart(ctx, event)
 			if event.Type == events.ImageEventType {
 				d.pinned.outdate()
 			}

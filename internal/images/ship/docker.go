@@ -10,6 +10,7 @@ import (
 	"maps"
 	"os"
 	"os/exec"
+	"path"
 	"slices"
 	"strings"
 	"time"
@@ -43,11 +44,18 @@ type Image struct {
 	ID          string
 	RepoDigests []string
 	Platform    ocispec.Platform
+	// HasVolumes is set if the image declares a VOLUME.
+	HasVolumes bool
 	// Config is what the swarm stores.
 	Config []byte
 	layers []string
 	size   int64
 	tagged bool
+}
+
+// PlatformName returns the platform in the form "linux/amd64".
+func (i *Image) PlatformName() string {
+	return path.Join(i.Platform.OS, i.Platform.Architecture, i.Platform.Variant)
 }
 
 // runConfig is the part of a config that affects a container.
@@ -84,6 +92,7 @@ func Inspect(ctx context.Context, name string) (*Image, error) {
 	maps.DeleteFunc(f.Config.Labels, func(key, _ string) bool { return strings.HasPrefix(key, "com.docker.compose.") })
 	image := &Image{ID: f.ID, RepoDigests: f.RepoDigests, Platform: ocispec.Platform{OS: f.Os, Architecture: f.Architecture}, layers: f.RootFS.Layers}
 	image.size = f.Size
+	image.HasVolumes = len(f.Config.Volumes) > 0
 	image.tagged = len(f.RepoTags) > 0
 	if f.Architecture == "arm" { // builders disagree on the variants of the others
 		image.Platform.Variant = f.Variant
@@ -102,11 +111,16 @@ func Inspect(ctx context.Context, name string) (*Image, error) {
 
 // Builder builds images with buildx, or else with docker build.
 type Builder struct {
+	// LeavesTags keeps a build from moving the tags that Compose gives its image, so that Compose still starts the same one.
+	LeavesTags bool
+
 	out    io.Writer
 	buildx bool
 	native string
 	// workspace lists the tags that only this builder uses.
 	workspace *workspace
+	// standIns has a tag of the image of each build whose own tag may name another one.
+	standIns map[*compose.Build]string
 }
 
 // NewBuilder returns a builder that writes the output of builds to out. Close it when its images are shipped.
@@ -120,7 +134,7 @@ func NewBuilder(ctx context.Context, out io.Writer) (*Builder, error) {
 		return nil, err
 	}
 	_, err = Docker(ctx, "buildx", "version")
-	return &Builder{out: out, buildx: err == nil, native: native, workspace: w}, nil
+	return &Builder{out: out, buildx: err == nil, native: native, workspace: w, standIns: map[*compose.Build]string{}}, nil
 }
 
 // Close removes the builder's own tags. That also deletes an image whose other tags a later build has taken.
@@ -128,9 +142,7 @@ func (b *Builder) Close(ctx context.Context) { b.workspace.remove(ctx) }
 
 // Build builds an image for a platform such as "linux/amd64".
 func (b *Builder) Build(ctx context.Context, build *compose.Build, platform string) (*Image, error) {
-	// A tag for each platform keeps its image as the cache of the next build.
-	tag := "skep-build/" + build.ID + ":" + strings.ReplaceAll(platform, "/", "-")
-	// Another checkout of the project may move that tag at any time, so the image is found by one of its own.
+	// Another checkout of the project may move the other tags at any time, so the image is found by one of its own.
 	own := repository + ":" + rand.Text()
 	if err := b.workspace.noteTag(own); err != nil {
 		return nil, err
@@ -142,7 +154,10 @@ func (b *Builder) Build(ctx context.Context, build *compose.Build, platform stri
 	if platform != b.native {
 		args = append(args, "--platform", platform)
 	}
-	args = slices.Concat(args, []string{"--tag", build.Image, "--tag", tag, "--tag", own}, build.Flags, []string{"--", build.Context})
+	for _, tag := range append(b.movableTags(ctx, build), cacheTag(build, platform), own) {
+		args = append(args, "--tag", tag)
+	}
+	args = slices.Concat(args, b.flagsOf(build), []string{"--", build.Context})
 	c := dockerCommand(ctx, args...)
 	c.Env = append(c.Env, build.Env...)
 	if build.NeedsBuildKit {
@@ -151,6 +166,9 @@ func (b *Builder) Build(ctx context.Context, build *compose.Build, platform stri
 	c.Stdin, c.Stdout, c.Stderr, c.WaitDelay = strings.NewReader(build.Inline), b.out, b.out, time.Second
 	if err := c.Run(); err != nil {
 		return nil, fmt.Errorf("the build for %s failed: %w", platform, err)
+	}
+	if b.LeavesTags {
+		b.standIns[build] = own
 	}
 	image, err := Inspect(ctx, own)
 	if err == nil && !strings.HasPrefix(platform+"/", image.Platform.OS+"/"+image.Platform.Architecture+"/") {

@@ -135,7 +135,9 @@ func (p Preparation) bases(ctx context.Context) (string, error) {
 			continue
 		}
 		repository, tag, id := fields[0], fields[1], fields[2]
-		if strings.Contains(text, repository) && tag != state.KeeperTag(id) { // swarmd adds that at any time
+		// A swarmd adds a keeper tag at any time, and the fingerprint covers the builds that this one needs.
+		isBuilt := func(base *compose.Build) bool { return base.Image == repository || base.Image == repository+":"+tag }
+		if strings.Contains(text, repository) && tag != state.KeeperTag(id) && !slices.ContainsFunc(p.Build.After, isBuilt) {
 			images = append(images, line)
 		}
 	}

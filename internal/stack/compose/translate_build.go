@@ -27,6 +27,10 @@ type Build struct {
 	NeedsBuildKit   bool
 	// Sources lists the local files and folders from which it is built.
 	Sources []string
+	// Dockerfile is the path of a Dockerfile on this machine, or empty.
+	Dockerfile string
+	// NoSources lists the env_file paths and the writable mounted paths of all services, which may be inside Sources.
+	NoSources []string
 	// After holds the builds whose images this one needs as contexts.
 	After []*Build
 	// Variables names the variables that have given its arguments a value, and Unset those that leave a gap in one.
@@ -55,7 +59,7 @@ func (t *translator) buildOf(s spec.ServiceConfig, builds map[string]*Build) *Bu
 	b := &Build{
 		Service: s.Name, ID: fmt.Sprintf("%.6x", sha256.Sum256([]byte(t.name+"/"+s.Name))), Image: cmp.Or(s.Image, defaultImage),
 		Always: s.Image == "" || s.PullPolicy == spec.PullPolicyBuild, Platforms: c.Platforms,
-		Context: t.contextPath(cmp.Or(c.Context, ".")), Inline: c.DockerfileInline,
+		Context: t.contextPath(cmp.Or(c.Context, ".")), Inline: c.DockerfileInline, NoSources: t.runtimePaths(),
 	}
 	if builds[s.Name] = b; s.Platform != "" {
 		b.Platforms = []string{s.Platform}
@@ -81,6 +85,9 @@ func (t *translator) buildOf(s spec.ServiceConfig, builds map[string]*Build) *Bu
 	case c.Dockerfile != "":
 		add("file", resolve(b.Context, c.Dockerfile))
 		addSource(resolve(b.Context, c.Dockerfile))
+	}
+	if b.Inline == "" && !isRemote(b.Context) {
+		b.Dockerfile = resolve(b.Context, cmp.Or(c.Dockerfile, "Dockerfile"))
 	}
 	omit := func(setting, variable, what string) {
 		message := fmt.Sprintf("the variable %.80s is not set, so the build does not get %.100s", variable, what)
@@ -159,6 +166,27 @@ func (t *translator) buildOf(s spec.ServiceConfig, builds map[string]*Build) *Bu
 	}
 	b.NeedsBuildKit = len(b.Flags) > classic
 	return b
+}
+
+// runtimePaths returns the result for [Build.NoSources].
+func (t *translator) runtimePaths() (paths []string) {
+	for _, name := range sortedKeys(t.written) {
+		s := t.written[name]
+		for _, f := range s.EnvFiles {
+			paths = append(paths, t.localPath(f.Path))
+		}
+		for _, v := range s.Volumes {
+			device := t.project.Volumes[v.Source].DriverOpts["device"]
+			switch {
+			case v.ReadOnly:
+			case v.Type == spec.VolumeTypeBind:
+				paths = append(paths, t.localPath(v.Source))
+			case v.Type == spec.VolumeTypeVolume && device != "": // a volume that binds a folder
+				paths = append(paths, t.localPath(device))
+			}
+		}
+	}
+	return paths
 }
 
 func isRemote(context string) bool {
