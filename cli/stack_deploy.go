@@ -12,7 +12,11 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/stack/deploy"
+	"skep/internal/text/escape"
 )
+
+// migrationInterval is the time between the requests of a deploy that waits for a migration. The leader plans each one.
+const migrationInterval = time.Second
 
 // deployFlags control how a deploy or a rollback runs.
 type deployFlags struct {
@@ -144,21 +148,44 @@ func (w *deployWatch) submit(ctx context.Context, r *stackRequest, plan *skep.St
 			options.Revisions[s.Name] = s.Revision
 		}
 	}
-	began := time.Now()
+	deadline := time.Now().Add(max(flags.timeout, minPatience))
+	var nextAttempt time.Time
 	err := w.await(ctx, func(ctx context.Context) (_ step, err error) {
-		if response, err = sendStack(ctx, skep.StacksClient.Apply, r, options); response.GetWaitsFor() == "" {
-			return step{reached: true}, err
+		if !time.Now().Before(nextAttempt) {
+			if response, err = sendStack(ctx, skep.StacksClient.Apply, r, options); response.GetWaitsFor() == "" {
+				return step{reached: true}, err
+			}
+			options.Deploy.WaitingSince = response.WaitingSince
+			if response.Migration != "" {
+				nextAttempt = time.Now().Add(migrationInterval)
+			}
 		}
-		if time.Since(began) > max(flags.timeout, minPatience) {
-			return step{}, exitf(ExitTimeout, "timed out after %s waiting for %s; nothing was deployed\nTo follow that deploy, run 'swarmctl stack wait %s'.",
-				flags.timeout, response.WaitsFor, w.stack)
+		if time.Now().After(deadline) {
+			return step{}, w.errNotTaken(response, flags)
 		}
-		return step{text: "waiting for " + response.WaitsFor}, nil
+		return step{text: "waiting for " + response.WaitsFor, timeout: deadline}, nil
 	})
 	if errors.Is(ctx.Err(), context.Canceled) {
 		return nil, w.interrupted("interrupted; the leader may have received the deploy")
 	}
 	return response, err
+}
+
+// errNotTaken is the result of a deploy whose timeout has expired while the leader made it wait.
+func (w *deployWatch) errNotTaken(response *skep.ApplyStackResponse, flags deployFlags) error {
+	advice := "To follow that deploy, run 'swarmctl stack wait " + w.stack + "'."
+	if response.Migration != "" {
+		advice = fmt.Sprintf("To wait longer, run the same deploy again with '%s 1h'.", w.timeoutFlagName())
+	}
+	return exitf(ExitTimeout, "timed out after %s waiting for %s; nothing was deployed\n%s", flags.timeout, escape.Line(response.WaitsFor), advice)
+}
+
+// timeoutFlagName returns the flag that sets the timeout of the command.
+func (w *deployWatch) timeoutFlagName() string {
+	if w.everyday {
+		return "--wait-timeout"
+	}
+	return "--timeout"
 }
 
 func (w *deployWatch) warnOfLocalDeploy(response *skep.ApplyStackResponse, flags deployFlags) {

@@ -153,13 +153,9 @@ func (w *deployWatch) failed(ctx context.Context, d *skep.StackDeploy) error {
 	case d.Outcome == skep.StackDeploy_SUPERSEDED:
 		return exitf(ExitConflict, "%s\nFor its outcome, run 'swarmctl stack wait %s'.", lines[0], w.stack)
 	case len(d.AtWork) > 0:
-		flag := "--timeout"
-		if w.everyday {
-			flag = "--wait-timeout"
-		}
 		lines = append(lines, fmt.Sprintf("Still at work on data: %s. Nothing was undone, because an interruption could damage that data.\n"+
 			"To wait for the work, run the same deploy again with '%s 1h'. To watch it, run 'swarmctl service logs --follow %s'.",
-			strings.Join(d.AtWork, ", "), flag, d.AtWork[0]))
+			strings.Join(d.AtWork, ", "), w.timeoutFlagName(), d.AtWork[0]))
 	case d.Options.GetAtomic() && d.Outcome == skep.StackDeploy_FAILED && !failedService(d).GetChanged():
 		lines = append(lines, "The deploy did not change "+d.FailedService+", so nothing was undone.")
 	case d.Options.GetAtomic() && hasBrokenSite && len(d.Sites) == 0:

@@ -635,8 +635,10 @@ type StackDeploy struct {
 	FailingSites map[string]bool `protobuf:"bytes,64,rep,name=failing_sites,json=failingSites,proto3" json:"failing_sites,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
 	// The addresses that each service had on its local networks when the deploy began, by its name. Unknown ones are absent.
 	LocalAddresses map[string]string `protobuf:"bytes,80,rep,name=local_addresses,json=localAddresses,proto3" json:"local_addresses,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// When a newer deploy arrived, its version was serving, and it lacked only the end of a slow stop. An undo returns to it.
+	Served        bool `protobuf:"varint,100,opt,name=served,proto3" json:"served,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *StackDeploy) Reset() {
@@ -919,6 +921,13 @@ func (x *StackDeploy) GetLocalAddresses() map[string]string {
 		return x.LocalAddresses
 	}
 	return nil
+}
+
+func (x *StackDeploy) GetServed() bool {
+	if x != nil {
+		return x.Served
+	}
+	return false
 }
 
 // AwaitedSite is a site that worked before a deploy, or before the failed deploys that precede it.
@@ -1487,7 +1496,7 @@ const file_api_skep_deploy_proto_rawDesc = "" +
 	"\x05stack\x18\x01 \x01(\tR\x05stack\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x1a\n" +
 	"\bremoving\x18\x03 \x01(\bR\bremoving\"\x16\n" +
-	"\x14CancelDeployResponse\"\x94\x10\n" +
+	"\x14CancelDeployResponse\"\xac\x10\n" +
 	"\vStackDeploy\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05stack\x18\x02 \x01(\tR\x05stack\x129\n" +
@@ -1526,7 +1535,8 @@ const file_api_skep_deploy_proto_rawDesc = "" +
 	"\tpaused_at\x18> \x01(\v2\x1a.google.protobuf.TimestampR\bpausedAt\x12\x1a\n" +
 	"\bportless\x18? \x03(\tR\bportless\x12K\n" +
 	"\rfailing_sites\x18@ \x03(\v2&.skep.v1.StackDeploy.FailingSitesEntryR\ffailingSites\x12Q\n" +
-	"\x0flocal_addresses\x18P \x03(\v2(.skep.v1.StackDeploy.LocalAddressesEntryR\x0elocalAddresses\x1a;\n" +
+	"\x0flocal_addresses\x18P \x03(\v2(.skep.v1.StackDeploy.LocalAddressesEntryR\x0elocalAddresses\x12\x16\n" +
+	"\x06served\x18d \x01(\bR\x06served\x1a;\n" +
 	"\rUnprunedEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1aA\n" +

@@ -786,8 +786,10 @@ type DeployOptions struct {
 	// The variables that were set for the latest build of each service of a project. An entry has the key of the service,
 	// a space and a hash of the variable's name.
 	BuildVariables []string `protobuf:"bytes,60,rep,name=build_variables,json=buildVariables,proto3" json:"build_variables,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// In a repeated request: the waiting_since of the last response. A deploy that has waited does not replace a newer one.
+	WaitingSince  *timestamppb.Timestamp `protobuf:"bytes,100,opt,name=waiting_since,json=waitingSince,proto3" json:"waiting_since,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *DeployOptions) Reset() {
@@ -893,6 +895,13 @@ func (x *DeployOptions) GetFiles() *ProjectFiles {
 func (x *DeployOptions) GetBuildVariables() []string {
 	if x != nil {
 		return x.BuildVariables
+	}
+	return nil
+}
+
+func (x *DeployOptions) GetWaitingSince() *timestamppb.Timestamp {
+	if x != nil {
+		return x.WaitingSince
 	}
 	return nil
 }
@@ -1478,10 +1487,14 @@ type ApplyStackResponse struct {
 	// If it and waits_for are empty, the leader has served the request as one without deploy, and the
 	// client has to run the deploy itself.
 	DeployId string `protobuf:"bytes,23,opt,name=deploy_id,json=deployId,proto3" json:"deploy_id,omitempty"`
-	// With deploy: nothing was written, because of the undo that this describes. Repeat the request.
+	// With deploy: nothing was written, because of the undo, the deploy or the migration that this describes. Repeat the request.
 	WaitsFor string `protobuf:"bytes,24,opt,name=waits_for,json=waitsFor,proto3" json:"waits_for,omitempty"`
 	// With deploy: why the leader does not run it. A leader before 0.4 gives no reason.
-	Reason        string `protobuf:"bytes,25,opt,name=reason,proto3" json:"reason,omitempty"`
+	Reason string `protobuf:"bytes,25,opt,name=reason,proto3" json:"reason,omitempty"`
+	// With waits_for: when the leader first made this deploy wait. Absent up to release 0.10.0.
+	WaitingSince *timestamppb.Timestamp `protobuf:"bytes,100,opt,name=waiting_since,json=waitingSince,proto3" json:"waiting_since,omitempty"`
+	// With waits_for: the name of the service, if that describes a migration.
+	Migration     string `protobuf:"bytes,101,opt,name=migration,proto3" json:"migration,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1575,6 +1588,20 @@ func (x *ApplyStackResponse) GetWaitsFor() string {
 func (x *ApplyStackResponse) GetReason() string {
 	if x != nil {
 		return x.Reason
+	}
+	return ""
+}
+
+func (x *ApplyStackResponse) GetWaitingSince() *timestamppb.Timestamp {
+	if x != nil {
+		return x.WaitingSince
+	}
+	return nil
+}
+
+func (x *ApplyStackResponse) GetMigration() string {
+	if x != nil {
+		return x.Migration
 	}
 	return ""
 }
@@ -2309,7 +2336,7 @@ const file_api_skep_stack_proto_rawDesc = "" +
 	"\fkept_secrets\x18# \x03(\tR\vkeptSecrets\x1a<\n" +
 	"\x0eRevisionsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xa6\x03\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xe7\x03\n" +
 	"\rDeployOptions\x12\x16\n" +
 	"\x06atomic\x18\x01 \x01(\bR\x06atomic\x12\x16\n" +
 	"\x06detach\x18\x02 \x01(\bR\x06detach\x123\n" +
@@ -2322,7 +2349,8 @@ const file_api_skep_stack_proto_rawDesc = "" +
 	"\x02up\x18\b \x01(\bR\x02up\x12\x16\n" +
 	"\x06backup\x18F \x01(\bR\x06backup\x12+\n" +
 	"\x05files\x18( \x01(\v2\x15.skep.v1.ProjectFilesR\x05files\x12'\n" +
-	"\x0fbuild_variables\x18< \x03(\tR\x0ebuildVariables\"S\n" +
+	"\x0fbuild_variables\x18< \x03(\tR\x0ebuildVariables\x12?\n" +
+	"\rwaiting_since\x18d \x01(\v2\x1a.google.protobuf.TimestampR\fwaitingSince\"S\n" +
 	"\vStackRecord\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x12\x1a\n" +
@@ -2371,7 +2399,7 @@ const file_api_skep_stack_proto_rawDesc = "" +
 	"\tStackLoss\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aservice\x18\x02 \x01(\tR\aservice\x12\x18\n" +
-	"\amessage\x18\x03 \x01(\tR\amessage\"\xbe\x03\n" +
+	"\amessage\x18\x03 \x01(\tR\amessage\"\x9d\x04\n" +
 	"\x12ApplyStackResponse\x12.\n" +
 	"\achanges\x18\x01 \x03(\v2\x14.skep.v1.StackChangeR\achanges\x127\n" +
 	"\bservices\x18\x02 \x03(\v2\x1b.docker.swarmkit.v1.ServiceR\bservices\x12B\n" +
@@ -2381,7 +2409,9 @@ const file_api_skep_stack_proto_rawDesc = "" +
 	"\bmodified\x18\x16 \x03(\tR\bmodified\x12\x1b\n" +
 	"\tdeploy_id\x18\x17 \x01(\tR\bdeployId\x12\x1b\n" +
 	"\twaits_for\x18\x18 \x01(\tR\bwaitsFor\x12\x16\n" +
-	"\x06reason\x18\x19 \x01(\tR\x06reason\x1a:\n" +
+	"\x06reason\x18\x19 \x01(\tR\x06reason\x12?\n" +
+	"\rwaiting_since\x18d \x01(\v2\x1a.google.protobuf.TimestampR\fwaitingSince\x12\x1c\n" +
+	"\tmigration\x18e \x01(\tR\tmigration\x1a:\n" +
 	"\fWaitingEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01B\v\n" +
@@ -2521,9 +2551,9 @@ var file_api_skep_stack_proto_goTypes = []any{
 	(*api.SecretSpec)(nil),                 // 32: docker.swarmkit.v1.SecretSpec
 	(*api.ConfigSpec)(nil),                 // 33: docker.swarmkit.v1.ConfigSpec
 	(*durationpb.Duration)(nil),            // 34: google.protobuf.Duration
-	(*FolderLayout)(nil),                   // 35: skep.v1.FolderLayout
-	(*MountFacts)(nil),                     // 36: skep.v1.MountFacts
-	(*timestamppb.Timestamp)(nil),          // 37: google.protobuf.Timestamp
+	(*timestamppb.Timestamp)(nil),          // 35: google.protobuf.Timestamp
+	(*FolderLayout)(nil),                   // 36: skep.v1.FolderLayout
+	(*MountFacts)(nil),                     // 37: skep.v1.MountFacts
 	(*ServiceMounts)(nil),                  // 38: skep.v1.ServiceMounts
 	(*api.Service)(nil),                    // 39: docker.swarmkit.v1.Service
 }
@@ -2545,41 +2575,43 @@ var file_api_skep_stack_proto_depIdxs = []int32{
 	34, // 14: skep.v1.DeployOptions.timeout:type_name -> google.protobuf.Duration
 	34, // 15: skep.v1.DeployOptions.stable:type_name -> google.protobuf.Duration
 	23, // 16: skep.v1.DeployOptions.files:type_name -> skep.v1.ProjectFiles
-	29, // 17: skep.v1.StackService.spec:type_name -> docker.swarmkit.v1.ServiceSpec
-	13, // 18: skep.v1.StackService.depends_on:type_name -> skep.v1.StackDependency
-	35, // 19: skep.v1.StackService.folder_layouts:type_name -> skep.v1.FolderLayout
-	36, // 20: skep.v1.StackService.mount_facts:type_name -> skep.v1.MountFacts
-	12, // 21: skep.v1.StackService.unset_variables:type_name -> skep.v1.UnsetVariable
-	37, // 22: skep.v1.StackService.files_changed_at:type_name -> google.protobuf.Timestamp
-	38, // 23: skep.v1.StackService.mounts:type_name -> skep.v1.ServiceMounts
-	18, // 24: skep.v1.StackPlan.changes:type_name -> skep.v1.StackChange
-	17, // 25: skep.v1.StackPlan.problems:type_name -> skep.v1.StackProblem
-	15, // 26: skep.v1.StackPlan.losses:type_name -> skep.v1.StackLoss
-	18, // 27: skep.v1.ApplyStackResponse.changes:type_name -> skep.v1.StackChange
-	39, // 28: skep.v1.ApplyStackResponse.services:type_name -> docker.swarmkit.v1.Service
-	26, // 29: skep.v1.ApplyStackResponse.waiting:type_name -> skep.v1.ApplyStackResponse.WaitingEntry
-	0,  // 30: skep.v1.StackChange.action:type_name -> skep.v1.StackChange.Action
-	19, // 31: skep.v1.StackChange.fields:type_name -> skep.v1.FieldChange
-	20, // 32: skep.v1.StackChange.replaced:type_name -> skep.v1.PlannedTask
-	20, // 33: skep.v1.StackChange.stopped:type_name -> skep.v1.PlannedTask
-	21, // 34: skep.v1.StackChange.unplaced:type_name -> skep.v1.UnplacedTasks
-	24, // 35: skep.v1.ProjectFiles.copies:type_name -> skep.v1.FileCopy
-	37, // 36: skep.v1.FileCopy.modified_at:type_name -> google.protobuf.Timestamp
-	7,  // 37: skep.v1.Stacks.Plan:input_type -> skep.v1.StackPart
-	7,  // 38: skep.v1.Stacks.Apply:input_type -> skep.v1.StackPart
-	7,  // 39: skep.v1.Preparations.PullImages:input_type -> skep.v1.StackPart
-	1,  // 40: skep.v1.Preparations.ListComposeImages:input_type -> skep.v1.ListComposeImagesRequest
-	5,  // 41: skep.v1.Previews.PreviewUpdate:input_type -> skep.v1.PreviewUpdateRequest
-	14, // 42: skep.v1.Stacks.Plan:output_type -> skep.v1.StackPlan
-	16, // 43: skep.v1.Stacks.Apply:output_type -> skep.v1.ApplyStackResponse
-	3,  // 44: skep.v1.Preparations.PullImages:output_type -> skep.v1.PullImagesResponse
-	2,  // 45: skep.v1.Preparations.ListComposeImages:output_type -> skep.v1.ListComposeImagesResponse
-	6,  // 46: skep.v1.Previews.PreviewUpdate:output_type -> skep.v1.PreviewUpdateResponse
-	42, // [42:47] is the sub-list for method output_type
-	37, // [37:42] is the sub-list for method input_type
-	37, // [37:37] is the sub-list for extension type_name
-	37, // [37:37] is the sub-list for extension extendee
-	0,  // [0:37] is the sub-list for field type_name
+	35, // 17: skep.v1.DeployOptions.waiting_since:type_name -> google.protobuf.Timestamp
+	29, // 18: skep.v1.StackService.spec:type_name -> docker.swarmkit.v1.ServiceSpec
+	13, // 19: skep.v1.StackService.depends_on:type_name -> skep.v1.StackDependency
+	36, // 20: skep.v1.StackService.folder_layouts:type_name -> skep.v1.FolderLayout
+	37, // 21: skep.v1.StackService.mount_facts:type_name -> skep.v1.MountFacts
+	12, // 22: skep.v1.StackService.unset_variables:type_name -> skep.v1.UnsetVariable
+	35, // 23: skep.v1.StackService.files_changed_at:type_name -> google.protobuf.Timestamp
+	38, // 24: skep.v1.StackService.mounts:type_name -> skep.v1.ServiceMounts
+	18, // 25: skep.v1.StackPlan.changes:type_name -> skep.v1.StackChange
+	17, // 26: skep.v1.StackPlan.problems:type_name -> skep.v1.StackProblem
+	15, // 27: skep.v1.StackPlan.losses:type_name -> skep.v1.StackLoss
+	18, // 28: skep.v1.ApplyStackResponse.changes:type_name -> skep.v1.StackChange
+	39, // 29: skep.v1.ApplyStackResponse.services:type_name -> docker.swarmkit.v1.Service
+	26, // 30: skep.v1.ApplyStackResponse.waiting:type_name -> skep.v1.ApplyStackResponse.WaitingEntry
+	35, // 31: skep.v1.ApplyStackResponse.waiting_since:type_name -> google.protobuf.Timestamp
+	0,  // 32: skep.v1.StackChange.action:type_name -> skep.v1.StackChange.Action
+	19, // 33: skep.v1.StackChange.fields:type_name -> skep.v1.FieldChange
+	20, // 34: skep.v1.StackChange.replaced:type_name -> skep.v1.PlannedTask
+	20, // 35: skep.v1.StackChange.stopped:type_name -> skep.v1.PlannedTask
+	21, // 36: skep.v1.StackChange.unplaced:type_name -> skep.v1.UnplacedTasks
+	24, // 37: skep.v1.ProjectFiles.copies:type_name -> skep.v1.FileCopy
+	35, // 38: skep.v1.FileCopy.modified_at:type_name -> google.protobuf.Timestamp
+	7,  // 39: skep.v1.Stacks.Plan:input_type -> skep.v1.StackPart
+	7,  // 40: skep.v1.Stacks.Apply:input_type -> skep.v1.StackPart
+	7,  // 41: skep.v1.Preparations.PullImages:input_type -> skep.v1.StackPart
+	1,  // 42: skep.v1.Preparations.ListComposeImages:input_type -> skep.v1.ListComposeImagesRequest
+	5,  // 43: skep.v1.Previews.PreviewUpdate:input_type -> skep.v1.PreviewUpdateRequest
+	14, // 44: skep.v1.Stacks.Plan:output_type -> skep.v1.StackPlan
+	16, // 45: skep.v1.Stacks.Apply:output_type -> skep.v1.ApplyStackResponse
+	3,  // 46: skep.v1.Preparations.PullImages:output_type -> skep.v1.PullImagesResponse
+	2,  // 47: skep.v1.Preparations.ListComposeImages:output_type -> skep.v1.ListComposeImagesResponse
+	6,  // 48: skep.v1.Previews.PreviewUpdate:output_type -> skep.v1.PreviewUpdateResponse
+	44, // [44:49] is the sub-list for method output_type
+	39, // [39:44] is the sub-list for method input_type
+	39, // [39:39] is the sub-list for extension type_name
+	39, // [39:39] is the sub-list for extension extendee
+	0,  // [0:39] is the sub-list for field type_name
 }
 
 func init() { file_api_skep_stack_proto_init() }

@@ -22,7 +22,8 @@ type Observed struct {
 	Unproven bool
 	// Released reports whether the service has its spec from a revision that succeeded.
 	Released func() bool
-	// Restored is set if an undo has returned it to its spec, or has left it there for the sake of its data.
+	// Restored is set if an undo has returned it to its spec, or has left it there for the sake of its data. It is
+	// also set if the spec is part of a version that served while an old task stopped slowly.
 	Restored bool
 	// BreaksSite is set if its tasks run, but a site has failed ever since it got its spec.
 	BreaksSite bool

@@ -5,6 +5,9 @@
 // so a new leader knows every write, even one that the record lacks. An undo is a deploy with a record of its own.
 // Running deploys of one stack never write the same service.
 //
+// A new deploy first waits for a migration that it could interrupt (migration.go, waiting.go). It then inherits the return
+// points of the deploys that it replaces, unless their version already serves (served.go).
+//
 // Steps and requests take turns. Package deploysim tests the leader, and kills it before each transaction.
 // The stack tests of package cli run it in a swarm, and the scripts in test/engines test its checks of sites.
 package leader

@@ -61,6 +61,8 @@ func (r *run) judgeLastChange(s *store.Snapshot, v *api.Service) (restored, brea
 			continue // d did not get to write it, or another client has changed it since
 		case d.Undoes != "":
 			return true, false
+		case d.Served && !hasFailed(s, v):
+			return true, false // its update may be unfinished, but only because an old task has stopped slowly
 		}
 		return false, slices.ContainsFunc(d.Sites, func(st *skep.AwaitedSite) bool {
 			recovered := site.RecoveredFrom(s, d, st.Service, st.Host)

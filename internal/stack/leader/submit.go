@@ -49,6 +49,10 @@ func (l *Leader) Submit(ctx context.Context, r *apply.Request) (response *skep.A
 	if options.Timeout.AsDuration() < 0 || options.Atomic && options.Detach || len(r.Options.Services) > 0 {
 		return nil, model.Errorf(model.Invalid, "a deploy needs a timeout of 0 or more, no selected services, and not both atomic and detach")
 	}
+	// A client repeats its request for as long as a migration takes. The baseline would request the sites each time.
+	if wait, err := l.stillAwaitsMigration(ctx, r); wait != nil || err != nil {
+		return wait, err
+	}
 	before := l.baselineOf(ctx, r)
 	err := l.turn.hold(ctx, func() (err error) {
 		response, err = l.submitInTurn(ctx, r, before)
@@ -66,10 +70,7 @@ func (l *Leader) submitInTurn(ctx context.Context, r *apply.Request, before base
 		hasWorkingSite := slices.ContainsFunc(before.working, func(st *skep.AwaitedSite) bool { return !st.Foreign })
 		options.Atomic, options.Detach = hasWorkingSite || history.HasWorked(l.planner.Store.Read(), name), false
 	}
-	whole := r.With(&skep.StackOptions{
-		Name: name, Prune: r.Options.Prune, PreserveScale: r.Options.PreserveScale, Rollback: r.Options.Rollback, Handover: true,
-		AcceptedLosses: r.Options.AcceptedLosses, InactiveServices: r.Options.InactiveServices,
-	})
+	whole := wholeStack(r)
 	p, err := l.planner.PredictValid(ctx, whole) // this applies the caller's rights
 	if err != nil {
 		return nil, err
@@ -89,14 +90,20 @@ func (l *Leader) submitInTurn(ctx context.Context, r *apply.Request, before base
 		same.Attach(r.Options.Deploy, l.planner.Now())
 		return &skep.ApplyStackResponse{DeployId: same.record.Id}, same.Run.Save(ctx, same)
 	}
+	if err := checkNoNewerDeploy(r, p); err != nil {
+		return nil, err
+	}
+	if wait := l.awaitMigration(r, p); wait != nil {
+		return wait, nil
+	}
 	older := slices.DeleteFunc(running, func(other *run) bool { return !other.overlaps(whole) })
 	if waitsFor, err := l.awaitUndos(ctx, older); waitsFor != "" || err != nil {
-		return &skep.ApplyStackResponse{WaitsFor: waitsFor}, err
+		return l.waitFor(r, waitsFor), err
 	}
 	for _, other := range older { // the new deploy would neither watch nor undo a service that it leaves out
 		touched := deploy.Touched(other.record)
 		if i := slices.IndexFunc(r.Options.InactiveServices, func(name string) bool { return touched[name] }); i >= 0 {
-			return &skep.ApplyStackResponse{WaitsFor: "the running deploy, which also changes " + r.Options.InactiveServices[i]}, nil
+			return l.waitFor(r, "the running deploy, which also changes "+r.Options.InactiveServices[i]), nil
 		}
 	}
 	for _, c := range p.Plan.Changes {
@@ -110,11 +117,22 @@ func (l *Leader) submitInTurn(ctx context.Context, r *apply.Request, before base
 	if err := l.planner.CreateMissingFolders(ctx, whole); err != nil {
 		return nil, err
 	}
+	if err := l.noteServed(ctx, name, older, before); err != nil {
+		return nil, err
+	}
 	files := deploy.Files{Options: whole.Options, Services: whole.Services}
 	d := deploy.NewRecord(record.Id, files, r.Options.Deploy, p.Plan, l.planner.Now())
 	before.addTo(d, l.planner.Store.Read(), files)
 	d.Warnings = l.planner.CreateFolders(ctx, whole, p)
 	return &skep.ApplyStackResponse{DeployId: d.Id}, l.startFor(ctx, d, whole, record, p, older)
+}
+
+// wholeStack returns r with only the options that decide what its deploy writes.
+func wholeStack(r *apply.Request) *apply.Request {
+	return r.With(&skep.StackOptions{
+		Name: r.Options.Name, Prune: r.Options.Prune, PreserveScale: r.Options.PreserveScale, Rollback: r.Options.Rollback, Handover: true,
+		AcceptedLosses: r.Options.AcceptedLosses, InactiveServices: r.Options.InactiveServices,
+	})
 }
 
 // startFor starts a deploy for the caller in ctx, unless that has left.
@@ -146,7 +164,7 @@ func (l *Leader) start(ctx context.Context, d *skep.StackDeploy, r *apply.Reques
 	for _, other := range older {
 		s := l.planner.Store.Read()
 		for _, point := range pointsToUndo(s, other.record) {
-			if other.checkReturn(ctx, s, point) == nil {
+			if !other.record.Served && other.checkReturn(ctx, s, point) == nil {
 				inherited[point.Service] = true
 			}
 		}
