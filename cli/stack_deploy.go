@@ -152,10 +152,11 @@ func (w *deployWatch) submit(ctx context.Context, r *stackRequest, plan *skep.St
 	var nextAttempt time.Time
 	err := w.await(ctx, func(ctx context.Context) (_ step, err error) {
 		if !time.Now().Before(nextAttempt) {
+			options.Deploy.WaitingSince = w.waitingSince
 			if response, err = sendStack(ctx, skep.StacksClient.Apply, r, options); response.GetWaitsFor() == "" {
 				return step{reached: true}, err
 			}
-			options.Deploy.WaitingSince = response.WaitingSince
+			w.waitingSince = response.WaitingSince
 			if response.Migration != "" {
 				nextAttempt = time.Now().Add(migrationInterval)
 			}

@@ -10,6 +10,7 @@ import (
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"skep/api/skep"
 	"skep/internal/stack/deploy"
@@ -41,6 +42,8 @@ type deployWatch struct {
 	selected     []string
 	// backedUp is set once the stack has been saved for this deploy.
 	backedUp bool
+	// waitingSince is when the leader first made the deploy wait, or nil.
+	waitingSince *timestamppb.Timestamp
 	// local is set if this command runs the deploy.
 	local *localDeploy
 }

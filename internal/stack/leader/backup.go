@@ -24,7 +24,7 @@ func (l *Leader) awaitBackup(ctx context.Context, r *apply.Request, p *plan.Pred
 	stack := r.Options.Name
 	for _, d := range object.FileDeploysOf(l.planner.Store.Read(), stack) {
 		if d.Phase != skep.StackDeploy_ENDED { // a backup from the middle of a deploy would match no revision
-			return &skep.ApplyStackResponse{WaitsFor: "the running deploy to end, because --backup saves the stack between deploys"}, nil
+			return l.waitFor(r, "the running deploy to end, because --backup saves the stack between deploys"), nil
 		}
 	}
 	changes := func(c *skep.StackChange) bool { return deploy.Changes(c) || c.Rerun }
