@@ -28,6 +28,9 @@ func (r *run) Observe(_ context.Context, serviceIDs []string) (deploy.Observatio
 	for _, id := range serviceIDs {
 		if v, exists := s.Services.Get(id); exists {
 			o.Statuses[id] = status.Convergence(now, s, v)
+			if r.record.Operation == skep.StackDeploy_START {
+				o.Statuses[id] = statusSince(s, v, o.Statuses[id], r.record.StartedAt.AsTime(), now)
+			}
 			o.Handovers[id] = handoverOf(s, v, now)
 		}
 	}

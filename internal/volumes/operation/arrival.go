@@ -81,6 +81,9 @@ func (a Arrival) Wait(s *store.Snapshot, d *Deadlines) Wait {
 		if !exists || model.Job(svc.GetSpec()) {
 			continue
 		}
+		if state.StackStopped(svc.GetSpec()) {
+			continue // it stays stopped, and its last task may have failed on the replaced data
+		}
 		for _, tasks := range a.replicas(s, svc) {
 			w := a.judge(svc, tasks, d)
 			if w.Failing {
