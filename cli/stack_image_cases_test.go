@@ -18,6 +18,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"skep/api"
 	"skep/api/skep"
@@ -69,11 +70,14 @@ func chooseWithEveryCommand(t *testing.T, facts string) string {
 // imageCase is a project, and a manager that answers from the facts of a case.
 type imageCase struct {
 	grpc.ClientConnInterface
-	stack        *compose.Stack
-	deployed     map[string]*api.ServiceSpec
-	registry     map[string]string // digests by reference
-	predecessors []*skep.ComposePredecessor
-	names        []string // pairs of a digest and its name
+	stack       *compose.Stack
+	deployed    map[string]*api.ServiceSpec
+	registry    map[string]string // digests by reference
+	uses        []*skep.ImageUse
+	nodes       []*api.Node
+	onNodes     []*skep.NodeTag
+	olderLeader bool
+	names       []string // pairs of a digest and its name
 
 	mu      sync.Mutex
 	lookups []string
@@ -81,6 +85,7 @@ type imageCase struct {
 
 func newImageCase(t *testing.T, facts string) *imageCase {
 	c := &imageCase{stack: &compose.Stack{Name: "app"}, deployed: map[string]*api.ServiceSpec{}, registry: map[string]string{}}
+	c.nodes = []*api.Node{{Id: "n1"}}
 	for line := range strings.Lines(facts) {
 		words := strings.Fields(regexp.MustCompile(`@\w+`).ReplaceAllStringFunc(line, c.digestNamed))
 		options := map[string]string{}
@@ -104,7 +109,7 @@ func (c *imageCase) add(t *testing.T, words []string, options map[string]string)
 	case "file":
 		spec, policy := imageCaseSpec(words[1], words[2], words[2], options), options["pull_policy"]
 		c.stack.Services = append(c.stack.Services, compose.Service{
-			Spec: spec, PullsImage: policy == "always", KeepsImage: policy == "missing" || policy == "never",
+			Spec: spec, PullsImage: policy == "always", KeepsImage: policy == "missing" || policy == "never", NeverPulls: policy == "never",
 		})
 		if options["named"] != "" {
 			c.stack.Targets = append(c.stack.Targets, spec.Annotations.Name)
@@ -121,13 +126,37 @@ func (c *imageCase) add(t *testing.T, words []string, options map[string]string)
 			tag, sum, _ := strings.Cut(image, "@")
 			c.registry[tag], c.registry[image] = sum, sum
 		}
-	case "compose":
+	case "compose", "ran", "restored":
+		c.uses = append(c.uses, imageCaseUse(words, options, len(c.uses)))
+	case "node":
+		if words[1] != "n1" {
+			c.nodes = append(c.nodes, &api.Node{Id: words[1]})
+		}
 		tag, sum, _ := strings.Cut(words[2], "@")
-		c.predecessors = append(c.predecessors,
-			&skep.ComposePredecessor{Project: cmp.Or(options["project"], "app"), Service: words[1], Tag: tag, Digests: []string{sum}})
+		c.onNodes = append(c.onNodes, &skep.NodeTag{NodeId: words[1], Tag: tag, Digests: strings.Fields(sum)})
+	case "leader":
+		c.olderLeader = true
 	default:
 		t.Fatalf("unknown fact %q", words[0])
 	}
+}
+
+func imageCaseUse(words []string, options map[string]string, earlier int) *skep.ImageUse {
+	tag, sum, _ := strings.Cut(strings.TrimPrefix(words[2], "unknown"), "@")
+	use := &skep.ImageUse{
+		Project: cmp.Or(options["project"], "app"), Tag: tag, Digests: strings.Fields(sum), MayBeLocal: options["unconfirmed"] != "",
+		Sources: strings.Fields(strings.ReplaceAll(options["data"], ",", " ")),
+		NodeId:  cmp.Or(options["on"], "n1"), Since: &timestamppb.Timestamp{Seconds: int64(earlier) + 1},
+	}
+	switch words[0] {
+	case "compose":
+		use.Compose, use.Service = true, words[1]
+	case "ran":
+		use.Service = use.Project + "_" + words[1]
+	default:
+		use.Restored, use.Sources = true, []string{words[1]}
+	}
+	return use
 }
 
 func imageCaseSpec(key, image, label string, options map[string]string) *api.ServiceSpec {
@@ -151,11 +180,37 @@ func (c *imageCase) Invoke(_ context.Context, method string, request, response a
 	case *skep.ResolveImageResponse:
 		c.resolve(strings.TrimPrefix(request.(*skep.ResolveImageRequest).Image, "docker.io/library/"), response)
 	case *skep.ListComposeImagesResponse:
-		response.Predecessors = c.predecessors
+		for _, u := range c.uses {
+			response.Predecessors = append(response.Predecessors,
+				&skep.ComposePredecessor{Project: u.Project, Service: u.Service, Tag: u.Tag, Digests: u.Digests})
+		}
+	case *skep.GetImageHistoryResponse:
+		if c.olderLeader {
+			return status.Error(codes.Unimplemented, method)
+		}
+		response.Uses, response.Tags = c.uses, c.describeTags(request.(*skep.GetImageHistoryRequest).Tags)
+	case *api.ListNodesResponse:
+		response.Nodes = c.nodes
 	default:
 		return status.Error(codes.Unimplemented, method)
 	}
 	return nil
+}
+
+// describeTags answers for every node but the one called "silent".
+func (c *imageCase) describeTags(tags []string) (described []*skep.NodeTag) {
+	for _, n := range c.nodes {
+		for _, tag := range tags {
+			switch i := slices.IndexFunc(c.onNodes, func(t *skep.NodeTag) bool { return t.NodeId == n.Id && t.Tag == tag }); {
+			case n.Id == "silent":
+			case i < 0:
+				described = append(described, &skep.NodeTag{NodeId: n.Id, Tag: tag, Absent: true})
+			default:
+				described = append(described, c.onNodes[i])
+			}
+		}
+	}
+	return described
 }
 
 func (c *imageCase) resolve(image string, response *skep.ResolveImageResponse) {
@@ -186,10 +241,11 @@ func (c *imageCase) choose(t *testing.T, command string) string {
 	}
 	var out bytes.Buffer
 	a := newApp(Streams{Err: &out}, &connection{grpc: c})
-	r := &stackRequest{Stack: c.stack, flags: flags, conn: a.conn}
+	r := &stackRequest{Stack: c.stack, flags: flags, conn: a.conn, facts: a.newSwarmFacts(t.Context(), "app")}
 	if err := a.prepareImages(t.Context(), r, c.deployed); err != nil {
 		fmt.Fprintln(&out, "Error:", err)
 	} else {
+		a.explainBareTags(r)
 		describeImages(&out, r)
 	}
 	if slices.Sort(c.lookups); len(c.lookups) > 0 {

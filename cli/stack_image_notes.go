@@ -14,48 +14,85 @@ import (
 )
 
 // explainImages prints what the user needs to know of the chosen images, and notes which tags were not checked.
-func (a *app) explainImages(r *stackRequest, facts *imagechoice.Facts, choices []imagechoice.Choice, lookups map[string]*imageLookup) {
-	var moved, kept []string
-	deciding := map[string]*imageLookup{} // the lookups whose failure matters
-	for _, c := range choices {
+func (a *app) explainImages(r *stackRequest, facts *imagechoice.Facts, lookups map[string]*imageLookup) {
+	failed := map[string]*imageLookup{}
+	for _, c := range r.images {
 		key := serviceKey(r.Name, c.Service)
-		switch c.Reason {
-		case imagechoice.Unchanged:
-			if c.KeptByPolicy {
-				a.note("service " + c.Service + " keeps its image because of its pull_policy, unless the command names it")
-			}
-		case imagechoice.Deployed:
-			if c.Newest != "" && c.Image == c.Tag && !strings.Contains(c.Tag, "@") {
-				a.warn(fmt.Sprintf("service %s has no digest for %s, so any new task may get a newer image; to pin it, run 'swarmctl up --pull always --no-deps %s'",
-					c.Service, c.Tag, key))
-			}
-			if isOutdated(c) && !r.flags.idle {
-				moved = append(moved, key)
-			}
-		case imagechoice.LastRun:
-			kept = append(kept, key)
-			if facts.Lookups[c.Image].Denied {
-				a.warn(fmt.Sprintf("the registry lacks the image that Compose has run for %s, so only the machine that ran it can start the service", key))
-			}
-		default:
-			if lookup := lookups[c.Tag]; lookup != nil && facts.Mode != imagechoice.PullNever {
-				deciding[c.Tag] = lookup
-			}
+		if c.KeptByPolicy {
+			a.note("service " + c.Service + " keeps its image because of its pull_policy, unless the command names it")
+		}
+		if c.Reason == imagechoice.LastRun && facts.Lookups[c.Image].Denied {
+			a.warn(fmt.Sprintf("the registry lacks the image that %s has run, so only a machine that still has it can start the service", key))
+		}
+		if len(c.Restored) > 0 {
+			a.warn(fmt.Sprintf("service %s gets %s, but %s comes from a backup that another image may have written; "+
+				"to choose the image, write it as NAME:TAG@DIGEST", key, c.Image, strings.Join(c.Restored, ", ")))
+		}
+		if lookup := lookups[c.Tag]; lookup != nil && lookup.err != nil && neededLookup(c, facts) {
+			failed[c.Tag] = lookup
+			a.warn(scheduleWarnings(r.specOf(c.Service), lookup)...)
 		}
 	}
-	if len(moved) > 0 {
-		a.note(fmt.Sprintf("the registry has a newer image for %s; to deploy it, run 'swarmctl up --pull always --no-deps %s'",
-			strings.Join(moved, ", "), strings.Join(moved, " ")))
+	a.noteNewerImages(r, "the registry has a newer image for %s", func(c imagechoice.Choice) bool {
+		return c.Reason == imagechoice.Deployed && !r.flags.idle
+	})
+	a.noteNewerImages(r, "the image that Compose has run is kept for %s, although the registry has another one", func(c imagechoice.Choice) bool {
+		return c.Use.GetCompose()
+	})
+	a.noteNewerImages(r, "the image that has run before is kept for %s, although the registry has another one", func(c imagechoice.Choice) bool {
+		return c.Use != nil && !c.Use.Compose && !c.Use.Restored
+	})
+	a.noteNewerImages(r, "the image of the restored backup is kept for %s, although the registry has another one", func(c imagechoice.Choice) bool {
+		return c.Use.GetRestored()
+	})
+	r.uncheckedTags = uncheckedTags(failed)
+	a.warn(lookupWarnings(failed)...)
+}
+
+// neededLookup reports whether a service would have got its image from the registry, had that answered.
+func neededLookup(c imagechoice.Choice, facts *imagechoice.Facts) bool {
+	if c.Reason == imagechoice.Unchecked && strings.Contains(c.Tag, "@") {
+		return false // the image is deployed, and cannot have changed
 	}
-	if len(kept) > 0 {
-		a.note(fmt.Sprintf("the image that Compose has run is kept for %s, although the registry has another one; "+
-			"to deploy that, run 'swarmctl up --pull always --no-deps %s'", strings.Join(kept, ", "), strings.Join(kept, " ")))
+	wantsRegistry := c.Reason == imagechoice.Unchecked || c.Reason == imagechoice.OnNode || c.Reason == imagechoice.Unpinned
+	return wantsRegistry && (facts.Mode != imagechoice.PullNever || c.Reason == imagechoice.Unpinned && !c.IsLocalBuild)
+}
+
+// noteNewerImages names the selected services whose tag has moved. format has a place for their keys.
+func (a *app) noteNewerImages(r *stackRequest, format string, selected func(imagechoice.Choice) bool) {
+	var keys []string
+	for _, c := range r.images {
+		if isOutdated(c) && selected(c) {
+			keys = append(keys, serviceKey(r.Name, c.Service))
+		}
 	}
-	r.uncheckedTags = uncheckedTags(deciding)
-	a.warn(lookupWarnings(deciding)...)
-	for _, c := range choices {
-		if lookup := deciding[c.Tag]; lookup != nil && lookup.denied && c.Reason >= imagechoice.Registry {
-			a.warn(scheduleWarnings(r.specOf(c.Service), c.Tag)...)
+	if len(keys) > 0 {
+		a.note(fmt.Sprintf(format, strings.Join(keys, ", ")) + "; to deploy it, run 'swarmctl up --pull always --no-deps " + strings.Join(keys, " ") + "'")
+	}
+}
+
+// explainBareTags names the services of a project that stay without a digest, so that a restart can change their image.
+func (a *app) explainBareTags(r *stackRequest) {
+	for _, c := range r.images {
+		key := serviceKey(r.Name, c.Service)
+		if c.Running != "" && c.Image == c.Running {
+			a.note(fmt.Sprintf("service %s keeps the image that it runs; for a newer one, run 'swarmctl up --pull always --no-deps %[1]s'", key))
+		}
+		if c.Image != c.Tag || c.Kept == nil {
+			continue
+		}
+		risk := fmt.Sprintf("service %s has no digest for %s, so any new task may get a newer image", key, c.Tag)
+		switch {
+		case c.Running != "" && !model.Job(r.specOf(c.Service)):
+			a.warn(risk + "; to pin the one that it runs, run 'swarmctl up --force-recreate --no-deps " + key + "'")
+		case c.IsLocalBuild:
+			text := fmt.Sprintf("service %s runs whatever %s names on the server when a task starts, also after a crash; "+
+				"with a 'build:' section, only a deploy changes its image", key, c.Tag)
+			if !r.notes.repeats("service "+c.Service, text) {
+				a.note(text)
+			}
+		case c.Newest != "":
+			a.warn(risk + "; to pin the one that it runs, write its image as " + c.Tag + "@DIGEST")
 		}
 	}
 }
@@ -67,12 +104,13 @@ func isOutdated(c imagechoice.Choice) bool {
 
 // scheduleWarnings warns about a scheduled job whose image the registry denies. A deploy starts no run, so
 // nothing else would show the mistake before the first one fails.
-func scheduleWarnings(spec *api.ServiceSpec, image string) []string {
-	if !state.Scheduled(spec) {
+func scheduleWarnings(spec *api.ServiceSpec, lookup *imageLookup) []string {
+	if !state.Scheduled(spec) || !lookup.denied {
 		return nil
 	}
+	tag, _, _ := strings.Cut(spec.Task.GetContainer().GetImage(), "@")
 	return []string{fmt.Sprintf("scheduled job %s: the registry denies %s, so its runs will fail on a node that lacks the image; "+
-		"correct the tag or the login, and try it with 'swarmctl job run %[1]s'", spec.Annotations.Name, image)}
+		"correct the tag or the login, and try it with 'swarmctl job run %[1]s'", spec.Annotations.Name, tag)}
 }
 
 // noteUnpinnedImages names the services that up leaves running although their tag may name a new image on the node.
@@ -84,9 +122,10 @@ func (a *app) noteUnpinnedImages(r *stackRequest, plan *skep.StackPlan) {
 	var keys []string
 	for _, s := range r.Services {
 		name, image := s.Spec.Annotations.Name, s.Spec.Task.GetContainer().GetImage()
+		wasPulled := func(c imagechoice.Choice) bool { return c.Service == name && c.Running != "" }
 		startsTasks := func(c *skep.StackChange) bool { return c.Name == name && (c.Started > 0 || len(c.Replaced) > 0) }
 		switch {
-		case image == "", strings.Contains(image, "@"):
+		case image == "", strings.Contains(image, "@"), slices.ContainsFunc(r.images, wasPulled):
 		case model.Job(s.Spec), status.ScaledToZero(s.Spec), slices.ContainsFunc(plan.Changes, startsTasks):
 		default:
 			keys = append(keys, serviceKey(r.Name, name))

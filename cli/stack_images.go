@@ -12,6 +12,8 @@ import (
 	"skep/api/skep"
 	"skep/internal/stack/compose"
 	"skep/internal/stack/imagechoice"
+	"skep/internal/stack/specdiff"
+	"skep/internal/volumes/claims"
 )
 
 // The values of --resolve-image.
@@ -51,7 +53,7 @@ func (a *app) prepareImages(ctx context.Context, r *stackRequest, current map[st
 		return err
 	}
 	facts := r.imageFacts(current)
-	if err := a.readImageHistory(ctx, facts); err != nil {
+	if err := r.readImageHistory(ctx, facts); err != nil {
 		return err
 	}
 	lookups, err := a.askRegistries(ctx, r, facts)
@@ -68,6 +70,7 @@ func (a *app) prepareImages(ctx context.Context, r *stackRequest, current map[st
 	if err != nil {
 		return err
 	}
+	r.images = choices
 	for _, c := range choices {
 		spec := r.specOf(c.Service)
 		spec.Task.GetContainer().Image = c.Image
@@ -75,7 +78,35 @@ func (a *app) prepareImages(ctx context.Context, r *stackRequest, current map[st
 			orNew(&spec.Task.Placement).Platforms = c.Platforms
 		}
 	}
-	a.explainImages(r, facts, choices, lookups)
+	a.explainImages(r, facts, lookups)
+	return nil
+}
+
+// pinReplacedTags gives a digest to each service that is deployed without one, if the plan replaces its tasks anyway.
+// It reports whether it has changed a spec.
+func (r *stackRequest) pinReplacedTags(plan *skep.StackPlan) (changed bool) {
+	changesTasks := func(f *skep.FieldChange) bool {
+		return specdiff.SectionOf(f.Path) == specdiff.SectionTask
+	}
+	for i, c := range r.images {
+		replaces := func(change *skep.StackChange) bool {
+			return change.Kind == "service" && change.Name == c.Service && slices.ContainsFunc(change.Fields, changesTasks)
+		}
+		if c.Running != "" && slices.ContainsFunc(plan.GetChanges(), replaces) {
+			r.specOf(c.Service).Task.GetContainer().Image = c.Running
+			r.images[i].Image, changed = c.Running, true
+		}
+	}
+	return changed
+}
+
+// keptImageOf returns what the leader needs to keep the image of a service, or nil.
+func (r *stackRequest) keptImageOf(service string) *skep.KeptImage {
+	for _, c := range r.images {
+		if c.Service == service {
+			return c.Kept
+		}
+	}
 	return nil
 }
 
@@ -88,9 +119,11 @@ func (r *stackRequest) specOf(name string) *api.ServiceSpec {
 func (r *stackRequest) imageFacts(deployed map[string]*api.ServiceSpec) *imagechoice.Facts {
 	facts := &imagechoice.Facts{
 		Stack: r.Name, Mode: r.flags.imageMode(), Idle: r.flags.idle, Deployed: deployed, Lookups: map[string]imagechoice.Lookup{},
+		Declared: slices.Clone(r.Inactive),
 	}
 	for _, s := range r.Services {
 		name, c := s.Spec.Annotations.Name, s.Spec.GetTask().GetContainer()
+		facts.Declared = append(facts.Declared, name)
 		image, err := reference.ParseNormalizedNamed(c.GetImage())
 		if err != nil || r.built[name] { // a process has no image, and the manager reports an invalid one
 			continue
@@ -100,23 +133,46 @@ func (r *stackRequest) imageFacts(deployed map[string]*api.ServiceSpec) *imagech
 			return other.Buildable && sameImage(other.Spec.Annotations.Labels[compose.ImageLabel], c.Image)
 		}
 		facts.Services = append(facts.Services, imagechoice.Service{
-			Spec: s.Spec, KeepsImage: s.KeepsImage, PullsImage: s.PullsImage,
+			Spec: s.Spec, Policy: pullPolicyOf(s),
 			Named: slices.Contains(r.Targets, name), Buildable: slices.ContainsFunc(r.Services, buildsImage),
 		})
 	}
 	return facts
 }
 
-// readImageHistory adds the images that have run before to the facts, if a service may keep one.
-func (a *app) readImageHistory(ctx context.Context, facts *imagechoice.Facts) error {
-	if !facts.NeedsHistory() {
+func pullPolicyOf(s compose.Service) (policy imagechoice.Policy) {
+	switch {
+	case s.PullsImage:
+		return imagechoice.Always
+	case s.NeverPulls:
+		return imagechoice.Never
+	case s.KeepsImage:
+		return imagechoice.Missing
+	}
+	return policy
+}
+
+// readImageHistory adds what the nodes know to the facts, if a service may keep an image that has run before.
+func (r *stackRequest) readImageHistory(ctx context.Context, facts *imagechoice.Facts) (err error) {
+	request := facts.HistoryRequest()
+	if request == nil {
 		return nil
 	}
-	listed, err := skep.NewPreparationsClient(a.conn.grpc).ListComposeImages(ctx, &skep.ListComposeImagesRequest{Stack: facts.Stack})
+	if facts.Nodes, err = r.facts.nodes(); err != nil {
+		return err
+	}
+	conn := retryingConn{r.conn.grpc, r.conn.notices}
+	if facts.History, err = skep.NewImageHistoryClient(conn).GetImageHistory(ctx, request); !isUnimplemented(err) {
+		return err
+	}
+	listed, err := skep.NewPreparationsClient(conn).ListComposeImages(ctx, &skep.ListComposeImagesRequest{Stack: facts.Stack})
 	if isUnimplemented(err) {
 		return nil
 	}
-	facts.Predecessors = listed.GetPredecessors()
+	facts.History = &skep.GetImageHistoryResponse{}
+	for _, p := range listed.GetPredecessors() {
+		facts.History.Uses = append(facts.History.Uses, claims.UseOf(p))
+	}
 	return err
 }
 
@@ -144,7 +200,24 @@ func (r *stackRequest) errUncheckedTags(lookups map[string]*imageLookup) error {
 	if r.flags.everyday {
 		reason = "--pull always needs the registry"
 	}
-	return fmt.Errorf("%s\nNothing was changed, because %s", strings.Join(append(lookupFailures(lookups), loginAdvice(lookups)...), "\n"), reason)
+	failures := strings.Join(append(lookupFailures(lookups), loginAdvice(lookups)...), "\n")
+	return fmt.Errorf("%s\nNothing was changed, because %s%s", failures, reason, r.adviceToPullOthers(lookups))
+}
+
+// adviceToPullOthers returns the sentence that names the services whose tags the registries have confirmed, or "".
+func (r *stackRequest) adviceToPullOthers(lookups map[string]*imageLookup) string {
+	var keys []string
+	for _, s := range r.Services {
+		name, lookup := s.Spec.Annotations.Name, lookups[s.Spec.Task.GetContainer().GetImage()]
+		keepsImage := s.KeepsImage && !slices.Contains(r.Targets, name)
+		if lookup != nil && lookup.err == nil && !keepsImage {
+			keys = append(keys, serviceKey(r.Name, name))
+		}
+	}
+	if len(keys) == 0 || !r.flags.everyday {
+		return ""
+	}
+	return ". To update the other images, run the command with '--no-deps " + strings.Join(keys, " ") + "'"
 }
 
 // addLogins gives each service the user's login for its image, if the flags ask for that.

@@ -16,6 +16,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/stack/compose"
 	"skep/internal/stack/deploy"
+	"skep/internal/stack/imagechoice"
 	"skep/internal/state"
 )
 
@@ -63,6 +64,8 @@ type stackRequest struct {
 	control api.ControlClient
 	conn    *connection
 	facts   *swarmFacts
+	// images has the choice for each service that is not built.
+	images []imagechoice.Choice
 	// uncheckedTags lists the images whose lookup failed.
 	uncheckedTags []string
 	// built holds the names of the services whose images a deploy builds.
@@ -116,6 +119,9 @@ func (a *app) planStack(c *cobra.Command, args []string, flags stackFlags) (*sta
 		return nil, nil, err
 	}
 	plan, err := r.plan(ctx)
+	if (flags.deploys || flags.showsPlan) && r.pinReplacedTags(plan) {
+		plan, err = r.plan(ctx)
+	}
 	if flags.worksBesideCompose() && plan.GetComposeMustStop() != "" {
 		err = nil // the caller reports the problems
 	} else if len(plan.GetProblems()) > 0 {
@@ -130,6 +136,7 @@ func (a *app) planStack(c *cobra.Command, args []string, flags stackFlags) (*sta
 		plan.Losses, plan.Changed = append(plan.Losses, buildLosses...), new(true)
 	}
 	if err == nil {
+		a.explainBareTags(r)
 		a.noteUnpinnedImages(r, plan)
 		err = a.checkOlderLeader(r, plan)
 	}
@@ -180,6 +187,7 @@ func (r *stackRequest) parts() []sourcedPart {
 		service := &skep.StackService{Spec: s.Spec, Stage: stages[name], AwaitedToComplete: awaited[name]}
 		service.EmptyFolders, service.FolderLayouts = s.EmptyFolders, s.FolderLayouts
 		service.Mounts = s.Mounts
+		service.KeptImage = r.keptImageOf(name)
 		service.CreatablePaths = s.CreatablePaths
 		service.HostSettingsComplete = s.HostSettingsComplete
 		service.UpdateOrderUnset = s.UpdateOrderUnset

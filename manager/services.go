@@ -233,6 +233,7 @@ func (m *Manager) registerShared(r grpc.ServiceRegistrar) {
 	skep.RegisterStacksServer(r, s.stacks)
 	skep.RegisterLocalNetworksServer(r, s.stacks.LocalNetworks())
 	skep.RegisterPreparationsServer(r, s.stacks.Preparations())
+	skep.RegisterImageHistoryServer(r, s.stacks.ImageHistory())
 	skep.RegisterPreviewsServer(r, s.stacks.Planner)
 	skep.RegisterStackHistoryServer(r, s.stacks.History())
 	skep.RegisterStackOperationsServer(r, s.stacks.Leader)

@@ -18,6 +18,7 @@ func (n *node) startBackupWorker(ctx context.Context) (stop func()) {
 	}
 	cfg.Engine = n.engine
 	cfg.RequireMounted = n.disk.RequireMounted
+	cfg.Images = n.disk
 	n.backups = worker.New(cfg)
 	ctx, cancel := context.WithCancel(ctx)
 	var resuming sync.WaitGroup

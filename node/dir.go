@@ -62,6 +62,8 @@ type state struct {
 	ComposeNames localengine.ComposeNames `json:"compose_names,omitempty"`
 	// ComposePredecessors has the mounts and images of those containers.
 	ComposePredecessors []localengine.ComposePredecessor `json:"compose_predecessors,omitempty"`
+	// ImageUses has the images that services have run, and on which data.
+	ImageUses localengine.ImageUses `json:"image_uses,omitempty"`
 	// MountPoints has the mount point that holds each folder of a task.
 	MountPoints localengine.MountPoints `json:"mount_points,omitempty"`
 	// LoopbackImages lists the images whose running tasks may have loopback ports.

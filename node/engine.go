@@ -276,6 +276,11 @@ func (d *stateDir) editComposeNames(edit func(localengine.ComposeNames) bool) er
 	})
 }
 
+// editImageUses implements localengine.Disk.EditImageUses.
+func (d *stateDir) editImageUses(edit func(*localengine.ImageUses) bool) error {
+	return d.edit(func(s *state) bool { return edit(&s.ImageUses) })
+}
+
 // editComposePredecessors implements localengine.Disk.EditPredecessors.
 func (d *stateDir) editComposePredecessors(edit func(*[]localengine.ComposePredecessor) bool) error {
 	return d.edit(func(s *state) bool { return edit(&s.ComposePredecessors) })

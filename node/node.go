@@ -128,7 +128,7 @@ func Run(ctx context.Context, cfg Config) error {
 			Engine: n.engine, Log: cfg.Log, PausedByBackup: n.dir.pausedByBackup,
 			EditImages: n.dir.editTaskImages, EditFolders: n.dir.editComposeFolders, EditLoopbackImages: n.dir.editLoopbackImages,
 			EditComposeNames: n.dir.editComposeNames, EditMountPoints: n.dir.editMountPoints, EditSmallVolumes: n.dir.editSmallComposeVolumes,
-			EditPredecessors: n.dir.editComposePredecessors,
+			EditPredecessors: n.dir.editComposePredecessors, EditImageUses: n.dir.editImageUses,
 		}
 	}
 	if cfg.Govern != nil {

@@ -84,6 +84,7 @@ func offered(r grpc.ServiceRegistrar) {
 	skep.RegisterImagesServer(r, skep.UnimplementedImagesServer{})
 	skep.RegisterImageLayersServer(r, skep.UnimplementedImageLayersServer{})
 	skep.RegisterStacksServer(r, skep.UnimplementedStacksServer{})
+	skep.RegisterImageHistoryServer(r, skep.UnimplementedImageHistoryServer{})
 	skep.RegisterPreparationsServer(r, skep.UnimplementedPreparationsServer{})
 	skep.RegisterPreviewsServer(r, skep.UnimplementedPreviewsServer{})
 	skep.RegisterStackOperationsServer(r, skep.UnimplementedStackOperationsServer{})

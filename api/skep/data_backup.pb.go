@@ -1057,7 +1057,9 @@ type BackupContext struct {
 	// The stack for whose update the run was made. It is set only if the run has saved all of that stack's data.
 	UpdateOf string `protobuf:"bytes,4,opt,name=update_of,json=updateOf,proto3" json:"update_of,omitempty"`
 	// With crashing: the ID of the data's last good snapshot from before, if it had one.
-	BeforeCrash   string `protobuf:"bytes,5,opt,name=before_crash,json=beforeCrash,proto3" json:"before_crash,omitempty"`
+	BeforeCrash string `protobuf:"bytes,5,opt,name=before_crash,json=beforeCrash,proto3" json:"before_crash,omitempty"`
+	// The images of the services, sorted. Empty if the data may be that of other images, as during a deploy.
+	Images        []string `protobuf:"bytes,15,rep,name=images,proto3" json:"images,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1125,6 +1127,13 @@ func (x *BackupContext) GetBeforeCrash() string {
 		return x.BeforeCrash
 	}
 	return ""
+}
+
+func (x *BackupContext) GetImages() []string {
+	if x != nil {
+		return x.Images
+	}
+	return nil
 }
 
 // BackedUpStack is a stack at the time of a snapshot.
@@ -2534,13 +2543,14 @@ const file_api_skep_data_backup_proto_rawDesc = "" +
 	"\x0fForgottenPeriod\x12.\n" +
 	"\x04from\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x04from\x12*\n" +
 	"\x02to\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x02to\x12%\n" +
-	"\x03run\x18\x03 \x01(\v2\x13.skep.v1.BackupMarkR\x03run\"\xd2\x01\n" +
+	"\x03run\x18\x03 \x01(\v2\x13.skep.v1.BackupMarkR\x03run\"\xea\x01\n" +
 	"\rBackupContext\x125\n" +
 	"\bsaved_at\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\asavedAt\x12.\n" +
 	"\x06stacks\x18\x02 \x03(\v2\x16.skep.v1.BackedUpStackR\x06stacks\x12\x1a\n" +
 	"\bcrashing\x18\x03 \x03(\tR\bcrashing\x12\x1b\n" +
 	"\tupdate_of\x18\x04 \x01(\tR\bupdateOf\x12!\n" +
-	"\fbefore_crash\x18\x05 \x01(\tR\vbeforeCrash\"\xca\x01\n" +
+	"\fbefore_crash\x18\x05 \x01(\tR\vbeforeCrash\x12\x16\n" +
+	"\x06images\x18\x0f \x03(\tR\x06images\"\xca\x01\n" +
 	"\rBackedUpStack\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\x12;\n" +

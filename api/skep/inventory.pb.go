@@ -799,7 +799,9 @@ type NodeTakeInventory struct {
 	Folders []string `protobuf:"bytes,70,rep,name=folders,proto3" json:"folders,omitempty"`
 	// The ComposePredecessors whose stack has gone on to another image, each as "PROJECT_SERVICE". The swarmd forgets
 	// their images.
-	Superseded    []string `protobuf:"bytes,81,rep,name=superseded,proto3" json:"superseded,omitempty"`
+	Superseded []string `protobuf:"bytes,81,rep,name=superseded,proto3" json:"superseded,omitempty"`
+	// Report what these tags name.
+	Tags          []string `protobuf:"bytes,95,rep,name=tags,proto3" json:"tags,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -893,6 +895,13 @@ func (x *NodeTakeInventory) GetFolders() []string {
 func (x *NodeTakeInventory) GetSuperseded() []string {
 	if x != nil {
 		return x.Superseded
+	}
+	return nil
+}
+
+func (x *NodeTakeInventory) GetTags() []string {
+	if x != nil {
+		return x.Tags
 	}
 	return nil
 }
@@ -1053,8 +1062,12 @@ type VolumeReport struct {
 	SmallComposeVolumes []*ComposeFolder `protobuf:"bytes,80,rep,name=small_compose_volumes,json=smallComposeVolumes,proto3" json:"small_compose_volumes,omitempty"`
 	// At most 200, sorted by project and service. Empty up to release 0.9.0.
 	ComposePredecessors []*ComposePredecessor `protobuf:"bytes,81,rep,name=compose_predecessors,json=composePredecessors,proto3" json:"compose_predecessors,omitempty"`
-	unknownFields       protoimpl.UnknownFields
-	sizeCache           protoimpl.SizeCache
+	// At most 300, newest first. Empty up to release 0.10.0.
+	ImageUses []*ImageUse `protobuf:"bytes,95,rep,name=image_uses,json=imageUses,proto3" json:"image_uses,omitempty"`
+	// Those of the requested tags that the engine has described. Empty up to release 0.10.0.
+	Tags          []*NodeTag `protobuf:"bytes,96,rep,name=tags,proto3" json:"tags,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *VolumeReport) Reset() {
@@ -1167,6 +1180,20 @@ func (x *VolumeReport) GetSmallComposeVolumes() []*ComposeFolder {
 func (x *VolumeReport) GetComposePredecessors() []*ComposePredecessor {
 	if x != nil {
 		return x.ComposePredecessors
+	}
+	return nil
+}
+
+func (x *VolumeReport) GetImageUses() []*ImageUse {
+	if x != nil {
+		return x.ImageUses
+	}
+	return nil
+}
+
+func (x *VolumeReport) GetTags() []*NodeTag {
+	if x != nil {
+		return x.Tags
 	}
 	return nil
 }
@@ -2195,7 +2222,7 @@ var File_api_skep_inventory_proto protoreflect.FileDescriptor
 
 const file_api_skep_inventory_proto_rawDesc = "" +
 	"\n" +
-	"\x18api/skep/inventory.proto\x12\askep.v1\x1a\x10api/plugin.proto\x1a\x15api/skep/claims.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"/\n" +
+	"\x18api/skep/inventory.proto\x12\askep.v1\x1a\x10api/plugin.proto\x1a\x15api/skep/claims.proto\x1a\x1capi/skep/image_history.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"/\n" +
 	"\x17ListLocalVolumesRequest\x12\x14\n" +
 	"\x05sizes\x18\x01 \x01(\bR\x05sizes\"f\n" +
 	"\x18ListLocalVolumesResponse\x12.\n" +
@@ -2249,7 +2276,7 @@ const file_api_skep_inventory_proto_rawDesc = "" +
 	"\vVolumeStamp\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x1b\n" +
 	"\tvolume_id\x18\x02 \x01(\tR\bvolumeId\x12'\n" +
-	"\x04mark\x18\x03 \x01(\v2\x13.skep.v1.VolumeMarkR\x04mark\"\xe0\x02\n" +
+	"\x04mark\x18\x03 \x01(\v2\x13.skep.v1.VolumeMarkR\x04mark\"\xf4\x02\n" +
 	"\x11NodeTakeInventory\x12,\n" +
 	"\x06stamps\x18\x01 \x03(\v2\x14.skep.v1.VolumeStampR\x06stamps\x12\x14\n" +
 	"\x05sizes\x18\x02 \x01(\bR\x05sizes\x12)\n" +
@@ -2262,7 +2289,8 @@ const file_api_skep_inventory_proto_rawDesc = "" +
 	"\afolders\x18F \x03(\tR\afolders\x12\x1e\n" +
 	"\n" +
 	"superseded\x18Q \x03(\tR\n" +
-	"superseded\"Y\n" +
+	"superseded\x12\x12\n" +
+	"\x04tags\x18_ \x03(\tR\x04tags\"Y\n" +
 	"\n" +
 	"VolumeFile\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x12\n" +
@@ -2277,7 +2305,7 @@ const file_api_skep_inventory_proto_rawDesc = "" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x12\n" +
 	"\x04mode\x18\x02 \x01(\rR\x04mode\x12\x10\n" +
 	"\x03uid\x18\x03 \x01(\rR\x03uid\x12\x10\n" +
-	"\x03gid\x18\x04 \x01(\rR\x03gid\"\xc0\x05\n" +
+	"\x03gid\x18\x04 \x01(\rR\x03gid\"\x98\x06\n" +
 	"\fVolumeReport\x121\n" +
 	"\avolumes\x18\x01 \x03(\v2\x17.skep.v1.ReportedVolumeR\avolumes\x12\x1e\n" +
 	"\n" +
@@ -2294,7 +2322,10 @@ const file_api_skep_inventory_proto_rawDesc = "" +
 	"\x12compose_host_names\x18< \x03(\v2\x14.skep.v1.ReplicaNameR\x10composeHostNames\x12H\n" +
 	"\x12compose_containers\x18F \x03(\v2\x19.skep.v1.ComposeContainerR\x11composeContainers\x12J\n" +
 	"\x15small_compose_volumes\x18P \x03(\v2\x16.skep.v1.ComposeFolderR\x13smallComposeVolumes\x12N\n" +
-	"\x14compose_predecessors\x18Q \x03(\v2\x1b.skep.v1.ComposePredecessorR\x13composePredecessors\"\xd1\x01\n" +
+	"\x14compose_predecessors\x18Q \x03(\v2\x1b.skep.v1.ComposePredecessorR\x13composePredecessors\x120\n" +
+	"\n" +
+	"image_uses\x18_ \x03(\v2\x11.skep.v1.ImageUseR\timageUses\x12$\n" +
+	"\x04tags\x18` \x03(\v2\x10.skep.v1.NodeTagR\x04tags\"\xd1\x01\n" +
 	"\x12ComposePredecessor\x12\x18\n" +
 	"\aproject\x18\x01 \x01(\tR\aproject\x12\x18\n" +
 	"\aservice\x18\x02 \x01(\tR\aservice\x12.\n" +
@@ -2437,7 +2468,9 @@ var file_api_skep_inventory_proto_goTypes = []any{
 	(*FolderLayout_Directory)(nil),   // 27: skep.v1.FolderLayout.Directory
 	(*VolumeClaim)(nil),              // 28: skep.v1.VolumeClaim
 	(*DataSighting)(nil),             // 29: skep.v1.DataSighting
-	(*timestamppb.Timestamp)(nil),    // 30: google.protobuf.Timestamp
+	(*ImageUse)(nil),                 // 30: skep.v1.ImageUse
+	(*NodeTag)(nil),                  // 31: skep.v1.NodeTag
+	(*timestamppb.Timestamp)(nil),    // 32: google.protobuf.Timestamp
 }
 var file_api_skep_inventory_proto_depIdxs = []int32{
 	3,  // 0: skep.v1.ListLocalVolumesResponse.volumes:type_name -> skep.v1.LocalVolume
@@ -2461,27 +2494,29 @@ var file_api_skep_inventory_proto_depIdxs = []int32{
 	18, // 18: skep.v1.VolumeReport.compose_containers:type_name -> skep.v1.ComposeContainer
 	22, // 19: skep.v1.VolumeReport.small_compose_volumes:type_name -> skep.v1.ComposeFolder
 	16, // 20: skep.v1.VolumeReport.compose_predecessors:type_name -> skep.v1.ComposePredecessor
-	21, // 21: skep.v1.ComposePredecessor.mounts:type_name -> skep.v1.WritableMount
-	17, // 22: skep.v1.ComposePredecessor.build:type_name -> skep.v1.ComposeBuild
-	30, // 23: skep.v1.ComposeBuild.created_at:type_name -> google.protobuf.Timestamp
-	21, // 24: skep.v1.ComposeContainer.mounts:type_name -> skep.v1.WritableMount
-	0,  // 25: skep.v1.TaskContainer.state:type_name -> skep.v1.TaskContainer.State
-	21, // 26: skep.v1.TaskContainer.mounts:type_name -> skep.v1.WritableMount
-	9,  // 27: skep.v1.ReportedVolume.record:type_name -> skep.v1.VolumeRecord
-	24, // 28: skep.v1.ReportedVolume.outsiders:type_name -> skep.v1.OutsideContainer
-	15, // 29: skep.v1.NodeInventory.report:type_name -> skep.v1.VolumeReport
-	11, // 30: skep.v1.NodeInventory.releases:type_name -> skep.v1.VolumeStamp
-	16, // 31: skep.v1.NodeInventory.superseded:type_name -> skep.v1.ComposePredecessor
-	30, // 32: skep.v1.CopyCheck.differs_since:type_name -> google.protobuf.Timestamp
-	1,  // 33: skep.v1.LocalVolumes.ListLocalVolumes:input_type -> skep.v1.ListLocalVolumesRequest
-	4,  // 34: skep.v1.LocalVolumes.ConfirmClaims:input_type -> skep.v1.ConfirmClaimsRequest
-	2,  // 35: skep.v1.LocalVolumes.ListLocalVolumes:output_type -> skep.v1.ListLocalVolumesResponse
-	5,  // 36: skep.v1.LocalVolumes.ConfirmClaims:output_type -> skep.v1.ConfirmClaimsResponse
-	35, // [35:37] is the sub-list for method output_type
-	33, // [33:35] is the sub-list for method input_type
-	33, // [33:33] is the sub-list for extension type_name
-	33, // [33:33] is the sub-list for extension extendee
-	0,  // [0:33] is the sub-list for field type_name
+	30, // 21: skep.v1.VolumeReport.image_uses:type_name -> skep.v1.ImageUse
+	31, // 22: skep.v1.VolumeReport.tags:type_name -> skep.v1.NodeTag
+	21, // 23: skep.v1.ComposePredecessor.mounts:type_name -> skep.v1.WritableMount
+	17, // 24: skep.v1.ComposePredecessor.build:type_name -> skep.v1.ComposeBuild
+	32, // 25: skep.v1.ComposeBuild.created_at:type_name -> google.protobuf.Timestamp
+	21, // 26: skep.v1.ComposeContainer.mounts:type_name -> skep.v1.WritableMount
+	0,  // 27: skep.v1.TaskContainer.state:type_name -> skep.v1.TaskContainer.State
+	21, // 28: skep.v1.TaskContainer.mounts:type_name -> skep.v1.WritableMount
+	9,  // 29: skep.v1.ReportedVolume.record:type_name -> skep.v1.VolumeRecord
+	24, // 30: skep.v1.ReportedVolume.outsiders:type_name -> skep.v1.OutsideContainer
+	15, // 31: skep.v1.NodeInventory.report:type_name -> skep.v1.VolumeReport
+	11, // 32: skep.v1.NodeInventory.releases:type_name -> skep.v1.VolumeStamp
+	16, // 33: skep.v1.NodeInventory.superseded:type_name -> skep.v1.ComposePredecessor
+	32, // 34: skep.v1.CopyCheck.differs_since:type_name -> google.protobuf.Timestamp
+	1,  // 35: skep.v1.LocalVolumes.ListLocalVolumes:input_type -> skep.v1.ListLocalVolumesRequest
+	4,  // 36: skep.v1.LocalVolumes.ConfirmClaims:input_type -> skep.v1.ConfirmClaimsRequest
+	2,  // 37: skep.v1.LocalVolumes.ListLocalVolumes:output_type -> skep.v1.ListLocalVolumesResponse
+	5,  // 38: skep.v1.LocalVolumes.ConfirmClaims:output_type -> skep.v1.ConfirmClaimsResponse
+	37, // [37:39] is the sub-list for method output_type
+	35, // [35:37] is the sub-list for method input_type
+	35, // [35:35] is the sub-list for extension type_name
+	35, // [35:35] is the sub-list for extension extendee
+	0,  // [0:35] is the sub-list for field type_name
 }
 
 func init() { file_api_skep_inventory_proto_init() }
@@ -2490,6 +2525,7 @@ func file_api_skep_inventory_proto_init() {
 		return
 	}
 	file_api_skep_claims_proto_init()
+	file_api_skep_image_history_proto_init()
 	file_api_skep_inventory_proto_msgTypes[2].OneofWrappers = []any{}
 	file_api_skep_inventory_proto_msgTypes[22].OneofWrappers = []any{}
 	type x struct{}

@@ -1004,8 +1004,10 @@ type StackService struct {
 	Mounts *ServiceMounts `protobuf:"bytes,50,opt,name=mounts,proto3" json:"mounts,omitempty"`
 	// The spec has exactly the host settings that the files of a project ask for. Otherwise it may have none.
 	HostSettingsComplete bool `protobuf:"varint,60,opt,name=host_settings_complete,json=hostSettingsComplete,proto3" json:"host_settings_complete,omitempty"`
-	unknownFields        protoimpl.UnknownFields
-	sizeCache            protoimpl.SizeCache
+	// Unset if the user has asked for a certain image, or the newest. The leader does not store it.
+	KeptImage     *KeptImage `protobuf:"bytes,95,opt,name=kept_image,json=keptImage,proto3" json:"kept_image,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *StackService) Reset() {
@@ -1141,6 +1143,13 @@ func (x *StackService) GetHostSettingsComplete() bool {
 		return x.HostSettingsComplete
 	}
 	return false
+}
+
+func (x *StackService) GetKeptImage() *KeptImage {
+	if x != nil {
+		return x.KeptImage
+	}
+	return nil
 }
 
 // UnsetVariable is a variable that leaves a gap in one field of a service.
@@ -2286,7 +2295,7 @@ var File_api_skep_stack_proto protoreflect.FileDescriptor
 
 const file_api_skep_stack_proto_rawDesc = "" +
 	"\n" +
-	"\x14api/skep/stack.proto\x12\askep.v1\x1a\x11api/control.proto\x1a\x11api/objects.proto\x1a\x10api/plugin.proto\x1a\x18api/skep/inventory.proto\x1a\x15api/skep/mounts.proto\x1a\x0fapi/specs.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"0\n" +
+	"\x14api/skep/stack.proto\x12\askep.v1\x1a\x11api/control.proto\x1a\x11api/objects.proto\x1a\x10api/plugin.proto\x1a\x1capi/skep/image_history.proto\x1a\x18api/skep/inventory.proto\x1a\x15api/skep/mounts.proto\x1a\x0fapi/specs.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"0\n" +
 	"\x18ListComposeImagesRequest\x12\x14\n" +
 	"\x05stack\x18\x01 \x01(\tR\x05stack\"\x8b\x01\n" +
 	"\x19ListComposeImagesResponse\x12?\n" +
@@ -2354,7 +2363,7 @@ const file_api_skep_stack_proto_rawDesc = "" +
 	"\vStackRecord\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x12\x1a\n" +
-	"\brestores\x18\x03 \x01(\x04R\brestores\"\xef\x05\n" +
+	"\brestores\x18\x03 \x01(\x04R\brestores\"\xa2\x06\n" +
 	"\fStackService\x123\n" +
 	"\x04spec\x18\x01 \x01(\v2\x1f.docker.swarmkit.v1.ServiceSpecR\x04spec\x12\x14\n" +
 	"\x05stage\x18\x02 \x01(\rR\x05stage\x12.\n" +
@@ -2372,7 +2381,9 @@ const file_api_skep_stack_proto_rawDesc = "" +
 	"\x0funset_variables\x18\x1f \x03(\v2\x16.skep.v1.UnsetVariableR\x0eunsetVariables\x12D\n" +
 	"\x10files_changed_at\x18  \x01(\v2\x1a.google.protobuf.TimestampR\x0efilesChangedAt\x12.\n" +
 	"\x06mounts\x182 \x01(\v2\x16.skep.v1.ServiceMountsR\x06mounts\x124\n" +
-	"\x16host_settings_complete\x18< \x01(\bR\x14hostSettingsComplete\"9\n" +
+	"\x16host_settings_complete\x18< \x01(\bR\x14hostSettingsComplete\x121\n" +
+	"\n" +
+	"kept_image\x18_ \x01(\v2\x12.skep.v1.KeptImageR\tkeptImage\"9\n" +
 	"\rUnsetVariable\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05field\x18\x02 \x01(\tR\x05field\"e\n" +
@@ -2555,7 +2566,8 @@ var file_api_skep_stack_proto_goTypes = []any{
 	(*FolderLayout)(nil),                   // 36: skep.v1.FolderLayout
 	(*MountFacts)(nil),                     // 37: skep.v1.MountFacts
 	(*ServiceMounts)(nil),                  // 38: skep.v1.ServiceMounts
-	(*api.Service)(nil),                    // 39: docker.swarmkit.v1.Service
+	(*KeptImage)(nil),                      // 39: skep.v1.KeptImage
+	(*api.Service)(nil),                    // 40: docker.swarmkit.v1.Service
 }
 var file_api_skep_stack_proto_depIdxs = []int32{
 	27, // 0: skep.v1.ListComposeImagesResponse.predecessors:type_name -> skep.v1.ComposePredecessor
@@ -2583,35 +2595,36 @@ var file_api_skep_stack_proto_depIdxs = []int32{
 	12, // 22: skep.v1.StackService.unset_variables:type_name -> skep.v1.UnsetVariable
 	35, // 23: skep.v1.StackService.files_changed_at:type_name -> google.protobuf.Timestamp
 	38, // 24: skep.v1.StackService.mounts:type_name -> skep.v1.ServiceMounts
-	18, // 25: skep.v1.StackPlan.changes:type_name -> skep.v1.StackChange
-	17, // 26: skep.v1.StackPlan.problems:type_name -> skep.v1.StackProblem
-	15, // 27: skep.v1.StackPlan.losses:type_name -> skep.v1.StackLoss
-	18, // 28: skep.v1.ApplyStackResponse.changes:type_name -> skep.v1.StackChange
-	39, // 29: skep.v1.ApplyStackResponse.services:type_name -> docker.swarmkit.v1.Service
-	26, // 30: skep.v1.ApplyStackResponse.waiting:type_name -> skep.v1.ApplyStackResponse.WaitingEntry
-	35, // 31: skep.v1.ApplyStackResponse.waiting_since:type_name -> google.protobuf.Timestamp
-	0,  // 32: skep.v1.StackChange.action:type_name -> skep.v1.StackChange.Action
-	19, // 33: skep.v1.StackChange.fields:type_name -> skep.v1.FieldChange
-	20, // 34: skep.v1.StackChange.replaced:type_name -> skep.v1.PlannedTask
-	20, // 35: skep.v1.StackChange.stopped:type_name -> skep.v1.PlannedTask
-	21, // 36: skep.v1.StackChange.unplaced:type_name -> skep.v1.UnplacedTasks
-	24, // 37: skep.v1.ProjectFiles.copies:type_name -> skep.v1.FileCopy
-	35, // 38: skep.v1.FileCopy.modified_at:type_name -> google.protobuf.Timestamp
-	7,  // 39: skep.v1.Stacks.Plan:input_type -> skep.v1.StackPart
-	7,  // 40: skep.v1.Stacks.Apply:input_type -> skep.v1.StackPart
-	7,  // 41: skep.v1.Preparations.PullImages:input_type -> skep.v1.StackPart
-	1,  // 42: skep.v1.Preparations.ListComposeImages:input_type -> skep.v1.ListComposeImagesRequest
-	5,  // 43: skep.v1.Previews.PreviewUpdate:input_type -> skep.v1.PreviewUpdateRequest
-	14, // 44: skep.v1.Stacks.Plan:output_type -> skep.v1.StackPlan
-	16, // 45: skep.v1.Stacks.Apply:output_type -> skep.v1.ApplyStackResponse
-	3,  // 46: skep.v1.Preparations.PullImages:output_type -> skep.v1.PullImagesResponse
-	2,  // 47: skep.v1.Preparations.ListComposeImages:output_type -> skep.v1.ListComposeImagesResponse
-	6,  // 48: skep.v1.Previews.PreviewUpdate:output_type -> skep.v1.PreviewUpdateResponse
-	44, // [44:49] is the sub-list for method output_type
-	39, // [39:44] is the sub-list for method input_type
-	39, // [39:39] is the sub-list for extension type_name
-	39, // [39:39] is the sub-list for extension extendee
-	0,  // [0:39] is the sub-list for field type_name
+	39, // 25: skep.v1.StackService.kept_image:type_name -> skep.v1.KeptImage
+	18, // 26: skep.v1.StackPlan.changes:type_name -> skep.v1.StackChange
+	17, // 27: skep.v1.StackPlan.problems:type_name -> skep.v1.StackProblem
+	15, // 28: skep.v1.StackPlan.losses:type_name -> skep.v1.StackLoss
+	18, // 29: skep.v1.ApplyStackResponse.changes:type_name -> skep.v1.StackChange
+	40, // 30: skep.v1.ApplyStackResponse.services:type_name -> docker.swarmkit.v1.Service
+	26, // 31: skep.v1.ApplyStackResponse.waiting:type_name -> skep.v1.ApplyStackResponse.WaitingEntry
+	35, // 32: skep.v1.ApplyStackResponse.waiting_since:type_name -> google.protobuf.Timestamp
+	0,  // 33: skep.v1.StackChange.action:type_name -> skep.v1.StackChange.Action
+	19, // 34: skep.v1.StackChange.fields:type_name -> skep.v1.FieldChange
+	20, // 35: skep.v1.StackChange.replaced:type_name -> skep.v1.PlannedTask
+	20, // 36: skep.v1.StackChange.stopped:type_name -> skep.v1.PlannedTask
+	21, // 37: skep.v1.StackChange.unplaced:type_name -> skep.v1.UnplacedTasks
+	24, // 38: skep.v1.ProjectFiles.copies:type_name -> skep.v1.FileCopy
+	35, // 39: skep.v1.FileCopy.modified_at:type_name -> google.protobuf.Timestamp
+	7,  // 40: skep.v1.Stacks.Plan:input_type -> skep.v1.StackPart
+	7,  // 41: skep.v1.Stacks.Apply:input_type -> skep.v1.StackPart
+	7,  // 42: skep.v1.Preparations.PullImages:input_type -> skep.v1.StackPart
+	1,  // 43: skep.v1.Preparations.ListComposeImages:input_type -> skep.v1.ListComposeImagesRequest
+	5,  // 44: skep.v1.Previews.PreviewUpdate:input_type -> skep.v1.PreviewUpdateRequest
+	14, // 45: skep.v1.Stacks.Plan:output_type -> skep.v1.StackPlan
+	16, // 46: skep.v1.Stacks.Apply:output_type -> skep.v1.ApplyStackResponse
+	3,  // 47: skep.v1.Preparations.PullImages:output_type -> skep.v1.PullImagesResponse
+	2,  // 48: skep.v1.Preparations.ListComposeImages:output_type -> skep.v1.ListComposeImagesResponse
+	6,  // 49: skep.v1.Previews.PreviewUpdate:output_type -> skep.v1.PreviewUpdateResponse
+	45, // [45:50] is the sub-list for method output_type
+	40, // [40:45] is the sub-list for method input_type
+	40, // [40:40] is the sub-list for extension type_name
+	40, // [40:40] is the sub-list for extension extendee
+	0,  // [0:40] is the sub-list for field type_name
 }
 
 func init() { file_api_skep_stack_proto_init() }
@@ -2619,6 +2632,7 @@ func file_api_skep_stack_proto_init() {
 	if File_api_skep_stack_proto != nil {
 		return
 	}
+	file_api_skep_image_history_proto_init()
 	file_api_skep_inventory_proto_init()
 	file_api_skep_mounts_proto_init()
 	file_api_skep_stack_proto_msgTypes[6].OneofWrappers = []any{

@@ -317,6 +317,7 @@ func workloads() []Feature {
 			{skep.Stacks_Apply_FullMethodName, Leader, access.Deployers, Routine},
 			{skep.Preparations_PullImages_FullMethodName, Leader, access.Deployers, Routine},
 			{skep.Preparations_ListComposeImages_FullMethodName, Read, access.Deployers, Routine},
+			{skep.ImageHistory_GetImageHistory_FullMethodName, Leader, access.Deployers, Routine},
 			{skep.Previews_PreviewUpdate_FullMethodName, Read, access.Deployers, Routine},
 		},
 		Labels: []string{state.VersionOfLabel, state.ComposeLabel, state.SentPathsLabel},

@@ -12,6 +12,7 @@ import (
 	"skep/internal/docker/pairserver"
 	"skep/internal/stack/apply"
 	"skep/internal/stack/history"
+	"skep/internal/stack/imagechoice"
 	"skep/internal/stack/leader"
 	"skep/internal/stack/plan"
 	"skep/internal/state"
@@ -75,6 +76,12 @@ func (s *Server) receive(ctx context.Context, recv func() (*skep.StackPart, erro
 	if err != nil {
 		return nil, err
 	}
+	if caller := access.From(ctx); caller.Restricted() && !caller.Deploys(r.Options.Name) {
+		r.ForgetKeptImages() // the refusal comes later, and must not show the images of that stack
+	}
+	if err := imagechoice.Accept(s.Planner.Store.Read(), r.Options.Name, r.Services); err != nil {
+		return nil, err
+	}
 	needsPair := func(service *skep.StackService) bool {
 		return service.LoopbackPorts != "" || state.HasHostSettings(service.GetSpec().GetTask())
 	}
@@ -107,6 +114,7 @@ func (s *Server) apply(ctx context.Context, r *apply.Request) (*skep.ApplyStackR
 			return nil, model.Errorf(model.Precondition, "--backup needs a deploy that the leader runs, but %s\nNothing was changed", reason)
 		}
 	}
+	r.ForgetKeptImages()
 	var recorded *uint64
 	if r.Options.Record != nil {
 		number, err := s.Planner.Record(ctx, r)

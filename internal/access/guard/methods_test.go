@@ -34,7 +34,7 @@ const (
 		Control/CreateNetwork Control/RemoveNetwork Control/CreateSecret Control/UpdateSecret Control/RemoveSecret
 		Control/CreateConfig Control/UpdateConfig Control/RemoveConfig Rollout/Pause Rollout/Resume
 		Stacks/Plan Stacks/Apply Previews/PreviewUpdate Deploys/ListDeploys Deploys/CancelDeploy SiteChecks/CheckSites
-		StackOperations/OperateStack Preparations/PullImages Preparations/ListComposeImages
+		StackOperations/OperateStack Preparations/PullImages Preparations/ListComposeImages ImageHistory/GetImageHistory
 		StackHistory/ReadRevision StackHistory/FinishRevision StackHistory/RemoveRevisions
 		Registries/ResolveImage Schedules/RunJob Schedules/SuspendJob JobRuns/StopRun
 		Images/ListImageNodes Images/FindImage Images/UploadLayer Images/CommitImage`

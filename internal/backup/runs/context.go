@@ -51,6 +51,10 @@ func contextOf(services []string, began, ended moment) *skep.BackupContext {
 		after.AfterFailedRollback = after.AfterFailedRollback || before.GetAfterFailedRollback()
 		c.Stacks = append(c.Stacks, after)
 	}
+	mayHaveOtherData := slices.ContainsFunc(c.Stacks, func(s *skep.BackedUpStack) bool { return s.Differs || s.AfterFailedRollback })
+	if !mayHaveOtherData {
+		c.Images = ended.images(services)
+	}
 	return c
 }
 
@@ -62,6 +66,17 @@ func (r *runner) noteCrash(b *skep.DataBackup) {
 	b.Context.BeforeCrash = latest(r.before, b.Id, func(s *skep.BackupSnapshot) bool {
 		return !s.Foreign && !r.hasMark(s) && len(s.Context.GetCrashing()) == 0
 	}).GetId()
+}
+
+// images returns the images of some services, sorted.
+func (m moment) images(services []string) (images []string) {
+	for _, name := range services {
+		if svc, _ := m.swarm.Services.Named(name); imageOf(svc.GetSpec()) != "" {
+			images = append(images, imageOf(svc.GetSpec()))
+		}
+	}
+	slices.Sort(images)
+	return slices.Compact(images)
 }
 
 // crashes reports whether a service is in a crash loop, or has failed and is no longer restarted.

@@ -171,6 +171,7 @@ func (w *Worker) exchange(ctx context.Context, r *skep.NodeBackupRequest) (*skep
 		}
 	}
 	if failure == nil {
+		w.recordImages(ctx, data)
 		return &skep.NodeBackupReply{VolumeIds: w.volumeIDs(ctx, r.Data)}, nil
 	}
 	for i, s := range stages {
@@ -228,6 +229,7 @@ func (w *Worker) takeBack(ctx context.Context, restoreID string, d *skep.NodeDat
 	if err := s.swap(target); err != nil {
 		return lasting(ctx, d, err)
 	}
+	w.forgetImages(ctx, d)
 	if d.Path == "" && !hasData(target) {
 		// The exchange has created the volume. If a container has it by now, it stays, and is empty.
 		_, _ = w.Engine.Docker(ctx).VolumeRemove(ctx, d.Name, client.VolumeRemoveOptions{})

@@ -48,7 +48,9 @@ type Config struct {
 	// RequireMounted is required with an Engine. It returns an error of the kind Unavailable if the disk with a folder
 	// is not mounted. An exchange or a cleanup is then repeated, because an earlier attempt may have changed that disk.
 	RequireMounted func(ctx context.Context, folder string) error
-	CacheDir       string
+	// Images, if set, is told of each restore.
+	Images   ImageRecords
+	CacheDir string
 	// PauseRecord is the path of the file that records a pause.
 	PauseRecord string
 	// NoExec refuses backup and load commands.

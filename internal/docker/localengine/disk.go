@@ -44,6 +44,8 @@ type Disk struct {
 	EditComposeNames func(edit func(ComposeNames) bool) error
 	// EditPredecessors does the same for the mounts and images of those containers.
 	EditPredecessors func(edit func(*[]ComposePredecessor) bool) error
+	// EditImageUses does the same for the images that services have run.
+	EditImageUses func(edit func(*ImageUses) bool) error
 	// EditMountPoints does the same for the mount points that hold the folders of tasks.
 	EditMountPoints func(edit func(MountPoints) bool) error
 	// EditLoopbackImages does the same for the IDs of the images of tasks with loopback ports.
@@ -60,6 +62,8 @@ type Disk struct {
 	unrotated atomic.Pointer[map[string]bool]
 
 	editingPredecessors sync.Mutex
+	// usesByContainer is the latest result of readUses.
+	usesByContainer atomic.Pointer[map[string]ImageUse]
 
 	loadChecked sync.Once
 	checked     []string // see checkedImages

@@ -60,6 +60,7 @@ func (d *Disk) followEvents(ctx context.Context) error {
 			}
 			if isNew := event.TimeNano >= began.UnixNano(); isNew {
 				d.recordImage(ctx, event, stock.containerdStore)
+				d.recordStart(ctx, event, stock.containerdStore)
 			}
 		}
 	}

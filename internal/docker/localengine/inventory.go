@@ -59,6 +59,8 @@ func (d *Disk) TakeInventory(ctx context.Context, request *skep.NodeTakeInventor
 		}
 	}
 	predecessors := d.composePredecessors(ctx, l, request.GetSuperseded())
+	uses := d.imageUses(ctx, l)
+	tags := d.Engine.describeTags(ctx, request.GetTags(), usesContainerdStore(l.info))
 	stale := d.copies.Stale(ctx, request.GetCopies())
 	d.Engine.stamping.Lock()
 	defer d.Engine.stamping.Unlock()
@@ -71,6 +73,7 @@ func (d *Disk) TakeInventory(ctx context.Context, request *skep.NodeTakeInventor
 	inventory.AddBridges(report, l.bridges)
 	inventory.AddStaleCopies(report, stale)
 	inventory.AddComposePredecessors(report, predecessors)
+	inventory.AddImages(report, uses, tags)
 	inventory.AddSmallComposeVolumes(report, smallVolumes)
 	inventory.AddContainers(report, tasks)
 	return report, nil

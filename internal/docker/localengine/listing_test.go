@@ -56,6 +56,7 @@ func TestRoutineReportAsksTheEngineOnlyAfterAnEvent(t *testing.T) {
 		Engine: engine, Log: slog.New(slog.DiscardHandler), PausedByBackup: func() []string { return nil },
 		EditComposeNames: func(func(ComposeNames) bool) error { return nil },
 		EditPredecessors: func(func(*[]ComposePredecessor) bool) error { return nil },
+		EditImageUses:    func(func(*ImageUses) bool) error { return nil },
 		EditSmallVolumes: func(func(*[]ComposeFolder) bool) error { return nil },
 		EditImages:       func(func(TaskImages) bool) error { return nil }, EditFolders: func(func(*[]ComposeFolder) bool) error { return nil },
 	}

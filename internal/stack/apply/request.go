@@ -130,6 +130,13 @@ func (r *Request) Specs() []*api.ServiceSpec {
 	return specs
 }
 
+// ForgetKeptImages removes what holds only until the images are settled, and must not be stored.
+func (r *Request) ForgetKeptImages() {
+	for _, s := range r.Services {
+		s.KeptImage = nil
+	}
+}
+
 // FactsOf returns what the leader has found out about the mounts of a service, or nil.
 func (r *Request) FactsOf(service string) *skep.MountFacts { return r.byName[service].GetMountFacts() }
 

@@ -46,6 +46,7 @@ type serviceExtras struct {
 	build      *Build
 	loopback   []state.LoopbackPort
 	keepsImage bool
+	neverPulls bool
 	pullsImage bool
 
 	host                state.HostSettings

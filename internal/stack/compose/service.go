@@ -59,7 +59,7 @@ func (b *builder) addService(config types.ServiceConfig) {
 		Spec: spec, DependsOn: dependsOn, Source: b.at(s.key),
 		Build: s.extras.build, Buildable: buildable || s.extras.build != nil,
 		Exposures: s.exposures(), LocalPaths: s.extras.localPaths, CreatablePaths: s.extras.creatable, Mounts: record,
-		Loopback: s.extras.loopback, KeepsImage: s.extras.keepsImage, PullsImage: s.extras.pullsImage,
+		Loopback: s.extras.loopback, KeepsImage: s.extras.keepsImage, PullsImage: s.extras.pullsImage, NeverPulls: s.extras.neverPulls,
 		UpdateOrderUnset: s.Deploy.UpdateConfig != nil && s.Deploy.UpdateConfig.Order == "",
 		EmptyFolders:     s.extras.emptyFolders, FolderLayouts: s.extras.folderLayouts,
 		HostSettingsComplete: b.options.Compose && !s.extras.droppedHostSettings,

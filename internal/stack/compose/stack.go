@@ -120,6 +120,8 @@ type Service struct {
 	Loopback []state.LoopbackPort
 	// KeepsImage is set if pull_policy asks to keep the deployed digest, and PullsImage if it asks for the newest.
 	KeepsImage, PullsImage bool
+	// NeverPulls is set, with KeepsImage, if pull_policy prefers the image that a node has.
+	NeverPulls bool
 	// UpdateOrderUnset is true if the service has an update_config without an order.
 	UpdateOrderUnset bool
 	// HostSettingsComplete is that of a skep.StackService.

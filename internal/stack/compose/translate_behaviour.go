@@ -46,6 +46,7 @@ func (s serviceTranslator) translateHealthCheck() {
 func (s serviceTranslator) translatePullPolicy() {
 	switch s.PullPolicy {
 	case spec.PullPolicyMissing, spec.PullPolicyIfNotPresent, spec.PullPolicyNever:
+		s.extras.neverPulls = s.PullPolicy == spec.PullPolicyNever
 		s.extras.keepsImage, s.PullPolicy = true, ""
 	case spec.PullPolicyAlways:
 		s.extras.pullsImage, s.PullPolicy = true, ""

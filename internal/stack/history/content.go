@@ -37,7 +37,7 @@ func capture(s *store.Snapshot, stack string, instead map[string]*skep.StackServ
 	}
 	for _, v := range object.ServicesOf(s, stack) {
 		service := proto.CloneOf(cmp.Or(instead[store.NameOf(v)], &skep.StackService{Spec: v.Spec}))
-		service.MountFacts = nil
+		service.MountFacts, service.KeptImage = nil, nil
 		if service.Mounts != nil {
 			service.Mounts.Stack = stack // the guard shows mounts only to those who may deploy their stack
 		}

@@ -1,5 +1,7 @@
-// Package imagechoice decides which image each service of a deploy gets. It is pure: [Facts] go in, and the first row
-// of the table in table.go that matches gives a service its image, with the reason.
+// Package imagechoice decides which image each service of a deploy gets. Under 'up', a service keeps its image until
+// the user asks for another, because a newer image may convert its data, and an older one may then damage that.
 //
-// swarmctl runs it, because it must also work with older leaders.
+// The package is pure: [Facts] go in, and the first row of the table in table.go that matches gives a service its image,
+// with the reason. swarmctl runs the table, because it must also work with older leaders. The leader then calls [Accept],
+// because another deploy may have changed an image while this one was building.
 package imagechoice

@@ -2,6 +2,7 @@ package imagechoice
 
 import (
 	"maps"
+	"path"
 	"slices"
 	"strings"
 
@@ -9,6 +10,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/stack/compose"
 	"skep/internal/state"
+	"skep/internal/volumes/claims"
 )
 
 // Mode is what the command asks for.
@@ -31,6 +33,18 @@ const (
 	Unresolved
 )
 
+// Policy is the pull_policy of a service.
+type Policy int
+
+// The policies. The zero value is that of a service without one.
+const (
+	Always Policy = iota + 1
+	Missing
+	Never
+)
+
+func (p Policy) keeps() bool { return p == Missing || p == Never }
+
 // Facts is everything that decides the images of one deploy.
 type Facts struct {
 	Stack string
@@ -39,20 +53,22 @@ type Facts struct {
 	Idle bool
 	// Services are those that the deploy writes and does not build.
 	Services []Service
+	// Declared names all services of the files, also those that the deploy leaves out.
+	Declared []string
 	// Deployed has the specs that the services of the stack have now, by name.
 	Deployed map[string]*api.ServiceSpec
 	// Lookups has the registries' answers to [Facts.Questions], by image.
 	Lookups map[string]Lookup
-	// Predecessors has the images that the project has run under Compose. It is needed if [Facts.NeedsHistory] says so.
-	Predecessors []*skep.ComposePredecessor
+	// History is the answer to [Facts.HistoryRequest], if there is one. Nodes are those of the swarm, and needed with it.
+	History *skep.GetImageHistoryResponse
+	Nodes   []*api.Node
 }
 
 // Service is a service as its files declare it.
 type Service struct {
 	// Spec has the image in its usual form, such as "postgres:latest" for "docker.io/library/postgres".
-	Spec *api.ServiceSpec
-	// KeepsImage and PullsImage are those of compose.Service.
-	KeepsImage, PullsImage bool
+	Spec   *api.ServiceSpec
+	Policy Policy
 	// Named is set if the command names the service.
 	Named bool
 	// Buildable is set if the project has a build for the image.
@@ -75,6 +91,8 @@ type situation struct {
 	name string
 	// tag is the image in the files, which may have a digest.
 	tag string
+	// data names the volumes and folders to which the service writes.
+	data []string
 	// deployed is nil for a new service.
 	deployed *api.ServiceSpec
 }
@@ -83,9 +101,18 @@ func (f *Facts) situations() []situation {
 	var all []situation
 	for _, s := range f.Services {
 		name := s.Spec.GetAnnotations().GetName()
-		all = append(all, situation{Facts: f, Service: s, name: name, tag: imageOf(s.Spec), deployed: f.Deployed[name]})
+		all = append(all, situation{Facts: f, Service: s, name: name, tag: imageOf(s.Spec), data: dataOf(s.Spec), deployed: f.Deployed[name]})
 	}
 	return all
+}
+
+// dataOf returns the volumes and folders to which the first replica of a service writes.
+func dataOf(spec *api.ServiceSpec) (sources []string) {
+	svc := &api.Service{Spec: spec}
+	for _, m := range claims.LastingWrites(svc, claims.FirstTask(svc)) {
+		sources = append(sources, path.Clean(m.Source))
+	}
+	return sources
 }
 
 // looksUpTag reports whether the command asks the registry for the tag, even if only to say that it has moved.
@@ -102,36 +129,34 @@ func (s situation) looksUpTag() bool {
 // isKeptByPolicy reports whether the pull_policy keeps the deployed image.
 func (s situation) isKeptByPolicy() bool {
 	isOverridden := s.Mode == PullAlways && s.Named
-	return s.KeepsImage && SameImageInFiles(s.deployed, s.Spec) && !s.Idle && !isOverridden
-}
-
-// keepsTags reports whether the service may get the image that its tag already has in the stack.
-func (s situation) keepsTags() bool {
-	return s.Mode == KeepDespitePolicy || s.Mode == Keep && !s.PullsImage
+	return s.Policy.keeps() && SameImageInFiles(s.deployed, s.Spec) && !s.Idle && !isOverridden
 }
 
 // sharesPulledTag reports whether a service with the same tag has "pull_policy: always".
 func (s situation) sharesPulledTag() bool {
-	return slices.ContainsFunc(s.Services, func(other Service) bool { return other.PullsImage && SameImageInFiles(other.Spec, s.Spec) })
+	return slices.ContainsFunc(s.Services, func(other Service) bool { return other.Policy == Always && SameImageInFiles(other.Spec, s.Spec) })
 }
 
-// hasTag reports whether a deployed spec, which may be nil, has the tag of the service, or an image built for it.
-func (s situation) hasTag(deployed *api.ServiceSpec) bool {
-	image := imageOf(deployed)
-	wasBuilt := state.IsShipped(image) && SameImageInFiles(deployed, s.Spec)
-	return wasBuilt || image == s.tag || digestFor(deployed, s.tag) != ""
-}
+// runsBareTag reports whether the service is deployed with its tag, and without a digest.
+func (s situation) runsBareTag() bool { return imageOf(s.deployed) == s.tag }
 
-// holder returns the first deployed service with replicas that has the tag, or nil.
+// holder returns the first deployed service with replicas that has pinned the tag, or nil.
 func (s situation) holder() *api.ServiceSpec {
 	for _, name := range slices.Sorted(maps.Keys(s.Deployed)) {
 		other := s.Deployed[name]
 		isIdle := other.GetReplicated() != nil && other.GetReplicated().GetReplicas() == 0
-		if s.hasTag(other) && !isIdle && !s.mayHaveRunOtherImageThan(other) {
+		if hasTag(other, s.tag, s.Spec) && imageOf(other) != s.tag && !isIdle {
 			return other
 		}
 	}
 	return nil
+}
+
+// hasTag reports whether a deployed spec, which may be nil, has the tag of a declared one, or an image built for that.
+func hasTag(deployed *api.ServiceSpec, tag string, declared *api.ServiceSpec) bool {
+	image := imageOf(deployed)
+	wasBuilt := state.IsShipped(image) && SameImageInFiles(deployed, declared)
+	return wasBuilt || image == tag || digestFor(deployed, tag) != ""
 }
 
 func imageOf(spec *api.ServiceSpec) string { return spec.GetTask().GetContainer().GetImage() }

@@ -5,88 +5,185 @@ import (
 	"slices"
 	"strings"
 
-	"skep/api"
 	"skep/api/skep"
 	"skep/internal/state/swarmname"
 	"skep/internal/volumes/claims"
 )
 
-// This file keeps a move from Compose from upgrading an image, which may convert a database's files for good.
+// This file reads the nodes' records of the images that have run. The newest record of some data wins.
 
-func (s situation) mayKeepComposeImage() bool {
-	if s.deployed != nil {
-		return false
+// run is the record that decides for a service, or nil. If it has a rival with another image, either may be the right one.
+type run struct{ use, rival *skep.ImageUse }
+
+// lastRun returns the image that was last used with the data of the service, or else by the service.
+func (s situation) lastRun() run {
+	ran := s.lastContainer()
+	if restored := s.restoredImage(ran.use); restored != nil {
+		return run{use: restored}
 	}
-	asksForNewest := s.Mode == Keep && s.sharesPulledTag()
-	return s.Mode == PullNever || s.keepsTags() && !asksForNewest && !s.followsHolder()
+	return ran
 }
 
-// keepsComposeImage does not hold for a tag that no registry has. That may be built on the node, and must be followed there.
-func (s situation) keepsComposeImage() bool {
-	digests, _ := s.composeDigests()
-	_, newest, isResolved := strings.Cut(s.Lookups[s.tag].Image, "@")
-	return s.mayKeepComposeImage() && len(digests) > 0 && isResolved && !slices.Contains(digests, newest)
-}
-
-func (s situation) composeImage() (string, []*api.Platform) {
-	digests, _ := s.composeDigests()
-	image := s.tag + "@" + digests[0]
-	return image, s.Lookups[image].Platforms
-}
-
-// mayHaveRunOtherImageThan reports whether the image that a new service has run under Compose is in doubt, or differs
-// from the one that holder has for its tag.
-func (s situation) mayHaveRunOtherImageThan(holder *api.ServiceSpec) bool {
-	if s.deployed != nil || s.Idle {
-		return false
+func (s situation) lastContainer() run {
+	own := s.ownUses()
+	if ownData := s.dataOf(newest(own)); len(ownData) > 0 {
+		// Another service takes over only if it has had all of that data. One that shares just a media folder does not.
+		successors := s.othersWhere(func(u *skep.ImageUse) bool { return u.Tag == s.tag && containsAll(u.Sources, ownData) })
+		return s.newestOf(append(own, successors...))
 	}
-	ran, doubt := s.composeDigests()
-	held := digestFor(holder, s.tag)
-	differs := held != "" && len(ran) > 0 && !slices.Contains(ran, held)
-	return doubt != nil || differs
-}
-
-// composeDigests returns the digests of the image that a service has run under Compose. A service that Compose has not run
-// may have been renamed, so it gets the image that its tag had for the project's other services. The error is a refusal:
-// there are several such images, and a guess could start the wrong one on data.
-func (s situation) composeDigests() ([]string, error) {
-	var own, others []*skep.ComposePredecessor
-	for _, p := range s.Predecessors {
-		switch {
-		case p.Tag != s.tag:
-		case swarmname.OfService(s.Stack, p.Service) == s.name:
-			own = append(own, p)
-		case p.Project == s.Stack:
-			others = append(others, p)
+	sharers := s.closestSharers()
+	if len(sharers) == 0 {
+		return s.newestOf(own)
+	}
+	found := s.newestOf(sharers)
+	for _, u := range s.othersWhere(func(u *skep.ImageUse) bool { return isNewer(u, found.use) }) {
+		if repositoryOf(u.Tag) == repositoryOf(s.tag) && slices.Equal(u.Sources, found.use.Sources) {
+			found.rival = u // a later name of the same service may have had a newer tag
 		}
 	}
-	candidates := own
-	if len(own) == 0 {
-		candidates = others
+	return found
+}
+
+// ownUses returns the records of the service, also in the project that was kept outside the swarm. If some have its data,
+// the others are those of another machine or of a namesake.
+func (s situation) ownUses() []*skep.ImageUse {
+	own := where(s.History.GetUses(), s.isOwn)
+	if withData := where(own, func(u *skep.ImageUse) bool { return len(s.dataOf(u)) > 0 }); len(withData) > 0 {
+		return withData
 	}
-	if len(candidates) == 0 {
-		return nil, nil
+	return own
+}
+
+func (s situation) isOwn(u *skep.ImageUse) bool {
+	isOutside := u.Project == s.Stack+claims.OutsideSuffix && u.Tag == s.tag
+	return !u.Restored && (u.Project == s.Stack || isOutside) && s.nameOf(u) == s.name
+}
+
+// nameOf returns the name that the service of a record has in the stack.
+func (s situation) nameOf(u *skep.ImageUse) string {
+	if u.Compose {
+		return swarmname.OfService(s.Stack, u.Service)
 	}
-	first, svc := candidates[0], &api.Service{Spec: s.Spec}
-	differing := slices.IndexFunc(candidates, func(p *skep.ComposePredecessor) bool { return !haveSameImage(first, p) })
-	switch {
-	case differing < 0:
-		return first.Digests, nil
-	case len(own) == 0 && !claims.WritesLastingData(svc, claims.FirstTask(svc)):
-		return nil, nil
+	return u.Service
+}
+
+// othersWhere selects among the records of the containers of other services.
+func (s situation) othersWhere(selected func(*skep.ImageUse) bool) []*skep.ImageUse {
+	return where(s.History.GetUses(), func(u *skep.ImageUse) bool { return !u.Restored && !s.isOwn(u) && selected(u) })
+}
+
+// closestSharers returns the records with the tag that have the most data in common with the service.
+func (s situation) closestSharers() []*skep.ImageUse {
+	withTag := s.othersWhere(func(u *skep.ImageUse) bool { return u.Tag == s.tag })
+	most := 1
+	for _, u := range withTag {
+		most = max(most, len(s.dataOf(u)))
 	}
-	// Advice to take the newest image would also upgrade the other services with this tag that have yet to move.
-	return nil, fmt.Errorf("service %s may have run several images of %s under Compose, such as %s or %s\n"+
-		"Nothing was changed. Write its image as %[2]s@DIGEST, with the digest of the image that last wrote its data; "+
+	return where(withTag, func(u *skep.ImageUse) bool { return len(s.dataOf(u)) == most })
+}
+
+// newestOf returns the newest of some records. The times of Compose's containers on different machines prove nothing,
+// because each has data of its own.
+func (s situation) newestOf(uses []*skep.ImageUse) run {
+	found := run{use: newest(uses)}
+	if !found.use.GetCompose() || found.use.Tag != s.tag {
+		return found
+	}
+	for _, u := range uses {
+		isUnordered := u.NodeId != found.use.NodeId || found.use.Since == nil
+		if u.Compose && isUnordered && haveOtherImages(u, found.use) {
+			found.rival = u
+		}
+	}
+	return found
+}
+
+// projectRun returns the record of the service itself, or for a new service the newest one of its tag in the project.
+func (s situation) projectRun() run {
+	if own := s.ownUses(); len(own) > 0 || s.deployed != nil {
+		return run{use: newest(own)}
+	}
+	others := s.othersWhere(func(u *skep.ImageUse) bool { return u.Project == s.Stack && u.Tag == s.tag })
+	found := run{use: newest(others)}
+	if len(s.data) == 0 || !found.use.GetCompose() {
+		return found
+	}
+	// The user may have renamed a service and copied its data.
+	isUndeclared := func(u *skep.ImageUse) bool { return !slices.Contains(s.Declared, s.nameOf(u)) }
+	for _, u := range others {
+		if haveOtherImages(u, found.use) && (isUndeclared(u) || isUndeclared(found.use)) {
+			found.rival = u
+		}
+	}
+	return found
+}
+
+// runningImage returns the image of the service's newest task with its digest, or "" if no registry is known to have it.
+func (s situation) runningImage() string {
+	use := newest(where(s.History.GetUses(), func(u *skep.ImageUse) bool { return s.isOwn(u) && !u.Compose }))
+	if !s.canRunAgain(use) {
+		return ""
+	}
+	return s.imageWithDigest(use.Digests...).image
+}
+
+// canRunAgain reports whether a record, which may be nil, has the tag and a digest that a spec can name. A tag that no
+// registry has may be built on the node, and must then be followed there.
+func (s situation) canRunAgain(u *skep.ImageUse) bool {
+	if u.GetTag() != s.tag || len(u.Digests) == 0 {
+		return false
+	}
+	return !u.MayBeLocal || s.Lookups[s.tag].Image != ""
+}
+
+// dataOf returns the data that the service has in common with a record, which may be nil.
+func (s situation) dataOf(u *skep.ImageUse) []string {
+	return where(u.GetSources(), func(source string) bool { return slices.Contains(s.data, source) })
+}
+
+// errSeveralImages does not advise the newest image, which would upgrade the data.
+func (s situation) errSeveralImages(r run) error {
+	return fmt.Errorf("service %s may have run several images, such as %s or %s\n"+
+		"Nothing was changed. Write its image as NAME:TAG@DIGEST, for the image that last wrote its data; "+
 		"'docker image ls --digests' shows it on the machine with that data. If it has no data yet, either one will do. "+
 		"You can remove the digest after that deploy",
-		strings.TrimPrefix(s.name, s.Stack+"_"), s.tag, describeImage(first), describeImage(candidates[differing]))
+		strings.TrimPrefix(s.name, s.Stack+"_"), describeUse(r.use), describeUse(r.rival))
 }
 
-func haveSameImage(a, b *skep.ComposePredecessor) bool {
-	return slices.ContainsFunc(a.Digests, func(digest string) bool { return slices.Contains(b.Digests, digest) })
+func describeUse(u *skep.ImageUse) string {
+	image := u.Tag
+	if len(u.Digests) > 0 {
+		image += "@" + u.Digests[0]
+	}
+	return fmt.Sprintf("%s (service %s of project %s)", image, u.Service, u.Project)
 }
 
-func describeImage(p *skep.ComposePredecessor) string {
-	return fmt.Sprintf("%s (service %s of project %s)", p.Digests[0], p.Service, p.Project)
+// haveOtherImages reports whether two records have the same tag, and each a different image from the registry.
+func haveOtherImages(a, b *skep.ImageUse) bool {
+	if a.Tag != b.Tag || len(a.Digests) == 0 || len(b.Digests) == 0 {
+		return false
+	}
+	return !slices.ContainsFunc(a.Digests, func(digest string) bool { return slices.Contains(b.Digests, digest) })
+}
+
+// newest returns the first of the newest records, or nil.
+func newest(uses []*skep.ImageUse) (found *skep.ImageUse) {
+	for _, u := range uses {
+		if found == nil || isNewer(u, found) {
+			found = u
+		}
+	}
+	return found
+}
+
+func isNewer(a, b *skep.ImageUse) bool { return a.GetSince().AsTime().After(b.GetSince().AsTime()) }
+
+func repositoryOf(tag string) string { return tag[:max(strings.LastIndex(tag, ":"), 0)] }
+
+func containsAll(list, wanted []string) bool {
+	return !slices.ContainsFunc(wanted, func(item string) bool { return !slices.Contains(list, item) })
+}
+
+func where[T any](list []T, selected func(T) bool) []T {
+	return slices.DeleteFunc(slices.Clone(list), func(item T) bool { return !selected(item) })
 }

@@ -1,6 +1,10 @@
 package imagechoice
 
-import "slices"
+import (
+	"slices"
+
+	"skep/api/skep"
+)
 
 // Question is a lookup in a registry.
 type Question struct {
@@ -31,25 +35,34 @@ func (f *Facts) Questions() []Question {
 	return questions
 }
 
-func (s situation) imagesToLookUp() []string {
-	var images []string
-	if s.looksUpTag() {
+func (s situation) imagesToLookUp() (images []string) {
+	reason, p := s.decide()
+	needsConfirmation := s.lastRun().use.GetMayBeLocal() || s.projectRun().use.GetMayBeLocal()
+	if s.looksUpTag() || reason == Unpinned && !s.asks() && (s.mustPull() || needsConfirmation) {
 		images = append(images, s.tag)
 	}
-	digests, _ := s.composeDigests()
-	if len(digests) == 0 || !s.mayKeepComposeImage() {
-		return images
-	}
-	if s.Mode == PullNever || s.isResolved() {
-		images = append(images, s.tag, s.tag+"@"+digests[0])
+	// A registry that answers for the tag also names the platforms of an earlier image, or says that it lacks that.
+	if newest := s.Lookups[s.tag].Image; reason == LastRun && newest != "" && newest != p.image {
+		images = append(images, p.image)
 	}
 	return images
 }
 
-// NeedsHistory reports whether a service may keep an image that it has run before it was deployed.
-func (f *Facts) NeedsHistory() bool {
-	keepsImages := f.Mode == Keep || f.Mode == KeepDespitePolicy || f.Mode == PullNever
-	return keepsImages && slices.ContainsFunc(f.situations(), func(s situation) bool { return s.deployed == nil })
+// HistoryRequest returns what the nodes have to be asked, or nil if the files, the deployed specs and the registries decide.
+func (f *Facts) HistoryRequest() *skep.GetImageHistoryRequest {
+	r := &skep.GetImageHistoryRequest{Stack: f.Stack}
+	for _, s := range f.situations() {
+		isPinned := s.isDeployedWithTag() && !s.runsBareTag()
+		if !s.asks() && !isPinned {
+			r.Tags, r.Sources = append(r.Tags, s.tag), append(r.Sources, s.data...)
+		}
+	}
+	if len(r.Tags) == 0 {
+		return nil
+	}
+	slices.Sort(r.Tags)
+	r.Tags = slices.Compact(r.Tags)
+	return r
 }
 
 // UnconfirmedBuilds returns the deployed services whose image the project could build, and whose lookup has failed.

@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"skep/api"
-	"skep/internal/state"
+	"skep/api/skep"
 )
 
 // Reason says where the image of a service comes from.
@@ -16,14 +16,18 @@ const (
 	Unchanged Reason = iota
 	// Deployed is the image that the tag has in the stack.
 	Deployed
-	// LastRun is the image that the service has run before it was deployed.
+	// LastRun is the image that has last run on the data of the service, or as the service.
 	LastRun
-	// Registry is the image that the tag names now.
+	// Registry is the image that the files name, as the registry has it now.
 	Registry
-	// Unchecked is the deployed image, because the registry has not answered.
+	// Unchecked is the deployed image. The user has asked for the newest, but the registry has not answered.
 	Unchecked
-	// BareTag is the tag without a digest. Each node resolves it whenever a task starts.
-	BareTag
+	// OnNode is the image that the nodes have pulled for the tag.
+	OnNode
+	// Unpinned is the image as the files name it. Unless they give a digest, a node resolves it whenever a task starts.
+	Unpinned
+	// ambiguous is a refusal.
+	ambiguous
 )
 
 // Choice is the image of one service.
@@ -34,10 +38,21 @@ type Choice struct {
 	Image     string
 	Platforms []*api.Platform
 	Reason    Reason
+	// Kept is what the leader needs for [Accept]. It is nil if the user has asked for a certain image, or the newest.
+	Kept *skep.KeptImage
 	// Newest is what the tag names in the registry, or "" if that is unknown.
 	Newest string
 	// KeptByPolicy is set if the pull_policy of the service overrides 'up --pull always'.
 	KeptByPolicy bool
+	// Use is the record that has decided, with the reason LastRun.
+	Use *skep.ImageUse
+	// Running is set if Image is a deployed tag without a digest: it is the pulled image that the service runs. A change of
+	// the spec restarts the tasks, so it should take the place of Image only if they are replaced anyway.
+	Running string
+	// IsLocalBuild is set if the tag names an image that was built or loaded on a node.
+	IsLocalBuild bool
+	// Restored names data that comes from a backup whose image is unknown, or cannot be used.
+	Restored []string
 }
 
 // row is one rule of the choice.
@@ -45,20 +60,41 @@ type row struct {
 	name    string
 	matches func(situation) bool
 	reason  Reason
-	image   func(situation) (string, []*api.Platform)
+	image   func(situation) pick
+}
+
+// pick is the result of a row.
+type pick struct {
+	image     string
+	platforms []*api.Platform
+	// follows is the other service whose image it is, and run the record from which it comes.
+	follows string
+	run     run
 }
 
 // table returns the rows. The first one that matches decides.
 func table() []row {
 	return []row{
 		{"unchanged, and not looked up", situation.staysUnresolved, Unchanged, situation.deployedImage},
+
+		{"the user asks, and the registry answers", situation.getsRequestedImage, Registry, situation.registryImage},
+		{"the user asks, and the tag is deployed", situation.missesRequestedImage, Unchecked, situation.deployedImage},
+		{"the user asks", situation.asks, Unpinned, situation.imageInFiles},
+
 		{"idle, and a service with replicas has the tag", situation.isIdleBesideHolder, Deployed, situation.holdersImage},
-		{"deployed with this tag", situation.keepsDeployedTag, Deployed, situation.deployedImage},
-		{"another service has the tag", situation.followsHolder, Deployed, situation.holdersImage},
-		{"has run under Compose", situation.keepsComposeImage, LastRun, situation.composeImage},
+		{"deployed with this tag", situation.isDeployedWithTag, Deployed, situation.deployedImage},
+
+		{"several images may have run last", situation.isLastRunInDoubt, ambiguous, situation.lastRunImage},
+		{"an image has run on its data, or as this service under Compose", situation.keepsLastRun, LastRun, situation.lastRunImage},
+		{"another deployed service has the tag", situation.followsHolder, Deployed, situation.holdersImage},
+		{"it may be renamed, and the tag had several images", situation.isProjectRunInDoubt, ambiguous, situation.projectRunImage},
+		{"the tag has run in the project", situation.keepsProjectRun, LastRun, situation.projectRunImage},
+
+		// Skep pulls by digest, so the tag on a node can be older than the data. These rows must follow those above.
+		{"no pull is wanted, and the nodes have the tag", situation.prefersNodeImage, OnNode, situation.nodeImage},
 		{"the registry answers", situation.isResolved, Registry, situation.registryImage},
-		{"deployed with a digest of this tag", situation.hasDeployedDigest, Unchecked, situation.deployedImage},
-		{"any other", func(situation) bool { return true }, BareTag, situation.bareTag},
+		{"the nodes have pulled the tag", situation.hasNodeImage, OnNode, situation.nodeImage},
+		{"any other", func(situation) bool { return true }, Unpinned, situation.imageInFiles},
 	}
 }
 
@@ -66,24 +102,39 @@ func table() []row {
 func (f *Facts) Choose() ([]Choice, error) {
 	var choices []Choice
 	for _, s := range f.situations() {
-		if _, doubt := s.composeDigests(); doubt != nil && s.mayKeepComposeImage() {
-			return nil, doubt
+		reason, p := s.decide()
+		if reason == ambiguous {
+			return nil, s.errSeveralImages(p.run)
 		}
-		choices = append(choices, s.choose())
+		choices = append(choices, s.describe(reason, p))
 	}
 	return choices, nil
 }
 
-func (s situation) choose() Choice {
+func (s situation) decide() (Reason, pick) {
 	rows := table()
 	r := rows[slices.IndexFunc(rows, func(r row) bool { return r.matches(s) })]
-	c := Choice{Service: s.name, Tag: s.tag, Reason: r.reason, KeptByPolicy: s.Mode == PullAlways && s.isKeptByPolicy()}
-	c.Image, c.Platforms = r.image(s)
-	if c.Image == imageOf(s.deployed) { // versions of Docker list the same platforms differently
-		_, c.Platforms = s.deployedImage()
+	return r.reason, r.image(s)
+}
+
+func (s situation) describe(reason Reason, p pick) Choice {
+	c := Choice{
+		Service: s.name, Tag: s.tag, Image: p.image, Platforms: p.platforms, Reason: reason, Use: p.run.use,
+		Newest: s.Lookups[s.tag].Image, KeptByPolicy: s.Mode == PullAlways && s.isKeptByPolicy(),
 	}
-	if s.looksUpTag() {
-		c.Newest = s.Lookups[s.tag].Image
+	if c.Image == imageOf(s.deployed) { // versions of Docker list the same platforms differently
+		c.Platforms = s.deployedImage().platforms
+	}
+	if s.asks() {
+		return c
+	}
+	c.Kept = &skep.KeptImage{Tag: s.tag, Seen: imageOf(s.deployed), Follows: p.follows}
+	c.IsLocalBuild = c.Image == s.tag && s.isBuiltOnNode()
+	if s.runsBareTag() && c.Image == s.tag && !c.IsLocalBuild {
+		c.Running = s.runningImage()
+	}
+	if !s.isDeployedWithTag() {
+		c.Restored = s.restoredWithoutImage()
 	}
 	return c
 }
@@ -92,36 +143,105 @@ func (s situation) staysUnresolved() bool {
 	return !s.looksUpTag() && SameImageInFiles(s.deployed, s.Spec)
 }
 
+// asks reports whether the user wants the image that the files name now, whatever has run before.
+func (s situation) asks() bool {
+	if strings.Contains(s.tag, "@") {
+		return true
+	}
+	switch s.Mode {
+	case Keep:
+		followsPulledTag := s.Idle && s.sharesPulledTag()
+		return s.Policy == Always || followsPulledTag
+	case KeepDespitePolicy, PullNever:
+		return false
+	case PullAlways:
+		return !s.Policy.keeps() || s.Named
+	}
+	return true
+}
+
+func (s situation) getsRequestedImage() bool { return s.asks() && s.isResolved() }
+
+func (s situation) missesRequestedImage() bool { return s.asks() && s.isDeployedWithTag() }
+
 // isIdleBesideHolder holds for a service whose one-off tasks must get the image of the services that run.
 func (s situation) isIdleBesideHolder() bool { return s.Idle && s.followsHolder() }
 
-func (s situation) keepsDeployedTag() bool {
-	followsPulledTag := s.Idle && s.sharesPulledTag()
-	return s.keepsTags() && s.hasTag(s.deployed) && !followsPulledTag
+func (s situation) isDeployedWithTag() bool { return hasTag(s.deployed, s.tag, s.Spec) }
+
+func (s situation) isLastRunInDoubt() bool { return s.lastRun().rival != nil }
+
+// keepsLastRun leaves a service of the swarm that has had no data to the next rows: it follows the services that have stayed.
+func (s situation) keepsLastRun() bool {
+	use := s.lastRun().use
+	return s.canRunAgain(use) && (len(use.Sources) > 0 || use.Compose)
 }
 
-func (s situation) followsHolder() bool {
-	return s.keepsTags() && !s.sharesPulledTag() && s.holder() != nil
+func (s situation) followsHolder() bool { return s.holder() != nil && !s.followsPulledTag() }
+
+func (s situation) isProjectRunInDoubt() bool {
+	return s.projectRun().rival != nil && !s.followsPulledTag()
 }
 
-func (s situation) isResolved() bool { return s.looksUpTag() && s.Lookups[s.tag].Image != "" }
-
-func (s situation) hasDeployedDigest() bool {
-	isPullingUp := s.Mode == Keep || s.Mode == KeepDespitePolicy
-	runsBuild := s.Buildable && state.IsShipped(imageOf(s.deployed)) && SameImageInFiles(s.deployed, s.Spec)
-	return strings.HasPrefix(imageOf(s.deployed), s.tag+"@") || runsBuild && !isPullingUp
+func (s situation) keepsProjectRun() bool {
+	return s.canRunAgain(s.projectRun().use) && !s.followsPulledTag()
 }
 
-func (s situation) deployedImage() (string, []*api.Platform) { return imageAndPlatforms(s.deployed) }
-
-func (s situation) holdersImage() (string, []*api.Platform) { return imageAndPlatforms(s.holder()) }
-
-func (s situation) registryImage() (string, []*api.Platform) {
-	return s.Lookups[s.tag].Image, s.Lookups[s.tag].Platforms
+// followsPulledTag reports whether this deploy gives the newest image to another service with the tag.
+func (s situation) followsPulledTag() bool {
+	return s.Mode == PullAlways || s.Mode == Keep && s.sharesPulledTag()
 }
 
-func (s situation) bareTag() (string, []*api.Platform) { return s.tag, nil }
+func (s situation) prefersNodeImage() bool {
+	return (s.Mode == PullNever || s.Policy == Never) && s.hasNodeImage()
+}
 
-func imageAndPlatforms(spec *api.ServiceSpec) (string, []*api.Platform) {
-	return imageOf(spec), spec.GetTask().GetPlacement().GetPlatforms()
+func (s situation) isResolved() bool {
+	mayUseAnswer := s.looksUpTag() || s.mustPull()
+	return mayUseAnswer && s.Lookups[s.tag].Image != ""
+}
+
+func (s situation) hasNodeImage() bool { return s.nodeDigest() != "" }
+
+func (s situation) deployedImage() pick { return imageInSpec(s.deployed) }
+
+func (s situation) holdersImage() pick {
+	p := imageInSpec(s.holder())
+	p.follows = s.holder().GetAnnotations().GetName()
+	return p
+}
+
+func (s situation) lastRunImage() pick { return s.imageOfRun(s.lastRun()) }
+
+func (s situation) projectRunImage() pick { return s.imageOfRun(s.projectRun()) }
+
+func (s situation) registryImage() pick {
+	return pick{image: s.Lookups[s.tag].Image, platforms: s.Lookups[s.tag].Platforms}
+}
+
+func (s situation) nodeImage() pick { return s.imageWithDigest(s.nodeDigest()) }
+
+func (s situation) imageInFiles() pick { return pick{image: s.tag} }
+
+func (s situation) imageOfRun(r run) pick {
+	p := s.imageWithDigest(r.use.Digests...)
+	p.run = r
+	return p
+}
+
+// imageWithDigest returns the image that has these digests. It has platforms only if a registry has named them, because
+// a node's digest may be that of a single platform.
+func (s situation) imageWithDigest(digests ...string) pick {
+	if _, newest, _ := strings.Cut(s.Lookups[s.tag].Image, "@"); slices.Contains(digests, newest) {
+		return s.registryImage()
+	}
+	if len(digests) == 0 {
+		return s.imageInFiles()
+	}
+	image := s.tag + "@" + digests[0]
+	return pick{image: image, platforms: s.Lookups[image].Platforms}
+}
+
+func imageInSpec(spec *api.ServiceSpec) pick {
+	return pick{image: imageOf(spec), platforms: spec.GetTask().GetPlacement().GetPlatforms()}
 }

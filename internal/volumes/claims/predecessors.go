@@ -11,8 +11,9 @@ import (
 	"skep/store"
 )
 
-// A node remembers the image that each service has run under Compose, so that the first deploy can keep it. Once the stack
-// has gone on to another image, the old one is superseded: after "stack rm", it must not return to data that the newer
+// This file serves the nodes and the swarmctl of release 0.10.0, which lack the records of imageuses.go. Such a node
+// remembers only the images that Compose has run. Once the stack has gone on to another image, the old one is superseded:
+// after "stack rm", it must not return to data that the newer
 // one has written. The leader stores that until the node has forgotten the image, because the node may be down meanwhile.
 
 // ComposePredecessors returns what the nodes remember of the containers of a Compose project, without superseded images.

@@ -127,6 +127,22 @@ func AddComposePredecessors(report *skep.VolumeReport, predecessors []*skep.Comp
 	}
 }
 
+// AddImages adds uses and tags to a report, as far as they take at most half of its room.
+func AddImages(report *skep.VolumeReport, uses []*skep.ImageUse, tags []*skep.NodeTag) {
+	const framing = 8
+	room := (maxReportBytes - proto.Size(report)) / 2
+	for _, u := range uses {
+		if size := proto.Size(u) + framing; size <= room {
+			report.ImageUses, room = append(report.ImageUses, u), room-size
+		}
+	}
+	for _, t := range tags {
+		if size := proto.Size(t) + framing; size <= room {
+			report.Tags, room = append(report.Tags, t), room-size
+		}
+	}
+}
+
 // AddContainers adds the containers of tasks to a report, as far as it has room. It must come last.
 func AddContainers(report *skep.VolumeReport, containers []*skep.TaskContainer) {
 	const framing = 8

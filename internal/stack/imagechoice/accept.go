@@ -1,0 +1,69 @@
+package imagechoice
+
+import (
+	"strings"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/internal/stack/revision"
+	"skep/internal/volumes/claims"
+	"skep/model"
+	"skep/store"
+)
+
+// Accept gives each service that keeps its image the one that is deployed now. A build can take minutes, and meanwhile
+// another deploy may have upgraded a database. If that deploy has also changed the tag, the files are outdated as a whole,
+// and Accept refuses them.
+func Accept(s *store.Snapshot, stack string, services []*skep.StackService) error {
+	deployed := func(name string) *api.ServiceSpec {
+		if svc, _ := s.Services.Named(name); claims.StackOf(svc) == stack {
+			return svc.GetSpec()
+		}
+		return nil
+	}
+	for _, service := range services {
+		kept, spec := service.GetKeptImage(), service.GetSpec()
+		if kept == nil || spec.GetTask().GetContainer() == nil {
+			continue
+		}
+		name := spec.GetAnnotations().GetName()
+		own, followed := deployed(name), deployed(kept.Follows)
+		hasChanged := own != nil && imageOf(own) != kept.Seen
+		switch {
+		case hasChanged && hasTag(own, kept.Tag, spec):
+			takeImage(spec, own)
+		case hasChanged && wouldReplaceUpgrade(s, stack, service):
+			return model.Errorf(model.Precondition, "while this command was running, another deploy gave service %s the image %.300s, "+
+				"which may have converted its data\nNothing was changed. Bring the files up to date, and run the command again", name, imageOf(own))
+		case hasTag(followed, kept.Tag, spec):
+			takeImage(spec, followed)
+		}
+	}
+	return nil
+}
+
+// wouldReplaceUpgrade reports whether the deploy would put its image on data that has got another one meanwhile, without
+// the user having asked for a change of the tag. After an undo or a rollback, that other image is the older one.
+func wouldReplaceUpgrade(s *store.Snapshot, stack string, service *skep.StackService) bool {
+	kept := service.KeptImage
+	if seenTag, _, _ := strings.Cut(kept.Seen, "@"); seenTag != kept.Tag && seenTag != "" {
+		return false
+	}
+	svc, _ := s.Services.Named(service.Spec.Annotations.Name)
+	wentBack := revision.Newest(revision.List(s, stack)).GetRollback() || svc.GetUpdateStatus().GetState() >= api.UpdateStatus_ROLLBACK_STARTED
+	return !wentBack && claims.WritesLastingData(svc, claims.FirstTask(svc))
+}
+
+// takeImage gives spec the image of a deployed spec, unless that is a tag without a digest.
+func takeImage(spec, deployed *api.ServiceSpec) {
+	p := imageInSpec(deployed)
+	if !strings.Contains(p.image, "@") || p.image == imageOf(spec) {
+		return
+	}
+	spec.Task.GetContainer().Image = p.image
+	if spec.Task.Placement != nil {
+		spec.Task.Placement.Platforms = p.platforms
+	} else if len(p.platforms) > 0 {
+		spec.Task.Placement = &api.Placement{Platforms: p.platforms}
+	}
+}
