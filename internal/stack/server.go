@@ -79,7 +79,7 @@ func (s *Server) receive(ctx context.Context, recv func() (*skep.StackPart, erro
 	if caller := access.From(ctx); caller.Restricted() && !caller.Deploys(r.Options.Name) {
 		r.ForgetKeptImages() // the refusal comes later, and must not show the images of that stack
 	}
-	if err := imagechoice.Accept(s.Planner.Store.Read(), r.Options.Name, r.Services); err != nil {
+	if err := imagechoice.Accept(s.Planner.Store.Read(), r.Options.Name, r.Services, nil); err != nil {
 		return nil, err
 	}
 	needsPair := func(service *skep.StackService) bool {

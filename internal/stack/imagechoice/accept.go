@@ -2,6 +2,7 @@ package imagechoice
 
 import (
 	"strings"
+	"slices"
 
 	"skep/api"
 	"skep/api/skep"
@@ -14,8 +15,16 @@ import (
 // Accept gives each service that keeps its image the one that is deployed now. A build can take minutes, and meanwhile
 // another deploy may have upgraded a database. If that deploy has also changed the tag, the files are outdated as a whole,
 // and Accept refuses them.
-func Accept(s *store.Snapshot, stack string, services []*skep.StackService) error {
-	deployed := func(name string) *api.ServiceSpec {
+//
+// pending has the services of the deploys that are under way. Their images count as deployed: otherwise a migration could
+// keep its new image, and the application behind it the old one.
+func Accept(s *store.Snapshot, stack string, services, pending []*skep.StackService) error {
+	deployed := func(name, tag string) *api.ServiceSpec {
+		for _, p := range slices.Backward(pending) {
+			if p.Spec.Annotations.Name == name && digestFor(p.Spec, tag) != "" {
+				return p.Spec
+			}
+		}
 		if svc, _ := s.Services.Named(name); claims.StackOf(svc) == stack {
 			return svc.GetSpec()
 		}
@@ -27,11 +36,12 @@ func Accept(s *store.Snapshot, stack string, services []*skep.StackService) erro
 			continue
 		}
 		name := spec.GetAnnotations().GetName()
-		own, followed := deployed(name), deployed(kept.Follows)
+		own, followed := deployed(name, kept.Tag), deployed(kept.Follows, kept.Tag)
 		hasChanged := own != nil && imageOf(own) != kept.Seen
 		switch {
 		case hasChanged && hasTag(own, kept.Tag, spec):
 			takeImage(spec, own)
+			kept.Seen = imageOf(own) // the leader calls this again, and that deploy may have been undone by then
 		case hasChanged && wouldReplaceUpgrade(s, stack, service):
 			return model.Errorf(model.Precondition, "while this command was running, another deploy gave service %s the image %.300s, "+
 				"which may have converted its data\nNothing was changed. Bring the files up to date, and run the command again", name, imageOf(own))

@@ -14,7 +14,6 @@ import (
 	"skep/internal/stack/apply"
 	"skep/internal/stack/deploy"
 	"skep/internal/stack/history"
-	"skep/internal/stack/imagechoice"
 	"skep/internal/stack/object"
 	"skep/internal/stack/plan"
 	"skep/internal/state"
@@ -67,10 +66,9 @@ func (l *Leader) submitInTurn(ctx context.Context, r *apply.Request, before base
 	if _, stored := l.planner.Store.Read().Resources.Get(state.DeployID(name, record.Id)); stored {
 		return &skep.ApplyStackResponse{DeployId: record.Id}, nil
 	}
-	if err := imagechoice.Accept(l.planner.Store.Read(), name, r.Services); err != nil {
+	if err := l.settleImages(r); err != nil {
 		return nil, err
 	}
-	r.ForgetKeptImages()
 	if options := r.Options.Deploy; options.Up {
 		hasWorkingSite := slices.ContainsFunc(before.working, func(st *skep.AwaitedSite) bool { return !st.Foreign })
 		options.Atomic, options.Detach = hasWorkingSite || history.HasWorked(l.planner.Store.Read(), name), false
