@@ -206,6 +206,63 @@ func (StackDeploy_Operation) EnumDescriptor() ([]byte, []int) {
 	return file_api_skep_deploy_proto_rawDescGZIP(), []int{7, 2}
 }
 
+// SpareReason is why an undo leaves a service its new image.
+type DeployedService_SpareReason int32
+
+const (
+	// It is ready, and has data that no other service mounts.
+	DeployedService_OWN_DATA DeployedService_SpareReason = 0
+	// A member of its group has been ready with the new image, and nothing blames that image.
+	DeployedService_GROUP DeployedService_SpareReason = 1
+	// It serves a site or goes with a service that does, and may only have lacked a service that the undo reverts.
+	DeployedService_PROBATION DeployedService_SpareReason = 2
+	// It was starting when the deploy was cancelled.
+	DeployedService_STARTING DeployedService_SpareReason = 3
+)
+
+// Enum value maps for DeployedService_SpareReason.
+var (
+	DeployedService_SpareReason_name = map[int32]string{
+		0: "OWN_DATA",
+		1: "GROUP",
+		2: "PROBATION",
+		3: "STARTING",
+	}
+	DeployedService_SpareReason_value = map[string]int32{
+		"OWN_DATA":  0,
+		"GROUP":     1,
+		"PROBATION": 2,
+		"STARTING":  3,
+	}
+)
+
+func (x DeployedService_SpareReason) Enum() *DeployedService_SpareReason {
+	p := new(DeployedService_SpareReason)
+	*p = x
+	return p
+}
+
+func (x DeployedService_SpareReason) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (DeployedService_SpareReason) Descriptor() protoreflect.EnumDescriptor {
+	return file_api_skep_deploy_proto_enumTypes[3].Descriptor()
+}
+
+func (DeployedService_SpareReason) Type() protoreflect.EnumType {
+	return &file_api_skep_deploy_proto_enumTypes[3]
+}
+
+func (x DeployedService_SpareReason) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use DeployedService_SpareReason.Descriptor instead.
+func (DeployedService_SpareReason) EnumDescriptor() ([]byte, []int) {
+	return file_api_skep_deploy_proto_rawDescGZIP(), []int{9, 0}
+}
+
 type OperateStackRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Stack string                 `protobuf:"bytes,1,opt,name=stack,proto3" json:"stack,omitempty"`
@@ -636,9 +693,11 @@ type StackDeploy struct {
 	// The addresses that each service had on its local networks when the deploy began, by its name. Unknown ones are absent.
 	LocalAddresses map[string]string `protobuf:"bytes,80,rep,name=local_addresses,json=localAddresses,proto3" json:"local_addresses,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// When a newer deploy arrived, its version was serving, and it lacked only the end of a slow stop. An undo returns to it.
-	Served        bool `protobuf:"varint,100,opt,name=served,proto3" json:"served,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Served bool `protobuf:"varint,100,opt,name=served,proto3" json:"served,omitempty"`
+	// It is the undo of a deploy that was cancelled.
+	UndoesCancellation bool `protobuf:"varint,110,opt,name=undoes_cancellation,json=undoesCancellation,proto3" json:"undoes_cancellation,omitempty"`
+	unknownFields      protoimpl.UnknownFields
+	sizeCache          protoimpl.SizeCache
 }
 
 func (x *StackDeploy) Reset() {
@@ -930,6 +989,13 @@ func (x *StackDeploy) GetServed() bool {
 	return false
 }
 
+func (x *StackDeploy) GetUndoesCancellation() bool {
+	if x != nil {
+		return x.UndoesCancellation
+	}
+	return false
+}
+
 // AwaitedSite is a site that worked before a deploy, or before the failed deploys that precede it.
 type AwaitedSite struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
@@ -1092,7 +1158,15 @@ type DeployedService struct {
 	// For each of those by name, the last task that failed before this service had converged.
 	EarlyExits map[string]string `protobuf:"bytes,40,rep,name=early_exits,json=earlyExits,proto3" json:"early_exits,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// An undo has restarted it once everything else was undone.
-	Retried       bool `protobuf:"varint,41,opt,name=retried,proto3" json:"retried,omitempty"`
+	Retried bool `protobuf:"varint,41,opt,name=retried,proto3" json:"retried,omitempty"`
+	// The next fields apply to a spared service.
+	SpareReason DeployedService_SpareReason `protobuf:"varint,50,opt,name=spare_reason,json=spareReason,proto3,enum=skep.v1.DeployedService_SpareReason" json:"spare_reason,omitempty"`
+	// The services with the same value stay or return together. Empty in the records of release 0.10.0 and earlier.
+	SpareGroup string `protobuf:"bytes,51,opt,name=spare_group,json=spareGroup,proto3" json:"spare_group,omitempty"`
+	// It is on probation, and the undo has given it another try.
+	Resumed bool `protobuf:"varint,52,opt,name=resumed,proto3" json:"resumed,omitempty"`
+	// It is not spared yet, but will be if its new image gets as far as spare_reason says before the undo writes it.
+	MayBeSpared   bool `protobuf:"varint,53,opt,name=may_be_spared,json=mayBeSpared,proto3" json:"may_be_spared,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1330,6 +1404,34 @@ func (x *DeployedService) GetRetried() bool {
 	return false
 }
 
+func (x *DeployedService) GetSpareReason() DeployedService_SpareReason {
+	if x != nil {
+		return x.SpareReason
+	}
+	return DeployedService_OWN_DATA
+}
+
+func (x *DeployedService) GetSpareGroup() string {
+	if x != nil {
+		return x.SpareGroup
+	}
+	return ""
+}
+
+func (x *DeployedService) GetResumed() bool {
+	if x != nil {
+		return x.Resumed
+	}
+	return false
+}
+
+func (x *DeployedService) GetMayBeSpared() bool {
+	if x != nil {
+		return x.MayBeSpared
+	}
+	return false
+}
+
 type DeployFiles struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Parts         []*StackPart           `protobuf:"bytes,1,rep,name=parts,proto3" json:"parts,omitempty"`
@@ -1496,7 +1598,7 @@ const file_api_skep_deploy_proto_rawDesc = "" +
 	"\x05stack\x18\x01 \x01(\tR\x05stack\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x1a\n" +
 	"\bremoving\x18\x03 \x01(\bR\bremoving\"\x16\n" +
-	"\x14CancelDeployResponse\"\xac\x10\n" +
+	"\x14CancelDeployResponse\"\xdd\x10\n" +
 	"\vStackDeploy\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05stack\x18\x02 \x01(\tR\x05stack\x129\n" +
@@ -1536,7 +1638,8 @@ const file_api_skep_deploy_proto_rawDesc = "" +
 	"\bportless\x18? \x03(\tR\bportless\x12K\n" +
 	"\rfailing_sites\x18@ \x03(\v2&.skep.v1.StackDeploy.FailingSitesEntryR\ffailingSites\x12Q\n" +
 	"\x0flocal_addresses\x18P \x03(\v2(.skep.v1.StackDeploy.LocalAddressesEntryR\x0elocalAddresses\x12\x16\n" +
-	"\x06served\x18d \x01(\bR\x06served\x1a;\n" +
+	"\x06served\x18d \x01(\bR\x06served\x12/\n" +
+	"\x13undoes_cancellation\x18n \x01(\bR\x12undoesCancellation\x1a;\n" +
 	"\rUnprunedEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1aA\n" +
@@ -1581,7 +1684,8 @@ const file_api_skep_deploy_proto_rawDesc = "" +
 	"\aforeign\x18\x05 \x01(\bR\aforeign\x12\x18\n" +
 	"\afailure\x18\x06 \x01(\tR\afailure\x121\n" +
 	"\bbaseline\x18\a \x01(\v2\x15.skep.v1.SiteBaselineR\bbaseline\x12\x19\n" +
-	"\bnew_host\x18\b \x01(\bR\anewHost\"\xdf\b\n" +
+	"\bnew_host\x18\b \x01(\bR\anewHost\"\xcc\n" +
+	"\n" +
 	"\x0fDeployedService\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x123\n" +
 	"\x06action\x18\x02 \x01(\x0e2\x1b.skep.v1.StackChange.ActionR\x06action\x12\x18\n" +
@@ -1618,13 +1722,23 @@ const file_api_skep_deploy_proto_rawDesc = "" +
 	"\rclient_failed\x18# \x01(\bR\fclientFailed\x12I\n" +
 	"\vearly_exits\x18( \x03(\v2(.skep.v1.DeployedService.EarlyExitsEntryR\n" +
 	"earlyExits\x12\x18\n" +
-	"\aretried\x18) \x01(\bR\aretried\x1aA\n" +
+	"\aretried\x18) \x01(\bR\aretried\x12G\n" +
+	"\fspare_reason\x182 \x01(\x0e2$.skep.v1.DeployedService.SpareReasonR\vspareReason\x12\x1f\n" +
+	"\vspare_group\x183 \x01(\tR\n" +
+	"spareGroup\x12\x18\n" +
+	"\aresumed\x184 \x01(\bR\aresumed\x12\"\n" +
+	"\rmay_be_spared\x185 \x01(\bR\vmayBeSpared\x1aA\n" +
 	"\x13WorkingClientsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a=\n" +
 	"\x0fEarlyExitsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"7\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"C\n" +
+	"\vSpareReason\x12\f\n" +
+	"\bOWN_DATA\x10\x00\x12\t\n" +
+	"\x05GROUP\x10\x01\x12\r\n" +
+	"\tPROBATION\x10\x02\x12\f\n" +
+	"\bSTARTING\x10\x03\"7\n" +
 	"\vDeployFiles\x12(\n" +
 	"\x05parts\x18\x01 \x03(\v2\x12.skep.v1.StackPartR\x05parts\"\xa6\x02\n" +
 	"\vReturnPoint\x12\x14\n" +
@@ -1658,86 +1772,88 @@ func file_api_skep_deploy_proto_rawDescGZIP() []byte {
 	return file_api_skep_deploy_proto_rawDescData
 }
 
-var file_api_skep_deploy_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
+var file_api_skep_deploy_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
 var file_api_skep_deploy_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
 var file_api_skep_deploy_proto_goTypes = []any{
-	(StackDeploy_Phase)(0),        // 0: skep.v1.StackDeploy.Phase
-	(StackDeploy_Outcome)(0),      // 1: skep.v1.StackDeploy.Outcome
-	(StackDeploy_Operation)(0),    // 2: skep.v1.StackDeploy.Operation
-	(*OperateStackRequest)(nil),   // 3: skep.v1.OperateStackRequest
-	(*ServicesOperation)(nil),     // 4: skep.v1.ServicesOperation
-	(*OperateStackResponse)(nil),  // 5: skep.v1.OperateStackResponse
-	(*ListDeploysRequest)(nil),    // 6: skep.v1.ListDeploysRequest
-	(*ListDeploysResponse)(nil),   // 7: skep.v1.ListDeploysResponse
-	(*CancelDeployRequest)(nil),   // 8: skep.v1.CancelDeployRequest
-	(*CancelDeployResponse)(nil),  // 9: skep.v1.CancelDeployResponse
-	(*StackDeploy)(nil),           // 10: skep.v1.StackDeploy
-	(*AwaitedSite)(nil),           // 11: skep.v1.AwaitedSite
-	(*DeployedService)(nil),       // 12: skep.v1.DeployedService
-	(*DeployFiles)(nil),           // 13: skep.v1.DeployFiles
-	(*ReturnPoint)(nil),           // 14: skep.v1.ReturnPoint
-	nil,                           // 15: skep.v1.StackDeploy.UnprunedEntry
-	nil,                           // 16: skep.v1.StackDeploy.UsualDiskBytesEntry
-	nil,                           // 17: skep.v1.StackDeploy.FailingSitesEntry
-	nil,                           // 18: skep.v1.StackDeploy.LocalAddressesEntry
-	nil,                           // 19: skep.v1.DeployedService.WorkingClientsEntry
-	nil,                           // 20: skep.v1.DeployedService.EarlyExitsEntry
-	(*DeployOptions)(nil),         // 21: skep.v1.DeployOptions
-	(*timestamppb.Timestamp)(nil), // 22: google.protobuf.Timestamp
-	(*CallerMetadata)(nil),        // 23: skep.v1.CallerMetadata
-	(*StackChange)(nil),           // 24: skep.v1.StackChange
-	(*CheckedSite)(nil),           // 25: skep.v1.CheckedSite
-	(*SiteBaseline)(nil),          // 26: skep.v1.SiteBaseline
-	(StackChange_Action)(0),       // 27: skep.v1.StackChange.Action
-	(*Wait)(nil),                  // 28: skep.v1.Wait
-	(*StackPart)(nil),             // 29: skep.v1.StackPart
-	(*api.ServiceSpec)(nil),       // 30: docker.swarmkit.v1.ServiceSpec
-	(*api.TaskSpec)(nil),          // 31: docker.swarmkit.v1.TaskSpec
+	(StackDeploy_Phase)(0),           // 0: skep.v1.StackDeploy.Phase
+	(StackDeploy_Outcome)(0),         // 1: skep.v1.StackDeploy.Outcome
+	(StackDeploy_Operation)(0),       // 2: skep.v1.StackDeploy.Operation
+	(DeployedService_SpareReason)(0), // 3: skep.v1.DeployedService.SpareReason
+	(*OperateStackRequest)(nil),      // 4: skep.v1.OperateStackRequest
+	(*ServicesOperation)(nil),        // 5: skep.v1.ServicesOperation
+	(*OperateStackResponse)(nil),     // 6: skep.v1.OperateStackResponse
+	(*ListDeploysRequest)(nil),       // 7: skep.v1.ListDeploysRequest
+	(*ListDeploysResponse)(nil),      // 8: skep.v1.ListDeploysResponse
+	(*CancelDeployRequest)(nil),      // 9: skep.v1.CancelDeployRequest
+	(*CancelDeployResponse)(nil),     // 10: skep.v1.CancelDeployResponse
+	(*StackDeploy)(nil),              // 11: skep.v1.StackDeploy
+	(*AwaitedSite)(nil),              // 12: skep.v1.AwaitedSite
+	(*DeployedService)(nil),          // 13: skep.v1.DeployedService
+	(*DeployFiles)(nil),              // 14: skep.v1.DeployFiles
+	(*ReturnPoint)(nil),              // 15: skep.v1.ReturnPoint
+	nil,                              // 16: skep.v1.StackDeploy.UnprunedEntry
+	nil,                              // 17: skep.v1.StackDeploy.UsualDiskBytesEntry
+	nil,                              // 18: skep.v1.StackDeploy.FailingSitesEntry
+	nil,                              // 19: skep.v1.StackDeploy.LocalAddressesEntry
+	nil,                              // 20: skep.v1.DeployedService.WorkingClientsEntry
+	nil,                              // 21: skep.v1.DeployedService.EarlyExitsEntry
+	(*DeployOptions)(nil),            // 22: skep.v1.DeployOptions
+	(*timestamppb.Timestamp)(nil),    // 23: google.protobuf.Timestamp
+	(*CallerMetadata)(nil),           // 24: skep.v1.CallerMetadata
+	(*StackChange)(nil),              // 25: skep.v1.StackChange
+	(*CheckedSite)(nil),              // 26: skep.v1.CheckedSite
+	(*SiteBaseline)(nil),             // 27: skep.v1.SiteBaseline
+	(StackChange_Action)(0),          // 28: skep.v1.StackChange.Action
+	(*Wait)(nil),                     // 29: skep.v1.Wait
+	(*StackPart)(nil),                // 30: skep.v1.StackPart
+	(*api.ServiceSpec)(nil),          // 31: docker.swarmkit.v1.ServiceSpec
+	(*api.TaskSpec)(nil),             // 32: docker.swarmkit.v1.TaskSpec
 }
 var file_api_skep_deploy_proto_depIdxs = []int32{
 	2,  // 0: skep.v1.OperateStackRequest.operation:type_name -> skep.v1.StackDeploy.Operation
-	21, // 1: skep.v1.OperateStackRequest.options:type_name -> skep.v1.DeployOptions
-	4,  // 2: skep.v1.OperateStackRequest.selected:type_name -> skep.v1.ServicesOperation
+	22, // 1: skep.v1.OperateStackRequest.options:type_name -> skep.v1.DeployOptions
+	5,  // 2: skep.v1.OperateStackRequest.selected:type_name -> skep.v1.ServicesOperation
 	2,  // 3: skep.v1.ServicesOperation.operation:type_name -> skep.v1.StackDeploy.Operation
-	10, // 4: skep.v1.ListDeploysResponse.deploys:type_name -> skep.v1.StackDeploy
-	22, // 5: skep.v1.StackDeploy.started_at:type_name -> google.protobuf.Timestamp
-	23, // 6: skep.v1.StackDeploy.caller:type_name -> skep.v1.CallerMetadata
-	21, // 7: skep.v1.StackDeploy.options:type_name -> skep.v1.DeployOptions
-	22, // 8: skep.v1.StackDeploy.deadline:type_name -> google.protobuf.Timestamp
+	11, // 4: skep.v1.ListDeploysResponse.deploys:type_name -> skep.v1.StackDeploy
+	23, // 5: skep.v1.StackDeploy.started_at:type_name -> google.protobuf.Timestamp
+	24, // 6: skep.v1.StackDeploy.caller:type_name -> skep.v1.CallerMetadata
+	22, // 7: skep.v1.StackDeploy.options:type_name -> skep.v1.DeployOptions
+	23, // 8: skep.v1.StackDeploy.deadline:type_name -> google.protobuf.Timestamp
 	0,  // 9: skep.v1.StackDeploy.phase:type_name -> skep.v1.StackDeploy.Phase
 	1,  // 10: skep.v1.StackDeploy.outcome:type_name -> skep.v1.StackDeploy.Outcome
-	12, // 11: skep.v1.StackDeploy.services:type_name -> skep.v1.DeployedService
-	15, // 12: skep.v1.StackDeploy.unpruned:type_name -> skep.v1.StackDeploy.UnprunedEntry
-	24, // 13: skep.v1.StackDeploy.changes:type_name -> skep.v1.StackChange
+	13, // 11: skep.v1.StackDeploy.services:type_name -> skep.v1.DeployedService
+	16, // 12: skep.v1.StackDeploy.unpruned:type_name -> skep.v1.StackDeploy.UnprunedEntry
+	25, // 13: skep.v1.StackDeploy.changes:type_name -> skep.v1.StackChange
 	2,  // 14: skep.v1.StackDeploy.operation:type_name -> skep.v1.StackDeploy.Operation
-	11, // 15: skep.v1.StackDeploy.sites:type_name -> skep.v1.AwaitedSite
-	25, // 16: skep.v1.StackDeploy.checked_sites:type_name -> skep.v1.CheckedSite
-	16, // 17: skep.v1.StackDeploy.usual_disk_bytes:type_name -> skep.v1.StackDeploy.UsualDiskBytesEntry
-	22, // 18: skep.v1.StackDeploy.pruned_at:type_name -> google.protobuf.Timestamp
-	22, // 19: skep.v1.StackDeploy.paused_at:type_name -> google.protobuf.Timestamp
-	17, // 20: skep.v1.StackDeploy.failing_sites:type_name -> skep.v1.StackDeploy.FailingSitesEntry
-	18, // 21: skep.v1.StackDeploy.local_addresses:type_name -> skep.v1.StackDeploy.LocalAddressesEntry
-	26, // 22: skep.v1.AwaitedSite.baseline:type_name -> skep.v1.SiteBaseline
-	27, // 23: skep.v1.DeployedService.action:type_name -> skep.v1.StackChange.Action
-	22, // 24: skep.v1.DeployedService.written_at:type_name -> google.protobuf.Timestamp
-	28, // 25: skep.v1.DeployedService.wait:type_name -> skep.v1.Wait
-	19, // 26: skep.v1.DeployedService.working_clients:type_name -> skep.v1.DeployedService.WorkingClientsEntry
-	20, // 27: skep.v1.DeployedService.early_exits:type_name -> skep.v1.DeployedService.EarlyExitsEntry
-	29, // 28: skep.v1.DeployFiles.parts:type_name -> skep.v1.StackPart
-	30, // 29: skep.v1.ReturnPoint.spec:type_name -> docker.swarmkit.v1.ServiceSpec
-	30, // 30: skep.v1.ReturnPoint.written:type_name -> docker.swarmkit.v1.ServiceSpec
-	31, // 31: skep.v1.ReturnPoint.superseded:type_name -> docker.swarmkit.v1.TaskSpec
-	6,  // 32: skep.v1.Deploys.ListDeploys:input_type -> skep.v1.ListDeploysRequest
-	8,  // 33: skep.v1.Deploys.CancelDeploy:input_type -> skep.v1.CancelDeployRequest
-	3,  // 34: skep.v1.StackOperations.OperateStack:input_type -> skep.v1.OperateStackRequest
-	7,  // 35: skep.v1.Deploys.ListDeploys:output_type -> skep.v1.ListDeploysResponse
-	9,  // 36: skep.v1.Deploys.CancelDeploy:output_type -> skep.v1.CancelDeployResponse
-	5,  // 37: skep.v1.StackOperations.OperateStack:output_type -> skep.v1.OperateStackResponse
-	35, // [35:38] is the sub-list for method output_type
-	32, // [32:35] is the sub-list for method input_type
-	32, // [32:32] is the sub-list for extension type_name
-	32, // [32:32] is the sub-list for extension extendee
-	0,  // [0:32] is the sub-list for field type_name
+	12, // 15: skep.v1.StackDeploy.sites:type_name -> skep.v1.AwaitedSite
+	26, // 16: skep.v1.StackDeploy.checked_sites:type_name -> skep.v1.CheckedSite
+	17, // 17: skep.v1.StackDeploy.usual_disk_bytes:type_name -> skep.v1.StackDeploy.UsualDiskBytesEntry
+	23, // 18: skep.v1.StackDeploy.pruned_at:type_name -> google.protobuf.Timestamp
+	23, // 19: skep.v1.StackDeploy.paused_at:type_name -> google.protobuf.Timestamp
+	18, // 20: skep.v1.StackDeploy.failing_sites:type_name -> skep.v1.StackDeploy.FailingSitesEntry
+	19, // 21: skep.v1.StackDeploy.local_addresses:type_name -> skep.v1.StackDeploy.LocalAddressesEntry
+	27, // 22: skep.v1.AwaitedSite.baseline:type_name -> skep.v1.SiteBaseline
+	28, // 23: skep.v1.DeployedService.action:type_name -> skep.v1.StackChange.Action
+	23, // 24: skep.v1.DeployedService.written_at:type_name -> google.protobuf.Timestamp
+	29, // 25: skep.v1.DeployedService.wait:type_name -> skep.v1.Wait
+	20, // 26: skep.v1.DeployedService.working_clients:type_name -> skep.v1.DeployedService.WorkingClientsEntry
+	21, // 27: skep.v1.DeployedService.early_exits:type_name -> skep.v1.DeployedService.EarlyExitsEntry
+	3,  // 28: skep.v1.DeployedService.spare_reason:type_name -> skep.v1.DeployedService.SpareReason
+	30, // 29: skep.v1.DeployFiles.parts:type_name -> skep.v1.StackPart
+	31, // 30: skep.v1.ReturnPoint.spec:type_name -> docker.swarmkit.v1.ServiceSpec
+	31, // 31: skep.v1.ReturnPoint.written:type_name -> docker.swarmkit.v1.ServiceSpec
+	32, // 32: skep.v1.ReturnPoint.superseded:type_name -> docker.swarmkit.v1.TaskSpec
+	7,  // 33: skep.v1.Deploys.ListDeploys:input_type -> skep.v1.ListDeploysRequest
+	9,  // 34: skep.v1.Deploys.CancelDeploy:input_type -> skep.v1.CancelDeployRequest
+	4,  // 35: skep.v1.StackOperations.OperateStack:input_type -> skep.v1.OperateStackRequest
+	8,  // 36: skep.v1.Deploys.ListDeploys:output_type -> skep.v1.ListDeploysResponse
+	10, // 37: skep.v1.Deploys.CancelDeploy:output_type -> skep.v1.CancelDeployResponse
+	6,  // 38: skep.v1.StackOperations.OperateStack:output_type -> skep.v1.OperateStackResponse
+	36, // [36:39] is the sub-list for method output_type
+	33, // [33:36] is the sub-list for method input_type
+	33, // [33:33] is the sub-list for extension type_name
+	33, // [33:33] is the sub-list for extension extendee
+	0,  // [0:33] is the sub-list for field type_name
 }
 
 func init() { file_api_skep_deploy_proto_init() }
@@ -1754,7 +1870,7 @@ func file_api_skep_deploy_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_api_skep_deploy_proto_rawDesc), len(file_api_skep_deploy_proto_rawDesc)),
-			NumEnums:      3,
+			NumEnums:      4,
 			NumMessages:   18,
 			NumExtensions: 0,
 			NumServices:   2,

@@ -17,7 +17,7 @@ type checkMode uint8
 const (
 	checkOff        checkMode = iota // a service is unfinished, so no site is requested and their limits pause
 	checkAhead                       // the unfinished services only linger: a site can pass, but not fail
-	checkDuringStop                  // an old task stops slowly: a site can fail, as stopping.go decides, but not pass
+	checkDuringStop                  // an old task stops slowly, or a service is on probation: a site can fail, as stopping.go decides, but not pass
 	checkDue                         // the run is done with its services: a site can pass or fail
 )
 
@@ -60,7 +60,7 @@ func (r *Run) earlyCheckMode() checkMode {
 	switch {
 	case !r.needsCheck(), r.record.Options.GetDetach():
 		return checkOff
-	case r.awaitsSlowStop():
+	case r.awaitsSlowStop(), r.any((*service).onProbation):
 		return checkDuringStop
 	case r.sitesAnswerAsAtEnd():
 		return checkAhead
@@ -92,10 +92,18 @@ func (r *Run) checkSites(mode checkMode, o Observation) {
 		}
 	}
 	workingSiteBroke := slices.ContainsFunc(r.checks, func(c *siteCheck) bool { return c.worked && c.broken() })
-	allFinal := mode == checkDue && len(r.openChecks()) == 0
-	if workingSiteBroke || allFinal {
+	allFinal := mode == checkDue && len(r.openChecks()) == 0 && !r.awaitsProbation()
+	if workingSiteBroke && !r.siteOnProbationFails() || allFinal {
 		r.judgeSites()
 	}
+}
+
+// resetChecks forgets the check that is under way.
+func (r *Run) resetChecks() {
+	r.checks = nil
+	r.checksComplete = false
+	r.checkMode = checkOff
+	r.record.FailingSites = nil
 }
 
 // beginChecks adds a check for each site that has worked. Once every service is written, up also checks the other sites.

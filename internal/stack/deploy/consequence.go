@@ -46,12 +46,8 @@ func (r *Run) answersForSites() bool { return !r.isUndo() && changesAny(r.record
 // judgeSites ends the check. An undo that has spared services reverts those for a broken site, and checks again later.
 func (r *Run) judgeSites() {
 	checks := r.checks
-	r.checks = nil
-	r.checksComplete = false
-	r.checkMode = checkOff
-	r.record.FailingSites = nil
-	newlyBroken := func(c *siteCheck) bool { return c.broken() && historyOf(c.AwaitedSite) == workedAtStart }
-	if slices.ContainsFunc(checks, newlyBroken) && r.revertSpared() {
+	r.resetChecks()
+	if r.revertForSites(checks) {
 		return
 	}
 	first := r.storeResults(checks)

@@ -31,7 +31,9 @@
 //   - A guest is a service that uses the network of another, its owner. Package leader adds the guests that worked to
 //     the undo of their owner, even if the deploy did not change them.
 //   - A client is a caller of the API.
-//   - An undo spares a service whose new image may have converted its data, by leaving it that image (spared.go).
+//   - An undo spares a service whose new image may have converted its data, by leaving it that image. sparing.go chooses
+//     those services, and spared.go and lastresort.go revert them after all. One that is on probation has got the blame
+//     for its site, and stays only if it works once the services behind it are back.
 //   - To prune is to remove the services that the files lack, and to collect is to remove unused secrets and configs.
 //
 // # Guarantees
@@ -42,7 +44,8 @@
 //   - An atomic deploy is undone unless every change works. A service that it does not change causes that only through a
 //     site, as the guest of a changed owner, or by keeping a change from being written.
 //   - Only a cancellation undoes a deploy while a task is at work on data, as package readiness decides.
-//   - An undo reverts a spared service only if a site or a guest that worked fails without that.
+//   - An undo reverts a spared service only if its group fails, or if a site or a guest that worked fails without that.
+//   - The undo of a cancellation reverts no database while its new image starts.
 //   - An undo writes every service that it returns, whatever happens to the others and however long it takes.
 //     So does a stop, a start or a restart.
 //   - An undo leaves what another client has changed.

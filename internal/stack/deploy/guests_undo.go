@@ -9,7 +9,7 @@ import (
 //
 //  1. It removes the services that the deploy has added, because one may hold a guest's port.
 //  2. Once those have stopped, each guest gets a last try. It needs a restart, because a failure has paused its update.
-//  3. If a guest fails again and its owner is spared, the undo reverts the owner, and restarts the guest once more.
+//  3. If a guest fails again and its owner is spared, the undo reverts the owner's group, and restarts the guest once more.
 
 // retryGuests schedules the restarts of steps 2 and 3.
 func (r *Run) retryGuests() {
@@ -27,6 +27,9 @@ func (r *Run) retryGuests() {
 	if r.any(func(s *service) bool { return r.mayStillHelp(s, names) }) {
 		return
 	}
+	if slices.ContainsFunc(down, func(s *service) bool { return r.groupStillStarts(r.repairableOwnerOf(s)) }) {
+		return
+	}
 	for _, s := range down {
 		if s.Retried {
 			owners = append(owners, r.repairableOwnerOf(s))
@@ -34,7 +37,9 @@ func (r *Run) retryGuests() {
 		s.scheduleRestart()
 	}
 	for _, owner := range owners {
-		owner.stopSparing()
+		for _, member := range r.sparedWith(owner) {
+			member.stopSparing()
+		}
 	}
 }
 

@@ -31,6 +31,7 @@ func (r *Run) observe(now time.Time, o Observation) {
 	r.stopping = o.Stopping
 	for _, s := range r.services {
 		s.observeWaits(o.Waits)
+		s.sparedStatus = o.Spared[s.Name]
 	}
 	if r.record.Phase != skep.StackDeploy_WRITING {
 		return

@@ -66,7 +66,7 @@ func (r *Run) describeService(s *service, out *skep.DeployedService) {
 	switch {
 	case slices.Contains(r.record.AtWork, s.Name):
 		out.Text = "is at work on its data, so the undo waits"
-	case check != nil:
+	case check != nil && !s.stillStarts():
 		out.Text, out.Wait = check.progress()
 	case s.state().unwritten():
 		out.Text = r.whyUnwritten(s)
@@ -74,7 +74,7 @@ func (r *Run) describeService(s *service, out *skep.DeployedService) {
 			out.Text, out.Ready = "is ready to be deployed", true
 		}
 	case s.state() == stateSpared:
-		out.Text, out.Finished = "keeps its new image", true
+		out.Text, out.Finished = r.sparedText(s)
 	default:
 		out.Text, out.Finished = s.progress.Text, s.state().succeeded()
 	}

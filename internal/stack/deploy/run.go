@@ -122,6 +122,8 @@ func (r *Run) step(now time.Time, o Observation) *skep.StackOptions {
 		r.conclude()
 		return nil
 	case r.record.Phase == skep.StackDeploy_WRITING:
+		r.spareLatecomers()
+		r.revertFailedSpared()
 		r.retryGuests()
 		r.holdRestarts()
 		r.judge(o)
@@ -151,6 +153,12 @@ func (r *Run) isUndo() bool { return r.record.Undoes != "" }
 func (r *Run) writesAll() bool { return r.isUndo() || r.record.Operation != skep.StackDeploy_DEPLOY }
 
 func (r *Run) any(is func(*service) bool) bool { return slices.ContainsFunc(r.services, is) }
+
+func (r *Run) where(is func(*service) bool) []*service { return filter(r.services, is) }
+
+func filter(services []*service, is func(*service) bool) []*service {
+	return slices.DeleteFunc(slices.Clone(services), func(s *service) bool { return !is(s) })
+}
 
 // anyIn reports whether a service is in one of the states that a method of [serviceState] selects.
 func (r *Run) anyIn(group func(serviceState) bool) bool {

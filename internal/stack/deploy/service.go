@@ -24,6 +24,8 @@ type service struct {
 	obstacle *obstacle
 	// waits has the wait of each started task, whether or not it is written.
 	waits []state.Wait
+	// sparedStatus is its status while it is spared, or may be. It is nil if the service no longer exists.
+	sparedStatus *skep.ServiceConvergence
 	// watch is empty until it is written and has been observed.
 	watch
 }
@@ -87,8 +89,18 @@ func (s *service) markFailed(summary string) {
 	s.obstacle = nil
 }
 
+// startSparing has an undo leave s alone, although it was going to write it.
+func (s *service) startSparing() {
+	s.Spared = true
+	s.MayBeSpared = false
+	s.obstacle = nil
+}
+
 // stopSparing has an undo write s after all.
 func (s *service) stopSparing() { s.Spared = false }
+
+// markResumed notes that a service on probation has got its other try.
+func (s *service) markResumed() { s.Resumed = true }
 
 // scheduleRestart makes s pending again, so that an undo gives it new tasks.
 func (s *service) scheduleRestart() {

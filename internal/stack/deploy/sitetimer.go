@@ -97,6 +97,7 @@ func (r *Run) factsOf(c *siteCheck) verdict.Facts {
 	f := verdict.Facts{
 		Row: c.latest.Row, GuestMayStart: c.mayAwaitGuest(), NotUpYet: r.consequenceOf(c) == notUpYet, OutOfTime: r.expired(),
 	}
+	f.Pending = r.startAwaitedBy(c.AwaitedSite)
 	if atWork := r.atWork(); len(atWork) > 0 {
 		f.AtWork = atWork[0]
 	}

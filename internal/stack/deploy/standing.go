@@ -36,8 +36,10 @@ func (r *Run) judge(o Observation) {
 		r.checkSites(r.earlyCheckMode(), o)
 	case servicesDone:
 		r.finishWriting(o)
-	case detached, writtenButFailed:
+	case detached:
 		r.becomePruning()
+	case writtenButFailed:
+		r.stopWaiting(o)
 	case othersHoldItUp:
 		r.giveUpOnUnchanged()
 		r.finishWriting(o)
@@ -50,6 +52,15 @@ func (r *Run) judge(o Observation) {
 		r.stop(timeoutExpired, timedOut)
 	case writtenButLate:
 		r.noteOutcome(timeoutExpired, timedOut)
+		r.stopWaiting(o)
+	}
+}
+
+// stopWaiting ends the writing of a run that has not reached its goal. The check of the sites may yet revert spared services.
+func (r *Run) stopWaiting(o Observation) {
+	if r.lastResortIsDue() {
+		r.finishWriting(o)
+	} else {
 		r.becomePruning()
 	}
 }
@@ -107,9 +118,9 @@ func (r *Run) standingOfFullWrite() standing {
 	switch {
 	case r.anyIn(serviceState.unwritten):
 		return underWay
+	case r.expired() && r.anySiteAwaitsStart():
+		return writtenButLate
 	case r.allDone() && !r.hasOutcome():
-		return servicesDone
-	case r.allDone() && r.sparesAny(): // the check of the sites may yet revert those
 		return servicesDone
 	case r.allDone():
 		return writtenButFailed

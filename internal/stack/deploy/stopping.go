@@ -51,6 +51,9 @@ func (r *Run) verdictWaitsForService(st *skep.AwaitedSite) bool {
 	if r.formerServiceMayAnswer(st) && !r.isUndo() {
 		return true // a deploy prunes that service only once its changes work
 	}
+	if s := r.onProbationFor(st); s != nil {
+		return !s.Resumed
+	}
 	needed := r.order.WithDependencies([]string{responsibleFor(st)})
 	return r.any(func(s *service) bool { return r.worthWaitingFor(s, needed) })
 }

@@ -17,7 +17,8 @@ import (
 type Swarm interface {
 	// Observe returns the present facts about the stack, with the statuses of the given services.
 	Observe(ctx context.Context, serviceIDs []string) (Observation, error)
-	// Apply applies the run's stack. With an error, it returns what it has written, if that is known.
+	// Apply applies the run's stack. With an error, it returns what it has written, if that is known. If the options
+	// select a spared service, they select no other, and Apply only resumes or restarts it with the spec that it has.
 	Apply(ctx context.Context, options *skep.StackOptions) (Applied, error)
 	// RequestSites starts a check of sites, unless one is under way or it is too early. A later observation has the
 	// sightings. A request without sites discards the check that is under way.
@@ -31,6 +32,8 @@ type Observation struct {
 	// Statuses and Handovers are keyed by the ID of the service. They lack the services that no longer exist.
 	Statuses  map[string]*skep.ServiceConvergence
 	Handovers map[string]Handover
+	// Spared has the statuses of the services that are spared or may be, by name.
+	Spared map[string]*skep.ServiceConvergence
 	// Waits has the wait of each started task of the stack, by the name of its service.
 	Waits map[string][]state.Wait
 	// Stopping has the services with old tasks that still run, by name. It includes removed services.

@@ -234,6 +234,10 @@ func (r *trial) writesOf(name string) (n int) {
 
 func (r *trial) write(options *skep.StackOptions) *skep.ApplyStackResponse {
 	step, response := slices.Clone(options.Services), &skep.ApplyStackResponse{}
+	if len(step) == 1 && ServiceOf(r.record, step[0]).Spared {
+		r.steps = append(r.steps, "resume:"+step[0])
+		return nil
+	}
 	if options.PruneRest {
 		step = append(step, "prune")
 		for _, name := range slices.Sorted(maps.Keys(r.record.Unpruned)) {
@@ -266,6 +270,7 @@ func (r *trial) Save(_ context.Context, record *skep.StackDeploy) error {
 func (r *trial) Observe(_ context.Context, ids []string) (Observation, error) {
 	o := Observation{
 		Statuses: r.statuses(ids), Waits: r.waits, Stopping: r.stopping,
+		Spared:    r.statuses(slices.Collect(maps.Keys(r.members))),
 		Handovers: map[string]Handover{}, Sightings: map[*skep.AwaitedSite]verdict.Sighting{},
 		PresentSites: func() []*skep.AwaitedSite { return r.present },
 	}

@@ -28,6 +28,9 @@ func (r *Run) nextWrite() *skep.StackOptions {
 	if r.prunesBeforeCheck() || r.prunesBeforeRestart() {
 		return r.pruning()
 	}
+	if s := r.nextToResume(); s != nil {
+		return r.writing([]*service{s})
+	}
 	ready := r.ready()
 	if len(ready) == 0 {
 		return nil
@@ -112,6 +115,8 @@ func (r *Run) writeSucceeded(write *skep.StackOptions, applied Applied, now time
 	for _, name := range write.Services {
 		s, predecessor := r.byName[name], applied.Response.GetWaiting()[name]
 		switch {
+		case s.spared():
+			s.markResumed()
 		case s.state() == stateExitedEarly: // it was not restarted, so its status decides
 			s.withdrawExcuse()
 		case predecessor != "", slices.Contains(applied.Pulling, name):
@@ -162,6 +167,8 @@ func (r *Run) writeRefused(write *skep.StackOptions, err error) {
 	}
 	isLastWrite := r.record.Phase == skep.StackDeploy_PRUNING && !r.record.Options.GetDetach()
 	switch {
+	case len(write.Services) == 1 && r.byName[write.Services[0]].spared(): // it gets no other try
+		r.revertBlamed(r.byName[write.Services[0]])
 	case r.writesAll() && len(write.Services) == 1:
 		r.fail(r.byName[write.Services[0]], refusal.outcome, refusal.cause, "could not be written")
 	case r.writesAll() && r.anyIn(serviceState.unwritten): // it has tried to prune early, and goes on without that

@@ -20,6 +20,7 @@ func (r *run) Observe(_ context.Context, serviceIDs []string) (deploy.Observatio
 	o := deploy.Observation{
 		Statuses:     map[string]*skep.ServiceConvergence{},
 		Handovers:    map[string]deploy.Handover{},
+		Spared:       map[string]*skep.ServiceConvergence{},
 		Waits:        readiness.Waits(s, r.record.Stack),
 		Stopping:     stoppingOf(s, r.record.Stack, now),
 		Sightings:    r.takeSightings(now),
@@ -32,6 +33,11 @@ func (r *run) Observe(_ context.Context, serviceIDs []string) (deploy.Observatio
 				o.Statuses[id] = statusSince(s, v, o.Statuses[id], r.record.StartedAt.AsTime(), now)
 			}
 			o.Handovers[id] = handoverOf(s, v, now)
+		}
+	}
+	for _, part := range r.record.Services {
+		if v, exists := s.Services.Named(part.Name); exists && (part.Spared || part.MayBeSpared) {
+			o.Spared[part.Name] = status.Convergence(now, s, v)
 		}
 	}
 	return o, nil

@@ -66,8 +66,7 @@ func (r *run) judgeLastChange(s *store.Snapshot, v *api.Service) (restored, brea
 		}
 		return false, slices.ContainsFunc(d.Sites, func(st *skep.AwaitedSite) bool {
 			recovered := site.RecoveredFrom(s, d, st.Service, st.Host)
-			keepsImage := st.Service != name && mayHaveConverted(s, v, v.PreviousSpec)
-			return !recovered && !keepsImage && r.MayHaveBroken(d, name, st)
+			return !recovered && !keepsImageDespite(s, v, st) && r.MayHaveBroken(d, name, st)
 		})
 	}
 	return false, false

@@ -114,6 +114,9 @@ func (r *run) Apply(ctx context.Context, options *skep.StackOptions) (deploy.App
 		response, err := r.operate(ctx, options)
 		return deploy.Applied{Response: response}, err
 	}
+	if len(options.Services) == 1 && deploy.ServiceOf(r.record, options.Services[0]).GetSpared() {
+		return deploy.Applied{}, r.resumeSpared(ctx, options.Services[0])
+	}
 	l := r.leader
 	pulling, err := r.pullAhead(ctx, options)
 	if err != nil {

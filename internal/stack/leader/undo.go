@@ -9,7 +9,6 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/health/status"
 	"skep/internal/stack/apply"
 	"skep/internal/stack/deploy"
 	"skep/internal/stack/history"
@@ -17,8 +16,6 @@ import (
 	"skep/internal/stack/plan"
 	"skep/internal/state"
 	"skep/internal/state/collection"
-	"skep/internal/workload/readiness"
-	"skep/model"
 	"skep/store"
 )
 
@@ -84,15 +81,17 @@ func (l *Leader) startUndo(ctx context.Context, of *run, id string, u deploy.Und
 	if err != nil {
 		return err
 	}
-	d := deploy.NewRecord(id, deploy.Files{Options: r.Options, Services: r.Services}, runOptions, p.Plan, l.planner.Now())
+	files := deploy.Files{Options: r.Options, Services: r.Services}
+	d := deploy.NewRecord(id, files, runOptions, p.Plan, l.planner.Now())
 	deploy.LinkUndo(d, of.record)
 	d.Warnings = u.Warnings
 	s := l.planner.Store.Read()
 	d.Sites = followHosts(s, d, r.Services, of.record.Sites)
-	for i, target := range r.Services {
-		d.Services[i].Spared = of.spares(s, target.Spec)
-		if slices.Contains(crashed, d.Services[i].Name) {
-			d.Services[i].Rerun = true
+	files.StackOrder = dependenciesOf(s, d.Stack)
+	deploy.Spare(d, of.record, files, of.writtenServices(s, r.Services))
+	for _, name := range crashed {
+		if guest := deploy.ServiceOf(d, name); guest != nil {
+			guest.Rerun = true
 		}
 	}
 	record := &skep.StackRecord{Id: id}
@@ -106,37 +105,6 @@ func (l *Leader) startUndo(ctx context.Context, of *run, id string, u deploy.Und
 		record.Restores = history.RestoredByUndo(of.record, p.Before, p.After, intended)
 	}
 	return l.start(ctx, d, r, record, p, nil)
-}
-
-// spares reports whether the undo of r first leaves alone the service that it would give the spec target. A database
-// that has started with a new image has often converted its files, and the old image may damage them.
-func (r *run) spares(s *store.Snapshot, target *api.ServiceSpec) bool {
-	name := target.Annotations.Name
-	v, _ := s.Services.Named(name)
-	if !mayHaveConverted(s, v, target) {
-		return false
-	}
-	failed := deploy.FailedItself(deploy.ServiceOf(r.record, name))
-	late := slices.ContainsFunc(readiness.Waits(s, r.record.Stack)[name], func(w state.Wait) bool { return w.Late })
-	c := status.Convergence(r.leader.planner.Now(), s, v)
-	ready := c.State != skep.ServiceConvergence_FAILED && c.UpToDate+c.Restarting > 0
-	return ready && !failed && !late
-}
-
-// mayHaveConverted reports whether v has another image than in an earlier spec, and data that only it mounts.
-func mayHaveConverted(s *store.Snapshot, v *api.Service, earlier *api.ServiceSpec) bool {
-	sameImage := v.GetSpec().GetTask().GetContainer().GetImage() == earlier.GetTask().GetContainer().GetImage()
-	if sameImage || !state.FromCompose(v.GetSpec()) || model.Job(v.Spec) {
-		return false
-	}
-	return slices.ContainsFunc(readiness.DataMounts(v.Spec.Task), func(m *api.Mount) bool {
-		for other := range s.Services.All() {
-			if other.Id != v.Id && !state.IsOneOff(other.Spec) && readiness.Mounts(other.Spec, m) {
-				return false
-			}
-		}
-		return m.Source != ""
-	})
 }
 
 // predictUndo leaves out the services that cannot return, for example because their secret was removed, so that

@@ -301,6 +301,39 @@ func TestLogOfErrorsHoldsUpNoUndo(t *testing.T) {
 	})
 }
 
+func TestCancelledVersionIsNotAtWork(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		cancelled bool
+		reason    skep.DeployedService_SpareReason
+		atWork    bool
+	}{
+		"the deploy has failed":    {false, skep.DeployedService_OWN_DATA, true},
+		"it was cancelled":         {true, skep.DeployedService_OWN_DATA, false},
+		"the version was starting": {true, skep.DeployedService_STARTING, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inSwarm(t, func(s *swarm) {
+				for _, name := range []string{"php", "db"} {
+					s.add(name, &api.ContainerSpec{Mounts: []*api.Mount{{Type: api.Mount_VOLUME, Source: name, Target: "/data"}}})
+				}
+				s.begin(&skep.StackDeploy{UndoesCancellation: c.cancelled, Services: []*skep.DeployedService{
+					{Name: "php", Changed: true, Spared: true, SpareReason: c.reason}, {Name: "db", Changed: true},
+				}})
+				s.locked(func() { s.busy = "php" })
+				for _, id := range []string{"php", "db"} {
+					s.editTask(id, func(t *api.Task) { state.SetWait(t, state.Wait{Data: true, AtWork: true, Since: time.Now()}) })
+				}
+				for _, id := range []string{"php", "db"} {
+					if w := state.WaitOf(s.outcome(time.Minute, id, "ready")); w.AtWork != c.atWork {
+						t.Errorf("%s has %+v, want at work to be %v", id, w, c.atWork)
+					}
+				}
+			})
+		})
+	}
+}
+
 func TestEarly500DoesNotLimitLaterWork(t *testing.T) {
 	inSwarm(t, func(s *swarm) {
 		s.deploy(nil)

@@ -45,8 +45,9 @@ type watch struct {
 	// metered is set while its work counts for a task of its stack.
 	metered bool
 	meter   verdict.Meter
-	// usualDisk is kept up to date while metered is set.
+	// usualDisk and cancelled are kept up to date while metered is set.
 	usualDisk uint64
+	cancelled bool
 	// heardAt is when its node last listed its sockets, or else when the watch began.
 	began, heardAt, due time.Time
 	// sockets is the latest reading, and nil if the node gave none.
@@ -140,6 +141,7 @@ func watchesOf(s *store.Snapshot, earlier map[string]*watch) map[string]*watch {
 		x.task, x.metered = t, counts
 		if counts {
 			x.usualDisk = usualDisk(s, t)
+			x.cancelled = candidateOf(s, t).isCancelled()
 		}
 		unmarked := !state.Listens(t) && candidateOf(s, t).ports() != ""
 		if awaited != "" || counts || unmarked || unconfirmed(t) {

@@ -38,12 +38,12 @@ func (x *watch) activity(all map[string]*watch) activity {
 	return a
 }
 
-func (x *watch) busy() bool { return x.metered && x.meter.Busy(x.task) }
+func (x *watch) busy() bool { return x.metered && !x.cancelled && x.meter.Busy(x.task) }
 
 // writes reports whether the task has more disk traffic than its usual load, or a log of its errors, explains.
 func (x *watch) writes() bool {
 	mayOnlyLog := verdict.Reached(x.serverErrors.Deadline(verdict.ErrorLogLimit), time.Now())
-	return x.metered && !mayOnlyLog && x.meter.BusyOnDisk(x.usualDisk)
+	return x.metered && !x.cancelled && !mayOnlyLog && x.meter.BusyOnDisk(x.usualDisk)
 }
 
 // usualDisk returns the disk traffic that does not count. All of it does for a new task, until it has shown that it works.
@@ -63,7 +63,7 @@ func usualDisk(s *store.Snapshot, t *api.Task) uint64 {
 // withWork decides whether the task is at work on data. Any load may be the migration of a task that is starting.
 // Afterwards, visitors and queues use CPU time whether the task works or not, and would keep a broken version in place.
 func (c candidate) withWork(w state.Wait, r reading) state.Wait {
-	if r.sockets.GetHealthy() || r.row().Good() {
+	if r.sockets.GetHealthy() || r.row().Good() || c.isCancelled() {
 		w.Data = false
 	}
 	working := r.writes || r.othersWrite
@@ -73,6 +73,14 @@ func (c candidate) withWork(w state.Wait, r reading) state.Wait {
 	w.AtWork = w.Data && (working || w.AtWork && !r.measured)
 	w.Busy = w.Data && (r.busy || w.Busy && !r.measured)
 	return w
+}
+
+// isCancelled reports whether the task has a version that the user has cancelled, and that its undo spares for now. Its
+// load counts for nothing, because a broken version that logs its errors would otherwise keep the undo from reverting it.
+func (c candidate) isCancelled() bool {
+	d := c.deploy()
+	part := c.partOf(d)
+	return d.GetUndoesCancellation() && part.GetSpared() && part.SpareReason != skep.DeployedService_STARTING
 }
 
 // meteredStacks returns the stacks that a deploy changes, or that have a task which could be at work on data.

@@ -1,0 +1,110 @@
+package leader
+
+import (
+	"context"
+	"slices"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/internal/health/status"
+	"skep/internal/stack/deploy"
+	"skep/internal/stack/object"
+	"skep/internal/state"
+	"skep/internal/workload/readiness"
+	"skep/model"
+	"skep/store"
+)
+
+// This file reads the facts from which package deploy decides which services an undo spares.
+
+// writtenServices returns, by name, the services that r has written. Its undo would give them the specs in targets.
+func (r *run) writtenServices(s *store.Snapshot, targets []*skep.StackService) map[string]deploy.Written {
+	waits := readiness.Waits(s, r.record.Stack)
+	written := map[string]deploy.Written{}
+	for _, p := range pointsToUndo(s, r.record) {
+		w := deploy.Written{Deployed: p.Written}
+		for _, target := range targets {
+			if target.Spec.Annotations.Name == p.Service {
+				w.Target = target.Spec
+			}
+		}
+		if v, exists := s.Services.Named(p.Service); exists {
+			w.Present = v.Spec
+			w.Status = status.Convergence(r.leader.planner.Now(), s, v)
+			w.LastReady = lastReady(s, v)
+			w.HasStarted = hasStartedImage(s, v)
+			w.Late = slices.ContainsFunc(waits[p.Service], func(w state.Wait) bool { return w.Late })
+			w.HasDataToItself = hasDataWithout(s, v, func(other *api.Service) bool { return !state.IsOneOff(other.Spec) })
+		}
+		written[p.Service] = w
+	}
+	return written
+}
+
+// lastReady returns the spec of the newest task of v that has been ready, or nil.
+func lastReady(s *store.Snapshot, v *api.Service) *api.TaskSpec {
+	for _, t := range slices.Backward(slices.SortedFunc(s.TasksOf(v.Id), model.ByCreation)) {
+		if !model.RanAt(t).IsZero() || t.GetStatus().GetState() == api.TaskState_COMPLETE {
+			return t.Spec
+		}
+	}
+	return nil
+}
+
+// hasStartedImage reports whether a task of v has started with its present image.
+func hasStartedImage(s *store.Snapshot, v *api.Service) bool {
+	started := []api.TaskState{api.TaskState_STARTING, api.TaskState_RUNNING, api.TaskState_COMPLETE, api.TaskState_FAILED}
+	for t := range s.TasksOf(v.Id) {
+		if imageOf(t.Spec) == imageOf(v.Spec.GetTask()) && slices.Contains(started, t.GetStatus().GetState()) {
+			return true
+		}
+	}
+	return false
+}
+
+// hasDataWithout reports whether v writes to named data that none of the other services which count mounts.
+func hasDataWithout(s *store.Snapshot, v *api.Service, counts func(other *api.Service) bool) bool {
+	return slices.ContainsFunc(readiness.DataMounts(v.Spec.Task), func(m *api.Mount) bool {
+		for other := range s.Services.All() {
+			if other.Id != v.Id && counts(other) && readiness.Mounts(other.Spec, m) {
+				return false
+			}
+		}
+		return m.Source != ""
+	})
+}
+
+// keepsImageDespite reports whether no undo goes back past the image of v for a broken site. That is so for a database,
+// but not for an application that shares all its data with the site's web server.
+func keepsImageDespite(s *store.Snapshot, v *api.Service, st *skep.AwaitedSite) bool {
+	sameImage := imageOf(v.Spec.GetTask()) == imageOf(v.PreviousSpec.GetTask())
+	if sameImage || st.Service == store.NameOf(v) || !state.FromCompose(v.Spec) || model.Job(v.Spec) {
+		return false
+	}
+	return hasDataWithout(s, v, func(other *api.Service) bool { return store.NameOf(other) == st.Service })
+}
+
+func imageOf(task *api.TaskSpec) string { return task.GetContainer().GetImage() }
+
+// resumeSpared gives a spared service another try with the spec that it has. It interrupts no task that has started, so a
+// new leader can repeat it.
+func (r *run) resumeSpared(ctx context.Context, name string) error {
+	l := r.leader
+	return l.planner.Store.Update(l.cfg.Audit(r.asCaller(ctx)), func(tx *store.Tx) error {
+		v, _ := tx.Services.Named(name)
+		if !object.Belongs(v.GetSpec().GetAnnotations(), r.record.Stack) {
+			return nil
+		}
+		c := status.Convergence(l.planner.Now(), tx.Snapshot, v)
+		if c.State == skep.ServiceConvergence_FAILED && c.Running+c.Starting+c.Unknown == 0 {
+			return tx.Update(restarted(tx, v))
+		}
+		resumed, paused := model.Resumed(v, tx.Now())
+		if !paused {
+			return nil
+		}
+		v = model.Shallow(v)
+		v.UpdateStatus = resumed
+		return tx.Update(v)
+	})
+}
