@@ -16,9 +16,12 @@ func (w *world) checkWrites(s *store.Snapshot, changes []store.Change) {
 		switch next := c.New.(type) {
 		case *api.Service:
 			w.note("%s becomes %v", store.NameOf(next), settingsOf(next.Spec))
-			if w.project {
+			switch {
+			case w.mounts != nil:
+				w.checkDowngrade(s, old, next)
+			case w.project:
 				w.checkUndoTarget(s, old, next)
-			} else {
+			default:
 				w.checkOrder(s, old, next)
 			}
 		case *api.Resource:
@@ -97,7 +100,9 @@ func (w *world) checkOutcome(s *store.Snapshot, d *skep.StackDeploy) {
 		}
 	}
 	for _, deployed := range d.Services {
-		if name := deployed.Name; deployed.Id != "" && (!works(present[name].image) || !w.hasRun(s, name, present[name].image)) {
+		name, image := deployed.Name, present[deployed.Name].image
+		harmless := name == workerName && kindOf(image) == erringImage // no site needs the worker
+		if broken := !works(image) && !harmless; deployed.Id != "" && (broken || !w.hasRun(s, name, image)) {
 			w.Fatalf("%s has succeeded, but %s does not run %v", d.Id, name, present[name])
 		}
 		for t := range s.TasksOf(deployed.Id) {

@@ -20,6 +20,8 @@
 //   - A restored swarm writes no service.
 //   - After an undo, the guest in another service's network and the site work again. A service with data keeps its new
 //     image unless they need the old one.
+//   - An undo returns an older image to data only if the newer one is to blame, or as the last resort for the site. A
+//     cancellation reverts no database while its new image starts. See data.go.
 //   - A worker that stops slowly neither fails a deploy nor keeps its site broken.
 //   - The death of the leader changes neither the outcome nor the specs.
 package deploysim

@@ -31,11 +31,16 @@ const (
 	crashingImage = "crash"   // exits after crashAfter
 	erringImage   = "error"   // runs, but makes the site answer 500
 	greedyImage   = "greedy"  // runs, but takes the port of the guest in its network
+
+	convertingImage = "convert" // takes conversionTakes to become healthy
+	needyImage      = "needy"   // exits unless the cache works crashAfter after its start
 )
 
 func kindOf(image string) string { kind, _, _ := strings.Cut(image, ":"); return kind }
 
-func works(image string) bool { return kindOf(image) == goodImage || kindOf(image) == slowImage }
+func works(image string) bool {
+	return slices.Contains([]string{goodImage, slowImage, convertingImage, needyImage}, kindOf(image))
+}
 
 // service is a service of a stack file. The zero value is one that does not exist.
 type service struct {
@@ -55,6 +60,8 @@ type shape struct {
 	project bool
 	// shared is set for a project in which some services use the network of another, and some have data.
 	shared bool
+	// mounts is set for the project of data.go.
+	mounts map[string][]*api.Mount
 }
 
 func randomShape(r *rand.Rand) shape {
@@ -142,7 +149,7 @@ func (s shape) parts(f files) []*skep.StackPart {
 func (s shape) spec(name string, v service) *api.ServiceSpec {
 	spec := &api.ServiceSpec{
 		Annotations: &api.Annotations{Name: name, Labels: map[string]string{model.StackLabel: stackName, "release": v.label}},
-		Task:        &api.TaskSpec{Runtime: &api.TaskSpec_Container{Container: &api.ContainerSpec{Image: v.image}}},
+		Task:        &api.TaskSpec{Runtime: &api.TaskSpec_Container{Container: &api.ContainerSpec{Image: v.image, Mounts: s.mounts[name]}}},
 		Mode:        &api.ServiceSpec_Replicated{Replicated: &api.ReplicatedService{Replicas: v.replicas}},
 		Update:      s.updates[name],
 	}

@@ -229,15 +229,19 @@ func (s *scenario) secondDeploy(first string) {
 }
 
 func (s *scenario) cancel(id string) {
+	s.sendCancel(id)
+	s.finish()
+	s.checkAtomic(s.request, "")
+}
+
+func (s *scenario) sendCancel(id string) {
 	s.note("cancel")
 	for {
 		_, err := s.leader.CancelDeploy(s.mortal(), &skep.CancelDeployRequest{Stack: stackName, Id: id})
 		if !s.recoverFrom(err) {
-			break
+			return
 		}
 	}
-	s.finish()
-	s.checkAtomic(s.request, "")
 }
 
 // fix has a colleague give a service an image of their own.

@@ -3,6 +3,7 @@ package deploysim_test
 import (
 	"flag"
 	"testing"
+	"time"
 
 	"skep/internal/testing/sim/deploysim"
 )
@@ -46,6 +47,52 @@ func TestDeathBeforeEveryTransactionInASharedNetwork(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			if err := deploysim.RunShared(edit); err != nil {
+				t.Fatal(err)
+			}
+		})
+	}
+}
+
+func TestSeedsWithData(t *testing.T) {
+	t.Parallel()
+	for seed := *first; seed < *first+*seeds; seed++ {
+		if err := deploysim.RunData(seed); err != nil {
+			t.Fatalf("seed %d (repeat it with -first %[1]d -seeds 1): %v", seed, err)
+		}
+	}
+}
+
+func TestDeathBeforeEveryTransactionWithData(t *testing.T) {
+	t.Parallel()
+	type edit = deploysim.Edit
+	for name, c := range map[string]deploysim.DataCase{
+		"a sidecar reads the database, and another service fails": {
+			Edit: edit{"db": "good", "web": "crash"}, Keep: []string{"db"},
+		},
+		"two writers stay together": {
+			Sharing: deploysim.Sharing{BackupWrites: true},
+			Edit:    edit{"db": "good", "backup": "good", "web": "crash"}, Keep: []string{"db", "backup"},
+		},
+		"a backend that shares its volume breaks the site": {
+			Sharing: deploysim.Sharing{SiteReadsBackend: true},
+			Edit:    edit{"db": "good", "api": "error"}, Keep: []string{"db"},
+		},
+		"the cache breaks the site": {
+			Edit: edit{"web": "good", "cache": "error"}, Keep: []string{"web", "worker"},
+		},
+		"the cache makes the application crash": {
+			Sharing: deploysim.Sharing{WorkerWrites: true},
+			Edit:    edit{"web": "needy", "cache": "error"}, Keep: []string{"web", "worker"},
+		},
+		"the application breaks the site": {Edit: edit{"web": "error", "cache": "good"}},
+		"the application crashes":         {Edit: edit{"web": "crash", "cache": "good"}},
+		"a cancellation during a conversion": {
+			Edit: edit{"db": "convert", "cache": "good"}, CancelAfter: 15 * time.Second, Keep: []string{"db"},
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			if err := deploysim.RunDataCase(c); err != nil {
 				t.Fatal(err)
 			}
 		})

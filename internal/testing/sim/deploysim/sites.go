@@ -21,12 +21,15 @@ import (
 
 const siteHost = "shop.example"
 
-// visitor implements leader.Sites for a site that needs the services web and api.
+// visitor implements leader.Sites for a site that needs the services web and api, and also db and cache if they exist.
 type visitor struct{ store *store.Store }
 
 func visit(s *store.Snapshot) verdict.Evidence {
-	for _, name := range []string{oldName, "api"} {
-		v, _ := s.Services.Named(name)
+	for _, name := range []string{oldName, backendName, databaseName, cacheName} {
+		v, exists := s.Services.Named(name)
+		if !exists && (name == databaseName || name == cacheName) {
+			continue
+		}
 		tasks := site.RunningTasks(s, v)
 		if len(tasks) == 0 {
 			return verdict.Evidence{Proxy: verdict.AnswerOf(http.StatusBadGateway, true)}
@@ -54,7 +57,7 @@ func (visitor) Check(_ context.Context, s *store.Snapshot, sites []*skep.Awaited
 }
 
 func (visitor) Listening(context.Context, []*api.Service) map[string][]string {
-	return map[string][]string{workerName: nil}
+	return map[string][]string{workerName: nil, backupName: nil, cacheName: {"0.0.0.0:6379"}}
 }
 
 func (visitor) DiskTraffic(context.Context, []*api.Service) map[string]uint64 { return nil }

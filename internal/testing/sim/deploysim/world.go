@@ -53,6 +53,8 @@ type world struct {
 	// outage is for how long the site has been broken.
 	outage time.Duration
 	pulled map[string]bool // the images that a node has prepared a task of
+	// lastReady holds the image that last became ready, by service.
+	lastReady map[string]string
 	// lastRun is the spec of the job's last successful run, and jobID the service that had it.
 	lastRun service
 	jobID   string
@@ -80,7 +82,7 @@ func newWorld(s shape) *world {
 	w := &world{
 		Cluster: sim.NewCluster(), shape: s, dies: func() bool { return false },
 		started: map[string]time.Time{}, pulled: map[string]bool{}, submitted: map[string]files{}, judged: map[string]bool{},
-		toldToStop: map[string]time.Time{}, told: map[string]skep.StackDeploy_Outcome{},
+		toldToStop: map[string]time.Time{}, told: map[string]skep.StackDeploy_Outcome{}, lastReady: map[string]string{},
 	}
 	ids := 0
 	w.began = w.Now()
@@ -237,6 +239,8 @@ func (s *clientStream) SendAndClose(response *skep.ApplyStackResponse) error {
 func (w *world) runAgents() {
 	if w.shared {
 		w.joinNetworks()
+	}
+	if w.project {
 		w.measureOutage()
 	}
 	for _, t := range w.Tasks() {
@@ -247,6 +251,9 @@ func (w *world) runAgents() {
 		if next := w.nextState(t); next > current {
 			w.Report(w, t.Id, next)
 			w.checkRun(t, next)
+			if next == api.TaskState_RUNNING {
+				w.lastReady[t.GetServiceAnnotations().GetName()] = t.GetSpec().GetContainer().GetImage()
+			}
 			if next == api.TaskState_READY {
 				w.pulled[t.GetSpec().GetContainer().GetImage()] = true
 			}
@@ -272,6 +279,10 @@ func (w *world) nextState(t *api.Task) api.TaskState {
 	case current == api.TaskState_STARTING && kind == slowImage && age < slowStart:
 		return current
 	case current == api.TaskState_RUNNING && kind == crashingImage && age >= crashAfter:
+		return api.TaskState_FAILED
+	case current == api.TaskState_STARTING && kind == convertingImage && age < conversionTakes:
+		return current
+	case current == api.TaskState_RUNNING && kind == needyImage && age == crashAfter && w.lacksCache():
 		return api.TaskState_FAILED
 	case current == api.TaskState_RUNNING && w.lacksItsPort(t):
 		return api.TaskState_FAILED
