@@ -226,6 +226,7 @@ func samePart(a, b *skep.StackPart) bool {
 	x, y := proto.CloneOf(a.GetService()), proto.CloneOf(b.GetService())
 	x.MountFacts, x.CreatedFolders, x.EmptyFolders = y.MountFacts, y.CreatedFolders, y.EmptyFolders
 	x.Mounts, x.CreatablePaths = y.Mounts, y.CreatablePaths // an older swarmctl sends none
+	x.KeptImage = y.KeptImage                               // it is not stored
 	return proto.Equal(x, y)
 }
 
