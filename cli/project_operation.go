@@ -54,9 +54,9 @@ func withProjectOperation(a *app, operation skep.StackDeploy_Operation, c *cobra
 
 func newRollbackCommand(a *app) *cobra.Command {
 	var project projectFlags
-	c := newStackRollbackCommand(a)
+	c := newRollbackOf(a, &project)
 	c.Use, c.Short, c.Args = "rollback", "Go back to an earlier revision", arguments(0, 0)
-	c.Example = "  swarmctl rollback\n  swarmctl rollback --to 3 --yes"
+	c.Example = "  swarmctl rollback\n  swarmctl rollback --to 3 --yes\n  swarmctl rollback --with-data --except ./photos"
 	project.register(c)
 	rollBack := c.RunE
 	c.RunE = func(c *cobra.Command, _ []string) error {

@@ -164,7 +164,7 @@ func (w *deployWatch) failed(ctx context.Context, d *skep.StackDeploy) error {
 		lines = append(lines, "The operation continues, see 'swarmctl stack ps "+w.stack+"'.")
 	}
 	lines[0] += w.liveFilesOfDeploy(ctx, d)
-	if d.Options.GetUp() && !d.Options.Atomic && statusOf(d) == ExitFailed {
+	if d.Options.GetUp() && !d.Options.Atomic && !d.Rollback && statusOf(d) == ExitFailed {
 		lines = append(lines, "There is no working revision of "+w.stack+" to return to, so its services stay for you to examine.")
 	}
 	lines = append(lines, advice, w.remainder(d))

@@ -19,7 +19,11 @@ import (
 
 const rollbackNote = "Volumes, the data in them and secrets stay as they are, and completed jobs do not run again."
 
-func newStackRollbackCommand(a *app) *cobra.Command {
+func newStackRollbackCommand(a *app) *cobra.Command { return newRollbackOf(a, &projectFlags{}) }
+
+// newRollbackOf returns the command that rolls a stack back. project locates the stack's files, if it has any here.
+func newRollbackOf(a *app, project *projectFlags) *cobra.Command {
+	data := dataRollbackFlags{project: project}
 	var flags stackFlags
 	var waiting waitFlags
 	var number uint64
@@ -29,8 +33,13 @@ func newStackRollbackCommand(a *app) *cobra.Command {
 		Use: "rollback STACK", Short: "Restore an earlier revision of a stack", Args: stackArguments(1),
 		Long: `Show a plan, and restore the services and configs of an earlier revision as a new
 one. Services that were added since are removed. Volumes, the data in them and
-secrets stay as they are, and completed jobs do not run again.`,
-		Example: "  swarmctl stack rollback app\n  swarmctl stack rollback --to 3 --yes app",
+secrets stay as they are, and completed jobs do not run again.
+
+With --with-data, the stack's data also returns to the last complete backup of that
+revision. Use it when an update has migrated the data. The backup is downloaded while
+the stack runs, the stack stops once, and the replaced data is kept. The leader goes
+on if this command is interrupted.`,
+		Example: "  swarmctl stack rollback app\n  swarmctl stack rollback --to 3 --yes app\n  swarmctl stack rollback --with-data app",
 	}
 	set := c.Flags()
 	set.Uint64Var(&number, "to", 0, "Restore revision `N` instead of the last good one before the current")
@@ -39,22 +48,29 @@ secrets stay as they are, and completed jobs do not run again.`,
 	set.BoolVar(&flags.preserveScale, "preserve-scale", false, "Keep the current replica counts")
 	set.BoolVar(&flags.sendLogin, "with-registry-auth", false, "Send your 'docker login' credentials to the nodes")
 	set.BoolVar(&flags.showEnv, "show-env", false, "Show the values of environment variables in the plan")
+	data.register(set)
 	waiting.registerForDeploy(set)
 	c.RunE = func(c *cobra.Command, args []string) error {
 		if set.Changed("to") && number == 0 {
 			return usageError(c, errors.New("invalid --to 0: revisions are numbered from 1"))
 		}
+		if err := data.check(set); err != nil {
+			return usageError(c, err)
+		}
 		if _, err := a.conn.dial(); err != nil {
 			return err
 		}
 		a.nameSubject(args[0])
-		r, err := a.readRevision(c.Context(), &skep.ReadStackRevisionRequest{Stack: args[0], Number: number}, flags)
+		r, err := a.readRevision(c.Context(), &skep.ReadStackRevisionRequest{Stack: args[0], Number: number, WithData: data.withData}, flags)
 		if err != nil {
 			return err
 		}
 		plan, err := r.plan(c.Context())
 		if err != nil {
 			return err
+		}
+		if data.withData {
+			return a.rollBackWithData(c.Context(), r, plan, data, deployFlags{waitFlags: waiting, message: message}, yes)
 		}
 		if a.format == "json" {
 			err = a.printPlanJSON(proto.CloneOf(plan))

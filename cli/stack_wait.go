@@ -26,6 +26,9 @@ If none is running, report the outcome of the last one.`,
 	c.RunE = func(c *cobra.Command, args []string) error {
 		w := a.newDeployWatch(args[0], waiting)
 		w.ownTimeout = true
+		if b := w.latestDataRollback(c.Context()); b != nil && number == 0 {
+			return w.followDataRollback(c.Context(), b)
+		}
 		deploys, err := w.deploysOf(c.Context(), number)
 		if err != nil {
 			return err
@@ -63,6 +66,9 @@ Any other writes no more services, and those that it has written stay as they ar
 	c.RunE = func(c *cobra.Command, args []string) error {
 		w := a.newDeployWatch(args[0], waiting)
 		w.ownTimeout = true
+		if b := w.latestDataRollback(c.Context()); b != nil && b.Phase != skep.DataRollback_ENDED && number == 0 {
+			return w.cancelDataRollback(c.Context(), b)
+		}
 		deploys, err := w.deploysOf(c.Context(), number)
 		if err != nil {
 			return err

@@ -12,13 +12,23 @@ import (
 
 // printReplaced says how to return to the data that some restores have replaced, and how to delete it.
 func (a *app) printReplaced(restores []*skep.VolumeRestore) {
-	var lines, discards []string
+	var lines []string
 	offered := map[string]bool{} // one undo covers all restores of a stack
 	for _, r := range restores {
 		if key := cmp.Or(r.Stack, r.Id); len(r.ReplacedCopies) > 0 && !offered[key] {
 			offered[key] = true
 			lines = append(lines, fmt.Sprintf("To take this back, run 'swarmctl volume restore --undo %.8s'.", r.Id))
 		}
+	}
+	for _, line := range append(lines, replacedDataLines(restores)...) {
+		fmt.Fprintln(a.Out, escape.Line(line))
+	}
+}
+
+// replacedDataLines says how to delete the data that some restores have replaced, and whether the shell is in it.
+func replacedDataLines(restores []*skep.VolumeRestore) (lines []string) {
+	var discards []string
+	for _, r := range restores {
 		for _, name := range r.Replaced {
 			discards = append(discards, fmt.Sprintf("  swarmctl volume discard %s --node %s", escape.Argument(name), escape.Argument(r.To.Hostname)))
 		}
@@ -29,9 +39,7 @@ func (a *app) printReplaced(restores []*skep.VolumeRestore) {
 	if live, replaced := liveFolder("."); replaced {
 		lines = append(lines, "Your shell is now in the replaced copy of its folder. Run: cd "+escape.Argument(live))
 	}
-	for _, line := range lines {
-		fmt.Fprintln(a.Out, escape.Line(line))
-	}
+	return lines
 }
 
 // liveFolder reports whether dir is in a replaced copy, and returns the folder that has taken its place.

@@ -11,6 +11,7 @@ import (
 	"skep/internal/backup/restic"
 	"skep/internal/backup/runs"
 	"skep/internal/images/imageserver"
+	"skep/internal/stack/backupchoice"
 	"skep/internal/tunnel/relay"
 	"skep/internal/volumes/restore"
 	"skep/store"
@@ -54,5 +55,14 @@ func (m *Manager) newRestorer(links *relay.Links) *restore.Restorer {
 		CreateService: func(ctx context.Context, r *api.CreateServiceRequest) (*api.CreateServiceResponse, error) {
 			return m.services.control.CreateService(ctx, r)
 		},
+		RevertedService: func(ctx context.Context, stack, name string) (*api.Service, error) {
+			return m.services.stacks.Leader.RevertedService(ctx, stack, name)
+		},
 	}
+}
+
+// readBackups lists the snapshots, for the choice of the backup to which a stack returns.
+func (m *Manager) readBackups(ctx context.Context) (backupchoice.Repository, error) {
+	snapshots, err := m.services.backups.Snapshots(ctx)
+	return backupchoice.Repository{Snapshots: snapshots, ManifestOf: restore.ReadOnce(ctx, m.services.backups.ManifestOf, nil)}, err
 }

@@ -237,6 +237,7 @@ func (m *Manager) registerShared(r grpc.ServiceRegistrar) {
 	skep.RegisterPreviewsServer(r, s.stacks.Planner)
 	skep.RegisterStackHistoryServer(r, s.stacks.History())
 	skep.RegisterStackOperationsServer(r, s.stacks.Leader)
+	skep.RegisterDataRollbacksServer(r, s.stacks.DataRollbacks())
 	skep.RegisterDeploysServer(r, s.stacks.Leader)
 	api.RegisterWatchServer(r, s.watch)
 	skep.RegisterEventsServer(r, s.watch.Events(m.cfg.Now))

@@ -43,6 +43,7 @@ func (m *Manager) newStacks(
 		Tasks:        m.taskReader,
 		Sites:        sites,
 		BackUp:       backups.BackUpForDeploy,
+		Backups:      leader.Backups{Read: m.readBackups, NewID: newID},
 		Log:          m.cfg.Log,
 	})
 	inspector := &inspect.Inspector{

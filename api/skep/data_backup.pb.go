@@ -2246,7 +2246,9 @@ type NodeBackupRequest struct {
 	// For FETCH, LOAD, EXCHANGE, CLEAN and UNDO.
 	RestoreId string `protobuf:"bytes,8,opt,name=restore_id,json=restoreId,proto3" json:"restore_id,omitempty"`
 	// For LOAD: what each new volume of the task stands for, by its mount target: "VOLUME" or "VOLUME/SUBPATH".
-	LoadTargets   map[string]string `protobuf:"bytes,31,rep,name=load_targets,json=loadTargets,proto3" json:"load_targets,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	LoadTargets map[string]string `protobuf:"bytes,31,rep,name=load_targets,json=loadTargets,proto3" json:"load_targets,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// For FETCH: the restore is part of a DataRollback, so the advice of an error is for that command.
+	OfRollback    bool `protobuf:"varint,40,opt,name=of_rollback,json=ofRollback,proto3" json:"of_rollback,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2356,6 +2358,13 @@ func (x *NodeBackupRequest) GetLoadTargets() map[string]string {
 		return x.LoadTargets
 	}
 	return nil
+}
+
+func (x *NodeBackupRequest) GetOfRollback() bool {
+	if x != nil {
+		return x.OfRollback
+	}
+	return false
 }
 
 type NodeBackupReply struct {
@@ -2659,7 +2668,7 @@ const file_api_skep_data_backup_proto_rawDesc = "" +
 	"\rreplaced_copy\x18\a \x01(\tR\freplacedCopy\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xa0\x05\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xc1\x05\n" +
 	"\x11NodeBackupRequest\x129\n" +
 	"\x06action\x18\x01 \x01(\x0e2!.skep.v1.NodeBackupRequest.ActionR\x06action\x129\n" +
 	"\n" +
@@ -2675,7 +2684,9 @@ const file_api_skep_data_backup_proto_rawDesc = "" +
 	"outputName\x12\x1d\n" +
 	"\n" +
 	"restore_id\x18\b \x01(\tR\trestoreId\x12N\n" +
-	"\fload_targets\x18\x1f \x03(\v2+.skep.v1.NodeBackupRequest.LoadTargetsEntryR\vloadTargets\x1a>\n" +
+	"\fload_targets\x18\x1f \x03(\v2+.skep.v1.NodeBackupRequest.LoadTargetsEntryR\vloadTargets\x12\x1f\n" +
+	"\vof_rollback\x18( \x01(\bR\n" +
+	"ofRollback\x1a>\n" +
 	"\x10LoadTargetsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x80\x01\n" +

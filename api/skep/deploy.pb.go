@@ -488,7 +488,9 @@ func (x *ListDeploysRequest) GetId() string {
 type ListDeploysResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Oldest first.
-	Deploys       []*StackDeploy `protobuf:"bytes,1,rep,name=deploys,proto3" json:"deploys,omitempty"`
+	Deploys []*StackDeploy `protobuf:"bytes,1,rep,name=deploys,proto3" json:"deploys,omitempty"`
+	// The running or the latest rollback of the stack with its data. Only an admin gets its restores and its failure.
+	DataRollback  *DataRollback `protobuf:"bytes,10,opt,name=data_rollback,json=dataRollback,proto3" json:"data_rollback,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -530,10 +532,18 @@ func (x *ListDeploysResponse) GetDeploys() []*StackDeploy {
 	return nil
 }
 
+func (x *ListDeploysResponse) GetDataRollback() *DataRollback {
+	if x != nil {
+		return x.DataRollback
+	}
+	return nil
+}
+
 type CancelDeployRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Stack string                 `protobuf:"bytes,1,opt,name=stack,proto3" json:"stack,omitempty"`
-	Id    string                 `protobuf:"bytes,2,opt,name=id,proto3" json:"id,omitempty"`
+	// That of a deploy, or of a DataRollback that has yet to stop the stack.
+	Id string `protobuf:"bytes,2,opt,name=id,proto3" json:"id,omitempty"`
 	// Instead of id: end all deploys of the stack and undo nothing, because it is about to be removed.
 	Removing      bool `protobuf:"varint,3,opt,name=removing,proto3" json:"removing,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1578,7 +1588,7 @@ var File_api_skep_deploy_proto protoreflect.FileDescriptor
 
 const file_api_skep_deploy_proto_rawDesc = "" +
 	"\n" +
-	"\x15api/skep/deploy.proto\x12\askep.v1\x1a\x10api/plugin.proto\x1a\x1aapi/skep/convergence.proto\x1a\x15api/skep/rights.proto\x1a\x19api/skep/site_check.proto\x1a\x14api/skep/stack.proto\x1a\x0fapi/specs.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xe3\x01\n" +
+	"\x15api/skep/deploy.proto\x12\askep.v1\x1a\x10api/plugin.proto\x1a\x1aapi/skep/convergence.proto\x1a\x1capi/skep/data_rollback.proto\x1a\x15api/skep/rights.proto\x1a\x19api/skep/site_check.proto\x1a\x14api/skep/stack.proto\x1a\x0fapi/specs.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xe3\x01\n" +
 	"\x13OperateStackRequest\x12\x14\n" +
 	"\x05stack\x18\x01 \x01(\tR\x05stack\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12<\n" +
@@ -1591,9 +1601,11 @@ const file_api_skep_deploy_proto_rawDesc = "" +
 	"\x14OperateStackResponse\":\n" +
 	"\x12ListDeploysRequest\x12\x14\n" +
 	"\x05stack\x18\x01 \x01(\tR\x05stack\x12\x0e\n" +
-	"\x02id\x18\x02 \x01(\tR\x02id\"E\n" +
+	"\x02id\x18\x02 \x01(\tR\x02id\"\x81\x01\n" +
 	"\x13ListDeploysResponse\x12.\n" +
-	"\adeploys\x18\x01 \x03(\v2\x14.skep.v1.StackDeployR\adeploys\"W\n" +
+	"\adeploys\x18\x01 \x03(\v2\x14.skep.v1.StackDeployR\adeploys\x12:\n" +
+	"\rdata_rollback\x18\n" +
+	" \x01(\v2\x15.skep.v1.DataRollbackR\fdataRollback\"W\n" +
 	"\x13CancelDeployRequest\x12\x14\n" +
 	"\x05stack\x18\x01 \x01(\tR\x05stack\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x1a\n" +
@@ -1798,16 +1810,17 @@ var file_api_skep_deploy_proto_goTypes = []any{
 	nil,                              // 20: skep.v1.DeployedService.WorkingClientsEntry
 	nil,                              // 21: skep.v1.DeployedService.EarlyExitsEntry
 	(*DeployOptions)(nil),            // 22: skep.v1.DeployOptions
-	(*timestamppb.Timestamp)(nil),    // 23: google.protobuf.Timestamp
-	(*CallerMetadata)(nil),           // 24: skep.v1.CallerMetadata
-	(*StackChange)(nil),              // 25: skep.v1.StackChange
-	(*CheckedSite)(nil),              // 26: skep.v1.CheckedSite
-	(*SiteBaseline)(nil),             // 27: skep.v1.SiteBaseline
-	(StackChange_Action)(0),          // 28: skep.v1.StackChange.Action
-	(*Wait)(nil),                     // 29: skep.v1.Wait
-	(*StackPart)(nil),                // 30: skep.v1.StackPart
-	(*api.ServiceSpec)(nil),          // 31: docker.swarmkit.v1.ServiceSpec
-	(*api.TaskSpec)(nil),             // 32: docker.swarmkit.v1.TaskSpec
+	(*DataRollback)(nil),             // 23: skep.v1.DataRollback
+	(*timestamppb.Timestamp)(nil),    // 24: google.protobuf.Timestamp
+	(*CallerMetadata)(nil),           // 25: skep.v1.CallerMetadata
+	(*StackChange)(nil),              // 26: skep.v1.StackChange
+	(*CheckedSite)(nil),              // 27: skep.v1.CheckedSite
+	(*SiteBaseline)(nil),             // 28: skep.v1.SiteBaseline
+	(StackChange_Action)(0),          // 29: skep.v1.StackChange.Action
+	(*Wait)(nil),                     // 30: skep.v1.Wait
+	(*StackPart)(nil),                // 31: skep.v1.StackPart
+	(*api.ServiceSpec)(nil),          // 32: docker.swarmkit.v1.ServiceSpec
+	(*api.TaskSpec)(nil),             // 33: docker.swarmkit.v1.TaskSpec
 }
 var file_api_skep_deploy_proto_depIdxs = []int32{
 	2,  // 0: skep.v1.OperateStackRequest.operation:type_name -> skep.v1.StackDeploy.Operation
@@ -1815,45 +1828,46 @@ var file_api_skep_deploy_proto_depIdxs = []int32{
 	5,  // 2: skep.v1.OperateStackRequest.selected:type_name -> skep.v1.ServicesOperation
 	2,  // 3: skep.v1.ServicesOperation.operation:type_name -> skep.v1.StackDeploy.Operation
 	11, // 4: skep.v1.ListDeploysResponse.deploys:type_name -> skep.v1.StackDeploy
-	23, // 5: skep.v1.StackDeploy.started_at:type_name -> google.protobuf.Timestamp
-	24, // 6: skep.v1.StackDeploy.caller:type_name -> skep.v1.CallerMetadata
-	22, // 7: skep.v1.StackDeploy.options:type_name -> skep.v1.DeployOptions
-	23, // 8: skep.v1.StackDeploy.deadline:type_name -> google.protobuf.Timestamp
-	0,  // 9: skep.v1.StackDeploy.phase:type_name -> skep.v1.StackDeploy.Phase
-	1,  // 10: skep.v1.StackDeploy.outcome:type_name -> skep.v1.StackDeploy.Outcome
-	13, // 11: skep.v1.StackDeploy.services:type_name -> skep.v1.DeployedService
-	16, // 12: skep.v1.StackDeploy.unpruned:type_name -> skep.v1.StackDeploy.UnprunedEntry
-	25, // 13: skep.v1.StackDeploy.changes:type_name -> skep.v1.StackChange
-	2,  // 14: skep.v1.StackDeploy.operation:type_name -> skep.v1.StackDeploy.Operation
-	12, // 15: skep.v1.StackDeploy.sites:type_name -> skep.v1.AwaitedSite
-	26, // 16: skep.v1.StackDeploy.checked_sites:type_name -> skep.v1.CheckedSite
-	17, // 17: skep.v1.StackDeploy.usual_disk_bytes:type_name -> skep.v1.StackDeploy.UsualDiskBytesEntry
-	23, // 18: skep.v1.StackDeploy.pruned_at:type_name -> google.protobuf.Timestamp
-	23, // 19: skep.v1.StackDeploy.paused_at:type_name -> google.protobuf.Timestamp
-	18, // 20: skep.v1.StackDeploy.failing_sites:type_name -> skep.v1.StackDeploy.FailingSitesEntry
-	19, // 21: skep.v1.StackDeploy.local_addresses:type_name -> skep.v1.StackDeploy.LocalAddressesEntry
-	27, // 22: skep.v1.AwaitedSite.baseline:type_name -> skep.v1.SiteBaseline
-	28, // 23: skep.v1.DeployedService.action:type_name -> skep.v1.StackChange.Action
-	23, // 24: skep.v1.DeployedService.written_at:type_name -> google.protobuf.Timestamp
-	29, // 25: skep.v1.DeployedService.wait:type_name -> skep.v1.Wait
-	20, // 26: skep.v1.DeployedService.working_clients:type_name -> skep.v1.DeployedService.WorkingClientsEntry
-	21, // 27: skep.v1.DeployedService.early_exits:type_name -> skep.v1.DeployedService.EarlyExitsEntry
-	3,  // 28: skep.v1.DeployedService.spare_reason:type_name -> skep.v1.DeployedService.SpareReason
-	30, // 29: skep.v1.DeployFiles.parts:type_name -> skep.v1.StackPart
-	31, // 30: skep.v1.ReturnPoint.spec:type_name -> docker.swarmkit.v1.ServiceSpec
-	31, // 31: skep.v1.ReturnPoint.written:type_name -> docker.swarmkit.v1.ServiceSpec
-	32, // 32: skep.v1.ReturnPoint.superseded:type_name -> docker.swarmkit.v1.TaskSpec
-	7,  // 33: skep.v1.Deploys.ListDeploys:input_type -> skep.v1.ListDeploysRequest
-	9,  // 34: skep.v1.Deploys.CancelDeploy:input_type -> skep.v1.CancelDeployRequest
-	4,  // 35: skep.v1.StackOperations.OperateStack:input_type -> skep.v1.OperateStackRequest
-	8,  // 36: skep.v1.Deploys.ListDeploys:output_type -> skep.v1.ListDeploysResponse
-	10, // 37: skep.v1.Deploys.CancelDeploy:output_type -> skep.v1.CancelDeployResponse
-	6,  // 38: skep.v1.StackOperations.OperateStack:output_type -> skep.v1.OperateStackResponse
-	36, // [36:39] is the sub-list for method output_type
-	33, // [33:36] is the sub-list for method input_type
-	33, // [33:33] is the sub-list for extension type_name
-	33, // [33:33] is the sub-list for extension extendee
-	0,  // [0:33] is the sub-list for field type_name
+	23, // 5: skep.v1.ListDeploysResponse.data_rollback:type_name -> skep.v1.DataRollback
+	24, // 6: skep.v1.StackDeploy.started_at:type_name -> google.protobuf.Timestamp
+	25, // 7: skep.v1.StackDeploy.caller:type_name -> skep.v1.CallerMetadata
+	22, // 8: skep.v1.StackDeploy.options:type_name -> skep.v1.DeployOptions
+	24, // 9: skep.v1.StackDeploy.deadline:type_name -> google.protobuf.Timestamp
+	0,  // 10: skep.v1.StackDeploy.phase:type_name -> skep.v1.StackDeploy.Phase
+	1,  // 11: skep.v1.StackDeploy.outcome:type_name -> skep.v1.StackDeploy.Outcome
+	13, // 12: skep.v1.StackDeploy.services:type_name -> skep.v1.DeployedService
+	16, // 13: skep.v1.StackDeploy.unpruned:type_name -> skep.v1.StackDeploy.UnprunedEntry
+	26, // 14: skep.v1.StackDeploy.changes:type_name -> skep.v1.StackChange
+	2,  // 15: skep.v1.StackDeploy.operation:type_name -> skep.v1.StackDeploy.Operation
+	12, // 16: skep.v1.StackDeploy.sites:type_name -> skep.v1.AwaitedSite
+	27, // 17: skep.v1.StackDeploy.checked_sites:type_name -> skep.v1.CheckedSite
+	17, // 18: skep.v1.StackDeploy.usual_disk_bytes:type_name -> skep.v1.StackDeploy.UsualDiskBytesEntry
+	24, // 19: skep.v1.StackDeploy.pruned_at:type_name -> google.protobuf.Timestamp
+	24, // 20: skep.v1.StackDeploy.paused_at:type_name -> google.protobuf.Timestamp
+	18, // 21: skep.v1.StackDeploy.failing_sites:type_name -> skep.v1.StackDeploy.FailingSitesEntry
+	19, // 22: skep.v1.StackDeploy.local_addresses:type_name -> skep.v1.StackDeploy.LocalAddressesEntry
+	28, // 23: skep.v1.AwaitedSite.baseline:type_name -> skep.v1.SiteBaseline
+	29, // 24: skep.v1.DeployedService.action:type_name -> skep.v1.StackChange.Action
+	24, // 25: skep.v1.DeployedService.written_at:type_name -> google.protobuf.Timestamp
+	30, // 26: skep.v1.DeployedService.wait:type_name -> skep.v1.Wait
+	20, // 27: skep.v1.DeployedService.working_clients:type_name -> skep.v1.DeployedService.WorkingClientsEntry
+	21, // 28: skep.v1.DeployedService.early_exits:type_name -> skep.v1.DeployedService.EarlyExitsEntry
+	3,  // 29: skep.v1.DeployedService.spare_reason:type_name -> skep.v1.DeployedService.SpareReason
+	31, // 30: skep.v1.DeployFiles.parts:type_name -> skep.v1.StackPart
+	32, // 31: skep.v1.ReturnPoint.spec:type_name -> docker.swarmkit.v1.ServiceSpec
+	32, // 32: skep.v1.ReturnPoint.written:type_name -> docker.swarmkit.v1.ServiceSpec
+	33, // 33: skep.v1.ReturnPoint.superseded:type_name -> docker.swarmkit.v1.TaskSpec
+	7,  // 34: skep.v1.Deploys.ListDeploys:input_type -> skep.v1.ListDeploysRequest
+	9,  // 35: skep.v1.Deploys.CancelDeploy:input_type -> skep.v1.CancelDeployRequest
+	4,  // 36: skep.v1.StackOperations.OperateStack:input_type -> skep.v1.OperateStackRequest
+	8,  // 37: skep.v1.Deploys.ListDeploys:output_type -> skep.v1.ListDeploysResponse
+	10, // 38: skep.v1.Deploys.CancelDeploy:output_type -> skep.v1.CancelDeployResponse
+	6,  // 39: skep.v1.StackOperations.OperateStack:output_type -> skep.v1.OperateStackResponse
+	37, // [37:40] is the sub-list for method output_type
+	34, // [34:37] is the sub-list for method input_type
+	34, // [34:34] is the sub-list for extension type_name
+	34, // [34:34] is the sub-list for extension extendee
+	0,  // [0:34] is the sub-list for field type_name
 }
 
 func init() { file_api_skep_deploy_proto_init() }
@@ -1862,6 +1876,7 @@ func file_api_skep_deploy_proto_init() {
 		return
 	}
 	file_api_skep_convergence_proto_init()
+	file_api_skep_data_rollback_proto_init()
 	file_api_skep_rights_proto_init()
 	file_api_skep_site_check_proto_init()
 	file_api_skep_stack_proto_init()

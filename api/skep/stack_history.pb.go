@@ -371,7 +371,9 @@ type ReadStackRevisionRequest struct {
 	Number uint64 `protobuf:"varint,2,opt,name=number,proto3" json:"number,omitempty"`
 	// Instead of number: select what undoes the next deployment. That is the present state or, if the
 	// newest revision did not succeed, the last one that did.
-	UndoNext      bool `protobuf:"varint,3,opt,name=undo_next,json=undoNext,proto3" json:"undo_next,omitempty"`
+	UndoNext bool `protobuf:"varint,3,opt,name=undo_next,json=undoNext,proto3" json:"undo_next,omitempty"`
+	// The revision is for a DataRollback. If the newest revision is a rollback, 0 then selects the one that it restores.
+	WithData      bool `protobuf:"varint,4,opt,name=with_data,json=withData,proto3" json:"with_data,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -423,6 +425,13 @@ func (x *ReadStackRevisionRequest) GetNumber() uint64 {
 func (x *ReadStackRevisionRequest) GetUndoNext() bool {
 	if x != nil {
 		return x.UndoNext
+	}
+	return false
+}
+
+func (x *ReadStackRevisionRequest) GetWithData() bool {
+	if x != nil {
+		return x.WithData
 	}
 	return false
 }
@@ -764,11 +773,12 @@ const file_api_skep_stack_history_proto_rawDesc = "" +
 	"\x18DiffStackRevisionRequest\x12\x14\n" +
 	"\x05stack\x18\x01 \x01(\tR\x05stack\x12\x16\n" +
 	"\x06number\x18\x02 \x01(\x04R\x06number\x12\x19\n" +
-	"\bshow_env\x18\x03 \x01(\bR\ashowEnv\"e\n" +
+	"\bshow_env\x18\x03 \x01(\bR\ashowEnv\"\x82\x01\n" +
 	"\x18ReadStackRevisionRequest\x12\x14\n" +
 	"\x05stack\x18\x01 \x01(\tR\x05stack\x12\x16\n" +
 	"\x06number\x18\x02 \x01(\x04R\x06number\x12\x1b\n" +
-	"\tundo_next\x18\x03 \x01(\bR\bundoNext\"\x84\x01\n" +
+	"\tundo_next\x18\x03 \x01(\bR\bundoNext\x12\x1b\n" +
+	"\twith_data\x18\x04 \x01(\bR\bwithData\"\x84\x01\n" +
 	"\x1aFinishStackRevisionRequest\x12\x14\n" +
 	"\x05stack\x18\x01 \x01(\tR\x05stack\x12\x16\n" +
 	"\x06number\x18\x02 \x01(\x04R\x06number\x128\n" +

@@ -135,7 +135,13 @@ type VolumeRestore struct {
 	// The entries of replaced, by the name of the data.
 	ReplacedCopies map[string]string `protobuf:"bytes,32,rep,name=replaced_copies,json=replacedCopies,proto3" json:"replaced_copies,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// The ID of the restore that this one takes back.
-	Undoes        string `protobuf:"bytes,33,opt,name=undoes,proto3" json:"undoes,omitempty"`
+	Undoes string `protobuf:"bytes,33,opt,name=undoes,proto3" json:"undoes,omitempty"`
+	// The restore is part of the DataRollback of its stack, which stops and starts the services.
+	OfRollback bool `protobuf:"varint,34,opt,name=of_rollback,json=ofRollback,proto3" json:"of_rollback,omitempty"`
+	// That rollback has yet to let it leave FETCHING.
+	Held bool `protobuf:"varint,35,opt,name=held,proto3" json:"held,omitempty"`
+	// It has ended without restored, but its destination may have exchanged the data.
+	InDoubt       bool `protobuf:"varint,36,opt,name=in_doubt,json=inDoubt,proto3" json:"in_doubt,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -329,6 +335,27 @@ func (x *VolumeRestore) GetUndoes() string {
 		return x.Undoes
 	}
 	return ""
+}
+
+func (x *VolumeRestore) GetOfRollback() bool {
+	if x != nil {
+		return x.OfRollback
+	}
+	return false
+}
+
+func (x *VolumeRestore) GetHeld() bool {
+	if x != nil {
+		return x.Held
+	}
+	return false
+}
+
+func (x *VolumeRestore) GetInDoubt() bool {
+	if x != nil {
+		return x.InDoubt
+	}
+	return false
 }
 
 // DumpLoad fills volumes by running the load command of a service.
@@ -870,7 +897,7 @@ var File_api_skep_volume_restore_proto protoreflect.FileDescriptor
 
 const file_api_skep_volume_restore_proto_rawDesc = "" +
 	"\n" +
-	"\x1dapi/skep/volume_restore.proto\x12\askep.v1\x1a\x10api/plugin.proto\x1a\x1aapi/skep/data_backup.proto\x1a\x1aapi/skep/volume_move.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xdd\b\n" +
+	"\x1dapi/skep/volume_restore.proto\x12\askep.v1\x1a\x10api/plugin.proto\x1a\x1aapi/skep/data_backup.proto\x1a\x1aapi/skep/volume_move.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xad\t\n" +
 	"\rVolumeRestore\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12)\n" +
 	"\x04from\x18\x02 \x01(\v2\x15.skep.v1.MoveEndpointR\x04from\x12%\n" +
@@ -899,7 +926,11 @@ const file_api_skep_volume_restore_proto_rawDesc = "" +
 	"\x05stack\x18\x1e \x01(\tR\x05stack\x12'\n" +
 	"\x05loads\x18\x1f \x03(\v2\x11.skep.v1.DumpLoadR\x05loads\x12S\n" +
 	"\x0freplaced_copies\x18  \x03(\v2*.skep.v1.VolumeRestore.ReplacedCopiesEntryR\x0ereplacedCopies\x12\x16\n" +
-	"\x06undoes\x18! \x01(\tR\x06undoes\x1a<\n" +
+	"\x06undoes\x18! \x01(\tR\x06undoes\x12\x1f\n" +
+	"\vof_rollback\x18\" \x01(\bR\n" +
+	"ofRollback\x12\x12\n" +
+	"\x04held\x18# \x01(\bR\x04held\x12\x19\n" +
+	"\bin_doubt\x18$ \x01(\bR\ainDoubt\x1a<\n" +
 	"\x0eVolumeIdsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1aA\n" +

@@ -27,6 +27,9 @@ const PinMovesCapability = "pin-moves"
 // RouteMarkersCapability says that a manager adds the marker of a new route to what its Traefik reads.
 const RouteMarkersCapability = "route-markers"
 
+// DataRollbacksCapability covers the rollbacks of stacks with their data.
+const DataRollbacksCapability = "data-rollbacks"
+
 // ImagesCapability covers the images that the managers hold.
 const ImagesCapability = "shipped-images"
 
@@ -363,6 +366,16 @@ func workloads() []Feature {
 		Because:    "Docker managers would start them",
 		Capability: StackOperationsCapability,
 		Trial:      RefusedInTrial, Revert: BlocksRevert, Older: NeedsCapability,
+	}, {
+		Name: "rolling a stack back with its data", // an older leader would exchange the data under the newer version
+		RPCs: []RPC{
+			{skep.DataRollbacks_PlanDataRollback_FullMethodName, Leader, access.Admins, Routine},
+			{skep.DataRollbacks_StartDataRollback_FullMethodName, Leader, access.Admins, Recorded},
+		},
+		Kinds:      []string{state.DataRollbackKind},
+		Because:    "Docker managers would not continue it",
+		Capability: DataRollbacksCapability,
+		Trial:      RefusedInTrial, Revert: IgnoredByDocker, Older: NeedsCapability,
 	}, {
 		Name: "deploys that the leader runs", Plural: true, // swarmctl runs a deploy that this row refuses
 		Kinds:      []string{state.DeployFilesKind, state.DeployReturnKind},

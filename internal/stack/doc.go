@@ -5,6 +5,7 @@
 //   - apply writes a stack to a store, and specdiff compares its specs with the stored ones.
 //   - plan applies it to a dry run instead, and describes the effects.
 //   - history records and reads revisions, which revision stores.
+//   - backupchoice chooses the backup to which a rollback with data returns.
 //   - leader runs the stored deploys, whose steps deploy decides.
 //   - object has the lookups that these share.
 //

@@ -114,6 +114,9 @@ func (s *Server) apply(ctx context.Context, r *apply.Request) (*skep.ApplyStackR
 			return nil, model.Errorf(model.Precondition, "--backup needs a deploy that the leader runs, but %s\nNothing was changed", reason)
 		}
 	}
+	if err := leader.CheckNoDataRollback(s.Planner.Store.Read(), r.Options.Name); err != nil {
+		return nil, err
+	}
 	r.ForgetKeptImages()
 	var recorded *uint64
 	if r.Options.Record != nil {

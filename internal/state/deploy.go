@@ -58,3 +58,17 @@ func ReturnPointResource(p *skep.ReturnPoint) (*api.Resource, error) {
 func hashedID(kind, stack, name string) string {
 	return fmt.Sprintf("%s.%.12x", kind, sha256.Sum256(fmt.Appendf(nil, "%q %q", stack, name)))
 }
+
+// DataRollbackID returns the ID of the resource that stores the rollback of a stack with its data.
+func DataRollbackID(stack string) string { return hashedID(DataRollbackKind, stack, "") }
+
+// DataRollbackOf returns the rollback that r stores, and false if r is nil or stores none.
+func DataRollbackOf(r *api.Resource) (*skep.DataRollback, bool) {
+	return payloadOf[*skep.DataRollback](r, DataRollbackKind)
+}
+
+// DataRollbackResource returns the resource that stores b.
+func DataRollbackResource(b *skep.DataRollback) (*api.Resource, error) {
+	id := DataRollbackID(b.GetStack())
+	return resourceWith(DataRollbackKind, id, id, b)
+}

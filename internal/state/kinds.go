@@ -36,6 +36,7 @@ const (
 	DeployKind          = "skep.deploy"
 	DeployFilesKind     = "skep.deploy-files"
 	DeployReturnKind    = "skep.deploy-return"
+	DataRollbackKind    = "skep.data-rollback"
 	NetworkFindingsKind = "skep.network-findings"
 	HostNetworkKind     = "skep.host-network"
 	SiteFindingsKind    = "skep.site-findings"
@@ -93,6 +94,7 @@ func Kinds() []Kind {
 		{Name: DeployKind, Description: "The running and the latest deploys of stacks."},
 		{Name: DeployFilesKind, Description: "A piece of the stack that a running deploy writes.", Confidential: true},
 		{Name: DeployReturnKind, Description: "The spec to which an undo returns a service.", Confidential: true},
+		{Name: DataRollbackKind, Description: "The running or the latest rollback of a stack with its data."},
 		{Name: ShippedImageKind, Description: "The images that the managers hold.", Confidential: true},
 		{Name: RegistryLoginKind, Description: "Logins for image registries.", Confidential: true},
 	}

@@ -80,7 +80,7 @@ func params(t *testing.T, paths []string) testscript.Params {
 		Cmds: map[string]func(*testscript.TestScript, bool, []string){
 			"until": script.Until, "exits": script.Exits, "capture": script.Capture, "signal": script.Signal,
 			"deadline": script.Deadline, "engine": engine, "load-database": loadDatabase, "load-postgres": loadPostgres,
-			"load-rabbitmq": loadRabbitMQ, "load-mongodb": loadMongoDB,
+			"load-postgres-versions": loadPostgresVersions, "load-rabbitmq": loadRabbitMQ, "load-mongodb": loadMongoDB,
 		},
 		Condition: func(name string) (bool, error) {
 			switch name {

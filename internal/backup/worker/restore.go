@@ -85,6 +85,9 @@ func (w *Worker) fetch(ctx context.Context, repository restic.Repository, r *ske
 		if err == nil && !s.verified() {
 			err = w.fill(ctx, repository, s, d)
 		}
+		if full, lacksRoom := errors.AsType[*noRoomError](err); lacksRoom && r.OfRollback {
+			err = full.forRollback(d)
+		}
 		if err != nil {
 			return nil, lasting(ctx, d, err)
 		}

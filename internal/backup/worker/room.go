@@ -35,15 +35,29 @@ func checkRoom(ctx context.Context, repository restic.Repository, s stage, d *sk
 	if err != nil || needed <= free {
 		return err
 	}
-	text := fmt.Sprintf("it needs %s, and the disk has %s free: make room, or choose another node with --to",
-		units.BytesSize(float64(needed)), units.BytesSize(float64(free)))
+	full := &noRoomError{needed: needed, free: free, advice: "make room, or choose another node with --to"}
 	if present, err := mirror.Measure(ctx, target); err == nil && needed <= free+present.Bytes {
-		text += "; it also fits once the present data is deleted, which cannot be undone" + whileStopped(
+		full.advice += "; it also fits once the present data is deleted, which cannot be undone" + whileStopped(
 			"verify the backup, and go on only if that succeeds: swarmctl backup check --all",
 			"on that node: find "+escape.Argument(target)+" -mindepth 1 -delete",
 			fmt.Sprintf("repeat this restore with --snapshot %.8s", d.Snapshot.Id))
 	}
-	return errors.New(text)
+	return full
+}
+
+// noRoomError says that a snapshot does not fit on its disk.
+type noRoomError struct {
+	needed, free uint64
+	advice       string
+}
+
+func (e *noRoomError) Error() string {
+	return fmt.Sprintf("it needs %s, and the disk has %s free: %s", units.BytesSize(float64(e.needed)), units.BytesSize(float64(e.free)), e.advice)
+}
+
+// forRollback returns the error with the advice for a rollback, which cannot choose another node.
+func (e *noRoomError) forRollback(d *skep.NodeData) error {
+	return &noRoomError{needed: e.needed, free: e.free, advice: "make room, or leave it as it is with --except " + escape.Argument(d.Name)}
 }
 
 func freeBytes(dir string) (uint64, error) {

@@ -94,7 +94,11 @@ func (h history) selected(r *skep.ReadStackRevisionRequest, now time.Time) (*ske
 		content, err := h.workingContent(now)
 		return content, h.revisionWith(content, math.MaxUint64), err
 	}
-	target, err := h.target(r.GetNumber())
+	number := r.GetNumber()
+	if number == 0 && r.GetWithData() {
+		number = h.unfinishedReturn()
+	}
+	target, err := h.target(number)
 	if err != nil {
 		return nil, 0, err
 	}

@@ -8,6 +8,9 @@
 // A new deploy first waits for a migration that it could interrupt (migration.go, waiting.go). It then inherits the return
 // points of the deploys that it replaces, unless their version already serves (served.go).
 //
+// A rollback with data has a record of its own, and ends by starting a deploy (withdata.go). While it runs, its stack
+// takes no other deploy. Package datasim tests it, with a fault at each step.
+//
 // Steps and requests take turns. Package deploysim tests the leader, and kills it before each transaction.
 // The stack tests of package cli run it in a swarm, and the scripts in test/engines test its checks of sites.
 package leader

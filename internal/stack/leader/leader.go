@@ -36,7 +36,9 @@ type Config struct {
 	// BackUp starts the backup of a stack's data for a deploy, and reports whether the deploy may begin. It is called again
 	// until then. Only deploys with the option backup need it.
 	BackUp func(ctx context.Context, stack, deployID string) (done bool, _ error)
-	Log    *slog.Logger
+	// Backups is needed only in a swarm that makes backups.
+	Backups Backups
+	Log     *slog.Logger
 }
 
 // Leader runs the stored deploys, and serves Deploys and StackOperations.
@@ -106,6 +108,9 @@ func (l *Leader) Run(ctx context.Context) error {
 // its request has ended.
 func isSubmission(c store.Change) bool {
 	r, _ := c.New.(*api.Resource)
+	if r.GetKind() == state.DataRollbackKind { // a new one replaces the record of the last
+		return true
+	}
 	return c.Old == nil && (r.GetKind() == state.DeployKind || r.GetKind() == state.DeployFilesKind)
 }
 
@@ -122,6 +127,10 @@ func (l *Leader) Begin(ctx context.Context) error {
 func (l *Leader) Step(ctx context.Context) (busy bool, _ error) {
 	err := l.turn.hold(ctx, func() error {
 		var errs []error
+		var err error
+		if busy, err = l.stepDataRollbacks(ctx); err != nil {
+			errs = append(errs, err)
+		}
 		for stored := range l.planner.Store.Read().ResourcesOf(state.DeployKind) {
 			r, err := l.load(stored.Id)
 			if r != nil && r.Run != nil {

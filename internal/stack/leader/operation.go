@@ -36,6 +36,9 @@ func (l *Leader) OperateStack(ctx context.Context, r *skep.OperateStackRequest) 
 		if _, stored := l.planner.Store.Read().Resources.Get(state.DeployID(r.Stack, r.Id)); stored {
 			return nil
 		}
+		if err := CheckNoDataRollback(l.planner.Store.Read(), r.Stack); err != nil {
+			return err
+		}
 		older, err := l.running(r.Stack)
 		if err != nil {
 			return err

@@ -108,12 +108,18 @@ func preparedPulls(r *apply.Request, p *plan.Prediction) (pulls []preparedPull) 
 				}
 				spare--
 			}
-			job := pullSpec(p.Before, pullPrefix(r.Options.Record.Id, name)+shortHash(n.Id), spec, n)
-			job.Task.GetContainer().Command = []string{pullCommand, preparationArgument}
-			pulls = append(pulls, preparedPull{service: name, node: n, job: job, required: starts[n.Id]})
+			pulls = append(pulls, newPreparedPull(p.Before, r.Options.Record.Id, spec, n, starts[n.Id]))
 		}
 	}
 	return pulls
+}
+
+// newPreparedPull returns the pull with which the preparation with an ID gets the image of spec onto n.
+func newPreparedPull(s *store.Snapshot, id string, spec *api.ServiceSpec, n *api.Node, required bool) preparedPull {
+	name := spec.Annotations.Name
+	job := pullSpec(s, pullPrefix(id, name)+shortHash(n.Id), spec, n)
+	job.Task.GetContainer().Command = []string{pullCommand, preparationArgument}
+	return preparedPull{service: name, node: n, job: job, required: required}
 }
 
 // advancePulls creates the jobs that are missing, and reports on all. It fails if a required pull has.

@@ -12,6 +12,7 @@ import (
 	"skep/internal/state"
 	"skep/internal/state/collection"
 	"skep/model"
+	"skep/store"
 )
 
 // ListDeploys returns the deploys of a stack. It leaves out ended ones that a client's own deploy has outdated.
@@ -41,7 +42,7 @@ func (l *Leader) ListDeploys(ctx context.Context, r *skep.ListDeploysRequest) (*
 		deploys[i].Caller = &skep.CallerMetadata{Name: d.Caller.GetName()} // its rights may name other stacks
 		showForeignSites(ctx, deploys[i])
 	}
-	return &skep.ListDeploysResponse{Deploys: deploys}, nil
+	return &skep.ListDeploysResponse{Deploys: deploys, DataRollback: shownDataRollback(ctx, s, r.GetStack())}, nil
 }
 
 // CancelDeploy stops a deploy, or all deploys of a stack that is about to be removed.
@@ -51,8 +52,17 @@ func (l *Leader) CancelDeploy(ctx context.Context, r *skep.CancelDeployRequest) 
 		user = caller.Name
 	}
 	return &skep.CancelDeployResponse{}, l.turn.hold(ctx, func() error {
+		if b := runningDataRollback(l.planner.Store.Read(), r.GetStack()); b != nil && b.Id == r.GetId() {
+			return l.cancelDataRollback(ctx, b, user)
+		}
 		if _, stored := l.planner.Store.Read().Resources.Get(state.DeployID(r.GetStack(), r.GetId())); !stored && !r.GetRemoving() {
 			return model.Errorf(model.NotFound, "stack %.80q has no deploy %.80q", r.GetStack(), r.GetId())
+		}
+		if r.GetRemoving() {
+			removed := func(tx *store.Tx) error { return closeDataRollback(tx, r.GetStack(), user+" has removed the stack") }
+			if err := l.planner.Store.Update(ctx, removed); err != nil {
+				return err
+			}
 		}
 		running, err := l.running(r.GetStack())
 		for _, d := range running {

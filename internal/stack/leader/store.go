@@ -123,6 +123,11 @@ func unneeded(s *store.Snapshot) (ids []string) {
 			}
 		}
 	}
+	for _, b := range collection.DataRollbacks().All(s) {
+		for i := range b.Pieces {
+			pieces[state.DeployPieceID(filesOf(b), i)] = b.Phase != skep.DataRollback_ENDED
+		}
+	}
 	for r := range s.ResourcesOf(state.DeployFilesKind) {
 		if !pieces[r.Id] {
 			ids = append(ids, r.Id)
@@ -140,6 +145,12 @@ func unneeded(s *store.Snapshot) (ids []string) {
 func (l *Leader) Forget(ctx context.Context, stack string) error {
 	return l.turn.hold(ctx, func() error {
 		return l.planner.Store.Update(ctx, func(tx *store.Tx) error {
+			if err := closeDataRollback(tx, stack, "the stack was removed"); err != nil {
+				return err
+			}
+			if _, err := collection.DataRollbacks().Remove(tx, state.DataRollbackID(stack)); err != nil {
+				return err
+			}
 			for _, d := range object.DeploysOf(tx.Snapshot, stack) {
 				if err := tx.Remove(store.KindResource, state.DeployID(stack, d.Id)); err != nil {
 					return err
@@ -153,6 +164,11 @@ func (l *Leader) Forget(ctx context.Context, stack string) error {
 // CloseDeploys ends every stored deploy without another write to its stack. The state of a restored swarm may be
 // much older than what its nodes run.
 func CloseDeploys(ctx context.Context, in *store.Store) error {
+	for _, b := range collection.DataRollbacks().All(in.Read()) {
+		if err := in.Update(ctx, func(tx *store.Tx) error { return closeDataRollback(tx, b.Stack, "the swarm was restored") }); err != nil {
+			return err
+		}
+	}
 	for _, d := range collection.Deploys().All(in.Read()) {
 		if d.Phase == skep.StackDeploy_ENDED {
 			continue

@@ -22,6 +22,11 @@ func DataBackups() Collection[*skep.DataBackup] {
 	return New(state.DataBackupKind, state.DataBackupOf, state.DataBackupResource)
 }
 
+// DataRollbacks returns the rollbacks of stacks with their data, by [state.DataRollbackID].
+func DataRollbacks() Collection[*skep.DataRollback] {
+	return New(state.DataRollbackKind, state.DataRollbackOf, state.DataRollbackResource)
+}
+
 // Deploys returns the deploys that the leader runs or has run, by [state.DeployID].
 func Deploys() Collection[*skep.StackDeploy] {
 	return New(state.DeployKind, state.DeployOf, state.DeployResource)

@@ -184,6 +184,7 @@ var layers = map[string]int{
 	"internal/stack/inspect":      9,
 	"internal/docker/takeover":    10,
 	"internal/docker/enginestop":  10,
+	"internal/stack/backupchoice": 10,
 	"internal/stack/plan":         10,
 	"internal/stack/leader":       11,
 	"internal/stack":              12,

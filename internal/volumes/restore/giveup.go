@@ -71,7 +71,7 @@ func cancel(s *store.Snapshot, r *skep.VolumeRestore, showsWarning bool, now tim
 		return "", model.Errorf(model.Precondition, "node %s may have exchanged the data already: "+
 			"to cancel the restore anyway, upgrade swarmctl", r.To.Hostname)
 	}
-	end(r, "it was cancelled; "+warning, now)
+	endUnanswered(r, "it was cancelled; "+warning, now)
 	return warning, nil
 }
 
@@ -89,6 +89,7 @@ func Close(ctx context.Context, st *store.Store) error {
 			}
 			end(r, failure, tx.Now())
 			r.AbandonedCopies = false
+			r.InDoubt = !r.Restored
 			return collection.VolumeRestores().Put(tx, r)
 		})
 		if err != nil {

@@ -32,6 +32,9 @@ func (rs *Restorer) fetch(ctx context.Context, s *store.Snapshot, r *skep.Volume
 	}
 	for _, l := range r.Loads {
 		if err := rs.load(ctx, r, l, reply.StagedPaths); err != nil {
+			if r.OfRollback {
+				return fmt.Errorf("the dump of service %s was not loaded: %w", l.Service, err)
+			}
 			advice := "correct that and restore again"
 			if r.Stack != "" || len(r.Data) > len(l.Volumes) {
 				advice += fmt.Sprintf(", or restore all else: run 'swarmctl service update %s --detach --label-rm %s', "+
@@ -46,8 +49,11 @@ func (rs *Restorer) fetch(ctx context.Context, s *store.Snapshot, r *skep.Volume
 // load fills the stages of one dump. Each attempt has a new task, and so new volumes. The command and the task come
 // from one spec, so the author of the label could have deployed that task.
 func (rs *Restorer) load(ctx context.Context, r *skep.VolumeRestore, l *skep.DumpLoad, staged map[string]string) error {
+	svc, err := rs.loadingService(ctx, r, l)
+	if err != nil {
+		return err
+	}
 	s := rs.Store.Read()
-	svc, _ := s.Services.Named(l.Service)
 	request := &skep.NodeBackupRequest{
 		Action: skep.NodeBackupRequest_LOAD, Command: state.LoadCommand(svc.GetSpec().GetAnnotations().GetLabels()),
 		Data: slices.DeleteFunc(slices.Clone(r.Data), func(d *skep.NodeData) bool { return !slices.Contains(l.Volumes, d.Name) }),
@@ -72,6 +78,15 @@ func (rs *Restorer) load(ctx context.Context, r *skep.VolumeRestore, l *skep.Dum
 	request.TaskId, request.LoadTargets = task.Id, targets
 	_, err = rs.send(ctx, s, r, request)
 	return err
+}
+
+// loadingService returns the service whose spec loads a dump, or nil. It is the version that is going to run on the data.
+func (rs *Restorer) loadingService(ctx context.Context, r *skep.VolumeRestore, l *skep.DumpLoad) (*api.Service, error) {
+	if r.OfRollback {
+		return rs.RevertedService(ctx, r.Stack, l.Service)
+	}
+	svc, _ := rs.Store.Read().Services.Named(l.Service)
+	return svc, nil
 }
 
 func (rs *Restorer) report(r *skep.VolumeRestore, text string) {

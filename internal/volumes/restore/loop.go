@@ -57,7 +57,7 @@ func (p step) advance(r *skep.VolumeRestore) {
 		return
 	}
 	if reason := p.against(r); reason != "" {
-		end(r, reason, p.Now)
+		endUnanswered(r, reason, p.Now)
 		return
 	}
 	switch r.Phase {
@@ -102,6 +102,9 @@ func (p step) against(r *skep.VolumeRestore) string {
 	if failed := peer(p.Snapshot, r, givenUp); failed != nil {
 		return "the restore of the stack's other data on node " + failed.To.Hostname + " was given up"
 	}
+	if r.Held {
+		return "" // it was planned for specs that the services do not have yet
+	}
 	return displaced(p.Snapshot, r)
 }
 
@@ -111,7 +114,7 @@ func (p step) whileFetching(r *skep.VolumeRestore) {
 		p.Work(r)
 		return
 	}
-	if awaitedPeer(p.Snapshot, r) == nil {
+	if !r.Held && awaitedPeer(p.Snapshot, r) == nil {
 		becomeStopping(r, p.Now)
 	}
 }
@@ -168,11 +171,14 @@ func (p step) whileConfirming(r *skep.VolumeRestore) {
 	if p.stop(r, readsOld) {
 		waiting = cmp.Or(waiting, operation.Wait{Text: "a task that reads the replaced data has not stopped"})
 	}
-	if waiting.Text == "" {
+	switch {
+	case waiting.Text != "":
+		p.endOnceOver(r, waiting)
+	case r.OfRollback: // its deploy starts the tasks, and judges them
+		end(r, "", p.Now)
+	default:
 		becomeStarting(r, p.Now)
-		return
 	}
-	p.endOnceOver(r, waiting)
 }
 
 // whileStarting waits for the tasks to run on the restored data.

@@ -14,6 +14,7 @@ import (
 //
 //	FETCHING → STOPPING → EXCHANGING → PINNING → CONFIRMING → STARTING → ENDED   the usual way
 //	EXCHANGING → ENDED   the data has got a new name, so no service is concerned
+//	CONFIRMING → ENDED   the restore is part of a rollback, which starts the tasks
 //	any phase → ENDED    the restore was given up, or has failed after its exchange
 
 // becomeFetching begins a restore. From now on, the destination may have a stage.
@@ -55,6 +56,12 @@ func end(r *skep.VolumeRestore, failure string, now time.Time) {
 	r.Failure = fmt.Sprintf("%.2000s", cmp.Or(failure, r.Failure))
 	r.AbandonedCopies = r.Phase == skep.VolumeRestore_EXCHANGING && !r.Restored && !inPlace(r)
 	enter(r, skep.VolumeRestore_ENDED, now)
+}
+
+// endUnanswered gives up a restore without an answer from its destination, which may have begun the exchange.
+func endUnanswered(r *skep.VolumeRestore, failure string, now time.Time) {
+	r.InDoubt = r.Phase == skep.VolumeRestore_EXCHANGING
+	end(r, failure, now)
 }
 
 func enter(r *skep.VolumeRestore, phase skep.VolumeRestore_Phase, now time.Time) {

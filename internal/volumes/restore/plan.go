@@ -41,6 +41,8 @@ type planner struct {
 	// ofStack holds the data of the request's stack, which is replaced even if it is not lost.
 	ofStack    []*coverage.Item
 	manifestOf Manifests
+	// except names the data of that stack that stays as it is.
+	except []string
 }
 
 // Manifests returns the manifest of a run, or nil.

@@ -70,7 +70,7 @@ func (s *Server) PlanVolumeRestores(ctx context.Context, r *skep.PlanVolumeResto
 			return &skep.PlanVolumeRestoresResponse{Waiting: waiting}, nil
 		}
 	}
-	manifestOf := s.manifests(ctx, manifest)
+	manifestOf := ReadOnce(ctx, s.ManifestOf, manifest)
 	plan := Plan(current, snapshots, manifestOf, r)
 	if wantsAll(r) {
 		if run, _ := chosenRun(snapshots, r); run != nil { // the plan has the error
@@ -100,12 +100,14 @@ func (s *Server) planUndo(ctx context.Context, r *skep.PlanVolumeRestoresRequest
 
 func wantsAll(r *skep.PlanVolumeRestoresRequest) bool { return r.GetName() == "" && r.GetStack() == "" }
 
-// manifests returns a function that reads the manifest of each run once. known may be nil.
-func (s *Server) manifests(ctx context.Context, known *skep.BackupManifest) Manifests {
+// ReadOnce returns a function that reads the manifest of each run once. known may be nil.
+func ReadOnce(
+	ctx context.Context, manifestOf func(context.Context, *skep.BackupMark) (*skep.BackupManifest, error), known *skep.BackupManifest,
+) Manifests {
 	read := map[string]*skep.BackupManifest{known.GetMark().String(): known}
 	return func(run *skep.BackupMark) *skep.BackupManifest {
 		if _, done := read[run.String()]; !done && run != nil {
-			read[run.String()], _ = s.ManifestOf(ctx, run) // an unreadable one must not prevent a restore
+			read[run.String()], _ = manifestOf(ctx, run) // an unreadable one must not prevent a restore
 		}
 		return read[run.String()]
 	}
@@ -189,6 +191,8 @@ func (s *Server) waiting(snapshot *store.Snapshot, r *skep.VolumeRestore) string
 		return fmt.Sprintf("%v; to give up, run 'swarmctl volume cancel-restore %s'", unusable, escape.Argument(r.Data[0].Name))
 	case unusable != nil:
 		return unusable.Error()
+	case r.Held && r.PhaseDone:
+		return "waiting for the rollback of stack " + r.Stack
 	case awaitedPeer(snapshot, r) != nil:
 		return "waiting for the stack's other data on node " + awaitedPeer(snapshot, r).To.Hostname
 	case r.Phase == skep.VolumeRestore_CONFIRMING, r.Phase == skep.VolumeRestore_STARTING:

@@ -62,7 +62,7 @@ func (p *planner) includeStackData() {
 		return claims.StackOf(svc) == stack || !exists && former[name]
 	}
 	for _, i := range p.items {
-		if i.NodeID != "" && slices.ContainsFunc(i.Services, inStack) {
+		if i.NodeID != "" && slices.ContainsFunc(i.Services, inStack) && !slices.Contains(p.except, i.Name) {
 			p.include(i)
 		}
 	}

@@ -19,6 +19,8 @@ type Restorer struct {
 	// Audit records that a command runs in a task.
 	Audit         func(ctx context.Context, action, detail string)
 	CreateService func(context.Context, *api.CreateServiceRequest) (*api.CreateServiceResponse, error)
+	// RevertedService returns a service as the running rollback of its stack is going to write it.
+	RevertedService func(ctx context.Context, stack, name string) (*api.Service, error)
 
 	tracker operation.Tracker
 }
@@ -84,6 +86,7 @@ func (rs *Restorer) send(
 	ctx context.Context, s *store.Snapshot, r *skep.VolumeRestore, request *skep.NodeBackupRequest,
 ) (*skep.NodeBackupReply, error) {
 	request.RestoreId = r.Id
+	request.OfRollback = r.OfRollback
 	downloads := request.Action == skep.NodeBackupRequest_FETCH || request.Action == skep.NodeBackupRequest_LOAD
 	if downloads && slices.ContainsFunc(request.Data, func(d *skep.NodeData) bool { return d.Snapshot.GetId() != "" }) {
 		keys, _ := collection.BackupKeys().Get(s, state.BackupKeysKind)

@@ -29,4 +29,11 @@
 //   - The default snapshot is never one of a volume with which a slot started after it had lost its data.
 //     This and the previous check also hold across a restore of the swarm.
 //   - After the loss of all machines, no replica starts before its data is restored or released, under either policy.
+//
+// The tests of a rollback with data add the leader of the deploys, and a stack whose newer version migrates its volumes.
+// With a fault at each step, and the leader's death before each transaction, they check:
+//
+//   - No container of the newer version runs while any of the stack's data is restored.
+//   - The rollback starts no container of the older version while any of that data is migrated.
+//   - Its outcome is true, and repeating it completes one that was given up.
 package datasim

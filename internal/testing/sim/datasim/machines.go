@@ -33,6 +33,8 @@ type machine struct {
 	lastAskFailed bool
 	// full makes the copies of a move fail.
 	full bool
+	// refusesExchange makes the exchange of a restore fail, as a container outside the swarm does.
+	refusesExchange bool
 	// hangs makes every request of a move or a restore time out, while the node stays up.
 	hangs bool
 	// omitsIDs makes its swarmd reply to a move or a restore as an older release does.

@@ -23,7 +23,7 @@ func (rs *restorer) ask(_ context.Context, to pair.Machine, message *skep.Manage
 	if r.Action == skep.NodeBackupRequest_FETCH && m.full {
 		return nil, model.Errorf(model.Precondition, "its disk is full")
 	}
-	if r.Action == skep.NodeBackupRequest_EXCHANGE && rs.inUse(a, m) {
+	if r.Action == skep.NodeBackupRequest_EXCHANGE && (rs.inUse(a, m) || m.refusesExchange && !a.exchanged()) {
 		return nil, model.Errorf(model.Precondition, "a container writes to it")
 	}
 	if r.Action == skep.NodeBackupRequest_UNDO && m.omitsIDs {
@@ -104,4 +104,9 @@ func (rs *restorer) undo(s *stage) error {
 		rs.w.deleteVolume(v.machine, v.name)
 	}
 	return nil
+}
+
+// exchanged reports whether the restore has put any of its data in place.
+func (a *attempt) exchanged() bool {
+	return slices.ContainsFunc(slices.Collect(maps.Values(a.stages)), func(s *stage) bool { return s.in != nil })
 }

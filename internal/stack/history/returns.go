@@ -1,0 +1,170 @@
+package history
+
+import (
+	"slices"
+
+	"skep/api/skep"
+	"skep/internal/stack/object"
+	"skep/internal/stack/revision"
+	"skep/internal/state"
+	"skep/model"
+	"skep/store"
+)
+
+// This file answers what a rollback with data asks about the revisions of a stack.
+
+// Revisions is the history of a stack with the contents of its revisions.
+type Revisions struct {
+	history
+	// contents is keyed by number, and lacks those that were not kept.
+	contents map[uint64]*skep.StackContent
+}
+
+// ReadRevisions returns the history of a stack, which may be empty.
+func ReadRevisions(s *store.Snapshot, stack string) Revisions {
+	all := Revisions{history: readHistory(s, stack, false), contents: map[uint64]*skep.StackContent{}}
+	for _, r := range all.revisions {
+		if content, err := revision.Content(s, stack, r); err == nil {
+			all.contents[r.Number] = content
+		}
+	}
+	return all
+}
+
+// List returns the revisions, oldest first.
+func (all Revisions) List() []*skep.StackRevision { return all.revisions }
+
+// Content returns the content of a revision, or why there is none.
+func (all Revisions) Content(number uint64) (*skep.StackContent, error) {
+	i, err := all.find(number)
+	if err != nil {
+		return nil, err
+	}
+	return revision.Content(all.snapshot, all.stack, all.revisions[i])
+}
+
+// SameSpecs reports whether two revisions are one version of the stack.
+func (all Revisions) SameSpecs(a, b uint64) bool {
+	first, second := all.contents[a], all.contents[b]
+	if first == nil || second == nil {
+		return false
+	}
+	if a == b || len(compare(all.snapshot, first, second, false)) == 0 {
+		return true
+	}
+	// A rollback keeps the newer secrets and one-shot services, and perhaps the replica counts. An undo may also have
+	// spared a database, and then is another version.
+	return all.origin(a) == all.origin(b) && sameImages(first, second)
+}
+
+// origin returns the revision that a chain of rollbacks has restored, or number itself if it is no rollback.
+func (all Revisions) origin(number uint64) uint64 {
+	for _, r := range slices.Backward(all.revisions) {
+		if r.Number == number && r.Rollback && r.Restores != 0 {
+			number = r.Restores
+		}
+	}
+	return number
+}
+
+// sameImages reports whether the lasting services that two contents share have the same images.
+func sameImages(a, b *skep.StackContent) bool {
+	for _, service := range a.Services {
+		name := service.Spec.Annotations.Name
+		i := indexOfService(b, name)
+		if i < 0 || RunsOnce(a, service) {
+			continue
+		}
+		if service.Spec.GetTask().GetContainer().GetImage() != b.Services[i].Spec.GetTask().GetContainer().GetImage() {
+			return false
+		}
+	}
+	return true
+}
+
+// RunsOnce reports whether a service of some content is a job without a schedule, or one whose completion another awaits.
+func RunsOnce(content *skep.StackContent, service *skep.StackService) bool {
+	if model.Job(service.Spec) {
+		return !state.Scheduled(service.Spec)
+	}
+	awaits := func(d *skep.StackDependency) bool {
+		return d.Service == service.Spec.Annotations.Name && d.Condition == "service_completed_successfully"
+	}
+	return slices.ContainsFunc(content.GetServices(), func(other *skep.StackService) bool { return slices.ContainsFunc(other.DependsOn, awaits) })
+}
+
+// FollowsFailedReturn reports whether the stack, when it had a revision, had failed to return to an earlier version and
+// had not succeeded since. Its data may then be that of the version which it had left.
+func (all Revisions) FollowsFailedReturn(number uint64) bool {
+	for i, r := range slices.Backward(all.revisions) {
+		if r.Number > number {
+			continue
+		}
+		if r.Outcome == skep.StackRevision_SUCCEEDED {
+			return false
+		}
+		if all.returns(i) {
+			return true
+		}
+	}
+	return false
+}
+
+// returns reports whether the revision with the index i is an undo, a rollback, or the deploy of earlier files.
+func (all Revisions) returns(i int) bool {
+	r := all.revisions[i]
+	if r.Rollback {
+		return true
+	}
+	same := func(other *skep.StackRevision) bool {
+		return other.Outcome == skep.StackRevision_SUCCEEDED && all.SameSpecs(other.Number, r.Number)
+	}
+	return i > 0 && !all.SameSpecs(all.revisions[i-1].Number, r.Number) && slices.ContainsFunc(all.revisions[:i], same)
+}
+
+// LastWriter returns the revision that goes with the present data: the newest, unless that has failed to return to an
+// earlier version. It is 0 for an empty history.
+func (all Revisions) LastWriter() uint64 {
+	for i, r := range slices.Backward(all.revisions) {
+		if i == 0 || r.Outcome == skep.StackRevision_SUCCEEDED || !all.returns(i) {
+			return r.Number
+		}
+	}
+	return 0
+}
+
+// RunsLaterVersion reports whether every service has the tasks of the newest revision, and that is a later version than
+// the revision with a number. Otherwise some of the services may be those of that revision.
+func (all Revisions) RunsLaterVersion(number uint64) bool {
+	newest := revision.Newest(all.revisions).GetNumber()
+	if newest == 0 || all.returns(len(all.revisions)-1) || all.SameSpecs(newest, number) {
+		return false
+	}
+	for _, v := range object.ServicesOf(all.snapshot, all.stack) {
+		if !HasTasksOf(all.snapshot, all.stack, newest, v) || model.UpdateUnfinished(v, all.snapshot.TasksOf(v.Id), all.snapshot.Nodes.Get) {
+			return false
+		}
+	}
+	return true
+}
+
+// ChangedSecrets returns the sorted names of the stack's secrets that have got another content since a revision.
+func (all Revisions) ChangedSecrets(number uint64) []string {
+	if all.contents[number] == nil {
+		return nil
+	}
+	return changedSecrets(all.snapshot, all.contents[number])
+}
+
+// unfinishedReturn returns the revision that the newest one restores, or 0. A rollback with data completes such a
+// return, where a plain one would go forward again.
+func (h history) unfinishedReturn() uint64 {
+	newest := revision.Newest(h.revisions)
+	if !newest.GetRollback() || newest.Restores == 0 {
+		return 0
+	}
+	if _, err := h.find(newest.Restores); err != nil {
+		return newest.Number // it has the specs of the one that is no longer kept
+	}
+	return newest.Restores
+}

@@ -1,0 +1,204 @@
+package leader
+
+import (
+	"context"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/internal/access"
+	"skep/internal/stack/apply"
+	"skep/internal/stack/backupchoice"
+	"skep/internal/stack/history"
+	"skep/internal/stack/object"
+	"skep/internal/state"
+	"skep/internal/volumes/restore"
+	"skep/model"
+	"skep/store"
+)
+
+// This file gives a stopped stack the specs of a revision, and leaves nothing from which the newer version could start.
+
+// revert writes the stack of a rollback with all of its services stopped, to the store or a fork of it. It can be repeated.
+func (l *Leader) revert(ctx context.Context, b *skep.DataRollback, r *apply.Request, to *store.Store) error {
+	for _, name := range backupchoice.JobsToRemove(to.Read(), b.Stack, b.Revision, b.Backup.Time.AsTime()) {
+		job, _ := to.Read().Services.Named(name)
+		_, err := l.planner.Control(to).RemoveService(ctx, &api.RemoveServiceRequest{ServiceId: job.GetId()})
+		if object.IgnoreNotFound(err) != nil {
+			return object.ErrorOf(store.KindService, name, err)
+		}
+	}
+	stopped, err := stoppedStack(to.Read(), b, r)
+	if err != nil {
+		return err
+	}
+	d := l.planner.NewDeployment(stopped, to)
+	d.Screen = nil // the stack was screened when the rollback began, and the gate may refuse it while a manager is down
+	if _, err := d.Apply(ctx); err != nil {
+		return err
+	}
+	for _, v := range object.ServicesOf(to.Read(), b.Stack) {
+		if err := forgetPast(ctx, to, v.Id); err != nil {
+			return object.ErrorOf(store.KindService, store.NameOf(v), err)
+		}
+	}
+	return nil
+}
+
+// stoppedStack returns the request that prunes the stack and writes its services as stopped ones.
+func stoppedStack(s *store.Snapshot, b *skep.DataRollback, r *apply.Request) (*apply.Request, error) {
+	options := &skep.StackOptions{Name: b.Stack, Prune: true, Rollback: true, PreserveScale: r.Options.PreserveScale}
+	parts := slices.Clone(r.Parts)
+	for i, part := range parts {
+		if part.GetService() == nil {
+			continue
+		}
+		service := model.Shallow(part.GetService())
+		service.Spec = state.WithStackStopped(service.Spec, true)
+		parts[i] = &skep.StackPart{Part: &skep.StackPart_Service{Service: service}}
+		v, exists := s.Services.Named(service.Spec.Annotations.Name)
+		if exists && hasCompleted(s, v) && history.HasTasksOf(s, b.Stack, b.Revision, v) {
+			continue // a stop and a start would run it again
+		}
+		options.Services = append(options.Services, service.Spec.Annotations.Name)
+	}
+	return apply.RequestOf(options, parts)
+}
+
+// forgetPast removes from a stopped service every spec but its own. The orchestrator would return to the previous spec
+// after a failure, and give a slot the spec of its last task while an update is paused or has yet to reach it. It also
+// removes the crashes on the replaced data, which would count against the next start.
+func forgetPast(ctx context.Context, in *store.Store, serviceID string) error {
+	err := in.Update(ctx, func(tx *store.Tx) error {
+		v, exists := tx.Services.Get(serviceID)
+		if !exists || v.PreviousSpec == nil && v.UpdateStatus == nil {
+			return nil
+		}
+		v = model.Shallow(v)
+		v.PreviousSpec = nil
+		v.PreviousSpecVersion = nil
+		v.UpdateStatus = nil
+		return tx.Update(v)
+	})
+	v, _ := in.Read().Services.Get(serviceID)
+	if err != nil || !state.StackStopped(v.GetSpec()) || model.Job(v.Spec) { // a job always gets its current spec
+		return err
+	}
+	tasks := slices.SortedFunc(in.Read().TasksOf(serviceID), model.ByCreation)
+	tasks = slices.DeleteFunc(tasks, func(t *api.Task) bool { return t.DesiredState == api.TaskState_REMOVE })
+	misleads := func(t *api.Task) bool { return !model.SameTask(t.Spec, v.Spec.Task) || model.EndedByItself(t) }
+	if !slices.ContainsFunc(tasks, misleads) {
+		return nil // they stay, with their logs
+	}
+	keepers := slotKeepers(tasks)
+	for batch := range slices.Chunk(tasks, sweepBatch) {
+		err := in.Update(ctx, func(tx *store.Tx) error {
+			for _, t := range batch {
+				if err := retire(tx, v, t.Id, keepers[t.Slot] == t.Id); err != nil {
+					return err
+				}
+			}
+			return nil
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// slotKeepers returns the ID of the newest of some tasks in each slot, if the numbers of those slots have a gap. The
+// orchestrator would otherwise fill the gap, and a replica would not return to its own data.
+func slotKeepers(tasks []*api.Task) map[uint64]string {
+	newest := map[uint64]string{}
+	var highest uint64
+	for _, t := range tasks {
+		newest[t.Slot] = t.Id
+		highest = max(highest, t.Slot)
+	}
+	if highest <= uint64(len(newest)) {
+		return nil
+	}
+	return newest
+}
+
+// retire has a stopped task removed. One that has to keep its slot gets the spec of its service instead.
+func retire(tx *store.Tx, v *api.Service, taskID string, keepsSlot bool) error {
+	t, exists := tx.Tasks.Get(taskID)
+	if !exists {
+		return nil
+	}
+	t = model.Shallow(t)
+	if keepsSlot && !model.Wanted(t.DesiredState) {
+		t.Spec = v.Spec.Task
+		t.SpecVersion = v.SpecVersion
+	} else {
+		t.DesiredState = api.TaskState_REMOVE
+	}
+	return tx.Update(t)
+}
+
+// revertOnFork returns the swarm as revert would leave it.
+func (l *Leader) revertOnFork(ctx context.Context, b *skep.DataRollback, r *apply.Request) (*store.Snapshot, error) {
+	fork := store.NewFork(l.planner.Store.Read(), store.Config{Now: l.planner.Now, HistoryEntries: 1})
+	err := l.revert(ctx, b, r, fork)
+	return fork.Read(), err
+}
+
+// RevertedService returns a service as the running rollback of its stack is going to write it. A restore loads
+// a dump with it. It creates the configs that the service needs, which the stack may have dropped since.
+func (l *Leader) RevertedService(ctx context.Context, stack, name string) (*api.Service, error) {
+	s := l.planner.Store.Read()
+	b := runningDataRollback(s, stack)
+	if b == nil {
+		return nil, model.Errorf(model.Precondition, "the rollback of stack %.80q has ended", stack)
+	}
+	r, err := readFiles(s, filesOf(b))
+	if err != nil {
+		return nil, err
+	}
+	withoutPruning := l.planner.NewDeployment(r.With(&skep.StackOptions{Name: stack, Rollback: true}), l.planner.Store)
+	if err := withoutPruning.Prepare(ctx, func(err error) error { return err }); err != nil {
+		return nil, err
+	}
+	reverted, err := l.revertOnFork(ctx, b, r)
+	if err != nil {
+		return nil, err
+	}
+	v, exists := reverted.Services.Named(name)
+	if !exists {
+		return nil, model.Errorf(model.Precondition, "revision %d has no such service", b.Revision)
+	}
+	present, _ := s.Services.Named(name)
+	spec := restore.WithLoadCommandOf(present.GetSpec(), v.Spec)
+	if spec != v.Spec && !l.hasNoMoreRights(ctx, reverted, v.Spec, present.Spec) {
+		return nil, model.Errorf(model.Precondition, "revision %d has no label %s, and may have more rights than the author of the present "+
+			"one: roll back without --with-data, add the label, and repeat this command", b.Revision, state.BackupLoadLabel)
+	}
+	v = model.Shallow(v)
+	v.Spec = spec
+	return v, nil
+}
+
+// hasNoMoreRights reports whether whoever wrote the present spec of a service could have deployed an earlier one. That
+// holds if it needs no grant, or differs only in what an update of a database changes.
+func (l *Leader) hasNoMoreRights(ctx context.Context, s *store.Snapshot, earlier, present *api.ServiceSpec) bool {
+	stack := earlier.Annotations.Labels[model.StackLabel]
+	anyDeployer := &access.Caller{Rights: &skep.Rights{Role: skep.Rights_DEPLOY, Stacks: []string{stack}}}
+	if l.cfg.CheckService(access.With(ctx, anyDeployer), s, earlier) == nil {
+		return true
+	}
+	withoutVersion := func(spec *api.ServiceSpec) *api.TaskSpec {
+		task := proto.CloneOf(spec.Task)
+		if c := task.GetContainer(); c != nil {
+			c.Image, c.Env = "", nil
+			for _, m := range c.Mounts {
+				m.Target = ""
+			}
+		}
+		return task
+	}
+	return model.SameTask(withoutVersion(earlier), withoutVersion(present))
+}

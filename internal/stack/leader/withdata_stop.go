@@ -1,0 +1,161 @@
+package leader
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/internal/stack/history"
+	"skep/internal/stack/object"
+	"skep/internal/state"
+	"skep/internal/text/escape"
+	"skep/model"
+	"skep/store"
+)
+
+// This file stops a stack for a rollback with data. Unlike a stop of the stack, it also ends the one-off jobs, and waits
+// for a node that is down.
+
+// unstoppedTasks returns the tasks of a stack that have a node and have not ended, also those of removed services.
+func unstoppedTasks(s *store.Snapshot, stack string) (tasks []*api.Task) {
+	for t := range s.Tasks.All() {
+		_, hasNode := s.Nodes.Get(t.NodeId)
+		if hasNode && object.Belongs(t.GetServiceAnnotations(), stack) && !model.Terminal(t.GetStatus().GetState()) {
+			tasks = append(tasks, t)
+		}
+	}
+	return tasks
+}
+
+// unreachableNodes returns the nodes that may run a task of a stack and cannot be told to stop it, sorted by name.
+func unreachableNodes(s *store.Snapshot, stack string) (nodes []*api.Node) {
+	for _, t := range unstoppedTasks(s, stack) {
+		n, _ := s.Nodes.Get(t.NodeId)
+		if n.GetStatus().GetState() != api.NodeStatus_READY && !slices.Contains(nodes, n) {
+			nodes = append(nodes, n)
+		}
+	}
+	slices.SortFunc(nodes, func(a, b *api.Node) int { return strings.Compare(state.NodeName(a), state.NodeName(b)) })
+	return nodes
+}
+
+func unreachableText(n *api.Node) string {
+	name := state.NodeName(n)
+	return fmt.Sprintf("node %s is unreachable, so the stack's tasks there may still run and would reach the restored data: "+
+		"bring that node back or, if its machine is off for good, run 'swarmctl node rm --force %s'", name, escape.Argument(name))
+}
+
+// hasCompleted reports whether v has done its work. It starts no task by itself, and a stop and a start would run it again.
+func hasCompleted(s *store.Snapshot, v *api.Service) bool {
+	if state.Scheduled(v.Spec) || state.StackStopped(v.Spec) {
+		return false
+	}
+	status := object.Convergence(s, v)
+	return status.Completed > 0 && status.Completed >= status.Desired
+}
+
+// activeServices returns the services of a stack that may start tasks, without its one-off jobs.
+func activeServices(s *store.Snapshot, stack string) []*api.Service {
+	return slices.DeleteFunc(object.ServicesOf(s, stack), func(v *api.Service) bool {
+		return state.StackStopped(v.Spec) || hasCompleted(s, v)
+	})
+}
+
+func oneOffJobs(s *store.Snapshot, stack string) (jobs []*api.Service) {
+	for v := range s.Services.All() {
+		if state.IsOneOff(v.Spec) && object.Belongs(v.Spec.GetAnnotations(), stack) {
+			jobs = append(jobs, v)
+		}
+	}
+	return jobs
+}
+
+// hasStopped reports whether no task of a stack runs, or can start.
+func hasStopped(s *store.Snapshot, stack string) bool {
+	return len(activeServices(s, stack)) == 0 && len(oneOffJobs(s, stack)) == 0 && len(unstoppedTasks(s, stack)) == 0
+}
+
+// stopStack removes the one-off jobs, and stops each service whose dependents have stopped.
+func (b *dataRollback) stopStack(ctx context.Context) error {
+	ctx = b.cfg.Audit(ctx)
+	s, stack := b.planner.Store.Read(), b.record.Stack
+	for _, job := range oneOffJobs(s, stack) {
+		_, err := b.planner.Control(b.planner.Store).RemoveService(ctx, &api.RemoveServiceRequest{ServiceId: job.Id})
+		if object.IgnoreNotFound(err) != nil {
+			return err
+		}
+	}
+	active := activeServices(s, stack)
+	if len(active) == 0 {
+		return nil
+	}
+	needed := map[string]bool{} // by a service that has yet to stop
+	order := dependenciesOf(s, stack)
+	need := func(name string) {
+		for _, dependency := range order.WithDependencies([]string{name})[1:] {
+			needed[dependency] = true
+		}
+	}
+	for _, t := range unstoppedTasks(s, stack) {
+		need(t.GetServiceAnnotations().GetName())
+	}
+	for _, v := range active {
+		need(store.NameOf(v))
+	}
+	for _, v := range active {
+		if needed[store.NameOf(v)] {
+			continue
+		}
+		if err := b.setStopped(ctx, store.NameOf(v), true); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// stopRest stops the services that stopStack has yet to reach, without waiting for their dependents.
+func (b *dataRollback) stopRest(ctx context.Context) error {
+	for _, v := range activeServices(b.planner.Store.Read(), b.record.Stack) {
+		if err := b.setStopped(b.cfg.Audit(ctx), store.NameOf(v), true); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// resumableServices returns the services that a start of the stack would bring back after stopStack.
+func resumableServices(s *store.Snapshot, stack string) (names []string) {
+	content := &skep.StackContent{}
+	for _, dependencies := range dependenciesOf(s, stack) {
+		content.Services = append(content.Services, &skep.StackService{DependsOn: dependencies})
+	}
+	for _, v := range activeServices(s, stack) {
+		if !history.RunsOnce(content, &skep.StackService{Spec: v.Spec}) {
+			names = append(names, store.NameOf(v))
+		}
+	}
+	return names
+}
+
+// resumeStack starts the services that the rollback has stopped. They still have their specs and their data.
+func (b *dataRollback) resumeStack(ctx context.Context) error {
+	for _, name := range b.record.Resumable {
+		if err := b.setStopped(b.cfg.Audit(ctx), name, false); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (b *dataRollback) setStopped(ctx context.Context, name string, stopped bool) error {
+	return b.planner.Store.Update(ctx, func(tx *store.Tx) error {
+		v, exists := tx.Services.Named(name)
+		if !exists || state.StackStopped(v.Spec) == stopped {
+			return nil
+		}
+		return tx.Update(withStopped(v, stopped))
+	})
+}
