@@ -17,6 +17,8 @@ func (w *world) checkWrites(s *store.Snapshot, changes []store.Change) {
 		case *api.Service:
 			w.note("%s becomes %v", store.NameOf(next), settingsOf(next.Spec))
 			switch {
+			case w.asked != nil:
+				w.checkAsked(s, old, next)
 			case w.mounts != nil:
 				w.checkDowngrade(s, old, next)
 			case w.project:

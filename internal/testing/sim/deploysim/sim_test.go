@@ -22,6 +22,15 @@ func TestSeeds(t *testing.T) {
 	}
 }
 
+func TestSeedsWithMovingTags(t *testing.T) {
+	t.Parallel()
+	for seed := *first; seed < *first+*seeds; seed++ {
+		if err := deploysim.RunImages(seed); err != nil {
+			t.Fatalf("seed %d (repeat it with -first %[1]d -seeds 1): %v", seed, err)
+		}
+	}
+}
+
 func TestSeedsWithASite(t *testing.T) {
 	t.Parallel()
 	for seed := *first; seed < *first+*seeds; seed++ {

@@ -5,10 +5,12 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"slices"
 	"strings"
 	"time"
 
 	"google.golang.org/grpc"
+	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"skep/api"
@@ -55,6 +57,8 @@ type world struct {
 	pulled map[string]bool // the images that a node has prepared a task of
 	// lastReady holds the image that last became ready, by service.
 	lastReady map[string]string
+	// asked is set in the scenario of images.go. It names the services whose newest image a deploy asks for, by its ID.
+	asked map[string][]string
 	// lastRun is the spec of the job's last successful run, and jobID the service that had it.
 	lastRun service
 	jobID   string
@@ -183,12 +187,18 @@ type request struct {
 	atomic, prune, up bool
 	// impatient makes the client die with the leader, instead of sending its request again.
 	impatient bool
+	// asked names the services that get their newest image, and kept has what the client sends for the others.
+	asked []string
+	kept  map[string]*skep.KeptImage
 }
 
 // submit returns the ID of the deploy that serves a request, or "" if its client has died.
 func (w *world) submit(r request) string {
 	id := fmt.Sprint("d", len(w.submitted)+1)
 	w.submitted[id] = r.files
+	if w.asked != nil {
+		w.asked[id] = slices.Clone(r.asked)
+	}
 	w.note("%s: %+v", id, r)
 	options := &skep.StackOptions{
 		Name: stackName, Prune: r.prune, Handover: true, Record: &skep.StackRecord{Id: id},
@@ -198,6 +208,9 @@ func (w *world) submit(r request) string {
 	}
 	for range 1000 {
 		parts := append([]*skep.StackPart{{Part: &skep.StackPart_Options{Options: options}}}, w.parts(r.files)...)
+		for _, part := range parts[1:] {
+			part.GetService().KeptImage = proto.CloneOf(r.kept[part.GetService().Spec.Annotations.Name])
+		}
 		stream := &clientStream{ctx: w.mortal(), parts: parts}
 		switch died := w.recoverFrom(w.server.Apply(stream)); {
 		case died && r.impatient:
