@@ -106,6 +106,31 @@ func TestASlowUpDoesNotTakeBackANewTag(t *testing.T) {
 	})
 }
 
+func TestASlowUpDoesNotTakeBackATagThatAnUndoHasSpared(t *testing.T) {
+	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
+		s.upWith(projectWithDatabase("db:1", "a"), "old", nil).expect(t, ExitOK)
+		upgrade := func() {
+			s.write("stack.yml", strings.Replace(projectWithDatabase("db:2", "a"), "services:", "services:\n  api: {image: crash, depends_on: [db]}", 1))
+			s.everyday("up").expect(t, ExitFailed)
+		}
+		s.upWith(projectWithDatabase("db:1", "b"), "old", onceBefore("Apply", upgrade)).expect(t, ExitError, "another deploy gave service app_db")
+		s.expectImages("db=" + closedRegistry + "db:2")
+	})
+}
+
+func TestUpTakesNoImageThatARunningDeployLeavesAlone(t *testing.T) {
+	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
+		files := projectWithDatabase("db:1", "a")
+		s.upWith(files, "old", nil).expect(t, ExitOK)
+		slow := strings.Replace(files, "services:", "services:\n  worker: {image: slow-pull}", 1)
+		_, wait := s.start("slow.yml", slow, "--compose")
+		s.upWith(files, "new", nil, "--pull", "always", "--no-deps", "db").expect(t, ExitOK)
+		s.upWith(files, "new", nil).expect(t, ExitOK)
+		wait()
+		s.expectImages("db=" + pinned("db:1", "new"))
+	})
+}
+
 func TestUpRepeatsNoCallBeforeItApplies(t *testing.T) {
 	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
 		for _, setting := range []string{"first", "second"} {

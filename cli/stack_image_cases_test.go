@@ -237,6 +237,9 @@ func (c *imageCase) choose(t *testing.T, command string) string {
 		flags.everyday = true
 	}
 	if flags.idle {
+		for _, s := range c.stack.Services[1:] {
+			c.stack.Inactive = append(c.stack.Inactive, s.Spec.Annotations.Name)
+		}
 		c.stack.Services = c.stack.Services[:1]
 	}
 	var out bytes.Buffer

@@ -9,9 +9,11 @@ import (
 	"skep/internal/access"
 	"skep/internal/docker/pairserver"
 	"skep/internal/stack/plan"
+	"skep/internal/stack/revision"
 	"skep/internal/state"
 	"skep/internal/volumes/claims"
 	"skep/model"
+	"skep/store"
 )
 
 const maxTags = 2000
@@ -37,23 +39,39 @@ func (h imageHistory) GetImageHistory(ctx context.Context, r *skep.GetImageHisto
 	if err := pairserver.Await(ctx, h.planner.Store, h.planner.Now); err != nil {
 		return nil, err
 	}
+	tags := slices.DeleteFunc(slices.Clone(r.Tags), state.IsShipped)
+	if caller.Restricted() {
+		tags = nil // they could be those of any image on the nodes
+	}
 	projects := []string{r.Stack, r.Stack + claims.OutsideSuffix}
-	uses, tags := h.askNodes(ctx, slices.DeleteFunc(slices.Clone(r.Tags), state.IsShipped), projects)
+	uses, found := h.askNodes(ctx, tags, projects)
 
-	response, hiddenTags := &skep.GetImageHistoryResponse{}, map[string]bool{}
+	response, undone := &skep.GetImageHistoryResponse{Tags: found}, undoneServices(h.planner.Store.Read(), r.Stack)
 	isRequested := func(source string) bool { return slices.Contains(r.Sources, source) }
 	for _, use := range uses {
-		switch {
-		case slices.Contains(projects, use.Project):
-			response.Uses = append(response.Uses, use)
-		case caller.Restricted() && !caller.Deploys(use.Project):
-			hiddenTags[use.Tag] = true
-		case slices.ContainsFunc(use.Sources, isRequested):
+		if len(use.Sources) == 0 && !use.Compose && undone[use.Service] {
+			continue // its image is no longer wanted, and has written nothing
+		}
+		isVisible := !caller.Restricted() || caller.Deploys(use.Project)
+		if slices.Contains(projects, use.Project) || isVisible && slices.ContainsFunc(use.Sources, isRequested) {
 			response.Uses = append(response.Uses, use)
 		}
 	}
-	response.Tags = slices.DeleteFunc(tags, func(t *skep.NodeTag) bool { return hiddenTags[t.Tag] })
 	return response, ctx.Err()
+}
+
+// undoneServices returns the services that a stack no longer has, and whose last deploy has failed.
+func undoneServices(s *store.Snapshot, stack string) map[string]bool {
+	undone := map[string]bool{}
+	for _, r := range revision.List(s, stack) {
+		content, _ := revision.Content(s, stack, r) // nil if it was not kept
+		for _, service := range content.GetServices() {
+			name := service.Spec.Annotations.Name
+			_, exists := s.Services.Named(name)
+			undone[name] = !exists && r.Outcome == skep.StackRevision_FAILED
+		}
+	}
+	return undone
 }
 
 // askNodes returns what the paired nodes know, in their order.

@@ -47,8 +47,14 @@ func (d *Disk) recordStart(ctx context.Context, event events.Message, containerd
 }
 
 // imageUses brings the remembered uses up to date with a listing, and returns them.
-func (d *Disk) imageUses(ctx context.Context, l *listing) []*skep.ImageUse {
+func (d *Disk) imageUses(ctx context.Context, l *listing, predecessors []*skep.ComposePredecessor) []*skep.ImageUse {
 	latest := latestOfEachService(l)
+	for _, p := range predecessors {
+		// Under release 0.10.0, the stack may have gone on from the image of a stopped container, and left no record.
+		if owner := (useOwner{p.Project, p.Service, true}); len(p.Digests) == 0 && latest[owner].State != container.StateRunning {
+			delete(latest, owner)
+		}
+	}
 	current := d.readUses(ctx, latest, usesContainerdStore(l.info))
 	hasContainer := func(owner useOwner) bool { return latest[owner].ID != "" }
 	exists := func(source string) bool {

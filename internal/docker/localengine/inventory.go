@@ -59,7 +59,7 @@ func (d *Disk) TakeInventory(ctx context.Context, request *skep.NodeTakeInventor
 		}
 	}
 	predecessors := d.composePredecessors(ctx, l, request.GetSuperseded())
-	uses := d.imageUses(ctx, l)
+	uses := d.imageUses(ctx, l, predecessors)
 	tags := d.Engine.describeTags(ctx, request.GetTags(), usesContainerdStore(l.info))
 	stale := d.copies.Stale(ctx, request.GetCopies())
 	d.Engine.stamping.Lock()

@@ -1,8 +1,8 @@
 package imagechoice
 
 import (
-	"strings"
 	"slices"
+	"strings"
 
 	"skep/api"
 	"skep/api/skep"
@@ -16,7 +16,7 @@ import (
 // another deploy may have upgraded a database. If that deploy has also changed the tag, the files are outdated as a whole,
 // and Accept refuses them.
 //
-// pending has the services of the deploys that are under way. Their images count as deployed: otherwise a migration could
+// pending has the services that the deploys under way have yet to write. Their images count as deployed: otherwise a migration could
 // keep its new image, and the application behind it the old one.
 func Accept(s *store.Snapshot, stack string, services, pending []*skep.StackService) error {
 	deployed := func(name, tag string) *api.ServiceSpec {
@@ -53,15 +53,30 @@ func Accept(s *store.Snapshot, stack string, services, pending []*skep.StackServ
 }
 
 // wouldReplaceUpgrade reports whether the deploy would put its image on data that has got another one meanwhile, without
-// the user having asked for a change of the tag. After an undo or a rollback, that other image is the older one.
+// the user having asked for a change of the tag. An undo or a rollback to an earlier image is no upgrade.
 func wouldReplaceUpgrade(s *store.Snapshot, stack string, service *skep.StackService) bool {
 	kept := service.KeptImage
 	if seenTag, _, _ := strings.Cut(kept.Seen, "@"); seenTag != kept.Tag && seenTag != "" {
 		return false
 	}
 	svc, _ := s.Services.Named(service.Spec.Annotations.Name)
-	wentBack := revision.Newest(revision.List(s, stack)).GetRollback() || svc.GetUpdateStatus().GetState() >= api.UpdateStatus_ROLLBACK_STARTED
+	images := imagesInHistory(s, stack, store.NameOf(svc))
+	current := slices.Index(images, imageOf(svc.GetSpec()))
+	wentBack := current >= 0 && current < slices.Index(images, kept.Seen)
 	return !wentBack && claims.WritesLastingData(svc, claims.FirstTask(svc))
+}
+
+// imagesInHistory returns the images that a service has in the kept revisions, oldest first.
+func imagesInHistory(s *store.Snapshot, stack, name string) (images []string) {
+	for _, r := range revision.List(s, stack) {
+		content, _ := revision.Content(s, stack, r) // nil if it was not kept
+		for _, service := range content.GetServices() {
+			if service.Spec.Annotations.Name == name {
+				images = append(images, imageOf(service.Spec))
+			}
+		}
+	}
+	return images
 }
 
 // takeImage gives spec the image of a deployed spec, unless that is a tag without a digest.

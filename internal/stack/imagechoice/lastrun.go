@@ -29,16 +29,26 @@ func (s situation) lastContainer() run {
 	if ownData := s.dataOf(newest(own)); len(ownData) > 0 {
 		// Another service takes over only if it has had all of that data. One that shares just a media folder does not.
 		successors := s.othersWhere(func(u *skep.ImageUse) bool { return u.Tag == s.tag && containsAll(u.Sources, ownData) })
-		return s.newestOf(append(own, successors...))
+		return s.withLaterTag(s.newestOf(append(own, successors...)))
 	}
 	sharers := s.closestSharers()
 	if len(sharers) == 0 {
 		return s.newestOf(own)
 	}
-	found := s.newestOf(sharers)
+	return s.withLaterTag(s.newestOf(sharers))
+}
+
+// withLaterTag makes a rival of a later record of the same data with another tag of the repository. It may be that of the
+// same service under another name, whose image was newer. The other services of the files are not.
+func (s situation) withLaterTag(found run) run {
+	if found.use.Tag != s.tag {
+		return found
+	}
 	for _, u := range s.othersWhere(func(u *skep.ImageUse) bool { return isNewer(u, found.use) }) {
-		if repositoryOf(u.Tag) == repositoryOf(s.tag) && slices.Equal(u.Sources, found.use.Sources) {
-			found.rival = u // a later name of the same service may have had a newer tag
+		isDeclared := u.Project == s.Stack && slices.Contains(s.Declared, s.nameOf(u))
+		hasOtherTag := u.Tag != s.tag && repositoryOf(u.Tag) == repositoryOf(s.tag)
+		if hasOtherTag && !isDeclared && containsAll(u.Sources, found.use.Sources) {
+			found.rival = u
 		}
 	}
 	return found
@@ -55,7 +65,7 @@ func (s situation) ownUses() []*skep.ImageUse {
 }
 
 func (s situation) isOwn(u *skep.ImageUse) bool {
-	isOutside := u.Project == s.Stack+claims.OutsideSuffix && u.Tag == s.tag
+	isOutside := u.Project == s.Stack+claims.OutsideSuffix && (u.Tag == s.tag || len(s.dataOf(u)) > 0)
 	return !u.Restored && (u.Project == s.Stack || isOutside) && s.nameOf(u) == s.name
 }
 

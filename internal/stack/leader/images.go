@@ -3,6 +3,7 @@ package leader
 import (
 	"skep/api/skep"
 	"skep/internal/stack/apply"
+	"skep/internal/stack/deploy"
 	"skep/internal/stack/imagechoice"
 )
 
@@ -14,8 +15,12 @@ func (l *Leader) settleImages(r *apply.Request) error {
 	}
 	var pending []*skep.StackService
 	for _, other := range running {
-		if other.record.Outcome == skep.StackDeploy_PENDING && other.record.Operation == skep.StackDeploy_DEPLOY {
-			pending = append(pending, other.request.Services...)
+		isUnderWay := other.record.Outcome == skep.StackDeploy_PENDING && other.record.Undoes == ""
+		for _, service := range other.request.Services {
+			// Its other specs may be outdated, because a deploy of only some services can run at the same time.
+			if s := deploy.ServiceOf(other.record, service.Spec.Annotations.Name); isUnderWay && s.GetChanged() && !s.GetWritten() {
+				pending = append(pending, service)
+			}
 		}
 	}
 	err = imagechoice.Accept(l.planner.Store.Read(), r.Options.Name, r.Services, pending)
