@@ -17,7 +17,7 @@ import (
 const (
 	ExitOK          = 0   // success
 	ExitError       = 1   // invalid usage or any other error
-	ExitChanges     = 2   // stack plan found changes
+	ExitChanges     = 2   // stack plan found changes, or image outdated an update
 	ExitFailed      = 3   // the operation failed or was rolled back
 	ExitTimeout     = 4   // timed out; the operation continues
 	ExitNotFound    = 5   // the object does not exist
@@ -29,7 +29,7 @@ const (
 const exitHelp = `Exit status:
   0    Success
   1    Invalid usage or any other error
-  2    'stack plan' found changes
+  2    'stack plan' found changes, or 'image outdated' an update
   3    The operation failed or was rolled back
   4    Timed out; the operation continues
   5    The object does not exist

@@ -9,7 +9,8 @@ import (
 )
 
 func newImageCommand(a *app) *cobra.Command {
-	return commandGroup("image", "Ship images and manage those on nodes", newImagePushCommand(a), newImageListCommand(a), newImagePruneCommand(a))
+	return commandGroup("image", "Ship images, look for updates, and prune the nodes",
+		newImagePushCommand(a), newImageListCommand(a), newImageOutdatedCommand(a), newImagePruneCommand(a))
 }
 
 func newImagePruneCommand(a *app) *cobra.Command {

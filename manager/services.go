@@ -36,6 +36,7 @@ import (
 	"skep/internal/health/silence"
 	"skep/internal/health/sitecheck"
 	"skep/internal/images/imageserver"
+	"skep/internal/images/outdated"
 	"skep/internal/jobs/oneoff"
 	"skep/internal/jobs/runner"
 	"skep/internal/stack"
@@ -270,6 +271,7 @@ func (m *Manager) registerShared(r grpc.ServiceRegistrar) {
 	skep.RegisterAuditServer(r, m.audit)
 	skep.RegisterNotificationsServer(r, s.notify)
 	skep.RegisterRegistriesServer(r, s.logins)
+	skep.RegisterImageUpdatesServer(r, &outdated.Server{Store: m.store, Logins: s.logins})
 	skep.RegisterImagesServer(r, pairedImages{s.images, m})
 	skep.RegisterImageLayersServer(r, s.images)
 	skep.RegisterTakeoverServer(r, m.takeover)

@@ -70,6 +70,7 @@ func offered(r grpc.ServiceRegistrar) {
 	skep.RegisterServiceInsightServer(r, skep.UnimplementedServiceInsightServer{})
 	skep.RegisterRecoveryServer(r, skep.UnimplementedRecoveryServer{})
 	skep.RegisterNotificationsServer(r, skep.UnimplementedNotificationsServer{})
+	skep.RegisterImageUpdatesServer(r, skep.UnimplementedImageUpdatesServer{})
 	skep.RegisterRegistriesServer(r, skep.UnimplementedRegistriesServer{})
 	skep.RegisterRolloutServer(r, skep.UnimplementedRolloutServer{})
 	skep.RegisterMaintenanceServer(r, skep.UnimplementedMaintenanceServer{})

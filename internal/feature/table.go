@@ -310,6 +310,7 @@ func workloads() []Feature {
 		Name: "image lookups", Plural: true,
 		RPCs: []RPC{
 			{skep.Registries_ResolveImage_FullMethodName, Read, access.Deployers, Routine},
+			{skep.ImageUpdates_ListImageUpdates_FullMethodName, Read, access.Everyone, Routine},
 		},
 		Trial: AllowedInTrial, Revert: IgnoredByDocker, Older: SafeWithOlder,
 	}, {

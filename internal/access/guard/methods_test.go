@@ -26,7 +26,7 @@ const (
 		Control/GetSecret Control/ListSecrets Control/GetConfig Control/ListConfigs Control/GetVolume Control/ListVolumes
 		Insight/ExplainTask Insight/ExplainService ServiceInsight/Convergence Tunnel/Stats VolumeClaims/ListClaims
 		StackHistory/ListRevisions StackHistory/DiffRevision Schedules/ListSchedules Users/WhoAmI DataBackups/ListBackups
-		Images/ListImages`
+		Images/ListImages ImageUpdates/ListImageUpdates`
 	forRead = `Insight/Addresses Insight/ClusterHealth Maintenance/ListMoves Takeover/Status EngineDisks/ListDisks
 		VolumeClaims/PreviewEviction Registries/ListLogins NetworkChecks/CheckNetwork LocalVolumes/ListLocalVolumes
 		DataBackups/GetBackupPlan`

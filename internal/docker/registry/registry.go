@@ -38,6 +38,8 @@ const (
 	maxDocument = 4 << 20
 	// maxRemembered limits the digests whose platforms a Client keeps.
 	maxRemembered = 1000
+	// anyDigest is the known digest of a caller that needs no platforms.
+	anyDigest = "*"
 )
 
 // Client queries registries. The zero value is ready for use.
@@ -177,7 +179,7 @@ func (c *Client) lookUp(
 	case err == nil:
 		ref = out.Descriptor.Digest.String()
 		var remembered bool
-		if out.Platforms, remembered = c.remembered(ref); remembered || ref == knownDigest {
+		if out.Platforms, remembered = c.remembered(ref); remembered || ref == knownDigest || knownDigest == anyDigest {
 			return out, nil
 		}
 	case kindOf(err) != model.Internal, Unreachable(err), statusOf(err) == http.StatusTooManyRequests:

@@ -139,6 +139,7 @@ var layers = map[string]int{
 	"internal/images/loopback":    4,
 	"internal/images/layers":      5,
 	"internal/images/imageserver": 7,
+	"internal/images/outdated":    7,
 
 	"internal/health": 8,
 

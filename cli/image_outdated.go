@@ -1,0 +1,113 @@
+package cli
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"skep/api/skep"
+	"skep/internal/docker/registry"
+	"skep/internal/text/escape"
+)
+
+func newImageOutdatedCommand(a *app) *cobra.Command {
+	return &cobra.Command{
+		Use: "outdated [STACK…]", Short: "Show which services have a newer image in their registry",
+		Long: `Show whether the tag of each service now names another image, which newer tags of
+the same form exist, and whether its image has left the registry. It needs no
+project files, and changes nothing.
+
+The exit status is 1 if a lookup failed, and otherwise 2 if an image has left its
+registry, or has an update other than a new major version.`,
+		Example: "  swarmctl image outdated\n  swarmctl image outdated -o json shop blog",
+		RunE: func(c *cobra.Command, stacks []string) error {
+			return withClient(a.conn, skep.NewImageUpdatesClient, "'image outdated'", func(client skep.ImageUpdatesClient) error {
+				if isTerminal(a.Err) {
+					fmt.Fprintln(a.Err, "Asking the registries, for at most two minutes")
+				}
+				r, err := client.ListImageUpdates(c.Context(), &skep.ListImageUpdatesRequest{Stacks: stacks})
+				if err != nil {
+					return err
+				}
+				return a.printImageUpdates(r)
+			})
+		},
+	}
+}
+
+func (c *console) printImageUpdates(r *skep.ListImageUpdatesResponse) (err error) {
+	switch {
+	case c.format == "json":
+		err = inspect(c, r, nil)
+	case len(r.Services) == 0:
+		fmt.Fprintln(c.Err, "No service has an image from a registry.")
+	default:
+		err = rows(c, r.Services, []column[*skep.ImageUpdate]{
+			{"SERVICE", (*skep.ImageUpdate).GetService}, {"IMAGE", shortImageOf}, {"UPDATE", describeImageUpdate},
+		})
+	}
+	if err != nil {
+		return err
+	}
+	for _, u := range r.Services {
+		if u.Error != "" {
+			c.warn(fmt.Sprintf("service %s: %s", u.Service, u.Error))
+		}
+		if u.Gone {
+			c.adviseCopy(u)
+		}
+	}
+	switch {
+	case slices.ContainsFunc(r.Services, func(u *skep.ImageUpdate) bool { return u.Error != "" }):
+		return exitf(ExitError, "")
+	case slices.ContainsFunc(r.Services, func(u *skep.ImageUpdate) bool { return u.Gone || u.NewDigest != "" || len(u.NewerTags) > 0 }):
+		return exitf(ExitChanges, "")
+	}
+	return nil
+}
+
+// shortImageOf returns the image without its digest, unless it has no tag.
+func shortImageOf(u *skep.ImageUpdate) string {
+	name, digest, pinned := strings.Cut(u.Image, "@")
+	if hasTag := strings.Contains(name[strings.LastIndex(name, "/")+1:], ":"); pinned && !hasTag {
+		return fmt.Sprintf("%s@%.19s", name, digest)
+	}
+	return name
+}
+
+// describeImageUpdate lists the findings, the worst first.
+func describeImageUpdate(u *skep.ImageUpdate) string {
+	var findings []string
+	add := func(holds bool, finding string) {
+		if holds {
+			findings = append(findings, finding)
+		}
+	}
+	add(u.Gone, "gone from its registry, so a new machine could not start it")
+	add(u.Error != "", "a lookup failed")
+	add(u.NewDigest != "", "a new image for this tag")
+	add(len(u.NewerTags) > 0, strings.Join(u.NewerTags, ", "))
+	add(u.NewMajorTag != "", u.NewMajorTag+" is a new major version")
+	add(u.TagRemoved, "the registry has its image, but no longer this tag")
+	add(u.DigestUnknown, "it has no digest, so this tag may have a new image")
+	add(u.TagsCut, fmt.Sprintf("only the first %d tags were read", registry.MaxTags))
+	add(len(findings) == 0, "up to date")
+	return strings.Join(findings, "; ")
+}
+
+// adviseCopy prints the command that ships the image of a service. The swarm keeps a shipped image only while it is used.
+func (c *console) adviseCopy(u *skep.ImageUpdate) {
+	place := "a machine whose Docker has the image"
+	if u.LastNode != "" {
+		place = escape.Line(u.LastNode)
+	}
+	push := "swarmctl image push "
+	if u.Stack != "" {
+		push += "--stack " + escape.Argument(u.Stack) + " "
+	}
+	fmt.Fprintf(c.Err, "To keep a copy of the image of %s in the swarm and its backups, run this on %s. It restarts the service.\n",
+		escape.Line(u.Service), place)
+	fmt.Fprintf(c.Err, "  image=$(%s%s) && swarmctl service update %s --image \"$image\"\n", push, escape.Argument(u.Image), escape.Argument(u.Service))
+}

@@ -1,0 +1,55 @@
+package logins
+
+import (
+	"context"
+
+	"github.com/distribution/reference"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/internal/docker/registry"
+	"skep/store"
+)
+
+// Lookups asks a registry with the logins of one service.
+type Lookups struct {
+	server *Server
+	own    string
+	stored *skep.StoredRegistryLogin
+}
+
+// LookupsFor returns the lookups with the login that a new task of svc would get. Without mayUseOthers, they use only a
+// login in its current spec.
+func (m *Server) LookupsFor(s *store.Snapshot, svc *api.Service, mayUseOthers bool) Lookups {
+	spec := svc.GetSpec().GetTask()
+	if !mayUseOthers {
+		return Lookups{server: m, own: spec.GetContainer().GetPullOptions().GetRegistryAuth()}
+	}
+	own, stored := choose(s, svc.GetId(), spec)
+	if stored != nil {
+		return Lookups{server: m, stored: stored}
+	}
+	// The token of a CI job expires when that ends.
+	return Lookups{server: m, own: own, stored: storedFor(s, spec.GetContainer().GetImage())}
+}
+
+// Key is the same for lookups with the same logins. It contains a password.
+func (l Lookups) Key() string { return l.stored.GetLogin().GetScope() + " " + l.own }
+
+// Digest implements [registry.Client.Digest].
+func (l Lookups) Digest(ctx context.Context, image reference.Named) (digest string, err error) {
+	err = l.server.withLogins(ctx, l.own, l.stored, func(login registry.Login) (err error) {
+		digest, err = l.server.client.Digest(ctx, image, login)
+		return err
+	})
+	return digest, err
+}
+
+// Tags implements [registry.Client.Tags].
+func (l Lookups) Tags(ctx context.Context, repository reference.Named) (tags []string, cut bool, err error) {
+	err = l.server.withLogins(ctx, l.own, l.stored, func(login registry.Login) (err error) {
+		tags, cut, err = l.server.client.Tags(ctx, repository, login)
+		return err
+	})
+	return tags, cut, err
+}

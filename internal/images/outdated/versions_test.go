@@ -1,0 +1,40 @@
+package outdated
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestNewerTags(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct{ current, tags, want, wantMajor string }{
+		{"1.24.3", "1.23.9 1.24.3 1.24.10 1.24.7 1.25.0 1.25.5 1.25 1 latest", "1.24.10 1.25.5", ""},
+		{"1.24.3", "1.24.4-rootless 1.25.0-rc1 1.26.0-beta.2 1.27.0b1 1.28.0-dev v1.29.0", "", ""},
+		{"1.24.3", "2.0.0 3.1.0 2021.12.16", "", "3.1.0"},
+		{"15-alpine", "14-alpine 16-alpine 17-alpine 18 18beta1-alpine 17.2-alpine 19-alpine3.21", "", "17-alpine"},
+		{"9", "10 20240329", "", "10"},
+		{"v3.1", "v3.2 3.3 v3.2.1 v4.0", "v3.2", "v4.0"},
+		{"pg15", "pg16 pg17 0.8.0-pg17", "", "pg17"},
+		{"2.14.0-pg15", "2.14.0-pg17 2.15.1-pg15", "2.15.1-pg15", ""},
+		{"arm32v7-1.2", "arm64v8-1.4 arm32v7-1.3", "arm32v7-1.3", ""},
+		{"4.0.1-ls99", "4.0.1-ls100 4.1.0-ls101 develop-4.2.0-ls5", "4.0.1-ls100 4.1.0-ls101", ""},
+		{"2.0.0-rc1", "1.9.0 2.0.0-rc2 2.0.0", "2.0.0", ""},
+		{"18beta1-alpine", "18beta2-alpine 18-alpine", "18-alpine", ""},
+		{"1.2-nightly", "1.3-nightly 1.3", "", ""},
+		{"bookworm-20240110", "bookworm-20250203 trixie-20250811", "bookworm-20250203", ""},
+		{"RELEASE.2024-01-16T16-07-38Z", "RELEASE.2025-09-07T16-13-09Z", "RELEASE.2025-09-07T16-13-09Z", ""},
+		{"1234567", "7654321", "", ""},
+		{"sha-1a2", "sha-7a2", "", ""},
+		{"latest", "1 2", "", ""},
+		{"1.2", "1.99999999999999999999999 1.3\x1b", "", ""},
+	} {
+		var got []string
+		var major string
+		if current, ok := parseVersion(c.current); ok {
+			got, major = newerTags(current, strings.Fields(c.tags))
+		}
+		if strings.Join(got, " ") != c.want || major != c.wantMajor {
+			t.Errorf("%s: got %q and the major version %q, want %q and %q", c.current, got, major, c.want, c.wantMajor)
+		}
+	}
+}
