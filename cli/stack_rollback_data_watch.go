@@ -20,7 +20,11 @@ func (w *deployWatch) latestDataRollback(ctx context.Context) *skep.DataRollback
 	listed, _ := client.ListDeploys(ctx, &skep.ListDeploysRequest{Stack: w.stack})
 	b := listed.GetDataRollback()
 	followsIt := func(d *skep.StackDeploy) bool {
-		return d.Id != b.Id && (d.Phase != skep.StackDeploy_ENDED || d.StartedAt.AsTime().After(b.PhaseSince.AsTime()))
+		changesNothing := d.Operation == skep.StackDeploy_STOP && b.Outcome == skep.DataRollback_INCOMPLETE
+		if d.Id == b.Id || changesNothing {
+			return false
+		}
+		return d.Phase != skep.StackDeploy_ENDED || d.StartedAt.AsTime().After(b.PhaseSince.AsTime())
 	}
 	if b == nil || b.Phase == skep.DataRollback_ENDED && slices.ContainsFunc(listed.Deploys, followsIt) {
 		return nil
@@ -143,7 +147,7 @@ func stateAfterFailure(b *skep.DataRollback, restores []*skep.VolumeRestore) str
 		return "The data is unchanged. The stack stays stopped, because it may have the older version already.\n" + again +
 			"\nTo start it as it was, run 'swarmctl stack start " + stack + "'."
 	}
-	lines := []string{fmt.Sprintf("The stack stays stopped. Do not start it: it may have the specs of revision %d, and the data of a later one.", b.Revision), again}
+	lines := []string{fmt.Sprintf("The stack stays stopped, because it may have the specs of revision %d, and the data of a later one.", b.Revision), again}
 	// A restore that was given up in its exchange may have replaced the data, and then has no undo.
 	certain := len(restores) > 0 && !slices.ContainsFunc(restores, func(r *skep.VolumeRestore) bool { return r.InDoubt })
 	if !certain {

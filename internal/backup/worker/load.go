@@ -20,6 +20,8 @@ import (
 	"skep/model"
 )
 
+var errLoadFillsDisk = errors.New("the load was stopped because the disk is almost full: make room, or choose another node with --to")
+
 // load answers a LOAD request. The stages stay empty until the task has loaded the whole dump and stopped.
 func (w *Worker) load(ctx context.Context, repository restic.Repository, r *skep.NodeBackupRequest) (*skep.NodeBackupReply, error) {
 	switch {
@@ -31,10 +33,14 @@ func (w *Worker) load(ctx context.Context, repository restic.Repository, r *skep
 		return w.alone(ctx, r, w.prepareLoad)
 	}
 	task := loadTask{engine: w.Engine, id: r.TaskId}
-	if err := task.load(ctx, repository, r.Data[0].Snapshot.GetId(), r.Command); err != nil {
-		return nil, lasting(ctx, r.Data[0], err)
+	err := task.load(ctx, repository, r.Data[0].Snapshot.GetId(), r.Command)
+	if err == nil {
+		err = w.stageLoaded(ctx, r)
 	}
-	if err := w.stageLoaded(ctx, r); err != nil {
+	if errors.Is(err, errLoadFillsDisk) && r.OfRollback { // which cannot choose another node
+		err = errors.New("the load was stopped because the disk is almost full: make room, or leave other data as it is with --except")
+	}
+	if err != nil {
 		return nil, lasting(ctx, r.Data[0], err)
 	}
 	return &skep.NodeBackupReply{}, nil
@@ -133,7 +139,7 @@ func whileRoom(ctx context.Context, dir string, write func(context.Context) erro
 	watcher.Go(func() {
 		for ctx.Err() == nil {
 			if free, err := freeBytes(dir); err == nil && free < reserve {
-				full = errors.New("the load was stopped because the disk is almost full: make room, or choose another node with --to")
+				full = errLoadFillsDisk
 				cancel()
 			}
 			select {

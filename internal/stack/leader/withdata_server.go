@@ -15,6 +15,7 @@ import (
 	"skep/internal/stack/apply"
 	"skep/internal/stack/backupchoice"
 	"skep/internal/stack/history"
+	"skep/internal/stack/revision"
 	"skep/internal/state"
 	"skep/internal/state/collection"
 	"skep/internal/text/escape"
@@ -85,6 +86,20 @@ func CheckNoDataRollback(s *store.Snapshot, stack string) error {
 	}
 	return model.Errorf(model.Conflict, "stack %.80q is being rolled back with its data: wait with 'swarmctl stack wait %s'",
 		stack, escape.Argument(stack))
+}
+
+// checkSpecsMatchData refuses to start a stack whose rollback was given up between its specs and its data. Only a deploy
+// or a rollback says which version is to run.
+func checkSpecsMatchData(s *store.Snapshot, stack string) error {
+	b, _ := collection.DataRollbacks().Get(s, state.DataRollbackID(stack))
+	if b.GetOutcome() != skep.DataRollback_INCOMPLETE {
+		return nil
+	}
+	if deployedSince := revision.Newest(revision.List(s, stack)).GetTime().AsTime().After(b.PhaseSince.AsTime()); deployedSince {
+		return nil
+	}
+	return model.Errorf(model.Precondition, "stack %.80q may have the specs of revision %d and the data of a later one, because its rollback "+
+		"with data was given up: 'swarmctl stack wait %s' says how to go on", stack, b.Revision, escape.Argument(stack))
 }
 
 // runningDataRollback returns the rollback of a stack that has not ended, or nil.
@@ -173,12 +188,13 @@ func (l *Leader) storeDataRollback(ctx context.Context, b *skep.DataRollback, r 
 // shownDataRollback returns the running or the latest rollback of a stack as the caller may see it, or nil.
 func shownDataRollback(ctx context.Context, s *store.Snapshot, stack string) *skep.DataRollback {
 	b, exists := collection.DataRollbacks().Get(s, state.DataRollbackID(stack))
-	if !exists {
+	caller := access.From(ctx)
+	if !exists || caller.Restricted() && !caller.Deploys(stack) {
 		return nil
 	}
 	b.Caller = &skep.CallerMetadata{Name: b.Caller.GetName()}
 	b.Waiting = awaitedBy(s, b)
-	if access.From(ctx).Restricted() {
+	if caller.Restricted() {
 		b.RestoreIds = nil
 		if b.Failure != "" { // restic's messages name the repository
 			b.Failure = "an admin can see why"

@@ -3,6 +3,7 @@ package datasim
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -230,8 +231,13 @@ func (w *shopWorld) pass(d time.Duration) {
 
 func TestRollbackWithDataThroughAFaultAtEachStep(t *testing.T) {
 	t.Parallel()
-	for _, start := range []string{"a good update", "a failed rollback"} {
-		for name, fault := range rollbackFaults {
+	for start, faults := range map[string][]string{
+		"a good update": slices.Collect(maps.Keys(rollbackFaults)),
+		// This stack has the older version already, which matters only when the rollback is given up.
+		"a failed rollback": {"the rollback is cancelled", "a machine is off for minutes"},
+	} {
+		for _, name := range faults {
+			fault := rollbackFaults[name]
 			t.Run(start+"/"+name, func(t *testing.T) {
 				t.Parallel()
 				for step, over := 0, false; !over; step++ {
@@ -267,7 +273,7 @@ func (w *shopWorld) checkOutcome(mustRestore bool) {
 	case skep.DataRollback_STOPPED:
 		truthful = len(w.restored()) == 0 && running == ""
 	default:
-		truthful = b.Outcome == skep.DataRollback_INCOMPLETE
+		truthful = b.Outcome == skep.DataRollback_INCOMPLETE && w.operate(skep.StackDeploy_START) != nil
 	}
 	if !truthful || mustRestore && b.Outcome != skep.DataRollback_DEPLOYING {
 		w.Fatalf("the rollback ends as %v, while %q runs and %v is migrated", b.Outcome, running, migrated)
