@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"fmt"
+	"io"
 	"slices"
 	"strings"
 
@@ -55,9 +56,10 @@ func (w *deployWatch) followDataRollback(ctx context.Context, started *skep.Data
 		return result
 	}
 	// The cleanup tells where the replaced data is. It has normally ended long ago.
-	if err := w.withVolumeRestores(func(client skep.VolumeRestoresClient) error {
-		return volumeRestores(client).await(ctx, w.poller, restores, restoreProgress)
-	}); err != nil && result == nil {
+	err = w.withVolumeRestores(func(client skep.VolumeRestoresClient) error {
+		return volumeRestores(client).await(ctx, poller{conn: w.conn, progress: io.Discard}, restores, restoreProgress)
+	})
+	if err != nil && result == nil {
 		w.warn("'swarmctl volume restores' lists the replaced data; it could not be read now: " + w.conn.errorText(err))
 	}
 	if undo := undoCommand(restores); undo != "" {
@@ -82,7 +84,11 @@ func (w *deployWatch) awaitDataRollback(ctx context.Context, id string) (b *skep
 		if err != nil {
 			return step{}, err
 		}
-		return dataRollbackProgress(b, restores), nil
+		s := dataRollbackProgress(b, restores)
+		if !w.ownTimeout {
+			s.timeout = b.PhaseSince.AsTime() // a past one is not shown: the timeout begins only with the deploy
+		}
+		return s, nil
 	})
 	return b, restores, err
 }

@@ -90,6 +90,7 @@ func offered(r grpc.ServiceRegistrar) {
 	skep.RegisterPreviewsServer(r, skep.UnimplementedPreviewsServer{})
 	skep.RegisterStackOperationsServer(r, skep.UnimplementedStackOperationsServer{})
 	skep.RegisterDeploysServer(r, skep.UnimplementedDeploysServer{})
+	skep.RegisterDataRollbacksServer(r, skep.UnimplementedDataRollbacksServer{})
 	skep.RegisterStackHistoryServer(r, skep.UnimplementedStackHistoryServer{})
 	skep.RegisterPairingServer(r, skep.UnimplementedPairingServer{})
 	skep.RegisterEngineStopsServer(r, skep.UnimplementedEngineStopsServer{})
