@@ -62,6 +62,7 @@ func (s *statusReport) gather(ctx context.Context) (err error) {
 		}
 		s.problems = append(s.problems, p)
 	}
+	s.explainNewerData(ctx)
 	slices.SortStableFunc(s.problems, problem.WorstFirst)
 	return ctx.Err()
 }

@@ -42,7 +42,20 @@ func (w *deployWatch) follow(ctx context.Context, id string, detach bool) error 
 		cause, advice = withoutAdviceOn(d.FailedService, cause), withoutAdviceOn(d.FailedService, advice)
 		advice = "The rollback has removed the new service " + d.FailedService + ", with its tasks and logs.\n" + advice
 	}
-	return exitf(status, "%s\n%s", cause, strings.TrimSpace(w.resultOfUndo(ctx, undo)+"\n"+advice))
+	text := cause + "\n" + strings.TrimSpace(w.resultOfUndo(ctx, undo)+"\n"+advice)
+	if onData, applies := w.adviseAfter(ctx, undo); applies {
+		text = onData.endFailure(text)
+	}
+	return exitf(status, "%s", text)
+}
+
+// adviseAfter returns the advice for a run whose services have failed or hung, if that may be due to migrated data.
+func (w *deployWatch) adviseAfter(ctx context.Context, d *skep.StackDeploy) (_ newerDataAdvice, applies bool) {
+	failed := d.Outcome == skep.StackDeploy_FAILED || d.Outcome == skep.StackDeploy_TIMED_OUT
+	if !failed || d.Operation == skep.StackDeploy_STOP || len(d.AtWork) > 0 {
+		return newerDataAdvice{}, false
+	}
+	return w.adviseOnNewerData(ctx, w.stack)
 }
 
 func hasRemoved(d *skep.StackDeploy, service string) bool {
@@ -168,10 +181,14 @@ func (w *deployWatch) failed(ctx context.Context, d *skep.StackDeploy) error {
 		lines = append(lines, "There is no working revision of "+w.stack+" to return to, so its services stay for you to examine.")
 	}
 	lines = append(lines, advice, w.remainder(d))
+	lines = slices.DeleteFunc(lines, func(line string) bool { return line == "" })
+	if onData, applies := w.adviseAfter(ctx, d); applies {
+		return exitf(statusOf(d), "%s", onData.endFailure(strings.Join(lines, "\n")))
+	}
 	if (statusOf(d) == ExitFailed || len(d.AtWork) > 0) && d.Operation == skep.StackDeploy_DEPLOY {
 		lines = append(lines, w.wayBack(ctx, d)...)
 	}
-	return exitf(statusOf(d), "%s", strings.Join(slices.DeleteFunc(lines, func(line string) bool { return line == "" }), "\n"))
+	return exitf(statusOf(d), "%s", strings.Join(lines, "\n"))
 }
 
 func failedService(d *skep.StackDeploy) *skep.DeployedService {

@@ -81,6 +81,7 @@ on if this command is interrupted.`,
 			fmt.Fprintf(a.Out, "No changes: the stack matches %s%s.\n", r.rollbackTarget(), escape.Line(r.caveat(plan)))
 		}
 		a.warn(r.keptSecretWarnings()...)
+		a.warnOfOlderImages(c.Context(), r, plan)
 		if err == nil && plan.GetChanged() {
 			fmt.Fprintf(a.Err, "This restores %s. %s\n", r.rollbackTarget(), rollbackNote)
 			err = a.confirmRollback(yes)

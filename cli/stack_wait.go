@@ -148,7 +148,11 @@ func (w *deployWatch) cancel(ctx context.Context, id string) error {
 			return w.unfinished(undo, err)
 		}
 		if undo.Outcome != skep.StackDeploy_SUCCEEDED {
-			return exitf(ExitFailed, "the deploy was stopped\n%s", w.resultOfUndo(ctx, undo))
+			text := w.resultOfUndo(ctx, undo)
+			if onData, applies := w.adviseAfter(ctx, undo); applies {
+				text = onData.endFailure(text)
+			}
+			return exitf(ExitFailed, "the deploy was stopped\n%s", text)
 		}
 		w.sayLines(w.resultOfUndo(ctx, undo))
 	}

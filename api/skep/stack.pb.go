@@ -1294,7 +1294,9 @@ type StackPlan struct {
 	// If a problem has until_compose_stops: one sentence for all of those, which says where to stop Compose.
 	ComposeMustStop string `protobuf:"bytes,50,opt,name=compose_must_stop,json=composeMustStop,proto3" json:"compose_must_stop,omitempty"`
 	// If a project with data gets a new image from a registry: how old its last backup is, and how to make one.
-	BackupNote    string `protobuf:"bytes,70,opt,name=backup_note,json=backupNote,proto3" json:"backup_note,omitempty"`
+	BackupNote string `protobuf:"bytes,70,opt,name=backup_note,json=backupNote,proto3" json:"backup_note,omitempty"`
+	// For a rollback of a stack with data: the services that get an older image from a registry, which may refuse that data.
+	OlderImages   []string `protobuf:"bytes,100,rep,name=older_images,json=olderImages,proto3" json:"older_images,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1411,6 +1413,13 @@ func (x *StackPlan) GetBackupNote() string {
 		return x.BackupNote
 	}
 	return ""
+}
+
+func (x *StackPlan) GetOlderImages() []string {
+	if x != nil {
+		return x.OlderImages
+	}
+	return nil
 }
 
 // StackLoss is something that a service has now, and that a deploy would take away.
@@ -2390,7 +2399,7 @@ const file_api_skep_stack_proto_rawDesc = "" +
 	"\x0fStackDependency\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x1c\n" +
 	"\tcondition\x18\x02 \x01(\tR\tcondition\x12\x1a\n" +
-	"\boptional\x18\x03 \x01(\bR\boptional\"\xcf\x03\n" +
+	"\boptional\x18\x03 \x01(\bR\boptional\"\xf2\x03\n" +
 	"\tStackPlan\x12\x14\n" +
 	"\x05stack\x18\x01 \x01(\tR\x05stack\x12\x1d\n" +
 	"\achanged\x18\x02 \x01(\bH\x00R\achanged\x88\x01\x01\x12.\n" +
@@ -2404,7 +2413,8 @@ const file_api_skep_stack_proto_rawDesc = "" +
 	"\acaveats\x18( \x03(\tR\acaveats\x12*\n" +
 	"\x11compose_must_stop\x182 \x01(\tR\x0fcomposeMustStop\x12\x1f\n" +
 	"\vbackup_note\x18F \x01(\tR\n" +
-	"backupNoteB\n" +
+	"backupNote\x12!\n" +
+	"\folder_images\x18d \x03(\tR\volderImagesB\n" +
 	"\n" +
 	"\b_changed\"S\n" +
 	"\tStackLoss\x12\x12\n" +

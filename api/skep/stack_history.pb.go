@@ -255,7 +255,9 @@ type ListStackRevisionsResponse struct {
 	Revisions []*StackRevision `protobuf:"bytes,1,rep,name=revisions,proto3" json:"revisions,omitempty"`
 	// What leads from the newest revision to the present state. Unless that revision succeeded, this
 	// includes what its deployment did not write.
-	Drift         []*StackChange `protobuf:"bytes,2,rep,name=drift,proto3" json:"drift,omitempty"`
+	Drift []*StackChange `protobuf:"bytes,2,rep,name=drift,proto3" json:"drift,omitempty"`
+	// Set if the stack has returned to an older image, which has not worked since, or only for less than a day.
+	NewerData     *NewerData `protobuf:"bytes,100,opt,name=newer_data,json=newerData,proto3" json:"newer_data,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -304,6 +306,76 @@ func (x *ListStackRevisionsResponse) GetDrift() []*StackChange {
 	return nil
 }
 
+func (x *ListStackRevisionsResponse) GetNewerData() *NewerData {
+	if x != nil {
+		return x.NewerData
+	}
+	return nil
+}
+
+// NewerData says that a newer image may have migrated the data of a stack.
+type NewerData struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Service string                 `protobuf:"bytes,1,opt,name=service,proto3" json:"service,omitempty"`
+	// The last revision in which that service had the newer image.
+	Revision uint64 `protobuf:"varint,2,opt,name=revision,proto3" json:"revision,omitempty"`
+	// The last successful revision before that one in which it had its present image.
+	EarlierRevision uint64 `protobuf:"varint,3,opt,name=earlier_revision,json=earlierRevision,proto3" json:"earlier_revision,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
+}
+
+func (x *NewerData) Reset() {
+	*x = NewerData{}
+	mi := &file_api_skep_stack_history_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *NewerData) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*NewerData) ProtoMessage() {}
+
+func (x *NewerData) ProtoReflect() protoreflect.Message {
+	mi := &file_api_skep_stack_history_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use NewerData.ProtoReflect.Descriptor instead.
+func (*NewerData) Descriptor() ([]byte, []int) {
+	return file_api_skep_stack_history_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *NewerData) GetService() string {
+	if x != nil {
+		return x.Service
+	}
+	return ""
+}
+
+func (x *NewerData) GetRevision() uint64 {
+	if x != nil {
+		return x.Revision
+	}
+	return 0
+}
+
+func (x *NewerData) GetEarlierRevision() uint64 {
+	if x != nil {
+		return x.EarlierRevision
+	}
+	return 0
+}
+
 type DiffStackRevisionRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Stack         string                 `protobuf:"bytes,1,opt,name=stack,proto3" json:"stack,omitempty"`
@@ -315,7 +387,7 @@ type DiffStackRevisionRequest struct {
 
 func (x *DiffStackRevisionRequest) Reset() {
 	*x = DiffStackRevisionRequest{}
-	mi := &file_api_skep_stack_history_proto_msgTypes[3]
+	mi := &file_api_skep_stack_history_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -327,7 +399,7 @@ func (x *DiffStackRevisionRequest) String() string {
 func (*DiffStackRevisionRequest) ProtoMessage() {}
 
 func (x *DiffStackRevisionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_stack_history_proto_msgTypes[3]
+	mi := &file_api_skep_stack_history_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -340,7 +412,7 @@ func (x *DiffStackRevisionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiffStackRevisionRequest.ProtoReflect.Descriptor instead.
 func (*DiffStackRevisionRequest) Descriptor() ([]byte, []int) {
-	return file_api_skep_stack_history_proto_rawDescGZIP(), []int{3}
+	return file_api_skep_stack_history_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *DiffStackRevisionRequest) GetStack() string {
@@ -380,7 +452,7 @@ type ReadStackRevisionRequest struct {
 
 func (x *ReadStackRevisionRequest) Reset() {
 	*x = ReadStackRevisionRequest{}
-	mi := &file_api_skep_stack_history_proto_msgTypes[4]
+	mi := &file_api_skep_stack_history_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -392,7 +464,7 @@ func (x *ReadStackRevisionRequest) String() string {
 func (*ReadStackRevisionRequest) ProtoMessage() {}
 
 func (x *ReadStackRevisionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_stack_history_proto_msgTypes[4]
+	mi := &file_api_skep_stack_history_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -405,7 +477,7 @@ func (x *ReadStackRevisionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadStackRevisionRequest.ProtoReflect.Descriptor instead.
 func (*ReadStackRevisionRequest) Descriptor() ([]byte, []int) {
-	return file_api_skep_stack_history_proto_rawDescGZIP(), []int{4}
+	return file_api_skep_stack_history_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *ReadStackRevisionRequest) GetStack() string {
@@ -447,7 +519,7 @@ type FinishStackRevisionRequest struct {
 
 func (x *FinishStackRevisionRequest) Reset() {
 	*x = FinishStackRevisionRequest{}
-	mi := &file_api_skep_stack_history_proto_msgTypes[5]
+	mi := &file_api_skep_stack_history_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -459,7 +531,7 @@ func (x *FinishStackRevisionRequest) String() string {
 func (*FinishStackRevisionRequest) ProtoMessage() {}
 
 func (x *FinishStackRevisionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_stack_history_proto_msgTypes[5]
+	mi := &file_api_skep_stack_history_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -472,7 +544,7 @@ func (x *FinishStackRevisionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FinishStackRevisionRequest.ProtoReflect.Descriptor instead.
 func (*FinishStackRevisionRequest) Descriptor() ([]byte, []int) {
-	return file_api_skep_stack_history_proto_rawDescGZIP(), []int{5}
+	return file_api_skep_stack_history_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *FinishStackRevisionRequest) GetStack() string {
@@ -504,7 +576,7 @@ type FinishStackRevisionResponse struct {
 
 func (x *FinishStackRevisionResponse) Reset() {
 	*x = FinishStackRevisionResponse{}
-	mi := &file_api_skep_stack_history_proto_msgTypes[6]
+	mi := &file_api_skep_stack_history_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -516,7 +588,7 @@ func (x *FinishStackRevisionResponse) String() string {
 func (*FinishStackRevisionResponse) ProtoMessage() {}
 
 func (x *FinishStackRevisionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_stack_history_proto_msgTypes[6]
+	mi := &file_api_skep_stack_history_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -529,7 +601,7 @@ func (x *FinishStackRevisionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FinishStackRevisionResponse.ProtoReflect.Descriptor instead.
 func (*FinishStackRevisionResponse) Descriptor() ([]byte, []int) {
-	return file_api_skep_stack_history_proto_rawDescGZIP(), []int{6}
+	return file_api_skep_stack_history_proto_rawDescGZIP(), []int{7}
 }
 
 type RemoveStackRevisionsRequest struct {
@@ -541,7 +613,7 @@ type RemoveStackRevisionsRequest struct {
 
 func (x *RemoveStackRevisionsRequest) Reset() {
 	*x = RemoveStackRevisionsRequest{}
-	mi := &file_api_skep_stack_history_proto_msgTypes[7]
+	mi := &file_api_skep_stack_history_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -553,7 +625,7 @@ func (x *RemoveStackRevisionsRequest) String() string {
 func (*RemoveStackRevisionsRequest) ProtoMessage() {}
 
 func (x *RemoveStackRevisionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_stack_history_proto_msgTypes[7]
+	mi := &file_api_skep_stack_history_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -566,7 +638,7 @@ func (x *RemoveStackRevisionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveStackRevisionsRequest.ProtoReflect.Descriptor instead.
 func (*RemoveStackRevisionsRequest) Descriptor() ([]byte, []int) {
-	return file_api_skep_stack_history_proto_rawDescGZIP(), []int{7}
+	return file_api_skep_stack_history_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *RemoveStackRevisionsRequest) GetStack() string {
@@ -584,7 +656,7 @@ type RemoveStackRevisionsResponse struct {
 
 func (x *RemoveStackRevisionsResponse) Reset() {
 	*x = RemoveStackRevisionsResponse{}
-	mi := &file_api_skep_stack_history_proto_msgTypes[8]
+	mi := &file_api_skep_stack_history_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -596,7 +668,7 @@ func (x *RemoveStackRevisionsResponse) String() string {
 func (*RemoveStackRevisionsResponse) ProtoMessage() {}
 
 func (x *RemoveStackRevisionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_stack_history_proto_msgTypes[8]
+	mi := &file_api_skep_stack_history_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -609,7 +681,7 @@ func (x *RemoveStackRevisionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveStackRevisionsResponse.ProtoReflect.Descriptor instead.
 func (*RemoveStackRevisionsResponse) Descriptor() ([]byte, []int) {
-	return file_api_skep_stack_history_proto_rawDescGZIP(), []int{8}
+	return file_api_skep_stack_history_proto_rawDescGZIP(), []int{9}
 }
 
 // StackRevisions is the stored history of a stack.
@@ -624,7 +696,7 @@ type StackRevisions struct {
 
 func (x *StackRevisions) Reset() {
 	*x = StackRevisions{}
-	mi := &file_api_skep_stack_history_proto_msgTypes[9]
+	mi := &file_api_skep_stack_history_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -636,7 +708,7 @@ func (x *StackRevisions) String() string {
 func (*StackRevisions) ProtoMessage() {}
 
 func (x *StackRevisions) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_stack_history_proto_msgTypes[9]
+	mi := &file_api_skep_stack_history_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -649,7 +721,7 @@ func (x *StackRevisions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StackRevisions.ProtoReflect.Descriptor instead.
 func (*StackRevisions) Descriptor() ([]byte, []int) {
-	return file_api_skep_stack_history_proto_rawDescGZIP(), []int{9}
+	return file_api_skep_stack_history_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *StackRevisions) GetStack() string {
@@ -683,7 +755,7 @@ type StackContent struct {
 
 func (x *StackContent) Reset() {
 	*x = StackContent{}
-	mi := &file_api_skep_stack_history_proto_msgTypes[10]
+	mi := &file_api_skep_stack_history_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -695,7 +767,7 @@ func (x *StackContent) String() string {
 func (*StackContent) ProtoMessage() {}
 
 func (x *StackContent) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_stack_history_proto_msgTypes[10]
+	mi := &file_api_skep_stack_history_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -708,7 +780,7 @@ func (x *StackContent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StackContent.ProtoReflect.Descriptor instead.
 func (*StackContent) Descriptor() ([]byte, []int) {
-	return file_api_skep_stack_history_proto_rawDescGZIP(), []int{10}
+	return file_api_skep_stack_history_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *StackContent) GetServices() []*StackService {
@@ -766,10 +838,16 @@ const file_api_skep_stack_history_proto_rawDesc = "" +
 	"\x06FAILED\x10\x02\"L\n" +
 	"\x19ListStackRevisionsRequest\x12\x14\n" +
 	"\x05stack\x18\x01 \x01(\tR\x05stack\x12\x19\n" +
-	"\bshow_env\x18\x02 \x01(\bR\ashowEnv\"~\n" +
+	"\bshow_env\x18\x02 \x01(\bR\ashowEnv\"\xb1\x01\n" +
 	"\x1aListStackRevisionsResponse\x124\n" +
 	"\trevisions\x18\x01 \x03(\v2\x16.skep.v1.StackRevisionR\trevisions\x12*\n" +
-	"\x05drift\x18\x02 \x03(\v2\x14.skep.v1.StackChangeR\x05drift\"c\n" +
+	"\x05drift\x18\x02 \x03(\v2\x14.skep.v1.StackChangeR\x05drift\x121\n" +
+	"\n" +
+	"newer_data\x18d \x01(\v2\x12.skep.v1.NewerDataR\tnewerData\"l\n" +
+	"\tNewerData\x12\x18\n" +
+	"\aservice\x18\x01 \x01(\tR\aservice\x12\x1a\n" +
+	"\brevision\x18\x02 \x01(\x04R\brevision\x12)\n" +
+	"\x10earlier_revision\x18\x03 \x01(\x04R\x0fearlierRevision\"c\n" +
 	"\x18DiffStackRevisionRequest\x12\x14\n" +
 	"\x05stack\x18\x01 \x01(\tR\x05stack\x12\x16\n" +
 	"\x06number\x18\x02 \x01(\x04R\x06number\x12\x19\n" +
@@ -823,57 +901,59 @@ func file_api_skep_stack_history_proto_rawDescGZIP() []byte {
 }
 
 var file_api_skep_stack_history_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_api_skep_stack_history_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
+var file_api_skep_stack_history_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
 var file_api_skep_stack_history_proto_goTypes = []any{
 	(StackRevision_Outcome)(0),           // 0: skep.v1.StackRevision.Outcome
 	(*StackRevision)(nil),                // 1: skep.v1.StackRevision
 	(*ListStackRevisionsRequest)(nil),    // 2: skep.v1.ListStackRevisionsRequest
 	(*ListStackRevisionsResponse)(nil),   // 3: skep.v1.ListStackRevisionsResponse
-	(*DiffStackRevisionRequest)(nil),     // 4: skep.v1.DiffStackRevisionRequest
-	(*ReadStackRevisionRequest)(nil),     // 5: skep.v1.ReadStackRevisionRequest
-	(*FinishStackRevisionRequest)(nil),   // 6: skep.v1.FinishStackRevisionRequest
-	(*FinishStackRevisionResponse)(nil),  // 7: skep.v1.FinishStackRevisionResponse
-	(*RemoveStackRevisionsRequest)(nil),  // 8: skep.v1.RemoveStackRevisionsRequest
-	(*RemoveStackRevisionsResponse)(nil), // 9: skep.v1.RemoveStackRevisionsResponse
-	(*StackRevisions)(nil),               // 10: skep.v1.StackRevisions
-	(*StackContent)(nil),                 // 11: skep.v1.StackContent
-	nil,                                  // 12: skep.v1.StackRevision.LacksStartIntervalEntry
-	nil,                                  // 13: skep.v1.StackContent.SecretNamesEntry
-	(*timestamppb.Timestamp)(nil),        // 14: google.protobuf.Timestamp
-	(*StackChange)(nil),                  // 15: skep.v1.StackChange
-	(*StackService)(nil),                 // 16: skep.v1.StackService
-	(*api.NetworkSpec)(nil),              // 17: docker.swarmkit.v1.NetworkSpec
-	(*api.ConfigSpec)(nil),               // 18: docker.swarmkit.v1.ConfigSpec
-	(*StackPlan)(nil),                    // 19: skep.v1.StackPlan
-	(*StackPart)(nil),                    // 20: skep.v1.StackPart
+	(*NewerData)(nil),                    // 4: skep.v1.NewerData
+	(*DiffStackRevisionRequest)(nil),     // 5: skep.v1.DiffStackRevisionRequest
+	(*ReadStackRevisionRequest)(nil),     // 6: skep.v1.ReadStackRevisionRequest
+	(*FinishStackRevisionRequest)(nil),   // 7: skep.v1.FinishStackRevisionRequest
+	(*FinishStackRevisionResponse)(nil),  // 8: skep.v1.FinishStackRevisionResponse
+	(*RemoveStackRevisionsRequest)(nil),  // 9: skep.v1.RemoveStackRevisionsRequest
+	(*RemoveStackRevisionsResponse)(nil), // 10: skep.v1.RemoveStackRevisionsResponse
+	(*StackRevisions)(nil),               // 11: skep.v1.StackRevisions
+	(*StackContent)(nil),                 // 12: skep.v1.StackContent
+	nil,                                  // 13: skep.v1.StackRevision.LacksStartIntervalEntry
+	nil,                                  // 14: skep.v1.StackContent.SecretNamesEntry
+	(*timestamppb.Timestamp)(nil),        // 15: google.protobuf.Timestamp
+	(*StackChange)(nil),                  // 16: skep.v1.StackChange
+	(*StackService)(nil),                 // 17: skep.v1.StackService
+	(*api.NetworkSpec)(nil),              // 18: docker.swarmkit.v1.NetworkSpec
+	(*api.ConfigSpec)(nil),               // 19: docker.swarmkit.v1.ConfigSpec
+	(*StackPlan)(nil),                    // 20: skep.v1.StackPlan
+	(*StackPart)(nil),                    // 21: skep.v1.StackPart
 }
 var file_api_skep_stack_history_proto_depIdxs = []int32{
-	14, // 0: skep.v1.StackRevision.time:type_name -> google.protobuf.Timestamp
+	15, // 0: skep.v1.StackRevision.time:type_name -> google.protobuf.Timestamp
 	0,  // 1: skep.v1.StackRevision.outcome:type_name -> skep.v1.StackRevision.Outcome
-	12, // 2: skep.v1.StackRevision.lacks_start_interval:type_name -> skep.v1.StackRevision.LacksStartIntervalEntry
+	13, // 2: skep.v1.StackRevision.lacks_start_interval:type_name -> skep.v1.StackRevision.LacksStartIntervalEntry
 	1,  // 3: skep.v1.ListStackRevisionsResponse.revisions:type_name -> skep.v1.StackRevision
-	15, // 4: skep.v1.ListStackRevisionsResponse.drift:type_name -> skep.v1.StackChange
-	0,  // 5: skep.v1.FinishStackRevisionRequest.outcome:type_name -> skep.v1.StackRevision.Outcome
-	1,  // 6: skep.v1.StackRevisions.revisions:type_name -> skep.v1.StackRevision
-	16, // 7: skep.v1.StackContent.services:type_name -> skep.v1.StackService
-	17, // 8: skep.v1.StackContent.networks:type_name -> docker.swarmkit.v1.NetworkSpec
-	18, // 9: skep.v1.StackContent.configs:type_name -> docker.swarmkit.v1.ConfigSpec
-	13, // 10: skep.v1.StackContent.secret_names:type_name -> skep.v1.StackContent.SecretNamesEntry
-	2,  // 11: skep.v1.StackHistory.ListRevisions:input_type -> skep.v1.ListStackRevisionsRequest
-	4,  // 12: skep.v1.StackHistory.DiffRevision:input_type -> skep.v1.DiffStackRevisionRequest
-	5,  // 13: skep.v1.StackHistory.ReadRevision:input_type -> skep.v1.ReadStackRevisionRequest
-	6,  // 14: skep.v1.StackHistory.FinishRevision:input_type -> skep.v1.FinishStackRevisionRequest
-	8,  // 15: skep.v1.StackHistory.RemoveRevisions:input_type -> skep.v1.RemoveStackRevisionsRequest
-	3,  // 16: skep.v1.StackHistory.ListRevisions:output_type -> skep.v1.ListStackRevisionsResponse
-	19, // 17: skep.v1.StackHistory.DiffRevision:output_type -> skep.v1.StackPlan
-	20, // 18: skep.v1.StackHistory.ReadRevision:output_type -> skep.v1.StackPart
-	7,  // 19: skep.v1.StackHistory.FinishRevision:output_type -> skep.v1.FinishStackRevisionResponse
-	9,  // 20: skep.v1.StackHistory.RemoveRevisions:output_type -> skep.v1.RemoveStackRevisionsResponse
-	16, // [16:21] is the sub-list for method output_type
-	11, // [11:16] is the sub-list for method input_type
-	11, // [11:11] is the sub-list for extension type_name
-	11, // [11:11] is the sub-list for extension extendee
-	0,  // [0:11] is the sub-list for field type_name
+	16, // 4: skep.v1.ListStackRevisionsResponse.drift:type_name -> skep.v1.StackChange
+	4,  // 5: skep.v1.ListStackRevisionsResponse.newer_data:type_name -> skep.v1.NewerData
+	0,  // 6: skep.v1.FinishStackRevisionRequest.outcome:type_name -> skep.v1.StackRevision.Outcome
+	1,  // 7: skep.v1.StackRevisions.revisions:type_name -> skep.v1.StackRevision
+	17, // 8: skep.v1.StackContent.services:type_name -> skep.v1.StackService
+	18, // 9: skep.v1.StackContent.networks:type_name -> docker.swarmkit.v1.NetworkSpec
+	19, // 10: skep.v1.StackContent.configs:type_name -> docker.swarmkit.v1.ConfigSpec
+	14, // 11: skep.v1.StackContent.secret_names:type_name -> skep.v1.StackContent.SecretNamesEntry
+	2,  // 12: skep.v1.StackHistory.ListRevisions:input_type -> skep.v1.ListStackRevisionsRequest
+	5,  // 13: skep.v1.StackHistory.DiffRevision:input_type -> skep.v1.DiffStackRevisionRequest
+	6,  // 14: skep.v1.StackHistory.ReadRevision:input_type -> skep.v1.ReadStackRevisionRequest
+	7,  // 15: skep.v1.StackHistory.FinishRevision:input_type -> skep.v1.FinishStackRevisionRequest
+	9,  // 16: skep.v1.StackHistory.RemoveRevisions:input_type -> skep.v1.RemoveStackRevisionsRequest
+	3,  // 17: skep.v1.StackHistory.ListRevisions:output_type -> skep.v1.ListStackRevisionsResponse
+	20, // 18: skep.v1.StackHistory.DiffRevision:output_type -> skep.v1.StackPlan
+	21, // 19: skep.v1.StackHistory.ReadRevision:output_type -> skep.v1.StackPart
+	8,  // 20: skep.v1.StackHistory.FinishRevision:output_type -> skep.v1.FinishStackRevisionResponse
+	10, // 21: skep.v1.StackHistory.RemoveRevisions:output_type -> skep.v1.RemoveStackRevisionsResponse
+	17, // [17:22] is the sub-list for method output_type
+	12, // [12:17] is the sub-list for method input_type
+	12, // [12:12] is the sub-list for extension type_name
+	12, // [12:12] is the sub-list for extension extendee
+	0,  // [0:12] is the sub-list for field type_name
 }
 
 func init() { file_api_skep_stack_history_proto_init() }
@@ -888,7 +968,7 @@ func file_api_skep_stack_history_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_api_skep_stack_history_proto_rawDesc), len(file_api_skep_stack_history_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   13,
+			NumMessages:   14,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -46,6 +46,8 @@ func PausedUpdateAdvice(s *store.Snapshot, svc *api.Service) string {
 	restorable := func(r *skep.StackRevision) bool { return succeeded(r) && (!r.Rollback || r.Restores > 0) }
 	// Reverting one service of a deployment would leave the others at the new revision.
 	switch deployment := revision.Newest(revisions); {
+	case deployment.GetRollback() && deployment.Outcome == skep.StackRevision_FAILED:
+		return fmt.Sprintf("the rollback has failed: see 'swarmctl -p %s status', fix the cause and deploy the stack again", stack)
 	case deployment != nil && !succeeded(deployment) && slices.ContainsFunc(revisions, restorable):
 		return fmt.Sprintf("fix the cause and deploy the stack again, or go back with 'swarmctl stack rollback %s'", stack)
 	case deployment != nil && !succeeded(deployment):

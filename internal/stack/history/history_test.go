@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"testing"
+	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/proto"
@@ -73,7 +74,7 @@ func TestRevisionHasTheUserAndDigestButNoSecretOrLogin(t *testing.T) {
 	if bytes.Contains(data, []byte("hunter2")) || bytes.Contains(data, []byte("token")) || !bytes.Contains(data, []byte(image)) {
 		t.Errorf("the revision holds %v", contentOf(t, f, 1))
 	}
-	server := &history.Server{Store: f.Store}
+	server := &history.Server{Store: f.Store, Now: time.Now}
 	response, err := server.ListRevisions(t.Context(), &skep.ListStackRevisionsRequest{Stack: "app"})
 	if err != nil {
 		t.Fatal(err)

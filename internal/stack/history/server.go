@@ -34,7 +34,7 @@ func (s *Server) ListRevisions(_ context.Context, r *skep.ListStackRevisionsRequ
 	for _, listed := range h.revisions {
 		listed.LacksStartInterval = nil
 	}
-	return &skep.ListStackRevisionsResponse{Revisions: h.revisions, Drift: h.drift}, nil
+	return &skep.ListStackRevisionsResponse{Revisions: h.revisions, Drift: h.drift, NewerData: h.newerData(s.Now())}, nil
 }
 
 // DiffRevision compares a revision with the one before it.

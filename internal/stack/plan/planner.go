@@ -62,6 +62,9 @@ func (s *Planner) Plan(ctx context.Context, r *apply.Request) (*skep.StackPlan, 
 	warnOfRouting(ctx, r, p)
 	p.Plan.BackupNote = backupNote(access.From(ctx), r, p, s.Now())
 	history.NoteDrift(p.Before, p.Plan)
+	if r.Options.Rollback {
+		p.Plan.OlderImages = history.OlderImages(p.Before, r.Options.Name, r.Specs())
+	}
 	return p.Plan, nil
 }
 

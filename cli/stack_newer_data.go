@@ -1,0 +1,134 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/internal/health/problem"
+	"skep/internal/health/verdict"
+	"skep/internal/text/escape"
+	"skep/internal/volumes/claims"
+)
+
+// This file has the advice for an older version that meets the data of a newer one. The leader decides when that is so.
+
+// backupLookupTimeout limits the wait for the backup's repository, which only makes the advice more precise.
+const backupLookupTimeout = 15 * time.Second
+
+// lookUpBackup returns the backup that a rollback with data to a revision would restore, or why it would be refused.
+func (a *app) lookUpBackup(ctx context.Context, stack string, revision uint64) (*skep.StackBackup, error) {
+	conn, err := a.conn.dial()
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, backupLookupTimeout)
+	defer cancel()
+	plan, err := skep.NewDataRollbacksClient(conn).PlanDataRollback(ctx, &skep.PlanDataRollbackRequest{Stack: stack, Revision: revision})
+	return plan.GetBackup(), err
+}
+
+// rollbackCommand returns the command that gives a stack a revision, with some flags.
+func rollbackCommand(stack string, revision uint64, flags ...string) string {
+	words := slices.Concat([]string{"swarmctl stack rollback"}, flags, []string{"--to", fmt.Sprint(revision), escape.Argument(stack)})
+	return strings.Join(words, " ")
+}
+
+// warnOfOlderImages says that the images of a rollback may refuse the present data.
+func (a *app) warnOfOlderImages(ctx context.Context, r *stackRequest, plan *skep.StackPlan) {
+	if len(plan.OlderImages) == 0 {
+		return
+	}
+	text := fmt.Sprintf("the older version of %s may refuse the data, if the newer one has migrated it", firstFew(plan.OlderImages, strings.Clone))
+	if backup, err := a.lookUpBackup(ctx, r.Name, r.restores); err == nil {
+		text += fmt.Sprintf("; to return the data too, to its backup of %s, run '%s'",
+			age(time.Now(), backup.Time), rollbackCommand(r.Name, r.restores, "--with-data"))
+	}
+	a.warn(text)
+}
+
+// newerDataAdvice explains why an older version fails, and how to go on. Each field is a sentence without a capital
+// letter and a period.
+type newerDataAdvice struct{ cause, back, forward string }
+
+// adviseOnNewerData returns the advice for a stack that fails, if a newer version may have migrated its data.
+func (a *app) adviseOnNewerData(ctx context.Context, stack string) (_ newerDataAdvice, applies bool) {
+	history, _ := a.revisionsOf(ctx, stack) // the failure is reported in any case
+	newer := history.GetNewerData()
+	if newer == nil {
+		return newerDataAdvice{}, false
+	}
+	advice := newerDataAdvice{
+		cause: fmt.Sprintf("revision %d had a newer image of %s, which may have migrated the data, and the older version may refuse that",
+			newer.Revision, newer.Service),
+		forward: fmt.Sprintf("to keep the data, go forward to the newer version with '%s'", rollbackCommand(stack, newer.Revision)),
+	}
+	hasFailed := func(r *skep.StackRevision) bool {
+		return r.Number == newer.Revision && r.Outcome != skep.StackRevision_SUCCEEDED
+	}
+	if slices.ContainsFunc(history.Revisions, hasFailed) {
+		advice.forward += ", and fix what made it fail"
+	}
+	command := rollbackCommand(stack, newer.EarlierRevision, "--with-data")
+	if backup, err := a.lookUpBackup(ctx, stack, newer.EarlierRevision); err == nil {
+		advice.back = fmt.Sprintf("to return the data to its backup of %s, run '%s'", age(time.Now(), backup.Time), command)
+	} else {
+		reason, _, _ := strings.Cut(a.conn.errorText(err), "\n")
+		advice.back = fmt.Sprintf("'%s' returns the data to a backup, but cannot do that now (%s)", command, strings.TrimRight(reason, ".:"))
+	}
+	return advice, true
+}
+
+// endFailure completes the text of a failed deploy, undo or rollback.
+func (advice newerDataAdvice) endFailure(text string) string {
+	text = strings.ReplaceAll(text, "; "+verdict.TurnOff, "") // the check is right
+	for _, sentence := range []string{advice.cause, advice.back, advice.forward} {
+		text += "\n" + escape.Line(strings.ToUpper(sentence[:1])+sentence[1:]) + "."
+	}
+	return text
+}
+
+// explainNewerData adds a problem for each failing stack whose data a newer version may have migrated. It takes the
+// place of the advice in that stack's other problems.
+func (s *statusReport) explainNewerData(ctx context.Context) {
+	failing := map[string][]*skep.Problem{}
+	services := map[string]*api.Service{}
+	for _, v := range s.services {
+		services[v.Id] = v
+	}
+	for _, p := range s.problems {
+		if stack := claims.StackOf(services[p.ServiceId]); stack != "" && s.mayBeDueToData(p) {
+			failing[stack] = append(failing[stack], p)
+		}
+	}
+	for _, stack := range sortedKeys(failing) {
+		advice, applies := s.adviseOnNewerData(ctx, stack)
+		if !applies {
+			continue
+		}
+		for _, p := range failing[stack] {
+			p.Next = "see 'swarmctl service logs " + serviceName(services[p.ServiceId]) + "'"
+		}
+		s.problems = append(s.problems, &skep.Problem{
+			Severity: skep.Problem_WARNING, Stack: stack, What: "the data of stack " + stack + " may have been migrated",
+			Why: advice.cause, Next: advice.back + "; " + advice.forward,
+		})
+	}
+}
+
+// mayBeDueToData reports whether p says that the program of a service or a site fails now.
+func (s *statusReport) mayBeDueToData(p *skep.Problem) bool {
+	if !isSerious(p) || p.CausedBy != "" {
+		return false
+	}
+	if kind, _ := problem.KindOf(p.Id); kind != problem.ServiceFailing {
+		return problem.AboutSite(p)
+	}
+	// An update stays paused after a repair.
+	c := s.statuses[p.ServiceId]
+	return c.GetRunning() < c.GetDesired() || c.GetRestarts() > 0
+}
