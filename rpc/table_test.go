@@ -71,6 +71,7 @@ func offered(r grpc.ServiceRegistrar) {
 	skep.RegisterRecoveryServer(r, skep.UnimplementedRecoveryServer{})
 	skep.RegisterNotificationsServer(r, skep.UnimplementedNotificationsServer{})
 	skep.RegisterImageUpdatesServer(r, skep.UnimplementedImageUpdatesServer{})
+	skep.RegisterUpdateBackupsServer(r, skep.UnimplementedUpdateBackupsServer{})
 	skep.RegisterRegistriesServer(r, skep.UnimplementedRegistriesServer{})
 	skep.RegisterRolloutServer(r, skep.UnimplementedRolloutServer{})
 	skep.RegisterMaintenanceServer(r, skep.UnimplementedMaintenanceServer{})
