@@ -19,7 +19,7 @@ func TestBackups(t *testing.T) {
 		"stack": "STORAGE=folder", "room": "STORAGE=folder", "new_manager": "STORAGE=folder", "elsewhere": "STORAGE=folder",
 		"undo": "STORAGE=folder", "undo_elsewhere": "STORAGE=folder", "removed": "STORAGE=folder", "update": "STORAGE=folder",
 		"migrated": "STORAGE=folder",
-		"mounts":   release + " CLAIMED=listed.sock", "with_data": "STORAGE=folder",
+		"mounts":   release + " CLAIMED=listed.sock", "with_data": "STORAGE=folder", "with_data_jobs": "STORAGE=folder",
 	})
 }
 
