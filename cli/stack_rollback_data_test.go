@@ -43,6 +43,15 @@ func TestWaysOnAfterAFailedExchange(t *testing.T) {
 	}
 }
 
+func TestTheWayBackLeadsThroughEveryAttempt(t *testing.T) {
+	t.Parallel()
+	b := &skep.DataRollback{EarlierRestoreIds: []string{"first", "second"}}
+	got := strings.Join(undoCommands(b, []*skep.VolumeRestore{{Id: "third", Restored: true, Staged: true}}), " ")
+	if got = strings.ReplaceAll(got, "swarmctl volume restore --undo ", ""); got != "third second first" {
+		t.Errorf("undoes %s", got)
+	}
+}
+
 func TestFilesThatNameTheDeployedImage(t *testing.T) {
 	t.Parallel()
 	const digest = "@sha256:0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"

@@ -9,6 +9,7 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/text/escape"
+	"skep/internal/volumes/restore"
 )
 
 // latestDataRollback returns the stack's rollback with data if it is running, or if no deploy has followed it. Otherwise,
@@ -62,11 +63,12 @@ func (w *deployWatch) followDataRollback(ctx context.Context, started *skep.Data
 	if err != nil && result == nil {
 		w.warn("'swarmctl volume restores' lists the replaced data; it could not be read now: " + w.conn.errorText(err))
 	}
-	if undo := undoCommand(restores); undo != "" {
+	if undos := undoCommands(b, restores); len(undos) > 0 && b.FormerRevision != 0 {
 		w.say("To take this back too, run these in this order:")
 		w.say("  swarmctl stack stop %s", escape.Argument(b.Stack))
-		w.say("  %s", undo)
-		w.say("  %s", forwardCommand(b))
+		for _, command := range append(undos, forwardCommand(b)) {
+			w.say("  %s", command)
+		}
 	}
 	for _, line := range replacedDataLines(restores) {
 		w.say("%s", line)
@@ -156,24 +158,24 @@ func stateAfterFailure(b *skep.DataRollback, restores []*skep.VolumeRestore) str
 	lines := []string{fmt.Sprintf("The stack stays stopped, because it may have the specs of revision %d, and the data of a later one.", b.Revision), again}
 	// A restore that was given up in its exchange may have replaced the data, and then has no undo.
 	certain := len(restores) > 0 && !slices.ContainsFunc(restores, func(r *skep.VolumeRestore) bool { return r.InDoubt })
-	if !certain {
+	if !certain || b.FormerRevision == 0 {
 		return strings.Join(lines, "\n")
 	}
-	forward := forwardCommand(b)
-	if undo := undoCommand(restores); undo != "" {
-		forward = undo + " && " + forward
-	}
+	forward := strings.Join(append(undoCommands(b, restores), forwardCommand(b)), " && ")
 	return strings.Join(append(lines, "To go back to the newer version instead, run '"+forward+"'."), "\n")
 }
 
-// undoCommand returns the command that takes back the restores of a rollback, or "" if they have replaced nothing.
-func undoCommand(restores []*skep.VolumeRestore) string {
-	for _, r := range restores {
-		if r.Restored && (r.Staged || len(r.ReplacedCopies) > 0) {
-			return fmt.Sprintf("swarmctl volume restore --undo %.8s", r.Id)
-		}
+// undoCommands returns the commands that take back what the restores of a rollback have replaced, and then what its
+// earlier attempts have.
+func undoCommands(b *skep.DataRollback, restores []*skep.VolumeRestore) (commands []string) {
+	ids := slices.Clone(b.EarlierRestoreIds)
+	if i := slices.IndexFunc(restores, restore.CanBeUndone); i >= 0 {
+		ids = append(ids, restores[i].Id)
 	}
-	return ""
+	for _, id := range slices.Backward(ids) {
+		commands = append(commands, fmt.Sprintf("swarmctl volume restore --undo %.8s", id))
+	}
+	return commands
 }
 
 // forwardCommand returns the command that starts a stopped stack with the revision that goes with the replaced data.

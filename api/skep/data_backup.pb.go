@@ -1143,7 +1143,7 @@ type BackedUpStack struct {
 	// The number and the time of its newest revision. The numbers begin again after the stack is removed.
 	Revision   uint64                 `protobuf:"varint,2,opt,name=revision,proto3" json:"revision,omitempty"`
 	DeployedAt *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=deployed_at,json=deployedAt,proto3" json:"deployed_at,omitempty"`
-	// The stack did not run that revision: a deploy was under way, or a service was missing or had another image.
+	// The stack did not run that revision: a deploy was under way, or a service had another image.
 	Differs bool `protobuf:"varint,4,opt,name=differs,proto3" json:"differs,omitempty"`
 	// An undo or a rollback had failed, and no deploy had succeeded since. A later revision may have migrated the data.
 	AfterFailedRollback bool `protobuf:"varint,5,opt,name=after_failed_rollback,json=afterFailedRollback,proto3" json:"after_failed_rollback,omitempty"`

@@ -503,12 +503,19 @@ type DataRollback struct {
 	Outcome    DataRollback_Outcome   `protobuf:"varint,12,opt,name=outcome,proto3,enum=skep.v1.DataRollback_Outcome" json:"outcome,omitempty"`
 	// Why it was given up.
 	Failure string `protobuf:"bytes,13,opt,name=failure,proto3" json:"failure,omitempty"`
-	// From STOPPING on: the revision that goes with the replaced data.
+	// From STOPPING on: the revision that goes with the replaced data. It is 0 if an earlier attempt has left that in doubt.
 	FormerRevision uint64 `protobuf:"varint,14,opt,name=former_revision,json=formerRevision,proto3" json:"former_revision,omitempty"`
 	// From STOPPING on: the services that start again if it is given up in that phase.
 	Resumable []string `protobuf:"bytes,15,rep,name=resumable,proto3" json:"resumable,omitempty"`
 	// From STOPPING on: the stack may have the older version already, so it stays stopped if the rollback is given up.
 	StaysStopped bool `protobuf:"varint,16,opt,name=stays_stopped,json=staysStopped,proto3" json:"stays_stopped,omitempty"`
+	// It follows an attempt that had begun to replace the data, and from which the stack has not recovered. Its
+	// former_revision is that of the first attempt.
+	Repeats bool `protobuf:"varint,17,opt,name=repeats,proto3" json:"repeats,omitempty"`
+	// With repeats: that attempt was INCOMPLETE, and so is this one unless it replaces the data.
+	FollowsIncomplete bool `protobuf:"varint,18,opt,name=follows_incomplete,json=followsIncomplete,proto3" json:"follows_incomplete,omitempty"`
+	// With repeats: a restore of each earlier attempt that has replaced data, oldest first.
+	EarlierRestoreIds []string `protobuf:"bytes,19,rep,name=earlier_restore_ids,json=earlierRestoreIds,proto3" json:"earlier_restore_ids,omitempty"`
 	// What it waits for, if that is more than its phase says. It is not stored.
 	Waiting       string `protobuf:"bytes,20,opt,name=waiting,proto3" json:"waiting,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -657,6 +664,27 @@ func (x *DataRollback) GetStaysStopped() bool {
 	return false
 }
 
+func (x *DataRollback) GetRepeats() bool {
+	if x != nil {
+		return x.Repeats
+	}
+	return false
+}
+
+func (x *DataRollback) GetFollowsIncomplete() bool {
+	if x != nil {
+		return x.FollowsIncomplete
+	}
+	return false
+}
+
+func (x *DataRollback) GetEarlierRestoreIds() []string {
+	if x != nil {
+		return x.EarlierRestoreIds
+	}
+	return nil
+}
+
 func (x *DataRollback) GetWaiting() string {
 	if x != nil {
 		return x.Waiting
@@ -754,7 +782,7 @@ const file_api_skep_data_rollback_proto_rawDesc = "" +
 	"\x18StartDataRollbackRequest\x12&\n" +
 	"\x04part\x18\x01 \x01(\v2\x12.skep.v1.StackPartR\x04part\x127\n" +
 	"\tconfirmed\x18\x02 \x01(\v2\x19.skep.v1.DataRollbackPlanR\tconfirmed\x12\x16\n" +
-	"\x06except\x18\x03 \x03(\tR\x06except\"\xa5\x06\n" +
+	"\x06except\x18\x03 \x03(\tR\x06except\"\x9e\a\n" +
 	"\fDataRollback\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05stack\x18\x02 \x01(\tR\x05stack\x12\x1a\n" +
@@ -775,6 +803,9 @@ const file_api_skep_data_rollback_proto_rawDesc = "" +
 	"\x0fformer_revision\x18\x0e \x01(\x04R\x0eformerRevision\x12\x1c\n" +
 	"\tresumable\x18\x0f \x03(\tR\tresumable\x12#\n" +
 	"\rstays_stopped\x18\x10 \x01(\bR\fstaysStopped\x12\x18\n" +
+	"\arepeats\x18\x11 \x01(\bR\arepeats\x12-\n" +
+	"\x12follows_incomplete\x18\x12 \x01(\bR\x11followsIncomplete\x12.\n" +
+	"\x13earlier_restore_ids\x18\x13 \x03(\tR\x11earlierRestoreIds\x12\x18\n" +
 	"\awaiting\x18\x14 \x01(\tR\awaiting\"[\n" +
 	"\x05Phase\x12\v\n" +
 	"\aUNKNOWN\x10\x00\x12\r\n" +

@@ -110,12 +110,12 @@ func (m moment) deploys(stack string) bool {
 	})
 }
 
-// hasOtherImages reports whether a service of a revision is missing, or has got another image without a deploy.
+// hasOtherImages reports whether a service of a revision has got another image without a deploy.
 func (m moment) hasOtherImages(stack string, r *skep.StackRevision) bool {
 	content, _ := revision.Content(m.swarm, stack, r) // nil if it was not kept
 	return slices.ContainsFunc(content.GetServices(), func(recorded *skep.StackService) bool {
-		svc, _ := m.swarm.Services.Named(recorded.Spec.Annotations.Name)
-		return imageOf(svc.GetSpec()) != imageOf(recorded.Spec)
+		svc, exists := m.swarm.Services.Named(recorded.Spec.Annotations.Name)
+		return exists && imageOf(svc.GetSpec()) != imageOf(recorded.Spec)
 	})
 }
 

@@ -16,6 +16,7 @@ import (
 	"skep/internal/backup/backuptest"
 	"skep/internal/backup/coverage"
 	"skep/internal/stack/backupchoice"
+	"skep/internal/stack/history"
 	"skep/internal/stack/object"
 	"skep/internal/stack/revision"
 	"skep/internal/state"
@@ -218,5 +219,40 @@ func TestChoice(t *testing.T) {
 		if got != c.want || !strings.Contains(says, c.says) || c.says == "" && says != "" {
 			t.Errorf("%s: restores %q and says %q, want %q and %q", name, got, says, c.want, c.says)
 		}
+	}
+}
+
+func TestTheRevisionThatGoesWithTheData(t *testing.T) {
+	t.Parallel()
+	for events, want := range map[string]uint64{
+		"deploy a; deploy b":                                             2,
+		"deploy a; deploy b failed; undo 1 a failed":                     2,
+		"deploy a; deploy b failed; undo 1 a":                            3,
+		"deploy a; deploy b; deploy a failed":                            2,
+		"deploy a; deploy b failed; undo 1 a failed; deploy a failed":    2,
+		"deploy a; deploy b; undo 1 a; deploy b failed; undo 3 a failed": 4,
+	} {
+		p := newPast(t, "db a data SHOP; web a files SHOP", events)
+		if got := history.ReadRevisions(p.Store.Read(), "shop").LastWriter(); got != want {
+			t.Errorf("%s: got %d, want %d", events, got, want)
+		}
+	}
+}
+
+func TestABackupAfterARunIsOfTheSameVersion(t *testing.T) {
+	t.Parallel()
+	p := newPast(t, "db a data SHOP; web a files SHOP", "deploy a")
+	content, _ := revision.Content(p.Store.Read(), "shop", p.newest())
+	tool := proto.CloneOf(content.Services[0])
+	tool.Spec.Annotations = &api.Annotations{Name: "tool", Labels: map[string]string{state.ComposeLabel: "true"}}
+	tool.Spec.Mode = &api.ServiceSpec_Replicated{Replicated: &api.ReplicatedService{}}
+	idle := &skep.StackRevision{Time: timestamppb.New(p.now.Add(time.Minute)), RecordId: "run", Outcome: skep.StackRevision_SUCCEEDED}
+	if err := revision.Add(t.Context(), p.Store, "shop", idle, &skep.StackContent{Services: append(slices.Clone(content.Services), tool)}); err != nil {
+		t.Fatal(err)
+	}
+	p.now = p.now.Add(time.Hour)
+	p.backUp(nil)
+	if restored, says := p.choose(&skep.PlanDataRollbackRequest{}); !strings.Contains(restored, "r1-data") {
+		t.Errorf("restores %q: %s", restored, says)
 	}
 }

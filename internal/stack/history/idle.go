@@ -15,9 +15,11 @@ func (h history) changesOnlyIdleServices(i int) bool {
 	if err == nil && i > 0 {
 		before, err = revision.Content(h.snapshot, h.stack, h.revisions[i-1])
 	}
-	if err != nil {
-		return false
-	}
+	return err == nil && h.differOnlyInIdleServices(before, after)
+}
+
+// differOnlyInIdleServices reports whether after only adds or updates a project's services that have no replicas.
+func (h history) differOnlyInIdleServices(before, after *skep.StackContent) bool {
 	found := false
 	for _, c := range compare(h.snapshot, before, after, false) {
 		if c.Kind != store.KindService.String() {

@@ -52,6 +52,9 @@ func (all Revisions) SameSpecs(a, b uint64) bool {
 	if a == b || len(compare(all.snapshot, first, second, false)) == 0 {
 		return true
 	}
+	if all.differOnlyInIdleServices(first, second) || all.differOnlyInIdleServices(second, first) {
+		return true
+	}
 	// A rollback keeps the newer secrets and one-shot services, and perhaps the replica counts. An undo may also have
 	// spared a database, and then is another version.
 	return all.origin(a) == all.origin(b) && sameImages(first, second)
@@ -126,11 +129,31 @@ func (all Revisions) returns(i int) bool {
 // earlier version. It is 0 for an empty history.
 func (all Revisions) LastWriter() uint64 {
 	for i, r := range slices.Backward(all.revisions) {
-		if i == 0 || r.Outcome == skep.StackRevision_SUCCEEDED || !all.returns(i) {
+		if i == 0 || r.Outcome == skep.StackRevision_SUCCEEDED || all.goesForward(i) {
 			return r.Number
 		}
 	}
 	return 0
+}
+
+// goesForward reports whether the revision with the index i is a later version than the last one that has succeeded
+// before it. A version is as old as its first revision.
+func (all Revisions) goesForward(i int) bool {
+	r := all.revisions[i]
+	if r.Rollback && r.Restores == 0 {
+		return false
+	}
+	age := func(of *skep.StackRevision) int {
+		return slices.IndexFunc(all.revisions, func(other *skep.StackRevision) bool {
+			return other == of || all.SameSpecs(other.Number, all.origin(of.Number))
+		})
+	}
+	for _, before := range slices.Backward(all.revisions[:i]) {
+		if before.Outcome == skep.StackRevision_SUCCEEDED {
+			return age(r) > age(before)
+		}
+	}
+	return !r.Rollback
 }
 
 // RunsLaterVersion reports whether every service has the tasks of the newest revision, and that is a later version than

@@ -54,7 +54,7 @@ func (l *Leader) OperateStack(ctx context.Context, r *skep.OperateStackRequest) 
 			return err
 		}
 		if r.Operation != skep.StackDeploy_STOP {
-			if err := checkSpecsMatchData(l.planner.Store.Read(), r.Stack); err != nil {
+			if err := checkSpecsMatchData(l.planner.Store.Read(), r.Stack, request.Specs()); err != nil {
 				return err
 			}
 			if err := l.planner.CheckStart(ctx, request.Specs()); err != nil {

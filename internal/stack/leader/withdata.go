@@ -140,8 +140,10 @@ func (b *dataRollback) whilePreparing(ctx context.Context) error {
 			}
 		}
 		revisions := history.ReadRevisions(tx.Snapshot, b.record.Stack)
-		b.record.FormerRevision = revisions.LastWriter()
-		b.record.StaysStopped = len(running) > 0 || !revisions.RunsLaterVersion(b.record.Revision)
+		if !b.record.Repeats {
+			b.record.FormerRevision = revisions.LastWriter()
+		}
+		b.record.StaysStopped = b.record.Repeats || len(running) > 0 || !revisions.RunsLaterVersion(b.record.Revision)
 		b.record.Resumable = resumableServices(tx.Snapshot, b.record.Stack)
 		return enterPhase(tx, b.record, skep.DataRollback_STOPPING)
 	})
@@ -243,7 +245,9 @@ func (b *dataRollback) whileExchanging(ctx context.Context) error {
 // not atomic, because the state before it is only a stopped stack.
 func (b *dataRollback) deploy(ctx context.Context) error {
 	r := wholeStack(b.request)
-	p, err := b.planner.Predict(ctx, r)
+	unscreened := *b.planner
+	unscreened.Screen = nil // as in revert
+	p, err := unscreened.Predict(ctx, r)
 	if err != nil {
 		return err
 	}
@@ -296,6 +300,9 @@ func endDataRollback(tx *store.Tx, b *skep.DataRollback, outcome skep.DataRollba
 		return err
 	}
 	b.Outcome = outcome
+	if b.FollowsIncomplete && outcome != skep.DataRollback_DEPLOYING {
+		b.Outcome = skep.DataRollback_INCOMPLETE
+	}
 	b.Pulls = nil
 	if cause != nil {
 		b.Failure = fmt.Sprintf("%.2000s", cause.Error())

@@ -15,7 +15,6 @@ import (
 	"skep/internal/stack/apply"
 	"skep/internal/stack/backupchoice"
 	"skep/internal/stack/history"
-	"skep/internal/stack/revision"
 	"skep/internal/state"
 	"skep/internal/state/collection"
 	"skep/internal/text/escape"
@@ -86,20 +85,6 @@ func CheckNoDataRollback(s *store.Snapshot, stack string) error {
 	}
 	return model.Errorf(model.Conflict, "stack %.80q is being rolled back with its data: wait with 'swarmctl stack wait %s'",
 		stack, escape.Argument(stack))
-}
-
-// checkSpecsMatchData refuses to start a stack whose rollback was given up between its specs and its data. Only a deploy
-// or a rollback says which version is to run.
-func checkSpecsMatchData(s *store.Snapshot, stack string) error {
-	b, _ := collection.DataRollbacks().Get(s, state.DataRollbackID(stack))
-	if b.GetOutcome() != skep.DataRollback_INCOMPLETE {
-		return nil
-	}
-	if deployedSince := revision.Newest(revision.List(s, stack)).GetTime().AsTime().After(b.PhaseSince.AsTime()); deployedSince {
-		return nil
-	}
-	return model.Errorf(model.Precondition, "stack %.80q may have the specs of revision %d and the data of a later one, because its rollback "+
-		"with data was given up: 'swarmctl stack wait %s' says how to go on", stack, b.Revision, escape.Argument(stack))
 }
 
 // runningDataRollback returns the rollback of a stack that has not ended, or nil.
@@ -178,6 +163,7 @@ func (l *Leader) storeDataRollback(ctx context.Context, b *skep.DataRollback, r 
 	}
 	b.Pieces = files.Pieces
 	return l.planner.Store.Update(ctx, func(tx *store.Tx) error {
+		continueAttempt(tx.Snapshot, b)
 		if err := restore.Start(tx, restores); err != nil {
 			return err
 		}
@@ -196,6 +182,7 @@ func shownDataRollback(ctx context.Context, s *store.Snapshot, stack string) *sk
 	b.Waiting = awaitedBy(s, b)
 	if caller.Restricted() {
 		b.RestoreIds = nil
+		b.EarlierRestoreIds = nil
 		if b.Failure != "" { // restic's messages name the repository
 			b.Failure = "an admin can see why"
 		}

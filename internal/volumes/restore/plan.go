@@ -54,7 +54,6 @@ func Plan(s *store.Snapshot, snapshots []*skep.BackupSnapshot, manifestOf Manife
 	p.manifestOf = manifestOf
 	if r.GetUndo() != "" {
 		p.refuse(p.planUndo())
-		p.noteReleases()
 		return p.plan
 	}
 	run, err := chosenRun(snapshots, r)

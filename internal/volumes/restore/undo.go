@@ -9,8 +9,14 @@ import (
 	"skep/internal/backup/coverage"
 	"skep/internal/state"
 	"skep/internal/state/collection"
+	"skep/internal/text/escape"
 	"skep/internal/volumes/operation"
 )
+
+// CanBeUndone reports whether a restore, which may be nil, has replaced data and still has that.
+func CanBeUndone(r *skep.VolumeRestore) bool {
+	return r.GetRestored() && (r.Staged || len(r.Replaced) > 0)
+}
 
 // planUndo exchanges the data of a restore, and of the restores that ran together with it, with the replaced copies.
 func (p *planner) planUndo() error {
@@ -19,6 +25,10 @@ func (p *planner) planUndo() error {
 	found := slices.DeleteFunc(slices.Clone(all), func(r *skep.VolumeRestore) bool { return !strings.HasPrefix(r.Id, p.request.Undo) })
 	if len(found) != 1 {
 		return fmt.Errorf("%d restores have an ID that begins with %.64q: 'swarmctl volume restores' lists them", len(found), p.request.Undo)
+	}
+	if stack := found[0].Stack; found[0].OfRollback && !p.isStopped(stack) {
+		return fmt.Errorf("that restore was part of a rollback, so stack %s would run its older version on the newer data: "+
+			"first run 'swarmctl stack stop %s'", stack, escape.Argument(stack))
 	}
 	for _, r := range all {
 		if r != found[0] && !arePeers(r, found[0]) {
@@ -30,6 +40,7 @@ func (p *planner) planUndo() error {
 		}
 	}
 	if len(p.plan.Restores) > 0 {
+		p.noteUndo(found[0])
 		return nil
 	}
 	for _, r := range all {
@@ -39,6 +50,30 @@ func (p *planner) planUndo() error {
 	}
 	return fmt.Errorf("restore %.*s has no replaced copy to return to: it replaced nothing, its former node was removed, or it was undone; "+
 		"see 'swarmctl volume restores'", shortID, found[0].Id)
+}
+
+// noteUndo says how to match the data that an undo brings back with its code.
+func (p *planner) noteUndo(undone *skep.VolumeRestore) {
+	if !undone.OfRollback {
+		p.noteReleases()
+		return
+	}
+	stack := escape.Argument(undone.Stack)
+	p.note("Stack %s has an older version than this data, so do not start it as it is.", undone.Stack)
+	b, _ := collection.DataRollbacks().Get(p.s, state.DataRollbackID(undone.Stack))
+	earlier := b.GetEarlierRestoreIds()
+	at := slices.Index(earlier, undone.Id)
+	if slices.Contains(b.GetRestoreIds(), undone.Id) {
+		at = len(earlier)
+	}
+	switch {
+	case at < 0 || b.FormerRevision == 0:
+		p.note("Find the revision that has written the data with 'swarmctl stack history %s', and run 'swarmctl stack rollback --to N %[1]s'.", stack)
+	case at > 0:
+		p.note("An earlier attempt had replaced the data too. Next, run 'swarmctl volume restore --undo %.*s'.", shortID, earlier[at-1])
+	default:
+		p.note("To run the data with revision %d, which has written it, run 'swarmctl stack rollback --to %[1]d %s'.", b.FormerRevision, stack)
+	}
 }
 
 func (p *planner) undo(earlier *skep.VolumeRestore) error {

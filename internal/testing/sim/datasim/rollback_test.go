@@ -289,6 +289,29 @@ func (w *shopWorld) tryAgain() {
 	w.expectRolledBack()
 }
 
+func TestAnotherAttemptKeepsWhatTheFirstHasLeft(t *testing.T) {
+	t.Parallel()
+	inShop(t, "two attempts fail", api.UpdateConfig_PAUSE, shopStates["a good update"], func(w *shopWorld) {
+		w.b.refusesExchange = true
+		w.must(w.rollBack())
+		w.finish()
+		first := w.rollback()
+		w.b.refusesExchange, w.b.full = false, true
+		w.must(w.rollBack())
+		w.finish()
+		if b := w.rollback(); b.Outcome != skep.DataRollback_INCOMPLETE || w.operate(skep.StackDeploy_START) == nil {
+			w.Fatalf("the stack can start after an attempt that has changed nothing")
+		}
+		w.b.full = false
+		w.must(w.rollBack())
+		w.finish()
+		w.expectSuccess()
+		if b := w.rollback(); b.FormerRevision != 2 || len(b.EarlierRestoreIds) != 1 || !slices.Contains(first.RestoreIds, b.EarlierRestoreIds[0]) {
+			w.Fatalf("the way back does not lead through the first attempt, whose restores are %v", first.RestoreIds)
+		}
+	})
+}
+
 func TestRollbackWithDataIsRefusedWhileANodeIsUnreachable(t *testing.T) {
 	t.Parallel()
 	inShop(t, "cut off", api.UpdateConfig_PAUSE, shopStates["a good update"], func(w *shopWorld) {
