@@ -116,7 +116,11 @@ func (d *Disk) updateKeeperTags(ctx context.Context, pinned []string) error {
 	var failures []error
 	var unwanted []string
 	for _, i := range images.Items {
-		wanted := wantedKeeperTags(i, digests, usesContainerdStore(info))
+		var sources []string
+		if usesContainerdStore(info) && slices.ContainsFunc(digests, func(p reference.Canonical) bool { return p.Digest().String() == i.ID }) {
+			sources = d.Engine.pullSources(ctx, i.ID)
+		}
+		wanted := wantedKeeperTags(i, digests, usesContainerdStore(info), sources)
 		for _, tag := range wanted {
 			if !slices.Contains(i.RepoTags, tag) {
 				_, err := docker.ImageTag(ctx, client.ImageTagOptions{Source: i.ID, Target: tag})
@@ -150,8 +154,9 @@ func parseDigests(names []string) (digests []reference.Canonical) {
 	return digests
 }
 
-// wantedKeeperTags returns the keeper tags that an image should have, in the form of its RepoTags.
-func wantedKeeperTags(i image.Summary, pinned []reference.Canonical, containerdStore bool) (tags []string) {
+// wantedKeeperTags returns the keeper tags that an image should have, in the form of its RepoTags. sources is the
+// result of pullSources.
+func wantedKeeperTags(i image.Summary, pinned []reference.Canonical, containerdStore bool, sources []string) (tags []string) {
 	// On the classic store, any tag keeps an image and its digests. A second one does harm there: "docker image prune -a"
 	// removes all but one tag of an image in use, and might leave only the keeper tag.
 	isOtherTag := func(name string) bool { return !strings.Contains(name, "@") && !isKeeperTag(name, i.ID) }
@@ -161,10 +166,12 @@ func wantedKeeperTags(i image.Summary, pinned []reference.Canonical, containerdS
 	for _, p := range pinned {
 		repository, digest := reference.FamiliarName(p), p.Digest().String()
 		resolves := slices.Contains(i.RepoDigests, repository+"@"+digest)
-		// The ID of an image in the containerd store is its digest.
-		hasLostItsName := containerdStore && i.ID == digest && len(namesOf(i)) == 0
+		// The ID of an image in the containerd store is its digest. That store lists it for only one of the image's repositories.
+		isInRepository := func(name string) bool { return strings.HasPrefix(name, repository+":") }
+		mayBeFromRepository := len(namesOf(i)) == 0 || slices.ContainsFunc(i.RepoTags, isInRepository) || slices.Contains(sources, withoutPort(p))
+		hasTheDigest := containerdStore && i.ID == digest && mayBeFromRepository
 		tag := repository + ":" + state.KeeperTag(i.ID)
-		if (resolves || hasLostItsName) && !slices.Contains(tags, tag) {
+		if (resolves || hasTheDigest) && !slices.Contains(tags, tag) {
 			tags = append(tags, tag)
 		}
 	}

@@ -16,8 +16,8 @@ func TestWantedKeeperTags(t *testing.T) {
 	const keeper = "db:skep-aaaaaaaaaaaa"
 	id := digestOf("a")
 	for name, c := range map[string]struct {
-		tags, digests, pinned string
-		classic, containerd   string
+		tags, digests, pinned, sources string
+		classic, containerd            string
 	}{
 		"pulled by digest":         {digests: "db@" + id, pinned: "db:1@" + id, classic: keeper, containerd: keeper},
 		"listed by an old API":     {tags: "<none>:<none>", digests: "db@" + id, pinned: "db:1@" + id, classic: keeper, containerd: keeper},
@@ -28,11 +28,13 @@ func TestWantedKeeperTags(t *testing.T) {
 		"named in several ways":    {digests: "db@" + id, pinned: "db:1@" + id + " docker.io/library/db@" + id, classic: keeper, containerd: keeper},
 		"not needed":               {tags: keeper, digests: "db@" + id, pinned: "db:1@" + digestOf("b")},
 		"from another repository":  {digests: "private@" + id, pinned: "db:1@" + id},
+		"copied to another name":   {tags: "copy:1 " + keeper, digests: "copy@" + id, pinned: "db:1@" + id, containerd: keeper},
+		"only the copy is left":    {tags: "copy:1", digests: "copy@" + id, pinned: "db:1@" + id, sources: "docker.io/library/db", containerd: keeper},
 		"a name that is not valid": {digests: "db@" + id, pinned: "db:1 DB@" + id + " db@sha256:a"},
 	} {
 		i := image.Summary{ID: id, RepoTags: strings.Fields(c.tags), RepoDigests: strings.Fields(c.digests)}
 		for containerdStore, want := range map[bool]string{false: c.classic, true: c.containerd} {
-			if got := wantedKeeperTags(i, parseDigests(strings.Fields(c.pinned)), containerdStore); strings.Join(got, " ") != want {
+			if got := wantedKeeperTags(i, parseDigests(strings.Fields(c.pinned)), containerdStore, strings.Fields(c.sources)); strings.Join(got, " ") != want {
 				t.Errorf("%s, containerd store %t: got %q, want %q", name, containerdStore, got, want)
 			}
 		}
