@@ -7,10 +7,13 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/proto"
 
+	"skep/agent/exec/fake"
+	"skep/api"
 	"skep/api/skep"
 	"skep/internal/health/problem"
 )
@@ -102,6 +105,19 @@ func TestSingleServicesStopAndStart(t *testing.T) {
 		s.everyday("restart", "migrate").expect(t, ExitError, "swarmctl job run app_migrate")
 		s.everyday("stop", "debug").expect(t, ExitNotFound, "db, mail, migrate, web")
 	})
+}
+
+func TestAServiceMustStayUpAfterAStop(t *testing.T) {
+	for _, verb := range []string{"up", "start"} {
+		t.Run(verb, func(t *testing.T) {
+			runStackSwarm(t, 1, 0, func(s *stackSwarm) {
+				s.deploy("services: {web: {image: web, restart: always}}", "--compose")
+				s.everyday("stop").expect(s.t, ExitOK)
+				s.Machine("m1").Script = func(*api.Task) fake.Script { return fake.Script{Run: 3 * time.Second, ExitCode: 1} }
+				s.everyday(verb).expect(s.t, ExitFailed)
+			})
+		})
+	}
 }
 
 func TestProjectFlagsBeforeTheVerb(t *testing.T) {

@@ -1176,7 +1176,9 @@ type DeployedService struct {
 	// It is on probation, and the undo has given it another try.
 	Resumed bool `protobuf:"varint,52,opt,name=resumed,proto3" json:"resumed,omitempty"`
 	// It is not spared yet, but will be if its new image gets as far as spare_reason says before the undo writes it.
-	MayBeSpared   bool `protobuf:"varint,53,opt,name=may_be_spared,json=mayBeSpared,proto3" json:"may_be_spared,omitempty"`
+	MayBeSpared bool `protobuf:"varint,53,opt,name=may_be_spared,json=mayBeSpared,proto3" json:"may_be_spared,omitempty"`
+	// The deploy starts it after a stop of its stack.
+	WasStopped    bool `protobuf:"varint,60,opt,name=was_stopped,json=wasStopped,proto3" json:"was_stopped,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1442,6 +1444,13 @@ func (x *DeployedService) GetMayBeSpared() bool {
 	return false
 }
 
+func (x *DeployedService) GetWasStopped() bool {
+	if x != nil {
+		return x.WasStopped
+	}
+	return false
+}
+
 type DeployFiles struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Parts         []*StackPart           `protobuf:"bytes,1,rep,name=parts,proto3" json:"parts,omitempty"`
@@ -1696,7 +1705,7 @@ const file_api_skep_deploy_proto_rawDesc = "" +
 	"\aforeign\x18\x05 \x01(\bR\aforeign\x12\x18\n" +
 	"\afailure\x18\x06 \x01(\tR\afailure\x121\n" +
 	"\bbaseline\x18\a \x01(\v2\x15.skep.v1.SiteBaselineR\bbaseline\x12\x19\n" +
-	"\bnew_host\x18\b \x01(\bR\anewHost\"\xcc\n" +
+	"\bnew_host\x18\b \x01(\bR\anewHost\"\xed\n" +
 	"\n" +
 	"\x0fDeployedService\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x123\n" +
@@ -1739,7 +1748,9 @@ const file_api_skep_deploy_proto_rawDesc = "" +
 	"\vspare_group\x183 \x01(\tR\n" +
 	"spareGroup\x12\x18\n" +
 	"\aresumed\x184 \x01(\bR\aresumed\x12\"\n" +
-	"\rmay_be_spared\x185 \x01(\bR\vmayBeSpared\x1aA\n" +
+	"\rmay_be_spared\x185 \x01(\bR\vmayBeSpared\x12\x1f\n" +
+	"\vwas_stopped\x18< \x01(\bR\n" +
+	"wasStopped\x1aA\n" +
 	"\x13WorkingClientsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a=\n" +

@@ -71,10 +71,12 @@ func (r *Run) observeService(s *service, o Observation) {
 }
 
 // stablePeriod returns how long the new tasks of s must stay up. Those of an existing service are also monitored by
-// its update.
+// its update, unless they only follow a stop.
 func (r *Run) stablePeriod(s *service) time.Duration {
 	stable := r.record.Options.GetStable().AsDuration()
-	if s.Action != skep.StackChange_CREATE || !r.record.Options.GetMonitorNewServices() {
+	startsAfterStop := s.WasStopped || r.record.Operation == skep.StackDeploy_START && s.Changed
+	hasNoUpdate := s.Action == skep.StackChange_CREATE || startsAfterStop
+	if !hasNoUpdate || !r.record.Options.GetMonitorNewServices() {
 		return stable
 	}
 	return max(stable, model.UpdateRules(&api.Service{Spec: s.declared.Spec}).GetMonitor().AsDuration())

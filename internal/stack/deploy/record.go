@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"skep/api/skep"
+	"skep/internal/state"
 	"skep/store"
 )
 
@@ -63,7 +64,7 @@ func NewRecord(id string, files Files, options *skep.DeployOptions, plan *skep.S
 			Name: name, Action: c.GetAction(), Revision: c.GetRevision(), Changed: Changes(c),
 			NewSecret: c.GetAction() == skep.StackChange_UPDATE && slices.ContainsFunc(c.Fields, isSecret),
 			NeedsRoom: slices.Contains(plan.NeedRoom, name), Rerun: c.GetRerun(),
-			Rerouted: slices.ContainsFunc(c.GetFields(), isRoute),
+			Rerouted: slices.ContainsFunc(c.GetFields(), isRoute), WasStopped: slices.ContainsFunc(c.GetFields(), endsStop),
 		})
 		for _, v := range s.UnsetVariables {
 			hash := VariableHash(v.Name)
@@ -180,4 +181,8 @@ func ServiceOf(d *skep.StackDeploy, name string) *skep.DeployedService {
 		}
 	}
 	return nil
+}
+
+func endsStop(f *skep.FieldChange) bool {
+	return f.Path == "deploy.labels."+state.StackStoppedLabel && f.New == nil
 }
