@@ -23,6 +23,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/stack/compose"
+	"skep/internal/state"
 	"skep/model"
 )
 
@@ -120,7 +121,11 @@ func (c *imageCase) add(t *testing.T, words []string, options map[string]string)
 		if tag != words[2] {
 			spec.Task.Placement = &api.Placement{Platforms: []*api.Platform{{Architecture: "deployed"}}}
 		}
-		c.deployed[spec.Annotations.Name] = spec
+		if options["job"] != "" {
+			spec.Mode = &api.ServiceSpec_ReplicatedJob{ReplicatedJob: &api.ReplicatedJob{}}
+			c.stack.Inactive = append(c.stack.Inactive, spec.Annotations.Name)
+		}
+		c.deployed[spec.Annotations.Name] = state.WithStackStopped(spec, options["stopped"] != "")
 	case "registry":
 		for _, image := range slices.Backward(words[1:]) {
 			tag, sum, _ := strings.Cut(image, "@")

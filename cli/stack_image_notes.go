@@ -24,6 +24,10 @@ func (a *app) explainImages(r *stackRequest, facts *imagechoice.Facts, lookups m
 		if c.Reason == imagechoice.LastRun && facts.Lookups[c.Image].Denied {
 			a.warn(fmt.Sprintf("the registry lacks the image that %s has run, so only a machine that still has it can start the service", key))
 		}
+		for _, job := range r.jobsLeftBehind(c, facts) {
+			a.warn(fmt.Sprintf("job %s has the same tag as %s, but keeps its older image; if it is a migration, "+
+				"run 'swarmctl up --pull always --no-deps %[1]s %[2]s'", job, key))
+		}
 		if len(c.Restored) > 0 {
 			a.warn(fmt.Sprintf("service %s gets %s, but %s comes from a backup that another image may have written; "+
 				"to choose the image, write it as NAME:TAG@DIGEST", key, c.Image, strings.Join(c.Restored, ", ")))
@@ -47,6 +51,20 @@ func (a *app) explainImages(r *stackRequest, facts *imagechoice.Facts, lookups m
 	})
 	r.uncheckedTags = uncheckedTags(failed)
 	a.warn(lookupWarnings(failed)...)
+}
+
+// jobsLeftBehind returns the keys of the jobs that have shared the image of a service, and that its update leaves out.
+func (r *stackRequest) jobsLeftBehind(c imagechoice.Choice, facts *imagechoice.Facts) (keys []string) {
+	imageOf := func(name string) string { return facts.Deployed[name].GetTask().GetContainer().GetImage() }
+	if before := imageOf(c.Service); before == c.Image || !strings.HasPrefix(before, c.Tag+"@") || !r.flags.everyday {
+		return nil
+	}
+	for _, name := range r.Inactive {
+		if model.Job(facts.Deployed[name]) && imageOf(name) == imageOf(c.Service) {
+			keys = append(keys, serviceKey(r.Name, name))
+		}
+	}
+	return keys
 }
 
 // neededLookup reports whether a service would have got its image from the registry, had that answered.

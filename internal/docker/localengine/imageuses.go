@@ -60,11 +60,20 @@ func (uses ImageUses) with(use ImageUse, at time.Time) ImageUses {
 		return append(uses, use)
 	case uses[i].Since.After(at): // another container has started since
 		return uses
-	case uses[i].hasImageOf(use):
+	case uses[i].hasImageOf(use) && !uses.composeRanBetween(uses[i], use):
 		use.Since = uses[i].Since
 	}
 	uses[i] = use
 	return uses
+}
+
+// composeRanBetween reports whether Compose has begun to run another image on the data between two tasks of a service.
+// The reverse does not count: an old container that Compose starts by mistake must not outrank the swarm's image.
+func (uses ImageUses) composeRanBetween(earlier, later ImageUse) bool {
+	return !later.Compose && slices.ContainsFunc(uses, func(u ImageUse) bool {
+		isBetween := u.Since.After(earlier.Since) && later.Since.After(u.Since)
+		return u.Compose && u.Project == later.Project && u.Tag == later.Tag && isBetween && !u.hasImageOf(later)
+	})
 }
 
 // usedAt returns the uses without the restores of some sources, on which a container has run at the given time.

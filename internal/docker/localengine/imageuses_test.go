@@ -33,6 +33,15 @@ func TestTheLatestImageOfAServiceIsKept(t *testing.T) {
 	}
 }
 
+func TestATaskOutranksTheImageThatComposeHasRunBeforeIt(t *testing.T) {
+	t.Parallel()
+	ofCompose := useOfDB("b", 20)
+	ofCompose.Service, ofCompose.Compose = "db", true
+	if got := (ImageUses{useOfDB("a", 10), ofCompose}).with(useOfDB("a", 30), atSecond(30)); got[0].Since != atSecond(30) {
+		t.Errorf("got %+v", got)
+	}
+}
+
 func TestARestoreCountsUntilAContainerRunsOnTheData(t *testing.T) {
 	t.Parallel()
 	restore := ImageUse{Restored: true, Sources: []string{"data"}, Since: atSecond(20)}

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"skep/api/skep"
+	"skep/internal/state"
 	"skep/internal/state/swarmname"
 	"skep/internal/volumes/claims"
 )
@@ -127,6 +128,22 @@ func (s situation) projectRun() run {
 	}
 	return found
 }
+
+// runSinceStop returns the record of a stopped service, with a rival if Compose has run another image on its data later.
+// That image may be newer or older.
+func (s situation) runSinceStop() run {
+	task := newest(where(s.ownUses(), func(u *skep.ImageUse) bool { return !u.Compose }))
+	latest := newest(s.ownUses())
+	if !s.isStoppedWithData() || task == nil || len(s.dataOf(latest)) == 0 || !haveOtherImages(task, latest) {
+		return run{}
+	}
+	if slices.Contains(latest.Digests, digestFor(s.deployed, s.tag)) {
+		return run{}
+	}
+	return run{use: task, rival: latest}
+}
+
+func (s situation) isStoppedWithData() bool { return state.StackStopped(s.deployed) && len(s.data) > 0 }
 
 // runningImage returns the image of the service's newest task with its digest, or "" if no registry is known to have it.
 func (s situation) runningImage() string {

@@ -53,7 +53,7 @@ func (f *Facts) HistoryRequest() *skep.GetImageHistoryRequest {
 	r := &skep.GetImageHistoryRequest{Stack: f.Stack}
 	for _, s := range f.situations() {
 		isPinned := s.isDeployedWithTag() && !s.runsBareTag()
-		if !s.asks() && !isPinned {
+		if !s.asks() && (!isPinned || s.isStoppedWithData()) {
 			r.Tags, r.Sources = append(r.Tags, s.tag), append(r.Sources, s.data...)
 		}
 	}

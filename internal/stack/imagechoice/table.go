@@ -75,6 +75,7 @@ type pick struct {
 // table returns the rows. The first one that matches decides.
 func table() []row {
 	return []row{
+		{"stopped, and Compose has run another image on its data since", situation.wasOvertakenByCompose, ambiguous, situation.overtakenImage},
 		{"unchanged, and not looked up", situation.staysUnresolved, Unchanged, situation.deployedImage},
 
 		{"the user asks, and the registry answers", situation.getsRequestedImage, Registry, situation.registryImage},
@@ -169,6 +170,8 @@ func (s situation) isIdleBesideHolder() bool { return s.Idle && s.followsHolder(
 
 func (s situation) isDeployedWithTag() bool { return hasTag(s.deployed, s.tag, s.Spec) }
 
+func (s situation) wasOvertakenByCompose() bool { return !s.asks() && s.runSinceStop().rival != nil }
+
 func (s situation) isLastRunInDoubt() bool { return s.lastRun().rival != nil }
 
 // keepsLastRun leaves a service of the swarm that has had no data to the next rows: it follows the services that have stayed.
@@ -212,6 +215,8 @@ func (s situation) holdersImage() pick {
 }
 
 func (s situation) lastRunImage() pick { return s.imageOfRun(s.lastRun()) }
+
+func (s situation) overtakenImage() pick { return pick{run: s.runSinceStop()} }
 
 func (s situation) projectRunImage() pick { return s.imageOfRun(s.projectRun()) }
 
