@@ -49,6 +49,7 @@ func (w *deployWatch) submitWithBackup(ctx context.Context, r *stackRequest, pla
 		if err != nil || !response.AwaitsBackup {
 			return response, err
 		}
+		w.waitingSince = response.WaitingSince
 		if err := w.awaitBackup(ctx, record.Id); err != nil {
 			return nil, err
 		}

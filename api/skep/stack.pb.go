@@ -1509,7 +1509,7 @@ type ApplyStackResponse struct {
 	WaitsFor string `protobuf:"bytes,24,opt,name=waits_for,json=waitsFor,proto3" json:"waits_for,omitempty"`
 	// With deploy: why the leader does not run it. A leader before 0.4 gives no reason.
 	Reason string `protobuf:"bytes,25,opt,name=reason,proto3" json:"reason,omitempty"`
-	// With waits_for: when the leader first made this deploy wait. Absent up to release 0.10.0.
+	// With waits_for or awaits_backup: when the leader first made this deploy wait. Absent up to release 0.10.0.
 	WaitingSince *timestamppb.Timestamp `protobuf:"bytes,100,opt,name=waiting_since,json=waitingSince,proto3" json:"waiting_since,omitempty"`
 	// With waits_for: the name of the service, if that describes a migration.
 	Migration     string `protobuf:"bytes,101,opt,name=migration,proto3" json:"migration,omitempty"`

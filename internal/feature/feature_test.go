@@ -129,6 +129,17 @@ func TestUnconfinedPathsNeedEveryManager(t *testing.T) {
 	}
 }
 
+func TestBackupBeforeADeployNeedsEveryManager(t *testing.T) {
+	t.Parallel()
+	gate := NewGate(Table(), swarm{leading: true, members: []Member{{Addr: "a", Connected: true, Capabilities: []string{"data-backups", DeploysCapability}}}})
+	deploy := func(backup bool) *skep.StackPart {
+		return &skep.StackPart{Part: &skep.StackPart_Options{Options: &skep.StackOptions{Deploy: &skep.DeployOptions{Backup: backup}}}}
+	}
+	wantRefusal(t, gate.Screen(&skep.CheckUpdateBackupRequest{}), "upgrade the manager at a")
+	wantRefusal(t, gate.Screen(deploy(true)), "upgrade the manager at a")
+	wantRefusal(t, gate.Screen(deploy(false)), "")
+}
+
 func TestRowsAreUnambiguous(t *testing.T) {
 	t.Parallel()
 	rules := map[protoreflect.FullName]string{}

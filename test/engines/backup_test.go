@@ -17,9 +17,9 @@ func TestBackups(t *testing.T) {
 		"node_lost": "STORAGE=s3", "all_lost": "STORAGE=sftp", "consistency": "ROUNDS=2", "pause": "STORAGE=folder",
 		"dumps": "STORAGE=folder", "break_in": "STORAGE=rest", "record": release, "project": release,
 		"stack": "STORAGE=folder", "room": "STORAGE=folder", "new_manager": "STORAGE=folder", "elsewhere": "STORAGE=folder",
-		"undo": "STORAGE=folder", "undo_elsewhere": "STORAGE=folder", "removed": "STORAGE=folder", "update": "STORAGE=folder",
-		"migrated": "STORAGE=folder",
-		"mounts":   release + " CLAIMED=listed.sock", "with_data": "STORAGE=folder", "with_data_jobs": "STORAGE=folder",
+		"undo": "STORAGE=folder", "undo_elsewhere": "STORAGE=folder", "removed": "STORAGE=folder",
+		"migrated": "STORAGE=folder", "update": "RELEASE=" + releasedBinaries(t, release10),
+		"mounts": release + " CLAIMED=listed.sock", "with_data": "STORAGE=folder", "with_data_jobs": "STORAGE=folder",
 	})
 }
 

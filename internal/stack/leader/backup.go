@@ -39,7 +39,9 @@ func (l *Leader) awaitBackup(ctx context.Context, r *apply.Request, p *plan.Pred
 	if done || err != nil {
 		return nil, err
 	}
-	return &skep.ApplyStackResponse{AwaitsBackup: true}, nil
+	response := l.waitFor(r, "") // the client follows the run instead, which is cheaper and has no timeout
+	response.AwaitsBackup = true
+	return response, nil
 }
 
 // dataBeforeFirstDeploy names existing data that a stack without services is about to use, or returns "". Backups cover
