@@ -28,7 +28,7 @@ func loadPostgres(ts *testscript.TestScript, neg bool, args []string) {
 	files := map[string]string{"/etc/passwd": "/etc/passwd", "/usr/share/zoneinfo/UTC": "/usr/share/zoneinfo/UTC"}
 	for _, path := range []string{
 		"/bin/sh", servers[0], bin + "/initdb", bin + "/pg_isready", home + "/lib/plpgsql.so", home + "/lib/dict_snowball.so",
-		bin + "/pg_dump", "/bin/sqlite3", "/bin/sleep",
+		bin + "/pg_dump", bin + "/psql", "/bin/sqlite3", "/bin/sleep",
 	} {
 		ts.Check(addProgram(files, path, path))
 	}
