@@ -19,7 +19,7 @@ bench-compare: ## Compare with the latest release, and with Docker 28 or SKEP_EN
 MEASURE = $(call LOCK_AND_MAKE,build); cd test/engines && SKEP_NUMBERS=1 $(PROGRAM_TEST) -v -timeout=30m .
 RESULTS := grep -E 'result:|downtime|MiB/s|peak memory|^ok|FAIL'
 
-.PHONY: bench-engines bench-small bench-docker-api bench-pull bench-tunnel bench-backup bench-move bench-ship bench-deploy bench-restart bench-from-compose
+.PHONY: bench-engines bench-small bench-docker-api bench-pull bench-tunnel bench-backup bench-update bench-move bench-ship bench-deploy bench-restart bench-from-compose
 bench-engines: ## Joins and container starts, compared with Docker.
 	$(MEASURE) -run=TestNumbers
 bench-small: ## One and three managers with 20 containers, compared with Docker.
@@ -32,6 +32,8 @@ bench-tunnel: ## Exec and a forward, compared with docker exec (BENCH_MIB=1024).
 	$(MEASURE) -run=TestTunnelNumbers | $(RESULTS)
 bench-backup: ## A backup, compared with plain restic (BENCH_MIB=2048).
 	$(MEASURE) -run=TestBackupNumbers | $(RESULTS)
+bench-update: ## up --backup, and rollback --with-data compared with a restart (BENCH_MIB=2048, BENCH_ROUNDS=3).
+	$(MEASURE) -run=TestUpdateNumbers | $(RESULTS)
 bench-move: ## A move, compared with rsync over ssh (BENCH_MIB, BENCH_FILES).
 	$(MEASURE) -run=TestMoveNumbers | $(RESULTS)
 bench-ship: ## A one-line change to an image, compared with a registry (BENCH_MIB=500).

@@ -31,6 +31,15 @@ func TestBackupNumbers(t *testing.T) {
 	runBackupScripts(t, map[string]string{"numbers": "MIB=" + cmp.Or(os.Getenv("BENCH_MIB"), "2048")})
 }
 
+// TestUpdateNumbers measures up --backup and rollback --with-data. BENCH_MIB overrides the size of the volume.
+func TestUpdateNumbers(t *testing.T) {
+	if os.Getenv("SKEP_NUMBERS") == "" {
+		t.Skip("make bench-update runs it; use an idle machine")
+	}
+	variables := "MIB=" + cmp.Or(os.Getenv("BENCH_MIB"), "2048") + " ROUNDS=" + cmp.Or(os.Getenv("BENCH_ROUNDS"), "3")
+	runBackupScripts(t, map[string]string{"update_numbers": variables})
+}
+
 // runBackupScripts runs scripts of testdata/backup, each with some variables and with the files that they share.
 func runBackupScripts(t *testing.T, variables map[string]string) {
 	t.Helper()
