@@ -110,4 +110,7 @@ func (c *console) adviseCopy(u *skep.ImageUpdate) {
 	fmt.Fprintf(c.Err, "To keep a copy of the image of %s in the swarm and its backups, run this on %s. It restarts the service.\n",
 		escape.Line(u.Service), place)
 	fmt.Fprintf(c.Err, "  image=$(%s%s) && swarmctl service update %s --image \"$image\"\n", push, escape.Argument(u.Image), escape.Argument(u.Service))
+	if u.Stack != "" {
+		fmt.Fprintln(c.Err, "Then run 'swarmctl up' for its project, so that a rollback returns to the copy.")
+	}
 }

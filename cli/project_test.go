@@ -108,7 +108,7 @@ func TestSingleServicesStopAndStart(t *testing.T) {
 }
 
 func TestAServiceMustStayUpAfterAStop(t *testing.T) {
-	for _, verb := range []string{"up", "start"} {
+	for _, verb := range []string{"up", "start", "restart"} {
 		t.Run(verb, func(t *testing.T) {
 			runStackSwarm(t, 1, 0, func(s *stackSwarm) {
 				s.deploy("services: {web: {image: web, restart: always}}", "--compose")

@@ -7,6 +7,9 @@ import (
 	"strings"
 	"time"
 
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/health/problem"
@@ -76,6 +79,8 @@ func (a *app) adviseOnNewerData(ctx context.Context, stack string) (_ newerDataA
 	command := rollbackCommand(stack, newer.EarlierRevision, "--with-data")
 	if backup, err := a.lookUpBackup(ctx, stack, newer.EarlierRevision); err == nil {
 		advice.back = fmt.Sprintf("to return the data to its backup of %s, run '%s'", age(time.Now(), backup.Time), command)
+	} else if status.Code(err) == codes.DeadlineExceeded {
+		advice.back = fmt.Sprintf("to return the data to a backup, run '%s'", command)
 	} else {
 		reason, _, _ := strings.Cut(a.conn.errorText(err), "\n")
 		advice.back = fmt.Sprintf("'%s' returns the data to a backup, but cannot do that now (%s)", command, strings.TrimRight(reason, ".:"))

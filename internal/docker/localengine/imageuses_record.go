@@ -51,7 +51,10 @@ func (d *Disk) imageUses(ctx context.Context, l *listing, predecessors []*skep.C
 	latest := latestOfEachService(l)
 	for _, p := range predecessors {
 		// Under release 0.10.0, the stack may have gone on from the image of a stopped container, and left no record.
-		if owner := (useOwner{p.Project, p.Service, true}); len(p.Digests) == 0 && latest[owner].State != container.StateRunning {
+		// The containerd store has another reason for a predecessor without digests: it lists none once the tag has moved.
+		owner := useOwner{p.Project, p.Service, true}
+		lostItsTag := usesContainerdStore(l.info) && latest[owner].Image == latest[owner].ImageID
+		if len(p.Digests) == 0 && latest[owner].State != container.StateRunning && !lostItsTag {
 			delete(latest, owner)
 		}
 	}

@@ -23,7 +23,9 @@ var (
 	// numberedPrerelease precedes a release, as in "2.0.0-rc1" and "3.13.0b2".
 	numberedPrerelease = regexp.MustCompile(`(?i)^(?:[-._]?(?:alpha|beta|rc|pre|preview)(?:[-._]?\d+)?|[ab]\d+)(-.*)?$`)
 	prereleaseWord     = regexp.MustCompile(`(?i)(?:^|[^a-z])(?:alpha|beta|rc|pre|preview|dev|develop|nightly|snapshot|canary|unstable)(?:[^a-z]|$)`)
-	commitHash         = regexp.MustCompile(`^(?:sha|git|commit)-|^[0-9a-f]{7,}$`)
+	// trailingHash names the commit of a release, as in "1.41.3-a0bfb83".
+	trailingHash = regexp.MustCompile(`-[0-9a-f]{7,}$`)
+	commitHash   = regexp.MustCompile(`^(?:sha|git|commit)-|^[0-9a-f]{7,}$`)
 )
 
 // version is a tag that has numbers to compare.
@@ -55,6 +57,7 @@ func parseVersion(tag string) (version, bool) {
 	if prereleaseWord.MatchString(prefix + "-" + suffix) {
 		return version{}, false
 	}
+	suffix = trailingHash.ReplaceAllString(suffix, "-HASH")
 	v.form = prefix + number.ReplaceAllString(numbers, "#") + suffix
 	if counter := buildCounter.FindStringSubmatch(suffix); counter != nil {
 		v.form = strings.TrimSuffix(v.form, counter[2]) + "#"
@@ -95,6 +98,8 @@ func (v version) stepFrom(current version) int {
 	switch {
 	case v.isDate:
 		return patchStep
+	case v.numbers[0] != current.numbers[0] && current.isCalendarVersion():
+		return minorStep
 	case v.numbers[0] != current.numbers[0]:
 		return majorStep
 	case len(v.numbers) > 1 && v.numbers[1] != current.numbers[1]:
@@ -102,6 +107,9 @@ func (v version) stepFrom(current version) int {
 	}
 	return patchStep
 }
+
+// isCalendarVersion reports whether v begins with a year and a month, as "2026.12.5" does. A new year is no major step.
+func (v version) isCalendarVersion() bool { return len(v.numbers) > 1 && v.numbers[0]/100 == 20 }
 
 // newerTags returns the newest tags that follow current: one with the same minor version, one with a later one, and one with
 // a later major version. Each may be missing.

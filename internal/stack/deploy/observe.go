@@ -58,6 +58,9 @@ func (r *Run) observeService(s *service, o Observation) {
 	if s.waiter == nil {
 		s.waiter = converge.NewWaiter(s.declared.Spec, s.ExpectsRollback, r.stablePeriod(s))
 		s.waiter.GoesBack = r.record.Rollback
+		if s.WasStopped { // the stack is down, so its dependents do not wait for the monitor period
+			s.waiter.UsableAfter = new(r.record.Options.GetStable().AsDuration())
+		}
 	}
 	s.status = o.Statuses[s.Id]
 	s.progress, s.failure = s.waiter.Step(r.now, s.status)
@@ -74,8 +77,7 @@ func (r *Run) observeService(s *service, o Observation) {
 // its update, unless they only follow a stop.
 func (r *Run) stablePeriod(s *service) time.Duration {
 	stable := r.record.Options.GetStable().AsDuration()
-	startsAfterStop := s.WasStopped || r.record.Operation == skep.StackDeploy_START && s.Changed
-	hasNoUpdate := s.Action == skep.StackChange_CREATE || startsAfterStop
+	hasNoUpdate := s.Action == skep.StackChange_CREATE || s.WasStopped
 	if !hasNoUpdate || !r.record.Options.GetMonitorNewServices() {
 		return stable
 	}

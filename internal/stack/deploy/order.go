@@ -89,7 +89,7 @@ func (r *Run) meets(s *service, condition string) bool {
 	case s.anyTask(lacksOnlyGoodAnswer):
 		return true // a good answer may need the dependent service, such as a migration
 	case condition != conditionStarted:
-		return s.progress.Reached
+		return s.progress.Reached || s.progress.Usable
 	case s.lacksName():
 		return r.nameOverdue(s)
 	}

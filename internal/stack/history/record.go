@@ -61,7 +61,7 @@ func Add(ctx context.Context, in *store.Store, next Planned, now time.Time) (uin
 	// Health warns of a rollback until a deploy follows it, and files that were reverted change nothing.
 	acceptsRollback := !options.Rollback && h.endsWithRollback()
 	switch {
-	case always, acceptsRollback, slices.ContainsFunc(next.Changes, deploy.Changes):
+	case always, acceptsRollback, !options.Rollback && h.acceptsImage(next), slices.ContainsFunc(next.Changes, deploy.Changes):
 	case options.Rollback && len(h.drift) > 0: // the services have rolled back by themselves
 	case newest.GetOutcome() == skep.StackRevision_SUCCEEDED, len(h.drift) > 0, isRunning(h.snapshot, name, newest.GetNumber()):
 		return 0, nil
@@ -121,4 +121,13 @@ func (h history) keepOrder(content *skep.StackContent, written map[string]*skep.
 func (h history) endsWithRollback() bool {
 	rolledBack := func(v *api.Service) bool { return revision.RolledBackSince(h.snapshot, h.stack, v) }
 	return revision.Undone(h.revisions) != nil || slices.ContainsFunc(object.ServicesOf(h.snapshot, h.stack), rolledBack)
+}
+
+// acceptsImage reports whether a deploy keeps an image that a service has got without one. Until a revision has that image,
+// no backup counts as one of the stack's revisions.
+func (h history) acceptsImage(next Planned) bool {
+	isImage := func(f *skep.FieldChange) bool { return f.Path == "image" }
+	return slices.ContainsFunc(h.drift, func(c *skep.StackChange) bool {
+		return c.Action == skep.StackChange_UPDATE && next.Services[c.Name] != nil && slices.ContainsFunc(c.Fields, isImage)
+	})
 }

@@ -143,7 +143,11 @@ func (l *Leader) planOperation(ctx context.Context, r *skep.OperateStackRequest)
 	d := deploy.NewRecord(r.Id, deploy.Files{Options: request.Options, Services: services}, r.Options, planned, now)
 	d.Operation, d.Warnings = r.Operation, warnings
 	if r.Operation != skep.StackDeploy_STOP {
-		d.Notes = exitedNotes(members)
+		d.Notes = slices.Concat(exitedNotes(members), failedRollbackNotes(s, r.Stack))
+		for _, service := range d.Services {
+			v, _ := s.Services.Named(service.Name)
+			service.WasStopped = state.StackStopped(v.GetSpec())
+		}
 	} else if len(guests) > 0 {
 		d.Warnings = append(d.Warnings, "these services use the network of a stopped one, and are down until it starts: "+strings.Join(guests, ", "))
 	}
@@ -174,6 +178,15 @@ func exitedNotes(members []deploy.Member) (notes []string) {
 		}
 	}
 	return notes
+}
+
+// failedRollbackNotes says how to confirm a repair. A start gives no revision an outcome.
+func failedRollbackNotes(s *store.Snapshot, stack string) []string {
+	if newest := revision.Newest(revision.List(s, stack)); !newest.GetRollback() || newest.Outcome != skep.StackRevision_FAILED {
+		return nil
+	}
+	return []string{"the stack's last rollback has failed; once it works, deploy the files of this version, " +
+		"or 'rollback --with-data' skips the backups from now on"}
 }
 
 // dependenciesOf reads the newest revision whose content was kept. A stack without one has no order.

@@ -8,6 +8,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"skep/api"
 	"skep/api/skep"
 	"skep/internal/backup/coverage"
 	"skep/internal/backup/restic"
@@ -115,10 +116,16 @@ func (p *planner) rollbackCommand(stack string, to *skep.StackRevision, of *skep
 	return fmt.Sprintf("swarmctl stack rollback --to %d --with-data --snapshot %.*s %s", to.Number, shortID, of.Id, escape.Argument(stack))
 }
 
-// isStopped reports whether all services of a stack are stopped.
+// isStopped reports whether all services of a stack are stopped. A stop leaves out those that have completed.
 func (p *planner) isStopped(stack string) bool {
+	mayRun := func(t *api.Task) bool { return !model.Terminal(t.GetStatus().GetState()) }
 	for svc := range p.s.Services.All() {
-		if claims.StackOf(svc) == stack && !state.IsOneOff(svc.GetSpec()) && !state.StackStopped(svc.GetSpec()) {
+		if claims.StackOf(svc) != stack || state.IsOneOff(svc.GetSpec()) || state.StackStopped(svc.GetSpec()) {
+			continue
+		}
+		tasks := slices.Collect(p.s.TasksOf(svc.GetId()))
+		hasCompleted := len(tasks) > 0 && !slices.ContainsFunc(tasks, mayRun) && !state.Scheduled(svc.GetSpec())
+		if !hasCompleted {
 			return false
 		}
 	}

@@ -19,6 +19,8 @@ type Waiter struct {
 	Name, Kind, Goal string
 	// GoesBack is set if the change returns to an earlier version.
 	GoesBack bool
+	// UsableAfter, if set, is the part of the stable period for which other services have to wait.
+	UsableAfter *time.Duration
 
 	job, scheduled  bool
 	serves          bool
@@ -34,6 +36,8 @@ type Progress struct {
 	Text      string
 	Done, All int
 	Reached   bool
+	// Usable is set once the tasks have stayed up for the UsableAfter of the waiter.
+	Usable bool
 	// Delayed means that a task is waiting out its stop delay.
 	Delayed bool
 }
@@ -93,6 +97,7 @@ func (w *Waiter) Step(now time.Time, c *skep.ServiceConvergence) (Progress, *Fai
 	// A program that exits immediately is also reported running for a moment, and the report of its
 	// exit may be delayed. Recently started tasks must therefore stay up while we watch.
 	recent := c.Running > 0 && now.Sub(c.RunningSince.AsTime()) < 10*w.stable
+	p.Usable = converged && w.UsableAfter != nil && now.Sub(w.changedAt) >= *w.UsableAfter
 	switch {
 	case converged && (!recent || now.Sub(w.changedAt) >= w.stable):
 		p.Reached = true
