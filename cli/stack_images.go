@@ -204,7 +204,7 @@ func (r *stackRequest) errUncheckedTags(lookups map[string]*imageLookup) error {
 	return fmt.Errorf("%s\nNothing was changed, because %s%s", failures, reason, r.adviceToPullOthers(lookups))
 }
 
-// adviceToPullOthers returns the sentence that names the services whose tags the registries have confirmed, or "".
+// adviceToPullOthers returns the sentence that says how up can go on without the failed lookups.
 func (r *stackRequest) adviceToPullOthers(lookups map[string]*imageLookup) string {
 	var keys []string
 	for _, s := range r.Services {
@@ -214,8 +214,11 @@ func (r *stackRequest) adviceToPullOthers(lookups map[string]*imageLookup) strin
 			keys = append(keys, serviceKey(r.Name, name))
 		}
 	}
-	if len(keys) == 0 || !r.flags.everyday {
+	if !r.flags.everyday {
 		return ""
+	}
+	if len(keys) == 0 {
+		return ". To deploy without new images, leave that flag out"
 	}
 	return ". To update the other images, run the command with '--no-deps " + strings.Join(keys, " ") + "'"
 }

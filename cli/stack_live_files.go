@@ -47,6 +47,6 @@ func (a *app) liveFilesAdvice(ctx context.Context, serviceID string, isRollback 
 	if len(paths) == 0 {
 		return ""
 	}
-	return "\n" + escape.Line(fmt.Sprintf("No rollback restores the live files of %s: %s. "+
+	return "\n" + escape.Line(fmt.Sprintf("A plain rollback does not restore the live files of %s: %s. "+
 		"If one was edited, correct it on the node and run 'swarmctl service restart %[1]s'.", serviceName(svc), strings.Join(paths, ", ")))
 }

@@ -111,7 +111,7 @@ func (s *Server) apply(ctx context.Context, r *apply.Request) (*skep.ApplyStackR
 			return s.Leader.Submit(ctx, r)
 		}
 		if r.Options.Deploy.Backup {
-			return nil, model.Errorf(model.Precondition, "--backup needs a deploy that the leader runs, but %s\nNothing was changed", reason)
+			return nil, model.Errorf(model.Precondition, "--backup needs a deploy that the leader runs, but %s; nothing was changed", reason)
 		}
 	}
 	if err := leader.CheckNoDataRollback(s.Planner.Store.Read(), r.Options.Name); err != nil {

@@ -57,22 +57,22 @@ func checkSavable(s *store.Snapshot, stack string) error {
 	var obstacles []string
 	for _, i := range items {
 		if i.Exempt() == "" && i.Obstacle != "" {
-			obstacles = append(obstacles, "\n  "+coverage.Title(i.Name)+": "+i.Obstacle)
+			obstacles = append(obstacles, coverage.Title(i.Name)+": "+i.Obstacle)
 		}
 	}
 	const labelsFirst = "A backup uses the labels that are deployed, so deploy new labels first: with the old tags, and without --backup or --pull"
 	if len(obstacles) > 0 {
-		return refusal("some data of stack %s cannot be saved:%s\n%s", stack, strings.Join(obstacles, ""), labelsFirst)
+		return refusal("some data of stack %s cannot be saved: %s. %s", stack, strings.Join(obstacles, "; "), labelsFirst)
 	}
 	isOff := func(i *coverage.Item) bool { return i.Off }
 	if len(savedItemsOf(s, stack)) == 0 && slices.ContainsFunc(items, isOff) {
-		return refusal("the labels of stack %s exclude all of its data from backups: see 'swarmctl backup ls'\n%s", stack, labelsFirst)
+		return refusal("the labels of stack %s exclude all of its data from backups: see 'swarmctl backup ls'. %s", stack, labelsFirst)
 	}
 	return nil
 }
 
 func refusal(format string, args ...any) error {
-	return model.Errorf(model.Precondition, "%s\nNothing was changed. %s", fmt.Sprintf(format, args...), withoutBackup)
+	return model.Errorf(model.Precondition, "%s. Nothing was changed. %s", fmt.Sprintf(format, args...), withoutBackup)
 }
 
 // savedItemsOf returns the data of a stack that a run saves.

@@ -20,7 +20,7 @@ import (
 )
 
 // maxListed limits the backups that a refusal lists.
-const maxListed = 10
+const maxListed = 5
 
 // Repository is what the choice needs of the backups.
 type Repository struct {
@@ -189,14 +189,25 @@ func (c *chooser) errNoBackup(others []run) error {
 	if len(others) == 0 {
 		return errors.New(text + ", and no other; see 'swarmctl backup ls'")
 	}
-	lines := []string{text + ". To use another, add --snapshot ID:"}
+	var choices []string
 	for _, r := range others[:min(len(others), maxListed)] {
-		lines = append(lines, fmt.Sprintf("  %.8s  %s  %s", r.snapshotID, timeText(r.time), r.flaw))
+		choices = append(choices, fmt.Sprintf("'%s' (%s; %s)", c.flagsFor(r), timeText(r.time), r.flaw))
 	}
+	text += ". To use another, add " + strings.Join(choices, ", or ")
 	if len(others) > maxListed {
-		lines = append(lines, fmt.Sprintf("  and %d earlier ones; 'swarmctl backup ls VOLUME' lists them", len(others)-maxListed))
+		text += fmt.Sprintf(". 'swarmctl backup ls VOLUME' also lists %d earlier ones", len(others)-maxListed)
 	}
-	return errors.New(strings.Join(lines, "\n"))
+	return errors.New(text)
+}
+
+// flagsFor returns the flags that choose a run. The data of another version comes with that version, because the
+// requested one would migrate or refuse it.
+func (c *chooser) flagsFor(r run) string {
+	flags := fmt.Sprintf("--snapshot %.8s", r.snapshotID)
+	if _, err := c.revisions.Content(r.revision); err == nil && !r.hasSpecs {
+		return fmt.Sprintf("--to %d %s", r.revision, flags)
+	}
+	return flags
 }
 
 func snapshotsOf(plan *skep.DataRollbackPlan) (snapshots []*skep.BackupSnapshot) {

@@ -170,7 +170,7 @@ func TestChoice(t *testing.T) {
 		"an incomplete backup":   {events: "deploy v1; backup; backup partial; deploy v2", want: first, says: "no good snapshot of volume files"},
 		"release 0.10.0":         {events: "deploy v1; backup old; deploy v2 failed; undo 1 v1 failed; backup old", want: first, says: "failed undo"},
 		"no backup":              {events: "deploy v1; deploy v2", says: "and no other"},
-		"only other backups":     {events: "deploy v1; deploy v2; backup", says: "--snapshot ID:\n  r1-data  2020-01-01 03:00 UTC  it is of revision 2"},
+		"only other backups":     {events: "deploy v1; deploy v2; backup", says: "'--to 2 --snapshot r1-data' (2020-01-01 03:00 UTC; it is of revision 2"},
 		"only an incomplete one": {events: "deploy v1; backup partial; deploy v2", says: "name it with --except"},
 		"complete without the excepted": {
 			events: "deploy v1; backup; backup partial; deploy v2", request: &request{Except: []string{"files"}},

@@ -44,7 +44,7 @@ func Accept(s *store.Snapshot, stack string, services, pending []*skep.StackServ
 			kept.Seen = imageOf(own) // the leader calls this again, and that deploy may have been undone by then
 		case hasChanged && wouldReplaceUpgrade(s, stack, service):
 			return model.Errorf(model.Precondition, "while this command was running, another deploy gave service %s the image %.300s, "+
-				"which may have converted its data\nNothing was changed. Bring the files up to date, and run the command again", name, imageOf(own))
+				"which may have converted its data. Nothing was changed. Bring the files up to date, and run the command again", name, imageOf(own))
 		case hasTag(followed, kept.Tag, spec):
 			takeImage(spec, followed)
 		}

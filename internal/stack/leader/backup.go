@@ -32,7 +32,7 @@ func (l *Leader) awaitBackup(ctx context.Context, r *apply.Request, p *plan.Pred
 		return nil, nil
 	}
 	if data := dataBeforeFirstDeploy(p.Before, r); data != "" {
-		return nil, model.Errorf(model.Precondition, "stack %s is not deployed yet, so %s cannot be saved\n"+
+		return nil, model.Errorf(model.Precondition, "stack %s is not deployed yet, so %s cannot be saved. "+
 			"Nothing was changed. Deploy it first with the old tags, and without --backup or --pull", stack, data)
 	}
 	done, err := l.cfg.BackUp(ctx, stack, r.Options.Record.Id)
