@@ -121,7 +121,7 @@ func (p step) whileFetching(r *skep.VolumeRestore) {
 
 // whileStopping stops the tasks that write to the data.
 func (p step) whileStopping(r *skep.VolumeRestore) {
-	r.PhaseDone = !p.stop(r, writes)
+	r.PhaseDone = !p.stop(r, usesLocalData)
 	if r.PhaseDone && awaitedPeer(p.Snapshot, r) == nil {
 		becomeExchanging(r, p.Now)
 	}
@@ -137,7 +137,7 @@ func (p step) whileExchanging(r *skep.VolumeRestore) {
 		endBeside(r, p.Now)
 		return
 	}
-	if p.stop(r, writes) {
+	if p.stop(r, usesLocalData) {
 		return // a node has returned with a task that would take its claim back
 	}
 	p.moveClaims(r)
@@ -192,7 +192,8 @@ func (p step) endOnceOver(r *skep.VolumeRestore, waiting operation.Wait) {
 	}
 }
 
-func writes(t *api.Task) bool { return claims.Possible(t.GetSpec()) }
+// usesLocalData is also true for a task that only reads: it would keep the replaced files open.
+func usesLocalData(t *api.Task) bool { return claims.Possible(t.GetSpec()) }
 
 // stop stops the selected tasks that mount the data where it is or will be. It reports whether any has yet to end on a
 // node that is up.

@@ -35,7 +35,7 @@ func unstopped(s *store.Snapshot, r *skep.VolumeRestore) []string {
 			name := claims.RestoredData(s, r, t)
 			mayRun := model.HoldsResources(t.GetStatus().GetState()) && !model.Wanted(t.GetDesiredState())
 			later := t.GetMeta().GetCreatedAt().AsTime().After(r.PhaseSince.AsTime())
-			if name == "" || !mayRun || later || !writes(t) {
+			if name == "" || !mayRun || later || !usesLocalData(t) {
 				continue
 			}
 			warnings = append(warnings, fmt.Sprintf("node %s %s, so the old task %s may still run and write to its copy of %s: "+
