@@ -115,18 +115,16 @@ func (s situation) projectRun() run {
 		return run{use: newest(own)}
 	}
 	others := s.othersWhere(func(u *skep.ImageUse) bool { return u.Project == s.Stack && u.Tag == s.tag })
-	found := run{use: newest(others)}
-	if len(s.data) == 0 || !found.use.GetCompose() {
-		return found
-	}
-	// The user may have renamed a service and copied its data.
-	isUndeclared := func(u *skep.ImageUse) bool { return !slices.Contains(s.Declared, s.nameOf(u)) }
-	for _, u := range others {
-		if haveOtherImages(u, found.use) && (isUndeclared(u) || isUndeclared(found.use)) {
-			found.rival = u
+	// The user may have renamed a service that has yet to move from Compose, and copied its data.
+	ofCompose := where(others, (*skep.ImageUse).GetCompose)
+	for _, u := range ofCompose {
+		hasMoved := slices.ContainsFunc(others, func(task *skep.ImageUse) bool { return !task.Compose && task.Service == s.nameOf(u) })
+		i := slices.IndexFunc(ofCompose, func(other *skep.ImageUse) bool { return haveOtherImages(u, other) })
+		if len(s.data) > 0 && !hasMoved && i >= 0 {
+			return run{use: u, rival: ofCompose[i]}
 		}
 	}
-	return found
+	return run{use: newest(others)}
 }
 
 // runSinceStop returns the record of a stopped service, with a rival if Compose has run another image on its data later.

@@ -87,8 +87,8 @@ func table() []row {
 
 		{"several images may have run last", situation.isLastRunInDoubt, ambiguous, situation.lastRunImage},
 		{"an image has run on its data, or as this service under Compose", situation.keepsLastRun, LastRun, situation.lastRunImage},
-		{"another deployed service has the tag", situation.followsHolder, Deployed, situation.holdersImage},
 		{"it may be renamed, and the tag had several images", situation.isProjectRunInDoubt, ambiguous, situation.projectRunImage},
+		{"another deployed service has the tag", situation.followsHolder, Deployed, situation.holdersImage},
 		{"the tag has run in the project", situation.keepsProjectRun, LastRun, situation.projectRunImage},
 
 		// Skep pulls by digest, so the tag on a node can be older than the data. These rows must follow those above.
