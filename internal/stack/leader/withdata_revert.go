@@ -182,7 +182,7 @@ func (l *Leader) RevertedService(ctx context.Context, stack, name string) (*api.
 	return v, nil
 }
 
-// hasNoMoreRights reports whether whoever wrote the present spec of a service could have deployed an earlier one. That
+// hasNoMoreRights reports whether the author of the present spec of a service could have deployed an earlier one. That
 // holds if it needs no grant, or differs only in what an update of a database changes.
 func (l *Leader) hasNoMoreRights(ctx context.Context, s *store.Snapshot, earlier, present *api.ServiceSpec) bool {
 	stack := earlier.Annotations.Labels[model.StackLabel]
