@@ -49,13 +49,14 @@ func run(root string) error {
 	if err != nil {
 		return err
 	}
-	raftModule, err := output(root, "go", "list", "-m", "-f", "{{.Dir}}", "go.etcd.io/raft/v3")
+	// Unlike `go list -m`, this downloads the module if the cache lacks it.
+	raftPackage, err := output(root, "go", "list", "-f", "{{.Dir}}", "go.etcd.io/raft/v3/raftpb")
 	if err != nil {
 		return err
 	}
 	compiler := protocompile.Compiler{
 		Resolver: protocompile.WithStandardImports(&protocompile.SourceResolver{
-			ImportPaths: []string{root, filepath.Join(strings.TrimSpace(string(raftModule)), "raftpb")},
+			ImportPaths: []string{root, strings.TrimSpace(string(raftPackage))},
 		}),
 		SourceInfoMode: protocompile.SourceInfoStandard,
 	}
