@@ -218,7 +218,9 @@ type HostSurvey struct {
 	// Such as "device /dev/fuse".
 	Needs []string `protobuf:"bytes,1,rep,name=needs,proto3" json:"needs,omitempty"`
 	// The names of the local networks to describe.
-	Networks      []string `protobuf:"bytes,2,rep,name=networks,proto3" json:"networks,omitempty"`
+	Networks []string `protobuf:"bytes,2,rep,name=networks,proto3" json:"networks,omitempty"`
+	// The numbers of the ports whose holders to list. A swarmd up to 0.10.0 lists none.
+	Ports         []uint32 `protobuf:"varint,140,rep,packed,name=ports,proto3" json:"ports,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -263,6 +265,13 @@ func (x *HostSurvey) GetNeeds() []string {
 func (x *HostSurvey) GetNetworks() []string {
 	if x != nil {
 		return x.Networks
+	}
+	return nil
+}
+
+func (x *HostSurvey) GetPorts() []uint32 {
+	if x != nil {
+		return x.Ports
 	}
 	return nil
 }
@@ -704,8 +713,12 @@ type NodeHostReply struct {
 	// For a survey: the requested networks that exist. For a removal: those that stay.
 	Networks        []*LocalNetwork `protobuf:"bytes,10,rep,name=networks,proto3" json:"networks,omitempty"`
 	RemovedNetworks []*LocalNetwork `protobuf:"bytes,11,rep,name=removed_networks,json=removedNetworks,proto3" json:"removed_networks,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// For a survey: who has the requested ports, apart from the swarm's tasks and its routing mesh.
+	PortHolders []*PortHolder `protobuf:"bytes,140,rep,name=port_holders,json=portHolders,proto3" json:"port_holders,omitempty"`
+	// With port_holders: the IPv4 addresses of the machine, apart from loopback and Docker's bridges.
+	Addresses     []string `protobuf:"bytes,141,rep,name=addresses,proto3" json:"addresses,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *NodeHostReply) Reset() {
@@ -787,6 +800,109 @@ func (x *NodeHostReply) GetRemovedNetworks() []*LocalNetwork {
 	return nil
 }
 
+func (x *NodeHostReply) GetPortHolders() []*PortHolder {
+	if x != nil {
+		return x.PortHolders
+	}
+	return nil
+}
+
+func (x *NodeHostReply) GetAddresses() []string {
+	if x != nil {
+		return x.Addresses
+	}
+	return nil
+}
+
+// PortHolder is a container that publishes a port of its machine, or a program that listens on one.
+type PortHolder struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// An IP address. 0.0.0.0 and :: stand for all addresses.
+	Address string `protobuf:"bytes,1,opt,name=address,proto3" json:"address,omitempty"`
+	Port    uint32 `protobuf:"varint,2,opt,name=port,proto3" json:"port,omitempty"`
+	// "tcp" or "udp".
+	Protocol string `protobuf:"bytes,3,opt,name=protocol,proto3" json:"protocol,omitempty"`
+	// The name of the container, and its Compose project if it has one. Both are empty for a program of the host.
+	Container      string `protobuf:"bytes,4,opt,name=container,proto3" json:"container,omitempty"`
+	ComposeProject string `protobuf:"bytes,5,opt,name=compose_project,json=composeProject,proto3" json:"compose_project,omitempty"`
+	// The name of a program of the host. It is empty if swarmd cannot tell.
+	Program       string `protobuf:"bytes,6,opt,name=program,proto3" json:"program,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PortHolder) Reset() {
+	*x = PortHolder{}
+	mi := &file_api_skep_host_settings_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PortHolder) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PortHolder) ProtoMessage() {}
+
+func (x *PortHolder) ProtoReflect() protoreflect.Message {
+	mi := &file_api_skep_host_settings_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PortHolder.ProtoReflect.Descriptor instead.
+func (*PortHolder) Descriptor() ([]byte, []int) {
+	return file_api_skep_host_settings_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *PortHolder) GetAddress() string {
+	if x != nil {
+		return x.Address
+	}
+	return ""
+}
+
+func (x *PortHolder) GetPort() uint32 {
+	if x != nil {
+		return x.Port
+	}
+	return 0
+}
+
+func (x *PortHolder) GetProtocol() string {
+	if x != nil {
+		return x.Protocol
+	}
+	return ""
+}
+
+func (x *PortHolder) GetContainer() string {
+	if x != nil {
+		return x.Container
+	}
+	return ""
+}
+
+func (x *PortHolder) GetComposeProject() string {
+	if x != nil {
+		return x.ComposeProject
+	}
+	return ""
+}
+
+func (x *PortHolder) GetProgram() string {
+	if x != nil {
+		return x.Program
+	}
+	return ""
+}
+
 // NodeNeeds is the result of a HostSurvey of one node.
 type NodeNeeds struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
@@ -801,7 +917,7 @@ type NodeNeeds struct {
 
 func (x *NodeNeeds) Reset() {
 	*x = NodeNeeds{}
-	mi := &file_api_skep_host_settings_proto_msgTypes[9]
+	mi := &file_api_skep_host_settings_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -813,7 +929,7 @@ func (x *NodeNeeds) String() string {
 func (*NodeNeeds) ProtoMessage() {}
 
 func (x *NodeNeeds) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_host_settings_proto_msgTypes[9]
+	mi := &file_api_skep_host_settings_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -826,7 +942,7 @@ func (x *NodeNeeds) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeNeeds.ProtoReflect.Descriptor instead.
 func (*NodeNeeds) Descriptor() ([]byte, []int) {
-	return file_api_skep_host_settings_proto_rawDescGZIP(), []int{9}
+	return file_api_skep_host_settings_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *NodeNeeds) GetNodeId() string {
@@ -869,11 +985,12 @@ const file_api_skep_host_settings_proto_rawDesc = "" +
 	"\acleanup\x18\x04 \x01(\v2\x14.skep.v1.HostCleanupH\x00R\acleanup\x12B\n" +
 	"\x0fremove_networks\x18\n" +
 	" \x01(\v2\x17.skep.v1.NetworkRemovalH\x00R\x0eremoveNetworksB\x06\n" +
-	"\x04step\">\n" +
+	"\x04step\"U\n" +
 	"\n" +
 	"HostSurvey\x12\x14\n" +
 	"\x05needs\x18\x01 \x03(\tR\x05needs\x12\x1a\n" +
-	"\bnetworks\x18\x02 \x03(\tR\bnetworks\"P\n" +
+	"\bnetworks\x18\x02 \x03(\tR\bnetworks\x12\x15\n" +
+	"\x05ports\x18\x8c\x01 \x03(\rR\x05ports\"P\n" +
 	"\x0eNetworkRemoval\x12\x14\n" +
 	"\x05stack\x18\x01 \x01(\tR\x05stack\x12(\n" +
 	"\x10used_by_services\x18\x02 \x03(\tR\x0eusedByServices\"\xe3\x01\n" +
@@ -909,7 +1026,7 @@ const file_api_skep_host_settings_proto_rawDesc = "" +
 	"\rafter_healthy\x18\x03 \x01(\bR\fafterHealthy\"7\n" +
 	"\vHostCleanup\x12\x12\n" +
 	"\x04live\x18\x01 \x03(\tR\x04live\x12\x14\n" +
-	"\x05ended\x18\x02 \x03(\tR\x05ended\"\xfc\x02\n" +
+	"\x05ended\x18\x02 \x03(\tR\x05ended\"\xd4\x03\n" +
 	"\rNodeHostReply\x12\x18\n" +
 	"\alacking\x18\x01 \x03(\tR\alacking\x125\n" +
 	"\x06client\x18\x02 \x01(\x0e2\x1d.skep.v1.NodeHostReply.ClientR\x06client\x12!\n" +
@@ -918,14 +1035,24 @@ const file_api_skep_host_settings_proto_rawDesc = "" +
 	"\arefusal\x18\x05 \x01(\tR\arefusal\x121\n" +
 	"\bnetworks\x18\n" +
 	" \x03(\v2\x15.skep.v1.LocalNetworkR\bnetworks\x12@\n" +
-	"\x10removed_networks\x18\v \x03(\v2\x15.skep.v1.LocalNetworkR\x0fremovedNetworks\"K\n" +
+	"\x10removed_networks\x18\v \x03(\v2\x15.skep.v1.LocalNetworkR\x0fremovedNetworks\x127\n" +
+	"\fport_holders\x18\x8c\x01 \x03(\v2\x13.skep.v1.PortHolderR\vportHolders\x12\x1d\n" +
+	"\taddresses\x18\x8d\x01 \x03(\tR\taddresses\"K\n" +
 	"\x06Client\x12\v\n" +
 	"\aWAITING\x10\x00\x12\f\n" +
 	"\bSTARTING\x10\x01\x12\v\n" +
 	"\aSTARTED\x10\x02\x12\n" +
 	"\n" +
 	"\x06EXITED\x10\x03\x12\r\n" +
-	"\tUNHEALTHY\x10\x04\"}\n" +
+	"\tUNHEALTHY\x10\x04\"\xb7\x01\n" +
+	"\n" +
+	"PortHolder\x12\x18\n" +
+	"\aaddress\x18\x01 \x01(\tR\aaddress\x12\x12\n" +
+	"\x04port\x18\x02 \x01(\rR\x04port\x12\x1a\n" +
+	"\bprotocol\x18\x03 \x01(\tR\bprotocol\x12\x1c\n" +
+	"\tcontainer\x18\x04 \x01(\tR\tcontainer\x12'\n" +
+	"\x0fcompose_project\x18\x05 \x01(\tR\x0ecomposeProject\x12\x18\n" +
+	"\aprogram\x18\x06 \x01(\tR\aprogram\"}\n" +
 	"\tNodeNeeds\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x10\n" +
 	"\x03met\x18\x02 \x03(\tR\x03met\x12\x18\n" +
@@ -945,7 +1072,7 @@ func file_api_skep_host_settings_proto_rawDescGZIP() []byte {
 }
 
 var file_api_skep_host_settings_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_api_skep_host_settings_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
+var file_api_skep_host_settings_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
 var file_api_skep_host_settings_proto_goTypes = []any{
 	(NodeHostReply_Client)(0), // 0: skep.v1.NodeHostReply.Client
 	(*NodeHostRequest)(nil),   // 1: skep.v1.NodeHostRequest
@@ -957,9 +1084,10 @@ var file_api_skep_host_settings_proto_goTypes = []any{
 	(*ClientStart)(nil),       // 7: skep.v1.ClientStart
 	(*HostCleanup)(nil),       // 8: skep.v1.HostCleanup
 	(*NodeHostReply)(nil),     // 9: skep.v1.NodeHostReply
-	(*NodeNeeds)(nil),         // 10: skep.v1.NodeNeeds
-	nil,                       // 11: skep.v1.ContainerEndpoint.DriverOptionsEntry
-	(*LocalNetwork)(nil),      // 12: skep.v1.LocalNetwork
+	(*PortHolder)(nil),        // 10: skep.v1.PortHolder
+	(*NodeNeeds)(nil),         // 11: skep.v1.NodeNeeds
+	nil,                       // 12: skep.v1.ContainerEndpoint.DriverOptionsEntry
+	(*LocalNetwork)(nil),      // 13: skep.v1.LocalNetwork
 }
 var file_api_skep_host_settings_proto_depIdxs = []int32{
 	2,  // 0: skep.v1.NodeHostRequest.survey:type_name -> skep.v1.HostSurvey
@@ -969,15 +1097,16 @@ var file_api_skep_host_settings_proto_depIdxs = []int32{
 	3,  // 4: skep.v1.NodeHostRequest.remove_networks:type_name -> skep.v1.NetworkRemoval
 	5,  // 5: skep.v1.ContainerExchange.endpoints:type_name -> skep.v1.ContainerEndpoint
 	6,  // 6: skep.v1.ContainerExchange.files:type_name -> skep.v1.ContainerFile
-	11, // 7: skep.v1.ContainerEndpoint.driver_options:type_name -> skep.v1.ContainerEndpoint.DriverOptionsEntry
+	12, // 7: skep.v1.ContainerEndpoint.driver_options:type_name -> skep.v1.ContainerEndpoint.DriverOptionsEntry
 	0,  // 8: skep.v1.NodeHostReply.client:type_name -> skep.v1.NodeHostReply.Client
-	12, // 9: skep.v1.NodeHostReply.networks:type_name -> skep.v1.LocalNetwork
-	12, // 10: skep.v1.NodeHostReply.removed_networks:type_name -> skep.v1.LocalNetwork
-	11, // [11:11] is the sub-list for method output_type
-	11, // [11:11] is the sub-list for method input_type
-	11, // [11:11] is the sub-list for extension type_name
-	11, // [11:11] is the sub-list for extension extendee
-	0,  // [0:11] is the sub-list for field type_name
+	13, // 9: skep.v1.NodeHostReply.networks:type_name -> skep.v1.LocalNetwork
+	13, // 10: skep.v1.NodeHostReply.removed_networks:type_name -> skep.v1.LocalNetwork
+	10, // 11: skep.v1.NodeHostReply.port_holders:type_name -> skep.v1.PortHolder
+	12, // [12:12] is the sub-list for method output_type
+	12, // [12:12] is the sub-list for method input_type
+	12, // [12:12] is the sub-list for extension type_name
+	12, // [12:12] is the sub-list for extension extendee
+	0,  // [0:12] is the sub-list for field type_name
 }
 
 func init() { file_api_skep_host_settings_proto_init() }
@@ -999,7 +1128,7 @@ func file_api_skep_host_settings_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_api_skep_host_settings_proto_rawDesc), len(file_api_skep_host_settings_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   11,
+			NumMessages:   12,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -70,7 +70,7 @@ func (x TaskContainer_State) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use TaskContainer_State.Descriptor instead.
 func (TaskContainer_State) EnumDescriptor() ([]byte, []int) {
-	return file_api_skep_inventory_proto_rawDescGZIP(), []int{19, 0}
+	return file_api_skep_inventory_proto_rawDescGZIP(), []int{20, 0}
 }
 
 type ListLocalVolumesRequest struct {
@@ -801,9 +801,11 @@ type NodeTakeInventory struct {
 	// their images.
 	Superseded []string `protobuf:"bytes,81,rep,name=superseded,proto3" json:"superseded,omitempty"`
 	// Report what these tags name.
-	Tags          []string `protobuf:"bytes,95,rep,name=tags,proto3" json:"tags,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Tags []string `protobuf:"bytes,95,rep,name=tags,proto3" json:"tags,omitempty"`
+	// Report the failing health checks of this Compose project.
+	ChecksOfProject string `protobuf:"bytes,120,opt,name=checks_of_project,json=checksOfProject,proto3" json:"checks_of_project,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *NodeTakeInventory) Reset() {
@@ -904,6 +906,13 @@ func (x *NodeTakeInventory) GetTags() []string {
 		return x.Tags
 	}
 	return nil
+}
+
+func (x *NodeTakeInventory) GetChecksOfProject() string {
+	if x != nil {
+		return x.ChecksOfProject
+	}
+	return ""
 }
 
 // VolumeFile is a path inside a volume.
@@ -1065,9 +1074,16 @@ type VolumeReport struct {
 	// At most 300, newest first. Empty up to release 0.10.0.
 	ImageUses []*ImageUse `protobuf:"bytes,95,rep,name=image_uses,json=imageUses,proto3" json:"image_uses,omitempty"`
 	// Those of the requested tags that the engine has described. Empty up to release 0.10.0.
-	Tags          []*NodeTag `protobuf:"bytes,96,rep,name=tags,proto3" json:"tags,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Tags []*NodeTag `protobuf:"bytes,96,rep,name=tags,proto3" json:"tags,omitempty"`
+	// Those of the requested project, one for each service. At most 100, sorted by service. Empty up to release 0.10.0.
+	FailingComposeChecks []*FailingComposeCheck `protobuf:"bytes,120,rep,name=failing_compose_checks,json=failingComposeChecks,proto3" json:"failing_compose_checks,omitempty"`
+	// The IDs of the running tasks that started while the machine had no name server, if it has one now. At most 200,
+	// sorted. Empty up to release 0.10.0.
+	TasksWithoutResolver []string `protobuf:"bytes,110,rep,name=tasks_without_resolver,json=tasksWithoutResolver,proto3" json:"tasks_without_resolver,omitempty"`
+	// A container of Watchtower runs on the engine. False up to release 0.10.0.
+	RunsWatchtower bool `protobuf:"varint,111,opt,name=runs_watchtower,json=runsWatchtower,proto3" json:"runs_watchtower,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *VolumeReport) Reset() {
@@ -1196,6 +1212,27 @@ func (x *VolumeReport) GetTags() []*NodeTag {
 		return x.Tags
 	}
 	return nil
+}
+
+func (x *VolumeReport) GetFailingComposeChecks() []*FailingComposeCheck {
+	if x != nil {
+		return x.FailingComposeChecks
+	}
+	return nil
+}
+
+func (x *VolumeReport) GetTasksWithoutResolver() []string {
+	if x != nil {
+		return x.TasksWithoutResolver
+	}
+	return nil
+}
+
+func (x *VolumeReport) GetRunsWatchtower() bool {
+	if x != nil {
+		return x.RunsWatchtower
+	}
+	return false
 }
 
 // ComposePredecessor is the latest container of a Compose service. It may have been removed, up to 30 days ago.
@@ -1457,6 +1494,79 @@ func (x *ComposeContainer) GetMounts() []*WritableMount {
 	return nil
 }
 
+// FailingComposeCheck is the health check of a Compose service whose containers are all unhealthy.
+type FailingComposeCheck struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The key of the service in the project.
+	Service string `protobuf:"bytes,1,opt,name=service,proto3" json:"service,omitempty"`
+	// The name of one of the containers.
+	Container string `protobuf:"bytes,2,opt,name=container,proto3" json:"container,omitempty"`
+	// The SHA-256 of the check's test, with a zero byte between its words. The test itself may hold a password.
+	TestSha256 []byte `protobuf:"bytes,3,opt,name=test_sha256,json=testSha256,proto3" json:"test_sha256,omitempty"`
+	// The container's image has the same test.
+	FromImage     bool `protobuf:"varint,4,opt,name=from_image,json=fromImage,proto3" json:"from_image,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FailingComposeCheck) Reset() {
+	*x = FailingComposeCheck{}
+	mi := &file_api_skep_inventory_proto_msgTypes[18]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FailingComposeCheck) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FailingComposeCheck) ProtoMessage() {}
+
+func (x *FailingComposeCheck) ProtoReflect() protoreflect.Message {
+	mi := &file_api_skep_inventory_proto_msgTypes[18]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FailingComposeCheck.ProtoReflect.Descriptor instead.
+func (*FailingComposeCheck) Descriptor() ([]byte, []int) {
+	return file_api_skep_inventory_proto_rawDescGZIP(), []int{18}
+}
+
+func (x *FailingComposeCheck) GetService() string {
+	if x != nil {
+		return x.Service
+	}
+	return ""
+}
+
+func (x *FailingComposeCheck) GetContainer() string {
+	if x != nil {
+		return x.Container
+	}
+	return ""
+}
+
+func (x *FailingComposeCheck) GetTestSha256() []byte {
+	if x != nil {
+		return x.TestSha256
+	}
+	return nil
+}
+
+func (x *FailingComposeCheck) GetFromImage() bool {
+	if x != nil {
+		return x.FromImage
+	}
+	return false
+}
+
 // ReplicaName is the host name of a project's replica. It is also the payload of a resource of kind skep.host-name.
 type ReplicaName struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1469,7 +1579,7 @@ type ReplicaName struct {
 
 func (x *ReplicaName) Reset() {
 	*x = ReplicaName{}
-	mi := &file_api_skep_inventory_proto_msgTypes[18]
+	mi := &file_api_skep_inventory_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1481,7 +1591,7 @@ func (x *ReplicaName) String() string {
 func (*ReplicaName) ProtoMessage() {}
 
 func (x *ReplicaName) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_inventory_proto_msgTypes[18]
+	mi := &file_api_skep_inventory_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1494,7 +1604,7 @@ func (x *ReplicaName) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaName.ProtoReflect.Descriptor instead.
 func (*ReplicaName) Descriptor() ([]byte, []int) {
-	return file_api_skep_inventory_proto_rawDescGZIP(), []int{18}
+	return file_api_skep_inventory_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ReplicaName) GetReplica() string {
@@ -1530,7 +1640,7 @@ type TaskContainer struct {
 
 func (x *TaskContainer) Reset() {
 	*x = TaskContainer{}
-	mi := &file_api_skep_inventory_proto_msgTypes[19]
+	mi := &file_api_skep_inventory_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1542,7 +1652,7 @@ func (x *TaskContainer) String() string {
 func (*TaskContainer) ProtoMessage() {}
 
 func (x *TaskContainer) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_inventory_proto_msgTypes[19]
+	mi := &file_api_skep_inventory_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1555,7 +1665,7 @@ func (x *TaskContainer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskContainer.ProtoReflect.Descriptor instead.
 func (*TaskContainer) Descriptor() ([]byte, []int) {
-	return file_api_skep_inventory_proto_rawDescGZIP(), []int{19}
+	return file_api_skep_inventory_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *TaskContainer) GetTaskId() string {
@@ -1622,7 +1732,7 @@ type WritableMount struct {
 
 func (x *WritableMount) Reset() {
 	*x = WritableMount{}
-	mi := &file_api_skep_inventory_proto_msgTypes[20]
+	mi := &file_api_skep_inventory_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1634,7 +1744,7 @@ func (x *WritableMount) String() string {
 func (*WritableMount) ProtoMessage() {}
 
 func (x *WritableMount) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_inventory_proto_msgTypes[20]
+	mi := &file_api_skep_inventory_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1647,7 +1757,7 @@ func (x *WritableMount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WritableMount.ProtoReflect.Descriptor instead.
 func (*WritableMount) Descriptor() ([]byte, []int) {
-	return file_api_skep_inventory_proto_rawDescGZIP(), []int{20}
+	return file_api_skep_inventory_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *WritableMount) GetSource() string {
@@ -1712,7 +1822,7 @@ type ComposeFolder struct {
 
 func (x *ComposeFolder) Reset() {
 	*x = ComposeFolder{}
-	mi := &file_api_skep_inventory_proto_msgTypes[21]
+	mi := &file_api_skep_inventory_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1724,7 +1834,7 @@ func (x *ComposeFolder) String() string {
 func (*ComposeFolder) ProtoMessage() {}
 
 func (x *ComposeFolder) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_inventory_proto_msgTypes[21]
+	mi := &file_api_skep_inventory_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1737,7 +1847,7 @@ func (x *ComposeFolder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ComposeFolder.ProtoReflect.Descriptor instead.
 func (*ComposeFolder) Descriptor() ([]byte, []int) {
-	return file_api_skep_inventory_proto_rawDescGZIP(), []int{21}
+	return file_api_skep_inventory_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ComposeFolder) GetProject() string {
@@ -1813,7 +1923,7 @@ type ReportedVolume struct {
 
 func (x *ReportedVolume) Reset() {
 	*x = ReportedVolume{}
-	mi := &file_api_skep_inventory_proto_msgTypes[22]
+	mi := &file_api_skep_inventory_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1825,7 +1935,7 @@ func (x *ReportedVolume) String() string {
 func (*ReportedVolume) ProtoMessage() {}
 
 func (x *ReportedVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_inventory_proto_msgTypes[22]
+	mi := &file_api_skep_inventory_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1838,7 +1948,7 @@ func (x *ReportedVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportedVolume.ProtoReflect.Descriptor instead.
 func (*ReportedVolume) Descriptor() ([]byte, []int) {
-	return file_api_skep_inventory_proto_rawDescGZIP(), []int{22}
+	return file_api_skep_inventory_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ReportedVolume) GetName() string {
@@ -1917,7 +2027,7 @@ type OutsideContainer struct {
 
 func (x *OutsideContainer) Reset() {
 	*x = OutsideContainer{}
-	mi := &file_api_skep_inventory_proto_msgTypes[23]
+	mi := &file_api_skep_inventory_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1929,7 +2039,7 @@ func (x *OutsideContainer) String() string {
 func (*OutsideContainer) ProtoMessage() {}
 
 func (x *OutsideContainer) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_inventory_proto_msgTypes[23]
+	mi := &file_api_skep_inventory_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1942,7 +2052,7 @@ func (x *OutsideContainer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OutsideContainer.ProtoReflect.Descriptor instead.
 func (*OutsideContainer) Descriptor() ([]byte, []int) {
-	return file_api_skep_inventory_proto_rawDescGZIP(), []int{23}
+	return file_api_skep_inventory_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *OutsideContainer) GetName() string {
@@ -1992,7 +2102,7 @@ type NodeInventory struct {
 
 func (x *NodeInventory) Reset() {
 	*x = NodeInventory{}
-	mi := &file_api_skep_inventory_proto_msgTypes[24]
+	mi := &file_api_skep_inventory_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2004,7 +2114,7 @@ func (x *NodeInventory) String() string {
 func (*NodeInventory) ProtoMessage() {}
 
 func (x *NodeInventory) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_inventory_proto_msgTypes[24]
+	mi := &file_api_skep_inventory_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2017,7 +2127,7 @@ func (x *NodeInventory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeInventory.ProtoReflect.Descriptor instead.
 func (*NodeInventory) Descriptor() ([]byte, []int) {
-	return file_api_skep_inventory_proto_rawDescGZIP(), []int{24}
+	return file_api_skep_inventory_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *NodeInventory) GetNodeId() string {
@@ -2092,7 +2202,7 @@ type CopyCheck struct {
 
 func (x *CopyCheck) Reset() {
 	*x = CopyCheck{}
-	mi := &file_api_skep_inventory_proto_msgTypes[25]
+	mi := &file_api_skep_inventory_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2104,7 +2214,7 @@ func (x *CopyCheck) String() string {
 func (*CopyCheck) ProtoMessage() {}
 
 func (x *CopyCheck) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_inventory_proto_msgTypes[25]
+	mi := &file_api_skep_inventory_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2117,7 +2227,7 @@ func (x *CopyCheck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopyCheck.ProtoReflect.Descriptor instead.
 func (*CopyCheck) Descriptor() ([]byte, []int) {
-	return file_api_skep_inventory_proto_rawDescGZIP(), []int{25}
+	return file_api_skep_inventory_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *CopyCheck) GetId() string {
@@ -2162,7 +2272,7 @@ type FolderLayout_Directory struct {
 
 func (x *FolderLayout_Directory) Reset() {
 	*x = FolderLayout_Directory{}
-	mi := &file_api_skep_inventory_proto_msgTypes[26]
+	mi := &file_api_skep_inventory_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2174,7 +2284,7 @@ func (x *FolderLayout_Directory) String() string {
 func (*FolderLayout_Directory) ProtoMessage() {}
 
 func (x *FolderLayout_Directory) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_inventory_proto_msgTypes[26]
+	mi := &file_api_skep_inventory_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2276,7 +2386,7 @@ const file_api_skep_inventory_proto_rawDesc = "" +
 	"\vVolumeStamp\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x1b\n" +
 	"\tvolume_id\x18\x02 \x01(\tR\bvolumeId\x12'\n" +
-	"\x04mark\x18\x03 \x01(\v2\x13.skep.v1.VolumeMarkR\x04mark\"\xf4\x02\n" +
+	"\x04mark\x18\x03 \x01(\v2\x13.skep.v1.VolumeMarkR\x04mark\"\xa0\x03\n" +
 	"\x11NodeTakeInventory\x12,\n" +
 	"\x06stamps\x18\x01 \x03(\v2\x14.skep.v1.VolumeStampR\x06stamps\x12\x14\n" +
 	"\x05sizes\x18\x02 \x01(\bR\x05sizes\x12)\n" +
@@ -2290,7 +2400,8 @@ const file_api_skep_inventory_proto_rawDesc = "" +
 	"\n" +
 	"superseded\x18Q \x03(\tR\n" +
 	"superseded\x12\x12\n" +
-	"\x04tags\x18_ \x03(\tR\x04tags\"Y\n" +
+	"\x04tags\x18_ \x03(\tR\x04tags\x12*\n" +
+	"\x11checks_of_project\x18x \x01(\tR\x0fchecksOfProject\"Y\n" +
 	"\n" +
 	"VolumeFile\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x12\n" +
@@ -2305,7 +2416,7 @@ const file_api_skep_inventory_proto_rawDesc = "" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x12\n" +
 	"\x04mode\x18\x02 \x01(\rR\x04mode\x12\x10\n" +
 	"\x03uid\x18\x03 \x01(\rR\x03uid\x12\x10\n" +
-	"\x03gid\x18\x04 \x01(\rR\x03gid\"\x98\x06\n" +
+	"\x03gid\x18\x04 \x01(\rR\x03gid\"\xcb\a\n" +
 	"\fVolumeReport\x121\n" +
 	"\avolumes\x18\x01 \x03(\v2\x17.skep.v1.ReportedVolumeR\avolumes\x12\x1e\n" +
 	"\n" +
@@ -2325,7 +2436,10 @@ const file_api_skep_inventory_proto_rawDesc = "" +
 	"\x14compose_predecessors\x18Q \x03(\v2\x1b.skep.v1.ComposePredecessorR\x13composePredecessors\x120\n" +
 	"\n" +
 	"image_uses\x18_ \x03(\v2\x11.skep.v1.ImageUseR\timageUses\x12$\n" +
-	"\x04tags\x18` \x03(\v2\x10.skep.v1.NodeTagR\x04tags\"\xd1\x01\n" +
+	"\x04tags\x18` \x03(\v2\x10.skep.v1.NodeTagR\x04tags\x12R\n" +
+	"\x16failing_compose_checks\x18x \x03(\v2\x1c.skep.v1.FailingComposeCheckR\x14failingComposeChecks\x124\n" +
+	"\x16tasks_without_resolver\x18n \x03(\tR\x14tasksWithoutResolver\x12'\n" +
+	"\x0fruns_watchtower\x18o \x01(\bR\x0erunsWatchtower\"\xd1\x01\n" +
 	"\x12ComposePredecessor\x12\x18\n" +
 	"\aproject\x18\x01 \x01(\tR\aproject\x12\x18\n" +
 	"\aservice\x18\x02 \x01(\tR\aservice\x12.\n" +
@@ -2348,7 +2462,14 @@ const file_api_skep_inventory_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aproject\x18\x02 \x01(\tR\aproject\x12\x18\n" +
 	"\aservice\x18\x03 \x01(\tR\aservice\x12.\n" +
-	"\x06mounts\x18\x04 \x03(\v2\x16.skep.v1.WritableMountR\x06mounts\"D\n" +
+	"\x06mounts\x18\x04 \x03(\v2\x16.skep.v1.WritableMountR\x06mounts\"\x8d\x01\n" +
+	"\x13FailingComposeCheck\x12\x18\n" +
+	"\aservice\x18\x01 \x01(\tR\aservice\x12\x1c\n" +
+	"\tcontainer\x18\x02 \x01(\tR\tcontainer\x12\x1f\n" +
+	"\vtest_sha256\x18\x03 \x01(\fR\n" +
+	"testSha256\x12\x1d\n" +
+	"\n" +
+	"from_image\x18\x04 \x01(\bR\tfromImage\"D\n" +
 	"\vReplicaName\x12\x18\n" +
 	"\areplica\x18\x01 \x01(\tR\areplica\x12\x1b\n" +
 	"\thost_name\x18\x02 \x01(\tR\bhostName\"\x92\x02\n" +
@@ -2436,7 +2557,7 @@ func file_api_skep_inventory_proto_rawDescGZIP() []byte {
 }
 
 var file_api_skep_inventory_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_api_skep_inventory_proto_msgTypes = make([]protoimpl.MessageInfo, 27)
+var file_api_skep_inventory_proto_msgTypes = make([]protoimpl.MessageInfo, 28)
 var file_api_skep_inventory_proto_goTypes = []any{
 	(TaskContainer_State)(0),         // 0: skep.v1.TaskContainer.State
 	(*ListLocalVolumesRequest)(nil),  // 1: skep.v1.ListLocalVolumesRequest
@@ -2457,66 +2578,68 @@ var file_api_skep_inventory_proto_goTypes = []any{
 	(*ComposePredecessor)(nil),       // 16: skep.v1.ComposePredecessor
 	(*ComposeBuild)(nil),             // 17: skep.v1.ComposeBuild
 	(*ComposeContainer)(nil),         // 18: skep.v1.ComposeContainer
-	(*ReplicaName)(nil),              // 19: skep.v1.ReplicaName
-	(*TaskContainer)(nil),            // 20: skep.v1.TaskContainer
-	(*WritableMount)(nil),            // 21: skep.v1.WritableMount
-	(*ComposeFolder)(nil),            // 22: skep.v1.ComposeFolder
-	(*ReportedVolume)(nil),           // 23: skep.v1.ReportedVolume
-	(*OutsideContainer)(nil),         // 24: skep.v1.OutsideContainer
-	(*NodeInventory)(nil),            // 25: skep.v1.NodeInventory
-	(*CopyCheck)(nil),                // 26: skep.v1.CopyCheck
-	(*FolderLayout_Directory)(nil),   // 27: skep.v1.FolderLayout.Directory
-	(*VolumeClaim)(nil),              // 28: skep.v1.VolumeClaim
-	(*DataSighting)(nil),             // 29: skep.v1.DataSighting
-	(*ImageUse)(nil),                 // 30: skep.v1.ImageUse
-	(*NodeTag)(nil),                  // 31: skep.v1.NodeTag
-	(*timestamppb.Timestamp)(nil),    // 32: google.protobuf.Timestamp
+	(*FailingComposeCheck)(nil),      // 19: skep.v1.FailingComposeCheck
+	(*ReplicaName)(nil),              // 20: skep.v1.ReplicaName
+	(*TaskContainer)(nil),            // 21: skep.v1.TaskContainer
+	(*WritableMount)(nil),            // 22: skep.v1.WritableMount
+	(*ComposeFolder)(nil),            // 23: skep.v1.ComposeFolder
+	(*ReportedVolume)(nil),           // 24: skep.v1.ReportedVolume
+	(*OutsideContainer)(nil),         // 25: skep.v1.OutsideContainer
+	(*NodeInventory)(nil),            // 26: skep.v1.NodeInventory
+	(*CopyCheck)(nil),                // 27: skep.v1.CopyCheck
+	(*FolderLayout_Directory)(nil),   // 28: skep.v1.FolderLayout.Directory
+	(*VolumeClaim)(nil),              // 29: skep.v1.VolumeClaim
+	(*DataSighting)(nil),             // 30: skep.v1.DataSighting
+	(*ImageUse)(nil),                 // 31: skep.v1.ImageUse
+	(*NodeTag)(nil),                  // 32: skep.v1.NodeTag
+	(*timestamppb.Timestamp)(nil),    // 33: google.protobuf.Timestamp
 }
 var file_api_skep_inventory_proto_depIdxs = []int32{
 	3,  // 0: skep.v1.ListLocalVolumesResponse.volumes:type_name -> skep.v1.LocalVolume
-	28, // 1: skep.v1.ConfirmClaimsResponse.confirmed:type_name -> skep.v1.VolumeClaim
+	29, // 1: skep.v1.ConfirmClaimsResponse.confirmed:type_name -> skep.v1.VolumeClaim
 	8,  // 2: skep.v1.ConfirmClaimsResponse.accepted:type_name -> skep.v1.UnmountedFolder
 	8,  // 3: skep.v1.NodeFolders.unmounted:type_name -> skep.v1.UnmountedFolder
 	10, // 4: skep.v1.VolumeRecord.marks:type_name -> skep.v1.VolumeMark
-	29, // 5: skep.v1.VolumeMark.last_known:type_name -> skep.v1.DataSighting
+	30, // 5: skep.v1.VolumeMark.last_known:type_name -> skep.v1.DataSighting
 	10, // 6: skep.v1.VolumeStamp.mark:type_name -> skep.v1.VolumeMark
 	11, // 7: skep.v1.NodeTakeInventory.stamps:type_name -> skep.v1.VolumeStamp
 	13, // 8: skep.v1.NodeTakeInventory.files:type_name -> skep.v1.VolumeFile
 	14, // 9: skep.v1.NodeTakeInventory.new_folders:type_name -> skep.v1.FolderLayout
-	26, // 10: skep.v1.NodeTakeInventory.copies:type_name -> skep.v1.CopyCheck
-	27, // 11: skep.v1.FolderLayout.directories:type_name -> skep.v1.FolderLayout.Directory
-	23, // 12: skep.v1.VolumeReport.volumes:type_name -> skep.v1.ReportedVolume
+	27, // 10: skep.v1.NodeTakeInventory.copies:type_name -> skep.v1.CopyCheck
+	28, // 11: skep.v1.FolderLayout.directories:type_name -> skep.v1.FolderLayout.Directory
+	24, // 12: skep.v1.VolumeReport.volumes:type_name -> skep.v1.ReportedVolume
 	13, // 13: skep.v1.VolumeReport.files:type_name -> skep.v1.VolumeFile
-	22, // 14: skep.v1.VolumeReport.compose_folders:type_name -> skep.v1.ComposeFolder
-	20, // 15: skep.v1.VolumeReport.containers:type_name -> skep.v1.TaskContainer
-	26, // 16: skep.v1.VolumeReport.stale_copies:type_name -> skep.v1.CopyCheck
-	19, // 17: skep.v1.VolumeReport.compose_host_names:type_name -> skep.v1.ReplicaName
+	23, // 14: skep.v1.VolumeReport.compose_folders:type_name -> skep.v1.ComposeFolder
+	21, // 15: skep.v1.VolumeReport.containers:type_name -> skep.v1.TaskContainer
+	27, // 16: skep.v1.VolumeReport.stale_copies:type_name -> skep.v1.CopyCheck
+	20, // 17: skep.v1.VolumeReport.compose_host_names:type_name -> skep.v1.ReplicaName
 	18, // 18: skep.v1.VolumeReport.compose_containers:type_name -> skep.v1.ComposeContainer
-	22, // 19: skep.v1.VolumeReport.small_compose_volumes:type_name -> skep.v1.ComposeFolder
+	23, // 19: skep.v1.VolumeReport.small_compose_volumes:type_name -> skep.v1.ComposeFolder
 	16, // 20: skep.v1.VolumeReport.compose_predecessors:type_name -> skep.v1.ComposePredecessor
-	30, // 21: skep.v1.VolumeReport.image_uses:type_name -> skep.v1.ImageUse
-	31, // 22: skep.v1.VolumeReport.tags:type_name -> skep.v1.NodeTag
-	21, // 23: skep.v1.ComposePredecessor.mounts:type_name -> skep.v1.WritableMount
-	17, // 24: skep.v1.ComposePredecessor.build:type_name -> skep.v1.ComposeBuild
-	32, // 25: skep.v1.ComposeBuild.created_at:type_name -> google.protobuf.Timestamp
-	21, // 26: skep.v1.ComposeContainer.mounts:type_name -> skep.v1.WritableMount
-	0,  // 27: skep.v1.TaskContainer.state:type_name -> skep.v1.TaskContainer.State
-	21, // 28: skep.v1.TaskContainer.mounts:type_name -> skep.v1.WritableMount
-	9,  // 29: skep.v1.ReportedVolume.record:type_name -> skep.v1.VolumeRecord
-	24, // 30: skep.v1.ReportedVolume.outsiders:type_name -> skep.v1.OutsideContainer
-	15, // 31: skep.v1.NodeInventory.report:type_name -> skep.v1.VolumeReport
-	11, // 32: skep.v1.NodeInventory.releases:type_name -> skep.v1.VolumeStamp
-	16, // 33: skep.v1.NodeInventory.superseded:type_name -> skep.v1.ComposePredecessor
-	32, // 34: skep.v1.CopyCheck.differs_since:type_name -> google.protobuf.Timestamp
-	1,  // 35: skep.v1.LocalVolumes.ListLocalVolumes:input_type -> skep.v1.ListLocalVolumesRequest
-	4,  // 36: skep.v1.LocalVolumes.ConfirmClaims:input_type -> skep.v1.ConfirmClaimsRequest
-	2,  // 37: skep.v1.LocalVolumes.ListLocalVolumes:output_type -> skep.v1.ListLocalVolumesResponse
-	5,  // 38: skep.v1.LocalVolumes.ConfirmClaims:output_type -> skep.v1.ConfirmClaimsResponse
-	37, // [37:39] is the sub-list for method output_type
-	35, // [35:37] is the sub-list for method input_type
-	35, // [35:35] is the sub-list for extension type_name
-	35, // [35:35] is the sub-list for extension extendee
-	0,  // [0:35] is the sub-list for field type_name
+	31, // 21: skep.v1.VolumeReport.image_uses:type_name -> skep.v1.ImageUse
+	32, // 22: skep.v1.VolumeReport.tags:type_name -> skep.v1.NodeTag
+	19, // 23: skep.v1.VolumeReport.failing_compose_checks:type_name -> skep.v1.FailingComposeCheck
+	22, // 24: skep.v1.ComposePredecessor.mounts:type_name -> skep.v1.WritableMount
+	17, // 25: skep.v1.ComposePredecessor.build:type_name -> skep.v1.ComposeBuild
+	33, // 26: skep.v1.ComposeBuild.created_at:type_name -> google.protobuf.Timestamp
+	22, // 27: skep.v1.ComposeContainer.mounts:type_name -> skep.v1.WritableMount
+	0,  // 28: skep.v1.TaskContainer.state:type_name -> skep.v1.TaskContainer.State
+	22, // 29: skep.v1.TaskContainer.mounts:type_name -> skep.v1.WritableMount
+	9,  // 30: skep.v1.ReportedVolume.record:type_name -> skep.v1.VolumeRecord
+	25, // 31: skep.v1.ReportedVolume.outsiders:type_name -> skep.v1.OutsideContainer
+	15, // 32: skep.v1.NodeInventory.report:type_name -> skep.v1.VolumeReport
+	11, // 33: skep.v1.NodeInventory.releases:type_name -> skep.v1.VolumeStamp
+	16, // 34: skep.v1.NodeInventory.superseded:type_name -> skep.v1.ComposePredecessor
+	33, // 35: skep.v1.CopyCheck.differs_since:type_name -> google.protobuf.Timestamp
+	1,  // 36: skep.v1.LocalVolumes.ListLocalVolumes:input_type -> skep.v1.ListLocalVolumesRequest
+	4,  // 37: skep.v1.LocalVolumes.ConfirmClaims:input_type -> skep.v1.ConfirmClaimsRequest
+	2,  // 38: skep.v1.LocalVolumes.ListLocalVolumes:output_type -> skep.v1.ListLocalVolumesResponse
+	5,  // 39: skep.v1.LocalVolumes.ConfirmClaims:output_type -> skep.v1.ConfirmClaimsResponse
+	38, // [38:40] is the sub-list for method output_type
+	36, // [36:38] is the sub-list for method input_type
+	36, // [36:36] is the sub-list for extension type_name
+	36, // [36:36] is the sub-list for extension extendee
+	0,  // [0:36] is the sub-list for field type_name
 }
 
 func init() { file_api_skep_inventory_proto_init() }
@@ -2527,14 +2650,14 @@ func file_api_skep_inventory_proto_init() {
 	file_api_skep_claims_proto_init()
 	file_api_skep_image_history_proto_init()
 	file_api_skep_inventory_proto_msgTypes[2].OneofWrappers = []any{}
-	file_api_skep_inventory_proto_msgTypes[22].OneofWrappers = []any{}
+	file_api_skep_inventory_proto_msgTypes[23].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_api_skep_inventory_proto_rawDesc), len(file_api_skep_inventory_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   27,
+			NumMessages:   28,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -160,9 +160,11 @@ type RemoveLocalNetworksResponse struct {
 	Removed []*LocalNetwork        `protobuf:"bytes,1,rep,name=removed,proto3" json:"removed,omitempty"`
 	Kept    []*LocalNetwork        `protobuf:"bytes,2,rep,name=kept,proto3" json:"kept,omitempty"`
 	// The names of the nodes that could not be asked, or whose engine has failed.
-	FailedNodes   []string `protobuf:"bytes,3,rep,name=failed_nodes,json=failedNodes,proto3" json:"failed_nodes,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	FailedNodes []string `protobuf:"bytes,3,rep,name=failed_nodes,json=failedNodes,proto3" json:"failed_nodes,omitempty"`
+	// The names of the nodes that may still reserve the names of the stack's containers.
+	ReservingNodes []string `protobuf:"bytes,150,rep,name=reserving_nodes,json=reservingNodes,proto3" json:"reserving_nodes,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *RemoveLocalNetworksResponse) Reset() {
@@ -212,6 +214,13 @@ func (x *RemoveLocalNetworksResponse) GetKept() []*LocalNetwork {
 func (x *RemoveLocalNetworksResponse) GetFailedNodes() []string {
 	if x != nil {
 		return x.FailedNodes
+	}
+	return nil
+}
+
+func (x *RemoveLocalNetworksResponse) GetReservingNodes() []string {
+	if x != nil {
+		return x.ReservingNodes
 	}
 	return nil
 }
@@ -358,6 +367,106 @@ func (x *LocalNetworkMember) GetProject() string {
 	return ""
 }
 
+// NodeReserveNames tells a swarmd which container names to keep from Compose. It frees all others. The reply is an empty
+// NodeHostReply, once the engine has done both.
+type NodeReserveNames struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Sorted by container name.
+	Reservations  []*NameReservation `protobuf:"bytes,1,rep,name=reservations,proto3" json:"reservations,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *NodeReserveNames) Reset() {
+	*x = NodeReserveNames{}
+	mi := &file_api_skep_local_networks_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *NodeReserveNames) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*NodeReserveNames) ProtoMessage() {}
+
+func (x *NodeReserveNames) ProtoReflect() protoreflect.Message {
+	mi := &file_api_skep_local_networks_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use NodeReserveNames.ProtoReflect.Descriptor instead.
+func (*NodeReserveNames) Descriptor() ([]byte, []int) {
+	return file_api_skep_local_networks_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *NodeReserveNames) GetReservations() []*NameReservation {
+	if x != nil {
+		return x.Reservations
+	}
+	return nil
+}
+
+// NameReservation stands for the container that Compose would create for a service.
+type NameReservation struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Project       string                 `protobuf:"bytes,1,opt,name=project,proto3" json:"project,omitempty"`
+	ContainerName string                 `protobuf:"bytes,2,opt,name=container_name,json=containerName,proto3" json:"container_name,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *NameReservation) Reset() {
+	*x = NameReservation{}
+	mi := &file_api_skep_local_networks_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *NameReservation) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*NameReservation) ProtoMessage() {}
+
+func (x *NameReservation) ProtoReflect() protoreflect.Message {
+	mi := &file_api_skep_local_networks_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use NameReservation.ProtoReflect.Descriptor instead.
+func (*NameReservation) Descriptor() ([]byte, []int) {
+	return file_api_skep_local_networks_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *NameReservation) GetProject() string {
+	if x != nil {
+		return x.Project
+	}
+	return ""
+}
+
+func (x *NameReservation) GetContainerName() string {
+	if x != nil {
+		return x.ContainerName
+	}
+	return ""
+}
+
 var File_api_skep_local_networks_proto protoreflect.FileDescriptor
 
 const file_api_skep_local_networks_proto_rawDesc = "" +
@@ -368,11 +477,12 @@ const file_api_skep_local_networks_proto_rawDesc = "" +
 	"\x19ListLocalNetworksResponse\x121\n" +
 	"\bnetworks\x18\x01 \x03(\v2\x15.skep.v1.LocalNetworkR\bnetworks\"2\n" +
 	"\x1aRemoveLocalNetworksRequest\x12\x14\n" +
-	"\x05stack\x18\x01 \x01(\tR\x05stack\"\x9c\x01\n" +
+	"\x05stack\x18\x01 \x01(\tR\x05stack\"\xc6\x01\n" +
 	"\x1bRemoveLocalNetworksResponse\x12/\n" +
 	"\aremoved\x18\x01 \x03(\v2\x15.skep.v1.LocalNetworkR\aremoved\x12)\n" +
 	"\x04kept\x18\x02 \x03(\v2\x15.skep.v1.LocalNetworkR\x04kept\x12!\n" +
-	"\ffailed_nodes\x18\x03 \x03(\tR\vfailedNodes\"\xd1\x01\n" +
+	"\ffailed_nodes\x18\x03 \x03(\tR\vfailedNodes\x12(\n" +
+	"\x0freserving_nodes\x18\x96\x01 \x03(\tR\x0ereservingNodes\"\xd1\x01\n" +
 	"\fLocalNetwork\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1b\n" +
 	"\tnode_name\x18\x02 \x01(\tR\bnodeName\x12\x18\n" +
@@ -382,7 +492,12 @@ const file_api_skep_local_networks_proto_rawDesc = "" +
 	"\x06driver\x18\x06 \x01(\tR\x06driver\"B\n" +
 	"\x12LocalNetworkMember\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
-	"\aproject\x18\x02 \x01(\tR\aproject2\xfb\x01\n" +
+	"\aproject\x18\x02 \x01(\tR\aproject\"P\n" +
+	"\x10NodeReserveNames\x12<\n" +
+	"\freservations\x18\x01 \x03(\v2\x18.skep.v1.NameReservationR\freservations\"R\n" +
+	"\x0fNameReservation\x12\x18\n" +
+	"\aproject\x18\x01 \x01(\tR\aproject\x12%\n" +
+	"\x0econtainer_name\x18\x02 \x01(\tR\rcontainerName2\xfb\x01\n" +
 	"\rLocalNetworks\x12q\n" +
 	"\x11ListLocalNetworks\x12!.skep.v1.ListLocalNetworksRequest\x1a\".skep.v1.ListLocalNetworksResponse\"\x15ʮ\xee\x98\x02\x0f\n" +
 	"\rswarm-manager\x12w\n" +
@@ -401,7 +516,7 @@ func file_api_skep_local_networks_proto_rawDescGZIP() []byte {
 	return file_api_skep_local_networks_proto_rawDescData
 }
 
-var file_api_skep_local_networks_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
+var file_api_skep_local_networks_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
 var file_api_skep_local_networks_proto_goTypes = []any{
 	(*ListLocalNetworksRequest)(nil),    // 0: skep.v1.ListLocalNetworksRequest
 	(*ListLocalNetworksResponse)(nil),   // 1: skep.v1.ListLocalNetworksResponse
@@ -409,21 +524,24 @@ var file_api_skep_local_networks_proto_goTypes = []any{
 	(*RemoveLocalNetworksResponse)(nil), // 3: skep.v1.RemoveLocalNetworksResponse
 	(*LocalNetwork)(nil),                // 4: skep.v1.LocalNetwork
 	(*LocalNetworkMember)(nil),          // 5: skep.v1.LocalNetworkMember
+	(*NodeReserveNames)(nil),            // 6: skep.v1.NodeReserveNames
+	(*NameReservation)(nil),             // 7: skep.v1.NameReservation
 }
 var file_api_skep_local_networks_proto_depIdxs = []int32{
 	4, // 0: skep.v1.ListLocalNetworksResponse.networks:type_name -> skep.v1.LocalNetwork
 	4, // 1: skep.v1.RemoveLocalNetworksResponse.removed:type_name -> skep.v1.LocalNetwork
 	4, // 2: skep.v1.RemoveLocalNetworksResponse.kept:type_name -> skep.v1.LocalNetwork
 	5, // 3: skep.v1.LocalNetwork.members:type_name -> skep.v1.LocalNetworkMember
-	0, // 4: skep.v1.LocalNetworks.ListLocalNetworks:input_type -> skep.v1.ListLocalNetworksRequest
-	2, // 5: skep.v1.LocalNetworks.RemoveLocalNetworks:input_type -> skep.v1.RemoveLocalNetworksRequest
-	1, // 6: skep.v1.LocalNetworks.ListLocalNetworks:output_type -> skep.v1.ListLocalNetworksResponse
-	3, // 7: skep.v1.LocalNetworks.RemoveLocalNetworks:output_type -> skep.v1.RemoveLocalNetworksResponse
-	6, // [6:8] is the sub-list for method output_type
-	4, // [4:6] is the sub-list for method input_type
-	4, // [4:4] is the sub-list for extension type_name
-	4, // [4:4] is the sub-list for extension extendee
-	0, // [0:4] is the sub-list for field type_name
+	7, // 4: skep.v1.NodeReserveNames.reservations:type_name -> skep.v1.NameReservation
+	0, // 5: skep.v1.LocalNetworks.ListLocalNetworks:input_type -> skep.v1.ListLocalNetworksRequest
+	2, // 6: skep.v1.LocalNetworks.RemoveLocalNetworks:input_type -> skep.v1.RemoveLocalNetworksRequest
+	1, // 7: skep.v1.LocalNetworks.ListLocalNetworks:output_type -> skep.v1.ListLocalNetworksResponse
+	3, // 8: skep.v1.LocalNetworks.RemoveLocalNetworks:output_type -> skep.v1.RemoveLocalNetworksResponse
+	7, // [7:9] is the sub-list for method output_type
+	5, // [5:7] is the sub-list for method input_type
+	5, // [5:5] is the sub-list for extension type_name
+	5, // [5:5] is the sub-list for extension extendee
+	0, // [0:5] is the sub-list for field type_name
 }
 
 func init() { file_api_skep_local_networks_proto_init() }
@@ -437,7 +555,7 @@ func file_api_skep_local_networks_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_api_skep_local_networks_proto_rawDesc), len(file_api_skep_local_networks_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   6,
+			NumMessages:   8,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

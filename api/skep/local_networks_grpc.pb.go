@@ -31,7 +31,8 @@ const (
 type LocalNetworksClient interface {
 	// ListLocalNetworks asks the nodes for the networks with the given names.
 	ListLocalNetworks(ctx context.Context, in *ListLocalNetworksRequest, opts ...grpc.CallOption) (*ListLocalNetworksResponse, error)
-	// RemoveLocalNetworks removes the networks that swarmd has created for a stack, unless they are in use.
+	// RemoveLocalNetworks removes the networks that swarmd has created for a stack, unless they are in use. It also frees
+	// the container names of the services that are gone.
 	RemoveLocalNetworks(ctx context.Context, in *RemoveLocalNetworksRequest, opts ...grpc.CallOption) (*RemoveLocalNetworksResponse, error)
 }
 
@@ -71,7 +72,8 @@ func (c *localNetworksClient) RemoveLocalNetworks(ctx context.Context, in *Remov
 type LocalNetworksServer interface {
 	// ListLocalNetworks asks the nodes for the networks with the given names.
 	ListLocalNetworks(context.Context, *ListLocalNetworksRequest) (*ListLocalNetworksResponse, error)
-	// RemoveLocalNetworks removes the networks that swarmd has created for a stack, unless they are in use.
+	// RemoveLocalNetworks removes the networks that swarmd has created for a stack, unless they are in use. It also frees
+	// the container names of the services that are gone.
 	RemoveLocalNetworks(context.Context, *RemoveLocalNetworksRequest) (*RemoveLocalNetworksResponse, error)
 	mustEmbedUnimplementedLocalNetworksServer()
 }

@@ -1005,7 +1005,12 @@ type StackService struct {
 	// The spec has exactly the host settings that the files of a project ask for. Otherwise it may have none.
 	HostSettingsComplete bool `protobuf:"varint,60,opt,name=host_settings_complete,json=hostSettingsComplete,proto3" json:"host_settings_complete,omitempty"`
 	// Unset if the user has asked for a certain image, or the newest. The leader does not store it.
-	KeptImage     *KeptImage `protobuf:"bytes,95,opt,name=kept_image,json=keptImage,proto3" json:"kept_image,omitempty"`
+	KeptImage *KeptImage `protobuf:"bytes,95,opt,name=kept_image,json=keptImage,proto3" json:"kept_image,omitempty"`
+	// For a project's service on a local network: the targets of its entries in ports that spec neither publishes nor
+	// exposes, such as 3000 or 53/udp. The leader exposes them once it replaces the tasks anyway.
+	UnpublishedTargets []string `protobuf:"bytes,140,rep,name=unpublished_targets,json=unpublishedTargets,proto3" json:"unpublished_targets,omitempty"`
+	// For a project: the name that Compose gives the first container of the service.
+	ContainerName string `protobuf:"bytes,150,opt,name=container_name,json=containerName,proto3" json:"container_name,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1152,6 +1157,20 @@ func (x *StackService) GetKeptImage() *KeptImage {
 	return nil
 }
 
+func (x *StackService) GetUnpublishedTargets() []string {
+	if x != nil {
+		return x.UnpublishedTargets
+	}
+	return nil
+}
+
+func (x *StackService) GetContainerName() string {
+	if x != nil {
+		return x.ContainerName
+	}
+	return ""
+}
+
 // UnsetVariable is a variable that leaves a gap in one field of a service.
 type UnsetVariable struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1296,7 +1315,9 @@ type StackPlan struct {
 	// If a project with data gets a new image from a registry: how old its last backup is, and how to make one.
 	BackupNote string `protobuf:"bytes,70,opt,name=backup_note,json=backupNote,proto3" json:"backup_note,omitempty"`
 	// For a rollback of a stack with data: the services that get an older image from a registry, which may refuse that data.
-	OlderImages   []string `protobuf:"bytes,100,rep,name=older_images,json=olderImages,proto3" json:"older_images,omitempty"`
+	OlderImages []string `protobuf:"bytes,100,rep,name=older_images,json=olderImages,proto3" json:"older_images,omitempty"`
+	// Remarks on the whole stack that describe no change for the worse, and that the next deploy does not repeat.
+	Notes         []string `protobuf:"bytes,140,rep,name=notes,proto3" json:"notes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1418,6 +1439,13 @@ func (x *StackPlan) GetBackupNote() string {
 func (x *StackPlan) GetOlderImages() []string {
 	if x != nil {
 		return x.OlderImages
+	}
+	return nil
+}
+
+func (x *StackPlan) GetNotes() []string {
+	if x != nil {
+		return x.Notes
 	}
 	return nil
 }
@@ -2372,7 +2400,7 @@ const file_api_skep_stack_proto_rawDesc = "" +
 	"\vStackRecord\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x12\x1a\n" +
-	"\brestores\x18\x03 \x01(\x04R\brestores\"\xa2\x06\n" +
+	"\brestores\x18\x03 \x01(\x04R\brestores\"\xfc\x06\n" +
 	"\fStackService\x123\n" +
 	"\x04spec\x18\x01 \x01(\v2\x1f.docker.swarmkit.v1.ServiceSpecR\x04spec\x12\x14\n" +
 	"\x05stage\x18\x02 \x01(\rR\x05stage\x12.\n" +
@@ -2392,14 +2420,16 @@ const file_api_skep_stack_proto_rawDesc = "" +
 	"\x06mounts\x182 \x01(\v2\x16.skep.v1.ServiceMountsR\x06mounts\x124\n" +
 	"\x16host_settings_complete\x18< \x01(\bR\x14hostSettingsComplete\x121\n" +
 	"\n" +
-	"kept_image\x18_ \x01(\v2\x12.skep.v1.KeptImageR\tkeptImage\"9\n" +
+	"kept_image\x18_ \x01(\v2\x12.skep.v1.KeptImageR\tkeptImage\x120\n" +
+	"\x13unpublished_targets\x18\x8c\x01 \x03(\tR\x12unpublishedTargets\x12&\n" +
+	"\x0econtainer_name\x18\x96\x01 \x01(\tR\rcontainerName\"9\n" +
 	"\rUnsetVariable\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05field\x18\x02 \x01(\tR\x05field\"e\n" +
 	"\x0fStackDependency\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x1c\n" +
 	"\tcondition\x18\x02 \x01(\tR\tcondition\x12\x1a\n" +
-	"\boptional\x18\x03 \x01(\bR\boptional\"\xf2\x03\n" +
+	"\boptional\x18\x03 \x01(\bR\boptional\"\x89\x04\n" +
 	"\tStackPlan\x12\x14\n" +
 	"\x05stack\x18\x01 \x01(\tR\x05stack\x12\x1d\n" +
 	"\achanged\x18\x02 \x01(\bH\x00R\achanged\x88\x01\x01\x12.\n" +
@@ -2414,7 +2444,8 @@ const file_api_skep_stack_proto_rawDesc = "" +
 	"\x11compose_must_stop\x182 \x01(\tR\x0fcomposeMustStop\x12\x1f\n" +
 	"\vbackup_note\x18F \x01(\tR\n" +
 	"backupNote\x12!\n" +
-	"\folder_images\x18d \x03(\tR\volderImagesB\n" +
+	"\folder_images\x18d \x03(\tR\volderImages\x12\x15\n" +
+	"\x05notes\x18\x8c\x01 \x03(\tR\x05notesB\n" +
 	"\n" +
 	"\b_changed\"S\n" +
 	"\tStackLoss\x12\x12\n" +

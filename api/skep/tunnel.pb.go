@@ -1381,6 +1381,7 @@ type ManagerMessage struct {
 	//	*ManagerMessage_CreateFolders
 	//	*ManagerMessage_Host
 	//	*ManagerMessage_GuardContainers
+	//	*ManagerMessage_ReserveNames
 	Message isManagerMessage_Message `protobuf_oneof:"message"`
 	// Identifies the user whose share of the node's limits a request counts against. If empty, only the
 	// limits themselves apply.
@@ -1624,6 +1625,15 @@ func (x *ManagerMessage) GetGuardContainers() *NodeGuardContainers {
 	return nil
 }
 
+func (x *ManagerMessage) GetReserveNames() *NodeReserveNames {
+	if x != nil {
+		if x, ok := x.Message.(*ManagerMessage_ReserveNames); ok {
+			return x.ReserveNames
+		}
+	}
+	return nil
+}
+
 func (x *ManagerMessage) GetAccount() string {
 	if x != nil {
 		return x.Account
@@ -1724,6 +1734,10 @@ type ManagerMessage_GuardContainers struct {
 	GuardContainers *NodeGuardContainers `protobuf:"bytes,70,opt,name=guard_containers,json=guardContainers,proto3,oneof"`
 }
 
+type ManagerMessage_ReserveNames struct {
+	ReserveNames *NodeReserveNames `protobuf:"bytes,150,opt,name=reserve_names,json=reserveNames,proto3,oneof"`
+}
+
 func (*ManagerMessage_Input) isManagerMessage_Message() {}
 
 func (*ManagerMessage_Exec) isManagerMessage_Message() {}
@@ -1767,6 +1781,8 @@ func (*ManagerMessage_CreateFolders) isManagerMessage_Message() {}
 func (*ManagerMessage_Host) isManagerMessage_Message() {}
 
 func (*ManagerMessage_GuardContainers) isManagerMessage_Message() {}
+
+func (*ManagerMessage_ReserveNames) isManagerMessage_Message() {}
 
 type NodeExec struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2609,7 +2625,7 @@ var File_api_skep_tunnel_proto protoreflect.FileDescriptor
 
 const file_api_skep_tunnel_proto_rawDesc = "" +
 	"\n" +
-	"\x15api/skep/tunnel.proto\x12\askep.v1\x1a\x10api/plugin.proto\x1a\x1aapi/skep/data_backup.proto\x1a\x1aapi/skep/engine_disk.proto\x1a\x1aapi/skep/ended_tasks.proto\x1a\x1capi/skep/host_settings.proto\x1a\x18api/skep/inventory.proto\x1a\x15api/skep/mounts.proto\x1a\x1capi/skep/network_check.proto\x1a\x19api/skep/site_check.proto\x1a\x1aapi/skep/volume_move.proto\x1a\x1egoogle/protobuf/duration.proto\"I\n" +
+	"\x15api/skep/tunnel.proto\x12\askep.v1\x1a\x10api/plugin.proto\x1a\x1aapi/skep/data_backup.proto\x1a\x1aapi/skep/engine_disk.proto\x1a\x1aapi/skep/ended_tasks.proto\x1a\x1capi/skep/host_settings.proto\x1a\x18api/skep/inventory.proto\x1a\x1dapi/skep/local_networks.proto\x1a\x15api/skep/mounts.proto\x1a\x1capi/skep/network_check.proto\x1a\x19api/skep/site_check.proto\x1a\x1aapi/skep/volume_move.proto\x1a\x1egoogle/protobuf/duration.proto\"I\n" +
 	"\fTaskSelector\x12\x1d\n" +
 	"\n" +
 	"service_id\x18\x01 \x01(\tR\tserviceId\x12\x1a\n" +
@@ -2708,7 +2724,7 @@ const file_api_skep_tunnel_proto_rawDesc = "" +
 	"\n" +
 	"invitation\x18\x02 \x01(\v2\x13.skep.v1.InvitationR\n" +
 	"invitation\"\x10\n" +
-	"\x0eInviteResponse\"\x86\n" +
+	"\x0eInviteResponse\"\xc9\n" +
 	"\n" +
 	"\x0eManagerMessage\x12,\n" +
 	"\x05input\x18\x01 \x01(\v2\x14.skep.v1.TunnelInputH\x00R\x05input\x12'\n" +
@@ -2735,7 +2751,8 @@ const file_api_skep_tunnel_proto_rawDesc = "" +
 	"\rcheck_folders\x18K \x01(\v2\x19.skep.v1.NodeCheckFoldersH\x00R\fcheckFolders\x12C\n" +
 	"\x0ecreate_folders\x18L \x01(\v2\x1a.skep.v1.NodeCreateFoldersH\x00R\rcreateFolders\x12.\n" +
 	"\x04host\x182 \x01(\v2\x18.skep.v1.NodeHostRequestH\x00R\x04host\x12I\n" +
-	"\x10guard_containers\x18F \x01(\v2\x1c.skep.v1.NodeGuardContainersH\x00R\x0fguardContainers\x12\x18\n" +
+	"\x10guard_containers\x18F \x01(\v2\x1c.skep.v1.NodeGuardContainersH\x00R\x0fguardContainers\x12A\n" +
+	"\rreserve_names\x18\x96\x01 \x01(\v2\x19.skep.v1.NodeReserveNamesH\x00R\freserveNames\x12\x18\n" +
 	"\aaccount\x18\x0f \x01(\tR\aaccountB\t\n" +
 	"\amessage\"S\n" +
 	"\bNodeExec\x12\x17\n" +
@@ -2865,19 +2882,20 @@ var file_api_skep_tunnel_proto_goTypes = []any{
 	(*NodeCreateFolders)(nil),   // 41: skep.v1.NodeCreateFolders
 	(*NodeHostRequest)(nil),     // 42: skep.v1.NodeHostRequest
 	(*NodeGuardContainers)(nil), // 43: skep.v1.NodeGuardContainers
-	(*EngineDisk)(nil),          // 44: skep.v1.EngineDisk
-	(*NodePrune)(nil),           // 45: skep.v1.NodePrune
-	(*NodeProbed)(nil),          // 46: skep.v1.NodeProbed
-	(*NodeSockets)(nil),         // 47: skep.v1.NodeSockets
-	(*NodeSiteAnswers)(nil),     // 48: skep.v1.NodeSiteAnswers
-	(*VolumeReport)(nil),        // 49: skep.v1.VolumeReport
-	(*NodeMoveReply)(nil),       // 50: skep.v1.NodeMoveReply
-	(*NodeBackupReply)(nil),     // 51: skep.v1.NodeBackupReply
-	(*NodeMounts)(nil),          // 52: skep.v1.NodeMounts
-	(*NodeFolders)(nil),         // 53: skep.v1.NodeFolders
-	(*NodeHostReply)(nil),       // 54: skep.v1.NodeHostReply
-	(*GuardedContainers)(nil),   // 55: skep.v1.GuardedContainers
-	(*durationpb.Duration)(nil), // 56: google.protobuf.Duration
+	(*NodeReserveNames)(nil),    // 44: skep.v1.NodeReserveNames
+	(*EngineDisk)(nil),          // 45: skep.v1.EngineDisk
+	(*NodePrune)(nil),           // 46: skep.v1.NodePrune
+	(*NodeProbed)(nil),          // 47: skep.v1.NodeProbed
+	(*NodeSockets)(nil),         // 48: skep.v1.NodeSockets
+	(*NodeSiteAnswers)(nil),     // 49: skep.v1.NodeSiteAnswers
+	(*VolumeReport)(nil),        // 50: skep.v1.VolumeReport
+	(*NodeMoveReply)(nil),       // 51: skep.v1.NodeMoveReply
+	(*NodeBackupReply)(nil),     // 52: skep.v1.NodeBackupReply
+	(*NodeMounts)(nil),          // 53: skep.v1.NodeMounts
+	(*NodeFolders)(nil),         // 54: skep.v1.NodeFolders
+	(*NodeHostReply)(nil),       // 55: skep.v1.NodeHostReply
+	(*GuardedContainers)(nil),   // 56: skep.v1.GuardedContainers
+	(*durationpb.Duration)(nil), // 57: google.protobuf.Duration
 }
 var file_api_skep_tunnel_proto_depIdxs = []int32{
 	0,  // 0: skep.v1.ExecRequest.task:type_name -> skep.v1.TaskSelector
@@ -2913,45 +2931,46 @@ var file_api_skep_tunnel_proto_depIdxs = []int32{
 	41, // 30: skep.v1.ManagerMessage.create_folders:type_name -> skep.v1.NodeCreateFolders
 	42, // 31: skep.v1.ManagerMessage.host:type_name -> skep.v1.NodeHostRequest
 	43, // 32: skep.v1.ManagerMessage.guard_containers:type_name -> skep.v1.NodeGuardContainers
-	2,  // 33: skep.v1.NodeExec.command:type_name -> skep.v1.ExecCommand
-	3,  // 34: skep.v1.NodeAttach.streams:type_name -> skep.v1.TaskStreams
-	29, // 35: skep.v1.NodeMessage.failure:type_name -> skep.v1.NodeFailure
-	7,  // 36: skep.v1.NodeMessage.output:type_name -> skep.v1.TunnelOutput
-	9,  // 37: skep.v1.NodeMessage.measured:type_name -> skep.v1.StatsResponse
-	44, // 38: skep.v1.NodeMessage.disk:type_name -> skep.v1.EngineDisk
-	45, // 39: skep.v1.NodeMessage.pruned:type_name -> skep.v1.NodePrune
-	26, // 40: skep.v1.NodeMessage.volumes:type_name -> skep.v1.NodeVolumes
-	46, // 41: skep.v1.NodeMessage.probed:type_name -> skep.v1.NodeProbed
-	47, // 42: skep.v1.NodeMessage.sockets:type_name -> skep.v1.NodeSockets
-	48, // 43: skep.v1.NodeMessage.site_answers:type_name -> skep.v1.NodeSiteAnswers
-	28, // 44: skep.v1.NodeMessage.check:type_name -> skep.v1.NodeCheck
-	49, // 45: skep.v1.NodeMessage.inventory:type_name -> skep.v1.VolumeReport
-	50, // 46: skep.v1.NodeMessage.move:type_name -> skep.v1.NodeMoveReply
-	51, // 47: skep.v1.NodeMessage.backup:type_name -> skep.v1.NodeBackupReply
-	52, // 48: skep.v1.NodeMessage.mounts:type_name -> skep.v1.NodeMounts
-	53, // 49: skep.v1.NodeMessage.folders:type_name -> skep.v1.NodeFolders
-	54, // 50: skep.v1.NodeMessage.host:type_name -> skep.v1.NodeHostReply
-	55, // 51: skep.v1.NodeMessage.guarded_containers:type_name -> skep.v1.GuardedContainers
-	56, // 52: skep.v1.NodeCheck.run_time:type_name -> google.protobuf.Duration
-	1,  // 53: skep.v1.Tunnel.Exec:input_type -> skep.v1.ExecRequest
-	5,  // 54: skep.v1.Tunnel.Forward:input_type -> skep.v1.ForwardRequest
-	8,  // 55: skep.v1.Tunnel.Stats:input_type -> skep.v1.StatsRequest
-	13, // 56: skep.v1.OneOff.Run:input_type -> skep.v1.RunRequest
-	15, // 57: skep.v1.NodeLink.Listen:input_type -> skep.v1.ListenRequest
-	17, // 58: skep.v1.NodeLink.Invite:input_type -> skep.v1.InviteRequest
-	24, // 59: skep.v1.NodeLink.Attach:input_type -> skep.v1.NodeMessage
-	7,  // 60: skep.v1.Tunnel.Exec:output_type -> skep.v1.TunnelOutput
-	7,  // 61: skep.v1.Tunnel.Forward:output_type -> skep.v1.TunnelOutput
-	9,  // 62: skep.v1.Tunnel.Stats:output_type -> skep.v1.StatsResponse
-	14, // 63: skep.v1.OneOff.Run:output_type -> skep.v1.RunResponse
-	16, // 64: skep.v1.NodeLink.Listen:output_type -> skep.v1.Invitation
-	18, // 65: skep.v1.NodeLink.Invite:output_type -> skep.v1.InviteResponse
-	19, // 66: skep.v1.NodeLink.Attach:output_type -> skep.v1.ManagerMessage
-	60, // [60:67] is the sub-list for method output_type
-	53, // [53:60] is the sub-list for method input_type
-	53, // [53:53] is the sub-list for extension type_name
-	53, // [53:53] is the sub-list for extension extendee
-	0,  // [0:53] is the sub-list for field type_name
+	44, // 33: skep.v1.ManagerMessage.reserve_names:type_name -> skep.v1.NodeReserveNames
+	2,  // 34: skep.v1.NodeExec.command:type_name -> skep.v1.ExecCommand
+	3,  // 35: skep.v1.NodeAttach.streams:type_name -> skep.v1.TaskStreams
+	29, // 36: skep.v1.NodeMessage.failure:type_name -> skep.v1.NodeFailure
+	7,  // 37: skep.v1.NodeMessage.output:type_name -> skep.v1.TunnelOutput
+	9,  // 38: skep.v1.NodeMessage.measured:type_name -> skep.v1.StatsResponse
+	45, // 39: skep.v1.NodeMessage.disk:type_name -> skep.v1.EngineDisk
+	46, // 40: skep.v1.NodeMessage.pruned:type_name -> skep.v1.NodePrune
+	26, // 41: skep.v1.NodeMessage.volumes:type_name -> skep.v1.NodeVolumes
+	47, // 42: skep.v1.NodeMessage.probed:type_name -> skep.v1.NodeProbed
+	48, // 43: skep.v1.NodeMessage.sockets:type_name -> skep.v1.NodeSockets
+	49, // 44: skep.v1.NodeMessage.site_answers:type_name -> skep.v1.NodeSiteAnswers
+	28, // 45: skep.v1.NodeMessage.check:type_name -> skep.v1.NodeCheck
+	50, // 46: skep.v1.NodeMessage.inventory:type_name -> skep.v1.VolumeReport
+	51, // 47: skep.v1.NodeMessage.move:type_name -> skep.v1.NodeMoveReply
+	52, // 48: skep.v1.NodeMessage.backup:type_name -> skep.v1.NodeBackupReply
+	53, // 49: skep.v1.NodeMessage.mounts:type_name -> skep.v1.NodeMounts
+	54, // 50: skep.v1.NodeMessage.folders:type_name -> skep.v1.NodeFolders
+	55, // 51: skep.v1.NodeMessage.host:type_name -> skep.v1.NodeHostReply
+	56, // 52: skep.v1.NodeMessage.guarded_containers:type_name -> skep.v1.GuardedContainers
+	57, // 53: skep.v1.NodeCheck.run_time:type_name -> google.protobuf.Duration
+	1,  // 54: skep.v1.Tunnel.Exec:input_type -> skep.v1.ExecRequest
+	5,  // 55: skep.v1.Tunnel.Forward:input_type -> skep.v1.ForwardRequest
+	8,  // 56: skep.v1.Tunnel.Stats:input_type -> skep.v1.StatsRequest
+	13, // 57: skep.v1.OneOff.Run:input_type -> skep.v1.RunRequest
+	15, // 58: skep.v1.NodeLink.Listen:input_type -> skep.v1.ListenRequest
+	17, // 59: skep.v1.NodeLink.Invite:input_type -> skep.v1.InviteRequest
+	24, // 60: skep.v1.NodeLink.Attach:input_type -> skep.v1.NodeMessage
+	7,  // 61: skep.v1.Tunnel.Exec:output_type -> skep.v1.TunnelOutput
+	7,  // 62: skep.v1.Tunnel.Forward:output_type -> skep.v1.TunnelOutput
+	9,  // 63: skep.v1.Tunnel.Stats:output_type -> skep.v1.StatsResponse
+	14, // 64: skep.v1.OneOff.Run:output_type -> skep.v1.RunResponse
+	16, // 65: skep.v1.NodeLink.Listen:output_type -> skep.v1.Invitation
+	18, // 66: skep.v1.NodeLink.Invite:output_type -> skep.v1.InviteResponse
+	19, // 67: skep.v1.NodeLink.Attach:output_type -> skep.v1.ManagerMessage
+	61, // [61:68] is the sub-list for method output_type
+	54, // [54:61] is the sub-list for method input_type
+	54, // [54:54] is the sub-list for extension type_name
+	54, // [54:54] is the sub-list for extension extendee
+	0,  // [0:54] is the sub-list for field type_name
 }
 
 func init() { file_api_skep_tunnel_proto_init() }
@@ -2964,6 +2983,7 @@ func file_api_skep_tunnel_proto_init() {
 	file_api_skep_ended_tasks_proto_init()
 	file_api_skep_host_settings_proto_init()
 	file_api_skep_inventory_proto_init()
+	file_api_skep_local_networks_proto_init()
 	file_api_skep_mounts_proto_init()
 	file_api_skep_network_check_proto_init()
 	file_api_skep_site_check_proto_init()
@@ -3005,6 +3025,7 @@ func file_api_skep_tunnel_proto_init() {
 		(*ManagerMessage_CreateFolders)(nil),
 		(*ManagerMessage_Host)(nil),
 		(*ManagerMessage_GuardContainers)(nil),
+		(*ManagerMessage_ReserveNames)(nil),
 	}
 	file_api_skep_tunnel_proto_msgTypes[24].OneofWrappers = []any{
 		(*NodeMessage_Ticket)(nil),
