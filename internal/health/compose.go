@@ -15,27 +15,30 @@ import (
 	"skep/store"
 )
 
-// composeWriters returns the containers in which Docker Compose runs svc on the data of a task that runs or keeps restarting.
-func composeWriters(s *store.Snapshot, x *claims.Index, svc *api.Service) []claims.ComposeWriter {
-	var writers []claims.ComposeWriter
+// underCompose returns the containers in which Docker Compose has svc beside a task that runs or keeps restarting.
+func underCompose(s *store.Snapshot, x *claims.Index, svc *api.Service) (found []claims.ComposeFinding) {
 	for t := range s.TasksOf(svc.GetId()) {
 		n, placed := s.Nodes.Get(t.GetNodeId())
-		if !placed || !model.Wanted(t.GetDesiredState()) || model.Terminal(t.GetStatus().GetState()) {
+		if !placed || !x.Reports(n) || !model.Wanted(t.GetDesiredState()) || model.Terminal(t.GetStatus().GetState()) {
 			continue
 		}
-		found := x.ComposeWriters(s, n, t)
-		// A report that lacks the task may be from before "docker compose down". But a task that cannot have the port or the
-		// lock of the other container ends too soon to be in any report.
-		if len(found) == 0 || !isReported(x, t) && !followsExit(s, t) {
-			continue
-		}
-		for _, w := range found {
-			if !slices.Contains(writers, w) { // replicas may share the data
-				writers = append(writers, w)
+		for _, f := range x.UnderCompose(s, n, t) {
+			if isProblem(s, x, t, f) && !slices.Contains(found, f) { // replicas may share the data
+				found = append(found, f)
 			}
 		}
 	}
-	return writers
+	return found
+}
+
+// isProblem reports whether f is a container of the service of t that is known to exist at the same time as t.
+func isProblem(s *store.Snapshot, x *claims.Index, t *api.Task, f claims.ComposeFinding) bool {
+	if f.Kind != claims.ComposeWrites {
+		return false
+	}
+	// A report that lacks the task may be from before "docker compose down". But a task that cannot have the port or the
+	// lock of the other container ends too soon to be in any report.
+	return isReported(x, t) || followsExit(s, t)
 }
 
 // isReported reports whether the latest report of its node has the container of t.
@@ -54,17 +57,17 @@ func followsExit(s *store.Snapshot, t *api.Task) bool {
 	return end == api.TaskState_FAILED || end == api.TaskState_COMPLETE
 }
 
-func runsUnderCompose(svc *api.Service, w claims.ComposeWriter) finding {
-	node := state.NodeName(w.Node)
-	about := ofName(fmt.Sprintf("%s/%s/%s", w.Node.GetId(), svc.GetId(), w.Container.Name))
-	about.nodeID = w.Node.GetId()
-	about.services, about.data = []string{store.NameOf(svc)}, w.Data
+func runsUnderCompose(svc *api.Service, f claims.ComposeFinding) finding {
+	node := state.NodeName(f.Node)
+	about := ofName(fmt.Sprintf("%s/%s/%s", f.Node.GetId(), svc.GetId(), f.Container))
+	about.nodeID = f.Node.GetId()
+	about.services, about.data = []string{store.NameOf(svc)}, f.Data
 	return finding{
 		kind: problem.TwoWriters, about: about,
 		what: fmt.Sprintf("service %s and container %s both write to %s on node %s",
-			store.NameOf(svc), w.Container.Name, claims.DataName(w.Data), node),
+			store.NameOf(svc), f.Container, claims.DataName(f.Data), node),
 		why: "Docker Compose runs the same service there, and two writers can destroy the data",
 		next: fmt.Sprintf("run 'docker compose -p %s down' on %s, without --volumes, then check the data",
-			escape.Argument(w.Container.Project), node),
+			escape.Argument(f.Project), node),
 	}
 }

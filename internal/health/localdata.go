@@ -43,11 +43,11 @@ func (h *check) checkLocalData() {
 	}
 	var written, doubled []finding
 	for svc := range s.Services.All() {
-		underCompose := composeWriters(s, x, svc)
-		for _, w := range underCompose {
-			doubled = append(doubled, runsUnderCompose(svc, w))
+		containers := underCompose(s, x, svc)
+		for _, c := range containers {
+			doubled = append(doubled, runsUnderCompose(svc, c))
 		}
-		written = append(written, outsideWriters(s, x, svc, underCompose)...)
+		written = append(written, outsideWriters(s, x, svc, containers)...)
 	}
 	h.reportSome(found[problem.DataLeftBehind], "more volumes were left behind", "their tasks moved to other nodes")
 	h.reportSome(found[problem.OutdatedCopy], "more nodes have outdated copies of volumes", "the volumes were moved")
@@ -128,11 +128,10 @@ func ofClaim(c *skep.VolumeClaim, n *api.Node) subject {
 }
 
 // outsideWriters leaves out the containers in reported.
-func outsideWriters(s *store.Snapshot, x *claims.Index, svc *api.Service, reported []claims.ComposeWriter) []finding {
+func outsideWriters(s *store.Snapshot, x *claims.Index, svc *api.Service, reported []claims.ComposeFinding) []finding {
 	var findings []finding
 	for _, w := range x.OutsideWriters(s, svc) {
-		isSame := func(o claims.ComposeWriter) bool { return o.Node == w.Node && o.Container.Name == w.Container.Name }
-		if onlyReads(svc, w.Volume) || slices.ContainsFunc(reported, isSame) {
+		if onlyReads(svc, w.Volume) || slices.ContainsFunc(reported, w.Is) {
 			continue
 		}
 		node := state.NodeName(w.Node)

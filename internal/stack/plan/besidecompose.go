@@ -55,27 +55,57 @@ func (s *Planner) CheckStart(ctx context.Context, specs []*api.ServiceSpec) erro
 	return nil
 }
 
-// composeWriterNotes refuses a service that Compose still runs on the same data.
-func (s *simulation) composeWriterNotes(svc *api.Service) (notes []volumeNote) {
+// underCompose returns the containers of Docker Compose that concern svc on the nodes where it may run.
+func (s *simulation) underCompose(svc *api.Service) (found []claims.ComposeFinding) {
 	after := s.Store.Read()
 	_, existed := s.Before.Services.Get(svc.GetId())
-	for n := range after.Nodes.All() {
-		if len(s.index().Inventory(n.GetId()).GetReport().GetComposeContainers()) == 0 {
-			continue
-		}
-		for _, t := range s.wantedTasks(svc) {
+	tasks := s.wantedTasks(svc)
+	if len(tasks) == 0 && !existed { // a scheduled job starts later, without a plan
+		tasks = append(tasks, claims.FirstTask(svc))
+	}
+	for _, t := range tasks {
+		chosen := s.index().NodeFor(after, t)
+		for _, n := range s.index().ReportingNodes(after) {
 			// Nothing ties a new service to the node that the simulation has chosen.
 			mayGoThere := !existed && model.MeetsConstraints(n, t.GetSpec().GetPlacement())
-			if n.GetId() != t.GetNodeId() && !mayGoThere {
+			if n.GetId() != chosen.GetId() && !mayGoThere {
 				continue
 			}
-			for _, w := range s.index().ComposeWriters(after, n, t) {
-				where := fmt.Sprintf("container %s writes to %s on %s", w.Container.Name, dataText(w.Data), state.NodeName(n))
-				notes = append(notes, secondWriter(where, w.Container.Project, n, true))
+			for _, f := range s.index().UnderCompose(after, n, t) {
+				if !slices.Contains(found, f) { // replicas may share the data
+					found = append(found, f)
+				}
 			}
 		}
 	}
+	return found
+}
+
+// writerNotes returns the findings about containers outside the swarm that write to the data of svc.
+func (s *simulation) writerNotes(svc *api.Service) (notes []volumeNote) {
+	old, _ := s.Before.Services.Get(svc.GetId())
+	underCompose := s.underCompose(svc)
+	for _, f := range underCompose {
+		isDeployedSo := f.Kind == claims.ComposeSharesFolder && object.MountsSource(object.MountsOf(old.GetSpec().GetTask()), f.Data)
+		if !isDeployedSo {
+			notes = append(notes, s.secondWriter(f))
+		}
+	}
+	for _, w := range s.index().OutsideWriters(s.Store.Read(), svc) {
+		if !slices.ContainsFunc(underCompose, w.Is) {
+			notes = append(notes, volumeNote{text: fmt.Sprintf("container %s writes to volume %s on %s, outside the swarm; "+
+				"stop it unless the two can share the data", w.Container.Name, w.Volume, state.NodeName(w.Node))})
+		}
+	}
 	return notes
+}
+
+// secondWriter returns the note for a container that runs. It is only a warning if the node's report may be outdated.
+func (s *simulation) secondWriter(f claims.ComposeFinding) volumeNote {
+	node := state.NodeName(f.Node)
+	text := fmt.Sprintf("container %s writes to %s on %s for the Compose project %s, and a second writer can destroy the data; "+
+		"run 'docker compose -p %[4]s down' there first, without --volumes", f.Container, dataText(f.Data), node, f.Project)
+	return volumeNote{text: text, refuses: s.index().Reports(f.Node), obstacle: composeObstacle{project: f.Project, node: node}}
 }
 
 // dataText names a volume or a folder as the other notes about writers do.
@@ -111,7 +141,9 @@ func (s *simulation) bridgeNotes(svc *api.Service) (notes []volumeNote) {
 			if hasComposeWriter(s.index().Inventory(n.GetId()).GetReport(), obstacle.project) {
 				obstacle.bridge = ""
 			}
-			notes = append(notes, volumeNote{text: text, refuses: true, obstacle: obstacle})
+			if note := (volumeNote{text: text, refuses: true, obstacle: obstacle}); !slices.Contains(notes, note) { // replicas may share a node
+				notes = append(notes, note)
+			}
 		}
 	}
 	return notes

@@ -50,9 +50,10 @@ func (s *simulation) composeFolderNotes(svc *api.Service) []volumeNote {
 		if object.MountsSource(object.MountsOf(old.GetSpec().GetTask()), m.Source) {
 			continue
 		}
-		startsEmpty := compose.IsFolderVolume(stack, m.Source) && !s.hasVolume(m.Source)
+		if startsEmpty := compose.IsFolderVolume(stack, m.Source) && !s.hasVolume(m.Source); !startsEmpty {
+			continue
+		}
 		for n := range s.Before.Nodes.All() {
-			writesThere := !m.Readonly && model.MeetsConstraints(n, svc.GetSpec().GetTask().GetPlacement())
 			for _, f := range s.index().Inventory(n.GetId()).GetReport().GetComposeFolders() {
 				if unnamed.IsAnonymousDirectory(f.Path) {
 					continue
@@ -60,13 +61,10 @@ func (s *simulation) composeFolderNotes(svc *api.Service) []volumeNote {
 				relative, _ := filepath.Rel(f.ProjectPath, f.Path) // both are absolute
 				sameMount := store.NameOf(svc) == swarmname.OfService(stack, f.Service) && m.Target == f.Target
 				switch samePath := compose.OverlapsFolder(stack, m.Source, relative); {
-				case startsEmpty && claims.ComesFrom(svc, f.Project) && (sameMount || samePath):
+				case claims.ComesFrom(svc, f.Project) && (sameMount || samePath):
 					notes = append(notes, volumeNote{text: startsWithout(m, f, n) + "; " + howToKeep(stack, f, n), refuses: true})
-				case startsEmpty && sameMount && samePath: // the two machines may name the project's folder differently
+				case sameMount && samePath: // the two machines may name the project's folder differently
 					notes = append(notes, volumeNote{text: startsWithout(m, f, n) + "; if that is this project, give the stack its name"})
-				case writesThere && claims.ComesFrom(svc, f.Project) && f.Path == m.Source && f.Writer != "":
-					where := fmt.Sprintf("container %s writes to %s on %s", f.Writer, f.Path, state.NodeName(n))
-					notes = append(notes, secondWriter(where, f.Project, n, s.index().Reports(n)))
 				}
 			}
 		}
@@ -212,11 +210,4 @@ func howToKeep(stack string, f *skep.ComposeFolder, n *api.Node) string {
 	}
 	return fmt.Sprintf("on that node, run 'cd %s && docker compose -p %s down'; then, %s; to start without it, rename that folder instead%s",
 		escape.Argument(f.ProjectPath), f.Project, keep, gone)
-}
-
-// secondWriter continues a sentence that says where on n a container of a stack's Compose project writes.
-func secondWriter(where, project string, n *api.Node, refuses bool) volumeNote {
-	text := where + " for the Compose project " + project + ", and a second writer can destroy the data; " +
-		"run 'docker compose -p " + project + " down' there first, without --volumes"
-	return volumeNote{text: text, refuses: refuses, obstacle: composeObstacle{project: project, node: state.NodeName(n)}}
 }

@@ -99,30 +99,7 @@ func (s *simulation) volumeNotes(svc *api.Service) []volumeNote {
 			notes = append(notes, s.missingExternal(svc, m.Source)...)
 		}
 	}
-	for _, note := range append(s.writerNotes(svc), s.bridgeNotes(svc)...) {
-		if !slices.Contains(notes, note) {
-			notes = append(notes, note)
-		}
-	}
-	return notes
-}
-
-// writerNotes returns the findings about containers outside the swarm that write to the data of svc.
-func (s *simulation) writerNotes(svc *api.Service) (notes []volumeNote) {
-	for _, w := range s.index().OutsideWriters(s.Store.Read(), svc) {
-		where := fmt.Sprintf("container %s writes to volume %s on %s", w.Container.Name, w.Volume, state.NodeName(w.Node))
-		if project := w.Container.ComposeProject; claims.ComesFrom(svc, project) {
-			notes = append(notes, secondWriter(where, project, w.Node, s.index().Reports(w.Node)))
-		} else {
-			notes = append(notes, volumeNote{text: where + ", outside the swarm; stop it unless the two can share the data"})
-		}
-	}
-	for _, note := range s.composeWriterNotes(svc) {
-		if !slices.Contains(notes, note) {
-			notes = append(notes, note)
-		}
-	}
-	return notes
+	return slices.Concat(notes, s.writerNotes(svc), s.bridgeNotes(svc))
 }
 
 // missingExternal returns a note if no node has an external volume. Only the reports of all engines prove that.

@@ -8,6 +8,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/state"
 	"skep/internal/state/swarmname"
+	"skep/model"
 	"skep/store"
 )
 
@@ -21,35 +22,86 @@ func ComesFrom(svc *api.Service, project string) bool {
 	return stack != "" && (project == stack || project == stack+OutsideSuffix && state.HasHostSettings(svc.GetSpec().GetTask()))
 }
 
-// ComposeWriter is a container in which Docker Compose runs a service of the swarm a second time, on the same data.
-type ComposeWriter struct {
-	Container *skep.ComposeContainer
+// ComposeKind says how a container of Docker Compose concerns a task.
+type ComposeKind int
+
+const (
+	// ComposeWrites is a container that runs the task's service a second time, on the same data.
+	ComposeWrites ComposeKind = iota
+	// ComposeSharesVolume is any other container of the project that writes to a volume of the task.
+	ComposeSharesVolume
+	// ComposeSharesFolder is any other container of the project that writes to the same folder in or beside the project's
+	// own. Folders elsewhere do not count, because services may share them, such as a media library.
+	ComposeSharesFolder
+)
+
+// ComposeFinding is a container that Docker Compose has on the node of a task.
+type ComposeFinding struct {
+	Kind               ComposeKind
+	Container, Project string
 	// Data is the name of the volume, or the path of the task's bind mount.
 	Data string
 	Node *api.Node
 }
 
-// ComposeWriters returns the containers on n that write to the data which t has, or would have, there. Only the same
-// service of the same project counts, because others may share a folder, such as a media library.
-func (x *Index) ComposeWriters(s *store.Snapshot, n *api.Node, t *api.Task) []ComposeWriter {
-	if !x.Reports(n) {
+// UnderCompose returns the containers of Docker Compose that concern t if it runs on n, sorted by kind. They are those in
+// the latest report, which is outdated unless [Index.Reports] is true.
+func (x *Index) UnderCompose(s *store.Snapshot, n *api.Node, t *api.Task) []ComposeFinding {
+	report := x.Inventory(n.GetId()).GetReport()
+	if report == nil || model.NodeLost(n) {
 		return nil
 	}
 	svc, _ := s.Services.Get(t.GetServiceId())
-	var writers []ComposeWriter
-	for _, c := range x.Inventory(n.GetId()).GetReport().GetComposeContainers() {
-		if !ComesFrom(svc, c.Project) || store.NameOf(svc) != swarmname.OfService(StackOf(svc), c.Service) {
-			continue
-		}
-		for _, source := range writtenSources(s, t) {
-			data := Mount{Source: source}.NameOn(n)
-			if slices.ContainsFunc(c.Mounts, func(m *skep.WritableMount) bool { return overlaps(data, m.Source) }) {
-				writers = append(writers, ComposeWriter{Container: c, Data: data, Node: n})
-				break
-			}
+	var written []string
+	for _, source := range writtenSources(s, t) {
+		written = append(written, Mount{Source: source}.NameOn(n))
+	}
+
+	var found []ComposeFinding
+	add := func(kind ComposeKind, container, project, data string) {
+		isCovered := slices.ContainsFunc(found, func(f ComposeFinding) bool {
+			return f.Container == container && (f.Kind == ComposeWrites || f.Data == data)
+		})
+		if !isCovered {
+			found = append(found, ComposeFinding{Kind: kind, Container: container, Project: project, Data: data, Node: n})
 		}
 	}
-	return writers
+	for _, c := range report.ComposeContainers {
+		if data := commonData(svc, written, c); data != "" {
+			add(ComposeWrites, c.Name, c.Project, data)
+		}
+	}
+	for _, w := range x.outsideWritersOn(n, svc, t) {
+		if ComesFrom(svc, w.Container.ComposeProject) {
+			add(ComposeSharesVolume, w.Container.Name, w.Container.ComposeProject, w.Volume)
+		}
+	}
+	for _, f := range report.ComposeFolders {
+		if f.Writer != "" && ComesFrom(svc, f.Project) && slices.Contains(written, f.Path) {
+			add(ComposeSharesFolder, f.Writer, f.Project, f.Path)
+		}
+	}
+	return found
+}
+
+// commonData returns the first of the volumes and folders of svc to which c can write as the same service, or "".
+func commonData(svc *api.Service, written []string, c *skep.ComposeContainer) string {
+	if !IsSameService(svc, c.Project, c.Service) {
+		return ""
+	}
+	for _, data := range written {
+		if slices.ContainsFunc(c.Mounts, func(m *skep.WritableMount) bool { return overlaps(data, m.Source) }) {
+			return data
+		}
+	}
+	return ""
+}
+
+// IsSameService reports whether svc has a key in its stack, and a Compose project is that stack or holds what stays outside it.
+func IsSameService(svc *api.Service, project, key string) bool {
+	stack := StackOf(svc)
+	isRelated := stack != "" && (project == stack || project == stack+OutsideSuffix)
+	return isRelated && store.NameOf(svc) == swarmname.OfService(stack, key)
 }
 
 // overlaps reports whether two volumes or folders have files in common.

@@ -101,7 +101,7 @@ func createdAgain(v *skep.ReportedVolume, c *skep.VolumeClaim) bool {
 // twin returns another machine whose volume has the same mark as that of c, as after cloning a disk, or if the
 // copies have diverged: see [Index.diverges].
 func (x *Index) twin(s *store.Snapshot, c Copy) *api.Node {
-	for _, n := range x.reportingNodes(s) {
+	for _, n := range x.ReportingNodes(s) {
 		mark := markOf(x.Volume(n.GetId(), c.volume()), c.Claim)
 		if !isCurrent(mark) || mark.GetGeneration() != generation(c.Claim) {
 			continue

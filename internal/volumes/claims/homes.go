@@ -132,7 +132,7 @@ func (x *Index) copiesFor(s *store.Snapshot, svc *api.Service, t *api.Task, m Mo
 
 // Unclaimed returns the nodes with a volume for m that no slot has claimed, left behind or released.
 func (x *Index) Unclaimed(s *store.Snapshot, m Mount) []*api.Node {
-	return slices.DeleteFunc(x.reportingNodes(s), func(n *api.Node) bool {
+	return slices.DeleteFunc(x.ReportingNodes(s), func(n *api.Node) bool {
 		v := x.Volume(n.GetId(), m.NameOn(n))
 		return v == nil || len(v.GetRecord().GetMarks()) > 0 || x.Successor(s, n) != n ||
 			x.leftOnNode(s, m.Source, n) || x.ClaimedOn(s, m.Source, n)

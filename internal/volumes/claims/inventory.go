@@ -59,8 +59,8 @@ func (x *Index) Reports(n *api.Node) bool {
 	return i.GetReport() != nil && i.Error == "" && !model.NodeLost(n)
 }
 
-// reportingNodes returns the nodes that have an inventory, sorted by ID.
-func (x *Index) reportingNodes(s *store.Snapshot) []*api.Node {
+// ReportingNodes returns the nodes that have an inventory, sorted by ID.
+func (x *Index) ReportingNodes(s *store.Snapshot) []*api.Node {
 	var nodes []*api.Node
 	for _, id := range slices.Sorted(maps.Keys(x.inventories)) {
 		if n, exists := s.Nodes.Get(id); exists {

@@ -45,7 +45,7 @@ func (x *Index) supersededCopies(s *store.Snapshot, m Mount) []Copy {
 			copies = append(copies, c)
 		}
 	}
-	for _, n := range x.reportingNodes(s) {
+	for _, n := range x.ReportingNodes(s) {
 		if c, found := x.MarkedCopy(s, n, m); found {
 			copies = append(copies, c)
 		}

@@ -18,6 +18,11 @@ type Writer struct {
 	Node      *api.Node
 }
 
+// Is reports whether w is the container of f.
+func (w Writer) Is(f ComposeFinding) bool {
+	return w.Node.GetId() == f.Node.GetId() && w.Container.Name == f.Container
+}
+
 // OutsideWriters returns the writers to the volumes that the tasks of svc use or wait for, global ones too.
 func (x *Index) OutsideWriters(s *store.Snapshot, svc *api.Service) []Writer {
 	if len(x.inventories) == 0 {
@@ -28,26 +33,39 @@ func (x *Index) OutsideWriters(s *store.Snapshot, svc *api.Service) []Writer {
 		if !model.Wanted(t.GetDesiredState()) || model.Terminal(t.GetStatus().GetState()) && !model.Job(svc.GetSpec()) {
 			continue
 		}
-		n, _ := s.Nodes.Get(t.GetNodeId())
-		if t.GetNodeId() == "" {
-			if homes := x.Homes(s, t); len(homes) > 0 {
-				n = homes[0].Node
-			}
-		}
-		for _, mount := range t.GetSpec().GetContainer().GetMounts() {
-			if mount.GetType() != api.Mount_VOLUME || model.NodeLost(n) {
-				continue
-			}
-			m, _ := expand(mount.GetSource(), svc, t)
-			for _, c := range x.Volume(n.GetId(), m.NameOn(n)).GetOutsiders() {
-				if c.Writes {
-					writers = append(writers, Writer{c, m.NameOn(n), n})
-				}
-			}
+		if n := x.NodeFor(s, t); !model.NodeLost(n) {
+			writers = append(writers, x.outsideWritersOn(n, svc, t)...)
 		}
 	}
 	slices.SortFunc(writers, compareWriters)
 	return slices.CompactFunc(writers, func(a, b Writer) bool { return compareWriters(a, b) == 0 })
+}
+
+// NodeFor returns the node of t or, while it has none, the node with its data. The result may be nil.
+func (x *Index) NodeFor(s *store.Snapshot, t *api.Task) *api.Node {
+	if t.GetNodeId() == "" {
+		if homes := x.Homes(s, t); len(homes) > 0 {
+			return homes[0].Node
+		}
+	}
+	n, _ := s.Nodes.Get(t.GetNodeId())
+	return n
+}
+
+// outsideWritersOn returns the writers to the volumes that t has, or would have, on n.
+func (x *Index) outsideWritersOn(n *api.Node, svc *api.Service, t *api.Task) (writers []Writer) {
+	for _, mount := range t.GetSpec().GetContainer().GetMounts() {
+		if mount.GetType() != api.Mount_VOLUME {
+			continue
+		}
+		m, _ := expand(mount.GetSource(), svc, t)
+		for _, c := range x.Volume(n.GetId(), m.NameOn(n)).GetOutsiders() {
+			if c.Writes {
+				writers = append(writers, Writer{c, m.NameOn(n), n})
+			}
+		}
+	}
+	return writers
 }
 
 func compareWriters(a, b Writer) int {
