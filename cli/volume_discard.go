@@ -17,9 +17,10 @@ func newVolumeDiscardCommand(a *app) *cobra.Command {
 	var node string
 	var yes bool
 	c := &cobra.Command{
-		Use: "discard VOLUME --node NODE", Short: "Delete an old copy of a volume from a node", Args: arguments(1, 1),
-		Long: `Delete the old copy of a volume that remains on a node after a move, a restore or a
-failover. The containers of the finished tasks that used it are also deleted.
+		Use: "discard VOLUME --node NODE", Short: "Delete a volume that no service claims from a node", Args: arguments(1, 1),
+		Long: `Delete the copy of a volume that remains on a node after a move, a restore, a failover
+or 'swarmctl volume release'. The containers of the finished tasks that used it are also
+deleted.
 
 If the volume was moved and the new node confirms that it has the data, the copy is
 deleted at once. Otherwise the command explains what may be lost, and asks for
@@ -60,7 +61,7 @@ func (a *app) discardVolume(ctx context.Context, volume, node string, yes bool) 
 		if _, err := client.DiscardVolumeCopy(ctx, request); err != nil {
 			return err
 		}
-		fmt.Fprintln(a.Out, escape.Line(fmt.Sprintf("Deleted the outdated copy of %s on node %s.", coverage.Title(volume), node)))
+		fmt.Fprintln(a.Out, escape.Line(fmt.Sprintf("Deleted %s on node %s.", coverage.Title(volume), node)))
 		return nil
 	})
 }
