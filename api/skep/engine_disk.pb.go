@@ -23,6 +23,72 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+// If several reasons apply, the first counts.
+type UnprunedImage_Reason int32
+
+const (
+	UnprunedImage_REASON_UNSPECIFIED UnprunedImage_Reason = 0
+	UnprunedImage_RUNNING_CONTAINER  UnprunedImage_Reason = 1
+	UnprunedImage_STOPPED_CONTAINER  UnprunedImage_Reason = 2
+	// A spec, a task or a revision names it, and its registry may not have it.
+	UnprunedImage_NEEDED_LOCAL UnprunedImage_Reason = 3
+	// A spec, a task or a revision names it, and it came from a registry.
+	UnprunedImage_NEEDED UnprunedImage_Reason = 4
+	// No task is known to have used it, or it came from no registry.
+	UnprunedImage_UNMANAGED UnprunedImage_Reason = 5
+	// Its first task on the node is less than a day old.
+	UnprunedImage_RECENT UnprunedImage_Reason = 6
+)
+
+// Enum value maps for UnprunedImage_Reason.
+var (
+	UnprunedImage_Reason_name = map[int32]string{
+		0: "REASON_UNSPECIFIED",
+		1: "RUNNING_CONTAINER",
+		2: "STOPPED_CONTAINER",
+		3: "NEEDED_LOCAL",
+		4: "NEEDED",
+		5: "UNMANAGED",
+		6: "RECENT",
+	}
+	UnprunedImage_Reason_value = map[string]int32{
+		"REASON_UNSPECIFIED": 0,
+		"RUNNING_CONTAINER":  1,
+		"STOPPED_CONTAINER":  2,
+		"NEEDED_LOCAL":       3,
+		"NEEDED":             4,
+		"UNMANAGED":          5,
+		"RECENT":             6,
+	}
+)
+
+func (x UnprunedImage_Reason) Enum() *UnprunedImage_Reason {
+	p := new(UnprunedImage_Reason)
+	*p = x
+	return p
+}
+
+func (x UnprunedImage_Reason) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (UnprunedImage_Reason) Descriptor() protoreflect.EnumDescriptor {
+	return file_api_skep_engine_disk_proto_enumTypes[0].Descriptor()
+}
+
+func (UnprunedImage_Reason) Type() protoreflect.EnumType {
+	return &file_api_skep_engine_disk_proto_enumTypes[0]
+}
+
+func (x UnprunedImage_Reason) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use UnprunedImage_Reason.Descriptor instead.
+func (UnprunedImage_Reason) EnumDescriptor() ([]byte, []int) {
+	return file_api_skep_engine_disk_proto_rawDescGZIP(), []int{7, 0}
+}
+
 type ListDisksRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Empty means all paired nodes.
@@ -489,7 +555,9 @@ type NodePrune struct {
 	// Why the node was not pruned. If the connection was lost, it may have removed some images.
 	Error string `protobuf:"bytes,4,opt,name=error,proto3" json:"error,omitempty"`
 	// What the caller should know about a prune that did not fail. Each continues "node NAME: ".
-	Warnings      []string `protobuf:"bytes,5,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	Warnings []string `protobuf:"bytes,5,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	// If no image can be removed: the images that stay, largest first. Release 0.10.0 sends none.
+	Kept          []*UnprunedImage `protobuf:"bytes,6,rep,name=kept,proto3" json:"kept,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -559,6 +627,84 @@ func (x *NodePrune) GetWarnings() []string {
 	return nil
 }
 
+func (x *NodePrune) GetKept() []*UnprunedImage {
+	if x != nil {
+		return x.Kept
+	}
+	return nil
+}
+
+// UnprunedImage is an image that a prune does not remove.
+type UnprunedImage struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Id    string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	// A tag of the image, or else a reference by digest. Empty if it has neither.
+	Name string `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	// Includes the layers that it shares with other images.
+	SizeBytes     uint64               `protobuf:"varint,3,opt,name=size_bytes,json=sizeBytes,proto3" json:"size_bytes,omitempty"`
+	Reason        UnprunedImage_Reason `protobuf:"varint,4,opt,name=reason,proto3,enum=skep.v1.UnprunedImage_Reason" json:"reason,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *UnprunedImage) Reset() {
+	*x = UnprunedImage{}
+	mi := &file_api_skep_engine_disk_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *UnprunedImage) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*UnprunedImage) ProtoMessage() {}
+
+func (x *UnprunedImage) ProtoReflect() protoreflect.Message {
+	mi := &file_api_skep_engine_disk_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use UnprunedImage.ProtoReflect.Descriptor instead.
+func (*UnprunedImage) Descriptor() ([]byte, []int) {
+	return file_api_skep_engine_disk_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *UnprunedImage) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *UnprunedImage) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *UnprunedImage) GetSizeBytes() uint64 {
+	if x != nil {
+		return x.SizeBytes
+	}
+	return 0
+}
+
+func (x *UnprunedImage) GetReason() UnprunedImage_Reason {
+	if x != nil {
+		return x.Reason
+	}
+	return UnprunedImage_REASON_UNSPECIFIED
+}
+
 type PrunedImage struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Id    string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
@@ -574,7 +720,7 @@ type PrunedImage struct {
 
 func (x *PrunedImage) Reset() {
 	*x = PrunedImage{}
-	mi := &file_api_skep_engine_disk_proto_msgTypes[7]
+	mi := &file_api_skep_engine_disk_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -586,7 +732,7 @@ func (x *PrunedImage) String() string {
 func (*PrunedImage) ProtoMessage() {}
 
 func (x *PrunedImage) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_engine_disk_proto_msgTypes[7]
+	mi := &file_api_skep_engine_disk_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -599,7 +745,7 @@ func (x *PrunedImage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PrunedImage.ProtoReflect.Descriptor instead.
 func (*PrunedImage) Descriptor() ([]byte, []int) {
-	return file_api_skep_engine_disk_proto_rawDescGZIP(), []int{7}
+	return file_api_skep_engine_disk_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *PrunedImage) GetId() string {
@@ -639,7 +785,7 @@ type NodeMeasureDisk struct {
 
 func (x *NodeMeasureDisk) Reset() {
 	*x = NodeMeasureDisk{}
-	mi := &file_api_skep_engine_disk_proto_msgTypes[8]
+	mi := &file_api_skep_engine_disk_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -651,7 +797,7 @@ func (x *NodeMeasureDisk) String() string {
 func (*NodeMeasureDisk) ProtoMessage() {}
 
 func (x *NodeMeasureDisk) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_engine_disk_proto_msgTypes[8]
+	mi := &file_api_skep_engine_disk_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -664,7 +810,7 @@ func (x *NodeMeasureDisk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeMeasureDisk.ProtoReflect.Descriptor instead.
 func (*NodeMeasureDisk) Descriptor() ([]byte, []int) {
-	return file_api_skep_engine_disk_proto_rawDescGZIP(), []int{8}
+	return file_api_skep_engine_disk_proto_rawDescGZIP(), []int{9}
 }
 
 // NodePruneImages asks a swarmd for a NodePrune.
@@ -679,7 +825,7 @@ type NodePruneImages struct {
 
 func (x *NodePruneImages) Reset() {
 	*x = NodePruneImages{}
-	mi := &file_api_skep_engine_disk_proto_msgTypes[9]
+	mi := &file_api_skep_engine_disk_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -691,7 +837,7 @@ func (x *NodePruneImages) String() string {
 func (*NodePruneImages) ProtoMessage() {}
 
 func (x *NodePruneImages) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_engine_disk_proto_msgTypes[9]
+	mi := &file_api_skep_engine_disk_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -704,7 +850,7 @@ func (x *NodePruneImages) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodePruneImages.ProtoReflect.Descriptor instead.
 func (*NodePruneImages) Descriptor() ([]byte, []int) {
-	return file_api_skep_engine_disk_proto_rawDescGZIP(), []int{9}
+	return file_api_skep_engine_disk_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *NodePruneImages) GetNeeded() []string {
@@ -733,7 +879,7 @@ type NodeKeepImages struct {
 
 func (x *NodeKeepImages) Reset() {
 	*x = NodeKeepImages{}
-	mi := &file_api_skep_engine_disk_proto_msgTypes[10]
+	mi := &file_api_skep_engine_disk_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -745,7 +891,7 @@ func (x *NodeKeepImages) String() string {
 func (*NodeKeepImages) ProtoMessage() {}
 
 func (x *NodeKeepImages) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_engine_disk_proto_msgTypes[10]
+	mi := &file_api_skep_engine_disk_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -758,7 +904,7 @@ func (x *NodeKeepImages) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeKeepImages.ProtoReflect.Descriptor instead.
 func (*NodeKeepImages) Descriptor() ([]byte, []int) {
-	return file_api_skep_engine_disk_proto_rawDescGZIP(), []int{10}
+	return file_api_skep_engine_disk_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *NodeKeepImages) GetPinned() []string {
@@ -780,7 +926,7 @@ type MachineMemory_Container struct {
 
 func (x *MachineMemory_Container) Reset() {
 	*x = MachineMemory_Container{}
-	mi := &file_api_skep_engine_disk_proto_msgTypes[11]
+	mi := &file_api_skep_engine_disk_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -792,7 +938,7 @@ func (x *MachineMemory_Container) String() string {
 func (*MachineMemory_Container) ProtoMessage() {}
 
 func (x *MachineMemory_Container) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_engine_disk_proto_msgTypes[11]
+	mi := &file_api_skep_engine_disk_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -869,13 +1015,30 @@ const file_api_skep_engine_disk_proto_rawDesc = "" +
 	"\adry_run\x18\x02 \x01(\bR\x06dryRun\"[\n" +
 	"\x13PruneImagesResponse\x12(\n" +
 	"\x05nodes\x18\x01 \x03(\v2\x12.skep.v1.NodePruneR\x05nodes\x12\x1a\n" +
-	"\bunpaired\x18\x02 \x03(\tR\bunpaired\"\xa0\x01\n" +
+	"\bunpaired\x18\x02 \x03(\tR\bunpaired\"\xcc\x01\n" +
 	"\tNodePrune\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x1a\n" +
 	"\bhostname\x18\x02 \x01(\tR\bhostname\x12,\n" +
 	"\x06images\x18\x03 \x03(\v2\x14.skep.v1.PrunedImageR\x06images\x12\x14\n" +
 	"\x05error\x18\x04 \x01(\tR\x05error\x12\x1a\n" +
-	"\bwarnings\x18\x05 \x03(\tR\bwarnings\"f\n" +
+	"\bwarnings\x18\x05 \x03(\tR\bwarnings\x12*\n" +
+	"\x04kept\x18\x06 \x03(\v2\x16.skep.v1.UnprunedImageR\x04kept\"\x93\x02\n" +
+	"\rUnprunedImage\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\x12\x1d\n" +
+	"\n" +
+	"size_bytes\x18\x03 \x01(\x04R\tsizeBytes\x125\n" +
+	"\x06reason\x18\x04 \x01(\x0e2\x1d.skep.v1.UnprunedImage.ReasonR\x06reason\"\x87\x01\n" +
+	"\x06Reason\x12\x16\n" +
+	"\x12REASON_UNSPECIFIED\x10\x00\x12\x15\n" +
+	"\x11RUNNING_CONTAINER\x10\x01\x12\x15\n" +
+	"\x11STOPPED_CONTAINER\x10\x02\x12\x10\n" +
+	"\fNEEDED_LOCAL\x10\x03\x12\n" +
+	"\n" +
+	"\x06NEEDED\x10\x04\x12\r\n" +
+	"\tUNMANAGED\x10\x05\x12\n" +
+	"\n" +
+	"\x06RECENT\x10\x06\"f\n" +
 	"\vPrunedImage\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x1d\n" +
@@ -906,39 +1069,44 @@ func file_api_skep_engine_disk_proto_rawDescGZIP() []byte {
 	return file_api_skep_engine_disk_proto_rawDescData
 }
 
-var file_api_skep_engine_disk_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
+var file_api_skep_engine_disk_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
+var file_api_skep_engine_disk_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
 var file_api_skep_engine_disk_proto_goTypes = []any{
-	(*ListDisksRequest)(nil),        // 0: skep.v1.ListDisksRequest
-	(*ListDisksResponse)(nil),       // 1: skep.v1.ListDisksResponse
-	(*EngineDisk)(nil),              // 2: skep.v1.EngineDisk
-	(*MachineMemory)(nil),           // 3: skep.v1.MachineMemory
-	(*PruneImagesRequest)(nil),      // 4: skep.v1.PruneImagesRequest
-	(*PruneImagesResponse)(nil),     // 5: skep.v1.PruneImagesResponse
-	(*NodePrune)(nil),               // 6: skep.v1.NodePrune
-	(*PrunedImage)(nil),             // 7: skep.v1.PrunedImage
-	(*NodeMeasureDisk)(nil),         // 8: skep.v1.NodeMeasureDisk
-	(*NodePruneImages)(nil),         // 9: skep.v1.NodePruneImages
-	(*NodeKeepImages)(nil),          // 10: skep.v1.NodeKeepImages
-	(*MachineMemory_Container)(nil), // 11: skep.v1.MachineMemory.Container
-	(*timestamppb.Timestamp)(nil),   // 12: google.protobuf.Timestamp
+	(UnprunedImage_Reason)(0),       // 0: skep.v1.UnprunedImage.Reason
+	(*ListDisksRequest)(nil),        // 1: skep.v1.ListDisksRequest
+	(*ListDisksResponse)(nil),       // 2: skep.v1.ListDisksResponse
+	(*EngineDisk)(nil),              // 3: skep.v1.EngineDisk
+	(*MachineMemory)(nil),           // 4: skep.v1.MachineMemory
+	(*PruneImagesRequest)(nil),      // 5: skep.v1.PruneImagesRequest
+	(*PruneImagesResponse)(nil),     // 6: skep.v1.PruneImagesResponse
+	(*NodePrune)(nil),               // 7: skep.v1.NodePrune
+	(*UnprunedImage)(nil),           // 8: skep.v1.UnprunedImage
+	(*PrunedImage)(nil),             // 9: skep.v1.PrunedImage
+	(*NodeMeasureDisk)(nil),         // 10: skep.v1.NodeMeasureDisk
+	(*NodePruneImages)(nil),         // 11: skep.v1.NodePruneImages
+	(*NodeKeepImages)(nil),          // 12: skep.v1.NodeKeepImages
+	(*MachineMemory_Container)(nil), // 13: skep.v1.MachineMemory.Container
+	(*timestamppb.Timestamp)(nil),   // 14: google.protobuf.Timestamp
 }
 var file_api_skep_engine_disk_proto_depIdxs = []int32{
-	2,  // 0: skep.v1.ListDisksResponse.disks:type_name -> skep.v1.EngineDisk
-	2,  // 1: skep.v1.EngineDisk.image_disks:type_name -> skep.v1.EngineDisk
-	3,  // 2: skep.v1.EngineDisk.memory:type_name -> skep.v1.MachineMemory
-	12, // 3: skep.v1.MachineMemory.killed_at:type_name -> google.protobuf.Timestamp
-	11, // 4: skep.v1.MachineMemory.largest:type_name -> skep.v1.MachineMemory.Container
-	6,  // 5: skep.v1.PruneImagesResponse.nodes:type_name -> skep.v1.NodePrune
-	7,  // 6: skep.v1.NodePrune.images:type_name -> skep.v1.PrunedImage
-	0,  // 7: skep.v1.EngineDisks.ListDisks:input_type -> skep.v1.ListDisksRequest
-	4,  // 8: skep.v1.EngineDisks.PruneImages:input_type -> skep.v1.PruneImagesRequest
-	1,  // 9: skep.v1.EngineDisks.ListDisks:output_type -> skep.v1.ListDisksResponse
-	5,  // 10: skep.v1.EngineDisks.PruneImages:output_type -> skep.v1.PruneImagesResponse
-	9,  // [9:11] is the sub-list for method output_type
-	7,  // [7:9] is the sub-list for method input_type
-	7,  // [7:7] is the sub-list for extension type_name
-	7,  // [7:7] is the sub-list for extension extendee
-	0,  // [0:7] is the sub-list for field type_name
+	3,  // 0: skep.v1.ListDisksResponse.disks:type_name -> skep.v1.EngineDisk
+	3,  // 1: skep.v1.EngineDisk.image_disks:type_name -> skep.v1.EngineDisk
+	4,  // 2: skep.v1.EngineDisk.memory:type_name -> skep.v1.MachineMemory
+	14, // 3: skep.v1.MachineMemory.killed_at:type_name -> google.protobuf.Timestamp
+	13, // 4: skep.v1.MachineMemory.largest:type_name -> skep.v1.MachineMemory.Container
+	7,  // 5: skep.v1.PruneImagesResponse.nodes:type_name -> skep.v1.NodePrune
+	9,  // 6: skep.v1.NodePrune.images:type_name -> skep.v1.PrunedImage
+	8,  // 7: skep.v1.NodePrune.kept:type_name -> skep.v1.UnprunedImage
+	0,  // 8: skep.v1.UnprunedImage.reason:type_name -> skep.v1.UnprunedImage.Reason
+	1,  // 9: skep.v1.EngineDisks.ListDisks:input_type -> skep.v1.ListDisksRequest
+	5,  // 10: skep.v1.EngineDisks.PruneImages:input_type -> skep.v1.PruneImagesRequest
+	2,  // 11: skep.v1.EngineDisks.ListDisks:output_type -> skep.v1.ListDisksResponse
+	6,  // 12: skep.v1.EngineDisks.PruneImages:output_type -> skep.v1.PruneImagesResponse
+	11, // [11:13] is the sub-list for method output_type
+	9,  // [9:11] is the sub-list for method input_type
+	9,  // [9:9] is the sub-list for extension type_name
+	9,  // [9:9] is the sub-list for extension extendee
+	0,  // [0:9] is the sub-list for field type_name
 }
 
 func init() { file_api_skep_engine_disk_proto_init() }
@@ -951,13 +1119,14 @@ func file_api_skep_engine_disk_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_api_skep_engine_disk_proto_rawDesc), len(file_api_skep_engine_disk_proto_rawDesc)),
-			NumEnums:      0,
-			NumMessages:   12,
+			NumEnums:      1,
+			NumMessages:   13,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
 		GoTypes:           file_api_skep_engine_disk_proto_goTypes,
 		DependencyIndexes: file_api_skep_engine_disk_proto_depIdxs,
+		EnumInfos:         file_api_skep_engine_disk_proto_enumTypes,
 		MessageInfos:      file_api_skep_engine_disk_proto_msgTypes,
 	}.Build()
 	File_api_skep_engine_disk_proto = out.File

@@ -911,8 +911,10 @@ type NodeNeeds struct {
 	Lacking []string               `protobuf:"bytes,3,rep,name=lacking,proto3" json:"lacking,omitempty"`
 	// The service's local networks on which the node has containers that are no tasks.
 	OccupiedNetworks []string `protobuf:"bytes,4,rep,name=occupied_networks,json=occupiedNetworks,proto3" json:"occupied_networks,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// The service has Traefik's labels and a local network, and a Traefik outside the swarm runs on the node's own network.
+	HasHostTraefik bool `protobuf:"varint,130,opt,name=has_host_traefik,json=hasHostTraefik,proto3" json:"has_host_traefik,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *NodeNeeds) Reset() {
@@ -971,6 +973,13 @@ func (x *NodeNeeds) GetOccupiedNetworks() []string {
 		return x.OccupiedNetworks
 	}
 	return nil
+}
+
+func (x *NodeNeeds) GetHasHostTraefik() bool {
+	if x != nil {
+		return x.HasHostTraefik
+	}
+	return false
 }
 
 var File_api_skep_host_settings_proto protoreflect.FileDescriptor
@@ -1052,12 +1061,13 @@ const file_api_skep_host_settings_proto_rawDesc = "" +
 	"\bprotocol\x18\x03 \x01(\tR\bprotocol\x12\x1c\n" +
 	"\tcontainer\x18\x04 \x01(\tR\tcontainer\x12'\n" +
 	"\x0fcompose_project\x18\x05 \x01(\tR\x0ecomposeProject\x12\x18\n" +
-	"\aprogram\x18\x06 \x01(\tR\aprogram\"}\n" +
+	"\aprogram\x18\x06 \x01(\tR\aprogram\"\xa8\x01\n" +
 	"\tNodeNeeds\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x10\n" +
 	"\x03met\x18\x02 \x03(\tR\x03met\x12\x18\n" +
 	"\alacking\x18\x03 \x03(\tR\alacking\x12+\n" +
-	"\x11occupied_networks\x18\x04 \x03(\tR\x10occupiedNetworksB\x14Z\x12skep/api/skep;skepb\x06proto3"
+	"\x11occupied_networks\x18\x04 \x03(\tR\x10occupiedNetworks\x12)\n" +
+	"\x10has_host_traefik\x18\x82\x01 \x01(\bR\x0ehasHostTraefikB\x14Z\x12skep/api/skep;skepb\x06proto3"
 
 var (
 	file_api_skep_host_settings_proto_rawDescOnce sync.Once

@@ -70,7 +70,7 @@ func (x TaskContainer_State) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use TaskContainer_State.Descriptor instead.
 func (TaskContainer_State) EnumDescriptor() ([]byte, []int) {
-	return file_api_skep_inventory_proto_rawDescGZIP(), []int{20, 0}
+	return file_api_skep_inventory_proto_rawDescGZIP(), []int{21, 0}
 }
 
 type ListLocalVolumesRequest struct {
@@ -1075,6 +1075,15 @@ type VolumeReport struct {
 	ImageUses []*ImageUse `protobuf:"bytes,95,rep,name=image_uses,json=imageUses,proto3" json:"image_uses,omitempty"`
 	// Those of the requested tags that the engine has described. Empty up to release 0.10.0.
 	Tags []*NodeTag `protobuf:"bytes,96,rep,name=tags,proto3" json:"tags,omitempty"`
+	// The running containers that are no tasks, once for each local network of a user that they are on. At most 300,
+	// sorted by network and container. Empty up to release 0.10.0.
+	Neighbours []*NetworkNeighbour `protobuf:"bytes,130,rep,name=neighbours,proto3" json:"neighbours,omitempty"`
+	// The containers of Compose services that have a writable mount and do not run, but can be started. Sorted by name.
+	// Empty up to release 0.10.0.
+	StoppedComposeContainers []*ComposeContainer `protobuf:"bytes,100,rep,name=stopped_compose_containers,json=stoppedComposeContainers,proto3" json:"stopped_compose_containers,omitempty"`
+	// The running containers of Compose services of which the engine also runs a task, without their mounts. Sorted by
+	// name. Empty up to release 0.10.0.
+	ComposeDuplicates []*ComposeContainer `protobuf:"bytes,101,rep,name=compose_duplicates,json=composeDuplicates,proto3" json:"compose_duplicates,omitempty"`
 	// Those of the requested project, one for each service. At most 100, sorted by service. Empty up to release 0.10.0.
 	FailingComposeChecks []*FailingComposeCheck `protobuf:"bytes,120,rep,name=failing_compose_checks,json=failingComposeChecks,proto3" json:"failing_compose_checks,omitempty"`
 	// The IDs of the running tasks that started while the machine had no name server, if it has one now. At most 200,
@@ -1214,6 +1223,27 @@ func (x *VolumeReport) GetTags() []*NodeTag {
 	return nil
 }
 
+func (x *VolumeReport) GetNeighbours() []*NetworkNeighbour {
+	if x != nil {
+		return x.Neighbours
+	}
+	return nil
+}
+
+func (x *VolumeReport) GetStoppedComposeContainers() []*ComposeContainer {
+	if x != nil {
+		return x.StoppedComposeContainers
+	}
+	return nil
+}
+
+func (x *VolumeReport) GetComposeDuplicates() []*ComposeContainer {
+	if x != nil {
+		return x.ComposeDuplicates
+	}
+	return nil
+}
+
 func (x *VolumeReport) GetFailingComposeChecks() []*FailingComposeCheck {
 	if x != nil {
 		return x.FailingComposeChecks
@@ -1233,6 +1263,77 @@ func (x *VolumeReport) GetRunsWatchtower() bool {
 		return x.RunsWatchtower
 	}
 	return false
+}
+
+// NetworkNeighbour is a container outside the swarm with its names on one local network.
+type NetworkNeighbour struct {
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Network   string                 `protobuf:"bytes,1,opt,name=network,proto3" json:"network,omitempty"`
+	Container string                 `protobuf:"bytes,2,opt,name=container,proto3" json:"container,omitempty"`
+	// Its Compose project, if it has one.
+	Project string `protobuf:"bytes,3,opt,name=project,proto3" json:"project,omitempty"`
+	// Its further names on the network, sorted.
+	Aliases       []string `protobuf:"bytes,4,rep,name=aliases,proto3" json:"aliases,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *NetworkNeighbour) Reset() {
+	*x = NetworkNeighbour{}
+	mi := &file_api_skep_inventory_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *NetworkNeighbour) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*NetworkNeighbour) ProtoMessage() {}
+
+func (x *NetworkNeighbour) ProtoReflect() protoreflect.Message {
+	mi := &file_api_skep_inventory_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use NetworkNeighbour.ProtoReflect.Descriptor instead.
+func (*NetworkNeighbour) Descriptor() ([]byte, []int) {
+	return file_api_skep_inventory_proto_rawDescGZIP(), []int{15}
+}
+
+func (x *NetworkNeighbour) GetNetwork() string {
+	if x != nil {
+		return x.Network
+	}
+	return ""
+}
+
+func (x *NetworkNeighbour) GetContainer() string {
+	if x != nil {
+		return x.Container
+	}
+	return ""
+}
+
+func (x *NetworkNeighbour) GetProject() string {
+	if x != nil {
+		return x.Project
+	}
+	return ""
+}
+
+func (x *NetworkNeighbour) GetAliases() []string {
+	if x != nil {
+		return x.Aliases
+	}
+	return nil
 }
 
 // ComposePredecessor is the latest container of a Compose service. It may have been removed, up to 30 days ago.
@@ -1255,7 +1356,7 @@ type ComposePredecessor struct {
 
 func (x *ComposePredecessor) Reset() {
 	*x = ComposePredecessor{}
-	mi := &file_api_skep_inventory_proto_msgTypes[15]
+	mi := &file_api_skep_inventory_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1267,7 +1368,7 @@ func (x *ComposePredecessor) String() string {
 func (*ComposePredecessor) ProtoMessage() {}
 
 func (x *ComposePredecessor) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_inventory_proto_msgTypes[15]
+	mi := &file_api_skep_inventory_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1280,7 +1381,7 @@ func (x *ComposePredecessor) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ComposePredecessor.ProtoReflect.Descriptor instead.
 func (*ComposePredecessor) Descriptor() ([]byte, []int) {
-	return file_api_skep_inventory_proto_rawDescGZIP(), []int{15}
+	return file_api_skep_inventory_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ComposePredecessor) GetProject() string {
@@ -1346,7 +1447,7 @@ type ComposeBuild struct {
 
 func (x *ComposeBuild) Reset() {
 	*x = ComposeBuild{}
-	mi := &file_api_skep_inventory_proto_msgTypes[16]
+	mi := &file_api_skep_inventory_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1358,7 +1459,7 @@ func (x *ComposeBuild) String() string {
 func (*ComposeBuild) ProtoMessage() {}
 
 func (x *ComposeBuild) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_inventory_proto_msgTypes[16]
+	mi := &file_api_skep_inventory_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1371,7 +1472,7 @@ func (x *ComposeBuild) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ComposeBuild.ProtoReflect.Descriptor instead.
 func (*ComposeBuild) Descriptor() ([]byte, []int) {
-	return file_api_skep_inventory_proto_rawDescGZIP(), []int{16}
+	return file_api_skep_inventory_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ComposeBuild) GetProject() string {
@@ -1423,7 +1524,7 @@ func (x *ComposeBuild) GetTaskImage() string {
 	return ""
 }
 
-// ComposeContainer is a container that "docker compose up" has started.
+// ComposeContainer is a container that "docker compose up" has created.
 type ComposeContainer struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Name    string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
@@ -1438,7 +1539,7 @@ type ComposeContainer struct {
 
 func (x *ComposeContainer) Reset() {
 	*x = ComposeContainer{}
-	mi := &file_api_skep_inventory_proto_msgTypes[17]
+	mi := &file_api_skep_inventory_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1450,7 +1551,7 @@ func (x *ComposeContainer) String() string {
 func (*ComposeContainer) ProtoMessage() {}
 
 func (x *ComposeContainer) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_inventory_proto_msgTypes[17]
+	mi := &file_api_skep_inventory_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1463,7 +1564,7 @@ func (x *ComposeContainer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ComposeContainer.ProtoReflect.Descriptor instead.
 func (*ComposeContainer) Descriptor() ([]byte, []int) {
-	return file_api_skep_inventory_proto_rawDescGZIP(), []int{17}
+	return file_api_skep_inventory_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ComposeContainer) GetName() string {
@@ -1511,7 +1612,7 @@ type FailingComposeCheck struct {
 
 func (x *FailingComposeCheck) Reset() {
 	*x = FailingComposeCheck{}
-	mi := &file_api_skep_inventory_proto_msgTypes[18]
+	mi := &file_api_skep_inventory_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1523,7 +1624,7 @@ func (x *FailingComposeCheck) String() string {
 func (*FailingComposeCheck) ProtoMessage() {}
 
 func (x *FailingComposeCheck) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_inventory_proto_msgTypes[18]
+	mi := &file_api_skep_inventory_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1536,7 +1637,7 @@ func (x *FailingComposeCheck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailingComposeCheck.ProtoReflect.Descriptor instead.
 func (*FailingComposeCheck) Descriptor() ([]byte, []int) {
-	return file_api_skep_inventory_proto_rawDescGZIP(), []int{18}
+	return file_api_skep_inventory_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *FailingComposeCheck) GetService() string {
@@ -1579,7 +1680,7 @@ type ReplicaName struct {
 
 func (x *ReplicaName) Reset() {
 	*x = ReplicaName{}
-	mi := &file_api_skep_inventory_proto_msgTypes[19]
+	mi := &file_api_skep_inventory_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1591,7 +1692,7 @@ func (x *ReplicaName) String() string {
 func (*ReplicaName) ProtoMessage() {}
 
 func (x *ReplicaName) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_inventory_proto_msgTypes[19]
+	mi := &file_api_skep_inventory_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1604,7 +1705,7 @@ func (x *ReplicaName) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaName.ProtoReflect.Descriptor instead.
 func (*ReplicaName) Descriptor() ([]byte, []int) {
-	return file_api_skep_inventory_proto_rawDescGZIP(), []int{19}
+	return file_api_skep_inventory_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ReplicaName) GetReplica() string {
@@ -1640,7 +1741,7 @@ type TaskContainer struct {
 
 func (x *TaskContainer) Reset() {
 	*x = TaskContainer{}
-	mi := &file_api_skep_inventory_proto_msgTypes[20]
+	mi := &file_api_skep_inventory_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1652,7 +1753,7 @@ func (x *TaskContainer) String() string {
 func (*TaskContainer) ProtoMessage() {}
 
 func (x *TaskContainer) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_inventory_proto_msgTypes[20]
+	mi := &file_api_skep_inventory_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1665,7 +1766,7 @@ func (x *TaskContainer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskContainer.ProtoReflect.Descriptor instead.
 func (*TaskContainer) Descriptor() ([]byte, []int) {
-	return file_api_skep_inventory_proto_rawDescGZIP(), []int{20}
+	return file_api_skep_inventory_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *TaskContainer) GetTaskId() string {
@@ -1732,7 +1833,7 @@ type WritableMount struct {
 
 func (x *WritableMount) Reset() {
 	*x = WritableMount{}
-	mi := &file_api_skep_inventory_proto_msgTypes[21]
+	mi := &file_api_skep_inventory_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1744,7 +1845,7 @@ func (x *WritableMount) String() string {
 func (*WritableMount) ProtoMessage() {}
 
 func (x *WritableMount) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_inventory_proto_msgTypes[21]
+	mi := &file_api_skep_inventory_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1757,7 +1858,7 @@ func (x *WritableMount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WritableMount.ProtoReflect.Descriptor instead.
 func (*WritableMount) Descriptor() ([]byte, []int) {
-	return file_api_skep_inventory_proto_rawDescGZIP(), []int{21}
+	return file_api_skep_inventory_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *WritableMount) GetSource() string {
@@ -1822,7 +1923,7 @@ type ComposeFolder struct {
 
 func (x *ComposeFolder) Reset() {
 	*x = ComposeFolder{}
-	mi := &file_api_skep_inventory_proto_msgTypes[22]
+	mi := &file_api_skep_inventory_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1834,7 +1935,7 @@ func (x *ComposeFolder) String() string {
 func (*ComposeFolder) ProtoMessage() {}
 
 func (x *ComposeFolder) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_inventory_proto_msgTypes[22]
+	mi := &file_api_skep_inventory_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1847,7 +1948,7 @@ func (x *ComposeFolder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ComposeFolder.ProtoReflect.Descriptor instead.
 func (*ComposeFolder) Descriptor() ([]byte, []int) {
-	return file_api_skep_inventory_proto_rawDescGZIP(), []int{22}
+	return file_api_skep_inventory_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ComposeFolder) GetProject() string {
@@ -1923,7 +2024,7 @@ type ReportedVolume struct {
 
 func (x *ReportedVolume) Reset() {
 	*x = ReportedVolume{}
-	mi := &file_api_skep_inventory_proto_msgTypes[23]
+	mi := &file_api_skep_inventory_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1935,7 +2036,7 @@ func (x *ReportedVolume) String() string {
 func (*ReportedVolume) ProtoMessage() {}
 
 func (x *ReportedVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_inventory_proto_msgTypes[23]
+	mi := &file_api_skep_inventory_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1948,7 +2049,7 @@ func (x *ReportedVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportedVolume.ProtoReflect.Descriptor instead.
 func (*ReportedVolume) Descriptor() ([]byte, []int) {
-	return file_api_skep_inventory_proto_rawDescGZIP(), []int{23}
+	return file_api_skep_inventory_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *ReportedVolume) GetName() string {
@@ -2027,7 +2128,7 @@ type OutsideContainer struct {
 
 func (x *OutsideContainer) Reset() {
 	*x = OutsideContainer{}
-	mi := &file_api_skep_inventory_proto_msgTypes[24]
+	mi := &file_api_skep_inventory_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2039,7 +2140,7 @@ func (x *OutsideContainer) String() string {
 func (*OutsideContainer) ProtoMessage() {}
 
 func (x *OutsideContainer) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_inventory_proto_msgTypes[24]
+	mi := &file_api_skep_inventory_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2052,7 +2153,7 @@ func (x *OutsideContainer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OutsideContainer.ProtoReflect.Descriptor instead.
 func (*OutsideContainer) Descriptor() ([]byte, []int) {
-	return file_api_skep_inventory_proto_rawDescGZIP(), []int{24}
+	return file_api_skep_inventory_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *OutsideContainer) GetName() string {
@@ -2102,7 +2203,7 @@ type NodeInventory struct {
 
 func (x *NodeInventory) Reset() {
 	*x = NodeInventory{}
-	mi := &file_api_skep_inventory_proto_msgTypes[25]
+	mi := &file_api_skep_inventory_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2114,7 +2215,7 @@ func (x *NodeInventory) String() string {
 func (*NodeInventory) ProtoMessage() {}
 
 func (x *NodeInventory) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_inventory_proto_msgTypes[25]
+	mi := &file_api_skep_inventory_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2127,7 +2228,7 @@ func (x *NodeInventory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeInventory.ProtoReflect.Descriptor instead.
 func (*NodeInventory) Descriptor() ([]byte, []int) {
-	return file_api_skep_inventory_proto_rawDescGZIP(), []int{25}
+	return file_api_skep_inventory_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *NodeInventory) GetNodeId() string {
@@ -2202,7 +2303,7 @@ type CopyCheck struct {
 
 func (x *CopyCheck) Reset() {
 	*x = CopyCheck{}
-	mi := &file_api_skep_inventory_proto_msgTypes[26]
+	mi := &file_api_skep_inventory_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2214,7 +2315,7 @@ func (x *CopyCheck) String() string {
 func (*CopyCheck) ProtoMessage() {}
 
 func (x *CopyCheck) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_inventory_proto_msgTypes[26]
+	mi := &file_api_skep_inventory_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2227,7 +2328,7 @@ func (x *CopyCheck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopyCheck.ProtoReflect.Descriptor instead.
 func (*CopyCheck) Descriptor() ([]byte, []int) {
-	return file_api_skep_inventory_proto_rawDescGZIP(), []int{26}
+	return file_api_skep_inventory_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *CopyCheck) GetId() string {
@@ -2272,7 +2373,7 @@ type FolderLayout_Directory struct {
 
 func (x *FolderLayout_Directory) Reset() {
 	*x = FolderLayout_Directory{}
-	mi := &file_api_skep_inventory_proto_msgTypes[27]
+	mi := &file_api_skep_inventory_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2284,7 +2385,7 @@ func (x *FolderLayout_Directory) String() string {
 func (*FolderLayout_Directory) ProtoMessage() {}
 
 func (x *FolderLayout_Directory) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_inventory_proto_msgTypes[27]
+	mi := &file_api_skep_inventory_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2416,7 +2517,7 @@ const file_api_skep_inventory_proto_rawDesc = "" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x12\n" +
 	"\x04mode\x18\x02 \x01(\rR\x04mode\x12\x10\n" +
 	"\x03uid\x18\x03 \x01(\rR\x03uid\x12\x10\n" +
-	"\x03gid\x18\x04 \x01(\rR\x03gid\"\xcb\a\n" +
+	"\x03gid\x18\x04 \x01(\rR\x03gid\"\xaa\t\n" +
 	"\fVolumeReport\x121\n" +
 	"\avolumes\x18\x01 \x03(\v2\x17.skep.v1.ReportedVolumeR\avolumes\x12\x1e\n" +
 	"\n" +
@@ -2436,10 +2537,20 @@ const file_api_skep_inventory_proto_rawDesc = "" +
 	"\x14compose_predecessors\x18Q \x03(\v2\x1b.skep.v1.ComposePredecessorR\x13composePredecessors\x120\n" +
 	"\n" +
 	"image_uses\x18_ \x03(\v2\x11.skep.v1.ImageUseR\timageUses\x12$\n" +
-	"\x04tags\x18` \x03(\v2\x10.skep.v1.NodeTagR\x04tags\x12R\n" +
+	"\x04tags\x18` \x03(\v2\x10.skep.v1.NodeTagR\x04tags\x12:\n" +
+	"\n" +
+	"neighbours\x18\x82\x01 \x03(\v2\x19.skep.v1.NetworkNeighbourR\n" +
+	"neighbours\x12W\n" +
+	"\x1astopped_compose_containers\x18d \x03(\v2\x19.skep.v1.ComposeContainerR\x18stoppedComposeContainers\x12H\n" +
+	"\x12compose_duplicates\x18e \x03(\v2\x19.skep.v1.ComposeContainerR\x11composeDuplicates\x12R\n" +
 	"\x16failing_compose_checks\x18x \x03(\v2\x1c.skep.v1.FailingComposeCheckR\x14failingComposeChecks\x124\n" +
 	"\x16tasks_without_resolver\x18n \x03(\tR\x14tasksWithoutResolver\x12'\n" +
-	"\x0fruns_watchtower\x18o \x01(\bR\x0erunsWatchtower\"\xd1\x01\n" +
+	"\x0fruns_watchtower\x18o \x01(\bR\x0erunsWatchtower\"~\n" +
+	"\x10NetworkNeighbour\x12\x18\n" +
+	"\anetwork\x18\x01 \x01(\tR\anetwork\x12\x1c\n" +
+	"\tcontainer\x18\x02 \x01(\tR\tcontainer\x12\x18\n" +
+	"\aproject\x18\x03 \x01(\tR\aproject\x12\x18\n" +
+	"\aaliases\x18\x04 \x03(\tR\aaliases\"\xd1\x01\n" +
 	"\x12ComposePredecessor\x12\x18\n" +
 	"\aproject\x18\x01 \x01(\tR\aproject\x12\x18\n" +
 	"\aservice\x18\x02 \x01(\tR\aservice\x12.\n" +
@@ -2557,7 +2668,7 @@ func file_api_skep_inventory_proto_rawDescGZIP() []byte {
 }
 
 var file_api_skep_inventory_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_api_skep_inventory_proto_msgTypes = make([]protoimpl.MessageInfo, 28)
+var file_api_skep_inventory_proto_msgTypes = make([]protoimpl.MessageInfo, 29)
 var file_api_skep_inventory_proto_goTypes = []any{
 	(TaskContainer_State)(0),         // 0: skep.v1.TaskContainer.State
 	(*ListLocalVolumesRequest)(nil),  // 1: skep.v1.ListLocalVolumesRequest
@@ -2575,71 +2686,75 @@ var file_api_skep_inventory_proto_goTypes = []any{
 	(*VolumeFile)(nil),               // 13: skep.v1.VolumeFile
 	(*FolderLayout)(nil),             // 14: skep.v1.FolderLayout
 	(*VolumeReport)(nil),             // 15: skep.v1.VolumeReport
-	(*ComposePredecessor)(nil),       // 16: skep.v1.ComposePredecessor
-	(*ComposeBuild)(nil),             // 17: skep.v1.ComposeBuild
-	(*ComposeContainer)(nil),         // 18: skep.v1.ComposeContainer
-	(*FailingComposeCheck)(nil),      // 19: skep.v1.FailingComposeCheck
-	(*ReplicaName)(nil),              // 20: skep.v1.ReplicaName
-	(*TaskContainer)(nil),            // 21: skep.v1.TaskContainer
-	(*WritableMount)(nil),            // 22: skep.v1.WritableMount
-	(*ComposeFolder)(nil),            // 23: skep.v1.ComposeFolder
-	(*ReportedVolume)(nil),           // 24: skep.v1.ReportedVolume
-	(*OutsideContainer)(nil),         // 25: skep.v1.OutsideContainer
-	(*NodeInventory)(nil),            // 26: skep.v1.NodeInventory
-	(*CopyCheck)(nil),                // 27: skep.v1.CopyCheck
-	(*FolderLayout_Directory)(nil),   // 28: skep.v1.FolderLayout.Directory
-	(*VolumeClaim)(nil),              // 29: skep.v1.VolumeClaim
-	(*DataSighting)(nil),             // 30: skep.v1.DataSighting
-	(*ImageUse)(nil),                 // 31: skep.v1.ImageUse
-	(*NodeTag)(nil),                  // 32: skep.v1.NodeTag
-	(*timestamppb.Timestamp)(nil),    // 33: google.protobuf.Timestamp
+	(*NetworkNeighbour)(nil),         // 16: skep.v1.NetworkNeighbour
+	(*ComposePredecessor)(nil),       // 17: skep.v1.ComposePredecessor
+	(*ComposeBuild)(nil),             // 18: skep.v1.ComposeBuild
+	(*ComposeContainer)(nil),         // 19: skep.v1.ComposeContainer
+	(*FailingComposeCheck)(nil),      // 20: skep.v1.FailingComposeCheck
+	(*ReplicaName)(nil),              // 21: skep.v1.ReplicaName
+	(*TaskContainer)(nil),            // 22: skep.v1.TaskContainer
+	(*WritableMount)(nil),            // 23: skep.v1.WritableMount
+	(*ComposeFolder)(nil),            // 24: skep.v1.ComposeFolder
+	(*ReportedVolume)(nil),           // 25: skep.v1.ReportedVolume
+	(*OutsideContainer)(nil),         // 26: skep.v1.OutsideContainer
+	(*NodeInventory)(nil),            // 27: skep.v1.NodeInventory
+	(*CopyCheck)(nil),                // 28: skep.v1.CopyCheck
+	(*FolderLayout_Directory)(nil),   // 29: skep.v1.FolderLayout.Directory
+	(*VolumeClaim)(nil),              // 30: skep.v1.VolumeClaim
+	(*DataSighting)(nil),             // 31: skep.v1.DataSighting
+	(*ImageUse)(nil),                 // 32: skep.v1.ImageUse
+	(*NodeTag)(nil),                  // 33: skep.v1.NodeTag
+	(*timestamppb.Timestamp)(nil),    // 34: google.protobuf.Timestamp
 }
 var file_api_skep_inventory_proto_depIdxs = []int32{
 	3,  // 0: skep.v1.ListLocalVolumesResponse.volumes:type_name -> skep.v1.LocalVolume
-	29, // 1: skep.v1.ConfirmClaimsResponse.confirmed:type_name -> skep.v1.VolumeClaim
+	30, // 1: skep.v1.ConfirmClaimsResponse.confirmed:type_name -> skep.v1.VolumeClaim
 	8,  // 2: skep.v1.ConfirmClaimsResponse.accepted:type_name -> skep.v1.UnmountedFolder
 	8,  // 3: skep.v1.NodeFolders.unmounted:type_name -> skep.v1.UnmountedFolder
 	10, // 4: skep.v1.VolumeRecord.marks:type_name -> skep.v1.VolumeMark
-	30, // 5: skep.v1.VolumeMark.last_known:type_name -> skep.v1.DataSighting
+	31, // 5: skep.v1.VolumeMark.last_known:type_name -> skep.v1.DataSighting
 	10, // 6: skep.v1.VolumeStamp.mark:type_name -> skep.v1.VolumeMark
 	11, // 7: skep.v1.NodeTakeInventory.stamps:type_name -> skep.v1.VolumeStamp
 	13, // 8: skep.v1.NodeTakeInventory.files:type_name -> skep.v1.VolumeFile
 	14, // 9: skep.v1.NodeTakeInventory.new_folders:type_name -> skep.v1.FolderLayout
-	27, // 10: skep.v1.NodeTakeInventory.copies:type_name -> skep.v1.CopyCheck
-	28, // 11: skep.v1.FolderLayout.directories:type_name -> skep.v1.FolderLayout.Directory
-	24, // 12: skep.v1.VolumeReport.volumes:type_name -> skep.v1.ReportedVolume
+	28, // 10: skep.v1.NodeTakeInventory.copies:type_name -> skep.v1.CopyCheck
+	29, // 11: skep.v1.FolderLayout.directories:type_name -> skep.v1.FolderLayout.Directory
+	25, // 12: skep.v1.VolumeReport.volumes:type_name -> skep.v1.ReportedVolume
 	13, // 13: skep.v1.VolumeReport.files:type_name -> skep.v1.VolumeFile
-	23, // 14: skep.v1.VolumeReport.compose_folders:type_name -> skep.v1.ComposeFolder
-	21, // 15: skep.v1.VolumeReport.containers:type_name -> skep.v1.TaskContainer
-	27, // 16: skep.v1.VolumeReport.stale_copies:type_name -> skep.v1.CopyCheck
-	20, // 17: skep.v1.VolumeReport.compose_host_names:type_name -> skep.v1.ReplicaName
-	18, // 18: skep.v1.VolumeReport.compose_containers:type_name -> skep.v1.ComposeContainer
-	23, // 19: skep.v1.VolumeReport.small_compose_volumes:type_name -> skep.v1.ComposeFolder
-	16, // 20: skep.v1.VolumeReport.compose_predecessors:type_name -> skep.v1.ComposePredecessor
-	31, // 21: skep.v1.VolumeReport.image_uses:type_name -> skep.v1.ImageUse
-	32, // 22: skep.v1.VolumeReport.tags:type_name -> skep.v1.NodeTag
-	19, // 23: skep.v1.VolumeReport.failing_compose_checks:type_name -> skep.v1.FailingComposeCheck
-	22, // 24: skep.v1.ComposePredecessor.mounts:type_name -> skep.v1.WritableMount
-	17, // 25: skep.v1.ComposePredecessor.build:type_name -> skep.v1.ComposeBuild
-	33, // 26: skep.v1.ComposeBuild.created_at:type_name -> google.protobuf.Timestamp
-	22, // 27: skep.v1.ComposeContainer.mounts:type_name -> skep.v1.WritableMount
-	0,  // 28: skep.v1.TaskContainer.state:type_name -> skep.v1.TaskContainer.State
-	22, // 29: skep.v1.TaskContainer.mounts:type_name -> skep.v1.WritableMount
-	9,  // 30: skep.v1.ReportedVolume.record:type_name -> skep.v1.VolumeRecord
-	25, // 31: skep.v1.ReportedVolume.outsiders:type_name -> skep.v1.OutsideContainer
-	15, // 32: skep.v1.NodeInventory.report:type_name -> skep.v1.VolumeReport
-	11, // 33: skep.v1.NodeInventory.releases:type_name -> skep.v1.VolumeStamp
-	16, // 34: skep.v1.NodeInventory.superseded:type_name -> skep.v1.ComposePredecessor
-	33, // 35: skep.v1.CopyCheck.differs_since:type_name -> google.protobuf.Timestamp
-	1,  // 36: skep.v1.LocalVolumes.ListLocalVolumes:input_type -> skep.v1.ListLocalVolumesRequest
-	4,  // 37: skep.v1.LocalVolumes.ConfirmClaims:input_type -> skep.v1.ConfirmClaimsRequest
-	2,  // 38: skep.v1.LocalVolumes.ListLocalVolumes:output_type -> skep.v1.ListLocalVolumesResponse
-	5,  // 39: skep.v1.LocalVolumes.ConfirmClaims:output_type -> skep.v1.ConfirmClaimsResponse
-	38, // [38:40] is the sub-list for method output_type
-	36, // [36:38] is the sub-list for method input_type
-	36, // [36:36] is the sub-list for extension type_name
-	36, // [36:36] is the sub-list for extension extendee
-	0,  // [0:36] is the sub-list for field type_name
+	24, // 14: skep.v1.VolumeReport.compose_folders:type_name -> skep.v1.ComposeFolder
+	22, // 15: skep.v1.VolumeReport.containers:type_name -> skep.v1.TaskContainer
+	28, // 16: skep.v1.VolumeReport.stale_copies:type_name -> skep.v1.CopyCheck
+	21, // 17: skep.v1.VolumeReport.compose_host_names:type_name -> skep.v1.ReplicaName
+	19, // 18: skep.v1.VolumeReport.compose_containers:type_name -> skep.v1.ComposeContainer
+	24, // 19: skep.v1.VolumeReport.small_compose_volumes:type_name -> skep.v1.ComposeFolder
+	17, // 20: skep.v1.VolumeReport.compose_predecessors:type_name -> skep.v1.ComposePredecessor
+	32, // 21: skep.v1.VolumeReport.image_uses:type_name -> skep.v1.ImageUse
+	33, // 22: skep.v1.VolumeReport.tags:type_name -> skep.v1.NodeTag
+	16, // 23: skep.v1.VolumeReport.neighbours:type_name -> skep.v1.NetworkNeighbour
+	19, // 24: skep.v1.VolumeReport.stopped_compose_containers:type_name -> skep.v1.ComposeContainer
+	19, // 25: skep.v1.VolumeReport.compose_duplicates:type_name -> skep.v1.ComposeContainer
+	20, // 26: skep.v1.VolumeReport.failing_compose_checks:type_name -> skep.v1.FailingComposeCheck
+	23, // 27: skep.v1.ComposePredecessor.mounts:type_name -> skep.v1.WritableMount
+	18, // 28: skep.v1.ComposePredecessor.build:type_name -> skep.v1.ComposeBuild
+	34, // 29: skep.v1.ComposeBuild.created_at:type_name -> google.protobuf.Timestamp
+	23, // 30: skep.v1.ComposeContainer.mounts:type_name -> skep.v1.WritableMount
+	0,  // 31: skep.v1.TaskContainer.state:type_name -> skep.v1.TaskContainer.State
+	23, // 32: skep.v1.TaskContainer.mounts:type_name -> skep.v1.WritableMount
+	9,  // 33: skep.v1.ReportedVolume.record:type_name -> skep.v1.VolumeRecord
+	26, // 34: skep.v1.ReportedVolume.outsiders:type_name -> skep.v1.OutsideContainer
+	15, // 35: skep.v1.NodeInventory.report:type_name -> skep.v1.VolumeReport
+	11, // 36: skep.v1.NodeInventory.releases:type_name -> skep.v1.VolumeStamp
+	17, // 37: skep.v1.NodeInventory.superseded:type_name -> skep.v1.ComposePredecessor
+	34, // 38: skep.v1.CopyCheck.differs_since:type_name -> google.protobuf.Timestamp
+	1,  // 39: skep.v1.LocalVolumes.ListLocalVolumes:input_type -> skep.v1.ListLocalVolumesRequest
+	4,  // 40: skep.v1.LocalVolumes.ConfirmClaims:input_type -> skep.v1.ConfirmClaimsRequest
+	2,  // 41: skep.v1.LocalVolumes.ListLocalVolumes:output_type -> skep.v1.ListLocalVolumesResponse
+	5,  // 42: skep.v1.LocalVolumes.ConfirmClaims:output_type -> skep.v1.ConfirmClaimsResponse
+	41, // [41:43] is the sub-list for method output_type
+	39, // [39:41] is the sub-list for method input_type
+	39, // [39:39] is the sub-list for extension type_name
+	39, // [39:39] is the sub-list for extension extendee
+	0,  // [0:39] is the sub-list for field type_name
 }
 
 func init() { file_api_skep_inventory_proto_init() }
@@ -2650,14 +2765,14 @@ func file_api_skep_inventory_proto_init() {
 	file_api_skep_claims_proto_init()
 	file_api_skep_image_history_proto_init()
 	file_api_skep_inventory_proto_msgTypes[2].OneofWrappers = []any{}
-	file_api_skep_inventory_proto_msgTypes[23].OneofWrappers = []any{}
+	file_api_skep_inventory_proto_msgTypes[24].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_api_skep_inventory_proto_rawDesc), len(file_api_skep_inventory_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   28,
+			NumMessages:   29,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

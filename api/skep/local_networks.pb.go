@@ -236,7 +236,13 @@ type LocalNetwork struct {
 	// Only an earlier report names the network, because the node's swarmd is too old or has not answered.
 	MembersUnknown bool `protobuf:"varint,5,opt,name=members_unknown,json=membersUnknown,proto3" json:"members_unknown,omitempty"`
 	// bridge, macvlan or ipvlan. It is empty unless the node has described the network.
-	Driver        string `protobuf:"bytes,6,opt,name=driver,proto3" json:"driver,omitempty"`
+	Driver string `protobuf:"bytes,6,opt,name=driver,proto3" json:"driver,omitempty"`
+	// The ID of the engine's node. Empty up to release 0.10.0, which also describes neither "bridge" nor "host".
+	NodeId string `protobuf:"bytes,130,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
+	// Only for the default bridge, "bridge": the first IPv4 subnets that the engine could give a new bridge.
+	FreeSubnets []string `protobuf:"bytes,131,rep,name=free_subnets,json=freeSubnets,proto3" json:"free_subnets,omitempty"`
+	// Only for "host", which has no members: the instances of Traefik on the host's network that are no tasks.
+	Traefiks      []*HostTraefik `protobuf:"bytes,132,rep,name=traefiks,proto3" json:"traefiks,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -313,6 +319,82 @@ func (x *LocalNetwork) GetDriver() string {
 	return ""
 }
 
+func (x *LocalNetwork) GetNodeId() string {
+	if x != nil {
+		return x.NodeId
+	}
+	return ""
+}
+
+func (x *LocalNetwork) GetFreeSubnets() []string {
+	if x != nil {
+		return x.FreeSubnets
+	}
+	return nil
+}
+
+func (x *LocalNetwork) GetTraefiks() []*HostTraefik {
+	if x != nil {
+		return x.Traefiks
+	}
+	return nil
+}
+
+// HostTraefik is a Traefik on the network of its machine, as a container or as a program.
+type HostTraefik struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Its Compose project, if it has one.
+	Project string `protobuf:"bytes,1,opt,name=project,proto3" json:"project,omitempty"`
+	// The value of providers.docker.network, if its arguments or its environment set that.
+	Network       string `protobuf:"bytes,2,opt,name=network,proto3" json:"network,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *HostTraefik) Reset() {
+	*x = HostTraefik{}
+	mi := &file_api_skep_local_networks_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *HostTraefik) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*HostTraefik) ProtoMessage() {}
+
+func (x *HostTraefik) ProtoReflect() protoreflect.Message {
+	mi := &file_api_skep_local_networks_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use HostTraefik.ProtoReflect.Descriptor instead.
+func (*HostTraefik) Descriptor() ([]byte, []int) {
+	return file_api_skep_local_networks_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *HostTraefik) GetProject() string {
+	if x != nil {
+		return x.Project
+	}
+	return ""
+}
+
+func (x *HostTraefik) GetNetwork() string {
+	if x != nil {
+		return x.Network
+	}
+	return ""
+}
+
 // LocalNetworkMember is a service of the swarm, or a container that is no task, even a stopped one.
 type LocalNetworkMember struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -325,7 +407,7 @@ type LocalNetworkMember struct {
 
 func (x *LocalNetworkMember) Reset() {
 	*x = LocalNetworkMember{}
-	mi := &file_api_skep_local_networks_proto_msgTypes[5]
+	mi := &file_api_skep_local_networks_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -337,7 +419,7 @@ func (x *LocalNetworkMember) String() string {
 func (*LocalNetworkMember) ProtoMessage() {}
 
 func (x *LocalNetworkMember) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_local_networks_proto_msgTypes[5]
+	mi := &file_api_skep_local_networks_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -350,7 +432,7 @@ func (x *LocalNetworkMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LocalNetworkMember.ProtoReflect.Descriptor instead.
 func (*LocalNetworkMember) Descriptor() ([]byte, []int) {
-	return file_api_skep_local_networks_proto_rawDescGZIP(), []int{5}
+	return file_api_skep_local_networks_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *LocalNetworkMember) GetName() string {
@@ -379,7 +461,7 @@ type NodeReserveNames struct {
 
 func (x *NodeReserveNames) Reset() {
 	*x = NodeReserveNames{}
-	mi := &file_api_skep_local_networks_proto_msgTypes[6]
+	mi := &file_api_skep_local_networks_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -391,7 +473,7 @@ func (x *NodeReserveNames) String() string {
 func (*NodeReserveNames) ProtoMessage() {}
 
 func (x *NodeReserveNames) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_local_networks_proto_msgTypes[6]
+	mi := &file_api_skep_local_networks_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -404,7 +486,7 @@ func (x *NodeReserveNames) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeReserveNames.ProtoReflect.Descriptor instead.
 func (*NodeReserveNames) Descriptor() ([]byte, []int) {
-	return file_api_skep_local_networks_proto_rawDescGZIP(), []int{6}
+	return file_api_skep_local_networks_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *NodeReserveNames) GetReservations() []*NameReservation {
@@ -425,7 +507,7 @@ type NameReservation struct {
 
 func (x *NameReservation) Reset() {
 	*x = NameReservation{}
-	mi := &file_api_skep_local_networks_proto_msgTypes[7]
+	mi := &file_api_skep_local_networks_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -437,7 +519,7 @@ func (x *NameReservation) String() string {
 func (*NameReservation) ProtoMessage() {}
 
 func (x *NameReservation) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_local_networks_proto_msgTypes[7]
+	mi := &file_api_skep_local_networks_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -450,7 +532,7 @@ func (x *NameReservation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NameReservation.ProtoReflect.Descriptor instead.
 func (*NameReservation) Descriptor() ([]byte, []int) {
-	return file_api_skep_local_networks_proto_rawDescGZIP(), []int{7}
+	return file_api_skep_local_networks_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *NameReservation) GetProject() string {
@@ -482,14 +564,20 @@ const file_api_skep_local_networks_proto_rawDesc = "" +
 	"\aremoved\x18\x01 \x03(\v2\x15.skep.v1.LocalNetworkR\aremoved\x12)\n" +
 	"\x04kept\x18\x02 \x03(\v2\x15.skep.v1.LocalNetworkR\x04kept\x12!\n" +
 	"\ffailed_nodes\x18\x03 \x03(\tR\vfailedNodes\x12(\n" +
-	"\x0freserving_nodes\x18\x96\x01 \x03(\tR\x0ereservingNodes\"\xd1\x01\n" +
+	"\x0freserving_nodes\x18\x96\x01 \x03(\tR\x0ereservingNodes\"\xc2\x02\n" +
 	"\fLocalNetwork\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1b\n" +
 	"\tnode_name\x18\x02 \x01(\tR\bnodeName\x12\x18\n" +
 	"\asubnets\x18\x03 \x03(\tR\asubnets\x125\n" +
 	"\amembers\x18\x04 \x03(\v2\x1b.skep.v1.LocalNetworkMemberR\amembers\x12'\n" +
 	"\x0fmembers_unknown\x18\x05 \x01(\bR\x0emembersUnknown\x12\x16\n" +
-	"\x06driver\x18\x06 \x01(\tR\x06driver\"B\n" +
+	"\x06driver\x18\x06 \x01(\tR\x06driver\x12\x18\n" +
+	"\anode_id\x18\x82\x01 \x01(\tR\x06nodeId\x12\"\n" +
+	"\ffree_subnets\x18\x83\x01 \x03(\tR\vfreeSubnets\x121\n" +
+	"\btraefiks\x18\x84\x01 \x03(\v2\x14.skep.v1.HostTraefikR\btraefiks\"A\n" +
+	"\vHostTraefik\x12\x18\n" +
+	"\aproject\x18\x01 \x01(\tR\aproject\x12\x18\n" +
+	"\anetwork\x18\x02 \x01(\tR\anetwork\"B\n" +
 	"\x12LocalNetworkMember\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aproject\x18\x02 \x01(\tR\aproject\"P\n" +
@@ -516,32 +604,34 @@ func file_api_skep_local_networks_proto_rawDescGZIP() []byte {
 	return file_api_skep_local_networks_proto_rawDescData
 }
 
-var file_api_skep_local_networks_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
+var file_api_skep_local_networks_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
 var file_api_skep_local_networks_proto_goTypes = []any{
 	(*ListLocalNetworksRequest)(nil),    // 0: skep.v1.ListLocalNetworksRequest
 	(*ListLocalNetworksResponse)(nil),   // 1: skep.v1.ListLocalNetworksResponse
 	(*RemoveLocalNetworksRequest)(nil),  // 2: skep.v1.RemoveLocalNetworksRequest
 	(*RemoveLocalNetworksResponse)(nil), // 3: skep.v1.RemoveLocalNetworksResponse
 	(*LocalNetwork)(nil),                // 4: skep.v1.LocalNetwork
-	(*LocalNetworkMember)(nil),          // 5: skep.v1.LocalNetworkMember
-	(*NodeReserveNames)(nil),            // 6: skep.v1.NodeReserveNames
-	(*NameReservation)(nil),             // 7: skep.v1.NameReservation
+	(*HostTraefik)(nil),                 // 5: skep.v1.HostTraefik
+	(*LocalNetworkMember)(nil),          // 6: skep.v1.LocalNetworkMember
+	(*NodeReserveNames)(nil),            // 7: skep.v1.NodeReserveNames
+	(*NameReservation)(nil),             // 8: skep.v1.NameReservation
 }
 var file_api_skep_local_networks_proto_depIdxs = []int32{
 	4, // 0: skep.v1.ListLocalNetworksResponse.networks:type_name -> skep.v1.LocalNetwork
 	4, // 1: skep.v1.RemoveLocalNetworksResponse.removed:type_name -> skep.v1.LocalNetwork
 	4, // 2: skep.v1.RemoveLocalNetworksResponse.kept:type_name -> skep.v1.LocalNetwork
-	5, // 3: skep.v1.LocalNetwork.members:type_name -> skep.v1.LocalNetworkMember
-	7, // 4: skep.v1.NodeReserveNames.reservations:type_name -> skep.v1.NameReservation
-	0, // 5: skep.v1.LocalNetworks.ListLocalNetworks:input_type -> skep.v1.ListLocalNetworksRequest
-	2, // 6: skep.v1.LocalNetworks.RemoveLocalNetworks:input_type -> skep.v1.RemoveLocalNetworksRequest
-	1, // 7: skep.v1.LocalNetworks.ListLocalNetworks:output_type -> skep.v1.ListLocalNetworksResponse
-	3, // 8: skep.v1.LocalNetworks.RemoveLocalNetworks:output_type -> skep.v1.RemoveLocalNetworksResponse
-	7, // [7:9] is the sub-list for method output_type
-	5, // [5:7] is the sub-list for method input_type
-	5, // [5:5] is the sub-list for extension type_name
-	5, // [5:5] is the sub-list for extension extendee
-	0, // [0:5] is the sub-list for field type_name
+	6, // 3: skep.v1.LocalNetwork.members:type_name -> skep.v1.LocalNetworkMember
+	5, // 4: skep.v1.LocalNetwork.traefiks:type_name -> skep.v1.HostTraefik
+	8, // 5: skep.v1.NodeReserveNames.reservations:type_name -> skep.v1.NameReservation
+	0, // 6: skep.v1.LocalNetworks.ListLocalNetworks:input_type -> skep.v1.ListLocalNetworksRequest
+	2, // 7: skep.v1.LocalNetworks.RemoveLocalNetworks:input_type -> skep.v1.RemoveLocalNetworksRequest
+	1, // 8: skep.v1.LocalNetworks.ListLocalNetworks:output_type -> skep.v1.ListLocalNetworksResponse
+	3, // 9: skep.v1.LocalNetworks.RemoveLocalNetworks:output_type -> skep.v1.RemoveLocalNetworksResponse
+	8, // [8:10] is the sub-list for method output_type
+	6, // [6:8] is the sub-list for method input_type
+	6, // [6:6] is the sub-list for extension type_name
+	6, // [6:6] is the sub-list for extension extendee
+	0, // [0:6] is the sub-list for field type_name
 }
 
 func init() { file_api_skep_local_networks_proto_init() }
@@ -555,7 +645,7 @@ func file_api_skep_local_networks_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_api_skep_local_networks_proto_rawDesc), len(file_api_skep_local_networks_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   8,
+			NumMessages:   9,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

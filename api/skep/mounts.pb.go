@@ -583,7 +583,9 @@ type NodeMounts struct {
 	// For the missing paths.
 	Prospects map[string]*FolderProspect `protobuf:"bytes,3,rep,name=prospects,proto3" json:"prospects,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// Only for the requested paths.
-	Edited        []*EditedMount `protobuf:"bytes,40,rep,name=edited,proto3" json:"edited,omitempty"`
+	Edited []*EditedMount `protobuf:"bytes,40,rep,name=edited,proto3" json:"edited,omitempty"`
+	// Where the paths lead that have a symbolic link. Empty up to release 0.10.0.
+	LinkTargets   map[string]string `protobuf:"bytes,100,rep,name=link_targets,json=linkTargets,proto3" json:"link_targets,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -642,6 +644,13 @@ func (x *NodeMounts) GetProspects() map[string]*FolderProspect {
 func (x *NodeMounts) GetEdited() []*EditedMount {
 	if x != nil {
 		return x.Edited
+	}
+	return nil
+}
+
+func (x *NodeMounts) GetLinkTargets() map[string]string {
+	if x != nil {
+		return x.LinkTargets
 	}
 	return nil
 }
@@ -957,13 +966,14 @@ const file_api_skep_mounts_proto_rawDesc = "" +
 	"\x05image\x18\x02 \x01(\tR\x05image\x12\x18\n" +
 	"\amounted\x18\x03 \x03(\tR\amounted\x12\x18\n" +
 	"\afolders\x18\n" +
-	" \x03(\tR\afolders\"\xe6\x03\n" +
+	" \x03(\tR\afolders\"\xef\x04\n" +
 	"\n" +
 	"NodeMounts\x127\n" +
 	"\x06images\x18\x01 \x03(\v2\x1f.skep.v1.NodeMounts.ImagesEntryR\x06images\x124\n" +
 	"\x05paths\x18\x02 \x03(\v2\x1e.skep.v1.NodeMounts.PathsEntryR\x05paths\x12@\n" +
 	"\tprospects\x18\x03 \x03(\v2\".skep.v1.NodeMounts.ProspectsEntryR\tprospects\x12,\n" +
-	"\x06edited\x18( \x03(\v2\x14.skep.v1.EditedMountR\x06edited\x1aP\n" +
+	"\x06edited\x18( \x03(\v2\x14.skep.v1.EditedMountR\x06edited\x12G\n" +
+	"\flink_targets\x18d \x03(\v2$.skep.v1.NodeMounts.LinkTargetsEntryR\vlinkTargets\x1aP\n" +
 	"\vImagesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12+\n" +
 	"\x05value\x18\x02 \x01(\v2\x15.skep.v1.ImageVolumesR\x05value:\x028\x01\x1aP\n" +
@@ -973,7 +983,10 @@ const file_api_skep_mounts_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\x0e2\x16.skep.v1.NodePath.KindR\x05value:\x028\x01\x1aU\n" +
 	"\x0eProspectsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12-\n" +
-	"\x05value\x18\x02 \x01(\v2\x17.skep.v1.FolderProspectR\x05value:\x028\x01\":\n" +
+	"\x05value\x18\x02 \x01(\v2\x17.skep.v1.FolderProspectR\x05value:\x028\x01\x1a>\n" +
+	"\x10LinkTargetsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\":\n" +
 	"\vEditedMount\x12\x17\n" +
 	"\atask_id\x18\x01 \x01(\tR\x06taskId\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\"\xd1\x01\n" +
@@ -1014,7 +1027,7 @@ func file_api_skep_mounts_proto_rawDescGZIP() []byte {
 }
 
 var file_api_skep_mounts_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_api_skep_mounts_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
+var file_api_skep_mounts_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
 var file_api_skep_mounts_proto_goTypes = []any{
 	(NodePath_Kind)(0),        // 0: skep.v1.NodePath.Kind
 	(NodePin_Reason)(0),       // 1: skep.v1.NodePin.Reason
@@ -1033,13 +1046,14 @@ var file_api_skep_mounts_proto_goTypes = []any{
 	nil,                       // 14: skep.v1.NodeMounts.ImagesEntry
 	nil,                       // 15: skep.v1.NodeMounts.PathsEntry
 	nil,                       // 16: skep.v1.NodeMounts.ProspectsEntry
-	(*NodeNeeds)(nil),         // 17: skep.v1.NodeNeeds
+	nil,                       // 17: skep.v1.NodeMounts.LinkTargetsEntry
+	(*NodeNeeds)(nil),         // 18: skep.v1.NodeNeeds
 }
 var file_api_skep_mounts_proto_depIdxs = []int32{
 	3,  // 0: skep.v1.MountFacts.image:type_name -> skep.v1.ImageVolumes
 	4,  // 1: skep.v1.MountFacts.paths:type_name -> skep.v1.NodePath
 	10, // 2: skep.v1.MountFacts.edited:type_name -> skep.v1.EditedMount
-	17, // 3: skep.v1.MountFacts.needs:type_name -> skep.v1.NodeNeeds
+	18, // 3: skep.v1.MountFacts.needs:type_name -> skep.v1.NodeNeeds
 	0,  // 4: skep.v1.NodePath.kind:type_name -> skep.v1.NodePath.Kind
 	5,  // 5: skep.v1.NodePath.prospect:type_name -> skep.v1.FolderProspect
 	0,  // 6: skep.v1.FolderProspect.kind:type_name -> skep.v1.NodePath.Kind
@@ -1048,17 +1062,18 @@ var file_api_skep_mounts_proto_depIdxs = []int32{
 	15, // 9: skep.v1.NodeMounts.paths:type_name -> skep.v1.NodeMounts.PathsEntry
 	16, // 10: skep.v1.NodeMounts.prospects:type_name -> skep.v1.NodeMounts.ProspectsEntry
 	10, // 11: skep.v1.NodeMounts.edited:type_name -> skep.v1.EditedMount
-	12, // 12: skep.v1.ServiceMounts.paths:type_name -> skep.v1.ProjectPath
-	13, // 13: skep.v1.ServiceMounts.pin:type_name -> skep.v1.NodePin
-	1,  // 14: skep.v1.NodePin.reason:type_name -> skep.v1.NodePin.Reason
-	3,  // 15: skep.v1.NodeMounts.ImagesEntry.value:type_name -> skep.v1.ImageVolumes
-	0,  // 16: skep.v1.NodeMounts.PathsEntry.value:type_name -> skep.v1.NodePath.Kind
-	5,  // 17: skep.v1.NodeMounts.ProspectsEntry.value:type_name -> skep.v1.FolderProspect
-	18, // [18:18] is the sub-list for method output_type
-	18, // [18:18] is the sub-list for method input_type
-	18, // [18:18] is the sub-list for extension type_name
-	18, // [18:18] is the sub-list for extension extendee
-	0,  // [0:18] is the sub-list for field type_name
+	17, // 12: skep.v1.NodeMounts.link_targets:type_name -> skep.v1.NodeMounts.LinkTargetsEntry
+	12, // 13: skep.v1.ServiceMounts.paths:type_name -> skep.v1.ProjectPath
+	13, // 14: skep.v1.ServiceMounts.pin:type_name -> skep.v1.NodePin
+	1,  // 15: skep.v1.NodePin.reason:type_name -> skep.v1.NodePin.Reason
+	3,  // 16: skep.v1.NodeMounts.ImagesEntry.value:type_name -> skep.v1.ImageVolumes
+	0,  // 17: skep.v1.NodeMounts.PathsEntry.value:type_name -> skep.v1.NodePath.Kind
+	5,  // 18: skep.v1.NodeMounts.ProspectsEntry.value:type_name -> skep.v1.FolderProspect
+	19, // [19:19] is the sub-list for method output_type
+	19, // [19:19] is the sub-list for method input_type
+	19, // [19:19] is the sub-list for extension type_name
+	19, // [19:19] is the sub-list for extension extendee
+	0,  // [0:19] is the sub-list for field type_name
 }
 
 func init() { file_api_skep_mounts_proto_init() }
@@ -1073,7 +1088,7 @@ func file_api_skep_mounts_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_api_skep_mounts_proto_rawDesc), len(file_api_skep_mounts_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   15,
+			NumMessages:   16,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -911,9 +911,11 @@ type NodeListSockets struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	TaskIds []string               `protobuf:"bytes,1,rep,name=task_ids,json=taskIds,proto3" json:"task_ids,omitempty"`
 	// Also return their TaskWork.
-	Work          bool `protobuf:"varint,2,opt,name=work,proto3" json:"work,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Work bool `protobuf:"varint,2,opt,name=work,proto3" json:"work,omitempty"`
+	// Those of the tasks whose failed health checks to count.
+	CountedTaskIds []string `protobuf:"bytes,120,rep,name=counted_task_ids,json=countedTaskIds,proto3" json:"counted_task_ids,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *NodeListSockets) Reset() {
@@ -958,6 +960,13 @@ func (x *NodeListSockets) GetWork() bool {
 		return x.Work
 	}
 	return false
+}
+
+func (x *NodeListSockets) GetCountedTaskIds() []string {
+	if x != nil {
+		return x.CountedTaskIds
+	}
+	return nil
 }
 
 type NodeSockets struct {
@@ -1014,9 +1023,13 @@ type TaskSockets struct {
 	Healthy bool      `protobuf:"varint,3,opt,name=healthy,proto3" json:"healthy,omitempty"`
 	Work    *TaskWork `protobuf:"bytes,4,opt,name=work,proto3" json:"work,omitempty"`
 	// The IPv4 address of its container on each network, by the network's name.
-	Addresses     map[string]string `protobuf:"bytes,5,rep,name=addresses,proto3" json:"addresses,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Addresses map[string]string `protobuf:"bytes,5,rep,name=addresses,proto3" json:"addresses,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// On request: how many health checks in a row it has failed. Releases up to 0.10.0 never set it.
+	FailedChecks uint32 `protobuf:"varint,120,opt,name=failed_checks,json=failedChecks,proto3" json:"failed_checks,omitempty"`
+	// With failed_checks: the retries in the health check of its image, or 0 if that sets none.
+	ImageCheckRetries uint32 `protobuf:"varint,121,opt,name=image_check_retries,json=imageCheckRetries,proto3" json:"image_check_retries,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *TaskSockets) Reset() {
@@ -1082,6 +1095,20 @@ func (x *TaskSockets) GetAddresses() map[string]string {
 		return x.Addresses
 	}
 	return nil
+}
+
+func (x *TaskSockets) GetFailedChecks() uint32 {
+	if x != nil {
+		return x.FailedChecks
+	}
+	return 0
+}
+
+func (x *TaskSockets) GetImageCheckRetries() uint32 {
+	if x != nil {
+		return x.ImageCheckRetries
+	}
+	return 0
 }
 
 // TaskWork is what the main process of a task and its descendants have used so far. Health checks are not among them.
@@ -1551,22 +1578,25 @@ const file_api_skep_site_check_proto_rawDesc = "" +
 	"\n" +
 	"not_before\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\tnotBefore\x127\n" +
 	"\tnot_after\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\bnotAfter\x12\x18\n" +
-	"\astaging\x18\x03 \x01(\bR\astaging\"@\n" +
+	"\astaging\x18\x03 \x01(\bR\astaging\"j\n" +
 	"\x0fNodeListSockets\x12\x19\n" +
 	"\btask_ids\x18\x01 \x03(\tR\ataskIds\x12\x12\n" +
-	"\x04work\x18\x02 \x01(\bR\x04work\"\x94\x01\n" +
+	"\x04work\x18\x02 \x01(\bR\x04work\x12(\n" +
+	"\x10counted_task_ids\x18x \x03(\tR\x0ecountedTaskIds\"\x94\x01\n" +
 	"\vNodeSockets\x125\n" +
 	"\x05tasks\x18\x01 \x03(\v2\x1f.skep.v1.NodeSockets.TasksEntryR\x05tasks\x1aN\n" +
 	"\n" +
 	"TasksEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12*\n" +
-	"\x05value\x18\x02 \x01(\v2\x14.skep.v1.TaskSocketsR\x05value:\x028\x01\"\x85\x02\n" +
+	"\x05value\x18\x02 \x01(\v2\x14.skep.v1.TaskSocketsR\x05value:\x028\x01\"\xda\x02\n" +
 	"\vTaskSockets\x12\x1c\n" +
 	"\tlistening\x18\x01 \x03(\tR\tlistening\x12\x16\n" +
 	"\x06paused\x18\x02 \x01(\bR\x06paused\x12\x18\n" +
 	"\ahealthy\x18\x03 \x01(\bR\ahealthy\x12%\n" +
 	"\x04work\x18\x04 \x01(\v2\x11.skep.v1.TaskWorkR\x04work\x12A\n" +
-	"\taddresses\x18\x05 \x03(\v2#.skep.v1.TaskSockets.AddressesEntryR\taddresses\x1a<\n" +
+	"\taddresses\x18\x05 \x03(\v2#.skep.v1.TaskSockets.AddressesEntryR\taddresses\x12#\n" +
+	"\rfailed_checks\x18x \x01(\rR\ffailedChecks\x12.\n" +
+	"\x13image_check_retries\x18y \x01(\rR\x11imageCheckRetries\x1a<\n" +
 	"\x0eAddressesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"V\n" +
