@@ -107,6 +107,9 @@ func printPlan(w io.Writer, plan *skep.StackPlan, caveat string) {
 	for i, note := range noteLines(shared) {
 		line("%s %s", shared[i][0].sign(), note)
 	}
+	for _, note := range plan.Notes {
+		line("# %s", note)
+	}
 	if len(actions)+len(shared) > 0 {
 		fmt.Fprintln(w)
 	}

@@ -27,6 +27,11 @@ func (a *app) describeSwarm(ctx context.Context, facts *swarmFacts) (compose.Swa
 			return swarm, err
 		}
 	}
+	nodes, err := facts.nodes()
+	if err != nil {
+		return swarm, err
+	}
+	swarm.SeveralMachines = len(nodes) > 1
 	if swarm.Services, err = facts.specs(); err != nil {
 		return swarm, err
 	}

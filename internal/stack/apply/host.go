@@ -3,7 +3,6 @@ package apply
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"slices"
 	"strings"
 
@@ -218,11 +217,8 @@ func (d *Deployment) reviewHostSettings(ctx context.Context, s *store.Snapshot, 
 		return model.Errorf(model.Precondition, "no node can run it: %s; provide what is missing, or remove the setting", obstacles)
 	case len(fitting) == 0:
 		change.Warnings = append(change.Warnings, "no node can start it at the moment: "+obstacles)
-	case joinsFirstLocalNetwork(old, spec):
-		object.AddNeutral(change, localNetworkCosts(spec, fitting))
-	case !state.HasHostSettings(old.GetSpec().GetTask()):
-		object.AddNeutral(change, fmt.Sprintf("it has host settings, so it runs on %s; its ports are open only there, "+
-			"and its address changes with each task", strings.Join(fitting, " and ")))
+	case !state.HasHostSettings(old.GetSpec().GetTask()), joinsFirstLocalNetwork(old, spec):
+		d.noteHostCosts(s, spec, fitting, change)
 	case state.HostSettingsOf(spec.Task).SharesNetwork && d.changesTasks(s, old, spec):
 		object.AddNeutral(change, "the services that use its network restart with it")
 	}

@@ -102,12 +102,6 @@ func joinsFirstLocalNetwork(old *api.Service, spec *api.ServiceSpec) bool {
 	return len(state.LocalNetworksOf(spec.Task)) > 0 && len(state.LocalNetworksOf(old.GetSpec().GetTask())) == 0
 }
 
-func localNetworkCosts(spec *api.ServiceSpec, nodes []string) string {
-	return fmt.Sprintf("it joins the local network %s, so it runs only on %s, is updated stop-first whatever the files say, "+
-		"and cannot be changed by deploy users; to change to an overlay, see %s",
-		strings.Join(state.LocalNetworkNames(spec.Task), " and "), strings.Join(nodes, " and "), localNetworksGuide)
-}
-
 // checkNotLocal refuses an overlay that would have the name of a local network in use. An engine cannot tell them apart.
 func checkNotLocal(s *store.Snapshot, name string) error {
 	for svc := range s.Services.All() {

@@ -40,6 +40,8 @@ func whyIgnored(key, name string) string {
 		return "add an entry with type: tmpfs to volumes"
 	case "cpus", "cpu_count", "cpu_percent", "cpu_period", "cpu_quota", "cpu_shares", "mem_limit", "mem_reservation", "pids_limit":
 		return "use deploy.resources"
+	case "selinux":
+		return "if the machine uses SELinux, give the files the type container_file_t with chcon"
 	case "scale":
 		return "use deploy.replicas"
 	case "volumes_from":

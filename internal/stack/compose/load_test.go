@@ -47,6 +47,8 @@ func runCase(t *testing.T, d *datadriven.TestData) string {
 			o.Compose = true
 		case "ignore-unsupported":
 			o.IgnoreUnsupported = true
+		case "several-machines":
+			o.Swarm = func(string) Swarm { return Swarm{SeveralMachines: true} }
 		case "profile":
 			o.Profiles = arg.Vals
 		case "env-file":

@@ -37,6 +37,8 @@ type translator struct {
 	elsewhere map[string]bool
 	// newlySent holds the files that a service does not have yet, each with the key of its first mount.
 	newlySent map[string]string
+	// unlabelled holds the bind mounts whose option for SELinux is ignored.
+	unlabelled []unlabelledMount
 }
 
 // serviceTranslator translates one service.
@@ -77,6 +79,7 @@ func (r *reader) translate(ctx context.Context, project *spec.Project) (mapping,
 		services[name].listIgnoredFiles(ctx)
 	}
 	t.warnOfPrivateFiles(ctx)
+	t.noteUnlabelledMounts()
 	t.addLinkAliases(services)
 	pinSharingServices(services)
 	for name, path := range t.devices {
@@ -257,8 +260,11 @@ func (s serviceTranslator) translateRestart() {
 	case unset && strings.HasSuffix(s.Deploy.Mode, "-job"):
 		s.Restart, s.Deploy.RestartPolicy = "", &spec.RestartPolicy{Condition: "none"}
 	case unset:
-		s.Restart = spec.RestartPolicyOnFailure
-		s.informf(s.key+".restart", "becomes on-failure, because a service that is never restarted would not survive a drain")
+		if s.Restart == spec.RestartPolicyNo {
+			s.informf(s.key+".restart", "a container that fails is started again, although this says no; "+
+				"to prevent that, replace it with deploy: {restart_policy: {condition: none}}")
+		}
+		s.Restart = spec.RestartPolicyOnFailure // a service that is never restarted would not survive a drain
 	}
 }
 

@@ -94,6 +94,7 @@ func (s serviceTranslator) tmpfsMount(entry string) mount.Mount {
 			var mode uint64
 			mode, err = strconv.ParseUint(value, 8, 12)
 			m.TmpfsOptions.Mode = fs.FileMode(mode)
+		case option == "uid=0", option == "gid=0": // the default owner
 		case (name == "uid" || name == "gid") && strings.Contains(options, "mode="): // the mode may lock the user out
 			s.dropUnsupported(s.key+".tmpfs", "a swarm cannot set the owner of a tmpfs")
 		default:

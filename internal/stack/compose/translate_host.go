@@ -132,7 +132,7 @@ func (s serviceBuilder) addHostSettings(service *api.ServiceSpec) {
 	for setting, rules := range map[string]*api.UpdateConfig{"update_config": service.Update, "rollback_config": service.Rollback} {
 		if rules.GetOrder() == api.UpdateConfig_START_FIRST {
 			rules.Order = api.UpdateConfig_STOP_FIRST
-			s.warnf(s.at(s.key+".deploy."+setting+".order"), "becomes stop-first, because two tasks cannot share the service's host settings")
+			s.warnf(s.at(s.key+".deploy."+setting+".order"), "becomes stop-first, because the service %s", h.Cause())
 		}
 	}
 }

@@ -35,6 +35,7 @@ func (s serviceTranslator) translateMounts() {
 		if v.Type == spec.VolumeTypeBind && hasOptions {
 			v.Bind = new(bind)
 			v.Bind.CreateHostPath = true // the default, which is not written
+			v.Bind.SELinux = ""
 		}
 		if o := v.Volume; o != nil && !o.NoCopy && o.Subpath == "" && len(o.Labels) == 0 {
 			v.Volume = nil
@@ -75,6 +76,9 @@ func (s serviceTranslator) translateMounts() {
 				"volume of the image; name it to keep its data", v.Target)
 		case v.Type == spec.VolumeTypeVolume:
 			s.useVolume(v.Source)
+		}
+		if v.Type == spec.VolumeTypeBind && bind.SELinux != "" {
+			s.unlabelled = append(s.unlabelled, unlabelledMount{key: s.key + ".volumes", source: v.Source, option: bind.SELinux})
 		}
 		kept = append(kept, v)
 	}
@@ -163,7 +167,9 @@ func (s serviceTranslator) useLocalPath(relative string, create bool) string {
 		message := fmt.Sprintf("%.200s does not exist; a deploy creates it as a folder", path)
 		s.warnings = append(s.warnings, Warning{Source: at, Message: message, Always: true})
 	}
-	s.informf(s.key+".volumes", "the service runs only on this machine, because it mounts a relative path")
+	if s.swarm.SeveralMachines {
+		s.informf(s.key+".volumes", "the service runs only on this machine, because it mounts a relative path")
+	}
 	s.pinToFolder(s.swarm.Node)
 	s.extras.localPaths = append(s.extras.localPaths, LocalPath{Path: path, Missing: missing, Source: at})
 	return path

@@ -58,6 +58,10 @@ func (s serviceTranslator) translateAttachments() {
 			s.addAlias(name, s.Hostname)
 		}
 	}
+	if s.ContainerName != "" {
+		s.informf(s.key+".container_name", "becomes a network alias only, so 'docker exec' and 'docker logs' cannot use it; "+
+			"use 'swarmctl exec' and 'swarmctl logs'")
+	}
 	s.extras.expose = s.Expose
 	s.ContainerName, s.Expose = "", nil // every port is open to the service's networks
 }

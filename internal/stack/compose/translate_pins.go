@@ -49,8 +49,11 @@ func pinSharingServices(byName map[string]serviceTranslator) {
 			where = "this machine"
 		}
 		for _, other := range claims.Sharing(services, serviceTranslator.localVolumes, s.localVolumes()...) {
-			if other.extras.pin == nil {
-				other.extras.pin = &skep.NodePin{NodeId: node, Reason: skep.NodePin_SHARED_VOLUME}
+			if other.extras.pin != nil {
+				continue
+			}
+			other.extras.pin = &skep.NodePin{NodeId: node, Reason: skep.NodePin_SHARED_VOLUME}
+			if s.swarm.SeveralMachines {
 				other.informf(other.key+".volumes", "the service runs only on %s, because it shares a volume with one that does", where)
 			}
 		}

@@ -19,6 +19,8 @@ type Record struct {
 	// Remote is set if no node has this machine's files. Otherwise Node is the ID of the node on this machine.
 	Remote bool
 	Node   string
+	// SeveralMachines is set if a service could run on another machine than the one with its folders.
+	SeveralMachines bool
 	// Stored is the result of [List].
 	Stored []*skep.ServiceMounts
 	// Services holds the deployed specs of the stack, by name.

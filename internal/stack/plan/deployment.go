@@ -104,6 +104,9 @@ func (s *Planner) simulate(ctx context.Context, r *apply.Request, before *store.
 					c.Warnings = append(c.Warnings, sim.namesakeWarnings(d.written[c.Name], d.written)...)
 				}
 				sim.describe(c, old, d.written[c.Name])
+				if d.written[c.Name] != nil && !r.Options.Rollback {
+					addRestartWarnings(c, old, d.written[c.Name])
+				}
 				dropComposeWarnings(c, d.untilComposeStops)
 			}
 		}

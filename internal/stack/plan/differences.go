@@ -17,7 +17,7 @@ import (
 
 // This file says where a service behaves differently than under Compose.
 
-// addAddressWarnings says that the routing mesh hides the addresses of clients.
+// addAddressWarnings says that the routing mesh hides the addresses of clients, where that can admit strangers.
 func (s *simulation) addAddressWarnings(c *skep.StackChange, svc *api.Service) {
 	const remedy = "publish the proxy's ports with mode: host"
 	if hasAllowList(svc) {
@@ -37,11 +37,6 @@ func (s *simulation) addAddressWarnings(c *skep.StackChange, svc *api.Service) {
 	if state.FromCompose(svc.GetSpec()) && slices.ContainsFunc(ports, isWebPortOfMesh) {
 		object.AddStanding(c, "the routing mesh gives every client of ports 80 and 443 a private address, so an allow list of "+
 			"private ranges admits the internet; to keep the addresses, publish the ports with mode: host")
-		return
-	}
-	newPort := slices.ContainsFunc(c.Fields, func(f *skep.FieldChange) bool { return specdiff.SectionOf(f.Path) == specdiff.SectionEndpoint })
-	if newPort && usesMesh(svc) && state.FromCompose(svc.GetSpec()) {
-		object.AddNeutral(c, "the routing mesh replaces the addresses of its clients; to keep them, publish its ports with mode: host")
 	}
 }
 
@@ -71,11 +66,7 @@ func mailOrDNSWarning(ports []*api.PortConfig) string {
 		if number := fmt.Sprint(p.PublishedPort); !slices.Contains(numbers, number) {
 			numbers = append(numbers, number)
 		}
-		protocol := ""
-		if p.Protocol != api.PortConfig_TCP {
-			protocol = ", protocol: " + strings.ToLower(p.Protocol.String())
-		}
-		lines = append(lines, fmt.Sprintf("{target: %d, published: %d%s, mode: host}", p.TargetPort, p.PublishedPort, protocol))
+		lines = append(lines, hostModeEntry(p))
 	}
 	noun := "port"
 	if len(numbers) > 1 {
@@ -84,6 +75,15 @@ func mailOrDNSWarning(ports []*api.PortConfig) string {
 	return fmt.Sprintf("the routing mesh gives every client of %s %s a private address, so a mail or DNS server that trusts private "+
 		"ranges admits the internet; to keep the addresses, write these entries in ports instead: %s",
 		noun, strings.Join(numbers, ", "), strings.Join(lines, ", "))
+}
+
+// hostModeEntry returns the entry of ports that publishes p without the routing mesh.
+func hostModeEntry(p *api.PortConfig) string {
+	protocol := ""
+	if p.Protocol != api.PortConfig_TCP {
+		protocol = ", protocol: " + strings.ToLower(p.Protocol.String())
+	}
+	return fmt.Sprintf("{target: %d, published: %d%s, mode: host}", p.TargetPort, p.PublishedPort, protocol)
 }
 
 func hasAllowList(svc *api.Service) bool {
@@ -96,6 +96,7 @@ func hasAllowList(svc *api.Service) bool {
 }
 
 // addRestartWarnings says if a service restarts although its files may not have changed. old is nil for a new service.
+// It does not apply to a rollback, which follows neither tags nor defaults.
 func addRestartWarnings(c *skep.StackChange, old, svc *api.Service) {
 	if old == nil {
 		return

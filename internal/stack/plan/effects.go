@@ -52,7 +52,6 @@ func (s *simulation) describe(c *skep.StackChange, old, written *api.Service) {
 			c.Neutral = slices.Clone(c.Warnings) // these applied before the deployment
 		}
 		s.addAddressWarnings(c, written) // another service may be the cause
-		addRestartWarnings(c, old, written)
 	}
 	if c.Action == skep.StackChange_NONE {
 		return

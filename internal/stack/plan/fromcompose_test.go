@@ -45,7 +45,7 @@ func TestPlanWithTheFoldersOfAComposeProject(t *testing.T) {
 	stacktest.ExpectRefusal(t, plan("app_db", api.Mount_VOLUME, "app_folder.renamed", "/data"), lost)
 	stacktest.ExpectRefusal(t, plan("app_renamed", api.Mount_VOLUME, "app_folder.data.inner", "/db"), lost)
 	stacktest.ExpectWarning(t, plan("app_db", api.Mount_VOLUME, "app_folder.logs", "/logs"), "")
-	stacktest.ExpectWarning(t, plan("app_db", api.Mount_BIND, "/srv/app/data", "/data"), "so it stays on one node")
+	stacktest.ExpectWarning(t, plan("app_db", api.Mount_BIND, "/srv/app/data", "/data"), "")
 
 	report("app", "app-db-1")
 	stacktest.ExpectRefusal(t, plan("app_db", api.Mount_BIND, "/srv/app/data", "/data"), "container app-db-1 writes to /srv/app/data on n0")

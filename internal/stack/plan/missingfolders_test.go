@@ -88,12 +88,6 @@ func TestMissingFolders(t *testing.T) {
 		"vanished": {
 			arrange: deployed, db: []serviceEdit{withMissing("/srv/db", "/db"), missing}, problem: "has vanished (is its disk mounted?)",
 		},
-		"many long paths": {
-			db: []serviceEdit{
-				withMissing("/srv/"+strings.Repeat("a", 190), "/a"), withMissing("/srv/b", "/b"), withMissing("/srv/c", "/c"), missing,
-			},
-			warning: ", /srv/b, /srv/c and 1 more, so it stays",
-		},
 		"another user": {
 			db:      []serviceEdit{missing, func(s *skep.StackService) { s.Spec.Task.GetContainer().User = "1000:1000" }},
 			warning: "run 'chown 1000:1000 /srv/new' as root",

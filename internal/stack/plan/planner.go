@@ -60,6 +60,7 @@ func (s *Planner) Plan(ctx context.Context, r *apply.Request) (*skep.StackPlan, 
 	noteTwinStack(access.From(ctx), r, p)
 	warnOfUnapplied(r, p)
 	warnOfRouting(ctx, r, p)
+	noteHiddenVisitors(r, p)
 	p.Plan.BackupNote = backupNote(access.From(ctx), r, p, s.Now())
 	history.NoteDrift(p.Before, p.Plan)
 	if r.Options.Rollback {
