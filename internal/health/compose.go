@@ -33,12 +33,16 @@ func underCompose(s *store.Snapshot, x *claims.Index, svc *api.Service) (found [
 
 // isProblem reports whether f is a container of the service of t that is known to exist at the same time as t.
 func isProblem(s *store.Snapshot, x *claims.Index, t *api.Task, f claims.ComposeFinding) bool {
-	if f.Kind != claims.ComposeWrites {
+	switch f.Kind {
+	case claims.ComposeWrites, claims.ComposeStopped:
+		// A report that lacks the task may be from before "docker compose down". But a task that cannot have the port or the
+		// lock of the other container ends too soon to be in any report.
+		return isReported(x, t) || followsExit(s, t)
+	case claims.ComposeDuplicates:
+		return true
+	default: // see outsideWriters
 		return false
 	}
-	// A report that lacks the task may be from before "docker compose down". But a task that cannot have the port or the
-	// lock of the other container ends too soon to be in any report.
-	return isReported(x, t) || followsExit(s, t)
 }
 
 // isReported reports whether the latest report of its node has the container of t.
@@ -57,17 +61,34 @@ func followsExit(s *store.Snapshot, t *api.Task) bool {
 	return end == api.TaskState_FAILED || end == api.TaskState_COMPLETE
 }
 
-func runsUnderCompose(svc *api.Service, f claims.ComposeFinding) finding {
-	node := state.NodeName(f.Node)
+// aboutComposeContainer returns the problem of a result of underCompose.
+func aboutComposeContainer(svc *api.Service, f claims.ComposeFinding) finding {
+	service, node := store.NameOf(svc), state.NodeName(f.Node)
 	about := ofName(fmt.Sprintf("%s/%s/%s", f.Node.GetId(), svc.GetId(), f.Container))
 	about.nodeID = f.Node.GetId()
-	about.services, about.data = []string{store.NameOf(svc)}, f.Data
+	about.services = []string{service}
+	down := fmt.Sprintf("run 'docker compose -p %s down' on %s, without --volumes", escape.Argument(f.Project), node)
+	if f.Kind == claims.ComposeDuplicates {
+		return finding{
+			kind: problem.ComposeDuplicate, about: about,
+			what: fmt.Sprintf("service %s also runs under Docker Compose on node %s, as container %s", service, node, f.Container),
+			why:  "both may answer its visitors or do its work, and a deploy does not update that container",
+			next: down + ", and deploy only with 'swarmctl up'",
+		}
+	}
+	about.data = f.Data
+	if f.Kind == claims.ComposeStopped {
+		return finding{
+			kind: problem.StoppedWriter, about: about,
+			what: fmt.Sprintf("the stopped container %s could write to %s of service %s on node %s", f.Container, claims.DataName(f.Data), service, node),
+			why:  "a reboot or Docker Compose can start it, and two writers can destroy the data",
+			next: fmt.Sprintf("run 'docker rm %s' on %s, which keeps the data", f.Container, node),
+		}
+	}
 	return finding{
 		kind: problem.TwoWriters, about: about,
-		what: fmt.Sprintf("service %s and container %s both write to %s on node %s",
-			store.NameOf(svc), f.Container, claims.DataName(f.Data), node),
-		why: "Docker Compose runs the same service there, and two writers can destroy the data",
-		next: fmt.Sprintf("run 'docker compose -p %s down' on %s, without --volumes, then check the data",
-			escape.Argument(f.Project), node),
+		what: fmt.Sprintf("service %s and container %s both write to %s on node %s", service, f.Container, claims.DataName(f.Data), node),
+		why:  "Docker Compose runs the same service there, and two writers can destroy the data",
+		next: down + ", then check the data",
 	}
 }

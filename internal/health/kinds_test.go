@@ -483,6 +483,20 @@ var courses = map[problem.Kind]course{
 		}, "container old writes to volume data of service db on node a", "two writers", "'docker stop old'"},
 		end: func(w *world) { w.volumes(&skep.ReportedVolume{Name: "data"}) },
 	},
+	problem.StoppedWriter: {
+		start: step{func(w *world) {
+			w.startProject()
+			w.besideTask(&skep.VolumeReport{StoppedComposeContainers: composeDB("shop")})
+		}, "the stopped container old could write to volume data of service shop_db on node a", "a reboot", "'docker rm old'"},
+		end: func(w *world) { w.besideTask(&skep.VolumeReport{}) },
+	},
+	problem.ComposeDuplicate: {
+		start: step{func(w *world) {
+			w.startProject()
+			w.besideTask(&skep.VolumeReport{ComposeDuplicates: composeDB("shop")})
+		}, "service shop_db also runs under Docker Compose on node a, as container old", "visitors", "'docker compose -p shop down'"},
+		end: func(w *world) { w.besideTask(&skep.VolumeReport{}) },
+	},
 	problem.TwoWriters: {
 		start: step{func(w *world) {
 			w.startDatabase()

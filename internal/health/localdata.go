@@ -41,11 +41,12 @@ func (h *check) checkLocalData() {
 			found[f.kind] = append(found[f.kind], f)
 		}
 	}
-	var written, doubled []finding
+	var written []finding
 	for svc := range s.Services.All() {
 		containers := underCompose(s, x, svc)
 		for _, c := range containers {
-			doubled = append(doubled, runsUnderCompose(svc, c))
+			f := aboutComposeContainer(svc, c)
+			found[f.kind] = append(found[f.kind], f)
 		}
 		written = append(written, outsideWriters(s, x, svc, containers)...)
 	}
@@ -54,7 +55,9 @@ func (h *check) checkLocalData() {
 	h.reportSome(found[problem.DataMissing], "more replicas do not have their data", "the nodes report other volumes than the claims name")
 	h.reportSome(found[problem.DataUnconfirmed], "more claims are unconfirmed", "the swarm was restored, or their nodes joined again")
 	h.reportSome(splitVolumes(s, listed), "more volumes are split between nodes", "their replicas each have their own copy")
-	h.reportSome(doubled, "more services also run under Docker Compose, on the same data", "two writers can destroy the data")
+	h.reportSome(found[problem.TwoWriters], "more services also run under Docker Compose, on the same data", "two writers can destroy the data")
+	h.reportSome(found[problem.StoppedWriter], "more stopped containers could write to the data of services", "a reboot or Docker Compose can start them")
+	h.reportSome(found[problem.ComposeDuplicate], "more services also run under Docker Compose", "a deploy does not update those containers")
 	h.reportSome(written, "more containers outside the swarm write to its volumes", "two writers can destroy the data")
 }
 

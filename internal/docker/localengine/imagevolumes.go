@@ -24,6 +24,7 @@ func (d *Disk) InspectMounts(ctx context.Context, request *skep.NodeInspectMount
 	engine := d.Engine.client.Current(ctx)
 	reply.Prospects = d.prospects(ctx, reply.Paths)
 	reply.Edited = d.editedMounts(ctx, reply.Paths)
+	reply.LinkTargets = d.resolver.linkTargets(ctx, reply.Paths)
 	inspected := map[string]client.ImageInspectResult{}
 	for _, query := range request.GetImages() {
 		image, known := inspected[query.Image]

@@ -66,7 +66,8 @@ func (d *Disk) TakeInventory(ctx context.Context, request *skep.NodeTakeInventor
 	defer d.Engine.stamping.Unlock()
 	report := inventory.Take(vfs.OS(), named, request.GetStamps())
 	inventory.AddFiles(report, named, request.GetFiles())
-	inventory.AddComposeContainers(report, describeComposeContainers(l.ofCompose))
+	writing, stopped := describeComposeContainers(l.ofCompose)
+	inventory.AddComposeContainers(report, writing)
 	folders, smallVolumes := d.composeFolders(ctx, l.ofCompose, mountpoints)
 	inventory.AddComposeFolders(report, folders)
 	inventory.AddComposeNames(report, d.composeNames(ctx, l))
@@ -74,6 +75,7 @@ func (d *Disk) TakeInventory(ctx context.Context, request *skep.NodeTakeInventor
 	inventory.AddStaleCopies(report, stale)
 	inventory.AddComposePredecessors(report, predecessors)
 	inventory.AddImages(report, uses, tags)
+	inventory.AddOtherComposeContainers(report, stopped, composeDuplicates(l))
 	inventory.AddSmallComposeVolumes(report, smallVolumes)
 	inventory.AddContainers(report, tasks)
 	return report, nil

@@ -2,10 +2,14 @@ package localengine
 
 import (
 	"context"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"time"
+
+	"skep/api/skep"
 )
 
 // resolveTimeout ends the wait for an automount, or for a network share that hangs.
@@ -38,6 +42,13 @@ func (r *pathResolver) resolve(ctx context.Context, paths []string) map[string]s
 		}
 	}
 	return resolved
+}
+
+// linkTargets returns where those of some paths lead that have a symbolic link.
+func (r *pathResolver) linkTargets(ctx context.Context, paths map[string]skep.NodePath_Kind) map[string]string {
+	targets := r.resolve(ctx, slices.Collect(maps.Keys(paths)))
+	maps.DeleteFunc(targets, func(path, target string) bool { return filepath.Clean(path) == target })
+	return targets
 }
 
 func (r *pathResolver) begin(path string) *lookup {

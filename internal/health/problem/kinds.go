@@ -74,6 +74,8 @@ const (
 	DataNotRestored
 	OutsideWriter
 	TwoWriters
+	StoppedWriter
+	ComposeDuplicate
 	VolumeSplit
 	AnonymousData
 	StaleCopy
@@ -378,6 +380,14 @@ var declarations = [kindCount]declaration{
 		remedy: "list them with 'swarmctl volume ls'",
 	},
 	TwoWriters: {name: "two-writers", severity: critical, remedy: "list them with 'swarmctl volume ls'"},
+	StoppedWriter: {
+		name: "stopped-writer", severity: warning,
+		remedy: "list them with 'docker compose ls --all' on each node",
+	},
+	ComposeDuplicate: {
+		name: "compose-duplicate", severity: warning,
+		remedy: "list them with 'docker compose ls' on each node",
+	},
 	VolumeSplit: {
 		name: "volume-split", severity: warning,
 		remedy: "let one node run all services that mount it, and this report shows the next steps; " +

@@ -86,9 +86,14 @@ func (s *simulation) writerNotes(svc *api.Service) (notes []volumeNote) {
 	old, _ := s.Before.Services.Get(svc.GetId())
 	underCompose := s.underCompose(svc)
 	for _, f := range underCompose {
-		isDeployedSo := f.Kind == claims.ComposeSharesFolder && object.MountsSource(object.MountsOf(old.GetSpec().GetTask()), f.Data)
-		if !isDeployedSo {
+		switch f.Kind {
+		case claims.ComposeWrites, claims.ComposeSharesVolume:
 			notes = append(notes, s.secondWriter(f))
+		case claims.ComposeSharesFolder:
+			if !object.MountsSource(object.MountsOf(old.GetSpec().GetTask()), f.Data) {
+				notes = append(notes, s.secondWriter(f))
+			}
+		case claims.ComposeStopped, claims.ComposeDuplicates: // see stoppedWriterNotes; health reports both
 		}
 	}
 	for _, w := range s.index().OutsideWriters(s.Store.Read(), svc) {
@@ -106,6 +111,26 @@ func (s *simulation) secondWriter(f claims.ComposeFinding) volumeNote {
 	text := fmt.Sprintf("container %s writes to %s on %s for the Compose project %s, and a second writer can destroy the data; "+
 		"run 'docker compose -p %[4]s down' there first, without --volumes", f.Container, dataText(f.Data), node, f.Project)
 	return volumeNote{text: text, refuses: s.index().Reports(f.Node), obstacle: composeObstacle{project: f.Project, node: node}}
+}
+
+// stoppedWriterNotes refuses the first deploy of a service whose container Compose has only stopped. A deployed service is
+// not refused, because that would hold up a repair and leave the container as dangerous as before.
+func (s *simulation) stoppedWriterNotes(svc *api.Service) (notes []volumeNote) {
+	if _, existed := s.Before.Services.Get(svc.GetId()); existed {
+		return nil
+	}
+	for _, f := range s.underCompose(svc) {
+		if f.Kind != claims.ComposeStopped {
+			continue
+		}
+		node := state.NodeName(f.Node)
+		text := fmt.Sprintf("Compose still has the stopped container %s with %s on %s, which can start again at a reboot and destroy the data; "+
+			"run 'docker compose -p %s down' there first, without --volumes, or 'docker rm %[1]s' to remove only that container",
+			f.Container, dataText(f.Data), node, f.Project)
+		obstacle := composeObstacle{project: f.Project, node: node, stopped: true}
+		notes = append(notes, volumeNote{text: text, refuses: s.index().Reports(f.Node), obstacle: obstacle})
+	}
+	return notes
 }
 
 // dataText names a volume or a folder as the other notes about writers do.

@@ -36,6 +36,8 @@ func TestPlanBesideTheSameServiceUnderCompose(t *testing.T) {
 		"another folder":     {project: "app", service: "db", folder: "/mnt/db2"},
 		"another service":    {project: "app", service: "player", folder: "/mnt/db"},
 		"another project":    {project: "site", service: "db", folder: "/mnt/db"},
+		"a service outside":  {project: "app-outside", service: "db", folder: "/mnt/db", refused: true},
+		"another outside":    {project: "app-outside", service: "player", folder: "/mnt/db"},
 		"a task that reads":  {project: "app", service: "db", folder: "/mnt/db", readOnly: true},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -48,7 +50,7 @@ func TestPlanBesideTheSameServiceUnderCompose(t *testing.T) {
 				{Name: "old", Project: test.project, Service: test.service, Mounts: []*skep.WritableMount{{Source: test.folder}}},
 			}})
 			if plan := f.MustPlan(stacktest.ServicePart(db)); test.refused {
-				stacktest.ExpectRefusal(t, plan, "container old writes to /mnt/db on n0 for the Compose project app")
+				stacktest.ExpectRefusal(t, plan, "container old writes to /mnt/db on n0 for the Compose project "+test.project)
 			} else if len(plan.Problems) > 0 {
 				t.Errorf("got %v", plan.Problems)
 			}
@@ -97,7 +99,7 @@ func TestStoppedServiceDoesNotStartWhileComposeRunsIt(t *testing.T) {
 			t.Errorf("%s: the rollback of a running service got %v", source, err)
 		}
 
-		stop(t, f, "app_db")
+		setStopped(t, f, "app_db", true)
 		if _, err := f.PredictValid(t.Context(), rollback); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: the rollback got %v", source, err)
 		}
@@ -111,14 +113,14 @@ func TestStoppedServiceDoesNotStartWhileComposeRunsIt(t *testing.T) {
 	}
 }
 
-// stop stops a service as 'swarmctl stop' does.
-func stop(t *testing.T, f stacktest.Fixture, name string) {
+// setStopped stops or starts a service as swarmctl does.
+func setStopped(t *testing.T, f stacktest.Fixture, name string, stopped bool) {
 	t.Helper()
 	sim := dryrun.New(f.Store.Read(), f.Now())
 	defer sim.Close()
 	old, _ := f.Store.Read().Services.Named(name)
 	svc := model.Shallow(old)
-	svc.Spec = state.WithStackStopped(svc.Spec, true)
+	svc.Spec = state.WithStackStopped(svc.Spec, stopped)
 	sim.Follow(svc.Id, false)
 	_, err := sim.Store.Propose(func(tx *store.Tx) error { return tx.Update(svc) })
 	if err := errors.Join(err, sim.Settle(t.Context())); err != nil {

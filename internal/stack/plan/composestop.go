@@ -18,6 +18,8 @@ type composeObstacle struct {
 	project, node string
 	// bridge is the network that is in the way. It is "" if a container is.
 	bridge string
+	// stopped is set if that container does not run.
+	stopped bool
 }
 
 // composeNote is a note with an obstacle, and the service that it refuses.
@@ -43,11 +45,15 @@ func composeMustStop(notes []composeNote) string {
 	for _, n := range notes {
 		o := n.obstacle
 		down := "run 'docker compose -p " + o.project + " down' there before the deploy, without --volumes"
-		runsThere := slices.ContainsFunc(notes, func(other composeNote) bool {
-			return other.obstacle == composeObstacle{project: o.project, node: o.node}
-		})
-		if runsThere {
+		has := func(want composeObstacle) bool {
+			return slices.ContainsFunc(notes, func(other composeNote) bool { return other.obstacle == want })
+		}
+		if has(composeObstacle{project: o.project, node: o.node}) {
 			clauses = append(clauses, fmt.Sprintf("Compose still runs the project %s on %s: %s", o.project, o.node, down))
+			continue
+		}
+		if has(composeObstacle{project: o.project, node: o.node, stopped: true}) {
+			clauses = append(clauses, fmt.Sprintf("Compose still has stopped containers of the project %s on %s: %s", o.project, o.node, down))
 			continue
 		}
 		var bridges []string

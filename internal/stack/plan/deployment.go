@@ -31,6 +31,8 @@ type dryDeployment struct {
 	writtenFiles map[volumeFile]bool
 	// routeLosses is the result of the function of that name.
 	routeLosses map[string][]loss
+	// secondCopies holds the losses that checkSecondCopies has found, by service.
+	secondCopies map[string][]loss
 	// restricted means that the caller must not learn the names in other stacks.
 	restricted bool
 }
@@ -41,6 +43,7 @@ func (s *Planner) newDryDeployment(r *apply.Request, before *store.Snapshot, nee
 	return &dryDeployment{
 		Deployment: s.NewDeployment(r, sim.Store), sim: sim, problems: problems{seen: map[object.Key]bool{}},
 		needRoom: needRoom, written: map[string]*api.Service{}, planned: map[string]*skep.StackService{},
+		secondCopies: map[string][]loss{},
 	}
 }
 
@@ -81,6 +84,7 @@ func (s *Planner) simulate(ctx context.Context, r *apply.Request, before *store.
 	if err := d.checkVolumes(); err != nil {
 		return nil, err
 	}
+	s.checkSecondCopies(ctx, d)
 	p.Plan.Problems = slices.Concat(d.problems.list, composeProblems(d.untilComposeStops))
 	p.Plan.ComposeMustStop = composeMustStop(d.untilComposeStops)
 	if len(p.Plan.Problems) > 0 {

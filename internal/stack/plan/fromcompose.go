@@ -24,20 +24,6 @@ import (
 
 // This file protects the folders and anonymous volumes in which a project has kept its data under Docker Compose.
 
-// outsideVolumeNotes refuses a new volume in place of one with the same key in the project that an earlier
-// release has left under Compose.
-func (s *simulation) outsideVolumeNotes(svc *api.Service) (notes []volumeNote) {
-	project := claims.StackOf(svc) + claims.OutsideSuffix
-	for _, m := range object.MountsOf(svc.GetSpec().GetTask()) {
-		key, ofStack := strings.CutPrefix(m.Source, claims.StackOf(svc)+"_")
-		if former := project + "_" + key; ofStack && claims.ComesFrom(svc, project) && !s.hasVolume(m.Source) && s.hasVolume(former) {
-			notes = append(notes, volumeNote{text: fmt.Sprintf("it would start with the new volume %s, without the data in %s; "+
-				"to keep the data, declare it as %s: {name: %[2]s, external: true}", m.Source, former, key), refuses: true})
-		}
-	}
-	return notes
-}
-
 // composeFolderNotes compares the mounts that are new to svc with the folders that the nodes report.
 func (s *simulation) composeFolderNotes(svc *api.Service) []volumeNote {
 	if !state.FromCompose(svc.GetSpec()) {

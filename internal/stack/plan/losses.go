@@ -33,10 +33,12 @@ func (d *dryDeployment) lossesOf(declared *skep.StackService, old, written *api.
 		d.lostValues(declared, old, written),
 		d.sim.lostAnonymousData(old, written),
 		d.sim.lostComposeVolumes(old, written),
+		d.sim.lostOutsideVolumes(old, written),
 		d.sim.exchangedVolumes(old, written),
 		d.lostFolders(declared, old, written),
 		lostHostSettings(declared, old),
 		d.addedWriters(old, written),
+		d.secondCopies[declared.Spec.Annotations.Name],
 		d.routeLosses[declared.Spec.Annotations.Name],
 	)
 }

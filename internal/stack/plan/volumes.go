@@ -93,13 +93,13 @@ func (d *dryDeployment) notesToEnforce(svc *api.Service) []volumeNote {
 
 // volumeNotes returns the findings that apply whether or not the deployment changes svc.
 func (s *simulation) volumeNotes(svc *api.Service) []volumeNote {
-	notes := append(s.composeFolderNotes(svc), s.outsideVolumeNotes(svc)...)
+	notes := s.composeFolderNotes(svc)
 	for _, m := range object.MountsOf(svc.GetSpec().GetTask()) {
 		if isExternal(svc, m) {
 			notes = append(notes, s.missingExternal(svc, m.Source)...)
 		}
 	}
-	return slices.Concat(notes, s.writerNotes(svc), s.bridgeNotes(svc))
+	return slices.Concat(notes, s.writerNotes(svc), s.stoppedWriterNotes(svc), s.bridgeNotes(svc))
 }
 
 // missingExternal returns a note if no node has an external volume. Only the reports of all engines prove that.

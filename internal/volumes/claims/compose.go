@@ -33,13 +33,17 @@ const (
 	// ComposeSharesFolder is any other container of the project that writes to the same folder in or beside the project's
 	// own. Folders elsewhere do not count, because services may share them, such as a media library.
 	ComposeSharesFolder
+	// ComposeStopped would be ComposeWrites if it were started, which Docker does by itself with "restart: always".
+	ComposeStopped
+	// ComposeDuplicates is a container that runs the task's service a second time, without its data.
+	ComposeDuplicates
 )
 
 // ComposeFinding is a container that Docker Compose has on the node of a task.
 type ComposeFinding struct {
 	Kind               ComposeKind
 	Container, Project string
-	// Data is the name of the volume, or the path of the task's bind mount.
+	// Data is the name of the volume, or the path of the task's bind mount. It is empty for ComposeDuplicates.
 	Data string
 	Node *api.Node
 }
@@ -79,6 +83,17 @@ func (x *Index) UnderCompose(s *store.Snapshot, n *api.Node, t *api.Task) []Comp
 	for _, f := range report.ComposeFolders {
 		if f.Writer != "" && ComesFrom(svc, f.Project) && slices.Contains(written, f.Path) {
 			add(ComposeSharesFolder, f.Writer, f.Project, f.Path)
+		}
+	}
+	for _, c := range report.StoppedComposeContainers {
+		if data := commonData(svc, written, c); data != "" {
+			add(ComposeStopped, c.Name, c.Project, data)
+		}
+	}
+	for _, c := range report.ComposeDuplicates {
+		// What stays outside may have its own service with the same key, such as a cache.
+		if c.Project == StackOf(svc) && IsSameService(svc, c.Project, c.Service) {
+			add(ComposeDuplicates, c.Name, c.Project, "")
 		}
 	}
 	return found

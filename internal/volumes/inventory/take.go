@@ -85,6 +85,22 @@ func AddComposeContainers(report *skep.VolumeReport, containers []*skep.ComposeC
 	}
 }
 
+// AddOtherComposeContainers adds stopped containers and duplicates to a report, as far as they take at most half of its room.
+func AddOtherComposeContainers(report *skep.VolumeReport, stopped, duplicates []*skep.ComposeContainer) {
+	const framing = 8
+	room := (maxReportBytes - proto.Size(report)) / 2
+	for _, c := range stopped {
+		if size := proto.Size(c) + framing; size <= room {
+			report.StoppedComposeContainers, room = append(report.StoppedComposeContainers, c), room-size
+		}
+	}
+	for _, c := range duplicates {
+		if size := proto.Size(c) + framing; size <= room {
+			report.ComposeDuplicates, room = append(report.ComposeDuplicates, c), room-size
+		}
+	}
+}
+
 // AddComposeNames adds host names to a report, if it has room for them.
 func AddComposeNames(report *skep.VolumeReport, names []*skep.ReplicaName) {
 	report.ComposeHostNames = names

@@ -1,0 +1,172 @@
+package plan
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/internal/stack/object"
+	"skep/internal/state"
+	"skep/internal/state/pair"
+	"skep/internal/state/swarmname"
+	"skep/internal/text/escape"
+	"skep/internal/volumes/claims"
+	"skep/model"
+	"skep/store"
+)
+
+// This file finds a project that runs already, although its folder has another name now. A container keeps the files of a
+// renamed folder, while its spec names a path that is gone, or that a symbolic link has replaced.
+
+const inspectTimeout = 5 * time.Second
+
+// namesake is a running container with the same key as a new service, and another folder at the target of its mount.
+type namesake struct {
+	service *api.Service
+	mount   *api.Mount
+	// name is that of its service in the swarm, or with underCompose that of the container.
+	name, project, folder string
+	underCompose          bool
+}
+
+// checkSecondCopies refuses each new service with a folder to which a namesake still writes.
+func (s *Planner) checkSecondCopies(ctx context.Context, d *dryDeployment) {
+	if s.Ask == nil || d.Options.Rollback {
+		return
+	}
+	for _, machine := range claims.Paired(d.sim.Before) {
+		namesakes := d.namesakesOn(machine.Engine)
+		if len(namesakes) == 0 {
+			continue
+		}
+		paths := s.inspectFolders(ctx, machine, namesakes)
+		for _, other := range namesakes {
+			if other.hasSameFiles(paths) {
+				d.refuseSecondCopy(other, machine.Engine)
+			}
+		}
+	}
+}
+
+// refuseSecondCopy adds a loss, which the user can accept if the folders differ after all. If Compose runs the same project,
+// it is an ordinary move, and Compose only has to stop.
+func (d *dryDeployment) refuseSecondCopy(other namesake, n *api.Node) {
+	name := store.NameOf(other.service)
+	if other.underCompose && other.project == d.Options.Name {
+		writer := claims.ComposeFinding{Kind: claims.ComposeWrites, Container: other.name, Project: other.project, Data: other.folder, Node: n}
+		d.untilComposeStops = append(d.untilComposeStops, composeNote{name, d.sim.secondWriter(writer)})
+		return
+	}
+	if l := d.secondCopy(other, n); !slices.Contains(d.secondCopies[name], l) { // replicas may share the folder
+		d.secondCopies[name] = append(d.secondCopies[name], l)
+	}
+}
+
+// namesakesOn returns the namesakes of the new services that may run on n.
+func (d *dryDeployment) namesakesOn(n *api.Node) (found []namesake) {
+	if !d.sim.index().Reports(n) {
+		return nil
+	}
+	for _, declared := range d.Services {
+		name := declared.Spec.Annotations.Name
+		svc := d.written[name]
+		if _, existed := d.sim.Before.Services.Named(name); existed || svc == nil || !model.MeetsConstraints(n, svc.Spec.GetTask().GetPlacement()) {
+			continue
+		}
+		for _, m := range object.MountsOf(svc.Spec.GetTask()) {
+			if m.Type == api.Mount_BIND && !m.Readonly && claims.Listed(svc, m.Source) {
+				found = slices.Concat(found, d.sim.namesakeTasks(svc, m, n), d.sim.namesakeContainers(svc, m, n))
+			}
+		}
+	}
+	return found
+}
+
+// namesakeTasks returns the namesakes in other stacks.
+func (s *simulation) namesakeTasks(svc *api.Service, m *api.Mount, n *api.Node) (found []namesake) {
+	for _, t := range slices.SortedFunc(s.Before.TasksOn(n.GetId()), model.ByCreation) {
+		other, exists := s.Before.Services.Get(t.GetServiceId())
+		if !exists || t.GetStatus().GetState() != api.TaskState_RUNNING {
+			continue
+		}
+		stack, name := claims.StackOf(other), store.NameOf(other)
+		key, inStack := strings.CutPrefix(name, stack+"_")
+		if !inStack || !hasKey(svc, key) {
+			continue
+		}
+		for _, o := range object.MountsOf(t.GetSpec()) {
+			if o.Type == api.Mount_BIND && !o.Readonly && isOtherFolderAt(m, o.Source, o.Target) {
+				found = append(found, namesake{service: svc, mount: m, name: name, project: stack, folder: o.Source})
+			}
+		}
+	}
+	return found
+}
+
+// namesakeContainers returns the namesakes under Docker Compose.
+func (s *simulation) namesakeContainers(svc *api.Service, m *api.Mount, n *api.Node) (found []namesake) {
+	for _, c := range s.index().Inventory(n.GetId()).GetReport().GetComposeContainers() {
+		for _, o := range c.Mounts {
+			if hasKey(svc, c.Service) && isOtherFolderAt(m, o.Source, o.Target) {
+				found = append(found, namesake{service: svc, mount: m, name: c.Name, project: c.Project, folder: o.Source, underCompose: true})
+			}
+		}
+	}
+	return found
+}
+
+func hasKey(svc *api.Service, key string) bool {
+	return store.NameOf(svc) == swarmname.OfService(claims.StackOf(svc), key)
+}
+
+func isOtherFolderAt(m *api.Mount, source, target string) bool {
+	return path.IsAbs(source) && source != m.Source && path.Clean(target) == path.Clean(m.Target)
+}
+
+// inspectFolders asks a machine about both folders of each namesake. It returns nil if the machine does not answer.
+func (s *Planner) inspectFolders(ctx context.Context, machine pair.Machine, namesakes []namesake) *skep.NodeMounts {
+	ctx, cancel := context.WithTimeout(ctx, inspectTimeout)
+	defer cancel()
+	var paths []string
+	for _, other := range namesakes {
+		paths = append(paths, other.folder, other.mount.Source)
+	}
+	slices.Sort(paths)
+	request := &skep.NodeInspectMounts{Paths: slices.Compact(paths)}
+	reply, _ := s.Ask(ctx, machine, &skep.ManagerMessage{Message: &skep.ManagerMessage_InspectMounts{InspectMounts: request}})
+	return reply.GetMounts()
+}
+
+// hasSameFiles reports whether the folder of the new service seems to be the one that o has.
+func (o namesake) hasSameFiles(node *skep.NodeMounts) bool {
+	if kind := node.GetPaths()[o.mount.Source]; kind == skep.NodePath_UNKNOWN || kind == skep.NodePath_MISSING {
+		return false
+	}
+	if node.GetPaths()[o.folder] == skep.NodePath_MISSING {
+		return true
+	}
+	resolve := func(folder string) string { return cmp.Or(node.GetLinkTargets()[folder], path.Clean(folder)) }
+	return resolve(o.folder) == resolve(o.mount.Source)
+}
+
+func (d *dryDeployment) secondCopy(other namesake, n *api.Node) loss {
+	who := fmt.Sprintf("service %s, which still writes to it as %.200s", other.name, other.folder)
+	advice := fmt.Sprintf("to update that stack, run 'swarmctl -p %s up', or put 'name: %[1]s' at the top of the Compose file", other.project)
+	if other.underCompose {
+		who = fmt.Sprintf("container %s, which still writes to it as %.200s", other.name, other.folder)
+		advice = fmt.Sprintf("to move that project, run 'docker compose -p %s down' there, without --volumes, and then 'swarmctl -p %[1]s up'",
+			escape.Argument(other.project))
+	}
+	if d.restricted {
+		who, advice = "another project, which still writes to it", "to update that project, give its name with -p"
+	}
+	return loss{name: d.Options.Name + ":" + other.mount.Source, text: fmt.Sprintf(
+		"the folder %.200s on %s seems to have been renamed, so this would start a second copy of %s, and two writers can destroy the data; %s",
+		other.mount.Source, state.NodeName(n), who, advice)}
+}
