@@ -191,6 +191,7 @@ func (r *stackRequest) parts() []sourcedPart {
 		service.CreatablePaths = s.CreatablePaths
 		service.HostSettingsComplete = s.HostSettingsComplete
 		service.UpdateOrderUnset = s.UpdateOrderUnset
+		service.UnpublishedTargets = s.UnpublishedTargets
 		service.LoopbackPorts = state.FormatLoopbackPorts(s.Loopback)
 		for _, p := range s.LocalPaths {
 			if p.Missing {

@@ -1,7 +1,7 @@
 package apply_test
 
 import (
-	"slices"
+	"strings"
 	"testing"
 
 	"skep/api/skep"
@@ -41,7 +41,7 @@ func TestPlanNamesOnlyTheCostsThatApply(t *testing.T) {
 			}
 			plan := f.MustPlan(withHostSettings("web", c.settings))
 			stacktest.ExpectWarning(t, plan, c.note+c.warning)
-			if neutral := plan.Changes[0].Neutral; !slices.Equal(neutral, slices.DeleteFunc([]string{c.note}, func(s string) bool { return s == "" })) {
+			if neutral := strings.Join(plan.Changes[0].Neutral, "\n"); neutral != c.note {
 				t.Errorf("got the notes %q, want %q", neutral, c.note)
 			}
 		})

@@ -112,6 +112,7 @@ func (d *Deployment) decide(s *store.Snapshot, old *api.Service, want *api.Servi
 		return nil, nil, err
 	}
 	sortPorts(spec)
+	d.keepExposedTargets(old, spec)
 	dataNotes := d.dropMissingTimezone(s, old, spec)
 	d.keepFolderModes(s, old, spec)
 	d.keepImageVolumes(s, old, spec)
@@ -123,6 +124,7 @@ func (d *Deployment) decide(s *store.Snapshot, old *api.Service, want *api.Servi
 	dataNotes = append(dataNotes, d.addImageVolumes(s, old, spec)...)
 	dataNotes = append(dataNotes, d.holdUnnamedData(s, old, spec)...)
 	dataNotes = append(dataNotes, d.avoidNodesWithoutPaths(s, old, spec)...)
+	d.exposeTargets(s, old, spec)
 	dataNotes = append(dataNotes, d.supplyOrder(s, old, spec)...)
 	dataNotes = append(dataNotes, waitingNotes(s, spec)...)
 	change := &skep.StackChange{Kind: store.KindService.String(), Name: name, Action: skep.StackChange_CREATE}

@@ -49,6 +49,9 @@ type serviceExtras struct {
 	neverPulls bool
 	pullsImage bool
 
+	// portTargets holds the target of each entry in ports, as expose would have it.
+	portTargets []string
+
 	host                state.HostSettings
 	droppedHostSettings bool
 

@@ -62,6 +62,7 @@ func (b *builder) addService(config types.ServiceConfig) {
 		Loopback: s.extras.loopback, KeepsImage: s.extras.keepsImage, PullsImage: s.extras.pullsImage, NeverPulls: s.extras.neverPulls,
 		UpdateOrderUnset: s.Deploy.UpdateConfig != nil && s.Deploy.UpdateConfig.Order == "",
 		EmptyFolders:     s.extras.emptyFolders, FolderLayouts: s.extras.folderLayouts,
+		UnpublishedTargets:   s.unpublishedTargets(),
 		HostSettingsComplete: b.options.Compose && !s.extras.droppedHostSettings,
 		Unset:                s.unsetVariables(spec.GetTask().GetContainer()),
 	})

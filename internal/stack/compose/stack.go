@@ -118,6 +118,8 @@ type Service struct {
 	Build     *Build
 	// Loopback holds a project's TCP ports on loopback addresses. The manager decides whether they are served.
 	Loopback []state.LoopbackPort
+	// UnpublishedTargets is that of a skep.StackService.
+	UnpublishedTargets []string
 	// KeepsImage is set if pull_policy asks to keep the deployed digest, and PullsImage if it asks for the newest.
 	KeepsImage, PullsImage bool
 	// NeverPulls is set, with KeepsImage, if pull_policy prefers the image that a node has.

@@ -146,6 +146,9 @@ func (t *translator) addLinkAliases(services map[string]serviceTranslator) {
 
 // translatePorts keeps the ports that Compose would open on every address.
 func (s serviceTranslator) translatePorts() {
+	for _, p := range s.Ports {
+		s.extras.portTargets = append(s.extras.portTargets, exposedName(p.Target, p.Protocol))
+	}
 	networks := sortedKeys(s.Networks)
 	internal := !slices.ContainsFunc(networks, func(name string) bool { return name != s.extras.siteNetwork && !s.project.Networks[name].Internal })
 	if len(s.Ports) > 0 && (internal || slices.ContainsFunc(networks, s.onHost)) {

@@ -230,6 +230,7 @@ func samePart(a, b *skep.StackPart) bool {
 	x.MountFacts, x.CreatedFolders, x.EmptyFolders = y.MountFacts, y.CreatedFolders, y.EmptyFolders
 	x.Mounts, x.CreatablePaths = y.Mounts, y.CreatablePaths // an older swarmctl sends none
 	x.KeptImage = y.KeptImage                               // it is not stored
+	x.UnpublishedTargets = y.UnpublishedTargets             // an older swarmctl sends none
 	return proto.Equal(x, y)
 }
 

@@ -85,6 +85,7 @@ func (l *Leader) startUndo(ctx context.Context, of *run, id string, u deploy.Und
 	d := deploy.NewRecord(id, files, runOptions, p.Plan, l.planner.Now())
 	deploy.LinkUndo(d, of.record)
 	d.Warnings = u.Warnings
+	d.Notes = p.PortWarnings // a warning would say that the undo is incomplete
 	s := l.planner.Store.Read()
 	d.Sites = followHosts(s, d, r.Services, of.record.Sites)
 	files.StackOrder = dependenciesOf(s, d.Stack)

@@ -73,6 +73,8 @@ func (s *Planner) Plan(ctx context.Context, r *apply.Request) (*skep.StackPlan, 
 type Prediction struct {
 	Plan          *skep.StackPlan
 	Before, After *store.Snapshot
+	// PortWarnings repeats the plan's warnings about taken ports, for a deployment whose plan nobody sees.
+	PortWarnings []string
 	// services holds the declared services with their specs as written, by name.
 	services map[string]*skep.StackService
 	// newFolders holds the claims to the volumes that CreateFolders creates.
@@ -107,6 +109,7 @@ func (s *Planner) Predict(ctx context.Context, r *apply.Request) (*Prediction, e
 		}
 	}
 	explainJobs(p.Plan, due)
+	s.checkTakenPorts(ctx, r, p)
 	return p, nil
 }
 

@@ -24,6 +24,9 @@ import (
 func answerSurvey(ctx context.Context, docker *client.Client, survey *skep.HostSurvey) (*skep.NodeHostReply, error) {
 	lacks, err := lacking(ctx, docker, survey.GetNeeds())
 	reply := &skep.NodeHostReply{Lacking: lacks}
+	if err == nil && len(survey.GetPorts()) > 0 {
+		err = addPortHolders(ctx, docker, survey.Ports, reply)
+	}
 	if err != nil || len(survey.GetNetworks()) == 0 {
 		return reply, err
 	}

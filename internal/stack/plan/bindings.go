@@ -1,0 +1,96 @@
+package plan
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+	"strconv"
+	"strings"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/internal/stack/object"
+	"skep/internal/state"
+)
+
+// portNumber identifies a port of a machine, whatever its address.
+type portNumber struct {
+	number   uint32
+	protocol string
+}
+
+func (p portNumber) String() string { return fmt.Sprintf("%d/%s", p.number, p.protocol) }
+
+// binding is a fixed port that a service opens on a machine.
+type binding struct {
+	portNumber
+	// address is the zero value for all addresses.
+	address netip.Addr
+	target  uint32
+	// onMesh is set if every node opens the port, and not only those with a task.
+	onMesh bool
+}
+
+// bindingsOf returns the ports of a service, apart from those that the swarm or an engine chooses.
+func bindingsOf(spec *api.ServiceSpec) (bindings []binding) {
+	for _, p := range spec.GetEndpoint().GetPorts() {
+		if p.PublishedPort != 0 {
+			number := portNumber{p.PublishedPort, strings.ToLower(p.Protocol.String())}
+			bindings = append(bindings, binding{portNumber: number, target: p.TargetPort, onMesh: p.PublishMode == api.PortConfig_INGRESS})
+		}
+	}
+	for _, p := range state.HostSettingsOf(spec.GetTask()).Ports {
+		address, _ := netip.ParseAddr(p.Address)
+		if number, err := strconv.ParseUint(p.Published, 10, 16); err == nil {
+			bindings = append(bindings, binding{portNumber: portNumber{uint32(number), p.Protocol}, address: address, target: p.Target})
+		}
+	}
+	onLoopback, _ := state.LoopbackPorts(spec.GetTask()) // a stored spec is valid
+	for _, p := range onLoopback {
+		number := portNumber{uint32(p.Listen.Port()), "tcp"}
+		bindings = append(bindings, binding{portNumber: number, address: p.Listen.Addr(), target: uint32(p.Target)})
+	}
+	return bindings
+}
+
+func (b binding) onAllAddresses() bool { return !b.address.IsValid() }
+
+// isTakenBy reports whether a holder keeps b from being opened.
+func (b binding) isTakenBy(holder *skep.PortHolder) bool {
+	if b.portNumber != (portNumber{holder.Port, holder.Protocol}) {
+		return false
+	}
+	switch held, _ := netip.ParseAddr(holder.Address); held {
+	case netip.IPv6Unspecified(): // such a socket normally accepts IPv4 too
+		return true
+	case netip.IPv4Unspecified():
+		return !b.address.Is6()
+	default:
+		return b.onAllAddresses() || b.address == held
+	}
+}
+
+// entryOn returns the entry of ports that opens b on one address.
+func (b binding) entryOn(address string) string {
+	return strings.TrimSuffix(fmt.Sprintf("%s:%d:%d/%s", address, b.number, b.target, b.protocol), "/tcp")
+}
+
+// newBindings returns, by service name, the ports that a deployment opens and that no service of the stack had before.
+func newBindings(p *Prediction) map[string][]binding {
+	had := map[portNumber][]binding{}
+	for _, svc := range object.ServicesOf(p.Before, p.Plan.Stack) {
+		for _, b := range bindingsOf(svc.GetSpec()) {
+			had[b.portNumber] = append(had[b.portNumber], b)
+		}
+	}
+	wasOpen := func(b binding) bool {
+		return slices.ContainsFunc(had[b.portNumber], func(old binding) bool { return old.onAllAddresses() || old.address == b.address })
+	}
+	added := map[string][]binding{}
+	for name, service := range p.services {
+		if bindings := slices.DeleteFunc(bindingsOf(service.Spec), wasOpen); len(bindings) > 0 {
+			added[name] = bindings
+		}
+	}
+	return added
+}

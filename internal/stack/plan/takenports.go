@@ -1,0 +1,220 @@
+package plan
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/internal/access"
+	"skep/internal/docker/hostsettings"
+	"skep/internal/stack/apply"
+	"skep/internal/stack/object"
+	"skep/internal/state"
+	"skep/internal/state/pair"
+	"skep/internal/volumes/claims"
+	"skep/store"
+)
+
+// This file reports the new ports of a stack that something else on a node has. An engine does not fail a task for a
+// taken port of the routing mesh, so the deploy would succeed.
+
+// portClash is a new port of a service, and one of those that have it on a node.
+type portClash struct {
+	binding
+	node   *api.Node
+	holder *skep.PortHolder
+}
+
+// portCheck holds what the nodes have said about the new ports of a deployment.
+type portCheck struct {
+	*Prediction
+	// replies holds the answers to the survey by node ID.
+	replies map[string]*skep.NodeHostReply
+	// restricted means that the caller must not learn what else runs on the nodes.
+	restricted bool
+}
+
+// checkTakenPorts refuses a project's service whose ports are taken wherever it can run, and warns of any other clash.
+func (s *Planner) checkTakenPorts(ctx context.Context, r *apply.Request, p *Prediction) {
+	if s.Ask == nil || p.After == nil {
+		return
+	}
+	added := newBindings(p)
+	if len(added) == 0 {
+		return
+	}
+	check := portCheck{
+		Prediction: p, restricted: access.From(ctx).Restricted(),
+		replies: hostsettings.Ask(s.Ask).PortHolders(ctx, p.Before, numbersOf(added)),
+	}
+	changes := serviceChanges(p.Plan.Changes)
+	for _, name := range slices.Sorted(maps.Keys(added)) {
+		spec := p.services[name].Spec
+		nodes := check.possibleNodes(spec)
+		clashes := check.clashes(added[name], nodes)
+		if len(clashes) == 0 {
+			continue
+		}
+		text := check.describe(clashes)
+		deploysProject := state.FromCompose(spec) && !r.Options.Rollback
+		if deploysProject && !isScaledToZero(spec) && blockAll(clashes, nodes) {
+			text += "; " + check.remedy(spec, clashes, nodes[0])
+			p.Plan.Problems = append(p.Plan.Problems, &skep.StackProblem{Kind: store.KindService.String(), Name: name, Message: text})
+			continue
+		}
+		text += "; " + generalPortRemedy
+		changes[name].Warnings = append(changes[name].Warnings, text)
+		p.PortWarnings = append(p.PortWarnings, "service "+name+": "+text)
+	}
+}
+
+const generalPortRemedy = "stop what has the port, or publish another one"
+
+func numbersOf(bindings map[string][]binding) (numbers []uint32) {
+	for _, ofService := range bindings {
+		for _, b := range ofService {
+			numbers = append(numbers, b.number)
+		}
+	}
+	slices.Sort(numbers)
+	return slices.Compact(numbers)
+}
+
+func isScaledToZero(spec *api.ServiceSpec) bool {
+	return spec.GetReplicated() != nil && spec.GetReplicated().GetReplicas() == 0
+}
+
+// possibleNodes returns the nodes that can run a service. A single replica that waits for its data can run only there.
+func (c portCheck) possibleNodes(spec *api.ServiceSpec) []*api.Node {
+	nodes := slices.DeleteFunc(object.EligibleNodes(c.After, spec.Task), func(n *api.Node) bool { return len(pair.Lacks(n, spec.Task)) > 0 })
+	waitsForData := state.LocalDataPolicyOf(spec.Annotations) == state.LocalDataHold && spec.GetReplicated().GetReplicas() == 1
+	if !waitsForData {
+		return nodes
+	}
+	for _, claim := range claims.List(c.Before) {
+		isInUse := claim.Service == spec.Annotations.Name && object.MountsSource(object.MountsOf(spec.Task), claim.Volume)
+		home := slices.IndexFunc(nodes, func(n *api.Node) bool { return n.GetId() == claim.NodeId })
+		if isInUse && claims.StateOf(claim).Places() && home >= 0 {
+			return nodes[home : home+1]
+		}
+	}
+	return nodes
+}
+
+// clashes returns who has the bindings on the nodes that would open them. possible holds those that can run the service.
+func (c portCheck) clashes(bindings []binding, possible []*api.Node) (clashes []portClash) {
+	for _, id := range slices.Sorted(maps.Keys(c.replies)) {
+		n, _ := c.Before.Nodes.Get(id)
+		mayRunThere := slices.ContainsFunc(possible, func(o *api.Node) bool { return o.GetId() == id })
+		for _, holder := range c.otherHolders(id) {
+			for _, b := range bindings {
+				if b.isTakenBy(holder) && (b.onMesh || mayRunThere) {
+					clashes = append(clashes, portClash{b, n, holder})
+				}
+			}
+		}
+	}
+	return clashes
+}
+
+// otherHolders leaves out the stack's own tasks, and the containers that Compose still runs for the project.
+func (c portCheck) otherHolders(nodeID string) []*skep.PortHolder {
+	return slices.DeleteFunc(slices.Clone(c.replies[nodeID].GetPortHolders()), func(h *skep.PortHolder) bool {
+		return h.ComposeProject == c.Plan.Stack
+	})
+}
+
+// blockAll reports whether there are nodes, and each has a clash. A holder that swarmd cannot identify does not count,
+// because it may belong to the project.
+func blockAll(clashes []portClash, nodes []*api.Node) bool {
+	blocked := map[string]bool{}
+	for _, clash := range clashes {
+		if clash.holder.Container != "" || clash.holder.Program != "" {
+			blocked[clash.node.GetId()] = true
+		}
+	}
+	return len(nodes) > 0 && !slices.ContainsFunc(nodes, func(n *api.Node) bool { return !blocked[n.GetId()] })
+}
+
+// describe returns a clause for each of the first holders, such as "the program nginx has port 80/tcp on server1".
+func (c portCheck) describe(clashes []portClash) string {
+	const maxClauses = 3
+	type place struct{ holder, node string }
+	var places []place
+	ports := map[place][]string{}
+	for _, clash := range clashes {
+		at := place{c.nameOf(clash.holder), state.NodeName(clash.node)}
+		if ports[at] == nil {
+			places = append(places, at)
+		}
+		if port := clash.portNumber.String(); !slices.Contains(ports[at], port) {
+			ports[at] = append(ports[at], port)
+		}
+	}
+	var clauses []string
+	for _, at := range places[:min(len(places), maxClauses)] {
+		clauses = append(clauses, at.holder+" already has "+namePorts(ports[at])+" on "+at.node)
+	}
+	if len(places) > maxClauses {
+		clauses = append(clauses, "there are more such clashes")
+	}
+	return strings.Join(clauses, ", and ")
+}
+
+func (c portCheck) nameOf(h *skep.PortHolder) string {
+	switch {
+	case c.restricted:
+		return "another program"
+	case h.Container != "":
+		return fmt.Sprintf("the container %.200s", h.Container)
+	case h.Program != "":
+		return fmt.Sprintf("the program %.80s", h.Program)
+	}
+	return "another program"
+}
+
+// remedy suggests an address of n on which the clashing ports are free, if the service and the caller can use one.
+func (c portCheck) remedy(spec *api.ServiceSpec, clashes []portClash, n *api.Node) string {
+	const maxEntries = 6
+	var taken []binding
+	for _, clash := range clashes {
+		if clash.node.GetId() == n.GetId() && !slices.Contains(taken, clash.binding) {
+			taken = append(taken, clash.binding)
+		}
+	}
+	namesAddress := slices.ContainsFunc(taken, func(b binding) bool { return !b.onAllAddresses() })
+	if c.restricted || namesAddress || spec.GetReplicated().GetReplicas() != 1 || len(taken) > maxEntries {
+		return generalPortRemedy
+	}
+	address := c.freeAddress(taken, n)
+	if address == "" {
+		return generalPortRemedy
+	}
+	var entries []string
+	for _, b := range taken {
+		entries = append(entries, b.entryOn(address))
+	}
+	return "to use only the machine's own address, write " + strings.Join(entries, " and ") + " in ports instead; otherwise " + generalPortRemedy
+}
+
+// freeAddress returns an address of n on which nobody has the ports, or "". It prefers the one that the swarm uses.
+func (c portCheck) freeAddress(ports []binding, n *api.Node) string {
+	holders := c.otherHolders(n.GetId())
+	free := slices.DeleteFunc(slices.Clone(c.replies[n.GetId()].GetAddresses()), func(text string) bool {
+		address, err := netip.ParseAddr(text)
+		return err != nil || slices.ContainsFunc(ports, func(b binding) bool {
+			b.address = address
+			return slices.ContainsFunc(holders, b.isTakenBy)
+		})
+	})
+	if slices.Contains(free, n.GetStatus().GetAddr()) {
+		return n.GetStatus().GetAddr()
+	}
+	return cmp.Or(free...)
+}
