@@ -9,6 +9,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/docker/hostsettings"
+	"skep/internal/docker/reservednames"
 	"skep/internal/state"
 	"skep/internal/text/escape"
 )
@@ -95,6 +96,10 @@ func (r *stackRemoval) removeLocalNetworks(ctx context.Context) error {
 	}
 	if failed := response.GetFailedNodes(); len(failed) > 0 && slices.ContainsFunc(r.services, declaresNetwork) {
 		r.warn("the stack's local networks may remain on " + strings.Join(failed, ", ") + "; run the command again to remove them")
+	}
+	if nodes := response.GetReservingNodes(); len(nodes) > 0 {
+		r.warn("'docker compose up' fails on " + strings.Join(nodes, ", ") + " until swarmd there has removed the stack's placeholders; " +
+			"if it is not running, run '" + reservednames.RemoveCommand + "' there")
 	}
 	return err
 }

@@ -189,6 +189,7 @@ func (r *stackRequest) parts() []sourcedPart {
 		service.Mounts = s.Mounts
 		service.KeptImage = r.keptImageOf(name)
 		service.CreatablePaths = s.CreatablePaths
+		service.ContainerName = s.ContainerName
 		service.HostSettingsComplete = s.HostSettingsComplete
 		service.UpdateOrderUnset = s.UpdateOrderUnset
 		service.UnpublishedTargets = s.UnpublishedTargets

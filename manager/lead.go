@@ -193,6 +193,7 @@ func (m *Manager) leaderComponents() []component {
 		{"readiness", listeners.Run},
 		{"host settings", hostTasks.Run},
 		{"ended tasks", endedTasks.Run},
+		{"reserved names", m.services.stacks.Names.Run},
 		{"insight", m.services.insight.Run},
 		{"notifications", m.services.notify.Run},
 		{"disk monitor", m.monitorDisks},

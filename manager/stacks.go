@@ -11,6 +11,7 @@ import (
 	"skep/internal/access/guard"
 	"skep/internal/backup/runs"
 	"skep/internal/docker/logins"
+	"skep/internal/docker/reservednames"
 	"skep/internal/feature"
 	"skep/internal/images/imageserver"
 	"skep/internal/observe/logstream"
@@ -59,7 +60,8 @@ func (m *Manager) newStacks(
 			return volumes
 		},
 	}
-	return &stack.Server{Planner: planner, Leader: deploys, Inspect: inspector.Inspect, Ask: reports.Ask}
+	names := &reservednames.Keeper{Store: m.store, Ask: reports.Ask, Log: m.cfg.Log}
+	return &stack.Server{Planner: planner, Leader: deploys, Inspect: inspector.Inspect, Ask: reports.Ask, Names: names}
 }
 
 func (m *Manager) taskReader(ctx context.Context) converge.Reader {

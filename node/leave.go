@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc"
 
 	"skep/api/skep"
+	"skep/internal/docker/reservednames"
 	"skep/manager"
 	"skep/model"
 )
@@ -55,7 +56,7 @@ type leaveAttempt struct {
 }
 
 func newLeaveAttempt(m *manager.Manager) *leaveAttempt {
-	const steps = 5
+	const steps = 6
 	return &leaveAttempt{manager: m, progress: make(chan string, steps), done: make(chan struct{})}
 }
 
@@ -131,9 +132,19 @@ func (n *node) leave(ctx context.Context, d *leaveAttempt) error {
 		if err := n.pairing.leaveEngine(ctx); err != nil {
 			d.progress <- "the Docker Engine did not leave; run 'docker swarm leave' on it: " + err.Error()
 		}
+		n.removePlaceholders(ctx, d)
 	}
 	d.progress <- "removing swarm state"
 	return nil
+}
+
+// removePlaceholders gives Compose the names of its containers back.
+func (n *node) removePlaceholders(ctx context.Context, d *leaveAttempt) {
+	ctx, cancel := context.WithTimeout(ctx, engineCallTimeout)
+	defer cancel()
+	if err := n.names.Close(ctx); err != nil {
+		d.progress <- "placeholders may remain; remove them with '" + reservednames.RemoveCommand + "': " + err.Error()
+	}
 }
 
 // deleteState deletes the node's swarm state. All components must have stopped.

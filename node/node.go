@@ -21,6 +21,7 @@ import (
 	"skep/internal/backup/worker"
 	"skep/internal/docker/hostnet"
 	"skep/internal/docker/localengine"
+	"skep/internal/docker/reservednames"
 	"skep/internal/images/layers"
 	"skep/internal/observe/loghandler"
 	"skep/internal/state/pair"
@@ -74,8 +75,9 @@ type node struct {
 	agent    *agent.Agent
 	tunnels  *responder.Responder
 	backups  *worker.Worker
-	disk     *localengine.Disk  // nil without Config.Engine
-	guard    *localengine.Guard // likewise
+	disk     *localengine.Disk     // nil without Config.Engine
+	guard    *localengine.Guard    // likewise
+	names    *reservednames.Holder // likewise
 
 	// starting describes what the node is waiting for until its components run. It is then nil.
 	starting   atomic.Pointer[string]

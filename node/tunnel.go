@@ -14,6 +14,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/docker/hostsettings/exchange"
 	"skep/internal/docker/localengine"
+	"skep/internal/docker/reservednames"
 	"skep/internal/docker/taskfiles"
 	"skep/internal/health/netprobe"
 	"skep/internal/tunnel"
@@ -30,7 +31,10 @@ func (n *node) newResponder() *responder.Responder {
 	var readCheck func(context.Context, string) (*skep.NodeCheck, error)
 	var host func(context.Context, *skep.NodeHostRequest) (*skep.NodeHostReply, error)
 	var guard func(context.Context, *skep.NodeGuardContainers) (*skep.GuardedContainers, error)
+	var reserveNames func(context.Context, *skep.NodeReserveNames) error
 	if n.engine != nil {
+		n.names = reservednames.NewHolder(n.engine.Docker, n.cfg.Log)
+		reserveNames = n.names.Serve
 		n.guard = localengine.NewGuard(n.engine, n.cfg.Log)
 		guard = n.guard.Serve
 		host = exchange.New(n.engine.Docker, n.hostFilesDir()).Serve
@@ -40,6 +44,7 @@ func (n *node) newResponder() *responder.Responder {
 	return responder.New(responder.Config{
 		Find: n.findTask, FindHeld: n.findHeldTask, Disk: disk, NoExec: n.cfg.NoExec, Log: n.cfg.Log,
 		Engine: engine, Move: move, Sites: sites, ReadCheck: readCheck, Backup: n.backups.Do, Host: host, Guard: guard,
+		ReserveNames: reserveNames,
 		Dial: func(invitation *skep.Invitation) (*grpc.ClientConn, error) {
 			if invitation.GetManagerId() == n.identity.NodeID() {
 				return n.socket.dial()
@@ -66,6 +71,7 @@ func (n *node) runResponder(ctx context.Context) {
 	defer running.Wait()
 	if n.engine != nil {
 		running.Go(func() { n.guard.Run(ctx) })
+		running.Go(func() { n.names.Run(ctx) })
 		if err := n.engine.RemoveAbandoned(ctx); err != nil && ctx.Err() == nil {
 			n.cfg.Log.WarnContext(ctx, "failed to stop the one-off tasks that lost their input", slog.Any("error", err))
 		}

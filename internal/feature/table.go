@@ -324,7 +324,7 @@ func workloads() []Feature {
 			{skep.ImageHistory_GetImageHistory_FullMethodName, Leader, access.Deployers, Routine},
 			{skep.Previews_PreviewUpdate_FullMethodName, Read, access.Deployers, Routine},
 		},
-		Labels: []string{state.VersionOfLabel, state.ComposeLabel, state.SentPathsLabel},
+		Labels: []string{state.VersionOfLabel, state.ComposeLabel, state.SentPathsLabel, state.ContainerNameLabel},
 		Trial:  AllowedInTrial, Revert: IgnoredByDocker, Older: SafeWithOlder,
 	}, {
 		Name: "stack history",

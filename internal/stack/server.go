@@ -10,6 +10,7 @@ import (
 	"skep/internal/access"
 	"skep/internal/docker/hostsettings"
 	"skep/internal/docker/pairserver"
+	"skep/internal/docker/reservednames"
 	"skep/internal/stack/apply"
 	"skep/internal/stack/history"
 	"skep/internal/stack/imagechoice"
@@ -28,6 +29,8 @@ type Server struct {
 	Inspect func(context.Context, []*skep.StackService)
 	// Ask, if set, reaches the nodes, which say what they have for host settings.
 	Ask hostsettings.Ask
+	// Names, if set, reserves the names of containers on the nodes. Its caller runs it.
+	Names *reservednames.Keeper
 }
 
 // History returns the StackHistory service.
@@ -35,10 +38,10 @@ func (s *Server) History() skep.StackHistoryServer {
 	return &history.Server{Store: s.Planner.Store, Now: s.Planner.Now, ForgetDeploys: s.Leader.Forget}
 }
 
-// LocalNetworks returns the LocalNetworks service. It needs Ask, and WithReports of the Planner.
+// LocalNetworks returns the LocalNetworks service. It needs Ask, Names, and WithReports of the Planner.
 func (s *Server) LocalNetworks() skep.LocalNetworksServer {
 	return &hostsettings.NetworkServer{
-		Store: s.Planner.Store, Ask: s.Ask, WithReports: s.Planner.WithReports,
+		Store: s.Planner.Store, Ask: s.Ask, WithReports: s.Planner.WithReports, ReleaseNames: s.Names.Release,
 		AwaitPairing: func(ctx context.Context) error { return pairserver.Await(ctx, s.Planner.Store, s.Planner.Now) },
 	}
 }

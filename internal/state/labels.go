@@ -108,6 +108,8 @@ const (
 	// SentPathsLabel lists, in JSON, the relative mounts of a project's service that were sent as configs from
 	// another machine.
 	SentPathsLabel = "skep.stack.sent-paths"
+	// ContainerNameLabel holds the container_name of a project's service, if package reservednames needs it.
+	ContainerNameLabel = "skep.stack.container-name"
 	// LoopbackPortsLabel is the container label that lists the [LoopbackPort] values of a task. The leader derives it
 	// from a project's ports, if LoopbackLabel is "true".
 	LoopbackPortsLabel = "skep.loopback.ports"
@@ -180,6 +182,7 @@ func LabelsOn(object Object) []string {
 			MinAvailableLabel, BackoffLabel, StrategyLabel, UpdateDeadlineLabel, StopDelayLabel,
 			ScheduleLabel, ScheduleTimezoneLabel, ScheduleTimeoutLabel, HeldLabel, SiteCheckLabel, DefaultOrderLabel,
 			BackupLabel, BackupCommandLabel, BackupLoadLabel, BackupExcludeLabel, BackupPathsLabel, BackupPauseLabel, LoopbackLabel, SentPathsLabel,
+			ContainerNameLabel,
 		}
 	case OnContainer:
 		return []string{ReadSocketLabel, HeldLabel, LoopbackPortsLabel, HostSettingsLabel}

@@ -129,7 +129,8 @@ func allowedLabel(key string) bool {
 		state.LocalDataLabel, state.MinAvailableLabel, state.MoveDeadlineLabel, state.OneOffLabel, state.HeldLabel,
 		state.ScheduleLabel, state.ScheduleTimeoutLabel, state.ScheduleTimezoneLabel, state.SiteCheckLabel, state.DefaultOrderLabel,
 		state.BackupLabel, state.BackupCommandLabel, state.BackupLoadLabel, state.BackupExcludeLabel, state.BackupPathsLabel, state.BackupPauseLabel,
-		state.StopDelayLabel, state.StrategyLabel, state.UpdateDeadlineLabel, state.LoopbackLabel, state.SentPathsLabel:
+		state.StopDelayLabel, state.StrategyLabel, state.UpdateDeadlineLabel, state.LoopbackLabel, state.SentPathsLabel,
+		state.ContainerNameLabel:
 		return true
 	case state.DockerAPILabel, state.ReadSocketLabel, state.VersionOfLabel, state.LoopbackPortsLabel: // see specCheck.labels
 		return true

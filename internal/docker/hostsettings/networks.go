@@ -25,6 +25,8 @@ type NetworkServer struct {
 	AwaitPairing func(context.Context) error
 	// WithReports returns the state of Store with the reports that the nodes give now.
 	WithReports func(context.Context) (*store.Snapshot, error)
+	// ReleaseNames frees the container names of the removed services of a stack. It returns the nodes that have not confirmed it.
+	ReleaseNames func(ctx context.Context, stack string) []string
 }
 
 // ListLocalNetworks asks the nodes for the networks with the given names.
@@ -122,13 +124,14 @@ func belongsOn(s *store.Snapshot, svc *api.Service, nodeID string) bool {
 	return slices.ContainsFunc(slices.Collect(s.TasksOf(svc.GetId())), func(t *api.Task) bool { return t.GetNodeId() == nodeID })
 }
 
-// RemoveLocalNetworks removes the networks that swarmd has created for a stack, unless they are in use.
+// RemoveLocalNetworks removes the networks that swarmd has created for a stack, unless they are in use. It also frees
+// the container names of the services that are gone.
 func (server *NetworkServer) RemoveLocalNetworks(ctx context.Context, r *skep.RemoveLocalNetworksRequest) (*skep.RemoveLocalNetworksResponse, error) {
 	if r.GetStack() == "" {
 		return nil, model.Errorf(model.Invalid, "the request names no stack")
 	}
 	s := server.Store.Read()
-	response := &skep.RemoveLocalNetworksResponse{}
+	response := &skep.RemoveLocalNetworksResponse{ReservingNodes: server.ReleaseNames(ctx, r.Stack)}
 	for _, m := range pairedMachines(s) {
 		node := state.NodeName(m.Engine)
 		removal := &skep.NetworkRemoval{Stack: r.Stack, UsedByServices: networksUsedOn(s, m.Engine.GetId())}

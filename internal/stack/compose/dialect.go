@@ -61,6 +61,8 @@ type serviceExtras struct {
 	// siteNetwork is the key of the network that the service joins only because of x-skep.
 	siteNetwork  string
 	declaresSite bool
+	// containerName is the name that Compose gives the first container.
+	containerName string
 	// expose holds the entries of that key.
 	expose []string
 	// guessedPorts holds the labels for Traefik's swarm provider that the files lack, each with its port, or 0 if there is none.

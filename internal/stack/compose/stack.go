@@ -116,6 +116,8 @@ type Service struct {
 	// Buildable is set if the service has a build section. Only a project then has Build.
 	Buildable bool
 	Build     *Build
+	// ContainerName is the name that Compose gives the first container of a project's service.
+	ContainerName string
 	// Loopback holds a project's TCP ports on loopback addresses. The manager decides whether they are served.
 	Loopback []state.LoopbackPort
 	// UnpublishedTargets is that of a skep.StackService.

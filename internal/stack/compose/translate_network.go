@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	spec "github.com/compose-spec/compose-go/v2/types"
+
+	"skep/internal/state/swarmname"
 )
 
 // bridgeOption starts the driver options that only bridge networks have.
@@ -62,6 +64,7 @@ func (s serviceTranslator) translateAttachments() {
 		s.informf(s.key+".container_name", "becomes a network alias only, so 'docker exec' and 'docker logs' cannot use it; "+
 			"use 'swarmctl exec' and 'swarmctl logs'")
 	}
+	s.extras.containerName = cmp.Or(s.ContainerName, s.name+"-"+s.Name+"-1")
 	s.extras.expose = s.Expose
 	s.ContainerName, s.Expose = "", nil // every port is open to the service's networks
 }
@@ -70,12 +73,12 @@ func (s serviceTranslator) translateAttachments() {
 func (s serviceTranslator) translateNetworkMode() {
 	key, mode := s.key+".network_mode", s.NetworkMode
 	network := spec.NetworkConfig{Name: mode, External: true}
-	isolated := spec.NetworkConfig{Name: s.name + "_" + s.Name + "-isolated", Internal: true}
+	isolated := spec.NetworkConfig{Name: s.name + "_" + s.Name + swarmname.IsolatedSuffix, Internal: true}
 	switch {
 	case mode == "":
 		return
 	case mode == "bridge", mode == "default":
-		network = spec.NetworkConfig{Name: s.name + "_default-bridge"}
+		network = spec.NetworkConfig{Name: s.name + swarmname.DefaultBridgeSuffix}
 	case mode == "none":
 		network = isolated
 		s.warnf(s.at(key), "becomes an internal network with only this service, because every task has a network")

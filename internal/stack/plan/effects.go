@@ -81,6 +81,7 @@ func (s *simulation) describe(c *skep.StackChange, old, written *api.Service) {
 	c.Warnings = append(c.Warnings, s.dataWarnings(service)...)
 	c.Warnings = append(c.Warnings, s.anonymousWarnings(old, written)...)
 	s.noteSmallComposeVolumes(c, old, written)
+	s.notePlaceholder(c, old, written)
 	c.Warnings = append(c.Warnings, s.pullWarnings(service)...)
 	c.Warnings = append(c.Warnings, s.portWarnings(old, written, replaced)...)
 	c.Warnings = append(c.Warnings, s.hostPortWarnings(old, written, replaced)...)

@@ -129,6 +129,8 @@ var layers = map[string]int{
 
 	"internal/workload/readiness": 7,
 
+	"internal/docker/reservednames": 7,
+
 	"internal/docker/hostsettings": 7,
 	"internal/docker/endedtasks":   7,
 	"internal/workload/startcheck": 7,

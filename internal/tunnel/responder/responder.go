@@ -49,6 +49,8 @@ type Config struct {
 	Host func(context.Context, *skep.NodeHostRequest) (*skep.NodeHostReply, error)
 	// Guard stops and locks the containers of ended tasks. It is nil without a paired engine.
 	Guard func(context.Context, *skep.NodeGuardContainers) (*skep.GuardedContainers, error)
+	// ReserveNames keeps the names of containers from Compose. It is nil without a paired engine.
+	ReserveNames func(context.Context, *skep.NodeReserveNames) error
 	// NoExec refuses commands, forwarded connections and input for one-off tasks.
 	NoExec bool
 	Log    *slog.Logger
@@ -194,6 +196,8 @@ func (r *Responder) answer(ctx context.Context, s *session, request *skep.Manage
 		return r.query(s, account, func() (*skep.NodeMessage, error) { return r.answerForHost(ctx, m.Host) })
 	case *skep.ManagerMessage_GuardContainers:
 		return r.query(s, account, func() (*skep.NodeMessage, error) { return r.guardContainers(ctx, m.GuardContainers) })
+	case *skep.ManagerMessage_ReserveNames:
+		return r.query(s, account, func() (*skep.NodeMessage, error) { return r.reserveNames(ctx, m.ReserveNames) })
 	case *skep.ManagerMessage_MeasureDisk, *skep.ManagerMessage_PruneImages, *skep.ManagerMessage_ListVolumes,
 		*skep.ManagerMessage_TakeInventory, *skep.ManagerMessage_InspectMounts, *skep.ManagerMessage_CheckFolders,
 		*skep.ManagerMessage_CreateFolders, *skep.ManagerMessage_KeepImages:

@@ -1,0 +1,213 @@
+package reservednames
+
+import (
+	"context"
+	"log/slog"
+	"slices"
+	"sync"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/internal/state"
+	"skep/internal/state/pair"
+	"skep/model"
+	"skep/store"
+)
+
+const (
+	// renewInterval is how often a node gets its list again, because it does not store it.
+	renewInterval = time.Minute
+	retryInterval = 5 * time.Second
+	sendTimeout   = 20 * time.Second
+	// changePause keeps a deploy of many services from causing a pass for each change.
+	changePause = 100 * time.Millisecond
+)
+
+// Keeper tells the paired nodes which names to reserve. All exported fields are required.
+type Keeper struct {
+	Store *store.Store
+	Ask   func(context.Context, pair.Machine, *skep.ManagerMessage) (*skep.NodeMessage, error)
+	Log   *slog.Logger
+
+	mu    sync.Mutex
+	nodes map[string]*node // by the engine's node ID
+}
+
+// node is what the Keeper knows about one machine.
+type node struct {
+	// sending is held from reading the store until the reply, so that no list overtakes a newer one.
+	sending sync.Mutex
+	// confirmed is the list that the node has applied at confirmedAt, or nil if that is unknown.
+	confirmed   *skep.NodeReserveNames
+	confirmedAt time.Time
+	// projects holds those for which the node may have a placeholder.
+	projects map[string]bool
+}
+
+// Run works until ctx is done. Only the leader runs it. Each machine has a goroutine, so that one which hangs delays no other.
+func (k *Keeper) Run(ctx context.Context) error {
+	k.mu.Lock()
+	k.nodes = nil // another manager may have led since
+	k.mu.Unlock()
+	s, changes := k.Store.SubscribeWhere(concernsKeeper, 1,
+		store.KindKey(store.KindTask), store.KindKey(store.KindService), store.KindKey(store.KindNode))
+	defer changes.Close()
+	wakes := map[string]chan struct{}{}
+	var running sync.WaitGroup
+	defer running.Wait()
+	for {
+		for m := range pair.Machines(s.Nodes.Get, s.Nodes.All()) {
+			if id := m.Engine.GetId(); m.Paired() && wakes[id] == nil {
+				wake := make(chan struct{}, 1)
+				wakes[id] = wake
+				running.Go(func() { k.follow(ctx, id, wake) })
+			}
+		}
+		for id, wake := range wakes {
+			if _, exists := s.Nodes.Get(id); !exists {
+				close(wake)
+				delete(wakes, id)
+				continue
+			}
+			select {
+			case wake <- struct{}{}:
+			default:
+			}
+		}
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-changes.Ready():
+		}
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-time.After(changePause):
+		}
+		s = changes.Resync()
+	}
+}
+
+func concernsKeeper(c store.Change) bool {
+	switch o := c.New.(type) {
+	case *api.Node:
+		return pair.EngineID(o) != "" // a paired swarmd
+	case *api.Service:
+		return state.FromCompose(o.GetSpec())
+	case *api.Task:
+		old, _ := c.Old.(*api.Task)
+		return o.GetNodeId() != old.GetNodeId() && len(o.GetSpec().GetContainer().GetMounts()) > 0
+	}
+	_, isTask := c.Old.(*api.Task)
+	return !isTask // a service or a node was removed
+}
+
+// follow keeps one node up to date, until ctx is done or wake is closed.
+func (k *Keeper) follow(ctx context.Context, nodeID string, wake <-chan struct{}) {
+	var due <-chan time.Time
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-due:
+		case _, exists := <-wake:
+			if !exists {
+				return
+			}
+		}
+		next, err := k.send(ctx, nodeID)
+		if err != nil {
+			k.Log.DebugContext(ctx, "failed to tell a node which container names to reserve", slog.String("node.id", nodeID), slog.Any("error", err))
+			next = retryInterval
+		}
+		due = nil
+		if next > 0 {
+			due = time.After(next)
+		}
+	}
+}
+
+// Release brings the nodes up to date after the services of a stack were removed. It returns the names of those that may
+// still have a placeholder of that stack.
+func (k *Keeper) Release(ctx context.Context, stack string) (remaining []string) {
+	s := k.Store.Read()
+	for m := range pair.Machines(s.Nodes.Get, s.Nodes.All()) {
+		if !m.Paired() {
+			continue
+		}
+		if _, err := k.send(ctx, m.Engine.GetId()); err != nil && k.node(m.Engine.GetId()).mayReserveFor(stack) {
+			remaining = append(remaining, state.NodeName(m.Engine))
+		}
+	}
+	slices.Sort(remaining)
+	return remaining
+}
+
+func (k *Keeper) node(id string) *node {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if k.nodes == nil {
+		k.nodes = map[string]*node{}
+	}
+	if k.nodes[id] == nil {
+		k.nodes[id] = &node{projects: map[string]bool{}}
+	}
+	return k.nodes[id]
+}
+
+func (n *node) mayReserveFor(project string) bool {
+	n.sending.Lock()
+	defer n.sending.Unlock()
+	return n.projects[project]
+}
+
+// send gives a node its list, unless it has that already. It returns when to renew the list, or 0 if it is empty.
+func (k *Keeper) send(ctx context.Context, nodeID string) (renewIn time.Duration, _ error) {
+	n := k.node(nodeID)
+	n.sending.Lock()
+	defer n.sending.Unlock()
+	s := k.Store.Read()
+	engine, _ := s.Nodes.Get(nodeID)
+	m := pair.MachineOf(s.Nodes.Get, engine)
+	if engine == nil || !m.Paired() {
+		n.confirmed = nil
+		return 0, nil
+	}
+	list := &skep.NodeReserveNames{Reservations: byNode(s)[nodeID]}
+	if n.confirmed != nil && proto.Equal(n.confirmed, list) {
+		if len(list.Reservations) == 0 {
+			return 0, nil
+		}
+		if left := renewInterval - time.Since(n.confirmedAt); left > 0 {
+			return left, nil
+		}
+	}
+	n.confirmed = nil
+	n.addProjects(list)
+	if err := k.ask(ctx, m, list); err != nil {
+		return 0, err
+	}
+	clear(n.projects)
+	n.addProjects(list)
+	n.confirmed, n.confirmedAt = list, time.Now()
+	return renewInterval, nil
+}
+
+func (n *node) addProjects(list *skep.NodeReserveNames) {
+	for _, r := range list.GetReservations() {
+		n.projects[r.GetProject()] = true
+	}
+}
+
+func (k *Keeper) ask(ctx context.Context, m pair.Machine, list *skep.NodeReserveNames) error {
+	ctx, cancel := context.WithTimeout(ctx, sendTimeout)
+	defer cancel()
+	_, err := k.Ask(ctx, m, &skep.ManagerMessage{Message: &skep.ManagerMessage_ReserveNames{ReserveNames: list}})
+	if model.KindOf(err) == model.Unimplemented { // release 0.10.0 or earlier, which has no placeholders
+		return nil
+	}
+	return err
+}

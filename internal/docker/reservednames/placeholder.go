@@ -1,0 +1,132 @@
+package reservednames
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/containerd/errdefs"
+	"github.com/moby/moby/api/types/container"
+	"github.com/moby/moby/client"
+
+	"skep/api/skep"
+	"skep/internal/state"
+)
+
+const (
+	// imageName is in a reserved domain, so that no tool looks for it in a registry.
+	imageName = "skep.invalid/placeholder:latest"
+	// projectLabel marks a placeholder, and holds the name of its project.
+	projectLabel = "skep.placeholder-of"
+	// advice appears in the errors of Docker and Compose, as a name, a command or a path.
+	advice = "runs-under-skep--use-swarmctl"
+	// impossibleMount cannot be created. So the placeholder never starts, and neither does a container that takes its
+	// volumes in order to save the data.
+	impossibleMount = "/dev/null/this-service-" + advice + ":/" + advice
+)
+
+// RemoveCommand removes the placeholders of a machine whose swarmd no longer keeps them.
+const RemoveCommand = "docker container prune --force --filter label=" + projectLabel
+
+// placeholder describes a container that never starts.
+type placeholder struct {
+	project string
+	// isNotice is set for the one of each project that Compose reports as an orphan. Docker's error about a name in
+	// use does not mention Skep, and advises removing the container.
+	isNotice bool
+}
+
+// placeholdersFor returns the placeholders by name. Of two projects that want a name, the last one gets it.
+func placeholdersFor(reservations []*skep.NameReservation) map[string]placeholder {
+	wanted := map[string]placeholder{}
+	for _, r := range reservations {
+		wanted[r.GetContainerName()] = placeholder{project: r.GetProject()}
+		wanted[r.GetProject()+"--"+advice] = placeholder{project: r.GetProject(), isNotice: true}
+	}
+	return wanted
+}
+
+// labels returns none by which Compose would take p for the container of a service. Nor has it a working directory, by
+// which swarmd finds the containers of Compose.
+func (p placeholder) labels() map[string]string {
+	labels := map[string]string{projectLabel: p.project, "com.centurylinklabs.watchtower.enable": "false"}
+	if p.isNotice {
+		labels[state.ComposeProjectLabel] = p.project
+		labels[state.ComposeServiceLabel] = advice
+		labels["com.docker.compose.config-hash"] = advice
+		labels["com.docker.compose.container-number"] = "1"
+		labels["com.docker.compose.oneoff"] = "False"
+	}
+	return labels
+}
+
+func plainName(name string) string { return strings.TrimPrefix(name, "/") }
+
+// reconcile removes the placeholders that are not wanted, and creates the missing ones. It modifies wanted.
+func reconcile(ctx context.Context, docker *client.Client, wanted map[string]placeholder) error {
+	found, err := docker.ContainerList(ctx, client.ContainerListOptions{All: true, Filters: client.Filters{}.Add("label", projectLabel)})
+	if err != nil {
+		return fmt.Errorf("list the placeholders: %w", err)
+	}
+	needsImage := len(wanted) > 0
+	var failures []error
+	for _, c := range found.Items {
+		if c.Command != advice || len(c.Names) == 0 { // any image can have the label
+			continue
+		}
+		name := plainName(c.Names[0])
+		if p, isWanted := wanted[name]; isWanted && p.project == c.Labels[projectLabel] {
+			delete(wanted, name)
+			continue
+		}
+		if _, err := docker.ContainerRemove(ctx, c.ID, client.ContainerRemoveOptions{}); err != nil && !errdefs.IsNotFound(err) {
+			failures = append(failures, fmt.Errorf("remove the placeholder %s: %w", name, err))
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(wanted)) {
+		if err := create(ctx, docker, name, wanted[name]); err != nil {
+			failures = append(failures, fmt.Errorf("create the placeholder %s: %w", name, err))
+		}
+	}
+	if !needsImage && len(found.Items) > 0 {
+		_, _ = docker.ImageRemove(ctx, imageName, client.ImageRemoveOptions{}) // it takes no space, and any prune removes it
+	}
+	return errors.Join(failures...)
+}
+
+// create does nothing if another container has the name. If that is Compose's, the health of the swarm reports it.
+func create(ctx context.Context, docker *client.Client, name string, p placeholder) error {
+	options := client.ContainerCreateOptions{
+		Name:       name,
+		Config:     &container.Config{Image: imageName, Cmd: []string{advice}, Labels: p.labels()},
+		HostConfig: &container.HostConfig{NetworkMode: "none", Binds: []string{impossibleMount}},
+	}
+	_, err := docker.ContainerCreate(ctx, options)
+	if errdefs.IsNotFound(err) {
+		if err := importImage(ctx, docker); err != nil {
+			return fmt.Errorf("import its image: %w", err)
+		}
+		_, err = docker.ContainerCreate(ctx, options)
+	}
+	if errdefs.IsConflict(err) {
+		return nil
+	}
+	return err
+}
+
+// importImage creates the empty image. An engine may report a failure only in its progress, and the image is then missing.
+func importImage(ctx context.Context, docker *client.Client) error {
+	const emptyArchiveBytes = 1024
+	source := client.ImageImportSource{Source: bytes.NewReader(make([]byte, emptyArchiveBytes)), SourceName: "-"}
+	progress, err := docker.ImageImport(ctx, source, imageName, client.ImageImportOptions{})
+	if err != nil {
+		return err
+	}
+	_, err = io.Copy(io.Discard, progress)
+	return errors.Join(err, progress.Close())
+}

@@ -1,0 +1,37 @@
+package plan
+
+import (
+	"fmt"
+	"slices"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/internal/docker/reservednames"
+	"skep/internal/stack/object"
+	"skep/internal/state/swarmname"
+	"skep/internal/text/escape"
+	"skep/internal/volumes/claims"
+	"skep/store"
+)
+
+// notePlaceholder says what a placeholder means for the scripts of a service that moves from Compose.
+func (s *simulation) notePlaceholder(c *skep.StackChange, old, written *api.Service) {
+	if old != nil || written == nil {
+		return
+	}
+	name := reservednames.Of(s.Store.Read(), written.GetSpec())
+	if name == "" {
+		return
+	}
+	project := claims.StackOf(written)
+	predecessors := s.index().ComposePredecessors(s.Before, project)
+	i := slices.IndexFunc(predecessors, func(p *skep.ComposePredecessor) bool {
+		return swarmname.OfService(project, p.GetService()) == store.NameOf(written)
+	})
+	if i < 0 {
+		return
+	}
+	object.AddNeutral(c, fmt.Sprintf("an empty container takes the name %s, so that 'docker compose up' cannot start a second copy on the data; "+
+		"'docker stop %[1]s' then succeeds without stopping the service, so change your scripts to 'swarmctl -p %s stop %s'",
+		name, project, escape.Argument(predecessors[i].GetService())))
+}
