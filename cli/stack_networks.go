@@ -1,8 +1,10 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"net/netip"
 	"slices"
 	"strings"
 
@@ -12,6 +14,7 @@ import (
 	"skep/internal/docker/reservednames"
 	"skep/internal/state"
 	"skep/internal/text/escape"
+	"skep/model"
 )
 
 // swarmNetworks implements compose.Networks. It asks the manager each question at most once.
@@ -25,6 +28,7 @@ type swarmNetworks struct {
 	inSwarm map[string]bool
 	local   map[string][]*skep.LocalNetwork
 	lacking string
+	pool    netip.Prefix
 }
 
 func (n *swarmNetworks) InSwarm(name string) bool {
@@ -68,6 +72,26 @@ func (n *swarmNetworks) Local(name string) ([]*skep.LocalNetwork, string) {
 	}
 	n.local[name], n.err = listed.GetNetworks(), err
 	return n.local[name], ""
+}
+
+func (n *swarmNetworks) OverlayPool() netip.Prefix {
+	if n.pool.IsValid() {
+		return n.pool
+	}
+	n.pool = netip.MustParsePrefix(model.DefaultAddressPool)
+	control, err := n.conn.control()
+	if err != nil {
+		n.err = cmp.Or(n.err, err)
+		return n.pool
+	}
+	listed, err := control.ListClusters(n.ctx, &api.ListClustersRequest{})
+	n.err = cmp.Or(n.err, err)
+	for _, cluster := range listed.GetClusters() {
+		if pools, _ := model.AddressPools(cluster); len(pools) > 0 {
+			n.pool = pools[0]
+		}
+	}
+	return n.pool
 }
 
 // removeLocalNetworks removes the networks that the nodes have created for the stack.

@@ -19,6 +19,12 @@ const (
 	ComposeNetworkLabel = "com.docker.compose.network"
 )
 
+// The networks that every engine has. A service can join DefaultBridge as a local network, without names or an address.
+const (
+	DefaultBridge = "bridge"
+	HostNetwork   = "host"
+)
+
 // IsLocalDriver reports whether a service can join a network with this driver that exists on one engine only.
 func IsLocalDriver(driver string) bool {
 	return driver == "bridge" || driver == "macvlan" || driver == "ipvlan"

@@ -11,6 +11,7 @@ import (
 	"skep/internal/state"
 	"skep/internal/state/pair"
 	"skep/internal/workload/pin"
+	"skep/internal/workload/stopdelay"
 	"skep/model"
 	"skep/store"
 )
@@ -77,12 +78,16 @@ func Survey(ctx context.Context, s *store.Snapshot, ask Ask, services []*skep.St
 	if len(all) == 0 {
 		return
 	}
+	networks := state.LocalNetworkNames(tasks...)
+	if slices.ContainsFunc(tasks, isLocalSite) {
+		networks = append(networks, state.HostNetwork)
+	}
 	machines := pairedMachines(s)
 	replies, errs := make([]*skep.NodeHostReply, len(machines)), make([]error, len(machines))
 	var calls sync.WaitGroup
 	for i, m := range machines {
 		calls.Go(func() {
-			replies[i], errs[i] = ask.surveyWith(ctx, m, state.NeedSetOf(all).All(), state.LocalNetworkNames(tasks...))
+			replies[i], errs[i] = ask.surveyWith(ctx, m, state.NeedSetOf(all).All(), networks)
 		})
 	}
 	calls.Wait()
@@ -102,10 +107,20 @@ func Survey(ctx context.Context, s *store.Snapshot, ask Ask, services []*skep.St
 				Lacking: convert[string](common(needs, lacking)),
 
 				OccupiedNetworks: occupied(replies[i].GetNetworks(), service.GetSpec().GetTask()),
+				HasHostTraefik:   isLocalSite(service.GetSpec().GetTask()) && slices.ContainsFunc(replies[i].GetNetworks(), hasTraefik),
 			})
 		}
 	}
 }
+
+// isLocalSite reports whether Traefik's docker provider is meant to reach a task on a local network.
+func isLocalSite(task *api.TaskSpec) bool {
+	labels := task.GetContainer().GetLabels()
+	isOnLocalNetwork := labels[state.ComposeServiceLabel] != "" // also that of another service
+	return isOnLocalNetwork && stopdelay.RoutedByTraefik(labels)
+}
+
+func hasTraefik(n *skep.LocalNetwork) bool { return len(n.Traefiks) > 0 }
 
 // occupied names those local networks of a task that have members.
 func occupied(networks []*skep.LocalNetwork, task *api.TaskSpec) (names []string) {

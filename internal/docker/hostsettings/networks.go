@@ -85,6 +85,7 @@ func (ask Ask) Networks(ctx context.Context, s *store.Snapshot, m pair.Machine, 
 	}
 	for _, n := range networks {
 		n.NodeName = state.NodeName(m.Engine)
+		n.NodeId = m.Engine.GetId()
 	}
 	return networks
 }

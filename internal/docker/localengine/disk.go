@@ -75,6 +75,8 @@ type Disk struct {
 	resolver pathResolver
 	// hostNames is the latest result of readHostNames.
 	hostNames atomic.Pointer[map[string]string]
+	// aliases holds what describeNeighbours has read.
+	aliases atomic.Pointer[endpointAliases]
 
 	pruning atomic.Bool
 	// low and lowInodes have the paths whose disk is low on space, and on inodes.

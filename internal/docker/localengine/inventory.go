@@ -78,6 +78,7 @@ func (d *Disk) TakeInventory(ctx context.Context, request *skep.NodeTakeInventor
 	inventory.AddOtherComposeContainers(report, stopped, composeDuplicates(l))
 	inventory.AddSmallComposeVolumes(report, smallVolumes)
 	inventory.AddContainers(report, tasks)
+	inventory.AddNeighbours(report, l.neighbours)
 	return report, nil
 }
 

@@ -30,6 +30,8 @@ type listing struct {
 	running   []container.Summary
 	ofCompose []container.Summary
 	bridges   []string
+	// neighbours are the containers on those bridges that are no tasks.
+	neighbours []*skep.NetworkNeighbour
 	// hostNames has the host names of the Compose containers with data, by ID, as far as the engine has told them.
 	hostNames map[string]string
 	// pausedByBackup has the IDs of the containers that a backup may have paused.
@@ -110,6 +112,7 @@ func (d *Disk) listFor(ctx context.Context, request *skep.NodeTakeInventory) (*l
 	slices.SortFunc(running, func(a, b container.Summary) int { return strings.Compare(a.ID, b.ID) })
 	l.volumes, l.running, l.ofCompose = volumes.Items, running, ofCompose.Items
 	l.bridges = bridgeNetworks(ctx, engine)
+	l.neighbours = d.describeNeighbours(ctx, l.running, l.bridges)
 	l.hostNames = d.readHostNames(ctx, l.ofCompose)
 	d.listings.keep(l, changes)
 	return l, nil

@@ -92,7 +92,7 @@ func Mistakes(s *store.Snapshot, sees Viewer, declared []*skep.StackService) []M
 		}
 		all = append(all, svc.mistakesUnder(near)...)
 	}
-	return append(all, ambiguousNames(s, services, sees, declared)...)
+	return slices.Concat(all, ambiguousNames(s, services, sees, declared), namesOnBridges(s, services, sees, declared))
 }
 
 // mistakesUnder returns the mistakes that a service has under every provider that selects it. Of an inner and an

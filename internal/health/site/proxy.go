@@ -84,9 +84,22 @@ func proxyOf(s *store.Snapshot, svc *api.Service) Proxy {
 
 // RunsTraefik knows Traefik by the name of its image, or by the option that makes it read a swarm.
 func RunsTraefik(spec *api.TaskSpec) bool {
-	image, _, _ := strings.Cut(spec.GetContainer().GetImage(), "@")
+	return IsTraefikImage(spec.GetContainer().GetImage()) || optionsOf(spec).enables("providers.swarm")
+}
+
+// IsTraefikImage goes by the name of an image, whatever its registry.
+func IsTraefikImage(image string) bool {
+	image, _, _ = strings.Cut(image, "@")
 	name, _, _ := strings.Cut(path.Base(image), ":")
-	return name == "traefik" || optionsOf(spec).enables("providers.swarm")
+	return name == "traefik"
+}
+
+// DockerProvider returns the default network of a Traefik's docker provider, if its arguments or its environment name
+// one. A file may enable that provider, so it is ruled out only for a Traefik that is told to read a swarm instead.
+func DockerProvider(args, env []string) (network string, mayBeEnabled bool) {
+	options := optionsOf(&api.TaskSpec{Runtime: &api.TaskSpec_Container{Container: &api.ContainerSpec{Args: args, Env: env}}})
+	readsOnlySwarm := options.enables("providers.swarm") && !options.enables("providers.docker")
+	return options["providers.docker.network"], !readsOnlySwarm && !options.enables("providers.docker.swarmmode")
 }
 
 func optionsOf(spec *api.TaskSpec) settings {

@@ -152,7 +152,7 @@ func (d *Deployment) network(ctx context.Context, spec *api.NetworkSpec) error {
 	name := spec.Annotations.Name
 	old, exists := d.store.Read().Networks.Named(name)
 	if !exists {
-		if err := checkNotLocal(d.store.Read(), name); err != nil {
+		if err := checkNotLocal(d.store.Read(), d.Options.Name, name); err != nil {
 			return err
 		}
 		if _, err := d.control.CreateNetwork(ctx, &api.CreateNetworkRequest{Spec: spec}); err != nil {

@@ -70,6 +70,7 @@ func hostNode(s *store.Snapshot, group []*skep.StackService, linked []*api.Servi
 			some(func(member *skep.StackService) bool { return livesOn(s, member.Spec, n) }),
 			!slices.ContainsFunc(linked, func(v *api.Service) bool { return !model.MeetsConstraints(n, v.Spec.GetTask().GetPlacement()) }),
 			slices.ContainsFunc(linked, func(v *api.Service) bool { return livesOn(s, v.Spec, n) }),
+			some(func(member *skep.StackService) bool { return hasHostTraefik(member, n) }),
 			isActive(n),
 			!some(func(member *skep.StackService) bool { return lacksPath(member, n) }),
 			pair.Role(n) == api.NodeRole_MANAGER,

@@ -11,6 +11,9 @@ import (
 	"skep/internal/stack/object"
 	"skep/internal/state"
 	"skep/internal/state/pair"
+	"skep/internal/text/escape"
+	"skep/internal/volumes/claims"
+	"skep/internal/workload/pin"
 	"skep/model"
 	"skep/store"
 )
@@ -42,6 +45,13 @@ func networkHomes(s *store.Snapshot, service *skep.StackService, network string)
 		}
 	}
 	return homes
+}
+
+// hasHostTraefik reports whether a Traefik outside the swarm could route to a service on n.
+func hasHostTraefik(service *skep.StackService, n *api.Node) bool {
+	return slices.ContainsFunc(service.GetMountFacts().GetNeeds(), func(answer *skep.NodeNeeds) bool {
+		return answer.NodeId == n.GetId() && answer.HasHostTraefik
+	})
 }
 
 // networkObstacle says why a service would be cut off from the other containers of a local network on n, or returns "".
@@ -86,6 +96,9 @@ func needsConstraint(s *store.Snapshot, group []*skep.StackService, fitting []*a
 		if slices.ContainsFunc(fitting, func(n *api.Node) bool { return livesOn(s, member.Spec, n) }) {
 			return false
 		}
+		if withTraefik := slices.DeleteFunc(slices.Clone(fitting), func(n *api.Node) bool { return !hasHostTraefik(member, n) }); len(withTraefik) == 1 {
+			return false
+		}
 		for _, network := range state.LocalNetworksOf(member.Spec.GetTask()) {
 			joinsExisting = joinsExisting || network.Definition == nil || len(networkHomes(s, member, network.Name)) > 0
 		}
@@ -103,20 +116,38 @@ func joinsFirstLocalNetwork(old *api.Service, spec *api.ServiceSpec) bool {
 }
 
 // checkNotLocal refuses an overlay that would have the name of a local network in use. An engine cannot tell them apart.
-func checkNotLocal(s *store.Snapshot, name string) error {
+func checkNotLocal(s *store.Snapshot, stack, name string) error {
+	var own, others []*api.Service
 	for svc := range s.Services.All() {
-		if _, joins := state.LocalNetworkOf(svc.GetSpec().GetTask(), name); joins {
-			return model.Errorf(model.Precondition, "services use a local network of this name; to join it, an admin must deploy "+
-				"the project with a current swarmctl; otherwise choose another name, or see %s", localNetworksGuide)
+		if _, joins := state.LocalNetworkOf(svc.GetSpec().GetTask(), name); !joins {
+			continue
+		}
+		if claims.StackOf(svc) == stack {
+			own = append(own, svc)
+		} else {
+			others = append(others, svc)
 		}
 	}
-	return nil
+	if len(others) > 0 {
+		return model.Errorf(model.Precondition, "other stacks use a local network of this name, which only an admin's project can join, "+
+			"and only without driver: overlay; otherwise choose another name, or follow \"Change to an overlay\" in %s", localNetworksGuide)
+	}
+	if len(own) == 0 {
+		return nil
+	}
+	where := "its nodes"
+	if n, pinned := s.Nodes.Get(pin.Node(own[0].Spec.Task)); pinned {
+		where = state.NodeName(n)
+	}
+	return model.Errorf(model.Precondition, "the stack uses a local network of this name, which cannot become an overlay while it runs; "+
+		"run 'swarmctl stack rm %s', which stops the project and keeps its data, then 'docker network rm %s' on %s if the network remains, "+
+		"and deploy again", stack, escape.Argument(name), where)
 }
 
 // checkStillLocal refuses to roll back to a local network that the stack has left for an overlay of the same name.
 func (d *Deployment) checkStillLocal(s *store.Snapshot, spec *api.ServiceSpec) error {
 	for _, name := range state.LocalNetworkNames(spec.Task) {
-		if _, inSwarm := s.Networks.Named(name); !inSwarm {
+		if _, inSwarm := s.Networks.Named(name); !inSwarm || name == state.DefaultBridge { // a swarm lists that one too
 			continue
 		}
 		joins := func(v *api.Service) bool {

@@ -1,11 +1,13 @@
 package compose
 
 import (
+	"net/netip"
 	"slices"
 
 	"skep/api/skep"
 	"skep/internal/state"
 	"skep/internal/state/swarmname"
+	"skep/model"
 )
 
 // This file decides which network a project gets for each of those in its files.
@@ -17,6 +19,8 @@ type Networks interface {
 	// Local returns the networks with a name on the paired nodes. If the caller cannot use local networks, it returns
 	// the reason, which completes "a local network needs …".
 	Local(name string) (found []*skep.LocalNetwork, lacking string)
+	// OverlayPool returns the first address pool of the swarm's networks.
+	OverlayPool() netip.Prefix
 }
 
 // noNetworks is a swarm that has no networks, and an admin.
@@ -24,6 +28,7 @@ type noNetworks struct{}
 
 func (noNetworks) InSwarm(string) bool                         { return false }
 func (noNetworks) Local(string) ([]*skep.LocalNetwork, string) { return nil, "" }
+func (noNetworks) OverlayPool() netip.Prefix                   { return netip.MustParsePrefix(model.DefaultAddressPool) }
 
 // networkFacts describes one network of the files.
 type networkFacts struct {
@@ -32,12 +37,18 @@ type networkFacts struct {
 	// inSwarm is set if the swarm has a network of that name, and deployedLocal if a deployed service of the project
 	// joins a local one.
 	inSwarm, deployedLocal bool
+	// projectDeployed is set if the swarm has any service of the project.
+	projectDeployed bool
+	// defaultBridge is set for the network that stands for network_mode: bridge.
+	defaultBridge bool
 	// needsLocal is set if the files ask for something that an overlay cannot provide.
 	needsLocal bool
 	// dropsSettings is set by --ignore-unsupported.
 	dropsSettings bool
 	// local asks the nodes, which most deploys do not need.
 	local func() (found []*skep.LocalNetwork, lacking string)
+	// hostTraefikUses also asks the nodes.
+	hostTraefikUses func() bool
 }
 
 // networkRule is a row of the table.
@@ -54,6 +65,8 @@ func networkRules() []networkRule {
 		{name: "in the swarm", matches: func(f networkFacts) bool { return f.inSwarm }},
 		{name: "external, and on a node", matches: func(f networkFacts) bool { return f.external && f.existsOnNode() }, local: true},
 		{name: "shared with other projects", matches: networkFacts.sharedWithOthers, local: true},
+		{name: "the default bridge, which others use", matches: networkFacts.sharesDefaultBridge, local: true},
+		{name: "used by a Traefik on the host's network", matches: networkFacts.servesHostTraefik, local: true},
 		{name: "impossible as an overlay", matches: networkFacts.mustBeLocal, local: true},
 	}
 }
@@ -82,8 +95,18 @@ func (f networkFacts) existsOnNode() bool {
 	return len(found) > 0
 }
 
-// sharedWithOthers also counts a network whose users are unknown. The deploy is then refused.
-func (f networkFacts) sharedWithOthers() bool {
+func (f networkFacts) sharedWithOthers() bool { return !f.defaultBridge && f.hasForeignMembers() }
+
+func (f networkFacts) sharesDefaultBridge() bool {
+	return f.defaultBridge && !f.projectDeployed && f.hasForeignMembers()
+}
+
+func (f networkFacts) servesHostTraefik() bool {
+	return !f.external && !f.projectDeployed && f.hostTraefikUses()
+}
+
+// hasForeignMembers also counts a network whose users are unknown. The deploy is then refused.
+func (f networkFacts) hasForeignMembers() bool {
 	found, _ := f.local()
 	isForeign := func(m *skep.LocalNetworkMember) bool { return m.Project != f.project }
 	return slices.ContainsFunc(found, func(n *skep.LocalNetwork) bool {
@@ -104,10 +127,17 @@ func (t *translator) factsOf(key string, encoded []byte) networkFacts {
 	n := t.project.Networks[key]
 	f := networkFacts{
 		project: t.name, external: bool(n.External), dropsSettings: t.dropsHostSettings(),
-		inSwarm: t.swarmHasNetwork(key),
-		local:   func() ([]*skep.LocalNetwork, string) { return t.networks.Local(n.Name) },
+		inSwarm: t.swarmHasNetwork(key), projectDeployed: len(t.swarm.Services) > 0, defaultBridge: key == defaultBridgeKey,
+		hostTraefikUses: func() bool { return t.hostTraefikUses(key) },
 	}
-	_, f.deployedLocal = t.deployedLocalNetwork(n.Name)
+	f.local = func() ([]*skep.LocalNetwork, string) {
+		found, lacking := t.networks.Local(t.localName(key))
+		if f.defaultBridge { // every node has one
+			found = t.onProjectMachine(found)
+		}
+		return found, lacking
+	}
+	_, f.deployedLocal = t.deployedLocalNetwork(t.localName(key))
 	f.needsLocal = isLANDriver(n.Driver) || t.carriesPorts(key)
 	for _, a := range t.staticAddresses(key) {
 		f.needsLocal = f.needsLocal || managesNetwork(t.project.Services[a.service].CapAdd) || t.isNeeded(a, encoded)

@@ -1,6 +1,7 @@
 package compose
 
 import (
+	"net/netip"
 	"slices"
 	"strings"
 	"testing"
@@ -13,16 +14,18 @@ import (
 type fakeNetworks struct {
 	overlays []string
 	onNode   *skep.LocalNetwork
-	lacking  string
+	// builtIn holds what the nodes say about their networks bridge and host.
+	builtIn []*skep.LocalNetwork
+	lacking string
 }
+
+func (fakeNetworks) OverlayPool() netip.Prefix { return noNetworks{}.OverlayPool() }
 
 func (f fakeNetworks) InSwarm(name string) bool { return slices.Contains(f.overlays, name) }
 
 func (f fakeNetworks) Local(name string) ([]*skep.LocalNetwork, string) {
-	if f.onNode.GetName() != name {
-		return nil, f.lacking
-	}
-	return []*skep.LocalNetwork{f.onNode}, f.lacking
+	all := append([]*skep.LocalNetwork{f.onNode}, f.builtIn...)
+	return slices.DeleteFunc(all, func(n *skep.LocalNetwork) bool { return n.GetName() != name }), f.lacking
 }
 
 func bridgeOf(projects ...string) *skep.LocalNetwork {

@@ -90,6 +90,7 @@ func (r *reader) translate(ctx context.Context, project *spec.Project) (mapping,
 		return nil, err
 	}
 	t.takeLocalNetworks(services, withAddresses)
+	t.warnOfOverlayLosses()
 	t.translateNetworks()
 	t.checkStaticAddresses(withAddresses)
 	t.translateNames()

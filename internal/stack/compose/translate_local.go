@@ -26,7 +26,7 @@ func (t *translator) takeLocalNetworks(services map[string]serviceTranslator, en
 	local := map[string]*state.NetworkDefinition{} // by key
 	for _, key := range sortedKeys(t.project.WithoutUnnecessaryResources().Networks) {
 		n := t.project.Networks[key]
-		isPredefined := n.Name == "host" || n.Name == "bridge"
+		isPredefined := n.Name == state.HostNetwork || n.Name == state.DefaultBridge
 		hasOtherDriver := !bool(n.External) && !state.IsLocalDriver(cmp.Or(n.Driver, "bridge"))
 		if isPredefined || hasOtherDriver {
 			continue
@@ -48,7 +48,9 @@ func (t *translator) takeLocalNetworks(services map[string]serviceTranslator, en
 		}
 	}
 	for key := range local {
-		delete(t.project.Networks, key)
+		if !isJoined(services, key) {
+			delete(t.project.Networks, key)
+		}
 	}
 }
 
@@ -149,6 +151,10 @@ func (s serviceTranslator) joinLocalNetworks(local map[string]*state.NetworkDefi
 		if !isLocal {
 			continue
 		}
+		if key == defaultBridgeKey {
+			s.joinDefaultBridge()
+			continue
+		}
 		n := s.localNetwork(key, definition)
 		if isPrimary := i == 0; isPrimary {
 			n.MACAddress = cmp.Or(n.MACAddress, s.MacAddress)
@@ -208,7 +214,7 @@ func (s serviceTranslator) showToProxies(reachedOn []state.LocalNetwork) {
 		return
 	}
 	maps.DeleteFunc(s.Labels, func(label, _ string) bool { return isTraefikLabel(label) })
-	s.Labels["traefik.docker.network"] = site.ProxyNetwork
+	s.Labels[traefikNetworkLabel] = site.ProxyNetwork
 	for label, value := range s.Deploy.Labels {
 		if isTraefikLabel(label) {
 			s.Labels[label] = value

@@ -118,6 +118,15 @@ func AddBridges(report *skep.VolumeReport, names []string) {
 	}
 }
 
+// AddNeighbours adds the containers on bridges to a report, if it has room for them.
+func AddNeighbours(report *skep.VolumeReport, neighbours []*skep.NetworkNeighbour) {
+	const maxNeighbours = 300
+	report.Neighbours = neighbours[:min(len(neighbours), maxNeighbours)]
+	if proto.Size(report) > maxReportBytes {
+		report.Neighbours = nil
+	}
+}
+
 // AddStaleCopies adds the copies that differ from their files to a report, if they take at most half of its room.
 func AddStaleCopies(report *skep.VolumeReport, stale []*skep.CopyCheck) {
 	if 2*proto.Size(&skep.VolumeReport{StaleCopies: stale}) <= maxReportBytes-proto.Size(report) {

@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/containerd/errdefs"
+	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/api/types/network"
 	"github.com/moby/moby/client"
 	"github.com/moby/moby/client/pkg/versions"
@@ -70,10 +71,9 @@ func setLegacyMAC(config object, endpoints []endpoint, apiVersion string) error 
 	return nil
 }
 
-// isLocal reports whether a user has created n on this engine, and a service can join it.
+// isLocal reports whether n exists only on this engine, and a service can join it.
 func isLocal(n network.Summary) bool {
-	isBuiltIn := n.Name == "bridge" || n.Name == "docker_gwbridge"
-	return state.IsLocalDriver(n.Driver) && n.Scope == "local" && !n.ConfigOnly && !isBuiltIn
+	return state.IsLocalDriver(n.Driver) && n.Scope == "local" && !n.ConfigOnly && n.Name != "docker_gwbridge"
 }
 
 func listNetworks(ctx context.Context, docker *client.Client) ([]network.Summary, error) {
@@ -151,6 +151,9 @@ func describeNetworks(ctx context.Context, docker *client.Client, selects func(n
 			if c.Labels[taskIDLabel] != "" || c.NetworkSettings == nil || len(c.Names) == 0 {
 				continue
 			}
+			if n.Name == state.DefaultBridge && !isActive(c) { // every "docker run" without --rm leaves one there
+				continue
+			}
 			if endpoints := c.NetworkSettings.Networks; endpoints[n.Name] != nil || endpoints[n.ID] != nil {
 				d.Members = append(d.Members, &skep.LocalNetworkMember{Name: nameOf(c), Project: c.Labels[state.ComposeProjectLabel]})
 			}
@@ -158,6 +161,31 @@ func describeNetworks(ctx context.Context, docker *client.Client, selects func(n
 		described = append(described, d)
 	}
 	return described, nil
+}
+
+func isActive(c container.Summary) bool {
+	return c.State == container.StateRunning || c.State == container.StateRestarting || c.State == container.StatePaused
+}
+
+// surveyNetworks describes those of the named networks that the engine has.
+func surveyNetworks(ctx context.Context, docker *client.Client, names []string) ([]*skep.LocalNetwork, error) {
+	described, err := describeNetworks(ctx, docker, func(n network.Summary) bool { return slices.Contains(names, n.Name) })
+	if err != nil {
+		return nil, err
+	}
+	for _, n := range described {
+		if n.Name != state.DefaultBridge {
+			continue
+		}
+		if n.FreeSubnets, err = freeSubnets(ctx, docker); err != nil {
+			return nil, err
+		}
+	}
+	if !slices.Contains(names, state.HostNetwork) {
+		return described, nil
+	}
+	host, err := describeHostNetwork(ctx, docker)
+	return append(described, host), err
 }
 
 // removeNetworks removes the networks that swarmd has created for a stack. A stopped container also keeps its network,

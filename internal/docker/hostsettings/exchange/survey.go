@@ -30,7 +30,7 @@ func answerSurvey(ctx context.Context, docker *client.Client, survey *skep.HostS
 	if err != nil || len(survey.GetNetworks()) == 0 {
 		return reply, err
 	}
-	reply.Networks, err = describeNetworks(ctx, docker, func(n network.Summary) bool { return slices.Contains(survey.Networks, n.Name) })
+	reply.Networks, err = surveyNetworks(ctx, docker, survey.Networks)
 	return reply, err
 }
 
