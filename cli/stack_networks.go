@@ -25,28 +25,31 @@ type swarmNetworks struct {
 	// err is the first failure, after which the answers mean nothing.
 	err error
 
-	inSwarm map[string]bool
+	// ids has the IDs of the swarm's networks, by name and by ID.
+	ids     map[string]string
 	local   map[string][]*skep.LocalNetwork
 	lacking string
 	pool    netip.Prefix
 }
 
-func (n *swarmNetworks) InSwarm(name string) bool {
-	if n.inSwarm != nil || n.err != nil {
-		return n.inSwarm[name]
+func (n *swarmNetworks) InSwarm(name string) bool { return n.IDOf(name) != "" }
+
+func (n *swarmNetworks) IDOf(name string) string {
+	if n.ids != nil || n.err != nil {
+		return n.ids[name]
 	}
 	control, err := n.conn.control()
 	if err != nil {
 		n.err = err
-		return false
+		return ""
 	}
 	listed, err := control.ListNetworks(n.ctx, &api.ListNetworksRequest{})
-	n.inSwarm, n.err = map[string]bool{}, err
+	n.ids, n.err = map[string]string{}, err
 	for _, network := range listed.GetNetworks() {
-		n.inSwarm[network.GetId()] = true
-		n.inSwarm[network.GetSpec().GetAnnotations().GetName()] = true
+		n.ids[network.GetId()] = network.GetId()
+		n.ids[network.GetSpec().GetAnnotations().GetName()] = network.GetId()
 	}
-	return n.inSwarm[name]
+	return n.ids[name]
 }
 
 func (n *swarmNetworks) Local(name string) ([]*skep.LocalNetwork, string) {

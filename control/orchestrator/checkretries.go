@@ -8,7 +8,6 @@ import (
 	"skep/internal/health/verdict"
 	"skep/internal/state"
 	"skep/internal/volumes/claims"
-	"skep/internal/workload/converge"
 )
 
 // imageCheckInterval is assumed for the check of an image. No manager can see its interval, so this one is short.
@@ -38,10 +37,10 @@ func labelCheckRetries(svc *api.Service, t *api.Task) {
 	state.SetCheckRetries(t, max(needed, check.GetRetries(), state.DefaultCheckRetries))
 }
 
-// isOnlyHolderOfData reports whether t is the only replica of a project's service that has data and no route.
+// isOnlyHolderOfData reports whether t is the only replica of a project's service that has data.
 func isOnlyHolderOfData(svc *api.Service, t *api.Task) bool {
 	spec := svc.GetSpec()
-	if !state.FromCompose(spec) || spec.GetReplicated().GetReplicas() != 1 || converge.HasRouterLabel(spec) {
+	if !state.FromCompose(spec) || spec.GetReplicated().GetReplicas() != 1 {
 		return false
 	}
 	return claims.CanWriteData(nil, t.GetSpec())

@@ -22,7 +22,7 @@ func TestCheckRetries(t *testing.T) {
 		"no interval":          {func(s spec) { s.Task.GetContainer().Healthcheck.Interval = nil }, 11},
 		"the image's check":    {func(s spec) { s.Task.GetContainer().Healthcheck = nil }, 61},
 		"two replicas":         {func(s spec) { s.GetReplicated().Replicas = 2 }, 0},
-		"a route":              {func(s spec) { s.Annotations.Labels["traefik.enable"] = "true" }, 0},
+		"a route":              {func(s spec) { s.Annotations.Labels["traefik.enable"] = "true" }, 31},
 		"read-only data":       {func(s spec) { s.Task.GetContainer().Mounts[0].Readonly = true }, 0},
 		"a stack file":         {func(s spec) { s.Annotations.Labels = nil }, 0},
 	} {

@@ -18,8 +18,8 @@ import (
 // reportedFailures is how many health checks in a row a task must fail, unless its files allow fewer.
 const reportedFailures = 3
 
-// checkHealthChecks reports the databases that fail their health check, or were killed for that. They count as running
-// in both cases, so no other check notices.
+// checkHealthChecks reports the only replicas with data that fail their health check, or were killed for that. They
+// count as running in both cases, so no other check notices.
 func (h *check) checkHealthChecks() {
 	if h.Snapshot == nil {
 		return

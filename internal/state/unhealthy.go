@@ -2,7 +2,9 @@ package state
 
 import (
 	"cmp"
+	"crypto/sha256"
 	"regexp"
+	"strings"
 	"time"
 
 	"skep/api"
@@ -21,6 +23,12 @@ func RetryTime(check *api.HealthConfig) time.Duration {
 	retries := max(cmp.Or(check.GetRetries(), DefaultCheckRetries), 1)
 	interval := min(cmp.Or(check.GetInterval().AsDuration(), DefaultCheckInterval), year/time.Duration(retries))
 	return time.Duration(retries) * interval
+}
+
+// CheckTestSum identifies the test of a health check without revealing it, because it may hold a password.
+func CheckTestSum(test []string) []byte {
+	sum := sha256.Sum256([]byte(strings.Join(test, "\x00")))
+	return sum[:]
 }
 
 // unhealthyError matches how a Docker Engine, and how swarmd's own executors, report a failed health check.

@@ -56,7 +56,7 @@ type Wait struct {
 	Late bool `json:"late,omitempty"`
 	// Refused is set if its node has to stop it. It then fails, as if its engine had killed it.
 	Refused bool `json:"refused,omitempty"`
-	// Unhealthy has the same effect on a task that was ready, and has since failed its health check for too long.
+	// Unhealthy has the same effect on a task that has failed its health check too often or for too long.
 	Unhealthy bool `json:"unhealthy,omitempty"`
 	// Failure explains any of these.
 	Failure string `json:"failure,omitempty"`

@@ -64,6 +64,30 @@ func (e *Engine) addFailedChecks(ctx context.Context, tasks []*skep.TaskContaine
 	}
 }
 
+// countFailedChecks adds the failures in a row of a container's health check to a reading.
+func (e *Engine) countFailedChecks(ctx context.Context, c container.Summary, reading *skep.TaskSockets) {
+	if !strings.Contains(c.Status, "health") {
+		return
+	}
+	r, err := e.Docker(ctx).ContainerInspect(ctx, c.ID, client.ContainerInspectOptions{})
+	if err != nil || r.Container.State == nil || r.Container.State.Health == nil {
+		return // it may be gone by now
+	}
+	reading.FailedChecks = uint32(r.Container.State.Health.FailingStreak)
+	if reading.FailedChecks > 0 {
+		reading.ImageCheckRetries = uint32(max(e.imageCheck(ctx, r.Container.Image).Retries, 0))
+	}
+}
+
+// imageCheck returns the health check of an image. It is empty if the image has none, or cannot be inspected.
+func (e *Engine) imageCheck(ctx context.Context, imageID string) container.HealthConfig {
+	image, err := e.Docker(ctx).ImageInspect(ctx, imageID)
+	if err != nil || image.Config == nil || image.Config.Healthcheck == nil {
+		return container.HealthConfig{}
+	}
+	return *image.Config.Healthcheck
+}
+
 // lastCheck tells a kill by the failures in a row, because an engine lists every stopped container as unhealthy.
 func lastCheck(c container.InspectResponse) *skep.NodeCheck {
 	if c.State == nil || c.State.Health == nil || c.Config == nil || c.Config.Healthcheck == nil {

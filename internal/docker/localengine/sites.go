@@ -55,6 +55,9 @@ func (s *Sites) Sockets(ctx context.Context, r *skep.NodeListSockets) (*skep.Nod
 				Listening: listening, Paused: c.State == container.StatePaused,
 				Healthy: strings.HasSuffix(c.Status, "(healthy)"), Work: processes.WorkOf(pid), Addresses: addressesOf(c),
 			}
+			if slices.Contains(r.GetCountedTaskIds(), id) {
+				s.Engine.countFailedChecks(ctx, c, reply.Tasks[id])
+			}
 		}
 	}
 	return reply, nil

@@ -16,6 +16,9 @@ func ReachedLocally(s *store.Snapshot, svc *api.Service) bool {
 	if len(state.LocalNetworksOf(task)) == 0 {
 		return false
 	}
+	if proxies := Proxies(s); len(proxies) > 0 && staysWithOwnProxy(s, svc, proxies) {
+		return true
+	}
 	stack := svc.GetSpec().GetAnnotations().GetLabels()[model.StackLabel]
 	return !slices.ContainsFunc(task.GetNetworks(), func(a *api.NetworkAttachmentConfig) bool {
 		return mayHaveProxy(s, networkName(s, a), stack)

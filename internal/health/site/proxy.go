@@ -135,6 +135,9 @@ func (p Proxy) Name() string { return store.NameOf(p.Service) }
 // Proxies returns those of all that share a network with the service, or all of them if none does. But a service on an
 // external local network may have its proxy there, outside the swarm. Then only those on the host's network remain.
 func (svc Service) Proxies(s *store.Snapshot, all []Proxy) []Proxy {
+	if staysWithOwnProxy(s, svc.Service, all) {
+		return nil
+	}
 	own := networksOf(s, svc.Service)
 	near := slices.DeleteFunc(slices.Clone(all), func(p Proxy) bool { return len(common(own, networksOf(s, p.Service))) == 0 })
 	if len(near) > 0 {

@@ -22,6 +22,8 @@ func Unchecked(s *store.Snapshot) map[*api.Service]string {
 		switch {
 		case len(svc.Sites) > requested[stored.GetId()]:
 			reasons[stored] = fmt.Sprintf("the checks cover only the first %d sites and %d services", maxSites, maxServices)
+		case len(svc.Sites) > 0 && NeedsOwnProxy(s, stored):
+			reasons[stored] = "the swarm has no proxy for it, so only deploys request it"
 		case len(svc.Sites) > 0 && !slices.ContainsFunc(svc.Proxies(s, proxies), func(p Proxy) bool { return p.Task != nil }):
 			reasons[stored] = "no Traefik service runs on a paired node"
 		default:

@@ -157,7 +157,11 @@ func (o *observation) explain(s *store.Snapshot, st site.Site, f verdict.Finding
 	case f.Row == verdict.NoPort:
 		return "its task listens on no port", f.Remedy()
 	case f.Row == verdict.OtherPort, f.Row == verdict.Loopback, f.Row == verdict.OtherNetwork:
-		cause = fmt.Sprintf("its task listens only on %s, so Traefik cannot reach %s", strings.Join(o.closed.Listening, ", "), o.ServingPorts(o.Tasks[0]))
+		proxy := "Traefik"
+		if o.lacksProxy() {
+			proxy = "its proxy"
+		}
+		cause = fmt.Sprintf("its task listens only on %s, so %s cannot reach %s", strings.Join(o.closed.Listening, ", "), proxy, o.ServingPorts(o.Tasks[0]))
 		return cause, f.Remedy()
 	case f.Direct:
 		return f.Seen(), f.Remedy()

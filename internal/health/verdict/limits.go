@@ -28,8 +28,8 @@ const (
 	FirstCheckLimit = time.Hour
 	// LogDelay is how long a new task may fail, or not be ready, before a deploy shows its log.
 	LogDelay = 15 * time.Second
-	// RecoveryLimit is how long a project's database may fail its health check. Nothing can take over from it, and a
-	// kill adds a crash recovery to whatever has slowed it down.
+	// RecoveryLimit is how long a project's only replica with data may fail its health check. Nothing can take over from
+	// it, and a kill adds a crash recovery to whatever has slowed it down.
 	RecoveryLimit = 5 * time.Minute
 )
 

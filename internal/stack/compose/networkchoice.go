@@ -16,6 +16,8 @@ import (
 type Networks interface {
 	// InSwarm reports whether the swarm has a network.
 	InSwarm(name string) bool
+	// IDOf returns the ID of a network of the swarm, or "".
+	IDOf(name string) string
 	// Local returns the networks with a name on the paired nodes. If the caller cannot use local networks, it returns
 	// the reason, which completes "a local network needs …".
 	Local(name string) (found []*skep.LocalNetwork, lacking string)
@@ -27,6 +29,7 @@ type Networks interface {
 type noNetworks struct{}
 
 func (noNetworks) InSwarm(string) bool                         { return false }
+func (noNetworks) IDOf(string) string                          { return "" }
 func (noNetworks) Local(string) ([]*skep.LocalNetwork, string) { return nil, "" }
 func (noNetworks) OverlayPool() netip.Prefix                   { return netip.MustParsePrefix(model.DefaultAddressPool) }
 

@@ -23,6 +23,13 @@ func (fakeNetworks) OverlayPool() netip.Prefix { return noNetworks{}.OverlayPool
 
 func (f fakeNetworks) InSwarm(name string) bool { return slices.Contains(f.overlays, name) }
 
+func (f fakeNetworks) IDOf(name string) string {
+	if !f.InSwarm(name) {
+		return ""
+	}
+	return "id-of-" + name
+}
+
 func (f fakeNetworks) Local(name string) ([]*skep.LocalNetwork, string) {
 	all := append([]*skep.LocalNetwork{f.onNode}, f.builtIn...)
 	return slices.DeleteFunc(all, func(n *skep.LocalNetwork) bool { return n.GetName() != name }), f.lacking

@@ -24,6 +24,7 @@ const interfaceNameOption = "com.docker.network.endpoint.ifname"
 // takeLocalNetworks leaves only the swarm's networks in the project. encoded is the project with its translated services.
 func (t *translator) takeLocalNetworks(services map[string]serviceTranslator, encoded []byte) {
 	local := map[string]*state.NetworkDefinition{} // by key
+	localFacts := map[string]networkFacts{}
 	for _, key := range sortedKeys(t.project.WithoutUnnecessaryResources().Networks) {
 		n := t.project.Networks[key]
 		isPredefined := n.Name == state.HostNetwork || n.Name == state.DefaultBridge
@@ -33,11 +34,13 @@ func (t *translator) takeLocalNetworks(services map[string]serviceTranslator, en
 		}
 		if facts := t.factsOf(key, encoded); facts.isLocal() {
 			local[key] = t.definitionOf(key)
+			localFacts[key] = facts
 			t.checkMembersKnown(key, facts)
 			t.checkExistingNetwork(key, local[key], facts)
 		}
 	}
 	for _, name := range sortedKeys(services) {
+		services[name].leaveSiteToOwnProxy(localFacts)
 		services[name].joinLocalNetworks(local)
 	}
 	for _, s := range services {

@@ -71,6 +71,11 @@ func (r *Run) observeService(s *service, o Observation) {
 	s.handover = o.Handovers[s.Id]
 	r.warnOfOverdueProxies(s)
 	r.observeGuests(s, o.Statuses)
+	if s.state() != stateStalled {
+		s.stalledSince = time.Time{}
+	} else if s.stalledSince.IsZero() {
+		s.stalledSince = r.now
+	}
 }
 
 // stablePeriod returns how long the new tasks of s must stay up. Those of an existing service are also monitored by

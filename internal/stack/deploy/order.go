@@ -20,6 +20,10 @@ const (
 // obstacleInterval is the time between attempts to write a blocked service.
 const obstacleInterval = 500 * time.Millisecond
 
+// stallPatience is how long a start or a restart waits for a stalled dependency. Every new task with data is stalled
+// for a moment, until its node has reported its volumes.
+const stallPatience = 30 * time.Second
+
 // ready returns the services that can be written now.
 func (r *Run) ready() []*service {
 	var ready []*service
@@ -68,13 +72,21 @@ func (r *Run) awaits(s *service, d *skep.StackDependency) bool {
 	if !other.state().awaited() {
 		return false // it will make no further progress in this run
 	}
-	if r.writesAll() && (r.expired() || other.state() == stateStalled) {
+	if r.writesAll() && (r.expired() || r.givesUpOrderFor(other)) {
 		return false // writing everything matters more than the order
 	}
 	if other.state().watched() && s.startsAfter(d) {
 		return false
 	}
 	return !r.meets(other, d.Condition)
+}
+
+// givesUpOrderFor reports whether a run that writes all services no longer waits for s, because that cannot start.
+func (r *Run) givesUpOrderFor(s *service) bool {
+	if s.state() != stateStalled {
+		return false
+	}
+	return r.isUndo() || r.now.Sub(s.stalledSince).Abs() >= stallPatience
 }
 
 // meets reports whether s meets a condition of depends_on.

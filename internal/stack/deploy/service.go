@@ -52,6 +52,8 @@ type watch struct {
 	usesGrace bool
 	// startingSince is when a task was first seen starting.
 	startingSince time.Time
+	// stalledSince is when its present stall was first seen, or zero.
+	stalledSince time.Time
 }
 
 // markWritten begins the wait for a service that was just written, for the first time or again.

@@ -54,7 +54,7 @@ func replacedWithoutVirtualIP(s *store.Snapshot, d *skep.StackDeploy) (replaced 
 		if v.Spec.GetEndpoint().GetMode() != api.EndpointSpec_DNSRR || model.Job(v.Spec) {
 			continue
 		}
-		if stopdelay.RoutedByTraefik(v.Spec.Annotations.Labels) {
+		if stopdelay.RoutedByTraefik(v.Spec.Annotations.Labels) && !site.NeedsOwnProxy(s, v) {
 			continue
 		}
 		if slices.ContainsFunc(site.RunningTasks(s, v), isNew) {

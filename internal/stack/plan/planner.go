@@ -59,6 +59,7 @@ func (s *Planner) Plan(ctx context.Context, r *apply.Request) (*skep.StackPlan, 
 	warnOfNeighbours(r, p)
 	noteTwinStack(access.From(ctx), r, p)
 	warnOfUnapplied(r, p)
+	s.warnOfFailingChecks(ctx, r, p)
 	warnOfRouting(ctx, r, p)
 	noteHiddenVisitors(r, p)
 	p.Plan.BackupNote = backupNote(access.From(ctx), r, p, s.Now())

@@ -17,10 +17,7 @@ import (
 
 // warnOfRouting marks the mistakes in routes that a deployment adds, also those that another stack would suffer from.
 func warnOfRouting(ctx context.Context, r *apply.Request, p *Prediction) {
-	lacksProxy := p.After != nil && len(site.Proxies(p.After)) == 0
-	if lacksProxy && slices.ContainsFunc(r.Specs(), site.Declared) {
-		p.Plan.Caveats = append(p.Plan.Caveats, "no proxy serves its site: start yours, or run 'swarmctl proxy init'")
-	}
+	noteMissingProxy(r, p)
 	first := slices.IndexFunc(p.Plan.Changes, func(c *skep.StackChange) bool { return c.Kind == store.KindService.String() && isChange(c) })
 	if first < 0 {
 		return
@@ -59,6 +56,35 @@ func warnOfRouting(ctx context.Context, r *apply.Request, p *Prediction) {
 		if reason := site.UncheckedRule(after); reason != "" && reason != site.UncheckedRule(before) {
 			object.AddNeutral(c, "a site is not checked, because "+finder.Service(after.GetId()).Text(reason)+"; "+problem.SiteUnchecked.Remedy(name))
 		}
+	}
+}
+
+func ownProxyNote(s *store.Snapshot) string {
+	const note = "your own proxy must route its site, because the swarm has no proxy for it; a deploy checks the site only at its task"
+	if _, exists := s.Networks.Named(site.ProxyNetwork); !exists {
+		return note
+	}
+	return note + "; to hand the site to the swarm's proxy, add the external network " + site.ProxyNetwork + " to the service's networks"
+}
+
+// noteMissingProxy says which sites from x-skep no proxy of the swarm serves.
+func noteMissingProxy(r *apply.Request, p *Prediction) {
+	if p.After == nil {
+		return
+	}
+	changes, needsProxy := serviceChanges(p.Plan.Changes), false
+	for _, spec := range r.Specs() {
+		planned, _ := p.After.Services.Named(spec.Annotations.Name)
+		if c := changes[spec.Annotations.Name]; c != nil && site.NeedsOwnProxy(p.After, planned) {
+			note := ownProxyNote(p.After)
+			object.AddNeutral(c, note)
+			c.Standing = append(c.Standing, note)
+		} else if site.Declared(spec) {
+			needsProxy = true
+		}
+	}
+	if needsProxy && len(site.Proxies(p.After)) == 0 {
+		p.Plan.Caveats = append(p.Plan.Caveats, "no proxy serves its site: start yours, or run 'swarmctl proxy init'")
 	}
 }
 

@@ -127,6 +127,14 @@ func AddNeighbours(report *skep.VolumeReport, neighbours []*skep.NetworkNeighbou
 	}
 }
 
+// AddFailingComposeChecks adds checks to a report, if it has room for them.
+func AddFailingComposeChecks(report *skep.VolumeReport, checks []*skep.FailingComposeCheck) {
+	report.FailingComposeChecks = checks
+	if proto.Size(report) > maxReportBytes {
+		report.FailingComposeChecks = nil
+	}
+}
+
 // AddStaleCopies adds the copies that differ from their files to a report, if they take at most half of its room.
 func AddStaleCopies(report *skep.VolumeReport, stale []*skep.CopyCheck) {
 	if 2*proto.Size(&skep.VolumeReport{StaleCopies: stale}) <= maxReportBytes-proto.Size(report) {

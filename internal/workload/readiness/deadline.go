@@ -12,6 +12,9 @@ import (
 
 // engineWaitsTooLong reports whether the user has written a start period, after which the engine counts raised retries.
 func (c candidate) engineWaitsTooLong() bool {
+	if c.isSiteWithRaisedRetries() {
+		return false // the leader counts its failures instead; see failsTrial
+	}
 	period := c.task.GetSpec().GetContainer().GetHealthcheck().GetStartPeriod().AsDuration()
 	return state.CheckRetries(c.task) > 0 && period > 0 && !state.LeaderTimesCheck(c.task)
 }

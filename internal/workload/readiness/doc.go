@@ -1,6 +1,6 @@
 // Package readiness decides when a project's new task is ready, how long it may take, and whether it is at work on data.
 // rules.go has the decisions, package verdict judges the answers and keeps the time, and docs/reference/deploy-checks.md states
-// them for users. It also ends a database that has failed its health check for too long.
+// them for users. It also ends the only replica with data that has failed its health check for too long.
 //
 // An engine reports a task without a health check as RUNNING as soon as its process exists. [Hold] changes that report
 // before the dispatcher stores it, and the [Watcher] stores RUNNING once the task listens and answers. Proxies read only

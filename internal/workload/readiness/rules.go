@@ -103,6 +103,9 @@ func (c candidate) untilConfirmed(w state.Wait, r reading, now time.Time) state.
 // decide returns the wait of a task after a reading. If its For is empty, the task is ready.
 func (c candidate) decide(r reading, now time.Time) state.Wait {
 	w := c.withWork(waitOf(c.s, c.task), r)
+	if c.failsTrial(r) {
+		return state.Wait{For: w.For, Unhealthy: true, Failure: state.UnhealthyError}
+	}
 	if w.For == "" {
 		return c.untilConfirmed(w, r, now)
 	}

@@ -15,7 +15,7 @@ import (
 	"skep/store"
 )
 
-// The raised retries of a database last verdict.RecoveryLimit if its health check fails at once, and many times as long
+// The raised retries of a task last verdict.RecoveryLimit if its health check fails at once, and many times as long
 // if it hangs. So the leader also goes by the clock. A new leader starts that clock again.
 
 // reportDelay is how late an inventory may show a failed health check.

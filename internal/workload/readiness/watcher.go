@@ -48,6 +48,8 @@ type watch struct {
 	// usualDisk and cancelled are kept up to date while metered is set.
 	usualDisk uint64
 	cancelled bool
+	// onTrial is set while the leader counts its failed health checks.
+	onTrial bool
 	// heardAt is when its node last listed its sockets, or else when the watch began.
 	began, heardAt, due time.Time
 	// sockets is the latest reading, and nil if the node gave none.
@@ -143,8 +145,9 @@ func watchesOf(s *store.Snapshot, earlier map[string]*watch) map[string]*watch {
 			x.usualDisk = usualDisk(s, t)
 			x.cancelled = candidateOf(s, t).isCancelled()
 		}
+		x.onTrial = state.CheckRetries(t) > 0 && candidateOf(s, t).onTrial()
 		unmarked := !state.Listens(t) && candidateOf(s, t).ports() != ""
-		if awaited != "" || counts || unmarked || unconfirmed(t) {
+		if awaited != "" || counts || x.onTrial || unmarked || unconfirmed(t) {
 			watches[t.GetId()] = x
 		}
 	}
@@ -193,6 +196,9 @@ func (w *Watcher) read(ctx context.Context, due []*watch) {
 		if x.metered && time.Since(x.meter.ReadAt()) >= workInterval {
 			request.Work = true
 		}
+		if x.onTrial {
+			request.CountedTaskIds = append(request.CountedTaskIds, x.task.GetId())
+		}
 	}
 	var reply *skep.NodeMessage
 	if m := machineOf(w.Store.Read(), due[0].task); listsSockets(m) {
@@ -214,7 +220,7 @@ func (w *Watcher) read(ctx context.Context, due []*watch) {
 		}
 		x.meter.Add(x.sockets.GetWork(), now)
 		limit := maxInterval
-		if x.metered || !isReady(x.task) || unconfirmed(x.task) {
+		if x.metered || x.onTrial || !isReady(x.task) || unconfirmed(x.task) {
 			limit = maxHeldInterval
 		}
 		x.due = now.Add(min(max(now.Sub(x.began)/10, minInterval), limit))
