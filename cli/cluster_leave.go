@@ -153,9 +153,6 @@ func (a *app) leave(ctx context.Context, local skep.LocalClient, force bool) err
 	p := newReporter(a.Err, "leave")
 	for {
 		m, err := stream.Recv()
-		if err != nil {
-			p.end()
-		}
 		switch {
 		case errors.Is(err, io.EOF):
 			fmt.Fprintln(a.Out, "This node has left the swarm.")
@@ -166,5 +163,6 @@ func (a *app) leave(ctx context.Context, local skep.LocalClient, force bool) err
 			return err
 		}
 		p.report(step{text: m.Message})
+		p.end() // a message may ask the user to act, so the next one must not replace it
 	}
 }

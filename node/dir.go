@@ -46,6 +46,8 @@ type state struct {
 	EngineAddr string `json:"engine_addr,omitempty"`
 	// EngineAddressedStart is the last start of the engine after which this machine has had the engine's addresses.
 	EngineAddressedStart time.Time `json:"engine_addressed_start,omitzero"`
+	// EngineRepair is what the engine's other containers still need after it has left the swarm.
+	EngineRepair localengine.PendingRepair `json:"engine_repair,omitzero"`
 	// GuessedAddr is the address of the default route that the manager last advertised, if any.
 	GuessedAddr netip.Addr `json:"guessed_addr,omitzero"`
 	// AdvertisedInterface is the interface that --advertise-addr named in the last session, if any.

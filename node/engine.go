@@ -37,6 +37,7 @@ type pairer struct {
 	conn       *connector
 	engine     *localengine.Engine // nil without Config.Engine
 	disk       *localengine.Disk   // likewise
+	repair     *localengine.Repair // likewise
 	dockerAPI  *dockerSocket       // nil without Config.DockerAPI
 	readSocket *dockerSocket
 	paused     func() bool
@@ -59,6 +60,9 @@ func (n *node) newPairer(engineID string) *pairer {
 	}
 	p.record.Store(&pair.Record{Engine: engineID})
 	p.network = n.newKeeper(p)
+	if n.engine != nil {
+		p.repair = &localengine.Repair{Engine: n.engine, Edit: n.dir.editEngineRepair, Log: n.cfg.Log}
+	}
 	return p
 }
 
@@ -105,6 +109,9 @@ func (p *pairer) wake() {
 
 // maintain makes the stored pairing follow Config.Engine until ctx is canceled.
 func (p *pairer) maintain(ctx context.Context) {
+	if p.repair != nil {
+		p.repair.Resume(ctx)
+	}
 	if !await(ctx, 0, p.wakeup, nil) { // the first session
 		return
 	}
@@ -124,6 +131,7 @@ func (p *pairer) maintain(ctx context.Context) {
 		link.JoinToken = token.Reveal()
 	}
 	link.Advertise, _ = splitOptionalPort(p.cfg.Advertise)
+	link.Repair = p.repair
 	link.Loopback = p.loopback.Status
 	link.Checked = p.overlays.Checked
 	link.Network = p.network
@@ -153,15 +161,16 @@ func (p *pairer) unpair(ctx context.Context) error {
 	return err
 }
 
-// leaveEngine stops the paired engine's tasks, and takes it out of the swarm.
-func (p *pairer) leaveEngine(ctx context.Context) error {
+// leaveEngine stops the paired engine's tasks, and takes it out of the swarm. It returns what the operator has to do
+// for the other containers.
+func (p *pairer) leaveEngine(ctx context.Context) (advice []string, _ error) {
 	p.stop() // or it would join the engine again
 	if err := p.stopEngineTasks(ctx); err != nil {
 		p.cfg.Log.WarnContext(ctx, "the engine's tasks may not get their grace period", slog.Any("error", err))
 	}
 	ctx, cancel := context.WithTimeout(ctx, engineCallTimeout)
 	defer cancel()
-	return p.engine.Leave(ctx, p.engineID())
+	return p.repair.Leave(ctx, p.engineID())
 }
 
 func (p *pairer) stopEngineTasks(ctx context.Context) error {
@@ -244,6 +253,11 @@ func (p linkedNode) SetJoinedDrained(drained bool) error {
 		s.EngineJoinedDrained = drained
 		return changed
 	})
+}
+
+// editEngineRepair implements localengine.Repair.Edit.
+func (d *stateDir) editEngineRepair(edit func(*localengine.PendingRepair) bool) error {
+	return d.edit(func(s *state) bool { return edit(&s.EngineRepair) })
 }
 
 // editTaskImages implements localengine.Disk.EditImages.

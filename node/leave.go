@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -129,8 +130,10 @@ func (n *node) leave(ctx context.Context, d *leaveAttempt) error {
 	d.progress <- "stopping tasks"
 	n.stopTasks(ctx)
 	if n.engine != nil {
-		if err := n.pairing.leaveEngine(ctx); err != nil {
+		if advice, err := n.pairing.leaveEngine(ctx); err != nil {
 			d.progress <- "the Docker Engine did not leave; run 'docker swarm leave' on it: " + err.Error()
+		} else if len(advice) > 0 {
+			d.progress <- strings.Join(advice, "; ")
 		}
 		n.removePlaceholders(ctx, d)
 	}

@@ -269,6 +269,15 @@ var courses = map[problem.Kind]course{
 		}, "task db.1 was stopped from outside and replaced", "a copy taken then may be inconsistent", "'swarmctl stop'"},
 		end: func(w *world) { w.Wait(day) },
 	},
+	problem.NoResolver: {
+		start: step{func(w *world) {
+			w.startWeb("replicas=1")
+			w.Do(w.t, func(tx *store.Tx) error {
+				return claims.Request{NodeID: "a"}.Record(tx, &skep.VolumeReport{TasksWithoutResolver: []string{"gone", "t1"}})
+			})
+		}, "web.1 cannot resolve outside names on node a", "name server", "'swarmctl service restart web'"},
+		end: script("service web replicas=0; task t1 SHUTDOWN"),
+	},
 	problem.UnmanagedContainer: {
 		start: step{func(w *world) {
 			w.startWeb("replicas=1 restart=on-failure")

@@ -29,6 +29,7 @@ func Evaluate(f Facts) *skep.ClusterHealthResponse {
 	h.checkHealthChecks()
 	h.checkDevices()
 	h.checkNetwork()
+	h.checkResolvers()
 	h.checkSites()
 	h.checkHosts()
 	h.checkAuthorizationPlugins()

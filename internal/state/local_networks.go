@@ -25,6 +25,9 @@ const (
 	HostNetwork   = "host"
 )
 
+// WatchtowerEnableLabel keeps Watchtower off a container if it is "false".
+const WatchtowerEnableLabel = "com.centurylinklabs.watchtower.enable"
+
 // IsLocalDriver reports whether a service can join a network with this driver that exists on one engine only.
 func IsLocalDriver(driver string) bool {
 	return driver == "bridge" || driver == "macvlan" || driver == "ipvlan"

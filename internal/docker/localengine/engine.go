@@ -1,7 +1,6 @@
 package localengine
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -171,14 +170,4 @@ func (e *Engine) joinDrained(ctx context.Context, manager, token, advertise, dat
 		return fmt.Errorf("join the Docker Engine to the manager at %s: %w", manager, err)
 	}
 	return nil
-}
-
-// Leave takes the engine out of its swarm, provided that it is still the node nodeID.
-func (e *Engine) Leave(ctx context.Context, nodeID string) error {
-	m, err := e.Membership(ctx)
-	if err != nil || nodeID == "" || m.NodeID != nodeID {
-		return err
-	}
-	_, err = e.client.Current(ctx).SwarmLeave(ctx, client.SwarmLeaveOptions{})
-	return cmp.Or(err, m.certificates().forget())
 }

@@ -134,6 +134,9 @@ func (g *Guard) apply(ctx context.Context, order *skep.EndedTask, wasStopped boo
 	if err != nil {
 		return guarded{}, err
 	}
+	if c != nil && c.State.Dead { // the engine has begun to remove it, and refuses both a start and a lock
+		c = nil
+	}
 	failedToStart := c != nil && c.State.Error != "" && !isLocked(c)
 	if c != nil && order.GetLock() && !c.State.Running && !isLocked(c) {
 		g.lock(ctx, c, wasStopped && order.GetEndedWithoutOrder())

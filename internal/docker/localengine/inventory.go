@@ -66,6 +66,7 @@ func (d *Disk) TakeInventory(ctx context.Context, request *skep.NodeTakeInventor
 	d.Engine.stamping.Lock()
 	defer d.Engine.stamping.Unlock()
 	report := inventory.Take(vfs.OS(), named, request.GetStamps())
+	report.RunsWatchtower = slices.ContainsFunc(l.running, isWatchtower)
 	inventory.AddFiles(report, named, request.GetFiles())
 	writing, stopped := describeComposeContainers(l.ofCompose)
 	inventory.AddComposeContainers(report, writing)
@@ -79,9 +80,17 @@ func (d *Disk) TakeInventory(ctx context.Context, request *skep.NodeTakeInventor
 	inventory.AddImages(report, uses, tags)
 	inventory.AddOtherComposeContainers(report, stopped, composeDuplicates(l))
 	inventory.AddSmallComposeVolumes(report, smallVolumes)
+	if len(l.withoutNameServer) > 0 && machineHasNameServer(readMachineFile) {
+		inventory.AddTasksWithoutResolver(report, l.withoutNameServer)
+	}
 	inventory.AddContainers(report, tasks)
 	inventory.AddNeighbours(report, l.neighbours)
 	return report, nil
+}
+
+// isWatchtower relies on the label by which Watchtower and its forks recognize their own containers.
+func isWatchtower(c container.Summary) bool {
+	return c.Labels["com.centurylinklabs.watchtower"] == "true"
 }
 
 // EnsureVolumeID returns the ID of the volume at mountpoint; see [inventory.EnsureID].

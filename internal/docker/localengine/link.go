@@ -61,6 +61,8 @@ type Node interface {
 type Link struct {
 	Engine *Engine
 	Node   Node
+	// Repair protects the other containers when the engine leaves to change its addresses.
+	Repair *Repair
 	// JoinToken is the token that swarmd was started with. Only a worker needs it.
 	JoinToken string
 	// Advertise is the host that the engine advertises. If empty, the engine chooses.
@@ -162,6 +164,9 @@ func (l *Link) check(ctx context.Context) bool {
 			l.Log.WarnContext(ctx, "failed to change the addresses of the Docker Engine; retrying", slog.Any("error", err))
 		}
 	}
+	if problem == "" || portTaken {
+		l.Repair.whilePaired(untimed)
+	}
 	return problem == ""
 }
 
@@ -186,6 +191,7 @@ func (l *Link) serveImages(ctx context.Context) {
 func (l *Link) sync(ctx context.Context, conn *grpc.ClientConn, managerAddr string) error {
 	m, err := l.Engine.Membership(ctx)
 	if err == nil && !m.Joined {
+		l.Repair.beforeJoin(ctx, m)
 		if err = l.join(ctx, conn, m, managerAddr); err == nil {
 			m, err = l.Engine.Membership(ctx)
 		}

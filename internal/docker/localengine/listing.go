@@ -36,6 +36,8 @@ type listing struct {
 	hostNames map[string]string
 	// pausedByBackup has the IDs of the containers that a backup may have paused.
 	pausedByBackup []string
+	// withoutNameServer has the IDs of the tasks that started without one.
+	withoutNameServer []string
 }
 
 // listings keeps the latest listing while the engine's events show no change, so that an idle engine is asked little.
@@ -114,6 +116,7 @@ func (d *Disk) listFor(ctx context.Context, request *skep.NodeTakeInventory) (*l
 	l.bridges = bridgeNetworks(ctx, engine)
 	l.neighbours = d.describeNeighbours(ctx, l.running, l.bridges)
 	l.hostNames = d.readHostNames(ctx, l.ofCompose)
+	l.withoutNameServer = d.Engine.tasksWithoutNameServer(ctx, l.info.DockerRootDir, running)
 	d.listings.keep(l, changes)
 	return l, nil
 }

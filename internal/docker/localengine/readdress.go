@@ -51,10 +51,11 @@ func (l *Link) readdress(ctx context.Context, mismatch addressMismatchError) err
 			return fmt.Errorf("stop its tasks: %w", err)
 		}
 	}
-	if err := l.Engine.leaveWithout(ctx, users.standalone); err != nil {
+	if err := l.leaveWithout(ctx, users.standalone); err != nil {
 		return err
 	}
 	l.readdressedFor = mismatch.reason
+	l.Repair.attempt(ctx)
 	return nil
 }
 
@@ -124,8 +125,8 @@ func (e *Engine) haveRestartPolicies(ctx context.Context, containers []container
 // leaveWithout stops some containers, so that they keep their networks, and takes the engine out of its swarm. It then
 // starts them, which fails if the engine has left. They are stranded as after a boot without a leader, and [Overlays]
 // starts them once the engine has joined again.
-func (e *Engine) leaveWithout(ctx context.Context, containers []container.Summary) error {
-	docker := e.Docker(ctx)
+func (l *Link) leaveWithout(ctx context.Context, containers []container.Summary) error {
+	docker := l.Engine.Docker(ctx)
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), attemptTimeout) // an interruption would leave them stopped
 	defer cancel()
 	var err error
@@ -134,7 +135,7 @@ func (e *Engine) leaveWithout(ctx context.Context, containers []container.Summar
 		err = errors.Join(err, stopErr)
 	}
 	if err == nil {
-		_, err = docker.SwarmLeave(ctx, client.SwarmLeaveOptions{})
+		err = l.Repair.recordAndLeave(ctx)
 	}
 	for _, c := range containers {
 		_, _ = docker.ContainerStart(ctx, c.ID, client.ContainerStartOptions{})

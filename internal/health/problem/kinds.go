@@ -54,6 +54,7 @@ const (
 	EngineRulesMissing
 	ForwardingOff
 	SubnetOverlap
+	NoResolver
 
 	ServiceFailing
 	RoutineExits
@@ -309,6 +310,10 @@ var declarations = [kindCount]declaration{
 		name: "forwarding-off", severity: critical, failsCheck: true,
 		remedy: "run 'sysctl -w net.ipv4.ip_forward=1' on {name}, and remove the line that turns it off " +
 			"from /etc/sysctl.conf, /etc/sysctl.d or /etc/ufw/sysctl.conf",
+	},
+	NoResolver: {
+		name: "no-resolver", severity: warning,
+		remedy: "restart those services with 'swarmctl service restart'",
 	},
 	SubnetOverlap: {
 		name: "subnet-overlap", severity: note, worst: warning,

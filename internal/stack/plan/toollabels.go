@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"skep/api"
+	"skep/internal/state"
 )
 
 // toolLabel is a container label that asks another tool to stop or replace the container.
@@ -25,7 +26,7 @@ func toolLabels() []toolLabel {
 			"docker-volume-backup.stop-during-backup", "docker-volume-backup stop the container, which Skep replaces while the copy is being made",
 			"use Skep's backups ('swarmctl backup init'), or run 'swarmctl stop' and 'swarmctl start' around the copy",
 		},
-		{"com.centurylinklabs.watchtower.enable", "Watchtower replace the container, which Skep replaces too", update},
+		{state.WatchtowerEnableLabel, "Watchtower replace the container, which Skep replaces too", update},
 		{"com.ouroboros.enable", "Ouroboros replace the container, which Skep replaces too", update},
 		{"autoheal", "autoheal restart the container, also while Skep waits for it to recover", restart},
 		{"deunhealth.restart.on.unhealthy", "DeUnhealth restart the container, also while Skep waits for it to recover", restart},

@@ -135,6 +135,15 @@ func AddFailingComposeChecks(report *skep.VolumeReport, checks []*skep.FailingCo
 	}
 }
 
+// AddTasksWithoutResolver adds the IDs of tasks to a report, if it has room for them.
+func AddTasksWithoutResolver(report *skep.VolumeReport, ids []string) {
+	const maxTasks = 200
+	report.TasksWithoutResolver = slices.Sorted(slices.Values(ids))[:min(len(ids), maxTasks)]
+	if proto.Size(report) > maxReportBytes {
+		report.TasksWithoutResolver = nil
+	}
+}
+
 // AddStaleCopies adds the copies that differ from their files to a report, if they take at most half of its room.
 func AddStaleCopies(report *skep.VolumeReport, stale []*skep.CopyCheck) {
 	if 2*proto.Size(&skep.VolumeReport{StaleCopies: stale}) <= maxReportBytes-proto.Size(report) {

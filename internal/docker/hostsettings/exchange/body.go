@@ -37,6 +37,11 @@ func createBody(inspected client.ContainerInspectResult, x *skep.ContainerExchan
 
 	labels, sysctls := maps.Clone(placeholder.Config.Labels), maps.Clone(placeholder.HostConfig.Sysctls)
 	labels[state.HostAppliedLabel] = x.TaskId
+	// A container on a local network has some labels of Compose, and a fork of Watchtower aborts its whole run if two
+	// replicas have them. In the spec, this label would restart the services that an earlier release has deployed.
+	if labels[state.ComposeServiceLabel] != "" {
+		labels[state.WatchtowerEnableLabel] = "false"
+	}
 	delete(sysctls, state.PlaceholderSysctl)
 	config["Labels"] = labels
 	host["Sysctls"] = sysctls

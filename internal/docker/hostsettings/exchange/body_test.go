@@ -29,7 +29,7 @@ func TestCreateBody(t *testing.T) {
 	for text, want := range map[string]bool{
 		`"Future":9007199254740993`: true, `"Sysctls":{"net.core.somaxconn":"9"}`: true, `"Privileged":false`: true,
 		`"Driver":"cdi","Count":0,"DeviceIDs":["example.com/card=0"]`: true, "Hostname": false, "MaskedPaths": false,
-		`"Entrypoint":[""]`: true,
+		`"Entrypoint":[""]`: true, state.WatchtowerEnableLabel: false,
 	} {
 		if strings.Contains(string(body), text) != want {
 			t.Errorf("contains %s: want %t in %s", text, want, body)
@@ -39,6 +39,20 @@ func TestCreateBody(t *testing.T) {
 		if _, err := createBody(placeholder, &skep.ContainerExchange{Settings: settings}, nil, "1.44"); err == nil {
 			t.Errorf("got a container without %s", settings)
 		}
+	}
+}
+
+func TestContainerOnALocalNetworkKeepsWatchtowerOff(t *testing.T) {
+	t.Parallel()
+	placeholder := client.ContainerInspectResult{Raw: []byte(`{"HostConfig": {},
+		"Config": {"Labels": {"com.docker.compose.service": "web", "com.centurylinklabs.watchtower.enable": "true"}}}`)}
+	if err := json.Unmarshal(placeholder.Raw, &placeholder.Container); err != nil {
+		t.Fatal(err)
+	}
+	settings := state.HostSettings{Networks: []state.LocalNetwork{{Name: "proxy"}}}
+	body, err := createBody(placeholder, &skep.ContainerExchange{Settings: settings.String()}, nil, "1.44")
+	if want := `"com.centurylinklabs.watchtower.enable":"false"`; err != nil || !strings.Contains(string(body), want) {
+		t.Errorf("got %s and %v, want %s", body, err, want)
 	}
 }
 

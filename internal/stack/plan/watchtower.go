@@ -1,0 +1,45 @@
+package plan
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/internal/state"
+	"skep/internal/state/swarmname"
+	"skep/internal/volumes/claims"
+	"skep/store"
+)
+
+// noteWatchtower says that a move from Compose ends the updates by Watchtower, which skips an image with a digest.
+func noteWatchtower(stack string, specs []*api.ServiceSpec, p *Prediction) {
+	x := claims.NewIndex(p.Before)
+	var nodes []string
+	for n := range p.Before.Nodes.All() {
+		report := x.Inventory(n.GetId()).GetReport()
+		losesUpdates := func(c *skep.ComposePredecessor) bool {
+			return c.Project == stack && movesWithUpdates(p.Before, specs, swarmname.OfService(stack, c.Service))
+		}
+		if report.GetRunsWatchtower() && slices.ContainsFunc(report.GetComposePredecessors(), losesUpdates) {
+			nodes = append(nodes, state.NodeName(n))
+		}
+	}
+	if len(nodes) == 0 {
+		return
+	}
+	slices.Sort(nodes)
+	p.Plan.Notes = append(p.Plan.Notes, fmt.Sprintf("Watchtower runs on %s, but will no longer update this project; "+
+		"'swarmctl image outdated' shows new images, and 'swarmctl up --pull always' deploys them", strings.Join(nodes, ", ")))
+}
+
+// movesWithUpdates reports whether the deploy creates the named service, with an image that Watchtower could update.
+func movesWithUpdates(before *store.Snapshot, specs []*api.ServiceSpec, name string) bool {
+	i := slices.IndexFunc(specs, func(spec *api.ServiceSpec) bool { return spec.GetAnnotations().GetName() == name })
+	if _, deployed := before.Services.Named(name); deployed || i < 0 {
+		return false
+	}
+	c := specs[i].GetTask().GetContainer()
+	return !state.IsShipped(c.GetImage()) && !strings.EqualFold(c.GetLabels()[state.WatchtowerEnableLabel], "false")
+}
