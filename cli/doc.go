@@ -1,7 +1,13 @@
 // Package cli implements swarmctl.
 //
-// Commands call the control API on a node's unix socket and keep no state. Data goes to
-// standard output; progress and warnings go to standard error. Tables are meant for people.
+// Commands call a manager's API through its unix socket, ssh or the user port. swarmctl stores only the user's contexts,
+// and a record of the images that "up --prepare" has built.
+//
+// Some work happens here because only this machine has what it needs: swarmctl reads a project's files, builds and
+// uploads its images, and sets up machines over ssh. The leader runs a deploy, and swarmctl follows it. swarmctl runs
+// the deploy itself only if an older manager cannot store it.
+//
+// Data goes to standard output; progress and warnings go to standard error. Tables are meant for people.
 // "-o json" is stable: protojson with proto field names, an array for a list and an object
 // for an inspect. An object can be given by name, ID or a unique prefix of either.
 //

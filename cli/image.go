@@ -22,7 +22,8 @@ func newImagePruneCommand(a *app) *cobra.Command {
 
 An image goes only if it came from a registry, a task first used it on that node
 more than a day ago, and no container, service, rollback or stack revision needs
-it. Volumes are never touched. The exit status is 1 if a node or an image failed.`,
+it. Volumes are never touched. If no image can be removed, the command says why each
+is kept, and how to free the space. The exit status is 1 if a node or an image failed.`,
 		Example: "  swarmctl image prune --dry-run\n  swarmctl image prune --node web1\n" +
 			"  swarmctl cluster update --image-prune    # prune automatically",
 		RunE: func(c *cobra.Command, _ []string) error {
@@ -89,8 +90,7 @@ func (c *console) printPrune(r *skep.PruneImagesResponse, dryRun bool) (err erro
 			fmt.Fprintln(c.Err, "Dry run: nothing was removed.")
 		}
 	case len(failures) == 0:
-		fmt.Fprintln(c.Err, "No image can be removed: those that tasks have used are still needed, came from no registry, "+
-			"or had their first task less than a day ago.")
+		printKeptImages(c.Err, r.GetNodes())
 	}
 	for _, name := range r.GetUnpaired() {
 		c.warn("skipped node " + name + ": its Docker Engine is not paired with a swarmd")

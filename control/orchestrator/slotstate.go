@@ -9,7 +9,7 @@ import (
 )
 
 // slotState is what the orchestrator makes of a slot's tasks and their nodes. It is derived again each
-// time and never stored. docs/ARCHITECTURE.md shows the transitions.
+// time and never stored. STATES.md shows the transitions.
 type slotState uint8
 
 const (

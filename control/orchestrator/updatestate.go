@@ -9,7 +9,7 @@ import (
 )
 
 // updateState is the state of one slot in an update or rollback. It is derived from the slot's tasks and never stored.
-// docs/ARCHITECTURE.md has the same table.
+// STATES.md has the same table.
 type updateState uint8
 
 const (

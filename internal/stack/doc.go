@@ -1,13 +1,16 @@
-// Package stack serves Stacks, through which a client plans and applies a stack. Its subpackages do the work:
+// Package stack serves Stacks, through which a client plans and applies a stack, and also Preparations, ImageHistory and
+// DataRollbacks. Its subpackages do the work:
 //
 //   - compose reads the files, and limit restricts their size.
+//   - mounts decides what each relative path becomes, and copies finds the copied files that are out of date.
+//   - imagechoice decides which image each service gets.
 //   - inspect finds out what a stack's images declare, and which of its paths the nodes have.
 //   - apply writes a stack to a store, and specdiff compares its specs with the stored ones.
-//   - plan applies it to a dry run instead, and describes the effects.
+//   - plan applies it to a fork of the store instead, and describes the effects. dryrun runs the control loops there.
 //   - history records and reads revisions, which revision stores.
 //   - backupchoice chooses the backup to which a rollback with data returns.
 //   - leader runs the stored deploys, whose steps deploy decides.
-//   - object has the lookups that these share.
+//   - object has the lookups that these share, and stacktest supports their tests.
 //
 // Apply hands a deploy to the leader. Where a manager predates stored deploys, it only records the revision, and
 // the client runs the deploy with one Apply for each step.

@@ -81,7 +81,7 @@ func (s *Server) prune(ctx context.Context, m pair.Machine, request *skep.NodePr
 	reply, err := s.ask(ctx, m, message, pruneTimeout)
 	result := &skep.NodePrune{
 		NodeId: m.Engine.GetId(), Hostname: hostname(m),
-		Images: reply.GetPruned().GetImages(), Warnings: reply.GetPruned().GetWarnings(),
+		Images: reply.GetPruned().GetImages(), Kept: reply.GetPruned().GetKept(), Warnings: reply.GetPruned().GetWarnings(),
 	}
 	if err != nil {
 		result.Error = err.Error()

@@ -37,7 +37,8 @@ func (d *Disk) Prune(ctx context.Context, request *skep.NodePruneImages) (*skep.
 	for id := range stock.used { // an earlier release also recorded local builds
 		stock.lookUpSources(ctx, d.Engine, id)
 	}
-	for _, unused := range stock.removable(request.GetNeeded(), time.Now()) {
+	now := time.Now()
+	for _, unused := range stock.removable(request.GetNeeded(), now) {
 		if ctx.Err() != nil {
 			return nil, ctx.Err()
 		}
@@ -55,6 +56,9 @@ func (d *Disk) Prune(ctx context.Context, request *skep.NodePruneImages) (*skep.
 		}
 	}
 	slices.SortFunc(result.Images, func(a, b *skep.PrunedImage) int { return strings.Compare(a.Name, b.Name) })
+	if len(result.Images) == 0 {
+		result.Kept = stock.kept(request.GetNeeded(), now)
+	}
 	return result, nil
 }
 
@@ -72,32 +76,23 @@ func (d *Disk) remove(ctx context.Context, i image.Summary) error {
 
 // removable returns the images that a prune removes.
 func (s stock) removable(needed []string, now time.Time) []image.Summary {
-	keep := map[string]bool{}
-	for _, name := range needed {
-		keep[identity(name)] = true
-	}
-	for _, c := range s.containers {
-		keep[c.ImageID] = true
-	}
-	for _, i := range s.images {
-		keep[i.ParentID] = true
-	}
-	return slices.DeleteFunc(slices.Clone(s.images), func(i image.Summary) bool {
-		firstUse, usedByTask := s.used[i.ID]
-		isNeeded := keep[i.ID] ||
-			slices.ContainsFunc(namesOf(i), func(name string) bool { return keep[identity(name)] }) ||
-			slices.ContainsFunc(needed, func(shortID string) bool { return abbreviates(shortID, i.ID) })
-		return !usedByTask || now.Sub(firstUse) < minImageAge || isNeeded || !s.fromRegistry(i)
+	demand := s.demand(needed)
+	return slices.DeleteFunc(s.withoutParents(), func(i image.Summary) bool {
+		_, keep := s.reasonToKeep(i, demand, now)
+		return keep
 	})
 }
 
-// nameOf returns the name under which a removable image is reported.
+// nameOf returns the name under which an image is reported, or "" if it has none.
 func (s stock) nameOf(i image.Summary) string {
 	names := slices.DeleteFunc(namesOf(i), func(name string) bool { return isKeeperTag(name, i.ID) })
 	if len(names) > 0 {
 		return names[0]
 	}
-	return s.pullSources[i.ID][0] + "@" + i.ID
+	if sources := s.pullSources[i.ID]; len(sources) > 0 {
+		return sources[0] + "@" + i.ID
+	}
+	return ""
 }
 
 // namesOf returns the tags of an image, and then its references by digest.

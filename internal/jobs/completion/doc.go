@@ -1,7 +1,7 @@
 // Package completion records the runs of a stack's job, so that a deploy or a rollback does not repeat a migration.
 //
 // The control API stores the start, the reuse and the abandonment of a run in the transaction that writes the
-// service. The orchestrator stores how the run ends. docs/ARCHITECTURE.md has the table of the transitions.
+// service. The orchestrator stores how the run ends. STATES.md has the table of the transitions.
 //
 // Docker clients, statuses and older managers see only the job's iteration and its tasks. A job that reuses a run
 // therefore gets that run's iteration back, and a success counts only while its completed tasks exist.

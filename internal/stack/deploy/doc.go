@@ -1,5 +1,5 @@
 // Package deploy decides the steps of a stack's deploy: which services to write, when to wait, when to prune, and whether
-// the deploy has succeeded or must be undone. docs/ARCHITECTURE.md has the table of a service's states.
+// the deploy has succeeded or must be undone. STATES.md has the table of a service's states.
 //
 // # Runs
 //

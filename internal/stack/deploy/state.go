@@ -3,7 +3,7 @@ package deploy
 import "skep/api/skep"
 
 // serviceState is how far a run has come with one service. It is derived again each time, from the record and the latest
-// observation, and never stored. docs/ARCHITECTURE.md lists the transitions, and service.go has those that the run makes.
+// observation, and never stored. STATES.md lists the transitions, and service.go has those that the run makes.
 type serviceState uint8
 
 const (

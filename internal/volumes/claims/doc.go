@@ -1,4 +1,4 @@
-// Package claims decides which copy of some local data is the real one. docs/ARCHITECTURE.md has the records, the
+// Package claims decides which copy of some local data is the real one. STATES.md has the records, the
 // invariants, the states and the events. Nothing here touches the data itself.
 //
 // Other packages read a copy with [Index.CopyOf] or [StateOf], and change claims only by making the [Writes] of an

@@ -1,0 +1,90 @@
+package localengine
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/moby/moby/api/types/container"
+	"github.com/moby/moby/api/types/image"
+
+	"skep/api/skep"
+)
+
+// This file decides why a prune keeps an image.
+
+// maxKeptImages limits the size of a reply.
+const maxKeptImages = 1000
+
+// imageDemand is what the containers of an engine and the specs of the swarm need.
+type imageDemand struct {
+	// running and stopped hold the IDs of the images of such containers.
+	running, stopped map[string]bool
+	// names holds the images as the specs name them, and identities the result of identity for each.
+	names      []string
+	identities map[string]bool
+}
+
+func (s stock) demand(needed []string) imageDemand {
+	d := imageDemand{running: map[string]bool{}, stopped: map[string]bool{}, names: needed, identities: map[string]bool{}}
+	for _, c := range s.containers {
+		if c.State == container.StateExited || c.State == container.StateDead {
+			d.stopped[c.ImageID] = true
+		} else {
+			d.running[c.ImageID] = true
+		}
+	}
+	for _, name := range needed {
+		d.identities[identity(name)] = true
+	}
+	return d
+}
+
+func (d imageDemand) swarmNeeds(i image.Summary) bool {
+	byName := slices.ContainsFunc(namesOf(i), func(name string) bool { return d.identities[identity(name)] })
+	byShortID := slices.ContainsFunc(d.names, func(name string) bool { return abbreviates(name, i.ID) })
+	return d.identities[i.ID] || byName || byShortID
+}
+
+// withoutParents returns the images on which no other image is built. Removing a parent would free nothing.
+func (s stock) withoutParents() []image.Summary {
+	parents := map[string]bool{}
+	for _, i := range s.images {
+		parents[i.ParentID] = true
+	}
+	return slices.DeleteFunc(slices.Clone(s.images), func(i image.Summary) bool { return parents[i.ID] })
+}
+
+func (s stock) reasonToKeep(i image.Summary, d imageDemand, now time.Time) (_ skep.UnprunedImage_Reason, keep bool) {
+	firstUse, usedByTask := s.used[i.ID]
+	switch {
+	case d.running[i.ID]:
+		return skep.UnprunedImage_RUNNING_CONTAINER, true
+	case d.stopped[i.ID]:
+		return skep.UnprunedImage_STOPPED_CONTAINER, true
+	case d.swarmNeeds(i) && !s.fromRegistry(i):
+		return skep.UnprunedImage_NEEDED_LOCAL, true
+	case d.swarmNeeds(i):
+		return skep.UnprunedImage_NEEDED, true
+	case !usedByTask, !s.fromRegistry(i):
+		return skep.UnprunedImage_UNMANAGED, true
+	case now.Sub(firstUse) < minImageAge:
+		return skep.UnprunedImage_RECENT, true
+	}
+	return skep.UnprunedImage_REASON_UNSPECIFIED, false
+}
+
+// kept returns the images that a prune keeps, largest first.
+func (s stock) kept(needed []string, now time.Time) []*skep.UnprunedImage {
+	demand := s.demand(needed)
+	var kept []*skep.UnprunedImage
+	for _, i := range s.withoutParents() {
+		if reason, keep := s.reasonToKeep(i, demand, now); keep {
+			kept = append(kept, &skep.UnprunedImage{Id: i.ID, Name: s.nameOf(i), SizeBytes: uint64(max(i.Size, 0)), Reason: reason})
+		}
+	}
+	slices.SortFunc(kept, func(a, b *skep.UnprunedImage) int {
+		return cmp.Or(cmp.Compare(b.SizeBytes, a.SizeBytes), cmp.Compare(a.Id, b.Id))
+	})
+	return kept[:min(len(kept), maxKeptImages)]
+}
