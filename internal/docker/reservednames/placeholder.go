@@ -54,7 +54,7 @@ func placeholdersFor(reservations []*skep.NameReservation) map[string]placeholde
 // labels returns none by which Compose would take p for the container of a service. Nor has it a working directory, by
 // which swarmd finds the containers of Compose.
 func (p placeholder) labels() map[string]string {
-	labels := map[string]string{projectLabel: p.project, "com.centurylinklabs.watchtower.enable": "false"}
+	labels := map[string]string{projectLabel: p.project, state.WatchtowerEnableLabel: "false"}
 	if p.isNotice {
 		labels[state.ComposeProjectLabel] = p.project
 		labels[state.ComposeServiceLabel] = advice
