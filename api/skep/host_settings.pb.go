@@ -713,7 +713,7 @@ type NodeHostReply struct {
 	// For a survey: the requested networks that exist. For a removal: those that stay.
 	Networks        []*LocalNetwork `protobuf:"bytes,10,rep,name=networks,proto3" json:"networks,omitempty"`
 	RemovedNetworks []*LocalNetwork `protobuf:"bytes,11,rep,name=removed_networks,json=removedNetworks,proto3" json:"removed_networks,omitempty"`
-	// For a survey: who has the requested ports, apart from the swarm's tasks and its routing mesh.
+	// For a survey: who has the requested ports. The ports that the swarm itself publishes are left out.
 	PortHolders []*PortHolder `protobuf:"bytes,140,rep,name=port_holders,json=portHolders,proto3" json:"port_holders,omitempty"`
 	// With port_holders: the IPv4 addresses of the machine, apart from loopback and Docker's bridges.
 	Addresses     []string `protobuf:"bytes,141,rep,name=addresses,proto3" json:"addresses,omitempty"`
@@ -822,7 +822,7 @@ type PortHolder struct {
 	Port    uint32 `protobuf:"varint,2,opt,name=port,proto3" json:"port,omitempty"`
 	// "tcp" or "udp".
 	Protocol string `protobuf:"bytes,3,opt,name=protocol,proto3" json:"protocol,omitempty"`
-	// The name of the container, and its Compose project if it has one. Both are empty for a program of the host.
+	// The name of the container, and its Compose project or stack if it has one. Both are empty for a program of the host.
 	Container      string `protobuf:"bytes,4,opt,name=container,proto3" json:"container,omitempty"`
 	ComposeProject string `protobuf:"bytes,5,opt,name=compose_project,json=composeProject,proto3" json:"compose_project,omitempty"`
 	// The name of a program of the host. It is empty if swarmd cannot tell.
