@@ -13,6 +13,7 @@ import (
 	"skep/internal/workload/ownnames"
 	"skep/internal/workload/startcheck"
 	"skep/model"
+	"skep/store"
 )
 
 const (
@@ -36,7 +37,8 @@ const (
 // paceEngine applies seedDelay and gossipDelay to a new session. before is the node as it
 // was stored before it registered.
 func (d *Dispatcher) paceEngine(ctx context.Context, s *session, before *api.Node, request *api.SessionRequest) error {
-	node, _ := d.store.Read().Nodes.Get(s.node)
+	snapshot := d.store.Read()
+	node, _ := snapshot.Nodes.Get(s.node)
 	if !model.BuildsOverlays(node) {
 		return nil
 	}
@@ -45,10 +47,20 @@ func (d *Dispatcher) paceEngine(ctx context.Context, s *session, before *api.Nod
 			return err
 		}
 	}
-	if justStarted(request) {
+	if justStarted(request) && hasOtherMachine(snapshot, s.node) {
 		s.assignFrom.Store(new(time.Now().Add(gossipDelay)))
 	}
 	return nil
+}
+
+// hasOtherMachine reports whether an engine may have a gossip peer.
+func hasOtherMachine(s *store.Snapshot, engineID string) bool {
+	for m := range pair.Machines(s.Nodes.Get, s.Nodes.All()) {
+		if m.Engine.GetId() != engineID {
+			return true
+		}
+	}
+	return false
 }
 
 // paceAttachments waits for attachDelay if messages assign a new attachment.

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"skep/api"
+	"skep/store"
 )
 
 func TestOnlyStartingEnginesWaitForGossip(t *testing.T) {
@@ -17,14 +18,20 @@ func TestOnlyStartingEnginesWaitForGossip(t *testing.T) {
 		}
 		for _, tc := range []struct {
 			name, node           string
+			alone                bool
 			request              *api.SessionRequest
 			session, assignments time.Duration // in fake time
 		}{
-			{"new engine", "n1", &api.SessionRequest{Description: engine}, time.Second, 2 * time.Second},
-			{"restarted engine", "n1", &api.SessionRequest{Description: engine}, 0, time.Second},
-			{"reconnecting engine", "n1", &api.SessionRequest{Description: engine, SessionId: "earlier"}, 0, 0},
-			{"swarmd", "n2", &api.SessionRequest{}, 0, 0},
+			{"new engine", "n1", false, &api.SessionRequest{Description: engine}, time.Second, 2 * time.Second},
+			{"restarted engine", "n1", false, &api.SessionRequest{Description: engine}, 0, time.Second},
+			{"reconnecting engine", "n1", false, &api.SessionRequest{Description: engine, SessionId: "earlier"}, 0, 0},
+			{"swarmd", "n2", false, &api.SessionRequest{}, 0, 0},
+			{"restarted engine without a peer", "n1", true, &api.SessionRequest{Description: engine}, 0, 0},
 		} {
+			if tc.alone {
+				c.remove(store.KindNode, "n2")
+				advance(10 * time.Second) // a node may not register four times in quick succession
+			}
 			client, start := api.NewDispatcherClient(c.conn(tc.node)), time.Now()
 			session, err := client.Session(c.Context(), tc.request)
 			check(err)
