@@ -42,18 +42,20 @@ func (d *Dispatcher) paceEngine(ctx context.Context, s *session, before *api.Nod
 	if !model.BuildsOverlays(node) {
 		return nil
 	}
-	if node.GetStatus().GetAddr() != before.GetStatus().GetAddr() {
+	hasNewAddress := node.GetStatus().GetAddr() != before.GetStatus().GetAddr()
+	if hasNewAddress {
 		if err := s.sleep(ctx, seedDelay); err != nil {
 			return err
 		}
 	}
-	if justStarted(request) && hasOtherMachine(snapshot, s.node) {
+	mayHavePeers := hasNewAddress || hasOtherMachine(snapshot, s.node) // while a swarm is set up, others join at the same time
+	if justStarted(request) && mayHavePeers {
 		s.assignFrom.Store(new(time.Now().Add(gossipDelay)))
 	}
 	return nil
 }
 
-// hasOtherMachine reports whether an engine may have a gossip peer.
+// hasOtherMachine reports whether the swarm has a machine besides that of the engine.
 func hasOtherMachine(s *store.Snapshot, engineID string) bool {
 	for m := range pair.Machines(s.Nodes.Get, s.Nodes.All()) {
 		if m.Engine.GetId() != engineID {

@@ -313,7 +313,7 @@ var declarations = [kindCount]declaration{
 	},
 	NoResolver: {
 		name: "no-resolver", severity: warning,
-		remedy: "restart those services with 'swarmctl service restart'",
+		remedy: "restart each of those services with 'swarmctl service restart SERVICE'",
 	},
 	SubnetOverlap: {
 		name: "subnet-overlap", severity: note, worst: warning,

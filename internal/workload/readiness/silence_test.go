@@ -44,9 +44,11 @@ func TestLostSwarmdPassesNoFailingVersion(t *testing.T) {
 	})
 }
 
+// TestSiteOnTrialHasOnlyItsOwnRetries covers a site.
 func TestRaisedRetriesProlongNoStart(t *testing.T) {
 	inSwarm(t, func(s *swarm) {
 		s.edit(func(spec *api.ServiceSpec) {
+			spec.Annotations.Labels["traefik.enable"] = "false"
 			spec.Task.GetContainer().Healthcheck = &api.HealthConfig{StartPeriod: durationpb.New(time.Minute), Retries: 1}
 		})
 		s.listen("new")

@@ -13,6 +13,7 @@ import (
 	"github.com/prometheus/procfs"
 
 	"skep/internal/state"
+	"skep/internal/testing/testhost"
 	"skep/model"
 )
 
@@ -58,7 +59,7 @@ func TestPortHolders(t *testing.T) {
 func TestBoundSocketsLeaveOutClients(t *testing.T) {
 	t.Parallel()
 	if runtime.GOOS != "linux" {
-		t.Skip("needs /proc")
+		testhost.Lacks(t, "/proc")
 	}
 	server, err := (&net.ListenConfig{}).ListenPacket(t.Context(), "udp4", "127.0.0.1:0")
 	if err != nil {
