@@ -4,6 +4,7 @@ import (
 	"context"
 	"os"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 	"google.golang.org/grpc/codes"
@@ -59,14 +60,26 @@ func (a *app) describeSwarm(ctx context.Context, facts *swarmFacts) (compose.Swa
 	return swarm, err
 }
 
-// localNodeID returns the ID of the node on this machine.
+// localNodeID returns the ID of the node on this machine. It waits while a new machine is being paired, because that
+// changes the ID, and a service that is pinned to the first one would never start.
 func (a *app) localNodeID(ctx context.Context) (string, error) {
 	client, err := a.conn.local()
 	if err != nil {
 		return "", err
 	}
-	node, err := client.Status(ctx, &skep.StatusRequest{})
-	return node.GetNodeId(), err
+	const patience, interval = 15 * time.Second, 100 * time.Millisecond
+	limit := time.After(patience)
+	for {
+		node, err := client.Status(ctx, &skep.StatusRequest{})
+		if !node.GetAwaitsPairing() {
+			return node.GetNodeId(), err
+		}
+		select {
+		case <-time.After(interval): // the next call notices a cancellation
+		case <-limit:
+			return node.GetNodeId(), nil
+		}
+	}
 }
 
 // withProjectName lets a command do without its argument STACK in the folder of a Compose project.

@@ -51,6 +51,7 @@ func (n *node) status() *skep.StatusResponse {
 		Manager:   m != nil,
 		Version:   n.cfg.Version,
 	}
+	r.AwaitsPairing = n.engine != nil && r.NodeId == n.identity.NodeID()
 	r.DashboardUrl = n.dashboardURL
 	if addr := n.role.addr.Load(); addr != nil {
 		r.Addr = *addr

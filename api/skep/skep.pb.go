@@ -720,8 +720,10 @@ type StatusResponse struct {
 	DashboardUrl string `protobuf:"bytes,10,opt,name=dashboard_url,json=dashboardUrl,proto3" json:"dashboard_url,omitempty"`
 	// The running containers on overlay networks that are not tasks, each as "NAME (NETWORK)". Sorted.
 	AttachedContainers []string `protobuf:"bytes,11,rep,name=attached_containers,json=attachedContainers,proto3" json:"attached_containers,omitempty"`
-	unknownFields      protoimpl.UnknownFields
-	sizeCache          protoimpl.SizeCache
+	// The node has a Docker Engine that is not paired yet. node_id then becomes that of the engine.
+	AwaitsPairing bool `protobuf:"varint,12,opt,name=awaits_pairing,json=awaitsPairing,proto3" json:"awaits_pairing,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *StatusResponse) Reset() {
@@ -829,6 +831,13 @@ func (x *StatusResponse) GetAttachedContainers() []string {
 		return x.AttachedContainers
 	}
 	return nil
+}
+
+func (x *StatusResponse) GetAwaitsPairing() bool {
+	if x != nil {
+		return x.AwaitsPairing
+	}
+	return false
 }
 
 type UnlockRequest struct {
@@ -1050,7 +1059,7 @@ const file_api_skep_skep_proto_rawDesc = "" +
 	"\bTCPProbe\x12\x12\n" +
 	"\x04port\x18\x01 \x01(\rR\x04port\"I\n" +
 	"\rStatusRequest\x128\n" +
-	"\x18with_attached_containers\x18\x01 \x01(\bR\x16withAttachedContainers\"\xc0\x03\n" +
+	"\x18with_attached_containers\x18\x01 \x01(\bR\x16withAttachedContainers\"\xe7\x03\n" +
 	"\x0eStatusResponse\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x1d\n" +
 	"\n" +
@@ -1064,7 +1073,8 @@ const file_api_skep_skep_proto_rawDesc = "" +
 	"\x04addr\x18\t \x01(\tR\x04addr\x12#\n" +
 	"\rdashboard_url\x18\n" +
 	" \x01(\tR\fdashboardUrl\x12/\n" +
-	"\x13attached_containers\x18\v \x03(\tR\x12attachedContainers\"U\n" +
+	"\x13attached_containers\x18\v \x03(\tR\x12attachedContainers\x12%\n" +
+	"\x0eawaits_pairing\x18\f \x01(\bR\rawaitsPairing\"U\n" +
 	"\x05State\x12\v\n" +
 	"\aUNKNOWN\x10\x00\x12\v\n" +
 	"\aJOINING\x10\x01\x12\n" +
