@@ -241,7 +241,7 @@ type LocalNetwork struct {
 	NodeId string `protobuf:"bytes,130,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
 	// Only for the default bridge, "bridge": the first IPv4 subnets that the engine could give a new bridge.
 	FreeSubnets []string `protobuf:"bytes,131,rep,name=free_subnets,json=freeSubnets,proto3" json:"free_subnets,omitempty"`
-	// Only for "host", which has no members: the instances of Traefik on the host's network that are no tasks.
+	// Only for "host", which has no members: the instances of Traefik on the host's network.
 	Traefiks      []*HostTraefik `protobuf:"bytes,132,rep,name=traefiks,proto3" json:"traefiks,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -343,7 +343,7 @@ func (x *LocalNetwork) GetTraefiks() []*HostTraefik {
 // HostTraefik is a Traefik on the network of its machine, as a container or as a program.
 type HostTraefik struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Its Compose project, if it has one.
+	// Its stack or Compose project, if it has one.
 	Project string `protobuf:"bytes,1,opt,name=project,proto3" json:"project,omitempty"`
 	// The value of providers.docker.network, if its arguments or its environment set that.
 	Network       string `protobuf:"bytes,2,opt,name=network,proto3" json:"network,omitempty"`
@@ -501,6 +501,8 @@ type NameReservation struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Project       string                 `protobuf:"bytes,1,opt,name=project,proto3" json:"project,omitempty"`
 	ContainerName string                 `protobuf:"bytes,2,opt,name=container_name,json=containerName,proto3" json:"container_name,omitempty"`
+	// The networks that the project has in the swarm. Compose creates bridges of these names before it fails.
+	Overlays      []string `protobuf:"bytes,3,rep,name=overlays,proto3" json:"overlays,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -549,6 +551,13 @@ func (x *NameReservation) GetContainerName() string {
 	return ""
 }
 
+func (x *NameReservation) GetOverlays() []string {
+	if x != nil {
+		return x.Overlays
+	}
+	return nil
+}
+
 var File_api_skep_local_networks_proto protoreflect.FileDescriptor
 
 const file_api_skep_local_networks_proto_rawDesc = "" +
@@ -582,10 +591,11 @@ const file_api_skep_local_networks_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aproject\x18\x02 \x01(\tR\aproject\"P\n" +
 	"\x10NodeReserveNames\x12<\n" +
-	"\freservations\x18\x01 \x03(\v2\x18.skep.v1.NameReservationR\freservations\"R\n" +
+	"\freservations\x18\x01 \x03(\v2\x18.skep.v1.NameReservationR\freservations\"n\n" +
 	"\x0fNameReservation\x12\x18\n" +
 	"\aproject\x18\x01 \x01(\tR\aproject\x12%\n" +
-	"\x0econtainer_name\x18\x02 \x01(\tR\rcontainerName2\xfb\x01\n" +
+	"\x0econtainer_name\x18\x02 \x01(\tR\rcontainerName\x12\x1a\n" +
+	"\boverlays\x18\x03 \x03(\tR\boverlays2\xfb\x01\n" +
 	"\rLocalNetworks\x12q\n" +
 	"\x11ListLocalNetworks\x12!.skep.v1.ListLocalNetworksRequest\x1a\".skep.v1.ListLocalNetworksResponse\"\x15ʮ\xee\x98\x02\x0f\n" +
 	"\rswarm-manager\x12w\n" +

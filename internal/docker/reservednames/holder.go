@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/moby/moby/api/types/events"
 	"github.com/moby/moby/client"
 
 	"skep/api/skep"
@@ -37,7 +38,9 @@ type Holder struct {
 
 type receivedList struct {
 	wanted map[string]placeholder // by name
-	at     time.Time
+	// overlays holds the project of each network that must not be a bridge, by name.
+	overlays map[string]string
+	at       time.Time
 }
 
 // NewHolder returns a Holder without a list. docker returns a client for one operation.
@@ -47,7 +50,7 @@ func NewHolder(docker func(context.Context) *client.Client, log *slog.Logger) *H
 
 // Serve applies a list. After an error, a repeat may succeed.
 func (h *Holder) Serve(ctx context.Context, r *skep.NodeReserveNames) error {
-	list := &receivedList{wanted: placeholdersFor(r.GetReservations()), at: time.Now()}
+	list := &receivedList{wanted: placeholdersFor(r.GetReservations()), overlays: overlaysOf(r.GetReservations()), at: time.Now()}
 	h.latest.Store(list)
 	if len(list.wanted) > 0 {
 		select {
@@ -66,29 +69,30 @@ func (h *Holder) Close(ctx context.Context) error {
 	return reconcile(ctx, h.docker(ctx), nil)
 }
 
-// wanted returns the placeholders of the latest list, unless there is none or it has expired.
-func (h *Holder) wanted() (_ map[string]placeholder, known bool) {
+// current returns the latest list, or nil if there is none or it has expired.
+func (h *Holder) current() *receivedList {
 	list := h.latest.Load()
 	if list == nil || time.Since(list.at) > listLifetime {
-		return nil, false
+		return nil
 	}
-	return list.wanted, true
+	return list
 }
 
 func (h *Holder) apply(ctx context.Context) error {
 	h.changing.Lock()
 	defer h.changing.Unlock()
-	wanted, known := h.wanted()
-	if h.closed || !known {
+	list := h.current()
+	if h.closed || list == nil {
 		return nil
 	}
 	// An engine goes on with a cancelled creation, which the next pass would then miss.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), passTimeout)
 	defer cancel()
-	return reconcile(ctx, h.docker(ctx), maps.Clone(wanted))
+	docker := h.docker(ctx)
+	return errors.Join(reconcile(ctx, docker, maps.Clone(list.wanted)), removeStrayBridges(ctx, docker, list.overlays))
 }
 
-// Run creates a placeholder again as soon as its name is free, until ctx is done.
+// Run applies the list again as soon as a name is free or a bridge appears, until ctx is done.
 func (h *Holder) Run(ctx context.Context) {
 	select {
 	case <-ctx.Done():
@@ -109,31 +113,41 @@ func (h *Holder) Run(ctx context.Context) {
 func (h *Holder) followEvents(ctx context.Context, succeeded func()) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	filters := client.Filters{}.Add("type", "container").Add("event", "destroy", "rename")
+	filters := client.Filters{}.Add("type", "container", "network").Add("event", "create", "destroy", "rename")
 	stream := h.docker(ctx).Events(ctx, client.EventsListOptions{Filters: filters})
 	for {
 		if err := h.apply(ctx); err != nil {
 			return err
 		}
 		succeeded()
-		if err := h.awaitFreedName(stream); err != nil {
+		if err := h.awaitChange(stream); err != nil {
 			return err
 		}
 	}
 }
 
-func (h *Holder) awaitFreedName(stream client.EventsResult) error {
+func (h *Holder) awaitChange(stream client.EventsResult) error {
 	for {
 		select {
 		case err := <-stream.Err:
 			return errors.Join(errors.New("the engine's events have ended"), err)
 		case event := <-stream.Messages:
-			wanted, _ := h.wanted()
-			for _, attribute := range []string{"name", "oldName"} {
-				if _, isWanted := wanted[plainName(event.Actor.Attributes[attribute])]; isWanted {
-					return nil
-				}
+			if list := h.current(); list != nil && list.isAffectedBy(event) {
+				return nil
 			}
 		}
 	}
+}
+
+func (l *receivedList) isAffectedBy(event events.Message) bool {
+	attributes := event.Actor.Attributes
+	if event.Type == events.NetworkEventType {
+		return event.Action == events.ActionCreate && attributes["type"] == bridgeDriver && l.overlays[attributes["name"]] != ""
+	}
+	if event.Action == events.ActionCreate && attributes[projectLabel] != "" {
+		return false
+	}
+	_, hasName := l.wanted[plainName(attributes["name"])]
+	_, hadName := l.wanted[plainName(attributes["oldName"])]
+	return hasName || hadName
 }

@@ -8,9 +8,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/health/site"
 	"skep/internal/state"
-	"skep/internal/state/swarmname"
 	"skep/internal/volumes/claims"
 	"skep/internal/workload/pin"
 	"skep/model"
@@ -18,12 +16,12 @@ import (
 )
 
 // Of returns the container name to reserve for a service with this spec, or "" if it needs none.
-func Of(s *store.Snapshot, spec *api.ServiceSpec) string {
+func Of(spec *api.ServiceSpec) string {
 	if !state.FromCompose(spec) || model.Job(spec) {
 		return ""
 	}
 	svc := &api.Service{Spec: spec}
-	if !claims.WritesLastingData(svc, claims.FirstTask(svc)) || isProtected(s, spec) {
+	if !claims.WritesLastingData(svc, claims.FirstTask(svc)) {
 		return ""
 	}
 	return cmp.Or(spec.Annotations.Labels[state.ContainerNameLabel], DefaultName(spec))
@@ -43,35 +41,11 @@ func spellings(spec *api.ServiceSpec, name string) []string {
 	return []string{name, spec.GetAnnotations().GetName() + "_1"}
 }
 
-// isProtected reports whether an overlay keeps Compose from starting a service.
-func isProtected(s *store.Snapshot, spec *api.ServiceSpec) bool {
-	if owner, isClient := s.Services.Named(state.HostSettingsOf(spec.GetTask()).NetworkOf); isClient {
-		spec = owner.GetSpec()
-	}
-	return slices.ContainsFunc(spec.GetTask().GetNetworks(), func(a *api.NetworkAttachmentConfig) bool {
-		network, exists := s.Networks.Get(a.GetTarget())
-		if !exists {
-			network, exists = s.Networks.Named(a.GetTarget())
-		}
-		return exists && refusesCompose(network)
-	})
-}
-
-func refusesCompose(network *api.Network) bool {
-	driver := cmp.Or(network.GetSpec().GetDriverConfig().GetName(), model.OverlayDriver)
-	if driver != model.OverlayDriver || network.GetSpec().GetAttachable() {
-		return false
-	}
-	// Compose does not join a network that the files do not name.
-	name := store.NameOf(network)
-	return name != site.ProxyNetwork && !swarmname.StandsForNetworkMode(name)
-}
-
 // byNode returns the reservations of each node that has any.
 func byNode(s *store.Snapshot) map[string][]*skep.NameReservation {
 	var needs []*api.Service
 	for svc := range s.Services.All() {
-		if Of(s, svc.GetSpec()) != "" {
+		if Of(svc.GetSpec()) != "" {
 			needs = append(needs, svc)
 		}
 	}
@@ -80,10 +54,13 @@ func byNode(s *store.Snapshot) map[string][]*skep.NameReservation {
 	}
 	listed := claims.List(s)
 	reservations := map[string][]*skep.NameReservation{}
+	overlays := overlaysByStack(s)
 	for _, svc := range needs {
+		project := claims.StackOf(svc)
 		for _, nodeID := range homesOf(s, svc, listed) {
-			for _, name := range spellings(svc.GetSpec(), Of(s, svc.GetSpec())) {
-				reservations[nodeID] = append(reservations[nodeID], &skep.NameReservation{Project: claims.StackOf(svc), ContainerName: name})
+			for _, name := range spellings(svc.GetSpec(), Of(svc.GetSpec())) {
+				r := &skep.NameReservation{Project: project, ContainerName: name, Overlays: overlays[project]}
+				reservations[nodeID] = append(reservations[nodeID], r)
 			}
 		}
 	}
@@ -93,6 +70,19 @@ func byNode(s *store.Snapshot) map[string][]*skep.NameReservation {
 		})
 	}
 	return reservations
+}
+
+// overlaysByStack returns the sorted names of the networks that each stack has in the swarm.
+func overlaysByStack(s *store.Snapshot) map[string][]string {
+	names := map[string][]string{}
+	for n := range s.Networks.All() {
+		stack := n.GetSpec().GetAnnotations().GetLabels()[model.StackLabel]
+		names[stack] = append(names[stack], store.NameOf(n))
+	}
+	for _, ofStack := range names {
+		slices.Sort(ofStack)
+	}
+	return names
 }
 
 // homesOf returns the IDs of the nodes where svc runs, or where it would run again after a stop.

@@ -2,10 +2,8 @@ package reservednames
 
 import (
 	"testing"
-	"time"
 
 	"skep/api"
-	"skep/internal/health/site"
 	"skep/internal/state"
 	"skep/model"
 	"skep/store"
@@ -33,18 +31,6 @@ func add(t *testing.T, s *store.Store, o store.Object) {
 }
 
 func TestOf(t *testing.T) {
-	s := store.NewLocal(store.Config{Now: time.Now})
-	for name, spec := range map[string]*api.NetworkSpec{
-		"shop_default":        {},
-		"attachable":          {Attachable: true},
-		"host":                {DriverConfig: &api.Driver{Name: "host"}},
-		"shop_default-bridge": {},
-		"shop_db-isolated":    {Internal: true},
-		site.ProxyNetwork:     {},
-	} {
-		spec.Annotations = &api.Annotations{Name: name}
-		add(t, s, &api.Network{Id: "id-of-" + name, Spec: spec})
-	}
 	edited := func(edit func(*api.ServiceSpec)) *api.ServiceSpec {
 		spec := database("host")
 		edit(spec)
@@ -57,19 +43,14 @@ func TestOf(t *testing.T) {
 	}{
 		{"only local networks", database(), "shop-db-1"},
 		{"the host's network", database("host"), "shop-db-1"},
-		{"an overlay by name", database("shop_default"), ""},
-		{"an overlay by ID, among others", database("attachable", "id-of-shop_default"), ""},
-		{"an attachable overlay", database("attachable"), "shop-db-1"},
-		{"network_mode bridge", database("shop_default-bridge"), "shop-db-1"},
-		{"network_mode none", database("shop_db-isolated"), "shop-db-1"},
-		{"the proxy's network", database(site.ProxyNetwork), "shop-db-1"},
+		{"an overlay", database("shop_default"), "shop-db-1"},
 		{"container_name", edited(func(s *api.ServiceSpec) { s.Annotations.Labels[state.ContainerNameLabel] = "postgres" }), "postgres"},
 		{"no data", edited(func(s *api.ServiceSpec) { s.Task.GetContainer().Mounts = nil }), ""},
 		{"read-only data", edited(func(s *api.ServiceSpec) { s.Task.GetContainer().Mounts[0].Readonly = true }), ""},
 		{"a stack file", edited(func(s *api.ServiceSpec) { delete(s.Annotations.Labels, state.ComposeLabel) }), ""},
 		{"a job", edited(func(s *api.ServiceSpec) { s.Mode = &api.ServiceSpec_ReplicatedJob{ReplicatedJob: &api.ReplicatedJob{}} }), ""},
 	} {
-		if got := Of(s.Read(), c.spec); got != c.want {
+		if got := Of(c.spec); got != c.want {
 			t.Errorf("%s: got %q, want %q", c.name, got, c.want)
 		}
 	}

@@ -58,6 +58,7 @@ func (p placeholder) labels() map[string]string {
 	if p.isNotice {
 		labels[state.ComposeProjectLabel] = p.project
 		labels[state.ComposeServiceLabel] = advice
+		labels["com.docker.compose.project.config_files"] = advice // "docker compose ls" expects it
 		labels["com.docker.compose.config-hash"] = advice
 		labels["com.docker.compose.container-number"] = "1"
 		labels["com.docker.compose.oneoff"] = "False"
@@ -88,7 +89,7 @@ func reconcile(ctx context.Context, docker *client.Client, wanted map[string]pla
 			failures = append(failures, fmt.Errorf("remove the placeholder %s: %w", name, err))
 		}
 	}
-	for _, name := range slices.Sorted(maps.Keys(wanted)) {
+	for _, name := range byUrgency(wanted) {
 		if err := create(ctx, docker, name, wanted[name]); err != nil {
 			failures = append(failures, fmt.Errorf("create the placeholder %s: %w", name, err))
 		}
@@ -99,7 +100,20 @@ func reconcile(ctx context.Context, docker *client.Client, wanted map[string]pla
 	return errors.Join(failures...)
 }
 
-// create does nothing if another container has the name. If that is Compose's, the health of the swarm reports it.
+// byUrgency returns the names with the notices last, since a script may run Compose right after a prune.
+func byUrgency(wanted map[string]placeholder) []string {
+	var names, notices []string
+	for _, name := range slices.Sorted(maps.Keys(wanted)) {
+		if wanted[name].isNotice {
+			notices = append(notices, name)
+		} else {
+			names = append(names, name)
+		}
+	}
+	return append(names, notices...)
+}
+
+// create does nothing if a container that has run has the name. If that is Compose's, the health of the swarm reports it.
 func create(ctx context.Context, docker *client.Client, name string, p placeholder) error {
 	options := client.ContainerCreateOptions{
 		Name:       name,
@@ -107,16 +121,35 @@ func create(ctx context.Context, docker *client.Client, name string, p placehold
 		HostConfig: &container.HostConfig{NetworkMode: "none", Binds: []string{impossibleMount}},
 	}
 	_, err := docker.ContainerCreate(ctx, options)
-	if errdefs.IsNotFound(err) {
+	if err != nil && !errdefs.IsConflict(err) { // a prune can also remove the image during the creation
 		if err := importImage(ctx, docker); err != nil {
 			return fmt.Errorf("import its image: %w", err)
 		}
+		_, err = docker.ContainerCreate(ctx, options)
+	}
+	if errdefs.IsConflict(err) && removeUnstarted(ctx, docker, name, p.project) {
 		_, err = docker.ContainerCreate(ctx, options)
 	}
 	if errdefs.IsConflict(err) {
 		return nil
 	}
 	return err
+}
+
+// removeUnstarted removes the container with a name if Compose has created it for the project, and has yet to start it.
+// It reports whether it did.
+func removeUnstarted(ctx context.Context, docker *client.Client, name, project string) bool {
+	inspected, err := docker.ContainerInspect(ctx, name, client.ContainerInspectOptions{})
+	if err != nil {
+		return false
+	}
+	c := inspected.Container
+	isOfProject := plainName(c.Name) == name && c.Config.Labels[state.ComposeProjectLabel] == project
+	if !isOfProject || c.State.Status != container.StateCreated {
+		return false
+	}
+	_, err = docker.ContainerRemove(ctx, c.ID, client.ContainerRemoveOptions{}) // an engine refuses one that has started since
+	return err == nil
 }
 
 // importImage creates the empty image. An engine may report a failure only in its progress, and the image is then missing.

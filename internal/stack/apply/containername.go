@@ -6,17 +6,16 @@ import (
 	"skep/api"
 	"skep/internal/docker/reservednames"
 	"skep/internal/state"
-	"skep/store"
 )
 
 // withContainerName returns want with the name of its container under Compose, if its node has to reserve that name and
 // cannot derive it. Other services get no label, so that their specs do not change with the release of the manager.
-func (d *Deployment) withContainerName(s *store.Snapshot, old *api.Service, want *api.ServiceSpec) *api.ServiceSpec {
+func (d *Deployment) withContainerName(old *api.Service, want *api.ServiceSpec) *api.ServiceSpec {
 	name := d.byName[want.Annotations.Name].GetContainerName()
 	if name == "" { // the request or the revision is from release 0.10.0 or earlier
 		name = old.GetSpec().GetAnnotations().GetLabels()[state.ContainerNameLabel]
 	}
-	if name == "" || name == reservednames.DefaultName(want) || reservednames.Of(s, want) == "" {
+	if name == "" || name == reservednames.DefaultName(want) || reservednames.Of(want) == "" {
 		return want
 	}
 	spec := proto.CloneOf(want)

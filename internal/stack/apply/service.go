@@ -52,7 +52,7 @@ func (d *Deployment) Service(ctx context.Context, want *api.ServiceSpec) (*api.S
 		if err != nil {
 			return nil, err
 		}
-		spec, change, err := d.decide(s, old, d.withContainerName(s, old, served))
+		spec, change, err := d.decide(s, old, d.withContainerName(old, served))
 		if err != nil {
 			return nil, err
 		}

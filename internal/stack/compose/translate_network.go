@@ -8,8 +8,6 @@ import (
 	"strings"
 
 	spec "github.com/compose-spec/compose-go/v2/types"
-
-	"skep/internal/state/swarmname"
 )
 
 // bridgeOption starts the driver options that only bridge networks have.
@@ -73,12 +71,12 @@ func (s serviceTranslator) translateAttachments() {
 func (s serviceTranslator) translateNetworkMode() {
 	key, mode := s.key+".network_mode", s.NetworkMode
 	network := spec.NetworkConfig{Name: mode, External: true}
-	isolated := spec.NetworkConfig{Name: s.name + "_" + s.Name + swarmname.IsolatedSuffix, Internal: true}
+	isolated := spec.NetworkConfig{Name: s.name + "_" + s.Name + "-isolated", Internal: true}
 	switch {
 	case mode == "":
 		return
 	case mode == "bridge", mode == "default":
-		network = spec.NetworkConfig{Name: s.name + swarmname.DefaultBridgeSuffix}
+		network = spec.NetworkConfig{Name: s.name + "_default-bridge"}
 	case mode == "none":
 		network = isolated
 		s.warnf(s.at(key), "becomes an internal network with only this service, because every task has a network")

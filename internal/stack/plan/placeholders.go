@@ -19,7 +19,7 @@ func (s *simulation) notePlaceholder(c *skep.StackChange, old, written *api.Serv
 	if old != nil || written == nil {
 		return
 	}
-	name := reservednames.Of(s.Store.Read(), written.GetSpec())
+	name := reservednames.Of(written.GetSpec())
 	if name == "" {
 		return
 	}

@@ -23,14 +23,3 @@ func Of(name string) string {
 	valid := strings.ReplaceAll(notInName.ReplaceAllString(name, "-"), ".", "-")
 	return fmt.Sprintf("%.56s-%x", strings.TrimLeft(valid, "-_"), sum[:3])
 }
-
-// These end the names of the overlays that a project gets in place of a network_mode.
-const (
-	DefaultBridgeSuffix = "_default-bridge"
-	IsolatedSuffix      = "-isolated"
-)
-
-// StandsForNetworkMode reports whether a network may be such an overlay. [Of] may have added a hash to its name.
-func StandsForNetworkMode(name string) bool {
-	return strings.Contains(name, DefaultBridgeSuffix) || strings.Contains(name, IsolatedSuffix)
-}
