@@ -1064,7 +1064,8 @@ type VolumeReport struct {
 	// The host names of the containers of Docker Compose that have had data here, and that no task has succeeded yet.
 	// At most 200, sorted by replica.
 	ComposeHostNames []*ReplicaName `protobuf:"bytes,60,rep,name=compose_host_names,json=composeHostNames,proto3" json:"compose_host_names,omitempty"`
-	// The running containers of Compose services that have a writable mount, sorted by name. Empty up to release 0.9.0.
+	// The running containers of Compose services, first those with a writable mount, and then by name. Release 0.10.0 lists
+	// only those, and earlier ones none.
 	ComposeContainers []*ComposeContainer `protobuf:"bytes,70,rep,name=compose_containers,json=composeContainers,proto3" json:"compose_containers,omitempty"`
 	// The anonymous volumes of Compose that have too little data for compose_folders, in the same order. At most 200.
 	// Empty up to release 0.9.0.

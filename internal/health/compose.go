@@ -34,12 +34,14 @@ func underCompose(s *store.Snapshot, x *claims.Index, svc *api.Service) (found [
 // isProblem reports whether f is a container of the service of t that is known to exist at the same time as t.
 func isProblem(s *store.Snapshot, x *claims.Index, t *api.Task, f claims.ComposeFinding) bool {
 	switch f.Kind {
-	case claims.ComposeWrites, claims.ComposeStopped:
+	case claims.ComposeWrites, claims.ComposeStopped, claims.ComposeNamesake:
 		// A report that lacks the task may be from before "docker compose down". But a task that cannot have the port or the
 		// lock of the other container ends too soon to be in any report.
 		return isReported(x, t) || followsExit(s, t)
 	case claims.ComposeDuplicates:
 		return true
+	case claims.ComposeRuns:
+		return followsExit(s, t)
 	default: // see outsideWriters
 		return false
 	}
@@ -51,14 +53,14 @@ func isReported(x *claims.Index, t *api.Task) bool {
 	return slices.ContainsFunc(containers, func(c *skep.TaskContainer) bool { return c.TaskId == t.GetId() })
 }
 
-// followsExit reports whether t replaces a task that has ended by itself.
+// followsExit reports whether t replaces a task that has ended by itself, or that its engine could not start.
 func followsExit(s *store.Snapshot, t *api.Task) bool {
 	earlier := orchestrator.Before(s, t)
 	if len(earlier) == 0 {
 		return false
 	}
 	end := earlier[len(earlier)-1].GetStatus().GetState()
-	return end == api.TaskState_FAILED || end == api.TaskState_COMPLETE
+	return end == api.TaskState_FAILED || end == api.TaskState_COMPLETE || end == api.TaskState_REJECTED
 }
 
 // aboutComposeContainer returns the problem of a result of underCompose.
@@ -76,7 +78,23 @@ func aboutComposeContainer(svc *api.Service, f claims.ComposeFinding) finding {
 			next: down + ", and deploy only with 'swarmctl up'",
 		}
 	}
+	if f.Kind == claims.ComposeRuns {
+		return finding{
+			kind: problem.ComposeDuplicate, about: about,
+			what: fmt.Sprintf("service %s fails on node %s, where Docker Compose runs it as container %s", service, node, f.Container),
+			why:  "a task cannot start while Compose has its port, or a bridge with the name of its network",
+			next: down + ", and deploy only with 'swarmctl up'",
+		}
+	}
 	about.data = f.Data
+	if f.Kind == claims.ComposeNamesake {
+		return finding{
+			kind: problem.OutsideWriter, about: about,
+			what: fmt.Sprintf("container %s writes to %s of service %s on node %s", f.Container, claims.DataName(f.Data), service, node),
+			why:  "Docker Compose seems to run the same service under another project name, and two writers can destroy the data",
+			next: "unless the two can share it, " + down + ", then check the data",
+		}
+	}
 	if f.Kind == claims.ComposeStopped {
 		return finding{
 			kind: problem.StoppedWriter, about: about,

@@ -41,14 +41,13 @@ func (h *check) checkLocalData() {
 			found[f.kind] = append(found[f.kind], f)
 		}
 	}
-	var written []finding
 	for svc := range s.Services.All() {
 		containers := underCompose(s, x, svc)
 		for _, c := range containers {
 			f := aboutComposeContainer(svc, c)
 			found[f.kind] = append(found[f.kind], f)
 		}
-		written = append(written, outsideWriters(s, x, svc, containers)...)
+		found[problem.OutsideWriter] = append(found[problem.OutsideWriter], outsideWriters(s, x, svc, containers)...)
 	}
 	h.reportSome(found[problem.DataLeftBehind], "more volumes were left behind", "their tasks moved to other nodes")
 	h.reportSome(found[problem.OutdatedCopy], "more nodes have outdated copies of volumes", "the volumes were moved")
@@ -58,7 +57,7 @@ func (h *check) checkLocalData() {
 	h.reportSome(found[problem.TwoWriters], "more services also run under Docker Compose, on the same data", "two writers can destroy the data")
 	h.reportSome(found[problem.StoppedWriter], "more stopped containers could write to the data of services", "a reboot or Docker Compose can start them")
 	h.reportSome(found[problem.ComposeDuplicate], "more services also run under Docker Compose", "a deploy does not update those containers")
-	h.reportSome(written, "more containers outside the swarm write to its volumes", "two writers can destroy the data")
+	h.reportSome(found[problem.OutsideWriter], "more containers outside the swarm write to its volumes", "two writers can destroy the data")
 }
 
 // aboutCopy returns the problem of a copy, if it has one.

@@ -10,23 +10,23 @@ import (
 	"skep/internal/state/swarmname"
 )
 
-// describeComposeContainers returns the containers of Compose services that have a writable volume or folder: those that
-// can write now, and those that can once they are started. It reads none of their paths, so it covers folders anywhere on
-// the machine.
+// describeComposeContainers returns the containers of Compose services that run, with the writers first, and those that can
+// write once they are started. It reads none of their paths, so it covers folders anywhere on the machine.
 func describeComposeContainers(containers []container.Summary) (running, stopped []*skep.ComposeContainer) {
+	var withoutData []*skep.ComposeContainer
 	for _, c := range composeServices(containers) {
 		described := describeComposeContainer(c)
 		described.Mounts = slices.DeleteFunc(writableMounts(c.Mounts), (*skep.WritableMount).GetAnonymous)
-		if len(described.Mounts) == 0 || c.State == container.StateDead {
-			continue
-		}
-		if mayWrite(c) {
+		switch hasData := len(described.Mounts) > 0; {
+		case mayWrite(c) && hasData:
 			running = append(running, described)
-		} else {
+		case mayWrite(c):
+			withoutData = append(withoutData, described)
+		case hasData && c.State != container.StateDead:
 			stopped = append(stopped, described)
 		}
 	}
-	return running, stopped
+	return append(running, withoutData...), stopped
 }
 
 // composeDuplicates returns the running containers of Compose services of which the engine also runs a task. Only the node

@@ -39,7 +39,7 @@ func TestComposeContainersByState(t *testing.T) {
 		}
 	}
 	running, stopped := describeComposeContainers(l.ofCompose)
-	expect("running", running, "paused", "running")
+	expect("running", running, "paused", "running", "web")
 	expect("stopped", stopped, "created", "exited")
 	expect("duplicates", composeDuplicates(l), "web")
 }

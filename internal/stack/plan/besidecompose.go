@@ -93,7 +93,7 @@ func (s *simulation) writerNotes(svc *api.Service) (notes []volumeNote) {
 			if !object.MountsSource(object.MountsOf(old.GetSpec().GetTask()), f.Data) {
 				notes = append(notes, s.secondWriter(f))
 			}
-		case claims.ComposeStopped, claims.ComposeDuplicates: // see stoppedWriterNotes; health reports both
+		default: // see stoppedWriterNotes, duplicateNotes and copiesUnderOtherName
 		}
 	}
 	for _, w := range s.index().OutsideWriters(s.Store.Read(), svc) {
@@ -129,6 +129,22 @@ func (s *simulation) stoppedWriterNotes(svc *api.Service) (notes []volumeNote) {
 			f.Container, dataText(f.Data), node, f.Project)
 		obstacle := composeObstacle{project: f.Project, node: node, stopped: true}
 		notes = append(notes, volumeNote{text: text, refuses: s.index().Reports(f.Node), obstacle: obstacle})
+	}
+	return notes
+}
+
+// duplicateNotes warns of the first deploy of a service without data that Compose still runs. It is no refusal, since
+// that is a move without a gap.
+func (s *simulation) duplicateNotes(svc *api.Service) (notes []volumeNote) {
+	_, existed := s.Before.Services.Get(svc.GetId())
+	if existed || len(s.bridgeNotes(svc)) > 0 {
+		return nil
+	}
+	for _, f := range s.underCompose(svc) {
+		if f.Kind == claims.ComposeRuns && s.index().Reports(f.Node) {
+			notes = append(notes, volumeNote{text: fmt.Sprintf("Compose still runs it on %s as container %s, which keeps its ports and gets a share "+
+				"of its visitors and work; run 'docker compose -p %s down' there, without --volumes", state.NodeName(f.Node), f.Container, f.Project)})
+		}
 	}
 	return notes
 }

@@ -6,6 +6,7 @@ import (
 	"skep/api"
 	"skep/internal/health/netfault"
 	"skep/internal/stack/apply"
+	"skep/internal/state"
 	"skep/internal/state/collection"
 	"skep/store"
 )
@@ -32,4 +33,12 @@ func mayMeetBridge(r *apply.Request, s *store.Snapshot) bool {
 		}
 	}
 	return false
+}
+
+// addsLocalService reports whether a new service joins a local network, on which Compose may still run it.
+func addsLocalService(r *apply.Request, s *store.Snapshot) bool {
+	return slices.ContainsFunc(r.Specs(), func(spec *api.ServiceSpec) bool {
+		_, exists := s.Services.Named(spec.GetAnnotations().GetName())
+		return !exists && len(state.LocalNetworksOf(spec.GetTask())) > 0
+	})
 }

@@ -91,12 +91,15 @@ type Prediction struct {
 // Predict deploys the stack to a fork of the store. Which jobs run again depends on what happens without them.
 func (s *Planner) Predict(ctx context.Context, r *apply.Request) (*Prediction, error) {
 	before, err := s.stateFor(ctx, r.Specs()...)
-	lacksReports := err == nil && s.WithReports != nil && !slices.ContainsFunc(r.Specs(), hasData)
-	if lacksReports && (mayMeetBridge(r, before) || slices.ContainsFunc(r.Services, mayHaveUnnamedData)) {
-		before, err = s.WithReports(ctx)
-	}
 	if err != nil {
 		return nil, err
+	}
+	lacksReports := s.WithReports != nil && !slices.ContainsFunc(r.Specs(), hasData)
+	mayMeetCompose := mayMeetBridge(r, before) || addsLocalService(r, before)
+	if lacksReports && (mayMeetCompose || slices.ContainsFunc(r.Services, mayHaveUnnamedData)) {
+		if before, err = s.WithReports(ctx); err != nil {
+			return nil, err
+		}
 	}
 	p, err := s.simulatePruning(ctx, r, before)
 	if err != nil {

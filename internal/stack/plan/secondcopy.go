@@ -14,15 +14,14 @@ import (
 	"skep/internal/stack/object"
 	"skep/internal/state"
 	"skep/internal/state/pair"
-	"skep/internal/state/swarmname"
 	"skep/internal/text/escape"
 	"skep/internal/volumes/claims"
 	"skep/model"
 	"skep/store"
 )
 
-// This file finds a project that runs already, although its folder has another name now. A container keeps the files of a
-// renamed folder, while its spec names a path that is gone, or that a symbolic link has replaced.
+// This file finds a project that runs already under another name, mostly because its folder was renamed. A container keeps
+// the files of such a folder, while its spec names a path that is gone, or that a symbolic link has replaced.
 
 const inspectTimeout = 5 * time.Second
 
@@ -97,7 +96,7 @@ func (s *simulation) namesakeTasks(svc *api.Service, m *api.Mount, n *api.Node) 
 		}
 		stack, name := claims.StackOf(other), store.NameOf(other)
 		key, inStack := strings.CutPrefix(name, stack+"_")
-		if !inStack || !hasKey(svc, key) {
+		if !inStack || !claims.HasKey(svc, key) {
 			continue
 		}
 		for _, o := range object.MountsOf(t.GetSpec()) {
@@ -113,16 +112,12 @@ func (s *simulation) namesakeTasks(svc *api.Service, m *api.Mount, n *api.Node) 
 func (s *simulation) namesakeContainers(svc *api.Service, m *api.Mount, n *api.Node) (found []namesake) {
 	for _, c := range s.index().Inventory(n.GetId()).GetReport().GetComposeContainers() {
 		for _, o := range c.Mounts {
-			if hasKey(svc, c.Service) && isOtherFolderAt(m, o.Source, o.Target) {
+			if claims.HasKey(svc, c.Service) && isOtherFolderAt(m, o.Source, o.Target) {
 				found = append(found, namesake{service: svc, mount: m, name: c.Name, project: c.Project, folder: o.Source, underCompose: true})
 			}
 		}
 	}
 	return found
-}
-
-func hasKey(svc *api.Service, key string) bool {
-	return store.NameOf(svc) == swarmname.OfService(claims.StackOf(svc), key)
 }
 
 func isOtherFolderAt(m *api.Mount, source, target string) bool {
@@ -157,16 +152,44 @@ func (o namesake) hasSameFiles(node *skep.NodeMounts) bool {
 
 func (d *dryDeployment) secondCopy(other namesake, n *api.Node) loss {
 	who := fmt.Sprintf("service %s, which still writes to it as %.200s", other.name, other.folder)
-	advice := fmt.Sprintf("to update that stack, run 'swarmctl -p %s up', or put 'name: %[1]s' at the top of the Compose file", other.project)
+	advice := fmt.Sprintf("if these are the files of that stack, run 'swarmctl -p %s up', or put 'name: %[1]s' at the top of the Compose file", other.project)
 	if other.underCompose {
 		who = fmt.Sprintf("container %s, which still writes to it as %.200s", other.name, other.folder)
-		advice = fmt.Sprintf("to move that project, run 'docker compose -p %s down' there, without --volumes, and then 'swarmctl -p %[1]s up'",
-			escape.Argument(other.project))
+		advice = adviceToMove(other.project)
 	}
 	if d.restricted {
-		who, advice = "another project, which still writes to it", "to update that project, give its name with -p"
+		who, advice = "another project, which still writes to it", adviceWithoutNames
 	}
 	return loss{name: d.Options.Name + ":" + other.mount.Source, text: fmt.Sprintf(
 		"the folder %.200s on %s seems to have been renamed, so this would start a second copy of %s, and two writers can destroy the data; %s",
 		other.mount.Source, state.NodeName(n), who, advice)}
+}
+
+// copiesUnderOtherName returns a loss for each container that Compose has on the folder of a new service, in a project
+// of another name.
+func (d *dryDeployment) copiesUnderOtherName(old, svc *api.Service) (losses []loss) {
+	if old != nil || svc == nil {
+		return nil
+	}
+	for _, f := range d.sim.underCompose(svc) {
+		isNamesake := f.Kind == claims.ComposeNamesake || f.Kind == claims.ComposeStoppedNamesake
+		if !isNamesake || !d.sim.index().Reports(f.Node) {
+			continue
+		}
+		who, advice := "container "+f.Container, adviceToMove(f.Project)
+		if d.restricted {
+			who, advice = "a container", adviceWithoutNames
+		}
+		losses = append(losses, loss{name: d.Options.Name + ":" + f.Data, text: fmt.Sprintf(
+			"Compose has %s with the folder %.200s on %s, in a project of another name, and two writers can destroy the data; %s",
+			who, f.Data, state.NodeName(f.Node), advice)})
+	}
+	return losses
+}
+
+const adviceWithoutNames = "if this is that project, give its name with -p"
+
+func adviceToMove(project string) string {
+	return fmt.Sprintf("if this is that project, run 'docker compose -p %s down' there, without --volumes, and then 'swarmctl -p %[1]s up'",
+		escape.Argument(project))
 }

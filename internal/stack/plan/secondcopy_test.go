@@ -72,3 +72,31 @@ func TestRenamedFolderOfAComposeProject(t *testing.T) {
 		t.Errorf("under the same name, got %v", p)
 	}
 }
+
+func TestSameFolderUnderAnotherProjectName(t *testing.T) {
+	t.Parallel()
+	live := composeContainer("live", "db", newFolder)
+	folderOf := func(service, projectPath string) []*skep.ComposeFolder {
+		return []*skep.ComposeFolder{{Project: "live", Service: service, ProjectPath: projectPath, Path: newFolder, Target: "/data"}}
+	}
+	for name, test := range map[string]struct {
+		report  *skep.VolumeReport
+		refused bool
+	}{
+		"running":                  {&skep.VolumeReport{ComposeContainers: live, ComposeFolders: folderOf("db", "/srv/app")}, true},
+		"stopped":                  {&skep.VolumeReport{StoppedComposeContainers: live, ComposeFolders: folderOf("db", "/srv/app")}, true},
+		"removed":                  {&skep.VolumeReport{ComposeFolders: folderOf("db", "/srv/app")}, false},
+		"a folder that both share": {&skep.VolumeReport{ComposeContainers: live, ComposeFolders: folderOf("db", "/srv/live")}, false},
+		"another service": {
+			&skep.VolumeReport{ComposeContainers: composeContainer("live", "player", newFolder), ComposeFolders: folderOf("player", "/srv/app")}, false,
+		},
+	} {
+		f := stacktest.New(t, 1)
+		f.Report("n0")
+		answerPlansWith(f, test.report)
+		losses := f.MustPlan(stacktest.ServicePart(folderUser("app_db", newFolder))).Losses
+		if refused := len(losses) == 1 && strings.Contains(losses[0].Message, "'swarmctl -p live up'"); refused != test.refused || len(losses) > 1 {
+			t.Errorf("%s: got %v", name, losses)
+		}
+	}
+}

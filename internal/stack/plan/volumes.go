@@ -99,7 +99,7 @@ func (s *simulation) volumeNotes(svc *api.Service) []volumeNote {
 			notes = append(notes, s.missingExternal(svc, m.Source)...)
 		}
 	}
-	return slices.Concat(notes, s.writerNotes(svc), s.stoppedWriterNotes(svc), s.bridgeNotes(svc))
+	return slices.Concat(notes, s.writerNotes(svc), s.stoppedWriterNotes(svc), s.duplicateNotes(svc), s.bridgeNotes(svc))
 }
 
 // missingExternal returns a note if no node has an external volume. Only the reports of all engines prove that.

@@ -37,13 +37,20 @@ const (
 	ComposeStopped
 	// ComposeDuplicates is a container that runs the task's service a second time, without its data.
 	ComposeDuplicates
+	// ComposeRuns would be ComposeDuplicates if the node had seen a task of the service run too.
+	ComposeRuns
+	// ComposeNamesake is a container with the key of the task's service in a project of another name. It writes to a folder
+	// of the task that is inside that project's own, as when the same files run with another -p.
+	ComposeNamesake
+	// ComposeStoppedNamesake would be ComposeNamesake if it were started.
+	ComposeStoppedNamesake
 )
 
 // ComposeFinding is a container that Docker Compose has on the node of a task.
 type ComposeFinding struct {
 	Kind               ComposeKind
 	Container, Project string
-	// Data is the name of the volume, or the path of the task's bind mount. It is empty for ComposeDuplicates.
+	// Data is the name of the volume, or the path of the task's bind mount. It is empty for ComposeDuplicates and ComposeRuns.
 	Data string
 	Node *api.Node
 }
@@ -90,13 +97,46 @@ func (x *Index) UnderCompose(s *store.Snapshot, n *api.Node, t *api.Task) []Comp
 			add(ComposeStopped, c.Name, c.Project, data)
 		}
 	}
-	for _, c := range report.ComposeDuplicates {
-		// What stays outside may have its own service with the same key, such as a cache.
-		if c.Project == StackOf(svc) && IsSameService(svc, c.Project, c.Service) {
-			add(ComposeDuplicates, c.Name, c.Project, "")
+	addDuplicates := func(kind ComposeKind, containers []*skep.ComposeContainer) {
+		for _, c := range containers {
+			// What stays outside may have its own service with the same key, such as a cache.
+			if c.Project == StackOf(svc) && IsSameService(svc, c.Project, c.Service) {
+				add(kind, c.Name, c.Project, "")
+			}
 		}
 	}
+	addDuplicates(ComposeDuplicates, report.ComposeDuplicates)
+	addDuplicates(ComposeRuns, report.ComposeContainers)
+	addNamesakes := func(kind ComposeKind, containers []*skep.ComposeContainer) {
+		for _, c := range containers {
+			if folder := folderOfNamesake(svc, written, c, report.ComposeFolders); folder != "" {
+				add(kind, c.Name, c.Project, folder)
+			}
+		}
+	}
+	addNamesakes(ComposeNamesake, report.ComposeContainers)
+	addNamesakes(ComposeStoppedNamesake, report.StoppedComposeContainers)
 	return found
+}
+
+// folderOfNamesake returns the first of the folders of svc to which c can write as a [ComposeNamesake], or "".
+func folderOfNamesake(svc *api.Service, written []string, c *skep.ComposeContainer, folders []*skep.ComposeFolder) string {
+	if !HasKey(svc, c.Service) || IsSameService(svc, c.Project, c.Service) {
+		return ""
+	}
+	for _, f := range folders {
+		isOwn := f.Project == c.Project && f.Service == c.Service && Within(f.Path, f.ProjectPath)
+		isWritable := slices.ContainsFunc(c.Mounts, func(m *skep.WritableMount) bool { return path.Clean(m.Source) == f.Path })
+		if isOwn && isWritable && slices.Contains(written, f.Path) {
+			return f.Path
+		}
+	}
+	return ""
+}
+
+// HasKey reports whether svc has a key in the files of its stack.
+func HasKey(svc *api.Service, key string) bool {
+	return store.NameOf(svc) == swarmname.OfService(StackOf(svc), key)
 }
 
 // commonData returns the first of the volumes and folders of svc to which c can write as the same service, or "".
@@ -116,7 +156,7 @@ func commonData(svc *api.Service, written []string, c *skep.ComposeContainer) st
 func IsSameService(svc *api.Service, project, key string) bool {
 	stack := StackOf(svc)
 	isRelated := stack != "" && (project == stack || project == stack+OutsideSuffix)
-	return isRelated && store.NameOf(svc) == swarmname.OfService(stack, key)
+	return isRelated && HasKey(svc, key)
 }
 
 // overlaps reports whether two volumes or folders have files in common.
