@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"cmp"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -29,6 +30,8 @@ type binding struct {
 	target  uint32
 	// onMesh is set if every node opens the port, and not only those with a task.
 	onMesh bool
+	// inEndpoint is set for the ports of a service's endpoint. The swarm itself keeps two of those apart.
+	inEndpoint bool
 }
 
 // bindingsOf returns the ports of a service, apart from those that the swarm or an engine chooses.
@@ -36,7 +39,8 @@ func bindingsOf(spec *api.ServiceSpec) (bindings []binding) {
 	for _, p := range spec.GetEndpoint().GetPorts() {
 		if p.PublishedPort != 0 {
 			number := portNumber{p.PublishedPort, strings.ToLower(p.Protocol.String())}
-			bindings = append(bindings, binding{portNumber: number, target: p.TargetPort, onMesh: p.PublishMode == api.PortConfig_INGRESS})
+			onMesh := p.PublishMode == api.PortConfig_INGRESS
+			bindings = append(bindings, binding{portNumber: number, target: p.TargetPort, onMesh: onMesh, inEndpoint: true})
 		}
 	}
 	for _, p := range state.HostSettingsOf(spec.GetTask()).Ports {
@@ -68,6 +72,12 @@ func (b binding) isTakenBy(holder *skep.PortHolder) bool {
 	default:
 		return b.onAllAddresses() || b.address == held
 	}
+}
+
+// heldBy describes b as a port that a container has.
+func (b binding) heldBy(container string) *skep.PortHolder {
+	address := cmp.Or(b.address, netip.IPv4Unspecified())
+	return &skep.PortHolder{Address: address.String(), Port: b.number, Protocol: b.protocol, Container: container}
 }
 
 // entryOn returns the entry of ports that opens b on one address.

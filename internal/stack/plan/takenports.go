@@ -18,6 +18,7 @@ import (
 	"skep/internal/state"
 	"skep/internal/state/pair"
 	"skep/internal/volumes/claims"
+	"skep/model"
 	"skep/store"
 )
 
@@ -112,8 +113,8 @@ func (c portCheck) clashes(bindings []binding, possible []*api.Node) (clashes []
 	for _, id := range slices.Sorted(maps.Keys(c.replies)) {
 		n, _ := c.Before.Nodes.Get(id)
 		mayRunThere := slices.ContainsFunc(possible, func(o *api.Node) bool { return o.GetId() == id })
-		for _, holder := range c.otherHolders(id) {
-			for _, b := range bindings {
+		for _, b := range bindings {
+			for _, holder := range c.otherHolders(id, b) {
 				if b.isTakenBy(holder) && (b.onMesh || mayRunThere) {
 					clashes = append(clashes, portClash{b, n, holder})
 				}
@@ -123,11 +124,25 @@ func (c portCheck) clashes(bindings []binding, possible []*api.Node) (clashes []
 	return clashes
 }
 
-// otherHolders leaves out the stack's own tasks, and the containers that Compose still runs for the project.
-func (c portCheck) otherHolders(nodeID string) []*skep.PortHolder {
-	return slices.DeleteFunc(slices.Clone(c.replies[nodeID].GetPortHolders()), func(h *skep.PortHolder) bool {
+// otherHolders returns those on a node that can be in the way of b. It leaves out the stack's own tasks, and the containers
+// that Compose still runs for the project.
+func (c portCheck) otherHolders(nodeID string, b binding) []*skep.PortHolder {
+	holders := slices.DeleteFunc(slices.Clone(c.replies[nodeID].GetPortHolders()), func(h *skep.PortHolder) bool {
 		return h.ComposeProject == c.Plan.Stack
 	})
+	for _, t := range slices.SortedFunc(c.Before.TasksOn(nodeID), model.ByCreation) {
+		svc, exists := c.Before.Services.Get(t.GetServiceId())
+		runs := t.GetStatus().GetState() == api.TaskState_RUNNING && model.Wanted(t.GetDesiredState())
+		if !exists || !runs || claims.StackOf(svc) == c.Plan.Stack {
+			continue
+		}
+		for _, held := range bindingsOf(svc.GetSpec()) {
+			if held.portNumber == b.portNumber && (!held.inEndpoint || !b.inEndpoint) {
+				holders = append(holders, held.heldBy("of service "+store.NameOf(svc)))
+			}
+		}
+	}
+	return holders
 }
 
 // blockAll reports whether there are nodes, and each has a clash. A holder that swarmd cannot identify does not count,
@@ -205,12 +220,11 @@ func (c portCheck) remedy(spec *api.ServiceSpec, clashes []portClash, n *api.Nod
 
 // freeAddress returns an address of n on which nobody has the ports, or "". It prefers the one that the swarm uses.
 func (c portCheck) freeAddress(ports []binding, n *api.Node) string {
-	holders := c.otherHolders(n.GetId())
 	free := slices.DeleteFunc(slices.Clone(c.replies[n.GetId()].GetAddresses()), func(text string) bool {
 		address, err := netip.ParseAddr(text)
 		return err != nil || slices.ContainsFunc(ports, func(b binding) bool {
-			b.address = address
-			return slices.ContainsFunc(holders, b.isTakenBy)
+			b.address, b.inEndpoint = address, false
+			return slices.ContainsFunc(c.otherHolders(n.GetId(), b), b.isTakenBy)
 		})
 	})
 	if slices.Contains(free, n.GetStatus().GetAddr()) {

@@ -12,6 +12,7 @@ import (
 	"skep/internal/stack/stacktest"
 	"skep/internal/state"
 	"skep/internal/state/pair"
+	"skep/model"
 )
 
 type holders = []*skep.PortHolder
@@ -172,4 +173,28 @@ func TestPortIsTakenOnTheNodeWithTheData(t *testing.T) {
 		byNode[task.NodeId] = holders{resolver("0.0.0.0")}
 	}
 	stacktest.ExpectRefusal(t, f.MustPlan(database(8053)), "already has port 8053/tcp")
+}
+
+func TestPortOfAnotherStack(t *testing.T) {
+	t.Parallel()
+	f := withHolders(t, map[string]holders{"n0": nil, "n1": nil})
+	onN0 := func(name string) *skep.StackPart {
+		part := publishing(name, 8053)
+		part.GetService().Spec.Task.Placement = &api.Placement{Constraints: []string{"node.id==n0"}}
+		return part
+	}
+	other := onN0("blog_web").GetService().Spec
+	other.Annotations.Labels[model.StackLabel] = "blog"
+	if _, err := f.Control(f.Store).CreateService(t.Context(), &api.CreateServiceRequest{Spec: other}); err != nil {
+		t.Fatal(err)
+	}
+	setStopped(t, f, "blog_web", false)
+	web := onN0("app_web")
+	web.GetService().Spec.Endpoint, web.GetService().LoopbackPorts = nil, "127.0.0.1:8053:3000"
+	stacktest.ExpectRefusal(t, f.MustPlan(web), "the container of service blog_web already has port 8053/tcp on n0")
+
+	setStopped(t, f, "blog_web", true)
+	if problems, _ := portRemarks(f.MustPlan(web)); problems != "" {
+		t.Errorf("beside a stopped service, got %s", problems)
+	}
 }
