@@ -78,7 +78,8 @@ func (ask Ask) Networks(ctx context.Context, s *store.Snapshot, m pair.Machine, 
 	if err != nil || len(reply.GetLacking()) > 0 {
 		reported := claims.NewIndex(s).Inventory(m.Engine.GetId()).GetReport().GetBridgeNetworks()
 		for _, name := range names {
-			if slices.Contains(reported, name) {
+			isBuiltIn := name == state.HostNetwork || name == state.DefaultBridge
+			if slices.Contains(reported, name) || isBuiltIn && err != nil {
 				networks = append(networks, &skep.LocalNetwork{Name: name, MembersUnknown: true})
 			}
 		}

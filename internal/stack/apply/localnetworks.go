@@ -47,7 +47,7 @@ func networkHomes(s *store.Snapshot, service *skep.StackService, network string)
 	return homes
 }
 
-// hasHostTraefik reports whether a Traefik outside the swarm could route to a service on n.
+// hasHostTraefik reports whether a Traefik on the host's network could route to a service on n.
 func hasHostTraefik(service *skep.StackService, n *api.Node) bool {
 	return slices.ContainsFunc(service.GetMountFacts().GetNeeds(), func(answer *skep.NodeNeeds) bool {
 		return answer.NodeId == n.GetId() && answer.HasHostTraefik

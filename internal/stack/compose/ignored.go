@@ -34,7 +34,9 @@ func whyIgnored(key, name string) string {
 		return "deploy with --compose to build it, or set image to what 'swarmctl image push' prints"
 	case "container_name":
 		return "a swarm names its containers; other services reach this one by its service name"
-	case "expose", "links", "external_links":
+	case "external_links":
+		return "the linked name is lost; put both containers on a network other than the default bridge, and use the container's name"
+	case "expose", "links":
 		return "services on the same network reach each other by name, on all ports"
 	case "tmpfs", "shm_size":
 		return "add an entry with type: tmpfs to volumes"

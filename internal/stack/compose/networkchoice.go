@@ -40,8 +40,8 @@ type networkFacts struct {
 	// inSwarm is set if the swarm has a network of that name, and deployedLocal if a deployed service of the project
 	// joins a local one.
 	inSwarm, deployedLocal bool
-	// projectDeployed is set if the swarm has any service of the project.
-	projectDeployed bool
+	// memberDeployed is set if the swarm has a service that joins it. A first deploy can end halfway, and leave others.
+	memberDeployed bool
 	// defaultBridge is set for the network that stands for network_mode: bridge.
 	defaultBridge bool
 	// needsLocal is set if the files ask for something that an overlay cannot provide.
@@ -101,11 +101,11 @@ func (f networkFacts) existsOnNode() bool {
 func (f networkFacts) sharedWithOthers() bool { return !f.defaultBridge && f.hasForeignMembers() }
 
 func (f networkFacts) sharesDefaultBridge() bool {
-	return f.defaultBridge && !f.projectDeployed && f.hasForeignMembers()
+	return f.defaultBridge && !f.memberDeployed && f.hasForeignMembers()
 }
 
 func (f networkFacts) servesHostTraefik() bool {
-	return !f.external && !f.projectDeployed && f.hostTraefikUses()
+	return !f.external && !f.memberDeployed && f.hostTraefikUses()
 }
 
 // hasForeignMembers also counts a network whose users are unknown. The deploy is then refused.
@@ -130,7 +130,7 @@ func (t *translator) factsOf(key string, encoded []byte) networkFacts {
 	n := t.project.Networks[key]
 	f := networkFacts{
 		project: t.name, external: bool(n.External), dropsSettings: t.dropsHostSettings(),
-		inSwarm: t.swarmHasNetwork(key), projectDeployed: len(t.swarm.Services) > 0, defaultBridge: key == defaultBridgeKey,
+		inSwarm: t.swarmHasNetwork(key), memberDeployed: t.hasDeployedMember(key), defaultBridge: key == defaultBridgeKey,
 		hostTraefikUses: func() bool { return t.hostTraefikUses(key) },
 	}
 	f.local = func() ([]*skep.LocalNetwork, string) {
@@ -146,6 +146,15 @@ func (t *translator) factsOf(key string, encoded []byte) networkFacts {
 		f.needsLocal = f.needsLocal || managesNetwork(t.project.Services[a.service].CapAdd) || t.isNeeded(a, encoded)
 	}
 	return f
+}
+
+func (t *translator) hasDeployedMember(key string) bool {
+	for name, s := range t.project.Services {
+		if _, joins := s.Networks[key]; joins && t.swarm.Services[t.serviceName(name)] != nil {
+			return true
+		}
+	}
+	return false
 }
 
 func isLANDriver(driver string) bool { return driver == "macvlan" || driver == "ipvlan" }

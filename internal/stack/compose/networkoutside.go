@@ -40,8 +40,8 @@ func (t *translator) onProjectMachine(found []*skep.LocalNetwork) []*skep.LocalN
 	return found
 }
 
-// hostTraefikUses reports whether a Traefik outside the swarm, on the network of its machine, may reach a service on the
-// network with the given key. It has no route to an overlay.
+// hostTraefikUses reports whether a Traefik on the network of its machine may reach a service on the network with the
+// given key. It has no route to an overlay.
 func (t *translator) hostTraefikUses(key string) bool {
 	for _, name := range sortedKeys(t.project.Services) {
 		joined := t.networksOfSite(name)
@@ -71,13 +71,48 @@ func (t *translator) networksOfSite(name string) []string {
 	return sortedKeys(t.project.Services[holder].Networks)
 }
 
-// hostTraefiks leaves out the project's own, which becomes a service.
+// hostTraefiks takes the project's own from its files. It assumes one on a node that does not answer, and the deploy is
+// then refused.
 func (t *translator) hostTraefiks() (traefiks []*skep.HostTraefik) {
-	found, _ := t.networks.Local(state.HostNetwork)
+	found, lacking := t.networks.Local(state.HostNetwork)
+	if lacking != "" {
+		return nil
+	}
 	for _, n := range found {
 		traefiks = append(traefiks, n.Traefiks...)
 	}
-	return slices.DeleteFunc(traefiks, func(traefik *skep.HostTraefik) bool { return traefik.Project == t.name })
+	traefiks = slices.DeleteFunc(traefiks, func(traefik *skep.HostTraefik) bool { return traefik.Project == t.name })
+	if t.silentHost() != "" {
+		traefiks = append(traefiks, &skep.HostTraefik{})
+	}
+	return append(traefiks, t.ownHostTraefiks()...)
+}
+
+// silentHost names a node that may be the project's, and has not said whether it has a Traefik. It returns "" if there is none.
+func (t *translator) silentHost() string {
+	found, _ := t.networks.Local(state.HostNetwork)
+	for _, n := range t.onProjectMachine(found) {
+		if n.MembersUnknown {
+			return n.NodeName
+		}
+	}
+	return ""
+}
+
+func (t *translator) ownHostTraefiks() (traefiks []*skep.HostTraefik) {
+	for _, s := range t.written {
+		if s.NetworkMode != state.HostNetwork || !site.IsTraefikImage(s.Image) {
+			continue
+		}
+		var env []string
+		for name, value := range s.Environment {
+			env = append(env, name+"="+valueOr(value, ""))
+		}
+		if network, mayBeEnabled := site.DockerProvider(s.Command, env); mayBeEnabled {
+			traefiks = append(traefiks, &skep.HostTraefik{Network: network})
+		}
+	}
+	return traefiks
 }
 
 // networksThatTraefikUses returns the key of the chosen network. If a container lacks that, Traefik takes any that it has joined.

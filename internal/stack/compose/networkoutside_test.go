@@ -55,6 +55,9 @@ func TestNetworksThatSomethingOutsideUses(t *testing.T) {
 		"site behind a VPN":           {file: "services: {vpn: {image: vpn}, web: {image: web, network_mode: 'service:vpn', labels: [traefik.enable=true]}}", swarm: traefik, want: "app_default /"},
 		"no Traefik":                  {file: site, want: "/ app_default"},
 		"the project's own Traefik":   {file: site, swarm: withHostTraefik(&skep.HostTraefik{Project: "app"}), want: "/ app_default"},
+		"host Traefik in the files":   {file: "services: {app: {image: app, labels: [traefik.enable=true]}, proxy: {image: traefik, network_mode: host}}", want: "app_default /"},
+		"only another is deployed":    {file: two + "networks: [back]}, app: {image: app, networks: [front], labels: [traefik.enable=true]}}", swarm: traefik, deployed: specOn(), want: "app_front /"},
+		"another node is silent":      {file: site, swarm: bridges(&skep.LocalNetwork{Name: "host", NodeId: "here"}, silent("host", "there")), want: "/ app_default"},
 		"Traefik in the files":        {file: "services: {app: {image: app, labels: [traefik.enable=true]}, proxy: {image: traefik}}", swarm: traefik, want: "/ app_default"},
 		"disabled site":               {file: "services: {web: {image: web, labels: [traefik.enable=false]}}", swarm: traefik, want: "/ app_default"},
 		"deployed site":               {file: site, swarm: traefik, deployed: specOn(), want: "/ app_default"},
@@ -87,6 +90,22 @@ func TestNetworksThatSomethingOutsideUses(t *testing.T) {
 		}
 		if n, _ := state.LocalNetworkOf(task, state.DefaultBridge); len(n.Aliases) > 0 || n.ReplicaPrefix != "" {
 			t.Errorf("%s: got names on the default bridge, which Docker refuses: %+v", name, n)
+		}
+	}
+}
+
+func silent(network, node string) *skep.LocalNetwork {
+	return &skep.LocalNetwork{Name: network, NodeId: node, NodeName: node, MembersUnknown: true}
+}
+
+func TestSilentNodeIsNotTakenForOneWithoutAProxy(t *testing.T) {
+	t.Parallel()
+	swarm := fakeNetworks{builtIn: []*skep.LocalNetwork{silent(state.HostNetwork, "m1"), silent(state.DefaultBridge, "m1")}}
+	for settings, refused := range map[string]bool{"network_mode: bridge": true, "labels: [traefik.enable=true]": true, "restart: always": false} {
+		file := write(t, t.TempDir(), "compose.yaml", "services: {web: {image: web, "+settings+"}}")
+		_, err := Load(t.Context(), Options{Name: "app", Compose: true, Files: []string{file}, Networks: swarm})
+		if (err != nil) != refused || refused && !strings.Contains(err.Error(), "node m1 does not answer") {
+			t.Errorf("%s: got %v", settings, err)
 		}
 	}
 }

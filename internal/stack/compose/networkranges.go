@@ -85,7 +85,7 @@ func (t *translator) subnetsUnderCompose(key string) (subnets bridgeSubnets) {
 	for _, n := range t.onProjectMachine(defaults) {
 		subnets.free = append(subnets.free, parseIPv4Prefixes(n.FreeSubnets)...)
 	}
-	if len(defaults) == 0 { // no node tells the caller, so assume Docker's default pool
+	if len(subnets.free) == 0 { // no node tells the caller, so assume Docker's default pool
 		subnets.free = []netip.Prefix{netip.MustParsePrefix("172.31.0.0/16")}
 	}
 	return subnets
@@ -113,6 +113,9 @@ func (b bridgeSubnets) lostBy(written netip.Prefix) (lostRange, bool) {
 
 func (t *translator) warnOfLostRange(lost lostRange, bridge *externalBridge) {
 	remedy := bridge.steps()
+	if isGatewayOnly := lost.subnet.IsValid() && lost.written.IsSingleIP(); isGatewayOnly {
+		remedy += "; also widen the range to " + lost.subnet.String() + ", because a port on loopback is not reached from the gateway"
+	}
 	if _, lacking := t.networks.Local(state.DefaultBridge); lacking != "" {
 		remedy = "add the range of the overlays, " + t.networks.OverlayPool().String()
 	}

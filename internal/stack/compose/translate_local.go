@@ -109,12 +109,22 @@ func (t *translator) checkMembersKnown(key string, facts networkFacts) {
 	if facts.deployedLocal {
 		return
 	}
+	const silent = "node %s does not answer, so it is unknown whether a proxy there needs the project on a bridge; " +
+		"check that Docker and swarmd run there, and deploy again"
 	found, _ := facts.local()
 	for _, n := range found {
+		if n.MembersUnknown && facts.defaultBridge {
+			t.failf("networks."+key, silent, n.NodeName)
+			return
+		}
 		if n.MembersUnknown {
 			t.failf("networks."+key, "node %s has a bridge network named %s, and its swarmd is too old for local networks or does not answer; "+
 				"upgrade or start that swarmd, or run 'docker compose down' there if only this project uses the bridge", n.NodeName, n.Name)
+			return
 		}
+	}
+	if facts.servesHostTraefik() && t.silentHost() != "" {
+		t.failf("networks."+key, silent, t.silentHost())
 	}
 }
 

@@ -1,6 +1,7 @@
 package exchange
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -15,9 +16,10 @@ import (
 	"skep/api/skep"
 	"skep/internal/health/site"
 	"skep/internal/state"
+	"skep/model"
 )
 
-// This file finds the instances of Traefik that run outside the swarm, on the network of the machine.
+// This file finds the instances of Traefik that run on the network of the machine.
 
 const traefikProgram = "traefik"
 
@@ -32,7 +34,7 @@ func traefikContainers(ctx context.Context, docker *client.Client) (found []*ske
 		return nil, fmt.Errorf("list the engine's containers: %w", err)
 	}
 	for _, c := range running.Items {
-		if c.HostConfig.NetworkMode != state.HostNetwork || c.Labels[taskIDLabel] != "" {
+		if c.HostConfig.NetworkMode != state.HostNetwork {
 			continue
 		}
 		inspected, err := docker.ContainerInspect(ctx, c.ID, client.ContainerInspectOptions{})
@@ -47,7 +49,8 @@ func traefikContainers(ctx context.Context, docker *client.Client) (found []*ske
 			continue
 		}
 		if network, mayBeEnabled := site.DockerProvider(details.Args, details.Config.Env); mayBeEnabled {
-			found = append(found, &skep.HostTraefik{Project: c.Labels[state.ComposeProjectLabel], Network: strings.ToValidUTF8(network, "")})
+			project := cmp.Or(c.Labels[model.StackLabel], c.Labels[state.ComposeProjectLabel])
+			found = append(found, &skep.HostTraefik{Project: project, Network: strings.ToValidUTF8(network, "")})
 		}
 	}
 	return found, nil
