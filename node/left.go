@@ -20,7 +20,7 @@ const leftFile = "left"
 // It returns false if the node may go on to run as a member.
 func (n *node) remainOut(ctx context.Context, known state) (bool, error) {
 	if known.Takeover.Reverted {
-		if err := n.completeRevert(); err != nil {
+		if err := n.completeRevert(ctx); err != nil {
 			return true, err
 		}
 	}

@@ -237,7 +237,7 @@ func (n *node) run(ctx context.Context) (err error) {
 		return err
 	}
 	if err := errors.Join(n.serve(ctx), closeAgent()); errors.Is(err, errReverted) {
-		return n.completeRevert()
+		return n.completeRevert(ctx)
 	} else if err != nil {
 		return err
 	}

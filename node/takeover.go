@@ -12,6 +12,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/docker/reservednames"
 	"skep/internal/docker/takeover"
 )
 
@@ -154,11 +155,18 @@ func (n *node) dismissed(ctx context.Context) bool {
 }
 
 // completeRevert deletes this node's swarm state, except for the backup. It is idempotent.
-func (n *node) completeRevert() error {
+func (n *node) completeRevert(ctx context.Context) error {
 	n.removeFirewall()
+	if n.engine != nil {
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), engineCallTimeout)
+		defer cancel()
+		if err := reservednames.RemoveAll(ctx, n.engine.Docker(ctx)); err != nil {
+			n.cfg.Log.WarnContext(ctx, "placeholders may remain", slog.String("remedy", reservednames.RemoveCommand), slog.Any("error", err))
+		}
+	}
 	if err := n.dir.save(state{Takeover: takeoverState{Reverted: true}}); err != nil {
 		return err
 	}
-	n.cfg.Log.Info("the swarm was handed back to Docker; to use swarmd again, remove its state directory", slog.String("dir", n.dir.path))
+	n.cfg.Log.InfoContext(ctx, "the swarm was handed back to Docker; to use swarmd again, remove its state directory", slog.String("dir", n.dir.path))
 	return n.dir.removeSwarmFiles()
 }

@@ -34,7 +34,7 @@ func underCompose(s *store.Snapshot, x *claims.Index, svc *api.Service) (found [
 // isProblem reports whether f is a container of the service of t that is known to exist at the same time as t.
 func isProblem(s *store.Snapshot, x *claims.Index, t *api.Task, f claims.ComposeFinding) bool {
 	switch f.Kind {
-	case claims.ComposeWrites, claims.ComposeStopped, claims.ComposeNamesake:
+	case claims.ComposeWrites, claims.ComposeStopped, claims.ComposeNamesake, claims.ComposeStoppedNamesake:
 		// A report that lacks the task may be from before "docker compose down". But a task that cannot have the port or the
 		// lock of the other container ends too soon to be in any report.
 		return isReported(x, t) || followsExit(s, t)
@@ -95,7 +95,7 @@ func aboutComposeContainer(svc *api.Service, f claims.ComposeFinding) finding {
 			next: "unless the two can share it, " + down + ", then check the data",
 		}
 	}
-	if f.Kind == claims.ComposeStopped {
+	if f.Kind == claims.ComposeStopped || f.Kind == claims.ComposeStoppedNamesake {
 		return finding{
 			kind: problem.StoppedWriter, about: about,
 			what: fmt.Sprintf("the stopped container %s could write to %s of service %s on node %s", f.Container, claims.DataName(f.Data), service, node),

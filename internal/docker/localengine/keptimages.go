@@ -9,6 +9,7 @@ import (
 	"github.com/moby/moby/api/types/image"
 
 	"skep/api/skep"
+	"skep/internal/docker/reservednames"
 )
 
 // This file decides why a prune keeps an image.
@@ -79,7 +80,8 @@ func (s stock) kept(needed []string, now time.Time) []*skep.UnprunedImage {
 	demand := s.demand(needed)
 	var kept []*skep.UnprunedImage
 	for _, i := range s.withoutParents() {
-		if reason, keep := s.reasonToKeep(i, demand, now); keep {
+		holdsNoSpace := slices.Contains(i.RepoTags, reservednames.ImageName)
+		if reason, keep := s.reasonToKeep(i, demand, now); keep && !holdsNoSpace {
 			kept = append(kept, &skep.UnprunedImage{Id: i.ID, Name: s.nameOf(i), SizeBytes: uint64(max(i.Size, 0)), Reason: reason})
 		}
 	}

@@ -34,6 +34,9 @@ type Holder struct {
 	changing sync.Mutex
 	// closed is set, under changing, once the node has left its swarm.
 	closed bool
+	// foreign holds, under changing, the names that containers of others have had. They stay free, so that such a container
+	// can be created again.
+	foreign map[string]bool
 }
 
 type receivedList struct {
@@ -45,7 +48,7 @@ type receivedList struct {
 
 // NewHolder returns a Holder without a list. docker returns a client for one operation.
 func NewHolder(docker func(context.Context) *client.Client, log *slog.Logger) *Holder {
-	return &Holder{docker: docker, log: log, needed: make(chan struct{}, 1)}
+	return &Holder{docker: docker, log: log, needed: make(chan struct{}, 1), foreign: map[string]bool{}}
 }
 
 // Serve applies a list. After an error, a repeat may succeed.
@@ -66,7 +69,7 @@ func (h *Holder) Close(ctx context.Context) error {
 	h.changing.Lock()
 	defer h.changing.Unlock()
 	h.closed = true
-	return reconcile(ctx, h.docker(ctx), nil)
+	return RemoveAll(ctx, h.docker(ctx))
 }
 
 // current returns the latest list, or nil if there is none or it has expired.
@@ -89,7 +92,7 @@ func (h *Holder) apply(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), passTimeout)
 	defer cancel()
 	docker := h.docker(ctx)
-	return errors.Join(reconcile(ctx, docker, maps.Clone(list.wanted)), removeStrayBridges(ctx, docker, list.overlays))
+	return errors.Join(reconcile(ctx, docker, maps.Clone(list.wanted), h.foreign), removeStrayBridges(ctx, docker, list.overlays))
 }
 
 // Run applies the list again as soon as a name is free or a bridge appears, until ctx is done.

@@ -2,6 +2,7 @@ package reservednames
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,11 +17,12 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/state"
+	"skep/internal/volumes/claims"
 )
 
 const (
-	// imageName is in a reserved domain, so that no tool looks for it in a registry.
-	imageName = "skep.invalid/placeholder:latest"
+	// ImageName is that of all placeholders. It is in a reserved domain, so that no tool looks for it in a registry.
+	ImageName = "skep.invalid/placeholder:latest"
 	// projectLabel marks a placeholder, and holds the name of its project.
 	projectLabel = "skep.placeholder-of"
 	// advice appears in the errors of Docker and Compose, as a name, a command or a path.
@@ -68,8 +70,14 @@ func (p placeholder) labels() map[string]string {
 
 func plainName(name string) string { return strings.TrimPrefix(name, "/") }
 
-// reconcile removes the placeholders that are not wanted, and creates the missing ones. It modifies wanted.
-func reconcile(ctx context.Context, docker *client.Client, wanted map[string]placeholder) error {
+// RemoveAll removes the placeholders of an engine whose [Holder] no longer runs.
+func RemoveAll(ctx context.Context, docker *client.Client) error {
+	return reconcile(ctx, docker, nil, nil)
+}
+
+// reconcile removes the placeholders that are not wanted, and creates the missing ones that are not in foreign. It
+// modifies wanted, and adds to foreign.
+func reconcile(ctx context.Context, docker *client.Client, wanted map[string]placeholder, foreign map[string]bool) error {
 	found, err := docker.ContainerList(ctx, client.ContainerListOptions{All: true, Filters: client.Filters{}.Add("label", projectLabel)})
 	if err != nil {
 		return fmt.Errorf("list the placeholders: %w", err)
@@ -90,12 +98,19 @@ func reconcile(ctx context.Context, docker *client.Client, wanted map[string]pla
 		}
 	}
 	for _, name := range byUrgency(wanted) {
-		if err := create(ctx, docker, name, wanted[name]); err != nil {
+		if foreign[name] {
+			continue
+		}
+		err := create(ctx, docker, name, wanted[name])
+		if errdefs.IsConflict(err) {
+			foreign[name], err = resolveConflict(ctx, docker, name, wanted[name])
+		}
+		if isBadName := errdefs.IsInvalidArgument(err); err != nil && !isBadName {
 			failures = append(failures, fmt.Errorf("create the placeholder %s: %w", name, err))
 		}
 	}
 	if !needsImage && len(found.Items) > 0 {
-		_, _ = docker.ImageRemove(ctx, imageName, client.ImageRemoveOptions{}) // it takes no space, and any prune removes it
+		_, _ = docker.ImageRemove(ctx, ImageName, client.ImageRemoveOptions{}) // it takes no space, and any prune removes it
 	}
 	return errors.Join(failures...)
 }
@@ -113,50 +128,61 @@ func byUrgency(wanted map[string]placeholder) []string {
 	return append(names, notices...)
 }
 
-// create does nothing if a container that has run has the name. If that is Compose's, the health of the swarm reports it.
 func create(ctx context.Context, docker *client.Client, name string, p placeholder) error {
 	options := client.ContainerCreateOptions{
 		Name:       name,
-		Config:     &container.Config{Image: imageName, Cmd: []string{advice}, Labels: p.labels()},
+		Config:     &container.Config{Image: ImageName, Cmd: []string{advice}, Labels: p.labels()},
 		HostConfig: &container.HostConfig{NetworkMode: "none", Binds: []string{impossibleMount}},
 	}
 	_, err := docker.ContainerCreate(ctx, options)
-	if err != nil && !errdefs.IsConflict(err) { // a prune can also remove the image during the creation
-		if err := importImage(ctx, docker); err != nil {
-			return fmt.Errorf("import its image: %w", err)
-		}
-		_, err = docker.ContainerCreate(ctx, options)
+	if err == nil || errdefs.IsConflict(err) {
+		return err
 	}
-	if errdefs.IsConflict(err) && removeUnstarted(ctx, docker, name, p.project) {
-		_, err = docker.ContainerCreate(ctx, options)
+	// The error can be of any kind, because a prune can remove the image during the creation.
+	if _, lookupErr := docker.ImageInspect(ctx, ImageName); !errdefs.IsNotFound(lookupErr) {
+		return err
 	}
-	if errdefs.IsConflict(err) {
-		return nil
+	if err := importImage(ctx, docker); err != nil {
+		return fmt.Errorf("import its image: %w", err)
 	}
+	_, err = docker.ContainerCreate(ctx, options)
 	return err
 }
 
-// removeUnstarted removes the container with a name if Compose has created it for the project, and has yet to start it.
-// It reports whether it did.
-func removeUnstarted(ctx context.Context, docker *client.Client, name, project string) bool {
+// resolveConflict takes a name from a container that Compose has created for the project, and has yet to start. If that has
+// run, it stays, and the health of the swarm reports it.
+func resolveConflict(ctx context.Context, docker *client.Client, name string, p placeholder) (isForeign bool, _ error) {
 	inspected, err := docker.ContainerInspect(ctx, name, client.ContainerInspectOptions{})
+	matchesOnlyID := err == nil && plainName(inspected.Container.Name) != name
+	if errdefs.IsNotFound(err) || matchesOnlyID { // it is being created or removed, and an event follows
+		return false, nil
+	}
 	if err != nil {
-		return false
+		return false, err
 	}
 	c := inspected.Container
-	isOfProject := plainName(c.Name) == name && c.Config.Labels[state.ComposeProjectLabel] == project
-	if !isOfProject || c.State.Status != container.StateCreated {
-		return false
+	project := cmp.Or(c.Config.Labels[projectLabel], c.Config.Labels[state.ComposeProjectLabel])
+	if project != p.project {
+		return project != p.project+claims.OutsideSuffix, nil
 	}
-	_, err = docker.ContainerRemove(ctx, c.ID, client.ContainerRemoveOptions{}) // an engine refuses one that has started since
-	return err == nil
+	if c.State.Status != container.StateCreated || c.Config.Labels[projectLabel] != "" {
+		return false, nil
+	}
+	_, err = docker.ContainerRemove(ctx, c.ID, client.ContainerRemoveOptions{})
+	if err == nil {
+		err = create(ctx, docker, name, p)
+	}
+	if errdefs.IsConflict(err) { // it has started, or another has the name by now
+		return false, nil
+	}
+	return false, err
 }
 
 // importImage creates the empty image. An engine may report a failure only in its progress, and the image is then missing.
 func importImage(ctx context.Context, docker *client.Client) error {
 	const emptyArchiveBytes = 1024
 	source := client.ImageImportSource{Source: bytes.NewReader(make([]byte, emptyArchiveBytes)), SourceName: "-"}
-	progress, err := docker.ImageImport(ctx, source, imageName, client.ImageImportOptions{})
+	progress, err := docker.ImageImport(ctx, source, ImageName, client.ImageImportOptions{})
 	if err != nil {
 		return err
 	}

@@ -124,7 +124,7 @@ func (t *translator) checkMembersKnown(key string, facts networkFacts) {
 		}
 	}
 	if facts.servesHostTraefik() && t.silentHost() != "" {
-		t.failf("networks."+key, silent, t.silentHost())
+		t.failf("networks."+key, silent+", or give the network 'driver: overlay'", t.silentHost())
 	}
 }
 

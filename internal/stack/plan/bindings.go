@@ -12,6 +12,8 @@ import (
 	"skep/api/skep"
 	"skep/internal/stack/object"
 	"skep/internal/state"
+	"skep/internal/volumes/claims"
+	"skep/store"
 )
 
 // portNumber identifies a port of a machine, whatever its address.
@@ -103,4 +105,25 @@ func newBindings(p *Prediction) map[string][]binding {
 		}
 	}
 	return added
+}
+
+// serviceBinding is a port of a deployed service.
+type serviceBinding struct {
+	binding
+	service *api.Service
+}
+
+// bindingsOfOthers returns the ports of the services that are not in the stack of a deployment.
+func bindingsOfOthers(p *Prediction) map[portNumber][]serviceBinding {
+	others := map[portNumber][]serviceBinding{}
+	byName := func(a, b *api.Service) int { return strings.Compare(store.NameOf(a), store.NameOf(b)) }
+	for _, svc := range slices.SortedFunc(p.Before.Services.All(), byName) {
+		if claims.StackOf(svc) == p.Plan.Stack {
+			continue
+		}
+		for _, b := range bindingsOf(svc.GetSpec()) {
+			others[b.portNumber] = append(others[b.portNumber], serviceBinding{b, svc})
+		}
+	}
+	return others
 }

@@ -86,6 +86,7 @@ func TestSameFolderUnderAnotherProjectName(t *testing.T) {
 		"running":                  {&skep.VolumeReport{ComposeContainers: live, ComposeFolders: folderOf("db", "/srv/app")}, true},
 		"stopped":                  {&skep.VolumeReport{StoppedComposeContainers: live, ComposeFolders: folderOf("db", "/srv/app")}, true},
 		"removed":                  {&skep.VolumeReport{ComposeFolders: folderOf("db", "/srv/app")}, false},
+		"all its data":             {&skep.VolumeReport{ComposeContainers: live}, true},
 		"a folder that both share": {&skep.VolumeReport{ComposeContainers: live, ComposeFolders: folderOf("db", "/srv/live")}, false},
 		"another service": {
 			&skep.VolumeReport{ComposeContainers: composeContainer("live", "player", newFolder), ComposeFolders: folderOf("player", "/srv/app")}, false,
@@ -94,7 +95,12 @@ func TestSameFolderUnderAnotherProjectName(t *testing.T) {
 		f := stacktest.New(t, 1)
 		f.Report("n0")
 		answerPlansWith(f, test.report)
-		losses := f.MustPlan(stacktest.ServicePart(folderUser("app_db", newFolder))).Losses
+		db := folderUser("app_db", newFolder)
+		if name != "all its data" {
+			container := db.Task.GetContainer()
+			container.Mounts = append(container.Mounts, &api.Mount{Type: api.Mount_VOLUME, Source: "app_settings", Target: "/settings"})
+		}
+		losses := f.MustPlan(stacktest.ServicePart(db)).Losses
 		if refused := len(losses) == 1 && strings.Contains(losses[0].Message, "'swarmctl -p live up'"); refused != test.refused || len(losses) > 1 {
 			t.Errorf("%s: got %v", name, losses)
 		}

@@ -36,7 +36,8 @@ type portClash struct {
 type portCheck struct {
 	*Prediction
 	// replies holds the answers to the survey by node ID.
-	replies map[string]*skep.NodeHostReply
+	replies       map[string]*skep.NodeHostReply
+	ofOtherStacks map[portNumber][]serviceBinding
 	// restricted means that the caller must not learn what else runs on the nodes.
 	restricted bool
 }
@@ -51,7 +52,7 @@ func (s *Planner) checkTakenPorts(ctx context.Context, r *apply.Request, p *Pred
 		return
 	}
 	check := portCheck{
-		Prediction: p, restricted: access.From(ctx).Restricted(),
+		Prediction: p, restricted: access.From(ctx).Restricted(), ofOtherStacks: bindingsOfOthers(p),
 		replies: hostsettings.Ask(s.Ask).PortHolders(ctx, p.Before, numbersOf(added)),
 	}
 	changes := serviceChanges(p.Plan.Changes)
@@ -130,19 +131,22 @@ func (c portCheck) otherHolders(nodeID string, b binding) []*skep.PortHolder {
 	holders := slices.DeleteFunc(slices.Clone(c.replies[nodeID].GetPortHolders()), func(h *skep.PortHolder) bool {
 		return h.ComposeProject == c.Plan.Stack
 	})
-	for _, t := range slices.SortedFunc(c.Before.TasksOn(nodeID), model.ByCreation) {
-		svc, exists := c.Before.Services.Get(t.GetServiceId())
-		runs := t.GetStatus().GetState() == api.TaskState_RUNNING && model.Wanted(t.GetDesiredState())
-		if !exists || !runs || claims.StackOf(svc) == c.Plan.Stack {
-			continue
-		}
-		for _, held := range bindingsOf(svc.GetSpec()) {
-			if held.portNumber == b.portNumber && (!held.inEndpoint || !b.inEndpoint) {
-				holders = append(holders, held.heldBy("of service "+store.NameOf(svc)))
-			}
+	for _, held := range c.ofOtherStacks[b.portNumber] {
+		isRefusedBySwarm := held.inEndpoint && b.inEndpoint
+		if !isRefusedBySwarm && (held.onMesh || c.hasTaskOn(held.service, nodeID)) {
+			holders = append(holders, held.heldBy("of service "+store.NameOf(held.service)))
 		}
 	}
 	return holders
+}
+
+func (c portCheck) hasTaskOn(svc *api.Service, nodeID string) bool {
+	for t := range c.Before.TasksOf(svc.GetId()) {
+		if t.GetNodeId() == nodeID && model.Wanted(t.GetDesiredState()) && !model.Terminal(t.GetStatus().GetState()) {
+			return true
+		}
+	}
+	return false
 }
 
 // blockAll reports whether there are nodes, and each has a clash. A holder that swarmd cannot identify does not count,

@@ -177,24 +177,33 @@ func TestPortIsTakenOnTheNodeWithTheData(t *testing.T) {
 
 func TestPortOfAnotherStack(t *testing.T) {
 	t.Parallel()
-	f := withHolders(t, map[string]holders{"n0": nil, "n1": nil})
-	onN0 := func(name string) *skep.StackPart {
+	on := func(node, name string) *skep.StackPart {
 		part := publishing(name, 8053)
-		part.GetService().Spec.Task.Placement = &api.Placement{Constraints: []string{"node.id==n0"}}
+		part.GetService().Spec.Task.Placement = &api.Placement{Constraints: []string{"node.id==" + node}}
 		return part
 	}
-	other := onN0("blog_web").GetService().Spec
-	other.Annotations.Labels[model.StackLabel] = "blog"
-	if _, err := f.Control(f.Store).CreateService(t.Context(), &api.CreateServiceRequest{Spec: other}); err != nil {
-		t.Fatal(err)
-	}
-	setStopped(t, f, "blog_web", false)
-	web := onN0("app_web")
-	web.GetService().Spec.Endpoint, web.GetService().LoopbackPorts = nil, "127.0.0.1:8053:3000"
-	stacktest.ExpectRefusal(t, f.MustPlan(web), "the container of service blog_web already has port 8053/tcp on n0")
-
-	setStopped(t, f, "blog_web", true)
-	if problems, _ := portRemarks(f.MustPlan(web)); problems != "" {
-		t.Errorf("beside a stopped service, got %s", problems)
+	for name, test := range map[string]struct {
+		mode    api.PortConfig_PublishMode
+		node    string
+		refused bool
+	}{
+		"the mesh, from another node": {api.PortConfig_INGRESS, "n1", true},
+		"host mode on the same node":  {api.PortConfig_HOST, "n0", true},
+		"host mode on another node":   {api.PortConfig_HOST, "n1", false},
+	} {
+		f := withHolders(t, map[string]holders{"n0": nil, "n1": nil})
+		other := on(test.node, "blog_web").GetService().Spec
+		other.Annotations.Labels[model.StackLabel] = "blog"
+		other.Endpoint.Ports[0].PublishMode = test.mode
+		if _, err := f.Control(f.Store).CreateService(t.Context(), &api.CreateServiceRequest{Spec: other}); err != nil {
+			t.Fatal(name, err)
+		}
+		setStopped(t, f, "blog_web", false)
+		web := on("n0", "app_web")
+		web.GetService().Spec.Endpoint, web.GetService().LoopbackPorts = nil, "127.0.0.1:8053:3000"
+		problems, _ := portRemarks(f.MustPlan(web))
+		if strings.Contains(problems, "the container of service blog_web already has port 8053/tcp on n0") != test.refused {
+			t.Errorf("%s: got %q", name, problems)
+		}
 	}
 }

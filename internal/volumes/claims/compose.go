@@ -39,8 +39,9 @@ const (
 	ComposeDuplicates
 	// ComposeRuns would be ComposeDuplicates if the node had seen a task of the service run too.
 	ComposeRuns
-	// ComposeNamesake is a container with the key of the task's service in a project of another name. It writes to a folder
-	// of the task that is inside that project's own, as when the same files run with another -p.
+	// ComposeNamesake is a container with the key of the task's service in a project of another name. It writes to all the
+	// task's data, or to a folder inside that project's own, as when the same files run with another -p. Two services with
+	// data of their own may share another folder, such as a media library.
 	ComposeNamesake
 	// ComposeStoppedNamesake would be ComposeNamesake if it were started.
 	ComposeStoppedNamesake
@@ -124,10 +125,16 @@ func folderOfNamesake(svc *api.Service, written []string, c *skep.ComposeContain
 	if !HasKey(svc, c.Service) || IsSameService(svc, c.Project, c.Service) {
 		return ""
 	}
+	shared := slices.DeleteFunc(slices.Clone(written), func(data string) bool {
+		isSame := func(m *skep.WritableMount) bool { return path.Clean(m.Source) == path.Clean(data) }
+		return !isBind(data) || !slices.ContainsFunc(c.Mounts, isSame)
+	})
+	if len(shared) > 0 && len(shared) == len(written) {
+		return shared[0]
+	}
 	for _, f := range folders {
 		isOwn := f.Project == c.Project && f.Service == c.Service && Within(f.Path, f.ProjectPath)
-		isWritable := slices.ContainsFunc(c.Mounts, func(m *skep.WritableMount) bool { return path.Clean(m.Source) == f.Path })
-		if isOwn && isWritable && slices.Contains(written, f.Path) {
+		if isOwn && slices.Contains(shared, f.Path) {
 			return f.Path
 		}
 	}
