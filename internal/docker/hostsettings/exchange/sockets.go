@@ -37,9 +37,9 @@ type process struct {
 
 // boundSockets returns the sockets that receive on one of some ports.
 func boundSockets(proc procfs.FS, ports map[uint32]bool) ([]socket, error) {
-	tcp, tcpErr := proc.NetTCP()
+	tcp, tcpErr := proc.NetTCP() //nolint:staticcheck // netlink is faster, but needs a module that a kernel may lack
 	udp, udpErr := proc.NetUDP()
-	tcp6, tcp6Err := proc.NetTCP6()
+	tcp6, tcp6Err := proc.NetTCP6() //nolint:staticcheck // as above
 	udp6, udp6Err := proc.NetUDP6()
 	for _, err := range []error{tcpErr, udpErr, tcp6Err, udp6Err} {
 		if err != nil && !errors.Is(err, fs.ErrNotExist) { // IPv6 may be disabled
