@@ -28,6 +28,8 @@ var (
 	plainURL = regexp.MustCompile(`^https://[\w.:/%~@=?&+\[\]-]+$`)
 	// portTaken matches Docker's errors for a port that a program or another container has.
 	portTaken = regexp.MustCompile(`address already in use|port is already allocated`)
+	// portRefused matches the error of a plan that has found such a port.
+	portRefused = regexp.MustCompile(`already has ports? \d`)
 )
 
 func newProxyCommand(a *app) *cobra.Command {
@@ -75,18 +77,25 @@ func (a *app) initProxy(c *cobra.Command, folder string) error {
 			"  x-skep: {site: shop.example.com, port: 8000}\n", escape.Argument(folder))
 		return nil
 	}
-	// No manager knows the ports of programs outside the swarm, so only the attempt finds those.
+	if portRefused.MatchString(failure.Error()) {
+		return errors.Join(fmt.Errorf("%w\nThe proxy needs ports 80 and 443: free them, and run this command again", failure), removeFiles(created))
+	}
+	// A node without swarmd, or with an earlier one, does not say who has a port, so only the attempt finds that.
 	if !portTaken.MatchString(failure.Error()) {
 		return fmt.Errorf("%w\nTo try again, run 'swarmctl up' in the folder %s", failure, escape.Argument(folder))
 	}
 	if err := a.runCommand(ctx, "stack", "rm", proxyStack); err != nil {
 		return errors.Join(failure, err)
 	}
-	for _, path := range created {
+	return errors.Join(errors.New("a program outside the swarm uses port 80 or 443, so the proxy was removed again\n"+
+		"Find it with 'ss -ltnp' on the manager, stop it, and run this command again"), removeFiles(created))
+}
+
+func removeFiles(paths []string) (err error) {
+	for _, path := range paths {
 		err = errors.Join(err, os.Remove(path))
 	}
-	return errors.Join(errors.New("a program outside the swarm uses port 80 or 443, so the proxy was removed again\n"+
-		"Find it with 'ss -ltnp' on the manager, stop it, and run this command again"), err)
+	return err
 }
 
 // checkRoomForProxy returns why the swarm cannot take the proxy.
