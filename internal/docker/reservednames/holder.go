@@ -34,9 +34,9 @@ type Holder struct {
 	changing sync.Mutex
 	// closed is set, under changing, once the node has left its swarm.
 	closed bool
-	// foreign holds, under changing, the names that containers of others have had. They stay free, so that such a container
-	// can be created again.
-	foreign map[string]bool
+	// foreign holds, under changing, the placeholders whose names a container of another project has had. Those names stay
+	// free, so that such a container can be created again.
+	foreign map[string]placeholder
 }
 
 type receivedList struct {
@@ -48,7 +48,7 @@ type receivedList struct {
 
 // NewHolder returns a Holder without a list. docker returns a client for one operation.
 func NewHolder(docker func(context.Context) *client.Client, log *slog.Logger) *Holder {
-	return &Holder{docker: docker, log: log, needed: make(chan struct{}, 1), foreign: map[string]bool{}}
+	return &Holder{docker: docker, log: log, needed: make(chan struct{}, 1), foreign: map[string]placeholder{}}
 }
 
 // Serve applies a list. After an error, a repeat may succeed.

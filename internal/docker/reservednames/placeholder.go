@@ -2,7 +2,6 @@ package reservednames
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -76,8 +75,9 @@ func RemoveAll(ctx context.Context, docker *client.Client) error {
 }
 
 // reconcile removes the placeholders that are not wanted, and creates the missing ones that are not in foreign. It
-// modifies wanted, and adds to foreign.
-func reconcile(ctx context.Context, docker *client.Client, wanted map[string]placeholder, foreign map[string]bool) error {
+// modifies wanted, and brings foreign up to date.
+func reconcile(ctx context.Context, docker *client.Client, wanted, foreign map[string]placeholder) error {
+	maps.DeleteFunc(foreign, func(name string, p placeholder) bool { return wanted[name] != p })
 	found, err := docker.ContainerList(ctx, client.ContainerListOptions{All: true, Filters: client.Filters{}.Add("label", projectLabel)})
 	if err != nil {
 		return fmt.Errorf("list the placeholders: %w", err)
@@ -98,12 +98,15 @@ func reconcile(ctx context.Context, docker *client.Client, wanted map[string]pla
 		}
 	}
 	for _, name := range byUrgency(wanted) {
-		if foreign[name] {
+		if _, isForeign := foreign[name]; isForeign {
 			continue
 		}
 		err := create(ctx, docker, name, wanted[name])
 		if errdefs.IsConflict(err) {
-			foreign[name], err = resolveConflict(ctx, docker, name, wanted[name])
+			var isForeign bool
+			if isForeign, err = resolveConflict(ctx, docker, name, wanted[name]); isForeign {
+				foreign[name] = wanted[name]
+			}
 		}
 		if isBadName := errdefs.IsInvalidArgument(err); err != nil && !isBadName {
 			failures = append(failures, fmt.Errorf("create the placeholder %s: %w", name, err))
@@ -161,11 +164,13 @@ func resolveConflict(ctx context.Context, docker *client.Client, name string, p 
 		return false, err
 	}
 	c := inspected.Container
-	project := cmp.Or(c.Config.Labels[projectLabel], c.Config.Labels[state.ComposeProjectLabel])
-	if project != p.project {
+	if isPlaceholder := c.Config.Labels[projectLabel] != ""; isPlaceholder {
+		return false, nil
+	}
+	if project := c.Config.Labels[state.ComposeProjectLabel]; project != p.project {
 		return project != p.project+claims.OutsideSuffix, nil
 	}
-	if c.State.Status != container.StateCreated || c.Config.Labels[projectLabel] != "" {
+	if c.State.Status != container.StateCreated {
 		return false, nil
 	}
 	_, err = docker.ContainerRemove(ctx, c.ID, client.ContainerRemoveOptions{})

@@ -133,16 +133,18 @@ func (c portCheck) otherHolders(nodeID string, b binding) []*skep.PortHolder {
 	})
 	for _, held := range c.ofOtherStacks[b.portNumber] {
 		isRefusedBySwarm := held.inEndpoint && b.inEndpoint
-		if !isRefusedBySwarm && (held.onMesh || c.hasTaskOn(held.service, nodeID)) {
+		if !isRefusedBySwarm && c.isOpenOn(held, nodeID) {
 			holders = append(holders, held.heldBy("of service "+store.NameOf(held.service)))
 		}
 	}
 	return holders
 }
 
-func (c portCheck) hasTaskOn(svc *api.Service, nodeID string) bool {
-	for t := range c.Before.TasksOf(svc.GetId()) {
-		if t.GetNodeId() == nodeID && model.Wanted(t.GetDesiredState()) && !model.Terminal(t.GetStatus().GetState()) {
+// isOpenOn reports whether a task has the port on a node. The mesh opens it everywhere while the service has any task.
+func (c portCheck) isOpenOn(b serviceBinding, nodeID string) bool {
+	for t := range c.Before.TasksOf(b.service.GetId()) {
+		reachesNode := b.onMesh || t.GetNodeId() == nodeID
+		if reachesNode && model.Wanted(t.GetDesiredState()) && !model.Terminal(t.GetStatus().GetState()) {
 			return true
 		}
 	}

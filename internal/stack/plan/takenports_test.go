@@ -205,5 +205,9 @@ func TestPortOfAnotherStack(t *testing.T) {
 		if strings.Contains(problems, "the container of service blog_web already has port 8053/tcp on n0") != test.refused {
 			t.Errorf("%s: got %q", name, problems)
 		}
+		setStopped(t, f, "blog_web", true)
+		if problems, _ := portRemarks(f.MustPlan(web)); problems != "" {
+			t.Errorf("%s: beside a stopped service, got %q", name, problems)
+		}
 	}
 }

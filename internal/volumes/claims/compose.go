@@ -39,8 +39,8 @@ const (
 	ComposeDuplicates
 	// ComposeRuns would be ComposeDuplicates if the node had seen a task of the service run too.
 	ComposeRuns
-	// ComposeNamesake is a container with the key of the task's service in a project of another name. It writes to all the
-	// task's data, or to a folder inside that project's own, as when the same files run with another -p. Two services with
+	// ComposeNamesake is a container with the key of the task's service in a project of another name. It has exactly the
+	// task's data, or shares a folder inside that project's own, as when the same files run with another -p. Two services with
 	// data of their own may share another folder, such as a media library.
 	ComposeNamesake
 	// ComposeStoppedNamesake would be ComposeNamesake if it were started.
@@ -129,7 +129,11 @@ func folderOfNamesake(svc *api.Service, written []string, c *skep.ComposeContain
 		isSame := func(m *skep.WritableMount) bool { return path.Clean(m.Source) == path.Clean(data) }
 		return !isBind(data) || !slices.ContainsFunc(c.Mounts, isSame)
 	})
-	if len(shared) > 0 && len(shared) == len(written) {
+	hasOwnData := slices.ContainsFunc(c.Mounts, func(m *skep.WritableMount) bool {
+		isData := !isBind(m.Source) || KindOf(nil, Bind(m.Source)).IsData()
+		return isData && !slices.ContainsFunc(shared, func(data string) bool { return path.Clean(data) == path.Clean(m.Source) })
+	})
+	if len(shared) > 0 && len(shared) == len(written) && !hasOwnData {
 		return shared[0]
 	}
 	for _, f := range folders {
