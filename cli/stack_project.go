@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"fmt"
 	"os"
 	"strings"
 	"time"
@@ -67,8 +68,8 @@ func (a *app) localNodeID(ctx context.Context) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	const patience, interval = 15 * time.Second, 100 * time.Millisecond
-	limit := time.After(patience)
+	const patience, usualTime, interval = 15 * time.Second, 3 * time.Second, 100 * time.Millisecond
+	limit, slow := time.After(patience), time.After(usualTime)
 	for {
 		node, err := client.Status(ctx, &skep.StatusRequest{})
 		if !node.GetAwaitsPairing() {
@@ -76,7 +77,11 @@ func (a *app) localNodeID(ctx context.Context) (string, error) {
 		}
 		select {
 		case <-time.After(interval): // the next call notices a cancellation
+		case <-slow:
+			fmt.Fprintf(a.Err, "Waiting up to %s for this machine's Docker Engine to join the swarm\n", patience-usualTime)
 		case <-limit:
+			a.warn("this machine's Docker Engine has not joined the swarm, so a service that mounts a folder of the project cannot start; " +
+				"see 'swarmctl cluster health' before you deploy one")
 			return node.GetNodeId(), nil
 		}
 	}
