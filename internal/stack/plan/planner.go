@@ -75,7 +75,7 @@ func (s *Planner) Plan(ctx context.Context, r *apply.Request) (*skep.StackPlan, 
 type Prediction struct {
 	Plan          *skep.StackPlan
 	Before, After *store.Snapshot
-	// PortWarnings repeats the plan's warnings about taken ports, for a deployment whose plan nobody sees.
+	// PortWarnings repeats the plan's warnings about taken ports, for a deployment that prints no plan.
 	PortWarnings []string
 	// services holds the declared services with their specs as written, by name.
 	services map[string]*skep.StackService

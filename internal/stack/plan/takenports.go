@@ -224,7 +224,7 @@ func (c portCheck) remedy(spec *api.ServiceSpec, clashes []portClash, n *api.Nod
 	return "to use only the machine's own address, write " + strings.Join(entries, " and ") + " in ports instead; otherwise " + generalPortRemedy
 }
 
-// freeAddress returns an address of n on which nobody has the ports, or "". It prefers the one that the swarm uses.
+// freeAddress returns an address of n on which the ports are free, or "". It prefers the one that the swarm uses.
 func (c portCheck) freeAddress(ports []binding, n *api.Node) string {
 	free := slices.DeleteFunc(slices.Clone(c.replies[n.GetId()].GetAddresses()), func(text string) bool {
 		address, err := netip.ParseAddr(text)

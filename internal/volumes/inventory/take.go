@@ -22,6 +22,8 @@ const (
 	recordName = "skep-record"
 	// maxReportBytes bounds what one node adds to the replicated state.
 	maxReportBytes = 256 << 10
+	// framing is the most that a report adds to the size of one of its entries.
+	framing = 8
 )
 
 // Volume is a named volume as its engine describes it.
@@ -50,7 +52,6 @@ func Take(disk vfs.FS, volumes []Volume, stamps []*skep.VolumeStamp) *skep.Volum
 	rank := func(v *skep.ReportedVolume) int { return -min(len(byVolume[v.Name])+len(v.GetRecord().GetMarks()), 1) }
 	byName := func(a, b *skep.ReportedVolume) int { return strings.Compare(a.Name, b.Name) }
 	slices.SortFunc(all, func(a, b *skep.ReportedVolume) int { return cmp.Or(cmp.Compare(rank(a), rank(b)), byName(a, b)) })
-	const framing = 8
 	report, size := &skep.VolumeReport{}, framing
 	for _, v := range all {
 		if size += proto.Size(v) + framing; size > maxReportBytes {
@@ -63,42 +64,34 @@ func Take(disk vfs.FS, volumes []Volume, stamps []*skep.VolumeStamp) *skep.Volum
 	return report
 }
 
-// AddComposeFolders adds folders to a report, as far as it has room.
-func AddComposeFolders(report *skep.VolumeReport, folders []*skep.ComposeFolder) {
-	const framing = 8
-	room := maxReportBytes - proto.Size(report)
-	for _, f := range folders {
-		if size := proto.Size(f) + framing; size <= room {
-			report.ComposeFolders, room = append(report.ComposeFolders, f), room-size
+// appendFitting appends those of added that fit into room, which is in bytes, and reduces room by their size.
+func appendFitting[M proto.Message](list, added []M, room *int) []M {
+	for _, m := range added {
+		if size := proto.Size(m) + framing; size <= *room {
+			list = append(list, m)
+			*room -= size
 		}
 	}
+	return list
+}
+
+// AddComposeFolders adds folders to a report, as far as it has room.
+func AddComposeFolders(report *skep.VolumeReport, folders []*skep.ComposeFolder) {
+	room := maxReportBytes - proto.Size(report)
+	report.ComposeFolders = appendFitting(report.ComposeFolders, folders, &room)
 }
 
 // AddComposeContainers adds containers to a report, as far as it has room.
 func AddComposeContainers(report *skep.VolumeReport, containers []*skep.ComposeContainer) {
-	const framing = 8
 	room := maxReportBytes - proto.Size(report)
-	for _, c := range containers {
-		if size := proto.Size(c) + framing; size <= room {
-			report.ComposeContainers, room = append(report.ComposeContainers, c), room-size
-		}
-	}
+	report.ComposeContainers = appendFitting(report.ComposeContainers, containers, &room)
 }
 
 // AddOtherComposeContainers adds stopped containers and duplicates to a report, as far as they take at most half of its room.
 func AddOtherComposeContainers(report *skep.VolumeReport, stopped, duplicates []*skep.ComposeContainer) {
-	const framing = 8
 	room := (maxReportBytes - proto.Size(report)) / 2
-	for _, c := range stopped {
-		if size := proto.Size(c) + framing; size <= room {
-			report.StoppedComposeContainers, room = append(report.StoppedComposeContainers, c), room-size
-		}
-	}
-	for _, c := range duplicates {
-		if size := proto.Size(c) + framing; size <= room {
-			report.ComposeDuplicates, room = append(report.ComposeDuplicates, c), room-size
-		}
-	}
+	report.StoppedComposeContainers = appendFitting(report.StoppedComposeContainers, stopped, &room)
+	report.ComposeDuplicates = appendFitting(report.ComposeDuplicates, duplicates, &room)
 }
 
 // AddComposeNames adds host names to a report, if it has room for them.
@@ -160,34 +153,19 @@ func AddSmallComposeVolumes(report *skep.VolumeReport, volumes []*skep.ComposeFo
 
 // AddComposePredecessors adds predecessors to a report, as far as they take at most half of its room.
 func AddComposePredecessors(report *skep.VolumeReport, predecessors []*skep.ComposePredecessor) {
-	const framing = 8
 	room := (maxReportBytes - proto.Size(report)) / 2
-	for _, p := range predecessors {
-		if size := proto.Size(p) + framing; size <= room {
-			report.ComposePredecessors, room = append(report.ComposePredecessors, p), room-size
-		}
-	}
+	report.ComposePredecessors = appendFitting(report.ComposePredecessors, predecessors, &room)
 }
 
 // AddImages adds uses and tags to a report, as far as they take at most half of its room.
 func AddImages(report *skep.VolumeReport, uses []*skep.ImageUse, tags []*skep.NodeTag) {
-	const framing = 8
 	room := (maxReportBytes - proto.Size(report)) / 2
-	for _, u := range uses {
-		if size := proto.Size(u) + framing; size <= room {
-			report.ImageUses, room = append(report.ImageUses, u), room-size
-		}
-	}
-	for _, t := range tags {
-		if size := proto.Size(t) + framing; size <= room {
-			report.Tags, room = append(report.Tags, t), room-size
-		}
-	}
+	report.ImageUses = appendFitting(report.ImageUses, uses, &room)
+	report.Tags = appendFitting(report.Tags, tags, &room)
 }
 
 // AddContainers adds the containers of tasks to a report, as far as it has room. It must come last.
 func AddContainers(report *skep.VolumeReport, containers []*skep.TaskContainer) {
-	const framing = 8
 	slices.SortFunc(containers, func(a, b *skep.TaskContainer) int { return strings.Compare(a.TaskId, b.TaskId) })
 	room := maxReportBytes - proto.Size(report) - framing
 	for _, c := range containers {

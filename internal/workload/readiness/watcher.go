@@ -147,7 +147,8 @@ func watchesOf(s *store.Snapshot, earlier map[string]*watch) map[string]*watch {
 		}
 		x.onTrial = state.CheckRetries(t) > 0 && candidateOf(s, t).onTrial()
 		unmarked := !state.Listens(t) && candidateOf(s, t).ports() != ""
-		if awaited != "" || counts || x.onTrial || unmarked || unconfirmed(t) {
+		hasYetToProveItself := awaited != "" || x.onTrial || unconfirmed(t)
+		if hasYetToProveItself || counts || unmarked {
 			watches[t.GetId()] = x
 		}
 	}
