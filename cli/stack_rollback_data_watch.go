@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"skep/api/skep"
+	"skep/internal/state"
 	"skep/internal/text/escape"
-	"skep/internal/volumes/restore"
 )
 
 // latestDataRollback returns the stack's rollback with data if it is running, or if no deploy has followed it. Otherwise,
@@ -169,7 +169,7 @@ func stateAfterFailure(b *skep.DataRollback, restores []*skep.VolumeRestore) str
 // earlier attempts have.
 func undoCommands(b *skep.DataRollback, restores []*skep.VolumeRestore) (commands []string) {
 	ids := slices.Clone(b.EarlierRestoreIds)
-	if i := slices.IndexFunc(restores, restore.CanBeUndone); i >= 0 {
+	if i := slices.IndexFunc(restores, state.RestoreCanBeUndone); i >= 0 {
 		ids = append(ids, restores[i].Id)
 	}
 	for _, id := range slices.Backward(ids) {

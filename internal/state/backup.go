@@ -190,6 +190,11 @@ func VolumeRestoreResource(restore *skep.VolumeRestore) (*api.Resource, error) {
 	return resourceWith(VolumeRestoreKind, id, id, restore)
 }
 
+// RestoreCanBeUndone reports whether a restore, which may be nil, has replaced data and still has that.
+func RestoreCanBeUndone(r *skep.VolumeRestore) bool {
+	return r.GetRestored() && (r.Staged || len(r.Replaced) > 0)
+}
+
 // ReplacedSuffix ends the name of each copy that a restore has replaced. It follows "VOLUME-" or "PATH.".
 func ReplacedSuffix(restoreID string) string { return fmt.Sprintf("replaced-%.8s", restoreID) }
 

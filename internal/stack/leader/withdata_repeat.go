@@ -9,7 +9,6 @@ import (
 	"skep/internal/state"
 	"skep/internal/state/collection"
 	"skep/internal/text/escape"
-	"skep/internal/volumes/restore"
 	"skep/model"
 	"skep/store"
 )
@@ -51,7 +50,7 @@ func continueAttempt(s *store.Snapshot, b *skep.DataRollback) {
 
 func canBeUndone(s *store.Snapshot, restoreID string) bool {
 	r, _ := collection.VolumeRestores().Get(s, state.VolumeRestoreID(restoreID))
-	return restore.CanBeUndone(r)
+	return state.RestoreCanBeUndone(r)
 }
 
 // wasDeployedAfter reports whether the stack of an ended rollback has got another revision since.

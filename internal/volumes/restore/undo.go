@@ -13,11 +13,6 @@ import (
 	"skep/internal/volumes/operation"
 )
 
-// CanBeUndone reports whether a restore, which may be nil, has replaced data and still has that.
-func CanBeUndone(r *skep.VolumeRestore) bool {
-	return r.GetRestored() && (r.Staged || len(r.Replaced) > 0)
-}
-
 // planUndo exchanges the data of a restore, and of the restores that ran together with it, with the replaced copies.
 func (p *planner) planUndo() error {
 	all := collection.VolumeRestores().All(p.s)
