@@ -6,6 +6,7 @@ import (
 	"bufio"
 	"errors"
 	"fmt"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -211,6 +212,21 @@ func TestTakeoverTwice(t *testing.T) {
 	s.interrupt(s.last, "finish", "Checking that every node", s.last)
 	s.awaitManagers()
 	s.revert(s.first)
+}
+
+// Nobody would remove a project's placeholders under Docker's managers, so a revert does.
+func TestTakeoverRevertFreesNames(t *testing.T) {
+	t.Parallel()
+	s := newTakeoverSwarm(t, 1, 0)
+	h := s.first
+	s.startTrial()
+	s.finish(h)
+	h.run("swarmctl up --pull never -f " + must(filepath.Abs("testdata/takeover/project.yml")))
+	const listPlaceholders = "docker ps -a -f label=skep.placeholder-of --format '{{.Names}}'"
+	h.until(listPlaceholders, "notes-db-1")
+	s.containers[h] = h.run(listContainers)
+	s.revert(h)
+	h.run(listPlaceholders, `\A\z`)
 }
 
 // A worker cannot reach Skep's port. The trial survives, and can be reverted.
