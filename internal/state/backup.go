@@ -190,7 +190,7 @@ func VolumeRestoreResource(restore *skep.VolumeRestore) (*api.Resource, error) {
 	return resourceWith(VolumeRestoreKind, id, id, restore)
 }
 
-// RestoreCanBeUndone reports whether a restore, which may be nil, has replaced data and still has that.
+// RestoreCanBeUndone reports whether a restore, which may be nil, has replaced data and still keeps the replaced copy.
 func RestoreCanBeUndone(r *skep.VolumeRestore) bool {
 	return r.GetRestored() && (r.Staged || len(r.Replaced) > 0)
 }

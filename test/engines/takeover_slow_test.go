@@ -214,7 +214,7 @@ func TestTakeoverTwice(t *testing.T) {
 	s.revert(s.first)
 }
 
-// Nobody would remove a project's placeholders under Docker's managers, so a revert does.
+// A revert removes a project's placeholders, because Docker's managers would leave them in place.
 func TestTakeoverRevertFreesNames(t *testing.T) {
 	t.Parallel()
 	s := newTakeoverSwarm(t, 1, 0)

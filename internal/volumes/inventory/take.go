@@ -64,7 +64,7 @@ func Take(disk vfs.FS, volumes []Volume, stamps []*skep.VolumeStamp) *skep.Volum
 	return report
 }
 
-// appendFitting appends those of added that fit into room, which is in bytes, and reduces room by their size.
+// appendFitting appends each message of added that fits into room, and reduces room by its size in bytes.
 func appendFitting[M proto.Message](list, added []M, room *int) []M {
 	for _, m := range added {
 		if size := proto.Size(m) + framing; size <= *room {
