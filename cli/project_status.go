@@ -13,9 +13,9 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/health/site"
-	"skep/internal/health/verdict"
 	"skep/internal/observe/describe"
+	"skep/internal/sites/site"
+	"skep/internal/sites/verdict"
 	"skep/internal/stack/compose"
 	"skep/internal/text/escape"
 	"skep/internal/volumes/claims"

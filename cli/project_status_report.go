@@ -10,9 +10,9 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/health/problem"
-	"skep/internal/health/site"
 	"skep/internal/health/status"
 	"skep/internal/observe/describe"
+	"skep/internal/sites/site"
 	"skep/model"
 )
 

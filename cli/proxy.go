@@ -15,7 +15,7 @@ import (
 
 	"skep/api"
 	"skep/examples/https"
-	"skep/internal/health/site"
+	"skep/internal/sites/site"
 	"skep/internal/text/escape"
 	"skep/model"
 )

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"skep/api/skep"
-	"skep/internal/health/verdict"
+	"skep/internal/sites/verdict"
 	"skep/internal/stack/deploy"
 	"skep/internal/text/escape"
 )

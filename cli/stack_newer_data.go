@@ -13,7 +13,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/health/problem"
-	"skep/internal/health/verdict"
+	"skep/internal/sites/verdict"
 	"skep/internal/text/escape"
 	"skep/internal/volumes/claims"
 )

@@ -10,7 +10,7 @@ import (
 	"skep/agent/exec/fake"
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/health/verdict"
+	"skep/internal/sites/verdict"
 )
 
 // In these tests, the data of a stack is migrated. The scripts in test/engines add real backups.

@@ -6,7 +6,7 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/health/problem"
-	"skep/internal/health/verdict"
+	"skep/internal/sites/verdict"
 )
 
 // A leader of release 0.7.0 or earlier stores no verdict on a site, and does not choose whether up is undone. This file

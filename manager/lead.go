@@ -14,12 +14,12 @@ import (
 	"skep/internal/docker/hostsettings"
 	"skep/internal/docker/takeover"
 	"skep/internal/feature"
-	"skep/internal/health/sitecheck"
+	"skep/internal/sites/readiness"
+	"skep/internal/sites/sitecheck"
 	"skep/internal/stack/leader"
 	"skep/internal/sys/backoff"
 	"skep/internal/volumes/move"
 	"skep/internal/volumes/restore"
-	"skep/internal/workload/readiness"
 	"skep/loop"
 )
 

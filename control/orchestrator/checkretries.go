@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"skep/api"
-	"skep/internal/health/verdict"
+	"skep/internal/sites/verdict"
 	"skep/internal/state"
 	"skep/internal/volumes/claims"
 )

@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"skep/api"
-	"skep/internal/health/site"
+	"skep/internal/sites/site"
 	"skep/internal/state"
 	"skep/model"
 )

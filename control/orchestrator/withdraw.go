@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"skep/api"
-	"skep/internal/health/site"
+	"skep/internal/sites/site"
 	"skep/internal/state"
 	"skep/internal/workload/stopdelay"
 	"skep/model"

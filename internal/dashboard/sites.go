@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"skep/api/skep"
-	"skep/internal/health/site"
-	"skep/internal/health/verdict"
+	"skep/internal/sites/site"
+	"skep/internal/sites/verdict"
 )
 
 type siteRow struct {

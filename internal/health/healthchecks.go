@@ -8,7 +8,7 @@ import (
 
 	"skep/api"
 	"skep/internal/health/problem"
-	"skep/internal/health/site"
+	"skep/internal/sites/site"
 	"skep/internal/state"
 	"skep/internal/state/collection"
 	"skep/model"

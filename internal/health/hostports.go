@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"skep/internal/health/problem"
-	"skep/internal/health/site"
+	"skep/internal/sites/site"
 )
 
 // portMoveLifetime is how long a move is reported. The swarm cannot tell whether DNS has followed it.

@@ -9,7 +9,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/control/orchestrator"
-	"skep/internal/health/site"
+	"skep/internal/sites/site"
 	"skep/internal/state/collection"
 	"skep/store"
 )

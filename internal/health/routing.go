@@ -7,7 +7,7 @@ import (
 
 	"skep/api"
 	"skep/internal/health/problem"
-	"skep/internal/health/site"
+	"skep/internal/sites/site"
 	"skep/internal/state"
 	"skep/store"
 )

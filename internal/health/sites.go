@@ -10,9 +10,9 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/health/problem"
-	"skep/internal/health/site"
-	"skep/internal/health/verdict"
 	"skep/internal/observe/redact"
+	"skep/internal/sites/site"
+	"skep/internal/sites/verdict"
 	"skep/internal/state"
 	"skep/store"
 )

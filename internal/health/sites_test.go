@@ -15,7 +15,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/health"
-	"skep/internal/health/site"
+	"skep/internal/sites/site"
 	"skep/internal/state/collection"
 	"skep/store"
 )

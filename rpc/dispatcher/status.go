@@ -14,9 +14,9 @@ import (
 	"skep/api/skep"
 	"skep/internal/docker/endedtasks"
 	"skep/internal/docker/hostsettings"
+	"skep/internal/sites/readiness"
 	"skep/internal/state"
 	"skep/internal/workload/converge"
-	"skep/internal/workload/readiness"
 	"skep/model"
 	"skep/store"
 )

@@ -9,8 +9,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"skep/internal/health/site"
-	"skep/internal/workload/routing"
+	"skep/internal/sites/routing"
+	"skep/internal/sites/site"
 	"skep/store"
 )
 

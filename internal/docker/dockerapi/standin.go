@@ -10,9 +10,9 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skep/api"
-	"skep/internal/health/site"
+	"skep/internal/sites/routing"
+	"skep/internal/sites/site"
 	"skep/internal/state"
-	"skep/internal/workload/routing"
 	"skep/store"
 )
 

@@ -13,8 +13,8 @@ import (
 	"skep/api"
 	"skep/internal/access"
 	"skep/internal/docker/convert"
-	"skep/internal/health/site"
-	"skep/internal/workload/routing"
+	"skep/internal/sites/routing"
+	"skep/internal/sites/site"
 	"skep/store"
 )
 

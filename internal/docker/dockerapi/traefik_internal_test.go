@@ -15,7 +15,7 @@ import (
 	"skep/api/skep"
 	"skep/control/orchestrator"
 	"skep/internal/access"
-	"skep/internal/workload/routing"
+	"skep/internal/sites/routing"
 	"skep/loop/looptest"
 	"skep/store"
 )

@@ -8,7 +8,7 @@ import (
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/client"
 
-	"skep/internal/health/siteprobe"
+	"skep/internal/sites/siteprobe"
 )
 
 // InspectTask describes the container of a task, even if it has exited.

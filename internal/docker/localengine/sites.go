@@ -16,7 +16,7 @@ import (
 	"github.com/vishvananda/netns"
 
 	"skep/api/skep"
-	"skep/internal/health/siteprobe"
+	"skep/internal/sites/siteprobe"
 	"skep/model"
 )
 

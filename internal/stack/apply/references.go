@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"skep/api"
-	"skep/internal/health/site"
+	"skep/internal/sites/site"
 	"skep/internal/stack/object"
 	"skep/internal/state"
 	"skep/internal/volumes/claims"

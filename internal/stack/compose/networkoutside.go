@@ -8,7 +8,7 @@ import (
 	spec "github.com/compose-spec/compose-go/v2/types"
 
 	"skep/api/skep"
-	"skep/internal/health/site"
+	"skep/internal/sites/site"
 	"skep/internal/state"
 	"skep/internal/workload/stopdelay"
 )

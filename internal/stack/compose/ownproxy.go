@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"skep/api"
-	"skep/internal/health/site"
+	"skep/internal/sites/site"
 	"skep/internal/state"
 )
 

@@ -6,7 +6,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/health/site"
+	"skep/internal/sites/site"
 	"skep/internal/state"
 )
 

@@ -11,7 +11,7 @@ import (
 	spec "github.com/compose-spec/compose-go/v2/types"
 	"github.com/moby/moby/api/types/network"
 
-	"skep/internal/health/site"
+	"skep/internal/sites/site"
 	"skep/internal/state"
 	"skep/model"
 )

@@ -11,7 +11,7 @@ import (
 	spec "github.com/compose-spec/compose-go/v2/types"
 	"golang.org/x/net/idna"
 
-	"skep/internal/health/site"
+	"skep/internal/sites/site"
 	"skep/internal/state"
 )
 

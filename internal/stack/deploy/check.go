@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"skep/api/skep"
-	"skep/internal/health/verdict"
+	"skep/internal/sites/verdict"
 )
 
 // This file runs the check of the sites that ends a run. A new leader begins an unfinished check again.

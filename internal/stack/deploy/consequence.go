@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"skep/api/skep"
-	"skep/internal/health/verdict"
+	"skep/internal/sites/verdict"
 )
 
 // consequence is what a broken site means for a deploy.

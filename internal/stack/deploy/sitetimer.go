@@ -3,7 +3,7 @@ package deploy
 import (
 	"time"
 
-	"skep/internal/health/verdict"
+	"skep/internal/sites/verdict"
 	"skep/internal/state"
 	"skep/internal/workload/converge"
 )

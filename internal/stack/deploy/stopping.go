@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"skep/api/skep"
-	"skep/internal/health/verdict"
+	"skep/internal/sites/verdict"
 )
 
 // An old task may take long to stop, for example a worker that finishes its job. The default timeout pauses meanwhile

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"skep/api/skep"
-	"skep/internal/health/verdict"
+	"skep/internal/sites/verdict"
 	"skep/internal/state"
 )
 

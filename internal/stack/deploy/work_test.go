@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"skep/api/skep"
-	"skep/internal/health/verdict"
+	"skep/internal/sites/verdict"
 	"skep/internal/state"
 	"skep/model"
 )

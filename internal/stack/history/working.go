@@ -8,8 +8,8 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/health/site"
 	"skep/internal/health/status"
+	"skep/internal/sites/site"
 	"skep/internal/stack/deploy"
 	"skep/internal/stack/object"
 	"skep/internal/stack/revision"

@@ -10,13 +10,13 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/health/site"
-	"skep/internal/health/verdict"
+	"skep/internal/sites/readiness"
+	"skep/internal/sites/site"
+	"skep/internal/sites/verdict"
 	"skep/internal/stack/apply"
 	"skep/internal/stack/deploy"
 	"skep/internal/stack/object"
 	"skep/internal/state"
-	"skep/internal/workload/readiness"
 	"skep/store"
 )
 

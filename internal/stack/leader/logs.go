@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"skep/api/skep"
-	"skep/internal/health/verdict"
+	"skep/internal/sites/verdict"
 	"skep/internal/workload/converge"
 )
 

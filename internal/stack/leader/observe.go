@@ -6,11 +6,11 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/health/site"
 	"skep/internal/health/status"
+	"skep/internal/sites/readiness"
+	"skep/internal/sites/site"
 	"skep/internal/stack/deploy"
 	"skep/internal/state"
-	"skep/internal/workload/readiness"
 	"skep/store"
 )
 

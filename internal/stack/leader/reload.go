@@ -8,7 +8,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/health/site"
+	"skep/internal/sites/site"
 	"skep/internal/stack/object"
 	"skep/internal/state"
 	"skep/internal/state/collection"

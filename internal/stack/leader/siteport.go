@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"skep/api/skep"
-	"skep/internal/health/site"
+	"skep/internal/sites/site"
 	"skep/internal/stack/apply"
 	"skep/internal/stack/plan"
 	"skep/model"

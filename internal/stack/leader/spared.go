@@ -7,10 +7,10 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/health/status"
+	"skep/internal/sites/readiness"
 	"skep/internal/stack/deploy"
 	"skep/internal/stack/object"
 	"skep/internal/state"
-	"skep/internal/workload/readiness"
 	"skep/model"
 	"skep/store"
 )

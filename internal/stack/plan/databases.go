@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"skep/api"
-	"skep/internal/health/site"
+	"skep/internal/sites/site"
 	"skep/internal/state"
 )
 

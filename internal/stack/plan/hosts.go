@@ -9,8 +9,8 @@ import (
 
 	"skep/api"
 	"skep/internal/access"
-	"skep/internal/health/site"
 	"skep/internal/observe/redact"
+	"skep/internal/sites/site"
 	"skep/internal/stack/object"
 	"skep/model"
 	"skep/store"

@@ -7,7 +7,7 @@ import (
 
 	"skep/api"
 	"skep/internal/access"
-	"skep/internal/health/site"
+	"skep/internal/sites/site"
 	"skep/internal/stack/apply"
 	"skep/internal/stack/object"
 	"skep/internal/state"

@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"skep/internal/access"
-	"skep/internal/health/site"
 	"skep/internal/observe/redact"
+	"skep/internal/sites/site"
 	"skep/store"
 )
 

@@ -9,7 +9,8 @@ import (
 // layers assigns each directory a layer. A package may import only lower layers. An unlisted directory
 // belongs to its nearest listed ancestor.
 var layers = map[string]int{
-	"api": 0,
+	"api":            0,
+	"internal/sites": 0,
 
 	"api/skep":                1,
 	"internal/state/jobpb":    1,
@@ -48,7 +49,7 @@ var layers = map[string]int{
 	"model":                        3,
 
 	"internal/state/swarmname":      4,
-	"internal/health/verdict":       4,
+	"internal/sites/verdict":        4,
 	"internal/docker/gossipwire":    4,
 	"internal/docker/enginesafe":    4,
 	"internal/workload/pin":         4,
@@ -89,8 +90,8 @@ var layers = map[string]int{
 	"internal/health/netfault":   6,
 	"internal/health/netprobe":   6,
 	"internal/health/notify":     6,
-	"internal/health/site":       6,
-	"internal/health/siteprobe":  6,
+	"internal/sites/site":        6,
+	"internal/sites/siteprobe":   6,
 	"internal/volumes/claims":    6,
 	"internal/workload/preview":  6,
 	"internal/feature":           6,
@@ -121,20 +122,20 @@ var layers = map[string]int{
 	"internal/volumes/operation": 7,
 	"internal/volumes/unnamed":   7,
 	"internal/health/silence":    7,
-	"internal/health/sitecheck":  8,
+	"internal/sites/sitecheck":   8,
 	"gossip":                     7,
 	"raft":                       7,
 	"internal/observe/redact":    7,
 	"rpc":                        7,
 
-	"internal/workload/readiness": 7,
+	"internal/sites/readiness": 7,
 
 	"internal/docker/reservednames": 7,
 
 	"internal/docker/hostsettings": 7,
 	"internal/docker/endedtasks":   7,
 	"internal/workload/startcheck": 7,
-	"internal/workload/routing":    7,
+	"internal/sites/routing":       7,
 
 	"internal/images/declared":    3,
 	"internal/images/oci":         4,

@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-const verdictPackage = "internal/health/verdict"
+const verdictPackage = "internal/sites/verdict"
 
 // siteStatusFields lists, by message, the fields with the HTTP status of a site.
 var siteStatusFields = map[string][]string{"SiteAnswer": {"Status"}, "SiteBaseline": {"TaskStatus", "ProxyStatus"}}
@@ -39,7 +39,7 @@ func SiteStatuses(t *Tree) []Violation {
 }
 
 func judgesSites(p *Package) bool {
-	return p.Dir == verdictPackage || p.Dir == "internal/workload/readiness" || strings.HasPrefix(p.Dir, "internal/health/site")
+	return p.Dir == verdictPackage || p.Dir == "internal/sites/readiness" || strings.HasPrefix(p.Dir, "internal/sites/site")
 }
 
 // mentionsSites saves checking the types of the packages that cannot have an answer.

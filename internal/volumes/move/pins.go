@@ -9,7 +9,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/docker/loopback"
-	"skep/internal/health/site"
+	"skep/internal/sites/site"
 	"skep/internal/stack/mounts"
 	"skep/internal/state"
 	"skep/internal/state/pair"

@@ -13,7 +13,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/control/scheduler"
-	"skep/internal/health/site"
+	"skep/internal/sites/site"
 	"skep/internal/stack/mounts"
 	"skep/internal/state"
 	"skep/internal/state/pair"

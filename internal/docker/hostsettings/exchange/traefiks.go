@@ -14,7 +14,7 @@ import (
 	"github.com/moby/moby/client"
 
 	"skep/api/skep"
-	"skep/internal/health/site"
+	"skep/internal/sites/site"
 	"skep/internal/state"
 	"skep/model"
 )

@@ -11,8 +11,8 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/health/site"
-	"skep/internal/health/verdict"
+	"skep/internal/sites/site"
+	"skep/internal/sites/verdict"
 	"skep/internal/stack/deploy"
 	"skep/internal/stack/object"
 	"skep/internal/stack/revision"

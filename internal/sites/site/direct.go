@@ -1,0 +1,138 @@
+package site
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strconv"
+	"strings"
+
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/internal/sites/verdict"
+	"skep/internal/state"
+	"skep/internal/state/pair"
+	"skep/store"
+)
+
+// Ask sends a request to the swarmd of a machine and returns its reply.
+type Ask = func(context.Context, pair.Machine, *skep.ManagerMessage) (*skep.NodeMessage, error)
+
+// AskTask requests some sites of svc from a task, and returns the answers by host. There are none if its node is unpaired
+// or too old to send them. judgedID is the task's ID if the answers decide about it, so that a late one counts, or else "".
+func (svc Service) AskTask(
+	ctx context.Context, s *store.Snapshot, ask Ask, to *api.Task, sites []Site, judgedID string,
+) (map[string]*skep.SiteAnswer, error) {
+	node, _ := s.Nodes.Get(to.GetNodeId())
+	machine, requests := pair.MachineOf(s.Nodes.Get, node), svc.DirectRequests(s, to, sites)
+	if !machine.Paired() || len(requests) == 0 {
+		return nil, nil
+	}
+	for _, r := range requests {
+		r.JudgedTaskId = judgedID
+	}
+	ctx, cancel := context.WithTimeout(ctx, verdict.SilenceLimit)
+	defer cancel()
+	request := &skep.NodeRequestSites{ProxyTaskId: to.GetId(), Requests: requests, Timeout: durationpb.New(verdict.RequestTimeout), Direct: true}
+	reply, err := ask(ctx, machine, &skep.ManagerMessage{Message: &skep.ManagerMessage_RequestSites{RequestSites: request}})
+	answers := reply.GetSiteAnswers()
+	if !answers.GetDirect() || len(answers.Answers) != len(requests) {
+		return nil, err
+	}
+	byHost := map[string]*skep.SiteAnswer{}
+	for i, r := range requests {
+		byHost[r.Host] = answers.Answers[i]
+	}
+	return byHost, nil
+}
+
+// DirectRequests returns what a proxy would send to a task for some sites of svc. The task may be of an earlier version,
+// or of another service, and have other ports in its labels.
+func (svc Service) DirectRequests(s *store.Snapshot, to *api.Task, sites []Site) (requests []*skep.SiteRequest) {
+	if len(sites) == 0 || RunsTraefik(svc.GetSpec().GetTask()) {
+		return nil
+	}
+	var proxy Proxy // one outside the swarm is taken to have the usual entry points
+	if proxies := svc.Proxies(s, Proxies(s)); len(proxies) > 0 {
+		proxy = proxies[0]
+	}
+	own := settingsOf(to.GetServiceAnnotations().GetLabels())
+	for _, st := range sites[:min(len(sites), maxListed)] {
+		if servers := svc.labels.serversOf(st); len(servers) > 0 {
+			request := proxy.Request(st)
+			request.Path = svc.labels.forwardedPath(st)
+			request.ForwardedFrom = request.EntryPoints[0]
+			request.EntryPoints = append(own.serversOf(st), servers...)
+			requests = append(requests, request)
+		}
+	}
+	return requests
+}
+
+// forwardedPath returns the path of a site after the middlewares in the labels that strip, add or replace a fixed part.
+func (s settings) forwardedPath(st Site) string {
+	path, middlewares := st.routedPath(), s.sections("http.middlewares.")
+	if st.Check != "" && st.Check != path {
+		return st.Check
+	}
+	for reference := range strings.SplitSeq(st.routers[0]["middlewares"], ",") {
+		middleware := middlewares[localName(reference)]
+		for prefix := range strings.SplitSeq(middleware["stripprefix.prefixes"], ",") {
+			if rest, found := strings.CutPrefix(path, strings.TrimSpace(prefix)); found {
+				path = "/" + strings.TrimPrefix(rest, "/")
+				break
+			}
+		}
+		path = cmp.Or(middleware["replacepath.path"], middleware["addprefix.prefix"]+path)
+	}
+	return path
+}
+
+// serversOf returns the ports of a task to which the labels send the requests for a host.
+func (s settings) serversOf(wanted Site) (servers []*skep.EntryPoint) {
+	sites := s.sites()
+	i := slices.IndexFunc(sites, func(st Site) bool { return st.Host == wanted.Host })
+	if i < 0 {
+		return nil
+	}
+	for _, router := range sites[i].routers {
+		service := s.serviceOf("http", router)
+		if port, _ := strconv.ParseUint(service["loadbalancer.server.port"], 10, 16); port != 0 {
+			servers = append(servers, &skep.EntryPoint{Port: uint32(port), Tls: service["loadbalancer.server.scheme"] == "https"})
+		}
+	}
+	return servers
+}
+
+// SitesOf returns the sites in the labels of a spec, which may be nil.
+func SitesOf(spec *api.ServiceSpec) []Site {
+	return settingsOf(spec.GetAnnotations().GetLabels()).sites()
+}
+
+// ShareSite reports whether two specs have a site with the same host and path.
+func ShareSite(a, b *api.ServiceSpec) bool {
+	others := SitesOf(b)
+	return slices.ContainsFunc(SitesOf(a), func(st Site) bool {
+		return slices.ContainsFunc(others, func(other Site) bool { return st.Host == other.Host && st.Path == other.Path })
+	})
+}
+
+// OnlyThroughTaskList reports whether visitors reach only those tasks of svc that Traefik is told of. Published ports and
+// virtual IPs lead to every task that has started, and any service on the same network could be another proxy.
+func (svc Service) OnlyThroughTaskList(s *store.Snapshot) bool {
+	spec := svc.GetSpec()
+	published := len(spec.GetEndpoint().GetPorts()) > 0 || spec.GetTask().GetContainer().GetLabels()[state.LoopbackPortsLabel] != ""
+	if published || svc.labels.enables("swarm.lbswarm") || svc.labels.enables("docker.lbswarm") {
+		return false
+	}
+	own := networksOf(s, svc.Service)
+	for other := range s.Services.All() {
+		neighbour := other.GetId() != svc.GetId() && len(common(own, networksOf(s, other))) > 0
+		if neighbour && !RunsTraefik(other.GetSpec().GetTask()) {
+			return false
+		}
+	}
+	return !slices.Contains(own, "host")
+}
