@@ -6,7 +6,7 @@ import (
 	"sync"
 
 	"skep/internal/backup/restic"
-	"skep/internal/backup/worker"
+	"skep/internal/machine/worker"
 )
 
 // startBackupWorker also ends a pause that a killed swarmd has left. That waits for neither a manager nor an unlock key.

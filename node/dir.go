@@ -13,7 +13,7 @@ import (
 	"sync"
 	"time"
 
-	"skep/internal/docker/localengine"
+	"skep/internal/machine/localengine"
 	"skep/vfs"
 )
 

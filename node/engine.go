@@ -15,10 +15,10 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/docker/enginestop"
-	"skep/internal/docker/hostnet"
-	"skep/internal/docker/localengine"
 	"skep/internal/docker/loopback"
+	"skep/internal/machine/enginestop"
+	"skep/internal/machine/hostnet"
+	"skep/internal/machine/localengine"
 	"skep/internal/state/pair"
 )
 

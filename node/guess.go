@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"skep/internal/docker/hostnet"
+	"skep/internal/machine/hostnet"
 	shared "skep/internal/state"
 )
 

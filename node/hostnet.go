@@ -5,8 +5,8 @@ import (
 	"log/slog"
 	"net"
 
-	"skep/internal/docker/hostnet"
-	"skep/internal/docker/localengine"
+	"skep/internal/machine/hostnet"
+	"skep/internal/machine/localengine"
 )
 
 // newKeeper returns what looks after the machine's network, or nil if this node has neither an engine nor a table.

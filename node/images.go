@@ -11,7 +11,7 @@ import (
 
 	"google.golang.org/grpc"
 
-	"skep/internal/images/loopback"
+	"skep/internal/machine/loopback"
 	shared "skep/internal/state"
 	"skep/model"
 )

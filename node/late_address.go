@@ -7,7 +7,7 @@ import (
 	"net/netip"
 	"sync"
 
-	"skep/internal/docker/hostnet"
+	"skep/internal/machine/hostnet"
 )
 
 // A machine may boot before its router, and get its address only later. A manager without Config.Advertise then starts

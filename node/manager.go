@@ -13,7 +13,7 @@ import (
 
 	"skep/api"
 	"skep/ca"
-	"skep/internal/docker/hostnet"
+	"skep/internal/machine/hostnet"
 	"skep/manager"
 	"skep/raft"
 	"skep/rpc"

@@ -18,14 +18,14 @@ import (
 	"skep/api"
 	"skep/ca"
 	"skep/client"
-	"skep/internal/backup/worker"
-	"skep/internal/docker/hostnet"
-	"skep/internal/docker/localengine"
 	"skep/internal/docker/reservednames"
 	"skep/internal/images/layers"
+	"skep/internal/machine/hostnet"
+	"skep/internal/machine/localengine"
+	"skep/internal/machine/responder"
+	"skep/internal/machine/worker"
 	"skep/internal/observe/loghandler"
 	"skep/internal/state/pair"
-	"skep/internal/tunnel/responder"
 	"skep/rpc"
 )
 

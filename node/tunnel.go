@@ -12,13 +12,13 @@ import (
 
 	"skep/agent/exec"
 	"skep/api/skep"
-	"skep/internal/docker/hostsettings/exchange"
-	"skep/internal/docker/localengine"
 	"skep/internal/docker/reservednames"
 	"skep/internal/docker/taskfiles"
 	"skep/internal/health/netprobe"
+	"skep/internal/machine/exchange"
+	"skep/internal/machine/localengine"
+	"skep/internal/machine/responder"
 	"skep/internal/tunnel"
-	"skep/internal/tunnel/responder"
 	"skep/model"
 )
 

@@ -8,7 +8,7 @@ import (
 	"syscall"
 
 	"skep/agent/exec/process"
-	"skep/internal/backup/worker"
+	"skep/internal/machine/worker"
 )
 
 func main() {

@@ -7,8 +7,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"skep/internal/docker/enginestop"
-	"skep/internal/docker/localengine"
+	"skep/internal/machine/enginestop"
+	"skep/internal/machine/localengine"
 )
 
 func stopContainersCommand() *cobra.Command {

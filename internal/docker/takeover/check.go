@@ -12,7 +12,7 @@ import (
 
 	"skep/api"
 	"skep/internal/docker/enginesafe"
-	"skep/internal/docker/localengine"
+	"skep/internal/machine/localengine"
 	"skep/internal/state/pair"
 	"skep/model"
 	"skep/store"

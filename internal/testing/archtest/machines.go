@@ -19,8 +19,8 @@ var machineView = []string{
 
 // pairingCode lists the directories and files that create, verify or dissolve pairs, or keep a part of their record.
 var pairingCode = []string{
-	"internal/docker/localengine", "internal/docker/pairserver", "internal/docker/takeover",
-	"internal/docker/hostsettings", "node/engine.go", "rpc/dispatcher/engines.go", "rpc/dispatcher/stopping.go",
+	"internal/machine/localengine", "internal/docker/pairserver", "internal/docker/takeover",
+	"internal/docker/hostsettings", "internal/machine/exchange", "node/engine.go", "rpc/dispatcher/engines.go", "rpc/dispatcher/stopping.go",
 }
 
 // Machines checks that production code outside pairing sees machines only through pair's view.

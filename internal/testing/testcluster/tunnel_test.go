@@ -20,9 +20,9 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/access"
+	"skep/internal/machine/responder"
 	"skep/internal/testing/testcluster"
 	"skep/internal/tunnel"
-	"skep/internal/tunnel/responder"
 )
 
 // fakeInside runs three commands: "cat"; "zeros", which prints for ever; and "sleep", which reads

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"testing/fstest"
 
-	"skep/internal/docker/localengine"
+	"skep/internal/machine/localengine"
 	"skep/internal/testing/fakeengine"
 )
 

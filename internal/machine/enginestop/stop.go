@@ -17,7 +17,7 @@ import (
 	"github.com/moby/moby/client"
 
 	"skep/agent"
-	"skep/internal/docker/localengine"
+	"skep/internal/machine/localengine"
 	"skep/model"
 )
 

@@ -15,8 +15,8 @@ import (
 	"google.golang.org/grpc/status"
 
 	"skep/api/skep"
-	"skep/internal/docker/hostnet"
 	"skep/internal/docker/loopback"
+	"skep/internal/machine/hostnet"
 	"skep/internal/state"
 	"skep/internal/state/pair"
 	"skep/internal/sys/backoff"

@@ -11,7 +11,7 @@ import (
 
 	"google.golang.org/grpc"
 
-	"skep/internal/docker/localengine"
+	"skep/internal/machine/localengine"
 )
 
 // isolatedNode reaches no manager.
