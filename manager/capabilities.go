@@ -6,8 +6,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skep/api/skep"
-	"skep/internal/access/guard"
 	"skep/internal/feature"
+	"skep/internal/userport/guard"
 	"skep/rpc"
 	"skep/rpc/insight"
 )

@@ -8,7 +8,6 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/access/guard"
 	"skep/internal/backup/runs"
 	"skep/internal/docker/logins"
 	"skep/internal/docker/reservednames"
@@ -20,6 +19,7 @@ import (
 	"skep/internal/stack/leader"
 	"skep/internal/stack/plan"
 	"skep/internal/state"
+	"skep/internal/userport/guard"
 	"skep/internal/volumes/inventory"
 	"skep/internal/workload/converge"
 	"skep/store"

@@ -10,11 +10,11 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/access"
-	"skep/internal/access/guard"
 	"skep/internal/stack/inspect"
 	"skep/internal/stack/stacktest"
 	"skep/internal/state"
 	"skep/internal/state/pair"
+	"skep/internal/userport/guard"
 	"skep/model"
 )
 

@@ -150,9 +150,9 @@ var layers = map[string]int{
 	"rpc/insight":                   9,
 
 	"agent":                      8,
-	"internal/access/audit":      8,
-	"internal/access/userport":   8,
-	"internal/access/guard":      8,
+	"internal/userport/audit":    8,
+	"internal/userport":          8,
+	"internal/userport/guard":    8,
 	"internal/backup":            8,
 	"internal/docker/dockerapi":  8,
 	"internal/docker/pairserver": 8,

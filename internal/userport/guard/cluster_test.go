@@ -21,10 +21,10 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/access"
-	"skep/internal/access/guard"
 	"skep/internal/docker/registry"
 	"skep/internal/testing/testcluster"
 	"skep/internal/tunnel"
+	"skep/internal/userport/guard"
 )
 
 // user calls a follower, so that its writes are forwarded.

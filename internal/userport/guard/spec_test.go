@@ -146,7 +146,7 @@ func TestEverySpecFieldAsTheDeployRole(t *testing.T) {
 			spec, field := proto.Clone(base), path[len(path)-1]
 			name := set(spec.ProtoReflect(), path)
 			if allowed(field) == (whyRefused(field) != "") {
-				t.Errorf("%s needs exactly one rule in internal/access/guard/fields.go", field.FullName())
+				t.Errorf("%s needs exactly one rule in internal/userport/guard/fields.go", field.FullName())
 			}
 			full := string(descriptor.Name()) + "." + name
 			want := slices.ContainsFunc(denied, func(end string) bool { return strings.HasSuffix(full, end) })
