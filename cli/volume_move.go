@@ -14,9 +14,9 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/move"
 	"skep/internal/state/pair"
 	"skep/internal/text/escape"
-	"skep/internal/volumes/move"
 )
 
 func (a *app) withVolumeMoves(f func(skep.VolumeMovesClient) error) error {

@@ -14,11 +14,11 @@ import (
 	"skep/internal/docker/hostsettings"
 	"skep/internal/docker/takeover"
 	"skep/internal/feature"
+	"skep/internal/move"
 	"skep/internal/sites/readiness"
 	"skep/internal/sites/sitecheck"
 	"skep/internal/stack/leader"
 	"skep/internal/sys/backoff"
-	"skep/internal/volumes/move"
 	"skep/internal/volumes/restore"
 	"skep/loop"
 )

@@ -166,7 +166,7 @@ var layers = map[string]int{
 	"internal/machine/exchange":  8,
 	"internal/machine/worker":    8,
 	"internal/volumes/restore":   8,
-	"internal/volumes/move":      8,
+	"internal/move":              8,
 	"rpc/caserver":               8,
 	"rpc/controlapi":             8,
 	"rpc/dispatcher":             8,

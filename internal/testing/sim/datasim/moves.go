@@ -10,10 +10,10 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/move"
 	"skep/internal/state/collection"
 	"skep/internal/state/pair"
 	"skep/internal/volumes/inventory"
-	"skep/internal/volumes/move"
 	"skep/loop"
 	"skep/model"
 	"skep/store"

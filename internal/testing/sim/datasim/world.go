@@ -17,8 +17,8 @@ import (
 	"skep/control/reaper"
 	"skep/control/scheduler"
 	"skep/internal/jobs/runner"
+	"skep/internal/move"
 	"skep/internal/volumes/claims"
-	"skep/internal/volumes/move"
 	"skep/loop/looptest"
 	"skep/store"
 )
