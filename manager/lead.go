@@ -12,13 +12,13 @@ import (
 
 	"skep/internal/docker/endedtasks"
 	"skep/internal/docker/hostsettings"
-	"skep/internal/docker/takeover"
 	"skep/internal/feature"
 	"skep/internal/move"
 	"skep/internal/sites/readiness"
 	"skep/internal/sites/sitecheck"
 	"skep/internal/stack/leader"
 	"skep/internal/sys/backoff"
+	"skep/internal/takeover"
 	"skep/internal/volumes/restore"
 	"skep/loop"
 )

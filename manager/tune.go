@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"skep/api"
-	"skep/internal/docker/takeover"
+	"skep/internal/takeover"
 	"skep/model"
 	"skep/raft"
 	"skep/store"

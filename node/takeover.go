@@ -13,7 +13,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/docker/reservednames"
-	"skep/internal/docker/takeover"
+	"skep/internal/takeover"
 )
 
 const (

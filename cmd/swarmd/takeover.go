@@ -10,8 +10,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"skep/internal/docker/takeover"
 	"skep/internal/machine/localengine"
+	"skep/internal/takeover"
 	"skep/internal/text/escape"
 )
 

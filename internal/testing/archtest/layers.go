@@ -187,7 +187,7 @@ var layers = map[string]int{
 	"internal/stack/dryrun":        9,
 	"internal/stack/history":       9,
 	"internal/stack/inspect":       9,
-	"internal/docker/takeover":     10,
+	"internal/takeover":            10,
 	"internal/machine/enginestop":  10,
 	"internal/stack/backupchoice":  10,
 	"internal/stack/plan":          10,
