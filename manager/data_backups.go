@@ -8,12 +8,12 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/backup/restic"
+	"skep/internal/backup/restore"
 	"skep/internal/backup/runs"
 	"skep/internal/images/imageserver"
 	"skep/internal/stack/backupchoice"
 	"skep/internal/tunnel/relay"
 	"skep/internal/userport/guard"
-	"skep/internal/volumes/restore"
 	"skep/store"
 )
 

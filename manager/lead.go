@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"skep/internal/backup/restore"
 	"skep/internal/docker/endedtasks"
 	"skep/internal/docker/hostsettings"
 	"skep/internal/feature"
@@ -19,7 +20,6 @@ import (
 	"skep/internal/stack/leader"
 	"skep/internal/sys/backoff"
 	"skep/internal/takeover"
-	"skep/internal/volumes/restore"
 	"skep/loop"
 )
 

@@ -12,8 +12,8 @@ import (
 	"skep/api/skep"
 	"skep/internal/backup/coverage"
 	"skep/internal/backup/restic"
+	"skep/internal/backup/restore"
 	"skep/internal/backup/runs"
-	"skep/internal/volumes/restore"
 	"skep/store"
 )
 

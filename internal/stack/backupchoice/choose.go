@@ -11,10 +11,10 @@ import (
 	"skep/api/skep"
 	"skep/internal/backup/coverage"
 	"skep/internal/backup/restic"
+	"skep/internal/backup/restore"
 	"skep/internal/stack/history"
 	"skep/internal/stack/mounts"
 	"skep/internal/volumes/operation"
-	"skep/internal/volumes/restore"
 	"skep/model"
 	"skep/store"
 )

@@ -11,13 +11,13 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/access"
+	"skep/internal/backup/restore"
 	"skep/internal/stack/apply"
 	"skep/internal/stack/deploy"
 	"skep/internal/stack/history"
 	"skep/internal/state"
 	"skep/internal/state/collection"
 	"skep/internal/volumes/operation"
-	"skep/internal/volumes/restore"
 	"skep/model"
 	"skep/store"
 )

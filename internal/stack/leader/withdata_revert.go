@@ -9,12 +9,12 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/access"
+	"skep/internal/backup/restore"
 	"skep/internal/stack/apply"
 	"skep/internal/stack/backupchoice"
 	"skep/internal/stack/history"
 	"skep/internal/stack/object"
 	"skep/internal/state"
-	"skep/internal/volumes/restore"
 	"skep/model"
 	"skep/store"
 )

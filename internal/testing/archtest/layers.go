@@ -165,7 +165,7 @@ var layers = map[string]int{
 	"internal/backup/runs":       8,
 	"internal/machine/exchange":  8,
 	"internal/machine/worker":    8,
-	"internal/volumes/restore":   8,
+	"internal/backup/restore":    8,
 	"internal/move":              8,
 	"rpc/caserver":               8,
 	"rpc/controlapi":             8,

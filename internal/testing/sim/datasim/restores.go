@@ -12,10 +12,10 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/backup/coverage"
+	"skep/internal/backup/restore"
 	"skep/internal/backup/runs"
 	"skep/internal/state/collection"
 	"skep/internal/volumes/claims"
-	"skep/internal/volumes/restore"
 	"skep/model"
 	"skep/store"
 )

@@ -13,10 +13,10 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/backup/restore"
 	"skep/internal/stack/leader"
 	"skep/internal/state"
 	"skep/internal/state/collection"
-	"skep/internal/volumes/restore"
 	"skep/model"
 	"skep/store"
 )

@@ -8,9 +8,9 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"skep/api/skep"
+	"skep/internal/backup/restore"
 	"skep/internal/stack/revision"
 	"skep/internal/state"
-	"skep/internal/volumes/restore"
 )
 
 func TestRestoreOfAnEarlierRevisionNamesBothChoices(t *testing.T) {

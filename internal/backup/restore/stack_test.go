@@ -11,11 +11,11 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/backup/backuptest"
+	"skep/internal/backup/restore"
 	"skep/internal/stack/revision"
 	"skep/internal/state"
 	"skep/internal/state/collection"
 	"skep/internal/volumes/claims"
-	"skep/internal/volumes/restore"
 	"skep/model"
 	"skep/store"
 )

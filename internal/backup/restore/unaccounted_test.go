@@ -11,8 +11,8 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/backup/backuptest"
+	"skep/internal/backup/restore"
 	"skep/internal/state/collection"
-	"skep/internal/volumes/restore"
 	"skep/store"
 )
 
