@@ -9,9 +9,9 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/stack/compose"
-	"skep/internal/stack/copies"
 	"skep/internal/stack/deploy"
 	stackobject "skep/internal/stack/object"
+	"skep/internal/volumes/copies"
 	"skep/model"
 )
 

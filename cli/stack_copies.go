@@ -9,9 +9,9 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/stack/compose"
-	"skep/internal/stack/copies"
 	"skep/internal/state"
 	"skep/internal/volumes/claims"
+	"skep/internal/volumes/copies"
 )
 
 // warnOfStaleCopies names the files in the working directory's project of which services have other versions. The

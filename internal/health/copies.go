@@ -5,9 +5,9 @@ import (
 	"time"
 
 	"skep/internal/health/problem"
-	"skep/internal/stack/copies"
 	"skep/internal/state"
 	"skep/internal/volumes/claims"
+	"skep/internal/volumes/copies"
 )
 
 // copyPatience leaves the time to edit a file and deploy it. Until then, a stale copy is only a note.

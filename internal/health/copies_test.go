@@ -10,10 +10,10 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/health/problem"
-	"skep/internal/stack/copies"
 	"skep/internal/state"
 	"skep/internal/state/collection"
 	"skep/internal/volumes/claims"
+	"skep/internal/volumes/copies"
 	"skep/model"
 	"skep/store"
 )

@@ -7,11 +7,11 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/stack/mounts"
 	"skep/internal/state"
 	"skep/internal/state/collection"
 	"skep/internal/state/pair"
 	"skep/internal/volumes/claims"
+	"skep/internal/volumes/mounts"
 	"skep/internal/volumes/operation"
 	"skep/model"
 	"skep/store"

@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"skep/api/skep"
-	"skep/internal/stack/mounts"
 	"skep/internal/volumes/claims"
+	"skep/internal/volumes/mounts"
 	"skep/model"
 	"skep/store"
 )

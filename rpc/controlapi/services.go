@@ -10,8 +10,8 @@ import (
 	"skep/internal/docker/hostsettings"
 	"skep/internal/docker/logins"
 	"skep/internal/jobs/completion"
-	"skep/internal/stack/mounts"
 	"skep/internal/state"
+	"skep/internal/volumes/mounts"
 	"skep/model"
 	"skep/store"
 )

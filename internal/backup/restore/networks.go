@@ -6,10 +6,10 @@ import (
 	"strings"
 
 	"skep/api"
-	"skep/internal/stack/mounts"
 	"skep/internal/state"
 	"skep/internal/state/collection"
 	"skep/internal/volumes/claims"
+	"skep/internal/volumes/mounts"
 	"skep/internal/workload/pin"
 	"skep/model"
 	"skep/store"

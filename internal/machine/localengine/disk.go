@@ -18,7 +18,7 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/health/hostmemory"
-	"skep/internal/stack/copies"
+	"skep/internal/volumes/copies"
 )
 
 // A disk is low from lowPercent until it is below recoveredPercent. The node keeps that state, so

@@ -6,11 +6,11 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/stack/mounts"
 	"skep/internal/stack/object"
 	"skep/internal/state"
 	"skep/internal/state/collection"
 	"skep/internal/state/pair"
+	"skep/internal/volumes/mounts"
 	"skep/store"
 )
 

@@ -18,11 +18,11 @@ import (
 	"skep/internal/observe/redact"
 	"skep/internal/sites/site"
 	"skep/internal/stack/deploy"
-	"skep/internal/stack/mounts"
 	"skep/internal/stack/object"
 	"skep/internal/stack/specdiff"
 	"skep/internal/state"
 	"skep/internal/state/collection"
+	"skep/internal/volumes/mounts"
 	"skep/model"
 	"skep/store"
 )

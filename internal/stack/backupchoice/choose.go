@@ -13,7 +13,7 @@ import (
 	"skep/internal/backup/restic"
 	"skep/internal/backup/restore"
 	"skep/internal/stack/history"
-	"skep/internal/stack/mounts"
+	"skep/internal/volumes/mounts"
 	"skep/internal/volumes/operation"
 	"skep/model"
 	"skep/store"

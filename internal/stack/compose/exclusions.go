@@ -8,9 +8,9 @@ import (
 	"github.com/docker/cli/cli/compose/types"
 
 	"skep/api"
-	"skep/internal/stack/mounts"
 	"skep/internal/state"
 	"skep/internal/volumes/claims"
+	"skep/internal/volumes/mounts"
 	"skep/model"
 )
 

@@ -6,9 +6,9 @@ import (
 	"slices"
 	"strings"
 
-	"skep/internal/stack/mounts"
 	"skep/internal/state"
 	"skep/internal/text/userfile"
+	"skep/internal/volumes/mounts"
 	"skep/model"
 )
 

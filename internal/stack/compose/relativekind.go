@@ -9,8 +9,8 @@ import (
 
 	spec "github.com/compose-spec/compose-go/v2/types"
 
-	"skep/internal/stack/mounts"
 	"skep/internal/text/escape"
+	"skep/internal/volumes/mounts"
 	"skep/model"
 )
 

@@ -17,10 +17,10 @@ import (
 	spec "github.com/compose-spec/compose-go/v2/types"
 
 	"skep/api"
-	"skep/internal/stack/copies"
-	"skep/internal/stack/mounts"
 	"skep/internal/state"
 	"skep/internal/volumes/claims"
+	"skep/internal/volumes/copies"
+	"skep/internal/volumes/mounts"
 )
 
 func (s serviceTranslator) translateMounts() {

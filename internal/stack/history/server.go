@@ -9,8 +9,8 @@ import (
 	"google.golang.org/grpc"
 
 	"skep/api/skep"
-	"skep/internal/stack/mounts"
 	"skep/internal/stack/revision"
+	"skep/internal/volumes/mounts"
 	"skep/model"
 	"skep/store"
 )

@@ -8,10 +8,10 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/stack/compose"
-	"skep/internal/stack/mounts"
 	"skep/internal/stack/object"
 	"skep/internal/volumes/claims"
 	"skep/internal/volumes/imagevolume"
+	"skep/internal/volumes/mounts"
 	"skep/internal/volumes/unnamed"
 	"skep/store"
 )

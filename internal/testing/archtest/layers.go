@@ -80,7 +80,7 @@ var layers = map[string]int{
 	"internal/workload/ownnames": 5,
 	"internal/stack/deploy":      7,
 	"internal/stack/limit":       4,
-	"internal/stack/copies":      6,
+	"internal/volumes/copies":    6,
 	"internal/stack/revision":    6,
 	"internal/dashboard/uitoken": 6,
 	"internal/docker/ingress":    6,
@@ -98,7 +98,7 @@ var layers = map[string]int{
 	"loop":                       6,
 	"plugin":                     6,
 
-	"internal/stack/mounts":      7,
+	"internal/volumes/mounts":    7,
 	"agent/csi":                  7,
 	"agent/exec/docker":          7,
 	"agent/exec/fake":            7,

@@ -13,11 +13,11 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/stack/copies"
 	"skep/internal/state"
 	"skep/internal/state/collection"
 	"skep/internal/state/pair"
 	"skep/internal/volumes/claims"
+	"skep/internal/volumes/copies"
 	"skep/model"
 	"skep/store"
 )
