@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"skep/api/skep"
-	"skep/internal/images/ship"
+	"skep/internal/stack/ship"
 )
 
 func newImagePushCommand(a *app) *cobra.Command {

@@ -12,8 +12,8 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/images/ship"
 	"skep/internal/stack/compose"
+	"skep/internal/stack/ship"
 	"skep/internal/state"
 	"skep/internal/state/swarmname"
 	"skep/internal/volumes/claims"

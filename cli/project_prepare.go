@@ -11,9 +11,9 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/images/ship"
 	"skep/internal/stack/compose"
 	stackobject "skep/internal/stack/object"
+	"skep/internal/stack/ship"
 	"skep/internal/text/escape"
 )
 

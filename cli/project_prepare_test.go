@@ -12,8 +12,8 @@ import (
 	"skep/agent/exec/fake"
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/images/ship"
 	"skep/internal/stack/compose"
+	"skep/internal/stack/ship"
 )
 
 func TestPreparePullsAndChangesNothing(t *testing.T) {

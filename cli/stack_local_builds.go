@@ -10,8 +10,8 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/images/ship"
 	"skep/internal/stack/imagechoice"
+	"skep/internal/stack/ship"
 	"skep/internal/state"
 )
 

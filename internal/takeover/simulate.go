@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"skep/api"
-	"skep/internal/workload/simulate"
+	"skep/internal/stack/simulate"
 	"skep/model"
 	"skep/store"
 )

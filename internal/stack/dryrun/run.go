@@ -9,8 +9,8 @@ import (
 
 	"skep/api"
 	"skep/internal/stack/object"
+	"skep/internal/stack/simulate"
 	"skep/internal/state"
-	"skep/internal/workload/simulate"
 	"skep/model"
 	"skep/store"
 )
