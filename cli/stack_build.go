@@ -11,7 +11,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/images/oci"
+	"skep/internal/docker/oci"
 	"skep/internal/stack/compose"
 	stackobject "skep/internal/stack/object"
 	"skep/internal/stack/ship"

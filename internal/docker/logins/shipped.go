@@ -4,8 +4,8 @@ import (
 	"strings"
 
 	"skep/api/skep"
+	"skep/internal/docker/oci"
 	"skep/internal/docker/registry"
-	"skep/internal/images/oci"
 	"skep/internal/state"
 	"skep/internal/state/collection"
 	"skep/store"

@@ -12,7 +12,7 @@ import (
 	"oras.land/oras-go/v2/registry/remote"
 
 	"skep/api/skep"
-	"skep/internal/images/declared"
+	"skep/internal/docker/declared"
 	"skep/model"
 )
 

@@ -15,9 +15,9 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/docker/oci"
 	"skep/internal/images/imageserver"
 	"skep/internal/images/layers"
-	"skep/internal/images/oci"
 	"skep/internal/testing/inproc"
 	"skep/store"
 	"skep/vfs"

@@ -16,8 +16,8 @@ import (
 	"google.golang.org/grpc/status"
 
 	"skep/api/skep"
+	"skep/internal/docker/oci"
 	"skep/internal/images/layers"
-	"skep/internal/images/oci"
 	"skep/internal/state"
 	"skep/internal/state/collection"
 	"skep/model"

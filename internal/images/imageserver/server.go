@@ -21,8 +21,8 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/access"
+	"skep/internal/docker/oci"
 	"skep/internal/images/layers"
-	"skep/internal/images/oci"
 	"skep/internal/state"
 	"skep/internal/state/collection"
 	"skep/internal/state/pair"

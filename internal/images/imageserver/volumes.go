@@ -6,8 +6,8 @@ import (
 	"io"
 
 	"skep/api/skep"
-	"skep/internal/images/declared"
-	"skep/internal/images/oci"
+	"skep/internal/docker/declared"
+	"skep/internal/docker/oci"
 	"skep/internal/state"
 	"skep/internal/state/collection"
 )

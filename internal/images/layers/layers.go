@@ -14,7 +14,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"skep/internal/images/oci"
+	"skep/internal/docker/oci"
 	"skep/model"
 	"skep/vfs"
 )

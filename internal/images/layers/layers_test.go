@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"skep/internal/images/oci"
+	"skep/internal/docker/oci"
 	"skep/model"
 	"skep/vfs"
 )

@@ -12,7 +12,7 @@ import (
 	"github.com/moby/moby/client"
 
 	"skep/api/skep"
-	"skep/internal/images/declared"
+	"skep/internal/docker/declared"
 )
 
 // imagePath is a path in the image with an ID.

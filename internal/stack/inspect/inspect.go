@@ -11,7 +11,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/images/declared"
+	"skep/internal/docker/declared"
 	"skep/internal/stack/object"
 	"skep/internal/state"
 	"skep/internal/state/pair"

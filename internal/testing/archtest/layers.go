@@ -137,8 +137,8 @@ var layers = map[string]int{
 	"internal/workload/startcheck": 7,
 	"internal/sites/routing":       7,
 
-	"internal/images/declared":    3,
-	"internal/images/oci":         4,
+	"internal/docker/declared":    3,
+	"internal/docker/oci":         4,
 	"internal/machine/loopback":   4,
 	"internal/images/layers":      5,
 	"internal/images/imageserver": 7,

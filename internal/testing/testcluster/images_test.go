@@ -8,8 +8,8 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/docker/oci"
 	"skep/internal/images/layers"
-	"skep/internal/images/oci"
 	"skep/internal/testing/testcluster"
 )
 

@@ -6,7 +6,7 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/access"
-	"skep/internal/images/oci"
+	"skep/internal/docker/oci"
 	"skep/internal/state"
 	"skep/internal/state/collection"
 	"skep/store"
