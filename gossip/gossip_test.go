@@ -16,7 +16,7 @@ import (
 
 	"skep/api"
 	"skep/api/networkdb"
-	"skep/internal/docker/gossipwire"
+	"skep/internal/state/gossipwire"
 	"skep/internal/testing/testhost"
 )
 

@@ -18,7 +18,7 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"skep/api"
-	"skep/internal/docker/gossipwire"
+	"skep/internal/state/gossipwire"
 )
 
 const (

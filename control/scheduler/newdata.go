@@ -5,8 +5,8 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/stack/revision"
 	"skep/internal/state"
+	"skep/internal/state/revision"
 	"skep/model"
 )
 

@@ -12,10 +12,10 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/stack/revision"
 	"skep/internal/state"
 	"skep/internal/state/collection"
 	"skep/internal/state/pair"
+	"skep/internal/state/revision"
 	"skep/model"
 	"skep/store"
 )

@@ -9,7 +9,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/health/explain"
 	"skep/internal/observe/describe"
-	"skep/internal/stack/revision"
+	"skep/internal/state/revision"
 	"skep/internal/volumes/claims"
 )
 

@@ -6,10 +6,10 @@ import (
 
 	"skep/api"
 	"skep/internal/docker/firewall"
-	"skep/internal/docker/gossipwire"
 	"skep/internal/health/netfault"
 	"skep/internal/health/problem"
 	"skep/internal/state"
+	"skep/internal/state/gossipwire"
 	"skep/model"
 )
 

@@ -12,8 +12,8 @@ import (
 	"skep/internal/health/explain"
 	"skep/internal/health/problem"
 	"skep/internal/health/status"
-	"skep/internal/stack/revision"
 	"skep/internal/state"
+	"skep/internal/state/revision"
 	"skep/model"
 	"skep/store"
 )

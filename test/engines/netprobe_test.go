@@ -11,8 +11,8 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/docker/gossipwire"
 	"skep/internal/health/netprobe"
+	"skep/internal/state/gossipwire"
 )
 
 // probedEngine stands in for an engine on the loopback interface.

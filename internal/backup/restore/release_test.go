@@ -9,8 +9,8 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/backup/restore"
-	"skep/internal/stack/revision"
 	"skep/internal/state"
+	"skep/internal/state/revision"
 )
 
 func TestRestoreOfAnEarlierRevisionNamesBothChoices(t *testing.T) {

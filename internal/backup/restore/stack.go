@@ -7,7 +7,7 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/backup/coverage"
-	"skep/internal/stack/revision"
+	"skep/internal/state/revision"
 	"skep/internal/volumes/claims"
 )
 

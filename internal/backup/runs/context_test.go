@@ -12,9 +12,9 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/backup/coverage"
-	"skep/internal/stack/revision"
 	"skep/internal/state"
 	"skep/internal/state/collection"
+	"skep/internal/state/revision"
 	"skep/model"
 	"skep/store"
 )

@@ -10,9 +10,9 @@ import (
 	"skep/api/skep"
 	"skep/internal/backup/coverage"
 	"skep/internal/backup/restic"
-	"skep/internal/stack/revision"
 	"skep/internal/state"
 	"skep/internal/state/collection"
+	"skep/internal/state/revision"
 	"skep/model"
 	"skep/store"
 )

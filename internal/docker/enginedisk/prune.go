@@ -10,8 +10,8 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/stack/revision"
 	"skep/internal/state/pair"
+	"skep/internal/state/revision"
 	"skep/internal/sys/backoff"
 	"skep/model"
 	"skep/store"

@@ -11,9 +11,9 @@ import (
 	"skep/internal/health/problem"
 	"skep/internal/health/status"
 	"skep/internal/jobs/schedule"
-	"skep/internal/stack/revision"
 	"skep/internal/state"
 	"skep/internal/state/pair"
+	"skep/internal/state/revision"
 	"skep/store"
 )
 

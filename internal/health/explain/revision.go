@@ -7,8 +7,8 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/observe/redact"
-	"skep/internal/stack/revision"
 	"skep/internal/state/collection"
+	"skep/internal/state/revision"
 	"skep/store"
 )
 

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"skep/api/skep"
-	"skep/internal/docker/gossipwire"
 	"skep/internal/health/netprobe"
+	"skep/internal/state/gossipwire"
 )
 
 const (

@@ -18,10 +18,10 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/docker/gossipwire"
 	"skep/internal/health/netcheck"
 	"skep/internal/health/netfault"
 	"skep/internal/health/netprobe"
+	"skep/internal/state/gossipwire"
 	"skep/internal/state/pair"
 	"skep/internal/testing/sim"
 	"skep/loop/looptest"

@@ -7,9 +7,9 @@ import (
 	"strings"
 
 	"skep/api/skep"
-	"skep/internal/docker/gossipwire"
 	"skep/internal/state"
 	"skep/internal/state/collection"
+	"skep/internal/state/gossipwire"
 	"skep/store"
 )
 

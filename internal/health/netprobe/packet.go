@@ -7,7 +7,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/docker/gossipwire"
+	"skep/internal/state/gossipwire"
 )
 
 const (

@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"skep/api/skep"
-	"skep/internal/docker/gossipwire"
 	"skep/internal/state"
+	"skep/internal/state/gossipwire"
 	"skep/model"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/docker/firewall"
-	"skep/internal/docker/gossipwire"
+	"skep/internal/state/gossipwire"
 )
 
 // tableName is not "skep", which the manual has told users to take for rules of their own.

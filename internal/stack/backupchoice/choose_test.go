@@ -18,8 +18,8 @@ import (
 	"skep/internal/stack/backupchoice"
 	"skep/internal/stack/history"
 	"skep/internal/stack/object"
-	"skep/internal/stack/revision"
 	"skep/internal/state"
+	"skep/internal/state/revision"
 	"skep/model"
 	"skep/store"
 )

@@ -9,7 +9,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/stack/deploy"
 	"skep/internal/stack/object"
-	"skep/internal/stack/revision"
+	"skep/internal/state/revision"
 	"skep/model"
 	"skep/store"
 )

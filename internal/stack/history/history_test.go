@@ -14,9 +14,9 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/stack/history"
-	"skep/internal/stack/revision"
 	"skep/internal/stack/stacktest"
 	"skep/internal/state"
+	"skep/internal/state/revision"
 	"skep/model"
 	"skep/store"
 )

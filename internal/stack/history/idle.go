@@ -2,8 +2,8 @@ package history
 
 import (
 	"skep/api/skep"
-	"skep/internal/stack/revision"
 	"skep/internal/state"
+	"skep/internal/state/revision"
 	"skep/store"
 )
 

@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"skep/internal/stack/compose"
-	"skep/internal/stack/revision"
+	"skep/internal/state/revision"
 	"skep/store"
 )
 

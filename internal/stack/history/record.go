@@ -12,7 +12,7 @@ import (
 	"skep/internal/access"
 	"skep/internal/stack/deploy"
 	"skep/internal/stack/object"
-	"skep/internal/stack/revision"
+	"skep/internal/state/revision"
 	"skep/model"
 	"skep/store"
 )

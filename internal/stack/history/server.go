@@ -9,7 +9,7 @@ import (
 	"google.golang.org/grpc"
 
 	"skep/api/skep"
-	"skep/internal/stack/revision"
+	"skep/internal/state/revision"
 	"skep/internal/volumes/mounts"
 	"skep/model"
 	"skep/store"

@@ -12,8 +12,8 @@ import (
 	"skep/internal/sites/site"
 	"skep/internal/stack/deploy"
 	"skep/internal/stack/object"
-	"skep/internal/stack/revision"
 	"skep/internal/stack/specdiff"
+	"skep/internal/state/revision"
 	"skep/model"
 	"skep/store"
 )

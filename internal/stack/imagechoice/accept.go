@@ -6,7 +6,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/stack/revision"
+	"skep/internal/state/revision"
 	"skep/internal/volumes/claims"
 	"skep/model"
 	"skep/store"

@@ -16,8 +16,8 @@ import (
 	"skep/internal/stack/history"
 	"skep/internal/stack/object"
 	"skep/internal/stack/plan"
-	"skep/internal/stack/revision"
 	"skep/internal/state"
+	"skep/internal/state/revision"
 	"skep/model"
 	"skep/store"
 )

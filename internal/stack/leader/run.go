@@ -12,9 +12,9 @@ import (
 	"skep/internal/stack/apply"
 	"skep/internal/stack/deploy"
 	"skep/internal/stack/history"
-	"skep/internal/stack/revision"
 	"skep/internal/state"
 	"skep/internal/state/collection"
+	"skep/internal/state/revision"
 	"skep/model"
 	"skep/store"
 )

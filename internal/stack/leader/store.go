@@ -11,9 +11,9 @@ import (
 	"skep/internal/stack/apply"
 	"skep/internal/stack/deploy"
 	"skep/internal/stack/object"
-	"skep/internal/stack/revision"
 	"skep/internal/state"
 	"skep/internal/state/collection"
+	"skep/internal/state/revision"
 	"skep/store"
 )
 

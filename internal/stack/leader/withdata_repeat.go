@@ -5,9 +5,9 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/stack/revision"
 	"skep/internal/state"
 	"skep/internal/state/collection"
+	"skep/internal/state/revision"
 	"skep/internal/text/escape"
 	"skep/model"
 	"skep/store"

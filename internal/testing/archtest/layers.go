@@ -50,7 +50,7 @@ var layers = map[string]int{
 
 	"internal/state/swarmname":      4,
 	"internal/sites/verdict":        4,
-	"internal/docker/gossipwire":    4,
+	"internal/state/gossipwire":     4,
 	"internal/docker/enginesafe":    4,
 	"internal/workload/pin":         4,
 	"internal/workload/fit":         4,
@@ -81,7 +81,7 @@ var layers = map[string]int{
 	"internal/stack/deploy":      7,
 	"internal/stack/limit":       4,
 	"internal/volumes/copies":    6,
-	"internal/stack/revision":    6,
+	"internal/state/revision":    6,
 	"internal/dashboard/uitoken": 6,
 	"internal/docker/ingress":    6,
 	"internal/docker/firewall":   6,

@@ -9,8 +9,8 @@ import (
 
 	"skep/api"
 	"skep/internal/docker/support"
-	"skep/internal/stack/revision"
 	"skep/internal/state"
+	"skep/internal/state/revision"
 	"skep/model"
 	"skep/store"
 )

@@ -3,8 +3,8 @@ package deploysim
 import (
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/stack/revision"
 	"skep/internal/state"
+	"skep/internal/state/revision"
 	"skep/model"
 	"skep/store"
 )

@@ -15,7 +15,7 @@ import (
 	"skep/internal/sites/verdict"
 	"skep/internal/stack/deploy"
 	"skep/internal/stack/object"
-	"skep/internal/stack/revision"
+	"skep/internal/state/revision"
 	"skep/store"
 )
 
