@@ -9,7 +9,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"skep/api/skep"
-	"skep/internal/health/problem"
+	"skep/internal/observe/problem"
 )
 
 // firewallWarnings waits for the nodes to follow the firewall's new setting, and says where they do not.

@@ -15,8 +15,8 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"skep/api/skep"
-	"skep/internal/health/problem"
 	"skep/internal/observe/describe"
+	"skep/internal/observe/problem"
 	"skep/internal/text/escape"
 )
 

@@ -6,7 +6,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/health/problem"
+	"skep/internal/observe/problem"
 )
 
 // cmd/swarmd has the script in which a swarm is upgraded.

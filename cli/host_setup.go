@@ -15,7 +15,7 @@ import (
 
 	"skep/api"
 	"skep/internal/access/remote"
-	"skep/internal/health/problem"
+	"skep/internal/observe/problem"
 	"skep/internal/sys/hostsetup"
 	"skep/internal/text/escape"
 )

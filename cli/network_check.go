@@ -10,7 +10,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"skep/api/skep"
-	"skep/internal/health/netfault"
+	"skep/internal/observe/netfault"
 	"skep/internal/text/escape"
 )
 

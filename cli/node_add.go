@@ -11,7 +11,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/health/netfault"
+	"skep/internal/observe/netfault"
 	"skep/internal/observe/redact"
 	"skep/internal/state"
 	"skep/internal/sys/hostsetup"

@@ -9,9 +9,9 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/health/problem"
 	"skep/internal/health/status"
 	"skep/internal/observe/describe"
+	"skep/internal/observe/problem"
 	"skep/internal/sites/site"
 	"skep/model"
 )

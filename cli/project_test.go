@@ -15,7 +15,7 @@ import (
 	"skep/agent/exec/fake"
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/health/problem"
+	"skep/internal/observe/problem"
 )
 
 // everyday runs a project command on stack.yml.

@@ -10,7 +10,7 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 
 	"skep/api/skep"
-	"skep/internal/health/problem"
+	"skep/internal/observe/problem"
 )
 
 // advisedCommand matches a command in advice. Its group holds the arguments.

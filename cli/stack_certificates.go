@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"skep/api/skep"
-	"skep/internal/health/problem"
+	"skep/internal/observe/problem"
 	"skep/internal/text/escape"
 )
 

@@ -12,7 +12,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/health/problem"
+	"skep/internal/observe/problem"
 	"skep/internal/sites/verdict"
 	"skep/internal/text/escape"
 	"skep/internal/volumes/claims"

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"skep/api/skep"
-	"skep/internal/health/netfault"
+	"skep/internal/observe/netfault"
 	"skep/model"
 )
 

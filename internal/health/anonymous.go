@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"skep/api"
-	"skep/internal/health/problem"
+	"skep/internal/observe/problem"
 	"skep/internal/state"
 	"skep/internal/volumes/claims"
 	"skep/internal/volumes/unnamed"

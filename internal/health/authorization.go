@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"skep/api"
-	"skep/internal/health/problem"
+	"skep/internal/observe/problem"
 	"skep/internal/state"
 )
 

@@ -6,7 +6,7 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/backup/coverage"
-	"skep/internal/health/problem"
+	"skep/internal/observe/problem"
 	"skep/internal/text/escape"
 )
 

@@ -12,7 +12,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/ca"
-	"skep/internal/health/problem"
+	"skep/internal/observe/problem"
 	"skep/internal/state/pair"
 )
 

@@ -9,7 +9,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/health/problem"
+	"skep/internal/observe/problem"
 	"skep/internal/state"
 	"skep/internal/state/collection"
 	"skep/internal/volumes/claims"

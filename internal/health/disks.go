@@ -7,7 +7,7 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/docker/enginedisk"
-	"skep/internal/health/problem"
+	"skep/internal/observe/problem"
 	"skep/internal/text/escape"
 )
 

@@ -7,9 +7,9 @@ import (
 
 	"skep/api"
 	"skep/internal/docker/endedtasks"
-	"skep/internal/health/problem"
 	"skep/internal/health/status"
 	"skep/internal/observe/describe"
+	"skep/internal/observe/problem"
 	"skep/internal/state"
 	"skep/model"
 	"skep/store"

@@ -7,7 +7,7 @@ import (
 
 	"skep/api"
 	"skep/gossip"
-	"skep/internal/health/problem"
+	"skep/internal/observe/problem"
 	"skep/internal/state"
 	"skep/internal/state/pair"
 	"skep/model"

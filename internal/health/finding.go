@@ -6,7 +6,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/health/problem"
+	"skep/internal/observe/problem"
 	"skep/internal/state/pair"
 	"skep/store"
 )

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"skep/api"
-	"skep/internal/health/problem"
+	"skep/internal/observe/problem"
 	"skep/internal/sites/site"
 	"skep/internal/state"
 	"skep/internal/state/collection"

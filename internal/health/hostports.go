@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"skep/internal/health/problem"
+	"skep/internal/observe/problem"
 	"skep/internal/sites/site"
 )
 

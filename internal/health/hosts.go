@@ -6,8 +6,8 @@ import (
 
 	"skep/api"
 	"skep/internal/docker/firewall"
-	"skep/internal/health/netfault"
-	"skep/internal/health/problem"
+	"skep/internal/observe/netfault"
+	"skep/internal/observe/problem"
 	"skep/internal/state"
 	"skep/internal/state/gossipwire"
 	"skep/model"

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"skep/api"
-	"skep/internal/health/problem"
+	"skep/internal/observe/problem"
 )
 
 // checkImages reports the shipped images of services that the managers lack.

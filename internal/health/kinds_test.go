@@ -13,7 +13,7 @@ import (
 	"skep/internal/docker/logins"
 	"skep/internal/health"
 	"skep/internal/health/flap"
-	"skep/internal/health/problem"
+	"skep/internal/observe/problem"
 	"skep/internal/state"
 	"skep/internal/state/collection"
 	"skep/internal/state/pair"

@@ -8,7 +8,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/backup/coverage"
 	"skep/internal/health/explain"
-	"skep/internal/health/problem"
+	"skep/internal/observe/problem"
 	"skep/internal/state"
 	"skep/internal/volumes/claims"
 	"skep/model"

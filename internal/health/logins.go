@@ -3,7 +3,7 @@ package health
 import (
 	"fmt"
 
-	"skep/internal/health/problem"
+	"skep/internal/observe/problem"
 )
 
 // checkLogins reports the registry logins that do not work.

@@ -11,7 +11,7 @@ import (
 	"skep/control/orchestrator"
 	"skep/control/scheduler"
 	"skep/internal/backup/coverage"
-	"skep/internal/health/problem"
+	"skep/internal/observe/problem"
 	"skep/internal/observe/redact"
 	"skep/internal/sites/site"
 	"skep/internal/state"

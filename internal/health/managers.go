@@ -8,7 +8,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/health/problem"
+	"skep/internal/observe/problem"
 	"skep/internal/state"
 )
 

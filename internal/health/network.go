@@ -9,8 +9,8 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/health/netfault"
-	"skep/internal/health/problem"
+	"skep/internal/observe/netfault"
+	"skep/internal/observe/problem"
 	"skep/store"
 )
 

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"skep/api"
-	"skep/internal/health/problem"
+	"skep/internal/observe/problem"
 	"skep/internal/state"
 	"skep/internal/state/pair"
 )

@@ -9,7 +9,7 @@ import (
 	"skep/api"
 	"skep/control/allocator"
 	"skep/internal/docker/firewall"
-	"skep/internal/health/problem"
+	"skep/internal/observe/problem"
 	"skep/internal/state"
 	"skep/model"
 	"skep/store"

@@ -1,6 +1,6 @@
 package health
 
-import "skep/internal/health/problem"
+import "skep/internal/observe/problem"
 
 // checkReceivers reports the receivers of notifications whose latest delivery failed.
 func (h *check) checkReceivers() {

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"skep/internal/health/problem"
+	"skep/internal/observe/problem"
 )
 
 // RefusedNode is a node that asks for a session although it is not a member.

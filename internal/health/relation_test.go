@@ -11,7 +11,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/health/problem"
+	"skep/internal/observe/problem"
 	"skep/internal/state/collection"
 	"skep/model"
 	"skep/store"

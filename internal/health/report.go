@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"skep/api/skep"
-	"skep/internal/health/problem"
+	"skep/internal/observe/problem"
 	"skep/internal/observe/redact"
 )
 

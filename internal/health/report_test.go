@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"skep/api/skep"
-	"skep/internal/health/problem"
+	"skep/internal/observe/problem"
 	"skep/internal/state/pair"
 )
 

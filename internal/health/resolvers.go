@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"skep/api"
-	"skep/internal/health/problem"
 	"skep/internal/observe/describe"
+	"skep/internal/observe/problem"
 	"skep/internal/state"
 	"skep/internal/volumes/claims"
 	"skep/model"

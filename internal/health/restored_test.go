@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"skep/api/skep"
-	"skep/internal/health/problem"
+	"skep/internal/observe/problem"
 	"skep/internal/state/collection"
 	"skep/internal/state/pair"
 	"skep/internal/volumes/claims"

@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"skep/api"
-	"skep/internal/health/problem"
+	"skep/internal/observe/problem"
 	"skep/internal/state"
 	"skep/internal/workload/taskhistory"
 	"skep/model"

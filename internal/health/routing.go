@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"skep/api"
-	"skep/internal/health/problem"
+	"skep/internal/observe/problem"
 	"skep/internal/sites/site"
 	"skep/internal/state"
 	"skep/store"

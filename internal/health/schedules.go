@@ -5,8 +5,8 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/health/explain"
-	"skep/internal/health/problem"
 	"skep/internal/jobs/schedule"
+	"skep/internal/observe/problem"
 )
 
 // checkSchedules reports the scheduled jobs that have failed or are overdue.

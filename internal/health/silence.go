@@ -5,7 +5,7 @@ import (
 
 	"skep/api"
 	"skep/control/dispatch"
-	"skep/internal/health/problem"
+	"skep/internal/observe/problem"
 	"skep/internal/state"
 )
 

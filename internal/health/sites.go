@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"skep/api/skep"
-	"skep/internal/health/problem"
+	"skep/internal/observe/problem"
 	"skep/internal/observe/redact"
 	"skep/internal/sites/site"
 	"skep/internal/sites/verdict"

@@ -7,7 +7,7 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/health/explain"
-	"skep/internal/health/problem"
+	"skep/internal/observe/problem"
 	"skep/internal/volumes/claims"
 	"skep/model"
 	"skep/store"

@@ -5,7 +5,7 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/access/users"
-	"skep/internal/health/problem"
+	"skep/internal/observe/problem"
 	"skep/internal/state"
 )
 

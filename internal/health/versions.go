@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"skep/internal/health/problem"
+	"skep/internal/observe/problem"
 	"skep/internal/state"
 	"skep/internal/state/pair"
 	"skep/model"

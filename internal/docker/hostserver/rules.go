@@ -7,7 +7,7 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/docker/firewall"
-	"skep/internal/health/netfault"
+	"skep/internal/observe/netfault"
 	"skep/internal/state"
 	"skep/model"
 	"skep/store"

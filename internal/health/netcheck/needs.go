@@ -7,7 +7,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/health/netfault"
+	"skep/internal/observe/netfault"
 	"skep/model"
 	"skep/store"
 )

@@ -13,7 +13,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/health/netfault"
+	"skep/internal/observe/netfault"
 	"skep/internal/state"
 	"skep/internal/state/collection"
 	"skep/internal/state/pair"

@@ -12,7 +12,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/health/netfault"
+	"skep/internal/observe/netfault"
 	"skep/internal/state"
 	"skep/internal/state/pair"
 	"skep/model"

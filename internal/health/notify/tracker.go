@@ -12,7 +12,7 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/health/flap"
-	"skep/internal/health/problem"
+	"skep/internal/observe/problem"
 )
 
 const (

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"skep/internal/docker/firewall"
-	"skep/internal/health/netfault"
+	"skep/internal/observe/netfault"
 )
 
 // widestRoute leaves out the default route, and the halves of it with which a VPN overrides it.

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"skep/internal/health/problem"
+	"skep/internal/observe/problem"
 )
 
 // addressMismatchError reports an engine that joined with an address that no longer holds. An engine keeps its

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"skep/internal/health/problem"
+	"skep/internal/observe/problem"
 )
 
 // machineAt has moved from 192.0.2.9 to 192.0.2.1, where the only manager is.

@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"skep/api/skep"
-	"skep/internal/health/problem"
+	"skep/internal/observe/problem"
 )
 
 // Headline returns the sentence with which a health report opens: the worst thing that is true. An older manager

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"skep/api"
-	"skep/internal/health/netfault"
+	"skep/internal/observe/netfault"
 	"skep/internal/stack/apply"
 	"skep/internal/state"
 	"skep/internal/state/collection"

@@ -8,7 +8,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/health/netfault"
+	"skep/internal/observe/netfault"
 	"skep/internal/volumes/claims"
 )
 

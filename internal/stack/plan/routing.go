@@ -7,7 +7,7 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/access"
-	"skep/internal/health/problem"
+	"skep/internal/observe/problem"
 	"skep/internal/observe/redact"
 	"skep/internal/sites/site"
 	"skep/internal/stack/apply"

@@ -37,7 +37,7 @@ var layers = map[string]int{
 	"processors":     2,
 	"vfs":            2,
 
-	"internal/health/problem":    2,
+	"internal/observe/problem":   2,
 	"internal/health/hostmemory": 2,
 
 	"internal/backup/recoveryfile": 3,
@@ -87,7 +87,7 @@ var layers = map[string]int{
 	"internal/docker/firewall":   6,
 	"internal/docker/logins":     6,
 	"internal/jobs/schedule":     6,
-	"internal/health/netfault":   6,
+	"internal/observe/netfault":  6,
 	"internal/health/netprobe":   6,
 	"internal/health/notify":     6,
 	"internal/sites/site":        6,

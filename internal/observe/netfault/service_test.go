@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"skep/api/skep"
-	"skep/internal/health/netfault"
+	"skep/internal/observe/netfault"
 	"skep/internal/state/collection"
 	"skep/internal/testing/sim"
 	"skep/store"
