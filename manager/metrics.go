@@ -7,7 +7,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"skep/api"
-	"skep/internal/observe/statemetrics"
+	"skep/internal/health/statemetrics"
 	"skep/loop"
 	"skep/rpc"
 )

@@ -146,8 +146,8 @@ var layers = map[string]int{
 
 	"internal/health": 8,
 
-	"internal/observe/statemetrics": 9,
-	"rpc/insight":                   9,
+	"internal/health/statemetrics": 9,
+	"rpc/insight":                  9,
 
 	"agent":                      8,
 	"internal/userport/audit":    8,
