@@ -13,8 +13,8 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/docker/support"
 	"skep/internal/state"
+	"skep/internal/workload/support"
 	"skep/model"
 )
 

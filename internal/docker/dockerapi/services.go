@@ -13,8 +13,8 @@ import (
 
 	"skep/api"
 	"skep/internal/docker/convert"
-	"skep/internal/docker/support"
 	"skep/internal/workload/preview"
+	"skep/internal/workload/support"
 	"skep/model"
 )
 

@@ -5,10 +5,10 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/docker/support"
 	"skep/internal/sites/site"
 	"skep/internal/sites/verdict"
 	"skep/internal/state"
+	"skep/internal/workload/support"
 	"skep/model"
 )
 

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"skep/api"
-	"skep/internal/docker/support"
+	"skep/internal/workload/support"
 )
 
 // unsupported reports a setting that a service needs and a swarm lacks. It returns whether the user

@@ -66,7 +66,7 @@ var layers = map[string]int{
 	"internal/docker/registry":      4,
 	"internal/docker/engineclient":  4,
 	"internal/docker/convert":       4,
-	"internal/docker/support":       4,
+	"internal/workload/support":     4,
 
 	"internal/access":              5,
 	"internal/docker/taskfiles":    5,

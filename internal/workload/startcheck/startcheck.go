@@ -8,9 +8,9 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"skep/api"
-	"skep/internal/docker/support"
 	"skep/internal/state"
 	"skep/internal/state/revision"
+	"skep/internal/workload/support"
 	"skep/model"
 	"skep/store"
 )
