@@ -8,7 +8,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"skep/api/skep"
-	"skep/internal/dashboard/uitoken"
+	"skep/internal/access/uitoken"
 	"skep/internal/text/escape"
 )
 

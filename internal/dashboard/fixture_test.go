@@ -15,7 +15,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/dashboard/uitoken"
+	"skep/internal/access/uitoken"
 	"skep/internal/docker/logins"
 	"skep/internal/docker/registry"
 	"skep/internal/testing/inproc"

@@ -15,7 +15,7 @@ import (
 	"golang.org/x/sync/singleflight"
 	"google.golang.org/grpc"
 
-	"skep/internal/dashboard/uitoken"
+	"skep/internal/access/uitoken"
 	"skep/rpc"
 	"skep/store"
 )

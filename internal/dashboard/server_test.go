@@ -21,7 +21,7 @@ import (
 	"time"
 
 	"skep/api"
-	"skep/internal/dashboard/uitoken"
+	"skep/internal/access/uitoken"
 )
 
 func TestDataNeedsAToken(t *testing.T) {

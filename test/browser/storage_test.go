@@ -11,9 +11,9 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/access/uitoken"
 	"skep/internal/backup/coverage"
 	"skep/internal/dashboard"
-	"skep/internal/dashboard/uitoken"
 	"skep/internal/state"
 	"skep/internal/state/collection"
 	"skep/internal/state/pair"

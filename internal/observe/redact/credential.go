@@ -6,7 +6,7 @@ import (
 	"strings"
 	"unicode"
 
-	"skep/internal/dashboard/uitoken"
+	"skep/internal/access/uitoken"
 	"skep/internal/state"
 )
 

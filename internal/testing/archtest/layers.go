@@ -82,7 +82,7 @@ var layers = map[string]int{
 	"internal/stack/limit":       4,
 	"internal/volumes/copies":    6,
 	"internal/state/revision":    6,
-	"internal/dashboard/uitoken": 6,
+	"internal/access/uitoken":    6,
 	"internal/docker/ingress":    6,
 	"internal/docker/firewall":   6,
 	"internal/docker/logins":     6,
