@@ -10,9 +10,9 @@ import (
 	"github.com/docker/go-units"
 
 	"skep/api/skep"
-	"skep/internal/jobs/cron"
 	"skep/internal/state"
 	"skep/internal/state/collection"
+	"skep/internal/text/cron"
 	"skep/internal/text/escape"
 	"skep/store"
 )

@@ -11,8 +11,8 @@ import (
 	"skep/api/skep"
 	"skep/internal/backup/coverage"
 	"skep/internal/backup/restic"
-	"skep/internal/jobs/cron"
 	"skep/internal/state/collection"
+	"skep/internal/text/cron"
 	"skep/store"
 )
 

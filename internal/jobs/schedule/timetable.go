@@ -7,7 +7,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"skep/api/skep"
-	"skep/internal/jobs/cron"
+	"skep/internal/text/cron"
 )
 
 const (

@@ -15,7 +15,7 @@ var layers = map[string]int{
 	"api/skep":                1,
 	"internal/state/jobpb":    1,
 	"internal/state/trie":     1,
-	"internal/jobs/cron":      1,
+	"internal/text/cron":      1,
 	"internal/health/flap":    1,
 	"internal/text/cleantext": 1,
 	"internal/sys/backoff":    1,

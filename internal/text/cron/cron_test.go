@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"skep/internal/jobs/cron"
+	"skep/internal/text/cron"
 )
 
 func parse(t *testing.T, expression, name string) (*cron.Schedule, *time.Location) {
