@@ -141,6 +141,28 @@ func (p *Package) hasSource() bool {
 	return slices.ContainsFunc(p.Files, func(f *File) bool { return !f.Test })
 }
 
+// localImport is an import of a package of this module.
+type localImport struct {
+	spec *ast.ImportSpec
+	dir  string
+}
+
+// localImports returns what p's files import from this module, excluding tests.
+func (p *Package) localImports() []localImport {
+	var out []localImport
+	for _, f := range p.Files {
+		if f.Test {
+			continue
+		}
+		for _, spec := range f.Syntax.Imports {
+			if dir, ok := local(importPath(spec)); ok {
+				out = append(out, localImport{spec, dir})
+			}
+		}
+	}
+	return out
+}
+
 func importPath(spec *ast.ImportSpec) string {
 	p, _ := strconv.Unquote(spec.Path.Value) // the parser has checked it
 	return p
