@@ -2,12 +2,11 @@
 // DataRollbacks. Its subpackages do the work:
 //
 //   - compose reads the files, and limit restricts their size.
-//   - mounts decides what each relative path becomes, and copies finds the copied files that are out of date.
-//   - imagechoice decides which image each service gets.
+//   - imagechoice decides which image each service gets, and ship builds and uploads images.
 //   - inspect finds out what a stack's images declare, and which of its paths the nodes have.
 //   - apply writes a stack to a store, and specdiff compares its specs with the stored ones.
-//   - plan applies it to a fork of the store instead, and describes the effects. dryrun runs the control loops there.
-//   - history records and reads revisions, which revision stores.
+//   - plan applies it to a fork of the store instead, and describes the effects. dryrun and simulate run the control loops there.
+//   - history records and reads revisions.
 //   - backupchoice chooses the backup to which a rollback with data returns.
 //   - leader runs the stored deploys, whose steps deploy decides.
 //   - object has the lookups that these share, and stacktest supports their tests.

@@ -6,4 +6,7 @@
 //
 // A connection is served only once the manager has caught up with the leader, so a manager that is cut
 // off admits no user. Handshakes are limited in number, per host and in time.
+//
+// Its subpackages know every feature, so they stand above those: guard applies a user's rights to each request, and
+// audit records the requests.
 package userport
