@@ -45,10 +45,11 @@ check-workflows: ## The GitHub workflows and the one in docs/ci.md pass actionli
 	actionlint
 	sed -n '/^name: Deploy$$/,/^```/{/^```/!p}' docs/ci.md | actionlint -stdin-filename docs/ci.md -
 
-.PHONY: cross
-cross: ## The programs compile for arm64 and macOS.
+.PHONY: cross cross-macos
+cross: ## The programs compile for arm64.
 	GOOS=linux GOARCH=arm64 $(GO) build ./cmd/swarmd ./cmd/swarmctl
-	GOOS=darwin GOARCH=amd64 $(GO) build -o /dev/null ./cmd/swarmctl
+cross-macos: ## swarmctl compiles for macOS.
+	GOOS=darwin GOARCH=amd64 $(FAST_GO) build -o /dev/null ./cmd/swarmctl
 
 .PHONY: apidiff
 apidiff: ## The exported Go API is compatible with every release.
