@@ -39,6 +39,7 @@ const (
 	release8  = "da862be5"
 	release9  = "b89061fa"
 	release10 = "16e7d66e"
+	release11 = "59bb0a97"
 )
 
 // fromEach runs a test as one subtest per release. The Makefile selects releases by these names.
