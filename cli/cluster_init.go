@@ -5,14 +5,17 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
+	"skep/api/skep"
 	"skep/internal/backup/recoveryfile"
 	"skep/internal/state"
 	"skep/internal/text/cleantext"
+	"skep/internal/text/escape"
 	"skep/model"
 )
 
@@ -40,7 +43,8 @@ func newClusterInitCommand(a *app) *cobra.Command {
 		Long: `Install Skep on a host, start a swarm there, and save a context for it. In the new
 swarm, tasks wait for the node with their data, logs are rotated, old images are
 pruned, and a firewall closes the ports of overlay networks. With --restore, the
-swarm comes from a backup instead, with its own settings.
+swarm comes from a backup instead, with its own settings. The host may then be a
+surviving worker of that swarm. It keeps its data, and its services restart.
 
 ` + setupHelp,
 		Example: "  swarmctl cluster init ssh://root@m1.example.com --install-docker\n" +
@@ -105,7 +109,12 @@ func (s *hostSetup) initSwarm(ctx context.Context, stored storedContext) error {
 	if err := addContext(contexts, stored); err != nil {
 		return s.refusal(err)
 	}
-	restoredBefore := s.options.Recovery != "" && s.host.Member()
+	survives := s.host.Survives(s.options)
+	if survives && s.hasManager(ctx) {
+		return s.refusal(errors.New("it is a worker whose manager still answers, and a restore would create a second swarm: " +
+			"keep using that manager, or first run 'systemctl disable --now swarmd.socket swarmd' on it"))
+	}
+	restoredBefore := s.options.Recovery != "" && s.host.Member() && !survives
 	if err := s.install(ctx, stored.Name); err != nil {
 		return err
 	}
@@ -126,6 +135,9 @@ func (s *hostSetup) initSwarm(ctx context.Context, stored storedContext) error {
 	if s.options.Recovery != "" {
 		heading, next = "The swarm is restored, but not yet its volumes.", afterRestore
 	}
+	if survives {
+		heading = "The swarm is restored. " + escape.Line(s.host.Name) + " has kept its data, but that of the lost machines is not restored yet."
+	}
 	if s.options.Drill {
 		next = afterDrill
 	}
@@ -142,6 +154,13 @@ func (s *hostSetup) initSwarm(ctx context.Context, stored storedContext) error {
 	fmt.Fprint(s.Out, next)
 	s.warnContextOverridden("SWARM_SOCKET", "SWARM_HOST", "SWARM_CONTEXT")
 	return nil
+}
+
+// hasManager reports whether the host's swarmd has a session. That spares a working swarm the installation of a
+// package. If it has none, 'swarmd restore' still asks each manager.
+func (s *hostSetup) hasManager(ctx context.Context) bool {
+	node, err := s.statusOf(ctx, s.server, io.Discard) // its swarmd may be stopped
+	return err == nil && node.State == skep.StatusResponse_RUNNING
 }
 
 // addContext stores a context unless it is there, and makes it the current one if there is none.

@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"fmt"
+	"io"
 	"net"
 	"net/netip"
 	"os"
@@ -74,7 +75,7 @@ func (u *upgrade) swarmdNodes(ctx context.Context) (up []*api.Node, down []strin
 func (u *upgrade) findMachines(ctx context.Context, nodes []*api.Node, named []remote.Server) ([]*upgradedMachine, error) {
 	found := map[string]*upgradedMachine{}
 	identify := func(server remote.Server) error {
-		status, err := u.statusOf(ctx, server)
+		status, err := u.statusOf(ctx, server, u.Err)
 		if err != nil {
 			return err
 		}
@@ -147,8 +148,8 @@ func hostAtSwarmAddress(n *api.Node, examples []remote.Server) (remote.Server, b
 }
 
 // statusOf asks the swarmd of a host about itself.
-func (u *upgrade) statusOf(ctx context.Context, server remote.Server) (*skep.StatusResponse, error) {
-	conn := &connection{flags: targetFlags{servers: []string{server.String()}}, command: ctx, notices: u.Err, ssh: u.conn.ssh}
+func (a *app) statusOf(ctx context.Context, server remote.Server, notices io.Writer) (*skep.StatusResponse, error) {
+	conn := &connection{flags: targetFlags{servers: []string{server.String()}}, command: ctx, notices: notices, ssh: a.conn.ssh}
 	defer conn.release()
 	local, err := conn.local()
 	if err != nil {

@@ -79,7 +79,7 @@ func (u *upgrade) awaitMachine(ctx context.Context, m *upgradedMachine) error {
 	var last string
 	check := func(ctx context.Context) (string, error) {
 		if !running {
-			status, err := u.statusOf(ctx, m.server)
+			status, err := u.statusOf(ctx, m.server, u.Err)
 			if err != nil || status.State != skep.StatusResponse_RUNNING {
 				return cmp.Or(status.GetMessage(), "swarmd is starting"), err
 			}

@@ -263,6 +263,10 @@ func (m *Manager) registerShared(r grpc.ServiceRegistrar) {
 		Store: m.store, ClusterID: m.cfg.Identity.ClusterID(), Challenge: s.dispatcher.Challenge,
 		Supported: func() error { return m.features.Supported(feature.PairingCapability) },
 		Members:   group{m}.Members,
+		RemoveNode: func(ctx context.Context, id string) error {
+			_, err := s.control.RemoveNode(ctx, &api.RemoveNodeRequest{NodeId: id, Force: true})
+			return err
+		},
 	})
 	skep.RegisterEngineStopsServer(r, &pairserver.EngineStops{Store: m.store})
 	skep.RegisterDashboardTokensServer(r, &uitoken.Server{Store: m.store, NewID: newID, Now: m.cfg.Now})

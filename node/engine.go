@@ -136,6 +136,7 @@ func (p *pairer) maintain(ctx context.Context) {
 	link.Checked = p.overlays.Checked
 	link.Network = p.network
 	link.StopTasks = p.stopEngineTasks
+	link.Restored = p.restoredManager()
 	link.DataPathAddr = p.cfg.DataPathAddr
 	if s := p.dockerAPI; s != nil {
 		link.APISocket, link.APISocketID = s.path, s.id
@@ -165,7 +166,7 @@ func (p *pairer) unpair(ctx context.Context) error {
 // for the other containers.
 func (p *pairer) leaveEngine(ctx context.Context) (advice []string, _ error) {
 	p.stop() // or it would join the engine again
-	if err := p.stopEngineTasks(ctx); err != nil {
+	if err := p.stopEngineTasks(ctx, p.engineID()); err != nil {
 		p.cfg.Log.WarnContext(ctx, "the engine's tasks may not get their grace period", slog.Any("error", err))
 	}
 	ctx, cancel := context.WithTimeout(ctx, engineCallTimeout)
@@ -173,8 +174,8 @@ func (p *pairer) leaveEngine(ctx context.Context) (advice []string, _ error) {
 	return p.repair.Leave(ctx, p.engineID())
 }
 
-func (p *pairer) stopEngineTasks(ctx context.Context) error {
-	return enginestop.BeforeLeave(ctx, p.engine.Docker(ctx), p.engineID(), p.cfg.Log)
+func (p *pairer) stopEngineTasks(ctx context.Context, nodeID string) error {
+	return enginestop.BeforeLeave(ctx, p.engine.Docker(ctx), nodeID, p.cfg.Log)
 }
 
 // linkedNode implements localengine.Node and hostnet.Node.

@@ -29,6 +29,13 @@ import (
 	"skep/vfs"
 )
 
+const (
+	// unpairedFile exists from a restore until the manager has been paired with an engine. 'swarmctl cluster init' waits for that.
+	unpairedFile = "restored-unpaired"
+	// newCertificatesDir holds the restored manager's certificates until they replace those of a worker.
+	newCertificatesDir = certificatesDir + newSuffix
+)
+
 // Restored describes the manager that Restore created.
 type Restored struct {
 	// Created is when the backup was taken.
@@ -45,6 +52,8 @@ type Restored struct {
 	ExternalCA bool
 	// Users describes the users who can connect to the restored swarm, one per line.
 	Users string
+	// OnWorker is set if the directory was that of one of the swarm's workers.
+	OnWorker bool
 }
 
 // RestoreOptions change the swarm that RestoreWith creates.
@@ -56,8 +65,8 @@ type RestoreOptions struct {
 }
 
 // Restore creates the state directory of a swarm's only manager from a backup and its secret key.
-// It uses StateDir, Machine and Now from cfg. The directory must be empty or missing, and nothing is
-// written until the whole backup has been verified.
+// It uses StateDir, Machine and Now from cfg. The directory must be empty or missing, or belong to a stopped worker of
+// that swarm whose managers do not answer. Nothing is written until the whole backup has been verified.
 func Restore(ctx context.Context, cfg Config, file io.Reader, key string) (*Restored, error) {
 	return RestoreWith(ctx, cfg, file, key, RestoreOptions{})
 }
@@ -74,7 +83,7 @@ func RestoreWith(ctx context.Context, cfg Config, file io.Reader, key string, op
 	}
 	machine := cfg.Machine.withDefaults(cfg.Log)
 	d := &stateDir{fs: machine.FS, path: name}
-	if err := d.checkEmpty(); err != nil {
+	if _, err := d.findSurvivor(now); err != nil {
 		return nil, err
 	}
 	b, err := backup.Read(ctx, file, key, now)
@@ -95,11 +104,17 @@ func RestoreWith(ctx context.Context, cfg Config, file io.Reader, key string, op
 		return nil, err
 	}
 	defer d.lock.Close()
-	if err := d.checkEmpty(); err != nil { // another process may have written before the lock
+	worker, err := d.findSurvivor(now) // another process may have written before the lock
+	if err != nil {
 		return nil, err
 	}
-	if err := d.restore(b, unlockKey); err != nil {
-		return nil, errors.Join(err, d.remove(stateFile), d.remove(certificatesDir), d.remove(raftDir))
+	if worker != nil {
+		if err := worker.check(ctx, machine, b, options); err != nil {
+			return nil, err
+		}
+	}
+	if err := d.restore(b, unlockKey, worker, options); err != nil {
+		return nil, errors.Join(err, d.undoRestore(worker))
 	}
 	return &Restored{
 		Created: b.Created, ClusterID: b.Cluster.GetId(), Hostname: b.Node.GetDescription().GetHostname(), Addr: b.Addr,
@@ -107,6 +122,7 @@ func RestoreWith(ctx context.Context, cfg Config, file io.Reader, key string, op
 		Paired:     pair.EngineID(b.Node) != "",
 		Expired:    now.After(b.Certificate.NotAfter),
 		ExternalCA: len(b.Cluster.GetRootCa().GetCaKey()) == 0,
+		OnWorker:   worker != nil,
 		Users:      strings.Join(users.Admitted(b.State, now), "\n"),
 	}, nil
 }
@@ -160,8 +176,12 @@ func (d *stateDir) checkEmpty() error {
 	return nil
 }
 
-// restore writes state.json last, so that swarmd rejects the result of an interrupted restore.
-func (d *stateDir) restore(b *backup.Backup, unlockKey ca.UnlockKey) error {
+// restore writes a manager's state. In a new directory, state.json comes last, so that swarmd rejects the result of an
+// interrupted restore. A worker, which may be nil, stays one until its certificates are replaced, so those come last.
+func (d *stateDir) restore(b *backup.Backup, unlockKey ca.UnlockKey, worker *survivor, options RestoreOptions) error {
+	if err := d.removeUnfinishedRestore(); err != nil {
+		return err
+	}
 	var raftKey [ca.RaftKeySize]byte
 	if _, err := rand.Read(raftKey[:]); err != nil {
 		return err
@@ -171,13 +191,42 @@ func (d *stateDir) restore(b *backup.Backup, unlockKey ca.UnlockKey) error {
 	if err != nil {
 		return err
 	}
-	files := ca.NewFiles(d.fs, d.join(certificatesDir))
+	files := ca.NewFiles(d.fs, d.join(newCertificatesDir))
 	if err := files.Create(b.Root, b.Certificate, unlockKey); err != nil {
 		return err
 	}
 	if err := files.SetRaftKey(raftKey); err != nil {
 		return err
 	}
+	if !options.Drill { // a drill must not take an engine of the original
+		if err := d.write(nil, unpairedFile); err != nil {
+			return err
+		}
+	}
 	// The manager list stays empty: the restored manager must not contact its former peers.
-	return d.save(state{RaftID: id, EngineID: pair.EngineID(b.Node)})
+	known := worker.machineRecords()
+	known.RaftID = id
+	known.EngineID = pair.EngineID(b.Node)
+	if worker == nil {
+		if err := d.rename(newCertificatesDir, certificatesDir); err != nil {
+			return err
+		}
+		return d.save(known)
+	}
+	if err := d.save(known); err != nil {
+		return err
+	}
+	return d.rename(newCertificatesDir, certificatesDir)
+}
+
+func (d *stateDir) removeUnfinishedRestore() error {
+	return errors.Join(d.remove(unpairedFile), d.remove(newCertificatesDir), d.remove(raftDir))
+}
+
+// undoRestore returns the directory to how it was before a restore that has failed.
+func (d *stateDir) undoRestore(worker *survivor) error {
+	if worker != nil {
+		return errors.Join(d.save(worker.state), d.removeUnfinishedRestore())
+	}
+	return errors.Join(d.remove(stateFile), d.remove(certificatesDir), d.removeUnfinishedRestore())
 }

@@ -135,7 +135,10 @@ type PairRequest struct {
 	// Why the caller cannot serve shipped images. At most 1024 bytes.
 	ImagesProblem string `protobuf:"bytes,11,opt,name=images_problem,json=imagesProblem,proto3" json:"images_problem,omitempty"`
 	// Identifies the services whose loopback ports the caller has open now. A change needs no proof. At most 16 KiB.
-	OpenPorts     string `protobuf:"bytes,12,opt,name=open_ports,json=openPorts,proto3" json:"open_ports,omitempty"`
+	OpenPorts string `protobuf:"bytes,12,opt,name=open_ports,json=openPorts,proto3" json:"open_ports,omitempty"`
+	// The caller is a manager that was restored on the machine of a worker, and takes the place of that worker's swarmd.
+	// Only engine_node_id is read, and the pairing must still be proved afterwards.
+	Survivor      bool `protobuf:"varint,20,opt,name=survivor,proto3" json:"survivor,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -252,6 +255,13 @@ func (x *PairRequest) GetOpenPorts() string {
 		return x.OpenPorts
 	}
 	return ""
+}
+
+func (x *PairRequest) GetSurvivor() bool {
+	if x != nil {
+		return x.Survivor
+	}
+	return false
 }
 
 type PairResponse struct {
@@ -469,7 +479,7 @@ const file_api_skep_pairing_proto_rawDesc = "" +
 	"\x12EngineTokenRequest\x12\x14\n" +
 	"\x05token\x18\x01 \x01(\tR\x05token\"+\n" +
 	"\x13EngineTokenResponse\x12\x14\n" +
-	"\x05token\x18\x01 \x01(\tR\x05token\"\xb3\x03\n" +
+	"\x05token\x18\x01 \x01(\tR\x05token\"\xcf\x03\n" +
 	"\vPairRequest\x12$\n" +
 	"\x0eengine_node_id\x18\x01 \x01(\tR\fengineNodeId\x12\x14\n" +
 	"\x05proof\x18\x02 \x01(\tR\x05proof\x12%\n" +
@@ -486,7 +496,8 @@ const file_api_skep_pairing_proto_rawDesc = "" +
 	" \x01(\bR\x0eservesLoopback\x12%\n" +
 	"\x0eimages_problem\x18\v \x01(\tR\rimagesProblem\x12\x1d\n" +
 	"\n" +
-	"open_ports\x18\f \x01(\tR\topenPorts\"&\n" +
+	"open_ports\x18\f \x01(\tR\topenPorts\x12\x1a\n" +
+	"\bsurvivor\x18\x14 \x01(\bR\bsurvivor\"&\n" +
 	"\fPairResponse\x12\x16\n" +
 	"\x06paired\x18\x01 \x01(\bR\x06paired\"\x0f\n" +
 	"\rUnpairRequest\"\x10\n" +

@@ -31,6 +31,9 @@ func restoreCommand() *cobra.Command {
 the manager that took the backup is the only manager. Then stop all old managers and
 start swarmd at the address of one of them. Workers reconnect and keep their tasks.
 
+On a surviving worker of that swarm, stop swarmd first. The worker then becomes the
+manager and keeps its data, unless one of the old managers still answers.
+
 The key is read from --key-file, $` + backupKeyVariable + ` or a terminal prompt. If FILE
 is -, the backup is read from standard input. If the swarm uses autolock, the unlock
 key is printed on standard output.
@@ -88,7 +91,7 @@ location and credentials.`,
 			return nil
 		},
 	}
-	c.Flags().StringVarP(&stateDir, "state-dir", "d", defaultStateDir, "`DIR` to restore into; it must be empty or missing")
+	c.Flags().StringVarP(&stateDir, "state-dir", "d", defaultStateDir, "`DIR` to restore into; it must be empty, missing, or that of a surviving worker")
 	c.Flags().StringVar(&keyFile, "key-file", "", "`FILE` that holds the backup key")
 	c.Flags().StringVar(&snapshot, "snapshot", "", "With a recovery file: use the backup run that made the snapshot with this `ID`")
 	c.Flags().BoolVar(&options.Drill, "drill", false, "Run no scheduled jobs and send no notifications, as the original swarm still does")
@@ -121,9 +124,13 @@ func backupKey(file string, prompt io.Writer) (string, error) {
 // these notes too, and starts swarmd itself.
 func printRestored(out, notes io.Writer, r *node.Restored, drill, hasRepository bool, snapshot string) {
 	fmt.Fprintf(notes, "Restored manager %s of swarm %s as of %s.\n", escape.Line(r.Hostname), escape.Line(r.ClusterID), r.Created.Format(time.RFC3339))
-	if drill {
+	switch {
+	case drill:
 		fmt.Fprintln(notes, "As a drill, it makes no backups, it has no receivers of notifications, and its scheduled jobs are suspended. Its other services run.")
-	} else {
+	case r.OnWorker:
+		fmt.Fprintln(notes, "It takes the place of this machine's worker. The machine keeps its data, and its services restart once swarmd runs. "+
+			"The old manager must stay off.")
+	default:
 		fmt.Fprintf(notes, "All old managers must be stopped. Their nodes reconnect only if this one runs at %s or at another old manager's address.\n", escape.Line(r.Addr))
 	}
 	if hasRepository {
@@ -131,9 +138,13 @@ func printRestored(out, notes io.Writer, r *node.Restored, drill, hasRepository 
 		if snapshot != "" {
 			command += " --snapshot " + snapshot
 		}
-		fmt.Fprintf(notes, "If the nodes are lost too, any address will do, and '%s' gets their data back once swarmd runs.\n", command)
+		if r.OnWorker {
+			fmt.Fprintf(notes, "'%s' then gets the data of the lost machines back.\n", command)
+		} else {
+			fmt.Fprintf(notes, "If the nodes are lost too, any address will do, and '%s' gets their data back once swarmd runs.\n", command)
+		}
 	}
-	if r.Paired {
+	if r.Paired && !r.OnWorker {
 		fmt.Fprintln(notes, "The manager was paired with a Docker Engine, so swarmd must run with --engine, as it does after 'swarmctl cluster init'.")
 	}
 	switch {

@@ -24,12 +24,9 @@ func newClaim(ctx context.Context, s *store.Snapshot, r *skep.PairRequest) (clai
 	if err != nil {
 		return claim{}, err
 	}
-	engine, ok := s.Nodes.Get(r.GetEngineNodeId())
-	switch {
-	case !ok:
-		return claim{}, model.Errorf(model.NotFound, "the engine (node %.80q) belongs to another swarm or was removed from this one: run 'docker swarm leave' on it, and swarmd will join it", r.GetEngineNodeId())
-	case !isWorker(engine) || model.RunsSwarmd(engine) || pair.Hidden(engine):
-		return claim{}, model.Errorf(model.Denied, "node %s is a manager or a swarmd: only a Docker Engine that is a worker can be paired", engine.GetId())
+	engine, err := findEngine(s, r.GetEngineNodeId())
+	if err != nil {
+		return claim{}, err
 	}
 	// A worker that is down may be succeeded, for example after it lost its state directory.
 	owner, owned := s.Nodes.Get(pair.RecordOf(engine).Swarmd)
@@ -49,6 +46,18 @@ func newClaim(ctx context.Context, s *store.Snapshot, r *skep.PairRequest) (clai
 		}
 	}
 	return claim{swarmd: swarmd, engine: engine, record: record, joinedDrained: r.GetJoinedDrained()}, nil
+}
+
+// findEngine returns a node that can be the engine of a pair.
+func findEngine(s *store.Snapshot, id string) (*api.Node, error) {
+	engine, ok := s.Nodes.Get(id)
+	switch {
+	case !ok:
+		return nil, model.Errorf(model.NotFound, "the engine (node %.80q) belongs to another swarm or was removed from this one: run 'docker swarm leave' on it, and swarmd will join it", id)
+	case !isWorker(engine) || model.RunsSwarmd(engine) || pair.Hidden(engine):
+		return nil, model.Errorf(model.Denied, "node %s is a manager or a swarmd: only a Docker Engine that is a worker can be paired", engine.GetId())
+	}
+	return engine, nil
 }
 
 // isWorker reports whether n is a worker that is not being promoted.

@@ -57,6 +57,10 @@ func run(t *testing.T, test func(*cluster)) {
 			}})
 		c.server = &pairserver.Server{Store: c.store, ClusterID: "c", Challenge: c.dispatcher.Challenge, Supported: func() error { return nil }}
 		c.server.Members = func() []*api.RaftMember { return nil }
+		c.server.RemoveNode = func(ctx context.Context, id string) error {
+			_, err := c.control.RemoveNode(ctx, &api.RemoveNodeRequest{NodeId: id, Force: true})
+			return err
+		}
 		c.create(&api.Cluster{}, `id: "c" spec { dispatcher { heartbeat_period { seconds: 60 } } } root_ca { join_tokens { worker: "W" manager: "M" } }`)
 		const engine = ` description { resources { memory_bytes: 1000000000 } }`
 		const swarmd = ` description { resources { memory_bytes: 1000000000 } engine { plugins { type: "Runtime" name: "process" } } }`

@@ -27,6 +27,8 @@ type Server struct {
 	Supported func() error
 	// Members returns the managers.
 	Members func() []*api.RaftMember
+	// RemoveNode removes a node, even if it is not down.
+	RemoveNode func(ctx context.Context, id string) error
 }
 
 // EngineToken implements skep.PairingServer.
@@ -51,6 +53,9 @@ func (s *Server) EngineToken(ctx context.Context, r *skep.EngineTokenRequest) (*
 func (s *Server) Pair(ctx context.Context, r *skep.PairRequest) (*skep.PairResponse, error) {
 	if err := checkRequest(r); err != nil {
 		return nil, err
+	}
+	if r.GetSurvivor() {
+		return &skep.PairResponse{}, s.adopt(ctx, r.GetEngineNodeId())
 	}
 	c, err := newClaim(ctx, s.Store.Read(), r)
 	if err != nil {

@@ -108,6 +108,30 @@ func TestEitherHalfCanBeReplaced(t *testing.T) {
 	})
 }
 
+func TestRestoredManagerAdoptsTheEngineOfAWorker(t *testing.T) {
+	run(t, func(c *cluster) {
+		c.pair("manager", request("e2", ""))
+		c.pair("worker", request("e1", ""))
+		_, err := c.server.Pair(c.as("worker"), &skep.PairRequest{EngineNodeId: "e2", Survivor: true})
+		c.fails(err, model.Denied, "only a manager")
+		_, err = c.server.Pair(c.as("manager"), &skep.PairRequest{EngineNodeId: "later", Survivor: true})
+		c.fails(err, model.NotFound, "another swarm")
+
+		for range 2 {
+			must(c.server.Pair(c.as("manager"), &skep.PairRequest{EngineNodeId: "e1", Survivor: true}))
+			settle()
+		}
+		c.equal("record before the proof", pair.RecordOf(c.stored("e1")), pair.Record{Swarmd: "manager"})
+		c.equal("role", c.get("e1").Spec.DesiredRole, api.NodeRole_MANAGER)
+		c.equal("label of the lost machine", c.get("e1").Spec.Annotations.Labels["a"], "")
+		c.equal("own label", c.get("e1").Spec.Annotations.Labels["b"], "engine")
+		c.equal("lost engine", pair.RecordOf(c.stored("e2")), pair.Record{})
+		c.equal("former swarmd is removed", c.stored("worker") == nil, true)
+		c.pair("manager", request("e1", ""))
+		c.equal("privileges after the proof", pair.RecordOf(c.stored("e1")).Manager, true)
+	})
+}
+
 func TestPauseOfEitherHalfOutlastsThePairing(t *testing.T) {
 	for _, half := range []string{"worker", "e2"} {
 		t.Run(half, func(t *testing.T) {

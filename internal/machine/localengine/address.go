@@ -20,6 +20,10 @@ type addressMismatchError struct {
 	restartFirst bool
 	// sinceStart means that the engine has started again since the machine last had the address, as after a boot.
 	sinceStart bool
+	// afterRestore means that the engine looks for a manager that this one has replaced.
+	afterRestore bool
+	// asNewNode means that the restored swarm would not accept the engine's certificate.
+	asNewNode bool
 }
 
 func (e addressMismatchError) Error() string { return e.reason }
@@ -59,14 +63,19 @@ func (l *Link) checkAddresses(ctx context.Context, m Membership, managerAddr str
 	if l.DataPathAddr != "" && !mayResolveTo(ctx, l.DataPathAddr, m.dataPathAddr) {
 		return flagMismatch("--data-path-addr", l.DataPathAddr, m.dataPathAddr)
 	}
-	current := l.Node.Managers()
-	isCurrent := func(addr string) bool { return slices.Contains(current, addr) }
-	if len(current) > 0 && len(m.managers) > 0 && !slices.ContainsFunc(m.managers, isCurrent) {
+	if l.knowsNoManager(m) {
 		return addressMismatchError{reason: fmt.Sprintf("its Docker Engine looks for the managers at %s, but they are at %s",
-			strings.Join(m.managers, ", "), strings.Join(current, ", "))}
+			strings.Join(m.managers, ", "), strings.Join(l.Node.Managers(), ", "))}
 	}
 	return nil
 }
+
+// knowsNoManager reports whether all the addresses at which the engine looks for the managers are outdated.
+func (l *Link) knowsNoManager(m Membership) bool {
+	return len(l.Node.Managers()) > 0 && len(m.managers) > 0 && !slices.ContainsFunc(m.managers, l.isManagerAddr)
+}
+
+func (l *Link) isManagerAddr(addr string) bool { return slices.Contains(l.Node.Managers(), addr) }
 
 // lostAddress returns an address of the engine that the machine no longer has, or "".
 func (l *Link) lostAddress(m Membership) string {

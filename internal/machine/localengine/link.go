@@ -79,8 +79,10 @@ type Link struct {
 	Loopback func() (state.OpenPorts, error)
 	// Network learns the engine's addresses, and has the firewalls of the other nodes admit them.
 	Network *hostnet.Keeper
-	// StopTasks stops the engine's tasks with their grace periods, so that the leader replaces them.
-	StopTasks func(context.Context) error
+	// StopTasks stops the tasks of the engine, which is the node nodeID, with their grace periods, so that the leader replaces them.
+	StopTasks func(ctx context.Context, nodeID string) error
+	// Restored is set from a restore of this manager until its first pairing.
+	Restored *RestoredManager
 	// Checked learns after each check whether the engine is paired and a leader has answered.
 	Checked func(healthy bool)
 	// Paused, if set, suspends the checks while it returns true.
@@ -210,6 +212,9 @@ func (l *Link) sync(ctx context.Context, conn *grpc.ClientConn, managerAddr stri
 	if err != nil {
 		return err
 	}
+	if err := l.adoptSurvivor(ctx, conn, m, drained); err != nil {
+		return err
+	}
 	var open state.OpenPorts
 	var portsErr error
 	if l.Loopback != nil {
@@ -228,9 +233,10 @@ func (l *Link) sync(ctx context.Context, conn *grpc.ClientConn, managerAddr stri
 		l.keepLocalAddr(ctx, m, status.Code(err) != codes.Unimplemented)
 		mismatch = l.checkAddresses(ctx, m, managerAddr)
 	}
-	if mismatch != nil {
+	if outdated, found := errors.AsType[addressMismatchError](mismatch); found {
 		_ = m.certificates().save() // for a leave by the operator; without them, the engine becomes a new node
-		return mismatch
+		outdated.afterRestore = l.Restored != nil && l.knowsNoManager(m)
+		return outdated
 	}
 	if err := cmp.Or(m.certificates().forget(), err); err != nil {
 		return err
@@ -240,6 +246,12 @@ func (l *Link) sync(ctx context.Context, conn *grpc.ClientConn, managerAddr stri
 	}
 	if err := l.Node.SetJoinedDrained(false); err != nil {
 		return err
+	}
+	if l.Restored != nil {
+		if err := l.Restored.Paired(); err != nil {
+			return err
+		}
+		l.Restored = nil
 	}
 	return cmp.Or(l.port.check(m.active), portsErr)
 }

@@ -20,7 +20,8 @@ const readdressTimeout = 15 * time.Minute
 // It tries once for each reason, in case joining changes nothing.
 //
 // It stops containers for that only if the engine has started without its address. Those have never been reachable from
-// other nodes, and the engine may get them before swarmd has a leader.
+// other nodes, and the engine may get them before swarmd has a leader. It also stops them on the machine of a
+// manager that has just been restored, because the operator has asked for that machine to work again.
 func (l *Link) readdress(ctx context.Context, mismatch addressMismatchError) error {
 	if mismatch.restartFirst || mismatch.reason == l.readdressedFor {
 		return nil
@@ -32,22 +33,28 @@ func (l *Link) readdress(ctx context.Context, mismatch addressMismatchError) err
 		return err
 	}
 	inUse := users.hasTasks || len(users.standalone) > 0
-	if inUse && !mismatch.sinceStart {
+	mayStop := mismatch.sinceStart || mismatch.afterRestore
+	if inUse && !mayStop {
 		return nil
 	}
 	if restartable, err := l.Engine.haveRestartPolicies(ctx, users.standalone); err != nil || !restartable {
 		return err
 	}
 	m, err := l.Engine.Membership(ctx)
-	if err != nil || m.NodeID != l.Node.EngineID() {
+	if err != nil {
 		return err
 	}
-	if err := m.certificates().save(); err != nil {
-		return err
+	if !mismatch.asNewNode {
+		if m.NodeID != l.Node.EngineID() {
+			return nil
+		}
+		if err := m.certificates().save(); err != nil {
+			return err
+		}
 	}
 	l.Log.InfoContext(ctx, "the Docker Engine joins again with the current addresses", slog.String("reason", mismatch.reason))
-	if mismatch.sinceStart { // also without a task, because one may be about to start
-		if err := l.StopTasks(ctx); err != nil && users.hasTasks {
+	if mayStop { // also without a task, because one may be about to start
+		if err := l.StopTasks(ctx, m.NodeID); err != nil && users.hasTasks {
 			return fmt.Errorf("stop its tasks: %w", err)
 		}
 	}

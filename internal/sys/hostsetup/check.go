@@ -21,11 +21,17 @@ func Check(h Host, o Options) error {
 	_, _ = fmt.Sscanf(h.engineVersion, "%d.", &major) // a development build has no number
 	listed := slices.ContainsFunc(o.Join.Nodes, func(n Node) bool { return n.ID == h.EngineNodeID })
 	own := h.mark == o.mark() || listed
+	restoring := own && o.Recovery != "" // a surviving worker's state is missing for a moment
 	namesake := slices.ContainsFunc(o.Join.Nodes, func(n Node) bool { return n.Name == h.Name && !n.Lost })
 	switch {
 	case !h.debian || !h.systemd:
 		return errors.New("it does not run Debian or Ubuntu with systemd: install Skep there by hand")
-	case h.member && !own:
+	case h.Survives(o) && o.Drill:
+		return errors.New("it is a worker of a swarm, and a drill would take it away: use a machine that is in no swarm")
+	case h.manager && !own && o.Recovery != "":
+		return errors.New("its swarmd is a manager in another swarm, or in the one to restore: if that swarm has lost its quorum, " +
+			"start swarmd there with --force-new-cluster; to give it up, run 'swarmctl cluster leave --force' there")
+	case h.member && !own && !h.Survives(o):
 		return errors.New("its swarmd is in another swarm: use that one with 'swarmctl context create', " +
 			"or run 'swarmctl cluster leave' there")
 	case slices.Contains(h.options, "--state-dir") || slices.Contains(h.options, "-d"):
@@ -41,7 +47,7 @@ func Check(h Host, o Options) error {
 	case h.docker && h.engineVersion == "" && !o.InstallDocker:
 		return errors.New("no Docker Engine answers 'docker info' at " + engineSocket + ": start it or add --install-docker; " +
 			"Podman and rootless mode do not work")
-	case h.engineVersion != "" && h.engineState != "inactive" && !h.member && !listed:
+	case h.engineVersion != "" && h.engineState != "inactive" && !h.member && !listed && !restoring:
 		return errors.New("its Docker Engine is in another swarm: take that swarm over, starting with 'swarmd takeover check' on " +
 			"one of its managers, or run 'docker swarm leave' there")
 	case h.member && o.Join.ID != "" && h.EngineNodeID != "" && !listed:

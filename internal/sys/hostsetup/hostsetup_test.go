@@ -49,6 +49,7 @@ func TestPlan(t *testing.T) {
 	}
 	listed := with(Node{ID: "n1", Name: "one"})
 	const joined, all = "engine 28.5.2 false active n1 192.0.2.1", "Install skep, Set SWARMD_OPTS, Start swarmd, Wait for"
+	const survivor = "Install skep, Restore, Replace the worker, Start swarmd, Wait for"
 	for name, c := range map[string]struct {
 		facts   []string
 		options Options
@@ -70,9 +71,14 @@ func TestPlan(t *testing.T) {
 		"a worker, for init":   {[]string{joined, "member", "mark swarm ours"}, Options{}, "in another swarm"},
 		"repeated":             {[]string{joined, "member", "mark swarm ours", "address eth1 10.0.0.1/8"}, listed, "Start swarmd, Wait for"},
 		"a restore":            {nil, Options{Recovery: join.Token}, strings.Replace(all, "Start", "Restore, Start", 1)},
-		"restore over a drill": {[]string{joined, "member", "mark " + Options{Recovery: "key", Drill: true}.mark()}, Options{Recovery: "key"}, "in another swarm"},
-		"another run":          {[]string{joined, "member", "mark " + Options{Recovery: "key"}.mark()}, Options{Recovery: "key", Snapshot: "4f"}, "in another swarm"},
-		"restore over a swarm": {[]string{joined, "member", "mark a new swarm"}, Options{Recovery: "key"}, "in another swarm"},
+		"restore over a drill": {[]string{joined, "member", "manager", "mark " + Options{Recovery: "key", Drill: true}.mark()}, Options{Recovery: "key"}, "in another swarm"},
+		"another run":          {[]string{joined, "member", "manager", "mark " + Options{Recovery: "key"}.mark()}, Options{Recovery: "key", Snapshot: "4f"}, "in another swarm"},
+		"restore over a swarm": {[]string{joined, "member", "manager", "mark a new swarm"}, Options{Recovery: "key"}, "in another swarm"},
+		"a survivor":           {[]string{joined, "member", "mark swarm ours"}, Options{Recovery: "key"}, survivor},
+		"a survivor, again":    {[]string{joined, "member", "mark " + Options{Recovery: "key"}.mark()}, Options{Recovery: "key"}, survivor},
+		"between two states":   {[]string{joined, "mark " + Options{Recovery: "key"}.mark()}, Options{Recovery: "key"}, strings.Replace(all, "Start", "Restore, Start", 1)},
+		"a drill on a worker":  {[]string{joined, "member"}, Options{Recovery: "key", Drill: true}, "a drill would take it away"},
+		"an outdated survivor": {[]string{joined, "member", "installed", "version swarmd 0.4.0", "arch arm64"}, Options{Recovery: "key"}, "give --package"},
 		"a worker's swarmd":    {[]string{joined}, listed, all},
 		"two addresses":        {[]string{"address eth1 10.0.0.1/8"}, Options{}, "eth0 (192.0.2.1), eth1 (10.0.0.1); choose"},
 		"one of them":          {[]string{"address eth1 10.0.0.1/8"}, Options{AdvertiseAddr: "eth1"}, all},
@@ -179,4 +185,16 @@ func TestRestoreOnHostThatHasLeftASwarm(t *testing.T) {
 	}
 	run(`mkdir state; touch state/left state/state.json; exit 1`, "test -e state/left")
 	run(`mkdir "$4"; touch "$4/restored"`, "test -e state/restored && test -e state.old/state.json")
+}
+
+func TestSurvivorKeepsItsOptionsExceptThoseForJoining(t *testing.T) {
+	host := survey(t, "member", "engine 28.5.2 false active n1 10.0.0.2", "address eth1 10.0.0.2/8")
+	o := Options{Recovery: "key"}
+	script := strings.NewReplacer(stateDir, "state", optionsFile, "options", "/run/", "").Replace(replaceWorker(host, o).Script)
+	got, err := runScript(t, "mkdir -p state state.restoring/raft; cat >options\n"+script+"\ntest -e state/raft -a -e state.old; cat options",
+		"SWARMD_OPTS='--join-addr=10.0.0.1 --engine /e.sock --join-token-file /t --no-exec'\nSWARM_JOIN_TOKEN=hush\nHTTP_PROXY=p\n",
+		map[string]string{"systemctl": ""})
+	if want := markPrefix + o.mark() + "\nSWARMD_OPTS='--advertise-addr 10.0.0.2  --engine /e.sock --no-exec'\nHTTP_PROXY=p\n"; got != want || err != nil {
+		t.Errorf("got %q and %v, want %q", got, err, want)
+	}
 }

@@ -72,6 +72,9 @@ func Plan(h Host, o Options) ([]Step, error) {
 	if err := cmp.Or(Check(h, o), checkUserPort(h, o)); err != nil {
 		return nil, err
 	}
+	if h.Survives(o) {
+		return planForSurvivor(h, o)
+	}
 	var steps []Step
 	if !h.member { // upgrades take one node at a time, and are not a side effect of this
 		switch file, err := findPackage(h.Arch, o); {
@@ -93,10 +96,12 @@ func Plan(h Host, o Options) ([]Step, error) {
 		if o.Recovery != "" {
 			steps = append(steps, restore(o))
 		}
-		start = "rm -f " + stateDir + "/left\nsystemctl enable --quiet swarmd\nsystemctl restart swarmd"
+		start = restartSwarmd
 	}
 	return append(steps, Step{Title: "Start swarmd", Script: start}, awaitEngine()), nil
 }
+
+const restartSwarmd = "rm -f " + stateDir + "/left\nsystemctl enable --quiet swarmd\nsystemctl restart swarmd"
 
 var errNoPackage = errors.New("there is no package")
 
@@ -124,10 +129,26 @@ func findPackage(arch string, o Options) (string, error) {
 // unlockKeyFile holds the unlock key of a restored swarm with autolock, in memory, until its manager has started.
 const unlockKeyFile = "/run/skep-restore.key"
 
-// restore shows all that swarmd prints, which includes the unlock key of a swarm with autolock. The state gets
-// its place last, so that an interrupted restore is repeated. The lock waits for a run whose client was killed.
-// A host that has left a swarm still has a state directory, which is moved aside.
+// restore gives the state its place last, so that an interrupted restore is repeated.
 func restore(o Options) Step {
+	return Step{Title: "Restore the swarm's state", Input: o.Recovery, Script: beginRestore + fetchState(o) + placeState}
+}
+
+const (
+	// lockState waits for a run whose client was killed.
+	lockState = "state=" + stateDir + "\nexec 9>/run/skep-restore.lock; flock 9\n"
+	// beginRestore stores its input, the recovery file, in memory.
+	beginRestore = `file=$(mktemp -p /run); trap 'rm "$file"' EXIT
+cat >"$file"
+` + lockState + `rm -rf "$state.restoring"
+`
+	// placeState keeps the state directory of a worker, or of a host that has left a swarm.
+	placeState = `if test -e "$state"; then mv -T --backup=numbered "$state" "$state.old"; fi
+mv -T "$state.restoring" "$state"`
+)
+
+// fetchState shows all that swarmd prints, which includes the unlock key of a swarm with autolock.
+func fetchState(o Options) string {
 	command := "swarmd restore"
 	if o.Drill {
 		command += " --drill"
@@ -135,16 +156,10 @@ func restore(o Options) Step {
 	if o.Snapshot != "" {
 		command += " --snapshot='" + strings.ReplaceAll(o.Snapshot, "'", `'\''`) + "'"
 	}
-	return Step{Title: "Restore the swarm's state", Input: o.Recovery, Script: `file=$(mktemp -p /run); trap 'rm "$file"' EXIT
-cat >"$file"
-state=` + stateDir + `
-exec 9>/run/skep-restore.lock; flock 9
-rm -rf "$state.restoring"
-(umask 077; : >` + unlockKeyFile + `)
+	return `(umask 077; : >` + unlockKeyFile + `)
 ` + command + ` "$file" --state-dir "$state.restoring" >` + unlockKeyFile + `
 cat ` + unlockKeyFile + ` >&2
-if test -e "$state"; then mv -T --backup=numbered "$state" "$state.old"; fi
-mv -T "$state.restoring" "$state"`}
+`
 }
 
 // configure first disables swarmd. Otherwise a reboot before the last step would start a new swarm with the mark of
@@ -183,11 +198,14 @@ test -s "$file.new"
 }
 
 // awaitEngine also unlocks a restored manager. That fails while swarmd does not listen yet, and once it is unlocked.
+// The engine of a surviving worker is active all along, so a restored manager must also have been paired with it.
 func awaitEngine() Step {
 	return Step{Title: "Wait for the Docker Engine to join", Script: `key=` + unlockKeyFile + `
 for _ in $(seq 150); do
   if test -s "$key"; then swarmctl --context default cluster unlock --detach <"$key" >/dev/null 2>&1 || true; fi
-  if test "$(` + docker + ` info --format '{{.Swarm.LocalNodeState}}')" = active; then rm -f "$key"; exit; fi
+  if test "$(` + docker + ` info --format '{{.Swarm.LocalNodeState}}')" = active && test ! -e ` + stateDir + `/restored-unpaired; then
+    rm -f "$key"; exit
+  fi
   test "$(systemctl show --value -p NRestarts swarmd)" -lt 3 || systemctl is-active --quiet swarmd || break
   sleep 2
 done

@@ -28,9 +28,10 @@ fact system "$(. /etc/os-release; echo "$ID $ID_LIKE")"
 fact hostname "$(uname -n)"
 fact arch "$(dpkg --print-architecture)"
 if test -d /run/systemd/system; then fact systemd; fi
-if command -v swarmd >/dev/null; then fact installed; fi
+if command -v swarmd >/dev/null; then fact installed; fact version "$(swarmd --version)"; fi
 if command -v nft >/dev/null; then fact nft; fi
 if test -e ` + stateDir + `/certificates/swarm-node.crt; then fact member; fi
+if test -e ` + stateDir + `/raft; then fact manager; fi
 fact options "$(sed -n 's/^SWARMD_OPTS=//p' ` + optionsFile + ` 2>/dev/null | tr "\n\"'=" ' ')"
 if test -e /snap/bin/docker; then fact snap; fi
 fact mark "$(sed -n 's/^` + markPrefix + `//p' ` + optionsFile + ` 2>/dev/null)"
@@ -60,6 +61,10 @@ type Host struct {
 	debian, systemd, installed, nft bool
 	// member means that swarmd has the identity of a node.
 	member bool
+	// manager means that it also has a raft log.
+	manager bool
+	// version is what the installed swarmd prints for --version.
+	version string
 	// options are the words of SWARMD_OPTS.
 	options []string
 	// mark says for which swarm a setup has written the options, if one has.
@@ -94,9 +99,9 @@ func ParseSurvey(output string, now time.Time) (Host, error) {
 	flags := map[string]*bool{
 		"systemd": &h.systemd, "installed": &h.installed, "member": &h.member, "nft": &h.nft,
 		"docker": &h.docker, "snap": &h.snap, "nftables-backend": &h.nftablesBackend, "routed": &h.routed, "unreachable": &h.managerUnreachable,
-		"no-memory-limits": &h.NoMemoryLimits,
+		"no-memory-limits": &h.NoMemoryLimits, "manager": &h.manager,
 	}
-	texts := map[string]*string{"hostname": &h.Name, "arch": &h.Arch, "mark": &h.mark}
+	texts := map[string]*string{"hostname": &h.Name, "arch": &h.Arch, "mark": &h.mark, "version": &h.version}
 	for line := range strings.Lines(output) {
 		_, fact, _ := strings.Cut(strings.TrimSpace(line), "skep-fact ")
 		name, value, _ := strings.Cut(fact, " ")
