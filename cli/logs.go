@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"io"
 	"os"
 	"slices"
 	"strconv"
@@ -162,11 +161,27 @@ func newLogsCommand(a *app, c *cobra.Command, add func(context.Context, api.Cont
 				return err
 			}
 		}
+		if len(selector.GetServiceIds())+len(selector.GetTaskIds()) == 0 {
+			return nil // add has warned that no service keeps logs
+		}
 		flags.raw = flags.raw || len(args) == 1 && len(selector.GetTaskIds()) == 1
 		return a.logs(c.Context(), control, selector, flags)
 	}
 	flags.register(c)
 	return c
+}
+
+// servicesWithLogs returns the IDs of the services that keep logs, and warns about the others.
+func (c *console) servicesWithLogs(services []*api.Service) []string {
+	var ids []string
+	for _, s := range services {
+		if s.GetSpec().GetTask().GetLogDriver().GetName() == "none" {
+			c.warn("service " + s.GetSpec().GetAnnotations().GetName() + " has no logs: its log driver is none")
+			continue
+		}
+		ids = append(ids, s.GetId())
+	}
+	return ids
 }
 
 // logs prints the logs of the selected tasks. With --follow it resumes after a leader change.
@@ -181,7 +196,8 @@ func (a *app) logs(ctx context.Context, control api.ControlClient, selector *api
 	}
 	p := &logPrinter{console: a.console, control: control, flags: flags, prefixes: make(map[string]prefix)}
 	err = p.copy(ctx, api.NewLogsClient(conn), &api.SubscribeLogsRequest{Selector: selector, Options: options})
-	err = cmp.Or(err, p.endLine())
+	p.endLine()
+	err = cmp.Or(err, p.flush())
 	// The protocol calls this a warning, but the output is incomplete.
 	if missing, ok := state.IncompleteLogs(status.Convert(err).Message()); ok {
 		return exitf(ExitError, "%s", escape.Line(missing))
@@ -223,7 +239,19 @@ type logPrinter struct {
 	// held buffers lines for sorting; size is their approximate memory use.
 	held []*api.LogMessage
 	size int
+	// unwritten is the output for target that flush has yet to write. coloured is true if target shows colours.
+	unwritten []byte
+	target    outputStream
+	coloured  bool
 }
+
+// outputStream is one of the command's outputs. The zero value is neither.
+type outputStream uint8
+
+const (
+	standardOutput outputStream = iota + 1
+	standardError
+)
 
 // prefix labels the lines of one task.
 type prefix struct {
@@ -244,6 +272,8 @@ const (
 	heldBytes = 16 << 20
 	// heldLine is the approximate memory overhead of a buffered line.
 	heldLine = 300
+	// writeBytes is how much output is collected for one write.
+	writeBytes = 64 << 10
 )
 
 // copy subscribes to logs and prints them until the stream ends.
@@ -310,7 +340,8 @@ func (p *logPrinter) hold(batch []*api.LogMessage) {
 // release prints the n oldest buffered lines.
 func (p *logPrinter) release(ctx context.Context, n int) error {
 	slices.SortStableFunc(p.held, func(a, b *api.LogMessage) int {
-		return a.GetTimestamp().AsTime().Compare(b.GetTimestamp().AsTime())
+		x, y := a.GetTimestamp(), b.GetTimestamp()
+		return cmp.Or(cmp.Compare(x.GetSeconds(), y.GetSeconds()), cmp.Compare(x.GetNanos(), y.GetNanos()))
 	})
 	for _, m := range p.held[:n] {
 		p.size -= heldLine + len(m.GetData())
@@ -319,55 +350,76 @@ func (p *logPrinter) release(ctx context.Context, n int) error {
 		}
 	}
 	p.held = slices.Delete(p.held, 0, n)
-	return nil
+	return p.flush()
 }
 
-// output returns the writer for a message's stream.
-func (p *logPrinter) output(m *api.LogMessage) io.Writer {
+// direct makes the following output go to the stream on which m belongs.
+func (p *logPrinter) direct(m *api.LogMessage) error {
+	target, out := standardOutput, p.Out
 	merged := p.flags.merged && !logstream.IsNotice(m)
 	if m.GetStream() == api.LogStream_LOG_STREAM_STDERR && !merged {
-		return p.Err
+		target, out = standardError, p.Err
 	}
-	return p.Out
+	if target == p.target {
+		return nil
+	}
+	err := p.flush()
+	p.target = target
+	p.coloured = isTerminal(out) && !p.flags.noColour && os.Getenv("NO_COLOR") == ""
+	return err
 }
 
-// print writes one message. Consecutive parts of a long line share one prefix.
+func (p *logPrinter) flush() error {
+	if len(p.unwritten) == 0 {
+		return nil
+	}
+	out := p.Out
+	if p.target == standardError {
+		out = p.Err
+	}
+	_, err := out.Write(p.unwritten)
+	p.unwritten = p.unwritten[:0]
+	return err
+}
+
+// print adds one message to the output. Consecutive parts of a long line share one prefix.
 func (p *logPrinter) print(ctx context.Context, m *api.LogMessage) error {
-	out, notice := p.output(m), logstream.IsNotice(m)
+	notice := logstream.IsNotice(m)
 	if notice { // not task output, and may quote a hostname
 		p.incomplete = true
 		m.Data = []byte(escape.Line(strings.TrimSuffix(string(m.GetData()), "\n")) + "\n")
 	} else if !p.flags.until.IsZero() && m.GetTimestamp().AsTime().After(p.flags.until) {
 		return nil
 	}
-	var line []byte
 	if notice || p.open == nil || p.open.GetContext().GetTaskId() != m.GetContext().GetTaskId() || p.open.GetStream() != m.GetStream() {
-		if err := p.endLine(); err != nil {
+		p.endLine()
+		if err := p.direct(m); err != nil {
 			return err
 		}
 		if p.flags.timestamps {
-			line = append(m.GetTimestamp().AsTime().AppendFormat(line, stampLayout), ' ')
+			p.unwritten = append(m.GetTimestamp().AsTime().AppendFormat(p.unwritten, stampLayout), ' ')
 		}
 		if !p.flags.raw {
-			line = append(line, p.prefix(ctx, m.GetContext(), isTerminal(out) && !p.flags.noColour && os.Getenv("NO_COLOR") == "")...)
+			p.unwritten = append(p.unwritten, p.prefix(ctx, m.GetContext(), p.coloured)...)
 		}
 	}
 	p.open = nil
 	if !bytes.HasSuffix(m.GetData(), []byte{'\n'}) {
 		p.open = m
 	}
-	_, err := out.Write(append(line, m.GetData()...))
-	return err
+	p.unwritten = append(p.unwritten, m.GetData()...)
+	if len(p.unwritten) < writeBytes {
+		return nil
+	}
+	return p.flush()
 }
 
 // endLine terminates an open line, so that the next prefix starts on its own.
-func (p *logPrinter) endLine() error {
-	open := p.open
-	if p.open = nil; open == nil || p.flags.raw {
-		return nil
+func (p *logPrinter) endLine() {
+	if p.open != nil && !p.flags.raw {
+		p.unwritten = append(p.unwritten, '\n')
 	}
-	_, err := io.WriteString(p.output(open), "\n")
-	return err
+	p.open = nil
 }
 
 // prefix returns "name@node | ", as wide as the widest so far.
@@ -392,7 +444,7 @@ func (p *logPrinter) nameOf(ctx context.Context, of *api.LogContext) string {
 		return task + "@" + node
 	}
 	if r, err := p.control.GetTask(ctx, &api.GetTaskRequest{TaskId: task}); err == nil {
-		task = describe.TaskName(r.GetTask())
+		task = describe.TaskName(r.GetTask()) + describe.RunSuffix(r.GetTask())
 	}
 	if r, err := p.control.GetNode(ctx, &api.GetNodeRequest{NodeId: node}); err == nil {
 		node = nodeName(r.GetNode())

@@ -91,6 +91,21 @@ func TestLogsPrefixLinesAndReportGaps(t *testing.T) {
 	})
 }
 
+func TestLogsTellTheRunsOfAJobApart(t *testing.T) {
+	bubble(t, 1, 0, func(t *testing.T, s *swarm) {
+		withWeb(s)
+		for id, run := range map[string]uint64{"r1": 1, "r2": 2} {
+			s.write(func(tx *store.Tx) error {
+				return tx.Create(&api.Task{Id: id, ServiceId: "s1", ServiceAnnotations: &api.Annotations{Name: "web"}, Slot: 1, JobIteration: &api.Version{Index: run}})
+			})
+		}
+		api.RegisterLogsServer(s.conn, &logs{answers: []logAnswer{{lines: []*api.LogMessage{logLine("r1", 1, "done\n"), logLine("r2", 2, "done\n")}}}})
+		if r, want := s.ctl("service", "logs", "web"), "web.1#1@host-m1 | done\nweb.1#2@host-m1 | done\n"; r.out != want {
+			t.Errorf("got\n%s%s\nwant\n%s", r.out, r.errs, want)
+		}
+	})
+}
+
 func TestLogsJoinPartsAndFailAfterNotice(t *testing.T) {
 	bubble(t, 1, 0, func(t *testing.T, s *swarm) {
 		withWeb(s)
@@ -132,11 +147,13 @@ func (s logsFunc) SubscribeLogs(_ *api.SubscribeLogsRequest, stream grpc.ServerS
 	return s.serve(stream)
 }
 
-// timedWriter records the time of each write.
+// timedWriter records the time at which each line is written.
 type timedWriter []time.Time
 
 func (w *timedWriter) Write(p []byte) (int, error) {
-	*w = append(*w, time.Now())
+	for range strings.Lines(string(p)) {
+		*w = append(*w, time.Now())
+	}
 	return len(p), nil
 }
 

@@ -17,7 +17,10 @@ func newProjectLogsCommand(a *app) *cobra.Command {
 	var tail, until string
 	flags := logFlags{merged: true}
 	c := &cobra.Command{
-		Use: "logs [SERVICE…]", Short: "Show the logs, in order of time",
+		Use: "logs [SERVICE…]", Short: "Show the logs",
+		Long: `Show the logs. Each replica's lines come oldest first, also across deploys.
+Short logs are sorted by time. Long ones are sorted in portions as they arrive,
+so the lines of different services can be out of order.`,
 		Example: "  swarmctl logs -f -n 20 web\n  swarmctl logs --since 1h | grep -i error",
 	}
 	set := c.Flags()
@@ -54,9 +57,9 @@ func newProjectLogsCommand(a *app) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		selector := &api.LogSelector{}
-		for _, s := range services {
-			selector.ServiceIds = append(selector.ServiceIds, s.Id)
+		selector := &api.LogSelector{ServiceIds: a.servicesWithLogs(services)}
+		if len(selector.ServiceIds) == 0 {
+			return nil
 		}
 		return a.logs(c.Context(), control, selector, flags)
 	}

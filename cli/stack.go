@@ -168,9 +168,7 @@ func newStackLogsCommand(a *app) *cobra.Command {
 		Example: "  swarmctl stack logs --follow --tail 10 app",
 	}, func(ctx context.Context, control api.ControlClient, name string, selector *api.LogSelector) error {
 		services, err := existingStack(ctx, control, name)
-		for _, s := range services {
-			selector.ServiceIds = append(selector.ServiceIds, s.Id)
-		}
+		selector.ServiceIds = append(selector.ServiceIds, a.servicesWithLogs(services)...)
 		return err
 	})
 	c.Args = stackArguments(-1)

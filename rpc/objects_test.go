@@ -153,7 +153,7 @@ func (o *authCluster) fill(rootCA *api.RootCA) {
 			Id: id, Role: role, Spec: &api.NodeSpec{DesiredRole: role, Membership: api.NodeSpec_ACCEPTED},
 			Certificate: &api.Certificate{Cn: id, Role: role, Certificate: []byte("certificate of " + id), Status: &api.IssuanceStatus{State: api.IssuanceStatus_ISSUED}},
 		}, &api.Task{
-			Id: "task of " + id, NodeId: id, Spec: &api.TaskSpec{}, DesiredState: api.TaskState_RUNNING, Status: &api.TaskStatus{State: api.TaskState_ASSIGNED},
+			Id: "task of " + id, NodeId: id, Spec: &api.TaskSpec{}, DesiredState: api.TaskState_RUNNING, Status: &api.TaskStatus{State: api.TaskState_ACCEPTED},
 		}, &api.Volume{
 			Id: "volume of " + id, Spec: &api.VolumeSpec{Annotations: &api.Annotations{Name: id}},
 			PublishStatus: []*api.VolumePublishStatus{{NodeId: id, State: api.VolumePublishStatus_PENDING_NODE_UNPUBLISH}},

@@ -14,6 +14,7 @@ import (
 
 	"skep/api"
 	"skep/internal/access"
+	"skep/internal/observe/describe"
 	"skep/internal/observe/logstream"
 	"skep/internal/text/escape"
 	"skep/model"
@@ -106,7 +107,7 @@ func (l *logSource) lines(s *store.Snapshot, messages []*api.LogMessage) []logLi
 		text := l.redactor.redact(colourSequence.ReplaceAllString(string(m.GetData()), ""))
 		text = strings.ReplaceAll(strings.TrimRight(text, "\r\n"), "\t", "    ")
 		lines = append(lines, logLine{
-			Time: m.GetTimestamp().AsTime().UnixMicro(), Task: escape.Line(taskLink(s, t).Text),
+			Time: m.GetTimestamp().AsTime().UnixMicro(), Task: escape.Line(taskLink(s, t).Text + describe.RunSuffix(t)),
 			Text: escape.Lines(clip(text, maxLogLineLen)), Stderr: m.GetStream() == api.LogStream_LOG_STREAM_STDERR,
 		})
 	}

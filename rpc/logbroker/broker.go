@@ -1,6 +1,7 @@
 package logbroker
 
 import (
+	"context"
 	"sync"
 	"time"
 
@@ -11,10 +12,16 @@ import (
 	"skep/store"
 )
 
-// maxFeedsPerNode limits the subscriptions that involve one node. Agents, including Docker
-// Engines, publish each on its own stream of the connection that also carries their heartbeats,
-// so this must stay well below rpc.DefaultMaxStreams.
-const maxFeedsPerNode = 200
+const (
+	// maxFeedsPerNode limits the feeds of one node. Agents, including Docker Engines, publish each
+	// on its own stream of the connection that also carries their heartbeats, so this must stay well
+	// below rpc.DefaultMaxStreams.
+	maxFeedsPerNode = 200
+	// followHeadroom is the number of those feeds that never follow a task, so that other reads find room.
+	followHeadroom = 16
+	// maxReadersPerNode limits the subscriptions that involve one node. Each is entitled to one feed.
+	maxReadersPerNode = maxFeedsPerNode
+)
 
 // Config configures a Broker. All fields are required.
 type Config struct {
@@ -32,141 +39,153 @@ type Broker struct {
 	api.UnimplementedLogBrokerServer
 	cfg Config
 
-	mu            sync.Mutex
-	subscriptions map[string]*subscription
-	mailboxes     map[string]*mailbox // nodes with a listener or a feed, by ID
-	listeners     int
+	mu        sync.Mutex
+	feeds     map[string]*feed    // by ID
+	mailboxes map[string]*mailbox // nodes with a listener or a reader, by ID
+	listeners int
 }
 
 // New returns a Broker without subscriptions.
 func New(cfg Config) *Broker {
-	return &Broker{cfg: cfg, subscriptions: make(map[string]*subscription), mailboxes: make(map[string]*mailbox)}
+	return &Broker{cfg: cfg, feeds: make(map[string]*feed), mailboxes: make(map[string]*mailbox)}
 }
 
-// subscription connects publishers to one subscriber.
-type subscription struct {
-	id string
-	// account identifies the subscriber; see access.Caller.Account.
-	account string
-	// batches is unbuffered, so that a slow subscriber blocks its publishers.
-	batches  chan batch
-	finished chan struct{} // closed when the subscriber disconnects
-}
-
-// batch is one message from a node's PublishLogs stream.
-type batch struct {
-	feed     *feed
-	attempt  int
-	node     string
-	messages []*api.LogMessage
-	end      streamState
-}
-
-type streamState uint8
-
-const (
-	streamOpen streamState = iota
-	streamFinished
-	streamFailed
-)
-
-// mailbox holds a node's feeds and the stream that announces them.
+// mailbox holds a node's readers, their feeds, and the stream that announces the feeds.
 type mailbox struct {
-	feeds    map[string]*feed // by subscription ID
+	readers  map[*subscription]bool
+	feeds    map[string]*feed // by ID
 	listener *listener        // nil while the node is disconnected
 }
 
 // listener is a node's ListenSubscriptions stream.
 type listener struct {
+	// known holds the IDs of the feeds that the node was told to open, and not yet to close.
+	known    map[string]bool
 	wake     chan struct{} // signals that the feeds may have changed
 	replaced chan struct{} // closed when the node opens another stream
 	// dismissed is closed when the node should reconnect to the next leader.
 	dismissed chan struct{}
 }
 
-// open registers a subscription. The caller must close it.
-func (b *Broker) open(account string) *subscription {
-	s := &subscription{id: b.cfg.NewID(), account: account, batches: make(chan batch), finished: make(chan struct{})}
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.subscriptions[s.id] = s
-	return s
-}
-
-func (b *Broker) close(s *subscription, nodes map[string]*nodeProgress) {
-	close(s.finished)
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	delete(b.subscriptions, s.id)
-	for node := range nodes {
-		b.removeFeed(s, node)
-	}
-}
-
-// addFeed asks a node to publish for a subscription. It fails at maxFeedsPerNode, or at the subscriber's
+// addReader counts s as a reader of a node. It fails at maxReadersPerNode, or at the subscriber's
 // share of it. name is the node as errors name it.
-func (b *Broker) addFeed(node, name string, f *feed) error {
+func (b *Broker) addReader(s *subscription, node, name string) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	mailbox := b.mailbox(node)
 	own := 0
-	for _, other := range mailbox.feeds {
-		if other.account == f.account {
+	for other := range mailbox.readers {
+		if other.account == s.account {
 			own++
 		}
 	}
 	const reached = "node %s has reached the limit of %d concurrent log readers%s: close some and try again"
-	switch share := access.Share(maxFeedsPerNode); {
-	case f.account != "" && own >= share:
+	switch share := access.Share(maxReadersPerNode); {
+	case s.account != "" && own >= share:
 		return model.Errorf(model.Exhausted, reached, name, share, " for one user")
-	case len(mailbox.feeds) >= maxFeedsPerNode:
-		return model.Errorf(model.Exhausted, reached, name, maxFeedsPerNode, "")
+	case len(mailbox.readers) >= maxReadersPerNode:
+		return model.Errorf(model.Exhausted, reached, name, maxReadersPerNode, "")
 	}
-	mailbox.feeds[f.id] = f
-	mailbox.notify()
+	mailbox.readers[s] = true
 	return nil
 }
 
-// restartFailed asks a node to publish again if its stream for s has failed.
-func (b *Broker) restartFailed(s *subscription, node string) {
+// removeReader removes s and its feeds from a node.
+func (b *Broker) removeReader(s *subscription, node string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	mailbox := b.mailboxes[node]
 	if mailbox == nil {
 		return
 	}
-	if f := mailbox.feeds[s.id]; f != nil && f.failed.Load() {
-		f.restart = true
-		mailbox.notify()
+	for _, f := range mailbox.feeds {
+		if f.reader == s {
+			b.deleteFeed(f)
+		}
 	}
+	delete(mailbox.readers, s)
+	b.prune(node)
 }
 
-// release removes one node from a subscription.
-func (b *Broker) release(s *subscription, node string) {
+// makeRoom reports whether s may open another feed on a node. It may revoke a feed for that. b.mu must be held.
+func (b *Broker) makeRoom(mailbox *mailbox, s *subscription, follow bool) bool {
+	if follow {
+		return len(mailbox.feeds) < maxFeedsPerNode-followHeadroom
+	}
+	if len(mailbox.feeds) < maxFeedsPerNode {
+		return true
+	}
+	held := make(map[*subscription][]*feed)
+	for _, f := range mailbox.feeds {
+		if f.reader == s && !f.follow {
+			return false // s gets its turn when that feed ends
+		}
+		held[f.reader] = append(held[f.reader], f)
+	}
+	// Readers that have stalled must not lock out the others.
+	most := held[s]
+	for _, feeds := range held {
+		if len(feeds) > len(most) {
+			most = feeds
+		}
+	}
+	b.revoke(most[0])
+	return true
+}
+
+// openFeed asks a node to publish one task for s, which must be a reader of that node. It returns nil if
+// the node has no room, and calls options only otherwise.
+func (b *Broker) openFeed(s *subscription, task *api.Task, follow bool, options func() *api.LogSubscriptionOptions) *feed {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.removeFeed(s, node)
+	mailbox := b.mailboxes[task.GetNodeId()]
+	if !b.makeRoom(mailbox, s, follow) {
+		return nil
+	}
+	f := &feed{id: b.cfg.NewID(), reader: s, node: task.GetNodeId(), task: task.GetId(), follow: follow, options: model.Shallow(options())}
+	f.options.Follow = follow
+	f.ctx, f.cancel = context.WithCancel(context.Background())
+	b.feeds[f.id] = f
+	mailbox.feeds[f.id] = f
+	mailbox.notify()
+	return f
 }
 
-// removeFeed deletes a feed, if it exists. Like mailbox and prune, it requires b.mu.
-func (b *Broker) removeFeed(s *subscription, node string) {
-	if mailbox := b.mailboxes[node]; mailbox != nil && mailbox.feeds[s.id] != nil {
-		delete(mailbox.feeds, s.id)
-		mailbox.notify()
-		b.prune(node)
+// closeFeed tells a node to stop publishing.
+func (b *Broker) closeFeed(f *feed) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.deleteFeed(f)
+}
+
+// revoke closes a feed, and has its subscriber continue with a new one. b.mu must be held.
+func (b *Broker) revoke(f *feed) {
+	b.deleteFeed(f)
+	f.revoked.Store(true)
+	f.reader.interrupt()
+}
+
+// deleteFeed deletes a feed, if it is still open. Like mailbox and prune, it requires b.mu.
+func (b *Broker) deleteFeed(f *feed) {
+	if b.feeds[f.id] == nil {
+		return
 	}
+	f.cancel()
+	delete(b.feeds, f.id)
+	delete(b.mailboxes[f.node].feeds, f.id)
+	b.mailboxes[f.node].notify()
 }
 
 func (b *Broker) mailbox(node string) *mailbox {
 	if b.mailboxes[node] == nil {
-		b.mailboxes[node] = &mailbox{feeds: make(map[string]*feed)}
+		b.mailboxes[node] = &mailbox{readers: make(map[*subscription]bool), feeds: make(map[string]*feed)}
 	}
 	return b.mailboxes[node]
 }
 
 // prune deletes an unused mailbox.
 func (b *Broker) prune(node string) {
-	if mailbox := b.mailboxes[node]; mailbox.listener == nil && len(mailbox.feeds) == 0 {
+	if mailbox := b.mailboxes[node]; mailbox.listener == nil && len(mailbox.readers) == 0 {
 		delete(b.mailboxes, node)
 	}
 }
@@ -192,8 +211,16 @@ func (b *Broker) addListener(node string) *listener {
 	} else {
 		b.listeners++
 	}
-	mailbox.listener = &listener{wake: make(chan struct{}, 1), replaced: make(chan struct{}), dismissed: make(chan struct{})}
-	return mailbox.listener
+	l := &listener{known: make(map[string]bool), wake: make(chan struct{}, 1), replaced: make(chan struct{}), dismissed: make(chan struct{})}
+	mailbox.listener = l
+	// The streams of the previous session are dead, but a Docker Engine keeps their subscriptions until they are closed.
+	for _, f := range mailbox.feeds {
+		if f.announced {
+			l.known[f.id] = true
+			b.revoke(f)
+		}
+	}
+	return l
 }
 
 // CloseListeners closes all listeners. Call it after losing leadership. It uses the same staggered
@@ -232,43 +259,43 @@ func (b *Broker) listens(node string) bool {
 	return b.mailboxes[node] != nil && b.mailboxes[node].listener != nil
 }
 
-// pending returns the messages that bring l up to date, and updates announced. It returns
-// nil if l has been replaced.
-func (b *Broker) pending(node string, l *listener, announced map[string]bool) []*api.SubscriptionMessage {
+// pending returns the messages that bring l up to date. It returns nil if l has been replaced.
+func (b *Broker) pending(node string, l *listener) []*api.SubscriptionMessage {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	mailbox := b.mailboxes[node]
 	if mailbox == nil || mailbox.listener != l {
 		return nil
 	}
-	feeds := mailbox.feeds
 	var messages []*api.SubscriptionMessage
-	for id := range announced {
-		if feeds[id] == nil {
+	for id := range l.known {
+		if mailbox.feeds[id] == nil {
 			messages = append(messages, &api.SubscriptionMessage{Id: id, Close: true})
-			delete(announced, id)
+			delete(l.known, id)
 		}
 	}
-	for id, f := range feeds {
-		if !announced[id] || f.restart {
-			messages = append(messages, f.nextAttempt()...)
-			announced[id], f.restart = true, false
+	for id, f := range mailbox.feeds {
+		if !f.announced {
+			messages = append(messages, &api.SubscriptionMessage{Id: id, Selector: &api.LogSelector{TaskIds: []string{f.task}}, Options: f.options})
+			l.known[id] = true
+			f.announced = true
 		}
 	}
 	return messages
 }
 
-// feed looks up a node's feed for a subscription.
+// feed looks up a feed of a node.
 func (b *Broker) feed(id, node string) (*feed, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.subscriptions[id] == nil {
-		return nil, model.Errorf(model.NotFound, "log subscription %s not found: the subscriber has disconnected", id)
+	f := b.feeds[id]
+	if f == nil {
+		return nil, model.Errorf(model.NotFound, "log subscription %s not found: it has been closed", id)
 	}
-	if mailbox := b.mailboxes[node]; mailbox != nil && mailbox.feeds[id] != nil {
-		return mailbox.feeds[id], nil
+	if f.node != node {
+		return nil, model.Errorf(model.Denied, "log subscription %s does not include node %s: publish only to subscriptions received from ListenSubscriptions", id, node)
 	}
-	return nil, model.Errorf(model.Denied, "log subscription %s does not include node %s: publish only to subscriptions received from ListenSubscriptions", id, node)
+	return f, nil
 }
 
 func errNotLeading() error {

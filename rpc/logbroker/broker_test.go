@@ -165,7 +165,7 @@ func TestSlowSubscriberBlocksOnlyItsPublishers(t *testing.T) {
 			n := new(atomic.Int64)
 			sent[subscription.GetId()] = n
 			go func() {
-				for ; n.Load() < 1000; n.Add(1) {
+				for ; n.Load() < 5000; n.Add(1) {
 					if stream.Send(line(subscription.GetId(), "n1", "a")) != nil {
 						return
 					}
@@ -178,23 +178,22 @@ func TestSlowSubscriberBlocksOnlyItsPublishers(t *testing.T) {
 		publish()
 		advance(20 * time.Second) // backpressure must not time out the node
 		for _, n := range sent {
-			if n.Load() > 10 {
+			if n.Load() > 1100 { // a queue takes 500, and so does a response
 				c.Errorf("%d messages were taken for a reader that has read none", n.Load())
 			}
 		}
 		quick := c.read(web, nil)
 		publish()
-		if got, err := quick.all(); len(strings.Fields(got)) != 1000 || err != nil {
+		if got, err := quick.all(); len(strings.Fields(got)) != 5000 || err != nil {
 			c.Errorf("the other reader got %d lines, %v", len(strings.Fields(got)), err)
 		}
-		if got, err := slow.all(); len(strings.Fields(got)) != 1000 || err != nil {
+		if got, err := slow.all(); len(strings.Fields(got)) != 5000 || err != nil {
 			c.Errorf("the slow one got %d lines in the end, %v", len(strings.Fields(got)), err)
 		}
 	})
 }
 
-// A protocol error ends a publisher's stream immediately, even if the subscriber is blocked. Only
-// the first failed stream waits to report it.
+// A protocol error ends a publisher's stream immediately, even if the subscriber is blocked.
 func TestFailedStreamsDoNotAccumulateBehindSlowSubscriber(t *testing.T) {
 	inBubble(t, func(c *cluster) {
 		c.create(&api.Task{Id: "a", ServiceId: "web", NodeId: "n1", Status: &api.TaskStatus{State: api.TaskState_RUNNING}})
@@ -229,7 +228,7 @@ func TestFailedStreamsDoNotAccumulateBehindSlowSubscriber(t *testing.T) {
 			synctest.Wait()
 			return ended
 		}
-		publish(line(subscription.GetId(), "n1", "a"), 100)
+		publish(line(subscription.GetId(), "n1", "a"), 5000)
 		wrong := line(subscription.GetId(), "n2", "a")
 		publish(wrong, 1)
 		select {
@@ -269,7 +268,7 @@ func TestNodeReceivesItsSubscriptions(t *testing.T) {
 		r := c.read(web, &api.LogSubscriptionOptions{Follow: true, Tail: -4, Streams: []api.LogStream{api.LogStream_LOG_STREAM_STDOUT}})
 		subscriptions, node, hangUp := listen("n1") // after the subscription began
 		subscription, err := subscriptions.Recv()
-		if err != nil || subscription.GetOptions().GetTail() != -4 || subscription.GetSelector().GetServiceIds()[0] != "web" {
+		if err != nil || subscription.GetOptions().GetTail() != -4 || subscription.GetSelector().GetTaskIds()[0] != "a" {
 			c.Fatalf("received %v, %v", subscription, err)
 		}
 		stream, err := node.PublishLogs(c.Context())
@@ -435,7 +434,7 @@ func TestFollowReportsUnreachableNodeOnce(t *testing.T) {
 
 func TestFailedPublisherResumesWithoutLossOrDuplicates(t *testing.T) {
 	inBubble(t, func(c *cluster) {
-		c.task("a", "n1")
+		c.create(&api.Task{Id: "a", ServiceId: "web", NodeId: "n1", Status: &api.TaskStatus{State: api.TaskState_RUNNING}})
 		conn := c.conn("n1")
 		defer conn.Close()
 		node := api.NewLogBrokerClient(conn)
@@ -476,7 +475,9 @@ func TestOneUserLeavesLogReadersForOthers(t *testing.T) {
 	inBubble(t, func(c *cluster) {
 		_, stop := c.machine("n1", 1)
 		defer stop()
-		c.task("a", "n1")
+		for _, id := range []string{"a", "b", "c"} { // a reader counts once
+			c.task(id, "n1")
+		}
 		ctx, cancel := context.WithCancel(c.Context())
 		defer cancel()
 		// follow opens readers until one is refused.

@@ -3,79 +3,100 @@ package logbroker
 import (
 	"context"
 	"errors"
-	"sync"
 	"sync/atomic"
 
+	"golang.org/x/sync/semaphore"
+
 	"skep/api"
-	"skep/internal/observe/logstream"
 )
 
-// errClosed means that the subscriber has disconnected.
+const (
+	// queueBytes limits the output that waits for one subscriber. An engine publishes each line
+	// separately, and the queue lets the subscriber send many in one response.
+	queueBytes = 256 << 10
+	// messageOverhead is the approximate memory use of a message without its data.
+	messageOverhead = 256
+)
+
+// errClosed means that the subscriber no longer reads a feed.
 var errClosed = errors.New("subscription closed")
 
-// feed is one node's part of a subscription. The node may need several attempts to publish it.
+// subscription connects publishers to one subscriber.
+type subscription struct {
+	// account identifies the subscriber; see access.Caller.Account.
+	account string
+	batches chan batch
+	// room is what batches may still take, in bytes. Without room, publishers block.
+	room *semaphore.Weighted
+	// interrupted signals that a feed has failed or was revoked.
+	interrupted chan struct{}
+}
+
+// batch is one message from a node's PublishLogs stream.
+type batch struct {
+	feed     *feed
+	messages []*api.LogMessage
+	last     bool  // the node has closed the feed
+	size     int64 // its part of the subscription's room
+}
+
+func newSubscription(account string) *subscription {
+	return &subscription{
+		account: account, batches: make(chan batch, queueBytes/messageOverhead),
+		room: semaphore.NewWeighted(queueBytes), interrupted: make(chan struct{}, 1),
+	}
+}
+
+func (s *subscription) interrupt() {
+	select {
+	case s.interrupted <- struct{}{}:
+	default:
+	}
+}
+
+// takeQueued appends the waiting batches to those already received, and frees the room of all.
+func (s *subscription) takeQueued(received ...batch) []batch {
+	for range len(s.batches) {
+		received = append(received, <-s.batches)
+	}
+	var size int64
+	for _, in := range received {
+		size += in.size
+	}
+	s.room.Release(size)
+	return received
+}
+
+// feed is a node's subscription to one task. It is used for one stream: a retry gets a new ID, because an
+// engine cancels a reopened ID when its previous publisher exits.
 type feed struct {
-	*subscription
-	selector *api.LogSelector
-	options  *api.LogSubscriptionOptions
-	failed   atomic.Bool // the node's stream failed
-	restart  bool        // a new attempt is due; guarded by Broker.mu
+	id, node, task string
+	reader         *subscription
+	follow         bool
+	options        *api.LogSubscriptionOptions
+	announced      bool // guarded by Broker.mu
 
-	mu      sync.Mutex
-	attempt int
-	cursor  *logstream.Cursor
+	ctx     context.Context // ends when the feed is closed
+	cancel  context.CancelFunc
+	failed  atomic.Bool // the node's stream has failed
+	revoked atomic.Bool // the broker has closed the feed
 }
 
-// nextAttempt returns the messages that make the node start or resume publishing.
-func (f *feed) nextAttempt() []*api.SubscriptionMessage {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if f.attempt++; f.attempt == 1 {
-		return []*api.SubscriptionMessage{{Id: f.id, Selector: f.selector, Options: f.options}}
+// deliver queues messages for the subscriber. It blocks while the queue is full.
+func (f *feed) deliver(messages []*api.LogMessage, last bool) error {
+	size := messageOverhead
+	for _, m := range messages {
+		size += messageOverhead + len(m.GetData())
 	}
-	if f.options.GetFollow() {
-		f.failed.Store(false)
-	}
-	// A Docker Engine ignores a known subscription unless it is closed first.
-	return []*api.SubscriptionMessage{{Id: f.id, Close: true}, {Id: f.id, Selector: f.selector, Options: f.cursor.Resume()}}
-}
-
-func (f *feed) currentAttempt() int {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	return f.attempt
-}
-
-// filter returns the new messages of a batch, or false if its attempt has been superseded.
-func (f *feed) filter(in batch) ([]*api.LogMessage, bool) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if in.attempt != f.attempt {
-		return nil, false
-	}
-	return f.cursor.Filter(in.messages), true
-}
-
-// deliver blocks until the subscriber takes ownership of the batch.
-func (f *feed) deliver(ctx context.Context, in batch) error {
-	select {
-	case f.batches <- in:
-		return nil
-	case <-f.finished:
+	in := batch{feed: f, messages: messages, last: last, size: int64(min(size, queueBytes))}
+	if f.reader.room.Acquire(f.ctx, in.size) != nil {
 		return errClosed
-	case <-ctx.Done():
-		return context.Cause(ctx)
 	}
+	f.reader.batches <- in // the channel holds as many batches as can have room
+	return nil
 }
 
-// reportFailure records that an attempt failed. With follow, restartFailed retries it. Otherwise
-// the subscriber is notified, but only once, so that goroutines cannot pile up behind it.
-func (f *feed) reportFailure(node string, attempt int) {
-	if attempt != f.currentAttempt() || f.failed.Swap(true) || f.options.GetFollow() {
-		return
-	}
-	select {
-	case f.batches <- batch{feed: f, attempt: attempt, node: node, end: streamFailed}:
-	case <-f.finished:
-	}
+func (f *feed) fail() {
+	f.failed.Store(true)
+	f.reader.interrupt()
 }

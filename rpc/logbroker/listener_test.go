@@ -3,24 +3,29 @@ package logbroker
 import (
 	"testing"
 	"testing/synctest"
+
+	"skep/api"
 )
 
 // A stream may notice that it was replaced only after its replacement has also closed.
 func TestReplacedListenerGetsNothing(t *testing.T) {
 	t.Parallel()
-	b := New(Config{})
-	first := b.addListener("n1")
-	b.addFeed("n1", "n1", &feed{subscription: &subscription{id: "s"}})
+	b := New(Config{NewID: func() string { return "feed" }})
+	first, s := b.addListener("n1"), newSubscription("")
+	if err := b.addReader(s, "n1", "n1"); err != nil {
+		t.Fatal(err)
+	}
+	b.openFeed(s, &api.Task{Id: "a", NodeId: "n1"}, false, func() *api.LogSubscriptionOptions { return &api.LogSubscriptionOptions{} })
 	second := b.addListener("n1")
-	if got := b.pending("n1", first, map[string]bool{}); got != nil {
+	if got := b.pending("n1", first); got != nil {
 		t.Errorf("the replaced listener consumed %v", got)
 	}
-	if got := b.pending("n1", second, map[string]bool{}); len(got) != 1 {
+	if got := b.pending("n1", second); len(got) != 1 {
 		t.Errorf("the second listener got %v, want the subscription", got)
 	}
-	b.release(&subscription{id: "s"}, "n1")
+	b.removeReader(s, "n1")
 	b.removeListener("n1", second)
-	if got := b.pending("n1", first, map[string]bool{}); got != nil {
+	if got := b.pending("n1", first); got != nil {
 		t.Errorf("the replaced listener got %v after its replacement closed", got)
 	}
 }

@@ -23,9 +23,8 @@ func (b *Broker) ListenSubscriptions(_ *api.ListenSubscriptionsRequest, stream g
 	if leading, _ := b.cfg.Leading(); !leading { // checked after addListener, so that CloseListeners cannot miss l
 		return errNotLeading()
 	}
-	announced := make(map[string]bool)
 	for {
-		for _, message := range b.pending(node, l, announced) {
+		for _, message := range b.pending(node, l) {
 			if err := stream.Send(message); err != nil {
 				return err
 			}
@@ -42,7 +41,7 @@ func (b *Broker) ListenSubscriptions(_ *api.ListenSubscriptionsRequest, stream g
 	}
 }
 
-// PublishLogs receives the calling node's task output for one subscription.
+// PublishLogs receives the calling node's task output for one feed.
 func (b *Broker) PublishLogs(stream grpc.ClientStreamingServer[api.PublishLogsMessage, api.PublishLogsResponse]) error {
 	node, err := callerOf(stream.Context())
 	if err != nil {
@@ -59,25 +58,20 @@ func (b *Broker) PublishLogs(stream grpc.ClientStreamingServer[api.PublishLogsMe
 	if err != nil {
 		return err
 	}
-	attempt := f.currentAttempt()
-	if err := b.publish(stream, f, attempt, node, first); err != nil && !errors.Is(err, errClosed) {
-		f.reportFailure(node, attempt)
+	if err := b.publish(stream, f, first); err != nil && !errors.Is(err, errClosed) {
+		f.fail()
 		return err
 	}
 	return stream.SendAndClose(&api.PublishLogsResponse{})
 }
 
 // publish delivers messages until one has Close set.
-func (b *Broker) publish(stream grpc.ClientStreamingServer[api.PublishLogsMessage, api.PublishLogsResponse], f *feed, attempt int, node string, message *api.PublishLogsMessage) error {
+func (b *Broker) publish(stream grpc.ClientStreamingServer[api.PublishLogsMessage, api.PublishLogsResponse], f *feed, message *api.PublishLogsMessage) error {
 	for {
-		if err := b.checkMessages(message, f.id, node); err != nil {
+		if err := b.checkMessages(message, f.id, f.node); err != nil {
 			return err
 		}
-		in := batch{feed: f, attempt: attempt, node: node, messages: message.GetMessages()}
-		if message.GetClose() {
-			in.end = streamFinished
-		}
-		if err := f.deliver(stream.Context(), in); err != nil || in.end == streamFinished {
+		if err := f.deliver(message.GetMessages(), message.GetClose()); err != nil || message.GetClose() {
 			return err
 		}
 		var err error

@@ -10,7 +10,6 @@ import (
 	"google.golang.org/grpc/status"
 
 	"skep/api"
-	"skep/control/dispatch"
 	"skep/internal/access"
 	"skep/internal/observe/logstream"
 	"skep/internal/observe/redact"
@@ -23,8 +22,6 @@ const (
 	maxPendingChanges = 1000
 	// tickInterval is how often timeouts are checked.
 	tickInterval = time.Second
-	// restartInterval is how often the failed feeds of a follower are retried.
-	restartInterval = 5 * time.Second
 )
 
 // SubscribeLogs streams the output of the selected tasks.
@@ -42,15 +39,16 @@ func (b *Broker) SubscribeLogs(request *api.SubscribeLogsRequest, stream grpc.Se
 	}
 	snapshot, changes := b.watch(selector, options.GetFollow())
 	defer changes.Close()
-	account := access.From(stream.Context()).Account()
-	r := &subscriber{Broker: b, subscription: b.open(account), stream: stream, selector: selector, options: options}
-	var err error
-	if r.tracker, err = newTracker(time.Now(), snapshot, selector, options.GetFollow()); err != nil {
-		b.close(r.subscription, nil)
+	t, err := newTracker(time.Now(), snapshot, selector, options.GetFollow())
+	if err != nil {
 		return err
 	}
-	defer func() { b.close(r.subscription, r.tracker.nodes) }()
-	if err := r.syncFeeds(options); err != nil {
+	r := &subscriber{
+		Broker: b, subscription: newSubscription(access.From(stream.Context()).Account()),
+		stream: stream, options: options, began: time.Now(), tracker: t, sources: make(map[string]*source),
+	}
+	defer r.leaveNodes()
+	if err := r.syncFeeds(); err != nil {
 		return err
 	}
 	// The header tells clients and forwarding managers that the tail has been applied, so that
@@ -88,20 +86,42 @@ func (b *Broker) watch(selector *api.LogSelector, follow bool) (*store.Snapshot,
 		for _, id := range selector.GetTaskIds() {
 			keys = append(keys, store.ObjectKey(store.KindTask, id))
 		}
+		for _, id := range selector.GetNodeIds() {
+			keys = append(keys, store.NodeTasks(id))
+		}
 	}
-	return b.cfg.Store.SubscribeWhere(dispatch.AffectsAssignments, maxPendingChanges, keys...)
+	return b.cfg.Store.SubscribeWhere(affectsLogs, maxPendingChanges, keys...)
+}
+
+// affectsLogs reports whether a task was created, deleted or assigned, has reached its node, or has ended.
+func affectsLogs(c store.Change) bool {
+	before, _ := c.Old.(*api.Task)
+	after, _ := c.New.(*api.Task)
+	if before == nil || after == nil {
+		return true
+	}
+	return before.GetNodeId() != after.GetNodeId() || reachedNode(before) != reachedNode(after) || hasEnded(before) != hasEnded(after)
 }
 
 // subscriber is the state of one SubscribeLogs call.
 type subscriber struct {
 	*Broker
 	*subscription
-	stream   grpc.ServerStreamingServer[api.SubscribeLogsMessage]
-	selector *api.LogSelector
-	options  *api.LogSubscriptionOptions
-	tracker  *tracker
+	stream  grpc.ServerStreamingServer[api.SubscribeLogsMessage]
+	options *api.LogSubscriptionOptions
+	began   time.Time
+	tracker *tracker
+	sources map[string]*source // by task ID
 	// blocked is the total time spent in Send. It does not count towards node timeouts.
 	blocked time.Duration
+}
+
+// source is what has been delivered of one task's log. That may take several feeds.
+type source struct {
+	feed   *feed // nil between two feeds
+	cursor *logstream.Cursor
+	// lastNotice is the text of the last delivered message, if that was a notice.
+	lastNotice string
 }
 
 func (s *subscriber) now() time.Time { return time.Now().Add(-s.blocked) }
@@ -109,15 +129,8 @@ func (s *subscriber) now() time.Time { return time.Now().Add(-s.blocked) }
 func (s *subscriber) run(ctx context.Context, changes *store.Subscription, changed <-chan struct{}) error {
 	ticks := time.NewTicker(tickInterval)
 	defer ticks.Stop()
-	var restarts <-chan time.Time
-	if s.options.GetFollow() {
-		restarts = time.Tick(restartInterval)
-	}
-	// Nodes added from now on have only new output, which the tail must not cut.
-	untailed := model.Shallow(s.options)
-	untailed.Tail = 0
 	for {
-		if err := s.syncFeeds(untailed); err != nil {
+		if err := s.syncFeeds(); err != nil {
 			return err
 		}
 		if err := s.send(s.tracker.takeNotices()); err != nil {
@@ -129,46 +142,107 @@ func (s *subscriber) run(ctx context.Context, changes *store.Subscription, chang
 			}
 			return nil
 		}
+		var err error
 		select {
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		case <-changed:
 			return errNotLeading()
 		case in := <-s.batches:
-			if err := s.forward(in); err != nil {
-				return err
-			}
+			err = s.forward(s.takeQueued(in))
+		case <-s.interrupted:
+			err = s.handleInterruptions()
 		case <-changes.Ready():
-			s.follow(changes)
-		case <-restarts:
-			for node := range s.tracker.nodes {
-				s.restartFailed(s.subscription, node)
+			if _, overflowed := changes.Take(); overflowed {
+				changes.Resync()
 			}
+			s.tracker.sync(s.now(), s.cfg.Store.Read())
 		case <-ticks.C:
+			err = s.forward(s.takeQueued()) // a node whose output is queued is not silent
 			s.tracker.tick(s.now(), s.listens)
+		}
+		if err != nil {
+			return err
 		}
 	}
 }
 
-// syncFeeds adds and removes feeds to match the tracker.
-func (s *subscriber) syncFeeds(options *api.LogSubscriptionOptions) error {
-	for _, node := range s.tracker.changed {
-		progress := s.tracker.nodes[node]
-		if progress.finished {
-			s.release(s.subscription, node)
-			continue
-		}
-		selector := s.selector
-		if !s.options.GetFollow() {
-			selector = &api.LogSelector{TaskIds: progress.tasks}
-		}
-		cursor := logstream.NewCursor(options, time.Now())
-		f := &feed{subscription: s.subscription, selector: selector, options: options, cursor: cursor}
-		if err := s.addFeed(node, progress.name, f); err != nil {
+// syncFeeds opens and closes feeds as the tracker decides.
+func (s *subscriber) syncFeeds() error {
+	for _, node := range s.tracker.takeNewNodes() {
+		if err := s.addReader(s.subscription, node.id, node.name); err != nil {
 			return err
 		}
 	}
-	s.tracker.changed = nil
+	s.tracker.schedule(s.now(), s)
+	return nil
+}
+
+func (s *subscriber) leaveNodes() {
+	for node := range s.tracker.nodes {
+		s.removeReader(s.subscription, node)
+	}
+}
+
+// start implements feeds.
+func (s *subscriber) start(r *reading, follow bool) bool {
+	id := r.task.GetId()
+	f := s.openFeed(s.subscription, r.task, follow, func() *api.LogSubscriptionOptions { return s.nextOptions(r) })
+	if f == nil {
+		return false
+	}
+	s.sources[id].feed = f
+	return true
+}
+
+// nextOptions returns the options of a task's next feed, which continues after what has been delivered.
+func (s *subscriber) nextOptions(r *reading) *api.LogSubscriptionOptions {
+	id := r.task.GetId()
+	if source := s.sources[id]; source != nil {
+		return source.cursor.ResumeTask(id)
+	}
+	options := model.Shallow(s.options)
+	if r.onlyNewOutput {
+		options.Tail = 0
+	}
+	s.sources[id] = &source{cursor: logstream.NewCursor(options, s.began)}
+	return options
+}
+
+// stop implements feeds.
+func (s *subscriber) stop(r *reading) {
+	id := r.task.GetId()
+	if source := s.sources[id]; source != nil && source.feed != nil {
+		s.closeFeed(source.feed)
+		source.feed = nil
+	}
+	if r.finished {
+		delete(s.sources, id)
+	}
+}
+
+// handleInterruptions tells the tracker which feeds have failed or were revoked.
+func (s *subscriber) handleInterruptions() error {
+	var failed, revoked []string
+	for id, source := range s.sources {
+		switch f := source.feed; {
+		case f == nil:
+		case f.revoked.Load():
+			revoked = append(revoked, id)
+		case f.failed.Swap(false):
+			failed = append(failed, id)
+		}
+	}
+	// What those feeds delivered before is in the queue by now.
+	if err := s.forward(s.takeQueued()); err != nil {
+		return err
+	}
+	for _, id := range failed {
+		s.tracker.failed(s.now(), id)
+	}
+	for _, id := range revoked {
+		s.tracker.revoked(id)
+	}
 	return nil
 }
 
@@ -202,54 +276,41 @@ func withoutCredentials(s *store.Snapshot, messages []*api.LogMessage) []*api.Lo
 	return hidden
 }
 
-// forward sends the new messages of a batch and updates the tracker.
-func (s *subscriber) forward(in batch) error {
-	messages, current := in.feed.filter(in)
-	if !current {
-		return nil
+// forward sends the new messages of batches in one response, and updates the tracker.
+func (s *subscriber) forward(batches []batch) error {
+	var messages []*api.LogMessage
+	now := s.now()
+	for _, in := range batches {
+		source := s.sources[in.feed.task]
+		if source == nil || source.feed != in.feed {
+			continue // a later feed repeats these messages
+		}
+		for _, m := range source.cursor.Filter(in.messages) {
+			if s.wants(m) && !source.repeatsNotice(m) {
+				messages = append(messages, m)
+			}
+		}
+		s.tracker.received(now, in.feed.task)
+		if in.last {
+			s.tracker.closed(now, in.feed.task)
+		}
 	}
-	s.tracker.received(s.now(), in.node)
-	if streams := s.options.GetStreams(); len(streams) > 0 { // Docker Engines ignore this option
-		messages = slices.DeleteFunc(messages, func(m *api.LogMessage) bool {
-			return !slices.Contains(streams, m.GetStream()) && !logstream.IsNotice(m)
-		})
-	}
-	if err := s.send(messages); err != nil {
-		return err
-	}
-	switch in.end {
-	case streamFinished:
-		s.tracker.closed(in.node)
-	case streamFailed:
-		s.tracker.lost(in.node)
-	case streamOpen:
-	}
-	return nil
+	return s.send(messages)
 }
 
-// follow applies task changes to the tracker.
-func (s *subscriber) follow(changes *store.Subscription) {
-	commits, resync := changes.Take()
-	if resync {
-		snapshot := changes.Resync()
-		for _, id := range s.selector.GetServiceIds() {
-			for task := range snapshot.TasksOf(id) {
-				s.tracker.change(s.now(), snapshot, store.Change{Kind: store.KindTask, New: task})
-			}
-		}
-		for _, id := range s.selector.GetTaskIds() {
-			change := store.Change{Kind: store.KindTask, Old: &api.Task{Id: id}}
-			if task, ok := snapshot.Tasks.Get(id); ok {
-				change.New = task
-			}
-			s.tracker.change(s.now(), snapshot, change)
-		}
-		return
+// wants reports whether m belongs to a requested stream. Docker Engines ignore that option.
+func (s *subscriber) wants(m *api.LogMessage) bool {
+	streams := s.options.GetStreams()
+	return len(streams) == 0 || slices.Contains(streams, m.GetStream()) || logstream.IsNotice(m)
+}
+
+// repeatsNotice records m, and reports whether it is the same notice as the previous message. A node that
+// cannot read a log says so again at each retry.
+func (s *source) repeatsNotice(m *api.LogMessage) bool {
+	previous := s.lastNotice
+	s.lastNotice = ""
+	if logstream.IsNotice(m) {
+		s.lastNotice = string(m.GetData())
 	}
-	snapshot := s.cfg.Store.Read()
-	for _, commit := range commits {
-		for _, change := range commit.Changes {
-			s.tracker.change(s.now(), snapshot, change)
-		}
-	}
+	return previous != "" && previous == s.lastNotice
 }

@@ -2,8 +2,6 @@ package logbroker
 
 import (
 	"fmt"
-	"maps"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -19,10 +17,13 @@ import (
 //	swarm                      the initial nodes and tasks, one per line
 //	read [follow] [service=ID] [nodes=ID] [tasks=(ID,…)]
 //	task ID NODE STATE         creates or updates a task; NODE is - for none
-//	sends|all|breaks NODE      a node publishes, finishes or disconnects
+//	remove TASK                deletes a task
+//	sends|all|breaks TASK      a feed publishes, finishes or fails
+//	revoke TASK                the broker closes a feed
 //	wait SECONDS [away=NODE]   time passes; a node that is away has no session
 //
-// The output lists the messages to each recipient and how the stream ends.
+// With "read full", no node has room for a feed that follows. The output lists the feeds that are opened
+// and closed, the notices, and how the stream ends.
 func TestTracker(t *testing.T) {
 	t.Parallel()
 	datadriven.Walk(t, "testdata/tracker", func(t *testing.T, path string) {
@@ -39,6 +40,8 @@ type scenario struct {
 	store   *store.Store
 	tracker *tracker
 	now     time.Time
+	full    bool
+	actions []string
 }
 
 func (s *scenario) play(t *testing.T, d *datadriven.TestData) string {
@@ -57,6 +60,7 @@ func (s *scenario) play(t *testing.T, d *datadriven.TestData) string {
 		}
 		return ""
 	case "read":
+		s.full = d.HasArg("full")
 		selector := &api.LogSelector{}
 		for _, arg := range d.CmdArgs {
 			switch arg.Key {
@@ -73,15 +77,22 @@ func (s *scenario) play(t *testing.T, d *datadriven.TestData) string {
 			return err.Error() + "\n"
 		}
 	case "task":
-		task := taskOf(word(0), word(1), word(2))
-		s.put(t, task)
-		s.tracker.change(s.now, s.store.Read(), store.Change{Kind: store.KindTask, New: task})
+		s.put(t, taskOf(word(0), word(1), word(2)))
+		s.tracker.sync(s.now, s.store.Read())
+	case "remove":
+		task, _ := s.store.Read().Tasks.Get(word(0))
+		if err := s.store.Update(t.Context(), func(tx *store.Tx) error { return tx.Delete(task) }); err != nil {
+			t.Fatal(err)
+		}
+		s.tracker.sync(s.now, s.store.Read())
+	case "revoke":
+		s.tracker.revoked(word(0))
 	case "sends":
 		s.tracker.received(s.now, word(0))
 	case "all":
-		s.tracker.closed(word(0))
+		s.tracker.closed(s.now, word(0))
 	case "breaks":
-		s.tracker.lost(word(0))
+		s.tracker.failed(s.now, word(0))
 	case "wait":
 		var seconds int
 		if _, err := fmt.Sscan(word(0), &seconds); err != nil {
@@ -129,58 +140,34 @@ func taskOf(id, node, state string) *api.Task {
 	return t
 }
 
-func (s *scenario) output() string {
-	var out strings.Builder
-	slices.Sort(s.tracker.changed)
-	for _, id := range s.tracker.changed {
-		switch nodeProgress := s.tracker.nodes[id]; {
-		case nodeProgress.finished:
-			fmt.Fprintf(&out, "%s is over\n", id)
-		case s.tracker.follow:
-			fmt.Fprintf(&out, "%s is asked for all that is selected\n", id)
-		default:
-			slices.Sort(nodeProgress.tasks)
-			fmt.Fprintf(&out, "%s is asked for %s\n", id, strings.Join(nodeProgress.tasks, " "))
-		}
+// start implements feeds.
+func (s *scenario) start(r *reading, follow bool) bool {
+	if follow && s.full {
+		return false
 	}
-	s.tracker.changed = nil
-	if s.tracker.done() {
-		return out.String() + strings.TrimSpace("end "+s.tracker.incomplete()) + "\n"
+	verb := "read"
+	if follow {
+		verb = "follow"
 	}
-	var unfinished []string
-	for _, id := range slices.Sorted(maps.Keys(s.tracker.nodes)) {
-		if !s.tracker.nodes[id].finished {
-			unfinished = append(unfinished, id)
-		}
-	}
-	fmt.Fprintf(&out, "waits for %s\n", strings.Join(append(unfinished, slices.Sorted(maps.Keys(s.tracker.writing))...), " "))
-	return out.String()
+	s.actions = append(s.actions, fmt.Sprintf("%s %s on %s\n", verb, r.task.GetId(), r.node.id))
+	return true
 }
 
-// After an event overflow the tracker resyncs, and detects tasks that stopped in the meantime.
-func TestFollowResyncsAfterOverflow(t *testing.T) {
-	t.Parallel()
-	s := scenario{store: store.NewLocal(store.Config{Freeze: true}), now: time.Unix(1000, 0)}
-	for _, id := range []string{"1ends", "2goes", "3stays"} {
-		s.put(t, taskOf(id, "-", "PENDING"))
+// stop implements feeds.
+func (s *scenario) stop(r *reading) {
+	if r.feed != noFeed {
+		s.actions = append(s.actions, fmt.Sprintf("close %s\n", r.task.GetId()))
 	}
-	selector := &api.LogSelector{TaskIds: []string{"1ends", "2goes", "3stays"}}
-	snapshot, changes := s.store.Subscribe(1, store.KindKey(store.KindTask))
-	defer changes.Close()
-	r := &subscriber{Broker: New(Config{Store: s.store}), selector: selector}
-	var err error
-	if r.tracker, err = newTracker(s.now, snapshot, selector, true); err != nil {
-		t.Fatal(err)
+}
+
+func (s *scenario) output() string {
+	s.actions = nil
+	s.tracker.schedule(s.now, s)
+	for _, notice := range s.tracker.takeNotices() {
+		s.actions = append(s.actions, string(notice.GetData()))
 	}
-	s.put(t, taskOf("1ends", "-", "REJECTED"))
-	if err := s.store.Update(t.Context(), func(tx *store.Tx) error {
-		task, _ := tx.Tasks.Get("2goes")
-		return tx.Delete(task)
-	}); err != nil {
-		t.Fatal(err)
+	if s.tracker.done() {
+		s.actions = append(s.actions, strings.TrimSpace("end "+s.tracker.incomplete()))
 	}
-	r.follow(changes)
-	if got := slices.Collect(maps.Keys(r.tracker.writing)); !slices.Equal(got, []string{"3stays"}) {
-		t.Errorf("the end of %q is waited for, want that of 3stays", got)
-	}
+	return strings.Join(s.actions, "")
 }

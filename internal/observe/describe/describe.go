@@ -22,6 +22,14 @@ func TaskName(t *api.Task) string {
 	return cmp.Or(t.GetServiceAnnotations().GetName(), t.ServiceId) + "." + slot
 }
 
+// RunSuffix returns what tells the tasks of a job's runs apart in a log: "#3" for run 3. It is "" for other tasks.
+func RunSuffix(t *api.Task) string {
+	if run := t.GetJobIteration().GetIndex(); run > 0 {
+		return "#" + strconv.FormatUint(run, 10)
+	}
+	return ""
+}
+
 // Replicas returns the running and desired counts of a service: "2/3".
 func Replicas(c *skep.ServiceConvergence) string {
 	text := fmt.Sprintf("%d/%d", c.GetRunning(), c.GetDesired())

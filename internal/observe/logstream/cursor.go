@@ -28,6 +28,8 @@ type Cursor struct {
 type position struct {
 	time  time.Time
 	count int // consecutive messages delivered with this timestamp
+	// newest is the latest timestamp delivered. It is after time if stdout and stderr were stored out of order.
+	newest time.Time
 
 	skip       int  // how many of those the replay has yet to repeat
 	overlapped bool // the replay included a delivered message, so nothing is missing
@@ -54,11 +56,24 @@ func (c *Cursor) Resume() *api.LogSubscriptionOptions {
 		return c.options
 	}
 	// Applying the tail again would drop lines written during the interruption.
+	return c.replayFrom(since)
+}
+
+// ResumeTask is Resume for a stream of one task, which need not repeat what other tasks still owe.
+func (c *Cursor) ResumeTask(id string) *api.LogSubscriptionOptions {
+	options := c.Resume()
+	if p := c.tasks[id]; p != nil {
+		return c.replayFrom(p.time)
+	}
+	return options
+}
+
+func (c *Cursor) replayFrom(since time.Time) *api.LogSubscriptionOptions {
 	since = since.Add(-overlap)
 	if requested := c.options.GetSince().AsTime(); requested.After(since) {
 		since = requested
 	}
-	return &api.LogSubscriptionOptions{Follow: true, Streams: c.options.GetStreams(), Since: timestamppb.New(since)}
+	return &api.LogSubscriptionOptions{Follow: c.options.GetFollow(), Streams: c.options.GetStreams(), Since: timestamppb.New(since)}
 }
 
 // Filter returns the messages that have not been delivered yet and records them as delivered.
@@ -77,7 +92,7 @@ func (c *Cursor) Filter(messages []*api.LogMessage) []*api.LogMessage {
 		case p == nil:
 			p = &position{}
 			c.tasks[task] = p
-		case p.skip > 0 && !at.After(p.time):
+		case p.skip > 0 && !at.After(p.newest):
 			p.overlapped = true
 			if at.Equal(p.time) {
 				p.skip--
@@ -87,7 +102,10 @@ func (c *Cursor) Filter(messages []*api.LogMessage) []*api.LogMessage {
 			fresh = append(fresh, Notice(m.GetContext(), at, "lines may be missing here: the log was rotated while reconnecting"))
 		}
 		if !at.Equal(p.time) {
-			*p = position{time: at}
+			*p = position{time: at, newest: p.newest}
+		}
+		if at.After(p.newest) {
+			p.newest = at
 		}
 		p.count++
 		fresh = append(fresh, m)
