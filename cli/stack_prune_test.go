@@ -2,6 +2,7 @@ package cli
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -76,7 +77,7 @@ func TestRenamedServiceWaitsAfterAnInterruptedDeploy(t *testing.T) {
 		s.slowToStop()
 		s.deploy(fmt.Sprintf(file, "old"))
 		s.write("stack.yml", fmt.Sprintf(file, "new"))
-		s.stack("plan").expect(s.t, ExitChanges, "it runs beside app_new, and both use volume app_data")
+		s.stack("plan").expect(s.t, ExitChanges, "add --prune, which removes app_old", "it runs beside app_new, and both use volume app_data")
 		s.stack("deploy", "--prune", "--timeout", "2s").
 			expect(s.t, ExitTimeout, "app_new waits for app_old to stop", "Not deployed yet: app_new")
 		r, together := s.deployWatching("app_old", "app_new", "--detach")
@@ -142,5 +143,69 @@ func TestEarlierFailureDoesNotPreventPruning(t *testing.T) {
 		s.stack("deploy").expect(s.t, ExitFailed)
 		s.write("stack.yml", "services: {broken: {image: missing}}")
 		s.stack("deploy", "--prune").expect(s.t, ExitFailed, "Removed service app_old")
+	})
+}
+
+func TestRenamedDatabaseDoesNotStartBesideItsOrphan(t *testing.T) {
+	t.Parallel()
+	const secondWriter, takenPort = "two writers can destroy the data", "port 5432/tcp is already in use by service app_old"
+	for keys, refusal := range map[string]string{
+		"volumes: ['data:/d']":                                 secondWriter,
+		"volumes: ['./pg:/d']":                                 secondWriter,
+		"ports: ['5432:5432']":                                 takenPort,
+		"ports: [{target: 5432, published: 5432, mode: host}]": takenPort,
+	} {
+		t.Run(keys, func(t *testing.T) {
+			runStackSwarm(t, 1, 0, func(s *stackSwarm) {
+				const file = "volumes: {data: {}}\nservices: {%s: {image: db, restart: always, %s}%s}"
+				s.write("stack.yml", fmt.Sprintf(file, "old", keys, ", mail: {image: mail}"))
+				s.everyday("up").expect(s.t, ExitOK)
+				s.write("stack.yml", fmt.Sprintf(file, "new", keys, ""))
+				r := s.everyday("up")
+				r.expect(s.t, ExitError, refusal, "--remove-orphans, which removes app_mail, app_old", "Nothing was changed")
+				r.lacks(s.t, "another port")
+				s.expectNames("service", "app_mail", "app_old")
+				s.everyday("up", "--remove-orphans").expect(s.t, ExitOK)
+				s.expectNames("service", "app_new")
+			})
+		})
+	}
+}
+
+func TestWriterBesideAnOrphanIsNotAlwaysRefused(t *testing.T) {
+	t.Parallel()
+	const db = "{image: db, restart: always, volumes: ['data:/d']}"
+	for name, c := range map[string]struct {
+		services string
+		flags    []string
+	}{
+		"accepted":      {"new: " + db, []string{"--accept-loss", "app:app_data"}},
+		"unselected":    {"old: " + db + ", new: " + db, []string{"new"}},
+		"another image": {"new: {image: backup, restart: always, volumes: ['data:/d']}", nil},
+		"one-shot":      {"new: {image: db, volumes: ['data:/d'], deploy: {mode: replicated-job}, command: [once]}", nil},
+	} {
+		t.Run(name, func(t *testing.T) {
+			runStackSwarm(t, 1, 0, func(s *stackSwarm) {
+				s.write("stack.yml", "volumes: {data: {}}\nservices: {old: "+db+"}")
+				s.everyday("up").expect(s.t, ExitOK)
+				s.write("stack.yml", "volumes: {data: {}}\nservices: {"+c.services+"}")
+				r := s.everyday(append([]string{"plan"}, c.flags...)...)
+				r.expect(s.t, ExitChanges)
+				r.lacks(s.t, "To deploy anyway")
+			})
+		})
+	}
+}
+
+func TestLastLineNamesTheWayBackFromARenamedProject(t *testing.T) {
+	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
+		s.write("stack.yml", "volumes: {data: {}}\nservices: {db: {image: db, restart: always, volumes: ['data:/d']}}")
+		s.everyday("up").expect(s.t, ExitOK)
+		r := s.everyday("up", "-pstore")
+		r.expect(s.t, ExitOK, ", but store is a new stack, whose volumes have none of the data of app")
+		if want := "run 'swarmctl stack rm store', and put 'name: app' at the top of the Compose file.\n"; !strings.HasSuffix(r.out, want) {
+			s.t.Errorf("got\n%swant it to end with %s", r.out, want)
+		}
+		s.everyday("up", "-pstore").lacks(s.t, "new stack")
 	})
 }

@@ -194,6 +194,9 @@ func (d *dryDeployment) stage(ctx context.Context, services []*skep.StackService
 
 func (d *dryDeployment) deploy(ctx context.Context, s *skep.StackService) error {
 	name := s.Spec.Annotations.Name
+	if err := d.checkPortsOfOrphans(s.Spec); err != nil {
+		return d.problems.add(object.ErrorOf(store.KindService, name, err))
+	}
 	v, err := d.Service(ctx, s.Spec)
 	if v != nil {
 		d.written[name] = v

@@ -38,6 +38,7 @@ func (d *dryDeployment) lossesOf(declared *skep.StackService, old, written *api.
 		d.lostFolders(declared, old, written),
 		lostHostSettings(declared, old),
 		d.addedWriters(old, written),
+		d.writersBesideOrphans(declared, old, written),
 		d.copiesUnderOtherName(old, written),
 		d.secondCopies[declared.Spec.Annotations.Name],
 		d.routeLosses[declared.Spec.Annotations.Name],

@@ -98,6 +98,19 @@ func noteTwinStack(caller *access.Caller, r *apply.Request, p *Prediction) {
 	first := serviceChanges(p.Plan.Changes)[r.Services[0].Spec.Annotations.Name]
 	object.AddNeutral(first, fmt.Sprintf("the same services already run as the stack %s, and %s is a new stack with its own volumes; "+
 		"if you renamed the project's folder, put 'name: %s' at the top of the Compose file", abridged(twins), r.Options.Name, name))
+	what := "a second stack beside " + abridged(twins)
+	if slices.ContainsFunc(r.Specs(), func(spec *api.ServiceSpec) bool { return hasOwnVolume(r.Options.Name, spec) }) {
+		what = "a new stack, whose volumes have none of the data of " + abridged(twins)
+	}
+	p.Plan.Caveats = append(p.Plan.Caveats, fmt.Sprintf("%s is %s: if you only renamed the project or its folder, "+
+		"run 'swarmctl stack rm %[1]s', and put 'name: %[3]s' at the top of the Compose file", r.Options.Name, what, name))
+}
+
+// hasOwnVolume reports whether a service mounts a volume that is named after its stack.
+func hasOwnVolume(stack string, spec *api.ServiceSpec) bool {
+	return slices.ContainsFunc(object.MountsOf(spec.GetTask()), func(m *api.Mount) bool {
+		return m.Type == api.Mount_VOLUME && strings.HasPrefix(m.Source, stack+"_")
+	})
 }
 
 // hasServicesOf reports whether a stack has every service of r, with some version of the same image and the same

@@ -61,11 +61,7 @@ func (s *simulation) splitWarnings(svc *api.Service) []string {
 // stack. That is most likely a second copy of a project, unlike a tool that backs the volume up.
 func (d *dryDeployment) addedWriters(old, svc *api.Service) []loss {
 	var losses []loss
-	for _, m := range object.MountsOf(svc.GetSpec().GetTask()) {
-		isData := isNamedVolume(m) || m.Type == api.Mount_BIND && claims.Listed(svc, m.Source)
-		if !isData || m.Readonly || strings.Contains(m.Source, "{{") {
-			continue
-		}
+	for _, m := range writtenData(svc) {
 		var others []string
 		for other := range d.sim.Before.Services.All() {
 			foreign := claims.StackOf(other) != d.Options.Name && !state.IsOneOff(other.Spec)
@@ -87,6 +83,17 @@ func (d *dryDeployment) addedWriters(old, svc *api.Service) []loss {
 	return losses
 }
 
+// writtenData returns the mounts through which svc writes to a named volume or a data folder.
+func writtenData(svc *api.Service) (mounts []*api.Mount) {
+	for _, m := range object.MountsOf(svc.GetSpec().GetTask()) {
+		isData := isNamedVolume(m) || m.Type == api.Mount_BIND && claims.Listed(svc, m.Source)
+		if isData && !m.Readonly && !strings.Contains(m.Source, "{{") {
+			mounts = append(mounts, m)
+		}
+	}
+	return mounts
+}
+
 // writeAlike reports whether two services run the same program with the writable mount m, on the same data. svc may be nil.
 func (d *dryDeployment) writeAlike(svc, other *api.Service, m *api.Mount) bool {
 	mounts := func(s *api.Service) bool {
@@ -94,7 +101,7 @@ func (d *dryDeployment) writeAlike(svc, other *api.Service, m *api.Mount) bool {
 			return o.Source == m.Source && path.Clean(o.Target) == path.Clean(m.Target) && !o.Readonly
 		})
 	}
-	if !mounts(svc) || !mounts(other) || programOf(svc) != programOf(other) {
+	if !mounts(svc) || !mounts(other) || !runSameProgram(svc, other) {
 		return false
 	}
 	if m.Type != api.Mount_BIND && !claims.IsLocalVolume(m) {
@@ -106,6 +113,15 @@ func (d *dryDeployment) writeAlike(svc, other *api.Service, m *api.Mount) bool {
 		}
 	}
 	return false
+}
+
+// runSameProgram compares the images of two services. Within a stack, the name of a built image changes with its service's.
+func runSameProgram(a, b *api.Service) bool {
+	bothBuilt := state.UsesShippedImage(a.Spec.Task) && state.UsesShippedImage(b.Spec.Task)
+	if bothBuilt && claims.StackOf(a) == claims.StackOf(b) {
+		return true
+	}
+	return programOf(a) == programOf(b)
 }
 
 // programOf returns the repository of a service's image. That of a shipped image differs for each stack, so the

@@ -133,7 +133,7 @@ func (c portCheck) otherHolders(nodeID string, b binding) []*skep.PortHolder {
 	})
 	for _, held := range c.ofOtherStacks[b.portNumber] {
 		isRefusedBySwarm := held.inEndpoint && b.inEndpoint
-		if !isRefusedBySwarm && c.isOpenOn(held, nodeID) {
+		if !isRefusedBySwarm && held.isOpenOn(c.Before, nodeID) {
 			holders = append(holders, held.heldBy("of service "+store.NameOf(held.service)))
 		}
 	}
@@ -141,8 +141,8 @@ func (c portCheck) otherHolders(nodeID string, b binding) []*skep.PortHolder {
 }
 
 // isOpenOn reports whether a task has the port on a node. The mesh opens it everywhere while the service has any task.
-func (c portCheck) isOpenOn(b serviceBinding, nodeID string) bool {
-	for t := range c.Before.TasksOf(b.service.GetId()) {
+func (b serviceBinding) isOpenOn(s *store.Snapshot, nodeID string) bool {
+	for t := range s.TasksOf(b.service.GetId()) {
 		reachesNode := b.onMesh || t.GetNodeId() == nodeID
 		if reachesNode && model.Wanted(t.GetDesiredState()) && !model.Terminal(t.GetStatus().GetState()) {
 			return true

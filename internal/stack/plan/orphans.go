@@ -1,0 +1,102 @@
+package plan
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/internal/stack/apply"
+	"skep/internal/stack/object"
+	"skep/internal/state"
+	"skep/internal/volumes/claims"
+	"skep/model"
+	"skep/store"
+)
+
+// An orphan is a service of the stack that has left the files. After a rename, it still has the data and the ports of
+// its successor.
+
+// orphans returns those that the deployment leaves in place.
+func (d *dryDeployment) orphans() []*api.Service {
+	if d.Options.Prune || d.Options.Rollback {
+		return nil
+	}
+	return slices.DeleteFunc(d.Undeclared(), func(v *api.Service) bool {
+		return slices.Contains(d.Options.InactiveServices, store.NameOf(v))
+	})
+}
+
+// howToRemoveOrphans names the flag, and all services that it would remove.
+func (d *dryDeployment) howToRemoveOrphans(spec *api.ServiceSpec) string {
+	var names []string
+	for _, v := range d.orphans() {
+		names = append(names, store.NameOf(v))
+	}
+	how := "add --prune"
+	if state.FromCompose(spec) {
+		how = "run 'swarmctl up' with --remove-orphans"
+	}
+	return fmt.Sprintf("if the service was renamed, %s, which removes %s", how, strings.Join(names, ", "))
+}
+
+// writersBesideOrphans is addedWriters for the running orphans of the stack.
+func (d *dryDeployment) writersBesideOrphans(declared *skep.StackService, old, svc *api.Service) []loss {
+	if model.Job(declared.Spec) || declared.AwaitedToComplete || isScaledToZero(declared.Spec) {
+		return nil
+	}
+	if isScaledToZero(old.GetSpec()) {
+		old = nil // it has not written so far
+	}
+	var losses []loss
+	for _, m := range writtenData(svc) {
+		for _, orphan := range d.orphans() {
+			isRunning := !model.Job(orphan.Spec) && slices.ContainsFunc(slices.Collect(d.sim.Before.TasksOf(orphan.Id)), object.Live)
+			if !isRunning || !d.writeAlike(svc, orphan, m) || d.writeAlike(old, orphan, m) {
+				continue
+			}
+			losses = append(losses, loss{name: d.Options.Name + ":" + m.Source, text: fmt.Sprintf(
+				"it would write to %.200s while service %s, which is no longer in the files, still does with the same image and path, "+
+					"and two writers can destroy the data; %s", claims.DataName(m.Source), store.NameOf(orphan), d.howToRemoveOrphans(svc.Spec))})
+			break
+		}
+	}
+	return losses
+}
+
+// checkPortsOfOrphans rejects a new port that a service cannot get while an orphan has it.
+func (d *dryDeployment) checkPortsOfOrphans(spec *api.ServiceSpec) error {
+	wanted := bindingsOf(spec)
+	if len(wanted) == 0 {
+		return nil
+	}
+	old, _ := d.sim.Before.Services.Named(spec.Annotations.Name)
+	had := bindingsOf(old.GetSpec())
+	wanted = slices.DeleteFunc(wanted, func(b binding) bool { return slices.Contains(had, b) })
+	for _, orphan := range d.orphans() {
+		for _, held := range bindingsOf(orphan.Spec) {
+			if slices.ContainsFunc(wanted, func(b binding) bool { return d.isKeptFrom(spec, b, serviceBinding{held, orphan}) }) {
+				return model.Errorf(model.Invalid, "port %s is already in use by service %s, which is no longer in the files; %s",
+					held.portNumber, store.NameOf(orphan), d.howToRemoveOrphans(spec))
+			}
+		}
+	}
+	return nil
+}
+
+// isKeptFrom reports whether no task of spec can open b beside another service's port.
+func (d *dryDeployment) isKeptFrom(spec *api.ServiceSpec, b binding, held serviceBinding) bool {
+	if !b.isTakenBy(held.heldBy("")) {
+		return false
+	}
+	if b.inEndpoint && held.inEndpoint && (b.onMesh || held.onMesh) {
+		return true // the swarm reserves the port on every node
+	}
+	if !state.FromCompose(spec) || isScaledToZero(spec) {
+		return false
+	}
+	nodes := apply.NodesFor(d.sim.Before, spec)
+	hasFreeNode := slices.ContainsFunc(nodes, func(n *api.Node) bool { return !held.isOpenOn(d.sim.Before, n.GetId()) })
+	return len(nodes) > 0 && !hasFreeNode
+}
