@@ -19,7 +19,7 @@ bench-compare: ## Compare with the latest release, and with Docker 28 or SKEP_EN
 MEASURE = $(call LOCK_AND_MAKE,build); cd test/engines && SKEP_NUMBERS=1 $(PROGRAM_TEST) -v -timeout=30m .
 RESULTS := grep -E 'result:|downtime|MiB/s|peak memory|^ok|FAIL'
 
-.PHONY: bench-engines bench-small bench-docker-api bench-pull bench-tunnel bench-backup bench-update bench-move bench-ship bench-deploy bench-restart bench-from-compose
+.PHONY: bench-engines bench-small bench-docker-api bench-pull bench-tunnel bench-backup bench-update bench-move bench-ship bench-deploy bench-restart bench-from-compose bench-project
 bench-engines: ## Joins and container starts, compared with Docker.
 	$(MEASURE) -run=TestNumbers
 bench-small: ## One and three managers with 20 containers, compared with Docker.
@@ -44,3 +44,5 @@ bench-restart: ## Services with host settings after a restart of Docker, compare
 	$(MEASURE) -run=TestRestartNumbers | $(RESULTS)
 bench-from-compose: ## The downtime of a move from Compose, compared with down and up -d (BENCH_MIB=500, BENCH_ROUNDS=3).
 	$(MEASURE) -run=TestFromComposeNumbers | $(RESULTS)
+bench-project: ## stop, restart, up, logs and exec, compared with Compose (BENCH_ROUNDS=3).
+	$(MEASURE) -run=TestProjectNumbers | $(RESULTS)
