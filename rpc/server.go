@@ -27,6 +27,8 @@ const (
 	// write buffer to a pool.
 	readBuffer  = 0
 	writeBuffer = 16 << 10
+	// The control socket has few connections, and carries the data of exec to this machine's own node.
+	localWriteBuffer = 128 << 10
 	// Flow control windows per stream and per connection. They are static because gRPC's
 	// dynamic sizing sends a ping after almost every small message.
 	streamWindow, window = 1 << 20, 4 << 20
@@ -122,6 +124,10 @@ func NewServer(cfg Config, register ...func(grpc.ServiceRegistrar)) (*grpc.Serve
 		cfg: cfg, methods: make(map[string]*method), revoker: newRevoker(cfg.Authorizer), codec: newFrameCodec(), queue: newSessionQueue(),
 		unregistered: method{service: "unknown", name: "unknown"},
 	}
+	writeBufferSize := writeBuffer
+	if cfg.Local != nil {
+		writeBufferSize = localWriteBuffer
+	}
 	g := grpc.NewServer(
 		grpc.Creds(newHandshakeLimiter(&expiringCredentials{TransportCredentials: cfg.Credentials, now: cfg.Now})),
 		grpc.InTapHandle(s.tap),
@@ -129,7 +135,7 @@ func NewServer(cfg Config, register ...func(grpc.ServiceRegistrar)) (*grpc.Serve
 		grpc.MaxRecvMsgSize(MaxReceive),
 		grpc.MaxConcurrentStreams(cfg.MaxStreams),
 		grpc.ReadBufferSize(readBuffer),
-		grpc.WriteBufferSize(writeBuffer),
+		grpc.WriteBufferSize(writeBufferSize),
 		grpc.StaticStreamWindowSize(streamWindow),
 		grpc.StaticConnWindowSize(window),
 		grpc.ConnectionTimeout(connectTimeout),

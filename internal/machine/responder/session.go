@@ -20,6 +20,8 @@ const (
 	hangUpGrace = 5 * time.Second
 	// maxControls is the number of signals and terminal sizes that may be queued.
 	maxControls = 16
+	// acknowledgeEvery is how many chunks of input are acknowledged at once, so that each hop needs one write for them.
+	acknowledgeEvery = tunnel.Window / 4
 	// endOfFile is what Ctrl-D sends. A terminal cannot be closed in one direction.
 	endOfFile = 4
 )
@@ -104,6 +106,7 @@ func (w outputWriter) Write(p []byte) (int, error) {
 
 // feed copies input to w. It returns nil at the end of the input.
 func (s *session) feed(ctx context.Context, w io.Writer) error {
+	consumed := 0
 	for {
 		select {
 		case <-ctx.Done():
@@ -115,8 +118,13 @@ func (s *session) feed(ctx context.Context, w io.Writer) error {
 			if _, err := w.Write(in.GetData()); err != nil {
 				return err
 			}
-			if err := s.output(&skep.TunnelOutput{Output: &skep.TunnelOutput_Consumed{Consumed: true}}); err != nil {
-				return err
+			if consumed++; consumed < acknowledgeEvery {
+				continue
+			}
+			for ; consumed > 0; consumed-- {
+				if err := s.output(&skep.TunnelOutput{Output: &skep.TunnelOutput_Consumed{Consumed: true}}); err != nil {
+					return err
+				}
 			}
 		}
 	}
