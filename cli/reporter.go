@@ -101,15 +101,18 @@ func (r *screenReporter) report(s step) {
 	r.summary = r.name + bar(s.done, s.all) + " " + s.text
 	summary, parts := r.summary, s.unfinished()
 	r.stoppedShort = s.reached && len(parts) > 0
-	if len(parts) == 0 {
-		summary += countdown(r.began, s, s.wait)
-	}
+	timeout := countdown(r.began, s, s.wait)
+	summary += timeout
 	// A line that the terminal wraps, or that has scrolled off the screen, cannot be redrawn.
 	columns, rows := r.size()
 	room := max(rows-1, 2)
 	lines := wrapLines(columns-1, s.lines(summary)...)
 	for i, p := range parts {
-		next := wrapLines(columns-1, p.lines("  "+p.name+" "+p.text+countdown(r.began, s, p.wait))...)
+		text := "  " + p.name + " " + p.text
+		if own := countdown(r.began, s, p.wait); own != timeout {
+			text += own
+		}
+		next := wrapLines(columns-1, p.lines(text)...)
 		if forRest := min(len(parts)-1-i, 1); len(lines)+len(next)+forRest > room {
 			lines = append(lines, fmt.Sprintf("  and %d more", len(parts)-i))
 			break

@@ -91,10 +91,11 @@ func (a *app) noteNewerImages(r *stackRequest, format string, selected func(imag
 
 // explainBareTags names the services of a project that stay without a digest, so that a restart can change their image.
 func (a *app) explainBareTags(r *stackRequest) {
+	var pinned, localBuilds []imagechoice.Choice
 	for _, c := range r.images {
 		key := serviceKey(r.Name, c.Service)
 		if c.Running != "" && c.Image == c.Running {
-			a.note(fmt.Sprintf("service %s keeps the image that it runs; for a newer one, run 'swarmctl up --pull always --no-deps %[1]s'", key))
+			pinned = append(pinned, c)
 		}
 		if c.Image != c.Tag || c.Kept == nil {
 			continue
@@ -104,15 +105,46 @@ func (a *app) explainBareTags(r *stackRequest) {
 		case c.Running != "" && !model.Job(r.specOf(c.Service)):
 			a.warn(risk + "; to pin the one that it runs, run 'swarmctl up --force-recreate --no-deps " + key + "'")
 		case c.IsLocalBuild:
-			text := fmt.Sprintf("service %s runs whatever %s names on the server when a task starts, also after a crash; "+
-				"with a 'build:' section, only a deploy changes its image", key, c.Tag)
-			if !r.notes.repeats("service "+c.Service, text) {
-				a.note(text)
+			if !r.notes.repeats("service "+c.Service, localBuildNote(r.Name, c)) {
+				localBuilds = append(localBuilds, c)
 			}
 		case c.Newest != "":
 			a.warn(risk + "; to pin the one that it runs, write its image as " + c.Tag + "@DIGEST")
 		}
 	}
+	if len(pinned) > 0 {
+		a.note(pinnedNote(r.Name, pinned))
+	}
+	if len(localBuilds) > 0 {
+		a.note(localBuildNote(r.Name, localBuilds...))
+	}
+}
+
+// pinnedNote is about services that get the digest of the image that they run.
+func pinnedNote(stack string, choices []imagechoice.Choice) string {
+	keys := keysOfChoices(stack, choices)
+	subject := "service " + keys[0] + " keeps the image that it runs; for a newer one"
+	if len(keys) > 1 {
+		subject = "services " + firstFew(keys, strings.Clone) + " keep the images that they run; for newer ones"
+	}
+	return subject + ", run 'swarmctl up --pull always --no-deps " + strings.Join(keys, " ") + "'"
+}
+
+// localBuildNote is about services whose images were built on a node.
+func localBuildNote(stack string, choices ...imagechoice.Choice) string {
+	const text = "%s whatever %s on the server when a task starts, also after a crash; with a 'build:' section, only a deploy changes %s"
+	keys := keysOfChoices(stack, choices)
+	if len(keys) == 1 {
+		return fmt.Sprintf(text, "service "+keys[0]+" runs", choices[0].Tag+" names", "its image")
+	}
+	return fmt.Sprintf(text, "services "+firstFew(keys, strings.Clone)+" run", "their tags name", "an image")
+}
+
+func keysOfChoices(stack string, choices []imagechoice.Choice) (keys []string) {
+	for _, c := range choices {
+		keys = append(keys, serviceKey(stack, c.Service))
+	}
+	return keys
 }
 
 // isOutdated reports whether the tag of a pinned image names another one in the registry.
@@ -151,6 +183,6 @@ func (a *app) noteUnpinnedImages(r *stackRequest, plan *skep.StackPlan) {
 	}
 	if len(keys) > 0 {
 		a.note(fmt.Sprintf("the tasks of %s keep the image that they started with; after 'docker build -t' on the server, run 'swarmctl up --force-recreate %s'",
-			strings.Join(keys, ", "), strings.Join(keys, " ")))
+			firstFew(keys, strings.Clone), strings.Join(keys, " ")))
 	}
 }

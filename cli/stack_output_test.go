@@ -93,6 +93,36 @@ func TestProgressOnATerminalHasALinePerUnfinishedPart(t *testing.T) {
 	expect("\x1b[3A\r\x1b[Japp 1/2\n")
 }
 
+func TestScreenShowsTheTimeoutOnce(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		var out strings.Builder
+		r := &screenReporter{out: &out, name: "app", size: func() (int, int) { return 80, 24 }}
+		r.report(step{text: "0/2", timeout: time.Now().Add(time.Minute), parts: []part{
+			{name: "db", text: "0/1"}, {name: "web", text: "0/1", wait: wait{deadline: time.Now().Add(time.Second)}},
+		}})
+		if want := "\r\x1b[Japp 0/2; timeout in 1m0s\n  db 0/1\n  web 0/1; giving up in 1s"; out.String() != want {
+			t.Errorf("got %q, want %q", out.String(), want)
+		}
+	})
+}
+
+func TestUpDoesNotWatchProvenTasksAgain(t *testing.T) {
+	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
+		s.write("stack.yml", "services: {web: {image: web, restart: always}}")
+		s.everyday("up").expect(s.t, ExitOK, "verifying that tasks are stable")
+		r := s.everyday("up")
+		r.expect(s.t, ExitOK, "Nothing to change")
+		r.lacks(s.t, "verifying")
+
+		// Nothing has watched these.
+		s.write("stack.yml", "services: {web: {image: web, restart: always}, api: {image: web, restart: always}}")
+		s.stack("deploy", "--compose", "--detach").expect(s.t, ExitOK)
+		s.Wait(time.Second)
+		s.everyday("up").expect(s.t, ExitOK, "verifying that tasks are stable")
+	})
+}
+
 func TestCountdownShowsTheFirstLimit(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -58,6 +58,10 @@ func (r *Run) observeService(s *service, o Observation) {
 	if s.waiter == nil {
 		s.waiter = converge.NewWaiter(s.declared.Spec, s.ExpectsRollback, r.stablePeriod(s))
 		s.waiter.GoesBack = r.record.Rollback
+		if s.Action == skep.StackChange_NONE && r.record.Options.GetMonitorNewServices() {
+			// The deploy that started its tasks watched them for no longer.
+			s.waiter.ProvenAfter = min(s.waiter.ProvenAfter, max(r.stablePeriod(s), s.monitorPeriod()))
+		}
 		if s.WasStopped { // the stack is down, so its dependents do not wait for the monitor period
 			s.waiter.UsableAfter = new(r.record.Options.GetStable().AsDuration())
 		}
@@ -86,5 +90,9 @@ func (r *Run) stablePeriod(s *service) time.Duration {
 	if !hasNoUpdate || !r.record.Options.GetMonitorNewServices() {
 		return stable
 	}
-	return max(stable, model.UpdateRules(&api.Service{Spec: s.declared.Spec}).GetMonitor().AsDuration())
+	return max(stable, s.monitorPeriod())
+}
+
+func (s *service) monitorPeriod() time.Duration {
+	return model.UpdateRules(&api.Service{Spec: s.declared.Spec}).GetMonitor().AsDuration()
 }

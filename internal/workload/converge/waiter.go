@@ -21,6 +21,8 @@ type Waiter struct {
 	GoesBack bool
 	// UsableAfter, if set, is the part of the stable period for which other services have to wait.
 	UsableAfter *time.Duration
+	// ProvenAfter is how long tasks must have run to need no stable period.
+	ProvenAfter time.Duration
 
 	job, scheduled  bool
 	serves          bool
@@ -61,6 +63,7 @@ func NewWaiter(spec *api.ServiceSpec, expectsRollback bool, stable time.Duration
 	if w.job || ChecksProcess(spec) {
 		w.stable = 0
 	}
+	w.ProvenAfter = 10 * w.stable
 	return w
 }
 
@@ -96,7 +99,7 @@ func (w *Waiter) Step(now time.Time, c *skep.ServiceConvergence) (Progress, *Fai
 	p.Delayed = c.Withdrawn > 0
 	// A program that exits immediately is also reported running for a moment, and the report of its
 	// exit may be delayed. Recently started tasks must therefore stay up while we watch.
-	recent := c.Running > 0 && now.Sub(c.RunningSince.AsTime()) < 10*w.stable
+	recent := c.Running > 0 && now.Sub(c.RunningSince.AsTime()) < w.ProvenAfter
 	p.Usable = converged && w.UsableAfter != nil && now.Sub(w.changedAt) >= *w.UsableAfter
 	switch {
 	case converged && (!recent || now.Sub(w.changedAt) >= w.stable):
