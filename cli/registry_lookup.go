@@ -35,6 +35,8 @@ type imageLookup struct {
 	err       error
 	// denied means that err is the answer of the registry.
 	denied bool
+	// missing means that this answer is "not found" or "denied", and no fault of the registry.
+	missing bool
 }
 
 // run looks up an image and stores the result in l. manager may be nil.
@@ -79,11 +81,12 @@ func (l *imageLookup) resolve(
 		hasOtherLogin = !login.Empty()
 	}
 	if found != nil && !found.Unreachable && !hasOtherLogin {
-		l.denied = true
+		l.denied, l.missing = true, found.Missing
 		return nil, errors.New(found.Error)
 	}
 	direct, err := new(registry.Client).Resolve(ctx, name, login, l.knownDigest)
 	l.denied = err != nil && !registry.Unreachable(err)
+	l.missing = l.denied && registry.Missing(err)
 	if err != nil && found.GetUnreachable() && !registry.Unreachable(err) {
 		err = fmt.Errorf("%w%s%s", err, onTheManager, found.Error)
 	}

@@ -3,7 +3,6 @@ package cli
 import (
 	"context"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -194,30 +193,6 @@ func (r *stackRequest) markBuilds(plan *skep.StackPlan) {
 			stackobject.AddNeutral(c, "a deploy builds its image; add --build to build it now and compare it")
 		}
 	}
-}
-
-// withBuildAdvice names --build if a deploy has failed over an image that it could have built.
-func (r *stackRequest) withBuildAdvice(err error) error {
-	if status := ExitStatus(err); status != ExitFailed && status != ExitTimeout {
-		return err
-	}
-	text := r.conn.errorText(err)
-	for _, s := range r.Services {
-		image, parseErr := reference.ParseNormalizedNamed(s.Spec.GetTask().GetContainer().GetImage())
-		if s.Build == nil || r.built[s.Spec.Annotations.Name] || parseErr != nil {
-			continue
-		}
-		if mentions(text, reference.FamiliarName(image)) {
-			return exitf(ExitStatus(err), "%s\nThe image %s was not built, because its service also sets image; to build it, add --build.",
-				text, reference.FamiliarString(image))
-		}
-	}
-	return err
-}
-
-// mentions reports whether text names an image, with or without its tag.
-func mentions(text, image string) bool {
-	return regexp.MustCompile(`(^|[^\w.-])` + regexp.QuoteMeta(image) + `([^\w./-]|$)`).MatchString(text)
 }
 
 // choosePlatforms gives each build the platforms of the nodes that may run it.

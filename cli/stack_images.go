@@ -61,7 +61,7 @@ func (a *app) prepareImages(ctx context.Context, r *stackRequest, current map[st
 		return err
 	}
 	if len(uncheckedTags(lookups)) > 0 && r.flags.resolveImage == resolveRequired {
-		return r.errUncheckedTags(lookups)
+		return r.adviseBuild(r.errUncheckedTags(lookups))
 	}
 	if err := a.checkLocalBuilds(ctx, r, facts); err != nil {
 		return err
@@ -188,7 +188,7 @@ func (a *app) askRegistries(ctx context.Context, r *stackRequest, facts *imagech
 		lookUpImages(ctx, skep.NewRegistriesClient(a.conn.grpc), lookups)
 		for image, l := range lookups {
 			all[image] = l
-			facts.Lookups[image] = imagechoice.Lookup{Image: l.pinned, Platforms: l.platforms, Denied: l.denied}
+			facts.Lookups[image] = imagechoice.Lookup{Image: l.pinned, Platforms: l.platforms, Denied: l.denied, Missing: l.missing}
 		}
 	}
 	return all, ctx.Err()

@@ -108,6 +108,9 @@ func (a *app) planStack(c *cobra.Command, args []string, flags stackFlags) (*sta
 	if flags.recreate {
 		r.markRecreation(deployed)
 	}
+	if err := a.chooseMissingBuilds(ctx, r, deployed); err != nil {
+		return nil, nil, err
+	}
 	buildLosses, err := a.checkBuildVariables(r)
 	if err != nil {
 		return nil, nil, err

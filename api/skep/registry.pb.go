@@ -523,7 +523,9 @@ type ResolveImageResponse struct {
 	// Why the lookup failed. If it is set, the fields above are empty.
 	Error string `protobuf:"bytes,5,opt,name=error,proto3" json:"error,omitempty"`
 	// The lookup failed because the manager could not connect to the registry.
-	Unreachable   bool `protobuf:"varint,6,opt,name=unreachable,proto3" json:"unreachable,omitempty"`
+	Unreachable bool `protobuf:"varint,6,opt,name=unreachable,proto3" json:"unreachable,omitempty"`
+	// The registry has said that the image does not exist, or has denied access to it.
+	Missing       bool `protobuf:"varint,7,opt,name=missing,proto3" json:"missing,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -596,6 +598,13 @@ func (x *ResolveImageResponse) GetError() string {
 func (x *ResolveImageResponse) GetUnreachable() bool {
 	if x != nil {
 		return x.Unreachable
+	}
+	return false
+}
+
+func (x *ResolveImageResponse) GetMissing() bool {
+	if x != nil {
+		return x.Missing
 	}
 	return false
 }
@@ -692,7 +701,7 @@ const file_api_skep_registry_proto_rawDesc = "" +
 	"\x05image\x18\x01 \x01(\tR\x05image\x12#\n" +
 	"\rregistry_auth\x18\x02 \x01(\tR\fregistryAuth\x12!\n" +
 	"\fknown_digest\x18\x03 \x01(\tR\vknownDigest\x120\n" +
-	"\x14require_stored_login\x18\x04 \x01(\bR\x12requireStoredLogin\"\xb9\x02\n" +
+	"\x14require_stored_login\x18\x04 \x01(\bR\x12requireStoredLogin\"\xd3\x02\n" +
 	"\x14ResolveImageResponse\x12\x16\n" +
 	"\x06digest\x18\x01 \x01(\tR\x06digest\x12\x1d\n" +
 	"\n" +
@@ -700,7 +709,8 @@ const file_api_skep_registry_proto_rawDesc = "" +
 	"\x04size\x18\x03 \x01(\x03R\x04size\x12D\n" +
 	"\tplatforms\x18\x04 \x03(\v2&.skep.v1.ResolveImageResponse.PlatformR\tplatforms\x12\x14\n" +
 	"\x05error\x18\x05 \x01(\tR\x05error\x12 \n" +
-	"\vunreachable\x18\x06 \x01(\bR\vunreachable\x1aX\n" +
+	"\vunreachable\x18\x06 \x01(\bR\vunreachable\x12\x18\n" +
+	"\amissing\x18\a \x01(\bR\amissing\x1aX\n" +
 	"\bPlatform\x12\x0e\n" +
 	"\x02os\x18\x01 \x01(\tR\x02os\x12\"\n" +
 	"\farchitecture\x18\x02 \x01(\tR\farchitecture\x12\x18\n" +

@@ -173,7 +173,7 @@ func (m *Server) ResolveImage(ctx context.Context, r *skep.ResolveImageRequest) 
 		return err
 	})
 	if err != nil {
-		found = &skep.ResolveImageResponse{Error: err.Error(), Unreachable: registry.Unreachable(err)}
+		found = &skep.ResolveImageResponse{Error: err.Error(), Unreachable: registry.Unreachable(err), Missing: registry.Missing(err)}
 	}
 	return found, nil
 }

@@ -259,6 +259,13 @@ func Unreachable(err error) bool {
 	return ok
 }
 
+// Missing reports whether a registry has answered a lookup with "not found" or "denied". Many deny access to an image
+// that does not exist.
+func Missing(err error) bool {
+	kind := model.KindOf(err)
+	return kind == model.NotFound || kind == model.Denied
+}
+
 // statusOf returns the HTTP status with which a registry rejected a request, or 0.
 func statusOf(err error) int {
 	if response, ok := errors.AsType[*errcode.ErrorResponse](err); ok {

@@ -82,6 +82,8 @@ type Lookup struct {
 	Platforms []*api.Platform
 	// Denied is set if the failure is the answer of the registry.
 	Denied bool
+	// Missing is set if that answer is "not found" or "denied".
+	Missing bool
 }
 
 // situation is the facts as they concern one service.

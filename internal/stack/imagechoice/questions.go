@@ -75,3 +75,15 @@ func (f *Facts) UnconfirmedBuilds() (services []Service) {
 	}
 	return services
 }
+
+// Unobtainable returns the names of the new services whose image no node has, and whose registry lacks or denies it.
+func (f *Facts) Unobtainable() (names []string) {
+	for _, s := range f.situations() {
+		reason, _ := s.decide()
+		isOnNode := slices.ContainsFunc(s.History.GetTags(), func(t *skep.NodeTag) bool { return t.Tag == s.tag && !t.Absent })
+		if s.deployed == nil && reason == Unpinned && s.mustPull() && !isOnNode && s.Lookups[s.tag].Missing {
+			names = append(names, s.name)
+		}
+	}
+	return names
+}
