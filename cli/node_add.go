@@ -152,7 +152,23 @@ func (s *hostSetup) admit(ctx context.Context, control api.ControlClient, manage
 	}
 	fmt.Fprintf(s.Out, "\nNode %s is in the swarm.\n", escape.Line(name))
 	s.noteReplicasTogether(ctx)
-	return s.openUserPort(ctx)
+	if err := s.openUserPort(ctx); err != nil {
+		return err
+	}
+	s.explainUnused(ctx, control, n, argument)
+	return nil
+}
+
+// explainUnused says how to put a project on n, unless it runs one, as after a repeated command. It is only advice, so a
+// failure prints nothing.
+func (s *hostSetup) explainUnused(ctx context.Context, control api.ControlClient, n *api.Node, argument string) {
+	listed, err := control.ListTasks(ctx, &api.ListTasksRequest{Filters: &api.ListTasksRequest_Filters{NodeIds: []string{n.Id}}})
+	isReplicaOfProject := func(t *api.Task) bool { return state.InProject(t) && t.Slot > 0 && model.Wanted(t.DesiredState) }
+	if err != nil || slices.ContainsFunc(listed.Tasks, isReplicaOfProject) {
+		return
+	}
+	fmt.Fprintf(s.Out, "No project uses it yet. Put a new one there with 'swarmctl up --node %[1]s',\n"+
+		"or a deployed one with 'swarmctl stack move PROJECT --to %[1]s'.\n", argument)
 }
 
 // promote waits until n can vote, also if an earlier run has requested that.

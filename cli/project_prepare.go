@@ -25,6 +25,7 @@ func (a *app) prepare(ctx context.Context, r *stackRequest, plan *skep.StackPlan
 	faults := r.faultsOf(plan)
 	r.markExposures(plan)
 	printNotes(a.Err, r.deployNotes(r.notes.withoutRepeats(plan)))
+	a.warn(plan.Warnings...)
 	a.note(plan.Notes...)
 	if faults != nil {
 		return fmt.Errorf("%w\nNo service was changed. Correct that, and run 'swarmctl up --prepare' again", faults)

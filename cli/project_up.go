@@ -29,6 +29,7 @@ func (f *upFlags) register(c *cobra.Command) {
 	set.StringArrayVar(&s.send, "send", nil, "Send the files of the read-only mount `PATH` from now on")
 	set.BoolVar(&s.preserveScale, "preserve-scale", false, "Keep the current replica counts")
 	set.BoolVar(&s.ignoreUnsupported, "ignore-unsupported", false, "Drop the settings that a swarm lacks, and also devices and other host settings")
+	set.StringVar(&s.node, "node", "", "Run a new project on `NODE`")
 	f.project.register(c)
 }
 

@@ -83,6 +83,9 @@ func (a *app) buildImages(ctx context.Context, r *stackRequest, current map[stri
 		if err := r.choosePlatforms(ctx, client, builds); err != nil {
 			return err
 		}
+		if err := r.narrowPlatforms(ctx, builds, current); err != nil {
+			return err
+		}
 		builds, err := a.keepComposeBuilds(ctx, r, builds, current)
 		if err != nil {
 			return err

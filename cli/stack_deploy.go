@@ -82,6 +82,7 @@ func (a *app) deployPlan(ctx context.Context, r *stackRequest, plan *skep.StackP
 	r.markExposures(plan)
 	defer func() { err = a.repeatExposures(ctx, r, err) }()
 	printNotes(a.Err, r.deployNotes(r.notes.withoutRepeats(plan)))
+	a.warn(plan.Warnings...)
 	a.note(plan.Notes...)
 	if running.up && !running.backup {
 		a.noteLastBackup(plan)

@@ -13,6 +13,10 @@ import (
 type swarmFacts struct {
 	// stack is set as soon as the files have given the name, before any fact about the stack is read.
 	stack string
+	// requestedNode is the ID of the node that --node names, or "".
+	requestedNode string
+	// toldOfSilence is set once the user knows that the command waits for a machine.
+	toldOfSilence bool
 
 	// localNode returns the ID of the node on this machine.
 	localNode func() (string, error)

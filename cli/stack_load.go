@@ -126,6 +126,10 @@ func (a *app) readStack(c *cobra.Command, args []string, f loadFlags, facts *swa
 // openStack loads a stack, prints its warnings and prepares it for the swarm.
 func (a *app) openStack(c *cobra.Command, args []string, flags stackFlags) (*stackRequest, error) {
 	facts := a.newSwarmFacts(c.Context(), "")
+	var err error
+	if facts.requestedNode, err = a.findRequestedNode(c.Context(), flags.node); err != nil {
+		return nil, err
+	}
 	stack, err := a.loadDeployable(c, args, &flags, facts)
 	if err != nil {
 		return nil, err
@@ -134,7 +138,7 @@ func (a *app) openStack(c *cobra.Command, args []string, flags stackFlags) (*sta
 		return nil, err
 	}
 	facts.stack = stack.Name
-	r := &stackRequest{Stack: stack, flags: flags, facts: facts}
+	r := &stackRequest{Stack: stack, flags: flags, facts: facts, requestedNode: facts.requestedNode}
 	if r.control, err = a.conn.control(); err == nil {
 		if err := r.refuseServiceAsName(c.Context()); err != nil {
 			return nil, err

@@ -65,7 +65,9 @@ func (n *swarmNetworks) Local(name string) ([]*skep.LocalNetwork, string) {
 		n.lacking = "an admin to deploy the project"
 		return nil, n.lacking
 	}
-	listed, err := skep.NewLocalNetworksClient(conn).ListLocalNetworks(n.ctx, &skep.ListLocalNetworksRequest{Names: []string{name}})
+	listed, err := skep.NewLocalNetworksClient(conn).ListLocalNetworks(n.ctx, &skep.ListLocalNetworksRequest{
+		Names: []string{name}, ForStack: n.facts.stack,
+	})
 	if isUnimplemented(err) {
 		n.lacking = "a later release on the managers: run 'swarmctl cluster upgrade'"
 		return nil, n.lacking

@@ -107,6 +107,9 @@ func printPlan(w io.Writer, plan *skep.StackPlan, caveat string) {
 	for i, note := range noteLines(shared) {
 		line("%s %s", shared[i][0].sign(), note)
 	}
+	for _, warning := range plan.Warnings {
+		line("! %s", warning)
+	}
 	for _, note := range plan.Notes {
 		line("# %s", note)
 	}

@@ -34,6 +34,8 @@ func (a *app) describeSwarm(ctx context.Context, facts *swarmFacts) (compose.Swa
 		return swarm, err
 	}
 	swarm.SeveralMachines = len(nodes) > 1
+	swarm.NodesByName = nodesByName(nodes)
+	swarm.Requested = facts.requestedNode
 	if swarm.Services, err = facts.specs(); err != nil {
 		return swarm, err
 	}
@@ -47,14 +49,16 @@ func (a *app) describeSwarm(ctx context.Context, facts *swarmFacts) (compose.Swa
 		return swarm, err
 	}
 	swarm.Claims, swarm.Stored = listed.GetClaims(), listed.GetMounts()
+	swarm.Machines = usableMachines(listed.GetMachines(), nodes)
 	// The audit log records denials, so a deploy user does not ask for the volumes.
 	if rights := facts.rights(); rights != nil && rights.Role == skep.Rights_DEPLOY {
 		return swarm, nil
 	}
-	volumes, err := skep.NewLocalVolumesClient(a.conn.grpc).ListLocalVolumes(ctx, &skep.ListLocalVolumesRequest{})
+	volumes, err := skep.NewLocalVolumesClient(a.conn.grpc).ListLocalVolumes(ctx, &skep.ListLocalVolumesRequest{ForStack: stack})
 	if isUnimplemented(err) || status.Code(err) == codes.PermissionDenied {
 		return swarm, nil
 	}
+	a.explainSilence(facts, volumes)
 	for _, v := range volumes.GetVolumes() {
 		swarm.Volumes = append(swarm.Volumes, v.Name)
 	}

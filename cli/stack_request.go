@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -30,6 +31,7 @@ type stackFlags struct {
 	showsPlan                                bool // the command is plan
 	// Only up and plan set these.
 	keepTags, onlyMissing, recreate bool
+	node                            string
 	// prepares is set together with deploys for up --prepare, which stops before the deploy.
 	prepares bool
 	// idle deploys the one selected service without replicas, for run.
@@ -64,6 +66,8 @@ type stackRequest struct {
 	control api.ControlClient
 	conn    *connection
 	facts   *swarmFacts
+	// requestedNode is that of facts.
+	requestedNode string
 	// images has the choice for each service that is not built.
 	images []imagechoice.Choice
 	// uncheckedTags lists the images whose lookup failed.
@@ -121,7 +125,7 @@ func (a *app) planStack(c *cobra.Command, args []string, flags stackFlags) (*sta
 	if err := a.prepareImages(ctx, r, deployed); err != nil {
 		return nil, nil, err
 	}
-	plan, err := r.plan(ctx)
+	plan, err := a.planAndExplainDelay(ctx, r)
 	if (flags.deploys || flags.showsPlan) && r.pinReplacedTags(plan) {
 		plan, err = r.plan(ctx)
 	}
@@ -141,7 +145,7 @@ func (a *app) planStack(c *cobra.Command, args []string, flags stackFlags) (*sta
 	if err == nil {
 		a.explainBareTags(r)
 		a.noteUnpinnedImages(r, plan)
-		err = a.checkOlderLeader(r, plan)
+		err = cmp.Or(r.checkNodeDecided(plan), a.checkOlderLeader(r, plan))
 	}
 	return r, plan, err
 }
@@ -159,7 +163,7 @@ func (r *stackRequest) options() *skep.StackOptions {
 	return &skep.StackOptions{
 		Name: r.Name, PreserveScale: r.flags.preserveScale, ShowEnv: r.flags.showEnv,
 		Prune: r.flags.prune, Handover: true, Rollback: r.rollback, AcceptedLosses: r.flags.acceptedLosses,
-		InactiveServices: r.Inactive,
+		InactiveServices: r.Inactive, NodeId: r.requestedNode,
 	}
 }
 

@@ -39,6 +39,7 @@ import (
 	"skep/internal/jobs/oneoff"
 	"skep/internal/jobs/runner"
 	"skep/internal/move"
+	"skep/internal/placement"
 	"skep/internal/sites/sitecheck"
 	"skep/internal/stack"
 	"skep/internal/takeover"
@@ -113,7 +114,7 @@ func (m *Manager) newServices(external *ca.External) services {
 	sites := sitecheck.New(sitecheck.Config{
 		Store: m.store, Ask: links.Ask, Problems: health.SiteProblems, Now: m.cfg.Now, Log: m.cfg.Log,
 	})
-	reports := &inventory.Server{Store: m.store, Ask: links.Ask, Log: m.cfg.Log}
+	reports := &inventory.Server{Store: m.store, Ask: links.Ask, Log: m.cfg.Log, ForStack: placement.ForStack(m.store)}
 	images := m.newImages()
 	backups := m.newBackups(links, images)
 	return services{

@@ -555,7 +555,9 @@ type ListClaimsResponse struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Claims []*VolumeClaim         `protobuf:"bytes,1,rep,name=claims,proto3" json:"claims,omitempty"`
 	// Sorted by service. Managers up to 0.6.0 return none.
-	Mounts        []*ServiceMounts `protobuf:"bytes,2,rep,name=mounts,proto3" json:"mounts,omitempty"`
+	Mounts []*ServiceMounts `protobuf:"bytes,2,rep,name=mounts,proto3" json:"mounts,omitempty"`
+	// With mounts_of_stack: where its single services run, or last ran. Managers up to 0.11.0 return none.
+	Machines      []*ServiceMachine `protobuf:"bytes,3,rep,name=machines,proto3" json:"machines,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -600,6 +602,13 @@ func (x *ListClaimsResponse) GetClaims() []*VolumeClaim {
 func (x *ListClaimsResponse) GetMounts() []*ServiceMounts {
 	if x != nil {
 		return x.Mounts
+	}
+	return nil
+}
+
+func (x *ListClaimsResponse) GetMachines() []*ServiceMachine {
+	if x != nil {
+		return x.Machines
 	}
 	return nil
 }
@@ -812,7 +821,7 @@ var File_api_skep_claims_proto protoreflect.FileDescriptor
 
 const file_api_skep_claims_proto_rawDesc = "" +
 	"\n" +
-	"\x15api/skep/claims.proto\x12\askep.v1\x1a\x10api/plugin.proto\x1a\x15api/skep/mounts.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\x87\b\n" +
+	"\x15api/skep/claims.proto\x12\askep.v1\x1a\x10api/plugin.proto\x1a\x15api/skep/mounts.proto\x1a\x18api/skep/placement.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\x87\b\n" +
 	"\vVolumeClaim\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x16\n" +
 	"\x06source\x18\x02 \x01(\tR\x06source\x12\x18\n" +
@@ -868,10 +877,11 @@ const file_api_skep_claims_proto_rawDesc = "" +
 	"generation\x18\x02 \x01(\x04R\n" +
 	"generation\";\n" +
 	"\x11ListClaimsRequest\x12&\n" +
-	"\x0fmounts_of_stack\x18\x01 \x01(\tR\rmountsOfStack\"r\n" +
+	"\x0fmounts_of_stack\x18\x01 \x01(\tR\rmountsOfStack\"\xa7\x01\n" +
 	"\x12ListClaimsResponse\x12,\n" +
 	"\x06claims\x18\x01 \x03(\v2\x14.skep.v1.VolumeClaimR\x06claims\x12.\n" +
-	"\x06mounts\x18\x02 \x03(\v2\x16.skep.v1.ServiceMountsR\x06mounts\"B\n" +
+	"\x06mounts\x18\x02 \x03(\v2\x16.skep.v1.ServiceMountsR\x06mounts\x123\n" +
+	"\bmachines\x18\x03 \x03(\v2\x17.skep.v1.ServiceMachineR\bmachines\"B\n" +
 	"\x14ReleaseClaimsRequest\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\tR\x04node\"I\n" +
@@ -920,6 +930,7 @@ var file_api_skep_claims_proto_goTypes = []any{
 	(*PreviewEvictionResponse)(nil), // 10: skep.v1.PreviewEvictionResponse
 	(*timestamppb.Timestamp)(nil),   // 11: google.protobuf.Timestamp
 	(*ServiceMounts)(nil),           // 12: skep.v1.ServiceMounts
+	(*ServiceMachine)(nil),          // 13: skep.v1.ServiceMachine
 }
 var file_api_skep_claims_proto_depIdxs = []int32{
 	0,  // 0: skep.v1.VolumeClaim.state:type_name -> skep.v1.VolumeClaim.State
@@ -929,18 +940,19 @@ var file_api_skep_claims_proto_depIdxs = []int32{
 	4,  // 4: skep.v1.VolumeClaim.last_known:type_name -> skep.v1.DataSighting
 	3,  // 5: skep.v1.ListClaimsResponse.claims:type_name -> skep.v1.VolumeClaim
 	12, // 6: skep.v1.ListClaimsResponse.mounts:type_name -> skep.v1.ServiceMounts
-	3,  // 7: skep.v1.ReleaseClaimsResponse.released:type_name -> skep.v1.VolumeClaim
-	5,  // 8: skep.v1.VolumeClaims.ListClaims:input_type -> skep.v1.ListClaimsRequest
-	7,  // 9: skep.v1.VolumeClaims.ReleaseClaims:input_type -> skep.v1.ReleaseClaimsRequest
-	9,  // 10: skep.v1.VolumeClaims.PreviewEviction:input_type -> skep.v1.PreviewEvictionRequest
-	6,  // 11: skep.v1.VolumeClaims.ListClaims:output_type -> skep.v1.ListClaimsResponse
-	8,  // 12: skep.v1.VolumeClaims.ReleaseClaims:output_type -> skep.v1.ReleaseClaimsResponse
-	10, // 13: skep.v1.VolumeClaims.PreviewEviction:output_type -> skep.v1.PreviewEvictionResponse
-	11, // [11:14] is the sub-list for method output_type
-	8,  // [8:11] is the sub-list for method input_type
-	8,  // [8:8] is the sub-list for extension type_name
-	8,  // [8:8] is the sub-list for extension extendee
-	0,  // [0:8] is the sub-list for field type_name
+	13, // 7: skep.v1.ListClaimsResponse.machines:type_name -> skep.v1.ServiceMachine
+	3,  // 8: skep.v1.ReleaseClaimsResponse.released:type_name -> skep.v1.VolumeClaim
+	5,  // 9: skep.v1.VolumeClaims.ListClaims:input_type -> skep.v1.ListClaimsRequest
+	7,  // 10: skep.v1.VolumeClaims.ReleaseClaims:input_type -> skep.v1.ReleaseClaimsRequest
+	9,  // 11: skep.v1.VolumeClaims.PreviewEviction:input_type -> skep.v1.PreviewEvictionRequest
+	6,  // 12: skep.v1.VolumeClaims.ListClaims:output_type -> skep.v1.ListClaimsResponse
+	8,  // 13: skep.v1.VolumeClaims.ReleaseClaims:output_type -> skep.v1.ReleaseClaimsResponse
+	10, // 14: skep.v1.VolumeClaims.PreviewEviction:output_type -> skep.v1.PreviewEvictionResponse
+	12, // [12:15] is the sub-list for method output_type
+	9,  // [9:12] is the sub-list for method input_type
+	9,  // [9:9] is the sub-list for extension type_name
+	9,  // [9:9] is the sub-list for extension extendee
+	0,  // [0:9] is the sub-list for field type_name
 }
 
 func init() { file_api_skep_claims_proto_init() }
@@ -949,6 +961,7 @@ func file_api_skep_claims_proto_init() {
 		return
 	}
 	file_api_skep_mounts_proto_init()
+	file_api_skep_placement_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

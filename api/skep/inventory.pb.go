@@ -76,7 +76,9 @@ func (TaskContainer_State) EnumDescriptor() ([]byte, []int) {
 type ListLocalVolumesRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Have the engines measure the volumes, which reads all of their directories.
-	Sizes         bool `protobuf:"varint,1,opt,name=sizes,proto3" json:"sizes,omitempty"`
+	Sizes bool `protobuf:"varint,1,opt,name=sizes,proto3" json:"sizes,omitempty"`
+	// Ask only the machines that matter for a deploy of this project, and list the others as they have last reported.
+	ForStack      string `protobuf:"bytes,2,opt,name=for_stack,json=forStack,proto3" json:"for_stack,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -118,12 +120,21 @@ func (x *ListLocalVolumesRequest) GetSizes() bool {
 	return false
 }
 
+func (x *ListLocalVolumesRequest) GetForStack() string {
+	if x != nil {
+		return x.ForStack
+	}
+	return ""
+}
+
 type ListLocalVolumesResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Sorted by name and hostname.
 	Volumes []*LocalVolume `protobuf:"bytes,1,rep,name=volumes,proto3" json:"volumes,omitempty"`
 	// One sentence for each Docker Engine whose volumes are not all listed.
-	Warnings      []string `protobuf:"bytes,2,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	Warnings []string `protobuf:"bytes,2,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	// The names of the nodes that were asked and did not answer in time, although they do not count as down.
+	SilentNodes   []string `protobuf:"bytes,3,rep,name=silent_nodes,json=silentNodes,proto3" json:"silent_nodes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -168,6 +179,13 @@ func (x *ListLocalVolumesResponse) GetVolumes() []*LocalVolume {
 func (x *ListLocalVolumesResponse) GetWarnings() []string {
 	if x != nil {
 		return x.Warnings
+	}
+	return nil
+}
+
+func (x *ListLocalVolumesResponse) GetSilentNodes() []string {
+	if x != nil {
+		return x.SilentNodes
 	}
 	return nil
 }
@@ -2434,12 +2452,14 @@ var File_api_skep_inventory_proto protoreflect.FileDescriptor
 
 const file_api_skep_inventory_proto_rawDesc = "" +
 	"\n" +
-	"\x18api/skep/inventory.proto\x12\askep.v1\x1a\x10api/plugin.proto\x1a\x15api/skep/claims.proto\x1a\x1capi/skep/image_history.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"/\n" +
+	"\x18api/skep/inventory.proto\x12\askep.v1\x1a\x10api/plugin.proto\x1a\x15api/skep/claims.proto\x1a\x1capi/skep/image_history.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"L\n" +
 	"\x17ListLocalVolumesRequest\x12\x14\n" +
-	"\x05sizes\x18\x01 \x01(\bR\x05sizes\"f\n" +
+	"\x05sizes\x18\x01 \x01(\bR\x05sizes\x12\x1b\n" +
+	"\tfor_stack\x18\x02 \x01(\tR\bforStack\"\x89\x01\n" +
 	"\x18ListLocalVolumesResponse\x12.\n" +
 	"\avolumes\x18\x01 \x03(\v2\x14.skep.v1.LocalVolumeR\avolumes\x12\x1a\n" +
-	"\bwarnings\x18\x02 \x03(\tR\bwarnings\"\xf4\x01\n" +
+	"\bwarnings\x18\x02 \x03(\tR\bwarnings\x12!\n" +
+	"\fsilent_nodes\x18\x03 \x03(\tR\vsilentNodes\"\xf4\x01\n" +
 	"\vLocalVolume\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x17\n" +
 	"\anode_id\x18\x02 \x01(\tR\x06nodeId\x12\x1a\n" +

@@ -23,8 +23,10 @@ const (
 )
 
 type ListLocalNetworksRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Names         []string               `protobuf:"bytes,1,rep,name=names,proto3" json:"names,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Names []string               `protobuf:"bytes,1,rep,name=names,proto3" json:"names,omitempty"`
+	// If this deployed project knows all of these networks, ask only the machines that matter for it.
+	ForStack      string `protobuf:"bytes,2,opt,name=for_stack,json=forStack,proto3" json:"for_stack,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -64,6 +66,13 @@ func (x *ListLocalNetworksRequest) GetNames() []string {
 		return x.Names
 	}
 	return nil
+}
+
+func (x *ListLocalNetworksRequest) GetForStack() string {
+	if x != nil {
+		return x.ForStack
+	}
+	return ""
 }
 
 type ListLocalNetworksResponse struct {
@@ -562,9 +571,10 @@ var File_api_skep_local_networks_proto protoreflect.FileDescriptor
 
 const file_api_skep_local_networks_proto_rawDesc = "" +
 	"\n" +
-	"\x1dapi/skep/local_networks.proto\x12\askep.v1\x1a\x10api/plugin.proto\"0\n" +
+	"\x1dapi/skep/local_networks.proto\x12\askep.v1\x1a\x10api/plugin.proto\"M\n" +
 	"\x18ListLocalNetworksRequest\x12\x14\n" +
-	"\x05names\x18\x01 \x03(\tR\x05names\"N\n" +
+	"\x05names\x18\x01 \x03(\tR\x05names\x12\x1b\n" +
+	"\tfor_stack\x18\x02 \x01(\tR\bforStack\"N\n" +
 	"\x19ListLocalNetworksResponse\x121\n" +
 	"\bnetworks\x18\x01 \x03(\v2\x15.skep.v1.LocalNetworkR\bnetworks\"2\n" +
 	"\x1aRemoveLocalNetworksRequest\x12\x14\n" +

@@ -147,7 +147,9 @@ type MountFacts struct {
 	// Those of its bind mounts that were edited under a running task of any service.
 	Edited []*EditedMount `protobuf:"bytes,40,rep,name=edited,proto3" json:"edited,omitempty"`
 	// What the nodes that have answered can provide for its host settings.
-	Needs         []*NodeNeeds `protobuf:"bytes,50,rep,name=needs,proto3" json:"needs,omitempty"`
+	Needs []*NodeNeeds `protobuf:"bytes,50,rep,name=needs,proto3" json:"needs,omitempty"`
+	// Those of the paths that are a folder on a network file system, and that no node has on a disk of its own.
+	NetworkPaths  []string `protobuf:"bytes,60,rep,name=network_paths,json=networkPaths,proto3" json:"network_paths,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -213,6 +215,13 @@ func (x *MountFacts) GetEdited() []*EditedMount {
 func (x *MountFacts) GetNeeds() []*NodeNeeds {
 	if x != nil {
 		return x.Needs
+	}
+	return nil
+}
+
+func (x *MountFacts) GetNetworkPaths() []string {
+	if x != nil {
+		return x.NetworkPaths
 	}
 	return nil
 }
@@ -927,7 +936,7 @@ var File_api_skep_mounts_proto protoreflect.FileDescriptor
 
 const file_api_skep_mounts_proto_rawDesc = "" +
 	"\n" +
-	"\x15api/skep/mounts.proto\x12\askep.v1\x1a\x1capi/skep/host_settings.proto\"\xe1\x01\n" +
+	"\x15api/skep/mounts.proto\x12\askep.v1\x1a\x1capi/skep/host_settings.proto\"\x86\x02\n" +
 	"\n" +
 	"MountFacts\x12+\n" +
 	"\x05image\x18\x01 \x01(\v2\x15.skep.v1.ImageVolumesR\x05image\x12'\n" +
@@ -935,7 +944,8 @@ const file_api_skep_mounts_proto_rawDesc = "" +
 	"\x0eseeded_folders\x18\n" +
 	" \x03(\tR\rseededFolders\x12,\n" +
 	"\x06edited\x18( \x03(\v2\x14.skep.v1.EditedMountR\x06edited\x12(\n" +
-	"\x05needs\x182 \x03(\v2\x12.skep.v1.NodeNeedsR\x05needs\"u\n" +
+	"\x05needs\x182 \x03(\v2\x12.skep.v1.NodeNeedsR\x05needs\x12#\n" +
+	"\rnetwork_paths\x18< \x03(\tR\fnetworkPaths\"u\n" +
 	"\fImageVolumes\x12\x14\n" +
 	"\x05paths\x18\x01 \x03(\tR\x05paths\x12\x1d\n" +
 	"\n" +

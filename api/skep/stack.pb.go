@@ -599,7 +599,9 @@ type StackOptions struct {
 	// Apply only: the completed jobs that run again although their spec is the same, and the services that restart.
 	Reruns []string `protobuf:"bytes,29,rep,name=reruns,proto3" json:"reruns,omitempty"`
 	// ReadRevision only: the secrets that have changed since the revision, and keep their new content.
-	KeptSecrets   []string `protobuf:"bytes,35,rep,name=kept_secrets,json=keptSecrets,proto3" json:"kept_secrets,omitempty"`
+	KeptSecrets []string `protobuf:"bytes,35,rep,name=kept_secrets,json=keptSecrets,proto3" json:"kept_secrets,omitempty"`
+	// The ID of the node on which a new project is to run. It changes nothing for a deployed one.
+	NodeId        string `protobuf:"bytes,160,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -758,6 +760,13 @@ func (x *StackOptions) GetKeptSecrets() []string {
 		return x.KeptSecrets
 	}
 	return nil
+}
+
+func (x *StackOptions) GetNodeId() string {
+	if x != nil {
+		return x.NodeId
+	}
+	return ""
 }
 
 type DeployOptions struct {
@@ -1317,7 +1326,13 @@ type StackPlan struct {
 	// For a rollback of a stack with data: the services that get an older image from a registry, which may refuse that data.
 	OlderImages []string `protobuf:"bytes,100,rep,name=older_images,json=olderImages,proto3" json:"older_images,omitempty"`
 	// Remarks on the whole stack that describe no change for the worse, and that the next deploy does not repeat.
-	Notes         []string `protobuf:"bytes,140,rep,name=notes,proto3" json:"notes,omitempty"`
+	Notes []string `protobuf:"bytes,140,rep,name=notes,proto3" json:"notes,omitempty"`
+	// The request has a node_id, and the manager knows that field.
+	NodeDecided bool `protobuf:"varint,160,opt,name=node_decided,json=nodeDecided,proto3" json:"node_decided,omitempty"`
+	// In a swarm with several machines: where the single services of a project would run.
+	Machines []*ServiceMachine `protobuf:"bytes,161,rep,name=machines,proto3" json:"machines,omitempty"`
+	// Warnings about the whole stack.
+	Warnings      []string `protobuf:"bytes,162,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1446,6 +1461,27 @@ func (x *StackPlan) GetOlderImages() []string {
 func (x *StackPlan) GetNotes() []string {
 	if x != nil {
 		return x.Notes
+	}
+	return nil
+}
+
+func (x *StackPlan) GetNodeDecided() bool {
+	if x != nil {
+		return x.NodeDecided
+	}
+	return false
+}
+
+func (x *StackPlan) GetMachines() []*ServiceMachine {
+	if x != nil {
+		return x.Machines
+	}
+	return nil
+}
+
+func (x *StackPlan) GetWarnings() []string {
+	if x != nil {
+		return x.Warnings
 	}
 	return nil
 }
@@ -2332,7 +2368,7 @@ var File_api_skep_stack_proto protoreflect.FileDescriptor
 
 const file_api_skep_stack_proto_rawDesc = "" +
 	"\n" +
-	"\x14api/skep/stack.proto\x12\askep.v1\x1a\x11api/control.proto\x1a\x11api/objects.proto\x1a\x10api/plugin.proto\x1a\x1capi/skep/image_history.proto\x1a\x18api/skep/inventory.proto\x1a\x15api/skep/mounts.proto\x1a\x0fapi/specs.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"0\n" +
+	"\x14api/skep/stack.proto\x12\askep.v1\x1a\x11api/control.proto\x1a\x11api/objects.proto\x1a\x10api/plugin.proto\x1a\x1capi/skep/image_history.proto\x1a\x18api/skep/inventory.proto\x1a\x15api/skep/mounts.proto\x1a\x18api/skep/placement.proto\x1a\x0fapi/specs.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"0\n" +
 	"\x18ListComposeImagesRequest\x12\x14\n" +
 	"\x05stack\x18\x01 \x01(\tR\x05stack\"\x8b\x01\n" +
 	"\x19ListComposeImagesResponse\x12?\n" +
@@ -2359,7 +2395,7 @@ const file_api_skep_stack_proto_rawDesc = "" +
 	"\x06config\x18\x04 \x01(\v2\x1e.docker.swarmkit.v1.ConfigSpecH\x00R\x06config\x121\n" +
 	"\aservice\x18\x05 \x01(\v2\x15.skep.v1.StackServiceH\x00R\aservice\x12.\n" +
 	"\x12uses_host_settings\x18\x06 \x01(\bH\x00R\x10usesHostSettingsB\x06\n" +
-	"\x04part\"\xb7\x05\n" +
+	"\x04part\"\xd1\x05\n" +
 	"\fStackOptions\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05prune\x18\x02 \x01(\bR\x05prune\x12%\n" +
@@ -2379,7 +2415,8 @@ const file_api_skep_stack_proto_rawDesc = "" +
 	"\x0faccepted_losses\x18\x1b \x03(\tR\x0eacceptedLosses\x12+\n" +
 	"\x11inactive_services\x18\x1c \x03(\tR\x10inactiveServices\x12\x16\n" +
 	"\x06reruns\x18\x1d \x03(\tR\x06reruns\x12!\n" +
-	"\fkept_secrets\x18# \x03(\tR\vkeptSecrets\x1a<\n" +
+	"\fkept_secrets\x18# \x03(\tR\vkeptSecrets\x12\x18\n" +
+	"\anode_id\x18\xa0\x01 \x01(\tR\x06nodeId\x1a<\n" +
 	"\x0eRevisionsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xe7\x03\n" +
@@ -2429,7 +2466,7 @@ const file_api_skep_stack_proto_rawDesc = "" +
 	"\x0fStackDependency\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x1c\n" +
 	"\tcondition\x18\x02 \x01(\tR\tcondition\x12\x1a\n" +
-	"\boptional\x18\x03 \x01(\bR\boptional\"\x89\x04\n" +
+	"\boptional\x18\x03 \x01(\bR\boptional\"\x80\x05\n" +
 	"\tStackPlan\x12\x14\n" +
 	"\x05stack\x18\x01 \x01(\tR\x05stack\x12\x1d\n" +
 	"\achanged\x18\x02 \x01(\bH\x00R\achanged\x88\x01\x01\x12.\n" +
@@ -2445,7 +2482,10 @@ const file_api_skep_stack_proto_rawDesc = "" +
 	"\vbackup_note\x18F \x01(\tR\n" +
 	"backupNote\x12!\n" +
 	"\folder_images\x18d \x03(\tR\volderImages\x12\x15\n" +
-	"\x05notes\x18\x8c\x01 \x03(\tR\x05notesB\n" +
+	"\x05notes\x18\x8c\x01 \x03(\tR\x05notes\x12\"\n" +
+	"\fnode_decided\x18\xa0\x01 \x01(\bR\vnodeDecided\x124\n" +
+	"\bmachines\x18\xa1\x01 \x03(\v2\x17.skep.v1.ServiceMachineR\bmachines\x12\x1b\n" +
+	"\bwarnings\x18\xa2\x01 \x03(\tR\bwarningsB\n" +
 	"\n" +
 	"\b_changed\"S\n" +
 	"\tStackLoss\x12\x12\n" +
@@ -2608,7 +2648,8 @@ var file_api_skep_stack_proto_goTypes = []any{
 	(*MountFacts)(nil),                     // 37: skep.v1.MountFacts
 	(*ServiceMounts)(nil),                  // 38: skep.v1.ServiceMounts
 	(*KeptImage)(nil),                      // 39: skep.v1.KeptImage
-	(*api.Service)(nil),                    // 40: docker.swarmkit.v1.Service
+	(*ServiceMachine)(nil),                 // 40: skep.v1.ServiceMachine
+	(*api.Service)(nil),                    // 41: docker.swarmkit.v1.Service
 }
 var file_api_skep_stack_proto_depIdxs = []int32{
 	27, // 0: skep.v1.ListComposeImagesResponse.predecessors:type_name -> skep.v1.ComposePredecessor
@@ -2640,32 +2681,33 @@ var file_api_skep_stack_proto_depIdxs = []int32{
 	18, // 26: skep.v1.StackPlan.changes:type_name -> skep.v1.StackChange
 	17, // 27: skep.v1.StackPlan.problems:type_name -> skep.v1.StackProblem
 	15, // 28: skep.v1.StackPlan.losses:type_name -> skep.v1.StackLoss
-	18, // 29: skep.v1.ApplyStackResponse.changes:type_name -> skep.v1.StackChange
-	40, // 30: skep.v1.ApplyStackResponse.services:type_name -> docker.swarmkit.v1.Service
-	26, // 31: skep.v1.ApplyStackResponse.waiting:type_name -> skep.v1.ApplyStackResponse.WaitingEntry
-	35, // 32: skep.v1.ApplyStackResponse.waiting_since:type_name -> google.protobuf.Timestamp
-	0,  // 33: skep.v1.StackChange.action:type_name -> skep.v1.StackChange.Action
-	19, // 34: skep.v1.StackChange.fields:type_name -> skep.v1.FieldChange
-	20, // 35: skep.v1.StackChange.replaced:type_name -> skep.v1.PlannedTask
-	20, // 36: skep.v1.StackChange.stopped:type_name -> skep.v1.PlannedTask
-	21, // 37: skep.v1.StackChange.unplaced:type_name -> skep.v1.UnplacedTasks
-	24, // 38: skep.v1.ProjectFiles.copies:type_name -> skep.v1.FileCopy
-	35, // 39: skep.v1.FileCopy.modified_at:type_name -> google.protobuf.Timestamp
-	7,  // 40: skep.v1.Stacks.Plan:input_type -> skep.v1.StackPart
-	7,  // 41: skep.v1.Stacks.Apply:input_type -> skep.v1.StackPart
-	7,  // 42: skep.v1.Preparations.PullImages:input_type -> skep.v1.StackPart
-	1,  // 43: skep.v1.Preparations.ListComposeImages:input_type -> skep.v1.ListComposeImagesRequest
-	5,  // 44: skep.v1.Previews.PreviewUpdate:input_type -> skep.v1.PreviewUpdateRequest
-	14, // 45: skep.v1.Stacks.Plan:output_type -> skep.v1.StackPlan
-	16, // 46: skep.v1.Stacks.Apply:output_type -> skep.v1.ApplyStackResponse
-	3,  // 47: skep.v1.Preparations.PullImages:output_type -> skep.v1.PullImagesResponse
-	2,  // 48: skep.v1.Preparations.ListComposeImages:output_type -> skep.v1.ListComposeImagesResponse
-	6,  // 49: skep.v1.Previews.PreviewUpdate:output_type -> skep.v1.PreviewUpdateResponse
-	45, // [45:50] is the sub-list for method output_type
-	40, // [40:45] is the sub-list for method input_type
-	40, // [40:40] is the sub-list for extension type_name
-	40, // [40:40] is the sub-list for extension extendee
-	0,  // [0:40] is the sub-list for field type_name
+	40, // 29: skep.v1.StackPlan.machines:type_name -> skep.v1.ServiceMachine
+	18, // 30: skep.v1.ApplyStackResponse.changes:type_name -> skep.v1.StackChange
+	41, // 31: skep.v1.ApplyStackResponse.services:type_name -> docker.swarmkit.v1.Service
+	26, // 32: skep.v1.ApplyStackResponse.waiting:type_name -> skep.v1.ApplyStackResponse.WaitingEntry
+	35, // 33: skep.v1.ApplyStackResponse.waiting_since:type_name -> google.protobuf.Timestamp
+	0,  // 34: skep.v1.StackChange.action:type_name -> skep.v1.StackChange.Action
+	19, // 35: skep.v1.StackChange.fields:type_name -> skep.v1.FieldChange
+	20, // 36: skep.v1.StackChange.replaced:type_name -> skep.v1.PlannedTask
+	20, // 37: skep.v1.StackChange.stopped:type_name -> skep.v1.PlannedTask
+	21, // 38: skep.v1.StackChange.unplaced:type_name -> skep.v1.UnplacedTasks
+	24, // 39: skep.v1.ProjectFiles.copies:type_name -> skep.v1.FileCopy
+	35, // 40: skep.v1.FileCopy.modified_at:type_name -> google.protobuf.Timestamp
+	7,  // 41: skep.v1.Stacks.Plan:input_type -> skep.v1.StackPart
+	7,  // 42: skep.v1.Stacks.Apply:input_type -> skep.v1.StackPart
+	7,  // 43: skep.v1.Preparations.PullImages:input_type -> skep.v1.StackPart
+	1,  // 44: skep.v1.Preparations.ListComposeImages:input_type -> skep.v1.ListComposeImagesRequest
+	5,  // 45: skep.v1.Previews.PreviewUpdate:input_type -> skep.v1.PreviewUpdateRequest
+	14, // 46: skep.v1.Stacks.Plan:output_type -> skep.v1.StackPlan
+	16, // 47: skep.v1.Stacks.Apply:output_type -> skep.v1.ApplyStackResponse
+	3,  // 48: skep.v1.Preparations.PullImages:output_type -> skep.v1.PullImagesResponse
+	2,  // 49: skep.v1.Preparations.ListComposeImages:output_type -> skep.v1.ListComposeImagesResponse
+	6,  // 50: skep.v1.Previews.PreviewUpdate:output_type -> skep.v1.PreviewUpdateResponse
+	46, // [46:51] is the sub-list for method output_type
+	41, // [41:46] is the sub-list for method input_type
+	41, // [41:41] is the sub-list for extension type_name
+	41, // [41:41] is the sub-list for extension extendee
+	0,  // [0:41] is the sub-list for field type_name
 }
 
 func init() { file_api_skep_stack_proto_init() }
@@ -2676,6 +2718,7 @@ func file_api_skep_stack_proto_init() {
 	file_api_skep_image_history_proto_init()
 	file_api_skep_inventory_proto_init()
 	file_api_skep_mounts_proto_init()
+	file_api_skep_placement_proto_init()
 	file_api_skep_stack_proto_msgTypes[6].OneofWrappers = []any{
 		(*StackPart_Options)(nil),
 		(*StackPart_Network)(nil),

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"skep/api"
+	"skep/internal/placement"
 	"skep/internal/volumes/claims"
 	"skep/internal/workload/stopdelay"
 	"skep/model"
@@ -22,10 +23,20 @@ func (p *planner) stageOf(svc *api.Service, t *api.Task) drainStage {
 	switch {
 	case model.IsGlobal(svc.GetSpec()):
 		return stageGlobal
-	case claims.Holds(p.s, svc) && len(claims.Mounts(svc, t)) > 0:
+	case claims.Holds(p.s, svc) && len(claims.Mounts(svc, t)) > 0, p.staysWithHost(svc):
 		return stageHeld
 	}
 	return stageMovable
+}
+
+// staysWithHost reports whether svc waits for its machine because it uses it. One that only waits for its project's data
+// stops before that data's service does.
+func (p *planner) staysWithHost(svc *api.Service) bool {
+	if !placement.IsSingle(svc.GetSpec()) {
+		return false
+	}
+	swarm := placement.New(p.s, &p.claims)
+	return len(swarm.HostUses(svc)) > 0 && swarm.TieOf(svc).Waits
 }
 
 // tasksAhead returns the tasks that have yet to stop before that of m, by service.

@@ -26,6 +26,7 @@ type MoveReporter struct {
 // NewMoveReporter returns a reporter for snapshot s at time now.
 func NewMoveReporter(s *store.Snapshot, now time.Time) *MoveReporter {
 	o := &orchestrator{view: &view{global: map[string]bool{}}}
+	o.claims.Build(s)
 	return &MoveReporter{p: &planner{orchestrator: o, env: &loop.Env{Now: now}, s: s}, services: map[string]*disruption{}}
 }
 

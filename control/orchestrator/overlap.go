@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"skep/api"
+	"skep/internal/placement"
 	"skep/internal/state"
 	"skep/internal/volumes/claims"
 	"skep/internal/workload/fit"
@@ -20,7 +21,7 @@ func (p *planner) updateOverlaps(svc *api.Service, at slotID) bool {
 	if p.deadlocks[svc.GetId()] == nil {
 		p.deadlocks[svc.GetId()] = p.startFirstDeadlocks(svc)
 	}
-	inTheWay := func(old *api.Task) bool { return p.keepsSuccessorFromData(svc, old) }
+	inTheWay := func(old *api.Task) bool { return p.keepsSuccessorFromItsNode(svc, old) }
 	return !p.deadlocks[svc.GetId()](at) && !slices.ContainsFunc(p.slotTasks(key{id: svc.GetId(), slot: at}), inTheWay)
 }
 
@@ -39,12 +40,20 @@ func (p *planner) tiedToNode(svc *api.Service, t *api.Task) bool {
 	if claims.Holds(p.s, svc) && len(p.claims.Homes(p.s, t)) > 0 {
 		return true
 	}
+	if p.waitsForItsMachine(svc) {
+		return true
+	}
 	for n := range p.s.Nodes.All() {
 		if n.GetId() != t.GetNodeId() && accepts(n, t.GetSpec()) {
 			return false
 		}
 	}
 	return true
+}
+
+// waitsForItsMachine reports whether svc would wait for its machine although it has no data of its own there.
+func (p *planner) waitsForItsMachine(svc *api.Service) bool {
+	return placement.IsSingle(svc.GetSpec()) && placement.New(p.s, &p.claims).TieOf(svc).Waits
 }
 
 // startFirstDeadlocks returns a predicate that reports whether start-first would deadlock in a slot. That
@@ -92,12 +101,13 @@ func (p *planner) startFirstDeadlocks(svc *api.Service) func(slotID) bool {
 	}
 }
 
-// keepsSuccessorFromData reports whether old holds the room that the next task of its slot needs on the
-// node with its data. A start-first update has to stop it first then, even if another node has room.
-func (p *planner) keepsSuccessorFromData(svc *api.Service, old *api.Task) bool {
+// keepsSuccessorFromItsNode reports whether old holds the room that the next task of its slot needs on the
+// node with its data, or on the machine of a project's single service. A start-first update has to stop it first then,
+// even if another node has room.
+func (p *planner) keepsSuccessorFromItsNode(svc *api.Service, old *api.Task) bool {
 	spec, n := svc.GetSpec().GetTask(), p.nodeOf(old)
-	numbered := old.GetSlot() > 0
-	if !numbered || !claims.Possible(spec) || !keepsRoom(old) || !accepts(n, spec) {
+	numbered, hasOwnNode := old.GetSlot() > 0, claims.Possible(spec) || placement.IsSingle(svc.GetSpec())
+	if !numbered || !hasOwnNode || !keepsRoom(old) || !accepts(n, spec) {
 		return false
 	}
 	next := &api.Task{
@@ -106,6 +116,9 @@ func (p *planner) keepsSuccessorFromData(svc *api.Service, old *api.Task) bool {
 	}
 	if claims.RoomFor(p.s, n, next) != claims.RoomAfterPredecessor {
 		return false
+	}
+	if placement.New(p.s, &p.claims).Keeps(svc, next, n) {
+		return true
 	}
 	homes := p.claims.Homes(p.s, next)
 	elsewhere := func(h claims.Home) bool { return h.NodeID() != n.GetId() }

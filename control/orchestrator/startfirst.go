@@ -52,7 +52,7 @@ func retryHandover(svc *api.Service, last *api.Task, tasks []*api.Task) bool {
 // unblockHandover removes the new task of a handover if the room for both was taken after it began. The
 // update then stages another one.
 func (p *planner) unblockHandover(s *slot) {
-	if model.Updating(s.svc) && unplaceable(s.best()) && p.keepsSuccessorFromData(s.svc, s.ranked[1]) {
+	if model.Updating(s.svc) && unplaceable(s.best()) && p.keepsSuccessorFromItsNode(s.svc, s.ranked[1]) {
 		p.setDesired(s.best(), api.TaskState_REMOVE)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"skep/api"
+	"skep/internal/placement"
 	"skep/internal/state"
 	"skep/internal/volumes/claims"
 	"skep/internal/volumes/claims/hostname"
@@ -36,6 +37,8 @@ const (
 	claimService        // update the claims of the service id
 	claimSlot           // update the claims of one of its slots
 	dropNeedless        // delete the claims to system paths
+	keepMachine         // record the machine on which the service id runs
+	ranOnMachine        // record the machine of the task id, which has ended
 	keepNames           // record the host names that the replicas of the service id have
 )
 
@@ -141,6 +144,12 @@ func (p *planner) planData(k key) {
 			hostname.Record(p.s, names[0], p.out)
 			p.out.Again(k)
 		}
+	case keepMachine:
+		svc, _ := p.s.Services.Get(d.id)
+		placement.New(p.s, &p.claims).Correct(svc, p.out)
+	case ranOnMachine:
+		t, _ := p.s.Tasks.Get(d.id)
+		placement.New(p.s, &p.claims).Ran(t, p.out)
 	case claimSlot:
 		p.claims.SlotChanged(p.s, d.id, d.slot, p.env.Now).Plan(p.s, p.out)
 	case claimTask:

@@ -30,7 +30,8 @@
 // package claims those of the claims. Before such a task starts, the paired nodes that matter report their
 // volumes again (reports.go), and the earlier containers on its data must have stopped (writers.go).
 // The services of a project that volumes link go to one node, which is chosen for all of them (linked.go).
-// Next, the only replica of a service with a fixed host port stays on its node, if that can run it (hostport.go).
+// A single service of a project stays on its machine, or goes to that of its project, as package placement decides (project.go).
+// Next, the only replica of any other service with a fixed host port stays on its node, if that can run it (hostport.go).
 //
 // A preassigned task is checked only against its own node. A task that fits nowhere stays PENDING, and
 // its status gives the number of nodes rejected by each filter. It is retried only when a candidate
@@ -49,6 +50,7 @@
 //
 // The scheduler reads nodes, tasks, volumes, services and running deploys. It writes a task's node_id,
 // assigned_generic_resources, volumes and status. The same transaction adds the node to the
-// publish_status of those volumes, and writes the claims to local volumes. Recent failures are kept in
+// publish_status of those volumes, and writes the claims to local volumes. The scheduler also records
+// the machines of projects. Recent failures are kept in
 // memory; a new leader recovers the ones still in the task history.
 package scheduler

@@ -26,6 +26,8 @@ type failureKey struct {
 	service string
 	version uint64
 	node    string
+	// rejections selects the list that has only the failures which were due to the node.
+	rejections bool
 }
 
 func failed(t *api.Task) bool {
@@ -44,17 +46,30 @@ func (f *failureLog) record(t *api.Task) {
 	if f.times == nil {
 		f.times = map[failureKey][]time.Time{}
 	}
-	k := failureKey{t.GetServiceId(), t.GetSpecVersion().GetIndex(), t.GetNodeId()}
+	k := failureKey{service: t.GetServiceId(), version: t.GetSpecVersion().GetIndex(), node: t.GetNodeId()}
 	f.times[k] = append(f.times[k], model.StateChangedAt(t))
+	if state.InProject(t) && mayStartElsewhere(t) {
+		k.rejections = true
+		f.times[k] = append(f.times[k], model.StateChangedAt(t))
+	}
 }
 
 // count returns how often a group failed on a node within the window before now.
 func (f *failureLog) count(g groupKey, node string, now time.Time) int {
-	if len(f.times) == 0 || g.service == "" {
+	return f.countRecent(failureKey{service: g.service, version: g.version, node: node}, now)
+}
+
+// countRejections is count for the failures of a project's service that were due to the node.
+func (f *failureLog) countRejections(g groupKey, node string, now time.Time) int {
+	return f.countRecent(failureKey{service: g.service, version: g.version, node: node, rejections: true}, now)
+}
+
+func (f *failureLog) countRecent(k failureKey, now time.Time) int {
+	if len(f.times) == 0 || k.service == "" {
 		return 0
 	}
 	n := 0
-	for _, at := range f.times[failureKey{g.service, g.version, node}] {
+	for _, at := range f.times[k] {
 		if recent(at, now) {
 			n++
 		}

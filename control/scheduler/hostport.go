@@ -13,6 +13,7 @@ import (
 
 // DNS points at the node of a service's only replica, if that has a fixed host port. So each new task of its slot
 // goes to the same node: that of an update, and also the restarts and the rollback that follow a bad one.
+// This is the rule for stack files. Package placement keeps every single service of a project on its machine.
 
 func hasFixedHostPort(t *api.Task) bool {
 	return len(fit.NeedsOf(nil, t.GetEndpoint().GetPorts()).Ports) > 0

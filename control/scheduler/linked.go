@@ -7,6 +7,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/placement"
 	"skep/internal/state"
 	"skep/internal/state/collection"
 	"skep/internal/state/pair"
@@ -17,18 +18,26 @@ import (
 )
 
 // routeWithLinked chooses the node for a task that its own data does not place, if volumes link it to other tasks. It
-// prefers the node with most of their data, then one that suits all their services, then one with room for all.
-func (p *planner) routeWithLinked(t *api.Task, d *requirements) route {
+// prefers the node with most of their data, then one that suits all their services, then one with room for all, and
+// then the machine that the table of package placement has decided on, or else that of the project.
+func (p *planner) routeWithLinked(t *api.Task, d *requirements, decided placement.Decision) route {
 	svc, _ := p.s.Services.Get(t.GetServiceId())
 	if !claims.Possible(t.GetSpec()) || !claims.Linkable(svc) {
 		return route{}
 	}
 	declared := p.declaredServices(claims.StackOf(svc))
-	linked := claims.Group(p.projectWith(svc, declared), svc)
+	linked := claims.Group(p.swarm(svc).Services(claims.StackOf(svc)), svc)
 	if len(linked) == 0 {
 		return route{}
 	}
 	data := p.claims.DataByNode(p.s, linked)
+	if decided.Waits && len(data) == 0 {
+		return route{}
+	}
+	preferred := decided.Node
+	if preferred == nil {
+		preferred = p.swarm(svc).ProjectMachine(claims.StackOf(svc))
+	}
 	var best *node
 	var bestRank []int
 	for object := range p.nodeObjects {
@@ -41,7 +50,8 @@ func (p *planner) routeWithLinked(t *api.Task, d *requirements) route {
 			continue
 		}
 		rank := []int{
-			-data[n.id], countUnsuited(object, linked, declared), oneIf(!p.hasRoomForAll(object, linked)), oneIf(n.stopping), int(n.active),
+			-data[n.id], countUnsuited(object, linked, declared), oneIf(!p.hasRoomForAll(object, linked)),
+			oneIf(n.id != preferred.GetId()), oneIf(n.stopping), int(n.active),
 		}
 		if best == nil || cmp.Or(slices.Compare(rank, bestRank), cmp.Compare(n.id, best.id)) < 0 {
 			best, bestRank = n, rank
@@ -83,16 +93,6 @@ func (p *planner) declaredServices(stack string) map[string]*skep.StackService {
 		}
 	}
 	return p.files.services
-}
-
-// projectWith returns the stack of svc as it will be once the declared services are written.
-func (p *planner) projectWith(svc *api.Service, declared map[string]*skep.StackService) []*api.Service {
-	project := slices.DeleteFunc(claims.Project(p.s, svc), func(o *api.Service) bool { return declared[store.NameOf(o)] != nil })
-	for name, s := range declared {
-		stored, _ := p.s.Services.Named(name)
-		project = append(project, &api.Service{Id: stored.GetId(), Spec: s.Spec})
-	}
-	return project
 }
 
 // countUnsuited counts the services that n could not run even if it were empty.

@@ -51,6 +51,7 @@ type scheduler struct {
 // changedKeys marks the keys that the view collected while applying the change.
 func (s *scheduler) changedKeys(c store.Change, dirty func(key)) {
 	s.dataKeys(c, dirty)
+	machineKeys(c, dirty)
 	for _, k := range s.woken {
 		dirty(k)
 	}
@@ -63,6 +64,7 @@ func (s *scheduler) changedKeys(c store.Change, dirty func(key)) {
 
 func (s *scheduler) allKeys(snap *store.Snapshot, dirty func(key)) {
 	s.unclaimedKeys(snap, dirty)
+	s.unrecordedKeys(snap, dirty)
 	for _, k := range s.woken { // after Build, these cover every pending task
 		dirty(k)
 	}
@@ -209,6 +211,7 @@ func (p *planner) assign(d *requirements, t *api.Task, n *node) {
 	p.out.Update(t)
 	p.publish(t)
 	p.claim(t)
+	p.recordFirstMachine(t)
 }
 
 // confirm assigns a preassigned task if its node is feasible.

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"skep/api"
+	"skep/internal/state/pair"
 	"skep/model"
 	"skep/store"
 )
@@ -127,8 +128,10 @@ func formatBytes(n int64) string {
 	return fmt.Sprintf("%d MiB", (n+1<<20-1)>>20)
 }
 
-func availabilityDetail(_ *view, _ *requirements, n *node) string {
-	switch {
+func availabilityDetail(v *view, _ *requirements, n *node) string {
+	switch m := pair.MachineOf(v.nodeObject, n.object); {
+	case m.Engine == n.object && m.OnlyEngineDown():
+		return "is up, but its Docker is down"
 	case n.object.GetStatus().GetState() != api.NodeStatus_READY:
 		return "is " + strings.ToLower(n.object.GetStatus().GetState().String())
 	case n.object.GetSpec().GetAvailability() == api.NodeSpec_DRAIN:

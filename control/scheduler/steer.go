@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"skep/api"
+	"skep/internal/placement"
 	"skep/internal/state"
 	"skep/internal/volumes/claims"
 	"skep/internal/workload/fit"
@@ -74,9 +75,10 @@ func (p *planner) steerParked(k key) {
 	}
 }
 
-// steered reports whether the node of t depends on more than its class: on its data, its predecessor or its port.
+// steered reports whether the node of t depends on more than its class: on its data, its predecessor, its port or
+// its project.
 func steered(t *api.Task) bool {
-	return claims.Possible(t.GetSpec()) || needsPredecessorsRoom(t) || hasFixedHostPort(t)
+	return claims.Possible(t.GetSpec()) || needsPredecessorsRoom(t) || hasFixedHostPort(t) || placement.Concerns(t)
 }
 
 // steer assigns a pending task to the node with its data, or parks it there. It also places a staged task.
@@ -109,10 +111,7 @@ func (p *planner) steer(id string) bool {
 	case r.to != nil:
 		r = p.awaitUnknownWriter(t, r)
 	default: // only now, because the reports may show a volume of a linked service
-		if r = p.routeWithLinked(t, d); r == (route{}) {
-			r = p.routeToHostPort(t, d)
-		}
-		if r.waitFor != "" {
+		if r = p.routeWithoutData(t, d); r.waitFor != "" {
 			delete(p.inquiries, id)
 		}
 	}

@@ -347,6 +347,19 @@ func workloads() []Feature {
 		Kinds: []string{state.ServiceMountsKind},
 		Trial: AllowedInTrial, Revert: IgnoredByDocker, Older: SafeWithOlder,
 	}, {
+		Name:  "the machines of projects", // a running task corrects what another leader has left stale
+		Kinds: []string{state.ProjectMachinesKind},
+		Trial: AllowedInTrial, Revert: IgnoredByDocker, Older: SafeWithOlder,
+	}, {
+		Name: "choosing the machine of a project", // an older leader would spread its services
+		Requested: func(r proto.Message) bool {
+			part, _ := r.(*skep.StackPart)
+			return part.GetOptions().GetNodeId() != ""
+		},
+		Because:    "Docker managers would spread its services",
+		Capability: "project-machines",
+		Trial:      RefusedInTrial, Revert: IgnoredByDocker, Older: NeedsCapability,
+	}, {
 		Name: "the records of deploys", Plural: true,
 		RPCs: []RPC{
 			{skep.Deploys_ListDeploys_FullMethodName, Leader, access.Deployers, Routine},

@@ -8,6 +8,7 @@ import (
 	"skep/api/skep"
 	"skep/control/orchestrator"
 	"skep/internal/jobs/schedule"
+	"skep/internal/placement"
 	"skep/internal/state"
 	"skep/internal/volumes/claims"
 	"skep/model"
@@ -47,6 +48,11 @@ func neededNodes(s *store.Snapshot, t *api.Task) []*api.Node {
 	if claims.Possible(t.GetSpec()) {
 		if homes := claims.NewIndex(s).Homes(s, t); len(homes) > 0 && homes[0].Held {
 			return []*api.Node{homes[0].Node}
+		}
+	}
+	if svc, _ := s.Services.Get(t.GetServiceId()); placement.IsSingle(svc.GetSpec()) {
+		if tie := placement.New(s, claims.NewIndex(s)).TieOf(svc); tie.Waits && isAbsent(tie.Node) {
+			return []*api.Node{tie.Node}
 		}
 	}
 	// Free resources do not count, or a manager that is always drained would hide every shortage.

@@ -350,6 +350,12 @@ var courses = map[problem.Kind]course{
 			"all replicas of web run on node a", "its loss", "'swarmctl cluster rebalance --apply web'"},
 		end: script("service web replicas=3; task t3 RUNNING"),
 	},
+	problem.ProjectScattered: {
+		start: step{script("node b availability=pause; service shop_web compose=true stack=shop; task t1 RUNNING; node b availability=active; " +
+			"service shop_worker compose=true stack=shop constraint=node.id==b; task t2 RUNNING; service shop_worker constraint=none; task t2 RUNNING"),
+			"project shop runs on several machines", "apart from shop_worker", "'swarmctl stack move shop --to a'"},
+		end: script("service shop_worker replicas=0"),
+	},
 	problem.SubnetOverlap: {
 		start: step{routed("10.0.0.0/16"),
 			"network the-back (10.0.1.0/24) overlaps the route to 10.0.0.0/16 of node a", "cannot reach", "without a subnet"},

@@ -13,6 +13,7 @@ import (
 	"skep/internal/backup/coverage"
 	"skep/internal/observe/problem"
 	"skep/internal/observe/redact"
+	"skep/internal/placement"
 	"skep/internal/sites/site"
 	"skep/internal/state"
 	"skep/internal/state/pair"
@@ -115,6 +116,8 @@ func (f *forecast) outcome(svc *api.Service, lost string, losesQuorum bool, arri
 	backup := f.backupOf(svc, lost)
 	switch {
 	case losesQuorum, isHeld, model.IsGlobal(svc.GetSpec()):
+		return "stay down" + backup
+	case placement.New(f.Snapshot, f.index).TieOf(svc).Waits:
 		return "stay down" + backup
 	case restart != nil && restart.GetCondition() == api.RestartPolicy_NONE:
 		return "stay down, because the restart condition is none" + backup

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"skep/api"
+	"skep/internal/health/explain"
 	"skep/internal/observe/problem"
 	"skep/internal/state"
 	"skep/internal/state/pair"
@@ -41,7 +42,7 @@ func (h *check) downNode(m pair.Machine) finding {
 		f.why, f.next = "dockerd runs, but sends no heartbeats and answers no request", problem.EngineHangs.Remedy(name)
 	case !isDown(m.Swarmd):
 		f.what = fmt.Sprintf("the Docker Engine of node %s is down", name)
-		f.why, f.next = "it sends no heartbeats, so the node runs no containers", "check dockerd and its log on "+name
+		f.why, f.next = "it sends no heartbeats, so the node runs no containers", explain.StartDocker(m)
 	case h.isManager(id):
 		f.next = "start it again; " + h.ifLost(f.about)
 	case h.hasRejoined(m.Engine):

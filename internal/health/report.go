@@ -49,6 +49,7 @@ func Evaluate(f Facts) *skep.ClusterHealthResponse {
 	h.checkSize()
 	h.checkFlapping()
 	h.checkLosses()
+	h.checkScattered()
 
 	r := h.response
 	h.explainDrains()

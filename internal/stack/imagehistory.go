@@ -8,6 +8,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/access"
 	"skep/internal/docker/pairserver"
+	"skep/internal/placement"
 	"skep/internal/stack/plan"
 	"skep/internal/state"
 	"skep/internal/state/revision"
@@ -44,7 +45,7 @@ func (h imageHistory) GetImageHistory(ctx context.Context, r *skep.GetImageHisto
 		tags = nil // they could be those of any image on the nodes
 	}
 	projects := []string{r.Stack, r.Stack + claims.OutsideSuffix}
-	uses, found := h.askNodes(ctx, tags, projects)
+	uses, found := h.askNodes(placement.ForStack(h.planner.Store)(ctx, r.Stack), tags, projects)
 
 	response, undone := &skep.GetImageHistoryResponse{Tags: found}, undoneServices(h.planner.Store.Read(), r.Stack)
 	isRequested := func(source string) bool { return slices.Contains(r.Sources, source) }
@@ -82,6 +83,9 @@ func (h imageHistory) askNodes(ctx context.Context, tags, projects []string) (us
 	var calls sync.WaitGroup
 	for i, m := range machines {
 		reports[i] = index.Inventory(m.Engine.GetId()).GetReport()
+		if !claims.IsAsked(ctx, m) {
+			continue
+		}
 		calls.Go(func() {
 			if fresh, err := h.planner.AskNode(ctx, m.Engine.GetId(), &skep.NodeTakeInventory{Tags: tags}); err == nil {
 				reports[i] = fresh

@@ -7,6 +7,7 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/access"
+	"skep/internal/placement"
 	"skep/internal/volumes/claims"
 )
 
@@ -40,7 +41,7 @@ func (p preparations) ListComposeImages(ctx context.Context, r *skep.ListCompose
 	s := p.stacks.Planner.Store.Read()
 	if withReports := p.stacks.Planner.WithReports; withReports != nil { // a stored report may lack the latest task
 		var err error
-		if s, err = withReports(ctx); err != nil {
+		if s, err = withReports(placement.ForStack(p.stacks.Planner.Store)(ctx, r.Stack)); err != nil {
 			return nil, err
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"skep/internal/docker/hostsettings"
 	"skep/internal/docker/pairserver"
 	"skep/internal/docker/reservednames"
+	"skep/internal/placement"
 	"skep/internal/stack/apply"
 	"skep/internal/stack/history"
 	"skep/internal/stack/imagechoice"
@@ -42,6 +43,7 @@ func (s *Server) History() skep.StackHistoryServer {
 func (s *Server) LocalNetworks() skep.LocalNetworksServer {
 	return &hostsettings.NetworkServer{
 		Store: s.Planner.Store, Ask: s.Ask, WithReports: s.Planner.WithReports, ReleaseNames: s.Names.Release,
+		ForStack:     placement.ForStack(s.Planner.Store),
 		AwaitPairing: func(ctx context.Context) error { return pairserver.Await(ctx, s.Planner.Store, s.Planner.Now) },
 	}
 }
@@ -52,7 +54,7 @@ func (s *Server) Plan(stream grpc.ClientStreamingServer[skep.StackPart, skep.Sta
 	if err != nil {
 		return err
 	}
-	result, err := s.Planner.Plan(stream.Context(), r)
+	result, err := s.Planner.Plan(s.forMachinesOf(stream.Context(), r), r)
 	if err != nil {
 		return err
 	}
@@ -65,7 +67,7 @@ func (s *Server) Apply(stream grpc.ClientStreamingServer[skep.StackPart, skep.Ap
 	if err != nil {
 		return err
 	}
-	response, err := s.apply(stream.Context(), r)
+	response, err := s.apply(s.forMachinesOf(stream.Context(), r), r)
 	if err != nil {
 		return err
 	}
@@ -93,6 +95,7 @@ func (s *Server) receive(ctx context.Context, recv func() (*skep.StackPart, erro
 			return nil, err
 		}
 	}
+	ctx = s.forMachinesOf(ctx, r)
 	if s.Inspect != nil && !r.Options.Rollback {
 		s.Inspect(ctx, r.Services)
 	}
@@ -105,6 +108,14 @@ func (s *Server) receive(ctx context.Context, recv func() (*skep.StackPart, erro
 		r.PinHostServices(s.Planner.Store.Read())
 	}
 	return r, ctx.Err()
+}
+
+// forMachinesOf returns a context in which a machine that has nothing to do with r cannot delay it.
+func (s *Server) forMachinesOf(ctx context.Context, r *apply.Request) context.Context {
+	if !r.IsProject() {
+		return ctx
+	}
+	return r.Swarm(s.Planner.Store.Read()).AskOnlyItsMachines(ctx, r.Options.Name)
 }
 
 func (s *Server) apply(ctx context.Context, r *apply.Request) (*skep.ApplyStackResponse, error) {

@@ -32,6 +32,7 @@ const (
 	DrainSilenceKind   = "skep.drain-silence"
 
 	VolumeDefinitionKind = "skep.volume-definition"
+	ProjectMachinesKind  = "skep.project-machines"
 
 	DeployKind          = "skep.deploy"
 	DeployFilesKind     = "skep.deploy-files"
@@ -90,6 +91,7 @@ func Kinds() []Kind {
 		{Name: StackContentKind, Description: "A piece of the content of a stack's revision."},
 		{Name: StackJobKind, Description: "The runs of a stack's job."},
 		{Name: ServiceMountsKind, Description: "The relative paths and the pin of a project's service."},
+		{Name: ProjectMachinesKind, Description: "The machines of a project's single services."},
 		{Name: HostNameKind, Description: "The host name of a project's replica with data."},
 		{Name: DeployKind, Description: "The running and the latest deploys of stacks."},
 		{Name: DeployFilesKind, Description: "A piece of the stack that a running deploy writes.", Confidential: true},

@@ -17,6 +17,7 @@ import (
 //	service web replicas=3 cpu=1 image=web:2 constraint=node.labels.zone==a restart=on-failure delay=5s
 //	service web spread=zone,rack strategy=binpack
 //	service db local=data bind=/srv/db local-data=hold
+//	service shop_web compose=true stack=shop gateway
 //	service api port=9000 port=ingress:8080 port=ingress:8443:443@https
 //	release data a1
 //	network back subnet=10.0.1.0/24 ingress

@@ -72,7 +72,8 @@ func (c *Cluster) service(tb TB, name string, words []string) error {
 		}
 		if label := map[string]string{"deadline": model.UpdateDeadlineLabel, "backoff": model.BackoffLabel, "strategy": model.StrategyLabel,
 			"schedule": state.ScheduleLabel, "timeout": state.ScheduleTimeoutLabel,
-			"local-data": state.LocalDataLabel, "compose": state.ComposeLabel,
+			"local-data": state.LocalDataLabel, "compose": state.ComposeLabel, "stack": model.StackLabel,
+			"one-off": state.OneOffLabel, "default-order": state.DefaultOrderLabel,
 			"stop-delay": state.StopDelayLabel, "traefik": "traefik.enable",
 			"grace": model.DisconnectGraceLabel, "min-available": model.MinAvailableLabel, "move-deadline": model.MoveDeadlineLabel}[k]; label != "" {
 			labels := map[string]string{label: strings.ReplaceAll(v, "_", " ")}
@@ -80,6 +81,9 @@ func (c *Cluster) service(tb TB, name string, words []string) error {
 				if other != label {
 					labels[other] = value
 				}
+			}
+			if k == "one-off" { // it names a service
+				labels[label] = v
 			}
 			if v == "none" {
 				delete(labels, label)
@@ -153,6 +157,10 @@ func setTaskOption(spec *api.TaskSpec, k, v string) error {
 		addMount(spec, &api.Mount{Type: api.Mount_VOLUME, Source: v})
 	case "bind":
 		addMount(spec, &api.Mount{Type: api.Mount_BIND, Source: v})
+	case "gateway":
+		container := model.Shallow(spec.GetContainer())
+		container.Hosts = []string{"host-gateway host.docker.internal"}
+		spec.Runtime = &api.TaskSpec_Container{Container: container}
 	case "runtime":
 		spec.Runtime = &api.TaskSpec_Generic{Generic: &api.GenericRuntimeSpec{Kind: v}}
 	case "volume":

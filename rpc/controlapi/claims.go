@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"skep/api/skep"
+	"skep/internal/placement"
 	"skep/internal/volumes/claims"
 	"skep/internal/volumes/mounts"
 	"skep/model"
@@ -27,6 +28,7 @@ func (v *volumeClaims) ListClaims(_ context.Context, r *skep.ListClaimsRequest) 
 	response := &skep.ListClaimsResponse{Claims: claims.List(s)}
 	if stack := r.GetMountsOfStack(); stack != "" {
 		response.Mounts = mounts.List(s, stack, response.Claims)
+		response.Machines = placement.New(s, claims.NewIndex(s)).Machines(stack)
 	}
 	return response, nil
 }

@@ -9,8 +9,10 @@ import (
 	"skep/api/skep"
 	"skep/control/orchestrator"
 	"skep/control/scheduler"
+	"skep/internal/placement"
 	"skep/internal/sites/site"
 	"skep/internal/state"
+	"skep/internal/state/pair"
 	"skep/internal/volumes/claims"
 	"skep/model"
 	"skep/store"
@@ -26,16 +28,18 @@ func (v *volumeClaims) PreviewEviction(
 		return nil, err
 	}
 	reporter := orchestrator.NewMoveReporter(s, v.control.now())
+	swarm := placement.New(s, claims.NewIndex(s))
 	var warnings []string
 	for _, n := range machine.Nodes() {
 		for t := range s.TasksOn(n.GetId()) {
 			if model.Wanted(t.GetDesiredState()) && model.HoldsResources(t.GetStatus().GetState()) {
-				warnings = append(warnings, evictionWarnings(s, reporter, r, t)...)
+				warnings = append(warnings, evictionWarnings(s, swarm, reporter, r, t)...)
 			}
 		}
 	}
 	if r.GetRemove() {
 		warnings = append(warnings, removalWarnings(s, machine.Engine)...)
+		warnings = append(warnings, hostUseWarnings(s, swarm, machine.Engine)...)
 	}
 	slices.Sort(warnings)
 	return &skep.PreviewEvictionResponse{Warnings: slices.Compact(warnings)}, nil
@@ -43,7 +47,7 @@ func (v *volumeClaims) PreviewEviction(
 
 // evictionWarnings describes the effects on one live task of the node.
 func evictionWarnings(
-	s *store.Snapshot, reporter *orchestrator.MoveReporter, r *skep.PreviewEvictionRequest, t *api.Task,
+	s *store.Snapshot, swarm placement.Swarm, reporter *orchestrator.MoveReporter, r *skep.PreviewEvictionRequest, t *api.Task,
 ) []string {
 	svc, _ := s.Services.Get(t.GetServiceId())
 	n, _ := s.Nodes.Get(t.GetNodeId())
@@ -51,13 +55,19 @@ func evictionWarnings(
 	held := len(mounts) > 0 && claims.Holds(s, svc)
 	restart := svc.GetSpec().GetTask().GetRestart()
 	replaced := restart == nil || restart.GetCondition() != api.RestartPolicy_NONE || model.Job(svc.GetSpec())
-	moves := !held && replaced && claims.CanLeave(s, svc, n.GetId())
+	hasAlternative := claims.CanLeave(s, svc, n.GetId())
+	tie := swarm.TieOf(svc)
+	waits := tie.Waits && hasAlternative && !r.GetRemove()
+	moves := !held && !waits && replaced && hasAlternative
 	var warnings []string
 	switch {
 	case r.GetRemove(): // see removalWarnings
 	case held:
 		warnings = append(warnings, fmt.Sprintf("service %s stays with %s: its tasks on %s stop until the node is "+
-			"active again, because the local-data policy is hold", service, claims.Names(mounts, n), node))
+			"active again, because the local-data policy is hold%s", service, claims.Names(mounts, n), node, moveDataAdvice(s, n)))
+	case waits:
+		warnings = append(warnings, fmt.Sprintf("service %s stops until %s is active again, because %s; to let it go, %s",
+			service, node, tie.Cause(), placement.ReleaseAdvice))
 	case moves && len(mounts) > 0:
 		warnings = append(warnings, fmt.Sprintf("service %s leaves %s behind on %s: %s",
 			service, claims.Names(mounts, n), node, claims.HowToHold))
@@ -72,6 +82,25 @@ func evictionWarnings(
 			"replacement starts", service, node))
 	case !r.GetForce() && reporter.StartsFirst(t):
 		warnings = append(warnings, twoCopies(svc))
+	}
+	return warnings
+}
+
+// moveDataAdvice names the drain that takes the data of n along, if there is another machine.
+func moveDataAdvice(s *store.Snapshot, n *api.Node) string {
+	if len(claims.Paired(s)) < 2 {
+		return ""
+	}
+	return fmt.Sprintf("; to take the data along, run 'swarmctl node drain --move-data %s'", pair.Ref(s.Nodes.All(), n))
+}
+
+// hostUseWarnings names the services that wait for n only while it is in the swarm, because they use that host.
+func hostUseWarnings(s *store.Snapshot, swarm placement.Swarm, n *api.Node) (warnings []string) {
+	for svc := range s.Services.All() {
+		if tie := swarm.TieOf(svc); tie.Rule == placement.UsesHost && tie.Node.GetId() == n.GetId() {
+			warnings = append(warnings, fmt.Sprintf("service %s uses %s on %s, and will now start on another machine, and use that one's",
+				store.NameOf(svc), placement.NameUses(tie.Uses), state.NodeName(n)))
+		}
 	}
 	return warnings
 }

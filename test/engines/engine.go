@@ -69,6 +69,7 @@ type Engine struct {
 	lab        Lab
 	number     int
 	bin        string    // directory of a dockerd that replaces the installed one
+	is32Bit    bool      // the host reports the architecture i686
 	host       *exec.Cmd // PID 1 of the host; killing it kills all its processes
 	begin      io.WriteCloser
 }
@@ -93,6 +94,12 @@ func (e *Engine) Start() error { return e.boot(true) }
 // StartWithoutAddress is Start for a host whose router is not up yet. Its interface eth0 has no address and no route.
 func (e *Engine) StartWithoutAddress() error { return e.boot(false) }
 
+// Start32Bit is Start for a host that reports another architecture than the others. It still runs their programs.
+func (e *Engine) Start32Bit() error {
+	e.is32Bit = true
+	return e.Start()
+}
+
 func (e *Engine) boot(withAddress bool) error {
 	log, err := os.OpenFile(e.log(), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	if err != nil {
@@ -109,6 +116,9 @@ func (e *Engine) boot(withAddress bool) error {
 				echo "removing the leftover link $link"; ip link delete "$link"
 			done
 		done`
+	if e.is32Bit {
+		script = strings.Replace(script, `while "$@"`, `while setarch i686 "$@"`, 1)
+	}
 	e.host = exec.Command("unshare", "--net", "--uts", "--ipc", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc",
 		"sh", "-c", script, "sh", e.Name,
 		"dockerd", "--data-root", e.dir+"/data", "--exec-root", e.dir+"/exec", "--pidfile", e.dir+"/pid", "-H", "unix://"+e.Socket,

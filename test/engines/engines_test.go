@@ -265,10 +265,10 @@ func setup(env *testscript.Env, bin string, engines []*Engine) error {
 	return nil
 }
 
-// engine implements "engine kill|start|start-without-address|restart|stop|continue N".
+// engine implements "engine kill|start|start-without-address|start-32-bit|restart|stop|continue N".
 func engine(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) != 2 {
-		ts.Fatalf("usage: engine kill|start|start-without-address|restart|stop|continue N")
+		ts.Fatalf("usage: engine kill|start|start-without-address|start-32-bit|restart|stop|continue N")
 	}
 	n, err := strconv.Atoi(args[1])
 	ts.Check(err)
@@ -281,6 +281,9 @@ func engine(ts *testscript.TestScript, neg bool, args []string) {
 		ts.Check(e.Await())
 	case "start-without-address":
 		ts.Check(e.StartWithoutAddress())
+		ts.Check(e.Await())
+	case "start-32-bit":
+		ts.Check(e.Start32Bit())
 		ts.Check(e.Await())
 	case "restart":
 		ts.Check(e.Restart())

@@ -17,8 +17,8 @@ import (
 	"skep/store"
 )
 
-// placement chooses the node of one restore. group, rest and beside are the arguments of [planner.destination].
-type placement struct {
+// choice chooses the node of one restore. group, rest and beside are the arguments of [planner.destination].
+type choice struct {
 	*planner
 	group  []*coverage.Item
 	rest   *coverage.Item
@@ -31,20 +31,21 @@ type placement struct {
 }
 
 // destinationRules decides the node of a restore: the first row that returns a node or an error.
-var destinationRules = []func(*placement) (*api.Node, error){
-	(*placement).requestedNode,
-	(*placement).nodeWithRestOfReplica,
-	(*placement).homeUnlessLost,
-	(*placement).nodeWithRestOfNetwork,
-	(*placement).emptiestNodeWithRoom,
-	(*placement).emptiestSuitableNode,
-	(*placement).emptiestNode,
+var destinationRules = []func(*choice) (*api.Node, error){
+	(*choice).requestedNode,
+	(*choice).nodeWithRestOfReplica,
+	(*choice).homeUnlessLost,
+	(*choice).nodeWithRestOfNetwork,
+	(*choice).nodeWithProject,
+	(*choice).emptiestNodeWithRoom,
+	(*choice).emptiestSuitableNode,
+	(*choice).emptiestNode,
 }
 
 // destination returns the node for a group, which is empty for data that no service has. rest is the result of
 // [planner.restOf]. beside means that the services stay where they are.
 func (p *planner) destination(group []*coverage.Item, rest *coverage.Item, beside bool) (*api.Node, error) {
-	c := &placement{planner: p, group: group, rest: rest, beside: beside}
+	c := &choice{planner: p, group: group, rest: rest, beside: beside}
 	if len(group) > 0 {
 		c.home, c.from = group[0].Node, group[0].NodeID
 	}
@@ -66,7 +67,7 @@ func (p *planner) destination(group []*coverage.Item, rest *coverage.Item, besid
 	return nil, errors.New("no node can take it: join a Docker Engine with swarmd that has no volume or folder with the same name")
 }
 
-func (c *placement) requestedNode() (*api.Node, error) {
+func (c *choice) requestedNode() (*api.Node, error) {
 	if c.request.To == "" {
 		return nil, nil
 	}
@@ -93,14 +94,14 @@ func (c *placement) requestedNode() (*api.Node, error) {
 	return n, nil
 }
 
-func (c *placement) nodeWithRestOfReplica() (*api.Node, error) {
+func (c *choice) nodeWithRestOfReplica() (*api.Node, error) {
 	if c.rest == nil || slices.ContainsFunc(c.group, func(i *coverage.Item) bool { return !i.Lost() }) {
 		return nil, nil
 	}
 	return c.firstThat(func(n *api.Node) bool { return n == c.rest.Node }), nil
 }
 
-func (c *placement) homeUnlessLost() (*api.Node, error) {
+func (c *choice) homeUnlessLost() (*api.Node, error) {
 	_, err := operation.MachineOf(c.s, endpointOf(c.home))
 	switch {
 	case err == nil:
@@ -111,28 +112,28 @@ func (c *placement) homeUnlessLost() (*api.Node, error) {
 	return nil, fmt.Errorf("%w: fix that problem, or choose another node with --to", err)
 }
 
-func (c *placement) emptiestNodeWithRoom() (*api.Node, error) { return c.firstThat(c.fits), nil }
-func (c *placement) emptiestSuitableNode() (*api.Node, error) { return c.firstThat(c.suits), nil }
-func (c *placement) emptiestNode() (*api.Node, error)         { return cmp.Or(c.nodes...), nil }
+func (c *choice) emptiestNodeWithRoom() (*api.Node, error) { return c.firstThat(c.fits), nil }
+func (c *choice) emptiestSuitableNode() (*api.Node, error) { return c.firstThat(c.suits), nil }
+func (c *choice) emptiestNode() (*api.Node, error)         { return cmp.Or(c.nodes...), nil }
 
-func (c *placement) firstThat(meets func(*api.Node) bool) *api.Node {
+func (c *choice) firstThat(meets func(*api.Node) bool) *api.Node {
 	if at := slices.IndexFunc(c.nodes, meets); at >= 0 {
 		return c.nodes[at]
 	}
 	return nil
 }
 
-func (c *placement) suits(n *api.Node) bool {
+func (c *choice) suits(n *api.Node) bool {
 	active := n.GetSpec().GetAvailability() == api.NodeSpec_ACTIVE
 	return c.beside || active && unsuited(c.s, servicesOf(c.group), c.from, n) == nil
 }
 
-func (c *placement) fits(n *api.Node) bool {
+func (c *choice) fits(n *api.Node) bool {
 	return c.beside || c.suits(n) && c.withoutRoom(c.group, n) == nil
 }
 
 // checkServices returns an error if a restore on n would strand the services, and warns if they will have to wait.
-func (c *placement) checkServices(n *api.Node) error {
+func (c *choice) checkServices(n *api.Node) error {
 	services, name := servicesOf(c.group), state.NodeName(n)
 	if c.beside || len(services) == 0 {
 		return nil
@@ -156,6 +157,7 @@ func (c *placement) checkServices(n *api.Node) error {
 		c.warn("service %s will wait, because node %s does not meet its constraints (%s): label the node, or change them",
 			store.NameOf(svc), name, strings.Join(svc.Spec.Task.GetPlacement().GetConstraints(), ", "))
 	}
+	c.warnOfHostUses(n)
 	if svc := c.withoutRoom(c.group, n); svc != nil {
 		c.warn("%s, which will wait until you make room", operation.NoRoom(name, svc))
 	}

@@ -154,7 +154,7 @@ func (p step) whilePinning(r *skep.VolumeRestore) {
 	}
 	reason := state.Stop{Code: state.StopDataRestored, Name: "its data"}
 	services := withFollowers(p.Snapshot, r.Services, r.From.GetNodeId())
-	if p.Full() || mounts.Repin(p.Snapshot, p.Out, services, r.From.GetNodeId(), r.To.NodeId, reason) {
+	if p.Full() || mounts.Repin(p.Snapshot, p.Out, services, r.From.GetNodeId(), r.To.NodeId, reason) || p.sendWaiting(r) {
 		p.Again()
 		return
 	}

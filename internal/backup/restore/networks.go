@@ -62,7 +62,7 @@ func withFollowers(s *store.Snapshot, services []string, from string) []string {
 }
 
 // nodeWithRestOfNetwork returns the node to which the neighbours of the group's services have gone, or are going.
-func (c *placement) nodeWithRestOfNetwork() (*api.Node, error) {
+func (c *choice) nodeWithRestOfNetwork() (*api.Node, error) {
 	neighbours := networkNeighbours(c.s, servicesOf(c.group), c.from)
 	var nodeIDs []string
 	for _, svc := range neighbours {
@@ -80,7 +80,7 @@ func (c *placement) nodeWithRestOfNetwork() (*api.Node, error) {
 }
 
 // checkNetworks refuses to take services from a node that is up, and that keeps others on their local networks.
-func (c *placement) checkNetworks(n *api.Node) error {
+func (c *choice) checkNetworks(n *api.Node) error {
 	if n == c.home || model.NodeLost(c.home) {
 		return nil
 	}

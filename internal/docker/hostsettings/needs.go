@@ -10,6 +10,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/state"
 	"skep/internal/state/pair"
+	"skep/internal/volumes/claims"
 	"skep/internal/workload/pin"
 	"skep/internal/workload/stopdelay"
 	"skep/model"
@@ -82,7 +83,7 @@ func Survey(ctx context.Context, s *store.Snapshot, ask Ask, services []*skep.St
 	if slices.ContainsFunc(tasks, isLocalSite) {
 		networks = append(networks, state.HostNetwork)
 	}
-	machines := pairedMachines(s)
+	machines := claims.Asked(ctx, pairedMachines(s))
 	replies, errs := make([]*skep.NodeHostReply, len(machines)), make([]error, len(machines))
 	var calls sync.WaitGroup
 	for i, m := range machines {

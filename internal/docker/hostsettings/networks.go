@@ -25,6 +25,8 @@ type NetworkServer struct {
 	AwaitPairing func(context.Context) error
 	// WithReports returns the state of Store with the reports that the nodes give now.
 	WithReports func(context.Context) (*store.Snapshot, error)
+	// ForStack, if set, returns a context that limits a request to the machines that matter for a project.
+	ForStack func(ctx context.Context, stack string) context.Context
 	// ReleaseNames frees the container names of the removed services of a stack. It returns the nodes that have not confirmed it.
 	ReleaseNames func(ctx context.Context, stack string) []string
 }
@@ -33,6 +35,9 @@ type NetworkServer struct {
 func (server *NetworkServer) ListLocalNetworks(ctx context.Context, r *skep.ListLocalNetworksRequest) (*skep.ListLocalNetworksResponse, error) {
 	if err := server.AwaitPairing(ctx); err != nil {
 		return nil, err
+	}
+	if r.GetForStack() != "" && server.ForStack != nil && areKnownTo(server.Store.Read(), r.ForStack, r.Names) {
+		ctx = server.ForStack(ctx, r.ForStack)
 	}
 	networks := server.list(ctx, server.Store.Read(), r.GetNames())
 	if slices.ContainsFunc(networks, (*skep.LocalNetwork).GetMembersUnknown) { // the network may be gone since that report
@@ -45,8 +50,22 @@ func (server *NetworkServer) ListLocalNetworks(ctx context.Context, r *skep.List
 	return &skep.ListLocalNetworksResponse{Networks: networks}, ctx.Err()
 }
 
+// areKnownTo reports whether each network belongs to the swarm, or a service of the stack has joined it.
+func areKnownTo(s *store.Snapshot, stack string, names []string) bool {
+	var joined []string
+	for svc := range s.Services.All() {
+		if claims.StackOf(svc) == stack {
+			joined = append(joined, state.LocalNetworkNames(svc.GetSpec().GetTask())...)
+		}
+	}
+	return !slices.ContainsFunc(names, func(name string) bool {
+		_, inSwarm := s.Networks.Named(name)
+		return !inSwarm && !slices.Contains(joined, name)
+	})
+}
+
 func (server *NetworkServer) list(ctx context.Context, s *store.Snapshot, names []string) []*skep.LocalNetwork {
-	machines := pairedMachines(s)
+	machines := claims.Asked(ctx, pairedMachines(s))
 	found := make([][]*skep.LocalNetwork, len(machines))
 	var calls sync.WaitGroup
 	for i, m := range machines {

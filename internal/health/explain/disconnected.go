@@ -10,6 +10,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/control/orchestrator"
+	"skep/internal/placement"
 	"skep/internal/state/pair"
 	"skep/internal/volumes/claims"
 	"skep/model"
@@ -21,9 +22,19 @@ func explainDisconnected(now time.Time, s *store.Snapshot, x *claims.Index, t *a
 	svc, _ := s.Services.Get(t.GetServiceId())
 	e.Cause, e.Next = skep.TaskExplanation_NODE_DOWN, "restart or reconnect "+node
 	e.Verdict = fmt.Sprintf("Node %s is down, so the task's state is unknown. ", node)
+	n, _ := s.Nodes.Get(t.GetNodeId())
+	onlyDockerIsDown := pair.MachineOf(s.Nodes.Get, n).OnlyEngineDown()
+	if onlyDockerIsDown {
+		e.Next = StartDocker(pair.MachineOf(s.Nodes.Get, n))
+		e.Verdict = fmt.Sprintf("Docker is down on node %s. ", node)
+	}
+	tie := placement.New(s, x).TieOf(svc)
 	switch at, replaced := orchestrator.ReplacedAt(svc, t); {
 	case !replaced:
 		e.Verdict += "The task is kept in case the node returns, and is not replaced elsewhere."
+	case tie.Waits && claims.CanLeave(s, svc, t.GetNodeId()):
+		e.Verdict += "The service waits for that node, because " + tie.Cause() + "."
+		e.Next = howToGoOn(now, s, tie)
 	case at.After(now):
 		e.Verdict += fmt.Sprintf("The task is replaced in %s unless the node returns (%s).", at.Sub(now).Round(time.Second), model.DisconnectGraceLabel)
 		if machines := slices.Collect(pair.Machines(s.Nodes.Get, s.Nodes.All())); len(machines) > 1 {

@@ -106,6 +106,9 @@ func WithRestore(s *store.Snapshot, c *skep.VolumeClaim, now time.Time, advice s
 	if Disconnected(s, c) {
 		return "reconnect the Docker Engine of node " + c.Hostname + ", as 'swarmctl cluster health' says for that node"
 	}
+	if n, _ := s.Nodes.Get(c.NodeId); pair.MachineOf(s.Nodes.Get, n).OnlyEngineDown() && !claims.FromBackup(c) {
+		return StartDocker(pair.MachineOf(s.Nodes.Get, n)) // the data is not lost
+	}
 	if restore := coverage.RestoreAdvice(s, c, now); restore != "" {
 		return restore + "; otherwise " + advice
 	}
@@ -136,14 +139,8 @@ func awaitedReport(s *store.Snapshot, x *claims.Index, t *api.Task) string {
 
 // remedy says how a task can get to its data.
 func remedy(s *store.Snapshot, home claims.Home) string {
-	n, name := home.Node, home.Claim.Hostname
-	switch {
-	case n == nil:
-		return "join " + name + " to the swarm again"
-	case model.NodeLost(n):
-		return "start " + name
-	case n.GetSpec().GetAvailability() != api.NodeSpec_ACTIVE:
-		return "run 'swarmctl node activate " + pair.Ref(s.Nodes.All(), n) + "'"
+	if home.Node == nil {
+		return "join " + home.Claim.Hostname + " to the swarm again"
 	}
-	return "change the service or " + name + " so that the task fits there"
+	return bringBack(s, home.Node)
 }

@@ -93,6 +93,7 @@ func (x *Explainer) Task(t *api.Task) *skep.TaskExplanation {
 		reason, remedy := claims.AwaitedDisk(t)
 		set(skep.TaskExplanation_LOCAL_DATA, remedy, "The task is waiting for its data: %s.", reason)
 	case state <= api.TaskState_READY && x.explainWriter(t, e):
+	case state == api.TaskState_PENDING && x.explainMachine(t, e):
 	case state == api.TaskState_PENDING && explainLocalData(now, s, x.claims(), t, e, reporter()):
 	case state == api.TaskState_PENDING:
 		explainPlacement(s, t, e, reporter().On(t))
@@ -208,6 +209,10 @@ func explainPlacement(s *store.Snapshot, t *api.Task, e *skep.TaskExplanation, r
 		if is := r.Misses[0].Node; len(near.Lacks) == 1 && is.GetStatus().GetState() == api.NodeStatus_READY && is.GetSpec().GetAvailability() != api.NodeSpec_ACTIVE {
 			e.Next = fmt.Sprintf("activate the node with 'swarmctl node activate %s'", pair.Ref(s.Nodes.All(), is))
 		}
+		if closest := r.Misses[0].Node; len(near.Lacks) == 1 && pair.MachineOf(s.Nodes.Get, closest).OnlyEngineDown() {
+			e.Next = StartDocker(pair.MachineOf(s.Nodes.Get, closest))
+		}
+		e.Next = cmp.Or(platformAdvice(t, r), e.Next)
 	}
 }
 

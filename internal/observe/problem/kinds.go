@@ -59,6 +59,7 @@ const (
 	ServiceFailing
 	RoutineExits
 	ReplicasTogether
+	ProjectScattered
 	OutOfMemory
 	CheckFailing
 	DeviceMissing
@@ -332,6 +333,10 @@ var declarations = [kindCount]declaration{
 	ReplicasTogether: {
 		name: "replicas-together", severity: note,
 		remedy: "spread them with 'swarmctl cluster rebalance --apply'",
+	},
+	ProjectScattered: {
+		name: "project-scattered", severity: note,
+		remedy: "move the project to one machine",
 	},
 	OutOfMemory: {
 		name: "out-of-memory", severity: warning,

@@ -121,6 +121,9 @@ func (d *Deployment) Prepare(ctx context.Context, handle func(error) error) erro
 	if err := d.recordHostNeeds(); err != nil {
 		return err
 	}
+	if err := d.recordMachines(ctx); err != nil {
+		return err
+	}
 	if !d.Options.Handover || d.Options.PruneRest {
 		if err := handle(d.PruneRest(ctx)); err != nil {
 			return err

@@ -39,7 +39,7 @@ func (d *Deployment) holdUnnamedData(s *store.Snapshot, old *api.Service, spec *
 		return nil
 	}
 	labels[state.LocalDataLabel] = string(state.LocalDataHold)
-	if len(folders) == 0 || isHeld(old.GetSpec()) || !hasSeveralMachines(s) {
+	if len(folders) == 0 || isHeld(old.GetSpec()) || !object.HasSeveralMachines(s) {
 		return nil
 	}
 	return []string{fmt.Sprintf("it writes to %s, so it stays on one node; a backup saves only the paths in %s",

@@ -5,11 +5,13 @@ import (
 	"context"
 	"slices"
 	"strings"
+	"sync"
 
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/access"
 	"skep/internal/docker/hostsettings"
+	"skep/internal/placement"
 	"skep/internal/stack/object"
 	"skep/internal/state"
 	"skep/internal/state/pair"
@@ -24,12 +26,13 @@ import (
 // PinHostServices gives each such service its node, unless it is global or none fits. The leader does that when it
 // receives a stack, so that the scheduler can keep the services that share its volumes there, whichever starts first.
 func (r *Request) PinHostServices(s *store.Snapshot) {
+	machines := sync.OnceValue(func() *placement.Choice { return r.chooseMachines(s) })
 	for _, service := range r.Services {
 		spec := service.Spec
 		if !state.HasHostSettings(spec.GetTask()) || model.IsGlobal(spec) || pin.Node(spec.Task) != "" {
 			continue
 		}
-		if n := hostNode(s, r.networkGroup(s, service), r.linkedTo(spec)); n != nil {
+		if n := hostNode(s, r.networkGroup(s, service), r.linkedTo(spec), machines()); n != nil {
 			pin.Add(spec.Task, n.GetId())
 		}
 	}
@@ -57,8 +60,11 @@ func (r *Request) linkedTo(spec *api.ServiceSpec) []*api.Service {
 }
 
 // hostNode returns the node for a group, or nil. It never takes a service away from its data.
-func hostNode(s *store.Snapshot, group []*skep.StackService, linked []*api.Service) *api.Node {
+func hostNode(s *store.Snapshot, group []*skep.StackService, linked []*api.Service, machines *placement.Choice) *api.Node {
 	fitting := fittingNodes(s, group)
+	if machines.Requested() && slices.Contains(fitting, machines.Machine) {
+		return machines.Machine
+	}
 	if needsConstraint(s, group, fitting) {
 		return nil
 	}
@@ -73,7 +79,7 @@ func hostNode(s *store.Snapshot, group []*skep.StackService, linked []*api.Servi
 			some(func(member *skep.StackService) bool { return hasHostTraefik(member, n) }),
 			isActive(n),
 			!some(func(member *skep.StackService) bool { return lacksPath(member, n) }),
-			pair.Role(n) == api.NodeRole_MANAGER,
+			some(func(member *skep.StackService) bool { return machines.For(member.Spec) == n }),
 		)
 		if best == nil || cmp.Or(slices.Compare(rank, bestRank), strings.Compare(state.NodeName(n), state.NodeName(best))) < 0 {
 			best, bestRank = n, rank

@@ -9,7 +9,6 @@ import (
 	"skep/internal/stack/object"
 	"skep/internal/state"
 	"skep/internal/state/collection"
-	"skep/internal/state/pair"
 	"skep/internal/volumes/mounts"
 	"skep/store"
 )
@@ -19,7 +18,7 @@ import (
 func (d *Deployment) noteHostCosts(s *store.Snapshot, spec *api.ServiceSpec, nodes []string, change *skep.StackChange) {
 	h := state.HostSettingsOf(spec.Task)
 	var costs []string
-	if hasSeveralMachines(s) {
+	if object.HasSeveralMachines(s) {
 		where := "runs only on " + strings.Join(nodes, " and ")
 		if len(spec.GetEndpoint().GetPorts()) > 0 {
 			where += ", with its ports open only there"
@@ -36,10 +35,6 @@ func (d *Deployment) noteHostCosts(s *store.Snapshot, spec *api.ServiceSpec, nod
 	if users := deployUsers(s, d.Options.Name); len(users) > 0 {
 		change.Warnings = append(change.Warnings, "it "+h.Cause()+", so only an admin can change it, and not "+strings.Join(users, " or "))
 	}
-}
-
-func hasSeveralMachines(s *store.Snapshot) bool {
-	return len(slices.Collect(pair.Machines(s.Nodes.Get, s.Nodes.All()))) > 1
 }
 
 // deployUsers names the users with the deploy role for a stack.

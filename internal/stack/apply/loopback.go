@@ -42,7 +42,7 @@ func (d *Deployment) withLoopback(ctx context.Context, s *store.Snapshot, old *a
 	if err != nil {
 		return nil, nil, model.Errorf(model.Invalid, "%w", err)
 	}
-	n, obstacle := loopbackNode(ctx, s, d.Services[i], d.hostNetworkNode(s))
+	n, obstacle := d.loopbackNode(ctx, s, d.Services[i], d.hostNetworkNode(s))
 	if n == nil {
 		return spec, []string{compose.UnservedLoopback(spec.Annotations.Name, ports[0]) + obstacle}, nil
 	}
@@ -95,11 +95,11 @@ func (d *Deployment) keepBesideLoopback(ctx context.Context, s *store.Snapshot, 
 		if other.LoopbackPorts == "" || model.IsGlobal(other.Spec) {
 			continue
 		}
-		n, _ := loopbackNode(ctx, s, other, d.hostNetworkNode(s))
+		n, _ := d.loopbackNode(ctx, s, other, d.hostNetworkNode(s))
 		if n == nil {
 			continue
 		}
-		if own, _ := loopbackNode(ctx, s, &skep.StackService{Spec: spec}, n); own.GetId() != n.GetId() {
+		if own, _ := d.loopbackNode(ctx, s, &skep.StackService{Spec: spec}, n); own.GetId() != n.GetId() {
 			return []string{fmt.Sprintf("it cannot reach the loopback ports of %s unless it runs on %s",
 				other.Spec.Annotations.Name, state.NodeName(n))}
 		}
@@ -111,7 +111,8 @@ func (d *Deployment) keepBesideLoopback(ctx context.Context, s *store.Snapshot, 
 
 // loopbackNode returns the node that serves the loopback ports of a service, or else nil and the end of a sentence
 // that says why. It never takes a service away from its data. preferred may be nil.
-func loopbackNode(ctx context.Context, s *store.Snapshot, service *skep.StackService, preferred *api.Node) (*api.Node, string) {
+func (d *Deployment) loopbackNode(ctx context.Context, s *store.Snapshot, service *skep.StackService, preferred *api.Node,
+) (*api.Node, string) {
 	spec := service.Spec
 	old, _ := s.Services.Named(spec.Annotations.Name)
 	if !optedIn(old, spec) {
@@ -136,11 +137,9 @@ func loopbackNode(ctx context.Context, s *store.Snapshot, service *skep.StackSer
 	if len(candidates) == 0 {
 		return nil, ""
 	}
+	machine := d.chooseMachines(s).For(spec)
 	rank := func(n *api.Node) int {
-		return slices.Index([]bool{
-			n.GetId() == preferred.GetId(), pinned == n.GetId(),
-			isActive(n) && pair.Role(n) == api.NodeRole_MANAGER, isActive(n), true,
-		}, true)
+		return slices.Index([]bool{n.GetId() == preferred.GetId(), pinned == n.GetId(), n == machine && isActive(n), isActive(n), true}, true)
 	}
 	return slices.MinFunc(candidates, func(a, b *api.Node) int {
 		return cmp.Or(cmp.Compare(rank(a), rank(b)), strings.Compare(state.NodeName(a), state.NodeName(b)), strings.Compare(a.Id, b.Id))

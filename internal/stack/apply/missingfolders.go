@@ -9,6 +9,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/access"
+	"skep/internal/placement"
 	"skep/internal/stack/compose"
 	"skep/internal/stack/object"
 	"skep/internal/state"
@@ -39,8 +40,8 @@ type MissingFolder struct {
 func (r *Request) DecideMissingFolders(ctx context.Context, s *store.Snapshot) {
 	restricted := access.From(ctx).Restricted()
 	for _, service := range r.Services {
-		for _, m := range missingMounts(s, service) {
-			f := MissingFolder{Service: service.Spec.Annotations.Name, Mount: m, Node: onlyNode(s, service.Spec)}
+		for _, m := range r.missingMounts(s, service) {
+			f := MissingFolder{Service: service.Spec.Annotations.Name, Mount: m, Node: r.nodeForFolder(s, service, m)}
 			f.Obstacle = folderObstacle(s, service, f, restricted)
 			r.MissingFolders = append(r.MissingFolders, f)
 		}
@@ -54,21 +55,44 @@ func (r *Request) DecideMissingFolders(ctx context.Context, s *store.Snapshot) {
 	r.MissingFolders = slices.DeleteFunc(r.MissingFolders, func(f MissingFolder) bool {
 		service := r.byName[f.Service]
 		isNewReader := f.Mount.Readonly && !hadMountAt(s, f)
-		return isNewReader && !slices.Contains(missingMounts(s, service), f.Mount)
+		return isNewReader && !slices.Contains(r.missingMounts(s, service), f.Mount)
 	})
 }
 
-func missingMounts(s *store.Snapshot, service *skep.StackService) (missing []*api.Mount) {
+func (r *Request) missingMounts(s *store.Snapshot, service *skep.StackService) (missing []*api.Mount) {
 	if !state.FromCompose(service.Spec) || len(service.GetMountFacts().GetPaths()) == 0 {
 		return nil
 	}
 	eligible := object.EligibleNodes(s, service.Spec.Task)
 	for _, m := range object.MountsOf(service.Spec.Task) {
-		if claims.KindOf(nil, m) == claims.Folder && object.MissingOnAll(service.MountFacts, eligible, m.Source) {
+		if claims.KindOf(nil, m) != claims.Folder {
+			continue
+		}
+		if object.MissingOnAll(service.MountFacts, eligible, m.Source) || r.isMissingOnItsMachine(s, service, m) {
 			missing = append(missing, m)
 		}
 	}
 	return missing
+}
+
+// isMissingOnItsMachine reports whether the machine of a deployed single service lacks the source of a mount. What the
+// other machines have or say does not matter, unless one of them has a source that the service is only now to mount.
+func (r *Request) isMissingOnItsMachine(s *store.Snapshot, service *skep.StackService, m *api.Mount) bool {
+	old, isDeployed := s.Services.Named(service.Spec.Annotations.Name)
+	if !isDeployed || !placement.IsSingle(service.Spec) {
+		return false
+	}
+	n := r.Swarm(s).MachineOf(old)
+	if n == nil || !model.MeetsConstraints(n, service.Spec.Task.GetPlacement()) {
+		return false
+	}
+	existsElsewhere := slices.ContainsFunc(service.MountFacts.Paths, func(p *skep.NodePath) bool {
+		return p.Path == m.Source && p.Kind != skep.NodePath_MISSING
+	})
+	if existsElsewhere && !object.MountsSource(object.MountsOf(old.Spec.Task), m.Source) {
+		return false
+	}
+	return object.PathKind(service.MountFacts, n.Id, m.Source) == skep.NodePath_MISSING
 }
 
 func (r *Request) assumeCreated(f MissingFolder) {
@@ -81,9 +105,9 @@ func (r *Request) assumeCreated(f MissingFolder) {
 	}
 }
 
-// onlyNode returns the one node on which a service can be meant to run, or nil. A node that is drained or down counts,
-// because it may have the folder.
-func onlyNode(s *store.Snapshot, spec *api.ServiceSpec) *api.Node {
+// nodeForFolder returns the one node on which a service can be meant to have a missing folder, or nil.
+func (r *Request) nodeForFolder(s *store.Snapshot, service *skep.StackService, m *api.Mount) *api.Node {
+	spec := service.Spec
 	var candidates []*api.Node
 	for m := range pair.Machines(s.Nodes.Get, s.Nodes.All()) {
 		hasEngine := m.Paired() || !model.RunsSwarmd(m.Engine)
@@ -91,15 +115,25 @@ func onlyNode(s *store.Snapshot, spec *api.ServiceSpec) *api.Node {
 			candidates = append(candidates, m.Engine)
 		}
 	}
-	if len(candidates) > 1 && claims.Single(&api.Service{Spec: spec}) {
-		old, _ := s.Services.Named(spec.Annotations.Name)
-		homes := append(dataNodes(s, spec), pin.Node(old.GetSpec().GetTask()))
-		candidates = slices.DeleteFunc(candidates, func(n *api.Node) bool { return !slices.Contains(homes, n.GetId()) })
+	if len(candidates) == 1 {
+		return candidates[0]
 	}
-	if len(candidates) != 1 {
+	if !placement.IsSingle(spec) {
 		return nil
 	}
-	return candidates[0]
+	old, _ := s.Services.Named(spec.Annotations.Name)
+	homes := append(dataNodes(s, spec), pin.Node(old.GetSpec().GetTask()))
+	atHome := slices.DeleteFunc(slices.Clone(candidates), func(n *api.Node) bool { return !slices.Contains(homes, n.GetId()) })
+	switch machines := r.chooseMachines(s); {
+	case len(atHome) == 1:
+		return atHome[0]
+	case len(atHome) > 1:
+		return nil
+	case machines.IsNew && !machines.Requested() && !object.MissingOnAll(service.MountFacts, candidates, m.Source):
+		return nil // a node that is drained or down may have the folder
+	default:
+		return machines.For(spec)
+	}
 }
 
 // folderObstacle says why a deploy must not create a folder, or returns "".

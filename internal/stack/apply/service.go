@@ -56,6 +56,9 @@ func (d *Deployment) Service(ctx context.Context, want *api.ServiceSpec) (*api.S
 		if err != nil {
 			return nil, err
 		}
+		if err := d.checkConstraintsOfPinned(s, old, spec); err != nil {
+			return nil, err
+		}
 		if err := d.reviewHostSettings(ctx, s, old, spec, change); err != nil {
 			return nil, err
 		}

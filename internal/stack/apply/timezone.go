@@ -5,6 +5,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/placement"
 	"skep/internal/stack/object"
 	"skep/internal/state"
 	"skep/internal/state/pair"
@@ -22,11 +23,17 @@ func (d *Deployment) dropMissingTimezone(s *store.Snapshot, old *api.Service, sp
 	}
 	facts, running := d.FactsOf(spec.Annotations.Name), object.RunningTasks(s, old)
 	hadMount := object.MountsSource(object.MountsOf(old.GetSpec().GetTask()), timezoneFile)
+	isPlaced := len(running) > 0
+	var machine *api.Node
+	if placement.IsSingle(old.GetSpec()) {
+		machine = d.Swarm(s).MachineOf(old) // also while it is stopped
+		isPlaced = isPlaced || machine != nil
+	}
 	needsDrop := func(n *api.Node) bool {
 		kind := object.PathKind(facts, n.GetId(), timezoneFile)
-		runsThere := slices.ContainsFunc(running, func(t *api.Task) bool { return t.GetNodeId() == n.GetId() })
+		runsThere := n == machine || slices.ContainsFunc(running, func(t *api.Task) bool { return t.GetNodeId() == n.GetId() })
 		switch {
-		case hadMount && len(running) > 0 && !runsThere && old.GetSpec().GetGlobal() == nil: // a new node changes no service
+		case hadMount && isPlaced && !runsThere && old.GetSpec().GetGlobal() == nil: // a new node changes no service
 			return false
 		case old != nil && !hadMount && kind == skep.NodePath_UNKNOWN: // nor does a node that is silent
 			return pair.MachineOf(s.Nodes.Get, n).Paired() && !d.Options.Rollback

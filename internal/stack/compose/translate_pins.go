@@ -2,6 +2,7 @@ package compose
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -11,14 +12,54 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/volumes/claims"
+	"skep/internal/volumes/mounts"
 	"skep/internal/workload/pin"
 )
 
 // This file pins services to the nodes with their folders. If this machine is no node, a pin to it has no ID.
 
-// declaredNode returns the ID in the user's own pin, or "".
+// declaredNode returns the ID of the node that the user's own constraints name, or "".
 func (s serviceTranslator) declaredNode() string {
-	return pin.Parse(pin.First(valueOr(s.Deploy, spec.DeployConfig{}).Placement.Constraints))
+	return cmp.Or(pin.Parse(pin.First(s.constraints())), s.nodeNamedByHostname())
+}
+
+func (s serviceTranslator) constraints() []string {
+	return valueOr(s.Deploy, spec.DeployConfig{}).Placement.Constraints
+}
+
+// nodeNamedByHostname returns the ID of the node that a node.hostname constraint requires, or "". For a service with a pin,
+// the leader compares that constraint with the node of its folders.
+func (s serviceTranslator) nodeNamedByHostname() string {
+	if deployed := s.swarm.Services[s.serviceName(s.Name)]; pin.Node(deployed.GetTask()) != "" {
+		return ""
+	}
+	for _, constraint := range s.constraints() {
+		if key, name, _ := strings.Cut(strings.ToLower(constraint), "=="); strings.TrimSpace(key) == "node.hostname" {
+			return s.swarm.NodesByName[strings.TrimSpace(name)]
+		}
+	}
+	return ""
+}
+
+// checkChosenNode refuses to leave the files of a writable folder on this manager, if the user has chosen another machine
+// for a new project. Its services could only read them.
+func (t *translator) checkChosenNode(m *relativeMount, services map[string]serviceTranslator) error {
+	if t.swarm.Remote || len(t.swarm.Services) > 0 || !m.sent() || !m.Writable() || m.IsSent() {
+		return nil
+	}
+	choice := "--node"
+	if !t.swarm.IsRequestedElsewhere() {
+		isSentAway := func(s serviceTranslator) bool {
+			usesIt := slices.ContainsFunc(m.Uses, func(u mounts.Use) bool { return u.Service == s.serviceName(s.Name) })
+			return usesIt && s.nodeNamedByHostname() != "" && s.nodeNamedByHostname() != t.swarm.Node
+		}
+		if !slices.ContainsFunc(slices.Collect(maps.Values(services)), isSentAway) {
+			return nil
+		}
+		choice = "the node.hostname constraint"
+	}
+	return fmt.Errorf("%.200s has files on this machine, and the services could not write to them on another; deploy without %s, "+
+		"and then run 'swarmctl stack move %s --to NODE'; if they only read them, add :ro", m.path, choice, t.name)
 }
 
 func (s serviceTranslator) localVolumes() (names []string) {
@@ -75,7 +116,8 @@ func (s serviceBuilder) addPin(task *api.TaskSpec) *skep.ServiceMounts {
 	}
 	if declared != "" && declared != needed {
 		s.failf(s.key+".deploy.placement.constraints", "no node can meet %.80s, because the service must run with the project's "+
-			"folders on another node; remove the constraint, or change it to %s", pin.To(declared), pin.To(needed))
+			"folders on another node; remove the constraint, or change it to %s; 'swarmctl stack move %s --to NODE' moves the project",
+			pin.To(declared), pin.To(needed), s.name)
 	}
 	pin.Add(task, needed) // even after the user's own, because dropping it would change the deployed specs
 	return record

@@ -60,6 +60,7 @@ func (in *Inspector) Inspect(ctx context.Context, services []*skep.StackService)
 	request, queries := &skep.NodeInspectMounts{}, map[string]*skep.ImageQuery{}
 	for _, service := range services {
 		request.Paths = append(request.Paths, boundPaths(service)...)
+		request.Paths = append(request.Paths, folderQueries(s, service)...)
 		if query := queryOf(s, service.GetSpec()); query != nil {
 			request.Images, queries[query.Service] = append(request.Images, query), query
 		}
@@ -76,6 +77,7 @@ func (in *Inspector) Inspect(ctx context.Context, services []*skep.StackService)
 	for _, service := range services {
 		facts := factsFrom(answers, service)
 		facts.SeededFolders = seededFolders(answers, seedQueryOf(s, service.GetSpec()))
+		facts.NetworkPaths = networkPaths(s, answers, service)
 		service.MountFacts = facts
 		query := queries[service.GetSpec().GetAnnotations().GetName()]
 		if query == nil || facts.Image != nil || !strings.Contains(query.Image, "@") {
@@ -119,6 +121,35 @@ func boundPaths(service *skep.StackService) []string {
 	return slices.Compact(paths)
 }
 
+// folderQueries returns the bound paths of a project's service with a final slash, if it could run on another machine.
+// A node calls such a path OTHER only if it is a folder on a network file system.
+func folderQueries(s *store.Snapshot, service *skep.StackService) (queries []string) {
+	if !state.FromCompose(service.GetSpec()) || !object.HasSeveralMachines(s) {
+		return nil
+	}
+	for _, p := range boundPaths(service) {
+		queries = append(queries, p+"/")
+	}
+	return queries
+}
+
+// networkPaths returns the bound paths that every machine has on a network file system, or does not have. Where a share is
+// not mounted, a task would find an empty folder.
+func networkPaths(s *store.Snapshot, answers []answer, service *skep.StackService) (paths []string) {
+	if len(answers) < len(claims.Paired(s)) {
+		return nil
+	}
+	for _, query := range folderQueries(s, service) {
+		source := strings.TrimSuffix(query, "/")
+		isShare := func(a answer) bool { return a.GetPaths()[query] == skep.NodePath_OTHER }
+		mayBeLocal := func(a answer) bool { return !isShare(a) && a.GetPaths()[source] != skep.NodePath_MISSING }
+		if slices.ContainsFunc(answers, isShare) && !slices.ContainsFunc(answers, mayBeLocal) {
+			paths = append(paths, source)
+		}
+	}
+	return paths
+}
+
 // queryOf returns the question about the image of spec, or nil. The files of a path that has an image volume no longer
 // matter, so it counts as mounted.
 func queryOf(s *store.Snapshot, spec *api.ServiceSpec) *skep.ImageQuery {
@@ -149,7 +180,7 @@ func (in *Inspector) askNodes(ctx context.Context, s *store.Snapshot, request *s
 	ctx, cancel := context.WithTimeout(ctx, nodeTimeout)
 	defer cancel()
 	x := claims.NewIndex(s)
-	machines := slices.DeleteFunc(claims.Paired(s), func(m pair.Machine) bool {
+	machines := slices.DeleteFunc(claims.Asked(ctx, claims.Paired(s)), func(m pair.Machine) bool {
 		return model.NodeLost(m.Engine) || x.Inventory(m.Engine.GetId()).GetError() != ""
 	})
 	answers := make([]answer, len(machines))

@@ -137,7 +137,7 @@ func (l *Leader) submitInTurn(ctx context.Context, r *apply.Request, before base
 func wholeStack(r *apply.Request) *apply.Request {
 	return r.With(&skep.StackOptions{
 		Name: r.Options.Name, Prune: r.Options.Prune, PreserveScale: r.Options.PreserveScale, Rollback: r.Options.Rollback, Handover: true,
-		AcceptedLosses: r.Options.AcceptedLosses, InactiveServices: r.Options.InactiveServices,
+		AcceptedLosses: r.Options.AcceptedLosses, InactiveServices: r.Options.InactiveServices, NodeId: r.Options.NodeId,
 	})
 }
 

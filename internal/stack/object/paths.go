@@ -25,6 +25,11 @@ func EligibleNodes(s *store.Snapshot, task *api.TaskSpec) []*api.Node {
 	return nodes
 }
 
+// HasSeveralMachines reports whether the swarm has more than one machine.
+func HasSeveralMachines(s *store.Snapshot) bool {
+	return len(slices.Collect(pair.Machines(s.Nodes.Get, s.Nodes.All()))) > 1
+}
+
 // PathKind returns what a node has said about the source of a bind mount.
 func PathKind(facts *skep.MountFacts, nodeID, source string) skep.NodePath_Kind {
 	for _, p := range facts.GetPaths() {

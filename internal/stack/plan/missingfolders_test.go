@@ -47,6 +47,7 @@ func TestMissingFolders(t *testing.T) {
 	const created, local = "will be created as an empty folder", skep.NodePath_LOCAL_FOLDER
 	missing := withMissing("/srv/new", "/new")
 	named := func(s *skep.StackService) { s.Spec.Annotations.Name = "app_web" }
+	twoReplicas := func(s *skep.StackService) { s.Spec.GetReplicated().Replicas = 2 }
 	onN1 := func(s *skep.StackService) {
 		s.Spec.Task.Placement = &api.Placement{Constraints: []string{"node.id==n1"}}
 	}
@@ -76,7 +77,8 @@ func TestMissingFolders(t *testing.T) {
 		"with a reader":   {db: []serviceEdit{missing}, web: []serviceEdit{named, missing, readOnly}, warning: created},
 		"constrained":     {secondNode: true, db: []serviceEdit{missing, onN1}, warning: created},
 		"with other data": {secondNode: true, arrange: deployed, db: []serviceEdit{withFolder(local, local), missing}, warning: created},
-		"two nodes":       {secondNode: true, db: []serviceEdit{missing}, problem: "several nodes could be meant"},
+		"two nodes":       {secondNode: true, db: []serviceEdit{missing}, warning: "does not exist on n0, and " + created},
+		"two replicas":    {secondNode: true, db: []serviceEdit{missing, twoReplicas}, problem: "several nodes could be meant"},
 		"a deploy user":   {restricted: true, db: []serviceEdit{missing}, problem: "only an admin"},
 		"read-only":       {db: []serviceEdit{missing, readOnly}, problem: "it is mounted read-only"},
 		"a file":          {db: []serviceEdit{withMissing("/srv/a.conf", "/a")}, problem: "it looks like a file; put the file there"},

@@ -63,6 +63,7 @@ func (s *Planner) Plan(ctx context.Context, r *apply.Request) (*skep.StackPlan, 
 	s.warnOfFailingChecks(ctx, r, p)
 	warnOfRouting(ctx, r, p)
 	noteHiddenVisitors(r, p)
+	describeMachines(r, p)
 	p.Plan.BackupNote = backupNote(access.From(ctx), r, p, s.Now())
 	history.NoteDrift(p.Before, p.Plan)
 	if r.Options.Rollback {
@@ -100,6 +101,9 @@ func (s *Planner) Predict(ctx context.Context, r *apply.Request) (*Prediction, e
 		if before, err = s.WithReports(ctx); err != nil {
 			return nil, err
 		}
+	}
+	if err := r.CheckRequestedNode(before); err != nil {
+		return nil, err
 	}
 	p, err := s.simulatePruning(ctx, r, before)
 	if err != nil {

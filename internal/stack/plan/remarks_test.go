@@ -1,6 +1,7 @@
 package plan_test
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -26,7 +27,8 @@ func TestHiddenVisitorsAreNotedOnce(t *testing.T) {
 		t.Helper()
 		plan := f.MustPlan(parts...)
 		stacktest.ExpectWarning(t, plan, "")
-		if got := strings.Join(plan.Notes, "\n"); !strings.HasPrefix(got, want) || (got == "") != (want == "") || len(plan.Notes) > 1 {
+		notes := slices.DeleteFunc(plan.Notes, func(note string) bool { return strings.HasPrefix(note, "app will run on") })
+		if got := strings.Join(notes, "\n"); !strings.HasPrefix(got, want) || (got == "") != (want == "") || len(notes) > 1 {
 			t.Errorf("got the notes %q, want %q", got, want)
 		}
 	}

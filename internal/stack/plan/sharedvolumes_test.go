@@ -62,6 +62,8 @@ func TestPlanAdvisesAMoveForANewLink(t *testing.T) {
 	t.Parallel()
 	f := stacktest.New(t, 2)
 	certbot := stacktest.ServicePart(volumeUser("certbot", 1, "certs"))
+	f.Report("n0", &skep.ReportedVolume{Name: "static"})
+	f.Report("n1", &skep.ReportedVolume{Name: "certs"})
 	f.MustApply(stacktest.ServicePart(volumeUser("app", 1, "static")), certbot)
 	plan := f.MustPlan(stacktest.ServicePart(volumeUser("app", 1, "static", "certs")), certbot)
 	stacktest.ExpectWarning(t, plan, "run 'swarmctl volume move certs --from n1 --to n0'")

@@ -67,6 +67,11 @@ func NetworkFindings() Collection[*skep.NetworkFindings] {
 	return New(state.NetworkFindingsKind, state.NetworkFindingsOf, state.NetworkFindingsResource)
 }
 
+// ProjectMachines returns the machines of the projects, by [state.ProjectMachinesID].
+func ProjectMachines() Collection[*skep.ProjectMachines] {
+	return New(state.ProjectMachinesKind, state.ProjectMachinesOf, state.ProjectMachinesResource)
+}
+
 // Receivers returns the receivers of notifications, by [state.ReceiverID].
 func Receivers() Collection[*skep.StoredReceiver] {
 	return New(state.ReceiverKind, state.ReceiverOf, state.ReceiverResource)

@@ -24,6 +24,12 @@ type Machine struct {
 // EngineStopping reports whether the machine has announced that its engine stops, and that engine has not returned.
 func (m Machine) EngineStopping() bool { return labels(m.Engine)[state.PairStoppingLabel] != "" }
 
+// OnlyEngineDown reports whether the Docker Engine of m is down while its swarmd is not.
+func (m Machine) OnlyEngineDown() bool {
+	isDown := func(n *api.Node) bool { return n.GetStatus().GetState() == api.NodeStatus_DOWN }
+	return m.Paired() && isDown(m.Engine) && !isDown(m.Swarmd)
+}
+
 // MachineOf returns the machine that n belongs to. Two nodes only form a pair if each
 // refers to the other.
 func MachineOf(lookup Lookup, n *api.Node) Machine {

@@ -16,7 +16,7 @@ var floors = [][]string{
 	{"tunnel", "workload"},
 	{"volumes"},
 	{"sites"},
-	{"docker"},
+	{"docker", "placement"},
 	{"images", "jobs", "move"},
 	{"backup", "userport"},
 	{"health"},

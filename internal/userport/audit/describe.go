@@ -97,7 +97,8 @@ func isBookkeeping(o store.Object, removed bool) bool {
 	case *api.Resource:
 		switch o.Kind {
 		case state.StackContentKind, state.RemovedNodeKind, state.UserAuthorityKind, state.InventoryKind,
-			state.DeployKind, state.DeployFilesKind, state.DeployReturnKind, state.StackJobKind, state.ServiceMountsKind:
+			state.DeployKind, state.DeployFilesKind, state.DeployReturnKind, state.StackJobKind, state.ProjectMachinesKind,
+			state.ServiceMountsKind:
 			return true
 		case state.StackHistoryKind:
 			return !removed

@@ -142,6 +142,8 @@ func (f *filter) enter(m proto.Message, in scope) (_ scope, visible bool) {
 		return in, f.caller.Sees(access.SubjectOf(service))
 	case *skep.ServiceMounts:
 		return in, f.caller.Deploys(m.GetStack())
+	case *skep.ServiceMachine:
+		return in, f.caller.Deploys(m.GetStack())
 	case *skep.UpdateBackup:
 		m.DeployId = "" // a client has chosen it
 		return in, f.reader || f.caller.Deploys(m.GetStack())

@@ -174,6 +174,9 @@ func DataID(c *skep.VolumeClaim) string {
 	return hashedID(c.NodeId, path.Clean(c.Volume)) // a folder has no record
 }
 
+// WasBrought reports whether a move or a restore has brought the data of c from another copy.
+func (c Copy) WasBrought() bool { return c.Claim.DataId != "" }
+
 // hashedID returns an identity for data that is known only by some facts about it.
 func hashedID(facts ...string) string {
 	sum := sha256.Sum256([]byte(strings.Join(facts, " ")))

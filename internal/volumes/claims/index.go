@@ -132,20 +132,28 @@ func (x *Index) current(key *skep.VolumeClaim) *skep.VolumeClaim {
 	return x.bySource[key.Source][state.VolumeClaimID(keyFor(markFor(key)))]
 }
 
-// nodeOf returns the node of a claim, or nil if it was removed. A machine that joins again gets a new ID.
+// nodeOf returns the node of a claim, or nil if it was removed.
 func (x *Index) nodeOf(s *store.Snapshot, c *skep.VolumeClaim) *api.Node {
-	n, _ := s.Nodes.Get(c.NodeId)
+	return x.NodeNow(s, Machine{NodeID: c.NodeId, Hostname: c.Hostname, Addr: c.NodeAddr, SwarmdID: c.SwarmdId})
+}
+
+// Machine is what a record has kept of a machine.
+type Machine struct{ NodeID, Hostname, Addr, SwarmdID string }
+
+// NodeNow returns the node of a recorded machine, or nil if it was removed. A machine that joins again gets a new ID.
+func (x *Index) NodeNow(s *store.Snapshot, recorded Machine) *api.Node {
+	n, _ := s.Nodes.Get(recorded.NodeID)
 	if !model.NodeLost(n) {
 		return n
 	}
-	for _, id := range x.nodesByName[c.Hostname] {
+	for _, id := range x.nodesByName[recorded.Hostname] {
 		namesake, _ := s.Nodes.Get(id)
 		if model.NodeLost(namesake) || !model.HasRuntime(namesake, model.RuntimeContainer) {
 			continue
 		}
 		m := pair.MachineOf(s.Nodes.Get, namesake)
-		sameAddr := c.NodeAddr != "" && namesake.GetStatus().GetAddr() == c.NodeAddr
-		if m.Engine == namesake && (sameAddr || m.Swarmd.GetId() == c.SwarmdId) {
+		sameAddr := recorded.Addr != "" && namesake.GetStatus().GetAddr() == recorded.Addr
+		if m.Engine == namesake && (sameAddr || m.Swarmd.GetId() == recorded.SwarmdID) {
 			return namesake
 		}
 	}

@@ -79,6 +79,23 @@ func (x *Index) Claims(s *store.Snapshot, svc *api.Service, t *api.Task, m Mount
 	return claimed
 }
 
+// ClaimsOf returns the copies that the replicas of svc claim for its present mounts, in a fixed order.
+func (x *Index) ClaimsOf(s *store.Snapshot, svc *api.Service) []Copy {
+	var copies []Copy
+	for _, m := range Mounts(svc, FirstTask(svc)) {
+		for _, c := range x.bySource[m.Source] {
+			if c.Service != store.NameOf(svc) || c.Slot > svc.GetSpec().GetReplicated().GetReplicas() {
+				continue
+			}
+			if claimed := x.CopyOf(s, c); claimed.State.Places() {
+				copies = append(copies, claimed)
+			}
+		}
+	}
+	slices.SortFunc(copies, func(a, b Copy) int { return compareClaims(a.Claim, b.Claim) })
+	return copies
+}
+
 // Sibling returns the claim of another replica to m if the slot of t has no copy of its own, preferably one on the node
 // of t. That may be a replica of a service that svc replaces. The result is zero otherwise.
 func (x *Index) Sibling(s *store.Snapshot, svc *api.Service, t *api.Task, m Mount) Copy {

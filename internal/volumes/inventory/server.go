@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skep/api/skep"
+	"skep/internal/state"
 	"skep/internal/state/pair"
 	"skep/internal/volumes/claims"
 	"skep/model"
@@ -22,12 +23,14 @@ const currentTimeout, sizeTimeout = 5 * time.Second, 5 * time.Minute
 // Ask sends a request to the swarmd of a machine and returns its reply.
 type Ask = func(context.Context, pair.Machine, *skep.ManagerMessage) (*skep.NodeMessage, error)
 
-// Server collects the reports and implements the LocalVolumes service. All fields are required.
+// Server collects the reports and implements the LocalVolumes service. All fields but ForStack are required.
 type Server struct {
 	skep.UnimplementedLocalVolumesServer
 	Store *store.Store
 	Ask   Ask
 	Log   *slog.Logger
+	// ForStack, if set, returns a context that limits a request to the machines that matter for a project.
+	ForStack func(ctx context.Context, stack string) context.Context
 }
 
 // ask returns the report of a machine. An error continues a sentence about the node.
@@ -61,9 +64,13 @@ func (s *Server) AskNode(ctx context.Context, nodeID string, request *skep.NodeT
 }
 
 // Current returns the state of the swarm with the reports that the nodes give now. It stores nothing.
-func (s *Server) Current(ctx context.Context) (*store.Snapshot, error) { return s.current(ctx, false) }
+func (s *Server) Current(ctx context.Context) (*store.Snapshot, error) {
+	snapshot, _, err := s.current(ctx, false)
+	return snapshot, err
+}
 
-func (s *Server) current(ctx context.Context, sizes bool) (*store.Snapshot, error) {
+// current also returns the names of the nodes whose answer it has waited for in vain.
+func (s *Server) current(ctx context.Context, sizes bool) (_ *store.Snapshot, silentNodes []string, _ error) {
 	timeout := currentTimeout
 	if sizes {
 		timeout = sizeTimeout
@@ -72,12 +79,14 @@ func (s *Server) current(ctx context.Context, sizes bool) (*store.Snapshot, erro
 	before := s.Store.Read()
 	// An engine that is down may only be disconnected, and still answer its swarmd.
 	silent := func(m pair.Machine) bool { return model.NodeLost(m.Engine) && model.NodeLost(m.Swarmd) }
-	machines := slices.DeleteFunc(claims.Paired(before), silent)
+	machines := slices.DeleteFunc(claims.Asked(ctx, claims.Paired(before)), silent)
+	began, timedOut := time.Now(), make([]bool, len(machines))
 	writes := make([]func(*store.Tx) error, len(machines))
 	var calls sync.WaitGroup
 	for i, m := range machines {
 		calls.Go(func() {
 			report, err := s.ask(ctx, m, &skep.NodeTakeInventory{Sizes: sizes}, timeout)
+			timedOut[i] = err != nil && time.Since(began) >= timeout
 			writes[i] = func(tx *store.Tx) error {
 				request := claims.Request{NodeID: m.Engine.GetId()}
 				if err != nil {
@@ -89,21 +98,29 @@ func (s *Server) current(ctx context.Context, sizes bool) (*store.Snapshot, erro
 	}
 	calls.Wait()
 	fork := store.NewFork(before, store.Config{HistoryEntries: 1})
-	for _, write := range writes {
+	for i, write := range writes {
 		if _, err := fork.Propose(write); err != nil {
-			return nil, err
+			return nil, nil, err
+		}
+		if timedOut[i] && !model.NodeLost(machines[i].Engine) {
+			silentNodes = append(silentNodes, state.NodeName(machines[i].Engine))
 		}
 	}
-	return fork.Read(), ctx.Err()
+	return fork.Read(), silentNodes, ctx.Err()
 }
 
 // ListLocalVolumes implements skep.LocalVolumesServer.
 func (s *Server) ListLocalVolumes(
 	ctx context.Context, r *skep.ListLocalVolumesRequest,
 ) (*skep.ListLocalVolumesResponse, error) {
-	snapshot, err := s.current(ctx, r.GetSizes())
+	if r.GetForStack() != "" && s.ForStack != nil {
+		ctx = s.ForStack(ctx, r.ForStack)
+	}
+	snapshot, silentNodes, err := s.current(ctx, r.GetSizes())
 	if err != nil {
 		return nil, err
 	}
-	return list(snapshot), nil
+	response := list(snapshot)
+	response.SilentNodes = silentNodes
+	return response, nil
 }

@@ -28,7 +28,7 @@ func (r Record) elsewhere(project Project) map[string]bool {
 	found := map[string]bool{}
 	var data []string
 	for _, s := range project.Services {
-		if r.isOtherNode(s.Node) || r.wasTakenElsewhere(s) || r.hasDataElsewhere(project, s) {
+		if r.runsElsewhere() || r.isOtherNode(s.Node) || r.wasTakenElsewhere(s) || r.hasDataElsewhere(project, s) {
 			found[s.Name] = true
 			data = append(data, shared(s)...)
 		}
@@ -37,6 +37,24 @@ func (r Record) elsewhere(project Project) map[string]bool {
 		found[s.Name] = true
 	}
 	return found
+}
+
+// IsRequestedElsewhere reports whether the user wants a new project on another node than this manager.
+func (r Record) IsRequestedElsewhere() bool {
+	return len(r.Services) == 0 && r.isOtherNode(r.Requested)
+}
+
+// runsElsewhere reports whether the whole project runs, or is to run, on other nodes than this manager.
+func (r Record) runsElsewhere() bool {
+	if len(r.Services) == 0 && r.Requested != "" {
+		return r.IsRequestedElsewhere()
+	}
+	for name := range r.Services {
+		if r.pinOf(name) == r.Node {
+			return false
+		}
+	}
+	return slices.ContainsFunc(r.Machines, r.isOtherNode) && !slices.Contains(r.Machines, r.Node)
 }
 
 // isOtherNode reports whether this machine is a manager, and id is that of another node.

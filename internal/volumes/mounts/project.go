@@ -13,7 +13,7 @@ type Project struct {
 // Service is a service in the files.
 type Service struct {
 	Name string
-	// Node is the ID in the user's own pin, or "".
+	// Node is the ID of the node that the user's own constraints name, or "".
 	Node   string
 	Global bool
 	// Volumes names its local volumes, and HostPaths the absolute paths that it mounts.

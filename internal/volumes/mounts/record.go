@@ -21,6 +21,12 @@ type Record struct {
 	Node   string
 	// SeveralMachines is set if a service could run on another machine than the one with its folders.
 	SeveralMachines bool
+	// NodesByName holds the IDs of the nodes by their host names, in lower case. A name that several nodes have has none.
+	NodesByName map[string]string
+	// Requested is the ID of the node that the user wants for a new project, or "".
+	Requested string
+	// Machines holds the IDs of the usable nodes on which the project's single services run, or last ran.
+	Machines []string
 	// Stored is the result of [List].
 	Stored []*skep.ServiceMounts
 	// Services holds the deployed specs of the stack, by name.

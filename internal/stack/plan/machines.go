@@ -1,0 +1,72 @@
+package plan
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"skep/api/skep"
+	"skep/internal/placement"
+	"skep/internal/stack/apply"
+	"skep/internal/stack/object"
+	"skep/internal/state"
+	"skep/internal/state/pair"
+	"skep/internal/text/escape"
+	"skep/internal/volumes/claims"
+	"skep/store"
+)
+
+// maxNamedServices limits the services that the note about a project's machines names for each.
+const maxNamedServices = 3
+
+// describeMachines says where a project will run, if the swarm has a choice.
+func describeMachines(r *apply.Request, p *Prediction) {
+	p.Plan.NodeDecided = r.Options.NodeId != ""
+	if p.After == nil || !r.IsProject() || !object.HasSeveralMachines(p.Before) {
+		return
+	}
+	stack := r.Options.Name
+	machines := placement.New(p.After, claims.NewIndex(p.After)).Machines(stack)
+	p.Plan.Machines = machines
+	if len(machines) == 0 {
+		return
+	}
+	requested, isRequested := p.After.Nodes.Get(r.Options.NodeId)
+	isElsewhere := func(m *skep.ServiceMachine) bool { return m.NodeId != requested.GetId() }
+	switch isNew := len(object.ServicesOf(p.Before, stack)) == 0; {
+	case isNew && isRequested:
+		p.Plan.Notes = append(p.Plan.Notes, stack+" will run on "+nameMachines(p.After, machines))
+	case isNew:
+		p.Plan.Notes = append(p.Plan.Notes, stack+" will run on "+nameMachines(p.After, machines)+
+			"; 'swarmctl up --node NODE' chooses the machine of a new project")
+	case isRequested && slices.ContainsFunc(machines, isElsewhere):
+		p.Plan.Warnings = append(p.Plan.Warnings, fmt.Sprintf("--node does not move a deployed project, so %s stays on %s; "+
+			"to move it, run 'swarmctl stack move %s --to %s'",
+			stack, nameMachines(p.After, machines), escape.Argument(stack), pair.Ref(p.After.Nodes.All(), requested)))
+	}
+}
+
+// nameMachines names the machine with most of the services, and then the services that are on others.
+func nameMachines(s *store.Snapshot, machines []*skep.ServiceMachine) string {
+	byNode := map[string][]string{}
+	for _, m := range machines {
+		n, _ := s.Nodes.Get(m.NodeId)
+		byNode[state.NodeName(n)] = append(byNode[state.NodeName(n)], m.Service)
+	}
+	nodes := slices.Sorted(maps.Keys(byNode))
+	slices.SortStableFunc(nodes, func(a, b string) int { return len(byNode[b]) - len(byNode[a]) })
+	var others []string
+	for _, node := range nodes[1:] {
+		services := byNode[node]
+		names := strings.Join(services[:min(len(services), maxNamedServices)], ", ")
+		if len(services) > maxNamedServices {
+			names += fmt.Sprintf(" and %d more", len(services)-maxNamedServices)
+		}
+		others = append(others, names+" on "+node)
+	}
+	if len(others) == 0 {
+		return nodes[0]
+	}
+	return nodes[0] + ", with " + strings.Join(others, " and ")
+}
