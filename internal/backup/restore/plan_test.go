@@ -13,7 +13,9 @@ import (
 	"skep/api/skep"
 	"skep/internal/backup/backuptest"
 	"skep/internal/backup/restore"
+	"skep/internal/state"
 	"skep/internal/volumes/claims"
+	"skep/model"
 )
 
 type (
@@ -77,6 +79,7 @@ func TestPlan(t *testing.T) {
 			s.Reserve(4)
 		}
 	}
+	const inProject = " " + state.ComposeLabel + "=true " + model.StackLabel + "=shop"
 	const dumped = "db a data log skep.backup.command=dump"
 	data, all := &request{Name: "data"}, &request{}
 	for name, c := range map[string]struct {
@@ -126,15 +129,21 @@ func TestPlan(t *testing.T) {
 		"a suitable node without room": {services: "db a data node.hostname==c", arrange: memory(1, 2), snapshots: "data@a", request: all, want: "c: data=s0", says: "make room"},
 		"nothing is lost":              {snapshots: "data@a", request: all},
 		"the emptiest node":            {services: "db a data; web b files", arrange: loseA, snapshots: "data@a", request: all, want: "c: data=s0"},
-		"constraints":                  {services: "db a data node.hostname==c", arrange: loseA, snapshots: "data@a", request: all, want: "c: data=s0"},
-		"no node suits":                {services: "db a data node.hostname==a", arrange: loseA, snapshots: "data@a", request: all, want: "b: data=s0", says: "db will wait"},
-		"an unsuited node":             {services: "db a data node.hostname==a", snapshots: "data@a", request: &request{Name: "data", To: "b"}, says: "does not suit"},
-		"a drained node":               {arrange: availability("b", api.NodeSpec_DRAIN), snapshots: "data@a", request: &request{Name: "data", To: "b"}, says: "takes no new tasks"},
-		"in place, paused":             {arrange: availability("a", api.NodeSpec_PAUSE), snapshots: "data@a", request: data, says: "would stop and not start again"},
-		"in place, drained":            {arrange: availability("a", api.NodeSpec_DRAIN), snapshots: "data@a", request: data, want: "a: data=s0", says: "will wait until it is active"},
-		"a node without swarmd":        {snapshots: "data@a", request: &request{Name: "data", To: "plain"}, says: "not a Docker Engine with swarmd"},
-		"no node is left":              {arrange: func(s swarm) { s.Lose("a", "b", "c") }, snapshots: "data@a", request: all, says: "no node can take it"},
-		"pinned":                       {services: "web a /p skep.backup.paths=/p node.id==a", arrange: loseA, snapshots: "/p@a", request: all, want: "b: /p=s0"},
+		"the machine of the project": {services: "db a data" + inProject + "; web c" + inProject, arrange: loseA, snapshots: "data@a",
+			request: all, want: "c: data=s0"},
+		"one machine for a project": {services: "db a data" + inProject + "; cache a log" + inProject, arrange: loseA, snapshots: "data@a log@a",
+			request: all, want: "b: data=s0; b: log=s1"},
+		"a service that uses its host": {services: "db a data" + inProject + "; web a /srv/media:ro" + inProject, arrange: loseA, snapshots: "data@a",
+			request: all, want: "b: data=s0", says: "web comes along, and will use /srv/media on node b"},
+		"constraints":           {services: "db a data node.hostname==c", arrange: loseA, snapshots: "data@a", request: all, want: "c: data=s0"},
+		"no node suits":         {services: "db a data node.hostname==a", arrange: loseA, snapshots: "data@a", request: all, want: "b: data=s0", says: "db will wait"},
+		"an unsuited node":      {services: "db a data node.hostname==a", snapshots: "data@a", request: &request{Name: "data", To: "b"}, says: "does not suit"},
+		"a drained node":        {arrange: availability("b", api.NodeSpec_DRAIN), snapshots: "data@a", request: &request{Name: "data", To: "b"}, says: "takes no new tasks"},
+		"in place, paused":      {arrange: availability("a", api.NodeSpec_PAUSE), snapshots: "data@a", request: data, says: "would stop and not start again"},
+		"in place, drained":     {arrange: availability("a", api.NodeSpec_DRAIN), snapshots: "data@a", request: data, want: "a: data=s0", says: "will wait until it is active"},
+		"a node without swarmd": {snapshots: "data@a", request: &request{Name: "data", To: "plain"}, says: "not a Docker Engine with swarmd"},
+		"no node is left":       {arrange: func(s swarm) { s.Lose("a", "b", "c") }, snapshots: "data@a", request: all, says: "no node can take it"},
+		"pinned":                {services: "web a /p skep.backup.paths=/p node.id==a", arrange: loseA, snapshots: "/p@a", request: all, want: "b: /p=s0"},
 
 		"the node with room":      {arrange: memory(1, 16), snapshots: "data@a", request: all, want: "c: data=s0"},
 		"room for the whole plan": {services: "db a data; web a files; mail c spool", arrange: memory(4, 16), snapshots: "data@a files@a", request: all, want: "b: data=s0; c: files=s1"},

@@ -1,0 +1,44 @@
+package controlapi_test
+
+import (
+	"slices"
+	"testing"
+
+	"skep/api/skep"
+	"skep/internal/testing/sim"
+	"skep/rpc/controlapi"
+)
+
+func TestEvictionNamesTheServicesThatStayOnTheirMachine(t *testing.T) {
+	t.Parallel()
+	c := sim.NewCluster()
+	c.Draw(t, `node a
+		service shop_db compose=true stack=shop local=data local-data=hold
+		service shop_web compose=true stack=shop
+		service logs_agent compose=true stack=logs bind=/var/log
+		service blog_web compose=true stack=blog
+		task t1 RUNNING
+		task t2 RUNNING
+		task t3 RUNNING
+		task t4 RUNNING
+		node b`)
+	c.Settle(t)
+	server := controlapi.New(controlapi.Config{Store: c.Store}).VolumeClaims()
+	const release = "; to let it go, set skep.local-data=move under deploy.labels, and run 'swarmctl up'"
+
+	drain, err := server.PreviewEviction(t.Context(), &skep.PreviewEvictionRequest{NodeId: "a"})
+	want := []string{
+		"service logs_agent stops until a is active again, because it uses /var/log there" + release,
+		"service shop_db stays with volume data: its tasks on a stop until the node is active again, because the local-data policy is hold",
+		"service shop_web stops until a is active again, because its project has volume data there" + release,
+	}
+	if err != nil || !slices.Equal(drain.Warnings, want) {
+		t.Errorf("a drain: got %q, %v", drain.GetWarnings(), err)
+	}
+
+	removal, err := server.PreviewEviction(t.Context(), &skep.PreviewEvictionRequest{NodeId: "a", Remove: true})
+	const leaves = "service logs_agent uses /var/log on a, and will now start on another machine, and use that one's"
+	if err != nil || !slices.Contains(removal.Warnings, leaves) {
+		t.Errorf("a removal: got %q, %v", removal.GetWarnings(), err)
+	}
+}
