@@ -22,6 +22,7 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/access/remote"
+	"skep/internal/sys/hostsetup"
 	"skep/internal/text/escape"
 )
 
@@ -130,7 +131,8 @@ func (c *connection) runOn(ctx context.Context, host remote.Server, command stri
 	if err != nil {
 		return "", err
 	}
-	return host.Run(ctx, command, in, c.notices)
+	out, err := host.Run(ctx, command, in, c.notices)
+	return out, hostsetup.WithSudoAdvice(err, escape.Argument(host.String()))
 }
 
 // connect reaches server at once, so that ssh's prompts do not count towards a request's deadline.

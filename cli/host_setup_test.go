@@ -47,3 +47,33 @@ esac`
 		t.Errorf("the host or the contexts have changed: %v", left)
 	}
 }
+
+func TestSudoWithAPasswordHasARemedy(t *testing.T) {
+	dir := t.TempDir()
+	for name, body := range map[string]string{
+		"ssh":  `case "$*" in -G*) ;; *) for command; do :; done; exec /bin/sh -c "$command" ;; esac`,
+		"id":   `case $1 in -u) echo 1000 ;; *) echo pi ;; esac`,
+		"sh":   `exec /bin/sh "$@"`,
+		"sudo": `echo 'sudo: a password is required' >&2; exit 1`,
+	} {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte("#!/bin/sh\n"+body), 0o755); err != nil {
+			t.Fatal(err)
+		}
+	}
+	t.Setenv("PATH", dir)
+	t.Setenv("XDG_CONFIG_HOME", dir)
+	expect := func(command string) {
+		t.Helper()
+		var out bytes.Buffer
+		got := Main(t.Context(), strings.Fields("cluster init ssh://pi@localhost:2222"), Streams{In: strings.NewReader(""), Out: &out, Err: &out})
+		want := `  ssh -t "ssh://pi@localhost:2222" "` + command + `echo pi ALL=NOPASSWD:ALL >>/etc/sudoers.d/skep && chmod 440 /etc/sudoers.d/skep'"` + "\n"
+		if got == ExitOK || !strings.Contains(out.String(), want) {
+			t.Errorf("got status %d and %s\nwant %s", got, &out, want)
+		}
+	}
+	expect("sudo sh -c '")
+	if err := os.Remove(filepath.Join(dir, "sudo")); err != nil {
+		t.Fatal(err)
+	}
+	expect("su -l -c 'apt-get update && apt-get install -y sudo && ")
+}

@@ -5,13 +5,8 @@ import (
 	"strings"
 )
 
-const (
-	asRoot = `if test "$(id -u)" = 0; then exec "$@"; fi
-sudo -n true || { echo "the ssh user must be root, or have sudo without a password" >&2; exit 1; }
-exec sudo -n "$@"`
-	// environment overrides what ssh and the login scripts have set. The host may lack the caller's locale.
-	environment = `umask 022; export LC_ALL=C.UTF-8 PATH="$PATH:/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"` + "\n"
-)
+// environment overrides what ssh and the login scripts have set. The host may lack the caller's locale.
+const environment = `umask 022; export LC_ALL=C.UTF-8 PATH="$PATH:/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"` + "\n"
 
 // forPrintf encodes, for printf's %b, the characters that sh, csh or fish treat specially between single quotes.
 var forPrintf = strings.NewReplacer("\n", `\0012`, "!", `\0041`, "'", `\0047`, `\`, `\0134`)
