@@ -47,8 +47,7 @@ type connection struct {
 	remote bool
 	grpc   grpc.ClientConnInterface
 	close  func() error
-	// contextName is empty unless a context has chosen the swarm.
-	contextName string
+	target target
 	// hasAlternatives is set if the target has more than one server.
 	hasAlternatives bool
 	// expiry is when the certificate for a user port stops working. It is nil for other servers.
@@ -72,7 +71,7 @@ func (c *connection) dialAmong(n int) (grpc.ClientConnInterface, error) {
 	if err != nil {
 		return nil, err
 	}
-	c.contextName = t.context
+	c.target = t
 	t.servers = t.servers[:min(n, len(t.servers))]
 	if c.hasAlternatives = len(t.servers) > 1; c.hasAlternatives || !t.servers[0].IsLocal() {
 		err = c.connectFirst(c.command, t)

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -65,17 +66,11 @@ func editContexts(edit func(*contextFile) error) error {
 	if err != nil {
 		return fmt.Errorf("find the directory for contexts: %w", err)
 	}
-	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
-		return err
-	}
-	dir, err := os.Open(filepath.Dir(path))
+	lock, err := lockFolderOf(path)
 	if err != nil {
 		return err
 	}
-	defer dir.Close()
-	if err := syscall.Flock(int(dir.Fd()), syscall.LOCK_EX); err != nil {
-		return &fs.PathError{Op: "lock", Path: dir.Name(), Err: err}
-	}
+	defer lock.Close()
 	file, err := loadContexts()
 	if err != nil {
 		return err
@@ -88,6 +83,21 @@ func editContexts(edit func(*contextFile) error) error {
 		return err
 	}
 	return replaceFile(path, append(data, '\n'))
+}
+
+// lockFolderOf creates the folder of a file, and locks it until the result is closed.
+func lockFolderOf(path string) (io.Closer, error) {
+	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
+		return nil, err
+	}
+	dir, err := os.Open(filepath.Dir(path))
+	if err != nil {
+		return nil, err
+	}
+	if err := syscall.Flock(int(dir.Fd()), syscall.LOCK_EX); err != nil {
+		return nil, errors.Join(&fs.PathError{Op: "lock", Path: dir.Name(), Err: err}, dir.Close())
+	}
+	return dir, nil
 }
 
 // replaceFile atomically gives a file new contents and mode 0600.

@@ -4,7 +4,7 @@ import "slices"
 
 // joinContext adds a new manager to the context that the command uses, so that later commands work without the others.
 func (s *hostSetup) joinContext() error {
-	name, server := s.conn.contextName, s.server.String()
+	name, server := s.conn.target.context, s.server.String()
 	if name == "" {
 		return nil
 	}

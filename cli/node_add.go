@@ -46,7 +46,7 @@ the other nodes. The node stays paused, and is not made a manager, until it pass
 		if err := s.prepareJoin(c.Context(), control); err != nil {
 			return err
 		}
-		if err := s.install(c.Context(), a.conn.contextName); err != nil {
+		if err := s.install(c.Context(), a.conn.target.context); err != nil {
 			return err
 		}
 		if s.announce("Check the network"); s.dryRun {

@@ -98,8 +98,8 @@ func (s *statusReport) print(ctx context.Context) error {
 	if s.selected {
 		subject = "Part of stack " + s.stack
 	}
-	if s.conn.contextName != "" {
-		subject += " on " + s.conn.contextName
+	if s.conn.target.context != "" {
+		subject += " on " + s.conn.target.context
 	}
 	s.paragraph(subject + ": " + s.verdict() + ".")
 	s.printProblems(s.problems)

@@ -70,7 +70,7 @@ func (a *app) initProxy(c *cobra.Command, folder string) error {
 	if _, err := os.Stat(filepath.Join(folder, proxyOverride)); err == nil {
 		files = append(files, filepath.Join(folder, proxyOverride))
 	}
-	failure := a.up(c, upFlags{project: projectFlags{name: proxyStack, files: files}}, everydayWait(), nil)
+	failure := a.up(c, upFlags{project: projectFlags{name: proxyStack, files: files}, stack: stackFlags{meansToCreate: true}}, everydayWait(), nil)
 	if failure == nil {
 		fmt.Fprintf(a.Err, "Keep the folder %s: to change the proxy, edit its file and run 'swarmctl up' there.\n"+
 			"To serve a site, add this line to its service, and run 'swarmctl up':\n"+

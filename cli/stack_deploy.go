@@ -95,6 +95,7 @@ func (a *app) deployPlan(ctx context.Context, r *stackRequest, plan *skep.StackP
 			return err
 		}
 	}
+	a.rememberDeploy(ctx, r) // the leader goes on even if this command is interrupted
 	return r.withBuildAdvice(a.deployStack(ctx, r, plan, running))
 }
 

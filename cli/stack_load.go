@@ -143,6 +143,9 @@ func (a *app) openStack(c *cobra.Command, args []string, flags stackFlags) (*sta
 		if err := r.refuseServiceAsName(c.Context()); err != nil {
 			return nil, err
 		}
+		if err := a.checkSwarmChoice(c.Context(), r); err != nil {
+			return nil, err
+		}
 		r.selectServices()
 		a.nameSubject(stack.Name, stack.Files...)
 		r.notes = notesOfLastSuccess(facts.storedDeploys())

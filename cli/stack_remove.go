@@ -75,6 +75,7 @@ func (r *stackRemoval) run(ctx context.Context) error {
 	case !r.found:
 		return errNoStack(r.name)
 	}
+	r.rememberRemoval(ctx, r.name)
 	return nil
 }
 

@@ -34,6 +34,8 @@ type stackFlags struct {
 	node                            string
 	// prepares is set together with deploys for up --prepare, which stops before the deploy.
 	prepares bool
+	// meansToCreate is set for a command whose purpose is a new project, such as proxy init.
+	meansToCreate bool
 	// idle deploys the one selected service without replicas, for run.
 	idle bool
 }

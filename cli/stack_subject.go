@@ -16,8 +16,8 @@ import (
 // have been dialled.
 func (a *app) nameSubject(stack string, files ...string) {
 	text := "Stack " + stack + " on the swarm"
-	if a.conn.contextName != "" {
-		text += " " + a.conn.contextName
+	if a.conn.target.context != "" {
+		text += " " + a.conn.target.context
 	}
 	if a.conn.path != "" {
 		text += " at " + a.conn.path

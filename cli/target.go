@@ -20,6 +20,8 @@ type target struct {
 	certPath string
 	// context is empty unless the servers come from one.
 	context string
+	// implicit is set if neither a flag nor a variable has named the swarm.
+	implicit bool
 }
 
 // resolve returns the target of the first setting that is present: flags, then the environment, the
@@ -46,15 +48,18 @@ func (f targetFlags) resolve(getenv func(string) string, load func() (*contextFi
 	if err != nil {
 		return target{}, err
 	}
+	implicit := name == ""
 	if name = cmp.Or(name, file.Current); name == "" {
-		return localTarget("")
+		t, err := localTarget("")
+		t.implicit = true
+		return t, err
 	}
 	stored, err := file.find(name)
 	if err != nil {
 		return target{}, err
 	}
 	t, err := parseTarget(stored.Servers, cmp.Or(stored.CertPath, certPath))
-	t.context = name
+	t.context, t.implicit = name, implicit
 	return t, err
 }
 

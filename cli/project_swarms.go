@@ -1,0 +1,160 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"skep/api/skep"
+	"skep/internal/access/remote"
+	"skep/internal/text/escape"
+)
+
+// This file keeps a command from creating a second copy of a project because the wrong context is current.
+
+// project returns the project of r as this computer remembers it.
+func (r *stackRequest) project() rememberedProject {
+	folder, _ := filepath.Abs(filepath.Dir(cmp.Or(r.Files...)))
+	if resolved, err := filepath.EvalSymlinks(folder); err == nil {
+		folder = resolved
+	}
+	return rememberedProject{Folder: folder, Name: r.Name}
+}
+
+// swarmID returns the ID of the swarm, or "" if the server does not tell.
+func (c *connection) swarmID(ctx context.Context) string {
+	conn, err := c.dial()
+	if err != nil {
+		return ""
+	}
+	node, _ := skep.NewLocalClient(conn).Status(ctx, &skep.StatusRequest{})
+	return node.GetClusterId()
+}
+
+// rememberDeploy records that the folder of r deploys its project to this swarm.
+func (a *app) rememberDeploy(ctx context.Context, r *stackRequest) {
+	if !r.flags.compose || len(a.conn.target.servers) == 0 {
+		return
+	}
+	if id := a.conn.swarmID(ctx); id != "" {
+		editProjects(func(f *projectFile) { f.add(id, serverNames(a.conn.target.servers), r.project()) })
+	}
+}
+
+// rememberRemoval records that this swarm no longer has a stack.
+func (a *app) rememberRemoval(ctx context.Context, stack string) {
+	if len(a.conn.target.servers) == 0 {
+		return
+	}
+	if id := a.conn.swarmID(ctx); id != "" {
+		editProjects(func(f *projectFile) { f.markRemoved(id, stack) })
+	}
+}
+
+// checkSwarmChoice refuses to create a project in a swarm that the user has not named, if the project's folder has
+// deployed it to the swarm of another context. A plan only warns.
+func (a *app) checkSwarmChoice(ctx context.Context, r *stackRequest) error {
+	mayBeSlip := r.flags.everyday && !r.flags.prepares && !r.flags.meansToCreate && a.conn.target.implicit
+	if !mayBeSlip {
+		return nil
+	}
+	if deployed, err := r.facts.specs(); err != nil || len(deployed) > 0 {
+		return err
+	}
+	here := cmp.Or(a.conn.target.context, defaultContext)
+	other, answered := a.contextWithProject(ctx, r.project(), here)
+	if other == "" {
+		return ctx.Err()
+	}
+	where := "the swarm of context " + other
+	if !answered {
+		where += ", which does not answer"
+	}
+	problem := fmt.Sprintf("this folder has deployed project %s to %s, but the current context is %s", r.Name, where, here)
+	choices := fmt.Sprintf("add '--context %s' to update the project there, or '--context %s' to create a second copy without its data",
+		escape.Argument(other), escape.Argument(here))
+	if r.flags.showsPlan {
+		a.warn(problem + ", so 'up' is refused: " + choices)
+		return nil
+	}
+	return errors.New(problem + "\nNothing was changed: " + choices)
+}
+
+// contextWithProject returns another context whose swarm may still have the project from its folder, and whether that
+// swarm has confirmed it. It returns "" if there is none, or if the folder has deployed the project here before.
+func (a *app) contextWithProject(ctx context.Context, project rememberedProject, here string) (name string, answered bool) {
+	remembered := loadProjects().swarmsOf(project)
+	if len(remembered) == 0 {
+		return "", false
+	}
+	id := a.conn.swarmID(ctx)
+	if id == "" || slices.ContainsFunc(remembered, func(s *rememberedSwarm) bool { return s.ID == id }) {
+		return "", false
+	}
+	var silent string
+	for _, swarm := range remembered {
+		if swarm.find(project).Removed {
+			continue
+		}
+		for _, other := range contextsFor(swarm.Servers) {
+			if other == here {
+				continue
+			}
+			switch has, err := stillHas(ctx, other, swarm.ID, project.Name); {
+			case err != nil:
+				silent = cmp.Or(silent, other)
+			case has:
+				return other, true
+			}
+		}
+	}
+	return silent, false
+}
+
+// contextsFor returns the names of the contexts that have one of some servers.
+func contextsFor(servers []string) (names []string) {
+	file, err := loadContexts()
+	if err != nil {
+		return nil
+	}
+	for _, c := range append(file.Contexts, storedContext{Name: defaultContext}) {
+		t, err := targetFlags{context: c.Name}.resolve(os.Getenv, loadContexts)
+		if err == nil && slices.ContainsFunc(serverNames(t.servers), func(s string) bool { return slices.Contains(servers, s) }) {
+			names = append(names, c.Name)
+		}
+	}
+	return names
+}
+
+// stillHas asks whether a context still leads to a swarm, and that swarm still has a stack. Somebody else may have
+// removed the stack, or set the server up again.
+func stillHas(ctx context.Context, contextName, swarmID, stack string) (has bool, _ error) {
+	conn := &connection{flags: targetFlags{context: contextName}, command: ctx, notices: io.Discard, unattended: true}
+	defer conn.release()
+	err := conn.promptly(ctx, func(ctx context.Context) error {
+		node, err := skep.NewLocalClient(conn.grpc).Status(ctx, &skep.StatusRequest{})
+		if err != nil || node.GetClusterId() != swarmID {
+			return err
+		}
+		specs, err := conn.specsOfStack(ctx, stack)
+		has = len(specs) > 0
+		return err
+	})
+	return has, err
+}
+
+func serverNames(servers []remote.Server) (names []string) {
+	for _, s := range servers {
+		name := s.String()
+		if s.IsLocal() {
+			name, _ = filepath.Abs(name)
+		}
+		names = append(names, name)
+	}
+	return names
+}
