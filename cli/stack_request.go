@@ -201,6 +201,7 @@ func (r *stackRequest) parts() []sourcedPart {
 		service.ContainerName = s.ContainerName
 		service.HostSettingsComplete = s.HostSettingsComplete
 		service.UpdateOrderUnset = s.UpdateOrderUnset
+		service.EndpointModeSet = s.EndpointModeSet
 		service.UnpublishedTargets = s.UnpublishedTargets
 		service.LoopbackPorts = state.FormatLoopbackPorts(s.Loopback)
 		for _, p := range s.LocalPaths {

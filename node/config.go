@@ -74,6 +74,8 @@ type Config struct {
 	// Engine is the socket of a local Docker Engine to pair with. The engine joins the
 	// swarm, and the two appear as one node. If Engine is empty, a stored pairing is undone.
 	Engine string
+	// AssumeIPVS reports that Engine can use IPVS, without checking that.
+	AssumeIPVS bool
 	// Takeover makes a new node join the swarm that Engine manages, as an additional
 	// manager. It is ignored on later starts.
 	Takeover bool

@@ -18,6 +18,7 @@ import (
 	"skep/api"
 	"skep/ca"
 	"skep/client"
+	"skep/internal/docker/ipvs"
 	"skep/internal/docker/reservednames"
 	"skep/internal/images/layers"
 	"skep/internal/machine/hostnet"
@@ -232,7 +233,7 @@ func (n *node) run(ctx context.Context) (err error) {
 	if err := n.registerMetrics(); err != nil {
 		return fmt.Errorf("register metrics: %w", err)
 	}
-	closeAgent, err := n.newAgent()
+	closeAgent, err := n.newAgent(ctx)
 	if err != nil {
 		return err
 	}
@@ -274,7 +275,7 @@ func (n *node) becomeMember(ctx context.Context) error {
 }
 
 // newAgent creates the agent. Call close after it has stopped.
-func (n *node) newAgent() (close func() error, err error) {
+func (n *node) newAgent(ctx context.Context) (close func() error, err error) {
 	executor, err := n.executor()
 	if err != nil {
 		return nil, err
@@ -292,6 +293,10 @@ func (n *node) newAgent() (close func() error, err error) {
 	var plugins []*api.PluginDescription
 	if n.cfg.Engine != "" {
 		plugins = append(plugins, pair.EnginePlugin())
+		if !n.cfg.AssumeIPVS && localengine.LacksIPVS(ctx) {
+			n.cfg.Log.InfoContext(ctx, "this machine has no IPVS, so virtual IPs and ingress ports do not work on it")
+			plugins = append(plugins, ipvs.MissingPlugin())
+		}
 	}
 	n.agent, err = agent.New(agent.Config{
 		NodeID: n.identity.NodeID(), Executor: executor, Storage: storage, Plugins: plugins,

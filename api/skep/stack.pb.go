@@ -1020,8 +1020,10 @@ type StackService struct {
 	UnpublishedTargets []string `protobuf:"bytes,140,rep,name=unpublished_targets,json=unpublishedTargets,proto3" json:"unpublished_targets,omitempty"`
 	// For a project: the name that Compose gives the first container of the service.
 	ContainerName string `protobuf:"bytes,150,opt,name=container_name,json=containerName,proto3" json:"container_name,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	// The files set endpoint_mode. A spec cannot tell vip from the default.
+	EndpointModeSet bool `protobuf:"varint,170,opt,name=endpoint_mode_set,json=endpointModeSet,proto3" json:"endpoint_mode_set,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *StackService) Reset() {
@@ -1178,6 +1180,13 @@ func (x *StackService) GetContainerName() string {
 		return x.ContainerName
 	}
 	return ""
+}
+
+func (x *StackService) GetEndpointModeSet() bool {
+	if x != nil {
+		return x.EndpointModeSet
+	}
+	return false
 }
 
 // UnsetVariable is a variable that leaves a gap in one field of a service.
@@ -2437,7 +2446,7 @@ const file_api_skep_stack_proto_rawDesc = "" +
 	"\vStackRecord\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x12\x1a\n" +
-	"\brestores\x18\x03 \x01(\x04R\brestores\"\xfc\x06\n" +
+	"\brestores\x18\x03 \x01(\x04R\brestores\"\xa9\a\n" +
 	"\fStackService\x123\n" +
 	"\x04spec\x18\x01 \x01(\v2\x1f.docker.swarmkit.v1.ServiceSpecR\x04spec\x12\x14\n" +
 	"\x05stage\x18\x02 \x01(\rR\x05stage\x12.\n" +
@@ -2459,7 +2468,8 @@ const file_api_skep_stack_proto_rawDesc = "" +
 	"\n" +
 	"kept_image\x18_ \x01(\v2\x12.skep.v1.KeptImageR\tkeptImage\x120\n" +
 	"\x13unpublished_targets\x18\x8c\x01 \x03(\tR\x12unpublishedTargets\x12&\n" +
-	"\x0econtainer_name\x18\x96\x01 \x01(\tR\rcontainerName\"9\n" +
+	"\x0econtainer_name\x18\x96\x01 \x01(\tR\rcontainerName\x12+\n" +
+	"\x11endpoint_mode_set\x18\xaa\x01 \x01(\bR\x0fendpointModeSet\"9\n" +
 	"\rUnsetVariable\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05field\x18\x02 \x01(\tR\x05field\"e\n" +

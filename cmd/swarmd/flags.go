@@ -24,6 +24,8 @@ const (
 	defaultControlSocket = "/var/run/swarmd.sock"
 	// joinTokenVariable is the environment variable that may hold the join token.
 	joinTokenVariable = "SWARM_JOIN_TOKEN"
+	// assumeIPVSVariable overrides the check for IPVS.
+	assumeIPVSVariable = "SKEP_ASSUME_IPVS"
 )
 
 // options holds the raw flag values.
@@ -60,6 +62,9 @@ start, unless --stop-tasks is set.
 
 To join, swarmd needs a token from 'swarmctl cluster join-token'. The token is read
 from --join-token-file, --join-token or $` + joinTokenVariable + `.
+
+With --engine, swarmd checks at its start whether the machine has IPVS. With
+$` + assumeIPVSVariable + `=1, it reports that it has.
 
 A locked manager needs the swarm's unlock key to start. The key is read
 from --unlock-key-file, --unlock-key or $` + unlockKeyVariable + `. Without one swarmd waits for
@@ -202,6 +207,7 @@ func (o options) config(log io.Writer) (node.Config, error) {
 		Generic:         generic,
 		Executor:        o.executor,
 		Engine:          socketPath(o.engine),
+		AssumeIPVS:      os.Getenv(assumeIPVSVariable) == "1",
 		Takeover:        o.takeover,
 		DockerAPI:       socketPath(o.dockerAPI),
 		DockerAPIGroup:  o.dockerAPIGroup,

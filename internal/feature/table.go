@@ -209,6 +209,10 @@ func workloads() []Feature {
 		Labels: []string{state.DefaultOrderLabel},
 		Trial:  AllowedInTrial, Revert: IgnoredByDocker, Older: SafeWithOlder,
 	}, {
+		Name:   "doing without IPVS",
+		Labels: []string{state.SuppliedDNSRRLabel},
+		Trial:  AllowedInTrial, Revert: IgnoredByDocker, Older: SafeWithOlder,
+	}, {
 		Name:   "trying a cancelled task again",
 		Labels: []string{state.RetryLabel},
 		Trial:  AllowedInTrial, Revert: IgnoredByDocker, Older: SafeWithOlder,

@@ -10,6 +10,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/backup/coverage"
+	"skep/internal/docker/ipvs"
 	"skep/internal/docker/logins"
 	"skep/internal/health"
 	"skep/internal/health/flap"
@@ -268,6 +269,14 @@ var courses = map[problem.Kind]course{
 			w.endFromOutside("t1", state.EndedContainer{StoppedAt: w.Cluster.Now()})
 		}, "task db.1 was stopped from outside and replaced", "a copy taken then may be inconsistent", "'swarmctl stop'"},
 		end: func(w *world) { w.Wait(day) },
+	},
+	problem.NoIPVS: {
+		start: step{func(w *world) {
+			w.startWeb("replicas=1")
+			w.run("node a network=overlay; network back subnet=10.0.9.0/24; service db network=back; task t2 RUNNING; service app network=back; task t3 RUNNING")
+			w.plugin("ad", ipvs.MissingPlugin().Type, ipvs.MissingPlugin().Name)
+		}, "node a has no IPVS, so app.1 and db.1 cannot reach app and db there", "virtual IP", "{endpoint_mode: dnsrr} to app and db"},
+		end: script("service db endpoint=dnsrr; service app endpoint=dnsrr"),
 	},
 	problem.NoResolver: {
 		start: step{func(w *world) {

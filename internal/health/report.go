@@ -30,6 +30,7 @@ func Evaluate(f Facts) *skep.ClusterHealthResponse {
 	h.checkDevices()
 	h.checkNetwork()
 	h.checkResolvers()
+	h.checkIPVS()
 	h.checkSites()
 	h.checkHosts()
 	h.checkAuthorizationPlugins()

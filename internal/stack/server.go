@@ -9,6 +9,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/access"
 	"skep/internal/docker/hostsettings"
+	"skep/internal/docker/ipvs"
 	"skep/internal/docker/pairserver"
 	"skep/internal/docker/reservednames"
 	"skep/internal/placement"
@@ -90,7 +91,8 @@ func (s *Server) receive(ctx context.Context, recv func() (*skep.StackPart, erro
 	needsPair := func(service *skep.StackService) bool {
 		return service.LoopbackPorts != "" || state.HasHostSettings(service.GetSpec().GetTask())
 	}
-	if slices.ContainsFunc(r.Services, needsPair) {
+	mayLackIPVS := len(ipvs.Lacking(s.Planner.Store.Read())) > 0 // an engine counts as having it until it is paired
+	if mayLackIPVS || slices.ContainsFunc(r.Services, needsPair) {
 		if err := pairserver.Await(ctx, s.Planner.Store, s.Planner.Now); err != nil {
 			return nil, err
 		}
@@ -103,6 +105,9 @@ func (s *Server) receive(ctx context.Context, recv func() (*skep.StackPart, erro
 		hostsettings.Survey(ctx, s.Planner.Store.Read(), s.Ask, r.Services)
 	}
 	if !r.Options.Rollback {
+		if err := r.SupplyEndpointModes(s.Planner.Store.Read()); err != nil {
+			return nil, err
+		}
 		r.DecideMissingFolders(ctx, s.Planner.Store.Read())
 		r.LeaveOutAbsentDevices(s.Planner.Store.Read())
 		r.PinHostServices(s.Planner.Store.Read())

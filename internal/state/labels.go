@@ -103,6 +103,8 @@ const (
 	ComposeLabel = "skep.stack.compose"
 	// DefaultOrderLabel is on a project's site, or the application behind it, whose files name no update order. See [DefaultOrder].
 	DefaultOrderLabel = "skep.stack.default-order"
+	// SuppliedDNSRRLabel is "true" on a project's service that has dnsrr and host ports because no node had IPVS.
+	SuppliedDNSRRLabel = "skep.stack.supplied-dnsrr"
 	// StackStoppedLabel is "true" on the services that "stack stop" has stopped.
 	StackStoppedLabel = "skep.stack.stopped"
 	// SentPathsLabel lists, in JSON, the relative mounts of a project's service that were sent as configs from
@@ -183,6 +185,7 @@ func LabelsOn(object Object) []string {
 			ScheduleLabel, ScheduleTimezoneLabel, ScheduleTimeoutLabel, HeldLabel, SiteCheckLabel, DefaultOrderLabel,
 			BackupLabel, BackupCommandLabel, BackupLoadLabel, BackupExcludeLabel, BackupPathsLabel, BackupPauseLabel, LoopbackLabel, SentPathsLabel,
 			ContainerNameLabel,
+			SuppliedDNSRRLabel,
 		}
 	case OnContainer:
 		return []string{ReadSocketLabel, HeldLabel, LoopbackPortsLabel, HostSettingsLabel}

@@ -66,7 +66,7 @@ type appSiteKey struct{}
 func setupApp(env *testscript.Env) {
 	t := env.T().(testing.TB)
 	env.Values[appSiteKey{}] = &appSite{t: t}
-	if hasIPVS() {
+	if hasIPVS() || strings.HasSuffix(env.WorkDir, "without_ipvs") {
 		return
 	}
 	ctx, cancel := context.WithCancel(t.Context())

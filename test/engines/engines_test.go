@@ -255,6 +255,8 @@ func setup(env *testscript.Env, bin string, engines []*Engine) error {
 	env.Setenv("PATH", strings.Join([]string{own, bin, os.Getenv("PATH")}, string(os.PathListSeparator)))
 	env.Setenv("HOME", env.WorkDir)
 	env.Setenv("SWARM_SOCKET", "")
+	name, value, _ := strings.Cut(AssumeIPVS, "=")
+	env.Setenv(name, value)
 	manager := engines[0].lab.Manager()
 	env.Setenv("HOST", manager)
 	env.Setenv("MANAGER", manager+":2377")

@@ -11,6 +11,10 @@ import (
 // apart is the environment variable that marks the re-executed test process.
 const apart = "SKEP_ENGINES_APART"
 
+// AssumeIPVS makes swarmd report that its machine has IPVS, so that a test has the same result on every kernel. [Isolate]
+// adds it to the environment of the tests. A test that builds an environment from nothing must add it too.
+const AssumeIPVS = "SKEP_ASSUME_IPVS=1"
+
 // Isolate runs tests in a temporary network namespace, with the engine of SKEP_ENGINE, and returns their exit status.
 func Isolate(tests func() int) int {
 	if err := selectEngine(os.Getenv("SKEP_ENGINE")); err != nil {
@@ -50,7 +54,7 @@ func runApart() error {
 		return err
 	}
 	c := exec.Command("env", append([]string{"--default-signal=INT", "unshare", "--net", "--", self}, os.Args[1:]...)...)
-	c.Env = append(os.Environ(), apart+"=1")
+	c.Env = append(os.Environ(), apart+"=1", AssumeIPVS)
 	c.Stdin, c.Stdout, c.Stderr = os.Stdin, os.Stdout, os.Stderr
 	c.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGTERM}
 	return c.Run()

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -90,8 +89,7 @@ func isBalancer(namespace string) bool {
 }
 
 func (o *Overlays) configureBalancer(path string) error {
-	// The engine loads the module only for the first service. A kernel that has it built in needs no modprobe.
-	o.loadIPVS.Do(func() { _ = exec.Command("modprobe", "ip_vs").Run() })
+	o.loadIPVS.Do(func() { loadIPVS(context.Background()) }) // the engine loads the module only for the first service
 	namespace, err := netns.GetFromPath(path)
 	if err != nil {
 		return err

@@ -55,6 +55,7 @@ const (
 	ForwardingOff
 	SubnetOverlap
 	NoResolver
+	NoIPVS
 
 	ServiceFailing
 	RoutineExits
@@ -315,6 +316,10 @@ var declarations = [kindCount]declaration{
 	NoResolver: {
 		name: "no-resolver", severity: warning,
 		remedy: "restart each of those services with 'swarmctl service restart SERVICE'",
+	},
+	NoIPVS: {
+		name: "no-ipvs", severity: warning,
+		remedy: "give those services deploy: {endpoint_mode: dnsrr}, and their ports mode: host; or give {name} a kernel with IPVS",
 	},
 	SubnetOverlap: {
 		name: "subnet-overlap", severity: note, worst: warning,

@@ -62,6 +62,7 @@ func (b *builder) addService(config types.ServiceConfig) {
 		Loopback: s.extras.loopback, KeepsImage: s.extras.keepsImage, PullsImage: s.extras.pullsImage, NeverPulls: s.extras.neverPulls,
 		UpdateOrderUnset: s.Deploy.UpdateConfig != nil && s.Deploy.UpdateConfig.Order == "",
 		EmptyFolders:     s.extras.emptyFolders, FolderLayouts: s.extras.folderLayouts,
+		EndpointModeSet:      s.Deploy.EndpointMode != "",
 		UnpublishedTargets:   s.unpublishedTargets(),
 		ContainerName:        s.extras.containerName,
 		HostSettingsComplete: b.options.Compose && !s.extras.droppedHostSettings,

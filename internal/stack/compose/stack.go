@@ -128,6 +128,8 @@ type Service struct {
 	NeverPulls bool
 	// UpdateOrderUnset is true if the service has an update_config without an order.
 	UpdateOrderUnset bool
+	// EndpointModeSet is that of a skep.StackService.
+	EndpointModeSet bool
 	// HostSettingsComplete is that of a skep.StackService.
 	HostSettingsComplete bool
 	// Unset lists the variables that leave a gap in Spec.

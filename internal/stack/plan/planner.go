@@ -59,6 +59,8 @@ func (s *Planner) Plan(ctx context.Context, r *apply.Request) (*skep.StackPlan, 
 	warnOfNeighbours(r, p)
 	noteTwinStack(access.From(ctx), r, p)
 	noteWatchtower(r.Options.Name, r.Specs(), p)
+	noteSuppliedDNSRR(r, p)
+	warnOfMissingIPVS(access.From(ctx), r, p)
 	warnOfUnapplied(r, p)
 	s.warnOfFailingChecks(ctx, r, p)
 	warnOfRouting(ctx, r, p)

@@ -1,0 +1,53 @@
+package plan
+
+import (
+	"slices"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/internal/access"
+	"skep/internal/docker/ipvs"
+	"skep/internal/stack/apply"
+	"skep/internal/state"
+	"skep/model"
+	"skep/store"
+)
+
+const suppliedDNSRRNote = "no node has IPVS, so new services get endpoint_mode: dnsrr and host ports; " +
+	"as under Compose, a service's name leads straight to its containers, and a port is open only on the machine that runs it"
+
+// noteSuppliedDNSRR explains the endpoint mode in the deploy that creates such services.
+func noteSuppliedDNSRR(r *apply.Request, p *Prediction) {
+	isNewlySupplied := func(spec *api.ServiceSpec) bool {
+		_, deployed := p.Before.Services.Named(spec.GetAnnotations().GetName())
+		return !deployed && state.SuppliedDNSRR(spec)
+	}
+	if !r.Options.Rollback && slices.ContainsFunc(r.Specs(), isNewlySupplied) {
+		p.Plan.Notes = append(p.Plan.Notes, suppliedDNSRRNote)
+	}
+}
+
+// warnOfMissingIPVS names the tasks of the stack that will be cut off, with one warning for each node. Every deploy
+// repeats it, because the project does not work.
+func warnOfMissingIPVS(caller *access.Caller, r *apply.Request, p *Prediction) {
+	if p.After == nil {
+		return
+	}
+	inStack := func(svc *api.Service) bool {
+		return svc.GetSpec().GetAnnotations().GetLabels()[model.StackLabel] == r.Options.Name
+	}
+	scope := ipvs.Scope{Clients: inStack}
+	if caller.Restricted() { // it must not learn the names in other stacks
+		scope.Servers = inStack
+	}
+	for _, cutoff := range ipvs.Cutoffs(p.After, scope) {
+		concerns := func(c *skep.StackChange) bool {
+			isNamed := slices.Contains(cutoff.Affected, c.Name) || slices.Contains(cutoff.Unreachable, c.Name)
+			return c.Kind == store.KindService.String() && isNamed
+		}
+		if i := slices.IndexFunc(p.Plan.Changes, concerns); i >= 0 {
+			change := p.Plan.Changes[i]
+			change.Warnings = append(change.Warnings, cutoff.What()+"; "+cutoff.Remedy())
+		}
+	}
+}
