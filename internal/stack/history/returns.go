@@ -49,15 +49,18 @@ func (all Revisions) SameSpecs(a, b uint64) bool {
 	if first == nil || second == nil {
 		return false
 	}
-	if a == b || len(compare(all.snapshot, first, second, false)) == 0 {
+	areEqual := a == b || len(compare(all.snapshot, first, second, false)) == 0
+	if areEqual {
 		return true
 	}
-	if all.differOnlyInIdleServices(first, second) || all.differOnlyInIdleServices(second, first) {
+	differOnlyByRun := all.differOnlyInIdleServices(first, second) || all.differOnlyInIdleServices(second, first)
+	if differOnlyByRun {
 		return true
 	}
 	// A rollback keeps the newer secrets and one-shot services, and perhaps the replica counts. An undo may also have
 	// spared a database, and then is another version.
-	return all.origin(a) == all.origin(b) && sameImages(first, second)
+	restoreOneRevision := all.origin(a) == all.origin(b)
+	return restoreOneRevision && sameImages(first, second)
 }
 
 // origin returns the revision that a chain of rollbacks has restored, or number itself if it is no rollback.
@@ -103,64 +106,79 @@ func (all Revisions) FollowsFailedReturn(number uint64) bool {
 		if r.Number > number {
 			continue
 		}
-		if r.Outcome == skep.StackRevision_SUCCEEDED {
+		if hasSucceeded(r) {
 			return false
 		}
-		if all.returns(i) {
+		if all.isReturn(i) {
 			return true
 		}
 	}
 	return false
 }
 
-// returns reports whether the revision with the index i is an undo, a rollback, or the deploy of earlier files.
-func (all Revisions) returns(i int) bool {
-	r := all.revisions[i]
-	if r.Rollback {
-		return true
-	}
-	same := func(other *skep.StackRevision) bool {
-		return other.Outcome == skep.StackRevision_SUCCEEDED && all.SameSpecs(other.Number, r.Number)
-	}
-	return i > 0 && !all.SameSpecs(all.revisions[i-1].Number, r.Number) && slices.ContainsFunc(all.revisions[:i], same)
+func hasSucceeded(r *skep.StackRevision) bool { return r.Outcome == skep.StackRevision_SUCCEEDED }
+
+// isReturn reports whether the revision with the index i is an undo, a rollback, or the deploy of earlier files.
+func (all Revisions) isReturn(i int) bool {
+	return all.revisions[i].Rollback || all.deploysEarlierFiles(i)
 }
 
-// LastWriter returns the revision that goes with the present data: the newest, unless that has failed to return to an
-// earlier version. It is 0 for an empty history.
+// deploysEarlierFiles reports whether the revision with the index i changes the stack to a version that has worked before.
+func (all Revisions) deploysEarlierFiles(i int) bool {
+	number := all.revisions[i].Number
+	if i == 0 || all.SameSpecs(all.revisions[i-1].Number, number) {
+		return false
+	}
+	return slices.ContainsFunc(all.revisions[:i], func(earlier *skep.StackRevision) bool {
+		return hasSucceeded(earlier) && all.SameSpecs(earlier.Number, number)
+	})
+}
+
+// LastWriter returns the revision that goes with the present data, or 0 for an empty history. It passes over failed
+// returns to an earlier version, which has probably refused the data.
 func (all Revisions) LastWriter() uint64 {
 	for i, r := range slices.Backward(all.revisions) {
-		if i == 0 || r.Outcome == skep.StackRevision_SUCCEEDED || all.goesForward(i) {
+		isOldest := i == 0
+		if isOldest || hasSucceeded(r) || all.mayHaveMigrated(i) {
 			return r.Number
 		}
 	}
 	return 0
 }
 
-// goesForward reports whether the revision with the index i is a later version than the last one that has succeeded
-// before it. A version is as old as its first revision.
-func (all Revisions) goesForward(i int) bool {
+// mayHaveMigrated reports whether the revision with the index i is a later version than the last one that has succeeded
+// before it. Such a version can change the data even if it fails.
+func (all Revisions) mayHaveMigrated(i int) bool {
 	r := all.revisions[i]
-	if r.Rollback && r.Restores == 0 {
+	restoresUnrecordedState := r.Rollback && r.Restores == 0
+	if restoresUnrecordedState {
 		return false
 	}
-	age := func(of *skep.StackRevision) int {
-		return slices.IndexFunc(all.revisions, func(other *skep.StackRevision) bool {
-			return other == of || all.SameSpecs(other.Number, all.origin(of.Number))
-		})
-	}
 	for _, before := range slices.Backward(all.revisions[:i]) {
-		if before.Outcome == skep.StackRevision_SUCCEEDED {
-			return age(r) > age(before)
+		if hasSucceeded(before) {
+			return all.isLaterVersion(r, before)
 		}
 	}
-	return !r.Rollback
+	return !r.Rollback // there is nothing to compare it with
+}
+
+// isLaterVersion reports whether the stack first had the version of a after it first had that of b.
+func (all Revisions) isLaterVersion(a, b *skep.StackRevision) bool {
+	return all.firstWithVersionOf(a) > all.firstWithVersionOf(b)
+}
+
+// firstWithVersionOf returns the index of the first revision that has the version of r.
+func (all Revisions) firstWithVersionOf(r *skep.StackRevision) int {
+	return slices.IndexFunc(all.revisions, func(other *skep.StackRevision) bool {
+		return other == r || all.SameSpecs(other.Number, all.origin(r.Number))
+	})
 }
 
 // RunsLaterVersion reports whether every service has the tasks of the newest revision, and that is a later version than
 // the revision with a number. Otherwise some of the services may be those of that revision.
 func (all Revisions) RunsLaterVersion(number uint64) bool {
 	newest := revision.Newest(all.revisions).GetNumber()
-	if newest == 0 || all.returns(len(all.revisions)-1) || all.SameSpecs(newest, number) {
+	if newest == 0 || all.isReturn(len(all.revisions)-1) || all.SameSpecs(newest, number) {
 		return false
 	}
 	for _, v := range object.ServicesOf(all.snapshot, all.stack) {

@@ -15,37 +15,74 @@ import (
 
 // This file has what follows from a rollback with data that has not ended in a working stack.
 
+// aftermath is what the previous rollback with data has left of a stack.
+type aftermath int
+
+const (
+	// settled means that it has changed nothing, or that the stack has worked or was deployed since.
+	settled aftermath = iota
+	// halfExchanged means that it was given up between the specs and the data.
+	halfExchanged
+	// notRecovered means that it, or an attempt before it, has replaced data, and the stack has not worked since.
+	notRecovered
+)
+
+func aftermathOf(s *store.Snapshot, earlier *skep.DataRollback) aftermath {
+	newest := revision.Newest(revision.List(s, earlier.Stack))
+	switch {
+	case wasDeployedAfter(s, earlier):
+		return settled
+	case earlier.Outcome == skep.DataRollback_INCOMPLETE:
+		return halfExchanged
+	case newest.GetOutcome() == skep.StackRevision_SUCCEEDED:
+		return settled
+	case earlier.Outcome == skep.DataRollback_DEPLOYING, earlier.Repeats:
+		return notRecovered
+	}
+	return settled // a first attempt, which was given up before it changed anything
+}
+
 // continueAttempt gives the new rollback b what the record that it replaces knows of the stack's data. That attempt may
 // have replaced some of it, and the way back then leads through the copies of both.
 func continueAttempt(s *store.Snapshot, b *skep.DataRollback) {
 	earlier, exists := collection.DataRollbacks().Get(s, state.DataRollbackID(b.Stack))
-	if !exists || wasDeployedAfter(s, earlier) {
+	if !exists {
 		return
 	}
-	newest := revision.Newest(revision.List(s, b.Stack))
-	switch earlier.Outcome {
-	case skep.DataRollback_INCOMPLETE:
-		b.FollowsIncomplete = true
-	case skep.DataRollback_DEPLOYING:
-		if newest.GetOutcome() == skep.StackRevision_SUCCEEDED {
-			return
-		}
-	default:
-		if !earlier.Repeats || newest.GetOutcome() == skep.StackRevision_SUCCEEDED {
-			return
-		}
+	left := aftermathOf(s, earlier)
+	if left == settled {
+		return
 	}
 	b.Repeats = true
-	b.FormerRevision = earlier.FormerRevision
-	b.EarlierRestoreIds = slices.DeleteFunc(earlier.EarlierRestoreIds, func(id string) bool { return !canBeUndone(s, id) })
-	if i := slices.IndexFunc(earlier.RestoreIds, func(id string) bool { return canBeUndone(s, id) }); i >= 0 {
-		b.EarlierRestoreIds = append(b.EarlierRestoreIds, earlier.RestoreIds[i]) // its undo includes the others
+	b.FollowsIncomplete = left == halfExchanged
+	b.EarlierRestoreIds = restoresToUndo(s, earlier)
+	if !hasLeftDataInDoubt(s, earlier) {
+		b.FormerRevision = earlier.FormerRevision
 	}
-	for _, id := range earlier.RestoreIds {
-		if r, _ := collection.VolumeRestores().Get(s, state.VolumeRestoreID(id)); r.GetInDoubt() {
-			b.FormerRevision = 0
+}
+
+// restoresToUndo returns a restore of b, and of each attempt before it, that has replaced data. The oldest is first.
+func restoresToUndo(s *store.Snapshot, b *skep.DataRollback) (ids []string) {
+	for _, id := range b.EarlierRestoreIds {
+		if canBeUndone(s, id) {
+			ids = append(ids, id)
 		}
 	}
+	for _, id := range b.RestoreIds {
+		if canBeUndone(s, id) {
+			return append(ids, id) // its undo includes the others
+		}
+	}
+	return ids
+}
+
+// hasLeftDataInDoubt reports whether a node may have exchanged data for b without saying so. No revision is then known to
+// go with the data.
+func hasLeftDataInDoubt(s *store.Snapshot, b *skep.DataRollback) bool {
+	return slices.ContainsFunc(b.RestoreIds, func(id string) bool {
+		r, _ := collection.VolumeRestores().Get(s, state.VolumeRestoreID(id))
+		return r.GetInDoubt()
+	})
 }
 
 func canBeUndone(s *store.Snapshot, restoreID string) bool {
@@ -69,13 +106,13 @@ func checkSpecsMatchData(s *store.Snapshot, stack string, specs []*api.ServiceSp
 		v, _ := s.Services.Named(spec.Annotations.Name)
 		return state.StackStopped(v.GetSpec()) && !v.GetMeta().GetUpdatedAt().AsTime().After(b.PhaseSince.AsTime())
 	}
-	if wasDeployedAfter(s, b) && !slices.ContainsFunc(specs, wasLeftOut) {
-		return nil
+	if !wasDeployedAfter(s, b) {
+		return model.Errorf(model.Precondition, "stack %.80q may have the specs of revision %d and the data of a later one, because its rollback "+
+			"with data was given up: 'swarmctl stack wait %s' says how to go on", stack, b.Revision, escape.Argument(stack))
 	}
-	if wasDeployedAfter(s, b) {
+	if slices.ContainsFunc(specs, wasLeftOut) {
 		return model.Errorf(model.Precondition, "some services of stack %.80q may have the specs of revision %d and the data of a later one, "+
 			"because its rollback with data was given up: deploy them with 'swarmctl up'", stack, b.Revision)
 	}
-	return model.Errorf(model.Precondition, "stack %.80q may have the specs of revision %d and the data of a later one, because its rollback "+
-		"with data was given up: 'swarmctl stack wait %s' says how to go on", stack, b.Revision, escape.Argument(stack))
+	return nil
 }
