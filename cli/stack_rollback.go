@@ -38,7 +38,8 @@ secrets stay as they are, and completed jobs do not run again.
 With --with-data, the stack's data also returns to the last complete backup of that
 revision. Use it when an update has migrated the data. The backup is downloaded while
 the stack runs, the stack stops once, and the replaced data is kept. The leader goes
-on if this command is interrupted.`,
+on if this command is interrupted. If it is unclear which backup you want, nothing
+changes, and the command lists the choices.`,
 		Example: "  swarmctl stack rollback app\n  swarmctl stack rollback --to 3 --yes app\n  swarmctl stack rollback --with-data app",
 	}
 	set := c.Flags()
@@ -70,6 +71,7 @@ on if this command is interrupted.`,
 			return err
 		}
 		if data.withData {
+			data.defaultRevision = number == 0
 			return a.rollBackWithData(c.Context(), r, plan, data, deployFlags{waitFlags: waiting, message: message}, yes)
 		}
 		if a.format == "json" {

@@ -30,6 +30,8 @@ type dataRollbackFlags struct {
 	snapshot string
 	except   []string
 	project  *projectFlags
+	// defaultRevision is set without --to.
+	defaultRevision bool
 }
 
 func (f *dataRollbackFlags) register(set *pflag.FlagSet) {
@@ -61,7 +63,7 @@ func (a *app) rollBackWithData(
 	if len(plan.Losses) > 0 {
 		return a.refuseLosses(plan)
 	}
-	request := &skep.PlanDataRollbackRequest{Stack: r.Name, Revision: r.restores, Snapshot: data.snapshot}
+	request := &skep.PlanDataRollbackRequest{Stack: r.Name, Revision: r.restores, Snapshot: data.snapshot, DefaultRevision: data.defaultRevision}
 	for _, argument := range data.except {
 		name, err := a.findExcepted(ctx, r, argument)
 		if err != nil {
@@ -158,6 +160,7 @@ func dataRollbackLines(stack string, revision uint64, plan *skep.DataRollbackPla
 	for _, name := range plan.RemovedJobs {
 		lines = append(lines, fmt.Sprintf("  Removed   %s, so that the next deploy runs it again", name))
 	}
+	lines = append(lines, plan.Notes...)
 	return append(lines, "The whole stack stops once, with its jobs and one-off containers.",
 		"What was written since "+savedAt+" is set aside, not deleted.")
 }

@@ -1059,7 +1059,9 @@ type BackupContext struct {
 	// With crashing: the ID of the data's last good snapshot from before, if it had one.
 	BeforeCrash string `protobuf:"bytes,5,opt,name=before_crash,json=beforeCrash,proto3" json:"before_crash,omitempty"`
 	// The images of the services, sorted. Empty if the data may be that of other images, as during a deploy.
-	Images        []string `protobuf:"bytes,15,rep,name=images,proto3" json:"images,omitempty"`
+	Images []string `protobuf:"bytes,15,rep,name=images,proto3" json:"images,omitempty"`
+	// The bind mounts within the data whose settings had changed since a running task started, sorted. Empty up to release 0.11.0.
+	EditedPaths   []string `protobuf:"bytes,16,rep,name=edited_paths,json=editedPaths,proto3" json:"edited_paths,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1132,6 +1134,13 @@ func (x *BackupContext) GetBeforeCrash() string {
 func (x *BackupContext) GetImages() []string {
 	if x != nil {
 		return x.Images
+	}
+	return nil
+}
+
+func (x *BackupContext) GetEditedPaths() []string {
+	if x != nil {
+		return x.EditedPaths
 	}
 	return nil
 }
@@ -2552,14 +2561,15 @@ const file_api_skep_data_backup_proto_rawDesc = "" +
 	"\x0fForgottenPeriod\x12.\n" +
 	"\x04from\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x04from\x12*\n" +
 	"\x02to\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x02to\x12%\n" +
-	"\x03run\x18\x03 \x01(\v2\x13.skep.v1.BackupMarkR\x03run\"\xea\x01\n" +
+	"\x03run\x18\x03 \x01(\v2\x13.skep.v1.BackupMarkR\x03run\"\x8d\x02\n" +
 	"\rBackupContext\x125\n" +
 	"\bsaved_at\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\asavedAt\x12.\n" +
 	"\x06stacks\x18\x02 \x03(\v2\x16.skep.v1.BackedUpStackR\x06stacks\x12\x1a\n" +
 	"\bcrashing\x18\x03 \x03(\tR\bcrashing\x12\x1b\n" +
 	"\tupdate_of\x18\x04 \x01(\tR\bupdateOf\x12!\n" +
 	"\fbefore_crash\x18\x05 \x01(\tR\vbeforeCrash\x12\x16\n" +
-	"\x06images\x18\x0f \x03(\tR\x06images\"\xca\x01\n" +
+	"\x06images\x18\x0f \x03(\tR\x06images\x12!\n" +
+	"\fedited_paths\x18\x10 \x03(\tR\veditedPaths\"\xca\x01\n" +
 	"\rBackedUpStack\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\x12;\n" +

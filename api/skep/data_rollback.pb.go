@@ -151,9 +151,11 @@ type PlanDataRollbackRequest struct {
 	// The ID of any snapshot of a backup run, or its beginning. If empty, the leader chooses the run.
 	Snapshot string `protobuf:"bytes,3,opt,name=snapshot,proto3" json:"snapshot,omitempty"`
 	// The volumes and folders that stay as they are.
-	Except        []string `protobuf:"bytes,4,rep,name=except,proto3" json:"except,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Except []string `protobuf:"bytes,4,rep,name=except,proto3" json:"except,omitempty"`
+	// The user has not named the revision. Without a snapshot, the request then fails if it is unclear what is to be taken back.
+	DefaultRevision bool `protobuf:"varint,5,opt,name=default_revision,json=defaultRevision,proto3" json:"default_revision,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *PlanDataRollbackRequest) Reset() {
@@ -214,6 +216,13 @@ func (x *PlanDataRollbackRequest) GetExcept() []string {
 	return nil
 }
 
+func (x *PlanDataRollbackRequest) GetDefaultRevision() bool {
+	if x != nil {
+		return x.DefaultRevision
+	}
+	return false
+}
+
 type DataRollbackPlan struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Backup *StackBackup           `protobuf:"bytes,1,opt,name=backup,proto3" json:"backup,omitempty"`
@@ -224,8 +233,10 @@ type DataRollbackPlan struct {
 	// The secrets that have got another content since the backup, and keep that.
 	ChangedSecrets []string `protobuf:"bytes,4,rep,name=changed_secrets,json=changedSecrets,proto3" json:"changed_secrets,omitempty"`
 	// The jobs and one-shot services that are removed, so that the next deploy runs them on the restored data.
-	RemovedJobs   []string `protobuf:"bytes,5,rep,name=removed_jobs,json=removedJobs,proto3" json:"removed_jobs,omitempty"`
-	Warnings      []string `protobuf:"bytes,6,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	RemovedJobs []string `protobuf:"bytes,5,rep,name=removed_jobs,json=removedJobs,proto3" json:"removed_jobs,omitempty"`
+	Warnings    []string `protobuf:"bytes,6,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	// Sentences that complete the plan, such as which version stays.
+	Notes         []string `protobuf:"bytes,7,rep,name=notes,proto3" json:"notes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -298,6 +309,13 @@ func (x *DataRollbackPlan) GetRemovedJobs() []string {
 func (x *DataRollbackPlan) GetWarnings() []string {
 	if x != nil {
 		return x.Warnings
+	}
+	return nil
+}
+
+func (x *DataRollbackPlan) GetNotes() []string {
+	if x != nil {
+		return x.Notes
 	}
 	return nil
 }
@@ -758,19 +776,21 @@ var File_api_skep_data_rollback_proto protoreflect.FileDescriptor
 
 const file_api_skep_data_rollback_proto_rawDesc = "" +
 	"\n" +
-	"\x1capi/skep/data_rollback.proto\x12\askep.v1\x1a\x10api/plugin.proto\x1a\x15api/skep/rights.proto\x1a\x14api/skep/stack.proto\x1a\x1dapi/skep/volume_restore.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\x7f\n" +
+	"\x1capi/skep/data_rollback.proto\x12\askep.v1\x1a\x10api/plugin.proto\x1a\x15api/skep/rights.proto\x1a\x14api/skep/stack.proto\x1a\x1dapi/skep/volume_restore.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xaa\x01\n" +
 	"\x17PlanDataRollbackRequest\x12\x14\n" +
 	"\x05stack\x18\x01 \x01(\tR\x05stack\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\x12\x1a\n" +
 	"\bsnapshot\x18\x03 \x01(\tR\bsnapshot\x12\x16\n" +
-	"\x06except\x18\x04 \x03(\tR\x06except\"\x83\x02\n" +
+	"\x06except\x18\x04 \x03(\tR\x06except\x12)\n" +
+	"\x10default_revision\x18\x05 \x01(\bR\x0fdefaultRevision\"\x99\x02\n" +
 	"\x10DataRollbackPlan\x12,\n" +
 	"\x06backup\x18\x01 \x01(\v2\x14.skep.v1.StackBackupR\x06backup\x122\n" +
 	"\brestores\x18\x02 \x03(\v2\x16.skep.v1.VolumeRestoreR\brestores\x12%\n" +
 	"\x04kept\x18\x03 \x03(\v2\x11.skep.v1.KeptDataR\x04kept\x12'\n" +
 	"\x0fchanged_secrets\x18\x04 \x03(\tR\x0echangedSecrets\x12!\n" +
 	"\fremoved_jobs\x18\x05 \x03(\tR\vremovedJobs\x12\x1a\n" +
-	"\bwarnings\x18\x06 \x03(\tR\bwarnings\"z\n" +
+	"\bwarnings\x18\x06 \x03(\tR\bwarnings\x12\x14\n" +
+	"\x05notes\x18\a \x03(\tR\x05notes\"z\n" +
 	"\vStackBackup\x12\x1f\n" +
 	"\vsnapshot_id\x18\x01 \x01(\tR\n" +
 	"snapshotId\x12.\n" +

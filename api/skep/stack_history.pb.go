@@ -92,8 +92,16 @@ type StackRevision struct {
 	RecordId string `protobuf:"bytes,9,opt,name=record_id,json=recordId,proto3" json:"record_id,omitempty"`
 	// As in ImageVolumes, for each image that the deploy has inspected, by a hash of its name. Responses omit it.
 	LacksStartInterval map[uint64]bool `protobuf:"bytes,20,rep,name=lacks_start_interval,json=lacksStartInterval,proto3" json:"lacks_start_interval,omitempty" protobuf_key:"fixed64,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
-	unknownFields      protoimpl.UnknownFields
-	sizeCache          protoimpl.SizeCache
+	// With rollback: it has returned the data too.
+	WithData bool `protobuf:"varint,30,opt,name=with_data,json=withData,proto3" json:"with_data,omitempty"`
+	// When a deploy last saved the stack's data while this was the newest revision. Unset up to release 0.11.0.
+	SavedForUpdateAt *timestamppb.Timestamp `protobuf:"bytes,31,opt,name=saved_for_update_at,json=savedForUpdateAt,proto3" json:"saved_for_update_at,omitempty"`
+	// With saved_for_update_at: such a backup has neither differs nor after_failed_rollback in its BackedUpStack.
+	SavedOwnData bool `protobuf:"varint,32,opt,name=saved_own_data,json=savedOwnData,proto3" json:"saved_own_data,omitempty"`
+	// It is beyond the limit on the number of revisions, and stays for that backup. Only its number selects it.
+	KeptForBackup bool `protobuf:"varint,33,opt,name=kept_for_backup,json=keptForBackup,proto3" json:"kept_for_backup,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *StackRevision) Reset() {
@@ -194,6 +202,34 @@ func (x *StackRevision) GetLacksStartInterval() map[uint64]bool {
 		return x.LacksStartInterval
 	}
 	return nil
+}
+
+func (x *StackRevision) GetWithData() bool {
+	if x != nil {
+		return x.WithData
+	}
+	return false
+}
+
+func (x *StackRevision) GetSavedForUpdateAt() *timestamppb.Timestamp {
+	if x != nil {
+		return x.SavedForUpdateAt
+	}
+	return nil
+}
+
+func (x *StackRevision) GetSavedOwnData() bool {
+	if x != nil {
+		return x.SavedOwnData
+	}
+	return false
+}
+
+func (x *StackRevision) GetKeptForBackup() bool {
+	if x != nil {
+		return x.KeptForBackup
+	}
+	return false
 }
 
 type ListStackRevisionsRequest struct {
@@ -689,7 +725,9 @@ type StackRevisions struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Stack string                 `protobuf:"bytes,1,opt,name=stack,proto3" json:"stack,omitempty"`
 	// Oldest first.
-	Revisions     []*StackRevision `protobuf:"bytes,2,rep,name=revisions,proto3" json:"revisions,omitempty"`
+	Revisions []*StackRevision `protobuf:"bytes,2,rep,name=revisions,proto3" json:"revisions,omitempty"`
+	// Those since the oldest revision. Each new revision adds the ones that other records show.
+	DataReturns   []*DataReturn `protobuf:"bytes,3,rep,name=data_returns,json=dataReturns,proto3" json:"data_returns,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -738,6 +776,77 @@ func (x *StackRevisions) GetRevisions() []*StackRevision {
 	return nil
 }
 
+func (x *StackRevisions) GetDataReturns() []*DataReturn {
+	if x != nil {
+		return x.DataReturns
+	}
+	return nil
+}
+
+// DataReturn says that the data of a stack was replaced with an earlier state. That has discarded the backups in between.
+type DataReturn struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The ID of the VolumeRestore, or that of a DataRollback whose restores are no longer known.
+	Id string `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	// The time of that state. For a backup, it is the order of its BackupMark.
+	To *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=to,proto3" json:"to,omitempty"`
+	// When the data was replaced.
+	At            *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=at,proto3" json:"at,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DataReturn) Reset() {
+	*x = DataReturn{}
+	mi := &file_api_skep_stack_history_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DataReturn) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DataReturn) ProtoMessage() {}
+
+func (x *DataReturn) ProtoReflect() protoreflect.Message {
+	mi := &file_api_skep_stack_history_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DataReturn.ProtoReflect.Descriptor instead.
+func (*DataReturn) Descriptor() ([]byte, []int) {
+	return file_api_skep_stack_history_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *DataReturn) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *DataReturn) GetTo() *timestamppb.Timestamp {
+	if x != nil {
+		return x.To
+	}
+	return nil
+}
+
+func (x *DataReturn) GetAt() *timestamppb.Timestamp {
+	if x != nil {
+		return x.At
+	}
+	return nil
+}
+
 // StackContent is the stored content of a revision: all services of the stack as its deployment
 // leaves them, and the objects of the stack that they use. Each list is sorted by name.
 type StackContent struct {
@@ -755,7 +864,7 @@ type StackContent struct {
 
 func (x *StackContent) Reset() {
 	*x = StackContent{}
-	mi := &file_api_skep_stack_history_proto_msgTypes[11]
+	mi := &file_api_skep_stack_history_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -767,7 +876,7 @@ func (x *StackContent) String() string {
 func (*StackContent) ProtoMessage() {}
 
 func (x *StackContent) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_stack_history_proto_msgTypes[11]
+	mi := &file_api_skep_stack_history_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -780,7 +889,7 @@ func (x *StackContent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StackContent.ProtoReflect.Descriptor instead.
 func (*StackContent) Descriptor() ([]byte, []int) {
-	return file_api_skep_stack_history_proto_rawDescGZIP(), []int{11}
+	return file_api_skep_stack_history_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *StackContent) GetServices() []*StackService {
@@ -815,7 +924,7 @@ var File_api_skep_stack_history_proto protoreflect.FileDescriptor
 
 const file_api_skep_stack_history_proto_rawDesc = "" +
 	"\n" +
-	"\x1capi/skep/stack_history.proto\x12\askep.v1\x1a\x10api/plugin.proto\x1a\x14api/skep/stack.proto\x1a\x0fapi/specs.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\x87\x04\n" +
+	"\x1capi/skep/stack_history.proto\x12\askep.v1\x1a\x10api/plugin.proto\x1a\x14api/skep/stack.proto\x1a\x0fapi/specs.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xbd\x05\n" +
 	"\rStackRevision\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12.\n" +
 	"\x04time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12\x12\n" +
@@ -826,7 +935,11 @@ const file_api_skep_stack_history_proto_rawDesc = "" +
 	"\brestores\x18\a \x01(\x04R\brestores\x12\x12\n" +
 	"\x04size\x18\b \x01(\x04R\x04size\x12\x1b\n" +
 	"\trecord_id\x18\t \x01(\tR\brecordId\x12`\n" +
-	"\x14lacks_start_interval\x18\x14 \x03(\v2..skep.v1.StackRevision.LacksStartIntervalEntryR\x12lacksStartInterval\x1aE\n" +
+	"\x14lacks_start_interval\x18\x14 \x03(\v2..skep.v1.StackRevision.LacksStartIntervalEntryR\x12lacksStartInterval\x12\x1b\n" +
+	"\twith_data\x18\x1e \x01(\bR\bwithData\x12I\n" +
+	"\x13saved_for_update_at\x18\x1f \x01(\v2\x1a.google.protobuf.TimestampR\x10savedForUpdateAt\x12$\n" +
+	"\x0esaved_own_data\x18  \x01(\bR\fsavedOwnData\x12&\n" +
+	"\x0fkept_for_backup\x18! \x01(\bR\rkeptForBackup\x1aE\n" +
 	"\x17LacksStartIntervalEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\x06R\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\bR\x05value:\x028\x01\"4\n" +
@@ -864,10 +977,16 @@ const file_api_skep_stack_history_proto_rawDesc = "" +
 	"\x1bFinishStackRevisionResponse\"3\n" +
 	"\x1bRemoveStackRevisionsRequest\x12\x14\n" +
 	"\x05stack\x18\x01 \x01(\tR\x05stack\"\x1e\n" +
-	"\x1cRemoveStackRevisionsResponse\"\\\n" +
+	"\x1cRemoveStackRevisionsResponse\"\x94\x01\n" +
 	"\x0eStackRevisions\x12\x14\n" +
 	"\x05stack\x18\x01 \x01(\tR\x05stack\x124\n" +
-	"\trevisions\x18\x02 \x03(\v2\x16.skep.v1.StackRevisionR\trevisions\"\xc3\x02\n" +
+	"\trevisions\x18\x02 \x03(\v2\x16.skep.v1.StackRevisionR\trevisions\x126\n" +
+	"\fdata_returns\x18\x03 \x03(\v2\x13.skep.v1.DataReturnR\vdataReturns\"t\n" +
+	"\n" +
+	"DataReturn\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12*\n" +
+	"\x02to\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x02to\x12*\n" +
+	"\x02at\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\x02at\"\xc3\x02\n" +
 	"\fStackContent\x121\n" +
 	"\bservices\x18\x01 \x03(\v2\x15.skep.v1.StackServiceR\bservices\x12;\n" +
 	"\bnetworks\x18\x02 \x03(\v2\x1f.docker.swarmkit.v1.NetworkSpecR\bnetworks\x128\n" +
@@ -901,7 +1020,7 @@ func file_api_skep_stack_history_proto_rawDescGZIP() []byte {
 }
 
 var file_api_skep_stack_history_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_api_skep_stack_history_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
+var file_api_skep_stack_history_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
 var file_api_skep_stack_history_proto_goTypes = []any{
 	(StackRevision_Outcome)(0),           // 0: skep.v1.StackRevision.Outcome
 	(*StackRevision)(nil),                // 1: skep.v1.StackRevision
@@ -915,45 +1034,50 @@ var file_api_skep_stack_history_proto_goTypes = []any{
 	(*RemoveStackRevisionsRequest)(nil),  // 9: skep.v1.RemoveStackRevisionsRequest
 	(*RemoveStackRevisionsResponse)(nil), // 10: skep.v1.RemoveStackRevisionsResponse
 	(*StackRevisions)(nil),               // 11: skep.v1.StackRevisions
-	(*StackContent)(nil),                 // 12: skep.v1.StackContent
-	nil,                                  // 13: skep.v1.StackRevision.LacksStartIntervalEntry
-	nil,                                  // 14: skep.v1.StackContent.SecretNamesEntry
-	(*timestamppb.Timestamp)(nil),        // 15: google.protobuf.Timestamp
-	(*StackChange)(nil),                  // 16: skep.v1.StackChange
-	(*StackService)(nil),                 // 17: skep.v1.StackService
-	(*api.NetworkSpec)(nil),              // 18: docker.swarmkit.v1.NetworkSpec
-	(*api.ConfigSpec)(nil),               // 19: docker.swarmkit.v1.ConfigSpec
-	(*StackPlan)(nil),                    // 20: skep.v1.StackPlan
-	(*StackPart)(nil),                    // 21: skep.v1.StackPart
+	(*DataReturn)(nil),                   // 12: skep.v1.DataReturn
+	(*StackContent)(nil),                 // 13: skep.v1.StackContent
+	nil,                                  // 14: skep.v1.StackRevision.LacksStartIntervalEntry
+	nil,                                  // 15: skep.v1.StackContent.SecretNamesEntry
+	(*timestamppb.Timestamp)(nil),        // 16: google.protobuf.Timestamp
+	(*StackChange)(nil),                  // 17: skep.v1.StackChange
+	(*StackService)(nil),                 // 18: skep.v1.StackService
+	(*api.NetworkSpec)(nil),              // 19: docker.swarmkit.v1.NetworkSpec
+	(*api.ConfigSpec)(nil),               // 20: docker.swarmkit.v1.ConfigSpec
+	(*StackPlan)(nil),                    // 21: skep.v1.StackPlan
+	(*StackPart)(nil),                    // 22: skep.v1.StackPart
 }
 var file_api_skep_stack_history_proto_depIdxs = []int32{
-	15, // 0: skep.v1.StackRevision.time:type_name -> google.protobuf.Timestamp
+	16, // 0: skep.v1.StackRevision.time:type_name -> google.protobuf.Timestamp
 	0,  // 1: skep.v1.StackRevision.outcome:type_name -> skep.v1.StackRevision.Outcome
-	13, // 2: skep.v1.StackRevision.lacks_start_interval:type_name -> skep.v1.StackRevision.LacksStartIntervalEntry
-	1,  // 3: skep.v1.ListStackRevisionsResponse.revisions:type_name -> skep.v1.StackRevision
-	16, // 4: skep.v1.ListStackRevisionsResponse.drift:type_name -> skep.v1.StackChange
-	4,  // 5: skep.v1.ListStackRevisionsResponse.newer_data:type_name -> skep.v1.NewerData
-	0,  // 6: skep.v1.FinishStackRevisionRequest.outcome:type_name -> skep.v1.StackRevision.Outcome
-	1,  // 7: skep.v1.StackRevisions.revisions:type_name -> skep.v1.StackRevision
-	17, // 8: skep.v1.StackContent.services:type_name -> skep.v1.StackService
-	18, // 9: skep.v1.StackContent.networks:type_name -> docker.swarmkit.v1.NetworkSpec
-	19, // 10: skep.v1.StackContent.configs:type_name -> docker.swarmkit.v1.ConfigSpec
-	14, // 11: skep.v1.StackContent.secret_names:type_name -> skep.v1.StackContent.SecretNamesEntry
-	2,  // 12: skep.v1.StackHistory.ListRevisions:input_type -> skep.v1.ListStackRevisionsRequest
-	5,  // 13: skep.v1.StackHistory.DiffRevision:input_type -> skep.v1.DiffStackRevisionRequest
-	6,  // 14: skep.v1.StackHistory.ReadRevision:input_type -> skep.v1.ReadStackRevisionRequest
-	7,  // 15: skep.v1.StackHistory.FinishRevision:input_type -> skep.v1.FinishStackRevisionRequest
-	9,  // 16: skep.v1.StackHistory.RemoveRevisions:input_type -> skep.v1.RemoveStackRevisionsRequest
-	3,  // 17: skep.v1.StackHistory.ListRevisions:output_type -> skep.v1.ListStackRevisionsResponse
-	20, // 18: skep.v1.StackHistory.DiffRevision:output_type -> skep.v1.StackPlan
-	21, // 19: skep.v1.StackHistory.ReadRevision:output_type -> skep.v1.StackPart
-	8,  // 20: skep.v1.StackHistory.FinishRevision:output_type -> skep.v1.FinishStackRevisionResponse
-	10, // 21: skep.v1.StackHistory.RemoveRevisions:output_type -> skep.v1.RemoveStackRevisionsResponse
-	17, // [17:22] is the sub-list for method output_type
-	12, // [12:17] is the sub-list for method input_type
-	12, // [12:12] is the sub-list for extension type_name
-	12, // [12:12] is the sub-list for extension extendee
-	0,  // [0:12] is the sub-list for field type_name
+	14, // 2: skep.v1.StackRevision.lacks_start_interval:type_name -> skep.v1.StackRevision.LacksStartIntervalEntry
+	16, // 3: skep.v1.StackRevision.saved_for_update_at:type_name -> google.protobuf.Timestamp
+	1,  // 4: skep.v1.ListStackRevisionsResponse.revisions:type_name -> skep.v1.StackRevision
+	17, // 5: skep.v1.ListStackRevisionsResponse.drift:type_name -> skep.v1.StackChange
+	4,  // 6: skep.v1.ListStackRevisionsResponse.newer_data:type_name -> skep.v1.NewerData
+	0,  // 7: skep.v1.FinishStackRevisionRequest.outcome:type_name -> skep.v1.StackRevision.Outcome
+	1,  // 8: skep.v1.StackRevisions.revisions:type_name -> skep.v1.StackRevision
+	12, // 9: skep.v1.StackRevisions.data_returns:type_name -> skep.v1.DataReturn
+	16, // 10: skep.v1.DataReturn.to:type_name -> google.protobuf.Timestamp
+	16, // 11: skep.v1.DataReturn.at:type_name -> google.protobuf.Timestamp
+	18, // 12: skep.v1.StackContent.services:type_name -> skep.v1.StackService
+	19, // 13: skep.v1.StackContent.networks:type_name -> docker.swarmkit.v1.NetworkSpec
+	20, // 14: skep.v1.StackContent.configs:type_name -> docker.swarmkit.v1.ConfigSpec
+	15, // 15: skep.v1.StackContent.secret_names:type_name -> skep.v1.StackContent.SecretNamesEntry
+	2,  // 16: skep.v1.StackHistory.ListRevisions:input_type -> skep.v1.ListStackRevisionsRequest
+	5,  // 17: skep.v1.StackHistory.DiffRevision:input_type -> skep.v1.DiffStackRevisionRequest
+	6,  // 18: skep.v1.StackHistory.ReadRevision:input_type -> skep.v1.ReadStackRevisionRequest
+	7,  // 19: skep.v1.StackHistory.FinishRevision:input_type -> skep.v1.FinishStackRevisionRequest
+	9,  // 20: skep.v1.StackHistory.RemoveRevisions:input_type -> skep.v1.RemoveStackRevisionsRequest
+	3,  // 21: skep.v1.StackHistory.ListRevisions:output_type -> skep.v1.ListStackRevisionsResponse
+	21, // 22: skep.v1.StackHistory.DiffRevision:output_type -> skep.v1.StackPlan
+	22, // 23: skep.v1.StackHistory.ReadRevision:output_type -> skep.v1.StackPart
+	8,  // 24: skep.v1.StackHistory.FinishRevision:output_type -> skep.v1.FinishStackRevisionResponse
+	10, // 25: skep.v1.StackHistory.RemoveRevisions:output_type -> skep.v1.RemoveStackRevisionsResponse
+	21, // [21:26] is the sub-list for method output_type
+	16, // [16:21] is the sub-list for method input_type
+	16, // [16:16] is the sub-list for extension type_name
+	16, // [16:16] is the sub-list for extension extendee
+	0,  // [0:16] is the sub-list for field type_name
 }
 
 func init() { file_api_skep_stack_history_proto_init() }
@@ -968,7 +1092,7 @@ func file_api_skep_stack_history_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_api_skep_stack_history_proto_rawDesc), len(file_api_skep_stack_history_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   14,
+			NumMessages:   15,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

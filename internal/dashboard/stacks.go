@@ -81,7 +81,7 @@ func (s *Server) stackPage(r request) page {
 
 // history returns what 'swarmctl stack history' shows or, without a leader, the revisions as stored.
 func (s *Server) history(r request, stack string) *skep.ListStackRevisionsResponse {
-	stored := revision.List(r.snapshot, stack)
+	stored := revision.All(r.snapshot, stack)
 	if len(stored) > 0 && r.hasLeader() {
 		ctx, cancel := context.WithTimeout(r.Context(), leaderTimeout)
 		defer cancel()

@@ -7,16 +7,11 @@ import (
 	"time"
 
 	"skep/api/skep"
+	"skep/internal/state/revision"
 )
 
 // maxForgotten limits the arguments of one command. The next run removes the rest.
 const maxForgotten = 5000
-
-// The last updatesKept backups for the updates of each stack stay for updateRetention, whatever else is kept.
-const (
-	updatesKept     = 3
-	updateRetention = 30 * 24 * time.Hour
-)
 
 // Retention says which snapshots a swarm keeps.
 type Retention struct {
@@ -83,27 +78,29 @@ func (h History) Expired(r Retention) []string {
 	return expired[:min(len(expired), maxForgotten)]
 }
 
-// keptUpdates returns the sequence numbers of the runs that stay because they were made for an update. Retries after a
-// failed rollback save data that may be migrated, so the last run from before stays however many there are.
+// keptUpdates returns the sequence numbers of the runs that stay because they were made for an update.
 func (h History) keptUpdates(r Retention) map[uint64]bool {
 	kept, seen := map[uint64]bool{}, map[uint64]bool{}
-	counts, hasGoodOne := map[string]int{}, map[string]bool{} // by stack
+	byStack := map[string]*revision.UpdateRetention{}
 	for _, s := range slices.Backward(h.Snapshots) {
 		stack, run := s.Context.GetUpdateOf(), s.Mark.GetSequence()
 		if stack == "" || seen[run] || s.Foreign || s.Mark.GetSwarmId() != r.SwarmID {
 			continue
 		}
 		seen[run] = true
-		if r.Now.Sub(s.Time.AsTime()) > updateRetention {
-			continue
+		if byStack[stack] == nil {
+			byStack[stack] = &revision.UpdateRetention{}
 		}
-		counts[stack]++
-		saved := StackIn(s, stack)
-		isGood := !saved.GetAfterFailedRollback() && !saved.GetDiffers()
-		kept[run] = counts[stack] <= updatesKept || isGood && !hasGoodOne[stack]
-		hasGoodOne[stack] = hasGoodOne[stack] || isGood
+		if byStack[stack].Keeps(r.Now.Sub(s.Time.AsTime()), HasOwnData(StackIn(s, stack))) {
+			kept[run] = true
+		}
 	}
 	return kept
+}
+
+// HasOwnData reports whether no other version than its revision may have written the data of a stack.
+func HasOwnData(saved *skep.BackedUpStack) bool {
+	return !saved.GetAfterFailedRollback() && !saved.GetDiffers()
 }
 
 // policy applies a retention to one series of snapshots, latest first. restic's own would order them by their times.

@@ -65,7 +65,7 @@ func (p *planner) migrationCommand(stack string, deployed *skep.StackRevision) s
 
 // revisionOf returns the revision that has written the data of a snapshot, or nil if the stack's history does not have it.
 func (p *planner) revisionOf(stack string, of *skep.BackupSnapshot) *skep.StackRevision {
-	revisions := revision.List(p.s, stack)
+	revisions := revision.All(p.s, stack)
 	if saved := restic.StackIn(of, stack); saved != nil {
 		at := slices.IndexFunc(revisions, func(r *skep.StackRevision) bool {
 			return r.Number == saved.Revision && proto.Equal(r.Time, saved.DeployedAt)
@@ -81,7 +81,7 @@ func (p *planner) revisionOf(stack string, of *skep.BackupSnapshot) *skep.StackR
 		return restic.Order(of).After(period.From.AsTime()) && at.Before(period.To.AsTime())
 	})
 	for _, r := range slices.Backward(revisions) {
-		if !forgotten && !r.Time.AsTime().After(at) && r.Outcome == skep.StackRevision_SUCCEEDED {
+		if !forgotten && !r.KeptForBackup && !r.Time.AsTime().After(at) && r.Outcome == skep.StackRevision_SUCCEEDED {
 			return r
 		}
 	}

@@ -198,6 +198,15 @@ func (f *fixture) step(ctx context.Context, words ...string) error {
 }
 
 func (f *fixture) ask(ctx context.Context, m pair.Machine, message *skep.ManagerMessage) (*skep.NodeMessage, error) {
+	if request := message.GetInspectMounts(); request != nil {
+		mounts := &skep.NodeMounts{}
+		for _, path := range request.Paths {
+			if f.fault("edited "+path) != nil {
+				mounts.Edited = append(mounts.Edited, &skep.EditedMount{Path: path})
+			}
+		}
+		return &skep.NodeMessage{Message: &skep.NodeMessage_Mounts{Mounts: mounts}}, nil
+	}
 	r, reply := message.GetBackup(), &skep.NodeBackupReply{RepositoryId: "repository"}
 	answer := &skep.NodeMessage{Message: &skep.NodeMessage_Backup{Backup: reply}}
 	if r.Action == skep.NodeBackupRequest_PROBE {

@@ -142,7 +142,11 @@ func (r *runner) saveNext(ctx context.Context, left []batch) error {
 		case b.joint != "" && (err != nil || pauseFailed(results)):
 			return r.Store.Update(ctx, func(tx *store.Tx) error { return r.separate(tx, b, results) })
 		}
-		return r.recordAll(ctx, b.results(results, err, nodeSilent), items[0].Hostname, began)
+		var edited map[string][]string
+		if err == nil {
+			edited = r.editedSettings(ctx, items)
+		}
+		return r.recordAll(ctx, b.results(results, err, nodeSilent), items[0].Hostname, began, edited)
 	}
 	r.await(waitsFor)
 	return sleep(ctx)
@@ -163,8 +167,8 @@ func (r *runner) compare(ctx context.Context) error {
 var errChangingPlace = errors.New("it is being moved or restored: see 'swarmctl volume moves' and 'swarmctl volume restores'")
 
 // recordAll stores the results of a request to a node. They get the same time, by which a restore knows that they
-// show one moment.
-func (r *runner) recordAll(ctx context.Context, results []*skep.DataBackup, hostname string, began moment) error {
+// show one moment. edited is the result of editedSettings.
+func (r *runner) recordAll(ctx context.Context, results []*skep.DataBackup, hostname string, began moment, edited map[string][]string) error {
 	for _, result := range results {
 		if result.Error != "" {
 			continue
@@ -178,7 +182,7 @@ func (r *runner) recordAll(ctx context.Context, results []*skep.DataBackup, host
 	}
 	return r.Store.Update(ctx, func(tx *store.Tx) error {
 		for _, result := range results {
-			if err := r.record(tx, result, began); err != nil {
+			if err := r.record(tx, result, began, edited[result.Id]); err != nil {
 				return err
 			}
 		}
@@ -187,7 +191,7 @@ func (r *runner) recordAll(ctx context.Context, results []*skep.DataBackup, host
 }
 
 // record stores the result of an attempt that began at a moment.
-func (r *runner) record(tx *store.Tx, result *skep.DataBackup, began moment) error {
+func (r *runner) record(tx *store.Tx, result *skep.DataBackup, began moment, editedPaths []string) error {
 	if !r.current(tx.Snapshot) {
 		return nil
 	}
@@ -203,6 +207,9 @@ func (r *runner) record(tx *store.Tx, result *skep.DataBackup, began moment) err
 		stored.SizeBytes, stored.PausedSeconds = result.SizeBytes, result.PausedSeconds
 		stored.PauseLimitSeconds = result.PauseLimitSeconds
 		stored.Context = contextOf(result.Services, began, moment{at: tx.Now(), swarm: tx.Snapshot})
+		if stored.Context != nil {
+			stored.Context.EditedPaths = editedPaths
+		}
 		r.noteCrash(stored)
 	}
 	return collection.DataBackups().Put(tx, stored)
@@ -344,7 +351,9 @@ func (r *runner) finish(ctx context.Context) error {
 			plan.Writer = &skep.BackupWriter{Written: r.mark}
 		}
 		if savedForUpdate {
-			r.markSaved(tx.Snapshot, plan)
+			if err := r.markSaved(tx, plan); err != nil {
+				return err
+			}
 		}
 		end(plan, strings.Join(failures, "; "), tx.Now())
 		return forgetUnused(tx)
@@ -423,7 +432,7 @@ func (r *runner) saveState(ctx context.Context, keys *skep.BackupKeys) error {
 	if failure != nil {
 		result.Error = "on the leader: " + failure.Error()
 	}
-	return r.recordAll(ctx, []*skep.DataBackup{result}, "", began)
+	return r.recordAll(ctx, []*skep.DataBackup{result}, "", began, nil)
 }
 
 // saveImages saves the shipped images of a state that was saved since before.

@@ -136,13 +136,20 @@ func (r *runner) recordedUpdate(h restic.History) bool {
 	})
 }
 
-// markSaved lets the deploy of the run begin.
-func (r *runner) markSaved(s *store.Snapshot, plan *skep.BackupPlan) {
+// markSaved lets the deploy of the run begin, and has the stack's history keep the revision of the backup.
+func (r *runner) markSaved(tx *store.Tx, plan *skep.BackupPlan) error {
 	update := coverage.UpdateBackupOfRun(plan, r.number)
 	update.Saved = true
-	for _, i := range savedItemsOf(s, update.Stack) {
-		result := coverage.Result(s, i.Id)
+	ownData := true
+	for _, i := range savedItemsOf(tx.Snapshot, update.Stack) {
+		result := coverage.Result(tx.Snapshot, i.Id)
 		update.SizeBytes += result.SizeBytes
 		update.PausedSeconds = max(update.PausedSeconds, result.PausedSeconds)
+		for _, saved := range result.Context.GetStacks() {
+			if saved.Name == update.Stack && !restic.HasOwnData(saved) {
+				ownData = false
+			}
+		}
 	}
+	return revision.NoteUpdateBackup(tx, update.Stack, update.Revision, ownData)
 }

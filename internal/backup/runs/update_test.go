@@ -12,6 +12,7 @@ import (
 	"skep/internal/backup/coverage"
 	"skep/internal/backup/runs"
 	"skep/internal/state"
+	"skep/internal/state/revision"
 	"skep/model"
 )
 
@@ -98,6 +99,31 @@ func TestBackupForADeploy(t *testing.T) {
 		f.addRevision(succeeded())
 		if f.backUp("1") == first {
 			f.t.Error("the deploy has the backup of the revision before")
+		}
+	})
+	configured(t, "keeps its revision", shop, func(f *fixture) {
+		f.addRevision(succeeded())
+		saved := revision.Newest(revision.List(f.Store.Read(), "shop")).Number
+		f.backUp("1")
+		for range revision.Kept {
+			f.pass(time.Second)
+			f.addRevision(succeeded())
+		}
+		if oldest := revision.All(f.Store.Read(), "shop")[0]; oldest.Number != saved || !oldest.SavedOwnData {
+			f.t.Errorf("the oldest revision is %v, want %d", oldest, saved)
+		}
+	})
+	configured(t, "records edited settings", "db a data /srv/conf:ro /srv/other:ro skep.backup.paths=/srv/conf,/srv/other"+inShop, func(f *fixture) {
+		f.fail("edited /srv/conf", broken)
+		f.backUp("1")
+		var got []string
+		for _, s := range f.repository.history().Snapshots {
+			for _, path := range s.Context.GetEditedPaths() {
+				got = append(got, path+" in "+s.Name)
+			}
+		}
+		if !slices.Equal(got, []string{"/srv/conf in /srv/conf"}) {
+			f.t.Errorf("got %q", got)
 		}
 	})
 	configured(t, "does not need the swarm's state", shop, func(f *fixture) {

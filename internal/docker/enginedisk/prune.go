@@ -113,7 +113,7 @@ func neededImages(s *store.Snapshot) []string {
 		}
 	}
 	for _, stack := range revision.Stacks(s) {
-		for _, r := range revision.List(s, stack) {
+		for _, r := range revision.All(s, stack) {
 			content, _ := revision.Content(s, stack, r) // without content, a revision cannot be restored
 			for _, service := range content.GetServices() {
 				add(service.GetSpec().GetTask())

@@ -47,7 +47,7 @@ func usersOf(s *store.Snapshot) map[string][]user {
 		}
 	}
 	for _, stack := range revision.Stacks(s) {
-		for _, r := range revision.List(s, stack) {
+		for _, r := range revision.All(s, stack) {
 			content, _ := revision.Content(s, stack, r) // without content, a revision cannot be restored
 			for _, service := range content.GetServices() {
 				add(service.GetSpec().GetTask(), stack, fmt.Sprintf("%s revision %d", stack, r.Number))

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"skep/api"
@@ -13,14 +12,12 @@ import (
 	"skep/internal/backup/restic"
 	"skep/internal/backup/restore"
 	"skep/internal/stack/history"
+	"skep/internal/state/revision"
 	"skep/internal/volumes/mounts"
 	"skep/internal/volumes/operation"
 	"skep/model"
 	"skep/store"
 )
-
-// maxListed limits the backups that a refusal lists.
-const maxListed = 5
 
 // Repository is what the choice needs of the backups.
 type Repository struct {
@@ -31,29 +28,22 @@ type Repository struct {
 
 // chooser makes one choice.
 type chooser struct {
-	s         *store.Snapshot
-	request   *skep.PlanDataRollbackRequest
-	revisions history.Revisions
+	s          *store.Snapshot
+	repository Repository
+	request    *skep.PlanDataRollbackRequest
+	// all has every revision. revisions has those that are kept only for a backup if the user has named one, or a snapshot.
+	all, revisions history.Revisions
+	returns        revision.DataReturns
 	// target is the content of the requested revision.
-	target    *skep.StackContent
-	snapshots []*skep.BackupSnapshot
-	restores  *restore.Rollback
+	target   *skep.StackContent
+	restores *restore.Rollback
 }
 
 // Choose returns the plan of a rollback with data. Its backup says how old the data is. If there is no backup to return
-// to, the error says why, and lists the others.
+// to, or it is unclear which one the user wants, the error says why, and lists the choices.
 func Choose(s *store.Snapshot, repository Repository, r *skep.PlanDataRollbackRequest) (*skep.DataRollbackPlan, error) {
-	c := &chooser{s: s, request: r, revisions: history.ReadRevisions(s, r.Stack), snapshots: repository.Snapshots}
-	var err error
-	if c.target, err = c.revisions.Content(r.Revision); err != nil {
-		return nil, err
-	}
-	mounts.FollowData(s, c.target.Services)
-	var specs []*api.ServiceSpec
-	for _, service := range c.target.Services {
-		specs = append(specs, service.Spec)
-	}
-	if c.restores, err = restore.NewRollback(s, r.Stack, specs, repository.Snapshots, repository.ManifestOf, r.Except); err != nil {
+	c, err := newChooser(s, repository, r)
+	if err != nil {
 		return nil, err
 	}
 	plan, err := c.choose()
@@ -61,6 +51,27 @@ func Choose(s *store.Snapshot, repository Repository, r *skep.PlanDataRollbackRe
 		return nil, model.Errorf(model.Precondition, "%w", err)
 	}
 	return plan, nil
+}
+
+func newChooser(s *store.Snapshot, repository Repository, r *skep.PlanDataRollbackRequest) (c *chooser, err error) {
+	c = &chooser{
+		s: s, repository: repository, request: r,
+		all: history.ReadAllRevisions(s, r.Stack), revisions: history.ReadRevisions(s, r.Stack), returns: revision.DataReturnsOf(s, r.Stack),
+	}
+	if c.target, err = c.all.Content(r.Revision); err != nil {
+		return nil, err
+	}
+	isRecent := slices.ContainsFunc(c.revisions.List(), func(recent *skep.StackRevision) bool { return recent.Number == r.Revision })
+	if !isRecent || r.Snapshot != "" {
+		c.revisions = c.all
+	}
+	mounts.FollowData(s, c.target.Services)
+	var specs []*api.ServiceSpec
+	for _, service := range c.target.Services {
+		specs = append(specs, service.Spec)
+	}
+	c.restores, err = restore.NewRollback(s, r.Stack, specs, repository.Snapshots, repository.ManifestOf, r.Except)
+	return c, err
 }
 
 func (c *chooser) choose() (*skep.DataRollbackPlan, error) {
@@ -81,6 +92,8 @@ func (c *chooser) choose() (*skep.DataRollbackPlan, error) {
 	if _, err := c.revisions.Content(plan.Backup.Revision); err == nil {
 		plan.ChangedSecrets = c.revisions.ChangedSecrets(plan.Backup.Revision)
 	}
+	plan.Warnings = append(plan.Warnings, editedSettingsWarnings(plan)...)
+	plan.Notes = c.notesOnVersion(plan)
 	return plan, nil
 }
 
@@ -96,14 +109,26 @@ func (c *chooser) chooseRequested() (*skep.DataRollbackPlan, error) {
 			break
 		}
 	}
+	if c.isDiscarded(plan) {
+		plan.Warnings = append(plan.Warnings, "this backup has data that an earlier rollback or restore has discarded")
+	}
 	return plan, nil
 }
 
+// chooseDefault takes the last run that fits the revision. If that one is in doubt, it takes no other.
 func (c *chooser) chooseDefault() (*skep.DataRollbackPlan, error) {
 	runs := c.runs()
 	plan, passedOver := c.firstUsable(runs)
-	if plan == nil {
-		return nil, c.errNoBackup(passedOver)
+	copy(runs, passedOver) // they have their flaws now
+	switch {
+	case c.request.DefaultRevision && c.revisions.RestoredLast() != 0:
+		return nil, c.errRestoredAlready(runs)
+	case c.request.DefaultRevision && c.revisions.WentForwardTo(c.request.Revision):
+		return nil, c.errWentForward(runs)
+	case plan == nil:
+		return nil, c.errNoBackup(runs)
+	case c.isDiscarded(plan):
+		return nil, c.errDiscarded(plan, runs)
 	}
 	// A later backup of another version is no surprise. One that seems to fit is.
 	if at := slices.IndexFunc(passedOver, func(r run) bool { return r.hasSpecs }); at >= 0 {
@@ -113,6 +138,10 @@ func (c *chooser) chooseDefault() (*skep.DataRollbackPlan, error) {
 	}
 	c.warnOfFailedUpdate(plan, runs)
 	return plan, nil
+}
+
+func (c *chooser) isDiscarded(plan *skep.DataRollbackPlan) bool {
+	return slices.ContainsFunc(snapshotsOf(plan), func(s *skep.BackupSnapshot) bool { return c.returns.Discards(restic.Order(s)) })
 }
 
 // firstUsable returns the plan for the first of some runs that fits the revision and is complete, or nil. It also returns
@@ -138,7 +167,7 @@ func (c *chooser) completePlan(r run) (*skep.DataRollbackPlan, error) {
 		return nil, err
 	}
 	for _, s := range snapshotsOf(plan) {
-		if !restic.RunOf(c.snapshots, s).Equal(r.order) {
+		if !restic.RunOf(c.repository.Snapshots, s).Equal(r.order) {
 			return nil, fmt.Errorf("it has no good snapshot of %s", coverage.Title(s.Name))
 		}
 		if o := c.originOf(s); o.flaw != "" {
@@ -174,7 +203,7 @@ func (c *chooser) warnOfFailedUpdate(plan *skep.DataRollbackPlan, runs []run) {
 		if !failed || update.Number >= plan.Backup.Revision {
 			continue
 		}
-		earlier := slices.DeleteFunc(slices.Clone(runs), func(r run) bool { return r.revision >= update.Number })
+		earlier := slices.DeleteFunc(slices.Clone(runs), func(r run) bool { return r.revision >= update.Number || r.discarded })
 		if before, _ := c.firstUsable(earlier); before != nil {
 			plan.Warnings = append(plan.Warnings, fmt.Sprintf("this backup was made after the failed update to revision %d; "+
 				"for the one from before that update, of %s, add --snapshot %.8s",
@@ -182,32 +211,6 @@ func (c *chooser) warnOfFailedUpdate(plan *skep.DataRollbackPlan, runs []run) {
 		}
 		return
 	}
-}
-
-func (c *chooser) errNoBackup(others []run) error {
-	text := fmt.Sprintf("stack %s has no complete backup that was made while it had the specs of revision %d", c.request.Stack, c.request.Revision)
-	if len(others) == 0 {
-		return errors.New(text + ", and no other; see 'swarmctl backup ls'")
-	}
-	var choices []string
-	for _, r := range others[:min(len(others), maxListed)] {
-		choices = append(choices, fmt.Sprintf("'%s' (%s; %s)", c.flagsFor(r), timeText(r.time), r.flaw))
-	}
-	text += ". To use another, add " + strings.Join(choices, ", or ")
-	if len(others) > maxListed {
-		text += fmt.Sprintf(". 'swarmctl backup ls VOLUME' also lists %d earlier ones", len(others)-maxListed)
-	}
-	return errors.New(text)
-}
-
-// flagsFor returns the flags that choose a run. The data of another version comes with that version, because the
-// requested one would migrate or refuse it.
-func (c *chooser) flagsFor(r run) string {
-	flags := fmt.Sprintf("--snapshot %.8s", r.snapshotID)
-	if _, err := c.revisions.Content(r.revision); err == nil && !r.hasSpecs {
-		return fmt.Sprintf("--to %d %s", r.revision, flags)
-	}
-	return flags
 }
 
 func snapshotsOf(plan *skep.DataRollbackPlan) (snapshots []*skep.BackupSnapshot) {

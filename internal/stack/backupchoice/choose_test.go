@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -19,6 +20,7 @@ import (
 	"skep/internal/stack/history"
 	"skep/internal/stack/object"
 	"skep/internal/state"
+	"skep/internal/state/collection"
 	"skep/internal/state/revision"
 	"skep/model"
 	"skep/store"
@@ -31,34 +33,83 @@ type past struct {
 	now       time.Time
 	snapshots []*skep.BackupSnapshot
 	runs      int
+	// lastRestore is the latest restore of the stack's data, or its latest undo.
+	lastRestore *skep.VolumeRestore
 }
 
 // newPast plays events that semicolons separate, an hour apart:
 //
-//	deploy IMAGE [failed]
-//	undo REVISION IMAGE [failed]
-//	retry                   the newest revision succeeds after all
-//	backup [WORD…]          run N has the snapshots rN-data and rN-files
+//	deploy VERSION [failed]
+//	undo REVISION VERSION [failed]
+//	restore RUN REVISION VERSION [failed]   a rollback with data
+//	take-back                               'volume restore --undo' of the last restore
+//	retry                                   the newest revision succeeds after all
+//	backup [WORD…]                          run N has the snapshots rN-data and rN-files
 //
-// A backup lacks the files with "partial", is a dump with "dump", and has no context with "old", as in release 0.10.0.
-// "differs" is as in a skep.BackedUpStack.
+// A version is an image, or an image and a variable, as in "v1+a". A backup lacks the files with "partial", is a dump with
+// "dump", is for an update with "update", and has no context with "old", as in release 0.10.0. "differs" is as in a
+// skep.BackedUpStack.
 func newPast(t *testing.T, services, events string) *past {
 	p := &past{Swarm: backuptest.New(t, strings.ReplaceAll(services, "SHOP", model.StackLabel+"=shop")), t: t, now: time.Date(2020, 1, 1, 0, 0, 0, 0, time.UTC)}
 	for event := range strings.SplitSeq(events, ";") {
-		p.now = p.now.Add(time.Hour)
-		switch words := strings.Fields(event); words[0] {
-		case "deploy":
-			p.deploy(&skep.StackRevision{}, words[1:])
-		case "undo":
-			p.deploy(&skep.StackRevision{Rollback: true, Restores: uint64(words[1][0] - '0')}, words[2:])
-		case "retry":
-			number := p.newest().Number
-			p.Do(func(tx *store.Tx) error { return revision.SetOutcome(tx, "shop", number, skep.StackRevision_SUCCEEDED) })
-		default:
-			p.backUp(words[1:])
-		}
+		p.play(event)
 	}
 	return p
+}
+
+func (p *past) play(event string) {
+	p.now = p.now.Add(time.Hour)
+	words := strings.Fields(event)
+	number := func(i int) uint64 {
+		n, err := strconv.ParseUint(words[i], 10, 64)
+		if err != nil {
+			p.t.Fatal(err)
+		}
+		return n
+	}
+	switch words[0] {
+	case "deploy":
+		p.deploy(&skep.StackRevision{}, words[1:])
+	case "undo":
+		p.deploy(&skep.StackRevision{Rollback: true, Restores: number(1)}, words[2:])
+	case "restore":
+		p.restore(number(1), number(2), words[3:])
+	case "take-back":
+		p.storeRestore(&skep.BackupSnapshot{Time: p.lastRestore.StartedAt})
+	case "retry":
+		newest := p.newest().Number
+		p.Do(func(tx *store.Tx) error { return revision.SetOutcome(tx, "shop", newest, skep.StackRevision_SUCCEEDED) })
+	default:
+		p.backUp(words[1:])
+	}
+}
+
+// restore leaves the records that the leader does. Its restore expires with the next one.
+func (p *past) restore(run, number uint64, words []string) {
+	snapshot := p.snapshots[slices.IndexFunc(p.snapshots, func(s *skep.BackupSnapshot) bool { return s.Id == fmt.Sprintf("r%d-data", run) })]
+	p.storeRestore(snapshot)
+	b := &skep.DataRollback{
+		Id: p.now.String(), Stack: "shop", Backup: &skep.StackBackup{Time: snapshot.Time}, RestoreIds: []string{p.lastRestore.Id},
+		Phase: skep.DataRollback_ENDED, Outcome: skep.DataRollback_DEPLOYING, PhaseSince: timestamppb.New(p.now),
+	}
+	p.Do(func(tx *store.Tx) error { return collection.DataRollbacks().Put(tx, b) })
+	p.deploy(&skep.StackRevision{Rollback: true, Restores: number}, words)
+}
+
+func (p *past) storeRestore(of *skep.BackupSnapshot) {
+	p.expireRestore()
+	p.lastRestore = &skep.VolumeRestore{
+		Id: fmt.Sprint(p.now.Unix()), Stack: "shop", Data: []*skep.NodeData{{Name: "data", Snapshot: of}}, Restored: true,
+		Phase: skep.VolumeRestore_ENDED, StartedAt: timestamppb.New(p.now.Add(-time.Minute)), PhaseSince: timestamppb.New(p.now),
+	}
+	p.Do(func(tx *store.Tx) error { return collection.VolumeRestores().Put(tx, p.lastRestore) })
+}
+
+func (p *past) expireRestore() {
+	p.Do(func(tx *store.Tx) error {
+		_, err := collection.VolumeRestores().Remove(tx, state.VolumeRestoreID(p.lastRestore.GetId()))
+		return err
+	})
 }
 
 func (p *past) newest() *skep.StackRevision {
@@ -73,7 +124,9 @@ func (p *past) deploy(r *skep.StackRevision, words []string) {
 	content := &skep.StackContent{}
 	for _, v := range object.ServicesOf(p.Store.Read(), "shop") {
 		v = proto.CloneOf(v)
-		v.Spec.Task.GetContainer().Image = words[0]
+		image, variable, _ := strings.Cut(words[0], "+")
+		v.Spec.Task.GetContainer().Image = image
+		v.Spec.Task.GetContainer().Env = []string{"SETTING=" + variable}
 		p.Do(func(tx *store.Tx) error { return tx.Update(v) })
 		content.Services = append(content.Services, &skep.StackService{Spec: v.Spec})
 	}
@@ -87,8 +140,16 @@ func (p *past) backUp(words []string) {
 	newest := p.newest()
 	context := &skep.BackupContext{Stacks: []*skep.BackedUpStack{{
 		Name: "shop", Revision: newest.Number, DeployedAt: newest.Time, Differs: slices.Contains(words, "differs"),
-		AfterFailedRollback: newest.Rollback && newest.Outcome == skep.StackRevision_FAILED,
 	}}}
+	for _, r := range revision.List(p.Store.Read(), "shop") {
+		saved := context.Stacks[0]
+		saved.AfterFailedRollback = r.Outcome == skep.StackRevision_FAILED && (r.Rollback || saved.AfterFailedRollback)
+	}
+	if slices.Contains(words, "update") {
+		p.Do(func(tx *store.Tx) error {
+			return revision.NoteUpdateBackup(tx, "shop", newest.Number, !context.Stacks[0].AfterFailedRollback)
+		})
+	}
 	if slices.Contains(words, "old") {
 		context = nil
 	}
@@ -106,11 +167,15 @@ func (p *past) backUp(words []string) {
 	}
 }
 
-// choose returns the snapshots that are restored, and all that the plan or the error says.
-func (p *past) choose(r *skep.PlanDataRollbackRequest) (restored, says string) {
+func (p *past) plan(r *skep.PlanDataRollbackRequest) (*skep.DataRollbackPlan, error) {
 	r.Stack, r.Revision = "shop", cmp.Or(r.Revision, 1)
 	repository := backupchoice.Repository{Snapshots: p.snapshots, ManifestOf: func(*skep.BackupMark) *skep.BackupManifest { return nil }}
-	plan, err := backupchoice.Choose(p.Store.Read(), repository, r)
+	return backupchoice.Choose(p.Store.Read(), repository, r)
+}
+
+// choose returns the snapshots that are restored, and the warnings of the plan or the error.
+func (p *past) choose(r *skep.PlanDataRollbackRequest) (restored, says string) {
+	plan, err := p.plan(r)
 	if err != nil {
 		return "", err.Error()
 	}

@@ -83,7 +83,7 @@ func (c *chooser) keptData(plan *skep.DataRollbackPlan) (kept []*skep.KeptData) 
 // tasks of a revision. The restored data lacks their work, but the next deploy would take it as done and skip a
 // migration. A one-shot service would also keep its newer spec, because a rollback does not write it.
 func JobsToRemove(s *store.Snapshot, stack string, number uint64, savedAt time.Time) (names []string) {
-	content, _ := history.ReadRevisions(s, stack).Content(number) // nil if it is no longer kept
+	content, _ := history.ReadAllRevisions(s, stack).Content(number) // nil if it is no longer kept
 	for _, service := range content.GetServices() {
 		v, exists := s.Services.Named(service.Spec.Annotations.Name)
 		if !exists || !object.Belongs(v.Spec.Annotations, stack) || !history.RunsOnce(content, service) {

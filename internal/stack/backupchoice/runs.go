@@ -22,6 +22,8 @@ type origin struct {
 	hasSpecs bool
 	// flaw says why the snapshot does not fit the requested revision, or is "".
 	flaw string
+	// discarded means that its data was set aside when the stack returned to an earlier state.
+	discarded bool
 }
 
 // run is a backup run that has saved some of the stack's data, with the origin of its first such snapshot.
@@ -35,11 +37,11 @@ type run struct {
 func (c *chooser) runs() (runs []run) {
 	mounts := c.writtenMounts()
 	seen := map[time.Time]bool{}
-	for _, s := range c.snapshots {
+	for _, s := range c.repository.Snapshots {
 		if s.Foreign || !c.isOfStack(s, mounts) {
 			continue
 		}
-		if order := restic.RunOf(c.snapshots, s); !seen[order] {
+		if order := restic.RunOf(c.repository.Snapshots, s); !seen[order] {
 			seen[order] = true
 			runs = append(runs, run{origin: c.originOf(s), snapshotID: s.Id, order: order, time: s.Time.AsTime()})
 		}
@@ -82,13 +84,17 @@ func (c *chooser) originOf(s *skep.BackupSnapshot) origin {
 	if stack == nil {
 		return origin{flaw: "the revision of that time is unknown"}
 	}
-	isKept := slices.ContainsFunc(c.revisions.List(), func(r *skep.StackRevision) bool {
+	isKept := slices.ContainsFunc(c.all.List(), func(r *skep.StackRevision) bool {
 		return r.Number == stack.Revision && proto.Equal(r.Time, stack.DeployedAt)
 	})
 	if !isKept {
 		return origin{flaw: "it is of a revision that the stack's history no longer has"}
 	}
-	o := origin{revision: stack.Revision, hasSpecs: c.revisions.SameSpecs(stack.Revision, c.request.Revision)}
+	o := origin{
+		revision:  stack.Revision,
+		hasSpecs:  c.revisions.SameSpecs(stack.Revision, c.request.Revision),
+		discarded: c.returns.Discards(restic.Order(s)),
+	}
 	switch {
 	case !o.hasSpecs:
 		o.flaw = fmt.Sprintf("it is of revision %d", stack.Revision)

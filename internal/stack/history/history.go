@@ -47,6 +47,16 @@ func readHistory(s *store.Snapshot, stack string, showEnv bool) history {
 	return h
 }
 
+// withOlder returns h with the revisions that are kept only for a backup.
+func (h history) withOlder() history {
+	all := revision.All(h.snapshot, h.stack)
+	if len(all) > 0 {
+		all[len(all)-1] = revision.Newest(h.revisions) // it may have an observed outcome
+	}
+	h.revisions = all
+	return h
+}
+
 // observedOutcome judges the newest revision by its services, once nothing waits for them. Drift may be what
 // its client never wrote.
 func (h history) observedOutcome(recorded *skep.StackContent) skep.StackRevision_Outcome {
@@ -118,13 +128,25 @@ func (h history) find(number uint64) (int, error) {
 	return i, nil
 }
 
-// kept lists the numbers of the revisions. Only the last good one can be apart from the others.
+// kept lists the numbers of the revisions, as in "1, 4, and 6 to 14".
 func (h history) kept() string {
-	first, last := h.revisions[0].Number, revision.Newest(h.revisions).Number
-	if len(h.revisions) > 1 && h.revisions[1].Number > first+1 {
-		return fmt.Sprintf("%d, and %d to %d", first, h.revisions[1].Number, last)
+	var parts []string
+	first := h.revisions[0].Number
+	for i, r := range h.revisions[:len(h.revisions)-1] {
+		next := h.revisions[i+1].Number
+		if next == r.Number+1 {
+			continue
+		}
+		for number := first; number <= r.Number; number++ {
+			parts = append(parts, fmt.Sprint(number))
+		}
+		first = next
 	}
-	return fmt.Sprintf("%d to %d", first, last)
+	recent := fmt.Sprintf("%d to %d", first, revision.Newest(h.revisions).Number)
+	if len(parts) == 0 {
+		return recent
+	}
+	return strings.Join(parts, ", ") + ", and " + recent
 }
 
 func (h history) errNone() error {
@@ -135,11 +157,7 @@ func (h history) errNone() error {
 // lastGood returns the last revision that succeeded before the newest, or nil. It skips one without
 // services, which the undoing of a first deployment leaves.
 func (h history) lastGood() *skep.StackRevision {
-	newest := len(h.revisions) - 1
-	for newest > 0 && h.changesOnlyIdleServices(newest) {
-		newest--
-	}
-	for i := newest - 1; i >= 0; i-- {
+	for i := h.lastRelease() - 1; i >= 0; i-- {
 		if !h.worked(i) {
 			continue
 		}
@@ -156,11 +174,12 @@ func (h history) target(number uint64) (*skep.StackRevision, error) {
 	newest, good := revision.Newest(h.revisions), h.lastGood()
 	switch {
 	case number != 0 || newest == nil:
-		i, err := h.find(number)
+		all := h.withOlder()
+		i, err := all.find(number)
 		if err != nil {
 			return nil, err
 		}
-		return h.revisions[i], nil
+		return all.revisions[i], nil
 	case good == nil:
 		return nil, model.Errorf(model.Precondition,
 			"no revision of stack %.80q before %d has succeeded; choose one from 'swarmctl stack history' with --to",

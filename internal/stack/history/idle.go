@@ -18,6 +18,15 @@ func (h history) changesOnlyIdleServices(i int) bool {
 	return err == nil && h.differOnlyInIdleServices(before, after)
 }
 
+// lastRelease returns the index of the newest revision that changes more than idle services, or else of the oldest one.
+func (h history) lastRelease() int {
+	i := len(h.revisions) - 1
+	for i > 0 && h.changesOnlyIdleServices(i) {
+		i--
+	}
+	return i
+}
+
 // differOnlyInIdleServices reports whether after only adds or updates a project's services that have no replicas.
 func (h history) differOnlyInIdleServices(before, after *skep.StackContent) bool {
 	found := false

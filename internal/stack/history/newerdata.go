@@ -11,7 +11,6 @@ import (
 	"skep/internal/stack/deploy"
 	"skep/internal/stack/object"
 	"skep/internal/state"
-	"skep/internal/state/collection"
 	"skep/internal/state/revision"
 	"skep/internal/volumes/claims"
 	"skep/model"
@@ -71,7 +70,7 @@ func OlderImages(s *store.Snapshot, stack string, specs []*api.ServiceSpec) (nam
 	if !hasData(s, stack) {
 		return nil
 	}
-	images := history{snapshot: s, stack: stack, revisions: revision.List(s, stack)}.images()
+	images := history{snapshot: s, stack: stack, revisions: revision.All(s, stack)}.images()
 	for _, spec := range specs {
 		name := spec.Annotations.Name
 		v, exists := s.Services.Named(name)
@@ -114,7 +113,7 @@ func (h history) newerDataOf(v *api.Service, images imageHistory) *skep.NewerDat
 		case worked && found != nil:
 			found.EarlierRevision = r.Number
 			return found
-		case worked && i < len(h.revisions)-1, h.hasRestoredData(r):
+		case worked && i < len(h.revisions)-1, r.WithData:
 			return nil // its image has worked on the data since any newer one
 		case found == nil && images.isOlder(name, current, image) && h.mayHaveRun(r, v, image):
 			found = &skep.NewerData{Service: name, Revision: r.Number}
@@ -145,10 +144,4 @@ func (h history) mayHaveRun(r *skep.StackRevision, v *api.Service, image string)
 		rejected = rejected || t.GetStatus().GetState() == api.TaskState_REJECTED
 	}
 	return !rejected
-}
-
-// hasRestoredData reports whether r is a rollback that has returned the data too.
-func (h history) hasRestoredData(r *skep.StackRevision) bool {
-	b, exists := collection.DataRollbacks().Get(h.snapshot, state.DataRollbackID(h.stack))
-	return exists && b.Id == r.RecordId
 }

@@ -18,13 +18,25 @@ type Revisions struct {
 	history
 	// contents is keyed by number, and lacks those that were not kept.
 	contents map[uint64]*skep.StackContent
+	// compared holds the results of SameSpecs, which a choice needs for each backup.
+	compared map[[2]uint64]bool
 }
 
-// ReadRevisions returns the history of a stack, which may be empty.
+// ReadRevisions returns the history of a stack, which may be empty. Like [revision.List], it leaves out the revisions
+// that are kept only for a backup.
 func ReadRevisions(s *store.Snapshot, stack string) Revisions {
-	all := Revisions{history: readHistory(s, stack, false), contents: map[uint64]*skep.StackContent{}}
+	return withContents(readHistory(s, stack, false))
+}
+
+// ReadAllRevisions is like [ReadRevisions], and includes the revisions that are kept only for a backup.
+func ReadAllRevisions(s *store.Snapshot, stack string) Revisions {
+	return withContents(readHistory(s, stack, false).withOlder())
+}
+
+func withContents(h history) Revisions {
+	all := Revisions{history: h, contents: map[uint64]*skep.StackContent{}, compared: map[[2]uint64]bool{}}
 	for _, r := range all.revisions {
-		if content, err := revision.Content(s, stack, r); err == nil {
+		if content, err := revision.Content(h.snapshot, h.stack, r); err == nil {
 			all.contents[r.Number] = content
 		}
 	}
@@ -45,6 +57,16 @@ func (all Revisions) Content(number uint64) (*skep.StackContent, error) {
 
 // SameSpecs reports whether two revisions are one version of the stack.
 func (all Revisions) SameSpecs(a, b uint64) bool {
+	pair := [2]uint64{a, b}
+	same, known := all.compared[pair]
+	if !known {
+		same = all.areOneVersion(a, b)
+		all.compared[pair] = same
+	}
+	return same
+}
+
+func (all Revisions) areOneVersion(a, b uint64) bool {
 	first, second := all.contents[a], all.contents[b]
 	if first == nil || second == nil {
 		return false

@@ -27,7 +27,7 @@ type Server struct {
 // ListRevisions returns the revisions of a stack and its drift.
 func (s *Server) ListRevisions(_ context.Context, r *skep.ListStackRevisionsRequest,
 ) (*skep.ListStackRevisionsResponse, error) {
-	h := readHistory(s.Store.Read(), r.GetStack(), r.GetShowEnv())
+	h := readHistory(s.Store.Read(), r.GetStack(), r.GetShowEnv()).withOlder()
 	if len(h.revisions) == 0 {
 		return nil, h.errNone()
 	}
@@ -40,7 +40,7 @@ func (s *Server) ListRevisions(_ context.Context, r *skep.ListStackRevisionsRequ
 // DiffRevision compares a revision with the one before it.
 func (s *Server) DiffRevision(_ context.Context, r *skep.DiffStackRevisionRequest) (*skep.StackPlan, error) {
 	h := history{snapshot: s.Store.Read(), stack: r.GetStack()}
-	h.revisions = revision.List(h.snapshot, h.stack)
+	h.revisions = revision.All(h.snapshot, h.stack)
 	i, err := h.find(r.GetNumber())
 	if err != nil {
 		return nil, err

@@ -73,7 +73,7 @@ func (h history) worked(i int) bool {
 
 // HasTasksOf reports whether v has the tasks that a revision gave it.
 func HasTasksOf(s *store.Snapshot, stack string, number uint64, v *api.Service) bool {
-	for _, r := range revision.List(s, stack) {
+	for _, r := range revision.All(s, stack) {
 		if r.Number != number {
 			continue
 		}

@@ -5,7 +5,8 @@
 //
 // # Guarantees
 //
-//   - A stack has at most [Kept] revisions, with at most [MaxBytes] of content together.
+//   - A stack has at most [Kept] revisions, and those from before the backups that [UpdateRetention] keeps. They have at
+//     most 16 MiB of content together.
 //   - A piece of content exists only while the list has its revision.
 //   - Content refers to no object by ID, so it keeps none from being removed.
 package revision

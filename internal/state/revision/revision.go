@@ -37,10 +37,28 @@ func Stacks(s *store.Snapshot) []string {
 	return names
 }
 
-// List returns the revisions of a stack, oldest first. The caller may modify them.
+// List returns the revisions of a stack, oldest first. It leaves out those that are kept only for a backup, so that no
+// default reaches back to them. The caller may modify them.
 func List(s *store.Snapshot, stack string) []*skep.StackRevision {
+	return slices.DeleteFunc(All(s, stack), (*skep.StackRevision).GetKeptForBackup)
+}
+
+// All is like [List], and includes the revisions that are kept only for a backup.
+func All(s *store.Snapshot, stack string) []*skep.StackRevision {
 	history, _ := collection.StackHistories().Get(s, state.StackHistoryID(stack))
+	markRollbackWithData(s, stack, history.GetRevisions())
 	return history.GetRevisions()
+}
+
+// markRollbackWithData sets WithData in the revision of the stack's latest rollback with data. The next write of the list
+// stores that. Release 0.11.0 has only the record of the rollback.
+func markRollbackWithData(s *store.Snapshot, stack string, list []*skep.StackRevision) {
+	b, exists := collection.DataRollbacks().Get(s, state.DataRollbackID(stack))
+	for _, r := range list {
+		if exists && r.RecordId == b.Id {
+			r.WithData = true
+		}
+	}
 }
 
 // Newest returns the last revision of a list, or nil.
@@ -51,13 +69,19 @@ func Newest(list []*skep.StackRevision) *skep.StackRevision {
 	return list[len(list)-1]
 }
 
-// Undone returns the failed revision that the newest one of a list has rolled back, or nil.
+// Undone returns the failed revision that the newest one of a list has rolled back, or nil. It is also nil once the user has
+// recovered from the failure, with the data or after a failed rollback.
 func Undone(list []*skep.StackRevision) *skep.StackRevision {
-	if !Newest(list).GetRollback() {
+	newest := Newest(list)
+	if !newest.GetRollback() {
 		return nil
 	}
 	previous := Newest(list[:len(list)-1])
 	if previous.GetOutcome() != skep.StackRevision_FAILED {
+		return nil
+	}
+	isRecovery := newest.WithData || previous.Rollback
+	if isRecovery && newest.Outcome == skep.StackRevision_SUCCEEDED {
 		return nil
 	}
 	return previous
@@ -116,18 +140,14 @@ func Add(ctx context.Context, to *store.Store, stack string, r *skep.StackRevisi
 	r.Size = uint64(len(data))
 	pieces := slices.Collect(slices.Chunk(data, pieceBytes))
 	err = to.Update(ctx, func(tx *store.Tx) error {
-		list := List(tx.Snapshot, stack)
+		list := All(tx.Snapshot, stack)
 		r.Number = Newest(list).GetNumber() + 1
-		var dropped []*skep.StackRevision
+		var replaced []*skep.StackRevision
 		if last := Newest(list); last != nil && last.RecordId == r.RecordId {
-			r.Number, dropped, list = last.Number, append(dropped, last), list[:len(list)-1]
+			r.Number, replaced, list = last.Number, append(replaced, last), list[:len(list)-1]
 		}
-		for list = append(list, r); len(list) > Kept || totalSize(list) > maxBytes; {
-			i := oldestToDrop(list)
-			dropped = append(dropped, list[i])
-			list = slices.Delete(list, i, i+1)
-		}
-		return cmp.Or(removeContent(tx, stack, dropped), writeList(tx, stack, list))
+		kept, dropped := applyLimits(append(list, r), r.Time.AsTime())
+		return cmp.Or(removeContent(tx, stack, slices.Concat(replaced, dropped)), writeList(tx, stack, kept))
 	})
 	for i, id := range pieceIDs(stack, r) {
 		if err != nil {
@@ -152,7 +172,7 @@ func Replace(ctx context.Context, in *store.Store, stack string, number uint64, 
 		return err
 	}
 	return in.Update(ctx, func(tx *store.Tx) error {
-		list := List(tx.Snapshot, stack)
+		list := All(tx.Snapshot, stack)
 		i := slices.IndexFunc(list, func(r *skep.StackRevision) bool { return r.Number == number })
 		if i < 0 || list[i].Size > pieceBytes {
 			return nil
@@ -166,15 +186,6 @@ func Replace(ctx context.Context, in *store.Store, stack string, number uint64, 
 	})
 }
 
-// oldestToDrop returns the index of the oldest revision other than the last that succeeded.
-func oldestToDrop(list []*skep.StackRevision) int {
-	succeeded := func(r *skep.StackRevision) bool { return r.Outcome == skep.StackRevision_SUCCEEDED }
-	if succeeded(list[0]) && !slices.ContainsFunc(list[1:], succeeded) {
-		return 1
-	}
-	return 0
-}
-
 func compress(content *skep.StackContent) ([]byte, error) {
 	data, err := proto.Marshal(content)
 	var compressed bytes.Buffer
@@ -184,16 +195,9 @@ func compress(content *skep.StackContent) ([]byte, error) {
 	return compressed.Bytes(), err
 }
 
-func totalSize(list []*skep.StackRevision) (size uint64) {
-	for _, r := range list {
-		size += r.Size
-	}
-	return size
-}
-
 // SetOutcome records the outcome of a revision. It does nothing if that one is no longer kept.
 func SetOutcome(tx *store.Tx, stack string, number uint64, to skep.StackRevision_Outcome) error {
-	list := List(tx.Snapshot, stack)
+	list := All(tx.Snapshot, stack)
 	for _, r := range list {
 		if r.Number == number && r.Outcome != to {
 			r.Outcome = to
@@ -206,7 +210,7 @@ func SetOutcome(tx *store.Tx, stack string, number uint64, to skep.StackRevision
 // Remove deletes all revisions of a stack, or returns a NotFound error if it has none.
 func Remove(ctx context.Context, from *store.Store, stack string) error {
 	return from.Update(ctx, func(tx *store.Tx) error {
-		list := List(tx.Snapshot, stack)
+		list := All(tx.Snapshot, stack)
 		if len(list) == 0 {
 			return model.Errorf(model.NotFound, "stack %.80q has no revisions", stack)
 		}
@@ -228,6 +232,10 @@ func removeContent(tx *store.Tx, stack string, revisions []*skep.StackRevision) 
 	return nil
 }
 
+// writeList stores the revisions, and with them what the shorter-lived records of restores and rollbacks show.
 func writeList(tx *store.Tx, stack string, list []*skep.StackRevision) error {
-	return collection.StackHistories().Put(tx, &skep.StackRevisions{Stack: stack, Revisions: list})
+	markRollbackWithData(tx.Snapshot, stack, list)
+	precedesHistory := func(r *skep.DataReturn) bool { return r.At.AsTime().Before(list[0].Time.AsTime()) }
+	returns := slices.DeleteFunc(DataReturnsOf(tx.Snapshot, stack), precedesHistory)
+	return collection.StackHistories().Put(tx, &skep.StackRevisions{Stack: stack, Revisions: list, DataReturns: returns})
 }

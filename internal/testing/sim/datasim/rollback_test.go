@@ -17,6 +17,7 @@ import (
 	"skep/internal/stack/leader"
 	"skep/internal/state"
 	"skep/internal/state/collection"
+	"skep/internal/state/revision"
 	"skep/model"
 	"skep/store"
 )
@@ -94,6 +95,10 @@ func (w *shopWorld) expectSuccess() {
 	d, _ := collection.Deploys().Get(w.Store.Read(), state.DeployID(shop, w.rollback().Id))
 	if d.GetOutcome() != skep.StackDeploy_SUCCEEDED {
 		w.Fatalf("the deploy of the rollback is %v", d)
+	}
+	stored, _ := collection.StackHistories().Get(w.Store.Read(), state.StackHistoryID(shop))
+	if !revision.Newest(stored.Revisions).WithData || len(stored.DataReturns) == 0 || revision.Undone(stored.Revisions) != nil {
+		w.Fatalf("the history does not end with a recovery of the data: %v", stored)
 	}
 	w.expectRolledBack()
 }
