@@ -8,7 +8,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"skep/api/skep"
-	"skep/internal/docker/registry"
 	"skep/internal/text/escape"
 )
 
@@ -20,7 +19,8 @@ the same form exist, and whether its image has left the registry. It needs no
 project files, and changes nothing.
 
 The exit status is 1 if a lookup failed, and otherwise 2 if an image has left its
-registry, or has an update other than a new major version.`,
+registry, or has an update. A higher major number, or a tag of another form, does
+not count.`,
 		Example: "  swarmctl image outdated\n  swarmctl image outdated -o json shop blog",
 		RunE: func(c *cobra.Command, stacks []string) error {
 			return withClient(a.conn, skep.NewImageUpdatesClient, "'image outdated'", func(client skep.ImageUpdatesClient) error {
@@ -89,10 +89,13 @@ func describeImageUpdate(u *skep.ImageUpdate) string {
 	add(u.Error != "", "a lookup failed")
 	add(u.NewDigest != "", "a new image for this tag")
 	add(len(u.NewerTags) > 0, strings.Join(u.NewerTags, ", "))
-	add(u.NewMajorTag != "", u.NewMajorTag+" is a new major version")
+	// An old tag of another scheme can have a higher number, and be no new version.
+	add(u.NewMajorTag != "" && u.NextMajorTag == "", u.NewMajorTag+" has a higher major number")
+	add(u.NextMajorTag != "", u.NextMajorTag+" and "+u.NewMajorTag+" have higher major numbers")
+	add(u.OtherFormTag != "", u.OtherFormTag+" is a higher tag of another form")
 	add(u.TagRemoved, "the registry has its image, but no longer this tag")
 	add(u.DigestUnknown, "it has no digest, so this tag may have a new image")
-	add(u.TagsCut, fmt.Sprintf("only the first %d tags were read", registry.MaxTags))
+	add(u.TagsCut, "there are too many tags to read them all")
 	add(len(findings) == 0, "up to date")
 	return strings.Join(findings, "; ")
 }

@@ -15,11 +15,13 @@ func TestImageUpdatesDecideTheExitStatus(t *testing.T) {
 		want   string
 	}{
 		{&skep.ImageUpdate{}, ExitOK, "up to date"},
-		{&skep.ImageUpdate{NewMajorTag: "17"}, ExitOK, "17 is a new major version"},
-		{&skep.ImageUpdate{TagsCut: true}, ExitOK, "only the first 50000 tags"},
+		{&skep.ImageUpdate{NewMajorTag: "17"}, ExitOK, "17 has a higher major number"},
+		{&skep.ImageUpdate{NextMajorTag: "16", NewMajorTag: "17"}, ExitOK, "16 and 17 have higher major numbers"},
+		{&skep.ImageUpdate{OtherFormTag: "12.0"}, ExitOK, "12.0 is a higher tag of another form"},
+		{&skep.ImageUpdate{TagsCut: true}, ExitOK, "too many tags"},
 		{&skep.ImageUpdate{TagRemoved: true}, ExitOK, "no longer this tag"},
 		{&skep.ImageUpdate{DigestUnknown: true}, ExitOK, "it has no digest"},
-		{&skep.ImageUpdate{NewDigest: "sha256:b", NewMajorTag: "17"}, ExitChanges, "a new image for this tag; 17 is"},
+		{&skep.ImageUpdate{NewDigest: "sha256:b", NewMajorTag: "17"}, ExitChanges, "a new image for this tag; 17 has"},
 		{&skep.ImageUpdate{NewerTags: []string{"1.24.7", "1.25.5"}}, ExitChanges, "1.24.7, 1.25.5"},
 		{&skep.ImageUpdate{Gone: true, Stack: "git", LastNode: "web1"}, ExitChanges, "run this on web1"},
 		{&skep.ImageUpdate{Error: "refused\x1b"}, ExitError, "service git_db: refused"},

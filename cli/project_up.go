@@ -90,7 +90,7 @@ func newUpCommand(a *app) *cobra.Command {
 		Long: `Deploy the project, or some services and their dependencies, and wait until it
 works. A deploy that fails is undone, unless none has succeeded yet. The leader
 runs the deploy, so it goes on if this command is interrupted.`,
-		Example: "  swarmctl up\n  swarmctl up --pull always web\n  swarmctl up --pull always --backup\n  swarmctl up --prepare\n  swarmctl -f compose.yaml -f prod.yaml up",
+		Example: "  swarmctl up\n  swarmctl up --pull always --no-deps web\n  swarmctl up --pull always --backup\n  swarmctl up --prepare\n  swarmctl -f compose.yaml -f prod.yaml up",
 		RunE:    func(c *cobra.Command, args []string) error { return a.up(c, flags, running, args) },
 	}
 	set := c.Flags()

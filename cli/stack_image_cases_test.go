@@ -78,6 +78,7 @@ type imageCase struct {
 	nodes       []*api.Node
 	onNodes     []*skep.NodeTag
 	olderLeader bool
+	unchanged   []string
 	names       []string // pairs of a digest and its name
 
 	mu      sync.Mutex
@@ -86,7 +87,7 @@ type imageCase struct {
 
 func newImageCase(t *testing.T, facts string) *imageCase {
 	c := &imageCase{stack: &compose.Stack{Name: "app"}, deployed: map[string]*api.ServiceSpec{}, registry: map[string]string{}}
-	c.nodes = []*api.Node{{Id: "n1"}}
+	c.nodes = []*api.Node{{Id: "n1", Description: &api.NodeDescription{Platform: &api.Platform{Os: "linux", Architecture: "x86_64"}}}}
 	for line := range strings.Lines(facts) {
 		words := strings.Fields(regexp.MustCompile(`@\w+`).ReplaceAllStringFunc(line, c.digestNamed))
 		options := map[string]string{}
@@ -121,6 +122,9 @@ func (c *imageCase) add(t *testing.T, words []string, options map[string]string)
 		if tag != words[2] {
 			spec.Task.Placement = &api.Placement{Platforms: []*api.Platform{{Architecture: "deployed"}}}
 		}
+		if options["pin"] != "" {
+			spec.Task.Placement.Constraints = []string{"node.id==" + options["pin"]}
+		}
 		if options["job"] != "" {
 			spec.Mode = &api.ServiceSpec_ReplicatedJob{ReplicatedJob: &api.ReplicatedJob{}}
 			c.stack.Inactive = append(c.stack.Inactive, spec.Annotations.Name)
@@ -139,6 +143,8 @@ func (c *imageCase) add(t *testing.T, words []string, options map[string]string)
 		}
 		tag, sum, _ := strings.Cut(words[2], "@")
 		c.onNodes = append(c.onNodes, &skep.NodeTag{NodeId: words[1], Tag: tag, Digests: strings.Fields(sum)})
+	case "unchanged":
+		c.unchanged = words[1:]
 	case "leader":
 		c.olderLeader = true
 	default:
@@ -183,6 +189,10 @@ func imageCaseSpec(key, image, label string, options map[string]string) *api.Ser
 func (c *imageCase) Invoke(_ context.Context, method string, request, response any, _ ...grpc.CallOption) error {
 	switch response := response.(type) {
 	case *skep.ResolveImageResponse:
+		if request.(*skep.ResolveImageRequest).CompareWith != "" {
+			response.UnchangedPlatforms = c.unchanged
+			return nil
+		}
 		c.resolve(strings.TrimPrefix(request.(*skep.ResolveImageRequest).Image, "docker.io/library/"), response)
 	case *skep.ListComposeImagesResponse:
 		for _, u := range c.uses {

@@ -66,6 +66,9 @@ func (a *app) prepareImages(ctx context.Context, r *stackRequest, current map[st
 	if err := a.checkLocalBuilds(ctx, r, facts); err != nil {
 		return err
 	}
+	if err := r.compareImages(ctx, facts); err != nil {
+		return err
+	}
 	choices, err := facts.Choose()
 	if err != nil {
 		return err
@@ -192,6 +195,28 @@ func (a *app) askRegistries(ctx context.Context, r *stackRequest, facts *imagech
 		}
 	}
 	return all, ctx.Err()
+}
+
+// compareImages adds to the facts for which platforms each tag that has moved still has the deployed image. Without an answer,
+// as from an older manager, the image counts as new.
+func (r *stackRequest) compareImages(ctx context.Context, facts *imagechoice.Facts) (err error) {
+	comparisons := facts.Comparisons()
+	if len(comparisons) == 0 {
+		return nil
+	}
+	if facts.Nodes, err = r.facts.nodes(); err != nil {
+		return err
+	}
+	facts.Unchanged = map[imagechoice.Comparison][]string{}
+	for c, service := range comparisons {
+		_, newest, _ := strings.Cut(c.Newest, "@")
+		found, _ := skep.NewRegistriesClient(r.conn.grpc).ResolveImage(ctx, &skep.ResolveImageRequest{
+			Image: c.Newest, KnownDigest: newest, CompareWith: c.Deployed,
+			RegistryAuth: r.specOf(service).Task.GetContainer().GetPullOptions().GetRegistryAuth(),
+		})
+		facts.Unchanged[c] = found.GetUnchangedPlatforms()
+	}
+	return ctx.Err()
 }
 
 // errUncheckedTags is the error of a command that needs the registry for every tag.

@@ -119,9 +119,10 @@ type ImageUpdate struct {
 	Stack   string                 `protobuf:"bytes,2,opt,name=stack,proto3" json:"stack,omitempty"`
 	// The image in the service's spec. For a bare tag, it has the digest that a node has run, if that is known.
 	Image string `protobuf:"bytes,3,opt,name=image,proto3" json:"image,omitempty"`
-	// The digest that the tag names now, if that is another image.
+	// The digest that the tag names now, if that may be another image on a node that meets the service's constraints.
 	NewDigest string `protobuf:"bytes,4,opt,name=new_digest,json=newDigest,proto3" json:"new_digest,omitempty"`
-	// Tags of the same form and major version, oldest first: the newest with the same minor version, and the newest of all.
+	// Tags of the same form and major version, oldest first: the newest with the same minor version, the newest with the
+	// next one, and the newest of all.
 	NewerTags []string `protobuf:"bytes,5,rep,name=newer_tags,json=newerTags,proto3" json:"newer_tags,omitempty"`
 	// The newest tag of the same form, if it has a higher major version.
 	NewMajorTag string `protobuf:"bytes,6,opt,name=new_major_tag,json=newMajorTag,proto3" json:"new_major_tag,omitempty"`
@@ -136,7 +137,11 @@ type ImageUpdate struct {
 	// The repository has too many tags, so there may be newer ones than those above.
 	TagsCut bool `protobuf:"varint,11,opt,name=tags_cut,json=tagsCut,proto3" json:"tags_cut,omitempty"`
 	// Why a lookup failed. The other fields have what was found nevertheless.
-	Error         string `protobuf:"bytes,12,opt,name=error,proto3" json:"error,omitempty"`
+	Error string `protobuf:"bytes,12,opt,name=error,proto3" json:"error,omitempty"`
+	// The newest tag of the next major version, if new_major_tag has a later one.
+	NextMajorTag string `protobuf:"bytes,13,opt,name=next_major_tag,json=nextMajorTag,proto3" json:"next_major_tag,omitempty"`
+	// If no tag of the same form is newer: a higher tag whose text differs only in its numbers, or in how many it has.
+	OtherFormTag  string `protobuf:"bytes,14,opt,name=other_form_tag,json=otherFormTag,proto3" json:"other_form_tag,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -255,6 +260,20 @@ func (x *ImageUpdate) GetError() string {
 	return ""
 }
 
+func (x *ImageUpdate) GetNextMajorTag() string {
+	if x != nil {
+		return x.NextMajorTag
+	}
+	return ""
+}
+
+func (x *ImageUpdate) GetOtherFormTag() string {
+	if x != nil {
+		return x.OtherFormTag
+	}
+	return ""
+}
+
 var File_api_skep_image_updates_proto protoreflect.FileDescriptor
 
 const file_api_skep_image_updates_proto_rawDesc = "" +
@@ -263,7 +282,7 @@ const file_api_skep_image_updates_proto_rawDesc = "" +
 	"\x17ListImageUpdatesRequest\x12\x16\n" +
 	"\x06stacks\x18\x01 \x03(\tR\x06stacks\"L\n" +
 	"\x18ListImageUpdatesResponse\x120\n" +
-	"\bservices\x18\x01 \x03(\v2\x14.skep.v1.ImageUpdateR\bservices\"\xdf\x02\n" +
+	"\bservices\x18\x01 \x03(\v2\x14.skep.v1.ImageUpdateR\bservices\"\xab\x03\n" +
 	"\vImageUpdate\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x14\n" +
 	"\x05stack\x18\x02 \x01(\tR\x05stack\x12\x14\n" +
@@ -280,7 +299,9 @@ const file_api_skep_image_updates_proto_rawDesc = "" +
 	"\x0edigest_unknown\x18\n" +
 	" \x01(\bR\rdigestUnknown\x12\x19\n" +
 	"\btags_cut\x18\v \x01(\bR\atagsCut\x12\x14\n" +
-	"\x05error\x18\f \x01(\tR\x05error2~\n" +
+	"\x05error\x18\f \x01(\tR\x05error\x12$\n" +
+	"\x0enext_major_tag\x18\r \x01(\tR\fnextMajorTag\x12$\n" +
+	"\x0eother_form_tag\x18\x0e \x01(\tR\fotherFormTag2~\n" +
 	"\fImageUpdates\x12n\n" +
 	"\x10ListImageUpdates\x12 .skep.v1.ListImageUpdatesRequest\x1a!.skep.v1.ListImageUpdatesResponse\"\x15ʮ\xee\x98\x02\x0f\n" +
 	"\rswarm-managerB\x14Z\x12skep/api/skep;skepb\x06proto3"

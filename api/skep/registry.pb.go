@@ -451,8 +451,10 @@ type ResolveImageRequest struct {
 	KnownDigest string `protobuf:"bytes,3,opt,name=known_digest,json=knownDigest,proto3" json:"known_digest,omitempty"`
 	// Return FAILED_PRECONDITION without asking the registry if no stored login matches the image.
 	RequireStoredLogin bool `protobuf:"varint,4,opt,name=require_stored_login,json=requireStoredLogin,proto3" json:"require_stored_login,omitempty"`
-	unknownFields      protoimpl.UnknownFields
-	sizeCache          protoimpl.SizeCache
+	// The digest of an earlier index in the same repository, for unchanged_platforms.
+	CompareWith   string `protobuf:"bytes,5,opt,name=compare_with,json=compareWith,proto3" json:"compare_with,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ResolveImageRequest) Reset() {
@@ -513,6 +515,13 @@ func (x *ResolveImageRequest) GetRequireStoredLogin() bool {
 	return false
 }
 
+func (x *ResolveImageRequest) GetCompareWith() string {
+	if x != nil {
+		return x.CompareWith
+	}
+	return ""
+}
+
 type ResolveImageResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The descriptor of the image's manifest or index.
@@ -525,9 +534,12 @@ type ResolveImageResponse struct {
 	// The lookup failed because the manager could not connect to the registry.
 	Unreachable bool `protobuf:"varint,6,opt,name=unreachable,proto3" json:"unreachable,omitempty"`
 	// The registry has said that the image does not exist, or has denied access to it.
-	Missing       bool `protobuf:"varint,7,opt,name=missing,proto3" json:"missing,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Missing bool `protobuf:"varint,7,opt,name=missing,proto3" json:"missing,omitempty"`
+	// The platforms, as in "linux/amd64", for which the image and compare_with have the same manifests. Empty if the
+	// registry no longer has that index, or if the comparison has failed.
+	UnchangedPlatforms []string `protobuf:"bytes,8,rep,name=unchanged_platforms,json=unchangedPlatforms,proto3" json:"unchanged_platforms,omitempty"`
+	unknownFields      protoimpl.UnknownFields
+	sizeCache          protoimpl.SizeCache
 }
 
 func (x *ResolveImageResponse) Reset() {
@@ -607,6 +619,13 @@ func (x *ResolveImageResponse) GetMissing() bool {
 		return x.Missing
 	}
 	return false
+}
+
+func (x *ResolveImageResponse) GetUnchangedPlatforms() []string {
+	if x != nil {
+		return x.UnchangedPlatforms
+	}
+	return nil
 }
 
 type ResolveImageResponse_Platform struct {
@@ -696,12 +715,13 @@ const file_api_skep_registry_proto_rawDesc = "" +
 	"\x16RegistryLogoutResponse\"\x1b\n" +
 	"\x19ListRegistryLoginsRequest\"L\n" +
 	"\x1aListRegistryLoginsResponse\x12.\n" +
-	"\x06logins\x18\x01 \x03(\v2\x16.skep.v1.RegistryLoginR\x06logins\"\xa5\x01\n" +
+	"\x06logins\x18\x01 \x03(\v2\x16.skep.v1.RegistryLoginR\x06logins\"\xc8\x01\n" +
 	"\x13ResolveImageRequest\x12\x14\n" +
 	"\x05image\x18\x01 \x01(\tR\x05image\x12#\n" +
 	"\rregistry_auth\x18\x02 \x01(\tR\fregistryAuth\x12!\n" +
 	"\fknown_digest\x18\x03 \x01(\tR\vknownDigest\x120\n" +
-	"\x14require_stored_login\x18\x04 \x01(\bR\x12requireStoredLogin\"\xd3\x02\n" +
+	"\x14require_stored_login\x18\x04 \x01(\bR\x12requireStoredLogin\x12!\n" +
+	"\fcompare_with\x18\x05 \x01(\tR\vcompareWith\"\x84\x03\n" +
 	"\x14ResolveImageResponse\x12\x16\n" +
 	"\x06digest\x18\x01 \x01(\tR\x06digest\x12\x1d\n" +
 	"\n" +
@@ -710,7 +730,8 @@ const file_api_skep_registry_proto_rawDesc = "" +
 	"\tplatforms\x18\x04 \x03(\v2&.skep.v1.ResolveImageResponse.PlatformR\tplatforms\x12\x14\n" +
 	"\x05error\x18\x05 \x01(\tR\x05error\x12 \n" +
 	"\vunreachable\x18\x06 \x01(\bR\vunreachable\x12\x18\n" +
-	"\amissing\x18\a \x01(\bR\amissing\x1aX\n" +
+	"\amissing\x18\a \x01(\bR\amissing\x12/\n" +
+	"\x13unchanged_platforms\x18\b \x03(\tR\x12unchangedPlatforms\x1aX\n" +
 	"\bPlatform\x12\x0e\n" +
 	"\x02os\x18\x01 \x01(\tR\x02os\x12\"\n" +
 	"\farchitecture\x18\x02 \x01(\tR\farchitecture\x12\x18\n" +

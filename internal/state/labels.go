@@ -207,3 +207,6 @@ func LabelsOn(object Object) []string {
 	}
 	return nil
 }
+
+// StackImageLabel is Docker's label for the image of a service as the files of its stack name it.
+const StackImageLabel = "com.docker.stack.image"

@@ -46,10 +46,19 @@ func (l Lookups) Digest(ctx context.Context, image reference.Named) (digest stri
 }
 
 // Tags implements [registry.Client.Tags].
-func (l Lookups) Tags(ctx context.Context, repository reference.Named) (tags []string, cut bool, err error) {
+func (l Lookups) Tags(ctx context.Context, repository reference.Named, after string) (tags []string, cut bool, err error) {
 	err = l.server.withLogins(ctx, l.own, l.stored, func(login registry.Login) (err error) {
-		tags, cut, err = l.server.client.Tags(ctx, repository, login)
+		tags, cut, err = l.server.client.Tags(ctx, repository, login, after)
 		return err
 	})
 	return tags, cut, err
+}
+
+// UnchangedPlatforms implements [registry.Client.UnchangedPlatforms]. A failure gives none, so that the image counts as new.
+func (l Lookups) UnchangedPlatforms(ctx context.Context, repository reference.Named, digests [2]string) (unchanged []string) {
+	_ = l.server.withLogins(ctx, l.own, l.stored, func(login registry.Login) (err error) {
+		unchanged, err = l.server.client.UnchangedPlatforms(ctx, repository, login, digests)
+		return err
+	})
+	return unchanged
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/distribution/reference"
+	"github.com/opencontainers/go-digest"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"skep/api/skep"
@@ -173,7 +174,11 @@ func (m *Server) ResolveImage(ctx context.Context, r *skep.ResolveImageRequest) 
 		return err
 	})
 	if err != nil {
-		found = &skep.ResolveImageResponse{Error: err.Error(), Unreachable: registry.Unreachable(err), Missing: registry.Missing(err)}
+		return &skep.ResolveImageResponse{Error: err.Error(), Unreachable: registry.Unreachable(err), Missing: registry.Missing(err)}, nil
+	}
+	if digest.Digest(r.CompareWith).Validate() == nil {
+		lookups := Lookups{server: m, own: r.RegistryAuth, stored: stored}
+		found.UnchangedPlatforms = lookups.UnchangedPlatforms(ctx, name, [2]string{r.CompareWith, found.Digest})
 	}
 	return found, nil
 }

@@ -36,7 +36,7 @@ const (
 	connectTimeout = 3 * time.Second
 	// maxDocument limits the size of a manifest or image config.
 	maxDocument = 4 << 20
-	// maxRemembered limits the digests whose platforms a Client keeps.
+	// maxRemembered limits the digests whose platforms or manifests a Client keeps.
 	maxRemembered = 1000
 	// anyDigest is the known digest of a caller that needs no platforms.
 	anyDigest = "*"
@@ -52,6 +52,8 @@ type Client struct {
 	mu sync.Mutex
 	// platforms is keyed by digest.
 	platforms map[string][]ocispec.Platform
+	// indexes holds the manifests of each index, by its digest.
+	indexes map[string][]ocispec.Descriptor
 }
 
 func (c *Client) settings(ctx context.Context) Settings {
@@ -152,14 +154,14 @@ func (c *Client) call(
 	}
 	defer transport.CloseIdleConnections()
 	r.PlainHTTP = e.plainHTTP
-	r.Client = &auth.Client{
-		Client: &http.Client{Transport: transport},
+	r.Client = tolerantClient{&auth.Client{
+		Client: &http.Client{Transport: withRetries(transport)},
 		Cache:  auth.NewCache(),
 		Credential: auth.StaticCredential(e.host, auth.Credential{
 			Username: login.Username, Password: login.Password,
 			RefreshToken: login.IdentityToken, AccessToken: login.RegistryToken,
 		}),
-	}
+	}}
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	if err = f(ctx, r); e.insecure && errors.Is(err, http.ErrSchemeMismatch) {
@@ -185,7 +187,7 @@ func (c *Client) lookUp(
 	case kindOf(err) != model.Internal, Unreachable(err), statusOf(err) == http.StatusTooManyRequests:
 		return out, err
 	}
-	if out, err = inspect(ctx, repo, ref); err == nil {
+	if out, err = c.inspect(ctx, repo, ref); err == nil {
 		c.remember(out)
 	}
 	return out, err
@@ -207,7 +209,7 @@ func (c *Client) remember(found registry.DistributionInspect) {
 	c.platforms[found.Descriptor.Digest.String()] = found.Platforms
 }
 
-func inspect(
+func (c *Client) inspect(
 	ctx context.Context, repo orasregistry.Repository, ref string,
 ) (out registry.DistributionInspect, err error) {
 	var body io.ReadCloser
@@ -219,6 +221,9 @@ func inspect(
 		Manifests []ocispec.Descriptor
 		Config    *ocispec.Descriptor
 	}](body, out.Descriptor)
+	if err == nil && len(manifest.Manifests) > 0 {
+		c.rememberIndex(out.Descriptor, manifest.Manifests)
+	}
 	for _, m := range manifest.Manifests {
 		if m.Platform != nil {
 			out.Platforms = append(out.Platforms, *m.Platform)

@@ -28,9 +28,10 @@ func (c *Client) Digest(ctx context.Context, image reference.Named, login Login)
 	return found.Descriptor.Digest.String(), err
 }
 
-// Tags lists the tags of a repository. cut is set if it has more than MaxTags. An error comes with the tags that were
-// read before it. It asks no mirror, which may list only what it has cached, and an engine cannot list tags.
-func (c *Client) Tags(ctx context.Context, repository reference.Named, login Login) (tags []string, cut bool, err error) {
+// Tags lists the tags of a repository that follow after in the registry's order, or all if that is "". cut is set if there
+// are more than MaxTags. An error comes with the tags that were read before it. It asks no mirror, which may list only what
+// it has cached, and an engine cannot list tags.
+func (c *Client) Tags(ctx context.Context, repository reference.Named, login Login, after string) (tags []string, cut bool, err error) {
 	ref, err := orasregistry.ParseReference(repository.Name())
 	if err != nil {
 		return nil, false, model.Errorf(model.Invalid, "image %s: %w", repository, err)
@@ -39,7 +40,7 @@ func (c *Client) Tags(ctx context.Context, repository reference.Named, login Log
 		r.TagListPageSize = tagsPerPage
 		repo, err := r.Repository(ctx, ref.Repository)
 		if err == nil {
-			tags, err = readTags(ctx, repo)
+			tags, err = readTags(ctx, repo, after)
 		}
 		return err
 	})
@@ -56,8 +57,8 @@ func (c *Client) Tags(ctx context.Context, repository reference.Named, login Log
 	return tags, false, model.Errorf(kind, "list the tags of %s: %w", reference.FamiliarName(repository), err)
 }
 
-func readTags(ctx context.Context, repo orasregistry.Repository) (tags []string, _ error) {
-	for after := ""; ; {
+func readTags(ctx context.Context, repo orasregistry.Repository, after string) (tags []string, _ error) {
+	for {
 		var lastPage []string
 		err := repo.Tags(ctx, after, func(page []string) error {
 			lastPage = page

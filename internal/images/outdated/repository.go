@@ -4,13 +4,14 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"sync"
 
 	"github.com/distribution/reference"
 	"github.com/opencontainers/go-digest"
 
+	"skep/api"
 	"skep/api/skep"
 	"skep/internal/docker/logins"
+	"skep/internal/docker/registry"
 	"skep/model"
 )
 
@@ -21,6 +22,10 @@ type repository struct {
 	services []service
 	// refusalAdvice continues the error if the registry refuses a lookup.
 	refusalAdvice string
+	// nodes are those of the swarm.
+	nodes []*api.Node
+	// lists holds the tags that have been listed, by the tag after which they begin.
+	lists map[string]tagList
 }
 
 // service is one service, and the result for it.
@@ -30,6 +35,9 @@ type service struct {
 	tag string
 	// digests all name the deployed image. There are none if that is unknown.
 	digests []string
+	// digestInFiles means that only an edit changes the image, so any other digest is worth reporting.
+	digestInFiles bool
+	placement     *api.Placement
 }
 
 // check fills in the results of the services. It makes each request once.
@@ -54,28 +62,39 @@ func (r *repository) check(ctx context.Context) {
 		answers[image.String()] = answer{found, err}
 		return found, err
 	}
-	var cut bool
-	listTags := sync.OnceValues(func() (tags []string, err error) {
-		tags, cut, err = r.lookups.Tags(ctx, r.name)
-		return tags, err
-	})
 	for _, s := range r.services {
 		if err := r.compare(s, digestOf); err != nil {
 			s.update.Error = r.describe(ctx, err)
 			continue
 		}
+		if r.isSameOnNodes(ctx, s) {
+			s.update.NewDigest = ""
+		}
 		current, hasVersion := parseVersion(s.tag)
 		if !hasVersion {
 			continue
 		}
-		tags, err := listTags()
-		s.update.NewerTags, s.update.NewMajorTag = newerTags(current, tags)
-		s.update.TagsCut = cut
-		isRemoved := s.update.Gone && model.KindOf(err) == model.NotFound
-		if err != nil && !isRemoved {
-			s.update.Error = r.describe(ctx, err)
+		list := r.tagsFor(ctx, s.tag)
+		newer := newerTags(current, list.tags)
+		s.update.NewerTags, s.update.OtherFormTag = newer.sameMajor, newer.otherForm
+		s.update.NextMajorTag, s.update.NewMajorTag = newer.nextMajor, newer.newestMajor
+		s.update.TagsCut = list.cut
+		isRemoved := s.update.Gone && model.KindOf(list.err) == model.NotFound
+		if list.err != nil && !isRemoved {
+			s.update.Error = r.describe(ctx, list.err)
 		}
 	}
+}
+
+// isSameOnNodes reports whether the new digest of a tag changes only the images of platforms on which s cannot run.
+func (r *repository) isSameOnNodes(ctx context.Context, s service) bool {
+	if s.update.NewDigest == "" || s.update.Gone || s.digestInFiles {
+		return false
+	}
+	return slices.ContainsFunc(s.digests, func(deployed string) bool {
+		unchanged := r.lookups.UnchangedPlatforms(ctx, r.name, [2]string{deployed, s.update.NewDigest})
+		return registry.SameOnNodes(unchanged, r.nodes, s.placement)
+	})
 }
 
 // compare finds out what the tag of s names, and whether the registry still has its image.

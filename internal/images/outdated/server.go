@@ -92,6 +92,8 @@ func imageOf(svc *api.Service, uses map[string]*skep.ImageUse) (_ reference.Name
 		return nil, service{}, false
 	}
 	checked := service{update: &skep.ImageUpdate{Service: store.NameOf(svc), Stack: access.SubjectOf(svc).Stack, Image: image}}
+	checked.placement = svc.GetSpec().GetTask().GetPlacement()
+	checked.digestInFiles = strings.Contains(svc.GetSpec().GetAnnotations().GetLabels()[state.StackImageLabel], "@")
 	if tagged, ok := reference.TagNameOnly(name).(reference.Tagged); ok {
 		checked.tag = tagged.Tag()
 	}
@@ -130,7 +132,10 @@ func (s *Server) repositoryFor(snapshot *store.Snapshot, caller *access.Caller, 
 	if scope, isStored := logins.ScopeFor(snapshot, name.Name()); isStored && !mayUseLogins {
 		advice = "the stored login was not used, because the user lacks the grant --allow-registry " + scope
 	}
-	return &repository{name: name, lookups: s.Logins.LookupsFor(snapshot, svc, mayUseLogins), refusalAdvice: advice}
+	return &repository{
+		name: name, lookups: s.Logins.LookupsFor(snapshot, svc, mayUseLogins), refusalAdvice: advice,
+		nodes: slices.Collect(snapshot.Nodes.All()), lists: map[string]tagList{},
+	}
 }
 
 func checkAll(ctx context.Context, repositories map[string]*repository) {

@@ -40,6 +40,7 @@ func serve(t *testing.T, w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("WWW-Authenticate", `Basic realm="test"`)
 		w.WriteHeader(http.StatusUnauthorized)
 	case repository == "limited", repository == "unlisted" && name == "list":
+		w.Header().Set("Retry-After", "3600")
 		w.WriteHeader(http.StatusTooManyRequests)
 	case repository == "removed", name == "removed", name == digestOf("removed"):
 		http.NotFound(w, r)
@@ -51,7 +52,7 @@ func serve(t *testing.T, w http.ResponseWriter, r *http.Request) {
 		if !strings.HasPrefix(name, "sha256:") {
 			name = digestOf("new")
 		}
-		w.Header().Set("Content-Type", ocispec.MediaTypeImageIndex)
+		w.Header().Set("Content-Type", ocispec.MediaTypeImageManifest)
 		w.Header().Set("Content-Length", "2")
 		w.Header().Set("Docker-Content-Digest", name)
 	}
@@ -59,17 +60,27 @@ func serve(t *testing.T, w http.ResponseWriter, r *http.Request) {
 
 // serveTags lists the tags 1.0, 1.1 and so on in pages, and then 2.0.
 func serveTags(w http.ResponseWriter, r *http.Request, repository string) {
-	count := map[string]int{"paged": 2500, "unlinked": 2500, "full": registry.MaxTags - 1, "huge": registry.MaxTags + 1}[repository]
+	count := map[string]int{
+		"paged": 2500, "unlinked": 2500, "unbracketed": 2500,
+		"full": registry.MaxTags - 1, "huge": 60_000, "restarting": 60_000,
+	}[repository]
 	var tags []string
 	for i := range max(count, 2) {
 		tags = append(tags, "1."+strconv.Itoa(i))
 	}
 	tags = append(tags, "2.0")
-	tags = tags[slices.Index(tags, r.URL.Query().Get("last"))+1:]
+	if last := r.URL.Query().Get("last"); repository != "restarting" || r.URL.Query().Has("linked") {
+		tags = tags[slices.Index(tags, last)+1:]
+	}
 	if n, _ := strconv.Atoi(r.URL.Query().Get("n")); n > 0 && n < len(tags) {
 		tags = tags[:n]
-		if repository != "unlinked" {
-			w.Header().Set("Link", fmt.Sprintf(`<%s?n=%d&last=%s>; rel="next"`, r.URL.Path, n, tags[n-1]))
+		next := fmt.Sprintf("%s?n=%d&last=%s&linked", r.URL.Path, n, tags[n-1])
+		switch repository {
+		case "unlinked":
+		case "unbracketed":
+			w.Header().Set("Link", next+`; rel="next"`)
+		default:
+			w.Header().Set("Link", "<"+next+`>; rel="next"`)
 		}
 	}
 	_ = json.NewEncoder(w).Encode(map[string][]string{"tags": tags})
@@ -124,10 +135,14 @@ func TestEachServiceGetsItsOwnResult(t *testing.T) {
 		{"private:1.1" + current, &skep.ImageUpdate{NewMajorTag: "2.0"}},
 		{"limited:1.0" + old, &skep.ImageUpdate{Error: "429"}},
 		{"unlisted:1.0" + old, &skep.ImageUpdate{NewDigest: digestOf("new"), Error: "list the tags"}},
-		{"paged:1.0" + current, &skep.ImageUpdate{NewerTags: []string{"1.2499"}, NewMajorTag: "2.0"}},
-		{"unlinked:1.0" + current, &skep.ImageUpdate{NewerTags: []string{"1.2499"}, NewMajorTag: "2.0"}},
-		{"full:1.0" + current, &skep.ImageUpdate{NewerTags: []string{"1.49998"}, NewMajorTag: "2.0"}},
-		{"huge:1.0" + current, &skep.ImageUpdate{NewerTags: []string{"1.49999"}, TagsCut: true}},
+		{"paged:1.0" + current, &skep.ImageUpdate{NewerTags: []string{"1.1", "1.2499"}, NewMajorTag: "2.0"}},
+		{"unlinked:1.0" + current, &skep.ImageUpdate{NewerTags: []string{"1.1", "1.2499"}, NewMajorTag: "2.0"}},
+		{"unbracketed:1.0" + current, &skep.ImageUpdate{NewerTags: []string{"1.1", "1.2499"}, NewMajorTag: "2.0"}},
+		{"full:1.0" + current, &skep.ImageUpdate{NewerTags: []string{"1.1", "1.49998"}, NewMajorTag: "2.0"}},
+		{"huge:1.0" + current, &skep.ImageUpdate{NewerTags: []string{"1.1", "1.59999"}, NewMajorTag: "2.0"}},
+		{"huge:1.59998" + current, &skep.ImageUpdate{NewerTags: []string{"1.59999"}, NewMajorTag: "2.0", TagsCut: true}},
+		{"restarting:1.0" + current, &skep.ImageUpdate{NewerTags: []string{"1.1", "1.49999"}, TagsCut: true}},
+		{"app:1.1.0" + current, &skep.ImageUpdate{OtherFormTag: "2.0"}},
 	}
 	for i, c := range cases {
 		f.deploy("shop", fmt.Sprintf("%02d", i), f.host+"/"+c.image)

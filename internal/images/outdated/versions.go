@@ -18,6 +18,7 @@ var (
 	versionInWord = regexp.MustCompile(`^(.*?)` + versionPattern + `(.*)$`)
 	isDate        = regexp.MustCompile(`^(?:` + datePattern + `)$`)
 	number        = regexp.MustCompile(`\d+`)
+	dottedNumber  = regexp.MustCompile(`\d+(?:\.\d+)*`)
 	// buildCounter is the number of a rebuild, as in "1.2-r3". Any other number in a suffix names a variant, as in "2.14-pg15".
 	buildCounter = regexp.MustCompile(`^(.*-(?:r|ls))(\d+)$`)
 	// numberedPrerelease precedes a release, as in "2.0.0-rc1" and "3.13.0b2".
@@ -34,6 +35,9 @@ type version struct {
 	// form is the tag with a placeholder for each of its numbers.
 	form    string
 	numbers []uint64
+	// text is the tag with a placeholder for each of groups. These are the dotted numbers of the version and of its suffix.
+	text   string
+	groups [][]uint64
 	// isDate is set if the numbers are a date, which has no major version.
 	isDate bool
 	// isPrerelease is set if the tag precedes the release that form and numbers describe.
@@ -58,33 +62,59 @@ func parseVersion(tag string) (version, bool) {
 		return version{}, false
 	}
 	suffix = trailingHash.ReplaceAllString(suffix, "-HASH")
+	v.text = prefix + dottedNumber.ReplaceAllString(numbers+suffix, "#")
+	for _, group := range dottedNumber.FindAllString(numbers+suffix, -1) {
+		parsed, _ := parseNumbers(group) // one that is too large equals any other
+		v.groups = append(v.groups, parsed)
+	}
 	v.form = prefix + number.ReplaceAllString(numbers, "#") + suffix
 	if counter := buildCounter.FindStringSubmatch(suffix); counter != nil {
 		v.form = strings.TrimSuffix(v.form, counter[2]) + "#"
 		numbers += "." + counter[2]
 	}
-	for _, digits := range number.FindAllString(numbers, -1) {
-		n, err := strconv.ParseUint(digits, 10, 64)
-		if err != nil {
-			return version{}, false
-		}
-		v.numbers = append(v.numbers, n)
-	}
-	return v, true
+	var valid bool
+	v.numbers, valid = parseNumbers(numbers)
+	return v, valid
 }
 
-// follows reports whether v is a later release than current, in the same series of tags.
-func (v version) follows(current version) bool {
-	if v.isPrerelease || v.form != current.form || v.isDate != current.isDate {
-		return false
+func parseNumbers(text string) (numbers []uint64, valid bool) {
+	for _, digits := range number.FindAllString(text, -1) {
+		n, err := strconv.ParseUint(digits, 10, 64)
+		if err != nil {
+			return nil, false
+		}
+		numbers = append(numbers, n)
 	}
-	// Some repositories have tags of an earlier scheme, such as "2021.12.16" beside "1.24.3".
+	return numbers, true
+}
+
+// isReleaseLike reports whether v is a release in the scheme of current. Some repositories have tags of an earlier
+// scheme, such as "2021.12.16" beside "1.24.3".
+func (v version) isReleaseLike(current version) bool {
 	digits := func(v version) int { return len(strconv.FormatUint(v.numbers[0], 10)) }
-	if digits(v) > digits(current)+1 {
+	return !v.isPrerelease && v.isDate == current.isDate && digits(v) <= digits(current)+1
+}
+
+// follows reports whether v is a later release than current, and has the same form.
+func (v version) follows(current version) bool {
+	if v.form != current.form || !v.isReleaseLike(current) {
 		return false
 	}
 	order := slices.Compare(v.numbers, current.numbers)
 	return order > 0 || order == 0 && current.isPrerelease
+}
+
+// isHigher reports whether v has the text of current, and a higher number. Only the places that both have count, because
+// "7.4" and "7.4.2" may name one image.
+func (v version) isHigher(current version) bool {
+	if v.text != current.text || len(v.groups) != len(current.groups) || !v.isReleaseLike(current) {
+		return false
+	}
+	order := slices.CompareFunc(v.groups, current.groups, func(a, b []uint64) int {
+		places := min(len(a), len(b))
+		return slices.Compare(a[:places], b[:places])
+	})
+	return order > 0
 }
 
 // The steps from one version to a later one.
@@ -111,23 +141,75 @@ func (v version) stepFrom(current version) int {
 // isCalendarVersion reports whether v begins with a year and a month, as "2026.12.5" does. A new year is no major step.
 func (v version) isCalendarVersion() bool { return len(v.numbers) > 1 && v.numbers[0]/100 == 20 }
 
-// newerTags returns the newest tags that follow current: one with the same minor version, one with a later one, and one with
-// a later major version. Each may be missing.
-func newerTags(current version, tags []string) (sameMajor []string, newMajor string) {
-	var newest [majorStep + 1]version
+// newer is the tags that are worth naming for a deployed one. Each may be missing.
+type newer struct {
+	// sameMajor has the newest tag with the same minor version, with the next one, and with the last one.
+	sameMajor []string
+	// nextMajor is set only if it is not newestMajor.
+	nextMajor, newestMajor string
+	// otherForm is set only if all of the others are missing.
+	otherForm string
+}
+
+func newerTags(current version, tags []string) (found newer) {
+	var byStep [majorStep + 1][]version
+	var higher []version
 	for _, tag := range tags {
 		v, ok := parseVersion(tag)
-		if !ok || !v.follows(current) {
-			continue
-		}
-		if step := v.stepFrom(current); slices.Compare(v.numbers, newest[step].numbers) > 0 {
-			newest[step] = v
-		}
-	}
-	for _, v := range newest[:majorStep] {
-		if v.tag != "" {
-			sameMajor = append(sameMajor, v.tag)
+		switch {
+		case !ok:
+		case v.follows(current):
+			step := v.stepFrom(current)
+			byStep[step] = append(byStep[step], v)
+		case v.isHigher(current):
+			higher = append(higher, v)
 		}
 	}
-	return sameMajor, newest[majorStep].tag
+	// Some applications forbid skipping a series.
+	candidates := []string{newest(byStep[patchStep]), newest(firstSeries(byStep[minorStep], 2)), newest(byStep[minorStep])}
+	found.sameMajor = slices.DeleteFunc(slices.Compact(candidates), func(tag string) bool { return tag == "" })
+	found.newestMajor = newest(byStep[majorStep])
+	if next := newest(firstSeries(byStep[majorStep], 1)); next != found.newestMajor {
+		found.nextMajor = next
+	}
+	if len(found.sameMajor) == 0 && found.newestMajor == "" {
+		found.otherForm = otherForm(current, higher)
+	}
+	return found
+}
+
+func byNumbers(a, b version) int { return slices.Compare(a.numbers, b.numbers) }
+
+// newest returns the tag of the highest of some versions of one form, or "".
+func newest(versions []version) string {
+	if len(versions) == 0 {
+		return ""
+	}
+	return slices.MaxFunc(versions, byNumbers).tag
+}
+
+// firstSeries returns those of some versions of one form that share their first places with the lowest.
+func firstSeries(versions []version, places int) (series []version) {
+	if len(versions) == 0 {
+		return nil
+	}
+	lowest := slices.MinFunc(versions, byNumbers)
+	for _, v := range versions {
+		if slices.Equal(v.numbers[:places], lowest.numbers[:places]) {
+			series = append(series, v)
+		}
+	}
+	return series
+}
+
+// otherForm returns the highest of some tags, or "". It prefers the major version of current, which needs no migration.
+func otherForm(current version, higher []version) string {
+	sameMajor := slices.DeleteFunc(slices.Clone(higher), func(v version) bool { return v.numbers[0] != current.numbers[0] })
+	if len(sameMajor) > 0 {
+		higher = sameMajor
+	}
+	if len(higher) == 0 {
+		return ""
+	}
+	return slices.MaxFunc(higher, func(a, b version) int { return slices.CompareFunc(a.groups, b.groups, slices.Compare) }).tag
 }

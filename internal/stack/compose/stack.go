@@ -11,7 +11,7 @@ import (
 )
 
 // ImageLabel holds a service's image as the file names it, before it is pinned to a digest.
-const ImageLabel = "com.docker.stack.image"
+const ImageLabel = state.StackImageLabel
 
 // Options select the files of a stack.
 type Options struct {

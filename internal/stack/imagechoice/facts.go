@@ -59,7 +59,9 @@ type Facts struct {
 	Deployed map[string]*api.ServiceSpec
 	// Lookups has the registries' answers to [Facts.Questions], by image.
 	Lookups map[string]Lookup
-	// History is the answer to [Facts.HistoryRequest], if there is one. Nodes are those of the swarm, and needed with it.
+	// Unchanged has the answers to [Facts.Comparisons]: the platforms for which both digests have the same image.
+	Unchanged map[Comparison][]string
+	// History is the answer to [Facts.HistoryRequest], if there is one. Nodes are those of the swarm, and needed with either.
 	History *skep.GetImageHistoryResponse
 	Nodes   []*api.Node
 }

@@ -40,7 +40,7 @@ type Choice struct {
 	Reason    Reason
 	// Kept is what the leader needs for [Accept]. It is nil if the user has asked for a certain image, or the newest.
 	Kept *skep.KeptImage
-	// Newest is what the tag names in the registry, or "" if that is unknown.
+	// Newest is what the tag names in the registry, or "" if that is unknown. It is Image if they are the same on the nodes.
 	Newest string
 	// KeptByPolicy is set if the pull_policy of the service overrides 'up --pull always'.
 	KeptByPolicy bool
@@ -78,6 +78,7 @@ func table() []row {
 		{"stopped, and Compose has run another image on its data since", situation.wasOvertakenByCompose, ambiguous, situation.overtakenImage},
 		{"unchanged, and not looked up", situation.staysUnresolved, Unchanged, situation.deployedImage},
 
+		{"the user asks, and only other platforms were rebuilt", situation.hasRequestedImage, Deployed, situation.deployedImage},
 		{"the user asks, and the registry answers", situation.getsRequestedImage, Registry, situation.registryImage},
 		{"the user asks, and the tag is deployed", situation.missesRequestedImage, Unchecked, situation.deployedImage},
 		{"the user asks", situation.asks, Unpinned, situation.imageInFiles},
@@ -125,6 +126,9 @@ func (s situation) describe(reason Reason, p pick) Choice {
 	}
 	if c.Image == imageOf(s.deployed) { // versions of Docker list the same platforms differently
 		c.Platforms = s.deployedImage().platforms
+	}
+	if c.Image == imageOf(s.deployed) && s.hasNewestOnItsNodes() {
+		c.Newest = c.Image
 	}
 	if s.asks() {
 		return c

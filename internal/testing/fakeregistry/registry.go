@@ -72,6 +72,7 @@ func (r *Registry) serve(w http.ResponseWriter, request *http.Request) {
 	b := r.behavior
 	switch _, password, _ := request.BasicAuth(); {
 	case b.Status != 0:
+		w.Header().Set("Retry-After", "3600")
 		w.WriteHeader(b.Status)
 	case password != b.Password:
 		w.Header().Set("WWW-Authenticate", `Basic realm="test"`)
