@@ -98,13 +98,19 @@ func TestNeededImages(t *testing.T) {
 		&api.Service{Id: "job", Spec: job},
 		&api.Task{Id: "1", Spec: task("outdated"), DesiredState: api.TaskState_RUNNING},
 		&api.Task{Id: "2", Spec: task("stopped"), DesiredState: api.TaskState_SHUTDOWN})
-	for _, image := range slices.Concat([]string{"dropped"}, strings.Split("0123456789", "")) {
+	for _, image := range slices.Concat([]string{"saved", "dropped"}, strings.Split("0123456789", "")) {
 		content := &skep.StackContent{Services: []*skep.StackService{{Spec: spec(image)}}}
 		if err := revision.Add(t.Context(), s.Store, "shop", &skep.StackRevision{RecordId: image}, content); err != nil {
 			t.Fatal(err)
 		}
+		if image != "saved" {
+			continue
+		}
+		if err := s.Store.Update(t.Context(), func(tx *store.Tx) error { return revision.NoteUpdateBackup(tx, "shop", 1, true) }); err != nil {
+			t.Fatal(err)
+		}
 	}
-	const want = "0 1 2 3 4 5 6 7 8 9 current job outdated previous"
+	const want = "0 1 2 3 4 5 6 7 8 9 current job outdated previous saved"
 	if got := strings.Join(neededImages(s.Store.Read()), " "); got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
