@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -45,11 +44,11 @@ func (r *stackRequest) checkNodeDecided(plan *skep.StackPlan) error {
 		"upgrade the managers with 'swarmctl cluster upgrade'\nNothing was changed")
 }
 
-// nodesByName returns the IDs of the nodes by their host names in lower case. A name that several have gets "".
+// nodesByName returns the IDs of the nodes by their host names. A name that several have gets "".
 func nodesByName(nodes []*api.Node) map[string]string {
 	ids := map[string]string{}
 	for _, n := range nodes {
-		name := strings.ToLower(n.GetDescription().GetHostname())
+		name := n.GetDescription().GetHostname()
 		if _, isTaken := ids[name]; isTaken {
 			ids[name] = ""
 		} else {

@@ -6,6 +6,7 @@ import (
 
 	"skep/api"
 	"skep/internal/health/silence"
+	"skep/internal/placement"
 	"skep/internal/state"
 )
 
@@ -35,6 +36,10 @@ func (h *check) explainDrains() {
 			}
 			p.Next = fmt.Sprintf("it needs node %s, which is %s end the drain with 'swarmctl node activate %s'",
 				state.NodeName(n), condition, h.ofNode(id).name)
+			svc, _ := h.Snapshot.Services.Get(p.ServiceId)
+			if advice := placement.PlatformAdvice(h.Snapshot, svc.GetSpec(), n); advice != "" {
+				p.Next += "; " + advice
+			}
 		}
 		if p.CausedBy == drainedCause+id && !h.isSilenced(n) {
 			p.CausedBy = ""

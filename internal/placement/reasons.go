@@ -2,12 +2,17 @@ package placement
 
 import (
 	"fmt"
+	"slices"
 	"strings"
+
+	"google.golang.org/protobuf/proto"
 
 	"skep/api"
 	"skep/internal/state"
 	"skep/internal/volumes/claims"
+	"skep/internal/workload/fit"
 	"skep/model"
+	"skep/store"
 )
 
 // maxNamedUses limits the uses of its host that a message names for a service.
@@ -63,6 +68,37 @@ func condition(n *api.Node) string {
 	return "cannot run it now"
 }
 
-// ReleaseAdvice says how to let a service without data go to another machine. Never give it for one with data, which
-// would start empty. A label from 'service update' would not outlast the next deploy.
-const ReleaseAdvice = "set " + state.LocalDataLabel + "=move under deploy.labels, and run 'swarmctl up'"
+// ReleaseAdvice says how to let a service that waits go to another machine. Such a service has no data, which the label
+// would give up. A label from 'service update' would not outlast the next deploy.
+func (d Decision) ReleaseAdvice() string {
+	advice := "set " + state.LocalDataLabel + "=move under deploy.labels, and run 'swarmctl up'"
+	if slices.ContainsFunc(d.Uses, func(u HostUse) bool { return u.Kind == HostPath }) {
+		return "give another machine the same paths, " + advice
+	}
+	return advice
+}
+
+// PlatformAdvice says how a project's built image gets the platform of a node that could otherwise run it. It returns ""
+// if there is no such node, or if another one can run it already.
+func PlatformAdvice(s *store.Snapshot, spec *api.ServiceSpec, except *api.Node) string {
+	task := spec.GetTask()
+	if !state.FromCompose(spec) || !state.UsesShippedImage(task) || len(task.GetPlacement().GetPlatforms()) == 0 {
+		return ""
+	}
+	anyPlatform := proto.CloneOf(task)
+	anyPlatform.Placement.Platforms = nil
+	var lacking *api.Node
+	for n := range s.Nodes.All() {
+		switch {
+		case n.Id == except.GetId() || !fit.Available(n):
+		case model.Suits(n, task):
+			return ""
+		case model.Suits(n, anyPlatform):
+			lacking = n
+		}
+	}
+	if lacking == nil {
+		return ""
+	}
+	return fmt.Sprintf("to run it on %s, add that node's platform to build.platforms, and run 'swarmctl up'", state.NodeName(lacking))
+}

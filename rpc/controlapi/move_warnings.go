@@ -59,6 +59,7 @@ func evictionWarnings(
 	tie := swarm.TieOf(svc)
 	waits := tie.Waits && hasAlternative && !r.GetRemove()
 	moves := !held && !waits && replaced && hasAlternative
+	platformAdvice := placement.PlatformAdvice(s, svc.GetSpec(), n)
 	var warnings []string
 	switch {
 	case r.GetRemove(): // see removalWarnings
@@ -67,7 +68,10 @@ func evictionWarnings(
 			"active again, because the local-data policy is hold%s", service, claims.Names(mounts, n), node, moveDataAdvice(s, n)))
 	case waits:
 		warnings = append(warnings, fmt.Sprintf("service %s stops until %s is active again, because %s; to let it go, %s",
-			service, node, tie.Cause(), placement.ReleaseAdvice))
+			service, node, tie.Cause(), tie.ReleaseAdvice()))
+	case platformAdvice != "":
+		warnings = append(warnings, fmt.Sprintf("service %s stops until %s is active again, because its image was built only for "+
+			"that platform; %s", service, node, platformAdvice))
 	case moves && len(mounts) > 0:
 		warnings = append(warnings, fmt.Sprintf("service %s leaves %s behind on %s: %s",
 			service, claims.Names(mounts, n), node, claims.HowToHold))

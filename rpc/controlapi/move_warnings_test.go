@@ -24,13 +24,13 @@ func TestEvictionNamesTheServicesThatStayOnTheirMachine(t *testing.T) {
 		node b`)
 	c.Settle(t)
 	server := controlapi.New(controlapi.Config{Store: c.Store}).VolumeClaims()
-	const release = "; to let it go, set skep.local-data=move under deploy.labels, and run 'swarmctl up'"
+	const release = "set skep.local-data=move under deploy.labels, and run 'swarmctl up'"
 
 	drain, err := server.PreviewEviction(t.Context(), &skep.PreviewEvictionRequest{NodeId: "a"})
 	want := []string{
-		"service logs_agent stops until a is active again, because it uses /var/log there" + release,
+		"service logs_agent stops until a is active again, because it uses /var/log there; to let it go, give another machine the same paths, " + release,
 		"service shop_db stays with volume data: its tasks on a stop until the node is active again, because the local-data policy is hold",
-		"service shop_web stops until a is active again, because its project has volume data there" + release,
+		"service shop_web stops until a is active again, because its project has volume data there; to let it go, " + release,
 	}
 	if err != nil || !slices.Equal(drain.Warnings, want) {
 		t.Errorf("a drain: got %q, %v", drain.GetWarnings(), err)

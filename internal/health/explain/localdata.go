@@ -78,7 +78,7 @@ func explainLocalData(
 			"or let one of the two nodes run all services that use them, and then run 'swarmctl volume move'")
 	case home.Held:
 		e.Next = fmt.Sprintf("%s; to start without the data, run '%s'", remedy(s, home), claims.ReleaseCommand(s, home.Claim))
-		if len(homes) == 1 { // the label would give up the task's other data too
+		if len(homes) == 1 && !state.InProject(t) { // the label would also give up other data, and a project's at any later outage
 			e.Next += " or set the label " + state.LocalDataLabel + "=move"
 		}
 		if model.NodeLost(home.Node) {

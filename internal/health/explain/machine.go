@@ -54,7 +54,7 @@ func howToGoOn(now time.Time, s *store.Snapshot, d placement.Decision) string {
 	case pair.MachineOf(s.Nodes.Get, n).OnlyEngineDown():
 		return StartDocker(pair.MachineOf(s.Nodes.Get, n))
 	case !model.NodeLost(n):
-		return bringBack(s, n) + "; to run the service on another machine, " + placement.ReleaseAdvice
+		return bringBack(s, n) + "; to run the service on another machine, " + d.ReleaseAdvice()
 	case d.Rule == placement.NeedsProjectData:
 		withoutBackup := fmt.Sprintf("%s; if it is lost, the service follows its project's data, which '%s' gives up",
 			bringBack(s, n), claims.ReleaseCommand(s, d.Data))
@@ -82,19 +82,4 @@ func StartDocker(m pair.Machine) string {
 		return "reconnect the Docker Engine of node " + name + ", as 'swarmctl cluster health' says for that node"
 	}
 	return "start Docker on " + name + " with 'systemctl start docker'; 'journalctl -u docker' there says why it is down"
-}
-
-// platformAdvice says how a built image gets the platform of a node that lacks nothing else, or returns "".
-func platformAdvice(t *api.Task, r scheduler.Report) string {
-	if r.Fits > 0 || !state.InProject(t) || !state.UsesShippedImage(t.GetSpec()) {
-		return ""
-	}
-	for _, m := range r.Misses {
-		platforms := t.GetSpec().GetPlacement().GetPlatforms()
-		if len(m.Lacks) == 1 && !model.RunsOn(m.Node.GetDescription().GetPlatform(), platforms) {
-			return fmt.Sprintf("its image was not built for the platform of %s: run 'swarmctl up' to build it; "+
-				"with both platforms in build.platforms, it fails over unaided", state.NodeName(m.Node))
-		}
-	}
-	return ""
 }

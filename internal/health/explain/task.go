@@ -14,6 +14,7 @@ import (
 	"skep/api/skep"
 	"skep/control/orchestrator"
 	"skep/control/scheduler"
+	"skep/internal/placement"
 	"skep/internal/state"
 	"skep/internal/state/pair"
 	"skep/internal/volumes/claims"
@@ -212,7 +213,8 @@ func explainPlacement(s *store.Snapshot, t *api.Task, e *skep.TaskExplanation, r
 		if closest := r.Misses[0].Node; len(near.Lacks) == 1 && pair.MachineOf(s.Nodes.Get, closest).OnlyEngineDown() {
 			e.Next = StartDocker(pair.MachineOf(s.Nodes.Get, closest))
 		}
-		e.Next = cmp.Or(platformAdvice(t, r), e.Next)
+		svc, _ := s.Services.Get(t.GetServiceId())
+		e.Next = cmp.Or(placement.PlatformAdvice(s, svc.GetSpec(), nil), e.Next)
 	}
 }
 

@@ -67,7 +67,7 @@ func (r *Request) CheckRequestedNode(s *store.Snapshot) error {
 		return nil
 	}
 	if obstacle := r.obstacleOn(s, n); obstacle != "" {
-		return model.Errorf(model.Precondition, "%s cannot run on node %s, %s\nNothing was changed", r.Options.Name, state.NodeName(n), obstacle)
+		return model.Errorf(model.Precondition, "%s cannot run on node %s, %s; nothing was changed", r.Options.Name, state.NodeName(n), obstacle)
 	}
 	return nil
 }

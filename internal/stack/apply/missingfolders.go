@@ -33,6 +33,8 @@ type MissingFolder struct {
 	Node *api.Node
 	// Obstacle says why the deploy does not create the folder, and is empty if it does.
 	Obstacle string
+	// IsOnInactiveNode means that a node which is drained or paused has the folder, so an empty one would be wrong.
+	IsOnInactiveNode bool
 }
 
 // DecideMissingFolders sets MissingFolders. It records the folders that the deploy creates in the facts of the
@@ -43,6 +45,10 @@ func (r *Request) DecideMissingFolders(ctx context.Context, s *store.Snapshot) {
 		for _, m := range r.missingMounts(s, service) {
 			f := MissingFolder{Service: service.Spec.Annotations.Name, Mount: m, Node: r.nodeForFolder(s, service, m)}
 			f.Obstacle = folderObstacle(s, service, f, restricted)
+			if holder := nodeWithPath(s, service, m); holder != nil && !isActive(holder) {
+				f.Node, f.IsOnInactiveNode = nil, true
+				f.Obstacle = "node " + state.NodeName(holder) + " has it, but is not active; activate that node, or copy the folder"
+			}
 			r.MissingFolders = append(r.MissingFolders, f)
 		}
 	}
@@ -65,7 +71,7 @@ func (r *Request) missingMounts(s *store.Snapshot, service *skep.StackService) (
 	}
 	eligible := object.EligibleNodes(s, service.Spec.Task)
 	for _, m := range object.MountsOf(service.Spec.Task) {
-		if claims.KindOf(nil, m) != claims.Folder {
+		if claims.KindOf(nil, m) != claims.Folder || r.WaitsForPath(s, service, m.Source) {
 			continue
 		}
 		if object.MissingOnAll(service.MountFacts, eligible, m.Source) || r.isMissingOnItsMachine(s, service, m) {
@@ -73,6 +79,31 @@ func (r *Request) missingMounts(s *store.Snapshot, service *skep.StackService) (
 		}
 	}
 	return missing
+}
+
+// WaitsForPath reports whether a deployed service stays with a machine that does not lack a path. It does not matter then
+// that no other machine has it, even while that one is drained or down.
+func (r *Request) WaitsForPath(s *store.Snapshot, service *skep.StackService, source string) bool {
+	old, isDeployed := s.Services.Named(service.Spec.Annotations.Name)
+	if !isDeployed || !placement.IsSingle(service.Spec) || !object.MountsSource(object.MountsOf(old.Spec.Task), source) {
+		return false
+	}
+	n := r.Swarm(s).MachineOf(old)
+	isReleased := state.LocalDataPolicyOf(service.Spec.Annotations) == state.LocalDataMove
+	if n == nil || isReleased || !model.MeetsConstraints(n, service.Spec.Task.GetPlacement()) {
+		return false
+	}
+	return object.PathKind(service.MountFacts, n.Id, source) != skep.NodePath_MISSING
+}
+
+// nodeWithPath returns a node that has reported the source of a mount, or nil.
+func nodeWithPath(s *store.Snapshot, service *skep.StackService, m *api.Mount) *api.Node {
+	for _, p := range service.GetMountFacts().GetPaths() {
+		if n, exists := s.Nodes.Get(p.NodeId); exists && p.Path == m.Source && p.Kind != skep.NodePath_MISSING {
+			return n
+		}
+	}
+	return nil
 }
 
 // isMissingOnItsMachine reports whether the machine of a deployed single service lacks the source of a mount. What the
@@ -86,10 +117,7 @@ func (r *Request) isMissingOnItsMachine(s *store.Snapshot, service *skep.StackSe
 	if n == nil || !model.MeetsConstraints(n, service.Spec.Task.GetPlacement()) {
 		return false
 	}
-	existsElsewhere := slices.ContainsFunc(service.MountFacts.Paths, func(p *skep.NodePath) bool {
-		return p.Path == m.Source && p.Kind != skep.NodePath_MISSING
-	})
-	if existsElsewhere && !object.MountsSource(object.MountsOf(old.Spec.Task), m.Source) {
+	if nodeWithPath(s, service, m) != nil && !object.MountsSource(object.MountsOf(old.Spec.Task), m.Source) {
 		return false
 	}
 	return object.PathKind(service.MountFacts, n.Id, m.Source) == skep.NodePath_MISSING

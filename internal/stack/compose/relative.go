@@ -64,7 +64,7 @@ func (t *translator) planRelativeMounts(services map[string]serviceTranslator) {
 	t.elsewhere = t.swarm.Locate(project)
 	for _, path := range paths {
 		m := t.relative[path]
-		if err := cmp.Or(t.decide(m), t.checkNesting(m), t.checkChosenNode(m, services)); err != nil {
+		if err := cmp.Or(t.decide(m), t.checkNesting(m), t.checkWritableFiles(m, services)); err != nil {
 			t.failf(m.key, "%w", err)
 		}
 	}

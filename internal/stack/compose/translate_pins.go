@@ -11,6 +11,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/text/escape"
 	"skep/internal/volumes/claims"
 	"skep/internal/volumes/mounts"
 	"skep/internal/workload/pin"
@@ -35,31 +36,60 @@ func (s serviceTranslator) nodeNamedByHostname() string {
 	}
 	for _, constraint := range s.constraints() {
 		if key, name, _ := strings.Cut(strings.ToLower(constraint), "=="); strings.TrimSpace(key) == "node.hostname" {
-			return s.swarm.NodesByName[strings.TrimSpace(name)]
+			return s.nodeWithHostname(strings.TrimSpace(name))
 		}
 	}
 	return ""
 }
 
-// checkChosenNode refuses to leave the files of a writable folder on this manager, if the user has chosen another machine
-// for a new project. Its services could only read them.
-func (t *translator) checkChosenNode(m *relativeMount, services map[string]serviceTranslator) error {
-	if t.swarm.Remote || len(t.swarm.Services) > 0 || !m.sent() || !m.Writable() || m.IsSent() {
+// nodeWithHostname ignores case, as a constraint does.
+func (s serviceTranslator) nodeWithHostname(wanted string) string {
+	var ids []string
+	for name, id := range s.swarm.NodesByName {
+		if strings.EqualFold(name, wanted) {
+			ids = append(ids, id)
+		}
+	}
+	if len(ids) != 1 {
+		return ""
+	}
+	return ids[0]
+}
+
+// checkWritableFiles refuses to send the files of a writable path from this manager to the machine of the project. Its
+// services could only read them there, while they would write to them here.
+func (t *translator) checkWritableFiles(m *relativeMount, services map[string]serviceTranslator) error {
+	if t.swarm.Remote || !m.sent() || !m.Writable() || m.IsSent() {
 		return nil
 	}
-	choice := "--node"
-	if !t.swarm.IsRequestedElsewhere() {
-		isSentAway := func(s serviceTranslator) bool {
-			usesIt := slices.ContainsFunc(m.Uses, func(u mounts.Use) bool { return u.Service == s.serviceName(s.Name) })
-			return usesIt && s.nodeNamedByHostname() != "" && s.nodeNamedByHostname() != t.swarm.Node
-		}
-		if !slices.ContainsFunc(slices.Collect(maps.Values(services)), isSentAway) {
-			return nil
-		}
-		choice = "the node.hostname constraint"
+	isSentAway := func(s serviceTranslator) bool {
+		usesIt := slices.ContainsFunc(m.Uses, func(u mounts.Use) bool { return u.Service == s.serviceName(s.Name) })
+		return usesIt && s.nodeNamedByHostname() != "" && s.nodeNamedByHostname() != t.swarm.Node
 	}
-	return fmt.Errorf("%.200s has files on this machine, and the services could not write to them on another; deploy without %s, "+
-		"and then run 'swarmctl stack move %s --to NODE'; if they only read them, add :ro", m.path, choice, t.name)
+	moveLater := ", and then run 'swarmctl stack move " + t.name + " --to NODE'"
+	var remedy string
+	switch isDeployed := len(t.swarm.Services) > 0; {
+	case slices.ContainsFunc(slices.Collect(maps.Values(services)), isSentAway):
+		remedy = "deploy without the node.hostname constraint" + moveLater
+	case !t.swarm.RunsElsewhere():
+		return nil
+	case isDeployed:
+		remedy = "first bring the project here with 'swarmctl stack move " + t.name + " --to " + t.ownNodeName() + "'"
+	default:
+		remedy = "deploy with '--node " + t.ownNodeName() + "'" + moveLater
+	}
+	return fmt.Errorf("%.200s has files on this machine, but its services run on another, where they could not write to them; %s; "+
+		"if they only read them, add :ro", m.path, remedy)
+}
+
+// ownNodeName returns how a command refers to the node on this machine.
+func (t *translator) ownNodeName() string {
+	for name, id := range t.swarm.NodesByName {
+		if id == t.swarm.Node && escape.Argument(name) == name {
+			return name
+		}
+	}
+	return t.swarm.Node
 }
 
 func (s serviceTranslator) localVolumes() (names []string) {

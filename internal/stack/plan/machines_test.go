@@ -11,6 +11,7 @@ import (
 	"skep/internal/access"
 	"skep/internal/placement"
 	"skep/internal/stack/stacktest"
+	"skep/internal/state"
 	"skep/internal/volumes/claims"
 	"skep/store"
 )
@@ -67,12 +68,12 @@ func TestTheMachineOfAProject(t *testing.T) {
 			says: "--node does not move a deployed project, so app stays on n0; to move it, run 'swarmctl stack move app --to n1'"},
 		"data elsewhere": {arrange: keptVolume, parts: webAndDatabase(), node: "n0",
 			says: "app cannot run on node n0, because the data of app_db is on node n1; deploy it without --node, " +
-				"and then run 'swarmctl stack move app --to n0'\nNothing was changed"},
+				"and then run 'swarmctl stack move app --to n0'; nothing was changed"},
 		"a path elsewhere": {parts: withLibrary, node: "n0",
 			says: "app cannot run on node n0, which lacks /srv/db; app_db mounts that path, and node n1 has it; " +
-				"copy it, or choose that node\nNothing was changed"},
+				"copy it, or choose that node; nothing was changed"},
 		"a drained node": {arrange: func(f stacktest.Fixture) { drain(t, f, "n1") }, parts: stateless, node: "n1",
-			says: "app cannot run on node n1, which is not active; run 'swarmctl node activate n1', or choose another node\nNothing was changed"},
+			says: "app cannot run on node n1, which is not active; run 'swarmctl node activate n1', or choose another node; nothing was changed"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -159,5 +160,31 @@ func TestConstraintsMustNotExcludeTheNodeWithTheFolders(t *testing.T) {
 	stacktest.ExpectRefusal(t, f.MustPlan(pinned("node.id!=n0")), "run 'swarmctl stack move app --to n1'")
 	if plan := f.MustPlan(pinned("node.id!=n1")); len(plan.Problems) > 0 {
 		t.Errorf("got the problems %v", plan.Problems)
+	}
+}
+
+func TestAPathOnADrainedMachineHasNotVanished(t *testing.T) {
+	t.Parallel()
+	f := stacktest.New(t, 2)
+	library := func(edits ...func(*skep.StackService)) *skep.StackPart {
+		return imageDB(append([]func(*skep.StackService){withFolder(skep.NodePath_LOCAL_FOLDER, skep.NodePath_MISSING), readOnly}, edits...)...)
+	}
+	f.MustApply(library())
+	drain(t, f, "n0")
+	plan := func(part *skep.StackPart) *skep.StackPlan {
+		ctx := access.With(t.Context(), access.Admin("root"))
+		plan, err := f.Plan(ctx, decided(ctx, f, part))
+		if err != nil {
+			t.Fatal(err)
+		}
+		return plan
+	}
+	if changed := plan(library(newLevel)); len(changed.Problems) > 0 || strings.Contains(changed.String(), "create it") {
+		t.Errorf("got %v", changed)
+	}
+	released := plan(library(func(s *skep.StackService) { s.Spec.Annotations.Labels[state.LocalDataLabel] = "move" }))
+	stacktest.ExpectRefusal(t, released, "node n0 has it, but is not active; activate that node, or copy the folder")
+	if strings.Contains(released.String(), "mkdir") {
+		t.Errorf("the plan advises an empty folder: %v", released.Problems)
 	}
 }

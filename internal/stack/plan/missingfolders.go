@@ -73,7 +73,7 @@ func (d *dryDeployment) checkMissingFolders() {
 		}
 		last = &skep.StackProblem{Kind: store.KindService.String(), Name: f.Service, Message: fmt.Sprintf(
 			"%.200s does not exist on %s, and is not created: %s", f.Mount.Source, placeOf(f), f.Obstacle)}
-		if compose.MayBeFile(f.Mount.Source, f.Mount.Target) {
+		if !f.IsOnInactiveNode && compose.MayBeFile(f.Mount.Source, f.Mount.Target) {
 			last.Message += "; put the file there, or if it is a folder and its disk is mounted, run '" + mkdirCommand(f.Mount.Source) + "'"
 		}
 		d.problems.list = append(d.problems.list, last)
@@ -90,7 +90,7 @@ func placeOf(f apply.MissingFolder) string {
 	return state.NodeName(f.Node)
 }
 
-// mkdirAdvice says how to create all of some folders, or returns "" if they all look like files.
+// mkdirAdvice says how to create all of some folders, or returns "" if none should be created.
 func mkdirAdvice(folders []apply.MissingFolder) string {
 	byPlace := map[string][]string{}
 	for _, f := range folders {
@@ -98,7 +98,7 @@ func mkdirAdvice(folders []apply.MissingFolder) string {
 		if f.Node != nil {
 			place = state.NodeName(f.Node)
 		}
-		if !compose.MayBeFile(f.Mount.Source, f.Mount.Target) {
+		if !f.IsOnInactiveNode && !compose.MayBeFile(f.Mount.Source, f.Mount.Target) {
 			byPlace[place] = append(byPlace[place], f.Mount.Source)
 		}
 	}

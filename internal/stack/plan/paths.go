@@ -28,6 +28,9 @@ func (d *dryDeployment) missingPathWarnings(service string) []string {
 			continue
 		}
 		if object.MissingOnAll(facts, eligible, m.Source) {
+			if d.WaitsForPath(d.sim.Before, d.planned[service], m.Source) {
+				continue
+			}
 			warnings = append(warnings, fmt.Sprintf("%.200s exists on no node that can run it, so no task can start; "+
 				"correct the path, or create it and deploy again", m.Source))
 			continue

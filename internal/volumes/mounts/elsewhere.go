@@ -28,7 +28,7 @@ func (r Record) elsewhere(project Project) map[string]bool {
 	found := map[string]bool{}
 	var data []string
 	for _, s := range project.Services {
-		if r.runsElsewhere() || r.isOtherNode(s.Node) || r.wasTakenElsewhere(s) || r.hasDataElsewhere(project, s) {
+		if r.RunsElsewhere() || r.isOtherNode(s.Node) || r.wasTakenElsewhere(s) || r.hasDataElsewhere(project, s) {
 			found[s.Name] = true
 			data = append(data, shared(s)...)
 		}
@@ -39,15 +39,10 @@ func (r Record) elsewhere(project Project) map[string]bool {
 	return found
 }
 
-// IsRequestedElsewhere reports whether the user wants a new project on another node than this manager.
-func (r Record) IsRequestedElsewhere() bool {
-	return len(r.Services) == 0 && r.isOtherNode(r.Requested)
-}
-
-// runsElsewhere reports whether the whole project runs, or is to run, on other nodes than this manager.
-func (r Record) runsElsewhere() bool {
+// RunsElsewhere reports whether the whole project runs, or is to run, on other nodes than this manager.
+func (r Record) RunsElsewhere() bool {
 	if len(r.Services) == 0 && r.Requested != "" {
-		return r.IsRequestedElsewhere()
+		return r.isOtherNode(r.Requested)
 	}
 	for name := range r.Services {
 		if r.pinOf(name) == r.Node {

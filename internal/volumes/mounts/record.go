@@ -21,7 +21,7 @@ type Record struct {
 	Node   string
 	// SeveralMachines is set if a service could run on another machine than the one with its folders.
 	SeveralMachines bool
-	// NodesByName holds the IDs of the nodes by their host names, in lower case. A name that several nodes have has none.
+	// NodesByName holds the IDs of the nodes by their host names. A name that several nodes have has none.
 	NodesByName map[string]string
 	// Requested is the ID of the node that the user wants for a new project, or "".
 	Requested string
