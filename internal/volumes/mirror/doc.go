@@ -1,4 +1,4 @@
-// Package mirror makes an exact copy of a directory over a stream, in passes.
+// Package mirror makes an exact copy of a directory or a file over a stream, in passes.
 //
 // The early passes run while the directory is in use, and bring only the contents of its regular files to the
 // receiver, which keeps them by inode number. The last pass runs when nothing writes any more. It sends the

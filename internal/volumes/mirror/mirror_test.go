@@ -388,3 +388,41 @@ func TestReceiverRejectsMalformedInstructions(t *testing.T) {
 		})
 	}
 }
+
+func TestSingleFile(t *testing.T) {
+	c := newCopier(t)
+	c.write("app.conf", 0, []byte("first"))
+	c.source.Dir = c.path("app.conf")
+	c.pass(false)
+	c.check(os.WriteFile(c.source.Dir, []byte("the second"), 0o600), os.Chmod(c.source.Dir, 0o640))
+	want := c.describe(c.source.Dir)
+	c.pass(true)
+	c.check(c.stage.Replace(c.target, c.target+".old"))
+	if got := c.describe(c.target); got != want || exists(c.target+".old") {
+		t.Errorf("got:\n%s\nwant, and no copy of the empty directory:\n%s", got, want)
+	}
+}
+
+func TestReplaceKeepsTheFormerFilesAndCanBeTakenBack(t *testing.T) {
+	c := newCopier(t)
+	kept := c.target + ".old"
+	c.write("new", 0, []byte("new"))
+	c.check(os.WriteFile(filepath.Join(c.target, "old"), nil, 0o600))
+	if err := c.stage.Replace(c.target, kept); err == nil || exists(kept) {
+		t.Fatalf("got %v without a verified copy", err)
+	}
+	c.pass(true)
+	c.check(os.Rename(c.target, kept)) // as by a call that was interrupted
+	for range 2 {
+		c.check(c.stage.Replace(c.target, kept))
+		if !exists(filepath.Join(c.target, "new")) || !exists(filepath.Join(kept, "old")) {
+			t.Fatal("the copy is not in place, or the former files are gone")
+		}
+	}
+	for range 2 {
+		c.check(c.stage.TakeBack(c.target, kept))
+		if !exists(filepath.Join(c.target, "old")) || exists(kept) {
+			t.Fatal("the former files are not back")
+		}
+	}
+}

@@ -143,7 +143,7 @@ func (r *receiver) create(e *skep.CopyEntry) (*inode, error) {
 	switch {
 	case !r.last && parent == nil:
 		return keep(r.files, e, unix.S_IFREG)
-	case r.last && !r.hasRoot && fileType == unix.S_IFDIR:
+	case r.last && !r.hasRoot && (fileType == unix.S_IFDIR || fileType == unix.S_IFREG):
 		parent, name, r.hasRoot = r.stage, treeName, true
 	case parent == nil, !parent.is(unix.S_IFDIR), len(r.opened) > maxDepth+1,
 		name == "." || name == ".." || bytes.ContainsRune(e.Name, '/'):

@@ -32,7 +32,7 @@ const (
 // ErrChanged is the error of a last pass during which the directory was written.
 var ErrChanged = errors.New("something wrote to it during the last pass")
 
-// Source is the directory that a pass sends.
+// Source is the directory or the regular file that a pass sends.
 type Source struct {
 	Dir string
 	// Last is set when nothing writes to Dir any more.
@@ -106,7 +106,7 @@ func (p pending) close() {
 // prepareStamps ensures that every later write changes a ctime. A write to a mapped page does so only if the page
 // is clean, and only on some file systems.
 func (s *sender) prepareStamps() error {
-	root, err := openRoot(s.Dir)
+	root, err := openTree(s.Dir)
 	if err != nil {
 		return err
 	}

@@ -89,24 +89,86 @@ func (s Stage) finish(r *receiver) error {
 // Install exchanges the copy with the directory target, which must be on the same file system. The former contents
 // of target remain in the stage. A second call changes nothing.
 func (s Stage) Install(target string) error {
+	if !s.Installed(target) {
+		if err := s.checkVerified(); err != nil {
+			return err
+		}
+		if err := unix.Renameat2(unix.AT_FDCWD, s.join(treeName), unix.AT_FDCWD, target, unix.RENAME_EXCHANGE); err != nil {
+			return fmt.Errorf("exchange the copy with %s: %w", target, err)
+		}
+	}
+	return s.syncWith(target)
+}
+
+// Replace puts the copy at target, which must be on the same file system and need not exist. Unless that is an empty
+// directory, it is renamed to keepAt first. An interrupted call can be repeated or undone, and a second call changes nothing.
+func (s Stage) Replace(target, keepAt string) error {
+	if s.Installed(target) {
+		return s.syncWith(target)
+	}
+	if err := s.checkVerified(); err != nil {
+		return err
+	}
+	if exists(target) && unix.Rmdir(target) != nil {
+		if err := renameToVacant(target, keepAt); err != nil {
+			return err
+		}
+	}
+	return cmp.Or(renameToVacant(s.join(treeName), target), s.syncWith(target))
+}
+
+// TakeBack undoes [Stage.Replace], as far as that has come.
+func (s Stage) TakeBack(target, keepAt string) error {
+	if s.Installed(target) {
+		if err := renameToVacant(target, s.join(treeName)); err != nil {
+			return err
+		}
+	}
+	if exists(keepAt) && !exists(target) {
+		if err := renameToVacant(keepAt, target); err != nil {
+			return err
+		}
+	}
+	return syncDir(filepath.Dir(target))
+}
+
+// checkVerified returns an error unless the stage has the whole result of a last pass.
+func (s Stage) checkVerified() error {
 	verified, err := os.Readlink(s.join(verifiedName))
 	if errors.Is(err, fs.ErrNotExist) {
 		return errors.New("there is no verified copy")
 	} else if err != nil {
 		return err
 	}
-	if !s.Installed(target) {
-		if _, err := os.Stat(s.join(intactName)); err != nil {
-			return fmt.Errorf("something has deleted files of the copy: %w", err)
-		}
-		if tree, err := inodeNumber(s.join(treeName)); err != nil || tree != verified {
-			return cmp.Or(err, errors.New("the verified copy is gone"))
-		}
-		if err := unix.Renameat2(unix.AT_FDCWD, s.join(treeName), unix.AT_FDCWD, target, unix.RENAME_EXCHANGE); err != nil {
-			return fmt.Errorf("exchange the copy with %s: %w", target, err)
-		}
+	if _, err := os.Stat(s.join(intactName)); err != nil {
+		return fmt.Errorf("something has deleted files of the copy: %w", err)
 	}
+	if tree, err := inodeNumber(s.join(treeName)); err != nil || tree != verified {
+		return cmp.Or(err, errors.New("the verified copy is gone"))
+	}
+	return nil
+}
+
+func (s Stage) syncWith(target string) error {
 	return cmp.Or(syncDir(filepath.Dir(target)), syncDir(s.Dir))
+}
+
+// renameToVacant is a rename that replaces nothing. Some file systems, such as older ZFS, lack the flag for that.
+func renameToVacant(from, to string) error {
+	err := unix.Renameat2(unix.AT_FDCWD, from, unix.AT_FDCWD, to, unix.RENAME_NOREPLACE)
+	if errors.Is(err, unix.EINVAL) && !exists(to) {
+		err = unix.Rename(from, to)
+	}
+	if err != nil {
+		return fmt.Errorf("rename %s to %s: %w", from, to, err)
+	}
+	return nil
+}
+
+// exists reports false only if name is certain to be missing.
+func exists(name string) bool {
+	_, err := os.Lstat(name)
+	return !errors.Is(err, fs.ErrNotExist)
 }
 
 // Installed reports whether target is the copy.
@@ -116,8 +178,8 @@ func (s Stage) Installed(target string) bool {
 	return err == nil && present == verified
 }
 
-func inodeNumber(dir string) (string, error) {
-	n, err := openRoot(dir)
+func inodeNumber(name string) (string, error) {
+	n, err := openTree(name)
 	if err != nil {
 		return "", err
 	}

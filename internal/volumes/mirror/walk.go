@@ -41,7 +41,7 @@ func (u *Usage) add(n *inode) uint64 {
 	return size
 }
 
-// Measure returns the usage of dir.
+// Measure returns the usage of a directory or a regular file.
 func Measure(ctx context.Context, dir string) (Usage, error) {
 	var u Usage
 	err := walk(ctx, dir, visitor{
@@ -77,11 +77,24 @@ type visitor struct {
 
 // walk visits dir, whose path is ".", and all that is below it. It skips the files that disappear meanwhile.
 func walk(ctx context.Context, dir string, v visitor) error {
-	root, err := openRoot(dir)
+	root, err := openTree(dir)
 	if err != nil {
 		return err
 	}
 	return walker{v, root.stat}.visit(ctx, ".", root, 0)
+}
+
+// openTree opens what can be copied: a directory or a regular file.
+func openTree(name string) (*inode, error) {
+	root, err := openInode(unix.AT_FDCWD, name)
+	if err != nil {
+		return nil, fmt.Errorf("open %s: %w", name, err)
+	}
+	if !root.is(unix.S_IFDIR) && !root.is(unix.S_IFREG) {
+		root.close()
+		return nil, fmt.Errorf("%s is a link or a special file: only a plain directory or file can be copied", name)
+	}
+	return root, nil
 }
 
 func openRoot(dir string) (*inode, error) {
@@ -91,7 +104,7 @@ func openRoot(dir string) (*inode, error) {
 	}
 	if !root.is(unix.S_IFDIR) {
 		root.close()
-		return nil, fmt.Errorf("%s is a link or a file: only a plain directory can be copied", dir)
+		return nil, fmt.Errorf("%s is a link or a file, and not a plain directory", dir)
 	}
 	return root, nil
 }
