@@ -30,10 +30,11 @@ have not moved by the deadline are stopped. 'swarmctl node activate' ends a drai
 For an hour, receivers of notifications do not hear of the problems that follow
 from the drain, or that the node is down.
 
-With --move-data, the node's local volumes first move to other nodes as with
-'swarmctl volume move'. The leader drains the node once all of them have moved.
-If services keep data in bind mounts, the command changes nothing, and prints the
-steps that copy those and drain the node.
+With --move-data, the node's local volumes and the folders of its projects first move
+to other nodes, as with 'swarmctl stack move'. So do the services that would wait for
+the node. The leader drains the node once all of them have moved. If services keep
+data in other bind mounts, the command changes nothing, and prints the steps that
+copy those and drain the node.
 
 With --wait, --force, --deadline or --silence, the node may be draining already.`,
 		Example: "  swarmctl node drain --wait host-1\n  swarmctl node drain --force host-1 host-2\n" +
@@ -42,8 +43,8 @@ With --wait, --force, --deadline or --silence, the node may be draining already.
 	c.Flags().BoolVar(&wait, "wait", false, "Wait until the tasks have moved, and show what blocks them")
 	c.Flags().BoolVarP(&force, "force", "f", false, "Stop all tasks now")
 	c.Flags().DurationVar(&silence, "silence", 0, "Send no notifications about the drain for `TIME` from now (default: 1h from its start)")
-	c.Flags().BoolVar(&moveData, "move-data", false, "Move the node's local volumes to other nodes first")
-	c.Flags().StringVar(&data.request.To, "to", "", "With --move-data, the `NODE` that gets the volumes (default: any that can)")
+	c.Flags().BoolVar(&moveData, "move-data", false, "Move the node's volumes and project folders to other nodes first")
+	c.Flags().StringVar(&data.request.To, "to", "", "With --move-data, the `NODE` that gets the data (default: any that can)")
 	c.Flags().BoolVarP(&data.yes, "yes", "y", false, "With --move-data, do not ask")
 	flags.register(c, "Stop the tasks that have not moved after `TIME`")
 	c.RunE = func(c *cobra.Command, args []string) error {

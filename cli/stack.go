@@ -22,7 +22,7 @@ func newStackCommand(a *app) *cobra.Command {
 		withProjectName(newStackLogsCommand(a)), withProjectName(newStackHistoryCommand(a)),
 		withProjectName(newStackRollbackCommand(a)), withProjectName(newStackWaitCommand(a)),
 		newStackStopCommand(a), newStackStartCommand(a), newStackRestartCommand(a),
-		withProjectName(newStackCancelCommand(a)), newStackRemoveCommand(a))
+		withProjectName(newStackMoveCommand(a)), withProjectName(newStackCancelCommand(a)), newStackRemoveCommand(a))
 }
 
 // stackFilter selects the objects of a stack, or of all stacks if name is empty.

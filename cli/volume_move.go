@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path"
 	"slices"
 	"strings"
 	"time"
@@ -14,6 +15,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/backup/coverage"
 	"skep/internal/move"
 	"skep/internal/state/pair"
 	"skep/internal/text/escape"
@@ -56,7 +58,7 @@ func (a *app) nodeIDs(ctx context.Context, references ...*string) error {
 	return nil
 }
 
-// dataMoveFlags are shared by 'volume move' and 'node drain --move-data'.
+// dataMoveFlags are shared by 'volume move', 'stack move' and 'node drain --move-data'.
 type dataMoveFlags struct {
 	request     skep.PlanVolumeMovesRequest
 	yes, detach bool
@@ -97,12 +99,17 @@ func (a *app) moveData(ctx context.Context, flags *dataMoveFlags) (moved bool, _
 		return false, err
 	}
 	err := a.withVolumeMoves(func(client skep.VolumeMovesClient) error {
+		if flags.request.Stack != "" {
+			if err := checkMovesStacks(ctx, client); err != nil {
+				return err
+			}
+		}
 		plan, err := client.PlanVolumeMoves(ctx, &flags.request)
 		if err != nil {
 			return err
 		}
 		if len(plan.Obstacles) > 0 {
-			return a.refusedMove(plan)
+			return a.refusedMove(plan, flags.request.Stack)
 		}
 		a.printMovePlan(plan)
 		if moved = len(plan.Moves) > 0; !moved {
@@ -132,7 +139,8 @@ func (a *app) moveData(ctx context.Context, flags *dataMoveFlags) (moved bool, _
 }
 
 // refusedMove returns the error for a plan with obstacles. Its steps can be pasted at once, and end at the first failure.
-func (a *app) refusedMove(plan *skep.PlanVolumeMovesResponse) error {
+// stack is empty unless the plan is for one.
+func (a *app) refusedMove(plan *skep.PlanVolumeMovesResponse, stack string) error {
 	text := "nothing was moved:"
 	for _, obstacle := range plan.Obstacles {
 		text += "\n  " + escape.Line(obstacle)
@@ -145,25 +153,41 @@ func (a *app) refusedMove(plan *skep.PlanVolumeMovesResponse) error {
 	for i, command := range plan.Steps {
 		steps[i] = "  " + escape.Line(command)
 	}
-	return errors.New(text + "\nThese steps copy the data and drain the node. The services are down until the last one. " +
-		"You need SSH access to both nodes as root.\n\n" + strings.Join(steps, " &&\n"))
+	purpose := "These steps copy the data and drain the node. The services are down until the last one."
+	if stack != "" {
+		purpose = "These steps copy those paths and move the stack. If they stop it, it is down until the last one."
+	}
+	return errors.New(text + "\n" + purpose + " You need SSH access to both nodes as root.\n\n" + strings.Join(steps, " &&\n"))
 }
 
 func (a *app) printMovePlan(plan *skep.PlanVolumeMovesResponse) {
 	for _, m := range plan.Moves {
 		lines := []string{fmt.Sprintf("Move from %s to %s:", m.From.Hostname, m.To.Hostname)}
+		if m.Stack != "" {
+			lines[0] = fmt.Sprintf("Move stack %s from %s to %s:", m.Stack, m.From.Hostname, m.To.Hostname)
+		}
 		for _, v := range m.Volumes {
-			line := fmt.Sprintf("  volume %s, %s in %d files", v.Name, bytesText(int64(v.SizeBytes)), v.Files)
-			if v.ReplacesId != "" {
-				line += "; it replaces the outdated copy on " + m.To.Hostname
-			}
-			lines = append(lines, line)
+			lines = append(lines, "  "+movedDataText(v, m.To))
 		}
 		for _, line := range append(lines, "  stopped for the last pass: "+strings.Join(m.Services, ", ")) {
 			fmt.Fprintln(a.Out, escape.Line(line))
 		}
 	}
 	a.warn(plan.Warnings...)
+}
+
+func movedDataText(v *skep.MovedVolume, to *skep.MoveEndpoint) string {
+	text := fmt.Sprintf("%s, %s in %d files", coverage.Title(v.Name), bytesText(int64(v.SizeBytes)), v.Files)
+	if v.IsFile {
+		text = fmt.Sprintf("file %s, %s", v.Name, bytesText(int64(v.SizeBytes)))
+	}
+	switch {
+	case v.ReplacesId != "":
+		return text + "; it replaces the outdated copy on " + to.Hostname
+	case v.ReplacesCopy:
+		return text + "; the outdated copy on " + to.Hostname + " is kept under another name"
+	}
+	return text
 }
 
 // confirmData asks a question before data is moved or restored, unless yes is set.
@@ -201,17 +225,43 @@ func (a *app) printMoved(moves []*skep.VolumeMove) error {
 			failures = append(failures, errors.New(escape.Line(fmt.Sprintf("%s stayed on node %s: %s", what, m.From.Hostname, m.Failure))))
 		case m.Failure != "":
 			failures = append(failures, errors.New(escape.Line(fmt.Sprintf("%s moved to node %s, but %s", what, m.To.Hostname, m.Failure))))
-		case len(m.Volumes) == 0:
-			fmt.Fprintln(a.Out, escape.Line(fmt.Sprintf("Moved %s to %s.", what, m.To.Hostname)))
 		default:
-			fmt.Fprintln(a.Out, escape.Line(fmt.Sprintf("Moved %s to %s. To delete the outdated data on %s, run:", what, m.To.Hostname, m.From.Hostname)))
-			for _, v := range m.Volumes {
-				fmt.Fprintln(a.Out, escape.Line(fmt.Sprintf("  swarmctl volume discard %s --node %s", v.Name, m.From.Hostname)))
+			for _, line := range movedLines(m) {
+				fmt.Fprintln(a.Out, escape.Line(line))
 			}
 		}
 		a.warn(m.Warnings...)
 	}
 	return errors.Join(failures...)
+}
+
+// movedLines reports a move that has succeeded, and how to delete the data that it has left. It leaves out read-only
+// paths and folders without a claim, which may be the owner's source files.
+func movedLines(m *skep.VolumeMove) []string {
+	lines := []string{fmt.Sprintf("Moved %s to %s.", move.Summary(m), m.To.Hostname)}
+	var commands []string
+	for _, v := range m.Volumes {
+		if !path.IsAbs(v.Name) {
+			commands = append(commands, fmt.Sprintf("  swarmctl volume discard %s --node %s", v.Name, m.From.Hostname))
+		}
+	}
+	if len(commands) > 0 {
+		lines[0] += fmt.Sprintf(" To delete the outdated data on %s, run:", m.From.Hostname)
+		lines = append(lines, commands...)
+	}
+	if len(m.OutdatedPaths) > 0 {
+		lines = append(lines, fmt.Sprintf("Node %s keeps these outdated copies, which you can delete there:", m.From.Hostname))
+		for _, name := range m.OutdatedPaths {
+			lines = append(lines, "  "+name)
+		}
+	}
+	if len(m.Replaced) > 0 {
+		lines = append(lines, fmt.Sprintf("To delete the copies that it has replaced on %s, run:", m.To.Hostname))
+		for _, name := range m.Replaced {
+			lines = append(lines, fmt.Sprintf("  swarmctl volume discard %s --node %s", escape.Argument(name), m.To.Hostname))
+		}
+	}
+	return lines
 }
 
 func volumeMoveProgress(moves []*skep.VolumeMove) step {
@@ -287,7 +337,8 @@ func newVolumeCancelMoveCommand(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use: "cancel-move VOLUME", Short: "Cancel the move of a local volume", Args: arguments(1, 1),
 		Long: `Cancel the move of a local volume and of the volumes that move with it. Services that
-were stopped for the move restart on the old node.`,
+were stopped for the move restart on the old node. For 'swarmctl stack move', give the
+name of the stack.`,
 		Example: "  swarmctl volume cancel-move shop_data",
 		RunE: func(c *cobra.Command, args []string) error {
 			return a.withVolumeMoves(func(client skep.VolumeMovesClient) error {

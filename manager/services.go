@@ -42,6 +42,7 @@ import (
 	"skep/internal/placement"
 	"skep/internal/sites/sitecheck"
 	"skep/internal/stack"
+	"skep/internal/stack/plan"
 	"skep/internal/takeover"
 	"skep/internal/tunnel/relay"
 	"skep/internal/volumes/inventory"
@@ -221,6 +222,10 @@ func (m *Manager) registerShared(r grpc.ServiceRegistrar) {
 	skep.RegisterVolumeMovesServer(r, &move.Server{
 		Store: m.store, Mover: s.mover, Current: m.oncePaired, NewID: newID, Now: m.cfg.Now, DiscardReplaced: s.restorer.DiscardReplaced,
 		SupportsPins:   func() error { return m.features.Supported(feature.PinMovesCapability) },
+		SupportsStacks: func() error { return m.features.Supported(feature.StackMovesCapability) },
+		TakenPorts: func(ctx context.Context, current *store.Snapshot, services []*api.Service, n *api.Node) []string {
+			return plan.TakenPorts(ctx, s.mover.Nodes.Ask, current, services, n)
+		},
 		ReportPatience: 30 * time.Second,
 	})
 	skep.RegisterDataBackupsServer(r, s.backups)

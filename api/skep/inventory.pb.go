@@ -70,7 +70,7 @@ func (x TaskContainer_State) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use TaskContainer_State.Descriptor instead.
 func (TaskContainer_State) EnumDescriptor() ([]byte, []int) {
-	return file_api_skep_inventory_proto_rawDescGZIP(), []int{21, 0}
+	return file_api_skep_inventory_proto_rawDescGZIP(), []int{22, 0}
 }
 
 type ListLocalVolumesRequest struct {
@@ -620,6 +620,54 @@ func (x *VolumeRecord) GetMarks() []*VolumeMark {
 	return nil
 }
 
+// MoveRecords is the file in which swarmd keeps the marks that have no volume: those of the folders of moved services, under
+// their paths, and one for each service that a move has brought to the node, under "service NAME". It is in the engine's
+// data directory, so it outlasts the state of swarmd.
+type MoveRecords struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Only the name and the marks are stored. Sorted by name.
+	Records       []*ReportedVolume `protobuf:"bytes,1,rep,name=records,proto3" json:"records,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *MoveRecords) Reset() {
+	*x = MoveRecords{}
+	mi := &file_api_skep_inventory_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MoveRecords) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MoveRecords) ProtoMessage() {}
+
+func (x *MoveRecords) ProtoReflect() protoreflect.Message {
+	mi := &file_api_skep_inventory_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MoveRecords.ProtoReflect.Descriptor instead.
+func (*MoveRecords) Descriptor() ([]byte, []int) {
+	return file_api_skep_inventory_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *MoveRecords) GetRecords() []*ReportedVolume {
+	if x != nil {
+		return x.Records
+	}
+	return nil
+}
+
 // VolumeMark says that a volume holds, or once held, the data of a slot.
 type VolumeMark struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -644,7 +692,7 @@ type VolumeMark struct {
 
 func (x *VolumeMark) Reset() {
 	*x = VolumeMark{}
-	mi := &file_api_skep_inventory_proto_msgTypes[9]
+	mi := &file_api_skep_inventory_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -656,7 +704,7 @@ func (x *VolumeMark) String() string {
 func (*VolumeMark) ProtoMessage() {}
 
 func (x *VolumeMark) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_inventory_proto_msgTypes[9]
+	mi := &file_api_skep_inventory_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -669,7 +717,7 @@ func (x *VolumeMark) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeMark.ProtoReflect.Descriptor instead.
 func (*VolumeMark) Descriptor() ([]byte, []int) {
-	return file_api_skep_inventory_proto_rawDescGZIP(), []int{9}
+	return file_api_skep_inventory_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *VolumeMark) GetSource() string {
@@ -749,7 +797,7 @@ type VolumeStamp struct {
 
 func (x *VolumeStamp) Reset() {
 	*x = VolumeStamp{}
-	mi := &file_api_skep_inventory_proto_msgTypes[10]
+	mi := &file_api_skep_inventory_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -761,7 +809,7 @@ func (x *VolumeStamp) String() string {
 func (*VolumeStamp) ProtoMessage() {}
 
 func (x *VolumeStamp) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_inventory_proto_msgTypes[10]
+	mi := &file_api_skep_inventory_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -774,7 +822,7 @@ func (x *VolumeStamp) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeStamp.ProtoReflect.Descriptor instead.
 func (*VolumeStamp) Descriptor() ([]byte, []int) {
-	return file_api_skep_inventory_proto_rawDescGZIP(), []int{10}
+	return file_api_skep_inventory_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *VolumeStamp) GetVolume() string {
@@ -828,7 +876,7 @@ type NodeTakeInventory struct {
 
 func (x *NodeTakeInventory) Reset() {
 	*x = NodeTakeInventory{}
-	mi := &file_api_skep_inventory_proto_msgTypes[11]
+	mi := &file_api_skep_inventory_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -840,7 +888,7 @@ func (x *NodeTakeInventory) String() string {
 func (*NodeTakeInventory) ProtoMessage() {}
 
 func (x *NodeTakeInventory) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_inventory_proto_msgTypes[11]
+	mi := &file_api_skep_inventory_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -853,7 +901,7 @@ func (x *NodeTakeInventory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeTakeInventory.ProtoReflect.Descriptor instead.
 func (*NodeTakeInventory) Descriptor() ([]byte, []int) {
-	return file_api_skep_inventory_proto_rawDescGZIP(), []int{11}
+	return file_api_skep_inventory_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *NodeTakeInventory) GetStamps() []*VolumeStamp {
@@ -947,7 +995,7 @@ type VolumeFile struct {
 
 func (x *VolumeFile) Reset() {
 	*x = VolumeFile{}
-	mi := &file_api_skep_inventory_proto_msgTypes[12]
+	mi := &file_api_skep_inventory_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -959,7 +1007,7 @@ func (x *VolumeFile) String() string {
 func (*VolumeFile) ProtoMessage() {}
 
 func (x *VolumeFile) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_inventory_proto_msgTypes[12]
+	mi := &file_api_skep_inventory_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -972,7 +1020,7 @@ func (x *VolumeFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeFile.ProtoReflect.Descriptor instead.
 func (*VolumeFile) Descriptor() ([]byte, []int) {
-	return file_api_skep_inventory_proto_rawDescGZIP(), []int{12}
+	return file_api_skep_inventory_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *VolumeFile) GetVolume() string {
@@ -1010,7 +1058,7 @@ type FolderLayout struct {
 
 func (x *FolderLayout) Reset() {
 	*x = FolderLayout{}
-	mi := &file_api_skep_inventory_proto_msgTypes[13]
+	mi := &file_api_skep_inventory_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1022,7 +1070,7 @@ func (x *FolderLayout) String() string {
 func (*FolderLayout) ProtoMessage() {}
 
 func (x *FolderLayout) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_inventory_proto_msgTypes[13]
+	mi := &file_api_skep_inventory_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1035,7 +1083,7 @@ func (x *FolderLayout) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FolderLayout.ProtoReflect.Descriptor instead.
 func (*FolderLayout) Descriptor() ([]byte, []int) {
-	return file_api_skep_inventory_proto_rawDescGZIP(), []int{13}
+	return file_api_skep_inventory_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *FolderLayout) GetVolume() string {
@@ -1110,13 +1158,15 @@ type VolumeReport struct {
 	TasksWithoutResolver []string `protobuf:"bytes,110,rep,name=tasks_without_resolver,json=tasksWithoutResolver,proto3" json:"tasks_without_resolver,omitempty"`
 	// A container of Watchtower runs on the engine. False up to release 0.10.0.
 	RunsWatchtower bool `protobuf:"varint,111,opt,name=runs_watchtower,json=runsWatchtower,proto3" json:"runs_watchtower,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// The MoveRecords of the node, as far as the report has room. Empty up to release 0.11.0.
+	MoveRecords   []*ReportedVolume `protobuf:"bytes,150,rep,name=move_records,json=moveRecords,proto3" json:"move_records,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *VolumeReport) Reset() {
 	*x = VolumeReport{}
-	mi := &file_api_skep_inventory_proto_msgTypes[14]
+	mi := &file_api_skep_inventory_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1128,7 +1178,7 @@ func (x *VolumeReport) String() string {
 func (*VolumeReport) ProtoMessage() {}
 
 func (x *VolumeReport) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_inventory_proto_msgTypes[14]
+	mi := &file_api_skep_inventory_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1141,7 +1191,7 @@ func (x *VolumeReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeReport.ProtoReflect.Descriptor instead.
 func (*VolumeReport) Descriptor() ([]byte, []int) {
-	return file_api_skep_inventory_proto_rawDescGZIP(), []int{14}
+	return file_api_skep_inventory_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *VolumeReport) GetVolumes() []*ReportedVolume {
@@ -1284,6 +1334,13 @@ func (x *VolumeReport) GetRunsWatchtower() bool {
 	return false
 }
 
+func (x *VolumeReport) GetMoveRecords() []*ReportedVolume {
+	if x != nil {
+		return x.MoveRecords
+	}
+	return nil
+}
+
 // NetworkNeighbour is a container outside the swarm with its names on one local network.
 type NetworkNeighbour struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
@@ -1299,7 +1356,7 @@ type NetworkNeighbour struct {
 
 func (x *NetworkNeighbour) Reset() {
 	*x = NetworkNeighbour{}
-	mi := &file_api_skep_inventory_proto_msgTypes[15]
+	mi := &file_api_skep_inventory_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1311,7 +1368,7 @@ func (x *NetworkNeighbour) String() string {
 func (*NetworkNeighbour) ProtoMessage() {}
 
 func (x *NetworkNeighbour) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_inventory_proto_msgTypes[15]
+	mi := &file_api_skep_inventory_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1324,7 +1381,7 @@ func (x *NetworkNeighbour) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NetworkNeighbour.ProtoReflect.Descriptor instead.
 func (*NetworkNeighbour) Descriptor() ([]byte, []int) {
-	return file_api_skep_inventory_proto_rawDescGZIP(), []int{15}
+	return file_api_skep_inventory_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *NetworkNeighbour) GetNetwork() string {
@@ -1375,7 +1432,7 @@ type ComposePredecessor struct {
 
 func (x *ComposePredecessor) Reset() {
 	*x = ComposePredecessor{}
-	mi := &file_api_skep_inventory_proto_msgTypes[16]
+	mi := &file_api_skep_inventory_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1387,7 +1444,7 @@ func (x *ComposePredecessor) String() string {
 func (*ComposePredecessor) ProtoMessage() {}
 
 func (x *ComposePredecessor) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_inventory_proto_msgTypes[16]
+	mi := &file_api_skep_inventory_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1400,7 +1457,7 @@ func (x *ComposePredecessor) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ComposePredecessor.ProtoReflect.Descriptor instead.
 func (*ComposePredecessor) Descriptor() ([]byte, []int) {
-	return file_api_skep_inventory_proto_rawDescGZIP(), []int{16}
+	return file_api_skep_inventory_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ComposePredecessor) GetProject() string {
@@ -1466,7 +1523,7 @@ type ComposeBuild struct {
 
 func (x *ComposeBuild) Reset() {
 	*x = ComposeBuild{}
-	mi := &file_api_skep_inventory_proto_msgTypes[17]
+	mi := &file_api_skep_inventory_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1478,7 +1535,7 @@ func (x *ComposeBuild) String() string {
 func (*ComposeBuild) ProtoMessage() {}
 
 func (x *ComposeBuild) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_inventory_proto_msgTypes[17]
+	mi := &file_api_skep_inventory_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1491,7 +1548,7 @@ func (x *ComposeBuild) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ComposeBuild.ProtoReflect.Descriptor instead.
 func (*ComposeBuild) Descriptor() ([]byte, []int) {
-	return file_api_skep_inventory_proto_rawDescGZIP(), []int{17}
+	return file_api_skep_inventory_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ComposeBuild) GetProject() string {
@@ -1558,7 +1615,7 @@ type ComposeContainer struct {
 
 func (x *ComposeContainer) Reset() {
 	*x = ComposeContainer{}
-	mi := &file_api_skep_inventory_proto_msgTypes[18]
+	mi := &file_api_skep_inventory_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1570,7 +1627,7 @@ func (x *ComposeContainer) String() string {
 func (*ComposeContainer) ProtoMessage() {}
 
 func (x *ComposeContainer) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_inventory_proto_msgTypes[18]
+	mi := &file_api_skep_inventory_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1583,7 +1640,7 @@ func (x *ComposeContainer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ComposeContainer.ProtoReflect.Descriptor instead.
 func (*ComposeContainer) Descriptor() ([]byte, []int) {
-	return file_api_skep_inventory_proto_rawDescGZIP(), []int{18}
+	return file_api_skep_inventory_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ComposeContainer) GetName() string {
@@ -1631,7 +1688,7 @@ type FailingComposeCheck struct {
 
 func (x *FailingComposeCheck) Reset() {
 	*x = FailingComposeCheck{}
-	mi := &file_api_skep_inventory_proto_msgTypes[19]
+	mi := &file_api_skep_inventory_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1643,7 +1700,7 @@ func (x *FailingComposeCheck) String() string {
 func (*FailingComposeCheck) ProtoMessage() {}
 
 func (x *FailingComposeCheck) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_inventory_proto_msgTypes[19]
+	mi := &file_api_skep_inventory_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1656,7 +1713,7 @@ func (x *FailingComposeCheck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailingComposeCheck.ProtoReflect.Descriptor instead.
 func (*FailingComposeCheck) Descriptor() ([]byte, []int) {
-	return file_api_skep_inventory_proto_rawDescGZIP(), []int{19}
+	return file_api_skep_inventory_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *FailingComposeCheck) GetService() string {
@@ -1699,7 +1756,7 @@ type ReplicaName struct {
 
 func (x *ReplicaName) Reset() {
 	*x = ReplicaName{}
-	mi := &file_api_skep_inventory_proto_msgTypes[20]
+	mi := &file_api_skep_inventory_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1711,7 +1768,7 @@ func (x *ReplicaName) String() string {
 func (*ReplicaName) ProtoMessage() {}
 
 func (x *ReplicaName) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_inventory_proto_msgTypes[20]
+	mi := &file_api_skep_inventory_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1724,7 +1781,7 @@ func (x *ReplicaName) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaName.ProtoReflect.Descriptor instead.
 func (*ReplicaName) Descriptor() ([]byte, []int) {
-	return file_api_skep_inventory_proto_rawDescGZIP(), []int{20}
+	return file_api_skep_inventory_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ReplicaName) GetReplica() string {
@@ -1760,7 +1817,7 @@ type TaskContainer struct {
 
 func (x *TaskContainer) Reset() {
 	*x = TaskContainer{}
-	mi := &file_api_skep_inventory_proto_msgTypes[21]
+	mi := &file_api_skep_inventory_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1772,7 +1829,7 @@ func (x *TaskContainer) String() string {
 func (*TaskContainer) ProtoMessage() {}
 
 func (x *TaskContainer) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_inventory_proto_msgTypes[21]
+	mi := &file_api_skep_inventory_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1785,7 +1842,7 @@ func (x *TaskContainer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskContainer.ProtoReflect.Descriptor instead.
 func (*TaskContainer) Descriptor() ([]byte, []int) {
-	return file_api_skep_inventory_proto_rawDescGZIP(), []int{21}
+	return file_api_skep_inventory_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *TaskContainer) GetTaskId() string {
@@ -1852,7 +1909,7 @@ type WritableMount struct {
 
 func (x *WritableMount) Reset() {
 	*x = WritableMount{}
-	mi := &file_api_skep_inventory_proto_msgTypes[22]
+	mi := &file_api_skep_inventory_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1864,7 +1921,7 @@ func (x *WritableMount) String() string {
 func (*WritableMount) ProtoMessage() {}
 
 func (x *WritableMount) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_inventory_proto_msgTypes[22]
+	mi := &file_api_skep_inventory_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1877,7 +1934,7 @@ func (x *WritableMount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WritableMount.ProtoReflect.Descriptor instead.
 func (*WritableMount) Descriptor() ([]byte, []int) {
-	return file_api_skep_inventory_proto_rawDescGZIP(), []int{22}
+	return file_api_skep_inventory_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *WritableMount) GetSource() string {
@@ -1942,7 +1999,7 @@ type ComposeFolder struct {
 
 func (x *ComposeFolder) Reset() {
 	*x = ComposeFolder{}
-	mi := &file_api_skep_inventory_proto_msgTypes[23]
+	mi := &file_api_skep_inventory_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1954,7 +2011,7 @@ func (x *ComposeFolder) String() string {
 func (*ComposeFolder) ProtoMessage() {}
 
 func (x *ComposeFolder) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_inventory_proto_msgTypes[23]
+	mi := &file_api_skep_inventory_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1967,7 +2024,7 @@ func (x *ComposeFolder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ComposeFolder.ProtoReflect.Descriptor instead.
 func (*ComposeFolder) Descriptor() ([]byte, []int) {
-	return file_api_skep_inventory_proto_rawDescGZIP(), []int{23}
+	return file_api_skep_inventory_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *ComposeFolder) GetProject() string {
@@ -2036,14 +2093,16 @@ type ReportedVolume struct {
 	// The leader stores no marks of other swarms. It sets this if they say that the volume is an outdated copy.
 	LeftByOtherSwarm bool `protobuf:"varint,8,opt,name=left_by_other_swarm,json=leftByOtherSwarm,proto3" json:"left_by_other_swarm,omitempty"`
 	// For a defined volume of the driver "local": a digest of the driver and its options. Empty up to release 0.6.0.
-	Definition    string `protobuf:"bytes,40,opt,name=definition,proto3" json:"definition,omitempty"`
+	Definition string `protobuf:"bytes,40,opt,name=definition,proto3" json:"definition,omitempty"`
+	// For the record of a folder: the node has that path.
+	Present       bool `protobuf:"varint,150,opt,name=present,proto3" json:"present,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ReportedVolume) Reset() {
 	*x = ReportedVolume{}
-	mi := &file_api_skep_inventory_proto_msgTypes[24]
+	mi := &file_api_skep_inventory_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2055,7 +2114,7 @@ func (x *ReportedVolume) String() string {
 func (*ReportedVolume) ProtoMessage() {}
 
 func (x *ReportedVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_inventory_proto_msgTypes[24]
+	mi := &file_api_skep_inventory_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2068,7 +2127,7 @@ func (x *ReportedVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportedVolume.ProtoReflect.Descriptor instead.
 func (*ReportedVolume) Descriptor() ([]byte, []int) {
-	return file_api_skep_inventory_proto_rawDescGZIP(), []int{24}
+	return file_api_skep_inventory_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *ReportedVolume) GetName() string {
@@ -2134,6 +2193,13 @@ func (x *ReportedVolume) GetDefinition() string {
 	return ""
 }
 
+func (x *ReportedVolume) GetPresent() bool {
+	if x != nil {
+		return x.Present
+	}
+	return false
+}
+
 // OutsideContainer is a running container that is no task.
 type OutsideContainer struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -2147,7 +2213,7 @@ type OutsideContainer struct {
 
 func (x *OutsideContainer) Reset() {
 	*x = OutsideContainer{}
-	mi := &file_api_skep_inventory_proto_msgTypes[25]
+	mi := &file_api_skep_inventory_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2159,7 +2225,7 @@ func (x *OutsideContainer) String() string {
 func (*OutsideContainer) ProtoMessage() {}
 
 func (x *OutsideContainer) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_inventory_proto_msgTypes[25]
+	mi := &file_api_skep_inventory_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2172,7 +2238,7 @@ func (x *OutsideContainer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OutsideContainer.ProtoReflect.Descriptor instead.
 func (*OutsideContainer) Descriptor() ([]byte, []int) {
-	return file_api_skep_inventory_proto_rawDescGZIP(), []int{25}
+	return file_api_skep_inventory_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *OutsideContainer) GetName() string {
@@ -2222,7 +2288,7 @@ type NodeInventory struct {
 
 func (x *NodeInventory) Reset() {
 	*x = NodeInventory{}
-	mi := &file_api_skep_inventory_proto_msgTypes[26]
+	mi := &file_api_skep_inventory_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2234,7 +2300,7 @@ func (x *NodeInventory) String() string {
 func (*NodeInventory) ProtoMessage() {}
 
 func (x *NodeInventory) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_inventory_proto_msgTypes[26]
+	mi := &file_api_skep_inventory_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2247,7 +2313,7 @@ func (x *NodeInventory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeInventory.ProtoReflect.Descriptor instead.
 func (*NodeInventory) Descriptor() ([]byte, []int) {
-	return file_api_skep_inventory_proto_rawDescGZIP(), []int{26}
+	return file_api_skep_inventory_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *NodeInventory) GetNodeId() string {
@@ -2322,7 +2388,7 @@ type CopyCheck struct {
 
 func (x *CopyCheck) Reset() {
 	*x = CopyCheck{}
-	mi := &file_api_skep_inventory_proto_msgTypes[27]
+	mi := &file_api_skep_inventory_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2334,7 +2400,7 @@ func (x *CopyCheck) String() string {
 func (*CopyCheck) ProtoMessage() {}
 
 func (x *CopyCheck) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_inventory_proto_msgTypes[27]
+	mi := &file_api_skep_inventory_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2347,7 +2413,7 @@ func (x *CopyCheck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopyCheck.ProtoReflect.Descriptor instead.
 func (*CopyCheck) Descriptor() ([]byte, []int) {
-	return file_api_skep_inventory_proto_rawDescGZIP(), []int{27}
+	return file_api_skep_inventory_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *CopyCheck) GetId() string {
@@ -2392,7 +2458,7 @@ type FolderLayout_Directory struct {
 
 func (x *FolderLayout_Directory) Reset() {
 	*x = FolderLayout_Directory{}
-	mi := &file_api_skep_inventory_proto_msgTypes[28]
+	mi := &file_api_skep_inventory_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2404,7 +2470,7 @@ func (x *FolderLayout_Directory) String() string {
 func (*FolderLayout_Directory) ProtoMessage() {}
 
 func (x *FolderLayout_Directory) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_inventory_proto_msgTypes[28]
+	mi := &file_api_skep_inventory_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2417,7 +2483,7 @@ func (x *FolderLayout_Directory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FolderLayout_Directory.ProtoReflect.Descriptor instead.
 func (*FolderLayout_Directory) Descriptor() ([]byte, []int) {
-	return file_api_skep_inventory_proto_rawDescGZIP(), []int{13, 0}
+	return file_api_skep_inventory_proto_rawDescGZIP(), []int{14, 0}
 }
 
 func (x *FolderLayout_Directory) GetPath() string {
@@ -2490,7 +2556,9 @@ const file_api_skep_inventory_proto_rawDesc = "" +
 	"mountPoint\"I\n" +
 	"\fVolumeRecord\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12)\n" +
-	"\x05marks\x18\x02 \x03(\v2\x13.skep.v1.VolumeMarkR\x05marks\"\x93\x02\n" +
+	"\x05marks\x18\x02 \x03(\v2\x13.skep.v1.VolumeMarkR\x05marks\"@\n" +
+	"\vMoveRecords\x121\n" +
+	"\arecords\x18\x01 \x03(\v2\x17.skep.v1.ReportedVolumeR\arecords\"\x93\x02\n" +
 	"\n" +
 	"VolumeMark\x12\x16\n" +
 	"\x06source\x18\x01 \x01(\tR\x06source\x12\x18\n" +
@@ -2538,7 +2606,7 @@ const file_api_skep_inventory_proto_rawDesc = "" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x12\n" +
 	"\x04mode\x18\x02 \x01(\rR\x04mode\x12\x10\n" +
 	"\x03uid\x18\x03 \x01(\rR\x03uid\x12\x10\n" +
-	"\x03gid\x18\x04 \x01(\rR\x03gid\"\xaa\t\n" +
+	"\x03gid\x18\x04 \x01(\rR\x03gid\"\xe7\t\n" +
 	"\fVolumeReport\x121\n" +
 	"\avolumes\x18\x01 \x03(\v2\x17.skep.v1.ReportedVolumeR\avolumes\x12\x1e\n" +
 	"\n" +
@@ -2566,7 +2634,8 @@ const file_api_skep_inventory_proto_rawDesc = "" +
 	"\x12compose_duplicates\x18e \x03(\v2\x19.skep.v1.ComposeContainerR\x11composeDuplicates\x12R\n" +
 	"\x16failing_compose_checks\x18x \x03(\v2\x1c.skep.v1.FailingComposeCheckR\x14failingComposeChecks\x124\n" +
 	"\x16tasks_without_resolver\x18n \x03(\tR\x14tasksWithoutResolver\x12'\n" +
-	"\x0fruns_watchtower\x18o \x01(\bR\x0erunsWatchtower\"~\n" +
+	"\x0fruns_watchtower\x18o \x01(\bR\x0erunsWatchtower\x12;\n" +
+	"\fmove_records\x18\x96\x01 \x03(\v2\x17.skep.v1.ReportedVolumeR\vmoveRecords\"~\n" +
 	"\x10NetworkNeighbour\x12\x18\n" +
 	"\anetwork\x18\x01 \x01(\tR\anetwork\x12\x1c\n" +
 	"\tcontainer\x18\x02 \x01(\tR\tcontainer\x12\x18\n" +
@@ -2633,7 +2702,7 @@ const file_api_skep_inventory_proto_rawDesc = "" +
 	"\x04path\x18\x04 \x01(\tR\x04path\x12\x16\n" +
 	"\x06target\x18\x05 \x01(\tR\x06target\x12\x16\n" +
 	"\x06writer\x18\x06 \x01(\tR\x06writer\x12\x1c\n" +
-	"\tunwritten\x18\a \x01(\bR\tunwritten\"\xe3\x02\n" +
+	"\tunwritten\x18\a \x01(\bR\tunwritten\"\xfe\x02\n" +
 	"\x0eReportedVolume\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12-\n" +
 	"\x06record\x18\x02 \x01(\v2\x15.skep.v1.VolumeRecordR\x06record\x12\x1e\n" +
@@ -2648,7 +2717,8 @@ const file_api_skep_inventory_proto_rawDesc = "" +
 	"\x13left_by_other_swarm\x18\b \x01(\bR\x10leftByOtherSwarm\x12\x1e\n" +
 	"\n" +
 	"definition\x18( \x01(\tR\n" +
-	"definitionB\r\n" +
+	"definition\x12\x19\n" +
+	"\apresent\x18\x96\x01 \x01(\bR\apresentB\r\n" +
 	"\v_size_bytes\"g\n" +
 	"\x10OutsideContainer\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12'\n" +
@@ -2689,7 +2759,7 @@ func file_api_skep_inventory_proto_rawDescGZIP() []byte {
 }
 
 var file_api_skep_inventory_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_api_skep_inventory_proto_msgTypes = make([]protoimpl.MessageInfo, 29)
+var file_api_skep_inventory_proto_msgTypes = make([]protoimpl.MessageInfo, 30)
 var file_api_skep_inventory_proto_goTypes = []any{
 	(TaskContainer_State)(0),         // 0: skep.v1.TaskContainer.State
 	(*ListLocalVolumesRequest)(nil),  // 1: skep.v1.ListLocalVolumesRequest
@@ -2701,81 +2771,84 @@ var file_api_skep_inventory_proto_goTypes = []any{
 	(*NodeFolders)(nil),              // 7: skep.v1.NodeFolders
 	(*UnmountedFolder)(nil),          // 8: skep.v1.UnmountedFolder
 	(*VolumeRecord)(nil),             // 9: skep.v1.VolumeRecord
-	(*VolumeMark)(nil),               // 10: skep.v1.VolumeMark
-	(*VolumeStamp)(nil),              // 11: skep.v1.VolumeStamp
-	(*NodeTakeInventory)(nil),        // 12: skep.v1.NodeTakeInventory
-	(*VolumeFile)(nil),               // 13: skep.v1.VolumeFile
-	(*FolderLayout)(nil),             // 14: skep.v1.FolderLayout
-	(*VolumeReport)(nil),             // 15: skep.v1.VolumeReport
-	(*NetworkNeighbour)(nil),         // 16: skep.v1.NetworkNeighbour
-	(*ComposePredecessor)(nil),       // 17: skep.v1.ComposePredecessor
-	(*ComposeBuild)(nil),             // 18: skep.v1.ComposeBuild
-	(*ComposeContainer)(nil),         // 19: skep.v1.ComposeContainer
-	(*FailingComposeCheck)(nil),      // 20: skep.v1.FailingComposeCheck
-	(*ReplicaName)(nil),              // 21: skep.v1.ReplicaName
-	(*TaskContainer)(nil),            // 22: skep.v1.TaskContainer
-	(*WritableMount)(nil),            // 23: skep.v1.WritableMount
-	(*ComposeFolder)(nil),            // 24: skep.v1.ComposeFolder
-	(*ReportedVolume)(nil),           // 25: skep.v1.ReportedVolume
-	(*OutsideContainer)(nil),         // 26: skep.v1.OutsideContainer
-	(*NodeInventory)(nil),            // 27: skep.v1.NodeInventory
-	(*CopyCheck)(nil),                // 28: skep.v1.CopyCheck
-	(*FolderLayout_Directory)(nil),   // 29: skep.v1.FolderLayout.Directory
-	(*VolumeClaim)(nil),              // 30: skep.v1.VolumeClaim
-	(*DataSighting)(nil),             // 31: skep.v1.DataSighting
-	(*ImageUse)(nil),                 // 32: skep.v1.ImageUse
-	(*NodeTag)(nil),                  // 33: skep.v1.NodeTag
-	(*timestamppb.Timestamp)(nil),    // 34: google.protobuf.Timestamp
+	(*MoveRecords)(nil),              // 10: skep.v1.MoveRecords
+	(*VolumeMark)(nil),               // 11: skep.v1.VolumeMark
+	(*VolumeStamp)(nil),              // 12: skep.v1.VolumeStamp
+	(*NodeTakeInventory)(nil),        // 13: skep.v1.NodeTakeInventory
+	(*VolumeFile)(nil),               // 14: skep.v1.VolumeFile
+	(*FolderLayout)(nil),             // 15: skep.v1.FolderLayout
+	(*VolumeReport)(nil),             // 16: skep.v1.VolumeReport
+	(*NetworkNeighbour)(nil),         // 17: skep.v1.NetworkNeighbour
+	(*ComposePredecessor)(nil),       // 18: skep.v1.ComposePredecessor
+	(*ComposeBuild)(nil),             // 19: skep.v1.ComposeBuild
+	(*ComposeContainer)(nil),         // 20: skep.v1.ComposeContainer
+	(*FailingComposeCheck)(nil),      // 21: skep.v1.FailingComposeCheck
+	(*ReplicaName)(nil),              // 22: skep.v1.ReplicaName
+	(*TaskContainer)(nil),            // 23: skep.v1.TaskContainer
+	(*WritableMount)(nil),            // 24: skep.v1.WritableMount
+	(*ComposeFolder)(nil),            // 25: skep.v1.ComposeFolder
+	(*ReportedVolume)(nil),           // 26: skep.v1.ReportedVolume
+	(*OutsideContainer)(nil),         // 27: skep.v1.OutsideContainer
+	(*NodeInventory)(nil),            // 28: skep.v1.NodeInventory
+	(*CopyCheck)(nil),                // 29: skep.v1.CopyCheck
+	(*FolderLayout_Directory)(nil),   // 30: skep.v1.FolderLayout.Directory
+	(*VolumeClaim)(nil),              // 31: skep.v1.VolumeClaim
+	(*DataSighting)(nil),             // 32: skep.v1.DataSighting
+	(*ImageUse)(nil),                 // 33: skep.v1.ImageUse
+	(*NodeTag)(nil),                  // 34: skep.v1.NodeTag
+	(*timestamppb.Timestamp)(nil),    // 35: google.protobuf.Timestamp
 }
 var file_api_skep_inventory_proto_depIdxs = []int32{
 	3,  // 0: skep.v1.ListLocalVolumesResponse.volumes:type_name -> skep.v1.LocalVolume
-	30, // 1: skep.v1.ConfirmClaimsResponse.confirmed:type_name -> skep.v1.VolumeClaim
+	31, // 1: skep.v1.ConfirmClaimsResponse.confirmed:type_name -> skep.v1.VolumeClaim
 	8,  // 2: skep.v1.ConfirmClaimsResponse.accepted:type_name -> skep.v1.UnmountedFolder
 	8,  // 3: skep.v1.NodeFolders.unmounted:type_name -> skep.v1.UnmountedFolder
-	10, // 4: skep.v1.VolumeRecord.marks:type_name -> skep.v1.VolumeMark
-	31, // 5: skep.v1.VolumeMark.last_known:type_name -> skep.v1.DataSighting
-	10, // 6: skep.v1.VolumeStamp.mark:type_name -> skep.v1.VolumeMark
-	11, // 7: skep.v1.NodeTakeInventory.stamps:type_name -> skep.v1.VolumeStamp
-	13, // 8: skep.v1.NodeTakeInventory.files:type_name -> skep.v1.VolumeFile
-	14, // 9: skep.v1.NodeTakeInventory.new_folders:type_name -> skep.v1.FolderLayout
-	28, // 10: skep.v1.NodeTakeInventory.copies:type_name -> skep.v1.CopyCheck
-	29, // 11: skep.v1.FolderLayout.directories:type_name -> skep.v1.FolderLayout.Directory
-	25, // 12: skep.v1.VolumeReport.volumes:type_name -> skep.v1.ReportedVolume
-	13, // 13: skep.v1.VolumeReport.files:type_name -> skep.v1.VolumeFile
-	24, // 14: skep.v1.VolumeReport.compose_folders:type_name -> skep.v1.ComposeFolder
-	22, // 15: skep.v1.VolumeReport.containers:type_name -> skep.v1.TaskContainer
-	28, // 16: skep.v1.VolumeReport.stale_copies:type_name -> skep.v1.CopyCheck
-	21, // 17: skep.v1.VolumeReport.compose_host_names:type_name -> skep.v1.ReplicaName
-	19, // 18: skep.v1.VolumeReport.compose_containers:type_name -> skep.v1.ComposeContainer
-	24, // 19: skep.v1.VolumeReport.small_compose_volumes:type_name -> skep.v1.ComposeFolder
-	17, // 20: skep.v1.VolumeReport.compose_predecessors:type_name -> skep.v1.ComposePredecessor
-	32, // 21: skep.v1.VolumeReport.image_uses:type_name -> skep.v1.ImageUse
-	33, // 22: skep.v1.VolumeReport.tags:type_name -> skep.v1.NodeTag
-	16, // 23: skep.v1.VolumeReport.neighbours:type_name -> skep.v1.NetworkNeighbour
-	19, // 24: skep.v1.VolumeReport.stopped_compose_containers:type_name -> skep.v1.ComposeContainer
-	19, // 25: skep.v1.VolumeReport.compose_duplicates:type_name -> skep.v1.ComposeContainer
-	20, // 26: skep.v1.VolumeReport.failing_compose_checks:type_name -> skep.v1.FailingComposeCheck
-	23, // 27: skep.v1.ComposePredecessor.mounts:type_name -> skep.v1.WritableMount
-	18, // 28: skep.v1.ComposePredecessor.build:type_name -> skep.v1.ComposeBuild
-	34, // 29: skep.v1.ComposeBuild.created_at:type_name -> google.protobuf.Timestamp
-	23, // 30: skep.v1.ComposeContainer.mounts:type_name -> skep.v1.WritableMount
-	0,  // 31: skep.v1.TaskContainer.state:type_name -> skep.v1.TaskContainer.State
-	23, // 32: skep.v1.TaskContainer.mounts:type_name -> skep.v1.WritableMount
-	9,  // 33: skep.v1.ReportedVolume.record:type_name -> skep.v1.VolumeRecord
-	26, // 34: skep.v1.ReportedVolume.outsiders:type_name -> skep.v1.OutsideContainer
-	15, // 35: skep.v1.NodeInventory.report:type_name -> skep.v1.VolumeReport
-	11, // 36: skep.v1.NodeInventory.releases:type_name -> skep.v1.VolumeStamp
-	17, // 37: skep.v1.NodeInventory.superseded:type_name -> skep.v1.ComposePredecessor
-	34, // 38: skep.v1.CopyCheck.differs_since:type_name -> google.protobuf.Timestamp
-	1,  // 39: skep.v1.LocalVolumes.ListLocalVolumes:input_type -> skep.v1.ListLocalVolumesRequest
-	4,  // 40: skep.v1.LocalVolumes.ConfirmClaims:input_type -> skep.v1.ConfirmClaimsRequest
-	2,  // 41: skep.v1.LocalVolumes.ListLocalVolumes:output_type -> skep.v1.ListLocalVolumesResponse
-	5,  // 42: skep.v1.LocalVolumes.ConfirmClaims:output_type -> skep.v1.ConfirmClaimsResponse
-	41, // [41:43] is the sub-list for method output_type
-	39, // [39:41] is the sub-list for method input_type
-	39, // [39:39] is the sub-list for extension type_name
-	39, // [39:39] is the sub-list for extension extendee
-	0,  // [0:39] is the sub-list for field type_name
+	11, // 4: skep.v1.VolumeRecord.marks:type_name -> skep.v1.VolumeMark
+	26, // 5: skep.v1.MoveRecords.records:type_name -> skep.v1.ReportedVolume
+	32, // 6: skep.v1.VolumeMark.last_known:type_name -> skep.v1.DataSighting
+	11, // 7: skep.v1.VolumeStamp.mark:type_name -> skep.v1.VolumeMark
+	12, // 8: skep.v1.NodeTakeInventory.stamps:type_name -> skep.v1.VolumeStamp
+	14, // 9: skep.v1.NodeTakeInventory.files:type_name -> skep.v1.VolumeFile
+	15, // 10: skep.v1.NodeTakeInventory.new_folders:type_name -> skep.v1.FolderLayout
+	29, // 11: skep.v1.NodeTakeInventory.copies:type_name -> skep.v1.CopyCheck
+	30, // 12: skep.v1.FolderLayout.directories:type_name -> skep.v1.FolderLayout.Directory
+	26, // 13: skep.v1.VolumeReport.volumes:type_name -> skep.v1.ReportedVolume
+	14, // 14: skep.v1.VolumeReport.files:type_name -> skep.v1.VolumeFile
+	25, // 15: skep.v1.VolumeReport.compose_folders:type_name -> skep.v1.ComposeFolder
+	23, // 16: skep.v1.VolumeReport.containers:type_name -> skep.v1.TaskContainer
+	29, // 17: skep.v1.VolumeReport.stale_copies:type_name -> skep.v1.CopyCheck
+	22, // 18: skep.v1.VolumeReport.compose_host_names:type_name -> skep.v1.ReplicaName
+	20, // 19: skep.v1.VolumeReport.compose_containers:type_name -> skep.v1.ComposeContainer
+	25, // 20: skep.v1.VolumeReport.small_compose_volumes:type_name -> skep.v1.ComposeFolder
+	18, // 21: skep.v1.VolumeReport.compose_predecessors:type_name -> skep.v1.ComposePredecessor
+	33, // 22: skep.v1.VolumeReport.image_uses:type_name -> skep.v1.ImageUse
+	34, // 23: skep.v1.VolumeReport.tags:type_name -> skep.v1.NodeTag
+	17, // 24: skep.v1.VolumeReport.neighbours:type_name -> skep.v1.NetworkNeighbour
+	20, // 25: skep.v1.VolumeReport.stopped_compose_containers:type_name -> skep.v1.ComposeContainer
+	20, // 26: skep.v1.VolumeReport.compose_duplicates:type_name -> skep.v1.ComposeContainer
+	21, // 27: skep.v1.VolumeReport.failing_compose_checks:type_name -> skep.v1.FailingComposeCheck
+	26, // 28: skep.v1.VolumeReport.move_records:type_name -> skep.v1.ReportedVolume
+	24, // 29: skep.v1.ComposePredecessor.mounts:type_name -> skep.v1.WritableMount
+	19, // 30: skep.v1.ComposePredecessor.build:type_name -> skep.v1.ComposeBuild
+	35, // 31: skep.v1.ComposeBuild.created_at:type_name -> google.protobuf.Timestamp
+	24, // 32: skep.v1.ComposeContainer.mounts:type_name -> skep.v1.WritableMount
+	0,  // 33: skep.v1.TaskContainer.state:type_name -> skep.v1.TaskContainer.State
+	24, // 34: skep.v1.TaskContainer.mounts:type_name -> skep.v1.WritableMount
+	9,  // 35: skep.v1.ReportedVolume.record:type_name -> skep.v1.VolumeRecord
+	27, // 36: skep.v1.ReportedVolume.outsiders:type_name -> skep.v1.OutsideContainer
+	16, // 37: skep.v1.NodeInventory.report:type_name -> skep.v1.VolumeReport
+	12, // 38: skep.v1.NodeInventory.releases:type_name -> skep.v1.VolumeStamp
+	18, // 39: skep.v1.NodeInventory.superseded:type_name -> skep.v1.ComposePredecessor
+	35, // 40: skep.v1.CopyCheck.differs_since:type_name -> google.protobuf.Timestamp
+	1,  // 41: skep.v1.LocalVolumes.ListLocalVolumes:input_type -> skep.v1.ListLocalVolumesRequest
+	4,  // 42: skep.v1.LocalVolumes.ConfirmClaims:input_type -> skep.v1.ConfirmClaimsRequest
+	2,  // 43: skep.v1.LocalVolumes.ListLocalVolumes:output_type -> skep.v1.ListLocalVolumesResponse
+	5,  // 44: skep.v1.LocalVolumes.ConfirmClaims:output_type -> skep.v1.ConfirmClaimsResponse
+	43, // [43:45] is the sub-list for method output_type
+	41, // [41:43] is the sub-list for method input_type
+	41, // [41:41] is the sub-list for extension type_name
+	41, // [41:41] is the sub-list for extension extendee
+	0,  // [0:41] is the sub-list for field type_name
 }
 
 func init() { file_api_skep_inventory_proto_init() }
@@ -2786,14 +2859,14 @@ func file_api_skep_inventory_proto_init() {
 	file_api_skep_claims_proto_init()
 	file_api_skep_image_history_proto_init()
 	file_api_skep_inventory_proto_msgTypes[2].OneofWrappers = []any{}
-	file_api_skep_inventory_proto_msgTypes[24].OneofWrappers = []any{}
+	file_api_skep_inventory_proto_msgTypes[25].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_api_skep_inventory_proto_rawDesc), len(file_api_skep_inventory_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   29,
+			NumMessages:   30,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -161,7 +161,66 @@ func (x NodeMoveRequest_Action) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use NodeMoveRequest_Action.Descriptor instead.
 func (NodeMoveRequest_Action) EnumDescriptor() ([]byte, []int) {
-	return file_api_skep_volume_move_proto_rawDescGZIP(), []int{13, 0}
+	return file_api_skep_volume_move_proto_rawDescGZIP(), []int{14, 0}
+}
+
+type InspectedFolder_Kind int32
+
+const (
+	InspectedFolder_MISSING InspectedFolder_Kind = 0
+	// A file or a directory that a move can copy or replace.
+	InspectedFolder_PLAIN InspectedFolder_Kind = 1
+	// A link, a mount point, or a directory with a mount in it.
+	InspectedFolder_IRREGULAR InspectedFolder_Kind = 2
+	// It is on a network file system.
+	InspectedFolder_SHARED InspectedFolder_Kind = 3
+	// A socket, a pipe or a device.
+	InspectedFolder_SPECIAL InspectedFolder_Kind = 4
+)
+
+// Enum value maps for InspectedFolder_Kind.
+var (
+	InspectedFolder_Kind_name = map[int32]string{
+		0: "MISSING",
+		1: "PLAIN",
+		2: "IRREGULAR",
+		3: "SHARED",
+		4: "SPECIAL",
+	}
+	InspectedFolder_Kind_value = map[string]int32{
+		"MISSING":   0,
+		"PLAIN":     1,
+		"IRREGULAR": 2,
+		"SHARED":    3,
+		"SPECIAL":   4,
+	}
+)
+
+func (x InspectedFolder_Kind) Enum() *InspectedFolder_Kind {
+	p := new(InspectedFolder_Kind)
+	*p = x
+	return p
+}
+
+func (x InspectedFolder_Kind) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (InspectedFolder_Kind) Descriptor() protoreflect.EnumDescriptor {
+	return file_api_skep_volume_move_proto_enumTypes[2].Descriptor()
+}
+
+func (InspectedFolder_Kind) Type() protoreflect.EnumType {
+	return &file_api_skep_volume_move_proto_enumTypes[2]
+}
+
+func (x InspectedFolder_Kind) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use InspectedFolder_Kind.Descriptor instead.
+func (InspectedFolder_Kind) EnumDescriptor() ([]byte, []int) {
+	return file_api_skep_volume_move_proto_rawDescGZIP(), []int{17, 0}
 }
 
 // VolumeMove moves the volumes and services that belong together. It is also the payload of a resource of
@@ -171,7 +230,7 @@ type VolumeMove struct {
 	Id    string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
 	From  *MoveEndpoint          `protobuf:"bytes,2,opt,name=from,proto3" json:"from,omitempty"`
 	To    *MoveEndpoint          `protobuf:"bytes,3,opt,name=to,proto3" json:"to,omitempty"`
-	// Sorted by name.
+	// The volumes, and then the folders and files, each sorted by name.
 	Volumes []*MovedVolume `protobuf:"bytes,4,rep,name=volumes,proto3" json:"volumes,omitempty"`
 	// The names of the services and jobs that use the volumes, sorted.
 	Services []string         `protobuf:"bytes,5,rep,name=services,proto3" json:"services,omitempty"`
@@ -193,6 +252,22 @@ type VolumeMove struct {
 	AbandonedCopies bool `protobuf:"varint,17,opt,name=abandoned_copies,json=abandonedCopies,proto3" json:"abandoned_copies,omitempty"`
 	// The volume_ids of the destination's reply to INSTALL.
 	VolumeIds map[string]string `protobuf:"bytes,18,rep,name=volume_ids,json=volumeIds,proto3" json:"volume_ids,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// Set for the move of a stack. It takes all that the stack has on the source, and the single services without data.
+	Stack string `protobuf:"bytes,20,opt,name=stack,proto3" json:"stack,omitempty"`
+	// The single services among services stop for the move wherever they run, and start on the destination.
+	CarriesServices bool `protobuf:"varint,21,opt,name=carries_services,json=carriesServices,proto3" json:"carries_services,omitempty"`
+	// The sources of the bind mounts that are not copied, because the destination has them.
+	PresentPaths []string `protobuf:"bytes,22,rep,name=present_paths,json=presentPaths,proto3" json:"present_paths,omitempty"`
+	// Those of present_paths that are on a network share. Their claims move, and leave no outdated copy.
+	SharedPaths []string `protobuf:"bytes,23,rep,name=shared_paths,json=sharedPaths,proto3" json:"shared_paths,omitempty"`
+	// When the claims moved. Releases up to 0.11.0 leave it empty.
+	MovedAt *timestamppb.Timestamp `protobuf:"bytes,24,opt,name=moved_at,json=movedAt,proto3" json:"moved_at,omitempty"`
+	// In STARTING: the services whose tasks wait for those in their depends_on.
+	HeldServices []string `protobuf:"bytes,25,rep,name=held_services,json=heldServices,proto3" json:"held_services,omitempty"`
+	// Where the destination keeps the folders and files that the move has replaced.
+	Replaced []string `protobuf:"bytes,26,rep,name=replaced,proto3" json:"replaced,omitempty"`
+	// The copied paths that had a claim, and whose copies on the source are now outdated.
+	OutdatedPaths []string `protobuf:"bytes,27,rep,name=outdated_paths,json=outdatedPaths,proto3" json:"outdated_paths,omitempty"`
 	// The remaining fields are not stored. The bytes that the current pass has examined:
 	DoneBytes uint64 `protobuf:"varint,14,opt,name=done_bytes,json=doneBytes,proto3" json:"done_bytes,omitempty"`
 	// How long the current pass has run, in seconds.
@@ -340,6 +415,62 @@ func (x *VolumeMove) GetVolumeIds() map[string]string {
 	return nil
 }
 
+func (x *VolumeMove) GetStack() string {
+	if x != nil {
+		return x.Stack
+	}
+	return ""
+}
+
+func (x *VolumeMove) GetCarriesServices() bool {
+	if x != nil {
+		return x.CarriesServices
+	}
+	return false
+}
+
+func (x *VolumeMove) GetPresentPaths() []string {
+	if x != nil {
+		return x.PresentPaths
+	}
+	return nil
+}
+
+func (x *VolumeMove) GetSharedPaths() []string {
+	if x != nil {
+		return x.SharedPaths
+	}
+	return nil
+}
+
+func (x *VolumeMove) GetMovedAt() *timestamppb.Timestamp {
+	if x != nil {
+		return x.MovedAt
+	}
+	return nil
+}
+
+func (x *VolumeMove) GetHeldServices() []string {
+	if x != nil {
+		return x.HeldServices
+	}
+	return nil
+}
+
+func (x *VolumeMove) GetReplaced() []string {
+	if x != nil {
+		return x.Replaced
+	}
+	return nil
+}
+
+func (x *VolumeMove) GetOutdatedPaths() []string {
+	if x != nil {
+		return x.OutdatedPaths
+	}
+	return nil
+}
+
 func (x *VolumeMove) GetDoneBytes() uint64 {
 	if x != nil {
 		return x.DoneBytes
@@ -421,9 +552,11 @@ func (x *MoveEndpoint) GetHostname() string {
 	return ""
 }
 
+// MovedVolume is a volume, or a folder or file of a project.
 type MovedVolume struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// The name of the volume, or an absolute path.
+	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	// The ID in the VolumeRecord of the source's copy.
 	Id string `protobuf:"bytes,2,opt,name=id,proto3" json:"id,omitempty"`
 	// Likewise for an outdated copy on the destination, which the move replaces. Empty if there is none.
@@ -431,7 +564,16 @@ type MovedVolume struct {
 	SizeBytes  uint64 `protobuf:"varint,4,opt,name=size_bytes,json=sizeBytes,proto3" json:"size_bytes,omitempty"`
 	Files      uint64 `protobuf:"varint,5,opt,name=files,proto3" json:"files,omitempty"`
 	// The engine's labels of the volume.
-	Labels        map[string]string `protobuf:"bytes,6,rep,name=labels,proto3" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	Labels map[string]string `protobuf:"bytes,6,rep,name=labels,proto3" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// The remaining fields are for a path. The folder of its project:
+	ProjectPath string `protobuf:"bytes,7,opt,name=project_path,json=projectPath,proto3" json:"project_path,omitempty"`
+	IsFile      bool   `protobuf:"varint,8,opt,name=is_file,json=isFile,proto3" json:"is_file,omitempty"`
+	// No service writes to it.
+	ReadOnly bool `protobuf:"varint,9,opt,name=read_only,json=readOnly,proto3" json:"read_only,omitempty"`
+	// The destination may have an outdated copy, which it keeps under another name.
+	ReplacesCopy bool `protobuf:"varint,10,opt,name=replaces_copy,json=replacesCopy,proto3" json:"replaces_copy,omitempty"`
+	// The directories above it on the source, outermost first. The destination creates those that it lacks.
+	Parents       []*ParentDirectory `protobuf:"bytes,11,rep,name=parents,proto3" json:"parents,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -508,20 +650,126 @@ func (x *MovedVolume) GetLabels() map[string]string {
 	return nil
 }
 
+func (x *MovedVolume) GetProjectPath() string {
+	if x != nil {
+		return x.ProjectPath
+	}
+	return ""
+}
+
+func (x *MovedVolume) GetIsFile() bool {
+	if x != nil {
+		return x.IsFile
+	}
+	return false
+}
+
+func (x *MovedVolume) GetReadOnly() bool {
+	if x != nil {
+		return x.ReadOnly
+	}
+	return false
+}
+
+func (x *MovedVolume) GetReplacesCopy() bool {
+	if x != nil {
+		return x.ReplacesCopy
+	}
+	return false
+}
+
+func (x *MovedVolume) GetParents() []*ParentDirectory {
+	if x != nil {
+		return x.Parents
+	}
+	return nil
+}
+
+type ParentDirectory struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Path  string                 `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
+	// The permissions and the setgid and sticky bits, as in chmod.
+	Mode          uint32 `protobuf:"varint,2,opt,name=mode,proto3" json:"mode,omitempty"`
+	Uid           uint32 `protobuf:"varint,3,opt,name=uid,proto3" json:"uid,omitempty"`
+	Gid           uint32 `protobuf:"varint,4,opt,name=gid,proto3" json:"gid,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ParentDirectory) Reset() {
+	*x = ParentDirectory{}
+	mi := &file_api_skep_volume_move_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ParentDirectory) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ParentDirectory) ProtoMessage() {}
+
+func (x *ParentDirectory) ProtoReflect() protoreflect.Message {
+	mi := &file_api_skep_volume_move_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ParentDirectory.ProtoReflect.Descriptor instead.
+func (*ParentDirectory) Descriptor() ([]byte, []int) {
+	return file_api_skep_volume_move_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *ParentDirectory) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
+func (x *ParentDirectory) GetMode() uint32 {
+	if x != nil {
+		return x.Mode
+	}
+	return 0
+}
+
+func (x *ParentDirectory) GetUid() uint32 {
+	if x != nil {
+		return x.Uid
+	}
+	return 0
+}
+
+func (x *ParentDirectory) GetGid() uint32 {
+	if x != nil {
+		return x.Gid
+	}
+	return 0
+}
+
 type PlanVolumeMovesRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// If empty, all data leaves the node from, which is then drained.
+	// If this and stack are empty, all data leaves the node from, which is then drained.
 	Volume string `protobuf:"bytes,1,opt,name=volume,proto3" json:"volume,omitempty"`
 	// Node IDs. from is needed if several nodes have the volume. Only a drain may omit to.
-	From          string `protobuf:"bytes,2,opt,name=from,proto3" json:"from,omitempty"`
-	To            string `protobuf:"bytes,3,opt,name=to,proto3" json:"to,omitempty"`
+	From string `protobuf:"bytes,2,opt,name=from,proto3" json:"from,omitempty"`
+	To   string `protobuf:"bytes,3,opt,name=to,proto3" json:"to,omitempty"`
+	// The stack to move. volume and from must be empty.
+	Stack         string `protobuf:"bytes,4,opt,name=stack,proto3" json:"stack,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *PlanVolumeMovesRequest) Reset() {
 	*x = PlanVolumeMovesRequest{}
-	mi := &file_api_skep_volume_move_proto_msgTypes[3]
+	mi := &file_api_skep_volume_move_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -533,7 +781,7 @@ func (x *PlanVolumeMovesRequest) String() string {
 func (*PlanVolumeMovesRequest) ProtoMessage() {}
 
 func (x *PlanVolumeMovesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_volume_move_proto_msgTypes[3]
+	mi := &file_api_skep_volume_move_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -546,7 +794,7 @@ func (x *PlanVolumeMovesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlanVolumeMovesRequest.ProtoReflect.Descriptor instead.
 func (*PlanVolumeMovesRequest) Descriptor() ([]byte, []int) {
-	return file_api_skep_volume_move_proto_rawDescGZIP(), []int{3}
+	return file_api_skep_volume_move_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *PlanVolumeMovesRequest) GetVolume() string {
@@ -570,6 +818,13 @@ func (x *PlanVolumeMovesRequest) GetTo() string {
 	return ""
 }
 
+func (x *PlanVolumeMovesRequest) GetStack() string {
+	if x != nil {
+		return x.Stack
+	}
+	return ""
+}
+
 type PlanVolumeMovesResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// They have no ID yet.
@@ -577,7 +832,7 @@ type PlanVolumeMovesResponse struct {
 	// Each says what cannot move and what to do instead. With any of them, nothing starts.
 	Obstacles []string `protobuf:"bytes,2,rep,name=obstacles,proto3" json:"obstacles,omitempty"`
 	Warnings  []string `protobuf:"bytes,3,rep,name=warnings,proto3" json:"warnings,omitempty"`
-	// For a drain whose only obstacles are bind mounts: the shell commands that copy those and complete the drain.
+	// For a drain or a stack whose only obstacles are bind mounts: the shell commands that copy those and complete the request.
 	// The warnings then apply to these commands.
 	Steps         []string `protobuf:"bytes,4,rep,name=steps,proto3" json:"steps,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -586,7 +841,7 @@ type PlanVolumeMovesResponse struct {
 
 func (x *PlanVolumeMovesResponse) Reset() {
 	*x = PlanVolumeMovesResponse{}
-	mi := &file_api_skep_volume_move_proto_msgTypes[4]
+	mi := &file_api_skep_volume_move_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -598,7 +853,7 @@ func (x *PlanVolumeMovesResponse) String() string {
 func (*PlanVolumeMovesResponse) ProtoMessage() {}
 
 func (x *PlanVolumeMovesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_volume_move_proto_msgTypes[4]
+	mi := &file_api_skep_volume_move_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -611,7 +866,7 @@ func (x *PlanVolumeMovesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlanVolumeMovesResponse.ProtoReflect.Descriptor instead.
 func (*PlanVolumeMovesResponse) Descriptor() ([]byte, []int) {
-	return file_api_skep_volume_move_proto_rawDescGZIP(), []int{4}
+	return file_api_skep_volume_move_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *PlanVolumeMovesResponse) GetMoves() []*VolumeMove {
@@ -653,7 +908,7 @@ type StartVolumeMovesRequest struct {
 
 func (x *StartVolumeMovesRequest) Reset() {
 	*x = StartVolumeMovesRequest{}
-	mi := &file_api_skep_volume_move_proto_msgTypes[5]
+	mi := &file_api_skep_volume_move_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -665,7 +920,7 @@ func (x *StartVolumeMovesRequest) String() string {
 func (*StartVolumeMovesRequest) ProtoMessage() {}
 
 func (x *StartVolumeMovesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_volume_move_proto_msgTypes[5]
+	mi := &file_api_skep_volume_move_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -678,7 +933,7 @@ func (x *StartVolumeMovesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartVolumeMovesRequest.ProtoReflect.Descriptor instead.
 func (*StartVolumeMovesRequest) Descriptor() ([]byte, []int) {
-	return file_api_skep_volume_move_proto_rawDescGZIP(), []int{5}
+	return file_api_skep_volume_move_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *StartVolumeMovesRequest) GetPlan() *PlanVolumeMovesRequest {
@@ -704,7 +959,7 @@ type StartVolumeMovesResponse struct {
 
 func (x *StartVolumeMovesResponse) Reset() {
 	*x = StartVolumeMovesResponse{}
-	mi := &file_api_skep_volume_move_proto_msgTypes[6]
+	mi := &file_api_skep_volume_move_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -716,7 +971,7 @@ func (x *StartVolumeMovesResponse) String() string {
 func (*StartVolumeMovesResponse) ProtoMessage() {}
 
 func (x *StartVolumeMovesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_volume_move_proto_msgTypes[6]
+	mi := &file_api_skep_volume_move_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -729,7 +984,7 @@ func (x *StartVolumeMovesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartVolumeMovesResponse.ProtoReflect.Descriptor instead.
 func (*StartVolumeMovesResponse) Descriptor() ([]byte, []int) {
-	return file_api_skep_volume_move_proto_rawDescGZIP(), []int{6}
+	return file_api_skep_volume_move_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *StartVolumeMovesResponse) GetMoves() []*VolumeMove {
@@ -747,7 +1002,7 @@ type ListVolumeMovesRequest struct {
 
 func (x *ListVolumeMovesRequest) Reset() {
 	*x = ListVolumeMovesRequest{}
-	mi := &file_api_skep_volume_move_proto_msgTypes[7]
+	mi := &file_api_skep_volume_move_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -759,7 +1014,7 @@ func (x *ListVolumeMovesRequest) String() string {
 func (*ListVolumeMovesRequest) ProtoMessage() {}
 
 func (x *ListVolumeMovesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_volume_move_proto_msgTypes[7]
+	mi := &file_api_skep_volume_move_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -772,19 +1027,21 @@ func (x *ListVolumeMovesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListVolumeMovesRequest.ProtoReflect.Descriptor instead.
 func (*ListVolumeMovesRequest) Descriptor() ([]byte, []int) {
-	return file_api_skep_volume_move_proto_rawDescGZIP(), []int{7}
+	return file_api_skep_volume_move_proto_rawDescGZIP(), []int{8}
 }
 
 type ListVolumeMovesResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Moves         []*VolumeMove          `protobuf:"bytes,1,rep,name=moves,proto3" json:"moves,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Moves []*VolumeMove          `protobuf:"bytes,1,rep,name=moves,proto3" json:"moves,omitempty"`
+	// The leader knows the field stack of a request. Releases up to 0.11.0 do not.
+	MovesStacks   bool `protobuf:"varint,2,opt,name=moves_stacks,json=movesStacks,proto3" json:"moves_stacks,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ListVolumeMovesResponse) Reset() {
 	*x = ListVolumeMovesResponse{}
-	mi := &file_api_skep_volume_move_proto_msgTypes[8]
+	mi := &file_api_skep_volume_move_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -796,7 +1053,7 @@ func (x *ListVolumeMovesResponse) String() string {
 func (*ListVolumeMovesResponse) ProtoMessage() {}
 
 func (x *ListVolumeMovesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_volume_move_proto_msgTypes[8]
+	mi := &file_api_skep_volume_move_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -809,7 +1066,7 @@ func (x *ListVolumeMovesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListVolumeMovesResponse.ProtoReflect.Descriptor instead.
 func (*ListVolumeMovesResponse) Descriptor() ([]byte, []int) {
-	return file_api_skep_volume_move_proto_rawDescGZIP(), []int{8}
+	return file_api_skep_volume_move_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *ListVolumeMovesResponse) GetMoves() []*VolumeMove {
@@ -819,9 +1076,16 @@ func (x *ListVolumeMovesResponse) GetMoves() []*VolumeMove {
 	return nil
 }
 
+func (x *ListVolumeMovesResponse) GetMovesStacks() bool {
+	if x != nil {
+		return x.MovesStacks
+	}
+	return false
+}
+
 type CancelVolumeMoveRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Any volume of the move.
+	// Any volume of the move, or its stack.
 	Volume        string `protobuf:"bytes,1,opt,name=volume,proto3" json:"volume,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -829,7 +1093,7 @@ type CancelVolumeMoveRequest struct {
 
 func (x *CancelVolumeMoveRequest) Reset() {
 	*x = CancelVolumeMoveRequest{}
-	mi := &file_api_skep_volume_move_proto_msgTypes[9]
+	mi := &file_api_skep_volume_move_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -841,7 +1105,7 @@ func (x *CancelVolumeMoveRequest) String() string {
 func (*CancelVolumeMoveRequest) ProtoMessage() {}
 
 func (x *CancelVolumeMoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_volume_move_proto_msgTypes[9]
+	mi := &file_api_skep_volume_move_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -854,7 +1118,7 @@ func (x *CancelVolumeMoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelVolumeMoveRequest.ProtoReflect.Descriptor instead.
 func (*CancelVolumeMoveRequest) Descriptor() ([]byte, []int) {
-	return file_api_skep_volume_move_proto_rawDescGZIP(), []int{9}
+	return file_api_skep_volume_move_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *CancelVolumeMoveRequest) GetVolume() string {
@@ -873,7 +1137,7 @@ type CancelVolumeMoveResponse struct {
 
 func (x *CancelVolumeMoveResponse) Reset() {
 	*x = CancelVolumeMoveResponse{}
-	mi := &file_api_skep_volume_move_proto_msgTypes[10]
+	mi := &file_api_skep_volume_move_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -885,7 +1149,7 @@ func (x *CancelVolumeMoveResponse) String() string {
 func (*CancelVolumeMoveResponse) ProtoMessage() {}
 
 func (x *CancelVolumeMoveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_volume_move_proto_msgTypes[10]
+	mi := &file_api_skep_volume_move_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -898,7 +1162,7 @@ func (x *CancelVolumeMoveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelVolumeMoveResponse.ProtoReflect.Descriptor instead.
 func (*CancelVolumeMoveResponse) Descriptor() ([]byte, []int) {
-	return file_api_skep_volume_move_proto_rawDescGZIP(), []int{10}
+	return file_api_skep_volume_move_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *CancelVolumeMoveResponse) GetMove() *VolumeMove {
@@ -920,7 +1184,7 @@ type DiscardVolumeCopyRequest struct {
 
 func (x *DiscardVolumeCopyRequest) Reset() {
 	*x = DiscardVolumeCopyRequest{}
-	mi := &file_api_skep_volume_move_proto_msgTypes[11]
+	mi := &file_api_skep_volume_move_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -932,7 +1196,7 @@ func (x *DiscardVolumeCopyRequest) String() string {
 func (*DiscardVolumeCopyRequest) ProtoMessage() {}
 
 func (x *DiscardVolumeCopyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_volume_move_proto_msgTypes[11]
+	mi := &file_api_skep_volume_move_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -945,7 +1209,7 @@ func (x *DiscardVolumeCopyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiscardVolumeCopyRequest.ProtoReflect.Descriptor instead.
 func (*DiscardVolumeCopyRequest) Descriptor() ([]byte, []int) {
-	return file_api_skep_volume_move_proto_rawDescGZIP(), []int{11}
+	return file_api_skep_volume_move_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *DiscardVolumeCopyRequest) GetVolume() string {
@@ -977,7 +1241,7 @@ type DiscardVolumeCopyResponse struct {
 
 func (x *DiscardVolumeCopyResponse) Reset() {
 	*x = DiscardVolumeCopyResponse{}
-	mi := &file_api_skep_volume_move_proto_msgTypes[12]
+	mi := &file_api_skep_volume_move_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -989,7 +1253,7 @@ func (x *DiscardVolumeCopyResponse) String() string {
 func (*DiscardVolumeCopyResponse) ProtoMessage() {}
 
 func (x *DiscardVolumeCopyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_volume_move_proto_msgTypes[12]
+	mi := &file_api_skep_volume_move_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1002,7 +1266,7 @@ func (x *DiscardVolumeCopyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiscardVolumeCopyResponse.ProtoReflect.Descriptor instead.
 func (*DiscardVolumeCopyResponse) Descriptor() ([]byte, []int) {
-	return file_api_skep_volume_move_proto_rawDescGZIP(), []int{12}
+	return file_api_skep_volume_move_proto_rawDescGZIP(), []int{13}
 }
 
 // NodeMoveRequest asks a paired swarmd for its part in a move. The last message in reply is a NodeMoveReply.
@@ -1016,14 +1280,17 @@ type NodeMoveRequest struct {
 	// For PULL.
 	Images []*MoveImage `protobuf:"bytes,5,rep,name=images,proto3" json:"images,omitempty"`
 	// For INSPECT: the sources of bind mounts.
-	Paths         []string `protobuf:"bytes,6,rep,name=paths,proto3" json:"paths,omitempty"`
+	Paths []string `protobuf:"bytes,6,rep,name=paths,proto3" json:"paths,omitempty"`
+	// For INSPECT and MEASURE: the paths to describe. Only one with a project_path is measured.
+	// For CLEAN: all paths of the move, each of which has its temporary files beside it.
+	Folders       []*MovedVolume `protobuf:"bytes,7,rep,name=folders,proto3" json:"folders,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *NodeMoveRequest) Reset() {
 	*x = NodeMoveRequest{}
-	mi := &file_api_skep_volume_move_proto_msgTypes[13]
+	mi := &file_api_skep_volume_move_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1035,7 +1302,7 @@ func (x *NodeMoveRequest) String() string {
 func (*NodeMoveRequest) ProtoMessage() {}
 
 func (x *NodeMoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_volume_move_proto_msgTypes[13]
+	mi := &file_api_skep_volume_move_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1048,7 +1315,7 @@ func (x *NodeMoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeMoveRequest.ProtoReflect.Descriptor instead.
 func (*NodeMoveRequest) Descriptor() ([]byte, []int) {
-	return file_api_skep_volume_move_proto_rawDescGZIP(), []int{13}
+	return file_api_skep_volume_move_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *NodeMoveRequest) GetAction() NodeMoveRequest_Action {
@@ -1093,6 +1360,13 @@ func (x *NodeMoveRequest) GetPaths() []string {
 	return nil
 }
 
+func (x *NodeMoveRequest) GetFolders() []*MovedVolume {
+	if x != nil {
+		return x.Folders
+	}
+	return nil
+}
+
 type MoveImage struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Reference     string                 `protobuf:"bytes,1,opt,name=reference,proto3" json:"reference,omitempty"`
@@ -1103,7 +1377,7 @@ type MoveImage struct {
 
 func (x *MoveImage) Reset() {
 	*x = MoveImage{}
-	mi := &file_api_skep_volume_move_proto_msgTypes[14]
+	mi := &file_api_skep_volume_move_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1115,7 +1389,7 @@ func (x *MoveImage) String() string {
 func (*MoveImage) ProtoMessage() {}
 
 func (x *MoveImage) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_volume_move_proto_msgTypes[14]
+	mi := &file_api_skep_volume_move_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1128,7 +1402,7 @@ func (x *MoveImage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveImage.ProtoReflect.Descriptor instead.
 func (*MoveImage) Descriptor() ([]byte, []int) {
-	return file_api_skep_volume_move_proto_rawDescGZIP(), []int{14}
+	return file_api_skep_volume_move_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *MoveImage) GetReference() string {
@@ -1157,14 +1431,20 @@ type NodeMoveReply struct {
 	// For SEND: the bytes that differed.
 	SentBytes uint64 `protobuf:"varint,5,opt,name=sent_bytes,json=sentBytes,proto3" json:"sent_bytes,omitempty"`
 	// For INSTALL: the ID in the VolumeRecord of each volume, by name. An older swarmd sends none.
-	VolumeIds     map[string]string `protobuf:"bytes,6,rep,name=volume_ids,json=volumeIds,proto3" json:"volume_ids,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	VolumeIds map[string]string `protobuf:"bytes,6,rep,name=volume_ids,json=volumeIds,proto3" json:"volume_ids,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// One for each of the requested folders, in their order. Releases up to 0.11.0 send none.
+	Folders []*InspectedFolder `protobuf:"bytes,7,rep,name=folders,proto3" json:"folders,omitempty"`
+	// The file system of the volumes.
+	Device uint64 `protobuf:"varint,8,opt,name=device,proto3" json:"device,omitempty"`
+	// For INSTALL: where the replaced folders and files are kept.
+	Replaced      []string `protobuf:"bytes,9,rep,name=replaced,proto3" json:"replaced,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *NodeMoveReply) Reset() {
 	*x = NodeMoveReply{}
-	mi := &file_api_skep_volume_move_proto_msgTypes[15]
+	mi := &file_api_skep_volume_move_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1176,7 +1456,7 @@ func (x *NodeMoveReply) String() string {
 func (*NodeMoveReply) ProtoMessage() {}
 
 func (x *NodeMoveReply) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_volume_move_proto_msgTypes[15]
+	mi := &file_api_skep_volume_move_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1189,7 +1469,7 @@ func (x *NodeMoveReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeMoveReply.ProtoReflect.Descriptor instead.
 func (*NodeMoveReply) Descriptor() ([]byte, []int) {
-	return file_api_skep_volume_move_proto_rawDescGZIP(), []int{15}
+	return file_api_skep_volume_move_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *NodeMoveReply) GetVolumes() []*InspectedVolume {
@@ -1234,6 +1514,124 @@ func (x *NodeMoveReply) GetVolumeIds() map[string]string {
 	return nil
 }
 
+func (x *NodeMoveReply) GetFolders() []*InspectedFolder {
+	if x != nil {
+		return x.Folders
+	}
+	return nil
+}
+
+func (x *NodeMoveReply) GetDevice() uint64 {
+	if x != nil {
+		return x.Device
+	}
+	return 0
+}
+
+func (x *NodeMoveReply) GetReplaced() []string {
+	if x != nil {
+		return x.Replaced
+	}
+	return nil
+}
+
+// InspectedFolder is what a node has at the source of a bind mount.
+type InspectedFolder struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Folder *MovedVolume           `protobuf:"bytes,1,opt,name=folder,proto3" json:"folder,omitempty"`
+	Kind   InspectedFolder_Kind   `protobuf:"varint,2,opt,name=kind,proto3,enum=skep.v1.InspectedFolder_Kind" json:"kind,omitempty"`
+	// Why it is IRREGULAR, or why the node would not create a MISSING path. It continues "the path …".
+	Obstacle string `protobuf:"bytes,3,opt,name=obstacle,proto3" json:"obstacle,omitempty"`
+	// It is a directory without entries.
+	Empty bool `protobuf:"varint,4,opt,name=empty,proto3" json:"empty,omitempty"`
+	// The names of the running containers that are not tasks, and mount it, a part of it or a folder above it.
+	Outsiders []string `protobuf:"bytes,5,rep,name=outsiders,proto3" json:"outsiders,omitempty"`
+	// The file system that has it or would get it, and the free space there.
+	Device         uint64 `protobuf:"varint,6,opt,name=device,proto3" json:"device,omitempty"`
+	AvailableBytes uint64 `protobuf:"varint,7,opt,name=available_bytes,json=availableBytes,proto3" json:"available_bytes,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
+}
+
+func (x *InspectedFolder) Reset() {
+	*x = InspectedFolder{}
+	mi := &file_api_skep_volume_move_proto_msgTypes[17]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *InspectedFolder) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*InspectedFolder) ProtoMessage() {}
+
+func (x *InspectedFolder) ProtoReflect() protoreflect.Message {
+	mi := &file_api_skep_volume_move_proto_msgTypes[17]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use InspectedFolder.ProtoReflect.Descriptor instead.
+func (*InspectedFolder) Descriptor() ([]byte, []int) {
+	return file_api_skep_volume_move_proto_rawDescGZIP(), []int{17}
+}
+
+func (x *InspectedFolder) GetFolder() *MovedVolume {
+	if x != nil {
+		return x.Folder
+	}
+	return nil
+}
+
+func (x *InspectedFolder) GetKind() InspectedFolder_Kind {
+	if x != nil {
+		return x.Kind
+	}
+	return InspectedFolder_MISSING
+}
+
+func (x *InspectedFolder) GetObstacle() string {
+	if x != nil {
+		return x.Obstacle
+	}
+	return ""
+}
+
+func (x *InspectedFolder) GetEmpty() bool {
+	if x != nil {
+		return x.Empty
+	}
+	return false
+}
+
+func (x *InspectedFolder) GetOutsiders() []string {
+	if x != nil {
+		return x.Outsiders
+	}
+	return nil
+}
+
+func (x *InspectedFolder) GetDevice() uint64 {
+	if x != nil {
+		return x.Device
+	}
+	return 0
+}
+
+func (x *InspectedFolder) GetAvailableBytes() uint64 {
+	if x != nil {
+		return x.AvailableBytes
+	}
+	return 0
+}
+
 type InspectedVolume struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Volume *MovedVolume           `protobuf:"bytes,1,opt,name=volume,proto3" json:"volume,omitempty"`
@@ -1248,7 +1646,7 @@ type InspectedVolume struct {
 
 func (x *InspectedVolume) Reset() {
 	*x = InspectedVolume{}
-	mi := &file_api_skep_volume_move_proto_msgTypes[16]
+	mi := &file_api_skep_volume_move_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1260,7 +1658,7 @@ func (x *InspectedVolume) String() string {
 func (*InspectedVolume) ProtoMessage() {}
 
 func (x *InspectedVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_volume_move_proto_msgTypes[16]
+	mi := &file_api_skep_volume_move_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1273,7 +1671,7 @@ func (x *InspectedVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectedVolume.ProtoReflect.Descriptor instead.
 func (*InspectedVolume) Descriptor() ([]byte, []int) {
-	return file_api_skep_volume_move_proto_rawDescGZIP(), []int{16}
+	return file_api_skep_volume_move_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *InspectedVolume) GetVolume() *MovedVolume {
@@ -1308,7 +1706,7 @@ var File_api_skep_volume_move_proto protoreflect.FileDescriptor
 
 const file_api_skep_volume_move_proto_rawDesc = "" +
 	"\n" +
-	"\x1aapi/skep/volume_move.proto\x12\askep.v1\x1a\x10api/plugin.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xf4\x06\n" +
+	"\x1aapi/skep/volume_move.proto\x12\askep.v1\x1a\x10api/plugin.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\x9c\t\n" +
 	"\n" +
 	"VolumeMove\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12)\n" +
@@ -1330,7 +1728,15 @@ const file_api_skep_volume_move_proto_rawDesc = "" +
 	"\bdrain_id\x18\r \x01(\tR\adrainId\x12)\n" +
 	"\x10abandoned_copies\x18\x11 \x01(\bR\x0fabandonedCopies\x12A\n" +
 	"\n" +
-	"volume_ids\x18\x12 \x03(\v2\".skep.v1.VolumeMove.VolumeIdsEntryR\tvolumeIds\x12\x1d\n" +
+	"volume_ids\x18\x12 \x03(\v2\".skep.v1.VolumeMove.VolumeIdsEntryR\tvolumeIds\x12\x14\n" +
+	"\x05stack\x18\x14 \x01(\tR\x05stack\x12)\n" +
+	"\x10carries_services\x18\x15 \x01(\bR\x0fcarriesServices\x12#\n" +
+	"\rpresent_paths\x18\x16 \x03(\tR\fpresentPaths\x12!\n" +
+	"\fshared_paths\x18\x17 \x03(\tR\vsharedPaths\x125\n" +
+	"\bmoved_at\x18\x18 \x01(\v2\x1a.google.protobuf.TimestampR\amovedAt\x12#\n" +
+	"\rheld_services\x18\x19 \x03(\tR\fheldServices\x12\x1a\n" +
+	"\breplaced\x18\x1a \x03(\tR\breplaced\x12%\n" +
+	"\x0eoutdated_paths\x18\x1b \x03(\tR\routdatedPaths\x12\x1d\n" +
 	"\n" +
 	"done_bytes\x18\x0e \x01(\x04R\tdoneBytes\x12!\n" +
 	"\fpass_seconds\x18\x0f \x01(\x01R\vpassSeconds\x12\x18\n" +
@@ -1350,7 +1756,7 @@ const file_api_skep_volume_move_proto_rawDesc = "" +
 	"\x05ENDED\x10\x06\"C\n" +
 	"\fMoveEndpoint\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x1a\n" +
-	"\bhostname\x18\x02 \x01(\tR\bhostname\"\xfc\x01\n" +
+	"\bhostname\x18\x02 \x01(\tR\bhostname\"\xae\x03\n" +
 	"\vMovedVolume\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x1f\n" +
@@ -1359,14 +1765,26 @@ const file_api_skep_volume_move_proto_rawDesc = "" +
 	"\n" +
 	"size_bytes\x18\x04 \x01(\x04R\tsizeBytes\x12\x14\n" +
 	"\x05files\x18\x05 \x01(\x04R\x05files\x128\n" +
-	"\x06labels\x18\x06 \x03(\v2 .skep.v1.MovedVolume.LabelsEntryR\x06labels\x1a9\n" +
+	"\x06labels\x18\x06 \x03(\v2 .skep.v1.MovedVolume.LabelsEntryR\x06labels\x12!\n" +
+	"\fproject_path\x18\a \x01(\tR\vprojectPath\x12\x17\n" +
+	"\ais_file\x18\b \x01(\bR\x06isFile\x12\x1b\n" +
+	"\tread_only\x18\t \x01(\bR\breadOnly\x12#\n" +
+	"\rreplaces_copy\x18\n" +
+	" \x01(\bR\freplacesCopy\x122\n" +
+	"\aparents\x18\v \x03(\v2\x18.skep.v1.ParentDirectoryR\aparents\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"T\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"]\n" +
+	"\x0fParentDirectory\x12\x12\n" +
+	"\x04path\x18\x01 \x01(\tR\x04path\x12\x12\n" +
+	"\x04mode\x18\x02 \x01(\rR\x04mode\x12\x10\n" +
+	"\x03uid\x18\x03 \x01(\rR\x03uid\x12\x10\n" +
+	"\x03gid\x18\x04 \x01(\rR\x03gid\"j\n" +
 	"\x16PlanVolumeMovesRequest\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x12\n" +
 	"\x04from\x18\x02 \x01(\tR\x04from\x12\x0e\n" +
-	"\x02to\x18\x03 \x01(\tR\x02to\"\x94\x01\n" +
+	"\x02to\x18\x03 \x01(\tR\x02to\x12\x14\n" +
+	"\x05stack\x18\x04 \x01(\tR\x05stack\"\x94\x01\n" +
 	"\x17PlanVolumeMovesResponse\x12)\n" +
 	"\x05moves\x18\x01 \x03(\v2\x13.skep.v1.VolumeMoveR\x05moves\x12\x1c\n" +
 	"\tobstacles\x18\x02 \x03(\tR\tobstacles\x12\x1a\n" +
@@ -1377,9 +1795,10 @@ const file_api_skep_volume_move_proto_rawDesc = "" +
 	"\tconfirmed\x18\x02 \x03(\v2\x13.skep.v1.VolumeMoveR\tconfirmed\"E\n" +
 	"\x18StartVolumeMovesResponse\x12)\n" +
 	"\x05moves\x18\x01 \x03(\v2\x13.skep.v1.VolumeMoveR\x05moves\"\x18\n" +
-	"\x16ListVolumeMovesRequest\"D\n" +
+	"\x16ListVolumeMovesRequest\"g\n" +
 	"\x17ListVolumeMovesResponse\x12)\n" +
-	"\x05moves\x18\x01 \x03(\v2\x13.skep.v1.VolumeMoveR\x05moves\"1\n" +
+	"\x05moves\x18\x01 \x03(\v2\x13.skep.v1.VolumeMoveR\x05moves\x12!\n" +
+	"\fmoves_stacks\x18\x02 \x01(\bR\vmovesStacks\"1\n" +
 	"\x17CancelVolumeMoveRequest\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\"C\n" +
 	"\x18CancelVolumeMoveResponse\x12'\n" +
@@ -1388,14 +1807,15 @@ const file_api_skep_volume_move_proto_rawDesc = "" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x17\n" +
 	"\anode_id\x18\x02 \x01(\tR\x06nodeId\x12#\n" +
 	"\raccepted_loss\x18\x03 \x01(\tR\facceptedLoss\"\x1b\n" +
-	"\x19DiscardVolumeCopyResponse\"\xed\x02\n" +
+	"\x19DiscardVolumeCopyResponse\"\x9d\x03\n" +
 	"\x0fNodeMoveRequest\x127\n" +
 	"\x06action\x18\x01 \x01(\x0e2\x1f.skep.v1.NodeMoveRequest.ActionR\x06action\x12\x17\n" +
 	"\amove_id\x18\x02 \x01(\tR\x06moveId\x12.\n" +
 	"\avolumes\x18\x03 \x03(\v2\x14.skep.v1.MovedVolumeR\avolumes\x12\x1b\n" +
 	"\tlast_pass\x18\x04 \x01(\bR\blastPass\x12*\n" +
 	"\x06images\x18\x05 \x03(\v2\x12.skep.v1.MoveImageR\x06images\x12\x14\n" +
-	"\x05paths\x18\x06 \x03(\tR\x05paths\"y\n" +
+	"\x05paths\x18\x06 \x03(\tR\x05paths\x12.\n" +
+	"\afolders\x18\a \x03(\v2\x14.skep.v1.MovedVolumeR\afolders\"y\n" +
 	"\x06Action\x12\x0f\n" +
 	"\vUNSPECIFIED\x10\x00\x12\v\n" +
 	"\aINSPECT\x10\x01\x12\v\n" +
@@ -1408,7 +1828,7 @@ const file_api_skep_volume_move_proto_rawDesc = "" +
 	"\aDISCARD\x10\b\"N\n" +
 	"\tMoveImage\x12\x1c\n" +
 	"\treference\x18\x01 \x01(\tR\treference\x12#\n" +
-	"\rregistry_auth\x18\x02 \x01(\tR\fregistryAuth\"\xd2\x02\n" +
+	"\rregistry_auth\x18\x02 \x01(\tR\fregistryAuth\"\xba\x03\n" +
 	"\rNodeMoveReply\x122\n" +
 	"\avolumes\x18\x01 \x03(\v2\x18.skep.v1.InspectedVolumeR\avolumes\x12'\n" +
 	"\x0favailable_bytes\x18\x02 \x01(\x04R\x0eavailableBytes\x12\x1c\n" +
@@ -1417,10 +1837,28 @@ const file_api_skep_volume_move_proto_rawDesc = "" +
 	"\n" +
 	"sent_bytes\x18\x05 \x01(\x04R\tsentBytes\x12D\n" +
 	"\n" +
-	"volume_ids\x18\x06 \x03(\v2%.skep.v1.NodeMoveReply.VolumeIdsEntryR\tvolumeIds\x1a<\n" +
+	"volume_ids\x18\x06 \x03(\v2%.skep.v1.NodeMoveReply.VolumeIdsEntryR\tvolumeIds\x122\n" +
+	"\afolders\x18\a \x03(\v2\x18.skep.v1.InspectedFolderR\afolders\x12\x16\n" +
+	"\x06device\x18\b \x01(\x04R\x06device\x12\x1a\n" +
+	"\breplaced\x18\t \x03(\tR\breplaced\x1a<\n" +
 	"\x0eVolumeIdsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x8d\x01\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xcb\x02\n" +
+	"\x0fInspectedFolder\x12,\n" +
+	"\x06folder\x18\x01 \x01(\v2\x14.skep.v1.MovedVolumeR\x06folder\x121\n" +
+	"\x04kind\x18\x02 \x01(\x0e2\x1d.skep.v1.InspectedFolder.KindR\x04kind\x12\x1a\n" +
+	"\bobstacle\x18\x03 \x01(\tR\bobstacle\x12\x14\n" +
+	"\x05empty\x18\x04 \x01(\bR\x05empty\x12\x1c\n" +
+	"\toutsiders\x18\x05 \x03(\tR\toutsiders\x12\x16\n" +
+	"\x06device\x18\x06 \x01(\x04R\x06device\x12'\n" +
+	"\x0favailable_bytes\x18\a \x01(\x04R\x0eavailableBytes\"F\n" +
+	"\x04Kind\x12\v\n" +
+	"\aMISSING\x10\x00\x12\t\n" +
+	"\x05PLAIN\x10\x01\x12\r\n" +
+	"\tIRREGULAR\x10\x02\x12\n" +
+	"\n" +
+	"\x06SHARED\x10\x03\x12\v\n" +
+	"\aSPECIAL\x10\x04\"\x8d\x01\n" +
 	"\x0fInspectedVolume\x12,\n" +
 	"\x06volume\x18\x01 \x01(\v2\x14.skep.v1.MovedVolumeR\x06volume\x12\x18\n" +
 	"\adefined\x18\x02 \x01(\bR\adefined\x12\x14\n" +
@@ -1450,69 +1888,78 @@ func file_api_skep_volume_move_proto_rawDescGZIP() []byte {
 	return file_api_skep_volume_move_proto_rawDescData
 }
 
-var file_api_skep_volume_move_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_api_skep_volume_move_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
+var file_api_skep_volume_move_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
+var file_api_skep_volume_move_proto_msgTypes = make([]protoimpl.MessageInfo, 22)
 var file_api_skep_volume_move_proto_goTypes = []any{
 	(VolumeMove_Phase)(0),             // 0: skep.v1.VolumeMove.Phase
 	(NodeMoveRequest_Action)(0),       // 1: skep.v1.NodeMoveRequest.Action
-	(*VolumeMove)(nil),                // 2: skep.v1.VolumeMove
-	(*MoveEndpoint)(nil),              // 3: skep.v1.MoveEndpoint
-	(*MovedVolume)(nil),               // 4: skep.v1.MovedVolume
-	(*PlanVolumeMovesRequest)(nil),    // 5: skep.v1.PlanVolumeMovesRequest
-	(*PlanVolumeMovesResponse)(nil),   // 6: skep.v1.PlanVolumeMovesResponse
-	(*StartVolumeMovesRequest)(nil),   // 7: skep.v1.StartVolumeMovesRequest
-	(*StartVolumeMovesResponse)(nil),  // 8: skep.v1.StartVolumeMovesResponse
-	(*ListVolumeMovesRequest)(nil),    // 9: skep.v1.ListVolumeMovesRequest
-	(*ListVolumeMovesResponse)(nil),   // 10: skep.v1.ListVolumeMovesResponse
-	(*CancelVolumeMoveRequest)(nil),   // 11: skep.v1.CancelVolumeMoveRequest
-	(*CancelVolumeMoveResponse)(nil),  // 12: skep.v1.CancelVolumeMoveResponse
-	(*DiscardVolumeCopyRequest)(nil),  // 13: skep.v1.DiscardVolumeCopyRequest
-	(*DiscardVolumeCopyResponse)(nil), // 14: skep.v1.DiscardVolumeCopyResponse
-	(*NodeMoveRequest)(nil),           // 15: skep.v1.NodeMoveRequest
-	(*MoveImage)(nil),                 // 16: skep.v1.MoveImage
-	(*NodeMoveReply)(nil),             // 17: skep.v1.NodeMoveReply
-	(*InspectedVolume)(nil),           // 18: skep.v1.InspectedVolume
-	nil,                               // 19: skep.v1.VolumeMove.VolumeIdsEntry
-	nil,                               // 20: skep.v1.MovedVolume.LabelsEntry
-	nil,                               // 21: skep.v1.NodeMoveReply.VolumeIdsEntry
-	(*timestamppb.Timestamp)(nil),     // 22: google.protobuf.Timestamp
+	(InspectedFolder_Kind)(0),         // 2: skep.v1.InspectedFolder.Kind
+	(*VolumeMove)(nil),                // 3: skep.v1.VolumeMove
+	(*MoveEndpoint)(nil),              // 4: skep.v1.MoveEndpoint
+	(*MovedVolume)(nil),               // 5: skep.v1.MovedVolume
+	(*ParentDirectory)(nil),           // 6: skep.v1.ParentDirectory
+	(*PlanVolumeMovesRequest)(nil),    // 7: skep.v1.PlanVolumeMovesRequest
+	(*PlanVolumeMovesResponse)(nil),   // 8: skep.v1.PlanVolumeMovesResponse
+	(*StartVolumeMovesRequest)(nil),   // 9: skep.v1.StartVolumeMovesRequest
+	(*StartVolumeMovesResponse)(nil),  // 10: skep.v1.StartVolumeMovesResponse
+	(*ListVolumeMovesRequest)(nil),    // 11: skep.v1.ListVolumeMovesRequest
+	(*ListVolumeMovesResponse)(nil),   // 12: skep.v1.ListVolumeMovesResponse
+	(*CancelVolumeMoveRequest)(nil),   // 13: skep.v1.CancelVolumeMoveRequest
+	(*CancelVolumeMoveResponse)(nil),  // 14: skep.v1.CancelVolumeMoveResponse
+	(*DiscardVolumeCopyRequest)(nil),  // 15: skep.v1.DiscardVolumeCopyRequest
+	(*DiscardVolumeCopyResponse)(nil), // 16: skep.v1.DiscardVolumeCopyResponse
+	(*NodeMoveRequest)(nil),           // 17: skep.v1.NodeMoveRequest
+	(*MoveImage)(nil),                 // 18: skep.v1.MoveImage
+	(*NodeMoveReply)(nil),             // 19: skep.v1.NodeMoveReply
+	(*InspectedFolder)(nil),           // 20: skep.v1.InspectedFolder
+	(*InspectedVolume)(nil),           // 21: skep.v1.InspectedVolume
+	nil,                               // 22: skep.v1.VolumeMove.VolumeIdsEntry
+	nil,                               // 23: skep.v1.MovedVolume.LabelsEntry
+	nil,                               // 24: skep.v1.NodeMoveReply.VolumeIdsEntry
+	(*timestamppb.Timestamp)(nil),     // 25: google.protobuf.Timestamp
 }
 var file_api_skep_volume_move_proto_depIdxs = []int32{
-	3,  // 0: skep.v1.VolumeMove.from:type_name -> skep.v1.MoveEndpoint
-	3,  // 1: skep.v1.VolumeMove.to:type_name -> skep.v1.MoveEndpoint
-	4,  // 2: skep.v1.VolumeMove.volumes:type_name -> skep.v1.MovedVolume
+	4,  // 0: skep.v1.VolumeMove.from:type_name -> skep.v1.MoveEndpoint
+	4,  // 1: skep.v1.VolumeMove.to:type_name -> skep.v1.MoveEndpoint
+	5,  // 2: skep.v1.VolumeMove.volumes:type_name -> skep.v1.MovedVolume
 	0,  // 3: skep.v1.VolumeMove.phase:type_name -> skep.v1.VolumeMove.Phase
-	22, // 4: skep.v1.VolumeMove.started_at:type_name -> google.protobuf.Timestamp
-	22, // 5: skep.v1.VolumeMove.phase_since:type_name -> google.protobuf.Timestamp
-	19, // 6: skep.v1.VolumeMove.volume_ids:type_name -> skep.v1.VolumeMove.VolumeIdsEntry
-	20, // 7: skep.v1.MovedVolume.labels:type_name -> skep.v1.MovedVolume.LabelsEntry
-	2,  // 8: skep.v1.PlanVolumeMovesResponse.moves:type_name -> skep.v1.VolumeMove
-	5,  // 9: skep.v1.StartVolumeMovesRequest.plan:type_name -> skep.v1.PlanVolumeMovesRequest
-	2,  // 10: skep.v1.StartVolumeMovesRequest.confirmed:type_name -> skep.v1.VolumeMove
-	2,  // 11: skep.v1.StartVolumeMovesResponse.moves:type_name -> skep.v1.VolumeMove
-	2,  // 12: skep.v1.ListVolumeMovesResponse.moves:type_name -> skep.v1.VolumeMove
-	2,  // 13: skep.v1.CancelVolumeMoveResponse.move:type_name -> skep.v1.VolumeMove
-	1,  // 14: skep.v1.NodeMoveRequest.action:type_name -> skep.v1.NodeMoveRequest.Action
-	4,  // 15: skep.v1.NodeMoveRequest.volumes:type_name -> skep.v1.MovedVolume
-	16, // 16: skep.v1.NodeMoveRequest.images:type_name -> skep.v1.MoveImage
-	18, // 17: skep.v1.NodeMoveReply.volumes:type_name -> skep.v1.InspectedVolume
-	21, // 18: skep.v1.NodeMoveReply.volume_ids:type_name -> skep.v1.NodeMoveReply.VolumeIdsEntry
-	4,  // 19: skep.v1.InspectedVolume.volume:type_name -> skep.v1.MovedVolume
-	5,  // 20: skep.v1.VolumeMoves.PlanVolumeMoves:input_type -> skep.v1.PlanVolumeMovesRequest
-	7,  // 21: skep.v1.VolumeMoves.StartVolumeMoves:input_type -> skep.v1.StartVolumeMovesRequest
-	9,  // 22: skep.v1.VolumeMoves.ListVolumeMoves:input_type -> skep.v1.ListVolumeMovesRequest
-	11, // 23: skep.v1.VolumeMoves.CancelVolumeMove:input_type -> skep.v1.CancelVolumeMoveRequest
-	13, // 24: skep.v1.VolumeMoves.DiscardVolumeCopy:input_type -> skep.v1.DiscardVolumeCopyRequest
-	6,  // 25: skep.v1.VolumeMoves.PlanVolumeMoves:output_type -> skep.v1.PlanVolumeMovesResponse
-	8,  // 26: skep.v1.VolumeMoves.StartVolumeMoves:output_type -> skep.v1.StartVolumeMovesResponse
-	10, // 27: skep.v1.VolumeMoves.ListVolumeMoves:output_type -> skep.v1.ListVolumeMovesResponse
-	12, // 28: skep.v1.VolumeMoves.CancelVolumeMove:output_type -> skep.v1.CancelVolumeMoveResponse
-	14, // 29: skep.v1.VolumeMoves.DiscardVolumeCopy:output_type -> skep.v1.DiscardVolumeCopyResponse
-	25, // [25:30] is the sub-list for method output_type
-	20, // [20:25] is the sub-list for method input_type
-	20, // [20:20] is the sub-list for extension type_name
-	20, // [20:20] is the sub-list for extension extendee
-	0,  // [0:20] is the sub-list for field type_name
+	25, // 4: skep.v1.VolumeMove.started_at:type_name -> google.protobuf.Timestamp
+	25, // 5: skep.v1.VolumeMove.phase_since:type_name -> google.protobuf.Timestamp
+	22, // 6: skep.v1.VolumeMove.volume_ids:type_name -> skep.v1.VolumeMove.VolumeIdsEntry
+	25, // 7: skep.v1.VolumeMove.moved_at:type_name -> google.protobuf.Timestamp
+	23, // 8: skep.v1.MovedVolume.labels:type_name -> skep.v1.MovedVolume.LabelsEntry
+	6,  // 9: skep.v1.MovedVolume.parents:type_name -> skep.v1.ParentDirectory
+	3,  // 10: skep.v1.PlanVolumeMovesResponse.moves:type_name -> skep.v1.VolumeMove
+	7,  // 11: skep.v1.StartVolumeMovesRequest.plan:type_name -> skep.v1.PlanVolumeMovesRequest
+	3,  // 12: skep.v1.StartVolumeMovesRequest.confirmed:type_name -> skep.v1.VolumeMove
+	3,  // 13: skep.v1.StartVolumeMovesResponse.moves:type_name -> skep.v1.VolumeMove
+	3,  // 14: skep.v1.ListVolumeMovesResponse.moves:type_name -> skep.v1.VolumeMove
+	3,  // 15: skep.v1.CancelVolumeMoveResponse.move:type_name -> skep.v1.VolumeMove
+	1,  // 16: skep.v1.NodeMoveRequest.action:type_name -> skep.v1.NodeMoveRequest.Action
+	5,  // 17: skep.v1.NodeMoveRequest.volumes:type_name -> skep.v1.MovedVolume
+	18, // 18: skep.v1.NodeMoveRequest.images:type_name -> skep.v1.MoveImage
+	5,  // 19: skep.v1.NodeMoveRequest.folders:type_name -> skep.v1.MovedVolume
+	21, // 20: skep.v1.NodeMoveReply.volumes:type_name -> skep.v1.InspectedVolume
+	24, // 21: skep.v1.NodeMoveReply.volume_ids:type_name -> skep.v1.NodeMoveReply.VolumeIdsEntry
+	20, // 22: skep.v1.NodeMoveReply.folders:type_name -> skep.v1.InspectedFolder
+	5,  // 23: skep.v1.InspectedFolder.folder:type_name -> skep.v1.MovedVolume
+	2,  // 24: skep.v1.InspectedFolder.kind:type_name -> skep.v1.InspectedFolder.Kind
+	5,  // 25: skep.v1.InspectedVolume.volume:type_name -> skep.v1.MovedVolume
+	7,  // 26: skep.v1.VolumeMoves.PlanVolumeMoves:input_type -> skep.v1.PlanVolumeMovesRequest
+	9,  // 27: skep.v1.VolumeMoves.StartVolumeMoves:input_type -> skep.v1.StartVolumeMovesRequest
+	11, // 28: skep.v1.VolumeMoves.ListVolumeMoves:input_type -> skep.v1.ListVolumeMovesRequest
+	13, // 29: skep.v1.VolumeMoves.CancelVolumeMove:input_type -> skep.v1.CancelVolumeMoveRequest
+	15, // 30: skep.v1.VolumeMoves.DiscardVolumeCopy:input_type -> skep.v1.DiscardVolumeCopyRequest
+	8,  // 31: skep.v1.VolumeMoves.PlanVolumeMoves:output_type -> skep.v1.PlanVolumeMovesResponse
+	10, // 32: skep.v1.VolumeMoves.StartVolumeMoves:output_type -> skep.v1.StartVolumeMovesResponse
+	12, // 33: skep.v1.VolumeMoves.ListVolumeMoves:output_type -> skep.v1.ListVolumeMovesResponse
+	14, // 34: skep.v1.VolumeMoves.CancelVolumeMove:output_type -> skep.v1.CancelVolumeMoveResponse
+	16, // 35: skep.v1.VolumeMoves.DiscardVolumeCopy:output_type -> skep.v1.DiscardVolumeCopyResponse
+	31, // [31:36] is the sub-list for method output_type
+	26, // [26:31] is the sub-list for method input_type
+	26, // [26:26] is the sub-list for extension type_name
+	26, // [26:26] is the sub-list for extension extendee
+	0,  // [0:26] is the sub-list for field type_name
 }
 
 func init() { file_api_skep_volume_move_proto_init() }
@@ -1525,8 +1972,8 @@ func file_api_skep_volume_move_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_api_skep_volume_move_proto_rawDesc), len(file_api_skep_volume_move_proto_rawDesc)),
-			NumEnums:      2,
-			NumMessages:   20,
+			NumEnums:      3,
+			NumMessages:   22,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -72,6 +72,8 @@ func describeVolumeMove(r *api.Resource) string {
 	const remedy = " with 'swarmctl volume cancel-move %[1]s', or wait for it"
 	switch {
 	case m.GetPhase() == skep.VolumeMove_ENDED:
+	case m.GetStack() != "":
+		return fmt.Sprintf("the move of stack %s"+remedy, m.Stack)
 	case len(m.GetVolumes()) > 0:
 		return fmt.Sprintf("the move of volume %s"+remedy, m.Volumes[0].Name)
 	case len(m.GetServices()) > 0:

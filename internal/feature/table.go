@@ -24,6 +24,9 @@ const StackOperationsCapability = "stack-operations"
 // PinMovesCapability covers the moves that change the node to which a service is pinned.
 const PinMovesCapability = "pin-moves"
 
+// StackMovesCapability covers the moves that copy folders, or take services without data along.
+const StackMovesCapability = "stack-moves"
+
 // RouteMarkersCapability says that a manager adds the marker of a new route to what its Traefik reads.
 const RouteMarkersCapability = "route-markers"
 
@@ -92,6 +95,10 @@ func workloads() []Feature {
 	}, {
 		Name:       "moving a pinned service", // an older leader would drain the node, and leave the pin as it is
 		Capability: PinMovesCapability,
+		Trial:      RefusedInTrial, Revert: IgnoredByDocker, Older: HandlerNeedsCapability,
+	}, {
+		Name:       "moving a stack", // an older leader would give the move up, or leave its services without data behind
+		Capability: StackMovesCapability,
 		Trial:      RefusedInTrial, Revert: IgnoredByDocker, Older: HandlerNeedsCapability,
 	}, {
 		Name: "backups of data", Plural: true,

@@ -3,9 +3,11 @@ package move
 import (
 	"maps"
 	"slices"
+	"strings"
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/placement"
 	"skep/internal/state"
 	"skep/internal/volumes/claims"
 	"skep/model"
@@ -87,6 +89,43 @@ func (g group) existing(s *store.Snapshot) []*api.Service {
 		}
 	}
 	return services
+}
+
+// with returns g with some further services.
+func (g group) with(services ...string) group {
+	g.services = sortedSet(slices.Concat(g.services, services))
+	return g
+}
+
+func byName(a, b *api.Service) int { return strings.Compare(store.NameOf(a), store.NameOf(b)) }
+
+// tasksToStop returns the tasks that m stops, and whose containers may exist.
+func tasksToStop(s *store.Snapshot, m *skep.VolumeMove) []*api.Task {
+	tasks := tasksOn(s, m, m.From.NodeId)
+	for _, t := range carriedTasks(s, m) {
+		if !slices.Contains(tasks, t) {
+			tasks = append(tasks, t)
+		}
+	}
+	return tasks
+}
+
+// carriedTasks returns the tasks of the single services that m carries, on any node but its destination. A task on a
+// lost node counts only until it is told to stop.
+func carriedTasks(s *store.Snapshot, m *skep.VolumeMove) (tasks []*api.Task) {
+	for _, svc := range (group{services: m.Services}).existing(s) {
+		if !m.CarriesServices || !placement.IsSingle(svc.Spec) {
+			continue
+		}
+		for _, t := range slices.SortedFunc(s.TasksOf(svc.Id), model.ByCreation) {
+			n, _ := s.Nodes.Get(t.NodeId)
+			isElsewhere := t.NodeId != "" && t.NodeId != m.To.NodeId
+			if isElsewhere && holdsRoom(t) && (wanted(t) || !model.NodeLost(n)) {
+				tasks = append(tasks, t)
+			}
+		}
+	}
+	return tasks
 }
 
 // tasksOn returns the tasks on a node that mount a volume of m, and whose containers may exist.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"path"
 	"slices"
 	"time"
 
@@ -12,6 +13,8 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/observe/describe"
+	"skep/internal/placement"
 	"skep/internal/state"
 	"skep/internal/state/collection"
 	"skep/internal/state/pair"
@@ -38,7 +41,8 @@ func (mv *Mover) Loop() loop.Any {
 		End:          end,
 		Unstage:      func(m *skep.VolumeMove) { m.Staged = false },
 		Advance:      func(p *operation.Step[*skep.VolumeMove], m *skep.VolumeMove) { step{p}.advance(m) },
-		Idle:         func(p *operation.Step[*skep.VolumeMove]) { step{p}.forgetRemovedCopies() },
+		Idle:         func(p *operation.Step[*skep.VolumeMove]) { step{p}.idle() },
+		WakesIdle:    mayShowForgottenMove,
 		Perform:      mv.perform,
 		Retries:      retries,
 	}
@@ -50,6 +54,14 @@ type step struct {
 	*operation.Step[*skep.VolumeMove]
 }
 
+// sourcePatience is how long the tasks wait for the source to mark its folders as outdated. Its disk may be full.
+const sourcePatience = 10 * time.Second
+
+func (p step) idle() {
+	p.forgetRemovedCopies()
+	p.followForgottenMove()
+}
+
 func enter(m *skep.VolumeMove, phase skep.VolumeMove_Phase, now time.Time) {
 	m.Phase, m.PhaseSince, m.PhaseDone = phase, timestamppb.New(now), false
 }
@@ -57,6 +69,7 @@ func enter(m *skep.VolumeMove, phase skep.VolumeMove_Phase, now time.Time) {
 // end ends a move, and with that its hold on the tasks. failure is empty if it has succeeded.
 func end(m *skep.VolumeMove, failure string, now time.Time) {
 	m.Failure, m.AbandonedCopies = fmt.Sprintf("%.1000s", failure), m.Phase == skep.VolumeMove_SWITCHING
+	m.HeldServices = nil
 	enter(m, skep.VolumeMove_ENDED, now)
 }
 
@@ -98,8 +111,8 @@ func (p step) advance(m *skep.VolumeMove) {
 	case !m.PhaseDone:
 		p.Work(m)
 	case m.Phase == skep.VolumeMove_COPYING:
-		if runningJob(p.Snapshot, m) == nil {
-			m.Services = v.leaving(m).services
+		m.Services = v.leaving(m).services
+		if awaitedBeforeStop(p.Snapshot, m) == "" {
 			enter(m, skep.VolumeMove_STOPPING, p.Now)
 		}
 	case m.Phase == skep.VolumeMove_VERIFYING:
@@ -109,34 +122,54 @@ func (p step) advance(m *skep.VolumeMove) {
 	}
 }
 
-// runningJob returns a task that the move waits for, because it might do harm if it were stopped and run again.
-func runningJob(s *store.Snapshot, m *skep.VolumeMove) *api.Task {
-	for _, t := range tasksOn(s, m, m.From.NodeId) {
+// awaitedBeforeStop says what m waits for before it stops the tasks, or returns "". A job might do harm if it were
+// stopped and run again.
+func awaitedBeforeStop(s *store.Snapshot, m *skep.VolumeMove) string {
+	for _, t := range tasksToStop(s, m) {
 		if svc, _ := s.Services.Get(t.GetServiceId()); model.Job(svc.GetSpec()) && wanted(t) {
-			return t
+			return "task " + describe.TaskName(t) + " of a job has not finished"
 		}
 	}
-	return nil
+	if stack := awaitedDeploy(s, m); stack != "" {
+		return "a deploy of stack " + stack + " has not finished"
+	}
+	return ""
 }
 
 func (p step) stop(m *skep.VolumeMove) {
-	tasks := tasksOn(p.Snapshot, m, m.From.NodeId)
+	tasks := tasksToStop(p.Snapshot, m)
 	if len(tasks) == 0 {
 		enter(m, skep.VolumeMove_VERIFYING, p.Now)
 	}
 	for _, t := range tasks {
-		if !p.Stop(t, state.Stop{Code: state.StopVolumeMoved, Name: claims.MovedVolume(p.Snapshot, m, t)}) {
+		reason := stopReason(m)
+		reason.Name = cmp.Or(claims.MovedVolume(p.Snapshot, m, t), reason.Name)
+		if !p.Stop(t, reason) {
 			return
 		}
 	}
+}
+
+// stopReason is for a task that mounts none of the data of m, which may be nil. With its code, even a task that never
+// restarts is replaced.
+func stopReason(m *skep.VolumeMove) state.Stop {
+	if len(m.GetVolumes()) == 0 {
+		return state.Stop{Code: state.StopVolumeMoved, Name: "(none)"}
+	}
+	return state.Stop{Code: state.StopVolumeMoved, Name: m.Volumes[0].Name}
 }
 
 func (p step) moveClaims(m *skep.VolumeMove, v *survey) {
 	to, _ := p.Snapshot.Nodes.Get(m.To.NodeId)
 	g := v.leaving(m)
 	m.Services = g.services
-	claims.NewIndex(p.Snapshot).Moved(p.Snapshot, g.claims, to, m.VolumeIds, p.Now).Plan(p.Snapshot, p.Out)
-	m.Moved = true
+	v.index.Moved(p.Snapshot, m, g.claims, to, p.Now).Plan(p.Snapshot, p.Out)
+	for _, c := range g.claims {
+		if name := path.Clean(c.Volume); path.IsAbs(name) && !slices.Contains(m.SharedPaths, name) {
+			m.OutdatedPaths = sortedSet(append(m.OutdatedPaths, name))
+		}
+	}
+	m.Moved, m.MovedAt = true, timestamppb.New(p.Now)
 	enter(m, skep.VolumeMove_CONFIRMING, p.Now)
 }
 
@@ -144,14 +177,14 @@ func (p step) moveClaims(m *skep.VolumeMove, v *survey) {
 func (p step) arrive(m *skep.VolumeMove, v *survey) {
 	if m.Phase == skep.VolumeMove_CONFIRMING {
 		// The destination met the user's own constraints, so every pin to the source is Skep's or belongs to an earlier spec.
-		reason := state.Stop{Code: state.StopVolumeMoved, Name: "(none)"} // with this code, even a task that never restarts is replaced
-		if len(m.Volumes) > 0 {
-			reason.Name = m.Volumes[0].Name
-		}
-		if p.Full() || mounts.Repin(p.Snapshot, p.Out, m.Services, m.From.NodeId, m.To.NodeId, reason) {
+		if p.Full() || p.send(m) || mounts.Repin(p.Snapshot, p.Out, m.Services, m.From.NodeId, m.To.NodeId, stopReason(m)) {
 			p.Again()
 			return
 		}
+	}
+	if len(m.HeldServices) > 0 {
+		p.release(m)
+		return
 	}
 	waiting := arrival(v, m, &p.Deadlines)
 	failure, over := waiting.Over(&p.Deadlines, m.PhaseSince.AsTime())
@@ -159,6 +192,7 @@ func (p step) arrive(m *skep.VolumeMove, v *survey) {
 	case waiting.Text != "" && unusable != nil:
 		end(m, unusable.Error(), p.Now)
 	case waiting.Text == "" && m.Phase == skep.VolumeMove_CONFIRMING:
+		m.HeldServices = stillHeld(p.Snapshot, m, m.Services)
 		enter(m, skep.VolumeMove_STARTING, p.Now)
 	case over:
 		end(m, failure, p.Now)
@@ -167,15 +201,40 @@ func (p step) arrive(m *skep.VolumeMove, v *survey) {
 
 // arrival says what a move whose claims have moved waits for.
 func arrival(v *survey, m *skep.VolumeMove, d *operation.Deadlines) operation.Wait {
-	g := v.groupOf(m.To.NodeId, operation.MovedNames(m)...)
+	names := operation.MovedNames(m)
+	for _, c := range claimsOn(v.claims, m.To.NodeId) {
+		if path.IsAbs(c.Volume) && takes(m, c.Volume) && slices.Contains(m.Services, c.Service) {
+			names = append(names, c.Volume)
+		}
+	}
+	g := v.groupOf(m.To.NodeId, names...)
 	if m.Phase == skep.VolumeMove_CONFIRMING {
-		return operation.Unconfirmed(v.s, m.To, g.claims)
+		ofMove := slices.DeleteFunc(g.claims, func(c *skep.VolumeClaim) bool { return path.IsAbs(c.Volume) && !slices.Contains(m.Services, c.Service) })
+		return cmp.Or(operation.Unconfirmed(v.s, m.To, ofMove), unmarkedAtSource(v, m, d))
+	}
+	if len(m.HeldServices) > 0 {
+		return operation.Wait{Text: "service " + m.HeldServices[0] + " waits for those in its depends_on"}
 	}
 	tasks := operation.Arrival{
 		To: m.To, Since: m.PhaseSince.AsTime(), Claims: g.claims, Services: m.Services,
-		Mounts: func(t *api.Task) bool { return pin.Node(t.GetSpec()) == m.To.NodeId },
+		Mounts: func(t *api.Task) bool {
+			svc, _ := v.s.Services.Get(t.GetServiceId())
+			return pin.Node(t.GetSpec()) == m.To.NodeId || m.CarriesServices && placement.IsSingle(svc.GetSpec())
+		},
 	}
-	return cmp.Or(tasks.Wait(v.s, d), unreplaced(v.s, m), closedPorts(v.s, m))
+	return cmp.Or(tasks.Wait(v.s, d), unreplaced(v.s, m), strayed(v.s, m), closedPorts(v.s, m))
+}
+
+// unmarkedAtSource waits for the source to note that its folders are outdated. A swarm that is restored there then waits
+// for the current copy.
+func unmarkedAtSource(v *survey, m *skep.VolumeMove, d *operation.Deadlines) operation.Wait {
+	if len(foldersIn(m)) == 0 || v.index.FoldersMarkedAsLeft(m.From.NodeId) {
+		return operation.Wait{}
+	}
+	if operation.Unreachable(v.s, m.From) != nil || d.Expired(m.PhaseSince.AsTime(), sourcePatience) {
+		return operation.Wait{}
+	}
+	return operation.Wait{Text: "node " + m.From.Hostname + " has not marked its folders as outdated"}
 }
 
 // tidy does what is left of a move that has ended.

@@ -2,14 +2,17 @@ package move
 
 import (
 	"fmt"
+	"path"
 	"slices"
 	"strings"
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/placement"
 	"skep/internal/state"
 	"skep/internal/state/collection"
 	"skep/internal/state/pair"
+	"skep/internal/text/escape"
 	"skep/internal/volumes/claims"
 	"skep/internal/volumes/mounts"
 	"skep/internal/volumes/operation"
@@ -21,13 +24,17 @@ import (
 type survey struct {
 	s      *store.Snapshot
 	claims []*skep.VolumeClaim
+	index  *claims.Index
+	// machines knows where the single services of projects are.
+	machines placement.Swarm
 	// moves holds the moves that have not ended, and those that a plan has chosen so far.
 	moves []*skep.VolumeMove
 }
 
 func newSurvey(s *store.Snapshot) *survey {
 	moves := slices.DeleteFunc(collection.VolumeMoves().All(s), ended)
-	return &survey{s: s, claims: claims.List(s), moves: moves}
+	index := claims.NewIndex(s)
+	return &survey{s: s, claims: claims.List(s), index: index, machines: placement.New(s, index), moves: moves}
 }
 
 func ended(m *skep.VolumeMove) bool { return m.Phase == skep.VolumeMove_ENDED }
@@ -38,11 +45,26 @@ func (v *survey) groupOf(nodeID string, volumes ...string) group {
 
 // leaving returns the group that m takes from its source, with some further pinned services.
 func (v *survey) leaving(m *skep.VolumeMove, services ...string) group {
+	if m.Stack != "" {
+		return v.stackGroup(m.Stack, m.From.NodeId, m.To.NodeId)
+	}
 	names := operation.MovedNames(m)
 	for _, service := range slices.Concat(m.Services, services) {
 		names = append(names, tieOf(service))
 	}
-	return v.groupOf(m.From.NodeId, names...)
+	for _, c := range claimsOn(v.claims, m.From.NodeId) {
+		if path.IsAbs(c.Volume) && takes(m, c.Volume) && slices.Contains(m.Services, c.Service) {
+			names = append(names, c.Volume)
+		}
+	}
+	var carried []string
+	for _, svc := range (group{services: m.Services}).existing(v.s) {
+		if m.CarriesServices && placement.IsSingle(svc.Spec) {
+			carried = append(carried, store.NameOf(svc))
+			names = append(names, v.claimedBy(store.NameOf(svc), m.From.NodeId)...)
+		}
+	}
+	return v.groupOf(m.From.NodeId, names...).with(carried...)
 }
 
 // atSource returns what keeps g from leaving its node, whatever the destination.
@@ -57,17 +79,12 @@ func (v *survey) atSource(g group, from *skep.MoveEndpoint) []string {
 	}
 	for _, c := range g.claims {
 		switch {
-		case strings.HasPrefix(c.Volume, "/"):
-			obstacles = append(obstacles, fmt.Sprintf("%s keeps data in bind mount %s, which cannot be moved: "+
-				"put that data into a named volume or mount it read-only, then run '%s'",
-				claims.SlotName(c), c.Volume, claims.ReleaseCommand(v.s, c)))
 		case c.Source != c.Volume:
-			obstacles = append(obstacles, fmt.Sprintf("volume %s of %s has another name on every node: "+
-				"copy it by hand, or give it a name without .Node", c.Volume, claims.SlotName(c)))
+			obstacles = append(obstacles, fmt.Sprintf("%s of %s has another name on every node: "+
+				"copy it by hand, or give it a name without .Node", claims.DataName(c.Volume), claims.SlotName(c)))
 		case claims.StateOf(c).Contradicted():
-			x := claims.NewIndex(v.s)
-			obstacles = append(obstacles, fmt.Sprintf("volume %s on node %s is %s: %s",
-				c.Volume, c.Hostname, claims.StateOf(c), x.Advice(v.s, x.CopyOf(v.s, c))))
+			obstacles = append(obstacles, fmt.Sprintf("%s on node %s is %s: %s",
+				claims.DataName(c.Volume), c.Hostname, claims.StateOf(c), v.index.Advice(v.s, v.index.CopyOf(v.s, c))))
 		}
 	}
 	for svc := range v.s.Services.All() {
@@ -82,6 +99,35 @@ func (v *survey) atSource(g group, from *skep.MoveEndpoint) []string {
 		}
 	}
 	return obstacles
+}
+
+// unmovedFolders returns an obstacle for each claim of g to a bind mount that m does not take.
+func (v *survey) unmovedFolders(g group, m *skep.VolumeMove) (obstacles []string) {
+	for _, c := range g.claims {
+		if !path.IsAbs(c.Volume) || takes(m, c.Volume) {
+			continue
+		}
+		remedy := fmt.Sprintf("put that data into a named volume or mount it read-only, then run '%s'", claims.ReleaseCommand(v.s, c))
+		if svc, _ := v.s.Services.Named(c.Service); claims.StackOf(svc) != "" {
+			remedy = fmt.Sprintf("run 'swarmctl stack move %s --to %s'", escape.Argument(claims.StackOf(svc)), nodeRef(v.s, m.To))
+		}
+		obstacles = append(obstacles, fmt.Sprintf("%s keeps data in bind mount %s, which this move does not copy: %s",
+			claims.SlotName(c), c.Volume, remedy))
+	}
+	return obstacles
+}
+
+// movedAlready returns an obstacle if a stored move has some of the services of m, and carries them or m does.
+func movedAlready(s *store.Snapshot, m *skep.VolumeMove) []string {
+	for _, other := range collection.VolumeMoves().All(s) {
+		i := slices.IndexFunc(m.Services, func(service string) bool { return slices.Contains(other.Services, service) })
+		if i >= 0 && !ended(other) && (m.CarriesServices || other.CarriesServices) {
+			_, names := subjects(other)
+			return []string{fmt.Sprintf("service %s is being moved to node %s: wait for that, or run 'swarmctl volume cancel-move %s'",
+				m.Services[i], other.To.Hostname, escape.Argument(names[0]))}
+		}
+	}
+	return nil
 }
 
 // atDestination returns what keeps the group g of m from running on the destination.
@@ -100,12 +146,14 @@ func (v *survey) atDestination(g group, m *skep.VolumeMove) []string {
 		gone := st == claims.Lost || st == claims.Discarded
 		switch {
 		case c.NodeId != n.GetId() || !slices.Contains(g.volumes, c.Volume) || st == claims.SupersededByMove || gone:
+		case slices.Contains(m.SharedPaths, path.Clean(c.Volume)):
+		case st.Superseded() && path.IsAbs(c.Volume): // a move keeps the folder that it replaces
 		case st.Left():
-			obstacles = append(obstacles, fmt.Sprintf("%s left other data in volume %s on node %s: copy what you need, then %s",
-				claims.SlotName(c), c.Volume, host, claims.HowToRemove(v.s, claims.NewIndex(v.s).CopyOf(v.s, c))))
+			obstacles = append(obstacles, fmt.Sprintf("%s left other data in %s on node %s: copy what you need, then %s",
+				claims.SlotName(c), claims.DataName(c.Volume), host, claims.HowToRemove(v.s, v.index.CopyOf(v.s, c))))
 		default:
-			obstacles = append(obstacles, fmt.Sprintf("%s has its own volume %s on node %s: choose another node",
-				claims.SlotName(c), c.Volume, host))
+			obstacles = append(obstacles, fmt.Sprintf("%s has its own %s on node %s: choose another node",
+				claims.SlotName(c), claims.DataName(c.Volume), host))
 		}
 	}
 	partners := mounts.WithNetworkPartners(v.s, g.services)[len(g.services):]
@@ -117,12 +165,16 @@ func (v *survey) atDestination(g group, m *skep.VolumeMove) []string {
 		obstacles = append(obstacles, portObstacles(v.s, svc, machine)...)
 		switch spec := afterMove(v.s, svc, svc.GetSpec().GetTask(), m); {
 		case !model.MeetsConstraints(n, spec.GetPlacement()):
-			obstacles = append(obstacles, fmt.Sprintf("node %s does not meet the constraints of service %s (%s): "+
-				"label the node or remove the constraint; a task stays with its data without one",
-				host, store.NameOf(svc), strings.Join(spec.GetPlacement().GetConstraints(), ", ")))
+			obstacles = append(obstacles, unmetConstraints(svc, spec, n))
 		case len(pair.LacksNow(n, spec)) > 0:
-			obstacles = append(obstacles, fmt.Sprintf("node %s lacks %s, which service %s needs: choose another node",
-				host, state.NeedsText(pair.LacksNow(n, spec)), store.NameOf(svc)))
+			lacked := pair.LacksNow(n, spec)
+			obstacles = append(obstacles, fmt.Sprintf("node %s lacks %s, which service %s needs: %s",
+				host, state.NeedsText(lacked), store.NameOf(svc), howToProvide(lacked)))
+		case !model.RunsOn(n.GetDescription().GetPlatform(), spec.GetPlacement().GetPlatforms()):
+			platform := n.GetDescription().GetPlatform()
+			obstacles = append(obstacles, fmt.Sprintf("the image of service %s does not run on node %s, which is %s/%s: "+
+				"if it is built, list the platforms of both nodes in build.platforms, and run 'swarmctl up'",
+				store.NameOf(svc), host, platform.GetOs(), model.Architecture(platform.GetArchitecture())))
 		case !model.Suits(n, spec):
 			obstacles = append(obstacles, fmt.Sprintf("node %s lacks the platform or the socket that service %s needs: "+
 				"choose another node", host, store.NameOf(svc)))
@@ -138,6 +190,31 @@ func (v *survey) atDestination(g group, m *skep.VolumeMove) []string {
 	return obstacles
 }
 
+// unmetConstraints returns the obstacle for a node that does not meet the constraints in spec, which is that of svc.
+func unmetConstraints(svc *api.Service, spec *api.TaskSpec, n *api.Node) string {
+	command := "swarmctl service update " + escape.Argument(store.NameOf(svc))
+	for _, constraint := range spec.GetPlacement().GetConstraints() {
+		if !model.MeetsConstraints(n, &api.Placement{Constraints: []string{constraint}}) {
+			command += " --constraint-rm " + escape.Argument(constraint)
+		}
+	}
+	return fmt.Sprintf("node %s does not meet the constraints of service %s (%s): label the node, or run '%s' "+
+		"and remove that constraint from your files; a task stays with its data without one",
+		state.NodeName(n), store.NameOf(svc), strings.Join(spec.GetPlacement().GetConstraints(), ", "), command)
+}
+
+func howToProvide(lacked []state.Need) string {
+	var commands []string
+	for _, need := range lacked {
+		network, isNetwork := need.Name(state.NeedNetwork)
+		if !isNetwork {
+			return "provide that there, or choose another node"
+		}
+		commands = append(commands, "docker network create "+escape.Argument(network))
+	}
+	return fmt.Sprintf("run '%s' there", strings.Join(commands, " && "))
+}
+
 // suitsEarlierVersions reports whether n could run the specs that the slots of svc keep while its update is paused.
 func suitsEarlierVersions(s *store.Snapshot, n *api.Node, svc *api.Service, m *skep.VolumeMove) bool {
 	for t := range s.TasksOf(svc.GetId()) {
@@ -151,8 +228,12 @@ func suitsEarlierVersions(s *store.Snapshot, n *api.Node, svc *api.Service, m *s
 // against returns why a move whose claims are still on the source must be given up, or "".
 func (v *survey) against(m *skep.VolumeMove) string {
 	g := v.leaving(m)
-	if obstacles := slices.Concat(v.atSource(g, m.From), v.atDestination(g, m)); len(obstacles) > 0 {
+	obstacles := slices.Concat(v.atSource(g, m.From), v.ofOtherStacks(g, m), v.unmovedFolders(g, m), v.atDestination(g, m))
+	if len(obstacles) > 0 {
 		return obstacles[0]
+	}
+	if stack := awaitedDeploy(v.s, m); stack != "" && m.Phase > skep.VolumeMove_COPYING {
+		return "a deploy of stack " + stack + " has begun"
 	}
 	return v.changedUse(g, m)
 }
@@ -164,7 +245,7 @@ func (v *survey) overtaken(m *skep.VolumeMove) bool {
 
 // changedUse says how the claims and tasks of the group g no longer match m, or returns "".
 func (v *survey) changedUse(g group, m *skep.VolumeMove) string {
-	for _, volume := range m.Volumes {
+	for _, volume := range volumesIn(m) {
 		if !slices.Contains(g.volumes, volume.Name) {
 			return fmt.Sprintf("volume %s is no longer claimed on node %s", volume.Name, m.From.Hostname)
 		}
@@ -173,14 +254,15 @@ func (v *survey) changedUse(g group, m *skep.VolumeMove) string {
 		return fmt.Sprintf("a task on node %s uses its own volume of the same name", m.To.Hostname)
 	}
 	for _, volume := range g.volumes {
-		if !slices.Contains(operation.MovedNames(m), volume) {
-			return fmt.Sprintf("its services now also use volume %s", volume)
+		if !slices.Contains(operation.MovedNames(m), volume) && !takes(m, volume) {
+			return "its services now also use " + claims.DataName(volume)
 		}
 	}
-	if m.Phase > skep.VolumeMove_STOPPING && len(tasksOn(v.s, m, m.From.NodeId)) > 0 {
-		return fmt.Sprintf("a task has started on node %s", m.From.Hostname)
+	if tasks := tasksToStop(v.s, m); m.Phase > skep.VolumeMove_STOPPING && len(tasks) > 0 {
+		n, _ := v.s.Nodes.Get(tasks[0].NodeId)
+		return "a task has started on node " + state.NodeName(n)
 	}
-	return ""
+	return v.changedPaths(g, m)
 }
 
 // mustFollow reports whether a drain may leave the data of c behind only by mistake.

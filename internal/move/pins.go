@@ -9,6 +9,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/docker/loopback"
+	"skep/internal/placement"
 	"skep/internal/sites/site"
 	"skep/internal/state"
 	"skep/internal/state/pair"
@@ -56,7 +57,7 @@ func addTies(s *store.Snapshot, users map[user][]string, nodeID string) {
 		ties := append(users[whole], tieOf(state.NetworkGroup(svc.Spec)))
 		ties = append(ties, mounts.LocalNetworkTies(svc)...)
 		for _, folder := range mounts.ProjectFolders(s, svc) {
-			ties = append(ties, stack+" "+folder)
+			ties = append(ties, stack+" "+outermostFolder(s, pinned, stack, folder))
 		}
 		for _, other := range pinned {
 			if claims.StackOf(other) == stack && mounts.OnHostNetwork(s, svc) && len(mounts.LoopbackPorts(other)) > 0 {
@@ -72,11 +73,27 @@ func addTies(s *store.Snapshot, users map[user][]string, nodeID string) {
 	}
 }
 
+// outermostFolder returns the folder of a stack's services that is or contains another, and lies in no further one.
+func outermostFolder(s *store.Snapshot, services []*api.Service, stack, folder string) string {
+	for _, svc := range services {
+		if claims.StackOf(svc) != stack {
+			continue
+		}
+		for _, other := range mounts.ProjectFolders(s, svc) {
+			if claims.Within(folder, other) {
+				folder = other
+			}
+		}
+	}
+	return folder
+}
+
 // replicas returns the next tasks of the replicas that m takes along, with or without a claim.
 func (g group) replicas(s *store.Snapshot, m *skep.VolumeMove) []*api.Task {
 	slots := slices.Clone(g.claims)
 	for _, svc := range g.existing(s) {
-		if model.Job(svc.Spec) || !movesPin(s, svc, m.From.NodeId) {
+		isCarried := m.CarriesServices && placement.IsSingle(svc.Spec)
+		if model.Job(svc.Spec) || !isCarried && !movesPin(s, svc, m.From.NodeId) {
 			continue
 		}
 		for t := range s.TasksOf(svc.Id) {
@@ -117,7 +134,7 @@ func portWarnings(s *store.Snapshot, m *skep.VolumeMove) []string {
 	return warnings
 }
 
-// unreplaced waits for the orchestrator to replace the tasks that a change of pin has stopped.
+// unreplaced waits for the orchestrator to replace the tasks that m or its change of pin has stopped.
 func unreplaced(s *store.Snapshot, m *skep.VolumeMove) operation.Wait {
 	for _, svc := range (group{services: m.Services}).existing(s) {
 		if model.Job(svc.Spec) || state.StackStopped(svc.Spec) {
@@ -128,8 +145,8 @@ func unreplaced(s *store.Snapshot, m *skep.VolumeMove) operation.Wait {
 			newest[t.Slot] = t
 		}
 		for _, t := range newest {
-			repinned := state.StoppedForData(t) && pin.Node(t.Spec) == m.From.NodeId
-			if repinned && t.DesiredState != api.TaskState_REMOVE {
+			stopped := state.StoppedForData(t) && (m.CarriesServices || pin.Node(t.Spec) == m.From.NodeId)
+			if stopped && t.DesiredState != api.TaskState_REMOVE {
 				return operation.Wait{Text: "service " + store.NameOf(svc) + " has no new task yet"}
 			}
 		}
@@ -158,13 +175,13 @@ func closedPorts(s *store.Snapshot, m *skep.VolumeMove) operation.Wait {
 func (p *planner) takePinnedAlong(ctx context.Context, from *skep.MoveEndpoint, destinations []*skep.MoveEndpoint) {
 	for _, svc := range pinnedOn(p.s, from.NodeId) {
 		g := p.groupOf(from.NodeId, tieOf(store.NameOf(svc)))
-		planned := func(m *skep.VolumeMove) bool { return slices.Contains(m.Services, store.NameOf(svc)) }
-		if len(g.claims) > 0 || slices.ContainsFunc(p.plan.Moves, planned) {
+		if len(g.claims) > 0 || p.isPlanned(store.NameOf(svc)) {
 			continue
 		}
 		obstacles := p.placePinned(ctx, g, from, destinations)
 		awaitsItsFolders := isStopped(svc) && slices.ContainsFunc(foldersOf(svc), func(b *api.Mount) bool { return p.willBeCopied(b.Source) })
-		if len(g.localNetworks(p.s)) > 0 || awaitsItsFolders {
+		needsHostFolder := p.carries && len(foldersOf(svc)) > len(mounts.ProjectFolders(p.s, svc))
+		if len(g.localNetworks(p.s)) > 0 || awaitsItsFolders || needsHostFolder {
 			p.addObstacles(obstacles)
 		} else if len(obstacles) > 0 {
 			p.warn("service %s stays pinned to node %s, and does not run while that is drained: %s", store.NameOf(svc), from.Hostname, obstacles[0])
@@ -176,17 +193,21 @@ func (p *planner) takePinnedAlong(ctx context.Context, from *skep.MoveEndpoint, 
 func (p *planner) placePinned(ctx context.Context, g group, from *skep.MoveEndpoint, destinations []*skep.MoveEndpoint) []string {
 	for _, svc := range g.existing(p.s) {
 		for _, b := range foldersOf(svc) {
-			if !b.Readonly && !isStopped(svc) {
+			mayBeCopied := p.carries && mounts.ProjectFolderAbove(p.s, svc, b.Source) != ""
+			if !b.Readonly && !isStopped(svc) && !mayBeCopied {
 				return []string{fmt.Sprintf("service %s writes to bind mount %s: to take it along, first stop it and copy or mount that path "+
 					"on the other node", store.NameOf(svc), b.Source)}
 			}
 		}
 	}
 	binds := p.bindMounts(g)
-	fits := func(m *skep.VolumeMove) bool { return len(p.atDestination(p.leaving(m, g.services...), m)) == 0 }
+	// A service that a move carries is down during its last pass, so it joins only one of its own stack.
+	fits := func(m *skep.VolumeMove) bool {
+		return (!p.carries || p.sharesStack(g, m)) && len(p.atDestination(p.leaving(m, g.services...), m)) == 0
+	}
 	if i := slices.IndexFunc(p.plan.Moves, fits); i >= 0 && len(binds) == 0 {
 		p.plan.Moves[i].Services = p.leaving(p.plan.Moves[i], g.services...).services
 		return nil
 	}
-	return p.place(ctx, g, from, destinations)
+	return p.place(ctx, g, from, destinations).obstacles
 }

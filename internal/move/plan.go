@@ -8,8 +8,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/docker/go-units"
-
 	"skep/api"
 	"skep/api/skep"
 	"skep/control/scheduler"
@@ -23,23 +21,43 @@ import (
 	"skep/store"
 )
 
-// spareBytes stays free on the destination, besides a twentieth of the data for what is written meanwhile.
-const spareBytes = 64 << 20
+// means is what a plan has besides the state of the swarm.
+type means struct {
+	nodes Nodes
+	// carries is set if every manager could continue a move that copies folders, or takes services without data along.
+	carries bool
+	// takenPorts is that of a [Server], and may be nil.
+	takenPorts func(context.Context, *store.Snapshot, []*api.Service, *api.Node) []string
+}
 
 // planner makes one plan.
 type planner struct {
 	*survey
-	nodes Nodes
-	plan  *skep.PlanVolumeMovesResponse
+	means
+	plan *skep.PlanVolumeMovesResponse
+	// stack is set while it plans the move of one.
+	stack string
 	// copied holds the bind mounts that the user will have copied before the planned moves begin.
 	copied []string
+	// needsSteps is set if a drain has met a claim to a folder that only the user can copy.
+	needsSteps   bool
+	plannedBytes map[fileSystem]uint64
+}
+
+func newPlanner(s *store.Snapshot, m means) *planner {
+	return &planner{survey: newSurvey(s), means: m, plan: &skep.PlanVolumeMovesResponse{}, plannedBytes: map[fileSystem]uint64{}}
 }
 
 // makePlan asks the nodes about a request, given a snapshot with their current reports.
-func makePlan(
-	ctx context.Context, s *store.Snapshot, nodes Nodes, r *skep.PlanVolumeMovesRequest,
-) (*skep.PlanVolumeMovesResponse, error) {
-	p := &planner{survey: newSurvey(s), nodes: nodes, plan: &skep.PlanVolumeMovesResponse{}}
+func makePlan(ctx context.Context, s *store.Snapshot, m means, r *skep.PlanVolumeMovesRequest) (*skep.PlanVolumeMovesResponse, error) {
+	if r.GetVolume() != "" {
+		m.carries = false // the owner may want a database on its own machine
+	}
+	p := newPlanner(s, m)
+	if r.GetStack() != "" {
+		err := p.planStack(ctx, r)
+		return p.plan, cmp.Or(err, ctx.Err())
+	}
 	from, err := p.source(r)
 	if err != nil {
 		return nil, err
@@ -48,40 +66,62 @@ func makePlan(
 	if err != nil {
 		return nil, err
 	}
-	if isDrain := r.GetVolume() == ""; isDrain && len(destinations) > 0 && len(p.folderClaims(from.NodeId)) > 0 {
-		return p.plan, cmp.Or(p.planSteps(ctx, from, destinations), ctx.Err())
+	if r.GetVolume() != "" {
+		p.planVolume(ctx, r.Volume, from, destinations)
+		return p.plan, ctx.Err()
 	}
-	p.planMoves(ctx, r, from, destinations)
-	return p.plan, ctx.Err()
+	if p.planDrain(ctx, from, destinations); p.needsSteps {
+		p = newPlanner(s, m)
+		err = p.planDrainSteps(ctx, from, destinations)
+	}
+	return p.plan, cmp.Or(err, ctx.Err())
 }
 
-func (p *planner) planMoves(ctx context.Context, r *skep.PlanVolumeMovesRequest, from *skep.MoveEndpoint, destinations []*skep.MoveEndpoint) {
-	s := p.s
-	for _, g := range p.groups(r, from) {
-		if r.GetVolume() != "" {
-			if split := p.splitNetworks(ctx, g, r.Volume, from); len(split) > 0 {
-				p.addObstacles(split)
-				continue
-			}
+func (p *planner) planVolume(ctx context.Context, volume string, from *skep.MoveEndpoint, destinations []*skep.MoveEndpoint) {
+	g := p.groupOf(from.NodeId, volume)
+	if split := p.splitNetworks(ctx, g, volume, from); len(split) > 0 {
+		p.addObstacles(split)
+		return
+	}
+	p.addObstacles(p.place(ctx, g, from, destinations).obstacles)
+	p.warnOfMoves(ctx)
+}
+
+func (p *planner) planDrain(ctx context.Context, from *skep.MoveEndpoint, destinations []*skep.MoveEndpoint) {
+	hostUsers := p.hostUsers(from.NodeId, destinations)
+	for _, g := range p.groups(from) {
+		dispensable := len(g.localNetworks(p.s)) == 0 && !slices.ContainsFunc(g.claims, func(c *skep.VolumeClaim) bool { return mustFollow(p.s, c) })
+		if !dispensable {
+			g = p.withHostUsers(g, hostUsers)
 		}
-		obstacles := p.place(ctx, g, from, destinations)
-		dispensable := len(g.localNetworks(s)) == 0 && !slices.ContainsFunc(g.claims, func(c *skep.VolumeClaim) bool { return mustFollow(s, c) })
-		if r.GetVolume() == "" && dispensable && len(obstacles) > 0 {
-			p.warn("%s stays, as the label %s=move allows: %s", claims.Summary(g.claims), state.LocalDataLabel, obstacles[0])
+		refusal := p.place(ctx, g, from, destinations)
+		if dispensable && len(refusal.obstacles) > 0 {
+			p.warn("%s stays, as the label %s=move allows: %s", claims.Summary(g.claims), state.LocalDataLabel, refusal.obstacles[0])
 			continue
 		}
-		p.addObstacles(obstacles)
+		p.addObstacles(refusal.obstacles)
+		p.needsSteps = p.needsSteps || refusal.leavesClaim && len(p.folderClaims(from.NodeId)) > 0
 	}
-	if r.GetVolume() == "" {
-		p.takePinnedAlong(ctx, from, destinations)
-		p.warnOfUnclaimed(from)
-	}
+	p.takePinnedAlong(ctx, from, destinations)
+	p.takeHostUsersAlong(ctx, hostUsers, from, destinations)
+	p.warnOfUnclaimed(from)
+	p.warnOfMoves(ctx)
+}
+
+// warnOfMoves says what the planned moves change besides the node.
+func (p *planner) warnOfMoves(ctx context.Context) {
 	for _, m := range p.plan.Moves {
 		p.warnOfContainersLeft(ctx, m)
-		for _, warning := range portWarnings(s, m) {
+		for _, warning := range portWarnings(p.s, m) {
 			p.warn("%s", warning)
 		}
+		p.warnOfHostUse(m)
+		p.warnOfCheckout(m)
 	}
+}
+
+func (p *planner) isPlanned(service string) bool {
+	return slices.ContainsFunc(p.plan.Moves, func(m *skep.VolumeMove) bool { return slices.Contains(m.Services, service) })
 }
 
 func (p *planner) willBeCopied(source string) bool {
@@ -109,6 +149,14 @@ func endpointOf(s *store.Snapshot, nodeID string) (*skep.MoveEndpoint, error) {
 	}
 	n = pair.MachineOf(s.Nodes.Get, n).Engine
 	return &skep.MoveEndpoint{NodeId: n.GetId(), Hostname: state.NodeName(n)}, nil
+}
+
+// nodeRef returns how a command names a node.
+func nodeRef(s *store.Snapshot, at *skep.MoveEndpoint) string {
+	if n, exists := s.Nodes.Get(at.NodeId); exists {
+		return pair.Ref(s.Nodes.All(), n)
+	}
+	return at.NodeId
 }
 
 // source returns the node from which the data leaves.
@@ -159,72 +207,182 @@ func (p *planner) destinations(r *skep.PlanVolumeMovesRequest, from *skep.MoveEn
 	return all, nil
 }
 
-func (p *planner) groups(r *skep.PlanVolumeMovesRequest, from *skep.MoveEndpoint) []group {
+func (p *planner) groups(from *skep.MoveEndpoint) []group {
 	var groups []group
 	for _, c := range claimsOn(p.claims, from.NodeId) {
-		grouped := slices.ContainsFunc(groups, func(g group) bool { return slices.Contains(g.volumes, c.Volume) })
-		if !grouped && (r.GetVolume() == "" || r.Volume == c.Volume) {
+		if !slices.ContainsFunc(groups, func(g group) bool { return slices.Contains(g.volumes, c.Volume) }) {
 			groups = append(groups, p.groupOf(from.NodeId, c.Volume))
 		}
 	}
 	return groups
 }
 
-// place adds the move of g to the first destination that can take it, or returns the obstacles.
-func (p *planner) place(ctx context.Context, g group, from *skep.MoveEndpoint, destinations []*skep.MoveEndpoint) []string {
+// refusal says why a group cannot move. The zero value means that its move is planned.
+type refusal struct {
+	obstacles []string
+	// byHand holds the paths that the user would have to copy first, and leavesClaim is set if a claim is to such a path.
+	byHand      []pathFacts
+	leavesClaim bool
+}
+
+// place adds the move of g to the first destination that can take it.
+func (p *planner) place(ctx context.Context, g group, from *skep.MoveEndpoint, destinations []*skep.MoveEndpoint) refusal {
 	obstacles := p.atSource(g, from)
 	if busy := operation.Busy(p.s, g.volumes...); busy != nil {
 		obstacles = append(obstacles, busy.Error())
+	} else {
+		obstacles = append(obstacles, movedAlready(p.s, &skep.VolumeMove{Services: g.services, CarriesServices: p.carries})...)
 	}
 	if len(destinations) == 0 {
 		obstacles = append(obstacles, "no other node is a Docker Engine with swarmd: join one first")
 	}
 	if len(obstacles) > 0 {
-		return obstacles
+		return refusal{obstacles: obstacles}
 	}
 	source, obstacles := p.measure(ctx, g, from)
 	if len(obstacles) > 0 {
-		return obstacles
+		return refusal{obstacles: obstacles}
 	}
+	var all refusal
+	for _, to := range p.nearItsStack(g, destinations) {
+		r := p.placeOn(ctx, g, from, to, source)
+		if len(r.obstacles) == 0 {
+			return refusal{}
+		}
+		all.obstacles = append(all.obstacles, r.obstacles...)
+		all.byHand, all.leavesClaim = append(all.byHand, r.byHand...), all.leavesClaim || r.leavesClaim
+	}
+	return all
+}
+
+// nearItsStack puts the destinations first to which the plan takes other services of the stacks of g.
+func (p *planner) nearItsStack(g group, destinations []*skep.MoveEndpoint) []*skep.MoveEndpoint {
+	var near, others []*skep.MoveEndpoint
 	for _, to := range destinations {
-		m := &skep.VolumeMove{From: from, To: to, Services: g.services}
-		for _, v := range source.Volumes {
-			m.Volumes = append(m.Volumes, &skep.MovedVolume{
-				Name: v.Volume.Name, Id: v.Volume.Id, SizeBytes: v.Volume.SizeBytes, Files: v.Volume.Files, Labels: v.Volume.Labels,
-				ReplacesId: p.replaceable(v.Volume.Name, to),
-			})
+		if slices.ContainsFunc(p.plan.Moves, func(m *skep.VolumeMove) bool { return m.To == to && p.sharesStack(g, m) }) {
+			near = append(near, to)
+		} else {
+			others = append(others, to)
 		}
-		against := p.atDestination(g, m)
-		if len(against) == 0 {
-			against = append(p.unschedulable(g, m), p.inspectDestination(ctx, g, m, source)...)
-		}
-		if len(against) == 0 {
-			p.plan.Moves, p.moves = append(p.plan.Moves, m), append(p.moves, m)
-			for _, b := range p.bindMounts(g) {
-				if claims.KindOf(nil, b).IsData() && !p.willBeCopied(b.Source) {
-					p.warn("bind mount %s is not copied: the tasks will use what node %s has there", b.Source, to.Hostname)
-				}
-			}
-			return nil
-		}
-		obstacles = append(obstacles, against...)
 	}
-	return obstacles
+	return append(near, others...)
+}
+
+func (p *planner) sharesStack(g group, m *skep.VolumeMove) bool {
+	return slices.ContainsFunc(g.existing(p.s), func(svc *api.Service) bool {
+		stack := claims.StackOf(svc)
+		return stack != "" && slices.ContainsFunc(m.Services, func(other string) bool { return claims.BelongsTo(p.s, other, stack) })
+	})
+}
+
+// placeOn is [planner.place] for one destination. source is the result of [planner.measure].
+func (p *planner) placeOn(ctx context.Context, g group, from, to *skep.MoveEndpoint, source *skep.NodeMoveReply) refusal {
+	m := &skep.VolumeMove{From: from, To: to, Services: g.services, Stack: p.stack, CarriesServices: p.carries}
+	for _, v := range source.Volumes {
+		m.Volumes = append(m.Volumes, &skep.MovedVolume{
+			Name: v.Volume.Name, Id: v.Volume.Id, SizeBytes: v.Volume.SizeBytes, Files: v.Volume.Files, Labels: v.Volume.Labels,
+			ReplacesId: p.replaceable(v.Volume.Name, to),
+		})
+	}
+	if _, unusable := operation.MachineOf(p.s, to); unusable != nil {
+		return refusal{obstacles: []string{unusable.Error()}}
+	}
+	if tied := p.ofOtherStacks(g, m); len(tied) > 0 {
+		return refusal{obstacles: tied}
+	}
+	paths := p.planPaths(ctx, g, m, source)
+	if r := p.addPaths(g, m, paths); len(r.obstacles) > 0 {
+		return r
+	}
+	obstacles := slices.Concat(p.atDestination(g, m), p.sameNameInPlan(m))
+	if len(obstacles) == 0 {
+		obstacles = p.unschedulable(g, m)
+	}
+	if paths != nil {
+		obstacles = append(obstacles, paths.obstacles...)
+	}
+	if len(obstacles) > 0 {
+		return refusal{obstacles: obstacles}
+	}
+	demands, obstacles := p.inspectDestination(ctx, g, m, source, paths)
+	if len(obstacles) > 0 {
+		return refusal{obstacles: obstacles}
+	}
+	p.plan.Moves, p.moves = append(p.plan.Moves, m), append(p.moves, m)
+	for at, d := range demands {
+		p.plannedBytes[at] += d.needed
+	}
+	p.warnOfPaths(g, m, paths)
+	return refusal{}
+}
+
+// addPaths adds the paths of g to m, unless the user has to copy some. If paths is nil, the move copies none.
+func (p *planner) addPaths(g group, m *skep.VolumeMove, paths *pathPlan) refusal {
+	switch {
+	case paths == nil && m.Stack != "":
+		return refusal{obstacles: []string{fmt.Sprintf("node %s or node %s runs a swarmd that cannot move folders: "+
+			"run 'swarmctl cluster upgrade'", m.From.Hostname, m.To.Hostname)}}
+	case paths == nil:
+		for _, b := range p.boundPaths(g) {
+			if m.CarriesServices {
+				m.PresentPaths = append(m.PresentPaths, b.name)
+			}
+		}
+		unmoved := p.unmovedFolders(g, m)
+		return refusal{obstacles: unmoved, leavesClaim: len(unmoved) > 0}
+	}
+	m.Volumes, m.PresentPaths, m.SharedPaths = append(m.Volumes, paths.copied...), paths.present, paths.shared
+	r := refusal{byHand: paths.byHand}
+	for _, f := range paths.byHand {
+		r.obstacles = append(r.obstacles, notThere(f.name, m.To))
+		r.leavesClaim = r.leavesClaim || slices.ContainsFunc(g.claims, func(c *skep.VolumeClaim) bool { return claims.Within(c.Volume, f.name) })
+	}
+	return r
+}
+
+func (p *planner) warnOfPaths(g group, m *skep.VolumeMove, paths *pathPlan) {
+	if paths != nil {
+		for _, warning := range paths.warnings {
+			p.warn("%s", warning)
+		}
+		return
+	}
+	for _, b := range p.bindMounts(g) {
+		if claims.KindOf(nil, b).IsData() && !p.willBeCopied(b.Source) {
+			p.warn("%s", notCopied(b.Source, m.To))
+		}
+	}
+}
+
+// sameNameInPlan returns an obstacle if another planned move brings data of the same name to the destination of m.
+func (p *planner) sameNameInPlan(m *skep.VolumeMove) []string {
+	for _, other := range p.plan.Moves {
+		for _, name := range operation.MovedNames(m) {
+			if other.To.NodeId == m.To.NodeId && (slices.Contains(operation.MovedNames(other), name) || takes(other, name)) {
+				return []string{fmt.Sprintf("%s would come to node %s twice, from node %s and from node %s: move the services one by one",
+					claims.DataName(name), m.To.Hostname, other.From.Hostname, m.From.Hostname)}
+			}
+		}
+	}
+	return nil
 }
 
 // replaceable returns the ID of the outdated copy that a move may replace on a node, or "".
 func (p *planner) replaceable(volume string, to *skep.MoveEndpoint) string {
-	x := claims.NewIndex(p.s)
-	if c := claims.OutdatedCopy(p.claims, volume, to.NodeId); c != nil && x.SafeToDelete(p.s, x.CopyOf(p.s, c)) {
+	if c := claims.OutdatedCopy(p.claims, volume, to.NodeId); c != nil && p.index.SafeToDelete(p.s, p.index.CopyOf(p.s, c)) {
 		return c.VolumeId
 	}
 	return ""
 }
 
-// measure returns the volumes of g, in its order, as the source describes them, and its empty project folders.
+// measure returns the volumes of g, in its order, as the source describes them, its paths and its empty project folders.
 func (p *planner) measure(ctx context.Context, g group, from *skep.MoveEndpoint) (*skep.NodeMoveReply, []string) {
 	request := &skep.NodeMoveRequest{Action: skep.NodeMoveRequest_MEASURE, Paths: p.folderContents(g)}
-	for _, name := range g.volumes {
+	if p.carries {
+		request.Folders = queriesFor(p.boundPaths(g))
+	}
+	volumes := slices.DeleteFunc(slices.Clone(g.volumes), path.IsAbs)
+	for _, name := range volumes {
 		request.Volumes = append(request.Volumes, &skep.MovedVolume{Name: name})
 	}
 	reply, err := ask(ctx, p.s, p.nodes, from, request)
@@ -232,8 +390,14 @@ func (p *planner) measure(ctx context.Context, g group, from *skep.MoveEndpoint)
 		return nil, []string{err.Error()}
 	}
 	var obstacles []string
-	source := &skep.NodeMoveReply{Remapping: reply.GetRemapping(), MissingPaths: reply.GetMissingPaths()}
-	for _, name := range g.volumes {
+	source := &skep.NodeMoveReply{Remapping: reply.GetRemapping(), MissingPaths: reply.GetMissingPaths(), Folders: reply.GetFolders()}
+	for _, c := range g.claims {
+		// No report ends the doubt about a folder without a mark. It is the current copy if its service runs on it.
+		if path.IsAbs(c.Volume) && claims.StateOf(c) == claims.Unconfirmed && !claims.InUse(c) && p.carries {
+			obstacles = append(obstacles, p.unconfirmed(c))
+		}
+	}
+	for _, name := range volumes {
 		v := inspected(reply, name)
 		source.Volumes = append(source.Volumes, v)
 		for _, c := range g.claims {
@@ -246,8 +410,7 @@ func (p *planner) measure(ctx context.Context, g group, from *skep.MoveEndpoint)
 				obstacles = append(obstacles, fmt.Sprintf("volume %s has driver options, so its data is elsewhere: "+
 					"provide that data on the other node by hand", name))
 			case claims.StateOf(c) == claims.Unconfirmed:
-				obstacles = append(obstacles, fmt.Sprintf("volume %s on node %s may not be the current copy: if it is, run '%s'",
-					name, from.Hostname, claims.ConfirmCommand(p.s, c)))
+				obstacles = append(obstacles, p.unconfirmed(c))
 			case c.VolumeId == "" || c.VolumeId != v.Volume.Id:
 				obstacles = append(obstacles, fmt.Sprintf("node %s has not confirmed volume %s yet: "+
 					"try again, or see 'swarmctl volume ls'", from.Hostname, name))
@@ -256,6 +419,11 @@ func (p *planner) measure(ctx context.Context, g group, from *skep.MoveEndpoint)
 		obstacles = append(obstacles, usedOutside(v, from)...)
 	}
 	return source, obstacles
+}
+
+func (p *planner) unconfirmed(c *skep.VolumeClaim) string {
+	return fmt.Sprintf("%s on node %s may not be the current copy: if it is, run '%s'",
+		claims.DataName(c.Volume), c.Hostname, claims.ConfirmCommand(p.s, c))
 }
 
 func inspected(reply *skep.NodeMoveReply, name string) *skep.InspectedVolume {
@@ -320,22 +488,31 @@ func (p *planner) folderContents(g group) (paths []string) {
 	return paths
 }
 
-// inspectDestination returns what the destination itself has against m.
-func (p *planner) inspectDestination(ctx context.Context, g group, m *skep.VolumeMove, source *skep.NodeMoveReply) []string {
-	request, host := &skep.NodeMoveRequest{Action: skep.NodeMoveRequest_INSPECT, Volumes: m.Volumes}, m.To.Hostname
-	request.Paths = slices.DeleteFunc(p.folderContents(g), func(folder string) bool { return slices.Contains(source.MissingPaths, folder) })
+// requiredPaths returns what the destination must have if a move copies no path.
+func (p *planner) requiredPaths(g group, source *skep.NodeMoveReply) []string {
+	paths := slices.DeleteFunc(p.folderContents(g), func(folder string) bool { return slices.Contains(source.MissingPaths, folder) })
 	for _, b := range p.bindMounts(g) {
 		if !b.GetBindOptions().GetCreatemountpoint() {
-			request.Paths = append(request.Paths, path.Clean(b.Source))
+			paths = append(paths, path.Clean(b.Source))
 		}
 	}
-	request.Paths = slices.DeleteFunc(request.Paths, p.willBeCopied)
+	return slices.DeleteFunc(paths, p.willBeCopied)
+}
+
+// inspectDestination returns the space that m needs, and what the destination itself has against m. paths may be nil.
+func (p *planner) inspectDestination(
+	ctx context.Context, g group, m *skep.VolumeMove, source *skep.NodeMoveReply, paths *pathPlan,
+) (map[fileSystem]*demand, []string) {
+	request, host := &skep.NodeMoveRequest{Action: skep.NodeMoveRequest_INSPECT, Volumes: volumesIn(m)}, m.To.Hostname
+	if paths == nil {
+		request.Paths = p.requiredPaths(g, source)
+	}
 	reply, err := ask(ctx, p.s, p.nodes, m.To, request)
 	if err != nil {
-		return []string{err.Error()}
+		return nil, []string{err.Error()}
 	}
 	var obstacles []string
-	for _, volume := range m.Volumes {
+	for _, volume := range request.Volumes {
 		v := inspected(reply, volume.Name)
 		if v.GetVolume().GetId() != volume.ReplacesId {
 			volume.ReplacesId = ""
@@ -347,46 +524,31 @@ func (p *planner) inspectDestination(ctx context.Context, g group, m *skep.Volum
 		obstacles = append(obstacles, usedOutside(v, m.To)...)
 	}
 	for _, missing := range reply.GetMissingPaths() {
-		obstacles = append(obstacles, fmt.Sprintf("bind mount %s is not copied, and node %s lacks it or its files: copy it there first",
-			path.Clean(missing), host))
+		obstacles = append(obstacles, notThere(path.Clean(missing), m.To))
 	}
 	if reply.GetRemapping() != source.Remapping {
 		obstacles = append(obstacles, fmt.Sprintf("the engines on %s and %s map users differently, so the files would "+
 			"change owners: give both the same userns-remap", m.From.Hostname, host))
 	}
-	needed := Size(m)
-	for _, other := range p.moves {
-		if other.To.NodeId == m.To.NodeId && !other.Moved {
-			needed += Size(other)
-		}
+	if n, _ := p.s.Nodes.Get(m.To.NodeId); p.carries && p.takenPorts != nil {
+		obstacles = append(obstacles, p.takenPorts(ctx, p.s, g.existing(p.s), n)...)
 	}
-	if needed += needed/20 + spareBytes; needed > reply.GetAvailableBytes() {
-		obstacles = append(obstacles, fmt.Sprintf("node %s has %s free, and needs %s: free some space there",
-			host, units.BytesSize(float64(reply.GetAvailableBytes())), units.BytesSize(float64(needed))))
-	}
-	return obstacles
+	demands := p.demandsOf(m, reply, paths)
+	return demands, append(obstacles, p.lackOfSpace(m.To, demands)...)
 }
 
 // howToRemove says how to delete a volume that is in the way.
 func (p *planner) howToRemove(volume string, at *skep.MoveEndpoint) string {
 	n, _ := p.s.Nodes.Get(at.NodeId)
-	if leftover, err := claims.NewIndex(p.s).Leftover(p.s, n, volume); err == nil {
+	if leftover, err := p.index.Leftover(p.s, n, volume); err == nil {
 		return claims.HowToRemove(p.s, leftover)
 	}
 	return fmt.Sprintf("run 'docker volume rm %s' there", volume)
 }
 
-// Size returns the bytes that the volumes of m had when it was planned.
-func Size(m *skep.VolumeMove) (bytes uint64) {
-	for _, v := range m.GetVolumes() {
-		bytes += v.SizeBytes
-	}
-	return bytes
-}
-
 // warnOfUnclaimed names the data that a drain does not move, because no claim covers it.
 func (p *planner) warnOfUnclaimed(from *skep.MoveEndpoint) {
-	for _, v := range claims.NewIndex(p.s).Inventory(from.NodeId).GetReport().GetVolumes() {
+	for _, v := range p.index.Inventory(from.NodeId).GetReport().GetVolumes() {
 		if !slices.ContainsFunc(p.claims, func(c *skep.VolumeClaim) bool {
 			return c.NodeId == from.NodeId && c.Volume == v.Name && (claims.StateOf(c) == claims.SupersededByMove || !claims.StateOf(c).Left())
 		}) {
@@ -397,7 +559,7 @@ func (p *planner) warnOfUnclaimed(from *skep.MoveEndpoint) {
 	var running group
 	for t := range p.s.TasksOn(from.NodeId) {
 		svc, _ := p.s.Services.Get(t.GetServiceId())
-		if holdsRoom(t) && !model.IsGlobal(svc.GetSpec()) && len(claims.Mounts(svc, t)) == 0 {
+		if holdsRoom(t) && !model.IsGlobal(svc.GetSpec()) && len(claims.Mounts(svc, t)) == 0 && !p.isPlanned(store.NameOf(svc)) {
 			running.services = append(running.services, store.NameOf(svc))
 			n, _ := p.s.Nodes.Get(from.NodeId)
 			if len(p.plan.Moves) > 0 { // otherwise the client goes on to an ordinary drain, which warns

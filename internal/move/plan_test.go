@@ -36,7 +36,7 @@ func TestDrainTakesAPinnedServiceToANodeWithItsFiles(t *testing.T) {
 	for emptyOn, want := range map[string]string{
 		"": "service web to b", "b": "service web to c", "abc": "service web to b", "bc": "node b lacks it or its files",
 	} {
-		plan, err := makePlan(t.Context(), s, emptyFolders{on: emptyOn}, &skep.PlanVolumeMovesRequest{From: "a"})
+		plan, err := makePlan(t.Context(), s, means{nodes: emptyFolders{on: emptyOn}}, &skep.PlanVolumeMovesRequest{From: "a"})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -56,9 +56,10 @@ func TestOnlyAMoveOfAPinNeedsEveryManagerUpgraded(t *testing.T) {
 	for services, want := range map[string]error{"web a" + readsFolder: older, "db a data": nil} {
 		s := backuptest.New(t, services).Store.Read()
 		server := &Server{
-			Mover:        &Mover{Nodes: emptyFolders{}},
-			Current:      func(context.Context) (*store.Snapshot, error) { return s, nil },
-			SupportsPins: func() error { return older },
+			Mover:          &Mover{Nodes: emptyFolders{}},
+			Current:        func(context.Context) (*store.Snapshot, error) { return s, nil },
+			SupportsPins:   func() error { return older },
+			SupportsStacks: func() error { return older },
 		}
 		plan, err := server.PlanVolumeMoves(t.Context(), &skep.PlanVolumeMovesRequest{From: "a"})
 		if !errors.Is(err, want) || want == nil && len(plan.Moves) != 1 {

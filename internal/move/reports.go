@@ -31,8 +31,9 @@ func reportIsLate(s *store.Snapshot, r *skep.PlanVolumeMovesRequest) bool {
 	x := claims.NewIndex(s)
 	for _, c := range claims.List(s) {
 		drained := r.GetVolume() == "" && c.NodeId == r.GetFrom()
+		ofStack := r.GetStack() != "" && claims.BelongsTo(s, c.Service, r.Stack)
 		switch {
-		case c.Volume != r.GetVolume() && !drained, !claims.StateOf(c).Places():
+		case c.Volume != r.GetVolume() && !drained && !ofStack, !claims.StateOf(c).Places():
 		case path.IsAbs(c.Volume), x.Volume(c.NodeId, c.Volume).GetDefined(): // these never get an ID
 		case operation.Unreachable(s, &skep.MoveEndpoint{NodeId: c.NodeId}) != nil:
 		case c.VolumeId == "", x.Inventory(c.NodeId).GetError() != "":

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
+	"skep/api"
 	"skep/api/skep"
-	"skep/internal/observe/describe"
 	"skep/internal/state/collection"
 	"skep/internal/volumes/operation"
 	"skep/model"
@@ -18,7 +18,7 @@ import (
 // maxClaims limits one group, whose claims move in one transaction, and maxMoves the groups of one drain.
 const maxClaims, maxMoves = 50, 100
 
-// Server implements the VolumeMoves service. All fields but ReportPatience are required.
+// Server implements the VolumeMoves service. All fields but ReportPatience and TakenPorts are required.
 type Server struct {
 	skep.UnimplementedVolumeMovesServer
 	Store *store.Store
@@ -31,17 +31,25 @@ type Server struct {
 	DiscardReplaced func(ctx context.Context, at *skep.MoveEndpoint, name string) error
 	// SupportsPins returns an error unless every manager could continue a move that changes a pin.
 	SupportsPins func() error
-	NewID        func() string
-	Now          func() time.Time
+	// SupportsStacks does the same for a move that copies folders, or takes services without data along.
+	SupportsStacks func() error
+	// TakenPorts says which ports of some services something else has on a node.
+	TakenPorts func(context.Context, *store.Snapshot, []*api.Service, *api.Node) []string
+	NewID      func() string
+	Now        func() time.Time
 }
 
 // PlanVolumeMoves implements skep.VolumeMovesServer.
 func (s *Server) PlanVolumeMoves(ctx context.Context, r *skep.PlanVolumeMovesRequest) (*skep.PlanVolumeMovesResponse, error) {
+	unsupported := s.SupportsStacks()
+	if unsupported != nil && r.GetStack() != "" {
+		return nil, unsupported
+	}
 	current, err := s.reported(ctx, r)
 	if err != nil {
 		return nil, err
 	}
-	plan, err := makePlan(ctx, current, s.Mover.Nodes, r)
+	plan, err := makePlan(ctx, current, means{nodes: s.Mover.Nodes, carries: unsupported == nil, takenPorts: s.TakenPorts}, r)
 	if len(plan.GetMoves()) > maxMoves {
 		return nil, model.Errorf(model.Precondition, "the node has %d groups of volumes, and a drain moves at most %d: "+
 			"move some with 'swarmctl volume move' first", len(plan.Moves), maxMoves)
@@ -66,13 +74,18 @@ func (s *Server) StartVolumeMoves(ctx context.Context, r *skep.StartVolumeMovesR
 		return nil, model.Errorf(model.Precondition, "nothing was moved: the plan has changed since it was shown; run the command again")
 	}
 	drainID := ""
-	if r.GetPlan().GetVolume() == "" {
+	if r.GetPlan().GetVolume() == "" && r.GetPlan().GetStack() == "" {
 		drainID = s.NewID()
 	}
 	for _, m := range plan.Moves {
 		m.Id, m.DrainId, m.Staged = s.NewID(), drainID, true
 	}
 	err = s.Store.Update(ctx, func(tx *store.Tx) error {
+		for _, m := range plan.Moves {
+			if obstacles := movedAlready(tx.Snapshot, m); len(obstacles) > 0 {
+				return model.Errorf(model.Precondition, "nothing was moved: %s", obstacles[0])
+			}
+		}
 		for _, m := range plan.Moves {
 			if busy := operation.Busy(tx.Snapshot, operation.MovedNames(m)...); busy != nil {
 				return model.Errorf(model.Precondition, "nothing was moved: %w", busy)
@@ -95,7 +108,7 @@ func (s *Server) StartVolumeMoves(ctx context.Context, r *skep.StartVolumeMovesR
 func sameMove(a, b *skep.VolumeMove) bool {
 	return a.From.NodeId == b.GetFrom().GetNodeId() && a.To.NodeId == b.GetTo().GetNodeId() &&
 		slices.Equal(a.Services, b.GetServices()) && slices.EqualFunc(a.Volumes, b.GetVolumes(), func(v, w *skep.MovedVolume) bool {
-		return v.Name == w.GetName() && v.ReplacesId == w.GetReplacesId()
+		return v.Name == w.GetName() && v.ReplacesId == w.GetReplacesId() && v.ReplacesCopy == w.GetReplacesCopy()
 	})
 }
 
@@ -118,14 +131,12 @@ func (s *Server) ListVolumeMoves(context.Context, *skep.ListVolumeMovesRequest) 
 		case m.Moved:
 			m.Waiting = arrival(newSurvey(snapshot), m, &operation.Deadlines{Now: s.Now()}).Text
 		case m.Phase == skep.VolumeMove_COPYING && m.PhaseDone:
-			if t := runningJob(snapshot, m); t != nil {
-				m.Waiting = "task " + describe.TaskName(t) + " of a job has not finished"
-			}
+			m.Waiting = awaitedBeforeStop(snapshot, m)
 		default:
 			s.Mover.addProgress(m)
 		}
 	}
-	return &skep.ListVolumeMovesResponse{Moves: moves}, nil
+	return &skep.ListVolumeMovesResponse{Moves: moves, MovesStacks: true}, nil
 }
 
 func (mv *Mover) addProgress(m *skep.VolumeMove) {
@@ -140,24 +151,39 @@ func (mv *Mover) addProgress(m *skep.VolumeMove) {
 func (s *Server) CancelVolumeMove(ctx context.Context, r *skep.CancelVolumeMoveRequest) (*skep.CancelVolumeMoveResponse, error) {
 	response := &skep.CancelVolumeMoveResponse{}
 	err := s.Store.Update(ctx, func(tx *store.Tx) error {
+		response.Move = nil
 		for _, m := range collection.VolumeMoves().All(tx.Snapshot) {
-			if _, names := subjects(m); ended(m) || !slices.Contains(names, r.GetVolume()) {
+			_, names := subjects(m)
+			if ended(m) || !slices.Contains(append(names, operation.MovedNames(m)...), r.GetVolume()) {
 				continue
 			}
 			if m.Moved {
-				return model.Errorf(model.Precondition, "volume %s is on node %s already: to go back, wait for the move to end "+
-					"and run 'swarmctl volume move %[1]s --to %[3]s'", r.Volume, m.To.Hostname, m.From.Hostname)
+				return tooLateToCancel(m, r.Volume)
 			}
 			end(m, "it was cancelled", tx.Now())
 			response.Move = m
-			return collection.VolumeMoves().Put(tx, m)
+			if err := collection.VolumeMoves().Put(tx, m); err != nil {
+				return err
+			}
+		}
+		if response.Move != nil {
+			return nil
 		}
 		return model.Errorf(model.NotFound, "volume %.200q is not being moved; 'swarmctl volume moves' lists the moves", r.GetVolume())
 	})
 	return response, err
 }
 
-// Summary returns "volume a" or "volumes a, b". For a move without volumes, it names the services.
+func tooLateToCancel(m *skep.VolumeMove, volume string) error {
+	noun, name := "volume", volume
+	if m.Stack != "" {
+		noun, name = "stack", m.Stack
+	}
+	return model.Errorf(model.Precondition, "%s %s is on node %s already: to go back, wait for the move to end "+
+		"and run 'swarmctl %[1]s move %[2]s --to %[4]s'", noun, name, m.To.Hostname, m.From.Hostname)
+}
+
+// Summary returns "stack a", "volume a" or "volumes a, b". For a move with neither, it names the services.
 func Summary(m *skep.VolumeMove) string {
 	noun, names := subjects(m)
 	if len(names) > 1 {
@@ -167,8 +193,11 @@ func Summary(m *skep.VolumeMove) string {
 }
 
 func subjects(m *skep.VolumeMove) (noun string, names []string) {
-	if len(m.GetVolumes()) == 0 {
-		return "service", m.GetServices()
+	switch {
+	case m.GetStack() != "":
+		return "stack", []string{m.Stack}
+	case len(m.GetVolumes()) == 0 || len(foldersIn(m)) > 0:
+		return "service", slices.Clone(m.GetServices())
 	}
 	return "volume", operation.MovedNames(m)
 }

@@ -12,6 +12,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/placement"
 	"skep/internal/state"
 	"skep/internal/state/pair"
 	"skep/internal/text/escape"
@@ -21,8 +22,8 @@ import (
 	"skep/store"
 )
 
-// This file plans the drain of a node whose services keep data in bind mounts. No move writes outside a volume, so the
-// user runs the steps: stop, copy, release, drain and start.
+// This file plans a drain or the move of a stack with bind mounts that Skep does not copy. The user runs the steps: stop,
+// copy, release, move and start.
 
 // manualMove is what the user takes from one node to another.
 type manualMove struct {
@@ -31,6 +32,9 @@ type manualMove struct {
 	// claims holds the claims to bind mounts, and services all that mount a folder of the node.
 	claims   []*skep.VolumeClaim
 	services []*api.Service
+	// stack is set for the move of one. Only the paths in only are then copied by hand, with their claims and services.
+	stack string
+	only  []string
 }
 
 // folderClaims returns the claims to bind mounts that keep a node from being drained.
@@ -51,7 +55,7 @@ func (p *planner) folderUsers(nodeID string) (users []*api.Service) {
 			users = append(users, svc)
 		}
 	}
-	slices.SortFunc(users, func(a, b *api.Service) int { return strings.Compare(store.NameOf(a), store.NameOf(b)) })
+	slices.SortFunc(users, byName)
 	return users
 }
 
@@ -70,30 +74,20 @@ func isStopped(svc *api.Service) bool {
 	return state.StackStopped(svc.Spec) || replicated != nil && replicated.Replicas == 0
 }
 
-// planSteps gives the plan the steps for the first destination with which they would succeed, or else the obstacles that
-// they would meet. The services are down during the steps, so the user must learn those beforehand.
-func (p *planner) planSteps(ctx context.Context, from *skep.MoveEndpoint, destinations []*skep.MoveEndpoint) error {
+// planDrainSteps gives the plan the steps for the first destination with which they would succeed, or else the obstacles
+// that they would meet.
+func (p *planner) planDrainSteps(ctx context.Context, from *skep.MoveEndpoint, destinations []*skep.MoveEndpoint) error {
 	m := manualMove{s: p.s, from: from, claims: p.folderClaims(from.NodeId), services: p.folderUsers(from.NodeId)}
 	var further []string
 	for _, m.to = range destinations {
-		final, err := p.rehearse(ctx, m)
+		obstacles, err := p.planSteps(ctx, m)
 		if err != nil {
 			return err
 		}
-		if len(final.Obstacles) > 0 {
-			further = append(further, final.Obstacles...)
-			continue
+		if further = append(further, obstacles...); len(obstacles) == 0 {
+			further = nil
+			break
 		}
-		copies := p.planCopies(ctx, m)
-		if len(copies.obstacles) > 0 {
-			further = append(further, copies.obstacles...)
-			continue
-		}
-		stop, start, stayStopped := m.stopAndStart()
-		p.plan.Steps = slices.Concat(copies.checks, stop, copies.commands, m.placements(), m.releases(), []string{m.drain()}, start)
-		p.plan.Warnings = slices.Concat(copies.warnings, stayStopped, final.Warnings)
-		further = nil
-		break
 	}
 	for _, c := range m.claims {
 		p.addObstacles([]string{fmt.Sprintf("%s keeps data in bind mount %s, which you have to copy yourself", claims.SlotName(c), c.Volume)})
@@ -102,7 +96,55 @@ func (p *planner) planSteps(ctx context.Context, from *skep.MoveEndpoint, destin
 	return nil
 }
 
-// rehearse returns the plan of the drain that follows the other steps.
+// planStackSteps is like [planner.planDrainSteps] for the group g of a stack, of whose paths Skep does not copy some.
+func (p *planner) planStackSteps(ctx context.Context, g group, from, to *skep.MoveEndpoint, byHand []pathFacts) error {
+	m := manualMove{s: p.s, from: from, to: to, stack: p.stack}
+	for _, f := range byHand {
+		m.only = append(m.only, f.name)
+		p.addObstacles([]string{fmt.Sprintf("Skep does not copy %s, because it %s", f.name, f.reasonForHand())})
+	}
+	m.claims = slices.DeleteFunc(slices.Clone(g.claims), func(c *skep.VolumeClaim) bool { return !m.copies(c.Volume) })
+	m.services = slices.DeleteFunc(g.existing(p.s), func(svc *api.Service) bool {
+		return !slices.ContainsFunc(foldersOf(svc), func(b *api.Mount) bool { return m.copies(b.Source) })
+	})
+	obstacles, err := p.planSteps(ctx, m)
+	p.addObstacles(obstacles)
+	return err
+}
+
+// copies reports whether the user copies a path.
+func (m manualMove) copies(name string) bool {
+	return m.stack == "" || slices.ContainsFunc(m.only, func(above string) bool { return claims.Within(name, above) })
+}
+
+// needsStop reports whether the services must be stopped during the copy. Those of a stack that only read need not.
+func (m manualMove) needsStop() bool {
+	writes := func(b *api.Mount) bool { return !b.Readonly && m.copies(b.Source) }
+	return m.stack == "" || len(m.claims) > 0 ||
+		slices.ContainsFunc(m.services, func(svc *api.Service) bool { return slices.ContainsFunc(foldersOf(svc), writes) })
+}
+
+// planSteps gives the plan the steps of m, or else returns the obstacles that they would meet. The services are down
+// during the steps, so the user must learn those beforehand.
+func (p *planner) planSteps(ctx context.Context, m manualMove) (obstacles []string, _ error) {
+	final, err := p.rehearse(ctx, m)
+	if err != nil || len(final.Obstacles) > 0 {
+		return final.GetObstacles(), err
+	}
+	copies := p.planCopies(ctx, m)
+	if len(copies.obstacles) > 0 {
+		return copies.obstacles, nil
+	}
+	var stop, start, stayStopped []string
+	if m.needsStop() {
+		stop, start, stayStopped = m.stopAndStart()
+	}
+	p.plan.Steps = slices.Concat(copies.checks, stop, copies.commands, m.placements(), m.releases(), []string{m.finalCommand()}, start)
+	p.plan.Warnings = slices.Concat(copies.warnings, stayStopped, final.Warnings)
+	return nil, nil
+}
+
+// rehearse returns the plan of the drain or the move that follows the other steps.
 func (p *planner) rehearse(ctx context.Context, m manualMove) (*skep.PlanVolumeMovesResponse, error) {
 	fork := store.NewFork(p.s, store.Config{})
 	var writes []func(*store.Tx) error
@@ -113,9 +155,11 @@ func (p *planner) rehearse(ctx context.Context, m manualMove) (*skep.PlanVolumeM
 	}
 	for _, svc := range m.services {
 		stopped := proto.CloneOf(svc)
-		stopped.Spec = state.WithStackStopped(stopped.Spec, true)
-		if placement := stopped.Spec.Task.GetPlacement(); placement != nil {
-			placement.Constraints = slices.DeleteFunc(placement.Constraints, func(c string) bool { return c == exclusionOf(m.to.NodeId) })
+		if m.needsStop() {
+			stopped.Spec = state.WithStackStopped(stopped.Spec, true)
+		}
+		if rules := stopped.Spec.Task.GetPlacement(); rules != nil {
+			rules.Constraints = slices.DeleteFunc(rules.Constraints, func(c string) bool { return c == exclusionOf(m.to.NodeId) })
 		}
 		writes = append(writes, func(tx *store.Tx) error { return tx.Update(stopped) })
 	}
@@ -124,8 +168,16 @@ func (p *planner) rehearse(ctx context.Context, m manualMove) (*skep.PlanVolumeM
 			return nil, err
 		}
 	}
-	final := &planner{survey: newSurvey(fork.Read()), nodes: p.nodes, plan: &skep.PlanVolumeMovesResponse{}, copied: m.paths()}
-	final.planMoves(ctx, &skep.PlanVolumeMovesRequest{}, m.from, []*skep.MoveEndpoint{m.to})
+	final := newPlanner(fork.Read(), p.means)
+	final.copied, final.stack = m.paths(), m.stack
+	if m.stack == "" {
+		final.planDrain(ctx, m.from, []*skep.MoveEndpoint{m.to})
+	} else {
+		g := final.stackGroup(m.stack, m.from.NodeId, m.to.NodeId)
+		final.addObstacles(final.place(ctx, g, m.from, []*skep.MoveEndpoint{m.to}).obstacles)
+		final.warnOfMoves(ctx)
+		final.warnOfStack(m.to)
+	}
 	for _, svc := range m.services { // a plan checks only the services that have a volume or a pin
 		stopped, _ := final.s.Services.Get(svc.Id)
 		if !movesPin(p.s, svc, m.from.NodeId) {
@@ -137,6 +189,9 @@ func (p *planner) rehearse(ctx context.Context, m manualMove) (*skep.PlanVolumeM
 
 // paths returns the sorted sources of the bind mounts.
 func (m manualMove) paths() (paths []string) {
+	if m.stack != "" {
+		return m.only
+	}
 	for _, c := range m.claims {
 		paths = append(paths, path.Clean(c.Volume))
 	}
@@ -183,6 +238,9 @@ func (m manualMove) placements() (commands []string) {
 			flags += " --constraint-rm " + escape.Argument(exclusionOf(m.to.NodeId))
 		}
 		followsMove := pin.Node(task) != "" || slices.ContainsFunc(task.GetContainer().GetMounts(), claims.IsLocalVolume)
+		if m.stack != "" && placement.IsSingle(svc.Spec) {
+			followsMove = true
+		}
 		if !followsMove && !m.runsElsewhere(svc) {
 			for _, id := range m.otherNodes(task) {
 				flags += " --constraint-add " + escape.Argument(exclusionOf(id))
@@ -208,11 +266,12 @@ func (m manualMove) runsElsewhere(svc *api.Service) bool {
 }
 
 // otherNodes returns the sorted IDs of the engines besides the two of the move on which a task could start.
+// The source of a stack's move is among them, because no drain closes it.
 func (m manualMove) otherNodes(task *api.TaskSpec) (ids []string) {
 	for machine := range pair.Machines(m.s.Nodes.Get, m.s.Nodes.All()) {
 		n := machine.Engine
 		hasEngine := machine.Paired() || !model.RunsSwarmd(n)
-		isOther := n.GetId() != m.from.NodeId && n.GetId() != m.to.NodeId
+		isOther := (n.GetId() != m.from.NodeId || m.stack != "") && n.GetId() != m.to.NodeId
 		if hasEngine && isOther && model.MeetsConstraints(n, task.GetPlacement()) {
 			ids = append(ids, n.GetId())
 		}
@@ -227,13 +286,11 @@ func (m manualMove) releases() (commands []string) {
 	return sortedSet(commands)
 }
 
-func (m manualMove) drain() string {
-	return fmt.Sprintf("swarmctl node drain %s --move-data --to %s --yes --wait", m.ref(m.from), m.ref(m.to))
-}
-
-func (m manualMove) ref(at *skep.MoveEndpoint) string {
-	n, _ := m.s.Nodes.Get(at.NodeId)
-	return pair.Ref(m.s.Nodes.All(), n)
+func (m manualMove) finalCommand() string {
+	if m.stack != "" {
+		return fmt.Sprintf("swarmctl stack move %s --to %s --yes", escape.Argument(m.stack), nodeRef(m.s, m.to))
+	}
+	return fmt.Sprintf("swarmctl node drain %s --move-data --to %s --yes --wait", nodeRef(m.s, m.from), nodeRef(m.s, m.to))
 }
 
 // ssh returns the command that runs its argument as root on a node.

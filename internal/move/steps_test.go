@@ -70,7 +70,7 @@ func TestStepsOfADrainWithFolders(t *testing.T) {
 		"a constraint":    {services: "db a /srv node.hostname==a", obstacle: "does not meet the constraints"},
 	} {
 		s := backuptest.New(t, c.services).Store.Read()
-		plan, err := makePlan(t.Context(), s, folderNodes{present: strings.Fields(c.present)}, &skep.PlanVolumeMovesRequest{From: "a", To: "b"})
+		plan, err := makePlan(t.Context(), s, means{nodes: folderNodes{present: strings.Fields(c.present)}}, &skep.PlanVolumeMovesRequest{From: "a", To: "b"})
 		if err != nil {
 			t.Fatal(err)
 		}

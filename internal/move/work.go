@@ -3,6 +3,7 @@ package move
 import (
 	"context"
 	"fmt"
+	"path"
 	"slices"
 	"time"
 
@@ -69,7 +70,7 @@ func (mv *Mover) perform(ctx context.Context, s *store.Snapshot, m *skep.VolumeM
 	}
 	return func(m *skep.VolumeMove) {
 		m.PhaseDone = true
-		m.VolumeIds = installed.GetVolumeIds()
+		m.VolumeIds, m.Replaced = installed.GetVolumeIds(), installed.GetReplaced()
 	}, err
 }
 
@@ -81,12 +82,21 @@ func (mv *Mover) clean(ctx context.Context, s *store.Snapshot, m *skep.VolumeMov
 	if lost := mv.lostAtSource(ctx, s, m); lost != "" {
 		return func(m *skep.VolumeMove) {
 			m.AbandonedCopies = false
-			m.Failure += fmt.Sprintf("; node %s no longer has volume %s, so whatever was copied is kept on node %s, "+
-				"under that name or in volume %s", m.From.Hostname, lost, m.To.Hostname, claims.StagingPrefix+m.Id)
+			stage := "in volume " + claims.StagingPrefix + m.Id
+			if path.IsAbs(lost) {
+				stage = "in a hidden folder beside it"
+			}
+			m.Failure += fmt.Sprintf("; node %s no longer has %s, so whatever was copied is kept on node %s, under that name or %s",
+				m.From.Hostname, claims.DataName(lost), m.To.Hostname, stage)
 		}, nil
 	}
-	_, err := ask(ctx, s, mv.Nodes, m.To, &skep.NodeMoveRequest{Action: skep.NodeMoveRequest_CLEAN, MoveId: m.Id, Volumes: abandoned(s, m)})
-	return func(m *skep.VolumeMove) { m.AbandonedCopies = false }, err
+	request := &skep.NodeMoveRequest{Action: skep.NodeMoveRequest_CLEAN, MoveId: m.Id, Volumes: abandoned(s, m), Folders: foldersIn(m)}
+	_, err := ask(ctx, s, mv.Nodes, m.To, request)
+	return func(m *skep.VolumeMove) {
+		if m.AbandonedCopies {
+			m.AbandonedCopies, m.Replaced = false, nil
+		}
+	}, err
 }
 
 // lostAtSource returns a volume of a failed move that its source says it no longer has, or "". The copies of such a
@@ -97,11 +107,17 @@ func (mv *Mover) lostAtSource(ctx context.Context, s *store.Snapshot, m *skep.Vo
 	}
 	ctx, cancel := context.WithTimeout(ctx, inspectTimeout)
 	defer cancel()
-	reply, err := ask(ctx, s, mv.Nodes, m.From, &skep.NodeMoveRequest{Action: skep.NodeMoveRequest_INSPECT, Volumes: m.Volumes})
+	request := &skep.NodeMoveRequest{Action: skep.NodeMoveRequest_INSPECT, Volumes: volumesIn(m), Folders: foldersIn(m)}
+	reply, err := ask(ctx, s, mv.Nodes, m.From, request)
 	if err != nil {
 		return ""
 	}
-	for _, v := range m.Volumes {
+	for _, f := range reply.Folders {
+		if f.Kind == skep.InspectedFolder_MISSING {
+			return f.Folder.GetName()
+		}
+	}
+	for _, v := range request.Volumes {
 		same := func(found *skep.InspectedVolume) bool {
 			return found.Volume.GetName() == v.Name && (v.Id == "" || found.Volume.GetId() == v.Id)
 		}
@@ -120,7 +136,8 @@ func abandoned(s *store.Snapshot, m *skep.VolumeMove) []*skep.MovedVolume {
 	claimed := claims.List(s)
 	return slices.DeleteFunc(slices.Clone(m.Volumes), func(v *skep.MovedVolume) bool {
 		return slices.ContainsFunc(claimed, func(c *skep.VolumeClaim) bool {
-			return c.NodeId == m.To.NodeId && c.Volume == v.Name && claims.StateOf(c) != claims.SupersededByMove
+			isToCopy := c.Volume == v.Name || path.IsAbs(v.Name) && claims.Within(c.Volume, v.Name)
+			return c.NodeId == m.To.NodeId && isToCopy && claims.StateOf(c) != claims.SupersededByMove
 		})
 	})
 }

@@ -66,7 +66,7 @@ func Unaccounted(s *store.Snapshot, snapshots []*skep.BackupSnapshot, latest *sk
 func (p *planner) accountedFor(snapshot *skep.BackupSnapshot) bool {
 	id := snapshot.DataId
 	hasIt := func(i *coverage.Item) bool { // its identity may have changed since
-		return i.Id == id || i.Name == snapshot.Name && i.Hostname == snapshot.Hostname && !i.Lost()
+		return i.Id == id || i.Name == snapshot.Name && !i.Lost() && (i.Hostname == snapshot.Hostname || p.movedSince(i, snapshot))
 	}
 	claimsIt := func(c *skep.VolumeClaim) bool {
 		return claims.DataID(c) == id || coverage.OutputID(claims.DataID(c)) == id
@@ -79,6 +79,13 @@ func (p *planner) accountedFor(snapshot *skep.BackupSnapshot) bool {
 	}
 	return slices.ContainsFunc(coverage.All(p.s), hasIt) || slices.ContainsFunc(p.claims, claimsIt) ||
 		slices.ContainsFunc(collection.VolumeRestores().All(p.s), restoresIt)
+}
+
+// movedSince reports whether i is a folder without a claim whose service a move has brought to its node after a snapshot.
+func (p *planner) movedSince(i *coverage.Item, snapshot *skep.BackupSnapshot) bool {
+	x := claims.NewIndex(p.s)
+	arrivedLater := func(service string) bool { return x.ArrivedAt(i.NodeID, service).After(snapshot.Time.AsTime()) }
+	return len(i.Claims) == 0 && slices.ContainsFunc(i.Services, arrivedLater)
 }
 
 // listedWithoutClaim reports whether a service wants a folder saved to which it has no claim, as if it only reads it.

@@ -53,7 +53,14 @@ func (points MountPoints) unmounted(table mountTable, path string) string {
 func (d *Disk) Move(
 	ctx context.Context, r *skep.NodeMoveRequest, in io.ReadCloser, out io.Writer, progress func(uint64),
 ) (*skep.NodeMoveReply, error) {
-	for _, folder := range r.GetPaths() {
+	folders := slices.Clone(r.GetPaths())
+	for _, v := range slices.Concat(r.GetFolders(), r.GetVolumes()) {
+		// A folder such as / contains every disk, and is never copied.
+		if claims.KindOf(nil, claims.Bind(v.Name)) == claims.Folder && filepath.IsAbs(v.Name) {
+			folders = append(folders, v.Name)
+		}
+	}
+	for _, folder := range folders {
 		if err := d.RequireMounted(ctx, folder); err != nil {
 			return nil, model.Errorf(model.Precondition, "%s", err.Error())
 		}

@@ -38,7 +38,7 @@ func (e *Engine) Move(
 	case skep.NodeMoveRequest_PULL:
 		return reply, e.pullMissing(ctx, r.Images)
 	case skep.NodeMoveRequest_CLEAN:
-		return reply, e.cleanMove(ctx, r)
+		return reply, errors.Join(e.cleanFolders(ctx, r), e.cleanMove(ctx, r))
 	case skep.NodeMoveRequest_SEND:
 		each = func(v *skep.MovedVolume) error {
 			dir, err := e.sourceDir(ctx, v, r.LastPass)
@@ -59,6 +59,13 @@ func (e *Engine) Move(
 	case skep.NodeMoveRequest_INSTALL:
 		reply.VolumeIds = map[string]string{}
 		each = func(v *skep.MovedVolume) (err error) {
+			if filepath.IsAbs(v.Name) {
+				replaced, err := e.installFolder(ctx, r.MoveId, v)
+				if replaced != "" {
+					reply.Replaced = append(reply.Replaced, replaced)
+				}
+				return err
+			}
 			reply.VolumeIds[v.Name], err = e.install(ctx, r.MoveId, v)
 			return err
 		}
@@ -70,9 +77,9 @@ func (e *Engine) Move(
 	for _, v := range r.Volumes {
 		switch err := each(v); {
 		case errors.Is(err, unix.ENOSPC), errors.Is(err, unix.EDQUOT):
-			return nil, model.Errorf(model.Precondition, "its disk is full: free some space for volume %s", v.Name)
+			return nil, model.Errorf(model.Precondition, "its disk is full: free some space for %s", claims.DataName(v.Name))
 		case err != nil:
-			return nil, fmt.Errorf("volume %s: %w", v.Name, err)
+			return nil, fmt.Errorf("%s: %w", claims.DataName(v.Name), err)
 		}
 	}
 	return reply, nil
@@ -143,6 +150,10 @@ func (e *Engine) inspectForMove(ctx context.Context, r *skep.NodeMoveRequest) (*
 		return nil, model.Errorf(model.Precondition, "swarmd cannot read %s: run it as root, on the engine's host: %w", info.DockerRootDir, err)
 	}
 	reply := &skep.NodeMoveReply{AvailableBytes: disk.Bavail * uint64(disk.Bsize)}
+	reply.Device, _ = spaceAt(filepath.Join(info.DockerRootDir, "volumes"))
+	if reply.Folders, err = e.inspectFolders(ctx, r); err != nil {
+		return nil, err
+	}
 	if slices.Contains(info.SecurityOptions, "name=userns") { // the engine names its directory after the mapping
 		reply.Remapping = filepath.Base(info.DockerRootDir)
 	}
@@ -199,8 +210,11 @@ func (e *Engine) pullMissing(ctx context.Context, images []*skep.MoveImage) erro
 	return nil
 }
 
-// sourceDir returns the directory of a volume that is still the one that was planned.
+// sourceDir returns the path of a volume, a folder or a file that is still the one that was planned.
 func (e *Engine) sourceDir(ctx context.Context, planned *skep.MovedVolume, last bool) (string, error) {
+	if filepath.IsAbs(planned.Name) {
+		return planned.Name, e.checkSourceFolder(ctx, planned, last)
+	}
 	switch v, err := e.findVolume(ctx, planned.Name); {
 	case err != nil:
 		return "", err
@@ -215,8 +229,11 @@ func (e *Engine) sourceDir(ctx context.Context, planned *skep.MovedVolume, last 
 	}
 }
 
-// stageOf returns the stage of a volume, and creates the staging volume of its move.
+// stageOf returns the stage of a volume or a path. For a volume, it creates the staging volume of its move.
 func (e *Engine) stageOf(ctx context.Context, moveID string, v *skep.MovedVolume) (mirror.Stage, error) {
+	if filepath.IsAbs(v.Name) {
+		return prepareStageBeside(moveID, v)
+	}
 	staging, err := e.client.Current(ctx).VolumeCreate(ctx, client.VolumeCreateOptions{Name: claims.StagingPrefix + moveID})
 	if err != nil {
 		return mirror.Stage{}, engineFull(err)
@@ -238,8 +255,12 @@ func stageIn(mountpoint string, v *skep.MovedVolume) (mirror.Stage, error) {
 	if !filepath.IsLocal(v.Name) || !filepath.IsAbs(mountpoint) {
 		return mirror.Stage{}, model.Errorf(model.Precondition, "it has no local directory")
 	}
+	return stageAt(filepath.Join(stagesIn(mountpoint), v.Name))
+}
+
+func stageAt(dir string) (mirror.Stage, error) {
 	boot, err := os.ReadFile("/proc/sys/kernel/random/boot_id")
-	return mirror.Stage{Dir: filepath.Join(stagesIn(mountpoint), v.Name), Boot: strings.TrimSpace(string(boot))}, err
+	return mirror.Stage{Dir: dir, Boot: strings.TrimSpace(string(boot))}, err
 }
 
 // install puts the verified copy in the place of a volume that is new, empty or the expected outdated copy.
@@ -281,6 +302,9 @@ func (e *Engine) cleanMove(ctx context.Context, r *skep.NodeMoveRequest) error {
 		return err
 	}
 	for _, planned := range r.Volumes {
+		if filepath.IsAbs(planned.Name) {
+			continue
+		}
 		stage, stageErr := stageIn(staging.Volume.Mountpoint, planned)
 		v, err := e.findVolume(ctx, planned.Name)
 		if err = errors.Join(stageErr, err); err == nil && v != nil && stage.Installed(v.dir) {

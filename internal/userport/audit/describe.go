@@ -137,6 +137,9 @@ func resourceName(r *api.Resource) string {
 	if claim, ok := state.VolumeClaimOf(r); ok {
 		return claim.GetVolume() + " of " + claim.GetService()
 	}
+	if m, ok := state.VolumeMoveOf(r); ok && m.Stack != "" {
+		return fmt.Sprintf("stack %s from %s to %s", m.Stack, m.From.GetHostname(), m.To.GetHostname())
+	}
 	if m, ok := state.VolumeMoveOf(r); ok && len(m.Volumes) > 0 {
 		return fmt.Sprintf("%s from %s to %s", m.Volumes[0].Name, m.From.GetHostname(), m.To.GetHostname())
 	}

@@ -61,11 +61,11 @@ func (x *Index) Reason(s *store.Snapshot, c Copy) string {
 		return fmt.Sprintf("volume %s on node %s was created again, and is not the one that %s used",
 			claim.Volume, claim.Hostname, SlotName(claim))
 	case Outdated:
-		return fmt.Sprintf("volume %s on node %s is outdated, and node %s has not reported the later copy",
-			claim.Volume, claim.Hostname, markOf(x.Volume(c.NodeID(), c.volume()), claim).GetLeftFor())
+		return fmt.Sprintf("%s on node %s is outdated, and node %s has not reported the later copy",
+			DataName(claim.Volume), claim.Hostname, markOf(x.Volume(c.NodeID(), c.volume()), claim).GetLeftFor())
 	case Ambiguous:
-		return fmt.Sprintf("volume %s is on node %s and on node %s, and either may be the current copy",
-			claim.Volume, claim.Hostname, state.NodeName(x.twin(s, c)))
+		return fmt.Sprintf("%s is on node %s and on node %s, and either may be the current copy",
+			DataName(claim.Volume), claim.Hostname, state.NodeName(x.twin(s, c)))
 	case Unconfirmed:
 		if FromBackup(claim) {
 			return "the swarm was restored, and the data may have moved since the backup"
@@ -76,10 +76,14 @@ func (x *Index) Reason(s *store.Snapshot, c Copy) string {
 	case LeftBehind:
 		return fmt.Sprintf("it moved to node %s without that data", claim.MovedToHostname)
 	case SupersededByMove:
-		if !x.SafeToDelete(s, c) {
-			return fmt.Sprintf("the volume was moved to node %s, but no node confirms that it has that data", claim.MovedToHostname)
+		moved := "the volume was moved to node " + claim.MovedToHostname
+		if isBind(claim.Volume) {
+			moved = "its files were moved to node " + claim.MovedToHostname
 		}
-		return "the volume was moved to node " + claim.MovedToHostname
+		if !x.SafeToDelete(s, c) {
+			return moved + ", but no node confirms that it has that data"
+		}
+		return moved
 	case SupersededByRestore:
 		return fmt.Sprintf("a backup was restored on node %s, and this copy may have later writes, "+
 			"or be the only one if backups leave it out", claim.MovedToHostname)
@@ -91,7 +95,7 @@ func (x *Index) Reason(s *store.Snapshot, c Copy) string {
 
 // awaitedNodes names the nodes whose reports would settle an unconfirmed copy.
 func (x *Index) awaitedNodes(s *store.Snapshot, c Copy) []string {
-	if isBind(c.Claim.Volume) || !pair.MachineOf(s.Nodes.Get, c.Node).Paired() {
+	if isBind(c.Claim.Volume) && !c.verified || !pair.MachineOf(s.Nodes.Get, c.Node).Paired() {
 		return nil
 	}
 	if !c.verified {

@@ -61,8 +61,12 @@ func (x *Index) observe(s *store.Snapshot, c Copy) evidence {
 	svc, _ := s.Services.Named(claim.Service)
 	serviceRemoved := svc == nil || svc.GetId() != claim.ServiceId
 	report := x.Inventory(c.NodeID()).GetReport()
-	if report == nil || c.Node == nil || isBind(claim.Source) {
+	if report == nil || c.Node == nil {
 		e.deletedOnPurpose = serviceRemoved && claim.Discarded
+		return e
+	}
+	if isBind(claim.Source) {
+		x.observeFolder(s, c, &e)
 		return e
 	}
 
@@ -119,10 +123,14 @@ func (x *Index) twin(s *store.Snapshot, c Copy) *api.Node {
 // Gone reports whether the node of c has reported that it no longer has that volume.
 func (x *Index) Gone(c Copy) bool {
 	report := x.Inventory(c.NodeID()).GetReport()
-	if report == nil || isBind(c.Claim.Source) {
+	if report == nil {
 		return false
 	}
-	if v := x.Volume(c.NodeID(), c.volume()); v != nil {
+	v := x.Volume(c.NodeID(), c.volume())
+	if isBind(c.Claim.Source) { // a claimed folder may only lack its disk
+		return c.State == SupersededByMove && v != nil && !v.Present
+	}
+	if v != nil {
 		return !v.Unreadable && createdAgain(v, c.Claim)
 	}
 	return !report.Incomplete
@@ -134,10 +142,10 @@ func (x *Index) OutOfReach(s *store.Snapshot, record *skep.VolumeClaim) bool {
 	return c.State == Lost || model.NodeLost(c.Node) || x.Gone(c)
 }
 
-// Marked reports whether the node of c has reported its volume with the record that a restored swarm would need.
+// Marked reports whether the node of c has reported its volume or folder with the record that a restored swarm would need.
 func (x *Index) Marked(c *skep.VolumeClaim) bool {
 	v := x.Volume(c.NodeId, c.Volume)
-	if c.VolumeId == "" || c.VolumeId != v.GetRecord().GetId() {
+	if !isBind(c.Source) && (c.VolumeId == "" || c.VolumeId != v.GetRecord().GetId()) {
 		return false
 	}
 	return ofJob(c) || markOf(v, c).GetGeneration() == generation(c)
@@ -174,6 +182,9 @@ func (c Copy) check() skep.VolumeClaim_Check {
 
 // FromBackup reports whether c comes from the backup of a restored swarm, so that any node may have a later copy.
 func FromBackup(c *skep.VolumeClaim) bool { return c.GetDoubt() == skep.VolumeClaim_RESTORED }
+
+// InDoubt reports whether c comes from a backup or from a mark, so that the rest of the swarm may not agree with it.
+func InDoubt(c *skep.VolumeClaim) bool { return FromBackup(c) || c.GetRecovered() }
 
 // InUse reports whether a task uses a claim that comes from [List].
 func InUse(listed *skep.VolumeClaim) bool { return listed.GetState() == skep.VolumeClaim_IN_USE }

@@ -31,7 +31,7 @@ func (x *Index) applyInventory(prev, cur *api.Resource) {
 		return
 	}
 	volumes := map[string]*skep.ReportedVolume{}
-	for _, v := range stored.GetReport().GetVolumes() {
+	for _, v := range recordsIn(stored.GetReport()) {
 		volumes[v.Name] = v
 	}
 	for _, stamp := range stored.Releases {
@@ -48,7 +48,7 @@ func (x *Index) Inventory(nodeID string) *skep.NodeInventory {
 	return x.inventories[nodeID].NodeInventory
 }
 
-// Volume returns a volume in the latest report of a node, or nil. The caller must not modify it.
+// Volume returns a volume or a move record in the latest report of a node, or nil. The caller must not modify it.
 func (x *Index) Volume(nodeID, name string) *skep.ReportedVolume {
 	return x.inventories[nodeID].volumes[name]
 }
@@ -106,6 +106,9 @@ func (x *Index) Witnesses(s *store.Snapshot, t *api.Task) []string {
 		h, claimed := x.claimed(s, svc, t, m)
 		switch {
 		case isBind(m.Source):
+			if claimed && FromBackup(h.Claim) {
+				nodes = append(nodes, x.Unheard(s)...) // their marks may show that the folder has moved since the backup
+			}
 		case claimed && !FromBackup(h.Claim) && !h.State.Contradicted():
 			nodes = append(nodes, h.Node)
 			if own := x.own(svc, t, m); own == nil || ofJob(own) {

@@ -33,6 +33,9 @@ func (x *Index) Leftover(s *store.Snapshot, n *api.Node, volume string) (Copy, e
 			return cmp.Or(compareBool(x.Gone(a), x.Gone(b)), compareBool(x.SafeToDelete(s, a), x.SafeToDelete(s, b)))
 		}), nil
 	}
+	if IsMoveRecord(volume) {
+		return Copy{}, fmt.Errorf("%.200q is not a volume: Skep deletes no folder, so remove it on node %s yourself", volume, state.NodeName(n))
+	}
 	if c, found := x.MarkedCopy(s, n, Mount{Source: volume}); found {
 		return c, nil
 	}

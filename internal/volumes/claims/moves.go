@@ -27,7 +27,8 @@ func MountsVolume(t *api.Task, svc *api.Service, name string) bool {
 	})
 }
 
-// MovedVolume returns the first volume of m whose name t mounts, or "".
+// MovedVolume returns the first volume or written path of m that t mounts, or "". A path counts only for a task that
+// can have local data, because the scheduler holds no other for its mounts.
 func MovedVolume(s *store.Snapshot, m *skep.VolumeMove, t *api.Task) string {
 	svc, _ := s.Services.Get(t.GetServiceId())
 	for _, v := range m.GetVolumes() {
@@ -35,28 +36,60 @@ func MovedVolume(s *store.Snapshot, m *skep.VolumeMove, t *api.Task) string {
 			return v.Name
 		}
 	}
+	if !m.GetCarriesServices() || !Possible(t.GetSpec()) {
+		return ""
+	}
+	written := slices.Clone(m.SharedPaths)
+	for _, v := range m.Volumes {
+		if isBind(v.Name) && !v.ReadOnly {
+			written = append(written, v.Name)
+		}
+	}
+	for _, folder := range written {
+		binds := func(b *api.Mount) bool { return b.GetType() == api.Mount_BIND && Within(b.GetSource(), folder) }
+		// Other services may use a share too, and they go on doing so.
+		isConcerned := !slices.Contains(m.SharedPaths, folder) || slices.Contains(m.Services, store.NameOf(svc))
+		if isConcerned && slices.ContainsFunc(t.GetSpec().GetContainer().GetMounts(), binds) {
+			return folder
+		}
+	}
 	return ""
+}
+
+// Carries reports whether m takes the service of t along, with or without data.
+func Carries(s *store.Snapshot, m *skep.VolumeMove, t *api.Task) bool {
+	svc, exists := s.Services.Get(t.GetServiceId())
+	return exists && m.GetCarriesServices() && slices.Contains(m.Services, store.NameOf(svc))
 }
 
 // moveOf returns the volume move that decides when and where t starts, or nil.
 func moveOf(s *store.Snapshot, t *api.Task) *skep.VolumeMove {
 	var found *skep.VolumeMove
 	for _, m := range collection.VolumeMoves().All(s) {
-		decides := m.Phase != skep.VolumeMove_COPYING && m.Phase != skep.VolumeMove_ENDED && MovedVolume(s, m, t) != ""
-		if decides && (found == nil || m.Phase < found.Phase) {
+		holdsTasks := m.Phase != skep.VolumeMove_COPYING && m.Phase != skep.VolumeMove_ENDED
+		if holdsTasks && (MovedVolume(s, m, t) != "" || Carries(s, m, t)) && (found == nil || m.Phase < found.Phase) {
 			found = m
 		}
 	}
 	return found
 }
 
-// AwaitedMove returns why t must not start while a volume is being moved, or "".
+// AwaitedMove returns why t must not start while its data or its service is being moved, or "".
 func AwaitedMove(s *store.Snapshot, t *api.Task) string {
 	m := moveOf(s, t)
-	if m == nil || m.Phase == skep.VolumeMove_STARTING {
+	if m == nil {
 		return ""
 	}
-	return "volume " + MovedVolume(s, m, t) + " is being moved to node " + m.To.Hostname
+	if m.Phase == skep.VolumeMove_STARTING {
+		if svc, exists := s.Services.Get(t.GetServiceId()); exists && slices.Contains(m.HeldServices, store.NameOf(svc)) {
+			return "the services in its depends_on are starting on node " + m.To.Hostname
+		}
+		return ""
+	}
+	if name := MovedVolume(s, m, t); name != "" {
+		return DataName(name) + " is being moved to node " + m.To.Hostname
+	}
+	return "its service is being moved to node " + m.To.Hostname
 }
 
 // heldByMove reports whether t waits for h whatever its policy. A move must not cost a slot its data, as it would if

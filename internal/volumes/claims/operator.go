@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skep/api/skep"
+	"skep/internal/state/collection"
 	"skep/internal/state/pair"
 	"skep/model"
 	"skep/store"
@@ -75,9 +76,11 @@ func (x *Index) Released(s *store.Snapshot, released []*skep.VolumeClaim) Writes
 		mark.Released = true
 		w.releases[nodeID] = append(w.releases[nodeID], &skep.VolumeStamp{Volume: volume, VolumeId: volumeID, Mark: mark})
 	}
+	moves := collection.VolumeMoves().All(s)
 	for _, claim := range released {
 		c := x.CopyOf(s, claim)
-		if c.State == Lost || isBind(claim.Source) {
+		hasNoMarks := isBind(claim.Source) && !x.hasMoved(moves, claim.Service)
+		if c.State == Lost || hasNoMarks {
 			continue
 		}
 		mark := markFor(claim)

@@ -19,7 +19,8 @@ func (x *Index) OutdatedFor(s *store.Snapshot, t *api.Task) []Copy {
 	var copies []Copy
 	for _, mount := range t.GetSpec().GetContainer().GetMounts() {
 		m, lasting := expand(mount.GetSource(), svc, t)
-		if !IsLocalVolume(mount) || !lasting || !global && x.Claims(s, svc, t, m) {
+		isWrittenFolder := KindOf(svc, mount) == Folder && !mount.GetReadonly() && !global
+		if !IsLocalVolume(mount) && !isWrittenFolder || !lasting || !global && x.Claims(s, svc, t, m) {
 			continue
 		}
 		superseded := x.supersededCopies(s, m)
@@ -44,6 +45,9 @@ func (x *Index) supersededCopies(s *store.Snapshot, m Mount) []Copy {
 		if c := x.CopyOf(s, x.leftBySource[m.Source][id]); c.State.Superseded() && !x.Gone(c) {
 			copies = append(copies, c)
 		}
+	}
+	if isBind(m.Source) { // only for a move does a node report whether it still has the folder
+		return slices.DeleteFunc(copies, func(c Copy) bool { return c.State != SupersededByMove })
 	}
 	for _, n := range x.ReportingNodes(s) {
 		if c, found := x.MarkedCopy(s, n, m); found {
@@ -102,7 +106,7 @@ func OutdatedCopy(listed []*skep.VolumeClaim, volume, nodeID string) *skep.Volum
 
 // WhyAvoided says why a task does not start on the node of c, which comes from [Index.OutdatedFor].
 func WhyAvoided(c Copy) string {
-	return fmt.Sprintf("volume %s on node %s is an outdated copy of the data of %s", c.Claim.Volume, c.Claim.Hostname, SlotName(c.Claim))
+	return fmt.Sprintf("%s on node %s is an outdated copy of the data of %s", DataName(c.Claim.Volume), c.Claim.Hostname, SlotName(c.Claim))
 }
 
 // HowToStart tells an operator how a task that avoids c can start.

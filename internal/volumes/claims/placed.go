@@ -215,7 +215,7 @@ func (x *Index) keep(s *store.Snapshot, t *api.Task, h Copy, now time.Time, u *W
 	if upToDate || h.State.Contradicted() {
 		return
 	}
-	next := rejoinedAs(s, h.Node, c)
+	next := rejoinedAs(s, h)
 	next.ServiceId, next.Recovered, next.Doubt = t.GetServiceId(), false, h.doubt()
 	if renews {
 		next.Generation = x.nextGeneration(c, now)

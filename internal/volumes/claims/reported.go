@@ -60,7 +60,8 @@ func (x *Index) Request(s *store.Snapshot, n *api.Node) Request {
 		r.Stamps, r.claims = append(r.Stamps, stamp), append(r.claims, asked)
 		r.unknownGeneration = max(r.unknownGeneration, generation(c)+1)
 	}
-	for _, v := range stored.GetReport().GetVolumes() {
+	r.Stamps = append(r.Stamps, x.moveStamps(s, n)...)
+	for _, v := range recordsIn(stored.GetReport()) {
 		for _, m := range v.GetRecord().GetMarks() {
 			if c := x.current(keyFor(m)); m.LeftFor == "" && generation(c) > m.Generation && x.nodeOf(s, c) != n {
 				m = proto.CloneOf(m)
@@ -113,7 +114,7 @@ func (r Request) Record(tx *store.Tx, report *skep.VolumeReport) error {
 
 // written reports whether a stamp would change nothing in the reported volumes.
 func written(report *skep.VolumeReport, stamp *skep.VolumeStamp) bool {
-	return !slices.ContainsFunc(report.GetVolumes(), func(v *skep.ReportedVolume) bool {
+	return !slices.ContainsFunc(recordsIn(report), func(v *skep.ReportedVolume) bool {
 		next, applies := Stamped(v.Record, stamp)
 		return v.Name == stamp.Volume && (v.Unreadable || applies && !proto.Equal(next, v.Record))
 	})
@@ -161,7 +162,7 @@ func (x *Index) adopt(s *store.Snapshot, n *api.Node, asked []*skep.VolumeClaim)
 // recover returns the claims and records that the marks on n call for: they outlast a restore of the swarm.
 func (x *Index) recover(s *store.Snapshot, n *api.Node, before *Index) []*skep.VolumeClaim {
 	var put []*skep.VolumeClaim
-	for _, reported := range x.Inventory(n.GetId()).GetReport().GetVolumes() {
+	for _, reported := range recordsIn(x.Inventory(n.GetId()).GetReport()) {
 		v := x.Volume(n.GetId(), reported.Name)
 		for _, m := range v.GetRecord().GetMarks() {
 			ofReplica := m.Slot != 0 && Mount{Source: m.Source}.NameOn(n) == v.Name
@@ -184,7 +185,7 @@ func (x *Index) recoverMark(s *store.Snapshot, n *api.Node, v *skep.ReportedVolu
 	c := x.CopyOf(s, claim)
 	elsewhere := c.Node != n
 
-	inDoubt := FromBackup(claim) || claim.Recovered || c.State == Outdated
+	inDoubt := InDoubt(claim) || c.State == Outdated
 	if laterCopy := m.Generation > generation(claim); laterCopy && inDoubt {
 		switch {
 		case !elsewhere || c.State == Discarded:
@@ -192,6 +193,7 @@ func (x *Index) recoverMark(s *store.Snapshot, n *api.Node, v *skep.ReportedVolu
 			record := leftOn(claim, marked)
 			record.Lost = x.Gone(c)
 			return []*skep.VolumeClaim{marked, record}
+		case x.movedWithData(c, marked): // nothing was left behind, and the former node has its own marks
 		case x.leavesUnmarked(s, c):
 			return []*skep.VolumeClaim{marked, leftOn(claim, marked)}
 		}
@@ -220,7 +222,7 @@ func claimFromMark(s *store.Snapshot, n *api.Node, v *skep.ReportedVolume, m *sk
 	svc, _ := s.Services.Named(m.Service)
 	c := claimOn(s, n, Mount{Source: m.Source}, keyFor(m))
 	c.ServiceId = svc.GetId()
-	c.Seen, c.VolumeId = true, v.Record.Id
+	c.Seen, c.VolumeId = !isBind(m.Source), v.Record.Id
 	c.Generation, c.DataId = m.Generation, m.DataId
 	c.Recovered, c.Doubt = true, skep.VolumeClaim_RESTORED
 	c.LastKnown = cmp.Or(m.LastKnown, lastKnown(c))
@@ -245,7 +247,7 @@ func (x *Index) settled(s *store.Snapshot) []*skep.VolumeClaim {
 		h := x.CopyOf(s, c)
 		noLaterCopy := allHeard || !FromBackup(c)
 		if h.State == Unconfirmed && h.verified && noLaterCopy {
-			next := rejoinedAs(s, h.Node, c)
+			next := rejoinedAs(s, h)
 			next.Doubt = skep.VolumeClaim_NONE
 			put = append(put, next)
 		}
@@ -267,12 +269,13 @@ func (x *Index) newlyDiscarded(s *store.Snapshot) []*skep.VolumeClaim {
 	return put
 }
 
-// rejoinedAs returns c with the same data on n, which is its machine.
-func rejoinedAs(s *store.Snapshot, n *api.Node, c *skep.VolumeClaim) *skep.VolumeClaim {
-	next := claimOn(s, n, Mount{Source: c.Source}, c)
+// rejoinedAs returns the claim of h with the same data, on the node that its machine is now.
+func rejoinedAs(s *store.Snapshot, h Copy) *skep.VolumeClaim {
+	c := h.Claim
+	next := claimOn(s, h.Node, Mount{Source: c.Source}, c)
 	next.Seen, next.VolumeId, next.Generation = c.Seen, c.VolumeId, generation(c)
 	next.ServiceId, next.Doubt, next.Recovered = c.ServiceId, c.Doubt, c.Recovered
-	if c.Seen || next.NodeId == c.NodeId { // nothing tells whether a machine that has joined again still has a folder
+	if c.Seen || h.verified || !h.rejoined() { // only a mark tells whether a machine that has joined again still has a folder
 		next.DataId, next.LastKnown = c.DataId, c.LastKnown
 	}
 	return next

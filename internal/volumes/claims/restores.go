@@ -18,6 +18,9 @@ func Within(file, dir string) bool {
 	return dir != "" && strings.HasPrefix(path.Clean(file)+"/", path.Clean(dir)+"/")
 }
 
+// Overlap reports whether two paths have files in common.
+func Overlap(a, b string) bool { return Within(a, b) || Within(b, a) }
+
 // RestoredData returns the name of the first data of r that t mounts, or "".
 func RestoredData(s *store.Snapshot, r *skep.VolumeRestore, t *api.Task) string {
 	svc, _ := s.Services.Get(t.GetServiceId())

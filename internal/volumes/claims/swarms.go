@@ -38,7 +38,7 @@ func (w swarm) own(report *skep.VolumeReport) *skep.VolumeReport {
 	foreign := func(m *skep.VolumeMark) bool { return !w.wrote(m) }
 	notLeft := func(m *skep.VolumeMark) bool { return m.LeftFor == "" }
 	report = proto.CloneOf(report)
-	for _, v := range report.GetVolumes() {
+	for _, v := range recordsIn(report) {
 		if marks := v.GetRecord().GetMarks(); slices.ContainsFunc(marks, foreign) {
 			v.LeftByOtherSwarm = !slices.ContainsFunc(marks, notLeft)
 			v.Record.Marks = slices.DeleteFunc(marks, foreign)

@@ -1,6 +1,7 @@
 package claims
 
 import (
+	"path"
 	"slices"
 	"time"
 
@@ -13,9 +14,9 @@ import (
 
 // This file has the events in which a move or a restore brings data to a node.
 
-// Moved moves claims to n, which has a copy of their data. Each leaves a record of its outdated copy. volumeIDs holds
-// the IDs of the copies by name. Without one, a claim gets its ID from the next report.
-func (x *Index) Moved(s *store.Snapshot, moved []*skep.VolumeClaim, n *api.Node, volumeIDs map[string]string, now time.Time) Writes {
+// Moved moves claims to n, which has a copy of their data from m. Each leaves a record of its outdated copy, unless its
+// data is on a network share. A claim to a volume whose ID m lacks gets that from the next report.
+func (x *Index) Moved(s *store.Snapshot, m *skep.VolumeMove, moved []*skep.VolumeClaim, n *api.Node, now time.Time) Writes {
 	var w Writes
 	for _, record := range x.records() {
 		overwritten := slices.ContainsFunc(moved, func(c *skep.VolumeClaim) bool { return c.Volume == record.Volume })
@@ -26,11 +27,14 @@ func (x *Index) Moved(s *store.Snapshot, moved []*skep.VolumeClaim, n *api.Node,
 	data := x.Data(s)
 	for _, c := range moved {
 		next := x.movedTo(s, c, n, now)
-		next.VolumeId = volumeIDs[c.Volume]
+		next.Seen, next.VolumeId = !isBind(c.Source), m.VolumeIds[c.Volume]
 		next.DataId, next.LastKnown = identityAmong(data, c), c.LastKnown
-		outdated := leftOn(c, next)
-		outdated.Copied = true
-		w.put = append(w.put, next, outdated)
+		w.put = append(w.put, next)
+		if !slices.Contains(m.SharedPaths, path.Clean(c.Volume)) {
+			outdated := leftOn(c, next)
+			outdated.Copied = true
+			w.put = append(w.put, outdated)
+		}
 	}
 	return w
 }

@@ -192,7 +192,7 @@ func updateRecord(disk vfs.FS, mountpoint string, stamps []*skep.VolumeStamp) (*
 	}
 	next.Id = cmp.Or(next.Id, rand.Text())
 	data, err := proto.Marshal(next)
-	if err != nil || writeRecord(disk, mountpoint, data) != nil {
+	if err != nil || replaceFile(disk, recordPath(mountpoint), data) != nil {
 		return readRecord(disk, mountpoint)
 	}
 	return next, nil
@@ -241,9 +241,8 @@ func readRecord(disk vfs.FS, mountpoint string) (*skep.VolumeRecord, error) {
 	return record, nil
 }
 
-// writeRecord replaces the record atomically and durably.
-func writeRecord(disk vfs.FS, mountpoint string, data []byte) error {
-	name := recordPath(mountpoint)
+// replaceFile writes a file atomically and durably.
+func replaceFile(disk vfs.FS, name string, data []byte) error {
 	f, err := disk.Create(name + ".new")
 	if err != nil {
 		return err

@@ -2,7 +2,10 @@ package mounts
 
 import (
 	"path"
+	"path/filepath"
 	"slices"
+	"strings"
+	"time"
 
 	"skep/api"
 	"skep/api/skep"
@@ -147,6 +150,28 @@ func ProjectFolders(s *store.Snapshot, svc *api.Service) []string {
 		}
 		return path.IsAbs(name) || !path.IsAbs(source)
 	})
+}
+
+// ProjectFolderAbove returns the folder of the project of svc, if the source of one of its bind mounts stands for a path
+// below that. Otherwise it returns "".
+func ProjectFolderAbove(s *store.Snapshot, svc *api.Service, source string) string {
+	name := nameOf(stored(s, svc.Spec), source)
+	if name == "" || name == "." || strings.HasPrefix(name, "~") || !filepath.IsLocal(name) {
+		return ""
+	}
+	folder, isBelow := strings.CutSuffix(path.Clean(source), "/"+name)
+	if !isBelow {
+		return ""
+	}
+	return folder
+}
+
+// RecordedAt returns when a deploy, a move or a restore last changed the paths or the pin of svc.
+func RecordedAt(s *store.Snapshot, svc *api.Service) time.Time {
+	if r, exists := s.Resources.Get(state.ServiceMountsID(store.NameOf(svc))); exists {
+		return r.GetMeta().GetUpdatedAt().AsTime()
+	}
+	return svc.GetMeta().GetCreatedAt().AsTime()
 }
 
 // LoopbackPorts returns the ports that swarmd serves for svc.

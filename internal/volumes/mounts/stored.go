@@ -132,6 +132,12 @@ func LastSources(s *store.Snapshot, c *skep.VolumeClaim) []string {
 	return r.GetLastSources()
 }
 
+// StackOfRemoved returns the project of a removed service that has data, or "".
+func StackOfRemoved(s *store.Snapshot, service string) string {
+	r, _ := collection.ServiceMounts().Get(s, state.ServiceMountsID(service))
+	return r.GetStack()
+}
+
 // List returns the stored record of a stack. listed comes from [claims.List]. The last paths of a removed service get
 // the nodes that still have their data, because a deploy user does not see its claims.
 func List(s *store.Snapshot, stack string, listed []*skep.VolumeClaim) []*skep.ServiceMounts {

@@ -52,7 +52,7 @@ func Unconfirmed(s *store.Snapshot, to *skep.MoveEndpoint, claimed []*skep.Volum
 	x := claims.NewIndex(s)
 	for _, c := range claimed {
 		if !x.Marked(c) {
-			return Wait{Text: fmt.Sprintf("node %s has not confirmed volume %s", to.Hostname, c.Volume)}
+			return Wait{Text: fmt.Sprintf("node %s has not confirmed %s", to.Hostname, claims.DataName(c.Volume))}
 		}
 	}
 	return Wait{}

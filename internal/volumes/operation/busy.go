@@ -7,6 +7,8 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/state/collection"
+	"skep/internal/text/escape"
+	"skep/internal/volumes/claims"
 	"skep/store"
 )
 
@@ -51,7 +53,7 @@ func runningOf(moves []*skep.VolumeMove, restores []*skep.VolumeRestore) []runni
 	return all
 }
 
-// MovedNames returns the names of the volumes of a move.
+// MovedNames returns the names of the volumes and paths of a move.
 func MovedNames(m *skep.VolumeMove) []string {
 	var names []string
 	for _, v := range m.GetVolumes() {
@@ -83,8 +85,8 @@ func Busy(s *store.Snapshot, names ...string) error {
 
 func (o running) obstacle(name string) error {
 	if !o.restore {
-		return fmt.Errorf("volume %s is being moved to node %s: wait for that, or run 'swarmctl volume cancel-move %[1]s'",
-			name, o.to.Hostname)
+		return fmt.Errorf("%s is being moved to node %s: wait for that, or run 'swarmctl volume cancel-move %s'",
+			claims.DataName(name), o.to.Hostname, escape.Argument(name))
 	}
 	noun := "volume"
 	if path.IsAbs(name) {

@@ -30,7 +30,7 @@ type Record interface {
 	GetStaged() bool
 }
 
-// Driver runs the operations of one kind. All fields but Idle are required.
+// Driver runs the operations of one kind. All fields but Idle and WakesIdle are required.
 type Driver[R Record] struct {
 	// Name is "volume move" or "volume restore".
 	Name string
@@ -54,6 +54,8 @@ type Driver[R Record] struct {
 	Advance func(*Step[R], R)
 	// Idle is called after a step that has changed no record.
 	Idle func(*Step[R])
+	// WakesIdle selects further changes of resources after which Idle is called.
+	WakesIdle func(store.Change) bool
 	// Perform does the work of a phase, which for an operation that has ended is to remove its stage. If it succeeds,
 	// it returns the change to the record that says so.
 	Perform func(context.Context, *store.Snapshot, R) (done func(R), _ error)
@@ -72,7 +74,8 @@ func (d *Driver[R]) Loop() loop.Any {
 		Keys: func(c store.Change, dirty func(key)) {
 			r, _ := c.New.(*api.Resource)
 			nodeRemoved := c.Kind == store.KindNode && c.New == nil
-			if active || nodeRemoved || r.GetKind() == d.ResourceKind {
+			concernsIdle := d.WakesIdle != nil && r != nil && d.WakesIdle(c)
+			if active || nodeRemoved || concernsIdle || r.GetKind() == d.ResourceKind {
 				dirty(key{})
 			}
 		},

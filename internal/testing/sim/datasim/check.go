@@ -224,7 +224,7 @@ func (w *world) started(t *api.Task, c *container) {
 			}
 			w.checkReported(s, t, at, true)
 		}
-		if svc.GetSpec().GetReplicated() != nil {
+		if svc.GetSpec().GetReplicated() != nil && writes(t, v.name) {
 			w.write(slot{store.NameOf(svc), t.Slot, v.name}, v, t)
 		}
 	}

@@ -30,6 +30,10 @@
 //     This and the previous check also hold across a restore of the swarm.
 //   - After the loss of all machines, no replica starts before its data is restored or released, under either policy.
 //
+// The tests of a stack's move add a project with folders. With a fault at each step, and in a swarm that is restored from
+// before the move, they check that its data never has writers on two machines, and that no task starts on a partial or
+// outdated copy.
+//
 // The tests of a rollback with data add the leader of the deploys, and a stack whose newer version migrates its volumes.
 // With a fault at each step, and the leader's death before each transaction, they check:
 //

@@ -225,6 +225,7 @@ func (w *world) advance(m *machine, t *api.Task) api.TaskState {
 	case observed == api.TaskState_READY && desired >= api.TaskState_RUNNING:
 		c.running = true
 		w.checkOneWriter(m, t, c)
+		w.checkProjectStart(m, t, c)
 		w.restorer.started(t, c)
 		w.started(t, c)
 		return api.TaskState_RUNNING
@@ -246,6 +247,9 @@ func (w *world) ask(m *machine) {
 	w.stopSlowly(m)
 	var volumes []inventory.Volume
 	for _, name := range slices.Sorted(maps.Keys(m.volumes)) {
+		if path.IsAbs(name) {
+			continue
+		}
 		reported := &skep.ReportedVolume{Name: name}
 		for _, id := range slices.Sorted(maps.Keys(m.containers)) {
 			if c := m.containers[id]; c.running && slices.Contains(c.volumes, m.volumes[name]) {
@@ -255,6 +259,7 @@ func (w *world) ask(m *machine) {
 		volumes = append(volumes, inventory.Volume{Reported: reported, Mountpoint: mountpoint(name)})
 	}
 	m.answer.report, m.answer.shows = inventory.Take(m.disk, volumes, m.answer.request.Stamps), w.dataOn(m)
+	w.addMoveRecords(m, m.answer)
 	inventory.AddContainers(m.answer.report, m.reportedContainers())
 }
 

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"path"
 	"slices"
 	"time"
 
@@ -37,17 +38,20 @@ type copyKey struct{ move, volume string }
 // stagedCopy is a verified copy.
 type stagedCopy struct {
 	from, installed *volume
-	writes          map[int]bool
+	// replaced is the folder that installed has taken the place of.
+	replaced *volume
+	writes   map[int]bool
 }
 
 func newMover(w *world) *mover {
 	mv := &mover{w: w, effects: map[string]loop.Effect{}, copies: map[copyKey]*stagedCopy{}, committed: map[string]bool{}}
 	ids := 0
 	mv.server = &move.Server{
-		Mover:        &move.Mover{Nodes: mv, Login: func(context.Context, *store.Snapshot, *api.Task) string { return "" }},
-		NewID:        func() string { ids++; return fmt.Sprint("m", ids) },
-		Now:          func() time.Time { return w.Now() },
-		SupportsPins: func() error { return nil },
+		Mover:          &move.Mover{Nodes: mv, Login: func(context.Context, *store.Snapshot, *api.Task) string { return "" }},
+		NewID:          func() string { ids++; return fmt.Sprint("m", ids) },
+		Now:            func() time.Time { return w.Now() },
+		SupportsPins:   func() error { return nil },
+		SupportsStacks: func() error { return nil },
 		Current: func(context.Context) (*store.Snapshot, error) {
 			for _, m := range w.machines {
 				w.deliver(m)
@@ -102,7 +106,7 @@ func (mv *mover) observe() {
 		mv.committed[m.Id] = true
 		for _, v := range m.Volumes {
 			c := mv.copies[copyKey{m.Id, v.Name}]
-			if c == nil || c.installed == nil || !maps.Equal(c.from.writes, c.writes) || c.from.inUse() {
+			if c == nil || c.installed == nil || !maps.Equal(c.from.writes, c.writes) || c.from.inUse() && !v.ReadOnly {
 				w.Fatalf("move %s has moved the claims to %s without all of its data", m.Id, v.Name)
 			}
 			for at, d := range w.data {
@@ -156,7 +160,7 @@ func (mv *mover) Splice(
 		return nil, model.Errorf(model.Precondition, "it was deleted or replaced")
 	case destination.full:
 		return nil, model.Errorf(model.Precondition, "its disk is full")
-	case send.LastPass && v.inUse():
+	case send.LastPass && v.inUse() && !planned.ReadOnly:
 		return nil, errors.New("a container still uses it")
 	case send.LastPass:
 		mv.copies[copyKey{send.MoveId, v.name}] = &stagedCopy{from: v, writes: maps.Clone(v.writes)}
@@ -171,10 +175,19 @@ func (mv *mover) Ask(_ context.Context, to pair.Machine, message *skep.ManagerMe
 		return nil, err
 	}
 	r, reply := message.GetMove(), &skep.NodeMoveReply{AvailableBytes: 1 << 40}
+	reply.Folders = inspectFolders(m, r.Folders)
 	for _, requested := range r.Volumes {
 		name := requested.Name
 		v, c := m.volumes[name], mv.copies[copyKey{r.MoveId, name}]
 		installed := v != nil && c != nil && c.installed == v
+		if path.IsAbs(name) {
+			if r.Action == skep.NodeMoveRequest_CLEAN {
+				mv.takeBackFolder(m, name, c)
+			} else if err := mv.installFolder(m, requested, c); err != nil {
+				return nil, err
+			}
+			continue
+		}
 		switch r.Action {
 		case skep.NodeMoveRequest_INSPECT, skep.NodeMoveRequest_MEASURE:
 			if v != nil {

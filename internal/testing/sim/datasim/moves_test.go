@@ -13,6 +13,16 @@ import (
 
 // moveScene runs a test in which db has its data on a, and b is free.
 func moveScene(t *testing.T, name, options string, run func(scene)) {
+	twoMachineScene(t, name, func(s scene) {
+		s.draw("node %s availability=pause", s.b.id)
+		s.deploy("db", "local=data "+options)
+		s.expectOn("db", s.a)
+		s.draw("node %s availability=active", s.b.id)
+		run(s)
+	})
+}
+
+func twoMachineScene(t *testing.T, name string, run func(scene)) {
 	t.Run(name, func(t *testing.T) {
 		t.Parallel()
 		defer func() {
@@ -25,12 +35,7 @@ func moveScene(t *testing.T, name, options string, run func(scene)) {
 			}
 		}()
 		w := newWorld(1, 2)
-		s := scene{world: w, t: t, a: w.machines[0], b: w.machines[1]}
-		s.draw("node %s availability=pause", s.b.id)
-		s.deploy("db", "local=data "+options)
-		s.expectOn("db", s.a)
-		s.draw("node %s availability=active", s.b.id)
-		run(s)
+		run(scene{world: w, t: t, a: w.machines[0], b: w.machines[1]})
 	})
 }
 
@@ -47,6 +52,7 @@ func (s scene) lastMove() *skep.VolumeMove {
 func (s scene) advanceTo(phase skep.VolumeMove_Phase) {
 	steps := []func(){
 		s.mover.work, func() { s.runEngine(s.a) }, func() { s.runEngine(s.b) }, func() { s.ask(s.b); s.deliver(s.b) },
+		func() { s.ask(s.a); s.deliver(s.a) },
 	}
 	for i := 0; ; i++ {
 		if s.settle(); s.lastMove().Phase == phase {

@@ -43,6 +43,8 @@ type world struct {
 	raced      map[string]bool       // by task ID; see noteDeletion
 	// unsettled is set while the loops have not seen the latest answer.
 	unsettled bool
+	// losesNothing is set if no event justifies a start without the latest write.
+	losesNothing bool
 }
 
 type backup struct {

@@ -1,0 +1,35 @@
+package plan
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/internal/docker/hostsettings"
+	"skep/internal/volumes/claims"
+	"skep/store"
+)
+
+// TakenPorts says which ports something else has on a node, of those that some services would newly open there. A port of
+// the routing mesh is open on every node already.
+func TakenPorts(ctx context.Context, ask hostsettings.Ask, s *store.Snapshot, services []*api.Service, n *api.Node) (obstacles []string) {
+	opened := map[string][]binding{}
+	for _, svc := range services {
+		opened[store.NameOf(svc)] = slices.DeleteFunc(bindingsOf(svc.Spec), func(b binding) bool { return b.onMesh })
+	}
+	numbers := numbersOf(opened)
+	if len(numbers) == 0 {
+		return nil
+	}
+	replies := ask.PortHolders(ctx, s, numbers)
+	for _, svc := range services {
+		p := &Prediction{Plan: &skep.StackPlan{Stack: claims.StackOf(svc)}, Before: s}
+		check := portCheck{Prediction: p, replies: replies, ofOtherStacks: bindingsOfOthers(p)}
+		if clashes := check.clashes(opened[store.NameOf(svc)], []*api.Node{n}); len(clashes) > 0 {
+			obstacles = append(obstacles, fmt.Sprintf("service %s cannot move, because %s: %s", store.NameOf(svc), check.describe(clashes), generalPortRemedy))
+		}
+	}
+	return obstacles
+}
