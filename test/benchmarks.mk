@@ -34,7 +34,7 @@ bench-backup: ## A backup, compared with plain restic (BENCH_MIB=2048).
 	$(MEASURE) -run=TestBackupNumbers | $(RESULTS)
 bench-update: ## up --backup, and rollback --with-data compared with a restart (BENCH_MIB=2048, BENCH_ROUNDS=3).
 	$(MEASURE) -run=TestUpdateNumbers | $(RESULTS)
-bench-move: ## A move, compared with rsync over ssh (BENCH_MIB, BENCH_FILES).
+bench-move: ## Moves, compared with rsync over ssh and with a restart (BENCH_MIB, BENCH_FILES).
 	$(MEASURE) -run=TestMoveNumbers | $(RESULTS)
 bench-ship: ## A one-line change to an image, compared with a registry (BENCH_MIB=500).
 	$(MEASURE) -run=TestShipNumbers | $(RESULTS)

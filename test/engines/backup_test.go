@@ -21,6 +21,7 @@ func TestBackups(t *testing.T) {
 		"migrated": "STORAGE=folder", "update": "STORAGE=folder", "guide": "STORAGE=folder", "with_data_defaults": "STORAGE=folder",
 		"mounts": release + " CLAIMED=listed.sock", "with_data": "STORAGE=folder", "with_data_jobs": "STORAGE=folder",
 		"survivor": "STORAGE=folder", "survivor_by_hand": "STORAGE=folder",
+		"second_server": "STORAGE=folder", "stack_move": "STORAGE=folder",
 	})
 }
 
