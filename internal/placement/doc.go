@@ -9,7 +9,7 @@
 //   - A machine that joins changes nothing for a deployed project.
 //   - The single services of a new project get one machine, unless their constraints, paths or reservations prevent that.
 //   - A service that uses its host leaves it only for a move, a restore, a rebalance, a constraint, the label
-//     skep.local-data=move, or the removal of the node.
+//     skep.local-data=move, the release of its data, or the removal of the node.
 //   - No running task is stopped for these rules.
 //
 // # The record

@@ -60,7 +60,8 @@ type facts struct {
 	usesHost bool
 	// hasProjectData means that a service of the project waits for its data there.
 	hasProjectData bool
-	// released means that the service has the label skep.local-data=move.
+	// released means that the owner lets the service go: it has the label skep.local-data=move, or the claims to its own
+	// data have been released.
 	released bool
 }
 
@@ -170,8 +171,16 @@ func (w Swarm) factsOf(svc *api.Service, t *api.Task) (facts, Decision) {
 	if !m.planned {
 		d.Uses = w.HostUses(svc)
 	}
-	released := state.LocalDataPolicyOf(svc.Spec.Annotations) == state.LocalDataMove
+	hasLabel := state.LocalDataPolicyOf(svc.Spec.Annotations) == state.LocalDataMove
+	hasGivenUpData := !m.planned && claims.Tracked(svc) && !awaitsFirstClaim(svc) // with a claim, it would be placed otherwise
+	released := hasLabel || hasGivenUpData
 	return facts{hasMachine: true, usesHost: len(d.Uses) > 0, released: released}, d
+}
+
+// awaitsFirstClaim reports whether an unfinished update gives svc its first data.
+func awaitsFirstClaim(svc *api.Service) bool {
+	isUpdating := svc.PreviousSpec != nil && svc.GetUpdateStatus().GetState() != api.UpdateStatus_COMPLETED
+	return isUpdating && !claims.Tracked(&api.Service{Id: svc.Id, Spec: svc.PreviousSpec})
 }
 
 func (w Swarm) isPlacedOtherwise(svc *api.Service, t *api.Task) bool {
