@@ -240,3 +240,20 @@ func TestStalledReaderDoesNotKeepAllFeeds(t *testing.T) {
 		}
 	})
 }
+
+// What a running task writes while it waits for its turn would be cut by the tail.
+func TestFollowerOfNewLinesDoesNotWaitForEndedTasks(t *testing.T) {
+	inBubble(t, func(c *cluster) {
+		e, stop := c.engine()
+		defer stop()
+		c.create(&api.Task{Id: "old", ServiceId: "web", Slot: 1, NodeId: "n2", Status: &api.TaskStatus{State: api.TaskState_SHUTDOWN}})
+		advance(time.Second)
+		c.running("new", 1)
+		lines := c.read(web, &api.LogSubscriptionOptions{Follow: true, Tail: -1}).collect()
+		want := e.write("new", 1)
+		advance(2 * time.Second)
+		if got := lines(); !slices.Equal(got, want) {
+			c.Errorf("got %q while the old task's node is silent, want %q", got, want)
+		}
+	})
+}

@@ -43,6 +43,9 @@ func (b *Broker) SubscribeLogs(request *api.SubscribeLogsRequest, stream grpc.Se
 	if err != nil {
 		return err
 	}
+	if options.GetFollow() && options.GetTail() == logstream.TailNone {
+		t.skipEnded()
+	}
 	r := &subscriber{
 		Broker: b, subscription: newSubscription(access.From(stream.Context()).Account()),
 		stream: stream, options: options, began: time.Now(), tracker: t, sources: make(map[string]*source),

@@ -74,6 +74,16 @@ func newTracker(now time.Time, s *store.Snapshot, selector *api.LogSelector, fol
 	return t, nil
 }
 
+// skipEnded leaves out the tasks that have ended, for a subscriber that wants only new lines. A running task must not
+// wait for them, because its lines count as new only once its feed has opened.
+func (t *tracker) skipEnded() {
+	for _, r := range t.readings {
+		if r.ended() {
+			r.finished = true
+		}
+	}
+}
+
 // checkExists returns an error if a selector names an unknown object.
 func checkExists(s *store.Snapshot, selector *api.LogSelector) error {
 	for _, id := range selector.GetTaskIds() {

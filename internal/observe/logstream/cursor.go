@@ -9,8 +9,8 @@ import (
 )
 
 const (
-	// tailNone is the protocol's value for "no existing lines".
-	tailNone = -1
+	// TailNone is the protocol's value for "no existing lines".
+	TailNone = -1
 	// overlap starts a replay early, because a task's stdout and stderr are timestamped
 	// independently and may be stored slightly out of order.
 	overlap = time.Second
@@ -87,7 +87,7 @@ func (c *Cursor) Filter(messages []*api.LogMessage) []*api.LogMessage {
 		case IsNotice(m):
 			fresh = append(fresh, m)
 			continue
-		case p == nil && c.resumed && c.options.GetTail() == tailNone && at.Before(c.start):
+		case p == nil && c.resumed && c.options.GetTail() == TailNone && at.Before(c.start):
 			continue
 		case p == nil:
 			p = &position{}

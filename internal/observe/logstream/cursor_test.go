@@ -32,7 +32,7 @@ func TestResume(t *testing.T) {
 		{"task that delivered nothing", 0, "a8", "a8 b1 b2", "b1 b2"},
 		{"tail is applied once", -2, "a3", "a1 a2 a3 a6 a7 a8", "a6 a7 a8"},
 		{"tail of a silent task", -2, "", "a6 a7 a8", "a6 a7 a8"},
-		{"no existing lines wanted", tailNone, "", "a1 a4 a6 a7", "a6 a7"},
+		{"no existing lines wanted", TailNone, "", "a1 a4 a6 a7", "a6 a7"},
 		{"streams stored out of order", 0, "a1 a3 a2", "a1 a3 a2 a4", "a4"},
 		{"clock set back", 0, "a7", "a7 a2 a3", "a2 a3"},
 		{"rotated before the position", 0, "a1 a2", "a2 a3", "a3"},
