@@ -172,6 +172,37 @@ func TestRenamedDatabaseDoesNotStartBesideItsOrphan(t *testing.T) {
 	}
 }
 
+func TestOrphanCountsAsAWriterIfAStartWouldRunIt(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		keys    string
+		refused bool
+	}{
+		"stopped":     {keys: "image: db, restart: always", refused: true},
+		"no replicas": {keys: "image: db, restart: always, scale: 0"},
+		"completed":   {keys: "image: once"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			runStackSwarm(t, 1, 0, func(s *stackSwarm) {
+				const file = "volumes: {data: {}}\nservices: {web: {image: web, restart: always}, %s: {volumes: ['data:/d'], %s}}"
+				s.write("stack.yml", fmt.Sprintf(file, "old", c.keys))
+				s.everyday("up").expect(s.t, ExitOK)
+				s.Wait(time.Minute)
+				s.everyday("stop").expect(s.t, ExitOK)
+				successor := strings.TrimSuffix(c.keys, ", scale: 0")
+				s.write("stack.yml", fmt.Sprintf(file, "new", successor))
+				if !c.refused {
+					s.everyday("up").expect(s.t, ExitOK)
+					return
+				}
+				s.everyday("up").expect(s.t, ExitError, "would run again when the stack is started", "--remove-orphans, which removes app_old")
+				s.everyday("up", "--remove-orphans").expect(s.t, ExitOK)
+				s.expectNames("service", "app_new", "app_web")
+			})
+		})
+	}
+}
+
 func TestWriterBesideAnOrphanIsNotAlwaysRefused(t *testing.T) {
 	t.Parallel()
 	const db = "{image: db, restart: always, volumes: ['data:/d']}"
@@ -207,5 +238,17 @@ func TestLastLineNamesTheWayBackFromARenamedProject(t *testing.T) {
 			s.t.Errorf("got\n%swant it to end with %s", r.out, want)
 		}
 		s.everyday("up", "-pstore").lacks(s.t, "new stack")
+	})
+}
+
+func TestPortErrorNamesTheWayBackFromARenamedProject(t *testing.T) {
+	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
+		s.write("stack.yml", "services: {web: {image: web, restart: always, ports: ['8080:80']}}")
+		s.everyday("up").expect(s.t, ExitOK)
+		s.everyday("up", "-pstore").expect(s.t, ExitError, "port 8080", "put 'name: app' at the top of the Compose file instead")
+		s.write("stack.yml", "services: {web: {image: other, restart: always, ports: ['8080:80']}}")
+		r := s.everyday("up", "-pstore")
+		r.expect(s.t, ExitError, "port 8080")
+		r.lacks(s.t, "renamed")
 	})
 }

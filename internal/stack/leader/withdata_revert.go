@@ -59,7 +59,7 @@ func stoppedStack(s *store.Snapshot, b *skep.DataRollback, r *apply.Request) (*a
 		service.Spec = state.WithStackStopped(service.Spec, true)
 		parts[i] = &skep.StackPart{Part: &skep.StackPart_Service{Service: service}}
 		v, exists := s.Services.Named(service.Spec.Annotations.Name)
-		if exists && hasCompleted(s, v) && history.HasTasksOf(s, b.Stack, b.Revision, v) {
+		if exists && object.HasCompleted(s, v) && history.HasTasksOf(s, b.Stack, b.Revision, v) {
 			continue // a stop and a start would run it again
 		}
 		options.Services = append(options.Services, service.Spec.Annotations.Name)

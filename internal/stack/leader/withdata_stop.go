@@ -48,19 +48,10 @@ func unreachableText(n *api.Node) string {
 		"bring that node back or, if its machine is off for good, run 'swarmctl node rm --force %s'", name, escape.Argument(name))
 }
 
-// hasCompleted reports whether v has done its work. It starts no task by itself, and a stop and a start would run it again.
-func hasCompleted(s *store.Snapshot, v *api.Service) bool {
-	if state.Scheduled(v.Spec) || state.StackStopped(v.Spec) {
-		return false
-	}
-	status := object.Convergence(s, v)
-	return status.Completed > 0 && status.Completed >= status.Desired
-}
-
 // activeServices returns the services of a stack that may start tasks, without its one-off jobs.
 func activeServices(s *store.Snapshot, stack string) []*api.Service {
 	return slices.DeleteFunc(object.ServicesOf(s, stack), func(v *api.Service) bool {
-		return state.StackStopped(v.Spec) || hasCompleted(s, v)
+		return state.StackStopped(v.Spec) || object.HasCompleted(s, v)
 	})
 }
 

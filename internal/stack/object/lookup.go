@@ -57,6 +57,15 @@ func Convergence(s *store.Snapshot, v *api.Service) *skep.ServiceConvergence {
 	return orchestrator.Convergence(v, s.TasksOf(v.Id), s.Nodes)
 }
 
+// HasCompleted reports whether v has done its work. It starts no task by itself, and a stop and a start would run it again.
+func HasCompleted(s *store.Snapshot, v *api.Service) bool {
+	if state.Scheduled(v.Spec) || state.StackStopped(v.Spec) {
+		return false
+	}
+	status := Convergence(s, v)
+	return status.Completed > 0 && status.Completed >= status.Desired
+}
+
 // RolledBack reports whether the last update of v is being or has been rolled back.
 func RolledBack(v *api.Service) bool {
 	return model.RollingBack(v) || model.WasRollingBack(v) || v.GetUpdateStatus().GetState() == api.UpdateStatus_ROLLBACK_COMPLETED

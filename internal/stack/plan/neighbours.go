@@ -75,7 +75,7 @@ func otherProject(r *apply.Request, before *store.Snapshot) (service, warning st
 // project's folder was renamed.
 func noteTwinStack(caller *access.Caller, r *apply.Request, p *Prediction) {
 	isFirst := len(object.ServicesOf(p.Before, r.Options.Name)) == 0 && !r.Options.Rollback
-	if !isFirst || HasFaults(p.Plan) || !slices.ContainsFunc(r.Specs(), state.FromCompose) {
+	if !isFirst || !slices.ContainsFunc(r.Specs(), state.FromCompose) {
 		return
 	}
 	var twins []string
@@ -95,6 +95,10 @@ func noteTwinStack(caller *access.Caller, r *apply.Request, p *Prediction) {
 	if len(twins) > 1 {
 		name = "STACK"
 	}
+	if HasFaults(p.Plan) {
+		explainPortsOfTwin(r, p, twins[0])
+		return
+	}
 	first := serviceChanges(p.Plan.Changes)[r.Services[0].Spec.Annotations.Name]
 	object.AddNeutral(first, fmt.Sprintf("the same services already run as the stack %s, and %s is a new stack with its own volumes; "+
 		"if you renamed the project's folder, put 'name: %s' at the top of the Compose file", abridged(twins), r.Options.Name, name))
@@ -104,6 +108,19 @@ func noteTwinStack(caller *access.Caller, r *apply.Request, p *Prediction) {
 	}
 	p.Plan.Caveats = append(p.Plan.Caveats, fmt.Sprintf("%s is %s: if you only renamed the project or its folder, "+
 		"run 'swarmctl stack rm %[1]s', and put 'name: %[3]s' at the top of the Compose file", r.Options.Name, what, name))
+}
+
+// explainPortsOfTwin names the way back in the first problem of a service whose twin has ports. That problem advises
+// another port, with which a renamed project would start on empty volumes, and would no longer count as a twin.
+func explainPortsOfTwin(r *apply.Request, p *Prediction, twin string) {
+	for _, problem := range p.Plan.Problems {
+		other, exists := p.Before.Services.Named(twin + strings.TrimPrefix(problem.Name, r.Options.Name))
+		if problem.Kind == store.KindService.String() && exists && len(bindingsOf(other.Spec)) > 0 {
+			problem.Message += fmt.Sprintf("; but if you only renamed the project or its folder, put 'name: %s' at the top of "+
+				"the Compose file instead, because %s would be a new stack with its own volumes", twin, r.Options.Name)
+			return
+		}
+	}
 }
 
 // hasOwnVolume reports whether a service mounts a volume that is named after its stack.

@@ -41,7 +41,8 @@ func (d *dryDeployment) howToRemoveOrphans(spec *api.ServiceSpec) string {
 	return fmt.Sprintf("if the service was renamed, %s, which removes %s", how, strings.Join(names, ", "))
 }
 
-// writersBesideOrphans is addedWriters for the running orphans of the stack.
+// writersBesideOrphans is addedWriters for the orphans of the stack. One that is stopped or has failed counts too,
+// because a start or a restart of the stack includes it.
 func (d *dryDeployment) writersBesideOrphans(declared *skep.StackService, old, svc *api.Service) []loss {
 	if model.Job(declared.Spec) || declared.AwaitedToComplete || isScaledToZero(declared.Spec) {
 		return nil
@@ -52,13 +53,17 @@ func (d *dryDeployment) writersBesideOrphans(declared *skep.StackService, old, s
 	var losses []loss
 	for _, m := range writtenData(svc) {
 		for _, orphan := range d.orphans() {
-			isRunning := !model.Job(orphan.Spec) && slices.ContainsFunc(slices.Collect(d.sim.Before.TasksOf(orphan.Id)), object.Live)
-			if !isRunning || !d.writeAlike(svc, orphan, m) || d.writeAlike(old, orphan, m) {
+			staysDown := model.Job(orphan.Spec) || isScaledToZero(orphan.Spec) || object.HasCompleted(d.sim.Before, orphan)
+			if staysDown || !d.writeAlike(svc, orphan, m) || d.writeAlike(old, orphan, m) {
 				continue
 			}
+			runs := "would run again when the stack is started or restarted"
+			if slices.ContainsFunc(slices.Collect(d.sim.Before.TasksOf(orphan.Id)), object.Live) {
+				runs = "still runs"
+			}
 			losses = append(losses, loss{name: d.Options.Name + ":" + m.Source, text: fmt.Sprintf(
-				"it would write to %.200s while service %s, which is no longer in the files, still does with the same image and path, "+
-					"and two writers can destroy the data; %s", claims.DataName(m.Source), store.NameOf(orphan), d.howToRemoveOrphans(svc.Spec))})
+				"it would write to %.200s with the same image and path as service %s, which is no longer in the files but %s, "+
+					"and two writers can destroy the data; %s", claims.DataName(m.Source), store.NameOf(orphan), runs, d.howToRemoveOrphans(svc.Spec))})
 			break
 		}
 	}
