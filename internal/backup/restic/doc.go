@@ -2,7 +2,7 @@
 //
 // # Layout
 //
-// The layout is a stored format; docs/reference/backups.md describes it for users. A snapshot holds one volume, folder, output
+// The layout is a stored format; docs/contributing/stored-formats.md describes it. A snapshot holds one volume, folder, output
 // or state. Its host is the identity of that data, so restic finds its parent wherever the data has moved.
 //
 // Each run gives its snapshots a mark, and ends with a manifest that has the same one. The marks order the [History]

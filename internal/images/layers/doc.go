@@ -1,5 +1,5 @@
-// Package layers keeps the layers of shipped images as files on one manager. docs/reference/images.md describes the layout,
-// which is a stored format.
+// Package layers keeps the layers of shipped images as files on one manager. The layout is a stored format, which
+// docs/contributing/stored-formats.md describes.
 //
 // A file gets its name only once it is durable and its content has that digest. Writing stops while the disk has
 // less than [Reserve] free, because the raft log shares it. A layer that no image names is deleted once no client has
