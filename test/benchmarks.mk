@@ -1,4 +1,5 @@
-# Benchmarks report figures and assert no time. docs/reference/performance.md has their methods and results.
+# Benchmarks report figures and assert no time. docs/reference/performance.md and docs/contributing/benchmarks.md
+# have their methods and results.
 
 ## Benchmarks (on an idle machine; all but the first two need root and Docker)
 

@@ -12,7 +12,7 @@ import (
 )
 
 // TestProjectNumbers compares the everyday commands with those of Compose, on the same engine.
-// docs/reference/performance.md has the method.
+// docs/contributing/benchmarks.md has the method.
 func TestProjectNumbers(t *testing.T) {
 	if os.Getenv("SKEP_NUMBERS") == "" {
 		t.Skip("make bench-project runs it; use an idle machine")

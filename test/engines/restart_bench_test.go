@@ -13,7 +13,7 @@ import (
 )
 
 // TestRestartNumbers compares how long services with host settings take to return after a restart of Docker with
-// the same project under Compose. docs/reference/performance.md has the method.
+// the same project under Compose. docs/contributing/benchmarks.md has the method.
 func TestRestartNumbers(t *testing.T) {
 	if os.Getenv("SKEP_NUMBERS") == "" {
 		t.Skip("make bench-restart runs it; use an idle machine")

@@ -284,7 +284,7 @@ func TestOnlyPublicAddressesAreStored(t *testing.T) {
 	})
 }
 
-// With -v, this prints the figures of docs/reference/performance.md.
+// With -v, this prints the figures of docs/contributing/benchmarks.md.
 func TestCostIsLinear(t *testing.T) {
 	t.Parallel()
 	for _, n := range []int{2, 3, 5, 9, 10, 100, 1000} {
