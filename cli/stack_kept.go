@@ -75,7 +75,7 @@ func imageTagLines(services []*api.Service, tasks []*api.Task) (lines []string) 
 	if len(lines) == 0 {
 		return nil
 	}
-	return append([]string{"If you go back to Compose, first tag the images that ran, or it may start older ones:"}, lines...)
+	return append([]string{"To run this project under Compose, first tag the images that ran, or Compose may start older ones:"}, lines...)
 }
 
 // imagesInUse returns the images of the running tasks of s, or else that of its spec, and the one before a failed update.

@@ -124,8 +124,8 @@ func dataRollbackProgress(b *skep.DataRollback, restores []*skep.VolumeRestore) 
 	text := map[skep.DataRollback_Phase]string{
 		skep.DataRollback_PREPARING:  "fetching and verifying the backup; nothing has stopped yet",
 		skep.DataRollback_STOPPING:   "stopping the stack",
-		skep.DataRollback_REVERTING:  "exchanging the data",
-		skep.DataRollback_EXCHANGING: "exchanging the data",
+		skep.DataRollback_REVERTING:  "putting the data in place",
+		skep.DataRollback_EXCHANGING: "putting the data in place",
 	}[b.Phase]
 	waiting := b.Waiting
 	for _, r := range restores {

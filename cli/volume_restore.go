@@ -185,7 +185,7 @@ func (a *app) printRestorePlan(plan *skep.PlanVolumeRestoresResponse) {
 				l.Service, strings.Join(l.Volumes, ", ")))
 		}
 		if len(r.Services) > 0 {
-			lines = append(lines, "  stopped for the exchange: "+strings.Join(r.Services, ", "))
+			lines = append(lines, "  stopped to put the data in place: "+strings.Join(r.Services, ", "))
 		}
 		for _, line := range lines {
 			fmt.Fprintln(a.Out, escape.Line(line))
@@ -257,7 +257,7 @@ func restoreState(r *skep.VolumeRestore) string {
 func restoreReport(r *skep.VolumeRestore) string {
 	text := map[skep.VolumeRestore_Phase]string{
 		skep.VolumeRestore_FETCHING: "fetching and verifying", skep.VolumeRestore_STOPPING: "stopping the tasks",
-		skep.VolumeRestore_EXCHANGING: "exchanging the data", skep.VolumeRestore_PINNING: "confirming",
+		skep.VolumeRestore_EXCHANGING: "putting the data in place", skep.VolumeRestore_PINNING: "confirming",
 		skep.VolumeRestore_CONFIRMING: "confirming", skep.VolumeRestore_STARTING: "starting the tasks", skep.VolumeRestore_ENDED: "restored",
 	}[r.Phase]
 	switch {

@@ -290,7 +290,7 @@ func (c siteCheck) checkSiteCertificates() {
 			return c.Now.Sub(c.findingOf(st).GetDefaultCertificateSince().AsTime()) >= resolverPatience
 		}
 		f.what = "Traefik has no certificate for " + c.hosts(sites) + onNodes(c.findingOf(sites[0]).GetCertificateHostnames())
-		f.why = "its resolver has supplied none, so it serves its default certificate, which browsers refuse"
+		f.why = "none has been issued, so it serves its default certificate, which browsers refuse"
 		if f.minor = !answered || !slices.ContainsFunc(sites, hasWaited); f.minor {
 			f.what += " yet"
 		}

@@ -203,7 +203,7 @@ func explainPlacement(s *store.Snapshot, t *api.Task, e *skep.TaskExplanation, r
 		}
 		near := e.Nearest[0]
 		name := cmp.Or(near.Hostname, near.NodeId)
-		e.Next = fmt.Sprintf("%s is the closest match; it %s", name, strings.Join(near.Lacks, ", and "))
+		e.Next = fmt.Sprintf("check node %s, which %s", name, strings.Join(near.Lacks, ", and "))
 		if t.GetNodeId() != "" {
 			e.Verdict, e.Next = fmt.Sprintf("Node %s cannot run the task.", name), ""
 		}
