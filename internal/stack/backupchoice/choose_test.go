@@ -296,6 +296,8 @@ func TestTheRevisionThatGoesWithTheData(t *testing.T) {
 		"deploy a; deploy b; deploy a failed":                            2,
 		"deploy a; deploy b failed; undo 1 a failed; deploy a failed":    2,
 		"deploy a; deploy b; undo 1 a; deploy b failed; undo 3 a failed": 4,
+
+		"deploy a; deploy c failed; undo 1 a; deploy b; deploy c failed; undo 4 b failed": 5,
 	} {
 		p := newPast(t, "db a data SHOP; web a files SHOP", events)
 		if got := history.ReadRevisions(p.Store.Read(), "shop").LastWriter(); got != want {

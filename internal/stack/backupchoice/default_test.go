@@ -57,6 +57,7 @@ func TestDefault(t *testing.T) {
 		rolledBack   = updated + "backup; restore 1 1 v1"
 		updatedAgain = rolledBack + "; backup; backup update; deploy v2; deploy v2+a"
 		nineSmall    = "deploy v2+a; deploy v2+b; deploy v2+c; deploy v2+d; deploy v2+e; deploy v2+f; deploy v2+g; deploy v2+h; deploy v2+i"
+		skipped      = "deploy v1; backup update; deploy v3 failed; undo 1 v1; deploy v2; backup update; "
 		takesBack    = "add '--to 1 --snapshot r1-data' (2020-01-01 02:00 UTC; it takes the last update back)"
 	)
 	for name, c := range map[string]struct {
@@ -92,6 +93,13 @@ func TestDefault(t *testing.T) {
 		"after a plain rollback":   {events: updated + "undo 1 v1", want: "r1"},
 		"the update fails again":   {events: rolledBack + "; deploy v1+a; backup; deploy v2 failed; undo 4 v1+a", want: "r3"},
 
+		"a skipped version, and an undo":    {events: skipped + "deploy v3 failed; undo 4 v2 failed", want: "r2"},
+		"a skipped version, and a rollback": {events: skipped + "deploy v3; undo 4 v2", want: "r2"},
+		"a skipped version, and a setting":  {events: skipped + "deploy v3; backup; deploy v3+a", want: "r3", says: "--to 4 --snapshot r2-data shop'"},
+
+		"forward to a failed version":   {events: "deploy v1; backup update; deploy v2 failed; undo 1 v1 failed; undo 2 v2; backup", says: takesBack},
+		"forward from a failed version": {events: "deploy v1 failed; deploy v2; undo 1 v1 failed; undo 2 v2; backup", says: "has gone forward"},
+
 		"nine small deploys":           {events: updated + strings.Repeat("backup; ", 6) + nineSmall, says: takesBack},
 		"nine small deploys, and --to": {events: updated + nineSmall, to: 1, want: "r1"},
 		"a backup without a revision":  {events: "deploy v1; backup; deploy v2; " + nineSmall, says: "lists 1 more", lacks: "--snapshot"},
@@ -120,6 +128,16 @@ func TestDefault(t *testing.T) {
 		if got != c.want || !strings.Contains(says, c.says) || c.lacks != "" && strings.Contains(says, c.lacks) {
 			t.Errorf("%s: restores %q and says %q, want %q and %q", name, got, says, c.want, c.says)
 		}
+	}
+}
+
+func TestAdviceAfterASkippedVersion(t *testing.T) {
+	t.Parallel()
+	p := newPast(t, shopServices, "deploy v1; deploy v3 failed; undo 1 v1; deploy v2; deploy v3 failed; undo 4 v2 failed")
+	server := &history.Server{Store: p.Store, Now: p.now.UTC}
+	r, err := server.ListRevisions(t.Context(), &skep.ListStackRevisionsRequest{Stack: "shop"})
+	if got := r.GetNewerData(); err != nil || got.GetRevision() != 5 || got.GetEarlierRevision() != 4 {
+		t.Errorf("got %v, %v; want that revision 5 may have migrated the data of revision 4", got, err)
 	}
 }
 

@@ -43,13 +43,19 @@ func (h history) images() imageHistory {
 	return images
 }
 
-// isOlder reports whether a service has had one image before another. An image that no revision has is the newest.
-func (images imageHistory) isOlder(service, image, other string) bool {
-	first, second := slices.Index(images[service], image), slices.Index(images[service], other)
-	if image == "" || other == "" || first < 0 {
+// isOlder reports whether a service has had one image before another. had is its entry in an imageHistory. An image that
+// only abandoned revisions have, or none, is the newest.
+func (h history) isOlder(had []string, image, other string) bool {
+	if image == "" || other == "" || image == other {
 		return false
 	}
-	return second < 0 || first < second
+	for i, candidate := range had {
+		isEither := candidate == image || candidate == other
+		if isEither && !h.isAbandoned(i) {
+			return candidate == image
+		}
+	}
+	return false
 }
 
 // imageOf returns the digest of a task's image, which several tags may have, or else its name.
@@ -70,14 +76,15 @@ func OlderImages(s *store.Snapshot, stack string, specs []*api.ServiceSpec) (nam
 	if !hasData(s, stack) {
 		return nil
 	}
-	images := history{snapshot: s, stack: stack, revisions: revision.All(s, stack)}.images()
+	h := history{snapshot: s, stack: stack, revisions: revision.All(s, stack)}
+	images := h.images()
 	for _, spec := range specs {
 		name := spec.Annotations.Name
 		v, exists := s.Services.Named(name)
 		if !exists || state.UsesShippedImage(spec.Task) || model.Job(spec) {
 			continue
 		}
-		if images.isOlder(name, imageOf(spec.Task), imageOf(v.Spec.Task)) {
+		if h.isOlder(images[name], imageOf(spec.Task), imageOf(v.Spec.Task)) {
 			names = append(names, name)
 		}
 	}
@@ -115,7 +122,7 @@ func (h history) newerDataOf(v *api.Service, images imageHistory) *skep.NewerDat
 			return found
 		case worked && i < len(h.revisions)-1, r.WithData:
 			return nil // its image has worked on the data since any newer one
-		case found == nil && images.isOlder(name, current, image) && h.mayHaveRun(r, v, image):
+		case found == nil && h.isOlder(images[name], current, image) && h.mayHaveRun(r, v, image):
 			found = &skep.NewerData{Service: name, Revision: r.Number}
 		}
 	}

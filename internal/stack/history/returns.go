@@ -189,11 +189,16 @@ func (all Revisions) isLaterVersion(a, b *skep.StackRevision) bool {
 	return all.firstWithVersionOf(a) > all.firstWithVersionOf(b)
 }
 
-// firstWithVersionOf returns the index of the first revision that has the version of r.
+// firstWithVersionOf returns the index of the first revision that has the version of r, and is not abandoned. Without
+// one, the version comes last.
 func (all Revisions) firstWithVersionOf(r *skep.StackRevision) int {
-	return slices.IndexFunc(all.revisions, func(other *skep.StackRevision) bool {
-		return other == r || all.SameSpecs(other.Number, all.origin(r.Number))
-	})
+	for i, other := range all.revisions {
+		hasVersion := other == r || all.SameSpecs(other.Number, all.origin(r.Number))
+		if hasVersion && !all.isAbandoned(i) {
+			return i
+		}
+	}
+	return len(all.revisions)
 }
 
 // RunsLaterVersion reports whether every service has the tasks of the newest revision, and that is a later version than

@@ -85,12 +85,22 @@ func (all Revisions) hasNewerImage(a, b uint64) bool {
 	return false
 }
 
-// firstWithImage returns the number of the first revision that is known to have given a service an image. A rollback
-// tells of the revision that it restores, which may no longer be kept.
+// isAbandoned reports whether the revision with the index i is a deploy that has failed, was undone, and was never returned
+// to. It may have skipped a version that was deployed later, so it does not tell the order of the versions.
+func (h history) isAbandoned(i int) bool {
+	r, later := h.revisions[i], h.revisions[i+1:]
+	isFailedDeploy := r.Outcome == skep.StackRevision_FAILED && !r.Rollback
+	wasUndone := len(later) > 0 && later[0].Rollback
+	wasReturnedTo := slices.ContainsFunc(later, func(other *skep.StackRevision) bool { return other.Restores == r.Number })
+	return isFailedDeploy && wasUndone && !wasReturnedTo
+}
+
+// firstWithImage returns the number of the first revision that is known to have given a service an image, and is not
+// abandoned. Without one, the image comes last. A rollback tells of the revision that it restores, which may no longer be kept.
 func (all Revisions) firstWithImage(service, image string) uint64 {
 	first := uint64(math.MaxUint64)
-	for _, r := range all.revisions {
-		if all.imageIn(r.Number, service) != image {
+	for i, r := range all.revisions {
+		if all.imageIn(r.Number, service) != image || all.isAbandoned(i) {
 			continue
 		}
 		first = min(first, r.Number)
