@@ -1,6 +1,7 @@
 package registry
 
 import (
+	"fmt"
 	"net/http"
 	"strconv"
 	"strings"
@@ -50,6 +51,9 @@ func requestedWait(value string) time.Duration {
 	return wait
 }
 
+// loginCheckPath is what [Client.Check] requests.
+const loginCheckPath = "/v2/"
+
 // tolerantClient follows a redirect to a registry that needs a token, and repairs the links between pages.
 type tolerantClient struct{ client *auth.Client }
 
@@ -62,6 +66,9 @@ func (c tolerantClient) Do(request *http.Request) (*http.Response, error) {
 	if target := response.Request.URL; response.StatusCode == http.StatusUnauthorized && target.Host != request.URL.Host {
 		// The client has a login only for the host in the image's name, so it asks this one anonymously.
 		_ = response.Body.Close()
+		if request.URL.Path == loginCheckPath { // an anonymous token would pass the check for any password
+			return nil, fmt.Errorf("it redirects to %s, which gets no login", target.Host)
+		}
 		redirected := request.Clone(request.Context())
 		redirected.URL, redirected.Host = target, target.Host
 		if response, err = c.client.Do(redirected); err != nil {

@@ -29,8 +29,8 @@ func (c *Client) Digest(ctx context.Context, image reference.Named, login Login)
 }
 
 // Tags lists the tags of a repository that follow after in the registry's order, or all if that is "". cut is set if there
-// are more than MaxTags. An error comes with the tags that were read before it. It asks no mirror, which may list only what
-// it has cached, and an engine cannot list tags.
+// are more than MaxTags, or than the registry sends in time. An error comes with the tags that were read before it. It asks
+// no mirror, which may list only what it has cached, and an engine cannot list tags.
 func (c *Client) Tags(ctx context.Context, repository reference.Named, login Login, after string) (tags []string, cut bool, err error) {
 	ref, err := orasregistry.ParseReference(repository.Name())
 	if err != nil {
@@ -47,7 +47,7 @@ func (c *Client) Tags(ctx context.Context, repository reference.Named, login Log
 	switch {
 	case err == nil:
 		return tags, false, nil
-	case errors.Is(err, errTooManyTags):
+	case errors.Is(err, errTooManyTags) && ctx.Err() == nil:
 		return tags, true, nil
 	}
 	kind := kindOf(err)
@@ -57,7 +57,7 @@ func (c *Client) Tags(ctx context.Context, repository reference.Named, login Log
 	return tags, false, model.Errorf(kind, "list the tags of %s: %w", reference.FamiliarName(repository), err)
 }
 
-func readTags(ctx context.Context, repo orasregistry.Repository, after string) (tags []string, _ error) {
+func readTags(ctx context.Context, repo orasregistry.TagLister, after string) (tags []string, _ error) {
 	for {
 		var lastPage []string
 		err := repo.Tags(ctx, after, func(page []string) error {
@@ -72,10 +72,17 @@ func readTags(ctx context.Context, repo orasregistry.Repository, after string) (
 			}
 			return nil
 		})
-		// Some registries end a full page without a link to the next one.
-		if err != nil || len(lastPage) != tagsPerPage || lastPage[tagsPerPage-1] == after {
+		isTooSlow := err != nil && ctx.Err() != nil && len(tags) >= tagsPerPage
+		if isTooSlow {
+			return tags, errTooManyTags
+		}
+		// Some registries end a full page without a link to the next one. Behind a proxy, the link may have a wrong path.
+		lacksLink := err == nil && len(lastPage) == tagsPerPage
+		hasWrongLink := statusOf(err) == http.StatusNotFound && len(lastPage) > 0
+		mayHaveMore := lacksLink || hasWrongLink
+		if !mayHaveMore || lastPage[len(lastPage)-1] == after {
 			return tags, err
 		}
-		after = lastPage[tagsPerPage-1]
+		after = lastPage[len(lastPage)-1]
 	}
 }

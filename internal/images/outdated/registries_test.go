@@ -72,12 +72,11 @@ func TestRedirectToARegistryWithTokens(t *testing.T) {
 		}
 	})
 	domain := listen(t, func(w http.ResponseWriter, r *http.Request) {
-		if r.URL.Path != "/v2/" {
-			http.Redirect(w, r, "http://"+target+r.URL.RequestURI(), http.StatusTemporaryRedirect)
-		}
+		http.Redirect(w, r, "http://"+target+r.URL.RequestURI(), http.StatusTemporaryRedirect)
 	})
-	if _, err := f.Logins.Login(t.Context(), &skep.RegistryLoginRequest{Scope: domain, Username: "u", Password: "secret"}); err != nil {
-		t.Fatal(err)
+	stored, err := f.Logins.Login(t.Context(), &skep.RegistryLoginRequest{Scope: domain, Username: "u", Password: "secret"})
+	if err != nil || !strings.Contains(stored.Unchecked, "redirects to "+target) {
+		t.Fatalf("no host has seen the login, and its check gives %v, %v", stored, err)
 	}
 	f.deploy("shop", "web", domain+"/paged:1.2498@"+digestOf("new"))
 	if got := f.onlyUpdate(); got.Error != "" || !slices.Equal(got.NewerTags, []string{"1.2499"}) {

@@ -61,7 +61,7 @@ func serve(t *testing.T, w http.ResponseWriter, r *http.Request) {
 // serveTags lists the tags 1.0, 1.1 and so on in pages, and then 2.0.
 func serveTags(w http.ResponseWriter, r *http.Request, repository string) {
 	count := map[string]int{
-		"paged": 2500, "unlinked": 2500, "unbracketed": 2500,
+		"paged": 2500, "unlinked": 2500, "unbracketed": 2500, "mislinked": 2500,
 		"full": registry.MaxTags - 1, "huge": 60_000, "restarting": 60_000,
 	}[repository]
 	var tags []string
@@ -77,6 +77,8 @@ func serveTags(w http.ResponseWriter, r *http.Request, repository string) {
 		next := fmt.Sprintf("%s?n=%d&last=%s&linked", r.URL.Path, n, tags[n-1])
 		switch repository {
 		case "unlinked":
+		case "mislinked":
+			w.Header().Set("Link", `</v2/removed/tags/list>; rel="next"`)
 		case "unbracketed":
 			w.Header().Set("Link", next+`; rel="next"`)
 		default:
@@ -138,6 +140,7 @@ func TestEachServiceGetsItsOwnResult(t *testing.T) {
 		{"paged:1.0" + current, &skep.ImageUpdate{NewerTags: []string{"1.1", "1.2499"}, NewMajorTag: "2.0"}},
 		{"unlinked:1.0" + current, &skep.ImageUpdate{NewerTags: []string{"1.1", "1.2499"}, NewMajorTag: "2.0"}},
 		{"unbracketed:1.0" + current, &skep.ImageUpdate{NewerTags: []string{"1.1", "1.2499"}, NewMajorTag: "2.0"}},
+		{"mislinked:1.0" + current, &skep.ImageUpdate{NewerTags: []string{"1.1", "1.2499"}, NewMajorTag: "2.0"}},
 		{"full:1.0" + current, &skep.ImageUpdate{NewerTags: []string{"1.1", "1.49998"}, NewMajorTag: "2.0"}},
 		{"huge:1.0" + current, &skep.ImageUpdate{NewerTags: []string{"1.1", "1.59999"}, NewMajorTag: "2.0"}},
 		{"huge:1.59998" + current, &skep.ImageUpdate{NewerTags: []string{"1.59999"}, NewMajorTag: "2.0", TagsCut: true}},
