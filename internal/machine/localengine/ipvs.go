@@ -36,7 +36,16 @@ func LacksIPVS(ctx context.Context) bool {
 }
 
 // loadIPVS ignores a failure, because a kernel that has the module built in needs no modprobe.
-func loadIPVS(ctx context.Context) { _ = exec.CommandContext(ctx, "modprobe", "ip_vs").Run() }
+func loadIPVS(ctx context.Context) { _ = exec.CommandContext(ctx, findModprobe(), "ip_vs").Run() }
+
+// findModprobe also finds the program if PATH lacks the system's folders, as after a plain su on Debian. The engine
+// would load the module later, so it must not count as missing.
+func findModprobe() string {
+	if path, err := exec.LookPath("modprobe"); err == nil {
+		return path
+	}
+	return "/sbin/modprobe"
+}
 
 // isMissingOrRefused sends a command without arguments to a family of generic netlink.
 func isMissingOrRefused(familyName string, command uint8) bool {

@@ -1,6 +1,8 @@
 package localengine
 
 import (
+	"os"
+	"path/filepath"
 	"testing"
 
 	"golang.org/x/sys/unix"
@@ -14,5 +16,20 @@ func TestOnlyAMissingFamilyOrARefusalCountsAsALack(t *testing.T) {
 	// Every kernel has this family. It rejects the command, which lacks its argument.
 	if isMissingOrRefused("nlctrl", unix.CTRL_CMD_GETFAMILY) {
 		t.Error("another error counts as a lack")
+	}
+}
+
+func TestModprobeIsFoundOutsidePath(t *testing.T) {
+	dir := t.TempDir()
+	t.Setenv("PATH", dir)
+	if got := findModprobe(); got != "/sbin/modprobe" {
+		t.Errorf("without one in PATH, got %s", got)
+	}
+	own := filepath.Join(dir, "modprobe")
+	if err := os.WriteFile(own, nil, 0o755); err != nil {
+		t.Fatal(err)
+	}
+	if got := findModprobe(); got != own {
+		t.Errorf("got %s, want %s", got, own)
 	}
 }
