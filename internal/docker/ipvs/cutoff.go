@@ -42,6 +42,7 @@ func Cutoffs(s *store.Snapshot, scope Scope) (all []Cutoff) {
 		return nil
 	}
 	servers := serversByNetwork(s, scope.Servers)
+	proxyNetwork, _ := s.Networks.Named(site.ProxyNetwork)
 	for _, n := range lacking {
 		if model.NodeLost(n) {
 			continue
@@ -50,7 +51,7 @@ func Cutoffs(s *store.Snapshot, scope Scope) (all []Cutoff) {
 		for t := range s.TasksOn(n.GetId()) {
 			svc, exists := s.Services.Get(t.GetServiceId())
 			if exists && isLive(t) && (scope.Clients == nil || scope.Clients(svc)) {
-				c.addTask(t, svc, servers)
+				c.addTask(t, svc, servers, proxyNetwork.GetId())
 			}
 		}
 		for _, list := range []*[]string{&c.Tasks, &c.Unreachable, &c.Ports, &c.Publishers, &c.Affected} {
@@ -63,7 +64,7 @@ func Cutoffs(s *store.Snapshot, scope Scope) (all []Cutoff) {
 	return all
 }
 
-func (c *Cutoff) addTask(t *api.Task, svc *api.Service, servers map[string][]string) {
+func (c *Cutoff) addTask(t *api.Task, svc *api.Service, servers map[string][]string, proxyNetworkID string) {
 	name := store.NameOf(svc)
 	for _, p := range svc.GetEndpoint().GetPorts() {
 		if p.GetPublishMode() == api.PortConfig_INGRESS && t.GetSpec().GetContainer() != nil {
@@ -75,7 +76,11 @@ func (c *Cutoff) addTask(t *api.Task, svc *api.Service, servers map[string][]str
 	if site.RunsTraefik(t.GetSpec()) {
 		return // it connects to the addresses of tasks
 	}
+	mayBeProxy := len(svc.GetEndpoint().GetPorts()) > 0
 	for _, attachment := range t.GetSpec().GetNetworks() {
+		if attachment.GetTarget() == proxyNetworkID && !mayBeProxy {
+			continue // the sites share that network only with the proxy
+		}
 		for _, server := range servers[attachment.GetTarget()] {
 			if server != name {
 				c.Tasks = append(c.Tasks, describe.TaskName(t))
@@ -86,10 +91,8 @@ func (c *Cutoff) addTask(t *api.Task, svc *api.Service, servers map[string][]str
 	}
 }
 
-// serversByNetwork returns the names of the services that run behind a virtual IP, by network ID. It leaves out the
-// proxy's network, which the sites share only with the proxy.
+// serversByNetwork returns the names of the services that run behind a virtual IP, by network ID.
 func serversByNetwork(s *store.Snapshot, accepts func(*api.Service) bool) map[string][]string {
-	proxyNetwork, _ := s.Networks.Named(site.ProxyNetwork)
 	servers := map[string][]string{}
 	for svc := range s.Services.All() {
 		serves := !model.Job(svc.GetSpec()) && slices.ContainsFunc(slices.Collect(s.TasksOf(svc.GetId())), isLive)
@@ -97,9 +100,7 @@ func serversByNetwork(s *store.Snapshot, accepts func(*api.Service) bool) map[st
 			continue
 		}
 		for _, ip := range svc.GetEndpoint().GetVirtualIps() {
-			if network := ip.GetNetworkId(); network != proxyNetwork.GetId() {
-				servers[network] = append(servers[network], store.NameOf(svc))
-			}
+			servers[ip.GetNetworkId()] = append(servers[ip.GetNetworkId()], store.NameOf(svc))
 		}
 	}
 	return servers
