@@ -303,6 +303,11 @@ func (m *Manager) SelfIssue(ctx context.Context) (*ca.Root, *ca.Certificate, err
 	return m.issuer.SelfIssue(ctx, m.store.Read(), m.cfg.Identity.Certificate())
 }
 
+// IssueForEngine signs a certificate for the engine that is paired with this manager, and returns it with the root.
+func (m *Manager) IssueForEngine(ctx context.Context) (*ca.Root, *ca.Certificate, error) {
+	return m.issuer.IssueForEngine(ctx, m.store.Read(), m.cfg.Identity.NodeID())
+}
+
 // Run joins the cluster if necessary and then runs the manager. It returns nil when ctx is done,
 // and raft.ErrRemoved if this manager was removed. It must be called at most once.
 func (m *Manager) Run(ctx context.Context) error {

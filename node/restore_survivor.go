@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -73,6 +74,15 @@ func (p *pairer) restoredManager() *localengine.RestoredManager {
 		return nil
 	}
 	return &localengine.RestoredManager{
-		Identity: p.conn.identity, Dial: p.conn.machine.dialTCP, Paired: func() error { return p.dir.remove(unpairedFile) },
+		Identity: p.conn.identity, Dial: p.conn.machine.dialTCP, IssueForEngine: p.issueForEngine,
+		Paired: func() error { return p.dir.remove(unpairedFile) },
 	}
+}
+
+func (p *pairer) issueForEngine(ctx context.Context) (*ca.Root, *ca.Certificate, error) {
+	m := p.role.manager.Load()
+	if m == nil {
+		return nil, nil, errors.New("the manager has not started")
+	}
+	return m.IssueForEngine(ctx)
 }

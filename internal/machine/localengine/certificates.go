@@ -11,6 +11,13 @@ import (
 // and with them the node ID that constraints, claims and labels refer to. An engine that finds certificates when
 // it joins uses them, so swarmd saves them before and puts them back.
 
+// The files among an engine's certificates.
+const (
+	rootFile        = "swarm-root-ca.crt"
+	certificateFile = "swarm-node.crt"
+	keyFile         = "swarm-node.key"
+)
+
 // certificates are those of one node, in the data directory of an engine.
 type certificates struct{ dataDir, nodeID string }
 

@@ -274,7 +274,13 @@ func (l *Link) join(ctx context.Context, conn *grpc.ClientConn, m Membership, ma
 	if err := l.Network.Announce(ctx, conn, advertise, l.DataPathAddr, hostnet.SourceTowards(managerHost)); err != nil {
 		return err
 	}
-	sameNode, err := certificates{dataDir: m.dataDir, nodeID: l.Node.EngineID()}.restore()
+	saved := certificates{dataDir: m.dataDir, nodeID: l.Node.EngineID()}
+	if l.Restored != nil {
+		if err := l.Restored.replaceLaterCA(ctx, saved); err != nil {
+			return fmt.Errorf("give the Docker Engine a certificate of the restored swarm: %w", err)
+		}
+	}
+	sameNode, err := saved.restore()
 	if err != nil {
 		return fmt.Errorf("give the Docker Engine its certificates back: %w", err)
 	}

@@ -6,6 +6,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"io/fs"
 	"net"
 	"os"
 	"path/filepath"
@@ -34,6 +35,8 @@ type Dialer func(ctx context.Context, addr string) (net.Conn, error)
 type RestoredManager struct {
 	Identity *ca.Identity
 	Dial     Dialer
+	// IssueForEngine returns the root, and a certificate for the engine that the manager has adopted.
+	IssueForEngine func(context.Context) (*ca.Root, *ca.Certificate, error)
 	// Paired records, for later starts, that it has been paired.
 	Paired func() error
 }
@@ -41,11 +44,17 @@ type RestoredManager struct {
 // adoptSurvivor asks the leader to pair a restored manager with an engine that was in the swarm before the restore.
 // It returns nil if there is no such engine, or once the two are a pair.
 func (l *Link) adoptSurvivor(ctx context.Context, conn *grpc.ClientConn, m Membership, joinedBySelf bool) error {
-	if l.Restored == nil || joinedBySelf || m.NodeID == l.Node.EngineID() {
+	if l.Restored == nil || joinedBySelf {
 		return nil
 	}
 	identity := l.Restored.Identity
-	root, leaf, err := m.certificates().read()
+	root, leaf, err := readCertificates(m.certificates().used())
+	if m.NodeID == l.Node.EngineID() {
+		if err == nil && !l.Restored.isTrustedBy(root) {
+			return addressMismatchError{reason: "its Docker Engine trusts a CA from after the backup", afterRestore: true}
+		}
+		return nil
+	}
 	if err != nil {
 		return fmt.Errorf("read the certificates of the Docker Engine: %w", err)
 	}
@@ -56,12 +65,9 @@ func (l *Link) adoptSurvivor(ctx context.Context, conn *grpc.ClientConn, m Membe
 	if addr := AnsweringManager(ctx, l.Restored.Dial, identity.ClusterID(), others); addr != "" {
 		return fmt.Errorf("its Docker Engine still works for the manager at %s, from which this one was restored: stop one of the two managers", addr)
 	}
-	if !slices.ContainsFunc(root.Certificates(), identity.Root().Certificates()[0].Equal) {
-		return joinAnew("its Docker Engine trusts a CA from after the backup")
-	}
 	_, err = skep.NewPairingClient(conn).Pair(ctx, &skep.PairRequest{EngineNodeId: m.NodeID, Survivor: true})
 	if status.Code(err) == codes.NotFound {
-		return joinAnew("its Docker Engine has joined the swarm after the backup")
+		return addressMismatchError{reason: "its Docker Engine has joined the swarm after the backup", afterRestore: true, asNewNode: true}
 	}
 	if err != nil {
 		return err
@@ -69,14 +75,41 @@ func (l *Link) adoptSurvivor(ctx context.Context, conn *grpc.ClientConn, m Membe
 	return errors.New("the restored manager is adopting the Docker Engine of this machine")
 }
 
-func joinAnew(reason string) error {
-	return addressMismatchError{reason: reason, afterRestore: true, asNewNode: true}
+func (r *RestoredManager) isTrustedBy(root *ca.Root) bool {
+	return slices.ContainsFunc(root.Certificates(), r.Identity.Root().Certificates()[0].Equal)
 }
 
-// read returns the root that the engine trusts, and its own certificate, which is not verified.
-func (c certificates) read() (*ca.Root, *x509.Certificate, error) {
-	bundle, rootErr := os.ReadFile(filepath.Join(c.used(), "swarm-root-ca.crt"))
-	chain, chainErr := os.ReadFile(filepath.Join(c.used(), "swarm-node.crt"))
+// replaceLaterCA replaces the saved certificates of an engine that has left, if they are from a CA that the restored
+// swarm does not know. The root is written last, so that an interrupted replacement is repeated.
+func (r *RestoredManager) replaceLaterCA(ctx context.Context, c certificates) error {
+	_, err := os.Stat(c.saved())
+	if c.nodeID == "" || errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if trusted, _, err := readCertificates(c.saved()); err == nil && r.isTrustedBy(trusted) {
+		return nil
+	}
+	root, cert, err := r.IssueForEngine(ctx)
+	if err != nil {
+		return err
+	}
+	key, err := cert.Key().Reveal()
+	if err != nil {
+		return err
+	}
+	if err := os.WriteFile(filepath.Join(c.saved(), keyFile), key, 0o600); err != nil {
+		return err
+	}
+	if err := os.WriteFile(filepath.Join(c.saved(), certificateFile), cert.PEM(), 0o644); err != nil {
+		return err
+	}
+	return os.WriteFile(filepath.Join(c.saved(), rootFile), root.PEM(), 0o644)
+}
+
+// readCertificates returns the root that an engine trusts, and its own certificate, which is not verified.
+func readCertificates(dir string) (*ca.Root, *x509.Certificate, error) {
+	bundle, rootErr := os.ReadFile(filepath.Join(dir, rootFile))
+	chain, chainErr := os.ReadFile(filepath.Join(dir, certificateFile))
 	if err := errors.Join(rootErr, chainErr); err != nil {
 		return nil, nil, err
 	}
