@@ -13,6 +13,7 @@ import (
 	"skep/internal/state"
 	"skep/internal/state/pair"
 	"skep/internal/volumes/claims"
+	"skep/internal/volumes/mounts"
 	"skep/internal/workload/fit"
 	"skep/model"
 	"skep/store"
@@ -62,6 +63,18 @@ func howToGoOn(now time.Time, s *store.Snapshot, d placement.Decision) string {
 	}
 	return fmt.Sprintf("%s; if it is lost, run 'swarmctl node rm %s', and the service starts on another machine",
 		bringBack(s, n), pair.Ref(s.Nodes.All(), n))
+}
+
+// adviceForRemovedPin says how a service starts again that Skep has pinned to a removed node for its loopback ports or
+// host settings. It returns "" for any other service.
+func adviceForRemovedPin(s *store.Snapshot, svc *api.Service) string {
+	pinned := mounts.PinOf(s, svc)
+	_, nodeExists := s.Nodes.Get(pinned.GetNodeId())
+	deployChooses := pinned.GetReason() == skep.NodePin_LOOPBACK || pinned.GetReason() == skep.NodePin_HOST_SETTINGS
+	if nodeExists || !deployChooses {
+		return ""
+	}
+	return "it is pinned to a node that has been removed: run 'swarmctl up' for its project, which chooses another machine"
 }
 
 // bringBack says how n can run a task again.

@@ -214,7 +214,7 @@ func explainPlacement(s *store.Snapshot, t *api.Task, e *skep.TaskExplanation, r
 			e.Next = StartDocker(pair.MachineOf(s.Nodes.Get, closest))
 		}
 		svc, _ := s.Services.Get(t.GetServiceId())
-		e.Next = cmp.Or(placement.PlatformAdvice(s, svc.GetSpec(), nil), e.Next)
+		e.Next = cmp.Or(adviceForRemovedPin(s, svc), placement.PlatformAdvice(s, svc.GetSpec(), nil), e.Next)
 	}
 }
 
