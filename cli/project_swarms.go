@@ -138,8 +138,13 @@ func stillHas(ctx context.Context, contextName, swarmID, stack string) (has bool
 	defer conn.release()
 	err := conn.promptly(ctx, func(ctx context.Context) error {
 		node, err := skep.NewLocalClient(conn.grpc).Status(ctx, &skep.StatusRequest{})
-		if err != nil || node.GetClusterId() != swarmID {
+		switch {
+		case err != nil:
 			return err
+		case node.GetClusterId() == "":
+			return errors.New("its swarmd is locked or still starting")
+		case node.GetClusterId() != swarmID:
+			return nil
 		}
 		specs, err := conn.specsOfStack(ctx, stack)
 		has = len(specs) > 0
