@@ -37,7 +37,7 @@ configs:
 `)
 		s.everyday("up", "--prepare").expect(t, ExitOK, "No service was changed", "its label autoheal", "pulling the image of app_web on m1")
 		slices.Sort(pulled)
-		if want := []string{"mail:1 on m1", "mail:1 on w1", "slow-pull:1 on m1"}; !slices.Equal(pulled, want) {
+		if want := []string{"mail:1 on m1", "slow-pull:1 on m1"}; !slices.Equal(pulled, want) {
 			t.Errorf("pulled %q, want %q", pulled, want)
 		}
 		for _, kind := range []string{"service", "network", "config"} {

@@ -341,7 +341,7 @@ var declarations = [kindCount]declaration{
 	},
 	ProjectScattered: {
 		name: "project-scattered", severity: note,
-		remedy: "move the project to one machine",
+		remedy: "gather it with 'swarmctl stack move {name} --to NODE'",
 	},
 	OutOfMemory: {
 		name: "out-of-memory", severity: warning,

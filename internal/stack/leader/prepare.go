@@ -9,6 +9,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/placement"
 	"skep/internal/stack/apply"
 	"skep/internal/stack/deploy"
 	"skep/internal/stack/history"
@@ -101,6 +102,9 @@ func preparedPulls(r *apply.Request, p *plan.Prediction) (pulls []preparedPull) 
 			continue
 		}
 		spare := maxPullNodes - len(starts)
+		if placement.IsSingle(planned.Spec) && len(starts) > 0 { // the deploy chooses the same machine
+			spare = 0
+		}
 		for _, n := range apply.NodesFor(p.After, planned.Spec) {
 			if !starts[n.Id] { // the deploy may choose other nodes than its plan
 				if followsData || spare <= 0 {

@@ -12,6 +12,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/placement"
 	"skep/internal/stack/apply"
 	"skep/internal/stack/deploy"
 	"skep/internal/stack/object"
@@ -72,6 +73,9 @@ func (r *run) pull(ctx context.Context, spec *api.ServiceSpec, inUse map[string]
 	s, name := r.leader.planner.Store.Read(), spec.Annotations.Name
 	nodes := apply.NodesFor(s, spec)
 	others := slices.DeleteFunc(slices.Clone(nodes), func(n *api.Node) bool { return inUse[n.Id] })
+	if placement.IsSingle(spec) && len(others) < len(nodes) { // it takes the place of the displaced task
+		others = nil
+	}
 	nodes = append(slices.DeleteFunc(nodes, func(n *api.Node) bool { return !inUse[n.Id] }), others...)
 	nodes = nodes[:min(len(nodes), maxPullNodes)]
 	prepared, rejected := 0, 0
