@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skep/api/skep"
+	"skep/internal/state"
 	"skep/internal/state/collection"
 	"skep/internal/state/pair"
 	"skep/model"
@@ -79,7 +80,11 @@ func (x *Index) Released(s *store.Snapshot, released []*skep.VolumeClaim) Writes
 	moves := collection.VolumeMoves().All(s)
 	for _, claim := range released {
 		c := x.CopyOf(s, claim)
-		hasNoMarks := isBind(claim.Source) && !x.hasMoved(moves, claim.Service)
+		// The steps of a copy by hand release the folder of a stopped stack before its move. The mark becomes
+		// outdated once the slot has a claim elsewhere.
+		svc, _ := s.Services.Named(claim.Service)
+		mayBeCopiedByHand := state.StackStopped(svc.GetSpec())
+		hasNoMarks := isBind(claim.Source) && !x.hasMoved(moves, claim.Service) && !mayBeCopiedByHand
 		if c.State == Lost || hasNoMarks {
 			continue
 		}
