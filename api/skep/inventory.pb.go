@@ -621,8 +621,8 @@ func (x *VolumeRecord) GetMarks() []*VolumeMark {
 }
 
 // MoveRecords is the file in which swarmd keeps the marks that have no volume: those of the folders of moved services, under
-// their paths, and one for each service that a move has brought to the node, under "service NAME". It is in the engine's
-// data directory, so it outlasts the state of swarmd.
+// their paths, and one for each service and path that a move has brought to the node, under "service NAME" and
+// "copy PATH". It is in the engine's data directory, so it outlasts the state of swarmd.
 type MoveRecords struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Only the name and the marks are stored. Sorted by name.

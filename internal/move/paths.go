@@ -93,7 +93,9 @@ type pathFacts struct {
 	occupant *pathUser
 	// isOutdatedThere means that an earlier move has left what the destination has.
 	isOutdatedThere bool
-	ofDrain         bool
+	// wasReceivedThere means that an earlier move has copied the path to the destination.
+	wasReceivedThere bool
+	ofDrain          bool
 }
 
 // pathUser is a service with one of its bind mounts.
@@ -145,6 +147,8 @@ func (f pathFacts) outcome() pathOutcome {
 		return usedThere
 	case isOnShare && f.destination.Kind == skep.InspectedFolder_SHARED && f.destinationHasFiles():
 		return onShare
+	case f.replacesEarlierCopy():
+		return copied
 	case f.destinationHasFiles() && (!f.written || wasCopiedByHand || isUntracked):
 		return usedThere
 	case isOnShare:
@@ -163,6 +167,14 @@ func (f pathFacts) outcome() pathOutcome {
 		return copied
 	}
 	return filesInTheWay
+}
+
+// replacesEarlierCopy reports whether the destination has a read-only path only from an earlier move, and nothing uses
+// it there. The tasks would otherwise go back to the files of that time.
+func (f pathFacts) replacesEarlierCopy() bool {
+	arePlain := f.source.Kind == skep.InspectedFolder_PLAIN && f.destination.Kind == skep.InspectedFolder_PLAIN
+	isUsedThere := f.occupant != nil || len(f.destination.Outsiders) > 0
+	return !f.written && f.wasReceivedThere && arePlain && !isUsedThere && f.reasonForHand() == ""
 }
 
 // destinationHasFiles is also true for a folder that is empty on both nodes.
@@ -230,7 +242,8 @@ func (p *planner) planPaths(ctx context.Context, g group, m *skep.VolumeMove, so
 			f := pathFacts{
 				boundPath: b, source: source.Folders[i], destination: destination.Folders[i],
 				sharer: p.sharerOf(g, b, m.From.NodeId), occupant: p.occupantOf(g, b, m.To.NodeId),
-				isOutdatedThere: x.HasOutdatedFolder(p.s, m.To.NodeId, b.name), ofDrain: m.Stack == "",
+				isOutdatedThere: x.HasOutdatedFolder(p.s, m.To.NodeId, b.name), wasReceivedThere: x.HasReceived(m.To.NodeId, b.name),
+				ofDrain: m.Stack == "",
 			}
 			p.addPath(plan, f, m, paths)
 		}

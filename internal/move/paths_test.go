@@ -17,6 +17,7 @@ func TestPathOutcomes(t *testing.T) {
 	system := func(f *pathFacts) { f.isData = false }
 	released := func(f *pathFacts) { f.claimed, f.writerRuns = false, false }
 	outdated := func(f *pathFacts) { f.isOutdatedThere = true }
+	received := func(f *pathFacts) { f.wasReceivedThere = true }
 	sharedWith := func(source string) func(*pathFacts) {
 		return func(f *pathFacts) { f.sharer = &pathUser{&api.Service{}, &api.Mount{Source: source}} }
 	}
@@ -41,6 +42,9 @@ func TestPathOutcomes(t *testing.T) {
 		"below another stack's folder":     {edits{sharedWith("/shop")}, copiedByHand},
 		"./site:ro":                        {edits{readOnly}, copied},
 		"./site:ro, back":                  {edits{readOnly, hasFiles, outdated}, usedThere},
+		"./site:ro, there again":           {edits{readOnly, hasFiles, received}, copied},
+		"./site:ro, now in use there":      {edits{readOnly, hasFiles, received, func(f *pathFacts) { f.occupant = &pathUser{} }}, usedThere},
+		"./data, onto an unknown copy":     {edits{hasFiles, received}, filesInTheWay},
 		"/srv/data":                        {edits{outside}, copiedByHand},
 		"/srv/data, which both have":       {edits{outside, hasFiles}, copiedByHand},
 		"/srv/media:ro":                    {edits{outside, readOnly}, copiedByHand},

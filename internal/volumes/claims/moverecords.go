@@ -19,8 +19,13 @@ import (
 // in its name.
 const arrivalPrefix = "service "
 
-// IsMoveRecord reports whether the name in a stamp is that of a folder or an arrival, rather than a volume.
-func IsMoveRecord(name string) bool { return isBind(name) || strings.HasPrefix(name, arrivalPrefix) }
+// copyPrefix and a path name the record that a move has put a copy there, so that it is not the owner's checkout.
+const copyPrefix = "copy "
+
+// IsMoveRecord reports whether the name in a stamp is that of a folder, an arrival or a copy, rather than a volume.
+func IsMoveRecord(name string) bool {
+	return isBind(name) || strings.HasPrefix(name, arrivalPrefix) || strings.HasPrefix(name, copyPrefix)
+}
 
 // recordsIn returns the volumes and the move records of a report, which may be nil.
 func recordsIn(report *skep.VolumeReport) []*skep.ReportedVolume {
@@ -37,6 +42,11 @@ func (x *Index) ArrivedAt(nodeID, service string) time.Time {
 		return time.Time{}
 	}
 	return time.Unix(0, int64(marks[0].Generation))
+}
+
+// HasReceived reports whether a node says that a move has copied a path to it.
+func (x *Index) HasReceived(nodeID, folder string) bool {
+	return len(x.Volume(nodeID, copyPrefix+folder).GetRecord().GetMarks()) > 0
 }
 
 // hasMoved reports whether a stored move or any node says that a service has been moved.
@@ -70,9 +80,15 @@ func (x *Index) moveStamps(s *store.Snapshot, n *api.Node) (stamps []*skep.Volum
 		if m.MovedAt == nil || m.To.GetNodeId() != n.GetId() {
 			continue
 		}
+		movedAt := uint64(max(m.MovedAt.AsTime().UnixNano(), 0))
 		for _, service := range m.Services {
-			mark := &skep.VolumeMark{Service: service, Generation: uint64(max(m.MovedAt.AsTime().UnixNano(), 0))}
+			mark := &skep.VolumeMark{Service: service, Generation: movedAt}
 			stamps = append(stamps, &skep.VolumeStamp{Volume: arrivalPrefix + service, Mark: mark})
+		}
+		for _, v := range m.Volumes {
+			if isBind(v.Name) {
+				stamps = append(stamps, &skep.VolumeStamp{Volume: copyPrefix + v.Name, Mark: &skep.VolumeMark{Generation: movedAt}})
+			}
 		}
 	}
 	// A machine that has joined again under another ID gets no mark, because it may have been rebuilt.

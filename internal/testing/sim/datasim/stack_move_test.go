@@ -2,6 +2,7 @@ package datasim
 
 import (
 	"fmt"
+	"maps"
 	"path"
 	"slices"
 	"strings"
@@ -208,6 +209,23 @@ func TestSwarmRestoredFromBeforeAStackMove(t *testing.T) {
 			expectDataOn(s, s.b)
 		})
 	}
+	for _, newMachineIsUp := range []bool{true, false} {
+		shopScene(t, fmt.Sprint("after a copy by hand, with the new machine up: ", newMachineIsUp), func(s scene) {
+			s.takeBackup()
+			s.setShopStopped(true)
+			s.volumeOn(s.b, dataFolder).writes = maps.Clone(s.a.volumes[dataFolder].writes)
+			s.release(func(c *skep.VolumeClaim) bool { return c.Volume == dataFolder })
+			s.must(s.moveShopTo(s.b))
+			s.quiesce()
+			s.setShopStopped(false)
+			s.expectShopOn(s.b)
+			s.power(s.b, newMachineIsUp)
+			s.restore(s.backups[0])
+			s.quiesce()
+			s.power(s.b, true)
+			expectDataOn(s, s.b)
+		})
+	}
 	shopScene(t, "the operator returns to the outdated copy", func(s scene) {
 		moveAfterBackup(s)
 		s.power(s.b, false)
@@ -254,6 +272,21 @@ func TestStackMoves(t *testing.T) {
 		}
 		if moves := collection.VolumeMoves().All(s.Store.Read()); len(moves) != 1 {
 			s.t.Errorf("got the moves %v", moves)
+		}
+	})
+	shopScene(t, "a read-only folder replaces the copy of an earlier move, but never the checkout", func(s scene) {
+		checkout := s.a.volumes[siteFolder]
+		for edit, to := range []*machine{s.b, s.a, s.b, s.a} {
+			if to == s.b {
+				checkout.writes[-2-edit] = true
+			}
+			s.must(s.moveShopTo(to))
+			s.expectShopOn(to)
+			s.Wait(48 * time.Hour)
+			s.quiesce()
+		}
+		if s.a.volumes[siteFolder] != checkout {
+			s.t.Error("a move has replaced the checkout's folder")
 		}
 	})
 	shopScene(t, "it gathers data from several machines", func(s scene) {
