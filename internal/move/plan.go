@@ -14,6 +14,7 @@ import (
 	"skep/internal/sites/site"
 	"skep/internal/state"
 	"skep/internal/state/pair"
+	"skep/internal/text/escape"
 	"skep/internal/volumes/claims"
 	"skep/internal/volumes/mounts"
 	"skep/internal/volumes/operation"
@@ -117,6 +118,7 @@ func (p *planner) warnOfMoves(ctx context.Context) {
 		}
 		p.warnOfHostUse(m)
 		p.warnOfCheckout(m)
+		p.warnOfAnonymousData(m)
 	}
 }
 
@@ -407,8 +409,7 @@ func (p *planner) measure(ctx context.Context, g group, from *skep.MoveEndpoint)
 				obstacles = append(obstacles, fmt.Sprintf("node %s has no volume %s: run '%s'",
 					from.Hostname, name, claims.ReleaseCommand(p.s, c)))
 			case v.Defined:
-				obstacles = append(obstacles, fmt.Sprintf("volume %s has driver options, so its data is elsewhere: "+
-					"provide that data on the other node by hand", name))
+				obstacles = append(obstacles, p.hasDriverOptions(c))
 			case claims.StateOf(c) == claims.Unconfirmed:
 				obstacles = append(obstacles, p.unconfirmed(c))
 			case c.VolumeId == "" || c.VolumeId != v.Volume.Id:
@@ -419,6 +420,16 @@ func (p *planner) measure(ctx context.Context, g group, from *skep.MoveEndpoint)
 		obstacles = append(obstacles, usedOutside(v, from)...)
 	}
 	return source, obstacles
+}
+
+// hasDriverOptions returns the obstacle for a claim to a volume that only refers to its data, as one of the type bind does.
+func (p *planner) hasDriverOptions(c *skep.VolumeClaim) string {
+	problem := fmt.Sprintf("volume %s has driver options, so its data is elsewhere", c.Volume)
+	if p.stack == "" {
+		return fmt.Sprintf("%s: stop its services, provide that data on the other node, and run '%s'", problem, claims.ReleaseCommand(p.s, c))
+	}
+	return fmt.Sprintf("%s: run 'swarmctl stack stop %s', provide that data on the other node, run '%s', move the stack, "+
+		"and run 'swarmctl stack start %[2]s'", problem, escape.Argument(p.stack), claims.ReleaseCommand(p.s, c))
 }
 
 func (p *planner) unconfirmed(c *skep.VolumeClaim) string {

@@ -9,6 +9,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/docker/hostsettings"
 	"skep/internal/state/collection"
 	"skep/internal/volumes/operation"
 	"skep/model"
@@ -44,6 +45,9 @@ func (s *Server) PlanVolumeMoves(ctx context.Context, r *skep.PlanVolumeMovesReq
 	unsupported := s.SupportsStacks()
 	if unsupported != nil && r.GetStack() != "" {
 		return nil, unsupported
+	}
+	if r.GetTo() != "" {
+		hostsettings.Ask(s.Mover.Nodes.Ask).Refresh(ctx, s.Store, r.To)
 	}
 	current, err := s.reported(ctx, r)
 	if err != nil {

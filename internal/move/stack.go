@@ -220,18 +220,3 @@ func (p *planner) warnOfProxy(svc *api.Service, to *skep.MoveEndpoint) {
 			"and the sites need both machines", p.stack, strings.Join(sortedSet(hosts), " or "))
 	}
 }
-
-// warnOfCheckout says that the copies of files and read-only folders no longer follow the folder of their project.
-func (p *planner) warnOfCheckout(m *skep.VolumeMove) {
-	for _, f := range foldersIn(m) {
-		send := "deploy with 'swarmctl up --send " + escape.Argument("."+strings.TrimPrefix(f.Name, f.ProjectPath)) + "'"
-		switch {
-		case f.ReadOnly:
-		case f.IsFile:
-			send = "if the service only reads it, " + send
-		default:
-			continue
-		}
-		p.warn("edits of %s on node %s no longer reach its service: edit it on node %s, or %s", f.Name, m.From.Hostname, m.To.Hostname, send)
-	}
-}

@@ -161,6 +161,30 @@ func RecordSurvey(tx *store.Tx, facts *skep.MountFacts) error {
 	return nil
 }
 
+// Refresh records the needs that a node has come to meet since its last survey, as when the user has just created a
+// network there. If it fails, the record stays as it is.
+func (ask Ask) Refresh(ctx context.Context, st *store.Store, nodeID string) {
+	s := st.Read()
+	n, exists := s.Nodes.Get(nodeID)
+	if !exists {
+		return
+	}
+	m := pair.MachineOf(s.Nodes.Get, n)
+	if !m.Paired() {
+		return
+	}
+	unmet := without(needsToSurvey(s, m.Engine), pair.RecordOf(m.Engine).Needs.Met.All())
+	if len(unmet) == 0 {
+		return
+	}
+	lacking, err := ask.survey(ctx, m, unmet)
+	if err != nil {
+		return
+	}
+	facts := &skep.MountFacts{Needs: []*skep.NodeNeeds{{NodeId: m.Engine.GetId(), Met: convert[string](metOf(unmet, lacking))}}}
+	_ = st.Update(ctx, func(tx *store.Tx) error { return RecordSurvey(tx, facts) })
+}
+
 // needsToSurvey returns what n is asked for: the needs of all services, and what it is recorded to meet.
 func needsToSurvey(s *store.Snapshot, n *api.Node) []state.Need {
 	needs := pair.RecordOf(n).Needs.Met.All()

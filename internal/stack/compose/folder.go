@@ -11,13 +11,8 @@ import (
 	"strings"
 
 	"skep/internal/text/userfile"
+	"skep/internal/volumes/mounts"
 	"skep/model"
-)
-
-// The limits of a folder that is sent as configs.
-const (
-	maxFolderFiles = 100
-	maxFolderSize  = 4 << 20
 )
 
 // The caller of filesIn adds the last alternative.
@@ -84,9 +79,9 @@ func filesIn(root string, writable bool, skip func(path string) bool) ([]string,
 		case writable && isDatabase(path, data):
 			return fmt.Errorf("%.200s is a database, so the service is meant to write it, and a file that is "+
 				"sent to a swarm is read-only; %s", path, adviceForData)
-		case len(files) > maxFolderFiles || total > maxFolderSize:
+		case len(files) > mounts.MaxSentFiles || total > mounts.MaxSentBytes:
 			return fmt.Errorf("%.200s has more than %d files or %d MiB, which is the limit for sent files; %s",
-				root, maxFolderFiles, maxFolderSize>>20, adviceForLarge)
+				root, mounts.MaxSentFiles, mounts.MaxSentBytes>>20, adviceForLarge)
 		}
 		return nil
 	})

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"skep/internal/text/userfile"
+	"skep/internal/volumes/mounts"
 	"skep/model"
 )
 
@@ -33,7 +34,7 @@ func LastEdit(root string, writable bool) time.Time {
 			files, size = files+1, size+info.Size()
 		}
 		switch {
-		case files > maxFolderFiles, len(folders) > maxFolderFiles, size > maxFolderSize, writable && info.IsDir():
+		case files > mounts.MaxSentFiles, len(folders) > mounts.MaxSentFiles, size > mounts.MaxSentBytes, writable && info.IsDir():
 			return fs.ErrInvalid
 		case info.IsDir():
 			folders = append(folders, changeTime(target))

@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"testing"
 	"time"
+
+	"skep/internal/volumes/mounts"
 )
 
 func TestLastEditIgnoresData(t *testing.T) {
@@ -16,7 +18,7 @@ func TestLastEditIgnoresData(t *testing.T) {
 		files         int
 		isSettings    bool
 	}{
-		{"Caddyfile", "a", maxFolderFiles, true}, {"keys.p12", "\x00", 1, true}, {"Caddyfile", "a", maxFolderFiles + 1, false},
+		{"Caddyfile", "a", mounts.MaxSentFiles, true}, {"keys.p12", "\x00", 1, true}, {"Caddyfile", "a", mounts.MaxSentFiles + 1, false},
 		{"acme.json", "{}", 1, false}, {"store", "SQLite format 3\x00", 1, false}, {"access.log", "GET", 1, false}, {"a.png", "\x00", 1, false},
 	} {
 		dir, name := t.TempDir(), c.name

@@ -116,7 +116,10 @@ func ConfirmCommand(s *store.Snapshot, c *skep.VolumeClaim) string { return comm
 
 // HowToMove returns the steps that take the data of c to another node.
 func HowToMove(s *store.Snapshot, c *skep.VolumeClaim) string {
-	if strings.HasPrefix(c.Volume, "/") {
+	if svc, _ := s.Services.Named(c.Service); isBind(c.Volume) && StackOf(svc) != "" {
+		return fmt.Sprintf("deploy with constraints that allow both nodes, run 'swarmctl stack move %s --to NODE'", escape.Argument(StackOf(svc)))
+	}
+	if isBind(c.Volume) {
 		return fmt.Sprintf("scale %s to 0, copy the data, run '%s'", c.Service, ReleaseCommand(s, c))
 	}
 	return fmt.Sprintf("deploy with constraints that allow both nodes, run 'swarmctl volume move %s --from %s --to NODE'",

@@ -1,5 +1,11 @@
 package mounts
 
+// The limits of a folder that is sent as configs.
+const (
+	MaxSentFiles = 100
+	MaxSentBytes = 4 << 20
+)
+
 // Local is what this machine has at a path.
 type Local struct {
 	Missing, IsFile, HasFiles bool
