@@ -28,8 +28,9 @@ const (
 
 // session is the node's side of one Attach stream.
 type session struct {
-	stream  skep.NodeLink_AttachClient
-	sending sync.Mutex // gRPC allows one sender at a time
+	stream skep.NodeLink_AttachClient
+	// sending is held by the one sender that gRPC allows. It is no mutex, because a send waits for the reader.
+	sending chan struct{}
 	// data holds the unconsumed input and its end. controls holds all other input.
 	data, controls chan *skep.TunnelInput
 	// probes holds the next step of a round of network probes.
@@ -38,8 +39,8 @@ type session struct {
 
 func newSession(stream skep.NodeLink_AttachClient) *session {
 	return &session{
-		stream: stream,
-		data:   make(chan *skep.TunnelInput, tunnel.Window+1), controls: make(chan *skep.TunnelInput, maxControls),
+		stream: stream, sending: make(chan struct{}, 1),
+		data: make(chan *skep.TunnelInput, tunnel.Window+1), controls: make(chan *skep.TunnelInput, maxControls),
 		probes: make(chan *skep.NodeProbe, 1),
 	}
 }
@@ -76,8 +77,8 @@ func (s *session) receive() {
 }
 
 func (s *session) send(message *skep.NodeMessage) error {
-	s.sending.Lock()
-	defer s.sending.Unlock()
+	s.sending <- struct{}{}
+	defer func() { <-s.sending }()
 	return s.stream.Send(message)
 }
 
