@@ -321,7 +321,8 @@ func (p *planner) pathObstacle(f pathFacts, m *skep.VolumeMove) string {
 		return fmt.Sprintf("%s %s on node %s: mount its disk there; to use the disk that it has now, run 'mkdir -p %s' there",
 			f.name, f.destination.Obstacle, host, escape.Argument(f.projectPath))
 	}
-	return fmt.Sprintf("node %s already has files at %s: to set them aside, run 'mv -T %s %s' there",
+	// Without --backup, mv would overwrite a file that the same advice has set aside before.
+	return fmt.Sprintf("node %s already has files at %s: to set them aside, run 'mv -T --backup=numbered %s %s' there",
 		host, f.name, name, escape.Argument(f.name+".before-move"))
 }
 
