@@ -96,8 +96,10 @@ type ProjectMachine struct {
 	Services []string `protobuf:"bytes,5,rep,name=services,proto3" json:"services,omitempty"`
 	// The names of the services for which a deploy has chosen it, and that have had no task yet, sorted.
 	PlannedServices []string `protobuf:"bytes,6,rep,name=planned_services,json=plannedServices,proto3" json:"planned_services,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// The names of those services whose claims there have been released since they last ran, sorted.
+	ReleasedServices []string `protobuf:"bytes,7,rep,name=released_services,json=releasedServices,proto3" json:"released_services,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *ProjectMachine) Reset() {
@@ -172,6 +174,13 @@ func (x *ProjectMachine) GetPlannedServices() []string {
 	return nil
 }
 
+func (x *ProjectMachine) GetReleasedServices() []string {
+	if x != nil {
+		return x.ReleasedServices
+	}
+	return nil
+}
+
 // ServiceMachine is the machine of a project's single service.
 type ServiceMachine struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -242,14 +251,15 @@ const file_api_skep_placement_proto_rawDesc = "" +
 	"\x0fProjectMachines\x12\x14\n" +
 	"\x05stack\x18\x01 \x01(\tR\x05stack\x123\n" +
 	"\bmachines\x18\x02 \x03(\v2\x17.skep.v1.ProjectMachineR\bmachines\x12#\n" +
-	"\rnetwork_paths\x18\x03 \x03(\tR\fnetworkPaths\"\xc6\x01\n" +
+	"\rnetwork_paths\x18\x03 \x03(\tR\fnetworkPaths\"\xf3\x01\n" +
 	"\x0eProjectMachine\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x1a\n" +
 	"\bhostname\x18\x02 \x01(\tR\bhostname\x12\x1b\n" +
 	"\tnode_addr\x18\x03 \x01(\tR\bnodeAddr\x12\x1b\n" +
 	"\tswarmd_id\x18\x04 \x01(\tR\bswarmdId\x12\x1a\n" +
 	"\bservices\x18\x05 \x03(\tR\bservices\x12)\n" +
-	"\x10planned_services\x18\x06 \x03(\tR\x0fplannedServices\"Y\n" +
+	"\x10planned_services\x18\x06 \x03(\tR\x0fplannedServices\x12+\n" +
+	"\x11released_services\x18\a \x03(\tR\x10releasedServices\"Y\n" +
 	"\x0eServiceMachine\x12\x14\n" +
 	"\x05stack\x18\x01 \x01(\tR\x05stack\x12\x18\n" +
 	"\aservice\x18\x02 \x01(\tR\aservice\x12\x17\n" +

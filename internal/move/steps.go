@@ -150,7 +150,7 @@ func (p *planner) rehearse(ctx context.Context, m manualMove) (*skep.PlanVolumeM
 	var writes []func(*store.Tx) error
 	for _, c := range m.claims {
 		writes = append(writes, func(tx *store.Tx) error {
-			return claims.NewIndex(tx.Snapshot).Released(tx.Snapshot, []*skep.VolumeClaim{c}).Apply(tx)
+			return placement.Release(tx, []*skep.VolumeClaim{c})
 		})
 	}
 	for _, svc := range m.services {

@@ -20,6 +20,8 @@ type machine struct {
 	node *api.Node
 	// planned means that a deploy has chosen it, and the service has had no task yet.
 	planned bool
+	// released means that a claim of the service there has been released since it last ran.
+	released bool
 }
 
 // MachineOf returns the node on which a single service runs, last ran or is going to start. It returns nil if there is
@@ -33,7 +35,7 @@ func (w Swarm) machineOf(svc *api.Service, r record) machine {
 		return machine{node: n}
 	}
 	if m, planned := r.find(store.NameOf(svc)); m != nil {
-		return machine{node: w.nodeOf(m), planned: planned}
+		return machine{node: w.nodeOf(m), planned: planned, released: slices.Contains(m.ReleasedServices, store.NameOf(svc))}
 	}
 	return machine{node: w.nodeInHistory(svc)}
 }
@@ -141,7 +143,7 @@ func (w Swarm) corrected(svc *api.Service) (_ record, known bool) {
 	}
 	r := recordOf(w.s, claims.StackOf(svc))
 	m := w.machineOf(svc, r)
-	if m.node == nil || m.planned {
+	if m.node == nil || m.planned || m.released {
 		return record{}, false
 	}
 	if model.NodeLost(m.node) && r.has(svc) {

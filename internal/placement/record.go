@@ -81,6 +81,7 @@ func (r record) forget(matches func(service string) bool) {
 	for _, m := range r.Machines {
 		m.Services = slices.DeleteFunc(m.Services, matches)
 		m.PlannedServices = slices.DeleteFunc(m.PlannedServices, matches)
+		m.ReleasedServices = slices.DeleteFunc(m.ReleasedServices, matches)
 	}
 }
 
@@ -95,6 +96,7 @@ func (r record) tidy(s *store.Snapshot) {
 			removed++
 			return removed > maxRemovedServices
 		})
+		m.ReleasedServices = slices.DeleteFunc(m.ReleasedServices, func(name string) bool { return !slices.Contains(m.Services, name) })
 	}
 	r.Machines = slices.DeleteFunc(r.Machines, func(m *skep.ProjectMachine) bool { return len(m.Services)+len(m.PlannedServices) == 0 })
 	slices.SortFunc(r.Machines, func(a, b *skep.ProjectMachine) int { return cmp.Compare(a.NodeId, b.NodeId) })

@@ -172,15 +172,9 @@ func (w Swarm) factsOf(svc *api.Service, t *api.Task) (facts, Decision) {
 		d.Uses = w.HostUses(svc)
 	}
 	hasLabel := state.LocalDataPolicyOf(svc.Spec.Annotations) == state.LocalDataMove
-	hasGivenUpData := !m.planned && claims.Tracked(svc) && !awaitsFirstClaim(svc) // with a claim, it would be placed otherwise
+	hasGivenUpData := m.released && claims.Tracked(svc) // with another claim, it would be placed otherwise
 	released := hasLabel || hasGivenUpData
 	return facts{hasMachine: true, usesHost: len(d.Uses) > 0, released: released}, d
-}
-
-// awaitsFirstClaim reports whether an unfinished update gives svc its first data.
-func awaitsFirstClaim(svc *api.Service) bool {
-	isUpdating := svc.PreviousSpec != nil && svc.GetUpdateStatus().GetState() != api.UpdateStatus_COMPLETED
-	return isUpdating && !claims.Tracked(&api.Service{Id: svc.Id, Spec: svc.PreviousSpec})
 }
 
 func (w Swarm) isPlacedOtherwise(svc *api.Service, t *api.Task) bool {

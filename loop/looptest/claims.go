@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"skep/api/skep"
+	"skep/internal/placement"
 	"skep/internal/state"
 	"skep/internal/volumes/claims"
 	"skep/store"
@@ -15,8 +16,7 @@ func (c *Cluster) release(tb TB, volume, node string) {
 	tb.Helper()
 	for _, claim := range claims.List(c.Store.Read()) {
 		if claim.Volume == volume && claim.NodeId == node && claim.State != skep.VolumeClaim_IN_USE {
-			s := c.Store.Read()
-			c.Do(tb, claims.NewIndex(s).Released(s, []*skep.VolumeClaim{claim}).Apply)
+			c.Do(tb, func(tx *store.Tx) error { return placement.Release(tx, []*skep.VolumeClaim{claim}) })
 		}
 	}
 }

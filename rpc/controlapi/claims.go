@@ -46,7 +46,7 @@ func (v *volumeClaims) ReleaseClaims(
 				return err
 			}
 			batch, more = claimed[:min(len(claimed), maxTasksPerTx)], len(claimed) > maxTasksPerTx
-			return claims.NewIndex(tx.Snapshot).Released(tx.Snapshot, batch).Apply(tx)
+			return placement.Release(tx, batch)
 		})
 		if err != nil {
 			return nil, err

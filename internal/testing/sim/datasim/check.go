@@ -38,8 +38,8 @@ type datum struct {
 	joinedLate bool
 }
 
-// placement is what the swarm could know when it assigned a task.
-type placement struct {
+// assignment is what the swarm could know when it assigned a task.
+type assignment struct {
 	// required holds the data without which the task must not start unnoticed.
 	required map[slot]*datum
 	held     bool
@@ -93,7 +93,7 @@ func (w *world) noteAssignments(s *store.Snapshot) {
 		if w.placements[t.Id] != nil || m == nil || svc == nil {
 			continue
 		}
-		p := &placement{required: map[slot]*datum{}, held: policyOf(svc) == state.LocalDataHold}
+		p := &assignment{required: map[slot]*datum{}, held: policyOf(svc) == state.LocalDataHold}
 		w.placements[t.Id] = p
 		for _, mount := range t.Spec.GetContainer().GetMounts() {
 			at := slot{store.NameOf(svc), t.Slot, mount.Source}
@@ -230,7 +230,7 @@ func (w *world) started(t *api.Task, c *container) {
 	}
 }
 
-func (p *placement) requiredOf(at slot) *datum {
+func (p *assignment) requiredOf(at slot) *datum {
 	if p == nil {
 		return nil
 	}

@@ -273,7 +273,7 @@ func (rs *restorer) swarmRestored() {
 	}
 	for t := range w.Store.Read().Tasks.All() { // the restore of an earlier state has dropped their placements
 		if len(rs.snapshots) > 0 && t.NodeId != "" && w.placements[t.Id] == nil {
-			w.placements[t.Id] = &placement{}
+			w.placements[t.Id] = &assignment{}
 		}
 	}
 	maps.DeleteFunc(rs.latest, func(_ string, v version) bool { return v.unsaved })

@@ -18,6 +18,7 @@ import (
 	"skep/control/scheduler"
 	"skep/internal/jobs/runner"
 	"skep/internal/move"
+	"skep/internal/placement"
 	"skep/internal/volumes/claims"
 	"skep/loop/looptest"
 	"skep/store"
@@ -39,7 +40,7 @@ type world struct {
 
 	data       map[slot]*datum
 	writes     int
-	placements map[string]*placement // by task ID
+	placements map[string]*assignment // by task ID
 	raced      map[string]bool       // by task ID; see noteDeletion
 	// unsettled is set while the loops have not seen the latest answer.
 	unsettled bool
@@ -52,7 +53,7 @@ type backup struct {
 	// known holds the data that had been reported by then.
 	known map[*datum]bool
 	// placements come back with their tasks, which an earlier restore may have removed.
-	placements map[string]*placement
+	placements map[string]*assignment
 }
 
 // violation is the panic value that aborts a run.
@@ -76,7 +77,7 @@ func (w *world) draw(format string, args ...any) { w.Draw(w, fmt.Sprintf(format,
 func newWorld(seed uint64, machines int) *world {
 	w := &world{
 		rand: rand.New(rand.NewPCG(seed, 0)),
-		data: map[slot]*datum{}, placements: map[string]*placement{}, raced: map[string]bool{},
+		data: map[slot]*datum{}, placements: map[string]*assignment{}, raced: map[string]bool{},
 	}
 	w.mover, w.restorer = newMover(w), newRestorer(w)
 	w.Cluster = looptest.New(
@@ -202,8 +203,7 @@ func (w *world) release(matches func(*skep.VolumeClaim) bool) {
 	s := w.Store.Read()
 	for _, c := range append(claims.List(s), claims.NewIndex(s).Awaited(s)...) {
 		if c.State != skep.VolumeClaim_IN_USE && matches(c) {
-			now := w.Store.Read()
-			w.Do(w, claims.NewIndex(now).Released(now, []*skep.VolumeClaim{c}).Apply)
+			w.Do(w, func(tx *store.Tx) error { return placement.Release(tx, []*skep.VolumeClaim{c}) })
 			w.forget(c)
 			w.restorer.decided(c)
 		}

@@ -14,6 +14,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/placement"
 	"skep/internal/state"
 	"skep/internal/testing/sim"
 	"skep/internal/volumes/claims"
@@ -320,8 +321,7 @@ func (w *world) giveUpData() {
 	for _, c := range claims.List(w.Store.Read()) {
 		if model.NodeLost(w.nodeOf(c.Hostname)) && !claims.InUse(c) {
 			fmt.Fprintln(&w.log, "# release", c.Volume)
-			s := w.Store.Read()
-			w.Do(w, claims.NewIndex(s).Released(s, []*skep.VolumeClaim{c}).Apply)
+			w.Do(w, func(tx *store.Tx) error { return placement.Release(tx, []*skep.VolumeClaim{c}) })
 		}
 	}
 }
