@@ -8,6 +8,7 @@ import (
 	"skep/internal/health/silence"
 	"skep/internal/placement"
 	"skep/internal/state"
+	"skep/internal/volumes/claims"
 )
 
 // drainedCause starts the cause of a problem that follows from a drain. No problem has such an ID, so receivers
@@ -37,7 +38,7 @@ func (h *check) explainDrains() {
 			p.Next = fmt.Sprintf("it needs node %s, which is %s end the drain with 'swarmctl node activate %s'",
 				state.NodeName(n), condition, h.ofNode(id).name)
 			svc, _ := h.Snapshot.Services.Get(p.ServiceId)
-			if advice := placement.PlatformAdvice(h.Snapshot, svc.GetSpec(), n); advice != "" {
+			if advice := placement.PlatformAdvice(h.Snapshot, svc.GetSpec(), n); advice != "" && !h.staysAnyway(svc) {
 				p.Next += "; " + advice
 			}
 		}
@@ -45,4 +46,10 @@ func (h *check) explainDrains() {
 			p.CausedBy = ""
 		}
 	}
+}
+
+// staysAnyway reports whether svc would wait for its machine even if another one could run its image.
+func (h *check) staysAnyway(svc *api.Service) bool {
+	s := h.Snapshot
+	return claims.Tracked(svc) && claims.Holds(s, svc) || placement.New(s, claims.NewIndex(s)).TieOf(svc).Waits
 }

@@ -9,6 +9,7 @@ import (
 
 	"skep/api"
 	"skep/internal/state"
+	"skep/internal/state/pair"
 	"skep/internal/volumes/claims"
 	"skep/internal/workload/fit"
 	"skep/model"
@@ -85,12 +86,14 @@ func PlatformAdvice(s *store.Snapshot, spec *api.ServiceSpec, except *api.Node) 
 	if !state.FromCompose(spec) || !state.UsesShippedImage(task) || len(task.GetPlacement().GetPlatforms()) == 0 {
 		return ""
 	}
+	task = proto.CloneOf(task)
+	task.GetContainer().Image = "" // a node whose swarmd is reconnecting will get the image again
 	anyPlatform := proto.CloneOf(task)
 	anyPlatform.Placement.Platforms = nil
 	var lacking *api.Node
 	for n := range s.Nodes.All() {
 		switch {
-		case n.Id == except.GetId() || !fit.Available(n):
+		case n.Id == except.GetId() || !fit.Available(n) || !pair.MayServeImages(n):
 		case model.Suits(n, task):
 			return ""
 		case model.Suits(n, anyPlatform):

@@ -57,9 +57,9 @@ func evictionWarnings(
 	replaced := restart == nil || restart.GetCondition() != api.RestartPolicy_NONE || model.Job(svc.GetSpec())
 	hasAlternative := claims.CanLeave(s, svc, n.GetId())
 	tie := swarm.TieOf(svc)
-	waits := tie.Waits && hasAlternative && !r.GetRemove()
-	moves := !held && !waits && replaced && hasAlternative
 	platformAdvice := placement.PlatformAdvice(s, svc.GetSpec(), n)
+	waits := tie.Waits && (hasAlternative || platformAdvice != "") && !r.GetRemove()
+	moves := !held && !waits && replaced && hasAlternative
 	var warnings []string
 	switch {
 	case r.GetRemove(): // see removalWarnings
@@ -67,8 +67,12 @@ func evictionWarnings(
 		warnings = append(warnings, fmt.Sprintf("service %s stays with %s: its tasks on %s stop until the node is "+
 			"active again, because the local-data policy is hold%s", service, claims.Names(mounts, n), node, moveDataAdvice(s, n)))
 	case waits:
+		advice := tie.ReleaseAdvice()
+		if platformAdvice != "" {
+			advice += "; also, " + platformAdvice
+		}
 		warnings = append(warnings, fmt.Sprintf("service %s stops until %s is active again, because %s; to let it go, %s",
-			service, node, tie.Cause(), tie.ReleaseAdvice()))
+			service, node, tie.Cause(), advice))
 	case platformAdvice != "":
 		warnings = append(warnings, fmt.Sprintf("service %s stops until %s is active again, because its image was built only for "+
 			"that platform; %s", service, node, platformAdvice))
