@@ -45,7 +45,7 @@ func (r *Request) DecideMissingFolders(ctx context.Context, s *store.Snapshot) {
 		for _, m := range r.missingMounts(s, service) {
 			f := MissingFolder{Service: service.Spec.Annotations.Name, Mount: m, Node: r.nodeForFolder(s, service, m)}
 			f.Obstacle = folderObstacle(s, service, f, restricted)
-			if holder := nodeWithPath(s, service, m); holder != nil && !isActive(holder) {
+			if holder := r.inactiveHolder(s, service, m); holder != nil {
 				f.Node, f.IsOnInactiveNode = nil, true
 				f.Obstacle = "node " + state.NodeName(holder) + " has it, but is not active; activate that node, or copy the folder"
 			}
@@ -100,6 +100,22 @@ func (r *Request) WaitsForPath(s *store.Snapshot, service *skep.StackService, so
 func nodeWithPath(s *store.Snapshot, service *skep.StackService, m *api.Mount) *api.Node {
 	for _, p := range service.GetMountFacts().GetPaths() {
 		if n, exists := s.Nodes.Get(p.NodeId); exists && p.Path == m.Source && p.Kind != skep.NodePath_MISSING {
+			return n
+		}
+	}
+	return nil
+}
+
+// inactiveHolder returns a drained or paused node that has the folder which a service is meant to use, or nil.
+// If the machine of the service has lost the folder, that of another node may be an outdated copy.
+func (r *Request) inactiveHolder(s *store.Snapshot, service *skep.StackService, m *api.Mount) *api.Node {
+	if r.isMissingOnItsMachine(s, service, m) {
+		return nil
+	}
+	for _, p := range service.GetMountFacts().GetPaths() {
+		n, exists := s.Nodes.Get(p.NodeId)
+		hasIt := exists && p.Path == m.Source && p.Kind != skep.NodePath_MISSING
+		if hasIt && !isActive(n) && model.MeetsConstraints(n, service.Spec.Task.GetPlacement()) {
 			return n
 		}
 	}

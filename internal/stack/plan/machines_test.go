@@ -188,3 +188,18 @@ func TestAPathOnADrainedMachineHasNotVanished(t *testing.T) {
 		t.Errorf("the plan advises an empty folder: %v", released.Problems)
 	}
 }
+
+func TestTheCopyOnADrainedMachineIsNotAdvisedForAPathThatHasVanished(t *testing.T) {
+	t.Parallel()
+	f := stacktest.New(t, 2)
+	f.MustApply(imageDB(withFolder(skep.NodePath_LOCAL_FOLDER, skep.NodePath_MISSING), readOnly))
+	drain(t, f, "n1")
+	ctx := access.With(t.Context(), access.Admin("root"))
+	plan, err := f.Plan(ctx, decided(ctx, f, imageDB(withFolder(skep.NodePath_MISSING, skep.NodePath_LOCAL_FOLDER), readOnly, newLevel)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if len(plan.Problems) == 0 || strings.Contains(plan.String(), "copy the folder") {
+		t.Errorf("got the problems %v, want one about node n0 alone", plan.Problems)
+	}
+}
