@@ -49,6 +49,8 @@ func runCase(t *testing.T, d *datadriven.TestData) string {
 			o.IgnoreUnsupported = true
 		case "several-machines":
 			o.Swarm = func(string) Swarm { return Swarm{SeveralMachines: true} }
+		case "last-ran-on-worker":
+			o.Swarm = func(string) Swarm { return Swarm{Node: "m1", SeveralMachines: true, Machines: []string{"w1"}} }
 		case "profile":
 			o.Profiles = arg.Vals
 		case "env-file":

@@ -62,24 +62,28 @@ func (t *translator) checkWritableFiles(m *relativeMount, services map[string]se
 	if t.swarm.Remote || !m.sent() || !m.Writable() || m.IsSent() {
 		return nil
 	}
+	users := slices.DeleteFunc(slices.Collect(maps.Values(services)), func(s serviceTranslator) bool {
+		return !slices.ContainsFunc(m.Uses, func(u mounts.Use) bool { return u.Service == s.serviceName(s.Name) })
+	})
 	isSentAway := func(s serviceTranslator) bool {
-		usesIt := slices.ContainsFunc(m.Uses, func(u mounts.Use) bool { return u.Service == s.serviceName(s.Name) })
-		return usesIt && s.nodeNamedByHostname() != "" && s.nodeNamedByHostname() != t.swarm.Node
+		return s.nodeNamedByHostname() != "" && s.nodeNamedByHostname() != t.swarm.Node
 	}
+	// The owner's own node.id constraint has always sent the files there, so it does after 'down' too.
+	followsProject := func(s serviceTranslator) bool { return s.declaredNode() == "" }
 	moveLater := ", and then run 'swarmctl stack move " + t.name + " --to NODE'"
 	var remedy string
 	switch isDeployed := len(t.swarm.Services) > 0; {
-	case slices.ContainsFunc(slices.Collect(maps.Values(services)), isSentAway):
+	case slices.ContainsFunc(users, isSentAway):
 		remedy = "deploy without the node.hostname constraint" + moveLater
-	case !t.swarm.RunsElsewhere():
+	case !t.swarm.RunsElsewhere(), !isDeployed && !slices.ContainsFunc(users, followsProject):
 		return nil
 	case isDeployed:
 		remedy = "first bring the project here with 'swarmctl stack move " + t.name + " --to " + t.ownNodeName() + "'"
 	default:
 		remedy = "deploy with '--node " + t.ownNodeName() + "'" + moveLater
 	}
-	return fmt.Errorf("%.200s has files on this machine, but its services run on another, where they could not write to them; %s; "+
-		"if they only read them, add :ro", m.path, remedy)
+	return fmt.Errorf("%.200s has files on this machine, but its services run on another, where they could not write to them; "+
+		"if they only read them, add :ro; otherwise %s", m.path, remedy)
 }
 
 // ownNodeName returns how a command refers to the node on this machine.
