@@ -19,6 +19,7 @@ import (
 	"skep/internal/state"
 	"skep/internal/state/collection"
 	"skep/internal/state/pair"
+	"skep/internal/volumes/claims"
 	"skep/model"
 	"skep/store"
 )
@@ -73,8 +74,11 @@ func (r *run) pull(ctx context.Context, spec *api.ServiceSpec, inUse map[string]
 	s, name := r.leader.planner.Store.Read(), spec.Annotations.Name
 	nodes := apply.NodesFor(s, spec)
 	others := slices.DeleteFunc(slices.Clone(nodes), func(n *api.Node) bool { return inUse[n.Id] })
-	if placement.IsSingle(spec) && len(others) < len(nodes) { // it takes the place of the displaced task
-		others = nil
+	if placement.IsSingle(spec) && len(others) < len(nodes) { // it joins its project, or takes the place of the displaced task
+		machines := placement.New(s, claims.NewIndex(s)).Machines(spec.Annotations.Labels[model.StackLabel])
+		others = slices.DeleteFunc(others, func(n *api.Node) bool {
+			return !slices.ContainsFunc(machines, func(m *skep.ServiceMachine) bool { return m.NodeId == n.Id })
+		})
 	}
 	nodes = append(slices.DeleteFunc(nodes, func(n *api.Node) bool { return !inUse[n.Id] }), others...)
 	nodes = nodes[:min(len(nodes), maxPullNodes)]
