@@ -41,7 +41,7 @@ type world struct {
 	data       map[slot]*datum
 	writes     int
 	placements map[string]*assignment // by task ID
-	raced      map[string]bool       // by task ID; see noteDeletion
+	raced      map[string]bool        // by task ID; see noteDeletion
 	// unsettled is set while the loops have not seen the latest answer.
 	unsettled bool
 	// losesNothing is set if no event justifies a start without the latest write.
