@@ -242,7 +242,7 @@ func (p *planner) planPaths(ctx context.Context, g group, m *skep.VolumeMove, so
 			f := pathFacts{
 				boundPath: b, source: source.Folders[i], destination: destination.Folders[i],
 				sharer: p.sharerOf(g, b, m.From.NodeId), occupant: p.occupantOf(g, b, m.To.NodeId),
-				isOutdatedThere: x.HasOutdatedFolder(p.s, m.To.NodeId, b.name), wasReceivedThere: x.HasReceived(m.To.NodeId, b.name),
+				isOutdatedThere: x.HasOutdatedFolder(p.s, m.To.NodeId, b.name), wasReceivedThere: x.HasReceived(p.s, m.To.NodeId, b.name),
 				ofDrain: m.Stack == "",
 			}
 			p.addPath(plan, f, m, paths)

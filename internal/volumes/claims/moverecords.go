@@ -44,9 +44,15 @@ func (x *Index) ArrivedAt(nodeID, service string) time.Time {
 	return time.Unix(0, int64(marks[0].Generation))
 }
 
-// HasReceived reports whether a node says that a move has copied a path to it.
-func (x *Index) HasReceived(nodeID, folder string) bool {
-	return len(x.Volume(nodeID, copyPrefix+folder).GetRecord().GetMarks()) > 0
+// HasReceived reports whether a move has copied a path to a node. The node records that only with its next report, so
+// the stored moves count too.
+func (x *Index) HasReceived(s *store.Snapshot, nodeID, folder string) bool {
+	isFolder := func(v *skep.MovedVolume) bool { return v.Name == folder }
+	hasCopied := func(m *skep.VolumeMove) bool {
+		return m.MovedAt != nil && m.To.GetNodeId() == nodeID && slices.ContainsFunc(m.Volumes, isFolder)
+	}
+	isRecorded := len(x.Volume(nodeID, copyPrefix+folder).GetRecord().GetMarks()) > 0
+	return isRecorded || slices.ContainsFunc(collection.VolumeMoves().All(s), hasCopied)
 }
 
 // hasMoved reports whether a stored move or any node says that a service has been moved.
