@@ -131,8 +131,8 @@ func contextsFor(servers []string) (names []string) {
 	return names
 }
 
-// stillHas asks whether a context still leads to a swarm, and that swarm still has a stack. Somebody else may have
-// removed the stack, or set the server up again.
+// stillHas asks whether a context still leads to a swarm, and that swarm still has a stack. The stack may have been
+// removed from another machine, or the server may have been set up again.
 func stillHas(ctx context.Context, contextName, swarmID, stack string) (has bool, _ error) {
 	conn := &connection{flags: targetFlags{context: contextName}, command: ctx, notices: io.Discard, unattended: true}
 	defer conn.release()

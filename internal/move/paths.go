@@ -174,7 +174,8 @@ func (f pathFacts) outcome() pathOutcome {
 func (f pathFacts) replacesEarlierCopy() bool {
 	arePlain := f.source.Kind == skep.InspectedFolder_PLAIN && f.destination.Kind == skep.InspectedFolder_PLAIN
 	isUsedThere := f.occupant != nil || len(f.destination.Outsiders) > 0
-	return !f.written && f.wasReceivedThere && arePlain && !isUsedThere && f.reasonForHand() == ""
+	isEarlierReadOnlyCopy := !f.written && f.wasReceivedThere
+	return isEarlierReadOnlyCopy && arePlain && !isUsedThere && f.reasonForHand() == ""
 }
 
 // destinationHasFiles is also true for a folder that is empty on both nodes.

@@ -150,7 +150,9 @@ func (t *tracker) schedule(now time.Time, f feeds) {
 func (t *tracker) closeFeeds(f feeds) {
 	for _, r := range t.readings {
 		betweenFeeds := r.feed == noFeed || r.stale
-		if r.drained && r.ended() || r.removed && (betweenFeeds || r.node.stalled) {
+		isReadToEnd := r.drained && r.ended()
+		isAbandoned := r.removed && (betweenFeeds || r.node.stalled)
+		if isReadToEnd || isAbandoned {
 			r.finished = true
 		}
 		if r.stale || r.finished {

@@ -66,7 +66,11 @@ func Unaccounted(s *store.Snapshot, snapshots []*skep.BackupSnapshot, latest *sk
 func (p *planner) accountedFor(snapshot *skep.BackupSnapshot) bool {
 	id := snapshot.DataId
 	hasIt := func(i *coverage.Item) bool { // its identity may have changed since
-		return i.Id == id || i.Name == snapshot.Name && !i.Lost() && (i.Hostname == snapshot.Hostname || p.movedSince(i, snapshot))
+		if i.Id == id {
+			return true
+		}
+		existsUnderSameName := i.Name == snapshot.Name && !i.Lost()
+		return existsUnderSameName && (i.Hostname == snapshot.Hostname || p.movedSince(i, snapshot))
 	}
 	claimsIt := func(c *skep.VolumeClaim) bool {
 		return claims.DataID(c) == id || coverage.OutputID(claims.DataID(c)) == id

@@ -153,7 +153,7 @@ func (h hostView) describeMissing(f *skep.InspectedFolder) {
 		return
 	}
 	isBelow := func(dir string) bool { return claims.Within(name, dir) || claims.Within(resolved, dir) }
-	// Whoever has created the project's folder there has chosen its disk.
+	// If the project's folder exists there, the owner has already chosen its disk.
 	onRootDisk := h.table.holderOf(resolved).point == "/" && !claims.Within(parent, f.Folder.ProjectPath)
 	switch holder := h.table.holderOf(resolved); {
 	case holder.kind == automount:

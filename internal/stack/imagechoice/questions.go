@@ -81,7 +81,8 @@ func (f *Facts) Unobtainable() (names []string) {
 	for _, s := range f.situations() {
 		reason, _ := s.decide()
 		isOnNode := slices.ContainsFunc(s.History.GetTags(), func(t *skep.NodeTag) bool { return t.Tag == s.tag && !t.Absent })
-		if s.deployed == nil && reason == Unpinned && s.mustPull() && !isOnNode && s.Lookups[s.tag].Missing {
+		needsFirstPull := s.deployed == nil && reason == Unpinned && s.mustPull()
+		if needsFirstPull && !isOnNode && s.Lookups[s.tag].Missing {
 			names = append(names, s.name)
 		}
 	}

@@ -67,7 +67,8 @@ func moveOf(s *store.Snapshot, t *api.Task) *skep.VolumeMove {
 	var found *skep.VolumeMove
 	for _, m := range collection.VolumeMoves().All(s) {
 		holdsTasks := m.Phase != skep.VolumeMove_COPYING && m.Phase != skep.VolumeMove_ENDED
-		if holdsTasks && (MovedVolume(s, m, t) != "" || Carries(s, m, t)) && (found == nil || m.Phase < found.Phase) {
+		isEarliest := found == nil || m.Phase < found.Phase
+		if holdsTasks && isEarliest && (MovedVolume(s, m, t) != "" || Carries(s, m, t)) {
 			found = m
 		}
 	}

@@ -20,7 +20,8 @@ func (x *Index) OutdatedFor(s *store.Snapshot, t *api.Task) []Copy {
 	for _, mount := range t.GetSpec().GetContainer().GetMounts() {
 		m, lasting := expand(mount.GetSource(), svc, t)
 		isWrittenFolder := KindOf(svc, mount) == Folder && !mount.GetReadonly() && !global
-		if !IsLocalVolume(mount) && !isWrittenFolder || !lasting || !global && x.Claims(s, svc, t, m) {
+		holdsLastingData := (IsLocalVolume(mount) || isWrittenFolder) && lasting
+		if !holdsLastingData || !global && x.Claims(s, svc, t, m) {
 			continue
 		}
 		superseded := x.supersededCopies(s, m)
