@@ -58,35 +58,26 @@ func (d *Disk) TakeInventory(ctx context.Context, request *skep.NodeTakeInventor
 			}
 		}
 	}
-	predecessors := d.composePredecessors(ctx, l, request.GetSuperseded())
-	uses := d.imageUses(ctx, l, predecessors)
-	tags := d.Engine.describeTags(ctx, request.GetTags(), usesContainerdStore(l.info))
-	failingChecks := d.Engine.failingComposeChecks(ctx, request.GetChecksOfProject(), l.ofCompose)
-	stale := d.copies.Stale(ctx, request.GetCopies())
-	moveRecords := d.moveRecords(ctx, l.info.DockerRootDir, request.GetStamps())
+	found := &skep.VolumeReport{Containers: tasks, BridgeNetworks: l.bridges, Neighbours: l.neighbours}
+	found.ComposePredecessors = d.composePredecessors(ctx, l, request.GetSuperseded())
+	found.ImageUses = d.imageUses(ctx, l, found.ComposePredecessors)
+	found.Tags = d.Engine.describeTags(ctx, request.GetTags(), usesContainerdStore(l.info))
+	found.FailingComposeChecks = d.Engine.failingComposeChecks(ctx, request.GetChecksOfProject(), l.ofCompose)
+	found.StaleCopies = d.copies.Stale(ctx, request.GetCopies())
+	found.MoveRecords = d.moveRecords(ctx, l.info.DockerRootDir, request.GetStamps())
 	d.Engine.stamping.Lock()
 	defer d.Engine.stamping.Unlock()
 	report := inventory.Take(vfs.OS(), named, request.GetStamps())
-	inventory.AddMoveRecords(report, moveRecords)
 	report.RunsWatchtower = slices.ContainsFunc(l.running, isWatchtower)
-	inventory.AddFiles(report, named, request.GetFiles())
-	writing, stopped := describeComposeContainers(l.ofCompose)
-	inventory.AddComposeContainers(report, writing)
-	folders, smallVolumes := d.composeFolders(ctx, l.ofCompose, mountpoints)
-	inventory.AddComposeFolders(report, folders)
-	inventory.AddComposeNames(report, d.composeNames(ctx, l))
-	inventory.AddBridges(report, l.bridges)
-	inventory.AddFailingComposeChecks(report, failingChecks)
-	inventory.AddStaleCopies(report, stale)
-	inventory.AddComposePredecessors(report, predecessors)
-	inventory.AddImages(report, uses, tags)
-	inventory.AddOtherComposeContainers(report, stopped, composeDuplicates(l))
-	inventory.AddSmallComposeVolumes(report, smallVolumes)
+	found.Files = inventory.ExamineFiles(named, request.GetFiles())
+	found.ComposeContainers, found.StoppedComposeContainers = describeComposeContainers(l.ofCompose)
+	found.ComposeDuplicates = composeDuplicates(l)
+	found.ComposeFolders, found.SmallComposeVolumes = d.composeFolders(ctx, l.ofCompose, mountpoints)
+	found.ComposeHostNames = d.composeNames(ctx, l)
 	if len(l.withoutNameServer) > 0 && machineHasNameServer(readMachineFile) {
-		inventory.AddTasksWithoutResolver(report, l.withoutNameServer)
+		found.TasksWithoutResolver = l.withoutNameServer
 	}
-	inventory.AddContainers(report, tasks)
-	inventory.AddNeighbours(report, l.neighbours)
+	inventory.Fill(report, found)
 	return report, nil
 }
 

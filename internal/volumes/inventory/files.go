@@ -8,15 +8,11 @@ import (
 	"slices"
 	"syscall"
 
-	"google.golang.org/protobuf/proto"
-
 	"skep/api/skep"
 )
 
-// AddFiles adds those of the requested files that it can examine to a report, as far as it has room.
-func AddFiles(report *skep.VolumeReport, volumes []Volume, requested []*skep.VolumeFile) {
-	const framing = 8
-	room := maxReportBytes - proto.Size(report)
+// ExamineFiles describes those of the requested files that it can examine.
+func ExamineFiles(volumes []Volume, requested []*skep.VolumeFile) (files []*skep.VolumeFile) {
 	for _, f := range requested {
 		found := &skep.VolumeFile{Volume: f.Volume, Path: f.Path}
 		var err error
@@ -26,10 +22,11 @@ func AddFiles(report *skep.VolumeReport, volumes []Volume, requested []*skep.Vol
 			}
 			found.HasContent, err = hasContent(volumes[i].Mountpoint, f.Path)
 		}
-		if size := proto.Size(found) + framing; err == nil && size <= room {
-			report.Files, room = append(report.Files, found), room-size
+		if err == nil {
+			files = append(files, found)
 		}
 	}
+	return files
 }
 
 // hasContent reports whether a path inside dir is anything but missing, an empty file or an empty folder.

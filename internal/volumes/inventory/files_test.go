@@ -10,7 +10,7 @@ import (
 	"skep/api/skep"
 )
 
-func TestAddFiles(t *testing.T) {
+func TestExamineFiles(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	in := func(name string) string { return filepath.Join(dir, name) }
@@ -23,9 +23,8 @@ func TestAddFiles(t *testing.T) {
 	for path := range want {
 		requested = append(requested, &skep.VolumeFile{Volume: "v", Path: path})
 	}
-	report, got := &skep.VolumeReport{}, map[string]bool{}
-	AddFiles(report, []Volume{{Reported: &skep.ReportedVolume{Name: "v"}, Mountpoint: dir}}, requested)
-	for _, f := range report.Files {
+	got := map[string]bool{}
+	for _, f := range ExamineFiles([]Volume{{Reported: &skep.ReportedVolume{Name: "v"}, Mountpoint: dir}}, requested) {
 		got[f.Path] = f.HasContent
 	}
 	if !maps.Equal(got, want) {

@@ -84,9 +84,3 @@ func readMoveRecords(disk vfs.FS, name string) (*skep.MoveRecords, error) {
 	}
 	return records, nil
 }
-
-// AddMoveRecords adds records to a report, as far as it has room. They come directly after the volumes.
-func AddMoveRecords(report *skep.VolumeReport, records []*skep.ReportedVolume) {
-	room := maxReportBytes - proto.Size(report)
-	report.MoveRecords = appendFitting(report.MoveRecords, records, &room)
-}

@@ -17,14 +17,8 @@ import (
 	"skep/vfs"
 )
 
-const (
-	// recordName is the file beside a volume's _data directory.
-	recordName = "skep-record"
-	// maxReportBytes bounds what one node adds to the replicated state.
-	maxReportBytes = 256 << 10
-	// framing is the most that a report adds to the size of one of its entries.
-	framing = 8
-)
+// recordName is the file beside a volume's _data directory.
+const recordName = "skep-record"
 
 // Volume is a named volume as its engine describes it.
 type Volume struct {
@@ -62,119 +56,6 @@ func Take(disk vfs.FS, volumes []Volume, stamps []*skep.VolumeStamp) *skep.Volum
 	}
 	slices.SortFunc(report.Volumes, byName)
 	return report
-}
-
-// appendFitting appends each message of added that fits into room, and reduces room by its size in bytes.
-func appendFitting[M proto.Message](list, added []M, room *int) []M {
-	for _, m := range added {
-		if size := proto.Size(m) + framing; size <= *room {
-			list = append(list, m)
-			*room -= size
-		}
-	}
-	return list
-}
-
-// AddComposeFolders adds folders to a report, as far as it has room.
-func AddComposeFolders(report *skep.VolumeReport, folders []*skep.ComposeFolder) {
-	room := maxReportBytes - proto.Size(report)
-	report.ComposeFolders = appendFitting(report.ComposeFolders, folders, &room)
-}
-
-// AddComposeContainers adds containers to a report, as far as it has room.
-func AddComposeContainers(report *skep.VolumeReport, containers []*skep.ComposeContainer) {
-	room := maxReportBytes - proto.Size(report)
-	report.ComposeContainers = appendFitting(report.ComposeContainers, containers, &room)
-}
-
-// AddOtherComposeContainers adds stopped containers and duplicates to a report, as far as they take at most half of its room.
-func AddOtherComposeContainers(report *skep.VolumeReport, stopped, duplicates []*skep.ComposeContainer) {
-	room := (maxReportBytes - proto.Size(report)) / 2
-	report.StoppedComposeContainers = appendFitting(report.StoppedComposeContainers, stopped, &room)
-	report.ComposeDuplicates = appendFitting(report.ComposeDuplicates, duplicates, &room)
-}
-
-// AddComposeNames adds host names to a report, if it has room for them.
-func AddComposeNames(report *skep.VolumeReport, names []*skep.ReplicaName) {
-	report.ComposeHostNames = names
-	if proto.Size(report) > maxReportBytes {
-		report.ComposeHostNames = nil
-	}
-}
-
-// AddBridges adds the names of bridge networks to a report, as far as it has room.
-func AddBridges(report *skep.VolumeReport, names []string) {
-	const maxBridges = 100
-	report.BridgeNetworks = slices.Sorted(slices.Values(names))[:min(len(names), maxBridges)]
-	if proto.Size(report) > maxReportBytes {
-		report.BridgeNetworks = nil
-	}
-}
-
-// AddNeighbours adds the containers on bridges to a report, if it has room for them.
-func AddNeighbours(report *skep.VolumeReport, neighbours []*skep.NetworkNeighbour) {
-	const maxNeighbours = 300
-	report.Neighbours = neighbours[:min(len(neighbours), maxNeighbours)]
-	if proto.Size(report) > maxReportBytes {
-		report.Neighbours = nil
-	}
-}
-
-// AddFailingComposeChecks adds checks to a report, if it has room for them.
-func AddFailingComposeChecks(report *skep.VolumeReport, checks []*skep.FailingComposeCheck) {
-	report.FailingComposeChecks = checks
-	if proto.Size(report) > maxReportBytes {
-		report.FailingComposeChecks = nil
-	}
-}
-
-// AddTasksWithoutResolver adds the IDs of tasks to a report, if it has room for them.
-func AddTasksWithoutResolver(report *skep.VolumeReport, ids []string) {
-	const maxTasks = 200
-	report.TasksWithoutResolver = slices.Sorted(slices.Values(ids))[:min(len(ids), maxTasks)]
-	if proto.Size(report) > maxReportBytes {
-		report.TasksWithoutResolver = nil
-	}
-}
-
-// AddStaleCopies adds the copies that differ from their files to a report, if they take at most half of its room.
-func AddStaleCopies(report *skep.VolumeReport, stale []*skep.CopyCheck) {
-	if 2*proto.Size(&skep.VolumeReport{StaleCopies: stale}) <= maxReportBytes-proto.Size(report) {
-		report.StaleCopies = stale
-	}
-}
-
-// AddSmallComposeVolumes adds anonymous volumes with little data to a report, if they take at most half of its room.
-func AddSmallComposeVolumes(report *skep.VolumeReport, volumes []*skep.ComposeFolder) {
-	if 2*proto.Size(&skep.VolumeReport{SmallComposeVolumes: volumes}) <= maxReportBytes-proto.Size(report) {
-		report.SmallComposeVolumes = volumes
-	}
-}
-
-// AddComposePredecessors adds predecessors to a report, as far as they take at most half of its room.
-func AddComposePredecessors(report *skep.VolumeReport, predecessors []*skep.ComposePredecessor) {
-	room := (maxReportBytes - proto.Size(report)) / 2
-	report.ComposePredecessors = appendFitting(report.ComposePredecessors, predecessors, &room)
-}
-
-// AddImages adds uses and tags to a report, as far as they take at most half of its room.
-func AddImages(report *skep.VolumeReport, uses []*skep.ImageUse, tags []*skep.NodeTag) {
-	room := (maxReportBytes - proto.Size(report)) / 2
-	report.ImageUses = appendFitting(report.ImageUses, uses, &room)
-	report.Tags = appendFitting(report.Tags, tags, &room)
-}
-
-// AddContainers adds the containers of tasks to a report, as far as it has room. It must come last.
-func AddContainers(report *skep.VolumeReport, containers []*skep.TaskContainer) {
-	slices.SortFunc(containers, func(a, b *skep.TaskContainer) int { return strings.Compare(a.TaskId, b.TaskId) })
-	room := maxReportBytes - proto.Size(report) - framing
-	for _, c := range containers {
-		if size := proto.Size(c) + framing; size <= room {
-			report.Containers = append(report.Containers, c)
-			room -= size
-		}
-	}
-	report.ContainersComplete = room >= 0 && len(report.Containers) == len(containers)
 }
 
 // updateRecord applies stamps to the record of a volume, and returns what is on the disk afterwards.

@@ -18,15 +18,15 @@ import (
 // dataDir stands for the data directory of an engine.
 const dataDir = "/docker"
 
-// addMoveRecords writes the stamps for folders, and adds their records to the report of m.
-func (w *world) addMoveRecords(m *machine, a *answer) {
+// moveRecords writes the stamps for folders, and returns the records that m reports.
+func (w *world) moveRecords(m *machine, stamps []*skep.VolumeStamp) []*skep.ReportedVolume {
 	w.must(m.disk.MkdirAll(dataDir, 0o700))
-	records, err := inventory.UpdateMoveRecords(m.disk, dataDir, a.request.Stamps)
+	records, err := inventory.UpdateMoveRecords(m.disk, dataDir, stamps)
 	w.must(err)
 	for _, r := range records {
 		r.Present = m.volumes[r.Name] != nil
 	}
-	inventory.AddMoveRecords(a.report, records)
+	return records
 }
 
 func inspectFolders(m *machine, requested []*skep.MovedVolume) (all []*skep.InspectedFolder) {

@@ -259,8 +259,10 @@ func (w *world) ask(m *machine) {
 		volumes = append(volumes, inventory.Volume{Reported: reported, Mountpoint: mountpoint(name)})
 	}
 	m.answer.report, m.answer.shows = inventory.Take(m.disk, volumes, m.answer.request.Stamps), w.dataOn(m)
-	w.addMoveRecords(m, m.answer)
-	inventory.AddContainers(m.answer.report, m.reportedContainers())
+	inventory.Fill(m.answer.report, &skep.VolumeReport{
+		MoveRecords: w.moveRecords(m, m.answer.request.Stamps),
+		Containers:  m.reportedContainers(),
+	})
 }
 
 // deliver records the answer that is on its way.
