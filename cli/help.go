@@ -6,21 +6,31 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 )
 
 const connectionHelp = `swarmctl uses the first of: --socket, --server, --context, $SWARM_SOCKET,
 $SWARM_HOST, $SWARM_CONTEXT, the current context, .skep/swarmd.sock in the
 working directory (if you own it), and /var/run/swarmd.sock.`
 
-// addHelpFooter ends the help of root with what applies to every command.
-func addHelpFooter(root *cobra.Command) {
+// customizeHelp lists switches by their names alone, and ends the help of root with what applies to every command.
+func customizeHelp(root *cobra.Command) {
 	help := root.HelpFunc()
 	root.SetHelpFunc(func(c *cobra.Command, args []string) {
+		c.Flags().VisitAll(omitBooleanValues)
 		help(c, args)
 		if c == root {
 			fmt.Fprintf(c.OutOrStdout(), "\n%s\n\n%s\n", connectionHelp, exitHelp)
 		}
 	})
+}
+
+// omitBooleanValues keeps pflag from printing "[=true|false]" after a switch. The wrapper hides the method IsBoolFlag,
+// which parsing does not need.
+func omitBooleanValues(f *pflag.Flag) {
+	if f.Value.Type() == "bool" {
+		f.Value = struct{ pflag.Value }{f.Value}
+	}
 }
 
 // helpSection is a heading in a command's help, with the names of the subcommands below it.

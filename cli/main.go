@@ -109,7 +109,7 @@ func newRootCommand(a *app) *cobra.Command {
 	root.AddCommand(newUpCommand(a), newPlanCommand(a), newRollbackCommand(a), newStopCommand(a), newStartCommand(a), newRestartCommand(a))
 	root.AddCommand(newStatusCommand(a, "status", "Show problems, services, sites, the last deploy and backup"),
 		newStatusCommand(a, "ps", "The same as status"), newProjectLogsCommand(a), newExecCommand(a), newRunCommand(a))
-	addHelpFooter(root)
+	customizeHelp(root)
 	groupCommands(root)
 	addUsageHints(root)
 	return root
