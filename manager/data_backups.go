@@ -12,6 +12,7 @@ import (
 	"skep/internal/backup/runs"
 	"skep/internal/images/imageserver"
 	"skep/internal/stack/backupchoice"
+	"skep/internal/state/swarmds"
 	"skep/internal/tunnel/relay"
 	"skep/internal/userport/guard"
 	"skep/store"
@@ -34,7 +35,7 @@ func (m *Manager) backupDamage() runs.DamageRecorder {
 	return runs.DamageRecorder{Store: m.store, Log: m.cfg.Log}
 }
 
-func (m *Manager) askAboutBackups(links *relay.Links) runs.AskFunc {
+func (m *Manager) askAboutBackups(links *relay.Links) swarmds.Ask {
 	return m.backupDamage().Watching(runs.RecordingHolders(m.store, links.Ask))
 }
 

@@ -32,7 +32,7 @@ func (p *planner) networksAtSource(ctx context.Context, g group, from *skep.Move
 		return nil
 	}
 	n, _ := p.s.Nodes.Get(from.NodeId)
-	return hostsettings.Ask(p.nodes.Ask).Networks(ctx, p.s, pair.MachineOf(p.s.Nodes.Get, n), names)
+	return hostsettings.Networks(ctx, p.nodes.Ask, p.s, pair.MachineOf(p.s.Nodes.Get, n), names)
 }
 
 // splitNetworks returns what keeps one volume from moving: its project shares a local network with others.

@@ -47,7 +47,7 @@ func (s *Server) PlanVolumeMoves(ctx context.Context, r *skep.PlanVolumeMovesReq
 		return nil, unsupported
 	}
 	if r.GetTo() != "" {
-		hostsettings.Ask(s.Mover.Nodes.Ask).Refresh(ctx, s.Store, r.To)
+		hostsettings.Refresh(ctx, s.Mover.Nodes.Ask, s.Store, r.To)
 	}
 	current, err := s.reported(ctx, r)
 	if err != nil {

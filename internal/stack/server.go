@@ -19,6 +19,7 @@ import (
 	"skep/internal/stack/leader"
 	"skep/internal/stack/plan"
 	"skep/internal/state"
+	"skep/internal/state/swarmds"
 	"skep/model"
 )
 
@@ -30,7 +31,7 @@ type Server struct {
 	// Inspect, if set, gives services their MountFacts.
 	Inspect func(context.Context, []*skep.StackService)
 	// Ask, if set, reaches the nodes, which say what they have for host settings.
-	Ask hostsettings.Ask
+	Ask swarmds.Ask
 	// Names, if set, reserves the names of containers on the nodes. Its caller runs it.
 	Names *reservednames.Keeper
 }

@@ -11,6 +11,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/state"
 	"skep/internal/state/pair"
+	"skep/internal/state/swarmds"
 	"skep/model"
 	"skep/store"
 )
@@ -18,12 +19,9 @@ import (
 // askTimeout leaves the nodes time to connect to a new leader.
 const askTimeout = 10 * time.Second
 
-// Ask sends a request to the swarmd of a machine and returns its reply.
-type Ask func(context.Context, pair.Machine, *skep.ManagerMessage) (*skep.NodeMessage, error)
-
 // OnEngines returns the defined volumes of the paired engines. It skips a node that is down or too old
 // to tell. It fails if another node does not answer, unless that one is drained.
-func OnEngines(ctx context.Context, s *store.Snapshot, ask Ask) (Definitions, error) {
+func OnEngines(ctx context.Context, s *store.Snapshot, ask swarmds.Ask) (Definitions, error) {
 	machines := slices.DeleteFunc(slices.Collect(pair.Machines(s.Nodes.Get, s.Nodes.All())), func(m pair.Machine) bool {
 		return !m.Paired() || model.NodeLost(m.Engine) || model.NodeLost(m.Swarmd)
 	})
@@ -42,7 +40,7 @@ func OnEngines(ctx context.Context, s *store.Snapshot, ask Ask) (Definitions, er
 	return slices.Concat(found...), cmp.Or(errs...)
 }
 
-func onEngine(ctx context.Context, m pair.Machine, ask Ask, advice string) (Definitions, error) {
+func onEngine(ctx context.Context, m pair.Machine, ask swarmds.Ask, advice string) (Definitions, error) {
 	request := &skep.ManagerMessage_ListVolumes{ListVolumes: &skep.NodeListVolumes{}}
 	reply, err := ask(ctx, m, &skep.ManagerMessage{Message: request})
 	drained := m.Engine.GetSpec().GetAvailability() == api.NodeSpec_DRAIN

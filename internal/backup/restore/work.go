@@ -8,6 +8,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/state"
 	"skep/internal/state/collection"
+	"skep/internal/state/swarmds"
 	"skep/internal/volumes/operation"
 	"skep/store"
 )
@@ -15,7 +16,7 @@ import (
 // Restorer runs the restores of a leader. All exported fields are required.
 type Restorer struct {
 	Store *store.Store
-	Ask   operation.Sender
+	Ask   swarmds.Ask
 	// Audit records that a command runs in a task.
 	Audit         func(ctx context.Context, action, detail string)
 	CreateService func(context.Context, *api.CreateServiceRequest) (*api.CreateServiceResponse, error)

@@ -11,6 +11,7 @@ import (
 	"skep/internal/backup/restic"
 	"skep/internal/state"
 	"skep/internal/state/pair"
+	"skep/internal/state/swarmds"
 	"skep/store"
 )
 
@@ -46,7 +47,7 @@ func (d DamageRecorder) Record(ctx context.Context, in *skep.BackupRepository, f
 }
 
 // Watching returns an ask that records the damage in the replies of nodes.
-func (d DamageRecorder) Watching(ask AskFunc) AskFunc {
+func (d DamageRecorder) Watching(ask swarmds.Ask) swarmds.Ask {
 	return func(ctx context.Context, m pair.Machine, message *skep.ManagerMessage) (*skep.NodeMessage, error) {
 		reply, err := ask(ctx, m, message)
 		repository := message.GetBackup().GetRepository()

@@ -10,14 +10,12 @@ import (
 	"skep/api/skep"
 	"skep/internal/backup/coverage"
 	"skep/internal/state/pair"
+	"skep/internal/state/swarmds"
 	"skep/store"
 )
 
-// AskFunc sends a request to the swarmd of a machine.
-type AskFunc = func(context.Context, pair.Machine, *skep.ManagerMessage) (*skep.NodeMessage, error)
-
 // RecordingHolders returns an ask that first adds a machine to the plan's key holders, if the request has the credentials.
-func RecordingHolders(st *store.Store, ask AskFunc) AskFunc {
+func RecordingHolders(st *store.Store, ask swarmds.Ask) swarmds.Ask {
 	return func(ctx context.Context, m pair.Machine, message *skep.ManagerMessage) (*skep.NodeMessage, error) {
 		if message.GetBackup().GetRepository() != nil {
 			if err := (&Leader{Store: st}).recordHolders(ctx, m); err != nil {

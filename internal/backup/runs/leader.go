@@ -20,7 +20,7 @@ import (
 	"skep/internal/jobs/schedule"
 	"skep/internal/state"
 	"skep/internal/state/collection"
-	"skep/internal/state/pair"
+	"skep/internal/state/swarmds"
 	"skep/internal/volumes/operation"
 	"skep/model"
 	"skep/store"
@@ -58,9 +58,8 @@ type Leader struct {
 	skep.UnimplementedDataBackupsServer
 	skep.UnimplementedUpdateBackupsServer
 	Store *store.Store
-	// Ask sends a request to the swarmd of a machine. An error continues a sentence about the node.
-	Ask  func(context.Context, pair.Machine, *skep.ManagerMessage) (*skep.NodeMessage, error)
-	Open func(*skep.BackupRepository) Repository
+	Ask   swarmds.Ask
+	Open  func(*skep.BackupRepository) Repository
 	// AuthorizeCommand returns why the backup command of a service must not run in a task. It audits the decision.
 	AuthorizeCommand func(context.Context, *store.Snapshot, *api.Service, *api.Task) error
 	// Current returns the state of the swarm with the reports that the nodes give now.

@@ -31,8 +31,7 @@ const (
 type machine struct {
 	*Keeper
 	id   string
-	wake chan struct{}
-	stop context.CancelFunc
+	wake <-chan struct{}
 
 	// version is that of the last reply. It is empty if the next request needs an answer at once.
 	version string

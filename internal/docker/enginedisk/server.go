@@ -16,6 +16,7 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/state/pair"
+	"skep/internal/state/swarmds"
 	"skep/model"
 	"skep/store"
 )
@@ -32,8 +33,7 @@ type Server struct {
 	skep.UnimplementedEngineDisksServer
 	Store     *store.Store
 	ClusterID string
-	// Ask sends a request to the swarmd of a machine and returns its reply.
-	Ask func(context.Context, pair.Machine, *skep.ManagerMessage) (*skep.NodeMessage, error)
+	Ask       swarmds.Ask
 	// Audit records an action of the user in ctx.
 	Audit func(ctx context.Context, action, target, detail string) error
 	Log   *slog.Logger

@@ -99,7 +99,7 @@ func stoppedWithOwner(t *api.Task) *api.Task {
 func (m *machine) start(ctx context.Context, t, owner *api.Task) {
 	settings := state.HostSettingsOf(t.GetSpec())
 	request := &skep.ClientStart{Name: containerName(t), NetworkOf: containerName(owner), AfterHealthy: settings.AfterHealthy}
-	reply, err := m.Ask.send(ctx, m.current(), &skep.NodeHostRequest{Step: &skep.NodeHostRequest_Start{Start: request}}, stepTimeout)
+	reply, err := send(ctx, m.Ask, m.current(), &skep.NodeHostRequest{Step: &skep.NodeHostRequest_Start{Start: request}}, stepTimeout)
 	if err != nil {
 		m.noteFailure(ctx, t, err)
 		return

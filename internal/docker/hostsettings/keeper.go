@@ -3,61 +3,37 @@ package hostsettings
 import (
 	"context"
 	"log/slog"
-	"sync"
-	"time"
 
 	"skep/api"
 	"skep/internal/state"
 	"skep/internal/state/pair"
+	"skep/internal/state/swarmds"
 	"skep/store"
 )
 
 // Keeper takes the tasks with host settings through their steps. All fields are required.
 type Keeper struct {
 	Store *store.Store
-	Ask   Ask
+	Ask   swarmds.Ask
 	Log   *slog.Logger
 }
 
-// Run works until ctx is done. Only the leader runs it. Each machine has a goroutine, so that one which hangs delays no other.
+// Run works until ctx is done. Only the leader runs it.
 func (k *Keeper) Run(ctx context.Context) error {
-	s, changes := k.Store.SubscribeWhere(concernsKeeper, 1,
-		store.KindKey(store.KindTask), store.KindKey(store.KindService), store.KindKey(store.KindNode))
-	defer changes.Close()
-	machines := map[string]*machine{} // by the engine's node ID
-	var running sync.WaitGroup
-	defer running.Wait()
-	for {
-		for m := range pair.Machines(s.Nodes.Get, s.Nodes.All()) {
-			if id := m.Engine.GetId(); m.Paired() && machines[id] == nil {
-				added := newMachine(k, id)
-				machines[id] = added
-				running.Go(func() { added.run(ctx) })
-			}
-		}
-		var retry <-chan time.Time
-		for id, m := range machines {
-			if _, exists := s.Nodes.Get(id); !exists {
-				close(m.wake)
-				delete(machines, id)
-				continue
-			}
-			if !k.tidy(ctx, s, id) {
-				retry = time.After(retryInterval)
-			}
-			select {
-			case m.wake <- struct{}{}:
-			default:
-			}
-		}
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-retry:
-		case <-changes.Ready():
-		}
-		s = changes.Resync()
-	}
+	swarmds.Runner{
+		Store:         k.Store,
+		Keys:          []store.Key{store.KindKey(store.KindTask), store.KindKey(store.KindService), store.KindKey(store.KindNode)},
+		Concerns:      concernsKeeper,
+		Follow:        k.follow,
+		BeforeWake:    k.tidy,
+		RetryInterval: retryInterval,
+	}.Run(ctx)
+	return nil
+}
+
+func (k *Keeper) follow(ctx context.Context, nodeID string, wake <-chan struct{}) {
+	m := &machine{Keeper: k, id: nodeID, steps: newSteps()}
+	m.run(ctx, wake)
 }
 
 func concernsKeeper(c store.Change) bool {

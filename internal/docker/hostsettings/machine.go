@@ -30,31 +30,20 @@ const (
 type machine struct {
 	*Keeper
 	id string
-	// wake is closed when the node has been removed.
-	wake chan struct{}
 
 	surveyed   []state.Need
 	surveyedAt time.Time
 	steps      *steps
 }
 
-func newMachine(k *Keeper, id string) *machine {
-	return &machine{Keeper: k, id: id, wake: make(chan struct{}, 1), steps: newSteps()}
-}
-
-func (m *machine) run(ctx context.Context) {
+func (m *machine) run(ctx context.Context, wake <-chan struct{}) {
 	defer m.steps.goroutines.Wait()
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
 	var due <-chan time.Time
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case _, exists := <-m.wake:
-			if !exists {
-				return
-			}
+		case <-wake:
 			m.steps.allowRepeats()
 		case <-due:
 			m.steps.allowRepeats()
@@ -135,7 +124,7 @@ func (m *machine) survey(ctx context.Context, needs []state.Need, urgent bool) (
 	if !urgent && slices.Equal(needs, m.surveyed) && time.Since(m.surveyedAt) < surveyInterval {
 		return nil, nil
 	}
-	lacking, err := m.Ask.survey(ctx, m.current(), needs)
+	lacking, err := survey(ctx, m.Ask, m.current(), needs)
 	if err != nil {
 		return nil, err
 	}
@@ -159,7 +148,7 @@ func (m *machine) exchange(ctx context.Context, t *api.Task) {
 		m.edit(ctx, t, func(t *api.Task) { setState(t, api.TaskState_REJECTED, "preparing", err.Error()) })
 		return
 	}
-	reply, err := m.Ask.send(ctx, m.current(), &skep.NodeHostRequest{Step: &skep.NodeHostRequest_Exchange{Exchange: request}}, stepTimeout)
+	reply, err := send(ctx, m.Ask, m.current(), &skep.NodeHostRequest{Step: &skep.NodeHostRequest_Exchange{Exchange: request}}, stepTimeout)
 	if err != nil {
 		m.noteFailure(ctx, t, err)
 		return
@@ -198,7 +187,7 @@ func (m *machine) cleanUp(ctx context.Context) {
 		return
 	}
 	m.steps.beginCleanup(cleanup, func() error {
-		_, err := m.Ask.send(ctx, m.current(), &skep.NodeHostRequest{Step: &skep.NodeHostRequest_Cleanup{Cleanup: cleanup}}, stepTimeout)
+		_, err := send(ctx, m.Ask, m.current(), &skep.NodeHostRequest{Step: &skep.NodeHostRequest_Cleanup{Cleanup: cleanup}}, stepTimeout)
 		return err
 	})
 }

@@ -10,6 +10,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/state"
 	"skep/internal/state/pair"
+	"skep/internal/state/swarmds"
 	"skep/internal/volumes/claims"
 	"skep/internal/workload/pin"
 	"skep/internal/workload/stopdelay"
@@ -21,10 +22,7 @@ import (
 
 const surveyTimeout = 15 * time.Second
 
-// Ask sends a request to the swarmd of a machine and returns its reply.
-type Ask func(context.Context, pair.Machine, *skep.ManagerMessage) (*skep.NodeMessage, error)
-
-func (ask Ask) send(ctx context.Context, m pair.Machine, r *skep.NodeHostRequest, timeout time.Duration) (*skep.NodeHostReply, error) {
+func send(ctx context.Context, ask swarmds.Ask, m pair.Machine, r *skep.NodeHostRequest, timeout time.Duration) (*skep.NodeHostReply, error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	reply, err := ask(ctx, m, &skep.ManagerMessage{Message: &skep.ManagerMessage_Host{Host: r}})
@@ -32,15 +30,15 @@ func (ask Ask) send(ctx context.Context, m pair.Machine, r *skep.NodeHostRequest
 }
 
 // survey returns those of needs that m lacks now.
-func (ask Ask) survey(ctx context.Context, m pair.Machine, needs []state.Need) ([]state.Need, error) {
-	reply, err := ask.surveyWith(ctx, m, needs, nil)
+func survey(ctx context.Context, ask swarmds.Ask, m pair.Machine, needs []state.Need) ([]state.Need, error) {
+	reply, err := surveyWith(ctx, ask, m, needs, nil)
 	return convert[state.Need](reply.GetLacking()), err
 }
 
 // surveyWith also asks m to describe some local networks.
-func (ask Ask) surveyWith(ctx context.Context, m pair.Machine, needs []state.Need, networks []string) (*skep.NodeHostReply, error) {
+func surveyWith(ctx context.Context, ask swarmds.Ask, m pair.Machine, needs []state.Need, networks []string) (*skep.NodeHostReply, error) {
 	survey := &skep.HostSurvey{Needs: convert[string](needs), Networks: networks}
-	reply, err := ask.send(ctx, m, &skep.NodeHostRequest{Step: &skep.NodeHostRequest_Survey{Survey: survey}}, surveyTimeout)
+	reply, err := send(ctx, ask, m, &skep.NodeHostRequest{Step: &skep.NodeHostRequest_Survey{Survey: survey}}, surveyTimeout)
 	if model.KindOf(err) == model.Unimplemented {
 		return &skep.NodeHostReply{Lacking: []string{string(state.NeedSwarmd)}}, nil
 	}
@@ -69,7 +67,7 @@ func without(needs, others []state.Need) []state.Need {
 func common(needs, others []state.Need) []state.Need { return without(needs, without(needs, others)) }
 
 // Survey adds to the facts of each service with host settings what the paired nodes say about its needs.
-func Survey(ctx context.Context, s *store.Snapshot, ask Ask, services []*skep.StackService) {
+func Survey(ctx context.Context, s *store.Snapshot, ask swarmds.Ask, services []*skep.StackService) {
 	var all []state.Need
 	var tasks []*api.TaskSpec
 	for _, service := range services {
@@ -88,7 +86,7 @@ func Survey(ctx context.Context, s *store.Snapshot, ask Ask, services []*skep.St
 	var calls sync.WaitGroup
 	for i, m := range machines {
 		calls.Go(func() {
-			replies[i], errs[i] = ask.surveyWith(ctx, m, state.NeedSetOf(all).All(), networks)
+			replies[i], errs[i] = surveyWith(ctx, ask, m, state.NeedSetOf(all).All(), networks)
 		})
 	}
 	calls.Wait()
@@ -163,7 +161,7 @@ func RecordSurvey(tx *store.Tx, facts *skep.MountFacts) error {
 
 // Refresh records the needs that a node has come to meet since its last survey, as when the user has just created a
 // network there. If it fails, the record stays as it is.
-func (ask Ask) Refresh(ctx context.Context, st *store.Store, nodeID string) {
+func Refresh(ctx context.Context, ask swarmds.Ask, st *store.Store, nodeID string) {
 	s := st.Read()
 	n, exists := s.Nodes.Get(nodeID)
 	if !exists {
@@ -177,7 +175,7 @@ func (ask Ask) Refresh(ctx context.Context, st *store.Store, nodeID string) {
 	if len(unmet) == 0 {
 		return
 	}
-	lacking, err := ask.survey(ctx, m, unmet)
+	lacking, err := survey(ctx, ask, m, unmet)
 	if err != nil {
 		return
 	}

@@ -10,6 +10,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/state"
 	"skep/internal/state/pair"
+	"skep/internal/state/swarmds"
 	"skep/internal/volumes/claims"
 	"skep/internal/workload/pin"
 	"skep/model"
@@ -20,7 +21,7 @@ import (
 type NetworkServer struct {
 	skep.UnimplementedLocalNetworksServer
 	Store *store.Store
-	Ask   Ask
+	Ask   swarmds.Ask
 	// AwaitPairing returns once no engine is about to be paired.
 	AwaitPairing func(context.Context) error
 	// WithReports returns the state of Store with the reports that the nodes give now.
@@ -69,7 +70,7 @@ func (server *NetworkServer) list(ctx context.Context, s *store.Snapshot, names 
 	found := make([][]*skep.LocalNetwork, len(machines))
 	var calls sync.WaitGroup
 	for i, m := range machines {
-		calls.Go(func() { found[i] = server.Ask.Networks(ctx, s, m, names) })
+		calls.Go(func() { found[i] = Networks(ctx, server.Ask, s, m, names) })
 	}
 	calls.Wait()
 	networks := slices.Concat(found...)
@@ -91,8 +92,8 @@ func pairedMachines(s *store.Snapshot) []pair.Machine {
 }
 
 // Networks returns those of some local networks that m has, with the containers on them that are no tasks.
-func (ask Ask) Networks(ctx context.Context, s *store.Snapshot, m pair.Machine, names []string) []*skep.LocalNetwork {
-	reply, err := ask.surveyWith(ctx, m, []state.Need{state.NeedLocalNetworks}, names)
+func Networks(ctx context.Context, ask swarmds.Ask, s *store.Snapshot, m pair.Machine, names []string) []*skep.LocalNetwork {
+	reply, err := surveyWith(ctx, ask, m, []state.Need{state.NeedLocalNetworks}, names)
 	networks := reply.GetNetworks()
 	if err != nil || len(reply.GetLacking()) > 0 {
 		reported := claims.NewIndex(s).Inventory(m.Engine.GetId()).GetReport().GetBridgeNetworks()
@@ -156,7 +157,8 @@ func (server *NetworkServer) RemoveLocalNetworks(ctx context.Context, r *skep.Re
 	for _, m := range pairedMachines(s) {
 		node := state.NodeName(m.Engine)
 		removal := &skep.NetworkRemoval{Stack: r.Stack, UsedByServices: networksUsedOn(s, m.Engine.GetId())}
-		reply, err := server.Ask.send(ctx, m, &skep.NodeHostRequest{Step: &skep.NodeHostRequest_RemoveNetworks{RemoveNetworks: removal}}, surveyTimeout)
+		request := &skep.NodeHostRequest{Step: &skep.NodeHostRequest_RemoveNetworks{RemoveNetworks: removal}}
+		reply, err := send(ctx, server.Ask, m, request, surveyTimeout)
 		if createsNone := model.KindOf(err) == model.Unimplemented; err != nil && !createsNone {
 			response.FailedNodes = append(response.FailedNodes, node)
 		}

@@ -5,19 +5,20 @@ import (
 	"sync"
 
 	"skep/api/skep"
+	"skep/internal/state/swarmds"
 	"skep/store"
 )
 
 // PortHolders asks the paired nodes who has some ports, and returns the replies by the IDs of their engines. A node that
 // does not answer has a nil reply, and a swarmd up to 0.10.0 lists no holders.
-func (ask Ask) PortHolders(ctx context.Context, s *store.Snapshot, ports []uint32) map[string]*skep.NodeHostReply {
+func PortHolders(ctx context.Context, ask swarmds.Ask, s *store.Snapshot, ports []uint32) map[string]*skep.NodeHostReply {
 	request := &skep.NodeHostRequest{Step: &skep.NodeHostRequest_Survey{Survey: &skep.HostSurvey{Ports: ports}}}
 	machines := pairedMachines(s)
 	replies := make([]*skep.NodeHostReply, len(machines))
 	var calls sync.WaitGroup
 	for i, m := range machines {
 		if !m.EngineHangs() {
-			calls.Go(func() { replies[i], _ = ask.send(ctx, m, request, surveyTimeout) })
+			calls.Go(func() { replies[i], _ = send(ctx, ask, m, request, surveyTimeout) })
 		}
 	}
 	calls.Wait()

@@ -13,6 +13,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/state"
 	"skep/internal/state/pair"
+	"skep/internal/state/swarmds"
 	"skep/model"
 	"skep/store"
 )
@@ -29,7 +30,7 @@ const (
 // Keeper tells the paired nodes which names to reserve. All exported fields are required.
 type Keeper struct {
 	Store *store.Store
-	Ask   func(context.Context, pair.Machine, *skep.ManagerMessage) (*skep.NodeMessage, error)
+	Ask   swarmds.Ask
 	Log   *slog.Logger
 
 	mu    sync.Mutex
@@ -47,48 +48,19 @@ type node struct {
 	projects map[string]bool
 }
 
-// Run works until ctx is done. Only the leader runs it. Each machine has a goroutine, so that one which hangs delays no other.
+// Run works until ctx is done. Only the leader runs it.
 func (k *Keeper) Run(ctx context.Context) error {
 	k.mu.Lock()
 	k.nodes = nil // another manager may have led since
 	k.mu.Unlock()
-	s, changes := k.Store.SubscribeWhere(concernsKeeper, 1,
-		store.KindKey(store.KindTask), store.KindKey(store.KindService), store.KindKey(store.KindNode))
-	defer changes.Close()
-	wakes := map[string]chan struct{}{}
-	var running sync.WaitGroup
-	defer running.Wait()
-	for {
-		for m := range pair.Machines(s.Nodes.Get, s.Nodes.All()) {
-			if id := m.Engine.GetId(); m.Paired() && wakes[id] == nil {
-				wake := make(chan struct{}, 1)
-				wakes[id] = wake
-				running.Go(func() { k.follow(ctx, id, wake) })
-			}
-		}
-		for id, wake := range wakes {
-			if _, exists := s.Nodes.Get(id); !exists {
-				close(wake)
-				delete(wakes, id)
-				continue
-			}
-			select {
-			case wake <- struct{}{}:
-			default:
-			}
-		}
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-changes.Ready():
-		}
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-time.After(changePause):
-		}
-		s = changes.Resync()
-	}
+	swarmds.Runner{
+		Store:       k.Store,
+		Keys:        []store.Key{store.KindKey(store.KindTask), store.KindKey(store.KindService), store.KindKey(store.KindNode)},
+		Concerns:    concernsKeeper,
+		ChangePause: changePause,
+		Follow:      k.follow,
+	}.Run(ctx)
+	return nil
 }
 
 func concernsKeeper(c store.Change) bool {
@@ -105,7 +77,7 @@ func concernsKeeper(c store.Change) bool {
 	return !isTask // a service or a node was removed
 }
 
-// follow keeps one node up to date, until ctx is done or wake is closed.
+// follow keeps one node up to date, until ctx is done.
 func (k *Keeper) follow(ctx context.Context, nodeID string, wake <-chan struct{}) {
 	var due <-chan time.Time
 	for {
@@ -113,10 +85,7 @@ func (k *Keeper) follow(ctx context.Context, nodeID string, wake <-chan struct{}
 		case <-ctx.Done():
 			return
 		case <-due:
-		case _, exists := <-wake:
-			if !exists {
-				return
-			}
+		case <-wake:
 		}
 		next, err := k.send(ctx, nodeID)
 		if err != nil {

@@ -13,6 +13,7 @@ import (
 	"skep/internal/observe/redact"
 	"skep/internal/state"
 	"skep/internal/state/pair"
+	"skep/internal/state/swarmds"
 	"skep/internal/text/escape"
 	"skep/internal/workload/converge"
 	"skep/model"
@@ -34,7 +35,7 @@ const (
 type Reader struct {
 	Snapshot *store.Snapshot
 	// Ask sends a request to the swarmd of a machine and returns its reply. If it is nil, no node is asked.
-	Ask func(context.Context, pair.Machine, *skep.ManagerMessage) (*skep.NodeMessage, error)
+	Ask swarmds.Ask
 }
 
 // AddToTask completes the explanation of a task.

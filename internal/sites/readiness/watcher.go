@@ -14,7 +14,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/sites/verdict"
 	"skep/internal/state"
-	"skep/internal/state/pair"
+	"skep/internal/state/swarmds"
 	"skep/model"
 	"skep/store"
 )
@@ -34,9 +34,8 @@ const (
 // Watcher asks the nodes where tasks listen, what they answer and how busy they are. All fields are required.
 type Watcher struct {
 	Store *store.Store
-	// Ask sends a request to the swarmd of a machine and returns its reply.
-	Ask func(context.Context, pair.Machine, *skep.ManagerMessage) (*skep.NodeMessage, error)
-	Log *slog.Logger
+	Ask   swarmds.Ask
+	Log   *slog.Logger
 }
 
 // watch is a task that the watcher reads.

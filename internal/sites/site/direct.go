@@ -14,16 +14,14 @@ import (
 	"skep/internal/sites/verdict"
 	"skep/internal/state"
 	"skep/internal/state/pair"
+	"skep/internal/state/swarmds"
 	"skep/store"
 )
-
-// Ask sends a request to the swarmd of a machine and returns its reply.
-type Ask = func(context.Context, pair.Machine, *skep.ManagerMessage) (*skep.NodeMessage, error)
 
 // AskTask requests some sites of svc from a task, and returns the answers by host. There are none if its node is unpaired
 // or too old to send them. judgedID is the task's ID if the answers decide about it, so that a late one counts, or else "".
 func (svc Service) AskTask(
-	ctx context.Context, s *store.Snapshot, ask Ask, to *api.Task, sites []Site, judgedID string,
+	ctx context.Context, s *store.Snapshot, ask swarmds.Ask, to *api.Task, sites []Site, judgedID string,
 ) (map[string]*skep.SiteAnswer, error) {
 	node, _ := s.Nodes.Get(to.GetNodeId())
 	machine, requests := pair.MachineOf(s.Nodes.Get, node), svc.DirectRequests(s, to, sites)

@@ -18,7 +18,7 @@ import (
 	"skep/internal/sites/verdict"
 	"skep/internal/state"
 	"skep/internal/state/collection"
-	"skep/internal/state/pair"
+	"skep/internal/state/swarmds"
 	"skep/model"
 	"skep/store"
 )
@@ -33,8 +33,7 @@ const (
 // The orchestrator stops the old task accordingly. All fields are required.
 type Markers struct {
 	Store *store.Store
-	// Ask sends a request to the swarmd of a machine and returns its reply.
-	Ask func(context.Context, pair.Machine, *skep.ManagerMessage) (*skep.NodeMessage, error)
+	Ask   swarmds.Ask
 	// Supported returns an error if a manager may give its proxy routes without markers.
 	Supported func() error
 	Log       *slog.Logger

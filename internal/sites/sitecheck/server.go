@@ -16,6 +16,7 @@ import (
 	"skep/internal/state"
 	"skep/internal/state/collection"
 	"skep/internal/state/pair"
+	"skep/internal/state/swarmds"
 	"skep/store"
 )
 
@@ -25,8 +26,7 @@ const interval, followUp = time.Minute, 10 * time.Second
 // Config configures a Server. All fields are required.
 type Config struct {
 	Store *store.Store
-	// Ask sends a request to the swarmd of a machine and returns its reply.
-	Ask func(context.Context, pair.Machine, *skep.ManagerMessage) (*skep.NodeMessage, error)
+	Ask   swarmds.Ask
 	// Problems returns the problems that the health report has for some findings, which are keyed by service ID. With
 	// restricted, they name nothing of the proxy's stack.
 	Problems func(now time.Time, s *store.Snapshot, findings map[string]*skep.ServiceFindings, restricted bool) []*skep.Problem

@@ -15,6 +15,7 @@ import (
 	"skep/internal/stack/object"
 	"skep/internal/state"
 	"skep/internal/state/pair"
+	"skep/internal/state/swarmds"
 	"skep/internal/volumes/claims"
 	"skep/internal/volumes/imagevolume"
 	"skep/internal/volumes/unnamed"
@@ -32,8 +33,7 @@ const (
 // Inspector inspects the images and paths of stacks. All exported fields are required.
 type Inspector struct {
 	Store *store.Store
-	// Ask sends a request to the swarmd of a machine and returns its reply.
-	Ask func(context.Context, pair.Machine, *skep.ManagerMessage) (*skep.NodeMessage, error)
+	Ask   swarmds.Ask
 	// Read returns the volumes of an image that has a digest, from its registry or from the managers, or else nil.
 	Read func(ctx context.Context, c *api.ContainerSpec, mounted []string) *skep.ImageVolumes
 	// Check returns why the caller in ctx may not write a service.

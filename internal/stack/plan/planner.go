@@ -14,7 +14,7 @@ import (
 	"skep/internal/stack/history"
 	"skep/internal/stack/object"
 	"skep/internal/state"
-	"skep/internal/state/pair"
+	"skep/internal/state/swarmds"
 	"skep/model"
 	"skep/store"
 )
@@ -31,7 +31,7 @@ type Planner struct {
 	// AskNode, if set, sends a request about volumes to the swarmd of an engine.
 	AskNode func(ctx context.Context, nodeID string, request *skep.NodeTakeInventory) (*skep.VolumeReport, error)
 	// Ask, if set, sends any request to the swarmd of a machine.
-	Ask func(context.Context, pair.Machine, *skep.ManagerMessage) (*skep.NodeMessage, error)
+	Ask swarmds.Ask
 	// Screen, if set, may refuse a service as it would refuse a request to create it.
 	Screen func(request proto.Message) error
 }

@@ -8,13 +8,14 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/docker/hostsettings"
+	"skep/internal/state/swarmds"
 	"skep/internal/volumes/claims"
 	"skep/store"
 )
 
 // TakenPorts says which ports something else has on a node, of those that some services would newly open there. A port of
 // the routing mesh is open on every node already.
-func TakenPorts(ctx context.Context, ask hostsettings.Ask, s *store.Snapshot, services []*api.Service, n *api.Node) (obstacles []string) {
+func TakenPorts(ctx context.Context, ask swarmds.Ask, s *store.Snapshot, services []*api.Service, n *api.Node) (obstacles []string) {
 	opened := map[string][]binding{}
 	for _, svc := range services {
 		opened[store.NameOf(svc)] = slices.DeleteFunc(bindingsOf(svc.Spec), func(b binding) bool { return b.onMesh })
@@ -23,7 +24,7 @@ func TakenPorts(ctx context.Context, ask hostsettings.Ask, s *store.Snapshot, se
 	if len(numbers) == 0 {
 		return nil
 	}
-	replies := ask.PortHolders(ctx, s, numbers)
+	replies := hostsettings.PortHolders(ctx, ask, s, numbers)
 	for _, svc := range services {
 		p := &Prediction{Plan: &skep.StackPlan{Stack: claims.StackOf(svc)}, Before: s}
 		check := portCheck{Prediction: p, replies: replies, ofOtherStacks: bindingsOfOthers(p)}

@@ -53,7 +53,7 @@ func (s *Planner) checkTakenPorts(ctx context.Context, r *apply.Request, p *Pred
 	}
 	check := portCheck{
 		Prediction: p, restricted: access.From(ctx).Restricted(), ofOtherStacks: bindingsOfOthers(p),
-		replies: hostsettings.Ask(s.Ask).PortHolders(ctx, p.Before, numbersOf(added)),
+		replies: hostsettings.PortHolders(ctx, s.Ask, p.Before, numbersOf(added)),
 	}
 	changes := serviceChanges(p.Plan.Changes)
 	for _, name := range slices.Sorted(maps.Keys(added)) {

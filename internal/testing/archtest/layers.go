@@ -31,6 +31,7 @@ var layers = map[string]int{
 	"internal/jobs/oneoff/inputshim": 5,
 	"internal/state/collection":      5,
 	"internal/state/revision":        5,
+	"internal/state/swarmds":         5,
 	"internal/state/swarmname":       5,
 	"internal/sys/unixsocket":        5,
 

@@ -13,6 +13,7 @@ import (
 	"skep/internal/access"
 	"skep/internal/access/volumes"
 	"skep/internal/feature"
+	"skep/internal/state/swarmds"
 	"skep/store"
 )
 
@@ -20,7 +21,7 @@ import (
 type Guard struct {
 	Store *store.Store
 	// Ask reaches the paired nodes. It is required if there are any.
-	Ask volumes.Ask
+	Ask swarmds.Ask
 	// Denied, if set, receives the first denial of a dry run, which does not fail its request.
 	Denied func(ctx context.Context, method string, reason error)
 

@@ -6,6 +6,7 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/state/pair"
+	"skep/internal/state/swarmds"
 	"skep/model"
 	"skep/store"
 )
@@ -29,12 +30,9 @@ func MachineOf(s *store.Snapshot, e *skep.MoveEndpoint) (pair.Machine, error) {
 	}
 }
 
-// Sender sends a request to the swarmd of a machine. An error continues a sentence about the node.
-type Sender func(context.Context, pair.Machine, *skep.ManagerMessage) (*skep.NodeMessage, error)
-
 // Ask sends a request to one node, and returns the part of its message that replyOf selects. An error names the node.
 func Ask[Reply any](
-	ctx context.Context, s *store.Snapshot, send Sender, at *skep.MoveEndpoint, request *skep.ManagerMessage,
+	ctx context.Context, s *store.Snapshot, send swarmds.Ask, at *skep.MoveEndpoint, request *skep.ManagerMessage,
 	replyOf func(*skep.NodeMessage) *Reply,
 ) (*Reply, error) {
 	machine, err := MachineOf(s, at)
