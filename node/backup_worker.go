@@ -6,8 +6,16 @@ import (
 	"sync"
 
 	"skep/internal/backup/restic"
+	"skep/internal/machine/localengine"
+	"skep/internal/machine/taskcontainer"
 	"skep/internal/machine/worker"
 )
+
+// backupEngine implements worker.Engine.
+type backupEngine struct {
+	*localengine.Engine
+	*taskcontainer.Finder
+}
 
 // startBackupWorker also ends a pause that a killed swarmd has left. That waits for neither a manager nor an unlock key.
 func (n *node) startBackupWorker(ctx context.Context) (stop func()) {
@@ -16,9 +24,9 @@ func (n *node) startBackupWorker(ctx context.Context) (stop func()) {
 		n.backups = worker.New(cfg)
 		return func() {}
 	}
-	cfg.Engine = n.engine
-	cfg.RequireMounted = n.disk.RequireMounted
-	cfg.Images = n.disk
+	cfg.Engine = backupEngine{n.engine, n.parts.tasks}
+	cfg.RequireMounted = n.parts.folders.RequireMounted
+	cfg.Images = n.parts.images
 	n.backups = worker.New(cfg)
 	ctx, cancel := context.WithCancel(ctx)
 	var resuming sync.WaitGroup
@@ -30,7 +38,7 @@ func (n *node) startBackupWorker(ctx context.Context) (stop func()) {
 	return func() { cancel(); resuming.Wait() }
 }
 
-// pausedByBackup implements localengine.Disk.PausedByBackup.
+// pausedByBackup implements enginereport.Reporter.PausedByBackup.
 func (d *stateDir) pausedByBackup() []string {
 	return worker.RecordedPause(d.join(worker.PauseRecordName))
 }

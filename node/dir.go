@@ -13,7 +13,11 @@ import (
 	"sync"
 	"time"
 
-	"skep/internal/machine/localengine"
+	"skep/internal/machine/composehistory"
+	"skep/internal/machine/enginelink"
+	"skep/internal/machine/hostfolders"
+	"skep/internal/machine/imagehistory"
+	"skep/internal/machine/localdisk"
 	"skep/vfs"
 )
 
@@ -47,7 +51,7 @@ type state struct {
 	// EngineAddressedStart is the last start of the engine after which this machine has had the engine's addresses.
 	EngineAddressedStart time.Time `json:"engine_addressed_start,omitzero"`
 	// EngineRepair is what the engine's other containers still need after it has left the swarm.
-	EngineRepair localengine.PendingRepair `json:"engine_repair,omitzero"`
+	EngineRepair enginelink.PendingRepair `json:"engine_repair,omitzero"`
 	// GuessedAddr is the address of the default route that the manager last advertised, if any.
 	GuessedAddr netip.Addr `json:"guessed_addr,omitzero"`
 	// AdvertisedInterface is the interface that --advertise-addr named in the last session, if any.
@@ -55,19 +59,19 @@ type state struct {
 	// AdvertisedIPv4 is set if the address of that interface was one of IPv4.
 	AdvertisedIPv4 bool `json:"advertised_ipv4,omitempty"`
 	// TaskImages lists the engine's images that a prune may remove.
-	TaskImages localengine.TaskImages `json:"task_images,omitempty"`
+	TaskImages localdisk.TaskImages `json:"task_images,omitempty"`
 	// ComposeFolders lists where the engine's Compose projects have had their data.
-	ComposeFolders []localengine.ComposeFolder `json:"compose_folders,omitempty"`
+	ComposeFolders []composehistory.Folder `json:"compose_folders,omitempty"`
 	// SmallComposeVolumes lists their anonymous volumes with little or no data.
-	SmallComposeVolumes []localengine.ComposeFolder `json:"small_compose_volumes,omitempty"`
+	SmallComposeVolumes []composehistory.Folder `json:"small_compose_volumes,omitempty"`
 	// ComposeNames has the host names of their containers.
-	ComposeNames localengine.ComposeNames `json:"compose_names,omitempty"`
+	ComposeNames composehistory.Names `json:"compose_names,omitempty"`
 	// ComposePredecessors has the mounts and images of those containers.
-	ComposePredecessors []localengine.ComposePredecessor `json:"compose_predecessors,omitempty"`
+	ComposePredecessors []composehistory.Predecessor `json:"compose_predecessors,omitempty"`
 	// ImageUses has the images that services have run, and on which data.
-	ImageUses localengine.ImageUses `json:"image_uses,omitempty"`
+	ImageUses imagehistory.Uses `json:"image_uses,omitempty"`
 	// MountPoints has the mount point that holds each folder of a task.
-	MountPoints localengine.MountPoints `json:"mount_points,omitempty"`
+	MountPoints hostfolders.MountPoints `json:"mount_points,omitempty"`
 	// LoopbackImages lists the images whose running tasks may have loopback ports.
 	LoopbackImages []string `json:"loopback_images,omitempty"`
 	// Takeover is zero unless the swarm was taken over from Docker.

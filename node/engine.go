@@ -16,9 +16,11 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/docker/loopback"
+	"skep/internal/machine/enginelink"
 	"skep/internal/machine/enginestop"
 	"skep/internal/machine/hostnet"
 	"skep/internal/machine/localengine"
+	"skep/internal/machine/overlays"
 	"skep/internal/state/pair"
 )
 
@@ -36,15 +38,15 @@ type pairer struct {
 	role       *roleState
 	conn       *connector
 	engine     *localengine.Engine // nil without Config.Engine
-	disk       *localengine.Disk   // likewise
-	repair     *localengine.Repair // likewise
+	parts      *engineParts        // likewise
+	repair     *enginelink.Repair  // likewise
 	dockerAPI  *dockerSocket       // nil without Config.DockerAPI
 	readSocket *dockerSocket
 	paused     func() bool
 	wakeup     chan struct{}
-	loopback   *loopback.Server      // nil without Config.Engine
-	overlays   *localengine.Overlays // likewise
-	network    *hostnet.Keeper       // nil without that and Config.FirewallFile
+	loopback   *loopback.Server // nil without Config.Engine
+	overlays   *overlays.Keeper // likewise
+	network    *hostnet.Keeper  // nil without that and Config.FirewallFile
 
 	// record is this node's last known pairing record.
 	record atomic.Pointer[pair.Record]
@@ -56,12 +58,12 @@ func (n *node) newPairer(engineID string) *pairer {
 	p := &pairer{
 		cfg: &n.cfg, dir: n.dir, socket: n.socket, role: n.role, conn: n.conn,
 		engine: n.engine, dockerAPI: n.dockerAPI, paused: n.pairingPaused, wakeup: make(chan struct{}, 1),
-		readSocket: n.readSocket, disk: n.disk,
+		readSocket: n.readSocket, parts: n.parts,
 	}
 	p.record.Store(&pair.Record{Engine: engineID})
 	p.network = n.newKeeper(p)
 	if n.engine != nil {
-		p.repair = &localengine.Repair{Engine: n.engine, Edit: n.dir.editEngineRepair, Log: n.cfg.Log}
+		p.repair = &enginelink.Repair{Engine: n.engine, Edit: n.dir.editEngineRepair, Log: n.cfg.Log}
 	}
 	return p
 }
@@ -70,17 +72,17 @@ func (p *pairer) start(ctx context.Context) {
 	ctx, cancel := context.WithCancel(ctx)
 	var running sync.WaitGroup
 	if p.engine != nil {
-		p.loopback = &loopback.Server{Tasks: p.disk.LoopbackTasks, Watch: p.engine.WatchLoopbackTasks, Notify: p.wake}
+		p.loopback = &loopback.Server{Tasks: p.parts.loopback.Tasks, Watch: p.parts.loopback.Watch, Notify: p.wake}
 		running.Go(func() { p.loopback.Run(ctx) })
-		p.overlays = localengine.NewOverlays(p.engine, p.engineID, p.cfg.Log)
+		p.overlays = overlays.NewKeeper(p.engine, p.engineID, p.cfg.Log)
 		running.Go(func() { p.overlays.Run(ctx) })
 	}
 	running.Go(func() { p.maintain(ctx) })
 	if p.network != nil {
 		running.Go(func() { p.network.Run(ctx) })
 	}
-	if p.disk != nil {
-		running.Go(func() { p.disk.Run(ctx) })
+	if p.parts != nil {
+		running.Go(func() { p.parts.events.Run(ctx) })
 	}
 	p.stop = func() { cancel(); running.Wait() }
 }
@@ -126,7 +128,7 @@ func (p *pairer) maintain(ctx context.Context) {
 		}
 		return
 	}
-	link := localengine.Link{Engine: p.engine, Node: linkedNode{p}, Wake: p.wakeup, Paused: p.paused, Log: p.cfg.Log}
+	link := enginelink.Link{Engine: p.engine, Node: linkedNode{p}, Wake: p.wakeup, Paused: p.paused, Log: p.cfg.Log}
 	if token, err := p.cfg.joinToken(); err == nil { // the leader asks for a token if it needs one
 		link.JoinToken = token.Reveal()
 	}
@@ -178,7 +180,7 @@ func (p *pairer) stopEngineTasks(ctx context.Context, nodeID string) error {
 	return enginestop.BeforeLeave(ctx, p.engine.Docker(ctx), nodeID, p.cfg.Log)
 }
 
-// linkedNode implements localengine.Node and hostnet.Node.
+// linkedNode implements enginelink.Node and hostnet.Node.
 type linkedNode struct{ *pairer }
 
 // DialManager prefers the local manager. An engine that joins through it advertises the
@@ -256,62 +258,7 @@ func (p linkedNode) SetJoinedDrained(drained bool) error {
 	})
 }
 
-// editEngineRepair implements localengine.Repair.Edit.
-func (d *stateDir) editEngineRepair(edit func(*localengine.PendingRepair) bool) error {
+// editEngineRepair implements enginelink.Repair.Edit.
+func (d *stateDir) editEngineRepair(edit func(*enginelink.PendingRepair) bool) error {
 	return d.edit(func(s *state) bool { return edit(&s.EngineRepair) })
-}
-
-// editTaskImages implements localengine.Disk.EditImages.
-func (d *stateDir) editTaskImages(edit func(localengine.TaskImages) bool) error {
-	return d.edit(func(s *state) bool {
-		if s.TaskImages == nil {
-			s.TaskImages = localengine.TaskImages{}
-		}
-		return edit(s.TaskImages)
-	})
-}
-
-// editComposeFolders implements localengine.Disk.EditFolders.
-func (d *stateDir) editComposeFolders(edit func(*[]localengine.ComposeFolder) bool) error {
-	return d.edit(func(s *state) bool { return edit(&s.ComposeFolders) })
-}
-
-// editSmallComposeVolumes implements localengine.Disk.EditSmallVolumes.
-func (d *stateDir) editSmallComposeVolumes(edit func(*[]localengine.ComposeFolder) bool) error {
-	return d.edit(func(s *state) bool { return edit(&s.SmallComposeVolumes) })
-}
-
-// editComposeNames implements localengine.Disk.EditComposeNames.
-func (d *stateDir) editComposeNames(edit func(localengine.ComposeNames) bool) error {
-	return d.edit(func(s *state) bool {
-		if s.ComposeNames == nil {
-			s.ComposeNames = localengine.ComposeNames{}
-		}
-		return edit(s.ComposeNames)
-	})
-}
-
-// editImageUses implements localengine.Disk.EditImageUses.
-func (d *stateDir) editImageUses(edit func(*localengine.ImageUses) bool) error {
-	return d.edit(func(s *state) bool { return edit(&s.ImageUses) })
-}
-
-// editComposePredecessors implements localengine.Disk.EditPredecessors.
-func (d *stateDir) editComposePredecessors(edit func(*[]localengine.ComposePredecessor) bool) error {
-	return d.edit(func(s *state) bool { return edit(&s.ComposePredecessors) })
-}
-
-// editMountPoints implements localengine.Disk.EditMountPoints.
-func (d *stateDir) editMountPoints(edit func(localengine.MountPoints) bool) error {
-	return d.edit(func(s *state) bool {
-		if s.MountPoints == nil {
-			s.MountPoints = localengine.MountPoints{}
-		}
-		return edit(s.MountPoints)
-	})
-}
-
-// editLoopbackImages implements localengine.Disk.EditLoopbackImages.
-func (d *stateDir) editLoopbackImages(edit func(*[]string) bool) error {
-	return d.edit(func(s *state) bool { return edit(&s.LoopbackImages) })
 }

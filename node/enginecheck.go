@@ -11,6 +11,7 @@ import (
 	"skep/api"
 	"skep/ca"
 	"skep/client"
+	"skep/internal/machine/enginelink"
 )
 
 // checkEngine rejects an engine that is unreachable, in another swarm or unable to join one.
@@ -20,7 +21,7 @@ func (n *node) checkEngine(ctx context.Context, root *ca.Root) error {
 	if n.engine == nil || n.cfg.Takeover {
 		return nil
 	}
-	m, err := n.engine.Membership(ctx)
+	m, err := enginelink.QueryMembership(ctx, n.engine)
 	if err != nil {
 		return err
 	}

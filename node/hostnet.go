@@ -5,8 +5,8 @@ import (
 	"log/slog"
 	"net"
 
+	"skep/internal/machine/enginerules"
 	"skep/internal/machine/hostnet"
-	"skep/internal/machine/localengine"
 )
 
 // newKeeper returns what looks after the machine's network, or nil if this node has neither an engine nor a table.
@@ -16,7 +16,7 @@ func (n *node) newKeeper(p *pairer) *hostnet.Keeper {
 	}
 	k := &hostnet.Keeper{Node: linkedNode{p}, Table: n.firewall, Log: n.cfg.Log}
 	if n.engine != nil {
-		k.Engine = &localengine.Rules{Engine: n.engine}
+		k.Engine = &enginerules.Reader{Engine: n.engine}
 	}
 	return k
 }

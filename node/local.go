@@ -9,6 +9,7 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/access"
+	"skep/internal/machine/overlays"
 	"skep/model"
 	"skep/rpc"
 )
@@ -22,7 +23,7 @@ type localServer struct {
 func (l localServer) Status(ctx context.Context, r *skep.StatusRequest) (*skep.StatusResponse, error) {
 	response := l.n.status()
 	if r.GetWithAttachedContainers() && l.n.engine != nil && !access.From(ctx).Restricted() {
-		response.AttachedContainers = l.n.engine.AttachedContainers(ctx)
+		response.AttachedContainers = overlays.AttachedContainers(ctx, l.n.engine)
 	}
 	return response, nil
 }

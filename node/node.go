@@ -23,7 +23,9 @@ import (
 	"skep/internal/images/layers"
 	"skep/internal/machine/hostnet"
 	"skep/internal/machine/localengine"
+	"skep/internal/machine/overlays"
 	"skep/internal/machine/responder"
+	"skep/internal/machine/taskguard"
 	"skep/internal/machine/worker"
 	"skep/internal/observe/loghandler"
 	"skep/internal/state/pair"
@@ -76,8 +78,8 @@ type node struct {
 	agent    *agent.Agent
 	tunnels  *responder.Responder
 	backups  *worker.Worker
-	disk     *localengine.Disk     // nil without Config.Engine
-	guard    *localengine.Guard    // likewise
+	parts    *engineParts          // nil without Config.Engine
+	guard    *taskguard.Guard      // likewise
 	names    *reservednames.Holder // likewise
 
 	// starting describes what the node is waiting for until its components run. It is then nil.
@@ -127,12 +129,7 @@ func Run(ctx context.Context, cfg Config) error {
 		n.firewall = hostnet.OpenTable(cfg.FirewallFile)
 	}
 	if n.engine != nil {
-		n.disk = &localengine.Disk{
-			Engine: n.engine, Log: cfg.Log, PausedByBackup: n.dir.pausedByBackup,
-			EditImages: n.dir.editTaskImages, EditFolders: n.dir.editComposeFolders, EditLoopbackImages: n.dir.editLoopbackImages,
-			EditComposeNames: n.dir.editComposeNames, EditMountPoints: n.dir.editMountPoints, EditSmallVolumes: n.dir.editSmallComposeVolumes,
-			EditPredecessors: n.dir.editComposePredecessors, EditImageUses: n.dir.editImageUses,
-		}
+		n.parts = newEngineParts(n.engine, n.dir, cfg.Log)
 	}
 	if cfg.Govern != nil {
 		var governing sync.WaitGroup
@@ -293,7 +290,7 @@ func (n *node) newAgent(ctx context.Context) (close func() error, err error) {
 	var plugins []*api.PluginDescription
 	if n.cfg.Engine != "" {
 		plugins = append(plugins, pair.EnginePlugin())
-		if !n.cfg.AssumeIPVS && localengine.LacksIPVS(ctx) {
+		if !n.cfg.AssumeIPVS && overlays.LacksIPVS(ctx) {
 			n.cfg.Log.InfoContext(ctx, "this machine has no IPVS, so virtual IPs and ingress ports do not work on it")
 			plugins = append(plugins, ipvs.MissingPlugin())
 		}

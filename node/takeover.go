@@ -13,6 +13,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/docker/reservednames"
+	"skep/internal/machine/enginelink"
 	"skep/internal/takeover"
 )
 
@@ -133,7 +134,7 @@ func (n *node) awaitRevert(ctx context.Context) error {
 		if working || !n.dismissed(ctx) {
 			continue
 		}
-		if err := n.engine.ForgetLocalAddr(ctx); err != nil {
+		if err := enginelink.ForgetLocalAddr(ctx, n.engine); err != nil {
 			n.cfg.Log.WarnContext(ctx, "the Docker Engine keeps its address even if the machine gets another", slog.Any("error", err))
 		}
 		return errReverted

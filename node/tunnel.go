@@ -15,9 +15,11 @@ import (
 	"skep/internal/docker/reservednames"
 	"skep/internal/docker/taskfiles"
 	"skep/internal/health/netprobe"
+	"skep/internal/machine/enginelink"
 	"skep/internal/machine/exchange"
-	"skep/internal/machine/localengine"
+	"skep/internal/machine/localsites"
 	"skep/internal/machine/responder"
+	"skep/internal/machine/taskguard"
 	"skep/internal/tunnel"
 	"skep/model"
 )
@@ -35,11 +37,14 @@ func (n *node) newResponder() *responder.Responder {
 	if n.engine != nil {
 		n.names = reservednames.NewHolder(n.engine.Docker, n.cfg.Log)
 		reserveNames = n.names.Serve
-		n.guard = localengine.NewGuard(n.engine, n.cfg.Log)
+		n.guard = taskguard.New(n.engine, n.cfg.Log)
 		guard = n.guard.Serve
 		host = exchange.New(n.engine.Docker, n.hostFilesDir()).Serve
-		disk, engine, move, readCheck = n.disk, n.engine, n.disk.Move, n.engine.ReadCheck
-		sites = &localengine.Sites{Engine: n.engine}
+		disk = n.parts.responderDisk()
+		engine = enginelink.Gossip{Engine: n.engine}
+		move = n.parts.mover.Move
+		readCheck = n.parts.tasks.ReadCheck
+		sites = &localsites.Checker{Engine: n.engine}
 	}
 	return responder.New(responder.Config{
 		Find: n.findTask, FindHeld: n.findHeldTask, Disk: disk, NoExec: n.cfg.NoExec, Log: n.cfg.Log,
@@ -72,7 +77,7 @@ func (n *node) runResponder(ctx context.Context) {
 	if n.engine != nil {
 		running.Go(func() { n.guard.Run(ctx) })
 		running.Go(func() { n.names.Run(ctx) })
-		if err := n.engine.RemoveAbandoned(ctx); err != nil && ctx.Err() == nil {
+		if err := n.parts.tasks.RemoveAbandoned(ctx); err != nil && ctx.Err() == nil {
 			n.cfg.Log.WarnContext(ctx, "failed to stop the one-off tasks that lost their input", slog.Any("error", err))
 		}
 	}
@@ -89,7 +94,7 @@ func (n *node) findHeldTask(ctx context.Context, id string) (tunnel.HeldTask, er
 	case controller != nil:
 		return nil, model.Errorf(model.Unimplemented, "its executor cannot attach to tasks")
 	case n.engine != nil:
-		return n.engine.HeldTask(ctx, id)
+		return n.parts.tasks.HeldTask(ctx, id)
 	}
 	return nil, model.Errorf(model.NotFound, "the task is not prepared there")
 }
@@ -105,7 +110,7 @@ func (n *node) findTask(ctx context.Context, id string) (tunnel.Task, error) {
 		return nil, model.Errorf(model.Precondition,
 			"its executor cannot reach into tasks: start swarmd with --engine instead of --executor docker")
 	case n.engine != nil:
-		return n.engine.Task(ctx, id)
+		return n.parts.tasks.Task(ctx, id)
 	}
 	return nil, model.Errorf(model.NotFound, "the task is not running there")
 }

@@ -2,11 +2,42 @@
 // its disks and its network. The leader's side of each job, and the messages between the two, are in the folder of
 // that job's concept.
 //
-//   - localengine pairs with the engine, and reports on its volumes, images and containers.
-//   - exchange applies the host settings of a task's container.
+// The engine and its place in the swarm:
+//
+//   - localengine is the client for the engine.
+//   - enginelink keeps the engine joined and paired.
+//   - engineevents follows the engine's events.
 //   - enginestop stops the containers of tasks before the engine stops.
-//   - hostnet reports the machine's addresses, and keeps its firewall.
-//   - loopback serves shipped images to the engine.
 //   - responder answers the requests that managers send to the node.
+//
+// Tasks:
+//
+//   - taskcontainer runs commands in their containers, attaches to them, and connects to their ports.
+//   - taskguard stops and locks the containers of ended tasks.
+//   - exchange applies the host settings of a task's container.
+//   - loopbacktasks finds the tasks with loopback ports.
+//   - localsites does the node's part of the site checks.
+//
+// The network:
+//
+//   - hostnet reports the machine's addresses, and keeps its firewall.
+//   - enginerules reads the engine's iptables rules.
+//   - overlays looks after the engine's overlay networks.
+//
+// Images:
+//
+//   - localdisk measures the engine's disks, and prunes its images.
+//   - keepertags tags the images that the swarm names by digest.
+//   - imagehistory remembers which images have run on which data.
+//   - loopback serves shipped images to the engine.
+//
+// Data:
+//
+//   - enginereport takes the inventory of volumes and containers, from a listing that enginelisting keeps.
+//   - composehistory remembers what Compose projects have run and mounted.
+//   - volumesearch finds the anonymous volumes that have data.
+//   - hostfolders examines and creates folders, and remembers their mount points, which mounttable parses.
+//   - mountinspect describes what the mounts of a deploy would find.
+//   - mover does the node's part of moves.
 //   - worker does the node's part of backups and restores.
 package machine

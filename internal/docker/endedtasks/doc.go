@@ -12,5 +12,5 @@
 //   - If swarmd gives no answer for 15 seconds, no task blocks its slot any longer.
 //
 // orders.go derives the orders for swarmd from the store, and record.go the changes to the store from its reply. The
-// [Keeper] repeats both, so a new leader continues. localengine.Guard is the node's side.
+// [Keeper] repeats both, so a new leader continues. taskguard.Guard is the node's side.
 package endedtasks

@@ -3,10 +3,7 @@ package localengine_test
 import (
 	"fmt"
 	"net/http"
-	"os"
-	"strings"
 	"testing"
-	"testing/fstest"
 
 	"skep/internal/machine/localengine"
 	"skep/internal/testing/fakeengine"
@@ -29,27 +26,5 @@ func TestEngineIsReplacedWhileInUse(t *testing.T) {
 		if want := "/v" + api[1] + "/info"; err != nil || info.Name != want {
 			t.Errorf("API %v: requested %q with error %v, want %s", api, info.Name, err, want)
 		}
-	}
-}
-
-func TestEngineThatShutsDownHasNotLeftItsSwarm(t *testing.T) {
-	t.Parallel()
-	dir := t.TempDir()
-	fake := fakeengine.Start(t, "1.12", "1.41", func(w http.ResponseWriter, _ *http.Request) {
-		fmt.Fprintf(w, `{"DockerRootDir":%q,"Swarm":{"LocalNodeState":"inactive"}}`, dir)
-	})
-	engine, err := localengine.New(fake.Socket)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer engine.Close()
-	if m, err := engine.Membership(t.Context()); err != nil || m.Joined {
-		t.Fatalf("a new engine: got %+v, %v", m, err)
-	}
-	if err := os.CopyFS(dir, fstest.MapFS{"swarm/docker-state.json": {}}); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := engine.Membership(t.Context()); err == nil || !strings.Contains(err.Error(), "is shutting down") {
-		t.Errorf("a member without its agent: got %v", err)
 	}
 }

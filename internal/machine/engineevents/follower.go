@@ -1,0 +1,86 @@
+package engineevents
+
+import (
+	"context"
+	"log/slog"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/moby/moby/api/types/events"
+	"github.com/moby/moby/client"
+
+	"skep/internal/machine/composehistory"
+	"skep/internal/machine/enginelisting"
+	"skep/internal/machine/imagehistory"
+	"skep/internal/machine/keepertags"
+	"skep/internal/machine/localdisk"
+	"skep/internal/machine/localengine"
+	"skep/internal/machine/taskcontainer"
+	"skep/internal/state"
+	"skep/internal/sys/backoff"
+)
+
+// Follower passes an engine's events on. All fields are required.
+type Follower struct {
+	Engine   *localengine.Engine
+	Listings *enginelisting.Cache
+	Kills    *taskcontainer.MemoryKills
+	Disk     *localdisk.Disk
+	Tags     *keepertags.Tagger
+	Compose  *composehistory.Recorder
+	Images   *imagehistory.Recorder
+	Log      *slog.Logger
+}
+
+// Run follows the engine's events until ctx is done. It records the images of tasks, which neither the engine nor the
+// managers remember once a task is deleted, and the kills for memory. It also ends the reuse of a listing, and
+// maintains the keeper tags.
+func (f *Follower) Run(ctx context.Context) {
+	var tagging sync.WaitGroup
+	defer tagging.Wait()
+	tagging.Go(func() { f.Tags.Run(ctx) })
+	retry := backoff.Backoff{Initial: time.Second, Max: time.Minute}
+	for {
+		err := f.followEvents(ctx)
+		f.Log.DebugContext(ctx, "stopped following the engine's events", slog.Any("error", err))
+		if retry.Wait(ctx) != nil {
+			return
+		}
+	}
+}
+
+func (f *Follower) followEvents(ctx context.Context) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	filters := client.Filters{}.Add("type", "container", "image", "volume", "network").
+		Add("event", "create", "start", "die", "destroy", "pause", "unpause", "rename", "oom", "delete", "pull", "load", "tag", "untag")
+	// The engine repeats its latest events, with the kills that happened while swarmd did not follow it.
+	began := time.Now()
+	since := strconv.FormatInt(began.Add(-state.KillMemory).Unix(), 10)
+	stream := f.Engine.Docker(ctx).Events(ctx, client.EventsListOptions{Since: since, Filters: filters})
+	containerdStore, err := f.Disk.SyncImages(ctx)
+	if err != nil {
+		return err
+	}
+	f.Tags.Outdate()
+	f.Listings.Follow(true)
+	defer f.Listings.Follow(false)
+	for {
+		select {
+		case err := <-stream.Err:
+			return err
+		case event := <-stream.Messages:
+			f.Listings.Outdate()
+			f.Kills.Record(event)
+			f.Compose.RecordTaskStart(ctx, event)
+			if event.Type == events.ImageEventType {
+				f.Tags.Outdate()
+			}
+			if isNew := event.TimeNano >= began.UnixNano(); isNew {
+				f.Disk.RecordImage(ctx, event, containerdStore)
+				f.Images.RecordStart(ctx, event, containerdStore)
+			}
+		}
+	}
+}

@@ -1,0 +1,89 @@
+package hostfolders
+
+import (
+	"log/slog"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"skep/api/skep"
+	"skep/internal/machine/mounttable"
+)
+
+func TestProspectOfAMissingFolder(t *testing.T) {
+	t.Parallel()
+	dir, err := filepath.EvalSymlinks(t.TempDir())
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, folder := range []string{"used/x", "empty", "disk", "nas", "auto", "late/stale"} {
+		if err := os.MkdirAll(filepath.Join(dir, folder), 0o700); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for link, target := range map[string]string{"broken": "nowhere", "shortcut": "late/stale", "root": "/"} {
+		if err := os.Symlink(target, filepath.Join(dir, link)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	machine := disks{
+		table: mounttable.Table{
+			{Point: "/", Kind: "ext4"}, {Point: dir + "/disk", Kind: "ext4"},
+			{Point: dir + "/nas", Kind: "nfs4"}, {Point: dir + "/auto", Kind: mounttable.Automount},
+		},
+		recorded: MountPoints{dir + "/late/app": dir + "/late", dir + "/used/x": "/"},
+	}
+	for path, want := range map[string]string{
+		dir + "/used/a/b":   "LOCAL_FOLDER",
+		dir + "/disk/a":     "LOCAL_FOLDER",
+		dir + "/nas/a":      "OTHER",
+		dir + "/empty/a/b":  "/empty is empty",
+		dir + "/auto/a":     "/auto is not mounted",
+		dir + "/late/new":   "/late is not mounted",
+		dir + "/shortcut/a": "/late is not mounted",
+		dir + "/broken":     "leads nowhere",
+		dir + "/broken/a":   "leads nowhere",
+		dir + "/root/skep0": "none of the folders above it exists",
+		"/skep0/a":          "none of the folders above it exists",
+		"relative":          "not absolute",
+	} {
+		got := machine.prospect(path)
+		if !strings.Contains(got.Obstacle+got.Kind.String(), want) {
+			t.Errorf("%s: got %v, want %q", path, got, want)
+		}
+	}
+	for _, parent := range []string{"/mnt", "/media"} {
+		want := "it would be on the root file system"
+		if _, err := os.Stat(parent); err != nil {
+			want = "none of the folders above it exists"
+		}
+		if got := machine.prospect(parent + "/skep0/a"); !strings.Contains(got.Obstacle, want) {
+			t.Errorf("%s: got %v", parent, got)
+		}
+	}
+}
+
+func TestOneObstacleCreatesNoFolder(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	if err := os.Mkdir(filepath.Join(dir, "empty"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	keeper := &Keeper{Log: slog.New(slog.DiscardHandler), EditMountPoints: func(edit func(MountPoints) bool) error { edit(MountPoints{}); return nil }}
+	good := filepath.Join(dir, "shop/db")
+	if err := keeper.CreateFolders(t.Context(), &skep.NodeCreateFolders{Paths: []string{good, filepath.Join(dir, "empty/db")}}); err == nil {
+		t.Error("a folder was created in an empty one")
+	}
+	if _, err := os.Stat(good); err == nil {
+		t.Error("a refused request has created a folder")
+	}
+	for range 2 {
+		if err := keeper.CreateFolders(t.Context(), &skep.NodeCreateFolders{Paths: []string{good, good + "/inner"}}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if info, err := os.Stat(good + "/inner"); err != nil || !info.IsDir() {
+		t.Errorf("got %v and %v", info, err)
+	}
+}

@@ -1,0 +1,2 @@
+// Package loopbacktasks finds the engine's tasks that have loopback ports, for the loopback.Server that serves those ports.
+package loopbacktasks

@@ -1,0 +1,80 @@
+package mountinspect
+
+import (
+	"context"
+	"path/filepath"
+	"time"
+
+	"github.com/moby/moby/client"
+	"golang.org/x/sys/unix"
+
+	"skep/api/skep"
+	"skep/internal/machine/localengine"
+	"skep/internal/stack/compose"
+	"skep/internal/volumes/claims"
+)
+
+// editsTimeout ends the search for edits early enough for the rest of the reply to reach the leader.
+const editsTimeout = 5 * time.Second
+
+// editedMounts returns those of paths whose settings have changed since a running task mounted them. Both times come
+// from this machine's clock. What cannot be examined is left out.
+func (i *Inspector) editedMounts(ctx context.Context, paths map[string]skep.NodePath_Kind) []*skep.EditedMount {
+	if len(paths) == 0 {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, editsTimeout)
+	defer cancel()
+	result := make(chan []*skep.EditedMount, 1)
+	go func() { result <- i.findEdits(ctx, paths) }() // nothing can interrupt a read, so no one waits for it
+	select {
+	case edited := <-result:
+		return edited
+	case <-ctx.Done():
+		return nil
+	}
+}
+
+func (i *Inspector) findEdits(ctx context.Context, paths map[string]skep.NodePath_Kind) (edited []*skep.EditedMount) {
+	requested := map[string]string{} // by the path as an engine shows it
+	for path := range paths {
+		if claims.KindOf(nil, claims.Bind(path)) == claims.Folder {
+			requested[filepath.Clean(path)] = path
+		}
+	}
+	running, _ := i.Engine.Containers(ctx)
+	for _, c := range running {
+		for _, m := range c.Mounts {
+			path := requested[filepath.Clean(m.Source)]
+			if path == "" || !localengine.IsTask(c.Labels, c.Names...) {
+				continue
+			}
+			at := compose.LastEdit(path, m.RW)
+			if at.IsZero() { // a task keeps a data folder that was deleted and created again
+				at = folderCreated(path)
+			}
+			if at.Unix() >= c.Created && i.startedBefore(ctx, c.ID, at) {
+				edited = append(edited, &skep.EditedMount{TaskId: c.Labels[localengine.TaskIDLabel], Path: path})
+			}
+		}
+	}
+	return edited
+}
+
+// folderCreated returns zero for a file, and if the file system does not tell.
+func folderCreated(path string) time.Time {
+	var stat unix.Statx_t
+	if err := unix.Statx(unix.AT_FDCWD, path+"/", 0, unix.STATX_BTIME, &stat); err != nil || stat.Mask&unix.STATX_BTIME == 0 {
+		return time.Time{}
+	}
+	return time.Unix(stat.Btime.Sec, int64(stat.Btime.Nsec))
+}
+
+func (i *Inspector) startedBefore(ctx context.Context, containerID string, at time.Time) bool {
+	r, err := i.Engine.Docker(ctx).ContainerInspect(ctx, containerID, client.ContainerInspectOptions{})
+	if err != nil || r.Container.State == nil {
+		return false
+	}
+	started, err := time.Parse(time.RFC3339Nano, r.Container.State.StartedAt)
+	return err == nil && started.Before(at)
+}

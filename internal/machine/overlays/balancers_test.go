@@ -1,0 +1,27 @@
+package overlays
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/moby/moby/api/types/network"
+	"github.com/prometheus/procfs"
+)
+
+func TestBalancerNamespacesAreThoseOfOneEngine(t *testing.T) {
+	t.Parallel()
+	mounts := []*procfs.MountInfo{{FSType: "tmpfs", MountPoint: "/a/lb_folder"}}
+	for _, path := range []string{"/a/ingress_sbox", "/a/1-ingressone", "/a/lb_shopshops", "/a/0123456789ab", "/b/ingress_sbox", "/b/1-ingresstwo"} {
+		mounts = append(mounts, &procfs.MountInfo{FSType: "nsfs", MountPoint: path})
+	}
+	for id, want := range map[string][]string{
+		"ingressone000": {"/a/ingress_sbox", "/a/lb_shopshops"},
+		"shopshopshop0": {"/a/ingress_sbox", "/a/lb_shopshops"},
+		"ingresstwo000": {"/b/ingress_sbox"},
+		"elsewhere0000": nil,
+	} {
+		if got := balancerNamespaces(mounts, []network.Summary{{Network: network.Network{ID: id}}}); !slices.Equal(got, want) {
+			t.Errorf("the engine with the network %s has %q, want %q", id, got, want)
+		}
+	}
+}

@@ -1,0 +1,128 @@
+package node
+
+import (
+	"log/slog"
+
+	"skep/internal/machine/composehistory"
+	"skep/internal/machine/engineevents"
+	"skep/internal/machine/enginelisting"
+	"skep/internal/machine/enginereport"
+	"skep/internal/machine/hostfolders"
+	"skep/internal/machine/imagehistory"
+	"skep/internal/machine/keepertags"
+	"skep/internal/machine/localdisk"
+	"skep/internal/machine/localengine"
+	"skep/internal/machine/loopbacktasks"
+	"skep/internal/machine/mountinspect"
+	"skep/internal/machine/mover"
+	"skep/internal/machine/taskcontainer"
+)
+
+// engineParts holds the components that act on the paired engine and share its state.
+type engineParts struct {
+	tasks     *taskcontainer.Finder
+	folders   *hostfolders.Keeper
+	images    *imagehistory.Recorder
+	disk      *localdisk.Disk
+	tags      *keepertags.Tagger
+	reporter  *enginereport.Reporter
+	inspector *mountinspect.Inspector
+	mover     *mover.Mover
+	loopback  *loopbacktasks.Source
+	events    *engineevents.Follower
+}
+
+func newEngineParts(engine *localengine.Engine, dir *stateDir, log *slog.Logger) *engineParts {
+	listings, kills := new(enginelisting.Cache), new(taskcontainer.MemoryKills)
+	folders := &hostfolders.Keeper{EditMountPoints: dir.editMountPoints, Log: log}
+	images := &imagehistory.Recorder{Engine: engine, Folders: folders, EditUses: dir.editImageUses, Log: log}
+	compose := &composehistory.Recorder{
+		Engine: engine, EditFolders: dir.editComposeFolders, EditSmallVolumes: dir.editSmallComposeVolumes,
+		EditNames: dir.editComposeNames, EditPredecessors: dir.editComposePredecessors, Log: log,
+	}
+	disk := &localdisk.Disk{Engine: engine, Listings: listings, EditImages: dir.editTaskImages, Log: log}
+	tags := &keepertags.Tagger{Engine: engine, Log: log}
+	return &engineParts{
+		folders: folders, images: images, disk: disk, tags: tags,
+
+		tasks:     &taskcontainer.Finder{Engine: engine, Kills: kills},
+		inspector: &mountinspect.Inspector{Engine: engine, Folders: folders, Log: log},
+		mover:     &mover.Mover{Engine: engine, Folders: folders},
+		loopback:  &loopbacktasks.Source{Engine: engine, EditImages: dir.editLoopbackImages, Log: log},
+		reporter: &enginereport.Reporter{
+			Engine: engine, Listings: listings, Kills: kills, Folders: folders, Compose: compose, Images: images,
+			PausedByBackup: dir.pausedByBackup, Log: log,
+		},
+		events: &engineevents.Follower{
+			Engine: engine, Listings: listings, Kills: kills, Disk: disk, Tags: tags, Compose: compose, Images: images, Log: log,
+		},
+	}
+}
+
+// responderDisk implements responder.Disk.
+type responderDisk struct {
+	*localdisk.Disk
+	*keepertags.Tagger
+	*enginereport.Reporter
+	*mountinspect.Inspector
+	*hostfolders.Keeper
+}
+
+func (p *engineParts) responderDisk() responderDisk {
+	return responderDisk{p.disk, p.tags, p.reporter, p.inspector, p.folders}
+}
+
+// editTaskImages implements localdisk.Disk.EditImages.
+func (d *stateDir) editTaskImages(edit func(localdisk.TaskImages) bool) error {
+	return d.edit(func(s *state) bool {
+		if s.TaskImages == nil {
+			s.TaskImages = localdisk.TaskImages{}
+		}
+		return edit(s.TaskImages)
+	})
+}
+
+// editComposeFolders implements composehistory.Recorder.EditFolders.
+func (d *stateDir) editComposeFolders(edit func(*[]composehistory.Folder) bool) error {
+	return d.edit(func(s *state) bool { return edit(&s.ComposeFolders) })
+}
+
+// editSmallComposeVolumes implements composehistory.Recorder.EditSmallVolumes.
+func (d *stateDir) editSmallComposeVolumes(edit func(*[]composehistory.Folder) bool) error {
+	return d.edit(func(s *state) bool { return edit(&s.SmallComposeVolumes) })
+}
+
+// editComposeNames implements composehistory.Recorder.EditNames.
+func (d *stateDir) editComposeNames(edit func(composehistory.Names) bool) error {
+	return d.edit(func(s *state) bool {
+		if s.ComposeNames == nil {
+			s.ComposeNames = composehistory.Names{}
+		}
+		return edit(s.ComposeNames)
+	})
+}
+
+// editImageUses implements imagehistory.Recorder.EditUses.
+func (d *stateDir) editImageUses(edit func(*imagehistory.Uses) bool) error {
+	return d.edit(func(s *state) bool { return edit(&s.ImageUses) })
+}
+
+// editComposePredecessors implements composehistory.Recorder.EditPredecessors.
+func (d *stateDir) editComposePredecessors(edit func(*[]composehistory.Predecessor) bool) error {
+	return d.edit(func(s *state) bool { return edit(&s.ComposePredecessors) })
+}
+
+// editMountPoints implements hostfolders.Keeper.EditMountPoints.
+func (d *stateDir) editMountPoints(edit func(hostfolders.MountPoints) bool) error {
+	return d.edit(func(s *state) bool {
+		if s.MountPoints == nil {
+			s.MountPoints = hostfolders.MountPoints{}
+		}
+		return edit(s.MountPoints)
+	})
+}
+
+// editLoopbackImages implements loopbacktasks.Source.EditImages.
+func (d *stateDir) editLoopbackImages(edit func(*[]string) bool) error {
+	return d.edit(func(s *state) bool { return edit(&s.LoopbackImages) })
+}
