@@ -50,6 +50,7 @@ func upgradeFrom(t *testing.T, commit string) {
 		"devices": commit == release8, "late_disk": commit == release9, "late_address": commit == release9,
 		"images": commit == release10, "exposed_targets": commit == release10, "going_back": commit == release10,
 		"networks": commit == release10, "routes": commit == release10, "scattered": commit == release11,
+		"moved": commit == release11,
 	} {
 		if applies {
 			paths = append(paths, "testdata/upgrade/"+name+".txtar")
