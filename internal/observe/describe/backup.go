@@ -16,16 +16,18 @@ func LastBackup(backups []*skep.DataBackup, configured bool) (at *timestamppb.Ti
 		return nil, "none; 'swarmctl backup init' sets backups up"
 	}
 	var size uint64
-	wanted, lacking := 0, 0
+	wanted, failing, unsaved := 0, 0, 0
 	for _, b := range backups {
 		if b.Exempt != "" {
 			continue
 		}
 		wanted++
 		size += b.SizeBytes
-		failing := b.Error != "" || b.Obstacle != "" || b.Overdue
-		if failing || b.Suspect || b.SavedAt == nil {
-			lacking++
+		switch {
+		case b.Error != "", b.Obstacle != "", b.Overdue, b.Suspect:
+			failing++
+		case b.SavedAt == nil: // no run has tried to save it
+			unsaved++
 		}
 		if at == nil || b.SavedAt != nil && b.SavedAt.AsTime().Before(at.AsTime()) {
 			at = b.SavedAt
@@ -34,8 +36,12 @@ func LastBackup(backups []*skep.DataBackup, configured bool) (at *timestamppb.Ti
 	switch {
 	case wanted == 0:
 		return nil, "no data to save"
-	case lacking > 0:
-		return at, fmt.Sprintf("%d of %d missing or failing; see 'swarmctl backup ls'", lacking, wanted)
+	case failing > 0:
+		return at, fmt.Sprintf("%d of %d missing or failing; see 'swarmctl backup ls'", failing+unsaved, wanted)
+	case unsaved == wanted:
+		return nil, "none yet; the next backup run saves the data"
+	case unsaved > 0:
+		return at, fmt.Sprintf("%d of %d saved; the next backup run saves the rest", wanted-unsaved, wanted)
 	}
 	return at, units.BytesSize(float64(size))
 }
