@@ -81,13 +81,22 @@ func TestStackHistoryListsRevisionsAndDrift(t *testing.T) {
 		s.ctl("stack", "history", "app").lacks(s.t, "Drift")
 		s.ctl("service", "update", "app_web", "--replicas", "2").expect(s.t, ExitOK)
 		s.ctl("stack", "history", "app").expect(s.t, ExitOK, "other clients have changed the stack since revision 2", "~ deploy.replicas: 1 -> 2")
-		s.stack("plan").expect(s.t, ExitChanges, "! another client changed deploy.replicas after revision 2")
+		s.stack("plan").expect(s.t, ExitChanges, "! the deploy overwrites a change to deploy.replicas that was made after revision 2")
 		s.rollback("--to", "2").expect(s.t, ExitOK, "~ deploy.replicas: 2 -> 1")
 		s.ctl("stack", "history", "app").lacks(s.t, "Drift")
 
 		s.ctl("stack", "rm", "app").expect(s.t, ExitOK, "Removed history of stack app")
 		s.ctl("stack", "history", "app").expect(s.t, ExitNotFound)
 		s.deploy(fmt.Sprintf(file, 1)).expect(s.t, ExitOK, "Deploying revision 1")
+	})
+}
+
+func TestDeployOfARemovedServiceIsNoWarning(t *testing.T) {
+	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
+		const file = "services: {web: {image: web}, db: {image: db}}"
+		s.deploy(file).expect(s.t, ExitOK)
+		s.ctl("service", "rm", "app_web").expect(s.t, ExitOK)
+		s.deploy(file).expect(s.t, ExitOK, "Note: service app_web: it was removed after revision 1, so the deploy creates it again")
 	})
 }
 

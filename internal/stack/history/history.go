@@ -83,7 +83,7 @@ func (h history) observedOutcome(recorded *skep.StackContent) skep.StackRevision
 	return outcome
 }
 
-// NoteDrift warns where a plan changes a service that another client has changed.
+// NoteDrift says where a plan takes back a change that was made outside a deploy.
 func NoteDrift(s *store.Snapshot, plan *skep.StackPlan) {
 	h := readHistory(s, plan.Stack, false)
 	newest := revision.Newest(h.revisions)
@@ -102,17 +102,16 @@ func NoteDrift(s *store.Snapshot, plan *skep.StackPlan) {
 				paths = append(paths, f.Path)
 			}
 		}
-		what := "changed " + strings.Join(paths, ", ")
 		switch {
 		case d.GetAction() == skep.StackChange_UPDATE && len(paths) > 0:
+			c.Warnings = append(c.Warnings, fmt.Sprintf("the deploy overwrites a change to %s that was made after revision %d",
+				strings.Join(paths, ", "), newest.Number))
 		case d.GetAction() == skep.StackChange_CREATE && c.Action == skep.StackChange_REMOVE:
-			what = "created it"
+			c.Warnings = append(c.Warnings, fmt.Sprintf("it was created after revision %d, and not by a deploy", newest.Number))
 		case d.GetAction() == skep.StackChange_REMOVE && c.Action == skep.StackChange_CREATE:
-			what = "removed it"
-		default:
-			continue
+			// Nothing is lost, and some of Skep's own remedies remove a service before a deploy.
+			object.AddNeutral(c, fmt.Sprintf("it was removed after revision %d, so the deploy creates it again", newest.Number))
 		}
-		c.Warnings = append(c.Warnings, fmt.Sprintf("another client %s after revision %d", what, newest.Number))
 	}
 }
 
