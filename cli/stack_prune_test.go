@@ -48,6 +48,7 @@ func TestRenamedServiceStopsFirstOnlyIfItSharesSomething(t *testing.T) {
 		"ports: ['80:80']":                                     "both use port 80/tcp",
 		"ports: [{target: 80, published: 80, mode: host}]":     "both use port 80/tcp",
 		"deploy: {resources: {reservations: {memory: 40G}}}":   "it is removed early, to make room for app_new",
+		"volumes: ['/var/run/docker.sock:/docker.sock']":       last,
 		"volumes: ['data:/d:ro']":                              last,
 		"deploy: {resources: {reservations: {memory: 1000M}}}": last,
 	} {

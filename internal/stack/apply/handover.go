@@ -3,6 +3,7 @@ package apply
 import (
 	"context"
 	"fmt"
+	"path"
 	"slices"
 	"strings"
 
@@ -32,9 +33,11 @@ type holder struct {
 func holdingsOf(task *api.TaskSpec, ports []*api.PortConfig) []holding {
 	var held []holding
 	for _, m := range task.GetContainer().GetMounts() {
-		if m.Type == api.Mount_BIND {
+		isDockerSocket := path.Base(m.Source) == "docker.sock" // it holds no data, and serves any number of clients
+		switch {
+		case m.Type == api.Mount_BIND && !isDockerSocket:
 			held = append(held, holding{name: "path " + m.Source, readOnly: m.Readonly})
-		} else if m.Type == api.Mount_VOLUME && m.Source != "" {
+		case m.Type == api.Mount_VOLUME && m.Source != "":
 			held = append(held, holding{name: "volume " + m.Source, readOnly: m.Readonly})
 		}
 	}
