@@ -20,8 +20,10 @@ import (
 
 	"skep/api"
 	"skep/client"
+	"skep/internal/sys/hostsetup"
 	"skep/internal/testing/script"
 	"skep/internal/testing/testhost"
+	"skep/node"
 )
 
 // alive PID… asserts that the processes are running.
@@ -191,4 +193,14 @@ func fill(ts *testscript.TestScript, neg bool, args []string) {
 		})
 	}
 	ts.Check(group.Wait())
+}
+
+func TestRestoreAsksForTheEngineFlagOnlyIfNobodySetsIt(t *testing.T) {
+	t.Parallel()
+	for variable, want := range map[string]bool{"OTHER": true, hostsetup.StartsSwarmdVariable: false} {
+		getenv := func(name string) string { return map[string]string{variable: "1"}[name] }
+		if got := needsEngineFlag(&node.Restored{Paired: true}, getenv); got != want {
+			t.Errorf("with %s: got %t", variable, got)
+		}
+	}
 }

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/term"
 
 	"skep/internal/backup/recoveryfile"
+	"skep/internal/sys/hostsetup"
 	"skep/internal/text/cleantext"
 	"skep/internal/text/escape"
 	"skep/node"
@@ -144,8 +145,8 @@ func printRestored(out, notes io.Writer, r *node.Restored, drill, hasRepository 
 			fmt.Fprintf(notes, "If the nodes are lost too, any address will do, and '%s' gets their data back once swarmd runs.\n", command)
 		}
 	}
-	if r.Paired && !r.OnWorker {
-		fmt.Fprintln(notes, "The manager was paired with a Docker Engine, so swarmd must run with --engine, as it does after 'swarmctl cluster init'.")
+	if needsEngineFlag(r, os.Getenv) {
+		fmt.Fprintln(notes, "The manager was paired with a Docker Engine, so swarmd must run with --engine.")
 	}
 	switch {
 	case r.Expired && r.ExternalCA:
@@ -168,4 +169,10 @@ func printRestored(out, notes io.Writer, r *node.Restored, drill, hasRepository 
 		fmt.Fprintln(notes, "Autolock is on. The manager needs the unlock key from the time of the backup:")
 		fmt.Fprintln(out, r.UnlockKey.Reveal())
 	}
+}
+
+// needsEngineFlag reports whether the user has to add --engine. A surviving worker has it already, and
+// 'swarmctl cluster init' sets it.
+func needsEngineFlag(r *node.Restored, getenv func(string) string) bool {
+	return r.Paired && !r.OnWorker && getenv(hostsetup.StartsSwarmdVariable) == ""
 }

@@ -167,7 +167,7 @@ func TestShellKeepsArgumentsAsText(t *testing.T) {
 
 func TestRestoreChoosesARun(t *testing.T) {
 	t.Parallel()
-	if script := restore(Options{Snapshot: "4f 2a"}).Script; !strings.Contains(script, `swarmd restore --snapshot='4f 2a' `) {
+	if script := restore(Options{Snapshot: "4f 2a"}).Script; !strings.Contains(script, StartsSwarmdVariable+`=1 swarmd restore --snapshot='4f 2a' `) {
 		t.Errorf("the script is:\n%s", script)
 	}
 }

@@ -147,9 +147,13 @@ cat >"$file"
 mv -T "$state.restoring" "$state"`
 )
 
+// StartsSwarmdVariable is set for a 'swarmd restore' whose caller configures and starts swarmd afterwards.
+// Unlike a flag, it is ignored by the swarmd of an earlier release.
+const StartsSwarmdVariable = "SKEP_SETUP_STARTS_SWARMD"
+
 // fetchState shows all that swarmd prints, which includes the unlock key of a swarm with autolock.
 func fetchState(o Options) string {
-	command := "swarmd restore"
+	command := StartsSwarmdVariable + "=1 swarmd restore"
 	if o.Drill {
 		command += " --drill"
 	}
