@@ -67,7 +67,7 @@ func replacedWithoutVirtualIP(s *store.Snapshot, d *skep.StackDeploy) (replaced 
 // reloadAdvice returns "" if no proxy can have lost one of the replaced services. addresses are their present ones on
 // local networks.
 func reloadAdvice(s *store.Snapshot, d *skep.StackDeploy, replaced []*api.Service, addresses map[string]string) string {
-	var names []string
+	var names, newcomers []string
 	verb := "has changed"
 	for _, v := range replaced {
 		name := store.NameOf(v)
@@ -77,16 +77,25 @@ func reloadAdvice(s *store.Snapshot, d *skep.StackDeploy, replaced []*api.Servic
 		switch {
 		case known && before != now, !created && hasProxyOnOverlay(s, v):
 			names = append(names, name)
-		case !known && mayChangeLocalAddress(v, created):
+		case known, !mayChangeLocalAddress(v, created):
+			continue
+		case created:
+			newcomers = append(newcomers, name)
+		default:
 			names = append(names, name)
 			verb = "may have changed"
 		}
 	}
-	if len(names) == 0 {
-		return ""
-	}
+	const remedy = "reload any proxy that keeps an address, as nginx does"
 	slices.Sort(names)
-	return "the address of " + strings.Join(names, " and ") + " " + verb + ": reload any proxy that keeps an address, as nginx does"
+	slices.Sort(newcomers)
+	switch {
+	case len(names) > 0:
+		return "the address of " + strings.Join(names, " and ") + " " + verb + ": " + remedy
+	case len(newcomers) > 0: // only Compose can have given them an address before
+		return "if Compose has run " + strings.Join(newcomers, " or ") + " until now, " + remedy
+	}
+	return ""
 }
 
 // mayChangeLocalAddress reports whether the engine chooses the address of v on a local network. A service that is new

@@ -90,7 +90,7 @@ func TestReloadAdvice(t *testing.T) {
 		"new address on bridge":  {func(c *reloadCase) { c.onBridge(external, "172.18.0.2", "172.18.0.3") }, changed},
 		"its node is silent":     {func(c *reloadCase) { c.onBridge(external, "172.18.0.2", "") }, unsure},
 		"a static address":       {func(c *reloadCase) { c.onBridge(state.LocalNetwork{IPv4Address: "172.18.0.2"}, "", "") }, ""},
-		"it comes from Compose":  {func(c *reloadCase) { c.onBridge(external, "", "172.18.0.2"); c.created = true }, unsure},
+		"it comes from Compose":  {func(c *reloadCase) { c.onBridge(external, "", "172.18.0.2"); c.created = true }, "if Compose has run home_hub until now"},
 		"new on its own bridge":  {func(c *reloadCase) { c.onBridge(declared, "", "172.18.0.2"); c.created = true }, ""},
 	} {
 		c := &reloadCase{
@@ -99,7 +99,7 @@ func TestReloadAdvice(t *testing.T) {
 			network: &api.NetworkSpec{Annotations: &api.Annotations{Name: "home_default"}},
 		}
 		row.change(c)
-		if got, _, _ := strings.Cut(c.advice(t), ":"); got != row.want {
+		if got, _, _ := strings.Cut(c.advice(t), " reload any proxy"); strings.TrimRight(got, ":,") != row.want {
 			t.Errorf("%s: got %q, want %q", name, got, row.want)
 		}
 	}
