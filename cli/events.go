@@ -52,7 +52,11 @@ may be missing, it has an event of type gap, which filters never hide.`,
 			if request.NoFollow && request.Since == nil {
 				return errors.New("--no-follow without --since prints nothing: add a time, such as --since 10m")
 			}
-			return a.followEvents(c.Context(), &request, matches)
+			err = a.followEvents(c.Context(), &request, matches)
+			if !request.NoFollow && c.Context().Err() != nil {
+				return stoppedFollowing()
+			}
+			return err
 		},
 	}
 	c.Flags().StringArrayVarP(&filterArgs, "filter", "f", nil, "Filter by `KEY=VALUE`: "+oneOf(sortedKeys(eventFilters())))

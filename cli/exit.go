@@ -49,6 +49,9 @@ func exitf(status int, format string, args ...any) error {
 	return &exitError{status: status, text: fmt.Sprintf(format, args...)}
 }
 
+// stoppedFollowing sets the exit status without a message, because an interruption is how a user ends a stream.
+func stoppedFollowing() error { return exitf(ExitInterrupted, "") }
+
 // ExitStatus returns the exit status for err.
 func ExitStatus(err error) int {
 	var exit *exitError

@@ -198,6 +198,9 @@ func (a *app) logs(ctx context.Context, control api.ControlClient, selector *api
 	err = p.copy(ctx, api.NewLogsClient(conn), &api.SubscribeLogsRequest{Selector: selector, Options: options})
 	p.endLine()
 	err = cmp.Or(err, p.flush())
+	if flags.follow && ctx.Err() != nil {
+		return stoppedFollowing()
+	}
 	// The protocol calls this a warning, but the output is incomplete.
 	if missing, ok := state.IncompleteLogs(status.Convert(err).Message()); ok {
 		return exitf(ExitError, "%s", escape.Line(missing))
