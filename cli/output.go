@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"text/tabwriter"
 	"time"
@@ -198,6 +199,15 @@ func title(enum fmt.Stringer) string {
 func (c *console) warn(warnings ...string) {
 	for _, w := range warnings {
 		fmt.Fprintln(c.Err, "Warning:", escape.Line(w))
+	}
+}
+
+// warnExcept prints the warnings that are not among those already shown.
+func (c *console) warnExcept(shown, warnings []string) {
+	for _, w := range warnings {
+		if !slices.Contains(shown, w) {
+			c.warn(w)
+		}
 	}
 }
 

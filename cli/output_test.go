@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"skep/api"
+	"skep/api/skep"
 )
 
 func TestTableWithEmptyCells(t *testing.T) {
@@ -85,5 +86,15 @@ func TestBytesText(t *testing.T) {
 		if got := bytesText(n); got != want {
 			t.Errorf("%d: got %q, want %q", n, got, want)
 		}
+	}
+}
+
+func TestRestoreDoesNotRepeatTheWarningsOfItsPlan(t *testing.T) {
+	t.Parallel()
+	var errs strings.Builder
+	a := &app{console: &console{Streams: Streams{Err: &errs}}}
+	a.printRestored([]*skep.VolumeRestore{{Warnings: []string{"point DNS", "a task still runs"}}}, []string{"point DNS"})
+	if got := errs.String(); got != "Warning: a task still runs\n" {
+		t.Errorf("got %q", got)
 	}
 }

@@ -133,7 +133,7 @@ func (a *app) moveData(ctx context.Context, flags *dataMoveFlags) (moved bool, _
 		if err := moves.await(ctx, a.poller, started, volumeMoveProgress); err != nil {
 			return err
 		}
-		return a.printMoved(started)
+		return a.printMoved(started, plan.Warnings)
 	})
 	return moved, err
 }
@@ -215,8 +215,8 @@ func volumeMoves(client skep.VolumeMovesClient) dataOperations[*skep.VolumeMove]
 	}
 }
 
-// printMoved reports the moves that have succeeded, and fails unless all have.
-func (a *app) printMoved(moves []*skep.VolumeMove) error {
+// printMoved reports the moves that have succeeded, and fails unless all have. planned holds the warnings that the plan has shown.
+func (a *app) printMoved(moves []*skep.VolumeMove, planned []string) error {
 	var failures []error
 	for _, m := range moves {
 		what := move.Summary(m)
@@ -230,7 +230,7 @@ func (a *app) printMoved(moves []*skep.VolumeMove) error {
 				fmt.Fprintln(a.Out, escape.Line(line))
 			}
 		}
-		a.warn(m.Warnings...)
+		a.warnExcept(planned, m.Warnings)
 	}
 	return errors.Join(failures...)
 }

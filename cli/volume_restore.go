@@ -122,7 +122,7 @@ func (a *app) restoreData(ctx context.Context, client skep.VolumeRestoresClient,
 	if err := restores.await(ctx, a.poller, started, restoreProgress); err != nil {
 		return err
 	}
-	failures := append(a.printRestored(started), plan.Obstacles...)
+	failures := append(a.printRestored(started, plan.Warnings), plan.Obstacles...)
 	a.printReplaced(started)
 	if slices.ContainsFunc(started, (*skep.VolumeRestore).GetRestored) {
 		for _, note := range plan.Notes {
@@ -225,13 +225,13 @@ func restoreProgress(restores []*skep.VolumeRestore) step {
 	return s
 }
 
-// printRestored reports what has succeeded, and returns the failures.
-func (a *app) printRestored(restores []*skep.VolumeRestore) (failures []string) {
+// printRestored reports what has succeeded, and returns the failures. planned holds the warnings that the plan has shown.
+func (a *app) printRestored(restores []*skep.VolumeRestore, planned []string) (failures []string) {
 	for _, r := range restores {
 		if r.Restored {
 			fmt.Fprintln(a.Out, escape.Line(fmt.Sprintf("Restored %s on %s.", restoredNames(r), r.To.Hostname)))
 		}
-		a.warn(r.Warnings...)
+		a.warnExcept(planned, r.Warnings)
 		if r.Failure != "" {
 			failures = append(failures, restoredNames(r)+": "+restoreReport(r))
 		}
