@@ -3,6 +3,7 @@ package compose
 import (
 	"maps"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -47,6 +48,7 @@ func (r *reader) readDotEnv(path string, outer, vars map[string]string) error {
 		return at.errorf("%.200s", dotEnvFault(err))
 	}
 	r.noteReferences(text)
+	at.File = r.firstNameOf(path)
 	for _, name := range plainVariables(text) {
 		if missed[name] && !r.mayBePassword(name) {
 			r.warnOfVariable(at, name, "is not set and expands to nothing; for a dollar sign, use single quotes")
@@ -55,11 +57,24 @@ func (r *reader) readDotEnv(path string, outer, vars map[string]string) error {
 	isUnnamed := func(name string) bool { return missed[name] && r.mayBePassword(name) }
 	for i, line := range strings.Split(text, "\n") {
 		if slices.ContainsFunc(plainVariables(line), isUnnamed) {
-			r.warnOfDollarSign(Position{File: path, Line: i + 1}, "use single quotes")
+			r.warnOfDollarSign(Position{File: at.File, Line: i + 1}, "use single quotes")
 		}
 	}
 	r.dotEnvGaps[path] = gapsInDotEnv(text, missed)
 	return nil
+}
+
+// firstNameOf returns the path by which a file was first read. A project's .env is often its env_file too, which has
+// an absolute path, and would otherwise get each warning twice.
+func (r *reader) firstNameOf(path string) string {
+	absolute, err := filepath.Abs(path)
+	if err != nil {
+		return path
+	}
+	if _, known := r.dotEnvNames[absolute]; !known {
+		r.dotEnvNames[absolute] = path
+	}
+	return r.dotEnvNames[absolute]
 }
 
 // withEnvFiles returns env and the variables of files that env lacks. Later files override earlier ones.

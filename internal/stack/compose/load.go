@@ -28,6 +28,8 @@ type reader struct {
 	unreadPath string
 	// envFiles lists the files that env comes from.
 	envFiles []string
+	// dotEnvNames holds the path by which each file of variables was first read, by its absolute path.
+	dotEnvNames map[string]string
 	// dotEnvGaps holds the unset variables that each definition in a file uses, by path and name.
 	// incompleteVariables holds the same for the definitions in env.
 	dotEnvGaps          map[string]map[string][]string
@@ -98,7 +100,8 @@ func newReader(o Options) *reader {
 		options: o, name: o.Name, env: map[string]string{}, fileOrder: map[string]int{}, emptyFiles: map[string]string{},
 		inherited: map[string][]base{}, extras: map[string]*serviceExtras{}, failed: map[string]bool{},
 		unset: map[string][]string{}, reportedUnset: map[string]bool{}, setToFalse: map[string]bool{},
-		dotEnvGaps: map[string]map[string][]string{}, incompleteVariables: map[string][]string{}, deliberate: map[string]bool{},
+		dotEnvNames: map[string]string{},
+		dotEnvGaps:  map[string]map[string][]string{}, incompleteVariables: map[string][]string{}, deliberate: map[string]bool{},
 	}
 	for _, entry := range o.Env {
 		if name, value, ok := strings.Cut(entry, "="); ok {
