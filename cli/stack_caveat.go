@@ -8,7 +8,18 @@ import (
 )
 
 // caveat qualifies a report of success with what was not compared, sent or restored. It is "" if there is no such thing.
-func (r *stackRequest) caveat(plan *skep.StackPlan) string {
+func (r *stackRequest) caveat(plan *skep.StackPlan) string { return butClause(r.omissions(plan)) }
+
+// butClause continues a sentence with omissions, if there are any.
+func butClause(omissions string) string {
+	if omissions == "" {
+		return ""
+	}
+	return ", but " + omissions
+}
+
+// omissions says what was not compared, sent or restored, or is "".
+func (r *stackRequest) omissions(plan *skep.StackPlan) string {
 	clauses := slices.Clone(plan.GetCaveats())
 	switch names := firstFew(r.uncheckedTags, strings.Clone); len(r.uncheckedTags) {
 	case 0:
@@ -29,10 +40,7 @@ func (r *stackRequest) caveat(plan *skep.StackPlan) string {
 	if len(r.Targets) > 0 && len(r.Inactive) > 0 && !r.flags.deploys {
 		clauses = append(clauses, "only the selected services were compared")
 	}
-	if len(clauses) == 0 {
-		return ""
-	}
-	return ", but " + strings.Join(clauses, ", and ")
+	return strings.Join(clauses, ", and ")
 }
 
 // unbuiltCaveat names the services whose source the command does not build, or is "".

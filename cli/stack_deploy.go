@@ -102,7 +102,7 @@ func (a *app) deployPlan(ctx context.Context, r *stackRequest, plan *skep.StackP
 // deployStack hands a stack to the leader, or deploys it from here if the leader cannot, and reports the result.
 func (a *app) deployStack(ctx context.Context, r *stackRequest, plan *skep.StackPlan, flags deployFlags) error {
 	w := a.newDeployWatch(r.Name, flags.waitFlags)
-	w.caveat, w.everyday, w.commandBegan = r.caveat(plan), flags.everyday, flags.began
+	w.omissions, w.everyday, w.commandBegan = r.omissions(plan), flags.everyday, flags.began
 	w.selected = r.Targets
 	var history *skep.ListStackRevisionsResponse
 	if flags.atomic {

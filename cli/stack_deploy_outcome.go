@@ -112,11 +112,11 @@ func (w *deployWatch) succeeded(ctx context.Context, d *skep.StackDeploy, detach
 	case done != "":
 		w.say("Stack %s has %s", w.stack, done)
 	case d.Rollback:
-		w.say("Stack %s is back at %s%s", w.stack, restoredState(d.Restores), w.caveat)
+		w.say("Stack %s is back at %s%s", w.stack, restoredState(d.Restores), butClause(w.omissions))
 	case w.everyday:
 		w.summarize(d)
 	default:
-		w.say("Stack %s has converged%s", w.stack, w.caveat)
+		w.say("Stack %s has converged%s", w.stack, butClause(w.omissions))
 	}
 	if !d.Options.GetUp() {
 		return nil
@@ -130,13 +130,18 @@ func (w *deployWatch) succeeded(ctx context.Context, d *skep.StackDeploy, detach
 
 // summarize says what a project command has deployed.
 func (w *deployWatch) summarize(d *skep.StackDeploy) {
-	result := "Nothing to change; checked"
-	if d.Revision != 0 {
-		result = fmt.Sprintf("Deployed revision %d", d.Revision)
-	} else if len(d.Changes) > 0 {
-		result = "Deployed"
+	took := time.Since(w.commandBegan).Round(time.Second)
+	switch {
+	case d.Revision != 0:
+		w.say("Deployed revision %d in %s%s.", d.Revision, took, butClause(w.omissions))
+	case len(d.Changes) > 0:
+		w.say("Deployed in %s%s.", took, butClause(w.omissions))
+	case w.omissions != "":
+		w.say("Stack %s may be out of date: %s.", w.stack, w.omissions)
+		w.say("Nothing to change otherwise; checked in %s.", took)
+	default:
+		w.say("Nothing to change; checked in %s.", took)
 	}
-	w.say("%s in %s%s.", result, time.Since(w.commandBegan).Round(time.Second), w.caveat)
 	if w.backedUp && d.Revision != 0 {
 		w.sayWayBack()
 	}

@@ -34,7 +34,7 @@ type deployWatch struct {
 	// began is when the command's timeout began. Unless that timeout is the watch's own, it moves with every answer.
 	began      time.Time
 	ownTimeout bool
-	caveat     string
+	omissions  string
 	logs       logBudget
 	// everyday is set for a project command, which began at commandBegan and has named the selected services, if any.
 	everyday     bool

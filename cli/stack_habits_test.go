@@ -2,6 +2,7 @@ package cli
 
 import (
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"skep/internal/testing/testcluster"
@@ -55,6 +56,30 @@ func TestDeploySaysWhatItDidNotBuild(t *testing.T) {
 		const file = "services: {web: {image: web, build: .}}"
 		s.deploy(file, "--compose").expect(t, ExitOK, "has converged, but the source of web was not built", "--build")
 		s.deploy(file, "--compose", "--detach").expect(t, ExitOK, "Note: the source of web was not built")
+	})
+}
+
+func TestUpWithoutAChangeBeginsWithWhatItDidNotBuild(t *testing.T) {
+	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
+		s.deploy("services: {web: {image: web, build: .}}", "--compose").expect(t, ExitOK)
+		s.everyday("up").expect(t, ExitOK, "Stack app may be out of date: the source of web was not built "+
+			"(a service that sets image needs --build).\nNothing to change otherwise; checked in ")
+	})
+}
+
+func TestDollarSignInAFileThatIsReadTwiceIsReportedOnce(t *testing.T) {
+	dir := t.TempDir()
+	t.Chdir(dir)
+	testcluster.Run(t, 1, func(c *testcluster.Cluster) {
+		s := newStackSwarm(c, 1, 0)
+		s.dir = dir
+		s.write(".env", "A=pa$word\nB=$UNSET\n")
+		s.write("compose.yaml", "name: app\nservices: {web: {image: web, env_file: .env}}")
+		r := s.ctl("stack", "config", "--compose")
+		r.expect(t, ExitOK, "the variable UNSET is not set", ".env:1: the text after a $")
+		if count := strings.Count(r.errs, ".env"); count != 2 {
+			t.Errorf("two warnings name the file %d times:\n%s", count, r.errs)
+		}
 	})
 }
 

@@ -88,7 +88,7 @@ func (a *app) rollBackWithData(
 	// A restored folder may hold the files, so they are read first.
 	filesNote := r.newerFilesNote(ctx, plan, data.project)
 	w := a.newDeployWatch(r.Name, flags.waitFlags)
-	w.caveat = r.caveat(plan)
+	w.omissions = r.omissions(plan)
 	started, err := w.startDataRollback(ctx, r, chosen, request.Except, flags)
 	if err != nil {
 		return err
