@@ -132,13 +132,13 @@ func (l *Link) check(ctx context.Context) bool {
 	defer cancel()
 	conn, addr, err := l.Node.DialManager()
 	if err != nil {
-		l.log(ctx, localengine.DescribeError(err))
+		l.log(ctx, describeProblem(err))
 		return false
 	}
 	defer conn.Close()
 	leader := skep.NewPairingClient(conn)
 	err = l.sync(ctx, conn, addr)
-	problem := localengine.DescribeError(err)
+	problem := describeProblem(err)
 	outdated, mismatch := errors.AsType[addressMismatchError](err)
 	_, portTaken := errors.AsType[loopback.PortsError](err) // a deploy waits for the port, and shows this reason
 	l.Checked(problem == "" || portTaken)
@@ -308,4 +308,12 @@ func (l *Link) log(ctx context.Context, problem string) {
 		l.Log.WarnContext(ctx, "Docker Engine check failed; retrying", slog.String("error", problem))
 	}
 	l.logged = problem
+}
+
+// describeProblem returns the text for an error that may come from a call to the managers, or "" for nil.
+func describeProblem(err error) string {
+	if status.Code(err) == codes.Unimplemented {
+		return "the managers do not support --engine yet: upgrade all of them"
+	}
+	return localengine.DescribeError(err)
 }

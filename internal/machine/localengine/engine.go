@@ -12,7 +12,6 @@ import (
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/api/types/system"
 	"github.com/moby/moby/client"
-	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	"skep/internal/docker/engineclient"
@@ -91,9 +90,6 @@ func (e *Engine) EnsureVolumeID(mountpoint string) string {
 
 // DescribeError returns the text of err in a form that ReportEngine accepts, or "" for nil.
 func DescribeError(err error) string {
-	if status.Code(err) == codes.Unimplemented {
-		return "the managers do not support --engine yet: upgrade all of them"
-	}
 	text := status.Convert(err).Message()
 	return strings.ToValidUTF8(text[:min(len(text), pair.MaxValueLen)], "")
 }
