@@ -95,7 +95,9 @@ type pathFacts struct {
 	isOutdatedThere bool
 	// wasReceivedThere means that an earlier move has copied the path to the destination.
 	wasReceivedThere bool
-	ofDrain          bool
+	// isUnheardThere means that the destination has not said what it has received, as just after a restore of the swarm.
+	isUnheardThere bool
+	ofDrain        bool
 }
 
 // pathUser is a service with one of its bind mounts.
@@ -127,6 +129,7 @@ const (
 	occupiedThere
 	notCreatedThere
 	filesInTheWay
+	unknownThere
 )
 
 // outcome is the table. The first row that matches decides.
@@ -147,8 +150,10 @@ func (f pathFacts) outcome() pathOutcome {
 		return usedThere
 	case isOnShare && f.destination.Kind == skep.InspectedFolder_SHARED && f.destinationHasFiles():
 		return onShare
-	case f.replacesEarlierCopy():
+	case f.isReplaceable() && f.wasReceivedThere: // the tasks would otherwise go back to the files of that move
 		return copied
+	case f.isReplaceable() && f.isUnheardThere && !f.destination.Empty:
+		return unknownThere
 	case f.destinationHasFiles() && (!f.written || wasCopiedByHand || isUntracked):
 		return usedThere
 	case isOnShare:
@@ -169,13 +174,11 @@ func (f pathFacts) outcome() pathOutcome {
 	return filesInTheWay
 }
 
-// replacesEarlierCopy reports whether the destination has a read-only path only from an earlier move, and nothing uses
-// it there. The tasks would otherwise go back to the files of that time.
-func (f pathFacts) replacesEarlierCopy() bool {
+// isReplaceable reports whether both nodes have a read-only path that Skep can copy, and nothing uses it on the destination.
+func (f pathFacts) isReplaceable() bool {
 	arePlain := f.source.Kind == skep.InspectedFolder_PLAIN && f.destination.Kind == skep.InspectedFolder_PLAIN
 	isUsedThere := f.occupant != nil || len(f.destination.Outsiders) > 0
-	isEarlierReadOnlyCopy := !f.written && f.wasReceivedThere
-	return isEarlierReadOnlyCopy && arePlain && !isUsedThere && f.reasonForHand() == ""
+	return !f.written && arePlain && !isUsedThere && f.reasonForHand() == ""
 }
 
 // destinationHasFiles is also true for a folder that is empty on both nodes.
@@ -244,7 +247,7 @@ func (p *planner) planPaths(ctx context.Context, g group, m *skep.VolumeMove, so
 				boundPath: b, source: source.Folders[i], destination: destination.Folders[i],
 				sharer: p.sharerOf(g, b, m.From.NodeId), occupant: p.occupantOf(g, b, m.To.NodeId),
 				isOutdatedThere: x.HasOutdatedFolder(p.s, m.To.NodeId, b.name), wasReceivedThere: x.HasReceived(p.s, m.To.NodeId, b.name),
-				ofDrain: m.Stack == "",
+				isUnheardThere: x.Inventory(m.To.NodeId).GetReport() == nil, ofDrain: m.Stack == "",
 			}
 			p.addPath(plan, f, m, paths)
 		}
@@ -318,6 +321,9 @@ func (p *planner) pathObstacle(f pathFacts, m *skep.VolumeMove) string {
 	case occupiedThere:
 		return fmt.Sprintf("service %s has its own files at %s on node %s: choose another node",
 			store.NameOf(f.occupant.service), f.occupant.mount.Source, host)
+	case unknownThere:
+		return fmt.Sprintf("node %s has not reported whether its files at %s are an outdated copy from an earlier move: "+
+			"try again, or see 'swarmctl cluster health'", host, f.name)
 	case notCreatedThere:
 		return fmt.Sprintf("%s %s on node %s: mount its disk there; to use the disk that it has now, run 'mkdir -p %s' there",
 			f.name, f.destination.Obstacle, host, escape.Argument(f.projectPath))

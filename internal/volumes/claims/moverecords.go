@@ -44,15 +44,20 @@ func (x *Index) ArrivedAt(nodeID, service string) time.Time {
 	return time.Unix(0, int64(marks[0].Generation))
 }
 
-// HasReceived reports whether a move has copied a path to a node. The node records that only with its next report, so
-// the stored moves count too.
+// HasReceived reports whether a move has copied a path, or a folder above it, to a node. The node records that only
+// with its next report, so the stored moves count too. Each move stays stored for a day.
 func (x *Index) HasReceived(s *store.Snapshot, nodeID, folder string) bool {
-	isFolder := func(v *skep.MovedVolume) bool { return v.Name == folder }
+	includesIt := func(v *skep.MovedVolume) bool { return isBind(v.Name) && Within(folder, v.Name) }
 	hasCopied := func(m *skep.VolumeMove) bool {
-		return m.MovedAt != nil && m.To.GetNodeId() == nodeID && slices.ContainsFunc(m.Volumes, isFolder)
+		return m.MovedAt != nil && m.To.GetNodeId() == nodeID && slices.ContainsFunc(m.Volumes, includesIt)
 	}
-	isRecorded := len(x.Volume(nodeID, copyPrefix+folder).GetRecord().GetMarks()) > 0
-	return isRecorded || slices.ContainsFunc(collection.VolumeMoves().All(s), hasCopied)
+	for name, v := range x.inventories[nodeID].volumes {
+		copied, isCopy := strings.CutPrefix(name, copyPrefix)
+		if isCopy && Within(folder, copied) && len(v.GetRecord().GetMarks()) > 0 {
+			return true
+		}
+	}
+	return slices.ContainsFunc(collection.VolumeMoves().All(s), hasCopied)
 }
 
 // hasMoved reports whether a stored move or any node says that a service has been moved.

@@ -35,3 +35,33 @@ func TestACopyCountsBeforeItsNodeHasReportedIt(t *testing.T) {
 		}
 	}
 }
+
+func TestACopyIncludesItsPartsAndOutlastsLaterMoves(t *testing.T) {
+	t.Parallel()
+	move := func(id, folder string) func(*store.Tx) error {
+		return func(tx *store.Tx) error {
+			return collection.VolumeMoves().Put(tx, &skep.VolumeMove{
+				Id: id, From: &skep.MoveEndpoint{NodeId: "a"}, To: &skep.MoveEndpoint{NodeId: "b"},
+				Volumes: []*skep.MovedVolume{{Name: folder, ReadOnly: true}}, MovedAt: timestamppb.Now(),
+			})
+		}
+	}
+	report := func(tx *store.Tx) error {
+		record := &skep.ReportedVolume{Name: "copy /blog/posts", Record: &skep.VolumeRecord{Marks: []*skep.VolumeMark{{Generation: 1}}}}
+		return collection.Inventories().Put(tx, &skep.NodeInventory{NodeId: "b", Report: &skep.VolumeReport{MoveRecords: []*skep.ReportedVolume{record}}})
+	}
+	for name, first := range map[string]func(*store.Tx) error{"stored": move("first", "/blog/posts"), "reported": report} {
+		s := store.NewLocal(store.Config{})
+		for _, write := range []func(*store.Tx) error{first, move("second", "/shop/site")} {
+			if err := s.Update(t.Context(), write); err != nil {
+				t.Fatal(err)
+			}
+		}
+		now := s.Read()
+		for folder, want := range map[string]bool{"/blog/posts": true, "/blog/posts/2026": true, "/blog/posts2": false, "/blog": false} {
+			if got := claims.NewIndex(now).HasReceived(now, "b", folder); got != want {
+				t.Errorf("%s, %s: got %t, want %t", name, folder, got, want)
+			}
+		}
+	}
+}
