@@ -8,9 +8,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/text/escape"
 	"skep/internal/volumes/mounts"
-	"skep/internal/volumes/unnamed"
 	"skep/model"
-	"skep/store"
 )
 
 // This file warns of the files on the source that the services of a move no longer get.
@@ -34,25 +32,11 @@ func orSend(f *skep.MovedVolume) string {
 		return ""
 	}
 	deploy := fmt.Sprintf("deploy with 'swarmctl up --send %s'", escape.Argument("."+strings.TrimPrefix(f.Name, f.ProjectPath)))
+	if !f.IsFile { // the node does not report where the links in a folder lead
+		return ", or if no link leads out of it, " + deploy
+	}
 	if f.ReadOnly {
 		return ", or " + deploy
 	}
 	return ", or if the service only reads it, add :ro and " + deploy
-}
-
-// warnOfAnonymousData names the anonymous volumes with data in the tasks that m stops.
-func (p *planner) warnOfAnonymousData(m *skep.VolumeMove) {
-	for _, t := range tasksToStop(p.s, m) {
-		svc, exists := p.s.Services.Get(t.ServiceId)
-		if !exists || model.Job(svc.Spec) {
-			continue
-		}
-		volumes, _ := unnamed.AnonymousOf(p.s, p.index, t)
-		for _, v := range volumes {
-			if v.HasData {
-				p.warn("service %s loses the data in its anonymous volume at %.200s, as at every restart: "+
-					"to keep it, first take the steps that 'swarmctl cluster health' prints", store.NameOf(svc), v.Target)
-			}
-		}
-	}
 }

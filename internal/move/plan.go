@@ -85,7 +85,7 @@ func (p *planner) planVolume(ctx context.Context, volume string, from *skep.Move
 		return
 	}
 	p.addObstacles(p.place(ctx, g, from, destinations).obstacles)
-	p.warnOfMoves(ctx)
+	p.checkSideEffects(ctx)
 }
 
 func (p *planner) planDrain(ctx context.Context, from *skep.MoveEndpoint, destinations []*skep.MoveEndpoint) {
@@ -106,11 +106,12 @@ func (p *planner) planDrain(ctx context.Context, from *skep.MoveEndpoint, destin
 	p.takePinnedAlong(ctx, from, destinations)
 	p.takeHostUsersAlong(ctx, hostUsers, from, destinations)
 	p.warnOfUnclaimed(from)
-	p.warnOfMoves(ctx)
+	p.checkAnonymousData(slices.SortedFunc(p.s.TasksOn(from.NodeId), model.ByCreation)) // the drain also stops those that no move takes
+	p.checkSideEffects(ctx)
 }
 
-// warnOfMoves says what the planned moves change besides the node.
-func (p *planner) warnOfMoves(ctx context.Context) {
+// checkSideEffects says what the planned moves change besides the node, and refuses a loss of data.
+func (p *planner) checkSideEffects(ctx context.Context) {
 	for _, m := range p.plan.Moves {
 		p.warnOfContainersLeft(ctx, m)
 		for _, warning := range portWarnings(p.s, m) {
@@ -118,7 +119,7 @@ func (p *planner) warnOfMoves(ctx context.Context) {
 		}
 		p.warnOfHostUse(m)
 		p.warnOfCheckout(m)
-		p.warnOfAnonymousData(m)
+		p.checkAnonymousData(tasksToStop(p.s, m))
 	}
 }
 

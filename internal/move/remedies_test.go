@@ -80,7 +80,7 @@ func TestWarningsAboutTheCheckout(t *testing.T) {
 		moved  *skep.MovedVolume
 		want   string
 	}{
-		"a read-only folder":           {"/shop/app:ro", &skep.MovedVolume{ReadOnly: true}, warning + `, or deploy with 'swarmctl up --send "./app"'`},
+		"a read-only folder":           {"/shop/app:ro", &skep.MovedVolume{ReadOnly: true}, warning + `, or if no link leads out of it, deploy with 'swarmctl up --send "./app"'`},
 		"too many files to send":       {"/shop/app:ro", &skep.MovedVolume{ReadOnly: true, Files: 5000}, warning},
 		"with a writable mount inside": {"/shop/app:ro /shop/app/uploads", &skep.MovedVolume{}, warning},
 		"a writable folder":            {"/shop/app", &skep.MovedVolume{}, ""},

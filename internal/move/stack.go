@@ -44,7 +44,7 @@ func (p *planner) planStack(ctx context.Context, r *skep.PlanVolumeMovesRequest)
 		}
 		p.addObstacles(refusal.obstacles)
 	}
-	p.warnOfMoves(ctx)
+	p.checkSideEffects(ctx)
 	p.warnOfStack(to)
 	return nil
 }

@@ -175,7 +175,7 @@ func (p *planner) rehearse(ctx context.Context, m manualMove) (*skep.PlanVolumeM
 	} else {
 		g := final.stackGroup(m.stack, m.from.NodeId, m.to.NodeId)
 		final.addObstacles(final.place(ctx, g, m.from, []*skep.MoveEndpoint{m.to}).obstacles)
-		final.warnOfMoves(ctx)
+		final.checkSideEffects(ctx)
 		final.warnOfStack(m.to)
 	}
 	for _, svc := range m.services { // a plan checks only the services that have a volume or a pin
