@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 
+	"skep/api/skep"
 	"skep/model"
 )
 
@@ -51,6 +52,11 @@ func runCase(t *testing.T, d *datadriven.TestData) string {
 			o.Swarm = func(string) Swarm { return Swarm{SeveralMachines: true} }
 		case "last-ran-on-worker":
 			o.Swarm = func(string) Swarm { return Swarm{Node: "m1", SeveralMachines: true, Machines: []string{"w1"}} }
+		case "data-on-worker":
+			claim := &skep.VolumeClaim{Service: "app_web", Slot: 1, Source: "app_data", Volume: "app_data", NodeId: "w1"}
+			o.Swarm = func(string) Swarm {
+				return Swarm{Node: "m1", SeveralMachines: true, Machines: []string{"w1"}, Claims: []*skep.VolumeClaim{claim}}
+			}
 		case "profile":
 			o.Profiles = arg.Vals
 		case "env-file":

@@ -68,22 +68,37 @@ func (t *translator) checkWritableFiles(m *relativeMount, services map[string]se
 	isSentAway := func(s serviceTranslator) bool {
 		return s.nodeNamedByHostname() != "" && s.nodeNamedByHostname() != t.swarm.Node
 	}
-	// The owner's own node.id constraint has always sent the files there, so it does after 'down' too.
-	followsProject := func(s serviceTranslator) bool { return s.declaredNode() == "" }
+	// The owner's own node.id constraint for another node has always sent the files there, so it does after 'down' too.
+	mayRunHere := func(s serviceTranslator) bool { return s.declaredNode() == "" || s.declaredNode() == t.swarm.Node }
 	moveLater := ", and then run 'swarmctl stack move " + t.name + " --to NODE'"
 	var remedy string
 	switch isDeployed := len(t.swarm.Services) > 0; {
 	case slices.ContainsFunc(users, isSentAway):
 		remedy = "deploy without the node.hostname constraint" + moveLater
-	case !t.swarm.RunsElsewhere(), !isDeployed && !slices.ContainsFunc(users, followsProject):
+	case !t.swarm.RunsElsewhere(), !isDeployed && !slices.ContainsFunc(users, mayRunHere):
 		return nil
 	case isDeployed:
 		remedy = "first bring the project here with 'swarmctl stack move " + t.name + " --to " + t.ownNodeName() + "'"
+	case t.hasClaimElsewhere(services): // the leader would refuse --node
+		remedy = "copy them to the machine that has the project's data, and mount them by their absolute path"
 	default:
 		remedy = "deploy with '--node " + t.ownNodeName() + "'" + moveLater
 	}
 	return fmt.Errorf("%.200s has files on this machine, but its services run on another, where they could not write to them; "+
 		"if they only read them, add :ro; otherwise %s", m.path, remedy)
+}
+
+// hasClaimElsewhere reports whether a service without a node of its own has its data on another node than this one.
+func (t *translator) hasClaimElsewhere(services map[string]serviceTranslator) bool {
+	for _, s := range services {
+		isElsewhere := func(c *skep.VolumeClaim) bool {
+			return c.Service == s.serviceName(s.Name) && c.NodeId != t.swarm.Node && claims.StateOf(c).Places()
+		}
+		if s.declaredNode() == "" && slices.ContainsFunc(t.swarm.Claims, isElsewhere) {
+			return true
+		}
+	}
+	return false
 }
 
 // ownNodeName returns how a command refers to the node on this machine.
