@@ -5,8 +5,11 @@ import (
 	"testing"
 
 	"skep/api/skep"
+	"skep/internal/state"
+	"skep/internal/state/pair"
 	"skep/internal/testing/sim"
 	"skep/rpc/controlapi"
+	"skep/store"
 )
 
 func TestEvictionNamesTheServicesThatStayOnTheirMachine(t *testing.T) {
@@ -40,5 +43,43 @@ func TestEvictionNamesTheServicesThatStayOnTheirMachine(t *testing.T) {
 	const leaves = "service logs_agent uses /var/log on a, and will now start on another machine, and use that one's"
 	if err != nil || !slices.Contains(removal.Warnings, leaves) {
 		t.Errorf("a removal: got %q, %v", removal.GetWarnings(), err)
+	}
+}
+
+func TestEvictionAdvisesAPlatformWithWhatElseKeepsAService(t *testing.T) {
+	t.Parallel()
+	const (
+		stops    = "service shop_web stops until a is active again, because "
+		platform = "to run it on b, add that node's platform to build.platforms, and run 'swarmctl up'"
+		onlyThat = stops + "its image was built only for that platform; " + platform
+	)
+	served := pair.Images{Served: true}
+	for name, c := range map[string]struct {
+		options string
+		onB     pair.Images
+		want    []string
+	}{
+		"only the platform":         {onB: served, want: []string{onlyThat}},
+		"b's swarmd is away":        {onB: pair.Images{Problem: "it is down"}, want: []string{onlyThat}},
+		"b cannot get built images": {},
+		"it also uses its host": {options: "gateway", onB: served, want: []string{stops + "it uses host-gateway there; " +
+			"to let it go, set skep.local-data=move under deploy.labels, and run 'swarmctl up'; also, " + platform}},
+	} {
+		cluster := sim.NewCluster()
+		cluster.Draw(t, "node a platform=linux/amd64\nnode b platform=linux/arm64")
+		for id, images := range map[string]pair.Images{"a": served, "b": c.onB} {
+			cluster.Do(t, func(tx *store.Tx) error {
+				n, _ := tx.Nodes.Get(id)
+				return tx.Update(pair.WithRecord(n, pair.Record{Swarmd: id + "d", Images: images}))
+			})
+		}
+		cluster.Draw(t, "service shop_web compose=true stack=shop platform=linux/amd64 image="+state.ImageHost+"/shop/web "+c.options+
+			"\ntask t1 RUNNING")
+		cluster.Settle(t)
+		server := controlapi.New(controlapi.Config{Store: cluster.Store}).VolumeClaims()
+		drain, err := server.PreviewEviction(t.Context(), &skep.PreviewEvictionRequest{NodeId: "a"})
+		if err != nil || !slices.Equal(drain.Warnings, c.want) {
+			t.Errorf("%s: got %q and %v, want %q", name, drain.GetWarnings(), err, c.want)
+		}
 	}
 }
