@@ -24,13 +24,14 @@ func (h *check) checkEngines() {
 				what: fmt.Sprintf("swarmd on node %s is down", name),
 				why:  "its Docker Engine keeps running containers, but the node cannot become a manager",
 			})
+		case h.isDownOverAddress(m) && h.find(problem.NodeDown.ID(id)) == nil: // checkNodes names the cause
 		case awaitsAddress(m):
 			h.report(h.withoutAddress(problem.AddressMismatch, m))
 		case m.AddressMismatch() && !isDown(m.Swarmd):
 			h.report(finding{
 				kind: problem.AddressMismatch, about: h.ofNode(id),
 				what: fmt.Sprintf("the Docker Engine of node %s uses an outdated address", name),
-				why:  reason + "; swarmd changes that by itself only while the engine runs no task",
+				why:  mismatchCause(m),
 			})
 		case m.EngineHangs() && isDown(m.Engine): // checkNodes names the cause
 		case m.EngineHangs():
@@ -48,6 +49,17 @@ func (h *check) checkEngines() {
 			h.checkUnpairedEngine(m.Engine)
 		}
 	}
+}
+
+// isDownOverAddress reports whether the engine of m is down because its address no longer holds, outside the silence
+// of a drain.
+func (h *check) isDownOverAddress(m pair.Machine) bool {
+	onlyEngineIsDown := isDown(m.Engine) && !isDown(m.Swarmd)
+	return onlyEngineIsDown && m.AddressMismatch() && !h.isSilenced(m.Engine)
+}
+
+func mismatchCause(m pair.Machine) string {
+	return m.Problem() + "; swarmd changes that by itself only while the engine runs no task"
 }
 
 // awaitsAddress reports whether m has booted without an address, and has not got one since.

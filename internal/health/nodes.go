@@ -20,7 +20,11 @@ func isDrained(n *api.Node) bool { return n.GetSpec().GetAvailability() == api.N
 func (h *check) checkNodes() {
 	for _, m := range h.machines {
 		if isDown(m.Engine) && h.find(problem.NodeDown.ID(m.Engine.GetId())) == nil {
-			h.report(h.downNode(m))
+			f := h.downNode(m)
+			if h.isDownOverAddress(m) { // it stands in for the mismatch, and is as grave
+				f.worse, h.failed = true, true
+			}
+			h.report(f)
 		}
 	}
 }
@@ -36,7 +40,7 @@ func (h *check) downNode(m pair.Machine) finding {
 		return h.withoutAddress(problem.NodeDown, m)
 	case !isDown(m.Swarmd) && m.AddressMismatch():
 		f.what = fmt.Sprintf("the Docker Engine of node %s is down", name)
-		f.why, f.next = "it uses an outdated address", problem.AddressMismatch.Remedy(f.about.name)
+		f.why, f.next = "it uses an outdated address: "+mismatchCause(m), problem.AddressMismatch.Remedy(f.about.name)
 	case m.EngineHangs():
 		f.what = fmt.Sprintf("the Docker Engine of node %s does not respond", name)
 		f.why, f.next = "dockerd runs, but sends no heartbeats and answers no request", problem.EngineHangs.Remedy(name)

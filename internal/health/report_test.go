@@ -125,6 +125,24 @@ func TestDownNodeNamesAChangeOfAddress(t *testing.T) {
 	}
 }
 
+func TestEngineThatIsDownOverItsAddressIsOneProblem(t *testing.T) {
+	t.Parallel()
+	for _, reason := range []string{"it joined as 10.0.1.1", problem.NoAddress + " 10.0.1.1"} {
+		w := newWorld(t)
+		w.managers(1)
+		w.pair("ad", "a", pair.Record{Problem: reason, AddressMismatch: true})
+		w.run("node a state=down")
+		r := w.report()
+		critical := slices.DeleteFunc(r.Problems, func(p *skep.Problem) bool { return p.Severity != skep.Problem_CRITICAL })
+		if len(critical) != 1 || !strings.Contains(critical[0].Why, reason) || r.State != skep.ClusterHealthResponse_CRITICAL {
+			t.Errorf("got %v with %v, want one critical problem because %s", r.State, critical, reason)
+		}
+		if !problem.Unresolved(critical)[problem.AddressMismatch.ID("a")] {
+			t.Errorf("the mismatch counts as resolved by %v", critical)
+		}
+	}
+}
+
 func TestMachineWithoutAnAddressOnlyHasToWait(t *testing.T) {
 	t.Parallel()
 	for _, engineDown := range []bool{false, true} {
