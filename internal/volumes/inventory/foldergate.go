@@ -13,6 +13,7 @@ import (
 	"skep/internal/state"
 	"skep/internal/state/collection"
 	"skep/internal/state/pair"
+	"skep/internal/state/swarmds"
 	"skep/internal/volumes/claims"
 	"skep/model"
 	"skep/store"
@@ -22,7 +23,7 @@ import (
 // a task can be assigned before a reboot and start after it. Only one goroutine may call its methods.
 type FolderGate struct {
 	store  *store.Store
-	ask    Ask
+	ask    swarmds.Ask
 	log    *slog.Logger
 	nodeID string
 	opened time.Time
@@ -45,7 +46,7 @@ type FolderResult struct {
 }
 
 // NewFolderGate returns the gate of a node. If ask is nil, it holds no task.
-func NewFolderGate(s *store.Store, ask Ask, log *slog.Logger, nodeID string) *FolderGate {
+func NewFolderGate(s *store.Store, ask swarmds.Ask, log *slog.Logger, nodeID string) *FolderGate {
 	return &FolderGate{
 		store: s, ask: ask, log: log, nodeID: nodeID, opened: time.Now(),
 		passed: map[string]bool{}, results: make(chan FolderResult, 1),
@@ -180,7 +181,7 @@ func (g *FolderGate) explain(ctx context.Context, taskID, reason string) {
 }
 
 // checkFolders returns those of the requested folders whose disk is not mounted on m.
-func checkFolders(ctx context.Context, ask Ask, m pair.Machine, request *skep.NodeCheckFolders) ([]*skep.UnmountedFolder, error) {
+func checkFolders(ctx context.Context, ask swarmds.Ask, m pair.Machine, request *skep.NodeCheckFolders) ([]*skep.UnmountedFolder, error) {
 	ctx, cancel := context.WithTimeout(ctx, currentTimeout)
 	defer cancel()
 	reply, err := ask(ctx, m, &skep.ManagerMessage{Message: &skep.ManagerMessage_CheckFolders{CheckFolders: request}})

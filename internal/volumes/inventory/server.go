@@ -12,6 +12,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/state"
 	"skep/internal/state/pair"
+	"skep/internal/state/swarmds"
 	"skep/internal/volumes/claims"
 	"skep/model"
 	"skep/store"
@@ -20,14 +21,11 @@ import (
 // A caller waits for currentTimeout, or for sizeTimeout if the engines measure their volumes.
 const currentTimeout, sizeTimeout = 5 * time.Second, 5 * time.Minute
 
-// Ask sends a request to the swarmd of a machine and returns its reply.
-type Ask = func(context.Context, pair.Machine, *skep.ManagerMessage) (*skep.NodeMessage, error)
-
 // Server collects the reports and implements the LocalVolumes service. All fields but ForStack are required.
 type Server struct {
 	skep.UnimplementedLocalVolumesServer
 	Store *store.Store
-	Ask   Ask
+	Ask   swarmds.Ask
 	Log   *slog.Logger
 	// ForStack, if set, returns a context that limits a request to the machines that matter for a project.
 	ForStack func(ctx context.Context, stack string) context.Context
