@@ -63,12 +63,12 @@ func (s stock) reasonToKeep(i image.Summary, d imageDemand, now time.Time) (_ sk
 	switch {
 	case d.running[i.ID]:
 		return skep.UnprunedImage_RUNNING_CONTAINER, true
-	case d.stopped[i.ID]:
-		return skep.UnprunedImage_STOPPED_CONTAINER, true
 	case d.swarmNeeds(i) && !s.fromRegistry(i):
 		return skep.UnprunedImage_NEEDED_LOCAL, true
 	case d.swarmNeeds(i):
 		return skep.UnprunedImage_NEEDED, true
+	case d.stopped[i.ID]: // after the swarm's needs, because removing the containers would not free a needed image
+		return skep.UnprunedImage_STOPPED_CONTAINER, true
 	case !usedByTask, !s.fromRegistry(i):
 		return skep.UnprunedImage_UNMANAGED, true
 	case now.Sub(firstUse) < minImageAge:

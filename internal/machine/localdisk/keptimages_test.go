@@ -23,7 +23,7 @@ func TestPruneThatRemovesNothingSaysWhyEachImageIsKept(t *testing.T) {
 		},
 		containers: []container.Summary{
 			{ImageID: "running", State: container.StateRunning}, {ImageID: "running", State: container.StateExited},
-			{ImageID: "stopped", State: container.StateExited},
+			{ImageID: "stopped", State: container.StateExited}, {ImageID: "rollback", State: container.StateExited},
 		},
 		used: TaskImages{"recent": time.Now(), "rollback": {}, "nameless": {}, "built": {}},
 	})
