@@ -116,7 +116,8 @@ func (l *Leader) planOperation(ctx context.Context, r *skep.OperateStackRequest)
 		}
 		if r.Operation == skep.StackDeploy_RESTART && model.UpdatePaused(v) {
 			return nil, nil, model.Errorf(model.Precondition, "the update of service %s is paused, and a restart would give every replica "+
-				"its new version: deploy a fix, or run 'swarmctl stack rollback %s'", store.NameOf(v), r.Stack)
+				"its new version: if you have removed the cause, run 'swarmctl service resume %[1]s'; "+
+				"otherwise deploy a fix, or run 'swarmctl stack rollback %[2]s'", store.NameOf(v), r.Stack)
 		}
 		members = append(members, deploy.Member{Spec: v.Spec, Status: status.Convergence(now, s, withStopped(v, false))})
 	}
