@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -128,9 +129,10 @@ func TestDeployRoleThroughTheDockerAPI(t *testing.T) {
 		ci.expect("GET /services/web", 404, "service web not found")
 		ci.expect("GET /info", 200, `"ControlAvailable":true`)
 		c.Wait(time.Second)
+		otherNames := regexp.MustCompile(`\b(web|proxy)\b`) // whole words, because a random ID can contain "web"
 		for _, target := range []string{"/services", "/tasks", "/networks", fmt.Sprint("/events?until=", time.Now().Unix())} {
 			body := ci.expect("GET "+target, 200, "shop")
-			if strings.Contains(body, "web") || strings.Contains(body, "proxy") {
+			if otherNames.MatchString(body) {
 				t.Errorf("%s shows another stack: %s", target, body)
 			}
 		}
