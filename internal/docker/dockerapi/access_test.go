@@ -129,10 +129,11 @@ func TestDeployRoleThroughTheDockerAPI(t *testing.T) {
 		ci.expect("GET /services/web", 404, "service web not found")
 		ci.expect("GET /info", 200, `"ControlAvailable":true`)
 		c.Wait(time.Second)
-		otherNames := regexp.MustCompile(`\b(web|proxy)\b`) // whole words, because a random ID can contain "web"
+		randomID := regexp.MustCompile(`\b[0-9a-z]{25}\b`) // can contain "web" by chance
 		for _, target := range []string{"/services", "/tasks", "/networks", fmt.Sprint("/events?until=", time.Now().Unix())} {
 			body := ci.expect("GET "+target, 200, "shop")
-			if otherNames.MatchString(body) {
+			withoutIDs := randomID.ReplaceAllString(body, "")
+			if strings.Contains(withoutIDs, "web") || strings.Contains(withoutIDs, "proxy") {
 				t.Errorf("%s shows another stack: %s", target, body)
 			}
 		}
