@@ -16,7 +16,7 @@ PROGRAM_TEST := SKEP_BIN=$${SKEP_BIN:-$(BIN)} $(GO) test -vet=off -count=1
 ENGINE_TEST := cd test/engines && $(PROGRAM_TEST) -tags=slow -timeout=0
 
 # The releases that this tree must stay compatible with. internal/testing/upgrade names them too.
-RELEASES := 4cbf4b0 e845c70 810a147 9888c0d3 b2929b82 cea8cf2d 116bc313 da862be5 b89061fa 16e7d66e 59bb0a97
+RELEASES := 4cbf4b0 e845c70 810a147 9888c0d3 b2929b82 cea8cf2d 116bc313 da862be5 b89061fa 16e7d66e 59bb0a97 ee4afd1c
 EARLIEST := $(firstword $(RELEASES))
 LATEST := $(lastword $(RELEASES))
 

@@ -9,7 +9,7 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 )
 
-// The commits of releases 0.4.0 to 0.11.0.
+// The commits of releases 0.4.0 to 0.12.0.
 const (
 	release4  = "9888c0d3"
 	release5  = "b2929b82"
@@ -19,10 +19,11 @@ const (
 	release9  = "b89061fa"
 	release10 = "16e7d66e"
 	release11 = "59bb0a97"
+	release12 = "ee4afd1c"
 )
 
 // latestRelease is the only one of these that the release check builds. Tests with the others belong to the soak.
-const latestRelease = release11
+const latestRelease = release12
 
 // TestUpgrade runs the scripts that start with the programs of a release, which are in $RELEASE.
 func TestUpgrade(t *testing.T) {

@@ -40,6 +40,7 @@ const (
 	release9  = "b89061fa"
 	release10 = "16e7d66e"
 	release11 = "59bb0a97"
+	release12 = "ee4afd1c"
 )
 
 // fromEach runs a test as one subtest per release. The Makefile selects releases by these names.

@@ -14,7 +14,7 @@ import (
 
 // Each swarmctl deploys and undoes a stack with each leader, whichever of the two runs the deploy.
 func TestDeployAcrossReleases(t *testing.T) {
-	fromEach(t, deployAcrossReleases, release3, release4, release5, release6, release7, release8, release9, release10, release11)
+	fromEach(t, deployAcrossReleases, release3, release4, release5, release6, release7, release8, release9, release10, release11, release12)
 }
 
 func deployAcrossReleases(t *testing.T, release string) {

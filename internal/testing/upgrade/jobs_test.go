@@ -35,7 +35,7 @@ services:
 
 // No migration is repeated or skipped, whichever release leads at each step of a run and of its rollback.
 func TestMigrationsAcrossReleases(t *testing.T) {
-	fromEach(t, migrationsAcrossReleases, release5, release6, release7, release8, release9, release10, release11)
+	fromEach(t, migrationsAcrossReleases, release5, release6, release7, release8, release9, release10, release11, release12)
 }
 
 func migrationsAcrossReleases(t *testing.T, release string) {

@@ -32,7 +32,7 @@ configs:
 
 // The data that e845c70 introduced must keep its meaning through an upgrade, and after going back.
 func TestUpgradeDuringMaintenance(t *testing.T) {
-	fromEach(t, upgradeDuringMaintenance, release2, release3, release4, release5, release6, release7, release8, release9, release10, release11)
+	fromEach(t, upgradeDuringMaintenance, release2, release3, release4, release5, release6, release7, release8, release9, release10, release11, release12)
 }
 
 func upgradeDuringMaintenance(t *testing.T, release string) {

@@ -19,7 +19,7 @@ import (
 
 // The records that 810a147 introduced must be readable after an upgrade, and after going back.
 func TestUpgradeKeepsRecords(t *testing.T) {
-	fromEach(t, upgradeWithRecords, release3, release4, release5, release6, release7, release8, release9, release10, release11)
+	fromEach(t, upgradeWithRecords, release3, release4, release5, release6, release7, release8, release9, release10, release11, release12)
 }
 
 func upgradeWithRecords(t *testing.T, release string) {

@@ -49,7 +49,7 @@ services:
 
 // One release begins a deploy or an undo, the other writes its second service, and the first ends it.
 func TestRunningDeployAcrossReleases(t *testing.T) {
-	fromEach(t, runningDeployAcrossReleases, release9, release10, release11)
+	fromEach(t, runningDeployAcrossReleases, release9, release10, release11, release12)
 }
 
 func runningDeployAcrossReleases(t *testing.T, release string) {

@@ -28,7 +28,7 @@ const (
 )
 
 func TestRollingUpgrade(t *testing.T) {
-	fromEach(t, upgradeUnderWrites, release1, release2, release3, release4, release5, release6, release7, release8, release9, release10, release11)
+	fromEach(t, upgradeUnderWrites, release1, release2, release3, release4, release5, release6, release7, release8, release9, release10, release11, release12)
 }
 
 func upgradeUnderWrites(t *testing.T, release string) {
