@@ -243,9 +243,14 @@ type VolumeClaim struct {
 	// The check was DISCARDED at a report of the node. That outlasts the report, the node and a restore of the swarm.
 	Discarded bool `protobuf:"varint,24,opt,name=discarded,proto3" json:"discarded,omitempty"`
 	// Set from a restore of the swarm until a backup run has compared the claim with the repository.
-	LastKnown     *DataSighting `protobuf:"bytes,25,opt,name=last_known,json=lastKnown,proto3" json:"last_known,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	LastKnown *DataSighting `protobuf:"bytes,25,opt,name=last_known,json=lastKnown,proto3" json:"last_known,omitempty"`
+	// A task has used this copy while doubt was RESTORED. If a node then reports a later copy, both may have new writes.
+	UsedInDoubt bool `protobuf:"varint,26,opt,name=used_in_doubt,json=usedInDoubt,proto3" json:"used_in_doubt,omitempty"`
+	// For a copied record that comes from the backup of a restored swarm: the generation of the slot's claim in that backup.
+	// Only that generation is known to descend from this copy. 0 means that the swarm has forgotten nothing since the move.
+	LastDescendant uint64 `protobuf:"varint,27,opt,name=last_descendant,json=lastDescendant,proto3" json:"last_descendant,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *VolumeClaim) Reset() {
@@ -451,6 +456,20 @@ func (x *VolumeClaim) GetLastKnown() *DataSighting {
 		return x.LastKnown
 	}
 	return nil
+}
+
+func (x *VolumeClaim) GetUsedInDoubt() bool {
+	if x != nil {
+		return x.UsedInDoubt
+	}
+	return false
+}
+
+func (x *VolumeClaim) GetLastDescendant() uint64 {
+	if x != nil {
+		return x.LastDescendant
+	}
+	return 0
 }
 
 // DataSighting is a node that had the current copy of some data, and the generation of that copy.
@@ -821,7 +840,7 @@ var File_api_skep_claims_proto protoreflect.FileDescriptor
 
 const file_api_skep_claims_proto_rawDesc = "" +
 	"\n" +
-	"\x15api/skep/claims.proto\x12\askep.v1\x1a\x10api/plugin.proto\x1a\x15api/skep/mounts.proto\x1a\x18api/skep/placement.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\x87\b\n" +
+	"\x15api/skep/claims.proto\x12\askep.v1\x1a\x10api/plugin.proto\x1a\x15api/skep/mounts.proto\x1a\x18api/skep/placement.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xd4\b\n" +
 	"\vVolumeClaim\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x16\n" +
 	"\x06source\x18\x02 \x01(\tR\x06source\x12\x18\n" +
@@ -852,7 +871,9 @@ const file_api_skep_claims_proto_rawDesc = "" +
 	"\brestored\x18\x17 \x01(\bR\brestored\x12\x1c\n" +
 	"\tdiscarded\x18\x18 \x01(\bR\tdiscarded\x124\n" +
 	"\n" +
-	"last_known\x18\x19 \x01(\v2\x15.skep.v1.DataSightingR\tlastKnown\".\n" +
+	"last_known\x18\x19 \x01(\v2\x15.skep.v1.DataSightingR\tlastKnown\x12\"\n" +
+	"\rused_in_doubt\x18\x1a \x01(\bR\vusedInDoubt\x12'\n" +
+	"\x0flast_descendant\x18\x1b \x01(\x04R\x0elastDescendant\".\n" +
 	"\x05State\x12\b\n" +
 	"\x04IDLE\x10\x00\x12\n" +
 	"\n" +

@@ -2280,6 +2280,8 @@ type NodeInventory struct {
 	// The report was requested before the node had any claim of this generation or a higher one, so it cannot
 	// contradict such a claim. Release 0.4.0 leaves it 0, which says nothing.
 	UnknownGeneration uint64 `protobuf:"varint,7,opt,name=unknown_generation,json=unknownGeneration,proto3" json:"unknown_generation,omitempty"`
+	// The node was paired in the backup that the swarm was restored from, and has not reported since.
+	Restored bool `protobuf:"varint,8,opt,name=restored,proto3" json:"restored,omitempty"`
 	// The predecessors whose images the node has yet to forget. Only the project, the service and the digests are set.
 	Superseded    []*ComposePredecessor `protobuf:"bytes,81,rep,name=superseded,proto3" json:"superseded,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -2363,6 +2365,13 @@ func (x *NodeInventory) GetUnknownGeneration() uint64 {
 		return x.UnknownGeneration
 	}
 	return 0
+}
+
+func (x *NodeInventory) GetRestored() bool {
+	if x != nil {
+		return x.Restored
+	}
+	return false
 }
 
 func (x *NodeInventory) GetSuperseded() []*ComposePredecessor {
@@ -2723,7 +2732,7 @@ const file_api_skep_inventory_proto_rawDesc = "" +
 	"\x10OutsideContainer\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12'\n" +
 	"\x0fcompose_project\x18\x02 \x01(\tR\x0ecomposeProject\x12\x16\n" +
-	"\x06writes\x18\x03 \x01(\bR\x06writes\"\xc5\x02\n" +
+	"\x06writes\x18\x03 \x01(\bR\x06writes\"\xe1\x02\n" +
 	"\rNodeInventory\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12-\n" +
 	"\x06report\x18\x02 \x01(\v2\x15.skep.v1.VolumeReportR\x06report\x12\x14\n" +
@@ -2731,7 +2740,8 @@ const file_api_skep_inventory_proto_rawDesc = "" +
 	"\trequested\x18\x04 \x01(\x04R\trequested\x12\x1a\n" +
 	"\banswered\x18\x05 \x01(\x04R\banswered\x120\n" +
 	"\breleases\x18\x06 \x03(\v2\x14.skep.v1.VolumeStampR\breleases\x12-\n" +
-	"\x12unknown_generation\x18\a \x01(\x04R\x11unknownGeneration\x12;\n" +
+	"\x12unknown_generation\x18\a \x01(\x04R\x11unknownGeneration\x12\x1a\n" +
+	"\brestored\x18\b \x01(\bR\brestored\x12;\n" +
 	"\n" +
 	"superseded\x18Q \x03(\v2\x1b.skep.v1.ComposePredecessorR\n" +
 	"superseded\"\x88\x01\n" +

@@ -106,6 +106,9 @@ func (p *planner) steer(id string) bool {
 		delete(p.inquiries, id) // the reports will be old by the time it can start
 	case p.inquire(t, d, r.to):
 		r = route{waitFor: forReports, reason: t.GetStatus().GetErr()}
+		if p.parked[id] == forMove {
+			r.reason = "" // that wait is over, whatever the reports will say
+		}
 	case writer != nil:
 		r = route{waitFor: writer.Node.GetId(), reason: writer.String()}
 	case r.to != nil:

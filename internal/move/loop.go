@@ -54,7 +54,7 @@ type step struct {
 	*operation.Step[*skep.VolumeMove]
 }
 
-// sourcePatience is how long the tasks wait for the source to mark its folders as outdated. Its disk may be full.
+// sourcePatience is how long the tasks wait for the source to mark its copies as outdated. Its disk may be full.
 const sourcePatience = 10 * time.Second
 
 func (p step) idle() {
@@ -225,16 +225,16 @@ func arrival(v *survey, m *skep.VolumeMove, d *operation.Deadlines) operation.Wa
 	return cmp.Or(tasks.Wait(v.s, d), unreplaced(v.s, m), strayed(v.s, m), closedPorts(v.s, m))
 }
 
-// unmarkedAtSource waits for the source to note that its folders are outdated. A swarm that is restored there then waits
+// unmarkedAtSource waits for the source to note that its copies are outdated. A swarm that is restored there then waits
 // for the current copy.
 func unmarkedAtSource(v *survey, m *skep.VolumeMove, d *operation.Deadlines) operation.Wait {
-	if len(foldersIn(m)) == 0 || v.index.FoldersMarkedAsLeft(m.From.NodeId) {
+	if len(m.Volumes) == 0 || v.index.CopiesMarkedAsLeft(m.From.NodeId) {
 		return operation.Wait{}
 	}
 	if operation.Unreachable(v.s, m.From) != nil || d.Expired(m.PhaseSince.AsTime(), sourcePatience) {
 		return operation.Wait{}
 	}
-	return operation.Wait{Text: "node " + m.From.Hostname + " has not marked its folders as outdated"}
+	return operation.Wait{Text: "node " + m.From.Hostname + " has not marked its copies as outdated"}
 }
 
 // tidy does what is left of a move that has ended.

@@ -21,7 +21,9 @@ import (
 // planAll restores all lost data.
 func (p *planner) planAll() {
 	for _, group := range coverage.Groups(p.items) {
-		if slices.ContainsFunc(group, unusable) {
+		if err := p.outdated(group); err != nil {
+			p.refuse(err)
+		} else if slices.ContainsFunc(group, unusable) {
 			p.refuse(p.planGroup(group, nil, nil))
 		}
 	}
@@ -37,6 +39,23 @@ func (p *planner) planAll() {
 			p.refuse(operation.Busy(p.s, operation.RestoredNames(r)...))
 		}
 	}
+}
+
+// outdated returns an error if the services of a group wait for a later copy of their data. That copy has writes that the
+// backups may lack, and so has the outdated one. Only a request by name replaces them.
+func (p *planner) outdated(group []*coverage.Item) error {
+	for _, i := range group {
+		for _, claim := range i.Claims {
+			if claims.StateOf(claim) != claims.Outdated || model.NodeLost(i.Node) {
+				continue
+			}
+			x := claims.NewIndex(p.s)
+			c := x.CopyOf(p.s, claim)
+			return fmt.Errorf("%s: %s; to use its backup, run 'swarmctl volume restore %s'",
+				x.Reason(p.s, c), x.Advice(p.s, c), escape.Argument(i.Name))
+		}
+	}
+	return nil
 }
 
 // orphaned returns an error if c is the claim of a removed service to a lost volume that has backups. No item stands

@@ -31,7 +31,9 @@ func explainLocalData(
 	if reason := x.AwaitedRestore(s, t); reason != "" {
 		e.Cause, e.Verdict = skep.TaskExplanation_LOCAL_DATA, fmt.Sprintf("The task is waiting for its data: %s.", reason)
 		e.Next = "wait; 'swarmctl volume restores' shows the progress"
-		if !operation.Restoring(s) {
+		if m := x.AwaitedMachine(s, t); m != nil && reason == m.Reason() {
+			e.Next = m.Advice(s)
+		} else if !operation.Restoring(s) {
 			e.Next = "run 'swarmctl volume restore --all', which also says what to do about data that has no backup"
 		}
 		return true
@@ -109,10 +111,14 @@ func WithRestore(s *store.Snapshot, c *skep.VolumeClaim, now time.Time, advice s
 	if n, _ := s.Nodes.Get(c.NodeId); pair.MachineOf(s.Nodes.Get, n).OnlyEngineDown() && !claims.FromBackup(c) {
 		return StartDocker(pair.MachineOf(s.Nodes.Get, n)) // the data is not lost
 	}
-	if restore := coverage.RestoreAdvice(s, c, now); restore != "" {
-		return restore + "; otherwise " + advice
+	restore := coverage.RestoreAdvice(s, c, now)
+	if restore == "" {
+		return advice
 	}
-	return advice
+	if claims.NewIndex(s).CopyOf(s, c).State == claims.Outdated { // both copies may be later than the backup
+		return advice + "; " + restore
+	}
+	return restore + "; otherwise " + advice
 }
 
 // Disconnected reports whether the machine of a claim is up, and its engine only lacks the new address of a manager or

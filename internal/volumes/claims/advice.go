@@ -25,7 +25,8 @@ func (x *Index) Advice(s *store.Snapshot, c Copy) string {
 	case confirmOrRelease:
 		return fmt.Sprintf("to use that volume as it is, run '%s'; to give up the claim, run '%s'", confirm, release)
 	case joinOrConfirm:
-		return fmt.Sprintf("join the node with the later copy, with swarmd; to use the copy on %s, run '%s'", host, confirm)
+		return fmt.Sprintf("bring back node %s with its swarmd, or add it again; if it is permanently lost, run '%s' to use the copy on %s",
+			x.leftFor(c), confirm, host)
 	case chooseCopy:
 		return fmt.Sprintf("to use the copy on %s, run '%s'; to use the other one, run '%s'", host, confirm, release)
 	case awaitOrConfirm:
@@ -41,6 +42,9 @@ func (x *Index) Advice(s *store.Snapshot, c Copy) string {
 	case copyAndDiscard:
 		return fmt.Sprintf("copy what you need from %s, then %s", host, HowToRemove(s, c))
 	case discard:
+		if x.descentForgotten(c) {
+			return fmt.Sprintf("copy what you need from %s, then %s", host, HowToRemove(s, c))
+		}
 		if !x.SafeToDelete(s, c) {
 			return "keep this copy, which may be the last, until 'swarmctl volume claims' shows the moved data as verified"
 		}
@@ -62,7 +66,7 @@ func (x *Index) Reason(s *store.Snapshot, c Copy) string {
 			claim.Volume, claim.Hostname, SlotName(claim))
 	case Outdated:
 		return fmt.Sprintf("%s on node %s is outdated, and node %s has not reported the later copy",
-			DataName(claim.Volume), claim.Hostname, markOf(x.Volume(c.NodeID(), c.volume()), claim).GetLeftFor())
+			DataName(claim.Volume), claim.Hostname, x.leftFor(c))
 	case Ambiguous:
 		return fmt.Sprintf("%s is on node %s and on node %s, and either may be the current copy",
 			DataName(claim.Volume), claim.Hostname, state.NodeName(x.twin(s, c)))
@@ -80,6 +84,9 @@ func (x *Index) Reason(s *store.Snapshot, c Copy) string {
 		if isBind(claim.Volume) {
 			moved = "its files were moved to node " + claim.MovedToHostname
 		}
+		if x.descentForgotten(c) {
+			return moved + ", but the restored swarm cannot tell whether the current copy has all of that data"
+		}
 		if !x.SafeToDelete(s, c) {
 			return moved + ", but no node confirms that it has that data"
 		}
@@ -91,6 +98,11 @@ func (x *Index) Reason(s *store.Snapshot, c Copy) string {
 		return fmt.Sprintf("%s has gone on to node %s, with or without that data", SlotName(claim), claim.MovedToHostname)
 	}
 	return ""
+}
+
+// leftFor names the node for which the slot has left c, according to its mark.
+func (x *Index) leftFor(c Copy) string {
+	return markOf(x.Volume(c.NodeID(), c.volume()), c.Claim).GetLeftFor()
 }
 
 // awaitedNodes names the nodes whose reports would settle an unconfirmed copy.

@@ -58,6 +58,7 @@ func storedEvidence(c *skep.VolumeClaim) evidence {
 func (x *Index) observe(s *store.Snapshot, c Copy) evidence {
 	claim := c.Claim
 	e := evidence{doubted: c.doubt() != skep.VolumeClaim_NONE}
+	e.twin = (claim.Recovered || claim.UsedInDoubt) && x.twin(s, c) != nil
 	svc, _ := s.Services.Named(claim.Service)
 	serviceRemoved := svc == nil || svc.GetId() != claim.ServiceId
 	report := x.Inventory(c.NodeID()).GetReport()
@@ -66,7 +67,7 @@ func (x *Index) observe(s *store.Snapshot, c Copy) evidence {
 		return e
 	}
 	if isBind(claim.Source) {
-		x.observeFolder(s, c, &e)
+		x.observeFolder(c, &e)
 		return e
 	}
 
@@ -87,7 +88,6 @@ func (x *Index) observe(s *store.Snapshot, c Copy) evidence {
 	}
 	mark := markOf(v, claim)
 	e.leftForLater = mark.GetLeftFor() != "" && mark.Generation >= generation(claim)
-	e.twin = claim.Recovered && x.twin(s, c) != nil
 	return e
 }
 
@@ -103,7 +103,7 @@ func createdAgain(v *skep.ReportedVolume, c *skep.VolumeClaim) bool {
 }
 
 // twin returns another machine whose volume has the same mark as that of c, as after cloning a disk, or if the
-// copies have diverged: see [Index.diverges].
+// copies have diverged: see [Index.diverges] and [tieWith].
 func (x *Index) twin(s *store.Snapshot, c Copy) *api.Node {
 	for _, n := range x.ReportingNodes(s) {
 		mark := markOf(x.Volume(n.GetId(), c.volume()), c.Claim)

@@ -106,7 +106,7 @@ func (x *Index) Witnesses(s *store.Snapshot, t *api.Task) []string {
 		h, claimed := x.claimed(s, svc, t, m)
 		switch {
 		case isBind(m.Source):
-			if claimed && FromBackup(h.Claim) {
+			if !claimed || FromBackup(h.Claim) {
 				nodes = append(nodes, x.Unheard(s)...) // their marks may show that the folder has moved since the backup
 			}
 		case claimed && !FromBackup(h.Claim) && !h.State.Contradicted():

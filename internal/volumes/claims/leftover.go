@@ -70,7 +70,7 @@ func (x *Index) deletable(c Copy) bool {
 // SafeToDelete reports whether every write in c is known to be elsewhere: a node confirms that it has the data that
 // was moved from there. If not, c may be the last copy, as when its slot has started empty since.
 func (x *Index) SafeToDelete(s *store.Snapshot, c Copy) bool {
-	if c.State.rule().deletion != safeOnceArrived {
+	if c.State.rule().deletion != safeOnceArrived || x.descentForgotten(c) {
 		return false
 	}
 	for _, successor := range x.bySource[c.Claim.Source] {
@@ -79,6 +79,12 @@ func (x *Index) SafeToDelete(s *store.Snapshot, c Copy) bool {
 		}
 	}
 	return false
+}
+
+// descentForgotten reports whether a restore of the swarm has hidden how the current copy came from c, which a move has left.
+// The slot may have returned to c in the meantime, or have been given an older backup.
+func (x *Index) descentForgotten(c Copy) bool {
+	return c.Claim.LastDescendant != 0 && c.Claim.LastDescendant != generation(x.current(c.Claim))
 }
 
 // Loss says what deleting a leftover may lose. It is empty if that loses nothing.

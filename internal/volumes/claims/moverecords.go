@@ -120,7 +120,7 @@ func (x *Index) moveStamps(s *store.Snapshot, n *api.Node) (stamps []*skep.Volum
 }
 
 // observeFolder adds what the mark of a folder says, if it has one.
-func (x *Index) observeFolder(s *store.Snapshot, c Copy, e *evidence) {
+func (x *Index) observeFolder(c Copy, e *evidence) {
 	folder := x.Volume(c.NodeID(), c.volume())
 	mark := markOf(folder, c.Claim)
 	if mark == nil {
@@ -128,14 +128,19 @@ func (x *Index) observeFolder(s *store.Snapshot, c Copy, e *evidence) {
 	}
 	e.reported = x.Reports(c.Node) && folder.Present && mark.Generation == generation(c.Claim)
 	e.leftForLater = mark.LeftFor != "" && mark.Generation >= generation(c.Claim)
-	e.twin = c.Claim.Recovered && x.twin(s, c) != nil
 }
 
-// FoldersMarkedAsLeft reports whether a node has noted that the folders which moves have copied from it are outdated.
-func (x *Index) FoldersMarkedAsLeft(nodeID string) bool {
+// CopiesMarkedAsLeft reports whether a node has noted that the volumes and folders which moves have copied from it are outdated.
+func (x *Index) CopiesMarkedAsLeft(nodeID string) bool {
 	return !slices.ContainsFunc(x.records(), func(record *skep.VolumeClaim) bool {
-		needsMark := record.NodeId == nodeID && record.Copied && isBind(record.Source) && !ofJob(record)
-		return needsMark && markOf(x.Volume(nodeID, record.Volume), record).GetLeftFor() == ""
+		if record.NodeId != nodeID || !record.Copied || ofJob(record) {
+			return false
+		}
+		mark := markOf(x.Volume(nodeID, record.Volume), record)
+		if mark == nil {
+			return isBind(record.Source) // a folder gets its first mark now, and a volume without one is gone
+		}
+		return mark.LeftFor == "" && x.current(record) != nil
 	})
 }
 

@@ -142,7 +142,7 @@ func (x *Index) claim(s *store.Snapshot, svc *api.Service, t *api.Task, m Mount,
 		from = x.CopyOf(s, own)
 	}
 	if own != nil && x.staysOn(s, t, m, from) {
-		x.keep(s, t, from, now, u)
+		keep(s, t, from, u)
 		if from.rejoined() {
 			x.takeOver(s, svc, m, n, u)
 		}
@@ -183,8 +183,9 @@ func (x *Index) staysOn(s *store.Snapshot, t *api.Task, m Mount, c Copy) bool {
 	if n, _ := s.Nodes.Get(t.GetNodeId()); c.Node != n {
 		return false
 	}
-	if c.State == Ambiguous && !justPlaced(t) {
-		return true // a task that keeps running chooses no copy
+	svc, _ := s.Services.Get(t.GetServiceId())
+	if policyChooses := justPlaced(t) && choseMove(svc); c.State == Ambiguous && !policyChooses {
+		return true
 	}
 	return !c.State.Contradicted() || !x.startsOrRuns(s, t, m)
 }
@@ -204,22 +205,19 @@ func (x *Index) diverges(own *skep.VolumeClaim, t *api.Task) bool {
 	return own.GetRecovered() && !unstarted(t) && markOf(x.Volume(own.NodeId, own.Volume), own) != nil
 }
 
-// keep adds the write that a claim needs if t uses it again, with the same data.
-func (x *Index) keep(s *store.Snapshot, t *api.Task, h Copy, now time.Time, u *Writes) {
+// keep adds the write that a claim needs if t uses it again, with the same data. The generation stays, so a start never
+// makes an unconfirmed copy outrank a later one on a node that has yet to report.
+func keep(s *store.Snapshot, t *api.Task, h Copy, u *Writes) {
 	c := h.Claim
-	// A copy on which a task starts after a restore is the current one, whatever a silent node reports later.
-	placedAt := uint64(t.GetStatus().GetTimestamp().AsTime().UnixNano())
-	renews := FromBackup(c) && justPlaced(t) && generation(c) < placedAt
+	firstUseInDoubt := FromBackup(c) && justPlaced(t) && !c.UsedInDoubt
 	sameService := c.ServiceId == t.GetServiceId() || c.ServiceId == "" && !c.Seen
-	upToDate := sameService && !renews && !h.rejoined() && !c.Recovered
+	upToDate := sameService && !firstUseInDoubt && !h.rejoined() && !c.Recovered
 	if upToDate || h.State.Contradicted() {
 		return
 	}
 	next := rejoinedAs(s, h)
 	next.ServiceId, next.Recovered, next.Doubt = t.GetServiceId(), false, h.doubt()
-	if renews {
-		next.Generation = x.nextGeneration(c, now)
-	}
+	next.UsedInDoubt = c.UsedInDoubt || firstUseInDoubt
 	u.put = append(u.put, next)
 }
 

@@ -11,7 +11,6 @@ import (
 	"skep/api/skep"
 	"skep/internal/state"
 	"skep/internal/state/collection"
-	"skep/internal/state/pair"
 	"skep/store"
 )
 
@@ -90,7 +89,7 @@ func (r Request) Record(tx *store.Tx, report *skep.VolumeReport) error {
 	before := NewIndex(tx.Snapshot)
 	report = swarmOf(tx.Snapshot).own(report)
 	err := editInventory(tx, r.NodeID, func(i *skep.NodeInventory) {
-		i.UnknownGeneration = r.unknownGeneration
+		i.UnknownGeneration, i.Restored = r.unknownGeneration, false
 		i.Report, i.Error, i.Answered = report, "", max(i.Answered, min(r.requested, i.Requested))
 		i.Releases = slices.DeleteFunc(i.Releases, func(pending *skep.VolumeStamp) bool {
 			sent := slices.ContainsFunc(r.releases, func(o *skep.VolumeStamp) bool { return proto.Equal(o, pending) })
@@ -159,96 +158,21 @@ func (x *Index) adopt(s *store.Snapshot, n *api.Node, asked []*skep.VolumeClaim)
 	return adopted
 }
 
-// recover returns the claims and records that the marks on n call for: they outlast a restore of the swarm.
-func (x *Index) recover(s *store.Snapshot, n *api.Node, before *Index) []*skep.VolumeClaim {
-	var put []*skep.VolumeClaim
-	for _, reported := range recordsIn(x.Inventory(n.GetId()).GetReport()) {
-		v := x.Volume(n.GetId(), reported.Name)
-		for _, m := range v.GetRecord().GetMarks() {
-			ofReplica := m.Slot != 0 && Mount{Source: m.Source}.NameOn(n) == v.Name
-			if ofReplica && !m.Released {
-				put = append(put, x.recoverMark(s, n, v, m, before)...)
-			}
-		}
-	}
-	return put
-}
-
-// recoverMark compares one mark with the claim of its slot. A node can take a claim from another one only if that
-// claim is in doubt.
-func (x *Index) recoverMark(s *store.Snapshot, n *api.Node, v *skep.ReportedVolume, m *skep.VolumeMark, before *Index) []*skep.VolumeClaim {
-	marked := claimFromMark(s, n, v, m)
-	claim := x.current(marked)
-	if claim == nil {
-		return []*skep.VolumeClaim{marked}
-	}
-	c := x.CopyOf(s, claim)
-	elsewhere := c.Node != n
-
-	inDoubt := InDoubt(claim) || c.State == Outdated
-	if laterCopy := m.Generation > generation(claim); laterCopy && inDoubt {
-		switch {
-		case !elsewhere || c.State == Discarded:
-		case x.failedOver(c, m, marked):
-			record := leftOn(claim, marked)
-			record.Lost = x.Gone(c)
-			return []*skep.VolumeClaim{marked, record}
-		case x.movedWithData(c, marked): // nothing was left behind, and the former node has its own marks
-		case x.leavesUnmarked(s, c):
-			return []*skep.VolumeClaim{marked, leftOn(claim, marked)}
-		}
-		return []*skep.VolumeClaim{marked}
-	}
-
-	// The slot stays where it is, and n turns out to have another copy that was once current.
-	otherCopy := elsewhere && m.Generation != generation(claim) && m.LeftFor == ""
-	firstSeen := markOf(before.Volume(n.GetId(), v.Name), claim).GetGeneration() != m.Generation
-	if otherCopy && firstSeen && !x.leftOnNode(s, m.Source, n) {
-		return []*skep.VolumeClaim{leftOn(marked, claim)}
-	}
-	return nil
-}
-
-// failedOver reports whether the later mark m, from which the claim marked was rebuilt, shows that the slot has gone on
-// without the data of c, and no operator has released that. A mark of release 0.4.0 cannot show it.
-func (x *Index) failedOver(c Copy, m *skep.VolumeMark, marked *skep.VolumeClaim) bool {
-	released := markOf(x.Volume(c.NodeID(), c.volume()), c.Claim).GetReleased()
-	otherData := m.SwarmId != "" && c.Claim.VolumeId != "" && DataID(marked) != DataID(c.Claim)
-	return otherData && !released
-}
-
-// claimFromMark rebuilds the claim for which m was written.
-func claimFromMark(s *store.Snapshot, n *api.Node, v *skep.ReportedVolume, m *skep.VolumeMark) *skep.VolumeClaim {
-	svc, _ := s.Services.Named(m.Service)
-	c := claimOn(s, n, Mount{Source: m.Source}, keyFor(m))
-	c.ServiceId = svc.GetId()
-	c.Seen, c.VolumeId = !isBind(m.Source), v.Record.Id
-	c.Generation, c.DataId = m.Generation, m.DataId
-	c.Recovered, c.Doubt = true, skep.VolumeClaim_RESTORED
-	c.LastKnown = cmp.Or(m.LastKnown, lastKnown(c))
-	return c
-}
-
-// leavesUnmarked reports whether the data of h, which its slot has left, needs a record now. If its node reports
-// later, it gets one then, unless it is marked as outdated or gone.
-func (x *Index) leavesUnmarked(s *store.Snapshot, h Copy) bool {
-	if h.Node == nil || !pair.MachineOf(s.Nodes.Get, h.Node).Paired() {
-		return true
-	}
-	gone := h.State == Replaced || h.State == Outdated
-	return !gone && x.Volume(h.NodeID(), h.volume()) != nil
-}
-
-// settled returns the claims whose doubt the reports have ended. After a restore, any node may have a later copy.
+// settled returns the claims whose doubt the reports have ended, or which a machine has confirmed under a new node ID.
+// After a restore, the doubt lasts while any other node may have a later copy.
 func (x *Index) settled(s *store.Snapshot) []*skep.VolumeClaim {
 	var put []*skep.VolumeClaim
 	allHeard := len(x.Unheard(s)) == 0
 	for _, c := range x.all() {
 		h := x.CopyOf(s, c)
-		noLaterCopy := allHeard || !FromBackup(c)
-		if h.State == Unconfirmed && h.verified && noLaterCopy {
-			next := rejoinedAs(s, h)
-			next.Doubt = skep.VolumeClaim_NONE
+		if h.State != Unconfirmed || !h.verified {
+			continue
+		}
+		next := rejoinedAs(s, h)
+		if noLaterCopy := allHeard || !FromBackup(c); noLaterCopy {
+			next.Doubt, next.UsedInDoubt = skep.VolumeClaim_NONE, false
+			put = append(put, next)
+		} else if h.rejoined() {
 			put = append(put, next)
 		}
 	}
@@ -275,6 +199,7 @@ func rejoinedAs(s *store.Snapshot, h Copy) *skep.VolumeClaim {
 	next := claimOn(s, h.Node, Mount{Source: c.Source}, c)
 	next.Seen, next.VolumeId, next.Generation = c.Seen, c.VolumeId, generation(c)
 	next.ServiceId, next.Doubt, next.Recovered = c.ServiceId, c.Doubt, c.Recovered
+	next.UsedInDoubt = c.UsedInDoubt
 	if c.Seen || h.verified || !h.rejoined() { // only a mark tells whether a machine that has joined again still has a folder
 		next.DataId, next.LastKnown = c.DataId, c.LastKnown
 	}

@@ -45,17 +45,20 @@ func restoreOf(s *store.Snapshot, t *api.Task) *skep.VolumeRestore {
 	return found
 }
 
-// AwaitedRestore returns why t must not start while its data is being restored or has yet to be, or "".
+// AwaitedRestore returns why t must not start while its data is being restored or may have to be, or "".
 func (x *Index) AwaitedRestore(s *store.Snapshot, t *api.Task) string {
 	r := restoreOf(s, t)
-	if r == nil || r.Phase == skep.VolumeRestore_STARTING {
-		return x.awaitedProof(s, t)
+	if r != nil && r.Phase != skep.VolumeRestore_STARTING {
+		return DataName(RestoredData(s, r, t)) + " is being restored on node " + r.To.Hostname
 	}
-	return DataName(RestoredData(s, r, t)) + " is being restored on node " + r.To.Hostname
+	if m := x.AwaitedMachine(s, t); m != nil {
+		return m.Reason()
+	}
+	return x.awaitedProof(s, t)
 }
 
 // awaitedProof returns why t must not start in a restored swarm with backups, or "". A new machine often gets the name
-// and the address of the lost one, and its engine is ready before its swarmd can report that it has no data.
+// and the address of the lost one, and its report may not show whether it has the data.
 func (x *Index) awaitedProof(s *store.Snapshot, t *api.Task) string {
 	plan, _ := collection.BackupPlans().Get(s, state.BackupPlanKind)
 	if plan == nil || !Possible(t.GetSpec()) {

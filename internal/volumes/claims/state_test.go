@@ -114,7 +114,7 @@ func TestStates(t *testing.T) {
 		"deleted":       {situation{claim: plain, a: empty}, Missing, "waits covered", "restore the volume on a"},
 		"created again": {situation{claim: plain, a: reportOf("X")}, Replaced, "waits covered", "to use that volume as it is"},
 		"a claim to a copy that is marked as left": {
-			situation{claim: plain, a: reportOf("A", markLeftFor("b"))}, Outdated, "waits covered", "join the node with the later copy",
+			situation{claim: plain, a: reportOf("A", markLeftFor("b"))}, Outdated, "waits covered", "bring back node b",
 		},
 		"a cloned disk": {
 			situation{claim: recovered, a: reportOf("A", markLeftFor("")), b: reportOf("A", markLeftFor(""))},

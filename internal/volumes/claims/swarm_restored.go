@@ -14,15 +14,24 @@ import (
 // SwarmRestored returns the state in a backup as a swarm must start with it: its reports are void, and its claims may
 // be outdated.
 func SwarmRestored(s *store.Snapshot, now time.Time) (*store.Snapshot, error) {
+	s, err := withLastDescendants(s)
+	if err != nil {
+		return nil, err
+	}
 	var writes []func(*store.Tx) error
 	for _, i := range collection.Inventories().All(s) {
 		i.Report, i.Error = nil, ""
 		writes = append(writes, func(tx *store.Tx) error { return collection.Inventories().Put(tx, i) })
 	}
+	for _, m := range Paired(s) {
+		writes = append(writes, func(tx *store.Tx) error {
+			return editInventory(tx, m.Engine.GetId(), func(i *skep.NodeInventory) { i.Restored = true })
+		})
+	}
 	x := NewIndex(s)
 	for _, c := range x.all() {
 		doubted := edited(c)
-		doubted.Doubt = skep.VolumeClaim_RESTORED
+		doubted.Doubt, doubted.UsedInDoubt = skep.VolumeClaim_RESTORED, false
 		doubted.LastKnown = lastKnown(c)
 		doubted.Discarded = x.CopyOf(s, c).State == Discarded
 		writes = append(writes, Writes{put: []*skep.VolumeClaim{doubted}}.Apply)
@@ -36,7 +45,30 @@ func SwarmRestored(s *store.Snapshot, now time.Time) (*store.Snapshot, error) {
 			writes = append(writes, func(tx *store.Tx) error { return tx.Update(t) })
 		}
 	}
-	fork := store.NewFork(s, store.Config{Now: func() time.Time { return now }})
+	return writtenAt(s, now, writes...)
+}
+
+// withLastDescendants notes in the record of each move which copy is the last one known to have its data.
+func withLastDescendants(s *store.Snapshot) (*store.Snapshot, error) {
+	x := NewIndex(s)
+	for _, record := range x.records() {
+		if !record.Copied || record.LastDescendant != 0 {
+			continue
+		}
+		next := edited(record)
+		next.LastDescendant = max(generation(x.current(record)), generation(record))
+		movedAt := record.Since.AsTime() // the record must keep it: see coversMovedCopy
+		var err error
+		if s, err = writtenAt(s, movedAt, Writes{put: []*skep.VolumeClaim{next}}.Apply); err != nil {
+			return nil, err
+		}
+	}
+	return s, nil
+}
+
+// writtenAt returns s after some transactions at one time.
+func writtenAt(s *store.Snapshot, at time.Time, writes ...func(*store.Tx) error) (*store.Snapshot, error) {
+	fork := store.NewFork(s, store.Config{Now: func() time.Time { return at }})
 	for _, write := range writes {
 		if _, err := fork.Propose(write); err != nil {
 			return nil, err

@@ -34,6 +34,14 @@
 // before the move, they check that its data never has writers on two machines, and that no task starts on a partial or
 // outdated copy.
 //
+// The tests of recoveries move that project among three machines, of which one or all are managers. They restore the swarm from
+// states of any age, with engines that return before their swarmd, and remove and add machines in any order. They check,
+// without exceptions:
+//
+//   - No task starts on an outdated copy.
+//   - Neither health's advice nor a discard that does not ask deletes a write that is nowhere else.
+//   - Once every machine is back, the project runs.
+//
 // The tests of a rollback with data add the leader of the deploys, and a stack whose newer version migrates its volumes.
 // With a fault at each step, and the leader's death before each transaction, they check:
 //

@@ -147,6 +147,12 @@ func (w *world) power(m *machine, on bool) {
 	w.updateStatuses()
 }
 
+func crashAll(m *machine) {
+	for _, c := range m.containers {
+		c.running = false
+	}
+}
+
 // volumeOn returns a volume, which the engine creates without a word if it is missing.
 func (w *world) volumeOn(m *machine, name string) *volume {
 	if m.volumes[name] == nil {

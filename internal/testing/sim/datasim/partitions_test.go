@@ -97,9 +97,12 @@ func TestOneWriter(t *testing.T) {
 		s.work()
 		s.expectEarlierWriter("task t2 may still write to volume data")
 	})
-	moveScene(t, "a restore without reports", "local-data=hold", func(s scene) {
-		s.a.swarmdUp = false
+	moveScene(t, "a restore after which the reports stop", "local-data=hold", func(s scene) {
+		s.b.swarmdUp = false
 		restore(s)
+		s.ask(s.a)
+		s.deliver(s.a)
+		s.a.swarmdUp = false
 		s.work()
 		s.expectEarlierWriter("The task waits 10s more")
 	})

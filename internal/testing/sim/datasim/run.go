@@ -14,7 +14,12 @@ import (
 // Run simulates steps events, and then heals the swarm. An error has the events that led to the violation.
 func Run(seed uint64, steps int) error { return run(seed, steps, events(), (*world).heal) }
 
-func run(seed uint64, steps int, events []event, heal func(*world)) (err error) {
+func run(seed uint64, steps int, events []event, heal func(*world)) error {
+	return simulate(seed, steps, func() *world { return newWorld(seed, 2+int(seed%2)) }, events, heal)
+}
+
+// simulate applies random events to the world that begin returns.
+func simulate(seed uint64, steps int, begin func() *world, events []event, heal func(*world)) (err error) {
 	var w *world
 	defer func() {
 		switch reason := recover().(type) {
@@ -25,7 +30,7 @@ func run(seed uint64, steps int, events []event, heal func(*world)) (err error) 
 			panic(fmt.Sprintf("seed %d: %v", seed, reason))
 		}
 	}()
-	w = newWorld(seed, 2+int(seed%2))
+	w = begin()
 	var weighted []event
 	for _, e := range events {
 		weighted = append(weighted, slices.Repeat([]event{e}, e.weight)...)
@@ -88,11 +93,7 @@ func events() []event {
 		{"wait", 4, func(w *world, _ *machine, _ string) { w.Wait(5 * time.Second) }},
 		{"deploy", 10, func(w *world, _ *machine, service string) { w.deployRandom(service) }},
 		{"remove service", 2, func(w *world, _ *machine, service string) { w.removeService(service) }},
-		{"crash", 3, func(w *world, m *machine, _ string) {
-			for _, c := range m.containers {
-				c.running = false
-			}
-		}},
+		{"crash", 3, func(_ *world, m *machine, _ string) { crashAll(m) }},
 		{"availability", 5, func(w *world, m *machine, _ string) {
 			if w.connected(m) {
 				w.draw("node %s availability=%s", m.id, pick(w, "active", "active", "drain"))

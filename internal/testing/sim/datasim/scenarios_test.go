@@ -237,10 +237,12 @@ var scenarios = map[string]func(scene){
 		s.set(s.b, "active")
 		s.restore(s.backups[0])
 		s.deploy("db", "constraint=node.hostname==b")
-		s.settle()
-		for _, m := range s.machines {
-			s.ask(m)
-			s.deliver(m)
+		for range 2 { // the first reports since the restore, and those that the task then asks for
+			s.settle()
+			for _, m := range s.machines {
+				s.ask(m)
+				s.deliver(m)
+			}
 		}
 		s.settle()
 		s.runEngine(s.b)
