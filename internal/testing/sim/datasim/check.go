@@ -278,6 +278,9 @@ func (w *world) checkNoWrongHold() {
 		if !exists || m == nil || !w.couldKnow(d, m) || d.diverged {
 			continue
 		}
+		if w.forkedAfterRestore(at, d) {
+			continue
+		}
 		n, _ := s.Nodes.Get(m.id)
 		for t := range s.TasksInSlot(svc.Id, at.number) {
 			if t.NodeId == "" && model.Wanted(t.DesiredState) && n.Spec.Availability == api.NodeSpec_ACTIVE {
@@ -285,6 +288,21 @@ func (w *world) checkNoWrongHold() {
 			}
 		}
 	}
+}
+
+// forkedAfterRestore reports whether a slot has written d to an unconfirmed copy, and another machine has turned out to have
+// writes that this copy lacks. Either choice loses some, so the operator must make it.
+func (w *world) forkedAfterRestore(at slot, d *datum) bool {
+	usedInDoubt := func(c *skep.VolumeClaim) bool { return c.UsedInDoubt && at == slot{c.Service, c.Slot, c.Volume} }
+	if !slices.ContainsFunc(claims.List(w.Store.Read()), usedInDoubt) {
+		return false
+	}
+	for _, m := range w.machines {
+		if other := m.volumes[at.volume]; other != nil && other.hasWritesBeyond(d.in) {
+			return true
+		}
+	}
+	return false
 }
 
 // checkAllRun checks that every replica runs.

@@ -9,7 +9,7 @@
 //     it shares, if that slot's policy is hold.
 //   - If the policy is move, such a start is reported.
 //   - A replica whose data is on a machine that can run it and that reports does not wait, unless a restore has
-//     brought back a task that kept running on another copy.
+//     brought back a task that kept running on another copy, or the replica has written to a copy that turns out to lack other writes.
 //   - A move hands over the claims only with every write, never replaces or deletes a current copy, and ends.
 //   - A task never starts while another container of its slot runs with one of its volumes, unless nothing shows that
 //     container: see [world.leftNoTrace].

@@ -85,7 +85,7 @@ func (w *world) checkProjectStart(m *machine, t *api.Task, c *container) {
 			if elsewhere.inUse() && writes(t, v.name) {
 				w.Fatalf("task %s starts on %s while %s is in use on %s", t.Id, m.id, claims.DataName(v.name), other.id)
 			}
-			if slices.ContainsFunc(slices.Collect(maps.Keys(elsewhere.writes)), func(write int) bool { return !v.writes[write] }) {
+			if elsewhere.hasWritesBeyond(v) {
 				w.Fatalf("task %s starts on %s with a partial or outdated copy of %s", t.Id, m.id, claims.DataName(v.name))
 			}
 		}

@@ -55,6 +55,11 @@ type volume struct {
 	outdatedFor []slot
 }
 
+// hasWritesBeyond reports whether v has a write that other lacks.
+func (v *volume) hasWritesBeyond(other *volume) bool {
+	return slices.ContainsFunc(slices.Collect(maps.Keys(v.writes)), func(write int) bool { return !other.writes[write] })
+}
+
 type container struct {
 	volumes []*volume
 	running bool
