@@ -7,6 +7,7 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/feature"
+	"skep/internal/feature/previous"
 	"skep/internal/userport/guard"
 	"skep/rpc"
 	"skep/rpc/insight"
@@ -14,7 +15,7 @@ import (
 
 // localBuild returns the description that this manager sends to its peers.
 func (m *Manager) localBuild() *skep.Build {
-	return &skep.Build{Version: m.cfg.Version, Capabilities: feature.Capabilities(feature.Table())}
+	return &skep.Build{Version: m.cfg.Version, Capabilities: previous.Capabilities()}
 }
 
 // builds holds the build that each manager reported when it last connected. A manager reconnects
