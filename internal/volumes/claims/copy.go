@@ -103,11 +103,13 @@ func createdAgain(v *skep.ReportedVolume, c *skep.VolumeClaim) bool {
 }
 
 // twin returns another machine whose volume has the same mark as that of c, as after cloning a disk, or if the
-// copies have diverged: see [Index.diverges] and [tieWith].
+// copies have diverged: see [Index.diverges]. Once a task has used c in doubt, a later mark shows that too.
 func (x *Index) twin(s *store.Snapshot, c Copy) *api.Node {
 	for _, n := range x.ReportingNodes(s) {
 		mark := markOf(x.Volume(n.GetId(), c.volume()), c.Claim)
-		if !isCurrent(mark) || mark.GetGeneration() != generation(c.Claim) {
+		isSame := mark.GetGeneration() == generation(c.Claim)
+		hasForked := mark.GetGeneration() > generation(c.Claim) && c.Claim.UsedInDoubt
+		if rivals := isSame || hasForked; !rivals || !isCurrent(mark) {
 			continue
 		}
 		machine := x.Successor(s, n)

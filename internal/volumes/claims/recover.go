@@ -63,8 +63,8 @@ func (x *Index) followLaterMark(s *store.Snapshot, c Copy, n *api.Node, m *skep.
 	if c.Node == n || c.State == Discarded {
 		return []*skep.VolumeClaim{marked}
 	}
-	if c.Claim.UsedInDoubt {
-		return tieWith(c.Claim, m)
+	if c.Claim.UsedInDoubt && c.State != Outdated {
+		return nil // each copy may have writes that the other lacks, so the claim is ambiguous until an operator decides
 	}
 	if x.failedOver(c, m, marked) {
 		record := leftOn(c.Claim, marked)
@@ -76,17 +76,6 @@ func (x *Index) followLaterMark(s *store.Snapshot, c Copy, n *api.Node, m *skep.
 		return []*skep.VolumeClaim{marked, leftOn(c.Claim, marked)}
 	}
 	return []*skep.VolumeClaim{marked}
-}
-
-// tieWith gives a claim that a task has used since the restore the generation of a later mark on another node. Each copy
-// may have writes that the other lacks, so the claim is [Ambiguous] until an operator decides.
-func tieWith(claim *skep.VolumeClaim, later *skep.VolumeMark) []*skep.VolumeClaim {
-	if !isCurrent(later) {
-		return nil // the copy to which it points will make the tie
-	}
-	tied := edited(claim)
-	tied.Generation, tied.Recovered = later.Generation, true
-	return []*skep.VolumeClaim{tied}
 }
 
 // recordBefore returns the record that a move has left the volume with the mark m on n, if the mark shows that its slot

@@ -31,7 +31,7 @@ func SwarmRestored(s *store.Snapshot, now time.Time) (*store.Snapshot, error) {
 	x := NewIndex(s)
 	for _, c := range x.all() {
 		doubted := edited(c)
-		doubted.Doubt, doubted.UsedInDoubt = skep.VolumeClaim_RESTORED, false
+		doubted.Doubt = skep.VolumeClaim_RESTORED
 		doubted.LastKnown = lastKnown(c)
 		doubted.Discarded = x.CopyOf(s, c).State == Discarded
 		writes = append(writes, Writes{put: []*skep.VolumeClaim{doubted}}.Apply)

@@ -28,6 +28,7 @@ func TestPartitionSeedsThatFoundFaults(t *testing.T) {
 		"a task from a backup claims nothing before the nodes report":           8000464,
 		"a machine that joins after a claim was settled leaves its copy behind": 17986227860546,
 		"the old report of a rebuilt machine makes no copy ambiguous":           17986307680561,
+		"a second restore remembers that a task has used a copy in doubt":       836,
 	} {
 		if err := RunWithPartitions(seed, 150); err != nil {
 			t.Errorf("%s: %v", name, err)

@@ -237,9 +237,9 @@ func (r *recoveries) heal() {
 func TestRecoverySeedsThatFoundFaults(t *testing.T) {
 	t.Parallel()
 	for name, seed := range map[string]uint64{
-		"a pin follows its folder to a machine that was added again":     4,
-		"a folder without a claim waits for the reports of new machines": 146,
-		"a second restore forgets that a task has used a copy in doubt":  307,
+		"a pin follows its folder to a machine that was added again":      4,
+		"a folder without a claim waits for the reports of new machines":  146,
+		"a copy that was used in doubt can still turn out to be outdated": 307,
 	} {
 		if err := runWithRecoveries(t, seed, 50); err != nil {
 			t.Errorf("%s: %v", name, err)
