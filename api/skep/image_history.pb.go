@@ -162,7 +162,11 @@ type ImageUse struct {
 	// that used the data when the backup was made.
 	Restored bool `protobuf:"varint,9,opt,name=restored,proto3" json:"restored,omitempty"`
 	// The leader sets this.
-	NodeId        string `protobuf:"bytes,10,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
+	NodeId string `protobuf:"bytes,10,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
+	// The name of an image that has only a digest, such as "postgres". Empty up to release 0.12.0.
+	Repository string `protobuf:"bytes,11,opt,name=repository,proto3" json:"repository,omitempty"`
+	// With restored: when the backup was made. Unset up to release 0.12.0.
+	SavedAt       *timestamppb.Timestamp `protobuf:"bytes,12,opt,name=saved_at,json=savedAt,proto3" json:"saved_at,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -267,6 +271,103 @@ func (x *ImageUse) GetNodeId() string {
 	return ""
 }
 
+func (x *ImageUse) GetRepository() string {
+	if x != nil {
+		return x.Repository
+	}
+	return ""
+}
+
+func (x *ImageUse) GetSavedAt() *timestamppb.Timestamp {
+	if x != nil {
+		return x.SavedAt
+	}
+	return nil
+}
+
+// RestoredImage says that the third-party image of a service with data comes from a restored state, so another image may
+// have run on the data since. It is the payload of a resource of kind skep.restored-image.
+type RestoredImage struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The name of the service.
+	Service string `protobuf:"bytes,1,opt,name=service,proto3" json:"service,omitempty"`
+	// The images of its spec and of its tasks in that state.
+	Images []string `protobuf:"bytes,2,rep,name=images,proto3" json:"images,omitempty"`
+	// Its label com.docker.stack.image in that state.
+	ImageInFiles string `protobuf:"bytes,3,opt,name=image_in_files,json=imageInFiles,proto3" json:"image_in_files,omitempty"`
+	// When the service last changed in that state.
+	ChangedAt *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=changed_at,json=changedAt,proto3" json:"changed_at,omitempty"`
+	// When the state was restored.
+	RestoredAt    *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=restored_at,json=restoredAt,proto3" json:"restored_at,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RestoredImage) Reset() {
+	*x = RestoredImage{}
+	mi := &file_api_skep_image_history_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RestoredImage) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RestoredImage) ProtoMessage() {}
+
+func (x *RestoredImage) ProtoReflect() protoreflect.Message {
+	mi := &file_api_skep_image_history_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RestoredImage.ProtoReflect.Descriptor instead.
+func (*RestoredImage) Descriptor() ([]byte, []int) {
+	return file_api_skep_image_history_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *RestoredImage) GetService() string {
+	if x != nil {
+		return x.Service
+	}
+	return ""
+}
+
+func (x *RestoredImage) GetImages() []string {
+	if x != nil {
+		return x.Images
+	}
+	return nil
+}
+
+func (x *RestoredImage) GetImageInFiles() string {
+	if x != nil {
+		return x.ImageInFiles
+	}
+	return ""
+}
+
+func (x *RestoredImage) GetChangedAt() *timestamppb.Timestamp {
+	if x != nil {
+		return x.ChangedAt
+	}
+	return nil
+}
+
+func (x *RestoredImage) GetRestoredAt() *timestamppb.Timestamp {
+	if x != nil {
+		return x.RestoredAt
+	}
+	return nil
+}
+
 // NodeTag is what a tag names on a node.
 type NodeTag struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -283,7 +384,7 @@ type NodeTag struct {
 
 func (x *NodeTag) Reset() {
 	*x = NodeTag{}
-	mi := &file_api_skep_image_history_proto_msgTypes[3]
+	mi := &file_api_skep_image_history_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -295,7 +396,7 @@ func (x *NodeTag) String() string {
 func (*NodeTag) ProtoMessage() {}
 
 func (x *NodeTag) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_image_history_proto_msgTypes[3]
+	mi := &file_api_skep_image_history_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -308,7 +409,7 @@ func (x *NodeTag) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeTag.ProtoReflect.Descriptor instead.
 func (*NodeTag) Descriptor() ([]byte, []int) {
-	return file_api_skep_image_history_proto_rawDescGZIP(), []int{3}
+	return file_api_skep_image_history_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *NodeTag) GetTag() string {
@@ -355,7 +456,7 @@ type KeptImage struct {
 
 func (x *KeptImage) Reset() {
 	*x = KeptImage{}
-	mi := &file_api_skep_image_history_proto_msgTypes[4]
+	mi := &file_api_skep_image_history_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -367,7 +468,7 @@ func (x *KeptImage) String() string {
 func (*KeptImage) ProtoMessage() {}
 
 func (x *KeptImage) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_image_history_proto_msgTypes[4]
+	mi := &file_api_skep_image_history_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -380,7 +481,7 @@ func (x *KeptImage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeptImage.ProtoReflect.Descriptor instead.
 func (*KeptImage) Descriptor() ([]byte, []int) {
-	return file_api_skep_image_history_proto_rawDescGZIP(), []int{4}
+	return file_api_skep_image_history_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *KeptImage) GetTag() string {
@@ -415,7 +516,7 @@ const file_api_skep_image_history_proto_rawDesc = "" +
 	"\x04tags\x18\x03 \x03(\tR\x04tags\"f\n" +
 	"\x17GetImageHistoryResponse\x12%\n" +
 	"\x04uses\x18\x01 \x03(\v2\x11.skep.v1.ImageUseR\x04uses\x12$\n" +
-	"\x04tags\x18\x02 \x03(\v2\x10.skep.v1.NodeTagR\x04tags\"\xa7\x02\n" +
+	"\x04tags\x18\x02 \x03(\v2\x10.skep.v1.NodeTagR\x04tags\"\xfe\x02\n" +
 	"\bImageUse\x12\x18\n" +
 	"\aproject\x18\x01 \x01(\tR\aproject\x12\x18\n" +
 	"\aservice\x18\x02 \x01(\tR\aservice\x12\x18\n" +
@@ -428,7 +529,19 @@ const file_api_skep_image_history_proto_rawDesc = "" +
 	"\x05since\x18\b \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x12\x1a\n" +
 	"\brestored\x18\t \x01(\bR\brestored\x12\x17\n" +
 	"\anode_id\x18\n" +
-	" \x01(\tR\x06nodeId\"f\n" +
+	" \x01(\tR\x06nodeId\x12\x1e\n" +
+	"\n" +
+	"repository\x18\v \x01(\tR\n" +
+	"repository\x125\n" +
+	"\bsaved_at\x18\f \x01(\v2\x1a.google.protobuf.TimestampR\asavedAt\"\xdf\x01\n" +
+	"\rRestoredImage\x12\x18\n" +
+	"\aservice\x18\x01 \x01(\tR\aservice\x12\x16\n" +
+	"\x06images\x18\x02 \x03(\tR\x06images\x12$\n" +
+	"\x0eimage_in_files\x18\x03 \x01(\tR\fimageInFiles\x129\n" +
+	"\n" +
+	"changed_at\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\tchangedAt\x12;\n" +
+	"\vrestored_at\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\n" +
+	"restoredAt\"f\n" +
 	"\aNodeTag\x12\x10\n" +
 	"\x03tag\x18\x01 \x01(\tR\x03tag\x12\x16\n" +
 	"\x06absent\x18\x02 \x01(\bR\x06absent\x12\x18\n" +
@@ -454,26 +567,30 @@ func file_api_skep_image_history_proto_rawDescGZIP() []byte {
 	return file_api_skep_image_history_proto_rawDescData
 }
 
-var file_api_skep_image_history_proto_msgTypes = make([]protoimpl.MessageInfo, 5)
+var file_api_skep_image_history_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
 var file_api_skep_image_history_proto_goTypes = []any{
 	(*GetImageHistoryRequest)(nil),  // 0: skep.v1.GetImageHistoryRequest
 	(*GetImageHistoryResponse)(nil), // 1: skep.v1.GetImageHistoryResponse
 	(*ImageUse)(nil),                // 2: skep.v1.ImageUse
-	(*NodeTag)(nil),                 // 3: skep.v1.NodeTag
-	(*KeptImage)(nil),               // 4: skep.v1.KeptImage
-	(*timestamppb.Timestamp)(nil),   // 5: google.protobuf.Timestamp
+	(*RestoredImage)(nil),           // 3: skep.v1.RestoredImage
+	(*NodeTag)(nil),                 // 4: skep.v1.NodeTag
+	(*KeptImage)(nil),               // 5: skep.v1.KeptImage
+	(*timestamppb.Timestamp)(nil),   // 6: google.protobuf.Timestamp
 }
 var file_api_skep_image_history_proto_depIdxs = []int32{
 	2, // 0: skep.v1.GetImageHistoryResponse.uses:type_name -> skep.v1.ImageUse
-	3, // 1: skep.v1.GetImageHistoryResponse.tags:type_name -> skep.v1.NodeTag
-	5, // 2: skep.v1.ImageUse.since:type_name -> google.protobuf.Timestamp
-	0, // 3: skep.v1.ImageHistory.GetImageHistory:input_type -> skep.v1.GetImageHistoryRequest
-	1, // 4: skep.v1.ImageHistory.GetImageHistory:output_type -> skep.v1.GetImageHistoryResponse
-	4, // [4:5] is the sub-list for method output_type
-	3, // [3:4] is the sub-list for method input_type
-	3, // [3:3] is the sub-list for extension type_name
-	3, // [3:3] is the sub-list for extension extendee
-	0, // [0:3] is the sub-list for field type_name
+	4, // 1: skep.v1.GetImageHistoryResponse.tags:type_name -> skep.v1.NodeTag
+	6, // 2: skep.v1.ImageUse.since:type_name -> google.protobuf.Timestamp
+	6, // 3: skep.v1.ImageUse.saved_at:type_name -> google.protobuf.Timestamp
+	6, // 4: skep.v1.RestoredImage.changed_at:type_name -> google.protobuf.Timestamp
+	6, // 5: skep.v1.RestoredImage.restored_at:type_name -> google.protobuf.Timestamp
+	0, // 6: skep.v1.ImageHistory.GetImageHistory:input_type -> skep.v1.GetImageHistoryRequest
+	1, // 7: skep.v1.ImageHistory.GetImageHistory:output_type -> skep.v1.GetImageHistoryResponse
+	7, // [7:8] is the sub-list for method output_type
+	6, // [6:7] is the sub-list for method input_type
+	6, // [6:6] is the sub-list for extension type_name
+	6, // [6:6] is the sub-list for extension extendee
+	0, // [0:6] is the sub-list for field type_name
 }
 
 func init() { file_api_skep_image_history_proto_init() }
@@ -487,7 +604,7 @@ func file_api_skep_image_history_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_api_skep_image_history_proto_rawDesc), len(file_api_skep_image_history_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   5,
+			NumMessages:   6,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -187,6 +187,10 @@ func workloads() []Feature {
 		Kinds:  []string{state.HostNameKind},
 		Trial:  AllowedInTrial, Revert: IgnoredByDocker, Older: SafeWithOlder,
 	}, {
+		Name:  "keeping a restored image from newer data",
+		Kinds: []string{state.RestoredImageKind},
+		Trial: AllowedInTrial, Revert: IgnoredByDocker, Older: SafeWithOlder,
+	}, {
 		Name:   "resolving a replica's own names",
 		Labels: []string{state.OwnNamesLabel},
 		Trial:  AllowedInTrial, Revert: IgnoredByDocker, Older: SafeWithOlder,

@@ -23,6 +23,9 @@ const DefaultImageQuota = 10 << 30
 // IsShipped reports whether an image comes from the managers instead of a registry.
 func IsShipped(image string) bool { return strings.HasPrefix(image, ImageHost+"/") }
 
+// IsPulled reports whether an image names a digest in a registry. A build and a tag without a digest do not.
+func IsPulled(image string) bool { return strings.Contains(image, "@") && !IsShipped(image) }
+
 // UsesShippedImage reports whether a task's image comes from the managers.
 func UsesShippedImage(spec *api.TaskSpec) bool { return IsShipped(spec.GetContainer().GetImage()) }
 

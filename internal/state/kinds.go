@@ -47,7 +47,8 @@ const (
 	DataBackupKind    = "skep.data-backup"
 	VolumeRestoreKind = "skep.volume-restore"
 
-	ShippedImageKind = "skep.image"
+	ShippedImageKind  = "skep.image"
+	RestoredImageKind = "skep.restored-image"
 )
 
 // Kind is a resource kind that Skep defines.
@@ -92,6 +93,7 @@ func Kinds() []Kind {
 		{Name: StackJobKind, Description: "The runs of a stack's job."},
 		{Name: ServiceMountsKind, Description: "The relative paths and the pin of a project's service."},
 		{Name: ProjectMachinesKind, Description: "The machines of a project's single services."},
+		{Name: RestoredImageKind, Description: "An image from a restored state, which may be older than the data of its service."},
 		{Name: HostNameKind, Description: "The host name of a project's replica with data."},
 		{Name: DeployKind, Description: "The running and the latest deploys of stacks."},
 		{Name: DeployFilesKind, Description: "A piece of the stack that a running deploy writes.", Confidential: true},

@@ -14,6 +14,7 @@ import (
 // namedImage is an image as the tag and the digests of a [skep.ImageUse] describe it.
 type namedImage struct {
 	tag        string
+	repository string
 	digests    []string
 	mayBeLocal bool
 }
@@ -27,6 +28,8 @@ func describeImage(ctx context.Context, e *localengine.Engine, name, id string, 
 	var image namedImage
 	if tagged, hasTag := reference.TagNameOnly(parsed).(reference.Tagged); hasTag {
 		image.tag = reference.FamiliarName(parsed) + ":" + tagged.Tag()
+	} else {
+		image.repository = reference.FamiliarName(parsed)
 	}
 	if pinned, hasDigest := parsed.(reference.Digested); hasDigest {
 		image.digests = []string{pinned.Digest().String()}

@@ -33,6 +33,10 @@ type Recorder struct {
 
 	// usesByContainer is the latest result of readUses.
 	usesByContainer atomic.Pointer[map[string]Use]
+	// copyPath names the copy of the uses, once it has been read. copied is what was last written there, and EditUses
+	// guards it.
+	copyPath atomic.Pointer[string]
+	copied   Uses
 }
 
 // oneOffName matches the service of a one-off task. It has the image of a deployed service, and a new name each time.
@@ -42,7 +46,7 @@ var oneOffName = regexp.MustCompile(`-run-[a-z0-9]{6}$`)
 func useOwnerOf(labels map[string]string, names ...string) (_ useOwner, found bool) {
 	if localengine.IsTask(labels, names...) { // a task may have Compose's labels too
 		owner := useOwner{project: labels[model.StackLabel], service: labels[localengine.ServiceNameLabel]}
-		return owner, owner.project != "" && !oneOffName.MatchString(owner.service)
+		return owner, owner.service != "" && !oneOffName.MatchString(owner.service)
 	}
 	owner := useOwner{project: labels[localengine.ComposeProjectLabel], service: labels[localengine.ComposeServiceLabel], compose: true}
 	return owner, owner.project != "" && owner.service != "" && localengine.IsComposeService(container.Summary{Labels: labels, Names: names})
@@ -59,12 +63,13 @@ func (r *Recorder) RecordStart(ctx context.Context, event events.Message, contai
 	}
 	if use, isRead := r.readUse(ctx, owner, event.Actor.ID, containerdStore); isRead {
 		at := time.Unix(0, event.TimeNano)
-		r.editUses(ctx, func(uses Uses) Uses { return uses.with(use, at).usedAt(use.Sources, at) })
+		r.editUses(ctx, func(uses Uses) Uses { return uses.with(use, at).ranAt(use, at) })
 	}
 }
 
 // Uses brings the remembered uses up to date with a listing, and returns them.
 func (r *Recorder) Uses(ctx context.Context, l *enginelisting.Listing, predecessors []*skep.ComposePredecessor) []*skep.ImageUse {
+	r.adoptCopy(ctx, l.Info.DockerRootDir)
 	latest := latestOfEachService(l)
 	for _, p := range predecessors {
 		// Under release 0.10.0, the stack may have gone on from the image of a stopped container, and left no record.
@@ -87,7 +92,7 @@ func (r *Recorder) Uses(ctx context.Context, l *enginelisting.Listing, predecess
 		for _, use := range current {
 			uses = uses.with(use, l.At)
 			if latest[use.owner()].State == container.StateRunning {
-				uses = uses.usedAt(use.Sources, l.At)
+				uses = uses.ranAt(use, l.At)
 			}
 		}
 		return uses.aged(l.At, hasContainer, exists)
@@ -142,7 +147,7 @@ func (r *Recorder) readUse(ctx context.Context, owner useOwner, containerID stri
 	image, err := describeImage(ctx, r.Engine, c.Config.Image, c.Image, containerdStore)
 	use := Use{
 		Project: owner.project, Service: owner.service, Compose: owner.compose,
-		Tag: image.tag, Digests: image.digests, MayBeLocal: image.mayBeLocal, Since: started.UTC(),
+		Tag: image.tag, Repository: image.repository, Digests: image.digests, MayBeLocal: image.mayBeLocal, Since: started.UTC(),
 	}
 	for _, m := range localengine.WritableMounts(c.Mounts) {
 		if !m.Anonymous {
@@ -156,8 +161,8 @@ func (r *Recorder) readUse(ctx context.Context, owner useOwner, containerID stri
 
 // RecordRestore remembers that a backup has replaced a volume or a folder of a stack. images are those that used the data
 // when the backup was made. There are none if that is unknown.
-func (r *Recorder) RecordRestore(ctx context.Context, stack, source string, images []string) {
-	unknown := Use{Project: stack, Restored: true, Sources: []string{source}, Since: time.Now().UTC()}
+func (r *Recorder) RecordRestore(ctx context.Context, stack, source string, images []string, savedAt time.Time) {
+	unknown := Use{Project: stack, Restored: true, Sources: []string{source}, Since: time.Now().UTC(), SavedAt: savedAt}
 	var restored Uses
 	for _, image := range images {
 		use := unknown
@@ -171,13 +176,13 @@ func (r *Recorder) RecordRestore(ctx context.Context, stack, source string, imag
 		restored = Uses{unknown}
 	}
 	r.editUses(ctx, func(uses Uses) Uses {
-		return append(uses.usedAt(unknown.Sources, unknown.Since), restored...)
+		return append(uses.replacedAt(source, unknown.Since), restored...)
 	})
 }
 
 // ForgetRestore takes back [Recorder.RecordRestore].
 func (r *Recorder) ForgetRestore(ctx context.Context, source string) {
-	r.editUses(ctx, func(uses Uses) Uses { return uses.usedAt([]string{source}, time.Now()) })
+	r.editUses(ctx, func(uses Uses) Uses { return uses.replacedAt(source, time.Now()) })
 }
 
 // editUses changes the record and returns it. A failure is only logged, because it must not stop a report or a restore.
@@ -186,6 +191,9 @@ func (r *Recorder) editUses(ctx context.Context, change func(Uses) Uses) (after 
 		before := *stored
 		after = change(slices.Clone(before)).limited()
 		*stored = after
+		if err := r.writeCopy(after); err != nil { // swarmd may lack access to the directory
+			r.Log.DebugContext(ctx, "failed to copy the record of the images that have run", slog.Any("error", err))
+		}
 		return len(before)+len(after) > 0 && !reflect.DeepEqual(before, after)
 	})
 	if err != nil {

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/distribution/reference"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"skep/api/skep"
@@ -27,10 +28,12 @@ type Use struct {
 	Compose    bool      `json:"compose,omitempty"`
 	Restored   bool      `json:"restored,omitempty"`
 	Tag        string    `json:"tag,omitempty"`
+	Repository string    `json:"repository,omitempty"`
 	Digests    []string  `json:"digests,omitempty"`
 	MayBeLocal bool      `json:"may_be_local,omitempty"`
 	Sources    []string  `json:"sources,omitempty"`
 	Since      time.Time `json:"since"`
+	SavedAt    time.Time `json:"saved_at,omitzero"`
 	// Expires is zero while the service has a container. At that time, the node checks whether the data still exists.
 	Expires time.Time `json:"expires,omitzero"`
 }
@@ -56,6 +59,8 @@ func (u Use) hasImageOf(other Use) bool {
 func (uses Uses) with(use Use, at time.Time) Uses {
 	i := slices.IndexFunc(uses, func(u Use) bool { return u.owner() == use.owner() })
 	switch {
+	case use.Project == "" && len(use.Sources) == 0: // no deploy asks for it
+		return uses
 	case i < 0:
 		return append(uses, use)
 	case uses[i].Since.After(at): // another container has started since
@@ -76,11 +81,33 @@ func (uses Uses) composeRanBetween(earlier, later Use) bool {
 	})
 }
 
-// usedAt returns the uses without the restores of some sources, on which a container has run at the given time.
-func (uses Uses) usedAt(sources []string, at time.Time) Uses {
+// repository returns the name of the image without its tag.
+func (u Use) repository() string {
+	parsed, err := reference.ParseNormalizedNamed(cmp.Or(u.Tag, u.Repository))
+	if err != nil {
+		return ""
+	}
+	return parsed.Name()
+}
+
+// ranAt returns the uses without the restores that a container has outdated at the given time. Those of other programs
+// stay, because a database may start later than a service that shares its data.
+func (uses Uses) ranAt(ran Use, at time.Time) Uses {
 	return slices.DeleteFunc(uses, func(u Use) bool {
-		return u.Restored && slices.Contains(sources, u.Sources[0]) && at.After(u.Since)
+		if !u.isRestoreBefore(ran.Sources, at) {
+			return false
+		}
+		return u.Tag == "" || u.repository() == ran.repository()
 	})
+}
+
+// replacedAt returns the uses without the restores of a source whose data was replaced at the given time.
+func (uses Uses) replacedAt(source string, at time.Time) Uses {
+	return slices.DeleteFunc(uses, func(u Use) bool { return u.isRestoreBefore([]string{source}, at) })
+}
+
+func (u Use) isRestoreBefore(sources []string, at time.Time) bool {
+	return u.Restored && slices.Contains(sources, u.Sources[0]) && at.After(u.Since)
 }
 
 // aged starts the lifetime of the uses whose service has no container, and ends it for those whose data is gone too.
@@ -117,10 +144,15 @@ func (uses Uses) limited() Uses {
 
 func (uses Uses) reported() (reported []*skep.ImageUse) {
 	for _, u := range uses {
-		reported = append(reported, &skep.ImageUse{
+		use := &skep.ImageUse{
 			Project: u.Project, Service: u.Service, Compose: u.Compose, Restored: u.Restored,
 			Tag: u.Tag, Digests: u.Digests, MayBeLocal: u.MayBeLocal, Sources: u.Sources, Since: timestamppb.New(u.Since),
-		})
+			Repository: u.Repository,
+		}
+		if !u.SavedAt.IsZero() {
+			use.SavedAt = timestamppb.New(u.SavedAt)
+		}
+		reported = append(reported, use)
 	}
 	return reported
 }

@@ -51,8 +51,18 @@ func TestARestoreCountsUntilAContainerRunsOnTheData(t *testing.T) {
 		at     int64
 		left   int
 	}{{"data", 10, 1}, {"other", 30, 1}, {"data", 30, 0}} {
-		if got := (Uses{restore}).usedAt([]string{c.source}, atSecond(c.at)); len(got) != c.left {
+		if got := (Uses{restore}).ranAt(Use{Sources: []string{c.source}}, atSecond(c.at)); len(got) != c.left {
 			t.Errorf("after a container on %s at %d: %+v", c.source, c.at, got)
+		}
+	}
+}
+
+func TestARestoreOutlastsTheStartOfAnotherProgram(t *testing.T) {
+	t.Parallel()
+	restore := Use{Restored: true, Tag: "db:1", Sources: []string{"data"}, Since: atSecond(20)}
+	for tag, left := range map[string]int{"exporter:1": 1, "db:1": 0, "db:2": 0} {
+		if got := (Uses{restore}).ranAt(Use{Tag: tag, Sources: []string{"data"}}, atSecond(30)); len(got) != left {
+			t.Errorf("after %s: %+v", tag, got)
 		}
 	}
 }
@@ -100,6 +110,7 @@ func TestOnlyLastingServicesHaveUses(t *testing.T) {
 		want   useOwner
 	}{
 		{task("shop_db"), useOwner{"shop", "shop_db", false}},
+		{map[string]string{localengine.TaskIDLabel: "t", localengine.ServiceNameLabel: "db"}, useOwner{"", "db", false}},
 		{task("shop_db-run-a1b2c3"), useOwner{}},
 		{map[string]string{localengine.ComposeProjectLabel: "shop", localengine.ComposeServiceLabel: "db"}, useOwner{"shop", "db", true}},
 		{map[string]string{localengine.ComposeProjectLabel: "shop", localengine.ComposeServiceLabel: "db", localengine.ComposeOneOffLabel: "True"}, useOwner{}},

@@ -2,6 +2,7 @@ package worker
 
 import (
 	"context"
+	"time"
 
 	"skep/api/skep"
 	"skep/model"
@@ -9,7 +10,7 @@ import (
 
 // ImageRecords is what a node remembers of the images that have written its data. A deploy starts the same image again.
 type ImageRecords interface {
-	RecordRestore(ctx context.Context, stack, source string, images []string)
+	RecordRestore(ctx context.Context, stack, source string, images []string, savedAt time.Time)
 	ForgetRestore(ctx context.Context, source string)
 }
 
@@ -23,7 +24,7 @@ func (w *Worker) recordImages(ctx context.Context, restored []*skep.NodeData) {
 		if stacks := d.Snapshot.GetContext().GetStacks(); len(stacks) > 0 {
 			stack = stacks[0].Name
 		}
-		w.Images.RecordRestore(ctx, stack, d.Name, d.Snapshot.GetContext().GetImages())
+		w.Images.RecordRestore(ctx, stack, d.Name, d.Snapshot.GetContext().GetImages(), d.Snapshot.GetTime().AsTime())
 	}
 }
 

@@ -82,6 +82,11 @@ func RegistryLogins() Collection[*skep.StoredRegistryLogin] {
 	return New(state.RegistryLoginKind, state.RegistryLoginOf, state.RegistryLoginResource)
 }
 
+// RestoredImages returns the images that come from a restored state, by [state.RestoredImageID].
+func RestoredImages() Collection[*skep.RestoredImage] {
+	return New(state.RestoredImageKind, state.RestoredImageOf, state.RestoredImageResource)
+}
+
 // ServiceMounts returns the records of the mounts of projects, by [state.ServiceMountsID].
 func ServiceMounts() Collection[*skep.ServiceMounts] {
 	return New(state.ServiceMountsKind, state.ServiceMountsOf, state.ServiceMountsResource)

@@ -49,7 +49,7 @@ func UpdateMoveRecords(disk vfs.FS, dir string, stamps []*skep.VolumeStamp) ([]*
 	}
 	data, err := proto.Marshal(next)
 	if err == nil {
-		err = replaceFile(disk, name, data)
+		err = ReplaceFile(disk, name, data)
 	}
 	if err != nil {
 		return stored.Records, err

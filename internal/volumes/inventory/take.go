@@ -73,7 +73,7 @@ func updateRecord(disk vfs.FS, mountpoint string, stamps []*skep.VolumeStamp) (*
 	}
 	next.Id = cmp.Or(next.Id, rand.Text())
 	data, err := proto.Marshal(next)
-	if err != nil || replaceFile(disk, recordPath(mountpoint), data) != nil {
+	if err != nil || ReplaceFile(disk, recordPath(mountpoint), data) != nil {
 		return readRecord(disk, mountpoint)
 	}
 	return next, nil
@@ -122,8 +122,8 @@ func readRecord(disk vfs.FS, mountpoint string) (*skep.VolumeRecord, error) {
 	return record, nil
 }
 
-// replaceFile writes a file atomically and durably.
-func replaceFile(disk vfs.FS, name string, data []byte) error {
+// ReplaceFile writes a file atomically and durably.
+func ReplaceFile(disk vfs.FS, name string, data []byte) error {
 	f, err := disk.Create(name + ".new")
 	if err != nil {
 		return err
