@@ -14,6 +14,7 @@ import (
 	"skep/internal/docker/endedtasks"
 	"skep/internal/docker/hostsettings"
 	"skep/internal/feature"
+	"skep/internal/images/restoredimage"
 	"skep/internal/move"
 	"skep/internal/sites/readiness"
 	"skep/internal/sites/sitecheck"
@@ -144,6 +145,9 @@ func (m *Manager) serve(ctx context.Context) error {
 		}
 		if err := restore.Close(ctx, m.store); err != nil {
 			return fmt.Errorf("close the volume restores: %w", err)
+		}
+		if err := restoredimage.Record(ctx, m.store, m.cfg.Now()); err != nil {
+			return fmt.Errorf("record the restored images: %w", err)
 		}
 		if err := m.cfg.Forced(); err != nil {
 			return fmt.Errorf("record completion of --force-new-cluster: %w", err)

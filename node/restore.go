@@ -19,6 +19,7 @@ import (
 	"skep/internal/backup/restore"
 	"skep/internal/backup/runs"
 	"skep/internal/health/notify"
+	"skep/internal/images/restoredimage"
 	"skep/internal/jobs/runner"
 	"skep/internal/move"
 	"skep/internal/stack/leader"
@@ -138,6 +139,9 @@ func asRestored(ctx context.Context, s *store.Snapshot, now time.Time, options R
 	}
 	if err := options.apply(ctx, fork); err != nil {
 		return nil, fmt.Errorf("set the restored swarm apart from the original: %w", err)
+	}
+	if err := restoredimage.Record(ctx, fork, now); err != nil {
+		return nil, fmt.Errorf("record the restored images: %w", err)
 	}
 	s, err := claims.SwarmRestored(fork.Read(), now)
 	if err != nil {

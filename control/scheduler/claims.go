@@ -37,6 +37,7 @@ const (
 	claimService        // update the claims of the service id
 	claimSlot           // update the claims of one of its slots
 	dropNeedless        // delete the claims to system paths
+	settleImages        // delete the records of restored images whose services run
 	keepMachine         // record the machine on which the service id runs
 	ranOnMachine        // record the machine of the task id, which has ended
 	keepNames           // record the host names that the replicas of the service id have
@@ -138,6 +139,8 @@ func (p *planner) planData(k key) {
 			writes.Plan(p.s, p.out)
 			p.out.Again(k)
 		}
+	case settleImages:
+		p.settleImages()
 	case keepNames:
 		svc, _ := p.s.Services.Get(d.id)
 		if names := hostname.Unrecorded(p.s, svc); len(names) > 0 {

@@ -52,6 +52,7 @@ type scheduler struct {
 func (s *scheduler) changedKeys(c store.Change, dirty func(key)) {
 	s.dataKeys(c, dirty)
 	machineKeys(c, dirty)
+	restoredImageKeys(c, dirty)
 	for _, k := range s.woken {
 		dirty(k)
 	}
@@ -65,6 +66,7 @@ func (s *scheduler) changedKeys(c store.Change, dirty func(key)) {
 func (s *scheduler) allKeys(snap *store.Snapshot, dirty func(key)) {
 	s.unclaimedKeys(snap, dirty)
 	s.unrecordedKeys(snap, dirty)
+	dirty(settleImagesKey())
 	for _, k := range s.woken { // after Build, these cover every pending task
 		dirty(k)
 	}

@@ -1,6 +1,7 @@
 package scheduler
 
 import (
+	"cmp"
 	"slices"
 
 	"skep/api"
@@ -46,5 +47,5 @@ func (p *planner) dataObstacle(t *api.Task) string {
 	if writer := p.earlierWriter(t, route{to: p.node(t.GetNodeId())}); writer != nil {
 		return writer.String()
 	}
-	return p.claims.AwaitedChange(p.s, t)
+	return cmp.Or(p.claims.AwaitedChange(p.s, t), p.claims.AwaitedImageUses(p.s, t))
 }

@@ -68,11 +68,16 @@ func (r *runner) noteCrash(b *skep.DataBackup) {
 	}).GetId()
 }
 
-// images returns the images of some services, sorted.
+// images returns the images that have written the data of some services, sorted.
 func (m moment) images(services []string) (images []string) {
 	for _, name := range services {
-		if svc, _ := m.swarm.Services.Named(name); imageOf(svc.GetSpec()) != "" {
-			images = append(images, imageOf(svc.GetSpec()))
+		svc, _ := m.swarm.Services.Named(name)
+		image := imageOf(svc.GetSpec())
+		if later := claims.LaterImageFor(m.swarm, svc.GetSpec()); later != nil {
+			image = later.Image
+		}
+		if image != "" {
+			images = append(images, image)
 		}
 	}
 	slices.Sort(images)

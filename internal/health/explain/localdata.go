@@ -41,6 +41,9 @@ func explainLocalData(
 	if !claims.Possible(t.GetSpec()) {
 		return false
 	}
+	if explainLaterImage(s, x, t, e) {
+		return true
+	}
 	for _, h := range x.OutdatedFor(s, t) {
 		if reason := claims.WhyAvoided(h); reason == t.GetStatus().GetErr() {
 			e.Cause, e.Verdict = skep.TaskExplanation_LOCAL_DATA, fmt.Sprintf("The task does not start, because %s.", reason)

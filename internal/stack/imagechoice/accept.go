@@ -48,6 +48,9 @@ func Accept(s *store.Snapshot, stack string, services, pending []*skep.StackServ
 		case hasTag(followed, kept.Tag, spec):
 			takeImage(spec, followed)
 		}
+		if err := keepLaterImage(s, service); err != nil {
+			return err
+		}
 	}
 	return nil
 }

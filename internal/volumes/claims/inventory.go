@@ -101,7 +101,7 @@ func (x *Index) runsWith(n *api.Node, t *api.Task, m Mount) bool {
 // of its data may be anywhere.
 func (x *Index) Witnesses(s *store.Snapshot, t *api.Task) []string {
 	svc, _ := s.Services.Get(t.GetServiceId())
-	var nodes []*api.Node
+	nodes := x.imageWitnesses(s, svc, t)
 	for _, m := range Mounts(svc, t) {
 		h, claimed := x.claimed(s, svc, t, m)
 		switch {

@@ -108,9 +108,9 @@ func heldByMove(s *store.Snapshot, t *api.Task, h Home) bool {
 	return state.StoppedForData(last) && !model.NodeLost(h.Node)
 }
 
-// AwaitedChange returns why t must not start while its data is being moved or restored, or "".
+// AwaitedChange returns why t must not start while its data is being moved or restored, or has had a later image, or "".
 func (x *Index) AwaitedChange(s *store.Snapshot, t *api.Task) string {
-	return cmp.Or(AwaitedMove(s, t), x.AwaitedRestore(s, t))
+	return cmp.Or(AwaitedMove(s, t), x.AwaitedRestore(s, t), x.awaitedImage(s, t))
 }
 
 // InTransfer reports whether a move or a restore decides when t starts.

@@ -1,0 +1,258 @@
+package claims
+
+import (
+	"cmp"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/distribution/reference"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/internal/state"
+	"skep/internal/state/collection"
+	"skep/model"
+	"skep/store"
+)
+
+// A restored state has forgotten the deploys since its backup, and a database that got a new image then has often
+// converted its files. The nodes' records of image use show that, so the image from the backup waits.
+
+// LaterImage is a third-party image that has run on some data since the state of the swarm was saved.
+type LaterImage struct {
+	// Image has a digest.
+	Image string
+	// Service names the service whose image from the backup must not start.
+	Service string
+	// Data is the name of the volume, or the path of the folder.
+	Data string
+}
+
+// String says that l is in the way.
+func (l *LaterImage) String() string {
+	return fmt.Sprintf("%s has run on %s since the state of the swarm was saved, and the earlier image could damage that data",
+		l.Image, DataName(l.Data))
+}
+
+// UpdateCommand returns the command that gives the service the later image.
+func (l *LaterImage) UpdateCommand() string {
+	return fmt.Sprintf("swarmctl service update %s --image %s", l.Service, l.Image)
+}
+
+// RestoredImageOf returns the record which says that the image of t comes from a restored state, or nil. It is also nil
+// if the user has chosen that image since, by writing its digest into the files.
+func RestoredImageOf(s *store.Snapshot, svc *api.Service, t *api.Task) *skep.RestoredImage {
+	labels := svc.GetSpec().GetAnnotations().GetLabels()
+	name := cmp.Or(labels[state.OneOffLabel], store.NameOf(svc))
+	restored, _ := collection.RestoredImages().Get(s, state.RestoredImageID(name))
+	if !slices.Contains(restored.GetImages(), t.GetSpec().GetContainer().GetImage()) {
+		return nil
+	}
+	inFiles := labels[state.StackImageLabel]
+	if isChosen := inFiles != restored.ImageInFiles && state.IsPulled(inFiles); isChosen {
+		return nil
+	}
+	return restored
+}
+
+// LaterImage returns the image because of which t, a task of svc, must not start, or nil.
+func (x *Index) LaterImage(s *store.Snapshot, svc *api.Service, t *api.Task) *LaterImage {
+	restored := RestoredImageOf(s, svc, t)
+	if restored == nil {
+		return nil
+	}
+	own := t.GetSpec().GetContainer().GetImage()
+	homes := x.nodesWithData(s, t)
+	isElsewhere := func(u *skep.ImageUse) bool { return !slices.Contains(homes, u.NodeId) }
+	for _, m := range LastingWrites(svc, t) {
+		uses := x.forgottenUses(s, restored, own, m)
+		// The data may have come from another node, and have no record yet where it is now.
+		if atHome := slices.DeleteFunc(slices.Clone(uses), isElsewhere); len(atHome) > 0 {
+			uses = atHome
+		}
+		if len(uses) == 0 {
+			continue
+		}
+		last := slices.MaxFunc(uses, func(a, b *skep.ImageUse) int { // a restore records several images at once
+			return cmp.Or(a.Since.AsTime().Compare(b.Since.AsTime()), compareBool(isUseOf(a, own), isUseOf(b, own)))
+		})
+		if image := laterImageIn(last, restored, own); image != "" {
+			return &LaterImage{Image: image, Service: restored.Service, Data: m.Source}
+		}
+	}
+	return nil
+}
+
+// LaterImageFor is [Index.LaterImage] for the first task that a deployed service would get with spec.
+func LaterImageFor(s *store.Snapshot, spec *api.ServiceSpec) *LaterImage {
+	deployed, _ := s.Services.Named(spec.GetAnnotations().GetName())
+	svc := &api.Service{Id: deployed.GetId(), Spec: spec}
+	t := FirstTask(svc)
+	if RestoredImageOf(s, svc, t) == nil { // building the index takes time
+		return nil
+	}
+	return NewIndex(s).LaterImage(s, svc, t)
+}
+
+// awaitedImage returns why t must not start with an image from a restored state, or "".
+func (x *Index) awaitedImage(s *store.Snapshot, t *api.Task) string {
+	svc, _ := s.Services.Get(t.GetServiceId())
+	if later := x.LaterImage(s, svc, t); later != nil {
+		return later.String()
+	}
+	return ""
+}
+
+// AwaitedImageUses returns why t, which has its node from the start, must wait for a report of that node, or "". Other
+// tasks wait for their [Index.Witnesses].
+func (x *Index) AwaitedImageUses(s *store.Snapshot, t *api.Task) string {
+	svc, _ := s.Services.Get(t.GetServiceId())
+	if RestoredImageOf(s, svc, t) == nil || !x.owesReport(t.GetNodeId()) {
+		return ""
+	}
+	return "its node has yet to report which image has last run on the data"
+}
+
+func (x *Index) owesReport(nodeID string) bool {
+	i := x.Inventory(nodeID)
+	return i.GetAnswered() < i.GetRequested()
+}
+
+// imageWitnesses returns the engines whose reports decide whether t can start with an image from a restored state.
+func (x *Index) imageWitnesses(s *store.Snapshot, svc *api.Service, t *api.Task) (nodes []*api.Node) {
+	if RestoredImageOf(s, svc, t) == nil {
+		return nil
+	}
+	homes := x.nodesWithData(s, t)
+	for _, m := range Paired(s) {
+		if len(homes) == 0 || slices.Contains(homes, m.Engine.GetId()) {
+			nodes = append(nodes, m.Engine)
+		}
+	}
+	return nodes
+}
+
+// nodesWithData returns the IDs of the nodes that are known to have the data of t.
+func (x *Index) nodesWithData(s *store.Snapshot, t *api.Task) (ids []string) {
+	if t.GetNodeId() != "" {
+		return []string{t.GetNodeId()}
+	}
+	for _, h := range x.Homes(s, t) {
+		ids = append(ids, h.NodeID())
+	}
+	return ids
+}
+
+// forgottenUses returns the records of m that are later than the restored state, and concern the service with the image own.
+func (x *Index) forgottenUses(s *store.Snapshot, restored *skep.RestoredImage, own string, m Mount) (uses []*skep.ImageUse) {
+	for _, n := range x.ReportingNodes(s) {
+		name := path.Clean(m.NameOn(n))
+		for _, u := range x.ImageUsesOn(s, n.GetId(), x.Inventory(n.GetId()).GetReport()) {
+			hasData := slices.Contains(u.Sources, name) || restoresFolderAbove(u, name)
+			isLater := u.Since.AsTime().After(restored.ChangedAt.AsTime())
+			if hasData && isLater && concerns(s, u, restored.Service, own) {
+				uses = append(uses, u)
+			}
+		}
+	}
+	return uses
+}
+
+func restoresFolderAbove(u *skep.ImageUse, source string) bool {
+	return u.Restored && slices.ContainsFunc(u.Sources, func(folder string) bool { return Within(source, folder) })
+}
+
+// concerns reports whether u says which version of a service's program has written its data. The other services that
+// share the data have their own records, so only those count that may be the same service under another name.
+func concerns(s *store.Snapshot, u *skep.ImageUse, service, own string) bool {
+	hasSameRepository := repositoryOf(cmp.Or(u.Tag, u.Repository)) == repositoryOf(own)
+	if u.Restored {
+		return hasSameRepository || u.Tag == ""
+	}
+	if u.Compose {
+		return hasSameRepository
+	}
+	if _, exists := s.Services.Named(u.Service); exists {
+		return u.Service == service
+	}
+	return hasSameRepository
+}
+
+// isUseOf reports whether u may be a record of an image. A tag without a digest stands for whatever it names.
+func isUseOf(u *skep.ImageUse, image string) bool {
+	tag, digest, isPinned := strings.Cut(image, "@")
+	if isPinned {
+		return slices.Contains(u.Digests, digest)
+	}
+	return u.Tag == tag || u.Tag == tag+":latest"
+}
+
+// laterImageIn returns the third-party image of u, or "" if the image own can start on the data.
+func laterImageIn(u *skep.ImageUse, restored *skep.RestoredImage, own string) string {
+	isEarlierBackup := u.SavedAt != nil && u.SavedAt.AsTime().Before(restored.ChangedAt.AsTime())
+	if isUseOf(u, own) || isEarlierBackup {
+		return ""
+	}
+	return PulledImage(u, own)
+}
+
+// PulledImage returns the image of a record with its digest, or "" if it may be a build. earlier is another image of the
+// same service: release 0.12.0 records no name for an image without a tag, which all shipped builds are.
+func PulledImage(u *skep.ImageUse, earlier string) string {
+	name := cmp.Or(u.Tag, u.Repository)
+	if hasNoTag := strings.HasPrefix(earlier, repositoryOf(earlier)+"@"); hasNoTag {
+		name = cmp.Or(name, repositoryOf(earlier))
+	}
+	if name == "" || len(u.Digests) == 0 || u.MayBeLocal {
+		return ""
+	}
+	if image := name + "@" + u.Digests[0]; state.IsPulled(image) {
+		return image
+	}
+	return ""
+}
+
+// repositoryOf returns an image without its tag and its digest, in its usual form.
+func repositoryOf(image string) string {
+	parsed, err := reference.ParseNormalizedNamed(image)
+	if err != nil {
+		return ""
+	}
+	return reference.FamiliarName(parsed)
+}
+
+// IsSettled reports whether a restored image needs its record no more: the service is gone, or the image that it has now
+// runs on all of its data. Until then, an undo must not bring back the earlier image. A later rollback is the user's choice.
+func (x *Index) IsSettled(s *store.Snapshot, restored *skep.RestoredImage) bool {
+	svc, exists := s.Services.Named(restored.Service)
+	if !exists {
+		return true
+	}
+	settled := false
+	for t := range s.TasksOf(svc.GetId()) {
+		if x.hasRunSince(t, restored) {
+			settled = true
+			continue
+		}
+		mayStart := model.Wanted(t.GetDesiredState()) && !model.Terminal(t.GetStatus().GetState())
+		if mayStart && RestoredImageOf(s, svc, t) != nil {
+			return false
+		}
+	}
+	return settled
+}
+
+// hasRunSince reports whether t has run in the restored swarm. The status of a task from the backup proves nothing.
+func (x *Index) hasRunSince(t *api.Task, restored *skep.RestoredImage) bool {
+	status := t.GetStatus().GetState()
+	if isNew := t.GetMeta().GetCreatedAt().AsTime().After(restored.RestoredAt.AsTime()); isNew {
+		return status == api.TaskState_RUNNING || status == api.TaskState_COMPLETE
+	}
+	i := x.Inventory(t.GetNodeId())
+	if i.GetError() != "" || x.owesReport(t.GetNodeId()) {
+		return false
+	}
+	return slices.ContainsFunc(i.GetReport().GetContainers(), func(c *skep.TaskContainer) bool { return c.TaskId == t.GetId() })
+}
