@@ -18,6 +18,7 @@ import (
 	"skep/internal/stack/deploy"
 	"skep/internal/stack/imagechoice"
 	"skep/internal/state"
+	"skep/internal/workload/depends"
 )
 
 func newRunCommand(a *app) *cobra.Command {
@@ -175,7 +176,7 @@ func (a *app) warnIfFilesDiffer(c *cobra.Command, up upFlags, key string, deploy
 
 // startDependencies starts the stopped services on which the target of files depends.
 func (a *app) startDependencies(c *cobra.Command, files *compose.Stack, deployed map[string]*api.ServiceSpec) error {
-	order := deploy.Dependencies{}
+	order := depends.Graph{}
 	for _, s := range (&stackRequest{Stack: files}).files().Services {
 		order[s.Spec.Annotations.Name] = s.DependsOn
 	}

@@ -9,9 +9,9 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/stack/compose"
-	"skep/internal/stack/deploy"
 	stackobject "skep/internal/stack/object"
 	"skep/internal/volumes/copies"
+	"skep/internal/workload/depends"
 	"skep/model"
 )
 
@@ -21,7 +21,7 @@ func (r *stackRequest) selectServices() {
 	if len(r.Targets) == 0 {
 		return
 	}
-	order := deploy.Dependencies{}
+	order := depends.Graph{}
 	for _, s := range r.files().Services {
 		name := s.Spec.Annotations.Name
 		if !r.flags.noDeps {

@@ -8,6 +8,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/state"
+	"skep/internal/workload/depends"
 	"skep/model"
 )
 
@@ -30,11 +31,11 @@ func (m Member) hasCompleted() bool {
 }
 
 // runsOnce reports whether only a deploy may run m.
-func (m Member) runsOnce(order Dependencies) bool {
+func (m Member) runsOnce(order depends.Graph) bool {
 	if state.Scheduled(m.Spec) {
 		return false
 	}
-	return model.Job(m.Spec) || order.awaitCompletion(m.Spec.Annotations.Name)
+	return model.Job(m.Spec) || isAwaitedToComplete(order, m.Spec.Annotations.Name)
 }
 
 func (m Member) needsNewTasks(operation skep.StackDeploy_Operation) bool {
@@ -47,12 +48,10 @@ func (m Member) needsNewTasks(operation skep.StackDeploy_Operation) bool {
 	return operation == skep.StackDeploy_RESTART && !state.StackStopped(m.Spec)
 }
 
-// Dependencies holds the depends_on of each service by name.
-type Dependencies map[string][]*skep.StackDependency
-
 // PlanOperation returns the services that a stop, a start or a restart writes, each with the spec that it gets.
-func PlanOperation(operation skep.StackDeploy_Operation, members []Member, order Dependencies) (services []*skep.StackService, warnings []string) {
+func PlanOperation(operation skep.StackDeploy_Operation, members []Member, order depends.Graph) (services []*skep.StackService, warnings []string) {
 	stops, byName := operation == skep.StackDeploy_STOP, map[string]*skep.StackService{}
+	var names []string
 	for _, m := range members {
 		name := m.Spec.Annotations.Name
 		if m.hasCompleted() {
@@ -70,53 +69,28 @@ func PlanOperation(operation skep.StackDeploy_Operation, members []Member, order
 		}
 		byName[name] = &skep.StackService{Spec: spec}
 		services = append(services, byName[name])
+		names = append(names, name)
 	}
-	for _, s := range services {
-		name := s.Spec.Annotations.Name
-		for _, d := range order.among(byName, name, map[string]bool{}) {
-			if other := byName[d.Service]; stops {
-				other.DependsOn = append(other.DependsOn, &skep.StackDependency{Service: name, Condition: conditionStopped})
-			} else {
-				s.DependsOn = append(s.DependsOn, d)
+	if stops {
+		for name, dependents := range order.StopOrder(names) {
+			for _, dependent := range dependents {
+				byName[name].DependsOn = append(byName[name].DependsOn, &skep.StackDependency{Service: dependent, Condition: conditionStopped})
 			}
 		}
+		return services, warnings
+	}
+	for name, dependencies := range order.Among(names) {
+		byName[name].DependsOn = dependencies
 	}
 	return services, warnings
 }
 
-// WithDependencies returns the named services, and all that they depend on.
-func (all Dependencies) WithDependencies(names []string) []string {
-	names = slices.Clone(names)
-	for i := 0; i < len(names); i++ {
-		for _, d := range all[names[i]] {
-			if !slices.Contains(names, d.Service) {
-				names = append(names, d.Service)
-			}
-		}
-	}
-	return names
-}
-
-func (all Dependencies) awaitCompletion(name string) bool {
+func isAwaitedToComplete(order depends.Graph, name string) bool {
 	awaits := func(d *skep.StackDependency) bool { return d.Service == name && d.Condition == conditionCompleted }
-	for _, dependencies := range all {
+	for _, dependencies := range order {
 		if slices.ContainsFunc(dependencies, awaits) {
 			return true
 		}
 	}
 	return false
-}
-
-// among returns the dependencies of a service on the written ones. It follows the others, such as a migration
-// between an application and its database.
-func (all Dependencies) among(written map[string]*skep.StackService, name string, visited map[string]bool) (found []*skep.StackDependency) {
-	visited[name] = true
-	for _, d := range all[name] {
-		if written[d.Service] != nil {
-			found = append(found, d)
-		} else if !visited[d.Service] {
-			found = append(found, all.among(written, d.Service, visited)...)
-		}
-	}
-	return found
 }

@@ -7,6 +7,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/state"
 	"skep/internal/workload/converge"
+	"skep/internal/workload/depends"
 )
 
 // This file decides when a service may be written.
@@ -146,7 +147,7 @@ func (s *service) dependsOn(name string) bool {
 
 // behind returns a service and all that it depends on, such as the application behind nginx, the nearest first.
 func (r *Run) behind(name string) []string {
-	order := Dependencies{}
+	order := depends.Graph{}
 	for _, s := range r.services {
 		order[s.Name] = s.declared.DependsOn
 	}

@@ -10,6 +10,7 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/state"
+	"skep/internal/workload/depends"
 	"skep/store"
 )
 
@@ -25,12 +26,12 @@ type Files struct {
 	Options  *skep.StackOptions
 	Services []*skep.StackService
 	// StackOrder has the depends_on of the whole stack, because a selection or an undo lacks some services. It may be nil.
-	StackOrder Dependencies
+	StackOrder depends.Graph
 }
 
 // order returns all dependencies that are known.
-func (f Files) order() Dependencies {
-	order := Dependencies{}
+func (f Files) order() depends.Graph {
+	order := depends.Graph{}
 	maps.Copy(order, f.StackOrder)
 	for _, s := range f.Services {
 		name := s.Spec.Annotations.Name

@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"skep/api/skep"
+	"skep/internal/workload/depends"
 	"skep/model"
 )
 
@@ -22,7 +23,7 @@ type Run struct {
 	options        *skep.StackOptions
 	services       []*service
 	byName         map[string]*service
-	order          Dependencies
+	order          depends.Graph
 
 	// A new leader loses the remaining fields, which only makes it wait longer.
 

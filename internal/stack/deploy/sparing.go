@@ -10,6 +10,7 @@ import (
 	"skep/internal/sites/site"
 	"skep/internal/state"
 	"skep/internal/volumes/claims"
+	"skep/internal/workload/depends"
 	"skep/model"
 )
 
@@ -44,7 +45,7 @@ type upgrade struct {
 // sparing holds the facts from which [Spare] decides.
 type sparing struct {
 	undo, failed *skep.StackDeploy
-	order        Dependencies
+	order        depends.Graph
 	upgrades     []*upgrade
 	// reverted names the lasting services that the deploy has changed, and that the undo can revert.
 	reverted []string

@@ -11,6 +11,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/state"
+	"skep/internal/workload/depends"
 )
 
 // spareCase runs [Spare] on services that are each described by a name and some words:
@@ -24,7 +25,7 @@ import (
 //	site, listened, built, new, unchanged-image, old-serves
 func spareCase(outcome skep.StackDeploy_Outcome, services []string) string {
 	undo, failedDeploy := &skep.StackDeploy{}, &skep.StackDeploy{Outcome: outcome}
-	files, written := Files{StackOrder: Dependencies{}}, map[string]Written{}
+	files, written := Files{StackOrder: depends.Graph{}}, map[string]Written{}
 	for _, line := range services {
 		words := strings.Fields(line)
 		name := words[0]
@@ -54,7 +55,7 @@ func spareCase(outcome skep.StackDeploy_Outcome, services []string) string {
 	return strings.Join(result, ", ")
 }
 
-func writtenOf(name string, words []string, order Dependencies) Written {
+func writtenOf(name string, words []string, order depends.Graph) Written {
 	spec := specOf(name, name+":2", 1)
 	spec.Annotations.Labels[state.ComposeLabel] = "true"
 	container := spec.Task.GetContainer()

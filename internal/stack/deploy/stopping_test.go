@@ -10,6 +10,7 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/sites/verdict"
+	"skep/internal/workload/depends"
 )
 
 func serving(name string) member {
@@ -153,7 +154,7 @@ func TestBrokenSiteDuringASlowStop(t *testing.T) {
 		tryWithEachLeaderChange(t, name, append(c.others, serving("web")), func(r *trial) {
 			r.setTimeout(time.Hour)
 			r.stopSlowly(c.stops)
-			r.files.StackOrder = Dependencies{"web": {{Service: "api"}}, "api": {{Service: c.needs}}}
+			r.files.StackOrder = depends.Graph{"web": {{Service: "api"}}, "api": {{Service: c.needs}}}
 			r.answer(verdict.ServerError)
 			r.runFor(3 * verdict.ErrorLimit)
 			if !c.waits {

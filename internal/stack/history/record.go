@@ -13,6 +13,7 @@ import (
 	"skep/internal/stack/deploy"
 	"skep/internal/stack/object"
 	"skep/internal/state/revision"
+	"skep/internal/workload/depends"
 	"skep/model"
 	"skep/store"
 )
@@ -100,7 +101,7 @@ func Add(ctx context.Context, in *store.Store, next Planned, now time.Time) (uin
 // keepOrder gives the services that a deploy does not write the dependencies that they have now, unless those would
 // form a cycle with the new ones.
 func (h history) keepOrder(content *skep.StackContent, written map[string]*skep.StackService) {
-	order := deploy.Dependencies{}
+	order := depends.Graph{}
 	for name, service := range written {
 		order[name] = service.DependsOn
 	}

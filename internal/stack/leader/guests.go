@@ -12,6 +12,7 @@ import (
 	"skep/internal/stack/deploy"
 	"skep/internal/stack/object"
 	"skep/internal/state"
+	"skep/internal/workload/depends"
 	"skep/model"
 	"skep/store"
 )
@@ -57,7 +58,7 @@ func (r *run) guestsToAwait(s *store.Snapshot, u deploy.Undo) (guests []*skep.St
 				continue
 			}
 			guests = append(guests, &skep.StackService{
-				Spec: proto.CloneOf(v.Spec), Stage: owner.Stage + 1, DependsOn: dependenciesOf(s, r.record.Stack)[name],
+				Spec: proto.CloneOf(v.Spec), Stage: owner.Stage + 1, DependsOn: depends.Of(s, r.record.Stack)[name],
 			})
 			if c := status.Convergence(r.leader.planner.Now(), s, v); c.State == skep.ServiceConvergence_FAILED || c.Restarts > 0 {
 				crashed = append(crashed, name)

@@ -16,6 +16,7 @@ import (
 	"skep/internal/stack/object"
 	"skep/internal/stack/plan"
 	"skep/internal/state"
+	"skep/internal/workload/depends"
 	"skep/model"
 	"skep/store"
 )
@@ -164,7 +165,7 @@ func createdAt(t *api.Task, latest time.Time) time.Time {
 
 // mayInterrupt reports whether the deploy of r has a say in the named migration, or changes what that may be using.
 func mayInterrupt(r *apply.Request, p *plan.Prediction, migration string) bool {
-	needed := dependenciesOf(p.Before, r.Options.Name).WithDependencies([]string{migration})
+	needed := depends.Of(p.Before, r.Options.Name).WithDependencies([]string{migration})
 	for _, c := range p.Plan.Changes {
 		if c.Kind != store.KindService.String() || !deploy.Changes(c) && !c.Rerun {
 			continue

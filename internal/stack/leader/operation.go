@@ -18,6 +18,7 @@ import (
 	"skep/internal/stack/plan"
 	"skep/internal/state"
 	"skep/internal/state/revision"
+	"skep/internal/workload/depends"
 	"skep/model"
 	"skep/store"
 )
@@ -100,7 +101,7 @@ func (l *Leader) checkOperation(r *skep.OperateStackRequest) error {
 // planOperation returns the record and the files of an operation. The caller must have the right to deploy each service.
 func (l *Leader) planOperation(ctx context.Context, r *skep.OperateStackRequest) (*skep.StackDeploy, *apply.Request, error) {
 	s, now := l.planner.Store.Read(), l.planner.Now()
-	order, selected := dependenciesOf(s, r.Stack), r.Selected.GetServices()
+	order, selected := depends.Of(s, r.Stack), r.Selected.GetServices()
 	guests := otherGuests(s, r.Stack, selected)
 	switch r.Operation {
 	case skep.StackDeploy_START:
@@ -188,21 +189,6 @@ func failedRollbackNotes(s *store.Snapshot, stack string) []string {
 	}
 	return []string{"the stack's last rollback has failed; once it works, deploy the files of this version, " +
 		"or 'rollback --with-data' skips the backups from now on"}
-}
-
-// dependenciesOf reads the newest revision whose content was kept. A stack without one has no order.
-func dependenciesOf(s *store.Snapshot, stack string) deploy.Dependencies {
-	order := deploy.Dependencies{}
-	for _, r := range slices.Backward(revision.List(s, stack)) {
-		content, err := revision.Content(s, stack, r)
-		for _, service := range content.GetServices() {
-			order[service.Spec.Annotations.Name] = service.DependsOn
-		}
-		if err == nil {
-			break
-		}
-	}
-	return order
 }
 
 // operate writes the selected services of an operation. It keeps what other clients have changed, and may be repeated.

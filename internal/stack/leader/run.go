@@ -15,6 +15,7 @@ import (
 	"skep/internal/state"
 	"skep/internal/state/collection"
 	"skep/internal/state/revision"
+	"skep/internal/workload/depends"
 	"skep/model"
 	"skep/store"
 )
@@ -72,7 +73,7 @@ func (r *run) resume(s *store.Snapshot) {
 	l := r.leader
 	expiredBeforeTerm := r.record.Deadline.AsTime().Before(l.since)
 	files := r.files()
-	files.StackOrder = dependenciesOf(s, r.record.Stack)
+	files.StackOrder = depends.Of(s, r.record.Stack)
 	r.Run = deploy.Resume(r.record, files, deploy.Takeover{Unrecorded: r.unrecordedWrites(s), At: l.since})
 	// A leader that does not run deploys may have come between, and served newer ones.
 	if expiredBeforeTerm && overtaken(s, r.record) {

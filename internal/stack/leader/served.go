@@ -10,6 +10,7 @@ import (
 	"skep/internal/health/status"
 	"skep/internal/stack/history"
 	"skep/internal/stack/object"
+	"skep/internal/workload/depends"
 	"skep/model"
 	"skep/store"
 )
@@ -89,7 +90,7 @@ func isBehindSite(s *store.Snapshot, d *skep.StackDeploy, name string) bool {
 	for _, st := range d.Sites {
 		fronts = append(fronts, st.Service)
 	}
-	return slices.Contains(dependenciesOf(s, d.Stack).WithDependencies(fronts), name)
+	return slices.Contains(depends.Of(s, d.Stack).WithDependencies(fronts), name)
 }
 
 // hasFailed reports whether the tasks of v fail, or its update has.

@@ -16,6 +16,7 @@ import (
 	"skep/internal/stack/plan"
 	"skep/internal/state"
 	"skep/internal/state/collection"
+	"skep/internal/workload/depends"
 	"skep/store"
 )
 
@@ -88,7 +89,7 @@ func (l *Leader) startUndo(ctx context.Context, of *run, id string, u deploy.Und
 	d.Notes = p.PortWarnings // a warning would say that the undo is incomplete
 	s := l.planner.Store.Read()
 	d.Sites = followHosts(s, d, r.Services, of.record.Sites)
-	files.StackOrder = dependenciesOf(s, d.Stack)
+	files.StackOrder = depends.Of(s, d.Stack)
 	deploy.Spare(d, of.record, files, of.writtenServices(s, r.Services))
 	for _, name := range crashed {
 		if guest := deploy.ServiceOf(d, name); guest != nil {

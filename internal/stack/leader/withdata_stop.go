@@ -12,6 +12,7 @@ import (
 	"skep/internal/stack/object"
 	"skep/internal/state"
 	"skep/internal/text/escape"
+	"skep/internal/workload/depends"
 	"skep/model"
 	"skep/store"
 )
@@ -83,21 +84,16 @@ func (b *dataRollback) stopStack(ctx context.Context) error {
 	if len(active) == 0 {
 		return nil
 	}
-	needed := map[string]bool{} // by a service that has yet to stop
-	order := dependenciesOf(s, stack)
-	need := func(name string) {
-		for _, dependency := range order.WithDependencies([]string{name})[1:] {
-			needed[dependency] = true
-		}
-	}
+	var unstopped []string
 	for _, t := range unstoppedTasks(s, stack) {
-		need(t.GetServiceAnnotations().GetName())
+		unstopped = append(unstopped, t.GetServiceAnnotations().GetName())
 	}
 	for _, v := range active {
-		need(store.NameOf(v))
+		unstopped = append(unstopped, store.NameOf(v))
 	}
+	awaited := depends.Of(s, stack).StopOrder(unstopped)
 	for _, v := range active {
-		if needed[store.NameOf(v)] {
+		if len(awaited[store.NameOf(v)]) > 0 {
 			continue
 		}
 		if err := b.setStopped(ctx, store.NameOf(v), true); err != nil {
@@ -120,7 +116,7 @@ func (b *dataRollback) stopRest(ctx context.Context) error {
 // resumableServices returns the services that a start of the stack would bring back after stopStack.
 func resumableServices(s *store.Snapshot, stack string) (names []string) {
 	content := &skep.StackContent{}
-	for _, dependencies := range dependenciesOf(s, stack) {
+	for _, dependencies := range depends.Of(s, stack) {
 		content.Services = append(content.Services, &skep.StackService{DependsOn: dependencies})
 	}
 	for _, v := range activeServices(s, stack) {
