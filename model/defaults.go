@@ -37,6 +37,18 @@ func WithDefaults(spec *api.ServiceSpec) *api.ServiceSpec {
 	return full
 }
 
+// StopGrace returns how long a task may run after its stop signal.
+func StopGrace(spec *api.TaskSpec) time.Duration {
+	grace := spec.GetContainer().GetStopGracePeriod()
+	if process, _ := Process(spec); process != nil {
+		grace = process.GetStopGrace()
+	}
+	if grace == nil {
+		return DefaultStopGrace
+	}
+	return grace.AsDuration()
+}
+
 func taskWithDefaults(spec *api.TaskSpec) *api.TaskSpec {
 	full := &api.TaskSpec{}
 	if spec != nil {

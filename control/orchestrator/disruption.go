@@ -99,7 +99,7 @@ type moveStep struct {
 	stop state.Stop
 	// blocked means that the wait may last until the deadline.
 	blocked bool
-	// retry is when a failed replacement is tried again, or zero.
+	// retry is when a failed replacement is tried again or a wait for dependents ends, or zero.
 	retry time.Time
 }
 
@@ -121,9 +121,13 @@ func (d *disruption) decide(m departure) moveStep {
 		return moveStep{action: actionMark}
 	case drain && m.Deadline.IsZero():
 		return moveStep{action: actionStop, stop: d.moveReason(m.task, m.Move, state.Forced)}
-	case drain && expired:
-		return moveStep{action: actionStop, stop: d.moveReason(m.task, m.Move, state.AtDeadline)}
 	case drain:
+		if step, waits := d.awaitDependents(m); waits {
+			return step
+		}
+		if expired {
+			return moveStep{action: actionStop, stop: d.moveReason(m.task, m.Move, state.AtDeadline)}
+		}
 		if reason := d.awaitedStage(m); reason != "" {
 			return moveStep{reason: reason}
 		}

@@ -1,13 +1,17 @@
 package orchestrator
 
 import (
+	"maps"
+	"slices"
 	"time"
 
 	"skep/api"
 	"skep/internal/placement"
 	"skep/internal/volumes/claims"
+	"skep/internal/workload/depends"
 	"skep/internal/workload/stopdelay"
 	"skep/model"
+	"skep/store"
 )
 
 // drainStage orders the tasks of a drained machine. A task stops once those of all earlier stages have stopped.
@@ -19,7 +23,22 @@ const (
 	stageGlobal
 )
 
+// stageOf returns the stage of t. If a service that it depends on leaves in an earlier one, t stops in that one.
 func (p *planner) stageOf(svc *api.Service, t *api.Task) drainStage {
+	stage := p.ownStage(svc, t)
+	if stage == stageMovable {
+		return stage
+	}
+	for _, name := range p.stacks().Of(svc).Needed(store.NameOf(svc)) {
+		needed, _ := p.s.Services.Named(name)
+		for _, other := range p.leavingTasks(needed) {
+			stage = min(stage, p.ownStage(needed, other))
+		}
+	}
+	return stage
+}
+
+func (p *planner) ownStage(svc *api.Service, t *api.Task) drainStage {
 	switch {
 	case model.IsGlobal(svc.GetSpec()):
 		return stageGlobal
@@ -82,4 +101,53 @@ func (d *disruption) drainDeadline(m departure) time.Duration {
 		delays += stopdelay.Total(d.svc, len(d.departures))
 	}
 	return stopdelay.MoveDeadline(d.svc, delays)
+}
+
+func (p *planner) stacks() *depends.Stacks {
+	if p.stackGraphs == nil {
+		p.stackGraphs = depends.In(p.s)
+	}
+	return p.stackGraphs
+}
+
+// leavingTasks returns the tasks of svc, which may be nil, that have yet to stop on a drained node.
+func (p *planner) leavingTasks(svc *api.Service) []*api.Task {
+	if svc == nil {
+		return nil
+	}
+	return slices.DeleteFunc(slices.SortedFunc(p.s.TasksOf(svc.GetId()), model.ByCreation), func(t *api.Task) bool {
+		return p.stopped(t) || !drained(p.nodeOf(t))
+	})
+}
+
+// dependents returns the services that depend on that of d, directly or through others, sorted by name.
+func (d *disruption) dependents() (services []*api.Service) {
+	g := d.stacks().Of(d.svc)
+	for _, name := range slices.Sorted(maps.Keys(g)) {
+		if svc, exists := d.s.Services.Named(name); exists && slices.Contains(g.Needed(name), store.NameOf(d.svc)) {
+			services = append(services, svc)
+		}
+	}
+	return services
+}
+
+// stopMargin is how long a node may take to stop a task and report that, beyond the task's grace period.
+const stopMargin = 10 * time.Second
+
+// awaitDependents returns the wait of m for the tasks that depend on it and that a drain stops, on any node. Their deadline
+// may pass together with its own, so the wait outlasts that by the time that they need to stop one after another.
+func (d *disruption) awaitDependents(m departure) (_ moveStep, waits bool) {
+	limit := m.Deadline
+	var leaving []*api.Task
+	for _, svc := range d.dependents() {
+		leaving = append(leaving, d.leavingTasks(svc)...)
+		delays := stopdelay.Total(svc, int(d.fullSize(svc)))
+		limit = limit.Add(delays + model.StopGrace(svc.GetSpec().GetTask()) + stopMargin)
+	}
+	awaited := d.stacks().Awaited(m.task, leaving)
+	if len(awaited) == 0 || !limit.After(d.env.Now) {
+		return moveStep{}, false
+	}
+	dependent, _ := d.s.Services.Get(awaited[0].GetServiceId())
+	return moveStep{reason: slotName(dependent, awaited[0]) + " depends on it, and stops first", retry: limit}, true
 }

@@ -11,6 +11,7 @@ import (
 	"skep/internal/jobs/completion"
 	"skep/internal/state"
 	"skep/internal/volumes/claims"
+	"skep/internal/workload/depends"
 	"skep/internal/workload/fit"
 	"skep/loop"
 	"skep/model"
@@ -356,6 +357,8 @@ type planner struct {
 	out       *loop.Plan[key]
 	status    *api.TaskStatus              // shared by the tasks that this call creates
 	deadlocks map[string]func(slotID) bool // cached results of startFirstDeadlocks, by service ID
+	// stackGraphs is nil until a drain needs it. See stacks.
+	stackGraphs *depends.Stacks
 }
 
 // service reconciles one aspect of a replicated or global service.

@@ -27,7 +27,9 @@ func (p *planner) move(svc *api.Service, k key) {
 		}
 		switch step := d.decide(m); step.action {
 		case actionWait:
-			timer.set(m.Deadline)
+			if m.Deadline.After(p.env.Now) {
+				timer.set(m.Deadline)
+			}
 			if !step.retry.IsZero() {
 				timer.set(step.retry)
 			}

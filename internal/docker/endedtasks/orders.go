@@ -45,10 +45,7 @@ func graceOf(s *store.Snapshot, t, next *api.Task) time.Duration {
 	if HasData(s, t) && toldToStart(next) && next.GetNodeId() == t.GetNodeId() {
 		return 0
 	}
-	if grace := t.GetSpec().GetContainer().GetStopGracePeriod(); grace != nil {
-		return grace.AsDuration()
-	}
-	return model.DefaultStopGrace
+	return model.StopGrace(t.GetSpec())
 }
 
 // GetsStopped reports whether the container of the ended task t is stopped if it runs.
