@@ -14,6 +14,7 @@ import (
 	"skep/internal/volumes/claims"
 	"skep/internal/volumes/mounts"
 	"skep/internal/volumes/operation"
+	"skep/internal/workload/depends"
 	"skep/loop"
 	"skep/model"
 	"skep/store"
@@ -195,26 +196,49 @@ func (p step) endOnceOver(r *skep.VolumeRestore, waiting operation.Wait) {
 // usesLocalData is also true for a task that only reads: it would keep the replaced files open.
 func usesLocalData(t *api.Task) bool { return claims.Possible(t.GetSpec()) }
 
-// stop stops the selected tasks that mount the data where it is or will be. It reports whether any has yet to end on a
-// node that is up.
+// stop stops the selected tasks that mount the data, each after those that depend on it. It reports whether any has yet
+// to end on a node that is up.
 func (p step) stop(r *skep.VolumeRestore, selected func(*api.Task) bool) (waits bool) {
-	if r.Beside {
-		return false
+	own := tasksToStop(p.Snapshot, r, selected)
+	unstopped := slices.Clone(own)
+	for _, o := range collection.VolumeRestores().All(p.Snapshot) {
+		if arePeers(r, o) && o.Phase <= skep.VolumeRestore_STOPPING {
+			unstopped = append(unstopped, tasksToStop(p.Snapshot, o, selected)...)
+		}
 	}
-	for _, id := range nodesOf(p.Snapshot, r) {
-		n, _ := p.Snapshot.Nodes.Get(id)
-		for _, t := range slices.SortedFunc(p.Snapshot.TasksOn(id), model.ByCreation) {
-			name := claims.RestoredData(p.Snapshot, r, t)
-			if name == "" || !model.HoldsResources(t.GetStatus().GetState()) || !selected(t) {
-				continue
-			}
-			if !p.Stop(t, state.Stop{Code: state.StopDataRestored, Name: coverage.Title(name)}) {
-				return true
-			}
-			waits = waits || !model.NodeLost(n)
+	unstopped = slices.DeleteFunc(unstopped, p.isOnLostNode)
+	stacks := depends.In(p.Snapshot)
+	for _, t := range own {
+		waits = waits || !p.isOnLostNode(t)
+		if !p.isOnLostNode(t) && len(stacks.Awaited(t, unstopped)) > 0 {
+			continue
+		}
+		name := claims.RestoredData(p.Snapshot, r, t)
+		if !p.Stop(t, state.Stop{Code: state.StopDataRestored, Name: coverage.Title(name)}) {
+			return true
 		}
 	}
 	return waits
+}
+
+func (p step) isOnLostNode(t *api.Task) bool {
+	n, _ := p.Snapshot.Nodes.Get(t.GetNodeId())
+	return model.NodeLost(n)
+}
+
+// tasksToStop returns the selected tasks that mount the data of r where it is or will be, and whose containers may exist.
+func tasksToStop(s *store.Snapshot, r *skep.VolumeRestore, selected func(*api.Task) bool) (tasks []*api.Task) {
+	if r.Beside {
+		return nil
+	}
+	for _, id := range nodesOf(s, r) {
+		for _, t := range slices.SortedFunc(s.TasksOn(id), model.ByCreation) {
+			if claims.RestoredData(s, r, t) != "" && model.HoldsResources(t.GetStatus().GetState()) && selected(t) {
+				tasks = append(tasks, t)
+			}
+		}
+	}
+	return tasks
 }
 
 func (p step) moveClaims(r *skep.VolumeRestore) {
