@@ -262,7 +262,7 @@ type VolumeMove struct {
 	SharedPaths []string `protobuf:"bytes,23,rep,name=shared_paths,json=sharedPaths,proto3" json:"shared_paths,omitempty"`
 	// When the claims moved. Releases up to 0.11.0 leave it empty.
 	MovedAt *timestamppb.Timestamp `protobuf:"bytes,24,opt,name=moved_at,json=movedAt,proto3" json:"moved_at,omitempty"`
-	// In STARTING: the services whose tasks wait for those in their depends_on.
+	// In STARTING, and after a move was given up: the services whose tasks wait for those in their depends_on.
 	HeldServices []string `protobuf:"bytes,25,rep,name=held_services,json=heldServices,proto3" json:"held_services,omitempty"`
 	// Where the destination keeps the folders and files that the move has replaced.
 	Replaced []string `protobuf:"bytes,26,rep,name=replaced,proto3" json:"replaced,omitempty"`

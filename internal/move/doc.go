@@ -9,7 +9,9 @@
 // # Guarantees
 //
 //   - No spec changes, except for Skep's pins. From STOPPING until STARTING, the scheduler starts no task that can write
-//     to the data, and none of a single service that the move carries.
+//     to the data, and none of a single or pinned service that the move takes along.
+//   - A task is told to stop only after those that depend on it have ended, if a move stops them too. The tasks start
+//     again in the order of depends_on, on whichever node.
 //   - The claims of all volumes move in one transaction, after the destination has verified and installed every copy.
 //   - Until then, the move is given up if it is cancelled, if the work fails, or if anything that the plan checked
 //     no longer holds. The tasks start again on the source, whose data a move never writes.

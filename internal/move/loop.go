@@ -13,7 +13,6 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/observe/describe"
 	"skep/internal/placement"
 	"skep/internal/state"
 	"skep/internal/state/collection"
@@ -23,7 +22,6 @@ import (
 	"skep/internal/volumes/operation"
 	"skep/internal/workload/pin"
 	"skep/loop"
-	"skep/model"
 	"skep/store"
 )
 
@@ -37,6 +35,7 @@ func (mv *Mover) Loop() loop.Any {
 		Tracker:      &mv.tracker,
 		Phase:        func(m *skep.VolumeMove) string { return m.Phase.String() },
 		Ended:        ended,
+		HoldsTasks:   func(m *skep.VolumeMove) bool { return len(m.HeldServices) > 0 },
 		Needs:        needs,
 		End:          end,
 		Unstage:      func(m *skep.VolumeMove) { m.Staged = false },
@@ -66,11 +65,19 @@ func enter(m *skep.VolumeMove, phase skep.VolumeMove_Phase, now time.Time) {
 	m.Phase, m.PhaseSince, m.PhaseDone = phase, timestamppb.New(now), false
 }
 
-// end ends a move, and with that its hold on the tasks. failure is empty if it has succeeded.
+// end ends a move. failure is empty if it has succeeded. Tasks that it has kept from running then start in their order.
 func end(m *skep.VolumeMove, failure string, now time.Time) {
 	m.Failure, m.AbandonedCopies = fmt.Sprintf("%.1000s", failure), m.Phase == skep.VolumeMove_SWITCHING
 	m.HeldServices = nil
+	if keepsStopped(m) {
+		m.HeldServices = slices.Clone(m.Services)
+	}
 	enter(m, skep.VolumeMove_ENDED, now)
+}
+
+// keepsStopped reports whether m is in a phase in which none of its services may start.
+func keepsStopped(m *skep.VolumeMove) bool {
+	return m.Phase >= skep.VolumeMove_STOPPING && m.Phase < skep.VolumeMove_STARTING
 }
 
 func needs(m *skep.VolumeMove) []*skep.MoveEndpoint {
@@ -107,46 +114,15 @@ func (p step) advance(m *skep.VolumeMove) {
 	case m.Moved:
 		p.arrive(m, v)
 	case m.Phase == skep.VolumeMove_STOPPING:
-		p.stop(m)
+		p.stop(m, v)
 	case !m.PhaseDone:
 		p.Work(m)
 	case m.Phase == skep.VolumeMove_COPYING:
-		m.Services = v.leaving(m).services
-		if awaitedBeforeStop(p.Snapshot, m) == "" {
-			enter(m, skep.VolumeMove_STOPPING, p.Now)
-		}
+		p.beginStop(m, v)
 	case m.Phase == skep.VolumeMove_VERIFYING:
 		enter(m, skep.VolumeMove_SWITCHING, p.Now)
 	case m.Phase == skep.VolumeMove_SWITCHING:
 		p.moveClaims(m, v)
-	}
-}
-
-// awaitedBeforeStop says what m waits for before it stops the tasks, or returns "". A job might do harm if it were
-// stopped and run again.
-func awaitedBeforeStop(s *store.Snapshot, m *skep.VolumeMove) string {
-	for _, t := range tasksToStop(s, m) {
-		if svc, _ := s.Services.Get(t.GetServiceId()); model.Job(svc.GetSpec()) && wanted(t) {
-			return "task " + describe.TaskName(t) + " of a job has not finished"
-		}
-	}
-	if stack := awaitedDeploy(s, m); stack != "" {
-		return "a deploy of stack " + stack + " has not finished"
-	}
-	return ""
-}
-
-func (p step) stop(m *skep.VolumeMove) {
-	tasks := tasksToStop(p.Snapshot, m)
-	if len(tasks) == 0 {
-		enter(m, skep.VolumeMove_VERIFYING, p.Now)
-	}
-	for _, t := range tasks {
-		reason := stopReason(m)
-		reason.Name = cmp.Or(claims.MovedVolume(p.Snapshot, m, t), reason.Name)
-		if !p.Stop(t, reason) {
-			return
-		}
 	}
 }
 
@@ -183,7 +159,7 @@ func (p step) arrive(m *skep.VolumeMove, v *survey) {
 		}
 	}
 	if len(m.HeldServices) > 0 {
-		p.release(m)
+		p.release(m, v)
 		return
 	}
 	waiting := arrival(v, m, &p.Deadlines)
@@ -192,7 +168,7 @@ func (p step) arrive(m *skep.VolumeMove, v *survey) {
 	case waiting.Text != "" && unusable != nil:
 		end(m, unusable.Error(), p.Now)
 	case waiting.Text == "" && m.Phase == skep.VolumeMove_CONFIRMING:
-		m.HeldServices = stillHeld(p.Snapshot, m, m.Services)
+		m.HeldServices = v.stillHeld(m, m.Services)
 		enter(m, skep.VolumeMove_STARTING, p.Now)
 	case over:
 		end(m, failure, p.Now)
@@ -239,6 +215,9 @@ func unmarkedAtSource(v *survey, m *skep.VolumeMove, d *operation.Deadlines) ope
 
 // tidy does what is left of a move that has ended.
 func (p step) tidy(m *skep.VolumeMove) {
+	if len(m.HeldServices) > 0 {
+		p.release(m, newSurvey(p.Snapshot))
+	}
 	if m.DrainId != "" {
 		p.drain(m)
 	}
@@ -297,6 +276,7 @@ func Close(ctx context.Context, st *store.Store) error {
 				end(m, "the swarm was restored", tx.Now())
 			}
 			m.AbandonedCopies, m.DrainId = false, ""
+			m.HeldServices = nil
 			return collection.VolumeMoves().Put(tx, m)
 		})
 		if err != nil {

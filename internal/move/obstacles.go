@@ -16,6 +16,7 @@ import (
 	"skep/internal/volumes/claims"
 	"skep/internal/volumes/mounts"
 	"skep/internal/volumes/operation"
+	"skep/internal/workload/depends"
 	"skep/model"
 	"skep/store"
 )
@@ -27,6 +28,7 @@ type survey struct {
 	index  *claims.Index
 	// machines knows where the single services of projects are.
 	machines placement.Swarm
+	stacks   *depends.Stacks
 	// moves holds the moves that have not ended, and those that a plan has chosen so far.
 	moves []*skep.VolumeMove
 }
@@ -34,7 +36,7 @@ type survey struct {
 func newSurvey(s *store.Snapshot) *survey {
 	moves := slices.DeleteFunc(collection.VolumeMoves().All(s), ended)
 	index := claims.NewIndex(s)
-	return &survey{s: s, claims: claims.List(s), index: index, machines: placement.New(s, index), moves: moves}
+	return &survey{s: s, claims: claims.List(s), index: index, machines: placement.New(s, index), stacks: depends.In(s), moves: moves}
 }
 
 func ended(m *skep.VolumeMove) bool { return m.Phase == skep.VolumeMove_ENDED }

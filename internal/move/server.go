@@ -135,7 +135,9 @@ func (s *Server) ListVolumeMoves(context.Context, *skep.ListVolumeMovesRequest) 
 		case m.Moved:
 			m.Waiting = arrival(newSurvey(snapshot), m, &operation.Deadlines{Now: s.Now()}).Text
 		case m.Phase == skep.VolumeMove_COPYING && m.PhaseDone:
-			m.Waiting = awaitedBeforeStop(snapshot, m)
+			m.Waiting = newSurvey(snapshot).awaitedBeforeStop(m)
+		case m.Phase == skep.VolumeMove_STOPPING:
+			m.Waiting = newSurvey(snapshot).awaitedStop(m)
 		default:
 			s.Mover.addProgress(m)
 		}

@@ -6,19 +6,21 @@ import (
 	"slices"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/observe/describe"
 	"skep/internal/placement"
 	"skep/internal/state"
-	"skep/internal/state/revision"
+	"skep/internal/state/collection"
 	"skep/internal/volumes/claims"
 	"skep/internal/volumes/operation"
 	"skep/model"
 	"skep/store"
 )
 
-// This file starts the services that a move carries on its destination, in the order of their depends_on.
+// This file starts the services that a move has stopped, in the order of their depends_on.
 
 // dependencyPatience is how long no service may start, because each waits for another that does not run. All then start.
 const dependencyPatience = time.Minute
@@ -40,36 +42,25 @@ func (p step) send(m *skep.VolumeMove) bool {
 	})
 }
 
-// stillHeld returns those of some services of m that wait for another one of m to run.
-func stillHeld(s *store.Snapshot, m *skep.VolumeMove, services []string) (held []string) {
-	if !m.CarriesServices {
-		return nil
+// companions returns m, and the related moves that are running or that the same command has started.
+func (v *survey) companions(m *skep.VolumeMove) []*skep.VolumeMove {
+	isEarlier := func(o *skep.VolumeMove) bool { return ended(o) && !proto.Equal(o.StartedAt, m.StartedAt) }
+	return v.related(m, slices.DeleteFunc(collection.VolumeMoves().All(v.s), isEarlier))
+}
+
+// stillHeld returns those of some services of m that wait for a moved service to run.
+func (v *survey) stillHeld(m *skep.VolumeMove, services []string) (held []string) {
+	var moved []string
+	for _, o := range v.companions(m) {
+		moved = append(moved, o.Services...)
 	}
-	declared := map[string][]*skep.StackService{} // by stack
-	for _, svc := range (group{services: services}).existing(s) {
-		stack := claims.StackOf(svc)
-		if _, read := declared[stack]; !read {
-			declared[stack] = declaredServices(s, stack)
-		}
-		i := slices.IndexFunc(declared[stack], func(d *skep.StackService) bool { return d.Spec.GetAnnotations().GetName() == store.NameOf(svc) })
-		awaited := func(d *skep.StackDependency) bool {
-			return slices.Contains(m.Services, d.Service) && isStarting(s, d.Service)
-		}
-		if i >= 0 && slices.ContainsFunc(declared[stack][i].DependsOn, awaited) {
+	isAwaited := func(name string) bool { return slices.Contains(moved, name) && isStarting(v.s, name) }
+	for _, svc := range (group{services: services}).existing(v.s) {
+		if slices.ContainsFunc(v.stacks.Of(svc).Needed(store.NameOf(svc)), isAwaited) {
 			held = append(held, store.NameOf(svc))
 		}
 	}
 	return held
-}
-
-// declaredServices returns the services in the latest revision of a stack, if that was kept.
-func declaredServices(s *store.Snapshot, stack string) []*skep.StackService {
-	revisions := revision.List(s, stack)
-	if len(revisions) == 0 {
-		return nil
-	}
-	content, _ := revision.Content(s, stack, revisions[len(revisions)-1])
-	return content.GetServices()
 }
 
 // isStarting reports whether a server has a task that is to run, and none that does. With a health check, a task runs
@@ -91,16 +82,31 @@ func isStarting(s *store.Snapshot, service string) bool {
 }
 
 // release lets the held services start whose dependencies run.
-func (p step) release(m *skep.VolumeMove) {
-	held := stillHeld(p.Snapshot, m, m.HeldServices)
+func (p step) release(m *skep.VolumeMove, v *survey) {
+	held := v.stillHeld(m, m.HeldServices)
 	if len(held) == len(m.HeldServices) {
-		if !p.Expired(m.PhaseSince.AsTime(), dependencyPatience) {
+		if !p.hasWaitedEnough(v.companions(m)) {
 			return
 		}
 		held = nil
 	}
 	m.HeldServices = held
-	enter(m, skep.VolumeMove_STARTING, p.Now) // the released services get the whole time to start
+	if !ended(m) {
+		enter(m, skep.VolumeMove_STARTING, p.Now) // the released services get the whole time to start
+	}
+}
+
+// hasWaitedEnough reports whether the services that some moves have stopped have all had their time to start.
+func (p step) hasWaitedEnough(moves []*skep.VolumeMove) bool {
+	for _, m := range moves {
+		if keepsStopped(m) {
+			return false
+		}
+		if m.Phase >= skep.VolumeMove_STARTING && !p.Expired(m.PhaseSince.AsTime(), dependencyPatience) {
+			return false
+		}
+	}
+	return true
 }
 
 // strayed reports a single service of m that has started on another node than the destination.

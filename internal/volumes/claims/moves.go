@@ -8,6 +8,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/state"
 	"skep/internal/state/collection"
+	"skep/internal/workload/pin"
 	"skep/model"
 	"skep/store"
 )
@@ -56,19 +57,31 @@ func MovedVolume(s *store.Snapshot, m *skep.VolumeMove, t *api.Task) string {
 	return ""
 }
 
-// Carries reports whether m takes the service of t along, with or without data.
-func Carries(s *store.Snapshot, m *skep.VolumeMove, t *api.Task) bool {
+// takesAlong reports whether m takes the service of t along, with or without data.
+func takesAlong(s *store.Snapshot, m *skep.VolumeMove, t *api.Task) bool {
 	svc, exists := s.Services.Get(t.GetServiceId())
-	return exists && m.GetCarriesServices() && slices.Contains(m.Services, store.NameOf(svc))
+	if !exists || !slices.Contains(m.Services, store.NameOf(svc)) {
+		return false
+	}
+	return m.CarriesServices || pin.Node(t.GetSpec()) != ""
+}
+
+// isHeldService reports whether m has the service of t wait for those in its depends_on.
+func isHeldService(s *store.Snapshot, m *skep.VolumeMove, t *api.Task) bool {
+	svc, exists := s.Services.Get(t.GetServiceId())
+	return exists && slices.Contains(m.HeldServices, store.NameOf(svc))
 }
 
 // moveOf returns the volume move that decides when and where t starts, or nil.
 func moveOf(s *store.Snapshot, t *api.Task) *skep.VolumeMove {
 	var found *skep.VolumeMove
 	for _, m := range collection.VolumeMoves().All(s) {
-		holdsTasks := m.Phase != skep.VolumeMove_COPYING && m.Phase != skep.VolumeMove_ENDED
+		holdsTasks := m.Phase != skep.VolumeMove_COPYING
+		if m.Phase == skep.VolumeMove_ENDED {
+			holdsTasks = isHeldService(s, m, t)
+		}
 		isEarliest := found == nil || m.Phase < found.Phase
-		if holdsTasks && isEarliest && (MovedVolume(s, m, t) != "" || Carries(s, m, t)) {
+		if holdsTasks && isEarliest && (MovedVolume(s, m, t) != "" || takesAlong(s, m, t)) {
 			found = m
 		}
 	}
@@ -81,9 +94,9 @@ func AwaitedMove(s *store.Snapshot, t *api.Task) string {
 	if m == nil {
 		return ""
 	}
-	if m.Phase == skep.VolumeMove_STARTING {
-		if svc, exists := s.Services.Get(t.GetServiceId()); exists && slices.Contains(m.HeldServices, store.NameOf(svc)) {
-			return "the services in its depends_on are starting on node " + m.To.Hostname
+	if m.Phase >= skep.VolumeMove_STARTING {
+		if isHeldService(s, m, t) {
+			return "the services in its depends_on are starting"
 		}
 		return ""
 	}

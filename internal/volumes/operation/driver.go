@@ -30,7 +30,7 @@ type Record interface {
 	GetStaged() bool
 }
 
-// Driver runs the operations of one kind. All fields but Idle and WakesIdle are required.
+// Driver runs the operations of one kind. All fields but HoldsTasks, Idle and WakesIdle are required.
 type Driver[R Record] struct {
 	// Name is "volume move" or "volume restore".
 	Name string
@@ -43,9 +43,11 @@ type Driver[R Record] struct {
 	// Phase returns the name of the phase of a record, and Ended whether that is the last.
 	Phase func(R) string
 	Ended func(R) bool
+	// HoldsTasks reports whether an operation that has ended still has tasks to release.
+	HoldsTasks func(R) bool
 	// Needs returns the nodes that take part in the phase of a record.
 	Needs func(R) []*skep.MoveEndpoint
-	// End ends an operation, and with that its hold on the tasks. failure is empty if it has succeeded.
+	// End ends an operation, which lets its tasks start. failure is empty if it has succeeded.
 	End func(r R, failure string, now time.Time)
 	// Unstage records that the destination has no stage any more.
 	Unstage func(R)
@@ -82,11 +84,19 @@ func (d *Driver[R]) Loop() loop.Any {
 		All: func(_ *store.Snapshot, dirty func(key)) { dirty(key{}) },
 		Plan: func(env *loop.Env, s *store.Snapshot, _ []key, out *loop.Plan[key]) {
 			records := d.Records.All(s)
-			active = slices.ContainsFunc(records, func(r R) bool { return !d.Ended(r) || r.GetStaged() })
+			active = slices.ContainsFunc(records, d.isActive)
 			step := &Step[R]{Deadlines: Deadlines{Now: env.Now}, Snapshot: s, Out: out, driver: d}
 			step.run(records)
 		},
 	}
+}
+
+// isActive reports whether any change in the store may give r something to do.
+func (d *Driver[R]) isActive(r R) bool {
+	if !d.Ended(r) || r.GetStaged() {
+		return true
+	}
+	return d.HoldsTasks != nil && d.HoldsTasks(r)
 }
 
 // Step is one call of the loop.
