@@ -118,22 +118,27 @@ func (s *Server) UpdateUser(ctx context.Context, r *skep.UpdateUserRequest) (u *
 	return u, nil
 }
 
-// RemoveUser deletes a user, and the authority with the last one.
+// RemoveUser deletes a user.
 func (s *Server) RemoveUser(ctx context.Context, r *skep.RemoveUserRequest) (*skep.RemoveUserResponse, error) {
 	err := s.Store.Update(ctx, func(tx *store.Tx) error {
 		u, err := find(tx.Snapshot, r.GetName())
 		if err != nil {
 			return err
 		}
-		if err := tx.Remove(store.KindResource, u.GetId()); err != nil || count(tx.Snapshot) > 0 {
-			return err
-		}
-		return tx.Remove(store.KindResource, state.UserAuthorityKind)
+		return Remove(tx, u.GetId())
 	})
 	if err != nil {
 		return nil, err
 	}
 	return &skep.RemoveUserResponse{}, nil
+}
+
+// Remove deletes the user with an ID, and the authority with the last one.
+func Remove(tx *store.Tx, id string) error {
+	if err := tx.Remove(store.KindResource, id); err != nil || count(tx.Snapshot) > 0 {
+		return err
+	}
+	return tx.Remove(store.KindResource, state.UserAuthorityKind)
 }
 
 // ListUsers lists the users by name.
