@@ -209,6 +209,8 @@ func (m *Manager) leaderComponents() []component {
 		{"volume inventory", m.services.inventory.Run},
 		{"backups", m.services.backups.Run},
 		{"backup key holders", m.services.backups.RecordManagers},
+		{"withdrawals of access", m.services.backups.NoteWithdrawals},
+		{"access records", m.services.backups.WriteWithdrawals},
 		{"image collection", m.services.images.Collect},
 		{"loops", m.runLoops},
 	}

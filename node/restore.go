@@ -18,6 +18,7 @@ import (
 	"skep/internal/backup"
 	"skep/internal/backup/restore"
 	"skep/internal/backup/runs"
+	"skep/internal/backup/withdrawals"
 	"skep/internal/health/notify"
 	"skep/internal/images/restoredimage"
 	"skep/internal/jobs/runner"
@@ -53,6 +54,8 @@ type Restored struct {
 	ExternalCA bool
 	// Users describes the users who can connect to the restored swarm, one per line.
 	Users string
+	// Withdrawn describes the access that the backup gave, and that the restored swarm does not.
+	Withdrawn withdrawals.Result
 	// OnWorker is set if the directory was that of one of the swarm's workers.
 	OnWorker bool
 }
@@ -63,6 +66,8 @@ type RestoreOptions struct {
 	Drill bool
 	// Repository, if set, replaces the location and the credentials of its backups.
 	Repository *skep.BackupRepository
+	// Withdrawals, if set, has the withdrawals of access that are later than the backup.
+	Withdrawals *withdrawals.Source
 }
 
 // Restore creates the state directory of a swarm's only manager from a backup and its secret key.
@@ -90,6 +95,10 @@ func RestoreWith(ctx context.Context, cfg Config, file io.Reader, key string, op
 	b, err := backup.Read(ctx, file, key, now)
 	if err != nil {
 		return nil, err
+	}
+	withdrawn, err := options.withdrawAccess(ctx, b, now)
+	if err != nil {
+		return nil, fmt.Errorf("apply the later withdrawals of access: %w", err)
 	}
 	if b.State, err = asRestored(ctx, b.State, now, options); err != nil {
 		return nil, err
@@ -125,7 +134,19 @@ func RestoreWith(ctx context.Context, cfg Config, file io.Reader, key string, op
 		ExternalCA: len(b.Cluster.GetRootCa().GetCaKey()) == 0,
 		OnWorker:   worker != nil,
 		Users:      strings.Join(users.Admitted(b.State, now), "\n"),
+		Withdrawn:  withdrawn,
 	}, nil
+}
+
+// withdrawAccess takes from the state in b the access that was withdrawn after the backup.
+func (o RestoreOptions) withdrawAccess(ctx context.Context, b *backup.Backup, now time.Time) (withdrawals.Result, error) {
+	if o.Withdrawals == nil {
+		return withdrawals.Result{}, nil
+	}
+	fork := store.NewFork(b.State, store.Config{Now: func() time.Time { return now }})
+	result, err := o.Withdrawals.Apply(ctx, fork, b.SavedVersion)
+	b.State = fork.Read()
+	return result, err
 }
 
 // asRestored returns the state in a backup as a swarm must start with it. What was in progress then may have ended

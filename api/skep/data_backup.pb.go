@@ -162,7 +162,7 @@ func (x ControlBackupsRequest_Action) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ControlBackupsRequest_Action.Descriptor instead.
 func (ControlBackupsRequest_Action) EnumDescriptor() ([]byte, []int) {
-	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{15, 0}
+	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{17, 0}
 }
 
 type NodeBackupRequest_Action int32
@@ -242,7 +242,7 @@ func (x NodeBackupRequest_Action) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use NodeBackupRequest_Action.Descriptor instead.
 func (NodeBackupRequest_Action) EnumDescriptor() ([]byte, []int) {
-	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{24, 0}
+	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{26, 0}
 }
 
 // BackupRepository is all that restic needs to open a repository.
@@ -257,7 +257,9 @@ type BackupRepository struct {
 	SshHosts string `protobuf:"bytes,5,opt,name=ssh_hosts,json=sshHosts,proto3" json:"ssh_hosts,omitempty"`
 	// Set for a scheduled run. If another restic process has locked the repository, the run waits until that lock is
 	// released or stale. This field is not stored.
-	Unattended    bool `protobuf:"varint,6,opt,name=unattended,proto3" json:"unattended,omitempty"`
+	Unattended bool `protobuf:"varint,6,opt,name=unattended,proto3" json:"unattended,omitempty"`
+	// restic runs at the normal priority. This field is not stored.
+	Urgent        bool `protobuf:"varint,20,opt,name=urgent,proto3" json:"urgent,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -330,6 +332,13 @@ func (x *BackupRepository) GetSshHosts() string {
 func (x *BackupRepository) GetUnattended() bool {
 	if x != nil {
 		return x.Unattended
+	}
+	return false
+}
+
+func (x *BackupRepository) GetUrgent() bool {
+	if x != nil {
+		return x.Urgent
 	}
 	return false
 }
@@ -522,7 +531,9 @@ type BackupPlan struct {
 	// Set from a PRUNE request until retention_error and append_only have its result.
 	PruneRequested bool `protobuf:"varint,44,opt,name=prune_requested,json=pruneRequested,proto3" json:"prune_requested,omitempty"`
 	// Those of the recent runs that were made for a deploy.
-	Updates       []*UpdateBackup `protobuf:"bytes,50,rep,name=updates,proto3" json:"updates,omitempty"`
+	Updates []*UpdateBackup `protobuf:"bytes,50,rep,name=updates,proto3" json:"updates,omitempty"`
+	// Unset up to release 0.12.0.
+	Withdrawals   *BackupWithdrawals `protobuf:"bytes,80,opt,name=withdrawals,proto3" json:"withdrawals,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -704,6 +715,184 @@ func (x *BackupPlan) GetUpdates() []*UpdateBackup {
 	return nil
 }
 
+func (x *BackupPlan) GetWithdrawals() *BackupWithdrawals {
+	if x != nil {
+		return x.Withdrawals
+	}
+	return nil
+}
+
+// BackupWithdrawals tracks whether the repository knows of every withdrawal of access.
+type BackupWithdrawals struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// A fingerprint of each user and token that the leader has last seen, with its expiry in Unix seconds, or 0.
+	Credentials map[uint64]int64 `protobuf:"bytes,1,rep,name=credentials,proto3" json:"credentials,omitempty" protobuf_key:"fixed64,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	// Counts the withdrawals, so that the leader notices one that happens while it writes.
+	Count uint64 `protobuf:"varint,2,opt,name=count,proto3" json:"count,omitempty"`
+	// The time of the first withdrawal that the repository lacks. Unset if it has them all.
+	UnwrittenSince *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=unwritten_since,json=unwrittenSince,proto3" json:"unwritten_since,omitempty"`
+	// Why the last attempt to write has failed. Each withdrawal clears it.
+	Error string `protobuf:"bytes,4,opt,name=error,proto3" json:"error,omitempty"`
+	// The mark of the last AccessRecord that the swarm has written.
+	Written       *BackupMark `protobuf:"bytes,5,opt,name=written,proto3" json:"written,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BackupWithdrawals) Reset() {
+	*x = BackupWithdrawals{}
+	mi := &file_api_skep_data_backup_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BackupWithdrawals) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BackupWithdrawals) ProtoMessage() {}
+
+func (x *BackupWithdrawals) ProtoReflect() protoreflect.Message {
+	mi := &file_api_skep_data_backup_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BackupWithdrawals.ProtoReflect.Descriptor instead.
+func (*BackupWithdrawals) Descriptor() ([]byte, []int) {
+	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *BackupWithdrawals) GetCredentials() map[uint64]int64 {
+	if x != nil {
+		return x.Credentials
+	}
+	return nil
+}
+
+func (x *BackupWithdrawals) GetCount() uint64 {
+	if x != nil {
+		return x.Count
+	}
+	return 0
+}
+
+func (x *BackupWithdrawals) GetUnwrittenSince() *timestamppb.Timestamp {
+	if x != nil {
+		return x.UnwrittenSince
+	}
+	return nil
+}
+
+func (x *BackupWithdrawals) GetError() string {
+	if x != nil {
+		return x.Error
+	}
+	return ""
+}
+
+func (x *BackupWithdrawals) GetWritten() *BackupMark {
+	if x != nil {
+		return x.Written
+	}
+	return nil
+}
+
+// AccessRecord lists who had access to a swarm after a withdrawal. It is a stored format.
+type AccessRecord struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Its sequence is that of the latest run or takeover that had begun. It has no writer.
+	Mark *BackupMark `protobuf:"bytes,1,opt,name=mark,proto3" json:"mark,omitempty"`
+	// The version of the store, which orders the record and the state of that run.
+	Version uint64 `protobuf:"varint,2,opt,name=version,proto3" json:"version,omitempty"`
+	// By ID.
+	Users             map[string]*AccessRecord_User `protobuf:"bytes,3,rep,name=users,proto3" json:"users,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	DashboardTokenIds []string                      `protobuf:"bytes,4,rep,name=dashboard_token_ids,json=dashboardTokenIds,proto3" json:"dashboard_token_ids,omitempty"`
+	// SHA-256.
+	WorkerTokenDigest  []byte `protobuf:"bytes,5,opt,name=worker_token_digest,json=workerTokenDigest,proto3" json:"worker_token_digest,omitempty"`
+	ManagerTokenDigest []byte `protobuf:"bytes,6,opt,name=manager_token_digest,json=managerTokenDigest,proto3" json:"manager_token_digest,omitempty"`
+	unknownFields      protoimpl.UnknownFields
+	sizeCache          protoimpl.SizeCache
+}
+
+func (x *AccessRecord) Reset() {
+	*x = AccessRecord{}
+	mi := &file_api_skep_data_backup_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AccessRecord) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AccessRecord) ProtoMessage() {}
+
+func (x *AccessRecord) ProtoReflect() protoreflect.Message {
+	mi := &file_api_skep_data_backup_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AccessRecord.ProtoReflect.Descriptor instead.
+func (*AccessRecord) Descriptor() ([]byte, []int) {
+	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *AccessRecord) GetMark() *BackupMark {
+	if x != nil {
+		return x.Mark
+	}
+	return nil
+}
+
+func (x *AccessRecord) GetVersion() uint64 {
+	if x != nil {
+		return x.Version
+	}
+	return 0
+}
+
+func (x *AccessRecord) GetUsers() map[string]*AccessRecord_User {
+	if x != nil {
+		return x.Users
+	}
+	return nil
+}
+
+func (x *AccessRecord) GetDashboardTokenIds() []string {
+	if x != nil {
+		return x.DashboardTokenIds
+	}
+	return nil
+}
+
+func (x *AccessRecord) GetWorkerTokenDigest() []byte {
+	if x != nil {
+		return x.WorkerTokenDigest
+	}
+	return nil
+}
+
+func (x *AccessRecord) GetManagerTokenDigest() []byte {
+	if x != nil {
+		return x.ManagerTokenDigest
+	}
+	return nil
+}
+
 // BackupMark places a run in the history of a repository. Its snapshots and its manifest have it as tags.
 type BackupMark struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -721,7 +910,7 @@ type BackupMark struct {
 
 func (x *BackupMark) Reset() {
 	*x = BackupMark{}
-	mi := &file_api_skep_data_backup_proto_msgTypes[4]
+	mi := &file_api_skep_data_backup_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -733,7 +922,7 @@ func (x *BackupMark) String() string {
 func (*BackupMark) ProtoMessage() {}
 
 func (x *BackupMark) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_data_backup_proto_msgTypes[4]
+	mi := &file_api_skep_data_backup_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -746,7 +935,7 @@ func (x *BackupMark) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupMark.ProtoReflect.Descriptor instead.
 func (*BackupMark) Descriptor() ([]byte, []int) {
-	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{4}
+	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *BackupMark) GetSwarmId() string {
@@ -793,7 +982,7 @@ type BackupWriter struct {
 
 func (x *BackupWriter) Reset() {
 	*x = BackupWriter{}
-	mi := &file_api_skep_data_backup_proto_msgTypes[5]
+	mi := &file_api_skep_data_backup_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -805,7 +994,7 @@ func (x *BackupWriter) String() string {
 func (*BackupWriter) ProtoMessage() {}
 
 func (x *BackupWriter) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_data_backup_proto_msgTypes[5]
+	mi := &file_api_skep_data_backup_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -818,7 +1007,7 @@ func (x *BackupWriter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupWriter.ProtoReflect.Descriptor instead.
 func (*BackupWriter) Descriptor() ([]byte, []int) {
-	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{5}
+	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *BackupWriter) GetWritten() *BackupMark {
@@ -863,7 +1052,7 @@ type BackupManifest struct {
 
 func (x *BackupManifest) Reset() {
 	*x = BackupManifest{}
-	mi := &file_api_skep_data_backup_proto_msgTypes[6]
+	mi := &file_api_skep_data_backup_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -875,7 +1064,7 @@ func (x *BackupManifest) String() string {
 func (*BackupManifest) ProtoMessage() {}
 
 func (x *BackupManifest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_data_backup_proto_msgTypes[6]
+	mi := &file_api_skep_data_backup_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -888,7 +1077,7 @@ func (x *BackupManifest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupManifest.ProtoReflect.Descriptor instead.
 func (*BackupManifest) Descriptor() ([]byte, []int) {
-	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{6}
+	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *BackupManifest) GetMark() *BackupMark {
@@ -926,7 +1115,7 @@ type SizeDrop struct {
 
 func (x *SizeDrop) Reset() {
 	*x = SizeDrop{}
-	mi := &file_api_skep_data_backup_proto_msgTypes[7]
+	mi := &file_api_skep_data_backup_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -938,7 +1127,7 @@ func (x *SizeDrop) String() string {
 func (*SizeDrop) ProtoMessage() {}
 
 func (x *SizeDrop) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_data_backup_proto_msgTypes[7]
+	mi := &file_api_skep_data_backup_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -951,7 +1140,7 @@ func (x *SizeDrop) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SizeDrop.ProtoReflect.Descriptor instead.
 func (*SizeDrop) Descriptor() ([]byte, []int) {
-	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{7}
+	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *SizeDrop) GetAt() *timestamppb.Timestamp {
@@ -996,7 +1185,7 @@ type ForgottenPeriod struct {
 
 func (x *ForgottenPeriod) Reset() {
 	*x = ForgottenPeriod{}
-	mi := &file_api_skep_data_backup_proto_msgTypes[8]
+	mi := &file_api_skep_data_backup_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1008,7 +1197,7 @@ func (x *ForgottenPeriod) String() string {
 func (*ForgottenPeriod) ProtoMessage() {}
 
 func (x *ForgottenPeriod) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_data_backup_proto_msgTypes[8]
+	mi := &file_api_skep_data_backup_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1021,7 +1210,7 @@ func (x *ForgottenPeriod) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgottenPeriod.ProtoReflect.Descriptor instead.
 func (*ForgottenPeriod) Descriptor() ([]byte, []int) {
-	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{8}
+	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *ForgottenPeriod) GetFrom() *timestamppb.Timestamp {
@@ -1068,7 +1257,7 @@ type BackupContext struct {
 
 func (x *BackupContext) Reset() {
 	*x = BackupContext{}
-	mi := &file_api_skep_data_backup_proto_msgTypes[9]
+	mi := &file_api_skep_data_backup_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1080,7 +1269,7 @@ func (x *BackupContext) String() string {
 func (*BackupContext) ProtoMessage() {}
 
 func (x *BackupContext) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_data_backup_proto_msgTypes[9]
+	mi := &file_api_skep_data_backup_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1093,7 +1282,7 @@ func (x *BackupContext) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupContext.ProtoReflect.Descriptor instead.
 func (*BackupContext) Descriptor() ([]byte, []int) {
-	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{9}
+	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *BackupContext) GetSavedAt() *timestamppb.Timestamp {
@@ -1162,7 +1351,7 @@ type BackedUpStack struct {
 
 func (x *BackedUpStack) Reset() {
 	*x = BackedUpStack{}
-	mi := &file_api_skep_data_backup_proto_msgTypes[10]
+	mi := &file_api_skep_data_backup_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1174,7 +1363,7 @@ func (x *BackedUpStack) String() string {
 func (*BackedUpStack) ProtoMessage() {}
 
 func (x *BackedUpStack) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_data_backup_proto_msgTypes[10]
+	mi := &file_api_skep_data_backup_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1187,7 +1376,7 @@ func (x *BackedUpStack) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackedUpStack.ProtoReflect.Descriptor instead.
 func (*BackedUpStack) Descriptor() ([]byte, []int) {
-	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{10}
+	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *BackedUpStack) GetName() string {
@@ -1285,7 +1474,7 @@ type DataBackup struct {
 
 func (x *DataBackup) Reset() {
 	*x = DataBackup{}
-	mi := &file_api_skep_data_backup_proto_msgTypes[11]
+	mi := &file_api_skep_data_backup_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1297,7 +1486,7 @@ func (x *DataBackup) String() string {
 func (*DataBackup) ProtoMessage() {}
 
 func (x *DataBackup) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_data_backup_proto_msgTypes[11]
+	mi := &file_api_skep_data_backup_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1310,7 +1499,7 @@ func (x *DataBackup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DataBackup.ProtoReflect.Descriptor instead.
 func (*DataBackup) Descriptor() ([]byte, []int) {
-	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{11}
+	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *DataBackup) GetId() string {
@@ -1526,7 +1715,7 @@ type BackupSnapshot struct {
 
 func (x *BackupSnapshot) Reset() {
 	*x = BackupSnapshot{}
-	mi := &file_api_skep_data_backup_proto_msgTypes[12]
+	mi := &file_api_skep_data_backup_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1538,7 +1727,7 @@ func (x *BackupSnapshot) String() string {
 func (*BackupSnapshot) ProtoMessage() {}
 
 func (x *BackupSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_data_backup_proto_msgTypes[12]
+	mi := &file_api_skep_data_backup_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1551,7 +1740,7 @@ func (x *BackupSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupSnapshot.ProtoReflect.Descriptor instead.
 func (*BackupSnapshot) Descriptor() ([]byte, []int) {
-	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{12}
+	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *BackupSnapshot) GetId() string {
@@ -1637,7 +1826,7 @@ type ConfigureBackupsRequest struct {
 
 func (x *ConfigureBackupsRequest) Reset() {
 	*x = ConfigureBackupsRequest{}
-	mi := &file_api_skep_data_backup_proto_msgTypes[13]
+	mi := &file_api_skep_data_backup_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1649,7 +1838,7 @@ func (x *ConfigureBackupsRequest) String() string {
 func (*ConfigureBackupsRequest) ProtoMessage() {}
 
 func (x *ConfigureBackupsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_data_backup_proto_msgTypes[13]
+	mi := &file_api_skep_data_backup_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1662,7 +1851,7 @@ func (x *ConfigureBackupsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfigureBackupsRequest.ProtoReflect.Descriptor instead.
 func (*ConfigureBackupsRequest) Descriptor() ([]byte, []int) {
-	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{13}
+	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ConfigureBackupsRequest) GetKeys() *BackupKeys {
@@ -1709,7 +1898,7 @@ type ConfigureBackupsResponse struct {
 
 func (x *ConfigureBackupsResponse) Reset() {
 	*x = ConfigureBackupsResponse{}
-	mi := &file_api_skep_data_backup_proto_msgTypes[14]
+	mi := &file_api_skep_data_backup_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1721,7 +1910,7 @@ func (x *ConfigureBackupsResponse) String() string {
 func (*ConfigureBackupsResponse) ProtoMessage() {}
 
 func (x *ConfigureBackupsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_data_backup_proto_msgTypes[14]
+	mi := &file_api_skep_data_backup_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1734,7 +1923,7 @@ func (x *ConfigureBackupsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfigureBackupsResponse.ProtoReflect.Descriptor instead.
 func (*ConfigureBackupsResponse) Descriptor() ([]byte, []int) {
-	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{14}
+	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ConfigureBackupsResponse) GetPlan() *BackupPlan {
@@ -1783,7 +1972,7 @@ type ControlBackupsRequest struct {
 
 func (x *ControlBackupsRequest) Reset() {
 	*x = ControlBackupsRequest{}
-	mi := &file_api_skep_data_backup_proto_msgTypes[15]
+	mi := &file_api_skep_data_backup_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1795,7 +1984,7 @@ func (x *ControlBackupsRequest) String() string {
 func (*ControlBackupsRequest) ProtoMessage() {}
 
 func (x *ControlBackupsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_data_backup_proto_msgTypes[15]
+	mi := &file_api_skep_data_backup_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1808,7 +1997,7 @@ func (x *ControlBackupsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlBackupsRequest.ProtoReflect.Descriptor instead.
 func (*ControlBackupsRequest) Descriptor() ([]byte, []int) {
-	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{15}
+	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ControlBackupsRequest) GetAction() ControlBackupsRequest_Action {
@@ -1836,7 +2025,7 @@ type ControlBackupsResponse struct {
 
 func (x *ControlBackupsResponse) Reset() {
 	*x = ControlBackupsResponse{}
-	mi := &file_api_skep_data_backup_proto_msgTypes[16]
+	mi := &file_api_skep_data_backup_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1848,7 +2037,7 @@ func (x *ControlBackupsResponse) String() string {
 func (*ControlBackupsResponse) ProtoMessage() {}
 
 func (x *ControlBackupsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_data_backup_proto_msgTypes[16]
+	mi := &file_api_skep_data_backup_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1861,7 +2050,7 @@ func (x *ControlBackupsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlBackupsResponse.ProtoReflect.Descriptor instead.
 func (*ControlBackupsResponse) Descriptor() ([]byte, []int) {
-	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{16}
+	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ControlBackupsResponse) GetPlan() *BackupPlan {
@@ -1886,7 +2075,7 @@ type GetBackupPlanRequest struct {
 
 func (x *GetBackupPlanRequest) Reset() {
 	*x = GetBackupPlanRequest{}
-	mi := &file_api_skep_data_backup_proto_msgTypes[17]
+	mi := &file_api_skep_data_backup_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1898,7 +2087,7 @@ func (x *GetBackupPlanRequest) String() string {
 func (*GetBackupPlanRequest) ProtoMessage() {}
 
 func (x *GetBackupPlanRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_data_backup_proto_msgTypes[17]
+	mi := &file_api_skep_data_backup_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1911,7 +2100,7 @@ func (x *GetBackupPlanRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetBackupPlanRequest.ProtoReflect.Descriptor instead.
 func (*GetBackupPlanRequest) Descriptor() ([]byte, []int) {
-	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{17}
+	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{19}
 }
 
 type GetBackupPlanResponse struct {
@@ -1924,7 +2113,7 @@ type GetBackupPlanResponse struct {
 
 func (x *GetBackupPlanResponse) Reset() {
 	*x = GetBackupPlanResponse{}
-	mi := &file_api_skep_data_backup_proto_msgTypes[18]
+	mi := &file_api_skep_data_backup_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1936,7 +2125,7 @@ func (x *GetBackupPlanResponse) String() string {
 func (*GetBackupPlanResponse) ProtoMessage() {}
 
 func (x *GetBackupPlanResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_data_backup_proto_msgTypes[18]
+	mi := &file_api_skep_data_backup_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1949,7 +2138,7 @@ func (x *GetBackupPlanResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetBackupPlanResponse.ProtoReflect.Descriptor instead.
 func (*GetBackupPlanResponse) Descriptor() ([]byte, []int) {
-	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{18}
+	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *GetBackupPlanResponse) GetPlan() *BackupPlan {
@@ -1967,7 +2156,7 @@ type ListBackupsRequest struct {
 
 func (x *ListBackupsRequest) Reset() {
 	*x = ListBackupsRequest{}
-	mi := &file_api_skep_data_backup_proto_msgTypes[19]
+	mi := &file_api_skep_data_backup_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1979,7 +2168,7 @@ func (x *ListBackupsRequest) String() string {
 func (*ListBackupsRequest) ProtoMessage() {}
 
 func (x *ListBackupsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_data_backup_proto_msgTypes[19]
+	mi := &file_api_skep_data_backup_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1992,7 +2181,7 @@ func (x *ListBackupsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListBackupsRequest.ProtoReflect.Descriptor instead.
 func (*ListBackupsRequest) Descriptor() ([]byte, []int) {
-	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{19}
+	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{21}
 }
 
 type ListBackupsResponse struct {
@@ -2006,7 +2195,7 @@ type ListBackupsResponse struct {
 
 func (x *ListBackupsResponse) Reset() {
 	*x = ListBackupsResponse{}
-	mi := &file_api_skep_data_backup_proto_msgTypes[20]
+	mi := &file_api_skep_data_backup_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2018,7 +2207,7 @@ func (x *ListBackupsResponse) String() string {
 func (*ListBackupsResponse) ProtoMessage() {}
 
 func (x *ListBackupsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_data_backup_proto_msgTypes[20]
+	mi := &file_api_skep_data_backup_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2031,7 +2220,7 @@ func (x *ListBackupsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListBackupsResponse.ProtoReflect.Descriptor instead.
 func (*ListBackupsResponse) Descriptor() ([]byte, []int) {
-	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{20}
+	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ListBackupsResponse) GetBackups() []*DataBackup {
@@ -2057,7 +2246,7 @@ type ListSnapshotsRequest struct {
 
 func (x *ListSnapshotsRequest) Reset() {
 	*x = ListSnapshotsRequest{}
-	mi := &file_api_skep_data_backup_proto_msgTypes[21]
+	mi := &file_api_skep_data_backup_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2069,7 +2258,7 @@ func (x *ListSnapshotsRequest) String() string {
 func (*ListSnapshotsRequest) ProtoMessage() {}
 
 func (x *ListSnapshotsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_data_backup_proto_msgTypes[21]
+	mi := &file_api_skep_data_backup_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2082,7 +2271,7 @@ func (x *ListSnapshotsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSnapshotsRequest.ProtoReflect.Descriptor instead.
 func (*ListSnapshotsRequest) Descriptor() ([]byte, []int) {
-	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{21}
+	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ListSnapshotsRequest) GetName() string {
@@ -2101,7 +2290,7 @@ type ListSnapshotsResponse struct {
 
 func (x *ListSnapshotsResponse) Reset() {
 	*x = ListSnapshotsResponse{}
-	mi := &file_api_skep_data_backup_proto_msgTypes[22]
+	mi := &file_api_skep_data_backup_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2113,7 +2302,7 @@ func (x *ListSnapshotsResponse) String() string {
 func (*ListSnapshotsResponse) ProtoMessage() {}
 
 func (x *ListSnapshotsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_data_backup_proto_msgTypes[22]
+	mi := &file_api_skep_data_backup_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2126,7 +2315,7 @@ func (x *ListSnapshotsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSnapshotsResponse.ProtoReflect.Descriptor instead.
 func (*ListSnapshotsResponse) Descriptor() ([]byte, []int) {
-	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{22}
+	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *ListSnapshotsResponse) GetSnapshots() []*BackupSnapshot {
@@ -2158,7 +2347,7 @@ type NodeData struct {
 
 func (x *NodeData) Reset() {
 	*x = NodeData{}
-	mi := &file_api_skep_data_backup_proto_msgTypes[23]
+	mi := &file_api_skep_data_backup_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2170,7 +2359,7 @@ func (x *NodeData) String() string {
 func (*NodeData) ProtoMessage() {}
 
 func (x *NodeData) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_data_backup_proto_msgTypes[23]
+	mi := &file_api_skep_data_backup_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2183,7 +2372,7 @@ func (x *NodeData) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeData.ProtoReflect.Descriptor instead.
 func (*NodeData) Descriptor() ([]byte, []int) {
-	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{23}
+	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *NodeData) GetId() string {
@@ -2264,7 +2453,7 @@ type NodeBackupRequest struct {
 
 func (x *NodeBackupRequest) Reset() {
 	*x = NodeBackupRequest{}
-	mi := &file_api_skep_data_backup_proto_msgTypes[24]
+	mi := &file_api_skep_data_backup_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2276,7 +2465,7 @@ func (x *NodeBackupRequest) String() string {
 func (*NodeBackupRequest) ProtoMessage() {}
 
 func (x *NodeBackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_data_backup_proto_msgTypes[24]
+	mi := &file_api_skep_data_backup_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2289,7 +2478,7 @@ func (x *NodeBackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeBackupRequest.ProtoReflect.Descriptor instead.
 func (*NodeBackupRequest) Descriptor() ([]byte, []int) {
-	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{24}
+	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *NodeBackupRequest) GetAction() NodeBackupRequest_Action {
@@ -2398,7 +2587,7 @@ type NodeBackupReply struct {
 
 func (x *NodeBackupReply) Reset() {
 	*x = NodeBackupReply{}
-	mi := &file_api_skep_data_backup_proto_msgTypes[25]
+	mi := &file_api_skep_data_backup_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2410,7 +2599,7 @@ func (x *NodeBackupReply) String() string {
 func (*NodeBackupReply) ProtoMessage() {}
 
 func (x *NodeBackupReply) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_data_backup_proto_msgTypes[25]
+	mi := &file_api_skep_data_backup_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2423,7 +2612,7 @@ func (x *NodeBackupReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeBackupReply.ProtoReflect.Descriptor instead.
 func (*NodeBackupReply) Descriptor() ([]byte, []int) {
-	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{25}
+	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *NodeBackupReply) GetRepositoryId() string {
@@ -2475,11 +2664,63 @@ func (x *NodeBackupReply) GetReplacedCopies() map[string]string {
 	return nil
 }
 
+type AccessRecord_User struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Rights        *Rights                `protobuf:"bytes,1,opt,name=rights,proto3" json:"rights,omitempty"`
+	ExpiresAt     *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=expires_at,json=expiresAt,proto3" json:"expires_at,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AccessRecord_User) Reset() {
+	*x = AccessRecord_User{}
+	mi := &file_api_skep_data_backup_proto_msgTypes[30]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AccessRecord_User) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AccessRecord_User) ProtoMessage() {}
+
+func (x *AccessRecord_User) ProtoReflect() protoreflect.Message {
+	mi := &file_api_skep_data_backup_proto_msgTypes[30]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AccessRecord_User.ProtoReflect.Descriptor instead.
+func (*AccessRecord_User) Descriptor() ([]byte, []int) {
+	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{5, 0}
+}
+
+func (x *AccessRecord_User) GetRights() *Rights {
+	if x != nil {
+		return x.Rights
+	}
+	return nil
+}
+
+func (x *AccessRecord_User) GetExpiresAt() *timestamppb.Timestamp {
+	if x != nil {
+		return x.ExpiresAt
+	}
+	return nil
+}
+
 var File_api_skep_data_backup_proto protoreflect.FileDescriptor
 
 const file_api_skep_data_backup_proto_rawDesc = "" +
 	"\n" +
-	"\x1aapi/skep/data_backup.proto\x12\askep.v1\x1a\x10api/plugin.proto\x1a\x17api/skep/schedule.proto\x1a\x1capi/skep/update_backup.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\x8e\x02\n" +
+	"\x1aapi/skep/data_backup.proto\x12\askep.v1\x1a\x10api/plugin.proto\x1a\x15api/skep/rights.proto\x1a\x17api/skep/schedule.proto\x1a\x1capi/skep/update_backup.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xa6\x02\n" +
 	"\x10BackupRepository\x12\x1a\n" +
 	"\blocation\x18\x01 \x01(\tR\blocation\x12\x1a\n" +
 	"\bpassword\x18\x02 \x01(\tR\bpassword\x124\n" +
@@ -2488,7 +2729,8 @@ const file_api_skep_data_backup_proto_rawDesc = "" +
 	"\tssh_hosts\x18\x05 \x01(\tR\bsshHosts\x12\x1e\n" +
 	"\n" +
 	"unattended\x18\x06 \x01(\bR\n" +
-	"unattended\x1a6\n" +
+	"unattended\x12\x16\n" +
+	"\x06urgent\x18\x14 \x01(\bR\x06urgent\x1a6\n" +
 	"\bEnvEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"q\n" +
@@ -2505,7 +2747,7 @@ const file_api_skep_data_backup_proto_rawDesc = "" +
 	"\x06weekly\x18\x04 \x01(\rR\x06weekly\x12\x18\n" +
 	"\amonthly\x18\x05 \x01(\rR\amonthly\x12\x16\n" +
 	"\x06yearly\x18\x06 \x01(\rR\x06yearly\x12!\n" +
-	"\fwithin_hours\x18\a \x01(\rR\vwithinHours\"\x9f\a\n" +
+	"\fwithin_hours\x18\a \x01(\rR\vwithinHours\"\xdd\a\n" +
 	"\n" +
 	"BackupPlan\x12\x1a\n" +
 	"\blocation\x18\x01 \x01(\tR\blocation\x12,\n" +
@@ -2535,7 +2777,32 @@ const file_api_skep_data_backup_proto_rawDesc = "" +
 	"\x06damage\x18* \x01(\tR\x06damage\x12B\n" +
 	"\x0fdamage_found_at\x18+ \x01(\v2\x1a.google.protobuf.TimestampR\rdamageFoundAt\x12'\n" +
 	"\x0fprune_requested\x18, \x01(\bR\x0epruneRequested\x12/\n" +
-	"\aupdates\x182 \x03(\v2\x15.skep.v1.UpdateBackupR\aupdates\"\x8d\x01\n" +
+	"\aupdates\x182 \x03(\v2\x15.skep.v1.UpdateBackupR\aupdates\x12<\n" +
+	"\vwithdrawals\x18P \x01(\v2\x1a.skep.v1.BackupWithdrawalsR\vwithdrawals\"\xc2\x02\n" +
+	"\x11BackupWithdrawals\x12M\n" +
+	"\vcredentials\x18\x01 \x03(\v2+.skep.v1.BackupWithdrawals.CredentialsEntryR\vcredentials\x12\x14\n" +
+	"\x05count\x18\x02 \x01(\x04R\x05count\x12C\n" +
+	"\x0funwritten_since\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\x0eunwrittenSince\x12\x14\n" +
+	"\x05error\x18\x04 \x01(\tR\x05error\x12-\n" +
+	"\awritten\x18\x05 \x01(\v2\x13.skep.v1.BackupMarkR\awritten\x1a>\n" +
+	"\x10CredentialsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\x06R\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"\xdd\x03\n" +
+	"\fAccessRecord\x12'\n" +
+	"\x04mark\x18\x01 \x01(\v2\x13.skep.v1.BackupMarkR\x04mark\x12\x18\n" +
+	"\aversion\x18\x02 \x01(\x04R\aversion\x126\n" +
+	"\x05users\x18\x03 \x03(\v2 .skep.v1.AccessRecord.UsersEntryR\x05users\x12.\n" +
+	"\x13dashboard_token_ids\x18\x04 \x03(\tR\x11dashboardTokenIds\x12.\n" +
+	"\x13worker_token_digest\x18\x05 \x01(\fR\x11workerTokenDigest\x120\n" +
+	"\x14manager_token_digest\x18\x06 \x01(\fR\x12managerTokenDigest\x1aj\n" +
+	"\x04User\x12'\n" +
+	"\x06rights\x18\x01 \x01(\v2\x0f.skep.v1.RightsR\x06rights\x129\n" +
+	"\n" +
+	"expires_at\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\texpiresAt\x1aT\n" +
+	"\n" +
+	"UsersEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x120\n" +
+	"\x05value\x18\x02 \x01(\v2\x1a.skep.v1.AccessRecord.UserR\x05value:\x028\x01\"\x8d\x01\n" +
 	"\n" +
 	"BackupMark\x12\x19\n" +
 	"\bswarm_id\x18\x01 \x01(\tR\aswarmId\x12\x1a\n" +
@@ -2763,7 +3030,7 @@ func file_api_skep_data_backup_proto_rawDescGZIP() []byte {
 }
 
 var file_api_skep_data_backup_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_api_skep_data_backup_proto_msgTypes = make([]protoimpl.MessageInfo, 33)
+var file_api_skep_data_backup_proto_msgTypes = make([]protoimpl.MessageInfo, 38)
 var file_api_skep_data_backup_proto_goTypes = []any{
 	(BackupMethod)(0),                 // 0: skep.v1.BackupMethod
 	(ControlBackupsRequest_Action)(0), // 1: skep.v1.ControlBackupsRequest.Action
@@ -2772,108 +3039,123 @@ var file_api_skep_data_backup_proto_goTypes = []any{
 	(*BackupKeys)(nil),                // 4: skep.v1.BackupKeys
 	(*BackupRetention)(nil),           // 5: skep.v1.BackupRetention
 	(*BackupPlan)(nil),                // 6: skep.v1.BackupPlan
-	(*BackupMark)(nil),                // 7: skep.v1.BackupMark
-	(*BackupWriter)(nil),              // 8: skep.v1.BackupWriter
-	(*BackupManifest)(nil),            // 9: skep.v1.BackupManifest
-	(*SizeDrop)(nil),                  // 10: skep.v1.SizeDrop
-	(*ForgottenPeriod)(nil),           // 11: skep.v1.ForgottenPeriod
-	(*BackupContext)(nil),             // 12: skep.v1.BackupContext
-	(*BackedUpStack)(nil),             // 13: skep.v1.BackedUpStack
-	(*DataBackup)(nil),                // 14: skep.v1.DataBackup
-	(*BackupSnapshot)(nil),            // 15: skep.v1.BackupSnapshot
-	(*ConfigureBackupsRequest)(nil),   // 16: skep.v1.ConfigureBackupsRequest
-	(*ConfigureBackupsResponse)(nil),  // 17: skep.v1.ConfigureBackupsResponse
-	(*ControlBackupsRequest)(nil),     // 18: skep.v1.ControlBackupsRequest
-	(*ControlBackupsResponse)(nil),    // 19: skep.v1.ControlBackupsResponse
-	(*GetBackupPlanRequest)(nil),      // 20: skep.v1.GetBackupPlanRequest
-	(*GetBackupPlanResponse)(nil),     // 21: skep.v1.GetBackupPlanResponse
-	(*ListBackupsRequest)(nil),        // 22: skep.v1.ListBackupsRequest
-	(*ListBackupsResponse)(nil),       // 23: skep.v1.ListBackupsResponse
-	(*ListSnapshotsRequest)(nil),      // 24: skep.v1.ListSnapshotsRequest
-	(*ListSnapshotsResponse)(nil),     // 25: skep.v1.ListSnapshotsResponse
-	(*NodeData)(nil),                  // 26: skep.v1.NodeData
-	(*NodeBackupRequest)(nil),         // 27: skep.v1.NodeBackupRequest
-	(*NodeBackupReply)(nil),           // 28: skep.v1.NodeBackupReply
-	nil,                               // 29: skep.v1.BackupRepository.EnvEntry
-	nil,                               // 30: skep.v1.DataBackup.StacksEntry
-	nil,                               // 31: skep.v1.NodeData.LabelsEntry
-	nil,                               // 32: skep.v1.NodeBackupRequest.LoadTargetsEntry
-	nil,                               // 33: skep.v1.NodeBackupReply.VolumeIdsEntry
-	nil,                               // 34: skep.v1.NodeBackupReply.StagedPathsEntry
-	nil,                               // 35: skep.v1.NodeBackupReply.ReplacedCopiesEntry
-	(*JobSchedule)(nil),               // 36: skep.v1.JobSchedule
-	(*timestamppb.Timestamp)(nil),     // 37: google.protobuf.Timestamp
-	(*UpdateBackup)(nil),              // 38: skep.v1.UpdateBackup
+	(*BackupWithdrawals)(nil),         // 7: skep.v1.BackupWithdrawals
+	(*AccessRecord)(nil),              // 8: skep.v1.AccessRecord
+	(*BackupMark)(nil),                // 9: skep.v1.BackupMark
+	(*BackupWriter)(nil),              // 10: skep.v1.BackupWriter
+	(*BackupManifest)(nil),            // 11: skep.v1.BackupManifest
+	(*SizeDrop)(nil),                  // 12: skep.v1.SizeDrop
+	(*ForgottenPeriod)(nil),           // 13: skep.v1.ForgottenPeriod
+	(*BackupContext)(nil),             // 14: skep.v1.BackupContext
+	(*BackedUpStack)(nil),             // 15: skep.v1.BackedUpStack
+	(*DataBackup)(nil),                // 16: skep.v1.DataBackup
+	(*BackupSnapshot)(nil),            // 17: skep.v1.BackupSnapshot
+	(*ConfigureBackupsRequest)(nil),   // 18: skep.v1.ConfigureBackupsRequest
+	(*ConfigureBackupsResponse)(nil),  // 19: skep.v1.ConfigureBackupsResponse
+	(*ControlBackupsRequest)(nil),     // 20: skep.v1.ControlBackupsRequest
+	(*ControlBackupsResponse)(nil),    // 21: skep.v1.ControlBackupsResponse
+	(*GetBackupPlanRequest)(nil),      // 22: skep.v1.GetBackupPlanRequest
+	(*GetBackupPlanResponse)(nil),     // 23: skep.v1.GetBackupPlanResponse
+	(*ListBackupsRequest)(nil),        // 24: skep.v1.ListBackupsRequest
+	(*ListBackupsResponse)(nil),       // 25: skep.v1.ListBackupsResponse
+	(*ListSnapshotsRequest)(nil),      // 26: skep.v1.ListSnapshotsRequest
+	(*ListSnapshotsResponse)(nil),     // 27: skep.v1.ListSnapshotsResponse
+	(*NodeData)(nil),                  // 28: skep.v1.NodeData
+	(*NodeBackupRequest)(nil),         // 29: skep.v1.NodeBackupRequest
+	(*NodeBackupReply)(nil),           // 30: skep.v1.NodeBackupReply
+	nil,                               // 31: skep.v1.BackupRepository.EnvEntry
+	nil,                               // 32: skep.v1.BackupWithdrawals.CredentialsEntry
+	(*AccessRecord_User)(nil),         // 33: skep.v1.AccessRecord.User
+	nil,                               // 34: skep.v1.AccessRecord.UsersEntry
+	nil,                               // 35: skep.v1.DataBackup.StacksEntry
+	nil,                               // 36: skep.v1.NodeData.LabelsEntry
+	nil,                               // 37: skep.v1.NodeBackupRequest.LoadTargetsEntry
+	nil,                               // 38: skep.v1.NodeBackupReply.VolumeIdsEntry
+	nil,                               // 39: skep.v1.NodeBackupReply.StagedPathsEntry
+	nil,                               // 40: skep.v1.NodeBackupReply.ReplacedCopiesEntry
+	(*JobSchedule)(nil),               // 41: skep.v1.JobSchedule
+	(*timestamppb.Timestamp)(nil),     // 42: google.protobuf.Timestamp
+	(*UpdateBackup)(nil),              // 43: skep.v1.UpdateBackup
+	(*Rights)(nil),                    // 44: skep.v1.Rights
 }
 var file_api_skep_data_backup_proto_depIdxs = []int32{
-	29, // 0: skep.v1.BackupRepository.env:type_name -> skep.v1.BackupRepository.EnvEntry
+	31, // 0: skep.v1.BackupRepository.env:type_name -> skep.v1.BackupRepository.EnvEntry
 	3,  // 1: skep.v1.BackupKeys.repository:type_name -> skep.v1.BackupRepository
 	5,  // 2: skep.v1.BackupPlan.keep:type_name -> skep.v1.BackupRetention
-	36, // 3: skep.v1.BackupPlan.schedule:type_name -> skep.v1.JobSchedule
-	8,  // 4: skep.v1.BackupPlan.writer:type_name -> skep.v1.BackupWriter
-	37, // 5: skep.v1.BackupPlan.waiting_since:type_name -> google.protobuf.Timestamp
-	37, // 6: skep.v1.BackupPlan.since:type_name -> google.protobuf.Timestamp
-	37, // 7: skep.v1.BackupPlan.check_due:type_name -> google.protobuf.Timestamp
-	37, // 8: skep.v1.BackupPlan.checked_at:type_name -> google.protobuf.Timestamp
-	11, // 9: skep.v1.BackupPlan.forgotten:type_name -> skep.v1.ForgottenPeriod
-	37, // 10: skep.v1.BackupPlan.damage_found_at:type_name -> google.protobuf.Timestamp
-	38, // 11: skep.v1.BackupPlan.updates:type_name -> skep.v1.UpdateBackup
-	37, // 12: skep.v1.BackupMark.order:type_name -> google.protobuf.Timestamp
-	7,  // 13: skep.v1.BackupWriter.written:type_name -> skep.v1.BackupMark
-	7,  // 14: skep.v1.BackupWriter.pending:type_name -> skep.v1.BackupMark
-	7,  // 15: skep.v1.BackupWriter.superseded_by:type_name -> skep.v1.BackupMark
-	7,  // 16: skep.v1.BackupManifest.mark:type_name -> skep.v1.BackupMark
-	14, // 17: skep.v1.BackupManifest.data:type_name -> skep.v1.DataBackup
-	37, // 18: skep.v1.SizeDrop.at:type_name -> google.protobuf.Timestamp
-	37, // 19: skep.v1.ForgottenPeriod.from:type_name -> google.protobuf.Timestamp
-	37, // 20: skep.v1.ForgottenPeriod.to:type_name -> google.protobuf.Timestamp
-	7,  // 21: skep.v1.ForgottenPeriod.run:type_name -> skep.v1.BackupMark
-	37, // 22: skep.v1.BackupContext.saved_at:type_name -> google.protobuf.Timestamp
-	13, // 23: skep.v1.BackupContext.stacks:type_name -> skep.v1.BackedUpStack
-	37, // 24: skep.v1.BackedUpStack.deployed_at:type_name -> google.protobuf.Timestamp
-	37, // 25: skep.v1.DataBackup.saved_at:type_name -> google.protobuf.Timestamp
-	0,  // 26: skep.v1.DataBackup.method:type_name -> skep.v1.BackupMethod
-	10, // 27: skep.v1.DataBackup.drops:type_name -> skep.v1.SizeDrop
-	30, // 28: skep.v1.DataBackup.stacks:type_name -> skep.v1.DataBackup.StacksEntry
-	12, // 29: skep.v1.DataBackup.context:type_name -> skep.v1.BackupContext
-	37, // 30: skep.v1.BackupSnapshot.time:type_name -> google.protobuf.Timestamp
-	0,  // 31: skep.v1.BackupSnapshot.method:type_name -> skep.v1.BackupMethod
-	7,  // 32: skep.v1.BackupSnapshot.mark:type_name -> skep.v1.BackupMark
-	12, // 33: skep.v1.BackupSnapshot.context:type_name -> skep.v1.BackupContext
-	4,  // 34: skep.v1.ConfigureBackupsRequest.keys:type_name -> skep.v1.BackupKeys
-	5,  // 35: skep.v1.ConfigureBackupsRequest.keep:type_name -> skep.v1.BackupRetention
-	6,  // 36: skep.v1.ConfigureBackupsResponse.plan:type_name -> skep.v1.BackupPlan
-	1,  // 37: skep.v1.ControlBackupsRequest.action:type_name -> skep.v1.ControlBackupsRequest.Action
-	6,  // 38: skep.v1.ControlBackupsResponse.plan:type_name -> skep.v1.BackupPlan
-	6,  // 39: skep.v1.GetBackupPlanResponse.plan:type_name -> skep.v1.BackupPlan
-	14, // 40: skep.v1.ListBackupsResponse.backups:type_name -> skep.v1.DataBackup
-	15, // 41: skep.v1.ListSnapshotsResponse.snapshots:type_name -> skep.v1.BackupSnapshot
-	15, // 42: skep.v1.NodeData.snapshot:type_name -> skep.v1.BackupSnapshot
-	31, // 43: skep.v1.NodeData.labels:type_name -> skep.v1.NodeData.LabelsEntry
-	2,  // 44: skep.v1.NodeBackupRequest.action:type_name -> skep.v1.NodeBackupRequest.Action
-	3,  // 45: skep.v1.NodeBackupRequest.repository:type_name -> skep.v1.BackupRepository
-	26, // 46: skep.v1.NodeBackupRequest.data:type_name -> skep.v1.NodeData
-	7,  // 47: skep.v1.NodeBackupRequest.mark:type_name -> skep.v1.BackupMark
-	32, // 48: skep.v1.NodeBackupRequest.load_targets:type_name -> skep.v1.NodeBackupRequest.LoadTargetsEntry
-	14, // 49: skep.v1.NodeBackupReply.saved:type_name -> skep.v1.DataBackup
-	33, // 50: skep.v1.NodeBackupReply.volume_ids:type_name -> skep.v1.NodeBackupReply.VolumeIdsEntry
-	34, // 51: skep.v1.NodeBackupReply.staged_paths:type_name -> skep.v1.NodeBackupReply.StagedPathsEntry
-	35, // 52: skep.v1.NodeBackupReply.replaced_copies:type_name -> skep.v1.NodeBackupReply.ReplacedCopiesEntry
-	16, // 53: skep.v1.DataBackups.ConfigureBackups:input_type -> skep.v1.ConfigureBackupsRequest
-	18, // 54: skep.v1.DataBackups.ControlBackups:input_type -> skep.v1.ControlBackupsRequest
-	20, // 55: skep.v1.DataBackups.GetBackupPlan:input_type -> skep.v1.GetBackupPlanRequest
-	22, // 56: skep.v1.DataBackups.ListBackups:input_type -> skep.v1.ListBackupsRequest
-	24, // 57: skep.v1.DataBackups.ListSnapshots:input_type -> skep.v1.ListSnapshotsRequest
-	17, // 58: skep.v1.DataBackups.ConfigureBackups:output_type -> skep.v1.ConfigureBackupsResponse
-	19, // 59: skep.v1.DataBackups.ControlBackups:output_type -> skep.v1.ControlBackupsResponse
-	21, // 60: skep.v1.DataBackups.GetBackupPlan:output_type -> skep.v1.GetBackupPlanResponse
-	23, // 61: skep.v1.DataBackups.ListBackups:output_type -> skep.v1.ListBackupsResponse
-	25, // 62: skep.v1.DataBackups.ListSnapshots:output_type -> skep.v1.ListSnapshotsResponse
-	58, // [58:63] is the sub-list for method output_type
-	53, // [53:58] is the sub-list for method input_type
-	53, // [53:53] is the sub-list for extension type_name
-	53, // [53:53] is the sub-list for extension extendee
-	0,  // [0:53] is the sub-list for field type_name
+	41, // 3: skep.v1.BackupPlan.schedule:type_name -> skep.v1.JobSchedule
+	10, // 4: skep.v1.BackupPlan.writer:type_name -> skep.v1.BackupWriter
+	42, // 5: skep.v1.BackupPlan.waiting_since:type_name -> google.protobuf.Timestamp
+	42, // 6: skep.v1.BackupPlan.since:type_name -> google.protobuf.Timestamp
+	42, // 7: skep.v1.BackupPlan.check_due:type_name -> google.protobuf.Timestamp
+	42, // 8: skep.v1.BackupPlan.checked_at:type_name -> google.protobuf.Timestamp
+	13, // 9: skep.v1.BackupPlan.forgotten:type_name -> skep.v1.ForgottenPeriod
+	42, // 10: skep.v1.BackupPlan.damage_found_at:type_name -> google.protobuf.Timestamp
+	43, // 11: skep.v1.BackupPlan.updates:type_name -> skep.v1.UpdateBackup
+	7,  // 12: skep.v1.BackupPlan.withdrawals:type_name -> skep.v1.BackupWithdrawals
+	32, // 13: skep.v1.BackupWithdrawals.credentials:type_name -> skep.v1.BackupWithdrawals.CredentialsEntry
+	42, // 14: skep.v1.BackupWithdrawals.unwritten_since:type_name -> google.protobuf.Timestamp
+	9,  // 15: skep.v1.BackupWithdrawals.written:type_name -> skep.v1.BackupMark
+	9,  // 16: skep.v1.AccessRecord.mark:type_name -> skep.v1.BackupMark
+	34, // 17: skep.v1.AccessRecord.users:type_name -> skep.v1.AccessRecord.UsersEntry
+	42, // 18: skep.v1.BackupMark.order:type_name -> google.protobuf.Timestamp
+	9,  // 19: skep.v1.BackupWriter.written:type_name -> skep.v1.BackupMark
+	9,  // 20: skep.v1.BackupWriter.pending:type_name -> skep.v1.BackupMark
+	9,  // 21: skep.v1.BackupWriter.superseded_by:type_name -> skep.v1.BackupMark
+	9,  // 22: skep.v1.BackupManifest.mark:type_name -> skep.v1.BackupMark
+	16, // 23: skep.v1.BackupManifest.data:type_name -> skep.v1.DataBackup
+	42, // 24: skep.v1.SizeDrop.at:type_name -> google.protobuf.Timestamp
+	42, // 25: skep.v1.ForgottenPeriod.from:type_name -> google.protobuf.Timestamp
+	42, // 26: skep.v1.ForgottenPeriod.to:type_name -> google.protobuf.Timestamp
+	9,  // 27: skep.v1.ForgottenPeriod.run:type_name -> skep.v1.BackupMark
+	42, // 28: skep.v1.BackupContext.saved_at:type_name -> google.protobuf.Timestamp
+	15, // 29: skep.v1.BackupContext.stacks:type_name -> skep.v1.BackedUpStack
+	42, // 30: skep.v1.BackedUpStack.deployed_at:type_name -> google.protobuf.Timestamp
+	42, // 31: skep.v1.DataBackup.saved_at:type_name -> google.protobuf.Timestamp
+	0,  // 32: skep.v1.DataBackup.method:type_name -> skep.v1.BackupMethod
+	12, // 33: skep.v1.DataBackup.drops:type_name -> skep.v1.SizeDrop
+	35, // 34: skep.v1.DataBackup.stacks:type_name -> skep.v1.DataBackup.StacksEntry
+	14, // 35: skep.v1.DataBackup.context:type_name -> skep.v1.BackupContext
+	42, // 36: skep.v1.BackupSnapshot.time:type_name -> google.protobuf.Timestamp
+	0,  // 37: skep.v1.BackupSnapshot.method:type_name -> skep.v1.BackupMethod
+	9,  // 38: skep.v1.BackupSnapshot.mark:type_name -> skep.v1.BackupMark
+	14, // 39: skep.v1.BackupSnapshot.context:type_name -> skep.v1.BackupContext
+	4,  // 40: skep.v1.ConfigureBackupsRequest.keys:type_name -> skep.v1.BackupKeys
+	5,  // 41: skep.v1.ConfigureBackupsRequest.keep:type_name -> skep.v1.BackupRetention
+	6,  // 42: skep.v1.ConfigureBackupsResponse.plan:type_name -> skep.v1.BackupPlan
+	1,  // 43: skep.v1.ControlBackupsRequest.action:type_name -> skep.v1.ControlBackupsRequest.Action
+	6,  // 44: skep.v1.ControlBackupsResponse.plan:type_name -> skep.v1.BackupPlan
+	6,  // 45: skep.v1.GetBackupPlanResponse.plan:type_name -> skep.v1.BackupPlan
+	16, // 46: skep.v1.ListBackupsResponse.backups:type_name -> skep.v1.DataBackup
+	17, // 47: skep.v1.ListSnapshotsResponse.snapshots:type_name -> skep.v1.BackupSnapshot
+	17, // 48: skep.v1.NodeData.snapshot:type_name -> skep.v1.BackupSnapshot
+	36, // 49: skep.v1.NodeData.labels:type_name -> skep.v1.NodeData.LabelsEntry
+	2,  // 50: skep.v1.NodeBackupRequest.action:type_name -> skep.v1.NodeBackupRequest.Action
+	3,  // 51: skep.v1.NodeBackupRequest.repository:type_name -> skep.v1.BackupRepository
+	28, // 52: skep.v1.NodeBackupRequest.data:type_name -> skep.v1.NodeData
+	9,  // 53: skep.v1.NodeBackupRequest.mark:type_name -> skep.v1.BackupMark
+	37, // 54: skep.v1.NodeBackupRequest.load_targets:type_name -> skep.v1.NodeBackupRequest.LoadTargetsEntry
+	16, // 55: skep.v1.NodeBackupReply.saved:type_name -> skep.v1.DataBackup
+	38, // 56: skep.v1.NodeBackupReply.volume_ids:type_name -> skep.v1.NodeBackupReply.VolumeIdsEntry
+	39, // 57: skep.v1.NodeBackupReply.staged_paths:type_name -> skep.v1.NodeBackupReply.StagedPathsEntry
+	40, // 58: skep.v1.NodeBackupReply.replaced_copies:type_name -> skep.v1.NodeBackupReply.ReplacedCopiesEntry
+	44, // 59: skep.v1.AccessRecord.User.rights:type_name -> skep.v1.Rights
+	42, // 60: skep.v1.AccessRecord.User.expires_at:type_name -> google.protobuf.Timestamp
+	33, // 61: skep.v1.AccessRecord.UsersEntry.value:type_name -> skep.v1.AccessRecord.User
+	18, // 62: skep.v1.DataBackups.ConfigureBackups:input_type -> skep.v1.ConfigureBackupsRequest
+	20, // 63: skep.v1.DataBackups.ControlBackups:input_type -> skep.v1.ControlBackupsRequest
+	22, // 64: skep.v1.DataBackups.GetBackupPlan:input_type -> skep.v1.GetBackupPlanRequest
+	24, // 65: skep.v1.DataBackups.ListBackups:input_type -> skep.v1.ListBackupsRequest
+	26, // 66: skep.v1.DataBackups.ListSnapshots:input_type -> skep.v1.ListSnapshotsRequest
+	19, // 67: skep.v1.DataBackups.ConfigureBackups:output_type -> skep.v1.ConfigureBackupsResponse
+	21, // 68: skep.v1.DataBackups.ControlBackups:output_type -> skep.v1.ControlBackupsResponse
+	23, // 69: skep.v1.DataBackups.GetBackupPlan:output_type -> skep.v1.GetBackupPlanResponse
+	25, // 70: skep.v1.DataBackups.ListBackups:output_type -> skep.v1.ListBackupsResponse
+	27, // 71: skep.v1.DataBackups.ListSnapshots:output_type -> skep.v1.ListSnapshotsResponse
+	67, // [67:72] is the sub-list for method output_type
+	62, // [62:67] is the sub-list for method input_type
+	62, // [62:62] is the sub-list for extension type_name
+	62, // [62:62] is the sub-list for extension extendee
+	0,  // [0:62] is the sub-list for field type_name
 }
 
 func init() { file_api_skep_data_backup_proto_init() }
@@ -2881,17 +3163,18 @@ func file_api_skep_data_backup_proto_init() {
 	if File_api_skep_data_backup_proto != nil {
 		return
 	}
+	file_api_skep_rights_proto_init()
 	file_api_skep_schedule_proto_init()
 	file_api_skep_update_backup_proto_init()
-	file_api_skep_data_backup_proto_msgTypes[11].OneofWrappers = []any{}
-	file_api_skep_data_backup_proto_msgTypes[12].OneofWrappers = []any{}
+	file_api_skep_data_backup_proto_msgTypes[13].OneofWrappers = []any{}
+	file_api_skep_data_backup_proto_msgTypes[14].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_api_skep_data_backup_proto_rawDesc), len(file_api_skep_data_backup_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   33,
+			NumMessages:   38,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

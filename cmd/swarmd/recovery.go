@@ -14,6 +14,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/backup/recoveryfile"
 	"skep/internal/backup/restic"
+	"skep/internal/backup/withdrawals"
 	"skep/internal/images/layers"
 	"skep/internal/text/cleantext"
 	"skep/internal/text/escape"
@@ -26,39 +27,48 @@ const maxRecoveryFile = 1 << 20
 // restoreImages writes the shipped images of a state into a state directory.
 type restoreImages func(stateDir string) error
 
-// fetchState reads a recovery file, and returns it with the swarm's state from its repository.
-func fetchState(
-	ctx context.Context, in io.Reader, snapshot string, notes io.Writer,
-) (state io.Reader, _ *recoveryfile.File, _ restoreImages, _ error) {
+// fetched is a state from a repository, with what its restore needs.
+type fetched struct {
+	file        recoveryfile.File
+	state       io.Reader
+	withdrawals *withdrawals.Source
+	images      restoreImages
+}
+
+// fetchState reads a recovery file, and the swarm's state from its repository.
+func fetchState(ctx context.Context, in io.Reader, snapshot string, notes io.Writer) (*fetched, error) {
 	text, err := io.ReadAll(io.LimitReader(in, maxRecoveryFile))
 	if err != nil {
-		return nil, nil, nil, err
+		return nil, err
 	}
 	file, err := recoveryfile.Parse(cleantext.Normalize(string(text)))
 	if err != nil {
-		return nil, nil, nil, err
+		return nil, err
 	}
 	if err := restic.Validate(file.Repository); err != nil {
-		return nil, nil, nil, err
+		return nil, err
 	}
 	repository := restic.Repository{BackupRepository: file.Repository}
-	all, err := repository.Snapshots(ctx)
+	history, err := repository.History(ctx)
 	if err != nil {
-		return nil, nil, nil, fmt.Errorf("open the repository: %s", escape.Line(err.Error()))
+		return nil, fmt.Errorf("open the repository: %s", escape.Line(err.Error()))
 	}
+	all := history.Snapshots
 	chosen, err := chooseState(all, snapshot)
 	if err != nil {
-		return nil, nil, nil, err
+		return nil, err
 	}
 	if snapshot == "" {
 		warnOfOtherSwarm(notes, all, chosen)
 	}
 	var backup bytes.Buffer
 	if err := repository.Dump(ctx, chosen.Id, restic.StateFile, &backup); err != nil {
-		return nil, nil, nil, fmt.Errorf("read the swarm's state: %s", escape.Line(err.Error()))
+		return nil, fmt.Errorf("read the swarm's state: %s", escape.Line(err.Error()))
 	}
-	return &backup, &file, func(stateDir string) error {
-		return fetchImages(ctx, repository, chooseImages(all, chosen), stateDir)
+	return &fetched{
+		file: file, state: &backup,
+		withdrawals: &withdrawals.Source{History: history, Dump: repository.Dump, StateKey: file.StateKey},
+		images:      func(stateDir string) error { return fetchImages(ctx, repository, chooseImages(all, chosen), stateDir) },
 	}, nil
 }
 

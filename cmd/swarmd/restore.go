@@ -41,7 +41,7 @@ key is printed on standard output.
 
 FILE may also be the recovery file from 'swarmctl backup init', which has its key. The
 latest state is then read from the backup repository, and the swarm keeps the file's
-location and credentials.`,
+location and credentials. Users and tokens that were withdrawn later stay withdrawn.`,
 		Example: "  swarmd restore swarm.backup --key-file backup.key\n  swarmd restore recovery.env",
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) != 1 {
@@ -66,11 +66,12 @@ location and credentials.`,
 			recovering := recoveryfile.Resembles(file)
 			switch in = file; {
 			case recovering:
-				var recovery *recoveryfile.File
-				if in, recovery, images, err = fetchState(c.Context(), file, snapshot, c.ErrOrStderr()); err != nil {
+				recovery, err := fetchState(c.Context(), file, snapshot, c.ErrOrStderr())
+				if err != nil {
 					return fmt.Errorf("restore %s: %w", args[0], err)
 				}
-				key, options.Repository = recovery.StateKey, recovery.Repository
+				in, key, images = recovery.state, recovery.file.StateKey, recovery.images
+				options.Repository, options.Withdrawals = recovery.file.Repository, recovery.withdrawals
 			case snapshot != "":
 				return errors.New("--snapshot applies only to a recovery file")
 			default:
@@ -156,18 +157,41 @@ func printRestored(out, notes io.Writer, r *node.Restored, drill, hasRepository 
 	case r.ExternalCA:
 		fmt.Fprintln(notes, "The swarm uses an external CA, which must be reachable to add nodes and renew certificates.")
 	}
-	if r.Users != "" {
-		fmt.Fprintln(notes, "Warning: these users have access again, with the rights that they had then:")
-		for user := range strings.SplitSeq(r.Users, "\n") {
-			fmt.Fprintln(notes, " ", escape.Line(user))
-		}
-		fmt.Fprintln(notes, "Repeat every 'swarmctl user rm', 'user update' and 'user renew' since the backup. "+
-			"They cannot connect while swarmd runs without --listen-user-api.")
-	}
-	fmt.Fprintln(notes, "The join tokens and dashboard tokens of that time are valid again: repeat any later rotation or revocation.")
+	printAccess(notes, r)
 	if !r.UnlockKey.IsZero() {
 		fmt.Fprintln(notes, "Autolock is on. The manager needs the unlock key from the time of the backup:")
 		fmt.Fprintln(out, r.UnlockKey.Reveal())
+	}
+}
+
+// printAccess says who has access to the restored swarm.
+func printAccess(notes io.Writer, r *node.Restored) {
+	if !r.Withdrawn.Recorded {
+		printList(notes, "Warning: these users have access again, with the rights that they had then:", r.Users)
+		if r.Users != "" {
+			fmt.Fprintln(notes, "Repeat every 'swarmctl user rm', 'user update' and 'user renew' since the backup. "+
+				"They cannot connect while swarmd runs without --listen-user-api.")
+		}
+		fmt.Fprintln(notes, "The join tokens and dashboard tokens of that time are valid again: repeat any later rotation or revocation.")
+		return
+	}
+	heading := "Access that was withdrawn after the backup stays withdrawn:"
+	if r.Withdrawn.Unreadable != "" {
+		fmt.Fprintf(notes, "Warning: the record of later withdrawals of access cannot be read: %s.\n", escape.Line(r.Withdrawn.Unreadable))
+		heading = "All access is therefore withdrawn. Give it back with 'swarmctl user create' and 'swarmctl ui token':"
+	}
+	printList(notes, heading, r.Withdrawn.Changes)
+	printList(notes, "These users have access:", r.Users)
+}
+
+// printList prints some lines below a heading, or nothing if there are none.
+func printList(w io.Writer, heading, lines string) {
+	if lines == "" {
+		return
+	}
+	fmt.Fprintln(w, heading)
+	for line := range strings.SplitSeq(lines, "\n") {
+		fmt.Fprintln(w, " ", escape.Line(line))
 	}
 }
 

@@ -22,6 +22,8 @@ type Backup struct {
 	// State is the saved state, with every manager except Node demoted.
 	State   *store.Snapshot
 	Cluster *api.Cluster
+	// SavedVersion is the version of the state as it was saved.
+	SavedVersion uint64
 
 	// The remaining fields describe the manager that took the backup. Its certificate may have
 	// expired.
@@ -73,7 +75,7 @@ func verify(h header, state *store.Snapshot, now time.Time) (*Backup, error) {
 		return nil, model.Errorf(model.Precondition, "node %s is being demoted or is not a manager of this swarm: back up another manager", cert.NodeID)
 	}
 	return &Backup{
-		Created: h.Created, RaftIDs: h.RaftIDs, State: state, Cluster: cluster,
+		Created: h.Created, RaftIDs: h.RaftIDs, State: state, Cluster: cluster, SavedVersion: state.Version(),
 		Node: node, Addr: h.Addr, Root: root, Certificate: cert,
 	}, nil
 }

@@ -1,8 +1,12 @@
 package health
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
+	"time"
+
+	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"skep/api/skep"
 	"skep/internal/backup/coverage"
@@ -42,6 +46,7 @@ func (h *check) checkBackups() {
 	case plan.AppendOnly:
 		h.report(finding{kind: problem.AppendOnly, what: "removing old backups is left to you", why: "the storage is append-only"})
 	}
+	h.checkWithdrawals(plan)
 	var failed, uncovered, shrunk, slow, split []finding
 	status := coverage.Status(h.Snapshot, h.Now)
 	for _, b := range status {
@@ -79,6 +84,22 @@ func (h *check) checkBackups() {
 	h.reportSome(shrunk, "more data has shrunk", "it may have been wiped")
 	h.reportSome(split, "more stacks are saved in several pauses", "'swarmctl backup ls' shows them")
 	h.reportSome(slow, "more backups need long pauses", "'swarmctl backup ls' shows them")
+}
+
+// checkWithdrawals reports a withdrawal of access that has not reached the repository for a while.
+func (h *check) checkWithdrawals(plan *skep.BackupPlan) {
+	const patience = time.Minute
+	if !coverage.WithdrawalUnwritten(plan) {
+		return
+	}
+	recent := func(t *timestamppb.Timestamp) bool { return h.Now.Sub(t.AsTime()) < patience }
+	if recent(plan.Withdrawals.UnwrittenSince) || recent(plan.Since) { // the backups may just have been resumed
+		return
+	}
+	h.report(finding{
+		kind: problem.WithdrawalUnsaved, what: "a restore would bring back a user, a right or a token that was withdrawn",
+		why: "the withdrawal has not reached the backup repository: " + cmp.Or(plan.Withdrawals.Error, "the storage has not answered"),
+	})
 }
 
 func (h *check) aboutDrop(b *skep.DataBackup) finding {

@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"google.golang.org/protobuf/types/known/timestamppb"
+
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/backup/coverage"
@@ -472,6 +474,14 @@ var courses = map[problem.Kind]course{
 	problem.RepositoryFailing: {
 		start: step{func(w *world) { w.backups(&skep.BackupPlan{CheckError: "pack 12 is missing"}) },
 			"the check of the backup repository failed", "pack 12 is missing", "'swarmctl backup check'"},
+		end: func(w *world) { w.backups(&skep.BackupPlan{}) },
+	},
+	problem.WithdrawalUnsaved: {
+		start: step{func(w *world) {
+			unwritten := &skep.BackupWithdrawals{UnwrittenSince: timestamppb.New(w.Cluster.Now()), Error: "connection refused"}
+			w.backups(&skep.BackupPlan{Withdrawals: unwritten})
+			w.run("wait 1m")
+		}, "a restore would bring back a user, a right or a token that was withdrawn", "repository: connection refused", "keeps trying"},
 		end: func(w *world) { w.backups(&skep.BackupPlan{}) },
 	},
 	problem.AppendOnly: {

@@ -17,6 +17,8 @@ type History struct {
 	Unfinished []*skep.BackupSnapshot
 	// Manifests is sorted by sequence number and writer.
 	Manifests []Manifest
+	// Access is in no order. See [History.AccessOf].
+	Access []AccessSnapshot
 }
 
 // NewHistory completes some snapshots from the manifests, and orders them.
@@ -205,6 +207,9 @@ func (h History) HighestSequence(swarmID string) uint64 {
 			highest = max(highest, s.Mark.GetSequence())
 		}
 	}
+	for _, a := range h.AccessOf(swarmID) {
+		highest = max(highest, a.Mark.Sequence)
+	}
 	return highest
 }
 
@@ -216,6 +221,9 @@ func (h History) NextOrder(now time.Time) time.Time {
 	}
 	for _, m := range h.Manifests {
 		orders = append(orders, m.Mark.Order.AsTime().Add(time.Millisecond))
+	}
+	for _, a := range h.Access {
+		orders = append(orders, a.Mark.Order.AsTime().Add(time.Millisecond))
 	}
 	return slices.MaxFunc(orders, time.Time.Compare)
 }

@@ -93,6 +93,7 @@ func (r Repository) whenUnlocked(ctx context.Context, attempt func() error) erro
 
 // run runs restic. A cache that a power cut or a full disk has made unusable does not fail the call.
 func (r Repository) run(ctx context.Context, c call) error {
+	c.urgent = c.urgent || r.GetUrgent()
 	err := r.runOnce(ctx, c)
 	if errors.Is(err, errCacheUnusable) {
 		r.repairCache()

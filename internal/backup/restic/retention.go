@@ -30,8 +30,9 @@ type Retention struct {
 	Now time.Time
 }
 
-// Expired returns the IDs of what a retention does not keep: snapshots that are too old or never became whole, and the
-// manifests of runs of which nothing is left. What another swarm may have made is never among them.
+// Expired returns the IDs of what a retention does not keep: snapshots that are too old or never became whole, the
+// manifests of runs of which nothing is left, and replaced access records. Data that another swarm may have saved is
+// never among them.
 func (h History) Expired(r Retention) []string {
 	others := h.unmarkedAuthors()
 	delete(others, r.SwarmID)
@@ -75,6 +76,7 @@ func (h History) Expired(r Retention) []string {
 			expired = append(expired, m.ID)
 		}
 	}
+	expired = append(expired, h.replacedAccess(r.SwarmID)...)
 	return expired[:min(len(expired), maxForgotten)]
 }
 

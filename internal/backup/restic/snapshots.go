@@ -86,6 +86,7 @@ func (r Repository) History(ctx context.Context) (History, error) {
 	}
 	var snapshots []*skep.BackupSnapshot
 	var manifests []Manifest
+	var access []AccessSnapshot
 	for _, l := range withoutRepaired(listed) {
 		s := l.snapshot()
 		isWhole := slices.Contains(l.Tags, wholeTag) && s.Method != skep.BackupMethod_BACKUP_METHOD_UNSPECIFIED
@@ -97,9 +98,13 @@ func (r Repository) History(ctx context.Context) (History, error) {
 			snapshots = append(snapshots, s)
 		case slices.Contains(l.Tags, manifestTag) && s.Mark != nil:
 			manifests = append(manifests, manifestIn(l.ID, l.Tags))
+		case slices.Contains(l.Tags, accessTag) && s.Mark != nil:
+			access = append(access, accessIn(l.ID, l.Tags))
 		}
 	}
-	return NewHistory(snapshots, manifests), nil
+	h := NewHistory(snapshots, manifests)
+	h.Access = access
+	return h, nil
 }
 
 // listedSnapshot is an entry in restic's list.

@@ -16,8 +16,8 @@ import (
 	"skep/store"
 )
 
-// maintain works on the repository between runs, and records the result. A restore or a change of the keys interrupts
-// the work, which then stays due.
+// maintain works on the repository between runs, and records the result. A restore, a withdrawal of access or a change
+// of the keys interrupts the work, which then stays due.
 func (l *Leader) maintain(
 	ctx context.Context, work func(context.Context, Repository, restic.History) error, record func(*skep.BackupPlan, error, time.Time),
 ) error {
@@ -27,7 +27,7 @@ func (l *Leader) maintain(
 	}
 	wanted := func(s *store.Snapshot) bool {
 		current, _ := Keys(s)
-		return proto.Equal(current, keys) && !operation.Restoring(s)
+		return proto.Equal(current, keys) && !operation.Restoring(s) && !withdrawalGoesFirst(coverage.Plan(s))
 	}
 	failure := l.while(ctx, wanted, func(ctx context.Context) error {
 		h, err := l.verifyWriter(ctx, wanted)

@@ -16,8 +16,10 @@
 //   - If the joint pause of a stack fails, the run saves its groups apart. Later runs do so only after two overruns in a row.
 //   - A request that fails during a stall is sent again. A scheduled run that fails for a silent node is repeated when
 //     the node is back.
+//   - A withdrawal of access is noted in the plan, and written to the repository at once, even during a run. It interrupts
+//     a check or a prune. Any leader repeats the write until it succeeds.
 //   - A swarm that was restored writes nothing to the repository until an operator resumes it, because the
 //     original may still be running. Resuming takes the repository over.
 //   - A swarm that finds a later manifest of its cluster than its own suspends its backups. It looks before a run, before
-//     its manifest and the retention, and before a check.
+//     its manifest and the retention, before a check, and before it writes a withdrawal.
 package runs

@@ -39,6 +39,8 @@ type fixture struct {
 	t          *testing.T
 	leader     *runs.Leader
 	repository *repository
+	// stateKey is the secret key of the last configure.
+	stateKey string
 	// resign stops the leader.
 	resign func()
 	// probes counts the probes by nodes, which take no time.
@@ -96,6 +98,8 @@ func (f *fixture) lead() {
 	ctx, cancel := context.WithCancel(f.t.Context())
 	var running sync.WaitGroup
 	running.Go(func() { _ = f.leader.Run(ctx) })
+	running.Go(func() { _ = f.leader.NoteWithdrawals(ctx) })
+	running.Go(func() { _ = f.leader.WriteWithdrawals(ctx) })
 	f.resign = func() { cancel(); running.Wait() }
 }
 
@@ -103,6 +107,7 @@ func (f *fixture) configure() *skep.ConfigureBackupsResponse {
 	f.t.Helper()
 	key, err := backupkey.Generate()
 	f.must(err)
+	f.stateKey = key.String()
 	r, err := f.leader.ConfigureBackups(f.t.Context(), &skep.ConfigureBackupsRequest{Timezone: "UTC", Keys: &skep.BackupKeys{
 		Repository: &skep.BackupRepository{Location: "/backups", Password: "secret"}, StatePublicKey: key.Recipient().String(),
 	}})

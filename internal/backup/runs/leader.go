@@ -46,6 +46,7 @@ type Repository interface {
 	Commit(ctx context.Context, method skep.BackupMethod, ids ...string) error
 	History(context.Context) (restic.History, error)
 	WriteManifest(context.Context, restic.Manifest, []*skep.DataBackup) error
+	SaveAccess(ctx context.Context, a restic.AccessSnapshot, write func(io.Writer) error) error
 	ReadManifest(ctx context.Context, id string) (*skep.BackupManifest, error)
 	Forget(ctx context.Context, ids []string) error
 	Check(ctx context.Context, part uint32) error
@@ -132,6 +133,8 @@ func (l *Leader) step(ctx context.Context) (next time.Time, _ error) {
 	case operation.Restoring(s):
 	case nodeIsBack:
 		return now, l.repeat(ctx)
+	case withdrawalGoesFirst(plan):
+		return now.Add(pollInterval), nil
 	case plan.PruneRequested:
 		return now, l.maintain(ctx, l.prune, recordPrune)
 	case !check.After(now):

@@ -64,7 +64,9 @@ func (r *runner) writeManifest(ctx context.Context, keys *skep.BackupKeys, repor
 	if err != nil {
 		return h, err
 	}
-	return restic.NewHistory(slices.Concat(h.Snapshots, h.Unfinished), append(h.Manifests, m)).SeenBy(r.mark.SwarmId), nil
+	after := restic.NewHistory(slices.Concat(h.Snapshots, h.Unfinished), append(h.Manifests, m))
+	after.Access = h.Access
+	return after.SeenBy(r.mark.SwarmId), nil
 }
 
 // addToManifest names the snapshot of some data. A result that the repository does not bear out becomes a failure.

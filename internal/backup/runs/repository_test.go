@@ -1,6 +1,7 @@
 package runs_test
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -23,6 +24,9 @@ type repository struct {
 	made      int
 	snapshots []*skep.BackupSnapshot
 	manifests []restic.Manifest
+	access    []restic.AccessSnapshot
+	// files holds the access records, by ID.
+	files map[string][]byte
 	// listed is the data in the latest manifest.
 	listed []*skep.DataBackup
 }
@@ -50,7 +54,9 @@ func (r *repository) history() restic.History {
 	for _, s := range r.snapshots {
 		snapshots = append(snapshots, proto.CloneOf(s))
 	}
-	return restic.NewHistory(snapshots, r.manifests)
+	h := restic.NewHistory(snapshots, r.manifests)
+	h.Access = slices.Clone(r.access)
+	return h
 }
 
 // series returns the whole snapshots of some data, oldest first.
@@ -121,6 +127,34 @@ func (f *fixture) WriteManifest(_ context.Context, m restic.Manifest, data []*sk
 	return f.fault("reply to manifest")
 }
 
+// SaveAccess takes a second.
+func (f *fixture) SaveAccess(_ context.Context, a restic.AccessSnapshot, write func(io.Writer) error) error {
+	var file bytes.Buffer
+	if err := write(&file); err != nil {
+		return err
+	}
+	<-time.After(time.Second)
+	if err := f.fault("access"); err != nil {
+		return err
+	}
+	r := f.repository
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.files == nil {
+		r.files = map[string][]byte{}
+	}
+	a.ID = r.newID()
+	r.access, r.files[a.ID] = append(r.access, a), file.Bytes()
+	return nil
+}
+
+func (r *repository) dump(_ context.Context, id, _ string, w io.Writer) error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	_, err := w.Write(r.files[id])
+	return err
+}
+
 func (f *fixture) ReadManifest(context.Context, string) (*skep.BackupManifest, error) {
 	f.repository.mu.Lock()
 	defer f.repository.mu.Unlock()
@@ -146,5 +180,6 @@ func (f *fixture) Forget(ctx context.Context, ids []string) error {
 	defer r.mu.Unlock()
 	r.snapshots = slices.DeleteFunc(r.snapshots, func(s *skep.BackupSnapshot) bool { return slices.Contains(ids, s.Id) })
 	r.manifests = slices.DeleteFunc(r.manifests, func(m restic.Manifest) bool { return slices.Contains(ids, m.ID) })
+	r.access = slices.DeleteFunc(r.access, func(a restic.AccessSnapshot) bool { return slices.Contains(ids, a.ID) })
 	return nil
 }

@@ -23,6 +23,9 @@ const stoppedByUser = "it was stopped"
 func (l *Leader) GetBackupPlan(context.Context, *skep.GetBackupPlanRequest) (*skep.GetBackupPlanResponse, error) {
 	plan := coverage.Plan(l.Store.Read())
 	l.addWaiting(plan)
+	if w := plan.GetWithdrawals(); w != nil {
+		w.Credentials = nil // only the leader has a use for them
+	}
 	return &skep.GetBackupPlanResponse{Plan: plan}, nil
 }
 

@@ -47,8 +47,14 @@ func (l *Leader) verifyWriter(ctx context.Context, wanted func(*store.Snapshot) 
 	if err != nil {
 		return h, err
 	}
-	err = l.while(ctx, wanted, func(ctx context.Context) (err error) {
-		h, err = l.history(ctx, keys.Repository)
+	return l.verifyWriterOf(ctx, keys.Repository, wanted)
+}
+
+func (l *Leader) verifyWriterOf(
+	ctx context.Context, repository *skep.BackupRepository, wanted func(*store.Snapshot) bool,
+) (h restic.History, _ error) {
+	err := l.while(ctx, wanted, func(ctx context.Context) (err error) {
+		h, err = l.history(ctx, repository)
 		return err
 	})
 	if err != nil {
@@ -93,6 +99,7 @@ func (r *runner) begin(ctx context.Context) error {
 			}
 		}
 		plan.Writer, r.mark = w, w.Pending
+		replaceLostRecord(plan.Withdrawals, r.before, tx.Now())
 		return nil
 	})
 }
@@ -115,6 +122,9 @@ func (l *Leader) resume(ctx context.Context) (*skep.BackupPlan, error) {
 	err = l.Store.Update(ctx, func(tx *store.Tx) error {
 		if plan = coverage.Plan(tx.Snapshot); plan == nil {
 			return errNoRepository
+		}
+		if coverage.Superseded(plan) && plan.Withdrawals != nil { // the other swarm may have written the latest record
+			markUnwritten(plan.Withdrawals, tx.Now())
 		}
 		if restic.CompareMarks(mark, plan.Writer.GetWritten()) > 0 || plan.Schedule.Suspended { // two requests may overlap
 			plan.Writer = &skep.BackupWriter{Written: mark}

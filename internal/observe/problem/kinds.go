@@ -101,6 +101,7 @@ const (
 	PauseSplit
 	RepositoryDamaged
 	RepositoryFailing
+	WithdrawalUnsaved
 	AppendOnly
 
 	ImageLost
@@ -479,6 +480,10 @@ var declarations = [kindCount]declaration{
 	RepositoryFailing: {
 		name: "repository-failing", severity: warning,
 		remedy: "fix the cause, then run 'swarmctl backup check' and 'swarmctl backup run'",
+	},
+	WithdrawalUnsaved: {
+		name: "withdrawal-unsaved", severity: warning,
+		remedy: "make the backup storage accept writes from the leader, which keeps trying",
 	},
 	AppendOnly: {
 		name: "append-only", severity: note,

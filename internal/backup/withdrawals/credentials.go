@@ -1,0 +1,43 @@
+package withdrawals
+
+import (
+	"encoding/binary"
+	"time"
+
+	"skep/internal/access/users"
+	"skep/internal/state"
+	"skep/internal/state/collection"
+	"skep/store"
+)
+
+// Credentials maps a fingerprint of each user and token to its expiry in Unix seconds, or to 0 if it has none. A
+// user's fingerprint changes with the user's rights and expiry.
+type Credentials map[uint64]int64
+
+// CredentialsOf returns the credentials of a swarm.
+func CredentialsOf(s *store.Snapshot) Credentials {
+	tokens := clusterOf(s).GetRootCa().GetJoinTokens()
+	c := Credentials{fingerprint(tokens.GetWorker()): 0, fingerprint(tokens.GetManager()): 0}
+	for _, u := range collection.Users().All(s) {
+		c[fingerprint(u.Id+" "+users.Describe(u))] = u.ExpiresAt.GetSeconds()
+	}
+	for r := range s.ResourcesOf(state.DashboardTokenKind) {
+		token, _ := state.DashboardTokenOf(r)
+		c[fingerprint(r.Id)] = token.Expires.Unix()
+	}
+	return c
+}
+
+func fingerprint(text string) uint64 { return binary.BigEndian.Uint64(digest(text)) }
+
+// Lacks reports whether a credential that has not expired was removed or changed since before.
+func (c Credentials) Lacks(before Credentials, now time.Time) bool {
+	for fingerprint, expiry := range before {
+		_, kept := c[fingerprint]
+		expired := expiry != 0 && expiry < now.Unix()
+		if !kept && !expired {
+			return true
+		}
+	}
+	return false
+}
