@@ -186,14 +186,18 @@ func startsWithout(m *api.Mount, f *skep.ComposeFolder, n *api.Node) string {
 }
 
 func howToKeep(stack string, f *skep.ComposeFolder, n *api.Node) string {
-	keep := "to keep the data, run 'swarmctl -p " + stack + " up' there once, after which any machine can deploy"
-	if pair.Role(n) != api.NodeRole_MANAGER {
-		keep = "to keep the data, mount that absolute path and add the constraint node.hostname==" + n.GetDescription().GetHostname()
-	}
 	gone := ""
 	if model.NodeLost(n) {
 		gone = "; the node is down, and if it is gone for good, remove it from the swarm"
 	}
-	return fmt.Sprintf("on that node, run 'cd %s && docker compose -p %s down'; then, %s; to start without it, rename that folder instead%s",
-		escape.Argument(f.ProjectPath), f.Project, keep, gone)
+	return fmt.Sprintf("on that node, run 'cd %s && docker compose -p %s down'; then, to keep the data, %s; to start without it, rename that folder instead%s",
+		escape.Argument(f.ProjectPath), f.Project, howToUseFolder(stack, n), gone)
+}
+
+// howToUseFolder returns the step that gives a project a folder that it has on n.
+func howToUseFolder(stack string, n *api.Node) string {
+	if pair.Role(n) != api.NodeRole_MANAGER {
+		return "mount the folder by its absolute path and add the constraint node.hostname==" + n.GetDescription().GetHostname()
+	}
+	return "run 'swarmctl -p " + stack + " up' there once, after which any machine can deploy"
 }

@@ -34,6 +34,7 @@ func (d *dryDeployment) lossesOf(declared *skep.StackService, old, written *api.
 		d.sim.lostAnonymousData(old, written),
 		d.sim.lostComposeVolumes(old, written),
 		d.sim.lostOutsideVolumes(old, written),
+		d.lostUnseenFolders(old, written),
 		d.sim.exchangedVolumes(old, written),
 		d.lostFolders(declared, old, written),
 		lostHostSettings(declared, old),
