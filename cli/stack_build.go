@@ -78,6 +78,9 @@ func (a *app) buildImages(ctx context.Context, r *stackRequest, current map[stri
 	if len(builds) == 0 {
 		return nil
 	}
+	if err := checkKeyFiles(ctx, builds); err != nil {
+		return err
+	}
 	r.built, r.keptBuilds = map[string]bool{}, map[string]bool{}
 	return withClient(a.conn, skep.NewImagesClient, "shipped images", func(client skep.ImagesClient) error {
 		if err := r.choosePlatforms(ctx, client, builds); err != nil {
@@ -118,6 +121,18 @@ func (a *app) buildImages(ctx context.Context, r *stackRequest, current map[stri
 		}
 		return nil
 	})
+}
+
+// checkKeyFiles also refuses a plan, and a deploy that reuses an image: that was built from the same folders.
+func checkKeyFiles(ctx context.Context, builds []*stackBuild) error {
+	var recipes []*compose.Build
+	for _, b := range builds {
+		recipes = append(recipes, b.Build)
+	}
+	if err := ship.CheckKeyFiles(ctx, recipes); err != nil {
+		return fmt.Errorf("%w\nNothing was changed", err)
+	}
+	return nil
 }
 
 // buildAll returns the upload of each build.

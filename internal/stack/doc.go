@@ -3,6 +3,7 @@
 //
 //   - compose reads the files, and limit restricts their size.
 //   - imagechoice decides which image each service gets, and ship builds and uploads images.
+//   - keyfile recognizes the keys that compose and ship must keep out of configs and images.
 //   - inspect finds out what a stack's images declare, and which of its paths the nodes have.
 //   - apply writes a stack to a store, and specdiff compares its specs with the stored ones.
 //   - plan applies it to a fork of the store instead, and describes the effects. dryrun and simulate run the control loops there.

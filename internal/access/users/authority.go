@@ -54,6 +54,9 @@ func AuthorityOf(s *store.Snapshot) (*Authority, error) {
 	return &Authority{cert: cert, key: key}, nil
 }
 
+// AuthorityName is the common name of the issuer of all users' certificates.
+const AuthorityName = "skep-user-ca"
+
 // ensureAuthority returns the stored authority, which it creates if necessary.
 func ensureAuthority(tx *store.Tx) (*Authority, error) {
 	if a, err := AuthorityOf(tx.Snapshot); !errors.Is(err, ErrNoAuthority) {
@@ -64,7 +67,7 @@ func ensureAuthority(tx *store.Tx) (*Authority, error) {
 		return nil, err
 	}
 	template := &x509.Certificate{
-		Subject:   pkix.Name{CommonName: "skep-user-ca"},
+		Subject:   pkix.Name{CommonName: AuthorityName},
 		NotBefore: tx.Now().Add(-clockSkew), NotAfter: tx.Now().Add(authorityLifetime),
 		KeyUsage: x509.KeyUsageCertSign, BasicConstraintsValid: true, IsCA: true, MaxPathLenZero: true,
 	}

@@ -2,6 +2,7 @@ package recoveryfile
 
 import (
 	"bufio"
+	"bytes"
 	"encoding/base64"
 	"errors"
 	"fmt"
@@ -23,7 +24,9 @@ const (
 	sshHostsName = "SKEP_SSH_HOSTS"
 )
 
-const header = `# Skep recovery file. It opens all backups, so keep it secret, and keep it off the swarm's machines.
+const title = "Skep recovery file"
+
+const header = "# " + title + `. It opens all backups, so keep it secret, and keep it off the swarm's machines.
 # To get the swarm back:   swarmd restore THIS_FILE
 # To use restic by hand:   set -a; . ./THIS_FILE; restic snapshots
 `
@@ -57,7 +60,22 @@ func (f File) Format() string {
 func Resembles(r *bufio.Reader) bool {
 	start, _ := r.Peek(r.Size())
 	text := strings.ReplaceAll(string(start), "\x00", "") // as in UTF-16
-	return strings.Contains(text, "Skep recovery file") || strings.Contains(text, LocationName) || strings.Contains(text, stateKeyName)
+	return strings.Contains(text, title) || strings.Contains(text, LocationName) || strings.Contains(text, stateKeyName)
+}
+
+var (
+	stateKeyValue = regexp.MustCompile(`AGE-SECRET-KEY-1[0-9A-Z]{20}`)
+	// passwordLine does not match an empty value, or one that a shell or a template fills in.
+	passwordLine = regexp.MustCompile(PasswordName + `[ \t]*=[ \t]*['"]?[^\s'"$<{.]`)
+)
+
+// HasKeys reports whether text gives away a key of a recovery file, even if it was edited so that [Parse] rejects it.
+// A script that names the variables does not, and neither does a copy whose values are encrypted.
+func HasKeys(text []byte) bool {
+	if bytes.Contains(text, []byte(stateKeyName)) && stateKeyValue.Match(text) {
+		return true
+	}
+	return bytes.Contains(text, []byte(title)) && passwordLine.Match(text)
 }
 
 // Parse reads the text of a recovery file.

@@ -167,6 +167,9 @@ func (b *builder) addConfig(name string, o types.FileObjectConfig) {
 	}
 	key := objectKey(KindConfig, name)
 	spec := swarm.ConfigSpec{Annotations: b.annotations(KindConfig, name, o.Name, o.Labels), Data: b.data(key, o, model.MaxConfigSize), Templating: driver(o.TemplateDriver, nil)}
+	if o.File != "" {
+		b.refuseKeyFile(key+".file", o.File, spec.Data)
+	}
 	parsed := convert.ParseConfigSpec(spec)
 	b.measure(key, parsed)
 	b.addCopy(&skep.FileCopy{Name: parsed.Annotations.Name}, o)

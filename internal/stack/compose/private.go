@@ -5,10 +5,10 @@ import (
 	"context"
 	"fmt"
 	"os/exec"
-	"path/filepath"
 	"slices"
 	"strings"
 
+	"skep/internal/stack/keyfile"
 	"skep/internal/text/userfile"
 	"skep/model"
 )
@@ -19,14 +19,11 @@ import (
 func (t *translator) warnOfPrivateFiles(ctx context.Context) {
 	var others []string
 	for _, path := range sortedKeys(t.newlySent) {
-		switch data, _ := userfile.Read(path, model.MaxConfigSize); { // reading the config reports the error
-		case isRecoveryFile(path, data):
-			t.warnf(t.at(t.newlySent[path]), "%.200s would be sent, but it opens all backups and belongs on no machine "+
-				"of the swarm; move it out of the project", path)
-		case bytes.Contains(data, []byte("PRIVATE KEY-----")):
+		data, _ := userfile.Read(path, model.MaxConfigSize) // reading the config reports the error
+		if bytes.Contains(data, []byte("PRIVATE KEY-----")) {
 			t.warnf(t.at(t.newlySent[path]), "%.200s has a private key, and would be sent as a config; "+
 				"if the service needs it, declare it under secrets, and otherwise move it away", path)
-		default:
+		} else {
 			others = append(others, path)
 		}
 	}
@@ -43,8 +40,16 @@ func (t *translator) warnOfPrivateFiles(ctx context.Context) {
 	}
 }
 
-func isRecoveryFile(path string, data []byte) bool {
-	return filepath.Base(path) == "recovery.env" || bytes.Contains(data, []byte("\nSKEP_STATE_KEY="))
+// refuseKeyFile records an error if the file at path, which the setting key would send as a config, is a key file. It
+// reports whether it has. Unlike a secret, a config can be read back from the swarm, and a site may serve it.
+func (r *reader) refuseKeyFile(key, path string, data []byte) bool {
+	kind := keyfile.Recognize(path, data)
+	if kind == keyfile.None {
+		return false
+	}
+	r.failf(key, "%.200s is %s, and would be sent as a config; move it out of the project, "+
+		"and if a service needs it, declare it under secrets", path, kind)
+	return true
 }
 
 // ignoredByGit returns those of the absolute paths that the repository around dir ignores. Without git or a

@@ -121,7 +121,7 @@ func TestPrivateFilesAreNamedBeforeTheyAreFirstSent(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "shop")
 	for name, content := range map[string]string{
 		"compose.yaml": "services: {db: {image: db, volumes: ['./conf:/conf:ro']}}", ".gitignore": "*.local\n",
-		"conf/app.conf": "x", "conf/app.local": "x", "conf/recovery.env": "x", "conf/tls.pem": "-----BEGIN EC PRIVATE KEY-----",
+		"conf/app.conf": "x", "conf/app.local": "x", "conf/tls.pem": "-----BEGIN EC PRIVATE KEY-----",
 	} {
 		write(t, dir, name, content)
 	}
@@ -130,9 +130,51 @@ func TestPrivateFilesAreNamedBeforeTheyAreFirstSent(t *testing.T) {
 	}
 	stack := loadFromLaptop(t, dir)
 	first, second := fmt.Sprint(stack.Warnings), fmt.Sprint(loadFromLaptop(t, dir, stack.Services...).Warnings)
-	for _, want := range []string{"git ignores " + dir + "/conf/app.local, which", "recovery.env would be sent", "tls.pem has a private key"} {
+	for _, want := range []string{"git ignores " + dir + "/conf/app.local, which", "tls.pem has a private key"} {
 		if !strings.Contains(first, want) || strings.Contains(second, want) {
 			t.Errorf("only the first deploy must warn that %q, got %s and then %s", want, first, second)
+		}
+	}
+}
+
+func TestARecoveryFileIsNeverSent(t *testing.T) {
+	t.Parallel()
+	const refusal = "/conf/keys.txt is a recovery file, which opens all backups and secrets, and would be sent as a config; move it out"
+	for name, test := range map[string]struct {
+		service, rest string
+		remote        bool
+		refusedAt     string
+	}{
+		"in a sent folder":     {service: "volumes: ['./conf:/conf:ro']", remote: true, refusedAt: "services.db.volumes"},
+		"in a writable folder": {service: "volumes: ['.:/app']", remote: true, refusedAt: "services.db.volumes"},
+		"as a single file":     {service: "volumes: ['./conf/keys.txt:/keys:ro']", refusedAt: "services.db.volumes"},
+		"as a config":          {service: "configs: [keys]", rest: "configs: {keys: {file: conf/keys.txt}}", refusedAt: "configs.keys.file"},
+		"as a secret":          {service: "secrets: [keys]", rest: "secrets: {keys: {file: conf/keys.txt}}", remote: true},
+		"beside a sent file":   {service: "volumes: ['./conf/app.conf:/app.conf:ro']", remote: true},
+	} {
+		dir := filepath.Join(t.TempDir(), "shop")
+		file := write(t, dir, "compose.yaml", "services: {db: {image: db, "+test.service+"}}\n"+test.rest)
+		write(t, dir, "conf/app.conf", "x")
+		write(t, dir, "conf/keys.txt", "x")
+		swarm := Swarm{Remote: test.remote, Services: map[string]*api.ServiceSpec{}}
+		options := Options{Compose: true, Files: []string{file}, Swarm: func(string) Swarm { return swarm }}
+		deployed, err := Load(t.Context(), options)
+		if err != nil {
+			t.Fatalf("%s: %v", name, err)
+		}
+
+		// It also counts if the service has a file of that name already.
+		swarm.Services["shop_db"] = deployed.Services[0].Spec
+		write(t, dir, "conf/keys.txt", "export SKEP_STATE_KEY=AGE-SECRET-KEY-1"+strings.Repeat("Q", 58)+"\r\n")
+		_, err = Load(t.Context(), options)
+		if test.refusedAt == "" {
+			if err != nil {
+				t.Errorf("%s: %v", name, err)
+			}
+			continue
+		}
+		if got := fmt.Sprint(err); strings.Count(got, refusal) != 1 || !strings.Contains(got, test.refusedAt) {
+			t.Errorf("%s: got %s, want one refusal at %s", name, got, test.refusedAt)
 		}
 	}
 }

@@ -18,9 +18,11 @@ import (
 
 	"skep/api"
 	"skep/internal/state"
+	"skep/internal/text/userfile"
 	"skep/internal/volumes/claims"
 	"skep/internal/volumes/copies"
 	"skep/internal/volumes/mounts"
+	"skep/model"
 )
 
 func (s serviceTranslator) translateMounts() {
@@ -187,6 +189,10 @@ func (s serviceTranslator) addFileConfig(path, target string) {
 	info, err := os.Stat(path)
 	if err != nil {
 		s.failf(s.key+".volumes", "%w", err)
+		return
+	}
+	data, _ := userfile.Read(path, model.MaxConfigSize) // reading the config reports the error
+	if s.refuseKeyFile(s.key+".volumes", path, data) {
 		return
 	}
 	// The hash of the path tells files of the same name apart. The length leaves room for a version.

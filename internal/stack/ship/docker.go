@@ -133,8 +133,12 @@ func NewBuilder(ctx context.Context, out io.Writer) (*Builder, error) {
 	if err != nil {
 		return nil, err
 	}
-	_, err = Docker(ctx, "buildx", "version")
-	return &Builder{out: out, buildx: err == nil, native: native, workspace: w, standIns: map[*compose.Build]string{}}, nil
+	return &Builder{out: out, buildx: hasBuildx(ctx), native: native, workspace: w, standIns: map[*compose.Build]string{}}, nil
+}
+
+func hasBuildx(ctx context.Context) bool {
+	_, err := Docker(ctx, "buildx", "version")
+	return err == nil
 }
 
 // Close removes the builder's own tags. That also deletes an image whose other tags a later build has taken.

@@ -9,9 +9,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/moby/patternmatcher"
-	"github.com/moby/patternmatcher/ignorefile"
-
 	"skep/internal/stack/compose"
 )
 
@@ -40,12 +37,8 @@ func (s sourceSearch) inBuild(b *compose.Build) string {
 	if info, err := os.Stat(b.Dockerfile); err == nil && info.ModTime().After(s.since) {
 		return b.Dockerfile
 	}
-	for _, source := range b.Sources {
-		ignoreFiles := []string{filepath.Join(source, ".dockerignore")}
-		if source == b.Context && b.Dockerfile != "" {
-			ignoreFiles = slices.Insert(ignoreFiles, 0, b.Dockerfile+".dockerignore")
-		}
-		if newer := s.inFolder(realPath(source), readIgnoreFile(ignoreFiles)); newer != "" {
+	for _, c := range contextsOf(b) {
+		if newer := s.inContext(c); newer != "" {
 			return newer
 		}
 	}
@@ -57,24 +50,14 @@ func (s sourceSearch) inBuild(b *compose.Build) string {
 	return ""
 }
 
-// inFolder leaves out what it cannot read, because a build cannot read that either. The times of folders do not count,
-// because they also change when an editor saves a Compose file.
-func (s sourceSearch) inFolder(root string, ignored *patternmatcher.PatternMatcher) (newer string) {
-	_ = filepath.WalkDir(root, func(path string, entry fs.DirEntry, _ error) error { // the function returns no error
-		if entry == nil {
-			return nil
-		}
-		name := strings.TrimPrefix(path, root+string(filepath.Separator))
-		isIgnored, _ := ignored.MatchesOrParentMatches(name)
-		isIgnored = isIgnored && path != root
+// inContext does not count the times of folders, because they also change when an editor saves a Compose file.
+func (s sourceSearch) inContext(c buildContext) (newer string) {
+	c.walk(func(path string, entry fs.DirEntry) error {
 		isExcluded := entry.Name() == ".git" || s.excludes(path)
-		if entry.IsDir() {
-			if isExcluded || isIgnored && !ignored.Exclusions() { // a pattern with "!" may bring back a file below it
-				return fs.SkipDir
-			}
-			return nil
+		if entry.IsDir() && isExcluded {
+			return fs.SkipDir
 		}
-		if isExcluded || isIgnored || s.isSettings(entry.Name()) {
+		if entry.IsDir() || isExcluded || s.isSettings(entry.Name()) {
 			return nil
 		}
 		if info, err := entry.Info(); err == nil && info.ModTime().After(s.since) {
@@ -90,31 +73,4 @@ func (s sourceSearch) excludes(path string) bool {
 	return slices.ContainsFunc(s.excluded, func(excluded string) bool {
 		return path == excluded || strings.HasPrefix(path, excluded+string(filepath.Separator))
 	})
-}
-
-// readIgnoreFile returns the patterns of the first of these files that exists. An invalid file excludes nothing.
-func readIgnoreFile(paths []string) *patternmatcher.PatternMatcher {
-	for _, path := range paths {
-		text, err := os.ReadFile(path)
-		if err != nil {
-			continue
-		}
-		patterns, _ := ignorefile.ReadAll(strings.NewReader(string(text)))
-		if matcher, err := patternmatcher.New(patterns); err == nil {
-			return matcher
-		}
-		break
-	}
-	return &patternmatcher.PatternMatcher{}
-}
-
-// realPath returns the absolute path of a file without symbolic links, as far as it can be resolved.
-func realPath(path string) string {
-	if absolute, err := filepath.Abs(path); err == nil {
-		path = absolute
-	}
-	if resolved, err := filepath.EvalSymlinks(path); err == nil {
-		return resolved
-	}
-	return path
 }
