@@ -39,11 +39,12 @@ the managers and the nodes with data, and writes the recovery file.
 REPOSITORY is s3:https://HOST/BUCKET, sftp:USER@HOST:/PATH, rest:https://HOST/PATH, or the
 absolute path of a folder that every node has mounted. The storage may be append-only.
 
-The recovery file is all that you need after losing every machine. To change the settings
-or the credentials, or to attach another swarm, run the command again with the same file.
+The recovery file is all that you need after losing every machine. Write it outside your
+projects. To change the settings or the credentials, or to attach another swarm, run the
+command again with the same file.
 An existing file must belong to REPOSITORY, and its keys are reused.`,
-		Example: `  swarmctl backup init s3:https://s3.example.com/shop --env-file s3.env --key-out recovery.env
-  swarmctl backup init sftp:backup@nas:/srv/shop --ssh-key id_ed25519 --key-out recovery.env`,
+		Example: `  swarmctl backup init s3:https://s3.example.com/shop --env-file ~/s3.env --key-out ~/recovery.env
+  swarmctl backup init sftp:backup@nas:/srv/shop --ssh-key ~/.ssh/backup --key-out ~/recovery.env`,
 		RunE: func(c *cobra.Command, args []string) (err error) {
 			for _, name := range []string{"key-out", "env-file", "ssh-key", "schedule", "timezone", "keep"} {
 				if value, _ := c.Flags().GetString(name); value == "" && (c.Flags().Changed(name) || name == "key-out") {

@@ -37,13 +37,13 @@ func (a *app) backupKeyWarner(ctx context.Context) func(nodeID, name string) {
 
 // replaceCredentials returns the steps for the type of a repository.
 func replaceCredentials(location string) string {
-	const revoke = "%s, run 'swarmctl backup init %s %s --key-out recovery.env', and revoke the old %s"
+	const revoke = "%s, run 'swarmctl backup init %s %s --key-out ~/recovery.env', and revoke the old %s"
 	switch {
 	case path.IsAbs(location):
 		return "make sure that it can no longer mount " + location
 	case strings.Contains(location, ":***@"):
-		return "change the password at the storage and in RESTIC_REPOSITORY in recovery.env, " +
-			`and run '. ./recovery.env; swarmctl backup init "$RESTIC_REPOSITORY" --key-out recovery.env'`
+		return "change the password at the storage and in RESTIC_REPOSITORY in ~/recovery.env, " +
+			`and run '. ~/recovery.env; swarmctl backup init "$RESTIC_REPOSITORY" --key-out ~/recovery.env'`
 	case strings.HasPrefix(location, "sftp:"):
 		return fmt.Sprintf(revoke, "have the server accept a new key", escape.Argument(location), "--ssh-key FILE", "key")
 	}

@@ -30,7 +30,7 @@ It saves no volume or folder: 'swarmctl backup init' sets up backups of those.
 The backup holds all objects, including secrets and the CA key. FILE must not
 exist; - means standard output. Unless a key is given, a new one is printed on
 standard output. The backup cannot be restored without it.`,
-		Example: "  swarmctl cluster backup first.backup > backup.key\n  swarmctl cluster backup second.backup --key-file backup.key",
+		Example: "  swarmctl cluster backup first.backup > ~/backup.key\n  swarmctl cluster backup second.backup --key-file ~/backup.key",
 	}
 	c.Flags().StringVar(&keyFile, "key-file", "", "Encrypt with the backup key in `FILE`")
 	c.Flags().StringVar(&publicKey, "public-key", "", "Encrypt with the public `KEY` (age1...) of a backup key")

@@ -28,7 +28,7 @@ A command uses the first server that is a manager with a leader. The takeover
 commands, 'cluster leave' and 'cluster unlock' act on one node, and use only the
 first server.`,
 		Example: `  swarmctl context create prod -H ssh://root@m1.example.com -H ssh://root@m2.example.com
-  swarmctl context create ci -H tcp://m1.example.com:4243 --cert-path ./ci`,
+  swarmctl context create ci -H tcp://m1.example.com:4243 --cert-path ~/skep-users/ci`,
 	}
 	certPath := c.Flags().String("cert-path", "", "`DIR` with the certificate for tcp:// servers (env SWARM_CERT_PATH)")
 	c.RunE = func(_ *cobra.Command, args []string) (err error) {

@@ -41,8 +41,8 @@ func newUserCreateCommand(a *app) *cobra.Command {
 The user can connect to every manager that runs with --listen-user-api. Point
 SWARM_CERT_PATH or DOCKER_CERT_PATH at the directory. The key is generated here and
 is not sent to the swarm.`,
-		Example: `  swarmctl user create ci --role deploy --stack shop --allow-network proxy --out ./ci
-  swarmctl user create support --role read --ttl 24h --out ./support`,
+		Example: `  swarmctl user create ci --role deploy --stack shop --allow-network proxy --out ~/skep-users/ci
+  swarmctl user create support --role read --ttl 24h --out ~/skep-users/support`,
 	}
 	rights, output := addRightsFlags(c.Flags()), addCertificateFlags(c.Flags())
 	c.RunE = func(c *cobra.Command, args []string) error {
@@ -74,7 +74,7 @@ func newUserRenewCommand(a *app) *cobra.Command {
 
 Earlier certificates work until they expire. To revoke them, remove the user and
 create it again.`,
-		Example: "  swarmctl user renew ci --out ./ci",
+		Example: "  swarmctl user renew ci --out ~/skep-users/ci",
 	}
 	output := addCertificateFlags(c.Flags())
 	c.RunE = func(c *cobra.Command, args []string) error {

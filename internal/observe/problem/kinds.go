@@ -443,7 +443,7 @@ var declarations = [kindCount]declaration{
 
 	NoBackups: {
 		name: "no-backups", severity: note,
-		remedy: "choose a repository with 'swarmctl backup init REPOSITORY --key-out recovery.env'",
+		remedy: "choose a repository with 'swarmctl backup init REPOSITORY --key-out ~/recovery.env'",
 	},
 	BackupsSuspended: {
 		name: "backups-suspended", severity: warning,
