@@ -63,7 +63,9 @@ test-upgrade: apidiff test-upgrade-latest test-upgrade-first test-upgrade-betwee
 test-upgrade-latest: commands latest-release ## Upgrade a running swarm from the latest release, and go back.
 	$(UPGRADE_TEST) -run=/$(LATEST) $(TESTFLAGS)
 test-upgrade-first: commands first-release ## The same from the first release.
-	$(UPGRADE_TEST) -run=/$(EARLIEST) $(TESTFLAGS)
+	$(UPGRADE_TEST) -run='/$(EARLIEST)|^TestManagersUpgradeTogether$$' $(TESTFLAGS)
+# TestManagersUpgradeTogether also starts from 0.11.0.
+test-upgrade-first: $(SKEP_CACHE)/release-59bb0a97/swarmd
 
 .PHONY: test-processes rollout test-memory
 test-processes: ## Scripts with real swarmd processes.

@@ -190,7 +190,8 @@ func TestOnlyTheSoakBuildsTheReleasesBetweenTheFirstAndTheLatest(t *testing.T) {
 		commands := dryRun(t, append(targets, "SKEP_CACHE="+t.TempDir()))
 		return slices.Sorted(slices.Values(submatches(`tools/build-release (\w+)`, commands)))
 	}
-	want := slices.Sorted(slices.Values([]string{releases[0], releases[len(releases)-1]}))
+	const upgradedTogether = "59bb0a97" // 0.11.0, for TestManagersUpgradeTogether
+	want := slices.Sorted(slices.Values([]string{releases[0], upgradedTogether, releases[len(releases)-1]}))
 	if got := built(append(planned(t, "release"), ciTargets(t)...)); !slices.Equal(got, want) {
 		t.Errorf("the release check and CI build %v, want %v", got, want)
 	}

@@ -165,9 +165,14 @@ func (c *cluster) spawn(n *node, program string, args ...string) *exec.Cmd {
 	return cmd
 }
 
-// start runs the swarmd in bin and waits until it is running. A restarted manager must come up
-// locked.
+// start launches a node and waits until it is running.
 func (c *cluster) start(n *node, bin string, flags ...string) {
+	c.launch(n, bin, flags...)
+	c.awaitState(n, skep.StatusResponse_RUNNING)
+}
+
+// launch runs the swarmd in bin. A restarted manager must come up locked, and is unlocked.
+func (c *cluster) launch(n *node, bin string, flags ...string) {
 	locked := n.process != nil && slices.Contains(c.managers, n)
 	flags = append(flags, n.flags...)
 	n.process = c.spawn(n, filepath.Join(bin, "swarmd"), append(flags, "--hostname", n.name, "--state-dir", n.name, "--gossip", "off",
@@ -176,7 +181,6 @@ func (c *cluster) start(n *node, bin string, flags ...string) {
 		c.awaitState(n, skep.StatusResponse_LOCKED)
 		must(n.Local.Unlock(c.context(), &skep.UnlockRequest{UnlockKey: c.unlockKey}))(c.t)
 	}
-	c.awaitState(n, skep.StatusResponse_RUNNING)
 }
 
 func (c *cluster) stop(n *node) {
