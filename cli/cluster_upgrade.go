@@ -13,6 +13,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/ca"
+	"skep/internal/feature"
 	"skep/internal/sys/hostsetup"
 	"skep/internal/text/escape"
 )
@@ -32,8 +33,12 @@ func newClusterUpgradeCommand(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use: "upgrade [ssh://USER@HOST...]", Short: "Upgrade Skep on every machine, one at a time", Args: arguments(0, -1),
 		Long: `Upgrade Skep on every machine over ssh, one at a time and with the leader last.
-Tasks keep running, and locked managers are unlocked. Before the first restart, the
-swarm's state is saved in the working directory, and the key to that file is printed.
+Tasks keep running, and locked managers are unlocked. Before the first manager restarts,
+the swarm's state is saved in the working directory, and the key to that file is printed.
+Once every manager is upgraded, only that file leads back to the earlier release.
+
+A single manager may be several releases behind, and then comes first. If one of
+several managers is, nothing changes, and the steps to take are printed.
 
 Nothing changes unless the managers are healthy and ssh reaches every node that is up.
 A node is tried at its address in the swarm, with the ssh user of the context. Name
@@ -60,6 +65,9 @@ func (u *upgrade) run(ctx context.Context, urls []string) error {
 	if u.before, err = u.readHealth(ctx); err != nil {
 		return err
 	}
+	if err := tooFarBehind(u.before); err != nil && len(u.before.Managers) > 1 {
+		return exitf(ExitFailed, "nothing was changed, because %s", err)
+	}
 	if fault := cmp.Or(managersFault(u.before), stoppedSwarmd(u.before)); fault != "" {
 		return exitf(ExitFailed, "nothing was changed, because %s: see 'swarmctl cluster health'", escape.Line(fault))
 	}
@@ -76,8 +84,7 @@ func (u *upgrade) run(ctx context.Context, urls []string) error {
 		return err
 	}
 	for len(machines) > 0 {
-		// A restart may change the leader.
-		next := max(0, slices.IndexFunc(machines, func(m *upgradedMachine) bool { return m.node.Id != u.health.LeaderNodeId }))
+		next := u.nextMachine(machines)
 		m := machines[next]
 		machines = slices.Delete(machines, next, next+1)
 		if err := u.upgradeMachine(ctx, m); ctx.Err() != nil {
@@ -99,6 +106,28 @@ func (u *upgrade) run(ctx context.Context, urls []string) error {
 	return nil
 }
 
+// tooFarBehind returns an error if a manager cannot run beside one of this release.
+func tooFarBehind(h *skep.ClusterHealthResponse) error {
+	for _, m := range h.Managers {
+		if m.Version == "" { // the leader has not heard from it
+			continue
+		}
+		if err := feature.CheckRollingUpgrade("manager "+escape.Line(cmp.Or(m.Hostname, m.NodeId)), escape.Line(m.Version)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// nextMachine returns the index of the machine to upgrade now. The machines are listed with the managers first.
+func (u *upgrade) nextMachine(machines []*upgradedMachine) int {
+	if tooFarBehind(u.health) != nil { // an upgraded worker could not work with the only manager
+		return 0
+	}
+	// A restart may change the leader.
+	return max(0, slices.IndexFunc(machines, func(m *upgradedMachine) bool { return m.node.Id != u.health.LeaderNodeId }))
+}
+
 func (u *upgrade) upgradeMachine(ctx context.Context, m *upgradedMachine) error {
 	announce := func(title string) { fmt.Fprintf(u.Out, "== %s: %s\n", nodeName(m.node), escape.Line(title)) }
 	if announce(m.install.Title + " over " + m.server.String()); u.dryRun {
@@ -117,7 +146,7 @@ func (u *upgrade) upgradeMachine(ctx context.Context, m *upgradedMachine) error 
 		announce("Runs " + m.version + " already")
 		return nil
 	}
-	if err := u.saveState(ctx); err != nil {
+	if err := u.saveStateBefore(ctx, m); err != nil {
 		return fmt.Errorf("save the swarm's state: %w", err)
 	}
 	key, err := u.unlockKeyFor(ctx, m.node)
@@ -136,9 +165,10 @@ func (u *upgrade) upgradeMachine(ctx context.Context, m *upgradedMachine) error 
 	return nil
 }
 
-// saveState saves the swarm's state once.
-func (u *upgrade) saveState(ctx context.Context) error {
-	if u.saved {
+// saveStateBefore saves the swarm's state before the first manager restarts. A later run that finds only workers to
+// upgrade saves nothing, because the earlier release could not restore that file. No run replaces an existing file.
+func (u *upgrade) saveStateBefore(ctx context.Context, m *upgradedMachine) error {
+	if u.saved || !u.isManager(m.node) {
 		return nil
 	}
 	u.saved = true
@@ -146,10 +176,13 @@ func (u *upgrade) saveState(ctx context.Context) error {
 	return u.backupWithNewKey(ctx, time.Now().Format("skep-before-upgrade-20060102-150405.000")+".backup")
 }
 
+func (u *upgrade) isManager(n *api.Node) bool {
+	return slices.ContainsFunc(u.health.Managers, func(m *skep.ManagerHealth) bool { return m.NodeId == n.Id })
+}
+
 // unlockKeyFor returns "" if n needs no key.
 func (u *upgrade) unlockKeyFor(ctx context.Context, n *api.Node) (string, error) {
-	isManager := slices.ContainsFunc(u.health.Managers, func(m *skep.ManagerHealth) bool { return m.NodeId == n.Id })
-	if !u.health.Autolock || !isManager {
+	if !u.health.Autolock || !u.isManager(n) {
 		return "", nil
 	}
 	return u.fetchUnlockKey(ctx)

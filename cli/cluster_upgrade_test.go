@@ -6,7 +6,9 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/feature"
 	"skep/internal/observe/problem"
+	"skep/internal/sys/version"
 )
 
 // cmd/swarmd has the script in which a swarm is upgraded.
@@ -15,9 +17,38 @@ func TestUpgradeNeedsEveryManager(t *testing.T) {
 	t.Setenv("PATH", t.TempDir())
 	synctest.Test(t, func(t *testing.T) {
 		s := newSwarm(t, 3, 0)
+		for i := range s.raft.Members {
+			s.raft.Members[i].Version = version.String()
+		}
 		s.raft.Members[2].Reachability = api.RaftMemberStatus_UNREACHABLE
 		s.ctl("cluster", "upgrade").expect(t, ExitFailed, "nothing was changed, because manager host-m3 is not reachable")
 	})
+}
+
+func TestUpgradeRefusesSeveralManagersThatAreTooFarBehind(t *testing.T) {
+	t.Setenv("PATH", t.TempDir())
+	synctest.Test(t, func(t *testing.T) {
+		s := newSwarm(t, 3, 0)
+		for i := range s.raft.Members {
+			s.raft.Members[i].Version = version.String()
+		}
+		s.raft.Members[1].Version = "0.11.0+59bb0a9"
+		s.raft.Members[2].Reachability = api.RaftMemberStatus_UNREACHABLE // it has been upgraded by hand, and refuses the others
+		want := feature.CheckRollingUpgrade("manager host-m2", "0.11.0+59bb0a9")
+		s.ctl("cluster", "upgrade").expect(t, ExitFailed, "nothing was changed, because "+want.Error())
+	})
+}
+
+func TestUpgradeBeginsWithASingleManagerThatIsFarBehind(t *testing.T) {
+	machines := []*upgradedMachine{{node: &api.Node{Id: "m1"}}, {node: &api.Node{Id: "w1"}}}
+	for managerVersion, want := range map[string]string{"0.5.0+b2929b8": "m1", version.String(): "w1"} {
+		u := &upgrade{health: &skep.ClusterHealthResponse{
+			LeaderNodeId: "m1", Managers: []*skep.ManagerHealth{{NodeId: "m1", Version: managerVersion}},
+		}}
+		if got := machines[u.nextMachine(machines)].node.Id; got != want {
+			t.Errorf("with a manager of %s, %s comes first", managerVersion, got)
+		}
+	}
 }
 
 func TestUpgradeStopsOnlyAtNewFaults(t *testing.T) {

@@ -6,7 +6,6 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/feature"
 	"skep/internal/images/imageserver"
 	"skep/internal/images/layers"
 )
@@ -15,12 +14,6 @@ func (m *Manager) newImages() *imageserver.Server {
 	return &imageserver.Server{
 		Store: m.store, Layers: layers.Open(m.cfg.FS, path.Dir(m.cfg.Dir)), Managers: m.imageHolders,
 		ReadBarrier: m.Leadership().ReadBarrier, Log: m.cfg.Log,
-		Supported: func(before bool) error {
-			if before {
-				return m.features.StillSupported(feature.ImagesCapability)
-			}
-			return m.features.Supported(feature.ImagesCapability)
-		},
 	}
 }
 

@@ -13,7 +13,6 @@ import (
 	"skep/internal/backup/restore"
 	"skep/internal/docker/endedtasks"
 	"skep/internal/docker/hostsettings"
-	"skep/internal/feature"
 	"skep/internal/images/restoredimage"
 	"skep/internal/move"
 	"skep/internal/sites/readiness"
@@ -155,6 +154,7 @@ func (m *Manager) serve(ctx context.Context) error {
 		m.forcing = false
 		m.warnOfRevivedUsers(ctx)
 	}
+	m.openGate(ctx) // a single manager serves no request without the record
 	group, ctx := errgroup.WithContext(ctx)
 	for _, p := range m.components() {
 		group.Go(func() error {
@@ -186,10 +186,7 @@ func (m *Manager) serve(ctx context.Context) error {
 
 func (m *Manager) leaderComponents() []component {
 	listeners := &readiness.Watcher{Store: m.store, Ask: m.services.links.Ask, Log: m.cfg.Log}
-	markers := &sitecheck.Markers{
-		Store: m.store, Ask: m.services.links.Ask, Log: m.cfg.Log,
-		Supported: func() error { return m.features.StillSupported(feature.RouteMarkersCapability) },
-	}
+	markers := &sitecheck.Markers{Store: m.store, Ask: m.services.links.Ask, Mixed: m.Mixed, Log: m.cfg.Log}
 	hostTasks := &hostsettings.Keeper{Store: m.store, Ask: m.services.links.Ask, Log: m.cfg.Log}
 	endedTasks := &endedtasks.Keeper{Store: m.store, Ask: m.services.links.Ask, Log: m.cfg.Log}
 	components := []component{

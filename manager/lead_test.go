@@ -31,6 +31,8 @@ type swarm struct {
 	cluster string
 	ended   map[*Manager]chan error
 	stop    []func()
+	// version is that of the managers that are added from now on. Empty means this build's.
+	version string
 }
 
 func newSwarm() *swarm {
@@ -51,7 +53,7 @@ func (s *swarm) add(t *testing.T, name, ip string, prepare ...func(*Manager)) *M
 	id := s.identity(t, name, now)
 	host := s.net.AddHost(name, ip)
 	cfg := Config{
-		Identity: id, FS: vfs.NewMem(), Dir: "raft", Addr: ip + ":4242", Log: slog.New(slog.NewTextHandler(t.Output(), nil)),
+		Identity: id, FS: vfs.NewMem(), Dir: "raft", Version: s.version, Addr: ip + ":4242", Log: slog.New(slog.NewTextHandler(t.Output(), nil)),
 		Dial: func(addr string) (*grpc.ClientConn, error) {
 			return grpc.NewClient("passthrough:///"+addr, grpc.WithTransportCredentials(id.ClientCredentials(ca.ManagerOU)),
 				grpc.WithContextDialer(func(ctx context.Context, addr string) (net.Conn, error) { return host.DialContext(ctx, "tcp", addr) }))

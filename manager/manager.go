@@ -21,6 +21,7 @@ import (
 	"skep/control/issuer"
 	"skep/gossip"
 	"skep/internal/feature"
+	"skep/internal/feature/previous"
 	"skep/internal/health/statemetrics"
 	"skep/internal/observe/loghandler"
 	"skep/internal/sys/version"
@@ -87,8 +88,11 @@ type Config struct {
 	Takeover bool
 	// DescribeHost, if set, identifies this node's engine and sockets for a takeover.
 	DescribeHost func(context.Context) (*skep.DescribeHostResponse, error)
-	// Version is reported to other managers.
+	// Version is reported to other managers. It defaults to version.String().
 	Version string
+	// Upgraded, if set, is called once every manager runs a release, and again at later starts. From then on, earlier
+	// releases must refuse this manager's state.
+	Upgraded func(version.Release) error
 	// Refused, if set, returns why the other managers reject this node, or "" if they do not.
 	Refused func() string
 	// Now is the clock for certificates and stored timestamps. It defaults to time.Now.
@@ -107,7 +111,7 @@ type Manager struct {
 	raft       atomic.Pointer[raft.Node]
 	transport  *transport.Transport
 	conns      peerPools
-	builds     builds
+	versions   peerVersions
 	features   *feature.Gate
 	audit      *audit.Log
 	divergence *divergence
@@ -140,6 +144,8 @@ type Manager struct {
 	takeover *takeover.Server
 	// mixed is true while the swarm has Docker managers.
 	mixed atomic.Bool
+	// release is the value of Release.
+	release atomic.Uint32
 	// dockerWeight is their selection weight while a takeover steers the nodes, and otherwise 0.
 	dockerWeight atomic.Int64
 }
@@ -170,12 +176,17 @@ func New(cfg Config) (*Manager, error) {
 	if cfg.Opened == nil {
 		cfg.Opened = func(uint64) error { return nil }
 	}
+	if cfg.Upgraded == nil {
+		cfg.Upgraded = func(version.Release) error { return nil }
+	}
+	if cfg.Version == "" {
+		cfg.Version = version.String()
+	}
 	m := &Manager{cfg: cfg, forcing: cfg.ForceNew, stopping: make(chan struct{}), removed: make(chan struct{}), conns: peerPools{dial: cfg.Dial}}
 	cfg.Log = slog.New(loghandler.NameNodes(cfg.Log.Handler(), m.hostname))
 	m.cfg.Log = cfg.Log
-	m.features = feature.NewGate(feature.Table(), featureSwarm{m})
-	m.features.Read = func() *store.Snapshot { return m.store.Read() }
-	m.builds.set(cfg.Identity.NodeID(), m.localBuild())
+	m.features = feature.NewGate(feature.Table(), m)
+	m.versions.set(cfg.Identity.NodeID(), cfg.Version)
 	m.writes = make(chan struct{}, 1)
 	m.store = store.New(store.Config{Now: cfg.Now, Logger: cfg.Log, Metrics: cfg.Metrics})
 	m.audit = audit.New(m.store, m.Leadership(), cfg.Log)
@@ -188,7 +199,8 @@ func New(cfg Config) (*Manager, error) {
 	}
 	var err error
 	if m.transport, err = transport.New(transport.Config{
-		Build: m.localBuild(), Addr: cfg.Addr, Dial: cfg.Dial, Connect: cfg.Connect, Elsewhere: cfg.Managers, Log: cfg.Log, Metrics: cfg.Metrics,
+		Build: &skep.Build{Version: cfg.Version, Capabilities: previous.Capabilities()}, Admit: m.checkPeer,
+		Addr: cfg.Addr, Dial: cfg.Dial, Connect: cfg.Connect, Elsewhere: cfg.Managers, Log: cfg.Log, Metrics: cfg.Metrics,
 		StockSnapshot: m.openDockerSnapshot,
 	}); err != nil {
 		return nil, err
@@ -279,6 +291,9 @@ func (m *Manager) NotReadyReason() string {
 		return failure
 	}
 	if leader, _ := m.leader.get(); leader == (rpc.LeaderInfo{}) {
+		if err := m.checkMembers(); err != nil {
+			return err.Error()
+		}
 		return "waiting for a leader to be elected"
 	}
 	return ""
@@ -348,6 +363,7 @@ func (m *Manager) Run(ctx context.Context) error {
 	group.Go(func() error { m.followHostnames(ctx); return nil })
 	group.Go(func() error { m.publishAddress(ctx); return nil })
 	group.Go(func() error { m.followTuning(ctx); return nil })
+	group.Go(func() error { m.followRelease(ctx); return nil })
 	group.Go(func() error { m.audit.Run(ctx); return nil })
 	group.Go(func() error { m.services.images.Follow(ctx); return nil })
 	group.Go(func() error { m.runGossip(ctx); return nil })

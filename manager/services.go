@@ -29,7 +29,6 @@ import (
 	"skep/internal/docker/hostserver"
 	"skep/internal/docker/logins"
 	"skep/internal/docker/pairserver"
-	"skep/internal/feature"
 	"skep/internal/health"
 	"skep/internal/health/netcheck"
 	"skep/internal/health/notify"
@@ -135,6 +134,7 @@ func (m *Manager) newServices(external *ca.External) services {
 			CheckEncryption: canEncrypt,
 			Members:         group{m}.Members,
 			Learners:        group{m}.Learners,
+			Promotable:      m.checkPromotion,
 			NewJoinToken:    m.newJoinToken,
 			External:        external,
 			Now:             m.cfg.Now,
@@ -146,7 +146,7 @@ func (m *Manager) newServices(external *ca.External) services {
 			Store: m.store, ClusterID: cluster, Now: m.cfg.Now,
 			Raft: m.raftHealth, Changed: group{m}.Changed, Ask: links.Ask, Images: images.Shortages,
 		}),
-		ca:       caserver.New(caserver.Config{Store: m.store, ClusterID: cluster, NewID: newID}),
+		ca:       caserver.New(caserver.Config{Store: m.store, ClusterID: cluster, NewID: newID, CheckManager: m.checkJoining}),
 		recovery: recovery.New(recovery.Config{Store: m.store, ClusterID: cluster, Now: m.cfg.Now}),
 		links:    links,
 		disks:    disks,
@@ -188,13 +188,15 @@ func (m *Manager) Register(r grpc.ServiceRegistrar) {
 	m.registerShared(r)
 	member := &raftserver.Raft{
 		Members: group{m}.Members, Removed: group{m}.Removed, Member: lazyMember{m}, Hashes: m.divergence.receive,
-		Connected: m.builds.set, Found: m.transport.Found, Reached: m.transport.Address, Metrics: m.services.rejected,
+		Connected: m.peerConnected, Admit: m.checkPeer, Found: m.transport.Found, Reached: m.transport.Address, Metrics: m.services.rejected,
 		Restore: m.receiveDockerSnapshot,
 	}
 	api.RegisterRaftServer(r, member)
 	skep.RegisterDiskServer(r, diskServer{m: m})
 	skep.RegisterReplicationServer(r, &raftserver.Replication{Raft: member})
-	api.RegisterRaftMembershipServer(r, &raftserver.Membership{Group: group{m}, Store: m.store, Dial: m.cfg.Dial, AdmitsEngines: m.admitsEngines})
+	api.RegisterRaftMembershipServer(r, &raftserver.Membership{
+		Group: group{m}, Store: m.store, Dial: m.cfg.Dial, AdmitsEngines: m.admitsEngines, CheckVersion: m.checkJoining,
+	})
 }
 
 // RegisterLocal registers the services offered on the control socket, which exclude raft.
@@ -221,8 +223,6 @@ func (m *Manager) registerShared(r grpc.ServiceRegistrar) {
 	skep.RegisterLocalVolumesServer(r, s.inventory)
 	skep.RegisterVolumeMovesServer(r, &move.Server{
 		Store: m.store, Mover: s.mover, Current: m.oncePaired, NewID: newID, Now: m.cfg.Now, DiscardReplaced: s.restorer.DiscardReplaced,
-		SupportsPins:   func() error { return m.features.Supported(feature.PinMovesCapability) },
-		SupportsStacks: func() error { return m.features.Supported(feature.StackMovesCapability) },
 		TakenPorts: func(ctx context.Context, current *store.Snapshot, services []*api.Service, n *api.Node) []string {
 			return plan.TakenPorts(ctx, s.mover.Nodes.Ask, current, services, n)
 		},
@@ -267,8 +267,7 @@ func (m *Manager) registerShared(r grpc.ServiceRegistrar) {
 	api.RegisterResourceAllocatorServer(r, &resourceapi.Server{Store: m.store, NewID: newID})
 	skep.RegisterPairingServer(r, &pairserver.Server{
 		Store: m.store, ClusterID: m.cfg.Identity.ClusterID(), Challenge: s.dispatcher.Challenge,
-		Supported: func() error { return m.features.Supported(feature.PairingCapability) },
-		Members:   group{m}.Members,
+		Members: group{m}.Members,
 		RemoveNode: func(ctx context.Context, id string) error {
 			_, err := s.control.RemoveNode(ctx, &api.RemoveNodeRequest{NodeId: id, Force: true})
 			return err

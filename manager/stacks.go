@@ -2,7 +2,6 @@ package manager
 
 import (
 	"context"
-	"errors"
 	"log/slog"
 	"time"
 
@@ -11,7 +10,6 @@ import (
 	"skep/internal/backup/runs"
 	"skep/internal/docker/logins"
 	"skep/internal/docker/reservednames"
-	"skep/internal/feature"
 	"skep/internal/images/imageserver"
 	"skep/internal/observe/logstream"
 	"skep/internal/stack"
@@ -34,8 +32,7 @@ func (m *Manager) newStacks(
 		Control: func(over *store.Store) api.ControlServer { return m.services.control.WithStore(over) },
 	}
 	deploys := leader.New(planner, leader.Config{
-		Supported: m.supportsDeploys,
-		Operable:  m.supportsOperation,
+		Mixed: m.Mixed,
 		Audit: func(ctx context.Context) context.Context {
 			return m.audit.Recording(ctx, skep.Stacks_Apply_FullMethodName)
 		},
@@ -74,23 +71,4 @@ func (m *Manager) taskReader(ctx context.Context) converge.Reader {
 			return e.GetCheckOutput()
 		},
 	}
-}
-
-// supportsDeploys lets the leader go on running deploys while a manager is down.
-func (m *Manager) supportsDeploys(before bool) error {
-	switch {
-	case (featureSwarm{m}).Mixed():
-		return errors.New("the swarm has Docker managers")
-	case before:
-		return m.features.StillSupported(feature.DeploysCapability)
-	}
-	return m.features.Supported(feature.DeploysCapability)
-}
-
-// supportsOperation lets a stack start while a manager is down. A stop lasts until that manager may lead again.
-func (m *Manager) supportsOperation(operation skep.StackDeploy_Operation) error {
-	if operation == skep.StackDeploy_STOP {
-		return m.features.Supported(feature.StackOperationsCapability)
-	}
-	return m.features.StillSupported(feature.StackOperationsCapability)
 }

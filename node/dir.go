@@ -18,12 +18,13 @@ import (
 	"skep/internal/machine/hostfolders"
 	"skep/internal/machine/imagehistory"
 	"skep/internal/machine/localdisk"
+	"skep/internal/sys/version"
 	"skep/vfs"
 )
 
-// format is the layout version of the state directory. swarmd opens older formats and
-// rejects newer ones.
-const format = 1
+// baseFormat is the format of a state directory that every release opens, such as a worker's. The format of a manager's
+// directory is the release to which all managers have been upgraded. swarmd rejects a format above its own release.
+const baseFormat = 1
 
 const (
 	stateFile    = "state.json"
@@ -36,7 +37,7 @@ const (
 // state is the content of state.json: what a node needs before it can contact a
 // manager.
 type state struct {
-	Format int `json:"format"`
+	Format version.Release `json:"format"`
 	// Managers are the last known manager addresses, sorted.
 	Managers []string `json:"managers"`
 	// RaftID is the node's raft member ID, or 0 if it has no raft log. A member that has
@@ -129,8 +130,9 @@ func (d *stateDir) check() error {
 		return fmt.Errorf("%s is not empty and is not a state directory: %s; give --state-dir an empty or a new directory", d.path, stateDirHint)
 	case err != nil:
 		return err
-	case s.Format > format:
-		return fmt.Errorf("state directory %s has format %d, this swarmd reads up to %d: it was written by a newer swarmd; run that one", d.path, s.Format, format)
+	case s.Format > version.Current:
+		return fmt.Errorf("state directory %s has format %d, this swarmd reads up to %d: a newer swarmd has upgraded it; "+
+			"run that one, or move the directory aside and restore the backup from before the upgrade", d.path, s.Format, version.Current)
 	}
 	return nil
 }
@@ -157,7 +159,7 @@ func (d *stateDir) load() (state, error) {
 	if err != nil {
 		return s, err
 	}
-	if err := json.Unmarshal(data, &s); err != nil || s.Format < 1 {
+	if err := json.Unmarshal(data, &s); err != nil || s.Format < baseFormat {
 		return s, fmt.Errorf("%s is damaged or was not written by swarmd (%s); restore it, or start over with an empty --state-dir", d.join(stateFile), stateDirHint)
 	}
 	return s, nil
@@ -174,9 +176,18 @@ func (d *stateDir) edit(f func(*state) bool) error {
 	return d.save(s)
 }
 
+// setFormat changes the format of the directory, unless it already has that one.
+func (d *stateDir) setFormat(format version.Release) error {
+	return d.edit(func(s *state) bool {
+		changed := s.Format != format
+		s.Format = format
+		return changed
+	})
+}
+
 // save atomically replaces state.json.
 func (d *stateDir) save(s state) error {
-	s.Format = format
+	s.Format = max(s.Format, baseFormat)
 	slices.Sort(s.Managers)
 	data, err := json.MarshalIndent(s, "", "  ")
 	if err != nil {

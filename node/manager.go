@@ -91,7 +91,7 @@ func (n *node) newManager(ctx context.Context, addr string, metrics *scopedRegis
 	}
 	cfg := manager.Config{
 		Identity: n.identity, FS: n.machine.FS, Dir: n.dir.join(raftDir), RaftKey: *keys.Write(), OldRaftKeys: keys.Read(),
-		Addr: addr, Now: n.cfg.Now, Log: n.cfg.Log, Version: n.cfg.Version,
+		Addr: addr, Now: n.cfg.Now, Log: n.cfg.Log, Version: n.cfg.Version, Upgraded: n.dir.setFormat,
 		Dial: n.conn.dialManager, Connect: n.machine.Dial, Managers: n.conn.otherManagers(addr), Opened: n.raftOpened, Refused: n.conn.denied, Settled: !n.joiningRaft,
 		ForceNew: force, Forced: n.recordForced, Unforced: ignoredReason, PluginDir: n.cfg.PluginDir, Gossip: gossipEnabled(n.cfg.Gossip, addr),
 		GossipYields: n.cfg.Gossip == "auto", Paired: n.engine != nil, PluginEngine: n.cfg.pluginEngine(),

@@ -45,6 +45,9 @@ func (n *node) deleteManagerState(ctx context.Context) error {
 			return fmt.Errorf("remove the raft log after demotion: %w", err)
 		}
 	}
+	if err := n.dir.setFormat(baseFormat); err != nil { // a worker may go back to an earlier release
+		return err
+	}
 	if had {
 		n.cfg.Log.InfoContext(ctx, "this node is a worker now", slog.String("node.id", n.identity.NodeID()))
 	}

@@ -246,10 +246,9 @@ func (x *Hello) GetBuild() *Build {
 // Build describes the software that a manager runs.
 type Build struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// For display only. Decisions are based on capabilities.
+	// Such as "0.12.0+ee4afd1". The receiver refuses a manager whose release is too old.
 	Version string `protobuf:"bytes,1,opt,name=version,proto3" json:"version,omitempty"`
-	// The optional features that the manager supports, such as "pairing". Receivers ignore
-	// capabilities that they do not know.
+	// The features that the manager supports. Only release 0.12.0 and earlier read them.
 	Capabilities  []string `protobuf:"bytes,2,rep,name=capabilities,proto3" json:"capabilities,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -299,6 +298,52 @@ func (x *Build) GetCapabilities() []string {
 	return nil
 }
 
+// SwarmRelease records that every manager has been upgraded. It is the payload of the resource of kind skep.release.
+type SwarmRelease struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The oldest release that a manager may run: 13 stands for 0.13.
+	Release       uint32 `protobuf:"varint,1,opt,name=release,proto3" json:"release,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SwarmRelease) Reset() {
+	*x = SwarmRelease{}
+	mi := &file_api_skep_replication_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SwarmRelease) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SwarmRelease) ProtoMessage() {}
+
+func (x *SwarmRelease) ProtoReflect() protoreflect.Message {
+	mi := &file_api_skep_replication_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SwarmRelease.ProtoReflect.Descriptor instead.
+func (*SwarmRelease) Descriptor() ([]byte, []int) {
+	return file_api_skep_replication_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *SwarmRelease) GetRelease() uint32 {
+	if x != nil {
+		return x.Release
+	}
+	return 0
+}
+
 // MessagesResponse acknowledges batches. The first response has no ack and signals that the
 // receiver is ready.
 type MessagesResponse struct {
@@ -313,7 +358,7 @@ type MessagesResponse struct {
 
 func (x *MessagesResponse) Reset() {
 	*x = MessagesResponse{}
-	mi := &file_api_skep_replication_proto_msgTypes[4]
+	mi := &file_api_skep_replication_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -325,7 +370,7 @@ func (x *MessagesResponse) String() string {
 func (*MessagesResponse) ProtoMessage() {}
 
 func (x *MessagesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_replication_proto_msgTypes[4]
+	mi := &file_api_skep_replication_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -338,7 +383,7 @@ func (x *MessagesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MessagesResponse.ProtoReflect.Descriptor instead.
 func (*MessagesResponse) Descriptor() ([]byte, []int) {
-	return file_api_skep_replication_proto_rawDescGZIP(), []int{4}
+	return file_api_skep_replication_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *MessagesResponse) GetAck() uint64 {
@@ -366,7 +411,7 @@ type StateHash struct {
 
 func (x *StateHash) Reset() {
 	*x = StateHash{}
-	mi := &file_api_skep_replication_proto_msgTypes[5]
+	mi := &file_api_skep_replication_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -378,7 +423,7 @@ func (x *StateHash) String() string {
 func (*StateHash) ProtoMessage() {}
 
 func (x *StateHash) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_replication_proto_msgTypes[5]
+	mi := &file_api_skep_replication_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -391,7 +436,7 @@ func (x *StateHash) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StateHash.ProtoReflect.Descriptor instead.
 func (*StateHash) Descriptor() ([]byte, []int) {
-	return file_api_skep_replication_proto_rawDescGZIP(), []int{5}
+	return file_api_skep_replication_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *StateHash) GetIndex() uint64 {
@@ -422,7 +467,7 @@ type SnapshotRequest struct {
 
 func (x *SnapshotRequest) Reset() {
 	*x = SnapshotRequest{}
-	mi := &file_api_skep_replication_proto_msgTypes[6]
+	mi := &file_api_skep_replication_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -434,7 +479,7 @@ func (x *SnapshotRequest) String() string {
 func (*SnapshotRequest) ProtoMessage() {}
 
 func (x *SnapshotRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_replication_proto_msgTypes[6]
+	mi := &file_api_skep_replication_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -447,7 +492,7 @@ func (x *SnapshotRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotRequest.ProtoReflect.Descriptor instead.
 func (*SnapshotRequest) Descriptor() ([]byte, []int) {
-	return file_api_skep_replication_proto_rawDescGZIP(), []int{6}
+	return file_api_skep_replication_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *SnapshotRequest) GetPart() isSnapshotRequest_Part {
@@ -524,7 +569,7 @@ type SnapshotHeader struct {
 
 func (x *SnapshotHeader) Reset() {
 	*x = SnapshotHeader{}
-	mi := &file_api_skep_replication_proto_msgTypes[7]
+	mi := &file_api_skep_replication_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -536,7 +581,7 @@ func (x *SnapshotHeader) String() string {
 func (*SnapshotHeader) ProtoMessage() {}
 
 func (x *SnapshotHeader) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_replication_proto_msgTypes[7]
+	mi := &file_api_skep_replication_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -549,7 +594,7 @@ func (x *SnapshotHeader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotHeader.ProtoReflect.Descriptor instead.
 func (*SnapshotHeader) Descriptor() ([]byte, []int) {
-	return file_api_skep_replication_proto_rawDescGZIP(), []int{7}
+	return file_api_skep_replication_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *SnapshotHeader) GetId() string {
@@ -602,7 +647,7 @@ type SnapshotChunk struct {
 
 func (x *SnapshotChunk) Reset() {
 	*x = SnapshotChunk{}
-	mi := &file_api_skep_replication_proto_msgTypes[8]
+	mi := &file_api_skep_replication_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -614,7 +659,7 @@ func (x *SnapshotChunk) String() string {
 func (*SnapshotChunk) ProtoMessage() {}
 
 func (x *SnapshotChunk) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_replication_proto_msgTypes[8]
+	mi := &file_api_skep_replication_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -627,7 +672,7 @@ func (x *SnapshotChunk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotChunk.ProtoReflect.Descriptor instead.
 func (*SnapshotChunk) Descriptor() ([]byte, []int) {
-	return file_api_skep_replication_proto_rawDescGZIP(), []int{8}
+	return file_api_skep_replication_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *SnapshotChunk) GetOffset() uint64 {
@@ -664,7 +709,7 @@ type SnapshotEnd struct {
 
 func (x *SnapshotEnd) Reset() {
 	*x = SnapshotEnd{}
-	mi := &file_api_skep_replication_proto_msgTypes[9]
+	mi := &file_api_skep_replication_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -676,7 +721,7 @@ func (x *SnapshotEnd) String() string {
 func (*SnapshotEnd) ProtoMessage() {}
 
 func (x *SnapshotEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_replication_proto_msgTypes[9]
+	mi := &file_api_skep_replication_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -689,7 +734,7 @@ func (x *SnapshotEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotEnd.ProtoReflect.Descriptor instead.
 func (*SnapshotEnd) Descriptor() ([]byte, []int) {
-	return file_api_skep_replication_proto_rawDescGZIP(), []int{9}
+	return file_api_skep_replication_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *SnapshotEnd) GetSize() uint64 {
@@ -718,7 +763,7 @@ type SnapshotResponse struct {
 
 func (x *SnapshotResponse) Reset() {
 	*x = SnapshotResponse{}
-	mi := &file_api_skep_replication_proto_msgTypes[10]
+	mi := &file_api_skep_replication_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -730,7 +775,7 @@ func (x *SnapshotResponse) String() string {
 func (*SnapshotResponse) ProtoMessage() {}
 
 func (x *SnapshotResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_replication_proto_msgTypes[10]
+	mi := &file_api_skep_replication_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -743,7 +788,7 @@ func (x *SnapshotResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotResponse.ProtoReflect.Descriptor instead.
 func (*SnapshotResponse) Descriptor() ([]byte, []int) {
-	return file_api_skep_replication_proto_rawDescGZIP(), []int{10}
+	return file_api_skep_replication_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *SnapshotResponse) GetOffset() uint64 {
@@ -783,7 +828,9 @@ const file_api_skep_replication_proto_rawDesc = "" +
 	"\x05build\x18\x04 \x01(\v2\x0e.skep.v1.BuildR\x05build\"E\n" +
 	"\x05Build\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\tR\aversion\x12\"\n" +
-	"\fcapabilities\x18\x02 \x03(\tR\fcapabilities\"D\n" +
+	"\fcapabilities\x18\x02 \x03(\tR\fcapabilities\"(\n" +
+	"\fSwarmRelease\x12\x18\n" +
+	"\arelease\x18\x01 \x01(\rR\arelease\"D\n" +
 	"\x10MessagesResponse\x12\x10\n" +
 	"\x03ack\x18\x01 \x01(\x04R\x03ack\x12\x1e\n" +
 	"\x03had\x18\x02 \x03(\v2\f.skep.v1.HadR\x03had\"5\n" +
@@ -829,38 +876,39 @@ func file_api_skep_replication_proto_rawDescGZIP() []byte {
 	return file_api_skep_replication_proto_rawDescData
 }
 
-var file_api_skep_replication_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
+var file_api_skep_replication_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
 var file_api_skep_replication_proto_goTypes = []any{
 	(*MessagesRequest)(nil),  // 0: skep.v1.MessagesRequest
 	(*Had)(nil),              // 1: skep.v1.Had
 	(*Hello)(nil),            // 2: skep.v1.Hello
 	(*Build)(nil),            // 3: skep.v1.Build
-	(*MessagesResponse)(nil), // 4: skep.v1.MessagesResponse
-	(*StateHash)(nil),        // 5: skep.v1.StateHash
-	(*SnapshotRequest)(nil),  // 6: skep.v1.SnapshotRequest
-	(*SnapshotHeader)(nil),   // 7: skep.v1.SnapshotHeader
-	(*SnapshotChunk)(nil),    // 8: skep.v1.SnapshotChunk
-	(*SnapshotEnd)(nil),      // 9: skep.v1.SnapshotEnd
-	(*SnapshotResponse)(nil), // 10: skep.v1.SnapshotResponse
-	(*raftpb.Message)(nil),   // 11: raftpb.Message
-	(*api.RaftMember)(nil),   // 12: docker.swarmkit.v1.RaftMember
+	(*SwarmRelease)(nil),     // 4: skep.v1.SwarmRelease
+	(*MessagesResponse)(nil), // 5: skep.v1.MessagesResponse
+	(*StateHash)(nil),        // 6: skep.v1.StateHash
+	(*SnapshotRequest)(nil),  // 7: skep.v1.SnapshotRequest
+	(*SnapshotHeader)(nil),   // 8: skep.v1.SnapshotHeader
+	(*SnapshotChunk)(nil),    // 9: skep.v1.SnapshotChunk
+	(*SnapshotEnd)(nil),      // 10: skep.v1.SnapshotEnd
+	(*SnapshotResponse)(nil), // 11: skep.v1.SnapshotResponse
+	(*raftpb.Message)(nil),   // 12: raftpb.Message
+	(*api.RaftMember)(nil),   // 13: docker.swarmkit.v1.RaftMember
 }
 var file_api_skep_replication_proto_depIdxs = []int32{
 	2,  // 0: skep.v1.MessagesRequest.hello:type_name -> skep.v1.Hello
-	11, // 1: skep.v1.MessagesRequest.messages:type_name -> raftpb.Message
-	5,  // 2: skep.v1.MessagesRequest.hashes:type_name -> skep.v1.StateHash
+	12, // 1: skep.v1.MessagesRequest.messages:type_name -> raftpb.Message
+	6,  // 2: skep.v1.MessagesRequest.hashes:type_name -> skep.v1.StateHash
 	1,  // 3: skep.v1.MessagesRequest.had:type_name -> skep.v1.Had
 	3,  // 4: skep.v1.Hello.build:type_name -> skep.v1.Build
 	1,  // 5: skep.v1.MessagesResponse.had:type_name -> skep.v1.Had
-	7,  // 6: skep.v1.SnapshotRequest.header:type_name -> skep.v1.SnapshotHeader
-	8,  // 7: skep.v1.SnapshotRequest.chunk:type_name -> skep.v1.SnapshotChunk
-	9,  // 8: skep.v1.SnapshotRequest.end:type_name -> skep.v1.SnapshotEnd
-	11, // 9: skep.v1.SnapshotHeader.message:type_name -> raftpb.Message
-	12, // 10: skep.v1.SnapshotHeader.members:type_name -> docker.swarmkit.v1.RaftMember
+	8,  // 6: skep.v1.SnapshotRequest.header:type_name -> skep.v1.SnapshotHeader
+	9,  // 7: skep.v1.SnapshotRequest.chunk:type_name -> skep.v1.SnapshotChunk
+	10, // 8: skep.v1.SnapshotRequest.end:type_name -> skep.v1.SnapshotEnd
+	12, // 9: skep.v1.SnapshotHeader.message:type_name -> raftpb.Message
+	13, // 10: skep.v1.SnapshotHeader.members:type_name -> docker.swarmkit.v1.RaftMember
 	0,  // 11: skep.v1.Replication.Messages:input_type -> skep.v1.MessagesRequest
-	6,  // 12: skep.v1.Replication.Snapshot:input_type -> skep.v1.SnapshotRequest
-	4,  // 13: skep.v1.Replication.Messages:output_type -> skep.v1.MessagesResponse
-	10, // 14: skep.v1.Replication.Snapshot:output_type -> skep.v1.SnapshotResponse
+	7,  // 12: skep.v1.Replication.Snapshot:input_type -> skep.v1.SnapshotRequest
+	5,  // 13: skep.v1.Replication.Messages:output_type -> skep.v1.MessagesResponse
+	11, // 14: skep.v1.Replication.Snapshot:output_type -> skep.v1.SnapshotResponse
 	13, // [13:15] is the sub-list for method output_type
 	11, // [11:13] is the sub-list for method input_type
 	11, // [11:11] is the sub-list for extension type_name
@@ -873,7 +921,7 @@ func file_api_skep_replication_proto_init() {
 	if File_api_skep_replication_proto != nil {
 		return
 	}
-	file_api_skep_replication_proto_msgTypes[6].OneofWrappers = []any{
+	file_api_skep_replication_proto_msgTypes[7].OneofWrappers = []any{
 		(*SnapshotRequest_Header)(nil),
 		(*SnapshotRequest_Chunk)(nil),
 		(*SnapshotRequest_End)(nil),
@@ -884,7 +932,7 @@ func file_api_skep_replication_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_api_skep_replication_proto_rawDesc), len(file_api_skep_replication_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   11,
+			NumMessages:   12,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -34,7 +34,8 @@ const (
 type ReplicationClient interface {
 	// Messages streams batches of raft messages. It fails with NOT_FOUND "raft: member was removed
 	// from the cluster" if the sender was removed, PERMISSION_DENIED if the sender uses another
-	// member's ID, and FAILED_PRECONDITION if the receiver is not the addressed member.
+	// member's ID, and FAILED_PRECONDITION if the receiver is not the addressed member or the
+	// sender's release is too old.
 	Messages(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[MessagesRequest, MessagesResponse], error)
 	// Snapshot transfers one snapshot: a header, chunks starting at the offset that the receiver
 	// returns, and an end marker. An interrupted transfer resumes. DATA_LOSS means that data was
@@ -85,7 +86,8 @@ type Replication_SnapshotClient = grpc.BidiStreamingClient[SnapshotRequest, Snap
 type ReplicationServer interface {
 	// Messages streams batches of raft messages. It fails with NOT_FOUND "raft: member was removed
 	// from the cluster" if the sender was removed, PERMISSION_DENIED if the sender uses another
-	// member's ID, and FAILED_PRECONDITION if the receiver is not the addressed member.
+	// member's ID, and FAILED_PRECONDITION if the receiver is not the addressed member or the
+	// sender's release is too old.
 	Messages(grpc.BidiStreamingServer[MessagesRequest, MessagesResponse]) error
 	// Snapshot transfers one snapshot: a header, chunks starting at the offset that the receiver
 	// returns, and an end marker. An interrupted transfer resumes. DATA_LOSS means that data was

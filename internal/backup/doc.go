@@ -3,7 +3,7 @@
 // A backup is an age file (https://age-encryption.org/v1), which is encrypted and authenticated in
 // chunks of 64 KiB. Its plaintext has three parts:
 //
-//	skep-backup 1\n     the format
+//	skep-backup 1\n     the format: 1, or the release to which every manager has been upgraded
 //	{...}\n             the header, as one line of JSON
 //	skepstor...         the state, as written by store.Snapshot.WriteTo
 //

@@ -12,11 +12,15 @@ import (
 
 	"filippo.io/age"
 
+	"skep/internal/feature"
+	"skep/internal/sys/version"
 	"skep/store"
 )
 
 const (
-	format     = 1
+	// baseFormat is the format of a backup that every release restores. Once all managers have been upgraded, the format
+	// is their release, so that earlier ones refuse the backup.
+	baseFormat = 1
 	formatLine = "skep-backup %d\n"
 	ageMagic   = "age-encryption.org/"
 )
@@ -45,7 +49,7 @@ func encode(w io.Writer, to age.Recipient, h header, state *store.Snapshot) erro
 	if err != nil {
 		return err
 	}
-	if _, err := fmt.Fprintf(plain, formatLine, format); err != nil {
+	if _, err := fmt.Fprintf(plain, formatLine, max(baseFormat, feature.RecordedRelease(state))); err != nil {
 		return err
 	}
 	if err := json.NewEncoder(plain).Encode(h); err != nil {
@@ -80,7 +84,7 @@ func decode(r io.Reader, key age.Identity, into *store.Store) (header, error) {
 }
 
 func decodePlaintext(r *bufio.Reader, into *store.Store) (h header, err error) {
-	var found uint
+	var found version.Release
 	line, err := r.ReadSlice('\n')
 	if err == nil {
 		_, err = fmt.Fscanf(bytes.NewReader(line), formatLine, &found)
@@ -88,8 +92,8 @@ func decodePlaintext(r *bufio.Reader, into *store.Store) (h header, err error) {
 	if err != nil || found == 0 {
 		return h, errNotBackup
 	}
-	if found > format {
-		return h, fmt.Errorf("the backup has format %d, and this swarmd reads up to %d: use the release that wrote it, or a newer one", found, format)
+	if found > version.Current {
+		return h, fmt.Errorf("the backup has format %d, and this swarmd reads up to %d: use the release that wrote it, or a newer one", found, version.Current)
 	}
 	if line, err = r.ReadBytes('\n'); err != nil || json.Unmarshal(line, &h) != nil {
 		return h, errDamaged

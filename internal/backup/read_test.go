@@ -87,7 +87,7 @@ func TestUnsupportedContent(t *testing.T) {
 	key := must(backupkey.Parse(text))
 	plain := string(must(io.ReadAll(must(age.Decrypt(bytes.NewReader(file), key)))))
 	for _, c := range []struct{ old, replacement, want string }{
-		{"skep-backup 1", "skep-backup 2", "the backup has format 2"},
+		{"skep-backup 1", "skep-backup 99", "the backup has format 99"},
 		{"skepstor\x01", "skepstor\x7f", "format 127 is newer"},
 		{"skep-backup 1", "another age file", "not a backup"},
 		{`{"created"`, `["created"`, "damaged"},

@@ -11,9 +11,9 @@ func TestConfidentialKindsNeverReachManagersThatWouldRevealThem(t *testing.T) {
 	t.Parallel()
 	for _, kind := range state.Kinds() {
 		for _, f := range Table() {
-			guarded := f.Trial == RefusedInTrial && f.Older != SafeWithOlder && f.Revert == BlocksRevert
+			guarded := f.Trial == RefusedInTrial && f.Revert == BlocksRevert
 			if kind.Confidential && slices.Contains(f.Kinds, kind.Name) && !guarded {
-				t.Errorf("%s must be refused in a trial, need a capability and block a revert", f.Name)
+				t.Errorf("%s must be refused in a trial and block a revert", f.Name)
 			}
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skep/api"
+	"skep/internal/sys/version"
 	"skep/store"
 )
 
@@ -36,12 +37,9 @@ type Feature struct {
 
 	Revert RevertRule
 
-	Older OlderRule
-	// InUse, if set, reports whether the gate has admitted the feature before. A manager that is down then blocks nothing.
-	InUse func(*store.Snapshot) bool
-	// Capability is the name by which a manager tells its peers that it has the feature. It is
-	// never reused or withdrawn.
-	Capability string
+	// Since is set if the feature stores something that a manager of the release before would mishandle. The leader
+	// then refuses its requests until every manager runs that release. The release after it removes the value.
+	Since version.Release
 }
 
 // TrialRule says what happens to a request while the swarm has Docker managers. It does not depend
@@ -65,20 +63,6 @@ const (
 	IgnoredByDocker
 	// ConvertedOnRevert has the revert translate the data for Docker.
 	ConvertedOnRevert
-)
-
-// OlderRule says what happens beside a Skep manager that predates the feature.
-type OlderRule int
-
-const (
-	// NeedsCapability has the leader reject a request until every manager reports the capability.
-	NeedsCapability OlderRule = iota
-	// HandlerNeedsCapability leaves that check to the handlers, because only some of their calls
-	// store new data. They call [Gate.Supported].
-	HandlerNeedsCapability
-	// SafeWithOlder needs no check: an older manager replicates the data unchanged. While it leads,
-	// the feature has no effect and its RPCs are unimplemented.
-	SafeWithOlder
 )
 
 // usedBy reports whether a request uses f through its contents.

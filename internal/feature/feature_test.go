@@ -14,18 +14,19 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/state"
+	"skep/internal/sys/version"
 	"skep/model"
 	"skep/store"
 )
 
 type swarm struct {
 	mixed, leading bool
-	members        []Member
+	release        version.Release
 }
 
-func (s swarm) Mixed() bool       { return s.mixed }
-func (s swarm) Leading() bool     { return s.leading }
-func (s swarm) Members() []Member { return s.members }
+func (s swarm) Mixed() bool              { return s.mixed }
+func (s swarm) Leading() bool            { return s.leading }
+func (s swarm) Release() version.Release { return s.release }
 
 // ownMethods returns the skep.v1 methods by their full names.
 func ownMethods() map[string]protoreflect.MethodDescriptor {
@@ -101,51 +102,12 @@ func TestEveryLabelAndKindHasARow(t *testing.T) {
 	wantOneRowEach(t, kinds, func(f Feature) []string { return f.Kinds })
 }
 
-func TestNewFormatsNeedEveryManager(t *testing.T) {
-	t.Parallel()
-	gate := NewGate(Table(), swarm{leading: true, members: []Member{{Connected: true, Capabilities: []string{"notifications"}}}})
-	for format, refused := range map[skep.Receiver_Format]bool{
-		skep.Receiver_SLACK: false, skep.Receiver_DISCORD: true, skep.Receiver_GOTIFY: true,
-	} {
-		if err := gate.Screen(&skep.AddReceiverRequest{Format: format}); (err != nil) != refused {
-			t.Errorf("%v beside a manager of 0.3.0: got %v", format, err)
-		}
-	}
-}
-
-func TestUnconfinedPathsNeedEveryManager(t *testing.T) {
-	t.Parallel()
-	gate := NewGate(Table(), swarm{leading: true, members: []Member{{Connected: true, Capabilities: []string{"host-settings"}}}})
-	for _, unconfined := range []bool{false, true} {
-		c, h := &api.ContainerSpec{}, state.HostSettings{Privileged: true, UnconfinedPaths: unconfined}
-		state.SetHostSettings(c, h)
-		spec := &api.ServiceSpec{Task: &api.TaskSpec{Runtime: &api.TaskSpec_Container{Container: c}}}
-		if err := gate.Screen(&api.CreateServiceRequest{Spec: spec}); (err != nil) != unconfined {
-			t.Errorf("%v with a manager of 0.9.0: got %v", h, err)
-		}
-		if needsUpgrade := slices.Contains(h.Needs(), state.NeedUnconfinedPaths); needsUpgrade != unconfined {
-			t.Errorf("%v has the needs %q", h, h.Needs())
-		}
-	}
-}
-
-func TestBackupBeforeADeployNeedsEveryManager(t *testing.T) {
-	t.Parallel()
-	gate := NewGate(Table(), swarm{leading: true, members: []Member{{Addr: "a", Connected: true, Capabilities: []string{"data-backups", DeploysCapability}}}})
-	deploy := func(backup bool) *skep.StackPart {
-		return &skep.StackPart{Part: &skep.StackPart_Options{Options: &skep.StackOptions{Deploy: &skep.DeployOptions{Backup: backup}}}}
-	}
-	wantRefusal(t, gate.Screen(&skep.CheckUpdateBackupRequest{}), "upgrade the manager at a")
-	wantRefusal(t, gate.Screen(deploy(true)), "upgrade the manager at a")
-	wantRefusal(t, gate.Screen(deploy(false)), "")
-}
-
 func TestRowsAreUnambiguous(t *testing.T) {
 	t.Parallel()
 	rules := map[protoreflect.FullName]string{}
 	for _, f := range Table() {
-		if needs := f.Older != SafeWithOlder; needs != (f.Capability != "") {
-			t.Errorf("%s: a row has either a capability or the rule SafeWithOlder", f.Name)
+		if f.Since != 0 && f.Since != version.Current {
+			t.Errorf("%s: remove Since, because every manager that may run beside this release has the feature", f.Name)
 		}
 		for rule, methods := range map[string][]string{f.Name: methodsOf(f.RPCs), "open": methodsOf(f.OpenRPCs)} {
 			for _, method := range methods {
@@ -155,9 +117,6 @@ func TestRowsAreUnambiguous(t *testing.T) {
 				rules[requestOf(method)] = rule
 			}
 		}
-	}
-	if !slices.Contains(Capabilities(Table()), "pairing") {
-		t.Error("a released capability was withdrawn")
 	}
 }
 
@@ -177,6 +136,11 @@ func TestTrial(t *testing.T) {
 		&skep.RevokeDashboardTokenRequest{}:      "dashboard tokens are",
 		&skep.PruneNodesRequest{}:                "drain options, rebalancing and pruning are",
 		&skep.ClusterHealthRequest{}:             "the health report is",
+		&skep.PlanVolumeMovesRequest{}:           "volume moves are",
+		&skep.StartVolumeRestoresRequest{}:       "backups of data are",
+		&skep.AddReceiverRequest{}:               "notifications are",
+		&skep.CommitImageRequest{}:               "shipped images are",
+		&skep.OperateStackRequest{}:              "stopping, starting and restarting a stack is",
 		&skep.UnpairRequest{}:                    "",
 		&skep.ListDashboardTokensRequest{}:       "",
 		&skep.StackPart{}:                        "",
@@ -213,18 +177,16 @@ func TestMethodWithoutARowIsRefused(t *testing.T) {
 func TestRowWithoutRulesDenies(t *testing.T) {
 	t.Parallel()
 	table := []Feature{{
-		Name: "novelty", Capability: "novelty", RPCs: []RPC{{Method: skep.Events_Stream_FullMethodName}},
+		Name: "novelty", Since: version.Current, RPCs: []RPC{{Method: skep.Events_Stream_FullMethodName}},
 		Settings: []string{"skep.novelty", state.ImagePruneLabel}, Kinds: []string{"skep.novel"},
 	}}
-	older := []Member{{Addr: "a", Connected: true}, {Addr: "b"}}
-	current := []Member{{Connected: true, Capabilities: Capabilities(table)}}
 	network := &api.CreateNetworkRequest{Spec: &api.NetworkSpec{Annotations: serviceWith("skep.novelty").Spec.Annotations}}
 	for _, request := range []proto.Message{&skep.EventsRequest{}, serviceWith("skep.novelty"), network} {
 		wantRefusal(t, NewGate(table, swarm{mixed: true}).Screen(request), "novelty is unavailable")
-		wantRefusal(t, NewGate(table, swarm{leading: true, members: older}).Screen(request),
-			"start or remove the manager at b, whose version is unknown; upgrade the manager at a")
-		wantRefusal(t, NewGate(table, swarm{members: older}).Screen(request), "") // the leader decides
-		wantRefusal(t, NewGate(table, swarm{leading: true, members: current}).Screen(request), "")
+		wantRefusal(t, NewGate(table, swarm{leading: true, release: version.Current - 1}).Screen(request),
+			"novelty is unavailable until every manager is up and runs Skep "+version.Current.String())
+		wantRefusal(t, NewGate(table, swarm{}).Screen(request), "") // the leader decides
+		wantRefusal(t, NewGate(table, swarm{leading: true, release: version.Current}).Screen(request), "")
 	}
 
 	s, err := store.Import(&api.StoreSnapshot{
@@ -271,14 +233,13 @@ func TestRevertBlockers(t *testing.T) {
 	}
 }
 
-func TestHostSettingsNeedEverySkepManager(t *testing.T) {
+func TestHostSettingsNeedSkepManagers(t *testing.T) {
 	t.Parallel()
 	request, c := serviceWith(state.ComposeLabel), &api.ContainerSpec{}
 	state.SetHostSettings(c, state.HostSettings{Privileged: true})
 	request.Spec.Task = &api.TaskSpec{Runtime: &api.TaskSpec_Container{Container: c}}
 	wantRefusal(t, NewGate(Table(), swarm{mixed: true}).Screen(request), "devices and other host settings are unavailable until the takeover")
-	older := swarm{leading: true, members: []Member{{Addr: "old:4242", Connected: true}}}
-	wantRefusal(t, NewGate(Table(), older).Screen(request), "upgrade the manager at old:4242")
+	wantRefusal(t, NewGate(Table(), swarm{leading: true}).Screen(request), "") // the previous release has them
 	s, err := store.Import(&api.StoreSnapshot{Services: []*api.Service{{Id: "s", Spec: request.Spec}}})
 	if err != nil {
 		t.Fatal(err)

@@ -2,15 +2,14 @@ package feature
 
 import (
 	"cmp"
-	"slices"
 	"strings"
 
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/reflect/protoregistry"
 
+	"skep/internal/sys/version"
 	"skep/model"
-	"skep/store"
 )
 
 // ownPackage is the protobuf package of Skep's own RPCs.
@@ -20,24 +19,15 @@ const ownPackage = "skep.v1"
 type Swarm interface {
 	// Mixed reports whether the swarm has Docker managers.
 	Mixed() bool
-	// Leading reports whether this manager leads. Only the leader hears from every member.
+	// Leading reports whether this manager leads. A follower may not have the latest record yet.
 	Leading() bool
-	// Members returns the raft members, including learners.
-	Members() []Member
-}
-
-// Member is a manager with the capabilities that it reported.
-type Member struct {
-	Addr         string
-	Connected    bool // otherwise its capabilities are unknown
-	Capabilities []string
+	// Release returns the [RecordedRelease].
+	Release() version.Release
 }
 
 // Gate applies a table's rules to requests.
 type Gate struct {
 	swarm Swarm
-	// Read, if set, returns the committed state.
-	Read func() *store.Snapshot
 	// byRequest finds a method's feature by its request type. It is nil for an open method.
 	byRequest map[protoreflect.FullName]*Feature
 	// byContent holds the features that the contents of a request can use.
@@ -97,56 +87,18 @@ func (g *Gate) Screen(request proto.Message) error {
 }
 
 func (g *Gate) admit(f *Feature) error {
+	verb := "is"
+	if f.Plural {
+		verb = "are"
+	}
 	if f.Trial == RefusedInTrial && g.swarm.Mixed() {
-		verb := "is"
-		if f.Plural {
-			verb = "are"
-		}
 		return model.Errorf(model.Precondition,
 			"%s %s unavailable until the takeover finishes: %s; see 'swarmctl takeover status'",
 			f.Name, verb, cmp.Or(f.Because, "Docker managers lack the feature"))
 	}
-	if f.Older == NeedsCapability && g.swarm.Leading() {
-		inUse := f.InUse != nil && g.Read != nil && f.InUse(g.Read())
-		return g.supported(f.Capability, inUse)
+	if f.Since > g.swarm.Release() && g.swarm.Leading() {
+		return model.Errorf(model.Precondition,
+			"%s %s unavailable until every manager is up and runs Skep %s: run 'swarmctl cluster upgrade'", f.Name, verb, f.Since)
 	}
 	return nil
-}
-
-// Supported returns a Precondition error unless every member is known to have the capability. It
-// may be called in a transaction.
-func (g *Gate) Supported(capability string) error { return g.supported(capability, false) }
-
-// StillSupported is Supported for a capability that every member has had before. It assumes that a member
-// which is down has not been downgraded.
-func (g *Gate) StillSupported(capability string) error { return g.supported(capability, true) }
-
-func (g *Gate) supported(capability string, trustAbsent bool) error {
-	var remedies []string
-	for _, m := range g.swarm.Members() {
-		switch {
-		case !m.Connected && trustAbsent:
-		case !m.Connected:
-			remedies = append(remedies, "start or remove the manager at "+m.Addr+", whose version is unknown")
-		case !slices.Contains(m.Capabilities, capability):
-			remedies = append(remedies, "upgrade the manager at "+m.Addr)
-		}
-	}
-	if len(remedies) == 0 {
-		return nil
-	}
-	slices.Sort(remedies)
-	return model.Errorf(model.Precondition, "%s must be supported by every manager: %s",
-		capability, strings.Join(remedies, "; "))
-}
-
-// Capabilities returns what a manager with this table reports to its peers.
-func Capabilities(table []Feature) []string {
-	var names []string
-	for _, f := range table {
-		if f.Capability != "" {
-			names = append(names, f.Capability)
-		}
-	}
-	return names
 }

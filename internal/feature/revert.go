@@ -8,7 +8,6 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/state"
-	"skep/internal/state/collection"
 	"skep/internal/state/pair"
 	"skep/model"
 	"skep/store"
@@ -205,29 +204,6 @@ func hostSettingsServices(s *store.Snapshot) []string {
 		}
 	}
 	return found
-}
-
-func usesLocalNetworks(s *store.Snapshot) bool {
-	for service := range s.Services.All() {
-		if len(state.LocalNetworksOf(service.GetSpec().GetTask())) > 0 {
-			return true
-		}
-	}
-	return false
-}
-
-func hasUpdateBackups(s *store.Snapshot) bool {
-	plan, _ := collection.BackupPlans().Get(s, state.BackupPlanKind)
-	return len(plan.GetUpdates()) > 0
-}
-
-func usesUnconfinedPaths(s *store.Snapshot) bool {
-	for service := range s.Services.All() {
-		if state.HostSettingsOf(service.GetSpec().GetTask()).UnconfinedPaths {
-			return true
-		}
-	}
-	return false
 }
 
 func nodesWithoutEngine(s *store.Snapshot) []string {

@@ -49,7 +49,7 @@ func TestAnonymousDataIsNotDropped(t *testing.T) {
 				return tx.Update(task)
 			})
 		}
-		plan, err := makePlan(t.Context(), swarm.Store.Read(), means{nodes: oneVolume{}, carries: true}, c.request)
+		plan, err := makePlan(t.Context(), swarm.Store.Read(), means{nodes: oneVolume{}}, c.request)
 		if err != nil {
 			t.Fatal(err)
 		}

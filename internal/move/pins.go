@@ -29,10 +29,6 @@ func movesPin(s *store.Snapshot, svc *api.Service, nodeID string) bool {
 	return p.GetNodeId() == nodeID && p.GetReason() != skep.NodePin_USER && !state.IsOneOff(svc.Spec)
 }
 
-func changesPins(s *store.Snapshot, m *skep.VolumeMove) bool {
-	return slices.ContainsFunc(group{services: m.Services}.existing(s), func(svc *api.Service) bool { return movesPin(s, svc, m.From.NodeId) })
-}
-
 func pinnedOn(s *store.Snapshot, nodeID string) []*api.Service {
 	return slices.DeleteFunc(slices.Collect(s.Services.All()), func(svc *api.Service) bool { return !movesPin(s, svc, nodeID) })
 }

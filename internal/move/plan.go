@@ -21,7 +21,7 @@ import (
 // means is what a plan has besides the state of the swarm.
 type means struct {
 	nodes Nodes
-	// carries is set if every manager could continue a move that copies folders, or takes services without data along.
+	// carries is set if the moves copy folders, and take services without data along. makePlan sets it.
 	carries bool
 	// takenPorts is that of a [Server], and may be nil.
 	takenPorts func(context.Context, *store.Snapshot, []*api.Service, *api.Node) []string
@@ -47,9 +47,7 @@ func newPlanner(s *store.Snapshot, m means) *planner {
 
 // makePlan asks the nodes about a request, given a snapshot with their current reports.
 func makePlan(ctx context.Context, s *store.Snapshot, m means, r *skep.PlanVolumeMovesRequest) (*skep.PlanVolumeMovesResponse, error) {
-	if r.GetVolume() != "" {
-		m.carries = false // the owner may want a database on its own machine
-	}
+	m.carries = r.GetVolume() == "" // the owner may want a database on its own machine
 	p := newPlanner(s, m)
 	if r.GetStack() != "" {
 		err := p.planStack(ctx, r)

@@ -2,7 +2,6 @@ package move
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"strings"
 	"testing"
@@ -10,7 +9,6 @@ import (
 	"skep/api/skep"
 	"skep/internal/backup/backuptest"
 	"skep/internal/state/pair"
-	"skep/store"
 )
 
 // emptyFolders answers for nodes, some of which have no files in /conf.
@@ -46,24 +44,6 @@ func TestDrainTakesAPinnedServiceToANodeWithItsFiles(t *testing.T) {
 		}
 		if !strings.Contains(got, want) {
 			t.Errorf("empty on %q: got %q, want %q", emptyOn, got, want)
-		}
-	}
-}
-
-func TestOnlyAMoveOfAPinNeedsEveryManagerUpgraded(t *testing.T) {
-	t.Parallel()
-	older := errors.New("upgrade the manager")
-	for services, want := range map[string]error{"web a" + readsFolder: older, "db a data": nil} {
-		s := backuptest.New(t, services).Store.Read()
-		server := &Server{
-			Mover:          &Mover{Nodes: emptyFolders{}},
-			Current:        func(context.Context) (*store.Snapshot, error) { return s, nil },
-			SupportsPins:   func() error { return older },
-			SupportsStacks: func() error { return older },
-		}
-		plan, err := server.PlanVolumeMoves(t.Context(), &skep.PlanVolumeMovesRequest{From: "a"})
-		if !errors.Is(err, want) || want == nil && len(plan.Moves) != 1 {
-			t.Errorf("%s: got %v and %v, want the error %v", services, plan, err, want)
 		}
 	}
 }

@@ -51,7 +51,7 @@ func TestObstaclesOfAStackHaveRemedies(t *testing.T) {
 			svc.Spec.Task.Placement.Platforms = []*api.Platform{{Os: "linux", Architecture: "amd64"}}
 			return tx.Update(svc)
 		})
-		plan, err := makePlan(t.Context(), swarm.Store.Read(), means{nodes: c.nodes, carries: true}, &skep.PlanVolumeMovesRequest{Stack: "shop", To: "b"})
+		plan, err := makePlan(t.Context(), swarm.Store.Read(), means{nodes: c.nodes}, &skep.PlanVolumeMovesRequest{Stack: "shop", To: "b"})
 		if err != nil || len(plan.Obstacles) != 1 || !strings.Contains(plan.Obstacles[0], want) {
 			t.Errorf("got %v and %v, want %q", plan, err, want)
 		}

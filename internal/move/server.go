@@ -30,10 +30,6 @@ type Server struct {
 	ReportPatience time.Duration
 	// DiscardReplaced deletes a copy that a restore has replaced.
 	DiscardReplaced func(ctx context.Context, at *skep.MoveEndpoint, name string) error
-	// SupportsPins returns an error unless every manager could continue a move that changes a pin.
-	SupportsPins func() error
-	// SupportsStacks does the same for a move that copies folders, or takes services without data along.
-	SupportsStacks func() error
 	// TakenPorts says which ports of some services something else has on a node.
 	TakenPorts func(context.Context, *store.Snapshot, []*api.Service, *api.Node) []string
 	NewID      func() string
@@ -42,10 +38,6 @@ type Server struct {
 
 // PlanVolumeMoves implements skep.VolumeMovesServer.
 func (s *Server) PlanVolumeMoves(ctx context.Context, r *skep.PlanVolumeMovesRequest) (*skep.PlanVolumeMovesResponse, error) {
-	unsupported := s.SupportsStacks()
-	if unsupported != nil && r.GetStack() != "" {
-		return nil, unsupported
-	}
 	if r.GetTo() != "" {
 		hostsettings.Refresh(ctx, s.Mover.Nodes.Ask, s.Store, r.To)
 	}
@@ -53,15 +45,10 @@ func (s *Server) PlanVolumeMoves(ctx context.Context, r *skep.PlanVolumeMovesReq
 	if err != nil {
 		return nil, err
 	}
-	plan, err := makePlan(ctx, current, means{nodes: s.Mover.Nodes, carries: unsupported == nil, takenPorts: s.TakenPorts}, r)
+	plan, err := makePlan(ctx, current, means{nodes: s.Mover.Nodes, takenPorts: s.TakenPorts}, r)
 	if len(plan.GetMoves()) > maxMoves {
 		return nil, model.Errorf(model.Precondition, "the node has %d groups of volumes, and a drain moves at most %d: "+
 			"move some with 'swarmctl volume move' first", len(plan.Moves), maxMoves)
-	}
-	if slices.ContainsFunc(plan.GetMoves(), func(m *skep.VolumeMove) bool { return changesPins(current, m) }) {
-		if err := s.SupportsPins(); err != nil {
-			return nil, err
-		}
 	}
 	return plan, err
 }

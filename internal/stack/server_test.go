@@ -1,7 +1,6 @@
 package stack
 
 import (
-	"errors"
 	"testing"
 
 	"skep/api/skep"
@@ -12,10 +11,10 @@ import (
 
 func TestApplyRecordsTheDeployOfAClientWhenTheLeaderDeclines(t *testing.T) {
 	t.Parallel()
-	const reason = "a manager is too old"
+	const reason = "the swarm has Docker managers"
 	f := stacktest.New(t, 1)
 	server := &Server{Planner: f.Planner, Leader: leader.New(f.Planner, leader.Config{
-		Supported: func(bool) error { return errors.New(reason) },
+		Mixed: func() bool { return true },
 	})}
 	r := f.Request([]*skep.StackPart{stacktest.ServicePart(stacktest.ContainerService("web", "web", 1))})
 	r.Options.Deploy, r.Options.Record = &skep.DeployOptions{}, &skep.StackRecord{Id: "first"}

@@ -13,6 +13,7 @@ const (
 	NetworkKeysKind    = "skep.network-keys"
 	DashboardTokenKind = "skep.ui-token"
 	TakeoverKind       = "skep.takeover"
+	ReleaseKind        = "skep.release"
 	UserKind           = "skep.user"
 	UserAuthorityKind  = "skep.user-ca"
 	AuditKind          = "skep.audit"
@@ -56,9 +57,8 @@ type Kind struct {
 	Name string
 	// Description is stored in the kind's extension.
 	Description string
-	// Confidential keeps the payloads of the kind out of every API response; see [Redacted]. Older
-	// managers and Docker would return them, so the kind's feature must need a capability, be refused in a
-	// trial and block a revert.
+	// Confidential keeps the payloads of the kind out of every API response; see [Redacted]. Docker's
+	// managers would return them, so the kind's feature must be refused in a trial and block a revert.
 	Confidential bool
 }
 
@@ -88,6 +88,7 @@ func Kinds() []Kind {
 		{Name: ReceiverKind, Description: "The receivers of notifications.", Confidential: true},
 		{Name: DrainSilenceKind, Description: "Until when drained nodes cause no notifications."},
 		{Name: TakeoverKind},
+		{Name: ReleaseKind, Description: "The release to which every manager has been upgraded."},
 		{Name: StackHistoryKind, Description: "The revisions of a stack."},
 		{Name: StackContentKind, Description: "A piece of the content of a stack's revision."},
 		{Name: StackJobKind, Description: "The runs of a stack's job."},

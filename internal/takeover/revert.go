@@ -228,6 +228,9 @@ func promoteEngines(tx *store.Tx) error {
 			return err
 		}
 	}
+	if err := feature.ForgetRelease(tx); err != nil {
+		return err
+	}
 	return enter(tx, reverting, stale...)
 }
 

@@ -107,6 +107,9 @@ type Config struct {
 	Elsewhere func() []string
 	// Build, if set, is sent to each peer on connecting.
 	Build *skep.Build
+	// Admit, if set, returns an error if a peer's messages are refused. The transport then keeps no connection to it,
+	// so that it counts as unreachable.
+	Admit func(nodeID string) error
 	// Dial returns a lazy connection that uses this manager's certificate. It is required.
 	Dial func(addr string) (*grpc.ClientConn, error)
 	// Connect opens a plain connection to check whether a peer's process has exited. If
@@ -129,6 +132,9 @@ func (c Config) withDefaults() (Config, error) {
 	}
 	if c.NodeID == nil {
 		c.NodeID = certificateNodeID
+	}
+	if c.Admit == nil {
+		c.Admit = func(string) error { return nil }
 	}
 	if c.Elsewhere == nil {
 		c.Elsewhere = func() []string { return nil }

@@ -45,6 +45,9 @@ func (l *link) explain(err error) error {
 // open connects to a member, verifies its identity and detects its protocol. cancel
 // must cancel ctx, which closes the link.
 func (t *Transport) open(ctx context.Context, cancel context.CancelCauseFunc, to *member, addr string) (_ *link, err error) {
+	if err := t.cfg.Admit(to.nodeID); err != nil {
+		return nil, err
+	}
 	conn, err := t.cfg.Dial(addr)
 	if err != nil {
 		return nil, fmt.Errorf("dial %s: %w", addr, err)

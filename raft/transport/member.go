@@ -181,6 +181,9 @@ func (p *member) serve(ctx context.Context, l *link) error {
 		if addr := *p.addr.Load(); addr != l.addr && addr != l.recorded {
 			return errMoved
 		}
+		if err := p.t.cfg.Admit(p.nodeID); err != nil {
+			return err
+		}
 		request, bytes := p.batch()
 		if request == nil {
 			select {

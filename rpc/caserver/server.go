@@ -37,6 +37,8 @@ type Config struct {
 	NewID func() string
 	// Waiting limits concurrent anonymous status requests per IP address. The default is 1024.
 	Waiting int
+	// CheckManager, if set, returns an error if a swarmd of that version may not join as a manager.
+	CheckManager func(version string) error
 }
 
 // Server implements api.CAServer and api.NodeCAServer.
@@ -52,6 +54,9 @@ type Server struct {
 func New(cfg Config) *Server {
 	if cfg.NewID == nil {
 		cfg.NewID = func() string { return model.NewID(rand.Reader) }
+	}
+	if cfg.CheckManager == nil {
+		cfg.CheckManager = func(string) error { return nil }
 	}
 	if cfg.Waiting <= 0 {
 		cfg.Waiting = defaultMaxWaiting
@@ -184,11 +189,11 @@ func (s *Server) admit(ctx context.Context, token string) (api.NodeRole, error) 
 	// Always compare both, so that timing reveals nothing.
 	manager, worker := ca.SameToken(token, tokens.GetManager()), ca.SameToken(token, tokens.GetWorker())
 	switch {
-	case manager && !isSkepNode(ctx):
+	case manager && skepVersion(ctx) == "":
 		return 0, model.Errorf(model.Precondition,
 			"join: this swarm does not accept Docker Engines as managers: use the worker token from 'swarmctl cluster join-token worker'")
 	case manager:
-		return api.NodeRole_MANAGER, nil
+		return api.NodeRole_MANAGER, s.cfg.CheckManager(skepVersion(ctx))
 	case worker:
 		return api.NodeRole_WORKER, nil
 	}
@@ -196,11 +201,12 @@ func (s *Server) admit(ctx context.Context, token string) (api.NodeRole, error) 
 	return 0, model.Errorf(model.Invalid, "A valid join token is necessary to join this cluster")
 }
 
-// isSkepNode reports whether the caller identifies itself as Skep.
-func isSkepNode(ctx context.Context) bool {
-	md, _ := metadata.FromIncomingContext(ctx)
-	version := md.Get(ca.VersionMetadata)
-	return len(version) > 0 && version[0] != ""
+// skepVersion returns the version of Skep that the caller reports, or "" for a Docker Engine.
+func skepVersion(ctx context.Context) string {
+	if version := metadata.ValueFromIncomingContext(ctx, ca.VersionMetadata); len(version) > 0 {
+		return version[0]
+	}
+	return ""
 }
 
 // NodeCertificateStatus waits until a node's certificate is issued or has failed. Anonymous

@@ -66,6 +66,8 @@ type Membership struct {
 	NewRaftID func() uint64
 	// AdmitsEngines, if set, reports whether Docker's managers may join, as during a takeover.
 	AdmitsEngines func() bool
+	// CheckVersion, if set, returns an error if a swarmd of that version may not join.
+	CheckVersion func(version string) error
 
 	once sync.Once
 	sem  chan struct{} // capacity 1; held while changing membership
@@ -150,7 +152,7 @@ func randomRaftID() uint64 {
 	return binary.LittleEndian.Uint64(b[:]) >> 1
 }
 
-// mayJoin returns an error unless the node has the manager role and runs swarmd.
+// mayJoin returns an error unless the node has the manager role and runs a swarmd that is recent enough.
 func (s *Membership) mayJoin(ctx context.Context, nodeID string) error {
 	n, ok := s.Store.Proposed().Nodes.Get(nodeID)
 	switch {
@@ -161,8 +163,14 @@ func (s *Membership) mayJoin(ctx context.Context, nodeID string) error {
 	case n.GetSpec().GetDesiredRole() != api.NodeRole_MANAGER:
 		return model.Errorf(model.Denied, "node %s is being demoted: it cannot join the managers; promote it first", nodeID)
 	}
+	if version := metadata.ValueFromIncomingContext(ctx, ca.VersionMetadata); len(version) > 0 {
+		if s.CheckVersion == nil {
+			return nil
+		}
+		return s.CheckVersion(version[0])
+	}
 	// A node without a description was already checked when its manager certificate was issued.
-	if md, _ := metadata.FromIncomingContext(ctx); len(md.Get(ca.VersionMetadata)) > 0 || n.GetDescription() == nil {
+	if n.GetDescription() == nil {
 		return nil
 	}
 	if model.CheckPromotion(n) != nil && (s.AdmitsEngines == nil || !s.AdmitsEngines()) {

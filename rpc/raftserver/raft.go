@@ -72,6 +72,8 @@ type Raft struct {
 	// Connected, if set, is called with a manager's build when it opens a message stream. build is
 	// nil if the manager predates version 0.2.0.
 	Connected func(nodeID string, build *skep.Build)
+	// Admit, if set, returns an error if a manager that has connected must be refused. It is asked for every batch.
+	Admit func(nodeID string) error
 	// Found, if set, is called with the address that a member advertises when it connects.
 	Found func(id uint64, addr string)
 	// Reached, if set, returns the address at which a member is currently connected, or "". It

@@ -41,6 +41,9 @@ func (s *Replication) Messages(stream grpc.BidiStreamingServer[skep.MessagesRequ
 	if s.Raft.Connected != nil {
 		s.Raft.Connected(from.GetNodeId(), hello.GetBuild())
 	}
+	if err := s.admit(from); err != nil {
+		return err
+	}
 	if err := stream.Send(&skep.MessagesResponse{Had: s.Raft.Member.Had()}); err != nil {
 		return err
 	}
@@ -53,6 +56,13 @@ func (s *Replication) Messages(stream grpc.BidiStreamingServer[skep.MessagesRequ
 			return err
 		}
 	}
+}
+
+func (s *Replication) admit(from sender) error {
+	if s.Raft.Admit == nil {
+		return nil
+	}
+	return s.Raft.Admit(from.GetNodeId())
 }
 
 // reportAddress passes on a member's advertised address. The address is unverified; the transport
@@ -69,6 +79,9 @@ func (s *Replication) reportAddress(ctx context.Context, from sender, addr strin
 func (s *Replication) handleBatch(stream grpc.BidiStreamingServer[skep.MessagesRequest, skep.MessagesResponse], id uint64, r *skep.MessagesRequest) error {
 	from, err := s.Raft.sender(stream.Context(), id)
 	if err != nil {
+		return err
+	}
+	if err := s.admit(from); err != nil {
 		return err
 	}
 	if r.GetHello() != nil || len(r.GetHad()) > 0 { // before any message

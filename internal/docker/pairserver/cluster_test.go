@@ -55,7 +55,7 @@ func run(t *testing.T, test func(*cluster)) {
 			Peers: func() ([]*api.WeightedPeer, <-chan struct{}) {
 				return []*api.WeightedPeer{{Peer: &api.Peer{NodeId: "manager", Addr: "192.0.2.1:4242"}}}, nil
 			}})
-		c.server = &pairserver.Server{Store: c.store, ClusterID: "c", Challenge: c.dispatcher.Challenge, Supported: func() error { return nil }}
+		c.server = &pairserver.Server{Store: c.store, ClusterID: "c", Challenge: c.dispatcher.Challenge}
 		c.server.Members = func() []*api.RaftMember { return nil }
 		c.server.RemoveNode = func(ctx context.Context, id string) error {
 			_, err := c.control.RemoveNode(ctx, &api.RemoveNodeRequest{NodeId: id, Force: true})

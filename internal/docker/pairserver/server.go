@@ -23,8 +23,6 @@ type Server struct {
 	// Challenge reports whether proof is the engine's current challenge, and uses it up.
 	// Otherwise it sends the engine a challenge.
 	Challenge func(engineID, proof string) (bool, error)
-	// Supported returns an error while some manager does not understand pairs.
-	Supported func() error
 	// Members returns the managers.
 	Members func() []*api.RaftMember
 	// RemoveNode removes a node, even if it is not down.
@@ -36,9 +34,6 @@ func (s *Server) EngineToken(ctx context.Context, r *skep.EngineTokenRequest) (*
 	snapshot := s.Store.Read()
 	swarmd, err := callerNode(ctx, snapshot)
 	if err != nil {
-		return nil, err
-	}
-	if err := s.Supported(); err != nil {
 		return nil, err
 	}
 	cluster, _ := snapshot.Clusters.Get(s.ClusterID)
@@ -63,11 +58,6 @@ func (s *Server) Pair(ctx context.Context, r *skep.PairRequest) (*skep.PairRespo
 	}
 	if c.stored() {
 		return &skep.PairResponse{Paired: true}, s.storeReport(ctx, c.swarmd, state.OpenPorts(r.GetOpenPorts()))
-	}
-	if !c.linked() {
-		if err := s.Supported(); err != nil {
-			return nil, err
-		}
 	}
 	if verified, err := s.Challenge(r.GetEngineNodeId(), r.GetProof()); err != nil || !verified {
 		return &skep.PairResponse{}, err

@@ -63,7 +63,6 @@ func TestInvalidClaimsAreRejected(t *testing.T) {
 	run(t, func(c *cluster) {
 		c.pair("manager", request("e1", ""))
 		c.edit("manager", func(n *api.Node) { n.Status.State = api.NodeStatus_DOWN })
-		c.server.Supported = func() error { return model.Errorf(model.Precondition, "upgrade first") }
 		for _, tc := range []struct {
 			caller  string
 			request *skep.PairRequest
@@ -75,7 +74,6 @@ func TestInvalidClaimsAreRejected(t *testing.T) {
 			{"worker", request("e1", ""), model.Denied, "paired with another swarmd"},
 			{"e2", request("e1", ""), model.Denied, "not registered as a swarmd"},
 			{"worker", request("foreign", ""), model.NotFound, "another swarm"},
-			{"worker", request("e2", ""), model.Precondition, "upgrade first"},
 			{"worker", &skep.PairRequest{ApiSocket: "relative"}, model.Invalid, "absolute"},
 			{"worker", &skep.PairRequest{ApiSocketId: strings.Repeat("x", 1025)}, model.Invalid, "1024 bytes"},
 			{"worker", &skep.PairRequest{OpenPorts: strings.Repeat("x", 16385)}, model.Invalid, "16384 bytes"},

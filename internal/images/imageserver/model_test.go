@@ -69,7 +69,7 @@ func TestStoreKeepsItsRulesInRandomRuns(t *testing.T) {
 func (q *quorum) start(self int) {
 	server := &imageserver.Server{
 		Store: q.store, Layers: layers.Open(q.disks[self], "."), Log: slog.New(slog.DiscardHandler),
-		ReadBarrier: func(context.Context) error { return nil }, Supported: func(bool) error { return nil },
+		ReadBarrier: func(context.Context) error { return nil },
 		Managers: func() (all []imageserver.Manager) {
 			for i := range q.members {
 				all = append(all, imageserver.Manager{RaftID: uint64(i + 1), Self: i == self, Voter: true})

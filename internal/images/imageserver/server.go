@@ -57,9 +57,7 @@ type Server struct {
 	Managers func() []Manager
 	// ReadBarrier waits until Store has every write that was acknowledged before the call.
 	ReadBarrier func(context.Context) error
-	// Supported returns an error unless all managers can hold images. before is set if they could once.
-	Supported func(before bool) error
-	Log       *slog.Logger
+	Log         *slog.Logger
 
 	mu sync.Mutex
 	// uploads holds what each stack has sent to this manager recently, and receiving the bytes in progress.
@@ -76,11 +74,6 @@ type uploadKey struct{ stack, digest string }
 type upload struct {
 	size uint64
 	at   time.Time
-}
-
-func (s *Server) supported() error {
-	_, before := s.Store.Read().Extensions.Get(state.ShippedImageKind)
-	return s.Supported(before)
 }
 
 // ListImageNodes implements skep.ImagesServer.
@@ -178,7 +171,7 @@ func (s *Server) UploadLayer(stream grpc.ClientStreamingServer[skep.UploadLayerR
 	if errors.Is(err, io.EOF) {
 		return model.Errorf(model.Invalid, "the upload is empty: send the digest and the data of a layer")
 	}
-	if err := cmp.Or(err, s.supported()); err != nil {
+	if err != nil {
 		return err
 	}
 	var content io.Reader = &chunkReader{rest: first.Data, next: func() ([]byte, error) {
@@ -241,7 +234,7 @@ func (s *Server) CommitImage(ctx context.Context, r *skep.CommitImageRequest) (*
 	ctx, cancel := context.WithTimeout(ctx, commitTimeout)
 	defer cancel()
 	variants, err := oci.Parse(r.GetConfigs())
-	if err := cmp.Or(err, s.supported()); err != nil {
+	if err != nil {
 		return nil, err
 	}
 	sizes, missing := s.find(ctx, r.Stack, variants)

@@ -43,7 +43,7 @@ func run(t *testing.T, test func(*swarm)) {
 		manager := func(self int) *imageserver.Server {
 			server := &imageserver.Server{
 				Store: s.store, Layers: layers.Open(vfs.NewMem(), "."), Log: slog.New(slog.DiscardHandler),
-				ReadBarrier: func(context.Context) error { return nil }, Supported: func(bool) error { return nil },
+				ReadBarrier: func(context.Context) error { return nil },
 				Managers: func() []imageserver.Manager {
 					return []imageserver.Manager{
 						{RaftID: uint64(1 + self), Self: true, Voter: self == 0},

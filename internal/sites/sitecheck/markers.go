@@ -34,9 +34,9 @@ const (
 type Markers struct {
 	Store *store.Store
 	Ask   swarmds.Ask
-	// Supported returns an error if a manager may give its proxy routes without markers.
-	Supported func() error
-	Log       *slog.Logger
+	// Mixed reports whether the swarm has Docker managers, which give their proxies routes without markers.
+	Mixed func() bool
+	Log   *slog.Logger
 }
 
 // markerWatch is the check of one marker. A new leader begins it again.
@@ -130,7 +130,7 @@ func (m *Markers) askDue(ctx context.Context, s *store.Snapshot, w *markerWatch,
 	waited := time.Since(w.began)
 	for _, proxy := range w.Proxies {
 		p := w.probeOf(proxy)
-		if !p.due(min(max(waited/10, minMarkerInterval), maxMarkerInterval)) || m.Supported() != nil {
+		if !p.due(min(max(waited/10, minMarkerInterval), maxMarkerInterval)) || m.Mixed() {
 			continue
 		}
 		request := &skep.NodeRequestSites{
@@ -221,7 +221,7 @@ func (m *Markers) record(ctx context.Context, s *store.Snapshot, watches map[str
 	}
 	for id, w := range watches {
 		checks[id] = w.result(s, time.Now())
-		if m.Supported() != nil {
+		if m.Mixed() {
 			checks[id] = state.RouteCheck{Marker: w.Host, State: state.RouteHidden}
 		}
 	}

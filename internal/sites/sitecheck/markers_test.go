@@ -86,10 +86,10 @@ func (s *swarm) beginSwitch() {
 }
 
 // checkMarkers runs a leader's check of the markers until stop is called.
-func (s *swarm) checkMarkers(p proxy, unsupported error) (stop func()) {
+func (s *swarm) checkMarkers(p proxy, mixed bool) (stop func()) {
 	began := time.Now()
 	markers := &sitecheck.Markers{
-		Store: s.store, Supported: func() error { return unsupported }, Log: slog.New(slog.DiscardHandler),
+		Store: s.store, Mixed: func() bool { return mixed }, Log: slog.New(slog.DiscardHandler),
 		Ask: func(_ context.Context, _ pair.Machine, m *skep.ManagerMessage) (*skep.NodeMessage, error) {
 			answers := &skep.NodeSiteAnswers{}
 			for _, request := range m.GetRequestSites().Requests {
@@ -151,7 +151,7 @@ func TestWhatAProxyShows(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			inSwarm(t, healthy(), func(s *swarm) {
 				s.beginSwitch()
-				defer s.checkMarkers(c.proxy, nil)()
+				defer s.checkMarkers(c.proxy, false)()
 				slack := moment
 				if c.awaited > 0 {
 					if check := s.expectRoute(c.awaited-moment, state.RouteAwaited); !strings.Contains(check.Proxy, "proxy proxy on node") {
@@ -186,8 +186,8 @@ func TestWhatEndsTheWaitForAProxy(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			inSwarm(t, healthy(), func(s *swarm) {
 				s.beginSwitch()
-				s.checkMarkers(withOldRoutes, nil)()
-				defer s.checkMarkers(withOldRoutes, nil)() // a new leader
+				s.checkMarkers(withOldRoutes, false)()
+				defer s.checkMarkers(withOldRoutes, false)() // a new leader
 				s.expectRoute(time.Minute, state.RouteAwaited)
 				change(s)
 				s.expectRoute(100*time.Millisecond, "")
@@ -196,10 +196,10 @@ func TestWhatEndsTheWaitForAProxy(t *testing.T) {
 	}
 }
 
-func TestNoProxyIsAwaitedBesideAnOlderManager(t *testing.T) {
+func TestNoProxyIsAwaitedBesideDockersManagers(t *testing.T) {
 	inSwarm(t, healthy(), func(s *swarm) {
 		s.beginSwitch()
-		defer s.checkMarkers(withOldRoutes, errors.New("upgrade the manager"))()
+		defer s.checkMarkers(withOldRoutes, true)()
 		s.expectRoute(0, state.RouteHidden)
 	})
 }
@@ -214,7 +214,7 @@ func (s *swarm) beginUndo(at time.Time) {
 func TestCancelKeepsTheOldTaskOfAnAwaitedSwitch(t *testing.T) {
 	inSwarm(t, healthy(), func(s *swarm) {
 		s.beginSwitch()
-		defer s.checkMarkers(withOldRoutes, nil)()
+		defer s.checkMarkers(withOldRoutes, false)()
 		s.expectRoute(time.Minute, state.RouteAwaited)
 		s.beginUndo(time.Now())
 		s.expectRoute(time.Second, state.RouteAwaited)

@@ -20,10 +20,8 @@ import (
 
 // Config is what the leader needs to run deploys. All fields are required.
 type Config struct {
-	// Supported returns why the managers cannot store deploys yet. before is set if they have done so earlier.
-	Supported func(before bool) error
-	// Operable returns why the managers cannot run a stop, a start or a restart yet.
-	Operable func(skep.StackDeploy_Operation) error
+	// Mixed reports whether the swarm has Docker managers, which would not continue a deploy.
+	Mixed func() bool
 	// Audit returns a context whose writes are recorded for the caller that it carries.
 	Audit func(context.Context) context.Context
 	// Restrict returns a context whose writes are reviewed as if its caller had just sent parts.

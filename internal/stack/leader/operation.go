@@ -91,11 +91,7 @@ func (l *Leader) checkOperation(r *skep.OperateStackRequest) error {
 	if r.Stack == "" || !known || !validOptions {
 		return model.Errorf(model.Invalid, "send a stack, STOP, START or RESTART, a timeout of 0 or more, and neither atomic nor detach")
 	}
-	if err := history.CheckRecord(&skep.StackRecord{Id: r.Id}); err != nil {
-		return err
-	}
-	// An older leader would start a stopped stack, and take a running operation for a deploy.
-	return l.cfg.Operable(r.Operation)
+	return history.CheckRecord(&skep.StackRecord{Id: r.Id})
 }
 
 // planOperation returns the record and the files of an operation. The caller must have the right to deploy each service.

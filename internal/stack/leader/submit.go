@@ -33,9 +33,8 @@ func (l *Leader) Declines(r *apply.Request) string {
 	if len(r.Services)+len(l.planner.NewDeployment(r, l.planner.Store).Undeclared()) > maxServices {
 		return fmt.Sprintf("the stack has more than %d services", maxServices)
 	}
-	_, before := s.Extensions.Named(state.DeployKind)
-	if err := l.cfg.Supported(before); err != nil {
-		return err.Error()
+	if l.cfg.Mixed() {
+		return "the swarm has Docker managers"
 	}
 	return ""
 }

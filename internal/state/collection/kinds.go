@@ -57,6 +57,11 @@ func JobSchedules() Collection[*skep.JobSchedule] {
 	return New(state.JobScheduleKind, unlessNil(state.JobScheduleOf), state.JobScheduleResource)
 }
 
+// Releases returns the release to which every manager has been upgraded, whose ID is [state.ReleaseKind].
+func Releases() Collection[*skep.SwarmRelease] {
+	return New(state.ReleaseKind, state.ReleaseOf, state.ReleaseResource)
+}
+
 // SiteFindings returns what is known of sites and ports, whose ID is [state.SiteFindingsKind].
 func SiteFindings() Collection[*skep.SiteFindings] {
 	return New(state.SiteFindingsKind, state.SiteFindingsOf, state.SiteFindingsResource)

@@ -23,5 +23,12 @@ func Commit() string {
 	return "unknown"
 }
 
-// String returns the release number and the commit, as in "0.3.0+1a2b3c4".
-func String() string { return Number + "+" + Commit() }
+// String returns the release number and the commit, as in "0.3.0+1a2b3c4". It ends in ".next" while
+// [Number] is still that of the previous release.
+func String() string {
+	version := Number + "+" + Commit()
+	if ReleaseOf(Number) < Current {
+		version += aheadSuffix
+	}
+	return version
+}

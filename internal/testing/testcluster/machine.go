@@ -19,6 +19,7 @@ import (
 	"skep/agent/exec/fake"
 	"skep/api"
 	"skep/client"
+	"skep/internal/sys/version"
 	"skep/internal/testing/memnet"
 	"skep/internal/tunnel"
 	"skep/node"
@@ -84,7 +85,7 @@ func (c *Cluster) newMachine(name string) *Machine {
 	m.Tasks = m.newExecutor()
 	m.Config = node.Config{
 		StateDir: StateDir, Socket: socket, Listen: "0.0.0.0:" + port, Advertise: net.JoinHostPort(m.IP(), port),
-		Hostname: name, Executor: "none", Version: "test",
+		Hostname: name, Executor: "none", Version: version.String(),
 	}
 	conn, err := client.DialSocket(socket, grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) {
 		return m.host.DialContext(ctx, "unix", socket)

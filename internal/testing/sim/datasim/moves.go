@@ -47,11 +47,9 @@ func newMover(w *world) *mover {
 	mv := &mover{w: w, effects: map[string]loop.Effect{}, copies: map[copyKey]*stagedCopy{}, committed: map[string]bool{}}
 	ids := 0
 	mv.server = &move.Server{
-		Mover:          &move.Mover{Nodes: mv, Login: func(context.Context, *store.Snapshot, *api.Task) string { return "" }},
-		NewID:          func() string { ids++; return fmt.Sprint("m", ids) },
-		Now:            func() time.Time { return w.Now() },
-		SupportsPins:   func() error { return nil },
-		SupportsStacks: func() error { return nil },
+		Mover: &move.Mover{Nodes: mv, Login: func(context.Context, *store.Snapshot, *api.Task) string { return "" }},
+		NewID: func() string { ids++; return fmt.Sprint("m", ids) },
+		Now:   func() time.Time { return w.Now() },
 		Current: func(context.Context) (*store.Snapshot, error) {
 			for _, m := range w.machines {
 				w.deliver(m)

@@ -104,8 +104,7 @@ func (w *world) elect() {
 	w.Lead()
 	planner := &plan.Planner{Store: w.Store, Now: w.Now, Control: func(over *store.Store) api.ControlServer { return w.control.WithStore(over) }}
 	w.leader = leader.New(planner, leader.Config{
-		Supported:    func(bool) error { return nil },
-		Operable:     func(skep.StackDeploy_Operation) error { return nil },
+		Mixed:        func() bool { return false },
 		Audit:        func(ctx context.Context) context.Context { return ctx },
 		Restrict:     func(ctx context.Context, _ []*skep.StackPart) context.Context { return ctx },
 		CheckService: func(context.Context, *store.Snapshot, *api.ServiceSpec) error { return nil },

@@ -43,7 +43,7 @@ func (m *machine) pulls(image string) bool {
 func (w *world) pairing(m *machine) (context.Context, *pairserver.Server) {
 	return rpc.WithCaller(w.t.Context(), rpc.Identity{NodeID: m.swarmd}), &pairserver.Server{
 		Members: func() []*api.RaftMember { return nil },
-		Store:   w.Store, Supported: func() error { return nil }, Challenge: func(string, string) (bool, error) { return true, nil },
+		Store:   w.Store, Challenge: func(string, string) (bool, error) { return true, nil },
 	}
 }
 
