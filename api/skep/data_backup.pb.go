@@ -162,7 +162,7 @@ func (x ControlBackupsRequest_Action) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ControlBackupsRequest_Action.Descriptor instead.
 func (ControlBackupsRequest_Action) EnumDescriptor() ([]byte, []int) {
-	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{17, 0}
+	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{18, 0}
 }
 
 type NodeBackupRequest_Action int32
@@ -242,7 +242,7 @@ func (x NodeBackupRequest_Action) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use NodeBackupRequest_Action.Descriptor instead.
 func (NodeBackupRequest_Action) EnumDescriptor() ([]byte, []int) {
-	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{26, 0}
+	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{27, 0}
 }
 
 // BackupRepository is all that restic needs to open a repository.
@@ -532,6 +532,13 @@ type BackupPlan struct {
 	PruneRequested bool `protobuf:"varint,44,opt,name=prune_requested,json=pruneRequested,proto3" json:"prune_requested,omitempty"`
 	// Those of the recent runs that were made for a deploy.
 	Updates []*UpdateBackup `protobuf:"bytes,50,rep,name=updates,proto3" json:"updates,omitempty"`
+	// Set from the start of a run until the files that it has added were read back. GetBackupPlan leaves it out.
+	ReadBack *BackupReadBack `protobuf:"bytes,60,opt,name=read_back,json=readBack,proto3" json:"read_back,omitempty"`
+	// The sequence number of the first run whose files were damaged as they were written. Until the damage is gone, each
+	// check first repairs the snapshots from that run on. 0 means that no repair is due.
+	RepairFrom uint64 `protobuf:"varint,61,opt,name=repair_from,json=repairFrom,proto3" json:"repair_from,omitempty"`
+	// The number of the latest run that has kept a deploy's run from starting. Its files are read back after it has ended.
+	AwaitedRun uint64 `protobuf:"varint,62,opt,name=awaited_run,json=awaitedRun,proto3" json:"awaited_run,omitempty"`
 	// Unset up to release 0.12.0.
 	Withdrawals   *BackupWithdrawals `protobuf:"bytes,80,opt,name=withdrawals,proto3" json:"withdrawals,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -715,9 +722,93 @@ func (x *BackupPlan) GetUpdates() []*UpdateBackup {
 	return nil
 }
 
+func (x *BackupPlan) GetReadBack() *BackupReadBack {
+	if x != nil {
+		return x.ReadBack
+	}
+	return nil
+}
+
+func (x *BackupPlan) GetRepairFrom() uint64 {
+	if x != nil {
+		return x.RepairFrom
+	}
+	return 0
+}
+
+func (x *BackupPlan) GetAwaitedRun() uint64 {
+	if x != nil {
+		return x.AwaitedRun
+	}
+	return 0
+}
+
 func (x *BackupPlan) GetWithdrawals() *BackupWithdrawals {
 	if x != nil {
 		return x.Withdrawals
+	}
+	return nil
+}
+
+// BackupReadBack says which files of the repository the leader has yet to read back.
+type BackupReadBack struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The number of the first run that has added some of them, and the sequence number in its mark.
+	Run      uint64 `protobuf:"varint,1,opt,name=run,proto3" json:"run,omitempty"`
+	Sequence uint64 `protobuf:"varint,2,opt,name=sequence,proto3" json:"sequence,omitempty"`
+	// The first four bytes of the ID of each index and snapshot that the repository had before that run.
+	EarlierFiles  []uint32 `protobuf:"fixed32,3,rep,packed,name=earlier_files,json=earlierFiles,proto3" json:"earlier_files,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BackupReadBack) Reset() {
+	*x = BackupReadBack{}
+	mi := &file_api_skep_data_backup_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BackupReadBack) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BackupReadBack) ProtoMessage() {}
+
+func (x *BackupReadBack) ProtoReflect() protoreflect.Message {
+	mi := &file_api_skep_data_backup_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BackupReadBack.ProtoReflect.Descriptor instead.
+func (*BackupReadBack) Descriptor() ([]byte, []int) {
+	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *BackupReadBack) GetRun() uint64 {
+	if x != nil {
+		return x.Run
+	}
+	return 0
+}
+
+func (x *BackupReadBack) GetSequence() uint64 {
+	if x != nil {
+		return x.Sequence
+	}
+	return 0
+}
+
+func (x *BackupReadBack) GetEarlierFiles() []uint32 {
+	if x != nil {
+		return x.EarlierFiles
 	}
 	return nil
 }
@@ -741,7 +832,7 @@ type BackupWithdrawals struct {
 
 func (x *BackupWithdrawals) Reset() {
 	*x = BackupWithdrawals{}
-	mi := &file_api_skep_data_backup_proto_msgTypes[4]
+	mi := &file_api_skep_data_backup_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -753,7 +844,7 @@ func (x *BackupWithdrawals) String() string {
 func (*BackupWithdrawals) ProtoMessage() {}
 
 func (x *BackupWithdrawals) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_data_backup_proto_msgTypes[4]
+	mi := &file_api_skep_data_backup_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -766,7 +857,7 @@ func (x *BackupWithdrawals) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupWithdrawals.ProtoReflect.Descriptor instead.
 func (*BackupWithdrawals) Descriptor() ([]byte, []int) {
-	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{4}
+	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *BackupWithdrawals) GetCredentials() map[uint64]int64 {
@@ -823,7 +914,7 @@ type AccessRecord struct {
 
 func (x *AccessRecord) Reset() {
 	*x = AccessRecord{}
-	mi := &file_api_skep_data_backup_proto_msgTypes[5]
+	mi := &file_api_skep_data_backup_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -835,7 +926,7 @@ func (x *AccessRecord) String() string {
 func (*AccessRecord) ProtoMessage() {}
 
 func (x *AccessRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_data_backup_proto_msgTypes[5]
+	mi := &file_api_skep_data_backup_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -848,7 +939,7 @@ func (x *AccessRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccessRecord.ProtoReflect.Descriptor instead.
 func (*AccessRecord) Descriptor() ([]byte, []int) {
-	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{5}
+	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *AccessRecord) GetMark() *BackupMark {
@@ -910,7 +1001,7 @@ type BackupMark struct {
 
 func (x *BackupMark) Reset() {
 	*x = BackupMark{}
-	mi := &file_api_skep_data_backup_proto_msgTypes[6]
+	mi := &file_api_skep_data_backup_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -922,7 +1013,7 @@ func (x *BackupMark) String() string {
 func (*BackupMark) ProtoMessage() {}
 
 func (x *BackupMark) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_data_backup_proto_msgTypes[6]
+	mi := &file_api_skep_data_backup_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -935,7 +1026,7 @@ func (x *BackupMark) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupMark.ProtoReflect.Descriptor instead.
 func (*BackupMark) Descriptor() ([]byte, []int) {
-	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{6}
+	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *BackupMark) GetSwarmId() string {
@@ -982,7 +1073,7 @@ type BackupWriter struct {
 
 func (x *BackupWriter) Reset() {
 	*x = BackupWriter{}
-	mi := &file_api_skep_data_backup_proto_msgTypes[7]
+	mi := &file_api_skep_data_backup_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -994,7 +1085,7 @@ func (x *BackupWriter) String() string {
 func (*BackupWriter) ProtoMessage() {}
 
 func (x *BackupWriter) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_data_backup_proto_msgTypes[7]
+	mi := &file_api_skep_data_backup_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1007,7 +1098,7 @@ func (x *BackupWriter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupWriter.ProtoReflect.Descriptor instead.
 func (*BackupWriter) Descriptor() ([]byte, []int) {
-	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{7}
+	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *BackupWriter) GetWritten() *BackupMark {
@@ -1052,7 +1143,7 @@ type BackupManifest struct {
 
 func (x *BackupManifest) Reset() {
 	*x = BackupManifest{}
-	mi := &file_api_skep_data_backup_proto_msgTypes[8]
+	mi := &file_api_skep_data_backup_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1064,7 +1155,7 @@ func (x *BackupManifest) String() string {
 func (*BackupManifest) ProtoMessage() {}
 
 func (x *BackupManifest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_data_backup_proto_msgTypes[8]
+	mi := &file_api_skep_data_backup_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1077,7 +1168,7 @@ func (x *BackupManifest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupManifest.ProtoReflect.Descriptor instead.
 func (*BackupManifest) Descriptor() ([]byte, []int) {
-	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{8}
+	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *BackupManifest) GetMark() *BackupMark {
@@ -1115,7 +1206,7 @@ type SizeDrop struct {
 
 func (x *SizeDrop) Reset() {
 	*x = SizeDrop{}
-	mi := &file_api_skep_data_backup_proto_msgTypes[9]
+	mi := &file_api_skep_data_backup_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1127,7 +1218,7 @@ func (x *SizeDrop) String() string {
 func (*SizeDrop) ProtoMessage() {}
 
 func (x *SizeDrop) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_data_backup_proto_msgTypes[9]
+	mi := &file_api_skep_data_backup_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1140,7 +1231,7 @@ func (x *SizeDrop) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SizeDrop.ProtoReflect.Descriptor instead.
 func (*SizeDrop) Descriptor() ([]byte, []int) {
-	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{9}
+	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *SizeDrop) GetAt() *timestamppb.Timestamp {
@@ -1185,7 +1276,7 @@ type ForgottenPeriod struct {
 
 func (x *ForgottenPeriod) Reset() {
 	*x = ForgottenPeriod{}
-	mi := &file_api_skep_data_backup_proto_msgTypes[10]
+	mi := &file_api_skep_data_backup_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1197,7 +1288,7 @@ func (x *ForgottenPeriod) String() string {
 func (*ForgottenPeriod) ProtoMessage() {}
 
 func (x *ForgottenPeriod) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_data_backup_proto_msgTypes[10]
+	mi := &file_api_skep_data_backup_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1210,7 +1301,7 @@ func (x *ForgottenPeriod) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgottenPeriod.ProtoReflect.Descriptor instead.
 func (*ForgottenPeriod) Descriptor() ([]byte, []int) {
-	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{10}
+	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ForgottenPeriod) GetFrom() *timestamppb.Timestamp {
@@ -1257,7 +1348,7 @@ type BackupContext struct {
 
 func (x *BackupContext) Reset() {
 	*x = BackupContext{}
-	mi := &file_api_skep_data_backup_proto_msgTypes[11]
+	mi := &file_api_skep_data_backup_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1269,7 +1360,7 @@ func (x *BackupContext) String() string {
 func (*BackupContext) ProtoMessage() {}
 
 func (x *BackupContext) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_data_backup_proto_msgTypes[11]
+	mi := &file_api_skep_data_backup_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1282,7 +1373,7 @@ func (x *BackupContext) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupContext.ProtoReflect.Descriptor instead.
 func (*BackupContext) Descriptor() ([]byte, []int) {
-	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{11}
+	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *BackupContext) GetSavedAt() *timestamppb.Timestamp {
@@ -1351,7 +1442,7 @@ type BackedUpStack struct {
 
 func (x *BackedUpStack) Reset() {
 	*x = BackedUpStack{}
-	mi := &file_api_skep_data_backup_proto_msgTypes[12]
+	mi := &file_api_skep_data_backup_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1363,7 +1454,7 @@ func (x *BackedUpStack) String() string {
 func (*BackedUpStack) ProtoMessage() {}
 
 func (x *BackedUpStack) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_data_backup_proto_msgTypes[12]
+	mi := &file_api_skep_data_backup_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1376,7 +1467,7 @@ func (x *BackedUpStack) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackedUpStack.ProtoReflect.Descriptor instead.
 func (*BackedUpStack) Descriptor() ([]byte, []int) {
-	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{12}
+	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *BackedUpStack) GetName() string {
@@ -1474,7 +1565,7 @@ type DataBackup struct {
 
 func (x *DataBackup) Reset() {
 	*x = DataBackup{}
-	mi := &file_api_skep_data_backup_proto_msgTypes[13]
+	mi := &file_api_skep_data_backup_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1486,7 +1577,7 @@ func (x *DataBackup) String() string {
 func (*DataBackup) ProtoMessage() {}
 
 func (x *DataBackup) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_data_backup_proto_msgTypes[13]
+	mi := &file_api_skep_data_backup_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1499,7 +1590,7 @@ func (x *DataBackup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DataBackup.ProtoReflect.Descriptor instead.
 func (*DataBackup) Descriptor() ([]byte, []int) {
-	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{13}
+	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *DataBackup) GetId() string {
@@ -1715,7 +1806,7 @@ type BackupSnapshot struct {
 
 func (x *BackupSnapshot) Reset() {
 	*x = BackupSnapshot{}
-	mi := &file_api_skep_data_backup_proto_msgTypes[14]
+	mi := &file_api_skep_data_backup_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1727,7 +1818,7 @@ func (x *BackupSnapshot) String() string {
 func (*BackupSnapshot) ProtoMessage() {}
 
 func (x *BackupSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_data_backup_proto_msgTypes[14]
+	mi := &file_api_skep_data_backup_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1740,7 +1831,7 @@ func (x *BackupSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupSnapshot.ProtoReflect.Descriptor instead.
 func (*BackupSnapshot) Descriptor() ([]byte, []int) {
-	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{14}
+	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *BackupSnapshot) GetId() string {
@@ -1826,7 +1917,7 @@ type ConfigureBackupsRequest struct {
 
 func (x *ConfigureBackupsRequest) Reset() {
 	*x = ConfigureBackupsRequest{}
-	mi := &file_api_skep_data_backup_proto_msgTypes[15]
+	mi := &file_api_skep_data_backup_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1838,7 +1929,7 @@ func (x *ConfigureBackupsRequest) String() string {
 func (*ConfigureBackupsRequest) ProtoMessage() {}
 
 func (x *ConfigureBackupsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_data_backup_proto_msgTypes[15]
+	mi := &file_api_skep_data_backup_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1851,7 +1942,7 @@ func (x *ConfigureBackupsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfigureBackupsRequest.ProtoReflect.Descriptor instead.
 func (*ConfigureBackupsRequest) Descriptor() ([]byte, []int) {
-	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{15}
+	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ConfigureBackupsRequest) GetKeys() *BackupKeys {
@@ -1898,7 +1989,7 @@ type ConfigureBackupsResponse struct {
 
 func (x *ConfigureBackupsResponse) Reset() {
 	*x = ConfigureBackupsResponse{}
-	mi := &file_api_skep_data_backup_proto_msgTypes[16]
+	mi := &file_api_skep_data_backup_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1910,7 +2001,7 @@ func (x *ConfigureBackupsResponse) String() string {
 func (*ConfigureBackupsResponse) ProtoMessage() {}
 
 func (x *ConfigureBackupsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_data_backup_proto_msgTypes[16]
+	mi := &file_api_skep_data_backup_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1923,7 +2014,7 @@ func (x *ConfigureBackupsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfigureBackupsResponse.ProtoReflect.Descriptor instead.
 func (*ConfigureBackupsResponse) Descriptor() ([]byte, []int) {
-	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{16}
+	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ConfigureBackupsResponse) GetPlan() *BackupPlan {
@@ -1972,7 +2063,7 @@ type ControlBackupsRequest struct {
 
 func (x *ControlBackupsRequest) Reset() {
 	*x = ControlBackupsRequest{}
-	mi := &file_api_skep_data_backup_proto_msgTypes[17]
+	mi := &file_api_skep_data_backup_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1984,7 +2075,7 @@ func (x *ControlBackupsRequest) String() string {
 func (*ControlBackupsRequest) ProtoMessage() {}
 
 func (x *ControlBackupsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_data_backup_proto_msgTypes[17]
+	mi := &file_api_skep_data_backup_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1997,7 +2088,7 @@ func (x *ControlBackupsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlBackupsRequest.ProtoReflect.Descriptor instead.
 func (*ControlBackupsRequest) Descriptor() ([]byte, []int) {
-	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{17}
+	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ControlBackupsRequest) GetAction() ControlBackupsRequest_Action {
@@ -2025,7 +2116,7 @@ type ControlBackupsResponse struct {
 
 func (x *ControlBackupsResponse) Reset() {
 	*x = ControlBackupsResponse{}
-	mi := &file_api_skep_data_backup_proto_msgTypes[18]
+	mi := &file_api_skep_data_backup_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2037,7 +2128,7 @@ func (x *ControlBackupsResponse) String() string {
 func (*ControlBackupsResponse) ProtoMessage() {}
 
 func (x *ControlBackupsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_data_backup_proto_msgTypes[18]
+	mi := &file_api_skep_data_backup_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2050,7 +2141,7 @@ func (x *ControlBackupsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlBackupsResponse.ProtoReflect.Descriptor instead.
 func (*ControlBackupsResponse) Descriptor() ([]byte, []int) {
-	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{18}
+	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ControlBackupsResponse) GetPlan() *BackupPlan {
@@ -2075,7 +2166,7 @@ type GetBackupPlanRequest struct {
 
 func (x *GetBackupPlanRequest) Reset() {
 	*x = GetBackupPlanRequest{}
-	mi := &file_api_skep_data_backup_proto_msgTypes[19]
+	mi := &file_api_skep_data_backup_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2087,7 +2178,7 @@ func (x *GetBackupPlanRequest) String() string {
 func (*GetBackupPlanRequest) ProtoMessage() {}
 
 func (x *GetBackupPlanRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_data_backup_proto_msgTypes[19]
+	mi := &file_api_skep_data_backup_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2100,7 +2191,7 @@ func (x *GetBackupPlanRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetBackupPlanRequest.ProtoReflect.Descriptor instead.
 func (*GetBackupPlanRequest) Descriptor() ([]byte, []int) {
-	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{19}
+	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{20}
 }
 
 type GetBackupPlanResponse struct {
@@ -2113,7 +2204,7 @@ type GetBackupPlanResponse struct {
 
 func (x *GetBackupPlanResponse) Reset() {
 	*x = GetBackupPlanResponse{}
-	mi := &file_api_skep_data_backup_proto_msgTypes[20]
+	mi := &file_api_skep_data_backup_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2125,7 +2216,7 @@ func (x *GetBackupPlanResponse) String() string {
 func (*GetBackupPlanResponse) ProtoMessage() {}
 
 func (x *GetBackupPlanResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_data_backup_proto_msgTypes[20]
+	mi := &file_api_skep_data_backup_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2138,7 +2229,7 @@ func (x *GetBackupPlanResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetBackupPlanResponse.ProtoReflect.Descriptor instead.
 func (*GetBackupPlanResponse) Descriptor() ([]byte, []int) {
-	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{20}
+	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *GetBackupPlanResponse) GetPlan() *BackupPlan {
@@ -2156,7 +2247,7 @@ type ListBackupsRequest struct {
 
 func (x *ListBackupsRequest) Reset() {
 	*x = ListBackupsRequest{}
-	mi := &file_api_skep_data_backup_proto_msgTypes[21]
+	mi := &file_api_skep_data_backup_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2168,7 +2259,7 @@ func (x *ListBackupsRequest) String() string {
 func (*ListBackupsRequest) ProtoMessage() {}
 
 func (x *ListBackupsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_data_backup_proto_msgTypes[21]
+	mi := &file_api_skep_data_backup_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2181,7 +2272,7 @@ func (x *ListBackupsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListBackupsRequest.ProtoReflect.Descriptor instead.
 func (*ListBackupsRequest) Descriptor() ([]byte, []int) {
-	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{21}
+	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{22}
 }
 
 type ListBackupsResponse struct {
@@ -2195,7 +2286,7 @@ type ListBackupsResponse struct {
 
 func (x *ListBackupsResponse) Reset() {
 	*x = ListBackupsResponse{}
-	mi := &file_api_skep_data_backup_proto_msgTypes[22]
+	mi := &file_api_skep_data_backup_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2207,7 +2298,7 @@ func (x *ListBackupsResponse) String() string {
 func (*ListBackupsResponse) ProtoMessage() {}
 
 func (x *ListBackupsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_data_backup_proto_msgTypes[22]
+	mi := &file_api_skep_data_backup_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2220,7 +2311,7 @@ func (x *ListBackupsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListBackupsResponse.ProtoReflect.Descriptor instead.
 func (*ListBackupsResponse) Descriptor() ([]byte, []int) {
-	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{22}
+	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ListBackupsResponse) GetBackups() []*DataBackup {
@@ -2246,7 +2337,7 @@ type ListSnapshotsRequest struct {
 
 func (x *ListSnapshotsRequest) Reset() {
 	*x = ListSnapshotsRequest{}
-	mi := &file_api_skep_data_backup_proto_msgTypes[23]
+	mi := &file_api_skep_data_backup_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2258,7 +2349,7 @@ func (x *ListSnapshotsRequest) String() string {
 func (*ListSnapshotsRequest) ProtoMessage() {}
 
 func (x *ListSnapshotsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_data_backup_proto_msgTypes[23]
+	mi := &file_api_skep_data_backup_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2271,7 +2362,7 @@ func (x *ListSnapshotsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSnapshotsRequest.ProtoReflect.Descriptor instead.
 func (*ListSnapshotsRequest) Descriptor() ([]byte, []int) {
-	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{23}
+	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *ListSnapshotsRequest) GetName() string {
@@ -2290,7 +2381,7 @@ type ListSnapshotsResponse struct {
 
 func (x *ListSnapshotsResponse) Reset() {
 	*x = ListSnapshotsResponse{}
-	mi := &file_api_skep_data_backup_proto_msgTypes[24]
+	mi := &file_api_skep_data_backup_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2302,7 +2393,7 @@ func (x *ListSnapshotsResponse) String() string {
 func (*ListSnapshotsResponse) ProtoMessage() {}
 
 func (x *ListSnapshotsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_data_backup_proto_msgTypes[24]
+	mi := &file_api_skep_data_backup_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2315,7 +2406,7 @@ func (x *ListSnapshotsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSnapshotsResponse.ProtoReflect.Descriptor instead.
 func (*ListSnapshotsResponse) Descriptor() ([]byte, []int) {
-	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{24}
+	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *ListSnapshotsResponse) GetSnapshots() []*BackupSnapshot {
@@ -2347,7 +2438,7 @@ type NodeData struct {
 
 func (x *NodeData) Reset() {
 	*x = NodeData{}
-	mi := &file_api_skep_data_backup_proto_msgTypes[25]
+	mi := &file_api_skep_data_backup_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2359,7 +2450,7 @@ func (x *NodeData) String() string {
 func (*NodeData) ProtoMessage() {}
 
 func (x *NodeData) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_data_backup_proto_msgTypes[25]
+	mi := &file_api_skep_data_backup_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2372,7 +2463,7 @@ func (x *NodeData) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeData.ProtoReflect.Descriptor instead.
 func (*NodeData) Descriptor() ([]byte, []int) {
-	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{25}
+	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *NodeData) GetId() string {
@@ -2453,7 +2544,7 @@ type NodeBackupRequest struct {
 
 func (x *NodeBackupRequest) Reset() {
 	*x = NodeBackupRequest{}
-	mi := &file_api_skep_data_backup_proto_msgTypes[26]
+	mi := &file_api_skep_data_backup_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2465,7 +2556,7 @@ func (x *NodeBackupRequest) String() string {
 func (*NodeBackupRequest) ProtoMessage() {}
 
 func (x *NodeBackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_data_backup_proto_msgTypes[26]
+	mi := &file_api_skep_data_backup_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2478,7 +2569,7 @@ func (x *NodeBackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeBackupRequest.ProtoReflect.Descriptor instead.
 func (*NodeBackupRequest) Descriptor() ([]byte, []int) {
-	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{26}
+	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *NodeBackupRequest) GetAction() NodeBackupRequest_Action {
@@ -2587,7 +2678,7 @@ type NodeBackupReply struct {
 
 func (x *NodeBackupReply) Reset() {
 	*x = NodeBackupReply{}
-	mi := &file_api_skep_data_backup_proto_msgTypes[27]
+	mi := &file_api_skep_data_backup_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2599,7 +2690,7 @@ func (x *NodeBackupReply) String() string {
 func (*NodeBackupReply) ProtoMessage() {}
 
 func (x *NodeBackupReply) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_data_backup_proto_msgTypes[27]
+	mi := &file_api_skep_data_backup_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2612,7 +2703,7 @@ func (x *NodeBackupReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeBackupReply.ProtoReflect.Descriptor instead.
 func (*NodeBackupReply) Descriptor() ([]byte, []int) {
-	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{27}
+	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *NodeBackupReply) GetRepositoryId() string {
@@ -2674,7 +2765,7 @@ type AccessRecord_User struct {
 
 func (x *AccessRecord_User) Reset() {
 	*x = AccessRecord_User{}
-	mi := &file_api_skep_data_backup_proto_msgTypes[30]
+	mi := &file_api_skep_data_backup_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2686,7 +2777,7 @@ func (x *AccessRecord_User) String() string {
 func (*AccessRecord_User) ProtoMessage() {}
 
 func (x *AccessRecord_User) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_data_backup_proto_msgTypes[30]
+	mi := &file_api_skep_data_backup_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2699,7 +2790,7 @@ func (x *AccessRecord_User) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccessRecord_User.ProtoReflect.Descriptor instead.
 func (*AccessRecord_User) Descriptor() ([]byte, []int) {
-	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{5, 0}
+	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{6, 0}
 }
 
 func (x *AccessRecord_User) GetRights() *Rights {
@@ -2747,7 +2838,7 @@ const file_api_skep_data_backup_proto_rawDesc = "" +
 	"\x06weekly\x18\x04 \x01(\rR\x06weekly\x12\x18\n" +
 	"\amonthly\x18\x05 \x01(\rR\amonthly\x12\x16\n" +
 	"\x06yearly\x18\x06 \x01(\rR\x06yearly\x12!\n" +
-	"\fwithin_hours\x18\a \x01(\rR\vwithinHours\"\xdd\a\n" +
+	"\fwithin_hours\x18\a \x01(\rR\vwithinHours\"\xd5\b\n" +
 	"\n" +
 	"BackupPlan\x12\x1a\n" +
 	"\blocation\x18\x01 \x01(\tR\blocation\x12,\n" +
@@ -2777,8 +2868,17 @@ const file_api_skep_data_backup_proto_rawDesc = "" +
 	"\x06damage\x18* \x01(\tR\x06damage\x12B\n" +
 	"\x0fdamage_found_at\x18+ \x01(\v2\x1a.google.protobuf.TimestampR\rdamageFoundAt\x12'\n" +
 	"\x0fprune_requested\x18, \x01(\bR\x0epruneRequested\x12/\n" +
-	"\aupdates\x182 \x03(\v2\x15.skep.v1.UpdateBackupR\aupdates\x12<\n" +
-	"\vwithdrawals\x18P \x01(\v2\x1a.skep.v1.BackupWithdrawalsR\vwithdrawals\"\xc2\x02\n" +
+	"\aupdates\x182 \x03(\v2\x15.skep.v1.UpdateBackupR\aupdates\x124\n" +
+	"\tread_back\x18< \x01(\v2\x17.skep.v1.BackupReadBackR\breadBack\x12\x1f\n" +
+	"\vrepair_from\x18= \x01(\x04R\n" +
+	"repairFrom\x12\x1f\n" +
+	"\vawaited_run\x18> \x01(\x04R\n" +
+	"awaitedRun\x12<\n" +
+	"\vwithdrawals\x18P \x01(\v2\x1a.skep.v1.BackupWithdrawalsR\vwithdrawals\"c\n" +
+	"\x0eBackupReadBack\x12\x10\n" +
+	"\x03run\x18\x01 \x01(\x04R\x03run\x12\x1a\n" +
+	"\bsequence\x18\x02 \x01(\x04R\bsequence\x12#\n" +
+	"\rearlier_files\x18\x03 \x03(\aR\fearlierFiles\"\xc2\x02\n" +
 	"\x11BackupWithdrawals\x12M\n" +
 	"\vcredentials\x18\x01 \x03(\v2+.skep.v1.BackupWithdrawals.CredentialsEntryR\vcredentials\x12\x14\n" +
 	"\x05count\x18\x02 \x01(\x04R\x05count\x12C\n" +
@@ -3030,7 +3130,7 @@ func file_api_skep_data_backup_proto_rawDescGZIP() []byte {
 }
 
 var file_api_skep_data_backup_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_api_skep_data_backup_proto_msgTypes = make([]protoimpl.MessageInfo, 38)
+var file_api_skep_data_backup_proto_msgTypes = make([]protoimpl.MessageInfo, 39)
 var file_api_skep_data_backup_proto_goTypes = []any{
 	(BackupMethod)(0),                 // 0: skep.v1.BackupMethod
 	(ControlBackupsRequest_Action)(0), // 1: skep.v1.ControlBackupsRequest.Action
@@ -3039,123 +3139,125 @@ var file_api_skep_data_backup_proto_goTypes = []any{
 	(*BackupKeys)(nil),                // 4: skep.v1.BackupKeys
 	(*BackupRetention)(nil),           // 5: skep.v1.BackupRetention
 	(*BackupPlan)(nil),                // 6: skep.v1.BackupPlan
-	(*BackupWithdrawals)(nil),         // 7: skep.v1.BackupWithdrawals
-	(*AccessRecord)(nil),              // 8: skep.v1.AccessRecord
-	(*BackupMark)(nil),                // 9: skep.v1.BackupMark
-	(*BackupWriter)(nil),              // 10: skep.v1.BackupWriter
-	(*BackupManifest)(nil),            // 11: skep.v1.BackupManifest
-	(*SizeDrop)(nil),                  // 12: skep.v1.SizeDrop
-	(*ForgottenPeriod)(nil),           // 13: skep.v1.ForgottenPeriod
-	(*BackupContext)(nil),             // 14: skep.v1.BackupContext
-	(*BackedUpStack)(nil),             // 15: skep.v1.BackedUpStack
-	(*DataBackup)(nil),                // 16: skep.v1.DataBackup
-	(*BackupSnapshot)(nil),            // 17: skep.v1.BackupSnapshot
-	(*ConfigureBackupsRequest)(nil),   // 18: skep.v1.ConfigureBackupsRequest
-	(*ConfigureBackupsResponse)(nil),  // 19: skep.v1.ConfigureBackupsResponse
-	(*ControlBackupsRequest)(nil),     // 20: skep.v1.ControlBackupsRequest
-	(*ControlBackupsResponse)(nil),    // 21: skep.v1.ControlBackupsResponse
-	(*GetBackupPlanRequest)(nil),      // 22: skep.v1.GetBackupPlanRequest
-	(*GetBackupPlanResponse)(nil),     // 23: skep.v1.GetBackupPlanResponse
-	(*ListBackupsRequest)(nil),        // 24: skep.v1.ListBackupsRequest
-	(*ListBackupsResponse)(nil),       // 25: skep.v1.ListBackupsResponse
-	(*ListSnapshotsRequest)(nil),      // 26: skep.v1.ListSnapshotsRequest
-	(*ListSnapshotsResponse)(nil),     // 27: skep.v1.ListSnapshotsResponse
-	(*NodeData)(nil),                  // 28: skep.v1.NodeData
-	(*NodeBackupRequest)(nil),         // 29: skep.v1.NodeBackupRequest
-	(*NodeBackupReply)(nil),           // 30: skep.v1.NodeBackupReply
-	nil,                               // 31: skep.v1.BackupRepository.EnvEntry
-	nil,                               // 32: skep.v1.BackupWithdrawals.CredentialsEntry
-	(*AccessRecord_User)(nil),         // 33: skep.v1.AccessRecord.User
-	nil,                               // 34: skep.v1.AccessRecord.UsersEntry
-	nil,                               // 35: skep.v1.DataBackup.StacksEntry
-	nil,                               // 36: skep.v1.NodeData.LabelsEntry
-	nil,                               // 37: skep.v1.NodeBackupRequest.LoadTargetsEntry
-	nil,                               // 38: skep.v1.NodeBackupReply.VolumeIdsEntry
-	nil,                               // 39: skep.v1.NodeBackupReply.StagedPathsEntry
-	nil,                               // 40: skep.v1.NodeBackupReply.ReplacedCopiesEntry
-	(*JobSchedule)(nil),               // 41: skep.v1.JobSchedule
-	(*timestamppb.Timestamp)(nil),     // 42: google.protobuf.Timestamp
-	(*UpdateBackup)(nil),              // 43: skep.v1.UpdateBackup
-	(*Rights)(nil),                    // 44: skep.v1.Rights
+	(*BackupReadBack)(nil),            // 7: skep.v1.BackupReadBack
+	(*BackupWithdrawals)(nil),         // 8: skep.v1.BackupWithdrawals
+	(*AccessRecord)(nil),              // 9: skep.v1.AccessRecord
+	(*BackupMark)(nil),                // 10: skep.v1.BackupMark
+	(*BackupWriter)(nil),              // 11: skep.v1.BackupWriter
+	(*BackupManifest)(nil),            // 12: skep.v1.BackupManifest
+	(*SizeDrop)(nil),                  // 13: skep.v1.SizeDrop
+	(*ForgottenPeriod)(nil),           // 14: skep.v1.ForgottenPeriod
+	(*BackupContext)(nil),             // 15: skep.v1.BackupContext
+	(*BackedUpStack)(nil),             // 16: skep.v1.BackedUpStack
+	(*DataBackup)(nil),                // 17: skep.v1.DataBackup
+	(*BackupSnapshot)(nil),            // 18: skep.v1.BackupSnapshot
+	(*ConfigureBackupsRequest)(nil),   // 19: skep.v1.ConfigureBackupsRequest
+	(*ConfigureBackupsResponse)(nil),  // 20: skep.v1.ConfigureBackupsResponse
+	(*ControlBackupsRequest)(nil),     // 21: skep.v1.ControlBackupsRequest
+	(*ControlBackupsResponse)(nil),    // 22: skep.v1.ControlBackupsResponse
+	(*GetBackupPlanRequest)(nil),      // 23: skep.v1.GetBackupPlanRequest
+	(*GetBackupPlanResponse)(nil),     // 24: skep.v1.GetBackupPlanResponse
+	(*ListBackupsRequest)(nil),        // 25: skep.v1.ListBackupsRequest
+	(*ListBackupsResponse)(nil),       // 26: skep.v1.ListBackupsResponse
+	(*ListSnapshotsRequest)(nil),      // 27: skep.v1.ListSnapshotsRequest
+	(*ListSnapshotsResponse)(nil),     // 28: skep.v1.ListSnapshotsResponse
+	(*NodeData)(nil),                  // 29: skep.v1.NodeData
+	(*NodeBackupRequest)(nil),         // 30: skep.v1.NodeBackupRequest
+	(*NodeBackupReply)(nil),           // 31: skep.v1.NodeBackupReply
+	nil,                               // 32: skep.v1.BackupRepository.EnvEntry
+	nil,                               // 33: skep.v1.BackupWithdrawals.CredentialsEntry
+	(*AccessRecord_User)(nil),         // 34: skep.v1.AccessRecord.User
+	nil,                               // 35: skep.v1.AccessRecord.UsersEntry
+	nil,                               // 36: skep.v1.DataBackup.StacksEntry
+	nil,                               // 37: skep.v1.NodeData.LabelsEntry
+	nil,                               // 38: skep.v1.NodeBackupRequest.LoadTargetsEntry
+	nil,                               // 39: skep.v1.NodeBackupReply.VolumeIdsEntry
+	nil,                               // 40: skep.v1.NodeBackupReply.StagedPathsEntry
+	nil,                               // 41: skep.v1.NodeBackupReply.ReplacedCopiesEntry
+	(*JobSchedule)(nil),               // 42: skep.v1.JobSchedule
+	(*timestamppb.Timestamp)(nil),     // 43: google.protobuf.Timestamp
+	(*UpdateBackup)(nil),              // 44: skep.v1.UpdateBackup
+	(*Rights)(nil),                    // 45: skep.v1.Rights
 }
 var file_api_skep_data_backup_proto_depIdxs = []int32{
-	31, // 0: skep.v1.BackupRepository.env:type_name -> skep.v1.BackupRepository.EnvEntry
+	32, // 0: skep.v1.BackupRepository.env:type_name -> skep.v1.BackupRepository.EnvEntry
 	3,  // 1: skep.v1.BackupKeys.repository:type_name -> skep.v1.BackupRepository
 	5,  // 2: skep.v1.BackupPlan.keep:type_name -> skep.v1.BackupRetention
-	41, // 3: skep.v1.BackupPlan.schedule:type_name -> skep.v1.JobSchedule
-	10, // 4: skep.v1.BackupPlan.writer:type_name -> skep.v1.BackupWriter
-	42, // 5: skep.v1.BackupPlan.waiting_since:type_name -> google.protobuf.Timestamp
-	42, // 6: skep.v1.BackupPlan.since:type_name -> google.protobuf.Timestamp
-	42, // 7: skep.v1.BackupPlan.check_due:type_name -> google.protobuf.Timestamp
-	42, // 8: skep.v1.BackupPlan.checked_at:type_name -> google.protobuf.Timestamp
-	13, // 9: skep.v1.BackupPlan.forgotten:type_name -> skep.v1.ForgottenPeriod
-	42, // 10: skep.v1.BackupPlan.damage_found_at:type_name -> google.protobuf.Timestamp
-	43, // 11: skep.v1.BackupPlan.updates:type_name -> skep.v1.UpdateBackup
-	7,  // 12: skep.v1.BackupPlan.withdrawals:type_name -> skep.v1.BackupWithdrawals
-	32, // 13: skep.v1.BackupWithdrawals.credentials:type_name -> skep.v1.BackupWithdrawals.CredentialsEntry
-	42, // 14: skep.v1.BackupWithdrawals.unwritten_since:type_name -> google.protobuf.Timestamp
-	9,  // 15: skep.v1.BackupWithdrawals.written:type_name -> skep.v1.BackupMark
-	9,  // 16: skep.v1.AccessRecord.mark:type_name -> skep.v1.BackupMark
-	34, // 17: skep.v1.AccessRecord.users:type_name -> skep.v1.AccessRecord.UsersEntry
-	42, // 18: skep.v1.BackupMark.order:type_name -> google.protobuf.Timestamp
-	9,  // 19: skep.v1.BackupWriter.written:type_name -> skep.v1.BackupMark
-	9,  // 20: skep.v1.BackupWriter.pending:type_name -> skep.v1.BackupMark
-	9,  // 21: skep.v1.BackupWriter.superseded_by:type_name -> skep.v1.BackupMark
-	9,  // 22: skep.v1.BackupManifest.mark:type_name -> skep.v1.BackupMark
-	16, // 23: skep.v1.BackupManifest.data:type_name -> skep.v1.DataBackup
-	42, // 24: skep.v1.SizeDrop.at:type_name -> google.protobuf.Timestamp
-	42, // 25: skep.v1.ForgottenPeriod.from:type_name -> google.protobuf.Timestamp
-	42, // 26: skep.v1.ForgottenPeriod.to:type_name -> google.protobuf.Timestamp
-	9,  // 27: skep.v1.ForgottenPeriod.run:type_name -> skep.v1.BackupMark
-	42, // 28: skep.v1.BackupContext.saved_at:type_name -> google.protobuf.Timestamp
-	15, // 29: skep.v1.BackupContext.stacks:type_name -> skep.v1.BackedUpStack
-	42, // 30: skep.v1.BackedUpStack.deployed_at:type_name -> google.protobuf.Timestamp
-	42, // 31: skep.v1.DataBackup.saved_at:type_name -> google.protobuf.Timestamp
-	0,  // 32: skep.v1.DataBackup.method:type_name -> skep.v1.BackupMethod
-	12, // 33: skep.v1.DataBackup.drops:type_name -> skep.v1.SizeDrop
-	35, // 34: skep.v1.DataBackup.stacks:type_name -> skep.v1.DataBackup.StacksEntry
-	14, // 35: skep.v1.DataBackup.context:type_name -> skep.v1.BackupContext
-	42, // 36: skep.v1.BackupSnapshot.time:type_name -> google.protobuf.Timestamp
-	0,  // 37: skep.v1.BackupSnapshot.method:type_name -> skep.v1.BackupMethod
-	9,  // 38: skep.v1.BackupSnapshot.mark:type_name -> skep.v1.BackupMark
-	14, // 39: skep.v1.BackupSnapshot.context:type_name -> skep.v1.BackupContext
-	4,  // 40: skep.v1.ConfigureBackupsRequest.keys:type_name -> skep.v1.BackupKeys
-	5,  // 41: skep.v1.ConfigureBackupsRequest.keep:type_name -> skep.v1.BackupRetention
-	6,  // 42: skep.v1.ConfigureBackupsResponse.plan:type_name -> skep.v1.BackupPlan
-	1,  // 43: skep.v1.ControlBackupsRequest.action:type_name -> skep.v1.ControlBackupsRequest.Action
-	6,  // 44: skep.v1.ControlBackupsResponse.plan:type_name -> skep.v1.BackupPlan
-	6,  // 45: skep.v1.GetBackupPlanResponse.plan:type_name -> skep.v1.BackupPlan
-	16, // 46: skep.v1.ListBackupsResponse.backups:type_name -> skep.v1.DataBackup
-	17, // 47: skep.v1.ListSnapshotsResponse.snapshots:type_name -> skep.v1.BackupSnapshot
-	17, // 48: skep.v1.NodeData.snapshot:type_name -> skep.v1.BackupSnapshot
-	36, // 49: skep.v1.NodeData.labels:type_name -> skep.v1.NodeData.LabelsEntry
-	2,  // 50: skep.v1.NodeBackupRequest.action:type_name -> skep.v1.NodeBackupRequest.Action
-	3,  // 51: skep.v1.NodeBackupRequest.repository:type_name -> skep.v1.BackupRepository
-	28, // 52: skep.v1.NodeBackupRequest.data:type_name -> skep.v1.NodeData
-	9,  // 53: skep.v1.NodeBackupRequest.mark:type_name -> skep.v1.BackupMark
-	37, // 54: skep.v1.NodeBackupRequest.load_targets:type_name -> skep.v1.NodeBackupRequest.LoadTargetsEntry
-	16, // 55: skep.v1.NodeBackupReply.saved:type_name -> skep.v1.DataBackup
-	38, // 56: skep.v1.NodeBackupReply.volume_ids:type_name -> skep.v1.NodeBackupReply.VolumeIdsEntry
-	39, // 57: skep.v1.NodeBackupReply.staged_paths:type_name -> skep.v1.NodeBackupReply.StagedPathsEntry
-	40, // 58: skep.v1.NodeBackupReply.replaced_copies:type_name -> skep.v1.NodeBackupReply.ReplacedCopiesEntry
-	44, // 59: skep.v1.AccessRecord.User.rights:type_name -> skep.v1.Rights
-	42, // 60: skep.v1.AccessRecord.User.expires_at:type_name -> google.protobuf.Timestamp
-	33, // 61: skep.v1.AccessRecord.UsersEntry.value:type_name -> skep.v1.AccessRecord.User
-	18, // 62: skep.v1.DataBackups.ConfigureBackups:input_type -> skep.v1.ConfigureBackupsRequest
-	20, // 63: skep.v1.DataBackups.ControlBackups:input_type -> skep.v1.ControlBackupsRequest
-	22, // 64: skep.v1.DataBackups.GetBackupPlan:input_type -> skep.v1.GetBackupPlanRequest
-	24, // 65: skep.v1.DataBackups.ListBackups:input_type -> skep.v1.ListBackupsRequest
-	26, // 66: skep.v1.DataBackups.ListSnapshots:input_type -> skep.v1.ListSnapshotsRequest
-	19, // 67: skep.v1.DataBackups.ConfigureBackups:output_type -> skep.v1.ConfigureBackupsResponse
-	21, // 68: skep.v1.DataBackups.ControlBackups:output_type -> skep.v1.ControlBackupsResponse
-	23, // 69: skep.v1.DataBackups.GetBackupPlan:output_type -> skep.v1.GetBackupPlanResponse
-	25, // 70: skep.v1.DataBackups.ListBackups:output_type -> skep.v1.ListBackupsResponse
-	27, // 71: skep.v1.DataBackups.ListSnapshots:output_type -> skep.v1.ListSnapshotsResponse
-	67, // [67:72] is the sub-list for method output_type
-	62, // [62:67] is the sub-list for method input_type
-	62, // [62:62] is the sub-list for extension type_name
-	62, // [62:62] is the sub-list for extension extendee
-	0,  // [0:62] is the sub-list for field type_name
+	42, // 3: skep.v1.BackupPlan.schedule:type_name -> skep.v1.JobSchedule
+	11, // 4: skep.v1.BackupPlan.writer:type_name -> skep.v1.BackupWriter
+	43, // 5: skep.v1.BackupPlan.waiting_since:type_name -> google.protobuf.Timestamp
+	43, // 6: skep.v1.BackupPlan.since:type_name -> google.protobuf.Timestamp
+	43, // 7: skep.v1.BackupPlan.check_due:type_name -> google.protobuf.Timestamp
+	43, // 8: skep.v1.BackupPlan.checked_at:type_name -> google.protobuf.Timestamp
+	14, // 9: skep.v1.BackupPlan.forgotten:type_name -> skep.v1.ForgottenPeriod
+	43, // 10: skep.v1.BackupPlan.damage_found_at:type_name -> google.protobuf.Timestamp
+	44, // 11: skep.v1.BackupPlan.updates:type_name -> skep.v1.UpdateBackup
+	7,  // 12: skep.v1.BackupPlan.read_back:type_name -> skep.v1.BackupReadBack
+	8,  // 13: skep.v1.BackupPlan.withdrawals:type_name -> skep.v1.BackupWithdrawals
+	33, // 14: skep.v1.BackupWithdrawals.credentials:type_name -> skep.v1.BackupWithdrawals.CredentialsEntry
+	43, // 15: skep.v1.BackupWithdrawals.unwritten_since:type_name -> google.protobuf.Timestamp
+	10, // 16: skep.v1.BackupWithdrawals.written:type_name -> skep.v1.BackupMark
+	10, // 17: skep.v1.AccessRecord.mark:type_name -> skep.v1.BackupMark
+	35, // 18: skep.v1.AccessRecord.users:type_name -> skep.v1.AccessRecord.UsersEntry
+	43, // 19: skep.v1.BackupMark.order:type_name -> google.protobuf.Timestamp
+	10, // 20: skep.v1.BackupWriter.written:type_name -> skep.v1.BackupMark
+	10, // 21: skep.v1.BackupWriter.pending:type_name -> skep.v1.BackupMark
+	10, // 22: skep.v1.BackupWriter.superseded_by:type_name -> skep.v1.BackupMark
+	10, // 23: skep.v1.BackupManifest.mark:type_name -> skep.v1.BackupMark
+	17, // 24: skep.v1.BackupManifest.data:type_name -> skep.v1.DataBackup
+	43, // 25: skep.v1.SizeDrop.at:type_name -> google.protobuf.Timestamp
+	43, // 26: skep.v1.ForgottenPeriod.from:type_name -> google.protobuf.Timestamp
+	43, // 27: skep.v1.ForgottenPeriod.to:type_name -> google.protobuf.Timestamp
+	10, // 28: skep.v1.ForgottenPeriod.run:type_name -> skep.v1.BackupMark
+	43, // 29: skep.v1.BackupContext.saved_at:type_name -> google.protobuf.Timestamp
+	16, // 30: skep.v1.BackupContext.stacks:type_name -> skep.v1.BackedUpStack
+	43, // 31: skep.v1.BackedUpStack.deployed_at:type_name -> google.protobuf.Timestamp
+	43, // 32: skep.v1.DataBackup.saved_at:type_name -> google.protobuf.Timestamp
+	0,  // 33: skep.v1.DataBackup.method:type_name -> skep.v1.BackupMethod
+	13, // 34: skep.v1.DataBackup.drops:type_name -> skep.v1.SizeDrop
+	36, // 35: skep.v1.DataBackup.stacks:type_name -> skep.v1.DataBackup.StacksEntry
+	15, // 36: skep.v1.DataBackup.context:type_name -> skep.v1.BackupContext
+	43, // 37: skep.v1.BackupSnapshot.time:type_name -> google.protobuf.Timestamp
+	0,  // 38: skep.v1.BackupSnapshot.method:type_name -> skep.v1.BackupMethod
+	10, // 39: skep.v1.BackupSnapshot.mark:type_name -> skep.v1.BackupMark
+	15, // 40: skep.v1.BackupSnapshot.context:type_name -> skep.v1.BackupContext
+	4,  // 41: skep.v1.ConfigureBackupsRequest.keys:type_name -> skep.v1.BackupKeys
+	5,  // 42: skep.v1.ConfigureBackupsRequest.keep:type_name -> skep.v1.BackupRetention
+	6,  // 43: skep.v1.ConfigureBackupsResponse.plan:type_name -> skep.v1.BackupPlan
+	1,  // 44: skep.v1.ControlBackupsRequest.action:type_name -> skep.v1.ControlBackupsRequest.Action
+	6,  // 45: skep.v1.ControlBackupsResponse.plan:type_name -> skep.v1.BackupPlan
+	6,  // 46: skep.v1.GetBackupPlanResponse.plan:type_name -> skep.v1.BackupPlan
+	17, // 47: skep.v1.ListBackupsResponse.backups:type_name -> skep.v1.DataBackup
+	18, // 48: skep.v1.ListSnapshotsResponse.snapshots:type_name -> skep.v1.BackupSnapshot
+	18, // 49: skep.v1.NodeData.snapshot:type_name -> skep.v1.BackupSnapshot
+	37, // 50: skep.v1.NodeData.labels:type_name -> skep.v1.NodeData.LabelsEntry
+	2,  // 51: skep.v1.NodeBackupRequest.action:type_name -> skep.v1.NodeBackupRequest.Action
+	3,  // 52: skep.v1.NodeBackupRequest.repository:type_name -> skep.v1.BackupRepository
+	29, // 53: skep.v1.NodeBackupRequest.data:type_name -> skep.v1.NodeData
+	10, // 54: skep.v1.NodeBackupRequest.mark:type_name -> skep.v1.BackupMark
+	38, // 55: skep.v1.NodeBackupRequest.load_targets:type_name -> skep.v1.NodeBackupRequest.LoadTargetsEntry
+	17, // 56: skep.v1.NodeBackupReply.saved:type_name -> skep.v1.DataBackup
+	39, // 57: skep.v1.NodeBackupReply.volume_ids:type_name -> skep.v1.NodeBackupReply.VolumeIdsEntry
+	40, // 58: skep.v1.NodeBackupReply.staged_paths:type_name -> skep.v1.NodeBackupReply.StagedPathsEntry
+	41, // 59: skep.v1.NodeBackupReply.replaced_copies:type_name -> skep.v1.NodeBackupReply.ReplacedCopiesEntry
+	45, // 60: skep.v1.AccessRecord.User.rights:type_name -> skep.v1.Rights
+	43, // 61: skep.v1.AccessRecord.User.expires_at:type_name -> google.protobuf.Timestamp
+	34, // 62: skep.v1.AccessRecord.UsersEntry.value:type_name -> skep.v1.AccessRecord.User
+	19, // 63: skep.v1.DataBackups.ConfigureBackups:input_type -> skep.v1.ConfigureBackupsRequest
+	21, // 64: skep.v1.DataBackups.ControlBackups:input_type -> skep.v1.ControlBackupsRequest
+	23, // 65: skep.v1.DataBackups.GetBackupPlan:input_type -> skep.v1.GetBackupPlanRequest
+	25, // 66: skep.v1.DataBackups.ListBackups:input_type -> skep.v1.ListBackupsRequest
+	27, // 67: skep.v1.DataBackups.ListSnapshots:input_type -> skep.v1.ListSnapshotsRequest
+	20, // 68: skep.v1.DataBackups.ConfigureBackups:output_type -> skep.v1.ConfigureBackupsResponse
+	22, // 69: skep.v1.DataBackups.ControlBackups:output_type -> skep.v1.ControlBackupsResponse
+	24, // 70: skep.v1.DataBackups.GetBackupPlan:output_type -> skep.v1.GetBackupPlanResponse
+	26, // 71: skep.v1.DataBackups.ListBackups:output_type -> skep.v1.ListBackupsResponse
+	28, // 72: skep.v1.DataBackups.ListSnapshots:output_type -> skep.v1.ListSnapshotsResponse
+	68, // [68:73] is the sub-list for method output_type
+	63, // [63:68] is the sub-list for method input_type
+	63, // [63:63] is the sub-list for extension type_name
+	63, // [63:63] is the sub-list for extension extendee
+	0,  // [0:63] is the sub-list for field type_name
 }
 
 func init() { file_api_skep_data_backup_proto_init() }
@@ -3166,15 +3268,15 @@ func file_api_skep_data_backup_proto_init() {
 	file_api_skep_rights_proto_init()
 	file_api_skep_schedule_proto_init()
 	file_api_skep_update_backup_proto_init()
-	file_api_skep_data_backup_proto_msgTypes[13].OneofWrappers = []any{}
 	file_api_skep_data_backup_proto_msgTypes[14].OneofWrappers = []any{}
+	file_api_skep_data_backup_proto_msgTypes[15].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_api_skep_data_backup_proto_rawDesc), len(file_api_skep_data_backup_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   38,
+			NumMessages:   39,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

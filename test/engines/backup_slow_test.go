@@ -16,7 +16,7 @@ func TestSlowBackups(t *testing.T) {
 		"faults": "STORAGE=folder", "shipped": "STORAGE=folder", "cutoff": "STORAGE=folder", "pairing": "STORAGE=folder",
 		"hung_command": "STORAGE=folder " + shortStall, "hung_storage": "STORAGE=sftp " + shortStall, "locks": "ROUNDS=3",
 		"storage": "STORAGE=s3", "stall": "STORAGE=folder", "overrun": "STORAGE=folder", "namesake": "STORAGE=folder",
-		"began_empty": "STORAGE=folder",
+		"began_empty": "STORAGE=folder", "damaged_write": "STORAGE=rest", "slow_upload": "STORAGE=rest",
 	})
 }
 

@@ -111,7 +111,7 @@ func (m *messageLog) add(line []byte) {
 		if parsed.Error.Err != 0 {
 			cause = parsed.Item + ": " + parsed.Error.Err.Error()
 		}
-		switch text = cmp.Or(parsed.Message, cause, parsed.Item); {
+		switch text = cmp.Or(strings.TrimSpace(parsed.Message), cause, parsed.Item); {
 		case truncated: // at maxLine, as for a file with a long path
 			m.unreadable++
 		case parsed.Item == "":

@@ -55,6 +55,10 @@ type call struct {
 	confine string
 	// urgent keeps the normal priority.
 	urgent bool
+	// strict stops restic at the first read that fails. A repair would take that file for a lost one.
+	strict bool
+	// reportsStatus has a backup print its progress, even with --quiet.
+	reportsStatus bool
 }
 
 // output runs restic and returns what it prints.
@@ -137,13 +141,16 @@ func (r Repository) runOnce(ctx context.Context, c call) error {
 	work, limit := &activity{awaitsInput: c.awaitsInput}, cmp.Or(r.stallLimit, StallLimit)
 	running, giveUp := WhileProgressing(ctx, limit, work.progressed)
 	defer giveUp()
-	messages := messageLog{giveUp: giveUp, storage: storageLog{tagging: c.args[0] == "tag"}}
+	messages := messageLog{giveUp: giveUp, reads: readLog{strict: c.strict}, storage: storageLog{tagging: c.args[0] == "tag"}}
 	cmd := exec.CommandContext(running, program.path, append(options, c.args...)...)
 	cmd.Dir, cmd.Stdout, cmd.Stderr = c.dir, c.stdout, &messages
 	if c.stdin != nil {
 		cmd.Stdin = c.stdin
 	}
 	cmd.Env = r.environment()
+	if c.reportsStatus {
+		cmd.Env = append(cmd.Env, "RESTIC_PROGRESS_FPS=2")
+	}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGINT, Setsid: true}
 	cmd.Cancel, cmd.WaitDelay = func() error { return cmd.Process.Signal(os.Interrupt) }, exitPatience
 	err = onOwnThread(func() error {

@@ -53,6 +53,8 @@ type readLog struct {
 	wrong, missing string
 	// omitted is set if restic has left out a snapshot that it could not load.
 	omitted bool
+	// strict is that of the call.
+	strict bool
 }
 
 // add notes a line of restic's standard error, and reports whether it is pointless to let restic go on.
@@ -91,6 +93,9 @@ func (l *readLog) addFailure(f readFault, retryAfter time.Duration) (stop bool) 
 	if len(l.faults) < maxFaults {
 		l.faults = append(l.faults, f)
 	}
+	if l.strict {
+		return true
+	}
 	return refusedCause.MatchString(f.cause) && retryAfter >= retryPatience
 }
 
@@ -119,5 +124,6 @@ func (l *readLog) fault() string {
 	return strings.TrimSuffix(last.cause, ".") + ", in " + last.request
 }
 
-// incomplete reports whether a fault has kept a snapshot out of a list. A restore would then choose an older one.
-func (l *readLog) incomplete() bool { return l.omitted && len(l.faults) > 0 }
+// incomplete reports whether a fault has kept a snapshot out of a list, or has affected a strict call. A restore would
+// choose an older snapshot from such a list.
+func (l *readLog) incomplete() bool { return (l.omitted || l.strict) && len(l.faults) > 0 }

@@ -10,6 +10,9 @@ import (
 // openTimeout limits the commands that read or write only a few small files.
 const openTimeout = 2 * time.Minute
 
+// listTimeout limits the commands that list the snapshots or the files of the repository.
+const listTimeout = 5 * openTimeout
+
 // Probe opens the repository and returns its ID. Taking the lock for that shows that it can be written,
 // and that locks can be removed.
 func (r Repository) Probe(ctx context.Context) (id string, _ error) {

@@ -19,12 +19,18 @@ type Saved struct {
 	ID    string `json:"snapshot_id"`
 	Bytes uint64 `json:"total_bytes_processed"`
 	Files uint64 `json:"total_files_processed"`
+	// AddedBytes is how much was uploaded, before compression.
+	AddedBytes uint64 `json:"data_added"`
+	// AwaitedStorage is set if restic has spent most of its time waiting for uploads, rather than reading. It is known
+	// only while tasks are waiting, and then also if there is no snapshot.
+	AwaitedStorage bool `json:"-"`
 }
 
 // summaryReader finds the summary in the output of a backup.
 type summaryReader struct {
 	lineSplitter
-	saved Saved
+	saved  Saved
+	status statusLog
 }
 
 func (s *summaryReader) Write(p []byte) (int, error) {
@@ -32,6 +38,7 @@ func (s *summaryReader) Write(p []byte) (int, error) {
 		if start := bytes.Index(line, []byte(`{"message_type":"summary"`)); start >= 0 {
 			_ = json.Unmarshal(line[start:], &s.saved) // the caller notices a missing ID
 		}
+		s.status.add(line)
 	})
 	return len(p), nil
 }
@@ -40,6 +47,7 @@ func (r Repository) backup(ctx context.Context, of Subject, c call) (Saved, erro
 	var summary summaryReader
 	c.args, c.stdout = slices.Concat([]string{"backup", "--json", "--quiet"}, of.flags(), c.args), &summary
 	err := r.run(ctx, c)
+	summary.saved.AwaitedStorage = summary.status.mostlyWaited()
 	if err == nil && summary.saved.ID == "" {
 		err = errors.New("restic reported no snapshot")
 	}
@@ -52,8 +60,9 @@ func (r Repository) backup(ctx context.Context, of Subject, c call) (Saved, erro
 // after, if set, is the snapshot that was just made of the same data. Tasks are then taken to be waiting.
 func (r Repository) Save(ctx context.Context, of Subject, path, after string) (saved Saved, err error) {
 	// A relative path keeps the directories above out of the snapshot, and the owner and mode of its root in.
-	c := call{args: []string{"./" + filepath.Base(path)}, dir: filepath.Dir(path), confine: path, urgent: after != ""}
+	c := call{args: []string{"./" + filepath.Base(path)}, dir: filepath.Dir(path), confine: path}
 	if after != "" {
+		c.urgent, c.reportsStatus = true, true
 		c.args = append(c.args, "--parent", after)
 	}
 	err = r.whenUnlocked(ctx, func() error {

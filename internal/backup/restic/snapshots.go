@@ -73,7 +73,6 @@ func (r Repository) Snapshots(ctx context.Context) ([]*skep.BackupSnapshot, erro
 
 // History lists all of Skep's snapshots.
 func (r Repository) History(ctx context.Context) (History, error) {
-	const listTimeout = 5 * openTimeout
 	ctx, cancel := context.WithTimeout(ctx, listTimeout)
 	defer cancel()
 	out, err := r.output(ctx, "snapshots", "--json", "--no-lock", "--tag", skepTag)

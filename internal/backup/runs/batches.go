@@ -106,7 +106,8 @@ func pauseFailed(results []*skep.DataBackup) bool {
 
 // pauseExpired reads the error, because that is how the nodes of all releases report it.
 func pauseExpired(result *skep.DataBackup) bool {
-	return strings.HasPrefix(result.Error, "it could not be read within a pause of")
+	return strings.HasPrefix(result.Error, "it could not be read within a pause of") ||
+		strings.HasPrefix(result.Error, "its changes could not be uploaded within a pause of")
 }
 
 // separate has the run save the groups of a failed batch apart, and counts a pause that has reached its limit.

@@ -49,6 +49,9 @@ func (l *Leader) maintain(
 func (l *Leader) check(ctx context.Context, before *skep.BackupPlan) error {
 	var sound bool
 	return l.maintain(ctx, func(ctx context.Context, repository Repository, _ restic.History) error {
+		if partsLeft(before) == restic.CheckParts {
+			l.repair(ctx, repository)
+		}
 		if err := repository.Check(ctx, before.CheckPart); err != nil {
 			return err
 		}
@@ -77,7 +80,7 @@ func recordCheck(plan *skep.BackupPlan, sound bool, failure error, now time.Time
 		if plan.CheckPartsLeft > 0 {
 			return
 		}
-		plan.Damage = ""
+		plan.Damage, plan.RepairFrom = "", 0
 	}
 	plan.CheckedAt = timestamppb.New(now)
 	plan.CheckError, plan.CheckDue = "", timestamppb.New(now.Add(checkInterval))
@@ -93,9 +96,9 @@ func recordCheck(plan *skep.BackupPlan, sound bool, failure error, now time.Time
 	plan.Damage, plan.CheckPartsLeft = plan.CheckError, 0
 }
 
-// readBack verifies the snapshot that the run has made of some data, if the repository is damaged. restic does not
+// verifyIfDamaged verifies the snapshot that the run has made of some data, if the repository is damaged. restic does not
 // store data again that its index lists, so a new snapshot can depend on a damaged file.
-func (r *runner) readBack(ctx context.Context, dataID, hostname string) error {
+func (r *runner) verifyIfDamaged(ctx context.Context, dataID, hostname string) error {
 	s := r.Store.Read()
 	if coverage.Damage(coverage.Plan(s)) == "" {
 		return nil

@@ -3,6 +3,7 @@ package runs
 import (
 	"context"
 	"log/slog"
+	"time"
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
@@ -34,16 +35,21 @@ func (d DamageRecorder) Record(ctx context.Context, in *skep.BackupRepository, f
 		}
 		isCurrent := keys.Repository.GetLocation() == in.GetLocation()
 		if isCurrent && coverage.Damage(plan) == "" {
-			plan.Damage = clip(damage)
-			plan.DamageFoundAt = timestamppb.New(tx.Now())
-			plan.CheckDue = timestamppb.New(tx.Now())
-			plan.CheckPartsLeft = 0
+			noteDamage(plan, damage, tx.Now())
 		}
 		return nil
 	})
 	if err != nil {
 		d.Log.WarnContext(ctx, "failed to record damage in the backup repository", slog.String("damage", damage), slog.Any("error", err))
 	}
+}
+
+// noteDamage records new damage, and makes a check of all data due.
+func noteDamage(plan *skep.BackupPlan, damage string, now time.Time) {
+	plan.Damage = clip(damage)
+	plan.DamageFoundAt = timestamppb.New(now)
+	plan.CheckDue = timestamppb.New(now)
+	plan.CheckPartsLeft = 0
 }
 
 // Watching returns an ask that records the damage in the replies of nodes.

@@ -1,6 +1,7 @@
 // Package runs is the leader's side of data backups: the settings, the schedule and the runs.
 //
-// A run saves one batch of data after another, then the swarm's state, writes a manifest, and applies the retention.
+// A run saves one batch of data after another, then the swarm's state, writes a manifest, reads back what it has added,
+// and applies the retention.
 // Each result is stored with the number of the run, so a new leader continues with what is left. Only one step uses the repository at
 // a time, because committing a snapshot and removing old ones need an exclusive lock.
 //
@@ -11,6 +12,8 @@
 //     The retention counts back from the last good backup.
 //   - A run for a deploy saves only the data of that stack, and the swarm's state. It counts as that deploy's backup only
 //     if the repository has all of that data and the manifest.
+//   - A run fails if the read-back finds damage, even after it has ended: no deploy waits for a read-back, so that may come
+//     later. Until then, the retention keeps the previous good snapshots. The check that follows repairs the damage first.
 //   - Damage stays recorded until all data has been read without an error. Until then no snapshot is removed, and a
 //     backup is good only if the leader has read it back.
 //   - If the joint pause of a stack fails, the run saves its groups apart. Later runs do so only after two overruns in a row.

@@ -45,10 +45,12 @@ type fixture struct {
 	resign func()
 	// probes counts the probes by nodes, which take no time.
 	probes atomic.Int32
-	// starts counts the times that the leader would start restic in a run.
+	// starts counts the times that the leader would start restic in a run, apart from the read-back.
 	starts atomic.Int32
 	// hurried makes each step take no time, which lets many days pass faster.
 	hurried atomic.Bool
+	// readsBackSlowly makes the read-back a step.
+	readsBackSlowly atomic.Bool
 
 	mu sync.Mutex
 	// steps lists what was asked, as in "save data log". Each takes a minute, and then fails if it is in faults.

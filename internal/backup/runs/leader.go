@@ -51,6 +51,9 @@ type Repository interface {
 	Forget(ctx context.Context, ids []string) error
 	Check(ctx context.Context, part uint32) error
 	Verify(ctx context.Context, id string) error
+	ListFiles(context.Context) ([]uint32, error)
+	ReadBack(ctx context.Context, earlier []uint32) error
+	Repair(ctx context.Context, from *skep.BackupMark) error
 	Prune(context.Context) error
 }
 
@@ -135,6 +138,8 @@ func (l *Leader) step(ctx context.Context) (next time.Time, _ error) {
 		return now, l.repeat(ctx)
 	case withdrawalGoesFirst(plan):
 		return now.Add(pollInterval), nil
+	case plan.ReadBack != nil:
+		return now, l.readBackLater(ctx)
 	case plan.PruneRequested:
 		return now, l.maintain(ctx, l.prune, recordPrune)
 	case !check.After(now):
@@ -250,6 +255,7 @@ func sleep(ctx context.Context) error {
 func Suspend(ctx context.Context, st *store.Store) error {
 	return (&Leader{Store: st}).editPlan(ctx, func(tx *store.Tx, plan *skep.BackupPlan) error {
 		plan.PruneRequested = false // it was meant for the snapshots of that time
+		plan.ReadBack, plan.RepairFrom = nil, 0
 		plan.Schedule.Suspended, plan.Schedule.NextAt = true, nil
 		plan.Forgotten = append(plan.Forgotten, &skep.ForgottenPeriod{
 			From: lastResult(tx.Snapshot), To: timestamppb.New(tx.Now()), Run: cmp.Or(plan.Writer.GetPending(), plan.Writer.GetWritten()),

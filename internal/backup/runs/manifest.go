@@ -196,6 +196,7 @@ func (r *runner) applyRetention(ctx context.Context, keys *skep.BackupKeys, h re
 		return err
 	}
 	retention.DataIDs = saved
+	retention.Pinned = append(retention.Pinned, lastBeforeUnread(h, coverage.Plan(s), saved)...)
 	return r.while(ctx, mayForget, func(ctx context.Context) error { return r.Open(keys.Repository).Forget(ctx, h.Expired(retention)) })
 }
 

@@ -86,6 +86,10 @@ func (l *Leader) freeSpace(ctx context.Context, repository Repository) error {
 	if err := repository.Prune(ctx); !errors.Is(err, restic.ErrAppendOnly) {
 		return err
 	}
+	return l.noteAppendOnly(ctx)
+}
+
+func (l *Leader) noteAppendOnly(ctx context.Context) error {
 	return l.editPlan(ctx, func(_ *store.Tx, plan *skep.BackupPlan) error {
 		plan.AppendOnly = true
 		return nil

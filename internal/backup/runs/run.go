@@ -87,7 +87,7 @@ func (r *runner) run(ctx context.Context) error {
 	r.deadlines, r.repeats = map[wait]time.Time{}, map[string]int{}
 	r.failedPauses, r.savedBefore = map[string]bool{}, map[string]*timestamppb.Timestamp{}
 	r.await("the repository")
-	if err := r.begin(ctx); err != nil {
+	if err := r.beginAndList(ctx); err != nil {
 		return err
 	}
 	if r.unverified == nil {
@@ -173,7 +173,7 @@ func (r *runner) recordAll(ctx context.Context, results []*skep.DataBackup, host
 		if result.Error != "" {
 			continue
 		}
-		if err := r.readBack(ctx, result.Id, hostname); err != nil {
+		if err := r.verifyIfDamaged(ctx, result.Id, hostname); err != nil {
 			result.Error = err.Error()
 		}
 	}
@@ -312,8 +312,8 @@ func confirmed(i *coverage.Item) error {
 	return nil
 }
 
-// finish saves the swarm's state, which then holds the results so far, writes the manifest, removes old snapshots and
-// ends the run.
+// finish saves the swarm's state, which then holds the results so far, writes the manifest, reads back what the run has
+// added, removes old snapshots and ends the run.
 func (r *runner) finish(ctx context.Context) error {
 	keys, err := r.keys(r.Store.Read())
 	if err != nil {
@@ -329,6 +329,9 @@ func (r *runner) finish(ctx context.Context) error {
 	var recorded bool
 	if r.unverified == nil {
 		if history, recorded, err = r.recordRun(ctx, keys, reported); err != nil {
+			return err
+		}
+		if err := r.readBack(ctx); err != nil {
 			return err
 		}
 	}
@@ -450,7 +453,7 @@ func (r *runner) saveImages(ctx context.Context, repository Repository, before *
 		err = repository.Commit(ctx, skep.BackupMethod_BACKUP_METHOD_IMAGES, saved.ID)
 	}
 	if err == nil {
-		err = r.readBack(ctx, of.DataID, "")
+		err = r.verifyIfDamaged(ctx, of.DataID, "")
 	}
 	if r.savedImages = err == nil; err != nil {
 		return fmt.Errorf("save the shipped images: %w", err)

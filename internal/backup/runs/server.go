@@ -26,6 +26,9 @@ func (l *Leader) GetBackupPlan(context.Context, *skep.GetBackupPlanRequest) (*sk
 	if w := plan.GetWithdrawals(); w != nil {
 		w.Credentials = nil // only the leader has a use for them
 	}
+	if plan != nil {
+		plan.ReadBack = nil // it can be long, and clients poll
+	}
 	return &skep.GetBackupPlanResponse{Plan: plan}, nil
 }
 

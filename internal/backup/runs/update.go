@@ -103,8 +103,11 @@ func (l *Leader) BackUpForDeploy(ctx context.Context, stack, deployID string) (d
 		for _, i := range savedItemsOf(s, stack) {
 			names = append(names, i.Name)
 		}
-		if done = len(names) == 0; done || running(plan) != nil {
+		if done = len(names) == 0; done {
 			return nil
+		}
+		if other := running(plan); other != nil {
+			return noteAwaited(tx, plan, other)
 		}
 		run := start(plan, slices.Compact(slices.Sorted(slices.Values(names))), tx.Now())
 		plan.Updates = slices.DeleteFunc(plan.Updates, func(u *skep.UpdateBackup) bool { return u == update || runOf(plan, u) == nil })

@@ -128,6 +128,7 @@ func (l *Leader) resume(ctx context.Context) (*skep.BackupPlan, error) {
 		}
 		if restic.CompareMarks(mark, plan.Writer.GetWritten()) > 0 || plan.Schedule.Suspended { // two requests may overlap
 			plan.Writer = &skep.BackupWriter{Written: mark}
+			plan.ReadBack, plan.RepairFrom = nil, 0 // the later files are another swarm's
 		}
 		plan.Schedule.Suspended, plan.Since = false, timestamppb.New(tx.Now())
 		timetable(plan).ContinueFrom(tx.Now())

@@ -41,6 +41,17 @@ func changedSince(ctx context.Context, path string, t time.Time) bool {
 	}) != nil
 }
 
+// changedBytes returns the total size of the files at path that have changed since t.
+func changedBytes(ctx context.Context, path string, t time.Time) (size uint64) {
+	_ = walk(ctx, &entry{dir: unix.AT_FDCWD, name: path}, func(e *entry) error {
+		if e.stat.Mode&unix.S_IFMT == unix.S_IFREG && e.changedSince(t) {
+			size += uint64(e.stat.Size)
+		}
+		return nil
+	}) // the backup itself reports what cannot be read
+	return size
+}
+
 // markChanged makes restic read again the files that have changed since t. It would otherwise miss a write that came
 // within the same clock tick as its look at the file. Only the time of the last status change is affected.
 func markChanged(ctx context.Context, path string, t time.Time) error {

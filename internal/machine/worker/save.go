@@ -35,6 +35,8 @@ type piece struct {
 	method skep.BackupMethod
 	paused time.Duration
 	err    error
+	// began is the time from which a change may be missing from the live snapshot.
+	began time.Time
 }
 
 // save backs up data that belongs together, and returns the result of each piece.
@@ -120,25 +122,27 @@ func saveLive(ctx context.Context, repository restic.Repository, pieces []*piece
 func (w *Worker) saveFiles(ctx context.Context, repository restic.Repository, pieces []*piece, limit time.Duration) {
 	began := time.Now().Add(-timeResolution)
 	for _, p := range pieces {
+		p.began = began
 		revealMappedWrites(p.path)
 	}
 	if limit == 0 {
 		saveLive(ctx, repository, pieces, skep.BackupMethod_BACKUP_METHOD_LIVE)
 	} else {
-		w.saveConsistently(ctx, repository, pieces, began, limit)
+		w.saveConsistently(ctx, repository, pieces, limit)
 	}
 	for _, p := range pieces {
 		if p.method != skep.BackupMethod_BACKUP_METHOD_UNCHANGED {
-			markForNextRun(ctx, p.path, began)
+			markForNextRun(ctx, p.path, p.began)
 		}
 	}
 }
 
-func (w *Worker) saveConsistently(ctx context.Context, repository restic.Repository, pieces []*piece, began time.Time, limit time.Duration) {
+func (w *Worker) saveConsistently(ctx context.Context, repository restic.Repository, pieces []*piece, limit time.Duration) {
 	saveLive(ctx, repository, pieces, skep.BackupMethod_BACKUP_METHOD_INCONSISTENT)
 	// A file that was unreadable may have been in the middle of a change, so it gets a second chance.
 	pieces = slices.DeleteFunc(slices.Clone(pieces), func(p *piece) bool { return p.saved.ID == "" })
-	if !slices.ContainsFunc(pieces, func(p *piece) bool { return changedSince(ctx, p.path, began) }) {
+	catchUp(ctx, repository, pieces, limit)
+	if !slices.ContainsFunc(pieces, func(p *piece) bool { return changedSince(ctx, p.path, p.began) }) {
 		for _, p := range pieces {
 			if p.err == nil {
 				p.method = skep.BackupMethod_BACKUP_METHOD_UNCHANGED
@@ -146,7 +150,7 @@ func (w *Worker) saveConsistently(ctx context.Context, repository restic.Reposit
 		}
 		return
 	}
-	second, paused, err := w.savePaused(ctx, repository, pieces, began, limit)
+	second, paused, err := w.savePaused(ctx, repository, pieces, limit)
 	for i, p := range pieces {
 		if p.paused, p.err = paused, cmp.Or(err, second[i].err); p.err == nil {
 			p.saved, p.method = second[i].saved, skep.BackupMethod_BACKUP_METHOD_PAUSED
@@ -158,7 +162,7 @@ func (w *Worker) saveConsistently(ctx context.Context, repository restic.Reposit
 type pass struct {
 	saved restic.Saved
 	err   error
-	// idle is set if the piece has not changed since before its first snapshot, which therefore shows the moment of the pause.
+	// idle is set if the piece has not changed since before its live snapshot, which therefore shows the moment of the pause.
 	idle bool
 }
 
@@ -166,7 +170,7 @@ func (p pass) needed() bool { return !p.idle && p.err == nil }
 
 // savePaused reads the pieces again while their writers are paused. After an error, none of the passes counts.
 func (w *Worker) savePaused(
-	ctx context.Context, repository restic.Repository, pieces []*piece, began time.Time, limit time.Duration,
+	ctx context.Context, repository restic.Repository, pieces []*piece, limit time.Duration,
 ) (passes []pass, paused time.Duration, _ error) {
 	passes = make([]pass, len(pieces))
 	var data []*skep.NodeData
@@ -188,13 +192,11 @@ func (w *Worker) savePaused(
 	if err != nil {
 		return passes, 0, err
 	}
-	passes, steady := readAgain(hold.ctx, repository, pieces, began)
+	passes, steady := readAgain(hold.ctx, repository, pieces)
 	running, err = w.runningWriters(ctx, data)
 	switch paused, ended := hold.release(); {
-	case errors.Is(ended, errPauseExpired): // the leader recognizes the start of this error
-		return passes, paused, fmt.Errorf("it could not be read within a pause of %v, so only an inconsistent snapshot was kept: "+
-			"raise the service label %s, have %s store a dump instead, or accept such snapshots with %s=%s",
-			limit, state.BackupPauseLabel, state.BackupCommandLabel, state.BackupLabel, state.BackupLive)
+	case errors.Is(ended, errPauseExpired):
+		return passes, paused, overrun(passes, limit)
 	case ended == nil && len(running) > 0:
 		return passes, paused, fmt.Errorf("container %s started during the pause, so only an inconsistent snapshot was kept: "+
 			"run the backup again", nameOf(running[0]))
@@ -206,17 +208,28 @@ func (w *Worker) savePaused(
 	}
 }
 
-// readAgain reads what has changed since began, and reports whether the data held still meanwhile. A pause does not
-// ensure that: the engine resumes a container in order to stop it, and the host's own programs are not paused.
-func readAgain(ctx context.Context, repository restic.Repository, pieces []*piece, began time.Time) (passes []pass, steady bool) {
+// overrun returns the error for a pause that has reached its limit. The leader recognizes how each of them starts.
+func overrun(passes []pass, limit time.Duration) error {
+	remedies := fmt.Sprintf("raise the service label %s, have %s store a dump instead, or accept such snapshots with %s=%s",
+		state.BackupPauseLabel, state.BackupCommandLabel, state.BackupLabel, state.BackupLive)
+	if slices.ContainsFunc(passes, func(p pass) bool { return p.err != nil && p.saved.AwaitedStorage }) {
+		return fmt.Errorf("its changes could not be uploaded within a pause of %v, so only an inconsistent snapshot was kept: "+
+			"use a faster storage or connection, %s", limit, remedies)
+	}
+	return fmt.Errorf("it could not be read within a pause of %v, so only an inconsistent snapshot was kept: %s", limit, remedies)
+}
+
+// readAgain reads what has changed since the live snapshots, and reports whether the data held still meanwhile. A pause
+// does not ensure that: the engine resumes a container in order to stop it, and the host's own programs are not paused.
+func readAgain(ctx context.Context, repository restic.Repository, pieces []*piece) (passes []pass, steady bool) {
 	passes = make([]pass, len(pieces))
 	for i, p := range pieces {
 		// An idle volume with many files must not prolong the pause of the others.
-		if len(pieces) > 1 && p.err == nil && !changedSince(ctx, p.path, began) {
+		if len(pieces) > 1 && p.err == nil && !changedSince(ctx, p.path, p.began) {
 			passes[i] = pass{saved: p.saved, idle: true}
 			continue
 		}
-		passes[i].err = markChanged(ctx, p.path, began)
+		passes[i].err = markChanged(ctx, p.path, p.began)
 	}
 	marked := time.Now()
 	var group errgroup.Group

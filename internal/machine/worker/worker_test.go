@@ -104,7 +104,7 @@ func TestWriteDuringThePauseIsNoticed(t *testing.T) {
 		must(t, os.WriteFile(dir+"/restic", []byte(script), 0o755))
 		t.Setenv("PATH", dir+":"+os.Getenv("PATH"))
 		repository := restic.Repository{BackupRepository: &skep.BackupRepository{}}
-		passes, steady := readAgain(t.Context(), repository, []*piece{{path: dir + "/data"}}, time.Time{})
+		passes, steady := readAgain(t.Context(), repository, []*piece{{path: dir + "/data"}})
 		if must(t, passes[0].err); steady != want {
 			t.Errorf("%q: got steady %t", meanwhile, steady)
 		}
