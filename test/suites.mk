@@ -127,7 +127,7 @@ MAIN_FEATURES := ^TestDifferential|^TestTakeoverOneMachine$$|^TestBackups$$/^nod
 MAIN_FEATURES := $(MAIN_FEATURES)|^TestScripts$$/^(ci-job|local_data|network|schedule)$$
 MAIN_FEATURES := $(MAIN_FEATURES)|^TestPaired$$/^(compose|devices_like_compose|exec|firewall|health|move|roles|ship|stack|traffic)$$
 # test-engines-other runs every test that these patterns do not give to another target.
-OWN_TARGETS := ^Test(Apps|DeployChecks|PowerCuts|Scripts|Paired|Takeover|Backups|SlowBackups|SlowNetwork|MoveFaults|Soak)|Numbers$$
+OWN_TARGETS := ^Test(Apps|DeployChecks|PowerCuts|Scripts|Paired|Takeover|Backups|SlowBackups|Recovery|SlowNetwork|MoveFaults|Soak)|Numbers$$
 
 .PHONY: test-engines test-engines-main test-engines-workers test-engines-paired test-engines-other
 test-engines: build latest-release ## All but the slow tests (TESTFLAGS='-run TestPaired/sites' selects one).
@@ -151,7 +151,7 @@ test-engines-moves: build ## Five faults during the move of a volume.
 test-engines-backups: build latest-release ## Backups, disasters and restores.
 	$(BUILD) -tags=shortstall -o $(BIN)/shortstall/bin/ ./cmd/swarmd
 	GO=$(GO) tools/build-restic $(BIN)/shortstall/libexec/skep
-	$(ENGINE_TEST) -parallel=3 -run='^Test(Slow)?Backups' . $(TESTFLAGS)
+	$(ENGINE_TEST) -parallel=3 -run='^Test(Slow)?Backups|^TestRecovery' . $(TESTFLAGS)
 test-engines-takeover: build ## Every takeover, with one version of the engine.
 	$(ENGINE_TEST) -parallel=3 -run='^TestTakeover' . $(TESTFLAGS)
 
