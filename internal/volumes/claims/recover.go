@@ -43,8 +43,26 @@ func (x *Index) recoverMark(s *store.Snapshot, n *api.Node, v *skep.ReportedVolu
 	if c.Node == n || m.Generation == generation(claim) {
 		return nil
 	}
+	return append(x.recordOtherCopy(s, n, v, m, claim, before), outranking(c, m)...)
+}
 
-	// The slot stays where it is, and n turns out to have another copy that was once current.
+// outranking returns the claim to c with a generation above that of the mark m on another node, if that is later. The slot has
+// gone on with c, so the next restore of the swarm must not follow m.
+func outranking(c Copy, m *skep.VolumeMark) []*skep.VolumeClaim {
+	if m.Generation < generation(c.Claim) || c.State.Contradicted() {
+		return nil
+	}
+	next := edited(c.Claim)
+	next.Generation = m.Generation + 1
+	return []*skep.VolumeClaim{next}
+}
+
+// recordOtherCopy returns the record for the volume v on n, whose mark m shows that it was once current. The slot stays
+// where claim says.
+func (x *Index) recordOtherCopy(
+	s *store.Snapshot, n *api.Node, v *skep.ReportedVolume, m *skep.VolumeMark, claim *skep.VolumeClaim, before *Index,
+) []*skep.VolumeClaim {
+	marked := claimFromMark(s, n, v, m)
 	if outdatedRecord := x.recordBefore(s, n, m); outdatedRecord != nil {
 		replacement := leftOn(marked, claim)
 		replacement.NodeId = outdatedRecord.NodeId // the machine may have joined again, and the node ID names the record

@@ -146,6 +146,18 @@ func TestStartMakesNoUnconfirmedCopyCurrent(t *testing.T) {
 		s.expectClaims("db.1 a VERIFIED")
 		s.discardWithLoss(s.b, "may be the only copy")
 	})
+	moveScene(t, "unless the other node was removed, which a second restore remembers", "", func(s scene) {
+		startOnEarlierCopy(s)
+		s.draw("remove node %s", s.b.id)
+		s.draw("remove node %s", s.b.swarmdID())
+		s.expectClaims("db.1 a VERIFIED")
+		s.join(s.b)
+		s.expectClaims("db.1 a VERIFIED", "db.1 b left")
+		s.takeBackup()
+		crashAll(s.a)
+		s.restore(s.backups[1])
+		s.expectOn("db", s.a)
+	})
 	moveScene(t, "after it has stopped", "", func(s scene) {
 		startOnEarlierCopy(s)
 		s.deploy("db", "replicas=0")
