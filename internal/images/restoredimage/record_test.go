@@ -316,3 +316,26 @@ func TestUpKeepsTheLaterImage(t *testing.T) {
 		}
 	}
 }
+
+func TestTheRestoredImageWaitsForASilentSwarmd(t *testing.T) {
+	t.Parallel()
+	for name, options := range map[string]string{"a volume": "local=data", "a folder without a claim": "bind=/srv/db"} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			w := newWorld(t, options)
+			w.restore()
+			for range 3 {
+				w.Do(t, func(tx *store.Tx) error {
+					n, _ := tx.Nodes.Get("a")
+					return claims.NewIndex(tx.Snapshot).Request(tx.Snapshot, n).RecordFailure(tx, "its swarmd is down")
+				})
+				w.Wait(time.Minute)
+				w.Settle(t)
+			}
+			chosen := pinned("db", "1")
+			w.expectWaitFor(chosen)
+			w.update("image=" + chosen)
+			w.expectStart()
+		})
+	}
+}

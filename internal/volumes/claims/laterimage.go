@@ -13,6 +13,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/state"
 	"skep/internal/state/collection"
+	"skep/internal/workload/fit"
 	"skep/model"
 	"skep/store"
 )
@@ -39,6 +40,16 @@ func (l *LaterImage) String() string {
 // UpdateCommand returns the command that gives the service the later image.
 func (l *LaterImage) UpdateCommand() string {
 	return fmt.Sprintf("swarmctl service update %s --image %s", l.Service, l.Image)
+}
+
+// KeepImageCommand returns the command with which an operator accepts the restored image of svc for its present data.
+func KeepImageCommand(svc *api.Service) string {
+	image := svc.GetSpec().GetTask().GetContainer().GetImage()
+	chosen := "NAME@DIGEST"
+	if _, digest, isPinned := strings.Cut(image, "@"); isPinned {
+		chosen = repositoryOf(image) + "@" + digest
+	}
+	return fmt.Sprintf("swarmctl service update %s --image %s", store.NameOf(svc), chosen)
 }
 
 // RestoredImageOf returns the record which says that the image of t comes from a restored state, or nil. It is also nil
@@ -102,7 +113,21 @@ func (x *Index) awaitedImage(s *store.Snapshot, t *api.Task) string {
 	if later := x.LaterImage(s, svc, t); later != nil {
 		return later.String()
 	}
+	if n := x.SilentImageWitness(s, svc, t); n != nil {
+		return fmt.Sprintf("swarmd on node %s has not reported which image has last run on the data", state.NodeName(n))
+	}
 	return ""
+}
+
+// SilentImageWitness returns a machine that is up, may have the data of t, and does not say which image has last run on that,
+// or nil. t must not start with an image from a restored state until it does.
+func (x *Index) SilentImageWitness(s *store.Snapshot, svc *api.Service, t *api.Task) *api.Node {
+	for _, n := range x.imageWitnesses(s, svc, t) {
+		if couldRun := fit.Available(n) && model.Suits(n, t.GetSpec()); couldRun && !x.Reports(n) {
+			return n
+		}
+	}
+	return nil
 }
 
 // AwaitedImageUses returns why t, which has its node from the start, must wait for a report of that node, or "". Other
