@@ -97,12 +97,13 @@ func RestoreWith(ctx context.Context, cfg Config, file io.Reader, key string, op
 	if err != nil {
 		return nil, err
 	}
+	if b.State, err = asRestored(ctx, b.State, now, options); err != nil {
+		return nil, err
+	}
+	// This comes second, because the users of that time decide which images count as third-party.
 	withdrawn, err := options.withdrawAccess(ctx, b, now)
 	if err != nil {
 		return nil, fmt.Errorf("apply the later withdrawals of access: %w", err)
-	}
-	if b.State, err = asRestored(ctx, b.State, now, options); err != nil {
-		return nil, err
 	}
 	unlockKey, err := ca.UnlockKeyIn(b.Cluster)
 	if err != nil {
