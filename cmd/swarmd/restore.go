@@ -42,7 +42,7 @@ key is printed on standard output.
 FILE may also be the recovery file from 'swarmctl backup init', which has its key. The
 latest state is then read from the backup repository, and the swarm keeps the file's
 location and credentials. Users and tokens that were withdrawn later stay withdrawn.`,
-		Example: "  swarmd restore swarm.backup --key-file backup.key\n  swarmd restore recovery.env",
+		Example: "  swarmd restore swarm.backup --key-file backup.key\n  swarmd restore ~/recovery.env",
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) != 1 {
 				return errors.New("restore takes one argument, the backup file\nSee 'swarmd restore --help'")
@@ -182,6 +182,10 @@ func printAccess(notes io.Writer, r *node.Restored) {
 	}
 	printList(notes, heading, r.Withdrawn.Changes)
 	printList(notes, "These users have access:", r.Users)
+	if r.Withdrawn.Changes == "" {
+		fmt.Fprintln(notes, "The repository records no withdrawal of access after this backup. "+
+			"Repeat any that you made while the backups were off or their storage was unreachable.")
+	}
 }
 
 // printList prints some lines below a heading, or nothing if there are none.
