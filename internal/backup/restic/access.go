@@ -3,6 +3,7 @@ package restic
 import (
 	"cmp"
 	"context"
+	"errors"
 	"io"
 	"slices"
 	"strconv"
@@ -31,11 +32,24 @@ func accessIn(id string, tags []string) AccessSnapshot {
 	return AccessSnapshot{ID: id, Mark: markIn(tags), Version: version}
 }
 
-// SaveAccess adds an access record, whose file write produces.
+// accessReadBackLimit covers the files of an access record, and few of those that a run adds at the same time.
+const accessReadBackLimit = 1 << 20
+
+// SaveAccess adds an access record, whose file write produces, and reads it back. It returns [ErrDamaged] if the storage
+// has not kept it as it was written. A refused read is no failure.
 func (r Repository) SaveAccess(ctx context.Context, a AccessSnapshot, write func(io.Writer) error) error {
 	tags := append([]string{skepTag, accessTag, versionTag + strconv.FormatUint(a.Version, 10)}, markTags(a.Mark)...)
-	_, err := r.saveComplete(ctx, a.Mark.SwarmId+"-access", tags, AccessFile, write)
-	return err
+	earlier, unlisted := r.ListFiles(ctx)
+	if _, err := r.saveComplete(ctx, a.Mark.SwarmId+"-access", tags, AccessFile, write); err != nil {
+		return err
+	}
+	if unlisted != nil {
+		return ctx.Err()
+	}
+	if err := r.readBack(ctx, earlier, accessReadBackLimit); errors.Is(err, ErrDamaged) {
+		return err
+	}
+	return ctx.Err()
 }
 
 // AccessOf returns the access records of a cluster, latest first.

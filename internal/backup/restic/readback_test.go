@@ -4,6 +4,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"slices"
@@ -75,6 +76,21 @@ func TestRefusedReadBackIsNoDamage(t *testing.T) {
 		"cat pack "*) echo half; echo 'Load(<data/aa>, 0, 0) failed: 403 Forbidden' >&2; exit 1 ;;
 		esac`, id))
 	if err := (Repository{BackupRepository: &skep.BackupRepository{}}).ReadBack(t.Context(), nil); !errors.Is(err, errReadFailed) {
+		t.Errorf("got %v", err)
+	}
+}
+
+func TestAccessRecordIsReadBack(t *testing.T) {
+	id := strings.Repeat("a", 64)
+	fakeProgram(t, "0.19.1", fmt.Sprintf(`case "$2 $3 $4" in
+		backup*) : >saved ;;
+		"list --no-lock index") [ ! -e saved ] || echo %[1]s ;;
+		"cat index "*) echo '{"packs":[{"id":"%[1]s"}]}' ;;
+		"cat pack "*) echo other ;;
+		esac`, id))
+	record := AccessSnapshot{Mark: &skep.BackupMark{SwarmId: "swarm"}}
+	err := Repository{BackupRepository: &skep.BackupRepository{}}.SaveAccess(t.Context(), record, func(io.Writer) error { return nil })
+	if !errors.Is(err, ErrDamaged) {
 		t.Errorf("got %v", err)
 	}
 }
