@@ -23,7 +23,7 @@ func newAuditCommand(a *app) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return withClient(a.conn, skep.NewAuditClient, "the audit log", func(client skep.AuditClient) error {
+		return withClient(a.conn, skep.NewAuditClient, func(client skep.AuditClient) error {
 			r, err := client.ListEntries(c.Context(), &skep.ListAuditEntriesRequest{Since: from})
 			if err != nil {
 				return err

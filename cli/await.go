@@ -204,5 +204,5 @@ func (p poller) await(ctx context.Context, o operation) error {
 	}
 }
 
-// isUnimplemented reports whether the server lacks the method, as older and stock managers may.
+// isUnimplemented reports whether the server lacks the method, as Docker's leader does during a takeover.
 func isUnimplemented(err error) bool { return status.Code(err) == codes.Unimplemented }

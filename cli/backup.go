@@ -33,7 +33,7 @@ func newBackupCommand(a *app) *cobra.Command {
 }
 
 func (a *app) withBackups(f func(skep.DataBackupsClient) error) error {
-	return withClient(a.conn, skep.NewDataBackupsClient, "backups of data", f)
+	return withClient(a.conn, skep.NewDataBackupsClient, f)
 }
 
 // dataName returns the name of a volume, or the path of a folder as the swarm spells it.

@@ -5,8 +5,6 @@ import (
 	"fmt"
 
 	"github.com/spf13/cobra"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 
 	"skep/api/skep"
 	"skep/internal/backup/coverage"
@@ -44,7 +42,7 @@ func checkProgress(asked, plan *skep.BackupPlan) (step, error) {
 	case plan.CheckError != "":
 		return step{}, exitf(ExitFailed, "the check failed: %s", escape.Line(plan.CheckError))
 	case plan.Damage != "" || plan.CheckPartsLeft > 0:
-		return step{}, exitf(ExitFailed, "the check has read only a part of the data: upgrade any older manager, and run it again")
+		return step{}, exitf(ExitFailed, "the check has read only a part of the data: run it again")
 	}
 	return step{text: "the check found no errors", reached: true}, nil
 }
@@ -84,9 +82,6 @@ func (a *app) maintainBackups(
 ) error {
 	return a.withBackups(func(client skep.DataBackupsClient) error {
 		asked, err := a.requestBackupWork(ctx, client, &skep.ControlBackupsRequest{Action: action})
-		if status.Code(err) == codes.InvalidArgument {
-			return exitf(ExitFailed, "the leader is too old for this command: run 'swarmctl cluster upgrade'")
-		}
 		if err != nil {
 			return err
 		}

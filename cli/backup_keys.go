@@ -15,7 +15,7 @@ import (
 // to take its access away. It must be obtained before the removal, because the leader forgets a node that is gone.
 func (a *app) backupKeyWarner(ctx context.Context) func(nodeID, name string) {
 	var plan *skep.BackupPlan
-	_ = a.withBackups(func(client skep.DataBackupsClient) error { // an older manager has no backups
+	_ = a.withBackups(func(client skep.DataBackupsClient) error { // Docker's leader has no backups
 		r, err := client.GetBackupPlan(ctx, &skep.GetBackupPlanRequest{})
 		plan = r.GetPlan()
 		return err
@@ -25,7 +25,7 @@ func (a *app) backupKeyWarner(ctx context.Context) func(nodeID, name string) {
 		switch {
 		case plan == nil:
 			return
-		case len(plan.KeyHolders) == 0: // a leader of release 0.4.0 keeps no list
+		case len(plan.KeyHolders) == 0: // a plan that release 0.4.0 has stored has no list
 			had = "may have had"
 		case !slices.Contains(plan.KeyHolders, nodeID):
 			return

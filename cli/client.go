@@ -6,17 +6,12 @@ import (
 	"google.golang.org/grpc"
 )
 
-// withClient calls f with the client of a service that older managers lack, and explains their error.
-// feature names the service in that explanation.
-func withClient[T any](c *connection, newClient func(grpc.ClientConnInterface) T, feature string, f func(T) error) error {
+// withClient calls f with the client of a service.
+func withClient[T any](c *connection, newClient func(grpc.ClientConnInterface) T, f func(T) error) error {
 	if _, err := c.dial(); err != nil {
 		return err
 	}
-	err := f(newClient(retryingConn{currentConn{c}, c.notices}))
-	if isUnimplemented(err) {
-		return exitf(ExitError, "this manager or the leader predates %s: upgrade swarmd on the managers", feature)
-	}
-	return err
+	return f(newClient(retryingConn{currentConn{c}, c.notices}))
 }
 
 // currentConn sends each call to the server that the connection has at that time, which withFailover may change.

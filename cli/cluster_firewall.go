@@ -17,7 +17,7 @@ func (a *app) firewallWarnings(ctx context.Context, on bool) []string {
 	warnings, err := a.awaitFirewalls(ctx)
 	switch unsupported := status.Code(err) == codes.Unimplemented; {
 	case unsupported && on:
-		return []string{"the firewall filters nothing until every node is upgraded"}
+		return []string{"the firewall filters nothing until the takeover is finished and every node is upgraded"}
 	case err != nil && !unsupported:
 		reason := status.Convert(err).Message()
 		return append(warnings, "the setting is stored, but its effect is unknown ("+reason+"): see 'swarmctl cluster health'")

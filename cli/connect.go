@@ -14,7 +14,6 @@ import (
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
-	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"skep/api"
 	"skep/api/skep"
@@ -50,10 +49,11 @@ type connection struct {
 	target target
 	// hasAlternatives is set if the target has more than one server.
 	hasAlternatives bool
-	// expiry is when the certificate for a user port stops working. It is nil for other servers.
-	expiry *timestamppb.Timestamp
 	// servesDocker asks the socket, once, whether it serves the Docker API.
 	servesDocker func() bool
+
+	// node is the status of the server, if the command has read it.
+	node *skep.StatusResponse
 }
 
 // dial returns the connection to the swarm, creating it on first use.
@@ -107,7 +107,7 @@ func (c *connection) isRemote() bool {
 func (c *connection) release() {
 	if c.close != nil {
 		_ = c.close() // every request has ended
-		c.grpc, c.close = nil, nil
+		c.grpc, c.close, c.node = nil, nil, nil
 	}
 }
 

@@ -12,7 +12,7 @@ import (
 	"skep/internal/text/escape"
 )
 
-// noteExpiry finds when the certificate in dir stops working, and warns if that is soon. user is the
+// noteExpiry warns if the certificate in dir stops working soon. user is the
 // server's description of the caller, or nil. It may end before the certificate does.
 func (c *connection) noteExpiry(dir string, user *skep.User) error {
 	config, err := remote.LoadCertificate(dir)
@@ -24,12 +24,11 @@ func (c *connection) noteExpiry(dir string, user *skep.User) error {
 	if limit := user.GetExpiresAt(); limit != nil && limit.AsTime().Before(end) {
 		end = limit.AsTime()
 	}
-	c.expiry = timestamppb.New(end)
 	if now := time.Now(); end.Sub(now) <= users.ExpiryNotice {
 		_, name := users.Claimed(cert)
 		fmt.Fprintf(c.notices, "Warning: the certificate in %s expires at %s (%s): replace it with the files that "+
 			"an admin gets from 'swarmctl user renew %s --out DIR'\n",
-			escape.Line(dir), end.UTC().Format(time.RFC3339), timeLeft(now, c.expiry), escape.Line(name))
+			escape.Line(dir), end.UTC().Format(time.RFC3339), timeLeft(now, timestamppb.New(end)), escape.Line(name))
 	}
 	return nil
 }

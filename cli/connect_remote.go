@@ -170,7 +170,7 @@ func probe(ctx context.Context, conn grpc.ClientConnInterface) (*skep.User, erro
 	defer cancel()
 	user, err := skep.NewUsersClient(conn).WhoAmI(ctx, &skep.WhoAmIRequest{})
 	if code := status.Code(err); code == codes.Unimplemented || code == codes.PermissionDenied {
-		return nil, nil // an older manager, or a refusal that every manager would repeat
+		return nil, nil // a manager that awaits its upgrade, or a refusal that every manager would repeat
 	}
 	return user, err
 }

@@ -9,8 +9,6 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
@@ -20,17 +18,13 @@ import (
 	"skep/store"
 )
 
-// meteredConn counts response bytes. With old set, it acts as a manager without Convergence.
+// meteredConn counts response bytes.
 type meteredConn struct {
 	grpc.ClientConnInterface
-	old      bool
 	received int
 }
 
 func (c *meteredConn) Invoke(ctx context.Context, method string, request, response any, options ...grpc.CallOption) error {
-	if c.old && method == skep.ServiceInsight_Convergence_FullMethodName {
-		return status.Error(codes.Unimplemented, "unknown service")
-	}
 	err := c.ClientConnInterface.Invoke(ctx, method, request, response, options...)
 	c.received += proto.Size(response.(proto.Message))
 	return err
@@ -57,22 +51,20 @@ func (s *swarm) deploy(flags string, taskStatus *api.TaskStatus) {
 	}
 }
 
-func TestStatusFromOldAndNewManagers(t *testing.T) {
+func TestStatusOfServices(t *testing.T) {
 	t.Parallel()
-	for _, old := range []bool{false, true} {
-		synctest.Test(t, func(t *testing.T) {
-			s := newSwarm(t, 1, 0)
-			conn := &meteredConn{ClientConnInterface: s.conn, old: old}
-			s.deploy("", &api.TaskStatus{State: api.TaskState_RUNNING})
-			conn.ctl(t, "service update web --constraint node.role==manager").expect(t, ExitOK, "web: 1/1 running\n")
-			conn.ctl(t, "service create each --image web --mode global --constraint node.role==worker").
-				expect(t, ExitOK, "Warning: service each: no eligible node: 1 not matching node.role==worker\n")
-			conn.ctl(t, "service update -d each --force").expect(t, ExitOK, "Warning: service each: no eligible node")
-			s.editNode("m1", func(n *api.Node) { n.Status.State = api.NodeStatus_DOWN })
-			conn.ctl(t, "service ls").expect(t, ExitOK, "each", "0/0", "no eligible node", "web", "0/1", "web.1: node host-m1 is down\n")
-			conn.ctl(t, "service wait web --timeout 1s").expect(t, ExitTimeout, "timed out after 1s waiting for service web to converge: 0/1 running")
-		})
-	}
+	synctest.Test(t, func(t *testing.T) {
+		s := newSwarm(t, 1, 0)
+		conn := &meteredConn{ClientConnInterface: s.conn}
+		s.deploy("", &api.TaskStatus{State: api.TaskState_RUNNING})
+		conn.ctl(t, "service update web --constraint node.role==manager").expect(t, ExitOK, "web: 1/1 running\n")
+		conn.ctl(t, "service create each --image web --mode global --constraint node.role==worker").
+			expect(t, ExitOK, "Warning: service each: no eligible node: 1 not matching node.role==worker\n")
+		conn.ctl(t, "service update -d each --force").expect(t, ExitOK, "Warning: service each: no eligible node")
+		s.editNode("m1", func(n *api.Node) { n.Status.State = api.NodeStatus_DOWN })
+		conn.ctl(t, "service ls").expect(t, ExitOK, "each", "0/0", "no eligible node", "web", "0/1", "web.1: node host-m1 is down\n")
+		conn.ctl(t, "service wait web --timeout 1s").expect(t, ExitTimeout, "timed out after 1s waiting for service web to converge: 0/1 running")
+	})
 }
 
 func TestServiceListDoesNotDownloadTasks(t *testing.T) {

@@ -5,7 +5,7 @@
 //
 // Some work happens here because only this machine has what it needs: swarmctl reads a project's files, builds and
 // uploads its images, and sets up machines over ssh. The leader runs a deploy, and swarmctl follows it. swarmctl runs
-// the deploy itself only if an older manager cannot store it.
+// the deploy itself only if the leader cannot store it: during a takeover's trial, or for a very large stack.
 //
 // Data goes to standard output; progress and warnings go to standard error. Tables are meant for people.
 // "-o json" is stable: protojson with proto field names, an array for a list and an object

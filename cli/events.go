@@ -98,8 +98,6 @@ func (a *app) followEvents(ctx context.Context, request *skep.EventsRequest, mat
 		switch {
 		case errors.Is(err, io.EOF):
 			return nil
-		case status.Code(err) == codes.Unimplemented:
-			return errors.New("this manager does not support events: upgrade its swarmd")
 		case status.Code(err) != codes.Unavailable || request.GetAfter() == 0 || request.GetNoFollow():
 			return err
 		case connected:

@@ -103,5 +103,8 @@ func (c *connection) errorText(err error) string {
 		return fmt.Sprintf("%scannot connect to swarmd at %s: %s\nIs swarmd running? Specify another socket with --socket or SWARM_SOCKET.",
 			prefix, c.path, reason)
 	}
+	if lacksMethod(s) {
+		return escape.Line(prefix+errTooOld.Error()) + escape.Lines(suffix)
+	}
 	return escape.Line(prefix+s.Message()) + escape.Lines(suffix)
 }

@@ -44,7 +44,7 @@ is kept, and how to free the space. The exit status is 1 if a node or an image f
 			}
 			r, err := skep.NewEngineDisksClient(conn).PruneImages(c.Context(), request)
 			if err != nil {
-				return tooOld(err)
+				return err
 			}
 			return a.printPrune(r, request.DryRun)
 		},

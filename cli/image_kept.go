@@ -51,7 +51,7 @@ func keptGroups() []keptGroup {
 func printKeptImages(w io.Writer, nodes []*skep.NodePrune) {
 	fmt.Fprintln(w, "No image can be removed.")
 	for _, n := range nodes {
-		if len(n.GetKept()) == 0 { // it has no image, or its swarmd or the leader is older
+		if len(n.GetKept()) == 0 { // it has no image, or its swarmd is older
 			continue
 		}
 		fmt.Fprintf(w, "\nImages on %s (a size includes the layers that an image shares with others):\n", escape.Line(n.GetHostname()))

@@ -23,7 +23,7 @@ registry, or has an update. A higher major number, or a tag of another form, doe
 not count.`,
 		Example: "  swarmctl image outdated\n  swarmctl image outdated -o json shop blog",
 		RunE: func(c *cobra.Command, stacks []string) error {
-			return withClient(a.conn, skep.NewImageUpdatesClient, "'image outdated'", func(client skep.ImageUpdatesClient) error {
+			return withClient(a.conn, skep.NewImageUpdatesClient, func(client skep.ImageUpdatesClient) error {
 				if isTerminal(a.Err) {
 					fmt.Fprintln(a.Err, "Asking the registries, for at most two minutes")
 				}

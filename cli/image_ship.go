@@ -32,7 +32,7 @@ reference by which services use it. The swarm keeps an unused image for a day.`,
 			if name, named := parsed.(reference.Named); named { // an ID has no name
 				push.Name = path.Base(name.Name())
 			}
-			return withClient(a.conn, skep.NewImagesClient, "shipped images", func(client skep.ImagesClient) error {
+			return withClient(a.conn, skep.NewImagesClient, func(client skep.ImagesClient) error {
 				push.Client = client
 				shipped, err := a.push(c.Context(), push)
 				switch {
@@ -83,7 +83,7 @@ func newImageListCommand(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use: "ls", Aliases: []string{"list"}, Short: "List the images that the managers hold", Args: arguments(0, 0),
 		RunE: func(c *cobra.Command, _ []string) error {
-			return withClient(a.conn, skep.NewImagesClient, "shipped images", func(client skep.ImagesClient) error {
+			return withClient(a.conn, skep.NewImagesClient, func(client skep.ImagesClient) error {
 				r, err := client.ListImages(c.Context(), &skep.ListImagesRequest{})
 				if err != nil {
 					return err

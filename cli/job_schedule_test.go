@@ -2,14 +2,9 @@ package cli
 
 import (
 	"fmt"
-	"strings"
 	"testing"
 	"time"
 
-	"google.golang.org/grpc/metadata"
-
-	"skep/api"
-	"skep/internal/access"
 	"skep/internal/testing/fakeregistry"
 )
 
@@ -39,29 +34,6 @@ func TestFailedRunIsListedButHoldsUpNoDeployment(t *testing.T) {
 		s.ctl("service", "update", "app_dump", "--env-add", "A=1").expect(s.t, ExitOK)
 		s.ctl("stack", "ls").expect(s.t, ExitOK, "Failed", "run 1 failed")
 		s.ctl("service", "ls").expect(s.t, ExitOK, "run 1 failed")
-	})
-}
-
-func TestJobRunOfAnOlderSwarmctlFailsOnAScheduledJob(t *testing.T) {
-	runStackSwarm(t, 3, 0, func(s *stackSwarm) {
-		s.ctl("job", "run", "dump", "--image", "web", "--label", "skep.schedule=0 0 29 2 *").expect(s.t, ExitOK)
-		for _, manager := range s.Names() {
-			control := s.Control(manager)
-			updateUnchanged := func(userAgent string) error {
-				svc, err := serviceFinder(control).find(s.t.Context(), "dump")
-				if err == nil {
-					ctx := metadata.AppendToOutgoingContext(s.t.Context(), access.UserAgentKey, userAgent)
-					_, err = updateService(ctx, control, svc, svc.Spec, api.UpdateServiceRequest_NONE)
-				}
-				return err
-			}
-			if err := updateUnchanged("swarmctl/0.2.0"); err == nil || !strings.Contains(err.Error(), "cannot start a run") {
-				s.t.Errorf("swarmctl through %s: got %v, want a refusal", manager, err)
-			}
-			if err := updateUnchanged("grpc-go"); err != nil {
-				s.t.Errorf("another client through %s: %v", manager, err)
-			}
-		}
 	})
 }
 

@@ -61,14 +61,13 @@ func (a *app) stopRun(ctx context.Context, svc *api.Service) error {
 	}
 	client := skep.NewJobRunsClient(retryingConn{a.conn.grpc, a.conn.notices})
 	r, err := client.StopRun(ctx, &skep.StopRunRequest{ServiceId: svc.Id, Number: run.Number})
-	switch {
-	case isUnimplemented(err):
-		return fmt.Errorf("the managers cannot stop a run: upgrade them, or end it with "+
-			"'swarmctl service update %s --label-add %s=1s' and then restore that label", name, state.ScheduleTimeoutLabel)
-	case err == nil && r.Run.GetResult() != skep.JobRun_FAILED:
+	if err != nil {
+		return err
+	}
+	if r.Run.GetResult() != skep.JobRun_FAILED {
 		a.warn(fmt.Sprintf("job %s: run %d had already %s", name, run.Number, schedule.ResultText(r.Run)))
 	}
-	return err
+	return nil
 }
 
 // awaitRunStopped waits until the tasks of the iteration of svc have ended, except on nodes that are down.

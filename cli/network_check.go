@@ -1,13 +1,10 @@
 package cli
 
 import (
-	"errors"
 	"fmt"
 	"slices"
 
 	"github.com/spf13/cobra"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 
 	"skep/api/skep"
 	"skep/internal/observe/netfault"
@@ -29,9 +26,7 @@ checked, and 0 if all could.`,
 				return err
 			}
 			r, err := skep.NewNetworkChecksClient(conn).CheckNetwork(c.Context(), &skep.CheckNetworkRequest{})
-			if status.Code(err) == codes.Unimplemented {
-				return errors.New("a manager is too old to check the network: upgrade the managers")
-			} else if err != nil {
+			if err != nil {
 				return err
 			}
 			if err := a.printNetworkCheck(r); err != nil {

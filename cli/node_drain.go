@@ -74,6 +74,11 @@ With --wait, --force, --deadline or --silence, the node may be draining already.
 		if err != nil {
 			return err
 		}
+		if c.Flags().Changed("silence") {
+			if err := a.conn.requireRelease(c.Context()); err != nil {
+				return err
+			}
+		}
 		var nodes []*api.Node
 		failed := each(c.Context(), a, nodeFinder(control), args, func(n *api.Node) (err error) {
 			drain := &skep.PreviewEvictionRequest{NodeId: n.Id, Force: force}
@@ -86,7 +91,7 @@ With --wait, --force, --deadline or --silence, the node may be draining already.
 			}
 			switch {
 			case force, request.Deadline != nil, request.Silence != nil:
-				err = drainWithOptions(c.Context(), maintenance, n, request)
+				_, err = maintenance.Drain(c.Context(), request)
 			case n.GetSpec().GetAvailability() != api.NodeSpec_DRAIN:
 				err = editNode(c.Context(), control, n, func(s *api.NodeSpec) { s.Availability = api.NodeSpec_DRAIN })
 			case !wait:
@@ -106,15 +111,6 @@ With --wait, --force, --deadline or --silence, the node may be draining already.
 		return failed
 	}
 	return c
-}
-
-func drainWithOptions(ctx context.Context, maintenance skep.MaintenanceClient, n *api.Node, request *skep.DrainRequest) error {
-	response, err := maintenance.Drain(ctx, request)
-	if err == nil && request.Silence != nil && response.SilentUntil == nil {
-		return fmt.Errorf("node %s is draining, but the leader predates --silence and stays silent for the whole drain: "+
-			"upgrade swarmd on the managers", nodeName(n))
-	}
-	return err
 }
 
 // awaitDrain waits until n runs no task. It warns about tasks that were stopped without a replacement.

@@ -22,16 +22,8 @@ func newNotifyCommand(a *app) *cobra.Command {
 		newNotifyAddCommand(a), newNotifyListCommand(a), newNotifyRemoveCommand(a), newNotifyTestCommand(a))
 }
 
-// withNotifications calls f with a Notifications client, and explains the error of an older manager.
 func (c *connection) withNotifications(f func(skep.NotificationsClient) error) error {
-	conn, err := c.dial()
-	if err != nil {
-		return err
-	}
-	if err = f(skep.NewNotificationsClient(retryingConn{conn, c.notices})); isUnimplemented(err) {
-		return exitf(ExitError, "this manager or the leader predates notifications: upgrade swarmd on the managers")
-	}
-	return err
+	return withClient(c, skep.NewNotificationsClient, f)
 }
 
 func newNotifyAddCommand(a *app) *cobra.Command {

@@ -20,7 +20,7 @@ import (
 
 // checkUpdateBackup fails unless every manager supports the flag, and the data of the stack can be saved.
 func (a *app) checkUpdateBackup(ctx context.Context, stack string) error {
-	return withClient(a.conn, skep.NewUpdateBackupsClient, "--backup", func(client skep.UpdateBackupsClient) error {
+	return withClient(a.conn, skep.NewUpdateBackupsClient, func(client skep.UpdateBackupsClient) error {
 		r, err := client.CheckUpdateBackup(ctx, &skep.CheckUpdateBackupRequest{Stack: stack})
 		a.warn(r.GetWarnings()...)
 		return err

@@ -2,7 +2,6 @@ package cli
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -33,15 +32,6 @@ func (a *app) findRequestedNode(ctx context.Context, name string) (string, error
 		return "", fmt.Errorf("--node: %w", err)
 	}
 	return n.Id, nil
-}
-
-// checkNodeDecided refuses --node if the manager has ignored it.
-func (r *stackRequest) checkNodeDecided(plan *skep.StackPlan) error {
-	if r.requestedNode == "" || plan.NodeDecided {
-		return nil
-	}
-	return errors.New("the manager predates --node, and would spread the project over the machines: " +
-		"upgrade the managers with 'swarmctl cluster upgrade'\nNothing was changed")
 }
 
 // nodesByName returns the IDs of the nodes by their host names. A name that several have gets "".

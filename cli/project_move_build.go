@@ -47,7 +47,7 @@ func (a *app) keepComposeBuilds(ctx context.Context, r *stackRequest, builds []*
 		return builds, nil
 	}
 	listed, err := skep.NewPreparationsClient(a.conn.grpc).ListComposeImages(ctx, &skep.ListComposeImagesRequest{Stack: r.Name})
-	if err != nil && !isUnimplemented(err) {
+	if err != nil {
 		return nil, err
 	}
 	return buildMove{a, r, current, listed.GetBuilds()}.decide(ctx, builds)

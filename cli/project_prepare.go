@@ -66,9 +66,6 @@ func (a *app) pullImages(ctx context.Context, r *stackRequest, flags waitFlags) 
 			return pullStep(response.GetPending()), err
 		},
 	})
-	if isUnimplemented(err) {
-		return errors.New("no image was pulled, because a manager is too old for --prepare: run 'swarmctl cluster upgrade'")
-	}
 	if err != nil {
 		return err
 	}

@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"context"
 	"errors"
 	"slices"
 	"strings"
@@ -68,38 +67,15 @@ func (r *stackRequest) markRecreation(deployed map[string]*api.ServiceSpec) {
 	}
 }
 
-// checkRecreation fails if the plan ignores --force-recreate.
-func (r *stackRequest) checkRecreation(plan *skep.StackPlan) error {
-	isForced := func(f *skep.FieldChange) bool { return f.Path == "force_update" }
+// checkRecreation fails if --force-recreate names a job.
+func (r *stackRequest) checkRecreation() error {
 	for _, s := range r.Services {
 		name := s.Spec.Annotations.Name
-		forces := func(c *skep.StackChange) bool { return c.Name == name && slices.ContainsFunc(c.Fields, isForced) }
-		if s.Spec.Task.ForceUpdate > 0 && !slices.ContainsFunc(plan.Changes, forces) {
-			return errNotRecreated(name)
-		}
 		if r.flags.recreate && model.Job(s.Spec) && slices.Contains(r.Targets, name) {
 			return errors.New("--force-recreate does not apply to a job; to run it again, use 'swarmctl job run " + name + "'")
 		}
 	}
 	return nil
-}
-
-// confirmRecreation fails if the deploy has ignored --force-recreate, because an older manager became leader after the plan.
-func (r *stackRequest) confirmRecreation(ctx context.Context) error {
-	deployed, err := stackServices(ctx, r.control, r.Name)
-	for _, svc := range deployed {
-		ignored := func(s compose.Service) bool {
-			return s.Spec.Annotations.Name == serviceName(svc) && s.Spec.Task.ForceUpdate > svc.Spec.Task.ForceUpdate
-		}
-		if slices.ContainsFunc(r.Services, ignored) {
-			return errNotRecreated(serviceName(svc))
-		}
-	}
-	return err
-}
-
-func errNotRecreated(service string) error {
-	return errors.New("the leader is too old for --force-recreate; upgrade every manager, or use 'swarmctl service restart " + service + "'")
 }
 
 // adaptNotes words the notes on the services that are left out for up and plan.

@@ -74,7 +74,7 @@ func (s *statusReport) isOutdated(p *skep.Problem) bool {
 	})
 }
 
-// check makes a request that the role may deny, or that an older manager may lack.
+// check makes a request that the role may deny, or that Docker's leader may lack.
 func (s *statusReport) check(ctx context.Context, what string, request func(context.Context) error) {
 	if err := s.conn.promptly(ctx, request); err != nil {
 		s.unchecked = append(s.unchecked, what+": "+s.conn.errorText(err))
@@ -100,8 +100,7 @@ func (s *statusReport) addProblems(problems []*skep.Problem) {
 	}
 }
 
-// concerns reports whether p belongs in the report. Of the notes, only those of its services and its stack do. An older
-// leader sets no relation, so all its warnings about machines and data count.
+// concerns reports whether p belongs in the report. Of the notes, only those of its services and its stack do.
 func (s *statusReport) concerns(p *skep.Problem) bool {
 	switch {
 	case p.ServiceId != "" && (s.stack == "" || s.statuses[p.ServiceId] != nil):

@@ -1,16 +1,12 @@
 package cli
 
 import (
-	"context"
 	"fmt"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 	"time"
-
-	"google.golang.org/grpc"
-	"google.golang.org/protobuf/proto"
 
 	"skep/agent/exec/fake"
 	"skep/api"
@@ -149,36 +145,6 @@ func TestRollbackSkipsRevisionsOfIdleServices(t *testing.T) {
 		s.deploy("services: {web: {image: 'web:2'}}", "--compose")
 		s.deploy("services: {web: {image: 'web:2'}, tool: {image: tool, scale: 0}}", "--compose")
 		s.everyday("rollback", "-y").expect(t, ExitOK, "back at revision 1")
-	})
-}
-
-// olderAfterPlan makes the leader that applies a stack ignore force_update, as release 0.6 does.
-type olderAfterPlan struct{ grpc.ClientConnInterface }
-
-func (c olderAfterPlan) NewStream(ctx context.Context, d *grpc.StreamDesc, method string, o ...grpc.CallOption) (grpc.ClientStream, error) {
-	stream, err := c.ClientConnInterface.NewStream(ctx, d, method, o...)
-	if method == skep.Stacks_Apply_FullMethodName {
-		stream = withoutForceUpdate{stream}
-	}
-	return stream, err
-}
-
-type withoutForceUpdate struct{ grpc.ClientStream }
-
-func (s withoutForceUpdate) SendMsg(m any) error {
-	if part, _ := m.(*skep.StackPart); part.GetService() != nil {
-		part = proto.CloneOf(part)
-		part.GetService().Spec.Task.ForceUpdate, m = 0, part
-	}
-	return s.ClientStream.SendMsg(m)
-}
-
-func TestUpNoticesAnIgnoredRecreation(t *testing.T) {
-	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
-		s.deploy("services: {web: {image: web}}", "--compose")
-		conn := olderAfterPlan{s.Machine(s.via).Socket()}
-		ctlOver(s.t.Context(), conn, "up", "-papp", "-f", s.dir+"/stack.yml", "--pull", "never", "--force-recreate").
-			expect(t, ExitError, "swarmctl service restart app_web")
 	})
 }
 

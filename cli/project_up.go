@@ -60,7 +60,7 @@ func (f upFlags) plan(a *app, c *cobra.Command, services []string) (*stackReques
 		return nil, nil, err
 	}
 	r.adaptNotes(plan)
-	return r, plan, r.checkRecreation(plan)
+	return r, plan, r.checkRecreation()
 }
 
 func newPlanCommand(a *app) *cobra.Command {
@@ -124,11 +124,7 @@ func (a *app) up(c *cobra.Command, flags upFlags, running deployFlags, services 
 		return err
 	}
 	running.up = true
-	err = a.deployPlan(c.Context(), r, plan, running)
-	if err == nil && flags.stack.recreate {
-		return r.confirmRecreation(c.Context())
-	}
-	return err
+	return a.deployPlan(c.Context(), r, plan, running)
 }
 
 // everydayWait returns the defaults of the project commands.

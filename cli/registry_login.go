@@ -19,7 +19,7 @@ func newRegistryCommand(a *app) *cobra.Command {
 }
 
 func (c *connection) withRegistries(f func(skep.RegistriesClient) error) error {
-	return withClient(c, skep.NewRegistriesClient, "registry logins", f)
+	return withClient(c, skep.NewRegistriesClient, f)
 }
 
 func newRegistryLoginCommand(a *app) *cobra.Command {

@@ -66,7 +66,7 @@ func (l *imageLookup) resolve(
 	request := &skep.ResolveImageRequest{Image: name.String(), RegistryAuth: l.login, KnownDigest: l.knownDigest}
 	var found *skep.ResolveImageResponse
 	if manager != nil {
-		found, _ = manager.ResolveImage(ctx, request) // an older manager lacks the method
+		found, _ = manager.ResolveImage(ctx, request) // on a failure, the registry is asked from here
 	}
 	if found != nil && found.Error == "" {
 		return found, nil

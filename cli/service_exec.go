@@ -67,21 +67,13 @@ func (a *app) commandResult(ctx context.Context, status int, err error) error {
 	case err != nil && ctx.Err() != nil:
 		return exitf(ExitInterrupted, "interrupted")
 	case err != nil:
-		return exitf(exitNoStatus, "%s", a.conn.errorText(tooOld(err)))
+		return exitf(exitNoStatus, "%s", a.conn.errorText(err))
 	case status < 0 || status > 255: // the shell would see only the low byte, which may be 0
 		return exitf(exitNoStatus, "the command exited with status %d", status)
 	case status != 0:
 		return exitf(status, "")
 	}
 	return nil
-}
-
-// tooOld explains the error of a node that does not serve a request into tasks.
-func tooOld(err error) error {
-	if isUnimplemented(err) {
-		return fmt.Errorf("this command needs a manager with version 0.3 or later: %w", err)
-	}
-	return err
 }
 
 // tunnelTo resolves SERVICE[.SLOT] or a task ID.

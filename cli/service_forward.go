@@ -38,7 +38,7 @@ Each connection goes to a task that runs at that moment, so the forward survives
 			}
 			check := &skep.ForwardRequest{Task: selector, Port: uint32(port), Check: true}
 			if _, err := tunnel.Forward(c.Context(), client, check); err != nil {
-				return tooOld(err)
+				return err
 			}
 			listener, err := new(net.ListenConfig).Listen(c.Context(), "tcp", fmt.Sprintf("127.0.0.1:%d", local))
 			if err != nil {
@@ -85,7 +85,7 @@ func (a *app) forward(
 			if err := forwardConnection(ctx, conn, client, request); err != nil && ctx.Err() == nil {
 				printing.Lock()
 				defer printing.Unlock()
-				a.warn(fmt.Sprintf("connection from %s: %s", conn.RemoteAddr(), a.conn.errorText(tooOld(err))))
+				a.warn(fmt.Sprintf("connection from %s: %s", conn.RemoteAddr(), a.conn.errorText(err)))
 			}
 		})
 	}

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"os"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/docker/cli/opts"
@@ -126,20 +125,15 @@ func (a *app) tryOneOff(ctx context.Context, name string, request *skep.CreateHe
 	if err != nil {
 		return 0, err
 	}
+	if err := a.conn.requireRelease(ctx); err != nil {
+		return 0, err
+	}
 	request.ServiceId = service.GetId()
 	o := &oneOff{app: a, control: control, logs: api.NewLogsClient(a.conn.grpc)}
 	// After an interruption, a response is still needed to remove the job.
 	conn, uninterrupted := retryingConn{a.conn.grpc, a.Err}, context.WithoutCancel(ctx)
 	code := 0
 	if o.job, err = skep.NewHeldJobsClient(conn).CreateHeldJob(uninterrupted, request); err == nil {
-		if o.job.GetWorkdir() != request.Workdir {
-			o.remove(ctx, nil)
-			return 0, errors.New("nothing was run, because the leader is too old for --workdir: upgrade all managers")
-		}
-		if oneoff.Overrides(request) && !o.job.GetOverridden() {
-			o.remove(ctx, nil)
-			return 0, errors.New("nothing was run, because the leader is too old for --entrypoint and --user: upgrade all managers")
-		}
 		code, err = o.attach(ctx, request.GetStreams())
 		o.remove(ctx, err)
 		if !errors.Is(err, errMayStillRun) {
@@ -153,9 +147,6 @@ func (a *app) tryOneOff(ctx context.Context, name string, request *skep.CreateHe
 		return code, err
 	}
 	reason := status.Convert(err).Message()
-	if strings.Contains(reason, "skep.v1.") { // the name of an unknown method
-		reason = "a manager is too old: upgrade all managers"
-	}
 	if tunnel.Interactive(request.GetStreams()) {
 		return 0, fmt.Errorf("nothing was run, because -i and -t need swarmd to attach to the task: %s", reason)
 	}

@@ -2,7 +2,6 @@ package cli
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"os/signal"
@@ -88,8 +87,6 @@ func (o *oneOff) start(ctx context.Context, task *api.Task) error {
 		switch code := status.Code(err); {
 		case err == nil:
 			return nil
-		case code == codes.Unimplemented: // an earlier attempt may have started the task
-			return errors.New("the leader changed to a manager that is too old: upgrade all managers")
 		case code != codes.Unavailable && code != codes.Unknown:
 			return err
 		case time.Since(began) > outageBudget:

@@ -10,6 +10,15 @@ import (
 	"skep/api/skep"
 )
 
+// harmlessPreviews has no warning about any update.
+type harmlessPreviews struct {
+	skep.UnimplementedPreviewsServer
+}
+
+func (harmlessPreviews) PreviewUpdate(context.Context, *skep.PreviewUpdateRequest) (*skep.PreviewUpdateResponse, error) {
+	return &skep.PreviewUpdateResponse{}, nil
+}
+
 type failingPreviews struct {
 	skep.UnimplementedPreviewsServer
 }
@@ -21,7 +30,7 @@ func (failingPreviews) PreviewUpdate(context.Context, *skep.PreviewUpdateRequest
 func TestUpdateSaysThatItsPreviewFailed(t *testing.T) {
 	bubble(t, 1, 0, func(t *testing.T, s *swarm) {
 		s.must("service create db --detach --image db:1 --no-resolve-image")
-		s.must("service update db --detach --env-add MANAGER=older").lacks(t, "Warning")
+		s.must("service update db --detach --env-add MANAGER=working").lacks(t, "Warning")
 
 		skep.RegisterPreviewsServer(s.conn, failingPreviews{})
 		s.must("service update db --detach --env-add MANAGER=failing").

@@ -82,7 +82,7 @@ func (a *app) buildImages(ctx context.Context, r *stackRequest, current map[stri
 		return err
 	}
 	r.built, r.keptBuilds = map[string]bool{}, map[string]bool{}
-	return withClient(a.conn, skep.NewImagesClient, "shipped images", func(client skep.ImagesClient) error {
+	return withClient(a.conn, skep.NewImagesClient, func(client skep.ImagesClient) error {
 		if err := r.choosePlatforms(ctx, client, builds); err != nil {
 			return err
 		}

@@ -23,7 +23,7 @@ func (a *app) checkBuildVariables(r *stackRequest) (losses []*skep.StackLoss, _ 
 		return nil, nil
 	}
 	deploys, err := r.facts.deploys()
-	unanswered := err != nil && status.Code(err) != codes.Unimplemented // an older leader has no records
+	unanswered := err != nil && status.Code(err) != codes.Unimplemented // Docker's leader has no records
 	if unanswered && slices.ContainsFunc(r.buildSections(), func(b *compose.Build) bool { return len(b.Unset) > 0 }) {
 		return nil, err
 	}

@@ -32,6 +32,6 @@ func TestUnsetBuildVariableNeedsTheRecordOfTheLastBuild(t *testing.T) {
 
 		const passed = "no node can run a built image" // the next step, since this swarm has no engine
 		plan(withoutDeployList{conn}, "written").expect(s.t, ExitError, passed)
-		plan(release03{conn}, "$UNSET_URL").expect(s.t, ExitError, passed)
+		plan(withoutDeploys{conn}, "$UNSET_URL").expect(s.t, ExitError, passed)
 	})
 }

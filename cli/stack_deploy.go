@@ -193,16 +193,9 @@ func (w *deployWatch) timeoutFlagName() string {
 }
 
 func (w *deployWatch) warnOfLocalDeploy(response *skep.ApplyStackResponse, flags deployFlags) {
-	if response.Recorded == nil {
-		w.warn("no revision was recorded, because the leader is an older manager")
-	}
-	reason := response.Reason
-	if reason == "" {
-		reason = "the leader is an older manager"
-	}
 	text := "this command runs the deploy itself, so do not interrupt it"
 	if flags.atomic && flags.detach {
 		text = "this command runs the deploy itself, so it waits despite --detach"
 	}
-	w.warn(text + ": " + reason)
+	w.warn(text + ": " + response.Reason)
 }

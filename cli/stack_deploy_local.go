@@ -16,7 +16,8 @@ import (
 	"skep/model"
 )
 
-// localDeploy runs a deploy and its undo in this process, beside a leader that cannot.
+// localDeploy runs a deploy and its undo in this process, where the leader cannot: during a takeover's trial, and
+// for a stack that is too large to store.
 type localDeploy struct {
 	*app
 	forward, undo *localRun
@@ -26,7 +27,7 @@ type localDeploy struct {
 	restores uint64
 }
 
-// localRun implements [deploy.Swarm] with the RPCs of release 0.3.
+// localRun implements [deploy.Swarm] with one request for each step.
 type localRun struct {
 	*deploy.Run
 	*app
@@ -55,12 +56,13 @@ func (a *app) newLocalDeploy(ctx context.Context, r *stackRequest, plan *skep.St
 	if succeeded && len(history.Drift) == 0 {
 		d.restores = revisions[len(revisions)-1].Number
 	}
+	noNodes := func(string) (*api.Node, bool) { return nil, false }
 	d.before = map[string]deploy.Observed{}
 	for _, s := range services {
 		drifted := slices.ContainsFunc(history.GetDrift(), func(c *skep.StackChange) bool { return c.Name == serviceName(s) })
 		d.before[serviceName(s)] = deploy.Observed{
 			Service: s, Status: statuses[s.Id], Released: func() bool { return succeeded && !drifted },
-			Unproven: model.UpdateUnfinished(s, slices.Values([]*api.Task{}), nodeSet{}.Get),
+			Unproven: model.UpdateUnfinished(s, slices.Values([]*api.Task{}), noNodes),
 		}
 	}
 	return d, err
@@ -124,7 +126,7 @@ func (d *localDeploy) startUndo(ctx context.Context) error {
 		}
 	}
 	files := r.files()
-	// An older leader prunes every service that the request lacks.
+	// The plan would prune every service that the request lacks.
 	for _, s := range services {
 		returns := slices.ContainsFunc(u.Services, func(other *skep.StackService) bool { return other.Spec.Annotations.Name == serviceName(s) })
 		if options.Prune && !returns && !slices.Contains(u.Remove, serviceName(s)) {

@@ -122,7 +122,7 @@ func (w *deployWatch) succeeded(ctx context.Context, d *skep.StackDeploy, detach
 		return nil
 	}
 	w.printSites(ctx, d, checked)
-	if w.lacksVerdict(d, checked) {
+	if w.local != nil {
 		return errBrokenSite(d, checked)
 	}
 	return nil

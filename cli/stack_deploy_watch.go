@@ -8,8 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"skep/api/skep"
@@ -95,9 +93,6 @@ func (w *deployWatch) list(ctx context.Context, id string) ([]*skep.StackDeploy,
 		return nil, err
 	}
 	r, err := client.ListDeploys(ctx, &skep.ListDeploysRequest{Stack: w.stack, Id: id})
-	if status.Code(err) == codes.Unimplemented {
-		return nil, fmt.Errorf("this manager or the leader does not run deploys; finish the upgrade or takeover, and deploy again: %w", err)
-	}
 	return r.GetDeploys(), err
 }
 

@@ -36,14 +36,14 @@ show what other clients have changed since the last one.`,
 		if number == 0 {
 			r, err := history.ListRevisions(ctx, &skep.ListStackRevisionsRequest{Stack: name, ShowEnv: showEnv})
 			if err != nil {
-				return explainNoHistory(err)
+				return err
 			}
 			return a.printHistory(r)
 		}
 		plan, err := history.DiffRevision(ctx, &skep.DiffStackRevisionRequest{Stack: name, Number: number, ShowEnv: showEnv})
 		switch {
 		case err != nil:
-			return explainNoHistory(err)
+			return err
 		case a.format == "json":
 			return a.printPlanJSON(plan)
 		case !plan.GetChanged():
@@ -75,14 +75,7 @@ func (a *app) revisionsOf(ctx context.Context, stack string) (*skep.ListStackRev
 	if ExitStatus(err) == ExitNotFound {
 		return nil, nil
 	}
-	return r, explainNoHistory(err)
-}
-
-func explainNoHistory(err error) error {
-	if isUnimplemented(err) {
-		return fmt.Errorf("this manager or the leader keeps no stack history; finish the upgrade or takeover: %w", err)
-	}
-	return err
+	return r, err
 }
 
 func (c *console) printHistory(r *skep.ListStackRevisionsResponse) error {

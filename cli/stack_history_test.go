@@ -13,7 +13,6 @@ import (
 
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/encoding/protojson"
-	"google.golang.org/protobuf/proto"
 
 	"skep/api"
 	"skep/api/skep"
@@ -272,49 +271,6 @@ func ctlOver(ctx context.Context, conn grpc.ClientConnInterface, args ...string)
 	var out, errs bytes.Buffer
 	code := newApp(Streams{In: strings.NewReader(""), Out: &out, Err: &errs}, &connection{grpc: conn}).run(ctx, args)
 	return result{code, out.String(), errs.String()}
-}
-
-// withoutHistory makes a manager behave like one that predates revisions and late pruning.
-type withoutHistory struct{ grpc.ClientConnInterface }
-
-func unknownMethod(method string) string {
-	return strings.Replace(method, ".StackHistory/", ".Unknown/", 1)
-}
-
-func (c withoutHistory) Invoke(ctx context.Context, method string, request, response any, o ...grpc.CallOption) error {
-	return c.ClientConnInterface.Invoke(ctx, unknownMethod(method), request, response, o...)
-}
-
-func (c withoutHistory) NewStream(ctx context.Context, d *grpc.StreamDesc, method string, o ...grpc.CallOption) (grpc.ClientStream, error) {
-	stream, err := c.ClientConnInterface.NewStream(ctx, d, unknownMethod(method), o...)
-	return withoutNewOptions{stream}, err
-}
-
-type withoutNewOptions struct{ grpc.ClientStream }
-
-func (s withoutNewOptions) SendMsg(m any) error {
-	if part, _ := m.(*skep.StackPart); part.GetOptions() != nil {
-		part = proto.CloneOf(part)
-		part.GetOptions().Record, part.GetOptions().Deploy, part.GetOptions().Handover = nil, nil, false
-		m = part
-	}
-	return s.ClientStream.SendMsg(m)
-}
-
-func TestStackCommandsWithAnOlderManager(t *testing.T) {
-	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
-		ctl := func(command string, args ...string) result {
-			return ctlOver(s.t.Context(), withoutHistory{s.Machine(s.via).Socket()}, append(strings.Fields(command), args...)...)
-		}
-		const deploy = "stack deploy app --prune --resolve-image never -c"
-		s.deploy("services: {old: {image: web}}")
-		s.write("stack.yml", "services: {new: {image: web}}")
-		ctl(deploy, s.dir+"/stack.yml", "--atomic").expect(s.t, ExitError, "keeps no stack history")
-		s.expectNames("service", "app_old")
-		ctl(deploy, s.dir+"/stack.yml").expect(s.t, ExitOK, "Removed service app_old", "Created service app_new", "no revision was recorded")
-		ctl("stack rollback app --yes").expect(s.t, ExitError, "keeps no stack history")
-		ctl("stack rm app").expect(s.t, ExitOK)
-	})
 }
 
 func TestStackHistoryAndRollbackFollowTheRole(t *testing.T) {

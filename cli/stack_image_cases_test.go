@@ -77,7 +77,7 @@ type imageCase struct {
 	uses        []*skep.ImageUse
 	nodes       []*api.Node
 	onNodes     []*skep.NodeTag
-	olderLeader bool
+	dockerLeads bool
 	unchanged   []string
 	names       []string // pairs of a digest and its name
 
@@ -146,7 +146,7 @@ func (c *imageCase) add(t *testing.T, words []string, options map[string]string)
 	case "unchanged":
 		c.unchanged = words[1:]
 	case "leader":
-		c.olderLeader = true
+		c.dockerLeads = true
 	default:
 		t.Fatalf("unknown fact %q", words[0])
 	}
@@ -200,7 +200,7 @@ func (c *imageCase) Invoke(_ context.Context, method string, request, response a
 				&skep.ComposePredecessor{Project: u.Project, Service: u.Service, Tag: u.Tag, Digests: u.Digests})
 		}
 	case *skep.GetImageHistoryResponse:
-		if c.olderLeader {
+		if c.dockerLeads {
 			return status.Error(codes.Unimplemented, method)
 		}
 		response.Uses, response.Tags = c.uses, c.describeTags(request.(*skep.GetImageHistoryRequest).Tags)

@@ -168,10 +168,8 @@ func (r *stackRequest) readImageHistory(ctx context.Context, facts *imagechoice.
 	if facts.History, err = skep.NewImageHistoryClient(conn).GetImageHistory(ctx, request); !isUnimplemented(err) {
 		return err
 	}
+	// Docker's leader has no history, but any of Skep's managers knows the images that Compose has run.
 	listed, err := skep.NewPreparationsClient(conn).ListComposeImages(ctx, &skep.ListComposeImagesRequest{Stack: facts.Stack})
-	if isUnimplemented(err) {
-		return nil
-	}
 	facts.History = &skep.GetImageHistoryResponse{}
 	for _, p := range listed.GetPredecessors() {
 		facts.History.Uses = append(facts.History.Uses, claims.UseOf(p))
@@ -198,7 +196,7 @@ func (a *app) askRegistries(ctx context.Context, r *stackRequest, facts *imagech
 }
 
 // compareImages adds to the facts for which platforms each tag that has moved still has the deployed image. Without an answer,
-// as from an older manager, the image counts as new.
+// the image counts as new.
 func (r *stackRequest) compareImages(ctx context.Context, facts *imagechoice.Facts) (err error) {
 	comparisons := facts.Comparisons()
 	if len(comparisons) == 0 {

@@ -24,9 +24,6 @@ func (a *app) keptDataLines(ctx context.Context, services []*api.Service) ([]str
 		return nil, nil
 	}
 	listed, err := skep.NewVolumeClaimsClient(a.conn.grpc).ListClaims(ctx, &skep.ListClaimsRequest{})
-	if isUnimplemented(err) {
-		return nil, nil
-	}
 	var current, others []string
 	for _, c := range listed.GetClaims() {
 		for _, s := range services {

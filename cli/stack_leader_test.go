@@ -250,14 +250,14 @@ func TestWithdrawnRightsCancelADeploy(t *testing.T) {
 	}
 }
 
-// release03 makes a leader behave like that of release 0.3, which does not run deploys.
-type release03 struct{ grpc.ClientConnInterface }
+// withoutDeploys makes a leader leave every deploy to the client, and serve no records of deploys.
+type withoutDeploys struct{ grpc.ClientConnInterface }
 
-func (c release03) Invoke(ctx context.Context, method string, request, response any, o ...grpc.CallOption) error {
+func (c withoutDeploys) Invoke(ctx context.Context, method string, request, response any, o ...grpc.CallOption) error {
 	return c.ClientConnInterface.Invoke(ctx, strings.Replace(method, ".Deploys/", ".Unknown/", 1), request, response, o...)
 }
 
-func (c release03) NewStream(ctx context.Context, d *grpc.StreamDesc, method string, o ...grpc.CallOption) (grpc.ClientStream, error) {
+func (c withoutDeploys) NewStream(ctx context.Context, d *grpc.StreamDesc, method string, o ...grpc.CallOption) (grpc.ClientStream, error) {
 	stream, err := c.ClientConnInterface.NewStream(ctx, d, method, o...)
 	return withoutDeployOptions{stream}, err
 }
@@ -267,16 +267,15 @@ type withoutDeployOptions struct{ grpc.ClientStream }
 func (s withoutDeployOptions) SendMsg(m any) error {
 	if part, _ := m.(*skep.StackPart); part.GetOptions() != nil {
 		part = proto.CloneOf(part)
-		o := part.GetOptions()
-		o.Deploy, o.Yielding, o.PruneListed, m = nil, nil, false, part
+		part.GetOptions().Deploy, m = nil, part
 	}
 	return s.ClientStream.SendMsg(m)
 }
 
-func TestSwarmctlRunsTheDeployBesideAnOlderLeader(t *testing.T) {
+func TestSwarmctlRunsADeployThatTheLeaderDoesNot(t *testing.T) {
 	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
 		ctl := func(args ...string) result {
-			return ctlOver(s.t.Context(), release03{s.Machine(s.via).Socket()}, args...)
+			return ctlOver(s.t.Context(), withoutDeploys{s.Machine(s.via).Socket()}, args...)
 		}
 		deploy := func(content string, flags ...string) result {
 			s.write("stack.yml", content)
@@ -290,7 +289,7 @@ func TestSwarmctlRunsTheDeployBesideAnOlderLeader(t *testing.T) {
 		deploy(fmt.Sprintf(orderedStack, 3, "web:3"), "--detach", "--prune").expect(s.t, ExitOK, "Updated service app_web", "Removed service app_other")
 		s.Wait(time.Minute)
 		s.expectHistory("1 Deploy: Succeeded", "2 Deploy: Failed", "3 Rollback to 1: Succeeded", "4 Deploy: Succeeded")
-		ctl("stack", "wait", "app").expect(s.t, ExitError, "does not run deploys")
+		ctl("stack", "wait", "app").expect(s.t, ExitError, errTooOld.Error())
 		ctl("stack", "rm", "app").expect(s.t, ExitOK)
 	})
 }

@@ -1,13 +1,11 @@
 package cli
 
 import (
-	"context"
 	"errors"
 	"fmt"
 
 	"github.com/spf13/cobra"
 
-	"skep/api/skep"
 	"skep/internal/text/escape"
 )
 
@@ -45,13 +43,4 @@ The leader runs the move, so it continues if this command is interrupted.
 	c.Flags().BoolVarP(&flags.yes, "yes", "y", false, "Do not ask for confirmation")
 	c.Flags().BoolVarP(&flags.detach, "detach", "d", false, "Exit once the move has begun")
 	return c
-}
-
-// checkMovesStacks returns an error if the leader would not understand a request for a stack.
-func checkMovesStacks(ctx context.Context, client skep.VolumeMovesClient) error {
-	r, err := client.ListVolumeMoves(ctx, &skep.ListVolumeMovesRequest{})
-	if err == nil && !r.MovesStacks {
-		return errors.New("nothing was moved: the leader is too old to move a stack; run 'swarmctl cluster upgrade'")
-	}
-	return err
 }

@@ -69,7 +69,7 @@ func (n *swarmNetworks) Local(name string) ([]*skep.LocalNetwork, string) {
 		Names: []string{name}, ForStack: n.facts.stack,
 	})
 	if isUnimplemented(err) {
-		n.lacking = "a later release on the managers: run 'swarmctl cluster upgrade'"
+		n.lacking = "a leader that runs Skep: run 'swarmctl takeover finish'"
 		return nil, n.lacking
 	}
 	if n.local == nil {

@@ -4,11 +4,8 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
-	"fmt"
 
 	"github.com/spf13/cobra"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 
 	"skep/api"
 	"skep/api/skep"
@@ -60,6 +57,11 @@ func withOperation(a *app, operation skep.StackDeploy_Operation, c *cobra.Comman
 // operate completes and sends a request that concerns the given services, and follows its operation.
 func (a *app) operate(c *cobra.Command, request *skep.OperateStackRequest, services []*api.Service, flags deployFlags) error {
 	a.nameSubject(request.Stack)
+	if request.Selected != nil {
+		if err := a.conn.requireRelease(c.Context()); err != nil {
+			return err
+		}
+	}
 	if cmp.Or(request.Operation, request.Selected.GetOperation()) != skep.StackDeploy_STOP {
 		control, err := a.conn.control()
 		if err != nil {
@@ -77,12 +79,7 @@ func (a *app) operate(c *cobra.Command, request *skep.OperateStackRequest, servi
 		}
 		return step{reached: true}, err
 	})
-	switch code := status.Code(err); {
-	case code == codes.Unimplemented:
-		return fmt.Errorf("this manager or the leader is too old to %s a stack; upgrade every manager", c.Name())
-	case code == codes.InvalidArgument && request.Selected != nil && flags.timeout >= 0:
-		return fmt.Errorf("the leader is too old to %s single services; upgrade every manager", c.Name())
-	case err != nil:
+	if err != nil {
 		return err
 	}
 	return w.follow(c.Context(), request.Id, false)

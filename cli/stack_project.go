@@ -45,7 +45,7 @@ func (a *app) describeSwarm(ctx context.Context, facts *swarmFacts) (compose.Swa
 	}
 	swarm.Configs = configs.GetConfigs()
 	listed, err := skep.NewVolumeClaimsClient(a.conn.grpc).ListClaims(ctx, &skep.ListClaimsRequest{MountsOfStack: stack})
-	if err != nil && !isUnimplemented(err) {
+	if err != nil {
 		return swarm, err
 	}
 	swarm.Claims, swarm.Stored = listed.GetClaims(), listed.GetMounts()
@@ -55,7 +55,7 @@ func (a *app) describeSwarm(ctx context.Context, facts *swarmFacts) (compose.Swa
 		return swarm, nil
 	}
 	volumes, err := skep.NewLocalVolumesClient(a.conn.grpc).ListLocalVolumes(ctx, &skep.ListLocalVolumesRequest{ForStack: stack})
-	if isUnimplemented(err) || status.Code(err) == codes.PermissionDenied {
+	if status.Code(err) == codes.PermissionDenied {
 		return swarm, nil
 	}
 	a.explainSilence(facts, volumes)
@@ -77,6 +77,7 @@ func (a *app) localNodeID(ctx context.Context) (string, error) {
 	for {
 		node, err := client.Status(ctx, &skep.StatusRequest{})
 		if !node.GetAwaitsPairing() {
+			a.conn.node = node
 			return node.GetNodeId(), err
 		}
 		select {

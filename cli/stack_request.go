@@ -1,13 +1,11 @@
 package cli
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 	"google.golang.org/grpc"
@@ -106,6 +104,9 @@ func (a *app) planStack(c *cobra.Command, args []string, flags stackFlags) (*sta
 	if err != nil {
 		return nil, nil, err
 	}
+	if err := a.conn.requireRelease(ctx); err != nil {
+		return nil, nil, err
+	}
 	r.conn = a.conn
 	deployed, err := r.facts.specs()
 	if err != nil {
@@ -136,18 +137,12 @@ func (a *app) planStack(c *cobra.Command, args []string, flags stackFlags) (*sta
 	} else if len(plan.GetProblems()) > 0 {
 		a.printFurtherObstacles(plan)
 	}
-	for _, s := range r.Services {
-		if name := s.Spec.Annotations.Name; err == nil && len(s.Loopback) > 0 && !plan.LoopbackDecided { // an older manager
-			a.warn("service " + name + ": " + compose.UnservedLoopback(name, s.Loopback[0]))
-		}
-	}
 	if err == nil && len(buildLosses) > 0 {
 		plan.Losses, plan.Changed = append(plan.Losses, buildLosses...), new(true)
 	}
 	if err == nil {
 		a.explainBareTags(r)
 		a.noteUnpinnedImages(r, plan)
-		err = cmp.Or(r.checkNodeDecided(plan), a.checkOlderLeader(r, plan))
 	}
 	return r, plan, err
 }
@@ -298,7 +293,7 @@ func sendStack[Response any](ctx context.Context,
 	}
 	response, err := streamStack(ctx, skep.NewStacksClient(conn), open, r, options)
 	if isUnimplemented(err) {
-		return nil, fmt.Errorf("this manager or the leader does not support stacks; finish the upgrade or takeover, or use 'docker stack deploy': %w", err)
+		return nil, fmt.Errorf("%w\nWhile a Docker manager leads, you can also use 'docker stack deploy'", err)
 	}
 	return response, err
 }
@@ -314,10 +309,6 @@ func streamStack[Client, Response any](ctx context.Context, client Client,
 	if err == nil {
 		err = stream.Send(&skep.StackPart{Part: &skep.StackPart_Options{Options: options}})
 	}
-	usesHostSettings := slices.ContainsFunc(r.Services, func(s compose.Service) bool { return state.HasHostSettings(s.Spec.GetTask()) })
-	if err == nil && usesHostSettings {
-		err = stream.Send(&skep.StackPart{Part: &skep.StackPart_UsesHostSettings{UsesHostSettings: true}})
-	}
 	for _, p := range r.parts() {
 		if err == nil {
 			err = stream.Send(p.part)
@@ -326,10 +317,6 @@ func streamStack[Client, Response any](ctx context.Context, client Client,
 	var response *Response
 	if err == nil || errors.Is(err, io.EOF) { // the manager has responded early
 		response, err = stream.CloseAndRecv()
-	}
-	if err != nil && usesHostSettings && strings.Contains(err.Error(), "unexpected part of a stack") {
-		return nil, errors.New("the project has devices or other host settings, which every manager must support: " +
-			"upgrade the managers with 'swarmctl cluster upgrade'")
 	}
 	return response, err
 }

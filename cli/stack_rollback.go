@@ -58,7 +58,7 @@ changes, and the command lists the choices.`,
 		if err := data.check(set); err != nil {
 			return usageError(c, err)
 		}
-		if _, err := a.conn.dial(); err != nil {
+		if err := a.conn.requireRelease(c.Context()); err != nil {
 			return err
 		}
 		a.nameSubject(args[0])
@@ -137,7 +137,7 @@ func (a *app) readRevision(ctx context.Context, which *skep.ReadStackRevisionReq
 		}
 	}
 	if !errors.Is(err, io.EOF) {
-		return nil, explainNoHistory(err)
+		return nil, err
 	}
 	return r, r.addLogins()
 }

@@ -22,8 +22,6 @@ import (
 
 // This file plans and starts a rollback with data. stack_rollback_data_watch.go follows it.
 
-const dataRollbackFeature = "'rollback --with-data'"
-
 // dataRollbackFlags are the flags of a rollback that concern the data.
 type dataRollbackFlags struct {
 	withData bool
@@ -72,7 +70,7 @@ func (a *app) rollBackWithData(
 		request.Except = append(request.Except, name)
 	}
 	var chosen *skep.DataRollbackPlan
-	err := withClient(a.conn, skep.NewDataRollbacksClient, dataRollbackFeature, func(client skep.DataRollbacksClient) (err error) {
+	err := withClient(a.conn, skep.NewDataRollbacksClient, func(client skep.DataRollbacksClient) (err error) {
 		chosen, err = client.PlanDataRollback(ctx, request)
 		return err
 	})

@@ -32,7 +32,7 @@ func (w *deployWatch) reportSites(ctx context.Context, d *skep.StackDeploy) *ske
 	reportWhile(w.reporter, step{text: "checking its ports and sites", timeout: deadline}, func() {
 		r, err = skep.NewSiteChecksClient(conn).CheckSites(ctx, &skep.CheckSitesRequest{Stack: w.stack})
 	})
-	if code := status.Code(err); code != codes.OK && code != codes.Unimplemented { // older managers check nothing
+	if code := status.Code(err); code != codes.OK && code != codes.Unimplemented { // Docker's leader checks nothing
 		fmt.Fprintln(w.Err, "Note: the ports and sites of the stack were not checked:", escape.Line(status.Convert(err).Message()))
 	}
 	for _, p := range r.GetProblems() {
@@ -99,5 +99,5 @@ func siteLines(sites []*skep.CheckedSite) (lines []string) {
 }
 
 func siteText(st *skep.CheckedSite) string {
-	return st.Url + " " + cmp.Or(st.Text, describeAnswer(st.Answer))
+	return st.Url + " " + st.Text
 }

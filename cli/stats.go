@@ -32,7 +32,7 @@ With -o json, each measurement is one line.`,
 			if !once && c.Context().Err() != nil {
 				return nil //nolint:nilerr // interrupting is how this command ends
 			}
-			return tooOld(err)
+			return err
 		},
 	}
 	c.Flags().BoolVar(&once, "no-stream", false, "Measure once and exit")

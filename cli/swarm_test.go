@@ -24,6 +24,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/ca"
+	"skep/internal/sys/version"
 	"skep/internal/testing/inproc"
 	"skep/model"
 	"skep/rpc"
@@ -61,7 +62,7 @@ const clusterID = "cluster0"
 func newSwarm(t *testing.T, managers, workers int) *swarm {
 	t.Helper()
 	s := &swarm{t: t, store: store.NewLocal(store.Config{Now: time.Now, Freeze: true}), raft: insight.Raft{Leader: 1, Term: 2, Commit: 100}}
-	s.node = &skep.StatusResponse{NodeId: "m1", ClusterId: clusterID, Manager: true, Leader: true, Version: "v1", State: skep.StatusResponse_RUNNING, Addr: addrOf(1)}
+	s.node = &skep.StatusResponse{NodeId: "m1", ClusterId: clusterID, Manager: true, Leader: true, Version: version.String(), State: skep.StatusResponse_RUNNING, Addr: addrOf(1)}
 	objects := []store.Object{&api.Cluster{Id: clusterID, Spec: &api.ClusterSpec{Annotations: &api.Annotations{Name: "default"}},
 		RootCa: &api.RootCA{CaCert: []byte("OLD"), CaCertHash: ca.HashOf([]byte("OLD")), JoinTokens: &api.JoinTokens{Worker: "SWMTKN-w", Manager: "SWMTKN-m"}}}}
 	for i := range managers {
@@ -94,6 +95,7 @@ func newSwarm(t *testing.T, managers, workers int) *swarm {
 	skep.RegisterServiceInsightServer(s.conn, insight.New(insight.Config{Store: s.store}))
 	skep.RegisterMaintenanceServer(s.conn, controlapi.New(controlapi.Config{Store: s.store, Members: s.members}).Maintenance())
 	skep.RegisterVolumeClaimsServer(s.conn, controlapi.New(controlapi.Config{Store: s.store}).VolumeClaims())
+	skep.RegisterPreviewsServer(s.conn, harmlessPreviews{})
 	skep.RegisterLocalServer(s.conn, &local{s: s})
 	t.Cleanup(s.conn.Close)
 	return s

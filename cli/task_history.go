@@ -9,7 +9,7 @@ import (
 	"skep/internal/observe/describe"
 )
 
-// nameTasks gives tasks that lack it the name of their service. Managers before 0.3.0 stored it
+// nameTasks gives tasks that lack it the name of their service. Releases before 0.3.0 stored it
 // only in a task that got as far as being allocated.
 func nameTasks(ctx context.Context, control api.ControlClient, tasks []*api.Task) error {
 	unnamed := func(t *api.Task) bool { return t.ServiceId != "" && t.GetServiceAnnotations().GetName() == "" }

@@ -18,16 +18,8 @@ func newUICommand(a *app) *cobra.Command {
 	return commandGroup("ui", "Open the dashboard, and manage its tokens", newUIOpenCommand(a), token)
 }
 
-// withTokens calls f with a DashboardTokens client, and explains the error of an older manager.
 func (c *connection) withTokens(f func(skep.DashboardTokensClient) error) error {
-	conn, err := c.dial()
-	if err != nil {
-		return err
-	}
-	if err = f(skep.NewDashboardTokensClient(retryingConn{conn, c.notices})); isUnimplemented(err) {
-		return exitf(ExitError, "this manager or the leader predates the dashboard: upgrade swarmd on the managers")
-	}
-	return err
+	return withClient(c, skep.NewDashboardTokensClient, f)
 }
 
 func newUITokenCommand(a *app) *cobra.Command {

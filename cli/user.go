@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -29,7 +28,7 @@ func newUserCommand(a *app) *cobra.Command {
 }
 
 func (c *connection) withUsers(f func(skep.UsersClient) error) error {
-	return withClient(c, skep.NewUsersClient, "users", f)
+	return withClient(c, skep.NewUsersClient, f)
 }
 
 func newUserCreateCommand(a *app) *cobra.Command {
@@ -213,7 +212,6 @@ func newWhoAmICommand(a *app) *cobra.Command {
 				if err != nil {
 					return err
 				}
-				user.ExpiresAt = cmp.Or(a.conn.expiry, user.ExpiresAt) // a 0.3.0 manager ignores the certificate
 				return a.printUser(user)
 			})
 		},

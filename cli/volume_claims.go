@@ -112,8 +112,8 @@ func (a *app) warnOfEviction(ctx context.Context, request *skep.PreviewEvictionR
 		return err
 	}
 	r, err := client.PreviewEviction(ctx, request)
-	if code := status.Code(err); code == codes.Unimplemented || code == codes.NotFound {
-		return nil // an older manager has no claims, and the command itself reports a missing node
+	if status.Code(err) == codes.NotFound {
+		return nil // the command itself reports a missing node
 	}
 	a.warn(r.GetWarnings()...)
 	return err

@@ -66,8 +66,7 @@ func (a *app) discardVolume(ctx context.Context, volume, node string, yes bool) 
 	})
 }
 
-// discardLoss returns what discarding a volume may lose. It is empty if the manager is too old to say; such a manager
-// discards nothing that could be missed.
+// discardLoss returns what discarding a volume may lose.
 func (c *connection) discardLoss(ctx context.Context, volume, nodeID string) (string, error) {
 	if state.IsReplacedCopy(volume) {
 		return volume + " has the data from before a restore, which may be in no backup", nil
@@ -77,7 +76,7 @@ func (c *connection) discardLoss(ctx context.Context, volume, nodeID string) (st
 		return "", err
 	}
 	listed, err := skep.NewLocalVolumesClient(retryingConn{conn, c.notices}).ListLocalVolumes(ctx, &skep.ListLocalVolumesRequest{})
-	if err != nil && !isUnimplemented(err) {
+	if err != nil {
 		return "", err
 	}
 	for _, v := range listed.GetVolumes() {

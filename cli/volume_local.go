@@ -35,7 +35,7 @@ func (c *connection) localVolumes() (skep.LocalVolumesClient, error) {
 }
 
 // fetchLocalVolumes prints the manager's warnings, and returns the volumes. Unless they are required, it returns
-// none if the manager is too old or the user may not see them.
+// none if the user may not see them.
 func (a *app) fetchLocalVolumes(ctx context.Context, sizes, required bool) ([]localVolume, error) {
 	client, err := a.conn.localVolumes()
 	if err != nil {
@@ -45,7 +45,7 @@ func (a *app) fetchLocalVolumes(ctx context.Context, sizes, required bool) ([]lo
 		return nil, nil
 	}
 	r, err := client.ListLocalVolumes(ctx, &skep.ListLocalVolumesRequest{Sizes: sizes})
-	if code := status.Code(err); !required && (code == codes.Unimplemented || code == codes.PermissionDenied) {
+	if !required && status.Code(err) == codes.PermissionDenied {
 		return nil, nil
 	}
 	a.warn(r.GetWarnings()...)

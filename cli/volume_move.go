@@ -22,7 +22,7 @@ import (
 )
 
 func (a *app) withVolumeMoves(f func(skep.VolumeMovesClient) error) error {
-	return withClient(a.conn, skep.NewVolumeMovesClient, "volume moves", f)
+	return withClient(a.conn, skep.NewVolumeMovesClient, f)
 }
 
 // engineFinder is [nodeFinder] for a node with data. Until they are paired, a swarmd has the same name as its engine.
@@ -100,7 +100,7 @@ func (a *app) moveData(ctx context.Context, flags *dataMoveFlags) (moved bool, _
 	}
 	err := a.withVolumeMoves(func(client skep.VolumeMovesClient) error {
 		if flags.request.Stack != "" {
-			if err := checkMovesStacks(ctx, client); err != nil {
+			if err := a.conn.requireRelease(ctx); err != nil {
 				return err
 			}
 		}

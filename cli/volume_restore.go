@@ -17,7 +17,7 @@ import (
 )
 
 func (a *app) withVolumeRestores(f func(skep.VolumeRestoresClient) error) error {
-	return withClient(a.conn, skep.NewVolumeRestoresClient, "backups of data", f)
+	return withClient(a.conn, skep.NewVolumeRestoresClient, f)
 }
 
 func newVolumeRestoreCommand(a *app) *cobra.Command {
@@ -142,13 +142,10 @@ func (a *app) planRestores(
 	ctx context.Context, client skep.VolumeRestoresClient, request *skep.PlanVolumeRestoresRequest,
 ) (*skep.PlanVolumeRestoresResponse, error) {
 	const patience = 15 * time.Minute
+	if err := a.conn.requireRelease(ctx); err != nil {
+		return nil, err
+	}
 	plan, err := client.PlanVolumeRestores(ctx, request)
-	if err == nil && plan.Stack != request.Stack {
-		return nil, errors.New("the leader is too old for --stack: upgrade the managers, or restore each volume by name")
-	}
-	if err == nil && plan.Undo != request.Undo {
-		return nil, errors.New("the leader is too old for --undo: upgrade the managers")
-	}
 	if err != nil || plan.Waiting == "" {
 		return plan, err
 	}

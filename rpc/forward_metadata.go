@@ -73,7 +73,6 @@ func (s *server) outgoing(ctx context.Context, id Identity) context.Context {
 	}
 	md.Set(metaRedirect, s.cfg.Addr)
 	md.Set(metaAddr, id.Addr)
-	md.Set(access.UserAgentKey, access.UserAgent(ctx))
 	if id.user != nil {
 		md.Set(access.MetadataKey, id.user.Encode())
 	}

@@ -28,9 +28,6 @@ func (s *Server) UpdateService(ctx context.Context, r *api.UpdateServiceRequest)
 	switch r.GetRollback() {
 	case api.UpdateServiceRequest_NONE:
 		next = func(tx *store.Tx, old *api.Service) (*api.Service, error) {
-			if err := checkOldJobRun(ctx, old, r.GetSpec()); err != nil {
-				return nil, err
-			}
 			if err := hostsettings.CheckWrite(ctx, old.GetSpec(), r.GetSpec()); err != nil {
 				return nil, err
 			}

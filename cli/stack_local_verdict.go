@@ -6,13 +6,12 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/observe/problem"
-	"skep/internal/sites/verdict"
 )
 
-// A leader of release 0.7.0 or earlier stores no verdict on a site, and does not choose whether up is undone. This file
-// has what swarmctl then decides itself.
+// The leader judges the sites of a deploy, and chooses whether up is undone. This file has what swarmctl decides instead
+// when it runs the deploy itself; see [localDeploy].
 
-// hasWorked reports whether a stack has a state that is worth returning to. A newer leader ignores the result.
+// hasWorked reports whether a stack has a state that is worth returning to. A leader that runs the deploy ignores the result.
 func (r *stackRequest) hasWorked() (bool, error) {
 	services, err := r.facts.specs()
 	if err != nil || len(services) == 0 {
@@ -26,12 +25,6 @@ func (r *stackRequest) hasWorked() (bool, error) {
 	return slices.ContainsFunc(revisions, func(r *skep.StackRevision) bool {
 		return r.Outcome == skep.StackRevision_SUCCEEDED && !strings.HasPrefix(r.Message, idleMessage)
 	}), err
-}
-
-// lacksVerdict reports whether the sites of a deploy are left for swarmctl to judge.
-func (w *deployWatch) lacksVerdict(d *skep.StackDeploy, report *skep.CheckSitesResponse) bool {
-	olderLeader := slices.ContainsFunc(report.GetSites(), func(st *skep.CheckedSite) bool { return st.Text == "" })
-	return len(d.CheckedSites) == 0 && (olderLeader || w.local != nil)
 }
 
 // errBrokenSite fails an up whose site cannot work. The leader lets that pass if the site has not worked before either.
@@ -50,12 +43,4 @@ func errBrokenSite(d *skep.StackDeploy, checked *skep.CheckSitesResponse) error 
 		}
 	}
 	return nil
-}
-
-// describeAnswer continues a sentence that begins with a site. a may be nil.
-func describeAnswer(a *skep.SiteAnswer) string {
-	if a.GetFault() == skep.SiteFault_SITE_FAULT_NONE && !verdict.Responded(a) {
-		return "was not checked, and the leader is too old to say why"
-	}
-	return verdict.Judge(verdict.Evidence{Proxy: a, ProxyMustAnswer: true}).Summary(a)
 }
