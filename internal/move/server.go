@@ -10,6 +10,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/docker/hostsettings"
+	"skep/internal/feature/previous"
 	"skep/internal/state/collection"
 	"skep/internal/volumes/operation"
 	"skep/model"
@@ -129,7 +130,9 @@ func (s *Server) ListVolumeMoves(context.Context, *skep.ListVolumeMovesRequest) 
 			s.Mover.addProgress(m)
 		}
 	}
-	return &skep.ListVolumeMovesResponse{Moves: moves, MovesStacks: true}, nil
+	response := &skep.ListVolumeMovesResponse{Moves: moves}
+	previous.EchoMoves(response)
+	return response, nil
 }
 
 func (mv *Mover) addProgress(m *skep.VolumeMove) {

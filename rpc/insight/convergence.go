@@ -6,6 +6,7 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/access"
+	"skep/internal/feature/previous"
 	"skep/internal/health/status"
 	"skep/internal/state"
 	"skep/internal/state/pair"
@@ -27,7 +28,9 @@ func (s *Server) Convergence(ctx context.Context, r *skep.ConvergenceRequest) (*
 		}
 	}
 	open := loopbackNodes(snapshot, access.From(ctx), r.GetLoopbackPorts())
-	return &skep.ConvergenceResponse{Services: services, WithRuns: r.GetWithRuns(), LoopbackNodes: open}, nil
+	response := &skep.ConvergenceResponse{Services: services, LoopbackNodes: open}
+	previous.EchoConvergence(response, r)
+	return response, nil
 }
 
 // loopbackNodes names the reachable nodes on which a service has its ports open.

@@ -14,6 +14,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/backup/coverage"
 	"skep/internal/backup/restic"
+	"skep/internal/feature/previous"
 	"skep/internal/sites/site"
 	"skep/internal/text/escape"
 	"skep/internal/volumes/claims"
@@ -80,9 +81,11 @@ func Plan(s *store.Snapshot, snapshots []*skep.BackupSnapshot, manifestOf Manife
 }
 
 func newPlanner(s *store.Snapshot, snapshots []*skep.BackupSnapshot, r *skep.PlanVolumeRestoresRequest) *planner {
+	plan := &skep.PlanVolumeRestoresResponse{}
+	previous.EchoRestores(plan, r)
 	return &planner{
 		s: s, request: r, items: coverage.Items(s), claims: claims.List(s), snapshots: coverage.WithAliases(s, snapshots),
-		plan: &skep.PlanVolumeRestoresResponse{Stack: r.GetStack(), Undo: r.GetUndo()},
+		plan: plan,
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/feature/previous"
 	"skep/internal/jobs/oneoff/inputshim"
 	"skep/internal/state"
 	"skep/internal/state/pair"
@@ -36,8 +37,7 @@ func (h HeldJobs) CreateHeldJob(ctx context.Context, r *skep.CreateHeldJobReques
 	if err != nil {
 		return nil, err
 	}
-	response.Overridden = Overrides(r)
-	response.Workdir = r.GetWorkdir()
+	previous.EchoHeldJob(response, r, Overrides(r))
 	return response, nil
 }
 

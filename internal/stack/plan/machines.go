@@ -22,7 +22,6 @@ const maxNamedServices = 3
 
 // describeMachines says where a project will run, if the swarm has a choice.
 func describeMachines(r *apply.Request, p *Prediction) {
-	p.Plan.NodeDecided = r.Options.NodeId != ""
 	if p.After == nil || !r.IsProject() || !object.HasSeveralMachines(p.Before) {
 		return
 	}

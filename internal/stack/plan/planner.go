@@ -10,6 +10,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/access"
+	"skep/internal/feature/previous"
 	"skep/internal/stack/apply"
 	"skep/internal/stack/history"
 	"skep/internal/stack/object"
@@ -49,8 +50,7 @@ func (s *Planner) Plan(ctx context.Context, r *apply.Request) (*skep.StackPlan, 
 	if err != nil {
 		return nil, err
 	}
-	p.Plan.LossesChecked = true
-	p.Plan.LoopbackDecided = slices.ContainsFunc(r.Services, func(s *skep.StackService) bool { return s.LoopbackPorts != "" })
+	previous.EchoPlan(p.Plan, r.Options, r.Services)
 	for _, c := range p.Plan.Changes {
 		if service := p.services[c.Name]; service != nil && c.Kind == store.KindService.String() {
 			object.AddStanding(c, state.ScheduleWarnings(service.Spec, s.Now())...)
