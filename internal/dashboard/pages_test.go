@@ -60,10 +60,6 @@ func TestBannerIsAsSevereAsTheWorstProblem(t *testing.T) {
 		{&skep.ClusterHealthResponse{State: healthy, Headline: "Fine."}, toneGood, "Fine."},
 		{&skep.ClusterHealthResponse{State: healthy, Headline: "Soon.", Problems: problem(skep.Problem_NOTE)}, toneBusy, "Soon."},
 		{&skep.ClusterHealthResponse{State: warning, Headline: "Down.", Problems: problem(skep.Problem_CRITICAL)}, toneBad, "Down."},
-		{ // from a leader of 0.3.0
-			&skep.ClusterHealthResponse{State: warning, Verdict: "Reassuring.", Problems: problem(skep.Problem_WARNING)},
-			toneWarning, "The swarm needs attention: web lacks tasks.",
-		},
 		{&skep.ClusterHealthResponse{Verdict: "No report."}, toneWarning, "No report."},
 	} {
 		if b := newBanner(request{}, test.report); b.State.Tone != test.tone || b.Headline != test.headline || b.Verdict == b.Headline {

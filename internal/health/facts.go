@@ -135,7 +135,7 @@ func managersOf(members []*skep.ManagerHealth, machines []pair.Machine) []*manag
 		}
 		engine, swarmd := machines[i].Engine, machines[i].Swarmd
 		m.NodeId, m.Hostname = engine.GetId(), engine.GetDescription().GetHostname()
-		m.Version = cmp.Or(m.Version, swarmd.GetDescription().GetEngine().GetEngineVersion()) // older managers report none
+		m.Version = cmp.Or(m.Version, swarmd.GetDescription().GetEngine().GetEngineVersion()) // if the leader has not heard from it
 		if m.certificate, _ = ca.Leaf(swarmd.GetCertificate().GetCertificate()); m.certificate != nil {
 			m.CertificateExpiresAt = timestamppb.New(m.certificate.NotAfter)
 		}

@@ -22,10 +22,15 @@ func (w *world) problemText(id string) string {
 
 func TestVersionsOfWorkersCount(t *testing.T) {
 	w := newWorld(t)
-	w.Members[0].Version = "0.5.0"
+	w.Members[0].Version = "0.13.0"
 	w.editNode("b", func(n *api.Node) { n.Description.Engine = &api.EngineDescription{EngineVersion: "29.7.2"} })
 	w.pair("ad", "a", pair.Record{})
-	for version, want := range map[string]string{"": "0.4.0 or earlier on a, 0.5.0 on m1", "0.6.0": "0.5.0 on m1, 0.6.0 on a", "0.5.0": ""} {
+	for version, want := range map[string]string{
+		"":       "0.13.0 on m1, 0.4.0 or earlier on a",
+		"0.1.0":  "0.1.0 on a, 0.13.0 on m1",
+		"0.11.0": "0.11.0 on a, 0.13.0 on m1",
+		"0.13.0": "",
+	} {
 		w.editNode("ad", func(n *api.Node) { n.Description.Engine.EngineVersion = version })
 		if got, _, _ := strings.Cut(w.problemText(problem.MixedVersions.ID("")), ":"); got != want {
 			t.Errorf("version %q: got %q, want %q", version, got, want)

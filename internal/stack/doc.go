@@ -12,6 +12,6 @@
 //   - leader runs the stored deploys, whose steps deploy decides.
 //   - object has the lookups that these share, and stacktest supports their tests.
 //
-// Apply hands a deploy to the leader. Where a manager predates stored deploys, it only records the revision, and
-// the client runs the deploy with one Apply for each step.
+// Apply hands a deploy to the leader. During a takeover's trial, and for a stack that is too large to store, it only
+// records the revision, and the client runs the deploy with one Apply for each step.
 package stack

@@ -20,7 +20,7 @@ type HeldTask interface {
 
 // ErrNotHeld is the error for a task whose first output may be gone.
 var ErrNotHeld = model.Errorf(model.Precondition,
-	"the task started before swarmctl was attached to it, which happens under an older leader: upgrade all managers")
+	"the task started before swarmctl was attached to it, so its first output may be lost")
 
 // Interactive reports whether a task depends on its session.
 func Interactive(streams *skep.TaskStreams) bool {

@@ -12,7 +12,7 @@ import (
 )
 
 // recordUse has the leader store which certificate the session presents, if that is news. After a
-// failure, as under an older leader, the user's next connection tries again.
+// failure, the user's next connection tries again.
 func (s *session) recordUse(u *skep.User) {
 	// A short command may end its session before the write.
 	ctx, cancel := context.WithTimeout(s.manager.ctx, rpc.LeaderWait)

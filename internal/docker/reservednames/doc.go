@@ -9,5 +9,5 @@
 // "docker compose up" has left.
 //
 // Nothing is stored. A Holder without a recent list changes nothing, so that a placeholder can be removed by hand while
-// there is no leader, or one of an earlier release.
+// there is no leader.
 package reservednames

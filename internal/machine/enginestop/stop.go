@@ -85,7 +85,7 @@ func (s *stopper) run(ctx context.Context) error {
 		s.log.WarnContext(ctx, "stopping the tasks without the leader", slog.Any("error", err))
 	case err != nil:
 		// That leader would see ordinary exits, and might never restart a task that exits with 0.
-		return fmt.Errorf("no task was stopped, because the leader could not be told (Skep 0.4.0 lacks that method): %w", err)
+		return fmt.Errorf("no task was stopped, because the leader could not be told: %w", err)
 	default:
 		s.awaitOrders(ctx)
 	}

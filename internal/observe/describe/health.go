@@ -8,12 +8,8 @@ import (
 	"skep/internal/observe/problem"
 )
 
-// Headline returns the sentence with which a health report opens: the worst thing that is true. An older manager
-// sends none, so its first warning stands in.
+// Headline returns the sentence with which a health report opens: the worst thing that is true.
 func Headline(h *skep.ClusterHealthResponse) string {
-	if h.Headline == "" && len(h.Problems) > 0 && h.Problems[0].Severity >= skep.Problem_WARNING {
-		return "The swarm needs attention: " + h.Problems[0].What + "."
-	}
 	return cmp.Or(h.Headline, h.Verdict)
 }
 

@@ -172,7 +172,7 @@ func (r *Run) revertAdvice(s *service) string {
 	return "to start the old image on its data anyway, run '" + command + "'"
 }
 
-// noteSpared names the spared services in the result of an undo, also for swarmctl 0.6.0.
+// noteSpared names the spared services in the result of an undo.
 func (r *Run) noteSpared() {
 	for _, s := range r.services {
 		if s.Spared {

@@ -2,6 +2,6 @@
 // the user asks for another, because a newer image may convert its data, and an older one may then damage that.
 //
 // The package is pure: [Facts] go in, and the first row of the table in table.go that matches gives a service its image,
-// with the reason. swarmctl runs the table, because it must also work with older leaders. The leader then calls [Accept],
+// with the reason. swarmctl runs the table, and asks the registries for its facts. The leader then calls [Accept],
 // because another deploy may have changed an image while this one was building.
 package imagechoice

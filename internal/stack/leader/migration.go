@@ -31,7 +31,7 @@ type migration struct {
 	removed bool
 }
 
-// describe completes "waiting for". It has the commands, because swarmctl up to 0.10.0 prints nothing else about the wait.
+// describe completes "waiting for".
 // Unlike a stop, the removal works whether or not the first deploy still runs. The waiting deploy creates the service again.
 func (m migration) describe() string {
 	if m.removed {

@@ -8,7 +8,6 @@ import (
 	"sync"
 	"time"
 
-	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	"skep/api"
@@ -223,15 +222,10 @@ func (l *Links) invite(ctx context.Context, t ticket) error {
 	if err != nil {
 		return err
 	}
-	_, err = skep.NewNodeLinkClient(conn).Invite(ctx, request)
-	switch status.Code(err) {
-	case codes.OK:
-		return nil
-	case codes.Unimplemented:
-		return model.Errorf(model.Precondition, "the leader at %s is too old to reach it: upgrade that manager", leader.Addr)
-	default:
+	if _, err := skep.NewNodeLinkClient(conn).Invite(ctx, request); err != nil {
 		return model.Errorf(model.Unavailable, "%s", status.Convert(err).Message())
 	}
+	return nil
 }
 
 // errNoSwarmd is the error for a Docker Engine that is not paired.

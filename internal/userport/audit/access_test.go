@@ -123,12 +123,9 @@ func TestAccessesWaitForTheLog(t *testing.T) {
 		start, stored := time.Now(), make(chan *skep.AuditEntry, 2)
 		l := newLog(nil)
 		l.leadership = otherLeader{reply: func(e *skep.AuditEntry) error {
-			switch {
-			case time.Since(start) < time.Hour:
+			if time.Since(start) < time.Hour {
 				time.Sleep(rpc.LeaderWait)
 				return status.Error(codes.Unavailable, "the disk is full")
-			case e.Type == skep.AuditEntry_ACCESS: // as 0.3.0 does
-				return status.Error(codes.InvalidArgument, "the entry must be a denial or a session")
 			}
 			stored <- e
 			return nil

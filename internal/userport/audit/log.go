@@ -8,9 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
-	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"skep/api"
@@ -146,13 +143,7 @@ func (l *Log) submit(ctx context.Context, e *skep.AuditEntry) error {
 	if err != nil {
 		return err
 	}
-	client := skep.NewAuditClient(conn)
-	_, err = client.RecordEntry(ctx, request)
-	if status.Code(err) == codes.InvalidArgument && e.Type == skep.AuditEntry_ACCESS { // the leader runs 0.3.0
-		request.Entry = proto.CloneOf(e)
-		request.Entry.Type, request.Entry.Omitted = skep.AuditEntry_SESSION, 0
-		_, err = client.RecordEntry(ctx, request)
-	}
+	_, err = skep.NewAuditClient(conn).RecordEntry(ctx, request)
 	return err
 }
 

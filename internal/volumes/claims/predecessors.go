@@ -11,7 +11,7 @@ import (
 	"skep/store"
 )
 
-// This file serves the nodes and the swarmctl of release 0.10.0, which lack the records of imageuses.go. Such a node
+// This file serves the nodes of release 0.10.0, which lack the records of imageuses.go. Such a node
 // remembers only the images that Compose has run. Once the stack has gone on to another image, the old one is superseded:
 // after "stack rm", it must not return to data that the newer
 // one has written. The leader stores that until the node has forgotten the image, because the node may be down meanwhile.

@@ -36,7 +36,6 @@ func Update(
 		}
 	case codes.PermissionDenied:
 		return r, err
-	case codes.Unimplemented: // an older manager
 	default:
 		r.Unchecked = []string{prefix + "could not check whether the change leaves local data behind " +
 			"or runs the only replica twice: " + status.Convert(err).Message()}
