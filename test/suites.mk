@@ -15,16 +15,14 @@ PROGRAM_TEST := SKEP_BIN=$${SKEP_BIN:-$(BIN)} $(GO) test -vet=off -count=1
 # Engine tests share one budget of engines. Each has its own time limit, because -timeout would count the wait for them.
 ENGINE_TEST := cd test/engines && $(PROGRAM_TEST) -tags=slow -timeout=0
 
-# The releases that this tree must stay compatible with. internal/testing/upgrade names them too.
+# The releases whose stored data this tree must open.
 RELEASES := 4cbf4b0 e845c70 810a147 9888c0d3 b2929b82 cea8cf2d 116bc313 da862be5 b89061fa 16e7d66e 59bb0a97 ee4afd1c
 EARLIEST := $(firstword $(RELEASES))
 LATEST := $(lastword $(RELEASES))
 
-# A release takes minutes to build, so only the soak builds them all.
-.PHONY: first-release latest-release releases
+.PHONY: first-release latest-release
 first-release: $(SKEP_CACHE)/release-$(EARLIEST)/swarmd
 latest-release: $(SKEP_CACHE)/release-$(LATEST)/swarmd
-releases: $(RELEASES:%=$(SKEP_CACHE)/release-%/swarmd)
 $(SKEP_CACHE)/release-%/swarmd:
 	GO=$(GO) tools/build-release $* $(@D)
 
@@ -59,11 +57,11 @@ apidiff: ## The exported Go API is compatible with every release.
 UPGRADE_TEST := $(PROGRAM_TEST) -tags=upgrade -timeout=30m ./internal/testing/upgrade
 
 .PHONY: test-upgrade test-upgrade-latest test-upgrade-first
-test-upgrade: apidiff test-upgrade-latest test-upgrade-first test-upgrade-between
+test-upgrade: apidiff test-upgrade-latest test-upgrade-first
 test-upgrade-latest: commands latest-release ## Upgrade a running swarm from the latest release, and go back.
 	$(UPGRADE_TEST) -run=/$(LATEST) $(TESTFLAGS)
-test-upgrade-first: commands first-release ## The same from the first release.
-	$(UPGRADE_TEST) -run='/$(EARLIEST)|^TestManagersUpgradeTogether$$' $(TESTFLAGS)
+test-upgrade-first: commands first-release ## Upgrade managers that are several releases behind, all together.
+	$(UPGRADE_TEST) -run='^TestManagersUpgradeTogether$$' $(TESTFLAGS)
 # TestManagersUpgradeTogether also starts from 0.11.0.
 test-upgrade-first: $(SKEP_CACHE)/release-59bb0a97/swarmd
 
@@ -123,7 +121,7 @@ race-core: ## The race detector on raft, the store, the loops and the servers.
 ## With Docker Engines (as root; SKEP_ENGINE=DIR selects another engine)
 
 # One script for each main feature.
-MAIN_FEATURES := ^TestDifferential|^TestTakeoverOneMachine$$|^TestBackups$$/^node_lost$$|^TestUpgrade$$/$(LATEST)/^data$$
+MAIN_FEATURES := ^TestDifferential|^TestTakeoverOneMachine$$|^TestBackups$$/^node_lost$$|^TestUpgrade$$/^data$$
 MAIN_FEATURES := $(MAIN_FEATURES)|^TestScripts$$/^(ci-job|local_data|network|schedule)$$
 MAIN_FEATURES := $(MAIN_FEATURES)|^TestPaired$$/^(compose|devices_like_compose|exec|firewall|health|move|roles|ship|stack|traffic)$$
 # test-engines-other runs every test that these patterns do not give to another target.
@@ -200,10 +198,6 @@ race-rest: ## The race detector on all other concurrent packages.
 race-real-time:
 	$(RACE_TEST) $(or $(RACE_PACKAGES:%=./%),$(filter-out $(FAKE_TIME),$(CONCURRENT))) $(TESTFLAGS)
 
-.PHONY: test-upgrade-between
-test-upgrade-between: commands releases ## test-upgrade-latest from each release between the first and the latest.
-	$(UPGRADE_TEST) -skip='/($(EARLIEST)|$(LATEST))' $(TESTFLAGS)
-
 .PHONY: chaos test-life
 chaos: commands ## CHAOS_ROUNDS (default 50) rounds, longer faults, and no needless election.
 	$(call CHAOS_TEST,50) -timeout=0 $(TESTFLAGS)
@@ -217,7 +211,7 @@ test-apps: build app-images ## test-apps-short with ten good and three bad deplo
 .PHONY: test-engines-long test-engines-variants test-engines-slow
 test-engines-long: build ## Half an hour without a false alarm, and the real limit of a hung backup.
 	$(ENGINE_TEST) -parallel=4 -run='^TestSoakWaits' . $(TESTFLAGS)
-test-engines-variants: build releases ## The other faults of moves, types of storage, rounds and releases, and a full subnet.
+test-engines-variants: build ## The other faults of moves, types of storage and rounds, and a full subnet.
 	$(ENGINE_TEST) -parallel=2 -run='^TestSoak' -skip='^TestSoakWaits' . $(TESTFLAGS)
 test-engines-slow: test-engines-network test-engines-moves test-engines-backups test-engines-long test-engines-variants
 

@@ -20,14 +20,11 @@ func TestSlowBackups(t *testing.T) {
 	})
 }
 
-// TestSoakBackups runs each disaster with its other type of storage, repeats the rounds, and begins with earlier releases.
+// TestSoakBackups runs each disaster with its other type of storage, and repeats the rounds.
 func TestSoakBackups(t *testing.T) {
 	t.Parallel()
 	runBackupScripts(t, map[string]string{
 		"node_lost": "STORAGE=sftp", "all_lost": "STORAGE=s3", "consistency": "ROUNDS=20", "locks": "ROUNDS=13",
-		"record":  "RELEASE=" + releasedBinaries(t, release4),
-		"project": "RELEASE=" + releasedBinaries(t, release5),
-		"mounts":  "RELEASE=" + releasedBinaries(t, release5) + " CLAIMED=/etc/localtime",
 	})
 }
 

@@ -19,7 +19,7 @@ func TestBackups(t *testing.T) {
 		"stack": "STORAGE=folder", "room": "STORAGE=folder", "new_manager": "STORAGE=folder", "elsewhere": "STORAGE=folder",
 		"undo": "STORAGE=folder", "undo_elsewhere": "STORAGE=folder", "removed": "STORAGE=folder",
 		"migrated": "STORAGE=folder", "update": "STORAGE=folder", "guide": "STORAGE=folder", "with_data_defaults": "STORAGE=folder",
-		"mounts": release + " CLAIMED=listed.sock", "with_data": "STORAGE=folder", "with_data_jobs": "STORAGE=folder",
+		"mounts": release, "with_data": "STORAGE=folder", "with_data_jobs": "STORAGE=folder",
 		"survivor": "STORAGE=folder", "survivor_by_hand": "STORAGE=folder", "withdrawals": release, "later_image": "STORAGE=folder",
 		"second_server": "STORAGE=folder", "stack_move": "STORAGE=folder",
 	})

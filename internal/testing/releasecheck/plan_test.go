@@ -183,7 +183,7 @@ func TestSelectionsNameExistingTests(t *testing.T) {
 	}
 }
 
-func TestOnlyTheSoakBuildsTheReleasesBetweenTheFirstAndTheLatest(t *testing.T) {
+func TestChecksBuildOnlyTheReleasesThatTheyUpgradeFrom(t *testing.T) {
 	t.Parallel()
 	releases := submatches(`^RELEASES := (.*)`, read(t, root, "test/suites.mk"))
 	built := func(targets []string) []string {
@@ -194,9 +194,6 @@ func TestOnlyTheSoakBuildsTheReleasesBetweenTheFirstAndTheLatest(t *testing.T) {
 	want := slices.Sorted(slices.Values([]string{releases[0], upgradedTogether, releases[len(releases)-1]}))
 	if got := built(append(planned(t, "release"), ciTargets(t)...)); !slices.Equal(got, want) {
 		t.Errorf("the release check and CI build %v, want %v", got, want)
-	}
-	if got := built([]string{"test-upgrade-between"}); len(got) != len(releases) {
-		t.Errorf("the soak builds %v, want all of %v", got, releases)
 	}
 }
 

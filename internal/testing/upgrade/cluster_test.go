@@ -27,20 +27,12 @@ import (
 // timeout bounds each wait. It only matters when the test fails.
 const timeout = 2 * time.Minute
 
-// The released commits. "make test-upgrade" builds each into $SKEP_CACHE/release-COMMIT.
+// Released commits. "make test-upgrade" builds each into $SKEP_CACHE/release-COMMIT.
 const (
 	release1  = "4cbf4b0"
-	release2  = "e845c70"
-	release3  = "810a147"
-	release4  = "9888c0d3"
-	release5  = "b2929b82"
-	release6  = "cea8cf2d"
-	release7  = "116bc313"
-	release8  = "da862be5"
-	release9  = "b89061fa"
-	release10 = "16e7d66e"
 	release11 = "59bb0a97"
-	release12 = "ee4afd1c"
+	// latestRelease is the only one that runs in one swarm with this build's managers.
+	latestRelease = "ee4afd1c"
 )
 
 // fromEach runs a test as one subtest per release. The Makefile selects releases by these names.

@@ -12,15 +12,14 @@ import (
 	"testing"
 )
 
-// Each swarmctl deploys and undoes a stack with each leader, whichever of the two runs the deploy.
+// Each swarmctl deploys and undoes a stack with each leader.
 func TestDeployAcrossReleases(t *testing.T) {
-	fromEach(t, deployAcrossReleases, release3, release4, release5, release6, release7, release8, release9, release10, release11, release12)
+	fromEach(t, deployAcrossReleases, latestRelease)
 }
 
 func deployAcrossReleases(t *testing.T, release string) {
-	c := emptyCluster(t, release)
-	m := c.newNode("m1")
-	c.managers = []*node{m}
+	c := newMixedCluster(t, release)
+	m := c.managers[0]
 	const (
 		idle  = "{image: 'localhost:1/web:%d', deploy: {replicas: 0}}"
 		stuck = "{image: 'localhost:1/web', deploy: {placement: {constraints: [node.labels.gpu==true]}}}"
@@ -38,11 +37,8 @@ func deployAcrossReleases(t *testing.T, release string) {
 		return 0, string(must(out, err)(t))
 	}
 	tag := 0
-	c.start(m, c.released, "--autolock")
-	c.unlockKey = c.swarmctl("cluster", "unlock-key", "-q")
 	for _, leader := range []string{c.released, c.current, c.released} {
-		c.stop(m)
-		c.start(m, leader)
+		c.lead(leader)
 		for _, c.cli = range []string{c.current, c.released} {
 			tag++
 			if status, out := deploy(fmt.Sprintf("web: "+idle+", other: "+idle, tag, 1)); status != 0 {

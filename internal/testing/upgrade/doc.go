@@ -1,3 +1,3 @@
-// Package upgrade tests rolling upgrades from each release with real swarmd processes.
+// Package upgrade tests upgrades from earlier releases with real swarmd processes.
 // Run it with "make test-upgrade", which builds all versions.
 package upgrade

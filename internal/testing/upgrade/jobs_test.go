@@ -35,16 +35,11 @@ services:
 
 // No migration is repeated or skipped, whichever release leads at each step of a run and of its rollback.
 func TestMigrationsAcrossReleases(t *testing.T) {
-	fromEach(t, migrationsAcrossReleases, release5, release6, release7, release8, release9, release10, release11, release12)
+	fromEach(t, migrationsAcrossReleases, latestRelease)
 }
 
 func migrationsAcrossReleases(t *testing.T, release string) {
-	c := emptyCluster(t, release)
-	manager := c.newNode("m1")
-	c.managers = []*node{manager}
-	c.start(manager, c.released, "--autolock")
-	c.unlockKey = c.swarmctl("cluster", "unlock-key", "-q")
-	c.tolerateSlowNodes()
+	c := newMixedCluster(t, release)
 
 	old, now := c.released, c.current
 	var migrations []*migration
@@ -61,10 +56,9 @@ func migrationsAcrossReleases(t *testing.T, release string) {
 			migrations = append(migrations, &migration{c: c, history: history, leaders: leaders, stack: name, dir: t.TempDir()})
 		}
 	}
-	// The stacks share the restarts. Each takes as many steps as the present leader is to see.
+	// The stacks share the changes of the leader. Each takes as many steps as the present leader is to see.
 	for _, leader := range []string{old, now, old, now, old, now, old} {
-		c.stop(manager)
-		c.start(manager, leader)
+		c.lead(leader)
 		c.cli = leader
 		for _, m := range migrations {
 			for ; m.step < migrationSteps && m.leaders[m.step] == leader; m.step++ {

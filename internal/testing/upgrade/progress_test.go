@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"net/http"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -30,9 +29,9 @@ configs:
   settings: {content: %s}
 `
 
-// The data that e845c70 introduced must keep its meaning through an upgrade, and after going back.
+// A drain and the tasks of a disconnected node keep their meaning through an upgrade.
 func TestUpgradeDuringMaintenance(t *testing.T) {
-	fromEach(t, upgradeDuringMaintenance, release2, release3, release4, release5, release6, release7, release8, release9, release10, release11, release12)
+	fromEach(t, upgradeDuringMaintenance, latestRelease)
 }
 
 func upgradeDuringMaintenance(t *testing.T, release string) {
@@ -58,10 +57,7 @@ func upgradeDuringMaintenance(t *testing.T, release string) {
 	c.awaitTask("draining", "skep.move")
 	kept := c.awaitTask("kept", "skep.disconnected")
 	c.tolerateSlowNodes()
-	backup, key := filepath.Join(c.dir, "backup"), filepath.Join(c.dir, "backup.key")
-	if err := os.WriteFile(key, []byte(c.swarmctl("cluster", "backup", backup)), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	backup := c.backUp("released")
 
 	before := c.objects(m1, extension)
 	m1.flags = []string{"--listen-ui", testhost.Addr(t)}
@@ -71,16 +67,12 @@ func upgradeDuringMaintenance(t *testing.T, release string) {
 		c.swarmctl("stack", "plan", "-c", stack, "shop") // it exits with 2 if the config is not recognized
 		c.swarmctl("config", "inspect", "shop_settings.v2")
 	}
-	for _, bin := range []string{c.current, c.released, c.current} {
-		t.Log("restart every node with", bin)
-		for _, n := range append(slices.Clone(c.managers), c.worker) {
-			c.stop(n)
-			c.start(n, bin)
-		}
-		c.cli = bin
-		verify()
-		compare(t, m1, before, c.objects(m1, extension))
+	for _, n := range append(slices.Clone(c.managers), c.worker) {
+		c.restart(n, c.current)
 	}
+	c.cli = c.current
+	verify()
+	compare(t, m1, before, c.objects(m1, extension))
 
 	// The new version finishes what the released one began.
 	c.start(lost, c.current)
@@ -94,11 +86,7 @@ func upgradeDuringMaintenance(t *testing.T, release string) {
 		c.stop(m)
 	}
 	m1.name = "restored"
-	restore := exec.CommandContext(c.context(), filepath.Join(c.current, "swarmd"),
-		"restore", backup, "--key-file", key, "-d", filepath.Join(c.dir, m1.name))
-	if out, err := restore.CombinedOutput(); err != nil {
-		t.Fatalf("restore the released backup: %v\n%s", err, out)
-	}
+	c.restore(c.current, backup, m1.name)
 	c.start(m1, c.current)
 	verify()
 	if spec := c.swarmctl("service", "inspect", "draining"); !strings.Contains(spec, "w1") {

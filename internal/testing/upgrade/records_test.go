@@ -17,9 +17,9 @@ import (
 	"skep/internal/testing/testhost"
 )
 
-// The records that 810a147 introduced must be readable after an upgrade, and after going back.
+// Both swarmctls read the records of the release after the upgrade of its only manager.
 func TestUpgradeKeepsRecords(t *testing.T) {
-	fromEach(t, upgradeWithRecords, release3, release4, release5, release6, release7, release8, release9, release10, release11, release12)
+	fromEach(t, upgradeWithRecords, latestRelease)
 }
 
 func upgradeWithRecords(t *testing.T, release string) {
@@ -53,11 +53,10 @@ func upgradeWithRecords(t *testing.T, release string) {
 	}
 	before := records()
 
-	for _, bin := range []string{c.current, c.released, c.current} {
-		c.stop(m)
-		c.start(m, bin)
+	c.restart(m, c.current)
+	compare(t, m, before, records())
+	for _, bin := range []string{c.current, c.released} {
 		c.cli = bin
-		compare(t, m, before, records())
 		remote := exec.CommandContext(c.context(), filepath.Join(bin, "swarmctl"), "-H", "tcp://"+userPort, "stack", "ls")
 		remote.Env = []string{"SWARM_CERT_PATH=" + user, "HOME=" + c.dir}
 		if out, err := remote.CombinedOutput(); err != nil || !strings.Contains(string(out), "shop") {

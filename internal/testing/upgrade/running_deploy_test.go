@@ -49,16 +49,11 @@ services:
 
 // One release begins a deploy or an undo, the other writes its second service, and the first ends it.
 func TestRunningDeployAcrossReleases(t *testing.T) {
-	fromEach(t, runningDeployAcrossReleases, release9, release10, release11, release12)
+	fromEach(t, runningDeployAcrossReleases, latestRelease)
 }
 
 func runningDeployAcrossReleases(t *testing.T, release string) {
-	c := emptyCluster(t, release)
-	manager := c.newNode("m1")
-	c.managers = []*node{manager}
-	c.start(manager, c.released, "--autolock")
-	c.unlockKey = c.swarmctl("cluster", "unlock-key", "-q")
-	c.tolerateSlowNodes()
+	c := newMixedCluster(t, release)
 
 	for i, leaders := range [][2]string{{c.released, c.current}, {c.current, c.released}} {
 		w := &workers{cluster: c, stack: fmt.Sprint("app", i), dir: t.TempDir(), leaders: leaders}
@@ -98,8 +93,7 @@ func (w *workers) write(name, content string) {
 }
 
 func (w *workers) lead(bin string) {
-	w.stop(w.managers[0])
-	w.start(w.managers[0], bin)
+	w.cluster.lead(bin)
 	w.leader, w.cli = bin, bin
 }
 

@@ -26,7 +26,7 @@ import (
 // TestMakeSample has the release with the commit $SKEP_SAMPLE write its archive in internal/testing/samples/testdata.
 // Without that variable, it only checks that a sample can be made.
 func TestMakeSample(t *testing.T) {
-	fromEach(t, makeSample, cmp.Or(os.Getenv("SKEP_SAMPLE"), release12))
+	fromEach(t, makeSample, cmp.Or(os.Getenv("SKEP_SAMPLE"), latestRelease))
 }
 
 // A sampler is a swarm of release 0.minor.0 with one manager, whose files become a sample.

@@ -28,6 +28,7 @@ func upgradeTogether(t *testing.T, release string) {
 		c.createOwnResources()
 	}
 	c.awaitStarts(tasks)
+	c.expectNoRollingUpgrade()
 	c.awaitSnapshot(c.managers)
 	c.swarmctlWithInput("only in the log", "secret", "create", "last", "-")
 	before := c.lastingObjects(c.managers[0], extension)

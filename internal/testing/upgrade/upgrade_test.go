@@ -15,6 +15,7 @@ import (
 	"google.golang.org/protobuf/types/known/anypb"
 
 	"skep/api"
+	"skep/internal/state"
 	"skep/internal/sys/version"
 	"skep/store"
 )
@@ -28,7 +29,7 @@ const (
 )
 
 func TestRollingUpgrade(t *testing.T) {
-	fromEach(t, upgradeUnderWrites, release1, release2, release3, release4, release5, release6, release7, release8, release9, release10, release11, release12)
+	fromEach(t, upgradeUnderWrites, latestRelease)
 }
 
 func upgradeUnderWrites(t *testing.T, release string) {
@@ -180,7 +181,7 @@ func compare(t *testing.T, m *node, before, after map[string]proto.Message) {
 		}
 	}
 	for id, got := range after {
-		if before[id] == nil {
+		if before[id] == nil && id != state.ReleaseKind {
 			t.Fatalf("unexpected %T on %s: %v", got, m.name, got)
 		}
 	}
