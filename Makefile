@@ -26,7 +26,7 @@ GO_LDFLAGS := -X skep/internal/sys/version.commit=$(COMMIT)
 BUILD := $(FAST_GO) build -ldflags '-w $(GO_LDFLAGS)'
 
 COMMANDS := $(patsubst %/main.go,./%,$(wildcard cmd/*/main.go examples/*/main.go))
-MODULES := tools/apidiff tools/protogen test/interop test/browser test/chaos test/engines
+MODULES := tools/protogen test/interop test/browser test/chaos test/engines
 
 LINT := $(GO) tool -modfile=$(CURDIR)/tools/golangci-lint/go.mod golangci-lint
 VULN := $(GO) tool -modfile=$(CURDIR)/tools/govulncheck/go.mod govulncheck

@@ -90,9 +90,3 @@ func (g group) do(f func(*raft.Node) error) error {
 
 // Alone reports whether this is the only manager.
 func (m *Manager) Alone() bool { return len(group{m}.Members()) < 2 }
-
-// LeadsLearner reports whether this manager is the leader and the cluster has a learner.
-func (m *Manager) LeadsLearner() bool {
-	node := m.raft.Load()
-	return node != nil && m.Leading() && len(node.Status().Learners) > 0
-}

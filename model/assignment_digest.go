@@ -18,13 +18,7 @@ const HoldingMetadata = "skep-holding"
 // AssignmentDigest is an order-independent 128-bit digest of a node's assignments: its tasks and their
 // statuses, secrets, configs and volumes. It need not resist forgery, because a collision affects
 // only the node that sent it.
-type AssignmentDigest = Holding
-
-// Holding is the released name of AssignmentDigest. It remains the defined type, like Summer,
-// because apidiff compares types in other packages' signatures by name.
-//
-// Deprecated: Use [AssignmentDigest].
-type Holding [2]uint64
+type AssignmentDigest [2]uint64
 
 // Plus combines two digests.
 func (h AssignmentDigest) Plus(part AssignmentDigest) AssignmentDigest {
@@ -36,12 +30,7 @@ func (h AssignmentDigest) String() string { return fmt.Sprintf("%016x%016x", h[0
 
 // AssignmentHasher computes the AssignmentDigest of individual assignments, caching task specs by pointer. The zero
 // value is ready to use. It is not safe for concurrent use.
-type AssignmentHasher = Summer
-
-// Summer is the released name of AssignmentHasher.
-//
-// Deprecated: Use [AssignmentHasher].
-type Summer struct {
+type AssignmentHasher struct {
 	specs      map[*api.TaskSpec]AssignmentDigest
 	item, spec []byte
 }

@@ -32,7 +32,7 @@ func UpdateUnfinished(s *api.Service, tasks iter.Seq[*api.Task], node func(id st
 	deadSlot, reached := false, s.GetUpdateStatus() != nil
 	for t := range tasks {
 		n, _ := node(t.GetNodeId())
-		skipped := Everywhere(s.GetSpec()) && n.GetSpec().GetAvailability() == api.NodeSpec_PAUSE
+		skipped := IsGlobal(s.GetSpec()) && n.GetSpec().GetAvailability() == api.NodeSpec_PAUSE
 		if Wanted(t.GetDesiredState()) && !skipped && Outdated(s, t, n) {
 			return true
 		}

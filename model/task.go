@@ -63,8 +63,3 @@ func HostPorts(t *api.Task) []*api.PortConfig {
 	}
 	return host
 }
-
-// CameToItsState returns when t entered its current state.
-//
-// Deprecated: Use [StateChangedAt].
-func CameToItsState(t *api.Task) time.Time { return StateChangedAt(t) }

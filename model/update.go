@@ -18,7 +18,7 @@ const UpdateDeadlineLabel = state.UpdateDeadlineLabel
 const DefaultUpdateDeadline = 10 * time.Minute
 
 // RanLabel is the task label that records when an updated task reached RUNNING, in the format of
-// [RanNote]. The status keeps only the latest transition.
+// [state.Start]. The status keeps only the latest transition.
 const RanLabel = state.RanLabel
 
 // ReplacesLabel is the task label that holds the ID of the assigned task that an update displaced
@@ -93,14 +93,6 @@ func StartDeadline(s *api.Service, t *api.Task) time.Duration {
 	}
 	const limit = 365 * 24 * time.Hour // keeps the sum from overflowing
 	return startupAllowance + min(startPeriod.AsDuration(), limit) + min(interval.AsDuration(), limit)
-}
-
-// RanNote returns the RanLabel value for a running task: its start time on the manager's clock
-// and on the node's, in RFC 3339 format.
-//
-// Deprecated: Only managers write the label. Read it with [RanAt] and [RanFor].
-func RanNote(t *api.Task) string {
-	return state.Start{ManagerTime: StateChangedAt(t), NodeTime: t.GetStatus().GetTimestamp().AsTime()}.String()
 }
 
 // RanAt returns when t reached RUNNING, or the zero time if that was not recorded.

@@ -1,7 +1,6 @@
 package node
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -123,23 +122,8 @@ type Config struct {
 	Metrics *prometheus.Registry
 	// Log is the logger. Nil discards logs.
 	Log *slog.Logger
-	// Govern, if set, runs alongside the node until its context is canceled.
-	//
-	// Deprecated: swarmd no longer tunes the runtime to the node's activity.
-	Govern func(context.Context, Activity)
 	// Machine replaces the disk, network and executor. The zero value uses the real ones.
 	Machine Machine
-}
-
-// Activity reports what a node is doing. Its functions are safe for concurrent use
-// and do not block.
-//
-// Deprecated: only Config.Govern uses it.
-type Activity struct {
-	// OnlySyncs reports whether the node is a follower or the only manager.
-	OnlySyncs func() bool
-	// LeadsLearner reports whether the node is the leader and a learner is catching up.
-	LeadsLearner func() bool
 }
 
 // check validates the configuration before anything is written or opened.

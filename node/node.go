@@ -8,7 +8,6 @@ import (
 	"log/slog"
 	"net"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -130,13 +129,6 @@ func Run(ctx context.Context, cfg Config) error {
 	}
 	if n.engine != nil {
 		n.parts = newEngineParts(n.engine, n.dir, cfg.Log)
-	}
-	if cfg.Govern != nil {
-		var governing sync.WaitGroup
-		defer governing.Wait()
-		ctx, stop := context.WithCancel(ctx)
-		defer stop()
-		governing.Go(func() { cfg.Govern(ctx, Activity{OnlySyncs: n.role.onlySyncs, LeadsLearner: n.role.leadsLearner}) })
 	}
 	err = n.run(ctx)
 	if ctx.Err() != nil && n.starting.Load() != nil { // otherwise serve has logged it

@@ -30,16 +30,6 @@ func (r *roleState) clearManager() {
 	r.addr.Store(nil)
 }
 
-func (r *roleState) onlySyncs() bool {
-	m := r.manager.Load()
-	return m != nil && m.Joined() && (!m.Leading() || m.Alone())
-}
-
-func (r *roleState) leadsLearner() bool {
-	m := r.manager.Load()
-	return m != nil && m.LeadsLearner()
-}
-
 func isClosed(c <-chan struct{}) bool {
 	select {
 	case <-c:

@@ -130,7 +130,7 @@ func (n *node) awaitRevert(ctx context.Context) error {
 	}
 	for await(ctx, dismissalInterval, nil, nil) {
 		m := n.role.manager.Load()
-		working := n.registered.Load() && (n.pairing.engineID() != "" || m != nil && m.Waits() == "")
+		working := n.registered.Load() && (n.pairing.engineID() != "" || m != nil && m.NotReadyReason() == "")
 		if working || !n.dismissed(ctx) {
 			continue
 		}

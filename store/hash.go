@@ -48,10 +48,6 @@ func Comparable(a, b []byte) bool { return len(a) > 0 && len(b) > 0 && a[0] == b
 
 // Next returns the digest of s.
 func (d Digest) Next(s *Snapshot) (Digest, error) {
-	return d.next(s, func() error { return nil })
-}
-
-func (d Digest) next(s *Snapshot, afterObject func() error) (Digest, error) {
 	from := d.state
 	if from == nil {
 		from = empty()
@@ -63,9 +59,6 @@ func (d Digest) next(s *Snapshot, afterObject func() error) (Digest, error) {
 				return d, err
 			}
 			if err := h.add(kind, new, true); err != nil {
-				return d, err
-			}
-			if err := afterObject(); err != nil {
 				return d, err
 			}
 		}

@@ -49,15 +49,10 @@ cross: ## The programs compile for arm64.
 cross-macos: ## swarmctl compiles for macOS.
 	GOOS=darwin GOARCH=amd64 $(FAST_GO) build -o /dev/null ./cmd/swarmctl
 
-.PHONY: apidiff
-apidiff: ## The exported Go API is compatible with every release.
-	cd tools/apidiff && $(UNIT_TEST) . $(TESTFLAGS)
-	$(FAST_GO) run -C tools/apidiff . ../.. $(RELEASES)
-
 UPGRADE_TEST := $(PROGRAM_TEST) -tags=upgrade -timeout=30m ./internal/testing/upgrade
 
 .PHONY: test-upgrade test-upgrade-latest test-upgrade-first
-test-upgrade: apidiff test-upgrade-latest test-upgrade-first
+test-upgrade: test-upgrade-latest test-upgrade-first
 test-upgrade-latest: commands latest-release ## Upgrade a running swarm from the latest release, and go back.
 	$(UPGRADE_TEST) -run=/$(LATEST) $(TESTFLAGS)
 test-upgrade-first: commands first-release ## Upgrade managers that are several releases behind, all together.

@@ -26,7 +26,7 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// ServiceInsight extends Insight, whose released Go interfaces cannot gain methods.
+// ServiceInsight reports how far services have converged.
 type ServiceInsightClient interface {
 	// Convergence reports how far services are from their specs. The size of the response does not
 	// depend on the number of tasks.
@@ -55,7 +55,7 @@ func (c *serviceInsightClient) Convergence(ctx context.Context, in *ConvergenceR
 // All implementations must embed UnimplementedServiceInsightServer
 // for forward compatibility.
 //
-// ServiceInsight extends Insight, whose released Go interfaces cannot gain methods.
+// ServiceInsight reports how far services have converged.
 type ServiceInsightServer interface {
 	// Convergence reports how far services are from their specs. The size of the response does not
 	// depend on the number of tasks.

@@ -214,7 +214,7 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// JobRuns extends Schedules, whose released Go interfaces cannot gain methods.
+// JobRuns acts on the current run of a scheduled job.
 type JobRunsClient interface {
 	// StopRun ends a run of a scheduled job as FAILED. Its tasks stop afterwards. It does nothing to a
 	// run that has ended.
@@ -243,7 +243,7 @@ func (c *jobRunsClient) StopRun(ctx context.Context, in *StopRunRequest, opts ..
 // All implementations must embed UnimplementedJobRunsServer
 // for forward compatibility.
 //
-// JobRuns extends Schedules, whose released Go interfaces cannot gain methods.
+// JobRuns acts on the current run of a scheduled job.
 type JobRunsServer interface {
 	// StopRun ends a run of a scheduled job as FAILED. Its tasks stop afterwards. It does nothing to a
 	// run that has ended.

@@ -61,11 +61,6 @@ func (s *Server) UpdateService(ctx context.Context, r *api.UpdateServiceRequest)
 	return &api.UpdateServiceResponse{Service: model.RedactService(service)}, nil
 }
 
-// WithoutRerun returns a context in which UpdateService changes a job without running it again.
-func WithoutRerun(ctx context.Context) context.Context {
-	return completion.WithIntent(ctx, completion.Amend)
-}
-
 // updated returns a copy of old with a new spec.
 func updated(tx *store.Tx, old *api.Service, spec *api.ServiceSpec) (*api.Service, error) {
 	if err := checkImmutable(old.GetSpec(), spec); err != nil {

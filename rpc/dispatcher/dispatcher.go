@@ -12,9 +12,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skep/api"
-	"skep/api/skep"
 	"skep/control/dispatch"
-	"skep/internal/state/pair"
+	"skep/internal/state/swarmds"
 	"skep/model"
 	"skep/rpc"
 	"skep/store"
@@ -53,7 +52,7 @@ type Config struct {
 	// Logins, if set, adds registry logins to the tasks that are sent to nodes.
 	Logins Logins
 	// Ask, if set, sends a request to the swarmd of a machine and returns its reply.
-	Ask func(context.Context, pair.Machine, *skep.ManagerMessage) (*skep.NodeMessage, error)
+	Ask swarmds.Ask
 	// Random returns a number in [0, 1) for heartbeat jitter. The default is rand.Float64.
 	Random func() float64
 	// Log is optional.

@@ -8,7 +8,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/docker/logins"
-	"skep/internal/state/pair"
+	"skep/internal/state/swarmds"
 	"skep/store"
 )
 
@@ -31,7 +31,7 @@ type Config struct {
 	// Receivers, if set, lists the receivers of notifications.
 	Receivers func() []*skep.Receiver
 	// Ask, if set, sends a request to the swarmd of a machine and returns its reply.
-	Ask func(context.Context, pair.Machine, *skep.ManagerMessage) (*skep.NodeMessage, error)
+	Ask swarmds.Ask
 	// Changed returns a channel that is closed when reachability may have changed.
 	Changed func() <-chan struct{}
 	// Now returns the wall-clock time. Nil means time.Now.

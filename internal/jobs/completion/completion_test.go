@@ -88,7 +88,7 @@ func (s swarm) do(step string) {
 	case "update":
 		s.update(completion.Rerun, setImage)
 	case "restore":
-		s.update(completion.Amend, func(spec *api.ServiceSpec) {
+		s.update(completion.Rerun, func(spec *api.ServiceSpec) {
 			spec.Task.Placement = &api.Placement{Constraints: []string{"node.id==n1"}}
 		})
 	case "unstack":

@@ -12,8 +12,6 @@ const (
 	Deploy
 	// Rollback begins no run. It abandons the current one if the last successful run had the new spec.
 	Rollback
-	// Amend lets the current run continue with the new spec.
-	Amend
 )
 
 type intentKey struct{}

@@ -36,7 +36,7 @@ func Update(tx *store.Tx, old, job *api.Service, intent Intent, runsAgain bool) 
 		r.rollBack(tx.Snapshot, job, tasks)
 	case intent == Deploy && r.SucceededWith(job.GetSpec()):
 		job.JobStatus = r.Return(job)
-	case intent == Amend, !runsAgain:
+	case !runsAgain:
 		r.amend(job)
 	default:
 		r.begin(job, timestamppb.New(tx.Now()))

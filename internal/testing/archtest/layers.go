@@ -18,7 +18,6 @@ var layers = map[string]int{
 
 	"api/networkdb":  2,
 	"internal/state": 2,
-	"processors":     2,
 	"vfs":            2,
 
 	"model": 3,

@@ -1,4 +1,4 @@
-package hamt_test
+package trie_test
 
 import (
 	"fmt"
@@ -7,7 +7,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"skep/store/hamt"
+	"skep/internal/state/trie"
 )
 
 func TestSinceYieldsAllDifferences(t *testing.T) {
@@ -17,14 +17,14 @@ func TestSinceYieldsAllDifferences(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			rapid.Check(t, func(t *rapid.T) {
-				m := hamt.New[string, int](hash)
+				m := trie.New[string, int](hash)
 				change := func(label string) {
 					for range rapid.IntRange(0, 40).Draw(t, label) {
 						k := rapid.StringMatching(`[a-e]{0,4}`).Draw(t, "key")
 						if rapid.Bool().Draw(t, "set") {
-							m = m.Set(nil, k, rapid.IntRange(0, 3).Draw(t, "value"))
+							m = trie.Set(m, nil, k, rapid.IntRange(0, 3).Draw(t, "value"))
 						} else {
-							m = m.Delete(nil, k)
+							m = trie.Delete(m, nil, k)
 						}
 					}
 				}
@@ -32,7 +32,7 @@ func TestSinceYieldsAllDifferences(t *testing.T) {
 				old := m
 				change("after")
 				got := content(old)
-				for k, d := range m.Since(old, same) {
+				for k, d := range trie.Since(m, old, same) {
 					if v, ok := got[k]; ok != d.HadOld || v != d.Old {
 						t.Fatalf("old value of %q = %d, %t; want %d, %t", k, d.Old, d.HadOld, v, ok)
 					}
@@ -54,12 +54,12 @@ func TestSinceYieldsAllDifferences(t *testing.T) {
 
 func TestSinceSkipsSharedNodes(t *testing.T) {
 	t.Parallel()
-	m := hamt.New[string, int](uniformHash)
+	m := trie.New[string, int](uniformHash)
 	for i := range 100_000 {
-		m = m.Set(nil, fmt.Sprint("key", i), i)
+		m = trie.Set(m, nil, fmt.Sprint("key", i), i)
 	}
 	compared, found := 0, 0
-	for range m.Set(nil, "key77", -1).Since(m, func(a, b int) bool { compared++; return a == b }) {
+	for range trie.Since(trie.Set(m, nil, "key77", -1), m, func(a, b int) bool { compared++; return a == b }) {
 		found++
 	}
 	if found != 1 || compared > 200 {

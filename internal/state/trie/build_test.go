@@ -1,4 +1,4 @@
-package hamt_test
+package trie_test
 
 import (
 	"fmt"
@@ -8,7 +8,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"skep/store/hamt"
+	"skep/internal/state/trie"
 )
 
 func TestCollectMatchesSet(t *testing.T) {
@@ -18,35 +18,35 @@ func TestCollectMatchesSet(t *testing.T) {
 			t.Parallel()
 			rapid.Check(t, func(t *rapid.T) {
 				keys := rapid.SliceOfNDistinct(rapid.StringMatching(`[a-z]{0,3}`), 0, 200, rapid.ID[string]).Draw(t, "keys")
-				grown := hamt.New[string, int](hash)
+				grown := trie.New[string, int](hash)
 				for i, k := range keys {
-					grown = grown.Set(nil, k, i)
+					grown = trie.Set(grown, nil, k, i)
 				}
-				built := hamt.Collect(hash, len(keys), func(yield func(string, int) bool) {
+				built := trie.Collect(hash, len(keys), func(yield func(string, int) bool) {
 					for i, k := range keys {
 						if !yield(k, i) {
 							return
 						}
 					}
 				})
-				if built.Len() != len(keys) || !maps.Equal(content(built), content(grown)) || !slices.Equal(order(built), order(grown)) {
+				if trie.Len(built) != len(keys) || !maps.Equal(content(built), content(grown)) || !slices.Equal(order(built), order(grown)) {
 					t.Fatalf("got %v in the order %v, want %v in the order %v", content(built), order(built), content(grown), order(grown))
 				}
 				for i, k := range keys {
-					if got, ok := built.Get(k); !ok || got != i {
+					if got, ok := trie.Get(built, k); !ok || got != i {
 						t.Fatalf("Get(%q) = %d, %t, want %d", k, got, ok, i)
 					}
 				}
 				// Deletes must behave the same on a bulk-built trie.
-				var edit hamt.Edit
+				var edit trie.Edit
 				for _, k := range keys {
-					built, grown = built.Delete(&edit, k), grown.Delete(&edit, k)
+					built, grown = trie.Delete(built, &edit, k), trie.Delete(grown, &edit, k)
 					if !slices.Equal(order(built), order(grown)) {
 						t.Fatalf("without %q it is %v, want %v", k, order(built), order(grown))
 					}
 				}
-				if built.Len() != 0 {
-					t.Fatalf("%d entries are left", built.Len())
+				if trie.Len(built) != 0 {
+					t.Fatalf("%d entries are left", trie.Len(built))
 				}
 			})
 		})
@@ -60,7 +60,7 @@ func BenchmarkCollect(b *testing.B) {
 	}
 	b.ReportAllocs()
 	for b.Loop() {
-		hamt.Collect(uniformHash, len(keys), func(yield func(string, int) bool) {
+		trie.Collect(uniformHash, len(keys), func(yield func(string, int) bool) {
 			for i, k := range keys {
 				if !yield(k, i) {
 					return
