@@ -8,7 +8,6 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/state"
-	"skep/model"
 )
 
 func newServiceCreateCommand(a *app) *cobra.Command {
@@ -21,11 +20,11 @@ func newServiceCreateCommand(a *app) *cobra.Command {
 
 These service labels change how it runs:
 
-  ` + model.BackoffLabel + `=5m   Double the restart delay after each failure, up to this limit
-  ` + model.UpdateDeadlineLabel + `=2m   Count an updated task as failed if it is not running by then
-  ` + model.DisconnectGraceLabel + `=5m  Wait this long for a node that is down before replacing its tasks
+  ` + state.BackoffLabel + `=5m   Double the restart delay after each failure, up to this limit
+  ` + state.UpdateDeadlineLabel + `=2m   Count an updated task as failed if it is not running by then
+  ` + state.DisconnectGraceLabel + `=5m  Wait this long for a node that is down before replacing its tasks
   ` + state.StopDelayLabel + `=30s       Keep a task serving this long after proxies are told to drop it
-  ` + model.StrategyLabel + `=binpack     Fill one node before using the next
+  ` + state.StrategyLabel + `=binpack     Fill one node before using the next
 
 ` + specSyntaxHelp,
 		Example: `  swarmctl service create web --image nginx:1.27 --replicas 3

@@ -216,7 +216,7 @@ func summarizeTask(s *summary, t *api.Task, now time.Time) {
 	s.line("Since", age(now, observed.GetTimestamp()))
 	s.line("Message", observed.GetMessage())
 	s.line("Error", state.ErrorOf(t))
-	s.line("Stopped", model.WhyStopped(t))
+	s.line("Stopped", state.StopText(t))
 	if c := observed.GetContainer(); c != nil {
 		s.line("Container", c.ContainerId)
 		if c.Pid != 0 {

@@ -7,6 +7,7 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
+	"skep/internal/state"
 	"skep/model"
 )
 
@@ -27,7 +28,7 @@ func CheckEncryption() error {
 		_ = netlink.XfrmStateDel(probe) // a leftover state matches no traffic
 	case errors.Is(err, unix.EPROTONOSUPPORT), errors.Is(err, unix.ENOSYS):
 		return model.Errorf(model.Precondition, "this manager's kernel has no IPsec (ESP), and engines on such a kernel drop all traffic of an encrypted network; "+
-			"omit the encrypted option or, if the engines' kernels support IPsec, set the label %s=unchecked", model.EncryptionLabel)
+			"omit the encrypted option or, if the engines' kernels support IPsec, set the label %s=unchecked", state.EncryptionLabel)
 	}
 	return nil
 }

@@ -7,18 +7,7 @@ import (
 	"skep/internal/state"
 )
 
-// DisconnectGraceLabel is the service label that delays the replacement of a task whose node is
-// down, such as "5m".
-const DisconnectGraceLabel = state.DisconnectGraceLabel
-
-// DisconnectedLabel marks a task that is kept although its node is down. Its value is the time at
-// which the orchestrator found the node down, in RFC 3339 format.
-const DisconnectedLabel = state.DisconnectedLabel
-
-// ReconnectedLabel replaces DisconnectedLabel when the node returns, and holds the time of that.
-const ReconnectedLabel = state.ReconnectedLabel
-
-// DisconnectGrace returns the value of DisconnectGraceLabel, or 0.
+// DisconnectGrace returns the value of state.DisconnectGraceLabel, or 0.
 func DisconnectGrace(s *api.Service) time.Duration { return state.DisconnectGrace(s.GetSpec()) }
 
 // Disconnected reports whether t is kept in case its node returns. Its status is the last one that
@@ -33,7 +22,7 @@ const DisconnectedText = "its node is down; the task is kept until it is replace
 // checkDisconnectGrace rejects a grace period that could have no effect.
 func checkDisconnectGrace(spec *api.ServiceSpec) error {
 	if state.DisconnectGrace(spec) > 0 && len(VolumeMounts(spec.GetTask())) > 0 {
-		return Errorf(Invalid, "label %s cannot be used with cluster volumes, which are detached as soon as their node is down: remove the label", DisconnectGraceLabel)
+		return Errorf(Invalid, "label %s cannot be used with cluster volumes, which are detached as soon as their node is down: remove the label", state.DisconnectGraceLabel)
 	}
 	return nil
 }

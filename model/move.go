@@ -8,23 +8,8 @@ import (
 	"skep/internal/state"
 )
 
-// MinAvailableLabel is the service label that sets how many replicas a drain or rebalance must leave
-// running: a number such as "2", or a percentage such as "50%", which is rounded up.
-const MinAvailableLabel = state.MinAvailableLabel
-
-// MoveDeadlineLabel is the service label that limits how long a drain or rebalance may take to move
-// the service's tasks, such as "30m".
-const MoveDeadlineLabel = state.MoveDeadlineLabel
-
-// DefaultMoveDeadline applies when MoveDeadlineLabel is not set.
+// DefaultMoveDeadline applies when state.MoveDeadlineLabel is not set.
 const DefaultMoveDeadline = 10 * time.Minute
-
-// MoveLabel is the task label that stores a [Move]: the deadline in RFC 3339 format, followed by the
-// target if there is one. A task keeps it after it has been stopped.
-const MoveLabel = state.MoveLabel
-
-// MoveCancelledLabel is the task label that records why a rebalance left the task on its node.
-const MoveCancelledLabel = state.MoveCancelledLabel
 
 // Move is the request that a running task leave its node.
 type Move struct {
@@ -34,9 +19,6 @@ type Move struct {
 	// Target is the ID of the node that a rebalance chose. It is empty for a drain.
 	Target string
 }
-
-// Moving reports whether t has MoveLabel.
-func Moving(t *api.Task) bool { return state.Moving(t) }
 
 // MoveOf returns the move stored on t, and false if there is none.
 func MoveOf(t *api.Task) (Move, bool) {
@@ -58,13 +40,13 @@ func WithoutMove(t *api.Task, reason string) *api.Task {
 	return t
 }
 
-// MoveDeadline returns the value of MoveDeadlineLabel or the default.
+// MoveDeadline returns the value of state.MoveDeadlineLabel or the default.
 func MoveDeadline(s *api.Service) time.Duration {
 	return cmp.Or(state.MoveDeadline(s.GetSpec()), DefaultMoveDeadline)
 }
 
 // MinAvailable returns how many of a service's replicas a move must leave running. It is 0 if
-// MinAvailableLabel is not set.
+// state.MinAvailableLabel is not set.
 func MinAvailable(s *api.Service, replicas uint64) uint64 {
 	return state.MinAvailable(s.GetSpec(), replicas)
 }

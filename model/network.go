@@ -13,12 +13,8 @@ const PredefinedLabel = "com.docker.swarm.predefined"
 // EncryptedOption is the overlay driver option that enables IPsec. Engines ignore its value.
 const EncryptedOption = "encrypted"
 
-// EncryptionLabel, set to "unchecked" on a network, skips the check that the manager's kernel
-// supports overlay encryption.
-const EncryptionLabel = state.EncryptionLabel
-
 // Encrypted reports whether spec requests encryption and has not opted out of the check with
-// EncryptionLabel.
+// state.EncryptionLabel.
 func Encrypted(spec *api.NetworkSpec) bool {
 	value, ok := spec.GetDriverConfig().GetOptions()[EncryptedOption]
 	return ok && value != "false" && !state.EncryptionUnchecked(spec)

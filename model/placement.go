@@ -13,10 +13,6 @@ import (
 // none.
 const RuntimeContainer = "container"
 
-// StrategyLabel is the service label that selects the scheduling strategy: "spread" (the default)
-// prefers the node with the fewest tasks, and "binpack" the fullest node.
-const StrategyLabel = state.StrategyLabel
-
 // Packs reports whether s uses the binpack strategy.
 func Packs(s *api.Service) bool { return state.Packs(s.GetSpec()) }
 

@@ -10,17 +10,8 @@ import (
 	"skep/internal/state"
 )
 
-const (
-	// RemovedNodeKind is the extension name and resource kind of removed-node tombstones. A tombstone
-	// has the node's ID.
-	RemovedNodeKind = state.RemovedNodeKind
-	// ForgetRemovedAfter is how long a tombstone is kept after the node's last certificate expires.
-	ForgetRemovedAfter = 7 * 24 * time.Hour
-)
-
-// InternalKind reports whether a resource kind is reserved by Skep and therefore read-only for
-// users.
-func InternalKind(kind string) bool { return state.Reserved(kind) }
+// ForgetRemovedAfter is how long a tombstone is kept after the node's last certificate expires.
+const ForgetRemovedAfter = 7 * 24 * time.Hour
 
 // NewRemovedNode returns the tombstone for a node whose last certificate expires at expiry. With
 // a nil expiry it is kept forever.

@@ -7,13 +7,6 @@ import (
 	"skep/internal/state"
 )
 
-// BackoffLabel is the service label that makes the restart delay double after each failure. Its
-// value is the maximum delay, such as "5m". A task that runs longer than that resets the backoff.
-const BackoffLabel = state.BackoffLabel
-
-// TriesLabel is the task label that counts the consecutive failures preceding the task.
-const TriesLabel = state.TriesLabel
-
 const (
 	// minRestartDelay is the shortest delay after a task that did not last, whatever the restart policy.
 	minRestartDelay = time.Second

@@ -7,12 +7,6 @@ import (
 	"skep/internal/state"
 )
 
-// StoppedLabel is the task label that records why the orchestrator stopped the task.
-const StoppedLabel = state.StoppedLabel
-
-// WhyStopped returns the recorded stop reason for display, or "".
-func WhyStopped(task *api.Task) string { return state.StopText(task) }
-
 // EndedByItself reports whether task terminated without being asked to stop. A task whose start its node
 // cancelled did not.
 func EndedByItself(task *api.Task) bool {
@@ -32,9 +26,9 @@ func TaskCause(task *api.Task) string {
 	if state.Cancelled(task) {
 		return state.Stop{Code: state.StopCancelled}.String()
 	}
-	return cmp.Or(state.ErrorOf(task), WhyStopped(task))
+	return cmp.Or(state.ErrorOf(task), state.StopText(task))
 }
 
 // StopCause returns why a task whose desired state is past COMPLETE has to stop. Tasks that are
 // scaled away or belong to a removed service have no recorded reason.
-func StopCause(task *api.Task) string { return cmp.Or(WhyStopped(task), "its slot was removed") }
+func StopCause(task *api.Task) string { return cmp.Or(state.StopText(task), "its slot was removed") }

@@ -10,30 +10,8 @@ import (
 	"skep/internal/state"
 )
 
-// UpdateDeadlineLabel is the service label that limits how long an updated task may take to reach
-// RUNNING, such as "2m". A slower task counts as failed.
-const UpdateDeadlineLabel = state.UpdateDeadlineLabel
-
-// DefaultUpdateDeadline applies when UpdateDeadlineLabel is not set.
+// DefaultUpdateDeadline applies when state.UpdateDeadlineLabel is not set.
 const DefaultUpdateDeadline = 10 * time.Minute
-
-// RanLabel is the task label that records when an updated task reached RUNNING, in the format of
-// [state.Start]. The status keeps only the latest transition.
-const RanLabel = state.RanLabel
-
-// ReplacesLabel is the task label that holds the ID of the assigned task that an update displaced
-// for it. Restarts during the update inherit it.
-const ReplacesLabel = state.ReplacesLabel
-
-// OutgoingLabel marks a running task whose replacement exists. The scheduler ignores
-// such a task when it spreads the service.
-const OutgoingLabel = state.OutgoingLabel
-
-// Replaces returns the ID of the task that an update displaced for t, or "".
-func Replaces(t *api.Task) string { return state.Replaces(t) }
-
-// Outgoing reports whether t has OutgoingLabel.
-func Outgoing(t *api.Task) bool { return state.Outgoing(t) }
 
 // ExitedDuringUpdate reports whether t has the current spec version and exited on its own after the
 // latest update of s was started or resumed.
@@ -71,7 +49,7 @@ func UpdateRules(s *api.Service) *api.UpdateConfig {
 	return updateWithDefaults(s.GetSpec().GetUpdate())
 }
 
-// UpdateDeadline returns the value of UpdateDeadlineLabel or the default. See also [StartDeadline].
+// UpdateDeadline returns the value of state.UpdateDeadlineLabel or the default. See also [StartDeadline].
 func UpdateDeadline(s *api.Service) time.Duration {
 	return cmp.Or(state.UpdateDeadline(s.GetSpec()), DefaultUpdateDeadline)
 }

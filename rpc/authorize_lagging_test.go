@@ -7,6 +7,7 @@ import (
 
 	"skep/api"
 	"skep/ca"
+	"skep/internal/state"
 	"skep/model"
 	"skep/store"
 )
@@ -15,7 +16,7 @@ func TestOnlyLeaderReportsUnknownNodeAsRemoved(t *testing.T) {
 	t.Parallel()
 	s := newSwarm(t)
 	s.write(t, func(tx *store.Tx) error {
-		return tx.Create(&api.Resource{Id: "gone", Kind: model.RemovedNodeKind, Annotations: &api.Annotations{Name: "gone"}})
+		return tx.Create(&api.Resource{Id: "gone", Kind: state.RemovedNodeKind, Annotations: &api.Annotations{Name: "gone"}})
 	})
 	tests := map[string]struct {
 		leader  LeaderInfo

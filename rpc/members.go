@@ -6,7 +6,7 @@ import (
 
 	"skep/api"
 	"skep/ca"
-	"skep/model"
+	"skep/internal/state"
 	"skep/store"
 )
 
@@ -33,7 +33,7 @@ func (m *Members) Node(id string) (role api.NodeRole, known, removed bool) {
 	if cluster, ok := head.Clusters.Get(m.clusterID); ok {
 		_, removed = cluster.GetBlacklistedCertificates()[id]
 	}
-	if r, ok := head.Resources.Get(id); ok && r.GetKind() == model.RemovedNodeKind {
+	if r, ok := head.Resources.Get(id); ok && r.GetKind() == state.RemovedNodeKind {
 		removed = true
 	}
 	return role, known, removed
@@ -88,7 +88,7 @@ func rightsChanged(c store.Change, changed func(nodeID string)) {
 	case store.KindResource:
 		before, _ := c.Old.(*api.Resource)
 		after, _ := c.New.(*api.Resource)
-		if before.GetKind() == model.RemovedNodeKind || after.GetKind() == model.RemovedNodeKind {
+		if before.GetKind() == state.RemovedNodeKind || after.GetKind() == state.RemovedNodeKind {
 			changed(c.ID())
 		}
 	case store.KindCluster:

@@ -10,7 +10,7 @@ import (
 )
 
 // A node that is down may only be cut off, and a desired state can never be lowered. So the node's
-// tasks are marked with model.DisconnectedLabel, and each is stopped only once another node has
+// tasks are marked with state.DisconnectedLabel, and each is stopped only once another node has
 // been found for its slot. Until then the replacement is a standby with desired state READY. It
 // cannot start, even if the scheduler assigns it to the old node as that returns.
 //

@@ -201,7 +201,7 @@ func (d *disruption) stopIfAvailable(m departure, action moveAction) moveStep {
 }
 
 func belowMinimum(available, minimum uint64) string {
-	return fmt.Sprintf("stopping it would leave %d running, and %s is %d", available-1, model.MinAvailableLabel, minimum)
+	return fmt.Sprintf("stopping it would leave %d running, and %s is %d", available-1, state.MinAvailableLabel, minimum)
 }
 
 func (d *disruption) exceedsParallelism(busy uint64) bool {

@@ -16,7 +16,7 @@
 //   - A task on a down or removed node is replaced without delay if the restart policy allows
 //     restarts. A job task is always replaced in that case.
 //   - A task on a down node stays wanted until its replacement has a node, so a node that returns keeps
-//     the tasks that were not replaced. model.DisconnectGraceLabel delays the replacement.
+//     the tasks that were not replaced. state.DisconnectGraceLabel delays the replacement.
 //   - A task is evicted when its node stops matching its constraints, platform or runtime. A node whose
 //     capacity drops below its reservations loses as few tasks as possible.
 //   - Tasks of a removed service get desired state REMOVE.
@@ -52,7 +52,7 @@
 //
 // Progress is derived from the tasks and Service.update_status alone. Every update and rollback has its
 // own spec version, which identifies the tasks it created. Their start time is recorded in
-// model.RanLabel, because a task status keeps only the time of the last transition.
+// state.RanLabel, because a task status keeps only the time of the last transition.
 //
 // A task is also outdated once a newer one has started with another target for its ingress port (ports.go).
 //

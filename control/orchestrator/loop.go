@@ -282,7 +282,7 @@ func (o *orchestrator) alone(s *store.Snapshot) func(*api.Task) bool {
 // are settled, and skipping them here keeps the check outside the store lock.
 func (o *orchestrator) settled(s *store.Snapshot, t *api.Task) bool {
 	started := t.GetDesiredState() == api.TaskState_RUNNING && t.GetNodeId() != "" && !ended(t)
-	if !started || model.Outgoing(t) || model.Disconnected(t) || stranded(t) {
+	if !started || state.Outgoing(t) || model.Disconnected(t) || stranded(t) {
 		return false
 	}
 	node, _ := s.Nodes.Get(t.GetNodeId())

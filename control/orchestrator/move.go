@@ -126,7 +126,7 @@ func (p *planner) advanceMove(s *slot) {
 			giveUp("node " + state.NodeName(p.nodeOf(next)) + " cannot run its replacement: " + next.GetStatus().GetErr())
 		}
 	case slotMoving:
-		overlaps := p.moveOverlaps(s.svc, old) || model.Replaces(next) != ""
+		overlaps := p.moveOverlaps(s.svc, old) || state.Replaces(next) != ""
 		if overlaps && heldBack(next) {
 			p.startWhenDue(s, next)
 		}
@@ -154,7 +154,7 @@ func (p *planner) nodeName(id string) string {
 func outlastsDrain(t *api.Task) bool { return ready(t) && t.GetDesiredState() == api.TaskState_RUNNING }
 
 // hasToMove reports whether a drain or rebalance has marked t, and has yet to stop it.
-func hasToMove(t *api.Task) bool { return wanted(t) && model.Moving(t) }
+func hasToMove(t *api.Task) bool { return wanted(t) && state.Moving(t) }
 
 // draining reports whether a drain is moving t, or has moved it.
 func draining(t *api.Task) bool {
@@ -180,7 +180,7 @@ func (p *planner) noticeDrain(t *api.Task) {
 
 // moveKeys marks the services whose moves a change of one of service's tasks can unblock.
 func (o *orchestrator) moveKeys(service string, prev, cur *api.Task, dirty func(key)) {
-	if o.view.moving[service] > 0 || model.Moving(prev) {
+	if o.view.moving[service] > 0 || state.Moving(prev) {
 		dirty(key{aspect: aspectMove, id: service})
 	}
 	if len(o.view.moving) > 0 && justEnded(prev, cur) {

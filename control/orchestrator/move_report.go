@@ -108,12 +108,12 @@ func (r *MoveReporter) outcome(svc *api.Service, t *api.Task) (skep.TaskMove_Sta
 	last := lastOccupant(tasks)
 	// A later task of the slot on the same node means that t belongs to an earlier drain.
 	cameBack := func(o *api.Task) bool {
-		return o.GetNodeId() == t.GetNodeId() && model.ByCreation(o, t) > 0 && model.Moving(o)
+		return o.GetNodeId() == t.GetNodeId() && model.ByCreation(o, t) > 0 && state.Moving(o)
 	}
 	finished := last != t && ranToCompletion(svc, last)
 	switch {
 	case at.pinned(), last == nil, finished, slices.ContainsFunc(tasks, r.p.serving), slices.ContainsFunc(tasks, cameBack):
-		return skep.TaskMove_DONE, model.WhyStopped(t)
+		return skep.TaskMove_DONE, state.StopText(t)
 	case !wanted(last):
 		return skep.TaskMove_UNREPLACED, "the restart policy allows no replacement"
 	case last == t:
@@ -153,7 +153,7 @@ func (r *MoveReporter) Immovable(svc *api.Service, localData bool) string {
 	for t := range p.s.TasksOf(svc.GetId()) {
 		switch {
 		case !wanted(t):
-		case model.Moving(t), drained(p.nodeOf(t)):
+		case state.Moving(t), drained(p.nodeOf(t)):
 			return "its tasks are being moved already"
 		case !p.serving(t):
 			return "not all of its tasks are running"
@@ -162,7 +162,7 @@ func (r *MoveReporter) Immovable(svc *api.Service, localData bool) string {
 		case p.irreplaceable(t):
 			return "its tasks hold a cluster volume or static address that a replacement cannot get until they stop"
 		case !p.moveOverlaps(svc, t) && replicas <= model.MinAvailable(svc, replicas):
-			return "it is stop-first, and " + model.MinAvailableLabel + " lets no replica stop"
+			return "it is stop-first, and " + state.MinAvailableLabel + " lets no replica stop"
 		}
 	}
 	if claims.Holds(p.s, svc) && len(claims.Group(claims.Project(p.s, svc), svc)) > 0 {

@@ -83,7 +83,7 @@ func labelRestart(svc *api.Service, t, last *api.Task, rule specRule) {
 		state.SetTries(t, tries)
 	}
 	continuesUpdate := rule == specWhilePaused || rule == specCurrent && model.Updating(svc)
-	if id := model.Replaces(last); id != "" && continuesUpdate {
+	if id := state.Replaces(last); id != "" && continuesUpdate {
 		state.SetReplaces(t, id)
 	}
 }
@@ -95,7 +95,7 @@ func (s *slot) lostToShrinking() *api.Task {
 	last := lastOccupant(placed)
 	candidates := []*api.Task{incumbent(s.svc, placed), last}
 	if !seenRunning(last) { // last may be an attempt of an update that was superseded
-		candidates = append(candidates, taskWithID(placed, model.Replaces(last)))
+		candidates = append(candidates, taskWithID(placed, state.Replaces(last)))
 	}
 	candidates = append(candidates, newestWith(placed, seenRunning)) // or one of several attempts
 	for _, t := range candidates {

@@ -124,9 +124,9 @@ func failedToReplace(svc *api.Service, next, old *api.Task) bool {
 	}
 	stop := state.StopOf(old)
 	onlyStaged := state.StagedFor(next) == old.GetId() && !seenRunning(next) && !stop.ByUpdate()
-	exitedFirst := model.Replaces(next) == old.GetId() && model.ExitedDuringUpdate(svc, next) && stop.Code != state.StopUpdated
+	exitedFirst := state.Replaces(next) == old.GetId() && model.ExitedDuringUpdate(svc, next) && stop.Code != state.StopUpdated
 	wait := state.WaitOf(next)
 	turnedAway := wait.Refused || wait.Late && wait.ByLeader() && !wait.Data
-	neverServed := model.Replaces(next) == old.GetId() && turnedAway && !stop.ByUpdate()
+	neverServed := state.Replaces(next) == old.GetId() && turnedAway && !stop.ByUpdate()
 	return onlyStaged || exitedFirst || neverServed
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"skep/api"
+	"skep/internal/state"
 	"skep/model"
 )
 
@@ -74,7 +75,7 @@ func whyLeaves(t *api.Task, n *api.Node) leaveReason {
 		return leavesForDrain
 	case drained(n):
 		return awaitsDrain
-	case model.Moving(t):
+	case state.Moving(t):
 		return leavesForRebalance
 	}
 	return stays

@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skep/api"
+	"skep/internal/state"
 	"skep/internal/workload/fit"
 	"skep/model"
 )
@@ -24,7 +25,7 @@ func assigned(t *api.Task) bool { return t.GetStatus().GetState() >= api.TaskSta
 // unplaceable reports whether the allocator or scheduler has tried t and found no capacity.
 func unplaceable(t *api.Task) bool { return !assigned(t) && t.GetStatus().GetErr() != "" }
 
-// displaced returns the value of model.ReplacesLabel for the task that an update creates in a slot.
+// displaced returns the value of state.ReplacesLabel for the task that an update creates in a slot.
 func (p *planner) displaced(svc *api.Service, tasks []*api.Task) string {
 	good, inherited := svc.GetPreviousSpec().GetTask(), ""
 	for _, t := range tasks {
@@ -34,7 +35,7 @@ func (p *planner) displaced(svc *api.Service, tasks []*api.Task) string {
 			return t.GetId()
 		case model.RollingBack(svc):
 		case !proto.Equal(t.GetSpec().GetPlacement(), good.GetPlacement()), !proto.Equal(t.GetSpec().GetResources(), good.GetResources()):
-			inherited = model.Replaces(t) // a superseded update caused this shortage
+			inherited = state.Replaces(t) // a superseded update caused this shortage
 		}
 	}
 	return inherited
@@ -43,12 +44,12 @@ func (p *planner) displaced(svc *api.Service, tasks []*api.Task) string {
 // isSpare reports whether the update created t without displacing an assigned task. before is the preceding task of
 // the slot, or nil, and earlier is the evidence up to that task.
 func (s *updateSlot) isSpare(t, before *api.Task, earlier *evidence) bool {
-	if id := model.Replaces(t); id != "" {
+	if id := state.Replaces(t); id != "" {
 		// A task whose node is drained or down would have lost its place anyway.
 		displaced := taskWithID(s.tasks, id)
 		return draining(displaced) || fit.Staged(t) && model.Disconnected(displaced)
 	}
-	// An older manager does not set model.ReplacesLabel, so the preceding task decides.
+	// An older manager does not set state.ReplacesLabel, so the preceding task decides.
 	switch end := endingOf(s.svc, before); {
 	case model.Disconnected(before):
 		return true

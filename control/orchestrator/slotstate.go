@@ -119,7 +119,7 @@ func (p *planner) stateOf(s *slot) slotState {
 		return outage
 	}
 	if len(s.live) == 1 {
-		if model.Outgoing(s.best()) {
+		if state.Outgoing(s.best()) {
 			return slotHandoverAbandoned
 		}
 		return p.taskState(s)
@@ -127,7 +127,7 @@ func (p *planner) stateOf(s *slot) slotState {
 	switch {
 	case s.staged() && p.serving(s.oldest()):
 		return p.stagingState(s)
-	case model.Moving(s.oldest()) && !s.pinned():
+	case state.Moving(s.oldest()) && !s.pinned():
 		return p.moveState(s)
 	case !p.handoverPending(s.svc, s.best(), s.ranked[1]):
 		return slotDuplicated

@@ -7,7 +7,7 @@ import (
 	"skep/model"
 )
 
-// setOutgoing sets or clears model.OutgoingLabel on t.
+// setOutgoing sets or clears state.OutgoingLabel on t.
 func (p *planner) setOutgoing(t *api.Task, outgoing bool) {
 	t = model.Shallow(t)
 	state.SetOutgoing(t, outgoing)
@@ -66,7 +66,7 @@ func changesRoom(prev, cur *api.Task) bool {
 // requeueHandovers queues the slots whose old task may now be the only obstacle on the node with its data.
 func (p *planner) requeueHandovers(node string) {
 	for t := range p.s.TasksOn(node) {
-		if wanted(t) && model.Outgoing(t) {
+		if wanted(t) && state.Outgoing(t) {
 			p.out.Again(key{aspect: aspectSlot, id: t.GetServiceId(), slot: p.view.slotOf(t)})
 		}
 	}

@@ -249,7 +249,7 @@ func (p *planner) setUpdateStatus(svc *api.Service, next api.UpdateStatus_Update
 	p.out.Update(svc)
 }
 
-// recordStartTimes sets model.RanLabel on new running tasks. It returns false if the step filled up.
+// recordStartTimes sets state.RanLabel on new running tasks. It returns false if the step filled up.
 func (u *updater) recordStartTimes() bool {
 	for _, at := range slices.SortedFunc(maps.Keys(u.r.unrecorded), slotID.compare) {
 		for _, t := range u.r.slots[at].evidence.unrecorded {

@@ -12,7 +12,7 @@
 //
 // The gossip and IPsec subsystems have three keys each. Every period, the oldest key of
 // each is replaced; Docker Engines can follow only one such step at a time. A Resource of
-// kind KeysKind records when that last happened.
+// kind state.NetworkKeysKind records when that last happened.
 //
 // # Root CA
 //

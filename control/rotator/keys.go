@@ -15,10 +15,6 @@ import (
 )
 
 const (
-	// KeysKind is the kind and ID of the resource whose Timestamp payload records the last
-	// network key rotation. SwarmKit's Cluster message has no field for it.
-	KeysKind = state.NetworkKeysKind
-
 	keyPeriod        = 12 * time.Hour
 	keysPerSubsystem = 3
 	keySize          = 16 // AES-128
@@ -55,7 +51,7 @@ func (k Keys) Loop() loop.Loop[string] {
 					dirty(k.ClusterID)
 				}
 			case *api.Resource:
-				if o.GetId() == KeysKind {
+				if o.GetId() == state.NetworkKeysKind {
 					dirty(k.ClusterID)
 				}
 			}
@@ -75,7 +71,7 @@ func (k Keys) plan(env *loop.Env, s *store.Snapshot, ids []string, out *loop.Pla
 			out.Again(id)
 			continue
 		}
-		record, known := s.Resources.Get(KeysKind)
+		record, known := s.Resources.Get(state.NetworkKeysKind)
 		changed, readable := state.KeyRotationOf(record)
 		complete := complete(cluster)
 		if complete && readable && !env.Now.Before(changed.Add(k.Period)) || !complete {
@@ -103,7 +99,7 @@ func complete(c *api.Cluster) bool {
 	return !slices.ContainsFunc(keySubsystems(), func(subsystem string) bool { return count[subsystem] < keysPerSubsystem })
 }
 
-// recordRotation stores the current time in the KeysKind resource.
+// recordRotation stores the current time in the state.NetworkKeysKind resource.
 func recordRotation(env *loop.Env, record *api.Resource, known bool, out *loop.Plan[string]) {
 	next, err := state.KeyRotationResource(env.Now)
 	if err != nil {

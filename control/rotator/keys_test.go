@@ -12,6 +12,7 @@ import (
 
 	"skep/api"
 	"skep/control/rotator"
+	"skep/internal/state"
 	"skep/loop/looptest"
 	"skep/model"
 	"skep/store"
@@ -60,7 +61,7 @@ func TestNetworkKeyRotation(t *testing.T) {
 				random.broken = !random.broken
 			case "forget":
 				c.Do(t, func(tx *store.Tx) error {
-					record, _ := tx.Resources.Get(rotator.KeysKind)
+					record, _ := tx.Resources.Get(state.NetworkKeysKind)
 					return tx.Delete(record)
 				})
 			default:

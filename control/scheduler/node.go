@@ -82,12 +82,12 @@ func pending(t *api.Task) bool {
 }
 
 // leaving reports whether t is about to be replaced, and so must not affect the spread of its service.
-func leaving(t *api.Task) bool { return model.Outgoing(t) || model.Disconnected(t) }
+func leaving(t *api.Task) bool { return state.Outgoing(t) || model.Disconnected(t) }
 
 // deferred reports whether t is an unstaged replacement that competes with its predecessor for
 // resources or host ports. Scheduling it before the predecessor exits could rule out the best node.
 func deferred(t *api.Task) bool {
-	if t.GetDesiredState() != api.TaskState_READY || t.GetNodeId() != "" || model.Replaces(t) == "" || fit.Staged(t) {
+	if t.GetDesiredState() != api.TaskState_READY || t.GetNodeId() != "" || state.Replaces(t) == "" || fit.Staged(t) {
 		return false
 	}
 	needs := fit.NeedsOf(t.GetSpec(), t.GetEndpoint().GetPorts())

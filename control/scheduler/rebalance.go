@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"skep/api"
+	"skep/internal/state"
 	"skep/internal/workload/fit"
 	"skep/model"
 	"skep/store"
@@ -101,7 +102,7 @@ func (r *rebalancer) newBalance(svc *api.Service) *balance {
 	b := &balance{svc: svc, levels: model.Levels(svc.GetSpec().GetTask().GetPlacement()), movable: map[*node][]*api.Task{}}
 	for _, t := range slices.SortedFunc(r.s.TasksOf(svc.GetId()), func(a, b *api.Task) int { return cmp.Compare(a.GetSlot(), b.GetSlot()) }) {
 		n := r.byID[t.GetNodeId()]
-		if !active(t) || model.Outgoing(t) || !fit.Available(n.object) {
+		if !active(t) || state.Outgoing(t) || !fit.Available(n.object) {
 			continue
 		}
 		if b.movable[n] = append(b.movable[n], t); b.req == nil {

@@ -127,7 +127,7 @@ func TestDrainProgress(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	web, n := newService("web", 1), newNode("w1")
-	web.Spec.Annotations.Labels[model.MinAvailableLabel] = "1"
+	web.Spec.Annotations.Labels[state.MinAvailableLabel] = "1"
 	n.Spec.Availability = api.NodeSpec_DRAIN
 	task := model.WithMove(newTask(web, 1, "w1", api.TaskState_RUNNING, ""), model.Move{Deadline: time.Now().Add(time.Hour)})
 	f.create(web, n, task)

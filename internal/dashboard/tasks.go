@@ -11,6 +11,7 @@ import (
 	"skep/control/orchestrator"
 	"skep/internal/health/explain"
 	"skep/internal/observe/describe"
+	"skep/internal/state"
 	"skep/model"
 	"skep/store"
 )
@@ -71,7 +72,7 @@ func newTaskRow(
 	s *store.Snapshot, t *api.Task, moves *orchestrator.MoveReporter, earlierFailure string, redactor redactor,
 ) taskRow {
 	cause := model.TaskCause(t)
-	if cause == "" && model.Moving(t) {
+	if cause == "" && state.Moving(t) {
 		cause = moves.On(t).GetReason()
 	}
 	n, _ := s.Nodes.Get(t.GetNodeId())
@@ -95,23 +96,23 @@ func taskLink(s *store.Snapshot, t *api.Task) link {
 
 // taskBadge returns the state of a task on node n, which is nil if it has none.
 func taskBadge(t *api.Task, n *api.Node) badge {
-	switch state := t.GetStatus().GetState(); {
-	case state == api.TaskState_FAILED, state == api.TaskState_REJECTED:
-		return badge{words(state), toneBad}
-	case model.Terminal(state):
-		return badge{words(state), toneIdle}
+	switch reached := t.GetStatus().GetState(); {
+	case reached == api.TaskState_FAILED, reached == api.TaskState_REJECTED:
+		return badge{words(reached), toneBad}
+	case model.Terminal(reached):
+		return badge{words(reached), toneIdle}
 	case t.GetNodeId() != "" && model.NodeLost(n):
 		return badge{"unknown", toneWarning}
 	case !model.Wanted(t.GetDesiredState()):
 		return badge{"stopping", toneIdle}
-	case model.Moving(t):
+	case state.Moving(t):
 		return badge{"moving", toneBusy}
-	case state == api.TaskState_RUNNING:
+	case reached == api.TaskState_RUNNING:
 		return badge{"running", toneGood}
 	case t.GetStatus().GetErr() != "":
-		return badge{words(state), toneWarning}
+		return badge{words(reached), toneWarning}
 	default:
-		return badge{words(state), toneBusy}
+		return badge{words(reached), toneBusy}
 	}
 }
 

@@ -90,7 +90,8 @@ const (
 
 // Labels of other objects.
 const (
-	// ProcessLimitsLabel and ProcessSecretsLabel describe a process executor in its node's description.
+	// ProcessLimitsLabel and ProcessSecretsLabel describe a process executor in its node's description. The first is
+	// "cgroup v1", "cgroup v2", or "none: " and a reason. The second is "memory: " or "disk: ", and the directory of the secrets.
 	ProcessLimitsLabel  = "skep.process.limits"
 	ProcessSecretsLabel = "skep.process.secrets"
 	// ReadSocketLabel is the container label that managers derive from DockerAPILabel.

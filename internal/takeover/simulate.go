@@ -9,6 +9,7 @@ import (
 
 	"skep/api"
 	"skep/internal/stack/simulate"
+	"skep/internal/state"
 	"skep/model"
 	"skep/store"
 )
@@ -32,7 +33,7 @@ func elect(s *store.Snapshot) (*store.Snapshot, error) {
 func (r *Report) compare(before, after *store.Snapshot) {
 	for t := range before.Tasks.All() {
 		if next, ok := after.Tasks.Get(t.GetId()); isActive(t) && (!ok || !isActive(next)) {
-			r.Restarts = append(r.Restarts, fmt.Sprintf("%s will stop: %s", model.TaskName(t), cmp.Or(model.WhyStopped(next), "its service does not need it")))
+			r.Restarts = append(r.Restarts, fmt.Sprintf("%s will stop: %s", model.TaskName(t), cmp.Or(state.StopText(next), "its service does not need it")))
 		}
 	}
 	for t := range after.Tasks.All() {

@@ -70,12 +70,12 @@ func (c *Cluster) service(tb TB, name string, words []string) error {
 			}
 			continue
 		}
-		if label := map[string]string{"deadline": model.UpdateDeadlineLabel, "backoff": model.BackoffLabel, "strategy": model.StrategyLabel,
+		if label := map[string]string{"deadline": state.UpdateDeadlineLabel, "backoff": state.BackoffLabel, "strategy": state.StrategyLabel,
 			"schedule": state.ScheduleLabel, "timeout": state.ScheduleTimeoutLabel,
 			"local-data": state.LocalDataLabel, "compose": state.ComposeLabel, "stack": model.StackLabel,
 			"one-off": state.OneOffLabel, "default-order": state.DefaultOrderLabel,
 			"stop-delay": state.StopDelayLabel, "traefik": "traefik.enable",
-			"grace": model.DisconnectGraceLabel, "min-available": model.MinAvailableLabel, "move-deadline": model.MoveDeadlineLabel}[k]; label != "" {
+			"grace": state.DisconnectGraceLabel, "min-available": state.MinAvailableLabel, "move-deadline": state.MoveDeadlineLabel}[k]; label != "" {
 			labels := map[string]string{label: strings.ReplaceAll(v, "_", " ")}
 			for other, value := range spec.GetAnnotations().GetLabels() {
 				if other != label {

@@ -24,7 +24,7 @@ func (c *Cluster) Text() string {
 		if t.GetDesiredState() != api.TaskState_RUNNING {
 			fmt.Fprintf(&b, " → %s", t.GetDesiredState())
 		}
-		if why := model.WhyStopped(t); why != "" {
+		if why := state.StopText(t); why != "" {
 			fmt.Fprintf(&b, " (%s)", why)
 		}
 		if state.Withdrawn(t) {
@@ -33,7 +33,7 @@ func (c *Cluster) Text() string {
 		if model.Disconnected(t) {
 			b.WriteString(" (disconnected)")
 		}
-		if why := t.GetAnnotations().GetLabels()[model.MoveCancelledLabel]; why != "" {
+		if why := t.GetAnnotations().GetLabels()[state.MoveCancelledLabel]; why != "" {
 			fmt.Fprintf(&b, " (not moved: %s)", why)
 		}
 		for _, r := range t.GetAssignedGenericResources() {

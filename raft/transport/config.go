@@ -17,12 +17,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/ca"
-	"skep/internal/state"
 )
-
-// TextRemoved is the message of the NotFound error returned to a removed member. Stock
-// managers match on both the code and the text.
-const TextRemoved = state.MemberRemovedMessage
 
 const (
 	// MaxChunk is the maximum size of a snapshot chunk, in bytes.

@@ -6,6 +6,7 @@ import (
 
 	"skep/api"
 	"skep/ca"
+	"skep/internal/state"
 	"skep/model"
 	"skep/store"
 )
@@ -162,7 +163,7 @@ func (s *Server) rotateTokens(c *api.Cluster, rotation *api.KeyRotation) error {
 // clusterResponse returns c with keys redacted, removed nodes listed and defaults
 // filled in.
 func clusterResponse(head *store.Snapshot, c *api.Cluster) *api.Cluster {
-	shown := model.WithRemovedNodes(model.RedactCluster(c), head.ResourcesOf(model.RemovedNodeKind))
+	shown := model.WithRemovedNodes(model.RedactCluster(c), head.ResourcesOf(state.RemovedNodeKind))
 	if len(shown.DefaultAddressPool) == 0 {
 		shown.DefaultAddressPool = []string{model.DefaultAddressPool}
 	}

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"skep/api"
+	"skep/internal/state"
 	"skep/model"
 	"skep/store"
 )
@@ -21,7 +22,7 @@ func (s *Server) CreateExtension(ctx context.Context, r *api.CreateExtensionRequ
 			return nil, model.Errorf(model.Exists, "extension %q has the name of a built-in kind; choose another name", name)
 		}
 	}
-	if model.InternalKind(name) {
+	if state.Reserved(name) {
 		return nil, model.Errorf(model.Invalid, "extension name %.80q is reserved; choose another name", name)
 	}
 	extension := &api.Extension{Id: s.newID(), Annotations: r.GetAnnotations(), Description: r.GetDescription()}
@@ -47,7 +48,7 @@ func (s *Server) GetExtension(_ context.Context, r *api.GetExtensionRequest) (*a
 func (s *Server) RemoveExtension(ctx context.Context, r *api.RemoveExtensionRequest) (*api.RemoveExtensionResponse, error) {
 	err := remove(ctx, s, r.GetExtensionId(), func(tx *store.Tx, extension *api.Extension) error {
 		name := extension.GetAnnotations().GetName()
-		if model.InternalKind(name) {
+		if state.Reserved(name) {
 			return model.Errorf(model.Invalid, "extension %.80q is managed by the swarm: it cannot be removed; only remove extensions that you created", name)
 		}
 		var users []string

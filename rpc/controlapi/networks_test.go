@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"skep/api"
+	"skep/internal/state"
 	"skep/model"
 	"skep/rpc/controlapi"
 )
@@ -18,7 +19,7 @@ func TestEncryptedNetworkNeedsKernelSupport(t *testing.T) {
 	}{
 		"encrypted": {map[string]string{"encrypted": ""}, nil, true},
 		"plain":     {map[string]string{"encrypted": "false"}, nil, false},
-		"elsewhere": {map[string]string{"encrypted": "true"}, map[string]string{model.EncryptionLabel: "unchecked"}, false},
+		"elsewhere": {map[string]string{"encrypted": "true"}, map[string]string{state.EncryptionLabel: "unchecked"}, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -9,6 +9,7 @@ import (
 
 	"skep/api"
 	"skep/ca"
+	"skep/internal/state"
 	"skep/internal/state/collection"
 	"skep/internal/state/pair"
 	"skep/model"
@@ -114,7 +115,7 @@ func revokeCertificate(tx *store.Tx, n *api.Node) error {
 	}
 	if _, taken := tx.Resources.Named(n.GetId()); taken {
 		// A user's resource has this name. Removed nodes are looked up by ID anyway.
-		removed.Annotations.Name = model.RemovedNodeKind + "." + n.GetId()
+		removed.Annotations.Name = state.RemovedNodeKind + "." + n.GetId()
 	}
 	if _, known := tx.Resources.Get(n.GetId()); known {
 		return nil

@@ -16,6 +16,7 @@ import (
 
 	"skep/api"
 	"skep/ca"
+	"skep/internal/state"
 	"skep/model"
 	"skep/rpc"
 	"skep/store"
@@ -191,7 +192,7 @@ func TestInternalResourcesAreReadOnly(t *testing.T) {
 		t.Fatal(err)
 	}
 	before := stateOf(s)
-	extension, _ := s.Read().Extensions.Named(model.RemovedNodeKind)
+	extension, _ := s.Read().Extensions.Named(state.RemovedNodeKind)
 	for method, request := range map[string]string{
 		"CreateResource":  `annotations { name: "x" } kind: "skep.removed-node"`,
 		"UpdateResource":  `resource_id: "n" resource_version { index: 2 } annotations { name: "n" }`,

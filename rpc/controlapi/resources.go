@@ -44,7 +44,7 @@ func (s *Server) GetResource(_ context.Context, r *api.GetResourceRequest) (*api
 
 // checkUserKind rejects writes to resources of internal kinds.
 func checkUserKind(kind, name string) error {
-	if model.InternalKind(kind) {
+	if state.Reserved(kind) {
 		return model.Errorf(model.Invalid, "resource %.80q of kind %q is managed by the swarm: it is read-only; use a kind of your own", name, kind)
 	}
 	return nil
@@ -59,7 +59,7 @@ func (s *Server) ListResources(_ context.Context, r *api.ListResourcesRequest) (
 		candidates = snapshot.ResourcesOf(f.GetKind())
 	}
 	resources := list(candidates, func(o *api.Resource) bool {
-		return (f.GetKind() != "" || !model.InternalKind(o.GetKind())) &&
+		return (f.GetKind() != "" || !state.Reserved(o.GetKind())) &&
 			matchAny(f, o.GetId(), o.GetAnnotations().GetName(), o.GetAnnotations().GetLabels())
 	})
 	for i, o := range resources {

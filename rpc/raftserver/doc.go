@@ -6,7 +6,7 @@
 //
 //   - A message is accepted only on a direct connection whose certificate matches the sender's
 //     raft ID. Every batch and chunk is checked, so removing a member cuts off its open streams.
-//   - A removed member gets NotFound with transport.TextRemoved, even after its demotion. Any
+//   - A removed member gets NotFound with state.MemberRemovedMessage, even after its demotion. Any
 //     other worker, and a caller using another member's ID, gets PermissionDenied.
 //   - Misaddressed messages, votes from unknown members, proposals and raft-internal messages are
 //     counted and dropped without an error.

@@ -23,6 +23,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/ca"
+	"skep/internal/state"
 	"skep/internal/testing/badinput"
 	"skep/model"
 	"skep/raft/transport"
@@ -155,7 +156,7 @@ func TestSenderIsAuthenticated(t *testing.T) {
 				if code := codeOf(err); code != test.code || (len(member.got) == 1) != test.taken {
 					t.Errorf("%s: %v, %d messages taken", way, err, len(member.got))
 				}
-				if code := codeOf(err); code == codes.NotFound && err.Error() != transport.TextRemoved {
+				if code := codeOf(err); code == codes.NotFound && err.Error() != state.MemberRemovedMessage {
 					t.Errorf("%s: unexpected error text %q", way, err)
 				}
 				if test.reason != "" && counted(t, registry, test.reason) == 0 {

@@ -27,7 +27,7 @@ const (
 type Member interface {
 	// ID returns the member's raft ID.
 	ID() uint64
-	// Step delivers a peer's message. It returns a NotFound error with the text transport.TextRemoved
+	// Step delivers a peer's message. It returns a NotFound error with the text state.MemberRemovedMessage
 	// if the sender was removed.
 	Step(ctx context.Context, m *raftpb.Message) error
 	// Meet registers a leader that is not in the local membership yet, so that it can be replied to.

@@ -10,8 +10,8 @@ import (
 
 	"skep/api"
 	"skep/ca"
+	"skep/internal/state"
 	"skep/model"
-	"skep/raft/transport"
 	"skep/rpc"
 )
 
@@ -73,7 +73,7 @@ func (s *Raft) sender(ctx context.Context, from uint64) (sender, error) {
 	}
 	if s.Removed != nil && slices.Contains(s.Removed(), from) {
 		s.Metrics.rejected(removed)
-		return sender{}, model.Errorf(model.NotFound, transport.TextRemoved)
+		return sender{}, model.Errorf(model.NotFound, state.MemberRemovedMessage)
 	}
 	if caller.Is(ca.WorkerOU) { // a demoted manager, which is authorized only to get the answer above
 		s.Metrics.rejected(mismatch)

@@ -15,6 +15,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/state"
 	"skep/model"
 	"skep/rpc/watchapi"
 	"skep/store"
@@ -113,10 +114,10 @@ func TestEventsReportTransitionsWithCauses(t *testing.T) {
 			n.Status, n.Spec.Availability = &api.NodeStatus{State: api.NodeStatus_DOWN, Message: "heartbeat failure"}, api.NodeSpec_DRAIN
 		})
 		change(t, s, "t", func(t *api.Task) {
-			t.Annotations = &api.Annotations{Labels: map[string]string{model.DisconnectedLabel: "2000-01-01T00:00:00Z"}}
+			t.Annotations = &api.Annotations{Labels: map[string]string{state.DisconnectedLabel: "2000-01-01T00:00:00Z"}}
 		})
 		change(t, s, "t", func(t *api.Task) {
-			t.DesiredState, t.Annotations = api.TaskState_SHUTDOWN, &api.Annotations{Labels: map[string]string{model.StoppedLabel: "drained"}}
+			t.DesiredState, t.Annotations = api.TaskState_SHUTDOWN, &api.Annotations{Labels: map[string]string{state.StoppedLabel: "drained"}}
 		})
 		change(t, s, "t", func(t *api.Task) { t.Status.State = api.TaskState_SHUTDOWN })
 		r.want("NODE one >joined", "TASK t >new", "TASK t new>pending", "TASK t pending>pending no suitable node", "TASK t one pending>running",

@@ -16,12 +16,6 @@ import (
 )
 
 // Engine labels that describe the node's support for process tasks.
-const (
-	// LabelLimits is "cgroup v1", "cgroup v2", or "none: " and a reason.
-	LabelLimits = state.ProcessLimitsLabel
-	// LabelSecrets is "memory: " or "disk: ", followed by the directory that holds secrets.
-	LabelSecrets = state.ProcessSecretsLabel
-)
 
 // Describe implements exec.Executor.
 func (e *Executor) Describe(context.Context) (*api.NodeDescription, error) {
@@ -54,8 +48,8 @@ func (e *Executor) Describe(context.Context) (*api.NodeDescription, error) {
 		Engine: &api.EngineDescription{
 			EngineVersion: e.config.Version,
 			Labels: map[string]string{
-				LabelLimits:  e.limiter.note,
-				LabelSecrets: e.secretsNote(),
+				state.ProcessLimitsLabel:  e.limiter.note,
+				state.ProcessSecretsLabel: e.secretsNote(),
 			},
 			Plugins: []*api.PluginDescription{{Type: "Runtime", Name: kind}},
 		},

@@ -16,6 +16,7 @@ import (
 	"skep/agent/exec/process"
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/state"
 )
 
 func TestTaskEnvironment(t *testing.T) {
@@ -133,7 +134,7 @@ func TestSecretAndConfigFiles(t *testing.T) {
 		secrets := directoryOf(t, output, "/secrets")
 		if description, err := m.open(t).Describe(t.Context()); err != nil {
 			t.Fatal(err)
-		} else if label := description.GetEngine().GetLabels()[process.LabelSecrets]; where == "in memory" && strings.HasPrefix(label, "memory: ") && strings.HasPrefix(secrets, m.config.Dir) {
+		} else if label := description.GetEngine().GetLabels()[state.ProcessSecretsLabel]; where == "in memory" && strings.HasPrefix(label, "memory: ") && strings.HasPrefix(secrets, m.config.Dir) {
 			t.Errorf("secrets are in %s, but the node reports %q", secrets, label)
 		}
 		if err := c.Shutdown(t.Context()); err != nil {
@@ -388,7 +389,7 @@ func TestDescribe(t *testing.T) {
 	if len(plugins) != 1 || plugins[0].GetType() != "Runtime" || plugins[0].GetName() != "process" {
 		t.Errorf("plugins: got %v, want Runtime process", plugins)
 	}
-	for _, label := range []string{process.LabelLimits, process.LabelSecrets} {
+	for _, label := range []string{state.ProcessLimitsLabel, state.ProcessSecretsLabel} {
 		if description.GetEngine().GetLabels()[label] == "" {
 			t.Errorf("label %s is missing: %v", label, description.GetEngine().GetLabels())
 		}

@@ -15,7 +15,7 @@ import (
 // limiter applies resource limits through cgroups.
 type limiter struct {
 	hierarchies []hierarchy
-	// note is the value of LabelLimits.
+	// note is the value of state.ProcessLimitsLabel.
 	note string
 }
 

@@ -13,8 +13,8 @@ import (
 
 	"skep/agent/exec"
 	"skep/agent/exec/exectest"
-	"skep/agent/exec/process"
 	"skep/api"
+	"skep/internal/state"
 	"skep/internal/testing/testhost"
 )
 
@@ -30,7 +30,7 @@ func TestMemoryLimit(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	note := description.GetEngine().GetLabels()[process.LabelLimits]
+	note := description.GetEngine().GetLabels()[state.ProcessLimitsLabel]
 	t.Log("limits:", note)
 
 	limited := func(workload ...string) exec.Controller {
@@ -48,7 +48,7 @@ func TestMemoryLimit(t *testing.T) {
 	case strings.HasPrefix(note, "cgroup v"):
 		wantExit(t, limited("hog").Wait(t.Context()), 137, "out of memory")
 	case !strings.HasPrefix(note, "none: "):
-		t.Errorf("label %s is %q, want a version of cgroups or a reason", process.LabelLimits, note)
+		t.Errorf("label %s is %q, want a version of cgroups or a reason", state.ProcessLimitsLabel, note)
 	}
 }
 

@@ -15,6 +15,7 @@ import (
 	"skep/agent/exec/process"
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/state"
 	"skep/internal/testing/testhost"
 )
 
@@ -106,7 +107,7 @@ func TestSecretsPreferRun(t *testing.T) {
 		t.Fatal(err)
 	}
 	description, err := newMachine(t).open(t).Describe(t.Context())
-	if got := description.GetEngine().GetLabels()[process.LabelSecrets]; got != "memory: /run" {
+	if got := description.GetEngine().GetLabels()[state.ProcessSecretsLabel]; got != "memory: /run" {
 		t.Errorf("got %q, %v", got, err)
 	}
 }

@@ -12,6 +12,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/state"
 	"skep/model"
 	"skep/store"
 )
@@ -75,7 +76,7 @@ func TestStoreHoldsOnlyAReservedHash(t *testing.T) {
 	if secret := strings.TrimPrefix(r.Token, Prefix+r.Info.Id+"-"); strings.Contains(prototext.Format(stored), secret) {
 		t.Errorf("the secret is stored: %v", stored)
 	}
-	if !model.InternalKind(stored.GetKind()) {
+	if !state.Reserved(stored.GetKind()) {
 		t.Errorf("clients can write resources of kind %q", stored.GetKind())
 	}
 }

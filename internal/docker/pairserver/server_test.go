@@ -8,6 +8,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/state"
 	"skep/internal/state/pair"
 	"skep/model"
 	"skep/rpc/insight"
@@ -237,7 +238,7 @@ func TestSocketRedirectFollowsTheVerifiedRole(t *testing.T) {
 		expect := func(role api.NodeRole, mount, reason string) {
 			c.Helper()
 			old, _ := c.store.Read().Tasks.Get(proxy.Id)
-			c.equal("stop reason", model.WhyStopped(old), reason)
+			c.equal("stop reason", state.StopText(old), reason)
 			proxy = c.task("proxy")
 			c.equal("placement role", pair.Role(c.stored("e2")), role)
 			c.equal("sent mount", c.sentMount(proxy), mount)

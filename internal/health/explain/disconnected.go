@@ -11,9 +11,9 @@ import (
 	"skep/api/skep"
 	"skep/control/orchestrator"
 	"skep/internal/placement"
+	"skep/internal/state"
 	"skep/internal/state/pair"
 	"skep/internal/volumes/claims"
-	"skep/model"
 	"skep/store"
 )
 
@@ -36,7 +36,7 @@ func explainDisconnected(now time.Time, s *store.Snapshot, x *claims.Index, t *a
 		e.Verdict += "The service waits for that node, because " + tie.Cause() + "."
 		e.Next = howToGoOn(now, s, tie)
 	case at.After(now):
-		e.Verdict += fmt.Sprintf("The task is replaced in %s unless the node returns (%s).", at.Sub(now).Round(time.Second), model.DisconnectGraceLabel)
+		e.Verdict += fmt.Sprintf("The task is replaced in %s unless the node returns (%s).", at.Sub(now).Round(time.Second), state.DisconnectGraceLabel)
 		if machines := slices.Collect(pair.Machines(s.Nodes.Get, s.Nodes.All())); len(machines) > 1 {
 			e.Next += fmt.Sprintf(", or replace its tasks now with 'swarmctl node drain %s'", nodeRefOf(s, t))
 		}

@@ -11,6 +11,7 @@ import (
 	"skep/control/scheduler"
 	"skep/internal/health/status"
 	"skep/internal/jobs/schedule"
+	"skep/internal/state"
 	"skep/model"
 	"skep/store"
 )
@@ -81,9 +82,9 @@ func Counts(svc *api.Service, c *skep.ServiceConvergence) string {
 func NotRunning(s *store.Snapshot, svc *api.Service) []*api.Task {
 	tasks := exitedServers(s, svc)
 	for t := range s.TasksOf(svc.GetId()) {
-		state := t.GetStatus().GetState()
-		runs := state == api.TaskState_RUNNING && !model.Disconnected(t) && !model.Moving(t) && !onlySeemsToRun(s, t)
-		finishedJob := state == api.TaskState_COMPLETE && model.Job(svc.GetSpec())
+		reached := t.GetStatus().GetState()
+		runs := reached == api.TaskState_RUNNING && !model.Disconnected(t) && !state.Moving(t) && !onlySeemsToRun(s, t)
+		finishedJob := reached == api.TaskState_COMPLETE && model.Job(svc.GetSpec())
 		fine := runs || finishedJob
 		if model.Wanted(t.GetDesiredState()) && !fine || orchestrator.GivenUp(s, t) {
 			tasks = append(tasks, t)

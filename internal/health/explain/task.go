@@ -117,7 +117,7 @@ func explainEnd(now time.Time, s *store.Snapshot, t *api.Task, e *skep.TaskExpla
 	name := store.NameOf(svc)
 	restartsAlways := svc.GetSpec().GetTask().GetRestart() == nil || svc.Spec.Task.Restart.Condition == api.RestartPolicy_ANY
 	finished := t.GetStatus().GetState() == api.TaskState_COMPLETE && !restartsAlways && !state.Unhealthy(t)
-	failed := !finished && model.WhyStopped(t) == ""
+	failed := !finished && state.StopText(t) == ""
 	e.Cause, e.Verdict = skep.TaskExplanation_ENDED, fmt.Sprintf("The task has exited: %s.", outcome(attempt(t)))
 	switch {
 	case failed && model.UpdatePaused(svc) && t.GetSpecVersion().GetIndex() == svc.GetSpecVersion().GetIndex():

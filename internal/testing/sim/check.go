@@ -160,7 +160,7 @@ func difference(prev, cur *store.Snapshot) string {
 
 func brief(t *api.Task) string {
 	return fmt.Sprintf("%s → %s on %q at %s (%s)", t.GetStatus().GetState(), t.GetDesiredState(), t.GetNodeId(),
-		looptest.Addresses(t.GetNetworks()), model.WhyStopped(t))
+		looptest.Addresses(t.GetNetworks()), state.StopText(t))
 }
 
 // checkSlots checks the slot count and history of a service.

@@ -10,7 +10,7 @@ import (
 	"skep/api/skep"
 	"skep/control/orchestrator"
 	"skep/control/scheduler"
-	"skep/model"
+	"skep/internal/state"
 )
 
 func (s *scenario) expectRunning(running string) {
@@ -31,7 +31,7 @@ func (s *scenario) rebalance(singles bool) int {
 
 // stops counts the tasks whose stop reason ends with suffix.
 func (s *scenario) stops(suffix string) int {
-	return len(slices.DeleteFunc(s.Tasks(), func(t *api.Task) bool { return !strings.HasSuffix(model.WhyStopped(t), suffix) }))
+	return len(slices.DeleteFunc(s.Tasks(), func(t *api.Task) bool { return !strings.HasSuffix(state.StopText(t), suffix) }))
 }
 
 func TestDrainPaceAcrossLeaderChanges(t *testing.T) {
@@ -165,7 +165,7 @@ func TestActivatingNodeEndsDrain(t *testing.T) {
 	s.Wait(time.Hour)
 	s.do("lead", 1)
 	s.expectStatus(skep.ServiceConvergence_CONVERGED)
-	s.check(len(s.Tasks()) == 1 && len(s.started) == 1 && !model.Moving(s.Tasks()[0]), "the drain left a trace")
+	s.check(len(s.Tasks()) == 1 && len(s.started) == 1 && !state.Moving(s.Tasks()[0]), "the drain left a trace")
 }
 
 func TestDrainRetriesFailedReplacementAfterDelay(t *testing.T) {

@@ -345,7 +345,7 @@ func TestUpdateOfOlderLeaderStopsAtShortage(t *testing.T) {
 	s.Do(t, func(tx *store.Tx) error {
 		task, _ := tx.Tasks.Get("t3")
 		task = model.Shallow(task)
-		task.Annotations = nil // older managers do not set model.ReplacesLabel, and stop the old task at once
+		task.Annotations = nil // older managers do not set state.ReplacesLabel, and stop the old task at once
 		old, _ := tx.Tasks.Get("t1")
 		old = model.Shallow(old)
 		old.Annotations = nil

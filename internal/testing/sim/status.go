@@ -7,6 +7,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/control/orchestrator"
+	"skep/internal/state"
 	"skep/model"
 	"skep/store"
 )
@@ -22,8 +23,8 @@ func (w *world) checkStatus(s *store.Snapshot, svc *api.Service) {
 	busy, starting, stopping := model.Updating(svc), false, false
 	for t := range s.TasksOf(svc.GetId()) {
 		steady := runs(t) && t.GetDesiredState() == api.TaskState_RUNNING
-		busy = busy || wanted(t) && model.Moving(t) || wanted(t) && !steady && !completed(t) || !ended(t) && !steady
-		starting = starting || live(t) && (!runs(t) || model.Moving(t)) && t.GetSlot() > 0
+		busy = busy || wanted(t) && state.Moving(t) || wanted(t) && !steady && !completed(t) || !ended(t) && !steady
+		starting = starting || live(t) && (!runs(t) || state.Moving(t)) && t.GetSlot() > 0
 		stopping = stopping || !wanted(t) && w.executes(t) && !onLostNode(s, t)
 	}
 	switch c := w.statusOf(s, svc); {

@@ -15,6 +15,7 @@ import (
 	"skep/agent/exec/fake"
 	"skep/api"
 	"skep/client"
+	"skep/internal/state"
 	"skep/internal/testing/testcluster"
 	"skep/model"
 )
@@ -215,7 +216,7 @@ func TestCrashLoopIsBounded(t *testing.T) {
 			}
 			spec := containerService("crash", replicas, "node.role==worker")
 			if backoff != "" {
-				spec.Annotations.Labels = map[string]string{model.BackoffLabel: backoff}
+				spec.Annotations.Labels = map[string]string{state.BackoffLabel: backoff}
 			}
 			index, end := raftHealth(c).GetCommitIndex(), time.Now().Add(duration)
 			r, err := c.Control("m1").CreateService(t.Context(), &api.CreateServiceRequest{Spec: spec})

@@ -11,6 +11,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/state"
 	"skep/internal/state/collection"
 	"skep/internal/state/revision"
 	"skep/internal/volumes/claims"
@@ -292,7 +293,7 @@ func TestDrainsFollowDependsOn(t *testing.T) {
 		o.Do(o, func(tx *store.Tx) error {
 			app, _ := tx.Services.Get("app")
 			app = proto.CloneOf(app)
-			app.Spec.Annotations.Labels[model.MinAvailableLabel] = "1"
+			app.Spec.Annotations.Labels[state.MinAvailableLabel] = "1"
 			return tx.Update(app)
 		})
 		drain(o, o.a)
