@@ -26,9 +26,9 @@ import (
 	"skep/ca"
 	"skep/internal/sys/version"
 	"skep/internal/testing/inproc"
+	"skep/manager/controlapi"
 	"skep/model"
 	"skep/rpc"
-	"skep/rpc/controlapi"
 	"skep/rpc/insight"
 	"skep/store"
 )

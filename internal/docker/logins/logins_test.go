@@ -17,8 +17,8 @@ import (
 	"skep/internal/docker/logins"
 	"skep/internal/docker/registry"
 	"skep/internal/testing/fakeregistry"
+	"skep/manager/controlapi"
 	"skep/model"
-	"skep/rpc/controlapi"
 	"skep/store"
 )
 

@@ -23,9 +23,9 @@ import (
 	"skep/internal/state/pair"
 	"skep/internal/testing/inproc"
 	"skep/loop"
+	"skep/manager/controlapi"
 	"skep/model"
 	"skep/rpc"
-	"skep/rpc/controlapi"
 	"skep/rpc/dispatcher"
 	"skep/store"
 )

@@ -17,8 +17,8 @@ import (
 	"skep/internal/state"
 	"skep/internal/state/collection"
 	"skep/loop/looptest"
+	"skep/manager/controlapi"
 	"skep/model"
-	"skep/rpc/controlapi"
 	"skep/store"
 	"skep/template"
 )

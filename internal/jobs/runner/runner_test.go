@@ -22,8 +22,8 @@ import (
 	"skep/internal/jobs/schedule"
 	"skep/internal/state"
 	"skep/loop/looptest"
+	"skep/manager/controlapi"
 	"skep/model"
-	"skep/rpc/controlapi"
 )
 
 // swarm has one node and the job "backup". Its clock starts at midnight.

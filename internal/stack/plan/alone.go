@@ -16,8 +16,8 @@ import (
 	"skep/internal/stack/limit"
 	"skep/internal/stack/object"
 	"skep/internal/state"
+	"skep/manager/controlapi"
 	"skep/model"
-	"skep/rpc/controlapi"
 	"skep/store"
 	"skep/template"
 )

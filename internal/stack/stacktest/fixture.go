@@ -18,8 +18,8 @@ import (
 	"skep/internal/stack/plan"
 	"skep/internal/state/pair"
 	"skep/internal/volumes/claims"
+	"skep/manager/controlapi"
 	"skep/model"
-	"skep/rpc/controlapi"
 	"skep/store"
 	"skep/template"
 )

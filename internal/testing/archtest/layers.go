@@ -60,7 +60,7 @@ var layers = map[string]int{
 	// What uses the control loops or rpc
 	"agent":                      8,
 	"rpc/caserver":               8,
-	"rpc/controlapi":             8,
+	"manager/controlapi":         8,
 	"rpc/dispatcher":             8,
 	"rpc/logbroker":              8,
 	"rpc/raftserver":             8,

@@ -9,8 +9,8 @@ import (
 
 	"skep/api"
 	"skep/internal/state"
+	"skep/manager/controlapi"
 	"skep/model"
-	"skep/rpc/controlapi"
 	"skep/store"
 )
 

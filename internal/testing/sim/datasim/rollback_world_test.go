@@ -24,8 +24,8 @@ import (
 	"skep/internal/state"
 	"skep/internal/state/collection"
 	"skep/internal/workload/converge"
+	"skep/manager/controlapi"
 	"skep/model"
-	"skep/rpc/controlapi"
 	"skep/store"
 	"skep/template"
 )

@@ -22,8 +22,8 @@ import (
 	"skep/internal/testing/sim"
 	"skep/internal/workload/converge"
 	"skep/loop/looptest"
+	"skep/manager/controlapi"
 	"skep/model"
-	"skep/rpc/controlapi"
 	"skep/store"
 	"skep/template"
 )

@@ -21,7 +21,7 @@ import (
 	"skep/internal/state"
 	"skep/internal/state/collection"
 	"skep/loop/looptest"
-	"skep/rpc/controlapi"
+	"skep/manager/controlapi"
 	"skep/store"
 )
 

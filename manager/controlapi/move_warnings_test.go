@@ -8,7 +8,7 @@ import (
 	"skep/internal/state"
 	"skep/internal/state/pair"
 	"skep/internal/testing/sim"
-	"skep/rpc/controlapi"
+	"skep/manager/controlapi"
 	"skep/store"
 )
 

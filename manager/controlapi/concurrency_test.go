@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"skep/api"
+	"skep/manager/controlapi"
 	"skep/model"
-	"skep/rpc/controlapi"
 )
 
 // Only one of many concurrent requests for a port succeeds.

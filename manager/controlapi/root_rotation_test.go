@@ -13,7 +13,7 @@ import (
 	"skep/ca"
 	"skep/internal/testing/cfssltest"
 	"skep/internal/testing/testhost"
-	"skep/rpc/controlapi"
+	"skep/manager/controlapi"
 	"skep/store"
 )
 

@@ -12,8 +12,8 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"skep/api"
+	"skep/manager/controlapi"
 	"skep/model"
-	"skep/rpc/controlapi"
 	"skep/store"
 )
 

@@ -5,8 +5,8 @@ import (
 
 	"skep/api"
 	"skep/internal/state"
+	"skep/manager/controlapi"
 	"skep/model"
-	"skep/rpc/controlapi"
 )
 
 // An encrypted network is rejected without kernel support, unless the check is overridden.

@@ -14,8 +14,8 @@ import (
 
 	"skep/api"
 	_ "skep/api/skep" // registers ProcessSpec for text parsing
+	"skep/manager/controlapi"
 	"skep/model"
-	"skep/rpc/controlapi"
 	"skep/store"
 	"skep/template"
 )

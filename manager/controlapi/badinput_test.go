@@ -8,7 +8,7 @@ import (
 	"skep/api"
 	"skep/ca"
 	"skep/internal/testing/badinput"
-	"skep/rpc/controlapi"
+	"skep/manager/controlapi"
 	"skep/store"
 )
 
