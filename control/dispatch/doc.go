@@ -1,5 +1,5 @@
 // Package dispatch computes the assignments of each node and tracks node liveness. Package
-// rpc/dispatcher provides the transport.
+// manager/dispatcher provides the transport.
 //
 // [Set] holds one node's assignments: its tasks in state ASSIGNED or later, the volumes published to it,
 // and the secrets and configs needed by its live tasks and volumes. It tracks what was sent and turns

@@ -21,9 +21,9 @@ import (
 	"skep/agent/exec/fake"
 	"skep/api"
 	"skep/internal/testing/inproc"
+	"skep/manager/dispatcher"
 	"skep/model"
 	"skep/rpc"
-	"skep/rpc/dispatcher"
 	"skep/rpc/logbroker"
 	"skep/store"
 )

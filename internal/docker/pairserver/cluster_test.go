@@ -24,9 +24,9 @@ import (
 	"skep/internal/testing/inproc"
 	"skep/loop"
 	"skep/manager/controlapi"
+	"skep/manager/dispatcher"
 	"skep/model"
 	"skep/rpc"
-	"skep/rpc/dispatcher"
 	"skep/store"
 )
 

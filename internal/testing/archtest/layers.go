@@ -61,7 +61,7 @@ var layers = map[string]int{
 	"agent":                      8,
 	"rpc/caserver":               8,
 	"manager/controlapi":         8,
-	"rpc/dispatcher":             8,
+	"manager/dispatcher":         8,
 	"rpc/logbroker":              8,
 	"rpc/raftserver":             8,
 	"rpc/recovery":               8,

@@ -169,7 +169,7 @@ func TestLeaderFlappingReplacesNoTask(t *testing.T) {
 }
 
 // Fault 43 in docs/reference/faults.md. Memory pressure shows as short pauses and a slow disk. See
-// rpc/dispatcher for pauses that outlast the heartbeat timeout.
+// manager/dispatcher for pauses that outlast the heartbeat timeout.
 func TestLaggingLeaderKeepsLeadershipAndNodes(t *testing.T) {
 	t.Parallel()
 	testcluster.Seeds(t, 1, func(c *testcluster.Cluster) {

@@ -20,9 +20,9 @@ import (
 	"skep/api"
 	"skep/internal/docker/logins"
 	"skep/internal/testing/inproc"
+	"skep/manager/dispatcher"
 	"skep/model"
 	"skep/rpc"
-	"skep/rpc/dispatcher"
 	"skep/store"
 )
 

@@ -15,8 +15,8 @@ import (
 	"skep/agent/exec/fake"
 	"skep/api"
 	"skep/internal/testing/inproc"
+	"skep/manager/dispatcher"
 	"skep/rpc"
-	"skep/rpc/dispatcher"
 	"skep/store"
 )
 
