@@ -48,6 +48,7 @@ import (
 	"skep/loop"
 	"skep/manager/controlapi"
 	"skep/manager/dispatcher"
+	"skep/manager/watchapi"
 	"skep/plugin"
 	"skep/plugin/secrets"
 	"skep/rpc"
@@ -57,7 +58,6 @@ import (
 	"skep/rpc/raftserver"
 	"skep/rpc/recovery"
 	"skep/rpc/resourceapi"
-	"skep/rpc/watchapi"
 	"skep/store"
 	"skep/template"
 )

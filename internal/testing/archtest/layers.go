@@ -66,7 +66,7 @@ var layers = map[string]int{
 	"rpc/raftserver":             8,
 	"rpc/recovery":               8,
 	"rpc/resourceapi":            8,
-	"rpc/watchapi":               8,
+	"manager/watchapi":           8,
 	"internal/access/volumes":    8,
 	"internal/backup":            8,
 	"internal/dashboard":         8,

@@ -16,8 +16,8 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/state"
+	"skep/manager/watchapi"
 	"skep/model"
-	"skep/rpc/watchapi"
 	"skep/store"
 )
 

@@ -15,8 +15,8 @@ import (
 
 	"skep/api"
 	"skep/internal/testing/badinput"
+	"skep/manager/watchapi"
 	"skep/model"
-	"skep/rpc/watchapi"
 	"skep/store"
 )
 
