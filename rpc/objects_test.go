@@ -29,10 +29,10 @@ import (
 	"skep/ca"
 	"skep/client"
 	"skep/manager/dispatcher"
+	"skep/manager/logbroker"
 	"skep/model"
 	"skep/rpc"
 	"skep/rpc/caserver"
-	"skep/rpc/logbroker"
 	"skep/rpc/resourceapi"
 	"skep/store"
 )

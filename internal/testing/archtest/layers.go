@@ -62,7 +62,7 @@ var layers = map[string]int{
 	"rpc/caserver":               8,
 	"manager/controlapi":         8,
 	"manager/dispatcher":         8,
-	"rpc/logbroker":              8,
+	"manager/logbroker":          8,
 	"rpc/raftserver":             8,
 	"rpc/recovery":               8,
 	"rpc/resourceapi":            8,

@@ -22,9 +22,9 @@ import (
 	"skep/api"
 	"skep/internal/testing/inproc"
 	"skep/manager/dispatcher"
+	"skep/manager/logbroker"
 	"skep/model"
 	"skep/rpc"
-	"skep/rpc/logbroker"
 	"skep/store"
 )
 
