@@ -28,11 +28,11 @@ import (
 	"skep/api"
 	"skep/ca"
 	"skep/client"
+	"skep/manager/caserver"
 	"skep/manager/dispatcher"
 	"skep/manager/logbroker"
 	"skep/model"
 	"skep/rpc"
-	"skep/rpc/caserver"
 	"skep/rpc/resourceapi"
 	"skep/store"
 )

@@ -21,9 +21,9 @@ import (
 	"skep/control/issuer"
 	"skep/internal/testing/badinput"
 	"skep/loop"
+	"skep/manager/caserver"
 	"skep/model"
 	"skep/rpc"
-	"skep/rpc/caserver"
 	"skep/store"
 
 	"google.golang.org/protobuf/proto"

@@ -59,7 +59,7 @@ var layers = map[string]int{
 
 	// What uses the control loops or rpc
 	"agent":                      8,
-	"rpc/caserver":               8,
+	"manager/caserver":           8,
 	"manager/controlapi":         8,
 	"manager/dispatcher":         8,
 	"manager/logbroker":          8,
