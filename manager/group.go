@@ -6,8 +6,8 @@ import (
 
 	"skep/api"
 	"skep/control/rotator"
+	"skep/manager/raftserver"
 	"skep/raft"
-	"skep/rpc/raftserver"
 )
 
 // group exposes raft membership to the components that change it. It is empty until this manager

@@ -6,9 +6,9 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"skep/api/skep"
+	"skep/manager/raftserver"
 	"skep/raft"
 	"skep/raft/transport"
-	"skep/rpc/raftserver"
 )
 
 // host adapts a raft node to the transport and the raft server.

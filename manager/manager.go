@@ -28,11 +28,11 @@ import (
 	"skep/internal/takeover"
 	"skep/internal/userport/audit"
 	"skep/loop"
+	"skep/manager/raftserver"
 	"skep/model"
 	"skep/raft"
 	"skep/raft/transport"
 	"skep/rpc"
-	"skep/rpc/raftserver"
 	"skep/store"
 	"skep/vfs"
 )

@@ -1,4 +1,4 @@
-// Package transport sends raft messages to the other managers. Package rpc/raftserver
+// Package transport sends raft messages to the other managers. Package manager/raftserver
 // is the receiving side.
 //
 // Skep peers use skep.v1.Replication, a single stream of batches. If a peer answers

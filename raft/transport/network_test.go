@@ -23,10 +23,10 @@ import (
 	"skep/api/skep"
 	"skep/ca"
 	"skep/client"
+	"skep/manager/raftserver"
 	"skep/model"
 	"skep/raft/transport"
 	"skep/rpc"
-	"skep/rpc/raftserver"
 )
 
 // closeGrace is how long gRPC may take to close a connection.

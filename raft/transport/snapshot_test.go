@@ -12,8 +12,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skep/api/skep"
+	"skep/manager/raftserver"
 	"skep/raft/transport"
-	"skep/rpc/raftserver"
 )
 
 // TestSnapshotResumesRepeatedly is a scaled-down version of fault 34.

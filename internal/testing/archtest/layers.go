@@ -63,7 +63,7 @@ var layers = map[string]int{
 	"manager/controlapi":         8,
 	"manager/dispatcher":         8,
 	"manager/logbroker":          8,
-	"rpc/raftserver":             8,
+	"manager/raftserver":         8,
 	"rpc/recovery":               8,
 	"rpc/resourceapi":            8,
 	"manager/watchapi":           8,

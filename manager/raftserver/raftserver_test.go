@@ -11,8 +11,8 @@ import (
 
 	"skep/api"
 	"skep/internal/testing/badinput"
+	"skep/manager/raftserver"
 	"skep/model"
-	"skep/rpc/raftserver"
 	"skep/store"
 )
 
