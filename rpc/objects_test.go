@@ -31,9 +31,9 @@ import (
 	"skep/manager/caserver"
 	"skep/manager/dispatcher"
 	"skep/manager/logbroker"
+	"skep/manager/resourceapi"
 	"skep/model"
 	"skep/rpc"
-	"skep/rpc/resourceapi"
 	"skep/store"
 )
 

@@ -65,7 +65,7 @@ var layers = map[string]int{
 	"manager/logbroker":          8,
 	"manager/raftserver":         8,
 	"rpc/recovery":               8,
-	"rpc/resourceapi":            8,
+	"manager/resourceapi":        8,
 	"manager/watchapi":           8,
 	"internal/access/volumes":    8,
 	"internal/backup":            8,

@@ -10,9 +10,9 @@ import (
 
 	"skep/api"
 	"skep/internal/testing/badinput"
+	"skep/manager/resourceapi"
 	"skep/model"
 	"skep/rpc"
-	"skep/rpc/resourceapi"
 	"skep/store"
 )
 
