@@ -64,7 +64,7 @@ var layers = map[string]int{
 	"manager/dispatcher":         8,
 	"manager/logbroker":          8,
 	"manager/raftserver":         8,
-	"rpc/recovery":               8,
+	"manager/recovery":           8,
 	"manager/resourceapi":        8,
 	"manager/watchapi":           8,
 	"internal/access/volumes":    8,
