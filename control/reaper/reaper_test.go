@@ -5,11 +5,11 @@ import (
 
 	"skep/api"
 	"skep/control/allocator"
-	"skep/control/orchestrator"
 	"skep/control/reaper"
 	"skep/control/scheduler"
 	"skep/loop"
 	"skep/loop/looptest"
+	"skep/manager/orchestrator"
 	"skep/store"
 )
 

@@ -4,11 +4,11 @@ import (
 	"testing"
 
 	"skep/control/allocator"
-	"skep/control/orchestrator"
 	"skep/control/reaper"
 	"skep/control/scheduler"
 	"skep/loop"
 	"skep/loop/looptest"
+	"skep/manager/orchestrator"
 )
 
 // loops lists the loops that a task passes through, in order.

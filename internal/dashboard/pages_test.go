@@ -11,9 +11,9 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/control/orchestrator"
 	"skep/internal/state"
 	"skep/internal/state/pair"
+	"skep/manager/orchestrator"
 	"skep/model"
 	"skep/store"
 )

@@ -8,10 +8,10 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/control/orchestrator"
 	"skep/internal/health/explain"
 	"skep/internal/observe/describe"
 	"skep/internal/state"
+	"skep/manager/orchestrator"
 	"skep/model"
 	"skep/store"
 )

@@ -6,11 +6,11 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/control/orchestrator"
 	"skep/internal/jobs/schedule"
 	"skep/internal/placement"
 	"skep/internal/state"
 	"skep/internal/volumes/claims"
+	"skep/manager/orchestrator"
 	"skep/model"
 	"skep/store"
 )

@@ -6,11 +6,11 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/control/orchestrator"
 	"skep/internal/observe/problem"
 	"skep/internal/state"
 	"skep/internal/text/escape"
 	"skep/internal/volumes/claims"
+	"skep/manager/orchestrator"
 	"skep/model"
 	"skep/store"
 )

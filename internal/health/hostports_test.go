@@ -8,9 +8,9 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/control/orchestrator"
 	"skep/internal/sites/site"
 	"skep/internal/state/collection"
+	"skep/manager/orchestrator"
 	"skep/store"
 )
 

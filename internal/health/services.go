@@ -8,12 +8,12 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/control/orchestrator"
 	"skep/internal/health/explain"
 	"skep/internal/health/status"
 	"skep/internal/observe/problem"
 	"skep/internal/state"
 	"skep/internal/state/revision"
+	"skep/manager/orchestrator"
 	"skep/model"
 	"skep/store"
 )

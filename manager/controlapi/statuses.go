@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"skep/api"
-	"skep/control/orchestrator"
+	"skep/manager/orchestrator"
 	"skep/store"
 )
 

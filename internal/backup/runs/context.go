@@ -9,10 +9,10 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/control/orchestrator"
 	"skep/internal/state/collection"
 	"skep/internal/state/revision"
 	"skep/internal/volumes/claims"
+	"skep/manager/orchestrator"
 	"skep/model"
 	"skep/store"
 )

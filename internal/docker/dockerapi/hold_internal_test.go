@@ -10,8 +10,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skep/api"
-	"skep/control/orchestrator"
 	"skep/loop/looptest"
+	"skep/manager/orchestrator"
 	"skep/store"
 )
 

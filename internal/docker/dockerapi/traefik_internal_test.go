@@ -13,10 +13,10 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/control/orchestrator"
 	"skep/internal/access"
 	"skep/internal/sites/routing"
 	"skep/loop/looptest"
+	"skep/manager/orchestrator"
 	"skep/store"
 )
 

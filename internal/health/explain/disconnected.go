@@ -9,11 +9,11 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/control/orchestrator"
 	"skep/internal/placement"
 	"skep/internal/state"
 	"skep/internal/state/pair"
 	"skep/internal/volumes/claims"
+	"skep/manager/orchestrator"
 	"skep/store"
 )
 

@@ -6,7 +6,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/control/orchestrator"
+	"skep/manager/orchestrator"
 	"skep/store"
 )
 

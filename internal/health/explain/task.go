@@ -12,7 +12,6 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/control/orchestrator"
 	"skep/control/scheduler"
 	"skep/internal/placement"
 	"skep/internal/state"
@@ -20,6 +19,7 @@ import (
 	"skep/internal/volumes/claims"
 	"skep/internal/workload/converge"
 	"skep/internal/workload/fit"
+	"skep/manager/orchestrator"
 	"skep/model"
 	"skep/store"
 )

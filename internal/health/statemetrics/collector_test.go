@@ -7,9 +7,9 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus/testutil"
 
-	"skep/control/orchestrator"
 	"skep/internal/jobs/runner"
 	"skep/loop/looptest"
+	"skep/manager/orchestrator"
 )
 
 func TestScheduledJobs(t *testing.T) {

@@ -8,11 +8,11 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/control/orchestrator"
 	"skep/internal/observe/describe"
 	"skep/internal/state"
 	"skep/internal/state/revision"
 	"skep/internal/workload/converge"
+	"skep/manager/orchestrator"
 	"skep/model"
 	"skep/store"
 )

@@ -8,12 +8,12 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/control/orchestrator"
 	"skep/internal/observe/describe"
 	"skep/internal/state"
 	"skep/internal/volumes/claims"
 	"skep/internal/workload/converge"
 	"skep/internal/workload/stopdelay"
+	"skep/manager/orchestrator"
 	"skep/model"
 	"skep/store"
 )

@@ -10,7 +10,6 @@ import (
 
 	"skep/api"
 	"skep/control/allocator"
-	"skep/control/orchestrator"
 	"skep/control/scheduler"
 	"skep/internal/feature"
 	"skep/internal/jobs/completion"
@@ -18,6 +17,7 @@ import (
 	"skep/internal/state/collection"
 	"skep/loop/looptest"
 	"skep/manager/controlapi"
+	"skep/manager/orchestrator"
 	"skep/model"
 	"skep/store"
 	"skep/template"

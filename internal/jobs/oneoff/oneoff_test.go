@@ -11,9 +11,9 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/control/allocator"
-	"skep/control/orchestrator"
 	"skep/control/scheduler"
 	"skep/loop/looptest"
+	"skep/manager/orchestrator"
 	"skep/model"
 	"skep/store"
 )

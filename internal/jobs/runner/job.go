@@ -11,10 +11,10 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/control/orchestrator"
 	"skep/internal/jobs/schedule"
 	"skep/internal/state"
 	"skep/internal/state/collection"
+	"skep/manager/orchestrator"
 	"skep/model"
 	"skep/store"
 )

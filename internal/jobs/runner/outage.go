@@ -3,7 +3,7 @@ package runner
 import (
 	"time"
 
-	"skep/control/orchestrator"
+	"skep/manager/orchestrator"
 	"skep/model"
 )
 

@@ -14,7 +14,6 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/control/allocator"
-	"skep/control/orchestrator"
 	"skep/control/reaper"
 	"skep/control/scheduler"
 	"skep/internal/feature"
@@ -23,6 +22,7 @@ import (
 	"skep/internal/state"
 	"skep/loop/looptest"
 	"skep/manager/controlapi"
+	"skep/manager/orchestrator"
 	"skep/model"
 )
 

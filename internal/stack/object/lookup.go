@@ -6,9 +6,9 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/control/orchestrator"
 	"skep/internal/state"
 	"skep/internal/state/collection"
+	"skep/manager/orchestrator"
 	"skep/model"
 	"skep/store"
 )

@@ -48,7 +48,7 @@ var layers = map[string]int{
 	"control/csi":             7,
 	"control/dispatch":        7,
 	"control/issuer":          7,
-	"control/orchestrator":    7,
+	"manager/orchestrator":    7,
 	"control/reaper":          7,
 	"control/rotator":         7,
 	"control/scheduler":       7,

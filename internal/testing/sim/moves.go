@@ -5,9 +5,9 @@ import (
 	"time"
 
 	"skep/api"
-	"skep/control/orchestrator"
 	"skep/control/scheduler"
 	"skep/internal/state"
+	"skep/manager/orchestrator"
 	"skep/model"
 	"skep/store"
 )

@@ -10,11 +10,11 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/control/orchestrator"
 	"skep/internal/state"
 	"skep/internal/state/pair"
 	"skep/internal/testing/sim"
 	"skep/loop/looptest"
+	"skep/manager/orchestrator"
 	"skep/model"
 	"skep/store"
 )

@@ -8,9 +8,9 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/control/orchestrator"
 	"skep/internal/jobs/schedule"
 	"skep/internal/state"
+	"skep/manager/orchestrator"
 	"skep/model"
 	"skep/store"
 )

@@ -9,11 +9,11 @@ import (
 
 	"skep/api"
 	"skep/control/allocator"
-	"skep/control/orchestrator"
 	"skep/control/reaper"
 	"skep/control/scheduler"
 	"skep/internal/jobs/runner"
 	"skep/loop/looptest"
+	"skep/manager/orchestrator"
 	"skep/store"
 )
 

@@ -6,8 +6,8 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/control/orchestrator"
 	"skep/internal/state"
+	"skep/manager/orchestrator"
 	"skep/model"
 	"skep/store"
 )

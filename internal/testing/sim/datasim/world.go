@@ -13,7 +13,6 @@ import (
 	"skep/api/skep"
 	"skep/control/allocator"
 	"skep/control/dispatch"
-	"skep/control/orchestrator"
 	"skep/control/reaper"
 	"skep/control/scheduler"
 	"skep/internal/jobs/runner"
@@ -21,6 +20,7 @@ import (
 	"skep/internal/placement"
 	"skep/internal/volumes/claims"
 	"skep/loop/looptest"
+	"skep/manager/orchestrator"
 	"skep/store"
 )
 

@@ -5,7 +5,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/control/orchestrator"
+	"skep/manager/orchestrator"
 	"skep/model"
 	"skep/store"
 )

@@ -14,7 +14,6 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/control/allocator"
-	"skep/control/orchestrator"
 	"skep/control/reaper"
 	"skep/control/scheduler"
 	"skep/internal/docker/pairserver"
@@ -22,6 +21,7 @@ import (
 	"skep/internal/state/collection"
 	"skep/loop/looptest"
 	"skep/manager/controlapi"
+	"skep/manager/orchestrator"
 	"skep/store"
 )
 

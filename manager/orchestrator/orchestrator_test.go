@@ -3,9 +3,9 @@ package orchestrator_test
 import (
 	"testing"
 
-	"skep/control/orchestrator"
 	"skep/loop"
 	"skep/loop/looptest"
+	"skep/manager/orchestrator"
 )
 
 func TestDecisions(t *testing.T) {

@@ -8,10 +8,10 @@ import (
 
 	"skep/api"
 	"skep/control/allocator"
-	"skep/control/orchestrator"
 	"skep/control/reaper"
 	"skep/control/scheduler"
 	"skep/loop/looptest"
+	"skep/manager/orchestrator"
 	"skep/model"
 )
 

@@ -9,8 +9,8 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"skep/api"
-	"skep/control/orchestrator"
 	"skep/loop/looptest"
+	"skep/manager/orchestrator"
 	"skep/model"
 	"skep/store"
 )

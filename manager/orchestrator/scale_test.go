@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"skep/api"
-	"skep/control/orchestrator"
 	"skep/loop/looptest"
+	"skep/manager/orchestrator"
 	"skep/model"
 	"skep/store"
 )
