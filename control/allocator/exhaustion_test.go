@@ -7,9 +7,9 @@ import (
 
 	"skep/api"
 	"skep/control/allocator"
-	"skep/control/scheduler"
 	"skep/loop/looptest"
 	"skep/manager/orchestrator"
+	"skep/manager/scheduler"
 	"skep/model"
 	"skep/store"
 )

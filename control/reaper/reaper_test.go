@@ -6,10 +6,10 @@ import (
 	"skep/api"
 	"skep/control/allocator"
 	"skep/control/reaper"
-	"skep/control/scheduler"
 	"skep/loop"
 	"skep/loop/looptest"
 	"skep/manager/orchestrator"
+	"skep/manager/scheduler"
 	"skep/store"
 )
 

@@ -8,7 +8,6 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/control/scheduler"
 	"skep/internal/backup/coverage"
 	"skep/internal/observe/problem"
 	"skep/internal/observe/redact"
@@ -20,6 +19,7 @@ import (
 	"skep/internal/volumes/operation"
 	"skep/internal/workload/fit"
 	"skep/manager/orchestrator"
+	"skep/manager/scheduler"
 	"skep/model"
 	"skep/store"
 )

@@ -9,11 +9,11 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/control/scheduler"
 	"skep/internal/text/escape"
 	"skep/internal/volumes/claims"
 	"skep/internal/volumes/mounts"
 	"skep/internal/volumes/operation"
+	"skep/manager/scheduler"
 	"skep/store"
 )
 

@@ -19,7 +19,7 @@ import (
 	"skep/store"
 )
 
-// The rows that need no pairing are in control/scheduler/testdata/project.txt, and package placesim checks the guarantees.
+// The rows that need no pairing are in manager/scheduler/testdata/project.txt, and package placesim checks the guarantees.
 
 type swarm struct {
 	*looptest.Cluster

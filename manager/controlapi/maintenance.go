@@ -12,11 +12,11 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/control/scheduler"
 	"skep/internal/health/silence"
 	"skep/internal/state"
 	"skep/internal/workload/stopdelay"
 	"skep/manager/orchestrator"
+	"skep/manager/scheduler"
 	"skep/model"
 	"skep/store"
 )

@@ -9,9 +9,9 @@ import (
 	"skep/api"
 	"skep/control/allocator"
 	"skep/control/reaper"
-	"skep/control/scheduler"
 	"skep/loop/looptest"
 	"skep/manager/orchestrator"
+	"skep/manager/scheduler"
 	"skep/model"
 )
 

@@ -9,10 +9,10 @@ import (
 
 	"skep/api"
 	"skep/control/allocator"
-	"skep/control/scheduler"
 	"skep/internal/jobs/completion"
 	"skep/loop/looptest"
 	"skep/manager/orchestrator"
+	"skep/manager/scheduler"
 	"skep/model"
 	"skep/store"
 )

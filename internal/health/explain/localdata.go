@@ -8,12 +8,12 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/control/scheduler"
 	"skep/internal/backup/coverage"
 	"skep/internal/state"
 	"skep/internal/state/pair"
 	"skep/internal/volumes/claims"
 	"skep/internal/volumes/operation"
+	"skep/manager/scheduler"
 	"skep/model"
 	"skep/store"
 )

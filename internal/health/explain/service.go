@@ -7,11 +7,11 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/control/scheduler"
 	"skep/internal/health/status"
 	"skep/internal/jobs/schedule"
 	"skep/internal/state"
 	"skep/manager/orchestrator"
+	"skep/manager/scheduler"
 	"skep/model"
 	"skep/store"
 )

@@ -12,7 +12,6 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/control/scheduler"
 	"skep/internal/placement"
 	"skep/internal/state"
 	"skep/internal/state/pair"
@@ -20,6 +19,7 @@ import (
 	"skep/internal/workload/converge"
 	"skep/internal/workload/fit"
 	"skep/manager/orchestrator"
+	"skep/manager/scheduler"
 	"skep/model"
 	"skep/store"
 )

@@ -10,7 +10,6 @@ import (
 
 	"skep/api"
 	"skep/control/allocator"
-	"skep/control/scheduler"
 	"skep/internal/feature"
 	"skep/internal/jobs/completion"
 	"skep/internal/state"
@@ -18,6 +17,7 @@ import (
 	"skep/loop/looptest"
 	"skep/manager/controlapi"
 	"skep/manager/orchestrator"
+	"skep/manager/scheduler"
 	"skep/model"
 	"skep/store"
 	"skep/template"

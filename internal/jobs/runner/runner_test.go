@@ -15,7 +15,6 @@ import (
 	"skep/api/skep"
 	"skep/control/allocator"
 	"skep/control/reaper"
-	"skep/control/scheduler"
 	"skep/internal/feature"
 	"skep/internal/jobs/runner"
 	"skep/internal/jobs/schedule"
@@ -23,6 +22,7 @@ import (
 	"skep/loop/looptest"
 	"skep/manager/controlapi"
 	"skep/manager/orchestrator"
+	"skep/manager/scheduler"
 	"skep/model"
 )
 

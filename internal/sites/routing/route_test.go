@@ -10,7 +10,6 @@ import (
 
 	"skep/api"
 	"skep/control/allocator"
-	"skep/control/scheduler"
 	"skep/examples/https"
 	"skep/internal/sites/routing"
 	"skep/internal/sites/site"
@@ -18,6 +17,7 @@ import (
 	"skep/internal/state/pair"
 	"skep/loop/looptest"
 	"skep/manager/orchestrator"
+	"skep/manager/scheduler"
 	"skep/store"
 )
 

@@ -6,10 +6,10 @@ import (
 	"time"
 
 	"skep/control/allocator"
-	"skep/control/scheduler"
 	"skep/internal/volumes/claims"
 	"skep/loop"
 	"skep/manager/orchestrator"
+	"skep/manager/scheduler"
 	"skep/store"
 )
 

@@ -51,7 +51,7 @@ var layers = map[string]int{
 	"manager/orchestrator":    7,
 	"control/reaper":          7,
 	"control/rotator":         7,
-	"control/scheduler":       7,
+	"manager/scheduler":       7,
 	"gossip":                  7,
 	"raft":                    7,
 	"rpc":                     7,

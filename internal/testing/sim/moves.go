@@ -5,9 +5,9 @@ import (
 	"time"
 
 	"skep/api"
-	"skep/control/scheduler"
 	"skep/internal/state"
 	"skep/manager/orchestrator"
+	"skep/manager/scheduler"
 	"skep/model"
 	"skep/store"
 )

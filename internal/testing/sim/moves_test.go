@@ -8,9 +8,9 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/control/scheduler"
 	"skep/internal/state"
 	"skep/manager/orchestrator"
+	"skep/manager/scheduler"
 )
 
 func (s *scenario) expectRunning(running string) {

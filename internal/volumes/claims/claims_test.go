@@ -8,17 +8,17 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/control/allocator"
-	"skep/control/scheduler"
 	"skep/internal/state"
 	"skep/internal/volumes/claims"
 	"skep/loop/looptest"
 	"skep/manager/orchestrator"
+	"skep/manager/scheduler"
 	"skep/rpc/insight"
 	"skep/store"
 	"skep/store/storetest"
 )
 
-// The placement rules are tested as text, in control/scheduler/testdata/localdata.txt.
+// The placement rules are tested as text, in manager/scheduler/testdata/localdata.txt.
 
 func TestMounts(t *testing.T) {
 	t.Parallel()

@@ -6,10 +6,10 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/control/allocator"
-	"skep/control/scheduler"
 	"skep/internal/volumes/claims"
 	"skep/loop/looptest"
 	"skep/manager/orchestrator"
+	"skep/manager/scheduler"
 	"skep/store"
 )
 

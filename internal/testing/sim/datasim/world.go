@@ -14,13 +14,13 @@ import (
 	"skep/control/allocator"
 	"skep/control/dispatch"
 	"skep/control/reaper"
-	"skep/control/scheduler"
 	"skep/internal/jobs/runner"
 	"skep/internal/move"
 	"skep/internal/placement"
 	"skep/internal/volumes/claims"
 	"skep/loop/looptest"
 	"skep/manager/orchestrator"
+	"skep/manager/scheduler"
 	"skep/store"
 )
 

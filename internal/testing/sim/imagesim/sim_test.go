@@ -15,13 +15,13 @@ import (
 	"skep/api/skep"
 	"skep/control/allocator"
 	"skep/control/reaper"
-	"skep/control/scheduler"
 	"skep/internal/docker/pairserver"
 	"skep/internal/state"
 	"skep/internal/state/collection"
 	"skep/loop/looptest"
 	"skep/manager/controlapi"
 	"skep/manager/orchestrator"
+	"skep/manager/scheduler"
 	"skep/store"
 )
 

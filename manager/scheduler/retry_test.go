@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"skep/api"
-	"skep/control/scheduler"
 	"skep/loop"
+	"skep/manager/scheduler"
 	"skep/store"
 )
 

@@ -9,8 +9,8 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"skep/api"
-	"skep/control/scheduler"
 	"skep/loop/looptest"
+	"skep/manager/scheduler"
 	"skep/model"
 	"skep/store"
 )

@@ -5,10 +5,10 @@ import (
 
 	"skep/control/allocator"
 	"skep/control/reaper"
-	"skep/control/scheduler"
 	"skep/loop"
 	"skep/loop/looptest"
 	"skep/manager/orchestrator"
+	"skep/manager/scheduler"
 )
 
 // loops lists the loops that a task passes through, in order.

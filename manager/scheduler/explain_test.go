@@ -4,8 +4,8 @@ import (
 	"testing"
 	"time"
 
-	"skep/control/scheduler"
 	"skep/loop/looptest"
+	"skep/manager/scheduler"
 )
 
 func TestPendingReasonKeepsTimestamp(t *testing.T) {
