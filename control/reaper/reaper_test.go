@@ -4,10 +4,10 @@ import (
 	"testing"
 
 	"skep/api"
-	"skep/control/allocator"
 	"skep/control/reaper"
 	"skep/loop"
 	"skep/loop/looptest"
+	"skep/manager/allocator"
 	"skep/manager/orchestrator"
 	"skep/manager/scheduler"
 	"skep/store"

@@ -7,10 +7,10 @@ import (
 	"strings"
 
 	"skep/api"
-	"skep/control/allocator"
 	"skep/internal/docker/firewall"
 	"skep/internal/observe/problem"
 	"skep/internal/state"
+	"skep/manager/allocator"
 	"skep/model"
 	"skep/store"
 )

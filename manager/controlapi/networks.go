@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"skep/api"
-	"skep/control/allocator"
 	"skep/internal/state"
+	"skep/manager/allocator"
 	"skep/model"
 	"skep/store"
 )

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"skep/api"
-	"skep/control/allocator"
 	"skep/control/reaper"
 	"skep/loop/looptest"
+	"skep/manager/allocator"
 	"skep/manager/orchestrator"
 	"skep/manager/scheduler"
 	"skep/model"

@@ -8,9 +8,9 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skep/api"
-	"skep/control/allocator"
 	"skep/internal/jobs/completion"
 	"skep/loop/looptest"
+	"skep/manager/allocator"
 	"skep/manager/orchestrator"
 	"skep/manager/scheduler"
 	"skep/model"

@@ -3,10 +3,10 @@ package scheduler_test
 import (
 	"testing"
 
-	"skep/control/allocator"
 	"skep/control/reaper"
 	"skep/loop"
 	"skep/loop/looptest"
+	"skep/manager/allocator"
 	"skep/manager/orchestrator"
 	"skep/manager/scheduler"
 )

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"skep/api/skep"
-	"skep/control/allocator"
+	"skep/manager/allocator"
 	"skep/model"
 	"skep/store"
 )

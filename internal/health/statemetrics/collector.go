@@ -11,10 +11,10 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/control/allocator"
 	"skep/internal/backup/coverage"
 	"skep/internal/health/status"
 	"skep/internal/jobs/schedule"
+	"skep/manager/allocator"
 	"skep/model"
 	"skep/store"
 )

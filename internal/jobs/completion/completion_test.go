@@ -9,12 +9,12 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skep/api"
-	"skep/control/allocator"
 	"skep/internal/feature"
 	"skep/internal/jobs/completion"
 	"skep/internal/state"
 	"skep/internal/state/collection"
 	"skep/loop/looptest"
+	"skep/manager/allocator"
 	"skep/manager/controlapi"
 	"skep/manager/orchestrator"
 	"skep/manager/scheduler"

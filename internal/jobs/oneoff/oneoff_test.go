@@ -10,8 +10,8 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/control/allocator"
 	"skep/loop/looptest"
+	"skep/manager/allocator"
 	"skep/manager/orchestrator"
 	"skep/manager/scheduler"
 	"skep/model"

@@ -7,10 +7,10 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/control/allocator"
 	"skep/internal/stack/stacktest"
 	"skep/internal/state/collection"
 	"skep/internal/volumes/claims"
+	"skep/manager/allocator"
 	"skep/store"
 )
 

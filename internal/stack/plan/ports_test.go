@@ -5,8 +5,8 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/control/allocator"
 	"skep/internal/stack/stacktest"
+	"skep/manager/allocator"
 	"skep/store"
 )
 

@@ -5,9 +5,9 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"skep/control/allocator"
 	"skep/internal/volumes/claims"
 	"skep/loop"
+	"skep/manager/allocator"
 	"skep/manager/orchestrator"
 	"skep/manager/scheduler"
 	"skep/store"

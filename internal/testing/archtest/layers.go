@@ -44,7 +44,7 @@ var layers = map[string]int{
 	"agent/exec/fake":         7,
 	"agent/exec/process":      7,
 	"client":                  7,
-	"control/allocator":       7,
+	"manager/allocator":       7,
 	"control/csi":             7,
 	"control/dispatch":        7,
 	"control/issuer":          7,

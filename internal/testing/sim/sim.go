@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"skep/api"
-	"skep/control/allocator"
 	"skep/control/reaper"
 	"skep/internal/jobs/runner"
 	"skep/loop/looptest"
+	"skep/manager/allocator"
 	"skep/manager/orchestrator"
 	"skep/manager/scheduler"
 	"skep/store"

@@ -7,10 +7,10 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/control/allocator"
 	"skep/internal/state"
 	"skep/internal/volumes/claims"
 	"skep/loop/looptest"
+	"skep/manager/allocator"
 	"skep/manager/orchestrator"
 	"skep/manager/scheduler"
 	"skep/rpc/insight"

@@ -5,9 +5,9 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/control/allocator"
 	"skep/internal/volumes/claims"
 	"skep/loop/looptest"
+	"skep/manager/allocator"
 	"skep/manager/orchestrator"
 	"skep/manager/scheduler"
 	"skep/store"

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"skep/api/skep"
-	"skep/control/allocator"
 	"skep/control/dispatch"
 	"skep/control/reaper"
 	"skep/internal/jobs/runner"
@@ -19,6 +18,7 @@ import (
 	"skep/internal/placement"
 	"skep/internal/volumes/claims"
 	"skep/loop/looptest"
+	"skep/manager/allocator"
 	"skep/manager/orchestrator"
 	"skep/manager/scheduler"
 	"skep/store"

@@ -13,12 +13,12 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/control/allocator"
 	"skep/control/reaper"
 	"skep/internal/docker/pairserver"
 	"skep/internal/state"
 	"skep/internal/state/collection"
 	"skep/loop/looptest"
+	"skep/manager/allocator"
 	"skep/manager/controlapi"
 	"skep/manager/orchestrator"
 	"skep/manager/scheduler"

@@ -6,8 +6,8 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/control/allocator"
 	"skep/internal/state/collection"
+	"skep/manager/allocator"
 	"skep/store"
 )
 

@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
-	"skep/control/allocator"
 	"skep/loop/looptest"
+	"skep/manager/allocator"
 )
 
 // ingressIP runs a script and returns the ingress address of the service web.

@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"skep/api"
-	"skep/control/allocator"
 	"skep/loop/looptest"
+	"skep/manager/allocator"
 	"skep/manager/orchestrator"
 	"skep/manager/scheduler"
 	"skep/model"

@@ -6,9 +6,9 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skep/api"
-	"skep/control/allocator"
 	"skep/loop"
 	"skep/loop/looptest"
+	"skep/manager/allocator"
 	"skep/manager/orchestrator"
 	"skep/model"
 	"skep/store"
