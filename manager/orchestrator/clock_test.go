@@ -7,10 +7,10 @@ import (
 	"time"
 
 	"skep/api"
-	"skep/control/reaper"
 	"skep/loop/looptest"
 	"skep/manager/allocator"
 	"skep/manager/orchestrator"
+	"skep/manager/reaper"
 	"skep/manager/scheduler"
 	"skep/model"
 )

@@ -3,11 +3,11 @@ package scheduler_test
 import (
 	"testing"
 
-	"skep/control/reaper"
 	"skep/loop"
 	"skep/loop/looptest"
 	"skep/manager/allocator"
 	"skep/manager/orchestrator"
+	"skep/manager/reaper"
 	"skep/manager/scheduler"
 )
 

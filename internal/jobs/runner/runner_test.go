@@ -13,7 +13,6 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/control/reaper"
 	"skep/internal/feature"
 	"skep/internal/jobs/runner"
 	"skep/internal/jobs/schedule"
@@ -22,6 +21,7 @@ import (
 	"skep/manager/allocator"
 	"skep/manager/controlapi"
 	"skep/manager/orchestrator"
+	"skep/manager/reaper"
 	"skep/manager/scheduler"
 	"skep/model"
 )

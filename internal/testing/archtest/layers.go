@@ -49,7 +49,7 @@ var layers = map[string]int{
 	"control/dispatch":        7,
 	"control/issuer":          7,
 	"manager/orchestrator":    7,
-	"control/reaper":          7,
+	"manager/reaper":          7,
 	"control/rotator":         7,
 	"manager/scheduler":       7,
 	"gossip":                  7,

@@ -8,11 +8,11 @@ import (
 	"time"
 
 	"skep/api"
-	"skep/control/reaper"
 	"skep/internal/jobs/runner"
 	"skep/loop/looptest"
 	"skep/manager/allocator"
 	"skep/manager/orchestrator"
+	"skep/manager/reaper"
 	"skep/manager/scheduler"
 	"skep/store"
 )

@@ -12,7 +12,6 @@ import (
 
 	"skep/api/skep"
 	"skep/control/dispatch"
-	"skep/control/reaper"
 	"skep/internal/jobs/runner"
 	"skep/internal/move"
 	"skep/internal/placement"
@@ -20,6 +19,7 @@ import (
 	"skep/loop/looptest"
 	"skep/manager/allocator"
 	"skep/manager/orchestrator"
+	"skep/manager/reaper"
 	"skep/manager/scheduler"
 	"skep/store"
 )

@@ -13,7 +13,6 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/control/reaper"
 	"skep/internal/docker/pairserver"
 	"skep/internal/state"
 	"skep/internal/state/collection"
@@ -21,6 +20,7 @@ import (
 	"skep/manager/allocator"
 	"skep/manager/controlapi"
 	"skep/manager/orchestrator"
+	"skep/manager/reaper"
 	"skep/manager/scheduler"
 	"skep/store"
 )

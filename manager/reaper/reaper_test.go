@@ -4,11 +4,11 @@ import (
 	"testing"
 
 	"skep/api"
-	"skep/control/reaper"
 	"skep/loop"
 	"skep/loop/looptest"
 	"skep/manager/allocator"
 	"skep/manager/orchestrator"
+	"skep/manager/reaper"
 	"skep/manager/scheduler"
 	"skep/store"
 )

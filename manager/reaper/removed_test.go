@@ -9,8 +9,8 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"skep/api"
-	"skep/control/reaper"
 	"skep/loop/looptest"
+	"skep/manager/reaper"
 	"skep/model"
 	"skep/store"
 )
