@@ -2,7 +2,7 @@
 // accepts certificate requests and reports their status.
 //
 // A join creates a node object, and a renewal stores a new CSR in an existing one. Package
-// control/issuer does the signing. A rejected request changes nothing.
+// manager/issuer does the signing. A rejected request changes nothing.
 //
 // A caller with a certificate of this swarm can only renew that certificate, with the role
 // in the store; any token is ignored. Other callers get the role of their join token.

@@ -11,7 +11,7 @@ import (
 
 	"skep/api"
 	"skep/ca"
-	"skep/control/issuer"
+	"skep/manager/issuer"
 	"skep/model"
 	"skep/rpc"
 	"skep/store"

@@ -9,6 +9,6 @@
 // If the stored certificate is valid, the node failed to save it, and it is returned again. This
 // grants nothing new, since the key's holder could renew it normally.
 //
-// The server only stores the request; control/issuer signs it. Requests are rate-limited per
+// The server only stores the request; manager/issuer signs it. Requests are rate-limited per
 // source address.
 package recovery

@@ -8,7 +8,7 @@ import (
 
 	"skep/api/skep"
 	"skep/ca"
-	"skep/control/issuer"
+	"skep/manager/issuer"
 	"skep/model"
 	"skep/rpc"
 	"skep/store"

@@ -47,7 +47,7 @@ var layers = map[string]int{
 	"manager/allocator":       7,
 	"control/csi":             7,
 	"control/dispatch":        7,
-	"control/issuer":          7,
+	"manager/issuer":          7,
 	"manager/orchestrator":    7,
 	"manager/reaper":          7,
 	"control/rotator":         7,
