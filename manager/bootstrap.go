@@ -12,11 +12,11 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/ca"
-	"skep/control/rotator"
 	"skep/internal/access/users"
 	"skep/internal/state"
 	"skep/internal/state/collection"
 	"skep/manager/allocator"
+	"skep/manager/rotator"
 	"skep/model"
 	"skep/store"
 )

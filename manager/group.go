@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"skep/api"
-	"skep/control/rotator"
 	"skep/manager/raftserver"
+	"skep/manager/rotator"
 	"skep/raft"
 )
 

@@ -8,8 +8,8 @@ import (
 
 	"skep/api"
 	"skep/ca"
-	"skep/control/rotator"
 	"skep/internal/backup/backupkey"
+	"skep/manager/rotator"
 	"skep/model"
 	"skep/store"
 )

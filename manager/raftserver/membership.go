@@ -26,7 +26,7 @@ const (
 	// healthTimeout bounds the dial-back to a joining manager.
 	healthTimeout = 5 * time.Second
 	// rollbackTimeout bounds the removal of a member that was demoted while joining. If it expires,
-	// control/rotator removes the member later.
+	// manager/rotator removes the member later.
 	rollbackTimeout = 5 * time.Second
 )
 

@@ -50,7 +50,7 @@ var layers = map[string]int{
 	"manager/issuer":          7,
 	"manager/orchestrator":    7,
 	"manager/reaper":          7,
-	"control/rotator":         7,
+	"manager/rotator":         7,
 	"manager/scheduler":       7,
 	"gossip":                  7,
 	"raft":                    7,

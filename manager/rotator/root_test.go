@@ -15,8 +15,8 @@ import (
 
 	"skep/api"
 	"skep/ca"
-	"skep/control/rotator"
 	"skep/loop/looptest"
+	"skep/manager/rotator"
 	"skep/model"
 	"skep/store"
 )

@@ -14,8 +14,8 @@ import (
 	"github.com/cockroachdb/datadriven"
 
 	"skep/api"
-	"skep/control/rotator"
 	"skep/loop"
+	"skep/manager/rotator"
 	"skep/model"
 	"skep/store"
 )

@@ -11,9 +11,9 @@ import (
 	"github.com/cockroachdb/datadriven"
 
 	"skep/api"
-	"skep/control/rotator"
 	"skep/internal/state"
 	"skep/loop/looptest"
+	"skep/manager/rotator"
 	"skep/model"
 	"skep/store"
 )
