@@ -2,7 +2,7 @@
 // A plugin called NAME listens on the Unix socket NAME.sock in the plugin directory,
 // or is a managed plugin of the local Docker Engine; see Finder.
 //
-// Packages control/csi and agent/csi decide which CSI calls to make. Package secrets
+// Packages manager/csi and agent/csi decide which CSI calls to make. Package secrets
 // is the client for secret providers.
 //
 // Drivers may misbehave, so calls time out after CallTimeout, responses are limited

@@ -45,7 +45,7 @@ var layers = map[string]int{
 	"agent/exec/process":      7,
 	"client":                  7,
 	"manager/allocator":       7,
-	"control/csi":             7,
+	"manager/csi":             7,
 	"control/dispatch":        7,
 	"manager/issuer":          7,
 	"manager/orchestrator":    7,
