@@ -22,7 +22,7 @@ import (
 	"skep/agent/exec"
 	"skep/agent/exec/fake"
 	"skep/api"
-	"skep/control/dispatch"
+	"skep/manager/assignments"
 	"skep/store"
 )
 
@@ -405,7 +405,7 @@ func TestSecretInLaterAssignmentPart(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		parts := dispatch.NewSet("n").Complete(managers.Read())
+		parts := assignments.NewSet("n").Complete(managers.Read())
 		if len(parts) != 2 {
 			t.Fatalf("%d parts, want 2", len(parts))
 		}

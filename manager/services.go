@@ -12,7 +12,6 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/ca"
-	"skep/control/dispatch"
 	"skep/gossip"
 	"skep/internal/access/uitoken"
 	"skep/internal/access/users"
@@ -41,6 +40,7 @@ import (
 	"skep/internal/volumes/inventory"
 	"skep/loop"
 	"skep/manager/allocator"
+	"skep/manager/assignments"
 	"skep/manager/caserver"
 	"skep/manager/controlapi"
 	"skep/manager/csi"
@@ -307,7 +307,7 @@ func (m *Manager) loops() []loop.Any {
 		silence.Loop(),
 		rotator.Roles{Raft: group{m}, Log: m.cfg.Log}.Loop(),
 		rotator.Keys{ClusterID: m.cfg.Identity.ClusterID()}.Loop(),
-		dispatch.Orphans(m.cfg.Identity.NodeID()),
+		assignments.Orphans(m.cfg.Identity.NodeID()),
 		rotator.Root{ClusterID: m.cfg.Identity.ClusterID()}.Loop(),
 		m.issuer.Loop(),
 	}

@@ -4,9 +4,9 @@ import (
 	"fmt"
 
 	"skep/api"
-	"skep/control/dispatch"
 	"skep/internal/observe/problem"
 	"skep/internal/state"
+	"skep/manager/assignments"
 )
 
 // checkSilence reports the nodes that the dispatcher has not marked down because of a mass silence.
@@ -25,6 +25,6 @@ func (h *check) checkSilence() {
 		what: fmt.Sprintf("many nodes went silent together; %d of %d still disconnected: %s",
 			len(names), len(h.machines), someNames(names)),
 		why: fmt.Sprintf("the network or the managers may be at fault, so replacement is slowed: "+
-			"they are marked down %d at a time, every %v", dispatch.ReleaseBatch(len(h.machines)), dispatch.ReleaseInterval),
+			"they are marked down %d at a time, every %v", assignments.ReleaseBatch(len(h.machines)), assignments.ReleaseInterval),
 	})
 }

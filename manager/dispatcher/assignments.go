@@ -9,8 +9,8 @@ import (
 	"google.golang.org/grpc/metadata"
 
 	"skep/api"
-	"skep/control/dispatch"
 	"skep/internal/volumes/inventory"
+	"skep/manager/assignments"
 	"skep/model"
 	"skep/store"
 )
@@ -20,7 +20,7 @@ import (
 // Changes that arrive during a send are batched into the next message.
 func (d *Dispatcher) Assignments(request *api.AssignmentsRequest, stream grpc.ServerStreamingServer[api.AssignmentsMessage]) error {
 	holding := metadata.ValueFromIncomingContext(stream.Context(), model.HoldingMetadata)
-	return d.assign(stream.Context(), request.GetSessionId(), strings.Join(holding, ""), func(_ *dispatch.Set, messages []*api.AssignmentsMessage) error {
+	return d.assign(stream.Context(), request.GetSessionId(), strings.Join(holding, ""), func(_ *assignments.Set, messages []*api.AssignmentsMessage) error {
 		for _, message := range messages {
 			if err := stream.Send(message); err != nil {
 				return err
@@ -33,7 +33,7 @@ func (d *Dispatcher) Assignments(request *api.AssignmentsRequest, stream grpc.Se
 // Tasks is the legacy form of Assignments. It sends the full task list on every change,
 // without secrets or configs.
 func (d *Dispatcher) Tasks(request *api.TasksRequest, stream grpc.ServerStreamingServer[api.TasksMessage]) error {
-	return d.assign(stream.Context(), request.GetSessionId(), "", func(set *dispatch.Set, messages []*api.AssignmentsMessage) error {
+	return d.assign(stream.Context(), request.GetSessionId(), "", func(set *assignments.Set, messages []*api.AssignmentsMessage) error {
 		for _, message := range messages {
 			if message.GetType() == api.AssignmentsMessage_COMPLETE || hasTaskChanges(message) {
 				return stream.Send(&api.TasksMessage{Tasks: set.Tasks()})
@@ -54,12 +54,12 @@ func hasTaskChanges(message *api.AssignmentsMessage) bool {
 
 // assign calls send with assignment updates until the session ends, the stream is replaced
 // or ctx is done. holding is the digest of the node's current assignments.
-func (d *Dispatcher) assign(ctx context.Context, id, holding string, send func(*dispatch.Set, []*api.AssignmentsMessage) error) error {
+func (d *Dispatcher) assign(ctx context.Context, id, holding string, send func(*assignments.Set, []*api.AssignmentsMessage) error) error {
 	s, replaced, err := d.openAssignments(ctx, id)
 	if err != nil {
 		return err
 	}
-	snapshot, tasks := d.store.SubscribeWhere(dispatch.AffectsAssignments, maxPendingChanges, store.NodeTasks(s.node), store.NodeVolumes(s.node))
+	snapshot, tasks := d.store.SubscribeWhere(assignments.AffectsAssignments, maxPendingChanges, store.NodeTasks(s.node), store.NodeVolumes(s.node))
 	defer tasks.Close()
 	deps := dependencyWatcher{store: d.store}
 	defer deps.close()
@@ -70,7 +70,7 @@ func (d *Dispatcher) assign(ctx context.Context, id, holding string, send func(*
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 
-	set := dispatch.NewSet(s.node)
+	set := assignments.NewSet(s.node)
 	if d.cfg.Logins != nil {
 		set.AwaitsLogin = d.cfg.Logins.Awaits
 	}
@@ -140,7 +140,7 @@ func (d *Dispatcher) assign(ctx context.Context, id, holding string, send func(*
 
 // awaitFirstCheck gives the check of folders a moment before a stream's first message. An engine removes the tasks that
 // the message omits, and may have started one without having reported it yet.
-func awaitFirstCheck(ctx context.Context, folders *inventory.FolderGate, set *dispatch.Set) {
+func awaitFirstCheck(ctx context.Context, folders *inventory.FolderGate, set *assignments.Set) {
 	folders.Check(ctx, set.Held())
 	select {
 	case result := <-folders.Results():
@@ -175,7 +175,7 @@ type dependencyWatcher struct {
 
 // follow resubscribes if the dependencies of set changed. It returns the new subscription's
 // snapshot, or nil.
-func (w *dependencyWatcher) follow(set *dispatch.Set) *store.Snapshot {
+func (w *dependencyWatcher) follow(set *assignments.Set) *store.Snapshot {
 	if set.NeedsVersion() == w.version {
 		return nil
 	}

@@ -12,8 +12,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skep/api"
-	"skep/control/dispatch"
 	"skep/internal/state/swarmds"
+	"skep/manager/assignments"
 	"skep/model"
 	"skep/rpc"
 	"skep/store"
@@ -118,7 +118,7 @@ func (d *Dispatcher) Run(ctx context.Context) error {
 	defer changes.Close()
 	managers, peersChanged := d.cfg.Peers()
 	d.publish(snapshot, managers)
-	d.sessions.open(time.Now(), expected(snapshot), max(2*maxMissedHeartbeats*d.basePeriod(), dispatch.ReconnectTime))
+	d.sessions.open(time.Now(), expected(snapshot), max(2*maxMissedHeartbeats*d.basePeriod(), assignments.ReconnectTime))
 	defer d.sessions.close(model.Errorf(model.Conflict, "node must disconnect: this manager is no longer the leader"))
 
 	marker := downMarker{Dispatcher: d}
@@ -214,7 +214,7 @@ func equal[M proto.Message](a, b M) bool { return proto.Equal(a, b) }
 
 // basePeriod returns the heartbeat period: the cluster's setting, or longer in a large swarm.
 func (d *Dispatcher) basePeriod() time.Duration {
-	return max(d.info.Load().period, dispatch.MinPeriod(d.store.Read().Nodes.Len()))
+	return max(d.info.Load().period, assignments.MinPeriod(d.store.Read().Nodes.Len()))
 }
 
 // period returns the heartbeat period with jitter applied.

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"skep/api"
-	"skep/control/dispatch"
 	"skep/internal/state/pair"
+	"skep/manager/assignments"
 	"skep/model"
 	"skep/store"
 )
@@ -47,7 +47,7 @@ func (m *downMarker) timedOut(ctx context.Context, nodes []string) error {
 	}
 	if len(disconnected) > 0 && m.release == nil {
 		m.log.Warn("many nodes stopped sending heartbeats together; replacing their tasks slowly")
-		m.release = time.After(dispatch.ReleaseInterval)
+		m.release = time.After(assignments.ReleaseInterval)
 	}
 	if err := m.mark(ctx, disconnected, api.NodeStatus_DISCONNECTED, "heartbeat failure on many nodes at once"); err != nil {
 		return err
@@ -74,7 +74,7 @@ func (m *downMarker) massSilence(s *store.Snapshot, timedOut []string) bool {
 			silent++
 		}
 	}
-	return dispatch.MassSilence(silent, machines)
+	return assignments.MassSilence(silent, machines)
 }
 
 // releaseBatch marks the next batch of disconnected machines DOWN.
@@ -91,9 +91,9 @@ func (m *downMarker) releaseBatch(ctx context.Context) error {
 	if m.release = nil; len(waiting) == 0 {
 		return nil
 	}
-	m.release = time.After(dispatch.ReleaseInterval)
+	m.release = time.After(assignments.ReleaseInterval)
 	var batch []string
-	for _, machine := range slices.Sorted(maps.Keys(waiting))[:min(len(waiting), dispatch.ReleaseBatch(machines))] {
+	for _, machine := range slices.Sorted(maps.Keys(waiting))[:min(len(waiting), assignments.ReleaseBatch(machines))] {
 		batch = append(batch, waiting[machine]...)
 	}
 	return m.markDown(ctx, batch)

@@ -9,7 +9,7 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"skep/api"
-	"skep/control/dispatch"
+	"skep/manager/assignments"
 )
 
 // fleet adds n nodes and runs their agents until the returned function is called.
@@ -122,13 +122,13 @@ func TestMassSilenceMarksNodesDownSlowly(t *testing.T) {
 			if got, waiting := c.count(silent, api.NodeStatus_DOWN), c.count(silent, api.NodeStatus_DISCONNECTED); got != down || waiting != 6-down {
 				c.Fatalf("%d nodes are down and %d disconnected, want %d and %d", got, waiting, down, 6-down)
 			}
-			advance(dispatch.ReleaseInterval)
+			advance(assignments.ReleaseInterval)
 		}
 		// A new leader keeps the pace, also once too few nodes are silent to start a mass silence.
 		c.stop()
 		c.lead()
 		setReachable(silent[:4], true)
-		advance(2*dispatch.ReleaseInterval + time.Second)
+		advance(2*assignments.ReleaseInterval + time.Second)
 		if ready, down := c.count(machines, api.NodeStatus_READY), c.count(machines, api.NodeStatus_DOWN); ready != 8 || down != 1 {
 			c.Fatalf("%d nodes are ready and %d down, want 8 and 1", ready, down)
 		}

@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"skep/control/dispatch"
+	"skep/manager/assignments"
 	"skep/model"
 	"skep/rpc"
 )
@@ -70,7 +70,7 @@ type sessions struct {
 	// opened is closed when a leadership term starts, and replaced when it ends.
 	opened  chan struct{}
 	members map[string]*member
-	live    dispatch.Liveness
+	live    assignments.Liveness
 	// due is the earliest expiry that Run knows of.
 	due time.Time
 }
@@ -83,7 +83,7 @@ func newSessions(newID func() string) *sessions {
 func (r *sessions) open(now time.Time, nodes []string, grace time.Duration) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.running, r.live, r.due = true, dispatch.Liveness{}, time.Time{}
+	r.running, r.live, r.due = true, assignments.Liveness{}, time.Time{}
 	for _, node := range nodes {
 		r.live.Beat(node, now, grace)
 	}

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"skep/api"
-	"skep/control/dispatch"
 	"skep/internal/sys/backoff"
+	"skep/manager/assignments"
 	"skep/model"
 	"skep/store"
 )
@@ -41,7 +41,7 @@ type resolvedSecrets struct {
 }
 
 // follow starts fetches for tasks that lack secrets and cancels obsolete ones.
-func (f *secretFetcher) follow(ctx context.Context, set *dispatch.Set) {
+func (f *secretFetcher) follow(ctx context.Context, set *assignments.Set) {
 	lacking := set.Lacking()
 	for id, stop := range f.fetching {
 		if lacking[id] == nil {
@@ -63,7 +63,7 @@ func (f *secretFetcher) follow(ctx context.Context, set *dispatch.Set) {
 }
 
 // take adds fetched secrets to set and returns the resulting messages.
-func (f *secretFetcher) take(set *dispatch.Set, snapshot *store.Snapshot, result resolvedSecrets) []*api.AssignmentsMessage {
+func (f *secretFetcher) take(set *assignments.Set, snapshot *store.Snapshot, result resolvedSecrets) []*api.AssignmentsMessage {
 	if stop := f.fetching[result.task]; stop != nil {
 		stop()
 		delete(f.fetching, result.task)
@@ -72,7 +72,7 @@ func (f *secretFetcher) take(set *dispatch.Set, snapshot *store.Snapshot, result
 }
 
 // await collects results for up to initialFetchWait and reports whether there were any.
-func (f *secretFetcher) await(ctx context.Context, set *dispatch.Set, snapshot *store.Snapshot) (fetched bool) {
+func (f *secretFetcher) await(ctx context.Context, set *assignments.Set, snapshot *store.Snapshot) (fetched bool) {
 	if len(set.Lacking()) == 0 {
 		return false
 	}

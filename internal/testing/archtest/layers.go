@@ -46,7 +46,7 @@ var layers = map[string]int{
 	"client":                  7,
 	"manager/allocator":       7,
 	"manager/csi":             7,
-	"control/dispatch":        7,
+	"manager/assignments":     7,
 	"manager/issuer":          7,
 	"manager/orchestrator":    7,
 	"manager/reaper":          7,

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"skep/api"
-	"skep/control/dispatch"
 	"skep/internal/state"
+	"skep/manager/assignments"
 	"skep/model"
 )
 
@@ -35,7 +35,7 @@ type agent struct {
 	exits    map[string]api.TaskState // by task ID, not yet reported
 	reserved int64                    // nano-CPUs reserved at the last check
 	fenced   map[string]bool          // tasks whose volumes were detached when the node was lost
-	set      *dispatch.Set            // nil until the session starts
+	set      *assignments.Set         // nil until the session starts
 	secrets  map[string]bool          // received secrets
 }
 

@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"skep/api"
-	"skep/control/dispatch"
+	"skep/manager/assignments"
 	"skep/model"
 )
 
@@ -19,7 +19,7 @@ func (w *world) syncSecrets(node string) {
 	a, s := w.agent(node), w.Store.Read()
 	var messages []*api.AssignmentsMessage
 	if a.set == nil {
-		a.set = dispatch.NewSet(node)
+		a.set = assignments.NewSet(node)
 		messages = a.set.Complete(s)
 	} else {
 		messages = a.set.Sync(s)

@@ -11,13 +11,13 @@ import (
 	"time"
 
 	"skep/api/skep"
-	"skep/control/dispatch"
 	"skep/internal/jobs/runner"
 	"skep/internal/move"
 	"skep/internal/placement"
 	"skep/internal/volumes/claims"
 	"skep/loop/looptest"
 	"skep/manager/allocator"
+	"skep/manager/assignments"
 	"skep/manager/orchestrator"
 	"skep/manager/reaper"
 	"skep/manager/scheduler"
@@ -82,7 +82,7 @@ func newWorld(seed uint64, machines int) *world {
 	w.mover, w.restorer = newMover(w), newRestorer(w)
 	w.Cluster = looptest.New(
 		orchestrator.Loop(), runner.Loop(), allocator.Loop(), w.mover.server.Mover.Loop(), w.restorer.server.Restorer.Loop(),
-		scheduler.Loop(), reaper.Loop(), dispatch.Orphans("m1"))
+		scheduler.Loop(), reaper.Loop(), assignments.Orphans("m1"))
 	w.mover.server.Store, w.restorer.server.Store = w.Store, w.Store
 	for i := range machines {
 		m := &machine{name: string(rune('a' + i))}

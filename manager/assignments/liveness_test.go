@@ -1,4 +1,4 @@
-package dispatch_test
+package assignments_test
 
 import (
 	"fmt"
@@ -9,7 +9,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"skep/control/dispatch"
+	"skep/manager/assignments"
 )
 
 var start = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
@@ -18,7 +18,7 @@ const period = 5 * time.Second
 
 func TestHeartbeatsPreventExpiry(t *testing.T) {
 	t.Parallel()
-	var l dispatch.Liveness
+	var l assignments.Liveness
 	now := start
 	for range 1000 {
 		l.Beat("a", now, 3*period)
@@ -33,7 +33,7 @@ func TestHeartbeatsPreventExpiry(t *testing.T) {
 
 func TestSilentNodeExpiresOnceAtDeadline(t *testing.T) {
 	t.Parallel()
-	var l dispatch.Liveness
+	var l assignments.Liveness
 	l.Beat("a", start, 3*period)
 	for range 100 {
 		next := l.Next()
@@ -59,7 +59,7 @@ func TestSilentNodeExpiresOnceAtDeadline(t *testing.T) {
 
 func TestLivenessIgnoresOwnStall(t *testing.T) {
 	t.Parallel()
-	var l dispatch.Liveness
+	var l assignments.Liveness
 	l.Beat("a", start, 3*period)
 	woken := start.Add(time.Hour)
 	if got := l.Step(woken); len(got) != 0 {
@@ -81,7 +81,7 @@ func TestLivenessIgnoresOwnStall(t *testing.T) {
 func TestStallsNeverExpireALiveNode(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
-		var l dispatch.Liveness
+		var l assignments.Liveness
 		now, running := start, time.Duration(0) // running excludes the stalls
 		l.Beat("a", now, 3*period)
 		for l.Len() > 0 {
@@ -103,15 +103,15 @@ func TestStallsNeverExpireALiveNode(t *testing.T) {
 
 func TestAgentsMayReconnectAfterLongStall(t *testing.T) {
 	t.Parallel()
-	var l dispatch.Liveness
+	var l assignments.Liveness
 	l.Beat("a", start, time.Second)
 	woken := start.Add(10 * time.Second)
 	now := woken
 	for len(l.Step(now)) == 0 {
 		now = l.Next()
 	}
-	if got := now.Sub(woken); got != dispatch.ReconnectTime {
-		t.Errorf("expired %v after the stall, want %v", got, dispatch.ReconnectTime)
+	if got := now.Sub(woken); got != assignments.ReconnectTime {
+		t.Errorf("expired %v after the stall, want %v", got, assignments.ReconnectTime)
 	}
 }
 
@@ -120,7 +120,7 @@ func TestAgentsMayReconnectAfterLongStall(t *testing.T) {
 func TestLivenessMatchesReferenceModel(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
-		var l dispatch.Liveness
+		var l assignments.Liveness
 		now := start
 		deadlines := map[string]time.Time{}
 		step := func(at time.Time) {
@@ -179,7 +179,7 @@ func TestLivenessMatchesReferenceModel(t *testing.T) {
 func BenchmarkLivenessBeat(b *testing.B) {
 	for _, nodes := range []int{1, 10_000} {
 		b.Run(fmt.Sprintf("nodes=%d", nodes), func(b *testing.B) {
-			var l dispatch.Liveness
+			var l assignments.Liveness
 			ids := make([]string, nodes)
 			for i := range ids {
 				ids[i] = fmt.Sprintf("%025d", i)

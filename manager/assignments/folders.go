@@ -1,4 +1,4 @@
-package dispatch
+package assignments
 
 import (
 	"skep/api"

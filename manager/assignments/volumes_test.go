@@ -1,4 +1,4 @@
-package dispatch_test
+package assignments_test
 
 import (
 	"fmt"

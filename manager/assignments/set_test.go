@@ -1,4 +1,4 @@
-package dispatch_test
+package assignments_test
 
 import (
 	"fmt"
@@ -13,8 +13,8 @@ import (
 	"pgregory.net/rapid"
 
 	"skep/api"
-	"skep/control/dispatch"
 	"skep/internal/testing/badinput"
+	"skep/manager/assignments"
 	"skep/model"
 	"skep/store"
 )
@@ -104,7 +104,7 @@ func (w *worker) holding(snapshot *store.Snapshot) string {
 
 // resume opens a new stream as a Skep agent does. The worker knows its own task statuses. If it
 // receives no changes, it must already be in sync.
-func (w *worker) resume(set *dispatch.Set, snapshot *store.Snapshot) {
+func (w *worker) resume(set *assignments.Set, snapshot *store.Snapshot) {
 	w.t.Helper()
 	holding := w.holding(snapshot)
 	messages := set.Resume(snapshot, holding)
@@ -258,10 +258,10 @@ func TestSetKeepsWorkerInSync(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		s := store.NewLocal(store.Config{Freeze: true})
-		snapshot, changes := s.SubscribeWhere(dispatch.AffectsAssignments, 1000, store.NodeTasks(node), store.NodeVolumes(node), store.KindKey(store.KindSecret), store.KindKey(store.KindConfig))
+		snapshot, changes := s.SubscribeWhere(assignments.AffectsAssignments, 1000, store.NodeTasks(node), store.NodeVolumes(node), store.KindKey(store.KindSecret), store.KindKey(store.KindConfig))
 		defer changes.Close()
 		w := &worker{t: t, store: s}
-		set := dispatch.NewSet(node)
+		set := assignments.NewSet(node)
 		w.apply(set.Complete(snapshot))
 		secretID := rapid.SampledFrom([]string{"s1", "s2", "s3"})
 		taskID := rapid.Custom(func(t *rapid.T) string { return fmt.Sprint("t", rapid.IntRange(0, 7).Draw(t, "task")) })
@@ -364,7 +364,7 @@ func TestSetKeepsWorkerInSync(t *testing.T) {
 				}
 			},
 			"another manager": func(t *rapid.T) {
-				snapshot, set = changes.Resync(), dispatch.NewSet(node)
+				snapshot, set = changes.Resync(), assignments.NewSet(node)
 				w.t = t
 				w.apply(set.Complete(snapshot))
 			},
@@ -405,9 +405,9 @@ func TestSetSkipsStatusAndReleasesSecrets(t *testing.T) {
 	create(t, s, secret("s", "x"), config("s", "y"), task)
 	snapshot, changes := s.Subscribe(10, store.NodeTasks(node))
 	defer changes.Close()
-	_, mattering := s.SubscribeWhere(dispatch.AffectsAssignments, 10, store.NodeTasks(node))
+	_, mattering := s.SubscribeWhere(assignments.AffectsAssignments, 10, store.NodeTasks(node))
 	defer mattering.Close()
-	set, w := dispatch.NewSet(node), &worker{t: t, store: s}
+	set, w := assignments.NewSet(node), &worker{t: t, store: s}
 	w.apply(set.Complete(snapshot))
 	for _, state := range []api.TaskState{api.TaskState_ACCEPTED, api.TaskState_RUNNING} {
 		report(t, s, "t", state)
@@ -443,7 +443,7 @@ func TestDriverSecretIsRemovedWithLastTask(t *testing.T) {
 		}
 		snapshot, changes := s.Subscribe(10, store.NodeTasks(node))
 		defer changes.Close()
-		set, w := dispatch.NewSet(node), &worker{t: t, store: s}
+		set, w := assignments.NewSet(node), &worker{t: t, store: s}
 		w.apply(set.Complete(snapshot))
 		if len(w.tasks) != 2 || len(w.secrets) != 0 || len(set.Lacking()) != 2 {
 			t.Fatalf("the worker has %v, and %d tasks lack a secret", w.describe(), len(set.Lacking()))
@@ -489,7 +489,7 @@ func TestSplitCompleteListsRunningTasksFirst(t *testing.T) {
 		refer(task, "s"+id)
 		create(t, s, secret("s"+id, big), task)
 	}
-	w, set := &worker{t: t, store: s}, dispatch.NewSet(node)
+	w, set := &worker{t: t, store: s}, assignments.NewSet(node)
 	messages := set.Complete(s.Read())
 	if len(messages) < 3 {
 		t.Fatalf("%d messages for 11 MiB", len(messages))
@@ -548,7 +548,7 @@ func TestResumeInSyncSendsNoChanges(t *testing.T) {
 			refer(task, "s1")
 			create(t, s, secret("s1", "first"), config("s1", "first"), task, newTask("t2", api.TaskState_FAILED))
 			w := &worker{t: t, store: s}
-			w.apply(dispatch.NewSet(node).Complete(s.Read()))
+			w.apply(assignments.NewSet(node).Complete(s.Read()))
 			before := s.Read()
 			if err := s.Update(t.Context(), func(tx *store.Tx) error {
 				old, _ := tx.Tasks.Get("t1")
@@ -556,7 +556,7 @@ func TestResumeInSyncSendsNoChanges(t *testing.T) {
 			}); err != nil {
 				t.Fatal(err)
 			}
-			messages := dispatch.NewSet(node).Resume(s.Read(), w.holding(before))
+			messages := assignments.NewSet(node).Resume(s.Read(), w.holding(before))
 			if got := messages[0].GetType() == api.AssignmentsMessage_COMPLETE; got != c.complete {
 				t.Errorf("after a change of %s the worker was sent everything: %v, want %v", c.name, got, c.complete)
 			}
@@ -584,7 +584,7 @@ func TestAllTaskFieldsAreCompared(t *testing.T) {
 			create(t, s, before)
 			snapshot, changes := s.Subscribe(10, store.NodeTasks(node))
 			defer changes.Close()
-			set := dispatch.NewSet(node)
+			set := assignments.NewSet(node)
 			set.Complete(snapshot)
 			if _, err := store.Edit(t.Context(), s, "t", nil, func(task *api.Task) error {
 				task.Spec = proto.CloneOf(task.GetSpec()) // equal value, different pointer
@@ -608,7 +608,7 @@ func BenchmarkSetApplyStatus(b *testing.B) {
 	}
 	snapshot, changes := s.Subscribe(10, store.NodeTasks(node))
 	defer changes.Close()
-	set := dispatch.NewSet(node)
+	set := assignments.NewSet(node)
 	set.Complete(snapshot)
 	report(b, s, "t7", api.TaskState_FAILED)
 	commits, _ := changes.Take()

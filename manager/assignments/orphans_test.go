@@ -1,13 +1,13 @@
-package dispatch_test
+package assignments_test
 
 import (
 	"testing"
 	"time"
 
 	"skep/api"
-	"skep/control/dispatch"
 	"skep/loop"
 	"skep/loop/looptest"
+	"skep/manager/assignments"
 	"skep/model"
 	"skep/store"
 )
@@ -21,12 +21,12 @@ func TestTasksAreOrphanedAfterOneDayDown(t *testing.T) {
 	other := newTask("elsewhere", api.TaskState_RUNNING)
 	other.NodeId = "other"
 	create(t, s, other)
-	runner := loop.NewRunner(loop.Config{Store: s, Loops: []loop.Any{dispatch.Orphans("m1")}, Check: looptest.WriteRules})
+	runner := loop.NewRunner(loop.Config{Store: s, Loops: []loop.Any{assignments.Orphans("m1")}, Check: looptest.WriteRules})
 	defer runner.Close()
 	setNode(t, s, api.NodeStatus_DOWN)
 
 	next := step(t, runner, now)
-	if want := now.Add(dispatch.OrphanAfter); !next.Equal(want) {
+	if want := now.Add(assignments.OrphanAfter); !next.Equal(want) {
 		t.Fatalf("next wakeup at %v, want %v", next, want)
 	}
 	expect := func(id string, want api.TaskState) {
@@ -48,7 +48,7 @@ func TestRecoveredNodeKeepsTasks(t *testing.T) {
 	now := start
 	s := store.NewLocal(store.Config{Now: func() time.Time { return now }})
 	create(t, s, &api.Node{Id: node, Status: &api.NodeStatus{State: api.NodeStatus_DOWN}}, newTask("running", api.TaskState_RUNNING))
-	runner := loop.NewRunner(loop.Config{Store: s, Loops: []loop.Any{dispatch.Orphans("m1")}, Check: looptest.WriteRules})
+	runner := loop.NewRunner(loop.Config{Store: s, Loops: []loop.Any{assignments.Orphans("m1")}, Check: looptest.WriteRules})
 	defer runner.Close()
 	step(t, runner, now)
 	now = now.Add(time.Hour)

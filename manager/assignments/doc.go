@@ -1,4 +1,4 @@
-// Package dispatch computes the assignments of each node and tracks node liveness. Package
+// Package assignments computes the assignments of each node and tracks node liveness. Package
 // manager/dispatcher provides the transport.
 //
 // [Set] holds one node's assignments: its tasks in state ASSIGNED or later, the volumes published to it,
@@ -22,4 +22,4 @@
 // [Orphans] is the loop that marks tasks ORPHANED after their node has been down for a day.
 //
 // The package has no goroutines, clocks, locks or I/O. Set and Liveness are not safe for concurrent use.
-package dispatch
+package assignments

@@ -1,10 +1,10 @@
-package dispatch_test
+package assignments_test
 
 import (
 	"testing"
 
 	"skep/api"
-	"skep/control/dispatch"
+	"skep/manager/assignments"
 	"skep/store"
 )
 
@@ -16,7 +16,7 @@ func TestTaskOnAnUnallocatedNetworkIsWithheld(t *testing.T) {
 		task.Networks = []*api.NetworkAttachment{{Network: &api.Network{Id: "unallocated"}}}
 		create(t, s, task)
 	}
-	changes := dispatch.NewSet(node).Complete(s.Read())[0].GetChanges()
+	changes := assignments.NewSet(node).Complete(s.Read())[0].GetChanges()
 	if len(changes) != 1 || changes[0].GetAssignment().GetTask().GetId() != "RUNNING" {
 		t.Errorf("got %v, want only the running task", changes)
 	}

@@ -1,12 +1,12 @@
-package dispatch_test
+package assignments_test
 
 import (
 	"testing"
 	"time"
 
 	"skep/api"
-	"skep/control/dispatch"
 	"skep/internal/state"
+	"skep/manager/assignments"
 	"skep/store"
 )
 
@@ -14,9 +14,9 @@ func TestNodeLearnsOfAWithdrawalOnlyAtTheRelease(t *testing.T) {
 	t.Parallel()
 	s := store.NewLocal(store.Config{Freeze: true})
 	create(t, s, newTask("t", api.TaskState_RUNNING))
-	snapshot, changes := s.SubscribeWhere(dispatch.AffectsAssignments, 10, store.NodeTasks(node))
+	snapshot, changes := s.SubscribeWhere(assignments.AffectsAssignments, 10, store.NodeTasks(node))
 	defer changes.Close()
-	set, w := dispatch.NewSet(node), &worker{t: t, store: s}
+	set, w := assignments.NewSet(node), &worker{t: t, store: s}
 	w.apply(set.Complete(snapshot))
 	edit := func(change func(*api.Task)) []*api.AssignmentsMessage {
 		_, err := store.Edit(t.Context(), s, "t", nil, func(task *api.Task) error { change(task); return nil })
@@ -36,7 +36,7 @@ func TestNodeLearnsOfAWithdrawalOnlyAtTheRelease(t *testing.T) {
 	}); len(sent) != 0 {
 		t.Errorf("the withdrawal was sent: %v", sent)
 	}
-	if got := desired(dispatch.NewSet(node).Complete(s.Read())); got != api.TaskState_RUNNING {
+	if got := desired(assignments.NewSet(node).Complete(s.Read())); got != api.TaskState_RUNNING {
 		t.Errorf("a new session got desired state %s, want RUNNING", got)
 	}
 	if got := desired(edit(state.SetReleased)); got != api.TaskState_REMOVE {
