@@ -6,7 +6,7 @@ import (
 	"sync"
 
 	"skep/api"
-	"skep/gossip"
+	"skep/manager/gossip"
 	"skep/model"
 	"skep/store"
 )

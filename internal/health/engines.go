@@ -6,10 +6,10 @@ import (
 	"strings"
 
 	"skep/api"
-	"skep/gossip"
 	"skep/internal/observe/problem"
 	"skep/internal/state"
 	"skep/internal/state/pair"
+	"skep/manager/gossip"
 	"skep/model"
 )
 

@@ -20,8 +20,8 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
-	"skep/gossip"
 	"skep/internal/testing/script"
+	"skep/manager/gossip"
 )
 
 // image is the test image. Its registry does not exist, so pulls fail fast and the local copy is used.

@@ -5,8 +5,8 @@ import (
 
 	"github.com/prometheus/procfs"
 
-	"skep/gossip"
 	"skep/internal/machine/hostnet"
+	"skep/manager/gossip"
 )
 
 // gossipPort checks which program holds the engine's gossip port. It reads /proc,

@@ -52,7 +52,7 @@ var layers = map[string]int{
 	"manager/reaper":          7,
 	"manager/rotator":         7,
 	"manager/scheduler":       7,
-	"gossip":                  7,
+	"manager/gossip":          7,
 	"raft":                    7,
 	"rpc":                     7,
 	"internal/health/silence": 7,
