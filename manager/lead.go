@@ -20,7 +20,7 @@ import (
 	"skep/internal/stack/leader"
 	"skep/internal/sys/backoff"
 	"skep/internal/takeover"
-	"skep/loop"
+	"skep/store/loop"
 )
 
 const (

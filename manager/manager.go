@@ -25,7 +25,6 @@ import (
 	"skep/internal/sys/version"
 	"skep/internal/takeover"
 	"skep/internal/userport/audit"
-	"skep/loop"
 	"skep/manager/gossip"
 	"skep/manager/issuer"
 	"skep/manager/raftserver"
@@ -34,6 +33,7 @@ import (
 	"skep/raft/transport"
 	"skep/rpc"
 	"skep/store"
+	"skep/store/loop"
 	"skep/vfs"
 )
 

@@ -8,8 +8,8 @@ import (
 
 	"skep/api"
 	"skep/internal/health/statemetrics"
-	"skep/loop"
 	"skep/rpc"
+	"skep/store/loop"
 )
 
 // registerMetrics registers the manager's own metrics and those of its leader components.

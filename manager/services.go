@@ -37,7 +37,6 @@ import (
 	"skep/internal/takeover"
 	"skep/internal/tunnel/relay"
 	"skep/internal/volumes/inventory"
-	"skep/loop"
 	"skep/manager/allocator"
 	"skep/manager/assignments"
 	"skep/manager/caserver"
@@ -59,6 +58,7 @@ import (
 	"skep/rpc"
 	"skep/rpc/insight"
 	"skep/store"
+	"skep/store/loop"
 	"skep/template"
 )
 

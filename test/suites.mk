@@ -102,7 +102,7 @@ sim-fixed: ## The first 100 seeds of each simulator.
 # The race detector finds nothing in a package whose code and tests start no goroutine and share no state.
 CONCURRENT = $(shell grep -lE '^\s*go |\.Go\b|"sync(/atomic)?"' $$($(GO) list -find -f '{{.Dir}}/*.go' ./...) | \
 	grep -v '\.pb\.go$$' | xargs dirname | sort -u | sed 's|^$(CURDIR)|.|')
-RACE_CORE := ./raft ./raft/transport ./store ./loop ./rpc ./agent ./manager ./node ./internal/tunnel% ./internal/stack/leader%
+RACE_CORE := ./raft ./raft/transport ./store ./store/loop ./rpc ./agent ./manager ./node ./internal/tunnel% ./internal/stack/leader%
 # These tests run in fake time, so other work on the machine cannot affect them.
 FAKE_TIME := ./internal/testing/testcluster ./internal/testing/sim
 # In Go 1.26 all timers of a synctest bubble share one context of the race detector, which crashes when two threads

@@ -24,9 +24,9 @@ import (
 	"skep/internal/state/revision"
 	"skep/internal/testing/sim"
 	"skep/internal/volumes/claims"
-	"skep/loop/looptest"
 	"skep/model"
 	"skep/store"
+	"skep/store/loop/looptest"
 )
 
 // now is the time at which each world starts.

@@ -21,8 +21,8 @@ import (
 	"skep/internal/volumes/mounts"
 	"skep/internal/volumes/operation"
 	"skep/internal/workload/pin"
-	"skep/loop"
 	"skep/store"
+	"skep/store/loop"
 )
 
 // Loop returns the loop that runs the moves. It must come before the scheduler.

@@ -14,9 +14,9 @@ import (
 	"skep/internal/state/pair"
 	"skep/internal/testing/sim"
 	"skep/internal/volumes/claims"
-	"skep/loop/looptest"
 	"skep/model"
 	"skep/store"
+	"skep/store/loop/looptest"
 )
 
 // The rows that need no pairing are in manager/scheduler/testdata/project.txt, and package placesim checks the guarantees.

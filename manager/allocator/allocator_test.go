@@ -6,12 +6,12 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skep/api"
-	"skep/loop"
-	"skep/loop/looptest"
 	"skep/manager/allocator"
 	"skep/manager/orchestrator"
 	"skep/model"
 	"skep/store"
+	"skep/store/loop"
+	"skep/store/loop/looptest"
 )
 
 func cluster() *looptest.Cluster {

@@ -6,12 +6,12 @@ import (
 	"testing"
 
 	"skep/api"
-	"skep/loop/looptest"
 	"skep/manager/allocator"
 	"skep/manager/orchestrator"
 	"skep/manager/scheduler"
 	"skep/model"
 	"skep/store"
+	"skep/store/loop/looptest"
 )
 
 // Fault 40 in docs/reference/faults.md. Services x and y wait for a resource of which one is then released. The

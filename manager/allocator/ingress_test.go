@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
-	"skep/loop/looptest"
 	"skep/manager/allocator"
+	"skep/store/loop/looptest"
 )
 
 // ingressIP runs a script and returns the ingress address of the service web.

@@ -6,9 +6,9 @@ import (
 
 	"skep/api"
 	"skep/internal/docker/ingress"
-	"skep/loop"
 	"skep/model"
 	"skep/store"
+	"skep/store/loop"
 )
 
 // Loop returns the allocator loop. It must not be shared between runners.

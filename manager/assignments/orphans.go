@@ -8,9 +8,9 @@ import (
 	"skep/api"
 	"skep/internal/state"
 	"skep/internal/volumes/claims"
-	"skep/loop"
 	"skep/model"
 	"skep/store"
+	"skep/store/loop"
 )
 
 // OrphanAfter is how long a node must be down before its tasks are orphaned.

@@ -5,11 +5,11 @@ import (
 	"time"
 
 	"skep/api"
-	"skep/loop"
-	"skep/loop/looptest"
 	"skep/manager/assignments"
 	"skep/model"
 	"skep/store"
+	"skep/store/loop"
+	"skep/store/loop/looptest"
 )
 
 func TestTasksAreOrphanedAfterOneDayDown(t *testing.T) {

@@ -18,11 +18,11 @@ import (
 	"skep/ca"
 	"skep/client"
 	"skep/internal/testing/testhost"
-	"skep/loop"
 	"skep/manager/issuer"
 	"skep/model"
 	"skep/rpc"
 	"skep/store"
+	"skep/store/loop"
 )
 
 const clusterID = "thecluster"

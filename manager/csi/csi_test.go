@@ -10,10 +10,10 @@ import (
 	"github.com/cockroachdb/datadriven"
 
 	"skep/api"
-	"skep/loop"
 	"skep/model"
 	"skep/plugin"
 	"skep/store"
+	"skep/store/loop"
 )
 
 // The cases are in testdata/publish.txt.

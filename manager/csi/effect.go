@@ -8,10 +8,10 @@ import (
 	"slices"
 
 	"skep/api"
-	"skep/loop"
 	"skep/model"
 	"skep/plugin"
 	"skep/store"
+	"skep/store/loop"
 )
 
 // syncEffect calls the driver until a volume has no steps due.

@@ -13,11 +13,11 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skep/api"
-	"skep/loop"
 	"skep/model"
 	"skep/plugin"
 	"skep/plugin/plugintest"
 	"skep/store"
+	"skep/store/loop"
 )
 
 func TestVolumeLifecycle(t *testing.T) {

@@ -2,10 +2,10 @@ package csi
 
 import (
 	"skep/api"
-	"skep/loop"
 	"skep/model"
 	"skep/plugin"
 	"skep/store"
+	"skep/store/loop"
 )
 
 // key selects one volume, or all volumes published to a node.

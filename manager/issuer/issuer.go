@@ -9,9 +9,9 @@ import (
 
 	"skep/api"
 	"skep/ca"
-	"skep/loop"
 	"skep/model"
 	"skep/store"
+	"skep/store/loop"
 )
 
 // Config configures an Issuer.

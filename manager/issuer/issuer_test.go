@@ -15,9 +15,9 @@ import (
 	"skep/api"
 	"skep/ca"
 	"skep/internal/testing/cfssltest"
-	"skep/loop"
 	"skep/model"
 	"skep/store"
+	"skep/store/loop"
 )
 
 const clusterID = "thecluster"

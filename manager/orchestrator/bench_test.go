@@ -9,10 +9,10 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"skep/api"
-	"skep/loop/looptest"
 	"skep/manager/orchestrator"
 	"skep/model"
 	"skep/store"
+	"skep/store/loop/looptest"
 )
 
 // BenchmarkScaleByOne adds one replica to a large service, using a freshly decoded spec.

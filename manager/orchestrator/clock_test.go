@@ -7,12 +7,12 @@ import (
 	"time"
 
 	"skep/api"
-	"skep/loop/looptest"
 	"skep/manager/allocator"
 	"skep/manager/orchestrator"
 	"skep/manager/reaper"
 	"skep/manager/scheduler"
 	"skep/model"
+	"skep/store/loop/looptest"
 )
 
 // swarm runs the loops that handle tasks, on node a.

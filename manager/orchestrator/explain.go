@@ -5,9 +5,9 @@ import (
 	"time"
 
 	"skep/api"
-	"skep/loop"
 	"skep/model"
 	"skep/store"
+	"skep/store/loop"
 )
 
 // Waits returns what a task with desired state READY is waiting for: a predecessor to stop, or the end

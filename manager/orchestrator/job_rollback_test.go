@@ -9,12 +9,12 @@ import (
 
 	"skep/api"
 	"skep/internal/jobs/completion"
-	"skep/loop/looptest"
 	"skep/manager/allocator"
 	"skep/manager/orchestrator"
 	"skep/manager/scheduler"
 	"skep/model"
 	"skep/store"
+	"skep/store/loop/looptest"
 )
 
 // editJob changes the spec of the job migrate without a new run.

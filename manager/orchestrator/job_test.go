@@ -4,9 +4,9 @@ import (
 	"testing"
 
 	"skep/api"
-	"skep/loop/looptest"
 	"skep/manager/orchestrator"
 	"skep/model"
+	"skep/store/loop/looptest"
 )
 
 // A new leader must track active job tasks even if reconciliation takes several steps.

@@ -13,9 +13,9 @@ import (
 	"skep/internal/volumes/claims"
 	"skep/internal/workload/depends"
 	"skep/internal/workload/fit"
-	"skep/loop"
 	"skep/model"
 	"skep/store"
+	"skep/store/loop"
 )
 
 // Loop returns the orchestrator loop. It must not be shared between runners.

@@ -12,9 +12,9 @@ import (
 	"skep/internal/state"
 	"skep/internal/state/pair"
 	"skep/internal/volumes/claims"
-	"skep/loop"
 	"skep/model"
 	"skep/store"
+	"skep/store/loop"
 )
 
 // MoveReporter describes the moves in one snapshot by the rules that the orchestrator acts on.

@@ -3,9 +3,9 @@ package orchestrator_test
 import (
 	"testing"
 
-	"skep/loop"
-	"skep/loop/looptest"
 	"skep/manager/orchestrator"
+	"skep/store/loop"
+	"skep/store/loop/looptest"
 )
 
 func TestDecisions(t *testing.T) {

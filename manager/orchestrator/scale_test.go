@@ -7,10 +7,10 @@ import (
 	"testing"
 
 	"skep/api"
-	"skep/loop/looptest"
 	"skep/manager/orchestrator"
 	"skep/model"
 	"skep/store"
+	"skep/store/loop/looptest"
 )
 
 // An agent gets one message per commit. Writing in slot order would send one message per task.

@@ -8,8 +8,8 @@ import (
 
 	"skep/api"
 	"skep/internal/state"
-	"skep/loop"
-	"skep/loop/looptest"
+	"skep/store/loop"
+	"skep/store/loop/looptest"
 )
 
 func specWithImage(image string) *api.TaskSpec {

@@ -12,9 +12,9 @@ import (
 	"skep/internal/docker/enginesafe"
 	"skep/internal/state"
 	"skep/internal/workload/taskhistory"
-	"skep/loop"
 	"skep/model"
 	"skep/store"
+	"skep/store/loop"
 )
 
 // defaultRetention is the number of tasks kept per slot if the cluster sets no limit.

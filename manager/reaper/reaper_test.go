@@ -4,13 +4,13 @@ import (
 	"testing"
 
 	"skep/api"
-	"skep/loop"
-	"skep/loop/looptest"
 	"skep/manager/allocator"
 	"skep/manager/orchestrator"
 	"skep/manager/reaper"
 	"skep/manager/scheduler"
 	"skep/store"
+	"skep/store/loop"
+	"skep/store/loop/looptest"
 )
 
 func TestDecisions(t *testing.T) {

@@ -4,9 +4,9 @@ import (
 	"time"
 
 	"skep/api"
-	"skep/loop"
 	"skep/model"
 	"skep/store"
+	"skep/store/loop"
 )
 
 // RemovedNodes returns the loop that forgets removed nodes a week after their last certificate expires.

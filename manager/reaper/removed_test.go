@@ -9,10 +9,10 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"skep/api"
-	"skep/loop/looptest"
 	"skep/manager/reaper"
 	"skep/model"
 	"skep/store"
+	"skep/store/loop/looptest"
 )
 
 const day = 24 * time.Hour

@@ -19,12 +19,12 @@ import (
 	"skep/ca"
 	"skep/client"
 	"skep/internal/testing/badinput"
-	"skep/loop"
 	"skep/manager/caserver"
 	"skep/manager/issuer"
 	"skep/model"
 	"skep/rpc"
 	"skep/store"
+	"skep/store/loop"
 
 	"google.golang.org/protobuf/proto"
 )

@@ -9,9 +9,9 @@ import (
 
 	"skep/api"
 	"skep/internal/state"
-	"skep/loop"
 	"skep/model"
 	"skep/store"
+	"skep/store/loop"
 )
 
 const (

@@ -12,10 +12,10 @@ import (
 
 	"skep/api"
 	"skep/internal/state"
-	"skep/loop/looptest"
 	"skep/manager/rotator"
 	"skep/model"
 	"skep/store"
+	"skep/store/loop/looptest"
 )
 
 // Each file is a network key scenario for one swarm.

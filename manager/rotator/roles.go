@@ -10,9 +10,9 @@ import (
 
 	"skep/api"
 	"skep/internal/state"
-	"skep/loop"
 	"skep/model"
 	"skep/store"
+	"skep/store/loop"
 )
 
 // Raft is the membership API used by Roles.

@@ -14,10 +14,10 @@ import (
 	"github.com/cockroachdb/datadriven"
 
 	"skep/api"
-	"skep/loop"
 	"skep/manager/rotator"
 	"skep/model"
 	"skep/store"
+	"skep/store/loop"
 )
 
 // Each file is a role change scenario for one swarm. The first manager is the leader.

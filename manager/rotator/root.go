@@ -8,9 +8,9 @@ import (
 
 	"skep/api"
 	"skep/ca"
-	"skep/loop"
 	"skep/model"
 	"skep/store"
+	"skep/store/loop"
 )
 
 const (

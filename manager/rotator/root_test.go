@@ -15,10 +15,10 @@ import (
 
 	"skep/api"
 	"skep/ca"
-	"skep/loop/looptest"
 	"skep/manager/rotator"
 	"skep/model"
 	"skep/store"
+	"skep/store/loop/looptest"
 )
 
 // Each file is a rotation scenario for a swarm that starts with root A.

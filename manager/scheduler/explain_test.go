@@ -4,8 +4,8 @@ import (
 	"testing"
 	"time"
 
-	"skep/loop/looptest"
 	"skep/manager/scheduler"
+	"skep/store/loop/looptest"
 )
 
 func TestPendingReasonKeepsTimestamp(t *testing.T) {

@@ -7,9 +7,9 @@ import (
 
 	"skep/api"
 	"skep/internal/volumes/claims"
-	"skep/loop"
 	"skep/model"
 	"skep/store"
+	"skep/store/loop"
 )
 
 // Loop returns the scheduler loop. It must not be shared between runners.

@@ -9,10 +9,10 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"skep/api"
-	"skep/loop/looptest"
 	"skep/manager/scheduler"
 	"skep/model"
 	"skep/store"
+	"skep/store/loop/looptest"
 )
 
 // A task is assigned only to a node that supports its networks.

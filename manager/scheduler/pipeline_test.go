@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"skep/api"
-	"skep/loop"
 	"skep/model"
 	"skep/store"
+	"skep/store/loop"
 )
 
 // BenchmarkPipeline measures all loops on an in-memory log, from service creation until every task

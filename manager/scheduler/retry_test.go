@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"skep/api"
-	"skep/loop"
 	"skep/manager/scheduler"
 	"skep/store"
+	"skep/store/loop"
 )
 
 // A task whose assignment the log rejects must not block later tasks forever.

@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"skep/api"
-	"skep/loop"
 	"skep/manager/scheduler"
 	"skep/store"
+	"skep/store/loop"
 )
 
 // Explaining pending tasks scales with services and nodes and blocks writers, so it must be split

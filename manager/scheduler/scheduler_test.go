@@ -3,12 +3,12 @@ package scheduler_test
 import (
 	"testing"
 
-	"skep/loop"
-	"skep/loop/looptest"
 	"skep/manager/allocator"
 	"skep/manager/orchestrator"
 	"skep/manager/reaper"
 	"skep/manager/scheduler"
+	"skep/store/loop"
+	"skep/store/loop/looptest"
 )
 
 // loops lists the loops that a task passes through, in order.

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"skep/loop/looptest"
+	"skep/store/loop/looptest"
 )
 
 // BenchmarkVolumes schedules tasks that each need an exclusive volume, by name or from a group.

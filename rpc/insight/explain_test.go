@@ -12,10 +12,10 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/testing/sim"
-	"skep/loop/looptest"
 	"skep/model"
 	"skep/rpc/insight"
 	"skep/store"
+	"skep/store/loop/looptest"
 )
 
 // Each case builds a cluster, lets the loops settle and explains every current or most recent task.

@@ -8,8 +8,8 @@ import (
 	"skep/api/skep"
 	"skep/internal/state"
 	"skep/internal/state/collection"
-	"skep/loop"
 	"skep/store"
+	"skep/store/loop"
 )
 
 // Loop returns the loop that records definitions. A key is the ID of a service, which may be gone.

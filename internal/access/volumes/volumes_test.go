@@ -11,9 +11,9 @@ import (
 	"skep/api/skep"
 	"skep/internal/state"
 	"skep/internal/state/pair"
-	"skep/loop/looptest"
 	"skep/model"
 	"skep/store"
+	"skep/store/loop/looptest"
 )
 
 func TestOverlap(t *testing.T) {

@@ -15,9 +15,9 @@ import (
 	"skep/internal/volumes/mounts"
 	"skep/internal/volumes/operation"
 	"skep/internal/workload/depends"
-	"skep/loop"
 	"skep/model"
 	"skep/store"
+	"skep/store/loop"
 )
 
 // Loop returns the loop that runs the restores. It must come before the scheduler.

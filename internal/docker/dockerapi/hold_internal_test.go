@@ -10,9 +10,9 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skep/api"
-	"skep/loop/looptest"
 	"skep/manager/orchestrator"
 	"skep/store"
+	"skep/store/loop/looptest"
 )
 
 // polled is a swarm with a site, and with a Traefik whose process has the ID 1.

@@ -15,9 +15,9 @@ import (
 	"skep/api/skep"
 	"skep/internal/access"
 	"skep/internal/sites/routing"
-	"skep/loop/looptest"
 	"skep/manager/orchestrator"
 	"skep/store"
+	"skep/store/loop/looptest"
 )
 
 func TestVisitorsAreNotSentToANameThatTheResolverInvents(t *testing.T) {

@@ -19,7 +19,6 @@ import (
 	"skep/internal/docker/pairserver"
 	"skep/internal/state/pair"
 	"skep/internal/testing/inproc"
-	"skep/loop"
 	"skep/manager/allocator"
 	"skep/manager/controlapi"
 	"skep/manager/dispatcher"
@@ -28,6 +27,7 @@ import (
 	"skep/model"
 	"skep/rpc"
 	"skep/store"
+	"skep/store/loop"
 )
 
 // cluster is a leader with the swarmd nodes "manager" and "worker" and the engines "e1"

@@ -6,8 +6,8 @@ import (
 	"skep/api"
 	"skep/internal/state"
 	"skep/internal/state/pair"
-	"skep/loop"
 	"skep/store"
+	"skep/store/loop"
 )
 
 // withCopies is the key that stands for every engine with copies of shipped images.

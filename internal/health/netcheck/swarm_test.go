@@ -24,8 +24,8 @@ import (
 	"skep/internal/state/gossipwire"
 	"skep/internal/state/pair"
 	"skep/internal/testing/sim"
-	"skep/loop/looptest"
 	"skep/store"
+	"skep/store/loop/looptest"
 )
 
 // packet is a probe on its way. step counts the steps that its sender has had in the round.

@@ -11,9 +11,9 @@ import (
 	"skep/internal/state"
 	"skep/internal/state/collection"
 	"skep/internal/state/pair"
-	"skep/loop"
 	"skep/model"
 	"skep/store"
+	"skep/store/loop"
 )
 
 const defaultLength, maxLength = time.Hour, 365 * 24 * time.Hour

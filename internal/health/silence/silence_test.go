@@ -8,9 +8,9 @@ import (
 
 	"skep/internal/health/silence"
 	"skep/internal/state"
-	"skep/loop/looptest"
 	"skep/model"
 	"skep/store"
+	"skep/store/loop/looptest"
 )
 
 func TestSilenceFollowsTheDrain(t *testing.T) {

@@ -8,8 +8,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus/testutil"
 
 	"skep/internal/jobs/runner"
-	"skep/loop/looptest"
 	"skep/manager/orchestrator"
+	"skep/store/loop/looptest"
 )
 
 func TestScheduledJobs(t *testing.T) {

@@ -20,9 +20,9 @@ import (
 	"skep/internal/state/pair"
 	"skep/internal/testing/sim"
 	"skep/internal/volumes/claims"
-	"skep/loop/looptest"
 	"skep/model"
 	"skep/store"
+	"skep/store/loop/looptest"
 )
 
 func pinned(name, digit string) string { return name + "@sha256:" + strings.Repeat(digit, 64) }

@@ -13,13 +13,13 @@ import (
 	"skep/internal/jobs/completion"
 	"skep/internal/state"
 	"skep/internal/state/collection"
-	"skep/loop/looptest"
 	"skep/manager/allocator"
 	"skep/manager/controlapi"
 	"skep/manager/orchestrator"
 	"skep/manager/scheduler"
 	"skep/model"
 	"skep/store"
+	"skep/store/loop/looptest"
 	"skep/template"
 )
 

@@ -7,8 +7,8 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/loop/looptest"
 	"skep/model"
+	"skep/store/loop/looptest"
 )
 
 // prepared returns a cluster with a held job whose task t1 is ready.

@@ -10,12 +10,12 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/loop/looptest"
 	"skep/manager/allocator"
 	"skep/manager/orchestrator"
 	"skep/manager/scheduler"
 	"skep/model"
 	"skep/store"
+	"skep/store/loop/looptest"
 )
 
 func parseSpec(t *testing.T, text string) *api.ServiceSpec {

@@ -6,9 +6,9 @@ import (
 	"skep/api"
 	"skep/internal/state"
 	"skep/internal/state/collection"
-	"skep/loop"
 	"skep/model"
 	"skep/store"
+	"skep/store/loop"
 )
 
 // maxSleep bounds how late a run starts after the clock steps forward, which timers do not notice.

@@ -17,13 +17,13 @@ import (
 	"skep/internal/jobs/runner"
 	"skep/internal/jobs/schedule"
 	"skep/internal/state"
-	"skep/loop/looptest"
 	"skep/manager/allocator"
 	"skep/manager/controlapi"
 	"skep/manager/orchestrator"
 	"skep/manager/reaper"
 	"skep/manager/scheduler"
 	"skep/model"
+	"skep/store/loop/looptest"
 )
 
 // swarm has one node and the job "backup". Its clock starts at midnight.

@@ -14,11 +14,11 @@ import (
 	"skep/internal/sites/site"
 	"skep/internal/state"
 	"skep/internal/state/pair"
-	"skep/loop/looptest"
 	"skep/manager/allocator"
 	"skep/manager/orchestrator"
 	"skep/manager/scheduler"
 	"skep/store"
+	"skep/store/loop/looptest"
 )
 
 // swarm has the proxy's task t1 on node p, and the site's task t2 on node a.

@@ -6,11 +6,11 @@ import (
 	"time"
 
 	"skep/internal/volumes/claims"
-	"skep/loop"
 	"skep/manager/allocator"
 	"skep/manager/orchestrator"
 	"skep/manager/scheduler"
 	"skep/store"
+	"skep/store/loop"
 )
 
 // Leader is a simulated, newly elected leader. It is not safe for concurrent use.

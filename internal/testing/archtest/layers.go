@@ -36,7 +36,7 @@ var layers = map[string]int{
 
 	"agent/exec": 6,
 	"ca":         6,
-	"loop":       6,
+	"store/loop": 6,
 	"plugin":     6,
 
 	"agent/csi":               7,

@@ -10,9 +10,9 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/state"
-	"skep/loop/looptest"
 	"skep/model"
 	"skep/store"
+	"skep/store/loop/looptest"
 )
 
 // historyLimit is the reaper's default number of tasks per slot.

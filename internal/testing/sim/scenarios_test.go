@@ -13,10 +13,10 @@ import (
 	"skep/internal/state"
 	"skep/internal/state/pair"
 	"skep/internal/testing/sim"
-	"skep/loop/looptest"
 	"skep/manager/orchestrator"
 	"skep/model"
 	"skep/store"
+	"skep/store/loop/looptest"
 )
 
 // scenario runs all loops for a service named web, with prompt agents. The image decides what a task

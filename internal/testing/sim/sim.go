@@ -9,12 +9,12 @@ import (
 
 	"skep/api"
 	"skep/internal/jobs/runner"
-	"skep/loop/looptest"
 	"skep/manager/allocator"
 	"skep/manager/orchestrator"
 	"skep/manager/reaper"
 	"skep/manager/scheduler"
 	"skep/store"
+	"skep/store/loop/looptest"
 )
 
 // Failure is an invariant violation, with the information to reproduce it.

@@ -9,12 +9,12 @@ import (
 	"skep/api/skep"
 	"skep/internal/state"
 	"skep/internal/volumes/claims"
-	"skep/loop/looptest"
 	"skep/manager/allocator"
 	"skep/manager/orchestrator"
 	"skep/manager/scheduler"
 	"skep/rpc/insight"
 	"skep/store"
+	"skep/store/loop/looptest"
 	"skep/store/storetest"
 )
 

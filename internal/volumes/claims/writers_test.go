@@ -6,11 +6,11 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/volumes/claims"
-	"skep/loop/looptest"
 	"skep/manager/allocator"
 	"skep/manager/orchestrator"
 	"skep/manager/scheduler"
 	"skep/store"
+	"skep/store/loop/looptest"
 )
 
 func TestEarlierWriterInAReport(t *testing.T) {

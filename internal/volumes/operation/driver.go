@@ -12,9 +12,9 @@ import (
 	"skep/api/skep"
 	"skep/internal/state"
 	"skep/internal/state/collection"
-	"skep/loop"
 	"skep/model"
 	"skep/store"
+	"skep/store/loop"
 )
 
 // retention is how long an operation is listed after it has ended.

@@ -15,9 +15,9 @@ import (
 	"skep/internal/state/collection"
 	"skep/internal/state/pair"
 	"skep/internal/volumes/inventory"
-	"skep/loop"
 	"skep/model"
 	"skep/store"
+	"skep/store/loop"
 )
 
 // mover holds what the volume moves need besides the store. It stands in for the nodes' side of a move.

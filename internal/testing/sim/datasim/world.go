@@ -15,13 +15,13 @@ import (
 	"skep/internal/move"
 	"skep/internal/placement"
 	"skep/internal/volumes/claims"
-	"skep/loop/looptest"
 	"skep/manager/allocator"
 	"skep/manager/assignments"
 	"skep/manager/orchestrator"
 	"skep/manager/reaper"
 	"skep/manager/scheduler"
 	"skep/store"
+	"skep/store/loop/looptest"
 )
 
 // sharedBy is the service whose volume the job mounts.

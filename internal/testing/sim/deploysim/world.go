@@ -21,10 +21,10 @@ import (
 	"skep/internal/state"
 	"skep/internal/testing/sim"
 	"skep/internal/workload/converge"
-	"skep/loop/looptest"
 	"skep/manager/controlapi"
 	"skep/model"
 	"skep/store"
+	"skep/store/loop/looptest"
 	"skep/template"
 )
 

@@ -16,13 +16,13 @@ import (
 	"skep/internal/docker/pairserver"
 	"skep/internal/state"
 	"skep/internal/state/collection"
-	"skep/loop/looptest"
 	"skep/manager/allocator"
 	"skep/manager/controlapi"
 	"skep/manager/orchestrator"
 	"skep/manager/reaper"
 	"skep/manager/scheduler"
 	"skep/store"
+	"skep/store/loop/looptest"
 )
 
 var (

@@ -18,9 +18,9 @@ import (
 	"skep/internal/state"
 	"skep/internal/testing/sim"
 	"skep/internal/volumes/claims"
-	"skep/loop/looptest"
 	"skep/model"
 	"skep/store"
+	"skep/store/loop/looptest"
 )
 
 var (

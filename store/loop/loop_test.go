@@ -14,9 +14,9 @@ import (
 
 	"skep/api"
 	"skep/internal/state"
-	"skep/loop"
 	"skep/model"
 	"skep/store"
+	"skep/store/loop"
 )
 
 // copier is a minimal loop that maintains one secret per config.

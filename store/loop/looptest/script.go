@@ -7,7 +7,7 @@ import (
 
 	"github.com/cockroachdb/datadriven"
 
-	"skep/loop"
+	"skep/store/loop"
 )
 
 // Run runs the decision tests in testdata/*.txt, a subtest for each file. Commands:

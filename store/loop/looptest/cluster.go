@@ -12,9 +12,9 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"skep/api"
-	"skep/loop"
 	"skep/model"
 	"skep/store"
+	"skep/store/loop"
 )
 
 // TB is the subset of testing.TB that a Cluster uses. rapid.T also implements it.

@@ -9,8 +9,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"skep/loop"
 	"skep/store"
+	"skep/store/loop"
 )
 
 // run runs r in the test's bubble until the test ends.

@@ -4,9 +4,9 @@ import (
 	"testing"
 
 	"skep/api"
-	"skep/loop/looptest"
 	"skep/model"
 	"skep/store"
+	"skep/store/loop/looptest"
 )
 
 func TestFieldOwnership(t *testing.T) {
