@@ -14,11 +14,11 @@ import (
 	"skep/ca"
 	"skep/internal/access/users"
 	"skep/internal/state"
-	"skep/internal/state/collection"
 	"skep/manager/allocator"
 	"skep/manager/rotator"
 	"skep/model"
 	"skep/store"
+	"skep/store/collection"
 )
 
 const (

@@ -13,11 +13,11 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/state"
-	"skep/internal/state/collection"
 	"skep/internal/state/pair"
 	"skep/internal/state/revision"
 	"skep/model"
 	"skep/store"
+	"skep/store/collection"
 )
 
 func TestServicePageShowsTheSpec(t *testing.T) {

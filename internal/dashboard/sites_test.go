@@ -9,9 +9,9 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/state/collection"
 	"skep/internal/state/pair"
 	"skep/store"
+	"skep/store/collection"
 )
 
 func TestOverviewListsSites(t *testing.T) {

@@ -5,10 +5,10 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/state"
-	"skep/internal/state/collection"
 	"skep/internal/sys/version"
 	"skep/model"
 	"skep/store"
+	"skep/store/collection"
 )
 
 // RecordedRelease returns the latest release to which every manager of the swarm has been upgraded. It returns 0 if

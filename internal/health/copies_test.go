@@ -11,11 +11,11 @@ import (
 	"skep/api/skep"
 	"skep/internal/observe/problem"
 	"skep/internal/state"
-	"skep/internal/state/collection"
 	"skep/internal/volumes/claims"
 	"skep/internal/volumes/copies"
 	"skep/model"
 	"skep/store"
+	"skep/store/collection"
 )
 
 // deployCopy gives the database a config, which a user with the role has deployed from a file on its node.

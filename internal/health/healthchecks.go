@@ -10,9 +10,9 @@ import (
 	"skep/internal/observe/problem"
 	"skep/internal/sites/site"
 	"skep/internal/state"
-	"skep/internal/state/collection"
 	"skep/model"
 	"skep/store"
+	"skep/store/collection"
 )
 
 // reportedFailures is how many health checks in a row a task must fail, unless its files allow fewer.

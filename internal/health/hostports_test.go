@@ -9,9 +9,9 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/sites/site"
-	"skep/internal/state/collection"
 	"skep/manager/orchestrator"
 	"skep/store"
+	"skep/store/collection"
 )
 
 // recordHostPorts does what a round of the site checks does for the service edge.

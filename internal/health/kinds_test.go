@@ -18,10 +18,10 @@ import (
 	"skep/internal/health/flap"
 	"skep/internal/observe/problem"
 	"skep/internal/state"
-	"skep/internal/state/collection"
 	"skep/internal/state/pair"
 	"skep/internal/volumes/claims"
 	"skep/store"
+	"skep/store/collection"
 )
 
 const day = 24 * time.Hour

@@ -15,9 +15,9 @@ import (
 	"skep/internal/observe/describe"
 	"skep/internal/observe/problem"
 	"skep/internal/state"
-	"skep/internal/state/collection"
 	"skep/model"
 	"skep/store"
+	"skep/store/collection"
 )
 
 // repeatedKills is how many tasks of a service must have been killed for memory to make that a problem.

@@ -4,8 +4,8 @@ import (
 	"testing"
 
 	"skep/api/skep"
-	"skep/internal/state/collection"
 	"skep/store"
+	"skep/store/collection"
 )
 
 func TestStopForAMoveOrARestoreIsNoWarningUnlessItLasts(t *testing.T) {

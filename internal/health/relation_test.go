@@ -12,9 +12,9 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/observe/problem"
-	"skep/internal/state/collection"
 	"skep/model"
 	"skep/store"
+	"skep/store/collection"
 )
 
 // label gives a service labels.

@@ -6,10 +6,10 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/observe/problem"
-	"skep/internal/state/collection"
 	"skep/internal/state/pair"
 	"skep/internal/volumes/claims"
 	"skep/store"
+	"skep/store/collection"
 )
 
 // restoreSwarm gives db a backup, and leaves its claim and the report of its node as 'swarmd restore' does.

@@ -16,8 +16,8 @@ import (
 	"skep/api/skep"
 	"skep/internal/health"
 	"skep/internal/sites/site"
-	"skep/internal/state/collection"
 	"skep/store"
+	"skep/store/collection"
 )
 
 // siteFindings runs Traefik and the service web with the site shop.example, and stores findings for web.

@@ -19,13 +19,13 @@ import (
 	"skep/api/skep"
 	"skep/internal/backup/coverage"
 	"skep/internal/health"
-	"skep/internal/state/collection"
 	"skep/internal/state/pair"
 	"skep/internal/state/revision"
 	"skep/internal/testing/sim"
 	"skep/internal/volumes/claims"
 	"skep/model"
 	"skep/store"
+	"skep/store/collection"
 	"skep/store/loop/looptest"
 )
 

@@ -15,13 +15,13 @@ import (
 	"skep/api/skep"
 	"skep/internal/placement"
 	"skep/internal/state"
-	"skep/internal/state/collection"
 	"skep/internal/state/pair"
 	"skep/internal/volumes/claims"
 	"skep/internal/volumes/mounts"
 	"skep/internal/volumes/operation"
 	"skep/internal/workload/pin"
 	"skep/store"
+	"skep/store/collection"
 	"skep/store/loop"
 )
 

@@ -10,7 +10,6 @@ import (
 	"skep/api/skep"
 	"skep/internal/placement"
 	"skep/internal/state"
-	"skep/internal/state/collection"
 	"skep/internal/state/pair"
 	"skep/internal/text/escape"
 	"skep/internal/volumes/claims"
@@ -19,6 +18,7 @@ import (
 	"skep/internal/workload/depends"
 	"skep/model"
 	"skep/store"
+	"skep/store/collection"
 )
 
 // survey finds in one snapshot what keeps data from moving. A plan and every step of a move use the same rules.

@@ -11,10 +11,10 @@ import (
 	"skep/api/skep"
 	"skep/internal/docker/hostsettings"
 	"skep/internal/feature/previous"
-	"skep/internal/state/collection"
 	"skep/internal/volumes/operation"
 	"skep/model"
 	"skep/store"
+	"skep/store/collection"
 )
 
 // maxClaims limits one group, whose claims move in one transaction, and maxMoves the groups of one drain.

@@ -12,13 +12,13 @@ import (
 	"skep/internal/placement"
 	"skep/internal/sites/site"
 	"skep/internal/state"
-	"skep/internal/state/collection"
 	"skep/internal/text/escape"
 	"skep/internal/volumes/claims"
 	"skep/internal/volumes/mounts"
 	"skep/internal/workload/pin"
 	"skep/model"
 	"skep/store"
+	"skep/store/collection"
 )
 
 // This file plans the move of a stack. It is one move, unless the stack has data or pins on several nodes.

@@ -13,11 +13,11 @@ import (
 	"skep/internal/observe/describe"
 	"skep/internal/placement"
 	"skep/internal/state"
-	"skep/internal/state/collection"
 	"skep/internal/volumes/claims"
 	"skep/internal/volumes/operation"
 	"skep/model"
 	"skep/store"
+	"skep/store/collection"
 )
 
 // This file starts the services that a move has stopped, in the order of their depends_on.

@@ -5,10 +5,10 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/state/collection"
 	"skep/internal/volumes/claims"
 	"skep/internal/workload/fit"
 	"skep/store"
+	"skep/store/collection"
 )
 
 // Choice gives the services of a deploy their machines before any of them is written. Otherwise the order of their

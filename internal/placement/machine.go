@@ -5,11 +5,11 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/state/collection"
 	"skep/internal/volumes/claims"
 	"skep/internal/workload/pin"
 	"skep/model"
 	"skep/store"
+	"skep/store/collection"
 )
 
 // This file finds out which machine a service has, and keeps the record up to date.

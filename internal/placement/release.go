@@ -4,9 +4,9 @@ import (
 	"slices"
 
 	"skep/api/skep"
-	"skep/internal/state/collection"
 	"skep/internal/volumes/claims"
 	"skep/store"
+	"skep/store/collection"
 )
 
 // Release deletes claims, and records that their services need not wait for those machines. The lack of a claim would

@@ -6,9 +6,9 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/state/collection"
 	"skep/manager/allocator"
 	"skep/store"
+	"skep/store/collection"
 )
 
 func TestNewNetworksAvoidTheRoutesOfNodes(t *testing.T) {

@@ -10,10 +10,10 @@ import (
 	"skep/api"
 	"skep/ca"
 	"skep/internal/state"
-	"skep/internal/state/collection"
 	"skep/internal/state/pair"
 	"skep/model"
 	"skep/store"
+	"skep/store/collection"
 )
 
 const (

@@ -6,10 +6,10 @@ import (
 	"skep/api"
 	"skep/internal/jobs/completion"
 	"skep/internal/state"
-	"skep/internal/state/collection"
 	"skep/internal/state/jobpb"
 	"skep/model"
 	"skep/store"
+	"skep/store/collection"
 )
 
 // recordRun stores the state of the current run of a stack's job. An abandoned run stays so unless it succeeds.

@@ -9,12 +9,12 @@ import (
 	"skep/api/skep"
 	"skep/internal/placement"
 	"skep/internal/state"
-	"skep/internal/state/collection"
 	"skep/internal/state/pair"
 	"skep/internal/volumes/claims"
 	"skep/internal/workload/fit"
 	"skep/model"
 	"skep/store"
+	"skep/store/collection"
 )
 
 // routeWithLinked chooses the node for a task that its own data does not place, if volumes link it to other tasks. It

@@ -8,8 +8,8 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/state/collection"
 	"skep/model"
+	"skep/store/collection"
 )
 
 // A stored report can be seconds old, which is enough to delete a volume. A task that could start therefore

@@ -3,9 +3,9 @@ package scheduler
 import (
 	"skep/api"
 	"skep/internal/state"
-	"skep/internal/state/collection"
 	"skep/internal/volumes/claims"
 	"skep/store"
+	"skep/store/collection"
 )
 
 func settleImagesKey() key { return key{data: dataKey{op: settleImages}} }

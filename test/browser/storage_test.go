@@ -15,12 +15,12 @@ import (
 	"skep/internal/backup/coverage"
 	"skep/internal/dashboard"
 	"skep/internal/state"
-	"skep/internal/state/collection"
 	"skep/internal/state/pair"
 	"skep/internal/testing/inproc"
 	"skep/model"
 	"skep/rpc"
 	"skep/store"
+	"skep/store/collection"
 )
 
 // Disks and volume claims need a Docker Engine, so this test serves a prepared state.

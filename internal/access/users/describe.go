@@ -10,8 +10,8 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/access"
-	"skep/internal/state/collection"
 	"skep/store"
+	"skep/store/collection"
 )
 
 // Describe returns the rights and the expiry of u, as in "role=deploy stacks=shop ports=80,443 exec

@@ -9,9 +9,9 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/access"
-	"skep/internal/state/collection"
 	"skep/model"
 	"skep/store"
+	"skep/store/collection"
 )
 
 const (

@@ -11,9 +11,9 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/state"
-	"skep/internal/state/collection"
 	"skep/internal/state/pair"
 	"skep/store"
+	"skep/store/collection"
 )
 
 // Swarm has the paired machines a, b and c, of which a is the manager, and the engine plain without swarmd.

@@ -11,9 +11,9 @@ import (
 	"skep/api/skep"
 	"skep/internal/backup/backuptest"
 	"skep/internal/backup/coverage"
-	"skep/internal/state/collection"
 	"skep/model"
 	"skep/store"
+	"skep/store/collection"
 )
 
 const dump, inX, inY = " skep.backup.command=dump", " " + model.StackLabel + "=x", " " + model.StackLabel + "=y"

@@ -8,8 +8,8 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/state"
-	"skep/internal/state/collection"
 	"skep/store"
+	"skep/store/collection"
 )
 
 // Result returns what is stored about the backups of some data. It is never nil. Its error lacks what a backup

@@ -6,9 +6,9 @@ import (
 	"strings"
 
 	"skep/api/skep"
-	"skep/internal/state/collection"
 	"skep/internal/volumes/claims"
 	"skep/store"
+	"skep/store/collection"
 )
 
 // StacksOf returns the stack of each service of some data. It omits a removed service whose stack no run has recorded.

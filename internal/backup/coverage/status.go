@@ -11,10 +11,10 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/state"
-	"skep/internal/state/collection"
 	"skep/internal/text/cron"
 	"skep/internal/text/escape"
 	"skep/store"
+	"skep/store/collection"
 )
 
 // StateName stands for the swarm's state among the names of volumes and folders.

@@ -9,10 +9,10 @@ import (
 	"skep/api/skep"
 	"skep/internal/backup/backuptest"
 	"skep/internal/backup/restore"
-	"skep/internal/state/collection"
 	"skep/internal/volumes/claims"
 	"skep/model"
 	"skep/store"
+	"skep/store/collection"
 )
 
 func shopSwarm(t *testing.T, services string) swarm {

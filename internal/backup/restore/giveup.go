@@ -6,11 +6,11 @@ import (
 	"time"
 
 	"skep/api/skep"
-	"skep/internal/state/collection"
 	"skep/internal/volumes/claims"
 	"skep/internal/volumes/operation"
 	"skep/model"
 	"skep/store"
+	"skep/store/collection"
 )
 
 const (

@@ -10,13 +10,13 @@ import (
 	"skep/api/skep"
 	"skep/internal/backup/coverage"
 	"skep/internal/state"
-	"skep/internal/state/collection"
 	"skep/internal/volumes/claims"
 	"skep/internal/volumes/mounts"
 	"skep/internal/volumes/operation"
 	"skep/internal/workload/depends"
 	"skep/model"
 	"skep/store"
+	"skep/store/collection"
 	"skep/store/loop"
 )
 

@@ -7,12 +7,12 @@ import (
 
 	"skep/api"
 	"skep/internal/state"
-	"skep/internal/state/collection"
 	"skep/internal/volumes/claims"
 	"skep/internal/volumes/mounts"
 	"skep/internal/workload/pin"
 	"skep/model"
 	"skep/store"
+	"skep/store/collection"
 )
 
 // A local network does not reach beyond its node. When that is lost, the network's services go to one other node.

@@ -7,10 +7,10 @@ import (
 	"skep/api/skep"
 	"skep/internal/placement"
 	"skep/internal/state"
-	"skep/internal/state/collection"
 	"skep/internal/volumes/claims"
 	"skep/model"
 	"skep/store"
+	"skep/store/collection"
 )
 
 // This file keeps a project on one machine through a restore.

@@ -9,10 +9,10 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/state"
-	"skep/internal/state/collection"
 	"skep/internal/volumes/claims"
 	"skep/model"
 	"skep/store"
+	"skep/store/collection"
 )
 
 // DiscardReplaced deletes a replaced copy from a node. The copy needs no record, which an earlier release may have dropped.

@@ -6,8 +6,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skep/api/skep"
-	"skep/internal/state/collection"
 	"skep/store"
+	"skep/store/collection"
 )
 
 // peer returns another restore that one request has started for the stack of r and that meets a condition, or nil.

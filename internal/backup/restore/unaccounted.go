@@ -9,11 +9,11 @@ import (
 	"skep/api/skep"
 	"skep/internal/backup/coverage"
 	"skep/internal/backup/restic"
-	"skep/internal/state/collection"
 	"skep/internal/text/escape"
 	"skep/internal/volumes/claims"
 	"skep/model"
 	"skep/store"
+	"skep/store/collection"
 )
 
 // Unaccounted returns an obstacle for all saved data that is gone without a claim, so that [Plan] cannot know of it.

@@ -12,8 +12,8 @@ import (
 	"skep/api/skep"
 	"skep/internal/backup/backuptest"
 	"skep/internal/backup/restore"
-	"skep/internal/state/collection"
 	"skep/store"
+	"skep/store/collection"
 )
 
 func TestAllNamesWhatTheManifestListsAndNothingClaims(t *testing.T) {

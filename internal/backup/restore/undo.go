@@ -8,9 +8,9 @@ import (
 	"skep/api/skep"
 	"skep/internal/backup/coverage"
 	"skep/internal/state"
-	"skep/internal/state/collection"
 	"skep/internal/text/escape"
 	"skep/internal/volumes/operation"
+	"skep/store/collection"
 )
 
 // planUndo exchanges the data of a restore, and of the restores that ran together with it, with the replaced copies.

@@ -7,10 +7,10 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/state"
-	"skep/internal/state/collection"
 	"skep/internal/state/swarmds"
 	"skep/internal/volumes/operation"
 	"skep/store"
+	"skep/store/collection"
 )
 
 // Restorer runs the restores of a leader. All exported fields are required.

@@ -13,10 +13,10 @@ import (
 	"skep/api/skep"
 	"skep/internal/backup/coverage"
 	"skep/internal/state"
-	"skep/internal/state/collection"
 	"skep/internal/state/revision"
 	"skep/model"
 	"skep/store"
+	"skep/store/collection"
 )
 
 // addRevision records the services of the stack shop as they are.

@@ -22,9 +22,9 @@ import (
 	"skep/internal/backup/coverage"
 	"skep/internal/backup/runs"
 	"skep/internal/jobs/schedule"
-	"skep/internal/state/collection"
 	"skep/internal/state/pair"
 	"skep/store"
+	"skep/store/collection"
 )
 
 const (

@@ -13,8 +13,8 @@ import (
 	"skep/api/skep"
 	"skep/internal/backup/restic"
 	"skep/internal/backup/runs"
-	"skep/internal/state/collection"
 	"skep/store"
+	"skep/store/collection"
 )
 
 func (f *fixture) expectHolders(want ...string) {

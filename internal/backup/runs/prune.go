@@ -11,9 +11,9 @@ import (
 	"skep/api/skep"
 	"skep/internal/backup/coverage"
 	"skep/internal/backup/restic"
-	"skep/internal/state/collection"
 	"skep/internal/text/cron"
 	"skep/store"
+	"skep/store/collection"
 )
 
 // retention returns the swarm's retention, which applies to no data yet.

@@ -9,8 +9,8 @@ import (
 	"skep/api/skep"
 	"skep/internal/backup/coverage"
 	"skep/internal/backup/restic"
-	"skep/internal/state/collection"
 	"skep/store"
+	"skep/store/collection"
 )
 
 // This file finds and repairs the files that the storage has damaged as they were written. The plan remembers which files

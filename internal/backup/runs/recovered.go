@@ -5,8 +5,8 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/backup/restic"
-	"skep/internal/state/collection"
 	"skep/store"
+	"skep/store/collection"
 )
 
 // UseRepository gives a restored swarm the location and the credentials with which its state was just read. Those in

@@ -16,12 +16,12 @@ import (
 	"skep/internal/backup/coverage"
 	"skep/internal/backup/restic"
 	"skep/internal/state"
-	"skep/internal/state/collection"
 	"skep/internal/state/pair"
 	"skep/internal/volumes/claims"
 	"skep/internal/volumes/operation"
 	"skep/model"
 	"skep/store"
+	"skep/store/collection"
 )
 
 // patience is how long a run waits for something that usually passes, such as a node that connects to a new leader

@@ -12,9 +12,9 @@ import (
 	"skep/internal/backup/restic"
 	"skep/internal/backup/runs"
 	"skep/internal/state"
-	"skep/internal/state/collection"
 	"skep/model"
 	"skep/store"
+	"skep/store/collection"
 )
 
 const (

@@ -10,10 +10,10 @@ import (
 	"skep/internal/backup/coverage"
 	"skep/internal/backup/restic"
 	"skep/internal/state"
-	"skep/internal/state/collection"
 	"skep/internal/volumes/operation"
 	"skep/model"
 	"skep/store"
+	"skep/store/collection"
 )
 
 // stoppedByUser is the error of a run that 'backup stop' has ended.

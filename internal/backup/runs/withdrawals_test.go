@@ -21,8 +21,8 @@ import (
 	"skep/internal/backup/runs"
 	"skep/internal/backup/withdrawals"
 	"skep/internal/state"
-	"skep/internal/state/collection"
 	"skep/store"
+	"skep/store/collection"
 )
 
 const (

@@ -6,8 +6,8 @@ import (
 
 	"skep/internal/access/users"
 	"skep/internal/state"
-	"skep/internal/state/collection"
 	"skep/store"
+	"skep/store/collection"
 )
 
 // Credentials maps a fingerprint of each user and token to its expiry in Unix seconds, or to 0 if it has none. A

@@ -16,8 +16,8 @@ import (
 	"skep/internal/access"
 	"skep/internal/access/users"
 	"skep/internal/state"
-	"skep/internal/state/collection"
 	"skep/store"
+	"skep/store/collection"
 )
 
 // limitTo withdraws the access that a record does not give, and describes each change in a line. Each change has its

@@ -12,8 +12,8 @@ import (
 	"skep/internal/backup/backupkey"
 	"skep/internal/backup/coverage"
 	"skep/internal/state"
-	"skep/internal/state/collection"
 	"skep/store"
+	"skep/store/collection"
 )
 
 // Record returns who has access to a swarm. The caller adds the mark.

@@ -4,9 +4,9 @@ import (
 	"net/netip"
 
 	"skep/api/skep"
-	"skep/internal/state/collection"
 	"skep/internal/state/pair"
 	"skep/store"
+	"skep/store/collection"
 )
 
 // The limits of a report.

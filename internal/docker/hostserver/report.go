@@ -10,9 +10,9 @@ import (
 	"skep/api/skep"
 	"skep/internal/docker/firewall"
 	"skep/internal/state"
-	"skep/internal/state/collection"
 	"skep/model"
 	"skep/store"
+	"skep/store/collection"
 )
 
 // maxIDLen is more than any node ID has.

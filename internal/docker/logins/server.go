@@ -14,9 +14,9 @@ import (
 	"skep/api/skep"
 	"skep/internal/docker/registry"
 	"skep/internal/state"
-	"skep/internal/state/collection"
 	"skep/model"
 	"skep/store"
+	"skep/store/collection"
 )
 
 const (

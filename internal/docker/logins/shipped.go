@@ -7,8 +7,8 @@ import (
 	"skep/internal/docker/oci"
 	"skep/internal/docker/registry"
 	"skep/internal/state"
-	"skep/internal/state/collection"
 	"skep/store"
+	"skep/store/collection"
 )
 
 // shippedLogin returns the encoded login for a shipped image, or "" if the swarm does not have it.

@@ -10,9 +10,9 @@ import (
 	"skep/api/skep"
 	"skep/internal/docker/registry"
 	"skep/internal/state"
-	"skep/internal/state/collection"
 	"skep/model"
 	"skep/store"
+	"skep/store/collection"
 )
 
 const maxScope = 255

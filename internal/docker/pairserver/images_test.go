@@ -10,11 +10,11 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/feature"
-	"skep/internal/state/collection"
 	"skep/internal/state/pair"
 	"skep/model"
 	"skep/rpc/insight"
 	"skep/store"
+	"skep/store/collection"
 )
 
 const (

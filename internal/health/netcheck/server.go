@@ -15,10 +15,10 @@ import (
 	"skep/api/skep"
 	"skep/internal/observe/netfault"
 	"skep/internal/state"
-	"skep/internal/state/collection"
 	"skep/internal/state/pair"
 	"skep/model"
 	"skep/store"
+	"skep/store/collection"
 )
 
 const (

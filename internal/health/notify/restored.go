@@ -7,8 +7,8 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/state"
-	"skep/internal/state/collection"
 	"skep/store"
+	"skep/store/collection"
 )
 
 // RemoveForDrill removes the receivers of a restored swarm. Its messages would be taken for the original's, and its

@@ -8,8 +8,8 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"skep/api/skep"
-	"skep/internal/state/collection"
 	"skep/store"
+	"skep/store/collection"
 )
 
 func TestRestoredSwarmSaysSoUntilItsBackupsResume(t *testing.T) {

@@ -11,8 +11,8 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"skep/api/skep"
-	"skep/internal/state/collection"
 	"skep/store"
+	"skep/store/collection"
 )
 
 func TestOnlyDiscordURLsGetAVersion(t *testing.T) {

@@ -13,9 +13,9 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/state"
-	"skep/internal/state/collection"
 	"skep/internal/sys/backoff"
 	"skep/store"
+	"skep/store/collection"
 )
 
 const (

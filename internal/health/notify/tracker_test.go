@@ -10,8 +10,8 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/health/flap"
-	"skep/internal/state/collection"
 	"skep/store"
+	"skep/store/collection"
 )
 
 func TestReceiverHearsWhenAProblemGetsWorse(t *testing.T) {

@@ -19,8 +19,8 @@ import (
 	"skep/internal/docker/oci"
 	"skep/internal/images/layers"
 	"skep/internal/state"
-	"skep/internal/state/collection"
 	"skep/model"
+	"skep/store/collection"
 )
 
 const (

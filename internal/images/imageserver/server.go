@@ -24,10 +24,10 @@ import (
 	"skep/internal/docker/oci"
 	"skep/internal/images/layers"
 	"skep/internal/state"
-	"skep/internal/state/collection"
 	"skep/internal/state/pair"
 	"skep/model"
 	"skep/store"
+	"skep/store/collection"
 )
 
 const (

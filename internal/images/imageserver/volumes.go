@@ -9,7 +9,7 @@ import (
 	"skep/internal/docker/declared"
 	"skep/internal/docker/oci"
 	"skep/internal/state"
-	"skep/internal/state/collection"
+	"skep/store/collection"
 )
 
 // Volumes returns the paths that a shipped image declares with VOLUME, or nil if the swarm does not have the image.

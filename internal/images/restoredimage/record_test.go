@@ -16,12 +16,12 @@ import (
 	"skep/internal/images/restoredimage"
 	"skep/internal/stack/imagechoice"
 	"skep/internal/state"
-	"skep/internal/state/collection"
 	"skep/internal/state/pair"
 	"skep/internal/testing/sim"
 	"skep/internal/volumes/claims"
 	"skep/model"
 	"skep/store"
+	"skep/store/collection"
 	"skep/store/loop/looptest"
 )
 

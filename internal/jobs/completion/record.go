@@ -7,10 +7,10 @@ import (
 
 	"skep/api"
 	"skep/internal/state"
-	"skep/internal/state/collection"
 	"skep/internal/state/jobpb"
 	"skep/model"
 	"skep/store"
+	"skep/store/collection"
 )
 
 // Record refers to the decoded runs of one job. A change to it is stored only by [Record.Plan]. The zero value has no runs.

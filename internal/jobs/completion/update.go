@@ -8,10 +8,10 @@ import (
 
 	"skep/api"
 	"skep/internal/state"
-	"skep/internal/state/collection"
 	"skep/internal/state/jobpb"
 	"skep/model"
 	"skep/store"
+	"skep/store/collection"
 )
 
 // Create records the first run of a new service, if that is a stack's job.

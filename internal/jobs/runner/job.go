@@ -13,10 +13,10 @@ import (
 	"skep/api/skep"
 	"skep/internal/jobs/schedule"
 	"skep/internal/state"
-	"skep/internal/state/collection"
 	"skep/manager/orchestrator"
 	"skep/model"
 	"skep/store"
+	"skep/store/collection"
 )
 
 const (

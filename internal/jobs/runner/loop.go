@@ -5,9 +5,9 @@ import (
 
 	"skep/api"
 	"skep/internal/state"
-	"skep/internal/state/collection"
 	"skep/model"
 	"skep/store"
+	"skep/store/collection"
 	"skep/store/loop"
 )
 

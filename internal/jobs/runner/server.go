@@ -8,9 +8,9 @@ import (
 	"skep/api/skep"
 	"skep/internal/jobs/schedule"
 	"skep/internal/state"
-	"skep/internal/state/collection"
 	"skep/model"
 	"skep/store"
+	"skep/store/collection"
 )
 
 // Server implements skep.SchedulesServer and skep.JobRunsServer.

@@ -21,12 +21,12 @@ import (
 	"skep/internal/docker/firewall"
 	"skep/internal/docker/hostserver"
 	"skep/internal/state"
-	"skep/internal/state/collection"
 	"skep/internal/state/pair"
 	"skep/internal/testing/inproc"
 	"skep/model"
 	"skep/rpc"
 	"skep/store"
+	"skep/store/collection"
 )
 
 // swarm is a leader with machines whose kernels are fakes. It must run in a synctest bubble. The addresses are on

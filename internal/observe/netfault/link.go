@@ -8,9 +8,9 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/state"
-	"skep/internal/state/collection"
 	"skep/internal/state/gossipwire"
 	"skep/store"
+	"skep/store/collection"
 )
 
 // Stored returns the lasting findings about the nodes that exist.

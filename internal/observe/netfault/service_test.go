@@ -6,9 +6,9 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/observe/netfault"
-	"skep/internal/state/collection"
 	"skep/internal/testing/sim"
 	"skep/store"
+	"skep/store/collection"
 )
 
 func TestServiceWarnings(t *testing.T) {

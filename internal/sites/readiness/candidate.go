@@ -7,11 +7,11 @@ import (
 	"skep/api/skep"
 	"skep/internal/sites/site"
 	"skep/internal/state"
-	"skep/internal/state/collection"
 	"skep/internal/state/pair"
 	"skep/internal/workload/converge"
 	"skep/model"
 	"skep/store"
+	"skep/store/collection"
 )
 
 // candidate is a task with what the store says about it. Its methods supply the facts for the rules.

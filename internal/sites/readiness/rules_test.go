@@ -14,9 +14,9 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/state"
-	"skep/internal/state/collection"
 	"skep/model"
 	"skep/store"
+	"skep/store/collection"
 )
 
 // outcome lets time pass, and compares the state of a task with "ready", "starting", "late" or "refused".

@@ -10,9 +10,9 @@ import (
 	"skep/api/skep"
 	"skep/internal/sites/verdict"
 	"skep/internal/state"
-	"skep/internal/state/collection"
 	"skep/model"
 	"skep/store"
+	"skep/store/collection"
 )
 
 // The raised retries of a task last verdict.RecoveryLimit if its health check fails at once, and many times as long

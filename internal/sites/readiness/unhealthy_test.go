@@ -9,8 +9,8 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/state"
-	"skep/internal/state/collection"
 	"skep/store"
+	"skep/store/collection"
 )
 
 func TestHangingHealthCheckHasFiveMinutes(t *testing.T) {

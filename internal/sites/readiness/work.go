@@ -9,9 +9,9 @@ import (
 	"skep/api/skep"
 	"skep/internal/sites/verdict"
 	"skep/internal/state"
-	"skep/internal/state/collection"
 	"skep/model"
 	"skep/store"
+	"skep/store/collection"
 )
 
 // activity is what a task does, and what the other services of its stack that have data do.

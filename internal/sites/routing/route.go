@@ -8,9 +8,9 @@ import (
 	"skep/api/skep"
 	"skep/internal/sites/site"
 	"skep/internal/state"
-	"skep/internal/state/collection"
 	"skep/model"
 	"skep/store"
+	"skep/store/collection"
 )
 
 // Kind says how a route treats visitors.

@@ -8,9 +8,9 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/state"
-	"skep/internal/state/collection"
 	"skep/internal/workload/pin"
 	"skep/store"
+	"skep/store/collection"
 )
 
 // This file finds the names of a stack's services that another project also has on a local network. Docker's DNS knows a

@@ -5,8 +5,8 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/state"
-	"skep/internal/state/collection"
 	"skep/store"
+	"skep/store/collection"
 )
 
 // maxRenewalMargin leaves Traefik nine days of attempts, as it renews 30 days before the end.

@@ -7,8 +7,8 @@ import (
 	"skep/api/skep"
 	"skep/internal/sites/site"
 	"skep/internal/sites/verdict"
-	"skep/internal/state/collection"
 	"skep/store"
+	"skep/store/collection"
 )
 
 // This file turns an observation into the input of package verdict.

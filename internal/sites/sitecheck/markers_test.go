@@ -17,10 +17,10 @@ import (
 	"skep/api/skep"
 	"skep/internal/sites/sitecheck"
 	"skep/internal/state"
-	"skep/internal/state/collection"
 	"skep/internal/state/pair"
 	"skep/model"
 	"skep/store"
+	"skep/store/collection"
 )
 
 // proxy answers a request for a host, some time after the switch.

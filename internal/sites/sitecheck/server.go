@@ -14,10 +14,10 @@ import (
 	"skep/api/skep"
 	"skep/internal/sites/site"
 	"skep/internal/state"
-	"skep/internal/state/collection"
 	"skep/internal/state/pair"
 	"skep/internal/state/swarmds"
 	"skep/store"
+	"skep/store/collection"
 )
 
 // interval is the time between two checks of a service, and followUp the time while it is unsettled.

@@ -20,10 +20,10 @@ import (
 	"skep/internal/sites/site"
 	"skep/internal/sites/sitecheck"
 	"skep/internal/state"
-	"skep/internal/state/collection"
 	"skep/internal/state/pair"
 	"skep/model"
 	"skep/store"
+	"skep/store/collection"
 )
 
 const (

@@ -7,10 +7,10 @@ import (
 	"skep/internal/access/volumes"
 	"skep/internal/stack/object"
 	"skep/internal/state"
-	"skep/internal/state/collection"
 	"skep/internal/volumes/claims"
 	"skep/model"
 	"skep/store"
+	"skep/store/collection"
 )
 
 // checkForeignWriters refuses to combine host settings with data to which a deploy user's service may write already.

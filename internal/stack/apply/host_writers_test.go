@@ -10,8 +10,8 @@ import (
 	"skep/api/skep"
 	"skep/internal/stack/stacktest"
 	"skep/internal/state"
-	"skep/internal/state/collection"
 	"skep/store"
+	"skep/store/collection"
 )
 
 func volumeMount(name string) *api.Mount {

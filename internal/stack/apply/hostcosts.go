@@ -8,9 +8,9 @@ import (
 	"skep/api/skep"
 	"skep/internal/stack/object"
 	"skep/internal/state"
-	"skep/internal/state/collection"
 	"skep/internal/volumes/mounts"
 	"skep/store"
+	"skep/store/collection"
 )
 
 // noteHostCosts says what a service gives up for its first host settings or local network, as far as that matters in

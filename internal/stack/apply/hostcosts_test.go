@@ -7,9 +7,9 @@ import (
 	"skep/api/skep"
 	"skep/internal/stack/stacktest"
 	"skep/internal/state"
-	"skep/internal/state/collection"
 	"skep/internal/state/pair"
 	"skep/store"
+	"skep/store/collection"
 )
 
 func TestPlanNamesOnlyTheCostsThatApply(t *testing.T) {

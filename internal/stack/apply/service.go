@@ -21,10 +21,10 @@ import (
 	"skep/internal/stack/object"
 	"skep/internal/stack/specdiff"
 	"skep/internal/state"
-	"skep/internal/state/collection"
 	"skep/internal/volumes/mounts"
 	"skep/model"
 	"skep/store"
+	"skep/store/collection"
 )
 
 const credentialsPath = deploy.CredentialsPath

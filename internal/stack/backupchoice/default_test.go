@@ -9,8 +9,8 @@ import (
 	"skep/api/skep"
 	"skep/internal/stack/history"
 	"skep/internal/state"
-	"skep/internal/state/collection"
 	"skep/store"
+	"skep/store/collection"
 )
 
 const shopServices = "db a data SHOP; web a files SHOP"

@@ -11,10 +11,10 @@ import (
 	"skep/internal/sites/site"
 	"skep/internal/stack/object"
 	"skep/internal/state"
-	"skep/internal/state/collection"
 	"skep/internal/workload/stopdelay"
 	"skep/model"
 	"skep/store"
+	"skep/store/collection"
 )
 
 // This file says when to reload a proxy. nginx resolves a name only once, and so loses a service without a virtual IP

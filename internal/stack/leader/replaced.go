@@ -8,9 +8,9 @@ import (
 	"skep/api"
 	"skep/internal/access"
 	"skep/internal/stack/object"
-	"skep/internal/state/collection"
 	"skep/model"
 	"skep/store"
+	"skep/store/collection"
 )
 
 // An undo finds secrets and configs by name. A deploy user can delete an unused version, create it again, and make a deploy

@@ -10,9 +10,9 @@ import (
 	"skep/internal/access"
 	"skep/internal/stack/object"
 	"skep/internal/state"
-	"skep/internal/state/collection"
 	"skep/model"
 	"skep/store"
+	"skep/store/collection"
 )
 
 // ListDeploys returns the deploys of a stack. It leaves out ended ones that a client's own deploy has outdated.

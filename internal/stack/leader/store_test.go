@@ -8,8 +8,8 @@ import (
 	"skep/api/skep"
 	"skep/internal/stack/object"
 	"skep/internal/state"
-	"skep/internal/state/collection"
 	"skep/store"
+	"skep/store/collection"
 )
 
 func mustUpdate(t *testing.T, s *store.Store, update func(*store.Tx) error) {

@@ -15,9 +15,9 @@ import (
 	"skep/internal/stack/object"
 	"skep/internal/stack/plan"
 	"skep/internal/state"
-	"skep/internal/state/collection"
 	"skep/internal/workload/depends"
 	"skep/store"
+	"skep/store/collection"
 )
 
 // undo starts the deploy that undoes r, and ends r after it.

@@ -16,10 +16,10 @@ import (
 	"skep/internal/stack/deploy"
 	"skep/internal/stack/history"
 	"skep/internal/state"
-	"skep/internal/state/collection"
 	"skep/internal/volumes/operation"
 	"skep/model"
 	"skep/store"
+	"skep/store/collection"
 )
 
 // This file runs a rollback with data:

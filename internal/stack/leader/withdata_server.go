@@ -17,10 +17,10 @@ import (
 	"skep/internal/stack/backupchoice"
 	"skep/internal/stack/history"
 	"skep/internal/state"
-	"skep/internal/state/collection"
 	"skep/internal/text/escape"
 	"skep/model"
 	"skep/store"
+	"skep/store/collection"
 )
 
 // This file has the requests about a rollback with data. withdata.go runs it.

@@ -7,10 +7,10 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/state"
-	"skep/internal/state/collection"
 	"skep/manager/orchestrator"
 	"skep/model"
 	"skep/store"
+	"skep/store/collection"
 )
 
 // ServicesOf returns the services of a stack, sorted by name, without its one-off jobs.

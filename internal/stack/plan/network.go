@@ -7,8 +7,8 @@ import (
 	"skep/internal/observe/netfault"
 	"skep/internal/stack/apply"
 	"skep/internal/state"
-	"skep/internal/state/collection"
 	"skep/store"
+	"skep/store/collection"
 )
 
 // networkWarnings says which networks of svc span a broken link once its tasks are placed.

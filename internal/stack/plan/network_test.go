@@ -8,10 +8,10 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/stack/stacktest"
-	"skep/internal/state/collection"
 	"skep/internal/volumes/claims"
 	"skep/manager/allocator"
 	"skep/store"
+	"skep/store/collection"
 )
 
 func TestPlanAnnouncesABrokenLink(t *testing.T) {

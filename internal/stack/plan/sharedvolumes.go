@@ -16,10 +16,10 @@ import (
 	"skep/internal/health/explain"
 	"skep/internal/stack/object"
 	"skep/internal/state"
-	"skep/internal/state/collection"
 	"skep/internal/volumes/claims"
 	"skep/model"
 	"skep/store"
+	"skep/store/collection"
 )
 
 // announce stores a running deploy in the fork, as the leader will. The scheduler reads from it which services a

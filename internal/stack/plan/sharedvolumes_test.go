@@ -8,10 +8,10 @@ import (
 	"skep/api/skep"
 	"skep/internal/stack/stacktest"
 	"skep/internal/state"
-	"skep/internal/state/collection"
 	"skep/internal/volumes/claims"
 	"skep/model"
 	"skep/store"
+	"skep/store/collection"
 )
 
 // volumeUser returns a held service of a project. A volume may end in ":ro".

@@ -7,8 +7,8 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/state"
-	"skep/internal/state/collection"
 	"skep/store"
+	"skep/store/collection"
 )
 
 // DataReturns is the times at which the data of a stack was replaced with an earlier state, oldest first.

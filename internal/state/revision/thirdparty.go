@@ -6,9 +6,9 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/state"
-	"skep/internal/state/collection"
 	"skep/model"
 	"skep/store"
+	"skep/store/collection"
 )
 
 // IsThirdParty reports whether svc runs a third-party image: one that an admin's deploy has pulled. A build, a hand-built

@@ -10,7 +10,7 @@ import (
 const claimsPackage = "internal/volumes/claims"
 
 // claimCode lists the packages that define, encode or own claims.
-var claimCode = []string{"api/skep", "internal/state", "internal/state/collection", claimsPackage}
+var claimCode = []string{"api/skep", "internal/state", "store/collection", claimsPackage}
 
 // claimFlags lists, by message, the fields from which the owner derives the state and the identity of a copy.
 var claimFlags = map[string][]string{

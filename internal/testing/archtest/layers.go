@@ -28,7 +28,7 @@ var layers = map[string]int{
 	// What the control loops and rpc may use
 	"internal":                       5,
 	"internal/jobs/oneoff/inputshim": 5,
-	"internal/state/collection":      5,
+	"store/collection":               5,
 	"internal/state/revision":        5,
 	"internal/state/swarmds":         5,
 	"internal/state/swarmname":       5,

@@ -14,10 +14,10 @@ import (
 	"skep/api/skep"
 	"skep/internal/access"
 	"skep/internal/state"
-	"skep/internal/state/collection"
 	"skep/model"
 	"skep/rpc"
 	"skep/store"
+	"skep/store/collection"
 )
 
 const (

@@ -8,8 +8,8 @@ import (
 	"skep/internal/access"
 	"skep/internal/docker/oci"
 	"skep/internal/state"
-	"skep/internal/state/collection"
 	"skep/store"
+	"skep/store/collection"
 )
 
 // foreignImage reports whether name selects a shipped image that is not one of the caller's stacks. An engine also

@@ -11,9 +11,9 @@ import (
 	"skep/api/skep"
 	"skep/internal/access"
 	"skep/internal/access/volumes"
-	"skep/internal/state/collection"
 	"skep/model"
 	"skep/store"
+	"skep/store/collection"
 )
 
 // volume allows a granted volume, and the plain volumes of the caller's stacks.

@@ -6,8 +6,8 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/state"
-	"skep/internal/state/collection"
 	"skep/store"
+	"skep/store/collection"
 )
 
 // A restored swarm has forgotten the moves and restores since its backup. The marks usually lead it to the current

@@ -12,10 +12,10 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/state"
-	"skep/internal/state/collection"
 	"skep/internal/workload/fit"
 	"skep/model"
 	"skep/store"
+	"skep/store/collection"
 )
 
 // A restored state has forgotten the deploys since its backup, and a database that got a new image then has often

@@ -9,9 +9,9 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/state"
-	"skep/internal/state/collection"
 	"skep/model"
 	"skep/store"
+	"skep/store/collection"
 )
 
 // List returns all claims and records by volume, service and slot, with the fields that are derived and not stored.

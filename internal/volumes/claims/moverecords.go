@@ -7,8 +7,8 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/state/collection"
 	"skep/store"
+	"skep/store/collection"
 )
 
 // A folder has no place for a record, so a node keeps its marks elsewhere: see skep.MoveRecords. Only the folders of

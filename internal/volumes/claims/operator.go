@@ -9,10 +9,10 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/state"
-	"skep/internal/state/collection"
 	"skep/internal/state/pair"
 	"skep/model"
 	"skep/store"
+	"skep/store/collection"
 )
 
 // This file has the events with which an operator decides about a copy.

@@ -10,8 +10,8 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/state"
-	"skep/internal/state/collection"
 	"skep/store"
+	"skep/store/collection"
 )
 
 // maxWrites limits the claims that each phase of a [Request.Record] writes. The next report continues.

@@ -9,8 +9,8 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/state"
-	"skep/internal/state/collection"
 	"skep/store"
+	"skep/store/collection"
 )
 
 // Within reports whether file is dir or lies below it. It is false if dir is empty.

@@ -9,8 +9,8 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/state/collection"
 	"skep/store"
+	"skep/store/collection"
 )
 
 // situation is the claim or record of db.1 on node a, and what the nodes a and b report.

@@ -7,8 +7,8 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/state/collection"
 	"skep/store"
+	"skep/store/collection"
 )
 
 // SwarmRestored returns the state in a backup as a swarm must start with it: its reports are void, and its claims may

@@ -6,8 +6,8 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/state"
-	"skep/internal/state/collection"
 	"skep/store"
+	"skep/store/collection"
 )
 
 // Writes are the changes to claims and records that an event calls for. Only this package computes them.

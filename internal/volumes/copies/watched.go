@@ -10,9 +10,9 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/state"
-	"skep/internal/state/collection"
 	"skep/model"
 	"skep/store"
+	"skep/store/collection"
 )
 
 // Watched is a config or secret that a service uses, and that an admin has copied from a file on a node.

@@ -14,12 +14,12 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/state"
-	"skep/internal/state/collection"
 	"skep/internal/state/pair"
 	"skep/internal/volumes/claims"
 	"skep/internal/volumes/copies"
 	"skep/model"
 	"skep/store"
+	"skep/store/collection"
 )
 
 const (

@@ -9,10 +9,10 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/state/collection"
 	"skep/internal/state/pair"
 	"skep/model"
 	"skep/store"
+	"skep/store/collection"
 )
 
 func TestConfirmAcceptsAFolderOnOneNode(t *testing.T) {

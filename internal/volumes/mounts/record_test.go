@@ -11,11 +11,11 @@ import (
 	"skep/api/skep"
 	"skep/internal/backup/backuptest"
 	"skep/internal/state"
-	"skep/internal/state/collection"
 	"skep/internal/volumes/claims"
 	"skep/internal/workload/pin"
 	"skep/model"
 	"skep/store"
+	"skep/store/collection"
 )
 
 const ofProject = " " + state.ComposeLabel + "=true " + model.StackLabel + "=shop"

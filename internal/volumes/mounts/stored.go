@@ -8,11 +8,11 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/state"
-	"skep/internal/state/collection"
 	"skep/internal/volumes/claims"
 	"skep/internal/workload/pin"
 	"skep/model"
 	"skep/store"
+	"skep/store/collection"
 )
 
 // maxSwept limits the records that the removal of one service deletes.

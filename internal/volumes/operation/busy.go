@@ -6,10 +6,10 @@ import (
 	"slices"
 
 	"skep/api/skep"
-	"skep/internal/state/collection"
 	"skep/internal/text/escape"
 	"skep/internal/volumes/claims"
 	"skep/store"
+	"skep/store/collection"
 )
 
 // running is a move or a restore that has not ended. It holds the names of its data on every node.

@@ -9,9 +9,9 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/backup/coverage"
-	"skep/internal/state/collection"
 	"skep/internal/volumes/claims"
 	"skep/store"
+	"skep/store/collection"
 )
 
 // repository holds the snapshots of the volumes, and what the checks expect of their identities.

@@ -8,9 +8,9 @@ import (
 	"skep/api/skep"
 	"skep/internal/backup/coverage"
 	"skep/internal/state"
-	"skep/internal/state/collection"
 	"skep/internal/volumes/claims"
 	"skep/store"
+	"skep/store/collection"
 )
 
 // defect changes what the product knows after each event, as a fault in its code would.

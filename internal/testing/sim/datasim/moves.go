@@ -12,11 +12,11 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/move"
-	"skep/internal/state/collection"
 	"skep/internal/state/pair"
 	"skep/internal/volumes/inventory"
 	"skep/model"
 	"skep/store"
+	"skep/store/collection"
 	"skep/store/loop"
 )
 

@@ -7,8 +7,8 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/state/collection"
 	"skep/internal/volumes/claims"
+	"skep/store/collection"
 )
 
 // moveScene runs a test in which db has its data on a, and b is free.

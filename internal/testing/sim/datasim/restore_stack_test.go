@@ -7,9 +7,9 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skep/api/skep"
-	"skep/internal/state/collection"
 	"skep/model"
 	"skep/store"
+	"skep/store/collection"
 )
 
 // stackScene runs a test in which the restore of a stack with db on a and web on b has just been started.

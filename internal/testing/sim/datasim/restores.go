@@ -14,10 +14,10 @@ import (
 	"skep/internal/backup/coverage"
 	"skep/internal/backup/restore"
 	"skep/internal/backup/runs"
-	"skep/internal/state/collection"
 	"skep/internal/volumes/claims"
 	"skep/model"
 	"skep/store"
+	"skep/store/collection"
 )
 
 // restorer stands in for the repository and for the nodes' side of a restore. The mover runs its effects.

@@ -22,11 +22,11 @@ import (
 	"skep/internal/stack/leader"
 	"skep/internal/stack/plan"
 	"skep/internal/state"
-	"skep/internal/state/collection"
 	"skep/internal/workload/converge"
 	"skep/manager/controlapi"
 	"skep/model"
 	"skep/store"
+	"skep/store/collection"
 	"skep/template"
 )
 

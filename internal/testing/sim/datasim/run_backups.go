@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"skep/api/skep"
-	"skep/internal/state/collection"
 	"skep/internal/volumes/claims"
+	"skep/store/collection"
 )
 
 // RunWithBackups is [Run] for a swarm that backs up and restores its volumes.

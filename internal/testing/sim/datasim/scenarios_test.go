@@ -10,10 +10,10 @@ import (
 	"skep/api/skep"
 	"skep/internal/health/explain"
 	"skep/internal/state"
-	"skep/internal/state/collection"
 	"skep/internal/volumes/claims"
 	"skep/model"
 	"skep/store"
+	"skep/store/collection"
 	"skep/vfs"
 )
 

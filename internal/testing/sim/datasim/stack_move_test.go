@@ -12,11 +12,11 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/state"
-	"skep/internal/state/collection"
 	"skep/internal/volumes/claims"
 	"skep/internal/workload/pin"
 	"skep/model"
 	"skep/store"
+	"skep/store/collection"
 )
 
 const dataFolder, siteFolder = "/shop/data", "/shop/site"

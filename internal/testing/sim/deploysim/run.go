@@ -15,7 +15,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/stack/leader"
 	"skep/internal/state"
-	"skep/internal/state/collection"
+	"skep/store/collection"
 )
 
 // scenario is a deploy and the state that it starts from.

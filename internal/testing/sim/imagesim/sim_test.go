@@ -15,13 +15,13 @@ import (
 	"skep/api/skep"
 	"skep/internal/docker/pairserver"
 	"skep/internal/state"
-	"skep/internal/state/collection"
 	"skep/manager/allocator"
 	"skep/manager/controlapi"
 	"skep/manager/orchestrator"
 	"skep/manager/reaper"
 	"skep/manager/scheduler"
 	"skep/store"
+	"skep/store/collection"
 	"skep/store/loop/looptest"
 )
 
