@@ -9,8 +9,8 @@ import (
 	"skep/api/skep"
 	"skep/internal/health/explain"
 	"skep/internal/observe/describe"
-	"skep/internal/state/revision"
 	"skep/internal/volumes/claims"
+	"skep/store/revision"
 )
 
 const maxDrift = 20

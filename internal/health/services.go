@@ -12,10 +12,10 @@ import (
 	"skep/internal/health/status"
 	"skep/internal/observe/problem"
 	"skep/internal/state"
-	"skep/internal/state/revision"
 	"skep/manager/orchestrator"
 	"skep/model"
 	"skep/store"
+	"skep/store/revision"
 )
 
 // outage is the problem of a service that is down.

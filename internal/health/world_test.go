@@ -20,13 +20,13 @@ import (
 	"skep/internal/backup/coverage"
 	"skep/internal/health"
 	"skep/internal/state/pair"
-	"skep/internal/state/revision"
 	"skep/internal/testing/sim"
 	"skep/internal/volumes/claims"
 	"skep/model"
 	"skep/store"
 	"skep/store/collection"
 	"skep/store/loop/looptest"
+	"skep/store/revision"
 )
 
 // now is the time at which each world starts.

@@ -11,10 +11,10 @@ import (
 	"skep/internal/placement"
 	"skep/internal/stack/plan"
 	"skep/internal/state"
-	"skep/internal/state/revision"
 	"skep/internal/volumes/claims"
 	"skep/model"
 	"skep/store"
+	"skep/store/revision"
 )
 
 const maxTags = 2000

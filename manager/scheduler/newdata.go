@@ -6,8 +6,8 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/state"
-	"skep/internal/state/revision"
 	"skep/model"
+	"skep/store/revision"
 )
 
 // markFirstStart marks a task that is being assigned if it has new data to set up, and another service waits until it is

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"skep/api/skep"
-	"skep/internal/state/revision"
+	"skep/store/revision"
 )
 
 // maxForgotten limits the arguments of one command. The next run removes the rest.

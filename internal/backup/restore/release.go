@@ -13,10 +13,10 @@ import (
 	"skep/internal/backup/coverage"
 	"skep/internal/backup/restic"
 	"skep/internal/state"
-	"skep/internal/state/revision"
 	"skep/internal/text/escape"
 	"skep/internal/volumes/claims"
 	"skep/model"
+	"skep/store/revision"
 )
 
 // noteReleases says how to match the restored data of each stack with its code, if the stack was deployed since the backup.

@@ -10,7 +10,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/backup/restore"
 	"skep/internal/state"
-	"skep/internal/state/revision"
+	"skep/store/revision"
 )
 
 func TestRestoreOfAnEarlierRevisionNamesBothChoices(t *testing.T) {

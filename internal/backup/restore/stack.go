@@ -7,8 +7,8 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/backup/coverage"
-	"skep/internal/state/revision"
 	"skep/internal/volumes/claims"
+	"skep/store/revision"
 )
 
 // planStack returns the data of a stack to one run, with one restore for each node.

@@ -13,11 +13,11 @@ import (
 	"skep/internal/backup/backuptest"
 	"skep/internal/backup/restore"
 	"skep/internal/state"
-	"skep/internal/state/revision"
 	"skep/internal/volumes/claims"
 	"skep/model"
 	"skep/store"
 	"skep/store/collection"
+	"skep/store/revision"
 )
 
 func noManifest(*skep.BackupMark) *skep.BackupManifest { return nil }

@@ -9,12 +9,12 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/state/revision"
 	"skep/internal/volumes/claims"
 	"skep/manager/orchestrator"
 	"skep/model"
 	"skep/store"
 	"skep/store/collection"
+	"skep/store/revision"
 )
 
 // This file records what a later restore cannot find out: the history of a stack is short, and a retry changes its outcomes.

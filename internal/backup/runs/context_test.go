@@ -13,10 +13,10 @@ import (
 	"skep/api/skep"
 	"skep/internal/backup/coverage"
 	"skep/internal/state"
-	"skep/internal/state/revision"
 	"skep/model"
 	"skep/store"
 	"skep/store/collection"
+	"skep/store/revision"
 )
 
 // addRevision records the services of the stack shop as they are.

@@ -11,10 +11,10 @@ import (
 	"skep/internal/backup/coverage"
 	"skep/internal/backup/restic"
 	"skep/internal/state"
-	"skep/internal/state/revision"
 	"skep/model"
 	"skep/store"
 	"skep/store/collection"
+	"skep/store/revision"
 )
 
 // This file has the runs that save one stack for a deploy. The plan is their only state, and the deploy is not stored until

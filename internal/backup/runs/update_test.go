@@ -12,8 +12,8 @@ import (
 	"skep/internal/backup/coverage"
 	"skep/internal/backup/runs"
 	"skep/internal/state"
-	"skep/internal/state/revision"
 	"skep/model"
+	"skep/store/revision"
 )
 
 const (

@@ -11,10 +11,10 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/state/pair"
-	"skep/internal/state/revision"
 	"skep/internal/sys/backoff"
 	"skep/model"
 	"skep/store"
+	"skep/store/revision"
 )
 
 const pruneTimeout, recoveryWait = 10 * time.Minute, 5 * time.Second

@@ -16,9 +16,9 @@ import (
 	"skep/api/skep"
 	"skep/internal/state"
 	"skep/internal/state/pair"
-	"skep/internal/state/revision"
 	"skep/model"
 	"skep/store"
+	"skep/store/revision"
 )
 
 // swarm has the paired node "a" and the unpaired engine "b".

@@ -13,8 +13,8 @@ import (
 	"skep/internal/observe/problem"
 	"skep/internal/state"
 	"skep/internal/state/pair"
-	"skep/internal/state/revision"
 	"skep/store"
+	"skep/store/revision"
 )
 
 func nodeRefOf(s *store.Snapshot, t *api.Task) string {

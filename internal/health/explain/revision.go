@@ -7,9 +7,9 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/observe/redact"
-	"skep/internal/state/revision"
 	"skep/store"
 	"skep/store/collection"
+	"skep/store/revision"
 )
 
 // RevisionFailure returns one line on why a revision has failed, or "" once the record of its deploy is gone. It hides the

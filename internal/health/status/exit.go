@@ -10,11 +10,11 @@ import (
 	"skep/api/skep"
 	"skep/internal/observe/describe"
 	"skep/internal/state"
-	"skep/internal/state/revision"
 	"skep/internal/workload/converge"
 	"skep/manager/orchestrator"
 	"skep/model"
 	"skep/store"
+	"skep/store/revision"
 )
 
 // Convergence returns how far a service is from its spec, for code that waits for a change. Unlike the

@@ -20,11 +20,11 @@ import (
 	"skep/internal/images/imageserver"
 	"skep/internal/images/layers"
 	"skep/internal/state"
-	"skep/internal/state/revision"
 	"skep/internal/testing/inproc"
 	"skep/model"
 	"skep/store"
 	"skep/store/collection"
+	"skep/store/revision"
 	"skep/vfs"
 )
 

@@ -12,11 +12,11 @@ import (
 	"skep/api/skep"
 	"skep/internal/sites/site"
 	"skep/internal/state"
-	"skep/internal/state/revision"
 	"skep/internal/volumes/claims"
 	"skep/model"
 	"skep/store"
 	"skep/store/collection"
+	"skep/store/revision"
 )
 
 // Record writes the records, and asks the nodes for new reports. It must run before the control loops, and while the

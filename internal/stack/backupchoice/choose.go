@@ -12,11 +12,11 @@ import (
 	"skep/internal/backup/restic"
 	"skep/internal/backup/restore"
 	"skep/internal/stack/history"
-	"skep/internal/state/revision"
 	"skep/internal/volumes/mounts"
 	"skep/internal/volumes/operation"
 	"skep/model"
 	"skep/store"
+	"skep/store/revision"
 )
 
 // Repository is what the choice needs of the backups.

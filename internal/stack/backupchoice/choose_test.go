@@ -20,10 +20,10 @@ import (
 	"skep/internal/stack/history"
 	"skep/internal/stack/object"
 	"skep/internal/state"
-	"skep/internal/state/revision"
 	"skep/model"
 	"skep/store"
 	"skep/store/collection"
+	"skep/store/revision"
 )
 
 // past is the history of the stack shop, and its backups.

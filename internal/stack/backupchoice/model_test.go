@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"skep/api/skep"
-	"skep/internal/state/revision"
+	"skep/store/revision"
 )
 
 // version is what a revision runs. An image migrates the data to its own number as it starts, and refuses a higher one.

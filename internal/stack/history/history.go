@@ -9,9 +9,9 @@ import (
 	"skep/api/skep"
 	"skep/internal/stack/deploy"
 	"skep/internal/stack/object"
-	"skep/internal/state/revision"
 	"skep/model"
 	"skep/store"
+	"skep/store/revision"
 )
 
 // history is the revisions of a stack in one snapshot.

@@ -16,9 +16,9 @@ import (
 	"skep/internal/stack/history"
 	"skep/internal/stack/stacktest"
 	"skep/internal/state"
-	"skep/internal/state/revision"
 	"skep/model"
 	"skep/store"
+	"skep/store/revision"
 )
 
 func contentOf(t *testing.T, f stacktest.Fixture, number int) *skep.StackContent {

@@ -3,8 +3,8 @@ package history
 import (
 	"skep/api/skep"
 	"skep/internal/state"
-	"skep/internal/state/revision"
 	"skep/store"
+	"skep/store/revision"
 )
 
 // changesOnlyIdleServices reports whether the revision with the index i only adds or updates a project's services that

@@ -4,8 +4,8 @@ import (
 	"time"
 
 	"skep/internal/stack/compose"
-	"skep/internal/state/revision"
 	"skep/store"
+	"skep/store/revision"
 )
 
 // AwaitedUntil returns the services whose completion another has awaited in a kept revision, by name. Each has the time

@@ -11,10 +11,10 @@ import (
 	"skep/internal/stack/deploy"
 	"skep/internal/stack/object"
 	"skep/internal/state"
-	"skep/internal/state/revision"
 	"skep/internal/volumes/claims"
 	"skep/model"
 	"skep/store"
+	"skep/store/revision"
 )
 
 // A newer image may migrate the data of its stack, which an older one then refuses. Tags have no order, so an image counts

@@ -10,8 +10,8 @@ import (
 	"skep/internal/backup/backuptest"
 	"skep/internal/stack/history"
 	"skep/internal/state"
-	"skep/internal/state/revision"
 	"skep/model"
+	"skep/store/revision"
 )
 
 func TestRollbackKeepsAServiceWithItsData(t *testing.T) {

@@ -12,10 +12,10 @@ import (
 	"skep/internal/access"
 	"skep/internal/stack/deploy"
 	"skep/internal/stack/object"
-	"skep/internal/state/revision"
 	"skep/internal/workload/depends"
 	"skep/model"
 	"skep/store"
+	"skep/store/revision"
 )
 
 // The limits of a StackRecord, in bytes.

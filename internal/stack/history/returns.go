@@ -6,9 +6,9 @@ import (
 	"skep/api/skep"
 	"skep/internal/stack/object"
 	"skep/internal/state"
-	"skep/internal/state/revision"
 	"skep/model"
 	"skep/store"
+	"skep/store/revision"
 )
 
 // This file answers what a rollback with data asks about the revisions of a stack.

@@ -9,10 +9,10 @@ import (
 	"google.golang.org/grpc"
 
 	"skep/api/skep"
-	"skep/internal/state/revision"
 	"skep/internal/volumes/mounts"
 	"skep/model"
 	"skep/store"
+	"skep/store/revision"
 )
 
 // Server serves StackHistory. All fields are required.

@@ -13,9 +13,9 @@ import (
 	"skep/internal/stack/deploy"
 	"skep/internal/stack/object"
 	"skep/internal/stack/specdiff"
-	"skep/internal/state/revision"
 	"skep/model"
 	"skep/store"
+	"skep/store/revision"
 )
 
 // Observe returns what decides the spec to which an undo returns v, which may be nil.

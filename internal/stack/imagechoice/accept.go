@@ -6,10 +6,10 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/state/revision"
 	"skep/internal/volumes/claims"
 	"skep/model"
 	"skep/store"
+	"skep/store/revision"
 )
 
 // Accept gives each service that keeps its image the one that is deployed now. A build can take minutes, and meanwhile

@@ -17,10 +17,10 @@ import (
 	"skep/internal/stack/object"
 	"skep/internal/stack/plan"
 	"skep/internal/state"
-	"skep/internal/state/revision"
 	"skep/internal/workload/depends"
 	"skep/model"
 	"skep/store"
+	"skep/store/revision"
 )
 
 // OperateStack stores a stop, a start or a restart. It takes the place of an earlier one that is still running for

@@ -13,11 +13,11 @@ import (
 	"skep/internal/stack/deploy"
 	"skep/internal/stack/history"
 	"skep/internal/state"
-	"skep/internal/state/revision"
 	"skep/internal/workload/depends"
 	"skep/model"
 	"skep/store"
 	"skep/store/collection"
+	"skep/store/revision"
 )
 
 // logsBudget is how long an undo waits for the output of the failed task, whose node may be down.

@@ -12,9 +12,9 @@ import (
 	"skep/internal/stack/deploy"
 	"skep/internal/stack/object"
 	"skep/internal/state"
-	"skep/internal/state/revision"
 	"skep/store"
 	"skep/store/collection"
+	"skep/store/revision"
 )
 
 const (

@@ -6,11 +6,11 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/state"
-	"skep/internal/state/revision"
 	"skep/internal/text/escape"
 	"skep/model"
 	"skep/store"
 	"skep/store/collection"
+	"skep/store/revision"
 )
 
 // This file has what follows from a rollback with data that has not ended in a working stack.

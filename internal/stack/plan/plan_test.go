@@ -14,9 +14,9 @@ import (
 	"skep/api/skep"
 	"skep/internal/stack/stacktest"
 	"skep/internal/state"
-	"skep/internal/state/revision"
 	"skep/model"
 	"skep/store"
+	"skep/store/revision"
 )
 
 func TestPlanReportsEveryInvalidObjectOnce(t *testing.T) {

@@ -4,8 +4,8 @@ import (
 	"slices"
 
 	"skep/api/skep"
-	"skep/internal/state/revision"
 	"skep/store"
+	"skep/store/revision"
 )
 
 // Graph holds the depends_on of each service of a stack by name.

@@ -9,10 +9,10 @@ import (
 
 	"skep/api"
 	"skep/internal/state"
-	"skep/internal/state/revision"
 	"skep/internal/workload/support"
 	"skep/model"
 	"skep/store"
+	"skep/store/revision"
 )
 
 // interval replaces Docker's five seconds between the checks of a starting task, which prolong every stop-first update.

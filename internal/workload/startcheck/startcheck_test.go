@@ -11,9 +11,9 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/state"
-	"skep/internal/state/revision"
 	"skep/model"
 	"skep/store"
+	"skep/store/revision"
 )
 
 func specOf(image string, startInterval time.Duration) *api.TaskSpec {

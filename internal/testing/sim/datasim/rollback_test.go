@@ -16,10 +16,10 @@ import (
 	"skep/internal/backup/restore"
 	"skep/internal/stack/leader"
 	"skep/internal/state"
-	"skep/internal/state/revision"
 	"skep/model"
 	"skep/store"
 	"skep/store/collection"
+	"skep/store/revision"
 )
 
 const (

@@ -15,8 +15,8 @@ import (
 	"skep/internal/sites/verdict"
 	"skep/internal/stack/deploy"
 	"skep/internal/stack/object"
-	"skep/internal/state/revision"
 	"skep/store"
+	"skep/store/revision"
 )
 
 const siteHost = "shop.example"
