@@ -12,10 +12,10 @@ import (
 	"skep/internal/backup/runs"
 	"skep/internal/images/imageserver"
 	"skep/internal/stack/backupchoice"
-	"skep/internal/state/swarmds"
 	"skep/internal/tunnel/relay"
 	"skep/internal/userport/guard"
 	"skep/store"
+	"skep/store/swarmds"
 )
 
 func (m *Manager) newBackups(links *relay.Links, images *imageserver.Server) *runs.Leader {

@@ -19,8 +19,8 @@ import (
 	"skep/internal/stack/leader"
 	"skep/internal/stack/plan"
 	"skep/internal/state"
-	"skep/internal/state/swarmds"
 	"skep/model"
+	"skep/store/swarmds"
 )
 
 // Server serves Stacks. Planner and Leader are required.

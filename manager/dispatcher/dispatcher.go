@@ -12,11 +12,11 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skep/api"
-	"skep/internal/state/swarmds"
 	"skep/manager/assignments"
 	"skep/model"
 	"skep/rpc"
 	"skep/store"
+	"skep/store/swarmds"
 )
 
 const (

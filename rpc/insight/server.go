@@ -8,8 +8,8 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/docker/logins"
-	"skep/internal/state/swarmds"
 	"skep/store"
+	"skep/store/swarmds"
 )
 
 // Config configures a Server. All fields are required.

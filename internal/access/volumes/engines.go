@@ -11,9 +11,9 @@ import (
 	"skep/api/skep"
 	"skep/internal/state"
 	"skep/internal/state/pair"
-	"skep/internal/state/swarmds"
 	"skep/model"
 	"skep/store"
+	"skep/store/swarmds"
 )
 
 // askTimeout leaves the nodes time to connect to a new leader.

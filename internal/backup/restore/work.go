@@ -7,10 +7,10 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/state"
-	"skep/internal/state/swarmds"
 	"skep/internal/volumes/operation"
 	"skep/store"
 	"skep/store/collection"
+	"skep/store/swarmds"
 )
 
 // Restorer runs the restores of a leader. All exported fields are required.

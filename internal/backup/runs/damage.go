@@ -12,8 +12,8 @@ import (
 	"skep/internal/backup/restic"
 	"skep/internal/state"
 	"skep/internal/state/pair"
-	"skep/internal/state/swarmds"
 	"skep/store"
+	"skep/store/swarmds"
 )
 
 // DamageRecorder stores the damage that any call of restic finds, on the leader or on a node.

@@ -10,8 +10,8 @@ import (
 	"skep/api/skep"
 	"skep/internal/backup/coverage"
 	"skep/internal/state/pair"
-	"skep/internal/state/swarmds"
 	"skep/store"
+	"skep/store/swarmds"
 )
 
 // RecordingHolders returns an ask that first adds a machine to the plan's key holders, if the request has the credentials.

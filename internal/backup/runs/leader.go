@@ -19,11 +19,11 @@ import (
 	"skep/internal/backup/restic"
 	"skep/internal/jobs/schedule"
 	"skep/internal/state"
-	"skep/internal/state/swarmds"
 	"skep/internal/volumes/operation"
 	"skep/model"
 	"skep/store"
 	"skep/store/collection"
+	"skep/store/swarmds"
 )
 
 const (

@@ -8,8 +8,8 @@ import (
 
 	"skep/api"
 	"skep/internal/state/pair"
-	"skep/internal/state/swarmds"
 	"skep/store"
+	"skep/store/swarmds"
 )
 
 // Keeper sends the orders to the paired machines, and stores their replies. All exported fields are required.

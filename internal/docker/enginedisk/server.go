@@ -16,9 +16,9 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/state/pair"
-	"skep/internal/state/swarmds"
 	"skep/model"
 	"skep/store"
+	"skep/store/swarmds"
 )
 
 const (

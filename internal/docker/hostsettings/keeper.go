@@ -7,8 +7,8 @@ import (
 	"skep/api"
 	"skep/internal/state"
 	"skep/internal/state/pair"
-	"skep/internal/state/swarmds"
 	"skep/store"
+	"skep/store/swarmds"
 )
 
 // Keeper takes the tasks with host settings through their steps. All fields are required.

@@ -10,12 +10,12 @@ import (
 	"skep/api/skep"
 	"skep/internal/state"
 	"skep/internal/state/pair"
-	"skep/internal/state/swarmds"
 	"skep/internal/volumes/claims"
 	"skep/internal/workload/pin"
 	"skep/internal/workload/stopdelay"
 	"skep/model"
 	"skep/store"
+	"skep/store/swarmds"
 )
 
 // This file keeps the record of the needs that each node meets.

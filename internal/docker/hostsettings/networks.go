@@ -10,11 +10,11 @@ import (
 	"skep/api/skep"
 	"skep/internal/state"
 	"skep/internal/state/pair"
-	"skep/internal/state/swarmds"
 	"skep/internal/volumes/claims"
 	"skep/internal/workload/pin"
 	"skep/model"
 	"skep/store"
+	"skep/store/swarmds"
 )
 
 // NetworkServer serves LocalNetworks. All fields are required.

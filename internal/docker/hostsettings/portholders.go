@@ -5,8 +5,8 @@ import (
 	"sync"
 
 	"skep/api/skep"
-	"skep/internal/state/swarmds"
 	"skep/store"
+	"skep/store/swarmds"
 )
 
 // PortHolders asks the paired nodes who has some ports, and returns the replies by the IDs of their engines. A node that

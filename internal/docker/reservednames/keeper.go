@@ -13,9 +13,9 @@ import (
 	"skep/api/skep"
 	"skep/internal/state"
 	"skep/internal/state/pair"
-	"skep/internal/state/swarmds"
 	"skep/model"
 	"skep/store"
+	"skep/store/swarmds"
 )
 
 const (

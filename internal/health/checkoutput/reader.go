@@ -13,11 +13,11 @@ import (
 	"skep/internal/observe/redact"
 	"skep/internal/state"
 	"skep/internal/state/pair"
-	"skep/internal/state/swarmds"
 	"skep/internal/text/escape"
 	"skep/internal/workload/converge"
 	"skep/model"
 	"skep/store"
+	"skep/store/swarmds"
 )
 
 const (

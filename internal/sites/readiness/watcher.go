@@ -14,9 +14,9 @@ import (
 	"skep/api/skep"
 	"skep/internal/sites/verdict"
 	"skep/internal/state"
-	"skep/internal/state/swarmds"
 	"skep/model"
 	"skep/store"
+	"skep/store/swarmds"
 )
 
 const (

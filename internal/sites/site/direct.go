@@ -14,8 +14,8 @@ import (
 	"skep/internal/sites/verdict"
 	"skep/internal/state"
 	"skep/internal/state/pair"
-	"skep/internal/state/swarmds"
 	"skep/store"
+	"skep/store/swarmds"
 )
 
 // AskTask requests some sites of svc from a task, and returns the answers by host. There are none if its node is unpaired

@@ -17,10 +17,10 @@ import (
 	"skep/internal/sites/site"
 	"skep/internal/sites/verdict"
 	"skep/internal/state"
-	"skep/internal/state/swarmds"
 	"skep/model"
 	"skep/store"
 	"skep/store/collection"
+	"skep/store/swarmds"
 )
 
 const (

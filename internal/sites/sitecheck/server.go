@@ -15,9 +15,9 @@ import (
 	"skep/internal/sites/site"
 	"skep/internal/state"
 	"skep/internal/state/pair"
-	"skep/internal/state/swarmds"
 	"skep/store"
 	"skep/store/collection"
+	"skep/store/swarmds"
 )
 
 // interval is the time between two checks of a service, and followUp the time while it is unsettled.

@@ -15,12 +15,12 @@ import (
 	"skep/internal/stack/object"
 	"skep/internal/state"
 	"skep/internal/state/pair"
-	"skep/internal/state/swarmds"
 	"skep/internal/volumes/claims"
 	"skep/internal/volumes/imagevolume"
 	"skep/internal/volumes/unnamed"
 	"skep/model"
 	"skep/store"
+	"skep/store/swarmds"
 )
 
 const (

@@ -15,9 +15,9 @@ import (
 	"skep/internal/stack/history"
 	"skep/internal/stack/object"
 	"skep/internal/state"
-	"skep/internal/state/swarmds"
 	"skep/model"
 	"skep/store"
+	"skep/store/swarmds"
 )
 
 // Planner predicts deployments, and serves Previews. Store, Control and Now are required.

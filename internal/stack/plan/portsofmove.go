@@ -8,9 +8,9 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/docker/hostsettings"
-	"skep/internal/state/swarmds"
 	"skep/internal/volumes/claims"
 	"skep/store"
+	"skep/store/swarmds"
 )
 
 // TakenPorts says which ports something else has on a node, of those that some services would newly open there. A port of

@@ -30,7 +30,7 @@ var layers = map[string]int{
 	"internal/jobs/oneoff/inputshim": 5,
 	"store/collection":               5,
 	"store/revision":                 5,
-	"internal/state/swarmds":         5,
+	"store/swarmds":                  5,
 	"internal/state/swarmname":       5,
 	"internal/sys/unixsocket":        5,
 

@@ -13,8 +13,8 @@ import (
 	"skep/internal/access"
 	"skep/internal/access/volumes"
 	"skep/internal/feature"
-	"skep/internal/state/swarmds"
 	"skep/store"
+	"skep/store/swarmds"
 )
 
 // Guard implements rpc.Guard.

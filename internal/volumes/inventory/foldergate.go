@@ -12,11 +12,11 @@ import (
 	"skep/api/skep"
 	"skep/internal/state"
 	"skep/internal/state/pair"
-	"skep/internal/state/swarmds"
 	"skep/internal/volumes/claims"
 	"skep/model"
 	"skep/store"
 	"skep/store/collection"
+	"skep/store/swarmds"
 )
 
 // FolderGate decides when the tasks with folders may start on one engine. It lasts for one stream of assignments, because

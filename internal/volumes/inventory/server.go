@@ -12,10 +12,10 @@ import (
 	"skep/api/skep"
 	"skep/internal/state"
 	"skep/internal/state/pair"
-	"skep/internal/state/swarmds"
 	"skep/internal/volumes/claims"
 	"skep/model"
 	"skep/store"
+	"skep/store/swarmds"
 )
 
 // A caller waits for currentTimeout, or for sizeTimeout if the engines measure their volumes.

@@ -6,9 +6,9 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/state/pair"
-	"skep/internal/state/swarmds"
 	"skep/model"
 	"skep/store"
+	"skep/store/swarmds"
 )
 
 // MachineOf returns the machine of an endpoint, and why it can take no part in an operation, if so.
