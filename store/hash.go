@@ -9,8 +9,8 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"skep/api"
-	"skep/internal/state/trie"
 	"skep/model"
+	"skep/store/trie"
 )
 
 // Hash returns a SHA-256 hash of all objects. It encodes the whole state, and is

@@ -6,7 +6,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"skep/api"
-	"skep/internal/state/trie"
+	"skep/store/trie"
 )
 
 // index maps a key to the IDs of the objects that have it. It has no methods, for the reason given at tableOf.

@@ -14,8 +14,8 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"skep/api"
-	"skep/internal/state/trie"
 	"skep/model"
+	"skep/store/trie"
 )
 
 // Restore replaces the state with one written by WriteTo, and forces subscribers to

@@ -6,7 +6,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"skep/api"
-	"skep/internal/state/trie"
+	"skep/store/trie"
 )
 
 // Snapshot is one state of the cluster. Outside a transaction it is immutable. Its

@@ -6,7 +6,7 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
-	"skep/internal/state/trie"
+	"skep/store/trie"
 )
 
 // Table holds all objects of one kind. A table obtained in a transaction is valid until

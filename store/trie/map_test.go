@@ -9,7 +9,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"skep/internal/state/trie"
+	"skep/store/trie"
 )
 
 func uniformHash(k string) uint64 { h := fnv.New64a(); h.Write([]byte(k)); return h.Sum64() }

@@ -7,7 +7,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"skep/internal/state/trie"
+	"skep/store/trie"
 )
 
 func TestSinceYieldsAllDifferences(t *testing.T) {

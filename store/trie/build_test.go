@@ -8,7 +8,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"skep/internal/state/trie"
+	"skep/store/trie"
 )
 
 func TestCollectMatchesSet(t *testing.T) {
