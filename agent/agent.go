@@ -21,7 +21,7 @@ import (
 	"skep/api"
 	"skep/internal/sys/backoff"
 	"skep/model"
-	"skep/template"
+	"skep/model/template"
 )
 
 // Config configures an Agent.

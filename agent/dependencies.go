@@ -11,7 +11,7 @@ import (
 	"skep/agent/exec"
 	"skep/api"
 	"skep/model"
-	"skep/template"
+	"skep/model/template"
 )
 
 // dependencyStore holds the node's secrets and configs, in memory only.

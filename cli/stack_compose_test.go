@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"skep/template"
+	"skep/model/template"
 )
 
 // offline runs swarmctl with a connection that it must not use.

@@ -53,13 +53,13 @@ import (
 	"skep/manager/rotator"
 	"skep/manager/scheduler"
 	"skep/manager/watchapi"
+	"skep/model/template"
 	"skep/plugin"
 	"skep/plugin/secrets"
 	"skep/rpc"
 	"skep/rpc/insight"
 	"skep/store"
 	"skep/store/loop"
-	"skep/template"
 )
 
 // services holds a manager's gRPC service implementations.

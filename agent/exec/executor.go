@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"skep/api"
-	"skep/template"
+	"skep/model/template"
 )
 
 // Executor runs tasks on one machine. Its methods may be called concurrently.

@@ -13,7 +13,7 @@ import (
 	"skep/internal/observe/redact"
 	"skep/internal/testing/plant"
 	"skep/model"
-	"skep/template"
+	"skep/model/template"
 )
 
 // Every confidential value in this test contains "leak", which no response may.

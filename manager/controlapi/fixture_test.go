@@ -16,8 +16,8 @@ import (
 	_ "skep/api/skep" // registers ProcessSpec for text parsing
 	"skep/manager/controlapi"
 	"skep/model"
+	"skep/model/template"
 	"skep/store"
-	"skep/template"
 )
 
 // cluster is a small cluster in text form, one object per line.

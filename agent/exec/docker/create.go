@@ -11,7 +11,7 @@ import (
 
 	"skep/agent/exec"
 	"skep/internal/docker/taskfiles"
-	"skep/template"
+	"skep/model/template"
 )
 
 // create pulls the image and creates the container.

@@ -15,7 +15,7 @@ import (
 	"skep/agent/exec/docker"
 	"skep/agent/exec/exectest"
 	"skep/api"
-	"skep/template"
+	"skep/model/template"
 )
 
 // image is loaded into the engine by testdata/engine. Its registry is unreachable.

@@ -16,7 +16,7 @@ import (
 	"skep/agent/exec"
 	"skep/api"
 	"skep/internal/docker/engineclient"
-	"skep/template"
+	"skep/model/template"
 )
 
 // Config configures an Executor. Only Node is required.

@@ -14,7 +14,7 @@ import (
 
 	"skep/api"
 	"skep/model"
-	"skep/template"
+	"skep/model/template"
 )
 
 // Container labels that Docker Swarm sets and that tools rely on.

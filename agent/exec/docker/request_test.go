@@ -12,7 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skep/api"
-	"skep/template"
+	"skep/model/template"
 )
 
 // TestCreateRequest runs testdata/request. Each case is a task, followed by the non-empty fields of

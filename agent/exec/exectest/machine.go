@@ -6,7 +6,7 @@ import (
 
 	"skep/agent/exec"
 	"skep/api"
-	"skep/template"
+	"skep/model/template"
 )
 
 // Machine adapts an executor to the suite.

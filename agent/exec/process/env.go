@@ -10,7 +10,7 @@ import (
 	"skep/agent/exec"
 	"skep/api"
 	"skep/model"
-	"skep/template"
+	"skep/model/template"
 )
 
 // taskVariable identifies a task's processes even after they leave its session.

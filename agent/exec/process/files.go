@@ -11,7 +11,7 @@ import (
 	"skep/agent/exec"
 	"skep/api/skep"
 	"skep/model"
-	"skep/template"
+	"skep/model/template"
 )
 
 // file is a secret or config to write for a task.

@@ -25,7 +25,7 @@ import (
 	"skep/agent/exec/process"
 	"skep/api"
 	"skep/api/skep"
-	"skep/template"
+	"skep/model/template"
 )
 
 // The test binary also acts as the task shim, as the workload and as an agent to be killed.

@@ -15,7 +15,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/model"
-	"skep/template"
+	"skep/model/template"
 )
 
 // resolved is a process spec resolved for this node.

@@ -5,8 +5,8 @@ import (
 	"strings"
 
 	"skep/api"
+	"skep/model/template"
 	"skep/store"
-	"skep/template"
 )
 
 // The wildcards in a name. No engine accepts these characters.

@@ -15,8 +15,8 @@ import (
 	"skep/internal/state/pair"
 	"skep/internal/volumes/claims"
 	"skep/model"
+	"skep/model/template"
 	"skep/store"
-	"skep/template"
 )
 
 func jobName(r *skep.VolumeRestore, l *skep.DumpLoad) string {

@@ -11,8 +11,8 @@ import (
 	"skep/internal/docker/taskfiles"
 	"skep/internal/state"
 	"skep/model"
+	"skep/model/template"
 	"skep/store"
-	"skep/template"
 )
 
 // containerName returns the name by which an engine's agent finds the container of t.

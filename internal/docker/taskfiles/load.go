@@ -9,7 +9,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/template"
+	"skep/model/template"
 )
 
 // File is a secret or config to mount into a container.

@@ -17,10 +17,10 @@ import (
 	"skep/manager/orchestrator"
 	"skep/manager/scheduler"
 	"skep/model"
+	"skep/model/template"
 	"skep/store"
 	"skep/store/collection"
 	"skep/store/loop/looptest"
-	"skep/template"
 )
 
 const jobID = "migrate"

@@ -14,8 +14,8 @@ import (
 	"skep/internal/state"
 	"skep/internal/state/pair"
 	"skep/model"
+	"skep/model/template"
 	"skep/store"
-	"skep/template"
 )
 
 // jobSpec derives the job for a request. unique distinguishes its name.

@@ -18,8 +18,8 @@ import (
 	"skep/internal/state"
 	"skep/manager/controlapi"
 	"skep/model"
+	"skep/model/template"
 	"skep/store"
-	"skep/template"
 )
 
 // CheckAlone returns the problems for which a plan would refuse a stack in any swarm. It writes the stack to a store

@@ -20,8 +20,8 @@ import (
 	"skep/internal/volumes/claims"
 	"skep/manager/controlapi"
 	"skep/model"
+	"skep/model/template"
 	"skep/store"
-	"skep/template"
 )
 
 // Fixture is a planner over a store with ready nodes. cli tests stacks on whole swarms.

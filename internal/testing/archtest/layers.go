@@ -22,8 +22,8 @@ var layers = map[string]int{
 
 	"model": 3,
 
-	"store":    4,
-	"template": 4,
+	"store":          4,
+	"model/template": 4,
 
 	// What the control loops and rpc may use
 	"internal":                       5,

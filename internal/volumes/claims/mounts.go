@@ -9,8 +9,8 @@ import (
 	"skep/api/skep"
 	"skep/internal/state"
 	"skep/model"
+	"skep/model/template"
 	"skep/store"
-	"skep/template"
 )
 
 // Mount is data that a task keeps on its node.

@@ -13,8 +13,8 @@ import (
 	"skep/internal/volumes/claims"
 	"skep/internal/volumes/imagevolume"
 	"skep/model"
+	"skep/model/template"
 	"skep/store"
-	"skep/template"
 )
 
 // SubstantialBytes is how much a task must have written to an anonymous volume for it to count as data.

@@ -13,8 +13,8 @@ import (
 	"skep/api"
 	"skep/internal/state"
 	"skep/model"
+	"skep/model/template"
 	"skep/store"
-	"skep/template"
 )
 
 // endpoint is the place of a task on one network.

@@ -25,9 +25,9 @@ import (
 	"skep/internal/workload/converge"
 	"skep/manager/controlapi"
 	"skep/model"
+	"skep/model/template"
 	"skep/store"
 	"skep/store/collection"
-	"skep/template"
 )
 
 // This file adds the leader of the deploys to a world, and a stack whose newer version migrates its data.

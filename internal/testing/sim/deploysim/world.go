@@ -23,9 +23,9 @@ import (
 	"skep/internal/workload/converge"
 	"skep/manager/controlapi"
 	"skep/model"
+	"skep/model/template"
 	"skep/store"
 	"skep/store/loop/looptest"
-	"skep/template"
 )
 
 const (

@@ -13,7 +13,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/model"
-	"skep/template"
+	"skep/model/template"
 )
 
 func data() template.Data {
