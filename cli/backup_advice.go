@@ -12,9 +12,9 @@ import (
 	"skep/api/skep"
 	"skep/internal/backup/coverage"
 	"skep/internal/state"
-	"skep/internal/state/swarmname"
 	"skep/internal/text/escape"
 	"skep/internal/volumes/claims"
+	"skep/model/swarmname"
 )
 
 // adviseOnFolders prints the YAML that makes backups save the folders which no label has decided, once for each stack.

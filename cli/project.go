@@ -11,7 +11,7 @@ import (
 
 	"skep/api"
 	"skep/internal/stack/compose"
-	"skep/internal/state/swarmname"
+	"skep/model/swarmname"
 )
 
 // projectFlags select a Compose project, as the global flags of docker compose do.

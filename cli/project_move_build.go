@@ -15,8 +15,8 @@ import (
 	"skep/internal/stack/compose"
 	"skep/internal/stack/ship"
 	"skep/internal/state"
-	"skep/internal/state/swarmname"
 	"skep/internal/volumes/claims"
+	"skep/model/swarmname"
 )
 
 // Compose builds only an image that is missing. A new build may take a newer base image, which may convert a database's

@@ -8,7 +8,7 @@ import (
 
 	"skep/api"
 	"skep/internal/stack/compose"
-	"skep/internal/state/swarmname"
+	"skep/model/swarmname"
 )
 
 // projectServiceFinder is a serviceFinder that also accepts the keys in the files of the working directory's project.

@@ -11,7 +11,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/stack/compose"
 	"skep/internal/stack/deploy"
-	"skep/internal/state/swarmname"
+	"skep/model/swarmname"
 )
 
 // This file finds the build arguments that would lose a value. The leader cannot, because it gets only the built image.

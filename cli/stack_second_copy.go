@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"skep/api"
-	"skep/internal/state/swarmname"
+	"skep/model/swarmname"
 )
 
 // refuseServiceAsName returns an error if the argument STACK seems to mean a service, as in "docker compose up web",

@@ -16,8 +16,8 @@ import (
 	"skep/api/skep"
 	"skep/internal/machine/enginelisting"
 	"skep/internal/machine/localengine"
-	"skep/internal/state/swarmname"
 	"skep/internal/volumes/claims"
+	"skep/model/swarmname"
 )
 
 // Build identifies the image of a [Predecessor] on this machine, so that the first deploy can ship it

@@ -14,8 +14,8 @@ import (
 	"skep/api/skep"
 	"skep/internal/machine/enginelisting"
 	"skep/internal/machine/localengine"
-	"skep/internal/state/swarmname"
 	"skep/internal/volumes/claims/hostname"
+	"skep/model/swarmname"
 )
 
 const maxComposeNames = 200

@@ -9,7 +9,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/machine/enginelisting"
 	"skep/internal/machine/localengine"
-	"skep/internal/state/swarmname"
+	"skep/model/swarmname"
 )
 
 // describeComposeContainers returns the containers of Compose services that run, with the writers first, and those that can

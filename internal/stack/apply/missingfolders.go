@@ -14,11 +14,11 @@ import (
 	"skep/internal/stack/object"
 	"skep/internal/state"
 	"skep/internal/state/pair"
-	"skep/internal/state/swarmname"
 	"skep/internal/volumes/claims"
 	"skep/internal/volumes/mounts"
 	"skep/internal/workload/pin"
 	"skep/model"
+	"skep/model/swarmname"
 	"skep/store"
 )
 

@@ -7,7 +7,7 @@ import (
 	"github.com/compose-spec/compose-go/v2/loader"
 	spec "github.com/compose-spec/compose-go/v2/types"
 
-	"skep/internal/state/swarmname"
+	"skep/model/swarmname"
 )
 
 // ProjectName returns the name that the files of a project give it, or "" if there are none.

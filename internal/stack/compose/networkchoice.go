@@ -6,8 +6,8 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/state"
-	"skep/internal/state/swarmname"
 	"skep/model"
+	"skep/model/swarmname"
 )
 
 // This file decides which network a project gets for each of those in its files.

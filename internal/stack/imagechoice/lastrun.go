@@ -7,8 +7,8 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/state"
-	"skep/internal/state/swarmname"
 	"skep/internal/volumes/claims"
+	"skep/model/swarmname"
 )
 
 // This file reads the nodes' records of the images that have run. The newest record of some data wins.

@@ -10,9 +10,9 @@ import (
 	"skep/api/skep"
 	"skep/internal/stack/apply"
 	"skep/internal/state"
-	"skep/internal/state/swarmname"
 	"skep/internal/text/escape"
 	"skep/internal/volumes/claims"
+	"skep/model/swarmname"
 )
 
 // Compose lets an unhealthy container serve, so a project can run for years with a wrong health check. This file warns

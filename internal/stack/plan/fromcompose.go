@@ -13,12 +13,12 @@ import (
 	"skep/internal/stack/object"
 	"skep/internal/state"
 	"skep/internal/state/pair"
-	"skep/internal/state/swarmname"
 	"skep/internal/text/escape"
 	"skep/internal/volumes/claims"
 	"skep/internal/volumes/imagevolume"
 	"skep/internal/volumes/unnamed"
 	"skep/model"
+	"skep/model/swarmname"
 	"skep/store"
 )
 

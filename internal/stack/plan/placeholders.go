@@ -8,9 +8,9 @@ import (
 	"skep/api/skep"
 	"skep/internal/docker/reservednames"
 	"skep/internal/stack/object"
-	"skep/internal/state/swarmname"
 	"skep/internal/text/escape"
 	"skep/internal/volumes/claims"
+	"skep/model/swarmname"
 	"skep/store"
 )
 

@@ -8,8 +8,8 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/state"
-	"skep/internal/state/swarmname"
 	"skep/internal/volumes/claims"
+	"skep/model/swarmname"
 	"skep/store"
 )
 

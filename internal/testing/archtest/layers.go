@@ -31,7 +31,7 @@ var layers = map[string]int{
 	"store/collection":               5,
 	"store/revision":                 5,
 	"store/swarmds":                  5,
-	"internal/state/swarmname":       5,
+	"model/swarmname":                5,
 	"internal/sys/unixsocket":        5,
 
 	"agent/exec": 6,

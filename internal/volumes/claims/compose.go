@@ -7,8 +7,8 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/state"
-	"skep/internal/state/swarmname"
 	"skep/model"
+	"skep/model/swarmname"
 	"skep/store"
 )
 

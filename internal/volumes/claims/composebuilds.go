@@ -6,7 +6,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skep/api/skep"
-	"skep/internal/state/swarmname"
+	"skep/model/swarmname"
 	"skep/store"
 )
 

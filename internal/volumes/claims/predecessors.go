@@ -7,7 +7,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/state"
-	"skep/internal/state/swarmname"
+	"skep/model/swarmname"
 	"skep/store"
 )
 
