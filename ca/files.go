@@ -10,8 +10,8 @@ import (
 	"sync"
 	"time"
 
+	"skep/internal/sys/vfs"
 	"skep/model"
-	"skep/vfs"
 )
 
 const (

@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"skep/api"
+	"skep/internal/sys/vfs"
+	"skep/internal/sys/vfs/vfstest"
 	"skep/model"
-	"skep/vfs"
-	"skep/vfs/vfstest"
 )
 
 const certificates = "state/certificates"

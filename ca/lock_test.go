@@ -10,9 +10,9 @@ import (
 	"testing"
 
 	"skep/api"
+	"skep/internal/sys/vfs"
+	"skep/internal/sys/vfs/vfstest"
 	"skep/model"
-	"skep/vfs"
-	"skep/vfs/vfstest"
 )
 
 const mutatingOps = vfs.OpCreate | vfs.OpWrite | vfs.OpSync | vfs.OpRemove | vfs.OpRename | vfs.OpMkdir | vfs.OpSyncDir

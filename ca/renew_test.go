@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"skep/api"
-	"skep/vfs"
+	"skep/internal/sys/vfs"
 )
 
 // renewal runs a Renewer under synctest and records its requests.

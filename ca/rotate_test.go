@@ -15,8 +15,8 @@ import (
 
 	"skep/api"
 	"skep/ca"
+	"skep/internal/sys/vfs"
 	"skep/model"
-	"skep/vfs"
 )
 
 func newRoot(t *testing.T) (*ca.Root, []byte) {

@@ -16,8 +16,8 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/backup/backupkey"
+	"skep/internal/sys/vfs"
 	"skep/internal/text/cleantext"
-	"skep/vfs"
 )
 
 func newClusterBackupCommand(a *app) *cobra.Command {

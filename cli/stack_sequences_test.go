@@ -17,9 +17,9 @@ import (
 
 	"skep/api"
 	"skep/internal/state"
+	"skep/internal/sys/vfs"
 	"skep/internal/testing/testcluster"
 	swarmd "skep/node"
-	"skep/vfs"
 )
 
 // stackState describes the specs of a stack's services, with the content of a config in place of its

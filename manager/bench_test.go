@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"skep/api"
+	"skep/internal/sys/vfs"
 	"skep/manager"
 	"skep/store"
-	"skep/vfs"
 )
 
 // BenchmarkStart measures startup time with a large state, and write latency while the first

@@ -13,8 +13,8 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/sys/vfs"
 	"skep/raft"
-	"skep/vfs"
 )
 
 const (

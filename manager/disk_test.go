@@ -9,8 +9,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"skep/internal/sys/vfs"
 	"skep/internal/testing/testhost"
-	"skep/vfs"
 )
 
 func TestFullDiskIsReportedBeforeLogNeedsSpace(t *testing.T) {

@@ -16,11 +16,11 @@ import (
 
 	"skep/api"
 	"skep/ca"
+	"skep/internal/sys/vfs"
 	"skep/internal/testing/memnet"
 	"skep/model"
 	"skep/rpc"
 	"skep/store"
-	"skep/vfs"
 )
 
 // swarm is a set of managers, each on its own host.

@@ -12,9 +12,9 @@ import (
 
 	"skep/api"
 	"skep/ca"
+	"skep/internal/sys/vfs"
 	"skep/model"
 	"skep/store"
-	"skep/vfs"
 )
 
 // A leader change must not leak goroutines, timers or locks, or rewrite unchanged nodes, tasks

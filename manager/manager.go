@@ -23,6 +23,7 @@ import (
 	"skep/internal/health/statemetrics"
 	"skep/internal/observe/loghandler"
 	"skep/internal/sys/version"
+	"skep/internal/sys/vfs"
 	"skep/internal/takeover"
 	"skep/internal/userport/audit"
 	"skep/manager/gossip"
@@ -34,7 +35,6 @@ import (
 	"skep/rpc"
 	"skep/store"
 	"skep/store/loop"
-	"skep/vfs"
 )
 
 // Config configures a Manager. Identity, FS, Dir, RaftKey and Addr are required.

@@ -18,10 +18,10 @@ import (
 
 	"skep/api"
 	"skep/ca"
+	"skep/internal/sys/vfs"
 	"skep/manager"
 	"skep/model"
 	"skep/store"
-	"skep/vfs"
 )
 
 // bootstrapConfig returns the configuration of a new swarm's first manager.

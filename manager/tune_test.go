@@ -7,9 +7,9 @@ import (
 	"testing/synctest"
 
 	"skep/api"
+	"skep/internal/sys/vfs"
 	"skep/model"
 	"skep/store"
-	"skep/vfs"
 )
 
 func TestRaftSettingsApplyWithoutRestart(t *testing.T) {

@@ -18,12 +18,12 @@ import (
 
 	"skep/api"
 	"skep/ca"
+	"skep/internal/sys/vfs"
+	"skep/internal/sys/vfs/vfstest"
 	"skep/manager"
 	"skep/model"
 	"skep/raft/offline"
 	"skep/store"
-	"skep/vfs"
-	"skep/vfs/vfstest"
 )
 
 const lockDir, lockCerts = "state/raft", "state/certificates"

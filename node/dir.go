@@ -19,7 +19,7 @@ import (
 	"skep/internal/machine/imagehistory"
 	"skep/internal/machine/localdisk"
 	"skep/internal/sys/version"
-	"skep/vfs"
+	"skep/internal/sys/vfs"
 )
 
 // baseFormat is the format of a state directory that every release opens, such as a worker's. The format of a manager's

@@ -8,7 +8,7 @@ import (
 	"syscall"
 	"testing"
 
-	"skep/vfs"
+	"skep/internal/sys/vfs"
 )
 
 // onDisk returns a Machine backed by an in-memory disk.

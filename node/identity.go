@@ -11,9 +11,9 @@ import (
 	"skep/api"
 	"skep/ca"
 	"skep/client"
+	"skep/internal/sys/vfs"
 	"skep/internal/text/cleantext"
 	"skep/model"
-	"skep/vfs"
 )
 
 const (

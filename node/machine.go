@@ -17,8 +17,8 @@ import (
 	"skep/agent/exec"
 	"skep/agent/exec/docker"
 	"skep/agent/exec/process"
+	"skep/internal/sys/vfs"
 	"skep/rpc"
-	"skep/vfs"
 )
 
 const dialTimeout = 5 * time.Second

@@ -7,7 +7,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"golang.org/x/sys/unix"
 
-	"skep/vfs"
+	"skep/internal/sys/vfs"
 )
 
 // registerHostMetrics registers the gauges that need no identity, so that a locked or joining node

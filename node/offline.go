@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"skep/vfs"
+	"skep/internal/sys/vfs"
 )
 
 // Offline is a read-only handle on the state directory of a stopped node. swarmd cannot

@@ -26,10 +26,10 @@ import (
 	"skep/internal/move"
 	"skep/internal/stack/leader"
 	"skep/internal/state/pair"
+	"skep/internal/sys/vfs"
 	"skep/internal/volumes/claims"
 	"skep/raft"
 	"skep/store"
-	"skep/vfs"
 )
 
 const (

@@ -9,11 +9,11 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
+	"skep/internal/sys/vfs"
 	"skep/raft"
 	"skep/raft/seal"
 	"skep/raft/snap"
 	"skep/raft/wal"
-	"skep/vfs"
 )
 
 // counter is a state machine that only acknowledges proposals.

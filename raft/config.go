@@ -8,7 +8,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"skep/api"
-	"skep/vfs"
+	"skep/internal/sys/vfs"
 )
 
 // Group is the compatibility mode of a raft group. All members must use the same one.

@@ -9,8 +9,8 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"skep/internal/sys/vfs"
 	"skep/raft"
-	"skep/vfs"
 )
 
 // smallConfig uses low limits so that snapshots, segment rotation and segment removal are

@@ -6,7 +6,7 @@ import (
 	"io/fs"
 	"path"
 
-	"skep/vfs"
+	"skep/internal/sys/vfs"
 )
 
 // Exists reports whether dir contains a raft log or snapshot.

@@ -8,9 +8,9 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
+	"skep/internal/sys/vfs"
 	"skep/internal/testing/election"
 	"skep/raft"
-	"skep/vfs"
 )
 
 // productionTiming uses the managers' default timing, with an 800 ms minimum election timeout.

@@ -12,8 +12,8 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"skep/api/skep"
+	"skep/internal/sys/vfs"
 	"skep/raft"
-	"skep/vfs"
 )
 
 // wantRollbackExit waits for a member to exit because its log is behind its watermark.

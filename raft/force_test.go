@@ -12,9 +12,9 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
+	"skep/internal/sys/vfs"
 	"skep/model"
 	"skep/raft"
-	"skep/vfs"
 )
 
 // survivor stops the group and returns one member's configuration and state.

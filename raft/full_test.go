@@ -10,9 +10,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"skep/internal/sys/vfs"
 	"skep/model"
 	"skep/raft"
-	"skep/vfs"
 )
 
 // Fault 10 in docs/reference/faults.md: the log of a leader.

@@ -14,9 +14,9 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"skep/api"
+	"skep/internal/sys/vfs"
 	"skep/model"
 	"skep/raft"
-	"skep/vfs"
 )
 
 func TestElectionReplicationAndFailover(t *testing.T) {

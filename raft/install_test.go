@@ -10,9 +10,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"skep/internal/sys/vfs"
 	"skep/raft"
 	"skep/raft/offline"
-	"skep/vfs"
 )
 
 // shortLog makes the log compact frequently.

@@ -10,7 +10,7 @@ import (
 	"sync"
 	"testing"
 
-	"skep/vfs"
+	"skep/internal/sys/vfs"
 )
 
 // victimDir is the environment variable that makes this test binary a process which

@@ -16,8 +16,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skep/api"
+	"skep/internal/sys/vfs"
 	"skep/model"
-	"skep/vfs"
 )
 
 // recorder is a state machine that records its callbacks. Apply can be made to block.

@@ -12,8 +12,8 @@ import (
 
 	"go.uber.org/goleak"
 
+	"skep/internal/sys/vfs"
 	"skep/raft"
-	"skep/vfs"
 )
 
 func TestMain(m *testing.M) {

@@ -15,9 +15,9 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skep/api"
+	"skep/internal/sys/vfs"
 	"skep/internal/testing/election"
 	"skep/raft"
-	"skep/vfs"
 )
 
 // network carries messages between the members of a group in one process.

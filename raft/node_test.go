@@ -14,9 +14,9 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"skep/internal/sys/vfs"
 	"skep/model"
 	"skep/raft"
-	"skep/vfs"
 )
 
 func TestSoleMemberElectsItselfAndPersists(t *testing.T) {

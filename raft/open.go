@@ -11,10 +11,10 @@ import (
 	etcdraft "go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 
+	"skep/internal/sys/vfs"
 	"skep/raft/seal"
 	"skep/raft/snap"
 	"skep/raft/wal"
-	"skep/vfs"
 )
 
 // New opens or creates the log in cfg.Dir and restores the newest snapshot into the

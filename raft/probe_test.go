@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"skep/vfs"
+	"skep/internal/sys/vfs"
 )
 
 func TestLargeProbesAreNotRepeated(t *testing.T) {

@@ -11,9 +11,9 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"skep/internal/sys/vfs"
+	"skep/internal/sys/vfs/vfstest"
 	"skep/raft"
-	"skep/vfs"
-	"skep/vfs/vfstest"
 )
 
 // keyedConfig is smallConfig with the given keys. The pending key, if any, is used for

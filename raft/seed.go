@@ -9,10 +9,10 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"skep/api"
+	"skep/internal/sys/vfs"
 	"skep/raft/seal"
 	"skep/raft/snap"
 	"skep/raft/wal"
-	"skep/vfs"
 )
 
 // Seed creates the files of a new one-member group whose log starts with state at the given

@@ -11,9 +11,9 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"skep/internal/sys/vfs"
+	"skep/internal/sys/vfs/vfstest"
 	"skep/raft"
-	"skep/vfs"
-	"skep/vfs/vfstest"
 )
 
 // settled waits until the node is idle.

@@ -9,8 +9,8 @@ import (
 	"skep/api"
 	"skep/ca"
 	"skep/client"
+	"skep/internal/sys/vfs"
 	"skep/model"
-	"skep/vfs"
 )
 
 // authority issues certificates for the baseline server and its clients.

@@ -8,10 +8,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"skep/internal/sys/vfs"
 	"skep/node"
 	"skep/raft/offline"
 	"skep/raft/seal"
-	"skep/vfs"
 )
 
 // debugOptions are the flags shared by the debug subcommands.

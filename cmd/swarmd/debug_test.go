@@ -10,7 +10,7 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"skep/ca"
-	"skep/vfs"
+	"skep/internal/sys/vfs"
 )
 
 // lockkey DIR BYTE encrypts a node's key file with an unlock key of BYTE repeated 32 times.

@@ -16,9 +16,9 @@ import (
 	"skep/internal/backup/restic"
 	"skep/internal/backup/withdrawals"
 	"skep/internal/images/layers"
+	"skep/internal/sys/vfs"
 	"skep/internal/text/cleantext"
 	"skep/internal/text/escape"
-	"skep/vfs"
 )
 
 // maxRecoveryFile limits a recovery file.

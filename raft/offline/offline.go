@@ -7,11 +7,11 @@ import (
 	"io/fs"
 	"path"
 
+	"skep/internal/sys/vfs"
 	"skep/raft/seal"
 	"skep/raft/snap"
 	"skep/raft/wal"
 	"skep/store"
-	"skep/vfs"
 )
 
 // Dir is the raft directory of a stopped manager.

@@ -18,12 +18,12 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/sys/vfs"
+	"skep/internal/sys/vfs/vfstest"
 	"skep/raft"
 	"skep/raft/offline"
 	"skep/raft/seal"
 	"skep/store"
-	"skep/vfs"
-	"skep/vfs/vfstest"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

@@ -6,8 +6,8 @@ import (
 	"io"
 	"slices"
 
+	"skep/internal/sys/vfs"
 	"skep/raft/seal"
-	"skep/vfs"
 )
 
 // maxFrame bounds the memory allocated for one frame. Real frames are much smaller.

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"syscall"
 
+	"skep/internal/sys/vfs"
 	"skep/raft/seal"
-	"skep/vfs"
 )
 
 // ErrFull is wrapped by Adopt when there is no space to rename the file.

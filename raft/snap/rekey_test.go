@@ -6,9 +6,9 @@ import (
 	"slices"
 	"testing"
 
+	"skep/internal/sys/vfs"
 	"skep/raft/seal"
 	"skep/raft/snap"
-	"skep/vfs"
 )
 
 func TestSnapshotKeyRing(t *testing.T) {

@@ -10,8 +10,8 @@ import (
 	"strconv"
 	"strings"
 
+	"skep/internal/sys/vfs"
 	"skep/raft/seal"
-	"skep/vfs"
 )
 
 // Dir is a directory of snapshots.

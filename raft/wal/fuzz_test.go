@@ -5,10 +5,10 @@ import (
 	"path"
 	"testing"
 
+	"skep/internal/sys/vfs"
+	"skep/internal/sys/vfs/vfstest"
 	"skep/raft/seal"
 	"skep/raft/wal"
-	"skep/vfs"
-	"skep/vfs/vfstest"
 )
 
 // FuzzOpen opens a log with an arbitrary last segment. Open must report damage or return

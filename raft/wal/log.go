@@ -8,8 +8,8 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
+	"skep/internal/sys/vfs"
 	"skep/raft/seal"
-	"skep/vfs"
 )
 
 // Config configures a log. FS, Dir, and either Key or Keys are required.

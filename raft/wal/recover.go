@@ -10,8 +10,8 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
+	"skep/internal/sys/vfs"
 	"skep/raft/seal"
-	"skep/vfs"
 )
 
 // Recovered is the content of an opened log.

@@ -10,10 +10,10 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
+	"skep/internal/sys/vfs"
+	"skep/internal/sys/vfs/vfstest"
 	"skep/raft/seal"
 	"skep/raft/wal"
-	"skep/vfs"
-	"skep/vfs/vfstest"
 )
 
 // keyFile is what a manager's key file holds while its log is being rekeyed.

@@ -7,7 +7,7 @@ import (
 	"path"
 	"slices"
 
-	"skep/vfs"
+	"skep/internal/sys/vfs"
 )
 
 const (

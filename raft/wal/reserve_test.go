@@ -7,9 +7,9 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
+	"skep/internal/sys/vfs"
 	"skep/raft/seal"
 	"skep/raft/wal"
-	"skep/vfs"
 )
 
 // greedyDisk is a disk on which another program takes all space that is freed, until full is cleared.

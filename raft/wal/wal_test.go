@@ -14,10 +14,10 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"go.uber.org/goleak"
 
+	"skep/internal/sys/vfs"
+	"skep/internal/sys/vfs/vfstest"
 	"skep/raft/seal"
 	"skep/raft/wal"
-	"skep/vfs"
-	"skep/vfs/vfstest"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

@@ -18,9 +18,9 @@ import (
 	"skep/internal/docker/oci"
 	"skep/internal/images/imageserver"
 	"skep/internal/images/layers"
+	"skep/internal/sys/vfs"
 	"skep/internal/testing/inproc"
 	"skep/store"
-	"skep/vfs"
 )
 
 // member is a run of one manager of a quorum.

@@ -20,12 +20,12 @@ import (
 	"skep/internal/images/imageserver"
 	"skep/internal/images/layers"
 	"skep/internal/state"
+	"skep/internal/sys/vfs"
 	"skep/internal/testing/inproc"
 	"skep/model"
 	"skep/store"
 	"skep/store/collection"
 	"skep/store/revision"
-	"skep/vfs"
 )
 
 // swarm is two managers that share a store. Only the first votes, so a commit there copies nothing.

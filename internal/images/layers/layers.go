@@ -15,8 +15,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"skep/internal/docker/oci"
+	"skep/internal/sys/vfs"
 	"skep/model"
-	"skep/vfs"
 )
 
 const (

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"skep/internal/docker/oci"
+	"skep/internal/sys/vfs"
 	"skep/model"
-	"skep/vfs"
 )
 
 func open(t *testing.T, contents ...string) *Dir {

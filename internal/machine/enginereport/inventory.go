@@ -21,10 +21,10 @@ import (
 	"skep/internal/machine/localengine"
 	"skep/internal/machine/taskcontainer"
 	"skep/internal/machine/volumesearch"
+	"skep/internal/sys/vfs"
 	"skep/internal/volumes/copies"
 	"skep/internal/volumes/inventory"
 	"skep/internal/volumes/unnamed"
-	"skep/vfs"
 )
 
 // Reporter takes the inventory of an engine. All exported fields are required.

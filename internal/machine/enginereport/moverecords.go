@@ -6,8 +6,8 @@ import (
 	"path/filepath"
 
 	"skep/api/skep"
+	"skep/internal/sys/vfs"
 	"skep/internal/volumes/inventory"
-	"skep/vfs"
 )
 
 // moveRecords writes the stamps for moved folders and services, and returns their records. They are in the engine's data

@@ -11,8 +11,8 @@ import (
 	"reflect"
 	"slices"
 
+	"skep/internal/sys/vfs"
 	"skep/internal/volumes/inventory"
-	"skep/vfs"
 )
 
 // copyName is the file with a copy of the uses, in the data directory of the engine. A manager is restored into an empty

@@ -16,8 +16,8 @@ import (
 
 	"skep/internal/docker/engineclient"
 	"skep/internal/state/pair"
+	"skep/internal/sys/vfs"
 	"skep/internal/volumes/inventory"
-	"skep/vfs"
 )
 
 // InfoTimeout limits a request that an engine answers at once.

@@ -20,11 +20,11 @@ import (
 	"skep/api/skep"
 	"skep/internal/access/volumes"
 	"skep/internal/machine/localengine"
+	"skep/internal/sys/vfs"
 	"skep/internal/volumes/claims"
 	"skep/internal/volumes/inventory"
 	"skep/internal/volumes/mirror"
 	"skep/model"
-	"skep/vfs"
 )
 
 // act performs the action of a request.

@@ -17,9 +17,9 @@ import (
 	"skep/api/skep"
 	"skep/internal/backup/restic"
 	"skep/internal/state"
+	"skep/internal/sys/vfs"
 	"skep/internal/volumes/claims"
 	"skep/internal/volumes/inventory"
-	"skep/vfs"
 )
 
 // maxPasses limits the restic processes that run at once during a pause.

@@ -11,8 +11,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"skep/internal/sys/vfs"
 	"skep/internal/volumes/mirror"
-	"skep/vfs"
 )
 
 // stage is the directory in which one volume or folder is restored.

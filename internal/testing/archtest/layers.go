@@ -16,9 +16,9 @@ var layers = map[string]int{
 	"internal/sys":   1,
 	"internal/text":  1,
 
-	"api/networkdb":  2,
-	"internal/state": 2,
-	"vfs":            2,
+	"api/networkdb":    2,
+	"internal/state":   2,
+	"internal/sys/vfs": 2,
 
 	"model": 3,
 

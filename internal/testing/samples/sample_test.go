@@ -16,8 +16,8 @@ import (
 
 	"skep/api"
 	"skep/ca"
+	"skep/internal/sys/vfs"
 	"skep/internal/testing/testcluster"
-	"skep/vfs"
 )
 
 // A sample is the content of one archive in testdata.

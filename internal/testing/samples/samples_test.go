@@ -21,12 +21,12 @@ import (
 	"skep/internal/backup/recoveryfile"
 	"skep/internal/backup/restic"
 	"skep/internal/state"
+	"skep/internal/sys/vfs"
 	"skep/internal/testing/testcluster"
 	"skep/internal/testing/testhost"
 	"skep/node"
 	"skep/raft/offline"
 	"skep/store"
-	"skep/vfs"
 )
 
 // firstRelease has no command that makes a backup.

@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"skep/internal/sys/vfs/vfstest"
 	"skep/internal/testing/testcluster"
-	"skep/vfs/vfstest"
 )
 
 // Fault 7 in docs/reference/faults.md. A manager with a corrupt log reports the location and exits. It recovers

@@ -9,8 +9,8 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/sys/vfs"
 	"skep/internal/testing/testcluster"
-	"skep/vfs"
 )
 
 // Fault 10 in docs/reference/faults.md: certificate renewal.

@@ -11,9 +11,9 @@ import (
 
 	"skep/api"
 	"skep/ca"
+	"skep/internal/sys/vfs"
+	"skep/internal/sys/vfs/vfstest"
 	"skep/internal/testing/testcluster"
-	"skep/vfs"
-	"skep/vfs/vfstest"
 )
 
 const day = 24 * time.Hour

@@ -17,8 +17,8 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/client"
+	"skep/internal/sys/vfs"
 	"skep/internal/testing/testcluster"
-	"skep/vfs"
 )
 
 // leave calls Leave as soon as the node responds and returns the result.

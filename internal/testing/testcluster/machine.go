@@ -20,10 +20,10 @@ import (
 	"skep/api"
 	"skep/client"
 	"skep/internal/sys/version"
+	"skep/internal/sys/vfs"
 	"skep/internal/testing/memnet"
 	"skep/internal/tunnel"
 	"skep/node"
-	"skep/vfs"
 )
 
 const (

@@ -17,10 +17,10 @@ import (
 	"skep/api"
 	"skep/ca"
 	"skep/client"
+	"skep/internal/sys/vfs"
 	"skep/internal/testing/memnet"
 	"skep/internal/testing/testcluster"
 	"skep/rpc"
-	"skep/vfs"
 )
 
 // heartbeatGrace is the longest time without heartbeats after which a node is down, with jitter.

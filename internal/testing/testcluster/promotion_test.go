@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"skep/api"
+	"skep/internal/sys/vfs"
 	"skep/internal/testing/testcluster"
-	"skep/vfs"
 )
 
 const cannotRunManager = "this node was promoted but cannot run its manager; retrying: "

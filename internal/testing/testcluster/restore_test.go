@@ -13,9 +13,9 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/sys/vfs"
 	"skep/internal/testing/testcluster"
 	"skep/node"
-	"skep/vfs"
 )
 
 type backupFile struct {

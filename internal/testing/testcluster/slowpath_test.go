@@ -8,9 +8,9 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/sys/vfs"
 	"skep/internal/testing/memnet"
 	"skep/internal/testing/testcluster"
-	"skep/vfs"
 )
 
 // readyNodeVersions returns each node's version according to a manager. It fails the test if a node

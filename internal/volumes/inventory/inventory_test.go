@@ -17,10 +17,10 @@ import (
 	"skep/api/skep"
 	"skep/internal/state"
 	"skep/internal/state/pair"
+	"skep/internal/sys/vfs"
 	"skep/model"
 	"skep/store"
 	"skep/store/collection"
-	"skep/vfs"
 )
 
 func TestTake(t *testing.T) {

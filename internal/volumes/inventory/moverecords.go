@@ -12,8 +12,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skep/api/skep"
+	"skep/internal/sys/vfs"
 	"skep/internal/volumes/claims"
-	"skep/vfs"
 )
 
 const (

@@ -9,8 +9,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skep/api/skep"
+	"skep/internal/sys/vfs"
 	"skep/internal/volumes/claims"
-	"skep/vfs"
 )
 
 // Release 0.12.0 was the first to store this file.

@@ -13,8 +13,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skep/api/skep"
+	"skep/internal/sys/vfs"
 	"skep/internal/volumes/claims"
-	"skep/vfs"
 )
 
 // recordName is the file beside a volume's _data directory.

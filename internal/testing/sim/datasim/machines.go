@@ -12,11 +12,11 @@ import (
 	"skep/api/skep"
 	"skep/internal/state"
 	"skep/internal/state/pair"
+	"skep/internal/sys/vfs"
 	"skep/internal/volumes/claims"
 	"skep/internal/volumes/inventory"
 	"skep/model"
 	"skep/store"
-	"skep/vfs"
 )
 
 // machine is a paired engine with its disk. It keeps its name and address when it joins again.

@@ -10,11 +10,11 @@ import (
 	"skep/api/skep"
 	"skep/internal/health/explain"
 	"skep/internal/state"
+	"skep/internal/sys/vfs"
 	"skep/internal/volumes/claims"
 	"skep/model"
 	"skep/store"
 	"skep/store/collection"
-	"skep/vfs"
 )
 
 // scene is a world with the machines a and b.

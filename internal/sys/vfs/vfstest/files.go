@@ -5,7 +5,7 @@ import (
 	"io"
 	"testing"
 
-	"skep/vfs"
+	"skep/internal/sys/vfs"
 )
 
 // ReadFile returns the content of a file, and fails the test if it cannot.

@@ -11,7 +11,7 @@ import (
 	"sync"
 	"testing"
 
-	"skep/vfs"
+	"skep/internal/sys/vfs"
 )
 
 // Run runs the conformance suite. newFS returns a file system and an empty directory

@@ -6,8 +6,8 @@ import (
 
 	"go.uber.org/goleak"
 
-	"skep/vfs"
-	"skep/vfs/vfstest"
+	"skep/internal/sys/vfs"
+	"skep/internal/sys/vfs/vfstest"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

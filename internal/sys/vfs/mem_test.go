@@ -14,7 +14,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"skep/vfs"
+	"skep/internal/sys/vfs"
 )
 
 // create makes a file whose name and content are durable.

@@ -5,8 +5,8 @@ import (
 	"syscall"
 	"testing"
 
-	"skep/vfs"
-	"skep/vfs/vfstest"
+	"skep/internal/sys/vfs"
+	"skep/internal/sys/vfs/vfstest"
 )
 
 func TestReadOnlyRejectsMutations(t *testing.T) {
