@@ -4,7 +4,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"skep/plugin/plugintest"
+	"skep/internal/plugin/plugintest"
 )
 
 func TestDriversSurviveEngineOutage(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 
 	"skep/api"
-	"skep/plugin"
+	"skep/internal/plugin"
 )
 
 // makeDir creates the directory of a volume. A root agent runs tasks as other users, so it also

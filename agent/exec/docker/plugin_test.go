@@ -15,9 +15,9 @@ import (
 	"skep/agent/csi"
 	"skep/agent/exec/exectest"
 	"skep/api"
+	"skep/internal/plugin"
+	"skep/internal/plugin/secrets"
 	"skep/model"
-	"skep/plugin"
-	"skep/plugin/secrets"
 )
 
 func run(t *testing.T, name string, args ...string) {

@@ -34,10 +34,10 @@ var layers = map[string]int{
 	"model/swarmname":                5,
 	"internal/sys/unixsocket":        5,
 
-	"agent/exec": 6,
-	"ca":         6,
-	"store/loop": 6,
-	"plugin":     6,
+	"agent/exec":      6,
+	"ca":              6,
+	"store/loop":      6,
+	"internal/plugin": 6,
 
 	"agent/csi":               7,
 	"agent/exec/docker":       7,

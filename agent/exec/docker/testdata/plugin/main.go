@@ -15,7 +15,7 @@ import (
 	"github.com/container-storage-interface/spec/lib/go/csi"
 	"google.golang.org/grpc"
 
-	"skep/plugin/plugintest"
+	"skep/internal/plugin/plugintest"
 )
 
 func main() {

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"skep/api"
-	"skep/plugin"
+	"skep/internal/plugin"
 )
 
 type hungTransport struct{}
