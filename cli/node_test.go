@@ -10,7 +10,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"skep/api"
-	"skep/rpc/insight"
+	"skep/internal/health/insight"
 	"skep/store"
 )
 

@@ -24,12 +24,12 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/ca"
+	"skep/internal/health/insight"
 	"skep/internal/sys/version"
 	"skep/internal/testing/inproc"
 	"skep/manager/controlapi"
 	"skep/model"
 	"skep/rpc"
-	"skep/rpc/insight"
 	"skep/store"
 )
 

@@ -8,9 +8,9 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/feature"
+	"skep/internal/health/insight"
 	"skep/internal/state"
 	"skep/model"
-	"skep/rpc/insight"
 )
 
 // peerVersions holds the version that each manager reported when it last connected. A manager reconnects

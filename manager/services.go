@@ -22,6 +22,7 @@ import (
 	"skep/internal/docker/logins"
 	"skep/internal/docker/pairserver"
 	"skep/internal/health"
+	"skep/internal/health/insight"
 	"skep/internal/health/netcheck"
 	"skep/internal/health/notify"
 	"skep/internal/health/silence"
@@ -57,7 +58,6 @@ import (
 	"skep/manager/watchapi"
 	"skep/model/template"
 	"skep/rpc"
-	"skep/rpc/insight"
 	"skep/store"
 	"skep/store/loop"
 )

@@ -18,10 +18,10 @@ import (
 	"skep/internal/access/uitoken"
 	"skep/internal/docker/logins"
 	"skep/internal/docker/registry"
+	"skep/internal/health/insight"
 	"skep/internal/testing/inproc"
 	"skep/model"
 	"skep/rpc"
-	"skep/rpc/insight"
 	"skep/store"
 )
 

@@ -10,9 +10,9 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/feature"
+	"skep/internal/health/insight"
 	"skep/internal/state/pair"
 	"skep/model"
-	"skep/rpc/insight"
 	"skep/store"
 	"skep/store/collection"
 )

@@ -8,10 +8,10 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/health/insight"
 	"skep/internal/state"
 	"skep/internal/state/pair"
 	"skep/model"
-	"skep/rpc/insight"
 	"skep/store"
 )
 

@@ -81,10 +81,10 @@ var layers = map[string]int{
 	"internal/userport":          8,
 	"internal/volumes/operation": 8,
 
-	"rpc/insight":       9,
-	"internal/machine":  9,
-	"internal/stack":    9,
-	"internal/takeover": 9,
+	"internal/health/insight": 9,
+	"internal/machine":        9,
+	"internal/stack":          9,
+	"internal/takeover":       9,
 
 	"cli":     10,
 	"manager": 10,

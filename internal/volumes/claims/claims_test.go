@@ -7,12 +7,12 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/health/insight"
 	"skep/internal/state"
 	"skep/internal/volumes/claims"
 	"skep/manager/allocator"
 	"skep/manager/orchestrator"
 	"skep/manager/scheduler"
-	"skep/rpc/insight"
 	"skep/store"
 	"skep/store/loop/looptest"
 	"skep/store/storetest"

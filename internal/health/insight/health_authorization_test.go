@@ -7,8 +7,8 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/health/insight"
 	"skep/internal/state/pair"
-	"skep/rpc/insight"
 )
 
 func TestAuthorizationPluginWarnsOnManagersOnly(t *testing.T) {

@@ -16,10 +16,10 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/health/insight"
 	"skep/internal/testing/badinput"
 	"skep/model"
 	"skep/raft"
-	"skep/rpc/insight"
 	"skep/store"
 )
 

@@ -19,7 +19,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/rpc/insight"
+	"skep/internal/health/insight"
 )
 
 // now is the fixed time of these tests.

@@ -8,9 +8,9 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/health/insight"
 	"skep/internal/testing/sim"
 	"skep/model"
-	"skep/rpc/insight"
 	"skep/store"
 )
 

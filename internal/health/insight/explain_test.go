@@ -11,9 +11,9 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/health/insight"
 	"skep/internal/testing/sim"
 	"skep/model"
-	"skep/rpc/insight"
 	"skep/store"
 	"skep/store/loop/looptest"
 )
