@@ -9,9 +9,9 @@ import (
 	"skep/api"
 	"skep/internal/docker/hostsettings"
 	"skep/internal/docker/logins"
-	"skep/internal/jobs/completion"
 	"skep/internal/state"
 	"skep/internal/volumes/mounts"
+	"skep/internal/workload/completion"
 	"skep/model"
 	"skep/store"
 )

@@ -2,7 +2,7 @@ package orchestrator
 
 import (
 	"skep/api"
-	"skep/internal/jobs/completion"
+	"skep/internal/workload/completion"
 	"skep/model"
 )
 

@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"skep/api"
-	"skep/internal/jobs/completion"
 	"skep/internal/state"
 	"skep/internal/volumes/claims"
+	"skep/internal/workload/completion"
 	"skep/internal/workload/depends"
 	"skep/internal/workload/fit"
 	"skep/model"

@@ -3,9 +3,9 @@ package apply
 import (
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/jobs/completion"
 	"skep/internal/stack/object"
 	"skep/internal/state"
+	"skep/internal/workload/completion"
 	"skep/model"
 	"skep/store"
 )

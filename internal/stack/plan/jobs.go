@@ -5,13 +5,13 @@ import (
 	"time"
 
 	"skep/api/skep"
-	"skep/internal/jobs/completion"
 	"skep/internal/stack/apply"
 	"skep/internal/stack/compose"
 	"skep/internal/stack/object"
 	"skep/internal/stack/specdiff"
 	"skep/internal/state"
 	"skep/internal/volumes/claims"
+	"skep/internal/workload/completion"
 )
 
 // This file decides which completed jobs have to run again, such as a migration whose spec is the same in each release.
