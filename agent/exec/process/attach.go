@@ -11,9 +11,9 @@ import (
 	"golang.org/x/sys/unix"
 
 	"skep/api/skep"
-	"skep/internal/jobs/oneoff/inputshim"
 	"skep/internal/state"
 	"skep/internal/tunnel"
+	"skep/internal/workload/inputshim"
 	"skep/model"
 )
 

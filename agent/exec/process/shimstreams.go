@@ -8,7 +8,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"skep/internal/jobs/oneoff/inputshim"
+	"skep/internal/workload/inputshim"
 )
 
 // openStreams returns the descriptors of the task's standard streams, which the caller must close.

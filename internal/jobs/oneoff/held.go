@@ -9,11 +9,11 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/feature/previous"
-	"skep/internal/jobs/oneoff/inputshim"
 	"skep/internal/state"
 	"skep/internal/state/pair"
 	"skep/internal/tunnel"
 	"skep/internal/workload/fit"
+	"skep/internal/workload/inputshim"
 	"skep/model"
 	"skep/store"
 )

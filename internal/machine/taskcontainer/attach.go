@@ -17,10 +17,10 @@ import (
 	"github.com/moby/moby/client"
 
 	"skep/api/skep"
-	"skep/internal/jobs/oneoff/inputshim"
 	"skep/internal/machine/localengine"
 	"skep/internal/state"
 	"skep/internal/tunnel"
+	"skep/internal/workload/inputshim"
 	"skep/model"
 )
 

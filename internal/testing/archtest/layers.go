@@ -26,13 +26,13 @@ var layers = map[string]int{
 	"model/template": 4,
 
 	// What the control loops and rpc may use
-	"internal":                       5,
-	"internal/jobs/oneoff/inputshim": 5,
-	"store/collection":               5,
-	"store/revision":                 5,
-	"store/swarmds":                  5,
-	"model/swarmname":                5,
-	"internal/sys/unixsocket":        5,
+	"internal":                    5,
+	"internal/workload/inputshim": 5,
+	"store/collection":            5,
+	"store/revision":              5,
+	"store/swarmds":               5,
+	"model/swarmname":             5,
+	"internal/sys/unixsocket":     5,
 
 	"agent/exec":      6,
 	"ca":              6,

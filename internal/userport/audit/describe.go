@@ -12,9 +12,9 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/access/users"
-	"skep/internal/jobs/oneoff/inputshim"
 	"skep/internal/observe/describe"
 	"skep/internal/state"
+	"skep/internal/workload/inputshim"
 	"skep/model"
 	"skep/store"
 )
