@@ -5,10 +5,10 @@ import (
 	"strings"
 
 	"skep/api"
-	"skep/internal/health/silence"
 	"skep/internal/placement"
 	"skep/internal/state"
 	"skep/internal/volumes/claims"
+	"skep/internal/workload/silence"
 )
 
 // drainedCause starts the cause of a problem that follows from a drain. No problem has such an ID, so receivers

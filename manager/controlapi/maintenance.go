@@ -12,8 +12,8 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/health/silence"
 	"skep/internal/state"
+	"skep/internal/workload/silence"
 	"skep/internal/workload/stopdelay"
 	"skep/manager/orchestrator"
 	"skep/manager/scheduler"

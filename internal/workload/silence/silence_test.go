@@ -6,8 +6,8 @@ import (
 
 	"google.golang.org/protobuf/types/known/durationpb"
 
-	"skep/internal/health/silence"
 	"skep/internal/state"
+	"skep/internal/workload/silence"
 	"skep/model"
 	"skep/store"
 	"skep/store/loop/looptest"
