@@ -41,7 +41,7 @@ func fields(names ...protoreflect.Name) map[protoreflect.Name]bool {
 	return set
 }
 
-// WriteRules returns an error if writer changed a task field it does not own (see control/STATES.md)
+// WriteRules returns an error if writer changed a task field it does not own (see manager/STATES.md)
 // or lowered a state. Use it as loop.Config.Check.
 func WriteRules(writer string, c store.Change) error {
 	if c.Kind != store.KindTask {
