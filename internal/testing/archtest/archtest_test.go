@@ -10,8 +10,7 @@ var rules = []struct {
 	name  string
 	check func(*Tree) []Violation
 }{
-	{"folders under internal/ import lower floors only", Floors},
-	{"packages import lower layers only", Layers},
+	{"folders import lower floors only", Floors},
 	{"every package has a doc.go", Docs},
 	{"no package has a generic name", Names},
 	{"only rpc creates a gRPC server", Servers},

@@ -1,4 +1,4 @@
-// Package archtest enforces the repository's structural rules: import floors and layers, a doc.go in every
+// Package archtest enforces the repository's structural rules: import floors, a doc.go in every
 // package, a single gRPC server constructor, no forbidden modules, no package state, no real sleeps in
 // tests, and no stale test names in docs/contributing/fault-tests.md.
 //

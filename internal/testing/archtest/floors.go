@@ -2,62 +2,97 @@ package archtest
 
 import (
 	"fmt"
+	"path"
 	"slices"
 	"strings"
 )
 
-// floors lists the folders under internal/, from the bottom. A folder imports only those on earlier floors, so no two
-// folders import each other. docs/ARCHITECTURE.md shows the same order.
+// floors lists every folder, from the bottom. A folder imports only those on earlier floors, so no two folders import
+// each other. A package belongs to its nearest listed ancestor. docs/ARCHITECTURE.md shows the same order.
 var floors = [][]string{
-	{"sys", "text"},
-	{"state"},
-	{"access"},
-	{"feature", "observe"},
-	{"tunnel", "workload"},
-	{"volumes"},
-	{"sites"},
-	{"docker", "placement"},
-	{"images", "jobs", "move"},
-	{"backup", "userport"},
-	{"health"},
-	{"dashboard", "stack"},
-	{"machine"},
-	{"takeover"},
+	{"api", "examples", "internal/text"},
+	{"internal/state"},
+	{"model"},
+	{"internal/plugin", "internal/sys"},
+	{"ca", "store"},
+	{"client", "raft", "internal/access"},
+	{"internal/feature", "internal/observe"},
+	{"rpc", "internal/workload"},
+	{"internal/tunnel", "internal/volumes"},
+	{"internal/sites"},
+	{"internal/docker", "internal/placement"},
+	{
+		"manager/allocator", "manager/assignments", "manager/csi", "manager/gossip", "manager/issuer",
+		"manager/orchestrator", "manager/reaper", "manager/rotator", "manager/scheduler",
+		"agent", "internal/images", "internal/userport",
+	},
+	{
+		"manager/caserver", "manager/controlapi", "manager/dispatcher", "manager/logbroker",
+		"manager/raftserver", "manager/recovery", "manager/resourceapi", "manager/watchapi",
+		"internal/jobs", "internal/move",
+	},
+	{"internal/backup"},
+	{"internal/health"},
+	{"internal/dashboard", "internal/stack"},
+	{"cli", "internal/machine"},
+	{"internal/takeover"},
+	{"manager"},
+	{"node"},
+	{"cmd"},
 }
 
-func isInternal(dir string) bool { return dir == "internal" || strings.HasPrefix(dir, "internal/") }
-
-// floorOf returns the folder under internal/ that holds dir, and its floor, which is -1 if the folder is not listed.
-func floorOf(dir string) (folder string, floor int) {
-	folder, _, _ = strings.Cut(strings.TrimPrefix(dir, "internal/"), "/")
-	return folder, slices.IndexFunc(floors, func(folders []string) bool { return slices.Contains(folders, folder) })
+// floorOf returns the listed folder that holds dir, and its floor.
+func floorOf(dir string) (folder string, floor int, listed bool) {
+	for folder = dir; folder != "."; folder = path.Dir(folder) {
+		if floor = slices.IndexFunc(floors, func(folders []string) bool { return slices.Contains(folders, folder) }); floor >= 0 {
+			return folder, floor, true
+		}
+	}
+	return "", 0, false
 }
 
-// Floors checks that every folder under internal/ has a floor, and imports only folders on lower ones.
+// isTestSupport reports whether dir holds test support code, which has no floor.
+func isTestSupport(dir string) bool {
+	return strings.HasPrefix(dir, "internal/testing/") || strings.HasSuffix(dir, "test")
+}
+
+// Floors checks that every package is in a folder with a floor, and imports only its own folder and those on lower floors.
+// Tests, internal/testing and conformance suites such as storetest may import anything, but production code must not
+// import them.
 func Floors(t *Tree) []Violation {
 	var out []Violation
 	for _, p := range t.Packages {
-		if !isInternal(p.Dir) || isTestSupport(p.Dir) || !p.hasSource() {
+		if isTestSupport(p.Dir) || !p.hasSource() {
 			continue
 		}
-		folder, floor := floorOf(p.Dir)
-		if floor < 0 {
-			out = append(out, Violation{p.Dir, fmt.Sprintf("the folder internal/%s has no floor", folder),
-				"move the package into a listed folder, or add its folder to internal/testing/archtest/floors.go"})
+		folder, floor, listed := floorOf(p.Dir)
+		if !listed {
+			out = append(out, Violation{p.Dir, "the package has no floor",
+				"move it into a listed folder, or add its folder to internal/testing/archtest/floors.go"})
 			continue
 		}
 		for _, imported := range p.localImports() {
-			if !isInternal(imported.dir) {
-				continue
+			if what, fix := checkImport(folder, floor, imported.dir); what != "" {
+				out = append(out, Violation{t.at(imported.spec), what, fix})
 			}
-			other, otherFloor := floorOf(imported.dir)
-			if other == folder || otherFloor < floor {
-				continue
-			}
-			out = append(out, Violation{t.at(imported.spec),
-				fmt.Sprintf("internal/%s imports %s, but internal/%s is not on a lower floor", folder, imported.dir, other),
-				"import lower floors only: move the shared code down, or pass it in as a value"})
 		}
 	}
 	return out
+}
+
+// checkImport returns the problem and a fix if a package in folder may not import dir.
+func checkImport(folder string, floor int, dir string) (what, fix string) {
+	if isTestSupport(dir) {
+		return fmt.Sprintf("%s imports %s, which is for tests", folder, dir),
+			"production code must not import test support: move the code into a folder that has a floor"
+	}
+	other, otherFloor, listed := floorOf(dir)
+	if !listed {
+		return "", "" // it is reported for the imported package itself
+	}
+	if other == folder || otherFloor < floor {
+		return "", ""
+	}
+	return fmt.Sprintf("%s imports %s, but %s is not on a lower floor", folder, dir, other),
+		"import lower floors only: move the shared code down, or pass it in as a value"
 }

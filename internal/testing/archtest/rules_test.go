@@ -15,7 +15,7 @@ import (
 func TestRules(t *testing.T) {
 	t.Parallel()
 	checks := map[string]func(*Tree) []Violation{
-		"layers": Layers, "docs": Docs, "names": Names, "servers": Servers, "machines": Machines,
+		"docs": Docs, "names": Names, "servers": Servers, "machines": Machines,
 		"imports": Imports, "inits": Inits, "variables": Variables, "sleeps": Sleeps, "faults": Faults, "claims": Claims,
 		"statuses": SiteStatuses, "floors": Floors,
 	}
