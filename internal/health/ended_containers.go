@@ -40,9 +40,12 @@ func (h *check) checkOutsideStops(svc *api.Service, tasks []*api.Task) {
 		if !state.LeftStopped(t) || model.Job(svc.GetSpec()) {
 			continue
 		}
+		replaced := endedtasks.WasReplaced(h.Snapshot, t)
+		if replaced && isFromBackup(h.Snapshot, t) {
+			continue // a deploy or a move that the restored swarm has forgotten may have stopped it
+		}
 		name, since := describe.TaskName(t), h.Now.Sub(state.EndedContainerOf(t).StoppedAt)
 		f := finding{kind: problem.StoppedFromOutside, about: ofService(svc)}
-		replaced := endedtasks.WasReplaced(h.Snapshot, t)
 		replacedAtOnce := replaced && endedtasks.PolicyReplaces(t) // otherwise it stayed stopped until a user started it
 		switch {
 		case !replaced && !state.StackStopped(svc.GetSpec()):

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"skep/api"
 	"skep/api/skep"
 	"skep/internal/backup/coverage"
 	"skep/internal/health/explain"
@@ -34,6 +35,13 @@ func unrestored(s *store.Snapshot, x *claims.Index) []*coverage.Item {
 	})
 }
 
+// isFromBackup reports whether t was created before the swarm was last restored from its repository.
+func isFromBackup(s *store.Snapshot, t *api.Task) bool {
+	return slices.ContainsFunc(coverage.Plan(s).GetForgotten(), func(period *skep.ForgottenPeriod) bool {
+		return t.GetMeta().GetCreatedAt().AsTime().Before(period.GetTo().AsTime())
+	})
+}
+
 // reportUnrestored reports all such data as one problem, which is the cause of the problems of its services.
 func (h *check) reportUnrestored(items []*coverage.Item) {
 	if len(items) == 0 {
@@ -61,6 +69,7 @@ func (h *check) reportUnrestored(items []*coverage.Item) {
 		slices.Sort(silent)
 		f.next = fmt.Sprintf("first bring back %s, where the data may be later than its backup: start each machine that still exists, "+
 			"set --join-addr %s in its /etc/default/swarmd and run 'systemctl restart swarmd'; "+
+			"add a former manager again instead, with 'swarmctl node add ssh://USER@HOST --manager'; "+
 			"for those that are lost, then run 'swarmctl volume restore --all'", someNames(slices.Compact(silent)), h.managers[0].Addr)
 	}
 	for _, i := range items {

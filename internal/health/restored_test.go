@@ -3,9 +3,13 @@ package health_test
 import (
 	"strings"
 	"testing"
+	"time"
+
+	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"skep/api/skep"
 	"skep/internal/observe/problem"
+	"skep/internal/state"
 	"skep/internal/state/pair"
 	"skep/internal/volumes/claims"
 	"skep/store"
@@ -74,4 +78,16 @@ func TestNobodyIsSentToCheckDataOnALostNode(t *testing.T) {
 	w.saved("it has never worked")
 	step{script("node a state=down; wait 1m"), "it is not confirmed that volume data on node a has the current data of db.1",
 		"restored", "if it is permanently lost, run 'swarmctl volume release data --node a'"}.take(w, problem.DataUnconfirmed, skep.Problem_WARNING)
+}
+
+func TestTaskFromTheBackupIsNotReportedAsStoppedFromOutside(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.startDatabase()
+	w.Wait(time.Hour)
+	w.backups(&skep.BackupPlan{Forgotten: []*skep.ForgottenPeriod{{To: timestamppb.New(w.Cluster.Now())}}})
+	w.endFromOutside("t1", state.EndedContainer{StoppedAt: w.Cluster.Now()})
+	if problems := w.problemsOf(problem.StoppedFromOutside); len(problems) > 0 {
+		t.Errorf("got %v", problems)
+	}
 }
