@@ -63,13 +63,26 @@ func fetchState(ctx context.Context, in io.Reader, snapshot string, notes io.Wri
 	}
 	var backup bytes.Buffer
 	if err := repository.Dump(ctx, chosen.Id, restic.StateFile, &backup); err != nil {
-		return nil, fmt.Errorf("read the swarm's state: %s", escape.Line(err.Error()))
+		return nil, errUnreadableState(all, chosen, err)
 	}
 	return &fetched{
 		file: file, state: &backup,
 		withdrawals: &withdrawals.Source{History: history, Dump: repository.Dump, StateKey: file.StateKey},
 		images:      func(stateDir string) error { return fetchImages(ctx, repository, chooseImages(all, chosen), stateDir) },
 	}, nil
+}
+
+// errUnreadableState names the latest other states of the same swarm, if the repository is damaged.
+func errUnreadableState(all []*skep.BackupSnapshot, chosen *skep.BackupSnapshot, cause error) error {
+	const maxOffered = 3
+	why := "read the swarm's state: " + escape.Line(cause.Error())
+	others := slices.DeleteFunc(slices.Clone(all), func(s *skep.BackupSnapshot) bool {
+		return s == chosen || s.DataId != chosen.DataId
+	})
+	if !errors.Is(cause, restic.ErrDamaged) || len(others) == 0 {
+		return errors.New(why)
+	}
+	return askForState(why+"; the state of another run may be intact", others[max(0, len(others)-maxOffered):])
 }
 
 // chooseImages returns the images that were saved right after a state, or else the latest before it, or nil.
