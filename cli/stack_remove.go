@@ -93,7 +93,19 @@ func (r *stackRemoval) endDeploys(ctx context.Context) error {
 
 // awaitTasks waits until the stack's tasks are gone or, with --detach, told to stop.
 func (r *stackRemoval) awaitTasks(ctx context.Context) error {
-	var stranded, most int
+	stranded, err := r.awaitStops(ctx, func(*api.Task) bool { return false })
+	if err != nil {
+		return err
+	}
+	if stranded > 0 {
+		r.warn(fmt.Sprintf("stack %s has %s on nodes that are down; each node stops them when it returns", r.name, taskCount(stranded)))
+	}
+	return nil
+}
+
+// awaitStops waits for the stack's tasks but those that stay, and returns how many of them are on nodes that are down.
+func (r *stackRemoval) awaitStops(ctx context.Context, stays func(*api.Task) bool) (stranded int, _ error) {
+	var most int
 	err := r.poller.await(ctx, operation{
 		name: r.name, what: "the tasks of stack " + r.name + " to stop", see: "swarmctl task ls --all", flags: r.flags,
 		poll: func(ctx context.Context) (step, error) {
@@ -107,7 +119,7 @@ func (r *stackRemoval) awaitTasks(ctx context.Context) error {
 			}
 			left := 0
 			stranded = 0
-			for _, t := range listed.Tasks {
+			for _, t := range slices.DeleteFunc(listed.Tasks, stays) {
 				reachable := slices.ContainsFunc(nodes.Nodes, func(n *api.Node) bool { return n.Id == t.NodeId && !model.NodeLost(n) })
 				switch {
 				case model.Wanted(t.DesiredState), !r.flags.detach && (reachable || t.NodeId == ""):
@@ -124,12 +136,9 @@ func (r *stackRemoval) awaitTasks(ctx context.Context) error {
 		},
 	})
 	if ExitStatus(err) == ExitTimeout || ExitStatus(err) == ExitInterrupted {
-		return exitf(ExitStatus(err), "%s\nRun the command again to remove the stack's secrets, configs and networks.", r.conn.errorText(err))
+		return 0, exitf(ExitStatus(err), "%s\nRun the command again to remove the rest of the stack.", r.conn.errorText(err))
 	}
-	if err == nil && stranded > 0 {
-		r.warn(fmt.Sprintf("stack %s has %s on nodes that are down; each node stops them when it returns", r.name, taskCount(stranded)))
-	}
-	return err
+	return stranded, err
 }
 
 // awaitLoopbackPorts waits until another program can take the ports, which a node keeps open for a replacement task.
@@ -184,11 +193,7 @@ func (r *stackRemoval) removeServices(ctx context.Context) error {
 	if err != nil {
 		r.warn("the volumes that stay cannot be listed: " + r.conn.errorText(err))
 	}
-	err = removeAll(r, "service", services, func(id string) error {
-		_, err := r.control.RemoveService(ctx, &api.RemoveServiceRequest{ServiceId: id})
-		return err
-	})
-	if err != nil {
+	if err := r.removeInOrder(ctx, services); err != nil {
 		return err
 	}
 	for _, line := range slices.Concat(keptData, imageTagLines(services, tasks)) {
