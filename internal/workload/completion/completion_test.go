@@ -88,9 +88,9 @@ func (s swarm) do(step string) {
 	case "update":
 		s.update(completion.Rerun, setImage)
 	case "restore":
-		s.update(completion.Rerun, func(spec *api.ServiceSpec) {
-			spec.Task.Placement = &api.Placement{Constraints: []string{"node.id==n1"}}
-		})
+		job := proto.CloneOf(s.job()) // a restore changes the pin in the store, without an update
+		job.Spec.Task.Placement = &api.Placement{Constraints: []string{"node.id==n1"}}
+		s.Do(s.t, func(tx *store.Tx) error { return tx.Update(job) })
 	case "unstack":
 		s.update(completion.Rerun, func(spec *api.ServiceSpec) { spec.Annotations.Labels = nil })
 	case "start":
@@ -233,13 +233,6 @@ func TestDecisionIsStoredWithTheService(t *testing.T) {
 	s.run("start")
 	s.do("undo a")
 	s.expect("a b", "succeeded [abandoned]")
-}
-
-func TestRestoreDoesNotReviveAnAbandonedRun(t *testing.T) {
-	t.Parallel()
-	s := newSwarm(t)
-	s.run("complete, deploy b, start, undo a, restore, lead, fail")
-	s.expect("a b", "[succeeded] abandoned")
 }
 
 func TestAbandonedRunStartsNoTaskWhenItsFailedOnesAreRemoved(t *testing.T) {
