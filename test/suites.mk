@@ -54,7 +54,7 @@ UPGRADE_TEST := $(PROGRAM_TEST) -tags=upgrade -timeout=30m ./internal/testing/up
 .PHONY: test-upgrade test-upgrade-latest test-upgrade-first
 test-upgrade: test-upgrade-latest test-upgrade-first
 test-upgrade-latest: commands latest-release ## Upgrade a running swarm from the latest release, and go back.
-	$(UPGRADE_TEST) -run=/$(LATEST) $(TESTFLAGS)
+	$(UPGRADE_TEST) -skip='^TestManagersUpgradeTogether$$' $(TESTFLAGS)
 test-upgrade-first: commands first-release ## Upgrade managers that are several releases behind, all together.
 	$(UPGRADE_TEST) -run='^TestManagersUpgradeTogether$$' $(TESTFLAGS)
 # TestManagersUpgradeTogether also starts from 0.11.0.
