@@ -43,18 +43,7 @@ func (x *Index) recoverMark(s *store.Snapshot, n *api.Node, v *skep.ReportedVolu
 	if c.Node == n || m.Generation == generation(claim) {
 		return nil
 	}
-	return append(x.recordOtherCopy(s, n, v, m, claim, before), outranking(c, m)...)
-}
-
-// outranking returns the claim to c with a generation above that of the mark m on another node, if that is later. The slot has
-// gone on with c, so the next restore of the swarm must not follow m.
-func outranking(c Copy, m *skep.VolumeMark) []*skep.VolumeClaim {
-	if m.Generation < generation(c.Claim) || c.State.Contradicted() {
-		return nil
-	}
-	next := edited(c.Claim)
-	next.Generation = m.Generation + 1
-	return []*skep.VolumeClaim{next}
+	return x.recordOtherCopy(s, n, v, m, claim, before)
 }
 
 // recordOtherCopy returns the record for the volume v on n, whose mark m shows that it was once current. The slot stays
@@ -73,6 +62,34 @@ func (x *Index) recordOtherCopy(
 		return []*skep.VolumeClaim{leftOn(marked, claim)}
 	}
 	return nil
+}
+
+// outranking returns the settled claims on n, which has just reported, with generations above the later marks that they have
+// left behind on other nodes. The next restore of the swarm must not follow those. Only the claim's own node can show that its
+// copy has not been left, which a forced new cluster may have forgotten.
+func (x *Index) outranking(s *store.Snapshot, n *api.Node) []*skep.VolumeClaim {
+	var put []*skep.VolumeClaim
+	for _, claim := range x.all() {
+		if InDoubt(claim) || claim.NodeId != n.GetId() || x.CopyOf(s, claim).State != Current {
+			continue
+		}
+		if latest := x.latestMark(claim); latest > generation(claim) {
+			next := edited(claim)
+			next.Generation = latest + 1
+			put = append(put, next)
+		}
+	}
+	return put
+}
+
+// latestMark returns the highest generation that the slot of c has on another node than that of c.
+func (x *Index) latestMark(c *skep.VolumeClaim) (latest uint64) {
+	for nodeID, i := range x.inventories {
+		if nodeID != c.NodeId {
+			latest = max(latest, markOf(i.volumes[c.Volume], c).GetGeneration())
+		}
+	}
+	return latest
 }
 
 // followLaterMark returns the writes for the mark m on n, which is later than the doubted claim to c. The claim marked

@@ -103,6 +103,7 @@ func (r Request) Record(tx *store.Tx, report *skep.VolumeReport) error {
 		func(x *Index) []*skep.VolumeClaim { return x.recover(tx.Snapshot, n, before) },
 		func(x *Index) []*skep.VolumeClaim { return x.adopt(tx.Snapshot, n, r.claims) },
 		func(x *Index) []*skep.VolumeClaim { return x.settled(tx.Snapshot) },
+		func(x *Index) []*skep.VolumeClaim { return x.outranking(tx.Snapshot, n) },
 		func(x *Index) []*skep.VolumeClaim { return x.newlyDiscarded(tx.Snapshot) },
 	} {
 		put := phase(NewIndex(tx.Snapshot))

@@ -1,6 +1,7 @@
 package datasim
 
 import (
+	"bytes"
 	"strings"
 	"testing"
 	"time"
@@ -195,5 +196,21 @@ func TestDiscardInARestoredSwarm(t *testing.T) {
 			s.t.Errorf("got the problems:\n%s", problems)
 		}
 		s.discardWithLoss(s.a, "cannot tell whether the current copy has all of that data")
+	})
+}
+
+func TestForcedClusterFollowsAMoveThatItHasForgotten(t *testing.T) {
+	t.Parallel()
+	moveScene(t, "although the destination reports first", "local-data=hold", func(s scene) {
+		var forgetful bytes.Buffer
+		_, err := s.Store.Read().WriteTo(&forgetful)
+		s.must(err)
+		s.moveDBTo(s.b)
+		s.Store.Follow()
+		s.must(s.Store.Restore(&forgetful))
+		s.elect()
+		s.ask(s.b)
+		s.deliver(s.b)
+		s.expectOn("db", s.b)
 	})
 }
