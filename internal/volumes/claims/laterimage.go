@@ -48,6 +48,9 @@ func KeepImageCommand(svc *api.Service) string {
 	chosen := "NAME@DIGEST"
 	if _, digest, isPinned := strings.Cut(image, "@"); isPinned {
 		chosen = repositoryOf(image) + "@" + digest
+		if chosen == image { // only another spelling counts as a choice, and the digest decides whatever the tag is
+			chosen = repositoryOf(image) + ":latest@" + digest
+		}
 	}
 	return fmt.Sprintf("swarmctl service update %s --image %s", store.NameOf(svc), chosen)
 }
