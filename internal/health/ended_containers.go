@@ -41,7 +41,7 @@ func (h *check) checkOutsideStops(svc *api.Service, tasks []*api.Task) {
 			continue
 		}
 		replaced := endedtasks.WasReplaced(h.Snapshot, t)
-		if replaced && isFromBackup(h.Snapshot, t) {
+		if replaced && endedWithRestore(h.Snapshot, t) {
 			continue // a deploy or a move that the restored swarm has forgotten may have stopped it
 		}
 		name, since := describe.TaskName(t), h.Now.Sub(state.EndedContainerOf(t).StoppedAt)

@@ -3,12 +3,14 @@ package health
 import (
 	"fmt"
 	"slices"
+	"time"
 
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/backup/coverage"
 	"skep/internal/health/explain"
 	"skep/internal/observe/problem"
+	"skep/internal/state"
 	"skep/internal/state/pair"
 	"skep/internal/volumes/claims"
 	"skep/internal/volumes/operation"
@@ -35,10 +37,14 @@ func unrestored(s *store.Snapshot, x *claims.Index) []*coverage.Item {
 	})
 }
 
-// isFromBackup reports whether t was created before the swarm was last restored from its repository.
-func isFromBackup(s *store.Snapshot, t *api.Task) bool {
+// endedWithRestore reports whether t comes from a backup in the repository, and was found stopped when its node returned to the
+// restored swarm.
+func endedWithRestore(s *store.Snapshot, t *api.Task) bool {
+	const timeToReturn = 24 * time.Hour
 	return slices.ContainsFunc(coverage.Plan(s).GetForgotten(), func(period *skep.ForgottenPeriod) bool {
-		return t.GetMeta().GetCreatedAt().AsTime().Before(period.GetTo().AsTime())
+		restoredAt := period.GetTo().AsTime()
+		isFromBackup := t.GetMeta().GetCreatedAt().AsTime().Before(restoredAt)
+		return isFromBackup && state.EndedContainerOf(t).StoppedAt.Sub(restoredAt) < timeToReturn
 	})
 }
 
