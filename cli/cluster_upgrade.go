@@ -15,6 +15,7 @@ import (
 	"skep/ca"
 	"skep/internal/feature"
 	"skep/internal/sys/hostsetup"
+	"skep/internal/sys/version"
 	"skep/internal/text/escape"
 )
 
@@ -134,6 +135,12 @@ func (u *upgrade) upgradeMachine(ctx context.Context, m *upgradedMachine) error 
 		announce("Restart swarmd, unless the package has the one that runs: " + m.version)
 		return nil
 	}
+	// Once the package is installed, a reboot starts the new release, and the earlier one restores none of its backups.
+	if version.ReleaseOf(m.version) < version.Current {
+		if err := u.saveStateBefore(ctx, m); err != nil {
+			return fmt.Errorf("save the swarm's state: %w", err)
+		}
+	}
 	out, err := u.conn.runStep(ctx, m.server, m.install)
 	if err != nil {
 		return err
@@ -165,7 +172,7 @@ func (u *upgrade) upgradeMachine(ctx context.Context, m *upgradedMachine) error 
 	return nil
 }
 
-// saveStateBefore saves the swarm's state before the first manager restarts. A later run that finds only workers to
+// saveStateBefore saves the swarm's state before the first manager changes. A later run that finds only workers to
 // upgrade saves nothing, because the earlier release could not restore that file. No run replaces an existing file.
 func (u *upgrade) saveStateBefore(ctx context.Context, m *upgradedMachine) error {
 	if u.saved || !u.isManager(m.node) {

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -51,6 +52,10 @@ func (u *upgrade) swarmdNodes(ctx context.Context) (up []*api.Node, down []strin
 	}
 	// A listed node does not show whether it is paired, but only paired nodes have their disks measured.
 	paired, err := skep.NewEngineDisksClient(conn).ListDisks(ctx, &skep.ListDisksRequest{})
+	if isUnimplemented(err) {
+		return nil, nil, errors.New("this command needs a manager of 0.3.0 or later: " +
+			"install the package on each machine yourself, and restart swarmd, as 'By hand' in the guide to upgrading says")
+	}
 	if err != nil {
 		return nil, nil, fmt.Errorf("list the paired nodes: %w", err)
 	}
