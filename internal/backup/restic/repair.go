@@ -83,7 +83,7 @@ func (r Repository) repair(ctx context.Context, args ...string) (string, error) 
 	if err != nil {
 		return "", err
 	}
-	defer os.RemoveAll(dir)
+	defer func() { _ = os.RemoveAll(dir) }() // it holds only copies
 	var out strings.Builder
 	err = r.whenUnlocked(ctx, func() error {
 		out.Reset()

@@ -159,9 +159,9 @@ func (l *Leader) writeWithdrawals(ctx context.Context) error {
 		}
 		if failure != nil {
 			w.Error = clip(failure.Error())
-			return nil
+		} else {
+			w.Written, w.UnwrittenSince, w.Error = mark, nil, ""
 		}
-		w.Written, w.UnwrittenSince, w.Error = mark, nil, ""
 		return nil
 	})
 	return errors.Join(failure, err)
