@@ -87,7 +87,9 @@ func TestTaskFromTheBackupIsNotReportedAsStoppedFromOutside(t *testing.T) {
 	w.Wait(time.Hour)
 	w.backups(&skep.BackupPlan{Forgotten: []*skep.ForgottenPeriod{{To: timestamppb.New(w.Cluster.Now())}}})
 	w.endFromOutside("t1", state.EndedContainer{StoppedAt: w.Cluster.Now()})
-	if problems := w.problemsOf(problem.StoppedFromOutside); len(problems) > 0 {
-		t.Errorf("got %v", problems)
+	for _, p := range w.report().Problems {
+		if strings.Contains(p.What, "stopped from outside") {
+			t.Errorf("got %v", p)
+		}
 	}
 }
