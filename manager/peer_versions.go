@@ -10,6 +10,7 @@ import (
 	"skep/internal/feature"
 	"skep/internal/health/insight"
 	"skep/internal/state"
+	"skep/internal/state/pair"
 	"skep/model"
 )
 
@@ -81,7 +82,9 @@ func (m *Manager) checkPromotion(n *api.Node) error {
 	}
 	version := n.GetDescription().GetEngine().GetEngineVersion()
 	isDockersVersion := model.HasRuntime(n, model.RuntimeContainer)
-	if version == "" || isDockersVersion {
+	predatesVersions := pair.Hidden(n) && !pair.WantsEngine(n) // release 0.4.0 or earlier
+	isUnknown := version == "" && !predatesVersions
+	if isUnknown || isDockersVersion {
 		return nil
 	}
 	return feature.CheckManager("node "+state.NodeName(n), version, m.Release())

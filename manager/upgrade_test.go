@@ -10,6 +10,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/feature"
+	"skep/internal/state/pair"
 	"skep/internal/sys/version"
 	"skep/model"
 	"skep/raft/transport"
@@ -156,6 +157,9 @@ func TestPreviousReleaseCannotBecomeAManager(t *testing.T) {
 			EngineVersion: versionBehind(1), Plugins: []*api.PluginDescription{{Type: "Runtime", Name: "none"}},
 		}}}
 		wantPrecondition(t, leader.checkPromotion(worker), "node w1 runs Skep "+versionBehind(1)+", "+want)
+		worker.Description.Engine.EngineVersion = ""
+		paired := pair.WithRecord(worker, pair.Record{Engine: "engine"})
+		wantPrecondition(t, leader.checkPromotion(paired), "node w1 runs Skep without a version, "+want)
 		worker.Description.Engine.EngineVersion = version.String()
 		if err := leader.checkPromotion(worker); err != nil {
 			t.Error(err)

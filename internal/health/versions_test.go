@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"skep/api"
+	"skep/api/skep"
 	"skep/internal/health/flap"
 	"skep/internal/observe/problem"
 	"skep/internal/state/pair"
@@ -50,5 +51,13 @@ func TestAdviceForOneMachine(t *testing.T) {
 		if got := w.problemText(id); !strings.HasSuffix(got, want) {
 			t.Errorf("%s: got %q, want it to end in %q", id, got, want)
 		}
+	}
+}
+
+func TestRefusedManagerIsToldToUpgrade(t *testing.T) {
+	w := newWorld(t)
+	w.Members[1].Reachability, w.Members[1].Version = skep.ManagerHealth_UNREACHABLE, "0.11.0"
+	if got := w.problemText(problem.NodeDown.ID("m2")); !strings.Contains(got, "it runs Skep 0.11.0, which is too old") {
+		t.Errorf("got %q", got)
 	}
 }
