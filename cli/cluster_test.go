@@ -17,6 +17,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/ca"
+	"skep/internal/sys/version"
 )
 
 // bubble runs a test on a swarm in fake time.
@@ -33,20 +34,20 @@ func noLeader() error {
 func TestHealthOutputAndExitStatus(t *testing.T) {
 	bubble(t, 3, 1, func(t *testing.T, s *swarm) {
 		r := s.ctl("cluster", "health")
-		const want = `No problems found.
+		want := strings.ReplaceAll(`No problems found.
 The swarm can lose 1 of its 3 managers.
 
 HOSTNAME  STATUS     ADDRESS        BEHIND  CERTIFICATE  VERSION
-host-m1   Leader     10.0.0.1:4242  0                    v1
-host-m2   Reachable  10.0.0.2:4242  0                    v1
-host-m3   Reachable  10.0.0.3:4242  0                    v1
+host-m1   Leader     10.0.0.1:4242  0                    $VERSION
+host-m2   Reachable  10.0.0.2:4242  0                    $VERSION
+host-m3   Reachable  10.0.0.3:4242  0                    $VERSION
 
 If a machine is lost:
   host-m1: no service would stop
   host-m2: no service would stop
   host-m3: no service would stop
   host-w1: no service would stop
-`
+`, "$VERSION", version.String())
 		if r.status != ExitOK || r.out != want || r.errs != "" {
 			t.Errorf("exit status %d, output\n%s%s\nwant\n%s", r.status, r.out, r.errs, want)
 		}

@@ -105,7 +105,7 @@ func addrOf(i int) string { return fmt.Sprintf("10.0.0.%d:4242", i) }
 
 func node(id string, role api.NodeRole) *api.Node {
 	return &api.Node{Id: id, Role: role, Spec: &api.NodeSpec{DesiredRole: role, Membership: api.NodeSpec_ACCEPTED}, Status: &api.NodeStatus{State: api.NodeStatus_READY},
-		Description: &api.NodeDescription{Hostname: "host-" + id, Engine: &api.EngineDescription{EngineVersion: "v1"}}}
+		Description: &api.NodeDescription{Hostname: "host-" + id, Engine: &api.EngineDescription{EngineVersion: version.String()}}}
 }
 
 func (s *swarm) raftNow() insight.Raft {

@@ -82,7 +82,7 @@ func (m *Manager) checkPromotion(n *api.Node) error {
 	}
 	version := n.GetDescription().GetEngine().GetEngineVersion()
 	isDockersVersion := model.HasRuntime(n, model.RuntimeContainer)
-	predatesVersions := pair.Hidden(n) && !pair.WantsEngine(n) // release 0.4.0 or earlier
+	predatesVersions := pair.EngineID(n) != "" && !pair.WantsEngine(n) // release 0.4.0 or earlier
 	isUnknown := version == "" && !predatesVersions
 	if isUnknown || isDockersVersion {
 		return nil
