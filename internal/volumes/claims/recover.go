@@ -73,7 +73,7 @@ func (x *Index) outranking(s *store.Snapshot, n *api.Node) []*skep.VolumeClaim {
 		if InDoubt(claim) || claim.NodeId != n.GetId() || x.CopyOf(s, claim).State != Current {
 			continue
 		}
-		if latest := x.latestMark(claim); latest > generation(claim) {
+		if latest := x.latestMark(s, claim); latest > generation(claim) {
 			next := edited(claim)
 			next.Generation = latest + 1
 			put = append(put, next)
@@ -83,10 +83,14 @@ func (x *Index) outranking(s *store.Snapshot, n *api.Node) []*skep.VolumeClaim {
 }
 
 // latestMark returns the highest generation that the slot of c has on another node than that of c.
-func (x *Index) latestMark(c *skep.VolumeClaim) (latest uint64) {
+func (x *Index) latestMark(s *store.Snapshot, c *skep.VolumeClaim) (latest uint64) {
 	for nodeID, i := range x.inventories {
-		if nodeID != c.NodeId {
-			latest = max(latest, markOf(i.volumes[c.Volume], c).GetGeneration())
+		if nodeID == c.NodeId {
+			continue
+		}
+		if n, exists := s.Nodes.Get(nodeID); exists {
+			name := Mount{Source: c.Source}.NameOn(n)
+			latest = max(latest, markOf(i.volumes[name], c).GetGeneration())
 		}
 	}
 	return latest
