@@ -132,7 +132,10 @@ func (c *connection) runOn(ctx context.Context, host remote.Server, command stri
 		return "", err
 	}
 	out, err := host.Run(ctx, command, in, c.notices)
-	return out, hostsetup.WithSudoAdvice(err, escape.Argument(host.String()))
+	if failure, ran := errors.AsType[*remote.CommandError](err); ran {
+		return "", hostsetup.WithSudoAdvice(err, failure.Status, failure.Output, escape.Argument(host.String()))
+	}
+	return out, err
 }
 
 // connect reaches server at once, so that ssh's prompts do not count towards a request's deadline.

@@ -10,6 +10,8 @@ import (
 	"path/filepath"
 	"slices"
 	"syscall"
+
+	"skep/internal/sys/vfs"
 )
 
 // defaultContext stands for the default sockets. It is not stored.
@@ -82,7 +84,7 @@ func editContexts(edit func(*contextFile) error) error {
 	if err != nil {
 		return err
 	}
-	return replaceFile(path, append(data, '\n'))
+	return vfs.ReplaceFile(vfs.OS(), path, append(data, '\n'))
 }
 
 // lockFolderOf creates the folder of a file, and locks it until the result is closed.
@@ -98,18 +100,4 @@ func lockFolderOf(path string) (io.Closer, error) {
 		return nil, errors.Join(&fs.PathError{Op: "lock", Path: dir.Name(), Err: err}, dir.Close())
 	}
 	return dir, nil
-}
-
-// replaceFile atomically gives a file new contents and mode 0600.
-func replaceFile(path string, data []byte) error {
-	temp, err := os.CreateTemp(filepath.Dir(path), ".swarmctl-*.partial")
-	if err != nil {
-		return err
-	}
-	defer func() { _ = os.Remove(temp.Name()) }()
-	_, err = temp.Write(data)
-	if err := errors.Join(err, temp.Sync(), temp.Close()); err != nil {
-		return err
-	}
-	return os.Rename(temp.Name(), path)
 }

@@ -8,6 +8,8 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+
+	"skep/internal/sys/vfs"
 )
 
 // projectFile remembers to which swarms this user's folders have deployed their projects. It only serves a safeguard,
@@ -132,7 +134,7 @@ func editProjects(edit func(*projectFile)) {
 	}
 	file.dropDeletedFolders()
 	data, _ := json.MarshalIndent(file, "", "  ")
-	_ = replaceFile(path, append(data, '\n'))
+	_ = vfs.ReplaceFile(vfs.OS(), path, append(data, '\n'))
 }
 
 // inOwnFolder reports whether the caller owns the nearest existing folder above path. Under "sudo -E", root would

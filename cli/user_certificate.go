@@ -15,6 +15,7 @@ import (
 	"skep/ca"
 	"skep/internal/access/remote"
 	"skep/internal/access/users"
+	"skep/internal/sys/vfs"
 	"skep/internal/text/escape"
 )
 
@@ -62,9 +63,9 @@ func (a *app) certify(dir string, issue func(skep.UsersClient, []byte) (*skep.Us
 	}
 	user := issued.GetUser()
 	if err := errors.Join(
-		replaceFile(filepath.Join(dir, remote.CAFile), issued.GetCaCertificate()),
-		replaceFile(filepath.Join(dir, remote.KeyFile), keyPEM),
-		replaceFile(filepath.Join(dir, remote.CertFile), issued.GetCertificate()),
+		vfs.ReplaceFile(vfs.OS(), filepath.Join(dir, remote.CAFile), issued.GetCaCertificate()),
+		vfs.ReplaceFile(vfs.OS(), filepath.Join(dir, remote.KeyFile), keyPEM),
+		vfs.ReplaceFile(vfs.OS(), filepath.Join(dir, remote.CertFile), issued.GetCertificate()),
 	); err != nil {
 		return fmt.Errorf("user %s is stored, but its certificate was not saved: %w; run 'swarmctl user renew'",
 			user.GetName(), err)

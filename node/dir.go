@@ -30,8 +30,6 @@ const (
 	stateFile    = "state.json"
 	lockName     = "lock"
 	stateDirHint = "a Skep state directory has a " + stateFile
-	// newSuffix marks the temporary file of an atomic write.
-	newSuffix = ".new"
 )
 
 // state is the content of state.json: what a node needs before it can contact a
@@ -120,7 +118,7 @@ func (d *stateDir) check() error {
 	case err != nil:
 		return fmt.Errorf("state directory: %w; give --state-dir a directory that this user may read and write", err)
 	}
-	own := []string{lockName, stateFile + newSuffix}
+	own := []string{lockName, stateFile + vfs.NewSuffix}
 	if !slices.ContainsFunc(names, func(name string) bool { return !slices.Contains(own, name) }) {
 		return nil
 	}
@@ -207,23 +205,7 @@ func (d *stateDir) read(elem ...string) ([]byte, error) {
 
 // write replaces a file atomically and durably.
 func (d *stateDir) write(data []byte, elem ...string) error {
-	name := d.join(elem...)
-	file, err := d.fs.Create(name + newSuffix)
-	if err != nil {
-		return err
-	}
-	_, err = file.Write(data)
-	if err == nil {
-		err = file.Sync()
-	}
-	err = errors.Join(err, file.Close())
-	if err == nil {
-		err = d.fs.Rename(name+newSuffix, name)
-	}
-	if err != nil {
-		return errors.Join(err, d.fs.Remove(name+newSuffix))
-	}
-	return d.fs.SyncDir(path.Dir(name))
+	return vfs.ReplaceFile(d.fs, d.join(elem...), data)
 }
 
 // rename renames a directory, replacing the target. A missing source is not an error.

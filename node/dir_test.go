@@ -81,7 +81,7 @@ func TestNodeStateUnchangedOnFullDisk(t *testing.T) {
 				t.Errorf("no space for a %s: the state is %+v, %v", op, is, err)
 			}
 		}
-		if names, err := disk.List("/state"); err != nil || slices.Contains(names, stateFile+newSuffix) {
+		if names, err := disk.List("/state"); err != nil || slices.Contains(names, stateFile+vfs.NewSuffix) {
 			t.Errorf("no space for a %s: a temporary file remains: %q, %v", op, names, err)
 		}
 	}

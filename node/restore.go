@@ -36,7 +36,7 @@ const (
 	// unpairedFile exists from a restore until the manager has been paired with an engine. 'swarmctl cluster init' waits for that.
 	unpairedFile = "restored-unpaired"
 	// newCertificatesDir holds the restored manager's certificates until they replace those of a worker.
-	newCertificatesDir = certificatesDir + newSuffix
+	newCertificatesDir = certificatesDir + vfs.NewSuffix
 )
 
 // Restored describes the manager that Restore created.

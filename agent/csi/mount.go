@@ -9,6 +9,7 @@ import (
 
 	"skep/api"
 	"skep/internal/plugin"
+	"skep/internal/sys/vfs"
 )
 
 // makeDir creates the directory of a volume. A root agent runs tasks as other users, so it also
@@ -48,23 +49,10 @@ func (s *Volumes) mount(ctx context.Context, a *api.VolumeAssignment) error {
 	if err != nil {
 		return err
 	}
-	if err := writeFileAtomic(filepath.Join(string(at), recordFile), data); err != nil {
+	if err := vfs.ReplaceFile(vfs.OS(), filepath.Join(string(at), recordFile), data); err != nil {
 		return err
 	}
 	return driver.Mount(ctx, a, secrets, at)
-}
-
-// writeFileAtomic replaces file so that a power failure leaves the old or the new content.
-func writeFileAtomic(file string, data []byte) error {
-	f, err := os.OpenFile(file+".new", os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
-	if err != nil {
-		return err
-	}
-	_, err = f.Write(data)
-	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
-		return err
-	}
-	return os.Rename(file+".new", file)
 }
 
 // unmount unpublishes and unstages a volume, then removes its directory.

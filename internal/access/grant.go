@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skep/api/skep"
+	"skep/internal/text/escape"
 )
 
 // GrantKind names a part of the deploy role's rights, as its flag does.
@@ -169,5 +170,5 @@ func shellWord(text string) string {
 	if plainWord.MatchString(text) {
 		return text
 	}
-	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
+	return escape.SingleQuoted(text)
 }

@@ -84,11 +84,8 @@ func (m manualMove) vacancyCheck(paths []string) string {
 		script += " " + escape.Argument(p)
 	}
 	script += `; do if [ -n "$(ls -A "$p" 2>/dev/null)" ]; then echo "$p already has files, so nothing was changed" >&2; exit 1; fi; done`
-	return m.ssh(m.to) + " " + singleQuoted(script)
+	return m.ssh(m.to) + " " + escape.SingleQuoted(script)
 }
-
-// singleQuoted is easier to read than [escape.Argument] for a command that has double quotes.
-func singleQuoted(text string) string { return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'" }
 
 // copyCommand needs pipefail: if the first tar cannot read a file, it still completes the archive, and the second succeeds.
 func (m manualMove) copyCommand(source string, kind skep.NodePath_Kind) string {
@@ -99,7 +96,7 @@ func (m manualMove) copyCommand(source string, kind skep.NodePath_Kind) string {
 	pack := fmt.Sprintf("tar -C %s -cSf - %s %s", dir, tarOptions, members)
 	unpack := fmt.Sprintf(`mkdir -p %s && tar -C %[1]s -xpf - %s --xattrs-include="*"`, dir, tarOptions)
 	pipeline := fmt.Sprintf("%s %s | %s %s", m.ssh(m.from), escape.Argument(pack), m.ssh(m.to), escape.Argument(unpack))
-	return "bash -o pipefail -c " + singleQuoted(pipeline)
+	return "bash -o pipefail -c " + escape.SingleQuoted(pipeline)
 }
 
 // awaitsCopy reports whether a path holds the services' data. One that is released while they are stopped has been copied.

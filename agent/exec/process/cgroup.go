@@ -1,8 +1,6 @@
 package process
 
 import (
-	"bufio"
-	"bytes"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -13,6 +11,8 @@ import (
 	"strings"
 
 	"golang.org/x/sys/unix"
+
+	"skep/internal/sys/mounttable"
 )
 
 // hierarchy is a mounted cgroup hierarchy with the cpu or memory controller.
@@ -37,9 +37,9 @@ type cgroup struct {
 // cgroupRoot is the name of the parent cgroup of all tasks.
 const cgroupRoot = "skep"
 
-// hierarchies parses /proc/self/mountinfo and /proc/self/cgroup. It returns the v2 hierarchy if
+// hierarchies takes the mounts and the content of /proc/self/cgroup. It returns the v2 hierarchy if
 // that has the cpu and memory controllers, otherwise the v1 hierarchies if both exist.
-func hierarchies(mounts, own []byte) []hierarchy {
+func hierarchies(mounts mounttable.Table, own []byte) []hierarchy {
 	paths := make(map[string]string) // this process's cgroup by controller; "" is v2
 	for line := range strings.Lines(string(own)) {
 		fields := strings.SplitN(strings.TrimSpace(line), ":", 3)
@@ -52,17 +52,10 @@ func hierarchies(mounts, own []byte) []hierarchy {
 	}
 	var v1 []hierarchy
 	var cpu, memory bool
-	scanner := bufio.NewScanner(bytes.NewReader(mounts))
-	for scanner.Scan() {
-		// "ID PARENT DEV ROOT MOUNTPOINT OPTIONS [tags] - TYPE SOURCE SUPEROPTIONS", proc_pid_mountinfo(5).
-		before, after, ok := strings.Cut(scanner.Text(), " - ")
-		head, tail := strings.Fields(before), strings.Fields(after)
-		if !ok || len(head) < 5 || len(tail) < 3 {
-			continue
-		}
-		root, mount := head[3], head[4]
+	for _, m := range mounts {
+		root, mount := m.Root, m.Point
 		h := hierarchy{base: filepath.Join(mount, cgroupRoot)}
-		switch tail[0] {
+		switch m.Kind {
 		case "cgroup2":
 			controllers, err := os.ReadFile(filepath.Join(mount, "cgroup.controllers"))
 			if err != nil {
@@ -74,7 +67,7 @@ func hierarchies(mounts, own []byte) []hierarchy {
 				return []hierarchy{h}
 			}
 		case "cgroup":
-			options := strings.Split(tail[2], ",")
+			options := strings.Split(m.Options, ",")
 			h.cpu = slices.Contains(options, "cpu") && !cpu
 			h.memory = slices.Contains(options, "memory") && !memory
 			controller := "cpu"

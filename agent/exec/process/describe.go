@@ -3,12 +3,12 @@ package process
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"runtime"
-	"strconv"
-	"strings"
 
+	"github.com/prometheus/procfs"
 	"golang.org/x/sys/unix"
 
 	"skep/api"
@@ -65,16 +65,16 @@ func (e *Executor) secretsNote() string {
 
 // memoryBytes returns how much memory the machine has.
 func memoryBytes() (int64, error) {
-	data, err := os.ReadFile("/proc/meminfo")
+	proc, err := procfs.NewDefaultFS()
 	if err != nil {
 		return 0, err
 	}
-	for line := range strings.Lines(string(data)) {
-		fields := strings.Fields(line) // "MemTotal: 1234 kB"
-		if len(fields) == 3 && fields[0] == "MemTotal:" {
-			kilobytes, err := strconv.ParseInt(fields[1], 10, 64)
-			return kilobytes << 10, err
-		}
+	memory, err := proc.Meminfo()
+	if err != nil {
+		return 0, err
 	}
-	return 0, fmt.Errorf("no MemTotal in /proc/meminfo")
+	if memory.MemTotalBytes == nil {
+		return 0, errors.New("no MemTotal in /proc/meminfo")
+	}
+	return int64(*memory.MemTotalBytes), nil
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"skep/api"
+	"skep/internal/sys/mounttable"
 )
 
 func TestParseStatWithOddCommand(t *testing.T) {
@@ -62,7 +63,7 @@ const v1Mounts = `24 1 0:21 / /sys/fs/cgroup rw - tmpfs tmpfs rw
 func TestFindHierarchies(t *testing.T) {
 	t.Parallel()
 	own := []byte("4:memory:/docker/abc/unit\n3:cpu,cpuacct:/system.slice\n1:name=systemd:/x\n0::/y\nrubbish\n")
-	got := hierarchies([]byte(v1Mounts), own)
+	got := hierarchies(mounttable.Parse(v1Mounts), own)
 	want := []hierarchy{
 		{base: "/sys/fs/cgroup/cpu/skep", home: "/sys/fs/cgroup/cpu/system.slice", cpu: true},
 		{base: "/sys/fs/cgroup/memory/skep", home: "/sys/fs/cgroup/memory/unit", memory: true},
@@ -73,13 +74,13 @@ func TestFindHierarchies(t *testing.T) {
 
 	mount := t.TempDir()
 	line := "28 1 0:25 / " + mount + " rw - cgroup2 cgroup2 rw\n"
-	if got := hierarchies([]byte(line), own); got != nil {
+	if got := hierarchies(mounttable.Parse(line), own); got != nil {
 		t.Errorf("version 2 without controllers: got %+v, want none", got)
 	}
 	if err := os.WriteFile(filepath.Join(mount, "cgroup.controllers"), []byte("cpuset cpu io memory\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	got = hierarchies([]byte(v1Mounts+line), own)
+	got = hierarchies(mounttable.Parse(v1Mounts+line), own)
 	if want := (hierarchy{base: mount + "/skep", home: mount + "/y", v2: true, cpu: true, memory: true}); len(got) != 1 || got[0] != want {
 		t.Errorf("version 2: got %+v, want %+v", got, want)
 	}
@@ -89,7 +90,7 @@ func TestFindHierarchies(t *testing.T) {
 		"cpu only": strings.Join(strings.SplitAfter(v1Mounts, "\n")[:2], ""),
 		"rubbish":  "a b c - d\n - \n",
 	} {
-		if got := hierarchies([]byte(mounts), own); got != nil {
+		if got := hierarchies(mounttable.Parse(mounts), own); got != nil {
 			t.Errorf("%s: got %+v, want none", name, got)
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"skep/api"
+	"skep/internal/sys/mounttable"
 )
 
 // limiter applies resource limits through cgroups.
@@ -21,7 +22,7 @@ type limiter struct {
 
 // newLimiter detects the cgroup hierarchies that this process can use.
 func newLimiter() limiter {
-	mounts, err := os.ReadFile("/proc/self/mountinfo")
+	mounts, err := mounttable.Read()
 	if err != nil {
 		return limiter{note: "none: " + err.Error()}
 	}

@@ -48,11 +48,21 @@ func (s Server) Run(ctx context.Context, command string, in io.Reader, notices i
 	if refusal := refusedUser(out.Bytes()); refusal != nil {
 		return "", refusal
 	}
-	if err != nil && !errors.Is(err, exec.ErrWaitDelay) {
-		if cause := stderr.cause(); cause != "" {
-			return "", errors.New(cause)
-		}
-		return "", err
+	if err == nil || errors.Is(err, exec.ErrWaitDelay) {
+		return out.String(), nil
 	}
-	return out.String(), nil
+	if cause := stderr.cause(); cause != "" {
+		return "", &CommandError{Status: cmd.ProcessState.ExitCode(), Output: out.String(), cause: cause}
+	}
+	return "", err
 }
+
+// CommandError is the failure of a command on a host. Its text is the last line of the command's error output.
+type CommandError struct {
+	// Status is the exit status, or -1 if a signal has ended ssh.
+	Status int
+	Output string
+	cause  string
+}
+
+func (e *CommandError) Error() string { return e.cause }

@@ -3,7 +3,6 @@ package remote
 import (
 	"bufio"
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -18,6 +17,8 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"skep/internal/text/escape"
 )
 
 const (
@@ -79,7 +80,7 @@ func (s Server) sshArguments(ctx context.Context, command string) []string {
 func relayCommandLine(u *url.URL) string {
 	command := "swarmctl " + RelayCommand
 	if strings.Trim(u.Path, "/") != "" { // the server's shell reads the command
-		command += " --socket '" + strings.ReplaceAll(u.Path, "'", `'\''`) + "'"
+		command += " --socket " + escape.SingleQuoted(u.Path)
 	}
 	return command
 }
@@ -159,7 +160,10 @@ func skipToGreeting(r *bufio.Reader) error {
 		}
 		b, err := r.ReadByte()
 		if err != nil {
-			return cmp.Or(refusedUser(seen), err)
+			if refusal := refusedUser(seen); refusal != nil {
+				return refusal
+			}
+			return err
 		}
 		seen = append(seen, b)
 	}

@@ -13,6 +13,7 @@ import (
 	"unicode/utf8"
 
 	"skep/api/skep"
+	"skep/internal/text/escape"
 )
 
 // The names with a meaning of their own.
@@ -50,7 +51,7 @@ func (f File) Format() string {
 	text.WriteString(header)
 	for _, name := range slices.Sorted(maps.Keys(values)) {
 		if value := values[name]; value != "" {
-			fmt.Fprintf(&text, "%s='%s'\n", name, strings.ReplaceAll(value, `'`, `'\''`))
+			fmt.Fprintf(&text, "%s=%s\n", name, escape.SingleQuoted(value))
 		}
 	}
 	return text.String()

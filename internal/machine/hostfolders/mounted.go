@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"slices"
 
-	"skep/internal/machine/mounttable"
+	"skep/internal/sys/mounttable"
 	"skep/internal/text/escape"
 	"skep/internal/volumes/claims"
 	"skep/model"

@@ -3,12 +3,12 @@ package hostfolders
 import (
 	"testing"
 
-	"skep/internal/machine/mounttable"
+	"skep/internal/sys/mounttable"
 )
 
 func TestWhichPathsLackTheirDisk(t *testing.T) {
 	t.Parallel()
-	table := mounttable.Parse("/dev/sda1 / ext4 rw 0 0\n/dev/sdb1 /here ext4 rw 0 0\nsystemd-1 /idle autofs rw 0 0\n")
+	table := mounttable.Parse("1 0 0:1 / / rw - ext4 /dev/sda1 rw\n1 0 0:1 / /here rw - ext4 /dev/sdb1 rw\n1 0 0:1 / /idle rw - autofs systemd-1 rw\n")
 	points := MountPoints{"/gone/app": "/gone", "/gone/app/accepted": "/", "/here/app": "/here", "/idle/app": "/idle"}
 	for path, want := range map[string]string{
 		"/gone/app": "/gone/app", "/gone/app/rows": "/gone/app", "/gone": "/gone/app",

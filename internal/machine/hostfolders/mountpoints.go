@@ -5,11 +5,10 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
-	"os"
 	"slices"
 
 	"skep/api/skep"
-	"skep/internal/machine/mounttable"
+	"skep/internal/sys/mounttable"
 	"skep/internal/volumes/claims"
 )
 
@@ -32,11 +31,11 @@ type Keeper struct {
 // CheckFolders returns the folders whose disk is not mounted, and records the mount points of the others.
 func (k *Keeper) CheckFolders(ctx context.Context, request *skep.NodeCheckFolders) (*skep.NodeFolders, error) {
 	resolved := k.Resolve(ctx, request.GetFolders())
-	text, err := os.ReadFile(mounttable.File)
+	table, err := mounttable.Read()
 	if err != nil {
 		return nil, fmt.Errorf("its swarmd failed to read the table of mounts: %w", err)
 	}
-	table, reply := mounttable.Parse(string(text)), &skep.NodeFolders{}
+	reply := &skep.NodeFolders{}
 	err = k.EditMountPoints(func(points MountPoints) bool {
 		before := maps.Clone(points)
 		for _, folder := range request.GetFolders() {

@@ -7,17 +7,17 @@ import (
 	"testing"
 
 	"skep/api/skep"
-	"skep/internal/machine/mounttable"
+	"skep/internal/sys/mounttable"
 )
 
 func TestRecordOfAMountPoint(t *testing.T) {
 	t.Parallel()
-	table := mounttable.Parse(`/dev/sda1 / ext4 rw 0 0
-tmpfs /tmp tmpfs rw 0 0
-/dev/sdb1 /media/my\040disk ext4 rw 0 0
-systemd-1 /mnt/nas autofs rw 0 0
-nas:/share /mnt/nas nfs4 rw 0 0
-systemd-1 /mnt/off autofs rw 0 0
+	table := mounttable.Parse(`1 0 0:1 / / rw - ext4 /dev/sda1 rw
+1 0 0:1 / /tmp rw - tmpfs tmpfs rw
+1 0 0:1 / /media/my\040disk rw - ext4 /dev/sdb1 rw
+1 0 0:1 / /mnt/nas rw - autofs systemd-1 rw
+1 0 0:1 / /mnt/nas rw - nfs4 nas:/share rw
+1 0 0:1 / /mnt/off rw - autofs systemd-1 rw
 `)
 	for resolved, want := range map[string]string{
 		"/srv/app": "/", "/tmp/app": "/", "/media/my disk/app": "/media/my disk", "/media/my disk 2": "/",

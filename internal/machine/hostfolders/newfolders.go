@@ -12,7 +12,7 @@ import (
 	"slices"
 
 	"skep/api/skep"
-	"skep/internal/machine/mounttable"
+	"skep/internal/sys/mounttable"
 	"skep/internal/volumes/claims"
 	"skep/model"
 )
@@ -26,11 +26,11 @@ type disks struct {
 }
 
 func (k *Keeper) readDisks() (disks, error) {
-	text, err := os.ReadFile(mounttable.File)
+	table, err := mounttable.Read()
 	if err != nil {
 		return disks{}, err
 	}
-	found := disks{table: mounttable.Parse(string(text))}
+	found := disks{table: table}
 	err = k.EditMountPoints(func(stored MountPoints) bool {
 		found.recorded = maps.Clone(stored)
 		return false

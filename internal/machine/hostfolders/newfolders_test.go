@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"skep/api/skep"
-	"skep/internal/machine/mounttable"
+	"skep/internal/sys/mounttable"
 )
 
 func TestProspectOfAMissingFolder(t *testing.T) {

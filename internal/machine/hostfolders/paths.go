@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"skep/api/skep"
-	"skep/internal/machine/mounttable"
+	"skep/internal/sys/mounttable"
 )
 
 // pathsTimeout ends the wait for a network share that hangs.
@@ -19,10 +19,10 @@ const pathsTimeout = 2 * time.Second
 func PathKinds(ctx context.Context, paths []string) map[string]skep.NodePath_Kind {
 	ctx, cancel := context.WithTimeout(ctx, pathsTimeout)
 	defer cancel()
-	table, _ := os.ReadFile(mounttable.File) // without it, every folder counts as local
+	table, _ := mounttable.Read() // without it, every folder counts as local
 	results := make(chan *skep.NodePath, len(paths))
 	for _, p := range paths {
-		go func() { results <- &skep.NodePath{Path: p, Kind: pathKind(string(table), p)} }()
+		go func() { results <- &skep.NodePath{Path: p, Kind: pathKind(table, p)} }()
 	}
 	kinds := map[string]skep.NodePath_Kind{}
 	for range paths {
@@ -39,7 +39,7 @@ func PathKinds(ctx context.Context, paths []string) map[string]skep.NodePath_Kin
 }
 
 // pathKind describes a path, given the machine's table of mounts.
-func pathKind(table, path string) skep.NodePath_Kind {
+func pathKind(table mounttable.Table, path string) skep.NodePath_Kind {
 	info, err := os.Stat(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return skep.NodePath_MISSING
@@ -48,11 +48,8 @@ func pathKind(table, path string) skep.NodePath_Kind {
 	switch {
 	case err != nil || errResolve != nil:
 		return skep.NodePath_UNKNOWN
-	case !info.IsDir() || mounttable.IsNetworkFileSystem(fileSystemOf(table, resolved)):
+	case !info.IsDir() || mounttable.IsNetworkFileSystem(table.HolderOf(resolved).Kind):
 		return skep.NodePath_OTHER
 	}
 	return skep.NodePath_LOCAL_FOLDER
 }
-
-// fileSystemOf returns the type of the file system that has a path without symbolic links.
-func fileSystemOf(table, path string) string { return mounttable.Parse(table).HolderOf(path).Kind }

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"skep/api/skep"
-	"skep/internal/machine/mounttable"
+	"skep/internal/sys/mounttable"
 )
 
 func TestPathKinds(t *testing.T) {
@@ -23,18 +23,18 @@ func TestPathKinds(t *testing.T) {
 
 func TestNetworkFileSystems(t *testing.T) {
 	t.Parallel()
-	const table = `auto /mnt/my\040nas autofs rw 0 0
-nas:/ /mnt/my\040nas nfs4 rw 0 0
-/dev/sda / ext4 rw 0 0
-/dev/sdb /mnt/my\040nas/disk xfs rw 0 0
-me@host: /mnt/ssh fuse.sshfs rw 0 0
-pool /mnt/pool fuse.mergerfs rw 0 0
+	const table = `1 0 0:1 / /mnt/my\040nas rw - autofs auto rw
+1 0 0:1 / /mnt/my\040nas rw - nfs4 nas:/ rw
+1 0 0:1 / / rw - ext4 /dev/sda rw
+1 0 0:1 / /mnt/my\040nas/disk rw - xfs /dev/sdb rw
+1 0 0:1 / /mnt/ssh rw - fuse.sshfs me@host: rw
+1 0 0:1 / /mnt/pool rw - fuse.mergerfs pool rw
 `
 	for path, want := range map[string]bool{
 		"/srv": false, "/mnt/my nas": true, "/mnt/my nas/a": true, "/mnt/my nas2": false, "/mnt/my nas/disk/a": false,
 		"/mnt/ssh/a": true, "/mnt/pool": false,
 	} {
-		if got := mounttable.IsNetworkFileSystem(fileSystemOf(table, path)); got != want {
+		if got := mounttable.IsNetworkFileSystem(mounttable.Parse(table).HolderOf(path).Kind); got != want {
 			t.Errorf("%s: got %v, want %v", path, got, want)
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"skep/internal/docker/firewall"
+	"skep/internal/sys/vfs"
 )
 
 // renewAfter leaves time for several attempts before a lease ends.
@@ -93,26 +94,18 @@ func (t *Table) save() error {
 	if t.saved == t.script {
 		return nil
 	}
-	if err := replaceFile(t.file, t.script); err != nil {
+	if err := t.writeFile(); err != nil {
 		return errors.Join(fmt.Errorf("the rules are in force, but not saved for the next boot: %w", err), t.removeFile())
 	}
 	t.saved = t.script
 	return nil
 }
 
-func replaceFile(name, content string) error {
-	if err := os.MkdirAll(filepath.Dir(name), 0o755); err != nil {
+func (t *Table) writeFile() error {
+	if err := os.MkdirAll(filepath.Dir(t.file), 0o755); err != nil {
 		return err
 	}
-	file, err := os.OpenFile(name+".new", os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
-	if err != nil {
-		return err
-	}
-	_, err = file.WriteString(content)
-	if err := errors.Join(err, file.Sync(), file.Close()); err != nil {
-		return errors.Join(err, os.Remove(file.Name()))
-	}
-	return os.Rename(file.Name(), name)
+	return vfs.ReplaceFile(vfs.OS(), t.file, []byte(t.script))
 }
 
 // Remove deletes the table and its file.

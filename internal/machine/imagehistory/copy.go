@@ -12,7 +12,6 @@ import (
 	"slices"
 
 	"skep/internal/sys/vfs"
-	"skep/internal/volumes/inventory"
 )
 
 // copyName is the file with a copy of the uses, in the data directory of the engine. A manager is restored into an empty
@@ -59,7 +58,7 @@ func (r *Recorder) writeCopy(uses Uses) error {
 	if err != nil {
 		return err
 	}
-	if err := inventory.ReplaceFile(vfs.OS(), *name, data); err != nil {
+	if err := vfs.ReplaceFile(vfs.OS(), *name, data); err != nil {
 		return err
 	}
 	r.copied = slices.Clone(uses)

@@ -55,6 +55,11 @@ func act(
 			if err != nil {
 				return err
 			}
+			if isVolume := !filepath.IsAbs(v.Name); isVolume && !r.LastPass { // a folder is put in place by plain renames
+				if err := checkExchange(stage); err != nil {
+					return err
+				}
+			}
 			return mirror.Receive(ctx, stage, r.LastPass, in, out)
 		}
 	case skep.NodeMoveRequest_INSTALL:
@@ -262,6 +267,15 @@ func stageIn(mountpoint string, v *skep.MovedVolume) (mirror.Stage, error) {
 func stageAt(dir string) (mirror.Stage, error) {
 	boot, err := os.ReadFile("/proc/sys/kernel/random/boot_id")
 	return mirror.Stage{Dir: dir, Boot: strings.TrimSpace(string(boot))}, err
+}
+
+// checkExchange finds out during the first pass, while the services still run, whether [install] can work here.
+func checkExchange(stage mirror.Stage) error {
+	err := mirror.TryExchange(stage.Dir)
+	if errors.Is(err, mirror.ErrNoExchange) {
+		return model.Errorf(model.Precondition, "%w: choose another node, or keep Docker's data on ext4, XFS, btrfs, or ZFS 2.2 or later", err)
+	}
+	return err
 }
 
 // install puts the verified copy in the place of a volume that is new, empty or the expected outdated copy.

@@ -18,8 +18,8 @@ import (
 	"skep/api/skep"
 	"skep/internal/machine/hostfolders"
 	"skep/internal/machine/localengine"
-	"skep/internal/machine/mounttable"
 	"skep/internal/state"
+	"skep/internal/sys/mounttable"
 	"skep/internal/volumes/claims"
 	"skep/internal/volumes/mirror"
 	"skep/model"
@@ -34,13 +34,13 @@ type hostView struct {
 }
 
 func viewHost(ctx context.Context, e *localengine.Engine) (hostView, error) {
-	text, err := os.ReadFile(mounttable.File)
+	table, err := mounttable.Read()
 	if err != nil {
 		return hostView{}, fmt.Errorf("its swarmd failed to read the table of mounts: %w", err)
 	}
 	list, err := e.Docker(ctx).ContainerList(ctx, client.ContainerListOptions{All: true})
 	running := slices.DeleteFunc(list.Items, func(c container.Summary) bool { return !hasMounts(c) })
-	return hostView{table: mounttable.Parse(string(text)), running: running}, err
+	return hostView{table: table, running: running}, err
 }
 
 // inspectFolders describes the folders of a request. If it is to measure them, it reads all of their directories.

@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"skep/api/skep"
-	"skep/internal/machine/mounttable"
+	"skep/internal/sys/mounttable"
 )
 
 func TestOnlyAPlainPathCanBeCopied(t *testing.T) {

@@ -13,11 +13,11 @@ import (
 	"time"
 
 	"github.com/moby/moby/api/types/network"
-	"github.com/prometheus/procfs"
 	"github.com/vishvananda/netns"
 	"golang.org/x/sys/unix"
 
 	"skep/internal/machine/taskcontainer"
+	"skep/internal/sys/mounttable"
 )
 
 const (
@@ -32,7 +32,7 @@ const (
 
 // keepIdleConnections configures the load balancers of an engine's overlay networks.
 func (o *Keeper) keepIdleConnections(overlays []network.Summary) error {
-	mounts, err := procfs.GetMounts()
+	mounts, err := mounttable.Read()
 	if err != nil {
 		return err
 	}
@@ -67,16 +67,16 @@ func (o *Keeper) configureWhileStarting(ctx context.Context) {
 
 // balancerNamespaces returns the paths of an engine's load balancers. Its API does not name their directory, which is
 // recognized by the namespaces that are named after its networks. Another engine on the machine has another directory.
-func balancerNamespaces(mounts []*procfs.MountInfo, overlays []network.Summary) []string {
+func balancerNamespaces(mounts mounttable.Table, overlays []network.Summary) []string {
 	var engineDir string
 	balancers := map[string][]string{}
 	for _, mount := range mounts {
-		if mount.FSType != "nsfs" {
+		if mount.Kind != "nsfs" {
 			continue
 		}
-		dir, name := filepath.Split(mount.MountPoint)
+		dir, name := filepath.Split(mount.Point)
 		if isBalancer(name) {
-			balancers[dir] = append(balancers[dir], mount.MountPoint)
+			balancers[dir] = append(balancers[dir], mount.Point)
 		}
 		namedAfter := func(n network.Summary) bool { return strings.Contains(name, fmt.Sprintf("%.9s", n.ID)) }
 		if slices.ContainsFunc(overlays, namedAfter) {

@@ -5,14 +5,15 @@ import (
 	"testing"
 
 	"github.com/moby/moby/api/types/network"
-	"github.com/prometheus/procfs"
+
+	"skep/internal/sys/mounttable"
 )
 
 func TestBalancerNamespacesAreThoseOfOneEngine(t *testing.T) {
 	t.Parallel()
-	mounts := []*procfs.MountInfo{{FSType: "tmpfs", MountPoint: "/a/lb_folder"}}
+	mounts := mounttable.Table{{Kind: "tmpfs", Point: "/a/lb_folder"}}
 	for _, path := range []string{"/a/ingress_sbox", "/a/1-ingressone", "/a/lb_shopshops", "/a/0123456789ab", "/b/ingress_sbox", "/b/1-ingresstwo"} {
-		mounts = append(mounts, &procfs.MountInfo{FSType: "nsfs", MountPoint: path})
+		mounts = append(mounts, mounttable.Entry{Kind: "nsfs", Point: path})
 	}
 	for id, want := range map[string][]string{
 		"ingressone000": {"/a/ingress_sbox", "/a/lb_shopshops"},

@@ -4,15 +4,17 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
-	"strings"
+	"os"
+	"path/filepath"
 	"time"
+
+	"github.com/prometheus/procfs"
 
 	"skep/api/skep"
 )
 
-// measureMachine reads what the whole machine uses from proc, which is the content of /proc.
-func measureMachine(ctx context.Context, proc fs.FS) (*skep.NodeMessage, error) {
+// measureMachine reads what the whole machine uses from proc, which is the mount point of procfs.
+func measureMachine(ctx context.Context, proc string) (*skep.NodeMessage, error) {
 	first, err := readProcessorTimes(proc)
 	if err != nil {
 		return nil, err
@@ -41,8 +43,8 @@ func measureMachine(ctx context.Context, proc fs.FS) (*skep.NodeMessage, error) 
 // processorTimes are the sums over all processors since boot, in ticks.
 type processorTimes struct{ busy, idle int64 }
 
-func readProcessorTimes(proc fs.FS) (processorTimes, error) {
-	text, err := fs.ReadFile(proc, "stat")
+func readProcessorTimes(proc string) (processorTimes, error) {
+	text, err := os.ReadFile(filepath.Join(proc, "stat"))
 	if err != nil {
 		return processorTimes{}, err
 	}
@@ -54,23 +56,18 @@ func readProcessorTimes(proc fs.FS) (processorTimes, error) {
 	return processorTimes{busy: user + nice + system + irq + softirq + steal, idle: idle + iowait}, nil
 }
 
-func readMemory(proc fs.FS) (*skep.MachineStats, error) {
-	text, err := fs.ReadFile(proc, "meminfo")
+func readMemory(procDir string) (*skep.MachineStats, error) {
+	proc, err := procfs.NewFS(procDir)
 	if err != nil {
 		return nil, err
 	}
-	sizes := map[string]uint64{}
-	for line := range strings.Lines(string(text)) {
-		var name string
-		var kibibytes uint64
-		if _, err := fmt.Sscan(line, &name, &kibibytes); err == nil {
-			sizes[name] = kibibytes << 10
-		}
+	memory, err := proc.Meminfo()
+	if err != nil {
+		return nil, err
 	}
-	total := sizes["MemTotal:"]
-	available, known := sizes["MemAvailable:"]
-	if !known || total == 0 {
+	if memory.MemTotalBytes == nil || memory.MemAvailableBytes == nil {
 		return nil, errors.New("/proc/meminfo lacks MemTotal or MemAvailable")
 	}
+	total, available := *memory.MemTotalBytes, *memory.MemAvailableBytes
 	return &skep.MachineStats{MemoryBytes: total - min(available, total), MemoryTotalBytes: total}, nil
 }

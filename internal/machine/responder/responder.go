@@ -4,7 +4,6 @@ import (
 	"context"
 	"io"
 	"log/slog"
-	"os"
 	"strings"
 	"sync"
 	"time"
@@ -185,7 +184,7 @@ func (r *Responder) answer(ctx context.Context, s *session, request *skep.Manage
 		return r.probe(ctx, s, account, m.Probe)
 	case *skep.ManagerMessage_Measure:
 		if m.Measure.GetMachine() {
-			return r.query(s, account, func() (*skep.NodeMessage, error) { return measureMachine(ctx, os.DirFS("/proc")) })
+			return r.query(s, account, func() (*skep.NodeMessage, error) { return measureMachine(ctx, "/proc") })
 		}
 		return r.query(s, account, func() (*skep.NodeMessage, error) { return r.measure(ctx, m.Measure), nil })
 	case *skep.ManagerMessage_ListSockets, *skep.ManagerMessage_RequestSites:

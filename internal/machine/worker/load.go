@@ -1,7 +1,6 @@
 package worker
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -151,5 +150,8 @@ func whileRoom(ctx context.Context, dir string, write func(context.Context) erro
 	err := write(ctx)
 	cancel()
 	watcher.Wait()
-	return cmp.Or(full, err)
+	if full != nil {
+		return full
+	}
+	return err
 }

@@ -9,11 +9,13 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/client"
 
 	"skep/api/skep"
 	"skep/internal/backup/restic"
 	"skep/internal/state"
+	"skep/internal/sys/mounttable"
 	"skep/model"
 )
 
@@ -103,11 +105,11 @@ func (w *Worker) prepare(ctx context.Context, s stage, d *skep.NodeData) (string
 	if err != nil && !errors.Is(err, errAbsent) {
 		return "", err
 	}
-	mounts, err := os.ReadFile("/proc/self/mountinfo")
+	mounts, err := mounttable.Read()
 	if err != nil {
 		return "", err
 	}
-	return target, cmp.Or(checkMounts(string(mounts), d, target), s.reset(), s.tryExchange())
+	return target, s.prepare(mounts, d, target)
 }
 
 // fill fetches a snapshot into its stage.
@@ -146,15 +148,17 @@ func (w *Worker) exchange(ctx context.Context, r *skep.NodeBackupRequest) (*skep
 	stages, targets := make([]stage, len(data)), make([]string, len(data))
 	var failure error
 	for i, d := range data {
-		var stageErr, targetErr error
-		stages[i], stageErr = w.stageOf(ctx, r.RestoreId, d, false)
-		if errors.Is(stageErr, errAbsent) { // a request that arrives after the cleanup must create no volume
+		var err error
+		stages[i], err = w.stageOf(ctx, r.RestoreId, d, false)
+		if errors.Is(err, errAbsent) { // a request that arrives after the cleanup must create no volume
 			failure = lasting(ctx, d, errNoStage)
 			continue
 		}
-		targets[i], targetErr = w.targetOf(ctx, d)
-		writers, err := w.writers(ctx, d)
-		switch err = cmp.Or(stageErr, targetErr, err); {
+		var writers []container.Summary
+		if err == nil {
+			targets[i], writers, err = w.targetAndWriters(ctx, d)
+		}
+		switch {
 		case err != nil && model.KindOf(err) != model.Precondition:
 			return nil, err // the engine may answer later, or the disk be mounted
 		case err != nil:
@@ -185,6 +189,16 @@ func (w *Worker) exchange(ctx context.Context, r *skep.NodeBackupRequest) (*skep
 		}
 	}
 	return nil, failure
+}
+
+// targetAndWriters returns where restored data belongs, and the containers that write there. It creates a missing volume.
+func (w *Worker) targetAndWriters(ctx context.Context, d *skep.NodeData) (string, []container.Summary, error) {
+	target, err := w.targetOf(ctx, d)
+	if err != nil {
+		return "", nil, err
+	}
+	writers, err := w.writers(ctx, d)
+	return target, writers, err
 }
 
 // volumeIDs returns the IDs of the volumes among data, by name. It omits those that the engine fails to find, because
@@ -219,8 +233,14 @@ func (w *Worker) takeBack(ctx context.Context, restoreID string, d *skep.NodeDat
 	if errors.Is(stageErr, errAbsent) || errors.Is(targetErr, errAbsent) {
 		return nil
 	}
-	if err := cmp.Or(stageErr, targetErr); err != nil || !s.holds(target) {
-		return err
+	if stageErr != nil {
+		return stageErr
+	}
+	if targetErr != nil {
+		return targetErr
+	}
+	if !s.holds(target) {
+		return nil
 	}
 	writers, err := w.writers(ctx, d)
 	if err != nil {

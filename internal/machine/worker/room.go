@@ -6,13 +6,13 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"strings"
 
 	"github.com/docker/go-units"
 	"golang.org/x/sys/unix"
 
 	"skep/api/skep"
 	"skep/internal/backup/restic"
+	"skep/internal/sys/mounttable"
 	"skep/internal/text/escape"
 	"skep/internal/volumes/claims"
 	"skep/internal/volumes/mirror"
@@ -70,15 +70,11 @@ func freeBytes(dir string) (uint64, error) {
 	return disk.Bavail * uint64(disk.Bsize), err
 }
 
-// checkMounts returns an error if a mount keeps the present data at target from being exchanged. mounts is the text of
-// /proc/self/mountinfo.
-func checkMounts(mounts string, d *skep.NodeData, target string) error {
-	const mountPointField = 4
-	unescape := strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", `\134`, `\`)
+// checkMounts returns an error if a mount keeps the present data at target from being exchanged.
+func checkMounts(mounts mounttable.Table, d *skep.NodeData, target string) error {
 	var isMountPoint bool
-	for line := range strings.Lines(mounts) {
-		point := unescape.Replace(strings.Split(line, " ")[mountPointField])
-		switch {
+	for _, mount := range mounts {
+		switch point := mount.Point; {
 		case point == target, d.Path == "" && point == filepath.Dir(target): // the stage is in another volume
 			isMountPoint = true
 		case claims.Within(point, target):

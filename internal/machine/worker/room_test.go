@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"skep/api/skep"
+	"skep/internal/sys/mounttable"
 )
 
 func TestMountsThatPreventAnExchange(t *testing.T) {
@@ -23,7 +24,7 @@ func TestMountsThatPreventAnExchange(t *testing.T) {
 		{volume, "/srv/my disk/_data", "it is a mount point"},
 		{volume, "", "<nil>"},
 	} {
-		if err := checkMounts(mounts, c.data, c.target); !strings.Contains(fmt.Sprint(err), c.want) {
+		if err := checkMounts(mounttable.Parse(mounts), c.data, c.target); !strings.Contains(fmt.Sprint(err), c.want) {
 			t.Errorf("%q: got %v, want %q", c.target, err, c.want)
 		}
 	}

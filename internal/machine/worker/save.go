@@ -77,12 +77,25 @@ func (w *Worker) save(ctx context.Context, repository restic.Repository, r *skep
 
 // find reports whether the node has the data that the leader expects.
 func (w *Worker) find(ctx context.Context, p *piece) bool {
-	if p.path, p.err = w.locate(ctx, p.NodeData); p.err == nil && p.Path == "" {
-		if id, err := inventory.ID(vfs.OS(), p.path); err != nil || id != p.VolumeId {
-			p.err = cmp.Or(err, errors.New("it was created again, so it may not contain its service's data"))
-		}
+	p.path, p.err = w.locate(ctx, p.NodeData)
+	if p.err != nil {
+		return false
+	}
+	if isVolume := p.Path == ""; isVolume {
+		p.err = checkVolumeID(p.path, p.VolumeId)
 	}
 	return p.err == nil
+}
+
+func checkVolumeID(mountpoint, expected string) error {
+	id, err := inventory.ID(vfs.OS(), mountpoint)
+	if err != nil {
+		return err
+	}
+	if id != expected {
+		return errors.New("it was created again, so it may not contain its service's data")
+	}
+	return nil
 }
 
 // checkLinks fails if a container writes to a path in a folder that a link leads out of it. The snapshot has only the link.
@@ -152,7 +165,11 @@ func (w *Worker) saveConsistently(ctx context.Context, repository restic.Reposit
 	}
 	second, paused, err := w.savePaused(ctx, repository, pieces, limit)
 	for i, p := range pieces {
-		if p.paused, p.err = paused, cmp.Or(err, second[i].err); p.err == nil {
+		p.paused, p.err = paused, second[i].err
+		if err != nil {
+			p.err = err
+		}
+		if p.err == nil {
 			p.saved, p.method = second[i].saved, skep.BackupMethod_BACKUP_METHOD_PAUSED
 		}
 	}
@@ -197,14 +214,16 @@ func (w *Worker) savePaused(
 	switch paused, ended := hold.release(); {
 	case errors.Is(ended, errPauseExpired):
 		return passes, paused, overrun(passes, limit)
-	case ended == nil && len(running) > 0:
+	case ended != nil:
+		return passes, paused, ended
+	case len(running) > 0:
 		return passes, paused, fmt.Errorf("container %s started during the pause, so only an inconsistent snapshot was kept: "+
 			"run the backup again", nameOf(running[0]))
-	case ended == nil && !steady:
+	case !steady:
 		return passes, paused, fmt.Errorf("it changed during the pause, so only an inconsistent snapshot was kept: if a task was stopping, "+
 			"run the backup again; if something else keeps writing to it, accept such snapshots with %s=%s", state.BackupLabel, state.BackupLive)
 	default:
-		return passes, paused, cmp.Or(ended, err)
+		return passes, paused, err
 	}
 }
 

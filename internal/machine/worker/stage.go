@@ -1,7 +1,6 @@
 package worker
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -11,6 +10,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"skep/api/skep"
+	"skep/internal/sys/mounttable"
 	"skep/internal/sys/vfs"
 	"skep/internal/volumes/mirror"
 )
@@ -61,19 +62,25 @@ func (s stage) reset() error {
 	if err := os.RemoveAll(s.dir); err != nil {
 		return err
 	}
-	return cmp.Or(os.Mkdir(s.dir, 0o700), os.Mkdir(s.fetched(), 0o755))
-}
-
-// tryExchange fails if the file system of an empty stage cannot exchange directories, as NFS cannot.
-func (s stage) tryExchange() error {
-	other := filepath.Join(s.dir, "trial")
-	if err := os.Mkdir(other, 0o755); err != nil {
+	if err := os.Mkdir(s.dir, 0o700); err != nil {
 		return err
 	}
-	if err := unix.Renameat2(unix.AT_FDCWD, other, unix.AT_FDCWD, s.fetched(), unix.RENAME_EXCHANGE); err != nil {
-		return fmt.Errorf("its file system cannot exchange folders (%w): restore it on another file system with --as, and copy the files", err)
+	return os.Mkdir(s.fetched(), 0o755)
+}
+
+// prepare empties the stage, unless the exchange with target would fail.
+func (s stage) prepare(mounts mounttable.Table, d *skep.NodeData, target string) error {
+	if err := checkMounts(mounts, d, target); err != nil {
+		return err
 	}
-	return os.Remove(other)
+	if err := s.reset(); err != nil {
+		return err
+	}
+	err := mirror.TryExchange(s.dir)
+	if errors.Is(err, mirror.ErrNoExchange) {
+		return fmt.Errorf("%w: restore it on another file system with --as, and copy the files", err)
+	}
+	return err
 }
 
 // adopt makes what restic has written the verified data. For a volume, a lone file is left in a directory.
@@ -109,12 +116,15 @@ func (s stage) markVerified() error {
 	if err := unix.Syncfs(int(dir.Fd())); err != nil {
 		return err
 	}
-	return cmp.Or(os.Symlink(inode, s.marker()), dir.Sync())
+	if err := os.Symlink(inode, s.marker()); err != nil {
+		return err
+	}
+	return dir.Sync()
 }
 
 // swap exchanges the tree with target, either of which may be missing. A second call undoes the first.
 func (s stage) swap(target string) error {
-	err := unix.Renameat2(unix.AT_FDCWD, s.tree(), unix.AT_FDCWD, target, unix.RENAME_EXCHANGE)
+	err := mirror.Exchange(s.tree(), target)
 	if errors.Is(err, unix.ENOENT) {
 		from, to := s.tree(), target
 		if s.holds(target) {
@@ -125,7 +135,7 @@ func (s stage) swap(target string) error {
 	if err != nil {
 		return fmt.Errorf("exchange %s: %w; if it is a mount point or on a network file system, restore with --as", target, err)
 	}
-	return cmp.Or(vfs.OS().SyncDir(filepath.Dir(target)), vfs.OS().SyncDir(filepath.Dir(s.tree())))
+	return errors.Join(vfs.OS().SyncDir(filepath.Dir(target)), vfs.OS().SyncDir(filepath.Dir(s.tree())))
 }
 
 // remove deletes the stage. If it has replaced data, that moves to its place first. kept reports whether there is any.

@@ -15,6 +15,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/backup/restic"
 	"skep/internal/state"
+	"skep/internal/sys/mounttable"
 	"skep/internal/testing/testhost"
 )
 
@@ -189,5 +190,16 @@ func TestLoneFileReplacesAFileAndGoesIntoAVolume(t *testing.T) {
 		if got := read(dir + "/target" + below); got != "dump" {
 			t.Errorf("for a volume %t: got %q", forVolume, got)
 		}
+	}
+}
+
+func TestRefusedRestoreLeavesItsStageAlone(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	s, target := stage{dir: dir + "/stage"}, dir+"/data"
+	write(t, s.fetched()+"/file", "fetched")
+	err := s.prepare(mounttable.Table{{Point: target + "/disk"}}, &skep.NodeData{Path: target}, target)
+	if got := read(s.fetched() + "/file"); err == nil || got != "fetched" {
+		t.Errorf("got %v, and the stage has %q", err, got)
 	}
 }

@@ -1,7 +1,6 @@
 package hostsetup
 
 import (
-	"cmp"
 	"crypto/sha256"
 	"errors"
 	"fmt"
@@ -9,6 +8,8 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+
+	"skep/internal/text/escape"
 )
 
 // Options say what a host is to become.
@@ -69,7 +70,10 @@ type Step struct {
 
 // Plan returns the steps that h still needs, or why it cannot become a node.
 func Plan(h Host, o Options) ([]Step, error) {
-	if err := cmp.Or(Check(h, o), checkUserPort(h, o)); err != nil {
+	if err := Check(h, o); err != nil {
+		return nil, err
+	}
+	if err := checkUserPort(h, o); err != nil {
 		return nil, err
 	}
 	if h.Survives(o) {
@@ -158,7 +162,7 @@ func fetchState(o Options) string {
 		command += " --drill"
 	}
 	if o.Snapshot != "" {
-		command += " --snapshot='" + strings.ReplaceAll(o.Snapshot, "'", `'\''`) + "'"
+		command += " --snapshot=" + escape.SingleQuoted(o.Snapshot)
 	}
 	return `(umask 077; : >` + unlockKeyFile + `)
 ` + command + ` "$file" --state-dir "$state.restoring" >` + unlockKeyFile + `

@@ -3,6 +3,8 @@ package hostsetup
 import (
 	"slices"
 	"strings"
+
+	"skep/internal/text/escape"
 )
 
 // environment overrides what ssh and the login scripts have set. The host may lack the caller's locale.
@@ -15,7 +17,7 @@ var forPrintf = strings.NewReplacer("\n", `\0012`, "!", `\0041`, "'", `\0047`, `
 func Shell(script string, args ...string) string {
 	words := slices.Concat([]string{"sh", "-c", asRoot, "sh", "sh", "-ec", environment + script, "sh"}, args)
 	for i, word := range words {
-		words[i] = "'" + strings.ReplaceAll(word, "'", `'"'"'`) + "'"
+		words[i] = escape.SingleQuoted(word)
 	}
 	return `/bin/sh -c 'eval "$(printf %b "$1")"' sh '` + forPrintf.Replace("exec "+strings.Join(words, " ")) + "'"
 }

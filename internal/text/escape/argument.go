@@ -1,6 +1,9 @@
 package escape
 
-import "regexp"
+import (
+	"regexp"
+	"strings"
+)
 
 var (
 	// plainWord matches what a shell passes on unchanged, and swarmctl does not take for a flag.
@@ -16,3 +19,7 @@ func Argument(text string) string {
 	}
 	return `"` + specialInQuotes.ReplaceAllString(text, `\$0`) + `"`
 }
+
+// SingleQuoted returns text as one word for a shell, always in single quotes. It suits a script that has double quotes,
+// and a command that a program runs.
+func SingleQuoted(text string) string { return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'" }

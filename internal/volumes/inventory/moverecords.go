@@ -49,7 +49,7 @@ func UpdateMoveRecords(disk vfs.FS, dir string, stamps []*skep.VolumeStamp) ([]*
 	}
 	data, err := proto.Marshal(next)
 	if err == nil {
-		err = ReplaceFile(disk, name, data)
+		err = vfs.ReplaceFile(disk, name, data)
 	}
 	if err != nil {
 		return stored.Records, err

@@ -73,7 +73,7 @@ func updateRecord(disk vfs.FS, mountpoint string, stamps []*skep.VolumeStamp) (*
 	}
 	next.Id = cmp.Or(next.Id, rand.Text())
 	data, err := proto.Marshal(next)
-	if err != nil || ReplaceFile(disk, recordPath(mountpoint), data) != nil {
+	if err != nil || vfs.ReplaceFile(disk, recordPath(mountpoint), data) != nil {
 		return readRecord(disk, mountpoint)
 	}
 	return next, nil
@@ -120,20 +120,4 @@ func readRecord(disk vfs.FS, mountpoint string) (*skep.VolumeRecord, error) {
 		return nil, errors.Join(err, fs.ErrInvalid)
 	}
 	return record, nil
-}
-
-// ReplaceFile writes a file atomically and durably.
-func ReplaceFile(disk vfs.FS, name string, data []byte) error {
-	f, err := disk.Create(name + ".new")
-	if err != nil {
-		return err
-	}
-	_, err = f.WriteAt(data, 0)
-	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
-		return err
-	}
-	if err := disk.Rename(name+".new", name); err != nil {
-		return err
-	}
-	return disk.SyncDir(filepath.Dir(name))
 }

@@ -1,7 +1,6 @@
 package mirror
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -10,6 +9,8 @@ import (
 	"strconv"
 
 	"golang.org/x/sys/unix"
+
+	"skep/internal/sys/vfs"
 )
 
 // The contents of a stage.
@@ -48,11 +49,17 @@ func (s Stage) open(r *receiver) (err error) {
 		return err
 	}
 	for _, e := range entries {
-		if e.Name() != files {
-			err = cmp.Or(err, os.RemoveAll(s.join(e.Name())))
+		if e.Name() == files {
+			continue
+		}
+		if err := os.RemoveAll(s.join(e.Name())); err != nil {
+			return err
 		}
 	}
-	if err := cmp.Or(err, os.WriteFile(s.join(intactName), nil, 0o600), os.Mkdir(s.join(othersName), 0o700)); err != nil {
+	if err := os.WriteFile(s.join(intactName), nil, 0o600); err != nil {
+		return err
+	}
+	if err := os.Mkdir(s.join(othersName), 0o700); err != nil {
 		return err
 	}
 	if r.stage, err = openRoot(s.Dir); err != nil {
@@ -70,7 +77,10 @@ func (s Stage) finish(r *receiver) error {
 	if !r.last {
 		return r.stage.syncFileSystem()
 	}
-	if err := cmp.Or(os.RemoveAll(s.join(filesPrefix+s.Boot)), os.RemoveAll(s.join(othersName))); err != nil {
+	if err := os.RemoveAll(s.join(filesPrefix + s.Boot)); err != nil {
+		return err
+	}
+	if err := os.RemoveAll(s.join(othersName)); err != nil {
 		return err
 	}
 	if err := r.stage.syncFileSystem(); err != nil {
@@ -83,7 +93,7 @@ func (s Stage) finish(r *receiver) error {
 	if err := os.Symlink(tree, s.join(verifiedName)); err != nil {
 		return err
 	}
-	return syncDir(s.Dir)
+	return vfs.OS().SyncDir(s.Dir)
 }
 
 // Install exchanges the copy with the directory target, which must be on the same file system. The former contents
@@ -93,7 +103,7 @@ func (s Stage) Install(target string) error {
 		if err := s.checkVerified(); err != nil {
 			return err
 		}
-		if err := unix.Renameat2(unix.AT_FDCWD, s.join(treeName), unix.AT_FDCWD, target, unix.RENAME_EXCHANGE); err != nil {
+		if err := Exchange(s.join(treeName), target); err != nil {
 			return fmt.Errorf("exchange the copy with %s: %w", target, err)
 		}
 	}
@@ -114,7 +124,10 @@ func (s Stage) Replace(target, keepAt string) error {
 			return err
 		}
 	}
-	return cmp.Or(renameToVacant(s.join(treeName), target), s.syncWith(target))
+	if err := renameToVacant(s.join(treeName), target); err != nil {
+		return err
+	}
+	return s.syncWith(target)
 }
 
 // TakeBack undoes [Stage.Replace], as far as that has come.
@@ -129,7 +142,7 @@ func (s Stage) TakeBack(target, keepAt string) error {
 			return err
 		}
 	}
-	return syncDir(filepath.Dir(target))
+	return vfs.OS().SyncDir(filepath.Dir(target))
 }
 
 // checkVerified returns an error unless the stage has the whole result of a last pass.
@@ -143,14 +156,18 @@ func (s Stage) checkVerified() error {
 	if _, err := os.Stat(s.join(intactName)); err != nil {
 		return fmt.Errorf("something has deleted files of the copy: %w", err)
 	}
-	if tree, err := inodeNumber(s.join(treeName)); err != nil || tree != verified {
-		return cmp.Or(err, errors.New("the verified copy is gone"))
+	tree, err := inodeNumber(s.join(treeName))
+	if err != nil {
+		return err
+	}
+	if tree != verified {
+		return errors.New("the verified copy is gone")
 	}
 	return nil
 }
 
 func (s Stage) syncWith(target string) error {
-	return cmp.Or(syncDir(filepath.Dir(target)), syncDir(s.Dir))
+	return errors.Join(vfs.OS().SyncDir(filepath.Dir(target)), vfs.OS().SyncDir(s.Dir))
 }
 
 // renameToVacant is a rename that replaces nothing. Some file systems, such as older ZFS, lack the flag for that.
@@ -185,13 +202,4 @@ func inodeNumber(name string) (string, error) {
 	}
 	defer n.close()
 	return strconv.FormatUint(n.stat.Ino, 10), nil
-}
-
-func syncDir(name string) error {
-	dir, err := os.Open(name)
-	if err != nil {
-		return err
-	}
-	defer dir.Close()
-	return dir.Sync()
 }

@@ -1,29 +1,46 @@
 package mounttable
 
 import (
+	"os"
 	"slices"
 	"strings"
 )
-
-// File has the table of this process.
-const File = "/proc/self/mounts"
 
 // Automount is the type of the placeholder that mounts a disk at the first access.
 const Automount = "autofs"
 
 // Entry is a line in a machine's table of mounts.
-type Entry struct{ Point, Kind string }
+type Entry struct {
+	Point, Kind string
+	// Root is the directory of the file system that appears at Point.
+	Root string
+	// Options are those of the file system, separated by commas.
+	Options string
+}
 
 // Table is a machine's table of mounts, in the kernel's order.
 type Table []Entry
 
-// Parse reads the content of [File].
+// Read returns the table of this process.
+func Read() (Table, error) {
+	text, err := os.ReadFile("/proc/self/mountinfo")
+	return Parse(string(text)), err
+}
+
+// Parse reads the format of proc_pid_mountinfo(5), and skips malformed lines. Package procfs leaves the paths escaped,
+// and rejects the whole table if the source of one mount is "-".
 func Parse(text string) (table Table) {
 	unescape := strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", `\134`, `\`)
 	for line := range strings.Lines(text) {
-		if fields := strings.Fields(line); len(fields) >= 3 {
-			table = append(table, Entry{Point: unescape.Replace(fields[1]), Kind: fields[2]})
+		// ID PARENT DEVICE ROOT POINT OPTIONS [TAGS] - TYPE SOURCE OPTIONS, where the source may be empty.
+		before, after, _ := strings.Cut(strings.TrimSuffix(line, "\n"), " - ")
+		mount, fileSystem := strings.Split(before, " "), strings.SplitN(after, " ", 3)
+		if len(mount) < 5 || len(fileSystem) < 3 {
+			continue
 		}
+		table = append(table, Entry{
+			Point: unescape.Replace(mount[4]), Kind: fileSystem[0], Root: unescape.Replace(mount[3]), Options: fileSystem[2],
+		})
 	}
 	return table
 }
