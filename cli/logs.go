@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"strconv"
@@ -188,7 +187,9 @@ func (a *app) logs(ctx context.Context, control api.ControlClient, selector *api
 	p := &logPrinter{console: a.console, control: control, flags: flags, prefixes: make(map[string]prefix)}
 	err = p.copy(ctx, api.NewLogsClient(conn), &api.SubscribeLogsRequest{Selector: selector, Options: options})
 	p.endLine()
-	err = cmp.Or(err, p.flush())
+	if flushErr := p.flush(); err == nil { // what has arrived is printed after a failure too
+		err = flushErr
+	}
 	if flags.follow && ctx.Err() != nil {
 		return stoppedFollowing()
 	}

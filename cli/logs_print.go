@@ -105,7 +105,10 @@ func (p *logPrinter) copy(ctx context.Context, logs api.LogsClient, request *api
 				if ctx.Err() != nil {
 					return end
 				}
-				return cmp.Or(p.release(ctx, len(p.held)), end)
+				if err := p.release(ctx, len(p.held)); err != nil {
+					return err
+				}
+				return end
 			}
 			p.hold(batch)
 			switch {

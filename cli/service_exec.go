@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -124,10 +123,13 @@ func (a *app) exec(interrupted context.Context, target string, command *skep.Exe
 	for {
 		select {
 		case end := <-finished:
-			if end.err != nil {
-				return 0, cmp.Or(context.Cause(ctx), fmt.Errorf("the command's exit status is unknown: %w", end.err))
+			if end.err == nil {
+				return end.status, nil
 			}
-			return end.status, nil
+			if ctx.Err() != nil {
+				return 0, context.Cause(ctx)
+			}
+			return 0, fmt.Errorf("the command's exit status is unknown: %w", end.err)
 		case received := <-signals:
 			a.forwardSignal(session, received.(syscall.Signal))
 		case <-ctx.Done():

@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -108,7 +107,10 @@ func forwardConnection(ctx context.Context, conn net.Conn, client skep.TunnelCli
 		}
 	})
 	if _, err := session.Wait(conn, io.Discard); err != nil {
-		return cmp.Or(context.Cause(ctx), err)
+		if ctx.Err() != nil {
+			return context.Cause(ctx)
+		}
+		return err
 	}
 	keep()
 	_ = conn.Close()

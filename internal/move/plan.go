@@ -50,8 +50,10 @@ func makePlan(ctx context.Context, s *store.Snapshot, m means, r *skep.PlanVolum
 	m.carries = r.GetVolume() == "" // the owner may want a database on its own machine
 	p := newPlanner(s, m)
 	if r.GetStack() != "" {
-		err := p.planStack(ctx, r)
-		return p.plan, cmp.Or(err, ctx.Err())
+		if err := p.planStack(ctx, r); err != nil {
+			return p.plan, err
+		}
+		return p.plan, ctx.Err()
 	}
 	from, err := p.source(r)
 	if err != nil {
@@ -69,7 +71,10 @@ func makePlan(ctx context.Context, s *store.Snapshot, m means, r *skep.PlanVolum
 		p = newPlanner(s, m)
 		err = p.planDrainSteps(ctx, from, destinations)
 	}
-	return p.plan, cmp.Or(err, ctx.Err())
+	if err != nil {
+		return p.plan, err
+	}
+	return p.plan, ctx.Err()
 }
 
 func (p *planner) planVolume(ctx context.Context, volume string, from *skep.MoveEndpoint, destinations []*skep.MoveEndpoint) {

@@ -1,7 +1,6 @@
 package state
 
 import (
-	"cmp"
 	"encoding/csv"
 	"encoding/json"
 	"fmt"
@@ -136,10 +135,13 @@ func checkBackupLabels(labels map[string]string) error {
 	if _, valid := parseMountNames(labels[BackupExcludeLabel]); !valid {
 		return fmt.Errorf("label %s is %.80q: must be volumes or paths, separated by commas", BackupExcludeLabel, labels[BackupExcludeLabel])
 	}
-	_, commandErr := parseCommand(labels, BackupCommandLabel)
-	_, loadErr := parseCommand(labels, BackupLoadLabel)
-	_, pathsErr := parseBackupPaths(labels)
-	return cmp.Or(commandErr, loadErr, pathsErr)
+	for _, key := range []string{BackupCommandLabel, BackupLoadLabel} {
+		if _, err := parseCommand(labels, key); err != nil {
+			return err
+		}
+	}
+	_, err := parseBackupPaths(labels)
+	return err
 }
 
 // BackupKeysOf returns the keys that r stores, and false if r is nil or stores none.

@@ -1,7 +1,6 @@
 package state
 
 import (
-	"cmp"
 	"fmt"
 	"strconv"
 	"strings"
@@ -93,11 +92,25 @@ func CheckServiceLabels(labels map[string]string) error {
 			return fmt.Errorf("label %s is %.80q: must be a positive duration such as 90s or 5m", key, text)
 		}
 	}
-	return cmp.Or(
-		CheckLocalDataLabel(labels), checkChoice(labels, StrategyLabel, strategySpread, strategyBinpack),
-		checkStopDelay(labels), checkMinAvailable(labels), checkBackupLabels(labels),
-		checkChoice(labels, LoopbackLabel, "true", "false"), checkSiteCheck(labels),
-	)
+	if err := CheckLocalDataLabel(labels); err != nil {
+		return err
+	}
+	if err := checkChoice(labels, StrategyLabel, strategySpread, strategyBinpack); err != nil {
+		return err
+	}
+	if err := checkStopDelay(labels); err != nil {
+		return err
+	}
+	if err := checkMinAvailable(labels); err != nil {
+		return err
+	}
+	if err := checkBackupLabels(labels); err != nil {
+		return err
+	}
+	if err := checkChoice(labels, LoopbackLabel, "true", "false"); err != nil {
+		return err
+	}
+	return checkSiteCheck(labels)
 }
 
 func checkMinAvailable(labels map[string]string) error {

@@ -1,7 +1,6 @@
 package controlapi
 
 import (
-	"cmp"
 	"context"
 	"slices"
 
@@ -75,10 +74,16 @@ func (s *Server) RemoveNetwork(ctx context.Context, r *api.RemoveNetworkRequest)
 		if n.GetSpec().GetAnnotations().GetLabels()[model.PredefinedLabel] == "true" {
 			return model.Errorf(model.Precondition, "network %.80q is predefined: it cannot be removed; only remove networks that you created", name)
 		}
+		var inUse error
 		if model.IsIngress(n.GetSpec()) {
-			return cmp.Or(checkIngressUnused(tx.Snapshot, name), checkNoRollbackNeedsNetwork(tx.Snapshot, n))
+			inUse = checkIngressUnused(tx.Snapshot, name)
+		} else {
+			inUse = checkNetworkUnused(tx.Snapshot, n)
 		}
-		return cmp.Or(checkNetworkUnused(tx.Snapshot, n), checkNoRollbackNeedsNetwork(tx.Snapshot, n))
+		if inUse != nil {
+			return inUse
+		}
+		return checkNoRollbackNeedsNetwork(tx.Snapshot, n)
 	})
 	if err != nil {
 		return nil, err

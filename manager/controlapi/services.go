@@ -1,7 +1,6 @@
 package controlapi
 
 import (
-	"cmp"
 	"context"
 
 	"google.golang.org/protobuf/types/known/timestamppb"
@@ -49,7 +48,10 @@ func (s *Server) CreateService(ctx context.Context, r *api.CreateServiceRequest)
 	if err := s.checkService(r.GetSpec()); err != nil {
 		return nil, err
 	}
-	if err := cmp.Or(checkSwap(nil, r.GetSpec()), hostsettings.CheckWrite(ctx, nil, r.GetSpec())); err != nil {
+	if err := checkSwap(nil, r.GetSpec()); err != nil {
+		return nil, err
+	}
+	if err := hostsettings.CheckWrite(ctx, nil, r.GetSpec()); err != nil {
 		return nil, err
 	}
 	service := &api.Service{Id: s.newID(), Spec: state.WithReadSocket(r.GetSpec()), SpecVersion: &api.Version{}}

@@ -116,5 +116,14 @@ type txWriter struct {
 	err error
 }
 
-func (w *txWriter) Create(o store.Object) { w.err = cmp.Or(w.err, w.tx.Create(o)) }
-func (w *txWriter) Update(o store.Object) { w.err = cmp.Or(w.err, w.tx.Update(o)) }
+func (w *txWriter) Create(o store.Object) {
+	if w.err == nil {
+		w.err = w.tx.Create(o)
+	}
+}
+
+func (w *txWriter) Update(o store.Object) {
+	if w.err == nil {
+		w.err = w.tx.Update(o)
+	}
+}

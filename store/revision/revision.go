@@ -2,7 +2,6 @@ package revision
 
 import (
 	"bytes"
-	"cmp"
 	"compress/gzip"
 	"context"
 	"io"
@@ -105,13 +104,8 @@ func Content(s *store.Snapshot, stack string, r *skep.StackRevision) (*skep.Stac
 		piece, _ := s.Resources.Get(id)
 		pieces = append(pieces, bytes.NewReader(state.StackPieceOf(piece)))
 	}
-	var data []byte
-	reader, err := gzip.NewReader(io.MultiReader(pieces...))
-	if err == nil {
-		data, err = io.ReadAll(reader)
-	}
-	content := &skep.StackContent{}
-	if cmp.Or(err, proto.Unmarshal(data, content)) != nil {
+	content, err := decompress(io.MultiReader(pieces...))
+	if err != nil {
 		return nil, model.Errorf(model.Precondition,
 			"the content of revision %d is incomplete, because its deployment was interrupted; choose another",
 			r.GetNumber())
@@ -147,7 +141,10 @@ func Add(ctx context.Context, to *store.Store, stack string, r *skep.StackRevisi
 			r.Number, replaced, list = last.Number, append(replaced, last), list[:len(list)-1]
 		}
 		kept, dropped := applyLimits(append(list, r), r.Time.AsTime())
-		return cmp.Or(removeContent(tx, stack, slices.Concat(replaced, dropped)), writeList(tx, stack, kept))
+		if err := removeContent(tx, stack, slices.Concat(replaced, dropped)); err != nil {
+			return err
+		}
+		return writeList(tx, stack, kept)
 	})
 	for i, id := range pieceIDs(stack, r) {
 		if err != nil {
@@ -159,7 +156,10 @@ func Add(ctx context.Context, to *store.Store, stack string, r *skep.StackRevisi
 				return model.Errorf(model.Conflict, "another client removed stack %.80q meanwhile; deploy again", stack)
 			}
 			piece, err := state.NewStackPiece(id, pieces[i])
-			return cmp.Or(err, collection.Put(tx, piece))
+			if err != nil {
+				return err
+			}
+			return collection.Put(tx, piece)
 		})
 	}
 	return err
@@ -182,17 +182,40 @@ func Replace(ctx context.Context, in *store.Store, stack string, number uint64, 
 		if err != nil {
 			return err
 		}
-		return cmp.Or(collection.Put(tx, piece), writeList(tx, stack, list))
+		if err := collection.Put(tx, piece); err != nil {
+			return err
+		}
+		return writeList(tx, stack, list)
 	})
 }
 
 func compress(content *skep.StackContent) ([]byte, error) {
 	data, err := proto.Marshal(content)
+	if err != nil {
+		return nil, err
+	}
 	var compressed bytes.Buffer
 	w := gzip.NewWriter(&compressed)
-	_, writeErr := w.Write(data)
-	err = cmp.Or(err, writeErr, w.Close())
-	return compressed.Bytes(), err
+	if _, err := w.Write(data); err != nil {
+		return nil, err
+	}
+	if err := w.Close(); err != nil {
+		return nil, err
+	}
+	return compressed.Bytes(), nil
+}
+
+func decompress(compressed io.Reader) (*skep.StackContent, error) {
+	reader, err := gzip.NewReader(compressed)
+	if err != nil {
+		return nil, err
+	}
+	data, err := io.ReadAll(reader)
+	if err != nil {
+		return nil, err
+	}
+	content := &skep.StackContent{}
+	return content, proto.Unmarshal(data, content)
 }
 
 // SetOutcome records the outcome of a revision. It does nothing if that one is no longer kept.
@@ -214,7 +237,10 @@ func Remove(ctx context.Context, from *store.Store, stack string) error {
 		if len(list) == 0 {
 			return model.Errorf(model.NotFound, "stack %.80q has no revisions", stack)
 		}
-		return cmp.Or(removeContent(tx, stack, list), tx.Remove(store.KindResource, state.StackHistoryID(stack)))
+		if err := removeContent(tx, stack, list); err != nil {
+			return err
+		}
+		return tx.Remove(store.KindResource, state.StackHistoryID(stack))
 	})
 }
 

@@ -3,10 +3,10 @@
 package engines
 
 import (
-	"cmp"
 	"context"
 	"crypto/rand"
 	"crypto/sha256"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -52,7 +52,7 @@ func (a *author) use(ctx context.Context, version string) error {
 	requests.Go(func() { failures[1] = a.post(ctx) })
 	requests.Go(func() { failures[2] = a.openWebSocket(ctx) })
 	requests.Wait()
-	return cmp.Or(failures[:]...)
+	return errors.Join(failures[:]...)
 }
 
 func (a *author) send(ctx context.Context, method, path, body string) (string, error) {

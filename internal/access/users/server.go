@@ -35,7 +35,10 @@ type Server struct {
 
 // CreateUser stores a user and issues a certificate.
 func (s *Server) CreateUser(ctx context.Context, r *skep.CreateUserRequest) (*skep.UserCertificate, error) {
-	if err := cmp.Or(model.CheckObjectName("user", r.GetName()), access.CheckRights(r.GetRights())); err != nil {
+	if err := model.CheckObjectName("user", r.GetName()); err != nil {
+		return nil, err
+	}
+	if err := access.CheckRights(r.GetRights()); err != nil {
 		return nil, err
 	}
 	return s.certify(ctx, r.GetCsr(), r.GetTtl(), func(tx *store.Tx) (*skep.User, error) {

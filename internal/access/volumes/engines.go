@@ -1,7 +1,6 @@
 package volumes
 
 import (
-	"cmp"
 	"context"
 	"slices"
 	"sync"
@@ -37,7 +36,13 @@ func OnEngines(ctx context.Context, s *store.Snapshot, ask swarmds.Ask) (Definit
 		calls.Go(func() { found[i], errs[i] = onEngine(ctx, m, ask, advice) })
 	}
 	calls.Wait()
-	return slices.Concat(found...), cmp.Or(errs...)
+	all := slices.Concat(found...)
+	for _, err := range errs {
+		if err != nil {
+			return all, err
+		}
+	}
+	return all, nil
 }
 
 func onEngine(ctx context.Context, m pair.Machine, ask swarmds.Ask, advice string) (Definitions, error) {

@@ -1,7 +1,7 @@
 package backuptest
 
 import (
-	"cmp"
+	"errors"
 	"path"
 	"strings"
 	"testing"
@@ -33,14 +33,14 @@ func New(tb testing.TB, services string) *Swarm {
 	}
 	s.Do(func(tx *store.Tx) error {
 		cluster := &api.Cluster{Id: "swarm", Spec: &api.ClusterSpec{Annotations: &api.Annotations{Name: "default"}}}
-		err := cmp.Or(tx.Create(cluster), tx.Create(node("plain", "plain")))
+		err := errors.Join(tx.Create(cluster), tx.Create(node("plain", "plain")))
 		for _, name := range []string{"a", "b", "c"} {
 			swarmd := pair.WithRecord(node(name+"d", name), pair.Record{Engine: name})
 			swarmd.Description.Engine.Plugins = []*api.PluginDescription{{Type: "Runtime", Name: "process"}}
 			if name == "a" {
 				swarmd.Role = api.NodeRole_MANAGER
 			}
-			err = cmp.Or(err, tx.Create(swarmd), tx.Create(pair.WithRecord(node(name, name), pair.Record{Swarmd: swarmd.Id})))
+			err = errors.Join(err, tx.Create(swarmd), tx.Create(pair.WithRecord(node(name, name), pair.Record{Swarmd: swarmd.Id})))
 		}
 		return err
 	})
@@ -97,7 +97,7 @@ func (s *Swarm) Deploy(text string) {
 				Id: name + "-" + node, ServiceId: name, Slot: uint64(i + 1), NodeId: node, Spec: spec.Task,
 				DesiredState: api.TaskState_RUNNING, Status: &api.TaskStatus{State: api.TaskState_RUNNING},
 			}
-			err = cmp.Or(err, tx.Create(t), claim(tx, t))
+			err = errors.Join(err, tx.Create(t), claim(tx, t))
 		}
 		return err
 	})
@@ -111,7 +111,7 @@ func claim(tx *store.Tx, t *api.Task) (err error) {
 		} else if m.Readonly {
 			continue
 		}
-		err = cmp.Or(err, collection.VolumeClaims().Put(tx, c))
+		err = errors.Join(err, collection.VolumeClaims().Put(tx, c))
 	}
 	return err
 }
@@ -135,7 +135,7 @@ func (s *Swarm) FailOver(from, to string) {
 		left := proto.CloneOf(c)
 		left.State, c.NodeId, c.Hostname, c.VolumeId = skep.VolumeClaim_LEFT_BEHIND, to, to, c.Volume+"@"+to
 		s.Do(func(tx *store.Tx) error {
-			return cmp.Or(collection.VolumeClaims().Put(tx, c), collection.VolumeClaims().Put(tx, left))
+			return errors.Join(collection.VolumeClaims().Put(tx, c), collection.VolumeClaims().Put(tx, left))
 		})
 	}
 }

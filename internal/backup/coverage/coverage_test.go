@@ -2,6 +2,7 @@ package coverage_test
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -131,7 +132,7 @@ func TestOverdue(t *testing.T) {
 			}
 			schedule := &skep.JobSchedule{Expression: cmp.Or(c.schedule, "0 3 * * *"), Timezone: "UTC", Suspended: c.suspended}
 			plan := &skep.BackupPlan{Schedule: schedule, Since: timestamppb.New(began)}
-			return cmp.Or(collection.DataBackups().Put(tx, result), collection.BackupPlans().Put(tx, plan))
+			return errors.Join(collection.DataBackups().Put(tx, result), collection.BackupPlans().Put(tx, plan))
 		})
 		if got := coverage.Status(s.Store.Read(), began.Add(c.now)); len(got) != 2 || got[0].Overdue != c.want {
 			t.Errorf("%s: got %v", name, got)

@@ -1,7 +1,7 @@
 package coverage_test
 
 import (
-	"cmp"
+	"errors"
 	"strings"
 	"testing"
 	"time"
@@ -48,7 +48,7 @@ func TestResultOfRelease04BelongsToTheOutput(t *testing.T) {
 		result := &skep.DataBackup{Id: id, SavedAt: timestamppb.Now(), Method: skep.BackupMethod_BACKUP_METHOD_OUTPUT}
 		plan := &skep.BackupPlan{Schedule: &skep.JobSchedule{}}
 		s.Do(func(tx *store.Tx) error {
-			return cmp.Or(collection.DataBackups().Put(tx, result), collection.BackupPlans().Put(tx, plan))
+			return errors.Join(collection.DataBackups().Put(tx, result), collection.BackupPlans().Put(tx, plan))
 		})
 	}
 	for _, b := range coverage.Status(s.Store.Read(), time.Now()) {

@@ -193,7 +193,10 @@ func (r Repository) result(ctx context.Context, p program, c call, messages *mes
 		}
 		undeleted := c.args[0] == "forget" && exit.ExitCode() == exitUndeleted
 		if !undeleted || ctx.Err() != nil {
-			return cmp.Or(p.checkVersion(ctx), messages.failure(r.BackupRepository, exit.ExitCode(), ctx.Err()))
+			if err := p.checkVersion(ctx); err != nil {
+				return err
+			}
+			return messages.failure(r.BackupRepository, exit.ExitCode(), ctx.Err())
 		}
 		err = nil // the messages tell whether the snapshot was already gone, as with versions that exit with 0
 	}

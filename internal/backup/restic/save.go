@@ -2,7 +2,6 @@ package restic
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -96,11 +95,18 @@ func (r Repository) SaveStream(
 		saved, err = r.backup(ctx, of, call{args: []string{"--stdin", "--stdin-filename", file}, stdin: in, awaitsInput: input.empty})
 		select {
 		case failure := <-produced: // it ended first, so its failure is the cause of restic's
-			return errors.Join(in.Close(), cmp.Or(failure, err))
+			if failure != nil {
+				err = failure
+			}
+			return errors.Join(in.Close(), err)
 		default:
 			stop()
 			_ = in.Close() // this fails the writes of produce
-			return cmp.Or(err, <-produced)
+			failure := <-produced
+			if err != nil {
+				return err
+			}
+			return failure
 		}
 	})
 	return saved, err

@@ -1,7 +1,7 @@
 package restore_test
 
 import (
-	"cmp"
+	"errors"
 	"strings"
 	"testing"
 
@@ -27,7 +27,7 @@ func TestAllNamesWhatTheManifestListsAndNothingClaims(t *testing.T) {
 				old, _ := tx.Tasks.Get("web-a")
 				next := proto.CloneOf(old)
 				next.Id, next.Meta, next.NodeId, next.Status = "next", nil, node, &api.TaskStatus{}
-				return cmp.Or(tx.Delete(old), tx.Create(next))
+				return errors.Join(tx.Delete(old), tx.Create(next))
 			})
 		}
 	}

@@ -44,8 +44,10 @@ func (l *Leader) ConfigureBackups(ctx context.Context, r *skep.ConfigureBackupsR
 		return nil, errDrill
 	}
 	keys := proto.CloneOf(r.GetKeys())
-	_, keyErr := backupkey.ParsePublic(keys.GetStatePublicKey())
-	if err := cmp.Or(restic.ValidateNew(keys.GetRepository()), keyErr); err != nil {
+	if err := restic.ValidateNew(keys.GetRepository()); err != nil {
+		return nil, model.Errorf(model.Invalid, "%w", err)
+	}
+	if _, err := backupkey.ParsePublic(keys.GetStatePublicKey()); err != nil {
 		return nil, model.Errorf(model.Invalid, "%w", err)
 	}
 	if proto.Size(keys) > maxKeysBytes {
@@ -86,7 +88,10 @@ func (l *Leader) ConfigureBackups(ctx context.Context, r *skep.ConfigureBackupsR
 		plan.KeyHolders = holders(tx.Snapshot, tried)
 		plan.Writer = cmp.Or(plan.Writer, first)
 		response.Plan = plan
-		return cmp.Or(collection.BackupKeys().Put(tx, keys), collection.BackupPlans().Put(tx, plan))
+		if err := collection.BackupKeys().Put(tx, keys); err != nil {
+			return err
+		}
+		return collection.BackupPlans().Put(tx, plan)
 	})
 }
 

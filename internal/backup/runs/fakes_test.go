@@ -1,7 +1,6 @@
 package runs_test
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -257,7 +256,10 @@ func (f *fixture) Commit(context.Context, skep.BackupMethod, ...string) error {
 }
 
 func (f *fixture) Check(ctx context.Context, part uint32) error {
-	return cmp.Or(f.step(ctx, "check"), f.fault(fmt.Sprint("part ", part)))
+	if err := f.step(ctx, "check"); err != nil {
+		return err
+	}
+	return f.fault(fmt.Sprint("part ", part))
 }
 
 func (f *fixture) Verify(ctx context.Context, _ string) error { return f.step(ctx, "verify") }

@@ -249,5 +249,8 @@ func (l *Leader) ManifestOf(ctx context.Context, run *skep.BackupMark) (*skep.Ba
 			return l.Open(keys.Repository).ReadManifest(ctx, m.ID)
 		}
 	}
-	return nil, cmp.Or(err, model.Errorf(model.NotFound, "the run has no manifest"))
+	if err != nil {
+		return nil, err
+	}
+	return nil, model.Errorf(model.NotFound, "the run has no manifest")
 }

@@ -75,7 +75,10 @@ func (l *Leader) verifyWriterOf(
 		plan.Schedule.Suspended, plan.Schedule.NextAt = true, nil
 		return nil
 	})
-	return h, cmp.Or(err, errInterrupted)
+	if err != nil {
+		return h, err
+	}
+	return h, errInterrupted
 }
 
 // begin gives the run its mark, which it keeps under a new leader. Without the repository's history, nothing is saved.

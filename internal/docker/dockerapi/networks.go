@@ -1,7 +1,6 @@
 package dockerapi
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"net/http"
@@ -34,7 +33,9 @@ func (h *Handler) findNetwork(ctx context.Context, ref string) (*api.Network, er
 		return resp.GetNetwork(), err
 	}, h.selectNetworks)
 	if isNotFound(err) {
-		return nil, cmp.Or(h.needsNetworkGrant(ctx, ref), err)
+		if denial := h.needsNetworkGrant(ctx, ref); denial != nil {
+			return nil, denial
+		}
 	}
 	return n, err
 }
@@ -59,7 +60,13 @@ func (h *Handler) swarmNetworks(ctx context.Context) ([]network.Network, error) 
 func (h *Handler) listNetworks(w http.ResponseWriter, r *http.Request) error {
 	ctx := r.Context()
 	f, err := parseFilters(r, "dangling", "driver", "id", "label", "name", "scope", "type")
-	if err = cmp.Or(err, f.checkBool("dangling"), f.check("type", "builtin", "custom")); err != nil {
+	if err != nil {
+		return err
+	}
+	if err := f.checkBool("dangling"); err != nil {
+		return err
+	}
+	if err := f.check("type", "builtin", "custom"); err != nil {
 		return err
 	}
 	wantSwarm := f.match("scope", convert.SwarmScope)

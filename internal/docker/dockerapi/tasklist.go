@@ -2,7 +2,6 @@ package dockerapi
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"io"
 	"net/http"
@@ -62,7 +61,11 @@ type taskEncoder struct {
 	err             error // the first error
 }
 
-func (e *taskEncoder) check(err error) { e.err = cmp.Or(e.err, err) }
+func (e *taskEncoder) check(err error) {
+	if e.err == nil {
+		e.err = err
+	}
+}
 
 // cut returns the values of one message-typed field, and the message without that field.
 func (e *taskEncoder) cut(message []byte, field protowire.Number) (values [][]byte, rest []byte) {
@@ -114,8 +117,11 @@ func (e *taskEncoder) writeTask(w io.Writer, wire []byte) error {
 		e.buf.WriteByte(']')
 	}
 	e.buf.WriteByte('}')
+	if e.err != nil {
+		return e.err
+	}
 	_, err := e.buf.WriteTo(w)
-	return cmp.Or(e.err, err)
+	return err
 }
 
 func (e *taskEncoder) addAttachment(wire []byte) {

@@ -1,7 +1,6 @@
 package dockerapi
 
 import (
-	"cmp"
 	"context"
 	"net/http"
 
@@ -39,7 +38,10 @@ type volumeList struct {
 func (h *Handler) listVolumes(w http.ResponseWriter, r *http.Request) error {
 	ctx := r.Context()
 	f, err := parseFilters(r, "dangling", "driver", "label", "name")
-	if err = cmp.Or(err, f.checkBool("dangling")); err != nil {
+	if err != nil {
+		return err
+	}
+	if err := f.checkBool("dangling"); err != nil {
 		return err
 	}
 	out, err := getFromEngine[volumeList](ctx, h.engine, "/volumes", r.URL.Query())

@@ -84,7 +84,10 @@ func (h *helper) get(ctx context.Context) answer {
 	case ctx.Err() != nil: // says nothing about the helper
 		return answer{err: ctx.Err()}
 	case err != nil:
-		err = fmt.Errorf("%s%s: %w", helperPrefix, h.login.Helper, cmp.Or(context.Cause(limited), err))
+		if limited.Err() != nil {
+			err = context.Cause(limited)
+		}
+		err = fmt.Errorf("%s%s: %w", helperPrefix, h.login.Helper, err)
 		next = answer{login: last.login, err: err, expires: time.Now().Add(reuseFailure)}
 	}
 	h.answer.Store(&next)

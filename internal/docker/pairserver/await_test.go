@@ -2,6 +2,7 @@ package pairserver_test
 
 import (
 	"cmp"
+	"errors"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -45,7 +46,7 @@ func TestAwait(t *testing.T) {
 				pairing := time.AfterFunc(cmp.Or(c.pairedAfter, time.Hour)-time.Millisecond, func() {
 					write(func(tx *store.Tx) error {
 						stored, _ := tx.Nodes.Get("swarmd")
-						return cmp.Or(tx.Update(pair.WithRecord(stored, pair.Record{Engine: "engine"})),
+						return errors.Join(tx.Update(pair.WithRecord(stored, pair.Record{Engine: "engine"})),
 							tx.Create(pair.WithRecord(&api.Node{Id: "engine"}, pair.Record{Swarmd: "swarmd"})))
 					})
 				})

@@ -1,7 +1,6 @@
 package netprobe
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -190,7 +189,12 @@ func (r *round) send(ctx context.Context, probes []*skep.Probe) error {
 		sending.Go(func() { failures[i] = r.sendPackets(ctx, family{to.protocol, to.addr.Is6()}, to.addr, packets[to]) })
 	}
 	sending.Wait()
-	return cmp.Or(failures...)
+	for _, err := range failures {
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // connect opens a connection and closes it without data, which an engine does not log.

@@ -1,7 +1,6 @@
 package netprobe
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"net"
@@ -87,6 +86,8 @@ func (s socket) control(configure func(fd int) error) error {
 		return err
 	}
 	var failure error
-	err = raw.Control(func(fd uintptr) { failure = configure(int(fd)) })
-	return cmp.Or(err, failure)
+	if err := raw.Control(func(fd uintptr) { failure = configure(int(fd)) }); err != nil {
+		return err
+	}
+	return failure
 }

@@ -125,8 +125,11 @@ func adaptContainer(c *api.ContainerSpec, r *skep.RunRequest, replica *api.Task)
 
 func adaptProcess(task *api.TaskSpec, r *skep.RunRequest) error {
 	p, err := model.Process(task)
+	if err != nil {
+		return err
+	}
 	if p == nil {
-		return cmp.Or(err, model.Errorf(model.Precondition, "the service runs neither a container nor a process"))
+		return model.Errorf(model.Precondition, "the service runs neither a container nor a process")
 	}
 	if argv := r.GetArgv(); len(argv) > 0 {
 		p.Command, p.Args = argv[0], argv[1:]

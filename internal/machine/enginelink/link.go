@@ -1,7 +1,6 @@
 package enginelink
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -237,7 +236,11 @@ func (l *Link) sync(ctx context.Context, conn *grpc.ClientConn, managerAddr stri
 		outdated.afterRestore = l.Restored != nil && l.knowsNoManager(m)
 		return outdated
 	}
-	if err := cmp.Or(m.certificates().forget(), err); err != nil {
+	// The engine need not leave, so its saved certificates are obsolete even if the pairing has failed.
+	if err := m.certificates().forget(); err != nil {
+		return err
+	}
+	if err != nil {
 		return err
 	}
 	if !r.GetPaired() {
@@ -252,7 +255,10 @@ func (l *Link) sync(ctx context.Context, conn *grpc.ClientConn, managerAddr stri
 		}
 		l.Restored = nil
 	}
-	return cmp.Or(l.port.check(m.active), portsErr)
+	if err := l.port.check(m.active); err != nil {
+		return err
+	}
+	return portsErr
 }
 
 func (l *Link) join(ctx context.Context, conn *grpc.ClientConn, m Membership, managerAddr string) error {

@@ -1,7 +1,6 @@
 package enginereport
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"io/fs"
@@ -59,7 +58,13 @@ func makeDirectories(dir string, directories []*skep.FolderLayout_Directory) err
 		if d.Mode&0o1000 != 0 {
 			mode |= fs.ModeSticky
 		}
-		if err := cmp.Or(root.MkdirAll(d.Path, 0o700), root.Lchown(d.Path, int(d.Uid), int(d.Gid)), root.Chmod(d.Path, mode)); err != nil {
+		if err := root.MkdirAll(d.Path, 0o700); err != nil {
+			return err
+		}
+		if err := root.Lchown(d.Path, int(d.Uid), int(d.Gid)); err != nil {
+			return err
+		}
+		if err := root.Chmod(d.Path, mode); err != nil {
 			return err
 		}
 	}

@@ -1,7 +1,6 @@
 package enginereport
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -37,11 +36,14 @@ func (r *Reporter) listFor(ctx context.Context, request *skep.NodeTakeInventory)
 		return nil, fmt.Errorf("its engine failed to list the volumes: %w", err)
 	}
 	pausedBefore := r.PausedByBackup() // a pause can begin or end while the engine answers
-	running, errRunning := r.Engine.Containers(ctx)
+	running, err := r.Engine.Containers(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("its engine failed to list the containers: %w", err)
+	}
 	l.PausedByBackup = append(pausedBefore, r.PausedByBackup()...)
 	filters := client.Filters{}.Add("label", localengine.ComposePathLabel)
 	ofCompose, err := engine.ContainerList(ctx, client.ContainerListOptions{All: true, Filters: filters})
-	if err := cmp.Or(errRunning, err); err != nil {
+	if err != nil {
 		return nil, fmt.Errorf("its engine failed to list the containers: %w", err)
 	}
 	slices.SortFunc(running, func(a, b container.Summary) int { return strings.Compare(a.ID, b.ID) })

@@ -111,8 +111,11 @@ func (d *Disk) measureImageDisks(ctx context.Context, info system.Info, dataDevi
 
 func (d *Disk) measureDir(dir string) (_ *skep.EngineDisk, device uint64, _ error) {
 	var file unix.Stat_t
+	if err := unix.Stat(dir, &file); err != nil {
+		return nil, 0, fmt.Errorf("swarmd cannot measure the engine's directory %s: %w", dir, err)
+	}
 	var stat unix.Statfs_t
-	if err := cmp.Or(unix.Stat(dir, &file), unix.Statfs(dir, &stat)); err != nil {
+	if err := unix.Statfs(dir, &stat); err != nil {
 		return nil, 0, fmt.Errorf("swarmd cannot measure the engine's directory %s: %w", dir, err)
 	}
 	disk := d.assess(dir, (stat.Blocks-stat.Bfree)*uint64(stat.Bsize), stat.Bavail*uint64(stat.Bsize))

@@ -1,7 +1,6 @@
 package responder
 
 import (
-	"cmp"
 	"context"
 	"io"
 	"slices"
@@ -266,8 +265,10 @@ func (s *session) forward(ctx context.Context, task tunnel.Task, request *skep.N
 	}
 	if err != nil {
 		cancel()
+		<-fed
+		return err
 	}
-	if err := cmp.Or(err, <-fed); err != nil {
+	if err := <-fed; err != nil {
 		return err
 	}
 	return s.exited(0)

@@ -128,7 +128,9 @@ func (c *Container) dial(ctx context.Context, port uint32, addrs ...netip.Addr) 
 			if err == nil {
 				return nil
 			}
-			first = cmp.Or(first, err)
+			if first == nil {
+				first = err
+			}
 		}
 		return fmt.Errorf("connect to port %d: %w", port, first)
 	})

@@ -2,6 +2,7 @@ package backupchoice_test
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -270,7 +271,7 @@ func TestChoice(t *testing.T) {
 			services: dumping, events: "deploy v1; backup dump", want: first + " load[data]", says: "0new stays: revision 1 does not write to it",
 			arrange: func(p *past) {
 				p.Do(func(tx *store.Tx) error {
-					return cmp.Or(tx.Remove(store.KindTask, "db-a"), tx.Remove(store.KindService, "db"))
+					return errors.Join(tx.Remove(store.KindTask, "db-a"), tx.Remove(store.KindService, "db"))
 				})
 				p.Deploy("db a 0new skep.backup.command=dump " + model.StackLabel + "=shop")
 			},

@@ -173,7 +173,10 @@ func (r *reader) loadProject(ctx context.Context, details spec.ConfigDetails) (_
 		options.SkipConsistencyCheck = true
 		project, err = loader.ModelToProject(model, options, details)
 	}
-	return project, cmp.Or(malformed, err)
+	if malformed != nil {
+		return project, malformed
+	}
+	return project, err
 }
 
 // validateModel applies the rules that the schema cannot express. compose-go has already given a config the value of its

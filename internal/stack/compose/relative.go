@@ -1,7 +1,6 @@
 package compose
 
 import (
-	"cmp"
 	"encoding/json"
 	"fmt"
 	"os"
@@ -64,10 +63,20 @@ func (t *translator) planRelativeMounts(services map[string]serviceTranslator) {
 	t.elsewhere = t.swarm.Locate(project)
 	for _, path := range paths {
 		m := t.relative[path]
-		if err := cmp.Or(t.decide(m), t.checkNesting(m), t.checkWritableFiles(m, services)); err != nil {
+		if err := t.planRelativeMount(m, services); err != nil {
 			t.failf(m.key, "%w", err)
 		}
 	}
+}
+
+func (t *translator) planRelativeMount(m *relativeMount, services map[string]serviceTranslator) error {
+	if err := t.decide(m); err != nil {
+		return err
+	}
+	if err := t.checkNesting(m); err != nil {
+		return err
+	}
+	return t.checkWritableFiles(m, services)
 }
 
 func (s serviceTranslator) isGlobal() bool {

@@ -1,7 +1,6 @@
 package leader
 
 import (
-	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -61,8 +60,12 @@ func (l *Leader) PullImages(ctx context.Context, r *apply.Request) (*skep.PullIm
 	pulls := preparedPulls(r, p)
 	for deadline := time.Now().Add(preparationWait); ; {
 		response, err := l.advancePulls(ctx, pulls)
-		if err != nil || len(response.Pending) == 0 {
-			return response, cmp.Or(err, l.removePreparedPulls(ctx, pulls))
+		if err != nil {
+			_ = l.removePreparedPulls(ctx, pulls) // the caller needs the cause of the failure
+			return nil, err
+		}
+		if len(response.Pending) == 0 {
+			return response, l.removePreparedPulls(ctx, pulls)
 		}
 		if time.Now().After(deadline) {
 			return response, nil

@@ -27,7 +27,10 @@ import (
 func CheckAlone(ctx context.Context, name string, parts []*skep.StackPart) ([]*skep.StackProblem, error) {
 	r, size := apply.NewRequest(&skep.StackOptions{Name: name}), limit.Meter{}
 	for _, part := range parts {
-		if err := cmp.Or(size.Add(part), r.Add(proto.CloneOf(part))); err != nil {
+		if err := size.Add(part); err != nil {
+			return nil, err
+		}
+		if err := r.Add(proto.CloneOf(part)); err != nil {
 			return nil, err
 		}
 	}

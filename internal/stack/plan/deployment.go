@@ -1,7 +1,6 @@
 package plan
 
 import (
-	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -94,7 +93,10 @@ func (s *Planner) simulate(ctx context.Context, r *apply.Request, before *store.
 		return p, nil
 	}
 	p.After = sim.Store.Read()
-	if err := cmp.Or(d.settle(ctx), d.Collect(ctx)); err != nil {
+	if err := d.settle(ctx); err != nil {
+		return nil, err
+	}
+	if err := d.Collect(ctx); err != nil {
 		return nil, err
 	}
 	for _, c := range d.Changes {
@@ -177,7 +179,12 @@ func (d *dryDeployment) stage(ctx context.Context, services []*skep.StackService
 		}
 		if len(stopping) > 0 {
 			waiting = append(waiting, s)
-		} else if err := cmp.Or(d.problems.add(err), d.deploy(ctx, s)); err != nil {
+			continue
+		}
+		if err := d.problems.add(err); err != nil {
+			return err
+		}
+		if err := d.deploy(ctx, s); err != nil {
 			return err
 		}
 	}
@@ -204,9 +211,17 @@ func (d *dryDeployment) deploy(ctx context.Context, s *skep.StackService) error 
 		d.sim.Follow(v.Id, s.AwaitedToComplete)
 	}
 	if err == nil && !d.Options.Rollback { // a rollback waits for no completion
-		err = cmp.Or(checkCompletes(s), d.checkDependencies(s))
+		err = d.checkWaits(s)
 	}
 	return d.problems.add(object.ErrorOf(store.KindService, name, err))
+}
+
+// checkWaits returns an error if the deploy would wait in vain for s, or for one of its dependencies.
+func (d *dryDeployment) checkWaits(s *skep.StackService) error {
+	if err := checkCompletes(s); err != nil {
+		return err
+	}
+	return d.checkDependencies(s)
 }
 
 // settle also lets the tasks of the pruned services stop.

@@ -3,7 +3,6 @@ package ship
 import (
 	"bufio"
 	"bytes"
-	"cmp"
 	"compress/gzip"
 	"context"
 	"errors"
@@ -62,8 +61,10 @@ func (p *Push) Run(ctx context.Context) (string, error) {
 		switch {
 		case r.GetReference() != "":
 			return r.Reference, nil
+		case attempt > maxAttempts && err != nil:
+			return "", err
 		case attempt > maxAttempts:
-			return "", cmp.Or(err, errors.New("the upload was interrupted too often: run the command again to resume"))
+			return "", errors.New("the upload was interrupted too often: run the command again to resume")
 		case err == nil:
 			err = p.upload(ctx, r.Missing)
 		}
@@ -144,17 +145,29 @@ func (p *Push) send(ctx context.Context, digest, file string, read func(int)) er
 			Stack: p.Stack, Digest: digest, Gzip: compressed || p.Compress, Data: bytes.Clone(data),
 		})
 	}), layers.ChunkBytes)
-	if p.Compress && !compressed {
-		w, _ := gzip.NewWriterLevel(chunks, gzip.BestSpeed) // the level is valid
-		_, err = io.Copy(w, content)
-		err = cmp.Or(err, w.Close())
-	} else {
-		_, err = io.Copy(chunks, content)
+	err = writeLayer(chunks, content, p.Compress && !compressed)
+	if respondedEarly := errors.Is(err, io.EOF); err != nil && !respondedEarly {
+		return err
 	}
-	if err = cmp.Or(err, chunks.Flush()); err == nil || errors.Is(err, io.EOF) { // the manager has responded early
-		_, err = stream.CloseAndRecv()
-	}
+	_, err = stream.CloseAndRecv()
 	return err
+}
+
+func writeLayer(chunks *bufio.Writer, content io.Reader, compress bool) error {
+	if !compress {
+		if _, err := io.Copy(chunks, content); err != nil {
+			return err
+		}
+		return chunks.Flush()
+	}
+	w, _ := gzip.NewWriterLevel(chunks, gzip.BestSpeed) // the level is valid
+	if _, err := io.Copy(w, content); err != nil {
+		return err
+	}
+	if err := w.Close(); err != nil {
+		return err
+	}
+	return chunks.Flush()
 }
 
 type writerFunc func([]byte) (int, error)

@@ -3,7 +3,6 @@ package ship
 import (
 	"archive/tar"
 	"bytes"
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -26,7 +25,10 @@ func (i *Image) save(ctx context.Context, prefix string, missing []string, files
 	c := dockerCommand(ctx, "image", "save", i.ID)
 	c.Stderr, c.WaitDelay = &stderr, time.Second
 	out, err := c.StdoutPipe()
-	if err := cmp.Or(err, c.Start()); err != nil {
+	if err != nil {
+		return err
+	}
+	if err := c.Start(); err != nil {
 		return err
 	}
 	entries, err := unpack(out, prefix, func(name string) bool {
@@ -35,19 +37,21 @@ func (i *Image) save(ctx context.Context, prefix string, missing []string, files
 	})
 	if err != nil {
 		cancel()
+		_ = c.Wait() // it reports only the cancellation
+	} else {
+		err = c.Wait()
 	}
-	switch err := cmp.Or(err, c.Wait()); {
+	switch {
 	case errors.Is(err, syscall.ENOSPC):
 		return fmt.Errorf("no room for the image: %w: free some, or name another folder in $TMPDIR", err)
 	case err != nil:
 		return fmt.Errorf("docker save: %w: %.300s", err, bytes.TrimSpace(stderr.Bytes()))
 	}
-	var manifests []struct{ Layers []string }
-	data, err := os.ReadFile(entries["manifest.json"].path)
-	if cmp.Or(err, json.Unmarshal(data, &manifests)) != nil || len(manifests) == 0 || len(manifests[0].Layers) != len(i.layers) {
+	names, listed := layerNames(entries["manifest.json"].path)
+	if !listed || len(names) != len(i.layers) {
 		return fmt.Errorf("docker save wrote no manifest that matches image %.19s", i.ID)
 	}
-	for n, name := range manifests[0].Layers {
+	for n, name := range names {
 		if file, found := entries[name]; found { // a repeated layer is a link
 			files[i.layers[n]] = file
 		}
@@ -73,9 +77,22 @@ func unpack(r io.Reader, prefix string, skip func(name string) bool) (map[string
 			return nil, err
 		}
 		_, err = io.Copy(f, archive)
-		if err := cmp.Or(err, f.Close()); err != nil {
+		if err := errors.Join(err, f.Close()); err != nil {
 			return nil, err
 		}
 		entries[header.Name] = layerFile{f.Name(), header.Size}
 	}
+}
+
+// layerNames returns the entries that an archive's manifest lists as the layers of its first image.
+func layerNames(manifestFile string) (names []string, listed bool) {
+	data, err := os.ReadFile(manifestFile)
+	if err != nil {
+		return nil, false
+	}
+	var manifests []struct{ Layers []string }
+	if json.Unmarshal(data, &manifests) != nil || len(manifests) == 0 {
+		return nil, false
+	}
+	return manifests[0].Layers, true
 }

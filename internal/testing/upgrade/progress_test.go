@@ -3,8 +3,8 @@
 package upgrade
 
 import (
-	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"os"
@@ -112,7 +112,7 @@ func (c *cluster) awaitTask(service, label string) (found *api.Task) {
 				return nil
 			}
 		}
-		return cmp.Or(err, fmt.Errorf("no running task of %s has the label %s", service, label))
+		return errors.Join(err, fmt.Errorf("no running task of %s has the label %s", service, label))
 	})
 	return found
 }

@@ -280,9 +280,12 @@ func identifies(field protoreflect.FieldDescriptor) bool {
 // payload filters the spec of a process, and empties a payload of any other type.
 func (f *filter) payload(payload *anypb.Any, in scope) {
 	process := &skep.ProcessSpec{}
-	err := payload.UnmarshalTo(process)
+	if payload.UnmarshalTo(process) != nil {
+		payload.Reset()
+		return
+	}
 	f.walk(process.ProtoReflect(), in)
-	if cmp.Or(err, payload.MarshalFrom(process)) != nil {
+	if payload.MarshalFrom(process) != nil {
 		payload.Reset()
 	}
 }

@@ -1,7 +1,6 @@
 package guard
 
 import (
-	"cmp"
 	"context"
 	"sync/atomic"
 
@@ -136,8 +135,7 @@ func (c *call) receive(request proto.Message) error {
 
 func (c *call) review(target *store.Store, tx *store.Tx, changes []store.Change) error {
 	for _, change := range changes {
-		err := cmp.Or(checkChange(c.caller, tx.Snapshot, change, c.onEngines...), c.logins.check(c.caller, change))
-		if err != nil {
+		if err := c.reviewChange(tx.Snapshot, change); err != nil {
 			if target != c.Store {
 				c.dryRunDenial.CompareAndSwap(nil, &err)
 			}
@@ -145,6 +143,13 @@ func (c *call) review(target *store.Store, tx *store.Tx, changes []store.Change)
 		}
 	}
 	return nil
+}
+
+func (c *call) reviewChange(s *store.Snapshot, change store.Change) error {
+	if err := checkChange(c.caller, s, change, c.onEngines...); err != nil {
+		return err
+	}
+	return c.logins.check(c.caller, change)
 }
 
 // end returns the handler's error as the caller may see it.

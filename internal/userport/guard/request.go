@@ -1,8 +1,6 @@
 package guard
 
 import (
-	"cmp"
-
 	"google.golang.org/protobuf/proto"
 
 	"skep/api"
@@ -31,8 +29,11 @@ func checkRequest(c *access.Caller, s *store.Snapshot, request proto.Message, on
 			return checkStack(c, r.GetOptions().GetName())
 		}
 	case *skep.SuspendJobRequest:
+		if err := checkSeen[*api.Service](c, s, r.GetServiceId()); err != nil {
+			return err
+		}
 		job, _ := s.Services.Get(r.GetServiceId())
-		return cmp.Or(checkSeen[*api.Service](c, s, r.GetServiceId()), checkHostService(c, job))
+		return checkHostService(c, job)
 	case *api.SubscribeLogsRequest:
 		return checkLogs(c, s, r.GetSelector())
 	case *skep.ResolveImageRequest:
@@ -92,10 +93,10 @@ func checkLogs(c *access.Caller, s *store.Snapshot, selector *api.LogSelector) e
 	if len(selector.GetNodeIds()) > 0 {
 		return c.Admit(access.Readers, "reading the logs of a node")
 	}
-	return cmp.Or(
-		checkSeen[*api.Service](c, s, selector.GetServiceIds()...),
-		checkSeen[*api.Task](c, s, selector.GetTaskIds()...),
-	)
+	if err := checkSeen[*api.Service](c, s, selector.GetServiceIds()...); err != nil {
+		return err
+	}
+	return checkSeen[*api.Task](c, s, selector.GetTaskIds()...)
 }
 
 // checkExec refuses to enter a service if the caller could not have deployed one of its tasks. A

@@ -99,6 +99,9 @@ func (r Request) Record(tx *store.Tx, report *skep.VolumeReport) error {
 			return !hasImageOf(report.GetComposePredecessors(), p)
 		})
 	})
+	if err != nil {
+		return err
+	}
 	for _, phase := range []func(*Index) []*skep.VolumeClaim{
 		func(x *Index) []*skep.VolumeClaim { return x.recover(tx.Snapshot, n, before) },
 		func(x *Index) []*skep.VolumeClaim { return x.adopt(tx.Snapshot, n, r.claims) },
@@ -107,9 +110,12 @@ func (r Request) Record(tx *store.Tx, report *skep.VolumeReport) error {
 		func(x *Index) []*skep.VolumeClaim { return x.newlyDiscarded(tx.Snapshot) },
 	} {
 		put := phase(NewIndex(tx.Snapshot))
-		err = cmp.Or(err, Writes{put: put[:min(len(put), maxWrites)]}.Apply(tx))
+		writes := Writes{put: put[:min(len(put), maxWrites)]}
+		if err := writes.Apply(tx); err != nil {
+			return err
+		}
 	}
-	return err
+	return nil
 }
 
 // written reports whether a stamp would change nothing in the reported volumes.

@@ -1,7 +1,7 @@
 package claims
 
 import (
-	"cmp"
+	"errors"
 	"strings"
 	"testing"
 
@@ -51,16 +51,16 @@ func (c situation) snapshot(t *testing.T) *store.Snapshot {
 	st := store.NewLocal(store.Config{})
 	_, err := st.Propose(func(tx *store.Tx) (err error) {
 		for id, report := range map[string]*skep.VolumeReport{"a": c.a, "b": c.b} {
-			err = cmp.Or(err, tx.Create(&api.Node{
+			err = errors.Join(err, tx.Create(&api.Node{
 				Id: id, Description: &api.NodeDescription{Hostname: id}, Status: &api.NodeStatus{State: api.NodeStatus_READY},
 			}), collection.Inventories().Put(tx, &skep.NodeInventory{NodeId: id, Report: report}))
 		}
 		if !c.serviceRemoved {
-			err = cmp.Or(err, tx.Create(&api.Service{Id: "db", Spec: &api.ServiceSpec{Annotations: &api.Annotations{Name: "db"}}}))
+			err = errors.Join(err, tx.Create(&api.Service{Id: "db", Spec: &api.ServiceSpec{Annotations: &api.Annotations{Name: "db"}}}))
 		}
 		for _, claim := range []*skep.VolumeClaim{c.claim, c.other} {
 			if claim != nil {
-				err = cmp.Or(err, collection.VolumeClaims().Put(tx, claim))
+				err = errors.Join(err, collection.VolumeClaims().Put(tx, claim))
 			}
 		}
 		return err

@@ -1,7 +1,7 @@
 package mounts
 
 import (
-	"cmp"
+	"errors"
 	"slices"
 	"testing"
 
@@ -50,7 +50,7 @@ func TestLocateFindsAFolderByItsWholeName(t *testing.T) {
 			})
 		}
 		if c.removed {
-			s.Do(func(tx *store.Tx) error { return cmp.Or(Removed(tx, db), tx.Delete(db)) })
+			s.Do(func(tx *store.Tx) error { return errors.Join(Removed(tx, db), tx.Delete(db)) })
 			r.Services = nil
 		}
 		r.Stored = List(s.Store.Read(), "shop", r.Claims)
@@ -73,7 +73,7 @@ func TestRecordOutlastsOnlyAServiceWithData(t *testing.T) {
 		s.Do(func(tx *store.Tx) error {
 			return collection.ServiceMounts().Put(tx, Deployed(tx.Snapshot, svc.Spec, &skep.ServiceMounts{}))
 		})
-		s.Do(func(tx *store.Tx) error { return cmp.Or(Removed(tx, svc), tx.Delete(svc)) })
+		s.Do(func(tx *store.Tx) error { return errors.Join(Removed(tx, svc), tx.Delete(svc)) })
 	}
 	if got := List(s.Store.Read(), "shop", nil); len(got) != 1 || got[0].Service != "db" {
 		t.Errorf("got %v, want the record of db", got)
