@@ -117,7 +117,7 @@ func TestStackConfigNeedsNoSwarm(t *testing.T) {
 	r := config("--env-file", filepath.Join(s.dir, ".env"))
 	r.expect(t, ExitOK, "source: "+s.dir+"/data")
 	r.lacks(t, "hidden")
-	config("--compose", "-o", "json", "shop").expect(t, ExitOK, `"name": "shop"`, `"restart": "on-failure"`)
+	config("--compose", "-o", "json", "shop").expect(t, ExitOK, `"name": "shop"`, `"skep.stack.compose": "true"`)
 	config("--ignore-unsupported").expect(t, ExitError, "needs --compose")
 
 	s.write("stack.yml", `services: {vpn: {image: vpn, devices: [/dev/net/tun]}, app: {image: app, network_mode: "service:vpn"}}`)

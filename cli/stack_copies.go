@@ -28,9 +28,13 @@ func (a *app) warnOfStaleCopies(ctx context.Context, control api.ControlClient, 
 		return
 	}
 	stale := staleCopies(ctx, control, stack, files, folder)
+	if len(stale) == 0 {
+		return
+	}
 	var notes []objectNote
 	for _, s := range services {
-		for _, id := range copies.UsedBy(s) {
+		tasks, _ := control.ListTasks(ctx, &api.ListTasksRequest{Filters: &api.ListTasksRequest_Filters{ServiceIds: []string{s.Id}}})
+		for _, id := range copies.CopiedInto(s, tasks.GetTasks()) {
 			if text, isStale := stale[id]; isStale {
 				notes = append(notes, serviceNote(serviceName(s),
 					fmt.Sprintf("%s; to apply it, run '%s' in %s", text, applyCommand(stack, files), folder)))
@@ -71,7 +75,7 @@ func staleCopies(ctx context.Context, control api.ControlClient, stack string, f
 	for _, config := range configs.GetConfigs() {
 		c := copies.Find(files, state.FirstVersion(config.Spec.Annotations), false)
 		if c != nil && copies.Differs(copies.Path(folder, c), copies.Sum(config.Spec.Data, config.Spec.Templating)) {
-			stale[config.Id] = c.Path + " differs from the deployed copy, which no reload or restart renews"
+			stale[config.Id] = c.Path + " differs from the deployed copy, which no reload renews"
 		}
 	}
 	if folder != files.Folder { // another checkout has other modification times

@@ -197,6 +197,7 @@ func (r *stackRequest) parts() []sourcedPart {
 		service.HostSettingsComplete = s.HostSettingsComplete
 		service.UpdateOrderUnset = s.UpdateOrderUnset
 		service.EndpointModeSet = s.EndpointModeSet
+		service.Restart = s.Restart
 		service.UnpublishedTargets = s.UnpublishedTargets
 		service.LoopbackPorts = state.FormatLoopbackPorts(s.Loopback)
 		for _, p := range s.LocalPaths {

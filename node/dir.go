@@ -71,6 +71,8 @@ type state struct {
 	ImageUses imagehistory.Uses `json:"image_uses,omitempty"`
 	// MountPoints has the mount point that holds each folder of a task.
 	MountPoints hostfolders.MountPoints `json:"mount_points,omitempty"`
+	// TemporaryFolders lists the folders below /tmp and /run that deploys have created.
+	TemporaryFolders []string `json:"temporary_folders,omitempty"`
 	// LoopbackImages lists the images whose running tasks may have loopback ports.
 	LoopbackImages []string `json:"loopback_images,omitempty"`
 	// Takeover is zero unless the swarm was taken over from Docker.

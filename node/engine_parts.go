@@ -34,7 +34,7 @@ type engineParts struct {
 
 func newEngineParts(engine *localengine.Engine, dir *stateDir, log *slog.Logger) *engineParts {
 	listings, kills := new(enginelisting.Cache), new(taskcontainer.MemoryKills)
-	folders := &hostfolders.Keeper{EditMountPoints: dir.editMountPoints, Log: log}
+	folders := &hostfolders.Keeper{EditMountPoints: dir.editMountPoints, EditTemporary: dir.editTemporaryFolders, Log: log}
 	images := &imagehistory.Recorder{Engine: engine, Folders: folders, EditUses: dir.editImageUses, Log: log}
 	compose := &composehistory.Recorder{
 		Engine: engine, EditFolders: dir.editComposeFolders, EditSmallVolumes: dir.editSmallComposeVolumes,
@@ -120,6 +120,11 @@ func (d *stateDir) editMountPoints(edit func(hostfolders.MountPoints) bool) erro
 		}
 		return edit(s.MountPoints)
 	})
+}
+
+// editTemporaryFolders implements hostfolders.Keeper.EditTemporary.
+func (d *stateDir) editTemporaryFolders(edit func(*[]string) bool) error {
+	return d.edit(func(s *state) bool { return edit(&s.TemporaryFolders) })
 }
 
 // editLoopbackImages implements loopbacktasks.Source.EditImages.

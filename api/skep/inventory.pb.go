@@ -417,7 +417,11 @@ type NodeCheckFolders struct {
 	// Absolute and clean paths.
 	Folders []string `protobuf:"bytes,1,rep,name=folders,proto3" json:"folders,omitempty"`
 	// Forget the mount points of the folders in the reply.
-	Accept        bool `protobuf:"varint,2,opt,name=accept,proto3" json:"accept,omitempty"`
+	Accept bool `protobuf:"varint,2,opt,name=accept,proto3" json:"accept,omitempty"`
+	// Paths below /tmp or /run. The node creates a missing one again if it has created it for a deploy.
+	TemporaryFolders []string `protobuf:"bytes,3,rep,name=temporary_folders,json=temporaryFolders,proto3" json:"temporary_folders,omitempty"`
+	// The paths of live files.
+	Files         []string `protobuf:"bytes,4,rep,name=files,proto3" json:"files,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -466,10 +470,26 @@ func (x *NodeCheckFolders) GetAccept() bool {
 	return false
 }
 
+func (x *NodeCheckFolders) GetTemporaryFolders() []string {
+	if x != nil {
+		return x.TemporaryFolders
+	}
+	return nil
+}
+
+func (x *NodeCheckFolders) GetFiles() []string {
+	if x != nil {
+		return x.Files
+	}
+	return nil
+}
+
 type NodeFolders struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Those of the requested folders whose recorded mount point is not mounted.
-	Unmounted     []*UnmountedFolder `protobuf:"bytes,1,rep,name=unmounted,proto3" json:"unmounted,omitempty"`
+	Unmounted []*UnmountedFolder `protobuf:"bytes,1,rep,name=unmounted,proto3" json:"unmounted,omitempty"`
+	// Those of the requested files that do not exist, or are a folder.
+	MissingFiles  []string `protobuf:"bytes,2,rep,name=missing_files,json=missingFiles,proto3" json:"missing_files,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -507,6 +527,13 @@ func (*NodeFolders) Descriptor() ([]byte, []int) {
 func (x *NodeFolders) GetUnmounted() []*UnmountedFolder {
 	if x != nil {
 		return x.Unmounted
+	}
+	return nil
+}
+
+func (x *NodeFolders) GetMissingFiles() []string {
+	if x != nil {
+		return x.MissingFiles
 	}
 	return nil
 }
@@ -2553,12 +2580,15 @@ const file_api_skep_inventory_proto_rawDesc = "" +
 	"\tconfirmed\x18\x01 \x03(\v2\x14.skep.v1.VolumeClaimR\tconfirmed\x124\n" +
 	"\baccepted\x18\x02 \x01(\v2\x18.skep.v1.UnmountedFolderR\baccepted\x12\x1f\n" +
 	"\vaccepted_on\x18\x03 \x01(\tR\n" +
-	"acceptedOn\"D\n" +
+	"acceptedOn\"\x87\x01\n" +
 	"\x10NodeCheckFolders\x12\x18\n" +
 	"\afolders\x18\x01 \x03(\tR\afolders\x12\x16\n" +
-	"\x06accept\x18\x02 \x01(\bR\x06accept\"E\n" +
+	"\x06accept\x18\x02 \x01(\bR\x06accept\x12+\n" +
+	"\x11temporary_folders\x18\x03 \x03(\tR\x10temporaryFolders\x12\x14\n" +
+	"\x05files\x18\x04 \x03(\tR\x05files\"j\n" +
 	"\vNodeFolders\x126\n" +
-	"\tunmounted\x18\x01 \x03(\v2\x18.skep.v1.UnmountedFolderR\tunmounted\"F\n" +
+	"\tunmounted\x18\x01 \x03(\v2\x18.skep.v1.UnmountedFolderR\tunmounted\x12#\n" +
+	"\rmissing_files\x18\x02 \x03(\tR\fmissingFiles\"F\n" +
 	"\x0fUnmountedFolder\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x1f\n" +
 	"\vmount_point\x18\x02 \x01(\tR\n" +

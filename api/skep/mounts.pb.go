@@ -132,7 +132,7 @@ func (x NodePin_Reason) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use NodePin_Reason.Descriptor instead.
 func (NodePin_Reason) EnumDescriptor() ([]byte, []int) {
-	return file_api_skep_mounts_proto_rawDescGZIP(), []int{11, 0}
+	return file_api_skep_mounts_proto_rawDescGZIP(), []int{12, 0}
 }
 
 // MountFacts is what the leader has found out about the data of a service that its spec does not describe.
@@ -235,8 +235,10 @@ type ImageVolumes struct {
 	WithFiles []string `protobuf:"bytes,2,rep,name=with_files,json=withFiles,proto3" json:"with_files,omitempty"`
 	// The image sets no start interval for its health check. Releases up to 0.6.0 never say so.
 	LacksStartInterval bool `protobuf:"varint,10,opt,name=lacks_start_interval,json=lacksStartInterval,proto3" json:"lacks_start_interval,omitempty"`
-	unknownFields      protoimpl.UnknownFields
-	sizeCache          protoimpl.SizeCache
+	// The image exposes no port and has no health check. Releases up to 0.12.0 never say so.
+	ServesNothing bool `protobuf:"varint,60,opt,name=serves_nothing,json=servesNothing,proto3" json:"serves_nothing,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ImageVolumes) Reset() {
@@ -286,6 +288,13 @@ func (x *ImageVolumes) GetWithFiles() []string {
 func (x *ImageVolumes) GetLacksStartInterval() bool {
 	if x != nil {
 		return x.LacksStartInterval
+	}
+	return false
+}
+
+func (x *ImageVolumes) GetServesNothing() bool {
+	if x != nil {
+		return x.ServesNothing
 	}
 	return false
 }
@@ -728,8 +737,9 @@ type ServiceMounts struct {
 	Paths []*ProjectPath `protobuf:"bytes,3,rep,name=paths,proto3" json:"paths,omitempty"`
 	Pin   *NodePin       `protobuf:"bytes,4,opt,name=pin,proto3" json:"pin,omitempty"`
 	// The ID of a removed service, and the sources of the mounts that it had last.
-	RemovedId     string   `protobuf:"bytes,5,opt,name=removed_id,json=removedId,proto3" json:"removed_id,omitempty"`
-	LastSources   []string `protobuf:"bytes,6,rep,name=last_sources,json=lastSources,proto3" json:"last_sources,omitempty"`
+	RemovedId     string      `protobuf:"bytes,5,opt,name=removed_id,json=removedId,proto3" json:"removed_id,omitempty"`
+	LastSources   []string    `protobuf:"bytes,6,rep,name=last_sources,json=lastSources,proto3" json:"last_sources,omitempty"`
+	LiveFiles     []*LiveFile `protobuf:"bytes,60,rep,name=live_files,json=liveFiles,proto3" json:"live_files,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -806,6 +816,84 @@ func (x *ServiceMounts) GetLastSources() []string {
 	return nil
 }
 
+func (x *ServiceMounts) GetLiveFiles() []*LiveFile {
+	if x != nil {
+		return x.LiveFiles
+	}
+	return nil
+}
+
+// LiveFile is a file of a project that a task on its node mounts in place of the config with its content.
+type LiveFile struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	NodeId string                 `protobuf:"bytes,1,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
+	// The absolute path on that node, and the path in the container.
+	Path   string `protobuf:"bytes,2,opt,name=path,proto3" json:"path,omitempty"`
+	Target string `protobuf:"bytes,3,opt,name=target,proto3" json:"target,omitempty"`
+	// The leader sets this. A task with another version of the config gets that copy.
+	ConfigId      string `protobuf:"bytes,4,opt,name=config_id,json=configId,proto3" json:"config_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LiveFile) Reset() {
+	*x = LiveFile{}
+	mi := &file_api_skep_mounts_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LiveFile) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LiveFile) ProtoMessage() {}
+
+func (x *LiveFile) ProtoReflect() protoreflect.Message {
+	mi := &file_api_skep_mounts_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LiveFile.ProtoReflect.Descriptor instead.
+func (*LiveFile) Descriptor() ([]byte, []int) {
+	return file_api_skep_mounts_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *LiveFile) GetNodeId() string {
+	if x != nil {
+		return x.NodeId
+	}
+	return ""
+}
+
+func (x *LiveFile) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
+func (x *LiveFile) GetTarget() string {
+	if x != nil {
+		return x.Target
+	}
+	return ""
+}
+
+func (x *LiveFile) GetConfigId() string {
+	if x != nil {
+		return x.ConfigId
+	}
+	return ""
+}
+
 // ProjectPath says which folder or volume stands for a path in the files. The label of sent paths lists the others.
 type ProjectPath struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -821,7 +909,7 @@ type ProjectPath struct {
 
 func (x *ProjectPath) Reset() {
 	*x = ProjectPath{}
-	mi := &file_api_skep_mounts_proto_msgTypes[10]
+	mi := &file_api_skep_mounts_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -833,7 +921,7 @@ func (x *ProjectPath) String() string {
 func (*ProjectPath) ProtoMessage() {}
 
 func (x *ProjectPath) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_mounts_proto_msgTypes[10]
+	mi := &file_api_skep_mounts_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -846,7 +934,7 @@ func (x *ProjectPath) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProjectPath.ProtoReflect.Descriptor instead.
 func (*ProjectPath) Descriptor() ([]byte, []int) {
-	return file_api_skep_mounts_proto_rawDescGZIP(), []int{10}
+	return file_api_skep_mounts_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ProjectPath) GetName() string {
@@ -883,7 +971,7 @@ type NodePin struct {
 
 func (x *NodePin) Reset() {
 	*x = NodePin{}
-	mi := &file_api_skep_mounts_proto_msgTypes[11]
+	mi := &file_api_skep_mounts_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -895,7 +983,7 @@ func (x *NodePin) String() string {
 func (*NodePin) ProtoMessage() {}
 
 func (x *NodePin) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_mounts_proto_msgTypes[11]
+	mi := &file_api_skep_mounts_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -908,7 +996,7 @@ func (x *NodePin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodePin.ProtoReflect.Descriptor instead.
 func (*NodePin) Descriptor() ([]byte, []int) {
-	return file_api_skep_mounts_proto_rawDescGZIP(), []int{11}
+	return file_api_skep_mounts_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *NodePin) GetNodeId() string {
@@ -945,13 +1033,14 @@ const file_api_skep_mounts_proto_rawDesc = "" +
 	" \x03(\tR\rseededFolders\x12,\n" +
 	"\x06edited\x18( \x03(\v2\x14.skep.v1.EditedMountR\x06edited\x12(\n" +
 	"\x05needs\x182 \x03(\v2\x12.skep.v1.NodeNeedsR\x05needs\x12#\n" +
-	"\rnetwork_paths\x18< \x03(\tR\fnetworkPaths\"u\n" +
+	"\rnetwork_paths\x18< \x03(\tR\fnetworkPaths\"\x9c\x01\n" +
 	"\fImageVolumes\x12\x14\n" +
 	"\x05paths\x18\x01 \x03(\tR\x05paths\x12\x1d\n" +
 	"\n" +
 	"with_files\x18\x02 \x03(\tR\twithFiles\x120\n" +
 	"\x14lacks_start_interval\x18\n" +
-	" \x01(\bR\x12lacksStartInterval\"\xd7\x01\n" +
+	" \x01(\bR\x12lacksStartInterval\x12%\n" +
+	"\x0eserves_nothing\x18< \x01(\bR\rservesNothing\"\xd7\x01\n" +
 	"\bNodePath\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12*\n" +
@@ -999,7 +1088,7 @@ const file_api_skep_mounts_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\":\n" +
 	"\vEditedMount\x12\x17\n" +
 	"\atask_id\x18\x01 \x01(\tR\x06taskId\x12\x12\n" +
-	"\x04path\x18\x02 \x01(\tR\x04path\"\xd1\x01\n" +
+	"\x04path\x18\x02 \x01(\tR\x04path\"\x83\x02\n" +
 	"\rServiceMounts\x12\x14\n" +
 	"\x05stack\x18\x01 \x01(\tR\x05stack\x12\x18\n" +
 	"\aservice\x18\x02 \x01(\tR\aservice\x12*\n" +
@@ -1007,7 +1096,14 @@ const file_api_skep_mounts_proto_rawDesc = "" +
 	"\x03pin\x18\x04 \x01(\v2\x10.skep.v1.NodePinR\x03pin\x12\x1d\n" +
 	"\n" +
 	"removed_id\x18\x05 \x01(\tR\tremovedId\x12!\n" +
-	"\flast_sources\x18\x06 \x03(\tR\vlastSources\"R\n" +
+	"\flast_sources\x18\x06 \x03(\tR\vlastSources\x120\n" +
+	"\n" +
+	"live_files\x18< \x03(\v2\x11.skep.v1.LiveFileR\tliveFiles\"l\n" +
+	"\bLiveFile\x12\x17\n" +
+	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x12\n" +
+	"\x04path\x18\x02 \x01(\tR\x04path\x12\x16\n" +
+	"\x06target\x18\x03 \x01(\tR\x06target\x12\x1b\n" +
+	"\tconfig_id\x18\x04 \x01(\tR\bconfigId\"R\n" +
 	"\vProjectPath\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06source\x18\x02 \x01(\tR\x06source\x12\x17\n" +
@@ -1037,7 +1133,7 @@ func file_api_skep_mounts_proto_rawDescGZIP() []byte {
 }
 
 var file_api_skep_mounts_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_api_skep_mounts_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
+var file_api_skep_mounts_proto_msgTypes = make([]protoimpl.MessageInfo, 17)
 var file_api_skep_mounts_proto_goTypes = []any{
 	(NodePath_Kind)(0),        // 0: skep.v1.NodePath.Kind
 	(NodePin_Reason)(0),       // 1: skep.v1.NodePin.Reason
@@ -1051,39 +1147,41 @@ var file_api_skep_mounts_proto_goTypes = []any{
 	(*NodeMounts)(nil),        // 9: skep.v1.NodeMounts
 	(*EditedMount)(nil),       // 10: skep.v1.EditedMount
 	(*ServiceMounts)(nil),     // 11: skep.v1.ServiceMounts
-	(*ProjectPath)(nil),       // 12: skep.v1.ProjectPath
-	(*NodePin)(nil),           // 13: skep.v1.NodePin
-	nil,                       // 14: skep.v1.NodeMounts.ImagesEntry
-	nil,                       // 15: skep.v1.NodeMounts.PathsEntry
-	nil,                       // 16: skep.v1.NodeMounts.ProspectsEntry
-	nil,                       // 17: skep.v1.NodeMounts.LinkTargetsEntry
-	(*NodeNeeds)(nil),         // 18: skep.v1.NodeNeeds
+	(*LiveFile)(nil),          // 12: skep.v1.LiveFile
+	(*ProjectPath)(nil),       // 13: skep.v1.ProjectPath
+	(*NodePin)(nil),           // 14: skep.v1.NodePin
+	nil,                       // 15: skep.v1.NodeMounts.ImagesEntry
+	nil,                       // 16: skep.v1.NodeMounts.PathsEntry
+	nil,                       // 17: skep.v1.NodeMounts.ProspectsEntry
+	nil,                       // 18: skep.v1.NodeMounts.LinkTargetsEntry
+	(*NodeNeeds)(nil),         // 19: skep.v1.NodeNeeds
 }
 var file_api_skep_mounts_proto_depIdxs = []int32{
 	3,  // 0: skep.v1.MountFacts.image:type_name -> skep.v1.ImageVolumes
 	4,  // 1: skep.v1.MountFacts.paths:type_name -> skep.v1.NodePath
 	10, // 2: skep.v1.MountFacts.edited:type_name -> skep.v1.EditedMount
-	18, // 3: skep.v1.MountFacts.needs:type_name -> skep.v1.NodeNeeds
+	19, // 3: skep.v1.MountFacts.needs:type_name -> skep.v1.NodeNeeds
 	0,  // 4: skep.v1.NodePath.kind:type_name -> skep.v1.NodePath.Kind
 	5,  // 5: skep.v1.NodePath.prospect:type_name -> skep.v1.FolderProspect
 	0,  // 6: skep.v1.FolderProspect.kind:type_name -> skep.v1.NodePath.Kind
 	8,  // 7: skep.v1.NodeInspectMounts.images:type_name -> skep.v1.ImageQuery
-	14, // 8: skep.v1.NodeMounts.images:type_name -> skep.v1.NodeMounts.ImagesEntry
-	15, // 9: skep.v1.NodeMounts.paths:type_name -> skep.v1.NodeMounts.PathsEntry
-	16, // 10: skep.v1.NodeMounts.prospects:type_name -> skep.v1.NodeMounts.ProspectsEntry
+	15, // 8: skep.v1.NodeMounts.images:type_name -> skep.v1.NodeMounts.ImagesEntry
+	16, // 9: skep.v1.NodeMounts.paths:type_name -> skep.v1.NodeMounts.PathsEntry
+	17, // 10: skep.v1.NodeMounts.prospects:type_name -> skep.v1.NodeMounts.ProspectsEntry
 	10, // 11: skep.v1.NodeMounts.edited:type_name -> skep.v1.EditedMount
-	17, // 12: skep.v1.NodeMounts.link_targets:type_name -> skep.v1.NodeMounts.LinkTargetsEntry
-	12, // 13: skep.v1.ServiceMounts.paths:type_name -> skep.v1.ProjectPath
-	13, // 14: skep.v1.ServiceMounts.pin:type_name -> skep.v1.NodePin
-	1,  // 15: skep.v1.NodePin.reason:type_name -> skep.v1.NodePin.Reason
-	3,  // 16: skep.v1.NodeMounts.ImagesEntry.value:type_name -> skep.v1.ImageVolumes
-	0,  // 17: skep.v1.NodeMounts.PathsEntry.value:type_name -> skep.v1.NodePath.Kind
-	5,  // 18: skep.v1.NodeMounts.ProspectsEntry.value:type_name -> skep.v1.FolderProspect
-	19, // [19:19] is the sub-list for method output_type
-	19, // [19:19] is the sub-list for method input_type
-	19, // [19:19] is the sub-list for extension type_name
-	19, // [19:19] is the sub-list for extension extendee
-	0,  // [0:19] is the sub-list for field type_name
+	18, // 12: skep.v1.NodeMounts.link_targets:type_name -> skep.v1.NodeMounts.LinkTargetsEntry
+	13, // 13: skep.v1.ServiceMounts.paths:type_name -> skep.v1.ProjectPath
+	14, // 14: skep.v1.ServiceMounts.pin:type_name -> skep.v1.NodePin
+	12, // 15: skep.v1.ServiceMounts.live_files:type_name -> skep.v1.LiveFile
+	1,  // 16: skep.v1.NodePin.reason:type_name -> skep.v1.NodePin.Reason
+	3,  // 17: skep.v1.NodeMounts.ImagesEntry.value:type_name -> skep.v1.ImageVolumes
+	0,  // 18: skep.v1.NodeMounts.PathsEntry.value:type_name -> skep.v1.NodePath.Kind
+	5,  // 19: skep.v1.NodeMounts.ProspectsEntry.value:type_name -> skep.v1.FolderProspect
+	20, // [20:20] is the sub-list for method output_type
+	20, // [20:20] is the sub-list for method input_type
+	20, // [20:20] is the sub-list for extension type_name
+	20, // [20:20] is the sub-list for extension extendee
+	0,  // [0:20] is the sub-list for field type_name
 }
 
 func init() { file_api_skep_mounts_proto_init() }
@@ -1098,7 +1196,7 @@ func file_api_skep_mounts_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_api_skep_mounts_proto_rawDesc), len(file_api_skep_mounts_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   16,
+			NumMessages:   17,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -24,6 +24,59 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+// For a project's service whose files ask for no restarts. Its spec has the condition on-failure in both cases.
+type StackService_Restart int32
+
+const (
+	// The spec says it all.
+	StackService_AS_IN_SPEC StackService_Restart = 0
+	// The files have restart: "no".
+	StackService_NEVER StackService_Restart = 1
+	// The files have no restart policy, and no entry in ports or expose.
+	StackService_ONLY_A_SERVER StackService_Restart = 2
+)
+
+// Enum value maps for StackService_Restart.
+var (
+	StackService_Restart_name = map[int32]string{
+		0: "AS_IN_SPEC",
+		1: "NEVER",
+		2: "ONLY_A_SERVER",
+	}
+	StackService_Restart_value = map[string]int32{
+		"AS_IN_SPEC":    0,
+		"NEVER":         1,
+		"ONLY_A_SERVER": 2,
+	}
+)
+
+func (x StackService_Restart) Enum() *StackService_Restart {
+	p := new(StackService_Restart)
+	*p = x
+	return p
+}
+
+func (x StackService_Restart) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (StackService_Restart) Descriptor() protoreflect.EnumDescriptor {
+	return file_api_skep_stack_proto_enumTypes[0].Descriptor()
+}
+
+func (StackService_Restart) Type() protoreflect.EnumType {
+	return &file_api_skep_stack_proto_enumTypes[0]
+}
+
+func (x StackService_Restart) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use StackService_Restart.Descriptor instead.
+func (StackService_Restart) EnumDescriptor() ([]byte, []int) {
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{10, 0}
+}
+
 type StackChange_Action int32
 
 const (
@@ -75,11 +128,11 @@ func (x StackChange_Action) String() string {
 }
 
 func (StackChange_Action) Descriptor() protoreflect.EnumDescriptor {
-	return file_api_skep_stack_proto_enumTypes[0].Descriptor()
+	return file_api_skep_stack_proto_enumTypes[1].Descriptor()
 }
 
 func (StackChange_Action) Type() protoreflect.EnumType {
-	return &file_api_skep_stack_proto_enumTypes[0]
+	return &file_api_skep_stack_proto_enumTypes[1]
 }
 
 func (x StackChange_Action) Number() protoreflect.EnumNumber {
@@ -1021,7 +1074,8 @@ type StackService struct {
 	// For a project: the name that Compose gives the first container of the service.
 	ContainerName string `protobuf:"bytes,150,opt,name=container_name,json=containerName,proto3" json:"container_name,omitempty"`
 	// The files set endpoint_mode. A spec cannot tell vip from the default.
-	EndpointModeSet bool `protobuf:"varint,170,opt,name=endpoint_mode_set,json=endpointModeSet,proto3" json:"endpoint_mode_set,omitempty"`
+	EndpointModeSet bool                 `protobuf:"varint,170,opt,name=endpoint_mode_set,json=endpointModeSet,proto3" json:"endpoint_mode_set,omitempty"`
+	Restart         StackService_Restart `protobuf:"varint,260,opt,name=restart,proto3,enum=skep.v1.StackService_Restart" json:"restart,omitempty"`
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -1187,6 +1241,13 @@ func (x *StackService) GetEndpointModeSet() bool {
 		return x.EndpointModeSet
 	}
 	return false
+}
+
+func (x *StackService) GetRestart() StackService_Restart {
+	if x != nil {
+		return x.Restart
+	}
+	return StackService_AS_IN_SPEC
 }
 
 // UnsetVariable is a variable that leaves a gap in one field of a service.
@@ -2446,7 +2507,7 @@ const file_api_skep_stack_proto_rawDesc = "" +
 	"\vStackRecord\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x12\x1a\n" +
-	"\brestores\x18\x03 \x01(\x04R\brestores\"\xa9\a\n" +
+	"\brestores\x18\x03 \x01(\x04R\brestores\"\x9c\b\n" +
 	"\fStackService\x123\n" +
 	"\x04spec\x18\x01 \x01(\v2\x1f.docker.swarmkit.v1.ServiceSpecR\x04spec\x12\x14\n" +
 	"\x05stage\x18\x02 \x01(\rR\x05stage\x12.\n" +
@@ -2469,7 +2530,13 @@ const file_api_skep_stack_proto_rawDesc = "" +
 	"kept_image\x18_ \x01(\v2\x12.skep.v1.KeptImageR\tkeptImage\x120\n" +
 	"\x13unpublished_targets\x18\x8c\x01 \x03(\tR\x12unpublishedTargets\x12&\n" +
 	"\x0econtainer_name\x18\x96\x01 \x01(\tR\rcontainerName\x12+\n" +
-	"\x11endpoint_mode_set\x18\xaa\x01 \x01(\bR\x0fendpointModeSet\"9\n" +
+	"\x11endpoint_mode_set\x18\xaa\x01 \x01(\bR\x0fendpointModeSet\x128\n" +
+	"\arestart\x18\x84\x02 \x01(\x0e2\x1d.skep.v1.StackService.RestartR\arestart\"7\n" +
+	"\aRestart\x12\x0e\n" +
+	"\n" +
+	"AS_IN_SPEC\x10\x00\x12\t\n" +
+	"\x05NEVER\x10\x01\x12\x11\n" +
+	"\rONLY_A_SERVER\x10\x02\"9\n" +
 	"\rUnsetVariable\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05field\x18\x02 \x01(\tR\x05field\"e\n" +
@@ -2615,109 +2682,111 @@ func file_api_skep_stack_proto_rawDescGZIP() []byte {
 	return file_api_skep_stack_proto_rawDescData
 }
 
-var file_api_skep_stack_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
+var file_api_skep_stack_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
 var file_api_skep_stack_proto_msgTypes = make([]protoimpl.MessageInfo, 26)
 var file_api_skep_stack_proto_goTypes = []any{
-	(StackChange_Action)(0),                // 0: skep.v1.StackChange.Action
-	(*ListComposeImagesRequest)(nil),       // 1: skep.v1.ListComposeImagesRequest
-	(*ListComposeImagesResponse)(nil),      // 2: skep.v1.ListComposeImagesResponse
-	(*PullImagesResponse)(nil),             // 3: skep.v1.PullImagesResponse
-	(*ImagePull)(nil),                      // 4: skep.v1.ImagePull
-	(*PreviewUpdateRequest)(nil),           // 5: skep.v1.PreviewUpdateRequest
-	(*PreviewUpdateResponse)(nil),          // 6: skep.v1.PreviewUpdateResponse
-	(*StackPart)(nil),                      // 7: skep.v1.StackPart
-	(*StackOptions)(nil),                   // 8: skep.v1.StackOptions
-	(*DeployOptions)(nil),                  // 9: skep.v1.DeployOptions
-	(*StackRecord)(nil),                    // 10: skep.v1.StackRecord
-	(*StackService)(nil),                   // 11: skep.v1.StackService
-	(*UnsetVariable)(nil),                  // 12: skep.v1.UnsetVariable
-	(*StackDependency)(nil),                // 13: skep.v1.StackDependency
-	(*StackPlan)(nil),                      // 14: skep.v1.StackPlan
-	(*StackLoss)(nil),                      // 15: skep.v1.StackLoss
-	(*ApplyStackResponse)(nil),             // 16: skep.v1.ApplyStackResponse
-	(*StackProblem)(nil),                   // 17: skep.v1.StackProblem
-	(*StackChange)(nil),                    // 18: skep.v1.StackChange
-	(*FieldChange)(nil),                    // 19: skep.v1.FieldChange
-	(*PlannedTask)(nil),                    // 20: skep.v1.PlannedTask
-	(*UnplacedTasks)(nil),                  // 21: skep.v1.UnplacedTasks
-	(*StackSummary)(nil),                   // 22: skep.v1.StackSummary
-	(*ProjectFiles)(nil),                   // 23: skep.v1.ProjectFiles
-	(*FileCopy)(nil),                       // 24: skep.v1.FileCopy
-	nil,                                    // 25: skep.v1.StackOptions.RevisionsEntry
-	nil,                                    // 26: skep.v1.ApplyStackResponse.WaitingEntry
-	(*ComposePredecessor)(nil),             // 27: skep.v1.ComposePredecessor
-	(*ComposeBuild)(nil),                   // 28: skep.v1.ComposeBuild
-	(*api.ServiceSpec)(nil),                // 29: docker.swarmkit.v1.ServiceSpec
-	(api.UpdateServiceRequest_Rollback)(0), // 30: docker.swarmkit.v1.UpdateServiceRequest.Rollback
-	(*api.NetworkSpec)(nil),                // 31: docker.swarmkit.v1.NetworkSpec
-	(*api.SecretSpec)(nil),                 // 32: docker.swarmkit.v1.SecretSpec
-	(*api.ConfigSpec)(nil),                 // 33: docker.swarmkit.v1.ConfigSpec
-	(*durationpb.Duration)(nil),            // 34: google.protobuf.Duration
-	(*timestamppb.Timestamp)(nil),          // 35: google.protobuf.Timestamp
-	(*FolderLayout)(nil),                   // 36: skep.v1.FolderLayout
-	(*MountFacts)(nil),                     // 37: skep.v1.MountFacts
-	(*ServiceMounts)(nil),                  // 38: skep.v1.ServiceMounts
-	(*KeptImage)(nil),                      // 39: skep.v1.KeptImage
-	(*ServiceMachine)(nil),                 // 40: skep.v1.ServiceMachine
-	(*api.Service)(nil),                    // 41: docker.swarmkit.v1.Service
+	(StackService_Restart)(0),              // 0: skep.v1.StackService.Restart
+	(StackChange_Action)(0),                // 1: skep.v1.StackChange.Action
+	(*ListComposeImagesRequest)(nil),       // 2: skep.v1.ListComposeImagesRequest
+	(*ListComposeImagesResponse)(nil),      // 3: skep.v1.ListComposeImagesResponse
+	(*PullImagesResponse)(nil),             // 4: skep.v1.PullImagesResponse
+	(*ImagePull)(nil),                      // 5: skep.v1.ImagePull
+	(*PreviewUpdateRequest)(nil),           // 6: skep.v1.PreviewUpdateRequest
+	(*PreviewUpdateResponse)(nil),          // 7: skep.v1.PreviewUpdateResponse
+	(*StackPart)(nil),                      // 8: skep.v1.StackPart
+	(*StackOptions)(nil),                   // 9: skep.v1.StackOptions
+	(*DeployOptions)(nil),                  // 10: skep.v1.DeployOptions
+	(*StackRecord)(nil),                    // 11: skep.v1.StackRecord
+	(*StackService)(nil),                   // 12: skep.v1.StackService
+	(*UnsetVariable)(nil),                  // 13: skep.v1.UnsetVariable
+	(*StackDependency)(nil),                // 14: skep.v1.StackDependency
+	(*StackPlan)(nil),                      // 15: skep.v1.StackPlan
+	(*StackLoss)(nil),                      // 16: skep.v1.StackLoss
+	(*ApplyStackResponse)(nil),             // 17: skep.v1.ApplyStackResponse
+	(*StackProblem)(nil),                   // 18: skep.v1.StackProblem
+	(*StackChange)(nil),                    // 19: skep.v1.StackChange
+	(*FieldChange)(nil),                    // 20: skep.v1.FieldChange
+	(*PlannedTask)(nil),                    // 21: skep.v1.PlannedTask
+	(*UnplacedTasks)(nil),                  // 22: skep.v1.UnplacedTasks
+	(*StackSummary)(nil),                   // 23: skep.v1.StackSummary
+	(*ProjectFiles)(nil),                   // 24: skep.v1.ProjectFiles
+	(*FileCopy)(nil),                       // 25: skep.v1.FileCopy
+	nil,                                    // 26: skep.v1.StackOptions.RevisionsEntry
+	nil,                                    // 27: skep.v1.ApplyStackResponse.WaitingEntry
+	(*ComposePredecessor)(nil),             // 28: skep.v1.ComposePredecessor
+	(*ComposeBuild)(nil),                   // 29: skep.v1.ComposeBuild
+	(*api.ServiceSpec)(nil),                // 30: docker.swarmkit.v1.ServiceSpec
+	(api.UpdateServiceRequest_Rollback)(0), // 31: docker.swarmkit.v1.UpdateServiceRequest.Rollback
+	(*api.NetworkSpec)(nil),                // 32: docker.swarmkit.v1.NetworkSpec
+	(*api.SecretSpec)(nil),                 // 33: docker.swarmkit.v1.SecretSpec
+	(*api.ConfigSpec)(nil),                 // 34: docker.swarmkit.v1.ConfigSpec
+	(*durationpb.Duration)(nil),            // 35: google.protobuf.Duration
+	(*timestamppb.Timestamp)(nil),          // 36: google.protobuf.Timestamp
+	(*FolderLayout)(nil),                   // 37: skep.v1.FolderLayout
+	(*MountFacts)(nil),                     // 38: skep.v1.MountFacts
+	(*ServiceMounts)(nil),                  // 39: skep.v1.ServiceMounts
+	(*KeptImage)(nil),                      // 40: skep.v1.KeptImage
+	(*ServiceMachine)(nil),                 // 41: skep.v1.ServiceMachine
+	(*api.Service)(nil),                    // 42: docker.swarmkit.v1.Service
 }
 var file_api_skep_stack_proto_depIdxs = []int32{
-	27, // 0: skep.v1.ListComposeImagesResponse.predecessors:type_name -> skep.v1.ComposePredecessor
-	28, // 1: skep.v1.ListComposeImagesResponse.builds:type_name -> skep.v1.ComposeBuild
-	4,  // 2: skep.v1.PullImagesResponse.pending:type_name -> skep.v1.ImagePull
-	4,  // 3: skep.v1.PullImagesResponse.failed:type_name -> skep.v1.ImagePull
-	29, // 4: skep.v1.PreviewUpdateRequest.spec:type_name -> docker.swarmkit.v1.ServiceSpec
-	30, // 5: skep.v1.PreviewUpdateRequest.rollback:type_name -> docker.swarmkit.v1.UpdateServiceRequest.Rollback
-	8,  // 6: skep.v1.StackPart.options:type_name -> skep.v1.StackOptions
-	31, // 7: skep.v1.StackPart.network:type_name -> docker.swarmkit.v1.NetworkSpec
-	32, // 8: skep.v1.StackPart.secret:type_name -> docker.swarmkit.v1.SecretSpec
-	33, // 9: skep.v1.StackPart.config:type_name -> docker.swarmkit.v1.ConfigSpec
-	11, // 10: skep.v1.StackPart.service:type_name -> skep.v1.StackService
-	25, // 11: skep.v1.StackOptions.revisions:type_name -> skep.v1.StackOptions.RevisionsEntry
-	10, // 12: skep.v1.StackOptions.record:type_name -> skep.v1.StackRecord
-	9,  // 13: skep.v1.StackOptions.deploy:type_name -> skep.v1.DeployOptions
-	34, // 14: skep.v1.DeployOptions.timeout:type_name -> google.protobuf.Duration
-	34, // 15: skep.v1.DeployOptions.stable:type_name -> google.protobuf.Duration
-	23, // 16: skep.v1.DeployOptions.files:type_name -> skep.v1.ProjectFiles
-	35, // 17: skep.v1.DeployOptions.waiting_since:type_name -> google.protobuf.Timestamp
-	29, // 18: skep.v1.StackService.spec:type_name -> docker.swarmkit.v1.ServiceSpec
-	13, // 19: skep.v1.StackService.depends_on:type_name -> skep.v1.StackDependency
-	36, // 20: skep.v1.StackService.folder_layouts:type_name -> skep.v1.FolderLayout
-	37, // 21: skep.v1.StackService.mount_facts:type_name -> skep.v1.MountFacts
-	12, // 22: skep.v1.StackService.unset_variables:type_name -> skep.v1.UnsetVariable
-	35, // 23: skep.v1.StackService.files_changed_at:type_name -> google.protobuf.Timestamp
-	38, // 24: skep.v1.StackService.mounts:type_name -> skep.v1.ServiceMounts
-	39, // 25: skep.v1.StackService.kept_image:type_name -> skep.v1.KeptImage
-	18, // 26: skep.v1.StackPlan.changes:type_name -> skep.v1.StackChange
-	17, // 27: skep.v1.StackPlan.problems:type_name -> skep.v1.StackProblem
-	15, // 28: skep.v1.StackPlan.losses:type_name -> skep.v1.StackLoss
-	40, // 29: skep.v1.StackPlan.machines:type_name -> skep.v1.ServiceMachine
-	18, // 30: skep.v1.ApplyStackResponse.changes:type_name -> skep.v1.StackChange
-	41, // 31: skep.v1.ApplyStackResponse.services:type_name -> docker.swarmkit.v1.Service
-	26, // 32: skep.v1.ApplyStackResponse.waiting:type_name -> skep.v1.ApplyStackResponse.WaitingEntry
-	35, // 33: skep.v1.ApplyStackResponse.waiting_since:type_name -> google.protobuf.Timestamp
-	0,  // 34: skep.v1.StackChange.action:type_name -> skep.v1.StackChange.Action
-	19, // 35: skep.v1.StackChange.fields:type_name -> skep.v1.FieldChange
-	20, // 36: skep.v1.StackChange.replaced:type_name -> skep.v1.PlannedTask
-	20, // 37: skep.v1.StackChange.stopped:type_name -> skep.v1.PlannedTask
-	21, // 38: skep.v1.StackChange.unplaced:type_name -> skep.v1.UnplacedTasks
-	24, // 39: skep.v1.ProjectFiles.copies:type_name -> skep.v1.FileCopy
-	35, // 40: skep.v1.FileCopy.modified_at:type_name -> google.protobuf.Timestamp
-	7,  // 41: skep.v1.Stacks.Plan:input_type -> skep.v1.StackPart
-	7,  // 42: skep.v1.Stacks.Apply:input_type -> skep.v1.StackPart
-	7,  // 43: skep.v1.Preparations.PullImages:input_type -> skep.v1.StackPart
-	1,  // 44: skep.v1.Preparations.ListComposeImages:input_type -> skep.v1.ListComposeImagesRequest
-	5,  // 45: skep.v1.Previews.PreviewUpdate:input_type -> skep.v1.PreviewUpdateRequest
-	14, // 46: skep.v1.Stacks.Plan:output_type -> skep.v1.StackPlan
-	16, // 47: skep.v1.Stacks.Apply:output_type -> skep.v1.ApplyStackResponse
-	3,  // 48: skep.v1.Preparations.PullImages:output_type -> skep.v1.PullImagesResponse
-	2,  // 49: skep.v1.Preparations.ListComposeImages:output_type -> skep.v1.ListComposeImagesResponse
-	6,  // 50: skep.v1.Previews.PreviewUpdate:output_type -> skep.v1.PreviewUpdateResponse
-	46, // [46:51] is the sub-list for method output_type
-	41, // [41:46] is the sub-list for method input_type
-	41, // [41:41] is the sub-list for extension type_name
-	41, // [41:41] is the sub-list for extension extendee
-	0,  // [0:41] is the sub-list for field type_name
+	28, // 0: skep.v1.ListComposeImagesResponse.predecessors:type_name -> skep.v1.ComposePredecessor
+	29, // 1: skep.v1.ListComposeImagesResponse.builds:type_name -> skep.v1.ComposeBuild
+	5,  // 2: skep.v1.PullImagesResponse.pending:type_name -> skep.v1.ImagePull
+	5,  // 3: skep.v1.PullImagesResponse.failed:type_name -> skep.v1.ImagePull
+	30, // 4: skep.v1.PreviewUpdateRequest.spec:type_name -> docker.swarmkit.v1.ServiceSpec
+	31, // 5: skep.v1.PreviewUpdateRequest.rollback:type_name -> docker.swarmkit.v1.UpdateServiceRequest.Rollback
+	9,  // 6: skep.v1.StackPart.options:type_name -> skep.v1.StackOptions
+	32, // 7: skep.v1.StackPart.network:type_name -> docker.swarmkit.v1.NetworkSpec
+	33, // 8: skep.v1.StackPart.secret:type_name -> docker.swarmkit.v1.SecretSpec
+	34, // 9: skep.v1.StackPart.config:type_name -> docker.swarmkit.v1.ConfigSpec
+	12, // 10: skep.v1.StackPart.service:type_name -> skep.v1.StackService
+	26, // 11: skep.v1.StackOptions.revisions:type_name -> skep.v1.StackOptions.RevisionsEntry
+	11, // 12: skep.v1.StackOptions.record:type_name -> skep.v1.StackRecord
+	10, // 13: skep.v1.StackOptions.deploy:type_name -> skep.v1.DeployOptions
+	35, // 14: skep.v1.DeployOptions.timeout:type_name -> google.protobuf.Duration
+	35, // 15: skep.v1.DeployOptions.stable:type_name -> google.protobuf.Duration
+	24, // 16: skep.v1.DeployOptions.files:type_name -> skep.v1.ProjectFiles
+	36, // 17: skep.v1.DeployOptions.waiting_since:type_name -> google.protobuf.Timestamp
+	30, // 18: skep.v1.StackService.spec:type_name -> docker.swarmkit.v1.ServiceSpec
+	14, // 19: skep.v1.StackService.depends_on:type_name -> skep.v1.StackDependency
+	37, // 20: skep.v1.StackService.folder_layouts:type_name -> skep.v1.FolderLayout
+	38, // 21: skep.v1.StackService.mount_facts:type_name -> skep.v1.MountFacts
+	13, // 22: skep.v1.StackService.unset_variables:type_name -> skep.v1.UnsetVariable
+	36, // 23: skep.v1.StackService.files_changed_at:type_name -> google.protobuf.Timestamp
+	39, // 24: skep.v1.StackService.mounts:type_name -> skep.v1.ServiceMounts
+	40, // 25: skep.v1.StackService.kept_image:type_name -> skep.v1.KeptImage
+	0,  // 26: skep.v1.StackService.restart:type_name -> skep.v1.StackService.Restart
+	19, // 27: skep.v1.StackPlan.changes:type_name -> skep.v1.StackChange
+	18, // 28: skep.v1.StackPlan.problems:type_name -> skep.v1.StackProblem
+	16, // 29: skep.v1.StackPlan.losses:type_name -> skep.v1.StackLoss
+	41, // 30: skep.v1.StackPlan.machines:type_name -> skep.v1.ServiceMachine
+	19, // 31: skep.v1.ApplyStackResponse.changes:type_name -> skep.v1.StackChange
+	42, // 32: skep.v1.ApplyStackResponse.services:type_name -> docker.swarmkit.v1.Service
+	27, // 33: skep.v1.ApplyStackResponse.waiting:type_name -> skep.v1.ApplyStackResponse.WaitingEntry
+	36, // 34: skep.v1.ApplyStackResponse.waiting_since:type_name -> google.protobuf.Timestamp
+	1,  // 35: skep.v1.StackChange.action:type_name -> skep.v1.StackChange.Action
+	20, // 36: skep.v1.StackChange.fields:type_name -> skep.v1.FieldChange
+	21, // 37: skep.v1.StackChange.replaced:type_name -> skep.v1.PlannedTask
+	21, // 38: skep.v1.StackChange.stopped:type_name -> skep.v1.PlannedTask
+	22, // 39: skep.v1.StackChange.unplaced:type_name -> skep.v1.UnplacedTasks
+	25, // 40: skep.v1.ProjectFiles.copies:type_name -> skep.v1.FileCopy
+	36, // 41: skep.v1.FileCopy.modified_at:type_name -> google.protobuf.Timestamp
+	8,  // 42: skep.v1.Stacks.Plan:input_type -> skep.v1.StackPart
+	8,  // 43: skep.v1.Stacks.Apply:input_type -> skep.v1.StackPart
+	8,  // 44: skep.v1.Preparations.PullImages:input_type -> skep.v1.StackPart
+	2,  // 45: skep.v1.Preparations.ListComposeImages:input_type -> skep.v1.ListComposeImagesRequest
+	6,  // 46: skep.v1.Previews.PreviewUpdate:input_type -> skep.v1.PreviewUpdateRequest
+	15, // 47: skep.v1.Stacks.Plan:output_type -> skep.v1.StackPlan
+	17, // 48: skep.v1.Stacks.Apply:output_type -> skep.v1.ApplyStackResponse
+	4,  // 49: skep.v1.Preparations.PullImages:output_type -> skep.v1.PullImagesResponse
+	3,  // 50: skep.v1.Preparations.ListComposeImages:output_type -> skep.v1.ListComposeImagesResponse
+	7,  // 51: skep.v1.Previews.PreviewUpdate:output_type -> skep.v1.PreviewUpdateResponse
+	47, // [47:52] is the sub-list for method output_type
+	42, // [42:47] is the sub-list for method input_type
+	42, // [42:42] is the sub-list for extension type_name
+	42, // [42:42] is the sub-list for extension extendee
+	0,  // [0:42] is the sub-list for field type_name
 }
 
 func init() { file_api_skep_stack_proto_init() }
@@ -2745,7 +2814,7 @@ func file_api_skep_stack_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_api_skep_stack_proto_rawDesc), len(file_api_skep_stack_proto_rawDesc)),
-			NumEnums:      1,
+			NumEnums:      2,
 			NumMessages:   26,
 			NumExtensions: 0,
 			NumServices:   3,

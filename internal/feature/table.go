@@ -173,6 +173,14 @@ func workloads() []Feature {
 		Labels: []string{state.DefaultOrderLabel},
 		Trial:  AllowedInTrial, Revert: IgnoredByDocker,
 	}, {
+		Name:   "keeping a script down after its exit",
+		Labels: []string{state.NoRestartLabel},
+		Trial:  AllowedInTrial, Revert: IgnoredByDocker,
+	}, {
+		Name:   "mounting a settings file in place of its copy",
+		Labels: []string{state.LiveFilesLabel},
+		Trial:  AllowedInTrial, Revert: IgnoredByDocker,
+	}, {
 		Name:   "doing without IPVS",
 		Labels: []string{state.SuppliedDNSRRLabel},
 		Trial:  AllowedInTrial, Revert: IgnoredByDocker,

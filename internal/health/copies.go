@@ -37,10 +37,10 @@ func (h *check) checkCopies() {
 			found = append(found, finding{
 				kind: problem.StaleCopy, about: about, minor: h.Now.Sub(since.AsTime()) < copyPatience,
 				what: fmt.Sprintf("%.200s on node %s differs from the copy that stack %s uses", w.Path, state.NodeName(m.Engine), stack),
-				why:  "no reload or restart renews the copy",
+				why:  "no reload renews the copy",
 				next: fmt.Sprintf("to apply the file, run '%s' in %.200s on that node", copies.Command(stack, files), files.Folder),
 			})
 		}
 	}
-	h.reportSome(found, "more files differ from their deployed copies", "no reload or restart renews a copy")
+	h.reportSome(found, "more files differ from their deployed copies", "no reload renews a copy")
 }

@@ -547,7 +547,7 @@ var courses = map[problem.Kind]course{
 		start: step{func(w *world) {
 			w.deployCopy(skep.Rights_ADMIN)
 			w.copyDiffersFor(time.Hour)
-		}, "/srv/shop/app.conf on node a differs from the copy that stack shop uses", "no reload or restart",
+		}, "/srv/shop/app.conf on node a differs from the copy that stack shop uses", "no reload",
 			"'swarmctl stack deploy --compose --resolve-image changed --preserve-scale -c prod.yaml shop' in /srv/shop"},
 		end: func(w *world) { w.volumes(&skep.ReportedVolume{Name: "data"}) },
 	},

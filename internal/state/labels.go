@@ -30,6 +30,7 @@ const (
 	CheckRetriesLabel  = "skep.check-retries" // the raised retries of its health check
 	HostNameLabel      = "skep.host-name"     // the host name of its container, which belongs to its replica
 	OwnNamesLabel      = "skep.own-names"     // the entries of /etc/hosts for the names of its service
+	LiveFilesLabel     = "skep.live-files"    // the files of its node that it mounts in place of their copies
 	HostAppliedLabel   = "skep.host-applied"  // present once its engine may start a task with host settings
 	NetworkOwnerLabel  = "skep.network-owner" // the task whose network it has joined
 	AttachedForLabel   = "skep.attached-for"  // on an attachment: the task whose address it has
@@ -106,6 +107,8 @@ const (
 	DefaultOrderLabel = "skep.stack.default-order"
 	// SuppliedDNSRRLabel is "true" on a project's service that has dnsrr and host ports because no node had IPVS.
 	SuppliedDNSRRLabel = "skep.stack.supplied-dnsrr"
+	// NoRestartLabel is "true" on a project's service that stays down after its own exit. See [NoRestart].
+	NoRestartLabel = "skep.stack.no-restart"
 	// StackStoppedLabel is "true" on the services that "stack stop" has stopped.
 	StackStoppedLabel = "skep.stack.stopped"
 	// SentPathsLabel lists, in JSON, the relative mounts of a project's service that were sent as configs from
@@ -174,7 +177,7 @@ func LabelsOn(object Object) []string {
 		return []string{
 			StoppedLabel, RanLabel, ReplacesLabel, OutgoingLabel, TriesLabel, CrashesLabel, OrderLabel, FirstStartLabel,
 			DisconnectedLabel, ReconnectedLabel, MoveLabel, MoveCancelledLabel, WithdrawnLabel, MissedPortsLabel,
-			OwnNamesLabel,
+			OwnNamesLabel, LiveFilesLabel,
 			RoutineExitLabel, RoutineCountLabel,
 			RetryLabel, StagedForLabel, ReattemptLabel, ListensLabel, WaitLabel, CheckRetriesLabel, HostNameLabel, RouteCheckLabel,
 			HostAppliedLabel, NetworkOwnerLabel, AttachedForLabel, EndedContainerLabel,
@@ -186,6 +189,7 @@ func LabelsOn(object Object) []string {
 			ScheduleLabel, ScheduleTimezoneLabel, ScheduleTimeoutLabel, HeldLabel, SiteCheckLabel, DefaultOrderLabel,
 			BackupLabel, BackupCommandLabel, BackupLoadLabel, BackupExcludeLabel, BackupPathsLabel, BackupPauseLabel, LoopbackLabel, SentPathsLabel,
 			ContainerNameLabel,
+			NoRestartLabel,
 			SuppliedDNSRRLabel,
 		}
 	case OnContainer:

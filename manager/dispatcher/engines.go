@@ -10,8 +10,10 @@ import (
 	"skep/api"
 	"skep/internal/state/pair"
 	"skep/internal/volumes/claims/hostname"
+	"skep/internal/volumes/copies"
 	"skep/internal/workload/ownnames"
 	"skep/internal/workload/startcheck"
+	"skep/internal/workload/support"
 	"skep/model"
 	"skep/store"
 )
@@ -124,8 +126,8 @@ func withChallenge(managers []*api.WeightedPeer, challenge *string) []*api.Weigh
 	})
 }
 
-// adaptTasks applies a node's Docker socket redirect, the host names, the own names and the settings of health checks to
-// the tasks in messages. The stored tasks are not modified.
+// adaptTasks applies a node's Docker socket redirect, the host names, the own names, the settings of health checks, the live
+// files and the needs of its engine to the tasks in messages. The stored tasks are not modified.
 func (d *Dispatcher) adaptTasks(nodeID string, messages []*api.AssignmentsMessage) {
 	snapshot := d.store.Read()
 	node, _ := snapshot.Nodes.Get(nodeID)
@@ -134,6 +136,7 @@ func (d *Dispatcher) adaptTasks(nodeID string, messages []*api.AssignmentsMessag
 		for _, change := range message.GetChanges() {
 			if item, ok := change.GetAssignment().GetItem().(*api.Assignment_Task); ok {
 				item.Task = startcheck.Apply(snapshot, ownnames.Apply(hostname.Apply(redirect.Apply(item.Task))))
+				item.Task = support.Adapt(node, copies.MountLive(item.Task))
 			}
 		}
 	}

@@ -1,6 +1,8 @@
 package orchestrator
 
 import (
+	"strings"
+
 	"skep/api"
 	"skep/internal/state"
 	"skep/internal/workload/taskhistory"
@@ -13,6 +15,8 @@ func mayRestart(svc *api.Service, t *api.Task, others []*api.Task) bool {
 	switch policy := state.RestartPolicy(svc.GetSpec()); {
 	case ranToCompletion(svc, t):
 		return false
+	case state.NoRestart(svc.GetSpec()) && programFailed(svc, t):
+		return false
 	case policy == nil:
 		return true
 	case policy.GetCondition() == api.RestartPolicy_NONE:
@@ -20,6 +24,20 @@ func mayRestart(svc *api.Service, t *api.Task, others []*api.Task) bool {
 	default:
 		return policy.GetMaxAttempts() == 0 || !endingOf(svc, t).attempt || attempts(svc, t, others) < policy.GetMaxAttempts()
 	}
+}
+
+// startError begins the error of a task whose engine could not start its container.
+const startError = "starting container failed"
+
+// programFailed reports whether the program of t has run, and has exited with an error of its own accord. Compose
+// would have left it running after a failed check.
+func programFailed(svc *api.Service, t *api.Task) bool {
+	if endingOf(svc, t).kind != endFailed || endedInOutage(t) {
+		return false
+	}
+	endedByCheck := state.Unhealthy(t) || state.WaitOf(t).EndedByLeader()
+	neverStarted := strings.HasPrefix(t.GetStatus().GetErr(), startError)
+	return !endedByCheck && !neverStarted
 }
 
 // shouldReplace reports whether t gets a replacement when it stops. An evicted job task does, unless

@@ -33,8 +33,17 @@ func Paths(declared []string) []string {
 
 // Config holds the fields that this package reads from the configuration of an image.
 type Config struct {
-	Volumes     map[string]struct{}
-	Healthcheck struct{ StartInterval time.Duration }
+	Volumes      map[string]struct{}
+	ExposedPorts map[string]struct{}
+	Healthcheck  struct {
+		Test          []string
+		StartInterval time.Duration
+	}
+}
+
+func (c Config) servesNothing() bool {
+	hasCheck := len(c.Healthcheck.Test) > 0 && c.Healthcheck.Test[0] != "NONE"
+	return len(c.ExposedPorts) == 0 && !hasCheck
 }
 
 // Volumes describes an image. It calls withFiles for the declared paths that are not mounted, if there are any.
@@ -42,6 +51,7 @@ func Volumes(config Config, mounted []string, withFiles func(paths []string) []s
 	volumes := &skep.ImageVolumes{
 		Paths:              Paths(slices.Collect(maps.Keys(config.Volumes))),
 		LacksStartInterval: config.Healthcheck.StartInterval == 0,
+		ServesNothing:      config.servesNothing(),
 	}
 	unmounted := slices.DeleteFunc(slices.Clone(volumes.Paths), func(p string) bool { return slices.Contains(mounted, p) })
 	if len(unmounted) > 0 {

@@ -160,7 +160,7 @@ func (h *Handler) updateService(w http.ResponseWriter, r *http.Request) error {
 }
 
 func (h *Handler) serviceWarnings(ctx context.Context, spec *api.ServiceSpec) []string {
-	return append(model.ServiceWarnings(spec), support.SwapWarnings(ctx, h.control, spec.GetTask())...)
+	return append(model.ServiceWarnings(spec), support.Warnings(ctx, h.control, spec.GetTask())...)
 }
 
 func (h *Handler) removeService(_ http.ResponseWriter, r *http.Request) error {

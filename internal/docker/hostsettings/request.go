@@ -10,6 +10,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/docker/taskfiles"
 	"skep/internal/state"
+	"skep/internal/volumes/copies"
 	"skep/model"
 	"skep/model/template"
 	"skep/store"
@@ -46,7 +47,7 @@ func exchangeOf(s *store.Snapshot, t *api.Task) (*skep.ContainerExchange, error)
 	}
 	node, _ := s.Nodes.Get(t.GetNodeId())
 	data := template.New(t, template.NodeOf(node.GetId(), node.GetDescription()))
-	expanded, err := data.Container(t.GetSpec().GetContainer())
+	expanded, err := data.Container(copies.MountLive(t).GetSpec().GetContainer())
 	if err != nil {
 		return nil, err
 	}

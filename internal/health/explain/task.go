@@ -107,6 +107,7 @@ func (x *Explainer) Task(t *api.Task) *skep.TaskExplanation {
 	default:
 		explainStart(t, e, name)
 	}
+	explainMissingPath(s, t, e)
 	explainContainer(s, t, e, name)
 	return e
 }
@@ -130,6 +131,8 @@ func explainEnd(now time.Time, s *store.Snapshot, t *api.Task, e *skep.TaskExpla
 		e.Next = fmt.Sprintf("retry with 'swarmctl service restart %s'", name)
 		if model.Job(svc.GetSpec()) {
 			e.Next = fmt.Sprintf("retry with 'swarmctl job run %s'", name)
+		} else if state.NoRestart(svc.GetSpec()) {
+			e.Next += "; to have it restarted after every failure, give it 'restart: on-failure'"
 		}
 	case !restartsAlways && slices.Contains(exitedServers(s, svc), t):
 		e.Cause = skep.TaskExplanation_GIVEN_UP

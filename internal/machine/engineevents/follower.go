@@ -16,6 +16,7 @@ import (
 	"skep/internal/machine/keepertags"
 	"skep/internal/machine/localdisk"
 	"skep/internal/machine/localengine"
+	"skep/internal/machine/olderagent"
 	"skep/internal/machine/taskcontainer"
 	"skep/internal/state"
 	"skep/internal/sys/backoff"
@@ -34,8 +35,8 @@ type Follower struct {
 }
 
 // Run follows the engine's events until ctx is done. It records the images of tasks, which neither the engine nor the
-// managers remember once a task is deleted, and the kills for memory. It also ends the reuse of a listing, and
-// maintains the keeper tags.
+// managers remember once a task is deleted, and the kills for memory. It also ends the reuse of a listing,
+// maintains the keeper tags, and completes the work of an older agent.
 func (f *Follower) Run(ctx context.Context) {
 	var tagging sync.WaitGroup
 	defer tagging.Wait()
@@ -63,6 +64,7 @@ func (f *Follower) followEvents(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	f.logFailure(ctx, olderagent.CatchUp(ctx, f.Engine))
 	f.Tags.Outdate()
 	f.Listings.Follow(true)
 	defer f.Listings.Follow(false)
@@ -78,9 +80,16 @@ func (f *Follower) followEvents(ctx context.Context) error {
 				f.Tags.Outdate()
 			}
 			if isNew := event.TimeNano >= began.UnixNano(); isNew {
+				f.logFailure(ctx, olderagent.Follow(ctx, f.Engine, event))
 				f.Disk.RecordImage(ctx, event, containerdStore)
 				f.Images.RecordStart(ctx, event, containerdStore)
 			}
 		}
+	}
+}
+
+func (f *Follower) logFailure(ctx context.Context, err error) {
+	if err != nil && ctx.Err() == nil {
+		f.Log.WarnContext(ctx, "failed to complete the work of the engine's agent", slog.Any("error", err))
 	}
 }

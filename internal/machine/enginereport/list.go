@@ -8,11 +8,13 @@ import (
 	"time"
 
 	"github.com/moby/moby/api/types/container"
+	"github.com/moby/moby/api/types/volume"
 	"github.com/moby/moby/client"
 
 	"skep/api/skep"
 	"skep/internal/machine/enginelisting"
 	"skep/internal/machine/localengine"
+	"skep/internal/workload/support"
 	"skep/model"
 )
 
@@ -35,6 +37,7 @@ func (r *Reporter) listFor(ctx context.Context, request *skep.NodeTakeInventory)
 	if err != nil {
 		return nil, fmt.Errorf("its engine failed to list the volumes: %w", err)
 	}
+	volumes.Items = slices.DeleteFunc(volumes.Items, func(v volume.Volume) bool { return strings.HasPrefix(v.Name, support.TmpfsVolumePrefix) })
 	pausedBefore := r.PausedByBackup() // a pause can begin or end while the engine answers
 	running, err := r.Engine.Containers(ctx)
 	if err != nil {

@@ -23,19 +23,23 @@ type MountPoints map[string]string
 type Keeper struct {
 	// EditMountPoints calls edit with the stored record, which is not nil, and saves it if edit returns true.
 	EditMountPoints func(edit func(MountPoints) bool) error
-	Log             *slog.Logger
+	// EditTemporary does the same with the temporary folders that deploys have created, oldest first.
+	EditTemporary func(edit func(*[]string) bool) error
+	Log           *slog.Logger
 
 	resolver pathResolver
 }
 
-// CheckFolders returns the folders whose disk is not mounted, and records the mount points of the others.
+// CheckFolders returns the folders whose disk is not mounted, and records the mount points of the others. It also
+// restores the temporary folders, and returns the missing files.
 func (k *Keeper) CheckFolders(ctx context.Context, request *skep.NodeCheckFolders) (*skep.NodeFolders, error) {
+	k.restoreTemporary(ctx, request.GetTemporaryFolders())
 	resolved := k.Resolve(ctx, request.GetFolders())
 	table, err := mounttable.Read()
 	if err != nil {
 		return nil, fmt.Errorf("its swarmd failed to read the table of mounts: %w", err)
 	}
-	reply := &skep.NodeFolders{}
+	reply := &skep.NodeFolders{MissingFiles: missingFiles(ctx, request.GetFiles())}
 	err = k.EditMountPoints(func(points MountPoints) bool {
 		before := maps.Clone(points)
 		for _, folder := range request.GetFolders() {
@@ -60,6 +64,16 @@ func (k *Keeper) CheckFolders(ctx context.Context, request *skep.NodeCheckFolder
 	// A full disk prevents new records, but the answer from the stored ones is still true.
 	k.Log.WarnContext(ctx, "failed to record the mount points of folders", slog.Any("error", err))
 	return reply, nil
+}
+
+// missingFiles returns the paths that are known to be missing, or to be a folder.
+func missingFiles(ctx context.Context, paths []string) (missing []string) {
+	for path, kind := range PathKinds(ctx, paths) {
+		if kind == skep.NodePath_MISSING || kind == skep.NodePath_LOCAL_FOLDER {
+			missing = append(missing, path)
+		}
+	}
+	return missing
 }
 
 // record notes the mount point of a folder that leads to the path resolved, which is empty if it cannot be reached.

@@ -19,6 +19,9 @@ import (
 
 // This file creates the missing folders of bind mounts, unless the machine suggests a typo or a disk that is not mounted.
 
+// folderMode is the mode that Docker gives the folders that it creates.
+const folderMode = 0o755
+
 // disks is what a machine has mounted now, and where it has had its folders.
 type disks struct {
 	table    mounttable.Table
@@ -72,8 +75,7 @@ func (k *Keeper) Prospects(ctx context.Context, kinds map[string]skep.NodePath_K
 	}
 }
 
-// CreateFolders creates the missing ones of some folders, with the mode that Docker gives them. It creates none if
-// any has an obstacle.
+// CreateFolders creates the missing ones of some folders. It creates none if any has an obstacle.
 func (k *Keeper) CreateFolders(ctx context.Context, request *skep.NodeCreateFolders) error {
 	machine, err := k.readDisks()
 	if err != nil {
@@ -93,7 +95,13 @@ func (k *Keeper) CreateFolders(ctx context.Context, request *skep.NodeCreateFold
 		return err
 	}
 	for _, path := range missing {
-		if err := os.MkdirAll(filepath.Clean(path), 0o755); err != nil {
+		path = filepath.Clean(path)
+		if machine.isTemporary(path) {
+			if err := k.recordTemporary(path); err != nil {
+				return fmt.Errorf("its swarmd failed to save its state: %w", err)
+			}
+		}
+		if err := os.MkdirAll(path, folderMode); err != nil {
 			return model.Errorf(model.Precondition, "%w", err)
 		}
 	}
@@ -122,7 +130,7 @@ func (m disks) prospect(path string) *skep.FolderProspect {
 		}
 	}
 	holder := m.table.HolderOf(realParent)
-	mayBeEmpty := holder.Point == realParent || parent == "/opt" || parent == "/srv"
+	mayBeEmpty := holder.Point == realParent || slices.Contains([]string{"/opt", "/srv", "/tmp"}, parent)
 	switch empty, err := IsEmptyFolder(realParent); {
 	case holder.Kind == mounttable.Automount:
 		return refuse("the disk at %s is not mounted", holder.Point)

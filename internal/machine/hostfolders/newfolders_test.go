@@ -70,7 +70,7 @@ func TestOneObstacleCreatesNoFolder(t *testing.T) {
 	if err := os.Mkdir(filepath.Join(dir, "empty"), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	keeper := &Keeper{Log: slog.New(slog.DiscardHandler), EditMountPoints: func(edit func(MountPoints) bool) error { edit(MountPoints{}); return nil }}
+	keeper := keeperInMemory()
 	good := filepath.Join(dir, "shop/db")
 	if err := keeper.CreateFolders(t.Context(), &skep.NodeCreateFolders{Paths: []string{good, filepath.Join(dir, "empty/db")}}); err == nil {
 		t.Error("a folder was created in an empty one")
@@ -85,5 +85,35 @@ func TestOneObstacleCreatesNoFolder(t *testing.T) {
 	}
 	if info, err := os.Stat(good + "/inner"); err != nil || !info.IsDir() {
 		t.Errorf("got %v and %v", info, err)
+	}
+}
+
+func keeperInMemory() *Keeper {
+	var created []string
+	return &Keeper{
+		Log:             slog.New(slog.DiscardHandler),
+		EditMountPoints: func(edit func(MountPoints) bool) error { edit(MountPoints{}); return nil },
+		EditTemporary:   func(edit func(*[]string) bool) error { edit(&created); return nil },
+	}
+}
+
+func TestWhichFoldersAreTemporary(t *testing.T) {
+	t.Parallel()
+	machine := disks{table: mounttable.Table{{Point: "/", Kind: "ext4"}, {Point: "/run", Kind: "tmpfs"}}}
+	for folder, want := range map[string]bool{
+		"/tmp/skep0/db": true, "/run/skep0": true,
+		"/tmp": false, "/srv/skep0": false, "/run/media/me/disk": false, "/run/user/1000/pulse": false, "/run/skep0.sock": false,
+	} {
+		if got := machine.isTemporary(folder); got != want {
+			t.Errorf("%s: got %v", folder, got)
+		}
+	}
+	dir, err := filepath.EvalSymlinks(t.TempDir())
+	if err != nil {
+		t.Fatal(err)
+	}
+	machine.table = append(machine.table, mounttable.Table{{Point: dir, Kind: "ext4"}}...)
+	if machine.isTemporary(dir + "/db") {
+		t.Error("a folder on a disk of its own counts as temporary")
 	}
 }

@@ -34,6 +34,7 @@ type imagePath struct{ id, path string }
 func (i *Inspector) InspectMounts(ctx context.Context, request *skep.NodeInspectMounts) *skep.NodeMounts {
 	reply := &skep.NodeMounts{Images: map[string]*skep.ImageVolumes{}, Paths: hostfolders.PathKinds(ctx, request.GetPaths())}
 	engine := i.Engine.Docker(ctx)
+	i.Folders.AssumeRestored(reply.Paths)
 	reply.Prospects = i.Folders.Prospects(ctx, reply.Paths)
 	reply.Edited = i.editedMounts(ctx, reply.Paths)
 	reply.LinkTargets = i.Folders.LinkTargets(ctx, reply.Paths)
@@ -51,8 +52,9 @@ func (i *Inspector) InspectMounts(ctx context.Context, request *skep.NodeInspect
 			reply.Images[query.Service] = &skep.ImageVolumes{WithFiles: i.pathsWithFiles(ctx, engine, image.ID, query.Folders)}
 			continue
 		}
-		config := declared.Config{Volumes: image.Config.Volumes}
+		config := declared.Config{Volumes: image.Config.Volumes, ExposedPorts: image.Config.ExposedPorts}
 		if check := image.Config.Healthcheck; check != nil {
+			config.Healthcheck.Test = check.Test
 			config.Healthcheck.StartInterval = check.StartInterval
 		}
 		reply.Images[query.Service] = declared.Volumes(config, query.Mounted, func(paths []string) []string {

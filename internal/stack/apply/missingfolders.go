@@ -71,7 +71,8 @@ func (r *Request) missingMounts(s *store.Snapshot, service *skep.StackService) (
 	}
 	eligible := object.EligibleNodes(s, service.Spec.Task)
 	for _, m := range object.MountsOf(service.Spec.Task) {
-		if claims.KindOf(nil, m) != claims.Folder || r.WaitsForPath(s, service, m.Source) {
+		isFolder := claims.KindOf(nil, m) == claims.Folder || object.MayCreateTemporary(service, m)
+		if !isFolder || r.WaitsForPath(s, service, m.Source) {
 			continue
 		}
 		if object.MissingOnAll(service.MountFacts, eligible, m.Source) || r.isMissingOnItsMachine(s, service, m) {

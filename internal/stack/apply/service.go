@@ -20,7 +20,6 @@ import (
 	"skep/internal/stack/object"
 	"skep/internal/stack/specdiff"
 	"skep/internal/state"
-	"skep/internal/volumes/mounts"
 	"skep/internal/workload/completion"
 	"skep/model"
 	"skep/store"
@@ -62,6 +61,9 @@ func (d *Deployment) Service(ctx context.Context, want *api.ServiceSpec) (*api.S
 		if err := d.reviewHostSettings(ctx, s, old, spec, change); err != nil {
 			return nil, err
 		}
+		if err := d.reviewEngines(s, old, spec, change); err != nil {
+			return nil, err
+		}
 		object.AddStanding(change, notes...)
 		if served.GetTask().GetContainer().GetLabels()[state.LoopbackPortsLabel] != "" {
 			change.Neutral = append(change.Neutral, notes...)
@@ -80,7 +82,7 @@ func (d *Deployment) Service(ctx context.Context, want *api.ServiceSpec) (*api.S
 }
 
 func (d *Deployment) write(ctx context.Context, old *api.Service, spec *api.ServiceSpec, change *skep.StackChange) (*api.Service, error) {
-	if record := mounts.Deployed(d.store.Read(), spec, d.byName[change.Name].GetMounts()); record != nil {
+	if record := d.mountsRecord(ctx, old, spec); record != nil {
 		put := func(tx *store.Tx) error { return collection.ServiceMounts().Put(tx, record) }
 		if change.Action != skep.StackChange_NONE {
 			ctx = store.WithReview(ctx, func(_ *store.Store, tx *store.Tx, _ []store.Change) error { return put(tx) })
@@ -120,6 +122,7 @@ func (d *Deployment) decide(s *store.Snapshot, old *api.Service, want *api.Servi
 	d.keepFolderModes(s, old, spec)
 	d.keepImageVolumes(s, old, spec)
 	d.supplyStartPeriod(s, old, spec)
+	d.supplyNoRestart(s, old, spec)
 	if !d.Options.Rollback {
 		site.SplitHosts(old.GetSpec(), spec)
 		site.AddRetry(s, spec)

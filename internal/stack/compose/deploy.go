@@ -96,8 +96,11 @@ func (s serviceBuilder) restartPolicy() *swarm.RestartPolicy {
 
 // restartCondition also accepts the policies of a container, as docker compose does.
 func restartCondition(name string) swarm.RestartPolicyCondition {
-	if name == "always" || name == "unless-stopped" {
+	switch name {
+	case "always", "unless-stopped":
 		return swarm.RestartPolicyConditionAny
+	case "no":
+		return swarm.RestartPolicyConditionNone
 	}
 	return swarm.RestartPolicyCondition(name)
 }

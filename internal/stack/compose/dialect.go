@@ -41,6 +41,8 @@ type serviceExtras struct {
 	container  containerExtras
 	pin        *skep.NodePin
 	paths      []*skep.ProjectPath
+	liveFiles  []*skep.LiveFile
+	restart    skep.StackService_Restart
 	localPaths []LocalPath
 	creatable  []string
 	build      *Build

@@ -11,8 +11,8 @@ func TestFrequentRemarksAreNotes(t *testing.T) {
 	t.Parallel()
 	const file = `services: {web: {image: a, container_name: site, restart: "no", volumes: ["/srv:/srv:z"]}}`
 	stack := loadShop(t, t.TempDir(), file, true, Swarm{})
-	if len(stack.Warnings) != 3 {
-		t.Fatalf("got the remarks %q, want three", stack.Warnings)
+	if len(stack.Warnings) != 2 {
+		t.Fatalf("got the remarks %q, want two", stack.Warnings)
 	}
 	for _, w := range stack.Warnings {
 		if !w.Neutral {

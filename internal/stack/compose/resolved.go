@@ -11,6 +11,7 @@ import (
 	"github.com/docker/cli/cli/compose/types"
 	"go.yaml.in/yaml/v3"
 
+	"skep/api/skep"
 	"skep/internal/state"
 )
 
@@ -92,6 +93,11 @@ func (b *builder) resolved() (mapping, error) {
 			continue
 		}
 		extras := b.extras[config.Name]
+		if extras.restart == skep.StackService_NEVER {
+			config.Restart = "no"
+		} else if extras.restart == skep.StackService_ONLY_A_SERVER {
+			config.Restart = "" // it depends on the image
+		}
 		x := extras.container
 		s := resolvedService{
 			ServiceConfig: config, Groups: x.groups, DNSOptions: x.dnsOptions, OOMScore: x.oomScore,

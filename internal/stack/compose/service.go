@@ -63,6 +63,7 @@ func (b *builder) addService(config types.ServiceConfig) {
 		UpdateOrderUnset: s.Deploy.UpdateConfig != nil && s.Deploy.UpdateConfig.Order == "",
 		EmptyFolders:     s.extras.emptyFolders, FolderLayouts: s.extras.folderLayouts,
 		EndpointModeSet:      s.Deploy.EndpointMode != "",
+		Restart:              s.extras.restart,
 		UnpublishedTargets:   s.unpublishedTargets(),
 		ContainerName:        s.extras.containerName,
 		HostSettingsComplete: b.options.Compose && !s.extras.droppedHostSettings,

@@ -130,6 +130,8 @@ type Service struct {
 	UpdateOrderUnset bool
 	// EndpointModeSet is that of a skep.StackService.
 	EndpointModeSet bool
+	// Restart is that of a skep.StackService.
+	Restart skep.StackService_Restart
 	// HostSettingsComplete is that of a skep.StackService.
 	HostSettingsComplete bool
 	// Unset lists the variables that leave a gap in Spec.

@@ -12,6 +12,7 @@ import (
 	"github.com/compose-spec/compose-go/v2/paths"
 	spec "github.com/compose-spec/compose-go/v2/types"
 
+	"skep/api/skep"
 	"skep/internal/state"
 	"skep/internal/text/userfile"
 )
@@ -262,10 +263,11 @@ func (s serviceTranslator) translateRestart() {
 		s.Restart, s.Deploy.RestartPolicy = "", &spec.RestartPolicy{Condition: "none"}
 	case unset:
 		if s.Restart == spec.RestartPolicyNo {
-			s.informf(s.key+".restart", "a container that fails is started again, although this says no; "+
-				"to prevent that, replace it with deploy: {restart_policy: {condition: none}}")
+			s.extras.restart = skep.StackService_NEVER
+		} else if len(s.containerPorts()) == 0 {
+			s.extras.restart = skep.StackService_ONLY_A_SERVER
 		}
-		s.Restart = spec.RestartPolicyOnFailure // a service that is never restarted would not survive a drain
+		s.Restart = spec.RestartPolicyOnFailure // with the condition none, it would not survive a reboot or a drain
 	}
 }
 

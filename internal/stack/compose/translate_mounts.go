@@ -17,6 +17,7 @@ import (
 	spec "github.com/compose-spec/compose-go/v2/types"
 
 	"skep/api"
+	"skep/api/skep"
 	"skep/internal/state"
 	"skep/internal/text/userfile"
 	"skep/internal/volumes/claims"
@@ -44,9 +45,8 @@ func (s serviceTranslator) translateMounts() {
 		}
 		switch m := s.relativeMountOf(v); {
 		case m != nil && m.becomesConfig(v):
-			s.informf(s.key+".volumes", "a file that is mounted with :ro is a copy, which a deploy renews, but no reload or restart; "+
-				"a folder that is mounted from a node stays live")
 			s.addFileConfig(s.localPath(v.Source), v.Target)
+			s.offerLiveFile(m, v.Target, bind.SELinux)
 			continue
 		case m != nil && !m.isBind():
 			kept = append(kept, s.mountSent(m, v)...)
@@ -89,6 +89,18 @@ func (s serviceTranslator) translateMounts() {
 	s.translateExclusions()
 	for i, secret := range s.Secrets { // as in a stack file, so that a change of mode replaces no task for it
 		s.Secrets[i].Target = strings.TrimPrefix(secret.Target, "/run/secrets/")
+	}
+}
+
+// offerLiveFile lets the tasks on this machine mount m itself in place of its config. The leader decides whether they do.
+func (s serviceTranslator) offerLiveFile(m *relativeMount, target, selinux string) {
+	isTemplate := strings.Contains(m.path+target, "{{") // an engine would expand it
+	if s.swarm.Remote || m.Requested || isTemplate {
+		return
+	}
+	s.extras.liveFiles = append(s.extras.liveFiles, &skep.LiveFile{NodeId: s.swarm.Node, Path: m.path, Target: target})
+	if selinux != "" {
+		s.unlabelled = append(s.unlabelled, unlabelledMount{key: s.key + ".volumes", source: m.path, option: selinux})
 	}
 }
 

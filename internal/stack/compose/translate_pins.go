@@ -155,7 +155,7 @@ func (s serviceBuilder) addPin(task *api.TaskSpec) *skep.ServiceMounts {
 	if !s.options.Compose {
 		return nil
 	}
-	record := &skep.ServiceMounts{Paths: s.extras.paths, Pin: s.extras.pin}
+	record := &skep.ServiceMounts{Paths: s.extras.paths, Pin: s.extras.pin, LiveFiles: s.extras.liveFiles}
 	declared, needed := pin.Node(task), s.extras.pin.GetNodeId()
 	if declared != "" {
 		record.Pin = &skep.NodePin{NodeId: declared, Reason: skep.NodePin_USER}

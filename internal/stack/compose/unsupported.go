@@ -82,8 +82,7 @@ func (s *Stack) CheckEngines(nodes []*api.Node) ([]Warning, error) {
 	var found []Warning
 	for _, service := range s.Services {
 		task := service.Spec.GetTask()
-		p := task.GetContainer().GetPrivileges()
-		if !p.GetNoNewPrivileges() && p.GetSeccomp() == nil && p.GetApparmor() == nil {
+		if !support.HasSecurityOptions(task.GetContainer()) {
 			continue
 		}
 		if hosts := support.Lacking(support.SecurityOptions, nodes, task); len(hosts) > 0 {

@@ -110,7 +110,8 @@ func boundPaths(service *skep.StackService) []string {
 	var paths []string
 	for _, m := range object.MountsOf(service.GetSpec().GetTask()) {
 		source := m.GetSource()
-		if !claims.KindOf(nil, m).IsHostPath() || !path.IsAbs(source) || strings.Contains(source, "{{") {
+		isNeeded := claims.KindOf(nil, m).IsHostPath() || object.MayCreateTemporary(service, m)
+		if !isNeeded || !path.IsAbs(source) || strings.Contains(source, "{{") {
 			continue
 		}
 		if !m.GetBindOptions().GetCreatemountpoint() && !slices.Contains(service.CreatedFolders, source) {
@@ -207,6 +208,7 @@ func factsFrom(answers []answer, service *skep.StackService) *skep.MountFacts {
 		if facts.Image == nil && image != nil && sameImage {
 			facts.Image = &skep.ImageVolumes{Paths: declared.Paths(image.Paths), WithFiles: declared.Paths(image.WithFiles)}
 			facts.Image.LacksStartInterval = image.LacksStartInterval
+			facts.Image.ServesNothing = image.ServesNothing
 		}
 		for _, edited := range a.GetEdited() {
 			if slices.Contains(paths, edited.Path) {

@@ -1,12 +1,14 @@
 package object
 
 import (
+	"path"
 	"slices"
 	"strings"
 
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/state/pair"
+	"skep/internal/volumes/claims"
 	"skep/model"
 	"skep/store"
 )
@@ -54,4 +56,9 @@ func ProspectOf(facts *skep.MountFacts, nodeID, source string) *skep.FolderProsp
 func MissingOnAll(facts *skep.MountFacts, nodes []*api.Node, source string) bool {
 	mayHave := func(n *api.Node) bool { return PathKind(facts, n.GetId(), source) != skep.NodePath_MISSING }
 	return len(nodes) > 0 && !slices.ContainsFunc(nodes, mayHave)
+}
+
+// MayCreateTemporary reports whether m binds a folder below /tmp or /run that the files of a project let a deploy create.
+func MayCreateTemporary(service *skep.StackService, m *api.Mount) bool {
+	return claims.IsTemporaryFolder(m.GetSource()) && slices.Contains(service.GetCreatablePaths(), path.Clean(m.GetSource()))
 }

@@ -40,6 +40,7 @@ func withoutBoilerplate(f Fields) Fields {
 	delete(f, "deploy.labels."+state.LoopbackLabel)
 	delete(f, "deploy.labels."+state.DefaultOrderLabel)
 	delete(f, "deploy.labels."+state.SuppliedDNSRRLabel)
+	delete(f, "deploy.labels."+state.NoRestartLabel)
 	defaults := Fields{"deploy.mode": "replicated", "deploy.endpoint_mode": "vip", "deploy.restart_policy.max_attempts": "0", "isolation": "default"}
 	maps.DeleteFunc(f, func(path, text string) bool { return defaults[path] == text })
 	return f

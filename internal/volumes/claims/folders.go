@@ -39,6 +39,19 @@ func FoldersOf(s *store.Snapshot, n *api.Node, t *api.Task) []string {
 	return slices.DeleteFunc(folders, func(folder string) bool { return withinAny(folder, propagating...) })
 }
 
+// TemporaryFoldersOf returns the paths of a project's task that its node may have to create again before it starts.
+func TemporaryFoldersOf(t *api.Task) (folders []string) {
+	if !state.FromCompose(&api.ServiceSpec{Annotations: t.GetServiceAnnotations()}) {
+		return nil
+	}
+	for _, m := range t.GetSpec().GetContainer().GetMounts() {
+		if m.GetType() == api.Mount_BIND && IsTemporaryFolder(m.GetSource()) {
+			folders = append(folders, path.Clean(m.GetSource()))
+		}
+	}
+	return folders
+}
+
 // FoldersOn returns the folders of all tasks on n, sorted. Those that have ended count, because a stopped service or a
 // job has no others.
 func FoldersOn(s *store.Snapshot, n *api.Node) []string {

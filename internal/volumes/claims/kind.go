@@ -3,6 +3,7 @@ package claims
 import (
 	"path"
 	"slices"
+	"strings"
 
 	"skep/api"
 	"skep/internal/state"
@@ -58,6 +59,17 @@ func Bind(source string) *api.Mount { return &api.Mount{Type: api.Mount_BIND, So
 // Temporary reports whether a path is one in which no program expects its files to last.
 func Temporary(dir string) bool {
 	return isVolatile(dir) || slices.Contains([]string{"/tmp", "/var/tmp"}, path.Clean(dir))
+}
+
+// IsTemporaryFolder reports whether the source of a bind mount may be a folder that a reboot deletes, and that is then
+// as good as a new one. The paths of removable disks and of login sessions belong to other programs.
+func IsTemporaryFolder(source string) bool {
+	source = path.Clean(source)
+	if below, isLink := strings.CutPrefix(source, "/var/run/"); isLink {
+		source = "/run/" + below
+	}
+	belongsToOthers := withinAny(source, "/run/media", "/run/user", "/tmp/.X11-unix") || path.Ext(source) == ".sock"
+	return withinAny(path.Dir(source), "/tmp", "/run") && !belongsToOthers
 }
 
 func isVolatile(file string) bool {

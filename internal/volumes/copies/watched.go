@@ -42,7 +42,7 @@ func WatchedOn(s *store.Snapshot, nodeID string) (watched []Watched) {
 		if files.GetNodeId() != nodeID || !byAdmin {
 			continue
 		}
-		for _, id := range UsedBy(svc) {
+		for _, id := range CopiedInto(svc, slices.Collect(s.TasksOf(svc.Id))) {
 			if c, sum := fileOf(s, files, id); c != nil {
 				watched = append(watched, Watched{ID: id, Path: Path(files.Folder, c), Origin: origin, sum: sum})
 			}

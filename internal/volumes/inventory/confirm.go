@@ -69,7 +69,7 @@ func (s *Server) machinesWithoutDisk(ctx context.Context, r *skep.ConfirmClaimsR
 			continue
 		}
 		calls.Go(func() {
-			if unmounted, _ := checkFolders(ctx, s.Ask, m, request); len(unmounted) > 0 {
+			if reply, _ := checkFolders(ctx, s.Ask, m, request); len(reply.GetUnmounted()) > 0 {
 				mu.Lock()
 				defer mu.Unlock()
 				found = append(found, m)
@@ -93,12 +93,12 @@ func (s *Server) acceptFolder(ctx context.Context, m pair.Machine, r *skep.Confi
 	if err != nil && model.KindOf(err) != model.NotFound {
 		return nil, err
 	}
-	accepted, err := checkFolders(ctx, s.Ask, m, &skep.NodeCheckFolders{Folders: []string{path.Clean(r.GetVolume())}, Accept: true})
+	reply, err := checkFolders(ctx, s.Ask, m, &skep.NodeCheckFolders{Folders: []string{path.Clean(r.GetVolume())}, Accept: true})
 	if err != nil {
 		return nil, model.Errorf(model.Unavailable, "node %s has not accepted folder %.200q; try again: %.500s", node, r.GetVolume(), err)
 	}
 	response := &skep.ConfirmClaimsResponse{Confirmed: confirmed}
-	if len(accepted) > 0 { // otherwise its disk has been mounted meanwhile
+	if accepted := reply.GetUnmounted(); len(accepted) > 0 { // otherwise its disk has been mounted meanwhile
 		response.Accepted, response.AcceptedOn = accepted[0], node
 	}
 	return response, nil

@@ -13,13 +13,14 @@ import (
 	"skep/internal/state"
 	"skep/internal/state/pair"
 	"skep/internal/volumes/claims"
+	"skep/internal/volumes/copies"
 	"skep/model"
 	"skep/store"
 	"skep/store/collection"
 	"skep/store/swarmds"
 )
 
-// FolderGate decides when the tasks with folders may start on one engine. It lasts for one stream of assignments, because
+// FolderGate decides when the tasks with folders or live files may start on one engine. It lasts for one stream of assignments, because
 // a task can be assigned before a reboot and start after it. Only one goroutine may call its methods.
 type FolderGate struct {
 	store  *store.Store
@@ -59,7 +60,15 @@ func (g *FolderGate) Holds(s *store.Snapshot, t *api.Task) bool {
 		return false
 	}
 	m := g.machine(s)
-	return m.Paired() && len(claims.FoldersOf(s, m.Engine, t)) > 0
+	return m.Paired() && len(claims.FoldersOf(s, m.Engine, t))+len(claims.TemporaryFoldersOf(t))+len(undecidedFiles(s, t)) > 0
+}
+
+// undecidedFiles returns the live files that t may still get, because its container has yet to be created.
+func undecidedFiles(s *store.Snapshot, t *api.Task) []*skep.LiveFile {
+	if t.GetStatus().GetState() != api.TaskState_ASSIGNED || len(state.LiveFiles(t)) > 0 {
+		return nil
+	}
+	return copies.OfferedTo(s, t)
 }
 
 func (g *FolderGate) machine(s *store.Snapshot) pair.Machine {
@@ -109,12 +118,7 @@ func (g *FolderGate) Wait() { g.running.Wait() }
 func (g *FolderGate) check(ctx context.Context, tasks []*api.Task) (result FolderResult) {
 	s, began := g.store.Read(), time.Now()
 	m := g.machine(s)
-	var folders []string
-	for _, t := range tasks {
-		folders = append(folders, claims.FoldersOf(s, m.Engine, t)...)
-	}
-	slices.Sort(folders)
-	unmounted, err := checkFolders(ctx, g.ask, m, &skep.NodeCheckFolders{Folders: slices.Compact(folders)})
+	found, err := checkFolders(ctx, g.ask, m, requestFor(s, m.Engine, tasks))
 	if err != nil {
 		if ctx.Err() != nil || g.worthRetrying(m, began, err) {
 			return FolderResult{someWait: true}
@@ -123,18 +127,66 @@ func (g *FolderGate) check(ctx context.Context, tasks []*api.Task) (result Folde
 			slog.String("node.id", g.nodeID), slog.Any("error", err))
 	}
 	g.silentSince = time.Time{}
+	unmounted := found.GetUnmounted()
 	for _, t := range tasks {
 		own := claims.FoldersOf(s, m.Engine, t)
 		i := slices.IndexFunc(unmounted, func(f *skep.UnmountedFolder) bool { return slices.Contains(own, f.Path) })
-		if i < 0 {
-			result.passed = append(result.passed, t.GetId())
-			g.explain(ctx, t.GetId(), "")
+		if i >= 0 {
+			result.someWait = true
+			g.explain(ctx, t.GetId(), claims.UnmountedError(s, m.Engine, unmounted[i]))
 			continue
 		}
-		result.someWait = true
-		g.explain(ctx, t.GetId(), claims.UnmountedError(s, m.Engine, unmounted[i]))
+		if err := g.giveLiveFiles(ctx, t.GetId(), found.GetMissingFiles()); err != nil {
+			result.someWait = true
+			g.log.WarnContext(ctx, "failed to store the live files of a task", slog.String("task.id", t.GetId()), slog.Any("error", err))
+			continue
+		}
+		result.passed = append(result.passed, t.GetId())
+		g.explain(ctx, t.GetId(), "")
 	}
 	return result
+}
+
+// requestFor returns the question about the paths of some tasks on n.
+func requestFor(s *store.Snapshot, n *api.Node, tasks []*api.Task) *skep.NodeCheckFolders {
+	request := &skep.NodeCheckFolders{}
+	for _, t := range tasks {
+		request.Folders = append(request.Folders, claims.FoldersOf(s, n, t)...)
+		request.TemporaryFolders = append(request.TemporaryFolders, claims.TemporaryFoldersOf(t)...)
+		for _, f := range undecidedFiles(s, t) {
+			request.Files = append(request.Files, f.Path)
+		}
+	}
+	slices.Sort(request.Folders)
+	request.Folders = slices.Compact(request.Folders)
+	return request
+}
+
+// giveLiveFiles records the live files of a task. It gets a copy only of those that its node has said are missing,
+// because a copy may still admit a user who was removed from the file.
+func (g *FolderGate) giveLiveFiles(ctx context.Context, taskID string, missing []string) error {
+	present := func(s *store.Snapshot) (*api.Task, map[string]string) {
+		t, _ := s.Tasks.Get(taskID)
+		paths := map[string]string{}
+		for _, f := range undecidedFiles(s, t) {
+			if !slices.Contains(missing, f.Path) {
+				paths[f.Target] = f.Path
+			}
+		}
+		return t, paths
+	}
+	if _, paths := present(g.store.Read()); len(paths) == 0 {
+		return nil
+	}
+	return g.store.Update(ctx, func(tx *store.Tx) error {
+		t, paths := present(tx.Snapshot)
+		if len(paths) == 0 {
+			return nil
+		}
+		t = model.Shallow(t)
+		state.SetLiveFiles(t, paths)
+		return tx.Update(t)
+	})
 }
 
 // worthRetrying reports whether the tasks wait for another attempt, after the one that began at the given time has failed.
@@ -180,10 +232,10 @@ func (g *FolderGate) explain(ctx context.Context, taskID, reason string) {
 	}
 }
 
-// checkFolders returns those of the requested folders whose disk is not mounted on m.
-func checkFolders(ctx context.Context, ask swarmds.Ask, m pair.Machine, request *skep.NodeCheckFolders) ([]*skep.UnmountedFolder, error) {
+// checkFolders asks m which of the requested folders lack their disk, and which files are missing.
+func checkFolders(ctx context.Context, ask swarmds.Ask, m pair.Machine, request *skep.NodeCheckFolders) (*skep.NodeFolders, error) {
 	ctx, cancel := context.WithTimeout(ctx, currentTimeout)
 	defer cancel()
 	reply, err := ask(ctx, m, &skep.ManagerMessage{Message: &skep.ManagerMessage_CheckFolders{CheckFolders: request}})
-	return reply.GetFolders().GetUnmounted(), err
+	return reply.GetFolders(), err
 }

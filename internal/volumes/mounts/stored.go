@@ -1,6 +1,7 @@
 package mounts
 
 import (
+	"cmp"
 	"slices"
 
 	"google.golang.org/protobuf/proto"
@@ -63,7 +64,7 @@ func Deployed(s *store.Snapshot, spec *api.ServiceSpec, declared *skep.ServiceMo
 		return nil
 	}
 	before := stored(s, spec)
-	next := &skep.ServiceMounts{Stack: before.Stack, Service: before.Service}
+	next := &skep.ServiceMounts{Stack: before.Stack, Service: before.Service, LiveFiles: before.LiveFiles}
 	add := func(name, source string) {
 		if nameOf(next, source) == "" {
 			next.Paths = append(next.Paths, &skep.ProjectPath{Name: name, Source: source})
@@ -92,6 +93,16 @@ func Deployed(s *store.Snapshot, spec *api.ServiceSpec, declared *skep.ServiceMo
 		}
 	}
 	if proto.Equal(before, next) {
+		return nil
+	}
+	return next
+}
+
+// WithLiveFiles returns the result of [Deployed] with other live files. It is nil if the record still does not change.
+func WithLiveFiles(s *store.Snapshot, spec *api.ServiceSpec, deployed *skep.ServiceMounts, files []*skep.LiveFile) *skep.ServiceMounts {
+	next := cmp.Or(deployed, stored(s, spec))
+	next.LiveFiles = files
+	if proto.Equal(next, stored(s, spec)) {
 		return nil
 	}
 	return next

@@ -1,3 +1,5 @@
-// Package support finds the Docker Engines that are too old for a setting of a service. Such an engine
-// runs the task and silently ignores the setting.
+// Package support knows which settings of a service the swarm agent of an older Docker Engine silently ignores.
+//
+// [Adapt] gives such an engine the setting in a form that it knows, where there is one. For the others, the package
+// names the engines that are too old.
 package support

@@ -20,7 +20,7 @@ func (l nodeLister) ListNodes(context.Context, *api.ListNodesRequest, ...grpc.Ca
 	return l.nodes, nil
 }
 
-func TestSwapWarningsNameOlderEngines(t *testing.T) {
+func TestWarningsNameOlderEngines(t *testing.T) {
 	t.Parallel()
 	control := nodeLister{nodes: &api.ListNodesResponse{}}
 	if err := prototext.Unmarshal([]byte(`
@@ -43,7 +43,7 @@ func TestSwapWarningsNameOlderEngines(t *testing.T) {
 		if err := prototext.Unmarshal([]byte(text), task); err != nil {
 			t.Fatal(err)
 		}
-		got := strings.Join(SwapWarnings(t.Context(), control, task), "\n")
+		got := strings.Join(Warnings(t.Context(), control, task), "\n")
 		if (got == "") != (want == "") || !strings.Contains(got, want) {
 			t.Errorf("%s: got %q, want %q", text, got, want)
 		}

@@ -1,0 +1,46 @@
+package apply
+
+import (
+	"fmt"
+	"strings"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/internal/state"
+	"skep/internal/state/pair"
+	"skep/internal/workload/support"
+	"skep/model"
+	"skep/store"
+)
+
+// reviewEngines refuses new tasks of a project's service for an engine that would give them a whole volume in place of
+// its subpath, and warns of what else an engine would ignore. old is nil for a new service.
+func (d *Deployment) reviewEngines(s *store.Snapshot, old *api.Service, spec *api.ServiceSpec, change *skep.StackChange) error {
+	if d.Options.Rollback {
+		return nil
+	}
+	var engines, unpaired []*api.Node
+	for m := range pair.Machines(s.Nodes.Get, s.Nodes.All()) {
+		if model.RunsSwarmd(m.Engine) {
+			continue
+		}
+		engines = append(engines, m.Engine)
+		if !m.Paired() {
+			unpaired = append(unpaired, m.Engine)
+		}
+	}
+	if warning := support.SubpathWarning(engines, spec.Task); warning != "" {
+		if state.FromCompose(spec) && d.changesTasks(s, old, spec) {
+			return model.Errorf(model.Precondition, "%s; to mount the whole volume, remove subpath", warning)
+		}
+		change.Warnings = append(change.Warnings, warning)
+	}
+	if spec.Task.GetContainer().GetOomScoreAdj() == 0 {
+		return nil
+	}
+	if hosts := support.Lacking(support.OOMScore, unpaired, spec.Task); len(hosts) > 0 {
+		change.Warnings = append(change.Warnings, fmt.Sprintf("oom_score_adj has no effect on %.200s, because Docker before version %d "+
+			"needs swarmd for that in a swarm: upgrade Docker, or install Skep there", strings.Join(hosts, ", "), support.OOMScore))
+	}
+	return nil
+}

@@ -1,0 +1,40 @@
+package apply
+
+import (
+	"context"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/internal/access"
+	"skep/internal/placement"
+	"skep/internal/volumes/mounts"
+)
+
+// mountsRecord returns the record to store with spec, or nil if it does not change. old is nil for a new service.
+//
+// An admin's deploy on a node makes the files there live. After any other deploy, an undo or a rollback, the new tasks
+// get the copies in spec. One that leaves the tasks alone changes nothing, so that a crash does not bring an old copy back.
+func (d *Deployment) mountsRecord(ctx context.Context, old *api.Service, spec *api.ServiceSpec) *skep.ServiceMounts {
+	s, declared := d.store.Read(), d.byName[spec.Annotations.Name].GetMounts()
+	record := mounts.Deployed(s, spec, declared)
+	byAdminOnNode := len(declared.GetLiveFiles()) > 0 && !d.Options.Rollback && !access.From(ctx).Restricted()
+	switch {
+	case byAdminOnNode && placement.IsSingle(spec):
+		return mounts.WithLiveFiles(s, spec, record, withConfigIDs(declared.LiveFiles, spec))
+	case byAdminOnNode, d.changesTasks(s, old, spec):
+		return mounts.WithLiveFiles(s, spec, record, nil)
+	}
+	return record
+}
+
+// withConfigIDs ties each file to the config that spec has at its target.
+func withConfigIDs(declared []*skep.LiveFile, spec *api.ServiceSpec) (files []*skep.LiveFile) {
+	for _, f := range declared {
+		for _, c := range spec.Task.GetContainer().GetConfigs() {
+			if c.GetFile().GetName() == f.Target {
+				files = append(files, &skep.LiveFile{NodeId: f.NodeId, Path: f.Path, Target: f.Target, ConfigId: c.ConfigId})
+			}
+		}
+	}
+	return files
+}
