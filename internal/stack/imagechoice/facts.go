@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/distribution/reference"
+
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/stack/compose"
@@ -32,6 +34,11 @@ const (
 	// Unresolved is 'stack deploy --resolve-image never'.
 	Unresolved
 )
+
+// IsUp reports whether the mode is one of 'up', rather than of 'stack deploy'.
+func (m Mode) IsUp() bool {
+	return slices.Contains([]Mode{Keep, KeepDespitePolicy, PullNever, PullAlways}, m)
+}
 
 // Policy is the pull_policy of a service.
 type Policy int
@@ -171,6 +178,19 @@ func digestFor(spec *api.ServiceSpec, tag string) string {
 		return digest
 	}
 	return ""
+}
+
+// SameTag reports whether two names of images select the same tag.
+func SameTag(a, b string) bool {
+	x, err := reference.ParseDockerRef(a)
+	if err != nil {
+		return false
+	}
+	y, err := reference.ParseDockerRef(b)
+	if err != nil {
+		return false
+	}
+	return x.String() == y.String()
 }
 
 // SameImageInFiles reports whether the files of two services have the same image. The first may be nil.

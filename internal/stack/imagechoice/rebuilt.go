@@ -29,8 +29,7 @@ func (f *Facts) Comparisons() map[Comparison]string {
 }
 
 func (s situation) comparison() (_ Comparison, hasMoved bool) {
-	isStackDeploy := s.Mode == Newest || s.Mode == NewestIfChanged || s.Mode == Unresolved
-	if isStackDeploy || strings.Contains(s.tag, "@") {
+	if !s.Mode.IsUp() || strings.Contains(s.tag, "@") {
 		return Comparison{}, false
 	}
 	c := Comparison{Newest: s.Lookups[s.tag].Image, Deployed: digestFor(s.deployed, s.tag)}
