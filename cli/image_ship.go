@@ -66,10 +66,11 @@ func (a *app) push(ctx context.Context, push *ship.Push) (string, error) {
 	}
 	shipped, err := push.Run(ctx)
 	progress.end()
-	if err == nil {
-		fmt.Fprintf(a.Err, "Shipped %s: %s\n", push.Name, summary)
+	if err != nil {
+		return "", err
 	}
-	return shipped, err
+	fmt.Fprintf(a.Err, "Shipped %s: %s\n", push.Name, summary)
+	return shipped, nil
 }
 
 // listedImage gives an image the ID that a listing needs.

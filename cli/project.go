@@ -66,7 +66,7 @@ func expandProjectFlags(root *cobra.Command, args []string) []string {
 
 // applyTo makes flags read this project, with the profiles of the given services.
 func (f *projectFlags) applyTo(flags *loadFlags, services []string) {
-	flags.compose, flags.everyday, flags.targets = true, true, services
+	flags.compose, flags.targets = true, services
 	flags.files, flags.envFiles, flags.profiles = f.files, f.envFiles, f.profiles
 }
 

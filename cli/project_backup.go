@@ -11,6 +11,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/backup/coverage"
 	"skep/internal/jobs/schedule"
+	"skep/internal/stack/client"
 	"skep/internal/stack/deploy"
 	"skep/internal/state"
 	"skep/internal/text/escape"
@@ -36,21 +37,20 @@ func (a *app) noteLastBackup(plan *skep.StackPlan) {
 
 // submitWithBackup is submit for a deploy that first saves its stack. The nodes pull the images before, so that the backup
 // is as recent as possible, and a missing image costs none.
-func (w *deployWatch) submitWithBackup(ctx context.Context, r *stackRequest, plan *skep.StackPlan, record *skep.StackRecord, flags deployFlags,
-) (*skep.ApplyStackResponse, error) {
-	if slices.ContainsFunc(plan.Changes, deploy.Changes) {
-		if err := w.pullImages(ctx, r, flags.waitFlags); err != nil {
+func (w *deployWatch) submitWithBackup(ctx context.Context, s client.Submission, flags deployFlags) (*skep.ApplyStackResponse, error) {
+	if slices.ContainsFunc(s.Plan.Changes, deploy.Changes) {
+		if err := w.pullImages(ctx, s.Request, flags.waitFlags); err != nil {
 			return nil, err
 		}
 	}
 	for {
 		w.began = time.Now()
-		response, err := w.submit(ctx, r, plan, record, flags)
+		response, err := w.submit(ctx, s, flags)
 		if err != nil || !response.AwaitsBackup {
 			return response, err
 		}
 		w.waitingSince = response.WaitingSince
-		if err := w.awaitBackup(ctx, record.Id); err != nil {
+		if err := w.awaitBackup(ctx, s.Record.Id); err != nil {
 			return nil, err
 		}
 	}

@@ -12,8 +12,8 @@ import (
 	"skep/agent/exec/fake"
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/stack/client"
 	"skep/internal/stack/compose"
-	"skep/internal/stack/ship"
 )
 
 func TestPreparePullsAndChangesNothing(t *testing.T) {
@@ -70,28 +70,6 @@ func TestPullsOfAnAbandonedPreparationExpire(t *testing.T) {
 	})
 }
 
-func TestPreparedImageIsNotUsedIfItMayBeStale(t *testing.T) {
-	t.Parallel()
-	local := &compose.Build{Context: "/app", Sources: []string{"/app"}}
-	users := []compose.Service{{Spec: &api.ServiceSpec{Annotations: &api.Annotations{Name: "app_web"}}}}
-	for name, c := range map[string]struct {
-		build                    *compose.Build
-		current                  map[string]*api.ServiceSpec
-		hasBuilt, prepares, want bool
-	}{
-		"a first deploy":          {build: local, want: true},
-		"a later deploy":          {build: local, current: map[string]*api.ServiceSpec{"app_web": users[0].Spec}},
-		"a remote context":        {build: &compose.Build{Context: "https://example.com/app.git"}},
-		"after another build":     {build: local, hasBuilt: true},
-		"a second one to prepare": {build: local, hasBuilt: true, prepares: true, want: true},
-	} {
-		r := &stackRequest{hasBuilt: c.hasBuilt, flags: stackFlags{prepares: c.prepares}}
-		if got := r.mayUse(ship.Preparation{Build: c.build}, users, c.current); got != c.want {
-			t.Errorf("%s: got %v", name, got)
-		}
-	}
-}
-
 func TestPreparePullsForATaskThatHasNoRoomYet(t *testing.T) {
 	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
 		s.write("stack.yml", "services: {web: {image: missing, mem_reservation: 1000g}}")
@@ -104,46 +82,21 @@ func TestPlanBesideComposePrintsFaultsFirstAndComposeLast(t *testing.T) {
 	var out strings.Builder
 	a := newApp(Streams{Out: &out, Err: &out}, &connection{})
 	spec := &api.ServiceSpec{Annotations: &api.Annotations{Name: "app_db"}}
-	r := &stackRequest{Stack: &compose.Stack{Name: "app", Services: []compose.Service{{Spec: spec}}}}
-	err := a.showPlan(r, &skep.StackPlan{
+	project := client.Project{Stack: &compose.Stack{Name: "app", Services: []compose.Service{{Spec: spec}}}}
+	resolved := &client.Resolved{Selection: &client.Selection{Project: project}}
+	err := a.newDeployer().showPlan(&client.Planned{Resolved: resolved, Plan: &skep.StackPlan{
 		Stack: "app", Changed: new(true), ComposeMustStop: "Compose still runs",
 		Problems: []*skep.StackProblem{
 			{Kind: "service", Name: "app_db", Message: "a typo"},
 			{Kind: "service", Name: "app_db", Message: "a second writer", UntilComposeStops: true},
 		},
 		Changes: []*skep.StackChange{{Kind: "service", Name: "app_db", Action: skep.StackChange_CREATE, Warnings: []string{"a typo", "a note"}}},
-	})
+	}})
 	first, rest, _ := strings.Cut(out.String(), "\n")
 	if !strings.HasSuffix(first, "service app_db: a typo") || !strings.HasPrefix(rest, "+ service app_db\n    ! a note\n\nPlan: 1 to create") {
 		t.Errorf("got:\n%s", out.String())
 	}
 	if ExitStatus(err) != ExitError || err.Error() != "Compose still runs" {
 		t.Errorf("got the error %v", err)
-	}
-}
-
-func TestUpBuildsIfItsFlagsAskForIt(t *testing.T) {
-	t.Parallel()
-	p := ship.Preparation{Build: &compose.Build{Context: "/app", Sources: []string{"/app"}}}
-	for _, flags := range []stackFlags{{build: true}, {resolveImage: resolveRequired}} {
-		if r := (&stackRequest{flags: flags}); r.mayUse(p, nil, nil) {
-			t.Errorf("%+v reuses the image", flags)
-		}
-	}
-}
-
-func TestFolderThatOnlySomeBuiltServicesMountIsNoData(t *testing.T) {
-	t.Parallel()
-	mounting := func(paths ...string) compose.Service {
-		c := &api.ContainerSpec{}
-		for _, path := range paths {
-			c.Mounts = append(c.Mounts, &api.Mount{Type: api.Mount_BIND, Source: path})
-		}
-		return compose.Service{Spec: &api.ServiceSpec{Task: &api.TaskSpec{Runtime: &api.TaskSpec_Container{Container: c}}}}
-	}
-	services := []compose.Service{mounting("/app/src", "/app/media"), mounting("/app/media"), mounting("/app/db")}
-	builds := []*stackBuild{{Build: &compose.Build{Context: "/app"}, users: services[:2]}}
-	if got := dataPaths(services, builds, "/app"); !slices.Equal(got, []string{"/app/db", "/app/media"}) {
-		t.Errorf("got %q", got)
 	}
 }

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"io"
 	"os"
@@ -14,11 +15,11 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/health/status"
+	"skep/internal/stack/client"
 	"skep/internal/stack/compose"
 	"skep/internal/stack/deploy"
 	"skep/internal/stack/imagechoice"
 	"skep/internal/state"
-	"skep/internal/workload/depends"
 )
 
 func newRunCommand(a *app) *cobra.Command {
@@ -35,17 +36,19 @@ profile is deployed first, with no replicas. The exit status is the task's, or
 	set := c.Flags()
 	set.Bool("rm", false, "No effect: the task is always removed")
 	set.StringVar(&entrypoint, "entrypoint", "", "Replace the entrypoint with the command line `CMD`")
-	set.BoolVar(&up.stack.noDeps, "no-deps", false, "Do not start stopped dependencies")
-	set.BoolVar(&up.stack.build, "build", false, "For a service of a profile: as in up")
-	set.BoolVar(&up.stack.ignoreUnsupported, "ignore-unsupported", false, "For a service of a profile: as in up")
+	set.BoolVar(&up.load.noDeps, "no-deps", false, "Do not start stopped dependencies")
+	set.BoolVar(&up.images.Build, "build", false, "For a service of a profile: as in up")
+	set.BoolVar(&up.load.ignoreUnsupported, "ignore-unsupported", false, "For a service of a profile: as in up")
 	flags.register(c)
 	c.RunE = func(c *cobra.Command, args []string) (err error) {
 		request := &skep.CreateHeldJobRequest{Argv: commandAfterService(args), User: flags.user, Workdir: flags.workdir, Streams: flags.streams(a.console)}
-		if request.Env, err = flags.variables(); err == nil && set.Changed("entrypoint") {
-			err = setEntrypoint(request, entrypoint)
-		}
-		if err != nil {
+		if request.Env, err = flags.variables(); err != nil {
 			return usageError(c, err)
+		}
+		if set.Changed("entrypoint") {
+			if err := setEntrypoint(request, entrypoint); err != nil {
+				return usageError(c, err)
+			}
 		}
 		if request.Streams.Terminal != nil {
 			request.Env = slices.Insert(request.Env, 0, "TERM="+cmp.Or(os.Getenv("TERM"), "xterm"))
@@ -55,10 +58,10 @@ profile is deployed first, with no replicas. The exit status is the task's, or
 			return a.commandResult(c.Context(), 0, err)
 		}
 		_, services, err := a.projectServices(c.Context(), flags.project, args[0])
-		code := 0
-		if err == nil {
-			code, err = a.runOneOff(c.Context(), services[0].Id, request)
+		if err != nil {
+			return a.commandResult(c.Context(), 0, err)
 		}
+		code, err := a.runOneOff(c.Context(), services[0].Id, request)
 		return a.commandResult(c.Context(), code, err)
 	}
 	return c
@@ -75,7 +78,7 @@ func (a *app) prepareRun(c *cobra.Command, up upFlags, key string) error {
 	ctx := c.Context()
 	files, err := compose.Load(ctx, up.project.options(key))
 	if err != nil {
-		if _, _, missing := a.projectServices(ctx, up.project, key); missing != nil || up.stack.build {
+		if _, _, missing := a.projectServices(ctx, up.project, key); missing != nil || up.images.Build {
 			return err
 		}
 		a.warn("the deployed spec is used without the project's files: " + err.Error())
@@ -96,21 +99,21 @@ func (a *app) prepareRun(c *cobra.Command, up upFlags, key string) error {
 	idle := deployed[name] == nil || status.ScaledToZero(deployed[name])
 	switch {
 	case inProfile && idle:
-		if err := a.deployIdle(c, up, key); err != nil {
+		if err := a.newDeployer().deployIdle(ctx, up, key); err != nil {
 			return err
 		}
-	case up.stack.build:
+	case up.images.Build:
 		return fmt.Errorf("run uses the deployed image; 'swarmctl up --build %s' replaces it", key)
 	case deployed[name] == nil:
 		return fmt.Errorf("service %s is not deployed; 'swarmctl up %[1]s' deploys it", key)
 	default:
-		a.warnIfFilesDiffer(c, up, key, deployed[name])
+		a.warnIfFilesDiffer(ctx, up, key, deployed[name])
 		if isBuilt(files, deployed[name]) {
 			a.note("run uses the deployed image; if the code has changed, first run 'swarmctl up --build " + key + "' with the same -p and -f, " +
 				"or make a migration that it needs a service in depends_on")
 		}
 	}
-	if up.stack.noDeps {
+	if up.load.noDeps {
 		return nil
 	}
 	return a.startDependencies(c, files, deployed)
@@ -127,38 +130,68 @@ func isBuilt(files *compose.Stack, deployed *api.ServiceSpec) bool {
 const idleMessage = "for 'swarmctl run "
 
 // deployIdle deploys one service with no replicas, unless that would change nothing.
-func (a *app) deployIdle(c *cobra.Command, up upFlags, key string) error {
-	up.stack.noDeps, up.stack.idle, up.stack.deploys = true, true, true
-	r, plan, err := up.plan(a, c, []string{key})
-	if err != nil || !slices.ContainsFunc(plan.Changes, deploy.Changes) {
+func (d *deployer) deployIdle(ctx context.Context, flags upFlags, key string) error {
+	flags.load.noDeps = true
+	project, err := d.loadProject(ctx, flags, []string{key})
+	if err != nil {
 		return err
 	}
-	for _, d := range a.storedDeploys(c.Context(), r.Name) {
-		if d.Phase != skep.StackDeploy_ENDED { // a new deploy would supersede it
-			return fmt.Errorf("a deploy is running; try again after 'swarmctl stack wait %s'", r.Name)
+	if err := d.refuseWrongSwarm(ctx, project); err != nil {
+		return err
+	}
+	selection, err := d.selectServices(ctx, project, client.Scope{})
+	if err != nil {
+		return err
+	}
+	idle, err := selection.Idle()
+	if err != nil {
+		return err
+	}
+	resolved, err := d.steps.Images(ctx, idle, client.ToDeploy, flags.images)
+	if err != nil {
+		return d.explainLosses(err)
+	}
+	planned, err := d.steps.Plan(ctx, resolved)
+	if err != nil {
+		return err
+	}
+	if err := d.review(planned); err != nil {
+		return err
+	}
+	if !slices.ContainsFunc(planned.Plan.Changes, deploy.Changes) {
+		return nil
+	}
+	for _, other := range d.storedDeploys(ctx, project.Name) {
+		if other.Phase != skep.StackDeploy_ENDED { // a new deploy would supersede it
+			return fmt.Errorf("a deploy is running; try again after 'swarmctl stack wait %s'", project.Name)
 		}
 	}
 	running := everydayWait()
 	running.began = time.Now()
 	running.message = idleMessage + key + "'"
-	return a.deployPlan(c.Context(), r, plan, running)
+	return d.deploy(ctx, planned, running)
 }
 
-// makeIdle removes the replicas and ports of the selected service.
-func (r *stackRequest) makeIdle() error {
-	s := &r.Services[0]
-	if s.Spec.GetReplicated() == nil {
-		return fmt.Errorf("a job or global service cannot be deployed without tasks; use 'swarmctl up %s'", r.flags.targets[0])
-	}
-	s.Spec.GetReplicated().Replicas = 0
-	orNew(&s.Spec.Endpoint).Ports, s.Loopback = nil, nil
-	return nil
-}
-
-func (a *app) warnIfFilesDiffer(c *cobra.Command, up upFlags, key string, deployed *api.ServiceSpec) {
+// compareWithFiles returns the plan that would give a deployed service the spec of its files, with the image that it has.
+func (d *deployer) compareWithFiles(ctx context.Context, files projectFlags, key string, deployed *api.ServiceSpec) (*skep.StackPlan, error) {
 	load := loadFlags{noDeps: true, ignoreUnsupported: true, keepHostSettings: state.HasHostSettings(deployed.GetTask())}
-	up.pull, up.stack = "never", stackFlags{preserveScale: true, loadFlags: load}
-	r, plan, err := up.plan(a.printingTo(io.Discard), c, []string{key})
+	project, err := d.loadProject(ctx, upFlags{project: files, load: load}, []string{key})
+	if err != nil {
+		return nil, err
+	}
+	selection, err := d.selectServices(ctx, project, client.Scope{PreserveScale: true})
+	if err != nil {
+		return nil, err
+	}
+	resolved, err := d.steps.Images(ctx, selection, client.ToCompare, client.ImageOptions{Mode: imagechoice.PullNever})
+	if err != nil {
+		return nil, err
+	}
+	return d.steps.PlanRequest(ctx, resolved.Request())
+}
+
+func (a *app) warnIfFilesDiffer(ctx context.Context, up upFlags, key string, deployed *api.ServiceSpec) {
+	plan, err := a.printingTo(io.Discard).newDeployer().compareWithFiles(ctx, up.project, key, deployed)
 	if err != nil {
 		a.warn("the deployed spec was not compared with the files; 'swarmctl plan " + key + "' says why")
 		return
@@ -167,7 +200,7 @@ func (a *app) warnIfFilesDiffer(c *cobra.Command, up upFlags, key string, deploy
 		fields := slices.DeleteFunc(change.Fields, func(f *skep.FieldChange) bool {
 			return f.Path == deploy.CredentialsPath || strings.HasSuffix(f.Path, state.StackStoppedLabel)
 		})
-		if change.Kind == "service" && change.Name == r.Targets[0] && len(fields) > 0 {
+		if change.Kind == "service" && change.Name == deployed.Annotations.Name && len(fields) > 0 {
 			a.warn(fmt.Sprintf("run uses the deployed spec, but the files differ in %s; 'swarmctl up %s' deploys them",
 				firstFew(fields, (*skep.FieldChange).GetPath), key))
 		}
@@ -176,12 +209,8 @@ func (a *app) warnIfFilesDiffer(c *cobra.Command, up upFlags, key string, deploy
 
 // startDependencies starts the stopped services on which the target of files depends.
 func (a *app) startDependencies(c *cobra.Command, files *compose.Stack, deployed map[string]*api.ServiceSpec) error {
-	order := depends.Graph{}
-	for _, s := range (&stackRequest{Stack: files}).files().Services {
-		order[s.Spec.Annotations.Name] = s.DependsOn
-	}
 	start := &skep.ServicesOperation{Operation: skep.StackDeploy_START}
-	for _, name := range order.WithDependencies(files.Targets) {
+	for _, name := range client.TargetsWithDependencies(files) {
 		if name == files.Targets[0] || slices.Contains(files.Inactive, name) {
 			continue
 		}

@@ -167,13 +167,16 @@ func (s *statusReport) printSwarm(ctx context.Context) error {
 		{"SITE", func(r stackRow) string { return firstFew(hosts[r.Name], escape.Line) }},
 		{"LAST DEPLOY", func(r stackRow) string { return s.lastDeploy(ctx, r.Name) }},
 	})
+	if err != nil {
+		return err
+	}
 	fmt.Fprintln(s.Out)
-	return cmp.Or(err, rows(s.console, nodes, []column[*api.Node]{
+	return rows(s.console, nodes, []column[*api.Node]{
 		{"MACHINE", nodeName},
 		{"STATUS", func(n *api.Node) string { return title(n.GetStatus().GetState()) }},
 		{"AVAILABILITY", func(n *api.Node) string { return title(n.GetSpec().GetAvailability()) }},
 		{"MANAGER", managerStatus},
-	}))
+	})
 }
 
 func (s *statusReport) lastDeploy(ctx context.Context, stack string) string {

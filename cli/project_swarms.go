@@ -12,18 +12,19 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/access/remote"
+	"skep/internal/stack/client"
 	"skep/internal/text/escape"
 )
 
 // This file keeps a command from creating a second copy of a project because the wrong context is current.
 
-// project returns the project of r as this computer remembers it.
-func (r *stackRequest) project() rememberedProject {
-	folder, _ := filepath.Abs(filepath.Dir(cmp.Or(r.Files...)))
+// asRemembered returns a project as this computer remembers it.
+func asRemembered(p *client.Project) rememberedProject {
+	folder, _ := filepath.Abs(filepath.Dir(cmp.Or(p.Files...)))
 	if resolved, err := filepath.EvalSymlinks(folder); err == nil {
 		folder = resolved
 	}
-	return rememberedProject{Folder: folder, Name: r.Name}
+	return rememberedProject{Folder: folder, Name: p.Name}
 }
 
 // swarmID returns the ID of the swarm, or "" if the server does not tell.
@@ -36,13 +37,13 @@ func (c *connection) swarmID(ctx context.Context) string {
 	return node.GetClusterId()
 }
 
-// rememberDeploy records that the folder of r deploys its project to this swarm.
-func (a *app) rememberDeploy(ctx context.Context, r *stackRequest) {
-	if !r.flags.compose || len(a.conn.target.servers) == 0 {
+// rememberDeploy records that the folder of a project deploys it to this swarm.
+func (a *app) rememberDeploy(ctx context.Context, p *client.Project) {
+	if !p.IsCompose() || len(a.conn.target.servers) == 0 {
 		return
 	}
 	if id := a.conn.swarmID(ctx); id != "" {
-		editProjects(func(f *projectFile) { f.add(id, serverNames(a.conn.target.servers), r.project()) })
+		editProjects(func(f *projectFile) { f.add(id, serverNames(a.conn.target.servers), asRemembered(p)) })
 	}
 }
 
@@ -56,33 +57,58 @@ func (a *app) rememberRemoval(ctx context.Context, stack string) {
 	}
 }
 
-// checkSwarmChoice refuses to create a project in a swarm that the user has not named, if the project's folder has
-// deployed it to the swarm of another context. A plan only warns.
-func (a *app) checkSwarmChoice(ctx context.Context, r *stackRequest) error {
-	mayBeSlip := r.flags.everyday && !r.flags.prepares && !r.flags.meansToCreate && a.conn.target.implicit
-	if !mayBeSlip {
-		return nil
-	}
-	if deployed, err := r.facts.specs(); err != nil || len(deployed) > 0 {
+// wrongSwarm is a swarm that the user has not named, and in which a command would create a project although its folder
+// has deployed it to the swarm of another context.
+type wrongSwarm struct{ problem, choices string }
+
+func (a *app) refuseWrongSwarm(ctx context.Context, p *client.Project) error {
+	wrong, err := a.findWrongSwarm(ctx, p)
+	if err != nil {
 		return err
 	}
+	if wrong != nil {
+		return errors.New(wrong.problem + "\nNothing was changed: " + wrong.choices)
+	}
+	return nil
+}
+
+func (a *app) warnOfWrongSwarm(ctx context.Context, p *client.Project) error {
+	wrong, err := a.findWrongSwarm(ctx, p)
+	if err != nil {
+		return err
+	}
+	if wrong != nil {
+		a.warn(wrong.problem + ", so 'up' is refused: " + wrong.choices)
+	}
+	return nil
+}
+
+// findWrongSwarm returns nil if the project belongs in the current swarm.
+func (a *app) findWrongSwarm(ctx context.Context, p *client.Project) (*wrongSwarm, error) {
+	if !a.conn.target.implicit {
+		return nil, nil
+	}
+	deployed, err := p.Swarm.Specs()
+	if err != nil {
+		return nil, err
+	}
+	if len(deployed) > 0 {
+		return nil, nil
+	}
 	here := cmp.Or(a.conn.target.context, defaultContext)
-	other, answered := a.contextWithProject(ctx, r.project(), here)
+	other, answered := a.contextWithProject(ctx, asRemembered(p), here)
 	if other == "" {
-		return ctx.Err()
+		return nil, ctx.Err()
 	}
 	where := "the swarm of context " + other
 	if !answered {
 		where += ", which does not answer"
 	}
-	problem := fmt.Sprintf("this folder has deployed project %s to %s, but the current context is %s", r.Name, where, here)
-	choices := fmt.Sprintf("add '--context %s' to update the project there, or '--context %s' to create a second copy without its data",
-		escape.Argument(other), escape.Argument(here))
-	if r.flags.showsPlan {
-		a.warn(problem + ", so 'up' is refused: " + choices)
-		return nil
-	}
-	return errors.New(problem + "\nNothing was changed: " + choices)
+	return &wrongSwarm{
+		problem: fmt.Sprintf("this folder has deployed project %s to %s, but the current context is %s", p.Name, where, here),
+		choices: fmt.Sprintf("add '--context %s' to update the project there, or '--context %s' to create a second copy without its data",
+			escape.Argument(other), escape.Argument(here)),
+	}, nil
 }
 
 // contextWithProject returns another context whose swarm may still have the project from its folder, and whether that
@@ -146,8 +172,12 @@ func stillHas(ctx context.Context, contextName, swarmID, stack string) (has bool
 		case node.GetClusterId() != swarmID:
 			return nil
 		}
-		specs, err := conn.specsOfStack(ctx, stack)
-		has = len(specs) > 0
+		control, err := conn.control()
+		if err != nil {
+			return err
+		}
+		services, err := stackServices(ctx, control, stack)
+		has = len(services) > 0
 		return err
 	})
 	return has, err

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"context"
 	"fmt"
 	"strconv"
 	"time"
@@ -8,96 +9,122 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"skep/api/skep"
+	"skep/internal/stack/client"
+	"skep/internal/stack/imagechoice"
 )
 
 // upFlags are the flags that up and plan share.
 type upFlags struct {
-	project projectFlags
-	stack   stackFlags
-	pull    string
+	project    projectFlags
+	load       loadFlags
+	scope      client.Scope
+	images     client.ImageOptions
+	pull, node string
 }
 
 func (f *upFlags) register(c *cobra.Command) {
-	set, s := c.Flags(), &f.stack
-	set.BoolVar(&s.build, "build", false, "Also build the services that name an image")
+	set := c.Flags()
+	set.BoolVar(&f.images.Build, "build", false, "Also build the services that name an image")
 	set.StringVar(&f.pull, "pull", "policy", "`WHEN` an unchanged tag gets a new image: always, missing or never")
-	set.BoolVar(&s.noDeps, "no-deps", false, "Leave out the dependencies of the named services")
-	set.BoolVar(&s.recreate, "force-recreate", false, "Replace the tasks of the named services, or of all")
-	set.BoolVar(&s.prune, "remove-orphans", false, "Remove services that are no longer in the files")
-	set.StringArrayVar(&s.acceptedLosses, "accept-loss", nil, "Accept the loss that the plan calls `NAME`")
-	set.StringArrayVar(&s.send, "send", nil, "Send the files of the read-only mount `PATH` from now on")
-	set.BoolVar(&s.preserveScale, "preserve-scale", false, "Keep the current replica counts")
-	set.BoolVar(&s.ignoreUnsupported, "ignore-unsupported", false, "Drop the settings that a swarm lacks, and also devices and other host settings")
-	set.StringVar(&s.node, "node", "", "Run a new project on `NODE`")
+	set.BoolVar(&f.load.noDeps, "no-deps", false, "Leave out the dependencies of the named services")
+	set.BoolVar(&f.scope.Recreate, "force-recreate", false, "Replace the tasks of the named services, or of all")
+	set.BoolVar(&f.scope.Prune, "remove-orphans", false, "Remove services that are no longer in the files")
+	set.StringArrayVar(&f.load.acceptedLosses, "accept-loss", nil, "Accept the loss that the plan calls `NAME`")
+	set.StringArrayVar(&f.load.send, "send", nil, "Send the files of the read-only mount `PATH` from now on")
+	set.BoolVar(&f.scope.PreserveScale, "preserve-scale", false, "Keep the current replica counts")
+	set.BoolVar(&f.load.ignoreUnsupported, "ignore-unsupported", false, "Drop the settings that a swarm lacks, and also devices and other host settings")
+	set.StringVar(&f.node, "node", "", "Run a new project on `NODE`")
 	f.project.register(c)
 }
 
-// applyPull translates --pull into the flags of a stack.
+// applyPull translates --pull into the options for the images.
 func (f *upFlags) applyPull() error {
 	switch f.pull {
-	case "", "missing", "policy":
-		f.stack.resolveImage, f.stack.keepTags = resolveAlways, true
-		f.stack.onlyMissing = f.pull == "missing"
+	case "", "policy":
+		f.images.Mode = imagechoice.Keep
+	case "missing":
+		f.images.Mode = imagechoice.KeepDespitePolicy
 	case "always":
-		f.stack.resolveImage = resolveRequired
+		f.images.Mode = imagechoice.PullAlways
+		f.images.NeedsRegistry = true
 	case "never":
-		f.stack.resolveImage = resolveNever
+		f.images.Mode = imagechoice.PullNever
 	default:
 		return fmt.Errorf("invalid --pull %q: choose always, missing or never", f.pull)
 	}
 	return nil
 }
 
-// plan has a manager plan the given services of the project, or all.
-func (f upFlags) plan(a *app, c *cobra.Command, services []string) (*stackRequest, *skep.StackPlan, error) {
-	if err := f.applyPull(); err != nil {
-		return nil, nil, usageError(c, err)
-	}
-	f.project.applyTo(&f.stack.loadFlags, services)
-	r, plan, err := a.planStack(c, []string{f.project.name}, f.stack)
-	if err != nil {
-		return nil, nil, err
-	}
-	r.adaptNotes(plan)
-	return r, plan, r.checkRecreation()
-}
-
 func newPlanCommand(a *app) *cobra.Command {
-	flags := upFlags{stack: stackFlags{showsPlan: true}}
+	var flags upFlags
 	c := &cobra.Command{
 		Use: "plan [SERVICE…]", Short: "Show what up would change",
 		Long: "Show what 'swarmctl up' would change, and which tasks it would restart.\nThe exit status is 2 if there are changes.",
 		RunE: func(c *cobra.Command, args []string) error {
-			r, plan, err := flags.plan(a, c, args)
-			if err != nil {
-				return err
+			if err := flags.applyPull(); err != nil {
+				return usageError(c, err)
 			}
-			defer a.noteLastBackup(plan)
-			return a.showPlan(r, plan)
+			return a.newDeployer().plan(c.Context(), flags, args)
 		},
 	}
-	c.Flags().BoolVar(&flags.stack.showEnv, "show-env", false, "Show the values of environment variables")
+	c.Flags().BoolVar(&flags.scope.ShowEnv, "show-env", false, "Show the values of environment variables")
 	flags.register(c)
 	return c
+}
+
+// plan shows what up would do with the given services of a project, or all.
+func (d *deployer) plan(ctx context.Context, flags upFlags, services []string) error {
+	project, err := d.loadProject(ctx, flags, services)
+	if err != nil {
+		return err
+	}
+	if err := d.warnOfWrongSwarm(ctx, project); err != nil {
+		return err
+	}
+	selection, err := d.selectServices(ctx, project, flags.scope)
+	if err != nil {
+		return err
+	}
+	resolved, err := d.steps.Images(ctx, selection, client.ToCompare, flags.images)
+	if err != nil {
+		return err
+	}
+	planned, err := d.steps.Plan(ctx, resolved)
+	if err != nil {
+		return err
+	}
+	if err := d.reviewBesideCompose(planned); err != nil {
+		return err
+	}
+	defer d.noteLastBackup(planned.Plan)
+	return d.showPlan(planned)
 }
 
 func newUpCommand(a *app) *cobra.Command {
 	var flags upFlags
 	var running deployFlags
+	var prepare bool
 	c := &cobra.Command{
 		Use: "up [SERVICE…]", Short: "Deploy the project, and undo that if it fails",
 		Long: `Deploy the project, or some services and their dependencies, and wait until it
 works. A deploy that fails is undone, unless none has succeeded yet. The leader
 runs the deploy, so it goes on if this command is interrupted.`,
 		Example: "  swarmctl up\n  swarmctl up --pull always --no-deps web\n  swarmctl up --pull always --backup\n  swarmctl up --prepare\n  swarmctl -f compose.yaml -f prod.yaml up",
-		RunE:    func(c *cobra.Command, args []string) error { return a.up(c, flags, running, args) },
+		RunE: func(c *cobra.Command, args []string) error {
+			if err := flags.applyPull(); err != nil {
+				return usageError(c, err)
+			}
+			if prepare {
+				return a.newDeployer().prepare(c.Context(), flags, running.waitFlags, args)
+			}
+			return a.newDeployer().up(c.Context(), flags, running, args)
+		},
 	}
 	set := c.Flags()
 	set.BoolP("detach", "d", false, "No effect: up always waits, and never follows the logs")
 	set.Bool("wait", false, "No effect: up always waits")
 	set.StringVarP(&running.message, "message", "m", "", "Record `TEXT` with the revision")
-	set.BoolVar(&flags.stack.prepares, "prepare", false, "Only build, upload and pull the images; this works while Compose runs the project")
+	set.BoolVar(&prepare, "prepare", false, "Only build, upload and pull the images; this works while Compose runs the project")
 	running.registerEveryday(set)
 	set.BoolVar(&running.backup, "backup", false, "Save the project's data just before the first change, for 'rollback --with-data'")
 	c.MarkFlagsMutuallyExclusive("backup", "prepare")
@@ -106,25 +133,87 @@ runs the deploy, so it goes on if this command is interrupted.`,
 }
 
 // up deploys the given services of a project, or all.
-func (a *app) up(c *cobra.Command, flags upFlags, running deployFlags, services []string) error {
-	running.began, flags.stack.deploys = time.Now(), true
-	r, plan, err := flags.plan(a, c, services)
+func (d *deployer) up(ctx context.Context, flags upFlags, running deployFlags, services []string) error {
+	running.began = time.Now()
+	running.up = true
+	project, err := d.loadProject(ctx, flags, services)
 	if err != nil {
 		return err
 	}
-	if flags.stack.prepares {
-		return a.prepare(c.Context(), r, plan, running.waitFlags)
+	if err := d.refuseWrongSwarm(ctx, project); err != nil {
+		return err
+	}
+	selection, err := d.selectServices(ctx, project, flags.scope)
+	if err != nil {
+		return err
+	}
+	resolved, err := d.steps.Images(ctx, selection, client.ToDeploy, flags.images)
+	if err != nil {
+		return d.explainLosses(err)
+	}
+	planned, err := d.steps.Plan(ctx, resolved)
+	if err != nil {
+		return err
+	}
+	if err := d.review(planned); err != nil {
+		return err
 	}
 	if running.backup {
-		if err := a.checkUpdateBackup(c.Context(), r.Name); err != nil {
+		if err := d.checkUpdateBackup(ctx, project.Name); err != nil {
 			return err
 		}
 	}
-	if running.atomic, err = r.hasWorked(); err != nil {
+	if running.atomic, err = hasWorked(project.Swarm); err != nil {
 		return err
 	}
-	running.up = true
-	return a.deployPlan(c.Context(), r, plan, running)
+	return d.deploy(ctx, planned, running)
+}
+
+// loadProject is the step Load for the project commands. It also selects the profiles of the given services.
+func (d *deployer) loadProject(ctx context.Context, flags upFlags, services []string) (*client.Project, error) {
+	node, err := d.findRequestedNode(ctx, flags.node)
+	if err != nil {
+		return nil, err
+	}
+	flags.project.applyTo(&flags.load, services)
+	return d.load(ctx, client.LoadOptions{Options: flags.load.options([]string{flags.project.name}), NodeID: node})
+}
+
+// findRequestedNode returns the ID of the node that --node names, or "" without that flag.
+func (a *app) findRequestedNode(ctx context.Context, name string) (string, error) {
+	if name == "" {
+		return "", nil
+	}
+	control, err := a.conn.control()
+	if err != nil {
+		return "", err
+	}
+	n, err := engineFinder(control).find(ctx, name)
+	if err != nil {
+		return "", fmt.Errorf("--node: %w", err)
+	}
+	return n.Id, nil
+}
+
+// review fails if a project cannot be deployed as planned. Otherwise it explains the images, and words the plan's notes.
+func (d *deployer) review(p *client.Planned) error {
+	if err := d.refuseProblems(p); err != nil {
+		return err
+	}
+	d.steps.ExplainBareTags(p.Resolved)
+	d.steps.NoteUnpinnedImages(p)
+	adaptNotes(p)
+	return p.CheckRecreation()
+}
+
+// reviewBesideCompose is review for a command that changes no service, and so goes on if Compose still runs the project.
+func (d *deployer) reviewBesideCompose(p *client.Planned) error {
+	if err := d.refuseProblemsUnlessComposeRuns(p); err != nil {
+		return err
+	}
+	d.steps.ExplainBareTags(p.Resolved)
+	adaptNotes(p)
+	return p.CheckRecreation()
 }
 
 // everydayWait returns the defaults of the project commands.

@@ -10,12 +10,14 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"skep/api"
 	"skep/examples/https"
 	"skep/internal/sites/site"
+	"skep/internal/stack/client"
 	"skep/internal/text/escape"
 	"skep/model"
 )
@@ -57,8 +59,7 @@ func (a *app) initProxy(c *cobra.Command, folder string) error {
 	if err := checkRoomForProxy(ctx, control); err != nil {
 		return fmt.Errorf("%w\nNothing was changed", err)
 	}
-	networks := &swarmNetworks{ctx: ctx, conn: a.conn, facts: a.newSwarmFacts(ctx, proxyStack)}
-	if found, _ := networks.Local(site.ProxyNetwork); len(found) > 0 {
+	if found := a.stackClient().LocalNetworks(ctx, proxyStack, site.ProxyNetwork); len(found) > 0 {
 		return fmt.Errorf("node %s has a local network named %s, and this proxy needs an overlay of that name: "+
 			"keep your own proxy, or follow \"Change to an overlay\" in docs/local-networks.md\nNothing was changed", found[0].NodeName, site.ProxyNetwork)
 	}
@@ -70,7 +71,7 @@ func (a *app) initProxy(c *cobra.Command, folder string) error {
 	if _, err := os.Stat(filepath.Join(folder, proxyOverride)); err == nil {
 		files = append(files, filepath.Join(folder, proxyOverride))
 	}
-	failure := a.up(c, upFlags{project: projectFlags{name: proxyStack, files: files}, stack: stackFlags{meansToCreate: true}}, everydayWait(), nil)
+	failure := a.newDeployer().deployProxy(ctx, files)
 	if failure == nil {
 		fmt.Fprintf(a.Err, "Keep the folder %s: to change the proxy, edit its file and run 'swarmctl up' there.\n"+
 			"To serve a site, add this line to its service, and run 'swarmctl up':\n"+
@@ -89,6 +90,36 @@ func (a *app) initProxy(c *cobra.Command, folder string) error {
 	}
 	return errors.Join(errors.New("a program outside the swarm uses port 80 or 443, so the proxy was removed again\n"+
 		"Find it with 'ss -ltnp' on the manager, stop it, and run this command again"), removeFiles(created))
+}
+
+// deployProxy is up for a project that is meant to be new in this swarm, wherever else its folder has deployed it.
+func (d *deployer) deployProxy(ctx context.Context, files []string) error {
+	running := everydayWait()
+	running.began = time.Now()
+	running.up = true
+	project, err := d.loadProject(ctx, upFlags{project: projectFlags{name: proxyStack, files: files}}, nil)
+	if err != nil {
+		return err
+	}
+	selection, err := d.selectServices(ctx, project, client.Scope{})
+	if err != nil {
+		return err
+	}
+	resolved, err := d.steps.Images(ctx, selection, client.ToDeploy, client.ImageOptions{})
+	if err != nil {
+		return d.explainLosses(err)
+	}
+	planned, err := d.steps.Plan(ctx, resolved)
+	if err != nil {
+		return err
+	}
+	if err := d.review(planned); err != nil {
+		return err
+	}
+	if running.atomic, err = hasWorked(project.Swarm); err != nil {
+		return err
+	}
+	return d.deploy(ctx, planned, running)
 }
 
 func removeFiles(paths []string) (err error) {

@@ -5,10 +5,11 @@ import (
 	"strings"
 
 	"skep/api/skep"
+	"skep/internal/stack/client"
+	"skep/internal/text/phrase"
 )
 
-// caveat qualifies a report of success with what was not compared, sent or restored. It is "" if there is no such thing.
-func (r *stackRequest) caveat(plan *skep.StackPlan) string { return butClause(r.omissions(plan)) }
+// Omissions qualify a report of success with what was not compared, sent or restored. They are "" if there is no such thing.
 
 // butClause continues a sentence with omissions, if there are any.
 func butClause(omissions string) string {
@@ -18,46 +19,68 @@ func butClause(omissions string) string {
 	return ", but " + omissions
 }
 
-// omissions says what was not compared, sent or restored, or is "".
-func (r *stackRequest) omissions(plan *skep.StackPlan) string {
-	clauses := slices.Clone(plan.GetCaveats())
-	switch names := firstFew(r.uncheckedTags, strings.Clone); len(r.uncheckedTags) {
-	case 0:
-	case 1:
-		clauses = append(clauses, "the tag of "+names+" was not checked")
-	default:
-		clauses = append(clauses, "the tags of "+names+" were not checked")
-	}
-	if clause := r.unbuiltCaveat(); clause != "" {
-		clauses = append(clauses, clause)
-	}
-	if clause := r.keptSecretsCaveat(); clause != "" {
-		clauses = append(clauses, clause)
-	}
-	if len(r.Unsent) > 0 {
-		clauses = append(clauses, "this machine's files in "+firstFew(r.Unsent, strings.Clone)+" are neither compared nor sent")
-	}
-	if len(r.Targets) > 0 && len(r.Inactive) > 0 && !r.flags.deploys {
-		clauses = append(clauses, "only the selected services were compared")
-	}
-	return strings.Join(clauses, ", and ")
+func deployOmissions(p *client.Planned) string {
+	return joinOmissions(p.Plan, uncheckedCaveat(p), unbuiltCaveat(p), unsentCaveat(p))
 }
 
-// unbuiltCaveat names the services whose source the command does not build, or is "".
-func (r *stackRequest) unbuiltCaveat() string {
-	var unbuilt []string
-	for _, s := range r.Services {
-		built := r.flags.build || r.flags.deploys && r.built[s.Spec.Annotations.Name]
-		if s.Build != nil && !built {
-			unbuilt = append(unbuilt, s.Build.Service)
-		}
+func planOmissions(p *client.Planned) string {
+	return joinOmissions(p.Plan, uncheckedCaveat(p), uncomparedSourceCaveat(p), unsentCaveat(p), unselectedCaveat(p))
+}
+
+func rollbackOmissions(revision *client.Revision, plan *skep.StackPlan) string {
+	return joinOmissions(plan, keptSecretsCaveat(revision))
+}
+
+// joinOmissions joins the caveats of the leader and those of swarmctl. Each of the latter is "" unless it applies.
+func joinOmissions(plan *skep.StackPlan, own ...string) string {
+	own = slices.DeleteFunc(own, func(clause string) bool { return clause == "" })
+	return strings.Join(slices.Concat(plan.GetCaveats(), own), ", and ")
+}
+
+func uncheckedCaveat(p *client.Planned) string {
+	switch len(p.UncheckedTags) {
+	case 0:
+		return ""
+	case 1:
+		return "the tag of " + p.UncheckedTags[0] + " was not checked"
 	}
-	if len(unbuilt) == 0 {
+	return "the tags of " + phrase.FirstFew(p.UncheckedTags) + " were not checked"
+}
+
+func unbuiltCaveat(p *client.Planned) string {
+	if len(p.Unbuilt) == 0 {
 		return ""
 	}
-	source := "the source of " + firstFew(unbuilt, strings.Clone)
-	if r.flags.deploys {
-		return source + " was not built (a service that sets image needs --build)"
+	return "the source of " + phrase.FirstFew(p.Unbuilt) + " was not built (a service that sets image needs --build)"
+}
+
+func uncomparedSourceCaveat(p *client.Planned) string {
+	if len(p.Unbuilt) == 0 {
+		return ""
 	}
-	return source + " is compared only with --build"
+	return "the source of " + phrase.FirstFew(p.Unbuilt) + " is compared only with --build"
+}
+
+func unsentCaveat(p *client.Planned) string {
+	if len(p.Unsent) == 0 {
+		return ""
+	}
+	return "this machine's files in " + phrase.FirstFew(p.Unsent) + " are neither compared nor sent"
+}
+
+func unselectedCaveat(p *client.Planned) string {
+	if len(p.Targets) == 0 || len(p.Inactive) == 0 {
+		return ""
+	}
+	return "only the selected services were compared"
+}
+
+func keptSecretsCaveat(revision *client.Revision) string {
+	switch len(revision.KeptSecrets) {
+	case 0:
+		return ""
+	case 1:
+		return "the secret " + revision.KeptSecrets[0] + " keeps its new value"
+	}
+	return "the secrets " + phrase.FirstFew(revision.KeptSecrets) + " keep their new values"
 }

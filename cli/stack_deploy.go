@@ -11,7 +11,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"skep/api/skep"
-	"skep/internal/stack/deploy"
+	"skep/internal/stack/client"
 	"skep/internal/text/escape"
 )
 
@@ -37,8 +37,14 @@ func (f deployFlags) options() *skep.DeployOptions {
 	}
 }
 
+// submission returns a new deploy of a request, with these flags.
+func (f deployFlags) submission(r *client.Request, plan *skep.StackPlan) client.Submission {
+	record := &skep.StackRecord{Id: rand.Text(), Message: f.message, Restores: r.Restores()}
+	return client.Submission{Request: r, Plan: plan, Record: record, Options: f.options()}
+}
+
 func newStackDeployCommand(a *app) *cobra.Command {
-	flags := stackFlags{deploys: true}
+	var flags stackFlags
 	var running deployFlags
 	c := &cobra.Command{
 		Use: "deploy [--compose] -c FILE [STACK]", Aliases: []string{"up"}, Short: "Deploy or update a stack",
@@ -57,78 +63,117 @@ With --detach, the command waits only until every service is written. With both
 	c.Flags().StringVarP(&running.message, "message", "m", "", "Record `TEXT` with the revision")
 	c.Flags().BoolVar(&running.atomic, "atomic", false, "Undo the deploy if a service that it changes fails or the timeout expires")
 	c.RunE = func(c *cobra.Command, args []string) error {
-		r, plan, err := a.planStack(c, args, flags)
-		if err != nil {
-			return err
+		if err := flags.applyResolveImage(); err != nil {
+			return usageError(c, err)
 		}
-		return a.deployPlan(c.Context(), r, plan, running)
+		return a.newDeployer().stackDeploy(c, args, flags, running)
 	}
 	return c
 }
 
-// deployPlan prints the notes of a plan, and deploys it unless it has losses.
-func (a *app) deployPlan(ctx context.Context, r *stackRequest, plan *skep.StackPlan, running deployFlags) (err error) {
-	if len(plan.Losses) > 0 {
-		return a.refuseLosses(plan)
-	}
-	if err := createFolders(r.Stack); err != nil {
+func (d *deployer) stackDeploy(c *cobra.Command, args []string, flags stackFlags, running deployFlags) error {
+	ctx := c.Context()
+	project, err := d.loadStack(c, args, flags)
+	if err != nil {
 		return err
 	}
-	if r.Copied != nil && !a.conn.isRemote() {
-		if r.Copied.NodeId, err = r.facts.localNode(); err != nil {
-			return err
-		}
+	selection, err := d.steps.Select(project, flags.scope)
+	if err != nil {
+		return err
 	}
-	r.markExposures(plan)
-	defer func() { err = a.repeatExposures(ctx, r, err) }()
-	printNotes(a.Err, r.deployNotes(r.notes.withoutRepeats(plan)))
-	a.warn(plan.Warnings...)
-	a.note(plan.Notes...)
-	if running.up && !running.backup {
-		a.noteLastBackup(plan)
+	if err := d.introduce(selection); err != nil {
+		return err
 	}
-	if unbuilt := r.unbuiltCaveat(); unbuilt != "" && running.detach { // otherwise the result says it
-		a.note(unbuilt)
+	printNotes(d.Err, d.newExposures) // a project has none: it keeps its isolation, or is refused
+	if err := d.checkFiles(ctx, selection); err != nil {
+		return err
 	}
-	if a.format == "json" {
-		if err := a.printPlanJSON(plan); err != nil {
-			return err
-		}
+	resolved, err := d.steps.Images(ctx, selection, client.ToDeploy, flags.images)
+	if err != nil {
+		return d.explainLosses(err)
 	}
-	a.rememberDeploy(ctx, r) // the leader goes on even if this command is interrupted
-	return r.withBuildAdvice(a.deployStack(ctx, r, plan, running))
+	planned, err := d.steps.Plan(ctx, resolved)
+	if err != nil {
+		return err
+	}
+	if err := d.refuseProblems(planned); err != nil {
+		return err
+	}
+	return d.deploy(ctx, planned, running)
 }
 
-// deployStack hands a stack to the leader, or deploys it from here if the leader cannot, and reports the result.
-func (a *app) deployStack(ctx context.Context, r *stackRequest, plan *skep.StackPlan, flags deployFlags) error {
-	w := a.newDeployWatch(r.Name, flags.waitFlags)
-	w.omissions, w.everyday, w.commandBegan = r.omissions(plan), flags.everyday, flags.began
-	w.selected = r.Targets
+// deploy prints the notes of a plan, and submits it unless it has losses.
+func (d *deployer) deploy(ctx context.Context, p *client.Planned, running deployFlags) (err error) {
+	if len(p.Plan.Losses) > 0 {
+		return d.refuseLosses(p.Plan)
+	}
+	if err := p.CreateFolders(); err != nil {
+		return err
+	}
+	defer func() { err = d.repeatExposures(ctx, err) }()
+	d.printPlanNotes(p)
+	if running.up && !running.backup {
+		d.noteLastBackup(p.Plan)
+	}
+	if unbuilt := unbuiltCaveat(p); unbuilt != "" && running.detach { // otherwise the result says it
+		d.note(unbuilt)
+	}
+	if d.format == "json" {
+		if err := d.printPlanJSON(p.Plan); err != nil {
+			return err
+		}
+	}
+	d.rememberDeploy(ctx, &p.Project) // the leader goes on even if this command is interrupted
+
 	var history *skep.ListStackRevisionsResponse
-	if flags.atomic {
-		var err error
-		if history, err = r.facts.history(); err != nil {
+	if running.atomic {
+		if history, err = p.Swarm.History(); err != nil {
 			return fmt.Errorf("--atomic: %w", err)
 		}
 	}
-	record := &skep.StackRecord{Id: rand.Text(), Message: flags.message, Restores: r.restores}
+	submission := running.submission(p.Request(), p.Plan)
+	submission.Options.NoteHashes = d.notes.current
+	w := d.newDeployWatch(p.Name, running.waitFlags)
+	w.omissions = deployOmissions(p)
+	w.selected = p.Targets
+	w.everyday, w.commandBegan = running.everyday, running.began
+	return d.withBuildAdvice(p, w.submitAndFollow(ctx, submission, running, history))
+}
+
+// withBuildAdvice names --build if a deploy has failed over an image that it could have built.
+func (d *deployer) withBuildAdvice(p *client.Planned, err error) error {
+	status := ExitStatus(err)
+	if status != ExitFailed && status != ExitTimeout {
+		return err
+	}
+	text := d.conn.errorText(err)
+	if advice := p.BuildAdvice(text); advice != "" {
+		return exitf(status, "%s\n%s", advice, text)
+	}
+	return err
+}
+
+// submitAndFollow hands a stack to the leader, or deploys it from here if the leader cannot, and reports the result.
+// Only an atomic deploy needs the stack's history.
+func (w *deployWatch) submitAndFollow(ctx context.Context, s client.Submission, flags deployFlags, history *skep.ListStackRevisionsResponse) error {
 	submit := w.submit
 	if flags.backup {
 		submit = w.submitWithBackup
 	}
-	response, err := submit(ctx, r, plan, record, flags)
-	switch {
-	case err != nil:
+	response, err := submit(ctx, s, flags)
+	if err != nil {
 		return err
-	case response.DeployId == "":
-		local, err := a.newLocalDeploy(ctx, r, plan, record, flags.options(), response, history)
+	}
+	if response.DeployId == "" {
+		local, err := w.newLocalDeploy(ctx, s, flags.options(), response, history)
 		if err != nil {
 			return err
 		}
 		w.local = local
 		w.warnOfLocalDeploy(response, flags)
-		return w.follow(ctx, record.Id, flags.detach && !flags.atomic)
-	case response.DeployId != record.Id:
+		return w.follow(ctx, s.Record.Id, flags.detach && !flags.atomic)
+	}
+	if response.DeployId != s.Record.Id {
 		w.say("Attaching to the running deploy of the same files")
 	}
 	if flags.detach && flags.atomic {
@@ -137,26 +182,16 @@ func (a *app) deployStack(ctx context.Context, r *stackRequest, plan *skep.Stack
 	return w.follow(ctx, response.DeployId, flags.detach)
 }
 
-// submit sends the stack until the leader has taken it.
-func (w *deployWatch) submit(ctx context.Context, r *stackRequest, plan *skep.StackPlan, record *skep.StackRecord, flags deployFlags,
-) (response *skep.ApplyStackResponse, _ error) {
-	options := r.options()
-	options.Record, options.Deploy = record, flags.options()
-	options.Deploy.NoteHashes = r.notes.current
-	options.Deploy.BuildVariables = r.buildVariables
-	options.Deploy.Files = r.Copied
-	if r.rollback { // the user has confirmed this plan
-		options.Revisions = map[string]string{}
-		for _, s := range deploy.NewRecord(record.Id, r.files(), options.Deploy, plan, w.began).Services {
-			options.Revisions[s.Name] = s.Revision
-		}
-	}
+// submit repeats the step Submit until the leader has taken the deploy.
+func (w *deployWatch) submit(ctx context.Context, s client.Submission, flags deployFlags) (response *skep.ApplyStackResponse, _ error) {
+	steps := w.stackClient()
 	deadline := time.Now().Add(max(flags.timeout, minPatience))
 	var nextAttempt time.Time
 	err := w.await(ctx, func(ctx context.Context) (_ step, err error) {
 		if !time.Now().Before(nextAttempt) {
-			options.Deploy.WaitingSince = w.waitingSince
-			if response, err = sendStack(ctx, skep.StacksClient.Apply, r, options); response.GetWaitsFor() == "" {
+			s.Options.WaitingSince = w.waitingSince
+			response, err = steps.Submit(ctx, s)
+			if response.GetWaitsFor() == "" {
 				return step{reached: true}, err
 			}
 			w.waitingSince = response.WaitingSince

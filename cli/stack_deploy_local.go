@@ -11,7 +11,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/stack/compose"
+	"skep/internal/stack/client"
 	"skep/internal/stack/deploy"
 	"skep/model"
 )
@@ -31,18 +31,19 @@ type localDeploy struct {
 type localRun struct {
 	*deploy.Run
 	*app
-	request *stackRequest
+	request *client.Request
 	record  *skep.StackDeploy
 	written map[string]*api.ServiceSpec
 }
 
 // newLocalDeploy continues after the response to the request that has recorded the revision. history is from
 // before that request.
-func (a *app) newLocalDeploy(ctx context.Context, r *stackRequest, plan *skep.StackPlan, record *skep.StackRecord,
+func (a *app) newLocalDeploy(ctx context.Context, s client.Submission,
 	options *skep.DeployOptions, response *skep.ApplyStackResponse, history *skep.ListStackRevisionsResponse,
 ) (*localDeploy, error) {
-	files := r.files()
-	d := &localDeploy{app: a, forward: a.newLocalRun(r, files, deploy.NewRecord(record.Id, files, options, plan, time.Now()), response)}
+	files := s.Request.Files()
+	record := deploy.NewRecord(s.Record.Id, files, options, s.Plan, time.Now())
+	d := &localDeploy{app: a, forward: a.newLocalRun(s.Request, files, record, response)}
 	if !options.Atomic {
 		return d, nil
 	}
@@ -68,8 +69,8 @@ func (a *app) newLocalDeploy(ctx context.Context, r *stackRequest, plan *skep.St
 	return d, err
 }
 
-func (a *app) newLocalRun(r *stackRequest, files deploy.Files, record *skep.StackDeploy, recorded *skep.ApplyStackResponse) *localRun {
-	record.Revision, record.Restores = recorded.GetRecorded(), r.restores
+func (a *app) newLocalRun(r *client.Request, files deploy.Files, record *skep.StackDeploy, recorded *skep.ApplyStackResponse) *localRun {
+	record.Revision, record.Restores = recorded.GetRecorded(), r.Restores()
 	run := deploy.Resume(record, files, deploy.Takeover{Unrecorded: recorded})
 	return &localRun{Run: run, app: a, request: r, record: record, written: map[string]*api.ServiceSpec{}}
 }
@@ -79,7 +80,7 @@ func (d *localDeploy) currentServices(ctx context.Context) ([]*api.Service, erro
 	if err != nil {
 		return nil, err
 	}
-	return stackServices(ctx, control, d.forward.request.Name)
+	return stackServices(ctx, control, d.forward.request.Name())
 }
 
 // advance takes the steps of the deploy or its undo that are due, and returns its progress.
@@ -109,43 +110,44 @@ func (d *localDeploy) startUndo(ctx context.Context) error {
 	}
 	forward := d.forward
 	allowed := func(*api.ServiceSpec) bool { return true } // the leader reviews each write
-	u := deploy.PlanUndo(forward.request.files(), d.returnPoints(current), current, allowed)
+	u := deploy.PlanUndo(forward.request.Files(), d.returnPoints(current), current, allowed)
 	if u.Empty() {
 		forward.Undone(u.Warnings...)
 		return nil
 	}
-	options, runOptions := deploy.UndoOptions(forward.record, forward.request.files(), u)
-	r := &stackRequest{
-		Stack: &compose.Stack{Name: options.Name}, conn: d.conn, rollback: true, restores: d.restores,
-		flags: stackFlags{prune: options.Prune, preserveScale: options.PreserveScale},
+	options, runOptions := deploy.UndoOptions(forward.record, forward.request.Files(), u)
+	files := client.UndoRequest(options, u.Services, d.restores).Files()
+	sent := slices.Clone(u.Services)
+	if options.Prune { // the plan would remove every service that the request lacks
+		sent = append(sent, untouchedServices(services, u)...)
 	}
-	for _, s := range u.Services {
-		r.Services = append(r.Services, restoredService(s))
-		if s.AwaitedToComplete {
-			r.oneShots = append(r.oneShots, s.Spec.Annotations.Name)
-		}
-	}
-	files := r.files()
-	// The plan would prune every service that the request lacks.
-	for _, s := range services {
-		returns := slices.ContainsFunc(u.Services, func(other *skep.StackService) bool { return other.Spec.Annotations.Name == serviceName(s) })
-		if options.Prune && !returns && !slices.Contains(u.Remove, serviceName(s)) {
-			r.Services = append(r.Services, compose.Service{Spec: s.Spec})
-		}
-	}
-	plan, err := r.plan(ctx)
+	r := client.UndoRequest(options, sent, d.restores)
+	steps := d.stackClient()
+	plan, err := steps.PlanRequest(ctx, r)
 	if err != nil {
 		return err
 	}
 	record := deploy.NewRecord(forward.record.Id+" undo", files, runOptions, plan, time.Now())
 	record.Undoes, record.Warnings = forward.record.Id, u.Warnings
 	options.Record = &skep.StackRecord{Id: record.Id, Restores: d.restores}
-	response, err := sendStack(ctx, skep.StacksClient.Apply, r, options)
-	if err == nil {
-		d.undo = d.newLocalRun(r, files, record, response)
-		forward.Undoing(record.Id)
+	response, err := steps.Apply(ctx, r, options)
+	if err != nil {
+		return err
 	}
-	return err
+	d.undo = d.newLocalRun(r, files, record, response)
+	forward.Undoing(record.Id)
+	return nil
+}
+
+// untouchedServices returns the services that an undo neither writes nor removes.
+func untouchedServices(services []*api.Service, u deploy.Undo) (untouched []*skep.StackService) {
+	for _, s := range services {
+		returns := slices.ContainsFunc(u.Services, func(other *skep.StackService) bool { return other.Spec.Annotations.Name == serviceName(s) })
+		if !returns && !slices.Contains(u.Remove, serviceName(s)) {
+			untouched = append(untouched, &skep.StackService{Spec: s.Spec})
+		}
+	}
+	return untouched
 }
 
 // returnPoints returns what undoes the writes of the deploy.
@@ -186,7 +188,7 @@ func (r *localRun) RequestSites(context.Context, deploy.SiteRequest) {}
 
 // Apply implements deploy.Swarm.
 func (r *localRun) Apply(ctx context.Context, options *skep.StackOptions) (deploy.Applied, error) {
-	response, err := sendStack(ctx, skep.StacksClient.Apply, r.request, options)
+	response, err := r.stackClient().Apply(ctx, r.request, options)
 	for _, s := range response.GetServices() {
 		r.written[serviceName(s)] = s.Spec
 	}

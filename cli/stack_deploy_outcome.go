@@ -9,6 +9,7 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/sites/verdict"
+	"skep/internal/stack/client"
 	"skep/internal/stack/deploy"
 	"skep/internal/text/escape"
 )
@@ -112,7 +113,7 @@ func (w *deployWatch) succeeded(ctx context.Context, d *skep.StackDeploy, detach
 	case done != "":
 		w.say("Stack %s has %s", w.stack, done)
 	case d.Rollback:
-		w.say("Stack %s is back at %s%s", w.stack, restoredState(d.Restores), butClause(w.omissions))
+		w.say("Stack %s is back at %s%s", w.stack, client.RestoredState(d.Restores), butClause(w.omissions))
 	case w.everyday:
 		w.summarize(d)
 	default:
@@ -281,7 +282,7 @@ func (w *deployWatch) wayBack(ctx context.Context, d *skep.StackDeploy) []string
 		return lines
 	}
 	// Only the leader knows whether there is a revision to go back to.
-	if _, err := w.readRevision(ctx, &skep.ReadStackRevisionRequest{Stack: w.stack}, stackFlags{}); err == nil {
+	if _, err := w.stackClient().LoadRevision(ctx, &skep.ReadStackRevisionRequest{Stack: w.stack}); err == nil {
 		command := "swarmctl stack rollback " + w.stack
 		if w.everyday && isProjectHere(w.stack) {
 			command = "swarmctl rollback"
@@ -293,7 +294,7 @@ func (w *deployWatch) wayBack(ctx context.Context, d *skep.StackDeploy) []string
 
 func (w *deployWatch) resultOfUndo(ctx context.Context, undo *skep.StackDeploy) string {
 	w.warnOf(ctx, undo)
-	target := restoredState(undo.Restores)
+	target := client.RestoredState(undo.Restores)
 	if spared := deploy.Spared(undo); len(spared) > 0 {
 		target += " (except for " + strings.Join(spared, " and ") + ")"
 	}

@@ -67,15 +67,7 @@ func (c *connection) stackHistory() (skep.StackHistoryClient, error) {
 
 // revisionsOf returns the history of a stack, or nil if it has none.
 func (a *app) revisionsOf(ctx context.Context, stack string) (*skep.ListStackRevisionsResponse, error) {
-	history, err := a.conn.stackHistory()
-	if err != nil {
-		return nil, err
-	}
-	r, err := history.ListRevisions(ctx, &skep.ListStackRevisionsRequest{Stack: stack})
-	if ExitStatus(err) == ExitNotFound {
-		return nil, nil
-	}
-	return r, err
+	return a.stackClient().Facts(ctx, stack).History()
 }
 
 func (c *console) printHistory(r *skep.ListStackRevisionsResponse) error {

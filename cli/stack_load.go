@@ -11,7 +11,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"skep/internal/stack/client"
 	"skep/internal/stack/compose"
+	"skep/internal/stack/imagechoice"
 )
 
 // loadFlags select the files of a stack and how they are read.
@@ -22,10 +24,9 @@ type loadFlags struct {
 	keepHostSettings bool
 	// Only plan and deploy have these flags.
 	send, acceptedLosses []string
-	// everyday is set for a project command, and targets holds the services that it names.
-	everyday bool
-	targets  []string
-	noDeps   bool
+	// targets holds the services that a project command names.
+	targets []string
+	noDeps  bool
 }
 
 // register adds the flags, and the rule that only a project can do without the argument STACK.
@@ -40,7 +41,7 @@ func (f *loadFlags) register(c *cobra.Command) {
 	set.BoolVar(&f.ignoreUnsupported, "ignore-unsupported", false,
 		"With --compose, drop the settings that a swarm lacks, and also devices and other host settings")
 	c.Args = func(c *cobra.Command, args []string) error {
-		if len(args) == 0 { // readStack asks for the name of a stack that is no project
+		if len(args) == 0 { // check asks for the name of a stack that is no project
 			return nil
 		}
 		return stackArguments(1)(c, args)
@@ -55,11 +56,98 @@ func (f *loadFlags) options(args []string) compose.Options {
 	}
 }
 
-// loadStack reads the files of a stack. If they are invalid, it prints their warnings. facts is nil for a command that
-// needs no swarm.
-func (a *app) loadStack(c *cobra.Command, args []string, f loadFlags, facts *swarmFacts) (*compose.Stack, error) {
-	stack, err := a.readStack(c, args, f, facts)
-	return stack, a.explainInvalid(err)
+// check returns the error for flags that need --compose, or that are missing without it.
+func (f *loadFlags) check(c *cobra.Command, args []string) error {
+	if f.compose {
+		return nil
+	}
+	switch {
+	case len(f.files) == 0:
+		return usageError(c, errors.New("specify a file and a name with -c FILE STACK, or add --compose for a Compose project"))
+	case len(args) == 0:
+		return stackArguments(1)(c, args)
+	case f.ignoreUnsupported:
+		return usageError(c, errors.New("--ignore-unsupported needs --compose"))
+	case len(f.send) > 0:
+		return usageError(c, errors.New("--send needs --compose"))
+	}
+	return nil
+}
+
+// stackFlags are the flags that stack plan and stack deploy share.
+type stackFlags struct {
+	loadFlags
+	scope        client.Scope
+	images       client.ImageOptions
+	resolveImage string
+}
+
+func (f *stackFlags) register(c *cobra.Command) {
+	f.loadFlags.register(c)
+	set := c.Flags()
+	set.BoolVar(&f.images.Build, "build", false, "With --compose, also build the services that name an image; a plan then builds and compares")
+	set.BoolVar(&f.scope.Prune, "prune", false, "Remove services that are no longer in the files")
+	set.StringArrayVar(&f.acceptedLosses, "accept-loss", nil, "With --compose, accept the loss that the plan calls `NAME`")
+	set.StringArrayVar(&f.send, "send", nil, "With --compose, send the files of the read-only mount `PATH` from now on")
+	set.BoolVar(&f.scope.PreserveScale, "preserve-scale", false, "Keep the current replica counts")
+	set.StringVar(&f.resolveImage, "resolve-image", "always",
+		"`WHEN` to query the registry for image digests: always, required (always, or fail), changed or never")
+	set.BoolVar(&f.images.SendLogins, "with-registry-auth", false, "Send your 'docker login' credentials for the images' registries to the nodes")
+	set.BoolVar(&f.scope.ShowEnv, "show-env", false, "Show the values of environment variables in the plan")
+}
+
+// applyResolveImage translates --resolve-image into the options for the images.
+func (f *stackFlags) applyResolveImage() error {
+	switch f.resolveImage {
+	case "always":
+		f.images.Mode = imagechoice.Newest
+	case "required":
+		f.images.Mode = imagechoice.Newest
+		f.images.NeedsRegistry = true
+	case "changed":
+		f.images.Mode = imagechoice.NewestIfChanged
+	case "never":
+		f.images.Mode = imagechoice.Unresolved
+	default:
+		return fmt.Errorf("invalid --resolve-image %q: choose %s", f.resolveImage, oneOf([]string{"always", "required", "changed", "never"}))
+	}
+	return nil
+}
+
+// loadStack is the step Load for stack plan and stack deploy. What is an error without --compose is read with it, if the
+// stack was deployed that way.
+func (d *deployer) loadStack(c *cobra.Command, args []string, flags stackFlags) (*client.Project, error) {
+	ctx, options := c.Context(), flags.options(args)
+	if !flags.compose {
+		stack, err := d.loadDockerStack(c, args, flags)
+		if err == nil {
+			return stack, refuseReplacedCopy(stack.Files)
+		}
+		_, wasRead := errors.AsType[*compose.Error](err)
+		inputIsGone := wasRead && slices.Contains(flags.files, "-")
+		if inputIsGone || !d.deployedAsProject(ctx, options) {
+			return nil, d.explainInvalid(err)
+		}
+		options.Compose = true
+	}
+	project, err := d.load(ctx, client.LoadOptions{Options: options})
+	if err != nil {
+		return nil, err
+	}
+	return project, d.steps.RefuseServiceAsName(ctx, project)
+}
+
+// loadDockerStack reads the files as 'docker stack deploy' does, and prints nothing.
+func (d *deployer) loadDockerStack(c *cobra.Command, args []string, flags stackFlags) (*client.Project, error) {
+	if flags.images.Build {
+		return nil, usageError(c, errors.New("--build needs --compose"))
+	}
+	if err := flags.check(c, args); err != nil {
+		return nil, err
+	}
+	options := flags.options(args)
+	options.Stdin = d.In
+	return d.steps.Load(c.Context(), client.LoadOptions{Options: options})
 }
 
 // explainInvalid prints the warnings that come with the faults of files, and returns err.
@@ -68,109 +156,6 @@ func (a *app) explainInvalid(err error) error {
 		a.printFileWarnings(invalid.Warnings, firstFew)
 	}
 	return err
-}
-
-// loadDeployable is loadStack for plan and deploy. What is an error without --compose is read with it, if the stack
-// was deployed that way. flags then has it too.
-func (a *app) loadDeployable(c *cobra.Command, args []string, flags *stackFlags, facts *swarmFacts) (*compose.Stack, error) {
-	if flags.compose {
-		return a.loadStack(c, args, flags.loadFlags, facts)
-	}
-	var stack *compose.Stack
-	err := usageError(c, errors.New("--build needs --compose"))
-	if !flags.build {
-		stack, err = a.readStack(c, args, flags.loadFlags, facts)
-	}
-	_, wasRead := errors.AsType[*compose.Error](err)
-	inputIsGone := wasRead && slices.Contains(flags.files, "-")
-	if err == nil || inputIsGone || !a.deployedAsProject(c.Context(), flags.options(args)) {
-		return stack, a.explainInvalid(err)
-	}
-	flags.compose = true
-	return a.loadStack(c, args, flags.loadFlags, facts)
-}
-
-func (a *app) readStack(c *cobra.Command, args []string, f loadFlags, facts *swarmFacts) (*compose.Stack, error) {
-	switch {
-	case f.compose:
-	case len(f.files) == 0:
-		return nil, usageError(c, errors.New("specify a file and a name with -c FILE STACK, or add --compose for a Compose project"))
-	case len(args) == 0:
-		return nil, stackArguments(1)(c, args)
-	case f.ignoreUnsupported:
-		return nil, usageError(c, errors.New("--ignore-unsupported needs --compose"))
-	case len(f.send) > 0:
-		return nil, usageError(c, errors.New("--send needs --compose"))
-	}
-	var unreachable error
-	swarm := func(name string) (swarm compose.Swarm) {
-		if facts != nil {
-			facts.stack = name
-			swarm, unreachable = a.describeSwarm(c.Context(), facts)
-		}
-		return swarm
-	}
-	options := f.options(args)
-	options.Stdin, options.Swarm = a.In, swarm
-	networks := &swarmNetworks{ctx: c.Context(), conn: a.conn, facts: facts}
-	if facts != nil {
-		options.Networks = networks
-	}
-	stack, err := compose.Load(c.Context(), options)
-	if err := cmp.Or(unreachable, networks.err); err != nil {
-		return nil, err
-	}
-	return stack, err
-}
-
-// openStack loads a stack, prints its warnings and prepares it for the swarm.
-func (a *app) openStack(c *cobra.Command, args []string, flags stackFlags) (*stackRequest, error) {
-	facts := a.newSwarmFacts(c.Context(), "")
-	var err error
-	if facts.requestedNode, err = a.findRequestedNode(c.Context(), flags.node); err != nil {
-		return nil, err
-	}
-	stack, err := a.loadDeployable(c, args, &flags, facts)
-	if err != nil {
-		return nil, err
-	}
-	if err := refuseReplacedCopy(stack.Files); err != nil {
-		return nil, err
-	}
-	facts.stack = stack.Name
-	r := &stackRequest{Stack: stack, flags: flags, facts: facts, requestedNode: facts.requestedNode}
-	if r.control, err = a.conn.control(); err == nil {
-		if err := r.refuseServiceAsName(c.Context()); err != nil {
-			return nil, err
-		}
-		if err := a.checkSwarmChoice(c.Context(), r); err != nil {
-			return nil, err
-		}
-		r.selectServices()
-		a.nameSubject(stack.Name, stack.Files...)
-		r.notes = notesOfLastSuccess(facts.storedDeploys())
-		r.newExposures, err = r.findNewExposures()
-	}
-	if err == nil && a.conn.isRemote() {
-		if err := refuseLocalPaths(stack); err != nil {
-			return nil, err // the warnings would say that these services run on this machine
-		}
-		stack.Warnings = append(stack.Warnings, overrideWarnings(stack)...)
-	}
-	if flags.deploys {
-		printNotes(a.Err, r.newExposures)
-	}
-	a.printFileWarnings(r.notes.newWarnings(stack.Warnings), firstFew)
-	if err != nil || !flags.compose {
-		return r, err
-	}
-	nodes, err := facts.nodes()
-	if err != nil {
-		return nil, err
-	}
-	warnings, err := stack.CheckEngines(nodes)
-	a.printFileWarnings(r.notes.newWarnings(warnings), firstFew)
-	return r, err
 }
 
 // overrideWarnings warns of an override file that the user has not named. That of the proxy is meant for the server.
@@ -183,36 +168,6 @@ func overrideWarnings(stack *compose.Stack) []compose.Warning {
 		Message: "this file is deployed too; if it is only for development, leave it out with 'swarmctl -f " +
 			filepath.Base(stack.Discovered[0]) + " up'",
 	}}
-}
-
-// refuseLocalPaths returns the error for a remote swarm if the stack mounts paths of this machine.
-func refuseLocalPaths(stack *compose.Stack) error {
-	var mounts []string
-	for _, s := range stack.Services {
-		for _, p := range s.LocalPaths {
-			mounts = append(mounts, fmt.Sprintf("%s: %s is on this machine", p.Source, p.Path))
-		}
-	}
-	if len(mounts) == 0 {
-		return nil
-	}
-	return fmt.Errorf("%s\nA remote swarm cannot bind a volume to a relative path. Remove its driver_opts, "+
-		"use an absolute path on the nodes, or run swarmctl on a manager", strings.Join(mounts, "\n"))
-}
-
-// createFolders creates the missing sources of relative bind mounts, as docker compose does.
-func createFolders(stack *compose.Stack) error {
-	for _, s := range stack.Services {
-		for _, p := range s.LocalPaths {
-			if !p.Missing {
-				continue
-			}
-			if err := os.MkdirAll(p.Path, 0o755); err != nil {
-				return fmt.Errorf("%s: %w; create the folder and deploy again", p.Source, err)
-			}
-		}
-	}
-	return nil
 }
 
 func newStackConfigCommand(a *app) *cobra.Command {
@@ -231,12 +186,17 @@ The output has the values of environment variables, but not the content of secre
 		if !flags.compose {
 			args = append(args, "STACK") // the name appears only in warnings
 		}
-		stack, err := a.loadStack(c, args, flags, nil)
-		if err != nil {
+		if err := flags.check(c, args); err != nil {
 			return err
 		}
+		options := flags.options(args)
+		options.Stdin = a.In
+		stack, err := compose.Load(c.Context(), options)
+		if err != nil {
+			return a.explainInvalid(err)
+		}
 		a.printFileWarnings(stack.Warnings, every)
-		if err := (&stackRequest{Stack: stack}).checkAlone(c.Context()); err != nil {
+		if err := client.CheckAlone(c.Context(), stack); err != nil {
 			return err
 		}
 		printNotes(a.Err, append(exposureNotes(stack, func(string, compose.Exposure) bool { return true }), specNotes(stack)...))
@@ -254,9 +214,10 @@ The output has the values of environment variables, but not the content of secre
 			encode = stack.JSON
 		}
 		data, err := encode()
-		if err == nil {
-			_, err = a.Out.Write(data)
+		if err != nil {
+			return err
 		}
+		_, err = a.Out.Write(data)
 		return err
 	}
 	return c

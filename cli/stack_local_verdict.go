@@ -6,25 +6,32 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/observe/problem"
+	"skep/internal/stack/client"
 )
 
 // The leader judges the sites of a deploy, and chooses whether up is undone. This file has what swarmctl decides instead
 // when it runs the deploy itself; see [localDeploy].
 
 // hasWorked reports whether a stack has a state that is worth returning to. A leader that runs the deploy ignores the result.
-func (r *stackRequest) hasWorked() (bool, error) {
-	services, err := r.facts.specs()
-	if err != nil || len(services) == 0 {
+func hasWorked(stack *client.Facts) (bool, error) {
+	services, err := stack.Specs()
+	if err != nil {
 		return false, err
 	}
-	history, err := r.facts.history()
+	if len(services) == 0 {
+		return false, nil
+	}
+	history, err := stack.History()
+	if err != nil {
+		return false, err
+	}
 	revisions := history.GetRevisions()
 	if len(revisions) == 0 { // Docker has deployed it
-		return true, err
+		return true, nil
 	}
 	return slices.ContainsFunc(revisions, func(r *skep.StackRevision) bool {
 		return r.Outcome == skep.StackRevision_SUCCEEDED && !strings.HasPrefix(r.Message, idleMessage)
-	}), err
+	}), nil
 }
 
 // errBrokenSite fails an up whose site cannot work. The leader lets that pass if the site has not worked before either.

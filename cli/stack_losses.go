@@ -1,11 +1,13 @@
 package cli
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
 
 	"skep/api/skep"
+	"skep/internal/stack/client"
 	"skep/internal/text/escape"
 )
 
@@ -39,4 +41,12 @@ func (a *app) refuseLosses(plan *skep.StackPlan) error {
 		}
 	}
 	return fmt.Errorf("%s\nNothing was changed. %s", strings.Join(lossLines(plan.Losses), "\nError: "), howToAccept(plan.Losses))
+}
+
+// explainLosses returns the error of the step Images. For builds that would lose values, that is refuseLosses.
+func (a *app) explainLosses(err error) error {
+	if lost, ok := errors.AsType[*client.LossError](err); ok {
+		return a.refuseLosses(&skep.StackPlan{Stack: lost.Stack, Losses: lost.Losses})
+	}
+	return err
 }

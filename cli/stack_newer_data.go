@@ -42,14 +42,14 @@ func rollbackCommand(stack string, revision uint64, flags ...string) string {
 }
 
 // warnOfOlderImages says that the images of a rollback may refuse the present data.
-func (a *app) warnOfOlderImages(ctx context.Context, r *stackRequest, plan *skep.StackPlan) {
-	if len(plan.OlderImages) == 0 {
+func (a *app) warnOfOlderImages(ctx context.Context, r *plannedRollback) {
+	if len(r.plan.OlderImages) == 0 {
 		return
 	}
-	text := fmt.Sprintf("the older version of %s may refuse the data, if the newer one has migrated it", firstFew(plan.OlderImages, strings.Clone))
-	if backup, err := a.lookUpBackup(ctx, r.Name, r.restores); err == nil {
+	text := fmt.Sprintf("the older version of %s may refuse the data, if the newer one has migrated it", firstFew(r.plan.OlderImages, strings.Clone))
+	if backup, err := a.lookUpBackup(ctx, r.Name, r.Number); err == nil {
 		text += fmt.Sprintf("; to return the data too, to its backup of %s, run '%s'",
-			age(time.Now(), backup.Time), rollbackCommand(r.Name, r.restores, "--with-data"))
+			age(time.Now(), backup.Time), rollbackCommand(r.Name, r.Number, "--with-data"))
 	}
 	a.warn(text)
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"skep/api/skep"
+	"skep/internal/stack/client"
 	"skep/internal/stack/compose"
 	stackobject "skep/internal/stack/object"
 	"skep/internal/state"
@@ -24,6 +25,29 @@ type noteMemory struct {
 	// known holds the hashes of the last successful deploy, and current those that the next one stores.
 	known   map[uint64]bool
 	current []uint64
+}
+
+// Warn implements client.Reporter.
+func (d *deployer) Warn(texts ...string) { d.warn(texts...) }
+
+// Note implements client.Reporter.
+func (d *deployer) Note(texts ...string) { d.note(texts...) }
+
+// WarnOfFiles implements client.Reporter. It leaves out what the last successful deploy has printed.
+func (d *deployer) WarnOfFiles(warnings []compose.Warning) {
+	d.printFileWarnings(d.notes.newWarnings(warnings), firstFew)
+}
+
+// Repeats implements client.Reporter.
+func (d *deployer) Repeats(subject, text string) bool { return d.notes.repeats(subject, text) }
+
+// printPlanNotes prints the warnings and notes of a plan that is not shown, except for those that the deploy has already printed.
+func (d *deployer) printPlanNotes(p *client.Planned) {
+	d.markExposures(p)
+	notes := notesOf(d.notes.withoutRepeats(p.Plan))
+	printNotes(d.Err, slices.DeleteFunc(notes, func(n objectNote) bool { return slices.Contains(d.newExposures, n) }))
+	d.warn(p.Plan.Warnings...)
+	d.note(p.Plan.Notes...)
 }
 
 // recallNotes returns the memory of a stack. If the leader cannot supply it, all notes appear.
@@ -108,12 +132,12 @@ func (m *noteMemory) withoutRepeats(plan *skep.StackPlan) *skep.StackPlan {
 }
 
 // markJobs says of each job whether the deploy runs it, unless the leader has explained that.
-func (r *stackRequest) markJobs(plan *skep.StackPlan) {
+func markJobs(p *client.Planned) {
 	jobs := map[string]bool{}
-	for _, s := range r.Services {
+	for _, s := range p.Services {
 		jobs[s.Spec.Annotations.Name] = model.Job(s.Spec) && !state.Scheduled(s.Spec)
 	}
-	for _, c := range plan.Changes {
+	for _, c := range p.Plan.Changes {
 		if c.Kind != "service" || !jobs[c.Name] || slices.ContainsFunc(c.Warnings, isAboutRun) {
 			continue
 		}
@@ -126,6 +150,32 @@ func (r *stackRequest) markJobs(plan *skep.StackPlan) {
 }
 
 func isAboutRun(warning string) bool { return strings.HasPrefix(warning, "the job ") }
+
+// markBuilds adds to a plan which services a deploy would build.
+func markBuilds(p *client.Planned) {
+	for _, c := range p.Plan.Changes {
+		if c.Kind == "service" && p.AwaitsBuild(c.Name) {
+			stackobject.AddNeutral(c, "a deploy builds its image; add --build to build it now and compare it")
+		}
+	}
+}
+
+// adaptNotes words the notes on the services that are left out for the project commands.
+func adaptNotes(p *client.Planned) {
+	for _, c := range p.Plan.Changes {
+		if len(p.Targets) > 0 {
+			c.Warnings = slices.DeleteFunc(c.Warnings, func(note string) bool { return note == stackobject.UnselectedNote })
+		}
+		namedJob := slices.Contains(p.Targets, c.Name) && slices.Contains(p.OneShots, c.Name)
+		if namedJob && c.Action == skep.StackChange_NONE {
+			p.Plan.Caveats = append(p.Plan.Caveats, "the job runs again only with 'swarmctl job run "+c.Name+"'")
+		}
+		if i := slices.Index(c.Warnings, stackobject.OrphanNote); i >= 0 {
+			c.Warnings = slices.Delete(c.Warnings, i, i+1)
+			stackobject.AddNeutral(c, strings.Replace(stackobject.OrphanNote, "--prune", "--remove-orphans", 1))
+		}
+	}
+}
 
 // printNotes prints the notes of a deploy, the worst first.
 func printNotes(w io.Writer, notes []objectNote) {

@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -30,19 +29,6 @@ func TestStackGroupsEqualWarnings(t *testing.T) {
 		r.expect(s.t, ExitOK, "# services app_s00, app_s01, app_s02 and 9 more: 1 task cannot be placed")
 		r.lacks(s.t, "= service")
 	})
-}
-
-func TestFailedLookupsAreGroupedByCause(t *testing.T) {
-	t.Parallel()
-	refused := errors.New("connection refused")
-	got := lookupWarnings(map[string]*imageLookup{
-		"a": {err: fmt.Errorf("look up a: %w", refused)}, "b": {err: errors.New("b not found")},
-		"c": {err: fmt.Errorf("look up c: %w", refused)}, "d": {},
-	})
-	if len(got) != 2 || !strings.HasPrefix(got[0], "look up a: connection refused (also c);") ||
-		!strings.HasPrefix(got[1], "b not found;") {
-		t.Errorf("got %q", got)
-	}
 }
 
 func TestStackProgressInAPipeRepeatsOnlyWaits(t *testing.T) {

@@ -10,13 +10,14 @@ import (
 	"github.com/spf13/cobra"
 
 	"skep/api/skep"
+	"skep/internal/stack/client"
 	"skep/internal/stack/compose"
 	"skep/internal/stack/specdiff"
 	"skep/internal/text/escape"
 )
 
 func newStackPlanCommand(a *app) *cobra.Command {
-	flags := stackFlags{showsPlan: true}
+	var flags stackFlags
 	c := &cobra.Command{
 		Use: "plan [--compose] -c FILE [STACK]", Short: "Show what deploying a stack would change",
 		Long: `Show what 'swarmctl stack deploy' would change, which tasks it would restart, and
@@ -30,48 +31,73 @@ network counts, although a deploy cannot apply it.`,
 	}
 	flags.register(c)
 	c.RunE = func(c *cobra.Command, args []string) error {
-		r, plan, err := a.planStack(c, args, flags)
-		if err != nil {
-			return err
+		if err := flags.applyResolveImage(); err != nil {
+			return usageError(c, err)
 		}
-		return a.showPlan(r, plan)
+		return a.newDeployer().stackPlan(c, args, flags)
 	}
 	return c
 }
 
-// showPlan prints a plan, and sets the exit status if it has changes or problems.
-func (a *app) showPlan(r *stackRequest, plan *skep.StackPlan) error {
-	if plan.ComposeMustStop != "" {
-		return a.showPlanBesideCompose(r, plan)
+func (d *deployer) stackPlan(c *cobra.Command, args []string, flags stackFlags) error {
+	ctx := c.Context()
+	project, err := d.loadStack(c, args, flags)
+	if err != nil {
+		return err
 	}
-	err := a.writePlan(r, plan)
-	if err == nil && plan.GetChanged() {
+	selection, err := d.selectServices(ctx, project, flags.scope)
+	if err != nil {
+		return err
+	}
+	resolved, err := d.steps.Images(ctx, selection, client.ToCompare, flags.images)
+	if err != nil {
+		return err
+	}
+	planned, err := d.steps.Plan(ctx, resolved)
+	if err != nil {
+		return err
+	}
+	if err := d.refuseProblemsUnlessComposeRuns(planned); err != nil {
+		return err
+	}
+	return d.showPlan(planned)
+}
+
+// showPlan prints a plan, and sets the exit status if it has changes or problems.
+func (d *deployer) showPlan(p *client.Planned) error {
+	if p.Plan.ComposeMustStop != "" {
+		return d.showPlanBesideCompose(p)
+	}
+	if err := d.writePlan(p); err != nil {
+		return err
+	}
+	if p.Plan.GetChanged() {
 		return exitf(ExitChanges, "")
 	}
-	return err
+	return nil
 }
 
 // showPlanBesideCompose prints the faults of the files, the plan unless they leave none, and last that Compose has to stop.
-func (a *app) showPlanBesideCompose(r *stackRequest, plan *skep.StackPlan) error {
-	if err := r.faultsOf(plan); err != nil {
-		a.printError(err)
+func (d *deployer) showPlanBesideCompose(p *client.Planned) error {
+	if err := faultsOf(p); err != nil {
+		d.printError(err)
 	}
-	if len(plan.Changes) > 0 {
-		if err := a.writePlan(r, plan); err != nil {
+	if len(p.Plan.Changes) > 0 {
+		if err := d.writePlan(p); err != nil {
 			return err
 		}
 	}
-	return errors.New(plan.ComposeMustStop)
+	return errors.New(p.Plan.ComposeMustStop)
 }
 
-func (a *app) writePlan(r *stackRequest, plan *skep.StackPlan) error {
-	r.markExposures(plan)
-	r.markBuilds(plan)
-	if a.format == "json" {
-		return a.printPlanJSON(plan)
+func (d *deployer) writePlan(p *client.Planned) error {
+	d.markExposures(p)
+	markBuilds(p)
+	if d.format == "json" {
+		return d.printPlanJSON(p.Plan)
 	}
-	r.markJobs(plan)
-	printPlan(a.Out, r.notes.withoutRepeats(plan), r.caveat(plan))
+	markJobs(p)
+	printPlan(d.Out, d.notes.withoutRepeats(p.Plan), butClause(planOmissions(p)))
 	return nil
 }
 

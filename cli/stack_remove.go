@@ -204,26 +204,35 @@ func (r *stackRemoval) removeServices(ctx context.Context) error {
 
 func (r *stackRemoval) removeSecrets(ctx context.Context) error {
 	listed, err := r.control.ListSecrets(ctx, &api.ListSecretsRequest{Filters: &api.ListSecretsRequest_Filters{Labels: stackFilter(r.name)}})
-	return cmp.Or(err, removeAll(r, "secret", listed.GetSecrets(), func(id string) error {
+	if err != nil {
+		return err
+	}
+	return removeAll(r, "secret", listed.GetSecrets(), func(id string) error {
 		_, err := r.control.RemoveSecret(ctx, &api.RemoveSecretRequest{SecretId: id})
 		return err
-	}))
+	})
 }
 
 func (r *stackRemoval) removeConfigs(ctx context.Context) error {
 	listed, err := r.control.ListConfigs(ctx, &api.ListConfigsRequest{Filters: &api.ListConfigsRequest_Filters{Labels: stackFilter(r.name)}})
-	return cmp.Or(err, removeAll(r, "config", listed.GetConfigs(), func(id string) error {
+	if err != nil {
+		return err
+	}
+	return removeAll(r, "config", listed.GetConfigs(), func(id string) error {
 		_, err := r.control.RemoveConfig(ctx, &api.RemoveConfigRequest{ConfigId: id})
 		return err
-	}))
+	})
 }
 
 func (r *stackRemoval) removeNetworks(ctx context.Context) error {
 	listed, err := r.control.ListNetworks(ctx, &api.ListNetworksRequest{Filters: &api.ListNetworksRequest_Filters{Labels: stackFilter(r.name)}})
-	return cmp.Or(err, removeAll(r, "network", listed.GetNetworks(), func(id string) error {
+	if err != nil {
+		return err
+	}
+	return removeAll(r, "network", listed.GetNetworks(), func(id string) error {
 		_, err := r.control.RemoveNetwork(ctx, &api.RemoveNetworkRequest{NetworkId: id})
 		return err
-	}))
+	})
 }
 
 func (r *stackRemoval) removeHistory(ctx context.Context) error {

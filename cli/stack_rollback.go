@@ -4,16 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
-	"strings"
 
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 	"google.golang.org/protobuf/proto"
 
 	"skep/api/skep"
-	"skep/internal/stack/compose"
+	"skep/internal/stack/client"
 	"skep/internal/text/escape"
 )
 
@@ -24,7 +22,7 @@ func newStackRollbackCommand(a *app) *cobra.Command { return newRollbackOf(a, &p
 // newRollbackOf returns the command that rolls a stack back. project locates the stack's files, if it has any here.
 func newRollbackOf(a *app, project *projectFlags) *cobra.Command {
 	data := dataRollbackFlags{project: project}
-	var flags stackFlags
+	var options client.RollbackOptions
 	var waiting waitFlags
 	var number uint64
 	var message string
@@ -46,9 +44,9 @@ changes, and the command lists the choices.`,
 	set.Uint64Var(&number, "to", 0, "Restore revision `N` instead of the last good one before the current")
 	set.BoolVarP(&yes, "yes", "y", false, "Do not ask for confirmation")
 	set.StringVarP(&message, "message", "m", "", "Record `TEXT` with the new revision")
-	set.BoolVar(&flags.preserveScale, "preserve-scale", false, "Keep the current replica counts")
-	set.BoolVar(&flags.sendLogin, "with-registry-auth", false, "Send your 'docker login' credentials to the nodes")
-	set.BoolVar(&flags.showEnv, "show-env", false, "Show the values of environment variables in the plan")
+	set.BoolVar(&options.PreserveScale, "preserve-scale", false, "Keep the current replica counts")
+	set.BoolVar(&options.SendLogins, "with-registry-auth", false, "Send your 'docker login' credentials to the nodes")
+	set.BoolVar(&options.ShowEnv, "show-env", false, "Show the values of environment variables in the plan")
 	data.register(set)
 	waiting.registerForDeploy(set)
 	c.RunE = func(c *cobra.Command, args []string) error {
@@ -62,38 +60,69 @@ changes, and the command lists the choices.`,
 			return err
 		}
 		a.nameSubject(args[0])
-		r, err := a.readRevision(c.Context(), &skep.ReadStackRevisionRequest{Stack: args[0], Number: number, WithData: data.withData}, flags)
+		r, err := a.planRollback(c.Context(), &skep.ReadStackRevisionRequest{Stack: args[0], Number: number, WithData: data.withData}, options)
 		if err != nil {
 			return err
 		}
-		plan, err := r.plan(c.Context())
-		if err != nil {
-			return err
-		}
+		running := deployFlags{waitFlags: waiting, message: message}
 		if data.withData {
 			data.defaultRevision = number == 0
-			return a.rollBackWithData(c.Context(), r, plan, data, deployFlags{waitFlags: waiting, message: message}, yes)
+			return a.rollBackWithData(c.Context(), r, data, running, yes)
 		}
-		if a.format == "json" {
-			err = a.printPlanJSON(proto.CloneOf(plan))
-		} else if plan.GetChanged() {
-			memory := a.recallNotes(c.Context(), r.Name)
-			printPlan(a.Out, memory.withoutRepeats(plan), "")
-		} else {
-			fmt.Fprintf(a.Out, "No changes: the stack matches %s%s.\n", r.rollbackTarget(), escape.Line(r.caveat(plan)))
-		}
-		a.warn(r.keptSecretWarnings()...)
-		a.warnOfOlderImages(c.Context(), r, plan)
-		if err == nil && plan.GetChanged() {
-			fmt.Fprintf(a.Err, "This restores %s. %s\n", r.rollbackTarget(), rollbackNote)
-			err = a.confirmRollback(yes)
-		}
-		if err != nil {
-			return err
-		}
-		return a.deployStack(c.Context(), r, plan, deployFlags{waitFlags: waiting, message: message})
+		return a.rollBack(c.Context(), r, running, yes)
 	}
 	return c
+}
+
+// plannedRollback is a revision, the request that restores it, and the plan of that.
+type plannedRollback struct {
+	*client.Revision
+	request *client.Request
+	plan    *skep.StackPlan
+}
+
+func (a *app) planRollback(ctx context.Context, which *skep.ReadStackRevisionRequest, options client.RollbackOptions) (*plannedRollback, error) {
+	steps := a.stackClient()
+	revision, err := steps.LoadRevision(ctx, which)
+	if err != nil {
+		return nil, err
+	}
+	request, err := revision.Request(options)
+	if err != nil {
+		return nil, err
+	}
+	plan, err := steps.PlanRequest(ctx, request)
+	if err != nil {
+		return nil, err
+	}
+	return &plannedRollback{Revision: revision, request: request, plan: plan}, nil
+}
+
+// rollBack shows the plan, asks, and deploys it.
+func (a *app) rollBack(ctx context.Context, r *plannedRollback, flags deployFlags, yes bool) error {
+	target, omissions := client.RestoredState(r.Number), rollbackOmissions(r.Revision, r.plan)
+	switch {
+	case a.format == "json":
+		if err := a.printPlanJSON(proto.CloneOf(r.plan)); err != nil {
+			return err
+		}
+	case r.plan.GetChanged():
+		memory := a.recallNotes(ctx, r.Name)
+		printPlan(a.Out, memory.withoutRepeats(r.plan), "")
+	default:
+		fmt.Fprintf(a.Out, "No changes: the stack matches %s%s.\n", target, escape.Line(butClause(omissions)))
+	}
+	a.warn(r.keptSecretWarnings()...)
+	a.warnOfOlderImages(ctx, r)
+	if r.plan.GetChanged() {
+		fmt.Fprintf(a.Err, "This restores %s. %s\n", target, rollbackNote)
+		if err := a.confirmRollback(yes); err != nil {
+			return err
+		}
+	}
+	w := a.newDeployWatch(r.Name, flags.waitFlags)
+	w.omissions = omissions
+	return w.submitAndFollow(ctx, flags.submission(r.request, r.plan), flags, nil)
 }
 
 func (a *app) confirmRollback(yes bool) error {
@@ -104,82 +133,21 @@ func (a *app) confirmRollback(yes bool) error {
 		return errors.New("nothing was changed: there is no terminal to ask on; add --yes to roll back")
 	}
 	yes, err := confirm(a.In, a.Err, "Roll back?")
-	if err == nil && !yes {
+	if err != nil {
+		return err
+	}
+	if !yes {
 		return errors.New("cancelled")
 	}
-	return err
+	return nil
 }
 
-// readRevision returns the request that restores a revision.
-func (a *app) readRevision(ctx context.Context, which *skep.ReadStackRevisionRequest, flags stackFlags,
-) (*stackRequest, error) {
-	history, err := a.conn.stackHistory()
-	if err != nil {
-		return nil, err
-	}
-	flags.prune = true
-	r := &stackRequest{Stack: &compose.Stack{Name: which.Stack}, flags: flags, rollback: true, conn: a.conn}
-	r.facts = a.newSwarmFacts(ctx, which.Stack)
-	stream, err := history.ReadRevision(ctx, which)
-	for err == nil {
-		var part *skep.StackPart
-		part, err = stream.Recv()
-		switch p := part.GetPart().(type) {
-		case *skep.StackPart_Options:
-			r.restores = p.Options.GetRecord().GetRestores()
-			r.keptSecrets = p.Options.GetKeptSecrets()
-		case *skep.StackPart_Network:
-			r.Networks = append(r.Networks, compose.Network{Spec: p.Network})
-		case *skep.StackPart_Config:
-			r.Configs = append(r.Configs, compose.Config{Spec: p.Config})
-		case *skep.StackPart_Service:
-			r.Services = append(r.Services, restoredService(p.Service))
-		}
-	}
-	if !errors.Is(err, io.EOF) {
-		return nil, err
-	}
-	return r, r.addLogins()
-}
-
-func restoredService(s *skep.StackService) compose.Service {
-	service := compose.Service{Spec: s.Spec, Mounts: s.Mounts}
-	for _, d := range s.DependsOn {
-		service.DependsOn = append(service.DependsOn, compose.Dependency{
-			Service: d.Service, Condition: compose.Condition(d.Condition), Optional: d.Optional,
-		})
-	}
-	return service
-}
-
-// keptSecretsCaveat names the secrets that a rollback does not restore, or is "".
-func (r *stackRequest) keptSecretsCaveat() string {
-	switch names := firstFew(r.keptSecrets, strings.Clone); len(r.keptSecrets) {
-	case 0:
-		return ""
-	case 1:
-		return "the secret " + names + " keeps its new value"
-	default:
-		return "the secrets " + names + " keep their new values"
-	}
-}
-
-// keptSecretWarnings says how to restore those secrets.
-func (r *stackRequest) keptSecretWarnings() []string {
+// keptSecretWarnings says how to restore the secrets that the rollback leaves as they are.
+func (r *plannedRollback) keptSecretWarnings() []string {
 	var warnings []string
-	for _, name := range r.keptSecrets {
+	for _, name := range r.KeptSecrets {
 		warnings = append(warnings, fmt.Sprintf("a rollback does not restore the secret %s, which has changed since %s; "+
-			"to set the old value, put it back into the secret's file or variable, and deploy again with the Compose files of that time", name, r.rollbackTarget()))
+			"to set the old value, put it back into the secret's file or variable, and deploy again with the Compose files of that time", name, client.RestoredState(r.Number)))
 	}
 	return warnings
-}
-
-func (r *stackRequest) rollbackTarget() string { return restoredState(r.restores) }
-
-// restoredState names what a rollback or an undo returns to.
-func restoredState(revision uint64) string {
-	if revision == 0 {
-		return "the state before the deploy"
-	}
-	return fmt.Sprintf("revision %d", revision)
 }

@@ -16,6 +16,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skep/api/skep"
+	"skep/internal/stack/client"
 	"skep/internal/stack/compose"
 	"skep/internal/text/escape"
 )
@@ -54,14 +55,12 @@ func (f *dataRollbackFlags) check(set *pflag.FlagSet) error {
 	return nil
 }
 
-// rollBackWithData shows what returns, asks, and has the leader do it. plan is that of the services.
-func (a *app) rollBackWithData(
-	ctx context.Context, r *stackRequest, plan *skep.StackPlan, data dataRollbackFlags, flags deployFlags, yes bool,
-) error {
-	if len(plan.Losses) > 0 {
-		return a.refuseLosses(plan)
+// rollBackWithData shows what returns, asks, and has the leader do it.
+func (a *app) rollBackWithData(ctx context.Context, r *plannedRollback, data dataRollbackFlags, flags deployFlags, yes bool) error {
+	if len(r.plan.Losses) > 0 {
+		return a.refuseLosses(r.plan)
 	}
-	request := &skep.PlanDataRollbackRequest{Stack: r.Name, Revision: r.restores, Snapshot: data.snapshot, DefaultRevision: data.defaultRevision}
+	request := &skep.PlanDataRollbackRequest{Stack: r.Name, Revision: r.Number, Snapshot: data.snapshot, DefaultRevision: data.defaultRevision}
 	for _, argument := range data.except {
 		name, err := a.findExcepted(ctx, r, argument)
 		if err != nil {
@@ -77,16 +76,16 @@ func (a *app) rollBackWithData(
 	if err != nil {
 		return exitf(ExitStatus(err), "%s\nNothing was changed.", a.conn.errorText(err))
 	}
-	if err := a.printDataRollbackPlan(ctx, r, plan, chosen); err != nil {
+	if err := a.printDataRollbackPlan(ctx, r, chosen); err != nil {
 		return err
 	}
 	if err := a.confirmRollback(yes); err != nil {
 		return err
 	}
 	// A restored folder may hold the files, so they are read first.
-	filesNote := r.newerFilesNote(ctx, plan, data.project)
+	filesNote := r.newerFilesNote(ctx, data.project)
 	w := a.newDeployWatch(r.Name, flags.waitFlags)
-	w.omissions = r.omissions(plan)
+	w.omissions = rollbackOmissions(r.Revision, r.plan)
 	started, err := w.startDataRollback(ctx, r, chosen, request.Except, flags)
 	if err != nil {
 		return err
@@ -103,7 +102,7 @@ func (a *app) rollBackWithData(
 }
 
 // findExcepted returns the name by which the swarm knows the volume or folder of an --except.
-func (a *app) findExcepted(ctx context.Context, r *stackRequest, argument string) (string, error) {
+func (a *app) findExcepted(ctx context.Context, r *plannedRollback, argument string) (string, error) {
 	for _, s := range r.Services {
 		for _, m := range s.Spec.GetTask().GetContainer().GetMounts() {
 			if m.Source == r.Name+"_"+argument { // the key of a volume, which needs no files
@@ -114,18 +113,18 @@ func (a *app) findExcepted(ctx context.Context, r *stackRequest, argument string
 	return a.findData(ctx, argument)
 }
 
-func (a *app) printDataRollbackPlan(ctx context.Context, r *stackRequest, plan *skep.StackPlan, chosen *skep.DataRollbackPlan) error {
+func (a *app) printDataRollbackPlan(ctx context.Context, r *plannedRollback, chosen *skep.DataRollbackPlan) error {
 	out := a.Out
 	if a.format == "json" {
 		out = a.Err
-		if err := a.printPlanJSON(proto.CloneOf(plan)); err != nil {
+		if err := a.printPlanJSON(proto.CloneOf(r.plan)); err != nil {
 			return err
 		}
-	} else if plan.GetChanged() {
+	} else if r.plan.GetChanged() {
 		memory := a.recallNotes(ctx, r.Name)
-		printPlan(out, memory.withoutRepeats(plan), "")
+		printPlan(out, memory.withoutRepeats(r.plan), "")
 	}
-	for _, line := range dataRollbackLines(r.Name, r.restores, chosen, time.Now()) {
+	for _, line := range dataRollbackLines(r.Name, r.Number, chosen, time.Now()) {
 		fmt.Fprintln(out, escape.Line(line))
 	}
 	a.warn(chosen.Warnings...)
@@ -165,10 +164,10 @@ func dataRollbackLines(stack string, revision uint64, plan *skep.DataRollbackPla
 
 // startDataRollback sends the stack until the leader has taken it.
 func (w *deployWatch) startDataRollback(
-	ctx context.Context, r *stackRequest, confirmed *skep.DataRollbackPlan, except []string, flags deployFlags,
+	ctx context.Context, r *plannedRollback, confirmed *skep.DataRollbackPlan, except []string, flags deployFlags,
 ) (started *skep.DataRollback, _ error) {
-	options := r.options()
-	options.Record = &skep.StackRecord{Id: rand.Text(), Message: cmp.Or(flags.message, "with its data"), Restores: r.restores}
+	options := r.request.Options()
+	options.Record = &skep.StackRecord{Id: rand.Text(), Message: cmp.Or(flags.message, "with its data"), Restores: r.Number}
 	options.Deploy = flags.options()
 	options.Deploy.Detach = false // only this command does not wait
 	open := func(client skep.DataRollbacksClient, ctx context.Context, _ ...grpc.CallOption,
@@ -176,11 +175,8 @@ func (w *deployWatch) startDataRollback(
 		stream, err := client.StartDataRollback(ctx)
 		return &dataRollbackStream{ClientStreamingClient: stream, confirmed: confirmed, except: except}, err
 	}
-	err := w.await(ctx, func(ctx context.Context) (step, error) {
-		conn, err := w.conn.dial()
-		if err == nil {
-			started, err = streamStack(ctx, skep.NewDataRollbacksClient(conn), open, r, options)
-		}
+	err := w.await(ctx, func(ctx context.Context) (_ step, err error) {
+		started, err = client.Send(ctx, skep.NewDataRollbacksClient(currentConn{w.conn}), open, r.request, options)
 		return step{reached: true}, err
 	})
 	if errors.Is(ctx.Err(), context.Canceled) {
@@ -196,7 +192,7 @@ type dataRollbackStream struct {
 	except    []string
 }
 
-// Send implements the stream that streamStack needs.
+// Send implements the stream that client.Send needs.
 func (s *dataRollbackStream) Send(part *skep.StackPart) error {
 	message := &skep.StartDataRollbackRequest{Part: part}
 	if part.GetOptions() != nil {
@@ -206,14 +202,14 @@ func (s *dataRollbackStream) Send(part *skep.StackPart) error {
 	return s.ClientStreamingClient.Send(message)
 }
 
-// newerFilesNote says that the next up would update the stack again, or is "". r is the revision to which it returns.
-func (r *stackRequest) newerFilesNote(ctx context.Context, plan *skep.StackPlan, project *projectFlags) string {
+// newerFilesNote says that the next up would update the stack again, or is "".
+func (r *plannedRollback) newerFilesNote(ctx context.Context, project *projectFlags) string {
 	files, err := compose.Load(ctx, project.options())
 	if err != nil || files.Name != r.Name {
 		changesImage := func(c *skep.StackChange) bool {
 			return slices.ContainsFunc(c.Fields, func(f *skep.FieldChange) bool { return f.Path == "image" })
 		}
-		if !slices.ContainsFunc(plan.Changes, changesImage) {
+		if !slices.ContainsFunc(r.plan.Changes, changesImage) {
 			return ""
 		}
 		return "if the stack's files still name the newer image, the next deploy updates it again"

@@ -9,6 +9,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/stack/compose"
 	"skep/internal/state"
+	"skep/internal/text/phrase"
 	"skep/model"
 )
 
@@ -28,20 +29,19 @@ func groupBy[T any, K comparable](items []T, key func(T) K) [][]T {
 
 // firstFew names the first items and counts the rest: "a, b, c and 12 more".
 func firstFew[T any](items []T, name func(T) string) string {
-	const shown = 3
-	if len(items) > shown {
-		return fmt.Sprintf("%s and %d more", every(items[:shown], name), len(items)-shown)
-	}
-	return every(items, name)
+	return phrase.FirstFew(namesOfItems(items, name))
 }
 
 // every names all items.
 func every[T any](items []T, name func(T) string) string {
-	var names []string
+	return strings.Join(namesOfItems(items, name), ", ")
+}
+
+func namesOfItems[T any](items []T, name func(T) string) (names []string) {
 	for _, item := range items {
 		names = append(names, name(item))
 	}
-	return strings.Join(names, ", ")
+	return names
 }
 
 // printFileWarnings prints the warnings about a stack's files, and then the neutral ones as notes.
@@ -159,28 +159,4 @@ func aboutEach(note string) string {
 		return "for each, " + note
 	}
 	return note
-}
-
-// lookupWarnings returns lookupFailures with their consequence.
-func lookupWarnings(lookups map[string]*imageLookup) []string {
-	lines := lookupFailures(lookups)
-	for i := range lines {
-		lines[i] += "; the tag was not checked: services keep the digest they have, which may be outdated, " +
-			"or each node resolves the image itself"
-	}
-	return lines
-}
-
-// lookupFailures returns one line for each reason why images could not be looked up.
-func lookupFailures(lookups map[string]*imageLookup) []string {
-	failed := slices.DeleteFunc(sortedKeys(lookups), func(image string) bool { return lookups[image].err == nil })
-	var lines []string
-	for _, images := range groupBy(failed, func(image string) string { return lookups[image].cause() }) {
-		line := lookups[images[0]].err.Error()
-		if len(images) > 1 {
-			line += " (also " + firstFew(images[1:], strings.Clone) + ")"
-		}
-		lines = append(lines, line)
-	}
-	return lines
 }

@@ -1,6 +1,7 @@
 // Package stack serves Stacks, through which a client plans and applies a stack, and also Preparations, ImageHistory and
 // DataRollbacks. Its subpackages do the work:
 //
+//   - client is swarmctl's side of a deploy, from the files to the request that the leader takes.
 //   - compose reads the files, and limit restricts their size.
 //   - imagechoice decides which image each service gets, and ship builds and uploads images.
 //   - keyfile recognizes the keys that compose and ship must keep out of configs and images.

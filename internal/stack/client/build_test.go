@@ -1,4 +1,4 @@
-package cli
+package client
 
 import (
 	"fmt"
@@ -10,7 +10,7 @@ import (
 
 func TestServicesShareOnlyEqualBuilds(t *testing.T) {
 	t.Parallel()
-	r := &stackRequest{Stack: &compose.Stack{}, flags: stackFlags{build: true}}
+	var services []compose.Service
 	for _, s := range []struct{ name, image, target string }{
 		{"cron", "app:latest", ""}, {"dev", "app", "dev"}, {"web", "app", "prod"}, {"worker", "app", "prod"},
 		{"db", "postgres", ""},
@@ -22,10 +22,10 @@ func TestServicesShareOnlyEqualBuilds(t *testing.T) {
 		if s.target != "" {
 			service.Build = &compose.Build{Service: s.name, Image: s.image, Flags: []string{"--target=" + s.target}}
 		}
-		r.Services = append(r.Services, service)
+		services = append(services, service)
 	}
 	var got [][]string
-	for _, b := range r.builds() {
+	for _, b := range groupBuilds(services, func(*compose.Build) bool { return true }) {
 		var users []string
 		for _, s := range b.users {
 			users = append(users, s.Spec.Annotations.Name)

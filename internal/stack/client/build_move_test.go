@@ -1,19 +1,31 @@
-package cli
+package client
 
 import (
-	"io"
+	"context"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
+	"google.golang.org/grpc"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/stack/compose"
 )
+
+// composeContainers is a manager that remembers the containers of a project.
+type composeContainers struct {
+	grpc.ClientConnInterface
+	builds []*skep.ComposeBuild
+}
+
+func (c composeContainers) Invoke(_ context.Context, _ string, _, response any, _ ...grpc.CallOption) error {
+	response.(*skep.ListComposeImagesResponse).Builds = c.builds
+	return nil
+}
 
 func TestBuildsOfAMove(t *testing.T) {
 	// This Docker has each image whose ID does not say otherwise.
@@ -93,20 +105,20 @@ echo "[{\"Id\": \"$4\", \"Os\": \"linux\", \"Architecture\": \"amd64\", \"Config
 		if err != nil {
 			t.Fatal(err)
 		}
-		r := &stackRequest{Stack: stack, built: map[string]bool{}, keptBuilds: map[string]bool{}}
 		current := map[string]*api.ServiceSpec{}
-		for _, s := range r.Services {
+		for _, s := range stack.Services {
 			if s.Spec.Annotations.Name == "shop_"+c.deployed {
 				current[s.Spec.Annotations.Name] = s.Spec
 			}
 		}
-		a := newApp(Streams{Out: io.Discard, Err: io.Discard}, &connection{})
-		builds, err := buildMove{a, r, current, c.containers}.decide(t.Context(), r.builds())
+		steps, _ := newTestClient(composeContainers{builds: c.containers})
+		step := imageStep{Client: steps, stack: &Selection{Project: Project{Stack: stack}}, deployed: current}
+		move, err := step.keepComposeImages(t.Context(), groupBuilds(stack.Services, func(b *compose.Build) bool { return b.Always }))
 		var got []string
 		if err != nil {
 			got = []string{"refused"}
 		}
-		for _, b := range builds {
+		for _, b := range move.builds {
 			image := "build"
 			if b.kept != nil {
 				image = b.kept.ID

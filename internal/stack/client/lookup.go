@@ -1,9 +1,10 @@
-package cli
+package client
 
 import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -15,6 +16,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/docker/registry"
+	"skep/internal/text/phrase"
 	"skep/internal/workload/converge"
 )
 
@@ -39,6 +41,19 @@ type imageLookup struct {
 	missing bool
 }
 
+// ResolveImage returns an image with its digest, and its platforms. login is the encoded one that the nodes get, if any.
+// Without it, the user's own login is a last resort. manager may be nil.
+func ResolveImage(ctx context.Context, manager skep.RegistriesClient, image, login string) (string, []*api.Platform, error) {
+	l := imageLookup{login: login, mayUseLocalLogin: true}
+	l.run(ctx, manager, image)
+	return l.pinned, l.platforms, l.err
+}
+
+// hasSucceeded and hasFailed are both false for nil, an image that was not looked up.
+func (l *imageLookup) hasSucceeded() bool { return l != nil && l.err == nil }
+
+func (l *imageLookup) hasFailed() bool { return l != nil && l.err != nil }
+
 // run looks up an image and stores the result in l. manager may be nil.
 func (l *imageLookup) run(ctx context.Context, manager skep.RegistriesClient, image string) {
 	name, err := reference.ParseNormalizedNamed(image)
@@ -52,9 +67,12 @@ func (l *imageLookup) run(ctx context.Context, manager skep.RegistriesClient, im
 		return
 	}
 	pinned, err := reference.WithDigest(reference.TagNameOnly(name), digest.Digest(found.Digest))
-	if l.err = err; err == nil {
-		l.pinned, l.platforms = reference.FamiliarString(pinned), placementPlatforms(found)
+	if err != nil {
+		l.err = err
+		return
 	}
+	l.pinned = reference.FamiliarString(pinned)
+	l.platforms = placementPlatforms(found)
 }
 
 // resolve asks the manager, which has the stored logins and its engine's mirrors. It asks the registry
@@ -80,17 +98,23 @@ func (l *imageLookup) resolve(
 		login = registry.LoginOf(local)
 		hasOtherLogin = !login.Empty()
 	}
-	if found != nil && !found.Unreachable && !hasOtherLogin {
+	wasRefused := found != nil && !found.Unreachable
+	if wasRefused && !hasOtherLogin {
 		l.denied, l.missing = true, found.Missing
 		return nil, errors.New(found.Error)
 	}
 	direct, err := new(registry.Client).Resolve(ctx, name, login, l.knownDigest)
-	l.denied = err != nil && !registry.Unreachable(err)
-	l.missing = l.denied && registry.Missing(err)
-	if err != nil && found.GetUnreachable() && !registry.Unreachable(err) {
-		err = fmt.Errorf("%w%s%s", err, onTheManager, found.Error)
+	if err == nil {
+		return direct, nil
 	}
-	return direct, err
+	if registry.Unreachable(err) {
+		return nil, err
+	}
+	l.denied, l.missing = true, registry.Missing(err)
+	if found.GetUnreachable() {
+		return nil, fmt.Errorf("%w%s%s", err, onTheManager, found.Error)
+	}
+	return nil, err
 }
 
 // cause returns the last part of the lookup's error, which does not name the image.
@@ -119,7 +143,7 @@ func placementPlatforms(found *skep.ResolveImageResponse) []*api.Platform {
 
 // uncheckedTags returns the images without a digest of their own whose lookup failed.
 func uncheckedTags(lookups map[string]*imageLookup) []string {
-	return slices.DeleteFunc(sortedKeys(lookups), func(image string) bool {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(lookups)), func(image string) bool {
 		return lookups[image].err == nil || strings.Contains(image, "@")
 	})
 }
@@ -139,9 +163,34 @@ func lookUpImages(ctx context.Context, manager skep.RegistriesClient, lookups ma
 	running.Wait()
 }
 
+// lookupFailures returns one line for each reason why images could not be looked up.
+func lookupFailures(lookups map[string]*imageLookup) (lines []string) {
+	var causes []string
+	imagesByCause := map[string][]string{}
+	for _, image := range slices.Sorted(maps.Keys(lookups)) {
+		if !lookups[image].hasFailed() {
+			continue
+		}
+		cause := lookups[image].cause()
+		if imagesByCause[cause] == nil {
+			causes = append(causes, cause)
+		}
+		imagesByCause[cause] = append(imagesByCause[cause], image)
+	}
+	for _, cause := range causes {
+		images := imagesByCause[cause]
+		line := lookups[images[0]].err.Error()
+		if len(images) > 1 {
+			line += " (also " + phrase.FirstFew(images[1:]) + ")"
+		}
+		lines = append(lines, line)
+	}
+	return lines
+}
+
 // loginAdvice returns a line for each registry that has refused a lookup.
 func loginAdvice(lookups map[string]*imageLookup) (lines []string) {
-	for _, image := range sortedKeys(lookups) {
+	for _, image := range slices.Sorted(maps.Keys(lookups)) {
 		if !lookups[image].denied {
 			continue
 		}

@@ -1,11 +1,11 @@
-package cli
+package client
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"flag"
 	"fmt"
+	"io"
 	"os"
 	"regexp"
 	"slices"
@@ -23,6 +23,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/stack/compose"
+	"skep/internal/stack/imagechoice"
 	"skep/internal/state"
 	"skep/model"
 )
@@ -57,13 +58,18 @@ func chooseWithEveryCommand(t *testing.T, facts string) string {
 	commands := []string{
 		"up", "plan", "up missing", "up never", "up always", "run", "deploy always", "deploy required", "deploy changed", "deploy never",
 	}
-	results := map[string]string{}
+	var results []string
+	commandsWith := map[string][]string{}
 	for _, command := range commands {
-		results[command] = newImageCase(t, facts).choose(t, command)
+		result := newImageCase(t, facts).choose(t, command)
+		if commandsWith[result] == nil {
+			results = append(results, result)
+		}
+		commandsWith[result] = append(commandsWith[result], command)
 	}
 	var text strings.Builder
-	for _, group := range groupBy(commands, func(command string) string { return results[command] }) {
-		fmt.Fprintf(&text, "%s:\n%s", strings.Join(group, ", "), results[group[0]])
+	for _, result := range results {
+		fmt.Fprintf(&text, "%s:\n%s", strings.Join(commandsWith[result], ", "), result)
 	}
 	return text.String() + "\n"
 }
@@ -204,6 +210,10 @@ func (c *imageCase) Invoke(_ context.Context, method string, request, response a
 			return status.Error(codes.Unimplemented, method)
 		}
 		response.Uses, response.Tags = c.uses, c.describeTags(request.(*skep.GetImageHistoryRequest).Tags)
+	case *api.ListServicesResponse:
+		for _, spec := range c.deployed {
+			response.Services = append(response.Services, &api.Service{Spec: spec})
+		}
 	case *api.ListNodesResponse:
 		response.Nodes = c.nodes
 	default:
@@ -241,38 +251,40 @@ func (c *imageCase) resolve(image string, response *skep.ResolveImageResponse) {
 
 // choose returns the images that a command chooses, with what it prints and looks up.
 func (c *imageCase) choose(t *testing.T, command string) string {
-	verb, choice, _ := strings.Cut(command, " ")
-	flags := stackFlags{resolveImage: choice, deploys: true}
-	if verb != "deploy" {
-		up := upFlags{pull: choice, stack: stackFlags{deploys: verb != "plan", showsPlan: verb == "plan", idle: verb == "run"}}
-		if err := up.applyPull(); err != nil {
-			t.Fatal(err)
-		}
-		flags = up.stack
-		flags.everyday = true
+	options := map[string]ImageOptions{
+		"up missing":      {Mode: imagechoice.KeepDespitePolicy},
+		"up never":        {Mode: imagechoice.PullNever},
+		"up always":       {Mode: imagechoice.PullAlways, NeedsRegistry: true},
+		"deploy always":   {Mode: imagechoice.Newest},
+		"deploy required": {Mode: imagechoice.Newest, NeedsRegistry: true},
+		"deploy changed":  {Mode: imagechoice.NewestIfChanged},
+		"deploy never":    {Mode: imagechoice.Unresolved},
+	}[command]
+	purpose := ToDeploy
+	if command == "plan" {
+		purpose = ToCompare
 	}
-	if flags.idle {
+	steps, out := newTestClient(c)
+	selection := &Selection{Project: Project{Stack: c.stack, Swarm: steps.Facts(t.Context(), "app")}, idle: command == "run"}
+	if selection.idle {
 		for _, s := range c.stack.Services[1:] {
 			c.stack.Inactive = append(c.stack.Inactive, s.Spec.Annotations.Name)
 		}
 		c.stack.Services = c.stack.Services[:1]
 	}
-	var out bytes.Buffer
-	a := newApp(Streams{Err: &out}, &connection{grpc: c})
-	r := &stackRequest{Stack: c.stack, flags: flags, conn: a.conn, facts: a.newSwarmFacts(t.Context(), "app")}
-	if err := a.prepareImages(t.Context(), r, c.deployed); err != nil {
-		fmt.Fprintln(&out, "Error:", err)
+	if resolved, err := steps.Images(t.Context(), selection, purpose, options); err != nil {
+		fmt.Fprintln(out, "Error:", err)
 	} else {
-		a.explainBareTags(r)
-		describeImages(&out, r)
+		steps.ExplainBareTags(resolved)
+		describeImages(out, resolved)
 	}
 	if slices.Sort(c.lookups); len(c.lookups) > 0 {
-		fmt.Fprintln(&out, "looks up", strings.Join(c.lookups, ", "))
+		fmt.Fprintln(out, "looks up", strings.Join(c.lookups, ", "))
 	}
 	return regexp.MustCompile(`(?m)^.`).ReplaceAllString(strings.NewReplacer(c.names...).Replace(out.String()), "  $0")
 }
 
-func describeImages(out *bytes.Buffer, r *stackRequest) {
+func describeImages(out io.Writer, r *Resolved) {
 	for _, s := range r.Services {
 		fmt.Fprint(out, serviceKey(r.Name, s.Spec.Annotations.Name), " gets ", s.Spec.Task.GetContainer().GetImage())
 		for _, p := range s.Spec.Task.GetPlacement().GetPlatforms() {
@@ -280,7 +292,7 @@ func describeImages(out *bytes.Buffer, r *stackRequest) {
 		}
 		fmt.Fprintln(out)
 	}
-	if len(r.uncheckedTags) > 0 {
-		fmt.Fprintln(out, "leaves unchecked", strings.Join(r.uncheckedTags, ", "))
+	if len(r.UncheckedTags) > 0 {
+		fmt.Fprintln(out, "leaves unchecked", strings.Join(r.UncheckedTags, ", "))
 	}
 }

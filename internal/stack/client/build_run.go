@@ -1,0 +1,114 @@
+package client
+
+import (
+	"context"
+	"fmt"
+	"maps"
+
+	"skep/api/skep"
+	"skep/internal/stack/compose"
+	"skep/internal/stack/ship"
+)
+
+// buildRun runs the builds of one command in the user's Docker.
+type buildRun struct {
+	imageStep
+	builder *ship.Builder
+	// needed has the builds as the files declare them.
+	needed []build
+	// adopted has the builds that give way to an image from Compose, also where they are the base of another.
+	adopted map[*compose.Build]bool
+	// hasBuilt is set once Docker has run a build.
+	hasBuilt bool
+}
+
+// buildAndShip returns the reference of each build in the swarm. It uploads only once every build has succeeded. For a
+// plan it uploads nothing, and an image that the swarm lacks gets "".
+func (s imageStep) buildAndShip(ctx context.Context, builds, needed []build) ([]string, error) {
+	builder, err := ship.NewBuilder(ctx, s.Progress)
+	if err != nil {
+		return nil, err
+	}
+	defer builder.Close(ctx)
+	builder.LeavesTags = s.purpose != ToDeploy && s.hasNewUser(builds)
+	run := &buildRun{imageStep: s, builder: builder, needed: needed, adopted: map[*compose.Build]bool{}}
+	for _, b := range builds {
+		if err := run.adopt(ctx, b); err != nil {
+			return nil, b.failure(err)
+		}
+	}
+	var pushes []*ship.Push
+	for _, b := range builds {
+		images, err := run.imagesOf(ctx, b)
+		if err != nil {
+			return nil, b.failure(err)
+		}
+		pushes = append(pushes, &ship.Push{
+			Client: skep.NewImagesClient(s.Retrying), Stack: s.stack.Name, Name: b.Service, Images: images, ForDeploy: s.purpose != ToPrepare,
+		})
+	}
+	var references []string
+	for _, push := range pushes {
+		shipped, err := s.uploadOrFind(ctx, push)
+		if err != nil {
+			return nil, err
+		}
+		references = append(references, shipped)
+	}
+	return references, nil
+}
+
+func (b build) failure(err error) error {
+	return fmt.Errorf("%s: %w\nNothing was changed", b.users[0].Source, err)
+}
+
+func (s imageStep) uploadOrFind(ctx context.Context, push *ship.Push) (string, error) {
+	if s.purpose == ToCompare {
+		return push.Find(ctx)
+	}
+	return s.Upload(ctx, push)
+}
+
+// adopt lets the image that b keeps, if any, stand for its build.
+func (r *buildRun) adopt(ctx context.Context, b build) error {
+	if b.kept == nil {
+		return nil
+	}
+	r.adopted[b.Build] = true
+	return r.builder.Adopt(ctx, b.Build, b.kept)
+}
+
+// imagesOf returns an image for each platform of b.
+func (r *buildRun) imagesOf(ctx context.Context, b build) (images []*ship.Image, _ error) {
+	if b.kept != nil {
+		return []*ship.Image{b.kept}, nil
+	}
+	for _, platform := range b.platforms {
+		image, err := r.buildOrReuse(ctx, b, platform)
+		if err != nil {
+			return nil, err
+		}
+		images = append(images, image)
+	}
+	return images, nil
+}
+
+func (r *buildRun) build(ctx context.Context, b *compose.Build, platform string) (*ship.Image, error) {
+	r.hasBuilt = true
+	return r.buildWithBases(ctx, b, platform, maps.Clone(r.adopted))
+}
+
+// buildWithBases builds an image, after those of its bases that are not in begun.
+func (r *buildRun) buildWithBases(ctx context.Context, b *compose.Build, platform string, begun map[*compose.Build]bool) (*ship.Image, error) {
+	begun[b] = true
+	for _, base := range b.After {
+		if begun[base] {
+			continue
+		}
+		if _, err := r.buildWithBases(ctx, base, platform, begun); err != nil {
+			return nil, err
+		}
+	}
+	fmt.Fprintf(r.Progress, "Building %s for %s\n", b.Service, platform)
+	return r.builder.Build(ctx, b, platform)
+}

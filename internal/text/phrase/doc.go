@@ -1,0 +1,2 @@
+// Package phrase formats parts of messages.
+package phrase
