@@ -212,8 +212,7 @@ func (c *console) explainEmptyLogs(ctx context.Context, control api.ControlClien
 	for _, id := range taskIDs {
 		r, err := control.GetTask(ctx, &api.GetTaskRequest{TaskId: id})
 		if task := r.GetTask(); err == nil && task.GetSpec().GetContainer() != nil && model.Terminal(task.GetStatus().GetState()) {
-			c.warn("task " + describe.TaskName(task) + " wrote nothing, or its container is gone: " +
-				"Docker removes the containers of tasks, with their logs, when it is stopped or restarted")
+			c.warn("task " + describe.TaskName(task) + " wrote nothing, or its container is gone, as after a prune")
 		}
 	}
 }

@@ -23,7 +23,7 @@ func newStartCommand(a *app) *cobra.Command {
 func newRestartCommand(a *app) *cobra.Command {
 	return withProjectOperation(a, skep.StackDeploy_RESTART, &cobra.Command{
 		Use: "restart [SERVICE…]", Short: "Restart the project, or some services",
-		Long: "Replace the tasks of services. No migration runs, and no edited file is deployed.",
+		Long: "Stop and start services. Their containers keep their files. No migration runs, and no\nedited file is deployed.",
 	})
 }
 

@@ -10,6 +10,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/state"
+	"skep/model"
 )
 
 func newServiceRollbackCommand(a *app) *cobra.Command {
@@ -31,7 +32,7 @@ func newServiceRestartCommand(a *app) *cobra.Command {
 			if spec.Task == nil {
 				spec.Task = &api.TaskSpec{}
 			}
-			spec.Task.ForceUpdate++
+			model.Restart(spec)
 			return a.replaceSpec(ctx, control, s, spec, api.UpdateServiceRequest_NONE)
 		})
 }

@@ -30,8 +30,9 @@ func newStackStartCommand(a *app) *cobra.Command {
 func newStackRestartCommand(a *app) *cobra.Command {
 	return withOperation(a, skep.StackDeploy_RESTART, &cobra.Command{
 		Use: "restart STACK", Short: "Restart the services of a stack",
-		Long: `Replace the tasks of each service in the order of depends_on, as an update would.
-Stopped services start. No migration runs, and no edited file is deployed.`,
+		Long: `Replace the tasks of each service in the order of depends_on. Those of a project keep
+their files. Stopped services start. No migration runs, and no edited file is
+deployed.`,
 	})
 }
 

@@ -13,6 +13,7 @@ import (
 	"skep/internal/backup/restore"
 	"skep/internal/docker/endedtasks"
 	"skep/internal/docker/hostsettings"
+	"skep/internal/docker/keptfiles"
 	"skep/internal/images/restoredimage"
 	"skep/internal/move"
 	"skep/internal/sites/readiness"
@@ -189,11 +190,15 @@ func (m *Manager) leaderComponents() []component {
 	markers := &sitecheck.Markers{Store: m.store, Ask: m.services.links.Ask, Mixed: m.Mixed, Log: m.cfg.Log}
 	hostTasks := &hostsettings.Keeper{Store: m.store, Ask: m.services.links.Ask, Log: m.cfg.Log}
 	endedTasks := &endedtasks.Keeper{Store: m.store, Ask: m.services.links.Ask, Log: m.cfg.Log}
+	files := &keptfiles.Keeper{Store: m.store, Ask: m.services.links.Ask, Log: m.cfg.Log}
+	hidden := &keptfiles.Revealer{Store: m.store, Ask: m.services.links.Ask, Log: m.cfg.Log}
 	components := []component{
 		{"dispatcher", m.services.dispatcher.Run},
 		{"readiness", listeners.Run},
 		{"host settings", hostTasks.Run},
 		{"ended tasks", endedTasks.Run},
+		{"kept files", files.Run},
+		{"hidden containers", hidden.Run},
 		{"reserved names", m.services.stacks.Names.Run},
 		{"insight", m.services.insight.Run},
 		{"notifications", m.services.notify.Run},

@@ -43,10 +43,16 @@ func WasRollingBack(s *api.Service) bool {
 
 // UpdateRules returns the update or rollback config in effect, with defaults filled in.
 func UpdateRules(s *api.Service) *api.UpdateConfig {
+	config := s.GetSpec().GetUpdate()
 	if RollingBack(s) {
-		return updateWithDefaults(s.GetSpec().GetRollback())
+		config = s.GetSpec().GetRollback()
 	}
-	return updateWithDefaults(s.GetSpec().GetUpdate())
+	rules := updateWithDefaults(config)
+	// Two containers cannot share their files. Only an order from the user outranks that.
+	if state.DefaultOrderOf(s.GetSpec()) == state.OrderAutomatic && onlyRestarts(s) {
+		rules.Order = api.UpdateConfig_STOP_FIRST
+	}
+	return rules
 }
 
 // UpdateDeadline returns the value of state.UpdateDeadlineLabel or the default. See also [StartDeadline].

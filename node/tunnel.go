@@ -17,9 +17,11 @@ import (
 	"skep/internal/health/netprobe"
 	"skep/internal/machine/enginelink"
 	"skep/internal/machine/exchange"
+	"skep/internal/machine/hiddencontainers"
 	"skep/internal/machine/localsites"
 	"skep/internal/machine/responder"
 	"skep/internal/machine/taskguard"
+	"skep/internal/machine/writablelayer"
 	"skep/internal/tunnel"
 	"skep/model"
 )
@@ -34,7 +36,11 @@ func (n *node) newResponder() *responder.Responder {
 	var host func(context.Context, *skep.NodeHostRequest) (*skep.NodeHostReply, error)
 	var guard func(context.Context, *skep.NodeGuardContainers) (*skep.GuardedContainers, error)
 	var reserveNames func(context.Context, *skep.NodeReserveNames) error
+	var handOver func(context.Context, *skep.NodeHandOverFiles) *skep.HandedOverFiles
+	var reveal func(context.Context, *skep.NodeRevealContainers) error
 	if n.engine != nil {
+		handOver = writablelayer.New(n.engine).HandOver
+		reveal = hiddencontainers.NewRevealer(n.engine.Docker).Reveal
 		n.names = reservednames.NewHolder(n.engine.Docker, n.cfg.Log)
 		reserveNames = n.names.Serve
 		n.guard = taskguard.New(n.engine, n.cfg.Log)
@@ -49,7 +55,7 @@ func (n *node) newResponder() *responder.Responder {
 	return responder.New(responder.Config{
 		Find: n.findTask, FindHeld: n.findHeldTask, Disk: disk, NoExec: n.cfg.NoExec, Log: n.cfg.Log,
 		Engine: engine, Move: move, Sites: sites, ReadCheck: readCheck, Backup: n.backups.Do, Host: host, Guard: guard,
-		ReserveNames: reserveNames,
+		ReserveNames: reserveNames, HandOver: handOver, Reveal: reveal,
 		Dial: func(invitation *skep.Invitation) (*grpc.ClientConn, error) {
 			if invitation.GetManagerId() == n.identity.NodeID() {
 				return n.socket.dial()

@@ -41,7 +41,7 @@ bench-ship: ## A one-line change to an image, compared with a registry (BENCH_MI
 	$(MEASURE) -run=TestShipNumbers | $(RESULTS)
 bench-deploy: ## Good and bad deploys as visitors see them, compared with Compose (BENCH_ROUNDS=5).
 	$(MEASURE) -run=TestDeployNumbers | $(RESULTS)
-bench-restart: ## Services with host settings after a restart of Docker, compared with Compose (BENCH_SERVICES=30).
+bench-restart: ## Services with host settings after a restart of Docker, compared with Compose (BENCH_SERVICES=30), and the hand-over of files.
 	$(MEASURE) -run=TestRestartNumbers | $(RESULTS)
 bench-from-compose: ## The downtime of a move from Compose, compared with down and up -d (BENCH_MIB=500, BENCH_ROUNDS=3).
 	$(MEASURE) -run=TestFromComposeNumbers | $(RESULTS)

@@ -1379,6 +1379,8 @@ type ManagerMessage struct {
 	//	*ManagerMessage_InspectMounts
 	//	*ManagerMessage_CheckFolders
 	//	*ManagerMessage_CreateFolders
+	//	*ManagerMessage_HandOverFiles
+	//	*ManagerMessage_RevealContainers
 	//	*ManagerMessage_Host
 	//	*ManagerMessage_GuardContainers
 	//	*ManagerMessage_ReserveNames
@@ -1607,6 +1609,24 @@ func (x *ManagerMessage) GetCreateFolders() *NodeCreateFolders {
 	return nil
 }
 
+func (x *ManagerMessage) GetHandOverFiles() *NodeHandOverFiles {
+	if x != nil {
+		if x, ok := x.Message.(*ManagerMessage_HandOverFiles); ok {
+			return x.HandOverFiles
+		}
+	}
+	return nil
+}
+
+func (x *ManagerMessage) GetRevealContainers() *NodeRevealContainers {
+	if x != nil {
+		if x, ok := x.Message.(*ManagerMessage_RevealContainers); ok {
+			return x.RevealContainers
+		}
+	}
+	return nil
+}
+
 func (x *ManagerMessage) GetHost() *NodeHostRequest {
 	if x != nil {
 		if x, ok := x.Message.(*ManagerMessage_Host); ok {
@@ -1726,6 +1746,14 @@ type ManagerMessage_CreateFolders struct {
 	CreateFolders *NodeCreateFolders `protobuf:"bytes,76,opt,name=create_folders,json=createFolders,proto3,oneof"`
 }
 
+type ManagerMessage_HandOverFiles struct {
+	HandOverFiles *NodeHandOverFiles `protobuf:"bytes,171,opt,name=hand_over_files,json=handOverFiles,proto3,oneof"`
+}
+
+type ManagerMessage_RevealContainers struct {
+	RevealContainers *NodeRevealContainers `protobuf:"bytes,172,opt,name=reveal_containers,json=revealContainers,proto3,oneof"`
+}
+
 type ManagerMessage_Host struct {
 	Host *NodeHostRequest `protobuf:"bytes,50,opt,name=host,proto3,oneof"`
 }
@@ -1777,6 +1805,10 @@ func (*ManagerMessage_InspectMounts) isManagerMessage_Message() {}
 func (*ManagerMessage_CheckFolders) isManagerMessage_Message() {}
 
 func (*ManagerMessage_CreateFolders) isManagerMessage_Message() {}
+
+func (*ManagerMessage_HandOverFiles) isManagerMessage_Message() {}
+
+func (*ManagerMessage_RevealContainers) isManagerMessage_Message() {}
 
 func (*ManagerMessage_Host) isManagerMessage_Message() {}
 
@@ -2016,6 +2048,7 @@ type NodeMessage struct {
 	//	*NodeMessage_Backup
 	//	*NodeMessage_Mounts
 	//	*NodeMessage_Folders
+	//	*NodeMessage_HandedOverFiles
 	//	*NodeMessage_Host
 	//	*NodeMessage_GuardedContainers
 	Message       isNodeMessage_Message `protobuf_oneof:"message"`
@@ -2222,6 +2255,15 @@ func (x *NodeMessage) GetFolders() *NodeFolders {
 	return nil
 }
 
+func (x *NodeMessage) GetHandedOverFiles() *HandedOverFiles {
+	if x != nil {
+		if x, ok := x.Message.(*NodeMessage_HandedOverFiles); ok {
+			return x.HandedOverFiles
+		}
+	}
+	return nil
+}
+
 func (x *NodeMessage) GetHost() *NodeHostReply {
 	if x != nil {
 		if x, ok := x.Message.(*NodeMessage_Host); ok {
@@ -2319,6 +2361,10 @@ type NodeMessage_Folders struct {
 	Folders *NodeFolders `protobuf:"bytes,75,opt,name=folders,proto3,oneof"`
 }
 
+type NodeMessage_HandedOverFiles struct {
+	HandedOverFiles *HandedOverFiles `protobuf:"bytes,171,opt,name=handed_over_files,json=handedOverFiles,proto3,oneof"`
+}
+
 type NodeMessage_Host struct {
 	Host *NodeHostReply `protobuf:"bytes,50,opt,name=host,proto3,oneof"`
 }
@@ -2362,6 +2408,8 @@ func (*NodeMessage_Backup) isNodeMessage_Message() {}
 func (*NodeMessage_Mounts) isNodeMessage_Message() {}
 
 func (*NodeMessage_Folders) isNodeMessage_Message() {}
+
+func (*NodeMessage_HandedOverFiles) isNodeMessage_Message() {}
 
 func (*NodeMessage_Host) isNodeMessage_Message() {}
 
@@ -2625,7 +2673,7 @@ var File_api_skep_tunnel_proto protoreflect.FileDescriptor
 
 const file_api_skep_tunnel_proto_rawDesc = "" +
 	"\n" +
-	"\x15api/skep/tunnel.proto\x12\askep.v1\x1a\x10api/plugin.proto\x1a\x1aapi/skep/data_backup.proto\x1a\x1aapi/skep/engine_disk.proto\x1a\x1aapi/skep/ended_tasks.proto\x1a\x1capi/skep/host_settings.proto\x1a\x18api/skep/inventory.proto\x1a\x1dapi/skep/local_networks.proto\x1a\x15api/skep/mounts.proto\x1a\x1capi/skep/network_check.proto\x1a\x19api/skep/site_check.proto\x1a\x1aapi/skep/volume_move.proto\x1a\x1egoogle/protobuf/duration.proto\"I\n" +
+	"\x15api/skep/tunnel.proto\x12\askep.v1\x1a\x10api/plugin.proto\x1a\x1aapi/skep/data_backup.proto\x1a\x1aapi/skep/engine_disk.proto\x1a\x1aapi/skep/ended_tasks.proto\x1a\x1capi/skep/host_settings.proto\x1a\x18api/skep/inventory.proto\x1a\x19api/skep/kept_files.proto\x1a\x1dapi/skep/local_networks.proto\x1a\x15api/skep/mounts.proto\x1a\x1capi/skep/network_check.proto\x1a\x19api/skep/site_check.proto\x1a\x1aapi/skep/volume_move.proto\x1a\x1egoogle/protobuf/duration.proto\"I\n" +
 	"\fTaskSelector\x12\x1d\n" +
 	"\n" +
 	"service_id\x18\x01 \x01(\tR\tserviceId\x12\x1a\n" +
@@ -2724,8 +2772,7 @@ const file_api_skep_tunnel_proto_rawDesc = "" +
 	"\n" +
 	"invitation\x18\x02 \x01(\v2\x13.skep.v1.InvitationR\n" +
 	"invitation\"\x10\n" +
-	"\x0eInviteResponse\"\xc9\n" +
-	"\n" +
+	"\x0eInviteResponse\"\xdf\v\n" +
 	"\x0eManagerMessage\x12,\n" +
 	"\x05input\x18\x01 \x01(\v2\x14.skep.v1.TunnelInputH\x00R\x05input\x12'\n" +
 	"\x04exec\x18\x02 \x01(\v2\x11.skep.v1.NodeExecH\x00R\x04exec\x12'\n" +
@@ -2749,7 +2796,9 @@ const file_api_skep_tunnel_proto_rawDesc = "" +
 	"\x06backup\x18\x13 \x01(\v2\x1a.skep.v1.NodeBackupRequestH\x00R\x06backup\x12C\n" +
 	"\x0einspect_mounts\x18\x14 \x01(\v2\x1a.skep.v1.NodeInspectMountsH\x00R\rinspectMounts\x12@\n" +
 	"\rcheck_folders\x18K \x01(\v2\x19.skep.v1.NodeCheckFoldersH\x00R\fcheckFolders\x12C\n" +
-	"\x0ecreate_folders\x18L \x01(\v2\x1a.skep.v1.NodeCreateFoldersH\x00R\rcreateFolders\x12.\n" +
+	"\x0ecreate_folders\x18L \x01(\v2\x1a.skep.v1.NodeCreateFoldersH\x00R\rcreateFolders\x12E\n" +
+	"\x0fhand_over_files\x18\xab\x01 \x01(\v2\x1a.skep.v1.NodeHandOverFilesH\x00R\rhandOverFiles\x12M\n" +
+	"\x11reveal_containers\x18\xac\x01 \x01(\v2\x1d.skep.v1.NodeRevealContainersH\x00R\x10revealContainers\x12.\n" +
 	"\x04host\x182 \x01(\v2\x18.skep.v1.NodeHostRequestH\x00R\x04host\x12I\n" +
 	"\x10guard_containers\x18F \x01(\v2\x1c.skep.v1.NodeGuardContainersH\x00R\x0fguardContainers\x12A\n" +
 	"\rreserve_names\x18\x96\x01 \x01(\v2\x19.skep.v1.NodeReserveNamesH\x00R\freserveNames\x12\x18\n" +
@@ -2767,7 +2816,7 @@ const file_api_skep_tunnel_proto_rawDesc = "" +
 	"\x04port\x18\x02 \x01(\rR\x04port\"B\n" +
 	"\vNodeMeasure\x12\x19\n" +
 	"\btask_ids\x18\x01 \x03(\tR\ataskIds\x12\x18\n" +
-	"\amachine\x18\x02 \x01(\bR\amachine\"\xdd\a\n" +
+	"\amachine\x18\x02 \x01(\bR\amachine\"\xa6\b\n" +
 	"\vNodeMessage\x12\x18\n" +
 	"\x06ticket\x18\x01 \x01(\tH\x00R\x06ticket\x120\n" +
 	"\afailure\x18\x02 \x01(\v2\x14.skep.v1.NodeFailureH\x00R\afailure\x12/\n" +
@@ -2787,7 +2836,8 @@ const file_api_skep_tunnel_proto_rawDesc = "" +
 	"\rmove_progress\x18\x12 \x01(\x04H\x00R\fmoveProgress\x122\n" +
 	"\x06backup\x18\x13 \x01(\v2\x18.skep.v1.NodeBackupReplyH\x00R\x06backup\x12-\n" +
 	"\x06mounts\x18\x14 \x01(\v2\x13.skep.v1.NodeMountsH\x00R\x06mounts\x120\n" +
-	"\afolders\x18K \x01(\v2\x14.skep.v1.NodeFoldersH\x00R\afolders\x12,\n" +
+	"\afolders\x18K \x01(\v2\x14.skep.v1.NodeFoldersH\x00R\afolders\x12G\n" +
+	"\x11handed_over_files\x18\xab\x01 \x01(\v2\x18.skep.v1.HandedOverFilesH\x00R\x0fhandedOverFiles\x12,\n" +
 	"\x04host\x182 \x01(\v2\x16.skep.v1.NodeHostReplyH\x00R\x04host\x12K\n" +
 	"\x12guarded_containers\x18F \x01(\v2\x1a.skep.v1.GuardedContainersH\x00R\x11guardedContainersB\t\n" +
 	"\amessage\"\x11\n" +
@@ -2838,64 +2888,67 @@ func file_api_skep_tunnel_proto_rawDescGZIP() []byte {
 
 var file_api_skep_tunnel_proto_msgTypes = make([]protoimpl.MessageInfo, 30)
 var file_api_skep_tunnel_proto_goTypes = []any{
-	(*TaskSelector)(nil),        // 0: skep.v1.TaskSelector
-	(*ExecRequest)(nil),         // 1: skep.v1.ExecRequest
-	(*ExecCommand)(nil),         // 2: skep.v1.ExecCommand
-	(*TaskStreams)(nil),         // 3: skep.v1.TaskStreams
-	(*TerminalSize)(nil),        // 4: skep.v1.TerminalSize
-	(*ForwardRequest)(nil),      // 5: skep.v1.ForwardRequest
-	(*TunnelInput)(nil),         // 6: skep.v1.TunnelInput
-	(*TunnelOutput)(nil),        // 7: skep.v1.TunnelOutput
-	(*StatsRequest)(nil),        // 8: skep.v1.StatsRequest
-	(*StatsResponse)(nil),       // 9: skep.v1.StatsResponse
-	(*MachineStats)(nil),        // 10: skep.v1.MachineStats
-	(*TaskStats)(nil),           // 11: skep.v1.TaskStats
-	(*SilentNode)(nil),          // 12: skep.v1.SilentNode
-	(*RunRequest)(nil),          // 13: skep.v1.RunRequest
-	(*RunResponse)(nil),         // 14: skep.v1.RunResponse
-	(*ListenRequest)(nil),       // 15: skep.v1.ListenRequest
-	(*Invitation)(nil),          // 16: skep.v1.Invitation
-	(*InviteRequest)(nil),       // 17: skep.v1.InviteRequest
-	(*InviteResponse)(nil),      // 18: skep.v1.InviteResponse
-	(*ManagerMessage)(nil),      // 19: skep.v1.ManagerMessage
-	(*NodeExec)(nil),            // 20: skep.v1.NodeExec
-	(*NodeAttach)(nil),          // 21: skep.v1.NodeAttach
-	(*NodeDial)(nil),            // 22: skep.v1.NodeDial
-	(*NodeMeasure)(nil),         // 23: skep.v1.NodeMeasure
-	(*NodeMessage)(nil),         // 24: skep.v1.NodeMessage
-	(*NodeListVolumes)(nil),     // 25: skep.v1.NodeListVolumes
-	(*NodeVolumes)(nil),         // 26: skep.v1.NodeVolumes
-	(*NodeReadCheck)(nil),       // 27: skep.v1.NodeReadCheck
-	(*NodeCheck)(nil),           // 28: skep.v1.NodeCheck
-	(*NodeFailure)(nil),         // 29: skep.v1.NodeFailure
-	(*NodeMeasureDisk)(nil),     // 30: skep.v1.NodeMeasureDisk
-	(*NodePruneImages)(nil),     // 31: skep.v1.NodePruneImages
-	(*NodeKeepImages)(nil),      // 32: skep.v1.NodeKeepImages
-	(*NodeProbe)(nil),           // 33: skep.v1.NodeProbe
-	(*NodeListSockets)(nil),     // 34: skep.v1.NodeListSockets
-	(*NodeRequestSites)(nil),    // 35: skep.v1.NodeRequestSites
-	(*NodeTakeInventory)(nil),   // 36: skep.v1.NodeTakeInventory
-	(*NodeMoveRequest)(nil),     // 37: skep.v1.NodeMoveRequest
-	(*NodeBackupRequest)(nil),   // 38: skep.v1.NodeBackupRequest
-	(*NodeInspectMounts)(nil),   // 39: skep.v1.NodeInspectMounts
-	(*NodeCheckFolders)(nil),    // 40: skep.v1.NodeCheckFolders
-	(*NodeCreateFolders)(nil),   // 41: skep.v1.NodeCreateFolders
-	(*NodeHostRequest)(nil),     // 42: skep.v1.NodeHostRequest
-	(*NodeGuardContainers)(nil), // 43: skep.v1.NodeGuardContainers
-	(*NodeReserveNames)(nil),    // 44: skep.v1.NodeReserveNames
-	(*EngineDisk)(nil),          // 45: skep.v1.EngineDisk
-	(*NodePrune)(nil),           // 46: skep.v1.NodePrune
-	(*NodeProbed)(nil),          // 47: skep.v1.NodeProbed
-	(*NodeSockets)(nil),         // 48: skep.v1.NodeSockets
-	(*NodeSiteAnswers)(nil),     // 49: skep.v1.NodeSiteAnswers
-	(*VolumeReport)(nil),        // 50: skep.v1.VolumeReport
-	(*NodeMoveReply)(nil),       // 51: skep.v1.NodeMoveReply
-	(*NodeBackupReply)(nil),     // 52: skep.v1.NodeBackupReply
-	(*NodeMounts)(nil),          // 53: skep.v1.NodeMounts
-	(*NodeFolders)(nil),         // 54: skep.v1.NodeFolders
-	(*NodeHostReply)(nil),       // 55: skep.v1.NodeHostReply
-	(*GuardedContainers)(nil),   // 56: skep.v1.GuardedContainers
-	(*durationpb.Duration)(nil), // 57: google.protobuf.Duration
+	(*TaskSelector)(nil),         // 0: skep.v1.TaskSelector
+	(*ExecRequest)(nil),          // 1: skep.v1.ExecRequest
+	(*ExecCommand)(nil),          // 2: skep.v1.ExecCommand
+	(*TaskStreams)(nil),          // 3: skep.v1.TaskStreams
+	(*TerminalSize)(nil),         // 4: skep.v1.TerminalSize
+	(*ForwardRequest)(nil),       // 5: skep.v1.ForwardRequest
+	(*TunnelInput)(nil),          // 6: skep.v1.TunnelInput
+	(*TunnelOutput)(nil),         // 7: skep.v1.TunnelOutput
+	(*StatsRequest)(nil),         // 8: skep.v1.StatsRequest
+	(*StatsResponse)(nil),        // 9: skep.v1.StatsResponse
+	(*MachineStats)(nil),         // 10: skep.v1.MachineStats
+	(*TaskStats)(nil),            // 11: skep.v1.TaskStats
+	(*SilentNode)(nil),           // 12: skep.v1.SilentNode
+	(*RunRequest)(nil),           // 13: skep.v1.RunRequest
+	(*RunResponse)(nil),          // 14: skep.v1.RunResponse
+	(*ListenRequest)(nil),        // 15: skep.v1.ListenRequest
+	(*Invitation)(nil),           // 16: skep.v1.Invitation
+	(*InviteRequest)(nil),        // 17: skep.v1.InviteRequest
+	(*InviteResponse)(nil),       // 18: skep.v1.InviteResponse
+	(*ManagerMessage)(nil),       // 19: skep.v1.ManagerMessage
+	(*NodeExec)(nil),             // 20: skep.v1.NodeExec
+	(*NodeAttach)(nil),           // 21: skep.v1.NodeAttach
+	(*NodeDial)(nil),             // 22: skep.v1.NodeDial
+	(*NodeMeasure)(nil),          // 23: skep.v1.NodeMeasure
+	(*NodeMessage)(nil),          // 24: skep.v1.NodeMessage
+	(*NodeListVolumes)(nil),      // 25: skep.v1.NodeListVolumes
+	(*NodeVolumes)(nil),          // 26: skep.v1.NodeVolumes
+	(*NodeReadCheck)(nil),        // 27: skep.v1.NodeReadCheck
+	(*NodeCheck)(nil),            // 28: skep.v1.NodeCheck
+	(*NodeFailure)(nil),          // 29: skep.v1.NodeFailure
+	(*NodeMeasureDisk)(nil),      // 30: skep.v1.NodeMeasureDisk
+	(*NodePruneImages)(nil),      // 31: skep.v1.NodePruneImages
+	(*NodeKeepImages)(nil),       // 32: skep.v1.NodeKeepImages
+	(*NodeProbe)(nil),            // 33: skep.v1.NodeProbe
+	(*NodeListSockets)(nil),      // 34: skep.v1.NodeListSockets
+	(*NodeRequestSites)(nil),     // 35: skep.v1.NodeRequestSites
+	(*NodeTakeInventory)(nil),    // 36: skep.v1.NodeTakeInventory
+	(*NodeMoveRequest)(nil),      // 37: skep.v1.NodeMoveRequest
+	(*NodeBackupRequest)(nil),    // 38: skep.v1.NodeBackupRequest
+	(*NodeInspectMounts)(nil),    // 39: skep.v1.NodeInspectMounts
+	(*NodeCheckFolders)(nil),     // 40: skep.v1.NodeCheckFolders
+	(*NodeCreateFolders)(nil),    // 41: skep.v1.NodeCreateFolders
+	(*NodeHandOverFiles)(nil),    // 42: skep.v1.NodeHandOverFiles
+	(*NodeRevealContainers)(nil), // 43: skep.v1.NodeRevealContainers
+	(*NodeHostRequest)(nil),      // 44: skep.v1.NodeHostRequest
+	(*NodeGuardContainers)(nil),  // 45: skep.v1.NodeGuardContainers
+	(*NodeReserveNames)(nil),     // 46: skep.v1.NodeReserveNames
+	(*EngineDisk)(nil),           // 47: skep.v1.EngineDisk
+	(*NodePrune)(nil),            // 48: skep.v1.NodePrune
+	(*NodeProbed)(nil),           // 49: skep.v1.NodeProbed
+	(*NodeSockets)(nil),          // 50: skep.v1.NodeSockets
+	(*NodeSiteAnswers)(nil),      // 51: skep.v1.NodeSiteAnswers
+	(*VolumeReport)(nil),         // 52: skep.v1.VolumeReport
+	(*NodeMoveReply)(nil),        // 53: skep.v1.NodeMoveReply
+	(*NodeBackupReply)(nil),      // 54: skep.v1.NodeBackupReply
+	(*NodeMounts)(nil),           // 55: skep.v1.NodeMounts
+	(*NodeFolders)(nil),          // 56: skep.v1.NodeFolders
+	(*HandedOverFiles)(nil),      // 57: skep.v1.HandedOverFiles
+	(*NodeHostReply)(nil),        // 58: skep.v1.NodeHostReply
+	(*GuardedContainers)(nil),    // 59: skep.v1.GuardedContainers
+	(*durationpb.Duration)(nil),  // 60: google.protobuf.Duration
 }
 var file_api_skep_tunnel_proto_depIdxs = []int32{
 	0,  // 0: skep.v1.ExecRequest.task:type_name -> skep.v1.TaskSelector
@@ -2929,48 +2982,51 @@ var file_api_skep_tunnel_proto_depIdxs = []int32{
 	39, // 28: skep.v1.ManagerMessage.inspect_mounts:type_name -> skep.v1.NodeInspectMounts
 	40, // 29: skep.v1.ManagerMessage.check_folders:type_name -> skep.v1.NodeCheckFolders
 	41, // 30: skep.v1.ManagerMessage.create_folders:type_name -> skep.v1.NodeCreateFolders
-	42, // 31: skep.v1.ManagerMessage.host:type_name -> skep.v1.NodeHostRequest
-	43, // 32: skep.v1.ManagerMessage.guard_containers:type_name -> skep.v1.NodeGuardContainers
-	44, // 33: skep.v1.ManagerMessage.reserve_names:type_name -> skep.v1.NodeReserveNames
-	2,  // 34: skep.v1.NodeExec.command:type_name -> skep.v1.ExecCommand
-	3,  // 35: skep.v1.NodeAttach.streams:type_name -> skep.v1.TaskStreams
-	29, // 36: skep.v1.NodeMessage.failure:type_name -> skep.v1.NodeFailure
-	7,  // 37: skep.v1.NodeMessage.output:type_name -> skep.v1.TunnelOutput
-	9,  // 38: skep.v1.NodeMessage.measured:type_name -> skep.v1.StatsResponse
-	45, // 39: skep.v1.NodeMessage.disk:type_name -> skep.v1.EngineDisk
-	46, // 40: skep.v1.NodeMessage.pruned:type_name -> skep.v1.NodePrune
-	26, // 41: skep.v1.NodeMessage.volumes:type_name -> skep.v1.NodeVolumes
-	47, // 42: skep.v1.NodeMessage.probed:type_name -> skep.v1.NodeProbed
-	48, // 43: skep.v1.NodeMessage.sockets:type_name -> skep.v1.NodeSockets
-	49, // 44: skep.v1.NodeMessage.site_answers:type_name -> skep.v1.NodeSiteAnswers
-	28, // 45: skep.v1.NodeMessage.check:type_name -> skep.v1.NodeCheck
-	50, // 46: skep.v1.NodeMessage.inventory:type_name -> skep.v1.VolumeReport
-	51, // 47: skep.v1.NodeMessage.move:type_name -> skep.v1.NodeMoveReply
-	52, // 48: skep.v1.NodeMessage.backup:type_name -> skep.v1.NodeBackupReply
-	53, // 49: skep.v1.NodeMessage.mounts:type_name -> skep.v1.NodeMounts
-	54, // 50: skep.v1.NodeMessage.folders:type_name -> skep.v1.NodeFolders
-	55, // 51: skep.v1.NodeMessage.host:type_name -> skep.v1.NodeHostReply
-	56, // 52: skep.v1.NodeMessage.guarded_containers:type_name -> skep.v1.GuardedContainers
-	57, // 53: skep.v1.NodeCheck.run_time:type_name -> google.protobuf.Duration
-	1,  // 54: skep.v1.Tunnel.Exec:input_type -> skep.v1.ExecRequest
-	5,  // 55: skep.v1.Tunnel.Forward:input_type -> skep.v1.ForwardRequest
-	8,  // 56: skep.v1.Tunnel.Stats:input_type -> skep.v1.StatsRequest
-	13, // 57: skep.v1.OneOff.Run:input_type -> skep.v1.RunRequest
-	15, // 58: skep.v1.NodeLink.Listen:input_type -> skep.v1.ListenRequest
-	17, // 59: skep.v1.NodeLink.Invite:input_type -> skep.v1.InviteRequest
-	24, // 60: skep.v1.NodeLink.Attach:input_type -> skep.v1.NodeMessage
-	7,  // 61: skep.v1.Tunnel.Exec:output_type -> skep.v1.TunnelOutput
-	7,  // 62: skep.v1.Tunnel.Forward:output_type -> skep.v1.TunnelOutput
-	9,  // 63: skep.v1.Tunnel.Stats:output_type -> skep.v1.StatsResponse
-	14, // 64: skep.v1.OneOff.Run:output_type -> skep.v1.RunResponse
-	16, // 65: skep.v1.NodeLink.Listen:output_type -> skep.v1.Invitation
-	18, // 66: skep.v1.NodeLink.Invite:output_type -> skep.v1.InviteResponse
-	19, // 67: skep.v1.NodeLink.Attach:output_type -> skep.v1.ManagerMessage
-	61, // [61:68] is the sub-list for method output_type
-	54, // [54:61] is the sub-list for method input_type
-	54, // [54:54] is the sub-list for extension type_name
-	54, // [54:54] is the sub-list for extension extendee
-	0,  // [0:54] is the sub-list for field type_name
+	42, // 31: skep.v1.ManagerMessage.hand_over_files:type_name -> skep.v1.NodeHandOverFiles
+	43, // 32: skep.v1.ManagerMessage.reveal_containers:type_name -> skep.v1.NodeRevealContainers
+	44, // 33: skep.v1.ManagerMessage.host:type_name -> skep.v1.NodeHostRequest
+	45, // 34: skep.v1.ManagerMessage.guard_containers:type_name -> skep.v1.NodeGuardContainers
+	46, // 35: skep.v1.ManagerMessage.reserve_names:type_name -> skep.v1.NodeReserveNames
+	2,  // 36: skep.v1.NodeExec.command:type_name -> skep.v1.ExecCommand
+	3,  // 37: skep.v1.NodeAttach.streams:type_name -> skep.v1.TaskStreams
+	29, // 38: skep.v1.NodeMessage.failure:type_name -> skep.v1.NodeFailure
+	7,  // 39: skep.v1.NodeMessage.output:type_name -> skep.v1.TunnelOutput
+	9,  // 40: skep.v1.NodeMessage.measured:type_name -> skep.v1.StatsResponse
+	47, // 41: skep.v1.NodeMessage.disk:type_name -> skep.v1.EngineDisk
+	48, // 42: skep.v1.NodeMessage.pruned:type_name -> skep.v1.NodePrune
+	26, // 43: skep.v1.NodeMessage.volumes:type_name -> skep.v1.NodeVolumes
+	49, // 44: skep.v1.NodeMessage.probed:type_name -> skep.v1.NodeProbed
+	50, // 45: skep.v1.NodeMessage.sockets:type_name -> skep.v1.NodeSockets
+	51, // 46: skep.v1.NodeMessage.site_answers:type_name -> skep.v1.NodeSiteAnswers
+	28, // 47: skep.v1.NodeMessage.check:type_name -> skep.v1.NodeCheck
+	52, // 48: skep.v1.NodeMessage.inventory:type_name -> skep.v1.VolumeReport
+	53, // 49: skep.v1.NodeMessage.move:type_name -> skep.v1.NodeMoveReply
+	54, // 50: skep.v1.NodeMessage.backup:type_name -> skep.v1.NodeBackupReply
+	55, // 51: skep.v1.NodeMessage.mounts:type_name -> skep.v1.NodeMounts
+	56, // 52: skep.v1.NodeMessage.folders:type_name -> skep.v1.NodeFolders
+	57, // 53: skep.v1.NodeMessage.handed_over_files:type_name -> skep.v1.HandedOverFiles
+	58, // 54: skep.v1.NodeMessage.host:type_name -> skep.v1.NodeHostReply
+	59, // 55: skep.v1.NodeMessage.guarded_containers:type_name -> skep.v1.GuardedContainers
+	60, // 56: skep.v1.NodeCheck.run_time:type_name -> google.protobuf.Duration
+	1,  // 57: skep.v1.Tunnel.Exec:input_type -> skep.v1.ExecRequest
+	5,  // 58: skep.v1.Tunnel.Forward:input_type -> skep.v1.ForwardRequest
+	8,  // 59: skep.v1.Tunnel.Stats:input_type -> skep.v1.StatsRequest
+	13, // 60: skep.v1.OneOff.Run:input_type -> skep.v1.RunRequest
+	15, // 61: skep.v1.NodeLink.Listen:input_type -> skep.v1.ListenRequest
+	17, // 62: skep.v1.NodeLink.Invite:input_type -> skep.v1.InviteRequest
+	24, // 63: skep.v1.NodeLink.Attach:input_type -> skep.v1.NodeMessage
+	7,  // 64: skep.v1.Tunnel.Exec:output_type -> skep.v1.TunnelOutput
+	7,  // 65: skep.v1.Tunnel.Forward:output_type -> skep.v1.TunnelOutput
+	9,  // 66: skep.v1.Tunnel.Stats:output_type -> skep.v1.StatsResponse
+	14, // 67: skep.v1.OneOff.Run:output_type -> skep.v1.RunResponse
+	16, // 68: skep.v1.NodeLink.Listen:output_type -> skep.v1.Invitation
+	18, // 69: skep.v1.NodeLink.Invite:output_type -> skep.v1.InviteResponse
+	19, // 70: skep.v1.NodeLink.Attach:output_type -> skep.v1.ManagerMessage
+	64, // [64:71] is the sub-list for method output_type
+	57, // [57:64] is the sub-list for method input_type
+	57, // [57:57] is the sub-list for extension type_name
+	57, // [57:57] is the sub-list for extension extendee
+	0,  // [0:57] is the sub-list for field type_name
 }
 
 func init() { file_api_skep_tunnel_proto_init() }
@@ -2983,6 +3039,7 @@ func file_api_skep_tunnel_proto_init() {
 	file_api_skep_ended_tasks_proto_init()
 	file_api_skep_host_settings_proto_init()
 	file_api_skep_inventory_proto_init()
+	file_api_skep_kept_files_proto_init()
 	file_api_skep_local_networks_proto_init()
 	file_api_skep_mounts_proto_init()
 	file_api_skep_network_check_proto_init()
@@ -3023,6 +3080,8 @@ func file_api_skep_tunnel_proto_init() {
 		(*ManagerMessage_InspectMounts)(nil),
 		(*ManagerMessage_CheckFolders)(nil),
 		(*ManagerMessage_CreateFolders)(nil),
+		(*ManagerMessage_HandOverFiles)(nil),
+		(*ManagerMessage_RevealContainers)(nil),
 		(*ManagerMessage_Host)(nil),
 		(*ManagerMessage_GuardContainers)(nil),
 		(*ManagerMessage_ReserveNames)(nil),
@@ -3046,6 +3105,7 @@ func file_api_skep_tunnel_proto_init() {
 		(*NodeMessage_Backup)(nil),
 		(*NodeMessage_Mounts)(nil),
 		(*NodeMessage_Folders)(nil),
+		(*NodeMessage_HandedOverFiles)(nil),
 		(*NodeMessage_Host)(nil),
 		(*NodeMessage_GuardedContainers)(nil),
 	}

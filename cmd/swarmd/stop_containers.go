@@ -18,6 +18,8 @@ func stopContainersCommand() *cobra.Command {
 		Long: `Stop the tasks of the Docker Engine at SOCKET, each with its stop signal and grace
 period, and wait for them. The swarm treats them as evicted. The engine gets no tasks
 until it has restarted, or for two minutes beyond the longest grace period.
+Until then, the containers of its tasks have other names, so that the engine does not
+delete their files and logs.
 
 The packaged swarmd-containers.service runs this command whenever systemd stops Docker.
 It accepts the flags that swarmd was started with, and does nothing unless --engine

@@ -169,6 +169,10 @@ func workloads() []Feature {
 		Labels: []string{state.EndedContainerLabel},
 		Trial:  AllowedInTrial, Revert: IgnoredByDocker,
 	}, {
+		Name:   "keeping the files of a container",
+		Labels: []string{state.KeptFilesLabel},
+		Trial:  AllowedInTrial, Revert: IgnoredByDocker,
+	}, {
 		Name:   "the default update order",
 		Labels: []string{state.DefaultOrderLabel},
 		Trial:  AllowedInTrial, Revert: IgnoredByDocker,

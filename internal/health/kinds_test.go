@@ -251,6 +251,18 @@ var courses = map[problem.Kind]course{
 		}, "service web has lost device /dev/stick", "node a no longer has it", "connect it again"},
 		end: func(w *world) { w.missing("") },
 	},
+	problem.FilesLeftBehind: {
+		start: step{func(w *world) {
+			w.startWithFiles(state.KeptFiles{State: state.FilesLeftBehind, Reason: "swarmd did not answer"})
+		}, "task web.1 has started without the files that it had outside its volumes", "swarmd did not answer", "in a volume"},
+		end: func(w *world) { w.Wait(day) },
+	},
+	problem.FilesNotKept: {
+		start: step{func(w *world) {
+			w.startWithFiles(state.KeptFiles{State: state.FilesUnsupported, Reason: "the storage driver btrfs"})
+		}, "containers on node a lose the files outside their volumes at every restart", "btrfs", "default storage driver"},
+		end: script("service web replicas=0; task t1 SHUTDOWN"),
+	},
 	problem.RoutineExits: {
 		start: step{func(w *world) { w.startWeb("replicas=1"); w.exitRoutinely(3) },
 			"service web has exited with status 0 and been restarted 3 times in a row", "queue worker", "'swarmctl service logs web'"},

@@ -28,6 +28,7 @@ func Evaluate(f Facts) *skep.ClusterHealthResponse {
 	h.checkKills()
 	h.checkHealthChecks()
 	h.checkDevices()
+	h.checkKeptFiles()
 	h.checkNetwork()
 	h.checkResolvers()
 	h.checkIPVS()

@@ -78,6 +78,7 @@ func (h *check) checkService(svc *api.Service, explainer *explain.Explainer) {
 	if model.UpdatePaused(svc) {
 		f.next = explain.PausedUpdateAdvice(h.Snapshot, svc)
 	}
+	f.next = explain.WithCleanStart(h.Snapshot, svc, cmp.Or(f.next, f.kind.Remedy(name)))
 	// The return of its node does not restart a task that has ended and has no successor.
 	hasEnded := func(t *api.Task) bool { return model.EndedByItself(t) || orchestrator.GivenUp(h.Snapshot, t) }
 	if f.about = ofService(svc); !slices.ContainsFunc(tasks, hasEnded) {

@@ -15,6 +15,8 @@
 //   - taskcontainer runs commands in their containers, attaches to them, and connects to their ports.
 //   - taskguard stops and locks the containers of ended tasks.
 //   - exchange applies the host settings of a task's container.
+//   - writablelayer gives a task's container the files of the last one.
+//   - hiddencontainers keeps the engine from deleting the containers of tasks when it stops.
 //   - loopbacktasks finds the tasks with loopback ports.
 //   - localsites does the node's part of the site checks.
 //

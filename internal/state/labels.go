@@ -33,6 +33,7 @@ const (
 	LiveFilesLabel     = "skep.live-files"    // the files of its node that it mounts in place of their copies
 	HostAppliedLabel   = "skep.host-applied"  // present once its engine may start a task with host settings
 	NetworkOwnerLabel  = "skep.network-owner" // the task whose network it has joined
+	KeptFilesLabel     = "skep.kept-files"    // whether its container has the files of the last one
 	AttachedForLabel   = "skep.attached-for"  // on an attachment: the task whose address it has
 
 	EndedContainerLabel = "skep.ended-container" // whether the container of an ended task runs again, or could still start
@@ -177,7 +178,7 @@ func LabelsOn(object Object) []string {
 		return []string{
 			StoppedLabel, RanLabel, ReplacesLabel, OutgoingLabel, TriesLabel, CrashesLabel, OrderLabel, FirstStartLabel,
 			DisconnectedLabel, ReconnectedLabel, MoveLabel, MoveCancelledLabel, WithdrawnLabel, MissedPortsLabel,
-			OwnNamesLabel, LiveFilesLabel,
+			OwnNamesLabel, LiveFilesLabel, KeptFilesLabel,
 			RoutineExitLabel, RoutineCountLabel,
 			RetryLabel, StagedForLabel, ReattemptLabel, ListensLabel, WaitLabel, CheckRetriesLabel, HostNameLabel, RouteCheckLabel,
 			HostAppliedLabel, NetworkOwnerLabel, AttachedForLabel, EndedContainerLabel,

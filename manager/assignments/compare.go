@@ -40,10 +40,10 @@ func AffectsAssignments(c store.Change) bool {
 }
 
 // asSent returns a task as its node sees it. One that waits out a stop delay is still meant to run there, and
-// one whose host settings have yet to be applied is only to be prepared.
+// one that waits for its host settings or its files is only to be prepared.
 // An engine that reconnects and finds other labels on a task stops waiting for its health check.
 func asSent(t *api.Task) *api.Task {
-	if !state.Withdrawn(t) && !state.HasStartLabels(t) && !state.HeldForHost(t) {
+	if !state.Withdrawn(t) && !state.HasStartLabels(t) && !state.HeldForSwarmd(t) {
 		return t
 	}
 	sent := model.Shallow(t)

@@ -10,6 +10,7 @@
 // tasks that finished first. The orchestrator derives its state from history, so these are kept:
 //
 //   - the newest task of the slot and, while that task waits to start, its predecessor;
+//   - the task whose container has the files that the next one will get (package keptfiles);
 //   - the tasks needed to count restart attempts, if the service limits them;
 //   - the first and latest failure of an update in progress;
 //   - the latest task that was stopped from outside within a day;

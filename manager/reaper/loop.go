@@ -10,6 +10,7 @@ import (
 
 	"skep/api"
 	"skep/internal/docker/enginesafe"
+	"skep/internal/docker/keptfiles"
 	"skep/internal/state"
 	"skep/internal/workload/taskhistory"
 	"skep/model"
@@ -59,7 +60,10 @@ func (h *history) changedKeys(c store.Change, dirty func(key)) {
 	case *api.Task:
 		// A slot can need trimming when a task finishes, is added to existing history, or stops waiting.
 		prev, known := c.Old.(*api.Task)
-		if finished(cur) || !known && h.finished[slotOf(cur)] > 0 || known && waits(prev) && !waits(cur) {
+		joinsHistory := !known && h.finished[slotOf(cur)] > 0
+		stopsWaiting := known && waits(prev) && !waits(cur)
+		getsFiles := state.AwaitsFiles(prev) && !state.AwaitsFiles(cur)
+		if finished(cur) || joinsHistory || stopsWaiting || getsFiles {
 			dirty(keyOf(cur))
 		}
 	case *api.Service:
@@ -147,6 +151,9 @@ func reapSlot(now time.Time, s *store.Snapshot, k key, out *loop.Plan[key]) {
 	}
 	firstExit, lastExit := updateExits(svc, kept)
 	needed := map[*api.Task]bool{last: true, firstExit: true, lastExit: true}
+	for _, t := range keptfiles.Needed(s, svc, kept) {
+		needed[t] = true
+	}
 	taskhistory.Sort(kept)
 	if retained >= minStreakRetention {
 		needed[taskhistory.FirstFailure(svc, kept)] = true

@@ -6,6 +6,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"skep/api"
+	"skep/internal/docker/keptfiles"
 	"skep/internal/volumes/claims"
 	"skep/model"
 	"skep/store"
@@ -210,6 +211,7 @@ func (p *planner) assign(d *requirements, t *api.Task, n *node) {
 	t.Status = p.assigned
 	p.markFirstStart(t)
 	p.name(t, n)
+	keptfiles.Assign(p.s, t)
 	p.out.Update(t)
 	p.publish(t)
 	p.claim(t)
@@ -236,6 +238,7 @@ func (p *planner) confirm(k key) {
 	next.Volumes, _ = p.chooseVolumes(d, n)
 	next.AssignedGenericResources = p.pickGeneric(t, d, n)
 	p.name(next, n)
+	keptfiles.Assign(p.s, next)
 	next.Status = &api.TaskStatus{
 		State:     api.TaskState_ASSIGNED,
 		Timestamp: timestamppb.New(p.env.Now),

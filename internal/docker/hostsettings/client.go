@@ -26,7 +26,7 @@ func (m *machine) advanceClient(ctx context.Context, t *api.Task) {
 	case state.AwaitsExchange(t):
 		m.exchange(ctx, t)
 	case claims.AwaitsDisk(t): // it was prepared before a reboot, and the dispatcher cannot keep swarmd from starting it
-	case t.GetDesiredState() > api.TaskState_READY:
+	case t.GetDesiredState() > api.TaskState_READY && !state.AwaitsFiles(t):
 		m.start(ctx, t, owner)
 	}
 }

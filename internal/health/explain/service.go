@@ -49,6 +49,9 @@ func (x *Explainer) Service(svc *api.Service) *skep.ServiceExplanation {
 	case j.GetCondition() == skep.JobSchedule_OVERDUE:
 		e.Verdict, e.Next = e.Verdict+" The job is overdue.", ScheduleAdvice(j)
 	}
+	if e.Convergence.State != skep.ServiceConvergence_CONVERGED {
+		e.Next = WithCleanStart(s, svc, e.Next)
+	}
 	if j.GetSuspended() {
 		e.Verdict += " The job is suspended."
 	}

@@ -182,6 +182,9 @@ func explainStart(t *api.Task, e *skep.TaskExplanation, node string) {
 	status := t.GetStatus()
 	e.Cause = skep.TaskExplanation_STARTING
 	e.Verdict = fmt.Sprintf("Node %s is starting the task: %s.", node, cmp.Or(status.GetErr(), status.GetMessage(), strings.ToLower(status.GetState().String())))
+	if state.DueForFiles(t) && status.GetErr() == "" {
+		e.Verdict = fmt.Sprintf("The task is waiting for swarmd on node %s to give it the files of its last container.", node)
+	}
 	if converge.AwaitsCheck(t) && state.WaitOf(t).Since.IsZero() && status.GetErr() == "" {
 		e.Verdict = fmt.Sprintf("Node %s has started the task and is waiting for its health check.", node)
 	}

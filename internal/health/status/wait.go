@@ -83,6 +83,8 @@ func waitText(t *api.Task) string {
 		return "waiting for the network of " + state.HostSettingsOf(t.GetSpec()).NetworkOf
 	case state.AwaitsExchange(t), state.HeldForHost(t) && status.GetState() == api.TaskState_READY:
 		return status.GetMessage()
+	case state.DueForFiles(t):
+		return "waiting for swarmd to give it the files of its last container"
 	case status.GetState() == api.TaskState_PREPARING && t.GetSpec().GetContainer() != nil:
 		return "preparing its image and container"
 	case status.GetState() < api.TaskState_READY:

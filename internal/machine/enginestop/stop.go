@@ -17,6 +17,7 @@ import (
 	"github.com/moby/moby/client"
 
 	"skep/agent"
+	"skep/internal/machine/hiddencontainers"
 	"skep/internal/machine/localengine"
 	"skep/model"
 )
@@ -26,11 +27,12 @@ const (
 	engineGrace = 10 * time.Second
 	// answerTimeout limits the wait for the engine's description, and that for the leader's orders to reach it.
 	answerTimeout = 30 * time.Second
+	hideTimeout   = time.Minute
 	pollInterval  = 200 * time.Millisecond
 	taskIDLabel   = "com.docker.swarm.task.id"
 )
 
-// Stop returns once the containers have stopped. It leaves an engine alone that is not a worker.
+// Stop returns once the containers have stopped, and are hidden from the engine's agent. It leaves an engine alone that is not a worker.
 func Stop(ctx context.Context, docker *client.Client, log *slog.Logger) error {
 	s := stopper{docker: docker, announce: announce, log: log, seen: map[string]bool{}}
 	return s.run(ctx)
@@ -89,7 +91,18 @@ func (s *stopper) run(ctx context.Context) error {
 	default:
 		s.awaitOrders(ctx)
 	}
-	return s.stopTwice(ctx)
+	err = s.stopTwice(ctx)
+	s.hide(ctx)
+	return err
+}
+
+// hide keeps the engine from deleting the stopped containers. A failure must not hold up its shutdown.
+func (s *stopper) hide(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, hideTimeout)
+	defer cancel()
+	if err := hiddencontainers.Hide(ctx, s.docker); err != nil {
+		s.log.WarnContext(ctx, "Docker may delete the files and logs of some containers", slog.Any("error", err))
+	}
 }
 
 // stopTwice also stops a task that was being prepared, and has started meanwhile.

@@ -38,11 +38,13 @@ type fakeEngine struct {
 func (e *fakeEngine) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	_, path, _ := strings.Cut(r.URL.RequestURI(), "/v1.44/")
 	var answer any = struct{}{}
-	switch path {
-	case "info":
+	switch {
+	case path == "info":
 		answer = e.info
-	case "containers/json":
+	case path == "containers/json":
 		answer = e.containers
+	case strings.HasPrefix(path, "containers/json?all=1"): // package hiddencontainers has its own tests
+		answer = []container.Summary{}
 	default:
 		e.mu.Lock()
 		e.requests = append(e.requests, strings.TrimPrefix(path, "containers/"))

@@ -27,7 +27,7 @@ const (
 	maxQueries = 16
 )
 
-// Config configures a Responder. All fields but Disk, Engine, Guard, Host, Move, ReadCheck, Sites and NoExec are required.
+// Config configures a Responder. All fields are required, except NoExec and those that need a paired engine.
 type Config struct {
 	// Find returns a running task of this node.
 	Find func(ctx context.Context, taskID string) (tunnel.Task, error)
@@ -50,6 +50,10 @@ type Config struct {
 	Guard func(context.Context, *skep.NodeGuardContainers) (*skep.GuardedContainers, error)
 	// ReserveNames keeps the names of containers from Compose. It is nil without a paired engine.
 	ReserveNames func(context.Context, *skep.NodeReserveNames) error
+	// HandOver gives new containers the files of earlier ones. It is nil without a paired engine.
+	HandOver func(context.Context, *skep.NodeHandOverFiles) *skep.HandedOverFiles
+	// Reveal restores the containers that were hidden while the engine stopped. It is nil without a paired engine.
+	Reveal func(context.Context, *skep.NodeRevealContainers) error
 	// NoExec refuses commands, forwarded connections and input for one-off tasks.
 	NoExec bool
 	Log    *slog.Logger
@@ -191,6 +195,10 @@ func (r *Responder) answer(ctx context.Context, s *session, request *skep.Manage
 		return r.query(s, account, func() (*skep.NodeMessage, error) { return r.answerForSites(ctx, request) })
 	case *skep.ManagerMessage_ReadCheck:
 		return r.query(s, account, func() (*skep.NodeMessage, error) { return r.readCheck(ctx, m.ReadCheck) })
+	case *skep.ManagerMessage_HandOverFiles:
+		return r.query(s, account, func() (*skep.NodeMessage, error) { return r.handOverFiles(ctx, m.HandOverFiles) })
+	case *skep.ManagerMessage_RevealContainers:
+		return r.query(s, account, func() (*skep.NodeMessage, error) { return r.revealContainers(ctx, m.RevealContainers) })
 	case *skep.ManagerMessage_Host:
 		return r.query(s, account, func() (*skep.NodeMessage, error) { return r.answerForHost(ctx, m.Host) })
 	case *skep.ManagerMessage_GuardContainers:

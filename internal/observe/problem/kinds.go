@@ -64,6 +64,8 @@ const (
 	OutOfMemory
 	CheckFailing
 	DeviceMissing
+	FilesLeftBehind
+	FilesNotKept
 	StoppedFromOutside
 	UnmanagedContainer
 	UpdateRolledBack
@@ -351,6 +353,14 @@ var declarations = [kindCount]declaration{
 	CheckFailing: {
 		name: "check-failing", severity: warning,
 		remedy: "see 'swarmctl service logs {name}', and check the load of its machine",
+	},
+	FilesLeftBehind: {
+		name: "files-left-behind", severity: warning,
+		remedy: "if the service needs such files, keep them in a volume",
+	},
+	FilesNotKept: {
+		name: "files-not-kept", severity: note,
+		remedy: "keep such files in volumes, or use Docker's default storage driver",
 	},
 	DeviceMissing: {
 		name: "device-missing", severity: warning,

@@ -97,7 +97,7 @@ func SwitchesOnce(s *store.Snapshot, svc *api.Service) bool {
 	if model.RollingBack(svc) {
 		config = spec.GetRollback()
 	}
-	if config.GetOrder() != api.UpdateConfig_START_FIRST || config.GetMonitor() != nil {
+	if model.UpdateRules(svc).GetOrder() != api.UpdateConfig_START_FIRST || config.GetMonitor() != nil {
 		return false
 	}
 	answerIsChecked := len(SitesOf(spec)) > 0 && !state.SiteCheckOff(spec)

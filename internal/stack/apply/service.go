@@ -167,7 +167,7 @@ func (d *Deployment) decide(s *store.Snapshot, old *api.Service, want *api.Servi
 		change.Fields = nil
 	case skep.StackChange_RETRY:
 		if !model.Job(spec) { // any update reruns a job
-			spec.Task.ForceUpdate++
+			model.Restart(spec)
 		}
 	}
 	return spec, change, nil

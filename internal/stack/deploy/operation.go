@@ -65,7 +65,7 @@ func PlanOperation(operation skep.StackDeploy_Operation, members []Member, order
 		}
 		spec := proto.CloneOf(state.WithStackStopped(m.Spec, stops))
 		if m.needsNewTasks(operation) {
-			spec.Task.ForceUpdate++
+			model.Restart(spec)
 		}
 		byName[name] = &skep.StackService{Spec: spec}
 		services = append(services, byName[name])

@@ -231,10 +231,10 @@ func withStopped(v *api.Service, stopped bool) *api.Service {
 	return v
 }
 
-// restarted returns v after a forced update.
+// restarted returns v with a spec that replaces its tasks.
 func restarted(tx *store.Tx, v *api.Service) *api.Service {
 	spec := proto.CloneOf(v.Spec)
-	spec.Task.ForceUpdate++
+	model.Restart(spec)
 	return model.Updated(v, spec, model.UpdateUnfinished(v, tx.TasksOf(v.Id), tx.Nodes.Get), tx.Now())
 }
 

@@ -34,8 +34,8 @@ const (
 	reconnectPatience = time.Minute
 )
 
-// patienceWith returns how long tasks wait for a machine whose swarmd does not answer.
-func patienceWith(m pair.Machine) time.Duration {
+// PatienceWith returns how long tasks wait for a machine whose swarmd does not answer.
+func PatienceWith(m pair.Machine) time.Duration {
 	if m.Swarmd.GetStatus().GetState() == api.NodeStatus_UNKNOWN {
 		return reconnectPatience
 	}
@@ -167,7 +167,7 @@ func awaited(i *skep.NodeInventory) bool { return i.GetAnswered() < i.GetRequest
 func (s *Server) poll(
 	ctx context.Context, p *poller, m pair.Machine, request claims.Request, stored *skep.NodeInventory, changes uint64,
 ) {
-	began, timeout, limit := time.Now(), askTimeout, patienceWith(m)
+	began, timeout, limit := time.Now(), askTimeout, PatienceWith(m)
 	if !p.failingSince.IsZero() && stored.GetError() != "" && awaited(stored) {
 		timeout = quickTimeout
 	}

@@ -203,7 +203,7 @@ func (g *FolderGate) worthRetrying(m pair.Machine, began time.Time, err error) b
 	if stored, _ := collection.Inventories().Get(g.store.Read(), state.InventoryID(g.nodeID)); stored.GetError() != "" {
 		since = g.opened
 	}
-	return time.Since(since) < patienceWith(m)
+	return time.Since(since) < PatienceWith(m)
 }
 
 // explain stores why a task waits for a disk. An empty reason deletes an earlier one.

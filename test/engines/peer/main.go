@@ -45,6 +45,10 @@ const usage = `usage: peer                 serve on port 8080, until SIGTERM; /c
        peer journal TIME   serve, note each start, overlap and stop in /data/journal, and take that time to stop
        peer once FILE      make the file and end with 0, or serve if it exists
        peer boot TIME      serve after that time, and ignore SIGTERM until then, like an entrypoint script
+       peer fragile        serve; /crash/N exits N times in a row, and /sick makes /well fail
+       peer scribble NAME  make files of several kinds in /work/NAME, and delete one of the image
+       peer survey         print what scribble has changed
+       peer fill N BYTES   write that many files of that size
        peer deaf           wait for ever and ignore SIGTERM
        peer eat MEBIBYTES  use that much memory, and wait for ever
        peer touch FILE     make an empty file
@@ -167,6 +171,14 @@ func run(args []string) error {
 			return err
 		}
 		return serve(":8080")
+	case "fragile":
+		return serveFragile()
+	case "scribble":
+		return scribble(what)
+	case "survey":
+		return survey()
+	case "fill":
+		return fill(args[1], args[2])
 	case "deaf":
 		signal.Ignore(syscall.SIGTERM)
 		fmt.Println("deaf")

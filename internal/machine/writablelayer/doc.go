@@ -1,0 +1,10 @@
+// Package writablelayer gives the container of a new task the files of an earlier one. Package keptfiles is the
+// leader's side.
+//
+// The files of a container are in the upper directory of its overlay. If two containers have the same image and neither
+// runs, one rename exchanges their upper directories, whatever their size. Both keep a directory, which the engine
+// needs, and nothing else in the engine's folders changes.
+//
+// Just before the exchange, the directory with the files gets an extended attribute. It travels with them, so after
+// a crash at any step it shows whether a container that has never run has files.
+package writablelayer

@@ -1,0 +1,73 @@
+package writablelayer
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"golang.org/x/sys/unix"
+)
+
+// markName is in the namespace that a container cannot read without CAP_SYS_ADMIN.
+const markName = "trusted.skep.kept-files"
+
+// layer is the path of an upper directory.
+type layer string
+
+// unsupportedError means that no repeat would succeed.
+type unsupportedError struct{ error }
+
+// isMarked reports whether l has been the source of a hand-over, and so has files.
+func (l layer) isMarked() (bool, error) {
+	_, err := unix.Lgetxattr(string(l), markName, nil)
+	if errors.Is(err, unix.ENODATA) {
+		return false, nil
+	}
+	return err == nil, l.explain("read the attributes of", err)
+}
+
+func (l layer) mark() error {
+	return l.explain("set an attribute of", unix.Lsetxattr(string(l), markName, []byte("true"), 0))
+}
+
+// handOver exchanges l with the empty layer of a new container, unless ctx is done. The leader may then have let that
+// container start.
+func (l layer) handOver(ctx context.Context, empty layer) error {
+	if err := l.mark(); err != nil {
+		return err
+	}
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	if err := unix.Renameat2(unix.AT_FDCWD, string(l), unix.AT_FDCWD, string(empty), unix.RENAME_EXCHANGE); err != nil {
+		return l.explain("exchange", err)
+	}
+	return empty.sync()
+}
+
+// sync makes an exchange outlast a power cut, before the leader lets the engine delete the other container.
+func (l layer) sync() error {
+	parent, err := os.Open(filepath.Dir(string(l)))
+	if err != nil {
+		return err
+	}
+	defer parent.Close()
+	return parent.Sync()
+}
+
+// explain describes the failure of a system call on l. It returns nil if err is nil.
+func (l layer) explain(action string, err error) error {
+	if err == nil {
+		return nil
+	}
+	described := fmt.Errorf("swarmd cannot %s %s: %w", action, l, err)
+	for _, lasting := range []error{errors.ErrUnsupported, fs.ErrPermission, fs.ErrNotExist, unix.EXDEV, unix.EINVAL, unix.EROFS} {
+		if errors.Is(err, lasting) {
+			return unsupportedError{described}
+		}
+	}
+	return described
+}
