@@ -77,6 +77,58 @@ func (StackService_Restart) EnumDescriptor() ([]byte, []int) {
 	return file_api_skep_stack_proto_rawDescGZIP(), []int{10, 0}
 }
 
+type Remark_Severity int32
+
+const (
+	// The deploy makes something worse.
+	Remark_WARNING Remark_Severity = 0
+	// It describes no change for the worse.
+	Remark_NOTE Remark_Severity = 1
+	// The stack may differ from its files even after a deploy. The text is a clause that can follow "but".
+	Remark_CAVEAT Remark_Severity = 2
+)
+
+// Enum value maps for Remark_Severity.
+var (
+	Remark_Severity_name = map[int32]string{
+		0: "WARNING",
+		1: "NOTE",
+		2: "CAVEAT",
+	}
+	Remark_Severity_value = map[string]int32{
+		"WARNING": 0,
+		"NOTE":    1,
+		"CAVEAT":  2,
+	}
+)
+
+func (x Remark_Severity) Enum() *Remark_Severity {
+	p := new(Remark_Severity)
+	*p = x
+	return p
+}
+
+func (x Remark_Severity) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (Remark_Severity) Descriptor() protoreflect.EnumDescriptor {
+	return file_api_skep_stack_proto_enumTypes[1].Descriptor()
+}
+
+func (Remark_Severity) Type() protoreflect.EnumType {
+	return &file_api_skep_stack_proto_enumTypes[1]
+}
+
+func (x Remark_Severity) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use Remark_Severity.Descriptor instead.
+func (Remark_Severity) EnumDescriptor() ([]byte, []int) {
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{14, 0}
+}
+
 type StackChange_Action int32
 
 const (
@@ -128,11 +180,11 @@ func (x StackChange_Action) String() string {
 }
 
 func (StackChange_Action) Descriptor() protoreflect.EnumDescriptor {
-	return file_api_skep_stack_proto_enumTypes[1].Descriptor()
+	return file_api_skep_stack_proto_enumTypes[2].Descriptor()
 }
 
 func (StackChange_Action) Type() protoreflect.EnumType {
-	return &file_api_skep_stack_proto_enumTypes[1]
+	return &file_api_skep_stack_proto_enumTypes[2]
 }
 
 func (x StackChange_Action) Number() protoreflect.EnumNumber {
@@ -141,7 +193,7 @@ func (x StackChange_Action) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use StackChange_Action.Descriptor instead.
 func (StackChange_Action) EnumDescriptor() ([]byte, []int) {
-	return file_api_skep_stack_proto_rawDescGZIP(), []int{17, 0}
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{18, 0}
 }
 
 type ListComposeImagesRequest struct {
@@ -1402,7 +1454,9 @@ type StackPlan struct {
 	// In a swarm with several machines: where the single services of a project would run.
 	Machines []*ServiceMachine `protobuf:"bytes,161,rep,name=machines,proto3" json:"machines,omitempty"`
 	// Warnings about the whole stack.
-	Warnings      []string `protobuf:"bytes,162,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	Warnings []string `protobuf:"bytes,162,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	// The typed form of warnings, notes, caveats and backup_note. Absent up to release 0.12.0, and in swarmctl's output.
+	Remarks       []*Remark `protobuf:"bytes,170,rep,name=remarks,proto3" json:"remarks,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1556,6 +1610,93 @@ func (x *StackPlan) GetWarnings() []string {
 	return nil
 }
 
+func (x *StackPlan) GetRemarks() []*Remark {
+	if x != nil {
+		return x.Remarks
+	}
+	return nil
+}
+
+// Remark is something that the user should know about the object or the stack that carries it.
+type Remark struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// What kind of remark it is, such as "orphan". A client prints a remark with an unknown code as it is.
+	Code     string          `protobuf:"bytes,1,opt,name=code,proto3" json:"code,omitempty"`
+	Severity Remark_Severity `protobuf:"varint,2,opt,name=severity,proto3,enum=skep.v1.Remark_Severity" json:"severity,omitempty"`
+	Text     string          `protobuf:"bytes,3,opt,name=text,proto3" json:"text,omitempty"`
+	// What the user can do, unless the text says that.
+	Next string `protobuf:"bytes,4,opt,name=next,proto3" json:"next,omitempty"`
+	// Every deploy of the same files would repeat it.
+	Standing      bool `protobuf:"varint,5,opt,name=standing,proto3" json:"standing,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Remark) Reset() {
+	*x = Remark{}
+	mi := &file_api_skep_stack_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Remark) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Remark) ProtoMessage() {}
+
+func (x *Remark) ProtoReflect() protoreflect.Message {
+	mi := &file_api_skep_stack_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Remark.ProtoReflect.Descriptor instead.
+func (*Remark) Descriptor() ([]byte, []int) {
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *Remark) GetCode() string {
+	if x != nil {
+		return x.Code
+	}
+	return ""
+}
+
+func (x *Remark) GetSeverity() Remark_Severity {
+	if x != nil {
+		return x.Severity
+	}
+	return Remark_WARNING
+}
+
+func (x *Remark) GetText() string {
+	if x != nil {
+		return x.Text
+	}
+	return ""
+}
+
+func (x *Remark) GetNext() string {
+	if x != nil {
+		return x.Next
+	}
+	return ""
+}
+
+func (x *Remark) GetStanding() bool {
+	if x != nil {
+		return x.Standing
+	}
+	return false
+}
+
 // StackLoss is something that a service has now, and that a deploy would take away.
 type StackLoss struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1570,7 +1711,7 @@ type StackLoss struct {
 
 func (x *StackLoss) Reset() {
 	*x = StackLoss{}
-	mi := &file_api_skep_stack_proto_msgTypes[14]
+	mi := &file_api_skep_stack_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1582,7 +1723,7 @@ func (x *StackLoss) String() string {
 func (*StackLoss) ProtoMessage() {}
 
 func (x *StackLoss) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_stack_proto_msgTypes[14]
+	mi := &file_api_skep_stack_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1595,7 +1736,7 @@ func (x *StackLoss) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StackLoss.ProtoReflect.Descriptor instead.
 func (*StackLoss) Descriptor() ([]byte, []int) {
-	return file_api_skep_stack_proto_rawDescGZIP(), []int{14}
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *StackLoss) GetName() string {
@@ -1653,7 +1794,7 @@ type ApplyStackResponse struct {
 
 func (x *ApplyStackResponse) Reset() {
 	*x = ApplyStackResponse{}
-	mi := &file_api_skep_stack_proto_msgTypes[15]
+	mi := &file_api_skep_stack_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1665,7 +1806,7 @@ func (x *ApplyStackResponse) String() string {
 func (*ApplyStackResponse) ProtoMessage() {}
 
 func (x *ApplyStackResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_stack_proto_msgTypes[15]
+	mi := &file_api_skep_stack_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1678,7 +1819,7 @@ func (x *ApplyStackResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyStackResponse.ProtoReflect.Descriptor instead.
 func (*ApplyStackResponse) Descriptor() ([]byte, []int) {
-	return file_api_skep_stack_proto_rawDescGZIP(), []int{15}
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ApplyStackResponse) GetChanges() []*StackChange {
@@ -1772,7 +1913,7 @@ type StackProblem struct {
 
 func (x *StackProblem) Reset() {
 	*x = StackProblem{}
-	mi := &file_api_skep_stack_proto_msgTypes[16]
+	mi := &file_api_skep_stack_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1784,7 +1925,7 @@ func (x *StackProblem) String() string {
 func (*StackProblem) ProtoMessage() {}
 
 func (x *StackProblem) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_stack_proto_msgTypes[16]
+	mi := &file_api_skep_stack_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1797,7 +1938,7 @@ func (x *StackProblem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StackProblem.ProtoReflect.Descriptor instead.
 func (*StackProblem) Descriptor() ([]byte, []int) {
-	return file_api_skep_stack_proto_rawDescGZIP(), []int{16}
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *StackProblem) GetKind() string {
@@ -1854,14 +1995,16 @@ type StackChange struct {
 	// Those of the warnings that every deploy of the same files would repeat.
 	Standing []string `protobuf:"bytes,32,rep,name=standing,proto3" json:"standing,omitempty"`
 	// The job has completed with this spec, and runs again.
-	Rerun         bool `protobuf:"varint,33,opt,name=rerun,proto3" json:"rerun,omitempty"`
+	Rerun bool `protobuf:"varint,33,opt,name=rerun,proto3" json:"rerun,omitempty"`
+	// The typed form of warnings, neutral and standing. Absent up to release 0.12.0, and in swarmctl's output.
+	Remarks       []*Remark `protobuf:"bytes,40,rep,name=remarks,proto3" json:"remarks,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *StackChange) Reset() {
 	*x = StackChange{}
-	mi := &file_api_skep_stack_proto_msgTypes[17]
+	mi := &file_api_skep_stack_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1873,7 +2016,7 @@ func (x *StackChange) String() string {
 func (*StackChange) ProtoMessage() {}
 
 func (x *StackChange) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_stack_proto_msgTypes[17]
+	mi := &file_api_skep_stack_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1886,7 +2029,7 @@ func (x *StackChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StackChange.ProtoReflect.Descriptor instead.
 func (*StackChange) Descriptor() ([]byte, []int) {
-	return file_api_skep_stack_proto_rawDescGZIP(), []int{17}
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *StackChange) GetKind() string {
@@ -1994,6 +2137,13 @@ func (x *StackChange) GetRerun() bool {
 	return false
 }
 
+func (x *StackChange) GetRemarks() []*Remark {
+	if x != nil {
+		return x.Remarks
+	}
+	return nil
+}
+
 type FieldChange struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The Compose key, such as "deploy.replicas".
@@ -2010,7 +2160,7 @@ type FieldChange struct {
 
 func (x *FieldChange) Reset() {
 	*x = FieldChange{}
-	mi := &file_api_skep_stack_proto_msgTypes[18]
+	mi := &file_api_skep_stack_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2022,7 +2172,7 @@ func (x *FieldChange) String() string {
 func (*FieldChange) ProtoMessage() {}
 
 func (x *FieldChange) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_stack_proto_msgTypes[18]
+	mi := &file_api_skep_stack_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2035,7 +2185,7 @@ func (x *FieldChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FieldChange.ProtoReflect.Descriptor instead.
 func (*FieldChange) Descriptor() ([]byte, []int) {
-	return file_api_skep_stack_proto_rawDescGZIP(), []int{18}
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *FieldChange) GetPath() string {
@@ -2078,7 +2228,7 @@ type PlannedTask struct {
 
 func (x *PlannedTask) Reset() {
 	*x = PlannedTask{}
-	mi := &file_api_skep_stack_proto_msgTypes[19]
+	mi := &file_api_skep_stack_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2090,7 +2240,7 @@ func (x *PlannedTask) String() string {
 func (*PlannedTask) ProtoMessage() {}
 
 func (x *PlannedTask) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_stack_proto_msgTypes[19]
+	mi := &file_api_skep_stack_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2103,7 +2253,7 @@ func (x *PlannedTask) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlannedTask.ProtoReflect.Descriptor instead.
 func (*PlannedTask) Descriptor() ([]byte, []int) {
-	return file_api_skep_stack_proto_rawDescGZIP(), []int{19}
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *PlannedTask) GetId() string {
@@ -2138,7 +2288,7 @@ type UnplacedTasks struct {
 
 func (x *UnplacedTasks) Reset() {
 	*x = UnplacedTasks{}
-	mi := &file_api_skep_stack_proto_msgTypes[20]
+	mi := &file_api_skep_stack_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2150,7 +2300,7 @@ func (x *UnplacedTasks) String() string {
 func (*UnplacedTasks) ProtoMessage() {}
 
 func (x *UnplacedTasks) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_stack_proto_msgTypes[20]
+	mi := &file_api_skep_stack_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2163,7 +2313,7 @@ func (x *UnplacedTasks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnplacedTasks.ProtoReflect.Descriptor instead.
 func (*UnplacedTasks) Descriptor() ([]byte, []int) {
-	return file_api_skep_stack_proto_rawDescGZIP(), []int{20}
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *UnplacedTasks) GetCount() uint32 {
@@ -2198,7 +2348,7 @@ type StackSummary struct {
 
 func (x *StackSummary) Reset() {
 	*x = StackSummary{}
-	mi := &file_api_skep_stack_proto_msgTypes[21]
+	mi := &file_api_skep_stack_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2210,7 +2360,7 @@ func (x *StackSummary) String() string {
 func (*StackSummary) ProtoMessage() {}
 
 func (x *StackSummary) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_stack_proto_msgTypes[21]
+	mi := &file_api_skep_stack_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2223,7 +2373,7 @@ func (x *StackSummary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StackSummary.ProtoReflect.Descriptor instead.
 func (*StackSummary) Descriptor() ([]byte, []int) {
-	return file_api_skep_stack_proto_rawDescGZIP(), []int{21}
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *StackSummary) GetName() string {
@@ -2286,7 +2436,7 @@ type ProjectFiles struct {
 
 func (x *ProjectFiles) Reset() {
 	*x = ProjectFiles{}
-	mi := &file_api_skep_stack_proto_msgTypes[22]
+	mi := &file_api_skep_stack_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2298,7 +2448,7 @@ func (x *ProjectFiles) String() string {
 func (*ProjectFiles) ProtoMessage() {}
 
 func (x *ProjectFiles) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_stack_proto_msgTypes[22]
+	mi := &file_api_skep_stack_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2311,7 +2461,7 @@ func (x *ProjectFiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProjectFiles.ProtoReflect.Descriptor instead.
 func (*ProjectFiles) Descriptor() ([]byte, []int) {
-	return file_api_skep_stack_proto_rawDescGZIP(), []int{22}
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ProjectFiles) GetFolder() string {
@@ -2378,7 +2528,7 @@ type FileCopy struct {
 
 func (x *FileCopy) Reset() {
 	*x = FileCopy{}
-	mi := &file_api_skep_stack_proto_msgTypes[23]
+	mi := &file_api_skep_stack_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2390,7 +2540,7 @@ func (x *FileCopy) String() string {
 func (*FileCopy) ProtoMessage() {}
 
 func (x *FileCopy) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_stack_proto_msgTypes[23]
+	mi := &file_api_skep_stack_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2403,7 +2553,7 @@ func (x *FileCopy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FileCopy.ProtoReflect.Descriptor instead.
 func (*FileCopy) Descriptor() ([]byte, []int) {
-	return file_api_skep_stack_proto_rawDescGZIP(), []int{23}
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *FileCopy) GetName() string {
@@ -2543,7 +2693,7 @@ const file_api_skep_stack_proto_rawDesc = "" +
 	"\x0fStackDependency\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x1c\n" +
 	"\tcondition\x18\x02 \x01(\tR\tcondition\x12\x1a\n" +
-	"\boptional\x18\x03 \x01(\bR\boptional\"\x80\x05\n" +
+	"\boptional\x18\x03 \x01(\bR\boptional\"\xac\x05\n" +
 	"\tStackPlan\x12\x14\n" +
 	"\x05stack\x18\x01 \x01(\tR\x05stack\x12\x1d\n" +
 	"\achanged\x18\x02 \x01(\bH\x00R\achanged\x88\x01\x01\x12.\n" +
@@ -2562,9 +2712,21 @@ const file_api_skep_stack_proto_rawDesc = "" +
 	"\x05notes\x18\x8c\x01 \x03(\tR\x05notes\x12\"\n" +
 	"\fnode_decided\x18\xa0\x01 \x01(\bR\vnodeDecided\x124\n" +
 	"\bmachines\x18\xa1\x01 \x03(\v2\x17.skep.v1.ServiceMachineR\bmachines\x12\x1b\n" +
-	"\bwarnings\x18\xa2\x01 \x03(\tR\bwarningsB\n" +
+	"\bwarnings\x18\xa2\x01 \x03(\tR\bwarnings\x12*\n" +
+	"\aremarks\x18\xaa\x01 \x03(\v2\x0f.skep.v1.RemarkR\aremarksB\n" +
 	"\n" +
-	"\b_changed\"S\n" +
+	"\b_changed\"\xc5\x01\n" +
+	"\x06Remark\x12\x12\n" +
+	"\x04code\x18\x01 \x01(\tR\x04code\x124\n" +
+	"\bseverity\x18\x02 \x01(\x0e2\x18.skep.v1.Remark.SeverityR\bseverity\x12\x12\n" +
+	"\x04text\x18\x03 \x01(\tR\x04text\x12\x12\n" +
+	"\x04next\x18\x04 \x01(\tR\x04next\x12\x1a\n" +
+	"\bstanding\x18\x05 \x01(\bR\bstanding\"-\n" +
+	"\bSeverity\x12\v\n" +
+	"\aWARNING\x10\x00\x12\b\n" +
+	"\x04NOTE\x10\x01\x12\n" +
+	"\n" +
+	"\x06CAVEAT\x10\x02\"S\n" +
 	"\tStackLoss\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aservice\x18\x02 \x01(\tR\aservice\x12\x18\n" +
@@ -2589,7 +2751,7 @@ const file_api_skep_stack_proto_rawDesc = "" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x18\n" +
 	"\amessage\x18\x03 \x01(\tR\amessage\x12.\n" +
-	"\x13until_compose_stops\x18\x04 \x01(\bR\x11untilComposeStops\"\xf3\x04\n" +
+	"\x13until_compose_stops\x18\x04 \x01(\bR\x11untilComposeStops\"\x9e\x05\n" +
 	"\vStackChange\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x123\n" +
@@ -2606,7 +2768,8 @@ const file_api_skep_stack_proto_rawDesc = "" +
 	"\funchangeable\x18\x1e \x03(\tR\funchangeable\x12\x18\n" +
 	"\aneutral\x18\x1f \x03(\tR\aneutral\x12\x1a\n" +
 	"\bstanding\x18  \x03(\tR\bstanding\x12\x14\n" +
-	"\x05rerun\x18! \x01(\bR\x05rerun\"g\n" +
+	"\x05rerun\x18! \x01(\bR\x05rerun\x12)\n" +
+	"\aremarks\x18( \x03(\v2\x0f.skep.v1.RemarkR\aremarks\"g\n" +
 	"\x06Action\x12\v\n" +
 	"\aUNKNOWN\x10\x00\x12\b\n" +
 	"\x04NONE\x10\x01\x12\n" +
@@ -2682,111 +2845,116 @@ func file_api_skep_stack_proto_rawDescGZIP() []byte {
 	return file_api_skep_stack_proto_rawDescData
 }
 
-var file_api_skep_stack_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_api_skep_stack_proto_msgTypes = make([]protoimpl.MessageInfo, 26)
+var file_api_skep_stack_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
+var file_api_skep_stack_proto_msgTypes = make([]protoimpl.MessageInfo, 27)
 var file_api_skep_stack_proto_goTypes = []any{
 	(StackService_Restart)(0),              // 0: skep.v1.StackService.Restart
-	(StackChange_Action)(0),                // 1: skep.v1.StackChange.Action
-	(*ListComposeImagesRequest)(nil),       // 2: skep.v1.ListComposeImagesRequest
-	(*ListComposeImagesResponse)(nil),      // 3: skep.v1.ListComposeImagesResponse
-	(*PullImagesResponse)(nil),             // 4: skep.v1.PullImagesResponse
-	(*ImagePull)(nil),                      // 5: skep.v1.ImagePull
-	(*PreviewUpdateRequest)(nil),           // 6: skep.v1.PreviewUpdateRequest
-	(*PreviewUpdateResponse)(nil),          // 7: skep.v1.PreviewUpdateResponse
-	(*StackPart)(nil),                      // 8: skep.v1.StackPart
-	(*StackOptions)(nil),                   // 9: skep.v1.StackOptions
-	(*DeployOptions)(nil),                  // 10: skep.v1.DeployOptions
-	(*StackRecord)(nil),                    // 11: skep.v1.StackRecord
-	(*StackService)(nil),                   // 12: skep.v1.StackService
-	(*UnsetVariable)(nil),                  // 13: skep.v1.UnsetVariable
-	(*StackDependency)(nil),                // 14: skep.v1.StackDependency
-	(*StackPlan)(nil),                      // 15: skep.v1.StackPlan
-	(*StackLoss)(nil),                      // 16: skep.v1.StackLoss
-	(*ApplyStackResponse)(nil),             // 17: skep.v1.ApplyStackResponse
-	(*StackProblem)(nil),                   // 18: skep.v1.StackProblem
-	(*StackChange)(nil),                    // 19: skep.v1.StackChange
-	(*FieldChange)(nil),                    // 20: skep.v1.FieldChange
-	(*PlannedTask)(nil),                    // 21: skep.v1.PlannedTask
-	(*UnplacedTasks)(nil),                  // 22: skep.v1.UnplacedTasks
-	(*StackSummary)(nil),                   // 23: skep.v1.StackSummary
-	(*ProjectFiles)(nil),                   // 24: skep.v1.ProjectFiles
-	(*FileCopy)(nil),                       // 25: skep.v1.FileCopy
-	nil,                                    // 26: skep.v1.StackOptions.RevisionsEntry
-	nil,                                    // 27: skep.v1.ApplyStackResponse.WaitingEntry
-	(*ComposePredecessor)(nil),             // 28: skep.v1.ComposePredecessor
-	(*ComposeBuild)(nil),                   // 29: skep.v1.ComposeBuild
-	(*api.ServiceSpec)(nil),                // 30: docker.swarmkit.v1.ServiceSpec
-	(api.UpdateServiceRequest_Rollback)(0), // 31: docker.swarmkit.v1.UpdateServiceRequest.Rollback
-	(*api.NetworkSpec)(nil),                // 32: docker.swarmkit.v1.NetworkSpec
-	(*api.SecretSpec)(nil),                 // 33: docker.swarmkit.v1.SecretSpec
-	(*api.ConfigSpec)(nil),                 // 34: docker.swarmkit.v1.ConfigSpec
-	(*durationpb.Duration)(nil),            // 35: google.protobuf.Duration
-	(*timestamppb.Timestamp)(nil),          // 36: google.protobuf.Timestamp
-	(*FolderLayout)(nil),                   // 37: skep.v1.FolderLayout
-	(*MountFacts)(nil),                     // 38: skep.v1.MountFacts
-	(*ServiceMounts)(nil),                  // 39: skep.v1.ServiceMounts
-	(*KeptImage)(nil),                      // 40: skep.v1.KeptImage
-	(*ServiceMachine)(nil),                 // 41: skep.v1.ServiceMachine
-	(*api.Service)(nil),                    // 42: docker.swarmkit.v1.Service
+	(Remark_Severity)(0),                   // 1: skep.v1.Remark.Severity
+	(StackChange_Action)(0),                // 2: skep.v1.StackChange.Action
+	(*ListComposeImagesRequest)(nil),       // 3: skep.v1.ListComposeImagesRequest
+	(*ListComposeImagesResponse)(nil),      // 4: skep.v1.ListComposeImagesResponse
+	(*PullImagesResponse)(nil),             // 5: skep.v1.PullImagesResponse
+	(*ImagePull)(nil),                      // 6: skep.v1.ImagePull
+	(*PreviewUpdateRequest)(nil),           // 7: skep.v1.PreviewUpdateRequest
+	(*PreviewUpdateResponse)(nil),          // 8: skep.v1.PreviewUpdateResponse
+	(*StackPart)(nil),                      // 9: skep.v1.StackPart
+	(*StackOptions)(nil),                   // 10: skep.v1.StackOptions
+	(*DeployOptions)(nil),                  // 11: skep.v1.DeployOptions
+	(*StackRecord)(nil),                    // 12: skep.v1.StackRecord
+	(*StackService)(nil),                   // 13: skep.v1.StackService
+	(*UnsetVariable)(nil),                  // 14: skep.v1.UnsetVariable
+	(*StackDependency)(nil),                // 15: skep.v1.StackDependency
+	(*StackPlan)(nil),                      // 16: skep.v1.StackPlan
+	(*Remark)(nil),                         // 17: skep.v1.Remark
+	(*StackLoss)(nil),                      // 18: skep.v1.StackLoss
+	(*ApplyStackResponse)(nil),             // 19: skep.v1.ApplyStackResponse
+	(*StackProblem)(nil),                   // 20: skep.v1.StackProblem
+	(*StackChange)(nil),                    // 21: skep.v1.StackChange
+	(*FieldChange)(nil),                    // 22: skep.v1.FieldChange
+	(*PlannedTask)(nil),                    // 23: skep.v1.PlannedTask
+	(*UnplacedTasks)(nil),                  // 24: skep.v1.UnplacedTasks
+	(*StackSummary)(nil),                   // 25: skep.v1.StackSummary
+	(*ProjectFiles)(nil),                   // 26: skep.v1.ProjectFiles
+	(*FileCopy)(nil),                       // 27: skep.v1.FileCopy
+	nil,                                    // 28: skep.v1.StackOptions.RevisionsEntry
+	nil,                                    // 29: skep.v1.ApplyStackResponse.WaitingEntry
+	(*ComposePredecessor)(nil),             // 30: skep.v1.ComposePredecessor
+	(*ComposeBuild)(nil),                   // 31: skep.v1.ComposeBuild
+	(*api.ServiceSpec)(nil),                // 32: docker.swarmkit.v1.ServiceSpec
+	(api.UpdateServiceRequest_Rollback)(0), // 33: docker.swarmkit.v1.UpdateServiceRequest.Rollback
+	(*api.NetworkSpec)(nil),                // 34: docker.swarmkit.v1.NetworkSpec
+	(*api.SecretSpec)(nil),                 // 35: docker.swarmkit.v1.SecretSpec
+	(*api.ConfigSpec)(nil),                 // 36: docker.swarmkit.v1.ConfigSpec
+	(*durationpb.Duration)(nil),            // 37: google.protobuf.Duration
+	(*timestamppb.Timestamp)(nil),          // 38: google.protobuf.Timestamp
+	(*FolderLayout)(nil),                   // 39: skep.v1.FolderLayout
+	(*MountFacts)(nil),                     // 40: skep.v1.MountFacts
+	(*ServiceMounts)(nil),                  // 41: skep.v1.ServiceMounts
+	(*KeptImage)(nil),                      // 42: skep.v1.KeptImage
+	(*ServiceMachine)(nil),                 // 43: skep.v1.ServiceMachine
+	(*api.Service)(nil),                    // 44: docker.swarmkit.v1.Service
 }
 var file_api_skep_stack_proto_depIdxs = []int32{
-	28, // 0: skep.v1.ListComposeImagesResponse.predecessors:type_name -> skep.v1.ComposePredecessor
-	29, // 1: skep.v1.ListComposeImagesResponse.builds:type_name -> skep.v1.ComposeBuild
-	5,  // 2: skep.v1.PullImagesResponse.pending:type_name -> skep.v1.ImagePull
-	5,  // 3: skep.v1.PullImagesResponse.failed:type_name -> skep.v1.ImagePull
-	30, // 4: skep.v1.PreviewUpdateRequest.spec:type_name -> docker.swarmkit.v1.ServiceSpec
-	31, // 5: skep.v1.PreviewUpdateRequest.rollback:type_name -> docker.swarmkit.v1.UpdateServiceRequest.Rollback
-	9,  // 6: skep.v1.StackPart.options:type_name -> skep.v1.StackOptions
-	32, // 7: skep.v1.StackPart.network:type_name -> docker.swarmkit.v1.NetworkSpec
-	33, // 8: skep.v1.StackPart.secret:type_name -> docker.swarmkit.v1.SecretSpec
-	34, // 9: skep.v1.StackPart.config:type_name -> docker.swarmkit.v1.ConfigSpec
-	12, // 10: skep.v1.StackPart.service:type_name -> skep.v1.StackService
-	26, // 11: skep.v1.StackOptions.revisions:type_name -> skep.v1.StackOptions.RevisionsEntry
-	11, // 12: skep.v1.StackOptions.record:type_name -> skep.v1.StackRecord
-	10, // 13: skep.v1.StackOptions.deploy:type_name -> skep.v1.DeployOptions
-	35, // 14: skep.v1.DeployOptions.timeout:type_name -> google.protobuf.Duration
-	35, // 15: skep.v1.DeployOptions.stable:type_name -> google.protobuf.Duration
-	24, // 16: skep.v1.DeployOptions.files:type_name -> skep.v1.ProjectFiles
-	36, // 17: skep.v1.DeployOptions.waiting_since:type_name -> google.protobuf.Timestamp
-	30, // 18: skep.v1.StackService.spec:type_name -> docker.swarmkit.v1.ServiceSpec
-	14, // 19: skep.v1.StackService.depends_on:type_name -> skep.v1.StackDependency
-	37, // 20: skep.v1.StackService.folder_layouts:type_name -> skep.v1.FolderLayout
-	38, // 21: skep.v1.StackService.mount_facts:type_name -> skep.v1.MountFacts
-	13, // 22: skep.v1.StackService.unset_variables:type_name -> skep.v1.UnsetVariable
-	36, // 23: skep.v1.StackService.files_changed_at:type_name -> google.protobuf.Timestamp
-	39, // 24: skep.v1.StackService.mounts:type_name -> skep.v1.ServiceMounts
-	40, // 25: skep.v1.StackService.kept_image:type_name -> skep.v1.KeptImage
+	30, // 0: skep.v1.ListComposeImagesResponse.predecessors:type_name -> skep.v1.ComposePredecessor
+	31, // 1: skep.v1.ListComposeImagesResponse.builds:type_name -> skep.v1.ComposeBuild
+	6,  // 2: skep.v1.PullImagesResponse.pending:type_name -> skep.v1.ImagePull
+	6,  // 3: skep.v1.PullImagesResponse.failed:type_name -> skep.v1.ImagePull
+	32, // 4: skep.v1.PreviewUpdateRequest.spec:type_name -> docker.swarmkit.v1.ServiceSpec
+	33, // 5: skep.v1.PreviewUpdateRequest.rollback:type_name -> docker.swarmkit.v1.UpdateServiceRequest.Rollback
+	10, // 6: skep.v1.StackPart.options:type_name -> skep.v1.StackOptions
+	34, // 7: skep.v1.StackPart.network:type_name -> docker.swarmkit.v1.NetworkSpec
+	35, // 8: skep.v1.StackPart.secret:type_name -> docker.swarmkit.v1.SecretSpec
+	36, // 9: skep.v1.StackPart.config:type_name -> docker.swarmkit.v1.ConfigSpec
+	13, // 10: skep.v1.StackPart.service:type_name -> skep.v1.StackService
+	28, // 11: skep.v1.StackOptions.revisions:type_name -> skep.v1.StackOptions.RevisionsEntry
+	12, // 12: skep.v1.StackOptions.record:type_name -> skep.v1.StackRecord
+	11, // 13: skep.v1.StackOptions.deploy:type_name -> skep.v1.DeployOptions
+	37, // 14: skep.v1.DeployOptions.timeout:type_name -> google.protobuf.Duration
+	37, // 15: skep.v1.DeployOptions.stable:type_name -> google.protobuf.Duration
+	26, // 16: skep.v1.DeployOptions.files:type_name -> skep.v1.ProjectFiles
+	38, // 17: skep.v1.DeployOptions.waiting_since:type_name -> google.protobuf.Timestamp
+	32, // 18: skep.v1.StackService.spec:type_name -> docker.swarmkit.v1.ServiceSpec
+	15, // 19: skep.v1.StackService.depends_on:type_name -> skep.v1.StackDependency
+	39, // 20: skep.v1.StackService.folder_layouts:type_name -> skep.v1.FolderLayout
+	40, // 21: skep.v1.StackService.mount_facts:type_name -> skep.v1.MountFacts
+	14, // 22: skep.v1.StackService.unset_variables:type_name -> skep.v1.UnsetVariable
+	38, // 23: skep.v1.StackService.files_changed_at:type_name -> google.protobuf.Timestamp
+	41, // 24: skep.v1.StackService.mounts:type_name -> skep.v1.ServiceMounts
+	42, // 25: skep.v1.StackService.kept_image:type_name -> skep.v1.KeptImage
 	0,  // 26: skep.v1.StackService.restart:type_name -> skep.v1.StackService.Restart
-	19, // 27: skep.v1.StackPlan.changes:type_name -> skep.v1.StackChange
-	18, // 28: skep.v1.StackPlan.problems:type_name -> skep.v1.StackProblem
-	16, // 29: skep.v1.StackPlan.losses:type_name -> skep.v1.StackLoss
-	41, // 30: skep.v1.StackPlan.machines:type_name -> skep.v1.ServiceMachine
-	19, // 31: skep.v1.ApplyStackResponse.changes:type_name -> skep.v1.StackChange
-	42, // 32: skep.v1.ApplyStackResponse.services:type_name -> docker.swarmkit.v1.Service
-	27, // 33: skep.v1.ApplyStackResponse.waiting:type_name -> skep.v1.ApplyStackResponse.WaitingEntry
-	36, // 34: skep.v1.ApplyStackResponse.waiting_since:type_name -> google.protobuf.Timestamp
-	1,  // 35: skep.v1.StackChange.action:type_name -> skep.v1.StackChange.Action
-	20, // 36: skep.v1.StackChange.fields:type_name -> skep.v1.FieldChange
-	21, // 37: skep.v1.StackChange.replaced:type_name -> skep.v1.PlannedTask
-	21, // 38: skep.v1.StackChange.stopped:type_name -> skep.v1.PlannedTask
-	22, // 39: skep.v1.StackChange.unplaced:type_name -> skep.v1.UnplacedTasks
-	25, // 40: skep.v1.ProjectFiles.copies:type_name -> skep.v1.FileCopy
-	36, // 41: skep.v1.FileCopy.modified_at:type_name -> google.protobuf.Timestamp
-	8,  // 42: skep.v1.Stacks.Plan:input_type -> skep.v1.StackPart
-	8,  // 43: skep.v1.Stacks.Apply:input_type -> skep.v1.StackPart
-	8,  // 44: skep.v1.Preparations.PullImages:input_type -> skep.v1.StackPart
-	2,  // 45: skep.v1.Preparations.ListComposeImages:input_type -> skep.v1.ListComposeImagesRequest
-	6,  // 46: skep.v1.Previews.PreviewUpdate:input_type -> skep.v1.PreviewUpdateRequest
-	15, // 47: skep.v1.Stacks.Plan:output_type -> skep.v1.StackPlan
-	17, // 48: skep.v1.Stacks.Apply:output_type -> skep.v1.ApplyStackResponse
-	4,  // 49: skep.v1.Preparations.PullImages:output_type -> skep.v1.PullImagesResponse
-	3,  // 50: skep.v1.Preparations.ListComposeImages:output_type -> skep.v1.ListComposeImagesResponse
-	7,  // 51: skep.v1.Previews.PreviewUpdate:output_type -> skep.v1.PreviewUpdateResponse
-	47, // [47:52] is the sub-list for method output_type
-	42, // [42:47] is the sub-list for method input_type
-	42, // [42:42] is the sub-list for extension type_name
-	42, // [42:42] is the sub-list for extension extendee
-	0,  // [0:42] is the sub-list for field type_name
+	21, // 27: skep.v1.StackPlan.changes:type_name -> skep.v1.StackChange
+	20, // 28: skep.v1.StackPlan.problems:type_name -> skep.v1.StackProblem
+	18, // 29: skep.v1.StackPlan.losses:type_name -> skep.v1.StackLoss
+	43, // 30: skep.v1.StackPlan.machines:type_name -> skep.v1.ServiceMachine
+	17, // 31: skep.v1.StackPlan.remarks:type_name -> skep.v1.Remark
+	1,  // 32: skep.v1.Remark.severity:type_name -> skep.v1.Remark.Severity
+	21, // 33: skep.v1.ApplyStackResponse.changes:type_name -> skep.v1.StackChange
+	44, // 34: skep.v1.ApplyStackResponse.services:type_name -> docker.swarmkit.v1.Service
+	29, // 35: skep.v1.ApplyStackResponse.waiting:type_name -> skep.v1.ApplyStackResponse.WaitingEntry
+	38, // 36: skep.v1.ApplyStackResponse.waiting_since:type_name -> google.protobuf.Timestamp
+	2,  // 37: skep.v1.StackChange.action:type_name -> skep.v1.StackChange.Action
+	22, // 38: skep.v1.StackChange.fields:type_name -> skep.v1.FieldChange
+	23, // 39: skep.v1.StackChange.replaced:type_name -> skep.v1.PlannedTask
+	23, // 40: skep.v1.StackChange.stopped:type_name -> skep.v1.PlannedTask
+	24, // 41: skep.v1.StackChange.unplaced:type_name -> skep.v1.UnplacedTasks
+	17, // 42: skep.v1.StackChange.remarks:type_name -> skep.v1.Remark
+	27, // 43: skep.v1.ProjectFiles.copies:type_name -> skep.v1.FileCopy
+	38, // 44: skep.v1.FileCopy.modified_at:type_name -> google.protobuf.Timestamp
+	9,  // 45: skep.v1.Stacks.Plan:input_type -> skep.v1.StackPart
+	9,  // 46: skep.v1.Stacks.Apply:input_type -> skep.v1.StackPart
+	9,  // 47: skep.v1.Preparations.PullImages:input_type -> skep.v1.StackPart
+	3,  // 48: skep.v1.Preparations.ListComposeImages:input_type -> skep.v1.ListComposeImagesRequest
+	7,  // 49: skep.v1.Previews.PreviewUpdate:input_type -> skep.v1.PreviewUpdateRequest
+	16, // 50: skep.v1.Stacks.Plan:output_type -> skep.v1.StackPlan
+	19, // 51: skep.v1.Stacks.Apply:output_type -> skep.v1.ApplyStackResponse
+	5,  // 52: skep.v1.Preparations.PullImages:output_type -> skep.v1.PullImagesResponse
+	4,  // 53: skep.v1.Preparations.ListComposeImages:output_type -> skep.v1.ListComposeImagesResponse
+	8,  // 54: skep.v1.Previews.PreviewUpdate:output_type -> skep.v1.PreviewUpdateResponse
+	50, // [50:55] is the sub-list for method output_type
+	45, // [45:50] is the sub-list for method input_type
+	45, // [45:45] is the sub-list for extension type_name
+	45, // [45:45] is the sub-list for extension extendee
+	0,  // [0:45] is the sub-list for field type_name
 }
 
 func init() { file_api_skep_stack_proto_init() }
@@ -2807,15 +2975,15 @@ func file_api_skep_stack_proto_init() {
 		(*StackPart_UsesHostSettings)(nil),
 	}
 	file_api_skep_stack_proto_msgTypes[13].OneofWrappers = []any{}
-	file_api_skep_stack_proto_msgTypes[15].OneofWrappers = []any{}
-	file_api_skep_stack_proto_msgTypes[18].OneofWrappers = []any{}
+	file_api_skep_stack_proto_msgTypes[16].OneofWrappers = []any{}
+	file_api_skep_stack_proto_msgTypes[19].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_api_skep_stack_proto_rawDesc), len(file_api_skep_stack_proto_rawDesc)),
-			NumEnums:      2,
-			NumMessages:   26,
+			NumEnums:      3,
+			NumMessages:   27,
 			NumExtensions: 0,
 			NumServices:   3,
 		},

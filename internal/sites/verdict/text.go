@@ -1,6 +1,8 @@
 package verdict
 
 import (
+	"strings"
+
 	"skep/api/skep"
 	"skep/internal/state"
 )
@@ -21,6 +23,11 @@ const (
 
 // NextStep precedes the remedies in the text of a failure.
 const NextStep = "Next: "
+
+// WithNextStepApart moves the remedies of a failure to a line of their own. A task's status has only one line for both.
+func WithNextStepApart(failure string) string {
+	return strings.Replace(failure, ". "+NextStep, "\n"+NextStep, 1)
+}
 
 // Seen describes the answer of a finding.
 func (f Finding) Seen() string {

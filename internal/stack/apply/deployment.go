@@ -3,7 +3,6 @@ package apply
 import (
 	"context"
 	"errors"
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -14,6 +13,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/observe/redact"
 	"skep/internal/stack/object"
+	"skep/internal/stack/remark"
 	"skep/internal/stack/specdiff"
 	"skep/model"
 	"skep/store"
@@ -162,7 +162,8 @@ func (d *Deployment) network(ctx context.Context, spec *api.NetworkSpec) error {
 			return raced(err)
 		}
 		change := d.Record(store.KindNetwork, name, skep.StackChange_CREATE)
-		change.Fields, change.Warnings = specdiff.NewNetwork(spec), model.NetworkWarnings(spec)
+		change.Fields = specdiff.NewNetwork(spec)
+		remark.AddWarnings(change, remark.Spec, model.NetworkWarnings(spec)...)
 		specdiff.Hide(change.Fields, nil, d.Options.ShowEnv)
 		return nil
 	}
@@ -181,8 +182,11 @@ func (d *Deployment) network(ctx context.Context, spec *api.NetworkSpec) error {
 		change.Unchangeable = append(change.Unchangeable, f.Path)
 	}
 	if len(change.Unchangeable) > 0 {
-		change.Warnings = []string{fmt.Sprintf("the change to %s is ignored: a network cannot be updated; rename it, or remove the stack first",
-			strings.Join(change.Unchangeable, ", "))}
+		remark.Add(change, remark.Remark{
+			Code: remark.Unchangeable,
+			Text: "the change to " + strings.Join(change.Unchangeable, ", ") + " is ignored: a network cannot be updated",
+			Next: "rename it, or remove the stack first",
+		})
 	}
 	return nil
 }

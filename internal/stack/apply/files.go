@@ -13,6 +13,7 @@ import (
 	"skep/internal/access"
 	"skep/internal/stack/compose"
 	"skep/internal/stack/object"
+	"skep/internal/stack/remark"
 	"skep/internal/stack/specdiff"
 	"skep/internal/state"
 	"skep/model"
@@ -80,7 +81,7 @@ func (d *Deployment) createVersion(ctx context.Context, want object.File, versio
 	}
 	d.matching[key] = []object.File{want}
 	change := d.Record(key.Kind, key.Name, skep.StackChange_CREATE)
-	change.Warnings = warnings
+	remark.AddWarnings(change, remark.Spec, warnings...)
 	if len(versions) > 0 {
 		change.Action, change.Version = skep.StackChange_UPDATE, want.Name()
 	}

@@ -11,6 +11,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/docker/hostsettings"
 	"skep/internal/stack/object"
+	"skep/internal/stack/remark"
 	"skep/internal/state"
 	"skep/internal/workload/fit"
 	"skep/model"
@@ -252,6 +253,6 @@ func (d *Deployment) remove(ctx context.Context, s *api.Service, notes ...string
 		return object.ErrorOf(store.KindService, store.NameOf(s), err)
 	}
 	d.Removed = append(d.Removed, s.Id)
-	object.AddNeutral(d.Record(store.KindService, store.NameOf(s), skep.StackChange_REMOVE), notes...)
+	remark.AddNotes(d.Record(store.KindService, store.NameOf(s), skep.StackChange_REMOVE), remark.Handover, notes...)
 	return nil
 }

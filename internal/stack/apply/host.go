@@ -13,6 +13,7 @@ import (
 	"skep/internal/docker/hostsettings"
 	"skep/internal/placement"
 	"skep/internal/stack/object"
+	"skep/internal/stack/remark"
 	"skep/internal/state"
 	"skep/internal/state/pair"
 	"skep/internal/volumes/claims"
@@ -186,7 +187,7 @@ func (d *Deployment) reviewHostSettings(ctx context.Context, s *store.Snapshot, 
 	if access.From(ctx).Restricted() { // the guard refuses any write, and a retry must not block the other services
 		if change.Action == skep.StackChange_RETRY || change.Action == skep.StackChange_RESUME {
 			change.Action = skep.StackChange_NONE
-			change.Warnings = append(change.Warnings, "it has failed, and only an admin can start a service with host settings again")
+			remark.AddWarnings(change, remark.FailedService, "it has failed, and only an admin can start a service with host settings again")
 		}
 		if len(change.Fields) == 1 && change.Fields[0].Path == credentialsPath {
 			change.Action, change.Fields = skep.StackChange_NONE, nil
@@ -209,8 +210,10 @@ func (d *Deployment) reviewHostSettings(ctx context.Context, s *store.Snapshot, 
 		return err
 	}
 	if absent := d.absentDevices[spec.Annotations.Name]; len(absent) > 0 {
-		object.AddStanding(change, "it runs without "+state.NeedsText(absent)+", which its node lacks; "+
-			"Docker allows that for a privileged service")
+		remark.Add(change, remark.Remark{
+			Code: remark.AbsentDevice, Standing: true,
+			Text: "it runs without " + state.NeedsText(absent) + ", which its node lacks; Docker allows that for a privileged service",
+		})
 	}
 	if s.Nodes.Len() == 0 { // the files are being checked without a swarm
 		return nil
@@ -223,11 +226,11 @@ func (d *Deployment) reviewHostSettings(ctx context.Context, s *store.Snapshot, 
 	case len(fitting) == 0 && (old == nil || d.changesTasks(s, old, spec) || pin.Node(spec.Task) != pin.Node(old.Spec.Task)):
 		return model.Errorf(model.Precondition, "no node can run it: %s; provide what is missing, or remove the setting", obstacles)
 	case len(fitting) == 0:
-		change.Warnings = append(change.Warnings, "no node can start it at the moment: "+obstacles)
+		remark.AddWarnings(change, remark.HostSettings, "no node can start it at the moment: "+obstacles)
 	case !state.HasHostSettings(old.GetSpec().GetTask()), joinsFirstLocalNetwork(old, spec):
 		d.noteHostCosts(s, spec, fitting, change)
 	case state.HostSettingsOf(spec.Task).SharesNetwork && d.changesTasks(s, old, spec):
-		object.AddNeutral(change, "the services that use its network restart with it")
+		remark.AddNotes(change, remark.HostSettings, "the services that use its network restart with it")
 	}
 	return nil
 }

@@ -7,6 +7,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/stack/object"
+	"skep/internal/stack/remark"
 	"skep/internal/state"
 	"skep/internal/volumes/mounts"
 	"skep/store"
@@ -30,10 +31,10 @@ func (d *Deployment) noteHostCosts(s *store.Snapshot, spec *api.ServiceSpec, nod
 		costs = append(costs, "gets a new address whenever it restarts")
 	}
 	if len(costs) > 0 {
-		object.AddNeutral(change, "it "+h.Cause()+", so it "+strings.Join(costs, ", and "))
+		remark.AddNotes(change, remark.HostSettings, "it "+h.Cause()+", so it "+strings.Join(costs, ", and "))
 	}
 	if users := deployUsers(s, d.Options.Name); len(users) > 0 {
-		change.Warnings = append(change.Warnings, "it "+h.Cause()+", so only an admin can change it, and not "+strings.Join(users, " or "))
+		remark.AddWarnings(change, remark.HostSettings, "it "+h.Cause()+", so only an admin can change it, and not "+strings.Join(users, " or "))
 	}
 }
 

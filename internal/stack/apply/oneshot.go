@@ -4,6 +4,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/stack/object"
+	"skep/internal/stack/remark"
 	"skep/internal/state"
 	"skep/internal/workload/completion"
 	"skep/model"
@@ -29,7 +30,7 @@ func (d *Deployment) SkipsOneShot(s *skep.StackService) bool {
 		}
 		note = "it runs only once, and stays as it is"
 	}
-	object.AddNeutral(d.Record(store.KindService, name, skep.StackChange_NONE), note)
+	remark.AddNotes(d.Record(store.KindService, name, skep.StackChange_NONE), remark.OneShot, note)
 	return true
 }
 
@@ -46,9 +47,9 @@ func withoutRun(s *store.Snapshot, old *api.Service, spec *api.ServiceSpec, chan
 	switch {
 	case abandonsRun(s, old, spec):
 		change.Action = skep.StackChange_UPDATE
-		object.AddNeutral(change, "the job's running tasks may finish, and no other task starts")
+		remark.AddNotes(change, remark.OneShot, "the job's running tasks may finish, and no other task starts")
 	case change.Action == skep.StackChange_UPDATE:
-		object.AddNeutral(change, "the job gets its earlier spec, and no new run starts")
+		remark.AddNotes(change, remark.JobRun, "the job gets its earlier spec, and no new run starts")
 	default:
 		change.Action = skep.StackChange_NONE
 	}

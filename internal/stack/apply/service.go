@@ -18,6 +18,7 @@ import (
 	"skep/internal/sites/site"
 	"skep/internal/stack/deploy"
 	"skep/internal/stack/object"
+	"skep/internal/stack/remark"
 	"skep/internal/stack/specdiff"
 	"skep/internal/state"
 	"skep/internal/workload/completion"
@@ -64,10 +65,11 @@ func (d *Deployment) Service(ctx context.Context, want *api.ServiceSpec) (*api.S
 		if err := d.reviewEngines(s, old, spec, change); err != nil {
 			return nil, err
 		}
-		object.AddStanding(change, notes...)
+		loopback := remark.Remark{Code: remark.Loopback, Standing: true}
 		if served.GetTask().GetContainer().GetLabels()[state.LoopbackPortsLabel] != "" {
-			change.Neutral = append(change.Neutral, notes...)
+			loopback.Severity = remark.Note
 		}
+		remark.Add(change, loopback.Each(notes)...)
 		written, err := d.write(ctx, old, spec, change)
 		if model.KindOf(err) == model.Conflict && attempt < attempts {
 			continue
@@ -134,11 +136,11 @@ func (d *Deployment) decide(s *store.Snapshot, old *api.Service, want *api.Servi
 	dataNotes = append(dataNotes, d.supplyOrder(s, old, spec)...)
 	dataNotes = append(dataNotes, waitingNotes(s, spec)...)
 	change := &skep.StackChange{Kind: store.KindService.String(), Name: name, Action: skep.StackChange_CREATE}
-	object.AddStanding(change, model.ServiceWarnings(spec)...)
+	remark.Add(change, remark.Remark{Code: remark.Spec, Standing: true}.Each(model.ServiceWarnings(spec))...)
 	if old != nil {
 		change.Fields = d.merge(s, old.GetSpec(), spec)
 		change.Action = actionFor(s, old, change.Fields)
-		change.Warnings = append(change.Warnings, unresolvedFailure(s, old, change.Action)...)
+		remark.AddWarnings(change, remark.FailedService, unresolvedFailure(s, old, change.Action)...)
 		if d.Options.Rollback && model.Job(spec) {
 			withoutRun(s, old, spec, change)
 		} else if slices.Contains(d.Options.Reruns, name) && !model.Job(spec) {
@@ -146,15 +148,14 @@ func (d *Deployment) decide(s *store.Snapshot, old *api.Service, want *api.Servi
 		} else if slices.Contains(d.Options.Reruns, name) && !runsItsSpec(s, old) { // the request may be repeated
 			change.Action, change.Rerun = skep.StackChange_UPDATE, true
 		} else if change.Action != skep.StackChange_NONE && completion.Of(s, old).SucceededWith(spec) {
-			object.AddNeutral(change, "the job does not run again, because its last successful run had this spec")
+			remark.AddNotes(change, remark.JobRun, "the job does not run again, because its last successful run had this spec")
 		}
 	} else {
 		change.Fields = specdiff.NewService(s, spec)
 	}
-	change.Warnings = append(change.Warnings, d.modeWarnings(old, spec)...)
-	change.Warnings = append(change.Warnings, sharedDataWarnings(old.GetSpec(), spec)...)
-	object.AddNeutral(change, dataNotes...)
-	change.Standing = append(change.Standing, dataNotes...)
+	remark.AddWarnings(change, remark.ModeChange, d.modeWarnings(old, spec)...)
+	remark.AddWarnings(change, remark.SharedData, sharedDataWarnings(old.GetSpec(), spec)...)
+	remark.Add(change, remark.Remark{Code: remark.LocalData, Severity: remark.Note, Standing: true}.Each(dataNotes)...)
 	specdiff.Hide(change.Fields, d.confidentialValues(s, spec, old.GetSpec()), d.Options.ShowEnv)
 	if expected, ok := d.Options.Revisions[name]; ok && expected != d.Revision(old) && !d.outlivesRollback(old) {
 		if old == nil || len(change.Fields) > 0 {

@@ -143,11 +143,11 @@ func (r *Run) causeOf(c *siteCheck) string {
 	if c.Foreign {
 		return "a site of another stack no longer works behind this proxy\nSee 'swarmctl service logs " + c.Proxy + "'."
 	}
-	next := cmp.Or(c.latest.Advice, "see 'swarmctl service logs "+c.Service+"'")
+	next := cmp.Or(c.latest.Advice, seeLogs(c.Service))
 	behind := r.behind(c.Service)
 	i := slices.IndexFunc(behind, func(name string) bool { return ServiceOf(r.record, name).GetChanged() })
 	if i > 0 && c.latest.Row != verdict.Unexpected {
-		next = fmt.Sprintf("see 'swarmctl service logs %s', because this deploy changed that dependency", behind[i])
+		next = seeLogs(behind[i]) + ", because this deploy changed that dependency"
 	}
 	cause := fmt.Sprintf("%s %s\nNext: %s; %s.", c.latest.Name, c.latest.Site.Text, next, verdict.TurnOff)
 	if c.latest.Avoidable && ServiceOf(r.record, c.Service).GetChanged() {

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -186,7 +185,7 @@ func (r *Run) writeRefused(write *skep.StackOptions, err error) {
 
 // warnOfReplacedOutcome keeps the cause of an earlier failure as a warning, if an event is about to replace it.
 func (r *Run) warnOfReplacedOutcome(e event) {
-	failure, _, _ := strings.Cut(r.record.Cause, "\n")
+	failure := headline(r.record)
 	if failure != "" && r.outranksEarlier(e) {
 		r.record.Warnings = append(r.record.Warnings, failure)
 	}

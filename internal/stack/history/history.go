@@ -9,6 +9,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/stack/deploy"
 	"skep/internal/stack/object"
+	"skep/internal/stack/remark"
 	"skep/model"
 	"skep/store"
 	"skep/store/revision"
@@ -104,13 +105,13 @@ func NoteDrift(s *store.Snapshot, plan *skep.StackPlan) {
 		}
 		switch {
 		case d.GetAction() == skep.StackChange_UPDATE && len(paths) > 0:
-			c.Warnings = append(c.Warnings, fmt.Sprintf("the deploy overwrites a change to %s that was made after revision %d",
+			remark.AddWarnings(c, remark.Drift, fmt.Sprintf("the deploy overwrites a change to %s that was made after revision %d",
 				strings.Join(paths, ", "), newest.Number))
 		case d.GetAction() == skep.StackChange_CREATE && c.Action == skep.StackChange_REMOVE:
-			c.Warnings = append(c.Warnings, fmt.Sprintf("it was created after revision %d, and not by a deploy", newest.Number))
+			remark.AddWarnings(c, remark.Drift, fmt.Sprintf("it was created after revision %d, and not by a deploy", newest.Number))
 		case d.GetAction() == skep.StackChange_REMOVE && c.Action == skep.StackChange_CREATE:
 			// Nothing is lost, and some of Skep's own remedies remove a service before a deploy.
-			object.AddNeutral(c, fmt.Sprintf("it was removed after revision %d, so the deploy creates it again", newest.Number))
+			remark.AddNotes(c, remark.Drift, fmt.Sprintf("it was removed after revision %d, so the deploy creates it again", newest.Number))
 		}
 	}
 }

@@ -2,7 +2,6 @@ package plan
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -12,13 +11,14 @@ import (
 	"skep/internal/access"
 	"skep/internal/backup/coverage"
 	"skep/internal/stack/apply"
+	"skep/internal/stack/remark"
 	"skep/internal/state"
 )
 
-// backupNote says how old the last backup is, if a project with data gets a new image from a registry. Otherwise it is "".
-func backupNote(caller *access.Caller, r *apply.Request, p *Prediction, now time.Time) string {
+// noteLastBackup says how old the last backup is, if a project with data gets a new image from a registry.
+func noteLastBackup(caller *access.Caller, r *apply.Request, p *Prediction, now time.Time) {
 	if r.Options.Rollback || p.After == nil || !slices.ContainsFunc(r.Specs(), p.getsPulledImage) {
-		return ""
+		return
 	}
 	s := p.Before
 	var saved []*skep.DataBackup
@@ -28,7 +28,7 @@ func backupNote(caller *access.Caller, r *apply.Request, p *Prediction, now time
 		}
 	}
 	if len(saved) == 0 {
-		return ""
+		return
 	}
 	fact := "its last backup is from " + coverage.Age(slices.MinFunc(saved, coverage.BySavedAt), now) + " ago"
 	switch {
@@ -44,7 +44,11 @@ func backupNote(caller *access.Caller, r *apply.Request, p *Prediction, now time
 	if caller.Restricted() {
 		advice += ", which needs the admin role"
 	}
-	return fmt.Sprintf("a new image may migrate the data of %s, and %s; %s", r.Options.Name, fact, advice)
+	remark.AddToStack(p.Plan, remark.Remark{
+		Code: remark.LastBackup, Severity: remark.Note,
+		Text: "a new image may migrate the data of " + r.Options.Name + ", and " + fact,
+		Next: advice,
+	})
 }
 
 // getsPulledImage reports whether the deploy replaces the image of a project's service with another one from a registry.

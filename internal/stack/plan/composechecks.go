@@ -9,6 +9,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/stack/apply"
+	"skep/internal/stack/remark"
 	"skep/internal/state"
 	"skep/internal/text/escape"
 	"skep/internal/volumes/claims"
@@ -48,7 +49,7 @@ func (s *Planner) warnOfFailingChecks(ctx context.Context, r *apply.Request, p *
 		for _, failing := range report.GetFailingComposeChecks() {
 			name := swarmname.OfService(r.Options.Name, failing.Service)
 			if spec := arriving[name]; spec != nil && keepsCheck(spec, failing) {
-				changes[name].Warnings = append(changes[name].Warnings, failingCheckWarning(spec, failing, machines[i].Engine))
+				remark.AddWarnings(changes[name], remark.FailingCheck, failingCheckWarning(spec, failing, machines[i].Engine))
 			}
 		}
 	}

@@ -70,15 +70,6 @@ func composeMustStop(notes []composeNote) string {
 	return strings.Join(slices.Compact(clauses), "; ")
 }
 
-// dropComposeWarnings removes the warnings of a service that only repeat that Compose has to stop.
-func dropComposeWarnings(c *skep.StackChange, notes []composeNote) {
-	repeats := func(text string) bool {
-		return slices.ContainsFunc(notes, func(n composeNote) bool { return n.service == c.Name && n.text == text })
-	}
-	c.Warnings = slices.DeleteFunc(c.Warnings, repeats)
-	c.Neutral = slices.DeleteFunc(c.Neutral, repeats)
-}
-
 // HasFaults reports whether a plan has a problem that remains once Compose has stopped.
 func HasFaults(p *skep.StackPlan) bool {
 	return slices.ContainsFunc(p.GetProblems(), func(problem *skep.StackProblem) bool { return !problem.UntilComposeStops })

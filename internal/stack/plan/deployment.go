@@ -10,6 +10,7 @@ import (
 	"skep/internal/access"
 	"skep/internal/stack/apply"
 	"skep/internal/stack/object"
+	"skep/internal/stack/remark"
 	"skep/internal/state"
 	"skep/model"
 	"skep/store"
@@ -104,28 +105,31 @@ func (s *Planner) simulate(ctx context.Context, r *apply.Request, before *store.
 			old, _ := before.Services.Named(c.Name)
 			c.Revision = d.Revision(old)
 			if old != nil || d.written[c.Name] != nil { // a rollback creates no job
-				c.Warnings = append(c.Warnings, d.missingPathWarnings(c.Name)...)
-				c.Warnings = append(c.Warnings, sim.unmountedVolumeWarnings(d.written[c.Name], d.FactsOf(c.Name))...)
+				remark.AddWarnings(c, remark.Folder, d.missingPathWarnings(c.Name)...)
+				remark.AddWarnings(c, remark.UnnamedData, sim.unmountedVolumeWarnings(d.written[c.Name], d.FactsOf(c.Name))...)
 				if old == nil {
-					c.Warnings = append(c.Warnings, sim.namesakeWarnings(d.written[c.Name], d.written)...)
+					remark.AddWarnings(c, remark.UnnamedData, sim.namesakeWarnings(d.written[c.Name], d.written)...)
 				}
-				sim.describe(c, old, d.written[c.Name])
+				sim.describe(c, old, d.written[c.Name], d.volumeRemarks(d.written[c.Name]))
 				if d.written[c.Name] != nil && !r.Options.Rollback {
 					addRestartWarnings(c, old, d.written[c.Name])
 				}
-				dropComposeWarnings(c, d.untilComposeStops)
 			}
 		}
 	}
 	for _, left := range d.Undeclared() {
 		c := d.Record(store.KindService, store.NameOf(left), skep.StackChange_NONE)
 		if slices.Contains(r.Options.InactiveServices, c.Name) {
-			object.AddNeutral(c, object.UnselectedNote)
+			remark.AddNotes(c, remark.Unselected, "its profile is not selected, so it stays as it is")
 		} else {
-			object.AddNeutral(c, object.OrphanNote)
+			remark.Add(c, remark.Remark{
+				Code: remark.Orphan, Severity: remark.Note,
+				Text: "it is not in the files and stays",
+				Next: "--prune removes it",
+			})
 		}
 		if note, ok := d.Shared[c.Name]; ok {
-			c.Warnings = append(c.Warnings, note)
+			remark.AddWarnings(c, remark.SharedData, note)
 		}
 	}
 	d.writtenFiles, p.newFolders = s.findWrittenFiles(ctx, d), d.newFolders()

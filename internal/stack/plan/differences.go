@@ -8,7 +8,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/stack/compose"
-	"skep/internal/stack/object"
+	"skep/internal/stack/remark"
 	"skep/internal/stack/specdiff"
 	"skep/internal/state"
 	"skep/internal/volumes/claims"
@@ -19,24 +19,31 @@ import (
 
 // addAddressWarnings says that the routing mesh hides the addresses of clients, where that can admit strangers.
 func (s *simulation) addAddressWarnings(c *skep.StackChange, svc *api.Service) {
-	const remedy = "publish the proxy's ports with mode: host"
 	if hasAllowList(svc) {
 		for other := range s.Store.Read().Services.All() {
 			if usesMesh(other) && strings.Contains(other.GetSpec().GetTask().GetContainer().GetImage(), "traefik") {
-				object.AddStanding(c, "ISOLATION IS LOST: Traefik gets its requests through the routing mesh, which gives every "+
-					"client a private address, so an allow list of private ranges admits everyone; "+remedy)
+				remark.Add(c, remark.Remark{
+					Code: remark.HiddenAddress, Standing: true,
+					Text: "ISOLATION IS LOST: Traefik gets its requests through the routing mesh, which gives every " +
+						"client a private address, so an allow list of private ranges admits everyone",
+					Next: "publish the proxy's ports with mode: host",
+				})
 				return
 			}
 		}
 	}
 	ports := svc.GetSpec().GetEndpoint().GetPorts()
 	if state.FromCompose(svc.GetSpec()) && slices.ContainsFunc(ports, isMailOrDNSPortOfMesh) {
-		object.AddStanding(c, mailOrDNSWarning(ports))
+		remark.Add(c, remark.Remark{Code: remark.HiddenAddress, Standing: true, Text: mailOrDNSWarning(ports)})
 		return
 	}
 	if state.FromCompose(svc.GetSpec()) && slices.ContainsFunc(ports, isWebPortOfMesh) {
-		object.AddStanding(c, "the routing mesh gives every client of ports 80 and 443 a private address, so an allow list of "+
-			"private ranges admits the internet; to keep the addresses, publish the ports with mode: host")
+		remark.Add(c, remark.Remark{
+			Code: remark.HiddenAddress, Standing: true,
+			Text: "the routing mesh gives every client of ports 80 and 443 a private address, so an allow list of " +
+				"private ranges admits the internet",
+			Next: "to keep the addresses, publish the ports with mode: host",
+		})
 	}
 }
 
@@ -105,15 +112,21 @@ func addRestartWarnings(c *skep.StackChange, old, svc *api.Service) {
 	before, after := old.GetSpec().GetTask().GetContainer(), svc.GetSpec().GetTask().GetContainer()
 	if len(changed) == 1 && state.FromCompose(svc.GetSpec()) && before.GetHealthcheck().GetStartPeriod().AsDuration() == 0 &&
 		after.GetHealthcheck().GetStartPeriod().AsDuration() == compose.DefaultStartPeriod {
-		object.AddNeutral(c, "it restarts only to get a start period, which Skep now supplies where a health check "+
-			"has none; set healthcheck.start_period to 0s to do without")
+		remark.Add(c, remark.Remark{
+			Code: remark.StartPeriod, Severity: remark.Note,
+			Text: "it restarts only to get a start period, which Skep now supplies where a health check has none",
+			Next: "set healthcheck.start_period to 0s to do without",
+		})
 	}
 	oldTag, oldDigest, _ := strings.Cut(before.GetImage(), "@")
 	tag, digest, _ := strings.Cut(after.GetImage(), "@")
 	written := svc.GetSpec().GetAnnotations().GetLabels()[compose.ImageLabel]
 	moved := tag == oldTag && oldDigest != "" && digest != "" && digest != oldDigest && !strings.Contains(written, "@")
 	if moved && !state.IsShipped(tag) && claims.Tracked(svc) && !model.Job(svc.GetSpec()) {
-		c.Warnings = append(c.Warnings, "the tag "+tag+" now names another image, which will run on the existing data; if that "+
-			"may be a new major version, name a version in the tag, or set pull_policy: missing")
+		remark.Add(c, remark.Remark{
+			Code: remark.MovedTag,
+			Text: "the tag " + tag + " now names another image, which will run on the existing data",
+			Next: "if that may be a new major version, name a version in the tag, or set pull_policy: missing",
+		})
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/stack/dryrun"
 	"skep/internal/stack/object"
+	"skep/internal/stack/remark"
 	"skep/internal/stack/specdiff"
 	"skep/internal/state"
 	"skep/internal/volumes/claims"
@@ -40,16 +41,16 @@ func (s *simulation) index() *claims.Index {
 }
 
 // describe adds the effects on a service's tasks to its change. old is nil for a new service, and
-// written for a removed one.
-func (s *simulation) describe(c *skep.StackChange, old, written *api.Service) {
+// written for a removed one. onVolumes has the remarks about the volumes of written.
+func (s *simulation) describe(c *skep.StackChange, old, written *api.Service, onVolumes []remark.Remark) {
 	service, after := cmp.Or(written, old), s.Store.Read()
 	if written != nil {
 		c.Unplaced = s.unplacedTasks(service.Id)
-		c.Warnings = append(c.Warnings, s.splitWarnings(service)...)
-		c.Warnings = append(c.Warnings, s.networkWarnings(service)...)
-		c.Warnings = append(c.Warnings, s.volumeWarnings(written)...)
+		remark.AddWarnings(c, remark.SharedData, s.splitWarnings(service)...)
+		remark.AddWarnings(c, remark.BrokenLink, s.networkWarnings(service)...)
+		remark.Add(c, onVolumes...)
 		if c.Action == skep.StackChange_NONE {
-			c.Neutral = slices.Clone(c.Warnings) // these applied before the deployment
+			lowerToNotes(c) // these applied before the deployment
 		}
 		s.addAddressWarnings(c, written) // another service may be the cause
 	}
@@ -78,27 +79,35 @@ func (s *simulation) describe(c *skep.StackChange, old, written *api.Service) {
 		}
 	}
 	c.Started = uint32(len(started))
-	c.Warnings = append(c.Warnings, s.dataWarnings(service)...)
-	c.Warnings = append(c.Warnings, s.anonymousWarnings(old, written)...)
+	remark.AddWarnings(c, remark.LocalData, s.dataWarnings(service)...)
+	remark.AddWarnings(c, remark.UnnamedData, s.anonymousWarnings(old, written)...)
 	s.noteSmallComposeVolumes(c, old, written)
 	s.notePlaceholder(c, old, written)
-	c.Warnings = append(c.Warnings, s.pullWarnings(service)...)
-	c.Warnings = append(c.Warnings, s.portWarnings(old, written, replaced)...)
-	c.Warnings = append(c.Warnings, s.hostPortWarnings(old, written, replaced)...)
-	c.Warnings = append(c.Warnings, unlistedFolderWarnings(old, written)...)
-	c.Warnings = append(c.Warnings, databaseWarnings(old, written)...)
-	c.Warnings = append(c.Warnings, bypassWarnings(s.Before, old, written)...)
-	c.Warnings = append(c.Warnings, toolLabelWarnings(old, written)...)
+	remark.AddWarnings(c, remark.Pull, s.pullWarnings(service)...)
+	remark.AddWarnings(c, remark.Port, s.portWarnings(old, written, replaced)...)
+	remark.AddWarnings(c, remark.Port, s.hostPortWarnings(old, written, replaced)...)
+	remark.AddWarnings(c, remark.Folder, unlistedFolderWarnings(old, written)...)
+	remark.AddWarnings(c, remark.Database, databaseWarnings(old, written)...)
+	remark.AddWarnings(c, remark.Route, bypassWarnings(s.Before, old, written)...)
+	remark.AddWarnings(c, remark.ToolLabel, toolLabelWarnings(old, written)...)
 	for _, f := range c.Fields {
 		f.Restarts = s.restartsFor(specdiff.SectionOf(f.Path), old, written, replaced)
 	}
 	if now, _ := after.Services.Get(service.Id); written != nil && !s.Truncated {
 		if model.UpdatePaused(now) {
-			c.Warnings = append(c.Warnings, "the update would pause, "+failureCause(now.GetUpdateStatus()))
+			remark.AddWarnings(c, remark.FailingUpdate, "the update would pause, "+failureCause(now.GetUpdateStatus()))
 		} else if now.GetUpdateStatus().GetState() == api.UpdateStatus_ROLLBACK_COMPLETED {
-			c.Warnings = append(c.Warnings, "the update would be rolled back, "+failureCause(now.GetUpdateStatus()))
+			remark.AddWarnings(c, remark.FailingUpdate, "the update would be rolled back, "+failureCause(now.GetUpdateStatus()))
 		}
 	}
+}
+
+func lowerToNotes(c *skep.StackChange) {
+	remarks := remark.Of(c)
+	for i := range remarks {
+		remarks[i].Severity = remark.Note
+	}
+	remark.Set(c, remarks)
 }
 
 // failureCause returns why a simulated update failed, without the ID of a simulated task.

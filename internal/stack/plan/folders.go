@@ -9,6 +9,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/stack/compose"
 	"skep/internal/stack/object"
+	"skep/internal/stack/remark"
 	"skep/internal/volumes/claims"
 	"skep/internal/volumes/imagevolume"
 	"skep/internal/volumes/mounts"
@@ -224,9 +225,9 @@ func (d *dryDeployment) noteFolders(created []*skep.VolumeClaim) {
 		name := declared.Spec.Annotations.Name
 		old, _ := d.sim.Before.Services.Named(name)
 		if written := d.written[name]; written != nil {
-			changes[name].Warnings = slices.Concat(changes[name].Warnings,
+			remark.AddWarnings(changes[name], remark.Folder, slices.Concat(
 				d.exchangeWarnings(declared, old, written), d.sentFileWarnings(old, written), d.layoutWarnings(name, created),
-				hiddenImageFiles(declared, written))
+				hiddenImageFiles(declared, written))...)
 		}
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/stack/compose"
 	"skep/internal/stack/object"
+	"skep/internal/stack/remark"
 	"skep/internal/state"
 	"skep/internal/state/pair"
 	"skep/internal/text/escape"
@@ -112,12 +113,19 @@ func (s *simulation) noteSmallComposeVolumes(c *skep.StackChange, old, written *
 		switch {
 		case !v.small:
 		case !v.Unwritten:
-			c.Warnings = append(c.Warnings, fmt.Sprintf("it starts without the data, less than %d KiB, that the Compose project %s has in the "+
-				"anonymous volume %s at %.200s on %s; to keep the data, %s before the deploy%s",
-				unnamed.SubstantialBytes>>10, v.Project, filepath.Base(filepath.Dir(v.Path)), v.Target, v.node, v.remedy, lateRemedy(written, v)))
+			remark.Add(c, remark.Remark{
+				Code: remark.UnnamedData,
+				Text: fmt.Sprintf("it starts without the data, less than %d KiB, that the Compose project %s has in the anonymous volume %s at %.200s on %s",
+					unnamed.SubstantialBytes>>10, v.Project, filepath.Base(filepath.Dir(v.Path)), v.Target, v.node),
+				Next: "to keep the data, " + v.remedy + " before the deploy" + lateRemedy(written, v),
+			})
 		case v.Writer != "" && imageKeepsData:
-			object.AddNeutral(c, fmt.Sprintf("container %s has not written to its anonymous volume at %.200s on %s yet, but may do so when it "+
-				"stops, as Redis does; to keep that data, %s before the deploy", v.Writer, v.Target, v.node, v.remedy))
+			remark.Add(c, remark.Remark{
+				Code: remark.UnnamedData, Severity: remark.Note,
+				Text: fmt.Sprintf("container %s has not written to its anonymous volume at %.200s on %s yet, but may do so when it "+
+					"stops, as Redis does", v.Writer, v.Target, v.node),
+				Next: "to keep that data, " + v.remedy + " before the deploy",
+			})
 		}
 	}
 }

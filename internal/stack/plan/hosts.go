@@ -12,6 +12,7 @@ import (
 	"skep/internal/observe/redact"
 	"skep/internal/sites/site"
 	"skep/internal/stack/object"
+	"skep/internal/stack/remark"
 	"skep/model"
 	"skep/store"
 )
@@ -91,7 +92,7 @@ func warnOfDroppedHosts(p *Prediction) {
 			return kept[host] && !losesHomePage
 		})
 		if len(dropped) > 0 {
-			c.Warnings = append(c.Warnings, "it no longer serves "+finder.Service(before.GetId()).Text(strings.Join(dropped, ", ")))
+			remark.AddWarnings(c, remark.Route, "it no longer serves "+finder.Service(before.GetId()).Text(strings.Join(dropped, ", ")))
 		}
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"skep/internal/access"
 	"skep/internal/docker/ipvs"
 	"skep/internal/stack/apply"
+	"skep/internal/stack/remark"
 	"skep/internal/state"
 	"skep/model"
 	"skep/store"
@@ -23,7 +24,7 @@ func noteSuppliedDNSRR(r *apply.Request, p *Prediction) {
 		return !deployed && state.SuppliedDNSRR(spec)
 	}
 	if !r.Options.Rollback && slices.ContainsFunc(r.Specs(), isNewlySupplied) {
-		p.Plan.Notes = append(p.Plan.Notes, suppliedDNSRRNote)
+		remark.AddToStack(p.Plan, remark.Remark{Code: remark.EndpointMode, Severity: remark.Note, Text: suppliedDNSRRNote})
 	}
 }
 
@@ -46,8 +47,7 @@ func warnOfMissingIPVS(caller *access.Caller, r *apply.Request, p *Prediction) {
 			return c.Kind == store.KindService.String() && isNamed
 		}
 		if i := slices.IndexFunc(p.Plan.Changes, concerns); i >= 0 {
-			change := p.Plan.Changes[i]
-			change.Warnings = append(change.Warnings, cutoff.What()+"; "+cutoff.Remedy())
+			remark.Add(p.Plan.Changes[i], remark.Remark{Code: remark.EndpointMode, Text: cutoff.What(), Next: cutoff.Remedy()})
 		}
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"skep/internal/stack/apply"
 	"skep/internal/stack/compose"
 	"skep/internal/stack/object"
+	"skep/internal/stack/remark"
 	"skep/internal/stack/specdiff"
 	"skep/internal/state"
 	"skep/internal/volumes/claims"
@@ -172,10 +173,13 @@ func explainJobs(plan *skep.StackPlan, due map[string]string) {
 		switch reason := due[name]; {
 		case reason == "":
 		case c.Rerun:
-			object.AddNeutral(c, "the job runs again, because "+reason)
+			remark.AddNotes(c, remark.JobRun, "the job runs again, because "+reason)
 		default:
-			c.Warnings = append(c.Warnings, "the job does not run again, although "+reason+
-				"; to run it, use 'swarmctl job run "+name+"'")
+			remark.Add(c, remark.Remark{
+				Code: remark.JobRun,
+				Text: "the job does not run again, although " + reason,
+				Next: "to run it, use 'swarmctl job run " + name + "'",
+			})
 		}
 	}
 }

@@ -7,6 +7,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/stack/remark"
 	"skep/internal/state"
 	"skep/internal/text/escape"
 	"skep/model"
@@ -82,9 +83,7 @@ func (d *dryDeployment) reviewLosses() []*skep.StackLoss {
 				refusing = append(refusing, &skep.StackLoss{Name: l.name, Service: name, Message: l.text})
 				continue
 			}
-			if !slices.Contains(changes[name].Warnings, warning) {
-				changes[name].Warnings = append(changes[name].Warnings, warning)
-			}
+			remark.AddOnce(changes[name], remark.Remark{Code: remark.Loss, Text: warning})
 		}
 	}
 	return refusing

@@ -10,6 +10,7 @@ import (
 	"skep/internal/placement"
 	"skep/internal/stack/apply"
 	"skep/internal/stack/object"
+	"skep/internal/stack/remark"
 	"skep/internal/state"
 	"skep/internal/state/pair"
 	"skep/internal/text/escape"
@@ -35,14 +36,19 @@ func describeMachines(r *apply.Request, p *Prediction) {
 	isElsewhere := func(m *skep.ServiceMachine) bool { return m.NodeId != requested.GetId() }
 	switch isNew := len(object.ServicesOf(p.Before, stack)) == 0; {
 	case isNew && isRequested:
-		p.Plan.Notes = append(p.Plan.Notes, stack+" will run on "+nameMachines(p.After, machines))
+		remark.AddToStack(p.Plan, remark.Remark{Code: remark.Machine, Severity: remark.Note, Text: stack + " will run on " + nameMachines(p.After, machines)})
 	case isNew:
-		p.Plan.Notes = append(p.Plan.Notes, stack+" will run on "+nameMachines(p.After, machines)+
-			"; 'swarmctl up --node NODE' chooses the machine of a new project")
+		remark.AddToStack(p.Plan, remark.Remark{
+			Code: remark.Machine, Severity: remark.Note,
+			Text: stack + " will run on " + nameMachines(p.After, machines),
+			Next: "'swarmctl up --node NODE' chooses the machine of a new project",
+		})
 	case isRequested && slices.ContainsFunc(machines, isElsewhere):
-		p.Plan.Warnings = append(p.Plan.Warnings, fmt.Sprintf("--node does not move a deployed project, so %s stays on %s; "+
-			"to move it, run 'swarmctl stack move %s --to %s'",
-			stack, nameMachines(p.After, machines), escape.Argument(stack), pair.Ref(p.After.Nodes.All(), requested)))
+		remark.AddToStack(p.Plan, remark.Remark{
+			Code: remark.Machine,
+			Text: "--node does not move a deployed project, so " + stack + " stays on " + nameMachines(p.After, machines),
+			Next: fmt.Sprintf("to move it, run 'swarmctl stack move %s --to %s'", escape.Argument(stack), pair.Ref(p.After.Nodes.All(), requested)),
+		})
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"skep/internal/sites/site"
 	"skep/internal/stack/apply"
 	"skep/internal/stack/object"
+	"skep/internal/stack/remark"
 	"skep/internal/state"
 	"skep/internal/volumes/unnamed"
 	"skep/store"
@@ -24,7 +25,7 @@ func warnOfNeighbours(r *apply.Request, p *Prediction) {
 	}
 	changes := serviceChanges(p.Plan.Changes)
 	if stranger, warning := otherProject(r, p.Before); warning != "" {
-		changes[stranger].Warnings = append(changes[stranger].Warnings, warning)
+		remark.AddWarnings(changes[stranger], remark.OtherProject, warning)
 	}
 }
 
@@ -100,14 +101,20 @@ func noteTwinStack(caller *access.Caller, r *apply.Request, p *Prediction) {
 		return
 	}
 	first := serviceChanges(p.Plan.Changes)[r.Services[0].Spec.Annotations.Name]
-	object.AddNeutral(first, fmt.Sprintf("the same services already run as the stack %s, and %s is a new stack with its own volumes; "+
-		"if you renamed the project's folder, put 'name: %s' at the top of the Compose file", abridged(twins), r.Options.Name, name))
+	remark.Add(first, remark.Remark{
+		Code: remark.TwinStack, Severity: remark.Note,
+		Text: fmt.Sprintf("the same services already run as the stack %s, and %s is a new stack with its own volumes", abridged(twins), r.Options.Name),
+		Next: "if you renamed the project's folder, put 'name: " + name + "' at the top of the Compose file",
+	})
 	what := "a second stack beside " + abridged(twins)
 	if slices.ContainsFunc(r.Specs(), func(spec *api.ServiceSpec) bool { return hasOwnVolume(r.Options.Name, spec) }) {
 		what = "a new stack, whose volumes have none of the data of " + abridged(twins)
 	}
-	p.Plan.Caveats = append(p.Plan.Caveats, fmt.Sprintf("%s is %s: if you only renamed the project or its folder, "+
-		"run 'swarmctl stack rm %[1]s', and put 'name: %[3]s' at the top of the Compose file", r.Options.Name, what, name))
+	remark.AddToStack(p.Plan, remark.Remark{
+		Code: remark.TwinStack, Severity: remark.Caveat,
+		Text: fmt.Sprintf("%s is %s: if you only renamed the project or its folder, "+
+			"run 'swarmctl stack rm %[1]s', and put 'name: %[3]s' at the top of the Compose file", r.Options.Name, what, name),
+	})
 }
 
 // explainPortsOfTwin names the way back in the first problem of a service whose twin has ports. That problem advises

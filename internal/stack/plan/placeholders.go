@@ -7,7 +7,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/docker/reservednames"
-	"skep/internal/stack/object"
+	"skep/internal/stack/remark"
 	"skep/internal/text/escape"
 	"skep/internal/volumes/claims"
 	"skep/model/swarmname"
@@ -31,7 +31,7 @@ func (s *simulation) notePlaceholder(c *skep.StackChange, old, written *api.Serv
 	if i < 0 {
 		return
 	}
-	object.AddNeutral(c, fmt.Sprintf("an empty container takes the name %s, so that 'docker compose up' cannot start a second copy on the data; "+
+	remark.AddNotes(c, remark.Placeholder, fmt.Sprintf("an empty container takes the name %s, so that 'docker compose up' cannot start a second copy on the data; "+
 		"'docker stop %[1]s' then succeeds without stopping the service, so change your scripts to 'swarmctl -p %s stop %s'",
 		name, project, escape.Argument(predecessors[i].GetService())))
 }

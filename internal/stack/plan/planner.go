@@ -13,7 +13,7 @@ import (
 	"skep/internal/feature/previous"
 	"skep/internal/stack/apply"
 	"skep/internal/stack/history"
-	"skep/internal/stack/object"
+	"skep/internal/stack/remark"
 	"skep/internal/state"
 	"skep/model"
 	"skep/store"
@@ -53,7 +53,7 @@ func (s *Planner) Plan(ctx context.Context, r *apply.Request) (*skep.StackPlan, 
 	previous.EchoPlan(p.Plan, r.Options, r.Services)
 	for _, c := range p.Plan.Changes {
 		if service := p.services[c.Name]; service != nil && c.Kind == store.KindService.String() {
-			object.AddStanding(c, state.ScheduleWarnings(service.Spec, s.Now())...)
+			remark.Add(c, remark.Remark{Code: remark.Schedule, Standing: true}.Each(state.ScheduleWarnings(service.Spec, s.Now()))...)
 		}
 	}
 	warnOfNeighbours(r, p)
@@ -66,7 +66,7 @@ func (s *Planner) Plan(ctx context.Context, r *apply.Request) (*skep.StackPlan, 
 	warnOfRouting(ctx, r, p)
 	noteHiddenVisitors(r, p)
 	describeMachines(r, p)
-	p.Plan.BackupNote = backupNote(access.From(ctx), r, p, s.Now())
+	noteLastBackup(access.From(ctx), r, p, s.Now())
 	history.NoteDrift(p.Before, p.Plan)
 	if r.Options.Rollback {
 		p.Plan.OlderImages = history.OlderImages(p.Before, r.Options.Name, r.Specs())

@@ -11,7 +11,7 @@ import (
 	"skep/internal/observe/redact"
 	"skep/internal/sites/site"
 	"skep/internal/stack/apply"
-	"skep/internal/stack/object"
+	"skep/internal/stack/remark"
 	"skep/store"
 )
 
@@ -46,25 +46,30 @@ func warnOfRouting(ctx context.Context, r *apply.Request, p *Prediction) {
 		default:
 			text = "the deploy breaks a route of another stack; an admin's plan says which"
 		}
-		if c := cmp.Or(affected, rival, p.Plan.Changes[first]); !slices.Contains(c.Warnings, text) {
-			c.Warnings = append(c.Warnings, text)
-		}
+		remark.AddOnce(cmp.Or(affected, rival, p.Plan.Changes[first]), remark.Remark{Code: remark.Route, Text: text})
 	}
 	for name, c := range changes {
 		before, _ := p.Before.Services.Named(name)
 		after, _ := p.After.Services.Named(name)
 		if reason := site.UncheckedRule(after); reason != "" && reason != site.UncheckedRule(before) {
-			object.AddNeutral(c, "a site is not checked, because "+finder.Service(after.GetId()).Text(reason)+"; "+problem.SiteUnchecked.Remedy(name))
+			remark.Add(c, remark.Remark{
+				Code: remark.UncheckedSite, Severity: remark.Note,
+				Text: "a site is not checked, because " + finder.Service(after.GetId()).Text(reason),
+				Next: problem.SiteUnchecked.Remedy(name),
+			})
 		}
 	}
 }
 
-func ownProxyNote(s *store.Snapshot) string {
-	const note = "your own proxy must route its site, because the swarm has no proxy for it; a deploy checks the site only at its task"
-	if _, exists := s.Networks.Named(site.ProxyNetwork); !exists {
-		return note
+func ownProxyNote(s *store.Snapshot) remark.Remark {
+	note := remark.Remark{
+		Code: remark.NoProxy, Severity: remark.Note, Standing: true,
+		Text: "your own proxy must route its site, because the swarm has no proxy for it; a deploy checks the site only at its task",
 	}
-	return note + "; to hand the site to the swarm's proxy, add the external network " + site.ProxyNetwork + " to the service's networks"
+	if _, exists := s.Networks.Named(site.ProxyNetwork); exists {
+		note.Next = "to hand the site to the swarm's proxy, add the external network " + site.ProxyNetwork + " to the service's networks"
+	}
+	return note
 }
 
 // noteMissingProxy says which sites from x-skep no proxy of the swarm serves.
@@ -76,15 +81,16 @@ func noteMissingProxy(r *apply.Request, p *Prediction) {
 	for _, spec := range r.Specs() {
 		planned, _ := p.After.Services.Named(spec.Annotations.Name)
 		if c := changes[spec.Annotations.Name]; c != nil && site.NeedsOwnProxy(p.After, planned) {
-			note := ownProxyNote(p.After)
-			object.AddNeutral(c, note)
-			c.Standing = append(c.Standing, note)
+			remark.Add(c, ownProxyNote(p.After))
 		} else if site.Declared(spec) {
 			needsProxy = true
 		}
 	}
 	if needsProxy && len(site.Proxies(p.After)) == 0 {
-		p.Plan.Caveats = append(p.Plan.Caveats, "no proxy serves its site: start yours, or run 'swarmctl proxy init'")
+		remark.AddToStack(p.Plan, remark.Remark{
+			Code: remark.NoProxy, Severity: remark.Caveat,
+			Text: "no proxy serves its site: start yours, or run 'swarmctl proxy init'",
+		})
 	}
 }
 

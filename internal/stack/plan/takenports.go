@@ -15,6 +15,7 @@ import (
 	"skep/internal/docker/hostsettings"
 	"skep/internal/stack/apply"
 	"skep/internal/stack/object"
+	"skep/internal/stack/remark"
 	"skep/internal/state"
 	"skep/internal/state/pair"
 	"skep/internal/volumes/claims"
@@ -70,9 +71,9 @@ func (s *Planner) checkTakenPorts(ctx context.Context, r *apply.Request, p *Pred
 			p.Plan.Problems = append(p.Plan.Problems, &skep.StackProblem{Kind: store.KindService.String(), Name: name, Message: text})
 			continue
 		}
-		text += "; " + generalPortRemedy
-		changes[name].Warnings = append(changes[name].Warnings, text)
-		p.PortWarnings = append(p.PortWarnings, "service "+name+": "+text)
+		warning := remark.Remark{Code: remark.Port, Text: text, Next: generalPortRemedy}
+		remark.Add(changes[name], warning)
+		p.PortWarnings = append(p.PortWarnings, "service "+name+": "+warning.Sentence())
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"skep/internal/access/volumes"
 	"skep/internal/stack/apply"
 	"skep/internal/stack/object"
+	"skep/internal/stack/remark"
 	"skep/internal/state"
 	"skep/internal/text/escape"
 	"skep/internal/volumes/claims"
@@ -33,22 +34,25 @@ func warnOfUnapplied(r *apply.Request, p *Prediction) {
 		}
 		if paths := editedPaths(p.After, svc, r.FactsOf(name)); len(paths) > 0 {
 			outdated = append(outdated, name)
-			object.AddNeutral(c, fmt.Sprintf("%s changed after its task started, and a deploy does not restart it for that; "+
-				"to be sure that it has the new settings, run 'swarmctl service restart %s'", abridged(paths), name))
+			remark.Add(c, remark.Remark{
+				Code: remark.Unapplied, Severity: remark.Note,
+				Text: abridged(paths) + " changed after its task started, and a deploy does not restart it for that",
+				Next: "to be sure that it has the new settings, run 'swarmctl service restart " + name + "'",
+			})
 		}
 		for _, m := range object.MountsOf(svc.Spec.Task) {
 			if nodes := nodesWithOtherOptions(p.Before, reports, svc, m); len(nodes) > 0 {
 				redefined = append(redefined, m.Source)
-				c.Warnings = append(c.Warnings, otherOptionsWarning(r, p.After, m, nodes))
+				remark.AddWarnings(c, remark.Unapplied, otherOptionsWarning(r, p.After, m, nodes))
 			}
 		}
 	}
 	if len(outdated) > 0 {
-		p.Plan.Caveats = append(p.Plan.Caveats, abridged(outdated)+" may run with old settings")
+		remark.AddToStack(p.Plan, remark.Remark{Code: remark.Unapplied, Severity: remark.Caveat, Text: abridged(outdated) + " may run with old settings"})
 	}
 	slices.Sort(redefined)
 	for _, volume := range slices.Compact(redefined) {
-		p.Plan.Caveats = append(p.Plan.Caveats, "volume "+volume+" keeps its old options")
+		remark.AddToStack(p.Plan, remark.Remark{Code: remark.Unapplied, Severity: remark.Caveat, Text: "volume " + volume + " keeps its old options"})
 	}
 }
 

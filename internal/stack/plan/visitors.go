@@ -9,6 +9,7 @@ import (
 	"skep/api"
 	"skep/internal/stack/apply"
 	"skep/internal/stack/object"
+	"skep/internal/stack/remark"
 	"skep/internal/state"
 )
 
@@ -25,8 +26,11 @@ func noteHiddenVisitors(r *apply.Request, p *Prediction) {
 	for _, port := range ports {
 		numbers = append(numbers, fmt.Sprint(port.PublishedPort))
 	}
-	p.Plan.Notes = append(p.Plan.Notes, fmt.Sprintf("%s: your programs will see a private address instead of the visitor's; "+
-		"to keep it, write an entry of ports like %s", namePorts(slices.Compact(numbers)), hostModeEntry(ports[0])))
+	remark.AddToStack(p.Plan, remark.Remark{
+		Code: remark.HiddenAddress, Severity: remark.Note,
+		Text: namePorts(slices.Compact(numbers)) + ": your programs will see a private address instead of the visitor's",
+		Next: "to keep it, write an entry of ports like " + hostModeEntry(ports[0]),
+	})
 }
 
 // newMeshPorts returns the fixed ports that a project adds to the routing mesh, sorted. It leaves out those that get a

@@ -10,6 +10,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/backup/coverage"
 	"skep/internal/stack/object"
+	"skep/internal/stack/remark"
 	"skep/internal/state"
 	"skep/internal/state/pair"
 	"skep/internal/volumes/claims"
@@ -140,6 +141,28 @@ func (s *simulation) volumeWarnings(svc *api.Service) []string {
 		warnings = append(warnings, note.text)
 	}
 	return warnings
+}
+
+// volumeRemarks returns the volumeNotes of a written service, except for those that the plan's ComposeMustStop covers.
+// svc is nil for a removed service.
+func (d *dryDeployment) volumeRemarks(svc *api.Service) []remark.Remark {
+	if svc == nil {
+		return nil
+	}
+	name := store.NameOf(svc)
+	var remarks []remark.Remark
+	for _, note := range d.sim.volumeNotes(svc) {
+		if slices.Contains(d.untilComposeStops, composeNote{name, note}) {
+			continue
+		}
+		r := remark.Remark{Code: remark.Volume, Text: note.text}
+		isItsProblem := func(p *skep.StackProblem) bool { return p.Name == name && p.Message == note.text }
+		if slices.ContainsFunc(d.problems.list, isItsProblem) {
+			r.Code = remark.Refusal
+		}
+		remarks = append(remarks, r)
+	}
+	return remarks
 }
 
 // emptyStarts says which volumes of the new task t are not what its service has used so far.

@@ -1,12 +1,12 @@
 package plan
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/stack/remark"
 	"skep/internal/state"
 	"skep/internal/volumes/claims"
 	"skep/model/swarmname"
@@ -30,8 +30,11 @@ func noteWatchtower(stack string, specs []*api.ServiceSpec, p *Prediction) {
 		return
 	}
 	slices.Sort(nodes)
-	p.Plan.Notes = append(p.Plan.Notes, fmt.Sprintf("Watchtower runs on %s, but will no longer update this project; "+
-		"'swarmctl image outdated' shows new images, and 'swarmctl up --pull always' deploys them", strings.Join(nodes, ", ")))
+	remark.AddToStack(p.Plan, remark.Remark{
+		Code: remark.Watchtower, Severity: remark.Note,
+		Text: "Watchtower runs on " + strings.Join(nodes, ", ") + ", but will no longer update this project",
+		Next: "'swarmctl image outdated' shows new images, and 'swarmctl up --pull always' deploys them",
+	})
 }
 
 // movesWithUpdates reports whether the deploy creates the named service, with an image that Watchtower could update.
