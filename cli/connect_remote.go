@@ -178,6 +178,12 @@ func probe(ctx context.Context, conn grpc.ClientConnInterface) (*skep.User, erro
 	return user, err
 }
 
+// hasDeployRole reports whether the manager says that the caller has that role. The connection must be open.
+func (c *connection) hasDeployRole(ctx context.Context) bool {
+	user, _ := probe(ctx, c.grpc)
+	return user.GetRights().GetRole() == skep.Rights_DEPLOY
+}
+
 func newRelayCommand(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use: remote.RelayCommand, Short: "Connect standard input and output to the control socket",

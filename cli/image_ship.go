@@ -10,6 +10,8 @@ import (
 
 	"github.com/distribution/reference"
 	"github.com/spf13/cobra"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"skep/api/skep"
 	"skep/internal/stack/ship"
@@ -35,8 +37,9 @@ reference by which services use it. The swarm keeps an unused image for a day.`,
 			return withClient(a.conn, skep.NewImagesClient, func(client skep.ImagesClient) error {
 				push.Client = client
 				shipped, err := a.push(c.Context(), push)
+				deniedWithoutStack := stack == "" && status.Code(err) == codes.PermissionDenied
 				switch {
-				case err != nil && stack == "" && strings.Contains(err.Error(), "needs the grant stack"):
+				case deniedWithoutStack && a.conn.hasDeployRole(c.Context()):
 					return errors.New("the deploy role ships images only for its stacks: add --stack")
 				case err != nil:
 					return err

@@ -13,6 +13,7 @@ import (
 	"skep/internal/jobs/schedule"
 	"skep/internal/stack/client"
 	"skep/internal/stack/deploy"
+	"skep/internal/stack/remark"
 	"skep/internal/state"
 	"skep/internal/text/escape"
 )
@@ -30,8 +31,10 @@ func (a *app) checkUpdateBackup(ctx context.Context, stack string) error {
 
 // noteLastBackup prints the plan's note on the last backup, if it has one.
 func (a *app) noteLastBackup(plan *skep.StackPlan) {
-	if plan.BackupNote != "" {
-		a.note(plan.BackupNote)
+	for _, r := range remark.OfStack(plan) {
+		if r.Code == remark.LastBackup {
+			a.note(r.Sentence())
+		}
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/stack/client"
 	"skep/internal/stack/compose"
+	"skep/internal/stack/remark"
 )
 
 func TestPreparePullsAndChangesNothing(t *testing.T) {
@@ -90,7 +91,9 @@ func TestPlanBesideComposePrintsFaultsFirstAndComposeLast(t *testing.T) {
 			{Kind: "service", Name: "app_db", Message: "a typo"},
 			{Kind: "service", Name: "app_db", Message: "a second writer", UntilComposeStops: true},
 		},
-		Changes: []*skep.StackChange{{Kind: "service", Name: "app_db", Action: skep.StackChange_CREATE, Warnings: []string{"a typo", "a note"}}},
+		Changes: []*skep.StackChange{{Kind: "service", Name: "app_db", Action: skep.StackChange_CREATE, Remarks: []*skep.Remark{
+			{Code: string(remark.Refusal), Text: "a typo"}, {Code: string(remark.Volume), Text: "a note"},
+		}}},
 	}})
 	first, rest, _ := strings.Cut(out.String(), "\n")
 	if !strings.HasSuffix(first, "service app_db: a typo") || !strings.HasPrefix(rest, "+ service app_db\n    ! a note\n\nPlan: 1 to create") {

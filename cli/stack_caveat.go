@@ -6,6 +6,7 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/stack/client"
+	"skep/internal/stack/remark"
 	"skep/internal/text/phrase"
 )
 
@@ -34,7 +35,7 @@ func rollbackOmissions(revision *client.Revision, plan *skep.StackPlan) string {
 // joinOmissions joins the caveats of the leader and those of swarmctl. Each of the latter is "" unless it applies.
 func joinOmissions(plan *skep.StackPlan, own ...string) string {
 	own = slices.DeleteFunc(own, func(clause string) bool { return clause == "" })
-	return strings.Join(slices.Concat(plan.GetCaveats(), own), ", and ")
+	return strings.Join(slices.Concat(stackSentences(plan, remark.Caveat), own), ", and ")
 }
 
 func uncheckedCaveat(p *client.Planned) string {

@@ -6,6 +6,7 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/stack/client"
+	"skep/internal/stack/remark"
 )
 
 // faultsOf returns the problems that remain once Compose has stopped, or nil. It removes the warnings that repeat them.
@@ -15,17 +16,15 @@ func faultsOf(p *client.Planned) error {
 		return nil
 	}
 	for _, c := range p.Plan.Changes {
-		c.Warnings = slices.DeleteFunc(c.Warnings, func(text string) bool {
-			return slices.ContainsFunc(faults, func(f *skep.StackProblem) bool { return f.Name == c.Name && f.Message == text })
-		})
+		remark.Remove(c, remark.Refusal)
 	}
 	return errors.New(p.Request().DescribeProblems(faults))
 }
 
 // printFurtherObstacles prints the warnings and losses that would remain once the problems of a plan are corrected.
 func (c *console) printFurtherObstacles(refused *skep.StackPlan) {
-	printNotes(c.Err, slices.DeleteFunc(notesOf(refused), func(n objectNote) bool {
-		return n.neutral || slices.ContainsFunc(refused.Problems, func(p *skep.StackProblem) bool { return p.Message == n.text })
+	printNotes(c.Err, slices.DeleteFunc(notesOf(refused), func(n remark.Remark) bool {
+		return n.Severity != remark.Warning || n.Code == remark.Refusal
 	}))
 	for _, loss := range lossLines(refused.Losses) {
 		c.warn("a deploy would also be refused for " + loss)

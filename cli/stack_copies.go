@@ -9,6 +9,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/stack/compose"
+	"skep/internal/stack/remark"
 	"skep/internal/state"
 	"skep/internal/volumes/claims"
 	"skep/internal/volumes/copies"
@@ -31,12 +32,12 @@ func (a *app) warnOfStaleCopies(ctx context.Context, control api.ControlClient, 
 	if len(stale) == 0 {
 		return
 	}
-	var notes []objectNote
+	var notes []remark.Remark
 	for _, s := range services {
 		tasks, _ := control.ListTasks(ctx, &api.ListTasksRequest{Filters: &api.ListTasksRequest_Filters{ServiceIds: []string{s.Id}}})
 		for _, id := range copies.CopiedInto(s, tasks.GetTasks()) {
 			if text, isStale := stale[id]; isStale {
-				notes = append(notes, serviceNote(serviceName(s),
+				notes = append(notes, remark.AboutService(remark.StaleCopy, serviceName(s),
 					fmt.Sprintf("%s; to apply it, run '%s' in %s", text, applyCommand(stack, files), folder)))
 			}
 		}

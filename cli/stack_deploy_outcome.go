@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"skep/api/skep"
-	"skep/internal/sites/verdict"
 	"skep/internal/stack/client"
 	"skep/internal/stack/deploy"
+	"skep/internal/stack/remark"
 	"skep/internal/text/escape"
 )
 
@@ -29,21 +29,22 @@ func (w *deployWatch) follow(ctx context.Context, id string, detach bool) error 
 	case d.UndoId == "":
 		return w.failed(ctx, d)
 	}
-	advice := takeAdvice(d)
-	cause := w.causeOf(ctx, d)
+	failure := deploy.Failure(d)
+	details := w.deployDetails(ctx, d) // the undo may remove the tasks
 	undo, err := w.watch(ctx, d.UndoId, concluded)
 	if err != nil {
-		return exitf(ExitStatus(err), "%s\n%s", cause, w.conn.errorText(w.unfinished(undo, err)))
+		return exitf(ExitStatus(err), "%s\n%s", w.causeOf(d, failure.Text, details), w.conn.errorText(w.unfinished(undo, err)))
 	}
 	status := statusOf(d)
 	if undo.Outcome == skep.StackDeploy_SUPERSEDED {
 		status = ExitConflict
 	}
+	var removal string
 	if hasRemoved(undo, d.FailedService) {
-		cause, advice = withoutAdviceOn(d.FailedService, cause), withoutAdviceOn(d.FailedService, advice)
-		advice = "The rollback has removed the new service " + d.FailedService + ", with its tasks and logs.\n" + advice
+		failure = deploy.FailureAfterRemoval(d)
+		removal = "\nThe rollback has removed the new service " + d.FailedService + ", with its tasks and logs."
 	}
-	text := cause + "\n" + strings.TrimSpace(w.resultOfUndo(ctx, undo)+"\n"+advice)
+	text := w.causeOf(d, failure.Text, details) + "\n" + strings.TrimSpace(w.resultOfUndo(ctx, undo)+removal+"\n"+failure.Next)
 	if onData, applies := w.adviseAfter(ctx, undo); applies {
 		text = onData.endFailure(text)
 	}
@@ -63,22 +64,6 @@ func hasRemoved(d *skep.StackDeploy, service string) bool {
 	return slices.ContainsFunc(d.Changes, func(c *skep.StackChange) bool {
 		return c.Action == skep.StackChange_REMOVE && c.Kind == "service" && c.Name == service
 	})
-}
-
-// withoutAdviceOn removes the commands that examine a service from the text of a failure.
-func withoutAdviceOn(service, text string) string {
-	lines := strings.Split(strings.ReplaceAll(text, "see 'swarmctl service logs "+service+"'; ", ""), "\n")
-	return strings.Join(slices.DeleteFunc(lines, func(line string) bool {
-		return strings.HasPrefix(line, "See 'swarmctl ") && strings.Contains(line, " "+service+"'")
-	}), "\n")
-}
-
-// takeAdvice removes the next step from the cause of a failed up, whose output ends with it.
-func takeAdvice(d *skep.StackDeploy) (advice string) {
-	if d.Options.GetUp() {
-		d.Cause, advice, _ = strings.Cut(strings.Replace(d.Cause, ". "+verdict.NextStep, "\n"+verdict.NextStep, 1), "\n")
-	}
-	return advice
 }
 
 // concluded reports whether nothing follows in d but its undo.
@@ -149,10 +134,10 @@ func (w *deployWatch) summarize(d *skep.StackDeploy) {
 }
 
 func (w *deployWatch) warnOf(ctx context.Context, d *skep.StackDeploy) {
-	var notes []objectNote
+	var notes []remark.Remark
 	for _, s := range d.Services {
 		if s.Finished && s.Reason != "" && !hasExited(s) {
-			notes = append(notes, serviceNote(s.Name, s.Reason))
+			notes = append(notes, remark.AboutService(remark.Convergence, s.Name, s.Reason))
 		}
 	}
 	w.warn(slices.Concat(d.Warnings, noteLines(groupNotes(notes)))...)
@@ -165,8 +150,8 @@ func (w *deployWatch) warnOf(ctx context.Context, d *skep.StackDeploy) {
 // failed returns the error of a deploy that has no undo.
 func (w *deployWatch) failed(ctx context.Context, d *skep.StackDeploy) error {
 	w.warn(d.Warnings...)
-	advice := takeAdvice(d)
-	lines := []string{w.causeOf(ctx, d)}
+	failure := deploy.Failure(d)
+	lines := []string{w.causeOf(d, failure.Text, w.deployDetails(ctx, d))}
 	hasBrokenSite := slices.ContainsFunc(d.CheckedSites, func(st *skep.CheckedSite) bool { return st.Result == skep.CheckedSite_BROKEN })
 	switch {
 	case d.Outcome == skep.StackDeploy_SUPERSEDED:
@@ -186,7 +171,7 @@ func (w *deployWatch) failed(ctx context.Context, d *skep.StackDeploy) error {
 	if d.Options.GetUp() && !d.Options.Atomic && !d.Rollback && statusOf(d) == ExitFailed {
 		lines = append(lines, "There is no working revision of "+w.stack+" to return to, so its services stay for you to examine.")
 	}
-	lines = append(lines, advice, w.remainder(d))
+	lines = append(lines, failure.Next, w.remainder(d))
 	lines = slices.DeleteFunc(lines, func(line string) bool { return line == "" })
 	if onData, applies := w.adviseAfter(ctx, d); applies {
 		return exitf(statusOf(d), "%s", onData.endFailure(strings.Join(lines, "\n")))
@@ -204,16 +189,16 @@ func failedService(d *skep.StackDeploy) *skep.DeployedService {
 	return nil
 }
 
-// causeOf says why a deploy did not succeed.
-func (w *deployWatch) causeOf(ctx context.Context, d *skep.StackDeploy) string {
+// causeOf says why a deploy did not succeed. details has the errors and the output of its tasks.
+func (w *deployWatch) causeOf(d *skep.StackDeploy, failure, details string) string {
 	switch d.Outcome {
 	case skep.StackDeploy_TIMED_OUT:
 		return fmt.Sprintf("timed out after %s waiting for stack %s to converge: %s%s",
-			d.Options.GetTimeout().AsDuration(), w.stack, progressOf(d), w.deployDetails(ctx, d))
+			d.Options.GetTimeout().AsDuration(), w.stack, progressOf(d), details)
 	case skep.StackDeploy_CANCELLED:
-		return "the deploy was stopped: " + d.Cause
+		return "the deploy was stopped: " + failure
 	}
-	return d.Cause + w.deployDetails(ctx, d) + otherServices(d)
+	return failure + details + otherServices(d)
 }
 
 // otherServices returns the lines on the troubled services that the cause of a failure is not about, or "".
@@ -222,10 +207,10 @@ func otherServices(d *skep.StackDeploy) string {
 	if culprit == nil {
 		return ""
 	}
-	others := step{text: "Other services:"}
+	others, subject := step{text: "Other services:"}, deploy.Failure(d).Subject
 	for _, s := range d.Services {
 		// The owner of a network is the culprit if a guest fails, but the cause is about the guest.
-		isCause := s == culprit || strings.HasPrefix(d.Cause, "service "+s.Name+" ")
+		isCause := s == culprit || subject == remark.Service(s.Name)
 		// A service that has merely not started yet says nothing about a failure that stopped the deploy.
 		troubled := s.Failed || s.Reason != "" || !culprit.Changed
 		if !isCause && s.Id != "" && !s.Finished && troubled {
@@ -309,7 +294,8 @@ func (w *deployWatch) resultOfUndo(ctx context.Context, undo *skep.StackDeploy) 
 	case skep.StackDeploy_SUPERSEDED:
 		return fmt.Sprintf("Stack %s was being rolled back to %s, and %s.", w.stack, target, undo.Cause)
 	}
-	return fmt.Sprintf("The rollback to %s failed too: %s%s", target, w.causeOf(ctx, undo), w.liveFilesOfDeploy(ctx, undo))
+	cause := w.causeOf(undo, undo.Cause, w.deployDetails(ctx, undo))
+	return fmt.Sprintf("The rollback to %s failed too: %s%s", target, cause, w.liveFilesOfDeploy(ctx, undo))
 }
 
 // unfinished returns the error of a watch that ended before its deploy. d may be nil.

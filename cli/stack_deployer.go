@@ -7,6 +7,7 @@ import (
 	"google.golang.org/grpc"
 
 	"skep/internal/stack/client"
+	"skep/internal/stack/remark"
 )
 
 // deployer runs the steps of package client for one command, and prints what they report.
@@ -15,7 +16,7 @@ type deployer struct {
 	steps *client.Client
 	notes noteMemory
 	// newExposures describes the isolation that the deploy would be the first to give up.
-	newExposures []objectNote
+	newExposures []remark.Remark
 }
 
 func (a *app) newDeployer() *deployer {

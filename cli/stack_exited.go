@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"skep/api/skep"
+	"skep/internal/stack/remark"
 	"skep/internal/workload/converge"
 )
 
@@ -12,7 +13,7 @@ func hasExited(s *skep.DeployedService) bool { return s.Finished && s.Reason == 
 
 // exitNotes names the services that have exited with status 0, unless they had done so in the previous deploy too, as
 // a script that seeds a database does. The exit is a warning only if it follows an update.
-func (w *deployWatch) exitNotes(ctx context.Context, d *skep.StackDeploy) []objectNote {
+func (w *deployWatch) exitNotes(ctx context.Context, d *skep.StackDeploy) []remark.Remark {
 	if !slices.ContainsFunc(d.Services, hasExited) {
 		return nil
 	}
@@ -23,11 +24,13 @@ func (w *deployWatch) exitNotes(ctx context.Context, d *skep.StackDeploy) []obje
 	for _, s := range previous.GetServices() {
 		exitedBefore[s.Name] = hasExited(s)
 	}
-	var notes []objectNote
+	var notes []remark.Remark
 	for _, s := range d.Services {
 		if hasExited(s) && !exitedBefore[s.Name] {
-			note := serviceNote(s.Name, s.Reason)
-			note.neutral = s.Action != skep.StackChange_UPDATE
+			note := remark.AboutService(remark.Exited, s.Name, s.Reason)
+			if s.Action != skep.StackChange_UPDATE {
+				note.Severity = remark.Note
+			}
 			notes = append(notes, note)
 		}
 	}

@@ -6,15 +6,16 @@ import (
 
 	"skep/internal/stack/client"
 	"skep/internal/stack/compose"
+	"skep/internal/stack/remark"
 )
 
 // exposureNotes returns the selected cases of lost isolation.
-func exposureNotes(stack *compose.Stack, selected func(service string, e compose.Exposure) bool) []objectNote {
-	var notes []objectNote
+func exposureNotes(stack *compose.Stack, selected func(service string, e compose.Exposure) bool) []remark.Remark {
+	var notes []remark.Remark
 	for _, s := range stack.Services {
 		for _, e := range s.Exposures {
 			if name := s.Spec.Annotations.Name; selected(name, e) {
-				notes = append(notes, serviceNote(name, e.String()))
+				notes = append(notes, remark.AboutService(remark.Isolation, name, e.String()))
 			}
 		}
 	}
@@ -22,7 +23,7 @@ func exposureNotes(stack *compose.Stack, selected func(service string, e compose
 }
 
 // findNewExposures describes the isolation that a deploy would be the first to give up.
-func findNewExposures(selection *client.Selection) ([]objectNote, error) {
+func findNewExposures(selection *client.Selection) ([]remark.Remark, error) {
 	if !slices.ContainsFunc(selection.Services, func(s compose.Service) bool { return len(s.Exposures) > 0 }) {
 		return nil, nil
 	}
@@ -37,24 +38,23 @@ func findNewExposures(selection *client.Selection) ([]objectNote, error) {
 // markExposures adds lost isolation to the plan, as the first warnings of each service. What was lost before is a
 // standing note.
 func (d *deployer) markExposures(p *client.Planned) {
-	marks := map[string][]string{}
+	marks := map[remark.Subject][]remark.Remark{}
 	for _, s := range p.Services {
 		for _, e := range s.Exposures {
-			marks[s.Spec.Annotations.Name] = append(marks[s.Spec.Annotations.Name], e.String())
+			mark := remark.AboutService(remark.Isolation, s.Spec.Annotations.Name, e.String())
+			marks[mark.Subject] = append(marks[mark.Subject], mark)
 		}
 	}
 	for _, c := range p.Plan.Changes {
-		if c.Kind != "service" {
-			continue
-		}
-		c.Warnings = slices.Concat(marks[c.Name], c.Warnings)
-		for _, text := range marks[c.Name] {
-			if slices.Contains(d.newExposures, serviceNote(c.Name, text)) {
-				d.notes.remember(c.Kind+" "+c.Name, text)
+		first := marks[remark.Subject{Kind: c.Kind, Name: c.Name}]
+		for i, mark := range first {
+			if slices.Contains(d.newExposures, mark) {
+				d.notes.remember(mark.Subject.String(), mark.Sentence())
 			} else {
-				c.Neutral, c.Standing = append(c.Neutral, text), append(c.Standing, text)
+				first[i].Severity, first[i].Standing = remark.Note, true
 			}
 		}
+		remark.Set(c, slices.Concat(first, remark.Of(c)))
 	}
 }
 

@@ -8,14 +8,15 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/stack/client"
+	"skep/internal/stack/remark"
 	"skep/internal/text/escape"
 )
 
 // lossLines returns one line for each loss, with the services that it concerns.
 func lossLines(losses []*skep.StackLoss) []string {
-	var notes []objectNote
+	var notes []remark.Remark
 	for _, l := range losses {
-		if note := serviceNote(l.Service, l.Message); !slices.Contains(notes, note) {
+		if note := remark.AboutService(remark.Loss, l.Service, l.Message); !slices.Contains(notes, note) {
 			notes = append(notes, note)
 		}
 	}

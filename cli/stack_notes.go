@@ -6,12 +6,11 @@ import (
 	"hash/fnv"
 	"io"
 	"slices"
-	"strings"
 
 	"skep/api/skep"
 	"skep/internal/stack/client"
 	"skep/internal/stack/compose"
-	stackobject "skep/internal/stack/object"
+	"skep/internal/stack/remark"
 	"skep/internal/state"
 	"skep/internal/text/escape"
 	"skep/model"
@@ -45,9 +44,9 @@ func (d *deployer) Repeats(subject, text string) bool { return d.notes.repeats(s
 func (d *deployer) printPlanNotes(p *client.Planned) {
 	d.markExposures(p)
 	notes := notesOf(d.notes.withoutRepeats(p.Plan))
-	printNotes(d.Err, slices.DeleteFunc(notes, func(n objectNote) bool { return slices.Contains(d.newExposures, n) }))
-	d.warn(p.Plan.Warnings...)
-	d.note(p.Plan.Notes...)
+	printNotes(d.Err, slices.DeleteFunc(notes, func(n remark.Remark) bool { return slices.Contains(d.newExposures, n) }))
+	d.warn(stackSentences(p.Plan, remark.Warning)...)
+	d.note(stackSentences(p.Plan, remark.Note)...)
 }
 
 // recallNotes returns the memory of a stack. If the leader cannot supply it, all notes appear.
@@ -123,9 +122,9 @@ func (m *noteMemory) withoutRepeats(plan *skep.StackPlan) *skep.StackPlan {
 	shown.Changes = nil
 	for _, c := range plan.Changes {
 		change := model.Shallow(c)
-		change.Warnings = slices.DeleteFunc(slices.Clone(c.Warnings), func(text string) bool {
-			return slices.Contains(c.Standing, text) && m.repeats(c.Kind+" "+c.Name, text)
-		})
+		remark.Set(change, slices.DeleteFunc(remark.Of(c), func(r remark.Remark) bool {
+			return r.Standing && m.repeats(r.Subject.String(), r.Sentence())
+		}))
 		shown.Changes = append(shown.Changes, change)
 	}
 	return shown
@@ -138,24 +137,26 @@ func markJobs(p *client.Planned) {
 		jobs[s.Spec.Annotations.Name] = model.Job(s.Spec) && !state.Scheduled(s.Spec)
 	}
 	for _, c := range p.Plan.Changes {
-		if c.Kind != "service" || !jobs[c.Name] || slices.ContainsFunc(c.Warnings, isAboutRun) {
+		if c.Kind != "service" || !jobs[c.Name] || remark.Has(c, remark.JobRun) {
 			continue
 		}
 		if c.Started > 0 || len(c.Replaced) > 0 {
-			stackobject.AddNeutral(c, "the job runs")
+			remark.AddNotes(c, remark.JobRun, "the job runs")
 		} else {
-			stackobject.AddNeutral(c, "the job does not run again")
+			remark.AddNotes(c, remark.JobRun, "the job does not run again")
 		}
 	}
 }
-
-func isAboutRun(warning string) bool { return strings.HasPrefix(warning, "the job ") }
 
 // markBuilds adds to a plan which services a deploy would build.
 func markBuilds(p *client.Planned) {
 	for _, c := range p.Plan.Changes {
 		if c.Kind == "service" && p.AwaitsBuild(c.Name) {
-			stackobject.AddNeutral(c, "a deploy builds its image; add --build to build it now and compare it")
+			remark.Add(c, remark.Remark{
+				Code: remark.Build, Severity: remark.Note,
+				Text: "a deploy builds its image",
+				Next: "add --build to build it now and compare it",
+			})
 		}
 	}
 }
@@ -164,29 +165,34 @@ func markBuilds(p *client.Planned) {
 func adaptNotes(p *client.Planned) {
 	for _, c := range p.Plan.Changes {
 		if len(p.Targets) > 0 {
-			c.Warnings = slices.DeleteFunc(c.Warnings, func(note string) bool { return note == stackobject.UnselectedNote })
+			remark.Remove(c, remark.Unselected)
 		}
 		namedJob := slices.Contains(p.Targets, c.Name) && slices.Contains(p.OneShots, c.Name)
 		if namedJob && c.Action == skep.StackChange_NONE {
-			p.Plan.Caveats = append(p.Plan.Caveats, "the job runs again only with 'swarmctl job run "+c.Name+"'")
+			remark.AddToStack(p.Plan, remark.Remark{
+				Code: remark.JobRun, Severity: remark.Caveat,
+				Text: "the job runs again only with 'swarmctl job run " + c.Name + "'",
+			})
 		}
-		if i := slices.Index(c.Warnings, stackobject.OrphanNote); i >= 0 {
-			c.Warnings = slices.Delete(c.Warnings, i, i+1)
-			stackobject.AddNeutral(c, strings.Replace(stackobject.OrphanNote, "--prune", "--remove-orphans", 1))
+		for _, orphan := range remark.Remove(c, remark.Orphan) {
+			orphan.Next = "--remove-orphans removes it"
+			remark.Add(c, orphan)
 		}
 	}
 }
 
 // printNotes prints the notes of a deploy, the worst first.
-func printNotes(w io.Writer, notes []objectNote) {
-	for _, neutral := range []bool{false, true} {
-		label := "Warning:"
-		if neutral {
-			label = "Note:"
+func printNotes(w io.Writer, notes []remark.Remark) {
+	groups := groupNotes(notes)
+	lines := noteLines(groups)
+	for i, same := range groups {
+		if same[0].Severity == remark.Warning {
+			fmt.Fprintln(w, "Warning:", escape.Line(lines[i]))
 		}
-		selected := slices.DeleteFunc(slices.Clone(notes), func(n objectNote) bool { return n.neutral != neutral })
-		for _, line := range noteLines(groupNotes(selected)) {
-			fmt.Fprintln(w, label, escape.Line(line))
+	}
+	for i, same := range groups {
+		if same[0].Severity != remark.Warning {
+			fmt.Fprintln(w, "Note:", escape.Line(lines[i]))
 		}
 	}
 }

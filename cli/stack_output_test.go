@@ -7,6 +7,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"skep/internal/stack/remark"
 )
 
 func TestStackGroupsEqualWarnings(t *testing.T) {
@@ -177,9 +179,9 @@ services:
 
 func TestNoteOnSeveralServicesIsAboutEach(t *testing.T) {
 	t.Parallel()
-	got := noteLines(groupNotes([]objectNote{
-		serviceNote("a", "it has host settings"), serviceNote("b", "it has host settings"), serviceNote("c", "it has exited"),
-		serviceNote("a", "its image is old"), serviceNote("b", "its image is old"),
+	got := noteLines(groupNotes([]remark.Remark{
+		remark.AboutService(remark.Spec, "a", "it has host settings"), remark.AboutService(remark.Spec, "b", "it has host settings"), remark.AboutService(remark.Spec, "c", "it has exited"),
+		remark.AboutService(remark.Spec, "a", "its image is old"), remark.AboutService(remark.Spec, "b", "its image is old"),
 	}))
 	want := []string{"services a, b: each has host settings", "service c: it has exited", "services a, b: for each, its image is old"}
 	if !slices.Equal(got, want) {

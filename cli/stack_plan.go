@@ -12,6 +12,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/stack/client"
 	"skep/internal/stack/compose"
+	"skep/internal/stack/remark"
 	"skep/internal/stack/specdiff"
 	"skep/internal/text/escape"
 )
@@ -105,7 +106,7 @@ func (c *console) printPlanJSON(plan *skep.StackPlan) error {
 	for _, change := range plan.Changes {
 		change.Revision = "" // a hash that covers the environment
 	}
-	return inspect(c, plan, nil)
+	return inspect(c, remark.Documented(plan), nil)
 }
 
 // printPlan prints a plan. caveat continues a report of no changes, unless everything was compared.
@@ -118,10 +119,8 @@ func printPlan(w io.Writer, plan *skep.StackPlan, caveat string) {
 	}
 	shared := sharedNotes(plan)
 	for _, c := range plan.Changes {
-		notes := slices.DeleteFunc(changeNotes(c), func(n objectNote) bool {
-			return slices.ContainsFunc(shared, func(same []objectNote) bool {
-				return same[0].kind == n.kind && same[0].text == n.text && same[0].neutral == n.neutral
-			})
+		notes := slices.DeleteFunc(changeNotes(c), func(n remark.Remark) bool {
+			return slices.ContainsFunc(shared, func(same []remark.Remark) bool { return appearanceOf(same[0]) == appearanceOf(n) })
 		})
 		if c.Action == skep.StackChange_NONE && len(notes) == 0 {
 			continue
@@ -131,12 +130,12 @@ func printPlan(w io.Writer, plan *skep.StackPlan, caveat string) {
 		restarted, started, stopped = restarted+len(c.Replaced), started+int(c.Started), stopped+len(c.Stopped)
 	}
 	for i, note := range noteLines(shared) {
-		line("%s %s", shared[i][0].sign(), note)
+		line("%s %s", signOf(shared[i][0]), note)
 	}
-	for _, warning := range plan.Warnings {
+	for _, warning := range stackSentences(plan, remark.Warning) {
 		line("! %s", warning)
 	}
-	for _, note := range plan.Notes {
+	for _, note := range stackSentences(plan, remark.Note) {
 		line("# %s", note)
 	}
 	if len(actions)+len(shared) > 0 {
@@ -168,7 +167,7 @@ func printPlan(w io.Writer, plan *skep.StackPlan, caveat string) {
 	}
 }
 
-func printChange(w io.Writer, c *skep.StackChange, notes []objectNote) {
+func printChange(w io.Writer, c *skep.StackChange, notes []remark.Remark) {
 	sign, _ := actionWords(c.Action)
 	fmt.Fprintln(w, escape.Line(fmt.Sprintf("%s %s %s%s", sign, c.Kind, c.Name, changeEffects(c))))
 	newImage := slices.ContainsFunc(c.Fields, func(f *skep.FieldChange) bool { return f.Path == "image" })
@@ -183,22 +182,22 @@ func printChange(w io.Writer, c *skep.StackChange, notes []objectNote) {
 		fmt.Fprintln(w, "    "+escape.Line(fieldText(f)))
 	}
 	for _, note := range notes {
-		fmt.Fprintln(w, "    "+note.sign()+" "+escape.Line(note.text))
+		fmt.Fprintln(w, "    "+signOf(note)+" "+escape.Line(note.Sentence()))
 	}
 }
 
-// sign marks a note in a plan. Only what the deploy makes worse stands out.
-func (n objectNote) sign() string {
-	if n.neutral {
-		return "#"
+// signOf marks a remark in a plan. Only what the deploy makes worse stands out.
+func signOf(r remark.Remark) string {
+	if r.Severity == remark.Warning {
+		return "!"
 	}
-	return "!"
+	return "#"
 }
 
 // sharedNotes returns the groups of notes that are so large that a plan prints them once, at its end.
-func sharedNotes(plan *skep.StackPlan) [][]objectNote {
+func sharedNotes(plan *skep.StackPlan) [][]remark.Remark {
 	const maxRepeats = 3
-	return slices.DeleteFunc(groupNotes(notesOf(plan)), func(same []objectNote) bool { return len(same) <= maxRepeats })
+	return slices.DeleteFunc(groupNotes(notesOf(plan)), func(same []remark.Remark) bool { return len(same) <= maxRepeats })
 }
 
 // actionWords returns the sign of an action in a plan, and its verb once it is done.
@@ -242,20 +241,23 @@ func changeEffects(c *skep.StackChange) string {
 }
 
 // changeNotes returns what the user should know about an object, whether it changes or not.
-func changeNotes(c *skep.StackChange) []objectNote {
-	var notes, neutral []objectNote
+func changeNotes(c *skep.StackChange) []remark.Remark {
+	var warnings, notes []remark.Remark
 	for _, u := range c.Unplaced {
-		text := fmt.Sprintf("%s cannot be placed: %s", taskCount(int(u.Count)), u.Reason)
-		notes = append(notes, objectNote{c.Kind, c.Name, text, c.Action == skep.StackChange_NONE})
+		unplaced := remark.AboutService(remark.Unplaced, c.Name, fmt.Sprintf("%s cannot be placed: %s", taskCount(int(u.Count)), u.Reason))
+		if c.Action == skep.StackChange_NONE {
+			unplaced.Severity = remark.Note
+		}
+		warnings = append(warnings, unplaced)
 	}
-	for _, text := range c.Warnings {
-		if slices.Contains(c.Neutral, text) {
-			neutral = append(neutral, objectNote{c.Kind, c.Name, text, true})
+	for _, r := range remark.Of(c) {
+		if r.Severity == remark.Warning {
+			warnings = append(warnings, r)
 		} else {
-			notes = append(notes, objectNote{c.Kind, c.Name, text, false})
+			notes = append(notes, r)
 		}
 	}
-	return append(notes, neutral...)
+	return append(warnings, notes...)
 }
 
 func fieldText(f *skep.FieldChange) string {

@@ -8,6 +8,7 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/stack/compose"
+	"skep/internal/stack/remark"
 	"skep/internal/state"
 	"skep/internal/text/phrase"
 	"skep/model"
@@ -57,7 +58,7 @@ func (c *console) printFileWarnings(all []compose.Warning, listVariables func([]
 // same fault share a line, on which listVariables names them.
 func fileWarnings(warnings []compose.Warning, listVariables func([]string, func(string) string) string) []string {
 	var lines []string
-	for _, same := range groupBy(warnings, causeOfWarning) {
+	for _, same := range groupBy(warnings, compose.Warning.Cause) {
 		var others, variables []string
 		for _, w := range same[1:] {
 			if w.Variable != same[0].Variable && !slices.Contains(variables, w.Variable) {
@@ -79,14 +80,6 @@ func fileWarnings(warnings []compose.Warning, listVariables func([]string, func(
 	return lines
 }
 
-// causeOfWarning returns the message without the name of its variable.
-func causeOfWarning(w compose.Warning) string {
-	if w.Variable == "" {
-		return w.Message
-	}
-	return strings.Replace(w.Message, "variable "+w.Variable, "variable", 1)
-}
-
 // settingOf returns the last name in a warning's key: "ports" for services.web.ports.0.
 func settingOf(w compose.Warning) string {
 	key := strings.TrimRight(w.Source.Key, ".0123456789")
@@ -100,31 +93,20 @@ func placeOf(w compose.Warning) string {
 	return w.Source.Key
 }
 
-// objectNote is a remark about one object of a stack.
-type objectNote struct {
-	kind, name, text string
-	// neutral is set if the deploy does not make this worse.
-	neutral bool
-}
-
-func serviceNote(name, text string) objectNote {
-	return objectNote{kind: "service", name: name, text: text}
-}
-
 // specNotes returns the standing warnings of a plan that follow from the files alone.
-func specNotes(stack *compose.Stack) []objectNote {
-	var notes []objectNote
+func specNotes(stack *compose.Stack) []remark.Remark {
+	var notes []remark.Remark
 	for _, s := range stack.Services {
 		for _, text := range slices.Concat(model.ServiceWarnings(s.Spec), state.ScheduleWarnings(s.Spec, time.Now())) {
-			notes = append(notes, serviceNote(s.Spec.Annotations.Name, text))
+			notes = append(notes, remark.AboutService(remark.Spec, s.Spec.Annotations.Name, text))
 		}
 	}
 	return notes
 }
 
 // notesOf returns the notes of all objects in a plan.
-func notesOf(plan *skep.StackPlan) []objectNote {
-	var notes []objectNote
+func notesOf(plan *skep.StackPlan) []remark.Remark {
+	var notes []remark.Remark
 	for _, c := range plan.Changes {
 		notes = append(notes, changeNotes(c)...)
 	}
@@ -132,31 +114,35 @@ func notesOf(plan *skep.StackPlan) []objectNote {
 }
 
 // groupNotes groups the notes that differ only in the name of their object.
-func groupNotes(notes []objectNote) [][]objectNote {
-	return groupBy(notes, func(n objectNote) objectNote { return objectNote{kind: n.kind, text: n.text, neutral: n.neutral} })
+func groupNotes(notes []remark.Remark) [][]remark.Remark { return groupBy(notes, appearanceOf) }
+
+// appearance is how a remark is printed, apart from the name of its subject.
+type appearance struct {
+	kind, sentence string
+	severity       remark.Severity
+}
+
+func appearanceOf(r remark.Remark) appearance {
+	return appearance{r.Subject.Kind, r.Sentence(), r.Severity}
+}
+
+// stackSentences returns the remarks of a severity about a plan's whole stack. The one on the last backup has its own place.
+func stackSentences(plan *skep.StackPlan, severity remark.Severity) []string {
+	return remark.Sentences(slices.DeleteFunc(remark.OfStack(plan), func(r remark.Remark) bool {
+		return r.Severity != severity || r.Code == remark.LastBackup
+	}))
 }
 
 // noteLines returns one line for each group: "services a, b: TEXT".
-func noteLines(groups [][]objectNote) []string {
+func noteLines(groups [][]remark.Remark) []string {
 	var lines []string
 	for _, same := range groups {
-		kind, text := same[0].kind, same[0].text
+		kind, text := same[0].Subject.Kind, same[0].Sentence()
 		if len(same) > 1 {
-			kind, text = kind+"s", aboutEach(text)
+			kind, text = kind+"s", same[0].SentenceForEach()
 		}
-		names := firstFew(same, func(n objectNote) string { return n.name })
+		names := firstFew(same, func(n remark.Remark) string { return n.Subject.Name })
 		lines = append(lines, fmt.Sprintf("%s %s: %s", kind, names, text))
 	}
 	return lines
-}
-
-// aboutEach adapts a note that begins with a pronoun for one object to several.
-func aboutEach(note string) string {
-	if rest, found := strings.CutPrefix(note, "it "); found {
-		return "each " + rest
-	}
-	if strings.HasPrefix(note, "its ") {
-		return "for each, " + note
-	}
-	return note
 }

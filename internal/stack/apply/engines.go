@@ -6,6 +6,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/stack/remark"
 	"skep/internal/state"
 	"skep/internal/state/pair"
 	"skep/internal/workload/support"
@@ -33,13 +34,13 @@ func (d *Deployment) reviewEngines(s *store.Snapshot, old *api.Service, spec *ap
 		if state.FromCompose(spec) && d.changesTasks(s, old, spec) {
 			return model.Errorf(model.Precondition, "%s; to mount the whole volume, remove subpath", warning)
 		}
-		change.Warnings = append(change.Warnings, warning)
+		remark.AddWarnings(change, remark.OldEngine, warning)
 	}
 	if spec.Task.GetContainer().GetOomScoreAdj() == 0 {
 		return nil
 	}
 	if hosts := support.Lacking(support.OOMScore, unpaired, spec.Task); len(hosts) > 0 {
-		change.Warnings = append(change.Warnings, fmt.Sprintf("oom_score_adj has no effect on %.200s, because Docker before version %d "+
+		remark.AddWarnings(change, remark.OldEngine, fmt.Sprintf("oom_score_adj has no effect on %.200s, because Docker before version %d "+
 			"needs swarmd for that in a swarm: upgrade Docker, or install Skep there", strings.Join(hosts, ", "), support.OOMScore))
 	}
 	return nil

@@ -3,6 +3,7 @@ package compose
 import (
 	"fmt"
 	"io"
+	"strings"
 	"time"
 
 	"skep/api"
@@ -222,4 +223,12 @@ func (w Warning) String() string {
 		return w.Message
 	}
 	return w.Source.String() + ": " + w.Message
+}
+
+// Cause returns the message without the name of its variable, so variables with the same fault have the same one.
+func (w Warning) Cause() string {
+	if w.Variable == "" {
+		return w.Message
+	}
+	return strings.Replace(w.Message, "variable "+w.Variable, "variable", 1)
 }

@@ -22,6 +22,10 @@ const (
 	Unapplied     Code = "unapplied"
 	OneShot       Code = "one-shot"
 	Handover      Code = "handover"
+	Build         Code = "build"
+	Exited        Code = "exited"
+	Unplaced      Code = "unplaced"
+	Convergence   Code = "convergence"
 	FailedDeploy  Code = "failed-deploy"
 	FailedService Code = "failed-service"
 	FailingUpdate Code = "failing-update"
@@ -34,6 +38,7 @@ const (
 const (
 	Machine      Code = "machine"
 	HostSettings Code = "host-settings"
+	OldEngine    Code = "old-engine"
 	AbsentDevice Code = "absent-device"
 	Pull         Code = "pull"
 	MovedTag     Code = "moved-tag"
@@ -41,6 +46,7 @@ const (
 
 // Data.
 const (
+	StaleCopy   Code = "stale-copy"
 	LocalData   Code = "local-data"
 	SharedData  Code = "shared-data"
 	Volume      Code = "volume"
@@ -51,6 +57,7 @@ const (
 
 // Networks and sites.
 const (
+	Isolation     Code = "isolation"
 	BrokenLink    Code = "broken-link"
 	Port          Code = "port"
 	Loopback      Code = "loopback"

@@ -71,6 +71,11 @@ func (r Remark) Each(texts []string) []Remark {
 	return remarks
 }
 
+// AboutService returns a warning about a service.
+func AboutService(code Code, name, text string) Remark {
+	return Remark{Code: code, Subject: Service(name), Text: text}
+}
+
 // Sentences returns those of the remarks, in order.
 func Sentences(remarks []Remark) []string {
 	var sentences []string

@@ -45,6 +45,25 @@ func Add(c *skep.StackChange, remarks ...Remark) {
 	}
 }
 
+// Remove removes the remarks with a code from a change, and returns them.
+func Remove(c *skep.StackChange, code Code) (removed []Remark) {
+	var kept []Remark
+	for _, r := range Of(c) {
+		if r.Code == code {
+			removed = append(removed, r)
+		} else {
+			kept = append(kept, r)
+		}
+	}
+	Set(c, kept)
+	return removed
+}
+
+// Has reports whether a change has a remark with a code.
+func Has(c *skep.StackChange, code Code) bool {
+	return slices.ContainsFunc(Of(c), func(r Remark) bool { return r.Code == code })
+}
+
 // AddWarnings adds a warning for each text.
 func AddWarnings(c *skep.StackChange, code Code, texts ...string) {
 	Add(c, Remark{Code: code}.Each(texts)...)

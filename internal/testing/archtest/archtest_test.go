@@ -17,6 +17,8 @@ var rules = []struct {
 	{"only pairing code reads the pairing record", Machines},
 	{"only package claims interprets and writes claims", Claims},
 	{"one function interprets the status of a site", SiteStatuses},
+	{"only package remark uses the remarks of a plan", Remarks},
+	{"no error goes through cmp.Or", ErrorChains},
 	{"no forbidden module is imported", Imports},
 	{"there are no init functions", Inits},
 	{"package variables hold no state", Variables},

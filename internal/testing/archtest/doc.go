@@ -1,9 +1,9 @@
 // Package archtest enforces the repository's structural rules: import floors, a doc.go in every
-// package, a single gRPC server constructor, no forbidden modules, no package state, no real sleeps in
-// tests, and no stale test names in docs/contributing/fault-tests.md.
+// package, a single gRPC server constructor, no forbidden modules, no package state, no errors in cmp.Or,
+// no real sleeps in tests, and no stale test names in docs/contributing/fault-tests.md.
 //
 // It parses the main module without building it, so it is fast and works on code that does not
-// compile. It has no type information for imported packages.
+// compile. The rules that need types check the sources of the imported packages.
 //
 // Each rule is a function from a Tree to violations. The rules are tested against the small trees in
 // testdata.

@@ -17,7 +17,7 @@ func TestRules(t *testing.T) {
 	checks := map[string]func(*Tree) []Violation{
 		"docs": Docs, "names": Names, "servers": Servers, "machines": Machines,
 		"imports": Imports, "inits": Inits, "variables": Variables, "sleeps": Sleeps, "faults": Faults, "claims": Claims,
-		"statuses": SiteStatuses, "floors": Floors,
+		"statuses": SiteStatuses, "floors": Floors, "errorchains": ErrorChains, "remarks": Remarks,
 	}
 	datadriven.Walk(t, "testdata", func(t *testing.T, path string) {
 		datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {

@@ -52,13 +52,7 @@ func mentionsSites(p *Package) bool {
 func statusReads(t *Tree, p *Package, info *types.Info) (out []Violation) {
 	for _, f := range p.sourceFiles() {
 		for _, e := range selectors(f) {
-			field := strings.TrimPrefix(e.Sel.Name, "Get")
-			if !strings.HasSuffix(field, "Status") || info.TypeOf(e.X) == nil {
-				continue
-			}
-			// The getter's receiver is the message, also if that is embedded.
-			getter, _, _ := types.LookupFieldOrMethod(info.TypeOf(e.X), true, nil, "Get"+field)
-			if method, ok := getter.(*types.Func); ok && slices.Contains(siteStatusFields[messageName(method.Signature().Recv().Type())], field) {
+			if selectsField(info, e, siteStatusFields) {
 				out = append(out, statusViolation(t, e))
 			}
 		}

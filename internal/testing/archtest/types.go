@@ -16,12 +16,14 @@ import (
 var generics = []string{"cmp", "iter", "maps", "slices"}
 
 // typeChecker finds the types of expressions without building anything. It reads only this module and [generics], so
-// an expression that depends on another import has no type.
+// an expression that depends on another import has no type, unless [typeChecker.findDependencies] is called.
 type typeChecker struct {
 	tree *Tree
 	// sources and imported hold packages by import path.
 	sources  map[string]*Package
 	imported map[string]*types.Package
+	// dependencies holds the files of other modules' packages and of standard ones, by import path.
+	dependencies map[string][]string
 }
 
 func newTypeChecker(t *Tree) (*typeChecker, error) {
@@ -48,6 +50,56 @@ func newTypeChecker(t *Tree) (*typeChecker, error) {
 	return c, nil
 }
 
+// findDependencies lets the checker read every package that this module imports, which takes a few seconds.
+func (c *typeChecker) findDependencies() error {
+	const format = `{{.ImportPath}}{{range .GoFiles}}{{"\t"}}{{$.Dir}}/{{.}}{{end}}`
+	list := exec.Command("go", "list", "-e", "-deps", "-f", format, module+"/...")
+	list.Env = append(os.Environ(), "CGO_ENABLED=0")
+	listing, err := list.Output()
+	if err != nil {
+		return err
+	}
+	c.dependencies = map[string][]string{}
+	for line := range strings.Lines(string(listing)) {
+		fields := strings.Split(strings.TrimSpace(line), "\t")
+		if _, isLocal := local(fields[0]); !isLocal {
+			c.dependencies[fields[0]] = fields[1:]
+		}
+	}
+	return nil
+}
+
+// readDependency adds a package to the sources.
+func (c *typeChecker) readDependency(importPath string) error {
+	if c.dependencies[importPath] == nil {
+		return errors.New("not read")
+	}
+	p := &Package{Dir: importPath}
+	for _, name := range c.dependencies[importPath] {
+		f, err := c.tree.parse(os.DirFS(filepath.Dir(name)), filepath.Base(name))
+		if err != nil {
+			return err
+		}
+		p.Files = append(p.Files, f)
+	}
+	c.sources[importPath] = p
+	return nil
+}
+
+// infoWithTests returns the types of the expressions in all files of p.
+func (c *typeChecker) infoWithTests(p *Package) *types.Info {
+	byPackage := map[string][]*ast.File{} // external tests are a package of their own
+	for _, f := range p.Files {
+		byPackage[f.Syntax.Name.Name] = append(byPackage[f.Syntax.Name.Name], f.Syntax)
+	}
+	info := &types.Info{Types: map[ast.Expr]types.TypeAndValue{}}
+	config := types.Config{Importer: c, Error: func(error) {}}
+	for name, files := range byPackage {
+		_, _ = config.Check(name, c.tree.Fset, files, info) // files for other systems cause errors
+	}
+	return info
+}
+
 // infoOf returns the types of the expressions in the production code of p.
 func (c *typeChecker) infoOf(p *Package) *types.Info {
 	info := &types.Info{Types: map[ast.Expr]types.TypeAndValue{}}
@@ -57,8 +109,13 @@ func (c *typeChecker) infoOf(p *Package) *types.Info {
 
 // Import implements types.Importer.
 func (c *typeChecker) Import(importPath string) (*types.Package, error) {
+	if importPath == "unsafe" {
+		return types.Unsafe, nil
+	}
 	if c.sources[importPath] == nil {
-		return nil, errors.New("not read")
+		if err := c.readDependency(importPath); err != nil {
+			return nil, err
+		}
 	}
 	if c.imported[importPath] == nil {
 		c.imported[importPath] = c.check(importPath, nil)
@@ -77,4 +134,16 @@ func (c *typeChecker) check(importPath string, info *types.Info) *types.Package 
 	config := types.Config{Importer: c, IgnoreFuncBodies: info == nil, Error: func(error) {}}
 	checked, _ := config.Check(importPath, c.tree.Fset, files, info) // the imports that are not read cause errors
 	return checked
+}
+
+// selectsField reports whether e is one of the fields, which are listed by message, or its getter.
+func selectsField(info *types.Info, e *ast.SelectorExpr, fields map[string][]string) bool {
+	holder, field := info.TypeOf(e.X), strings.TrimPrefix(e.Sel.Name, "Get")
+	if holder == nil {
+		return false
+	}
+	// The getter's receiver is the message, also if that is embedded.
+	getter, _, _ := types.LookupFieldOrMethod(holder, true, nil, "Get"+field)
+	method, isMethod := getter.(*types.Func)
+	return isMethod && slices.Contains(fields[messageName(method.Signature().Recv().Type())], field)
 }
