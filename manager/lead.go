@@ -21,6 +21,7 @@ import (
 	"skep/internal/stack/leader"
 	"skep/internal/sys/backoff"
 	"skep/internal/takeover"
+	"skep/internal/volumes/claims"
 	"skep/store/loop"
 )
 
@@ -148,6 +149,9 @@ func (m *Manager) serve(ctx context.Context) error {
 		}
 		if err := restoredimage.Record(ctx, m.store, m.cfg.Now()); err != nil {
 			return fmt.Errorf("record the restored images: %w", err)
+		}
+		if err := claims.SwarmForced(ctx, m.store); err != nil {
+			return fmt.Errorf("put the volume claims in doubt: %w", err)
 		}
 		if err := m.cfg.Forced(); err != nil {
 			return fmt.Errorf("record completion of --force-new-cluster: %w", err)

@@ -1,6 +1,7 @@
 package claims
 
 import (
+	"context"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -18,6 +19,23 @@ func SwarmRestored(s *store.Snapshot, now time.Time) (*store.Snapshot, error) {
 	if err != nil {
 		return nil, err
 	}
+	return writtenAt(s, now, doubts(s)...)
+}
+
+// SwarmForced does the same to the store of a manager that has forced a new cluster. The lost managers may have
+// recorded a move or a failover that this one has never seen. It must run before the loops and the dispatcher start.
+func SwarmForced(ctx context.Context, st *store.Store) error {
+	for _, write := range doubts(st.Read()) {
+		if err := st.Update(ctx, write); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// doubts returns the transactions that void the reports in s, put its claims in doubt, and withdraw the tasks with
+// data that have not started.
+func doubts(s *store.Snapshot) []func(*store.Tx) error {
 	var writes []func(*store.Tx) error
 	for _, i := range collection.Inventories().All(s) {
 		i.Report, i.Error = nil, ""
@@ -45,7 +63,7 @@ func SwarmRestored(s *store.Snapshot, now time.Time) (*store.Snapshot, error) {
 			writes = append(writes, func(tx *store.Tx) error { return tx.Update(t) })
 		}
 	}
-	return writtenAt(s, now, writes...)
+	return writes
 }
 
 // withLastDescendants notes in the record of each move which copy is the last one known to have its data.

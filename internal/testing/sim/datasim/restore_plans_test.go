@@ -7,6 +7,8 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/backup/coverage"
+	"skep/internal/volumes/claims"
+	"skep/store"
 )
 
 type restoreRequest = skep.PlanVolumeRestoresRequest
@@ -134,6 +136,15 @@ func TestRestoreOfAllAfterAFailover(t *testing.T) {
 		s.power(s.a, true)
 		s.quiesce()
 		s.mustRestore(&restoreRequest{})
+	})
+	restoreScene(t, "a manager that has missed it forces a new cluster", "", func(s scene) {
+		failOver(s)
+		survivor := store.NewFork(s.backups[0].state, store.Config{Now: s.Now})
+		s.must(claims.SwarmForced(s.t.Context(), survivor))
+		s.power(s.a, true)
+		s.replaceState(s.backups[0], survivor.Read())
+		s.quiesce()
+		s.expectOn("db", s.b)
 	})
 	restoreScene(t, "a restored swarm learns of it from the marks", "", func(s scene) {
 		failOver(s)

@@ -168,8 +168,13 @@ func (w *world) takeBackup() {
 func (w *world) restore(b backup) {
 	state, err := claims.SwarmRestored(b.state, w.Now())
 	w.must(err)
+	w.replaceState(b, state)
+}
+
+// replaceState gives the swarm a state that was made from the backup b.
+func (w *world) replaceState(b backup, state *store.Snapshot) {
 	var file bytes.Buffer
-	_, err = state.WriteTo(&file)
+	_, err := state.WriteTo(&file)
 	w.must(err)
 	w.Store.Follow()
 	w.must(w.Store.Restore(&file))
