@@ -62,11 +62,7 @@ func (a *app) certify(dir string, issue func(skep.UsersClient, []byte) (*skep.Us
 		return err
 	}
 	user := issued.GetUser()
-	if err := errors.Join(
-		vfs.ReplaceFile(vfs.OS(), filepath.Join(dir, remote.CAFile), issued.GetCaCertificate()),
-		vfs.ReplaceFile(vfs.OS(), filepath.Join(dir, remote.KeyFile), keyPEM),
-		vfs.ReplaceFile(vfs.OS(), filepath.Join(dir, remote.CertFile), issued.GetCertificate()),
-	); err != nil {
+	if err := saveCredentials(dir, issued, keyPEM); err != nil {
 		return fmt.Errorf("user %s is stored, but its certificate was not saved: %w; run 'swarmctl user renew'",
 			user.GetName(), err)
 	}
@@ -89,4 +85,21 @@ func checkWritable(dir string) error {
 		return err
 	}
 	return errors.Join(f.Close(), os.Remove(f.Name()))
+}
+
+// saveCredentials writes a user's three files. The lock keeps two renewals from mixing theirs.
+func saveCredentials(dir string, issued *skep.UserCertificate, keyPEM []byte) error {
+	caFile := filepath.Join(dir, remote.CAFile)
+	lock, err := lockFolderOf(caFile)
+	if err != nil {
+		return err
+	}
+	defer lock.Close()
+	if err := vfs.ReplaceFile(vfs.OS(), caFile, issued.GetCaCertificate()); err != nil {
+		return err
+	}
+	if err := vfs.ReplaceFile(vfs.OS(), filepath.Join(dir, remote.KeyFile), keyPEM); err != nil {
+		return err
+	}
+	return vfs.ReplaceFile(vfs.OS(), filepath.Join(dir, remote.CertFile), issued.GetCertificate())
 }

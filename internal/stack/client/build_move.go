@@ -110,6 +110,9 @@ func (s imageStep) keepsImages(ctx context.Context, facts imagechoice.BuildFacts
 				return false, err
 			}
 			facts.Moving[i].RanAsTask = ranAsTask
+			if facts.Moving[i].HasGoneOn() {
+				break // one such service decides for all
+			}
 		}
 		facts.NewerSource = ship.NewerSource(recipe, s.stack.Files, facts.NewestContainerTime())
 	}

@@ -136,8 +136,11 @@ func (f BuildFacts) movesNoData() bool { return len(f.withData()) == 0 }
 
 // hasGoneOn holds if another image may have run since the one from Compose, which must then not return to the data.
 func (f BuildFacts) hasGoneOn() bool {
-	return slices.ContainsFunc(f.Moving, func(m Moving) bool { return m.Container.TaskImage != "" && !m.RanAsTask })
+	return slices.ContainsFunc(f.Moving, Moving.HasGoneOn)
 }
+
+// HasGoneOn reports whether a task of the service has run another image than its container.
+func (m Moving) HasGoneOn() bool { return m.Container.TaskImage != "" && !m.RanAsTask }
 
 func (f BuildFacts) hasNewerSource() bool { return f.NewerSource != "" }
 
