@@ -174,7 +174,7 @@ func (d *deployer) deployIdle(ctx context.Context, flags upFlags, key string) er
 
 // compareWithFiles returns the plan that would give a deployed service the spec of its files, with the image that it has.
 func (d *deployer) compareWithFiles(ctx context.Context, files projectFlags, key string, deployed *api.ServiceSpec) (*skep.StackPlan, error) {
-	load := loadFlags{noDeps: true, ignoreUnsupported: true, keepHostSettings: state.HasHostSettings(deployed.GetTask())}
+	load := loadFlags{noDeps: true, ignoreUnsupported: true, keepHostSettings: state.HasPrivilegedSettings(deployed.GetTask())}
 	project, err := d.loadProject(ctx, upFlags{project: files, load: load}, []string{key})
 	if err != nil {
 		return nil, err

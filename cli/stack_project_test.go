@@ -92,7 +92,7 @@ func TestPlanSaysHowAProjectDiffers(t *testing.T) {
 	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
 		s.write("stack.yml", `
 services:
-  proxy: {image: traefik, command: [--providers.docker], ports: ["80:80"]}
+  proxy: {image: traefik, command: [--providers.docker], ports: [{published: 80, target: 80, mode: ingress}]}
   web:
     image: web
     scale: 2
@@ -101,7 +101,7 @@ services:
     labels: [traefik.http.routers.a.rule=Host(a), traefik.http.middlewares.a.ipallowlist.sourcerange=10.0.0.0/8]
   tidy: {image: once, deploy: {mode: replicated-job, labels: {skep.schedule: "*/90 * * * *"}}}
 `)
-		s.stack("plan", "--compose").expect(t, ExitChanges, "! the routing mesh gives every client of ports 80 and 443", "it runs next on",
+		s.stack("plan", "--compose").expect(t, ExitChanges, "it runs next on",
 			"web-app.loadbalancer.server.port: 8080", "start_period: 5m", "ISOLATION IS LOST", "use --providers.swarm", "use localhost")
 
 		s.deploy("services: {db: {image: db, healthcheck: {test: ok, start_period: 0s}}}", "--compose")

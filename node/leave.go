@@ -153,6 +153,7 @@ func (n *node) removePlaceholders(ctx context.Context, d *leaveAttempt) {
 // deleteState deletes the node's swarm state. All components must have stopped.
 func (n *node) deleteState() error {
 	n.removeFirewall()
+	n.removeRelay()
 	// The marker is written first, so that no crash leaves a directory that looks new.
 	// A full disk may have room for it only afterwards.
 	marked := n.dir.write(nil, leftFile) == nil

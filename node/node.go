@@ -21,6 +21,7 @@ import (
 	"skep/internal/docker/reservednames"
 	"skep/internal/images/layers"
 	"skep/internal/machine/hostnet"
+	"skep/internal/machine/ipv6relay"
 	"skep/internal/machine/localengine"
 	"skep/internal/machine/overlays"
 	"skep/internal/machine/responder"
@@ -56,6 +57,7 @@ type node struct {
 	grpcMetrics *rpc.Metrics
 	engine      *localengine.Engine // nil without Config.Engine
 	firewall    *hostnet.Table      // nil without Config.FirewallFile
+	relay       *ipv6relay.Keeper   // nil unless keepRelay has started one
 	dockerAPI   *dockerSocket       // nil without Config.DockerAPI
 	readSocket  *dockerSocket       // nil if it is not served
 	userAPI     *userAPI            // nil without Config.ListenUserAPI
@@ -173,6 +175,7 @@ func (n *node) run(ctx context.Context) (err error) {
 	if out, err := n.remainOut(ctx, known); out || err != nil {
 		return err
 	}
+	defer n.keepRelay(ctx)()
 	if err := n.resolveAdvertised(ctx, known); err != nil {
 		return err
 	}

@@ -158,6 +158,7 @@ func (n *node) dismissed(ctx context.Context) bool {
 // completeRevert deletes this node's swarm state, except for the backup. It is idempotent.
 func (n *node) completeRevert(ctx context.Context) error {
 	n.removeFirewall()
+	n.removeRelay()
 	if n.engine != nil {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), engineCallTimeout)
 		defer cancel()

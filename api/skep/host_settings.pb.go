@@ -341,7 +341,9 @@ type ContainerExchange struct {
 	Endpoints []*ContainerEndpoint `protobuf:"bytes,4,rep,name=endpoints,proto3" json:"endpoints,omitempty"`
 	Files     []*ContainerFile     `protobuf:"bytes,5,rep,name=files,proto3" json:"files,omitempty"`
 	// The name of the container whose network it joins, if any. It then has no endpoints.
-	NetworkOf     string `protobuf:"bytes,6,opt,name=network_of,json=networkOf,proto3" json:"network_of,omitempty"`
+	NetworkOf string `protobuf:"bytes,6,opt,name=network_of,json=networkOf,proto3" json:"network_of,omitempty"`
+	// The links on its local networks, such as "shop_db:db", which keep the names of its project from leading elsewhere.
+	Links         []string `protobuf:"bytes,7,rep,name=links,proto3" json:"links,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -416,6 +418,13 @@ func (x *ContainerExchange) GetNetworkOf() string {
 		return x.NetworkOf
 	}
 	return ""
+}
+
+func (x *ContainerExchange) GetLinks() []string {
+	if x != nil {
+		return x.Links
+	}
+	return nil
 }
 
 // ContainerEndpoint connects a container to a network of the swarm.
@@ -1002,7 +1011,7 @@ const file_api_skep_host_settings_proto_rawDesc = "" +
 	"\x05ports\x18\x8c\x01 \x03(\rR\x05ports\"P\n" +
 	"\x0eNetworkRemoval\x12\x14\n" +
 	"\x05stack\x18\x01 \x01(\tR\x05stack\x12(\n" +
-	"\x10used_by_services\x18\x02 \x03(\tR\x0eusedByServices\"\xe3\x01\n" +
+	"\x10used_by_services\x18\x02 \x03(\tR\x0eusedByServices\"\xf9\x01\n" +
 	"\x11ContainerExchange\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x17\n" +
 	"\atask_id\x18\x02 \x01(\tR\x06taskId\x12\x1a\n" +
@@ -1010,7 +1019,8 @@ const file_api_skep_host_settings_proto_rawDesc = "" +
 	"\tendpoints\x18\x04 \x03(\v2\x1a.skep.v1.ContainerEndpointR\tendpoints\x12,\n" +
 	"\x05files\x18\x05 \x03(\v2\x16.skep.v1.ContainerFileR\x05files\x12\x1d\n" +
 	"\n" +
-	"network_of\x18\x06 \x01(\tR\tnetworkOf\"\xcd\x02\n" +
+	"network_of\x18\x06 \x01(\tR\tnetworkOf\x12\x14\n" +
+	"\x05links\x18\a \x03(\tR\x05links\"\xcd\x02\n" +
 	"\x11ContainerEndpoint\x12\x1d\n" +
 	"\n" +
 	"network_id\x18\x01 \x01(\tR\tnetworkId\x12!\n" +

@@ -126,7 +126,7 @@ func (x Remark_Severity) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Remark_Severity.Descriptor instead.
 func (Remark_Severity) EnumDescriptor() ([]byte, []int) {
-	return file_api_skep_stack_proto_rawDescGZIP(), []int{14, 0}
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{15, 0}
 }
 
 type StackChange_Action int32
@@ -193,7 +193,7 @@ func (x StackChange_Action) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use StackChange_Action.Descriptor instead.
 func (StackChange_Action) EnumDescriptor() ([]byte, []int) {
-	return file_api_skep_stack_proto_rawDescGZIP(), []int{18, 0}
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{19, 0}
 }
 
 type ListComposeImagesRequest struct {
@@ -1128,8 +1128,10 @@ type StackService struct {
 	// The files set endpoint_mode. A spec cannot tell vip from the default.
 	EndpointModeSet bool                 `protobuf:"varint,170,opt,name=endpoint_mode_set,json=endpointModeSet,proto3" json:"endpoint_mode_set,omitempty"`
 	Restart         StackService_Restart `protobuf:"varint,260,opt,name=restart,proto3,enum=skep.v1.StackService_Restart" json:"restart,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// For a project's service with ports. The swarmctl of 0.12.0 does not send it, and a deployed port then keeps its mode.
+	PortModes     *PortModes `protobuf:"bytes,171,opt,name=port_modes,json=portModes,proto3" json:"port_modes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *StackService) Reset() {
@@ -1302,6 +1304,69 @@ func (x *StackService) GetRestart() StackService_Restart {
 	return StackService_AS_IN_SPEC
 }
 
+func (x *StackService) GetPortModes() *PortModes {
+	if x != nil {
+		return x.PortModes
+	}
+	return nil
+}
+
+// PortModes says what a spec cannot: whether the files name the mode of a port.
+type PortModes struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The entries of ports without a mode, such as "8080:80/tcp". The leader removes those that it leaves in the routing
+	// mesh because they are deployed there.
+	Unset []string `protobuf:"bytes,1,rep,name=unset,proto3" json:"unset,omitempty"`
+	// Those of them that the files bind only to 0.0.0.0.
+	Ipv4Only      []string `protobuf:"bytes,2,rep,name=ipv4_only,json=ipv4Only,proto3" json:"ipv4_only,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PortModes) Reset() {
+	*x = PortModes{}
+	mi := &file_api_skep_stack_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PortModes) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PortModes) ProtoMessage() {}
+
+func (x *PortModes) ProtoReflect() protoreflect.Message {
+	mi := &file_api_skep_stack_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PortModes.ProtoReflect.Descriptor instead.
+func (*PortModes) Descriptor() ([]byte, []int) {
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *PortModes) GetUnset() []string {
+	if x != nil {
+		return x.Unset
+	}
+	return nil
+}
+
+func (x *PortModes) GetIpv4Only() []string {
+	if x != nil {
+		return x.Ipv4Only
+	}
+	return nil
+}
+
 // UnsetVariable is a variable that leaves a gap in one field of a service.
 type UnsetVariable struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1315,7 +1380,7 @@ type UnsetVariable struct {
 
 func (x *UnsetVariable) Reset() {
 	*x = UnsetVariable{}
-	mi := &file_api_skep_stack_proto_msgTypes[11]
+	mi := &file_api_skep_stack_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1327,7 +1392,7 @@ func (x *UnsetVariable) String() string {
 func (*UnsetVariable) ProtoMessage() {}
 
 func (x *UnsetVariable) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_stack_proto_msgTypes[11]
+	mi := &file_api_skep_stack_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1340,7 +1405,7 @@ func (x *UnsetVariable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnsetVariable.ProtoReflect.Descriptor instead.
 func (*UnsetVariable) Descriptor() ([]byte, []int) {
-	return file_api_skep_stack_proto_rawDescGZIP(), []int{11}
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *UnsetVariable) GetName() string {
@@ -1370,7 +1435,7 @@ type StackDependency struct {
 
 func (x *StackDependency) Reset() {
 	*x = StackDependency{}
-	mi := &file_api_skep_stack_proto_msgTypes[12]
+	mi := &file_api_skep_stack_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1382,7 +1447,7 @@ func (x *StackDependency) String() string {
 func (*StackDependency) ProtoMessage() {}
 
 func (x *StackDependency) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_stack_proto_msgTypes[12]
+	mi := &file_api_skep_stack_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1395,7 +1460,7 @@ func (x *StackDependency) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StackDependency.ProtoReflect.Descriptor instead.
 func (*StackDependency) Descriptor() ([]byte, []int) {
-	return file_api_skep_stack_proto_rawDescGZIP(), []int{12}
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *StackDependency) GetService() string {
@@ -1463,7 +1528,7 @@ type StackPlan struct {
 
 func (x *StackPlan) Reset() {
 	*x = StackPlan{}
-	mi := &file_api_skep_stack_proto_msgTypes[13]
+	mi := &file_api_skep_stack_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1475,7 +1540,7 @@ func (x *StackPlan) String() string {
 func (*StackPlan) ProtoMessage() {}
 
 func (x *StackPlan) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_stack_proto_msgTypes[13]
+	mi := &file_api_skep_stack_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1488,7 +1553,7 @@ func (x *StackPlan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StackPlan.ProtoReflect.Descriptor instead.
 func (*StackPlan) Descriptor() ([]byte, []int) {
-	return file_api_skep_stack_proto_rawDescGZIP(), []int{13}
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *StackPlan) GetStack() string {
@@ -1634,7 +1699,7 @@ type Remark struct {
 
 func (x *Remark) Reset() {
 	*x = Remark{}
-	mi := &file_api_skep_stack_proto_msgTypes[14]
+	mi := &file_api_skep_stack_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1646,7 +1711,7 @@ func (x *Remark) String() string {
 func (*Remark) ProtoMessage() {}
 
 func (x *Remark) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_stack_proto_msgTypes[14]
+	mi := &file_api_skep_stack_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1659,7 +1724,7 @@ func (x *Remark) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Remark.ProtoReflect.Descriptor instead.
 func (*Remark) Descriptor() ([]byte, []int) {
-	return file_api_skep_stack_proto_rawDescGZIP(), []int{14}
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Remark) GetCode() string {
@@ -1711,7 +1776,7 @@ type StackLoss struct {
 
 func (x *StackLoss) Reset() {
 	*x = StackLoss{}
-	mi := &file_api_skep_stack_proto_msgTypes[15]
+	mi := &file_api_skep_stack_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1723,7 +1788,7 @@ func (x *StackLoss) String() string {
 func (*StackLoss) ProtoMessage() {}
 
 func (x *StackLoss) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_stack_proto_msgTypes[15]
+	mi := &file_api_skep_stack_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1736,7 +1801,7 @@ func (x *StackLoss) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StackLoss.ProtoReflect.Descriptor instead.
 func (*StackLoss) Descriptor() ([]byte, []int) {
-	return file_api_skep_stack_proto_rawDescGZIP(), []int{15}
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *StackLoss) GetName() string {
@@ -1794,7 +1859,7 @@ type ApplyStackResponse struct {
 
 func (x *ApplyStackResponse) Reset() {
 	*x = ApplyStackResponse{}
-	mi := &file_api_skep_stack_proto_msgTypes[16]
+	mi := &file_api_skep_stack_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1806,7 +1871,7 @@ func (x *ApplyStackResponse) String() string {
 func (*ApplyStackResponse) ProtoMessage() {}
 
 func (x *ApplyStackResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_stack_proto_msgTypes[16]
+	mi := &file_api_skep_stack_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1819,7 +1884,7 @@ func (x *ApplyStackResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyStackResponse.ProtoReflect.Descriptor instead.
 func (*ApplyStackResponse) Descriptor() ([]byte, []int) {
-	return file_api_skep_stack_proto_rawDescGZIP(), []int{16}
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ApplyStackResponse) GetChanges() []*StackChange {
@@ -1913,7 +1978,7 @@ type StackProblem struct {
 
 func (x *StackProblem) Reset() {
 	*x = StackProblem{}
-	mi := &file_api_skep_stack_proto_msgTypes[17]
+	mi := &file_api_skep_stack_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1925,7 +1990,7 @@ func (x *StackProblem) String() string {
 func (*StackProblem) ProtoMessage() {}
 
 func (x *StackProblem) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_stack_proto_msgTypes[17]
+	mi := &file_api_skep_stack_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1938,7 +2003,7 @@ func (x *StackProblem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StackProblem.ProtoReflect.Descriptor instead.
 func (*StackProblem) Descriptor() ([]byte, []int) {
-	return file_api_skep_stack_proto_rawDescGZIP(), []int{17}
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *StackProblem) GetKind() string {
@@ -2004,7 +2069,7 @@ type StackChange struct {
 
 func (x *StackChange) Reset() {
 	*x = StackChange{}
-	mi := &file_api_skep_stack_proto_msgTypes[18]
+	mi := &file_api_skep_stack_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2016,7 +2081,7 @@ func (x *StackChange) String() string {
 func (*StackChange) ProtoMessage() {}
 
 func (x *StackChange) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_stack_proto_msgTypes[18]
+	mi := &file_api_skep_stack_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2029,7 +2094,7 @@ func (x *StackChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StackChange.ProtoReflect.Descriptor instead.
 func (*StackChange) Descriptor() ([]byte, []int) {
-	return file_api_skep_stack_proto_rawDescGZIP(), []int{18}
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *StackChange) GetKind() string {
@@ -2160,7 +2225,7 @@ type FieldChange struct {
 
 func (x *FieldChange) Reset() {
 	*x = FieldChange{}
-	mi := &file_api_skep_stack_proto_msgTypes[19]
+	mi := &file_api_skep_stack_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2172,7 +2237,7 @@ func (x *FieldChange) String() string {
 func (*FieldChange) ProtoMessage() {}
 
 func (x *FieldChange) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_stack_proto_msgTypes[19]
+	mi := &file_api_skep_stack_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2185,7 +2250,7 @@ func (x *FieldChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FieldChange.ProtoReflect.Descriptor instead.
 func (*FieldChange) Descriptor() ([]byte, []int) {
-	return file_api_skep_stack_proto_rawDescGZIP(), []int{19}
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *FieldChange) GetPath() string {
@@ -2228,7 +2293,7 @@ type PlannedTask struct {
 
 func (x *PlannedTask) Reset() {
 	*x = PlannedTask{}
-	mi := &file_api_skep_stack_proto_msgTypes[20]
+	mi := &file_api_skep_stack_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2240,7 +2305,7 @@ func (x *PlannedTask) String() string {
 func (*PlannedTask) ProtoMessage() {}
 
 func (x *PlannedTask) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_stack_proto_msgTypes[20]
+	mi := &file_api_skep_stack_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2253,7 +2318,7 @@ func (x *PlannedTask) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlannedTask.ProtoReflect.Descriptor instead.
 func (*PlannedTask) Descriptor() ([]byte, []int) {
-	return file_api_skep_stack_proto_rawDescGZIP(), []int{20}
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *PlannedTask) GetId() string {
@@ -2288,7 +2353,7 @@ type UnplacedTasks struct {
 
 func (x *UnplacedTasks) Reset() {
 	*x = UnplacedTasks{}
-	mi := &file_api_skep_stack_proto_msgTypes[21]
+	mi := &file_api_skep_stack_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2300,7 +2365,7 @@ func (x *UnplacedTasks) String() string {
 func (*UnplacedTasks) ProtoMessage() {}
 
 func (x *UnplacedTasks) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_stack_proto_msgTypes[21]
+	mi := &file_api_skep_stack_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2313,7 +2378,7 @@ func (x *UnplacedTasks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnplacedTasks.ProtoReflect.Descriptor instead.
 func (*UnplacedTasks) Descriptor() ([]byte, []int) {
-	return file_api_skep_stack_proto_rawDescGZIP(), []int{21}
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *UnplacedTasks) GetCount() uint32 {
@@ -2348,7 +2413,7 @@ type StackSummary struct {
 
 func (x *StackSummary) Reset() {
 	*x = StackSummary{}
-	mi := &file_api_skep_stack_proto_msgTypes[22]
+	mi := &file_api_skep_stack_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2360,7 +2425,7 @@ func (x *StackSummary) String() string {
 func (*StackSummary) ProtoMessage() {}
 
 func (x *StackSummary) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_stack_proto_msgTypes[22]
+	mi := &file_api_skep_stack_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2373,7 +2438,7 @@ func (x *StackSummary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StackSummary.ProtoReflect.Descriptor instead.
 func (*StackSummary) Descriptor() ([]byte, []int) {
-	return file_api_skep_stack_proto_rawDescGZIP(), []int{22}
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *StackSummary) GetName() string {
@@ -2436,7 +2501,7 @@ type ProjectFiles struct {
 
 func (x *ProjectFiles) Reset() {
 	*x = ProjectFiles{}
-	mi := &file_api_skep_stack_proto_msgTypes[23]
+	mi := &file_api_skep_stack_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2448,7 +2513,7 @@ func (x *ProjectFiles) String() string {
 func (*ProjectFiles) ProtoMessage() {}
 
 func (x *ProjectFiles) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_stack_proto_msgTypes[23]
+	mi := &file_api_skep_stack_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2461,7 +2526,7 @@ func (x *ProjectFiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProjectFiles.ProtoReflect.Descriptor instead.
 func (*ProjectFiles) Descriptor() ([]byte, []int) {
-	return file_api_skep_stack_proto_rawDescGZIP(), []int{23}
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *ProjectFiles) GetFolder() string {
@@ -2528,7 +2593,7 @@ type FileCopy struct {
 
 func (x *FileCopy) Reset() {
 	*x = FileCopy{}
-	mi := &file_api_skep_stack_proto_msgTypes[24]
+	mi := &file_api_skep_stack_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2540,7 +2605,7 @@ func (x *FileCopy) String() string {
 func (*FileCopy) ProtoMessage() {}
 
 func (x *FileCopy) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_stack_proto_msgTypes[24]
+	mi := &file_api_skep_stack_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2553,7 +2618,7 @@ func (x *FileCopy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FileCopy.ProtoReflect.Descriptor instead.
 func (*FileCopy) Descriptor() ([]byte, []int) {
-	return file_api_skep_stack_proto_rawDescGZIP(), []int{24}
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *FileCopy) GetName() string {
@@ -2657,7 +2722,7 @@ const file_api_skep_stack_proto_rawDesc = "" +
 	"\vStackRecord\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x12\x1a\n" +
-	"\brestores\x18\x03 \x01(\x04R\brestores\"\x9c\b\n" +
+	"\brestores\x18\x03 \x01(\x04R\brestores\"\xd0\b\n" +
 	"\fStackService\x123\n" +
 	"\x04spec\x18\x01 \x01(\v2\x1f.docker.swarmkit.v1.ServiceSpecR\x04spec\x12\x14\n" +
 	"\x05stage\x18\x02 \x01(\rR\x05stage\x12.\n" +
@@ -2681,12 +2746,17 @@ const file_api_skep_stack_proto_rawDesc = "" +
 	"\x13unpublished_targets\x18\x8c\x01 \x03(\tR\x12unpublishedTargets\x12&\n" +
 	"\x0econtainer_name\x18\x96\x01 \x01(\tR\rcontainerName\x12+\n" +
 	"\x11endpoint_mode_set\x18\xaa\x01 \x01(\bR\x0fendpointModeSet\x128\n" +
-	"\arestart\x18\x84\x02 \x01(\x0e2\x1d.skep.v1.StackService.RestartR\arestart\"7\n" +
+	"\arestart\x18\x84\x02 \x01(\x0e2\x1d.skep.v1.StackService.RestartR\arestart\x122\n" +
+	"\n" +
+	"port_modes\x18\xab\x01 \x01(\v2\x12.skep.v1.PortModesR\tportModes\"7\n" +
 	"\aRestart\x12\x0e\n" +
 	"\n" +
 	"AS_IN_SPEC\x10\x00\x12\t\n" +
 	"\x05NEVER\x10\x01\x12\x11\n" +
-	"\rONLY_A_SERVER\x10\x02\"9\n" +
+	"\rONLY_A_SERVER\x10\x02\">\n" +
+	"\tPortModes\x12\x14\n" +
+	"\x05unset\x18\x01 \x03(\tR\x05unset\x12\x1b\n" +
+	"\tipv4_only\x18\x02 \x03(\tR\bipv4Only\"9\n" +
 	"\rUnsetVariable\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05field\x18\x02 \x01(\tR\x05field\"e\n" +
@@ -2846,7 +2916,7 @@ func file_api_skep_stack_proto_rawDescGZIP() []byte {
 }
 
 var file_api_skep_stack_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_api_skep_stack_proto_msgTypes = make([]protoimpl.MessageInfo, 27)
+var file_api_skep_stack_proto_msgTypes = make([]protoimpl.MessageInfo, 28)
 var file_api_skep_stack_proto_goTypes = []any{
 	(StackService_Restart)(0),              // 0: skep.v1.StackService.Restart
 	(Remark_Severity)(0),                   // 1: skep.v1.Remark.Severity
@@ -2862,99 +2932,101 @@ var file_api_skep_stack_proto_goTypes = []any{
 	(*DeployOptions)(nil),                  // 11: skep.v1.DeployOptions
 	(*StackRecord)(nil),                    // 12: skep.v1.StackRecord
 	(*StackService)(nil),                   // 13: skep.v1.StackService
-	(*UnsetVariable)(nil),                  // 14: skep.v1.UnsetVariable
-	(*StackDependency)(nil),                // 15: skep.v1.StackDependency
-	(*StackPlan)(nil),                      // 16: skep.v1.StackPlan
-	(*Remark)(nil),                         // 17: skep.v1.Remark
-	(*StackLoss)(nil),                      // 18: skep.v1.StackLoss
-	(*ApplyStackResponse)(nil),             // 19: skep.v1.ApplyStackResponse
-	(*StackProblem)(nil),                   // 20: skep.v1.StackProblem
-	(*StackChange)(nil),                    // 21: skep.v1.StackChange
-	(*FieldChange)(nil),                    // 22: skep.v1.FieldChange
-	(*PlannedTask)(nil),                    // 23: skep.v1.PlannedTask
-	(*UnplacedTasks)(nil),                  // 24: skep.v1.UnplacedTasks
-	(*StackSummary)(nil),                   // 25: skep.v1.StackSummary
-	(*ProjectFiles)(nil),                   // 26: skep.v1.ProjectFiles
-	(*FileCopy)(nil),                       // 27: skep.v1.FileCopy
-	nil,                                    // 28: skep.v1.StackOptions.RevisionsEntry
-	nil,                                    // 29: skep.v1.ApplyStackResponse.WaitingEntry
-	(*ComposePredecessor)(nil),             // 30: skep.v1.ComposePredecessor
-	(*ComposeBuild)(nil),                   // 31: skep.v1.ComposeBuild
-	(*api.ServiceSpec)(nil),                // 32: docker.swarmkit.v1.ServiceSpec
-	(api.UpdateServiceRequest_Rollback)(0), // 33: docker.swarmkit.v1.UpdateServiceRequest.Rollback
-	(*api.NetworkSpec)(nil),                // 34: docker.swarmkit.v1.NetworkSpec
-	(*api.SecretSpec)(nil),                 // 35: docker.swarmkit.v1.SecretSpec
-	(*api.ConfigSpec)(nil),                 // 36: docker.swarmkit.v1.ConfigSpec
-	(*durationpb.Duration)(nil),            // 37: google.protobuf.Duration
-	(*timestamppb.Timestamp)(nil),          // 38: google.protobuf.Timestamp
-	(*FolderLayout)(nil),                   // 39: skep.v1.FolderLayout
-	(*MountFacts)(nil),                     // 40: skep.v1.MountFacts
-	(*ServiceMounts)(nil),                  // 41: skep.v1.ServiceMounts
-	(*KeptImage)(nil),                      // 42: skep.v1.KeptImage
-	(*ServiceMachine)(nil),                 // 43: skep.v1.ServiceMachine
-	(*api.Service)(nil),                    // 44: docker.swarmkit.v1.Service
+	(*PortModes)(nil),                      // 14: skep.v1.PortModes
+	(*UnsetVariable)(nil),                  // 15: skep.v1.UnsetVariable
+	(*StackDependency)(nil),                // 16: skep.v1.StackDependency
+	(*StackPlan)(nil),                      // 17: skep.v1.StackPlan
+	(*Remark)(nil),                         // 18: skep.v1.Remark
+	(*StackLoss)(nil),                      // 19: skep.v1.StackLoss
+	(*ApplyStackResponse)(nil),             // 20: skep.v1.ApplyStackResponse
+	(*StackProblem)(nil),                   // 21: skep.v1.StackProblem
+	(*StackChange)(nil),                    // 22: skep.v1.StackChange
+	(*FieldChange)(nil),                    // 23: skep.v1.FieldChange
+	(*PlannedTask)(nil),                    // 24: skep.v1.PlannedTask
+	(*UnplacedTasks)(nil),                  // 25: skep.v1.UnplacedTasks
+	(*StackSummary)(nil),                   // 26: skep.v1.StackSummary
+	(*ProjectFiles)(nil),                   // 27: skep.v1.ProjectFiles
+	(*FileCopy)(nil),                       // 28: skep.v1.FileCopy
+	nil,                                    // 29: skep.v1.StackOptions.RevisionsEntry
+	nil,                                    // 30: skep.v1.ApplyStackResponse.WaitingEntry
+	(*ComposePredecessor)(nil),             // 31: skep.v1.ComposePredecessor
+	(*ComposeBuild)(nil),                   // 32: skep.v1.ComposeBuild
+	(*api.ServiceSpec)(nil),                // 33: docker.swarmkit.v1.ServiceSpec
+	(api.UpdateServiceRequest_Rollback)(0), // 34: docker.swarmkit.v1.UpdateServiceRequest.Rollback
+	(*api.NetworkSpec)(nil),                // 35: docker.swarmkit.v1.NetworkSpec
+	(*api.SecretSpec)(nil),                 // 36: docker.swarmkit.v1.SecretSpec
+	(*api.ConfigSpec)(nil),                 // 37: docker.swarmkit.v1.ConfigSpec
+	(*durationpb.Duration)(nil),            // 38: google.protobuf.Duration
+	(*timestamppb.Timestamp)(nil),          // 39: google.protobuf.Timestamp
+	(*FolderLayout)(nil),                   // 40: skep.v1.FolderLayout
+	(*MountFacts)(nil),                     // 41: skep.v1.MountFacts
+	(*ServiceMounts)(nil),                  // 42: skep.v1.ServiceMounts
+	(*KeptImage)(nil),                      // 43: skep.v1.KeptImage
+	(*ServiceMachine)(nil),                 // 44: skep.v1.ServiceMachine
+	(*api.Service)(nil),                    // 45: docker.swarmkit.v1.Service
 }
 var file_api_skep_stack_proto_depIdxs = []int32{
-	30, // 0: skep.v1.ListComposeImagesResponse.predecessors:type_name -> skep.v1.ComposePredecessor
-	31, // 1: skep.v1.ListComposeImagesResponse.builds:type_name -> skep.v1.ComposeBuild
+	31, // 0: skep.v1.ListComposeImagesResponse.predecessors:type_name -> skep.v1.ComposePredecessor
+	32, // 1: skep.v1.ListComposeImagesResponse.builds:type_name -> skep.v1.ComposeBuild
 	6,  // 2: skep.v1.PullImagesResponse.pending:type_name -> skep.v1.ImagePull
 	6,  // 3: skep.v1.PullImagesResponse.failed:type_name -> skep.v1.ImagePull
-	32, // 4: skep.v1.PreviewUpdateRequest.spec:type_name -> docker.swarmkit.v1.ServiceSpec
-	33, // 5: skep.v1.PreviewUpdateRequest.rollback:type_name -> docker.swarmkit.v1.UpdateServiceRequest.Rollback
+	33, // 4: skep.v1.PreviewUpdateRequest.spec:type_name -> docker.swarmkit.v1.ServiceSpec
+	34, // 5: skep.v1.PreviewUpdateRequest.rollback:type_name -> docker.swarmkit.v1.UpdateServiceRequest.Rollback
 	10, // 6: skep.v1.StackPart.options:type_name -> skep.v1.StackOptions
-	34, // 7: skep.v1.StackPart.network:type_name -> docker.swarmkit.v1.NetworkSpec
-	35, // 8: skep.v1.StackPart.secret:type_name -> docker.swarmkit.v1.SecretSpec
-	36, // 9: skep.v1.StackPart.config:type_name -> docker.swarmkit.v1.ConfigSpec
+	35, // 7: skep.v1.StackPart.network:type_name -> docker.swarmkit.v1.NetworkSpec
+	36, // 8: skep.v1.StackPart.secret:type_name -> docker.swarmkit.v1.SecretSpec
+	37, // 9: skep.v1.StackPart.config:type_name -> docker.swarmkit.v1.ConfigSpec
 	13, // 10: skep.v1.StackPart.service:type_name -> skep.v1.StackService
-	28, // 11: skep.v1.StackOptions.revisions:type_name -> skep.v1.StackOptions.RevisionsEntry
+	29, // 11: skep.v1.StackOptions.revisions:type_name -> skep.v1.StackOptions.RevisionsEntry
 	12, // 12: skep.v1.StackOptions.record:type_name -> skep.v1.StackRecord
 	11, // 13: skep.v1.StackOptions.deploy:type_name -> skep.v1.DeployOptions
-	37, // 14: skep.v1.DeployOptions.timeout:type_name -> google.protobuf.Duration
-	37, // 15: skep.v1.DeployOptions.stable:type_name -> google.protobuf.Duration
-	26, // 16: skep.v1.DeployOptions.files:type_name -> skep.v1.ProjectFiles
-	38, // 17: skep.v1.DeployOptions.waiting_since:type_name -> google.protobuf.Timestamp
-	32, // 18: skep.v1.StackService.spec:type_name -> docker.swarmkit.v1.ServiceSpec
-	15, // 19: skep.v1.StackService.depends_on:type_name -> skep.v1.StackDependency
-	39, // 20: skep.v1.StackService.folder_layouts:type_name -> skep.v1.FolderLayout
-	40, // 21: skep.v1.StackService.mount_facts:type_name -> skep.v1.MountFacts
-	14, // 22: skep.v1.StackService.unset_variables:type_name -> skep.v1.UnsetVariable
-	38, // 23: skep.v1.StackService.files_changed_at:type_name -> google.protobuf.Timestamp
-	41, // 24: skep.v1.StackService.mounts:type_name -> skep.v1.ServiceMounts
-	42, // 25: skep.v1.StackService.kept_image:type_name -> skep.v1.KeptImage
+	38, // 14: skep.v1.DeployOptions.timeout:type_name -> google.protobuf.Duration
+	38, // 15: skep.v1.DeployOptions.stable:type_name -> google.protobuf.Duration
+	27, // 16: skep.v1.DeployOptions.files:type_name -> skep.v1.ProjectFiles
+	39, // 17: skep.v1.DeployOptions.waiting_since:type_name -> google.protobuf.Timestamp
+	33, // 18: skep.v1.StackService.spec:type_name -> docker.swarmkit.v1.ServiceSpec
+	16, // 19: skep.v1.StackService.depends_on:type_name -> skep.v1.StackDependency
+	40, // 20: skep.v1.StackService.folder_layouts:type_name -> skep.v1.FolderLayout
+	41, // 21: skep.v1.StackService.mount_facts:type_name -> skep.v1.MountFacts
+	15, // 22: skep.v1.StackService.unset_variables:type_name -> skep.v1.UnsetVariable
+	39, // 23: skep.v1.StackService.files_changed_at:type_name -> google.protobuf.Timestamp
+	42, // 24: skep.v1.StackService.mounts:type_name -> skep.v1.ServiceMounts
+	43, // 25: skep.v1.StackService.kept_image:type_name -> skep.v1.KeptImage
 	0,  // 26: skep.v1.StackService.restart:type_name -> skep.v1.StackService.Restart
-	21, // 27: skep.v1.StackPlan.changes:type_name -> skep.v1.StackChange
-	20, // 28: skep.v1.StackPlan.problems:type_name -> skep.v1.StackProblem
-	18, // 29: skep.v1.StackPlan.losses:type_name -> skep.v1.StackLoss
-	43, // 30: skep.v1.StackPlan.machines:type_name -> skep.v1.ServiceMachine
-	17, // 31: skep.v1.StackPlan.remarks:type_name -> skep.v1.Remark
-	1,  // 32: skep.v1.Remark.severity:type_name -> skep.v1.Remark.Severity
-	21, // 33: skep.v1.ApplyStackResponse.changes:type_name -> skep.v1.StackChange
-	44, // 34: skep.v1.ApplyStackResponse.services:type_name -> docker.swarmkit.v1.Service
-	29, // 35: skep.v1.ApplyStackResponse.waiting:type_name -> skep.v1.ApplyStackResponse.WaitingEntry
-	38, // 36: skep.v1.ApplyStackResponse.waiting_since:type_name -> google.protobuf.Timestamp
-	2,  // 37: skep.v1.StackChange.action:type_name -> skep.v1.StackChange.Action
-	22, // 38: skep.v1.StackChange.fields:type_name -> skep.v1.FieldChange
-	23, // 39: skep.v1.StackChange.replaced:type_name -> skep.v1.PlannedTask
-	23, // 40: skep.v1.StackChange.stopped:type_name -> skep.v1.PlannedTask
-	24, // 41: skep.v1.StackChange.unplaced:type_name -> skep.v1.UnplacedTasks
-	17, // 42: skep.v1.StackChange.remarks:type_name -> skep.v1.Remark
-	27, // 43: skep.v1.ProjectFiles.copies:type_name -> skep.v1.FileCopy
-	38, // 44: skep.v1.FileCopy.modified_at:type_name -> google.protobuf.Timestamp
-	9,  // 45: skep.v1.Stacks.Plan:input_type -> skep.v1.StackPart
-	9,  // 46: skep.v1.Stacks.Apply:input_type -> skep.v1.StackPart
-	9,  // 47: skep.v1.Preparations.PullImages:input_type -> skep.v1.StackPart
-	3,  // 48: skep.v1.Preparations.ListComposeImages:input_type -> skep.v1.ListComposeImagesRequest
-	7,  // 49: skep.v1.Previews.PreviewUpdate:input_type -> skep.v1.PreviewUpdateRequest
-	16, // 50: skep.v1.Stacks.Plan:output_type -> skep.v1.StackPlan
-	19, // 51: skep.v1.Stacks.Apply:output_type -> skep.v1.ApplyStackResponse
-	5,  // 52: skep.v1.Preparations.PullImages:output_type -> skep.v1.PullImagesResponse
-	4,  // 53: skep.v1.Preparations.ListComposeImages:output_type -> skep.v1.ListComposeImagesResponse
-	8,  // 54: skep.v1.Previews.PreviewUpdate:output_type -> skep.v1.PreviewUpdateResponse
-	50, // [50:55] is the sub-list for method output_type
-	45, // [45:50] is the sub-list for method input_type
-	45, // [45:45] is the sub-list for extension type_name
-	45, // [45:45] is the sub-list for extension extendee
-	0,  // [0:45] is the sub-list for field type_name
+	14, // 27: skep.v1.StackService.port_modes:type_name -> skep.v1.PortModes
+	22, // 28: skep.v1.StackPlan.changes:type_name -> skep.v1.StackChange
+	21, // 29: skep.v1.StackPlan.problems:type_name -> skep.v1.StackProblem
+	19, // 30: skep.v1.StackPlan.losses:type_name -> skep.v1.StackLoss
+	44, // 31: skep.v1.StackPlan.machines:type_name -> skep.v1.ServiceMachine
+	18, // 32: skep.v1.StackPlan.remarks:type_name -> skep.v1.Remark
+	1,  // 33: skep.v1.Remark.severity:type_name -> skep.v1.Remark.Severity
+	22, // 34: skep.v1.ApplyStackResponse.changes:type_name -> skep.v1.StackChange
+	45, // 35: skep.v1.ApplyStackResponse.services:type_name -> docker.swarmkit.v1.Service
+	30, // 36: skep.v1.ApplyStackResponse.waiting:type_name -> skep.v1.ApplyStackResponse.WaitingEntry
+	39, // 37: skep.v1.ApplyStackResponse.waiting_since:type_name -> google.protobuf.Timestamp
+	2,  // 38: skep.v1.StackChange.action:type_name -> skep.v1.StackChange.Action
+	23, // 39: skep.v1.StackChange.fields:type_name -> skep.v1.FieldChange
+	24, // 40: skep.v1.StackChange.replaced:type_name -> skep.v1.PlannedTask
+	24, // 41: skep.v1.StackChange.stopped:type_name -> skep.v1.PlannedTask
+	25, // 42: skep.v1.StackChange.unplaced:type_name -> skep.v1.UnplacedTasks
+	18, // 43: skep.v1.StackChange.remarks:type_name -> skep.v1.Remark
+	28, // 44: skep.v1.ProjectFiles.copies:type_name -> skep.v1.FileCopy
+	39, // 45: skep.v1.FileCopy.modified_at:type_name -> google.protobuf.Timestamp
+	9,  // 46: skep.v1.Stacks.Plan:input_type -> skep.v1.StackPart
+	9,  // 47: skep.v1.Stacks.Apply:input_type -> skep.v1.StackPart
+	9,  // 48: skep.v1.Preparations.PullImages:input_type -> skep.v1.StackPart
+	3,  // 49: skep.v1.Preparations.ListComposeImages:input_type -> skep.v1.ListComposeImagesRequest
+	7,  // 50: skep.v1.Previews.PreviewUpdate:input_type -> skep.v1.PreviewUpdateRequest
+	17, // 51: skep.v1.Stacks.Plan:output_type -> skep.v1.StackPlan
+	20, // 52: skep.v1.Stacks.Apply:output_type -> skep.v1.ApplyStackResponse
+	5,  // 53: skep.v1.Preparations.PullImages:output_type -> skep.v1.PullImagesResponse
+	4,  // 54: skep.v1.Preparations.ListComposeImages:output_type -> skep.v1.ListComposeImagesResponse
+	8,  // 55: skep.v1.Previews.PreviewUpdate:output_type -> skep.v1.PreviewUpdateResponse
+	51, // [51:56] is the sub-list for method output_type
+	46, // [46:51] is the sub-list for method input_type
+	46, // [46:46] is the sub-list for extension type_name
+	46, // [46:46] is the sub-list for extension extendee
+	0,  // [0:46] is the sub-list for field type_name
 }
 
 func init() { file_api_skep_stack_proto_init() }
@@ -2974,16 +3046,16 @@ func file_api_skep_stack_proto_init() {
 		(*StackPart_Service)(nil),
 		(*StackPart_UsesHostSettings)(nil),
 	}
-	file_api_skep_stack_proto_msgTypes[13].OneofWrappers = []any{}
-	file_api_skep_stack_proto_msgTypes[16].OneofWrappers = []any{}
-	file_api_skep_stack_proto_msgTypes[19].OneofWrappers = []any{}
+	file_api_skep_stack_proto_msgTypes[14].OneofWrappers = []any{}
+	file_api_skep_stack_proto_msgTypes[17].OneofWrappers = []any{}
+	file_api_skep_stack_proto_msgTypes[20].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_api_skep_stack_proto_rawDesc), len(file_api_skep_stack_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   27,
+			NumMessages:   28,
 			NumExtensions: 0,
 			NumServices:   3,
 		},

@@ -8,6 +8,7 @@ import (
 	"syscall"
 
 	"skep/agent/exec/process"
+	"skep/internal/machine/ipv6relay"
 	"skep/internal/machine/worker"
 )
 
@@ -18,6 +19,9 @@ func main() {
 	}
 	if worker.IsPauser() {
 		os.Exit(worker.PauserMain())
+	}
+	if ipv6relay.IsRelay() {
+		os.Exit(ipv6relay.Main())
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	// Restore default signal handling, so that a second signal exits immediately.

@@ -144,8 +144,8 @@ func workloads() []Feature {
 		Kinds: []string{state.RestoredImageKind},
 		Trial: AllowedInTrial, Revert: IgnoredByDocker,
 	}, {
-		Name:   "resolving a replica's own names",
-		Labels: []string{state.OwnNamesLabel},
+		Name:   "resolving the names of a replica and its project",
+		Labels: []string{state.OwnNamesLabel, state.LinksLabel},
 		Trial:  AllowedInTrial, Revert: IgnoredByDocker,
 	}, {
 		Name:   "task order",
@@ -183,6 +183,10 @@ func workloads() []Feature {
 	}, {
 		Name:   "mounting a settings file in place of its copy",
 		Labels: []string{state.LiveFilesLabel},
+		Trial:  AllowedInTrial, Revert: IgnoredByDocker,
+	}, {
+		Name:   "the default mode of ports", // a deploy supplies it only once every manager runs this release
+		Labels: []string{state.DefaultPortsLabel, state.NamesIngressLabel},
 		Trial:  AllowedInTrial, Revert: IgnoredByDocker,
 	}, {
 		Name:   "doing without IPVS",

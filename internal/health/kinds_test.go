@@ -608,6 +608,11 @@ var courses = map[problem.Kind]course{
 			"service web has a routing mistake", "unknown middleware login@docker", "replace @docker with @swarm"},
 		end: siteLabel("traefik.http.routers.web.middlewares", "login@http"),
 	},
+	problem.PortInMesh: {
+		start: step{script("service shop_web compose=true stack=shop port=ingress:8080"),
+			"service shop_web publishes 8080 through the routing mesh", "private address", "mode: host"},
+		end: script("service shop_web replicas=0"),
+	},
 	problem.HostPortMoved: {
 		start: step{(*world).moveHostPort, "service edge has taken host port 80 from a (10.0.1.1) to b (10.0.1.2)", "old address", "DNS"},
 		end:   func(w *world) { w.Wait(day) },

@@ -52,6 +52,7 @@ func Evaluate(f Facts) *skep.ClusterHealthResponse {
 	h.checkFlapping()
 	h.checkLosses()
 	h.checkScattered()
+	h.checkMeshPorts()
 
 	r := h.response
 	h.explainDrains()

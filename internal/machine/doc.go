@@ -23,6 +23,7 @@
 // The network:
 //
 //   - hostnet reports the machine's addresses, and keeps its firewall.
+//   - ipv6relay passes IPv6 visitors on to tasks with their own addresses.
 //   - enginerules reads the engine's iptables rules.
 //   - overlays looks after the engine's overlay networks.
 //

@@ -65,7 +65,8 @@ func (p *planner) warnOfHostUse(m *skep.VolumeMove) {
 	for _, svc := range (group{services: m.Services}).existing(p.s) {
 		var uses []string
 		for _, use := range p.machines.HostUses(svc) {
-			if use.Kind != placement.HostPath || !claims.KindOf(svc, claims.Bind(use.Path)).IsData() {
+			isData := use.Kind == placement.HostPath && claims.KindOf(svc, claims.Bind(use.Path)).IsData()
+			if !isData && use.Kind != placement.HostPort { // a port has a warning of its own
 				uses = append(uses, use.String())
 			}
 		}

@@ -1,6 +1,7 @@
 package placement
 
 import (
+	"fmt"
 	"path"
 	"slices"
 	"strings"
@@ -8,6 +9,7 @@ import (
 	"skep/api"
 	"skep/internal/state"
 	"skep/internal/volumes/claims"
+	"skep/internal/workload/fit"
 	"skep/store"
 )
 
@@ -16,6 +18,8 @@ type HostUse struct {
 	Kind HostUseKind
 	// Path is the source of a bind mount.
 	Path string
+	// Port is the number of a host port.
+	Port uint32
 }
 
 // HostUseKind says how a service uses its machine.
@@ -26,6 +30,7 @@ const (
 	HostNetwork HostUseKind = iota
 	HostGateway
 	HostPath
+	HostPort
 )
 
 // String names the use in the words of a Compose file.
@@ -35,6 +40,8 @@ func (u HostUse) String() string {
 		return "network_mode: host"
 	case HostGateway:
 		return "host-gateway"
+	case HostPort:
+		return fmt.Sprint("port ", u.Port)
 	}
 	return u.Path
 }
@@ -50,6 +57,9 @@ func (w Swarm) HostUses(svc *api.Service) []HostUse {
 	namesGateway := func(entry string) bool { return strings.HasPrefix(entry, "host-gateway ") }
 	if slices.ContainsFunc(task.GetContainer().GetHosts(), namesGateway) {
 		uses = append(uses, HostUse{Kind: HostGateway})
+	}
+	if ports := fit.NeedsOf(nil, svc.GetSpec().GetEndpoint().GetPorts()).Ports; len(ports) > 0 { // DNS points at the machine
+		uses = append(uses, HostUse{Kind: HostPort, Port: ports[0].Number})
 	}
 	paths := boundPaths(svc.GetSpec())
 	if len(paths) == 0 {

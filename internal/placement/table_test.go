@@ -153,6 +153,8 @@ func TestHostUses(t *testing.T) {
 		"bind=/etc/localtime bind=/etc/timezone bind=/usr/share/zoneinfo/UTC bind=/etc/ssl/certs": "",
 		"bind=/var/log gateway":     "host-gateway and /var/log",
 		"bind=/var/run/docker.sock": "/var/run/docker.sock",
+		"port=8080":                 "port 8080",
+		"port=0 port=ingress:8080":  "",
 		"bind=/etc":                 "/etc",
 	} {
 		s := newSwarm(t, options)

@@ -90,7 +90,7 @@ func (s *Server) receive(ctx context.Context, recv func() (*skep.StackPart, erro
 		return nil, err
 	}
 	needsPair := func(service *skep.StackService) bool {
-		return service.LoopbackPorts != "" || state.HasHostSettings(service.GetSpec().GetTask())
+		return service.LoopbackPorts != "" || len(hostsettings.PossibleNeeds(service.GetSpec())) > 0
 	}
 	mayLackIPVS := len(ipvs.Lacking(s.Planner.Store.Read())) > 0 // an engine counts as having it until it is paired
 	if mayLackIPVS || slices.ContainsFunc(r.Services, needsPair) {
@@ -102,10 +102,13 @@ func (s *Server) receive(ctx context.Context, recv func() (*skep.StackPart, erro
 	if s.Inspect != nil && !r.Options.Rollback {
 		s.Inspect(ctx, r.Services)
 	}
-	if s.Ask != nil && !access.From(ctx).Restricted() {
-		hostsettings.Survey(ctx, s.Planner.Store.Read(), s.Ask, r.Services)
+	if s.Ask != nil {
+		hostsettings.Survey(ctx, s.Planner.Store.Read(), s.Ask, surveyable(access.From(ctx), r.Services))
 	}
 	if !r.Options.Rollback {
+		if err := r.SupplyPortModes(s.Planner.Store.Read()); err != nil {
+			return nil, err
+		}
 		if err := r.SupplyEndpointModes(s.Planner.Store.Read()); err != nil {
 			return nil, err
 		}
@@ -114,6 +117,13 @@ func (s *Server) receive(ctx context.Context, recv func() (*skep.StackPart, erro
 		r.PinHostServices(s.Planner.Store.Read())
 	}
 	return r, ctx.Err()
+}
+
+// surveyable leaves out the services through which a restricted caller could ask the nodes about their devices.
+func surveyable(caller *access.Caller, services []*skep.StackService) []*skep.StackService {
+	return slices.DeleteFunc(slices.Clone(services), func(service *skep.StackService) bool {
+		return caller.Restricted() && state.HasPrivilegedSettings(service.GetSpec().GetTask())
+	})
 }
 
 // forMachinesOf returns a context in which a machine that has nothing to do with r cannot delay it.

@@ -9,6 +9,9 @@ import (
 // Cause says in the words of a Compose file why a service has host settings, such as "uses devices and privileged". It
 // continues a sentence about the service.
 func (h HostSettings) Cause() string {
+	if h.OnlyExposes() {
+		return "publishes its port " + h.Expose[0] + " more than once"
+	}
 	var clauses, networks []string
 	for _, n := range h.Networks {
 		networks = append(networks, n.Name)

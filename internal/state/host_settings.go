@@ -153,6 +153,19 @@ func (h HostSettings) Check() error {
 // HasHostSettings reports whether a task needs swarmd to exchange its container.
 func HasHostSettings(spec *api.TaskSpec) bool { return HostSettingsText(spec) != "" }
 
+// OnlyExposes reports whether h has no other setting than Expose. A service has that if it needs the exchange only to
+// get several host ports for one port of its container.
+func (h HostSettings) OnlyExposes() bool {
+	exposes := len(h.Expose) > 0
+	h.Expose = nil
+	return exposes && h.String() == ""
+}
+
+// HasPrivilegedSettings reports whether a task has host settings that only an admin may give it.
+func HasPrivilegedSettings(spec *api.TaskSpec) bool {
+	return HasHostSettings(spec) && !HostSettingsOf(spec).OnlyExposes()
+}
+
 // HostSettingsText returns the value of HostSettingsLabel.
 func HostSettingsText(spec *api.TaskSpec) string {
 	return spec.GetContainer().GetLabels()[HostSettingsLabel]

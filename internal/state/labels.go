@@ -31,6 +31,7 @@ const (
 	HostNameLabel      = "skep.host-name"     // the host name of its container, which belongs to its replica
 	OwnNamesLabel      = "skep.own-names"     // the entries of /etc/hosts for the names of its service
 	LiveFilesLabel     = "skep.live-files"    // the files of its node that it mounts in place of their copies
+	LinksLabel         = "skep.links"         // the names of its project that it must not look up on its local networks
 	HostAppliedLabel   = "skep.host-applied"  // present once its engine may start a task with host settings
 	NetworkOwnerLabel  = "skep.network-owner" // the task whose network it has joined
 	KeptFilesLabel     = "skep.kept-files"    // whether its container has the files of the last one
@@ -110,6 +111,10 @@ const (
 	SuppliedDNSRRLabel = "skep.stack.supplied-dnsrr"
 	// NoRestartLabel is "true" on a project's service that stays down after its own exit. See [NoRestart].
 	NoRestartLabel = "skep.stack.no-restart"
+	// NamesIngressLabel is "true" on a project's single service whose files give its ports mode: ingress.
+	NamesIngressLabel = "skep.stack.names-ingress"
+	// DefaultPortsLabel is the container label that holds the [DefaultPorts] of a project's service.
+	DefaultPortsLabel = "skep.default-ports"
 	// StackStoppedLabel is "true" on the services that "stack stop" has stopped.
 	StackStoppedLabel = "skep.stack.stopped"
 	// SentPathsLabel lists, in JSON, the relative mounts of a project's service that were sent as configs from
@@ -178,7 +183,7 @@ func LabelsOn(object Object) []string {
 		return []string{
 			StoppedLabel, RanLabel, ReplacesLabel, OutgoingLabel, TriesLabel, CrashesLabel, OrderLabel, FirstStartLabel,
 			DisconnectedLabel, ReconnectedLabel, MoveLabel, MoveCancelledLabel, WithdrawnLabel, MissedPortsLabel,
-			OwnNamesLabel, LiveFilesLabel, KeptFilesLabel,
+			OwnNamesLabel, LiveFilesLabel, KeptFilesLabel, LinksLabel,
 			RoutineExitLabel, RoutineCountLabel,
 			RetryLabel, StagedForLabel, ReattemptLabel, ListensLabel, WaitLabel, CheckRetriesLabel, HostNameLabel, RouteCheckLabel,
 			HostAppliedLabel, NetworkOwnerLabel, AttachedForLabel, EndedContainerLabel,
@@ -191,10 +196,10 @@ func LabelsOn(object Object) []string {
 			BackupLabel, BackupCommandLabel, BackupLoadLabel, BackupExcludeLabel, BackupPathsLabel, BackupPauseLabel, LoopbackLabel, SentPathsLabel,
 			ContainerNameLabel,
 			NoRestartLabel,
-			SuppliedDNSRRLabel,
+			SuppliedDNSRRLabel, NamesIngressLabel,
 		}
 	case OnContainer:
-		return []string{ReadSocketLabel, HeldLabel, LoopbackPortsLabel, HostSettingsLabel}
+		return []string{ReadSocketLabel, HeldLabel, LoopbackPortsLabel, HostSettingsLabel, DefaultPortsLabel}
 	case OnNode:
 		return []string{
 			PairEngineLabel, PairProblemLabel, PairSwarmdLabel, PairManagerLabel, PairHeldLabel,

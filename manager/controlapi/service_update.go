@@ -34,6 +34,9 @@ func (s *Server) UpdateService(ctx context.Context, r *api.UpdateServiceRequest)
 			if err := hostsettings.CheckScale(ctx, old.GetSpec(), r.GetSpec()); err != nil {
 				return nil, err
 			}
+			if err := hostsettings.CheckPortScale(ctx, tx.Snapshot, old.GetSpec(), r.GetSpec()); err != nil {
+				return nil, err
+			}
 			if err := checkImageReachesNodes(tx.Snapshot, old, r.GetSpec()); err != nil {
 				return nil, err
 			}

@@ -23,8 +23,7 @@ services:
       - --certificatesresolvers.acme.acme.httpchallenge.entrypoint=http
       - --certificatesresolvers.acme.acme.keytype=EC256
       - --certificatesresolvers.acme.acme.storage=/certificates/acme.json
-    # Host ports keep the addresses of clients, which the routing mesh would replace. IPv6 clients still appear as
-    # Docker's private gateway address, so an allow list must not admit all private addresses.
+    # Host ports keep the addresses of clients, which the routing mesh would replace.
     ports:
       - {target: 80, published: 80, mode: host}
       - {target: 443, published: 443, mode: host}

@@ -5,7 +5,10 @@ import (
 
 	"skep/api"
 	"skep/internal/state"
+	"skep/internal/state/pair"
+	"skep/internal/workload/fit"
 	"skep/model"
+	"skep/store"
 )
 
 type allowedKey struct{}
@@ -34,6 +37,32 @@ func CheckScale(ctx context.Context, old, spec *api.ServiceSpec) error {
 	return model.Errorf(model.Invalid, "service %.80s cannot have %d replicas, because other services use its network "+
 		"(network_mode: service:), and each replica would have a network of its own; scale it to 0 or 1",
 		spec.GetAnnotations().GetName(), replicas)
+}
+
+// CheckPortScale refuses more replicas of a project's service than there are machines to open its host port. Like
+// CheckScale, it accepts what comes from the files or from a stored spec.
+func CheckPortScale(ctx context.Context, s *store.Snapshot, old, spec *api.ServiceSpec) error {
+	replicas := spec.GetReplicated().GetReplicas()
+	grows := replicas > 1 && replicas > old.GetReplicated().GetReplicas()
+	if !grows || !state.FromCompose(spec) || ctx.Value(allowedKey{}) != nil {
+		return nil
+	}
+	ports := fit.NeedsOf(nil, spec.GetEndpoint().GetPorts()).Ports
+	if len(ports) == 0 {
+		return nil
+	}
+	var machines uint64
+	for m := range pair.Machines(s.Nodes.Get, s.Nodes.All()) {
+		if model.MeetsConstraints(m.Engine, spec.GetTask().GetPlacement()) {
+			machines++
+		}
+	}
+	if replicas <= machines {
+		return nil
+	}
+	return model.Errorf(model.Precondition, "service %.80s cannot have %d replicas, because each needs a machine of its own for "+
+		"host port %d, and %d can run it; to share the port, give it mode: ingress in the Compose file, and run 'swarmctl up'",
+		spec.GetAnnotations().GetName(), replicas, ports[0].Number, machines)
 }
 
 // ForOneOff returns the settings of a task for a copy that runs at the same time, and so cannot have its ports,

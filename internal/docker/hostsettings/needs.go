@@ -66,12 +66,23 @@ func without(needs, others []state.Need) []state.Need {
 
 func common(needs, others []state.Need) []state.Need { return without(needs, without(needs, others)) }
 
+// PossibleNeeds returns the needs of a requested service. A deploy may give it host settings to publish a port twice.
+func PossibleNeeds(spec *api.ServiceSpec) []state.Need {
+	if state.HasHostSettings(spec.GetTask()) {
+		return state.NeedsOf(spec.GetTask())
+	}
+	if state.FromCompose(spec) && len(state.RepeatedTargets(spec.GetEndpoint().GetPorts())) > 0 {
+		return []state.Need{state.NeedSwarmd}
+	}
+	return nil
+}
+
 // Survey adds to the facts of each service with host settings what the paired nodes say about its needs.
 func Survey(ctx context.Context, s *store.Snapshot, ask swarmds.Ask, services []*skep.StackService) {
 	var all []state.Need
 	var tasks []*api.TaskSpec
 	for _, service := range services {
-		all = append(all, state.NeedsOf(service.GetSpec().GetTask())...)
+		all = append(all, PossibleNeeds(service.GetSpec())...)
 		tasks = append(tasks, service.GetSpec().GetTask())
 	}
 	if len(all) == 0 {
@@ -91,7 +102,7 @@ func Survey(ctx context.Context, s *store.Snapshot, ask swarmds.Ask, services []
 	}
 	calls.Wait()
 	for _, service := range services {
-		needs := state.NeedsOf(service.GetSpec().GetTask())
+		needs := PossibleNeeds(service.GetSpec())
 		for i, m := range machines {
 			if len(needs) == 0 || errs[i] != nil {
 				continue

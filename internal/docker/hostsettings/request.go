@@ -39,7 +39,7 @@ func exchangeOf(s *store.Snapshot, t *api.Task) (*skep.ContainerExchange, error)
 			settings.Networks[i].Aliases = append(n.Aliases, n.ReplicaPrefix+strconv.FormatUint(number, 10))
 		}
 	}
-	x := &skep.ContainerExchange{Name: containerName(t), TaskId: t.GetId(), Settings: settings.String()}
+	x := &skep.ContainerExchange{Name: containerName(t), TaskId: t.GetId(), Settings: settings.String(), Links: state.Links(t)}
 	if owner, bound := s.Tasks.Get(state.NetworkOwner(t)); bound {
 		x.NetworkOf = containerName(owner)
 	} else {

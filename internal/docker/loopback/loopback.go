@@ -186,7 +186,7 @@ func (s *Server) accept(ctx context.Context, listener net.Listener, service stri
 			running.Go(func() {
 				defer client.Close()
 				if task := s.dial(ctx, service, address); task != nil {
-					splice(ctx, client, task)
+					Splice(ctx, client, task)
 				}
 			})
 		}
@@ -237,8 +237,8 @@ func (s *Server) choose(service string, address netip.AddrPort) (t Task, target 
 	return t, t.Ports[slices.IndexFunc(t.Ports, listens)].Target
 }
 
-// splice carries data until both directions have ended, and closes task.
-func splice(ctx context.Context, client, task net.Conn) {
+// Splice carries data until both directions have ended, and closes task.
+func Splice(ctx context.Context, client, task net.Conn) {
 	closeBoth := func() { client.Close(); task.Close() }
 	defer closeBoth()
 	defer context.AfterFunc(ctx, closeBoth)()

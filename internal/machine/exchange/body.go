@@ -69,7 +69,7 @@ func createBody(inspected client.ContainerInspectResult, x *skep.ContainerExchan
 		if err := publish(config, host, placeholder.Config.ExposedPorts, h); err != nil {
 			return nil, err
 		}
-		endpoints := endpointsOf(h, x.Endpoints)
+		endpoints := endpointsOf(h, x)
 		connect(config, host, endpoints)
 		if err := setLegacyMAC(config, endpoints, apiVersion); err != nil {
 			return nil, err

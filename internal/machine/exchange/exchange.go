@@ -59,7 +59,7 @@ func (n *Node) exchange(ctx context.Context, docker *client.Client, x *skep.Cont
 	if err := create(ctx, docker, x.Name+newSuffix, body); err != nil {
 		return err
 	}
-	endpoints := endpointsOf(settings, x.Endpoints)
+	endpoints := endpointsOf(settings, x)
 	for _, e := range endpoints[min(1, len(endpoints)):] { // before Docker 25, a create takes one network
 		options := client.NetworkConnectOptions{Container: x.Name + newSuffix, EndpointConfig: e.settings}
 		if _, err := docker.NetworkConnect(ctx, e.network, options); err != nil {

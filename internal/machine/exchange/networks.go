@@ -31,9 +31,12 @@ type endpoint struct {
 
 // endpointsOf returns the endpoints of a container. The local networks come first, because an engine before Docker 25
 // gives a MAC address only to the first.
-func endpointsOf(h state.HostSettings, overlays []*skep.ContainerEndpoint) (endpoints []endpoint) {
+func endpointsOf(h state.HostSettings, x *skep.ContainerExchange) (endpoints []endpoint) {
 	for _, n := range h.Networks {
 		settings := &network.EndpointSettings{Aliases: n.Aliases, DriverOpts: n.DriverOptions, GwPriority: n.GatewayPriority}
+		if container.NetworkMode(n.Name).IsUserDefined() { // the default bridge has no names
+			settings.Links = x.Links
+		}
 		v4, _ := netip.ParseAddr(n.IPv4Address) // each of the three may be empty
 		v6, _ := netip.ParseAddr(n.IPv6Address)
 		mac, _ := net.ParseMAC(n.MACAddress)
@@ -48,7 +51,7 @@ func endpointsOf(h state.HostSettings, overlays []*skep.ContainerEndpoint) (endp
 			endpoints = append(endpoints, added)
 		}
 	}
-	for _, e := range overlays {
+	for _, e := range x.Endpoints {
 		endpoints = append(endpoints, endpoint{network: e.NetworkName, settings: endpointSettings(e)})
 	}
 	return endpoints

@@ -92,6 +92,7 @@ const (
 	SiteUnchecked
 	ServiceMisrouted
 	HostPortMoved
+	PortInMesh
 
 	NoBackups
 	BackupsSuspended
@@ -449,6 +450,11 @@ var declarations = [kindCount]declaration{
 	HostPortMoved: {
 		name: "host-port-moved", severity: note,
 		remedy: "point DNS or the load balancer at the new machine, unless you have done so; this note ends a day after the move",
+	},
+	PortInMesh: {
+		name: "port-in-mesh", severity: note,
+		remedy: "in its Compose file, give each port mode: host to open it only on its machine, or mode: ingress to keep the mesh, " +
+			"and run 'swarmctl up'",
 	},
 
 	NoBackups: {

@@ -9,12 +9,14 @@ import (
 	"skep/api/skep"
 	"skep/internal/state"
 	"skep/internal/workload/pin"
+	"skep/model"
 	"skep/store"
 	"skep/store/collection"
 )
 
 // This file finds the names of a stack's services that another project also has on a local network. Docker's DNS knows a
-// name on an overlay only while a task is healthy, and otherwise answers from the client's other networks.
+// name on an overlay only while a task is healthy, and otherwise answers from the client's other networks. Package ownnames
+// prevents that, except in a task that is older than the service, or that an earlier release has started.
 
 // namesake is a container of another project, or a service of another stack, with its names on a local network.
 type namesake struct {
@@ -58,18 +60,29 @@ func (b bridgeNames) clashes(client, holder *api.Service, network string) (all [
 		}
 		for _, name := range b.overlayNames(holder, server) {
 			i := slices.IndexFunc(namesakes, func(n namesake) bool { return slices.Contains(n.names, name) })
-			if i < 0 || !b.mayCall(client, server, name, network) {
+			if i < 0 || b.hasLink(holder, server, name) || !b.mayCall(client, server, name, network) {
 				continue
 			}
 			topic, fullName := "the name "+name+" on the network "+network, store.NameOf(server)
 			all = append(all, Mistake{
 				Service: client, Other: namesakes[i].service, Effect: Misrouted, Topic: topic,
 				Cause:  fmt.Sprintf("%s belongs to %s, which gets the requests meant for %s while that starts", topic, namesakes[i].description, fullName),
-				Remedy: fmt.Sprintf("connect to %s instead of %s", fullName, name),
+				Remedy: fmt.Sprintf("run 'swarmctl service restart %s', whose new tasks will not look there", store.NameOf(holder)),
 			})
 		}
 	}
 	return all
+}
+
+// hasLink reports whether every task of holder that has a node and is meant to run leads a name only to server.
+func (b bridgeNames) hasLink(holder, server *api.Service, name string) bool {
+	for t := range b.snapshot.TasksOf(holder.GetId()) {
+		isLive := t.GetNodeId() != "" && model.Wanted(t.GetDesiredState()) && !model.Terminal(t.GetStatus().GetState())
+		if isLive && !slices.Contains(state.Links(t), state.Link(store.NameOf(server), name)) {
+			return false
+		}
+	}
+	return true
 }
 
 // overlayNames returns the aliases of server on the overlays that holder has joined too.

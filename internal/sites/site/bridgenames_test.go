@@ -30,10 +30,13 @@ func TestNamesOnBridges(t *testing.T) {
 		// The container named blog-db-1 belongs to project, and runs on node.
 		node, project string
 		restricted    bool
-		want          string
+		// links are those of the task of shop_app.
+		links []string
+		want  string
 	}{
 		"called":                   {services: []*api.Service{app("$DB_HOST=db"), db}, node: "here", want: "the container blog-db-1"},
 		"named only in the image":  {services: []*api.Service{app(), db}, node: "here", want: "the container blog-db-1"},
+		"has a link":               {services: []*api.Service{app("$DB_HOST=db"), db}, node: "here", links: []string{"shop_db:db"}},
 		"called by its full name":  {services: []*api.Service{app("$DB_HOST=shop_db"), db}, node: "here"},
 		"called by another":        {services: []*api.Service{app(), db, service("shop_api", "+back", "$DB_HOST=db")}, node: "here"},
 		"on another overlay":       {services: []*api.Service{app(), service("shop_db", "+other")}, node: "here"},
@@ -46,7 +49,10 @@ func TestNamesOnBridges(t *testing.T) {
 		neighbour := &skep.NetworkNeighbour{Network: "shared", Container: "blog-db-1", Project: c.project, Aliases: []string{"db"}}
 		report, err := state.InventoryResource(&skep.NodeInventory{NodeId: c.node, Report: &skep.VolumeReport{Neighbours: []*skep.NetworkNeighbour{neighbour}}})
 		s := store.NewLocal(store.Config{})
-		if err := errors.Join(err, s.Update(t.Context(), func(tx *store.Tx) error { return tx.Create(report) })); err != nil {
+		task := &api.Task{Id: "t", ServiceId: c.services[0].Id, NodeId: "here", DesiredState: api.TaskState_RUNNING}
+		state.SetLinks(task, c.links)
+		create := func(tx *store.Tx) error { return errors.Join(tx.Create(report), tx.Create(task)) }
+		if err := errors.Join(err, s.Update(t.Context(), create)); err != nil {
 			t.Fatal(err)
 		}
 		got := namesOnBridges(s.Read(), c.services, func(store.Object) bool { return !c.restricted }, nil)

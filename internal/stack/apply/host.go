@@ -184,6 +184,9 @@ func (d *Deployment) reviewHostSettings(ctx context.Context, s *store.Snapshot, 
 	if !state.HasHostSettings(spec.Task) {
 		return nil
 	}
+	if !state.HasPrivilegedSettings(spec.Task) {
+		return reviewRepeatedTargets(s, old, spec, change)
+	}
 	if access.From(ctx).Restricted() { // the guard refuses any write, and a retry must not block the other services
 		if change.Action == skep.StackChange_RETRY || change.Action == skep.StackChange_RESUME {
 			change.Action = skep.StackChange_NONE
@@ -227,7 +230,7 @@ func (d *Deployment) reviewHostSettings(ctx context.Context, s *store.Snapshot, 
 		return model.Errorf(model.Precondition, "no node can run it: %s; provide what is missing, or remove the setting", obstacles)
 	case len(fitting) == 0:
 		remark.AddWarnings(change, remark.HostSettings, "no node can start it at the moment: "+obstacles)
-	case !state.HasHostSettings(old.GetSpec().GetTask()), joinsFirstLocalNetwork(old, spec):
+	case !state.HasPrivilegedSettings(old.GetSpec().GetTask()), joinsFirstLocalNetwork(old, spec):
 		d.noteHostCosts(s, spec, fitting, change)
 	case state.HostSettingsOf(spec.Task).SharesNetwork && d.changesTasks(s, old, spec):
 		remark.AddNotes(change, remark.HostSettings, "the services that use its network restart with it")

@@ -18,7 +18,7 @@ import (
 func (d *Deployment) checkForeignWriters(s *store.Snapshot, old *api.Service, spec *api.ServiceSpec) error {
 	before := old.GetSpec().GetTask()
 	for _, m := range object.MountsOf(spec.Task) {
-		checkedBefore := state.HasHostSettings(before) && object.MountsSource(object.MountsOf(before), m.Source)
+		checkedBefore := state.HasPrivilegedSettings(before) && object.MountsSource(object.MountsOf(before), m.Source)
 		if checkedBefore || m.Source == "" || !claims.KindOf(nil, m).IsData() {
 			continue
 		}
@@ -75,7 +75,7 @@ func (h hostData) checkEarlierVersions(specs []*api.ServiceSpec) error {
 
 // userWritingThrough returns the name of a user who may have deployed spec, if that can write to h. Otherwise it returns "".
 func (h hostData) userWritingThrough(spec *api.ServiceSpec) string {
-	if state.HasHostSettings(spec.GetTask()) || !h.writtenBy(spec) {
+	if state.HasPrivilegedSettings(spec.GetTask()) || !h.writtenBy(spec) {
 		return ""
 	}
 	for _, u := range collection.Users().All(h.snapshot) {

@@ -20,7 +20,7 @@ func (d *Deployment) renewLogin(ctx context.Context, old *api.Service, spec *api
 	if login == nil || proto.Equal(login, old.GetSpec().GetTask().GetContainer().GetPullOptions()) {
 		return nil
 	}
-	if access.From(ctx).Restricted() && state.HasHostSettings(spec.Task) { // it keeps the admin's login
+	if access.From(ctx).Restricted() && state.HasPrivilegedSettings(spec.Task) { // it keeps the admin's login
 		return nil
 	}
 	return d.store.Update(ctx, func(tx *store.Tx) error {

@@ -3,7 +3,6 @@ package apply
 import (
 	"cmp"
 	"fmt"
-	"slices"
 
 	"skep/api"
 	"skep/api/skep"
@@ -24,6 +23,8 @@ const (
 		"if two versions may overlap, add deploy: {update_config: {order: start-first}}"
 	ownCodeNote = "an update will stop the old version first, because it writes to %.200s, so a broken version can reach visitors; " +
 		"if two versions may share that data, as with uploads, add deploy: {update_config: {order: start-first}}"
+	hostPortNote = "an update stops the old version first, because it has ports, so a broken version can reach visitors; " +
+		"Traefik does not need them, and without them the two versions overlap"
 	upstreamNote = "an update stops the old version first, so the requests that %s passes to it fail for some seconds; if two versions " +
 		"may overlap, give it a healthcheck, and add deploy: {update_config: {order: start-first}}; " +
 		"to finish slow requests, PHP-FPM also needs process_control_timeout"
@@ -68,6 +69,9 @@ func (d *Deployment) supplyOrder(s *store.Snapshot, old *api.Service, spec *api.
 		if data := ownCodeData(spec); getsDefault && data != "" {
 			return []string{fmt.Sprintf(ownCodeNote, data)}
 		}
+		if getsDefault && onlyPortsPreventOverlap(s, spec, image) {
+			return []string{hostPortNote}
+		}
 		if startedFirst {
 			return []string{"its update now stops the old version first, because " + obstacle}
 		}
@@ -85,7 +89,7 @@ func (d *Deployment) supplyOrder(s *store.Snapshot, old *api.Service, spec *api.
 
 // choosesOrder reports whether the deploy decides the update order of spec. A rollback restores an earlier decision.
 func (d *Deployment) choosesOrder(spec *api.ServiceSpec) bool {
-	if d.Options.Rollback || !state.FromCompose(spec) || model.Job(spec) || state.HasHostSettings(spec.Task) {
+	if d.Options.Rollback || !state.FromCompose(spec) || model.Job(spec) || state.HasPrivilegedSettings(spec.Task) {
 		return false
 	}
 	return spec.Update == nil || d.byName[spec.Annotations.Name].GetUpdateOrderUnset()
@@ -96,7 +100,7 @@ func (d *Deployment) choosesOrder(spec *api.ServiceSpec) bool {
 func (d *Deployment) noteGapBehindSite(s *store.Snapshot, old *api.Service, spec *api.ServiceSpec) (notes []string) {
 	if state.DefaultOrderOf(old.GetSpec()) != state.OrderKept {
 		hasGap := old != nil && spec.GetReplicated().GetReplicas() == 1 && replacesTasks(s, old.Spec, spec)
-		if !hasGap {
+		if !hasGap || len(state.PortsIn(api.PortConfig_HOST, spec)) > 0 {
 			return nil
 		}
 		front := site.FrontOf(s, spec, d.Services)
@@ -121,8 +125,7 @@ func setStartFirst(spec *api.ServiceSpec) {
 // overlapObstacle says why two tasks of a replica should not run at the same time, or returns "". image is nil if it
 // could not be inspected.
 func overlapObstacle(s *store.Snapshot, spec *api.ServiceSpec, image *skep.ImageVolumes) string {
-	isHostPort := func(p *api.PortConfig) bool { return p.PublishMode == api.PortConfig_HOST }
-	if slices.ContainsFunc(spec.GetEndpoint().GetPorts(), isHostPort) {
+	if len(state.PortsIn(api.PortConfig_HOST, spec)) > 0 {
 		return "it has a host port"
 	}
 	for _, attachment := range spec.Task.GetNetworks() {
@@ -142,6 +145,13 @@ func overlapObstacle(s *store.Snapshot, spec *api.ServiceSpec, image *skep.Image
 		}
 	}
 	return ""
+}
+
+// onlyPortsPreventOverlap reports whether a site would be start-first without the ports that have no mode in its files.
+func onlyPortsPreventOverlap(s *store.Snapshot, spec *api.ServiceSpec, image *skep.ImageVolumes) bool {
+	withoutPorts := model.Shallow(spec)
+	withoutPorts.Endpoint = nil
+	return state.DefaultPortsOf(spec.Task) != "" && overlapObstacle(s, withoutPorts, image) == ""
 }
 
 // writtenData returns the target of the first mount in which a service can write data, or "".

@@ -40,7 +40,8 @@ func (d *Deployment) Service(ctx context.Context, want *api.ServiceSpec) (*api.S
 		}
 	}
 	keepsLocalNetworks := state.FromCompose(want) && len(state.LocalNetworksOf(want.Task)) > 0 // even with --ignore-unsupported
-	if d.Options.Rollback || d.byName[want.Annotations.Name].GetHostSettingsComplete() || keepsLocalNetworks {
+	onlyLeaderAdds := !state.HasHostSettings(want.Task) && state.FromCompose(want)             // see openRepeatedTargets
+	if d.Options.Rollback || d.byName[want.Annotations.Name].GetHostSettingsComplete() || keepsLocalNetworks || onlyLeaderAdds {
 		ctx = hostsettings.Allow(ctx)
 	}
 	// The control loops also write to a service, which makes an update fail.
@@ -119,6 +120,10 @@ func (d *Deployment) decide(s *store.Snapshot, old *api.Service, want *api.Servi
 		return nil, nil, err
 	}
 	sortPorts(spec)
+	heldPorts := d.holdMeshPorts(old, spec)
+	if err := d.completeHostPorts(s, old, spec); err != nil {
+		return nil, nil, err
+	}
 	d.keepExposedTargets(old, spec)
 	dataNotes := d.dropMissingTimezone(s, old, spec)
 	d.keepFolderModes(s, old, spec)
@@ -133,6 +138,11 @@ func (d *Deployment) decide(s *store.Snapshot, old *api.Service, want *api.Servi
 	dataNotes = append(dataNotes, d.holdUnnamedData(s, old, spec)...)
 	dataNotes = append(dataNotes, d.avoidNodesWithoutPaths(s, old, spec)...)
 	d.exposeTargets(s, old, spec)
+	portNotes, err := d.releaseMeshPorts(s, old, spec, heldPorts)
+	if err != nil {
+		return nil, nil, err
+	}
+	dataNotes = append(dataNotes, portNotes...)
 	dataNotes = append(dataNotes, d.supplyOrder(s, old, spec)...)
 	dataNotes = append(dataNotes, waitingNotes(s, spec)...)
 	change := &skep.StackChange{Kind: store.KindService.String(), Name: name, Action: skep.StackChange_CREATE}

@@ -110,6 +110,7 @@ func wireService(s compose.Service) *skep.StackService {
 		HostSettingsComplete: s.HostSettingsComplete,
 		UpdateOrderUnset:     s.UpdateOrderUnset,
 		EndpointModeSet:      s.EndpointModeSet,
+		PortModes:            s.PortModes,
 		UnpublishedTargets:   s.UnpublishedTargets,
 		LoopbackPorts:        state.FormatLoopbackPorts(s.Loopback),
 		Restart:              s.Restart,

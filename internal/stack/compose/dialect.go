@@ -53,6 +53,8 @@ type serviceExtras struct {
 
 	// portTargets holds the target of each entry in ports, as expose would have it.
 	portTargets []string
+	// wantsIPv6 holds the state.PortEntryText of each published port that is not bound only to 0.0.0.0.
+	wantsIPv6 map[string]bool
 
 	host                state.HostSettings
 	droppedHostSettings bool

@@ -151,6 +151,7 @@ func (r *reader) loadProject(ctx context.Context, details spec.ConfigDetails) (_
 		o.ResolvePaths, o.SkipResolveEnvironment, o.SkipResolveLabels = false, true, true
 		o.SkipValidation, o.Profiles = true, r.profiles() // the result is validated below
 		o.SetProjectName(r.name, true)
+		markNamedIngress(o)
 	}
 	model, err := loader.LoadModelWithContext(ctx, details, configure)
 	if err != nil {

@@ -64,6 +64,7 @@ func (b *builder) addService(config types.ServiceConfig) {
 		EmptyFolders:     s.extras.emptyFolders, FolderLayouts: s.extras.folderLayouts,
 		EndpointModeSet:      s.Deploy.EndpointMode != "",
 		Restart:              s.extras.restart,
+		PortModes:            s.portModes(),
 		UnpublishedTargets:   s.unpublishedTargets(),
 		ContainerName:        s.extras.containerName,
 		HostSettingsComplete: b.options.Compose && !s.extras.droppedHostSettings,

@@ -133,6 +133,8 @@ type Service struct {
 	EndpointModeSet bool
 	// Restart is that of a skep.StackService.
 	Restart skep.StackService_Restart
+	// PortModes is that of a skep.StackService.
+	PortModes *skep.PortModes
 	// HostSettingsComplete is that of a skep.StackService.
 	HostSettingsComplete bool
 	// Unset lists the variables that leave a gap in Spec.

@@ -163,6 +163,7 @@ func (s serviceTranslator) translatePorts() {
 	for _, p := range s.Ports {
 		first, _, isRange := strings.Cut(p.Published, "-")
 		id := fmt.Sprintf("%s:%d/%s", first, p.Target, p.Protocol)
+		s.noteAddressFamily(p, first)
 		switch reach := reachOf(p.HostIP); {
 		case reach == loopbackOnly && s.addLoopbackPort(p, first):
 		case reach == loopbackOnly:
@@ -175,7 +176,7 @@ func (s serviceTranslator) translatePorts() {
 				s.note("ports", "port %d is published as %s, the first of %s", p.Target, first, p.Published)
 			}
 			published = append(published, spec.ServicePortConfig{
-				Mode: p.Mode, Target: p.Target, Published: first, Protocol: p.Protocol,
+				Mode: modeInFiles(p.Mode), Target: p.Target, Published: first, Protocol: p.Protocol,
 			})
 		}
 	}

@@ -32,7 +32,7 @@ type binding struct {
 	target  uint32
 	// onMesh is set if every node opens the port, and not only those with a task.
 	onMesh bool
-	// inEndpoint is set for the ports of a service's endpoint. The swarm itself keeps two of those apart.
+	// inEndpoint is set for the ports of a service's endpoint. The swarm itself keeps those from a port of the mesh.
 	inEndpoint bool
 }
 

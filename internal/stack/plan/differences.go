@@ -1,7 +1,6 @@
 package plan
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 
@@ -19,31 +18,19 @@ import (
 
 // addAddressWarnings says that the routing mesh hides the addresses of clients, where that can admit strangers.
 func (s *simulation) addAddressWarnings(c *skep.StackChange, svc *api.Service) {
-	if hasAllowList(svc) {
-		for other := range s.Store.Read().Services.All() {
-			if usesMesh(other) && strings.Contains(other.GetSpec().GetTask().GetContainer().GetImage(), "traefik") {
-				remark.Add(c, remark.Remark{
-					Code: remark.HiddenAddress, Standing: true,
-					Text: "ISOLATION IS LOST: Traefik gets its requests through the routing mesh, which gives every " +
-						"client a private address, so an allow list of private ranges admits everyone",
-					Next: "publish the proxy's ports with mode: host",
-				})
-				return
-			}
-		}
-	}
-	ports := svc.GetSpec().GetEndpoint().GetPorts()
-	if state.FromCompose(svc.GetSpec()) && slices.ContainsFunc(ports, isMailOrDNSPortOfMesh) {
-		remark.Add(c, remark.Remark{Code: remark.HiddenAddress, Standing: true, Text: mailOrDNSWarning(ports)})
+	if !hasAllowList(svc) {
 		return
 	}
-	if state.FromCompose(svc.GetSpec()) && slices.ContainsFunc(ports, isWebPortOfMesh) {
-		remark.Add(c, remark.Remark{
-			Code: remark.HiddenAddress, Standing: true,
-			Text: "the routing mesh gives every client of ports 80 and 443 a private address, so an allow list of " +
-				"private ranges admits the internet",
-			Next: "to keep the addresses, publish the ports with mode: host",
-		})
+	for other := range s.Store.Read().Services.All() {
+		if usesMesh(other) && strings.Contains(other.GetSpec().GetTask().GetContainer().GetImage(), "traefik") {
+			remark.Add(c, remark.Remark{
+				Code: remark.HiddenAddress, Standing: true,
+				Text: "ISOLATION IS LOST: Traefik gets its requests through the routing mesh, which gives every " +
+					"client a private address, so an allow list of private ranges admits everyone",
+				Next: "publish the proxy's ports with mode: host",
+			})
+			return
+		}
 	}
 }
 
@@ -51,46 +38,6 @@ func usesMesh(svc *api.Service) bool {
 	return slices.ContainsFunc(svc.GetSpec().GetEndpoint().GetPorts(), func(p *api.PortConfig) bool {
 		return p.PublishMode == api.PortConfig_INGRESS
 	})
-}
-
-func isWebPortOfMesh(p *api.PortConfig) bool {
-	return p.PublishMode == api.PortConfig_INGRESS && (p.PublishedPort == 80 || p.PublishedPort == 443)
-}
-
-func isMailOrDNSPortOfMesh(p *api.PortConfig) bool {
-	uses := func(port uint32) bool { return p.PublishedPort == port || p.TargetPort == port }
-	hasFixedMeshPort := p.PublishMode == api.PortConfig_INGRESS && p.PublishedPort != 0
-	return hasFixedMeshPort && slices.ContainsFunc([]uint32{25, 53, 465, 587}, uses)
-}
-
-// mailOrDNSWarning includes the web ports of the same service, so that one edit corrects them all.
-func mailOrDNSWarning(ports []*api.PortConfig) string {
-	var numbers, lines []string
-	for _, p := range ports {
-		if !isMailOrDNSPortOfMesh(p) && !isWebPortOfMesh(p) {
-			continue
-		}
-		if number := fmt.Sprint(p.PublishedPort); !slices.Contains(numbers, number) {
-			numbers = append(numbers, number)
-		}
-		lines = append(lines, hostModeEntry(p))
-	}
-	noun := "port"
-	if len(numbers) > 1 {
-		noun = "ports"
-	}
-	return fmt.Sprintf("the routing mesh gives every client of %s %s a private address, so a mail or DNS server that trusts private "+
-		"ranges admits the internet; to keep the addresses, write these entries in ports instead: %s",
-		noun, strings.Join(numbers, ", "), strings.Join(lines, ", "))
-}
-
-// hostModeEntry returns the entry of ports that publishes p without the routing mesh.
-func hostModeEntry(p *api.PortConfig) string {
-	protocol := ""
-	if p.Protocol != api.PortConfig_TCP {
-		protocol = ", protocol: " + strings.ToLower(p.Protocol.String())
-	}
-	return fmt.Sprintf("{target: %d, published: %d%s, mode: host}", p.TargetPort, p.PublishedPort, protocol)
 }
 
 func hasAllowList(svc *api.Service) bool {

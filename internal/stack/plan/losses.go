@@ -39,6 +39,7 @@ func (d *dryDeployment) lossesOf(declared *skep.StackService, old, written *api.
 		d.sim.exchangedVolumes(old, written),
 		d.lostFolders(declared, old, written),
 		lostHostSettings(declared, old),
+		lostHostPorts(declared, old, written),
 		d.addedWriters(old, written),
 		d.writersBesideOrphans(declared, old, written),
 		d.copiesUnderOtherName(old, written),
@@ -49,7 +50,7 @@ func (d *dryDeployment) lossesOf(declared *skep.StackService, old, written *api.
 
 // lostHostSettings reports the settings that the client has dropped, although the files may still have them.
 func lostHostSettings(declared *skep.StackService, old *api.Service) []loss {
-	if declared.HostSettingsComplete || !state.HasHostSettings(old.GetSpec().GetTask()) {
+	if declared.HostSettingsComplete || !state.HasPrivilegedSettings(old.GetSpec().GetTask()) {
 		return nil
 	}
 	lost := state.HostSettingsOf(old.Spec.Task)

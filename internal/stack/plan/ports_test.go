@@ -25,27 +25,6 @@ func withIngress(t *testing.T) stacktest.Fixture {
 	return f
 }
 
-func TestMailAndDNSPortsOnTheMeshWarn(t *testing.T) {
-	t.Parallel()
-	f := withIngress(t)
-	for want, ports := range map[string][]*api.PortConfig{
-		"instead: {target: 25, published: 25, mode: host}, {target: 1587, published: 587, mode: host}": {
-			{PublishedPort: 25, TargetPort: 25}, {PublishedPort: 587, TargetPort: 1587}, {PublishedPort: 993, TargetPort: 993},
-		},
-		"{target: 53, published: 53, protocol: udp, mode: host}": {{PublishedPort: 53, TargetPort: 53, Protocol: api.PortConfig_UDP}},
-		"{target: 25, published: 2525, mode: host}":              {{PublishedPort: 2525, TargetPort: 25}},
-		"client of ports 53, 80 a private address":               {{PublishedPort: 53, TargetPort: 53}, {PublishedPort: 80, TargetPort: 80}},
-		"": {{PublishedPort: 25, TargetPort: 25, PublishMode: api.PortConfig_HOST}},
-	} {
-		spec := ofProject(stacktest.ContainerService("app_server", "server", 1))
-		spec.Endpoint = &api.EndpointSpec{Ports: ports}
-		plan := f.MustPlan(stacktest.ServicePart(spec))
-		if stacktest.ExpectWarning(t, plan, want); len(plan.Changes[0].Neutral) > 0 {
-			t.Errorf("got the notes %q", plan.Changes[0].Neutral)
-		}
-	}
-}
-
 func TestPlanAnnouncesAClosedPort(t *testing.T) {
 	t.Parallel()
 	f := withIngress(t)

@@ -1,7 +1,6 @@
 package plan_test
 
 import (
-	"slices"
 	"strings"
 	"testing"
 
@@ -18,27 +17,6 @@ func publishing(name string, ports ...uint32) *skep.StackPart {
 		spec.Endpoint.Ports = append(spec.Endpoint.Ports, &api.PortConfig{PublishedPort: port, TargetPort: 3000})
 	}
 	return stacktest.ServicePart(spec)
-}
-
-func TestHiddenVisitorsAreNotedOnce(t *testing.T) {
-	t.Parallel()
-	f := withIngress(t)
-	expect := func(want string, parts ...*skep.StackPart) {
-		t.Helper()
-		plan := f.MustPlan(parts...)
-		stacktest.ExpectWarning(t, plan, "")
-		notes := slices.DeleteFunc(plan.Notes, func(note string) bool { return strings.HasPrefix(note, "app will run on") })
-		if got := strings.Join(notes, "\n"); !strings.HasPrefix(got, want) || (got == "") != (want == "") || len(notes) > 1 {
-			t.Errorf("got the notes %q, want %q", got, want)
-		}
-	}
-	web, admin := publishing("app_web", 9000), publishing("app_admin", 8080)
-	expect("ports 8080 and 9000: your programs will see a private address instead of the visitor's; "+
-		"to keep it, write an entry of ports like {target: 3000, published: 8080, mode: host}", web, admin)
-	f.MustApply(web, admin)
-	expect("", web, admin)
-	expect("port 9001: ", publishing("app_web", 9000, 9001), admin)
-	expect("ports 1, 2, 3, 4, 5 and 2 more: ", publishing("app_web", 1, 2, 3, 4, 5, 6, 7), admin)
 }
 
 func TestHeldFolderIsNotedOnlyWithSeveralMachines(t *testing.T) {

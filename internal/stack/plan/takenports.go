@@ -19,6 +19,7 @@ import (
 	"skep/internal/state"
 	"skep/internal/state/pair"
 	"skep/internal/volumes/claims"
+	"skep/internal/workload/fit"
 	"skep/model"
 	"skep/store"
 )
@@ -96,6 +97,12 @@ func isScaledToZero(spec *api.ServiceSpec) bool {
 // possibleNodes returns the nodes that can run a service. A single replica that waits for its data can run only there.
 func (c portCheck) possibleNodes(spec *api.ServiceSpec) []*api.Node {
 	nodes := slices.DeleteFunc(object.EligibleNodes(c.After, spec.Task), func(n *api.Node) bool { return len(pair.Lacks(n, spec.Task)) > 0 })
+	for n := range c.After.Nodes.All() {
+		runsContainersItself := model.RunsSwarmd(n) && fit.Available(n) && model.Suits(n, spec.Task)
+		if runsContainersItself && !slices.Contains(nodes, n) {
+			nodes = append(nodes, n)
+		}
+	}
 	waitsForData := state.LocalDataPolicyOf(spec.Annotations) == state.LocalDataHold && spec.GetReplicated().GetReplicas() == 1
 	if !waitsForData {
 		return nodes
@@ -112,7 +119,12 @@ func (c portCheck) possibleNodes(spec *api.ServiceSpec) []*api.Node {
 
 // clashes returns who has the bindings on the nodes that would open them. possible holds those that can run the service.
 func (c portCheck) clashes(bindings []binding, possible []*api.Node) (clashes []portClash) {
-	for _, id := range slices.Sorted(maps.Keys(c.replies)) {
+	nodeIDs := slices.Collect(maps.Keys(c.replies))
+	for _, n := range possible { // the store knows the ports of other stacks also on a node that has not answered
+		nodeIDs = append(nodeIDs, n.GetId())
+	}
+	slices.Sort(nodeIDs)
+	for _, id := range slices.Compact(nodeIDs) {
 		n, _ := c.Before.Nodes.Get(id)
 		mayRunThere := slices.ContainsFunc(possible, func(o *api.Node) bool { return o.GetId() == id })
 		for _, b := range bindings {
@@ -133,7 +145,7 @@ func (c portCheck) otherHolders(nodeID string, b binding) []*skep.PortHolder {
 		return h.ComposeProject == c.Plan.Stack
 	})
 	for _, held := range c.ofOtherStacks[b.portNumber] {
-		isRefusedBySwarm := held.inEndpoint && b.inEndpoint
+		isRefusedBySwarm := held.inEndpoint && b.inEndpoint && (held.onMesh || b.onMesh)
 		if !isRefusedBySwarm && held.isOpenOn(c.Before, nodeID) {
 			holders = append(holders, held.heldBy("of service "+store.NameOf(held.service)))
 		}

@@ -1,63 +1,37 @@
 package plan
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
 
 	"skep/api"
 	"skep/internal/stack/apply"
-	"skep/internal/stack/object"
 	"skep/internal/stack/remark"
-	"skep/internal/state"
 )
 
-// noteHiddenVisitors says once for a project that the routing mesh hides the addresses of the clients of its new ports.
+// noteHiddenVisitors says once that the replicas or the order of a project's service put its new ports into the routing mesh.
 func noteHiddenVisitors(r *apply.Request, p *Prediction) {
 	if p.After == nil || r.Options.Rollback {
 		return
 	}
-	ports := newMeshPorts(p)
-	if len(ports) == 0 {
-		return
-	}
-	var numbers []string
-	for _, port := range ports {
-		numbers = append(numbers, fmt.Sprint(port.PublishedPort))
-	}
-	remark.AddToStack(p.Plan, remark.Remark{
-		Code: remark.HiddenAddress, Severity: remark.Note,
-		Text: namePorts(slices.Compact(numbers)) + ": your programs will see a private address instead of the visitor's",
-		Next: "to keep it, write an entry of ports like " + hostModeEntry(ports[0]),
-	})
-}
-
-// newMeshPorts returns the fixed ports that a project adds to the routing mesh, sorted. It leaves out those that get a
-// warning from addAddressWarnings.
-func newMeshPorts(p *Prediction) (ports []*api.PortConfig) {
-	had := map[uint32]bool{}
-	for _, svc := range object.ServicesOf(p.Before, p.Plan.Stack) {
-		for _, port := range svc.GetSpec().GetEndpoint().GetPorts() {
-			had[port.PublishedPort] = had[port.PublishedPort] || port.PublishMode == api.PortConfig_INGRESS
+	changes := serviceChanges(p.Plan.Changes)
+	for _, declared := range r.Services {
+		name := declared.Spec.Annotations.Name
+		old, _ := p.Before.Services.Named(name)
+		wasInMesh := apply.PortsByID(api.PortConfig_INGRESS, old.GetSpec())
+		added := slices.DeleteFunc(unnamedMeshPorts(declared, declared.Spec), func(port *api.PortConfig) bool {
+			return wasInMesh[apply.IDOf(port)] != nil
+		})
+		if len(added) > 0 && changes[name] != nil {
+			remark.Add(changes[name], remark.Remark{
+				Code: remark.HiddenAddress,
+				Text: fmt.Sprintf("%s will be in the routing mesh, because %s, so every visitor gets a private address, "+
+					"which an allow list of private ranges admits", namePortEntries(added), apply.MeshCause(declared.Spec)),
+				Next: "to keep the addresses, put a proxy in front",
+			})
 		}
 	}
-	for _, svc := range object.ServicesOf(p.After, p.Plan.Stack) {
-		if !state.FromCompose(svc.GetSpec()) {
-			continue
-		}
-		for _, port := range svc.GetSpec().GetEndpoint().GetPorts() {
-			isFixedMeshPort := port.PublishMode == api.PortConfig_INGRESS && port.PublishedPort != 0
-			hasWarning := isWebPortOfMesh(port) || isMailOrDNSPortOfMesh(port)
-			if isFixedMeshPort && !hasWarning && !had[port.PublishedPort] {
-				ports = append(ports, port)
-			}
-		}
-	}
-	slices.SortFunc(ports, func(a, b *api.PortConfig) int {
-		return cmp.Or(cmp.Compare(a.PublishedPort, b.PublishedPort), cmp.Compare(a.Protocol, b.Protocol))
-	})
-	return ports
 }
 
 // namePorts returns "port 80", "ports 80 and 81", or for many "ports 80, 81, 82, 83, 84 and 7 more".

@@ -41,6 +41,8 @@ func withoutBoilerplate(f Fields) Fields {
 	delete(f, "deploy.labels."+state.DefaultOrderLabel)
 	delete(f, "deploy.labels."+state.SuppliedDNSRRLabel)
 	delete(f, "deploy.labels."+state.NoRestartLabel)
+	delete(f, "deploy.labels."+state.NamesIngressLabel)
+	delete(f, "labels."+state.DefaultPortsLabel)
 	defaults := Fields{"deploy.mode": "replicated", "deploy.endpoint_mode": "vip", "deploy.restart_policy.max_attempts": "0", "isolation": "default"}
 	maps.DeleteFunc(f, func(path, text string) bool { return defaults[path] == text })
 	return f

@@ -129,6 +129,7 @@ func allowedLabel(key string) bool {
 		state.LocalDataLabel, state.MinAvailableLabel, state.MoveDeadlineLabel, state.OneOffLabel, state.HeldLabel,
 		state.ScheduleLabel, state.ScheduleTimeoutLabel, state.ScheduleTimezoneLabel, state.SiteCheckLabel, state.DefaultOrderLabel,
 		state.SuppliedDNSRRLabel, state.NoRestartLabel,
+		state.DefaultPortsLabel, state.NamesIngressLabel,
 		state.BackupLabel, state.BackupCommandLabel, state.BackupLoadLabel, state.BackupExcludeLabel, state.BackupPathsLabel, state.BackupPauseLabel,
 		state.StopDelayLabel, state.StrategyLabel, state.UpdateDeadlineLabel, state.LoopbackLabel, state.SentPathsLabel,
 		state.ContainerNameLabel:

@@ -3,6 +3,8 @@ package guard
 import (
 	"slices"
 
+	"google.golang.org/protobuf/reflect/protoreflect"
+
 	"skep/api"
 	"skep/internal/access"
 	"skep/internal/access/volumes"
@@ -13,9 +15,26 @@ import (
 
 // Host settings amount to root on a node. No grant allows them, or a way to decide what such a service runs.
 
+// onlyRepeatsPorts reports whether a value of the label with the host settings opens nothing but the ports of its service,
+// each of which needs a grant.
+func onlyRepeatsPorts(settings string) bool {
+	h, err := state.ParseHostSettings(settings)
+	return err == nil && h.OnlyExposes()
+}
+
+// isPlaceholderSysctl reports whether a field holds only the sysctl that accompanies that label.
+func isPlaceholderSysctl(m protoreflect.Message, field protoreflect.FieldDescriptor) bool {
+	c, isContainer := m.Interface().(*api.ContainerSpec)
+	if !isContainer || field.Name() != "sysctls" {
+		return false
+	}
+	_, has := c.Sysctls[state.PlaceholderSysctl]
+	return has && len(c.Sysctls) == 1 && onlyRepeatsPorts(c.Labels[state.HostSettingsLabel])
+}
+
 // checkHostService refuses any change to an existing service with host settings, including one that removes them.
 func checkHostService(c *access.Caller, svc *api.Service) error {
-	if !state.HasHostSettings(svc.GetSpec().GetTask()) {
+	if !state.HasPrivilegedSettings(svc.GetSpec().GetTask()) {
 		return nil
 	}
 	return c.Admit(access.Admins, "changing or running a service with devices or other host settings")
@@ -23,7 +42,7 @@ func checkHostService(c *access.Caller, svc *api.Service) error {
 
 // hostServiceData refuses a mount through which the caller could write to the data of such a service.
 func (k *specCheck) hostServiceData(path string, m *api.Mount) {
-	if !volumes.MayChange(m) || state.HasHostSettings(k.service.GetTask()) {
+	if !volumes.MayChange(m) || state.HasPrivilegedSettings(k.service.GetTask()) {
 		return
 	}
 	specs := volumes.RemovedSpecs(k.snapshot)
@@ -31,7 +50,7 @@ func (k *specCheck) hostServiceData(path string, m *api.Mount) {
 		specs = append(specs, volumes.PossibleSpecs(k.snapshot, other)...)
 	}
 	for _, spec := range specs {
-		if state.HasHostSettings(spec.GetTask()) && sharesData(k.snapshot, k.service, m, spec) {
+		if state.HasPrivilegedSettings(spec.GetTask()) && sharesData(k.snapshot, k.service, m, spec) {
 			k.refuse(path, hostDataRefusal(m))
 			return
 		}

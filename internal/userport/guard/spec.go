@@ -83,7 +83,7 @@ func (k *specCheck) message(path string, m protoreflect.Message) {
 	for i := range fields.Len() {
 		field := fields.Get(i)
 		switch path := path + "." + string(field.Name()); {
-		case !m.Has(field):
+		case !m.Has(field), isPlaceholderSysctl(m, field):
 		case !allowed(field):
 			k.refuse(path, cmp.Or(whyRefused(field), "is not known to be safe"))
 		case field.Message() == nil || field.IsMap():
@@ -166,7 +166,9 @@ func (k *specCheck) labels(path string, labels map[string]string) {
 				}
 			}
 		case key == state.HostSettingsLabel:
-			k.refuse(path, "holds devices or other host settings, which amount to root on the node,")
+			if !onlyRepeatsPorts(value) {
+				k.refuse(path, "holds devices or other host settings, which amount to root on the node,")
+			}
 		case reserved && !allowedLabel(key):
 			k.refuse(path, "is reserved")
 		}

@@ -86,7 +86,7 @@ func Deployed(s *store.Snapshot, spec *api.ServiceSpec, declared *skep.ServiceMo
 	}
 	if node := pin.Node(spec.Task); node != "" {
 		next.Pin = &skep.NodePin{NodeId: node, Reason: declared.Pin.GetReason(), FormerNodeIds: before.Pin.GetFormerNodeIds()}
-		if declared.Pin == nil && state.HasHostSettings(spec.Task) {
+		if declared.Pin == nil && state.HasPrivilegedSettings(spec.Task) {
 			next.Pin.Reason = skep.NodePin_HOST_SETTINGS
 		} else if declared.Pin == nil { // the leader adds no other pin
 			next.Pin.Reason = skep.NodePin_LOOPBACK

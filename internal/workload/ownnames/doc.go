@@ -5,4 +5,6 @@
 //
 // The scheduler labels a task with the entries when it assigns it, and the dispatcher adds them to the copy that it
 // sends. No stored spec has them, and a task gets the same ones each time that it is sent.
+//
+// A task on a local network also gets links, which keep the names of its project from leading to another project there.
 package ownnames

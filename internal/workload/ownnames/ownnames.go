@@ -26,6 +26,9 @@ type endpoint struct {
 // Assign labels t, which is being assigned to its node and already has its host name. services yields the specs of all
 // services, including those that a running deploy has yet to write.
 func Assign(s *store.Snapshot, t *api.Task, services iter.Seq[*api.ServiceSpec]) {
+	if links := linksOf(t, services); len(links) > 0 {
+		state.SetLinks(t, links)
+	}
 	svc, _ := s.Services.Get(t.GetServiceId())
 	node, _ := s.Nodes.Get(t.GetNodeId())
 	if !applies(svc.GetSpec(), t) || !model.BuildsOverlays(node) {

@@ -1,0 +1,42 @@
+package cli
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestProjectPortsAreHostPorts(t *testing.T) {
+	runStackSwarm(t, 1, 1, func(s *stackSwarm) {
+		const file = "services: {web: {image: web, restart: always, ports: ['8080:80']}}"
+		s.deploy(file, "--compose").lacks(t, "mesh")
+		s.ctl("service", "inspect", "app_web", "-o", "json").expect(t, ExitOK, `"skep.default-ports"`, `"HOST"`)
+		s.stack("plan", "--compose").expect(t, ExitOK, "No changes")
+
+		s.ctl("service", "scale", "app_web=3").expect(t, ExitError, "cannot have 3 replicas", "host port 8080", "mode: ingress")
+		s.ctl("service", "scale", "app_web=2").expect(t, ExitOK)
+		s.stack("plan", "--compose", "--preserve-scale").expect(t, ExitOK, "No changes")
+		s.ctl("service", "scale", "app_web=1").expect(t, ExitOK)
+
+		scaled := strings.Replace(file, "image: web", "image: web, scale: 2", 1)
+		s.write("stack.yml", scaled)
+		s.stack("deploy", "--compose").expect(t, ExitError, "port 8080 would move into the routing mesh", "app_web:host-ports")
+		s.deploy(strings.Replace(scaled, "'8080:80'", "{published: 8080, target: 80, mode: ingress}", 1), "--compose")
+		s.ctl("stack", "rollback", "--yes", "app").expect(t, ExitOK)
+		s.write("stack.yml", file)
+		s.stack("plan", "--compose").expect(t, ExitOK, "No changes")
+	})
+}
+
+func TestPortThatStaysInTheMeshIsReported(t *testing.T) {
+	runStackSwarm(t, 1, 1, func(s *stackSwarm) {
+		const note = "app_web publishes 8080 through the routing mesh"
+		s.deploy("services: {web: {image: web, scale: 2, ports: ['8080:80']}}", "--compose").
+			expect(t, ExitOK, "port 8080 will be in the routing mesh, because it has several replicas")
+		s.deploy("services: {web: {image: 'web:2', scale: 2, ports: ['8080:80']}}", "--compose").lacks(t, "mesh")
+		s.ctl("cluster", "health").lacks(t, note)
+		s.deploy("services: {web: {image: web, ports: ['8080:80']}}", "--compose")
+		s.ctl("cluster", "health").expect(t, ExitOK, note)
+		s.deploy("services: {web: {image: web, ports: [{published: 8080, target: 80, mode: ingress}]}}", "--compose")
+		s.ctl("cluster", "health").lacks(t, note)
+	})
+}

@@ -1,0 +1,20 @@
+// Package ipv6relay lets the tasks of an engine see the addresses of their IPv6 visitors.
+//
+// A task has no IPv6 address, so the engine passes such a visitor on through docker-proxy, as its private gateway. The
+// relay takes the TCP connection first, with the nftables table "ip6 swarmd_relay", and connects inside the task's network
+// namespace from the visitor's address. That needs no forwarding, and gives the task no route to the outside.
+//
+// # Guarantees
+//
+//   - The relay is a process of its own, which follows the engine by itself. A [Keeper] in swarmd only keeps it running.
+//   - While the relay is dead, the table refuses the visitors of its ports at once, so that they can try IPv4.
+//   - A port that cannot be relayed refuses IPv6 if it is one of [state.DefaultPorts], and is otherwise left to the engine.
+//   - The table sees a packet after the engine's NAT rules, so it leaves a port alone that the engine forwards over IPv6.
+//     It also leaves the machine itself and its containers alone.
+//   - A program that listens only on its container's loopback gets no visitor.
+//
+// # The relay's file
+//
+// The relay holds a lock on a file, which says what it was started for, and what currently fails. If another file takes
+// its place, as after an upgrade, the relay finishes its connections and exits. If it is deleted, the relay removes the table and exits.
+package ipv6relay

@@ -1,0 +1,141 @@
+package ipv6relay
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"log/slog"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"syscall"
+	"time"
+
+	"skep/internal/sys/version"
+)
+
+const keepInterval = 2 * time.Second
+
+// Keeper keeps a relay of this release running. All exported fields are required.
+type Keeper struct {
+	// File is the path of the relay's file.
+	File string
+	// Socket is the absolute path of the engine's socket.
+	Socket string
+	Log    *slog.Logger
+
+	// stop ends what Start began, and waits for it.
+	stop func()
+	// children holds the process IDs of the relays that this process has yet to reap.
+	children []int
+}
+
+// Start keeps the relay running until Stop or Remove.
+func (k *Keeper) Start(ctx context.Context) {
+	ctx, cancel := context.WithCancel(ctx)
+	var running sync.WaitGroup
+	running.Go(func() { k.run(ctx) })
+	k.stop = func() { cancel(); running.Wait() }
+}
+
+// Stop leaves the relay to itself.
+func (k *Keeper) Stop() { k.stop() }
+
+// Remove ends the relay, and deletes its table. It must follow Start.
+func (k *Keeper) Remove(ctx context.Context) error {
+	k.stop()
+	if err := os.Remove(k.File); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return new(table).remove(ctx) // the relay may be dead
+}
+
+func (k *Keeper) run(ctx context.Context) {
+	logged := ""
+	for {
+		problem, err := k.keep()
+		if err != nil {
+			problem = "start the relay: " + err.Error()
+		}
+		if problem != "" && problem != logged {
+			k.Log.WarnContext(ctx, "IPv6 visitors may be refused, or appear with a private address", slog.String("error", problem))
+		}
+		logged = problem
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(keepInterval):
+		}
+	}
+}
+
+// keep starts a relay unless the right one runs, and returns the problem that it reports.
+func (k *Keeper) keep() (problem string, _ error) {
+	k.children = slices.DeleteFunc(k.children, func(pid int) bool {
+		reaped, _ := syscall.Wait4(pid, nil, syscall.WNOHANG, nil) // -1 if it is gone already
+		return reaped != 0
+	})
+	network, err := os.Readlink("/proc/thread-self/ns/net")
+	if err != nil {
+		return "", err
+	}
+	purpose := fmt.Sprintf("%s %q %s", version.String(), k.Socket, network)
+	content, isHeld := readLocked(k.File)
+	running, problem, _ := strings.Cut(content, "\n")
+	isOwnChild := len(k.children) > 0 // its file is empty if the disk was full
+	if isHeld && (running == purpose || isOwnChild) {
+		return problem, nil
+	}
+	return "", k.start(purpose)
+}
+
+// readLocked returns the content of the relay's file, if a relay holds it.
+func readLocked(path string) (_ string, isHeld bool) {
+	file, err := os.Open(path)
+	if err != nil {
+		return "", false
+	}
+	defer file.Close()
+	if err := syscall.Flock(int(file.Fd()), syscall.LOCK_SH|syscall.LOCK_NB); !errors.Is(err, syscall.EWOULDBLOCK) {
+		return "", false
+	}
+	content, _ := io.ReadAll(file) // an unreadable file is replaced
+	return string(content), true
+}
+
+// start gives a new relay a new file. The lock on it passes to the relay.
+func (k *Keeper) start(purpose string) error {
+	path, err := filepath.Abs(k.File)
+	if err != nil {
+		return err
+	}
+	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
+		return err
+	}
+	file, err := os.OpenFile(path+".new", os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o600)
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+	if err := syscall.Flock(int(file.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err != nil {
+		return fmt.Errorf("lock %s: %w", file.Name(), err)
+	}
+	_, _ = file.WriteString(purpose + "\n") // the relay must also start on a full disk
+	if err := os.Rename(file.Name(), path); err != nil {
+		return err
+	}
+	relay := &exec.Cmd{
+		Path: "/proc/self/exe", Args: []string{processName, k.Socket, path}, Dir: "/", Env: []string{"PATH=" + os.Getenv("PATH")},
+		ExtraFiles: []*os.File{file}, SysProcAttr: &syscall.SysProcAttr{Setsid: true},
+	}
+	if err := relay.Start(); err != nil {
+		return err
+	}
+	k.children = append(k.children, relay.Process.Pid)
+	return relay.Process.Release()
+}
