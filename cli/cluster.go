@@ -150,6 +150,9 @@ func summarizeCluster(s *summary, c *api.Cluster, managers []*api.Node, rotation
 	if state.Firewall(spec) {
 		s.line("Firewall", "on")
 	}
+	if state.EncryptionOf(spec) == state.EncryptionOff {
+		s.line("Encryption", "off")
+	}
 	if mtu, _ := state.DefaultMTU(spec); mtu != 0 {
 		s.linef("Default MTU", "%d", mtu)
 	}
@@ -214,7 +217,11 @@ func newClusterJoinTokenCommand(a *app) *cobra.Command {
 				return err
 			}
 			flags := escape.Line(joinFlags(nodes.Nodes))
-			fmt.Fprintf(a.Out, "SWARM_JOIN_TOKEN=%s swarmd %s\n", token, flags)
+			byHand := flags
+			if strings.HasPrefix(flags, "--engine") { // the systemd unit sets this flag itself
+				byHand = "--firewall-file " + state.PackagedFirewallFile + " " + flags
+			}
+			fmt.Fprintf(a.Out, "SWARM_JOIN_TOKEN=%s swarmd %s\n", token, byHand)
 			fmt.Fprintf(a.Err, "Under systemd, set SWARM_JOIN_TOKEN and SWARMD_OPTS=%q in /etc/default/swarmd instead, "+
 				"and run 'systemctl enable --now swarmd'.\n", flags)
 			return nil

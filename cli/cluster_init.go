@@ -42,9 +42,10 @@ func newClusterInitCommand(a *app) *cobra.Command {
 		Use: "init ssh://USER@HOST", Short: "Install Skep on a host, and start a swarm there", Args: arguments(1, 1),
 		Long: `Install Skep on a host, start a swarm there, and save a context for it. In the new
 swarm, tasks wait for the node with their data, logs are rotated, old images are
-pruned, and a firewall closes the ports of overlay networks. With --restore, the
-swarm comes from a backup instead, with its own settings. The host may then be a
-surviving worker of that swarm. It keeps its data, and its services restart.
+pruned, a firewall closes the ports of overlay networks, and the traffic between
+machines is encrypted. With --restore, the swarm comes from a backup instead, with
+its own settings. The host may then be a surviving worker of that swarm. It keeps
+its data, and its services restart.
 
 ` + setupHelp,
 		Example: "  swarmctl cluster init ssh://root@m1.example.com --install-docker\n" +
@@ -56,6 +57,7 @@ surviving worker of that swarm. It keeps its data, and its services restart.
 	c.Flags().StringVar(&s.options.Snapshot, "snapshot", "", "With --restore: use the backup run that made the snapshot with this `ID`")
 	c.Flags().BoolVar(&s.options.Drill, "drill", false, "With --restore: run no scheduled jobs and send no notifications")
 	c.Flags().BoolVar(&s.options.Firewall, "firewall", true, "Admit only the swarm's nodes to the ports of overlay networks")
+	c.Flags().BoolVar(&s.options.Encryption, "encryption", true, encryptionUsage)
 	c.Flags().StringSliceVar(&s.options.AddressPools, "default-addr-pool", nil,
 		"`CIDR` range for the subnets of overlay networks; repeatable (default 10.0.0.0/8)")
 	c.RunE = func(c *cobra.Command, args []string) error {
@@ -72,13 +74,14 @@ surviving worker of that swarm. It keeps its data, and its services restart.
 			return err
 		}
 		if c.Flags().Changed("restore") {
-			if c.Flags().Changed("firewall") || c.Flags().Changed("default-addr-pool") {
-				return errors.New("a restored swarm has its own settings: leave out --firewall and --default-addr-pool")
+			if slices.ContainsFunc([]string{"firewall", "encryption", "default-addr-pool"}, c.Flags().Changed) {
+				return errors.New("a restored swarm has its own settings: leave out --firewall, --encryption and --default-addr-pool")
 			}
 			if err := s.readRecovery(*recovery); err != nil {
 				return fmt.Errorf("--restore: %w", err)
 			}
 		}
+		s.choseEncryption = c.Flags().Changed("encryption")
 		defer a.conn.shareSSH()()
 		if err := s.survey(c.Context()); err != nil {
 			return err
@@ -185,6 +188,11 @@ func (s *hostSetup) settle(ctx context.Context) error {
 	settings := newSwarmSettings
 	if s.options.Firewall {
 		settings += " --firewall"
+	} else {
+		settings += " --firewall=false"
+	}
+	if s.choseEncryption {
+		settings += fmt.Sprintf(" --encryption=%t", s.options.Encryption)
 	}
 	if s.dryRun {
 		if isNew {
@@ -201,8 +209,11 @@ func (s *hostSetup) settle(ctx context.Context) error {
 		return err
 	}
 	cluster, err := clusterFinder(control).find(ctx, clusterName)
-	if err != nil || state.LocalDataPolicyOf(cluster.GetSpec().GetAnnotations()) != "" {
+	if err != nil {
 		return err
+	}
+	if _, settled := cluster.GetSpec().GetAnnotations().GetLabels()[state.ImagePruneLabel]; settled {
+		return nil
 	}
 	s.announce("swarmctl " + settings)
 	return s.runCommand(ctx, strings.Fields(settings)...)

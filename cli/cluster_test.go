@@ -141,7 +141,7 @@ func TestClusterInspect(t *testing.T) {
 func TestJoinTokenUsesReachableManager(t *testing.T) {
 	bubble(t, 3, 0, func(t *testing.T, s *swarm) {
 		s.ctl("cluster", "join-token", "manager").expect(t, ExitOK,
-			"SWARM_JOIN_TOKEN=SWMTKN-m swarmd --engine /var/run/docker.sock --join-addr 10.0.0.1:4242\n",
+			"SWARM_JOIN_TOKEN=SWMTKN-m swarmd --firewall-file /var/lib/skep/firewall.nft --engine /var/run/docker.sock --join-addr 10.0.0.1:4242\n",
 			`SWARMD_OPTS="--engine /var/run/docker.sock --join-addr 10.0.0.1:4242" in /etc/default/swarmd`)
 		s.locked(func() { s.raft.Leader, s.raft.Members[2].Reachability = 0, api.RaftMemberStatus_UNREACHABLE })
 		s.locked(func() { s.raft.Members[0].Reachability = api.RaftMemberStatus_UNREACHABLE })

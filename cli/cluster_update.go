@@ -18,6 +18,8 @@ import (
 	"skep/internal/text/flagname"
 )
 
+const encryptionUsage = "Encrypt the traffic between machines with WireGuard, even over a VPN (disable with --encryption=false)"
+
 func newClusterUpdateCommand(a *app) *cobra.Command {
 	var f clusterFlags
 	c := &cobra.Command{
@@ -69,6 +71,9 @@ func newClusterUpdateCommand(a *app) *cobra.Command {
 		if c.Flags().Changed("firewall") {
 			a.warn(a.firewallWarnings(c.Context(), f.firewall)...)
 		}
+		if c.Flags().Changed("encryption") {
+			fmt.Fprintln(a.Err, "The machines change over pair by pair. 'swarmctl network check' shows which pairs are encrypted.")
+		}
 		if is := updated.GetSpec().GetEncryptionConfig().GetAutoLockManagers(); is && (!was || f.rotateUnlockKey) {
 			return a.printUnlockKey(c.Context(), false)
 		}
@@ -86,16 +91,16 @@ func updateCluster(ctx context.Context, control api.ControlClient, c *api.Cluste
 
 // clusterFlags are the flags of cluster update.
 type clusterFlags struct {
-	history                                  int64
-	expiry, heartbeat                        time.Duration
-	logDriver, localData, imageQuota         string
-	logOptions                               *map[string]string
-	externalCAs                              []string
-	autolock, imagePrune, firewall           bool
-	snapshotInterval, keepSnapshots, entries uint64
-	heartbeatTick, electionTick, defaultMTU  uint32
-	rotate                                   []string
-	rotateUnlockKey                          bool
+	history                                    int64
+	expiry, heartbeat                          time.Duration
+	logDriver, localData, imageQuota           string
+	logOptions                                 *map[string]string
+	externalCAs                                []string
+	autolock, imagePrune, firewall, encryption bool
+	snapshotInterval, keepSnapshots, entries   uint64
+	heartbeatTick, electionTick, defaultMTU    uint32
+	rotate                                     []string
+	rotateUnlockKey                            bool
 }
 
 func (f *clusterFlags) register(c *cobra.Command) {
@@ -105,11 +110,12 @@ func (f *clusterFlags) register(c *cobra.Command) {
 	flags.DurationVar(&f.expiry, "certexpiry", 0, "Validity `TIME` of node certificates (minimum 1h)")
 	flags.StringVar(&f.logDriver, "log-driver", "", "Default logging `DRIVER` for tasks")
 	flags.StringVar(&f.localData, "local-data", "",
-		"`POLICY` for a task whose local volume is on a node that cannot run it: hold (wait) or move (the default)")
+		"`POLICY` for a task whose local volume is on a node that cannot run it: hold (wait) or move")
 	flags.BoolVar(&f.imagePrune, "image-prune", false,
 		"Prune images daily and when a disk passes 80% (disable with --image-prune=false)")
 	flags.BoolVar(&f.firewall, "firewall", false,
 		"Admit only the swarm's nodes to the ports of overlay networks (disable with --firewall=false)")
+	flags.BoolVar(&f.encryption, "encryption", false, encryptionUsage)
 	flags.StringVar(&f.imageQuota, "image-quota", "", "`SIZE` of the images that the deploy role may ship per stack (10GiB by default)")
 	flags.Uint32Var(&f.defaultMTU, "default-mtu", 0,
 		"Largest packet, in `BYTES`, that new overlay networks send between nodes; 0 for Docker's 1500")
@@ -144,7 +150,9 @@ func (f *clusterFlags) apply(c *cobra.Command, spec *api.ClusterSpec) error {
 	localData := map[string]string{state.LocalDataLabel: f.localData}
 	imagePrune := map[string]string{state.ImagePruneLabel: strconv.FormatBool(f.imagePrune)}
 	firewall := map[string]string{state.FirewallLabel: strconv.FormatBool(f.firewall)}
+	encryption := map[string]string{state.WireGuardLabel: strconv.FormatBool(f.encryption)}
 	for flag, set := range map[string]func(){
+		"encryption":        func() { editLabels(&orNew(&spec.Annotations).Labels, encryption, nil) },
 		"firewall":          func() { editLabels(&orNew(&spec.Annotations).Labels, firewall, nil) },
 		"local-data":        func() { editLabels(&orNew(&spec.Annotations).Labels, localData, nil) },
 		"image-prune":       func() { editLabels(&orNew(&spec.Annotations).Labels, imagePrune, nil) },

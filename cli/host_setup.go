@@ -33,8 +33,10 @@ type hostSetup struct {
 	options  hostsetup.Options
 	dryRun   bool
 	userPort bool
-	server   remote.Server
-	host     hostsetup.Host
+	// choseEncryption is set if the user has given that flag, even with its default value.
+	choseEncryption bool
+	server          remote.Server
+	host            hostsetup.Host
 	// joining is nil unless the host joins a swarm.
 	joining api.ControlClient
 }

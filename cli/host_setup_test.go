@@ -34,7 +34,8 @@ esac`
 		"ssh://root@localhost --restore file --firewall=false":                                 "has its own settings",
 		"ssh://root@localhost --advertise-addr eth1 --default-addr-pool 10.9.0.0/16 --dry-run": `eth1 --default-addr-pool 10.9.0.0/16"`,
 		"ssh://root@localhost --advertise-addr eth1 --firewall --dry-run":                      "max-file=3 --firewall\n",
-		"ssh://root@localhost --advertise-addr eth1 --firewall=false --dry-run":                "max-file=3\n",
+		"ssh://root@localhost --advertise-addr eth1 --firewall=false --dry-run":                "max-file=3 --firewall=false\n",
+		"ssh://root@localhost --advertise-addr eth1 --encryption=false --dry-run":              "--firewall --encryption=false\n",
 		"ssh://root@localhost --advertise-addr eth1 --dry-run":                                 `== Set SWARMD_OPTS="--engine /var/run/docker.sock --advertise-addr eth1"`,
 	} {
 		var out bytes.Buffer

@@ -16,6 +16,7 @@ func newNetworkCheckCommand(a *app) *cobra.Command {
 		Use: "check", Short: "Test the network between the nodes", Args: arguments(0, 0),
 		Long: `Have the paired nodes probe each other: the data path port, port 7946 over TCP and
 UDP, the largest packet that a network sends, and ESP if a network is encrypted.
+A link that works shows "encrypted" if it goes through WireGuard, and otherwise "ok".
 
 The exit status is 3 if there is a fault. Otherwise it is 1 if a node could not be
 checked, and 0 if all could.`,

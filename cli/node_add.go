@@ -78,6 +78,7 @@ func (s *hostSetup) prepareJoin(ctx context.Context, control api.ControlClient) 
 	}
 	s.options.Join = hostsetup.Swarm{ID: cluster.Id, Addr: joinAddr(r.Nodes), Token: token}
 	s.options.Firewall = state.Firewall(cluster.GetSpec())
+	s.options.Encryption = state.EncryptionOf(cluster.GetSpec()) != state.EncryptionOff
 	s.joining = control
 	return s.survey(ctx)
 }

@@ -45,6 +45,8 @@ type Founding struct {
 	Routes []string
 	// MTU is the default for overlay networks, including ingress. Zero leaves it to the engines.
 	MTU uint32
+	// Firewall turns the swarm's firewall on, and HoldData gives it the policy "hold" for local data.
+	Firewall, HoldData bool
 }
 
 // bootstrap creates the cluster object, this manager's node and the default networks, unless the
@@ -123,9 +125,15 @@ func newCluster(id *ca.Identity, founding *Founding) (*api.Cluster, error) {
 	if key := founding.UnlockKey; !key.IsZero() {
 		unlock = []*api.EncryptionKey{{Subsystem: ca.ManagerOU, Key: key.Bytes()}}
 	}
-	annotations := &api.Annotations{Name: model.ClusterName}
+	annotations := &api.Annotations{Name: model.ClusterName, Labels: map[string]string{state.WireGuardLabel: string(state.EncryptionAuto)}}
+	if founding.HoldData {
+		annotations.Labels[state.LocalDataLabel] = string(state.LocalDataHold)
+	}
 	if founding.MTU != 0 {
-		annotations.Labels = map[string]string{state.DefaultMTULabel: fmt.Sprint(founding.MTU)}
+		annotations.Labels[state.DefaultMTULabel] = fmt.Sprint(founding.MTU)
+	}
+	if founding.Firewall {
+		annotations.Labels[state.FirewallLabel] = "true"
 	}
 	return &api.Cluster{
 		Id: id.ClusterID(),

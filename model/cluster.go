@@ -34,6 +34,9 @@ func CheckCluster(spec *api.ClusterSpec) error {
 	if err := state.CheckFirewallLabel(spec); err != nil {
 		return Errorf(Invalid, "%w", err)
 	}
+	if err := state.CheckWireGuardLabel(spec); err != nil {
+		return Errorf(Invalid, "%w", err)
+	}
 	if _, err := state.DefaultMTU(spec); err != nil {
 		return Errorf(Invalid, "%w", err)
 	}

@@ -99,8 +99,11 @@ type Config struct {
 	// address is loopback. With Engine it never runs.
 	Gossip string
 	// FirewallFile lets the node keep an nftables table of its own while the swarm's firewall is on, and saves the
-	// table there for the next boot. If it is empty, the node never changes the machine's rules.
+	// table there for the next boot. It also allows the WireGuard tunnels, which are saved beside it. If it is empty,
+	// the node never changes the machine's rules or routes.
 	FirewallFile string
+	// HoldData gives a new swarm the policy "hold" for local data. Without it, tasks move as in Docker.
+	HoldData bool
 	// NoExec refuses commands and forwarded connections into this node's tasks.
 	NoExec bool
 	// StopTasks stops the node's tasks when Run returns. By default they keep running.

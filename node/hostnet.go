@@ -4,9 +4,12 @@ import (
 	"context"
 	"log/slog"
 	"net"
+	"sync"
 
+	"skep/internal/docker/encryption"
 	"skep/internal/machine/enginerules"
 	"skep/internal/machine/hostnet"
+	"skep/internal/machine/wireguard"
 )
 
 // newKeeper returns what looks after the machine's network, or nil if this node has neither an engine nor a table.
@@ -14,7 +17,7 @@ func (n *node) newKeeper(p *pairer) *hostnet.Keeper {
 	if n.engine == nil && n.firewall == nil {
 		return nil
 	}
-	k := &hostnet.Keeper{Node: linkedNode{p}, Table: n.firewall, Log: n.cfg.Log}
+	k := &hostnet.Keeper{Node: linkedNode{p}, Table: n.firewall, Tunnel: n.wireguard, Log: n.cfg.Log}
 	if n.engine != nil {
 		k.Engine = &enginerules.Reader{Engine: n.engine}
 	}
@@ -46,4 +49,29 @@ func (n *node) removeFirewall() {
 	if err := n.firewall.Remove(); err != nil {
 		n.cfg.Log.Warn("failed to remove the firewall", slog.Any("error", err))
 	}
+}
+
+// keepTunnels repairs the WireGuard tunnels until stop is called, also while the node is locked or has no leader.
+func (n *node) keepTunnels(ctx context.Context) (stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	var running sync.WaitGroup
+	running.Go(func() { n.wireguard.Run(ctx) })
+	return func() { cancel(); running.Wait() }
+}
+
+// removeTunnels deletes the tunnels and the key of a node that is in no swarm any more.
+func (n *node) removeTunnels() {
+	if err := n.wireguard.Remove(); err != nil {
+		n.cfg.Log.Warn("failed to remove the WireGuard tunnels", slog.Any("error", err))
+	}
+}
+
+// foundingMTU returns the default MTU of a new swarm. It leaves room for the tunnel to a second machine, because a
+// network keeps its MTU.
+func (n *node) foundingMTU(dataPathAddr string) uint32 {
+	mtu := overlayMTU(hostAddrs(), dataPathAddr)
+	if n.wireguard.Unavailable() != "" || wireguard.PathIsEncrypted(dataPathAddr) {
+		return mtu
+	}
+	return encryption.MTUOver(mtu)
 }

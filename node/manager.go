@@ -14,6 +14,7 @@ import (
 	"skep/api"
 	"skep/ca"
 	"skep/internal/machine/hostnet"
+	"skep/internal/machine/nftables"
 	"skep/manager"
 	"skep/raft"
 	"skep/rpc"
@@ -103,12 +104,13 @@ func (n *node) newManager(ctx context.Context, addr string, metrics *scopedRegis
 	if n.rootKey != nil {
 		cfg.Founding = &manager.Founding{
 			RootKey: n.rootKey, Availability: n.cfg.Availability,
-			AddressPools: n.cfg.AddressPools, SubnetSize: n.cfg.SubnetSize, DataPathPort: n.cfg.DataPathPort,
+			AddressPools: n.cfg.AddressPools, SubnetSize: n.cfg.SubnetSize, DataPathPort: n.cfg.DataPathPort, HoldData: n.cfg.HoldData,
 		}
+		cfg.Founding.Firewall = n.firewall != nil && nftables.Installed()
 		if n.engine != nil {
 			cfg.Founding.Routes = hostnet.Routes()
 			host, _ := splitOptionalPort(addr)
-			cfg.Founding.MTU = overlayMTU(hostAddrs(), cmp.Or(n.cfg.DataPathAddr, host))
+			cfg.Founding.MTU = n.foundingMTU(cmp.Or(n.cfg.DataPathAddr, host))
 		}
 		if n.cfg.AutoLock {
 			if cfg.Founding.UnlockKey, err = ca.NewUnlockKey(); err != nil {

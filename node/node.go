@@ -26,6 +26,7 @@ import (
 	"skep/internal/machine/overlays"
 	"skep/internal/machine/responder"
 	"skep/internal/machine/taskguard"
+	"skep/internal/machine/wireguard"
 	"skep/internal/machine/worker"
 	"skep/internal/observe/loghandler"
 	"skep/internal/state/pair"
@@ -57,10 +58,11 @@ type node struct {
 	grpcMetrics *rpc.Metrics
 	engine      *localengine.Engine // nil without Config.Engine
 	firewall    *hostnet.Table      // nil without Config.FirewallFile
-	relay       *ipv6relay.Keeper   // nil unless keepRelay has started one
-	dockerAPI   *dockerSocket       // nil without Config.DockerAPI
-	readSocket  *dockerSocket       // nil if it is not served
-	userAPI     *userAPI            // nil without Config.ListenUserAPI
+	wireguard   *wireguard.Tunnel
+	relay       *ipv6relay.Keeper // nil unless keepRelay has started one
+	dockerAPI   *dockerSocket     // nil without Config.DockerAPI
+	readSocket  *dockerSocket     // nil if it is not served
+	userAPI     *userAPI          // nil without Config.ListenUserAPI
 	// dashboardURL is empty without Config.ListenUI.
 	dashboardURL string
 	// advertisedInterface is empty unless Config.Advertise named an interface.
@@ -129,6 +131,7 @@ func Run(ctx context.Context, cfg Config) error {
 	if cfg.FirewallFile != "" {
 		n.firewall = hostnet.OpenTable(cfg.FirewallFile)
 	}
+	n.wireguard = wireguard.Open(cfg.FirewallFile, n.engine != nil, cfg.Log)
 	if n.engine != nil {
 		n.parts = newEngineParts(n.engine, n.dir, cfg.Log)
 	}
@@ -145,6 +148,7 @@ func (n *node) run(ctx context.Context) (err error) {
 	}
 	defer n.socket.listener.Close()
 	defer n.startBackupWorker(ctx)()
+	defer n.keepTunnels(ctx)()
 	n.starting.Store(new("swarmd is starting"))
 	stopHTTP, err := n.startHTTP(ctx)
 	if err != nil {
@@ -209,6 +213,8 @@ func (n *node) run(ctx context.Context) (err error) {
 	}
 	if !member {
 		n.removeFirewall() // of an earlier swarm
+		// The tunnels stay until a leader has other plans, because the engine may still be in its swarm.
+		n.wireguard.ForgetKey()
 		if err := n.becomeMember(ctx); err != nil {
 			return err
 		}

@@ -159,6 +159,7 @@ func (n *node) dismissed(ctx context.Context) bool {
 func (n *node) completeRevert(ctx context.Context) error {
 	n.removeFirewall()
 	n.removeRelay()
+	n.removeTunnels()
 	if n.engine != nil {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), engineCallTimeout)
 		defer cancel()

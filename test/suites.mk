@@ -118,7 +118,7 @@ race-core: ## The race detector on raft, the store, the loops and the servers.
 # One script for each main feature.
 MAIN_FEATURES := ^TestDifferential|^TestTakeoverOneMachine$$|^TestBackups$$/^node_lost$$|^TestUpgrade$$/^data$$
 MAIN_FEATURES := $(MAIN_FEATURES)|^TestScripts$$/^(ci-job|local_data|network|schedule)$$
-MAIN_FEATURES := $(MAIN_FEATURES)|^TestPaired$$/^(compose|devices_like_compose|exec|firewall|health|move|roles|ship|stack|traffic)$$
+MAIN_FEATURES := $(MAIN_FEATURES)|^TestPaired$$/^(compose|devices_like_compose|encryption|exec|firewall|health|move|roles|ship|stack|traffic)$$
 # test-engines-other runs every test that these patterns do not give to another target.
 OWN_TARGETS := ^Test(Apps|DeployChecks|PowerCuts|Scripts|Paired|Takeover|Backups|SlowBackups|Recovery|SlowNetwork|MoveFaults|Soak)|Numbers$$
 

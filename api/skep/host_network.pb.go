@@ -22,6 +22,62 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+// Stage is what a machine does with the traffic between its engine and the peer's. Each includes the earlier ones.
+type WireGuardPeer_Stage int32
+
+const (
+	WireGuardPeer_NONE WireGuardPeer_Stage = 0
+	// It accepts traffic from the tunnel, and sends probes through it.
+	WireGuardPeer_PROBING WireGuardPeer_Stage = 1
+	// It sends the engine's traffic through the tunnel.
+	WireGuardPeer_ROUTED WireGuardPeer_Stage = 2
+	// It drops that traffic outside the tunnel.
+	WireGuardPeer_SEALED WireGuardPeer_Stage = 3
+)
+
+// Enum value maps for WireGuardPeer_Stage.
+var (
+	WireGuardPeer_Stage_name = map[int32]string{
+		0: "NONE",
+		1: "PROBING",
+		2: "ROUTED",
+		3: "SEALED",
+	}
+	WireGuardPeer_Stage_value = map[string]int32{
+		"NONE":    0,
+		"PROBING": 1,
+		"ROUTED":  2,
+		"SEALED":  3,
+	}
+)
+
+func (x WireGuardPeer_Stage) Enum() *WireGuardPeer_Stage {
+	p := new(WireGuardPeer_Stage)
+	*p = x
+	return p
+}
+
+func (x WireGuardPeer_Stage) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (WireGuardPeer_Stage) Descriptor() protoreflect.EnumDescriptor {
+	return file_api_skep_host_network_proto_enumTypes[0].Descriptor()
+}
+
+func (WireGuardPeer_Stage) Type() protoreflect.EnumType {
+	return &file_api_skep_host_network_proto_enumTypes[0]
+}
+
+func (x WireGuardPeer_Stage) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use WireGuardPeer_Stage.Descriptor instead.
+func (WireGuardPeer_Stage) EnumDescriptor() ([]byte, []int) {
+	return file_api_skep_host_network_proto_rawDescGZIP(), []int{2, 0}
+}
+
 // HostNetwork is a swarmd's report on its machine, and the payload of a skep.host-network resource.
 type HostNetwork struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -43,6 +99,8 @@ type HostNetwork struct {
 	EngineRulesMissing bool `protobuf:"varint,7,opt,name=engine_rules_missing,json=engineRulesMissing,proto3" json:"engine_rules_missing,omitempty"`
 	// The engine runs while net.ipv4.ip_forward is 0.
 	ForwardingOff bool `protobuf:"varint,8,opt,name=forwarding_off,json=forwardingOff,proto3" json:"forwarding_off,omitempty"`
+	// Unset if the swarmd is of release 0.12.0.
+	Wireguard     *WireGuardReport `protobuf:"bytes,9,opt,name=wireguard,proto3" json:"wireguard,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -133,6 +191,419 @@ func (x *HostNetwork) GetForwardingOff() bool {
 	return false
 }
 
+func (x *HostNetwork) GetWireguard() *WireGuardReport {
+	if x != nil {
+		return x.Wireguard
+	}
+	return nil
+}
+
+// WireGuardReport describes a machine's end of the tunnels between the machines.
+type WireGuardReport struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Why the machine takes no part. It continues "node NAME ". If it is set, no other field is.
+	Unavailable string `protobuf:"bytes,1,opt,name=unavailable,proto3" json:"unavailable,omitempty"`
+	// The machine itself, without a stage. Its addresses are empty until swarmd knows those of its engine.
+	Self *WireGuardPeer `protobuf:"bytes,2,opt,name=self,proto3" json:"self,omitempty"`
+	// The engine is about to join the swarm for the first time.
+	Joining bool `protobuf:"varint,3,opt,name=joining,proto3" json:"joining,omitempty"`
+	// The kernel lacks WireGuard.
+	Userspace bool `protobuf:"varint,4,opt,name=userspace,proto3" json:"userspace,omitempty"`
+	// The data path address belongs to an interface of WireGuard or Tailscale.
+	PathEncrypted bool `protobuf:"varint,5,opt,name=path_encrypted,json=pathEncrypted,proto3" json:"path_encrypted,omitempty"`
+	// The MTU of that interface, or 0 if it is unknown.
+	PathMtu uint32 `protobuf:"varint,6,opt,name=path_mtu,json=pathMtu,proto3" json:"path_mtu,omitempty"`
+	// The plan that the machine follows.
+	Peers []*WireGuardPeer `protobuf:"bytes,7,rep,name=peers,proto3" json:"peers,omitempty"`
+	Mtu   uint32           `protobuf:"varint,8,opt,name=mtu,proto3" json:"mtu,omitempty"`
+	// Why it cannot follow that plan.
+	Problem       string `protobuf:"bytes,9,opt,name=problem,proto3" json:"problem,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *WireGuardReport) Reset() {
+	*x = WireGuardReport{}
+	mi := &file_api_skep_host_network_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WireGuardReport) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WireGuardReport) ProtoMessage() {}
+
+func (x *WireGuardReport) ProtoReflect() protoreflect.Message {
+	mi := &file_api_skep_host_network_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WireGuardReport.ProtoReflect.Descriptor instead.
+func (*WireGuardReport) Descriptor() ([]byte, []int) {
+	return file_api_skep_host_network_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *WireGuardReport) GetUnavailable() string {
+	if x != nil {
+		return x.Unavailable
+	}
+	return ""
+}
+
+func (x *WireGuardReport) GetSelf() *WireGuardPeer {
+	if x != nil {
+		return x.Self
+	}
+	return nil
+}
+
+func (x *WireGuardReport) GetJoining() bool {
+	if x != nil {
+		return x.Joining
+	}
+	return false
+}
+
+func (x *WireGuardReport) GetUserspace() bool {
+	if x != nil {
+		return x.Userspace
+	}
+	return false
+}
+
+func (x *WireGuardReport) GetPathEncrypted() bool {
+	if x != nil {
+		return x.PathEncrypted
+	}
+	return false
+}
+
+func (x *WireGuardReport) GetPathMtu() uint32 {
+	if x != nil {
+		return x.PathMtu
+	}
+	return 0
+}
+
+func (x *WireGuardReport) GetPeers() []*WireGuardPeer {
+	if x != nil {
+		return x.Peers
+	}
+	return nil
+}
+
+func (x *WireGuardReport) GetMtu() uint32 {
+	if x != nil {
+		return x.Mtu
+	}
+	return 0
+}
+
+func (x *WireGuardReport) GetProblem() string {
+	if x != nil {
+		return x.Problem
+	}
+	return ""
+}
+
+type WireGuardPeer struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// In base64.
+	PublicKey string `protobuf:"bytes,1,opt,name=public_key,json=publicKey,proto3" json:"public_key,omitempty"`
+	// Where its engine expects gossip, and where it expects overlay traffic. The tunnel ends at the second.
+	Addr          string              `protobuf:"bytes,2,opt,name=addr,proto3" json:"addr,omitempty"`
+	DataPathAddr  string              `protobuf:"bytes,3,opt,name=data_path_addr,json=dataPathAddr,proto3" json:"data_path_addr,omitempty"`
+	Stage         WireGuardPeer_Stage `protobuf:"varint,4,opt,name=stage,proto3,enum=skep.v1.WireGuardPeer_Stage" json:"stage,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *WireGuardPeer) Reset() {
+	*x = WireGuardPeer{}
+	mi := &file_api_skep_host_network_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WireGuardPeer) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WireGuardPeer) ProtoMessage() {}
+
+func (x *WireGuardPeer) ProtoReflect() protoreflect.Message {
+	mi := &file_api_skep_host_network_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WireGuardPeer.ProtoReflect.Descriptor instead.
+func (*WireGuardPeer) Descriptor() ([]byte, []int) {
+	return file_api_skep_host_network_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *WireGuardPeer) GetPublicKey() string {
+	if x != nil {
+		return x.PublicKey
+	}
+	return ""
+}
+
+func (x *WireGuardPeer) GetAddr() string {
+	if x != nil {
+		return x.Addr
+	}
+	return ""
+}
+
+func (x *WireGuardPeer) GetDataPathAddr() string {
+	if x != nil {
+		return x.DataPathAddr
+	}
+	return ""
+}
+
+func (x *WireGuardPeer) GetStage() WireGuardPeer_Stage {
+	if x != nil {
+		return x.Stage
+	}
+	return WireGuardPeer_NONE
+}
+
+// WireGuardPlan tells a machine which tunnels to have. Without peers, it has no device.
+type WireGuardPlan struct {
+	state        protoimpl.MessageState `protogen:"open.v1"`
+	Peers        []*WireGuardPeer       `protobuf:"bytes,1,rep,name=peers,proto3" json:"peers,omitempty"`
+	Mtu          uint32                 `protobuf:"varint,2,opt,name=mtu,proto3" json:"mtu,omitempty"`
+	DataPathPort uint32                 `protobuf:"varint,3,opt,name=data_path_port,json=dataPathPort,proto3" json:"data_path_port,omitempty"`
+	// The peers that a joining machine must reach before its engine joins.
+	Awaited []*AwaitedPeer `protobuf:"bytes,4,rep,name=awaited,proto3" json:"awaited,omitempty"`
+	// Why a joining machine cannot have tunnels at all.
+	Refusal string `protobuf:"bytes,5,opt,name=refusal,proto3" json:"refusal,omitempty"`
+	// The peers in the machine's report whose nodes have been removed. Its engine may not have noticed that yet.
+	Removed       []*WireGuardPeer `protobuf:"bytes,6,rep,name=removed,proto3" json:"removed,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *WireGuardPlan) Reset() {
+	*x = WireGuardPlan{}
+	mi := &file_api_skep_host_network_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WireGuardPlan) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WireGuardPlan) ProtoMessage() {}
+
+func (x *WireGuardPlan) ProtoReflect() protoreflect.Message {
+	mi := &file_api_skep_host_network_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WireGuardPlan.ProtoReflect.Descriptor instead.
+func (*WireGuardPlan) Descriptor() ([]byte, []int) {
+	return file_api_skep_host_network_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *WireGuardPlan) GetPeers() []*WireGuardPeer {
+	if x != nil {
+		return x.Peers
+	}
+	return nil
+}
+
+func (x *WireGuardPlan) GetMtu() uint32 {
+	if x != nil {
+		return x.Mtu
+	}
+	return 0
+}
+
+func (x *WireGuardPlan) GetDataPathPort() uint32 {
+	if x != nil {
+		return x.DataPathPort
+	}
+	return 0
+}
+
+func (x *WireGuardPlan) GetAwaited() []*AwaitedPeer {
+	if x != nil {
+		return x.Awaited
+	}
+	return nil
+}
+
+func (x *WireGuardPlan) GetRefusal() string {
+	if x != nil {
+		return x.Refusal
+	}
+	return ""
+}
+
+func (x *WireGuardPlan) GetRemoved() []*WireGuardPeer {
+	if x != nil {
+		return x.Removed
+	}
+	return nil
+}
+
+type AwaitedPeer struct {
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	PublicKey string                 `protobuf:"bytes,1,opt,name=public_key,json=publicKey,proto3" json:"public_key,omitempty"`
+	Name      string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	// What keeps the peer from answering, with the remedy, if the leader knows that.
+	Obstacle      string `protobuf:"bytes,3,opt,name=obstacle,proto3" json:"obstacle,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AwaitedPeer) Reset() {
+	*x = AwaitedPeer{}
+	mi := &file_api_skep_host_network_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AwaitedPeer) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AwaitedPeer) ProtoMessage() {}
+
+func (x *AwaitedPeer) ProtoReflect() protoreflect.Message {
+	mi := &file_api_skep_host_network_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AwaitedPeer.ProtoReflect.Descriptor instead.
+func (*AwaitedPeer) Descriptor() ([]byte, []int) {
+	return file_api_skep_host_network_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *AwaitedPeer) GetPublicKey() string {
+	if x != nil {
+		return x.PublicKey
+	}
+	return ""
+}
+
+func (x *AwaitedPeer) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *AwaitedPeer) GetObstacle() string {
+	if x != nil {
+		return x.Obstacle
+	}
+	return ""
+}
+
+// SavedWireGuard is the file from which a machine restores its tunnels.
+type SavedWireGuard struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// In base64.
+	PrivateKey    string         `protobuf:"bytes,1,opt,name=private_key,json=privateKey,proto3" json:"private_key,omitempty"`
+	Addr          string         `protobuf:"bytes,2,opt,name=addr,proto3" json:"addr,omitempty"`
+	DataPathAddr  string         `protobuf:"bytes,3,opt,name=data_path_addr,json=dataPathAddr,proto3" json:"data_path_addr,omitempty"`
+	Plan          *WireGuardPlan `protobuf:"bytes,4,opt,name=plan,proto3" json:"plan,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SavedWireGuard) Reset() {
+	*x = SavedWireGuard{}
+	mi := &file_api_skep_host_network_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SavedWireGuard) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SavedWireGuard) ProtoMessage() {}
+
+func (x *SavedWireGuard) ProtoReflect() protoreflect.Message {
+	mi := &file_api_skep_host_network_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SavedWireGuard.ProtoReflect.Descriptor instead.
+func (*SavedWireGuard) Descriptor() ([]byte, []int) {
+	return file_api_skep_host_network_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *SavedWireGuard) GetPrivateKey() string {
+	if x != nil {
+		return x.PrivateKey
+	}
+	return ""
+}
+
+func (x *SavedWireGuard) GetAddr() string {
+	if x != nil {
+		return x.Addr
+	}
+	return ""
+}
+
+func (x *SavedWireGuard) GetDataPathAddr() string {
+	if x != nil {
+		return x.DataPathAddr
+	}
+	return ""
+}
+
+func (x *SavedWireGuard) GetPlan() *WireGuardPlan {
+	if x != nil {
+		return x.Plan
+	}
+	return nil
+}
+
 type SyncHostRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Without a report, the response is delayed by some seconds while the rules have the digest.
@@ -145,7 +616,7 @@ type SyncHostRequest struct {
 
 func (x *SyncHostRequest) Reset() {
 	*x = SyncHostRequest{}
-	mi := &file_api_skep_host_network_proto_msgTypes[1]
+	mi := &file_api_skep_host_network_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -157,7 +628,7 @@ func (x *SyncHostRequest) String() string {
 func (*SyncHostRequest) ProtoMessage() {}
 
 func (x *SyncHostRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_host_network_proto_msgTypes[1]
+	mi := &file_api_skep_host_network_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -170,7 +641,7 @@ func (x *SyncHostRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncHostRequest.ProtoReflect.Descriptor instead.
 func (*SyncHostRequest) Descriptor() ([]byte, []int) {
-	return file_api_skep_host_network_proto_rawDescGZIP(), []int{1}
+	return file_api_skep_host_network_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *SyncHostRequest) GetHost() *HostNetwork {
@@ -197,14 +668,16 @@ type FirewallRules struct {
 	Admitted     []string `protobuf:"bytes,3,rep,name=admitted,proto3" json:"admitted,omitempty"`
 	DataPathPort uint32   `protobuf:"varint,4,opt,name=data_path_port,json=dataPathPort,proto3" json:"data_path_port,omitempty"`
 	// Nodes can join without this swarmd, so the rules must lapse unless it renews them.
-	Expires       bool `protobuf:"varint,5,opt,name=expires,proto3" json:"expires,omitempty"`
+	Expires bool `protobuf:"varint,5,opt,name=expires,proto3" json:"expires,omitempty"`
+	// Independent of enabled. Without a plan, a machine keeps the one that it has.
+	Wireguard     *WireGuardPlan `protobuf:"bytes,6,opt,name=wireguard,proto3" json:"wireguard,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *FirewallRules) Reset() {
 	*x = FirewallRules{}
-	mi := &file_api_skep_host_network_proto_msgTypes[2]
+	mi := &file_api_skep_host_network_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -216,7 +689,7 @@ func (x *FirewallRules) String() string {
 func (*FirewallRules) ProtoMessage() {}
 
 func (x *FirewallRules) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_host_network_proto_msgTypes[2]
+	mi := &file_api_skep_host_network_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -229,7 +702,7 @@ func (x *FirewallRules) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FirewallRules.ProtoReflect.Descriptor instead.
 func (*FirewallRules) Descriptor() ([]byte, []int) {
-	return file_api_skep_host_network_proto_rawDescGZIP(), []int{2}
+	return file_api_skep_host_network_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *FirewallRules) GetDigest() string {
@@ -267,6 +740,13 @@ func (x *FirewallRules) GetExpires() bool {
 	return false
 }
 
+func (x *FirewallRules) GetWireguard() *WireGuardPlan {
+	if x != nil {
+		return x.Wireguard
+	}
+	return nil
+}
+
 type AwaitFirewallsRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -275,7 +755,7 @@ type AwaitFirewallsRequest struct {
 
 func (x *AwaitFirewallsRequest) Reset() {
 	*x = AwaitFirewallsRequest{}
-	mi := &file_api_skep_host_network_proto_msgTypes[3]
+	mi := &file_api_skep_host_network_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -287,7 +767,7 @@ func (x *AwaitFirewallsRequest) String() string {
 func (*AwaitFirewallsRequest) ProtoMessage() {}
 
 func (x *AwaitFirewallsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_host_network_proto_msgTypes[3]
+	mi := &file_api_skep_host_network_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -300,7 +780,7 @@ func (x *AwaitFirewallsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AwaitFirewallsRequest.ProtoReflect.Descriptor instead.
 func (*AwaitFirewallsRequest) Descriptor() ([]byte, []int) {
-	return file_api_skep_host_network_proto_rawDescGZIP(), []int{3}
+	return file_api_skep_host_network_proto_rawDescGZIP(), []int{8}
 }
 
 type AwaitFirewallsResponse struct {
@@ -313,7 +793,7 @@ type AwaitFirewallsResponse struct {
 
 func (x *AwaitFirewallsResponse) Reset() {
 	*x = AwaitFirewallsResponse{}
-	mi := &file_api_skep_host_network_proto_msgTypes[4]
+	mi := &file_api_skep_host_network_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -325,7 +805,7 @@ func (x *AwaitFirewallsResponse) String() string {
 func (*AwaitFirewallsResponse) ProtoMessage() {}
 
 func (x *AwaitFirewallsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_host_network_proto_msgTypes[4]
+	mi := &file_api_skep_host_network_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -338,7 +818,7 @@ func (x *AwaitFirewallsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AwaitFirewallsResponse.ProtoReflect.Descriptor instead.
 func (*AwaitFirewallsResponse) Descriptor() ([]byte, []int) {
-	return file_api_skep_host_network_proto_rawDescGZIP(), []int{4}
+	return file_api_skep_host_network_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *AwaitFirewallsResponse) GetPending() []string {
@@ -352,7 +832,7 @@ var File_api_skep_host_network_proto protoreflect.FileDescriptor
 
 const file_api_skep_host_network_proto_rawDesc = "" +
 	"\n" +
-	"\x1bapi/skep/host_network.proto\x12\askep.v1\x1a\x10api/plugin.proto\"\xaf\x02\n" +
+	"\x1bapi/skep/host_network.proto\x12\askep.v1\x1a\x10api/plugin.proto\"\xe7\x02\n" +
 	"\vHostNetwork\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12&\n" +
 	"\x0fengine_node_ids\x18\x02 \x03(\tR\rengineNodeIds\x12\x1c\n" +
@@ -361,16 +841,59 @@ const file_api_skep_host_network_proto_rawDesc = "" +
 	"\x0epublic_address\x18\x05 \x01(\tR\rpublicAddress\x12)\n" +
 	"\x10firewall_problem\x18\x06 \x01(\tR\x0ffirewallProblem\x120\n" +
 	"\x14engine_rules_missing\x18\a \x01(\bR\x12engineRulesMissing\x12%\n" +
-	"\x0eforwarding_off\x18\b \x01(\bR\rforwardingOff\"S\n" +
+	"\x0eforwarding_off\x18\b \x01(\bR\rforwardingOff\x126\n" +
+	"\twireguard\x18\t \x01(\v2\x18.skep.v1.WireGuardReportR\twireguard\"\xb3\x02\n" +
+	"\x0fWireGuardReport\x12 \n" +
+	"\vunavailable\x18\x01 \x01(\tR\vunavailable\x12*\n" +
+	"\x04self\x18\x02 \x01(\v2\x16.skep.v1.WireGuardPeerR\x04self\x12\x18\n" +
+	"\ajoining\x18\x03 \x01(\bR\ajoining\x12\x1c\n" +
+	"\tuserspace\x18\x04 \x01(\bR\tuserspace\x12%\n" +
+	"\x0epath_encrypted\x18\x05 \x01(\bR\rpathEncrypted\x12\x19\n" +
+	"\bpath_mtu\x18\x06 \x01(\rR\apathMtu\x12,\n" +
+	"\x05peers\x18\a \x03(\v2\x16.skep.v1.WireGuardPeerR\x05peers\x12\x10\n" +
+	"\x03mtu\x18\b \x01(\rR\x03mtu\x12\x18\n" +
+	"\aproblem\x18\t \x01(\tR\aproblem\"\xd4\x01\n" +
+	"\rWireGuardPeer\x12\x1d\n" +
+	"\n" +
+	"public_key\x18\x01 \x01(\tR\tpublicKey\x12\x12\n" +
+	"\x04addr\x18\x02 \x01(\tR\x04addr\x12$\n" +
+	"\x0edata_path_addr\x18\x03 \x01(\tR\fdataPathAddr\x122\n" +
+	"\x05stage\x18\x04 \x01(\x0e2\x1c.skep.v1.WireGuardPeer.StageR\x05stage\"6\n" +
+	"\x05Stage\x12\b\n" +
+	"\x04NONE\x10\x00\x12\v\n" +
+	"\aPROBING\x10\x01\x12\n" +
+	"\n" +
+	"\x06ROUTED\x10\x02\x12\n" +
+	"\n" +
+	"\x06SEALED\x10\x03\"\xf1\x01\n" +
+	"\rWireGuardPlan\x12,\n" +
+	"\x05peers\x18\x01 \x03(\v2\x16.skep.v1.WireGuardPeerR\x05peers\x12\x10\n" +
+	"\x03mtu\x18\x02 \x01(\rR\x03mtu\x12$\n" +
+	"\x0edata_path_port\x18\x03 \x01(\rR\fdataPathPort\x12.\n" +
+	"\aawaited\x18\x04 \x03(\v2\x14.skep.v1.AwaitedPeerR\aawaited\x12\x18\n" +
+	"\arefusal\x18\x05 \x01(\tR\arefusal\x120\n" +
+	"\aremoved\x18\x06 \x03(\v2\x16.skep.v1.WireGuardPeerR\aremoved\"\\\n" +
+	"\vAwaitedPeer\x12\x1d\n" +
+	"\n" +
+	"public_key\x18\x01 \x01(\tR\tpublicKey\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\x12\x1a\n" +
+	"\bobstacle\x18\x03 \x01(\tR\bobstacle\"\x97\x01\n" +
+	"\x0eSavedWireGuard\x12\x1f\n" +
+	"\vprivate_key\x18\x01 \x01(\tR\n" +
+	"privateKey\x12\x12\n" +
+	"\x04addr\x18\x02 \x01(\tR\x04addr\x12$\n" +
+	"\x0edata_path_addr\x18\x03 \x01(\tR\fdataPathAddr\x12*\n" +
+	"\x04plan\x18\x04 \x01(\v2\x16.skep.v1.WireGuardPlanR\x04plan\"S\n" +
 	"\x0fSyncHostRequest\x12(\n" +
 	"\x04host\x18\x01 \x01(\v2\x14.skep.v1.HostNetworkR\x04host\x12\x16\n" +
-	"\x06digest\x18\x02 \x01(\tR\x06digest\"\x9d\x01\n" +
+	"\x06digest\x18\x02 \x01(\tR\x06digest\"\xd3\x01\n" +
 	"\rFirewallRules\x12\x16\n" +
 	"\x06digest\x18\x01 \x01(\tR\x06digest\x12\x18\n" +
 	"\aenabled\x18\x02 \x01(\bR\aenabled\x12\x1a\n" +
 	"\badmitted\x18\x03 \x03(\tR\badmitted\x12$\n" +
 	"\x0edata_path_port\x18\x04 \x01(\rR\fdataPathPort\x12\x18\n" +
-	"\aexpires\x18\x05 \x01(\bR\aexpires\"\x17\n" +
+	"\aexpires\x18\x05 \x01(\bR\aexpires\x124\n" +
+	"\twireguard\x18\x06 \x01(\v2\x16.skep.v1.WireGuardPlanR\twireguard\"\x17\n" +
 	"\x15AwaitFirewallsRequest\"2\n" +
 	"\x16AwaitFirewallsResponse\x12\x18\n" +
 	"\apending\x18\x01 \x03(\tR\apending2\xe9\x01\n" +
@@ -394,25 +917,41 @@ func file_api_skep_host_network_proto_rawDescGZIP() []byte {
 	return file_api_skep_host_network_proto_rawDescData
 }
 
-var file_api_skep_host_network_proto_msgTypes = make([]protoimpl.MessageInfo, 5)
+var file_api_skep_host_network_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
+var file_api_skep_host_network_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
 var file_api_skep_host_network_proto_goTypes = []any{
-	(*HostNetwork)(nil),            // 0: skep.v1.HostNetwork
-	(*SyncHostRequest)(nil),        // 1: skep.v1.SyncHostRequest
-	(*FirewallRules)(nil),          // 2: skep.v1.FirewallRules
-	(*AwaitFirewallsRequest)(nil),  // 3: skep.v1.AwaitFirewallsRequest
-	(*AwaitFirewallsResponse)(nil), // 4: skep.v1.AwaitFirewallsResponse
+	(WireGuardPeer_Stage)(0),       // 0: skep.v1.WireGuardPeer.Stage
+	(*HostNetwork)(nil),            // 1: skep.v1.HostNetwork
+	(*WireGuardReport)(nil),        // 2: skep.v1.WireGuardReport
+	(*WireGuardPeer)(nil),          // 3: skep.v1.WireGuardPeer
+	(*WireGuardPlan)(nil),          // 4: skep.v1.WireGuardPlan
+	(*AwaitedPeer)(nil),            // 5: skep.v1.AwaitedPeer
+	(*SavedWireGuard)(nil),         // 6: skep.v1.SavedWireGuard
+	(*SyncHostRequest)(nil),        // 7: skep.v1.SyncHostRequest
+	(*FirewallRules)(nil),          // 8: skep.v1.FirewallRules
+	(*AwaitFirewallsRequest)(nil),  // 9: skep.v1.AwaitFirewallsRequest
+	(*AwaitFirewallsResponse)(nil), // 10: skep.v1.AwaitFirewallsResponse
 }
 var file_api_skep_host_network_proto_depIdxs = []int32{
-	0, // 0: skep.v1.SyncHostRequest.host:type_name -> skep.v1.HostNetwork
-	1, // 1: skep.v1.HostNetworks.SyncHost:input_type -> skep.v1.SyncHostRequest
-	3, // 2: skep.v1.HostNetworks.AwaitFirewalls:input_type -> skep.v1.AwaitFirewallsRequest
-	2, // 3: skep.v1.HostNetworks.SyncHost:output_type -> skep.v1.FirewallRules
-	4, // 4: skep.v1.HostNetworks.AwaitFirewalls:output_type -> skep.v1.AwaitFirewallsResponse
-	3, // [3:5] is the sub-list for method output_type
-	1, // [1:3] is the sub-list for method input_type
-	1, // [1:1] is the sub-list for extension type_name
-	1, // [1:1] is the sub-list for extension extendee
-	0, // [0:1] is the sub-list for field type_name
+	2,  // 0: skep.v1.HostNetwork.wireguard:type_name -> skep.v1.WireGuardReport
+	3,  // 1: skep.v1.WireGuardReport.self:type_name -> skep.v1.WireGuardPeer
+	3,  // 2: skep.v1.WireGuardReport.peers:type_name -> skep.v1.WireGuardPeer
+	0,  // 3: skep.v1.WireGuardPeer.stage:type_name -> skep.v1.WireGuardPeer.Stage
+	3,  // 4: skep.v1.WireGuardPlan.peers:type_name -> skep.v1.WireGuardPeer
+	5,  // 5: skep.v1.WireGuardPlan.awaited:type_name -> skep.v1.AwaitedPeer
+	3,  // 6: skep.v1.WireGuardPlan.removed:type_name -> skep.v1.WireGuardPeer
+	4,  // 7: skep.v1.SavedWireGuard.plan:type_name -> skep.v1.WireGuardPlan
+	1,  // 8: skep.v1.SyncHostRequest.host:type_name -> skep.v1.HostNetwork
+	4,  // 9: skep.v1.FirewallRules.wireguard:type_name -> skep.v1.WireGuardPlan
+	7,  // 10: skep.v1.HostNetworks.SyncHost:input_type -> skep.v1.SyncHostRequest
+	9,  // 11: skep.v1.HostNetworks.AwaitFirewalls:input_type -> skep.v1.AwaitFirewallsRequest
+	8,  // 12: skep.v1.HostNetworks.SyncHost:output_type -> skep.v1.FirewallRules
+	10, // 13: skep.v1.HostNetworks.AwaitFirewalls:output_type -> skep.v1.AwaitFirewallsResponse
+	12, // [12:14] is the sub-list for method output_type
+	10, // [10:12] is the sub-list for method input_type
+	10, // [10:10] is the sub-list for extension type_name
+	10, // [10:10] is the sub-list for extension extendee
+	0,  // [0:10] is the sub-list for field type_name
 }
 
 func init() { file_api_skep_host_network_proto_init() }
@@ -425,13 +964,14 @@ func file_api_skep_host_network_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_api_skep_host_network_proto_rawDesc), len(file_api_skep_host_network_proto_rawDesc)),
-			NumEnums:      0,
-			NumMessages:   5,
+			NumEnums:      1,
+			NumMessages:   10,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
 		GoTypes:           file_api_skep_host_network_proto_goTypes,
 		DependencyIndexes: file_api_skep_host_network_proto_depIdxs,
+		EnumInfos:         file_api_skep_host_network_proto_enumTypes,
 		MessageInfos:      file_api_skep_host_network_proto_msgTypes,
 	}.Build()
 	File_api_skep_host_network_proto = out.File

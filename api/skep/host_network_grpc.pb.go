@@ -27,7 +27,8 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// HostNetworks learns the addresses and routes of the machines, and tells each whom its firewall admits.
+// HostNetworks learns the addresses and routes of the machines, and tells each whom its firewall admits, and to whom it
+// has a WireGuard tunnel.
 type HostNetworksClient interface {
 	// SyncHost stores the caller's report, and returns the rules of its firewall.
 	SyncHost(ctx context.Context, in *SyncHostRequest, opts ...grpc.CallOption) (*FirewallRules, error)
@@ -67,7 +68,8 @@ func (c *hostNetworksClient) AwaitFirewalls(ctx context.Context, in *AwaitFirewa
 // All implementations must embed UnimplementedHostNetworksServer
 // for forward compatibility.
 //
-// HostNetworks learns the addresses and routes of the machines, and tells each whom its firewall admits.
+// HostNetworks learns the addresses and routes of the machines, and tells each whom its firewall admits, and to whom it
+// has a WireGuard tunnel.
 type HostNetworksServer interface {
 	// SyncHost stores the caller's report, and returns the rules of its firewall.
 	SyncHost(context.Context, *SyncHostRequest) (*FirewallRules, error)

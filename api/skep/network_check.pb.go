@@ -366,7 +366,9 @@ type ProbedLink struct {
 	Oversized ProbedLink_Oversized `protobuf:"varint,5,opt,name=oversized,proto3,enum=skep.v1.ProbedLink_Oversized" json:"oversized,omitempty"`
 	// The source address with which overlay packets arrived, if that is not the sender's data path address.
 	// The receiver's kernel discards such packets.
-	WrongSource   string `protobuf:"bytes,6,opt,name=wrong_source,json=wrongSource,proto3" json:"wrong_source,omitempty"`
+	WrongSource string `protobuf:"bytes,6,opt,name=wrong_source,json=wrongSource,proto3" json:"wrong_source,omitempty"`
+	// The probes went through WireGuard, other than those of ESP.
+	Encrypted     bool `protobuf:"varint,7,opt,name=encrypted,proto3" json:"encrypted,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -443,6 +445,13 @@ func (x *ProbedLink) GetWrongSource() string {
 	return ""
 }
 
+func (x *ProbedLink) GetEncrypted() bool {
+	if x != nil {
+		return x.Encrypted
+	}
+	return false
+}
+
 // NetworkFindings is the payload of the skep.network-findings resource. The leader writes it only when
 // it changes.
 type NetworkFindings struct {
@@ -450,7 +459,9 @@ type NetworkFindings struct {
 	// The links that have a lasting fault.
 	Links []*ProbedLink `protobuf:"bytes,1,rep,name=links,proto3" json:"links,omitempty"`
 	// The nodes that have a public data path address or lasting closed ports, with only those fields.
-	Nodes         []*ProbedNode `protobuf:"bytes,2,rep,name=nodes,proto3" json:"nodes,omitempty"`
+	Nodes []*ProbedNode `protobuf:"bytes,2,rep,name=nodes,proto3" json:"nodes,omitempty"`
+	// The latest probes through the tunnels that carry no traffic yet, whether they have passed or not.
+	Trials        []*ProbedLink `protobuf:"bytes,3,rep,name=trials,proto3" json:"trials,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -495,6 +506,13 @@ func (x *NetworkFindings) GetLinks() []*ProbedLink {
 func (x *NetworkFindings) GetNodes() []*ProbedNode {
 	if x != nil {
 		return x.Nodes
+	}
+	return nil
+}
+
+func (x *NetworkFindings) GetTrials() []*ProbedLink {
+	if x != nil {
+		return x.Trials
 	}
 	return nil
 }
@@ -577,7 +595,9 @@ type Probe struct {
 	Size        uint32 `protobuf:"varint,5,opt,name=size,proto3" json:"size,omitempty"`
 	MayFragment bool   `protobuf:"varint,6,opt,name=may_fragment,json=mayFragment,proto3" json:"may_fragment,omitempty"`
 	// The payload for CHANNEL_GOSSIP_UDP, which the leader encrypts so that the engine logs no error.
-	Sealed        []byte `protobuf:"bytes,7,opt,name=sealed,proto3" json:"sealed,omitempty"`
+	Sealed []byte `protobuf:"bytes,7,opt,name=sealed,proto3" json:"sealed,omitempty"`
+	// Send it through the WireGuard tunnel to that address.
+	Encrypted     bool `protobuf:"varint,8,opt,name=encrypted,proto3" json:"encrypted,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -659,6 +679,13 @@ func (x *Probe) GetSealed() []byte {
 		return x.Sealed
 	}
 	return nil
+}
+
+func (x *Probe) GetEncrypted() bool {
+	if x != nil {
+		return x.Encrypted
+	}
+	return false
 }
 
 type NodeProbed struct {
@@ -746,7 +773,7 @@ const file_api_skep_network_check_proto_rawDesc = "" +
 	"\x04addr\x18\x03 \x01(\tR\x04addr\x12$\n" +
 	"\x0edata_path_addr\x18\x04 \x01(\tR\fdataPathAddr\x12\x14\n" +
 	"\x05error\x18\x05 \x01(\tR\x05error\x12!\n" +
-	"\fclosed_ports\x18\x06 \x03(\tR\vclosedPorts\"\x9e\x02\n" +
+	"\fclosed_ports\x18\x06 \x03(\tR\vclosedPorts\"\xbc\x02\n" +
 	"\n" +
 	"ProbedLink\x12 \n" +
 	"\ffrom_node_id\x18\x01 \x01(\tR\n" +
@@ -756,19 +783,21 @@ const file_api_skep_network_check_proto_rawDesc = "" +
 	"\ablocked\x18\x03 \x03(\x0e2\x10.skep.v1.ChannelR\ablocked\x12\x10\n" +
 	"\x03mtu\x18\x04 \x01(\rR\x03mtu\x12;\n" +
 	"\toversized\x18\x05 \x01(\x0e2\x1d.skep.v1.ProbedLink.OversizedR\toversized\x12!\n" +
-	"\fwrong_source\x18\x06 \x01(\tR\vwrongSource\"2\n" +
+	"\fwrong_source\x18\x06 \x01(\tR\vwrongSource\x12\x1c\n" +
+	"\tencrypted\x18\a \x01(\bR\tencrypted\"2\n" +
 	"\tOversized\x12\b\n" +
 	"\x04NONE\x10\x00\x12\x0e\n" +
 	"\n" +
 	"FRAGMENTED\x10\x01\x12\v\n" +
-	"\aDROPPED\x10\x02\"g\n" +
+	"\aDROPPED\x10\x02\"\x94\x01\n" +
 	"\x0fNetworkFindings\x12)\n" +
 	"\x05links\x18\x01 \x03(\v2\x13.skep.v1.ProbedLinkR\x05links\x12)\n" +
-	"\x05nodes\x18\x02 \x03(\v2\x13.skep.v1.ProbedNodeR\x05nodes\"r\n" +
+	"\x05nodes\x18\x02 \x03(\v2\x13.skep.v1.ProbedNodeR\x05nodes\x12+\n" +
+	"\x06trials\x18\x03 \x03(\v2\x13.skep.v1.ProbedLinkR\x06trials\"r\n" +
 	"\tNodeProbe\x12\x14\n" +
 	"\x05round\x18\x01 \x01(\aR\x05round\x12'\n" +
 	"\x0fpublished_ports\x18\x02 \x03(\tR\x0epublishedPorts\x12&\n" +
-	"\x06probes\x18\x03 \x03(\v2\x0e.skep.v1.ProbeR\x06probes\"\xba\x01\n" +
+	"\x06probes\x18\x03 \x03(\v2\x0e.skep.v1.ProbeR\x06probes\"\xd8\x01\n" +
 	"\x05Probe\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\rR\x02id\x12*\n" +
 	"\achannel\x18\x02 \x01(\x0e2\x10.skep.v1.ChannelR\achannel\x12\x12\n" +
@@ -776,7 +805,8 @@ const file_api_skep_network_check_proto_rawDesc = "" +
 	"\x04port\x18\x04 \x01(\rR\x04port\x12\x12\n" +
 	"\x04size\x18\x05 \x01(\rR\x04size\x12!\n" +
 	"\fmay_fragment\x18\x06 \x01(\bR\vmayFragment\x12\x16\n" +
-	"\x06sealed\x18\a \x01(\fR\x06sealed\"\xc7\x01\n" +
+	"\x06sealed\x18\a \x01(\fR\x06sealed\x12\x1c\n" +
+	"\tencrypted\x18\b \x01(\bR\tencrypted\"\xc7\x01\n" +
 	"\n" +
 	"NodeProbed\x12'\n" +
 	"\x04node\x18\x01 \x01(\v2\x13.skep.v1.ProbedNodeR\x04node\x12\x18\n" +
@@ -833,17 +863,18 @@ var file_api_skep_network_check_proto_depIdxs = []int32{
 	1,  // 5: skep.v1.ProbedLink.oversized:type_name -> skep.v1.ProbedLink.Oversized
 	5,  // 6: skep.v1.NetworkFindings.links:type_name -> skep.v1.ProbedLink
 	4,  // 7: skep.v1.NetworkFindings.nodes:type_name -> skep.v1.ProbedNode
-	8,  // 8: skep.v1.NodeProbe.probes:type_name -> skep.v1.Probe
-	0,  // 9: skep.v1.Probe.channel:type_name -> skep.v1.Channel
-	4,  // 10: skep.v1.NodeProbed.node:type_name -> skep.v1.ProbedNode
-	10, // 11: skep.v1.NodeProbed.sources:type_name -> skep.v1.NodeProbed.SourcesEntry
-	2,  // 12: skep.v1.NetworkChecks.CheckNetwork:input_type -> skep.v1.CheckNetworkRequest
-	3,  // 13: skep.v1.NetworkChecks.CheckNetwork:output_type -> skep.v1.CheckNetworkResponse
-	13, // [13:14] is the sub-list for method output_type
-	12, // [12:13] is the sub-list for method input_type
-	12, // [12:12] is the sub-list for extension type_name
-	12, // [12:12] is the sub-list for extension extendee
-	0,  // [0:12] is the sub-list for field type_name
+	5,  // 8: skep.v1.NetworkFindings.trials:type_name -> skep.v1.ProbedLink
+	8,  // 9: skep.v1.NodeProbe.probes:type_name -> skep.v1.Probe
+	0,  // 10: skep.v1.Probe.channel:type_name -> skep.v1.Channel
+	4,  // 11: skep.v1.NodeProbed.node:type_name -> skep.v1.ProbedNode
+	10, // 12: skep.v1.NodeProbed.sources:type_name -> skep.v1.NodeProbed.SourcesEntry
+	2,  // 13: skep.v1.NetworkChecks.CheckNetwork:input_type -> skep.v1.CheckNetworkRequest
+	3,  // 14: skep.v1.NetworkChecks.CheckNetwork:output_type -> skep.v1.CheckNetworkResponse
+	14, // [14:15] is the sub-list for method output_type
+	13, // [13:14] is the sub-list for method input_type
+	13, // [13:13] is the sub-list for extension type_name
+	13, // [13:13] is the sub-list for extension extendee
+	0,  // [0:13] is the sub-list for field type_name
 }
 
 func init() { file_api_skep_network_check_proto_init() }

@@ -114,7 +114,7 @@ from --unlock-key-file, --unlock-key or $` + unlockKeyVariable + `. Without one 
 	f.StringVar(&o.advertise, "advertise-remote-api", "", "`ADDRESS` or network interface advertised to other nodes (default: the source address of the default route, or else the previous address or loopback)")
 	f.StringVar(&o.dataPathAddr, "data-path-addr", "", "IP `ADDRESS` or network interface for the overlay traffic of --engine (default: the advertised address)")
 	f.StringVar(&o.firewallFile, "firewall-file", "",
-		"keep an nftables table while the swarm's firewall is on, and save it in `FILE` for the next boot; the systemd unit sets this")
+		"keep the swarm's firewall and its WireGuard tunnels, and save them in and beside `FILE` for the next boot; the systemd unit sets this")
 	f.StringVar(&o.joinAddr, "join-addr", "", "`ADDRESS` of a manager to join (default port 4242); on an existing member, an additional manager address to try")
 	f.StringVar(&o.joinToken, "join-token", "",
 		"`TOKEN` for the first join; visible in the process list, so prefer $"+joinTokenVariable+" or a file")
@@ -148,7 +148,7 @@ from --unlock-key-file, --unlock-key or $` + unlockKeyVariable + `. Without one 
 	f.StringVar(&o.listenMetrics, "listen-metrics", "", "`ADDRESS` that serves /metrics, /healthz and /readyz over HTTP")
 	f.StringVar(&o.listenDebug, "listen-debug", "", "`ADDRESS` that serves profiles over HTTP at /debug/pprof/")
 	flagname.AddAliases(f, map[string]string{"listen-addr": "listen-remote-api", "advertise-addr": "advertise-remote-api", "token": "join-token"})
-	c.AddCommand(debugCommand(), restoreCommand(), stopContainersCommand(), stopProcessesCommand(), takeoverCommand())
+	c.AddCommand(debugCommand(), restoreCommand(), stopContainersCommand(), stopProcessesCommand(), takeoverCommand(), tunnelsCommand())
 	return c
 }
 
@@ -198,6 +198,7 @@ func (o options) config(log io.Writer) (node.Config, error) {
 		Advertise:       o.advertise,
 		DataPathAddr:    o.dataPathAddr,
 		FirewallFile:    o.firewallFile,
+		HoldData:        true,
 		JoinAddr:        o.joinAddr,
 		JoinToken:       token,
 		JoinTokenFile:   o.joinTokenFile,

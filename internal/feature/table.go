@@ -516,6 +516,10 @@ func operations() []Feature {
 		Kinds:    []string{state.HostNetworkKind},
 		Trial:    AllowedInTrial, Revert: IgnoredByDocker,
 	}, {
+		Name:     "encryption between the machines", // no tunnel is started while the swarm has a Docker manager
+		Settings: []string{state.WireGuardLabel},
+		Trial:    AllowedInTrial, Revert: IgnoredByDocker,
+	}, {
 		Name:     "the default MTU",
 		Settings: []string{state.DefaultMTULabel},
 		Trial:    AllowedInTrial, Revert: IgnoredByDocker,

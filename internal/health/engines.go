@@ -23,6 +23,7 @@ func (h *check) checkEngines() {
 				kind: problem.SwarmdDown, about: h.ofNode(id).because(m.Engine),
 				what: fmt.Sprintf("swarmd on node %s is down", name),
 				why:  "its Docker Engine keeps running containers, but the node cannot become a manager",
+				next: h.lostTunnelRemedy(id, h.ofNode(id).name),
 			})
 		case h.isDownOverAddress(m) && h.find(problem.NodeDown.ID(id)) == nil: // checkNodes names the cause
 		case awaitsAddress(m):

@@ -41,6 +41,12 @@ func (h *check) checkHost(host firewall.Host) {
 			what: fmt.Sprintf("the firewall of node %s does not work", name), why: reason,
 		})
 	}
+	if reason := host.Report.GetWireguard().GetProblem(); reason != "" {
+		h.report(finding{
+			kind: problem.TunnelsFailing, about: h.ofNode(id),
+			what: fmt.Sprintf("node %s cannot set up its WireGuard tunnels", name), why: reason,
+		})
+	}
 	if host.Report.GetForwardingOff() && host.Paired() {
 		h.report(finding{
 			kind: problem.ForwardingOff, about: h.ofNode(id),

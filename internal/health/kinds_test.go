@@ -335,9 +335,20 @@ var courses = map[problem.Kind]course{
 		end: links(),
 	},
 	problem.NetworkUnencrypted: {
-		start: step{spanPublicAddress, "overlay traffic uses the public address of a (203.0.113.1) without encryption",
-			"network the-back is not encrypted", "--data-path-addr"},
+		start: step{spanPrivateAddresses, "the traffic between a and b is not encrypted", "node a has no swarmd", "swarmctl node add"},
+		worsen: step{probed(&skep.ProbedNode{NodeId: "a", DataPathAddr: "203.0.113.1"}),
+			"the traffic between a and b is not encrypted, and uses the public address 203.0.113.1", "can read and alter", "swarmctl node add"},
 		end: script("service web replicas=1"),
+	},
+	problem.TunnelsFailing: {
+		start: step{reported(&skep.HostNetwork{Wireguard: &skep.WireGuardReport{Problem: "no module"}}),
+			"node a cannot set up its WireGuard tunnels", "no module", "fix that on a"},
+		end: reported(&skep.HostNetwork{}),
+	},
+	problem.IPsecVersions: {
+		start: step{spanEncryptedNetwork("29.1.3", "29.2.1"), "network the-back carries nothing between a (Docker 29.1.3) and b (Docker 29.2.1)",
+			"Docker 29.0.0 to 29.2.0", "upgrade Docker"},
+		end: runDocker("29.1.3", "29.2.0"),
 	},
 	problem.PortNotListening: {
 		start: step{probed(&skep.ProbedNode{NodeId: "a", ClosedPorts: []string{"80/tcp"}}),

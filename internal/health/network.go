@@ -34,7 +34,8 @@ func (h *check) checkFindings(findings *skep.NetworkFindings) {
 	h.checkSources(findings.GetLinks())
 	h.checkMTU(findings.GetLinks())
 	h.checkListeners(findings.GetNodes())
-	h.checkPublicOverlays(findings.GetNodes())
+	h.checkUnencrypted(findings.GetNodes())
+	h.checkIPsecVersions()
 }
 
 func (h *check) hostname(nodeID string) string { return netfault.NodeName(h.Snapshot, nodeID) }
@@ -42,9 +43,13 @@ func (h *check) hostname(nodeID string) string { return netfault.NodeName(h.Snap
 // checkBlockedLinks reports one problem for each node that misses traffic, because the usual cause is its firewall.
 func (h *check) checkBlockedLinks(links []*skep.ProbedLink) {
 	senders := map[string]map[skep.Channel][]string{} // by receiver
+	inTunnel := map[string]bool{}                     // likewise
 	for _, l := range links {
 		to := l.GetToNodeId()
 		for _, c := range l.GetBlocked() {
+			if l.GetEncrypted() && c != skep.Channel_CHANNEL_ESP {
+				inTunnel[to] = true
+			}
 			if senders[to] == nil {
 				senders[to] = map[skep.Channel][]string{}
 			}
@@ -53,12 +58,12 @@ func (h *check) checkBlockedLinks(links []*skep.ProbedLink) {
 	}
 	for _, n := range h.listed {
 		if blocked := senders[n.GetId()]; blocked != nil {
-			h.reportBlocked(n.GetId(), blocked)
+			h.reportBlocked(n.GetId(), blocked, inTunnel[n.GetId()])
 		}
 	}
 }
 
-func (h *check) reportBlocked(nodeID string, senders map[skep.Channel][]string) {
+func (h *check) reportBlocked(nodeID string, senders map[skep.Channel][]string, inTunnel bool) {
 	var sources, effects []string
 	ports := map[string][]string{} // by source, which names the senders
 	for _, c := range slices.Sorted(maps.Keys(senders)) {
@@ -72,11 +77,16 @@ func (h *check) reportBlocked(nodeID string, senders map[skep.Channel][]string) 
 	for i, source := range sources {
 		sources[i] = joinNames(ports[source]) + " from " + source
 	}
-	h.report(finding{
+	f := finding{
 		kind: problem.NetworkBlocked, about: h.ofNode(nodeID),
 		what: fmt.Sprintf("node %s does not receive %s", h.hostname(nodeID), strings.Join(sources, "; ")),
 		why:  strings.Join(slices.Compact(effects), "; "),
-	})
+	}
+	if inTunnel {
+		f.what += " through WireGuard"
+		f.next = openTunnel(h.hostname(nodeID)) + "; then run 'swarmctl network check'"
+	}
+	h.report(f)
 }
 
 func effectWithout(c skep.Channel, port string) string {
@@ -139,6 +149,10 @@ func (h *check) checkMTU(links []*skep.ProbedLink) {
 	if len(narrow) > 1 {
 		what += fmt.Sprintf(" (%d links have a small MTU)", len(narrow))
 	}
+	if worst.GetEncrypted() && !slices.ContainsFunc(overlays, func(o netfault.Overlay) bool { return o.Encrypted }) {
+		h.report(finding{kind: problem.NetworkMTU, worse: drops, what: what, why: "its tunnel sends larger ones, " + effect, next: narrowTunnels(mtu)})
+		return
+	}
 	var exceeding, steps []string
 	ingressAdvice := ""
 	for _, o := range overlays {
@@ -196,33 +210,4 @@ func (h *check) checkListeners(nodes []*skep.ProbedNode) {
 			why:  "its Docker Engine should while the service has a running task, so clients of this node may be refused",
 		})
 	}
-}
-
-// checkPublicOverlays notes the networks whose traffic crosses the internet in the clear.
-func (h *check) checkPublicOverlays(nodes []*skep.ProbedNode) {
-	public := slices.DeleteFunc(slices.Clone(nodes), func(n *skep.ProbedNode) bool { return n.GetDataPathAddr() == "" })
-	if len(public) == 0 {
-		return
-	}
-	overlays := netfault.Overlays(h.Snapshot)
-	spans := netfault.Spans(h.Snapshot, overlays)
-	var exposed, addresses []string
-	for _, o := range overlays {
-		for _, n := range public {
-			if span := spans[o.ID]; !o.Encrypted && len(span) > 1 && span[n.GetNodeId()] {
-				exposed = append(exposed, o.Name)
-				addresses = append(addresses, fmt.Sprintf("%s (%s)", h.hostname(n.GetNodeId()), n.GetDataPathAddr()))
-			}
-		}
-	}
-	if len(exposed) == 0 {
-		return
-	}
-	slices.Sort(addresses)
-	h.report(finding{
-		kind: problem.NetworkUnencrypted,
-		what: "overlay traffic uses the public address of " + someNames(slices.Compact(addresses)) + " without encryption",
-		why: networksText(slices.Compact(exposed), "is", "are") +
-			" not encrypted, so anyone on the path between the nodes can read and alter that traffic",
-	})
 }

@@ -8,6 +8,7 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/state"
+	"skep/internal/state/pair"
 	"skep/model"
 	"skep/store"
 	"skep/store/collection"
@@ -31,10 +32,49 @@ func found(f *skep.NetworkFindings) func(*world) {
 	}
 }
 
-func spanPublicAddress(w *world) {
+func spanPrivateAddresses(w *world) {
 	w.run("node a network=overlay; node b network=overlay")
 	w.run("network back subnet=10.0.1.0/24; service web replicas=2 network=back")
-	probed(&skep.ProbedNode{NodeId: "a", DataPathAddr: "203.0.113.1"})(w)
+}
+
+func spanEncryptedNetwork(versions ...string) func(*world) {
+	return func(w *world) {
+		spanPrivateAddresses(w)
+		w.networkOption("back", model.EncryptedOption, "")
+		runDocker(versions...)(w)
+	}
+}
+
+// runDocker gives the nodes a and b their versions of Docker.
+func runDocker(versions ...string) func(*world) {
+	return func(w *world) {
+		for i, id := range []string{"a", "b"} {
+			w.Do(w.t, func(tx *store.Tx) error {
+				n, _ := tx.Nodes.Get(id)
+				n = proto.CloneOf(n)
+				n.Description.Engine.EngineVersion = versions[i]
+				return tx.Update(n)
+			})
+		}
+	}
+}
+
+func TestEncryptedNetworkNeedsNoOptionOverTunnels(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	spanEncryptedNetwork("26.1.5", "29.0.0")(w)
+	addresses := map[string]string{"a": "10.1.0.1", "b": "10.1.0.2"}
+	for id, other := range map[string]string{"a": "b", "b": "a"} {
+		w.pair(id+"d", id, pair.Record{})
+		report := &skep.HostNetwork{NodeId: id + "d", Wireguard: &skep.WireGuardReport{
+			Self:  &skep.WireGuardPeer{PublicKey: id, DataPathAddr: addresses[id]},
+			Peers: []*skep.WireGuardPeer{{PublicKey: other, DataPathAddr: addresses[other], Stage: skep.WireGuardPeer_SEALED}},
+		}}
+		w.Do(w.t, func(tx *store.Tx) error { return collection.HostNetworks().Put(tx, report) })
+	}
+	if problems := w.report().Problems; len(problems) == 0 || !strings.Contains(problems[0].Next, "which it no longer needs") {
+		t.Errorf("got %v", problems)
+	}
 }
 
 func (w *world) networkOption(id, key, value string) {
@@ -95,7 +135,8 @@ func TestMTUProblemEndsWithItsRemedy(t *testing.T) {
 func TestEncryptedNetworkMaySpanPublicAddresses(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
-	spanPublicAddress(w)
+	spanPrivateAddresses(w)
+	probed(&skep.ProbedNode{NodeId: "a", DataPathAddr: "203.0.113.1"})(w)
 	w.networkOption("back", model.EncryptedOption, "")
 	w.expectNetworkProblems()
 }

@@ -24,6 +24,8 @@
 //
 //   - hostnet reports the machine's addresses, and keeps its firewall.
 //   - ipv6relay passes IPv6 visitors on to tasks with their own addresses.
+//   - wireguard keeps its tunnels to the other machines.
+//   - nftables loads the tables of those three.
 //   - enginerules reads the engine's iptables rules.
 //   - overlays looks after the engine's overlay networks.
 //

@@ -5,6 +5,9 @@ import (
 	"skep/api/skep"
 )
 
+// PackagedFirewallFile is swarmd's --firewall-file in the systemd unit and in the manual.
+const PackagedFirewallFile = "/var/lib/skep/firewall.nft"
+
 // Firewall reports whether a cluster has its firewall turned on.
 func Firewall(spec *api.ClusterSpec) bool {
 	return spec.GetAnnotations().GetLabels()[FirewallLabel] == "true"

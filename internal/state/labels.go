@@ -140,6 +140,8 @@ const (
 	DefaultMTULabel = "skep.default-mtu"
 	// FirewallLabel is "true" on a cluster whose nodes admit only each other to the ports of overlay networks.
 	FirewallLabel = "skep.firewall"
+	// WireGuardLabel holds, on a cluster, its [Encryption].
+	WireGuardLabel = "skep.wireguard"
 )
 
 // Object is a type of object that carries labels.
@@ -212,7 +214,7 @@ func LabelsOn(object Object) []string {
 	case OnNetwork:
 		return []string{EncryptionLabel}
 	case OnCluster:
-		return []string{ImagePruneLabel, ImageQuotaLabel, DefaultMTULabel, FirewallLabel}
+		return []string{ImagePruneLabel, ImageQuotaLabel, DefaultMTULabel, FirewallLabel, WireGuardLabel}
 	case OnSecretOrConfig:
 		return []string{VersionOfLabel}
 	}

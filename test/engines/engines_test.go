@@ -75,6 +75,7 @@ func params(t *testing.T, paths []string) testscript.Params {
 			}
 			env.Values[scriptEngines{}] = engines
 			script.Limit(env, scriptLimit)
+			env.T().(testing.TB).Cleanup(func() { endWireGuard(env.WorkDir) })
 			return setup(env, bin, engines)
 		},
 		Cmds: map[string]func(*testscript.TestScript, bool, []string){
@@ -86,6 +87,8 @@ func params(t *testing.T, paths []string) testscript.Params {
 			switch name {
 			case "esp":
 				return gossip.CheckEncryption() == nil, nil
+			case "wireguard":
+				return kernelHasWireGuard(), nil
 			case "ipvs":
 				return hasIPVS(), nil
 			case "docker25":

@@ -74,7 +74,7 @@ func ParseSwarmUpdate(old *api.ClusterSpec, s swarm.Spec) (*api.ClusterSpec, err
 	var p parser
 	raft := old.GetRaft()
 	labels := s.Labels
-	for _, key := range []string{state.LocalDataLabel, state.ImagePruneLabel, state.DefaultMTULabel, state.FirewallLabel} {
+	for _, key := range []string{state.LocalDataLabel, state.ImagePruneLabel, state.DefaultMTULabel, state.FirewallLabel, state.WireGuardLabel} {
 		if value := old.GetAnnotations().GetLabels()[key]; value != "" {
 			merged := map[string]string{key: value}
 			maps.Copy(merged, labels)

@@ -2,6 +2,7 @@ package firewall
 
 import (
 	"net/netip"
+	"strings"
 
 	"skep/api/skep"
 	"skep/internal/state/pair"
@@ -49,4 +50,13 @@ func (h Host) Routes() []netip.Prefix {
 		}
 	}
 	return routes
+}
+
+// Problem returns an error as a report holds it, or "" for nil.
+func Problem(err error) string {
+	if err == nil {
+		return ""
+	}
+	text := strings.ReplaceAll(err.Error(), "\n", "; ")
+	return strings.ToValidUTF8(text[:min(len(text), MaxProblemLen)], "")
 }

@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skep/api/skep"
+	"skep/internal/docker/encryption"
 	"skep/internal/docker/firewall"
 	"skep/internal/state"
 	"skep/model"
@@ -42,7 +43,7 @@ func checkReport(r *skep.HostNetwork) error {
 			return model.Errorf(model.Invalid, "the route %.60q is not a network such as 10.0.0.0/24", text)
 		}
 	}
-	return nil
+	return encryption.CheckReport(r.GetWireguard())
 }
 
 // merged returns what to store for a swarmd's report, and whether that is a change.
@@ -52,10 +53,18 @@ func merged(s *store.Snapshot, nodeID string, report *skep.HostNetwork) (next *s
 		NodeId: nodeID, EngineNodeIds: slices.Clone(report.GetEngineNodeIds()), Addresses: report.GetAddresses(),
 		Routes: report.GetRoutes(), PublicAddress: report.GetPublicAddress(),
 		FirewallProblem: report.GetFirewallProblem(), EngineRulesMissing: report.GetEngineRulesMissing(),
-		ForwardingOff: report.GetForwardingOff(),
+		ForwardingOff: report.GetForwardingOff(), Wireguard: proto.CloneOf(report.GetWireguard()),
 	}
 	if len(next.Addresses) == 0 { // the engine is not running, and will return with the same ones
 		next.Addresses = stored.GetAddresses()
+	}
+	if self := next.Wireguard.GetSelf(); self != nil && self.DataPathAddr == "" { // likewise
+		earlier := stored.GetWireguard().GetSelf()
+		self.Addr, self.DataPathAddr = earlier.GetAddr(), earlier.GetDataPathAddr()
+		next.Wireguard.PathEncrypted = stored.GetWireguard().GetPathEncrypted()
+	}
+	if next.Wireguard == nil {
+		next.Wireguard = leftBehind(stored.GetWireguard(), report.GetRoutes())
 	}
 	for _, id := range stored.GetEngineNodeIds() {
 		if _, listed := s.Nodes.Get(id); listed && !slices.Contains(next.EngineNodeIds, id) {
@@ -63,6 +72,18 @@ func merged(s *store.Snapshot, nodeID string, report *skep.HostNetwork) (next *s
 		}
 	}
 	return next, !proto.Equal(next, stored)
+}
+
+// leftBehind returns the tunnels of a worker that has gone back to 0.12.0, or nil if they are gone. Its kernel keeps
+// them until it boots, so its peers must too. That release reports their routes like any others.
+func leftBehind(stored *skep.WireGuardReport, routes []string) *skep.WireGuardReport {
+	hasRoute := func(p *skep.WireGuardPeer) bool { return slices.Contains(routes, p.GetDataPathAddr()+"/32") }
+	if !slices.ContainsFunc(stored.GetPeers(), hasRoute) {
+		return nil
+	}
+	kept := proto.CloneOf(stored)
+	kept.Problem = "it has gone back to an earlier release, which cannot change them: upgrade it again, or reboot it to go on without them"
+	return kept
 }
 
 // storeReport stores a report that has news. The reports of removed nodes go with that write.

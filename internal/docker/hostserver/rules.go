@@ -5,7 +5,10 @@ import (
 	"fmt"
 	"slices"
 
+	"google.golang.org/protobuf/proto"
+
 	"skep/api/skep"
+	"skep/internal/docker/encryption"
 	"skep/internal/docker/firewall"
 	"skep/internal/observe/netfault"
 	"skep/internal/state"
@@ -22,11 +25,15 @@ type decision struct {
 	port     uint32
 	managers []string
 	digest   string
+
+	tunnels *encryption.Swarm
 }
 
-func decide(s *store.Snapshot) *decision {
+// decide relies on the tunnels in a stored report only if heard has the ID of its node.
+func decide(s *store.Snapshot, heard map[string]bool) *decision {
 	cluster, _ := s.Clusters.Named(model.ClusterName)
-	d := &decision{snapshot: s, enabled: state.Firewall(cluster.GetSpec())}
+	d := &decision{snapshot: s, enabled: state.Firewall(cluster.GetSpec()), tunnels: encryption.Read(s)}
+	d.tunnels.TrustOnly(heard)
 	if !d.enabled {
 		return d
 	}
@@ -45,6 +52,15 @@ func decide(s *store.Snapshot) *decision {
 
 // rulesFor returns the rules of a swarmd's machine.
 func (d *decision) rulesFor(nodeID string) *skep.FirewallRules {
+	rules := d.firewallFor(nodeID)
+	if rules.Wireguard = d.tunnels.PlanFor(nodeID); rules.Wireguard != nil {
+		encoded, _ := proto.MarshalOptions{Deterministic: true}.Marshal(rules.Wireguard) // its texts have been stored
+		rules.Digest += fmt.Sprintf("-%.12x", sha256.Sum256(encoded))
+	}
+	return rules
+}
+
+func (d *decision) firewallFor(nodeID string) *skep.FirewallRules {
 	if !d.enabled {
 		return &skep.FirewallRules{Digest: "off"}
 	}

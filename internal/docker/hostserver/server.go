@@ -33,6 +33,8 @@ type Server struct {
 	latest *decision
 	// applied holds, by node ID, the digest of the rules that a swarmd has acted on.
 	applied map[string]string
+	// heard holds the IDs of the swarmds that have reported to this process.
+	heard map[string]bool
 }
 
 // SyncHost implements skep.HostNetworksServer.
@@ -50,6 +52,7 @@ func (s *Server) SyncHost(ctx context.Context, r *skep.SyncHostRequest) (*skep.F
 	if err := s.storeReport(ctx, nodeID, r.GetHost()); err != nil {
 		return nil, err
 	}
+	s.markHeard(nodeID)
 	rules := s.decision().rulesFor(nodeID)
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -63,12 +66,24 @@ func (s *Server) SyncHost(ctx context.Context, r *skep.SyncHostRequest) (*skep.F
 	return rules, nil
 }
 
+func (s *Server) markHeard(nodeID string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.heard[nodeID] {
+		return
+	}
+	if s.heard == nil {
+		s.heard = map[string]bool{}
+	}
+	s.heard[nodeID], s.latest = true, nil
+}
+
 // decision shares one evaluation of a snapshot between the requests of all machines.
 func (s *Server) decision() *decision {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if snapshot := s.Store.Read(); s.latest == nil || s.latest.snapshot != snapshot {
-		s.latest = decide(snapshot)
+		s.latest = decide(snapshot, s.heard)
 	}
 	return s.latest
 }
@@ -102,7 +117,7 @@ var errStopping = model.Errorf(model.Unavailable, "the leader is stopping: try a
 
 func mayChangeRules(c store.Change) bool {
 	r, isResource := c.New.(*api.Resource)
-	return !isResource || r.GetKind() == state.HostNetworkKind
+	return !isResource || r.GetKind() == state.HostNetworkKind || r.GetKind() == state.NetworkFindingsKind
 }
 
 // AwaitFirewalls implements skep.HostNetworksServer.

@@ -9,6 +9,9 @@
 // A node has at most eight peers in a round, besides those with a known fault. A larger swarm rotates
 // through its pairs, so the cost of a round is linear in the number of nodes.
 //
+// A link is probed through its WireGuard tunnel if the engine's traffic takes that. A tunnel that waits for its probes
+// gets a trial besides, whose result is stored at once for package encryption.
+//
 // A fault is stored once it has lasted, and removed by the first round that finds it repaired. Only those
 // changes are written to raft. They let a new leader report the same problems as the old one.
 package netcheck

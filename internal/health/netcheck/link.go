@@ -24,6 +24,10 @@ type link struct {
 	from, to *member
 	// sent holds the probe ID of each test. A repeated test keeps its ID.
 	sent map[test]uint32
+	// tunnelMTU is 0 unless the probes go through the WireGuard tunnel.
+	tunnelMTU uint32
+	// isTrial is set if that tunnel carries no traffic yet.
+	isTrial bool
 }
 
 // linkID is the node IDs of a link's sender and receiver.
@@ -74,6 +78,7 @@ func (l *link) passed(t test) bool {
 // pending returns the tests to send next: the basic ones that have not passed, and all sizes once the
 // largest has been lost.
 func (l *link) pending(n needs) []test {
+	n = l.narrowed(n)
 	largest := test{channel: n.carrier, size: n.largest(), whole: true}
 	tests := []test{largest}
 	for _, c := range n.channels {
@@ -110,7 +115,8 @@ func (l *link) wrongSource() string {
 
 // result interprets the tests of a checked link.
 func (l *link) result(n needs) *skep.ProbedLink {
-	r := &skep.ProbedLink{FromNodeId: l.from.NodeId, ToNodeId: l.to.NodeId, WrongSource: l.wrongSource()}
+	n = l.narrowed(n)
+	r := &skep.ProbedLink{FromNodeId: l.from.NodeId, ToNodeId: l.to.NodeId, WrongSource: l.wrongSource(), Encrypted: l.tunnelMTU > 0}
 	for _, size := range n.sizes {
 		if l.passed(test{channel: n.carrier, size: size, whole: true}) {
 			r.Mtu = size

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"skep/api/skep"
+	"skep/internal/docker/encryption"
 	"skep/internal/health/netprobe"
 	"skep/internal/state/gossipwire"
 )
@@ -21,6 +22,9 @@ const (
 type round struct {
 	needs
 	members []*member
+	tunnels *encryption.Swarm
+	// trials are the results for the tunnels that carry no traffic yet.
+	trials []*skep.ProbedLink
 	// number marks the packets. It is 0 if there is no link to probe.
 	number uint32
 	lastID uint32
@@ -39,7 +43,7 @@ func (r *round) run(ctx context.Context, converse Converse, turn int, watched []
 		m.exchange = converse(own, m.machine)
 		m.greet(&skep.NodeProbe{Round: r.number, PublishedPorts: r.published})
 	})
-	links := chooseLinks(active(r.members), turn, watched)
+	links := withTunnels(chooseLinks(active(r.members), turn, watched), r.tunnels)
 	for range passes {
 		if queued, err := r.queue(links); err != nil {
 			return nil, err
@@ -55,7 +59,12 @@ func (r *round) run(ctx context.Context, converse Converse, turn int, watched []
 	}
 	var results []*skep.ProbedLink
 	for _, l := range links {
-		if l.checked() {
+		if !l.checked() {
+			continue
+		}
+		if l.isTrial {
+			r.trials = append(r.trials, l.result(r.needs))
+		} else {
 			results = append(results, l.result(r.needs))
 		}
 	}
@@ -86,6 +95,7 @@ func (r *round) queue(links []*link) (queued bool, _ error) {
 			if err != nil {
 				return false, err
 			}
+			probe.Encrypted = l.tunnelMTU > 0 && t.channel != skep.Channel_CHANNEL_ESP
 			l.from.outbox, queued = append(l.from.outbox, probe), true
 		}
 	}

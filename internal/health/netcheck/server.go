@@ -13,6 +13,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/docker/encryption"
 	"skep/internal/observe/netfault"
 	"skep/internal/state"
 	"skep/internal/state/pair"
@@ -114,7 +115,8 @@ func responseOf(s *store.Snapshot, members []*member, links []*skep.ProbedLink) 
 // Run checks the network until ctx is done. Only the leader runs it.
 func (s *Server) Run(ctx context.Context) error {
 	defer s.latest.Store(nil)
-	_, joins := s.cfg.Store.SubscribeWhere(joined, 1, store.KindKey(store.KindNode))
+	needsRound := func(c store.Change) bool { return joined(c) || tunnelsChanged(c) }
+	_, joins := s.cfg.Store.SubscribeWhere(needsRound, 1, store.KindKey(store.KindNode), store.KindKey(store.KindResource))
 	defer joins.Close()
 	var suspected suspects
 	var began time.Time
@@ -175,7 +177,7 @@ func joined(c store.Change) bool {
 // check runs a round and stores the changes to the findings.
 func (s *Server) check(ctx context.Context, suspected *suspects, turn int, demanded bool) (*skep.CheckNetworkResponse, error) {
 	began, snapshot := time.Now(), s.cfg.Store.Read()
-	r := round{needs: needsOf(snapshot), members: membersOf(snapshot)}
+	r := round{needs: needsOf(snapshot), members: membersOf(snapshot), tunnels: encryption.Read(snapshot)}
 	var links []*skep.ProbedLink
 	if demanded || len(active(r.members)) > 1 || len(r.published) > 0 {
 		var err error
@@ -189,6 +191,7 @@ func (s *Server) check(ctx context.Context, suspected *suspects, turn int, deman
 
 	stored, _ := collection.NetworkFindings().Get(snapshot, state.NetworkFindingsKind)
 	findings := suspected.settle(stored, r.members, links, began)
+	findings.Trials = settleTrials(stored.GetTrials(), r.trials, r.tunnels)
 	if proto.Equal(findings, stored) || proto.Size(findings)+proto.Size(stored) == 0 {
 		return response, nil
 	}

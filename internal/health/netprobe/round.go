@@ -9,6 +9,7 @@ import (
 	"net/netip"
 	"slices"
 	"sync"
+	"syscall"
 	"time"
 
 	"skep/api/skep"
@@ -161,10 +162,11 @@ func (r *round) arrivals() *skep.NodeProbed {
 // does not answer ARP would fill a shared buffer.
 func (r *round) send(ctx context.Context, probes []*skep.Probe) error {
 	type destination struct {
-		addr     netip.Addr
-		protocol int
+		addr      netip.Addr
+		protocol  int
+		encrypted bool
 	}
-	packets, connections := map[destination][]*skep.Probe{}, map[uint32]netip.AddrPort{}
+	packets, connections := map[destination][]*skep.Probe{}, map[*skep.Probe]netip.AddrPort{}
 	for _, p := range probes {
 		addr, err := netip.ParseAddr(p.GetAddr())
 		if err != nil || p.GetSize() > state.MaxMTU {
@@ -172,17 +174,17 @@ func (r *round) send(ctx context.Context, probes []*skep.Probe) error {
 		}
 		switch p.GetChannel() {
 		case skep.Channel_CHANNEL_GOSSIP_TCP:
-			connections[p.GetId()] = netip.AddrPortFrom(addr, uint16(p.GetPort()))
+			connections[p] = netip.AddrPortFrom(addr, uint16(p.GetPort()))
 		case skep.Channel_CHANNEL_GOSSIP_UDP, skep.Channel_CHANNEL_DATA, skep.Channel_CHANNEL_ESP:
-			to := destination{addr, protocolOf(p)}
+			to := destination{addr, protocolOf(p), p.GetEncrypted()}
 			packets[to] = append(packets[to], p)
 		default:
 			return model.Errorf(model.Unimplemented, "its swarmd does not know this probe: upgrade it")
 		}
 	}
 	var sending sync.WaitGroup
-	for id, to := range connections {
-		sending.Go(func() { r.connect(ctx, id, to) })
+	for p, to := range connections {
+		sending.Go(func() { r.connect(ctx, p, to) })
 	}
 	failures := make([]error, len(packets))
 	for i, to := range slices.Collect(maps.Keys(packets)) {
@@ -198,11 +200,14 @@ func (r *round) send(ctx context.Context, probes []*skep.Probe) error {
 }
 
 // connect opens a connection and closes it without data, which an engine does not log.
-func (r *round) connect(ctx context.Context, id uint32, to netip.AddrPort) {
+func (r *round) connect(ctx context.Context, p *skep.Probe, to netip.AddrPort) {
 	dialer := net.Dialer{Timeout: SendTime}
+	if p.GetEncrypted() {
+		dialer.Control = func(_, _ string, conn syscall.RawConn) error { return useTunnel(conn) }
+	}
 	if conn, err := dialer.DialContext(ctx, "tcp", to.String()); err == nil {
 		conn.Close()
-		r.record(id, "")
+		r.record(p.GetId(), "")
 	}
 }
 
@@ -212,6 +217,11 @@ func (r *round) sendPackets(ctx context.Context, f family, to netip.Addr, probes
 		return err
 	}
 	defer func() { _ = s.Close() }()
+	if probes[0].GetEncrypted() { // they have the same destination
+		if err := s.useTunnel(); err != nil {
+			return err
+		}
+	}
 	if err := s.SetWriteDeadline(time.Now().Add(SendTime)); err != nil {
 		return err
 	}

@@ -5,8 +5,11 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"syscall"
 
 	"golang.org/x/sys/unix"
+
+	"skep/internal/docker/encryption"
 )
 
 // udpChecksumOffset is where the checksum is in a UDP header.
@@ -80,13 +83,27 @@ func (s socket) allowFragments(allow bool) error {
 	return s.control(func(fd int) error { return unix.SetsockoptInt(fd, level, option, mode) })
 }
 
+// useTunnel makes the socket's packets take the WireGuard tunnel. The rules that send the engine's traffic there
+// look at ports, which the routes do not see in the packets of a raw socket.
+func (s socket) useTunnel() error { return s.control(markForTunnel) }
+
+func useTunnel(conn syscall.RawConn) error { return control(conn, markForTunnel) }
+
+func markForTunnel(fd int) error {
+	return unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_MARK, encryption.ProbeMark)
+}
+
 func (s socket) control(configure func(fd int) error) error {
 	raw, err := s.SyscallConn()
 	if err != nil {
 		return err
 	}
+	return control(raw, configure)
+}
+
+func control(conn syscall.RawConn, configure func(fd int) error) error {
 	var failure error
-	if err := raw.Control(func(fd uintptr) { failure = configure(int(fd)) }); err != nil {
+	if err := conn.Control(func(fd uintptr) { failure = configure(int(fd)) }); err != nil {
 		return err
 	}
 	return failure

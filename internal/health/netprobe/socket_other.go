@@ -5,6 +5,7 @@ package netprobe
 import (
 	"errors"
 	"net"
+	"syscall"
 )
 
 var errNotLinux = errors.New("its swarmd can probe only on Linux")
@@ -17,3 +18,7 @@ type socket struct {
 func openSocket(family, uint32) (socket, error) { return socket{}, errNotLinux }
 
 func (socket) allowFragments(bool) error { return errNotLinux }
+
+func (socket) useTunnel() error { return errors.ErrUnsupported }
+
+func useTunnel(syscall.RawConn) error { return errors.ErrUnsupported }

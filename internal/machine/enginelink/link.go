@@ -1,6 +1,7 @@
 package enginelink
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -204,6 +205,7 @@ func (l *Link) sync(ctx context.Context, conn *grpc.ClientConn, managerAddr stri
 		return errors.New("the Docker Engine is still joining a swarm: check that it can reach the managers")
 	}
 	if m.addr != "" && m.dataPathAddr != "" {
+		l.Network.Tunnel.SetAddresses(m.addr, m.dataPathAddr, false)
 		l.Network.Joined(ctx, conn, m.NodeID, m.addr, m.dataPathAddr)
 	}
 	drained, err := l.Node.JoinedDrained()
@@ -274,9 +276,7 @@ func (l *Link) join(ctx context.Context, conn *grpc.ClientConn, m Membership, ma
 		}
 		advertise = ip.String()
 	}
-	managerHost, _, _ := net.SplitHostPort(managerAddr)
-	// Without an address to advertise, the engine takes the one from which it reaches the manager.
-	if err := l.Network.Announce(ctx, conn, advertise, l.DataPathAddr, hostnet.SourceTowards(managerHost)); err != nil {
+	if err := l.announce(ctx, conn, advertise, managerAddr); err != nil {
 		return err
 	}
 	saved := certificates{dataDir: m.dataDir, nodeID: l.Node.EngineID()}
@@ -302,6 +302,22 @@ func (l *Link) join(ctx context.Context, conn *grpc.ClientConn, m Membership, ma
 	}
 	l.Log.InfoContext(ctx, "joining the Docker Engine to the swarm", slog.String("engine", l.Engine.Socket()))
 	return joinDrained(ctx, l.Engine, managerAddr, r.GetToken(), advertise, l.DataPathAddr)
+}
+
+// announce returns nil once the other machines are ready for the engine.
+func (l *Link) announce(ctx context.Context, conn *grpc.ClientConn, advertise, managerAddr string) error {
+	managerHost, _, _ := net.SplitHostPort(managerAddr)
+	// Without an address to advertise, the engine takes the one from which it reaches the manager.
+	source := hostnet.SourceTowards(managerHost)
+	addr, isNew := cmp.Or(advertise, source), l.Node.EngineID() == ""
+	l.Network.Tunnel.SetAddresses(addr, cmp.Or(l.DataPathAddr, addr), isNew)
+	if err := l.Network.Announce(ctx, conn, advertise, l.DataPathAddr, source); err != nil {
+		return err
+	}
+	if l.Restored != nil { // it must work again, whatever has become of the other machines
+		return nil
+	}
+	return l.Network.CheckTunnels()
 }
 
 // log logs a problem, or its end, once.

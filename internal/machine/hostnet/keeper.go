@@ -17,6 +17,7 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/docker/firewall"
+	"skep/internal/machine/wireguard"
 	"skep/internal/sys/backoff"
 )
 
@@ -29,8 +30,8 @@ const (
 	// inspectInterval is the shortest time between two looks at the engine's rules.
 	inspectInterval = 5 * time.Second
 	// maxSteps bounds a sync. It takes a step each to get the rules, to report the sources of the routes to the
-	// addresses in them, and to confirm the rules that admit those.
-	maxSteps = 4
+	// addresses in them, and to confirm the rules that admit those. A tunnel takes one for each stage.
+	maxSteps = 8
 )
 
 // Engine is the Docker Engine on the machine.
@@ -60,14 +61,15 @@ type Node interface {
 	SeedAddresses(context.Context) []string
 }
 
-// Keeper reports the machine's network to the leader, and keeps the table as the leader says.
+// Keeper reports the machine's network to the leader, and keeps the table and the tunnels as the leader says.
 type Keeper struct {
 	Node Node
 	// Engine is nil if swarmd has none.
 	Engine Engine
 	// Table is nil if swarmd may not change the machine's rules.
-	Table *Table
-	Log   *slog.Logger
+	Table  *Table
+	Tunnel *wireguard.Tunnel
+	Log    *slog.Logger
 
 	// mu guards the table and the fields below. It is held for a whole sync, so that reports arrive in order.
 	mu sync.Mutex
@@ -154,11 +156,12 @@ func (k *Keeper) sync(ctx context.Context, leader skep.HostNetworksClient) error
 		if err != nil {
 			return err
 		}
-		if rules.GetDigest() != k.rules.GetDigest() && (rules.GetEnabled() || k.rules.GetEnabled()) {
+		if rules.GetEnabled() != k.rules.GetEnabled() || !slices.Equal(rules.GetAdmitted(), k.rules.GetAdmitted()) {
 			k.Log.InfoContext(ctx, "the firewall has new rules", slog.String("admits", describeAdmitted(rules)))
 		}
 		k.rules, sent = rules, request
 		k.setProblem(ctx, k.apply(ctx))
+		k.Tunnel.Follow(ctx, rules.GetWireguard())
 	}
 	return nil
 }
@@ -192,6 +195,7 @@ func (k *Keeper) inspectEngine(ctx context.Context) {
 
 func (k *Keeper) report(ctx context.Context) *skep.HostNetwork {
 	r := &skep.HostNetwork{FirewallProblem: k.problem, EngineRulesMissing: k.engine.misses > 1, ForwardingOff: k.engine.forwardingOff}
+	r.Wireguard = k.Tunnel.Report()
 	own := k.addresses
 	if k.Engine == nil {
 		own = k.Node.SeedAddresses(ctx)
@@ -226,11 +230,7 @@ func (k *Keeper) apply(ctx context.Context) error {
 
 // setProblem keeps the outcome of a change to the table for the next report, and logs a new failure.
 func (k *Keeper) setProblem(ctx context.Context, err error) {
-	problem := ""
-	if err != nil {
-		problem = strings.ReplaceAll(err.Error(), "\n", "; ")
-		problem = strings.ToValidUTF8(problem[:min(len(problem), firewall.MaxProblemLen)], "")
-	}
+	problem := firewall.Problem(err)
 	if problem != "" && problem != k.problem && ctx.Err() == nil {
 		k.Log.WarnContext(ctx, "failed to update the firewall", slog.String("error", problem))
 	}
@@ -247,6 +247,7 @@ func (k *Keeper) withoutRules(ctx context.Context, cause error) {
 	case status.Code(cause) == codes.Unimplemented:
 		k.rules = nil
 		k.setProblem(ctx, k.Table.Remove())
+		k.Tunnel.Withdraw(ctx)
 	case k.Table.script != "" && !k.engineHasOtherManagers(ctx):
 		k.setProblem(ctx, k.Table.keep(ctx))
 	}
@@ -298,4 +299,11 @@ func (k *Keeper) Announce(ctx context.Context, conn grpc.ClientConnInterface, ad
 			"check that swarmd runs there", strings.Join(pending, ", "), firewall.Lease.Minutes())
 	}
 	return err
+}
+
+// CheckTunnels returns nil once a machine that has announced its engine reaches the others through its tunnels.
+func (k *Keeper) CheckTunnels() error {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return k.Tunnel.CheckPeers(k.rules.GetWireguard())
 }

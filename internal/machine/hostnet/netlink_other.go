@@ -7,6 +7,4 @@ import (
 	"net/netip"
 )
 
-func (nftables) delete() error { return errors.ErrUnsupported }
-
 func eachRoute(func(netip.Prefix, int) bool) error { return errors.ErrUnsupported }

@@ -20,6 +20,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/docker/firewall"
 	"skep/internal/docker/hostserver"
+	"skep/internal/machine/wireguard"
 	"skep/internal/state"
 	"skep/internal/state/pair"
 	"skep/internal/testing/inproc"
@@ -132,7 +133,8 @@ func (s *swarm) add(name, addr string, role api.NodeRole) *machine {
 }
 
 func (m *machine) start() {
-	m.keeper = &Keeper{Node: m, Engine: fakeEngine{m}, Table: openTable(m.file, m), Log: slog.New(slog.DiscardHandler)}
+	log := slog.New(slog.DiscardHandler)
+	m.keeper = &Keeper{Node: m, Engine: fakeEngine{m}, Table: openTable(m.file, m), Tunnel: wireguard.Open("", true, log), Log: log}
 	ctx, cancel := context.WithCancel(m.t.Context())
 	var running sync.WaitGroup
 	running.Go(func() { m.keeper.Run(ctx) })
@@ -210,7 +212,7 @@ func (*machine) SeedAddresses(context.Context) []string { return nil }
 
 var errNoNft = errors.New("no nft")
 
-func (m *machine) load(_ context.Context, script string) error {
+func (m *machine) Load(_ context.Context, script string) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.lacksNft {
@@ -220,7 +222,7 @@ func (m *machine) load(_ context.Context, script string) error {
 	return nil
 }
 
-func (m *machine) list(context.Context) (string, error) {
+func (m *machine) List(context.Context) (string, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.lacksNft || m.table == "" {
@@ -229,7 +231,7 @@ func (m *machine) list(context.Context) (string, error) {
 	return m.table, nil
 }
 
-func (m *machine) delete() error {
+func (m *machine) Delete() error {
 	m.fake(func() { m.table = "" })
 	return nil
 }

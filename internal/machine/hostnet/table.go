@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"skep/internal/docker/firewall"
+	"skep/internal/machine/nftables"
 	"skep/internal/sys/vfs"
 )
 
@@ -19,11 +20,11 @@ const renewAfter = firewall.Lease / 4
 
 // kernel holds the table.
 type kernel interface {
-	load(ctx context.Context, script string) error
-	// list returns the table without its changing state. It fails if there is none.
-	list(ctx context.Context) (string, error)
-	// delete succeeds if there is no table.
-	delete() error
+	Load(ctx context.Context, script string) error
+	// List returns the table without its changing state. It fails if there is none.
+	List(ctx context.Context) (string, error)
+	// Delete succeeds if there is no table.
+	Delete() error
 }
 
 // Table is swarmd's nftables table, with the file from which it is loaded at boot. It is not safe for concurrent use.
@@ -41,7 +42,7 @@ type Table struct {
 }
 
 // OpenTable returns the table of this network namespace, as an earlier swarmd has saved it in file. It changes nothing.
-func OpenTable(file string) *Table { return openTable(file, nftables{}) }
+func OpenTable(file string) *Table { return openTable(file, nftables.Table(tableName)) }
 
 func openTable(file string, k kernel) *Table {
 	saved, _ := os.ReadFile(file) // without it, the table waits for the leader
@@ -75,17 +76,17 @@ func (t *Table) needsLoad(ctx context.Context) bool {
 	if strings.Contains(t.script, leaseKeyword) && time.Since(t.loadedAt) >= renewAfter {
 		return true
 	}
-	listing, err := t.kernel.list(ctx)
+	listing, err := t.kernel.List(ctx)
 	return err != nil || t.listing != "" && listing != t.listing
 }
 
 func (t *Table) load(ctx context.Context, script string) (err error) {
 	t.absent = false
-	if err := t.kernel.load(ctx, script); err != nil {
+	if err := t.kernel.Load(ctx, script); err != nil {
 		return err
 	}
 	t.script, t.loadedAt = script, time.Now()
-	t.listing, err = t.kernel.list(ctx)
+	t.listing, err = t.kernel.List(ctx)
 	return err
 }
 
@@ -114,7 +115,7 @@ func (t *Table) Remove() error {
 		return nil
 	}
 	existed := t.script != ""
-	err := t.kernel.delete()
+	err := t.kernel.Delete()
 	if err != nil && existed { // otherwise the machine may simply lack nftables
 		return errors.Join(fmt.Errorf("delete the table inet %s: %w", tableName, err), t.removeFile())
 	}

@@ -9,7 +9,7 @@ import (
 	"github.com/vishvananda/netlink/nl"
 	"golang.org/x/sys/unix"
 
-	"skep/internal/machine/hostnet"
+	"skep/internal/machine/nftables"
 )
 
 const (
@@ -44,9 +44,9 @@ func (t *table) set(ctx context.Context, script, fallback string) error {
 		return t.problem
 	}
 	t.script, t.problem, t.loadedAt = script, nil, time.Now()
-	if err := hostnet.LoadScript(ctx, script); err != nil {
+	if err := nftables.Table(tableName).Load(ctx, script); err != nil {
 		t.problem = fmt.Errorf("load the table ip6 %s: %w", tableName, err)
-		_ = hostnet.LoadScript(ctx, cmp.Or(fallback, deleteScript)) // the first error says more
+		_ = nftables.Table(tableName).Load(ctx, cmp.Or(fallback, deleteScript)) // the first error says more
 	}
 	t.identity = tableIdentity()
 	return t.problem
@@ -57,7 +57,7 @@ func (t *table) remove(ctx context.Context) error {
 	if tableIdentity() == "" {
 		return nil
 	}
-	return hostnet.LoadScript(ctx, deleteScript)
+	return nftables.Table(tableName).Load(ctx, deleteScript)
 }
 
 // tableIdentity changes whenever somebody replaces the table, and is "" if there is none. It asks the kernel itself,

@@ -32,6 +32,13 @@ func Broken(l *skep.ProbedLink) bool {
 	return len(l.GetBlocked()) > 0 || l.GetWrongSource() != "" || l.GetOversized() == skep.ProbedLink_DROPPED
 }
 
+// TunnelIsDown reports whether nothing passes the WireGuard tunnel of a link.
+func TunnelIsDown(l *skep.ProbedLink) bool {
+	blocks := func(c skep.Channel) bool { return slices.Contains(l.GetBlocked(), c) }
+	hasGossip := !blocks(skep.Channel_CHANNEL_GOSSIP_TCP) || !blocks(skep.Channel_CHANNEL_GOSSIP_UDP)
+	return l.GetEncrypted() && !hasGossip && l.GetMtu() == 0
+}
+
 // Clean reports whether a link carries all traffic in one piece.
 func Clean(l *skep.ProbedLink) bool {
 	return !Broken(l) && l.GetOversized() == skep.ProbedLink_NONE
@@ -61,6 +68,9 @@ func ChannelName(c skep.Channel, dataPathPort uint32) string {
 
 // Summary returns the cell of a link in the matrix. l is nil if the link was not checked.
 func Summary(l *skep.ProbedLink, dataPathPort uint32) string {
+	if TunnelIsDown(l) {
+		return "no tunnel"
+	}
 	var faults []string
 	for _, c := range l.GetBlocked() {
 		faults = append(faults, "no "+ChannelName(c, dataPathPort))
@@ -77,6 +87,8 @@ func Summary(l *skep.ProbedLink, dataPathPort uint32) string {
 	switch {
 	case l == nil:
 		return "not checked"
+	case len(faults) == 0 && l.GetEncrypted():
+		return "encrypted"
 	case len(faults) == 0:
 		return "ok"
 	}

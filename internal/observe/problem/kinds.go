@@ -47,6 +47,8 @@ const (
 	NetworkWrongSource
 	NetworkMTU
 	NetworkUnencrypted
+	TunnelsFailing
+	IPsecVersions
 	PortNotListening
 	FirewallOff
 	FirewallOpen
@@ -203,7 +205,7 @@ var declarations = [kindCount]declaration{
 		name: "node-down", severity: warning, worst: critical,
 		hides: []Kind{
 			NodeFlapping, DiskFull, ManagerBehind, SwarmdDown, AddressMismatch, EngineProblem, EngineHangs, DiskLow, InodesLow, MemoryLow,
-			FirewallFailing, EngineRulesMissing, ForwardingOff,
+			FirewallFailing, TunnelsFailing, EngineRulesMissing, ForwardingOff,
 		},
 		remedy: "start it again; if it is permanently lost, run 'swarmctl node rm {name}'",
 	},
@@ -223,7 +225,7 @@ var declarations = [kindCount]declaration{
 	},
 	SwarmdDown: {
 		name: "swarmd-down", severity: warning,
-		hides:  []Kind{AddressMismatch, EngineProblem, EngineHangs, FirewallFailing, EngineRulesMissing, ForwardingOff},
+		hides:  []Kind{AddressMismatch, EngineProblem, EngineHangs, FirewallFailing, TunnelsFailing, EngineRulesMissing, ForwardingOff},
 		remedy: "start swarmd on {name}",
 	},
 	AddressMismatch: {
@@ -286,9 +288,16 @@ var declarations = [kindCount]declaration{
 			"and create them again without a larger MTU of their own",
 	},
 	NetworkUnencrypted: {
-		name: "network-unencrypted", severity: note,
-		remedy: "create the networks with the option encrypted, or start swarmd with --data-path-addr on a private " +
-			"interface; in either case, let only the swarm's nodes reach its ports",
+		name: "network-unencrypted", severity: note, worst: warning,
+		remedy: "run 'swarmctl cluster update --encryption'",
+	},
+	TunnelsFailing: {
+		name: "tunnels-failing", severity: warning,
+		remedy: "fix that on {name}; swarmd keeps trying",
+	},
+	IPsecVersions: {
+		name: "ipsec-versions", severity: warning,
+		remedy: "upgrade Docker on those machines to a version after 29.2.0",
 	},
 	PortNotListening: {
 		name: "port-not-listening", severity: warning,

@@ -55,5 +55,11 @@ systemctl enable --quiet --now docker`}
 // package does not enable its service, which would flush Docker's rules.
 func installNftables() Step {
 	return Step{Title: "Install nftables", Script: defineApt +
-		`(apt_install nftables) || echo "Without nftables, this machine has no firewall of Skep." >&2`}
+		`(apt_install nftables) || echo "Without nftables, this machine has no firewall of Skep, and no encryption." >&2`}
+}
+
+// installWireGuard may fail too. A single machine has no tunnel, and the swarmd of a further one says what it lacks.
+func installWireGuard() Step {
+	return Step{Title: "Install wireguard-go, because the kernel lacks WireGuard", Script: defineApt +
+		`(apt_install wireguard-go) || echo "Without wireguard-go, this machine cannot encrypt its traffic to others." >&2`}
 }

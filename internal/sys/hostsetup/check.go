@@ -42,6 +42,9 @@ func Check(h Host, o Options) error {
 	case h.nftablesBackend && !h.member:
 		return errors.New(`its Docker Engine uses the nftables firewall backend, which Docker does not support in a swarm: ` +
 			`set "firewall-backend" to "iptables" in /etc/docker/daemon.json, and restart Docker`)
+	case h.noVXLAN && !h.member:
+		return errors.New("its kernel lacks the vxlan module, which overlay networks need: reboot it if its kernel was upgraded, " +
+			"or install the module, which Ubuntu has in the package linux-modules-extra of that kernel")
 	case !h.docker && !o.InstallDocker:
 		return errors.New("it has no Docker Engine: add --install-docker for the distribution's, or install one")
 	case h.docker && h.engineVersion == "" && !o.InstallDocker:

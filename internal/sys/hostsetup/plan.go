@@ -23,6 +23,8 @@ type Options struct {
 	UserHost string
 	// Firewall means that the host needs the nft program.
 	Firewall bool
+	// Encryption means that it needs that program, and WireGuard.
+	Encryption bool
 	// AddressPools are those of a new swarm.
 	AddressPools []string
 	// Recovery is the content of a recovery file, if the host is to be the first manager of a restored swarm.
@@ -88,8 +90,11 @@ func Plan(h Host, o Options) ([]Step, error) {
 			return nil, err
 		}
 	}
-	if o.Firewall && !h.nft {
+	if needsNft := o.Firewall || o.Encryption; needsNft && !h.nft {
 		steps = append(steps, installNftables())
+	}
+	if o.Encryption && h.noWireGuard {
+		steps = append(steps, installWireGuard())
 	}
 	if h.engineVersion == "" {
 		steps = append(steps, installDocker())
@@ -205,15 +210,22 @@ test -s "$file.new"
 	return step
 }
 
-// awaitEngine also unlocks a restored manager. That fails while swarmd does not listen yet, and once it is unlocked.
+// waitingFile says why swarmd keeps its engine from joining, as long as its tunnels do not work.
+const waitingFile = "/var/lib/skep/firewall.wireguard.waiting"
+
+// awaitEngine gives the tunnels 40 seconds, which covers WireGuard's longest pause between two handshakes.
+// It also unlocks a restored manager. That fails while swarmd does not listen yet, and once it is unlocked.
 // The engine of a surviving worker is active all along, so a restored manager must also have been paired with it.
 func awaitEngine() Step {
-	return Step{Title: "Wait for the Docker Engine to join", Script: `key=` + unlockKeyFile + `
+	return Step{Title: "Wait for the Docker Engine to join", Script: `key=` + unlockKeyFile + ` waited=0
 for _ in $(seq 150); do
   if test -s "$key"; then swarmctl --context default cluster unlock --detach <"$key" >/dev/null 2>&1 || true; fi
   if test "$(` + docker + ` info --format '{{.Swarm.LocalNodeState}}')" = active && test ! -e ` + stateDir + `/restored-unpaired; then
     rm -f "$key"; exit
   fi
+  if reason=$(cat ` + waitingFile + ` 2>/dev/null); then waited=$((waited + 1)); else waited=0; fi
+  if test "$waited" = 3; then echo "Waiting for the WireGuard tunnels to the other machines, for up to 40 seconds" >&2; fi
+  if test "$waited" -ge 20 && test -n "$reason"; then echo "$reason" >&2; exit 1; fi
   test "$(systemctl show --value -p NRestarts swarmd)" -lt 3 || systemctl is-active --quiet swarmd || break
   sleep 2
 done

@@ -30,6 +30,9 @@ fact arch "$(dpkg --print-architecture)"
 if test -d /run/systemd/system; then fact systemd; fi
 if command -v swarmd >/dev/null; then fact installed; fact version "$(swarmd --version)"; fi
 if command -v nft >/dev/null; then fact nft; fi
+lacks() { unshare --net ip link add trial type "$@" 2>&1 | grep -Eq 'Unknown device type|not supported'; }
+if lacks vxlan id 1 dstport 4789; then fact no-vxlan; fi
+if ! command -v wireguard-go >/dev/null && ! command -v wireguard >/dev/null && lacks wireguard; then fact no-wireguard; fi
 if test -e ` + stateDir + `/certificates/swarm-node.crt; then fact member; fi
 if test -e ` + stateDir + `/raft; then fact manager; fi
 fact options "$(sed -n 's/^SWARMD_OPTS=//p' ` + optionsFile + ` 2>/dev/null | tr "\n\"'=" ' ')"
@@ -59,6 +62,8 @@ type Host struct {
 	NoMemoryLimits bool
 
 	debian, systemd, installed, nft bool
+	// noVXLAN means that the kernel lacks that module, and noWireGuard that wireguard-go is missing too.
+	noVXLAN, noWireGuard bool
 	// member means that swarmd has the identity of a node.
 	member bool
 	// manager means that it also has a raft log.
@@ -99,7 +104,7 @@ func ParseSurvey(output string, now time.Time) (Host, error) {
 	flags := map[string]*bool{
 		"systemd": &h.systemd, "installed": &h.installed, "member": &h.member, "nft": &h.nft,
 		"docker": &h.docker, "snap": &h.snap, "nftables-backend": &h.nftablesBackend, "routed": &h.routed, "unreachable": &h.managerUnreachable,
-		"no-memory-limits": &h.NoMemoryLimits, "manager": &h.manager,
+		"no-memory-limits": &h.NoMemoryLimits, "manager": &h.manager, "no-vxlan": &h.noVXLAN, "no-wireguard": &h.noWireGuard,
 	}
 	texts := map[string]*string{"hostname": &h.Name, "arch": &h.Arch, "mark": &h.mark, "version": &h.version}
 	for line := range strings.Lines(output) {

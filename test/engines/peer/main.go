@@ -30,6 +30,9 @@ const usage = `usage: peer                 serve on port 8080, until SIGTERM; /c
        peer convert TIME   the same, and record the progress in /data/state
        peer lock FILE      serve once it has the lock of a file
        peer get URL        print what a GET answers
+       peer transfer NAME  upload and download 300 KB of a secret, at each address of a name
+       peer capture DEVICE print a line for each packet on a device in which that secret, or VXLAN, can be read
+       peer measure URL    print the throughput and the round trip time to another peer
        peer poll URL       GET for ever, and print each answer or failure
        peer slow           serve after three seconds, and finish open requests on SIGTERM
        peer visit NAME     GET from any address of a name for ever, and print each answer or failure
@@ -117,6 +120,12 @@ func run(args []string) error {
 		return serveWithLock(what)
 	case "get":
 		return get(what)
+	case "transfer":
+		return transfer(what)
+	case "capture":
+		return capture(what)
+	case "measure":
+		return measure(what)
 	case "poll":
 		for {
 			if err := get(what); err != nil {
@@ -236,6 +245,7 @@ func serve(address string) error {
 	}()
 	http.HandleFunc("/", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "hello from", host) })
 	http.HandleFunc("/missing", http.NotFound)
+	http.HandleFunc("/echo", echo)
 	http.HandleFunc("/version", showVersion)
 	http.HandleFunc("/client", func(w http.ResponseWriter, r *http.Request) {
 		client, _, _ := net.SplitHostPort(r.RemoteAddr)

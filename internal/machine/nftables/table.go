@@ -1,4 +1,4 @@
-package hostnet
+package nftables
 
 import (
 	"context"
@@ -11,16 +11,24 @@ import (
 
 const nftTimeout = 30 * time.Second
 
-// nftables is the kernel of this network namespace.
-type nftables struct{}
+// Table is the name of a table of the family inet.
+type Table string
 
-func (nftables) load(ctx context.Context, script string) error {
+// Installed reports whether the machine has the nft program.
+func Installed() bool {
+	_, err := exec.LookPath("nft")
+	return err == nil
+}
+
+// Load runs a script as one transaction.
+func (Table) Load(ctx context.Context, script string) error {
 	_, err := nft(ctx, script, "--file", "-")
 	return err
 }
 
-func (nftables) list(ctx context.Context) (string, error) {
-	return nft(ctx, "", "--stateless", "list", "table", "inet", tableName)
+// List returns the table without its changing state. It fails if there is none.
+func (t Table) List(ctx context.Context) (string, error) {
+	return nft(ctx, "", "--stateless", "list", "table", "inet", string(t))
 }
 
 func nft(ctx context.Context, input string, args ...string) (string, error) {

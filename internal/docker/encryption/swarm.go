@@ -1,0 +1,197 @@
+package encryption
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/internal/docker/firewall"
+	"skep/internal/feature"
+	"skep/internal/observe/netfault"
+	"skep/internal/state"
+	"skep/internal/state/pair"
+	"skep/model"
+	"skep/store"
+)
+
+// Machine is a machine that has a Docker Engine, or is about to join one.
+type Machine struct {
+	pair.Machine
+	// Report is nil if the machine has no swarmd of this release.
+	Report *skep.WireGuardReport
+
+	// heard is false if the report may be from a backup.
+	heard bool
+	// rival is set if another machine has one of its addresses, or its key.
+	rival *Machine
+	// ends holds the peers in its report, by data path address and by key.
+	ends map[string]*skep.WireGuardPeer
+}
+
+// Name returns the name by which users know m.
+func (m *Machine) Name() string { return state.NodeName(m.Engine) }
+
+func (m *Machine) isDown() bool { return model.NodeLost(m.Engine) && model.NodeLost(m.Swarmd) }
+
+// takesPart reports whether m has reported all that its peers need.
+func (m *Machine) takesPart() bool { return m.Report.GetSelf().GetDataPathAddr() != "" }
+
+// endTowards returns what m has reported of its tunnel to other, or nil. A machine that has got a new key or a new
+// identity is recognized by its address, and one with a new address by its key.
+func (m *Machine) endTowards(other *Machine) *skep.WireGuardPeer {
+	self := other.Report.GetSelf()
+	return cmp.Or(m.ends[self.GetDataPathAddr()], m.ends[self.GetPublicKey()])
+}
+
+// StageTowards returns the stage that m has reported for its end of the tunnel to other.
+func (m *Machine) StageTowards(other *Machine) skep.WireGuardPeer_Stage {
+	return m.endTowards(other).GetStage()
+}
+
+// claims returns what no two machines can share.
+func (m *Machine) claims() []string {
+	if m.takesPart() {
+		self := m.Report.GetSelf()
+		return []string{self.GetDataPathAddr(), self.GetAddr(), self.GetPublicKey()}
+	}
+	return nil
+}
+
+// Swarm is what the decisions depend on.
+type Swarm struct {
+	// Machines includes those that are down. Of two that have the same address, the earlier one keeps it.
+	Machines []*Machine
+
+	byNodeID map[string]*Machine
+	setting  state.Encryption
+	// inTakeover is set while the swarm has a manager of Docker, and upgrading while it may have one of 0.12.0.
+	inTakeover, upgrading bool
+	// changedOver is set unless a pair waits for an upgrade or for its probes.
+	changedOver bool
+	trials      netfault.Matrix
+	defaultMTU  uint32
+	port        uint32
+}
+
+// Read returns the machines of a swarm with their stored reports.
+func Read(s *store.Snapshot) *Swarm {
+	cluster, _ := s.Clusters.Named(model.ClusterName)
+	w := &Swarm{
+		byNodeID: map[string]*Machine{}, setting: state.EncryptionOf(cluster.GetSpec()),
+		upgrading: feature.RecordedRelease(s) == 0, trials: netfault.NewMatrix(netfault.Stored(s).GetTrials()),
+		port: netfault.DataPathPort(s),
+	}
+	w.defaultMTU, _ = state.DefaultMTU(cluster.GetSpec()) // it was validated when it was stored
+	reports := map[string]*skep.WireGuardReport{}
+	for _, host := range firewall.Hosts(s) {
+		reports[host.Swarmd.GetId()] = host.Report.GetWireguard()
+	}
+	for machine := range pair.Machines(s.Nodes.Get, s.Nodes.All()) {
+		w.inTakeover = w.inTakeover || firewall.IsDockerManager(machine.Engine)
+		w.add(&Machine{Machine: machine, Report: reports[machine.Swarmd.GetId()], heard: true})
+	}
+	slices.SortFunc(w.Machines, byPrecedence)
+	w.findRivals()
+	w.changedOver = !slices.ContainsFunc(w.Machines, (*Machine).isChangingOver)
+	return w
+}
+
+func (w *Swarm) add(m *Machine) {
+	if !model.BuildsOverlays(m.Engine) && !m.takesPart() {
+		return
+	}
+	m.ends = map[string]*skep.WireGuardPeer{}
+	for _, peer := range m.Report.GetPeers() {
+		m.ends[peer.GetDataPathAddr()] = peer
+		m.ends[peer.GetPublicKey()] = peer
+	}
+	w.Machines = append(w.Machines, m)
+	for _, n := range m.Nodes() {
+		w.byNodeID[n.GetId()] = m
+	}
+}
+
+// Machine returns the machine of an engine or a swarmd, or nil.
+func (w *Swarm) Machine(nodeID string) *Machine { return w.byNodeID[nodeID] }
+
+// TrustOnly keeps the decisions from relying on the reports of other swarmds than those with the given node IDs.
+func (w *Swarm) TrustOnly(heard map[string]bool) {
+	for _, m := range w.Machines {
+		m.heard = heard[m.Swarmd.GetId()]
+	}
+}
+
+// byPrecedence puts members before joining machines, both before those that are down, and otherwise the older first.
+func byPrecedence(a, b *Machine) int {
+	rank := func(m *Machine) int {
+		switch {
+		case m.isDown():
+			return 2
+		case m.Report.GetJoining():
+			return 1
+		}
+		return 0
+	}
+	created := func(m *Machine) int64 { return m.Swarmd.GetMeta().GetCreatedAt().AsTime().UnixNano() }
+	return cmp.Or(cmp.Compare(rank(a), rank(b)), cmp.Compare(created(a), created(b)), strings.Compare(a.Swarmd.GetId(), b.Swarmd.GetId()))
+}
+
+// findRivals gives each address one owner. A machine that has left the swarm is listed until it is removed, and its
+// address may meanwhile return as another node, even as one that has no tunnels.
+func (w *Swarm) findRivals() {
+	withoutTunnels := map[string]*Machine{}
+	for _, m := range w.Machines {
+		if !m.takesPart() && m.Engine.GetStatus().GetState() == api.NodeStatus_READY {
+			withoutTunnels[m.Engine.GetStatus().GetAddr()] = m
+		}
+	}
+	owners := map[string]*Machine{}
+	for _, m := range w.Machines {
+		for _, claim := range m.claims() {
+			m.rival = cmp.Or(m.rival, owners[claim])
+			if m.isDown() && m.rival == nil {
+				m.rival = withoutTunnels[claim]
+			}
+		}
+		if m.rival != nil {
+			continue
+		}
+		for _, claim := range m.claims() {
+			owners[claim] = m
+		}
+	}
+}
+
+// isChangingOver reports whether m is expected to get a tunnel that it does not use yet.
+func (m *Machine) isChangingOver() bool {
+	if m.Report.GetUnavailable() != "" || m.rival != nil {
+		return false
+	}
+	if !m.takesPart() {
+		return m.Paired()
+	}
+	return slices.ContainsFunc(m.Report.GetPeers(), func(p *skep.WireGuardPeer) bool { return p.GetStage() != Sealed })
+}
+
+// InTakeover reports whether the swarm has a manager of Docker.
+func (w *Swarm) InTakeover() bool { return w.inTakeover }
+
+// IsEncrypted reports whether two machines have reported that the traffic between them is unreadable on the way.
+func IsEncrypted(a, b *Machine) bool {
+	if a.Report.GetPathEncrypted() && b.Report.GetPathEncrypted() {
+		return true
+	}
+	return min(a.StageTowards(b), b.StageTowards(a)) >= Routed
+}
+
+// AllEncrypted reports whether [IsEncrypted] holds for every two of some machines.
+func AllEncrypted(machines []*Machine) bool {
+	for i, a := range machines {
+		if slices.ContainsFunc(machines[i+1:], func(b *Machine) bool { return !IsEncrypted(a, b) }) {
+			return false
+		}
+	}
+	return true
+}

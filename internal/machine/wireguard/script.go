@@ -1,0 +1,120 @@
+package wireguard
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"skep/api/skep"
+	"skep/internal/docker/encryption"
+	"skep/internal/machine/nftables"
+	"skep/internal/state/gossipwire"
+)
+
+// table is not the firewall's, because that one opens on purpose.
+const table nftables.Table = "swarmd_tunnel"
+
+// segmentOverhead is what VXLAN, IPv4 and TCP add to a segment of a container.
+const segmentOverhead = 50 + 40
+
+// keepTable deletes a table that it cannot replace, because its old rules may drop a peer that has left the tunnel.
+// The routes still keep the traffic in it.
+func (t *Tunnel) keepTable(ctx context.Context) error {
+	script := scriptOf(t.device, t.saved.GetPlan(), t.removed)
+	if script == t.script && table.HasRules() {
+		return nil
+	}
+	if err := table.Load(ctx, script); err != nil {
+		t.script = ""
+		return errors.Join(err, table.Delete())
+	}
+	t.script = script
+	return nil
+}
+
+// addressesOf returns the valid addresses of a peer, the data path address first.
+func addressesOf(p *skep.WireGuardPeer) []netip.Addr {
+	var addresses []netip.Addr
+	for _, text := range []string{p.GetDataPathAddr(), p.GetAddr()} {
+		if addr, err := netip.ParseAddr(text); err == nil && addr.Zone() == "" {
+			addresses = append(addresses, addr)
+		}
+	}
+	return slices.Compact(addresses)
+}
+
+// scriptOf returns the nft script that replaces the table in one transaction.
+//
+// Networks with the option "encrypted" bypass the tunnel as ESP, hence the exemptions for IPsec. A gossip connection
+// that arrives through the tunnel is answered through it even before the peer is routed, or a stateful firewall on the
+// way would drop the answer to a probe.
+func scriptOf(device string, plan *skep.WireGuardPlan, removed []*skep.WireGuardPeer) string {
+	return fmt.Sprintf(`table inet %[1]s
+delete table inet %[1]s
+table inet %[1]s {
+%[2]s
+	chain input {
+		type filter hook input priority -10; policy accept;
+		iifname "%[3]s" tcp dport %[4]d ct mark set %[5]d
+		iifname { "lo", "%[3]s" } accept
+		meta ipsec exists accept
+		ip saddr @sealed4 jump cleartext
+		ip6 saddr @sealed6 jump cleartext
+	}
+	chain answers {
+		type route hook output priority -150; policy accept;
+		tcp sport %[4]d ct mark %[5]d meta mark set %[5]d
+	}
+	chain postrouting {
+		type filter hook postrouting priority 200; policy accept;
+		oifname { "lo", "%[3]s" } accept
+		rt ipsec exists accept
+		ip daddr @sealed4 jump cleartext
+		ip6 daddr @sealed6 jump cleartext
+	}
+	chain cleartext {
+		udp dport %[6]d drop
+		udp dport %[4]d drop
+		tcp dport %[4]d drop
+		tcp sport %[4]d drop
+	}
+%[7]s}
+`, table, sealedSets(append(sealedOf(plan.GetPeers()), removed...)), device, gossipwire.Port, encryption.ProbeMark, plan.GetDataPathPort(), clampChain(plan))
+}
+
+func sealedSets(peers []*skep.WireGuardPeer) string {
+	var v4, v6 []string
+	for _, p := range peers {
+		for _, addr := range addressesOf(p) {
+			if addr.Is4() {
+				v4 = append(v4, addr.String())
+			} else {
+				v6 = append(v6, addr.String())
+			}
+		}
+	}
+	set := func(name, kind string, elements []string) string {
+		if len(elements) == 0 {
+			return fmt.Sprintf("\tset %s { type %s; }", name, kind)
+		}
+		slices.Sort(elements)
+		return fmt.Sprintf("\tset %s { type %s; elements = { %s }; }", name, kind, strings.Join(slices.Compact(elements), ", "))
+	}
+	return set("sealed4", "ipv4_addr", v4) + "\n" + set("sealed6", "ipv6_addr", v6)
+}
+
+// clampChain makes the visitors of published ports send segments that fit the tunnel. An ingress network with a larger
+// MTU tells them that by ICMP, which some drop.
+func clampChain(plan *skep.WireGuardPlan) string {
+	if !hasRoutedPeer(plan) {
+		return ""
+	}
+	return fmt.Sprintf(`	chain forward {
+		type filter hook forward priority -150; policy accept;
+		tcp flags & syn == syn ct status dnat iifname "docker_gwbridge" tcp option maxseg size > %[1]d tcp option maxseg size set %[1]d
+	}
+`, plan.GetMtu()-segmentOverhead)
+}
