@@ -20,7 +20,7 @@ bench-compare: ## Compare with the latest release, and with Docker 28 or SKEP_EN
 MEASURE = $(call LOCK_AND_MAKE,build); cd test/engines && SKEP_NUMBERS=1 $(PROGRAM_TEST) -v -timeout=30m .
 RESULTS := grep -E 'result:|downtime|MiB/s|peak memory|^ok|FAIL'
 
-.PHONY: bench-engines bench-small bench-docker-api bench-pull bench-tunnel bench-backup bench-update bench-move bench-ship bench-deploy bench-restart bench-from-compose bench-project
+.PHONY: bench-engines bench-small bench-docker-api bench-pull bench-network bench-tunnel bench-backup bench-update bench-move bench-ship bench-deploy bench-restart bench-from-compose bench-project
 bench-engines: ## Joins and container starts, compared with Docker.
 	$(MEASURE) -run=TestNumbers
 bench-small: ## One and three managers with 20 containers, compared with Docker.
@@ -29,6 +29,9 @@ bench-docker-api: ## The Docker API, compared with a stock manager (BENCH_SERVIC
 	$(MEASURE) -run=TestDockerAPINumbers
 bench-pull: ## The downtime of a stop-first update with a slow registry.
 	$(MEASURE) -run=TestPullNumbers | $(RESULTS)
+bench-network: ## Traffic between containers with and without WireGuard. HOSTS=1 adds emulated hosts, and IPsec there.
+	$(MEASURE) -run=TestNetworkNumbers | $(RESULTS)
+	$(if $(HOSTS),$(MAKE) test-hosts CHAIN=network_numbers && grep result: $(or $(VMS_DIR),$(SKEP_CACHE)/hosts)/tunnel_numbers.log)
 bench-tunnel: ## Exec and a forward, compared with docker exec (BENCH_MIB=1024).
 	$(MEASURE) -run=TestTunnelNumbers | $(RESULTS)
 bench-backup: ## A backup, compared with plain restic (BENCH_MIB=2048).
