@@ -309,7 +309,8 @@ func (l *Link) announce(ctx context.Context, conn *grpc.ClientConn, advertise, m
 	managerHost, _, _ := net.SplitHostPort(managerAddr)
 	// Without an address to advertise, the engine takes the one from which it reaches the manager.
 	source := hostnet.SourceTowards(managerHost)
-	addr, isNew := cmp.Or(advertise, source), l.Node.EngineID() == ""
+	addr := cmp.Or(advertise, source)
+	isNew := l.Node.EngineID() == "" || l.Restored != nil // a restored manager is still paired with the lost machine's engine
 	l.Network.Tunnel.SetAddresses(addr, cmp.Or(l.DataPathAddr, addr), isNew)
 	if err := l.Network.Announce(ctx, conn, advertise, l.DataPathAddr, source); err != nil {
 		return err

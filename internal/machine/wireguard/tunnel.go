@@ -149,7 +149,7 @@ func (t *Tunnel) Follow(ctx context.Context, plan *skep.WireGuardPlan) {
 	if removed := sealedOf(plan.GetRemoved()); len(removed) > 0 {
 		t.removed, t.removedUntil = append(t.removed, removed...), time.Now().Add(removalDelay)
 	}
-	if plan != nil {
+	if plan != nil && plan.GetRefusal() == "" {
 		t.setPlan(ctx, &skep.WireGuardPlan{Peers: plan.GetPeers(), Mtu: plan.GetMtu(), DataPathPort: plan.GetDataPathPort()})
 	}
 	if !proto.Equal(t.saved, t.onDisk) {
