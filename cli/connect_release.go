@@ -29,6 +29,11 @@ func lacksMethod(s *status.Status) bool {
 // fields that it does not know, so call this before a request that would then do something else. It costs a round trip,
 // unless the command has read the server's status already.
 func (c *connection) requireRelease(ctx context.Context) error {
+	return c.requireAtLeast(ctx, oldestRelease)
+}
+
+// requireAtLeast is requireRelease for a field that a later release has added.
+func (c *connection) requireAtLeast(ctx context.Context, oldest version.Release) error {
 	conn, err := c.dial()
 	if err != nil {
 		return err
@@ -43,18 +48,18 @@ func (c *connection) requireRelease(ctx context.Context) error {
 		return nil
 	}
 	release := version.ReleaseOf(c.node.Version)
-	if release < oldestRelease {
+	if release < oldest {
 		return errTooOld
 	}
-	if c.node.Leader || release > oldestRelease { // a newer manager follows no leader that is too old
+	if c.node.Leader || release > oldest { // a newer manager follows no leader that is too old
 		return nil
 	}
-	return checkLeaderRelease(ctx, api.NewControlClient(retryingConn{conn, c.notices}))
+	return checkLeaderRelease(ctx, api.NewControlClient(retryingConn{conn, c.notices}), oldest)
 }
 
 // checkLeaderRelease reads the leader's version from its node, which every role may do. A node with a container runtime
 // reports Docker's version instead, which passes.
-func checkLeaderRelease(ctx context.Context, control api.ControlClient) error {
+func checkLeaderRelease(ctx context.Context, control api.ControlClient, oldest version.Release) error {
 	managers := &api.ListNodesRequest_Filters{Roles: []api.NodeRole{api.NodeRole_MANAGER}}
 	listed, err := control.ListNodes(ctx, &api.ListNodesRequest{Filters: managers})
 	if err != nil {
@@ -62,7 +67,7 @@ func checkLeaderRelease(ctx context.Context, control api.ControlClient) error {
 	}
 	for _, n := range listed.Nodes {
 		reported := n.GetDescription().GetEngine().GetEngineVersion()
-		isTooOld := reported != "" && version.ReleaseOf(reported) < oldestRelease
+		isTooOld := reported != "" && version.ReleaseOf(reported) < oldest
 		if isTooOld && n.GetManagerStatus().GetLeader() {
 			return errTooOld
 		}

@@ -17,7 +17,7 @@ func composeVerbAdvice(verb string) string {
 	switch verb {
 	case "down":
 		return "'swarmctl stop' stops the project or some services, and 'swarmctl up' applies changes without a stop.\n" +
-			"'swarmctl stack rm STACK' removes it, with the revisions and image digests that keep a deploy safe"
+			"'swarmctl stack rm STACK' removes it, with the revisions and image digests that keep a deploy safe; --volumes deletes its data too"
 	case "rm":
 		return "remove the service from the files, and run 'swarmctl up --remove-orphans'"
 	case "pull":
@@ -68,7 +68,6 @@ func unsupportedFlagAdvice(c *cobra.Command, flag string) string {
 		{"up", "--no-recreate", "'swarmctl start' starts what is stopped, and changes nothing else"},
 		{"up", "--no-build", "a service that sets image is built only with --build"},
 		{"up", "--always-recreate-deps", "name the dependencies too, with --force-recreate"},
-		{"up", "-V --renew-anon-volumes", "mount a volume with a new name instead"},
 		{"up", "--abort-on-container-exit --abort-on-container-failure --exit-code-from", "'swarmctl run SERVICE' has the exit status of its task"},
 		{"up", "--attach --attach-dependencies --no-attach --no-log-prefix --timestamps", "up follows no logs; use 'swarmctl logs -f'"},
 		{"up", "-w --watch", composeVerbAdvice("watch")},

@@ -28,6 +28,7 @@ func (f *upFlags) register(c *cobra.Command) {
 	set.StringVar(&f.pull, "pull", "policy", "`WHEN` an unchanged tag gets a new image: always, missing or never")
 	set.BoolVar(&f.load.noDeps, "no-deps", false, "Leave out the dependencies of the named services")
 	set.BoolVar(&f.scope.Recreate, "force-recreate", false, "Replace the tasks of the named services, or of all")
+	set.BoolVarP(&f.scope.RenewVolumes, "renew-anon-volumes", "V", false, "Like --force-recreate, with new anonymous volumes")
 	set.BoolVar(&f.scope.Prune, "remove-orphans", false, "Remove services that are no longer in the files")
 	set.StringArrayVar(&f.load.acceptedLosses, "accept-loss", nil, "Accept the loss that the plan calls `NAME`")
 	set.StringArrayVar(&f.load.send, "send", nil, "Send the files of the read-only mount `PATH` from now on")

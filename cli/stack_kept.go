@@ -17,8 +17,8 @@ import (
 )
 
 // keptDataLines says which nodes have the data of services, and which have other copies. A deploy user sees the
-// claims only while the services exist.
-func (a *app) keptDataLines(ctx context.Context, services []*api.Service) ([]string, error) {
+// claims only while the services exist. It leaves out the volumes that are to be deleted.
+func (a *app) keptDataLines(ctx context.Context, services []*api.Service, deleted []*skep.StackVolume) ([]string, error) {
 	hasMounts := func(s *api.Service) bool { return len(s.GetSpec().GetTask().GetContainer().GetMounts()) > 0 }
 	if !slices.ContainsFunc(services, hasMounts) {
 		return nil, nil
@@ -26,6 +26,9 @@ func (a *app) keptDataLines(ctx context.Context, services []*api.Service) ([]str
 	listed, err := skep.NewVolumeClaimsClient(a.conn.grpc).ListClaims(ctx, &skep.ListClaimsRequest{})
 	var current, others []string
 	for _, c := range listed.GetClaims() {
+		if slices.ContainsFunc(deleted, func(v *skep.StackVolume) bool { return v.Name == c.Volume && v.Hostname == c.Hostname }) {
+			continue
+		}
 		for _, s := range services {
 			m, copyState := unnamed.ClaimedMount(s.GetSpec(), c), claims.StateOf(c)
 			if m == nil || copyState == claims.Discarded || copyState == claims.Lost {

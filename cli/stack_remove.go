@@ -3,6 +3,7 @@ package cli
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -20,15 +21,25 @@ import (
 
 func newStackRemoveCommand(a *app) *cobra.Command {
 	var waiting waitFlags
+	var volumes, yes bool
 	c := &cobra.Command{
 		Use: "rm STACK…", Aliases: []string{"remove", "down"}, Short: "Remove one or more stacks", Args: stackArguments(-1),
 		Long: `Remove the services of a stack, wait until their tasks are gone, and then remove its
 secrets, configs, networks and history. Volumes and external objects stay, and so does a
-local network that is in use or that Skep has not created.`,
+local network that is in use or that Skep has not created.
+
+With --volumes, list the volumes that the stack has created on every machine, ask, and
+delete them too. Folders and the volumes that stand for them, external and shared
+volumes, and backups stay. If a machine is down, run the command again once it is back.`,
 	}
 	waiting.registerDetach(c.Flags())
 	waiting.registerTimeout(c.Flags())
+	c.Flags().BoolVarP(&volumes, "volumes", "v", false, "Also delete the stack's own volumes")
+	c.Flags().BoolVarP(&yes, "yes", "y", false, "Do not ask before deleting volumes")
 	c.RunE = func(c *cobra.Command, args []string) error {
+		if volumes && waiting.detach {
+			return usageError(c, errors.New("--volumes has to wait until the tasks are gone: leave out --detach"))
+		}
 		control, err := a.conn.control()
 		if err != nil {
 			return err
@@ -36,7 +47,7 @@ local network that is in use or that Skep has not created.`,
 		var first error
 		for _, name := range args {
 			a.nameSubject(name)
-			r := stackRemoval{app: a, control: control, name: name, flags: waiting}
+			r := stackRemoval{app: a, control: control, name: name, flags: waiting, withVolumes: volumes, yes: yes}
 			if err := r.run(c.Context()); first == nil {
 				first = err
 			} else if err != nil {
@@ -54,16 +65,19 @@ type stackRemoval struct {
 	control api.ControlClient
 	name    string
 	flags   waitFlags
+	// withVolumes and yes are --volumes and --yes.
+	withVolumes, yes bool
 
-	services []*api.Service // as they were before their removal
+	volumes  []*skep.StackVolume // that the user has agreed to delete
+	services []*api.Service      // as they were before their removal
 	found    bool
 	kept     []string // why objects could not be removed
 }
 
 func (r *stackRemoval) run(ctx context.Context) error {
 	for _, remove := range []func(context.Context) error{
-		r.endDeploys, r.removeServices, r.awaitTasks, r.removeSecrets, r.removeConfigs, r.removeNetworks, r.removeHistory,
-		r.removeLocalNetworks, r.awaitLoopbackPorts,
+		r.confirmVolumes, r.endDeploys, r.removeServices, r.awaitTasks, r.removeSecrets, r.removeConfigs, r.removeNetworks, r.removeHistory,
+		r.removeLocalNetworks, r.awaitLoopbackPorts, r.deleteVolumes,
 	} {
 		if err := remove(ctx); err != nil {
 			return err
@@ -189,7 +203,7 @@ func (r *stackRemoval) removeServices(ctx context.Context) error {
 		return err
 	}
 	r.services = services
-	keptData, err := r.keptDataLines(ctx, services)
+	keptData, err := r.keptDataLines(ctx, services, r.volumes)
 	if err != nil {
 		r.warn("the volumes that stay cannot be listed: " + r.conn.errorText(err))
 	}

@@ -27,7 +27,8 @@ deleted at once. Otherwise the command explains what may be lost, and asks for
 confirmation. It never deletes a volume that a service claims.
 
 VOLUME may also be a volume or a folder that a restore has replaced, as listed by
-'swarmctl volume restores'. It is refused while a service or a container mounts it.`,
+'swarmctl volume restores', or an image volume that a later one has replaced. It is
+refused while a service or a container mounts it.`,
 		Example: "  swarmctl volume discard shop_data --node host-1",
 		RunE: func(c *cobra.Command, args []string) error {
 			if node == "" {

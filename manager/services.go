@@ -35,6 +35,7 @@ import (
 	"skep/internal/plugin/secrets"
 	"skep/internal/sites/sitecheck"
 	"skep/internal/stack"
+	"skep/internal/stack/ownvolumes"
 	"skep/internal/stack/plan"
 	"skep/internal/takeover"
 	"skep/internal/tunnel/relay"
@@ -221,13 +222,15 @@ func (m *Manager) registerShared(r grpc.ServiceRegistrar) {
 	skep.RegisterMaintenanceServer(r, s.control.Maintenance())
 	skep.RegisterVolumeClaimsServer(r, s.control.VolumeClaims())
 	skep.RegisterLocalVolumesServer(r, s.inventory)
-	skep.RegisterVolumeMovesServer(r, &move.Server{
+	moves := &move.Server{
 		Store: m.store, Mover: s.mover, Current: m.oncePaired, NewID: newID, Now: m.cfg.Now, DiscardReplaced: s.restorer.DiscardReplaced,
 		TakenPorts: func(ctx context.Context, current *store.Snapshot, services []*api.Service, n *api.Node) []string {
 			return plan.TakenPorts(ctx, s.mover.Nodes.Ask, current, services, n)
 		},
 		ReportPatience: 30 * time.Second,
-	})
+	}
+	skep.RegisterVolumeMovesServer(r, moves)
+	skep.RegisterStackVolumesServer(r, &ownvolumes.Server{Current: m.oncePaired, Delete: moves.DeleteUnmounted})
 	skep.RegisterDataBackupsServer(r, s.backups)
 	skep.RegisterUpdateBackupsServer(r, s.backups)
 	skep.RegisterVolumeRestoresServer(r, &restore.Server{

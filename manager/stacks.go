@@ -46,11 +46,11 @@ func (m *Manager) newStacks(
 	})
 	inspector := &inspect.Inspector{
 		Store: m.store, Ask: reports.Ask, Check: guard.CheckService,
-		Read: func(ctx context.Context, c *api.ContainerSpec, mounted []string) *skep.ImageVolumes {
+		Read: func(ctx context.Context, c *api.ContainerSpec, examined []string) *skep.ImageVolumes {
 			if state.IsShipped(c.Image) {
-				return images.Volumes(ctx, c.Image, mounted)
+				return images.Volumes(ctx, c.Image, examined)
 			}
-			volumes, err := registries.ImageVolumes(ctx, c, mounted)
+			volumes, err := registries.ImageVolumes(ctx, c, examined)
 			if err != nil {
 				m.cfg.Log.DebugContext(ctx, "failed to read the volumes of an image", slog.Any("error", err))
 			}

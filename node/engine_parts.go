@@ -16,6 +16,7 @@ import (
 	"skep/internal/machine/mountinspect"
 	"skep/internal/machine/mover"
 	"skep/internal/machine/taskcontainer"
+	"skep/internal/machine/volumecarry"
 )
 
 // engineParts holds the components that act on the paired engine and share its state.
@@ -27,6 +28,7 @@ type engineParts struct {
 	tags      *keepertags.Tagger
 	reporter  *enginereport.Reporter
 	inspector *mountinspect.Inspector
+	carrier   *volumecarry.Carrier
 	mover     *mover.Mover
 	loopback  *loopbacktasks.Source
 	events    *engineevents.Follower
@@ -47,6 +49,7 @@ func newEngineParts(engine *localengine.Engine, dir *stateDir, log *slog.Logger)
 
 		tasks:     &taskcontainer.Finder{Engine: engine, Kills: kills},
 		inspector: &mountinspect.Inspector{Engine: engine, Folders: folders, Log: log},
+		carrier:   &volumecarry.Carrier{Engine: engine},
 		mover:     &mover.Mover{Engine: engine, Folders: folders},
 		loopback:  &loopbacktasks.Source{Engine: engine, EditImages: dir.editLoopbackImages, Log: log},
 		reporter: &enginereport.Reporter{
@@ -66,10 +69,11 @@ type responderDisk struct {
 	*enginereport.Reporter
 	*mountinspect.Inspector
 	*hostfolders.Keeper
+	*volumecarry.Carrier
 }
 
 func (p *engineParts) responderDisk() responderDisk {
-	return responderDisk{p.disk, p.tags, p.reporter, p.inspector, p.folders}
+	return responderDisk{p.disk, p.tags, p.reporter, p.inspector, p.folders, p.carrier}
 }
 
 // editTaskImages implements localdisk.Disk.EditImages.

@@ -1923,7 +1923,7 @@ type WritableMount struct {
 	Target string `protobuf:"bytes,2,opt,name=target,proto3" json:"target,omitempty"`
 	// The engine has created the volume for this container, as for a VOLUME of its image.
 	Anonymous bool `protobuf:"varint,3,opt,name=anonymous,proto3" json:"anonymous,omitempty"`
-	// For an anonymous volume that swarmd can read: its directory on the node.
+	// For an anonymous volume, or an image volume that no backup saves: its directory on the node, if swarmd can read it.
 	Directory string `protobuf:"bytes,4,opt,name=directory,proto3" json:"directory,omitempty"`
 	// With directory: the container has written a substantial amount of data to it. It stays set, and is no size, so
 	// that further writes do not change the report.
@@ -2122,7 +2122,9 @@ type ReportedVolume struct {
 	// For a defined volume of the driver "local": a digest of the driver and its options. Empty up to release 0.6.0.
 	Definition string `protobuf:"bytes,40,opt,name=definition,proto3" json:"definition,omitempty"`
 	// For the record of a folder: the node has that path.
-	Present       bool `protobuf:"varint,150,opt,name=present,proto3" json:"present,omitempty"`
+	Present bool `protobuf:"varint,150,opt,name=present,proto3" json:"present,omitempty"`
+	// The stack or the Compose project that has created it, by its labels. Empty up to release 0.12.0.
+	Project       string `protobuf:"bytes,151,opt,name=project,proto3" json:"project,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2225,6 +2227,13 @@ func (x *ReportedVolume) GetPresent() bool {
 		return x.Present
 	}
 	return false
+}
+
+func (x *ReportedVolume) GetProject() string {
+	if x != nil {
+		return x.Project
+	}
+	return ""
 }
 
 // OutsideContainer is a running container that is no task.
@@ -2741,7 +2750,7 @@ const file_api_skep_inventory_proto_rawDesc = "" +
 	"\x04path\x18\x04 \x01(\tR\x04path\x12\x16\n" +
 	"\x06target\x18\x05 \x01(\tR\x06target\x12\x16\n" +
 	"\x06writer\x18\x06 \x01(\tR\x06writer\x12\x1c\n" +
-	"\tunwritten\x18\a \x01(\bR\tunwritten\"\xfe\x02\n" +
+	"\tunwritten\x18\a \x01(\bR\tunwritten\"\x99\x03\n" +
 	"\x0eReportedVolume\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12-\n" +
 	"\x06record\x18\x02 \x01(\v2\x15.skep.v1.VolumeRecordR\x06record\x12\x1e\n" +
@@ -2757,7 +2766,8 @@ const file_api_skep_inventory_proto_rawDesc = "" +
 	"\n" +
 	"definition\x18( \x01(\tR\n" +
 	"definition\x12\x19\n" +
-	"\apresent\x18\x96\x01 \x01(\bR\apresentB\r\n" +
+	"\apresent\x18\x96\x01 \x01(\bR\apresent\x12\x19\n" +
+	"\aproject\x18\x97\x01 \x01(\tR\aprojectB\r\n" +
 	"\v_size_bytes\"g\n" +
 	"\x10OutsideContainer\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12'\n" +

@@ -132,7 +132,7 @@ func (x NodePin_Reason) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use NodePin_Reason.Descriptor instead.
 func (NodePin_Reason) EnumDescriptor() ([]byte, []int) {
-	return file_api_skep_mounts_proto_rawDescGZIP(), []int{12, 0}
+	return file_api_skep_mounts_proto_rawDescGZIP(), []int{14, 0}
 }
 
 // MountFacts is what the leader has found out about the data of a service that its spec does not describe.
@@ -235,6 +235,10 @@ type ImageVolumes struct {
 	WithFiles []string `protobuf:"bytes,2,rep,name=with_files,json=withFiles,proto3" json:"with_files,omitempty"`
 	// The image sets no start interval for its health check. Releases up to 0.6.0 never say so.
 	LacksStartInterval bool `protobuf:"varint,10,opt,name=lacks_start_interval,json=lacksStartInterval,proto3" json:"lacks_start_interval,omitempty"`
+	// For the project's own build: a digest of the files in each path that needs a new volume, if it has any.
+	Fingerprints map[string]string `protobuf:"bytes,11,rep,name=fingerprints,proto3" json:"fingerprints,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// For the project's own build: the paths that need a new volume, and whose files could not be read.
+	Unexamined []string `protobuf:"bytes,12,rep,name=unexamined,proto3" json:"unexamined,omitempty"`
 	// The image exposes no port and has no health check. Releases up to 0.12.0 never say so.
 	ServesNothing bool `protobuf:"varint,60,opt,name=serves_nothing,json=servesNothing,proto3" json:"serves_nothing,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -290,6 +294,20 @@ func (x *ImageVolumes) GetLacksStartInterval() bool {
 		return x.LacksStartInterval
 	}
 	return false
+}
+
+func (x *ImageVolumes) GetFingerprints() map[string]string {
+	if x != nil {
+		return x.Fingerprints
+	}
+	return nil
+}
+
+func (x *ImageVolumes) GetUnexamined() []string {
+	if x != nil {
+		return x.Unexamined
+	}
+	return nil
 }
 
 func (x *ImageVolumes) GetServesNothing() bool {
@@ -469,6 +487,123 @@ func (x *NodeCreateFolders) GetPaths() []string {
 	return nil
 }
 
+// NodePrepareVolumes asks a paired swarmd to get its volumes ready for a deploy. It can be repeated. The reply is an
+// empty NodeMounts.
+type NodePrepareVolumes struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Carries []*VolumeCarry         `protobuf:"bytes,1,rep,name=carries,proto3" json:"carries,omitempty"`
+	// Image volumes that hold no data, and that later ones have replaced. Those that a container still has stay.
+	Obsolete      []string `protobuf:"bytes,2,rep,name=obsolete,proto3" json:"obsolete,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *NodePrepareVolumes) Reset() {
+	*x = NodePrepareVolumes{}
+	mi := &file_api_skep_mounts_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *NodePrepareVolumes) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*NodePrepareVolumes) ProtoMessage() {}
+
+func (x *NodePrepareVolumes) ProtoReflect() protoreflect.Message {
+	mi := &file_api_skep_mounts_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use NodePrepareVolumes.ProtoReflect.Descriptor instead.
+func (*NodePrepareVolumes) Descriptor() ([]byte, []int) {
+	return file_api_skep_mounts_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *NodePrepareVolumes) GetCarries() []*VolumeCarry {
+	if x != nil {
+		return x.Carries
+	}
+	return nil
+}
+
+func (x *NodePrepareVolumes) GetObsolete() []string {
+	if x != nil {
+		return x.Obsolete
+	}
+	return nil
+}
+
+// VolumeCarry gives a new volume the files of another one. The task that runs with those keeps them.
+type VolumeCarry struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	From  string                 `protobuf:"bytes,1,opt,name=from,proto3" json:"from,omitempty"`
+	To    string                 `protobuf:"bytes,2,opt,name=to,proto3" json:"to,omitempty"`
+	// The labels of the new volume.
+	Labels        map[string]string `protobuf:"bytes,3,rep,name=labels,proto3" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *VolumeCarry) Reset() {
+	*x = VolumeCarry{}
+	mi := &file_api_skep_mounts_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *VolumeCarry) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*VolumeCarry) ProtoMessage() {}
+
+func (x *VolumeCarry) ProtoReflect() protoreflect.Message {
+	mi := &file_api_skep_mounts_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use VolumeCarry.ProtoReflect.Descriptor instead.
+func (*VolumeCarry) Descriptor() ([]byte, []int) {
+	return file_api_skep_mounts_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *VolumeCarry) GetFrom() string {
+	if x != nil {
+		return x.From
+	}
+	return ""
+}
+
+func (x *VolumeCarry) GetTo() string {
+	if x != nil {
+		return x.To
+	}
+	return ""
+}
+
+func (x *VolumeCarry) GetLabels() map[string]string {
+	if x != nil {
+		return x.Labels
+	}
+	return nil
+}
+
 // NodeInspectMounts asks a paired swarmd about images of its engine and about paths. It pulls nothing.
 type NodeInspectMounts struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -480,7 +615,7 @@ type NodeInspectMounts struct {
 
 func (x *NodeInspectMounts) Reset() {
 	*x = NodeInspectMounts{}
-	mi := &file_api_skep_mounts_proto_msgTypes[5]
+	mi := &file_api_skep_mounts_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -492,7 +627,7 @@ func (x *NodeInspectMounts) String() string {
 func (*NodeInspectMounts) ProtoMessage() {}
 
 func (x *NodeInspectMounts) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_mounts_proto_msgTypes[5]
+	mi := &file_api_skep_mounts_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -505,7 +640,7 @@ func (x *NodeInspectMounts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeInspectMounts.ProtoReflect.Descriptor instead.
 func (*NodeInspectMounts) Descriptor() ([]byte, []int) {
-	return file_api_skep_mounts_proto_rawDescGZIP(), []int{5}
+	return file_api_skep_mounts_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *NodeInspectMounts) GetImages() []*ImageQuery {
@@ -536,7 +671,7 @@ type ImageQuery struct {
 
 func (x *ImageQuery) Reset() {
 	*x = ImageQuery{}
-	mi := &file_api_skep_mounts_proto_msgTypes[6]
+	mi := &file_api_skep_mounts_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -548,7 +683,7 @@ func (x *ImageQuery) String() string {
 func (*ImageQuery) ProtoMessage() {}
 
 func (x *ImageQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_mounts_proto_msgTypes[6]
+	mi := &file_api_skep_mounts_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -561,7 +696,7 @@ func (x *ImageQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImageQuery.ProtoReflect.Descriptor instead.
 func (*ImageQuery) Descriptor() ([]byte, []int) {
-	return file_api_skep_mounts_proto_rawDescGZIP(), []int{6}
+	return file_api_skep_mounts_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *ImageQuery) GetService() string {
@@ -610,7 +745,7 @@ type NodeMounts struct {
 
 func (x *NodeMounts) Reset() {
 	*x = NodeMounts{}
-	mi := &file_api_skep_mounts_proto_msgTypes[7]
+	mi := &file_api_skep_mounts_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -622,7 +757,7 @@ func (x *NodeMounts) String() string {
 func (*NodeMounts) ProtoMessage() {}
 
 func (x *NodeMounts) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_mounts_proto_msgTypes[7]
+	mi := &file_api_skep_mounts_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -635,7 +770,7 @@ func (x *NodeMounts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeMounts.ProtoReflect.Descriptor instead.
 func (*NodeMounts) Descriptor() ([]byte, []int) {
-	return file_api_skep_mounts_proto_rawDescGZIP(), []int{7}
+	return file_api_skep_mounts_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *NodeMounts) GetImages() map[string]*ImageVolumes {
@@ -684,7 +819,7 @@ type EditedMount struct {
 
 func (x *EditedMount) Reset() {
 	*x = EditedMount{}
-	mi := &file_api_skep_mounts_proto_msgTypes[8]
+	mi := &file_api_skep_mounts_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -696,7 +831,7 @@ func (x *EditedMount) String() string {
 func (*EditedMount) ProtoMessage() {}
 
 func (x *EditedMount) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_mounts_proto_msgTypes[8]
+	mi := &file_api_skep_mounts_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -709,7 +844,7 @@ func (x *EditedMount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EditedMount.ProtoReflect.Descriptor instead.
 func (*EditedMount) Descriptor() ([]byte, []int) {
-	return file_api_skep_mounts_proto_rawDescGZIP(), []int{8}
+	return file_api_skep_mounts_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *EditedMount) GetTaskId() string {
@@ -737,16 +872,18 @@ type ServiceMounts struct {
 	Paths []*ProjectPath `protobuf:"bytes,3,rep,name=paths,proto3" json:"paths,omitempty"`
 	Pin   *NodePin       `protobuf:"bytes,4,opt,name=pin,proto3" json:"pin,omitempty"`
 	// The ID of a removed service, and the sources of the mounts that it had last.
-	RemovedId     string      `protobuf:"bytes,5,opt,name=removed_id,json=removedId,proto3" json:"removed_id,omitempty"`
-	LastSources   []string    `protobuf:"bytes,6,rep,name=last_sources,json=lastSources,proto3" json:"last_sources,omitempty"`
-	LiveFiles     []*LiveFile `protobuf:"bytes,60,rep,name=live_files,json=liveFiles,proto3" json:"live_files,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	RemovedId   string   `protobuf:"bytes,5,opt,name=removed_id,json=removedId,proto3" json:"removed_id,omitempty"`
+	LastSources []string `protobuf:"bytes,6,rep,name=last_sources,json=lastSources,proto3" json:"last_sources,omitempty"`
+	// Those of last_sources that are external volumes. Empty up to release 0.12.0.
+	ExternalSources []string    `protobuf:"bytes,7,rep,name=external_sources,json=externalSources,proto3" json:"external_sources,omitempty"`
+	LiveFiles       []*LiveFile `protobuf:"bytes,60,rep,name=live_files,json=liveFiles,proto3" json:"live_files,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *ServiceMounts) Reset() {
 	*x = ServiceMounts{}
-	mi := &file_api_skep_mounts_proto_msgTypes[9]
+	mi := &file_api_skep_mounts_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -758,7 +895,7 @@ func (x *ServiceMounts) String() string {
 func (*ServiceMounts) ProtoMessage() {}
 
 func (x *ServiceMounts) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_mounts_proto_msgTypes[9]
+	mi := &file_api_skep_mounts_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -771,7 +908,7 @@ func (x *ServiceMounts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServiceMounts.ProtoReflect.Descriptor instead.
 func (*ServiceMounts) Descriptor() ([]byte, []int) {
-	return file_api_skep_mounts_proto_rawDescGZIP(), []int{9}
+	return file_api_skep_mounts_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ServiceMounts) GetStack() string {
@@ -816,6 +953,13 @@ func (x *ServiceMounts) GetLastSources() []string {
 	return nil
 }
 
+func (x *ServiceMounts) GetExternalSources() []string {
+	if x != nil {
+		return x.ExternalSources
+	}
+	return nil
+}
+
 func (x *ServiceMounts) GetLiveFiles() []*LiveFile {
 	if x != nil {
 		return x.LiveFiles
@@ -838,7 +982,7 @@ type LiveFile struct {
 
 func (x *LiveFile) Reset() {
 	*x = LiveFile{}
-	mi := &file_api_skep_mounts_proto_msgTypes[10]
+	mi := &file_api_skep_mounts_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -850,7 +994,7 @@ func (x *LiveFile) String() string {
 func (*LiveFile) ProtoMessage() {}
 
 func (x *LiveFile) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_mounts_proto_msgTypes[10]
+	mi := &file_api_skep_mounts_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -863,7 +1007,7 @@ func (x *LiveFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LiveFile.ProtoReflect.Descriptor instead.
 func (*LiveFile) Descriptor() ([]byte, []int) {
-	return file_api_skep_mounts_proto_rawDescGZIP(), []int{10}
+	return file_api_skep_mounts_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *LiveFile) GetNodeId() string {
@@ -909,7 +1053,7 @@ type ProjectPath struct {
 
 func (x *ProjectPath) Reset() {
 	*x = ProjectPath{}
-	mi := &file_api_skep_mounts_proto_msgTypes[11]
+	mi := &file_api_skep_mounts_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -921,7 +1065,7 @@ func (x *ProjectPath) String() string {
 func (*ProjectPath) ProtoMessage() {}
 
 func (x *ProjectPath) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_mounts_proto_msgTypes[11]
+	mi := &file_api_skep_mounts_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -934,7 +1078,7 @@ func (x *ProjectPath) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProjectPath.ProtoReflect.Descriptor instead.
 func (*ProjectPath) Descriptor() ([]byte, []int) {
-	return file_api_skep_mounts_proto_rawDescGZIP(), []int{11}
+	return file_api_skep_mounts_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ProjectPath) GetName() string {
@@ -971,7 +1115,7 @@ type NodePin struct {
 
 func (x *NodePin) Reset() {
 	*x = NodePin{}
-	mi := &file_api_skep_mounts_proto_msgTypes[12]
+	mi := &file_api_skep_mounts_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -983,7 +1127,7 @@ func (x *NodePin) String() string {
 func (*NodePin) ProtoMessage() {}
 
 func (x *NodePin) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_mounts_proto_msgTypes[12]
+	mi := &file_api_skep_mounts_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -996,7 +1140,7 @@ func (x *NodePin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodePin.ProtoReflect.Descriptor instead.
 func (*NodePin) Descriptor() ([]byte, []int) {
-	return file_api_skep_mounts_proto_rawDescGZIP(), []int{12}
+	return file_api_skep_mounts_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *NodePin) GetNodeId() string {
@@ -1033,14 +1177,21 @@ const file_api_skep_mounts_proto_rawDesc = "" +
 	" \x03(\tR\rseededFolders\x12,\n" +
 	"\x06edited\x18( \x03(\v2\x14.skep.v1.EditedMountR\x06edited\x12(\n" +
 	"\x05needs\x182 \x03(\v2\x12.skep.v1.NodeNeedsR\x05needs\x12#\n" +
-	"\rnetwork_paths\x18< \x03(\tR\fnetworkPaths\"\x9c\x01\n" +
+	"\rnetwork_paths\x18< \x03(\tR\fnetworkPaths\"\xca\x02\n" +
 	"\fImageVolumes\x12\x14\n" +
 	"\x05paths\x18\x01 \x03(\tR\x05paths\x12\x1d\n" +
 	"\n" +
 	"with_files\x18\x02 \x03(\tR\twithFiles\x120\n" +
 	"\x14lacks_start_interval\x18\n" +
-	" \x01(\bR\x12lacksStartInterval\x12%\n" +
-	"\x0eserves_nothing\x18< \x01(\bR\rservesNothing\"\xd7\x01\n" +
+	" \x01(\bR\x12lacksStartInterval\x12K\n" +
+	"\ffingerprints\x18\v \x03(\v2'.skep.v1.ImageVolumes.FingerprintsEntryR\ffingerprints\x12\x1e\n" +
+	"\n" +
+	"unexamined\x18\f \x03(\tR\n" +
+	"unexamined\x12%\n" +
+	"\x0eserves_nothing\x18< \x01(\bR\rservesNothing\x1a?\n" +
+	"\x11FingerprintsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xd7\x01\n" +
 	"\bNodePath\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12*\n" +
@@ -1055,7 +1206,17 @@ const file_api_skep_mounts_proto_rawDesc = "" +
 	"\bobstacle\x18\x01 \x01(\tR\bobstacle\x12*\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x16.skep.v1.NodePath.KindR\x04kind\")\n" +
 	"\x11NodeCreateFolders\x12\x14\n" +
-	"\x05paths\x18\x01 \x03(\tR\x05paths\"V\n" +
+	"\x05paths\x18\x01 \x03(\tR\x05paths\"`\n" +
+	"\x12NodePrepareVolumes\x12.\n" +
+	"\acarries\x18\x01 \x03(\v2\x14.skep.v1.VolumeCarryR\acarries\x12\x1a\n" +
+	"\bobsolete\x18\x02 \x03(\tR\bobsolete\"\xa6\x01\n" +
+	"\vVolumeCarry\x12\x12\n" +
+	"\x04from\x18\x01 \x01(\tR\x04from\x12\x0e\n" +
+	"\x02to\x18\x02 \x01(\tR\x02to\x128\n" +
+	"\x06labels\x18\x03 \x03(\v2 .skep.v1.VolumeCarry.LabelsEntryR\x06labels\x1a9\n" +
+	"\vLabelsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"V\n" +
 	"\x11NodeInspectMounts\x12+\n" +
 	"\x06images\x18\x01 \x03(\v2\x13.skep.v1.ImageQueryR\x06images\x12\x14\n" +
 	"\x05paths\x18\x02 \x03(\tR\x05paths\"p\n" +
@@ -1088,7 +1249,7 @@ const file_api_skep_mounts_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\":\n" +
 	"\vEditedMount\x12\x17\n" +
 	"\atask_id\x18\x01 \x01(\tR\x06taskId\x12\x12\n" +
-	"\x04path\x18\x02 \x01(\tR\x04path\"\x83\x02\n" +
+	"\x04path\x18\x02 \x01(\tR\x04path\"\xae\x02\n" +
 	"\rServiceMounts\x12\x14\n" +
 	"\x05stack\x18\x01 \x01(\tR\x05stack\x12\x18\n" +
 	"\aservice\x18\x02 \x01(\tR\aservice\x12*\n" +
@@ -1096,7 +1257,8 @@ const file_api_skep_mounts_proto_rawDesc = "" +
 	"\x03pin\x18\x04 \x01(\v2\x10.skep.v1.NodePinR\x03pin\x12\x1d\n" +
 	"\n" +
 	"removed_id\x18\x05 \x01(\tR\tremovedId\x12!\n" +
-	"\flast_sources\x18\x06 \x03(\tR\vlastSources\x120\n" +
+	"\flast_sources\x18\x06 \x03(\tR\vlastSources\x12)\n" +
+	"\x10external_sources\x18\a \x03(\tR\x0fexternalSources\x120\n" +
 	"\n" +
 	"live_files\x18< \x03(\v2\x11.skep.v1.LiveFileR\tliveFiles\"l\n" +
 	"\bLiveFile\x12\x17\n" +
@@ -1133,55 +1295,62 @@ func file_api_skep_mounts_proto_rawDescGZIP() []byte {
 }
 
 var file_api_skep_mounts_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_api_skep_mounts_proto_msgTypes = make([]protoimpl.MessageInfo, 17)
+var file_api_skep_mounts_proto_msgTypes = make([]protoimpl.MessageInfo, 21)
 var file_api_skep_mounts_proto_goTypes = []any{
-	(NodePath_Kind)(0),        // 0: skep.v1.NodePath.Kind
-	(NodePin_Reason)(0),       // 1: skep.v1.NodePin.Reason
-	(*MountFacts)(nil),        // 2: skep.v1.MountFacts
-	(*ImageVolumes)(nil),      // 3: skep.v1.ImageVolumes
-	(*NodePath)(nil),          // 4: skep.v1.NodePath
-	(*FolderProspect)(nil),    // 5: skep.v1.FolderProspect
-	(*NodeCreateFolders)(nil), // 6: skep.v1.NodeCreateFolders
-	(*NodeInspectMounts)(nil), // 7: skep.v1.NodeInspectMounts
-	(*ImageQuery)(nil),        // 8: skep.v1.ImageQuery
-	(*NodeMounts)(nil),        // 9: skep.v1.NodeMounts
-	(*EditedMount)(nil),       // 10: skep.v1.EditedMount
-	(*ServiceMounts)(nil),     // 11: skep.v1.ServiceMounts
-	(*LiveFile)(nil),          // 12: skep.v1.LiveFile
-	(*ProjectPath)(nil),       // 13: skep.v1.ProjectPath
-	(*NodePin)(nil),           // 14: skep.v1.NodePin
-	nil,                       // 15: skep.v1.NodeMounts.ImagesEntry
-	nil,                       // 16: skep.v1.NodeMounts.PathsEntry
-	nil,                       // 17: skep.v1.NodeMounts.ProspectsEntry
-	nil,                       // 18: skep.v1.NodeMounts.LinkTargetsEntry
-	(*NodeNeeds)(nil),         // 19: skep.v1.NodeNeeds
+	(NodePath_Kind)(0),         // 0: skep.v1.NodePath.Kind
+	(NodePin_Reason)(0),        // 1: skep.v1.NodePin.Reason
+	(*MountFacts)(nil),         // 2: skep.v1.MountFacts
+	(*ImageVolumes)(nil),       // 3: skep.v1.ImageVolumes
+	(*NodePath)(nil),           // 4: skep.v1.NodePath
+	(*FolderProspect)(nil),     // 5: skep.v1.FolderProspect
+	(*NodeCreateFolders)(nil),  // 6: skep.v1.NodeCreateFolders
+	(*NodePrepareVolumes)(nil), // 7: skep.v1.NodePrepareVolumes
+	(*VolumeCarry)(nil),        // 8: skep.v1.VolumeCarry
+	(*NodeInspectMounts)(nil),  // 9: skep.v1.NodeInspectMounts
+	(*ImageQuery)(nil),         // 10: skep.v1.ImageQuery
+	(*NodeMounts)(nil),         // 11: skep.v1.NodeMounts
+	(*EditedMount)(nil),        // 12: skep.v1.EditedMount
+	(*ServiceMounts)(nil),      // 13: skep.v1.ServiceMounts
+	(*LiveFile)(nil),           // 14: skep.v1.LiveFile
+	(*ProjectPath)(nil),        // 15: skep.v1.ProjectPath
+	(*NodePin)(nil),            // 16: skep.v1.NodePin
+	nil,                        // 17: skep.v1.ImageVolumes.FingerprintsEntry
+	nil,                        // 18: skep.v1.VolumeCarry.LabelsEntry
+	nil,                        // 19: skep.v1.NodeMounts.ImagesEntry
+	nil,                        // 20: skep.v1.NodeMounts.PathsEntry
+	nil,                        // 21: skep.v1.NodeMounts.ProspectsEntry
+	nil,                        // 22: skep.v1.NodeMounts.LinkTargetsEntry
+	(*NodeNeeds)(nil),          // 23: skep.v1.NodeNeeds
 }
 var file_api_skep_mounts_proto_depIdxs = []int32{
 	3,  // 0: skep.v1.MountFacts.image:type_name -> skep.v1.ImageVolumes
 	4,  // 1: skep.v1.MountFacts.paths:type_name -> skep.v1.NodePath
-	10, // 2: skep.v1.MountFacts.edited:type_name -> skep.v1.EditedMount
-	19, // 3: skep.v1.MountFacts.needs:type_name -> skep.v1.NodeNeeds
-	0,  // 4: skep.v1.NodePath.kind:type_name -> skep.v1.NodePath.Kind
-	5,  // 5: skep.v1.NodePath.prospect:type_name -> skep.v1.FolderProspect
-	0,  // 6: skep.v1.FolderProspect.kind:type_name -> skep.v1.NodePath.Kind
-	8,  // 7: skep.v1.NodeInspectMounts.images:type_name -> skep.v1.ImageQuery
-	15, // 8: skep.v1.NodeMounts.images:type_name -> skep.v1.NodeMounts.ImagesEntry
-	16, // 9: skep.v1.NodeMounts.paths:type_name -> skep.v1.NodeMounts.PathsEntry
-	17, // 10: skep.v1.NodeMounts.prospects:type_name -> skep.v1.NodeMounts.ProspectsEntry
-	10, // 11: skep.v1.NodeMounts.edited:type_name -> skep.v1.EditedMount
-	18, // 12: skep.v1.NodeMounts.link_targets:type_name -> skep.v1.NodeMounts.LinkTargetsEntry
-	13, // 13: skep.v1.ServiceMounts.paths:type_name -> skep.v1.ProjectPath
-	14, // 14: skep.v1.ServiceMounts.pin:type_name -> skep.v1.NodePin
-	12, // 15: skep.v1.ServiceMounts.live_files:type_name -> skep.v1.LiveFile
-	1,  // 16: skep.v1.NodePin.reason:type_name -> skep.v1.NodePin.Reason
-	3,  // 17: skep.v1.NodeMounts.ImagesEntry.value:type_name -> skep.v1.ImageVolumes
-	0,  // 18: skep.v1.NodeMounts.PathsEntry.value:type_name -> skep.v1.NodePath.Kind
-	5,  // 19: skep.v1.NodeMounts.ProspectsEntry.value:type_name -> skep.v1.FolderProspect
-	20, // [20:20] is the sub-list for method output_type
-	20, // [20:20] is the sub-list for method input_type
-	20, // [20:20] is the sub-list for extension type_name
-	20, // [20:20] is the sub-list for extension extendee
-	0,  // [0:20] is the sub-list for field type_name
+	12, // 2: skep.v1.MountFacts.edited:type_name -> skep.v1.EditedMount
+	23, // 3: skep.v1.MountFacts.needs:type_name -> skep.v1.NodeNeeds
+	17, // 4: skep.v1.ImageVolumes.fingerprints:type_name -> skep.v1.ImageVolumes.FingerprintsEntry
+	0,  // 5: skep.v1.NodePath.kind:type_name -> skep.v1.NodePath.Kind
+	5,  // 6: skep.v1.NodePath.prospect:type_name -> skep.v1.FolderProspect
+	0,  // 7: skep.v1.FolderProspect.kind:type_name -> skep.v1.NodePath.Kind
+	8,  // 8: skep.v1.NodePrepareVolumes.carries:type_name -> skep.v1.VolumeCarry
+	18, // 9: skep.v1.VolumeCarry.labels:type_name -> skep.v1.VolumeCarry.LabelsEntry
+	10, // 10: skep.v1.NodeInspectMounts.images:type_name -> skep.v1.ImageQuery
+	19, // 11: skep.v1.NodeMounts.images:type_name -> skep.v1.NodeMounts.ImagesEntry
+	20, // 12: skep.v1.NodeMounts.paths:type_name -> skep.v1.NodeMounts.PathsEntry
+	21, // 13: skep.v1.NodeMounts.prospects:type_name -> skep.v1.NodeMounts.ProspectsEntry
+	12, // 14: skep.v1.NodeMounts.edited:type_name -> skep.v1.EditedMount
+	22, // 15: skep.v1.NodeMounts.link_targets:type_name -> skep.v1.NodeMounts.LinkTargetsEntry
+	15, // 16: skep.v1.ServiceMounts.paths:type_name -> skep.v1.ProjectPath
+	16, // 17: skep.v1.ServiceMounts.pin:type_name -> skep.v1.NodePin
+	14, // 18: skep.v1.ServiceMounts.live_files:type_name -> skep.v1.LiveFile
+	1,  // 19: skep.v1.NodePin.reason:type_name -> skep.v1.NodePin.Reason
+	3,  // 20: skep.v1.NodeMounts.ImagesEntry.value:type_name -> skep.v1.ImageVolumes
+	0,  // 21: skep.v1.NodeMounts.PathsEntry.value:type_name -> skep.v1.NodePath.Kind
+	5,  // 22: skep.v1.NodeMounts.ProspectsEntry.value:type_name -> skep.v1.FolderProspect
+	23, // [23:23] is the sub-list for method output_type
+	23, // [23:23] is the sub-list for method input_type
+	23, // [23:23] is the sub-list for extension type_name
+	23, // [23:23] is the sub-list for extension extendee
+	0,  // [0:23] is the sub-list for field type_name
 }
 
 func init() { file_api_skep_mounts_proto_init() }
@@ -1196,7 +1365,7 @@ func file_api_skep_mounts_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_api_skep_mounts_proto_rawDesc), len(file_api_skep_mounts_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   17,
+			NumMessages:   21,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

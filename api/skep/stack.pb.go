@@ -1126,8 +1126,12 @@ type StackService struct {
 	// For a project: the name that Compose gives the first container of the service.
 	ContainerName string `protobuf:"bytes,150,opt,name=container_name,json=containerName,proto3" json:"container_name,omitempty"`
 	// The files set endpoint_mode. A spec cannot tell vip from the default.
-	EndpointModeSet bool                 `protobuf:"varint,170,opt,name=endpoint_mode_set,json=endpointModeSet,proto3" json:"endpoint_mode_set,omitempty"`
-	Restart         StackService_Restart `protobuf:"varint,260,opt,name=restart,proto3,enum=skep.v1.StackService_Restart" json:"restart,omitempty"`
+	EndpointModeSet bool `protobuf:"varint,170,opt,name=endpoint_mode_set,json=endpointModeSet,proto3" json:"endpoint_mode_set,omitempty"`
+	// The project has a build for the service's image.
+	Buildable bool `protobuf:"varint,185,opt,name=buildable,proto3" json:"buildable,omitempty"`
+	// Set by "up -V": the image volumes start anew, and their names end in this time, such as 20261231235959.
+	Renewal string               `protobuf:"bytes,186,opt,name=renewal,proto3" json:"renewal,omitempty"`
+	Restart StackService_Restart `protobuf:"varint,260,opt,name=restart,proto3,enum=skep.v1.StackService_Restart" json:"restart,omitempty"`
 	// For a project's service with ports. The swarmctl of 0.12.0 does not send it, and a deployed port then keeps its mode.
 	PortModes     *PortModes `protobuf:"bytes,171,opt,name=port_modes,json=portModes,proto3" json:"port_modes,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1295,6 +1299,20 @@ func (x *StackService) GetEndpointModeSet() bool {
 		return x.EndpointModeSet
 	}
 	return false
+}
+
+func (x *StackService) GetBuildable() bool {
+	if x != nil {
+		return x.Buildable
+	}
+	return false
+}
+
+func (x *StackService) GetRenewal() string {
+	if x != nil {
+		return x.Renewal
+	}
+	return ""
 }
 
 func (x *StackService) GetRestart() StackService_Restart {
@@ -2722,7 +2740,7 @@ const file_api_skep_stack_proto_rawDesc = "" +
 	"\vStackRecord\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x12\x1a\n" +
-	"\brestores\x18\x03 \x01(\x04R\brestores\"\xd0\b\n" +
+	"\brestores\x18\x03 \x01(\x04R\brestores\"\x8a\t\n" +
 	"\fStackService\x123\n" +
 	"\x04spec\x18\x01 \x01(\v2\x1f.docker.swarmkit.v1.ServiceSpecR\x04spec\x12\x14\n" +
 	"\x05stage\x18\x02 \x01(\rR\x05stage\x12.\n" +
@@ -2745,7 +2763,9 @@ const file_api_skep_stack_proto_rawDesc = "" +
 	"kept_image\x18_ \x01(\v2\x12.skep.v1.KeptImageR\tkeptImage\x120\n" +
 	"\x13unpublished_targets\x18\x8c\x01 \x03(\tR\x12unpublishedTargets\x12&\n" +
 	"\x0econtainer_name\x18\x96\x01 \x01(\tR\rcontainerName\x12+\n" +
-	"\x11endpoint_mode_set\x18\xaa\x01 \x01(\bR\x0fendpointModeSet\x128\n" +
+	"\x11endpoint_mode_set\x18\xaa\x01 \x01(\bR\x0fendpointModeSet\x12\x1d\n" +
+	"\tbuildable\x18\xb9\x01 \x01(\bR\tbuildable\x12\x19\n" +
+	"\arenewal\x18\xba\x01 \x01(\tR\arenewal\x128\n" +
 	"\arestart\x18\x84\x02 \x01(\x0e2\x1d.skep.v1.StackService.RestartR\arestart\x122\n" +
 	"\n" +
 	"port_modes\x18\xab\x01 \x01(\v2\x12.skep.v1.PortModesR\tportModes\"7\n" +

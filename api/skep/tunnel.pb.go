@@ -1379,6 +1379,7 @@ type ManagerMessage struct {
 	//	*ManagerMessage_InspectMounts
 	//	*ManagerMessage_CheckFolders
 	//	*ManagerMessage_CreateFolders
+	//	*ManagerMessage_PrepareVolumes
 	//	*ManagerMessage_HandOverFiles
 	//	*ManagerMessage_RevealContainers
 	//	*ManagerMessage_Host
@@ -1609,6 +1610,15 @@ func (x *ManagerMessage) GetCreateFolders() *NodeCreateFolders {
 	return nil
 }
 
+func (x *ManagerMessage) GetPrepareVolumes() *NodePrepareVolumes {
+	if x != nil {
+		if x, ok := x.Message.(*ManagerMessage_PrepareVolumes); ok {
+			return x.PrepareVolumes
+		}
+	}
+	return nil
+}
+
 func (x *ManagerMessage) GetHandOverFiles() *NodeHandOverFiles {
 	if x != nil {
 		if x, ok := x.Message.(*ManagerMessage_HandOverFiles); ok {
@@ -1746,6 +1756,10 @@ type ManagerMessage_CreateFolders struct {
 	CreateFolders *NodeCreateFolders `protobuf:"bytes,76,opt,name=create_folders,json=createFolders,proto3,oneof"`
 }
 
+type ManagerMessage_PrepareVolumes struct {
+	PrepareVolumes *NodePrepareVolumes `protobuf:"bytes,77,opt,name=prepare_volumes,json=prepareVolumes,proto3,oneof"`
+}
+
 type ManagerMessage_HandOverFiles struct {
 	HandOverFiles *NodeHandOverFiles `protobuf:"bytes,171,opt,name=hand_over_files,json=handOverFiles,proto3,oneof"`
 }
@@ -1805,6 +1819,8 @@ func (*ManagerMessage_InspectMounts) isManagerMessage_Message() {}
 func (*ManagerMessage_CheckFolders) isManagerMessage_Message() {}
 
 func (*ManagerMessage_CreateFolders) isManagerMessage_Message() {}
+
+func (*ManagerMessage_PrepareVolumes) isManagerMessage_Message() {}
 
 func (*ManagerMessage_HandOverFiles) isManagerMessage_Message() {}
 
@@ -2772,7 +2788,7 @@ const file_api_skep_tunnel_proto_rawDesc = "" +
 	"\n" +
 	"invitation\x18\x02 \x01(\v2\x13.skep.v1.InvitationR\n" +
 	"invitation\"\x10\n" +
-	"\x0eInviteResponse\"\xdf\v\n" +
+	"\x0eInviteResponse\"\xa7\f\n" +
 	"\x0eManagerMessage\x12,\n" +
 	"\x05input\x18\x01 \x01(\v2\x14.skep.v1.TunnelInputH\x00R\x05input\x12'\n" +
 	"\x04exec\x18\x02 \x01(\v2\x11.skep.v1.NodeExecH\x00R\x04exec\x12'\n" +
@@ -2796,7 +2812,8 @@ const file_api_skep_tunnel_proto_rawDesc = "" +
 	"\x06backup\x18\x13 \x01(\v2\x1a.skep.v1.NodeBackupRequestH\x00R\x06backup\x12C\n" +
 	"\x0einspect_mounts\x18\x14 \x01(\v2\x1a.skep.v1.NodeInspectMountsH\x00R\rinspectMounts\x12@\n" +
 	"\rcheck_folders\x18K \x01(\v2\x19.skep.v1.NodeCheckFoldersH\x00R\fcheckFolders\x12C\n" +
-	"\x0ecreate_folders\x18L \x01(\v2\x1a.skep.v1.NodeCreateFoldersH\x00R\rcreateFolders\x12E\n" +
+	"\x0ecreate_folders\x18L \x01(\v2\x1a.skep.v1.NodeCreateFoldersH\x00R\rcreateFolders\x12F\n" +
+	"\x0fprepare_volumes\x18M \x01(\v2\x1b.skep.v1.NodePrepareVolumesH\x00R\x0eprepareVolumes\x12E\n" +
 	"\x0fhand_over_files\x18\xab\x01 \x01(\v2\x1a.skep.v1.NodeHandOverFilesH\x00R\rhandOverFiles\x12M\n" +
 	"\x11reveal_containers\x18\xac\x01 \x01(\v2\x1d.skep.v1.NodeRevealContainersH\x00R\x10revealContainers\x12.\n" +
 	"\x04host\x182 \x01(\v2\x18.skep.v1.NodeHostRequestH\x00R\x04host\x12I\n" +
@@ -2930,25 +2947,26 @@ var file_api_skep_tunnel_proto_goTypes = []any{
 	(*NodeInspectMounts)(nil),    // 39: skep.v1.NodeInspectMounts
 	(*NodeCheckFolders)(nil),     // 40: skep.v1.NodeCheckFolders
 	(*NodeCreateFolders)(nil),    // 41: skep.v1.NodeCreateFolders
-	(*NodeHandOverFiles)(nil),    // 42: skep.v1.NodeHandOverFiles
-	(*NodeRevealContainers)(nil), // 43: skep.v1.NodeRevealContainers
-	(*NodeHostRequest)(nil),      // 44: skep.v1.NodeHostRequest
-	(*NodeGuardContainers)(nil),  // 45: skep.v1.NodeGuardContainers
-	(*NodeReserveNames)(nil),     // 46: skep.v1.NodeReserveNames
-	(*EngineDisk)(nil),           // 47: skep.v1.EngineDisk
-	(*NodePrune)(nil),            // 48: skep.v1.NodePrune
-	(*NodeProbed)(nil),           // 49: skep.v1.NodeProbed
-	(*NodeSockets)(nil),          // 50: skep.v1.NodeSockets
-	(*NodeSiteAnswers)(nil),      // 51: skep.v1.NodeSiteAnswers
-	(*VolumeReport)(nil),         // 52: skep.v1.VolumeReport
-	(*NodeMoveReply)(nil),        // 53: skep.v1.NodeMoveReply
-	(*NodeBackupReply)(nil),      // 54: skep.v1.NodeBackupReply
-	(*NodeMounts)(nil),           // 55: skep.v1.NodeMounts
-	(*NodeFolders)(nil),          // 56: skep.v1.NodeFolders
-	(*HandedOverFiles)(nil),      // 57: skep.v1.HandedOverFiles
-	(*NodeHostReply)(nil),        // 58: skep.v1.NodeHostReply
-	(*GuardedContainers)(nil),    // 59: skep.v1.GuardedContainers
-	(*durationpb.Duration)(nil),  // 60: google.protobuf.Duration
+	(*NodePrepareVolumes)(nil),   // 42: skep.v1.NodePrepareVolumes
+	(*NodeHandOverFiles)(nil),    // 43: skep.v1.NodeHandOverFiles
+	(*NodeRevealContainers)(nil), // 44: skep.v1.NodeRevealContainers
+	(*NodeHostRequest)(nil),      // 45: skep.v1.NodeHostRequest
+	(*NodeGuardContainers)(nil),  // 46: skep.v1.NodeGuardContainers
+	(*NodeReserveNames)(nil),     // 47: skep.v1.NodeReserveNames
+	(*EngineDisk)(nil),           // 48: skep.v1.EngineDisk
+	(*NodePrune)(nil),            // 49: skep.v1.NodePrune
+	(*NodeProbed)(nil),           // 50: skep.v1.NodeProbed
+	(*NodeSockets)(nil),          // 51: skep.v1.NodeSockets
+	(*NodeSiteAnswers)(nil),      // 52: skep.v1.NodeSiteAnswers
+	(*VolumeReport)(nil),         // 53: skep.v1.VolumeReport
+	(*NodeMoveReply)(nil),        // 54: skep.v1.NodeMoveReply
+	(*NodeBackupReply)(nil),      // 55: skep.v1.NodeBackupReply
+	(*NodeMounts)(nil),           // 56: skep.v1.NodeMounts
+	(*NodeFolders)(nil),          // 57: skep.v1.NodeFolders
+	(*HandedOverFiles)(nil),      // 58: skep.v1.HandedOverFiles
+	(*NodeHostReply)(nil),        // 59: skep.v1.NodeHostReply
+	(*GuardedContainers)(nil),    // 60: skep.v1.GuardedContainers
+	(*durationpb.Duration)(nil),  // 61: google.protobuf.Duration
 }
 var file_api_skep_tunnel_proto_depIdxs = []int32{
 	0,  // 0: skep.v1.ExecRequest.task:type_name -> skep.v1.TaskSelector
@@ -2982,51 +3000,52 @@ var file_api_skep_tunnel_proto_depIdxs = []int32{
 	39, // 28: skep.v1.ManagerMessage.inspect_mounts:type_name -> skep.v1.NodeInspectMounts
 	40, // 29: skep.v1.ManagerMessage.check_folders:type_name -> skep.v1.NodeCheckFolders
 	41, // 30: skep.v1.ManagerMessage.create_folders:type_name -> skep.v1.NodeCreateFolders
-	42, // 31: skep.v1.ManagerMessage.hand_over_files:type_name -> skep.v1.NodeHandOverFiles
-	43, // 32: skep.v1.ManagerMessage.reveal_containers:type_name -> skep.v1.NodeRevealContainers
-	44, // 33: skep.v1.ManagerMessage.host:type_name -> skep.v1.NodeHostRequest
-	45, // 34: skep.v1.ManagerMessage.guard_containers:type_name -> skep.v1.NodeGuardContainers
-	46, // 35: skep.v1.ManagerMessage.reserve_names:type_name -> skep.v1.NodeReserveNames
-	2,  // 36: skep.v1.NodeExec.command:type_name -> skep.v1.ExecCommand
-	3,  // 37: skep.v1.NodeAttach.streams:type_name -> skep.v1.TaskStreams
-	29, // 38: skep.v1.NodeMessage.failure:type_name -> skep.v1.NodeFailure
-	7,  // 39: skep.v1.NodeMessage.output:type_name -> skep.v1.TunnelOutput
-	9,  // 40: skep.v1.NodeMessage.measured:type_name -> skep.v1.StatsResponse
-	47, // 41: skep.v1.NodeMessage.disk:type_name -> skep.v1.EngineDisk
-	48, // 42: skep.v1.NodeMessage.pruned:type_name -> skep.v1.NodePrune
-	26, // 43: skep.v1.NodeMessage.volumes:type_name -> skep.v1.NodeVolumes
-	49, // 44: skep.v1.NodeMessage.probed:type_name -> skep.v1.NodeProbed
-	50, // 45: skep.v1.NodeMessage.sockets:type_name -> skep.v1.NodeSockets
-	51, // 46: skep.v1.NodeMessage.site_answers:type_name -> skep.v1.NodeSiteAnswers
-	28, // 47: skep.v1.NodeMessage.check:type_name -> skep.v1.NodeCheck
-	52, // 48: skep.v1.NodeMessage.inventory:type_name -> skep.v1.VolumeReport
-	53, // 49: skep.v1.NodeMessage.move:type_name -> skep.v1.NodeMoveReply
-	54, // 50: skep.v1.NodeMessage.backup:type_name -> skep.v1.NodeBackupReply
-	55, // 51: skep.v1.NodeMessage.mounts:type_name -> skep.v1.NodeMounts
-	56, // 52: skep.v1.NodeMessage.folders:type_name -> skep.v1.NodeFolders
-	57, // 53: skep.v1.NodeMessage.handed_over_files:type_name -> skep.v1.HandedOverFiles
-	58, // 54: skep.v1.NodeMessage.host:type_name -> skep.v1.NodeHostReply
-	59, // 55: skep.v1.NodeMessage.guarded_containers:type_name -> skep.v1.GuardedContainers
-	60, // 56: skep.v1.NodeCheck.run_time:type_name -> google.protobuf.Duration
-	1,  // 57: skep.v1.Tunnel.Exec:input_type -> skep.v1.ExecRequest
-	5,  // 58: skep.v1.Tunnel.Forward:input_type -> skep.v1.ForwardRequest
-	8,  // 59: skep.v1.Tunnel.Stats:input_type -> skep.v1.StatsRequest
-	13, // 60: skep.v1.OneOff.Run:input_type -> skep.v1.RunRequest
-	15, // 61: skep.v1.NodeLink.Listen:input_type -> skep.v1.ListenRequest
-	17, // 62: skep.v1.NodeLink.Invite:input_type -> skep.v1.InviteRequest
-	24, // 63: skep.v1.NodeLink.Attach:input_type -> skep.v1.NodeMessage
-	7,  // 64: skep.v1.Tunnel.Exec:output_type -> skep.v1.TunnelOutput
-	7,  // 65: skep.v1.Tunnel.Forward:output_type -> skep.v1.TunnelOutput
-	9,  // 66: skep.v1.Tunnel.Stats:output_type -> skep.v1.StatsResponse
-	14, // 67: skep.v1.OneOff.Run:output_type -> skep.v1.RunResponse
-	16, // 68: skep.v1.NodeLink.Listen:output_type -> skep.v1.Invitation
-	18, // 69: skep.v1.NodeLink.Invite:output_type -> skep.v1.InviteResponse
-	19, // 70: skep.v1.NodeLink.Attach:output_type -> skep.v1.ManagerMessage
-	64, // [64:71] is the sub-list for method output_type
-	57, // [57:64] is the sub-list for method input_type
-	57, // [57:57] is the sub-list for extension type_name
-	57, // [57:57] is the sub-list for extension extendee
-	0,  // [0:57] is the sub-list for field type_name
+	42, // 31: skep.v1.ManagerMessage.prepare_volumes:type_name -> skep.v1.NodePrepareVolumes
+	43, // 32: skep.v1.ManagerMessage.hand_over_files:type_name -> skep.v1.NodeHandOverFiles
+	44, // 33: skep.v1.ManagerMessage.reveal_containers:type_name -> skep.v1.NodeRevealContainers
+	45, // 34: skep.v1.ManagerMessage.host:type_name -> skep.v1.NodeHostRequest
+	46, // 35: skep.v1.ManagerMessage.guard_containers:type_name -> skep.v1.NodeGuardContainers
+	47, // 36: skep.v1.ManagerMessage.reserve_names:type_name -> skep.v1.NodeReserveNames
+	2,  // 37: skep.v1.NodeExec.command:type_name -> skep.v1.ExecCommand
+	3,  // 38: skep.v1.NodeAttach.streams:type_name -> skep.v1.TaskStreams
+	29, // 39: skep.v1.NodeMessage.failure:type_name -> skep.v1.NodeFailure
+	7,  // 40: skep.v1.NodeMessage.output:type_name -> skep.v1.TunnelOutput
+	9,  // 41: skep.v1.NodeMessage.measured:type_name -> skep.v1.StatsResponse
+	48, // 42: skep.v1.NodeMessage.disk:type_name -> skep.v1.EngineDisk
+	49, // 43: skep.v1.NodeMessage.pruned:type_name -> skep.v1.NodePrune
+	26, // 44: skep.v1.NodeMessage.volumes:type_name -> skep.v1.NodeVolumes
+	50, // 45: skep.v1.NodeMessage.probed:type_name -> skep.v1.NodeProbed
+	51, // 46: skep.v1.NodeMessage.sockets:type_name -> skep.v1.NodeSockets
+	52, // 47: skep.v1.NodeMessage.site_answers:type_name -> skep.v1.NodeSiteAnswers
+	28, // 48: skep.v1.NodeMessage.check:type_name -> skep.v1.NodeCheck
+	53, // 49: skep.v1.NodeMessage.inventory:type_name -> skep.v1.VolumeReport
+	54, // 50: skep.v1.NodeMessage.move:type_name -> skep.v1.NodeMoveReply
+	55, // 51: skep.v1.NodeMessage.backup:type_name -> skep.v1.NodeBackupReply
+	56, // 52: skep.v1.NodeMessage.mounts:type_name -> skep.v1.NodeMounts
+	57, // 53: skep.v1.NodeMessage.folders:type_name -> skep.v1.NodeFolders
+	58, // 54: skep.v1.NodeMessage.handed_over_files:type_name -> skep.v1.HandedOverFiles
+	59, // 55: skep.v1.NodeMessage.host:type_name -> skep.v1.NodeHostReply
+	60, // 56: skep.v1.NodeMessage.guarded_containers:type_name -> skep.v1.GuardedContainers
+	61, // 57: skep.v1.NodeCheck.run_time:type_name -> google.protobuf.Duration
+	1,  // 58: skep.v1.Tunnel.Exec:input_type -> skep.v1.ExecRequest
+	5,  // 59: skep.v1.Tunnel.Forward:input_type -> skep.v1.ForwardRequest
+	8,  // 60: skep.v1.Tunnel.Stats:input_type -> skep.v1.StatsRequest
+	13, // 61: skep.v1.OneOff.Run:input_type -> skep.v1.RunRequest
+	15, // 62: skep.v1.NodeLink.Listen:input_type -> skep.v1.ListenRequest
+	17, // 63: skep.v1.NodeLink.Invite:input_type -> skep.v1.InviteRequest
+	24, // 64: skep.v1.NodeLink.Attach:input_type -> skep.v1.NodeMessage
+	7,  // 65: skep.v1.Tunnel.Exec:output_type -> skep.v1.TunnelOutput
+	7,  // 66: skep.v1.Tunnel.Forward:output_type -> skep.v1.TunnelOutput
+	9,  // 67: skep.v1.Tunnel.Stats:output_type -> skep.v1.StatsResponse
+	14, // 68: skep.v1.OneOff.Run:output_type -> skep.v1.RunResponse
+	16, // 69: skep.v1.NodeLink.Listen:output_type -> skep.v1.Invitation
+	18, // 70: skep.v1.NodeLink.Invite:output_type -> skep.v1.InviteResponse
+	19, // 71: skep.v1.NodeLink.Attach:output_type -> skep.v1.ManagerMessage
+	65, // [65:72] is the sub-list for method output_type
+	58, // [58:65] is the sub-list for method input_type
+	58, // [58:58] is the sub-list for extension type_name
+	58, // [58:58] is the sub-list for extension extendee
+	0,  // [0:58] is the sub-list for field type_name
 }
 
 func init() { file_api_skep_tunnel_proto_init() }
@@ -3080,6 +3099,7 @@ func file_api_skep_tunnel_proto_init() {
 		(*ManagerMessage_InspectMounts)(nil),
 		(*ManagerMessage_CheckFolders)(nil),
 		(*ManagerMessage_CreateFolders)(nil),
+		(*ManagerMessage_PrepareVolumes)(nil),
 		(*ManagerMessage_HandOverFiles)(nil),
 		(*ManagerMessage_RevealContainers)(nil),
 		(*ManagerMessage_Host)(nil),

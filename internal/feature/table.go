@@ -48,6 +48,8 @@ func workloads() []Feature {
 		RPCs: []RPC{
 			{skep.LocalVolumes_ListLocalVolumes_FullMethodName, Read, access.Readers, Routine},
 			{skep.LocalVolumes_ConfirmClaims_FullMethodName, Leader, access.Admins, Routine},
+			{skep.StackVolumes_ListStackVolumes_FullMethodName, Leader, access.Admins, Routine},
+			{skep.StackVolumes_DeleteStackVolume_FullMethodName, Leader, access.Admins, Recorded},
 		},
 		Kinds: []string{state.InventoryKind},
 		Trial: AllowedInTrial, Revert: IgnoredByDocker,

@@ -3,10 +3,12 @@ package health
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"skep/api"
 	"skep/internal/observe/problem"
 	"skep/internal/state"
+	"skep/internal/text/escape"
 	"skep/internal/volumes/claims"
 	"skep/internal/volumes/unnamed"
 	"skep/model"
@@ -42,16 +44,34 @@ func anonymousData(svc *api.Service, v unnamed.Anonymous) finding {
 	about := ofService(svc)
 	about.object = fmt.Sprintf("%s/%s/%d%s", svc.GetId(), v.Node.GetId(), v.Task.GetSlot(), v.Target)
 	about.nodeID = v.Node.GetId()
-	volume := v.Expand(unnamed.SuggestedSource(svc.GetSpec(), v.Target))
-	next := fmt.Sprintf("to keep it, %s; then %s", v.HowToCopy(volume), unnamed.HowToMount(svc.GetSpec(), v.Target))
-	if _, inStack := svc.GetSpec().GetAnnotations().GetLabels()[model.StackLabel]; inStack {
-		next += ", and deploy"
-	}
-	return finding{
+	found := finding{
 		kind: problem.AnonymousData, about: about,
 		what: fmt.Sprintf("a task of service %s on node %s keeps data in an anonymous volume at %.200s",
 			store.NameOf(svc), state.NodeName(v.Node), v.Target),
 		why:  "the next update or crash empties it, and no backup has it",
-		next: next + "; if it need not last, mount a tmpfs there",
+		next: "to keep it, " + howToKeepAnonymous(svc, v) + "; if it need not last, mount a tmpfs there",
 	}
+	if v.IsBuilt() {
+		found.why = "the next build that changes the files there replaces it, and no backup has it"
+		found.next = "if that is data rather than code, " + howToKeepAnonymous(svc, v) + "; the path then no longer follows the build"
+	}
+	return found
+}
+
+// howToKeepAnonymous returns the steps that give v a lasting place. A project's deploy carries the data over.
+func howToKeepAnonymous(svc *api.Service, v unnamed.Anonymous) string {
+	spec, stack := svc.GetSpec(), claims.StackOf(svc)
+	howToMount := unnamed.HowToMount(spec, v.Target)
+	if !state.FromCompose(spec) {
+		steps := v.HowToCopy(v.Expand(unnamed.SuggestedSource(spec, v.Target))) + "; then " + howToMount
+		if stack != "" {
+			steps += ", and deploy"
+		}
+		return steps
+	}
+	if v.IsBuilt() || spec.GetUpdate().GetOrder() == api.UpdateConfig_START_FIRST {
+		return howToMount + ", and deploy"
+	}
+	return fmt.Sprintf("run 'swarmctl -p %s up --force-recreate --no-deps %s' in the project's folder",
+		escape.Argument(stack), escape.Argument(strings.TrimPrefix(store.NameOf(svc), stack+"_")))
 }

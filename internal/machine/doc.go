@@ -41,6 +41,7 @@
 //   - enginereport takes the inventory of volumes and containers, from a listing that enginelisting keeps.
 //   - composehistory remembers what Compose projects have run and mounted.
 //   - volumesearch finds the anonymous volumes that have data.
+//   - volumecarry gives their files to the volumes that replace them.
 //   - hostfolders examines and creates folders, and remembers their mount points, which mounttable parses.
 //   - mountinspect describes what the mounts of a deploy would find.
 //   - mover does the node's part of moves.

@@ -29,9 +29,9 @@ func (p *planner) checkAnonymousData(stopped []*api.Task) {
 			if !v.HasData {
 				continue
 			}
-			loss := fmt.Sprintf("service %s would lose the data in its anonymous volume at %.200s, as at every restart: "+
+			loss := fmt.Sprintf("service %s would lose the data in its anonymous volume at %.200s: "+
 				"to keep it, first take the steps that 'swarmctl cluster health' prints", store.NameOf(svc), v.Target)
-			if isDispensable {
+			if isDispensable || v.IsBuilt() {
 				p.warn("%s", loss)
 			} else {
 				p.addObstacles([]string{loss + "; to give it up, " + howToMoveStopped(svc)})

@@ -3,6 +3,7 @@ package move
 import (
 	"cmp"
 	"context"
+	"slices"
 
 	"skep/api/skep"
 	"skep/internal/state"
@@ -29,6 +30,12 @@ func (s *Server) DiscardVolumeCopy(ctx context.Context, r *skep.DiscardVolumeCop
 		}
 		return &skep.DiscardVolumeCopyResponse{}, s.DiscardReplaced(ctx, at, name)
 	}
+	if claims.IsReplacedImageVolume(current, name) {
+		if loss := claims.LossOfReplaced(name); loss != r.GetAcceptedLoss() {
+			return nil, model.Errorf(model.Precondition, "nothing was deleted: %s; to delete it anyway, run the command with --yes", loss)
+		}
+		return &skep.DiscardVolumeCopyResponse{}, s.DeleteUnmounted(ctx, current, at.NodeId, name)
+	}
 	n, _ := current.Nodes.Get(at.NodeId)
 	leftover, err := x.Leftover(current, n, name)
 	if err != nil {
@@ -50,5 +57,32 @@ func (s *Server) DiscardVolumeCopy(ctx context.Context, r *skep.DiscardVolumeCop
 	}
 	return &skep.DiscardVolumeCopyResponse{}, s.Store.Update(ctx, func(tx *store.Tx) error {
 		return claims.NewIndex(tx.Snapshot).Discarded(tx.Snapshot, records).Apply(tx)
+	})
+}
+
+// DeleteUnmounted deletes a node's volume with all claims to it. The caller has checked that no service mounts it, and that the
+// user accepts the loss. current has the reports that the nodes give now.
+func (s *Server) DeleteUnmounted(ctx context.Context, current *store.Snapshot, nodeID, name string) error {
+	at, err := endpointOf(current, nodeID)
+	if err != nil {
+		return err
+	}
+	if state.IsReplacedCopy(name) {
+		return s.DiscardReplaced(ctx, at, name)
+	}
+	if busy := operation.Busy(current, name); busy != nil {
+		return model.Errorf(model.Precondition, "nothing was deleted: %w", busy)
+	}
+	x := claims.NewIndex(current)
+	volume := &skep.MovedVolume{Name: name, Id: x.Volume(at.NodeId, name).GetRecord().GetId()}
+	request := &skep.NodeMoveRequest{Action: skep.NodeMoveRequest_DISCARD, Volumes: []*skep.MovedVolume{volume}}
+	if _, err := ask(ctx, current, s.Mover.Nodes, at, request); err != nil {
+		return err
+	}
+	ended := slices.DeleteFunc(claims.List(current), func(c *skep.VolumeClaim) bool {
+		return c.Volume != name || x.CopyOf(current, c).NodeID() != at.NodeId
+	})
+	return s.Store.Update(ctx, func(tx *store.Tx) error {
+		return claims.NewIndex(tx.Snapshot).Discarded(tx.Snapshot, ended).Apply(tx)
 	})
 }

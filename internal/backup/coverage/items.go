@@ -12,6 +12,7 @@ import (
 	"skep/internal/state"
 	"skep/internal/state/pair"
 	"skep/internal/volumes/claims"
+	"skep/internal/volumes/imagevolume"
 	"skep/internal/workload/pin"
 	"skep/model"
 	"skep/store"
@@ -151,6 +152,9 @@ func (i *Item) addUser(service string, excludes bool) {
 func (c *collector) addData(data *claims.Data) {
 	for _, claimed := range data.Copies {
 		svc, _ := c.s.Services.Named(claimed.Claim.Service)
+		if claims.IsReplacedImageVolume(c.s, claimed.Claim.Volume) {
+			continue
+		}
 		if !path.IsAbs(claimed.Claim.Volume) {
 			c.addVolume(data.ID, svc, claimed)
 		} else if c.neverAskedFor(data.ID, svc, claimed.Claim) {
@@ -234,12 +238,12 @@ func (c *collector) addUnclaimed(svc *api.Service) {
 				folder := &skep.VolumeClaim{Source: source, Volume: source, Service: name, NodeId: id, Hostname: cmp.Or(state.NodeName(n), id)}
 				c.addFolder(claims.DataID(folder), svc, folder)
 			}
-		case !claims.IsLocalVolume(m):
+		case !claims.IsLocalVolume(m), imagevolume.IsPerNode(source): // see Unsaved
 		case model.IsGlobal(svc.GetSpec()):
 			if !m.GetReadonly() {
 				everywhere := &skep.VolumeClaim{Source: source, Volume: source, Service: name}
 				i, _ := c.item(claims.DataID(everywhere), everywhere, nil)
-				i.Obstacle = fmt.Sprintf("global service %s has one on every node: make the service replicated, or %s", name, howToExclude(svc, m))
+				i.Obstacle = globalObstacle(svc, m)
 			}
 		case model.Job(svc.GetSpec()): // it follows the claims of others
 			pinned := pin.Node(svc.Spec.Task)

@@ -13,6 +13,7 @@ import (
 	"skep/internal/state"
 	"skep/internal/text/escape"
 	"skep/internal/volumes/claims"
+	"skep/internal/volumes/imagevolume"
 	"skep/model"
 	"skep/store"
 )
@@ -106,7 +107,8 @@ func (t taskMounts) writable(reported []*skep.WritableMount) []*skep.WritableMou
 	}
 	var mounts []*skep.WritableMount
 	for _, m := range t.task.GetSpec().GetContainer().GetMounts() {
-		known := m.GetSource() != "" && !hasTemplate(m.GetSource())
+		// Only a report tells whether an image volume of a global service has data.
+		known := m.GetSource() != "" && !hasTemplate(m.GetSource()) && !imagevolume.IsPerNode(m.GetSource())
 		if known && !m.GetReadonly() && claims.KindOf(t.svc, m) != claims.Volatile {
 			mounts = append(mounts, &skep.WritableMount{Source: m.GetSource(), Target: m.GetTarget()})
 		}
@@ -132,6 +134,12 @@ func (t taskMounts) unsaved(m *skep.WritableMount) *Item {
 			return nil
 		}
 		t.judgeFolder(i, declared)
+	case imagevolume.IsBuilt(m.Source):
+		i.leftOut = "the project's build fills it"
+	case imagevolume.IsTemporary(m.Source):
+		i.leftOut = "it is temporary"
+	case imagevolume.IsPerNode(m.Source):
+		t.judgePerNode(i, m)
 	case !claims.IsLocalVolume(declared):
 		i.Name = declared.GetSource()
 		t.judgeRemote(i, declared)
@@ -180,6 +188,19 @@ func (t taskMounts) judgeTemporary(i *Item, m *skep.WritableMount) {
 		i.Obstacle = fmt.Sprintf("it is anonymous, and ends with its task: give service %s a named volume or a tmpfs at %.200s, or %s",
 			name, m.Target, howToExclude(t.svc, t.declared(m)))
 	}
+}
+
+// judgePerNode decides on the image volume of a global service. Only data in it fails a backup, because the files do not ask for it.
+func (t taskMounts) judgePerNode(i *Item, m *skep.WritableMount) {
+	if m.Unwritten {
+		i.leftOut = "nothing was written to it"
+		return
+	}
+	i.Obstacle = globalObstacle(t.svc, t.declared(m))
+}
+
+func globalObstacle(svc *api.Service, m *api.Mount) string {
+	return fmt.Sprintf("global service %s has one on every node: make the service replicated, or %s", store.NameOf(svc), howToExclude(svc, m))
 }
 
 func (t taskMounts) judgeFolder(i *Item, m *api.Mount) {

@@ -4,8 +4,12 @@ import (
 	"archive/tar"
 	"bufio"
 	"compress/gzip"
+	"crypto/sha256"
+	"encoding/hex"
 	"errors"
+	"fmt"
 	"io"
+	"maps"
 	"path"
 	"slices"
 	"strings"
@@ -14,35 +18,53 @@ import (
 // A layer deletes a path of the lower ones with an entry that has this prefix, or all paths in a folder with the marker.
 const whiteoutPrefix, opaqueMarker = ".wh.", ".wh..wh..opq"
 
-// maxDeletions bounds the memory that one image takes.
-const maxDeletions = 100_000
+// maxEntries bounds the memory that one image takes.
+const maxEntries = 500_000
 
-// InLayers returns those of paths in which an image has files. open returns the layer with an index below count, as a
-// tar archive that may be compressed with gzip. The lowest layer has index 0.
-func InLayers(paths []string, count int, open func(index int) (io.ReadCloser, error)) ([]string, error) {
-	s := scan{paths: paths, found: map[string]bool{}, deleted: map[string]bool{}}
-	for i := count - 1; i >= 0 && len(s.found) < len(paths); i-- {
+// Fingerprints returns a digest of the files in each of paths in which an image has any. It covers their names, contents,
+// modes and owners, and not their times, so that a repeated build has the same one.
+//
+// open returns the layer with an index below count, as a tar archive that may be compressed with gzip. The lowest layer
+// has index 0.
+func Fingerprints(paths []string, count int, open func(index int) (io.ReadCloser, error)) (map[string]string, error) {
+	s := scan{paths: paths, entries: map[string]entry{}, deleted: map[string]bool{}}
+	for i := count - 1; i >= 0 && len(paths) > 0; i-- {
 		layer, err := open(i)
-		if err == nil {
-			err = errors.Join(s.read(layer), layer.Close())
-		}
 		if err != nil {
-			return s.withFiles(), err
+			return nil, err
+		}
+		if err := errors.Join(s.read(layer), layer.Close()); err != nil {
+			return nil, err
 		}
 	}
-	return s.withFiles(), nil
+	fingerprints, names := map[string]string{}, slices.Sorted(maps.Keys(s.entries))
+	for _, p := range paths {
+		sum, hasFiles := sha256.New(), false
+		for _, name := range names {
+			if e := s.entries[name]; strings.HasPrefix(name, p+"/") {
+				fmt.Fprintf(sum, "%q %x\n", name, e.digest)
+				hasFiles = hasFiles || e.isFile
+			}
+		}
+		if hasFiles {
+			fingerprints[p] = hex.EncodeToString(sum.Sum(nil))
+		}
+	}
+	return fingerprints, nil
 }
 
 // scan reads the layers of an image from the top.
 type scan struct {
 	paths []string
-	found map[string]bool
+	// entries holds what the image has in the paths, other than folders.
+	entries map[string]entry
 	// deleted holds the paths whose content the layers that were read hide from the lower ones.
 	deleted map[string]bool
 }
 
-func (s *scan) withFiles() []string {
-	return slices.DeleteFunc(slices.Clone(s.paths), func(p string) bool { return !s.found[p] })
+type entry struct {
+	digest [sha256.Size]byte
+	isFile bool
 }
 
 func (s *scan) read(layer io.Reader) error {
@@ -52,7 +74,7 @@ func (s *scan) read(layer io.Reader) error {
 	}
 	var deletions []string
 	archive := tar.NewReader(content)
-	for len(s.found) < len(s.paths) {
+	for {
 		header, err := archive.Next()
 		if errors.Is(err, io.EOF) {
 			break
@@ -66,11 +88,13 @@ func (s *scan) read(layer io.Reader) error {
 			deletions = append(deletions, path.Dir(name))
 		case strings.HasPrefix(base, whiteoutPrefix):
 			deletions = append(deletions, path.Join(path.Dir(name), strings.TrimPrefix(base, whiteoutPrefix)))
-		case isFile(header):
-			s.addFile(name)
+		case header.Typeflag != tar.TypeDir && s.lacks(name):
+			if err := s.add(name, header, archive); err != nil {
+				return err
+			}
 		}
-		if len(s.deleted)+len(deletions) > maxDeletions {
-			return errors.New("the layers delete too many files")
+		if len(s.entries)+len(s.deleted)+len(deletions) > maxEntries {
+			return errors.New("the layers have or delete too many files")
 		}
 	}
 	for _, name := range deletions {
@@ -79,12 +103,21 @@ func (s *scan) read(layer io.Reader) error {
 	return nil
 }
 
-func (s *scan) addFile(name string) {
-	for _, p := range s.paths {
-		if strings.HasPrefix(name, p+"/") && !s.isDeleted(name) {
-			s.found[p] = true
-		}
+// lacks reports whether a name is in one of the paths, and no higher layer has replaced or deleted it.
+func (s *scan) lacks(name string) bool {
+	_, isReplaced := s.entries[name]
+	isWanted := slices.ContainsFunc(s.paths, func(p string) bool { return strings.HasPrefix(name, p+"/") })
+	return isWanted && !isReplaced && !s.isDeleted(name)
+}
+
+func (s *scan) add(name string, header *tar.Header, content io.Reader) error {
+	sum := sha256.New()
+	fmt.Fprintf(sum, "%d %o %d %d %q\n", header.Typeflag, header.Mode, header.Uid, header.Gid, header.Linkname)
+	if _, err := io.Copy(sum, content); err != nil {
+		return err
 	}
+	s.entries[name] = entry{digest: [sha256.Size]byte(sum.Sum(nil)), isFile: isFile(header)}
+	return nil
 }
 
 func (s *scan) isDeleted(name string) bool {

@@ -46,18 +46,13 @@ func (c Config) servesNothing() bool {
 	return len(c.ExposedPorts) == 0 && !hasCheck
 }
 
-// Volumes describes an image. It calls withFiles for the declared paths that are not mounted, if there are any.
-func Volumes(config Config, mounted []string, withFiles func(paths []string) []string) *skep.ImageVolumes {
-	volumes := &skep.ImageVolumes{
+// Volumes describes an image by its configuration.
+func Volumes(config Config) *skep.ImageVolumes {
+	return &skep.ImageVolumes{
 		Paths:              Paths(slices.Collect(maps.Keys(config.Volumes))),
 		LacksStartInterval: config.Healthcheck.StartInterval == 0,
 		ServesNothing:      config.servesNothing(),
 	}
-	unmounted := slices.DeleteFunc(slices.Clone(volumes.Paths), func(p string) bool { return slices.Contains(mounted, p) })
-	if len(unmounted) > 0 {
-		volumes.WithFiles = withFiles(unmounted)
-	}
-	return volumes
 }
 
 // HasFiles reports whether a tar archive has a file. It reads no further than the first.

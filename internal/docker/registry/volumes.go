@@ -19,14 +19,14 @@ import (
 // volumesTimeout covers the download of an image's layers.
 const volumesTimeout = time.Minute
 
-// Volumes returns the paths that an image declares with VOLUME. It downloads layers only if one of these is not among
-// the mounted paths. The error has the kinds of [Client.Inspect].
-func (c *Client) Volumes(ctx context.Context, image reference.Canonical, login Login, mounted []string,
+// Volumes returns the paths that an image declares with VOLUME, and the fingerprints of the examined paths. It downloads
+// layers only for those. The error has the kinds of [Client.Inspect].
+func (c *Client) Volumes(ctx context.Context, image reference.Canonical, login Login, examined []string,
 ) (volumes *skep.ImageVolumes, err error) {
 	read := func(ctx context.Context, r *remote.Registry) error {
 		repo, err := r.Repository(ctx, reference.Path(image))
 		if err == nil {
-			volumes, err = readVolumes(ctx, repo, image.Digest().String(), mounted)
+			volumes, err = readVolumes(ctx, repo, image.Digest().String(), examined)
 		}
 		return err
 	}
@@ -42,7 +42,7 @@ func (c *Client) Volumes(ctx context.Context, image reference.Canonical, login L
 	return volumes, nil
 }
 
-func readVolumes(ctx context.Context, repo orasregistry.Repository, digest string, mounted []string) (*skep.ImageVolumes, error) {
+func readVolumes(ctx context.Context, repo orasregistry.Repository, digest string, examined []string) (*skep.ImageVolumes, error) {
 	manifest, err := linuxManifest(ctx, repo, digest)
 	if err != nil {
 		return nil, err
@@ -56,10 +56,11 @@ func readVolumes(ctx context.Context, repo orasregistry.Repository, digest strin
 		return nil, err
 	}
 	open := func(i int) (io.ReadCloser, error) { return fetchBlob(ctx, repo, manifest.Layers[i]) }
-	return declared.Volumes(image.Config, mounted, func(paths []string) []string {
-		found, _ := declared.InLayers(paths, len(manifest.Layers), open) // see the comment of that package
-		return found
-	}), nil
+	volumes := declared.Volumes(image.Config)
+	if volumes.Fingerprints, err = declared.Fingerprints(examined, len(manifest.Layers), open); err != nil {
+		return nil, err
+	}
+	return volumes, nil
 }
 
 // linuxManifest returns the manifest with a digest or, if that is an index, its first one for Linux.

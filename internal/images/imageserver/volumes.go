@@ -12,8 +12,9 @@ import (
 	"skep/store/collection"
 )
 
-// Volumes returns the paths that a shipped image declares with VOLUME, or nil if the swarm does not have the image.
-func (s *Server) Volumes(ctx context.Context, name string, mounted []string) *skep.ImageVolumes {
+// Volumes returns the paths that a shipped image declares with VOLUME, and the fingerprints of the examined paths. It
+// returns nil if this manager cannot read the image.
+func (s *Server) Volumes(ctx context.Context, name string, examined []string) *skep.ImageVolumes {
 	image, _ := collection.ShippedImages().Get(s.Store.Read(), state.ShippedImageID(name))
 	variants := oci.Variants(image)
 	var config struct{ Config declared.Config }
@@ -29,8 +30,11 @@ func (s *Server) Volumes(ctx context.Context, name string, mounted []string) *sk
 		go func() { w.CloseWithError(s.Layers.Copy(w, digests[i], 0)) }()
 		return r, nil
 	}
-	return declared.Volumes(config.Config, mounted, func(paths []string) []string {
-		found, _ := declared.InLayers(paths, len(digests), open) // see the comment of that package
-		return found
-	})
+	fingerprints, err := declared.Fingerprints(examined, len(digests), open)
+	if err != nil {
+		return nil
+	}
+	volumes := declared.Volumes(config.Config)
+	volumes.Fingerprints = fingerprints
+	return volumes
 }

@@ -113,7 +113,7 @@ func editOf(stored *[]Folder) func(func(*[]Folder) bool) error {
 
 func TestAnonymousVolumeThatIsWrittenOnlyAsItsContainerStops(t *testing.T) {
 	t.Parallel()
-	for size, afterwards := range map[int]string{0: "", 90: "small, unwritten false", unnamed.SubstantialBytes: "substantial"} {
+	for size, afterwards := range map[int]string{0: "small, unwritten true", 90: "small, unwritten false", unnamed.SubstantialBytes: "substantial"} {
 		name := strings.Repeat("a", 64)
 		dir := filepath.Join(t.TempDir(), name, "_data")
 		if err := os.MkdirAll(dir, 0o700); err != nil {

@@ -18,7 +18,7 @@ import (
 // running writer or "", and the small ones. The volumes in substantial are known to have that amount.
 //
 // The node remembers even an unwritten volume until its container is gone, because a program such as Redis may write
-// nothing before it stops.
+// nothing before it stops. After that it remembers any that has files, because a search misses those with old times.
 func (r *Recorder) composeVolumes(ctx context.Context, containers []container.Summary, mountpoints map[string]string, substantial []Folder,
 ) (withData map[Folder]string, small []*skep.ComposeFolder) {
 	var remembered []Folder
@@ -47,7 +47,7 @@ func (r *Recorder) composeVolumes(ctx context.Context, containers []container.Su
 		switch {
 		case found.HasData, mounted && slices.Contains(substantial, f):
 			withData[f] = writers[f]
-		case found.Written, mounted && exists:
+		case found.Written, exists && (mounted || hasFiles(f.Path)):
 			current = append(current, f)
 		}
 	}
@@ -65,6 +65,11 @@ func (r *Recorder) composeVolumes(ctx context.Context, containers []container.Su
 		small = append(small, volume)
 	}
 	return withData, small
+}
+
+func hasFiles(dir string) bool {
+	empty, _ := holdsNothing(dir) // in doubt, it has some
+	return !empty
 }
 
 // mountedAnonymousVolumes returns the directories of the containers' anonymous volumes, each with its running writer or "".

@@ -1,6 +1,7 @@
 package enginereport
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -25,6 +26,7 @@ import (
 	"skep/internal/volumes/copies"
 	"skep/internal/volumes/inventory"
 	"skep/internal/volumes/unnamed"
+	"skep/model"
 )
 
 // Reporter takes the inventory of an engine. All exported fields are required.
@@ -61,6 +63,7 @@ func (r *Reporter) TakeInventory(ctx context.Context, request *skep.NodeTakeInve
 		stamped := func(s *skep.VolumeStamp) bool { return s.Volume == v.Name }
 		if !unnamed.IsAnonymousName(v.Name) || slices.ContainsFunc(request.GetStamps(), stamped) {
 			byName[v.Name] = &skep.ReportedVolume{Name: v.Name, Defined: volumes.Defined(v.Driver, v.Options)}
+			byName[v.Name].Project = fmt.Sprintf("%.200s", cmp.Or(v.Labels[model.StackLabel], v.Labels[localengine.ComposeProjectLabel]))
 			if v.Driver == "local" && len(v.Options) > 0 { // an engine may not know the options of a plugin's volume
 				byName[v.Name].Definition = volumes.Digest(&api.Driver{Options: v.Options})
 			}

@@ -57,9 +57,10 @@ func (i *Inspector) InspectMounts(ctx context.Context, request *skep.NodeInspect
 			config.Healthcheck.Test = check.Test
 			config.Healthcheck.StartInterval = check.StartInterval
 		}
-		reply.Images[query.Service] = declared.Volumes(config, query.Mounted, func(paths []string) []string {
-			return i.pathsWithFiles(ctx, engine, image.ID, paths)
-		})
+		volumes := declared.Volumes(config)
+		unmounted := slices.DeleteFunc(slices.Clone(volumes.Paths), func(p string) bool { return slices.Contains(query.Mounted, p) })
+		volumes.WithFiles = i.pathsWithFiles(ctx, engine, image.ID, unmounted)
+		reply.Images[query.Service] = volumes
 	}
 	return reply
 }

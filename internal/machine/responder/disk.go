@@ -17,6 +17,7 @@ type Disk interface {
 	InspectMounts(context.Context, *skep.NodeInspectMounts) *skep.NodeMounts
 	CheckFolders(context.Context, *skep.NodeCheckFolders) (*skep.NodeFolders, error)
 	CreateFolders(context.Context, *skep.NodeCreateFolders) error
+	PrepareVolumes(context.Context, *skep.NodePrepareVolumes) error
 }
 
 func (r *Responder) answerForDisk(ctx context.Context, request *skep.ManagerMessage) (*skep.NodeMessage, error) {
@@ -44,6 +45,9 @@ func (r *Responder) answerForDisk(ctx context.Context, request *skep.ManagerMess
 	}
 	if create := request.GetCreateFolders(); create != nil {
 		return &skep.NodeMessage{Message: &skep.NodeMessage_Mounts{Mounts: &skep.NodeMounts{}}}, r.cfg.Disk.CreateFolders(ctx, create)
+	}
+	if prepare := request.GetPrepareVolumes(); prepare != nil {
+		return &skep.NodeMessage{Message: &skep.NodeMessage_Mounts{Mounts: &skep.NodeMounts{}}}, r.cfg.Disk.PrepareVolumes(ctx, prepare)
 	}
 	if request.GetListVolumes() != nil {
 		volumes, err := r.cfg.Disk.Volumes(ctx)

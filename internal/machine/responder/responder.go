@@ -207,7 +207,7 @@ func (r *Responder) answer(ctx context.Context, s *session, request *skep.Manage
 		return r.query(s, account, func() (*skep.NodeMessage, error) { return r.reserveNames(ctx, m.ReserveNames) })
 	case *skep.ManagerMessage_MeasureDisk, *skep.ManagerMessage_PruneImages, *skep.ManagerMessage_ListVolumes,
 		*skep.ManagerMessage_TakeInventory, *skep.ManagerMessage_InspectMounts, *skep.ManagerMessage_CheckFolders,
-		*skep.ManagerMessage_CreateFolders, *skep.ManagerMessage_KeepImages:
+		*skep.ManagerMessage_CreateFolders, *skep.ManagerMessage_PrepareVolumes, *skep.ManagerMessage_KeepImages:
 		return r.query(s, account, func() (*skep.NodeMessage, error) { return r.answerForDisk(ctx, request) })
 	}
 	return model.Errorf(model.Unimplemented, "its swarmd does not know this request: upgrade it")

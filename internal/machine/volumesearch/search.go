@@ -11,6 +11,7 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/machine/localengine"
+	"skep/internal/volumes/imagevolume"
 	"skep/internal/volumes/unnamed"
 )
 
@@ -35,9 +36,12 @@ type Result struct {
 	Written bool
 	// next is when it may be searched again.
 	next time.Time
+	// dir is the directory that was searched for a task.
+	dir fs.FileInfo
 }
 
-// Describe completes the anonymous mounts of tasks. mountpoints has the directories of the volumes by name.
+// Describe completes the anonymous mounts of tasks, and those of the image volumes that no backup saves.
+// mountpoints has the directories of the volumes by name.
 func (a *Searcher) Describe(tasks []*skep.TaskContainer, running []container.Summary, mountpoints map[string]string) {
 	created := map[string]time.Time{}
 	for _, c := range running {
@@ -49,18 +53,27 @@ func (a *Searcher) Describe(tasks []*skep.TaskContainer, running []container.Sum
 	a.searched = map[string]Result{}
 	for _, task := range tasks {
 		for _, m := range task.Mounts {
-			if !m.Anonymous {
+			if !m.Anonymous && !imagevolume.IsBuilt(m.Source) && !imagevolume.IsPerNode(m.Source) {
 				continue
 			}
 			dir := mountpoints[m.Source]
-			if _, err := os.Stat(dir); err != nil { // swarmd may see other files than the engine
+			files, errFiles := os.Stat(dir)
+			volume, errVolume := os.Stat(filepath.Dir(dir))
+			if errFiles != nil || errVolume != nil { // swarmd may see other files than the engine
 				continue
 			}
+			since := created[task.Name]
+			if !m.Anonymous { // it outlasts its containers
+				since = volume.ModTime()
+			}
 			s := before[m.Source]
+			if !os.SameFile(s.dir, files) { // a deploy has carried the files over
+				s = Result{}
+			}
 			if !s.HasData && !now.Before(s.next) {
 				wasWritten := s.Written // a report must not change with every temporary file
-				s = searchVolume(dir, created[task.Name], now.Add(searchTimeout))
-				s.Written = s.Written || wasWritten
+				s = searchVolume(dir, since, now.Add(searchTimeout))
+				s.Written, s.dir = s.Written || wasWritten, files
 			}
 			a.searched[m.Source] = s
 			m.Directory, m.HasData, m.Unwritten = dir, s.HasData, !s.Written

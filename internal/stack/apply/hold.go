@@ -34,7 +34,7 @@ func (d *Deployment) holdUnnamedData(s *store.Snapshot, old *api.Service, spec *
 			folders = append(folders, m.Source)
 		}
 	}
-	hasImageVolume := slices.ContainsFunc(mounts, func(m *api.Mount) bool { return imagevolume.Is(spec.Annotations.Name, m) })
+	hasImageVolume := slices.ContainsFunc(mounts, func(m *api.Mount) bool { return imagevolume.HasData(spec.Annotations.Name, m) })
 	if len(folders) == 0 && !hasImageVolume {
 		return nil
 	}

@@ -1,9 +1,11 @@
 package apply
 
 import (
+	"cmp"
 	"fmt"
 	"path"
 	"slices"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -14,66 +16,166 @@ import (
 	"skep/internal/state"
 	"skep/internal/volumes/claims"
 	"skep/internal/volumes/imagevolume"
+	"skep/internal/volumes/mounts"
+	"skep/internal/volumes/unnamed"
 	"skep/model"
 	"skep/store"
 )
 
-// This file gives the paths that an image declares with VOLUME a volume for each replica. Compose keeps their data when
-// it replaces a container, and a swarm would not.
+// This file gives a project's services image volumes in place of anonymous ones. Compose keeps their data when it
+// replaces a container, and a swarm would not.
 
-// keepImageVolumes copies the image volumes of old to a project's spec that mounts nothing else in their place. It does
-// so even if the image could not be inspected. old is nil for a new service.
+// keepImageVolumes copies the image volumes of old to a project's spec that mounts nothing else in their place, and
+// renews them for "up -V". It does so even if the image could not be inspected. old is nil for a new service.
 func (d *Deployment) keepImageVolumes(s *store.Snapshot, old *api.Service, spec *api.ServiceSpec) {
 	if !state.FromCompose(spec) || spec.GetTask().GetContainer() == nil {
 		return
 	}
-	image := d.FactsOf(spec.Annotations.Name).GetImage()
 	for _, m := range object.MountsOf(old.GetSpec().GetTask()) {
-		switch {
-		case !imagevolume.Is(store.NameOf(old), m) || !imagevolume.Fits(spec, m.Target):
-		case image != nil && !slices.Contains(image.Paths, path.Clean(m.Target)):
-		case d.Options.Rollback && imagevolume.RunsOnlyWithout(s, old, m):
-		default:
-			imagevolume.Set(spec, m)
+		isFree := imagevolume.Is(store.NameOf(old), m) && imagevolume.Fits(spec, m.Target)
+		if isFree && d.keepsImageVolume(s, old, spec, m) {
+			imagevolume.Set(spec, imagevolume.Renewed(m, d.RenewalOf(spec.Annotations.Name)))
 		}
 	}
 }
 
-// addImageVolumes gives the remaining paths their volumes, and returns the notes about them. That must not replace a
-// task that would otherwise stay, because its anonymous volume has the data.
-func (d *Deployment) addImageVolumes(s *store.Snapshot, old *api.Service, spec *api.ServiceSpec) (notes []string) {
-	image := d.FactsOf(spec.Annotations.Name).GetImage()
-	targets := slices.DeleteFunc(slices.Clone(image.GetPaths()), func(target string) bool {
-		return claims.Temporary(target) || !imagevolume.Fits(spec, target)
-	})
-	if len(targets) == 0 || !d.changesTasks(s, old, spec) {
+// keepsImageVolume reports whether the image volume m of old still suits spec.
+func (d *Deployment) keepsImageVolume(s *store.Snapshot, old *api.Service, spec *api.ServiceSpec, m *api.Mount) bool {
+	if d.Options.Rollback {
+		return !imagevolume.IsDisposable(m.Source) && !imagevolume.RunsOnlyWithout(s, old, m)
+	}
+	image, target := d.FactsOf(spec.Annotations.Name).GetImage(), path.Clean(m.Target)
+	if image != nil && !slices.Contains(unnamed.Paths(spec, image), target) {
+		return false
+	}
+	if !imagevolume.IsBuilt(m.Source) || unnamed.SameImage(old.Spec.Task, spec.Task) {
+		return true
+	}
+	return image.GetFingerprints()[target] == imagevolume.Fingerprint(m.Source)
+}
+
+// RenewalOf returns the renewal of a service's image volumes, or "" if they stay.
+func (r *Request) RenewalOf(service string) string {
+	if r.Options.Rollback {
+		return ""
+	}
+	return r.byName[service].GetRenewal()
+}
+
+// checkRenewal rejects a renewal that would make a name which is not that of an image volume.
+func checkRenewal(renewal string) error {
+	if renewal == "" {
 		return nil
 	}
-	newImage := old.GetSpec().GetTask().GetContainer().GetImage() != spec.Task.GetContainer().GetImage()
-	for _, target := range targets {
+	if at, err := time.Parse(imagevolume.RenewalLayout, renewal); err != nil || at.Format(imagevolume.RenewalLayout) != renewal {
+		return model.Errorf(model.Invalid, "the renewal %.40q of its volumes is invalid: use a time such as 20261231235959", renewal)
+	}
+	return nil
+}
+
+// unservedPaths returns the paths that are to get an image volume now. That must not replace a task that would otherwise stay.
+func (d *Deployment) unservedPaths(s *store.Snapshot, old *api.Service, spec *api.ServiceSpec) []string {
+	if d.Options.Rollback || !state.FromCompose(spec) || model.Job(spec) {
+		return nil
+	}
+	paths := unnamed.Paths(spec, d.FactsOf(spec.Annotations.Name).GetImage())
+	if len(paths) == 0 || !d.changesTasks(s, old, spec) {
+		return nil
+	}
+	return paths
+}
+
+// addImageVolumes gives the remaining paths their volumes, other than the temporary ones, and returns the notes about them.
+func (d *Deployment) addImageVolumes(s *store.Snapshot, old *api.Service, spec *api.ServiceSpec) (notes []string) {
+	image := d.FactsOf(spec.Annotations.Name).GetImage()
+	for _, target := range slices.DeleteFunc(d.unservedPaths(s, old, spec), claims.Temporary) {
+		data := imagevolume.Mount(spec, target)
+		if lastMounted(s, old, spec, data) != nil { // as if the service had stayed, whatever its image has there now
+			d.addImageVolume(s, old, spec, data)
+			continue
+		}
+		if fingerprint := image.GetFingerprints()[target]; fingerprint != "" {
+			d.addImageVolume(s, old, spec, imagevolume.BuiltMount(spec, target, fingerprint))
+			continue
+		}
 		if obstacle := imageVolumeObstacle(spec, image, target); obstacle == "" {
-			imagevolume.Set(spec, imagevolume.Mount(spec, target))
-			notes = append(notes, fmt.Sprintf("its image keeps data in %.200s, so each replica gets a volume there; "+
-				"to do without, mount a tmpfs", target))
-		} else if newImage {
-			notes = append(notes, fmt.Sprintf("its image's volume at %.200s is new in every task, because %s; "+
+			d.addImageVolume(s, old, spec, data)
+			notes = append(notes, newVolumeNotes(image, target)...)
+		} else if !unnamed.SameImage(old.GetSpec().GetTask(), spec.Task) {
+			notes = append(notes, fmt.Sprintf("its anonymous volume at %.200s is new in every task, because %s; "+
 				"name a volume for it to keep its data", target, obstacle))
 		}
 	}
 	return notes
 }
 
-// imageVolumeObstacle says why a path gets no image volume, or "".
+// addTemporaryVolumes gives paths such as /tmp their volumes. It must follow the choice of the update order: two tasks
+// that overlap cannot share their sockets and pid files, and those are not worth a gap in the service.
+func (d *Deployment) addTemporaryVolumes(s *store.Snapshot, old *api.Service, spec *api.ServiceSpec) {
+	if overlaps(spec) || d.FactsOf(spec.Annotations.Name).GetImage() == nil {
+		return
+	}
+	for _, target := range d.unservedPaths(s, old, spec) {
+		if claims.Temporary(target) {
+			d.addImageVolume(s, old, spec, imagevolume.TemporaryMount(spec, target))
+		}
+	}
+}
+
+// newVolumeNotes names a volume for which the files do not ask.
+func newVolumeNotes(image *skep.ImageVolumes, target string) []string {
+	if !slices.Contains(image.Paths, target) {
+		return nil
+	}
+	return []string{fmt.Sprintf("its image keeps data in %.200s, so each replica gets a volume there; to do without, mount a tmpfs", target)}
+}
+
+func (d *Deployment) addImageVolume(s *store.Snapshot, old *api.Service, spec *api.ServiceSpec, m *api.Mount) {
+	m = cmp.Or(lastMounted(s, old, spec, m), m)
+	imagevolume.Set(spec, imagevolume.Renewed(m, d.RenewalOf(spec.Annotations.Name)))
+}
+
+// lastMounted returns the image volume m as a new service had it before "stack rm", or nil.
+func lastMounted(s *store.Snapshot, old *api.Service, spec *api.ServiceSpec, m *api.Mount) *api.Mount {
+	if old != nil {
+		return nil
+	}
+	return imagevolume.AmongSources(m, mounts.SourcesBeforeRemoval(s, spec))
+}
+
+// imageVolumeObstacle says why a path gets no image volume for data, or "". image may be nil.
 func imageVolumeObstacle(spec *api.ServiceSpec, image *skep.ImageVolumes, target string) string {
 	switch {
-	case spec.GetReplicated() == nil:
-		return "the service is global"
-	case spec.GetUpdate().GetOrder() == api.UpdateConfig_START_FIRST, spec.GetRollback().GetOrder() == api.UpdateConfig_START_FIRST:
+	case image == nil:
+		return "its image could not be inspected"
+	case slices.Contains(image.Unexamined, target): // the volume could hide the code of the next build
+		return "the files that its build has there could not be read"
+	case overlaps(spec):
 		return "two tasks would share it when one starts first"
-	case slices.Contains(image.WithFiles, target):
-		return "the image has files there"
 	}
 	return ""
+}
+
+func overlaps(spec *api.ServiceSpec) bool {
+	return spec.GetUpdate().GetOrder() == api.UpdateConfig_START_FIRST || spec.GetRollback().GetOrder() == api.UpdateConfig_START_FIRST
+}
+
+// replacedVolumeNotes names the image volumes of old, which may be nil, that give way to later ones.
+func (d *Deployment) replacedVolumeNotes(old *api.Service, spec *api.ServiceSpec) (notes []string) {
+	for _, before := range object.MountsOf(old.GetSpec().GetTask()) {
+		m := unnamed.MountAt(spec.Task, before.Target)
+		if !imagevolume.Is(spec.Annotations.Name, m) || !imagevolume.Replaces(m, before.Source) {
+			continue
+		}
+		change := fmt.Sprintf("it gets a new volume at %.200s", m.Target)
+		if d.Options.Rollback {
+			change = fmt.Sprintf("it returns to its earlier volume at %.200s", m.Target)
+		} else if imagevolume.Fingerprint(m.Source) != imagevolume.Fingerprint(before.Source) {
+			change += ", because its build has changed the files there"
+		}
+		notes = append(notes, fmt.Sprintf("%s; %s stays as a replaced copy", change, unnamed.SourceInSlot(before, 1)))
+	}
+	return notes
 }
 
 // changesTasks reports whether spec has other tasks than old, or leaves none of them running. old is nil for a new service.

@@ -136,6 +136,11 @@ func overlapObstacle(s *store.Snapshot, spec *api.ServiceSpec, image *skep.Image
 	if data := writtenData(spec); data != "" {
 		return fmt.Sprintf("it writes to %.200s", data)
 	}
+	for _, m := range object.MountsOf(spec.Task) {
+		if imagevolume.IsTemporary(m.Source) {
+			return fmt.Sprintf("two tasks would share %.200s", m.Target)
+		}
+	}
 	if image == nil {
 		return "its image could not be inspected for volumes"
 	}

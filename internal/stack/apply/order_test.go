@@ -62,7 +62,10 @@ func TestOrderOfNewService(t *testing.T) {
 		"no order given":   {updateConfig(true)},
 		"read-only volume": {mount(&api.Mount{Type: api.Mount_VOLUME, Source: "static", Target: "/data", Readonly: true})},
 		"system file":      {mount(&api.Mount{Source: "/etc/localtime", Target: "/etc/localtime"})},
-		"tmpfs":            {withImageVolume, mount(&api.Mount{Type: api.Mount_TMPFS, Target: "/data"})},
+		"filled by its build": {withImageVolume, func(s *skep.StackService) {
+			s.MountFacts.Image.Fingerprints = map[string]string{"/data": "0123456789ab"}
+		}},
+		"tmpfs": {withImageVolume, mount(&api.Mount{Type: api.Mount_TMPFS, Target: "/data"})},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

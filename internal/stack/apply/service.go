@@ -119,6 +119,9 @@ func (d *Deployment) decide(s *store.Snapshot, old *api.Service, want *api.Servi
 	if err := model.CheckService(spec); err != nil {
 		return nil, nil, err
 	}
+	if err := checkRenewal(d.RenewalOf(name)); err != nil {
+		return nil, nil, err
+	}
 	sortPorts(spec)
 	heldPorts := d.holdMeshPorts(old, spec)
 	if err := d.completeHostPorts(s, old, spec); err != nil {
@@ -144,6 +147,7 @@ func (d *Deployment) decide(s *store.Snapshot, old *api.Service, want *api.Servi
 	}
 	dataNotes = append(dataNotes, portNotes...)
 	dataNotes = append(dataNotes, d.supplyOrder(s, old, spec)...)
+	d.addTemporaryVolumes(s, old, spec)
 	dataNotes = append(dataNotes, waitingNotes(s, spec)...)
 	change := &skep.StackChange{Kind: store.KindService.String(), Name: name, Action: skep.StackChange_CREATE}
 	remark.Add(change, remark.Remark{Code: remark.Spec, Standing: true}.Each(model.ServiceWarnings(spec))...)
@@ -163,6 +167,7 @@ func (d *Deployment) decide(s *store.Snapshot, old *api.Service, want *api.Servi
 	} else {
 		change.Fields = specdiff.NewService(s, spec)
 	}
+	remark.Add(change, remark.Remark{Code: remark.UnnamedData, Severity: remark.Note}.Each(d.replacedVolumeNotes(old, spec))...)
 	remark.AddWarnings(change, remark.ModeChange, d.modeWarnings(old, spec)...)
 	remark.AddWarnings(change, remark.SharedData, sharedDataWarnings(old.GetSpec(), spec)...)
 	remark.Add(change, remark.Remark{Code: remark.LocalData, Severity: remark.Note, Standing: true}.Each(dataNotes)...)

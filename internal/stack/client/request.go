@@ -25,6 +25,8 @@ type Request struct {
 	oneShots []string
 	// keptImages has what the leader needs to keep the image of a service, by name.
 	keptImages map[string]*skep.KeptImage
+	// renewal is that of the named services.
+	renewal string
 	// buildVariables are those of skep.DeployOptions.
 	buildVariables []string
 	restores       uint64
@@ -37,7 +39,7 @@ func (s *Selection) request() *Request {
 		Prune: s.scope.Prune, PreserveScale: s.scope.PreserveScale, ShowEnv: s.scope.ShowEnv,
 		AcceptedLosses: s.options.AcceptedLosses, NodeId: s.options.NodeID,
 	}
-	return &Request{stack: s.Stack, options: options, oneShots: s.OneShots}
+	return &Request{stack: s.Stack, options: options, oneShots: s.OneShots, renewal: s.renewal}
 }
 
 // Request returns what a manager receives of r.
@@ -92,6 +94,12 @@ func (r *Request) services() (services []*skep.StackService) {
 		service.Stage = stages[nameOf(s)]
 		service.AwaitedToComplete = awaited[nameOf(s)]
 		service.KeptImage = r.keptImages[nameOf(s)]
+		service.Buildable = slices.ContainsFunc(r.stack.Services, func(other compose.Service) bool {
+			return other.Buildable && other.Spec.Task.GetContainer().GetImage() == s.Spec.Task.GetContainer().GetImage()
+		})
+		if isNamed(r.stack, s) {
+			service.Renewal = r.renewal
+		}
 		services = append(services, service)
 	}
 	return services

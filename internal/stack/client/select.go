@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -12,6 +13,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/stack/compose"
 	"skep/internal/volumes/copies"
+	"skep/internal/volumes/imagevolume"
 	"skep/model"
 )
 
@@ -25,12 +27,16 @@ type Selection struct {
 	scope Scope
 	// idle is set if the service gets no tasks of its own.
 	idle bool
+	// renewal is that of a skep.StackService. The plan and the deploy must have the same one.
+	renewal string
 }
 
 // Scope says what a deploy may change beyond the differences in its services, and what its plan may show.
 type Scope struct {
 	// Recreate replaces the tasks of the named services, or of all if none is named.
 	Recreate bool
+	// RenewVolumes is like Recreate, and gives those services new image volumes.
+	RenewVolumes bool
 	// Prune removes the services that the files lack.
 	Prune bool
 	// PreserveScale keeps the current numbers of replicas.
@@ -47,7 +53,10 @@ func (c *Client) Select(p *Project, scope Scope) (*Selection, error) {
 		s.Stack = selectedStack(p)
 		s.OneShots = slices.Sorted(maps.Keys(awaitedToComplete(p.Services)))
 	}
-	if !scope.Recreate {
+	if scope.RenewVolumes {
+		s.renewal = time.Now().UTC().Format(imagevolume.RenewalLayout)
+	}
+	if !scope.Recreate && !scope.RenewVolumes {
 		return s, nil
 	}
 	deployed, err := p.Swarm.Specs()
@@ -114,12 +123,20 @@ func recreated(stack *compose.Stack, deployed map[string]*api.ServiceSpec) []com
 		if old == nil || model.Job(s.Spec) {
 			continue
 		}
-		if len(stack.Targets) == 0 || slices.Contains(stack.Targets, nameOf(s)) {
+		if isNamed(stack, s) {
 			s.Spec.Task.ForceUpdate = old.GetTask().GetForceUpdate() + 1
 		}
 	}
 	return services
 }
+
+// isNamed reports whether the user has named a service, or none.
+func isNamed(stack *compose.Stack, s compose.Service) bool {
+	return len(stack.Targets) == 0 || slices.Contains(stack.Targets, nameOf(s))
+}
+
+// RenewsVolumes reports whether the user has asked for new image volumes.
+func (s *Selection) RenewsVolumes() bool { return s.renewal != "" }
 
 // CheckRecreation fails if the user has asked to recreate a job.
 func (s *Selection) CheckRecreation() error {

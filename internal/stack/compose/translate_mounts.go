@@ -73,10 +73,7 @@ func (s serviceTranslator) translateMounts() {
 		case v.Type == spec.VolumeTypeImage:
 			s.dropUnsupported(s.key+".volumes", "a swarm cannot mount an image")
 			continue
-		case v.Type == spec.VolumeTypeVolume && v.Source == "":
-			s.note("volumes", "the anonymous volume at %.200s is empty in every new task, unless the plan keeps it as a "+
-				"volume of the image; name it to keep its data", v.Target)
-		case v.Type == spec.VolumeTypeVolume:
+		case v.Type == spec.VolumeTypeVolume && v.Source != "":
 			s.useVolume(v.Source)
 		}
 		if v.Type == spec.VolumeTypeBind && bind.SELinux != "" {

@@ -35,12 +35,13 @@ type Inspector struct {
 	Store *store.Store
 	Ask   swarmds.Ask
 	// Read returns the volumes of an image that has a digest, from its registry or from the managers, or else nil.
-	Read func(ctx context.Context, c *api.ContainerSpec, mounted []string) *skep.ImageVolumes
+	// They have the fingerprints of the examined paths.
+	Read func(ctx context.Context, c *api.ContainerSpec, examined []string) *skep.ImageVolumes
 	// Check returns why the caller in ctx may not write a service.
 	Check func(ctx context.Context, s *store.Snapshot, spec *api.ServiceSpec) error
 
 	mu sync.Mutex
-	// remembered holds the results of Read, by image and mounted paths.
+	// remembered holds the results of Read, by image and examined paths.
 	remembered map[string]*skep.ImageVolumes
 }
 
@@ -80,13 +81,13 @@ func (in *Inspector) Inspect(ctx context.Context, services []*skep.StackService)
 		facts.NetworkPaths = networkPaths(s, answers, service)
 		service.MountFacts = facts
 		query := queries[service.GetSpec().GetAnnotations().GetName()]
-		if query == nil || facts.Image != nil || !strings.Contains(query.Image, "@") {
+		if query == nil {
 			continue
 		}
 		slots <- struct{}{}
 		readers.Go(func() {
 			defer func() { <-slots }()
-			facts.Image = in.read(ctx, service.Spec.Task.GetContainer(), query.Mounted)
+			facts.Image = in.describeImage(ctx, s, service, facts.Image)
 		})
 	}
 	readers.Wait()
@@ -151,8 +152,8 @@ func networkPaths(s *store.Snapshot, answers []answer, service *skep.StackServic
 	return paths
 }
 
-// queryOf returns the question about the image of spec, or nil. The files of a path that has an image volume no longer
-// matter, so it counts as mounted.
+// queryOf returns the question about the image of spec, or nil. The files of a path that has an image volume with data no
+// longer matter, so it counts as mounted.
 func queryOf(s *store.Snapshot, spec *api.ServiceSpec) *skep.ImageQuery {
 	c := spec.GetTask().GetContainer()
 	if c.GetImage() == "" || !state.FromCompose(spec) || model.Job(spec) {
@@ -166,7 +167,7 @@ func queryOf(s *store.Snapshot, spec *api.ServiceSpec) *skep.ImageQuery {
 	}
 	old, _ := s.Services.Named(query.Service)
 	for _, m := range object.MountsOf(old.GetSpec().GetTask()) {
-		if imagevolume.Is(query.Service, m) {
+		if imagevolume.HasData(query.Service, m) {
 			query.Mounted = append(query.Mounted, path.Clean(m.Target))
 		}
 	}
@@ -224,19 +225,20 @@ func factsFrom(answers []answer, service *skep.StackService) *skep.MountFacts {
 	return facts
 }
 
-// read remembers its results, because a deploy follows its plan and a registry may limit downloads.
-func (in *Inspector) read(ctx context.Context, c *api.ContainerSpec, mounted []string) *skep.ImageVolumes {
-	key := strings.Join(append([]string{c.Image}, mounted...), "\x00")
+// read remembers its results, because a deploy follows its plan and a registry may limit downloads. The caller must not
+// modify them.
+func (in *Inspector) read(ctx context.Context, c *api.ContainerSpec, examined []string) *skep.ImageVolumes {
+	if !strings.Contains(c.Image, "@") {
+		return nil
+	}
+	key := strings.Join(append([]string{c.Image}, examined...), "\x00")
 	in.mu.Lock()
 	volumes := in.remembered[key]
 	in.mu.Unlock()
 	if volumes != nil {
 		return volumes
 	}
-	volumes = in.Read(ctx, c, mounted)
-	if ctx.Err() != nil { // the layers were not read to their end
-		return volumes
-	}
+	volumes = in.Read(ctx, c, examined)
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	if in.remembered == nil || len(in.remembered) >= maxRemembered {

@@ -120,3 +120,37 @@ func TestNodesAreAskedOnlyAboutWhatTheCallerMayDeploy(t *testing.T) {
 		t.Errorf("the node was asked about %q", asked)
 	}
 }
+
+func TestOnlyTheFilesOfTheProjectsOwnBuildAreExamined(t *testing.T) {
+	t.Parallel()
+	f := stacktest.New(t, 1)
+	read := func(_ context.Context, c *api.ContainerSpec, examined []string) *skep.ImageVolumes {
+		image := &skep.ImageVolumes{Paths: []string{"/data", "/tmp"}}
+		if len(examined) == 0 {
+			return image
+		}
+		if !slices.Equal(examined, []string{"/data", "/modules"}) {
+			t.Errorf("examined %q", examined)
+		}
+		if c.Image == "unreadable@digest" {
+			return nil
+		}
+		image.Fingerprints = map[string]string{"/modules": "0123456789abcdef"}
+		return image
+	}
+	in := &inspect.Inspector{Store: f.Store, Check: guard.CheckService, Read: read}
+	for image, want := range map[string]*skep.ImageVolumes{
+		"pulled@digest":     {},
+		"built@digest":      {Fingerprints: map[string]string{"/modules": "0123456789ab"}},
+		"unreadable@digest": {Unexamined: []string{"/data", "/modules"}},
+	} {
+		spec := stacktest.ContainerService("app_web", image, 1)
+		spec.Annotations.Labels[state.ComposeLabel] = "true"
+		spec.Task.GetContainer().Mounts = []*api.Mount{{Type: api.Mount_VOLUME, Target: "/modules"}}
+		service := &skep.StackService{Spec: spec, Buildable: image != "pulled@digest"}
+		in.Inspect(t.Context(), []*skep.StackService{service})
+		if want.Paths = []string{"/data", "/tmp"}; !proto.Equal(service.MountFacts.Image, want) {
+			t.Errorf("%s: got %v, want %v", image, service.MountFacts.Image, want)
+		}
+	}
+}

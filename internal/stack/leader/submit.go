@@ -122,6 +122,9 @@ func (l *Leader) submitInTurn(ctx context.Context, r *apply.Request, before base
 	if err := l.planner.CreateMissingFolders(ctx, whole); err != nil {
 		return nil, err
 	}
+	if err := l.planner.PrepareVolumes(ctx, p); err != nil {
+		return nil, err
+	}
 	if err := l.noteServed(ctx, name, older, before); err != nil {
 		return nil, err
 	}

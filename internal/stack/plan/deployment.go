@@ -33,6 +33,8 @@ type dryDeployment struct {
 	routeLosses map[string][]loss
 	// secondCopies holds the losses that checkSecondCopies has found, by service.
 	secondCopies map[string][]loss
+	// uncarried holds the volumes whose files their services do not get, by service. See findCarries.
+	uncarried map[string][]endingVolume
 	// restricted means that the caller must not learn the names in other stacks.
 	restricted bool
 }
@@ -43,7 +45,7 @@ func (s *Planner) newDryDeployment(r *apply.Request, before *store.Snapshot, nee
 	return &dryDeployment{
 		Deployment: s.NewDeployment(r, sim.Store), sim: sim, problems: problems{seen: map[object.Key]bool{}},
 		needRoom: needRoom, written: map[string]*api.Service{}, planned: map[string]*skep.StackService{},
-		secondCopies: map[string][]loss{},
+		secondCopies: map[string][]loss{}, uncarried: map[string][]endingVolume{},
 	}
 }
 
@@ -135,6 +137,7 @@ func (s *Planner) simulate(ctx context.Context, r *apply.Request, before *store.
 	d.writtenFiles, p.newFolders = s.findWrittenFiles(ctx, d), d.newFolders()
 	d.noteFolders(p.newFolders)
 	d.routeLosses = routeLosses(access.From(ctx), p)
+	p.carries = d.findCarries()
 	p.Plan.Losses = d.reviewLosses()
 	differs := func(c *skep.StackChange) bool { return isChange(c) || len(c.Unchangeable) > 0 }
 	p.Plan.Changed = new(slices.ContainsFunc(d.Changes, differs) || len(p.Plan.Losses) > 0)

@@ -81,7 +81,6 @@ func (s *simulation) describe(c *skep.StackChange, old, written *api.Service, on
 	c.Started = uint32(len(started))
 	remark.AddWarnings(c, remark.LocalData, s.dataWarnings(service)...)
 	remark.AddWarnings(c, remark.UnnamedData, s.anonymousWarnings(old, written)...)
-	s.noteSmallComposeVolumes(c, old, written)
 	s.notePlaceholder(c, old, written)
 	remark.AddWarnings(c, remark.Pull, s.pullWarnings(service)...)
 	remark.AddWarnings(c, remark.Port, s.portWarnings(old, written, replaced)...)

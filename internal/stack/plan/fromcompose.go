@@ -5,18 +5,15 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
-	"strings"
 
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/stack/compose"
 	"skep/internal/stack/object"
-	"skep/internal/stack/remark"
 	"skep/internal/state"
 	"skep/internal/state/pair"
 	"skep/internal/text/escape"
 	"skep/internal/volumes/claims"
-	"skep/internal/volumes/imagevolume"
 	"skep/internal/volumes/unnamed"
 	"skep/model"
 	"skep/model/swarmname"
@@ -59,113 +56,38 @@ func (s *simulation) composeFolderNotes(svc *api.Service) []volumeNote {
 	return slices.Compact(notes)
 }
 
-// leftVolume is an anonymous volume of Docker Compose that a new service starts without.
-type leftVolume struct {
-	*skep.ComposeFolder
-	// small is set if it has too little data to refuse a deploy.
-	small        bool
-	node, remedy string
-}
-
-// leftComposeVolumes returns the anonymous volumes that a new service has had under Docker Compose, and would not get.
-func (s *simulation) leftComposeVolumes(old, written *api.Service) (left []leftVolume) {
-	if old != nil || written == nil || model.Job(written.Spec) {
-		return nil
-	}
-	name, stack := store.NameOf(written), written.Spec.GetAnnotations().GetLabels()[model.StackLabel]
-	for n := range s.Before.Nodes.All() {
+// composeVolumes returns the anonymous volumes that a new service has had under Docker Compose.
+func (s *simulation) composeVolumes(written *api.Service) (found []endingVolume) {
+	for _, n := range slices.SortedFunc(s.Before.Nodes.All(), func(a, b *api.Node) int { return cmp.Compare(a.Id, b.Id) }) {
 		report := s.index().Inventory(n.GetId()).GetReport()
 		replicas := map[string]uint64{} // by target
-		for i, f := range slices.Concat(report.GetComposeFolders(), report.GetSmallComposeVolumes()) {
-			isOwn := claims.ComesFrom(written, f.Project) && name == swarmname.OfService(stack, f.Service)
+		for _, f := range slices.Concat(report.GetComposeFolders(), report.GetSmallComposeVolumes()) {
+			isOwn := claims.ComesFrom(written, f.Project) && claims.HasKey(written, f.Service)
 			if !isOwn || !unnamed.IsAnonymousDirectory(f.Path) {
 				continue
 			}
 			replicas[f.Target]++
-			if remedy := s.howToKeepVolume(written.Spec, f, replicas[f.Target]); remedy != "" {
-				left = append(left, leftVolume{f, i >= len(report.GetComposeFolders()), state.NodeName(n), remedy})
-			}
+			found = append(found, endingVolume{
+				name: filepath.Base(filepath.Dir(f.Path)), target: f.Target, node: n, slot: replicas[f.Target], written: !f.Unwritten,
+				project: f.Project,
+			})
 		}
 	}
-	slices.SortStableFunc(left, func(a, b leftVolume) int {
-		return cmp.Or(strings.Compare(a.Target, b.Target), strings.Compare(a.node, b.node))
-	})
-	return left
+	return found
 }
 
-// lostComposeVolumes returns a loss for each anonymous volume in which a new service has kept data under Docker Compose.
-func (s *simulation) lostComposeVolumes(old, written *api.Service) (losses []loss) {
-	for _, v := range s.leftComposeVolumes(old, written) {
-		if v.small {
+// lostComposeVolumes returns a loss for each anonymous volume with data that a new service has had under Docker Compose,
+// and does not get.
+func (d *dryDeployment) lostComposeVolumes(written *api.Service) (losses []loss) {
+	for _, v := range d.uncarried[store.NameOf(written)] {
+		if v.project == "" || !v.written || v.obstacle == exists {
 			continue
 		}
-		text := fmt.Sprintf("it would start without the data that the Compose project %s has in an anonymous volume at %.200s on %s; "+
-			"to keep the data, %s, then deploy again", v.Project, v.Target, v.node, v.remedy)
-		losses = append(losses, loss{store.NameOf(written) + ":" + v.Target, text})
+		text := fmt.Sprintf("it would start without the data that the Compose project %s has in an anonymous volume at %.200s on %s, because %s",
+			v.project, v.target, state.NodeName(v.node), v.explain(written.Spec))
+		losses = append(losses, loss{v.lossName(written), text})
 	}
 	return losses
-}
-
-// noteSmallComposeVolumes names the anonymous volumes of Docker Compose that have too little data for a loss.
-func (s *simulation) noteSmallComposeVolumes(c *skep.StackChange, old, written *api.Service) {
-	for _, v := range s.leftComposeVolumes(old, written) {
-		imageKeepsData := imagevolume.Is(store.NameOf(written), unnamed.MountAt(written.Spec.GetTask(), v.Target))
-		switch {
-		case !v.small:
-		case !v.Unwritten:
-			remark.Add(c, remark.Remark{
-				Code: remark.UnnamedData,
-				Text: fmt.Sprintf("it starts without the data, less than %d KiB, that the Compose project %s has in the anonymous volume %s at %.200s on %s",
-					unnamed.SubstantialBytes>>10, v.Project, filepath.Base(filepath.Dir(v.Path)), v.Target, v.node),
-				Next: "to keep the data, " + v.remedy + " before the deploy" + lateRemedy(written, v),
-			})
-		case v.Writer != "" && imageKeepsData:
-			remark.Add(c, remark.Remark{
-				Code: remark.UnnamedData, Severity: remark.Note,
-				Text: fmt.Sprintf("container %s has not written to its anonymous volume at %.200s on %s yet, but may do so when it "+
-					"stops, as Redis does", v.Writer, v.Target, v.node),
-				Next: "to keep that data, " + v.remedy + " before the deploy",
-			})
-		}
-	}
-}
-
-// lateRemedy returns the clause that says how to get the data of v once the service runs, because a deploy prints its
-// warnings and goes on. It returns "" unless the service has one task, with a whole local volume at that path.
-func lateRemedy(svc *api.Service, v leftVolume) string {
-	m := unnamed.MountAt(svc.Spec.GetTask(), v.Target)
-	if m == nil || unnamed.IsAnonymous(m) || !claims.IsLocalVolume(m) || m.GetVolumeOptions().GetSubpath() != "" {
-		return ""
-	}
-	volume := unnamed.SourceInSlot(m, 1)
-	if strings.Contains(volume, "{{") || svc.Spec.GetReplicated().GetReplicas() > 1 {
-		return ""
-	}
-	command, aside := unnamed.ReplaceCommand(v.Path, volume, claims.StackOf(svc), v.Service)
-	return fmt.Sprintf("; after the deploy, run '%s' instead, which moves what the service has written meanwhile to %s "+
-		"(if it fails, start the service again)", command, aside)
-}
-
-// howToKeepVolume returns the step that gives a slot the data of the anonymous volume f. It returns "" if that has been
-// taken, or if the files choose a place that is no local volume.
-func (s *simulation) howToKeepVolume(spec *api.ServiceSpec, f *skep.ComposeFolder, slot uint64) string {
-	m := unnamed.MountAt(spec.GetTask(), f.Target)
-	if m == nil || unnamed.IsAnonymous(m) {
-		return unnamed.HowToMount(spec, f.Target)
-	}
-	if !claims.IsLocalVolume(m) {
-		return ""
-	}
-	volume, down := unnamed.SourceInSlot(m, slot), "docker compose -p "+f.Project+" down"
-	isShared := slot > 1 && volume == m.Source
-	exists := s.hasVolume(volume)
-	switch {
-	case exists && f.Writer == "":
-		return ""
-	case exists, isShared, strings.Contains(volume, "{{"), m.GetVolumeOptions().GetSubpath() != "": // a copy must not mix two sets of files
-		return fmt.Sprintf("run '%s' there, give volume %s the content of %s", down, volume, f.Path)
-	}
-	return fmt.Sprintf("run '%s && %s' as root there", down, unnamed.CopyCommand(f.Path, volume))
 }
 
 // hasVolume reports whether a node has the volume, or a service has claimed it.
@@ -175,9 +97,7 @@ func (s *simulation) hasVolume(name string) bool {
 			return true
 		}
 	}
-	return slices.ContainsFunc(s.claimsBefore(), func(c *skep.VolumeClaim) bool {
-		return c.Volume == name && claims.StateOf(c) != claims.Discarded
-	})
+	return s.isClaimed(name)
 }
 
 // claimsBefore returns the claims and records from which the simulation has started. The caller must not modify them.

@@ -1,7 +1,7 @@
 package plan_test
 
 import (
-	"slices"
+	"fmt"
 	"strings"
 	"testing"
 
@@ -13,6 +13,7 @@ import (
 	"skep/internal/state"
 	"skep/internal/state/pair"
 	"skep/internal/volumes/claims"
+	"skep/model"
 	"skep/store"
 )
 
@@ -70,7 +71,8 @@ func TestPlanWithTheAnonymousVolumeOfAComposeProject(t *testing.T) {
 	t.Parallel()
 	f := stacktest.New(t, 1)
 	f.Report("n0")
-	dir := "/volumes/" + strings.Repeat("a", 64) + "/_data"
+	name := strings.Repeat("a", 64)
+	dir := "/volumes/" + name + "/_data"
 	report := func(project, writer string, volumes ...*skep.ReportedVolume) {
 		t.Helper()
 		folder := &skep.ComposeFolder{Project: project, Service: "db", ProjectPath: "/srv/app", Path: dir, Target: "/var/db", Writer: writer}
@@ -84,56 +86,50 @@ func TestPlanWithTheAnonymousVolumeOfAComposeProject(t *testing.T) {
 	expectDataLoss(t, f.MustPlan(imageDB()))
 
 	report("app", "")
-	expectDataLoss(t, f.MustPlan(imageDB()), "app_db:/var/db: it would start without the data that the Compose project app has",
-		"'docker compose -p app down && ! docker ps -q --filter volume=app_db.1.var.db | grep . && "+
-			"! ls -A /volumes/app_db.1.var.db/_data 2>/dev/null | grep . && cp -aT "+dir+" "+dir+".copy && docker volume create app_db.1.var.db && "+
-			"mv -T "+dir+".copy /volumes/app_db.1.var.db/_data'")
-	expectDataLoss(t, f.MustPlan(imageDB(mounting(api.Mount_VOLUME, "app_folder.db", "/var/db"))), "docker volume create app_folder.db")
-	expectDataLoss(t, f.MustPlan(imageDB(uninspected)), "add '- db-db:/var/db'")
-	expectDataLoss(t, f.MustPlan(imageDB(mounting(api.Mount_TMPFS, "", "/var/db"))))
+	expectCarries(t, f, imageDB(), name+">app_db.1.var.db")
+	expectCarries(t, f, imageDB(mounting(api.Mount_VOLUME, "app_own", "/var/db")), name+">app_own")
+	expectCarries(t, f, imageDB(mounting(api.Mount_TMPFS, "", "/var/db")), "")
+	expectDataLoss(t, f.MustPlan(imageDB(uninspected)), "app_db:/var/db: it would start without the data that the Compose project app has",
+		"add '- db-db:/var/db'")
+	expectDataLoss(t, f.MustPlan(imageDB(builtWith("db", "0123456789ab"))), "its build fills that path")
 
-	copied := &skep.ReportedVolume{Name: "app_db.1.var.db"}
-	report("app", "app-db-1", copied)
-	expectDataLoss(t, f.MustPlan(imageDB()), "give volume app_db.1.var.db the content of "+dir)
-	report("app", "", copied)
-	expectDataLoss(t, f.MustPlan(imageDB()))
+	// An attempt that has failed may have created the volume. The node knows whether that has the files.
+	report("app", "", &skep.ReportedVolume{Name: "app_db.1.var.db"})
+	expectCarries(t, f, imageDB(), name+">app_db.1.var.db")
 
 	f.MustApply(imageDB())
-	report("app", "app-db-1")
-	expectDataLoss(t, f.MustPlan(imageDB()))
+	report("app", "", &skep.ReportedVolume{Name: "app_db.1.var.db"})
+	expectCarries(t, f, imageDB(newLevel), "")
 }
 
-func TestPlanNamesASmallAnonymousVolumeOfAComposeProject(t *testing.T) {
+func TestASmallAnonymousVolumeOfAComposeProjectIsCarriedOver(t *testing.T) {
 	t.Parallel()
-	f := stacktest.New(t, 1)
-	f.Report("n0")
 	name := strings.Repeat("a", 64)
-	for title, test := range map[string]struct {
-		writer, want               string
-		unwritten, copied, neutral bool
-	}{
-		"written":           {want: "less than 256 KiB, that the Compose project app has in the anonymous volume " + name + " at /var/db on n0"},
-		"after the deploy":  {want: "swarmctl -p app stop db && ! docker ps -q --filter volume=app_db.1.var.db | grep . && mv -T "},
-		"copied":            {copied: true},
-		"not written yet":   {writer: "app-db-1", unwritten: true, want: "may do so when it stops", neutral: true},
-		"never written":     {unwritten: true},
-		"written, and runs": {writer: "app-db-1", want: "docker volume create app_db.1.var.db"},
-	} {
-		report := &skep.VolumeReport{SmallComposeVolumes: []*skep.ComposeFolder{
-			{Project: "app", Service: "db", Path: "/volumes/" + name + "/_data", Target: "/var/db", Writer: test.writer, Unwritten: test.unwritten},
-		}}
-		if test.copied {
-			report.Volumes = []*skep.ReportedVolume{{Name: "app_db.1.var.db"}}
-		}
-		answerPlansWith(f, report)
-		plan := f.MustPlan(imageDB())
-		expectDataLoss(t, plan)
-		c, got := plan.Changes[0], ""
-		if i := slices.IndexFunc(c.Warnings, func(w string) bool { return strings.Contains(w, "anonymous volume") }); i >= 0 {
-			got = c.Warnings[i]
-		}
-		if !strings.Contains(got, test.want) || (got == "") != (test.want == "") || slices.Contains(c.Neutral, got) != test.neutral {
-			t.Errorf("%s: got %v, want %q", title, c, test.want)
+	for _, unwritten := range []bool{false, true} {
+		f := stacktest.New(t, 1)
+		f.Report("n0")
+		answerPlansWith(f, &skep.VolumeReport{SmallComposeVolumes: []*skep.ComposeFolder{
+			{Project: "app", Service: "db", Path: "/volumes/" + name + "/_data", Target: "/var/db", Unwritten: unwritten},
+		}})
+		expectCarries(t, f, imageDB(), name+">app_db.1.var.db")
+
+		// A swarmd of 0.12.0 cannot do that.
+		_, err := prepareVolumes(t, f, imageDB(), model.Errorf(model.Unimplemented, "upgrade it"))
+		if refused := strings.Contains(fmt.Sprint(err), "upgrade it; to deploy without them, add --accept-loss"); refused == unwritten {
+			t.Errorf("unwritten %v: got %v", unwritten, err)
 		}
 	}
+}
+
+func TestAnAnonymousVolumeOfComposeIsNotLeftOnAnotherNode(t *testing.T) {
+	t.Parallel()
+	f := stacktest.New(t, 2)
+	f.Report("n0")
+	answerPlansWith(f, &skep.VolumeReport{ComposeFolders: []*skep.ComposeFolder{
+		{Project: "app", Service: "db", Path: "/volumes/" + strings.Repeat("a", 64) + "/_data", Target: "/var/db"},
+	}})
+	elsewhere := func(s *skep.StackService) {
+		s.Spec.Task.Placement = &api.Placement{Constraints: []string{"node.id==n1"}}
+	}
+	expectDataLoss(t, f.MustPlan(imageDB(elsewhere)), "it would run on another node; to keep the data, run it on n0")
 }

@@ -12,6 +12,7 @@ import (
 	"skep/internal/stack/specdiff"
 	"skep/internal/state"
 	"skep/internal/volumes/claims"
+	"skep/internal/volumes/imagevolume"
 	"skep/internal/workload/completion"
 )
 
@@ -123,7 +124,7 @@ func (j jobReview) newVolume(name string, visited map[string]bool) string {
 	for _, m := range object.MountsOf(j.services[name].Spec.GetTask()) {
 		holdsData := isNamedVolume(m) || !m.Readonly && claims.KindOf(nil, m) == claims.Folder
 		mounted := object.MountsSource(object.MountsOf(old.GetSpec().GetTask()), m.Source)
-		if holdsData && (!mounted || j.startsAfresh(name, m.Source)) {
+		if holdsData && !imagevolume.IsDisposable(m.Source) && (!mounted || j.startsAfresh(name, m.Source)) {
 			return m.Source
 		}
 	}

@@ -32,8 +32,8 @@ func (l loss) acceptedText() string {
 func (d *dryDeployment) lossesOf(declared *skep.StackService, old, written *api.Service) []loss {
 	return slices.Concat(
 		d.lostValues(declared, old, written),
-		d.sim.lostAnonymousData(old, written),
-		d.sim.lostComposeVolumes(old, written),
+		d.lostAnonymousData(old, written),
+		d.lostComposeVolumes(written),
 		d.sim.lostOutsideVolumes(old, written),
 		d.lostUnseenFolders(old, written),
 		d.sim.exchangedVolumes(old, written),

@@ -84,6 +84,8 @@ type Prediction struct {
 	services map[string]*skep.StackService
 	// newFolders holds the claims to the volumes that CreateFolders creates.
 	newFolders []*skep.VolumeClaim
+	// carries holds what PrepareVolumes carries over.
+	carries []carry
 	// prunesLast is set if services are removed after all others have been deployed.
 	prunesLast bool
 	// unplaced counts the tasks without a node before that happens, and crowded names their services.

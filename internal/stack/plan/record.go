@@ -25,6 +25,9 @@ func (s *Planner) Record(ctx context.Context, r *apply.Request) (uint64, error) 
 	if err := s.CreateMissingFolders(ctx, r); err != nil {
 		return 0, err
 	}
+	if err := s.PrepareVolumes(ctx, p); err != nil {
+		return 0, err
+	}
 	return s.AddRevision(ctx, r.Options, p, false)
 }
 

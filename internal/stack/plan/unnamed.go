@@ -8,6 +8,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/backup/coverage"
 	"skep/internal/stack/compose"
 	"skep/internal/stack/object"
 	"skep/internal/state"
@@ -16,6 +17,7 @@ import (
 	"skep/internal/volumes/unnamed"
 	"skep/model"
 	"skep/store"
+	"skep/store/collection"
 )
 
 // This file protects the data in the paths for which the files name no volume.
@@ -32,15 +34,15 @@ func (s *simulation) replacedTasks(old *api.Service) []*api.Task {
 }
 
 // lostAnonymousData returns a loss for each replaced task whose successor gets a lasting place that lacks its data.
-func (s *simulation) lostAnonymousData(old, written *api.Service) []loss {
-	if model.Job(written.GetSpec()) {
+func (d *dryDeployment) lostAnonymousData(old, written *api.Service) []loss {
+	if model.Job(written.GetSpec()) || d.RenewalOf(store.NameOf(written)) != "" {
 		return nil
 	}
 	var losses []loss
-	for _, t := range s.replacedTasks(old) {
-		volumes, complete := unnamed.AnonymousOf(s.Before, s.index(), t)
+	for _, t := range d.sim.replacedTasks(old) {
+		volumes, complete := unnamed.AnonymousOf(d.sim.Before, d.sim.index(), t)
 		for _, m := range object.MountsOf(written.GetSpec().GetTask()) {
-			if m.Source == "" {
+			if m.Source == "" || imagevolume.IsDisposable(m.Source) {
 				continue
 			}
 			name := store.NameOf(old) + ":" + path.Clean(m.Target)
@@ -49,13 +51,29 @@ func (s *simulation) lostAnonymousData(old, written *api.Service) []loss {
 			unmeasured := i < 0 && !complete || i >= 0 && volumes[i].Directory == ""
 			switch {
 			case unmeasured && isNewImageVolume:
-				losses = append(losses, loss{name, s.unmeasuredText(old, t, m)})
-			case i >= 0 && volumes[i].HasData && !s.wasCopied(volumes[i], m):
-				losses = append(losses, loss{name, s.anonymousText(old, volumes[i], m)})
+				losses = append(losses, loss{name, d.sim.unmeasuredText(old, t, m)})
+			case i < 0:
+				continue
+			case state.FromCompose(written.Spec):
+				losses = append(losses, d.lossOfUncarried(written, volumes[i])...)
+			case volumes[i].HasData && !d.sim.wasCopied(volumes[i], m):
+				losses = append(losses, loss{name, d.sim.anonymousText(old, volumes[i], m)})
 			}
 		}
 	}
 	return losses
+}
+
+// lossOfUncarried returns the loss of a project's service that does not get what its task has written to v, if there is one.
+func (d *dryDeployment) lossOfUncarried(written *api.Service, v unnamed.Anonymous) []loss {
+	for _, left := range d.uncarried[store.NameOf(written)] {
+		if left.name == v.Source && left.node.GetId() == v.Node.GetId() && left.written {
+			text := fmt.Sprintf("%s would start without the data in its anonymous volume at %.200s, because %s",
+				slotName(written, v.Task), v.Target, left.explain(written.Spec))
+			return []loss{{left.lossName(written), text}}
+		}
+	}
+	return nil
 }
 
 // wasCopied reports whether the user has followed the advice to copy v to the source of m.
@@ -84,12 +102,11 @@ func (s *simulation) anonymousText(old *api.Service, v unnamed.Anonymous, m *api
 func (s *simulation) unmeasuredText(old *api.Service, t *api.Task, m *api.Mount) string {
 	n, _ := s.Before.Nodes.Get(t.NodeId)
 	return fmt.Sprintf("%s may have data in an anonymous volume at %.200s, and its next task would start with a new volume instead; "+
-		"node %s does not report that: run this release of swarmd with --engine there, and the plan will say how to keep the data",
+		"node %s does not report that: to keep the data, run this release of swarmd with --engine there",
 		slotName(old, t), m.Target, state.NodeName(n))
 }
 
-// anonymousWarnings names the data of replaced tasks whose successors get another anonymous volume, and what is too
-// little for a loss if they get an image volume.
+// anonymousWarnings names the data of replaced tasks whose successors get another anonymous volume, or the files of a new build.
 func (s *simulation) anonymousWarnings(old, written *api.Service) []string {
 	if written == nil || model.Job(written.GetSpec()) {
 		return nil
@@ -98,13 +115,11 @@ func (s *simulation) anonymousWarnings(old, written *api.Service) []string {
 	for _, t := range s.replacedTasks(old) {
 		volumes, _ := unnamed.AnonymousOf(s.Before, s.index(), t)
 		for _, v := range volumes {
-			switch m := unnamed.MountAt(written.GetSpec().GetTask(), v.Target); {
-			case v.HasData && (m == nil || unnamed.IsAnonymous(m)):
+			m := unnamed.MountAt(written.GetSpec().GetTask(), v.Target)
+			getsNewBuild := !v.IsBuilt() && imagevolume.IsBuilt(m.GetSource()) && !unnamed.SameImage(t.Spec, written.Spec.Task)
+			if v.HasData && (m == nil || unnamed.IsAnonymous(m) || getsNewBuild) {
 				warnings = append(warnings, fmt.Sprintf("its new tasks start without what the old ones wrote to the anonymous volume "+
 					"at %.200s; until then, 'swarmctl cluster health' says how to keep it", v.Target))
-			case !v.HasData && v.Directory != "" && imagevolume.Is(store.NameOf(old), m) && !s.nodeHasVolume(v, m):
-				warnings = append(warnings, fmt.Sprintf("%s starts with an empty volume at %.200s, where its task has written less than %d KiB; "+
-					"if that matters, %s, then deploy", slotName(old, t), v.Target, unnamed.SubstantialBytes>>10, v.HowToCopy(v.Expand(m.Source))))
 			}
 		}
 	}
@@ -133,6 +148,11 @@ func (s *simulation) exchangedVolumes(old, written *api.Service) []loss {
 		switch next := unnamed.MountAt(spec.GetTask(), m.Target); {
 		case next.GetType() == api.Mount_TMPFS, compose.IsFolderVolume(stack, m.Source):
 			continue
+		case isImageVolume(next) && isImageVolume(m):
+			if !s.isBackedUp(c) {
+				continue
+			}
+			cause = "it is renewed; to keep that data in use and in the backups, leave out -V, or name only the other services"
 		case isImageVolume(next):
 			cause = "the files no longer mount it; to keep the data, mount it again"
 		case !isImageVolume(m):
@@ -147,6 +167,14 @@ func (s *simulation) exchangedVolumes(old, written *api.Service) []loss {
 			claims.SlotName(c), claims.DataName(c.Volume), m.Target, cause)})
 	}
 	return losses
+}
+
+// isBackedUp reports whether backups are on, and save the data of c or a dump of it.
+func (s *simulation) isBackedUp(c *skep.VolumeClaim) bool {
+	if _, isOn := collection.BackupPlans().Get(s.Before, state.BackupPlanKind); !isOn {
+		return false
+	}
+	return slices.ContainsFunc(coverage.Items(s.Before), func(i *coverage.Item) bool { return i.Has(c) && !i.Off && !i.Excluded })
 }
 
 // unmountedVolumeWarnings names the image volumes that a service has had, and lacks although its image declares them.

@@ -24,7 +24,7 @@ func imageDB(edits ...func(*skep.StackService)) *skep.StackPart {
 	spec := stacktest.ContainerService("app_db", "db", 1)
 	spec.Annotations.Labels[state.ComposeLabel] = "true"
 	part := stacktest.ServicePart(spec)
-	part.GetService().MountFacts = &skep.MountFacts{Image: &skep.ImageVolumes{Paths: []string{"/tmp", "/var/db"}}}
+	part.GetService().MountFacts = &skep.MountFacts{Image: &skep.ImageVolumes{Paths: []string{"/var/db"}}}
 	for _, edit := range edits {
 		edit(part.GetService())
 	}
@@ -105,15 +105,22 @@ func TestWhichPathsOfAnImageGetAVolume(t *testing.T) {
 		edit       func(*skep.StackService)
 		want, note string
 	}{
-		"plain":        {newLevel, "hold " + imageVolume, given},
-		"parent":       {mounting(api.Mount_VOLUME, "app_var", "/var"), "hold app_var " + imageVolume, given},
-		"anonymous":    {mounting(api.Mount_VOLUME, "", "/var/db/"), "hold " + imageVolume, given},
-		"named":        {mounting(api.Mount_VOLUME, "app_own", "/var/db"), "app_own", ""},
-		"tmpfs":        {mounting(api.Mount_TMPFS, "", "/var/db"), "", ""},
-		"stack file":   {asStackFile, "", ""},
-		"own policy":   {func(s *skep.StackService) { s.Spec.Annotations.Labels[state.LocalDataLabel] = "move" }, "move " + imageVolume, given},
-		"with files":   {func(s *skep.StackService) { s.MountFacts.Image.WithFiles = []string{"/var/db"} }, "", "the image has files there"},
-		"global":       {func(s *skep.StackService) { s.Spec.Mode = &api.ServiceSpec_Global{Global: &api.GlobalService{}} }, "", "is global"},
+		"plain":      {newLevel, "hold " + imageVolume, given},
+		"parent":     {mounting(api.Mount_VOLUME, "app_var", "/var"), "hold app_var " + imageVolume, given},
+		"anonymous":  {mounting(api.Mount_VOLUME, "", "/var/db/"), "hold " + imageVolume, given},
+		"named":      {mounting(api.Mount_VOLUME, "app_own", "/var/db"), "app_own", ""},
+		"tmpfs":      {mounting(api.Mount_TMPFS, "", "/var/db"), "", ""},
+		"stack file": {asStackFile, "", ""},
+		"own policy": {func(s *skep.StackService) { s.Spec.Annotations.Labels[state.LocalDataLabel] = "move" }, "move " + imageVolume, given},
+		"with files": {func(s *skep.StackService) { s.MountFacts.Image.WithFiles = []string{"/var/db"} }, "hold " + imageVolume, given},
+		"of the files": {func(s *skep.StackService) {
+			s.MountFacts.Image.Paths = nil
+			mounting(api.Mount_VOLUME, "", "/var/db")(s)
+		}, "hold " + imageVolume, ""},
+		"built":        {builtWith("db", "0123456789ab"), imageVolume + "..build-0123456789ab", ""},
+		"unexamined":   {func(s *skep.StackService) { s.MountFacts.Image.Unexamined = []string{"/var/db"} }, "", "could not be read"},
+		"temporary":    {func(s *skep.StackService) { s.MountFacts.Image.Paths = []string{"/tmp"} }, "app_db.{{.Task.Slot}}.tmp..tmp", ""},
+		"global":       {func(s *skep.StackService) { s.Spec.Mode = &api.ServiceSpec_Global{Global: &api.GlobalService{}} }, "app_db.var.db..node", given},
 		"starts first": {func(s *skep.StackService) { s.Spec.Update = &api.UpdateConfig{Order: api.UpdateConfig_START_FIRST} }, "", "starts first"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -147,25 +154,41 @@ func TestADeployedServiceGetsItsVolumeWhenItsTasksChange(t *testing.T) {
 	}
 	expectDataLoss(t, f.MustPlan(imageDB(newLevel)), "app_db:/var/db: app_db.1 may have data", "does not report")
 
-	reportAnonymous(t, f, false, skep.TaskContainer_RUNNING)
-	expectDataLoss(t, f.MustPlan(imageDB(newLevel)))
-	stacktest.ExpectWarning(t, f.MustPlan(imageDB(newLevel)), "app_db.1 starts with an empty volume at /var/db")
+	// The data is carried over at any size, also to a volume that the files name.
+	for _, hasData := range []bool{false, true} {
+		reportAnonymous(t, f, hasData, skep.TaskContainer_RUNNING)
+		expectCarries(t, f, imageDB(), "")
+		expectCarries(t, f, imageDB(newLevel), "abc>app_db.1.var.db")
+		expectCarries(t, f, imageDB(mounting(api.Mount_VOLUME, "app_own", "/var/db")), "abc>app_own")
+		expectCarries(t, f, imageDB(mounting(api.Mount_TMPFS, "", "/var/db")), "")
+		expectCarries(t, f, imageDB(newLevel, renewed("20261231235959")), "")
+		expectCarries(t, f, imageDB(newLevel, builtWith("db", "0123456789ab")), "abc>app_db.1.var.db..build-0123456789ab")
+		expectCarries(t, f, imageDB(builtWith("db:2", "0123456789ab")), "")
+		expectDataLoss(t, f.MustPlan(imageDB(mounting(api.Mount_BIND, "/srv/db", "/var/db"))), "app_db:/var/db: app_db.1 would start", "other storage")
+	}
+	reportAnonymous(t, f, true, skep.TaskContainer_RUNNING, &skep.ReportedVolume{Name: "app_own"})
+	expectDataLoss(t, f.MustPlan(imageDB(mounting(api.Mount_VOLUME, "app_own", "/var/db"))), "exists already")
+}
 
+func TestAStackFileGetsTheStepsThatCopyItsAnonymousVolume(t *testing.T) {
+	t.Parallel()
+	f := stacktest.New(t, 1)
+	f.MustApply(imageDB(asStackFile))
 	reportAnonymous(t, f, true, skep.TaskContainer_RUNNING)
-	expectDataLoss(t, f.MustPlan(imageDB()))
-	expectDataLoss(t, f.MustPlan(imageDB(mounting(api.Mount_TMPFS, "", "/var/db"))))
-	expectDataLoss(t, f.MustPlan(imageDB(newLevel)), "app_db:/var/db: app_db.1 has data",
-		"'! docker ps -q --filter volume=app_db.1.var.db | grep . && ! ls -A /docker/volumes/app_db.1.var.db/_data 2>/dev/null | grep . && "+
-			"docker pause container && cp -aT /docker/volumes/abc/_data /docker/volumes/abc/_data.copy && docker volume create app_db.1.var.db && "+
-			"mv -T /docker/volumes/abc/_data.copy /docker/volumes/app_db.1.var.db/_data' as root on n0")
-	expectDataLoss(t, f.MustPlan(imageDB(mounting(api.Mount_VOLUME, "app_own", "/var/db"))), "docker volume create app_own")
 	stacktest.ExpectWarning(t, f.MustPlan(imageDB(newLevel, asStackFile)), "start without what the old ones wrote")
 
-	copied := &skep.ReportedVolume{Name: "app_db.1.var.db"}
+	named := imageDB(asStackFile, mounting(api.Mount_VOLUME, "app_own", "/var/db"))
+	stacktest.ExpectWarning(t, f.MustPlan(named),
+		"'! docker ps -q --filter volume=app_own | grep . && ! ls -A /docker/volumes/app_own/_data 2>/dev/null | grep . && "+
+			"docker pause container && cp -aT /docker/volumes/abc/_data /docker/volumes/abc/_data.copy && docker volume create app_own && "+
+			"mv -T /docker/volumes/abc/_data.copy /docker/volumes/app_own/_data' as root on n0")
+	copied := &skep.ReportedVolume{Name: "app_own"}
 	reportAnonymous(t, f, true, skep.TaskContainer_RUNNING, copied)
-	expectDataLoss(t, f.MustPlan(imageDB(newLevel)), "give the volume there the content of /docker/volumes/abc/_data")
+	stacktest.ExpectWarning(t, f.MustPlan(named), "give the volume there the content of /docker/volumes/abc/_data")
 	reportAnonymous(t, f, true, skep.TaskContainer_PAUSED, copied)
-	expectDataLoss(t, f.MustPlan(imageDB(newLevel)))
+	if plan := f.MustPlan(named); strings.Contains(plan.String(), "anonymous") {
+		t.Errorf("after the copy, the files plan %v", plan)
+	}
 }
 
 func TestAnImageVolumeIsNotExchangedUnasked(t *testing.T) {

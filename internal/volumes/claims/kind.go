@@ -7,13 +7,14 @@ import (
 
 	"skep/api"
 	"skep/internal/state"
+	"skep/internal/volumes/imagevolume"
 )
 
 // Kind says what a mount is. Claims, moves, backups and plans all decide by it.
 type Kind int
 
 const (
-	// Volatile is a tmpfs, or a path under /run, /dev, /proc or /sys. It holds no lasting files.
+	// Volatile is a tmpfs, a disposable image volume, or a path under /run, /dev, /proc or /sys. It holds no lasting files.
 	Volatile Kind = iota
 	// SystemPath is a path that belongs to its machine, such as /etc/localtime. It must exist, but is not data.
 	SystemPath
@@ -32,6 +33,8 @@ func KindOf(svc *api.Service, m *api.Mount) Kind {
 		return Volatile
 	case IsLocalVolume(m):
 		return LocalVolume
+	case m.GetType() == api.Mount_VOLUME && imagevolume.IsDisposable(source):
+		return Volatile
 	case m.GetType() != api.Mount_BIND:
 		return OtherVolume
 	case isVolatile(source):

@@ -8,6 +8,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/state"
+	"skep/internal/volumes/imagevolume"
 	"skep/model"
 	"skep/model/template"
 	"skep/store"
@@ -51,10 +52,13 @@ func Lasts(svc *api.Service, t *api.Task, m *api.Mount) bool {
 // Tracked reports whether the new tasks of svc have local data.
 func Tracked(svc *api.Service) bool { return len(Mounts(svc, FirstTask(svc))) > 0 }
 
-// IsLocalVolume reports whether m is a named volume on the disk of its node.
+// IsLocalVolume reports whether m is a named volume on the disk of its node, other than a disposable image volume.
 func IsLocalVolume(m *api.Mount) bool {
 	driver := m.GetVolumeOptions().GetDriverConfig()
 	if m.GetType() != api.Mount_VOLUME || m.GetSource() == "" || cmp.Or(driver.GetName(), "local") != "local" {
+		return false
+	}
+	if imagevolume.IsDisposable(m.Source) {
 		return false
 	}
 	switch driver.GetOptions()["type"] {

@@ -108,7 +108,8 @@ func (x *Index) Released(s *store.Snapshot, released []*skep.VolumeClaim) Writes
 	return w
 }
 
-// Discarded deletes the records of a copy that has just been deleted. They come from [Index.DeletableRecords].
+// Discarded deletes the records of a copy that has just been deleted. They come from [Index.DeletableRecords],
+// unless no service mounts the volume any more.
 func (x *Index) Discarded(s *store.Snapshot, records []*skep.VolumeClaim) Writes {
 	return Writes{put: x.pinnedIdentities(s, records), remove: records}
 }

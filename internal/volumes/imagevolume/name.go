@@ -17,7 +17,31 @@ const SlotTemplate = "{{.Task.Slot}}"
 // maxKey leaves room for a service's name in that of a volume, which must be a valid name of a directory.
 const maxKey = 120
 
-var notInKey = regexp.MustCompile(`[^a-zA-Z0-9_/-]+`)
+// No key has two dots in a row, so they introduce the endings of a name.
+const (
+	perNodeMark, temporaryMark, builtMark = "..node", "..tmp", "..build-"
+	renewalMark                           = ".."
+	// RenewalLayout is the format of the time in the name of a renewed volume.
+	RenewalLayout = "20060102150405"
+	// FingerprintDigits is the length of the digest in the name of a volume that a build fills.
+	FingerprintDigits = 12
+)
+
+var (
+	notInKey = regexp.MustCompile(`[^a-zA-Z0-9_/-]+`)
+	endings  = regexp.MustCompile(`(\.\.node|\.\.tmp|\.\.build-[0-9a-f]{12})?(\.\.[0-9]{14})?$`)
+)
+
+// name is the name of a volume in its parts. Any name has a base.
+type name struct{ base, mark, renewal string }
+
+func parse(volume string) name {
+	if !strings.Contains(volume, "..") { // the scheduler asks about every mount
+		return name{base: volume}
+	}
+	found := endings.FindStringSubmatch(volume)
+	return name{base: strings.TrimSuffix(volume, found[0]), mark: found[1], renewal: found[2]}
+}
 
 // Key turns a clean absolute path into a part of a name that no other path has.
 func Key(target string) string {
@@ -35,16 +59,98 @@ func Source(service, target string) string {
 	return service + "." + SlotTemplate + "." + Key(path.Clean(target))
 }
 
-// Mount returns the mount of the image volume for a path of a stack's service.
+// Mount returns the mount of the image volume with the data in a path of a stack's service.
 func Mount(spec *api.ServiceSpec, target string) *api.Mount {
-	labels := map[string]string{model.StackLabel: spec.GetAnnotations().GetLabels()[model.StackLabel]}
-	return &api.Mount{
-		Type: api.Mount_VOLUME, Source: Source(spec.GetAnnotations().GetName(), target), Target: target,
-		VolumeOptions: &api.Mount_VolumeOptions{Labels: labels},
+	if model.IsGlobal(spec) {
+		return marked(spec, target, perNodeMark)
 	}
+	return marked(spec, target, "")
+}
+
+// TemporaryMount is like [Mount] for a path such as /tmp.
+func TemporaryMount(spec *api.ServiceSpec, target string) *api.Mount {
+	return marked(spec, target, temporaryMark)
+}
+
+// BuiltMount is like [Mount] for a path in which the project's build has the files with a fingerprint.
+func BuiltMount(spec *api.ServiceSpec, target, fingerprint string) *api.Mount {
+	return marked(spec, target, builtMark+fingerprint)
+}
+
+func marked(spec *api.ServiceSpec, target, mark string) *api.Mount {
+	service := spec.GetAnnotations().GetName()
+	base := Source(service, target)
+	if model.IsGlobal(spec) {
+		base = globalBase(service, target)
+	}
+	labels := map[string]string{model.StackLabel: spec.GetAnnotations().GetLabels()[model.StackLabel]}
+	return &api.Mount{Type: api.Mount_VOLUME, Source: base + mark, Target: target, VolumeOptions: &api.Mount_VolumeOptions{Labels: labels}}
+}
+
+// globalBase has no slot, because that of a global task is the ID of its node, which changes when the node joins again.
+func globalBase(service, target string) string { return service + "." + Key(path.Clean(target)) }
+
+// Renewed returns m with the volume of a renewal, which is a time in [RenewalLayout]. It returns m if that is "".
+func Renewed(m *api.Mount, renewal string) *api.Mount {
+	if renewal == "" {
+		return m
+	}
+	n := parse(m.Source)
+	m = model.Shallow(m)
+	m.Source = n.base + n.mark + renewalMark + renewal
+	return m
 }
 
 // Is reports whether m is an image volume of a service.
 func Is(service string, m *api.Mount) bool {
-	return m.GetType() == api.Mount_VOLUME && m.GetSource() == Source(service, m.GetTarget())
+	if m.GetType() != api.Mount_VOLUME {
+		return false
+	}
+	n := parse(m.Source)
+	return n.base == Source(service, m.Target) || n.mark != "" && n.base == globalBase(service, m.Target)
+}
+
+// HasData reports whether m is an image volume of a service that is not disposable.
+func HasData(service string, m *api.Mount) bool { return Is(service, m) && !IsDisposable(m.Source) }
+
+// IsBuilt reports whether the project's build fills a volume.
+func IsBuilt(volume string) bool { return Fingerprint(volume) != "" }
+
+// IsTemporary reports whether a volume is that of a temporary path.
+func IsTemporary(volume string) bool { return parse(volume).mark == temporaryMark }
+
+// IsDisposable reports whether a volume is built or temporary.
+func IsDisposable(volume string) bool { return IsBuilt(volume) || IsTemporary(volume) }
+
+// IsPerNode reports whether a volume has the data of a global service.
+func IsPerNode(volume string) bool { return parse(volume).mark == perNodeMark }
+
+// Fingerprint returns the digest of the files with which the project's build fills a volume, or "".
+func Fingerprint(volume string) string {
+	if fingerprint, isBuilt := strings.CutPrefix(parse(volume).mark, builtMark); isBuilt {
+		return fingerprint
+	}
+	return ""
+}
+
+// Replaces reports whether the image volume m has taken the place of another one, which may be that of any replica.
+func Replaces(m *api.Mount, volume string) bool {
+	if before, _, hasSlot := strings.Cut(m.Source, SlotTemplate); hasSlot {
+		if rest, ofService := strings.CutPrefix(volume, before); ofService && !strings.HasPrefix(rest, SlotTemplate) {
+			volume = before + SlotTemplate + strings.TrimLeft(rest, "0123456789")
+		}
+	}
+	return volume != m.Source && parse(volume).base == parse(m.Source).base
+}
+
+// AmongSources returns m with the renewal that its volume has among the sources of a removed service, or nil if it is
+// not among them.
+func AmongSources(m *api.Mount, sources []string) *api.Mount {
+	wanted := parse(m.Source)
+	for _, source := range sources {
+		if n := parse(source); n.base == wanted.base && n.mark == wanted.mark {
+			return Renewed(m, strings.TrimPrefix(n.renewal, renewalMark))
+		}
+	}
+	return nil
 }

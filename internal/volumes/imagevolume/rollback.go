@@ -12,10 +12,10 @@ import (
 	"skep/store"
 )
 
-// Carry returns the spec to with the image volumes of from, where it would have anonymous ones. to may be nil.
+// Carry returns the spec to with the data of the image volumes of from, where it would have anonymous ones. to may be nil.
 func Carry(from, to *api.ServiceSpec) *api.ServiceSpec {
 	for _, m := range from.GetTask().GetContainer().GetMounts() {
-		if Is(from.GetAnnotations().GetName(), m) && Fits(to, m.Target) {
+		if HasData(from.GetAnnotations().GetName(), m) && Fits(to, m.Target) {
 			to = proto.CloneOf(to)
 			Set(to, m)
 			if policy, has := from.Annotations.Labels[state.LocalDataLabel]; has && state.LocalDataPolicyOf(to.Annotations) == "" {
@@ -31,7 +31,7 @@ func Carry(from, to *api.ServiceSpec) *api.ServiceSpec {
 
 // BeforeRollback returns svc with a previous spec that keeps the image volumes, which have its data by now.
 func BeforeRollback(s *store.Snapshot, svc *api.Service) *api.Service {
-	unused := func(m *api.Mount) bool { return Is(store.NameOf(svc), m) && RunsOnlyWithout(s, svc, m) }
+	unused := func(m *api.Mount) bool { return HasData(store.NameOf(svc), m) && RunsOnlyWithout(s, svc, m) }
 	if slices.ContainsFunc(svc.GetSpec().GetTask().GetContainer().GetMounts(), unused) {
 		return svc
 	}
@@ -68,7 +68,9 @@ func Fits(spec *api.ServiceSpec, target string) bool {
 
 // Set replaces the mount that has the same target with a copy of m, or adds one.
 func Set(spec *api.ServiceSpec, m *api.Mount) {
-	state.RevokeStartFirst(spec) // the spec of a rollback may be from before the image had the volume
+	if !IsDisposable(m.Source) {
+		state.RevokeStartFirst(spec) // the spec of a rollback may be from before the image had the volume
+	}
 	c := spec.Task.GetContainer()
 	if i := indexAt(c, m.Target); i >= 0 {
 		c.Mounts[i] = proto.CloneOf(m)

@@ -103,6 +103,9 @@ func list(s *store.Snapshot) *skep.ListLocalVolumesResponse {
 		if leftover, err := x.Leftover(s, n, key.name); err == nil {
 			e.DiscardLoss = x.Loss(s, leftover)
 		}
+		if claims.IsReplacedImageVolume(s, key.name) {
+			e.DiscardLoss = claims.LossOfReplaced(key.name)
+		}
 		slices.Sort(e.Users)
 		e.Users = slices.Compact(e.Users)
 		response.Volumes = append(response.Volumes, e.LocalVolume)

@@ -131,7 +131,24 @@ func Removed(tx *store.Tx, svc *api.Service) error {
 		return nil
 	}
 	own.RemovedId, own.LastSources = svc.Id, sourcesOf(svc.Spec)
+	own.ExternalSources = ExternalSources(svc.Spec)
 	return collection.ServiceMounts().Put(tx, own)
+}
+
+// ExternalSources returns the volumes that a service of a stack mounts, and that the stack does not declare as its own.
+func ExternalSources(spec *api.ServiceSpec) (sources []string) {
+	for _, m := range mountsOf(spec) {
+		_, isOwn := m.GetVolumeOptions().GetLabels()[model.StackLabel]
+		if m.Type == api.Mount_VOLUME && m.Source != "" && !isOwn {
+			sources = append(sources, m.Source)
+		}
+	}
+	return sources
+}
+
+// SourcesBeforeRemoval returns the sources that a service mounted when it was removed, if it had data.
+func SourcesBeforeRemoval(s *store.Snapshot, spec *api.ServiceSpec) []string {
+	return stored(s, spec).LastSources
 }
 
 // LastSources returns the sources that the removed service with the claim c mounted last, or nil if they are unknown.

@@ -17,7 +17,7 @@ import (
 	"skep/store"
 )
 
-// SubstantialBytes is how much a task must have written to an anonymous volume for it to count as data.
+// SubstantialBytes is how much a task must have written to an anonymous volume for health and moves to call it data.
 const SubstantialBytes = 256 << 10
 
 var anonymousName = regexp.MustCompile(`^[0-9a-f]{64}$`)
@@ -30,7 +30,7 @@ func IsAnonymousDirectory(dir string) bool {
 	return path.Base(dir) == "_data" && IsAnonymousName(path.Base(path.Dir(dir)))
 }
 
-// Anonymous is an anonymous volume of a running task, as its node reports it.
+// Anonymous is an anonymous volume of a running task, or one that its project's build fills, as its node reports it.
 type Anonymous struct {
 	*skep.WritableMount
 	Container *skep.TaskContainer
@@ -50,7 +50,8 @@ func AnonymousOf(s *store.Snapshot, x *claims.Index, t *api.Task) (found []Anony
 			continue
 		}
 		for _, m := range c.Mounts {
-			if m.Anonymous && !claims.Temporary(m.Target) && MountAt(t.GetSpec(), m.Target).GetSource() == "" {
+			isAnonymous := m.Anonymous && !claims.Temporary(m.Target) && MountAt(t.GetSpec(), m.Target).GetSource() == ""
+			if isAnonymous || imagevolume.IsBuilt(m.Source) {
 				found = append(found, Anonymous{WritableMount: m, Container: c, Task: t, Node: n})
 			}
 		}
@@ -58,6 +59,9 @@ func AnonymousOf(s *store.Snapshot, x *claims.Index, t *api.Task) (found []Anony
 	}
 	return nil, report.ContainersComplete
 }
+
+// IsBuilt reports whether the project's build fills the volume. It lasts until that changes its files.
+func (a Anonymous) IsBuilt() bool { return imagevolume.IsBuilt(a.Source) }
 
 // Expand returns the name that the source of a mount has for the task.
 func (a Anonymous) Expand(source string) string {
@@ -79,15 +83,9 @@ func (a Anonymous) HowToCopy(name string) string {
 	return step
 }
 
-// CopyCommand returns the shell command that copies the directory of a volume to a new volume of the same engine, or
-// to a folder if the name is an absolute path. A plan takes the volume as proof of the copy, so it is created last.
-// The command fails and changes nothing if the destination is in use or has files.
-func CopyCommand(dir, name string) string {
-	checks, copying := copySteps(dir, name)
-	return strings.Join(append(checks, copying...), " && ")
-}
-
-// copySteps returns the commands of [CopyCommand]: those that only check, and those that copy.
+// copySteps returns the shell commands that copy the directory of a volume: those that only check, and those that copy.
+// A plan takes the volume as proof of the copy, so it is created last. They fail and change nothing if the destination
+// is in use or has files.
 func copySteps(dir, name string) (checks, copying []string) {
 	if path.IsAbs(name) {
 		folder := escape.Argument(name)
@@ -96,21 +94,6 @@ func copySteps(dir, name string) (checks, copying []string) {
 	stage, destination := escape.Argument(dir+".copy"), escape.Argument(siblingDirectory(dir, name))
 	return []string{failIfUsed(name), "! ls -A " + destination + " 2>/dev/null | grep ."},
 		[]string{"cp -aT " + escape.Argument(dir) + " " + stage, "docker volume create " + escape.Argument(name), "mv -T " + stage + " " + destination}
-}
-
-// ReplaceCommand is like [CopyCommand] for a volume that a service of a stack already uses. It stops the service
-// meanwhile, and keeps what the volume had in the folder aside. If that exists, it fails and changes nothing.
-func ReplaceCommand(dir, name, stack, service string) (command, aside string) {
-	destination := siblingDirectory(dir, name)
-	aside = destination + ".replaced"
-	to, kept, stage := escape.Argument(destination), escape.Argument(aside), escape.Argument(dir+".copy")
-	swarmctl := func(verb string) string {
-		return "swarmctl -p " + escape.Argument(stack) + " " + verb + " " + escape.Argument(service)
-	}
-	return strings.Join([]string{
-		"ls -d " + to, "! ls -d " + kept + " 2>/dev/null", "cp -aT " + escape.Argument(dir) + " " + stage, swarmctl("stop"), failIfUsed(name),
-		"mv -T " + to + " " + kept, "mv -T " + stage + " " + to, swarmctl("start"),
-	}, " && "), aside
 }
 
 // failIfUsed returns a shell command that lists the running containers with a volume, and fails if there is one.

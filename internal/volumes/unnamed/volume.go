@@ -3,6 +3,7 @@ package unnamed
 import (
 	"fmt"
 	"path"
+	"slices"
 	"strings"
 
 	"skep/api"
@@ -49,4 +50,21 @@ func MountAt(task *api.TaskSpec, target string) *api.Mount {
 		}
 	}
 	return nil
+}
+
+// Paths returns the sorted paths of spec at which an engine would create an anonymous volume that can be written. image
+// may be nil.
+func Paths(spec *api.ServiceSpec, image *skep.ImageVolumes) []string {
+	paths := slices.Clone(image.GetPaths())
+	for _, m := range spec.GetTask().GetContainer().GetMounts() {
+		paths = append(paths, path.Clean(m.GetTarget()))
+	}
+	paths = slices.DeleteFunc(paths, func(p string) bool { return !imagevolume.Fits(spec, p) || strings.Contains(p, "{{") })
+	slices.Sort(paths)
+	return slices.Compact(paths)
+}
+
+// SameImage reports whether two tasks name the same image.
+func SameImage(a, b *api.TaskSpec) bool {
+	return a.GetContainer().GetImage() == b.GetContainer().GetImage()
 }

@@ -1,0 +1,128 @@
+package ownvolumes
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/internal/access/volumes"
+	"skep/internal/stack/compose"
+	"skep/internal/stack/object"
+	"skep/internal/state"
+	"skep/internal/state/pair"
+	"skep/internal/volumes/claims"
+	"skep/internal/volumes/mounts"
+	"skep/internal/volumes/unnamed"
+	"skep/model"
+	"skep/store"
+)
+
+// finder judges the volumes in a snapshot for one stack.
+type finder struct {
+	s      *store.Snapshot
+	index  *claims.Index
+	claims []*skep.VolumeClaim
+	stack  string
+	// foreign holds the volumes that the stack calls external, or that other services mount. They may have wildcards.
+	foreign []string
+}
+
+// find returns the volumes of a stack. Those of a node that does not report are known from its last report and the claims.
+func find(s *store.Snapshot, stack string) (found []*skep.StackVolume) {
+	f := &finder{s: s, index: claims.NewIndex(s), claims: claims.List(s), stack: stack}
+	f.collectForeign()
+	for m := range pair.Machines(s.Nodes.Get, s.Nodes.All()) {
+		n := m.Engine
+		if f.index.Successor(s, n) != n {
+			continue
+		}
+		for _, name := range f.createdOn(n) {
+			if !f.stays(n, name) {
+				found = append(found, &skep.StackVolume{Name: name, NodeId: n.GetId(), Hostname: state.NodeName(n), Obstacle: f.obstacle(m)})
+			}
+		}
+	}
+	slices.SortFunc(found, func(a, b *skep.StackVolume) int {
+		return cmp.Or(strings.Compare(a.Name, b.Name), strings.Compare(a.Hostname, b.Hostname), strings.Compare(a.NodeId, b.NodeId))
+	})
+	return found
+}
+
+func (f *finder) collectForeign() {
+	for svc := range f.s.Services.All() {
+		if claims.StackOf(svc) == f.stack {
+			f.foreign = append(f.foreign, mounts.ExternalSources(svc.Spec)...)
+			continue
+		}
+		for _, m := range object.MountsOf(svc.Spec.GetTask()) {
+			if volumes.Named(m) {
+				f.foreign = append(f.foreign, volumes.Names(f.s, svc.Spec, m)...)
+			}
+		}
+	}
+	for _, removed := range mounts.List(f.s, f.stack, f.claims) {
+		f.foreign = append(f.foreign, removed.ExternalSources...)
+	}
+	for _, c := range f.claims { // a stack that was removed may return to its data
+		if !f.hasService(c.Service) && claims.StateOf(c).Places() {
+			f.foreign = append(f.foreign, c.Volume)
+		}
+	}
+}
+
+// hasService reports whether the stack has or had a service. Its name alone fits both shop and shop_db.
+func (f *finder) hasService(name string) bool {
+	if stack := mounts.StackOfRemoved(f.s, name); stack != "" {
+		return stack == f.stack
+	}
+	return claims.BelongsTo(f.s, name, f.stack)
+}
+
+// createdOn returns the names of the volumes that the stack has, or may have, created on n.
+func (f *finder) createdOn(n *api.Node) (names []string) {
+	for _, v := range f.index.Inventory(n.GetId()).GetReport().GetVolumes() {
+		if v.Project == f.stack {
+			names = append(names, v.Name)
+		}
+	}
+	for _, c := range f.claims {
+		held := f.index.CopyOf(f.s, c)
+		if held.Node != n || !f.hasService(c.Service) || claims.MountOf(nil, c).Type != api.Mount_VOLUME {
+			continue
+		}
+		reported := f.index.Volume(n.GetId(), c.Volume)
+		isUnknown := reported == nil && !f.index.Reports(n) && !f.index.Gone(held)
+		if isUnknown || reported != nil && unnamed.IsClaim(c) {
+			names = append(names, c.Volume)
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// stays reports whether a volume that the stack has created is external, shared, or stands for a folder or other storage.
+func (f *finder) stays(n *api.Node, name string) bool {
+	original := name
+	if state.IsReplacedCopy(name) {
+		original = name[:strings.LastIndex(name, "-replaced-")]
+	}
+	if compose.IsFolderVolume(f.stack, original) || volumes.AnyOverlap(f.foreign, original, name) {
+		return true
+	}
+	reported := f.index.Volume(n.GetId(), name)
+	return reported.GetDefined() || len(reported.GetOutsiders()) > 0
+}
+
+func (f *finder) obstacle(m pair.Machine) string {
+	switch {
+	case model.NodeLost(m.Engine):
+		return "the node is down"
+	case !m.Paired():
+		return "the node runs no swarmd"
+	case !f.index.Reports(m.Engine):
+		return "the node's swarmd does not answer"
+	}
+	return ""
+}

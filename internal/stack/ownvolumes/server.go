@@ -1,0 +1,60 @@
+package ownvolumes
+
+import (
+	"context"
+
+	"skep/api/skep"
+	"skep/internal/stack/object"
+	"skep/internal/volumes/claims"
+	"skep/model"
+	"skep/store"
+)
+
+// Server implements the StackVolumes service. All fields are required.
+type Server struct {
+	skep.UnimplementedStackVolumesServer
+	// Current returns the state of the swarm with the reports that the nodes give now.
+	Current func(context.Context) (*store.Snapshot, error)
+	// Delete deletes a node's volume with its claims.
+	Delete func(ctx context.Context, current *store.Snapshot, nodeID, name string) error
+}
+
+// ListStackVolumes implements skep.StackVolumesServer.
+func (s *Server) ListStackVolumes(ctx context.Context, r *skep.ListStackVolumesRequest) (*skep.ListStackVolumesResponse, error) {
+	current, err := s.stateFor(ctx, r.GetStack())
+	if err != nil {
+		return nil, err
+	}
+	return &skep.ListStackVolumesResponse{Volumes: find(current, r.GetStack())}, nil
+}
+
+// DeleteStackVolume implements skep.StackVolumesServer. A volume that is gone already is no error.
+func (s *Server) DeleteStackVolume(ctx context.Context, r *skep.DeleteStackVolumeRequest) (*skep.DeleteStackVolumeResponse, error) {
+	current, err := s.stateFor(ctx, r.GetStack())
+	if err != nil {
+		return nil, err
+	}
+	if len(object.ServicesOf(current, r.GetStack())) > 0 {
+		return nil, model.Errorf(model.Precondition, "stack %.80s has services: remove them first", r.GetStack())
+	}
+	for _, v := range find(current, r.GetStack()) {
+		if v.Name != r.GetName() || v.NodeId != r.GetNodeId() {
+			continue
+		}
+		if v.Obstacle != "" {
+			return nil, model.Errorf(model.Precondition, "%s", v.Obstacle)
+		}
+		return &skep.DeleteStackVolumeResponse{}, s.Delete(ctx, current, v.NodeId, v.Name)
+	}
+	if claims.NewIndex(current).Volume(r.GetNodeId(), r.GetName()) != nil {
+		return nil, model.Errorf(model.Precondition, "it is not the stack's own, or something else uses it")
+	}
+	return &skep.DeleteStackVolumeResponse{}, nil
+}
+
+func (s *Server) stateFor(ctx context.Context, stack string) (*store.Snapshot, error) {
+	if stack == "" { // that would match every volume without a label
+		return nil, model.Errorf(model.Invalid, "the request names no stack: specify one")
+	}
+	return s.Current(ctx)
+}

@@ -1,0 +1,218 @@
+package plan
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"slices"
+	"strings"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/internal/placement"
+	"skep/internal/stack/remark"
+	"skep/internal/state"
+	"skep/internal/volumes/claims"
+	"skep/internal/volumes/imagevolume"
+	"skep/internal/volumes/unnamed"
+	"skep/internal/workload/fit"
+	"skep/model"
+	"skep/store"
+	"skep/store/collection"
+)
+
+// This file decides which new volumes of a project get the files of the anonymous ones that they replace. The node creates
+// such a volume before the deploy begins, and the scheduler then places the replica on that node.
+
+// endingVolume is the anonymous volume of a task that is replaced, or of a container of Docker Compose.
+type endingVolume struct {
+	name, target string
+	node         *api.Node
+	slot         uint64
+	// written is false if the node has seen no write. That is a guess, which never prevents a carry.
+	written bool
+	// Either task or the Compose project is set.
+	task    *api.Task
+	project string
+	// obstacle says why it is not carried over.
+	obstacle carryObstacle
+}
+
+type carryObstacle int
+
+const (
+	noObstacle carryObstacle = iota
+	// staysAnonymous means that the service gets no lasting volume there.
+	staysAnonymous
+	// hidesBuild means that the files may be those of an earlier build.
+	hidesBuild
+	// otherStorage means that the files of the project mount a folder there, or a volume with options.
+	otherStorage
+	// exists means that the new volume may have other data.
+	exists
+	// noReplica means that each replica has its volume already.
+	noReplica
+	// otherNode means that the replica will not run on the volume's node.
+	otherNode
+)
+
+// carry is a former volume with the one that gets its files.
+type carry struct {
+	endingVolume
+	request *skep.VolumeCarry
+	service *api.Service
+}
+
+// lossName is the argument of --accept-loss with which a service starts without v.
+func (v endingVolume) lossName(svc *api.Service) string { return store.NameOf(svc) + ":" + v.target }
+
+// explain says why the service with spec does not get v, and after a semicolon how it can.
+func (v endingVolume) explain(spec *api.ServiceSpec) string {
+	copyByHand := fmt.Sprintf("copy the files of volume %s on %s yourself, and accept the loss", v.name, state.NodeName(v.node))
+	switch v.obstacle {
+	case staysAnonymous:
+		return "it gets no lasting volume there; to keep the data, " + unnamed.HowToMount(spec, v.target)
+	case hidesBuild:
+		return "its build fills that path; if that is data rather than code, " + unnamed.HowToMount(spec, v.target)
+	case exists:
+		return "its new volume exists already; to keep the data, mount a volume with a new name there"
+	case otherNode:
+		return "it would run on another node; to keep the data, run it on " + state.NodeName(v.node) + ", with --node or a constraint"
+	case noReplica:
+		return "no replica is left to take it; to keep the data, " + copyByHand
+	default:
+		return "the files mount other storage there; to keep the data, " + copyByHand
+	}
+}
+
+// findCarries returns the volumes that are carried over, and notes them in the plan. It adds the others to d.uncarried.
+func (d *dryDeployment) findCarries() (carries []carry) {
+	changes := serviceChanges(d.Changes)
+	for _, declared := range d.Services {
+		name := declared.Spec.Annotations.Name
+		written := d.written[name]
+		startsAnew := d.Options.Rollback || d.RenewalOf(name) != ""
+		if startsAnew || !state.FromCompose(written.GetSpec()) || model.Job(written.Spec) {
+			continue
+		}
+		for _, v := range d.sim.endingVolumes(written) {
+			m := unnamed.MountAt(written.Spec.Task, v.target)
+			filesNameIt := unnamed.MountAt(declared.Spec.Task, v.target).GetSource() != ""
+			if m.GetType() == api.Mount_TMPFS || imagevolume.IsBuilt(v.name) && !filesNameIt {
+				continue
+			}
+			if v.obstacle = d.sim.obstacleTo(v, written, carries); v.obstacle != noObstacle {
+				d.uncarried[name] = append(d.uncarried[name], v)
+				remark.AddWarnings(changes[name], remark.UnnamedData, unusedComposeVolumeWarnings(v, m)...)
+				continue
+			}
+			if slices.Contains(d.Options.AcceptedLosses, v.lossName(written)) {
+				continue
+			}
+			request := &skep.VolumeCarry{From: v.name, To: unnamed.SourceInSlot(m, v.slot), Labels: m.GetVolumeOptions().GetLabels()}
+			carries = append(carries, carry{endingVolume: v, request: request, service: written})
+			remark.Add(changes[name], remark.Remark{
+				Code: remark.UnnamedData, Severity: remark.Note,
+				Text: fmt.Sprintf("volume %s gets the files of its anonymous volume at %.200s on %s", request.To, v.target, state.NodeName(v.node)),
+			})
+		}
+	}
+	return carries
+}
+
+// unusedComposeVolumeWarnings names the data of Compose that a service leaves for a volume that exists, as after a copy by hand.
+func unusedComposeVolumeWarnings(v endingVolume, m *api.Mount) []string {
+	if v.project == "" || v.obstacle != exists || !v.written {
+		return nil
+	}
+	return []string{fmt.Sprintf("it uses the existing volume %s at %.200s, and not the anonymous volume %s of Compose on %s; "+
+		"to use that instead, mount a volume with a new name there", unnamed.SourceInSlot(m, v.slot), v.target, v.name, state.NodeName(v.node))}
+}
+
+// endingVolumes returns the anonymous volumes that end with the deploy of a service.
+func (s *simulation) endingVolumes(written *api.Service) (found []endingVolume) {
+	old, isDeployed := s.Before.Services.Named(store.NameOf(written))
+	if !isDeployed {
+		return s.composeVolumes(written)
+	}
+	for _, t := range s.replacedTasks(old) {
+		volumes, _ := unnamed.AnonymousOf(s.Before, s.index(), t)
+		for _, v := range volumes {
+			if v.Directory != "" { // see unmeasuredText
+				found = append(found, endingVolume{name: v.Source, target: v.Target, node: v.Node, slot: t.Slot, written: !v.Unwritten, task: t})
+			}
+		}
+	}
+	return found
+}
+
+// obstacleTo says why svc cannot get the files of v in addition to the other carries.
+func (s *simulation) obstacleTo(v endingVolume, svc *api.Service, others []carry) carryObstacle {
+	m := unnamed.MountAt(svc.Spec.Task, v.target)
+	if m == nil || unnamed.IsAnonymous(m) {
+		return staysAnonymous
+	}
+	to, options := unnamed.SourceInSlot(m, v.slot), m.GetVolumeOptions()
+	if imagevolume.IsBuilt(to) && !s.suitsBuild(v, svc) {
+		return hidesBuild
+	}
+	isPlain := options.GetDriverConfig() == nil && options.GetSubpath() == "" && !strings.Contains(to, "{{")
+	if m.Type != api.Mount_VOLUME || !isPlain {
+		return otherStorage
+	}
+	// An image volume without a claim may be that of an earlier attempt. The node knows whether it has other files.
+	if s.isClaimed(to) || !imagevolume.Is(store.NameOf(svc), m) && s.hasVolume(to) {
+		return exists
+	}
+	if !s.mayRunOn(v, svc) {
+		return otherNode
+	}
+	isGlobal := model.IsGlobal(svc.Spec)
+	isTaken := slices.ContainsFunc(others, func(c carry) bool { return c.request.To == to && (!isGlobal || c.node == v.node) })
+	isBeyondScale := v.task == nil && !isGlobal && v.slot > max(1, svc.Spec.GetReplicated().GetReplicas())
+	if isTaken || isBeyondScale {
+		return noReplica
+	}
+	return noObstacle
+}
+
+// suitsBuild reports whether v has run with the image of svc, so that it hides no newer code. Compose may have kept it
+// from an older image, so it must also have something to keep.
+func (s *simulation) suitsBuild(v endingVolume, svc *api.Service) bool {
+	if v.task != nil {
+		return unnamed.SameImage(v.task.Spec, svc.Spec.Task)
+	}
+	shipped, _ := collection.ShippedImages().Get(s.Before, state.ShippedImageID(svc.Spec.Task.GetContainer().GetImage()))
+	for _, p := range s.index().Inventory(v.node.GetId()).GetReport().GetComposePredecessors() {
+		if p.Project != v.project || !claims.HasKey(svc, p.Service) {
+			continue
+		}
+		return v.written && slices.ContainsFunc(shipped.GetDocuments(), func(d *skep.ShippedImage_Document) bool {
+			return fmt.Sprintf("sha256:%x", sha256.Sum256(d.Content)) == p.GetBuild().GetImageId()
+		})
+	}
+	return false
+}
+
+// mayRunOn reports whether the replica of v goes to its node once that has its volume. A new single service goes to the
+// machine of its project instead.
+func (s *simulation) mayRunOn(v endingVolume, svc *api.Service) bool {
+	if !fit.Available(v.node) || !model.MeetsConstraints(v.node, svc.Spec.Task.GetPlacement()) {
+		return false
+	}
+	if v.task != nil || !placement.IsSingle(svc.Spec) {
+		return true
+	}
+	for t := range s.Store.Read().TasksOf(svc.Id) {
+		if t.NodeId != "" && t.NodeId != v.node.GetId() {
+			return false
+		}
+	}
+	return true
+}
+
+// isClaimed reports whether a service has had data in a volume that still exists.
+func (s *simulation) isClaimed(volume string) bool {
+	return slices.ContainsFunc(s.claimsBefore(), func(c *skep.VolumeClaim) bool {
+		return c.Volume == volume && claims.StateOf(c) != claims.Discarded
+	})
+}

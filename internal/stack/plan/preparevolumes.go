@@ -1,0 +1,70 @@
+package plan
+
+import (
+	"context"
+	"slices"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/internal/stack/object"
+	"skep/internal/state"
+	"skep/internal/state/pair"
+	"skep/internal/text/escape"
+	"skep/internal/volumes/claims"
+	"skep/internal/volumes/imagevolume"
+	"skep/internal/volumes/unnamed"
+	"skep/model"
+)
+
+// PrepareVolumes has the nodes carry over the volumes of a predicted deployment, and delete those of its earlier builds.
+// It must precede the first write. If the deploy then fails, the old tasks still have their files, and a repetition does no harm.
+func (s *Planner) PrepareVolumes(ctx context.Context, p *Prediction) error {
+	if s.Ask == nil {
+		return nil
+	}
+	for _, c := range p.carries {
+		err := s.prepareOn(ctx, c.node, &skep.NodePrepareVolumes{Carries: []*skep.VolumeCarry{c.request}})
+		// A swarmd of an earlier release must not block a deploy for a volume in which it has seen nothing.
+		if err == nil || model.KindOf(err) == model.Unimplemented && !c.written {
+			continue
+		}
+		return model.Errorf(model.Precondition, "nothing was deployed, because node %s has not given volume %s the files of the "+
+			"anonymous volume at %.200s: %s; to deploy without them, add --accept-loss %s",
+			state.NodeName(c.node), c.request.To, c.target, err.Error(), escape.Argument(c.lossName(c.service)))
+	}
+	x := claims.NewIndex(p.Before)
+	for _, n := range x.ReportingNodes(p.Before) {
+		if obsolete := p.obsoleteVolumes(x.Inventory(n.GetId()).GetReport()); len(obsolete) > 0 {
+			_ = s.prepareOn(ctx, n, &skep.NodePrepareVolumes{Obsolete: obsolete}) // the next change of those files tries again
+		}
+	}
+	return nil
+}
+
+func (s *Planner) prepareOn(ctx context.Context, n *api.Node, request *skep.NodePrepareVolumes) error {
+	ctx, cancel := context.WithTimeout(ctx, createTimeout)
+	defer cancel()
+	message := &skep.ManagerMessage{Message: &skep.ManagerMessage_PrepareVolumes{PrepareVolumes: request}}
+	_, err := s.Ask(ctx, pair.MachineOf(s.Store.Read().Nodes.Get, n), message)
+	return err
+}
+
+// obsoleteVolumes returns the disposable volumes in a report that are older than the ones which the deployment replaces.
+func (p *Prediction) obsoleteVolumes(report *skep.VolumeReport) (obsolete []string) {
+	for name, service := range p.services {
+		old, _ := p.Before.Services.Named(name)
+		for _, last := range object.MountsOf(old.GetSpec().GetTask()) {
+			next := unnamed.MountAt(service.Spec.GetTask(), last.Target)
+			if !imagevolume.Is(name, last) || !imagevolume.Is(name, next) || next.Source == last.Source {
+				continue
+			}
+			for _, v := range report.GetVolumes() {
+				if imagevolume.IsDisposable(v.Name) && imagevolume.Replaces(last, v.Name) && imagevolume.Replaces(next, v.Name) {
+					obsolete = append(obsolete, v.Name)
+				}
+			}
+		}
+	}
+	slices.Sort(obsolete)
+	return obsolete
+}
