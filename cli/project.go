@@ -124,6 +124,23 @@ func (a *app) projectServices(ctx context.Context, f projectFlags, keys ...strin
 	return stack, found, nil
 }
 
+// servicesInNamedFiles returns those of the deployed services that the files of -f or COMPOSE_FILE define, whatever their
+// profiles. If no file is named, it returns all.
+func (f *projectFlags) servicesInNamedFiles(ctx context.Context, stack string, deployed []*api.Service) ([]*api.Service, error) {
+	defined, named, err := compose.ServicesInNamedFiles(ctx, f.options())
+	if err != nil {
+		return nil, errors.Join(err, errors.New("-p NAME without -f selects the whole project, and needs no files"))
+	}
+	if !named {
+		return deployed, nil
+	}
+	found := slices.DeleteFunc(slices.Clone(deployed), func(s *api.Service) bool { return !slices.Contains(defined, serviceName(s)) })
+	if len(found) == 0 {
+		return nil, exitf(ExitNotFound, "no service of these files is deployed in %s; 'swarmctl up' with the same files deploys them", stack)
+	}
+	return found, nil
+}
+
 // serviceKey returns the name that the project commands use for a service.
 func serviceKey(stack, name string) string { return strings.TrimPrefix(name, stack+"_") }
 

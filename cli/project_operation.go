@@ -37,12 +37,20 @@ func withProjectOperation(a *app, operation skep.StackDeploy_Operation, c *cobra
 		if err != nil {
 			return err
 		}
-		request := &skep.OperateStackRequest{Stack: stack, Operation: operation}
-		if len(args) > 0 {
-			request = &skep.OperateStackRequest{Stack: stack, Selected: &skep.ServicesOperation{Operation: operation}}
-			for _, s := range services {
-				request.Selected.Services = append(request.Selected.Services, serviceName(s))
+		selection := &skep.ServicesOperation{Operation: operation}
+		if len(args) == 0 {
+			declared, err := project.servicesInNamedFiles(c.Context(), stack, services)
+			if err != nil {
+				return err
 			}
+			services, selection.FromFiles = declared, len(declared) < len(services)
+		}
+		request := &skep.OperateStackRequest{Stack: stack, Operation: operation}
+		if len(args) > 0 || selection.FromFiles {
+			for _, s := range services {
+				selection.Services = append(selection.Services, serviceName(s))
+			}
+			request = &skep.OperateStackRequest{Stack: stack, Selected: selection}
 		}
 		if operation == skep.StackDeploy_RESTART {
 			a.note("restart keeps the deployed images and variables; 'swarmctl up' applies changes to .env and the other files")

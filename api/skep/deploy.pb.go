@@ -345,9 +345,11 @@ func (x *OperateStackRequest) GetSelected() *ServicesOperation {
 
 // ServicesOperation concerns only the named services of a stack. A start includes their dependencies.
 type ServicesOperation struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Operation     StackDeploy_Operation  `protobuf:"varint,1,opt,name=operation,proto3,enum=skep.v1.StackDeploy_Operation" json:"operation,omitempty"`
-	Services      []string               `protobuf:"bytes,2,rep,name=services,proto3" json:"services,omitempty"`
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Operation StackDeploy_Operation  `protobuf:"varint,1,opt,name=operation,proto3,enum=skep.v1.StackDeploy_Operation" json:"operation,omitempty"`
+	Services  []string               `protobuf:"bytes,2,rep,name=services,proto3" json:"services,omitempty"`
+	// The user has named files, and these are their services. One that runs only once is then skipped, and not refused.
+	FromFiles     bool `protobuf:"varint,3,opt,name=from_files,json=fromFiles,proto3" json:"from_files,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -394,6 +396,13 @@ func (x *ServicesOperation) GetServices() []string {
 		return x.Services
 	}
 	return nil
+}
+
+func (x *ServicesOperation) GetFromFiles() bool {
+	if x != nil {
+		return x.FromFiles
+	}
+	return false
 }
 
 type OperateStackResponse struct {
@@ -1603,10 +1612,12 @@ const file_api_skep_deploy_proto_rawDesc = "" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12<\n" +
 	"\toperation\x18\x03 \x01(\x0e2\x1e.skep.v1.StackDeploy.OperationR\toperation\x120\n" +
 	"\aoptions\x18\x04 \x01(\v2\x16.skep.v1.DeployOptionsR\aoptions\x126\n" +
-	"\bselected\x18\x05 \x01(\v2\x1a.skep.v1.ServicesOperationR\bselected\"m\n" +
+	"\bselected\x18\x05 \x01(\v2\x1a.skep.v1.ServicesOperationR\bselected\"\x8c\x01\n" +
 	"\x11ServicesOperation\x12<\n" +
 	"\toperation\x18\x01 \x01(\x0e2\x1e.skep.v1.StackDeploy.OperationR\toperation\x12\x1a\n" +
-	"\bservices\x18\x02 \x03(\tR\bservices\"\x16\n" +
+	"\bservices\x18\x02 \x03(\tR\bservices\x12\x1d\n" +
+	"\n" +
+	"from_files\x18\x03 \x01(\bR\tfromFiles\"\x16\n" +
 	"\x14OperateStackResponse\":\n" +
 	"\x12ListDeploysRequest\x12\x14\n" +
 	"\x05stack\x18\x01 \x01(\tR\x05stack\x12\x0e\n" +

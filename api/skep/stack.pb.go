@@ -1445,8 +1445,10 @@ type StackDependency struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Service string                 `protobuf:"bytes,1,opt,name=service,proto3" json:"service,omitempty"`
 	// As in a Compose file, such as "service_healthy".
-	Condition     string `protobuf:"bytes,2,opt,name=condition,proto3" json:"condition,omitempty"`
-	Optional      bool   `protobuf:"varint,3,opt,name=optional,proto3" json:"optional,omitempty"`
+	Condition string `protobuf:"bytes,2,opt,name=condition,proto3" json:"condition,omitempty"`
+	Optional  bool   `protobuf:"varint,3,opt,name=optional,proto3" json:"optional,omitempty"`
+	// The dependent service restarts after a deploy or a restart has replaced the tasks of this one.
+	Restart       bool `protobuf:"varint,4,opt,name=restart,proto3" json:"restart,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1498,6 +1500,13 @@ func (x *StackDependency) GetCondition() string {
 func (x *StackDependency) GetOptional() bool {
 	if x != nil {
 		return x.Optional
+	}
+	return false
+}
+
+func (x *StackDependency) GetRestart() bool {
+	if x != nil {
+		return x.Restart
 	}
 	return false
 }
@@ -2077,7 +2086,7 @@ type StackChange struct {
 	Neutral []string `protobuf:"bytes,31,rep,name=neutral,proto3" json:"neutral,omitempty"`
 	// Those of the warnings that every deploy of the same files would repeat.
 	Standing []string `protobuf:"bytes,32,rep,name=standing,proto3" json:"standing,omitempty"`
-	// The job has completed with this spec, and runs again.
+	// The job has completed with this spec, and runs again. Or the service restarts after a dependency.
 	Rerun bool `protobuf:"varint,33,opt,name=rerun,proto3" json:"rerun,omitempty"`
 	// The typed form of warnings, neutral and standing. Absent up to release 0.12.0, and in swarmctl's output.
 	Remarks       []*Remark `protobuf:"bytes,40,rep,name=remarks,proto3" json:"remarks,omitempty"`
@@ -2779,11 +2788,12 @@ const file_api_skep_stack_proto_rawDesc = "" +
 	"\tipv4_only\x18\x02 \x03(\tR\bipv4Only\"9\n" +
 	"\rUnsetVariable\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
-	"\x05field\x18\x02 \x01(\tR\x05field\"e\n" +
+	"\x05field\x18\x02 \x01(\tR\x05field\"\x7f\n" +
 	"\x0fStackDependency\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x1c\n" +
 	"\tcondition\x18\x02 \x01(\tR\tcondition\x12\x1a\n" +
-	"\boptional\x18\x03 \x01(\bR\boptional\"\xac\x05\n" +
+	"\boptional\x18\x03 \x01(\bR\boptional\x12\x18\n" +
+	"\arestart\x18\x04 \x01(\bR\arestart\"\xac\x05\n" +
 	"\tStackPlan\x12\x14\n" +
 	"\x05stack\x18\x01 \x01(\tR\x05stack\x12\x1d\n" +
 	"\achanged\x18\x02 \x01(\bH\x00R\achanged\x88\x01\x01\x12.\n" +

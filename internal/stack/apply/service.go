@@ -158,7 +158,7 @@ func (d *Deployment) decide(s *store.Snapshot, old *api.Service, want *api.Servi
 		if d.Options.Rollback && model.Job(spec) {
 			withoutRun(s, old, spec, change)
 		} else if slices.Contains(d.Options.Reruns, name) && !model.Job(spec) {
-			change.Action = skep.StackChange_RETRY
+			d.restart(change)
 		} else if slices.Contains(d.Options.Reruns, name) && !runsItsSpec(s, old) { // the request may be repeated
 			change.Action, change.Rerun = skep.StackChange_UPDATE, true
 		} else if change.Action != skep.StackChange_NONE && completion.Of(s, old).SucceededWith(spec) {
@@ -178,15 +178,23 @@ func (d *Deployment) decide(s *store.Snapshot, old *api.Service, want *api.Servi
 		}
 		change.Action = skep.StackChange_NONE // the request is repeated, and must not retry what has failed since
 	}
-	switch change.Action {
-	case skep.StackChange_NONE:
-		change.Fields = nil
-	case skep.StackChange_RETRY:
-		if !model.Job(spec) { // any update reruns a job
-			model.Restart(spec)
-		}
+	if change.Action == skep.StackChange_NONE {
+		change.Fields, change.Rerun = nil, false
+	}
+	if repeats := change.Action == skep.StackChange_RETRY || change.Rerun; repeats && !model.Job(spec) { // any update reruns a job
+		model.Restart(spec)
 	}
 	return spec, change, nil
+}
+
+// restart makes change replace the tasks of a service that is no job. That is an update if the service restarts with a
+// dependency, so that an undo restarts it too. Any other has failed, and is tried again.
+func (d *Deployment) restart(change *skep.StackChange) {
+	if slices.ContainsFunc(d.byName[change.Name].GetDependsOn(), (*skep.StackDependency).GetRestart) {
+		change.Action, change.Rerun = skep.StackChange_UPDATE, true
+		return
+	}
+	change.Action = skep.StackChange_RETRY
 }
 
 // sortPorts orders a container's ports as the docker CLI 29 does. An update that changes no port keeps

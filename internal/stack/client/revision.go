@@ -97,7 +97,7 @@ func restoredService(s *skep.StackService) compose.Service {
 	service := compose.Service{Spec: s.Spec, Mounts: s.Mounts}
 	for _, d := range s.DependsOn {
 		service.DependsOn = append(service.DependsOn, compose.Dependency{
-			Service: d.Service, Condition: compose.Condition(d.Condition), Optional: d.Optional,
+			Service: d.Service, Condition: compose.Condition(d.Condition), Optional: d.Optional, Restart: d.Restart,
 		})
 	}
 	return service

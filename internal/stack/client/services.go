@@ -87,7 +87,7 @@ func awaitedToComplete(services []compose.Service) map[string]bool {
 
 func wireDependencies(s compose.Service) (dependencies []*skep.StackDependency) {
 	for _, d := range s.DependsOn {
-		dependencies = append(dependencies, &skep.StackDependency{Service: d.Service, Condition: string(d.Condition), Optional: d.Optional})
+		dependencies = append(dependencies, &skep.StackDependency{Service: d.Service, Condition: string(d.Condition), Optional: d.Optional, Restart: d.Restart})
 	}
 	return dependencies
 }

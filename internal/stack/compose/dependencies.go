@@ -19,10 +19,13 @@ func (d *document) takeDependencies(service mapping, key string, extras *service
 	case mapping:
 		for name, value := range entries {
 			entry, _ := value.(mapping)
-			extras.dependsOn[name] = Dependency{Condition: Condition(text(entry["condition"])), Optional: entry["required"] == false, Source: d.at(join(key, name))}
-			if restart, _ := parseBool(text(entry["restart"])); restart {
+			dependency := Dependency{Condition: Condition(text(entry["condition"])), Optional: entry["required"] == false, Source: d.at(join(key, name))}
+			dependency.Restart, _ = parseBool(text(entry["restart"]))
+			if dependency.Restart && !d.options.Compose {
 				d.ignore(entry, join(key, name), "restart")
+				dependency.Restart = false
 			}
+			extras.dependsOn[name] = dependency
 		}
 	}
 	delete(service, "depends_on")

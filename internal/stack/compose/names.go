@@ -2,6 +2,7 @@ package compose
 
 import (
 	"cmp"
+	"context"
 	"path/filepath"
 
 	"github.com/compose-spec/compose-go/v2/loader"
@@ -27,6 +28,30 @@ func ProjectName(o Options) string {
 		files = append(files, spec.ConfigFile{Content: []byte(text)})
 	}
 	return s.defaultName(files)
+}
+
+// ServicesInNamedFiles returns the names in the swarm of all services in the files of a project, whatever their
+// profiles. named is false unless the user has named those files. As in Compose, a project's name outranks COMPOSE_FILE.
+func ServicesInNamedFiles(ctx context.Context, o Options) (names []string, named bool, _ error) {
+	o.Compose = true
+	probe := newReader(o)
+	_, _ = probe.locateProject() // it reads .env, whose faults matter only if files are named
+	namedByVariable := o.Name == "" && probe.env["COMPOSE_FILE"] != ""
+	if len(o.Files) == 0 && !namedByVariable {
+		return nil, false, nil
+	}
+	r := newReader(o)
+	project, err := r.mergeProject(ctx)
+	if err != nil {
+		r.fail(err)
+	}
+	if project == nil {
+		return nil, true, &Error{Problems: r.sorted(r.problems)}
+	}
+	for _, key := range sortedKeys(project.AllServices()) {
+		names = append(names, r.serviceName(key))
+	}
+	return names, true, nil
 }
 
 func (s *scanner) defaultName(files []spec.ConfigFile) string {

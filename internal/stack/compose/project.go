@@ -23,6 +23,25 @@ import (
 // readProject loads the files as docker compose does, and translates them into one document in the
 // dialect of Docker's loader.
 func (r *reader) readProject(ctx context.Context) ([]*document, error) {
+	project, err := r.mergeProject(ctx)
+	if err != nil || project == nil {
+		return nil, err
+	}
+	if project, err = r.withTargets(project); err != nil {
+		return nil, err
+	}
+	d := r.newDocument("", nil)
+	d.translated = true
+	if d.root, err = r.translate(ctx, project); err != nil {
+		return nil, err
+	}
+	d.dropUnvalidated()
+	d.reduce()
+	return []*document{d}, nil
+}
+
+// mergeProject returns what the files define together. It returns nil if their faults, which it records, prevent that.
+func (r *reader) mergeProject(ctx context.Context) (*spec.Project, error) {
 	files, err := r.locateProject()
 	if err != nil {
 		return nil, err
@@ -50,19 +69,8 @@ func (r *reader) readProject(ctx context.Context) ([]*document, error) {
 	}
 	if project == nil {
 		r.incomplete = true
-		return nil, nil
 	}
-	if project, err = r.withTargets(project); err != nil {
-		return nil, err
-	}
-	d := r.newDocument("", nil)
-	d.translated = true
-	if d.root, err = r.translate(ctx, project); err != nil {
-		return nil, err
-	}
-	d.dropUnvalidated()
-	d.reduce()
-	return []*document{d}, nil
+	return project, nil
 }
 
 // locateProject returns the project's files, and sets its directory and variables.

@@ -56,6 +56,7 @@ type resolvedService struct {
 type resolvedDependency struct {
 	Condition Condition `json:"condition"`
 	Required  bool      `json:"required"`
+	Restart   bool      `json:"restart,omitempty"`
 }
 
 // resolvedFile is a secret or config with the sources that Docker's type lacks.
@@ -106,7 +107,7 @@ func (b *builder) resolved() (mapping, error) {
 		}
 		for other, d := range extras.dependsOn {
 			if b.deployed(other) {
-				s.DependsOn[other] = resolvedDependency{d.Condition, !d.Optional}
+				s.DependsOn[other] = resolvedDependency{d.Condition, !d.Optional, d.Restart}
 			}
 		}
 		file.Services[config.Name] = s

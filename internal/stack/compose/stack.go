@@ -158,7 +158,9 @@ type Dependency struct {
 	Condition Condition
 	// Optional is set by "required: false": the deploy continues if the condition is not met.
 	Optional bool
-	Source   Position
+	// Restart is set by a project's "restart: true": the service restarts after the other one has got new tasks.
+	Restart bool
+	Source  Position
 }
 
 // Condition is the state that a dependency must reach before its dependents are deployed.

@@ -104,6 +104,7 @@ func (l *Leader) planOperation(ctx context.Context, r *skep.OperateStackRequest)
 		selected = order.WithDependencies(selected)
 	case skep.StackDeploy_RESTART: // the guests restart in any case, and this way the operation waits for them
 		selected = slices.Concat(selected, guests)
+		selected = append(selected, order.RestartedWith(selected, func(name string) bool { return object.KeepsRunning(s, name) })...)
 	default:
 	}
 	var members []deploy.Member
@@ -133,8 +134,9 @@ func (l *Leader) planOperation(ctx context.Context, r *skep.OperateStackRequest)
 		}
 		planned.Changes = append(planned.Changes, updateOf(name))
 	}
+	refusesSkipped := r.Operation != skep.StackDeploy_STOP && !r.Selected.GetFromFiles()
 	for _, name := range r.Selected.GetServices() {
-		if r.Operation != skep.StackDeploy_STOP && !request.Declares(store.KindService, name) {
+		if refusesSkipped && !request.Declares(store.KindService, name) {
 			return nil, nil, errRunsOnce(s, r.Stack, name)
 		}
 	}

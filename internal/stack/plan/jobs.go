@@ -104,10 +104,14 @@ func (j jobReview) skippedRun(name string) (completedAt time.Time, skipped bool)
 
 // getsNewTasks reports whether the deployment creates a service, replaces its tasks, or runs it again.
 func (j jobReview) getsNewTasks(name string) bool {
-	c := j.changes[name]
 	if _, skipped := j.skippedRun(name); skipped {
 		return j.due[name] != ""
 	}
+	return replacesTasks(j.changes[name])
+}
+
+// replacesTasks reports whether a change of a service, which may be nil, gives it new tasks.
+func replacesTasks(c *skep.StackChange) bool {
 	changesTask := slices.ContainsFunc(c.GetFields(), func(f *skep.FieldChange) bool {
 		return specdiff.SectionOf(f.Path) == specdiff.SectionTask
 	})

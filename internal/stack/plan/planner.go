@@ -93,7 +93,8 @@ type Prediction struct {
 	crowded  []string
 }
 
-// Predict deploys the stack to a fork of the store. Which jobs run again depends on what happens without them.
+// Predict deploys the stack to a fork of the store. Which jobs run again, and which dependent services restart, depends on
+// what happens without them.
 func (s *Planner) Predict(ctx context.Context, r *apply.Request) (*Prediction, error) {
 	before, err := s.stateFor(ctx, r.Specs()...)
 	if err != nil {
@@ -113,8 +114,8 @@ func (s *Planner) Predict(ctx context.Context, r *apply.Request) (*Prediction, e
 	if err != nil {
 		return nil, err
 	}
-	due := dueJobs(r, p)
-	if names := reruns(r, due); len(names) > 0 {
+	due, restarts := dueJobs(r, p), dueRestarts(r, p)
+	if names := slices.Concat(reruns(r, due), restarts); len(names) > 0 {
 		options := proto.CloneOf(r.Options)
 		options.Reruns = names
 		if p, err = s.simulatePruning(ctx, r.With(options), before); err != nil {
@@ -122,6 +123,7 @@ func (s *Planner) Predict(ctx context.Context, r *apply.Request) (*Prediction, e
 		}
 	}
 	explainJobs(p.Plan, due)
+	explainRestarts(p.Plan, restarts)
 	s.checkTakenPorts(ctx, r, p)
 	return p, nil
 }

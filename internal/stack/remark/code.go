@@ -22,6 +22,7 @@ const (
 	Unapplied     Code = "unapplied"
 	OneShot       Code = "one-shot"
 	Handover      Code = "handover"
+	Dependency    Code = "dependency"
 	Build         Code = "build"
 	Exited        Code = "exited"
 	Unplaced      Code = "unplaced"

@@ -1,6 +1,7 @@
 package depends
 
 import (
+	"maps"
 	"slices"
 
 	"skep/api/skep"
@@ -38,6 +39,24 @@ func (g Graph) WithDependencies(names []string) []string {
 		}
 	}
 	return names
+}
+
+// RestartedWith returns the further services that restart after the named ones because of "restart: true", directly or
+// through others. It leaves out those that mayRestart refuses, and what would only follow them.
+func (g Graph) RestartedWith(names []string, mayRestart func(name string) bool) []string {
+	all, candidates := slices.Clone(names), slices.Sorted(maps.Keys(g))
+	for i := 0; i < len(all); i++ {
+		follows := func(d *skep.StackDependency) bool { return d.Restart && d.Service == all[i] }
+		for _, name := range candidates {
+			if slices.Contains(all, name) || !slices.ContainsFunc(g[name], follows) {
+				continue
+			}
+			if mayRestart(name) {
+				all = append(all, name)
+			}
+		}
+	}
+	return all[len(names):]
 }
 
 // Needed returns all that a service depends on, directly or through others.

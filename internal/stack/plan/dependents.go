@@ -1,0 +1,40 @@
+package plan
+
+import (
+	"slices"
+
+	"skep/api/skep"
+	"skep/internal/stack/apply"
+	"skep/internal/stack/object"
+	"skep/internal/stack/remark"
+	"skep/internal/workload/depends"
+)
+
+// dueRestarts returns the services that keep their tasks in a prediction, but have "restart: true" for a dependency that
+// does not.
+func dueRestarts(r *apply.Request, p *Prediction) []string {
+	if HasFaults(p.Plan) {
+		return nil
+	}
+	changes, order := serviceChanges(p.Plan.Changes), depends.Graph{}
+	var replaced []string
+	for _, s := range r.Services {
+		name := s.Spec.Annotations.Name
+		if !s.AwaitedToComplete {
+			order[name] = s.DependsOn
+		}
+		if c := changes[name]; c.GetAction() != skep.StackChange_CREATE && replacesTasks(c) {
+			replaced = append(replaced, name)
+		}
+	}
+	return order.RestartedWith(replaced, func(name string) bool { return object.KeepsRunning(p.Before, name) })
+}
+
+// explainRestarts adds the reason for the restart of the named services to the plan.
+func explainRestarts(plan *skep.StackPlan, names []string) {
+	for name, c := range serviceChanges(plan.Changes) {
+		if slices.Contains(names, name) {
+			remark.AddNotes(c, remark.Dependency, "it restarts after its dependency, because depends_on has 'restart: true'")
+		}
+	}
+}
