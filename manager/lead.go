@@ -22,6 +22,7 @@ import (
 	"skep/internal/sys/backoff"
 	"skep/internal/takeover"
 	"skep/internal/volumes/claims"
+	"skep/internal/workload/directstop"
 	"skep/store/loop"
 )
 
@@ -146,6 +147,9 @@ func (m *Manager) serve(ctx context.Context) error {
 		}
 		if err := restore.Close(ctx, m.store); err != nil {
 			return fmt.Errorf("close the volume restores: %w", err)
+		}
+		if err := directstop.NoteRestore(ctx, m.store); err != nil {
+			return fmt.Errorf("mark the tasks that may have been stopped: %w", err)
 		}
 		if err := restoredimage.Record(ctx, m.store, m.cfg.Now()); err != nil {
 			return fmt.Errorf("record the restored images: %w", err)

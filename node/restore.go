@@ -28,6 +28,7 @@ import (
 	"skep/internal/state/pair"
 	"skep/internal/sys/vfs"
 	"skep/internal/volumes/claims"
+	"skep/internal/workload/directstop"
 	"skep/raft"
 	"skep/store"
 )
@@ -155,7 +156,7 @@ func (o RestoreOptions) withdrawAccess(ctx context.Context, b *backup.Backup, no
 // long ago, and the original swarm may still be running.
 func asRestored(ctx context.Context, s *store.Snapshot, now time.Time, options RestoreOptions) (*store.Snapshot, error) {
 	fork := store.NewFork(s, store.Config{Now: func() time.Time { return now }})
-	for _, end := range []func(context.Context, *store.Store) error{leader.CloseDeploys, move.Close, restore.Close, runs.Suspend} {
+	for _, end := range []func(context.Context, *store.Store) error{leader.CloseDeploys, move.Close, restore.Close, runs.Suspend, directstop.NoteRestore} {
 		if err := end(ctx, fork); err != nil {
 			return nil, fmt.Errorf("end the operations that were in progress: %w", err)
 		}

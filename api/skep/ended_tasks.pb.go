@@ -29,8 +29,10 @@ type NodeGuardContainers struct {
 	// All tasks that have ended on the engine, newest first.
 	Tasks []*EndedTask `protobuf:"bytes,1,rep,name=tasks,proto3" json:"tasks,omitempty"`
 	// If after is still the swarmd's version, it first waits up to this long for an event of a task's container.
-	Wait          *durationpb.Duration `protobuf:"bytes,2,opt,name=wait,proto3" json:"wait,omitempty"`
-	After         string               `protobuf:"bytes,3,opt,name=after,proto3" json:"after,omitempty"`
+	Wait  *durationpb.Duration `protobuf:"bytes,2,opt,name=wait,proto3" json:"wait,omitempty"`
+	After string               `protobuf:"bytes,3,opt,name=after,proto3" json:"after,omitempty"`
+	// The running tasks whose containers the swarmd is to stop, in place of the engine's agent.
+	Stops         []*DirectStop `protobuf:"bytes,4,rep,name=stops,proto3" json:"stops,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -86,6 +88,66 @@ func (x *NodeGuardContainers) GetAfter() string {
 	return ""
 }
 
+func (x *NodeGuardContainers) GetStops() []*DirectStop {
+	if x != nil {
+		return x.Stops
+	}
+	return nil
+}
+
+// DirectStop orders the stop of a running task's container. A repeat sends no second signal.
+type DirectStop struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	TaskId        string                 `protobuf:"bytes,1,opt,name=task_id,json=taskId,proto3" json:"task_id,omitempty"`
+	Grace         *durationpb.Duration   `protobuf:"bytes,2,opt,name=grace,proto3" json:"grace,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DirectStop) Reset() {
+	*x = DirectStop{}
+	mi := &file_api_skep_ended_tasks_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DirectStop) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DirectStop) ProtoMessage() {}
+
+func (x *DirectStop) ProtoReflect() protoreflect.Message {
+	mi := &file_api_skep_ended_tasks_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DirectStop.ProtoReflect.Descriptor instead.
+func (*DirectStop) Descriptor() ([]byte, []int) {
+	return file_api_skep_ended_tasks_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *DirectStop) GetTaskId() string {
+	if x != nil {
+		return x.TaskId
+	}
+	return ""
+}
+
+func (x *DirectStop) GetGrace() *durationpb.Duration {
+	if x != nil {
+		return x.Grace
+	}
+	return nil
+}
+
 // EndedTask has the orders for the container of a task that has ended.
 type EndedTask struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
@@ -94,15 +156,17 @@ type EndedTask struct {
 	StopGrace *durationpb.Duration `protobuf:"bytes,2,opt,name=stop_grace,json=stopGrace,proto3" json:"stop_grace,omitempty"`
 	// If the container does not run, keep it from starting.
 	Lock bool `protobuf:"varint,3,opt,name=lock,proto3" json:"lock,omitempty"`
-	// The leader did not end the task. A container that was stopped all the same is removed if it cannot be locked.
+	// The leader did not end the task, so a client that has stopped its container may try to start it again.
 	EndedWithoutOrder bool `protobuf:"varint,4,opt,name=ended_without_order,json=endedWithoutOrder,proto3" json:"ended_without_order,omitempty"`
-	unknownFields     protoimpl.UnknownFields
-	sizeCache         protoimpl.SizeCache
+	// If a client has ended the task with 'docker stop', do not lock the container, and list it as held.
+	MayHold       bool `protobuf:"varint,5,opt,name=may_hold,json=mayHold,proto3" json:"may_hold,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *EndedTask) Reset() {
 	*x = EndedTask{}
-	mi := &file_api_skep_ended_tasks_proto_msgTypes[1]
+	mi := &file_api_skep_ended_tasks_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -114,7 +178,7 @@ func (x *EndedTask) String() string {
 func (*EndedTask) ProtoMessage() {}
 
 func (x *EndedTask) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_ended_tasks_proto_msgTypes[1]
+	mi := &file_api_skep_ended_tasks_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -127,7 +191,7 @@ func (x *EndedTask) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndedTask.ProtoReflect.Descriptor instead.
 func (*EndedTask) Descriptor() ([]byte, []int) {
-	return file_api_skep_ended_tasks_proto_rawDescGZIP(), []int{1}
+	return file_api_skep_ended_tasks_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *EndedTask) GetTaskId() string {
@@ -158,6 +222,13 @@ func (x *EndedTask) GetEndedWithoutOrder() bool {
 	return false
 }
 
+func (x *EndedTask) GetMayHold() bool {
+	if x != nil {
+		return x.MayHold
+	}
+	return false
+}
+
 // GuardedContainers lists tasks by what has happened to their containers. Each list has task IDs.
 type GuardedContainers struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -170,14 +241,18 @@ type GuardedContainers struct {
 	// The tasks whose containers the engine was asked to stop, by its own agent or by a client, since it last started.
 	Stopped []string `protobuf:"bytes,4,rep,name=stopped,proto3" json:"stopped,omitempty"`
 	// Those of stopped that a client has then started, or tried to start.
-	Restarted     []string `protobuf:"bytes,5,rep,name=restarted,proto3" json:"restarted,omitempty"`
+	Restarted []string `protobuf:"bytes,5,rep,name=restarted,proto3" json:"restarted,omitempty"`
+	// The tasks of the direct stops that the swarmd has taken on. It leaves the others to the engine's agent.
+	Stopping []string `protobuf:"bytes,6,rep,name=stopping,proto3" json:"stopping,omitempty"`
+	// The tasks with may_hold whose containers a client has stopped, and has not started again.
+	Held          []string `protobuf:"bytes,7,rep,name=held,proto3" json:"held,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *GuardedContainers) Reset() {
 	*x = GuardedContainers{}
-	mi := &file_api_skep_ended_tasks_proto_msgTypes[2]
+	mi := &file_api_skep_ended_tasks_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -189,7 +264,7 @@ func (x *GuardedContainers) String() string {
 func (*GuardedContainers) ProtoMessage() {}
 
 func (x *GuardedContainers) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_ended_tasks_proto_msgTypes[2]
+	mi := &file_api_skep_ended_tasks_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -202,7 +277,7 @@ func (x *GuardedContainers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GuardedContainers.ProtoReflect.Descriptor instead.
 func (*GuardedContainers) Descriptor() ([]byte, []int) {
-	return file_api_skep_ended_tasks_proto_rawDescGZIP(), []int{2}
+	return file_api_skep_ended_tasks_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *GuardedContainers) GetVersion() string {
@@ -240,27 +315,49 @@ func (x *GuardedContainers) GetRestarted() []string {
 	return nil
 }
 
+func (x *GuardedContainers) GetStopping() []string {
+	if x != nil {
+		return x.Stopping
+	}
+	return nil
+}
+
+func (x *GuardedContainers) GetHeld() []string {
+	if x != nil {
+		return x.Held
+	}
+	return nil
+}
+
 var File_api_skep_ended_tasks_proto protoreflect.FileDescriptor
 
 const file_api_skep_ended_tasks_proto_rawDesc = "" +
 	"\n" +
-	"\x1aapi/skep/ended_tasks.proto\x12\askep.v1\x1a\x1egoogle/protobuf/duration.proto\"\x84\x01\n" +
+	"\x1aapi/skep/ended_tasks.proto\x12\askep.v1\x1a\x1egoogle/protobuf/duration.proto\"\xaf\x01\n" +
 	"\x13NodeGuardContainers\x12(\n" +
 	"\x05tasks\x18\x01 \x03(\v2\x12.skep.v1.EndedTaskR\x05tasks\x12-\n" +
 	"\x04wait\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\x04wait\x12\x14\n" +
-	"\x05after\x18\x03 \x01(\tR\x05after\"\xa2\x01\n" +
+	"\x05after\x18\x03 \x01(\tR\x05after\x12)\n" +
+	"\x05stops\x18\x04 \x03(\v2\x13.skep.v1.DirectStopR\x05stops\"V\n" +
+	"\n" +
+	"DirectStop\x12\x17\n" +
+	"\atask_id\x18\x01 \x01(\tR\x06taskId\x12/\n" +
+	"\x05grace\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\x05grace\"\xbd\x01\n" +
 	"\tEndedTask\x12\x17\n" +
 	"\atask_id\x18\x01 \x01(\tR\x06taskId\x128\n" +
 	"\n" +
 	"stop_grace\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\tstopGrace\x12\x12\n" +
 	"\x04lock\x18\x03 \x01(\bR\x04lock\x12.\n" +
-	"\x13ended_without_order\x18\x04 \x01(\bR\x11endedWithoutOrder\"\x97\x01\n" +
+	"\x13ended_without_order\x18\x04 \x01(\bR\x11endedWithoutOrder\x12\x19\n" +
+	"\bmay_hold\x18\x05 \x01(\bR\amayHold\"\xc7\x01\n" +
 	"\x11GuardedContainers\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\tR\aversion\x12\x18\n" +
 	"\arunning\x18\x02 \x03(\tR\arunning\x12\x16\n" +
 	"\x06locked\x18\x03 \x03(\tR\x06locked\x12\x18\n" +
 	"\astopped\x18\x04 \x03(\tR\astopped\x12\x1c\n" +
-	"\trestarted\x18\x05 \x03(\tR\trestartedB\x14Z\x12skep/api/skep;skepb\x06proto3"
+	"\trestarted\x18\x05 \x03(\tR\trestarted\x12\x1a\n" +
+	"\bstopping\x18\x06 \x03(\tR\bstopping\x12\x12\n" +
+	"\x04held\x18\a \x03(\tR\x04heldB\x14Z\x12skep/api/skep;skepb\x06proto3"
 
 var (
 	file_api_skep_ended_tasks_proto_rawDescOnce sync.Once
@@ -274,22 +371,25 @@ func file_api_skep_ended_tasks_proto_rawDescGZIP() []byte {
 	return file_api_skep_ended_tasks_proto_rawDescData
 }
 
-var file_api_skep_ended_tasks_proto_msgTypes = make([]protoimpl.MessageInfo, 3)
+var file_api_skep_ended_tasks_proto_msgTypes = make([]protoimpl.MessageInfo, 4)
 var file_api_skep_ended_tasks_proto_goTypes = []any{
 	(*NodeGuardContainers)(nil), // 0: skep.v1.NodeGuardContainers
-	(*EndedTask)(nil),           // 1: skep.v1.EndedTask
-	(*GuardedContainers)(nil),   // 2: skep.v1.GuardedContainers
-	(*durationpb.Duration)(nil), // 3: google.protobuf.Duration
+	(*DirectStop)(nil),          // 1: skep.v1.DirectStop
+	(*EndedTask)(nil),           // 2: skep.v1.EndedTask
+	(*GuardedContainers)(nil),   // 3: skep.v1.GuardedContainers
+	(*durationpb.Duration)(nil), // 4: google.protobuf.Duration
 }
 var file_api_skep_ended_tasks_proto_depIdxs = []int32{
-	1, // 0: skep.v1.NodeGuardContainers.tasks:type_name -> skep.v1.EndedTask
-	3, // 1: skep.v1.NodeGuardContainers.wait:type_name -> google.protobuf.Duration
-	3, // 2: skep.v1.EndedTask.stop_grace:type_name -> google.protobuf.Duration
-	3, // [3:3] is the sub-list for method output_type
-	3, // [3:3] is the sub-list for method input_type
-	3, // [3:3] is the sub-list for extension type_name
-	3, // [3:3] is the sub-list for extension extendee
-	0, // [0:3] is the sub-list for field type_name
+	2, // 0: skep.v1.NodeGuardContainers.tasks:type_name -> skep.v1.EndedTask
+	4, // 1: skep.v1.NodeGuardContainers.wait:type_name -> google.protobuf.Duration
+	1, // 2: skep.v1.NodeGuardContainers.stops:type_name -> skep.v1.DirectStop
+	4, // 3: skep.v1.DirectStop.grace:type_name -> google.protobuf.Duration
+	4, // 4: skep.v1.EndedTask.stop_grace:type_name -> google.protobuf.Duration
+	5, // [5:5] is the sub-list for method output_type
+	5, // [5:5] is the sub-list for method input_type
+	5, // [5:5] is the sub-list for extension type_name
+	5, // [5:5] is the sub-list for extension extendee
+	0, // [0:5] is the sub-list for field type_name
 }
 
 func init() { file_api_skep_ended_tasks_proto_init() }
@@ -303,7 +403,7 @@ func file_api_skep_ended_tasks_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_api_skep_ended_tasks_proto_rawDesc), len(file_api_skep_ended_tasks_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   3,
+			NumMessages:   4,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -168,7 +168,7 @@ func workloads() []Feature {
 		Trial:  AllowedInTrial, Revert: IgnoredByDocker,
 	}, {
 		Name:   "guarding the containers of ended tasks",
-		Labels: []string{state.EndedContainerLabel},
+		Labels: []string{state.EndedContainerLabel, state.DirectStopLabel},
 		Trial:  AllowedInTrial, Revert: IgnoredByDocker,
 	}, {
 		Name:   "keeping the files of a container",

@@ -4,8 +4,10 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"skep/api"
+	"skep/api/skep"
 	"skep/internal/docker/endedtasks"
 	"skep/internal/health/status"
 	"skep/internal/observe/describe"
@@ -14,6 +16,9 @@ import (
 	"skep/model"
 	"skep/store"
 )
+
+// longHold is how long a replica may stay stopped after 'docker stop' before that is critical. Most copies take less.
+const longHold = 15 * time.Minute
 
 // checkEndedContainers reports what Docker's own commands have done to the containers of tasks.
 func (h *check) checkEndedContainers() {
@@ -36,6 +41,12 @@ func (h *check) checkEndedContainers() {
 
 // checkOutsideStops reports the first of tasks whose stop from outside still matters.
 func (h *check) checkOutsideStops(svc *api.Service, tasks []*api.Task) {
+	for _, t := range slices.Backward(tasks) { // the oldest hold is the worst
+		if endedtasks.Held(t) {
+			h.reportHold(svc, t)
+			return
+		}
+	}
 	for _, t := range tasks {
 		if !state.LeftStopped(t) || model.Job(svc.GetSpec()) {
 			continue
@@ -63,6 +74,38 @@ func (h *check) checkOutsideStops(svc *api.Service, tasks []*api.Task) {
 		h.report(f)
 		return
 	}
+}
+
+func (h *check) reportHold(svc *api.Service, t *api.Task) {
+	since := h.Now.Sub(state.EndedContainerOf(t).StoppedAt)
+	h.report(finding{
+		kind: problem.StoppedFromOutside, about: ofService(svc), worse: since >= longHold,
+		what: fmt.Sprintf("task %s was stopped from outside, and is not running", describe.TaskName(t)),
+		why:  fmt.Sprintf("Docker was told to stop its container %s ago, and it stays stopped in case its data is being copied", durationText(since)),
+		next: fmt.Sprintf("unless a script is going to start it, run '%s'", startCommand(svc)),
+	})
+}
+
+// lacksOnlyHeld reports whether all that svc lacks are replicas which stay stopped after 'docker stop'.
+func (h *check) lacksOnlyHeld(svc *api.Service, c *skep.ServiceConvergence) bool {
+	var held uint64
+	for t := range h.Snapshot.TasksOf(svc.GetId()) {
+		if endedtasks.Held(t) {
+			held++
+		}
+	}
+	return held > 0 && c.Running+held >= c.Desired
+}
+
+func startCommand(svc *api.Service) string {
+	stack, name := status.StackOf(svc), store.NameOf(svc)
+	if state.FromCompose(svc.GetSpec()) {
+		return fmt.Sprintf("swarmctl start -p %s %s", stack, strings.TrimPrefix(name, stack+"_"))
+	}
+	if stack != "" {
+		return "swarmctl stack start " + stack
+	}
+	return "swarmctl service restart " + name
 }
 
 // stopAdvice says how to keep svc stopped for a while.

@@ -280,9 +280,10 @@ var courses = map[problem.Kind]course{
 	problem.StoppedFromOutside: {
 		start: step{func(w *world) {
 			w.startDatabase()
-			w.endFromOutside("t1", state.EndedContainer{StoppedAt: w.Cluster.Now()})
-		}, "task db.1 was stopped from outside and replaced", "a copy taken then may be inconsistent", "'swarmctl stop'"},
-		end: func(w *world) { w.Wait(day) },
+			w.endFromOutside("t1", state.EndedContainer{BlocksSlot: true, Held: true, StoppedAt: w.Cluster.Now()})
+		}, "task db.1 was stopped from outside, and is not running", "it stays stopped", "'swarmctl service restart db'"},
+		worsen: step{script("wait 15m"), "task db.1 was stopped from outside, and is not running", "it stays stopped", "'swarmctl service restart db'"},
+		end:    func(w *world) { w.endFromOutside("t1", state.EndedContainer{}) },
 	},
 	problem.NoIPVS: {
 		start: step{func(w *world) {

@@ -52,6 +52,9 @@ func (h *check) checkServices() {
 // checkService gives all states of a service one identity, so that passing between them is not a recovery.
 func (h *check) checkService(svc *api.Service, explainer *explain.Explainer) {
 	c, name := status.Service(h.Now, h.Snapshot, svc), store.NameOf(svc)
+	if h.lacksOnlyHeld(svc, c) && !model.UpdatePaused(svc) {
+		return // checkOutsideStops reports it
+	}
 	title, minor := serviceTitle(svc, c)
 	if title == "" {
 		if c.State == skep.ServiceConvergence_CONVERGED {

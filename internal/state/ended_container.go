@@ -20,6 +20,8 @@ type EndedContainer struct {
 	// StoppedAt is set if a client of the engine ended the task, as with 'docker stop' or 'docker restart'. The time in
 	// the status is no substitute, because an engine reports its tasks again after a restart.
 	StoppedAt time.Time `json:"stopped_at,omitzero"`
+	// Held is set while the replica stays stopped after 'docker stop'. The container then blocks its slot, and is not locked.
+	Held bool `json:"held,omitempty"`
 }
 
 // StoppedFromOutside reports whether a client of the engine ended the task.

@@ -36,6 +36,7 @@ const (
 	NetworkOwnerLabel  = "skep.network-owner" // the task whose network it has joined
 	KeptFilesLabel     = "skep.kept-files"    // whether its container has the files of the last one
 	AttachedForLabel   = "skep.attached-for"  // on an attachment: the task whose address it has
+	DirectStopLabel    = "skep.direct-stop"   // present if swarmd stops its container; once swarmd has begun, the time of that
 
 	EndedContainerLabel = "skep.ended-container" // whether the container of an ended task runs again, or could still start
 )
@@ -188,7 +189,7 @@ func LabelsOn(object Object) []string {
 			OwnNamesLabel, LiveFilesLabel, KeptFilesLabel, LinksLabel,
 			RoutineExitLabel, RoutineCountLabel,
 			RetryLabel, StagedForLabel, ReattemptLabel, ListensLabel, WaitLabel, CheckRetriesLabel, HostNameLabel, RouteCheckLabel,
-			HostAppliedLabel, NetworkOwnerLabel, AttachedForLabel, EndedContainerLabel,
+			HostAppliedLabel, NetworkOwnerLabel, AttachedForLabel, EndedContainerLabel, DirectStopLabel,
 		}
 	case OnService:
 		return []string{

@@ -45,6 +45,7 @@ const (
 	StopOwnerEnded
 	StopRestartedFromOutside
 	StopAddressNeeded
+	StopFromOutside
 	// StopUnrecognized is a reason that another release wrote. Name holds its text. It must be the last code.
 	StopUnrecognized
 )
@@ -85,6 +86,7 @@ func (c StopCode) sentence() string {
 		StopOwnerEnded:        "the task of %s whose network it used has ended",
 
 		StopRestartedFromOutside: "Docker was told to restart its container",
+		StopFromOutside:          "Docker was told to stop its container",
 		StopAddressNeeded:        "it had the static address of %s",
 
 		StopUnrecognized: "%s",

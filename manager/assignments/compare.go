@@ -39,15 +39,16 @@ func AffectsAssignments(c store.Change) bool {
 		model.Terminal(before) != model.Terminal(after) || !sameAssignment(prev, cur)
 }
 
-// asSent returns a task as its node sees it. One that waits out a stop delay is still meant to run there, and
-// one that waits for its host settings or its files is only to be prepared.
+// asSent returns a task as its agent sees it. One that waits out a stop delay, or that swarmd is stopping, is still
+// meant to run there, and one that waits for its host settings or its files is only to be prepared.
 // An engine that reconnects and finds other labels on a task stops waiting for its health check.
 func asSent(t *api.Task) *api.Task {
-	if !state.Withdrawn(t) && !state.HasStartLabels(t) && !state.HeldForSwarmd(t) {
+	stopIsWithheld := state.Withdrawn(t) || state.InDirectStop(t)
+	if !stopIsWithheld && !state.HasStartLabels(t) && !state.HeldForSwarmd(t) {
 		return t
 	}
 	sent := model.Shallow(t)
-	sent.DesiredState = state.DesiredOnNode(t)
+	sent.DesiredState = state.DesiredOnAgent(t)
 	if state.HasStartLabels(t) {
 		state.ClearStartLabels(sent)
 	}
@@ -56,7 +57,7 @@ func asSent(t *api.Task) *api.Task {
 
 // sameAssignment reports whether two versions of a task are equal apart from status and metadata.
 func sameAssignment(a, b *api.Task) bool {
-	return a == b || state.DesiredOnNode(a) == state.DesiredOnNode(b) &&
+	return a == b || state.DesiredOnAgent(a) == state.DesiredOnAgent(b) &&
 		a.GetId() == b.GetId() &&
 		a.GetServiceId() == b.GetServiceId() &&
 		a.GetSlot() == b.GetSlot() &&

@@ -35,6 +35,9 @@ func (d *Dispatcher) addCausesOfKills(ctx context.Context, nodeID string, update
 			continue
 		}
 		t, _ := s.Tasks.Get(update.GetTaskId())
+		if state.HasDirectStop(t) {
+			continue // its end is a shutdown, whatever the engine has recorded
+		}
 		n, _ := s.Nodes.Get(nodeID)
 		m := pair.MachineOf(s.Nodes.Get, n)
 		switch {

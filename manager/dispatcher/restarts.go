@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"skep/api"
+	"skep/internal/docker/endedtasks"
 	"skep/internal/state"
 	"skep/model"
 	"skep/store"
@@ -13,7 +14,7 @@ import (
 // noteEngineRestart marks the started tasks of a Docker Engine that has just started as
 // reconnected, as if their node had been down. The engine stopped their containers when it shut
 // down, but reports ordinary exits, which a restart policy would otherwise judge. swarmd needs
-// none of this, because it reports such tasks as SHUTDOWN.
+// none of this, because it reports such tasks as SHUTDOWN. The replicas that 'docker stop' has kept stopped start too.
 func (d *Dispatcher) noteEngineRestart(ctx context.Context, nodeID string, request *api.SessionRequest) error {
 	snapshot := d.store.Read()
 	node, _ := snapshot.Nodes.Get(nodeID)
@@ -21,6 +22,9 @@ func (d *Dispatcher) noteEngineRestart(ctx context.Context, nodeID string, reque
 		return nil
 	}
 	if err := d.endStopping(ctx, node); err != nil {
+		return err
+	}
+	if err := endedtasks.EndHoldsAfterRestart(ctx, d.store, nodeID); err != nil {
 		return err
 	}
 	var started []string

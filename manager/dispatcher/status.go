@@ -144,7 +144,7 @@ func (d *Dispatcher) accept(tx *store.Tx, task *api.Task, reported *api.TaskStat
 		return nil
 	}
 	status := model.Shallow(reported)
-	if stoppedWithEngine(task, state) {
+	if stoppedBehindAgent(task, state) {
 		status.State, status.Message, status.Err = api.TaskState_SHUTDOWN, "shutdown", ""
 	}
 	if prev.GetState() < api.TaskState_ASSIGNED || status.GetState() < prev.GetState() {

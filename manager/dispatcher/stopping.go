@@ -67,9 +67,11 @@ func (d *Dispatcher) endStopping(ctx context.Context, node *api.Node) error {
 	})
 }
 
-// stoppedWithEngine reports whether an exit follows the signal from a machine that stops its engine. If the order
-// to stop did not reach the engine, it reports a success or a failure.
-func stoppedWithEngine(t *api.Task, reported api.TaskState) bool {
-	exited := reported == api.TaskState_COMPLETE || reported == api.TaskState_FAILED
-	return exited && state.StopOf(t).Code == state.StopEngineRestarted
+// stoppedBehindAgent reports whether an exit follows a signal that the agent has not sent: from a direct stop, or from a
+// machine that stops its engine before the order has reached it. The agent then reports a success or a failure.
+func stoppedBehindAgent(t *api.Task, reported api.TaskState) bool {
+	if reported != api.TaskState_COMPLETE && reported != api.TaskState_FAILED {
+		return false
+	}
+	return state.HasDirectStop(t) || state.StopOf(t).Code == state.StopEngineRestarted
 }

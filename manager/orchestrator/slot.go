@@ -29,7 +29,7 @@ func (p *planner) advance(s *slot) {
 	case slotStagingOver:
 		p.unstage(s)
 	case slotPrepared:
-		p.stop(s.oldest(), stopFirstReason(s.svc))
+		p.stopForStaged(s)
 	case slotStagingBlocked:
 		p.stop(s.oldest(), state.Stop{Code: updateReason(s.svc).Code, Manner: state.Unprepared})
 	case slotVacant:

@@ -26,7 +26,7 @@ func (p *planner) keepStopped(svc *api.Service, k key) {
 		case ended(t):
 			p.evict(t)
 		default:
-			p.stop(t, state.Stop{Code: state.StopStackStopped})
+			p.stopDirectly(t, state.Stop{Code: state.StopStackStopped})
 		}
 	}
 }

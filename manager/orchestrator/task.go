@@ -5,6 +5,7 @@ import (
 
 	"skep/api"
 	"skep/internal/state"
+	"skep/internal/workload/directstop"
 	"skep/model"
 	"skep/store"
 )
@@ -112,6 +113,13 @@ func (p *planner) stop(t *api.Task, reason state.Stop) {
 	}
 	state.SetStopped(t, reason)
 	p.out.Update(t)
+}
+
+// stopDirectly is stop for a wanted task whose traffic no other task takes over. See package directstop.
+func (p *planner) stopDirectly(t *api.Task, reason state.Stop) {
+	t = model.Shallow(t)
+	directstop.Order(p.s, t)
+	p.stop(t, reason)
 }
 
 // setDesired writes a new desired state.

@@ -39,6 +39,11 @@ type swarm struct {
 	// These describe the container of "old".
 	runs, stopped, restarted bool
 	order                    *skep.EndedTask
+	// byClient means that it got 'docker stop'.
+	byClient bool
+	// takesStops means that swarmd confirms direct stops, and stopOrders counts those that it has received.
+	takesStops bool
+	stopOrders int
 }
 
 func inSwarm(t *testing.T, edit func(*api.Task), test func(*testing.T, *swarm)) {
@@ -108,8 +113,11 @@ func (s *swarm) ask(ctx context.Context, _ pair.Machine, m *skep.ManagerMessage)
 		}
 		return nil
 	}
+	s.stopOrders += len(request.Stops)
+	holds := s.order.GetMayHold() && s.byClient
 	reply := &skep.GuardedContainers{
-		Version: "1", Running: oldIf(s.runs && s.order != nil), Locked: oldIf(s.order.GetLock() && !s.runs),
+		Held: oldIf(holds), Stopping: oldIf(s.takesStops && len(request.Stops) > 0),
+		Version: "1", Running: oldIf(s.runs && s.order != nil), Locked: oldIf(s.order.GetLock() && !s.runs && !holds),
 		Stopped: oldIf(s.stopped), Restarted: oldIf(s.restarted),
 	}
 	return &skep.NodeMessage{Message: &skep.NodeMessage_GuardedContainers{GuardedContainers: reply}}, nil
@@ -185,7 +193,7 @@ func lockAndStop() *skep.EndedTask {
 	return &skep.EndedTask{Lock: true, StopGrace: durationpb.New(grace)}
 }
 
-func TestStoppedContainerIsLockedAtOnce(t *testing.T) {
+func TestSignalledContainerIsLockedAtOnce(t *testing.T) {
 	t.Parallel()
 	inSwarm(t, nil, func(t *testing.T, s *swarm) {
 		s.set(func() { s.stopped = true })

@@ -3,7 +3,6 @@ package endedtasks
 import (
 	"context"
 	"log/slog"
-	"slices"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -40,8 +39,12 @@ type machine struct {
 }
 
 func (m *machine) run(ctx context.Context) {
-	var orders []*skep.EndedTask
+	var orders *skep.NodeGuardContainers
 	for ctx.Err() == nil {
+		if !m.write(ctx, func(s *store.Snapshot) []*api.Task { return dueChanges(s, m.id, time.Now()) }) {
+			m.pause(ctx, retryInterval)
+			continue
+		}
 		s := m.Store.Read()
 		n, _ := s.Nodes.Get(m.id)
 		current := pair.MachineOf(s.Nodes.Get, n)
@@ -53,7 +56,7 @@ func (m *machine) run(ctx context.Context) {
 		}
 		previous := orders
 		orders = ordersFor(s, m.id)
-		if !sameOrders(previous, orders) {
+		if !proto.Equal(previous, orders) {
 			m.version = ""
 		}
 		m.pass(ctx, current, orders)
@@ -61,8 +64,8 @@ func (m *machine) run(ctx context.Context) {
 }
 
 // pass sends the orders, and stores the outcome.
-func (m *machine) pass(ctx context.Context, to pair.Machine, orders []*skep.EndedTask) {
-	request := &skep.NodeGuardContainers{Tasks: orders, After: m.version}
+func (m *machine) pass(ctx context.Context, to pair.Machine, orders *skep.NodeGuardContainers) {
+	request := &skep.NodeGuardContainers{Tasks: orders.Tasks, Stops: orders.Stops, After: m.version}
 	if m.version != "" {
 		request.Wait = durationpb.New(waitFor(m.Store.Read(), m.id))
 	} else if m.silentSince.IsZero() {
@@ -77,7 +80,7 @@ func (m *machine) pass(ctx context.Context, to pair.Machine, orders []*skep.Ende
 		return
 	}
 	m.silentSince = time.Time{}
-	if !m.write(ctx, func(s *store.Snapshot) []*api.Task { return changesFor(s, m.id, orders, reply) }) {
+	if !m.write(ctx, func(s *store.Snapshot) []*api.Task { return changesFor(s, m.id, orders, reply, time.Now()) }) {
 		m.pause(ctx, retryInterval)
 		return
 	}
@@ -115,7 +118,8 @@ func (m *machine) ask(ctx context.Context, to pair.Machine, request *skep.NodeGu
 // outdates reports whether the store has changed so that the reply to request must not be waited for.
 func (m *machine) outdates(request *skep.NodeGuardContainers) bool {
 	s := m.Store.Read()
-	if !sameOrders(request.Tasks, ordersFor(s, m.id)) {
+	sent := &skep.NodeGuardContainers{Tasks: request.Tasks, Stops: request.Stops}
+	if !proto.Equal(sent, ordersFor(s, m.id)) || len(dueChanges(s, m.id, time.Now())) > 0 {
 		return true
 	}
 	return waitFor(s, m.id) < request.Wait.AsDuration()
@@ -151,17 +155,7 @@ func (m *machine) pause(ctx context.Context, d time.Duration) {
 
 // write stores the tasks that changes returns. It logs a failure, and reports whether there was none.
 func (m *machine) write(ctx context.Context, changes func(*store.Snapshot) []*api.Task) bool {
-	if len(changes(m.Store.Read())) == 0 {
-		return true
-	}
-	err := m.Store.Update(ctx, func(tx *store.Tx) error {
-		for _, t := range changes(tx.Snapshot) {
-			if err := tx.Update(t); err != nil {
-				return err
-			}
-		}
-		return nil
-	})
+	err := write(ctx, m.Store, changes)
 	if err != nil && ctx.Err() == nil {
 		m.Log.WarnContext(ctx, "failed to store the state of a node's ended containers; retrying",
 			slog.String("node.id", m.id), slog.Any("error", err))
@@ -169,17 +163,28 @@ func (m *machine) write(ctx context.Context, changes func(*store.Snapshot) []*ap
 	return err == nil
 }
 
+// write stores the tasks that changes returns, if there are any.
+func write(ctx context.Context, st *store.Store, changes func(*store.Snapshot) []*api.Task) error {
+	if len(changes(st.Read())) == 0 {
+		return nil
+	}
+	return st.Update(ctx, func(tx *store.Tx) error {
+		for _, t := range changes(tx.Snapshot) {
+			if err := tx.Update(t); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
 // waitFor returns how long the swarmd of a node may hold a request.
 func waitFor(s *store.Snapshot, nodeID string) time.Duration {
 	for t := range s.TasksOn(nodeID) {
 		mayBeStarted := state.LeftStopped(t) && replacement(s, t) == nil
-		if mayBeStarted || state.EndedContainerOf(t).BlocksSlot {
+		if mayBeStarted || state.EndedContainerOf(t).BlocksSlot || state.InDirectStop(t) {
 			return activeWait
 		}
 	}
 	return restingWait
-}
-
-func sameOrders(a, b []*skep.EndedTask) bool {
-	return slices.EqualFunc(a, b, func(x, y *skep.EndedTask) bool { return proto.Equal(x, y) })
 }

@@ -14,22 +14,22 @@ import (
 	"skep/store"
 )
 
-// ordersFor returns the orders for the tasks that have ended on a node. The newest come first, because replacements
-// wait for those.
-func ordersFor(s *store.Snapshot, nodeID string) []*skep.EndedTask {
-	var orders []*skep.EndedTask
+// ordersFor returns the orders for the tasks of a node. The newest of those that have ended come first, because
+// replacements wait for them.
+func ordersFor(s *store.Snapshot, nodeID string) *skep.NodeGuardContainers {
+	orders := &skep.NodeGuardContainers{Stops: stopsFor(s, nodeID)}
 	for _, t := range slices.Backward(slices.SortedFunc(s.TasksOn(nodeID), model.ByCreation)) {
 		if hasEnded(t) {
-			orders = append(orders, orderFor(s, t))
+			orders.Tasks = append(orders.Tasks, orderFor(s, t))
 		}
 	}
 	return orders
 }
 
 func orderFor(s *store.Snapshot, t *api.Task) *skep.EndedTask {
-	order := &skep.EndedTask{TaskId: t.GetId(), EndedWithoutOrder: endedWithoutOrder(t)}
+	order := &skep.EndedTask{TaskId: t.GetId(), EndedWithoutOrder: endedWithoutOrder(t), MayHold: mayHold(s, t)}
 	next := replacement(s, t)
-	if next == nil || isJob(t) {
+	if next == nil || isJob(t) || Held(t) {
 		return order
 	}
 	order.Lock = HasData(s, t)
@@ -113,7 +113,7 @@ func endedWithoutOrder(t *api.Task) bool {
 	if state.WaitOf(t).EndedByLeader() || state.Unhealthy(t) {
 		return false
 	}
-	return !state.HasStopReason(t) || state.StopOf(t).Code == state.StopRestartedFromOutside
+	return !state.HasStopReason(t) || Held(t) || state.StopOf(t).Code == state.StopRestartedFromOutside
 }
 
 // finishedByItself reports whether t was one-off work, such as a migration, that has succeeded.

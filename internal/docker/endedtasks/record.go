@@ -2,6 +2,7 @@ package endedtasks
 
 import (
 	"slices"
+	"time"
 
 	"skep/api"
 	"skep/api/skep"
@@ -25,28 +26,43 @@ func NoteEnd(s *store.Snapshot, prev, next *api.Task) {
 }
 
 // changesFor returns the tasks that the reply of a node to some orders changes.
-func changesFor(s *store.Snapshot, nodeID string, orders []*skep.EndedTask, reply *skep.GuardedContainers) []*api.Task {
+func changesFor(s *store.Snapshot, nodeID string, orders *skep.NodeGuardContainers, reply *skep.GuardedContainers, now time.Time) []*api.Task {
 	asked := map[string]bool{}
-	for _, order := range orders {
+	for _, order := range orders.GetTasks() {
 		asked[order.TaskId] = true
 	}
-	var changed []*api.Task
+	changed := answeredStops(s, orders.GetStops(), reply, now)
 	for stored := range s.TasksOn(nodeID) {
 		t := model.Shallow(stored)
+		if slices.Contains(reply.GetHeld(), t.GetId()) && mayHold(s, t) {
+			beginHold(t)
+		}
 		if asked[t.GetId()] { // the reply says nothing about a task that has ended since
 			state.SetEndedContainer(t, containerOf(s, t, reply))
 		}
 		if wasStartedAgain(t, reply) && restartsReplica(s, t) {
-			state.SetStopped(t, state.Stop{Code: state.StopRestartedFromOutside})
+			markRestarted(t)
+		}
+		gotReason := state.StopText(t) != state.StopText(stored)
+		if gotReason || state.EndedContainerOf(t) != state.EndedContainerOf(stored) {
 			changed = append(changed, t)
-			if next := replacement(s, t); next != nil && state.Crashes(next)+state.Tries(next) > 0 {
-				changed = append(changed, withoutCrashes(next))
-			}
-		} else if state.EndedContainerOf(t) != state.EndedContainerOf(stored) {
-			changed = append(changed, t)
+		}
+		if !gotReason {
+			continue
+		}
+		if next := replacement(s, t); next != nil && state.Crashes(next)+state.Tries(next) > 0 {
+			changed = append(changed, withoutCrashes(next))
 		}
 	}
 	return changed
+}
+
+// markRestarted gives the caller's copy t the stop reason for which it is replaced at once.
+func markRestarted(t *api.Task) {
+	c := state.EndedContainerOf(t)
+	c.Held = false
+	state.SetEndedContainer(t, c)
+	state.SetStopped(t, state.Stop{Code: state.StopRestartedFromOutside})
 }
 
 // containerOf returns the record of the ended task t after a reply.
@@ -58,6 +74,8 @@ func containerOf(s *store.Snapshot, t *api.Task, reply *skep.GuardedContainers) 
 	}
 	switch {
 	case isJob(t): // its runs may overlap
+	case c.Held:
+		c.BlocksSlot = true
 	case c.RunsAgain:
 		c.BlocksSlot = HasData(s, t) || occupiesMachine(t)
 	case slices.Contains(reply.GetLocked(), t.GetId()), !HasData(s, t):
@@ -85,6 +103,9 @@ func occupiesMachine(t *api.Task) bool {
 
 // restartsReplica reports whether it counts as a restart of its replica that the container of t was stopped and started.
 func restartsReplica(s *store.Snapshot, t *api.Task) bool {
+	if Held(t) {
+		return true
+	}
 	if isJob(t) || state.HasStopReason(t) || t.GetDesiredState() >= api.TaskState_REMOVE {
 		return false
 	}
@@ -100,7 +121,7 @@ func restartsReplica(s *store.Snapshot, t *api.Task) bool {
 	return state.EndedContainerOf(t).StoppedFromOutside() && !alreadyReplaced
 }
 
-// withoutCrashes returns a copy of the replacement of a restarted task. The orchestrator took that end for a crash.
+// withoutCrashes returns a copy of the replacement of a task that a client has ended. The orchestrator took that end for a crash.
 func withoutCrashes(next *api.Task) *api.Task {
 	next = model.Shallow(next)
 	state.ClearCrashes(next)
@@ -108,13 +129,36 @@ func withoutCrashes(next *api.Task) *api.Task {
 }
 
 // changesWithoutReply returns the tasks of a node that change because nothing is known about their containers any more.
+// A hold stays, because a script may still be copying the data.
 func changesWithoutReply(s *store.Snapshot, nodeID string) []*api.Task {
 	var changed []*api.Task
 	for t := range s.TasksOn(nodeID) {
 		c := state.EndedContainerOf(t)
+		if c.Held {
+			continue
+		}
 		if c.BlocksSlot || c.RunsAgain {
 			t = model.Shallow(t)
 			state.SetEndedContainer(t, state.EndedContainer{StoppedAt: c.StoppedAt})
+			changed = append(changed, t)
+		} else if awaitsConfirmation(t) {
+			t = model.Shallow(t)
+			state.CancelDirectStop(t)
+			changed = append(changed, t)
+		}
+	}
+	return changed
+}
+
+// dueChanges returns the tasks of a node whose hold or direct stop is over, whatever its swarmd says.
+func dueChanges(s *store.Snapshot, nodeID string, now time.Time) []*api.Task {
+	var changed []*api.Task
+	for t := range s.TasksOn(nodeID) {
+		if Held(t) && holdIsOver(s, t) {
+			changed = append(changed, withoutHold(t))
+		} else if stopIsOverdue(t, now) {
+			t = model.Shallow(t)
+			state.CancelDirectStop(t)
 			changed = append(changed, t)
 		}
 	}

@@ -150,6 +150,9 @@ func explainWait(now time.Time, s *store.Snapshot, t *api.Task, e *skep.TaskExpl
 	switch {
 	case state.BlockedOnHost(t):
 		e.Cause, e.Verdict = skep.TaskExplanation_STARTING, fmt.Sprintf("The task cannot start yet: %s.", t.GetStatus().GetErr())
+	case state.EndedContainerOf(other).Held:
+		e.Cause = skep.TaskExplanation_PREDECESSOR
+		e.Verdict = fmt.Sprintf("Its predecessor %s was stopped with 'docker stop', and the task is waiting for 'docker start' or 'swarmctl start'.", other.GetId())
 	case other != nil && state.EndedContainerOf(other).RunsAgain:
 		e.Cause = skep.TaskExplanation_PREDECESSOR
 		e.Verdict = fmt.Sprintf("The container of its predecessor %s was started again, and the task is waiting for it to stop.", other.GetId())

@@ -71,11 +71,24 @@ func lostItsNodes(s *store.Snapshot, svc *api.Service) bool {
 func startsSlowly(now time.Time, s *store.Snapshot, svc *api.Service) bool {
 	for t := range s.TasksOf(svc.GetId()) {
 		starting := model.Wanted(t.GetDesiredState()) && t.GetStatus().GetState() < api.TaskState_RUNNING
-		if starting && now.Sub(t.GetMeta().GetCreatedAt().AsTime()) > slowStart {
+		if starting && now.Sub(startingSince(s, t)) > slowStart {
 			return true
 		}
 	}
 	return false
+}
+
+// startingSince leaves out the time for which t has waited for 'docker start'. The last write to the stopped task ends that.
+func startingSince(s *store.Snapshot, t *api.Task) time.Time {
+	since := t.GetMeta().GetCreatedAt().AsTime()
+	for other := range s.TasksInSlot(t.GetServiceId(), t.GetSlot()) {
+		code, written := state.StopOf(other).Code, other.GetMeta().GetUpdatedAt().AsTime()
+		mayHaveHeld := code == state.StopFromOutside || code == state.StopRestartedFromOutside
+		if mayHaveHeld && written.After(since) {
+			since = written
+		}
+	}
+	return since
 }
 
 // runsOnlyBriefly reports whether each running task of svc has just started, after several exits in a row.

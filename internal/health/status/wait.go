@@ -2,12 +2,14 @@ package status
 
 import (
 	"cmp"
+	"slices"
 	"time"
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/docker/endedtasks"
 	"skep/internal/observe/describe"
 	"skep/internal/state"
 	"skep/internal/volumes/claims"
@@ -34,6 +36,10 @@ func waitOf(s *store.Snapshot, svc *api.Service) *skep.Wait {
 		return nil
 	}
 	w := &skep.Wait{Text: describe.TaskName(awaited) + ": " + waitText(awaited)}
+	if slices.ContainsFunc(orchestrator.Before(s, awaited), endedtasks.Held) {
+		w.Text = describe.TaskName(awaited) + ": it was stopped with 'docker stop', and waits for 'docker start' or 'swarmctl start'"
+		return w
+	}
 	if old := runningAgainBefore(s, awaited); old != nil {
 		w.Text = describe.TaskName(awaited) + ": waiting for the container " + model.TaskName(old) + ", which was started again, to stop"
 		return w

@@ -21,8 +21,9 @@ const followRetry = time.Second
 // taskEvents knows which containers of tasks an engine was asked to stop. Neither a task's status nor its container
 // shows that. The zero value is ready for use.
 type taskEvents struct {
-	mu    sync.Mutex
-	exits map[string]firstExit // by task ID
+	mu     sync.Mutex
+	exits  map[string]firstExit // by task ID
+	causes map[string]stopCause // likewise
 	// version is replaced, and changed is closed, at each event. Both are made when they are first needed.
 	version string
 	changed chan struct{}
@@ -40,7 +41,7 @@ func (t *taskEvents) run(ctx context.Context, e *localengine.Engine, log *slog.L
 		err := t.follow(ctx, e)
 		log.DebugContext(ctx, "stopped following the events of the engine's tasks", slog.Any("error", err))
 		// An engine that shuts down stops all containers. One that has kept running repeats its latest events.
-		t.change(func() { t.exits = nil })
+		t.change(func() { t.exits, t.causes = nil, nil })
 		select {
 		case <-ctx.Done():
 			return
@@ -53,7 +54,8 @@ func (t *taskEvents) run(ctx context.Context, e *localengine.Engine, log *slog.L
 func (t *taskEvents) follow(ctx context.Context, e *localengine.Engine) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	filters := client.Filters{}.Add("type", "container").Add("event", "start", "kill", "die", "stop", "destroy")
+	filters := client.Filters{}.Add("type", "container").Add("event", "start", "kill", "die", "stop", "destroy", string(events.ActionHealthStatusUnhealthy))
+	began := time.Now()
 	const allThatAreKept = "1"
 	stream := e.Docker(ctx).Events(ctx, client.EventsListOptions{Since: allThatAreKept, Filters: filters})
 	for {
@@ -61,14 +63,25 @@ func (t *taskEvents) follow(ctx context.Context, e *localengine.Engine) error {
 		case err := <-stream.Err:
 			return err
 		case event := <-stream.Messages:
-			action := event.Action
-			if action == events.ActionKill && asksToExit(event.Actor.Attributes["signal"]) {
-				action = events.ActionStop
-			}
-			if localengine.IsTaskEvent(event) && action != events.ActionKill {
-				t.change(func() { t.record(event.Actor.Attributes[localengine.TaskIDLabel], action) })
+			if localengine.IsTaskEvent(event) {
+				t.change(func() { t.recordEvent(event, began) })
 			}
 		}
+	}
+}
+
+// recordEvent requires the lock. began is when swarmd began to follow the events.
+func (t *taskEvents) recordEvent(event events.Message, began time.Time) {
+	taskID := event.Actor.Attributes[localengine.TaskIDLabel]
+	t.recordCause(taskID, event.Action, event.TimeNano >= began.UnixNano())
+	switch event.Action {
+	case events.ActionStart, events.ActionDie, events.ActionStop, events.ActionDestroy:
+		t.record(taskID, event.Action)
+	case events.ActionKill:
+		if asksToExit(event.Actor.Attributes["signal"]) {
+			t.record(taskID, events.ActionStop)
+		}
+	default:
 	}
 }
 

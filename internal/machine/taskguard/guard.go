@@ -66,22 +66,31 @@ func (g *Guard) Serve(ctx context.Context, request *skep.NodeGuardContainers) (*
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
+	stopping, err := g.beginDirectStops(ctx, request.GetStops())
+	if err != nil {
+		return nil, err
+	}
+	g.events.awaitStopEvents(ctx, request.GetTasks())
 	// The events are read first, so that the version is outdated if a container changes during the rest.
 	version, exits := g.events.current()
 	running, err := g.runningTasks(ctx)
 	if err != nil {
 		return nil, err
 	}
-	reply := &skep.GuardedContainers{Version: version}
+	reply := &skep.GuardedContainers{Version: version, Stopping: stopping}
 	locked := map[string]bool{}
 	for _, order := range request.GetTasks() {
 		id := order.GetTaskId()
+		if order.GetMayHold() && g.events.causeOf(id).byClient() && !exits[id].startedAgain {
+			reply.Held = append(reply.Held, id)
+			continue
+		}
 		wasStopped := exits[id].stopped
 		needsLock := order.GetLock() && !g.locked[id]
 		mayHaveFailedToStart := wasStopped && order.GetEndedWithoutOrder() && !g.locked[id]
 		found := guarded{locked: g.locked[id], settled: g.locked[id]}
 		if running[id] || needsLock || mayHaveFailedToStart {
-			if found, err = g.apply(ctx, order, wasStopped); err != nil {
+			if found, err = g.apply(ctx, order); err != nil {
 				return nil, fmt.Errorf("examine the container of task %s: %w", id, err)
 			}
 		}
@@ -130,8 +139,8 @@ type guarded struct {
 	locked, settled bool
 }
 
-// apply carries out the orders for one container. wasStopped says that the engine was asked to stop it.
-func (g *Guard) apply(ctx context.Context, order *skep.EndedTask, wasStopped bool) (guarded, error) {
+// apply carries out the orders for one container.
+func (g *Guard) apply(ctx context.Context, order *skep.EndedTask) (guarded, error) {
 	c, err := g.inspect(ctx, order.GetTaskId())
 	if err != nil {
 		return guarded{}, err
@@ -141,7 +150,7 @@ func (g *Guard) apply(ctx context.Context, order *skep.EndedTask, wasStopped boo
 	}
 	failedToStart := c != nil && c.State.Error != "" && !isLocked(c)
 	if c != nil && order.GetLock() && !c.State.Running && !isLocked(c) {
-		g.lock(ctx, c, wasStopped && order.GetEndedWithoutOrder())
+		g.lock(ctx, c)
 		if c, err = g.inspect(ctx, order.GetTaskId()); err != nil { // it may have started just before the lock
 			return guarded{}, err
 		}
@@ -186,16 +195,10 @@ func isLocked(c *container.InspectResponse) bool {
 	return c.NetworkSettings != nil && c.NetworkSettings.Networks[lockNetwork] != nil
 }
 
-// lock keeps a stopped container from starting. One that uses the network of another container cannot be locked. It is
-// removed, with its logs, if a client has stopped it and so may start it again.
-func (g *Guard) lock(ctx context.Context, c *container.InspectResponse, stoppedFromOutside bool) {
-	var err error
-	switch docker := g.engine.Docker(ctx); {
-	case !c.HostConfig.NetworkMode.IsContainer():
-		_, err = docker.NetworkConnect(ctx, lockNetwork, client.NetworkConnectOptions{Container: c.ID})
-	case stoppedFromOutside:
-		_, err = docker.ContainerRemove(ctx, c.ID, client.ContainerRemoveOptions{})
-	}
+// lock keeps a stopped container from starting. One that uses the network of another container cannot be locked, and is
+// killed if it starts beside its replacement.
+func (g *Guard) lock(ctx context.Context, c *container.InspectResponse) {
+	err := Lock(ctx, g.engine.Docker(ctx), c)
 	if err != nil && ctx.Err() == nil {
 		g.log.WarnContext(ctx, "failed to keep the container of a replaced task from starting",
 			slog.String("container", c.Name), slog.Any("error", err))

@@ -19,7 +19,7 @@ import (
 	"skep/internal/machine/taskcontainer"
 )
 
-// The containers that a Guard stops have only just started. The kernel drops a signal to the first process of a container
+// The container of an ended task that a Guard stops has only just started. The kernel drops a signal to the first process of a container
 // until that has a handler for it, so the program would boot, run to the end of its grace period, and be killed.
 const (
 	// bootTime is how long a container runs before it is signalled. An entrypoint script may handle a signal and go on.
@@ -31,11 +31,17 @@ const (
 type stopOrder struct {
 	container *container.InspectResponse
 	grace     time.Duration
+	// direct is set if the container's task still runs. Otherwise the container was started again after its task had ended.
+	direct bool
 }
 
 func (g *Guard) stop(ctx context.Context, order stopOrder) {
 	c := order.container
 	defer g.stopping.Delete(c.ID)
+	if order.direct {
+		g.stopDirectly(ctx, order)
+		return
+	}
 	g.log.InfoContext(ctx, "stopping the container of a replaced task, which was started again",
 		slog.String("container", c.Name), slog.Duration("grace", order.grace))
 	target := &taskcontainer.Container{Docker: g.engine.Docker(ctx), ID: c.ID}
@@ -67,8 +73,13 @@ func stopAfterBoot(ctx context.Context, c *taskcontainer.Container, order stopOr
 	if pid, err := taskcontainer.LocalPID(c.ID, order.container.State.Pid); err == nil && !handles(pid, signal) {
 		resending.Go(func() { signalOnceHandled(ctx, c, pid, signal) })
 	}
-	seconds := int(math.Ceil(order.grace.Seconds()))
-	_, err := c.Docker.ContainerStop(ctx, c.ID, client.ContainerStopOptions{Timeout: &seconds})
+	return stopWithin(ctx, c.Docker, c.ID, order.grace)
+}
+
+// stopWithin sends a container its stop signal, and kills it after the grace period.
+func stopWithin(ctx context.Context, docker *client.Client, containerID string, grace time.Duration) error {
+	seconds := int(math.Ceil(grace.Seconds()))
+	_, err := docker.ContainerStop(ctx, containerID, client.ContainerStopOptions{Timeout: &seconds})
 	return err
 }
 

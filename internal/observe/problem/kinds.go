@@ -377,7 +377,7 @@ var declarations = [kindCount]declaration{
 		remedy: "connect it again; the task then restarts by itself",
 	},
 	StoppedFromOutside: {
-		name: "stopped-from-outside", severity: warning,
+		name: "stopped-from-outside", severity: warning, worst: critical,
 		remedy: "stop a project's service with 'swarmctl stop'",
 	},
 	UnmanagedContainer: {

@@ -8,6 +8,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/access"
+	"skep/internal/docker/endedtasks"
 	"skep/internal/sites/verdict"
 	"skep/internal/stack/apply"
 	"skep/internal/stack/deploy"
@@ -109,8 +110,23 @@ func (r *run) unrecordedWrites(s *store.Snapshot) *skep.ApplyStackResponse {
 	return writes
 }
 
-// Apply implements deploy.Swarm. The caller's rights do not limit an undo that returns to what was there.
+// Apply implements deploy.Swarm. Like Compose, it starts the replicas that 'docker stop' has left stopped, also those
+// of a service that it does not change.
 func (r *run) Apply(ctx context.Context, options *skep.StackOptions) (deploy.Applied, error) {
+	applied, err := r.write(ctx, options)
+	if err != nil {
+		return applied, err
+	}
+	for _, v := range applied.Response.GetServices() {
+		if err := endedtasks.EndHolds(ctx, r.leader.planner.Store, v.GetId()); err != nil {
+			return applied, err
+		}
+	}
+	return applied, nil
+}
+
+// write writes the selected services. The caller's rights do not limit an undo that returns to what was there.
+func (r *run) write(ctx context.Context, options *skep.StackOptions) (deploy.Applied, error) {
 	if r.record.Operation != skep.StackDeploy_DEPLOY {
 		response, err := r.operate(ctx, options)
 		return deploy.Applied{Response: response}, err

@@ -6,6 +6,7 @@ import (
 
 	"skep/api"
 	"skep/internal/state"
+	"skep/internal/volumes/claims"
 )
 
 // toolLabel is a container label that asks another tool to stop or replace the container.
@@ -13,6 +14,8 @@ type toolLabel struct {
 	key string
 	// effect follows "makes".
 	effect, instead string
+	// onlyWithoutData is set if the tool works on a service with data, which stays stopped until the tool starts it.
+	onlyWithoutData bool
 }
 
 func toolLabels() []toolLabel {
@@ -23,19 +26,23 @@ func toolLabels() []toolLabel {
 	)
 	return []toolLabel{
 		{
-			"docker-volume-backup.stop-during-backup", "docker-volume-backup stop the container, which Skep replaces while the copy is being made",
-			"use Skep's backups ('swarmctl backup init'), or run 'swarmctl stop' and 'swarmctl start' around the copy",
+			key: "docker-volume-backup.stop-during-backup", onlyWithoutData: true,
+			effect:  "docker-volume-backup stop the container, which Skep replaces while the copy is being made",
+			instead: "use Skep's backups ('swarmctl backup init'), or run 'swarmctl stop' and 'swarmctl start' around the copy",
 		},
-		{state.WatchtowerEnableLabel, "Watchtower replace the container, which Skep replaces too", update},
-		{"com.ouroboros.enable", "Ouroboros replace the container, which Skep replaces too", update},
-		{"autoheal", "autoheal restart the container, also while Skep waits for it to recover", restart},
-		{"deunhealth.restart.on.unhealthy", "DeUnhealth restart the container, also while Skep waits for it to recover", restart},
-		{"sablier.enable", "Sablier stop the idle container, which Skep then replaces", onIdle},
-		{"lazytainer.group", "Lazytainer stop the idle container, which Skep then replaces", onIdle},
+		{key: state.WatchtowerEnableLabel, effect: "Watchtower replace the container, which Skep replaces too", instead: update},
+		{key: "com.ouroboros.enable", effect: "Ouroboros replace the container, which Skep replaces too", instead: update},
+		{key: "autoheal", effect: "autoheal restart the container, also while Skep waits for it to recover", instead: restart},
+		{key: "deunhealth.restart.on.unhealthy", effect: "DeUnhealth restart the container, also while Skep waits for it to recover", instead: restart},
+		{key: "sablier.enable", effect: "Sablier stop the idle container, which Skep replaces or reports as stopped", instead: onIdle},
+		{key: "lazytainer.group", effect: "Lazytainer stop the idle container, which Skep replaces or reports as stopped", instead: onIdle},
 	}
 }
 
 func (l toolLabel) isSetOn(svc *api.Service) bool {
+	if l.onlyWithoutData && svc != nil && claims.WritesLastingData(svc, claims.FirstTask(svc)) {
+		return false
+	}
 	value := svc.GetSpec().GetTask().GetContainer().GetLabels()[l.key]
 	return value != "" && !strings.EqualFold(value, "false")
 }

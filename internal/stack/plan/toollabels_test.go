@@ -1,8 +1,10 @@
 package plan_test
 
 import (
+	"strings"
 	"testing"
 
+	"skep/api"
 	"skep/api/skep"
 	"skep/internal/stack/stacktest"
 )
@@ -19,6 +21,12 @@ func TestPlanNotesALabelThatMakesAToolStopTheContainer(t *testing.T) {
 	stacktest.ExpectWarning(t, f.MustPlan(labelled("db", backup, "nightly")), "remove the label, and use Skep's backups")
 	stacktest.ExpectWarning(t, f.MustPlan(labelled("db", watchtower, "true")), "swarmctl up --pull always")
 	stacktest.ExpectWarning(t, f.MustPlan(labelled("db", watchtower, "false")), "")
+
+	withData := labelled("db", backup, "nightly") // it stays stopped until the tool starts it
+	withData.GetService().Spec.Task.GetContainer().Mounts = []*api.Mount{{Type: api.Mount_VOLUME, Source: "data", Target: "/data"}}
+	if plan := f.MustPlan(withData).String(); strings.Contains(plan, "remove the label") {
+		t.Errorf("the plan is %s", plan)
+	}
 
 	f.MustApply(labelled("db", backup, "true"))
 	stacktest.ExpectWarning(t, f.MustPlan(labelled("db:2", backup, "true")), "")

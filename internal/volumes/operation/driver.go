@@ -11,6 +11,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/state"
+	"skep/internal/workload/directstop"
 	"skep/model"
 	"skep/store"
 	"skep/store/collection"
@@ -158,6 +159,7 @@ func (p *Step[R]) Stop(t *api.Task, reason state.Stop) bool {
 		return false
 	}
 	t = model.Shallow(t)
+	directstop.Order(p.Snapshot, t)
 	state.SetStopped(t, reason)
 	p.Out.Update(t)
 	return true
