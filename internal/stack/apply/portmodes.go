@@ -37,14 +37,14 @@ func (r *Request) SupplyPortModes(s *store.Snapshot) error {
 			continue
 		}
 		old, _ := s.Services.Named(spec.Annotations.Name)
-		if err := r.supplyModesOf(service, old.GetSpec(), reliedOn); err != nil {
+		if err := r.supplyModesOf(s, service, old.GetSpec(), reliedOn); err != nil {
 			return object.ErrorOf(store.KindService, spec.Annotations.Name, err)
 		}
 	}
 	return nil
 }
 
-func (r *Request) supplyModesOf(service *skep.StackService, old *api.ServiceSpec, reliedOn map[PortID]*api.PortConfig) error {
+func (r *Request) supplyModesOf(s *store.Snapshot, service *skep.StackService, old *api.ServiceSpec, reliedOn map[PortID]*api.PortConfig) error {
 	spec, isOldClient := service.Spec, service.PortModes == nil
 	if isOldClient {
 		service.PortModes = keepDeployedModes(old, spec)
@@ -53,7 +53,7 @@ func (r *Request) supplyModesOf(service *skep.StackService, old *api.ServiceSpec
 		return nil
 	}
 	unnamed := PortsWithoutMode(service, spec)
-	if err := r.openOnHost(service, old, reliedOn); err != nil {
+	if err := r.openOnHost(s, service, old, reliedOn); err != nil {
 		return err
 	}
 	namesIngress := len(state.PortsIn(api.PortConfig_INGRESS, spec)) > 0 && !slices.ContainsFunc(unnamed, isInMesh)
@@ -153,9 +153,9 @@ func keepDeployedModes(old, spec *api.ServiceSpec) *skep.PortModes {
 func isInMesh(p *api.PortConfig) bool { return p.PublishMode == api.PortConfig_INGRESS }
 
 // openOnHost gives the host mode to the ports of a single service, apart from those that must stay in the routing mesh.
-func (r *Request) openOnHost(service *skep.StackService, old *api.ServiceSpec, reliedOn map[PortID]*api.PortConfig) error {
+func (r *Request) openOnHost(s *store.Snapshot, service *skep.StackService, old *api.ServiceSpec, reliedOn map[PortID]*api.PortConfig) error {
 	staysScaled := r.Options.PreserveScale && old.GetReplicated().GetReplicas() > 1
-	wasOnHost, ofOthers := PortsByID(api.PortConfig_HOST, old), r.portsOfOthers(service)
+	wasOnHost, ofOthers := PortsByID(api.PortConfig_HOST, old), r.portsOfOthers(s, service)
 	var chosen []string
 	for _, p := range PortsWithoutMode(service, service.Spec) {
 		if !isInMesh(p) { // as with host settings
@@ -177,12 +177,19 @@ func (r *Request) openOnHost(service *skep.StackService, old *api.ServiceSpec, r
 	return nil
 }
 
-// portsOfOthers returns the names of the other services of the request by their fixed ports.
-func (r *Request) portsOfOthers(service *skep.StackService) map[PortID]string {
-	names := map[PortID]string{}
+// portsOfOthers returns the names of the other services of the request by their fixed ports. It leaves out a host port
+// that both are deployed with, as on machines without IPVS.
+func (r *Request) portsOfOthers(s *store.Snapshot, service *skep.StackService) map[PortID]string {
+	deployedOnHost := func(declared *skep.StackService) map[PortID]*api.PortConfig {
+		old, _ := s.Services.Named(declared.Spec.Annotations.Name)
+		return PortsByID(api.PortConfig_HOST, old.GetSpec())
+	}
+	names, own := map[PortID]string{}, deployedOnHost(service)
 	for _, other := range r.Services {
+		theirs := deployedOnHost(other)
 		for _, p := range other.Spec.GetEndpoint().GetPorts() {
-			if other != service && p.PublishedPort != 0 {
+			isShared := own[IDOf(p)] != nil && theirs[IDOf(p)] != nil
+			if other != service && p.PublishedPort != 0 && !isShared {
 				names[IDOf(p)] = other.Spec.Annotations.Name
 			}
 		}

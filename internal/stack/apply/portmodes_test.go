@@ -68,6 +68,7 @@ func TestPortModes(t *testing.T) {
 		s.Spec.Annotations.Labels[state.SuppliedDNSRRLabel] = "true"
 		s.Spec.Endpoint.Mode, s.Spec.Endpoint.Ports[0].PublishMode = api.EndpointSpec_DNSRR, api.PortConfig_HOST
 	}
+	renamed := func(s *skep.StackService) { s.Spec.Annotations.Name = "site" }
 	type files = []portEdit
 	for name, c := range map[string]struct {
 		machines int
@@ -89,6 +90,7 @@ func TestPortModes(t *testing.T) {
 		"replicas are added":        {2, nil, []files{{}, {replicas}}, "loss: port 8080 would move into the routing mesh, because it has several"},
 		"start-first is added":      {2, nil, []files{{}, {startFirst}}, "loss: port 8080 would move into the routing mesh, because it has order"},
 		"replicas in the mesh":      {2, nil, []files{{}, {replicas, ingress}}, "INGRESS"},
+		"renamed":                   {2, nil, []files{{}, {renamed}}, "problem: port 8080/tcp is already in use by service web"},
 		"twice without swarmd":      {1, nil, []files{{secondPort(api.PortConfig_HOST, 80)}}, "problem: its port 80/tcp cannot have several host ports"},
 		"upgraded and unchanged":    {1, files{}, []files{{}}, "INGRESS"},
 		"upgraded and replaced":     {1, files{}, []files{{newImage}, {newImage}}, "HOST all"},
@@ -158,5 +160,27 @@ func TestPortModesWaitForEveryManager(t *testing.T) {
 	t.Parallel()
 	if got := deployPorts(t, withIngressNetwork(t, 1), withPort()); got != "INGRESS" {
 		t.Errorf("got %q", got)
+	}
+}
+
+func TestTwoServicesKeepTheHostPortThatTheyShare(t *testing.T) {
+	t.Parallel()
+	f := withIngressNetwork(t, 2)
+	if err := f.Store.Update(t.Context(), feature.RecordRelease); err != nil {
+		t.Fatal(err)
+	}
+	second := func(s *skep.StackService) { s.Spec.Annotations.Name = "second" }
+	onHost := func(s *skep.StackService) {
+		s.PortModes, s.Spec.Endpoint.Ports[0].PublishMode = nil, api.PortConfig_HOST
+	}
+	receive := func() error {
+		return f.Request([]*skep.StackPart{withPort(), withPort(second)}).SupplyPortModes(f.Store.Read())
+	}
+	if receive() == nil {
+		t.Error("two new services got the same port")
+	}
+	f.MustApply(withPort(onHost), withPort(onHost, second))
+	if err := receive(); err != nil {
+		t.Error(err)
 	}
 }

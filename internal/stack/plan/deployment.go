@@ -208,7 +208,7 @@ func (d *dryDeployment) stage(ctx context.Context, services []*skep.StackService
 
 func (d *dryDeployment) deploy(ctx context.Context, s *skep.StackService) error {
 	name := s.Spec.Annotations.Name
-	if err := d.checkPortsOfOrphans(s.Spec); err != nil {
+	if err := d.checkPortsOfOrphans(s); err != nil {
 		return d.problems.add(object.ErrorOf(store.KindService, name, err))
 	}
 	v, err := d.Service(ctx, s.Spec)

@@ -71,7 +71,8 @@ func (d *dryDeployment) writersBesideOrphans(declared *skep.StackService, old, s
 }
 
 // checkPortsOfOrphans rejects a new port that a service cannot get while an orphan has it.
-func (d *dryDeployment) checkPortsOfOrphans(spec *api.ServiceSpec) error {
+func (d *dryDeployment) checkPortsOfOrphans(declared *skep.StackService) error {
+	spec := declared.Spec
 	wanted := bindingsOf(spec)
 	if len(wanted) == 0 {
 		return nil
@@ -81,7 +82,7 @@ func (d *dryDeployment) checkPortsOfOrphans(spec *api.ServiceSpec) error {
 	wanted = slices.DeleteFunc(wanted, func(b binding) bool { return slices.Contains(had, b) })
 	for _, orphan := range d.orphans() {
 		for _, held := range bindingsOf(orphan.Spec) {
-			if slices.ContainsFunc(wanted, func(b binding) bool { return d.isKeptFrom(spec, b, serviceBinding{held, orphan}) }) {
+			if slices.ContainsFunc(wanted, func(b binding) bool { return d.isKeptFrom(declared, b, serviceBinding{held, orphan}) }) {
 				return model.Errorf(model.Invalid, "port %s is already in use by service %s, which is no longer in the files; %s",
 					held.portNumber, store.NameOf(orphan), d.howToRemoveOrphans(spec))
 			}
@@ -90,8 +91,9 @@ func (d *dryDeployment) checkPortsOfOrphans(spec *api.ServiceSpec) error {
 	return nil
 }
 
-// isKeptFrom reports whether no task of spec can open b beside another service's port.
-func (d *dryDeployment) isKeptFrom(spec *api.ServiceSpec, b binding, held serviceBinding) bool {
+// isKeptFrom reports whether another service's port keeps a service from opening b where its visitors expect it.
+func (d *dryDeployment) isKeptFrom(declared *skep.StackService, b binding, held serviceBinding) bool {
+	spec := declared.Spec
 	if !b.isTakenBy(held.heldBy("")) {
 		return false
 	}
@@ -102,6 +104,16 @@ func (d *dryDeployment) isKeptFrom(spec *api.ServiceSpec, b binding, held servic
 		return false
 	}
 	nodes := apply.NodesFor(d.sim.Before, spec)
-	hasFreeNode := slices.ContainsFunc(nodes, func(n *api.Node) bool { return !held.isOpenOn(d.sim.Before, n.GetId()) })
+	isTaken := func(n *api.Node) bool { return held.isOpenOn(d.sim.Before, n.GetId()) }
+	if hasNoMode(declared, b) { // on another machine, it would get none of the visitors
+		return slices.ContainsFunc(nodes, isTaken)
+	}
+	hasFreeNode := slices.ContainsFunc(nodes, func(n *api.Node) bool { return !isTaken(n) })
 	return len(nodes) > 0 && !hasFreeNode
+}
+
+// hasNoMode reports whether the files leave the mode of b to Skep.
+func hasNoMode(declared *skep.StackService, b binding) bool {
+	entry := state.PortEntryText(b.number, b.target, b.protocol)
+	return b.inEndpoint && slices.Contains(declared.GetPortModes().GetUnset(), entry)
 }
