@@ -26,8 +26,9 @@ func mayRestart(svc *api.Service, t *api.Task, others []*api.Task) bool {
 	}
 }
 
-// startError begins the error of a task whose engine could not start its container.
-const startError = "starting container failed"
+// exitError begins the error of a task whose program has exited. A task also fails if its container does not start, or
+// is missing, and each agent has its own words for that.
+const exitError = "task: non-zero exit"
 
 // programFailed reports whether the program of t has run, and has exited with an error of its own accord. Compose
 // would have left it running after a failed check.
@@ -36,8 +37,7 @@ func programFailed(svc *api.Service, t *api.Task) bool {
 		return false
 	}
 	endedByCheck := state.Unhealthy(t) || state.WaitOf(t).EndedByLeader()
-	neverStarted := strings.HasPrefix(t.GetStatus().GetErr(), startError)
-	return !endedByCheck && !neverStarted
+	return !endedByCheck && strings.HasPrefix(t.GetStatus().GetErr(), exitError)
 }
 
 // shouldReplace reports whether t gets a replacement when it stops. An evicted job task does, unless

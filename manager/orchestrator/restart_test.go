@@ -21,22 +21,25 @@ func TestAScriptStaysDownOnlyAfterItsOwnExit(t *testing.T) {
 		edit     func(*api.Task)
 		replaced bool
 	}{
-		"an error":       {withError("task: non-zero exit (3)"), false},
-		"a success":      {func(t *api.Task) { t.Status.State = api.TaskState_COMPLETE }, false},
-		"a rejection":    {func(t *api.Task) { t.Status.State = api.TaskState_REJECTED }, true},
-		"a failed start": {withError("starting container failed: address already in use"), true},
-		"a failed check": {withError("task: non-zero exit (137): dockerexec: unhealthy container"), true},
-		"a power cut":    {func(t *api.Task) { state.SetDisconnected(t, false, now) }, true},
-		"a shutdown":     {stoppedFor(state.StopEngineRestarted), true},
-		"a move":         {stoppedFor(state.StopVolumeMoved), true},
-		"a lost node":    {stoppedFor(state.StopNodeDown), true},
+		"an error":                    {withError("task: non-zero exit (3)"), false},
+		"a success":                   {func(t *api.Task) { t.Status.State = api.TaskState_COMPLETE }, false},
+		"a rejection":                 {func(t *api.Task) { t.Status.State = api.TaskState_REJECTED }, true},
+		"a failed start":              {withError("starting container failed: address already in use"), true},
+		"a failed start under swarmd": {withError("start the container: address already in use"), true},
+		"a missing container":         {withError("No such container: shop_worker.1.t1"), true},
+		"a kill for memory":           {withError(state.OutOfMemoryError(nil)), false},
+		"a failed check":              {withError("task: non-zero exit (137): dockerexec: unhealthy container"), true},
+		"a power cut":                 {func(t *api.Task) { state.SetDisconnected(t, false, now) }, true},
+		"a shutdown":                  {stoppedFor(state.StopEngineRestarted), true},
+		"a move":                      {stoppedFor(state.StopVolumeMoved), true},
+		"a lost node":                 {stoppedFor(state.StopNodeDown), true},
 	} {
 		svc := &api.Service{Spec: &api.ServiceSpec{
 			Annotations: &api.Annotations{Labels: map[string]string{state.NoRestartLabel: "true"}},
 			Task:        &api.TaskSpec{Restart: &api.RestartPolicy{Condition: api.RestartPolicy_ON_FAILURE}},
 		}}
 		task := &api.Task{DesiredState: api.TaskState_RUNNING, Status: &api.TaskStatus{
-			State: api.TaskState_FAILED, Timestamp: timestamppb.New(now), AppliedAt: timestamppb.New(now),
+			State: api.TaskState_FAILED, Err: state.KilledError, Timestamp: timestamppb.New(now), AppliedAt: timestamppb.New(now),
 		}}
 		c.edit(task)
 		if got := shouldReplace(svc, task, nil); got != c.replaced {
