@@ -17,6 +17,8 @@ type Runner struct {
 	// and the removal of its node.
 	Keys     []store.Key
 	Concerns func(store.Change) bool
+	// HasWorkLeft, if set, selects engines to follow from the start, even if they have lost their swarmd before this run.
+	HasWorkLeft func(s *store.Snapshot, nodeID string) bool
 	// ChangePause, if set, is how long further changes are collected before the machines are woken.
 	ChangePause time.Duration
 
@@ -42,6 +44,11 @@ func (r Runner) Run(ctx context.Context) {
 	followers := map[string]follower{}
 	var running sync.WaitGroup
 	defer running.Wait()
+	for n := range s.Nodes.All() {
+		if r.HasWorkLeft != nil && r.HasWorkLeft(s, n.GetId()) {
+			followers[n.GetId()] = r.start(ctx, &running, n.GetId())
+		}
+	}
 	for {
 		for m := range pair.Machines(s.Nodes.Get, s.Nodes.All()) {
 			id := m.Engine.GetId()

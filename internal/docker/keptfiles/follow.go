@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"skep/api"
+	"skep/internal/state"
 	"skep/internal/state/pair"
 	"skep/store"
 	"skep/store/swarmds"
@@ -14,8 +15,8 @@ import (
 
 // This file has what the Keeper and the Revealer share.
 
-// followMachines runs follow for each paired machine until ctx is done. It wakes them when a node changes, or when
-// concernsTask accepts the change of a task.
+// followMachines runs follow for each paired machine, and any other on which a task awaits files, until ctx is done. It
+// wakes them when a node changes, or when concernsTask accepts the change of a task.
 func followMachines(ctx context.Context, s *store.Store, concernsTask func(store.Change) bool, follow func(context.Context, string, <-chan struct{})) {
 	var anyMachine atomic.Bool // a swarm without pairs need not pay for each change
 	swarmds.Runner{
@@ -27,11 +28,21 @@ func followMachines(ctx context.Context, s *store.Store, concernsTask func(store
 			}
 			return anyMachine.Load() && concernsTask(c)
 		},
+		HasWorkLeft: hasAwaitingTask,
 		Follow: func(ctx context.Context, nodeID string, wake <-chan struct{}) {
 			anyMachine.Store(true)
 			follow(ctx, nodeID, wake)
 		},
 	}.Run(ctx)
+}
+
+func hasAwaitingTask(s *store.Snapshot, nodeID string) bool {
+	for t := range s.TasksOn(nodeID) {
+		if state.AwaitsFiles(t) {
+			return true
+		}
+	}
+	return false
 }
 
 // repeat calls pass at each wake until ctx is done, and also after interval if pass has left work.

@@ -165,3 +165,24 @@ func TestAnOverlapStartsClean(t *testing.T) {
 		}
 	})
 }
+
+func TestANewLeaderStartsATaskWhoseMachineHasLostItsSwarmd(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		l := &leader{swarm: newSwarm(t)}
+		l.add("old", crashed)
+		l.add("new", prepared, files(state.FilesAwaited))
+		l.write(func(tx *store.Tx) error {
+			n, _ := tx.Nodes.Get("a")
+			return tx.Update(pair.WithRecord(n, pair.Record{}))
+		})
+		ctx, cancel := context.WithCancel(t.Context())
+		var running sync.WaitGroup
+		running.Go(func() { _ = (&Keeper{Store: l.store, Ask: l.ask}).Run(ctx) })
+		defer running.Wait()
+		defer cancel()
+		l.expect(time.Minute, state.FilesAwaited)
+		l.edit("new", toldToRun)
+		l.expect(0, state.FilesNotNeeded)
+	})
+}

@@ -2,6 +2,7 @@ package keptfiles
 
 import (
 	"slices"
+	"strings"
 
 	"skep/api"
 	"skep/internal/state"
@@ -13,6 +14,9 @@ import (
 
 // firstRelease is the first whose swarmd hands files over.
 const firstRelease version.Release = 13
+
+// missingContainerError is part of the error of a task whose container an engine cannot find.
+const missingContainerError = "No such container"
 
 // Assign makes t wait for files if it has a predecessor. t is the caller's copy of a task that is getting its node.
 func Assign(s *store.Snapshot, t *api.Task) {
@@ -105,7 +109,9 @@ func mayHaveContainer(t *api.Task) bool {
 // isSettled reports whether no earlier task has files that a successor of t should get.
 func isSettled(t *api.Task) bool {
 	files := state.KeptFilesOf(t).State
-	inDoubt := files == state.FilesAwaited || files == state.FilesLeftBehind
+	// swarmd also finds no need if the new container is missing. That task then fails without having run.
+	lackedContainer := files == state.FilesNotNeeded && strings.Contains(t.GetStatus().GetErr(), missingContainerError)
+	inDoubt := files == state.FilesAwaited || files == state.FilesLeftBehind || lackedContainer
 	return !inDoubt || hasRun(t)
 }
 

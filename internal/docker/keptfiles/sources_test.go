@@ -83,6 +83,16 @@ func crashed(t *api.Task) {
 	ended(api.TaskState_FAILED, &api.ContainerStatus{ContainerId: "c", ExitCode: 1})(t)
 }
 
+func failedToStart(t *api.Task) {
+	ended(api.TaskState_FAILED, &api.ContainerStatus{ContainerId: "c"})(t)
+	t.Status.Err = "starting container failed: address already in use"
+}
+
+func lostItsContainer(t *api.Task) {
+	ended(api.TaskState_FAILED, &api.ContainerStatus{ContainerId: "c"})(t)
+	t.Status.Err = "No such container: web.1.2"
+}
+
 func rejected(t *api.Task) { ended(api.TaskState_REJECTED, &api.ContainerStatus{})(t) }
 
 func stopped(code state.StopCode) change {
@@ -137,6 +147,8 @@ func TestSources(t *testing.T) {
 		"a stop just after a hand-over":  {earlier: [][]change{{crashed}, {withStack, files(state.FilesReceived)}}, want: "2"},
 		"a start by a leader of 0.12.0":  {earlier: [][]change{{crashed}, {crashed, awaited}}, want: "2"},
 		"a start without the files":      {earlier: [][]change{{crashed}, {crashed, files(state.FilesLeftBehind)}}, want: "2"},
+		"a failed start with no files":   {earlier: [][]change{{crashed}, {failedToStart, files(state.FilesNotNeeded)}}, want: "2"},
+		"a removed new container":        {earlier: [][]change{{crashed}, {lostItsContainer, files(state.FilesNotNeeded)}}, want: "2 1"},
 		"an undone start-first update":   {earlier: [][]change{{crashed}, {crashed, otherImage, replaces("1")}}, want: "1"},
 		"a rollback":                     {earlier: [][]change{{updated}, {otherImage, replaces("1")}}, heir: []change{replaces("2")}},
 		"a rollback after a crash":       {earlier: [][]change{{updated}, {otherImage, stagedFor("1"), crashed}}},
