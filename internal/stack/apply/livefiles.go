@@ -14,17 +14,28 @@ import (
 //
 // An admin's deploy on a node makes the files there live. After any other deploy, an undo or a rollback, the new tasks
 // get the copies in spec. One that leaves the tasks alone changes nothing, so that a crash does not bring an old copy back.
+// A service that has never had live files gets them only with new tasks. The deploy then sees whether it can read them.
 func (d *Deployment) mountsRecord(ctx context.Context, old *api.Service, spec *api.ServiceSpec) *skep.ServiceMounts {
 	s, declared := d.store.Read(), d.byName[spec.Annotations.Name].GetMounts()
 	record := mounts.Deployed(s, spec, declared)
 	byAdminOnNode := len(declared.GetLiveFiles()) > 0 && !d.Options.Rollback && !access.From(ctx).Restricted()
-	switch {
-	case byAdminOnNode && placement.IsSingle(spec):
-		return mounts.WithLiveFiles(s, spec, record, withConfigIDs(declared.LiveFiles, spec))
-	case byAdminOnNode, d.changesTasks(s, old, spec):
-		return mounts.WithLiveFiles(s, spec, record, nil)
+	earlier := mounts.LiveFiles(s, spec)
+	renews := byAdminOnNode && len(earlier) > 0
+	if !renews && !d.changesTasks(s, old, spec) {
+		return record
 	}
-	return record
+	if byAdminOnNode && placement.IsSingle(spec) {
+		return mounts.WithLiveFiles(s, spec, record, withConfigIDs(declared.LiveFiles, spec))
+	}
+	return mounts.WithLiveFiles(s, spec, record, suspended(earlier))
+}
+
+// suspended unties files from their configs, so that no task gets them.
+func suspended(files []*skep.LiveFile) (untied []*skep.LiveFile) {
+	for _, f := range files {
+		untied = append(untied, &skep.LiveFile{NodeId: f.NodeId, Path: f.Path, Target: f.Target})
+	}
+	return untied
 }
 
 // withConfigIDs ties each file to the config that spec has at its target.

@@ -98,6 +98,11 @@ func Deployed(s *store.Snapshot, spec *api.ServiceSpec, declared *skep.ServiceMo
 	return next
 }
 
+// LiveFiles returns those in the stored record of a service.
+func LiveFiles(s *store.Snapshot, spec *api.ServiceSpec) []*skep.LiveFile {
+	return stored(s, spec).LiveFiles
+}
+
 // WithLiveFiles returns the result of [Deployed] with other live files. It is nil if the record still does not change.
 func WithLiveFiles(s *store.Snapshot, spec *api.ServiceSpec, deployed *skep.ServiceMounts, files []*skep.LiveFile) *skep.ServiceMounts {
 	next := cmp.Or(deployed, stored(s, spec))
