@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"fmt"
+	"os"
 	"slices"
 
 	"google.golang.org/grpc/codes"
@@ -23,6 +24,7 @@ func (c *Client) DescribeSwarm(ctx context.Context, project string) (compose.Swa
 func (c *Client) describeSwarm(ctx context.Context, facts *Facts, requestedNode string) (swarm compose.Swarm, err error) {
 	swarm.Remote = c.IsRemote()
 	if !swarm.Remote {
+		swarm.SELinux = enforcesSELinux()
 		if swarm.Node, err = facts.localNode(); err != nil {
 			return swarm, err
 		}
@@ -104,4 +106,10 @@ func usableMachines(machines []*skep.ServiceMachine, nodes []*api.Node) (ids []s
 		}
 	}
 	return ids
+}
+
+// enforcesSELinux asks the kernel, which has no such file without SELinux.
+func enforcesSELinux() bool {
+	mode, _ := os.ReadFile("/sys/fs/selinux/enforce")
+	return string(mode) == "1"
 }

@@ -257,3 +257,16 @@ volumes: {pg: {driver_opts: {type: none, o: bind, device: ./pg}}}`)
 		t.Errorf("on another manager: got %v, want a refusal", err)
 	}
 }
+
+func TestFileThatNeedsALabelStaysACopyUnderSELinux(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	write(t, dir, "users", "ann")
+	const file = "services: {web: {image: web, volumes: ['./users:/users:ro,z']}}"
+	for enforced, want := range map[bool]int{false: 1, true: 0} {
+		service := loadShop(t, dir, file, true, Swarm{Node: "a", SELinux: enforced}).Services[0]
+		if got := service.Mounts.GetLiveFiles(); len(got) != want {
+			t.Errorf("with SELinux %t, the live files are %v", enforced, got)
+		}
+	}
+}

@@ -92,13 +92,12 @@ func (s serviceTranslator) translateMounts() {
 // offerLiveFile lets the tasks on this machine mount m itself in place of its config. The leader decides whether they do.
 func (s serviceTranslator) offerLiveFile(m *relativeMount, target, selinux string) {
 	isTemplate := strings.Contains(m.path+target, "{{") // an engine would expand it
-	if s.swarm.Remote || m.Requested || isTemplate {
+	// A swarm cannot relabel the file as z or Z asks, but the container can read a copy.
+	needsLabel := selinux != "" && s.swarm.SELinux
+	if s.swarm.Remote || m.Requested || isTemplate || needsLabel {
 		return
 	}
 	s.extras.liveFiles = append(s.extras.liveFiles, &skep.LiveFile{NodeId: s.swarm.Node, Path: m.path, Target: target})
-	if selinux != "" {
-		s.unlabelled = append(s.unlabelled, unlabelledMount{key: s.key + ".volumes", source: m.path, option: selinux})
-	}
 }
 
 // isRelative reports whether a mounted path depends on where swarmctl runs. Many projects write $PWD for that.

@@ -18,7 +18,9 @@ import (
 type Record struct {
 	// Remote is set if no node has this machine's files. Otherwise Node is the ID of the node on this machine.
 	Remote bool
-	Node   string
+	// SELinux is set if the machine of the deploy enforces SELinux.
+	SELinux bool
+	Node    string
 	// SeveralMachines is set if a service could run on another machine than the one with its folders.
 	SeveralMachines bool
 	// NodesByName holds the IDs of the nodes by their host names. A name that several nodes have has none.
