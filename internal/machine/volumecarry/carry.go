@@ -9,16 +9,22 @@ import (
 	"path/filepath"
 	"sync"
 	"syscall"
+	"time"
 
 	"github.com/moby/moby/client"
 
 	"skep/api/skep"
 	"skep/internal/machine/localengine"
+	"skep/internal/machine/volumesearch"
 	"skep/internal/volumes/imagevolume"
 	"skep/internal/volumes/unnamed"
 )
 
-const markName = "skep-carried"
+const (
+	markName = "skep-carried"
+	// searchTimeout limits the search of one obsolete volume, for which a deploy waits.
+	searchTimeout = 3 * time.Second
+)
 
 // Carrier prepares the volumes of an engine for deploys. Engine is required.
 type Carrier struct {
@@ -27,7 +33,7 @@ type Carrier struct {
 	mu sync.Mutex // held while a directory changes its volume
 }
 
-// PrepareVolumes makes the carries, and then deletes the obsolete volumes that no container has.
+// PrepareVolumes makes the carries, and then deletes the obsolete volumes that no container has or has written to.
 func (c *Carrier) PrepareVolumes(ctx context.Context, request *skep.NodePrepareVolumes) error {
 	for _, carry := range request.GetCarries() {
 		if err := c.carry(ctx, carry); err != nil {
@@ -35,11 +41,23 @@ func (c *Carrier) PrepareVolumes(ctx context.Context, request *skep.NodePrepareV
 		}
 	}
 	for _, name := range request.GetObsolete() {
-		if imagevolume.IsDisposable(name) {
+		found, err := c.Engine.Docker(ctx).VolumeInspect(ctx, name, client.VolumeInspectOptions{})
+		if err != nil {
+			continue // the next change of its files tries again
+		}
+		if mayBePruned(name, found.Volume.Mountpoint) {
 			c.removeUnused(ctx, name)
 		}
 	}
 	return nil
+}
+
+// mayBePruned spares a volume in which the service has added to the files of the build, because that may be its only data.
+func mayBePruned(name, dir string) bool {
+	if imagevolume.IsBuilt(name) {
+		return !volumesearch.MayBeWritten(dir, time.Now().Add(searchTimeout))
+	}
+	return imagevolume.IsTemporary(name)
 }
 
 // removeUnused relies on the engine, which refuses to remove the volume of any container.

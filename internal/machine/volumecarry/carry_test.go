@@ -6,6 +6,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 )
 
 func volumes(t *testing.T) (from, to string) {
@@ -64,5 +65,25 @@ func TestAVolumeWithFilesIsNotReplaced(t *testing.T) {
 		if _, err := os.Stat(file); err != nil {
 			t.Error(err)
 		}
+	}
+}
+
+func TestAVolumeThatItsServiceHasWrittenToIsNotPruned(t *testing.T) {
+	t.Parallel()
+	const built = "app_web.1.data..build-0123456789ab"
+	dir, _ := volumes(t)
+	write := func(name string, age time.Duration) {
+		file, at := filepath.Join(dir, name), time.Now().Add(-age)
+		if os.WriteFile(file, []byte("content"), 0o600) != nil || os.Chtimes(file, at, at) != nil {
+			t.Fatal("failed to write", name)
+		}
+	}
+	write("from the image", time.Hour)
+	if !mayBePruned(built, dir) || mayBePruned("app_web.1.data", dir) {
+		t.Error("only the volume of a build should be pruned")
+	}
+	write("upload", -time.Hour)
+	if mayBePruned(built, dir) || !mayBePruned("app_web.1.tmp..tmp", dir) {
+		t.Error("once it was written, only a temporary volume should be pruned")
 	}
 }

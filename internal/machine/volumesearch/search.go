@@ -106,6 +106,13 @@ func (a *Searcher) SearchAll(dirs []string) map[string]Result {
 	return found
 }
 
+// MayBeWritten reports whether a volume's directory has files that are newer than the volume, or could not be searched in
+// time. It misses files that were given old times, so false is no proof.
+func MayBeWritten(dir string, deadline time.Time) bool {
+	volume, err := os.Stat(filepath.Dir(dir))
+	return err != nil || searchVolume(dir, volume.ModTime(), deadline).Written
+}
+
 // searchVolume adds up the files that were modified since a container or its volume was created. Those that the engine has copied
 // from the image are older. The deadline applies only to a large volume.
 func searchVolume(dir string, created, deadline time.Time) Result {
