@@ -12,12 +12,16 @@ import (
 	"skep/internal/stack/object"
 	"skep/internal/state"
 	"skep/internal/state/pair"
+	"skep/internal/sys/version"
 	"skep/internal/volumes/claims"
 	"skep/internal/volumes/mounts"
 	"skep/internal/volumes/unnamed"
 	"skep/model"
 	"skep/store"
 )
+
+// firstRelease is the first whose swarmd reports which stack has created a volume.
+const firstRelease version.Release = 13
 
 // finder judges the volumes in a snapshot for one stack.
 type finder struct {
@@ -38,7 +42,7 @@ func find(s *store.Snapshot, stack string) (found []*skep.StackVolume) {
 		if f.index.Successor(s, n) != n {
 			continue
 		}
-		for _, name := range f.createdOn(n) {
+		for _, name := range f.createdOn(m) {
 			if !f.stays(n, name) {
 				found = append(found, &skep.StackVolume{Name: name, NodeId: n.GetId(), Hostname: state.NodeName(n), Obstacle: f.obstacle(m)})
 			}
@@ -80,8 +84,9 @@ func (f *finder) hasService(name string) bool {
 	return claims.BelongsTo(f.s, name, f.stack)
 }
 
-// createdOn returns the names of the volumes that the stack has, or may have, created on n.
-func (f *finder) createdOn(n *api.Node) (names []string) {
+// createdOn returns the names of the volumes that the stack has, or may have, created on m.
+func (f *finder) createdOn(m pair.Machine) (names []string) {
+	n := m.Engine
 	for _, v := range f.index.Inventory(n.GetId()).GetReport().GetVolumes() {
 		if v.Project == f.stack {
 			names = append(names, v.Name)
@@ -94,7 +99,8 @@ func (f *finder) createdOn(n *api.Node) (names []string) {
 		}
 		reported := f.index.Volume(n.GetId(), c.Volume)
 		isUnknown := reported == nil && !f.index.Reports(n) && !f.index.Gone(held)
-		if isUnknown || reported != nil && unnamed.IsClaim(c) {
+		mayBeOwn := unnamed.IsClaim(c) || !reportsCreators(m)
+		if isUnknown || reported != nil && mayBeOwn {
 			names = append(names, c.Volume)
 		}
 	}
@@ -123,6 +129,12 @@ func (f *finder) obstacle(m pair.Machine) string {
 		return "the node runs no swarmd"
 	case !f.index.Reports(m.Engine):
 		return "the node's swarmd does not answer"
+	case !reportsCreators(m):
+		return "the node's swarmd has to be upgraded"
 	}
 	return ""
+}
+
+func reportsCreators(m pair.Machine) bool {
+	return version.ReleaseOf(m.Swarmd.GetDescription().GetEngine().GetEngineVersion()) >= firstRelease
 }

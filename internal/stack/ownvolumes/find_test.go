@@ -53,6 +53,7 @@ func TestWhichVolumesAreAStacksOwn(t *testing.T) {
 			t.Errorf("got %q", got)
 		}
 	}
+	runSwarmd(t, f, "0.13.0")
 	expect("")
 
 	svc, _ := f.Store.Read().Services.Named("app_db")
@@ -70,4 +71,31 @@ func TestWhichVolumesAreAStacksOwn(t *testing.T) {
 		t.Fatal(err)
 	}
 	expect("the node is down")
+}
+
+func runSwarmd(t *testing.T, f stacktest.Fixture, release string) {
+	t.Helper()
+	if err := f.Store.Update(t.Context(), func(tx *store.Tx) error {
+		n, _ := tx.Nodes.Get("n0d")
+		n = proto.CloneOf(n)
+		n.Description = &api.NodeDescription{Engine: &api.EngineDescription{EngineVersion: release}}
+		return tx.Update(n)
+	}); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestTheVolumesOfAnOlderSwarmdAreNamed(t *testing.T) {
+	t.Parallel()
+	f := stacktest.New(t, 1)
+	spec := stacktest.ContainerService("app_db", "db", 1)
+	spec.Annotations.Labels[state.ComposeLabel] = "true"
+	own := &api.Mount_VolumeOptions{Labels: map[string]string{model.StackLabel: "app"}}
+	spec.Task.GetContainer().Mounts = []*api.Mount{{Type: api.Mount_VOLUME, Source: "app_data", Target: "/data", VolumeOptions: own}}
+	f.MustApply(stacktest.ServicePart(spec))
+	f.Report("n0", &skep.ReportedVolume{Name: "app_data"})
+	runSwarmd(t, f, "0.12.0")
+	if found := find(f.Store.Read(), "app"); len(found) != 1 || !strings.Contains(found[0].Obstacle, "upgraded") {
+		t.Errorf("got %v", found)
+	}
 }
