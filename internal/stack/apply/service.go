@@ -190,11 +190,16 @@ func (d *Deployment) decide(s *store.Snapshot, old *api.Service, want *api.Servi
 // restart makes change replace the tasks of a service that is no job. That is an update if the service restarts with a
 // dependency, so that an undo restarts it too. Any other has failed, and is tried again.
 func (d *Deployment) restart(change *skep.StackChange) {
-	if slices.ContainsFunc(d.byName[change.Name].GetDependsOn(), (*skep.StackDependency).GetRestart) {
+	if d.restartsWithDependency(change.Name) {
 		change.Action, change.Rerun = skep.StackChange_UPDATE, true
 		return
 	}
 	change.Action = skep.StackChange_RETRY
+}
+
+// restartsWithDependency reports whether a service that is no job gets new tasks because of "restart: true".
+func (d *Deployment) restartsWithDependency(name string) bool {
+	return slices.Contains(d.Options.Reruns, name) && slices.ContainsFunc(d.byName[name].GetDependsOn(), (*skep.StackDependency).GetRestart)
 }
 
 // sortPorts orders a container's ports as the docker CLI 29 does. An update that changes no port keeps

@@ -60,6 +60,9 @@ type carry struct {
 	endingVolume
 	request *skep.VolumeCarry
 	service *api.Service
+	// mayFail is set if the user has accepted a loss at that path. It is still tried, because the name of a loss also
+	// stands for the volumes of other replicas and nodes.
+	mayFail bool
 }
 
 // lossName is the argument of --accept-loss with which a service starts without v.
@@ -105,11 +108,12 @@ func (d *dryDeployment) findCarries() (carries []carry) {
 				remark.AddWarnings(changes[name], remark.UnnamedData, unusedComposeVolumeWarnings(v, m)...)
 				continue
 			}
-			if slices.Contains(d.Options.AcceptedLosses, v.lossName(written)) {
+			request := &skep.VolumeCarry{From: v.name, To: unnamed.SourceInSlot(m, v.slot), Labels: m.GetVolumeOptions().GetLabels()}
+			mayFail := slices.Contains(d.Options.AcceptedLosses, v.lossName(written))
+			carries = append(carries, carry{endingVolume: v, request: request, service: written, mayFail: mayFail})
+			if mayFail {
 				continue
 			}
-			request := &skep.VolumeCarry{From: v.name, To: unnamed.SourceInSlot(m, v.slot), Labels: m.GetVolumeOptions().GetLabels()}
-			carries = append(carries, carry{endingVolume: v, request: request, service: written})
 			remark.Add(changes[name], remark.Remark{
 				Code: remark.UnnamedData, Severity: remark.Note,
 				Text: fmt.Sprintf("volume %s gets the files of its anonymous volume at %.200s on %s", request.To, v.target, state.NodeName(v.node)),
@@ -161,6 +165,9 @@ func (s *simulation) obstacleTo(v endingVolume, svc *api.Service, others []carry
 	}
 	// An image volume without a claim may be that of an earlier attempt. The node knows whether it has other files.
 	if s.isClaimed(to) || !imagevolume.Is(store.NameOf(svc), m) && s.hasVolume(to) {
+		return exists
+	}
+	if imagevolume.IsBuilt(to) && s.index().Volume(v.node.GetId(), to) != nil { // it has no claim, and an undo leaves it behind
 		return exists
 	}
 	if !s.mayRunOn(v, svc) {

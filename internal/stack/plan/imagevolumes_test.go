@@ -2,6 +2,7 @@ package plan_test
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"strings"
 	"testing"
@@ -9,6 +10,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/backup/coverage"
+	"skep/internal/stack/apply"
 	"skep/internal/stack/stacktest"
 	"skep/internal/state/pair"
 	"skep/internal/volumes/claims"
@@ -31,7 +33,12 @@ func renewed(at string) func(*skep.StackService) {
 // prepareVolumes returns what a deploy asks of nodes that give an answer, as "FROM>TO" and "-OBSOLETE".
 func prepareVolumes(t *testing.T, f stacktest.Fixture, part *skep.StackPart, answer error) (string, error) {
 	t.Helper()
-	p, err := f.PredictValid(t.Context(), f.Request([]*skep.StackPart{part}))
+	return prepareVolumesFor(t, f, f.Request([]*skep.StackPart{part}), answer)
+}
+
+func prepareVolumesFor(t *testing.T, f stacktest.Fixture, r *apply.Request, answer error) (string, error) {
+	t.Helper()
+	p, err := f.PredictValid(t.Context(), r)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -116,5 +123,50 @@ func TestRenewingAnImageVolume(t *testing.T) {
 	expectDataLoss(t, f.MustPlan(withFiles))
 	if f.MustApply(withFiles); describeData(f) != want {
 		t.Errorf("after a removal, got %q, want %q", describeData(f), want)
+	}
+}
+
+func TestAcceptingTheLossOfOneVolumeKeepsTheOthersAtItsPath(t *testing.T) {
+	t.Parallel()
+	f := stacktest.New(t, 1)
+	f.Report("n0")
+	first, second := strings.Repeat("a", 64), strings.Repeat("b", 64)
+	answerPlansWith(f, &skep.VolumeReport{ComposeFolders: []*skep.ComposeFolder{
+		{Project: "app", Service: "db", Path: "/volumes/" + first + "/_data", Target: "/var/db"},
+		{Project: "app", Service: "db", Path: "/volumes/" + second + "/_data", Target: "/var/db"},
+	}})
+	expectDataLoss(t, f.MustPlan(imageDB()), "app_db:/var/db: ", second)
+	r := f.Request([]*skep.StackPart{imageDB()})
+	r.Options.AcceptedLosses = []string{"app_db:/var/db"}
+	for _, answer := range []error{nil, errors.New("that volume has other files already")} {
+		if got, err := prepareVolumesFor(t, f, r, answer); got != first+">app_db.1.var.db" || err != nil {
+			t.Errorf("with the answer %v, got %q and %v", answer, got, err)
+		}
+	}
+}
+
+func TestTheVolumeOfABuildThatAnUndoHasLeftBlocksNoDeploy(t *testing.T) {
+	t.Parallel()
+	f := stacktest.New(t, 1)
+	f.MustApply(imageDB(uninspected))
+	reportAnonymous(t, f, false, skep.TaskContainer_RUNNING, &skep.ReportedVolume{Name: "app_db.1.var.db..build-0123456789ab"})
+	expectCarries(t, f, imageDB(newLevel, builtWith("db", "0123456789ab")), "")
+}
+
+func TestADependentThatRestartsKeepsItsAnonymousVolume(t *testing.T) {
+	t.Parallel()
+	queue := func(image string) *skep.StackPart {
+		return stacktest.ServicePart(stacktest.ContainerService("app_queue", image, 1))
+	}
+	follows := func(s *skep.StackService) {
+		s.Stage, s.DependsOn = 1, []*skep.StackDependency{{Service: "app_queue", Condition: "service_started", Restart: true}}
+	}
+	f := stacktest.New(t, 1)
+	f.MustApply(queue("queue:1"), imageDB(uninspected, follows))
+	reportAnonymous(t, f, true, skep.TaskContainer_RUNNING)
+	for image, want := range map[string]string{"queue:1": "", "queue:2": "abc>app_db.1.var.db"} {
+		if got, err := prepareVolumesFor(t, f, f.Request([]*skep.StackPart{queue(image), imageDB(follows)}), nil); got != want || err != nil {
+			t.Errorf("%s: got %q and %v, want %q", image, got, err, want)
+		}
 	}
 }

@@ -25,7 +25,8 @@ func (s *Planner) PrepareVolumes(ctx context.Context, p *Prediction) error {
 	for _, c := range p.carries {
 		err := s.prepareOn(ctx, c.node, &skep.NodePrepareVolumes{Carries: []*skep.VolumeCarry{c.request}})
 		// A swarmd of an earlier release must not block a deploy for a volume in which it has seen nothing.
-		if err == nil || model.KindOf(err) == model.Unimplemented && !c.written {
+		isExcused := c.mayFail || model.KindOf(err) == model.Unimplemented && !c.written
+		if err == nil || isExcused {
 			continue
 		}
 		return model.Errorf(model.Precondition, "nothing was deployed, because node %s has not given volume %s the files of the "+
