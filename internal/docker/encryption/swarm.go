@@ -140,19 +140,22 @@ func byPrecedence(a, b *Machine) int {
 
 // findRivals gives each address one owner. A machine that has left the swarm is listed until it is removed, and its
 // address may meanwhile return as another node, even as one that has no tunnels.
+//
+// A report can name any address. So the address from which a member's engine reaches the managers is that member's,
+// whatever an older machine says.
 func (w *Swarm) findRivals() {
-	withoutTunnels := map[string]*Machine{}
+	seenAt := map[string]*Machine{}
 	for _, m := range w.Machines {
-		if !m.takesPart() && m.Engine.GetStatus().GetState() == api.NodeStatus_READY {
-			withoutTunnels[m.Engine.GetStatus().GetAddr()] = m
+		if model.BuildsOverlays(m.Engine) && m.Engine.GetStatus().GetState() == api.NodeStatus_READY {
+			seenAt[m.Engine.GetStatus().GetAddr()] = m
 		}
 	}
 	owners := map[string]*Machine{}
 	for _, m := range w.Machines {
 		for _, claim := range m.claims() {
 			m.rival = cmp.Or(m.rival, owners[claim])
-			if m.isDown() && m.rival == nil {
-				m.rival = withoutTunnels[claim]
+			if !m.connectsFrom(claim) {
+				m.rival = cmp.Or(m.rival, seenAt[claim])
 			}
 		}
 		if m.rival != nil {
@@ -162,6 +165,11 @@ func (w *Swarm) findRivals() {
 			owners[claim] = m
 		}
 	}
+}
+
+// connectsFrom reports whether the managers see a node of m at an address. Machines behind a router share one.
+func (m *Machine) connectsFrom(addr string) bool {
+	return !m.isDown() && slices.Contains([]string{m.Engine.GetStatus().GetAddr(), m.Swarmd.GetStatus().GetAddr()}, addr)
 }
 
 // isChangingOver reports whether m is expected to get a tunnel that it does not use yet.
@@ -183,7 +191,12 @@ func IsEncrypted(a, b *Machine) bool {
 	if a.Report.GetPathEncrypted() && b.Report.GetPathEncrypted() {
 		return true
 	}
-	return min(a.StageTowards(b), b.StageTowards(a)) >= Routed
+	return a.routesAddressOf(b) && b.routesAddressOf(a)
+}
+
+// routesAddressOf does not recognize other by its key, because m sends cleartext to a new address until it has a route.
+func (m *Machine) routesAddressOf(other *Machine) bool {
+	return other.takesPart() && m.ends[other.Report.GetSelf().GetDataPathAddr()].GetStage() >= Routed
 }
 
 // AllEncrypted reports whether [IsEncrypted] holds for every two of some machines.

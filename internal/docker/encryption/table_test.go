@@ -88,10 +88,14 @@ func (w *world) fill(tx *store.Tx) error {
 	return collection.NetworkFindings().Put(tx, &skep.NetworkFindings{Links: []*skep.ProbedLink{{}}, Trials: w.trials})
 }
 
-func (w *world) plan(name string) *skep.WireGuardPlan {
+func (w *world) read() *Swarm {
 	s := store.NewLocal(store.Config{})
 	w.must(s.Update(w.t.Context(), w.fill))
-	swarm, heard := Read(s.Read()), map[string]bool{}
+	return Read(s.Read())
+}
+
+func (w *world) plan(name string) *skep.WireGuardPlan {
+	swarm, heard := w.read(), map[string]bool{}
 	for name := range w.reports {
 		heard[name+"d"] = !w.unheard[name+"d"]
 	}
@@ -268,6 +272,58 @@ func TestAddressHasOneOwner(t *testing.T) {
 	delete(w.reports, "b2")
 	if plan := w.plan("a"); len(plan.Peers) > 0 || len(plan.Removed) != 1 {
 		t.Errorf("a machine whose only peer was removed has the plan %v", plan)
+	}
+}
+
+func TestReportCannotTakeTheAddressOfAnotherMachine(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		prepare func(*world)
+		want    string
+	}{
+		"a younger member":       {func(w *world) { w.reports["c"] = &skep.WireGuardReport{Self: peerNamed("c")} }, peerNamed("c").PublicKey},
+		"one that takes no part": {func(w *world) { w.reports["c"] = &skep.WireGuardReport{Unavailable: "x"} }, ""},
+		"a plain engine":         {func(w *world) { w.others = []*api.Node{w.engine("c", "")} }, ""},
+	} {
+		for _, joining := range []bool{false, true} {
+			w := newWorld(t, state.EncryptionAuto, "a", "b")
+			c.prepare(w)
+			w.reports["b"].Joining, w.reports["b"].Self.DataPathAddr = joining, peerNamed("c").Addr
+			got := ""
+			for _, p := range w.plan("a").Peers {
+				if p.DataPathAddr == peerNamed("c").Addr {
+					got = p.PublicKey
+				}
+			}
+			if got != c.want {
+				t.Errorf("%s, joining %t: its traffic goes to the key %q, want %q", name, joining, got, c.want)
+			}
+		}
+	}
+}
+
+func TestMachineKeepsTheAddressThatItSharesAsARouter(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, state.EncryptionAuto, "a", "b")
+	w.seal()
+	w.others = []*api.Node{w.engine("behind", "")}
+	w.sync("a")
+	if got := w.stage("a", "b"); got != Sealed {
+		t.Errorf("got %v, want %v", got, Sealed)
+	}
+}
+
+func TestNewAddressIsNotEncryptedUntilThePeerRoutesIt(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, state.EncryptionAuto, "a", "b")
+	w.seal()
+	w.reports["b"].Self.Addr, w.reports["b"].Self.DataPathAddr = "198.51.100.2", "198.51.100.2"
+	if AllEncrypted(w.read().Machines) {
+		t.Error("the pair counts as encrypted while a has a route only to the old address")
+	}
+	w.sync("a")
+	if !AllEncrypted(w.read().Machines) {
+		t.Error("the pair does not count as encrypted once a has followed")
 	}
 }
 
