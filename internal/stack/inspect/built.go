@@ -2,6 +2,7 @@ package inspect
 
 import (
 	"context"
+	"path"
 	"slices"
 
 	"google.golang.org/protobuf/proto"
@@ -25,11 +26,11 @@ func (in *Inspector) describeImage(ctx context.Context, s *store.Snapshot, servi
 	if known == nil {
 		known = in.read(ctx, c, nil)
 	}
-	old, _ := s.Services.Named(service.Spec.Annotations.Name)
-	if known == nil || !isOwnBuild(old, service) {
-		return known
+	if known == nil {
+		return nil
 	}
-	paths := pathsToExamine(old, service.Spec, known)
+	old, _ := s.Services.Named(service.Spec.Annotations.Name)
+	paths := pathsToExamine(old, service, known)
 	if len(paths) == 0 {
 		return known
 	}
@@ -56,8 +57,14 @@ func isOwnBuild(old *api.Service, service *skep.StackService) bool {
 }
 
 // pathsToExamine returns the paths whose files decide which volume they get. One that has data keeps its volume.
-func pathsToExamine(old *api.Service, spec *api.ServiceSpec, image *skep.ImageVolumes) []string {
+func pathsToExamine(old *api.Service, service *skep.StackService, image *skep.ImageVolumes) []string {
+	spec := service.Spec
 	return slices.DeleteFunc(unnamed.Paths(spec, image), func(p string) bool {
+		// CI often builds the image, so that the files have no build. node_modules is code all the same.
+		mayBeCode := isOwnBuild(old, service) || path.Base(p) == "node_modules"
+		if !mayBeCode {
+			return true
+		}
 		deployed := unnamed.MountAt(old.GetSpec().GetTask(), p)
 		isUnchanged := imagevolume.IsBuilt(deployed.GetSource()) && unnamed.SameImage(old.GetSpec().GetTask(), spec.Task)
 		return claims.Temporary(p) || isUnchanged || imagevolume.HasData(store.NameOf(old), deployed)

@@ -154,3 +154,25 @@ func TestOnlyTheFilesOfTheProjectsOwnBuildAreExamined(t *testing.T) {
 		}
 	}
 }
+
+func TestNodeModulesOfAPulledImageAreNotData(t *testing.T) {
+	t.Parallel()
+	const fingerprint = "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
+	in := &inspect.Inspector{
+		Store: stacktest.New(t, 1).Store, Check: guard.CheckService,
+		Read: func(_ context.Context, _ *api.ContainerSpec, paths []string) *skep.ImageVolumes {
+			image := &skep.ImageVolumes{Paths: []string{"/app/node_modules", "/app/uploads"}, Fingerprints: map[string]string{}}
+			for _, p := range paths {
+				image.Fingerprints[p] = fingerprint
+			}
+			return image
+		},
+	}
+	spec := stacktest.ContainerService("app_web", "app@digest", 1)
+	spec.Annotations.Labels[state.ComposeLabel] = "true"
+	service := &skep.StackService{Spec: spec}
+	in.Inspect(t.Context(), []*skep.StackService{service})
+	if got := service.MountFacts.GetImage().GetFingerprints(); len(got) != 1 || got["/app/node_modules"] == "" {
+		t.Errorf("the paths that a build fills are %v", got)
+	}
+}
