@@ -227,7 +227,13 @@ func (d *Deployment) releaseMeshPorts(s *store.Snapshot, old *api.Service, spec 
 // completeHostPorts adds to the task of spec what its node needs to know about its host ports.
 func (d *Deployment) completeHostPorts(s *store.Snapshot, old *api.Service, spec *api.ServiceSpec) error {
 	service := d.byName[spec.Annotations.Name]
-	if d.Options.Rollback || service.GetPortModes() == nil {
+	if d.Options.Rollback {
+		return nil
+	}
+	if !state.FromCompose(spec) {
+		return checkRepeatedTargets(old.GetSpec(), spec)
+	}
+	if service.GetPortModes() == nil {
 		return nil
 	}
 	state.SetDefaultPorts(spec.Task.GetContainer(), defaultPorts(service, old.GetSpec(), spec))
@@ -259,6 +265,22 @@ func defaultPorts(service *skep.StackService, old, spec *api.ServiceSpec) state.
 		return state.AllDefaultPorts
 	}
 	return state.DefaultPorts(strings.Join(entries, ","))
+}
+
+// checkRepeatedTargets refuses a stack file's host ports of which an engine's agent would open only the last.
+// A service that is deployed with them can still be updated. old may be nil.
+func checkRepeatedTargets(old, spec *api.ServiceSpec) error {
+	if state.HasPrivilegedSettings(spec.Task) {
+		return nil
+	}
+	deployed := state.RepeatedTargets(state.PortsIn(api.PortConfig_HOST, old))
+	for _, target := range state.RepeatedTargets(state.PortsIn(api.PortConfig_HOST, spec)) {
+		if !slices.Contains(deployed, target) {
+			return model.Errorf(model.Invalid, "its port %s has several host ports, of which Docker would open only one; "+
+				"keep one of these entries in ports, or give them mode: ingress", target)
+		}
+	}
+	return nil
 }
 
 // openRepeatedTargets has swarmd exchange the container of a service with several host ports for one of its own ports,

@@ -92,6 +92,7 @@ func TestPortModes(t *testing.T) {
 		"replicas in the mesh":      {2, nil, []files{{}, {replicas, ingress}}, "INGRESS"},
 		"renamed":                   {2, nil, []files{{}, {renamed}}, "problem: port 8080/tcp is already in use by service web"},
 		"twice without swarmd":      {1, nil, []files{{secondPort(api.PortConfig_HOST, 80)}}, "problem: its port 80/tcp cannot have several host ports"},
+		"twice in a stack file":     {1, nil, []files{{host, secondPort(api.PortConfig_HOST, 80), stackFile}}, "problem: its port 80/tcp has several host ports"},
 		"upgraded and unchanged":    {1, files{}, []files{{}}, "INGRESS"},
 		"upgraded and replaced":     {1, files{}, []files{{newImage}, {newImage}}, "HOST all"},
 		"upgraded with a new port":  {1, files{}, []files{{secondPort(api.PortConfig_HOST, 90)}}, "HOST HOST 8080:80/tcp"},
