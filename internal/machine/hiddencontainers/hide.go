@@ -35,11 +35,27 @@ func Hide(ctx context.Context, docker *client.Client) error {
 func hideOnce(ctx context.Context, docker *client.Client) error {
 	return forEachTask(ctx, docker, func(c container.Summary) error {
 		name := localengine.NameOf(c)
-		if localengine.MayWrite(c) || IsHidden(name) {
+		if IsHidden(name) {
 			return nil
+		}
+		if runs, err := stillRuns(ctx, docker, c); err != nil || runs {
+			return err
 		}
 		return rename(ctx, docker, c.ID, prefix+name)
 	})
+}
+
+// stillRuns does not trust a list that shows c running. The engine reports an exit to those who wait for it before it
+// updates its list, but it answers an inspection only afterwards.
+func stillRuns(ctx context.Context, docker *client.Client, c container.Summary) (bool, error) {
+	if !localengine.MayWrite(c) {
+		return false, nil
+	}
+	inspected, err := docker.ContainerInspect(ctx, c.ID, client.ContainerInspectOptions{})
+	if err != nil {
+		return false, err
+	}
+	return inspected.Container.State.Running, nil
 }
 
 // forEachTask calls f for the container of each task, in parallel. A failure does not keep it from the others.

@@ -36,6 +36,9 @@ func (e *engine) serve(w http.ResponseWriter, r *http.Request) {
 		w.WriteHeader(http.StatusInternalServerError)
 	case r.Method == http.MethodPost:
 		e.names[id] = r.FormValue("name")
+	case !strings.HasSuffix(r.URL.Path, "/containers/json"):
+		runs := strings.HasSuffix(r.URL.Path, "/running/json")
+		_ = json.NewEncoder(w).Encode(container.InspectResponse{State: &container.State{Running: runs}})
 	default:
 		_ = json.NewEncoder(w).Encode(e.list())
 	}
@@ -44,7 +47,7 @@ func (e *engine) serve(w http.ResponseWriter, r *http.Request) {
 func (e *engine) list() (list []container.Summary) {
 	for id, name := range e.names {
 		c := container.Summary{ID: id, Names: []string{"/" + name}, State: container.StateExited, Labels: map[string]string{localengine.TaskIDLabel: id}}
-		if id == "running" {
+		if id == "running" || id == "b" { // b has just exited
 			c.State = container.StateRunning
 		}
 		list = append(list, c)
