@@ -186,6 +186,9 @@ func TestClusterUpdate(t *testing.T) {
 		s.ctl("cluster", "update", "--rotate-join-token", "worker").expect(t, ExitOK, clusterID)
 		s.ctl("cluster", "join-token", "-q", "worker").expect(t, ExitOK, "SWMTKN-new\n")
 		s.ctl("cluster", "update", "--taskhistory", "3").expect(t, ExitError, "no changes detected")
+		for range 2 {
+			s.ctl("cluster", "update", "--local-data", "hold").expect(t, ExitOK, clusterID)
+		}
 		s.ctl("cluster", "update", "nowhere", "--taskhistory", "4").expect(t, ExitNotFound, `cluster "nowhere" not found`)
 	})
 }

@@ -5,6 +5,7 @@ import (
 	"encoding/csv"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -54,7 +55,9 @@ func newClusterUpdateCommand(a *app) *cobra.Command {
 		if err := f.apply(c, spec); err != nil {
 			return err
 		}
-		if rotation == nil && proto.Equal(spec, cluster.Spec) {
+		// A new swarm has these settings already, and a setup script that asks for them must not fail.
+		namesDefault := slices.ContainsFunc([]string{"local-data", "firewall", "encryption"}, c.Flags().Changed)
+		if rotation == nil && !namesDefault && proto.Equal(spec, cluster.Spec) {
 			return usageError(c, errors.New("no changes detected"))
 		}
 		was := cluster.GetSpec().GetEncryptionConfig().GetAutoLockManagers()
