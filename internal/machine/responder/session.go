@@ -265,11 +265,13 @@ func (s *session) forward(ctx context.Context, task tunnel.Task, request *skep.N
 	}
 	if err != nil {
 		cancel()
-		<-fed
+	}
+	feedErr := <-fed
+	if err != nil {
 		return err
 	}
-	if err := <-fed; err != nil {
-		return err
+	if feedErr != nil {
+		return feedErr
 	}
 	return s.exited(0)
 }

@@ -94,9 +94,10 @@ func (b *builder) resolved() (mapping, error) {
 			continue
 		}
 		extras := b.extras[config.Name]
-		if extras.restart == skep.StackService_NEVER {
+		switch extras.restart {
+		case skep.StackService_NEVER:
 			config.Restart = "no"
-		} else if extras.restart == skep.StackService_ONLY_A_SERVER {
+		case skep.StackService_ONLY_A_SERVER:
 			config.Restart = "" // it depends on the image
 		}
 		x := extras.container
