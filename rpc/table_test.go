@@ -86,6 +86,7 @@ func offered(r grpc.ServiceRegistrar) {
 	skep.RegisterImagesServer(r, skep.UnimplementedImagesServer{})
 	skep.RegisterImageLayersServer(r, skep.UnimplementedImageLayersServer{})
 	skep.RegisterStacksServer(r, skep.UnimplementedStacksServer{})
+	skep.RegisterStackVolumesServer(r, skep.UnimplementedStackVolumesServer{})
 	skep.RegisterImageHistoryServer(r, skep.UnimplementedImageHistoryServer{})
 	skep.RegisterPreparationsServer(r, skep.UnimplementedPreparationsServer{})
 	skep.RegisterPreviewsServer(r, skep.UnimplementedPreviewsServer{})
