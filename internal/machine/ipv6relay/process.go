@@ -55,7 +55,7 @@ func Main() int {
 	end := p.run(ctx)
 	p.server.close()
 	if errors.Is(end, errRemoved) {
-		_ = p.table.remove(ctx) // nobody is left to tell
+		_ = p.table.remove(ctx) // the relay exits next, and has no caller for the error
 		cancel()
 	}
 	serving.Wait()

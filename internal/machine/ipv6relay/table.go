@@ -60,7 +60,7 @@ func (t *table) remove(ctx context.Context) error {
 	return nftables.Table(tableName).Load(ctx, deleteScript)
 }
 
-// tableIdentity changes whenever somebody replaces the table, and is "" if there is none. It asks the kernel itself,
+// tableIdentity changes whenever a program replaces the table, and is "" if there is none. It asks the kernel itself,
 // which costs far less than running nft.
 func tableIdentity() string {
 	header := []byte{unix.NFPROTO_IPV6, unix.NFNETLINK_V0, 0, 0}
