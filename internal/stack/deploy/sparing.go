@@ -51,38 +51,138 @@ type sparing struct {
 	reverted []string
 }
 
+// sparingRow is a row of the table that chooses the spared services.
+type sparingRow struct {
+	reason skep.DeployedService_SpareReason
+	// selects returns the group that stays on account of a service, or nil.
+	selects func(*upgrade) []*upgrade
+	// later is set if the service has yet to get that far. See [Run.spareLatecomers].
+	later bool
+}
+
+// table is ordered: a service gets the reason of the first row that selects it, and is reverted if none does.
+func (p *sparing) table() []sparingRow {
+	return []sparingRow{
+		{reason: skep.DeployedService_OWN_DATA, selects: p.readyOnOwnData},
+		{reason: skep.DeployedService_STARTING, selects: p.cancelledWhileStarting},
+		{reason: skep.DeployedService_GROUP, selects: p.writersOfConvertedData},
+		{reason: skep.DeployedService_GROUP, selects: p.companionsOfSparedSite},
+		{reason: skep.DeployedService_PROBATION, selects: p.siteThatMayOnlyLackAnother},
+		{reason: skep.DeployedService_STARTING, selects: p.cancelledBeforeItsStart, later: true},
+		{reason: skep.DeployedService_GROUP, selects: p.unblamedWriters, later: true},
+	}
+}
+
 // Spare marks the services that the new record undo leaves alone at first. written holds, by name, the services that
 // the failed deploy has written. files are those of the undo, whose sites must already be in its record.
 func Spare(undo, failed *skep.StackDeploy, files Files, written map[string]Written) {
 	undo.UndoesCancellation = failed.Outcome == skep.StackDeploy_CANCELLED
 	p := newSparing(undo, failed, files, written)
-	for _, u := range p.upgrades {
-		p.spareAlone(u)
-	}
-	for _, u := range p.upgrades {
-		p.spareWriters(u)
-	}
-	for _, u := range p.upgrades {
-		p.spareWithSite(u)
-	}
-	for _, u := range p.upgrades {
-		p.spareIfStarted(u)
+	for _, row := range p.table() {
+		p.apply(row)
 	}
 }
 
-// spareAlone spares a service for what is known of itself, whatever happens to the others.
-func (p *sparing) spareAlone(u *upgrade) {
-	if u.record == nil || u.failed || model.Job(u.Present) {
-		return
+// apply judges every service before it marks any, so that a row sees only the results of earlier rows.
+func (p *sparing) apply(row sparingRow) {
+	groups := make([][]*upgrade, len(p.upgrades))
+	for i, u := range p.upgrades {
+		groups[i] = row.selects(u)
 	}
-	ready := u.Status.UpToDate+u.Status.Restarting > 0
-	switch {
-	case ready && u.HasDataToItself:
-		spare(u, skep.DeployedService_OWN_DATA)
-	case u.Status.Starting > 0 && p.protectsStartOf(u):
-		spare(u, skep.DeployedService_STARTING)
+	for i, group := range groups {
+		if group == nil {
+			continue
+		}
+		if row.later {
+			p.spareLater(p.upgrades[i], group, row.reason)
+		} else {
+			p.spareGroup(group, row.reason)
+		}
 	}
 }
+
+func (p *sparing) readyOnOwnData(u *upgrade) []*upgrade {
+	ready := u.Status.GetUpToDate()+u.Status.GetRestarting() > 0
+	if !u.mayStayAlone() || !ready || !u.HasDataToItself {
+		return nil
+	}
+	return []*upgrade{u}
+}
+
+func (p *sparing) cancelledWhileStarting(u *upgrade) []*upgrade {
+	if !u.mayStayAlone() || u.Status.Starting == 0 || !p.protectsStartOf(u) {
+		return nil
+	}
+	return []*upgrade{u}
+}
+
+func (p *sparing) writersOfConvertedData(u *upgrade) []*upgrade {
+	group := p.unblamedWriters(u)
+	if !slices.ContainsFunc(group, (*upgrade).mayHaveConverted) {
+		return nil
+	}
+	return group
+}
+
+func (p *sparing) companionsOfSparedSite(u *upgrade) []*upgrade {
+	group := p.groupOfSite(u)
+	if !u.record.GetSpared() || slices.ContainsFunc(group, p.isBlamed) {
+		return nil
+	}
+	return group
+}
+
+// siteThatMayOnlyLackAnother selects the service of a site, which gets the blame also when only a service behind it is broken.
+func (p *sparing) siteThatMayOnlyLackAnother(u *upgrade) []*upgrade {
+	group := p.groupOfSite(u)
+	if group == nil || p.companionsOfSparedSite(u) != nil {
+		return nil
+	}
+	onlyNewImageRuns := u.HasStarted && u.Status.Running == u.Status.UpToDate
+	cannotRecover := func(member *upgrade) bool { return member.failed && (member.record == nil || p.runsOnce(member)) }
+	if !onlyNewImageRuns || slices.ContainsFunc(group, cannotRecover) || !p.revertsSomethingBehind(u, group) {
+		return nil
+	}
+	return group
+}
+
+func (p *sparing) cancelledBeforeItsStart(u *upgrade) []*upgrade {
+	if u.failed || !p.protectsStartOf(u) {
+		return nil
+	}
+	return p.groupOf(u, sharesData)
+}
+
+// unblamedWriters returns u and the services that write to the same data, unless one of their images has failed.
+func (p *sparing) unblamedWriters(u *upgrade) []*upgrade {
+	if u.Target == nil || !u.hasData() {
+		return nil
+	}
+	group := p.groupOf(u, sharesData)
+	if slices.ContainsFunc(group, p.isBlamed) {
+		return nil
+	}
+	return group
+}
+
+// groupOfSite returns u and the services that share its image or its data, if u serves a site and has data and a pulled
+// image. Otherwise it returns nil.
+func (p *sparing) groupOfSite(u *upgrade) []*upgrade {
+	if !p.servesSite(u) || u.record == nil {
+		return nil
+	}
+	if !u.hasData() || !u.isPulled() {
+		return nil
+	}
+	return p.groupOf(u, func(a, b *upgrade) bool { return sharesData(a, b) || sharesImage(a, b) })
+}
+
+func (p *sparing) servesSite(u *upgrade) bool {
+	return slices.ContainsFunc(p.undo.Sites, func(st *skep.AwaitedSite) bool { return !st.Foreign && st.Service == u.name })
+}
+
+// mayStayAlone reports whether u can be spared for what is known of itself, whatever happens to the others.
+func (u *upgrade) mayStayAlone() bool { return u.record != nil && !u.failed && !model.Job(u.Present) }
 
 // protectsStartOf reports whether u looks like a database whose conversion a cancellation could interrupt. Any other
 // undo has waited for work on data.
@@ -91,57 +191,6 @@ func (p *sparing) protectsStartOf(u *upgrade) bool {
 		return false
 	}
 	return u.hasData() && u.isPulled() && len(site.SitesOf(u.Present)) == 0
-}
-
-// spareIfStarted marks a service that would be spared if its update had come further.
-func (p *sparing) spareIfStarted(u *upgrade) {
-	if u.record == nil || u.record.Spared || u.failed || !u.hasData() || p.runsOnce(u) {
-		return
-	}
-	group := p.groupOf(u, sharesData)
-	switch {
-	case p.protectsStartOf(u):
-		u.record.SpareReason = skep.DeployedService_STARTING
-	case !slices.ContainsFunc(group, p.isBlamed):
-		u.record.SpareReason = skep.DeployedService_GROUP
-	default:
-		return
-	}
-	u.record.MayBeSpared = true
-	u.record.SpareGroup = group[0].name
-}
-
-// spareWriters keeps u together with the services that write to the same data.
-func (p *sparing) spareWriters(u *upgrade) {
-	if u.Target == nil || !u.hasData() {
-		return
-	}
-	group := p.groupOf(u, sharesData)
-	if slices.ContainsFunc(group, p.isBlamed) {
-		return
-	}
-	if slices.ContainsFunc(group, (*upgrade).mayHaveConverted) {
-		p.spareGroup(group, skep.DeployedService_GROUP)
-	}
-}
-
-// spareWithSite handles the service of a site, which gets the blame also when only a service behind it is broken. The
-// services that share its image or its data go with it.
-func (p *sparing) spareWithSite(u *upgrade) {
-	hasSite := slices.ContainsFunc(p.undo.Sites, func(st *skep.AwaitedSite) bool { return !st.Foreign && st.Service == u.name })
-	if !hasSite || u.record == nil || !u.hasData() || !u.isPulled() {
-		return
-	}
-	group := p.groupOf(u, func(a, b *upgrade) bool { return sharesData(a, b) || sharesImage(a, b) })
-	if u.record.Spared && !slices.ContainsFunc(group, p.isBlamed) {
-		p.spareGroup(group, skep.DeployedService_GROUP)
-		return
-	}
-	onlyNewImageRuns := u.HasStarted && u.Status.Running == u.Status.UpToDate
-	cannotRecover := func(member *upgrade) bool { return member.failed && (member.record == nil || p.runsOnce(member)) }
-	if onlyNewImageRuns && !slices.ContainsFunc(group, cannotRecover) && p.revertsSomethingBehind(u, group) {
-		p.spareGroup(group, skep.DeployedService_PROBATION)
-	}
 }
 
 // revertsSomethingBehind reports whether the undo reverts a service outside a group that the site of u may need.
@@ -170,8 +219,11 @@ func (p *sparing) spareGroup(group []*upgrade, reason skep.DeployedService_Spare
 		if member.record == nil {
 			continue
 		}
-		if !member.record.Spared && !p.runsOnce(member) {
-			spare(member, reason)
+		// A one-shot service that is ready on data of its own still runs.
+		mayBeSpared := !p.runsOnce(member) || reason == skep.DeployedService_OWN_DATA
+		if mayBeSpared && !member.record.Spared {
+			member.record.Spared = true
+			member.record.SpareReason = reason
 		}
 		if member.record.Spared {
 			member.record.SpareGroup = group[0].name
@@ -179,10 +231,17 @@ func (p *sparing) spareGroup(group []*upgrade, reason skep.DeployedService_Spare
 	}
 }
 
-func spare(u *upgrade, reason skep.DeployedService_SpareReason) {
-	u.record.Spared = true
+// spareLater marks a service that is spared with a group, if its update comes far enough before the undo writes it.
+func (p *sparing) spareLater(u *upgrade, group []*upgrade, reason skep.DeployedService_SpareReason) {
+	if u.record == nil || p.runsOnce(u) {
+		return
+	}
+	if u.record.Spared || u.record.MayBeSpared {
+		return
+	}
+	u.record.MayBeSpared = true
 	u.record.SpareReason = reason
-	u.record.SpareGroup = u.name
+	u.record.SpareGroup = group[0].name
 }
 
 // groupOf returns u and the upgrades that are linked to it, also through others, in the order of their names. It leaves
