@@ -28,6 +28,9 @@ const (
 func overtaken(s *store.Snapshot, d *skep.StackDeploy) bool {
 	newest := revision.Newest(revision.List(s, d.Stack))
 	_, byLeader := s.Resources.Get(state.DeployID(d.Stack, newest.GetRecordId()))
+	if newest.GetRecordId() == undoID(d) { // the leader has died before it stored that undo
+		return false
+	}
 	return newest != nil && !byLeader && newest.Time.AsTime().After(d.StartedAt.AsTime())
 }
 

@@ -20,9 +20,11 @@ import (
 	"skep/store/collection"
 )
 
+func undoID(d *skep.StackDeploy) string { return d.Id + " undo" }
+
 // undo starts the deploy that undoes r, and ends r after it.
 func (l *Leader) undo(ctx context.Context, r *run) error {
-	id := r.record.Id + " undo"
+	id := undoID(r.record)
 	s := l.planner.Store.Read()
 	switch undo, started := collection.Deploys().Get(s, state.DeployID(r.record.Stack, id)); {
 	case started && r.record.UndoId == "":
