@@ -11,6 +11,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/backup/coverage"
 	"skep/internal/jobs/schedule"
+	"skep/internal/sites/verdict"
 	"skep/internal/stack/client"
 	"skep/internal/stack/deploy"
 	"skep/internal/stack/remark"
@@ -18,7 +19,10 @@ import (
 	"skep/internal/text/escape"
 )
 
-// This file implements up --backup. The leader decides when the backup begins, and whether one is needed.
+// This file implements the backup before an up. The leader decides when the backup begins, and whether one is needed.
+
+// defaultBackupLimit is how long up waits for a backup that the user has not asked for.
+const defaultBackupLimit = 5 * time.Minute
 
 // checkUpdateBackup fails unless every manager supports the flag, and the data of the stack can be saved.
 func (a *app) checkUpdateBackup(ctx context.Context, stack string) error {
@@ -38,6 +42,15 @@ func (a *app) noteLastBackup(plan *skep.StackPlan) {
 	}
 }
 
+// notePlannedBackup says what up would do about a backup.
+func (a *app) notePlannedBackup(p *client.Planned) {
+	if !p.Plan.BacksUpByDefault {
+		a.noteLastBackup(p.Plan)
+		return
+	}
+	a.note("a new image may migrate the data of " + p.Name + ", so 'swarmctl up' saves it first")
+}
+
 // submitWithBackup is submit for a deploy that first saves its stack. The nodes pull the images before, so that the backup
 // is as recent as possible, and a missing image costs none.
 func (w *deployWatch) submitWithBackup(ctx context.Context, s client.Submission, flags deployFlags) (*skep.ApplyStackResponse, error) {
@@ -46,6 +59,7 @@ func (w *deployWatch) submitWithBackup(ctx context.Context, s client.Submission,
 			return nil, err
 		}
 	}
+	var limit time.Time
 	for {
 		w.began = time.Now()
 		response, err := w.submit(ctx, s, flags)
@@ -53,14 +67,19 @@ func (w *deployWatch) submitWithBackup(ctx context.Context, s client.Submission,
 			return response, err
 		}
 		w.waitingSince = response.WaitingSince
-		if err := w.awaitBackup(ctx, s.Record.Id); err != nil {
+		if flags.backupIsDefault && limit.IsZero() {
+			limit = time.Now().Add(defaultBackupLimit)
+		}
+		if err := w.awaitBackup(ctx, s.Record.Id, limit); err != nil {
 			return nil, err
 		}
+		s.Options.BackupIsOverdue = verdict.Reached(limit, time.Now())
 	}
 }
 
 // awaitBackup waits for the run of a deploy, or for the run that keeps it from starting. The leader reports a failure.
-func (w *deployWatch) awaitBackup(ctx context.Context, deployID string) error {
+// Only a default backup has a limit.
+func (w *deployWatch) awaitBackup(ctx context.Context, deployID string, limit time.Time) error {
 	var awaited uint64
 	var update *skep.UpdateBackup
 	err := w.withBackups(func(client skep.DataBackupsClient) error {
@@ -72,15 +91,19 @@ func (w *deployWatch) awaitBackup(ctx context.Context, deployID string) error {
 			switch run := state.RunOf(plan.Schedule, &api.Version{Index: awaited}); {
 			case run.GetResult() != skep.JobRun_RUNNING:
 				return step{text: fmt.Sprintf("run %d %s", awaited, schedule.ResultText(run)), reached: true}, nil
+			case verdict.Reached(limit, time.Now()):
+				return step{text: fmt.Sprintf("going on without a backup after %s", defaultBackupLimit), reached: true}, nil
 			case update.GetRun() == awaited:
-				return step{text: "saving stack " + w.stack + waitingText(plan)}, nil
+				return step{text: "saving stack " + w.stack + waitingText(plan), timeout: limit}, nil
 			}
-			return step{text: "another backup is running" + waitingText(plan) + "; 'swarmctl backup stop' ends it"}, nil
+			return step{text: "another backup is running" + waitingText(plan) + "; 'swarmctl backup stop' ends it", timeout: limit}, nil
 		})
 	})
 	switch {
 	case errors.Is(ctx.Err(), context.Canceled):
 		return exitf(ExitInterrupted, "interrupted; nothing was deployed\nThe backup goes on. To stop it, run 'swarmctl backup stop'.")
+	case ExitStatus(err) == ExitFailed && !limit.IsZero(): // backups are off now, which the leader reports
+		return nil
 	case err != nil:
 		return exitf(ExitStatus(err), "%s\nNothing was deployed.", w.conn.errorText(err))
 	case update.GetSaved():

@@ -97,7 +97,7 @@ func (d *deployer) plan(ctx context.Context, flags upFlags, services []string) e
 	if err := d.reviewBesideCompose(planned); err != nil {
 		return err
 	}
-	defer d.noteLastBackup(planned.Plan)
+	defer d.notePlannedBackup(planned)
 	return d.showPlan(planned)
 }
 
@@ -118,6 +118,7 @@ runs the deploy, so it goes on if this command is interrupted.`,
 			if prepare {
 				return a.newDeployer().prepare(c.Context(), flags, running.waitFlags, args)
 			}
+			running.backupChosen = c.Flags().Changed("backup")
 			return a.newDeployer().up(c.Context(), flags, running, args)
 		},
 	}
@@ -127,7 +128,7 @@ runs the deploy, so it goes on if this command is interrupted.`,
 	set.StringVarP(&running.message, "message", "m", "", "Record `TEXT` with the revision")
 	set.BoolVar(&prepare, "prepare", false, "Only build, upload and pull the images; this works while Compose runs the project")
 	running.registerEveryday(set)
-	set.BoolVar(&running.backup, "backup", false, "Save the project's data just before the first change, for 'rollback --with-data'")
+	set.BoolVar(&running.backup, "backup", false, "Save the project's data first, for 'rollback --with-data' (default: for a new third-party image)")
 	c.MarkFlagsMutuallyExclusive("backup", "prepare")
 	flags.register(c)
 	return c
@@ -163,6 +164,9 @@ func (d *deployer) up(ctx context.Context, flags upFlags, running deployFlags, s
 		if err := d.checkUpdateBackup(ctx, project.Name); err != nil {
 			return err
 		}
+	}
+	if planned.Plan.BacksUpByDefault && !running.backupChosen {
+		running.backup, running.backupIsDefault = true, true
 	}
 	if running.atomic, err = hasWorked(project.Swarm); err != nil {
 		return err

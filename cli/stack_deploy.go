@@ -23,7 +23,8 @@ type deployFlags struct {
 	waitFlags
 	message    string
 	atomic, up bool
-	backup     bool
+	// backupChosen is set if the user has given --backup a value, and backupIsDefault if the plan has set backup instead.
+	backup, backupChosen, backupIsDefault bool
 	// everyday is set for a project command, and began is when that began.
 	everyday bool
 	began    time.Time
@@ -31,7 +32,8 @@ type deployFlags struct {
 
 func (f deployFlags) options() *skep.DeployOptions {
 	return &skep.DeployOptions{
-		Up: f.up, Backup: f.backup, Atomic: f.atomic, Detach: f.detach && !f.atomic, ExemptStopDelays: f.defaultTimeout(),
+		Up: f.up, Backup: f.backup, BackupIsDefault: f.backupIsDefault,
+		Atomic: f.atomic, Detach: f.detach && !f.atomic, ExemptStopDelays: f.defaultTimeout(),
 		Timeout: durationpb.New(max(f.timeout, 0)), Stable: durationpb.New(f.stable),
 		MonitorNewServices: f.stableFlag != nil && !f.stableFlag.Changed,
 	}
@@ -112,7 +114,7 @@ func (d *deployer) deploy(ctx context.Context, p *client.Planned, running deploy
 	}
 	defer func() { err = d.repeatExposures(ctx, err) }()
 	d.printPlanNotes(p)
-	if running.up && !running.backup {
+	if running.up && !running.backup && !running.backupChosen {
 		d.noteLastBackup(p.Plan)
 	}
 	if unbuilt := unbuiltCaveat(p); unbuilt != "" && running.detach { // otherwise the result says it

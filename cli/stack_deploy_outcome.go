@@ -29,6 +29,7 @@ func (w *deployWatch) follow(ctx context.Context, id string, detach bool) error 
 	case d.UndoId == "":
 		return w.failed(ctx, d)
 	}
+	w.warn(d.Warnings...)
 	failure := deploy.Failure(d)
 	details := w.deployDetails(ctx, d) // the undo may remove the tasks
 	undo, err := w.watch(ctx, d.UndoId, concluded)

@@ -242,6 +242,21 @@ func TestAtomicDeployReportsAFailedRollback(t *testing.T) {
 	})
 }
 
+func TestRollbackAfterAnUndoneFixNamesTheRevisionBefore(t *testing.T) {
+	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
+		s.deploy("services: {web: {image: good}}")
+		s.deploy("services: {web: {image: bad}}")
+		for range 2 {
+			s.write("stack.yml", "services: {web: {image: crash}}")
+			s.stack("deploy", "--atomic").expect(s.t, ExitFailed, "was rolled back")
+			r := s.rollback()
+			r.expect(s.t, ExitError, "nothing was changed", "run 'swarmctl stack rollback --to 1 app'")
+			r.lacks(s.t, "is back at")
+		}
+		s.rollback("--to", "1").expect(s.t, ExitOK, "is back at revision 1")
+	})
+}
+
 func TestOutcomeOfADeployThatDidNotWait(t *testing.T) {
 	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
 		s.deploy("services: {web: {image: slow}}", "--detach")
@@ -251,7 +266,8 @@ func TestOutcomeOfADeployThatDidNotWait(t *testing.T) {
 		s.deploy("services: {web: {image: crash, deploy: {update_config: {failure_action: rollback}}}}", "--detach")
 		s.Wait(2 * time.Minute)
 		s.ctl("stack", "history", "app").expect(s.t, ExitOK, "revision 2 has not succeeded", "~ image: crash:latest -> slow:latest")
-		s.rollback().expect(s.t, ExitOK, "No changes: the stack matches revision 1")
+		s.rollback().expect(s.t, ExitError, "already matches revision 1", "see 'swarmctl stack history app'")
+		s.rollback("--to", "1").expect(s.t, ExitOK, "No changes: the stack matches revision 1")
 
 		s.write("stack.yml", "services: {web: {image: flaky, deploy: {restart_policy: {condition: none}}}}")
 		s.stack("deploy").expect(s.t, ExitFailed)

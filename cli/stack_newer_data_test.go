@@ -54,7 +54,8 @@ func TestFailedUndoNamesTheWaysBackAndForward(t *testing.T) {
 		s.ctl("cluster", "health").lacks(t, "'swarmctl stack rollback app'")
 
 		// Further attempts with the older version end in the same way.
-		s.rollback().expect(t, ExitFailed, advice...)
+		s.rollback().expect(t, ExitError, advice...)
+		s.rollback("--to", "1").expect(t, ExitFailed, advice...)
 		s.write("stack.yml", fmt.Sprintf(hubProject, "hub:1"))
 		s.everyday("up").expect(t, ExitFailed, advice...)
 	})

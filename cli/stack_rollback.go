@@ -69,6 +69,9 @@ changes, and the command lists the choices.`,
 			data.defaultRevision = number == 0
 			return a.rollBackWithData(c.Context(), r, data, running, yes)
 		}
+		if number == 0 && !r.plan.GetChanged() {
+			return a.errNothingToTakeBack(c.Context(), r)
+		}
 		return a.rollBack(c.Context(), r, running, yes)
 	}
 	return c
@@ -96,6 +99,29 @@ func (a *app) planRollback(ctx context.Context, which *skep.ReadStackRevisionReq
 		return nil, err
 	}
 	return &plannedRollback{Revision: revision, request: request, plan: plan}, nil
+}
+
+// errNothingToTakeBack is the result if the stack already has the default revision, as after the undo of a failed fix. The
+// user wants to leave that version, so a success would mislead.
+func (a *app) errNothingToTakeBack(ctx context.Context, r *plannedRollback) error {
+	a.warn(r.keptSecretWarnings()...)
+	text := fmt.Sprintf("nothing was changed: stack %s already matches revision %d, to which a rollback returns by default", r.Name, r.Number)
+	if a.hasFailedLast(ctx, r.Name) { // a still older image would not help
+		if advice, applies := a.adviseOnNewerData(ctx, r.Name); applies {
+			return errors.New(advice.endFailure(text))
+		}
+	}
+	next := fmt.Sprintf("To choose another revision for --to, see 'swarmctl stack history %s'.", escape.Argument(r.Name))
+	if r.Earlier != 0 {
+		next = fmt.Sprintf("To go back to the revision before it, run '%s'.", rollbackCommand(r.Name, r.Earlier))
+	}
+	return errors.New(text + "\n" + next)
+}
+
+func (a *app) hasFailedLast(ctx context.Context, stack string) bool {
+	history, _ := a.revisionsOf(ctx, stack) // it only makes the advice more precise
+	revisions := history.GetRevisions()
+	return len(revisions) > 0 && revisions[len(revisions)-1].Outcome == skep.StackRevision_FAILED
 }
 
 // rollBack shows the plan, asks, and deploys it.

@@ -41,6 +41,8 @@ func (m *Manager) newStacks(
 		Tasks:        m.taskReader,
 		Sites:        sites,
 		BackUp:       backups.BackUpForDeploy,
+		HasWritten:   leader.AskForWrites(reports.Ask),
+		LostImages:   images.Lost,
 		Backups:      leader.Backups{Read: m.readBackups, NewID: newID},
 		Log:          m.cfg.Log,
 	})

@@ -33,6 +33,7 @@ func (n *node) newResponder() *responder.Responder {
 	var move responder.Mover
 	var sites responder.Sites
 	var readCheck func(context.Context, string) (*skep.NodeCheck, error)
+	var findWrites func(context.Context, *skep.NodeFindWrites) (*skep.NodeWrites, error)
 	var host func(context.Context, *skep.NodeHostRequest) (*skep.NodeHostReply, error)
 	var guard func(context.Context, *skep.NodeGuardContainers) (*skep.GuardedContainers, error)
 	var reserveNames func(context.Context, *skep.NodeReserveNames) error
@@ -50,12 +51,13 @@ func (n *node) newResponder() *responder.Responder {
 		engine = enginelink.Gossip{Engine: n.engine}
 		move = n.parts.mover.Move
 		readCheck = n.parts.tasks.ReadCheck
+		findWrites = n.parts.tasks.FindWrites
 		sites = &localsites.Checker{Engine: n.engine}
 	}
 	return responder.New(responder.Config{
 		Find: n.findTask, FindHeld: n.findHeldTask, Disk: disk, NoExec: n.cfg.NoExec, Log: n.cfg.Log,
 		Engine: engine, Move: move, Sites: sites, ReadCheck: readCheck, Backup: n.backups.Do, Host: host, Guard: guard,
-		ReserveNames: reserveNames, HandOver: handOver, Reveal: reveal,
+		ReserveNames: reserveNames, HandOver: handOver, Reveal: reveal, FindWrites: findWrites,
 		Dial: func(invitation *skep.Invitation) (*grpc.ClientConn, error) {
 			if invitation.GetManagerId() == n.identity.NodeID() {
 				return n.socket.dial()

@@ -218,6 +218,8 @@ const (
 	DeployedService_PROBATION DeployedService_SpareReason = 2
 	// It was starting when the deploy was cancelled.
 	DeployedService_STARTING DeployedService_SpareReason = 3
+	// A third-party image has written to data that the deploy has not saved. Nothing reverts it.
+	DeployedService_UNSAVED_DATA DeployedService_SpareReason = 4
 )
 
 // Enum value maps for DeployedService_SpareReason.
@@ -227,12 +229,14 @@ var (
 		1: "GROUP",
 		2: "PROBATION",
 		3: "STARTING",
+		4: "UNSAVED_DATA",
 	}
 	DeployedService_SpareReason_value = map[string]int32{
-		"OWN_DATA":  0,
-		"GROUP":     1,
-		"PROBATION": 2,
-		"STARTING":  3,
+		"OWN_DATA":     0,
+		"GROUP":        1,
+		"PROBATION":    2,
+		"STARTING":     3,
+		"UNSAVED_DATA": 4,
 	}
 )
 
@@ -715,8 +719,10 @@ type StackDeploy struct {
 	Served bool `protobuf:"varint,100,opt,name=served,proto3" json:"served,omitempty"`
 	// It is the undo of a deploy that was cancelled.
 	UndoesCancellation bool `protobuf:"varint,110,opt,name=undoes_cancellation,json=undoesCancellation,proto3" json:"undoes_cancellation,omitempty"`
-	unknownFields      protoimpl.UnknownFields
-	sizeCache          protoimpl.SizeCache
+	// The services whose data it has saved before its first write.
+	Saved         []string `protobuf:"bytes,200,rep,name=saved,proto3" json:"saved,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *StackDeploy) Reset() {
@@ -1015,6 +1021,13 @@ func (x *StackDeploy) GetUndoesCancellation() bool {
 	return false
 }
 
+func (x *StackDeploy) GetSaved() []string {
+	if x != nil {
+		return x.Saved
+	}
+	return nil
+}
+
 // AwaitedSite is a site that worked before a deploy, or before the failed deploys that precede it.
 type AwaitedSite struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
@@ -1187,9 +1200,15 @@ type DeployedService struct {
 	// It is not spared yet, but will be if its new image gets as far as spare_reason says before the undo writes it.
 	MayBeSpared bool `protobuf:"varint,53,opt,name=may_be_spared,json=mayBeSpared,proto3" json:"may_be_spared,omitempty"`
 	// The deploy starts it after a stop of its stack.
-	WasStopped    bool `protobuf:"varint,60,opt,name=was_stopped,json=wasStopped,proto3" json:"was_stopped,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	WasStopped bool `protobuf:"varint,60,opt,name=was_stopped,json=wasStopped,proto3" json:"was_stopped,omitempty"`
+	// It runs the owner's code, and no third-party image. Unset up to release 0.12.0.
+	OwnCode bool `protobuf:"varint,201,opt,name=own_code,json=ownCode,proto3" json:"own_code,omitempty"`
+	// It has data, and gets a new third-party image.
+	MayMigrate bool `protobuf:"varint,202,opt,name=may_migrate,json=mayMigrate,proto3" json:"may_migrate,omitempty"`
+	// In an undo: the services whose new third-party images keep it from being reverted, if they have written to their data.
+	UnsavedWriters []string `protobuf:"bytes,203,rep,name=unsaved_writers,json=unsavedWriters,proto3" json:"unsaved_writers,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *DeployedService) Reset() {
@@ -1460,6 +1479,27 @@ func (x *DeployedService) GetWasStopped() bool {
 	return false
 }
 
+func (x *DeployedService) GetOwnCode() bool {
+	if x != nil {
+		return x.OwnCode
+	}
+	return false
+}
+
+func (x *DeployedService) GetMayMigrate() bool {
+	if x != nil {
+		return x.MayMigrate
+	}
+	return false
+}
+
+func (x *DeployedService) GetUnsavedWriters() []string {
+	if x != nil {
+		return x.UnsavedWriters
+	}
+	return nil
+}
+
 type DeployFiles struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Parts         []*StackPart           `protobuf:"bytes,1,rep,name=parts,proto3" json:"parts,omitempty"`
@@ -1630,7 +1670,7 @@ const file_api_skep_deploy_proto_rawDesc = "" +
 	"\x05stack\x18\x01 \x01(\tR\x05stack\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x1a\n" +
 	"\bremoving\x18\x03 \x01(\bR\bremoving\"\x16\n" +
-	"\x14CancelDeployResponse\"\xdd\x10\n" +
+	"\x14CancelDeployResponse\"\xf4\x10\n" +
 	"\vStackDeploy\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05stack\x18\x02 \x01(\tR\x05stack\x129\n" +
@@ -1671,7 +1711,8 @@ const file_api_skep_deploy_proto_rawDesc = "" +
 	"\rfailing_sites\x18@ \x03(\v2&.skep.v1.StackDeploy.FailingSitesEntryR\ffailingSites\x12Q\n" +
 	"\x0flocal_addresses\x18P \x03(\v2(.skep.v1.StackDeploy.LocalAddressesEntryR\x0elocalAddresses\x12\x16\n" +
 	"\x06served\x18d \x01(\bR\x06served\x12/\n" +
-	"\x13undoes_cancellation\x18n \x01(\bR\x12undoesCancellation\x1a;\n" +
+	"\x13undoes_cancellation\x18n \x01(\bR\x12undoesCancellation\x12\x15\n" +
+	"\x05saved\x18\xc8\x01 \x03(\tR\x05saved\x1a;\n" +
 	"\rUnprunedEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1aA\n" +
@@ -1716,8 +1757,7 @@ const file_api_skep_deploy_proto_rawDesc = "" +
 	"\aforeign\x18\x05 \x01(\bR\aforeign\x12\x18\n" +
 	"\afailure\x18\x06 \x01(\tR\afailure\x121\n" +
 	"\bbaseline\x18\a \x01(\v2\x15.skep.v1.SiteBaselineR\bbaseline\x12\x19\n" +
-	"\bnew_host\x18\b \x01(\bR\anewHost\"\xed\n" +
-	"\n" +
+	"\bnew_host\x18\b \x01(\bR\anewHost\"\xe7\v\n" +
 	"\x0fDeployedService\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x123\n" +
 	"\x06action\x18\x02 \x01(\x0e2\x1b.skep.v1.StackChange.ActionR\x06action\x12\x18\n" +
@@ -1761,18 +1801,23 @@ const file_api_skep_deploy_proto_rawDesc = "" +
 	"\aresumed\x184 \x01(\bR\aresumed\x12\"\n" +
 	"\rmay_be_spared\x185 \x01(\bR\vmayBeSpared\x12\x1f\n" +
 	"\vwas_stopped\x18< \x01(\bR\n" +
-	"wasStopped\x1aA\n" +
+	"wasStopped\x12\x1a\n" +
+	"\bown_code\x18\xc9\x01 \x01(\bR\aownCode\x12 \n" +
+	"\vmay_migrate\x18\xca\x01 \x01(\bR\n" +
+	"mayMigrate\x12(\n" +
+	"\x0funsaved_writers\x18\xcb\x01 \x03(\tR\x0eunsavedWriters\x1aA\n" +
 	"\x13WorkingClientsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a=\n" +
 	"\x0fEarlyExitsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"C\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"U\n" +
 	"\vSpareReason\x12\f\n" +
 	"\bOWN_DATA\x10\x00\x12\t\n" +
 	"\x05GROUP\x10\x01\x12\r\n" +
 	"\tPROBATION\x10\x02\x12\f\n" +
-	"\bSTARTING\x10\x03\"7\n" +
+	"\bSTARTING\x10\x03\x12\x10\n" +
+	"\fUNSAVED_DATA\x10\x04\"7\n" +
 	"\vDeployFiles\x12(\n" +
 	"\x05parts\x18\x01 \x03(\v2\x12.skep.v1.StackPartR\x05parts\"\xa6\x02\n" +
 	"\vReturnPoint\x12\x14\n" +

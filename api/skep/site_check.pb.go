@@ -362,9 +362,12 @@ type SiteBaseline struct {
 	TaskStatus  uint32 `protobuf:"varint,1,opt,name=task_status,json=taskStatus,proto3" json:"task_status,omitempty"`
 	ProxyStatus uint32 `protobuf:"varint,2,opt,name=proxy_status,json=proxyStatus,proto3" json:"proxy_status,omitempty"`
 	// A checksum of the request, whose path may be confidential.
-	Request       uint32 `protobuf:"fixed32,3,opt,name=request,proto3" json:"request,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Request uint32 `protobuf:"fixed32,3,opt,name=request,proto3" json:"request,omitempty"`
+	// If that status is a redirect: the status of its target. Each is 0 if it is unknown, as up to release 0.12.0.
+	TaskTargetStatus  uint32 `protobuf:"varint,4,opt,name=task_target_status,json=taskTargetStatus,proto3" json:"task_target_status,omitempty"`
+	ProxyTargetStatus uint32 `protobuf:"varint,5,opt,name=proxy_target_status,json=proxyTargetStatus,proto3" json:"proxy_target_status,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *SiteBaseline) Reset() {
@@ -414,6 +417,20 @@ func (x *SiteBaseline) GetProxyStatus() uint32 {
 func (x *SiteBaseline) GetRequest() uint32 {
 	if x != nil {
 		return x.Request
+	}
+	return 0
+}
+
+func (x *SiteBaseline) GetTaskTargetStatus() uint32 {
+	if x != nil {
+		return x.TaskTargetStatus
+	}
+	return 0
+}
+
+func (x *SiteBaseline) GetProxyTargetStatus() uint32 {
+	if x != nil {
+		return x.ProxyTargetStatus
 	}
 	return 0
 }
@@ -1250,9 +1267,11 @@ type SiteRequest struct {
 	ForwardedFrom *EntryPoint `protobuf:"bytes,5,opt,name=forwarded_from,json=forwardedFrom,proto3" json:"forwarded_from,omitempty"`
 	// The new task that the answer judges. If it is set, the request stays open after its timeout, and a later one for the
 	// same task gets the late answer. Releases up to 0.8.0 ignore it.
-	JudgedTaskId  string `protobuf:"bytes,6,opt,name=judged_task_id,json=judgedTaskId,proto3" json:"judged_task_id,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	JudgedTaskId string `protobuf:"bytes,6,opt,name=judged_task_id,json=judgedTaskId,proto3" json:"judged_task_id,omitempty"`
+	// Also request the target of a redirect to the same host. Releases up to 0.12.0 ignore it.
+	FollowRedirects bool `protobuf:"varint,7,opt,name=follow_redirects,json=followRedirects,proto3" json:"follow_redirects,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *SiteRequest) Reset() {
@@ -1325,6 +1344,13 @@ func (x *SiteRequest) GetJudgedTaskId() string {
 		return x.JudgedTaskId
 	}
 	return ""
+}
+
+func (x *SiteRequest) GetFollowRedirects() bool {
+	if x != nil {
+		return x.FollowRedirects
+	}
+	return false
 }
 
 // EntryPoint is a port of the proxy's task.
@@ -1441,8 +1467,10 @@ type SiteAnswer struct {
 	Status             uint32           `protobuf:"varint,2,opt,name=status,proto3" json:"status,omitempty"`
 	Certificate        *SiteCertificate `protobuf:"bytes,3,opt,name=certificate,proto3" json:"certificate,omitempty"`
 	DefaultCertificate bool             `protobuf:"varint,4,opt,name=default_certificate,json=defaultCertificate,proto3" json:"default_certificate,omitempty"`
-	unknownFields      protoimpl.UnknownFields
-	sizeCache          protoimpl.SizeCache
+	// With follow_redirects: the answer at the end of the redirects. Absent for a loop, and for another host.
+	Target        *SiteAnswer `protobuf:"bytes,5,opt,name=target,proto3" json:"target,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *SiteAnswer) Reset() {
@@ -1503,6 +1531,13 @@ func (x *SiteAnswer) GetDefaultCertificate() bool {
 	return false
 }
 
+func (x *SiteAnswer) GetTarget() *SiteAnswer {
+	if x != nil {
+		return x.Target
+	}
+	return nil
+}
+
 var File_api_skep_site_check_proto protoreflect.FileDescriptor
 
 const file_api_skep_site_check_proto_rawDesc = "" +
@@ -1528,12 +1563,14 @@ const file_api_skep_site_check_proto_rawDesc = "" +
 	"\x06PASSES\x10\x01\x12\r\n" +
 	"\tTOLERATED\x10\x02\x12\n" +
 	"\n" +
-	"\x06BROKEN\x10\x03\"l\n" +
+	"\x06BROKEN\x10\x03\"\xca\x01\n" +
 	"\fSiteBaseline\x12\x1f\n" +
 	"\vtask_status\x18\x01 \x01(\rR\n" +
 	"taskStatus\x12!\n" +
 	"\fproxy_status\x18\x02 \x01(\rR\vproxyStatus\x12\x18\n" +
-	"\arequest\x18\x03 \x01(\aR\arequest\"\xa6\x01\n" +
+	"\arequest\x18\x03 \x01(\aR\arequest\x12,\n" +
+	"\x12task_target_status\x18\x04 \x01(\rR\x10taskTargetStatus\x12.\n" +
+	"\x13proxy_target_status\x18\x05 \x01(\rR\x11proxyTargetStatus\"\xa6\x01\n" +
 	"\fSiteFindings\x12?\n" +
 	"\bservices\x18\x01 \x03(\v2#.skep.v1.SiteFindings.ServicesEntryR\bservices\x1aU\n" +
 	"\rServicesEntry\x12\x10\n" +
@@ -1608,27 +1645,29 @@ const file_api_skep_site_check_proto_rawDesc = "" +
 	"\rproxy_task_id\x18\x01 \x01(\tR\vproxyTaskId\x120\n" +
 	"\brequests\x18\x02 \x03(\v2\x14.skep.v1.SiteRequestR\brequests\x123\n" +
 	"\atimeout\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\atimeout\x12\x16\n" +
-	"\x06direct\x18\x04 \x01(\bR\x06direct\"\xf6\x01\n" +
+	"\x06direct\x18\x04 \x01(\bR\x06direct\"\xa1\x02\n" +
 	"\vSiteRequest\x12\x12\n" +
 	"\x04host\x18\x01 \x01(\tR\x04host\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x126\n" +
 	"\fentry_points\x18\x03 \x03(\v2\x13.skep.v1.EntryPointR\ventryPoints\x12%\n" +
 	"\x0ehandshake_only\x18\x04 \x01(\bR\rhandshakeOnly\x12:\n" +
 	"\x0eforwarded_from\x18\x05 \x01(\v2\x13.skep.v1.EntryPointR\rforwardedFrom\x12$\n" +
-	"\x0ejudged_task_id\x18\x06 \x01(\tR\fjudgedTaskId\"2\n" +
+	"\x0ejudged_task_id\x18\x06 \x01(\tR\fjudgedTaskId\x12)\n" +
+	"\x10follow_redirects\x18\a \x01(\bR\x0ffollowRedirects\"2\n" +
 	"\n" +
 	"EntryPoint\x12\x12\n" +
 	"\x04port\x18\x01 \x01(\rR\x04port\x12\x10\n" +
 	"\x03tls\x18\x02 \x01(\bR\x03tls\"X\n" +
 	"\x0fNodeSiteAnswers\x12-\n" +
 	"\aanswers\x18\x01 \x03(\v2\x13.skep.v1.SiteAnswerR\aanswers\x12\x16\n" +
-	"\x06direct\x18\x02 \x01(\bR\x06direct\"\xbb\x01\n" +
+	"\x06direct\x18\x02 \x01(\bR\x06direct\"\xe8\x01\n" +
 	"\n" +
 	"SiteAnswer\x12(\n" +
 	"\x05fault\x18\x01 \x01(\x0e2\x12.skep.v1.SiteFaultR\x05fault\x12\x16\n" +
 	"\x06status\x18\x02 \x01(\rR\x06status\x12:\n" +
 	"\vcertificate\x18\x03 \x01(\v2\x18.skep.v1.SiteCertificateR\vcertificate\x12/\n" +
-	"\x13default_certificate\x18\x04 \x01(\bR\x12defaultCertificate*\xff\x01\n" +
+	"\x13default_certificate\x18\x04 \x01(\bR\x12defaultCertificate\x12+\n" +
+	"\x06target\x18\x05 \x01(\v2\x13.skep.v1.SiteAnswerR\x06target*\xff\x01\n" +
 	"\tSiteFault\x12\x13\n" +
 	"\x0fSITE_FAULT_NONE\x10\x00\x12\x16\n" +
 	"\x12SITE_FAULT_REFUSED\x10\x01\x12\x16\n" +
@@ -1721,16 +1760,17 @@ var file_api_skep_site_check_proto_depIdxs = []int32{
 	21, // 27: skep.v1.NodeSiteAnswers.answers:type_name -> skep.v1.SiteAnswer
 	0,  // 28: skep.v1.SiteAnswer.fault:type_name -> skep.v1.SiteFault
 	12, // 29: skep.v1.SiteAnswer.certificate:type_name -> skep.v1.SiteCertificate
-	7,  // 30: skep.v1.SiteFindings.ServicesEntry.value:type_name -> skep.v1.ServiceFindings
-	11, // 31: skep.v1.ServiceFindings.SitesEntry.value:type_name -> skep.v1.SiteFinding
-	15, // 32: skep.v1.NodeSockets.TasksEntry.value:type_name -> skep.v1.TaskSockets
-	2,  // 33: skep.v1.SiteChecks.CheckSites:input_type -> skep.v1.CheckSitesRequest
-	3,  // 34: skep.v1.SiteChecks.CheckSites:output_type -> skep.v1.CheckSitesResponse
-	34, // [34:35] is the sub-list for method output_type
-	33, // [33:34] is the sub-list for method input_type
-	33, // [33:33] is the sub-list for extension type_name
-	33, // [33:33] is the sub-list for extension extendee
-	0,  // [0:33] is the sub-list for field type_name
+	21, // 30: skep.v1.SiteAnswer.target:type_name -> skep.v1.SiteAnswer
+	7,  // 31: skep.v1.SiteFindings.ServicesEntry.value:type_name -> skep.v1.ServiceFindings
+	11, // 32: skep.v1.ServiceFindings.SitesEntry.value:type_name -> skep.v1.SiteFinding
+	15, // 33: skep.v1.NodeSockets.TasksEntry.value:type_name -> skep.v1.TaskSockets
+	2,  // 34: skep.v1.SiteChecks.CheckSites:input_type -> skep.v1.CheckSitesRequest
+	3,  // 35: skep.v1.SiteChecks.CheckSites:output_type -> skep.v1.CheckSitesResponse
+	35, // [35:36] is the sub-list for method output_type
+	34, // [34:35] is the sub-list for method input_type
+	34, // [34:34] is the sub-list for extension type_name
+	34, // [34:34] is the sub-list for extension extendee
+	0,  // [0:34] is the sub-list for field type_name
 }
 
 func init() { file_api_skep_site_check_proto_init() }

@@ -705,6 +705,8 @@ type StackOptions struct {
 	Reruns []string `protobuf:"bytes,29,rep,name=reruns,proto3" json:"reruns,omitempty"`
 	// ReadRevision only: the secrets that have changed since the revision, and keep their new content.
 	KeptSecrets []string `protobuf:"bytes,35,rep,name=kept_secrets,json=keptSecrets,proto3" json:"kept_secrets,omitempty"`
+	// ReadRevision only, for the default revision: the last good one before it that has other specs, or 0.
+	EarlierRevision uint64 `protobuf:"varint,200,opt,name=earlier_revision,json=earlierRevision,proto3" json:"earlier_revision,omitempty"`
 	// The ID of the node on which a new project is to run. It changes nothing for a deployed one.
 	NodeId        string `protobuf:"bytes,160,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -867,6 +869,13 @@ func (x *StackOptions) GetKeptSecrets() []string {
 	return nil
 }
 
+func (x *StackOptions) GetEarlierRevision() uint64 {
+	if x != nil {
+		return x.EarlierRevision
+	}
+	return 0
+}
+
 func (x *StackOptions) GetNodeId() string {
 	if x != nil {
 		return x.NodeId
@@ -895,6 +904,10 @@ type DeployOptions struct {
 	Up bool `protobuf:"varint,8,opt,name=up,proto3" json:"up,omitempty"`
 	// Save the stack's data just before the first change. It needs the admin role. See UpdateBackups.
 	Backup bool `protobuf:"varint,70,opt,name=backup,proto3" json:"backup,omitempty"`
+	// With backup: the user has not asked for it, so the deploy goes on if it fails. See StackPlan.backs_up_by_default.
+	BackupIsDefault bool `protobuf:"varint,200,opt,name=backup_is_default,json=backupIsDefault,proto3" json:"backup_is_default,omitempty"`
+	// With backup_is_default: the client has waited long enough. The leader cancels the run, unless that has ended.
+	BackupIsOverdue bool `protobuf:"varint,201,opt,name=backup_is_overdue,json=backupIsOverdue,proto3" json:"backup_is_overdue,omitempty"`
 	// Where a project's configs and secrets come from. Absent if none comes from a file.
 	Files *ProjectFiles `protobuf:"bytes,40,opt,name=files,proto3" json:"files,omitempty"`
 	// The variables that were set for the latest build of each service of a project. An entry has the key of the service,
@@ -995,6 +1008,20 @@ func (x *DeployOptions) GetUp() bool {
 func (x *DeployOptions) GetBackup() bool {
 	if x != nil {
 		return x.Backup
+	}
+	return false
+}
+
+func (x *DeployOptions) GetBackupIsDefault() bool {
+	if x != nil {
+		return x.BackupIsDefault
+	}
+	return false
+}
+
+func (x *DeployOptions) GetBackupIsOverdue() bool {
+	if x != nil {
+		return x.BackupIsOverdue
 	}
 	return false
 }
@@ -1548,9 +1575,11 @@ type StackPlan struct {
 	// Warnings about the whole stack.
 	Warnings []string `protobuf:"bytes,162,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	// The typed form of warnings, notes, caveats and backup_note. Absent up to release 0.12.0, and in swarmctl's output.
-	Remarks       []*Remark `protobuf:"bytes,170,rep,name=remarks,proto3" json:"remarks,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Remarks []*Remark `protobuf:"bytes,170,rep,name=remarks,proto3" json:"remarks,omitempty"`
+	// 'swarmctl up' saves the stack's data first, unless it is told not to.
+	BacksUpByDefault bool `protobuf:"varint,200,opt,name=backs_up_by_default,json=backsUpByDefault,proto3" json:"backs_up_by_default,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *StackPlan) Reset() {
@@ -1707,6 +1736,13 @@ func (x *StackPlan) GetRemarks() []*Remark {
 		return x.Remarks
 	}
 	return nil
+}
+
+func (x *StackPlan) GetBacksUpByDefault() bool {
+	if x != nil {
+		return x.BacksUpByDefault
+	}
+	return false
 }
 
 // Remark is something that the user should know about the object or the stack that carries it.
@@ -2707,7 +2743,7 @@ const file_api_skep_stack_proto_rawDesc = "" +
 	"\x06config\x18\x04 \x01(\v2\x1e.docker.swarmkit.v1.ConfigSpecH\x00R\x06config\x121\n" +
 	"\aservice\x18\x05 \x01(\v2\x15.skep.v1.StackServiceH\x00R\aservice\x12.\n" +
 	"\x12uses_host_settings\x18\x06 \x01(\bH\x00R\x10usesHostSettingsB\x06\n" +
-	"\x04part\"\xd1\x05\n" +
+	"\x04part\"\xfd\x05\n" +
 	"\fStackOptions\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05prune\x18\x02 \x01(\bR\x05prune\x12%\n" +
@@ -2727,11 +2763,12 @@ const file_api_skep_stack_proto_rawDesc = "" +
 	"\x0faccepted_losses\x18\x1b \x03(\tR\x0eacceptedLosses\x12+\n" +
 	"\x11inactive_services\x18\x1c \x03(\tR\x10inactiveServices\x12\x16\n" +
 	"\x06reruns\x18\x1d \x03(\tR\x06reruns\x12!\n" +
-	"\fkept_secrets\x18# \x03(\tR\vkeptSecrets\x12\x18\n" +
+	"\fkept_secrets\x18# \x03(\tR\vkeptSecrets\x12*\n" +
+	"\x10earlier_revision\x18\xc8\x01 \x01(\x04R\x0fearlierRevision\x12\x18\n" +
 	"\anode_id\x18\xa0\x01 \x01(\tR\x06nodeId\x1a<\n" +
 	"\x0eRevisionsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xe7\x03\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xc1\x04\n" +
 	"\rDeployOptions\x12\x16\n" +
 	"\x06atomic\x18\x01 \x01(\bR\x06atomic\x12\x16\n" +
 	"\x06detach\x18\x02 \x01(\bR\x06detach\x123\n" +
@@ -2743,6 +2780,8 @@ const file_api_skep_stack_proto_rawDesc = "" +
 	"noteHashes\x12\x0e\n" +
 	"\x02up\x18\b \x01(\bR\x02up\x12\x16\n" +
 	"\x06backup\x18F \x01(\bR\x06backup\x12+\n" +
+	"\x11backup_is_default\x18\xc8\x01 \x01(\bR\x0fbackupIsDefault\x12+\n" +
+	"\x11backup_is_overdue\x18\xc9\x01 \x01(\bR\x0fbackupIsOverdue\x12+\n" +
 	"\x05files\x18( \x01(\v2\x15.skep.v1.ProjectFilesR\x05files\x12'\n" +
 	"\x0fbuild_variables\x18< \x03(\tR\x0ebuildVariables\x12?\n" +
 	"\rwaiting_since\x18d \x01(\v2\x1a.google.protobuf.TimestampR\fwaitingSince\"S\n" +
@@ -2793,7 +2832,7 @@ const file_api_skep_stack_proto_rawDesc = "" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x1c\n" +
 	"\tcondition\x18\x02 \x01(\tR\tcondition\x12\x1a\n" +
 	"\boptional\x18\x03 \x01(\bR\boptional\x12\x18\n" +
-	"\arestart\x18\x04 \x01(\bR\arestart\"\xac\x05\n" +
+	"\arestart\x18\x04 \x01(\bR\arestart\"\xdc\x05\n" +
 	"\tStackPlan\x12\x14\n" +
 	"\x05stack\x18\x01 \x01(\tR\x05stack\x12\x1d\n" +
 	"\achanged\x18\x02 \x01(\bH\x00R\achanged\x88\x01\x01\x12.\n" +
@@ -2813,7 +2852,8 @@ const file_api_skep_stack_proto_rawDesc = "" +
 	"\fnode_decided\x18\xa0\x01 \x01(\bR\vnodeDecided\x124\n" +
 	"\bmachines\x18\xa1\x01 \x03(\v2\x17.skep.v1.ServiceMachineR\bmachines\x12\x1b\n" +
 	"\bwarnings\x18\xa2\x01 \x03(\tR\bwarnings\x12*\n" +
-	"\aremarks\x18\xaa\x01 \x03(\v2\x0f.skep.v1.RemarkR\aremarksB\n" +
+	"\aremarks\x18\xaa\x01 \x03(\v2\x0f.skep.v1.RemarkR\aremarks\x12.\n" +
+	"\x13backs_up_by_default\x18\xc8\x01 \x01(\bR\x10backsUpByDefaultB\n" +
 	"\n" +
 	"\b_changed\"\xc5\x01\n" +
 	"\x06Remark\x12\x12\n" +

@@ -1385,6 +1385,7 @@ type ManagerMessage struct {
 	//	*ManagerMessage_Host
 	//	*ManagerMessage_GuardContainers
 	//	*ManagerMessage_ReserveNames
+	//	*ManagerMessage_FindWrites
 	Message isManagerMessage_Message `protobuf_oneof:"message"`
 	// Identifies the user whose share of the node's limits a request counts against. If empty, only the
 	// limits themselves apply.
@@ -1664,6 +1665,15 @@ func (x *ManagerMessage) GetReserveNames() *NodeReserveNames {
 	return nil
 }
 
+func (x *ManagerMessage) GetFindWrites() *NodeFindWrites {
+	if x != nil {
+		if x, ok := x.Message.(*ManagerMessage_FindWrites); ok {
+			return x.FindWrites
+		}
+	}
+	return nil
+}
+
 func (x *ManagerMessage) GetAccount() string {
 	if x != nil {
 		return x.Account
@@ -1780,6 +1790,10 @@ type ManagerMessage_ReserveNames struct {
 	ReserveNames *NodeReserveNames `protobuf:"bytes,150,opt,name=reserve_names,json=reserveNames,proto3,oneof"`
 }
 
+type ManagerMessage_FindWrites struct {
+	FindWrites *NodeFindWrites `protobuf:"bytes,200,opt,name=find_writes,json=findWrites,proto3,oneof"`
+}
+
 func (*ManagerMessage_Input) isManagerMessage_Message() {}
 
 func (*ManagerMessage_Exec) isManagerMessage_Message() {}
@@ -1831,6 +1845,8 @@ func (*ManagerMessage_Host) isManagerMessage_Message() {}
 func (*ManagerMessage_GuardContainers) isManagerMessage_Message() {}
 
 func (*ManagerMessage_ReserveNames) isManagerMessage_Message() {}
+
+func (*ManagerMessage_FindWrites) isManagerMessage_Message() {}
 
 type NodeExec struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2063,6 +2079,7 @@ type NodeMessage struct {
 	//	*NodeMessage_MoveProgress
 	//	*NodeMessage_Backup
 	//	*NodeMessage_Mounts
+	//	*NodeMessage_Writes
 	//	*NodeMessage_Folders
 	//	*NodeMessage_HandedOverFiles
 	//	*NodeMessage_Host
@@ -2262,6 +2279,15 @@ func (x *NodeMessage) GetMounts() *NodeMounts {
 	return nil
 }
 
+func (x *NodeMessage) GetWrites() *NodeWrites {
+	if x != nil {
+		if x, ok := x.Message.(*NodeMessage_Writes); ok {
+			return x.Writes
+		}
+	}
+	return nil
+}
+
 func (x *NodeMessage) GetFolders() *NodeFolders {
 	if x != nil {
 		if x, ok := x.Message.(*NodeMessage_Folders); ok {
@@ -2373,6 +2399,10 @@ type NodeMessage_Mounts struct {
 	Mounts *NodeMounts `protobuf:"bytes,20,opt,name=mounts,proto3,oneof"`
 }
 
+type NodeMessage_Writes struct {
+	Writes *NodeWrites `protobuf:"bytes,200,opt,name=writes,proto3,oneof"`
+}
+
 type NodeMessage_Folders struct {
 	Folders *NodeFolders `protobuf:"bytes,75,opt,name=folders,proto3,oneof"`
 }
@@ -2422,6 +2452,8 @@ func (*NodeMessage_MoveProgress) isNodeMessage_Message() {}
 func (*NodeMessage_Backup) isNodeMessage_Message() {}
 
 func (*NodeMessage_Mounts) isNodeMessage_Message() {}
+
+func (*NodeMessage_Writes) isNodeMessage_Message() {}
 
 func (*NodeMessage_Folders) isNodeMessage_Message() {}
 
@@ -2514,6 +2546,115 @@ func (x *NodeVolumes) GetDefined() []string {
 	return nil
 }
 
+// NodeFindWrites asks a paired swarmd whether the data of a task has changed since that task started.
+type NodeFindWrites struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	TaskId string                 `protobuf:"bytes,1,opt,name=task_id,json=taskId,proto3" json:"task_id,omitempty"`
+	// The task that had the data before. What that one wrote as it stopped does not count.
+	PreviousTaskId string `protobuf:"bytes,2,opt,name=previous_task_id,json=previousTaskId,proto3" json:"previous_task_id,omitempty"`
+	// The paths in the container at which the data is mounted.
+	Targets       []string `protobuf:"bytes,3,rep,name=targets,proto3" json:"targets,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *NodeFindWrites) Reset() {
+	*x = NodeFindWrites{}
+	mi := &file_api_skep_tunnel_proto_msgTypes[27]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *NodeFindWrites) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*NodeFindWrites) ProtoMessage() {}
+
+func (x *NodeFindWrites) ProtoReflect() protoreflect.Message {
+	mi := &file_api_skep_tunnel_proto_msgTypes[27]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use NodeFindWrites.ProtoReflect.Descriptor instead.
+func (*NodeFindWrites) Descriptor() ([]byte, []int) {
+	return file_api_skep_tunnel_proto_rawDescGZIP(), []int{27}
+}
+
+func (x *NodeFindWrites) GetTaskId() string {
+	if x != nil {
+		return x.TaskId
+	}
+	return ""
+}
+
+func (x *NodeFindWrites) GetPreviousTaskId() string {
+	if x != nil {
+		return x.PreviousTaskId
+	}
+	return ""
+}
+
+func (x *NodeFindWrites) GetTargets() []string {
+	if x != nil {
+		return x.Targets
+	}
+	return nil
+}
+
+// NodeWrites is the reply to NodeFindWrites.
+type NodeWrites struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The task never started, or nothing has changed since.
+	Untouched     bool `protobuf:"varint,1,opt,name=untouched,proto3" json:"untouched,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *NodeWrites) Reset() {
+	*x = NodeWrites{}
+	mi := &file_api_skep_tunnel_proto_msgTypes[28]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *NodeWrites) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*NodeWrites) ProtoMessage() {}
+
+func (x *NodeWrites) ProtoReflect() protoreflect.Message {
+	mi := &file_api_skep_tunnel_proto_msgTypes[28]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use NodeWrites.ProtoReflect.Descriptor instead.
+func (*NodeWrites) Descriptor() ([]byte, []int) {
+	return file_api_skep_tunnel_proto_rawDescGZIP(), []int{28}
+}
+
+func (x *NodeWrites) GetUntouched() bool {
+	if x != nil {
+		return x.Untouched
+	}
+	return false
+}
+
 // NodeReadCheck asks a swarmd for the NodeCheck of a task.
 type NodeReadCheck struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2524,7 +2665,7 @@ type NodeReadCheck struct {
 
 func (x *NodeReadCheck) Reset() {
 	*x = NodeReadCheck{}
-	mi := &file_api_skep_tunnel_proto_msgTypes[27]
+	mi := &file_api_skep_tunnel_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2536,7 +2677,7 @@ func (x *NodeReadCheck) String() string {
 func (*NodeReadCheck) ProtoMessage() {}
 
 func (x *NodeReadCheck) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_tunnel_proto_msgTypes[27]
+	mi := &file_api_skep_tunnel_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2549,7 +2690,7 @@ func (x *NodeReadCheck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeReadCheck.ProtoReflect.Descriptor instead.
 func (*NodeReadCheck) Descriptor() ([]byte, []int) {
-	return file_api_skep_tunnel_proto_rawDescGZIP(), []int{27}
+	return file_api_skep_tunnel_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *NodeReadCheck) GetTaskId() string {
@@ -2576,7 +2717,7 @@ type NodeCheck struct {
 
 func (x *NodeCheck) Reset() {
 	*x = NodeCheck{}
-	mi := &file_api_skep_tunnel_proto_msgTypes[28]
+	mi := &file_api_skep_tunnel_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2588,7 +2729,7 @@ func (x *NodeCheck) String() string {
 func (*NodeCheck) ProtoMessage() {}
 
 func (x *NodeCheck) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_tunnel_proto_msgTypes[28]
+	mi := &file_api_skep_tunnel_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2601,7 +2742,7 @@ func (x *NodeCheck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeCheck.ProtoReflect.Descriptor instead.
 func (*NodeCheck) Descriptor() ([]byte, []int) {
-	return file_api_skep_tunnel_proto_rawDescGZIP(), []int{28}
+	return file_api_skep_tunnel_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *NodeCheck) GetKilled() bool {
@@ -2643,7 +2784,7 @@ type NodeFailure struct {
 
 func (x *NodeFailure) Reset() {
 	*x = NodeFailure{}
-	mi := &file_api_skep_tunnel_proto_msgTypes[29]
+	mi := &file_api_skep_tunnel_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2655,7 +2796,7 @@ func (x *NodeFailure) String() string {
 func (*NodeFailure) ProtoMessage() {}
 
 func (x *NodeFailure) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_tunnel_proto_msgTypes[29]
+	mi := &file_api_skep_tunnel_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2668,7 +2809,7 @@ func (x *NodeFailure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeFailure.ProtoReflect.Descriptor instead.
 func (*NodeFailure) Descriptor() ([]byte, []int) {
-	return file_api_skep_tunnel_proto_rawDescGZIP(), []int{29}
+	return file_api_skep_tunnel_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *NodeFailure) GetCode() uint32 {
@@ -2788,7 +2929,7 @@ const file_api_skep_tunnel_proto_rawDesc = "" +
 	"\n" +
 	"invitation\x18\x02 \x01(\v2\x13.skep.v1.InvitationR\n" +
 	"invitation\"\x10\n" +
-	"\x0eInviteResponse\"\xa7\f\n" +
+	"\x0eInviteResponse\"\xe4\f\n" +
 	"\x0eManagerMessage\x12,\n" +
 	"\x05input\x18\x01 \x01(\v2\x14.skep.v1.TunnelInputH\x00R\x05input\x12'\n" +
 	"\x04exec\x18\x02 \x01(\v2\x11.skep.v1.NodeExecH\x00R\x04exec\x12'\n" +
@@ -2818,7 +2959,9 @@ const file_api_skep_tunnel_proto_rawDesc = "" +
 	"\x11reveal_containers\x18\xac\x01 \x01(\v2\x1d.skep.v1.NodeRevealContainersH\x00R\x10revealContainers\x12.\n" +
 	"\x04host\x182 \x01(\v2\x18.skep.v1.NodeHostRequestH\x00R\x04host\x12I\n" +
 	"\x10guard_containers\x18F \x01(\v2\x1c.skep.v1.NodeGuardContainersH\x00R\x0fguardContainers\x12A\n" +
-	"\rreserve_names\x18\x96\x01 \x01(\v2\x19.skep.v1.NodeReserveNamesH\x00R\freserveNames\x12\x18\n" +
+	"\rreserve_names\x18\x96\x01 \x01(\v2\x19.skep.v1.NodeReserveNamesH\x00R\freserveNames\x12;\n" +
+	"\vfind_writes\x18\xc8\x01 \x01(\v2\x17.skep.v1.NodeFindWritesH\x00R\n" +
+	"findWrites\x12\x18\n" +
 	"\aaccount\x18\x0f \x01(\tR\aaccountB\t\n" +
 	"\amessage\"S\n" +
 	"\bNodeExec\x12\x17\n" +
@@ -2833,7 +2976,7 @@ const file_api_skep_tunnel_proto_rawDesc = "" +
 	"\x04port\x18\x02 \x01(\rR\x04port\"B\n" +
 	"\vNodeMeasure\x12\x19\n" +
 	"\btask_ids\x18\x01 \x03(\tR\ataskIds\x12\x18\n" +
-	"\amachine\x18\x02 \x01(\bR\amachine\"\xa6\b\n" +
+	"\amachine\x18\x02 \x01(\bR\amachine\"\xd6\b\n" +
 	"\vNodeMessage\x12\x18\n" +
 	"\x06ticket\x18\x01 \x01(\tH\x00R\x06ticket\x120\n" +
 	"\afailure\x18\x02 \x01(\v2\x14.skep.v1.NodeFailureH\x00R\afailure\x12/\n" +
@@ -2852,7 +2995,8 @@ const file_api_skep_tunnel_proto_rawDesc = "" +
 	"\tmove_data\x18\x11 \x01(\fH\x00R\bmoveData\x12%\n" +
 	"\rmove_progress\x18\x12 \x01(\x04H\x00R\fmoveProgress\x122\n" +
 	"\x06backup\x18\x13 \x01(\v2\x18.skep.v1.NodeBackupReplyH\x00R\x06backup\x12-\n" +
-	"\x06mounts\x18\x14 \x01(\v2\x13.skep.v1.NodeMountsH\x00R\x06mounts\x120\n" +
+	"\x06mounts\x18\x14 \x01(\v2\x13.skep.v1.NodeMountsH\x00R\x06mounts\x12.\n" +
+	"\x06writes\x18\xc8\x01 \x01(\v2\x13.skep.v1.NodeWritesH\x00R\x06writes\x120\n" +
 	"\afolders\x18K \x01(\v2\x14.skep.v1.NodeFoldersH\x00R\afolders\x12G\n" +
 	"\x11handed_over_files\x18\xab\x01 \x01(\v2\x18.skep.v1.HandedOverFilesH\x00R\x0fhandedOverFiles\x12,\n" +
 	"\x04host\x182 \x01(\v2\x16.skep.v1.NodeHostReplyH\x00R\x04host\x12K\n" +
@@ -2860,7 +3004,14 @@ const file_api_skep_tunnel_proto_rawDesc = "" +
 	"\amessage\"\x11\n" +
 	"\x0fNodeListVolumes\"'\n" +
 	"\vNodeVolumes\x12\x18\n" +
-	"\adefined\x18\x01 \x03(\tR\adefined\"(\n" +
+	"\adefined\x18\x01 \x03(\tR\adefined\"m\n" +
+	"\x0eNodeFindWrites\x12\x17\n" +
+	"\atask_id\x18\x01 \x01(\tR\x06taskId\x12(\n" +
+	"\x10previous_task_id\x18\x02 \x01(\tR\x0epreviousTaskId\x12\x18\n" +
+	"\atargets\x18\x03 \x03(\tR\atargets\"*\n" +
+	"\n" +
+	"NodeWrites\x12\x1c\n" +
+	"\tuntouched\x18\x01 \x01(\bR\tuntouched\"(\n" +
 	"\rNodeReadCheck\x12\x17\n" +
 	"\atask_id\x18\x01 \x01(\tR\x06taskId\"\x95\x01\n" +
 	"\tNodeCheck\x12\x16\n" +
@@ -2903,7 +3054,7 @@ func file_api_skep_tunnel_proto_rawDescGZIP() []byte {
 	return file_api_skep_tunnel_proto_rawDescData
 }
 
-var file_api_skep_tunnel_proto_msgTypes = make([]protoimpl.MessageInfo, 30)
+var file_api_skep_tunnel_proto_msgTypes = make([]protoimpl.MessageInfo, 32)
 var file_api_skep_tunnel_proto_goTypes = []any{
 	(*TaskSelector)(nil),         // 0: skep.v1.TaskSelector
 	(*ExecRequest)(nil),          // 1: skep.v1.ExecRequest
@@ -2932,41 +3083,43 @@ var file_api_skep_tunnel_proto_goTypes = []any{
 	(*NodeMessage)(nil),          // 24: skep.v1.NodeMessage
 	(*NodeListVolumes)(nil),      // 25: skep.v1.NodeListVolumes
 	(*NodeVolumes)(nil),          // 26: skep.v1.NodeVolumes
-	(*NodeReadCheck)(nil),        // 27: skep.v1.NodeReadCheck
-	(*NodeCheck)(nil),            // 28: skep.v1.NodeCheck
-	(*NodeFailure)(nil),          // 29: skep.v1.NodeFailure
-	(*NodeMeasureDisk)(nil),      // 30: skep.v1.NodeMeasureDisk
-	(*NodePruneImages)(nil),      // 31: skep.v1.NodePruneImages
-	(*NodeKeepImages)(nil),       // 32: skep.v1.NodeKeepImages
-	(*NodeProbe)(nil),            // 33: skep.v1.NodeProbe
-	(*NodeListSockets)(nil),      // 34: skep.v1.NodeListSockets
-	(*NodeRequestSites)(nil),     // 35: skep.v1.NodeRequestSites
-	(*NodeTakeInventory)(nil),    // 36: skep.v1.NodeTakeInventory
-	(*NodeMoveRequest)(nil),      // 37: skep.v1.NodeMoveRequest
-	(*NodeBackupRequest)(nil),    // 38: skep.v1.NodeBackupRequest
-	(*NodeInspectMounts)(nil),    // 39: skep.v1.NodeInspectMounts
-	(*NodeCheckFolders)(nil),     // 40: skep.v1.NodeCheckFolders
-	(*NodeCreateFolders)(nil),    // 41: skep.v1.NodeCreateFolders
-	(*NodePrepareVolumes)(nil),   // 42: skep.v1.NodePrepareVolumes
-	(*NodeHandOverFiles)(nil),    // 43: skep.v1.NodeHandOverFiles
-	(*NodeRevealContainers)(nil), // 44: skep.v1.NodeRevealContainers
-	(*NodeHostRequest)(nil),      // 45: skep.v1.NodeHostRequest
-	(*NodeGuardContainers)(nil),  // 46: skep.v1.NodeGuardContainers
-	(*NodeReserveNames)(nil),     // 47: skep.v1.NodeReserveNames
-	(*EngineDisk)(nil),           // 48: skep.v1.EngineDisk
-	(*NodePrune)(nil),            // 49: skep.v1.NodePrune
-	(*NodeProbed)(nil),           // 50: skep.v1.NodeProbed
-	(*NodeSockets)(nil),          // 51: skep.v1.NodeSockets
-	(*NodeSiteAnswers)(nil),      // 52: skep.v1.NodeSiteAnswers
-	(*VolumeReport)(nil),         // 53: skep.v1.VolumeReport
-	(*NodeMoveReply)(nil),        // 54: skep.v1.NodeMoveReply
-	(*NodeBackupReply)(nil),      // 55: skep.v1.NodeBackupReply
-	(*NodeMounts)(nil),           // 56: skep.v1.NodeMounts
-	(*NodeFolders)(nil),          // 57: skep.v1.NodeFolders
-	(*HandedOverFiles)(nil),      // 58: skep.v1.HandedOverFiles
-	(*NodeHostReply)(nil),        // 59: skep.v1.NodeHostReply
-	(*GuardedContainers)(nil),    // 60: skep.v1.GuardedContainers
-	(*durationpb.Duration)(nil),  // 61: google.protobuf.Duration
+	(*NodeFindWrites)(nil),       // 27: skep.v1.NodeFindWrites
+	(*NodeWrites)(nil),           // 28: skep.v1.NodeWrites
+	(*NodeReadCheck)(nil),        // 29: skep.v1.NodeReadCheck
+	(*NodeCheck)(nil),            // 30: skep.v1.NodeCheck
+	(*NodeFailure)(nil),          // 31: skep.v1.NodeFailure
+	(*NodeMeasureDisk)(nil),      // 32: skep.v1.NodeMeasureDisk
+	(*NodePruneImages)(nil),      // 33: skep.v1.NodePruneImages
+	(*NodeKeepImages)(nil),       // 34: skep.v1.NodeKeepImages
+	(*NodeProbe)(nil),            // 35: skep.v1.NodeProbe
+	(*NodeListSockets)(nil),      // 36: skep.v1.NodeListSockets
+	(*NodeRequestSites)(nil),     // 37: skep.v1.NodeRequestSites
+	(*NodeTakeInventory)(nil),    // 38: skep.v1.NodeTakeInventory
+	(*NodeMoveRequest)(nil),      // 39: skep.v1.NodeMoveRequest
+	(*NodeBackupRequest)(nil),    // 40: skep.v1.NodeBackupRequest
+	(*NodeInspectMounts)(nil),    // 41: skep.v1.NodeInspectMounts
+	(*NodeCheckFolders)(nil),     // 42: skep.v1.NodeCheckFolders
+	(*NodeCreateFolders)(nil),    // 43: skep.v1.NodeCreateFolders
+	(*NodePrepareVolumes)(nil),   // 44: skep.v1.NodePrepareVolumes
+	(*NodeHandOverFiles)(nil),    // 45: skep.v1.NodeHandOverFiles
+	(*NodeRevealContainers)(nil), // 46: skep.v1.NodeRevealContainers
+	(*NodeHostRequest)(nil),      // 47: skep.v1.NodeHostRequest
+	(*NodeGuardContainers)(nil),  // 48: skep.v1.NodeGuardContainers
+	(*NodeReserveNames)(nil),     // 49: skep.v1.NodeReserveNames
+	(*EngineDisk)(nil),           // 50: skep.v1.EngineDisk
+	(*NodePrune)(nil),            // 51: skep.v1.NodePrune
+	(*NodeProbed)(nil),           // 52: skep.v1.NodeProbed
+	(*NodeSockets)(nil),          // 53: skep.v1.NodeSockets
+	(*NodeSiteAnswers)(nil),      // 54: skep.v1.NodeSiteAnswers
+	(*VolumeReport)(nil),         // 55: skep.v1.VolumeReport
+	(*NodeMoveReply)(nil),        // 56: skep.v1.NodeMoveReply
+	(*NodeBackupReply)(nil),      // 57: skep.v1.NodeBackupReply
+	(*NodeMounts)(nil),           // 58: skep.v1.NodeMounts
+	(*NodeFolders)(nil),          // 59: skep.v1.NodeFolders
+	(*HandedOverFiles)(nil),      // 60: skep.v1.HandedOverFiles
+	(*NodeHostReply)(nil),        // 61: skep.v1.NodeHostReply
+	(*GuardedContainers)(nil),    // 62: skep.v1.GuardedContainers
+	(*durationpb.Duration)(nil),  // 63: google.protobuf.Duration
 }
 var file_api_skep_tunnel_proto_depIdxs = []int32{
 	0,  // 0: skep.v1.ExecRequest.task:type_name -> skep.v1.TaskSelector
@@ -2986,66 +3139,68 @@ var file_api_skep_tunnel_proto_depIdxs = []int32{
 	22, // 14: skep.v1.ManagerMessage.dial:type_name -> skep.v1.NodeDial
 	21, // 15: skep.v1.ManagerMessage.attach:type_name -> skep.v1.NodeAttach
 	23, // 16: skep.v1.ManagerMessage.measure:type_name -> skep.v1.NodeMeasure
-	30, // 17: skep.v1.ManagerMessage.measure_disk:type_name -> skep.v1.NodeMeasureDisk
-	31, // 18: skep.v1.ManagerMessage.prune_images:type_name -> skep.v1.NodePruneImages
-	32, // 19: skep.v1.ManagerMessage.keep_images:type_name -> skep.v1.NodeKeepImages
+	32, // 17: skep.v1.ManagerMessage.measure_disk:type_name -> skep.v1.NodeMeasureDisk
+	33, // 18: skep.v1.ManagerMessage.prune_images:type_name -> skep.v1.NodePruneImages
+	34, // 19: skep.v1.ManagerMessage.keep_images:type_name -> skep.v1.NodeKeepImages
 	25, // 20: skep.v1.ManagerMessage.list_volumes:type_name -> skep.v1.NodeListVolumes
-	33, // 21: skep.v1.ManagerMessage.probe:type_name -> skep.v1.NodeProbe
-	34, // 22: skep.v1.ManagerMessage.list_sockets:type_name -> skep.v1.NodeListSockets
-	35, // 23: skep.v1.ManagerMessage.request_sites:type_name -> skep.v1.NodeRequestSites
-	27, // 24: skep.v1.ManagerMessage.read_check:type_name -> skep.v1.NodeReadCheck
-	36, // 25: skep.v1.ManagerMessage.take_inventory:type_name -> skep.v1.NodeTakeInventory
-	37, // 26: skep.v1.ManagerMessage.move:type_name -> skep.v1.NodeMoveRequest
-	38, // 27: skep.v1.ManagerMessage.backup:type_name -> skep.v1.NodeBackupRequest
-	39, // 28: skep.v1.ManagerMessage.inspect_mounts:type_name -> skep.v1.NodeInspectMounts
-	40, // 29: skep.v1.ManagerMessage.check_folders:type_name -> skep.v1.NodeCheckFolders
-	41, // 30: skep.v1.ManagerMessage.create_folders:type_name -> skep.v1.NodeCreateFolders
-	42, // 31: skep.v1.ManagerMessage.prepare_volumes:type_name -> skep.v1.NodePrepareVolumes
-	43, // 32: skep.v1.ManagerMessage.hand_over_files:type_name -> skep.v1.NodeHandOverFiles
-	44, // 33: skep.v1.ManagerMessage.reveal_containers:type_name -> skep.v1.NodeRevealContainers
-	45, // 34: skep.v1.ManagerMessage.host:type_name -> skep.v1.NodeHostRequest
-	46, // 35: skep.v1.ManagerMessage.guard_containers:type_name -> skep.v1.NodeGuardContainers
-	47, // 36: skep.v1.ManagerMessage.reserve_names:type_name -> skep.v1.NodeReserveNames
-	2,  // 37: skep.v1.NodeExec.command:type_name -> skep.v1.ExecCommand
-	3,  // 38: skep.v1.NodeAttach.streams:type_name -> skep.v1.TaskStreams
-	29, // 39: skep.v1.NodeMessage.failure:type_name -> skep.v1.NodeFailure
-	7,  // 40: skep.v1.NodeMessage.output:type_name -> skep.v1.TunnelOutput
-	9,  // 41: skep.v1.NodeMessage.measured:type_name -> skep.v1.StatsResponse
-	48, // 42: skep.v1.NodeMessage.disk:type_name -> skep.v1.EngineDisk
-	49, // 43: skep.v1.NodeMessage.pruned:type_name -> skep.v1.NodePrune
-	26, // 44: skep.v1.NodeMessage.volumes:type_name -> skep.v1.NodeVolumes
-	50, // 45: skep.v1.NodeMessage.probed:type_name -> skep.v1.NodeProbed
-	51, // 46: skep.v1.NodeMessage.sockets:type_name -> skep.v1.NodeSockets
-	52, // 47: skep.v1.NodeMessage.site_answers:type_name -> skep.v1.NodeSiteAnswers
-	28, // 48: skep.v1.NodeMessage.check:type_name -> skep.v1.NodeCheck
-	53, // 49: skep.v1.NodeMessage.inventory:type_name -> skep.v1.VolumeReport
-	54, // 50: skep.v1.NodeMessage.move:type_name -> skep.v1.NodeMoveReply
-	55, // 51: skep.v1.NodeMessage.backup:type_name -> skep.v1.NodeBackupReply
-	56, // 52: skep.v1.NodeMessage.mounts:type_name -> skep.v1.NodeMounts
-	57, // 53: skep.v1.NodeMessage.folders:type_name -> skep.v1.NodeFolders
-	58, // 54: skep.v1.NodeMessage.handed_over_files:type_name -> skep.v1.HandedOverFiles
-	59, // 55: skep.v1.NodeMessage.host:type_name -> skep.v1.NodeHostReply
-	60, // 56: skep.v1.NodeMessage.guarded_containers:type_name -> skep.v1.GuardedContainers
-	61, // 57: skep.v1.NodeCheck.run_time:type_name -> google.protobuf.Duration
-	1,  // 58: skep.v1.Tunnel.Exec:input_type -> skep.v1.ExecRequest
-	5,  // 59: skep.v1.Tunnel.Forward:input_type -> skep.v1.ForwardRequest
-	8,  // 60: skep.v1.Tunnel.Stats:input_type -> skep.v1.StatsRequest
-	13, // 61: skep.v1.OneOff.Run:input_type -> skep.v1.RunRequest
-	15, // 62: skep.v1.NodeLink.Listen:input_type -> skep.v1.ListenRequest
-	17, // 63: skep.v1.NodeLink.Invite:input_type -> skep.v1.InviteRequest
-	24, // 64: skep.v1.NodeLink.Attach:input_type -> skep.v1.NodeMessage
-	7,  // 65: skep.v1.Tunnel.Exec:output_type -> skep.v1.TunnelOutput
-	7,  // 66: skep.v1.Tunnel.Forward:output_type -> skep.v1.TunnelOutput
-	9,  // 67: skep.v1.Tunnel.Stats:output_type -> skep.v1.StatsResponse
-	14, // 68: skep.v1.OneOff.Run:output_type -> skep.v1.RunResponse
-	16, // 69: skep.v1.NodeLink.Listen:output_type -> skep.v1.Invitation
-	18, // 70: skep.v1.NodeLink.Invite:output_type -> skep.v1.InviteResponse
-	19, // 71: skep.v1.NodeLink.Attach:output_type -> skep.v1.ManagerMessage
-	65, // [65:72] is the sub-list for method output_type
-	58, // [58:65] is the sub-list for method input_type
-	58, // [58:58] is the sub-list for extension type_name
-	58, // [58:58] is the sub-list for extension extendee
-	0,  // [0:58] is the sub-list for field type_name
+	35, // 21: skep.v1.ManagerMessage.probe:type_name -> skep.v1.NodeProbe
+	36, // 22: skep.v1.ManagerMessage.list_sockets:type_name -> skep.v1.NodeListSockets
+	37, // 23: skep.v1.ManagerMessage.request_sites:type_name -> skep.v1.NodeRequestSites
+	29, // 24: skep.v1.ManagerMessage.read_check:type_name -> skep.v1.NodeReadCheck
+	38, // 25: skep.v1.ManagerMessage.take_inventory:type_name -> skep.v1.NodeTakeInventory
+	39, // 26: skep.v1.ManagerMessage.move:type_name -> skep.v1.NodeMoveRequest
+	40, // 27: skep.v1.ManagerMessage.backup:type_name -> skep.v1.NodeBackupRequest
+	41, // 28: skep.v1.ManagerMessage.inspect_mounts:type_name -> skep.v1.NodeInspectMounts
+	42, // 29: skep.v1.ManagerMessage.check_folders:type_name -> skep.v1.NodeCheckFolders
+	43, // 30: skep.v1.ManagerMessage.create_folders:type_name -> skep.v1.NodeCreateFolders
+	44, // 31: skep.v1.ManagerMessage.prepare_volumes:type_name -> skep.v1.NodePrepareVolumes
+	45, // 32: skep.v1.ManagerMessage.hand_over_files:type_name -> skep.v1.NodeHandOverFiles
+	46, // 33: skep.v1.ManagerMessage.reveal_containers:type_name -> skep.v1.NodeRevealContainers
+	47, // 34: skep.v1.ManagerMessage.host:type_name -> skep.v1.NodeHostRequest
+	48, // 35: skep.v1.ManagerMessage.guard_containers:type_name -> skep.v1.NodeGuardContainers
+	49, // 36: skep.v1.ManagerMessage.reserve_names:type_name -> skep.v1.NodeReserveNames
+	27, // 37: skep.v1.ManagerMessage.find_writes:type_name -> skep.v1.NodeFindWrites
+	2,  // 38: skep.v1.NodeExec.command:type_name -> skep.v1.ExecCommand
+	3,  // 39: skep.v1.NodeAttach.streams:type_name -> skep.v1.TaskStreams
+	31, // 40: skep.v1.NodeMessage.failure:type_name -> skep.v1.NodeFailure
+	7,  // 41: skep.v1.NodeMessage.output:type_name -> skep.v1.TunnelOutput
+	9,  // 42: skep.v1.NodeMessage.measured:type_name -> skep.v1.StatsResponse
+	50, // 43: skep.v1.NodeMessage.disk:type_name -> skep.v1.EngineDisk
+	51, // 44: skep.v1.NodeMessage.pruned:type_name -> skep.v1.NodePrune
+	26, // 45: skep.v1.NodeMessage.volumes:type_name -> skep.v1.NodeVolumes
+	52, // 46: skep.v1.NodeMessage.probed:type_name -> skep.v1.NodeProbed
+	53, // 47: skep.v1.NodeMessage.sockets:type_name -> skep.v1.NodeSockets
+	54, // 48: skep.v1.NodeMessage.site_answers:type_name -> skep.v1.NodeSiteAnswers
+	30, // 49: skep.v1.NodeMessage.check:type_name -> skep.v1.NodeCheck
+	55, // 50: skep.v1.NodeMessage.inventory:type_name -> skep.v1.VolumeReport
+	56, // 51: skep.v1.NodeMessage.move:type_name -> skep.v1.NodeMoveReply
+	57, // 52: skep.v1.NodeMessage.backup:type_name -> skep.v1.NodeBackupReply
+	58, // 53: skep.v1.NodeMessage.mounts:type_name -> skep.v1.NodeMounts
+	28, // 54: skep.v1.NodeMessage.writes:type_name -> skep.v1.NodeWrites
+	59, // 55: skep.v1.NodeMessage.folders:type_name -> skep.v1.NodeFolders
+	60, // 56: skep.v1.NodeMessage.handed_over_files:type_name -> skep.v1.HandedOverFiles
+	61, // 57: skep.v1.NodeMessage.host:type_name -> skep.v1.NodeHostReply
+	62, // 58: skep.v1.NodeMessage.guarded_containers:type_name -> skep.v1.GuardedContainers
+	63, // 59: skep.v1.NodeCheck.run_time:type_name -> google.protobuf.Duration
+	1,  // 60: skep.v1.Tunnel.Exec:input_type -> skep.v1.ExecRequest
+	5,  // 61: skep.v1.Tunnel.Forward:input_type -> skep.v1.ForwardRequest
+	8,  // 62: skep.v1.Tunnel.Stats:input_type -> skep.v1.StatsRequest
+	13, // 63: skep.v1.OneOff.Run:input_type -> skep.v1.RunRequest
+	15, // 64: skep.v1.NodeLink.Listen:input_type -> skep.v1.ListenRequest
+	17, // 65: skep.v1.NodeLink.Invite:input_type -> skep.v1.InviteRequest
+	24, // 66: skep.v1.NodeLink.Attach:input_type -> skep.v1.NodeMessage
+	7,  // 67: skep.v1.Tunnel.Exec:output_type -> skep.v1.TunnelOutput
+	7,  // 68: skep.v1.Tunnel.Forward:output_type -> skep.v1.TunnelOutput
+	9,  // 69: skep.v1.Tunnel.Stats:output_type -> skep.v1.StatsResponse
+	14, // 70: skep.v1.OneOff.Run:output_type -> skep.v1.RunResponse
+	16, // 71: skep.v1.NodeLink.Listen:output_type -> skep.v1.Invitation
+	18, // 72: skep.v1.NodeLink.Invite:output_type -> skep.v1.InviteResponse
+	19, // 73: skep.v1.NodeLink.Attach:output_type -> skep.v1.ManagerMessage
+	67, // [67:74] is the sub-list for method output_type
+	60, // [60:67] is the sub-list for method input_type
+	60, // [60:60] is the sub-list for extension type_name
+	60, // [60:60] is the sub-list for extension extendee
+	0,  // [0:60] is the sub-list for field type_name
 }
 
 func init() { file_api_skep_tunnel_proto_init() }
@@ -3105,6 +3260,7 @@ func file_api_skep_tunnel_proto_init() {
 		(*ManagerMessage_Host)(nil),
 		(*ManagerMessage_GuardContainers)(nil),
 		(*ManagerMessage_ReserveNames)(nil),
+		(*ManagerMessage_FindWrites)(nil),
 	}
 	file_api_skep_tunnel_proto_msgTypes[24].OneofWrappers = []any{
 		(*NodeMessage_Ticket)(nil),
@@ -3124,6 +3280,7 @@ func file_api_skep_tunnel_proto_init() {
 		(*NodeMessage_MoveProgress)(nil),
 		(*NodeMessage_Backup)(nil),
 		(*NodeMessage_Mounts)(nil),
+		(*NodeMessage_Writes)(nil),
 		(*NodeMessage_Folders)(nil),
 		(*NodeMessage_HandedOverFiles)(nil),
 		(*NodeMessage_Host)(nil),
@@ -3135,7 +3292,7 @@ func file_api_skep_tunnel_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_api_skep_tunnel_proto_rawDesc), len(file_api_skep_tunnel_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   30,
+			NumMessages:   32,
 			NumExtensions: 0,
 			NumServices:   3,
 		},

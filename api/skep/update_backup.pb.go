@@ -125,6 +125,8 @@ type UpdateBackup struct {
 	// With saved: the size of the data, and the longest pause.
 	SizeBytes     uint64  `protobuf:"varint,6,opt,name=size_bytes,json=sizeBytes,proto3" json:"size_bytes,omitempty"`
 	PausedSeconds float64 `protobuf:"fixed64,7,opt,name=paused_seconds,json=pausedSeconds,proto3" json:"paused_seconds,omitempty"`
+	// The user has not asked for it.
+	ByDefault     bool `protobuf:"varint,8,opt,name=by_default,json=byDefault,proto3" json:"by_default,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -208,6 +210,13 @@ func (x *UpdateBackup) GetPausedSeconds() float64 {
 	return 0
 }
 
+func (x *UpdateBackup) GetByDefault() bool {
+	if x != nil {
+		return x.ByDefault
+	}
+	return false
+}
+
 var File_api_skep_update_backup_proto protoreflect.FileDescriptor
 
 const file_api_skep_update_backup_proto_rawDesc = "" +
@@ -216,7 +225,7 @@ const file_api_skep_update_backup_proto_rawDesc = "" +
 	"\x18CheckUpdateBackupRequest\x12\x14\n" +
 	"\x05stack\x18\x01 \x01(\tR\x05stack\"7\n" +
 	"\x19CheckUpdateBackupResponse\x12\x1a\n" +
-	"\bwarnings\x18\x01 \x03(\tR\bwarnings\"\xcb\x01\n" +
+	"\bwarnings\x18\x01 \x03(\tR\bwarnings\"\xea\x01\n" +
 	"\fUpdateBackup\x12\x14\n" +
 	"\x05stack\x18\x01 \x01(\tR\x05stack\x12\x1b\n" +
 	"\tdeploy_id\x18\x02 \x01(\tR\bdeployId\x12\x10\n" +
@@ -225,7 +234,9 @@ const file_api_skep_update_backup_proto_rawDesc = "" +
 	"\x05saved\x18\x05 \x01(\bR\x05saved\x12\x1d\n" +
 	"\n" +
 	"size_bytes\x18\x06 \x01(\x04R\tsizeBytes\x12%\n" +
-	"\x0epaused_seconds\x18\a \x01(\x01R\rpausedSeconds2\x82\x01\n" +
+	"\x0epaused_seconds\x18\a \x01(\x01R\rpausedSeconds\x12\x1d\n" +
+	"\n" +
+	"by_default\x18\b \x01(\bR\tbyDefault2\x82\x01\n" +
 	"\rUpdateBackups\x12q\n" +
 	"\x11CheckUpdateBackup\x12!.skep.v1.CheckUpdateBackupRequest\x1a\".skep.v1.CheckUpdateBackupResponse\"\x15ʮ\xee\x98\x02\x0f\n" +
 	"\rswarm-managerB\x14Z\x12skep/api/skep;skepb\x06proto3"

@@ -140,7 +140,7 @@ func (s *Server) apply(ctx context.Context, r *apply.Request) (*skep.ApplyStackR
 		if reason = s.Leader.Declines(r); reason == "" {
 			return s.Leader.Submit(ctx, r)
 		}
-		if r.Options.Deploy.Backup {
+		if r.Options.Deploy.Backup && !r.Options.Deploy.BackupIsDefault {
 			return nil, model.Errorf(model.Precondition, "--backup needs a deploy that the leader runs, but %s; nothing was changed", reason)
 		}
 	}

@@ -16,8 +16,8 @@ const (
 	updateRetention = 30 * 24 * time.Hour
 )
 
-// UpdateRetention decides which of the backups for the updates of one stack stay, and with them their revisions. The zero
-// value is ready for use.
+// UpdateRetention decides which of the backups for the updates of one stack stay, and with them their revisions. Those
+// that the user has asked for have one of their own, so that no default backup displaces them. The zero value is ready for use.
 type UpdateRetention struct {
 	count      int
 	hasOwnData bool
@@ -36,14 +36,19 @@ func (u *UpdateRetention) Keeps(age time.Duration, ownData bool) bool {
 }
 
 // NoteUpdateBackup records that a deploy has saved the data of a revision. ownData is as in [UpdateRetention.Keeps].
-func NoteUpdateBackup(tx *store.Tx, stack string, number uint64, ownData bool) error {
-	list := All(tx.Snapshot, stack)
+func NoteUpdateBackup(tx *store.Tx, update *skep.UpdateBackup, ownData bool) error {
+	list := All(tx.Snapshot, update.Stack)
 	for _, r := range list {
-		if r.Number == number {
-			r.SavedForUpdateAt = timestamppb.New(tx.Now())
-			r.SavedOwnData = r.SavedOwnData || ownData
-			return writeList(tx, stack, list)
+		if r.Number != update.Revision {
+			continue
 		}
+		if update.ByDefault {
+			r.SavedByDefaultAt = timestamppb.New(tx.Now())
+		} else {
+			r.SavedForUpdateAt = timestamppb.New(tx.Now())
+		}
+		r.SavedOwnData = r.SavedOwnData || ownData
+		return writeList(tx, update.Stack, list)
 	}
 	return nil
 }
@@ -56,9 +61,11 @@ func applyLimits(list []*skep.StackRevision, now time.Time) (kept, dropped []*sk
 		recent = slices.Delete(recent, i, i+1)
 	}
 	size := totalSize(recent)
-	var retention UpdateRetention
+	var requested, byDefault UpdateRetention
 	for _, r := range slices.Backward(list) {
-		hasBackup := r.SavedForUpdateAt != nil && retention.Keeps(now.Sub(r.SavedForUpdateAt.AsTime()), r.SavedOwnData)
+		hasRequested := r.SavedForUpdateAt != nil && requested.Keeps(now.Sub(r.SavedForUpdateAt.AsTime()), r.SavedOwnData)
+		hasDefault := r.SavedByDefaultAt != nil && byDefault.Keeps(now.Sub(r.SavedByDefaultAt.AsTime()), r.SavedOwnData)
+		hasBackup := hasRequested || hasDefault
 		switch {
 		case slices.Contains(recent, r):
 			kept = append(kept, r)

@@ -111,7 +111,9 @@ func TestRevisionStaysWithItsBackup(t *testing.T) {
 			r := &skep.StackRevision{RecordId: fmt.Sprint(i), Time: timestamppb.New(now)}
 			err := revision.Add(t.Context(), s, "app", r, content)
 			if err == nil && i < len(c.backups) && c.backups[i] != '-' {
-				err = s.Update(t.Context(), func(tx *store.Tx) error { return revision.NoteUpdateBackup(tx, "app", r.Number, c.backups[i] == 'o') })
+				err = s.Update(t.Context(), func(tx *store.Tx) error {
+					return revision.NoteUpdateBackup(tx, &skep.UpdateBackup{Stack: "app", Revision: r.Number}, c.backups[i] == 'o')
+				})
 			}
 			if err != nil {
 				t.Fatal(err)

@@ -1,6 +1,40 @@
 package coverage
 
-import "skep/api/skep"
+import (
+	"slices"
+
+	"skep/api/skep"
+)
+
+// DeployBackup asks for the backup of a stack before a deploy.
+type DeployBackup struct {
+	Stack, DeployID string
+	// ByDefault is set if the user has not asked for it. Overdue is then set once the deploy waits no longer.
+	ByDefault, Overdue bool
+}
+
+// DeployBackupResult is how far that backup has come.
+type DeployBackupResult struct {
+	// Done is set once the deploy may begin.
+	Done bool
+	// Services names those whose data is saved.
+	Services []string
+	// Failure says why a default backup was not made.
+	Failure string
+}
+
+// ServicesSavedBy returns the sorted names of the services whose data is in some saved items.
+func ServicesSavedBy(items []*Item) (names []string) {
+	for _, i := range items {
+		if i.Command != nil {
+			names = append(names, i.Services...)
+		} else {
+			names = append(names, i.keptBy...)
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
 
 // UpdateBackup returns the record of the run that was made for a deploy, or nil. plan may be nil.
 func UpdateBackup(plan *skep.BackupPlan, deployID string) *skep.UpdateBackup {

@@ -83,17 +83,22 @@ func (h History) Expired(r Retention) []string {
 // keptUpdates returns the sequence numbers of the runs that stay because they were made for an update.
 func (h History) keptUpdates(r Retention) map[uint64]bool {
 	kept, seen := map[uint64]bool{}, map[uint64]bool{}
-	byStack := map[string]*revision.UpdateRetention{}
+	type series struct {
+		stack     string
+		byDefault bool
+	}
+	retentions := map[series]*revision.UpdateRetention{}
 	for _, s := range slices.Backward(h.Snapshots) {
 		stack, run := s.Context.GetUpdateOf(), s.Mark.GetSequence()
 		if stack == "" || seen[run] || s.Foreign || s.Mark.GetSwarmId() != r.SwarmID {
 			continue
 		}
 		seen[run] = true
-		if byStack[stack] == nil {
-			byStack[stack] = &revision.UpdateRetention{}
+		of := series{stack, s.Context.GetByDefault()}
+		if retentions[of] == nil {
+			retentions[of] = &revision.UpdateRetention{}
 		}
-		if byStack[stack].Keeps(r.Now.Sub(s.Time.AsTime()), HasOwnData(StackIn(s, stack))) {
+		if retentions[of].Keeps(r.Now.Sub(s.Time.AsTime()), HasOwnData(StackIn(s, stack))) {
 			kept[run] = true
 		}
 	}

@@ -58,6 +58,7 @@ func (r *runner) writeManifest(ctx context.Context, keys *skep.BackupKeys, repor
 	if r.update != nil && r.savedAllData(reported) {
 		for _, c := range m.Contexts {
 			c.UpdateOf = r.update.Stack
+			c.ByDefault = r.update.ByDefault
 		}
 	}
 	err = r.while(ctx, r.current, func(ctx context.Context) error { return r.Open(keys.Repository).WriteManifest(ctx, m, data) })

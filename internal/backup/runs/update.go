@@ -28,8 +28,8 @@ func (l *Leader) CheckUpdateBackup(ctx context.Context, r *skep.CheckUpdateBacku
 		return nil, model.Errorf(model.Invalid, "the request names no stack")
 	}
 	s := l.withReports(ctx)
-	if err := checkSavable(s, r.Stack); err != nil {
-		return nil, err
+	if reason := whyUnsavable(s, r.Stack); reason != "" {
+		return nil, refusal(reason)
 	}
 	response := &skep.CheckUpdateBackupResponse{}
 	items := savedItemsOf(s, r.Stack)
@@ -45,13 +45,13 @@ func (l *Leader) CheckUpdateBackup(ctx context.Context, r *skep.CheckUpdateBacku
 	return response, nil
 }
 
-// checkSavable returns an error if the settings keep a run from saving the data of a stack.
-func checkSavable(s *store.Snapshot, stack string) error {
+// whyUnsavable says which settings keep a run from saving the data of a stack, or returns "".
+func whyUnsavable(s *store.Snapshot, stack string) string {
 	switch plan := coverage.Plan(s); {
 	case plan == nil:
-		return refusal("%v", errNoRepository)
+		return errNoRepository.Error()
 	case plan.Schedule.Suspended:
-		return refusal("%v", errSuspended(s))
+		return errSuspended(s).Error()
 	}
 	items := coverage.OfStack(s, slices.Concat(coverage.All(s), coverage.Unsaved(s)), stack)
 	var obstacles []string
@@ -62,17 +62,17 @@ func checkSavable(s *store.Snapshot, stack string) error {
 	}
 	const labelsFirst = "A backup uses the labels that are deployed, so deploy new labels first: with the old tags, and without --backup or --pull"
 	if len(obstacles) > 0 {
-		return refusal("some data of stack %s cannot be saved: %s. %s", stack, strings.Join(obstacles, "; "), labelsFirst)
+		return fmt.Sprintf("some data of stack %s cannot be saved: %s. %s", stack, strings.Join(obstacles, "; "), labelsFirst)
 	}
 	isOff := func(i *coverage.Item) bool { return i.Off }
 	if len(savedItemsOf(s, stack)) == 0 && slices.ContainsFunc(items, isOff) {
-		return refusal("the labels of stack %s exclude all of its data from backups: see 'swarmctl backup ls'. %s", stack, labelsFirst)
+		return fmt.Sprintf("the labels of stack %s exclude all of its data from backups: see 'swarmctl backup ls'. %s", stack, labelsFirst)
 	}
-	return nil
+	return ""
 }
 
-func refusal(format string, args ...any) error {
-	return model.Errorf(model.Precondition, "%s. Nothing was changed. %s", fmt.Sprintf(format, args...), withoutBackup)
+func refusal(reason string) error {
+	return model.Errorf(model.Precondition, "%s. Nothing was changed. %s", reason, withoutBackup)
 }
 
 // savedItemsOf returns the data of a stack that a run saves.
@@ -80,41 +80,61 @@ func savedItemsOf(s *store.Snapshot, stack string) []*coverage.Item {
 	return coverage.OfStack(s, slices.Concat(coverage.SavedGroups(s)...), stack)
 }
 
-// BackUpForDeploy starts the run for a deploy once no other is in progress, and reports whether the deploy may begin.
-// That is at once if the stack has no data.
-func (l *Leader) BackUpForDeploy(ctx context.Context, stack, deployID string) (done bool, _ error) {
-	err := l.Store.Update(ctx, func(tx *store.Tx) error {
-		s := tx.Snapshot
-		if err := checkSavable(s, stack); err != nil {
-			return err
-		}
-		plan, newest := coverage.Plan(s), revision.Newest(revision.List(s, stack)).GetNumber()
-		update := coverage.UpdateBackup(plan, deployID)
-		switch run := runOf(plan, update); {
-		case run.GetResult() == skep.JobRun_RUNNING:
-			return nil
-		case run != nil && !update.Saved:
-			return refusal("the backup of stack %s failed: %s; see 'swarmctl backup ls'", stack, run.Error)
-		case run != nil && update.Revision == newest: // otherwise another deploy has come between
-			done = true
-			return nil
-		}
-		var names []string
-		for _, i := range savedItemsOf(s, stack) {
-			names = append(names, i.Name)
-		}
-		if done = len(names) == 0; done {
-			return nil
-		}
-		if other := running(plan); other != nil {
-			return noteAwaited(tx, plan, other)
-		}
-		run := start(plan, slices.Compact(slices.Sorted(slices.Values(names))), tx.Now())
-		plan.Updates = slices.DeleteFunc(plan.Updates, func(u *skep.UpdateBackup) bool { return u == update || runOf(plan, u) == nil })
-		plan.Updates = append(plan.Updates, &skep.UpdateBackup{Stack: stack, DeployId: deployID, Run: run.Number, Revision: newest})
-		return collection.BackupPlans().Put(tx, plan)
+// BackUpForDeploy starts the run for a deploy once no other is in progress, and says whether the deploy may begin. That is
+// at once if the stack has no data. Only the failure of a backup that the user has asked for is an error.
+func (l *Leader) BackUpForDeploy(ctx context.Context, b coverage.DeployBackup) (result coverage.DeployBackupResult, _ error) {
+	err := l.Store.Update(ctx, func(tx *store.Tx) (err error) {
+		result, err = advanceDeployBackup(tx, b)
+		return err
 	})
-	return done && err == nil, err
+	if err != nil {
+		return coverage.DeployBackupResult{}, err
+	}
+	if result.Failure != "" && !b.ByDefault {
+		return coverage.DeployBackupResult{}, refusal(result.Failure)
+	}
+	return result, nil
+}
+
+func advanceDeployBackup(tx *store.Tx, b coverage.DeployBackup) (waits coverage.DeployBackupResult, _ error) {
+	s := tx.Snapshot
+	failed := func(reason string) coverage.DeployBackupResult {
+		return coverage.DeployBackupResult{Done: true, Failure: reason}
+	}
+	if reason := whyUnsavable(s, b.Stack); reason != "" {
+		return failed(reason), nil
+	}
+	plan, items := coverage.Plan(s), savedItemsOf(s, b.Stack)
+	newest := revision.Newest(revision.List(s, b.Stack)).GetNumber()
+	update := coverage.UpdateBackup(plan, b.DeployID)
+	switch run := runOf(plan, update); {
+	case run.GetResult() == skep.JobRun_RUNNING && b.Overdue:
+		end(plan, "it was cancelled, because its deploy waited no longer", tx.Now())
+		return failed("the backup took too long, and was cancelled"), collection.BackupPlans().Put(tx, plan)
+	case run.GetResult() == skep.JobRun_RUNNING:
+		return waits, nil
+	case run != nil && !update.Saved:
+		return failed(fmt.Sprintf("the backup of stack %s failed: %s; see 'swarmctl backup ls'", b.Stack, run.Error)), nil
+	case run != nil && update.Revision == newest: // otherwise another deploy has come between
+		return coverage.DeployBackupResult{Done: true, Services: coverage.ServicesSavedBy(items)}, nil
+	case len(items) == 0:
+		return coverage.DeployBackupResult{Done: true}, nil
+	case b.Overdue:
+		return failed("another backup took too long"), nil
+	}
+	if other := running(plan); other != nil {
+		return waits, noteAwaited(tx, plan, other)
+	}
+	var names []string
+	for _, i := range items {
+		names = append(names, i.Name)
+	}
+	run := start(plan, slices.Compact(slices.Sorted(slices.Values(names))), tx.Now())
+	plan.Updates = slices.DeleteFunc(plan.Updates, func(u *skep.UpdateBackup) bool { return u == update || runOf(plan, u) == nil })
+	plan.Updates = append(plan.Updates, &skep.UpdateBackup{
+		Stack: b.Stack, DeployId: b.DeployID, Run: run.Number, Revision: newest, ByDefault: b.ByDefault,
+	})
+	return waits, collection.BackupPlans().Put(tx, plan)
 }
 
 // runOf returns the run of an update, or nil if update is nil or the plan no longer has that run.
@@ -154,5 +174,5 @@ func (r *runner) markSaved(tx *store.Tx, plan *skep.BackupPlan) error {
 			}
 		}
 	}
-	return revision.NoteUpdateBackup(tx, update.Stack, update.Revision, ownData)
+	return revision.NoteUpdateBackup(tx, update, ownData)
 }

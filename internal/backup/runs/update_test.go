@@ -24,7 +24,8 @@ const (
 // expectBackUp asks for the backup of the stack shop for a deploy. want is "done", "waits" or a part of the error.
 func (f *fixture) expectBackUp(deployID, want string) {
 	f.t.Helper()
-	done, err := f.leader.BackUpForDeploy(f.t.Context(), "shop", deployID)
+	result, err := f.leader.BackUpForDeploy(f.t.Context(), coverage.DeployBackup{Stack: "shop", DeployID: deployID})
+	done := result.Done
 	got := map[bool]string{true: "done", false: "waits"}[done]
 	if err != nil {
 		got = err.Error()
@@ -154,6 +155,66 @@ func TestBackupForADeploy(t *testing.T) {
 	})
 }
 
+// askByDefault asks for the backup of the stack shop that a deploy makes by default.
+func (f *fixture) askByDefault(deployID string, overdue bool) coverage.DeployBackupResult {
+	f.t.Helper()
+	result, err := f.leader.BackUpForDeploy(f.t.Context(), coverage.DeployBackup{Stack: "shop", DeployID: deployID, ByDefault: true, Overdue: overdue})
+	f.must(err)
+	return result
+}
+
+func TestDefaultBackupForADeploy(t *testing.T) {
+	t.Parallel()
+	expectNone := func(f *fixture, result coverage.DeployBackupResult, reason string) {
+		f.t.Helper()
+		if !result.Done || len(result.Services) > 0 || !strings.Contains(result.Failure, reason) {
+			f.t.Errorf("got %+v, want the failure %q", result, reason)
+		}
+	}
+	configured(t, "names the saved services", "db a data"+inShop+"; cache a keys "+state.BackupLabel+"=off"+inShop, func(f *fixture) {
+		f.askByDefault("1", false)
+		f.pass(10 * time.Minute)
+		if result := f.askByDefault("1", true); !slices.Equal(result.Services, []string{"db"}) || result.Failure != "" {
+			f.t.Errorf("got %+v", result)
+		}
+	})
+	configured(t, "lets the deploy go on if it fails", shop, func(f *fixture) {
+		f.fail("store files", errors.New("broken"))
+		f.askByDefault("1", false)
+		f.pass(time.Hour)
+		expectNone(f, f.askByDefault("1", false), "the backup of stack shop failed")
+	})
+	configured(t, "is cancelled once it is overdue", shop, func(f *fixture) {
+		f.askByDefault("1", false)
+		expectNone(f, f.askByDefault("1", true), "was cancelled")
+		expectNone(f, f.askByDefault("1", true), "was cancelled") // the client repeats its request
+	})
+	configured(t, "does not cancel another run", shopAndBlog, func(f *fixture) {
+		f.run(midStep)
+		expectNone(f, f.askByDefault("1", true), "another backup")
+		if run := f.plan().Schedule.Runs[len(f.plan().Schedule.Runs)-1]; run.Result != skep.JobRun_RUNNING {
+			f.t.Errorf("the other run is %v", run)
+		}
+	})
+	configured(t, "displaces none that was asked for", shop, func(f *fixture) {
+		f.hurried.Store(true)
+		f.addRevision(succeeded())
+		saved := revision.Newest(revision.List(f.Store.Read(), "shop")).Number
+		requested := f.backUp("requested")
+		for i := range revision.Kept + 1 {
+			f.addRevision(succeeded())
+			f.askByDefault(fmt.Sprint(i), false)
+			f.pass(10 * time.Minute)
+		}
+		if !slices.ContainsFunc(f.repository.series("data@a"), func(s *skep.BackupSnapshot) bool { return s.Id == requested }) {
+			f.t.Error("its snapshot is gone")
+		}
+		if oldest := revision.All(f.Store.Read(), "shop")[0]; oldest.Number != saved {
+			f.t.Errorf("the oldest revision is %v, want %d", oldest, saved)
+		}
+	})
+}
+
 func TestBackupForADeployIsRefused(t *testing.T) {
 	t.Parallel()
 	expect := func(f *fixture, want string) {
@@ -204,7 +265,7 @@ func TestRetentionKeepsTheBackupsForUpdates(t *testing.T) {
 				f.failUpdate(c.undo)
 			}
 			for _, deployID := range []string{"a", "b", "c"} { // the updates of another stack do not count
-				_, err := f.leader.BackUpForDeploy(f.t.Context(), "blog", deployID)
+				_, err := f.leader.BackUpForDeploy(f.t.Context(), coverage.DeployBackup{Stack: "blog", DeployID: deployID})
 				f.must(err)
 				f.pass(time.Minute)
 			}

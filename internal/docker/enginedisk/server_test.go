@@ -106,7 +106,9 @@ func TestNeededImages(t *testing.T) {
 		if image != "saved" {
 			continue
 		}
-		if err := s.Store.Update(t.Context(), func(tx *store.Tx) error { return revision.NoteUpdateBackup(tx, "shop", 1, true) }); err != nil {
+		if err := s.Store.Update(t.Context(), func(tx *store.Tx) error {
+			return revision.NoteUpdateBackup(tx, &skep.UpdateBackup{Stack: "shop", Revision: 1}, true)
+		}); err != nil {
 			t.Fatal(err)
 		}
 	}

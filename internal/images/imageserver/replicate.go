@@ -243,9 +243,7 @@ func (s *Server) Shortages(ctx context.Context) (lost []string, failures map[str
 	all := s.holdings(ctx)
 	failures = map[string]string{}
 	for _, image := range images {
-		if slices.ContainsFunc(image.Layers, func(l *skep.ImageLayer) bool {
-			return !slices.ContainsFunc(all, func(h holding) bool { return h.has(l.Digest) })
-		}) {
+		if isLost(image, all) {
 			lost = append(lost, image.Reference)
 			continue
 		}
@@ -256,4 +254,22 @@ func (s *Server) Shortages(ctx context.Context) (lost []string, failures map[str
 		}
 	}
 	return lost, failures
+}
+
+// Lost returns those of the named images that have a layer which no reachable manager has.
+func (s *Server) Lost(ctx context.Context, names []string) (lost []string) {
+	all := s.holdings(ctx)
+	for _, name := range names {
+		image, exists := collection.ShippedImages().Get(s.Store.Read(), state.ShippedImageID(name))
+		if exists && isLost(image, all) {
+			lost = append(lost, name)
+		}
+	}
+	return lost
+}
+
+func isLost(image *skep.ShippedImage, all []holding) bool {
+	return slices.ContainsFunc(image.Layers, func(l *skep.ImageLayer) bool {
+		return !slices.ContainsFunc(all, func(h holding) bool { return h.has(l.Digest) })
+	})
 }

@@ -10,13 +10,12 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/sites/site"
+	"skep/internal/images/thirdparty"
 	"skep/internal/state"
 	"skep/internal/volumes/claims"
 	"skep/model"
 	"skep/store"
 	"skep/store/collection"
-	"skep/store/revision"
 )
 
 // Record writes the records, and asks the nodes for new reports. It must run before the control loops, and while the
@@ -25,7 +24,7 @@ func Record(ctx context.Context, in *store.Store, now time.Time) error {
 	s := in.Read()
 	x := claims.NewIndex(s)
 	for svc := range s.Services.All() {
-		if !mayConvertData(s, x, svc) {
+		if !thirdparty.MayConvertData(s, x, svc) {
 			continue
 		}
 		if err := in.Update(ctx, func(tx *store.Tx) error { return recordService(tx, svc, now) }); err != nil {
@@ -42,32 +41,6 @@ func Record(ctx context.Context, in *store.Store, now time.Time) error {
 		}
 	}
 	return nil
-}
-
-// mayConvertData reports whether svc writes to data with a third-party image. Any version of the proxy reads its
-// certificates, and all sites need it.
-func mayConvertData(s *store.Snapshot, x *claims.Index, svc *api.Service) bool {
-	isExempt := state.IsOneOff(svc.GetSpec()) || site.RunsTraefik(svc.GetSpec().GetTask())
-	if isExempt || !claims.WritesLastingData(svc, claims.FirstTask(svc)) {
-		return false
-	}
-	return revision.IsThirdParty(s, svc, runningImage(s, x, svc))
-}
-
-// runningImage returns the image of svc. If that is a tag which a node has pulled, the result has the digest.
-func runningImage(s *store.Snapshot, x *claims.Index, svc *api.Service) string {
-	image := svc.GetSpec().GetTask().GetContainer().GetImage()
-	if state.IsPulled(image) || state.IsShipped(image) {
-		return image
-	}
-	for _, n := range x.ReportingNodes(s) {
-		for _, u := range x.Inventory(n.GetId()).GetReport().GetImageUses() {
-			if pulled := claims.PulledImage(u, image); u.Service == store.NameOf(svc) && pulled != "" {
-				return pulled
-			}
-		}
-	}
-	return image
 }
 
 func recordService(tx *store.Tx, svc *api.Service, now time.Time) error {

@@ -44,6 +44,8 @@ type Config struct {
 	Backup func(context.Context, *skep.NodeBackupRequest) (*skep.NodeBackupReply, error)
 	// ReadCheck returns the last result of the health check of a task. It is nil without a paired engine.
 	ReadCheck func(ctx context.Context, taskID string) (*skep.NodeCheck, error)
+	// FindWrites says whether a task has written to its data. It is nil without a paired engine.
+	FindWrites func(context.Context, *skep.NodeFindWrites) (*skep.NodeWrites, error)
 	// Host takes a step for the tasks with host settings. It is nil without a paired engine.
 	Host func(context.Context, *skep.NodeHostRequest) (*skep.NodeHostReply, error)
 	// Guard stops and locks the containers of ended tasks. It is nil without a paired engine.
@@ -199,6 +201,8 @@ func (r *Responder) answer(ctx context.Context, s *session, request *skep.Manage
 		return r.query(s, account, func() (*skep.NodeMessage, error) { return r.handOverFiles(ctx, m.HandOverFiles) })
 	case *skep.ManagerMessage_RevealContainers:
 		return r.query(s, account, func() (*skep.NodeMessage, error) { return r.revealContainers(ctx, m.RevealContainers) })
+	case *skep.ManagerMessage_FindWrites:
+		return r.query(s, account, func() (*skep.NodeMessage, error) { return r.findWrites(ctx, m.FindWrites) })
 	case *skep.ManagerMessage_Host:
 		return r.query(s, account, func() (*skep.NodeMessage, error) { return r.answerForHost(ctx, m.Host) })
 	case *skep.ManagerMessage_GuardContainers:

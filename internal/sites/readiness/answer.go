@@ -27,14 +27,14 @@ func (w *Watcher) requestSites(ctx context.Context, c candidate, served map[stri
 		if e.Task == nil {
 			continue
 		}
-		if verdict.Judge(e).Row != verdict.Works {
+		if verdict.Judge(e).Row != verdict.Works || e.Task.GetTarget() != nil {
 			e.Baseline = w.baseline(ctx, c, st, served)
 		}
 		if e.Baseline != nil && st.Check == "" && c.goesBack() { // an earlier version may lack the page
 			e.Baseline = verdict.ForAnyPage(e.Baseline)
 		}
 		if f := verdict.Judge(e); f.Row >= worst.Row {
-			worst = verdict.Finding{Row: f.Row, Answer: e.Task, Direct: true, Named: f.Named}
+			worst = verdict.Finding{Row: f.Row, Answer: cmp.Or(f.Answer, e.Task), Direct: true, Named: f.Named, Redirected: f.Redirected}
 		}
 	}
 	return &worst

@@ -42,6 +42,7 @@ func (c candidate) facts(w state.Wait, r reading) verdict.Facts {
 		Busy:       r.busy || c.anyBusy(),
 		OthersBusy: r.othersBusy,
 		Migrating:  r.othersWrite,
+		MayMigrate: c.partOf(c.deploy()).GetMayMigrate(),
 		Silent:     r.stalled || !c.engineReports(),
 		Frozen:     r.sockets.GetPaused(),
 		AtWork:     c.serviceAtWork(),

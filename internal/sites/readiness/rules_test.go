@@ -108,7 +108,7 @@ func TestAnswerOfANewTask(t *testing.T) {
 		"the old one fails": {old: 500, next: 500, want: "ready"},
 		"a page is gone":    {old: 200, next: 404, after: 30 * time.Second, want: "refused"},
 		"the same 404":      {old: 404, next: 404, want: "ready"},
-		"a new 503":         {old: 200, next: 503, after: time.Minute, want: "ready"},
+		"a new 503":         {old: 200, next: 503, after: time.Minute, want: "refused"},
 		"the same 503":      {old: 503, next: 503, want: "ready"},
 		"no answer":         {old: 200, after: 5 * time.Minute, want: "refused"},
 		"an older node":     {old: 200, next: 500, olderNode: true, want: "ready"},

@@ -30,6 +30,7 @@ func (svc Service) AskTask(
 	}
 	for _, r := range requests {
 		r.JudgedTaskId = judgedID
+		r.FollowRedirects = true
 	}
 	ctx, cancel := context.WithTimeout(ctx, verdict.SilenceLimit)
 	defer cancel()

@@ -102,6 +102,7 @@ func (s *Server) sight(ctx context.Context, snapshot *store.Snapshot, o *observa
 		e, v.TaskSilent, v.ProxySilent = verdict.Evidence{}, true, true
 	}
 	v.Finding = verdict.Judge(e)
+	v.TaskErrs = e.TaskErrs()
 	v.CertificateOrdered = e.Proxy.GetDefaultCertificate() && o.answers[st.Host].proxy.HasResolver(st)
 	v.Site = o.checkedSite(st, e, why)
 	v.Site.Baseline = cmp.Or(e.NewBaseline(), awaited.Baseline)

@@ -74,6 +74,7 @@ func (o *observation) evidenceAtRest(st site.Site, stored *skep.SiteFinding) ver
 	e.Baseline, e.ProxyMustAnswer = past.baseline, stored.GetAnswered()
 	if !past.inDoubt(stored) {
 		e.Baseline = verdict.ForAnyPage(past.baseline)
+		e.AtRest = true
 	}
 	e.Port = verdict.Unchecked // a closed port is a problem of its own
 	return e

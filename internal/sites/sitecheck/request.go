@@ -25,8 +25,12 @@ type visit struct {
 // requestSites requests sites for health and status. It leaves out the tasks that a backup has paused.
 func (s *Server) requestSites(ctx context.Context, snapshot *store.Snapshot, all []*observation) {
 	due := slices.DeleteFunc(slices.Clone(all), func(o *observation) bool { return o.paused || o.Stopped() })
-	s.visitSites(ctx, due, s.memory.visits, worstAnswer)
 	stored := site.Stored(snapshot)
+	// A login page may create a session or count a denial for each request, so a site at rest gets only one.
+	inDoubt := func(o *observation, st site.Site) bool {
+		return o.past[st.Host].inDoubt(stored[o.GetId()].GetSites()[st.Host])
+	}
+	s.visitSites(ctx, due, following(s.memory.visits, inDoubt), worstAnswer)
 	var asking sync.WaitGroup
 	for _, o := range due {
 		s.memory.recallPaused(o)
@@ -37,13 +41,27 @@ func (s *Server) requestSites(ctx context.Context, snapshot *store.Snapshot, all
 }
 
 // askBothWays requests sites for a deploy.
-func (s *Server) askBothWays(ctx context.Context, snapshot *store.Snapshot, all []*observation, visitsOf func(*observation, site.Site) []*visit) {
+func (s *Server) askBothWays(ctx context.Context, snapshot *store.Snapshot, all []*observation, visitsOf visitPlan) {
 	var asking sync.WaitGroup
 	for _, o := range all {
 		asking.Go(func() { s.askTask(ctx, snapshot, o, o.asked) })
 	}
-	s.visitSites(ctx, all, visitsOf, bestAnswer)
+	s.visitSites(ctx, all, following(visitsOf, func(*observation, site.Site) bool { return true }), bestAnswer)
 	asking.Wait()
+}
+
+// visitPlan returns the visits of a site.
+type visitPlan func(*observation, site.Site) []*visit
+
+// following returns a plan whose visits follow the redirects of some sites.
+func following(visitsOf visitPlan, follows func(*observation, site.Site) bool) visitPlan {
+	return func(o *observation, st site.Site) []*visit {
+		visits := visitsOf(o, st)
+		for _, v := range visits {
+			v.request.FollowRedirects = follows(o, st)
+		}
+		return visits
+	}
 }
 
 func (s *Server) askTask(ctx context.Context, snapshot *store.Snapshot, o *observation, sites []site.Site) {
@@ -55,7 +73,7 @@ func (s *Server) askTask(ctx context.Context, snapshot *store.Snapshot, o *obser
 }
 
 // visitSites has the nodes of the proxies make the visits of each site.
-func (s *Server) visitSites(ctx context.Context, all []*observation, visitsOf func(*observation, site.Site) []*visit, judge func([]*visit) answer) {
+func (s *Server) visitSites(ctx context.Context, all []*observation, visitsOf visitPlan, judge func([]*visit) answer) {
 	type siteOf struct {
 		service *observation
 		host    string

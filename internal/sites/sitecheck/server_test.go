@@ -412,7 +412,7 @@ func TestVerdictOfADeploy(t *testing.T) {
 		changedProxy   string
 	}{
 		"good":                {node: healthy()},
-		"maintenance page":    {node: answering(503)},
+		"unavailable":         {node: answering(503), fails: true},
 		"server error":        {node: answering(500), fails: true},
 		"bad gateway":         {node: faulty(skep.SiteFault_SITE_FAULT_BAD_GATEWAY), fails: true},
 		"new proxy refuses":   {node: faulty(skep.SiteFault_SITE_FAULT_REFUSED), changedProxy: "proxy", fails: true},

@@ -8,7 +8,6 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"net/url"
 	"regexp"
 	"strings"
 	"time"
@@ -52,13 +51,20 @@ func (c *Client) Request(ctx context.Context, dial Dial, r *skep.NodeRequestSite
 				answers[i] = tryEntryPoints(ctx, dial, request)
 			}
 			if r.GetDirect() {
-				answers[i].Fault, answers[i].Certificate, answers[i].DefaultCertificate = skep.SiteFault_SITE_FAULT_NONE, nil, false
+				keepOnlyStatus(answers[i])
 			}
 			return nil
 		})
 	}
 	_ = group.Wait()
 	return &skep.NodeSiteAnswers{Answers: answers, Direct: r.GetDirect()}
+}
+
+// keepOnlyStatus removes the findings that concern a proxy, also from the target of a redirect.
+func keepOnlyStatus(a *skep.SiteAnswer) {
+	for ; a != nil; a = a.Target {
+		a.Fault, a.Certificate, a.DefaultCertificate = skep.SiteFault_SITE_FAULT_NONE, nil, false
+	}
 }
 
 // tryEntryPoints returns the answer of the first entry point that serves the site, or else of the first that is open.
@@ -69,9 +75,14 @@ func tryEntryPoints(ctx context.Context, dial Dial, r *skep.SiteRequest) *skep.S
 		if err != nil {
 			continue
 		}
-		answer, toHTTPS := exchange(ctx, conn, entry.GetTls(), r)
+		head := exchange(ctx, conn, entry.GetTls(), r, firstPage(entry, r))
+		answer := head.SiteAnswer
+		toHTTPS := !entry.GetTls() && strings.HasPrefix(head.location, "https:")
 		served := answer.Fault != skep.SiteFault_SITE_FAULT_NO_ROUTER && answer.Fault != skep.SiteFault_SITE_FAULT_REFUSED
 		if leadsToFailure := toHTTPS && first != nil; served && !leadsToFailure {
+			if r.GetFollowRedirects() {
+				answer.Target = follow(ctx, dial, entry, r, head)
+			}
 			return answer
 		}
 		if first == nil {
@@ -92,8 +103,8 @@ func silence(ctx context.Context) skep.SiteFault {
 	return skep.SiteFault_SITE_FAULT_REFUSED
 }
 
-// exchange sends one request, and closes the connection. toHTTPS reports a redirect from HTTP to HTTPS.
-func exchange(ctx context.Context, raw net.Conn, secure bool, r *skep.SiteRequest) (_ *skep.SiteAnswer, toHTTPS bool) {
+// exchange requests one page of a site, and closes the connection.
+func exchange(ctx context.Context, raw net.Conn, secure bool, r *skep.SiteRequest, p page) response {
 	defer raw.Close()
 	defer context.AfterFunc(ctx, func() { _ = raw.SetDeadline(time.Unix(1, 0)) })()
 	answer, conn := &skep.SiteAnswer{}, raw
@@ -101,7 +112,7 @@ func exchange(ctx context.Context, raw net.Conn, secure bool, r *skep.SiteReques
 		// The peer is a container on this machine, and its certificate is what the check examines.
 		client := tls.Client(raw, &tls.Config{ServerName: r.GetHost(), InsecureSkipVerify: true})
 		if client.HandshakeContext(ctx) != nil {
-			return &skep.SiteAnswer{Fault: silence(ctx)}, false
+			return response{SiteAnswer: &skep.SiteAnswer{Fault: silence(ctx)}}
 		}
 		defer func() { _ = client.Close() }()
 		conn = client
@@ -112,27 +123,31 @@ func exchange(ctx context.Context, raw net.Conn, secure bool, r *skep.SiteReques
 		}
 	}
 	if r.GetHandshakeOnly() {
-		return answer, false
+		return response{SiteAnswer: answer}
 	}
-	head, err := get(conn, r)
+	head, err := get(conn, r, p)
 	if err != nil {
 		answer.Fault = silence(ctx)
-		return answer, false
+		return response{SiteAnswer: answer}
 	}
 	head.Certificate, head.DefaultCertificate = answer.Certificate, answer.DefaultCertificate
-	return head.SiteAnswer, !secure && strings.HasPrefix(head.location, "https:")
+	return head
 }
 
 // response is the head of a response.
 type response struct {
 	*skep.SiteAnswer
 	location string
+	cookies  []*http.Cookie
 }
 
-func get(conn net.Conn, r *skep.SiteRequest) (response, error) {
+func get(conn net.Conn, r *skep.SiteRequest, p page) (response, error) {
 	request := &http.Request{
-		Method: http.MethodGet, URL: &url.URL{Host: r.GetHost(), Path: r.GetPath()}, Close: true,
+		Method: http.MethodGet, URL: p.url, Close: true,
 		Header: http.Header{"User-Agent": {UserAgent}, "Accept": {"*/*"}},
+	}
+	for _, cookie := range p.cookies {
+		request.AddCookie(cookie)
 	}
 	if r.GetForwardedFrom() != nil {
 		forward(request.Header, r, conn.LocalAddr())
@@ -148,7 +163,7 @@ func get(conn net.Conn, r *skep.SiteRequest) (response, error) {
 			return response{}, err
 		}
 		if answer := verdict.AnswerOf(uint32(head.StatusCode), isOwnError(received.Bytes())); answer != nil {
-			return response{answer, head.Header.Get("Location")}, nil
+			return response{answer, head.Header.Get("Location"), head.Cookies()}, nil
 		}
 	}
 }

@@ -27,6 +27,11 @@ type Facts struct {
 	// OutOfTime is set once the timeout of the site's deploy has expired.
 	OutOfTime bool
 
+	// MayMigrate is set if the answer may come from a new third-party image with data.
+	MayMigrate bool
+	// OnlyOwnCodeChanged is set if a site that worked has new code of its owner, and nothing that it may need has restarted.
+	OnlyOwnCodeChanged bool
+
 	// Busy is set while the task, or another new one with data, is busy. OthersBusy is set while any other service with data is.
 	Busy, OthersBusy bool
 	// Migrating is set while another service does more work on data than usual, which a held task may have caused.
@@ -72,7 +77,7 @@ func LimitsOf(f Facts) Limits {
 		l.Start.Applies = true
 		return l
 	}
-	length := f.Row.rule().limit
+	length := f.rowLength()
 	if length == 0 {
 		return l
 	}
@@ -81,12 +86,31 @@ func LimitsOf(f Facts) Limits {
 		ofRow.Runs = l.Pause == ""
 		l.Start.Applies = bounded
 	}
-	if f.Row == NewMaintenance || f.Row == NamedPageUnavailable {
+	if f.Row == NewMaintenance || f.Row == Unavailable {
 		l.Unavailable = ofRow
 	} else {
 		l.Error = ofRow
 	}
 	return l
+}
+
+func (f Facts) rowLength() time.Duration {
+	if f.mayShowMigration() {
+		return MigrationLimit
+	}
+	return f.Row.rule().limit
+}
+
+func (f Facts) mayShowMigration() bool {
+	isMigrationPage := f.Row == ServerError || f.Row == Unavailable
+	return f.MayMigrate && isMigrationPage && !f.OutOfTime
+}
+
+// BlamesOwnCode reports whether a 500 of the task itself has the [OwnErrorLimit]. A task that is busy, or for which the
+// user has written a limit, may still be warming up.
+func (f Facts) BlamesOwnCode() bool {
+	mayWarmUp := f.Busy || f.StartLimit.Written
+	return f.OnlyOwnCodeChanged && !mayWarmUp && f.pause() == ""
 }
 
 func (f Facts) startLength() time.Duration {
@@ -107,6 +131,8 @@ func (f Facts) mayBeStarting() bool {
 	case f.StartUsedUp: // it must not get the limit of its row in addition
 		return true
 	case !f.Row.Fails():
+		return false
+	case f.mayShowMigration() && f.StartLimit.Length <= MigrationLimit: // its row has the longer limit
 		return false
 	case f.Held && f.Row == NoAnswer: // the old task serves meanwhile
 		return true

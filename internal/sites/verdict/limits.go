@@ -13,8 +13,12 @@ const (
 	RequestTimeout = 10 * time.Second
 	// ErrorLimit is how long a site may fail. It exceeds the time that Traefik needs to notice a change.
 	ErrorLimit = 30 * time.Second
-	// UnavailableLimit is how long a new 503 counts as starting. After that, it may be a maintenance page.
+	// OwnErrorLimit replaces it for a 500 that only a bug in the owner's new code explains.
+	OwnErrorLimit = 10 * time.Second
+	// UnavailableLimit is how long a new 503 counts as starting.
 	UnavailableLimit = time.Minute
+	// MigrationLimit replaces the limits of a 500 and a 503 for a new third-party image with data, whose migration may cause no load.
+	MigrationLimit = 5 * time.Minute
 	// FirstStartLimit is how long a deploy waits for a site that has never worked and listens nowhere. It may be waiting
 	// for a migration that follows the deploy.
 	FirstStartLimit = time.Minute

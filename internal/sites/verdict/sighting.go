@@ -14,6 +14,8 @@ type Sighting struct {
 	Name, Cause, Advice string
 	// TaskSilent and ProxySilent are set for a way that cannot be asked at present.
 	TaskSilent, ProxySilent bool
+	// TaskErrs is set if the task itself has answered well before, and now answers 500.
+	TaskErrs bool
 	// RouteStale is set while an unusually slow proxy has yet to notice a change.
 	RouteStale bool
 	// CertificateOrdered is set while the proxy lacks a certificate that it orders for the site.

@@ -68,6 +68,10 @@ func classOf(status uint32) class {
 func (c class) succeeds() bool { return c == success || c == redirect }
 func (c class) denies() bool   { return c == challenge || c == forbidden }
 
+func servesOrDenies(status uint32) bool {
+	return classOf(status).succeeds() || classOf(status).denies()
+}
+
 // AnswerOf returns the answer for a response, or nil for one that precedes the answer, such as Early Hints. byProxy is set
 // for an error page of Traefik itself.
 func AnswerOf(status uint32, byProxy bool) *skep.SiteAnswer {
@@ -89,6 +93,9 @@ func AnswerOf(status uint32, byProxy bool) *skep.SiteAnswer {
 
 // Responded reports whether a request got an HTTP response.
 func Responded(a *skep.SiteAnswer) bool { return classOf(a.GetStatus()) != none }
+
+// Redirects reports whether an answer sends its client to another page.
+func Redirects(a *skep.SiteAnswer) bool { return classOf(a.GetStatus()) == redirect }
 
 // Denied reports an answer that a middleware may give, and for which tools such as fail2ban ban an address.
 func Denied(a *skep.SiteAnswer) bool { return classOf(a.GetStatus()).denies() }

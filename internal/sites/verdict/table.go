@@ -12,12 +12,12 @@ type Row int
 
 // The rows, from the best to the worst.
 const (
-	Unchecked            Row = iota // no answer that counts
-	Works                           // below 400, or 401 or 429
-	ProvesLittle                    // any other status, where no good answer is expected
-	Maintenance                     // 503, as before
-	NewMaintenance                  // a new 503
-	NamedPageUnavailable            // a new 503 for a page that the user has named
+	Unchecked      Row = iota // no answer that counts
+	Works                     // below 400, or 401 or 429
+	ProvesLittle              // any other status, where no good answer is expected
+	Maintenance               // 503, as before
+	NewMaintenance            // a new 503 of a site that has not worked, or that is at rest
+	Unavailable               // any other new 503, and that of a page which the user has named
 	NoAnswer
 	NoPort       // the task listens nowhere
 	OtherPort    // it listens only where the proxy does not connect
@@ -43,7 +43,7 @@ func (r Row) rule() rule {
 		return rule{}
 	case NewMaintenance:
 		return rule{limit: UnavailableLimit}
-	case NamedPageUnavailable:
+	case Unavailable:
 		return rule{limit: UnavailableLimit, broken: true, mayBeStart: true}
 	case NoAnswer, NoPort, OtherPort, Unexpected, BadGateway:
 		return rule{limit: ErrorLimit, broken: true, mayBeStart: true}
@@ -77,6 +77,8 @@ type Evidence struct {
 	Baseline *skep.SiteBaseline
 	// ProxyMustAnswer is set unless a closed connection can mean that the proxy wants a client certificate.
 	ProxyMustAnswer bool
+	// AtRest is set once the site has passed the check of its deploy. A new 503 may then be a maintenance page.
+	AtRest bool
 }
 
 // Finding is a row with the answer that has led to it.
@@ -87,6 +89,8 @@ type Finding struct {
 	Direct bool
 	// Named is set if the user has named the page.
 	Named bool
+	// Redirected is set if Answer is that of the target of a redirect.
+	Redirected bool
 }
 
 // Judge applies the table to both ways, and returns the finding that decides.
@@ -116,6 +120,9 @@ func (e Evidence) TaskBroke() bool {
 	return e.Baseline.GetTaskStatus() != 0 && e.byTask().Row.Fails()
 }
 
+// TaskErrs reports whether the application itself has answered well before, and now answers 500.
+func (e Evidence) TaskErrs() bool { return e.TaskBroke() && e.byTask().Row == ServerError }
+
 // taskCounts is false for a working site whose task gave no good answer, because it may need the headers of a middleware.
 func (e Evidence) taskCounts() bool {
 	if e.Baseline.GetTaskStatus() != 0 {
@@ -126,31 +133,64 @@ func (e Evidence) taskCounts() bool {
 }
 
 func (e Evidence) byTask() Finding {
-	return Finding{Row: e.rowOf(e.Task, e.Baseline.GetTaskStatus(), e.Request.Named), Answer: e.Task, Direct: true, Named: e.Request.Named}
+	f := Finding{Row: e.rowOf(e.Task, e.Baseline.GetTaskStatus(), e.Request.Named), Answer: e.Task, Direct: true, Named: e.Request.Named}
+	before := endStatus(e.Baseline.GetTaskStatus(), e.Baseline.GetTaskTargetStatus())
+	row := e.rowOf(e.Task.GetTarget(), before, e.Request.Named)
+	if row == Unexpected { // the proxy may send that path to another service, or strip a prefix from it
+		return f
+	}
+	return e.withTarget(f, row, before)
 }
 
 func (e Evidence) byProxy() Finding {
-	f := Finding{Answer: e.Proxy, Named: e.Request.Named}
-	switch fault := e.Proxy.GetFault(); {
+	f := Finding{Row: e.proxyRowOf(e.Proxy, e.Baseline.GetProxyStatus()), Answer: e.Proxy, Named: e.Request.Named}
+	before := endStatus(e.Baseline.GetProxyStatus(), e.Baseline.GetProxyTargetStatus())
+	return e.withTarget(f, e.proxyRowOf(e.Proxy.GetTarget(), before), before)
+}
+
+// proxyRowOf is rowOf for an answer that may be the proxy's own.
+func (e Evidence) proxyRowOf(a *skep.SiteAnswer, before uint32) Row {
+	switch fault := a.GetFault(); {
 	case fault == skep.SiteFault_SITE_FAULT_REFUSED && !e.ProxyMustAnswer:
-		f.Row = Unchecked
+		return Unchecked
 	case fault == skep.SiteFault_SITE_FAULT_REFUSED, fault == skep.SiteFault_SITE_FAULT_TIMEOUT:
-		f.Row = NoAnswer
+		return NoAnswer
 	case fault == skep.SiteFault_SITE_FAULT_BAD_GATEWAY:
-		f.Row = BadGateway
+		return BadGateway
 	case fault != skep.SiteFault_SITE_FAULT_NONE:
-		f.Row = NoRoute
-	case Denied(e.Proxy):
-		f.Row = Works
-	default:
-		f.Row = e.rowOf(e.Proxy, e.Baseline.GetProxyStatus(), e.Request.Routed)
+		return NoRoute
+	case Denied(a):
+		return Works
 	}
+	return e.rowOf(a, before, e.Request.Routed)
+}
+
+// withTarget returns the finding on the target of a redirect if that has broken, and otherwise f. row is that of the target,
+// and before the status at which the request ended before the deploy. Some targets always fail for Skep's request.
+func (e Evidence) withTarget(f Finding, row Row, before uint32) Finding {
+	hasBroken := row.Fails() && servesOrDenies(before)
+	isNotUpYet := row == ServerError && e.Baseline == nil
+	if !hasBroken && !isNotUpYet {
+		return f
+	}
+	f.Row = row
+	f.Answer = f.Answer.GetTarget()
+	f.Redirected = true
 	return f
+}
+
+// endStatus returns the status at which a request has ended, or 0 if it was redirected to an unknown page.
+func endStatus(status, target uint32) uint32 {
+	if classOf(status) == redirect {
+		return target
+	}
+	return status
 }
 
 // rowOf is the table for the application's answer on one way. The first case that matches decides.
 func (e Evidence) rowOf(a *skep.SiteAnswer, before uint32, named bool) Row {
 	answeredWell := classOf(before).succeeds() && e.Baseline.GetRequest() == e.Request.Sum
+	hasWorked := classOf(before) != none && !e.AtRest
 	switch c := classOf(a.GetStatus()); {
 	case a == nil:
 		return Unchecked
@@ -160,8 +200,8 @@ func (e Evidence) rowOf(a *skep.SiteAnswer, before uint32, named bool) Row {
 		return NoAnswer
 	case c == unavailable && classOf(before) == unavailable:
 		return Maintenance
-	case c == unavailable && named:
-		return NamedPageUnavailable
+	case c == unavailable && (named || hasWorked):
+		return Unavailable
 	case c == unavailable:
 		return NewMaintenance
 	case c == serverError:
@@ -178,7 +218,10 @@ func (e Evidence) rowOf(a *skep.SiteAnswer, before uint32, named bool) Row {
 
 // NewBaseline returns the answers with which later ones are compared, or nil if the site does not work.
 func (e Evidence) NewBaseline() *skep.SiteBaseline {
-	e.Baseline = &skep.SiteBaseline{TaskStatus: e.Task.GetStatus(), ProxyStatus: e.Proxy.GetStatus(), Request: e.Request.Sum}
+	e.Baseline = &skep.SiteBaseline{
+		TaskStatus: e.Task.GetStatus(), TaskTargetStatus: e.Task.GetTarget().GetStatus(),
+		ProxyStatus: e.Proxy.GetStatus(), ProxyTargetStatus: e.Proxy.GetTarget().GetStatus(), Request: e.Request.Sum,
+	}
 	if e.byTask().Row.Fails() {
 		e.Baseline.TaskStatus = 0
 	}
@@ -192,7 +235,7 @@ func (e Evidence) NewBaseline() *skep.SiteBaseline {
 // keeps its status from the earlier baseline, which may be nil.
 func (e Evidence) RenewedBaseline(earlier *skep.SiteBaseline) *skep.SiteBaseline {
 	if !Responded(e.Task) {
-		e.Task = &skep.SiteAnswer{Status: earlier.GetTaskStatus()}
+		e.Task = recalledAnswer(earlier.GetTaskStatus(), earlier.GetTaskTargetStatus())
 	}
 	if e.Proxy != nil && e.Proxy.Fault != skep.SiteFault_SITE_FAULT_TIMEOUT {
 		return e.NewBaseline()
@@ -203,19 +246,30 @@ func (e Evidence) RenewedBaseline(earlier *skep.SiteBaseline) *skep.SiteBaseline
 	}
 	e.Proxy = nil
 	if ProxyResponded(earlier) {
-		e.Proxy = &skep.SiteAnswer{Status: earlier.ProxyStatus}
+		e.Proxy = recalledAnswer(earlier.ProxyStatus, earlier.ProxyTargetStatus)
 	}
 	return cmp.Or(e.NewBaseline(), ForAnyPage(nil))
 }
 
+func recalledAnswer(status, target uint32) *skep.SiteAnswer {
+	a := &skep.SiteAnswer{Status: status}
+	if target != 0 {
+		a.Target = &skep.SiteAnswer{Status: target}
+	}
+	return a
+}
+
 // ForAnyPage returns a copy of a baseline that expects a good answer only for a named page. b may be nil.
 func ForAnyPage(b *skep.SiteBaseline) *skep.SiteBaseline {
-	return &skep.SiteBaseline{TaskStatus: b.GetTaskStatus(), ProxyStatus: b.GetProxyStatus()}
+	return &skep.SiteBaseline{
+		TaskStatus: b.GetTaskStatus(), TaskTargetStatus: b.GetTaskTargetStatus(),
+		ProxyStatus: b.GetProxyStatus(), ProxyTargetStatus: b.GetProxyTargetStatus(),
+	}
 }
 
 // WithoutProxy returns a copy of a baseline that expects no answer of a proxy.
 func WithoutProxy(b *skep.SiteBaseline) *skep.SiteBaseline {
-	return &skep.SiteBaseline{TaskStatus: b.GetTaskStatus(), Request: b.GetRequest()}
+	return &skep.SiteBaseline{TaskStatus: b.GetTaskStatus(), TaskTargetStatus: b.GetTaskTargetStatus(), Request: b.GetRequest()}
 }
 
 // Stored returns the fault with which health reports f, and the status that belongs to it.
@@ -225,7 +279,7 @@ func (f Finding) Stored() (_ skep.SiteFault, status uint32) {
 		return skep.SiteFault_SITE_FAULT_NONE, 0
 	case f.Row == ServerError:
 		return skep.SiteFault_SITE_FAULT_SERVER_ERROR, 0
-	case f.Row == Unexpected, f.Row == NamedPageUnavailable:
+	case f.Row == Unexpected, f.Row == Unavailable:
 		return skep.SiteFault_SITE_FAULT_UNEXPECTED_STATUS, f.Answer.GetStatus()
 	case f.Row == NoAnswer:
 		return cmp.Or(f.Answer.GetFault(), skep.SiteFault_SITE_FAULT_TIMEOUT), 0

@@ -36,8 +36,11 @@ func TestTable(t *testing.T) {
 		"client certificates":        {Evidence{Task: status(200), Proxy: closed}, Works},
 		"a changed proxy refuses":    {Evidence{Task: status(200), Proxy: closed, ProxyMustAnswer: true}, NoAnswer},
 		"no router":                  {Evidence{Task: status(200), Proxy: AnswerOf(404, true)}, NoRoute},
-		"a new 503":                  {Evidence{Proxy: status(503), Baseline: before(200, 200)}, NewMaintenance},
-		"a named page has a new 503": {Evidence{Request: named, Proxy: status(503), Baseline: before(200, 200)}, NamedPageUnavailable},
+		"a new 503":                  {Evidence{Proxy: status(503), Baseline: before(200, 200)}, Unavailable},
+		"503 of a new site":          {Evidence{Proxy: status(503)}, NewMaintenance},
+		"503 between deploys":        {Evidence{Proxy: status(503), Baseline: before(200, 200), AtRest: true}, NewMaintenance},
+		"503 as before":              {Evidence{Proxy: status(503), Baseline: before(503, 503)}, Maintenance},
+		"a named page has a new 503": {Evidence{Request: named, Proxy: status(503), Baseline: before(200, 200)}, Unavailable},
 		"a named page had 503":       {Evidence{Request: named, Proxy: status(503), Baseline: before(503, 503)}, Maintenance},
 		"loopback":                   {Evidence{Task: status(0), Proxy: status(502), Port: Loopback}, Loopback},
 		"only the proxy redirects":   {Evidence{Task: status(0), Proxy: status(301), Port: NoPort}, Works},
@@ -45,6 +48,42 @@ func TestTable(t *testing.T) {
 		if got := Judge(c.Evidence).Row; got != c.want {
 			t.Errorf("%s: got row %d, want %d", name, got, c.want)
 		}
+	}
+}
+
+func TestRedirects(t *testing.T) {
+	t.Parallel()
+	to := func(target uint32) *skep.SiteAnswer { return &skep.SiteAnswer{Status: 302, Target: status(target)} }
+	hangs := &skep.SiteAnswer{Status: 302, Target: &skep.SiteAnswer{Fault: skep.SiteFault_SITE_FAULT_TIMEOUT}}
+	for name, c := range map[string]struct {
+		before, after   *skep.SiteAnswer
+		proxied, direct Row
+	}{
+		"the login works":           {to(200), to(200), Works, Works},
+		"the login breaks":          {to(200), to(500), ServerError, ServerError},
+		"the login is unavailable":  {to(200), to(503), Unavailable, Unavailable},
+		"the login hangs":           {to(200), hangs, NoAnswer, NoAnswer},
+		"the login is gone":         {to(200), to(404), Unexpected, Works},
+		"a new login is broken":     {status(200), to(500), ServerError, ServerError},
+		"a new login denies":        {status(200), to(403), Works, Works},
+		"a login that denied broke": {to(401), to(500), ServerError, ServerError},
+		"it has always failed":      {to(500), to(500), Works, Works},
+		"it has always hung":        {hangs, hangs, Works, Works},
+		"a loop, or another host":   {to(200), status(302), Works, Works},
+		"an older node came before": {status(302), to(500), Works, Works},
+	} {
+		proxied := Evidence{Proxy: c.after, Baseline: Evidence{Proxy: c.before}.NewBaseline()}
+		direct := Evidence{Task: c.after, Baseline: Evidence{Task: c.before}.NewBaseline()}
+		if a, b := Judge(proxied).Row, Judge(direct).Row; a != c.proxied || b != c.direct {
+			t.Errorf("%s: got the rows %d and %d, want %d and %d", name, a, b, c.proxied, c.direct)
+		}
+	}
+	if f := Judge(Evidence{Proxy: to(500)}); f.Seen() != "visitors get 500 Internal Server Error after a redirect" {
+		t.Errorf("a new site: got %q", f.Seen())
+	}
+	unchanged := Evidence{Proxy: to(500), Baseline: Evidence{Proxy: to(500)}.NewBaseline()}
+	if got := Judge(unchanged).Summary(unchanged.Proxy); strings.Contains(got, "is up") {
+		t.Errorf("a target that has always failed: got %q", got)
 	}
 }
 

@@ -31,6 +31,13 @@ func WithNextStepApart(failure string) string {
 
 // Seen describes the answer of a finding.
 func (f Finding) Seen() string {
+	if f.Redirected {
+		return f.seenAtEnd() + " after a redirect"
+	}
+	return f.seenAtEnd()
+}
+
+func (f Finding) seenAtEnd() string {
 	switch {
 	case !f.Direct:
 		return "visitors get " + answerText(f.Answer)
@@ -43,7 +50,9 @@ func (f Finding) Seen() string {
 // Remedy says what to do about a row that fails. It is "" if only the logs can tell.
 func (r Row) Remedy() string {
 	switch r {
-	case NamedPageUnavailable, NoAnswer, NoPort, BadGateway:
+	case Unavailable:
+		return "if it is only slow, " + MoreTime + "; if that is a maintenance page, " + NamePage
+	case NoAnswer, NoPort, BadGateway:
 		return "if it is only slow, " + MoreTime
 	case OtherPort:
 		return "correct the address or the port, or " + MoreTime
@@ -97,7 +106,9 @@ func (f Finding) Summary(proxy *skep.SiteAnswer) string {
 		return "has a task that " + answers
 	case proxy.DefaultCertificate:
 		return "is up, but has no certificate yet"
-	case classOf(proxy.Status) == redirect && !f.Named:
+	case proxy.Target != nil && !servesOrDenies(proxy.Target.Status):
+		return "redirects to a page that gives " + answerText(proxy.Target) + ", and is not known to have worked; " + NamePage
+	case Redirects(proxy) && proxy.Target == nil && !f.Named:
 		return "is up, and redirects to a page that is not requested; " + NamePage
 	case Denied(proxy):
 		return "is up, and " + answers

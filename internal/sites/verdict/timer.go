@@ -22,7 +22,7 @@ func (t *Timer) Advance(now time.Time, l Limits) Deadline {
 	if !l.Start.Applies && !l.Error.Applies && !l.Unavailable.Applies {
 		return Deadline{At: now}
 	}
-	at := earliest(l.Start.deadline(t.Start), earliest(l.Error.deadline(t.Error), l.Unavailable.deadline(t.Unavailable)))
+	at := Earliest(l.Start.deadline(t.Start), Earliest(l.Error.deadline(t.Error), l.Unavailable.deadline(t.Unavailable)))
 	overdue := Reached(t.Start.Since.Add(l.Start.Length), now)
 	if at.IsZero() && (l.HoldsUp || overdue) {
 		return Deadline{Reason: l.Pause}
@@ -38,8 +38,8 @@ func (t Term) deadline(c Clock) time.Time {
 	return c.Deadline(t.Length)
 }
 
-// earliest ignores a deadline that is not set.
-func earliest(a, b time.Time) time.Time {
+// Earliest returns the first of two deadlines. It ignores one that is not set.
+func Earliest(a, b time.Time) time.Time {
 	if a.IsZero() || Reached(b, a) {
 		return b
 	}

@@ -148,7 +148,7 @@ func (p *past) backUp(words []string) {
 	}
 	if slices.Contains(words, "update") {
 		p.Do(func(tx *store.Tx) error {
-			return revision.NoteUpdateBackup(tx, "shop", newest.Number, !context.Stacks[0].AfterFailedRollback)
+			return revision.NoteUpdateBackup(tx, &skep.UpdateBackup{Stack: "shop", Revision: newest.Number}, !context.Stacks[0].AfterFailedRollback)
 		})
 	}
 	if slices.Contains(words, "old") {

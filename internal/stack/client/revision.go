@@ -15,6 +15,8 @@ type Revision struct {
 	*compose.Stack
 	// Number is the one in the history.
 	Number uint64
+	// Earlier is the last good revision before it that differs from it. It is 0 if there is none, or if this one was named.
+	Earlier uint64
 	// KeptSecrets names the secrets that have changed since, and keep their new values.
 	KeptSecrets []string
 }
@@ -37,6 +39,7 @@ func (c *Client) LoadRevision(ctx context.Context, which *skep.ReadStackRevision
 		switch p := part.GetPart().(type) {
 		case *skep.StackPart_Options:
 			r.Number = p.Options.GetRecord().GetRestores()
+			r.Earlier = p.Options.GetEarlierRevision()
 			r.KeptSecrets = p.Options.GetKeptSecrets()
 		case *skep.StackPart_Network:
 			r.Networks = append(r.Networks, compose.Network{Spec: p.Network})

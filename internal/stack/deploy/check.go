@@ -34,6 +34,8 @@ type siteCheck struct {
 	// meter belongs to the task of the latest sighting.
 	meter   verdict.Meter
 	silence verdict.Clock
+	// taskErrors runs while that task itself answers 500, also during its monitor period.
+	taskErrors verdict.Clock
 	// certificate runs while the site lacks only that.
 	certificate verdict.Clock
 	// deadline is when the latest sighting becomes final.
@@ -164,6 +166,7 @@ func (r *Run) takeSightings(sightings map[*skep.AwaitedSite]verdict.Sighting) {
 		if !requested {
 			continue
 		}
+		c.timeTaskErrors(seen, r.now)
 		if r.checkMode == checkAhead && isDoubtful(seen) {
 			continue
 		}

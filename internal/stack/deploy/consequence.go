@@ -55,6 +55,9 @@ func (r *Run) judgeSites() {
 		return
 	}
 	failure := result{outcome: skep.StackDeploy_FAILED, cause: r.causeOf(first), service: responsibleFor(first.AwaitedSite)}
+	if kept := r.keptFor(first.AwaitedSite); kept != nil {
+		failure = r.keptFailure(kept)
+	}
 	switch {
 	case !r.answersForSites():
 		r.noteOutcome(siteBroken, failure)

@@ -44,6 +44,7 @@
 //   - An atomic deploy is undone unless every change works. A service that it does not change causes that only through a
 //     site, as the guest of a changed owner, or by keeping a change from being written.
 //   - Only a cancellation undoes a deploy while a task is at work on data, as package readiness decides.
+//   - An undo reverts no third-party image that has written to data which the deploy has not saved (unsaved.go).
 //   - An undo reverts a spared service only if its group fails, or if a site or a guest that worked fails without that.
 //   - The undo of a cancellation reverts no database while its new image starts.
 //   - An undo writes every service that it returns, whatever happens to the others and however long it takes.

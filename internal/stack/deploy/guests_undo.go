@@ -54,7 +54,7 @@ func (r *Run) repairableOwnerOf(s *service) *service {
 		if WorkingGuests(owner.DeployedService)[s.Name] == "" {
 			continue
 		}
-		if owner.state() == stateSpared {
+		if owner.state() == stateSpared && !owner.keptForData() {
 			return owner
 		}
 		if removesServices && !s.Retried {

@@ -44,7 +44,12 @@ func (r *Run) nextRound(broken []*skep.AwaitedSite) []*service {
 	mayBeNeeded := func(s *service) bool {
 		return slices.ContainsFunc(broken, func(st *skep.AwaitedSite) bool { return r.siteMayNeed(st, s) })
 	}
-	round := r.where(func(s *service) bool { return s.spared() && !r.groupStillStarts(s) })
+	round := r.where(func(s *service) bool { return s.spared() && !s.keptForData() && !r.groupStillStarts(s) })
+
+	// The likely culprit has to stay, so no other unsaved data is put at risk. A program may first write as it stops.
+	if r.any(func(s *service) bool { return s.keptForData() && servesSite(s) }) {
+		round = filter(round, func(s *service) bool { return len(s.UnsavedWriters) == 0 })
+	}
 
 	// A group that shares all its data, as PHP-FPM does with nginx, comes before a database that has its data to itself.
 	// It may be a database with a backup sidecar, though, so whatever is in front of it comes earlier still.

@@ -141,7 +141,7 @@ func (c *siteCheck) progress() (string, *skep.Wait) {
 	text := "waits for its site to answer"
 	switch {
 	case c.latest.Row == verdict.NewMaintenance:
-		return text + "; " + c.latest.Seen() + ", which passes as a maintenance page after a minute", nil
+		return text + "; " + c.latest.Seen() + ", which passes after a minute, because the site has not worked before", nil
 	case c.awaitsCertificate():
 		return "waits up to a minute for the certificate of its site", nil
 	case !c.fails():

@@ -125,6 +125,7 @@ func (r *Run) step(now time.Time, o Observation) *skep.StackOptions {
 	case r.record.Phase == skep.StackDeploy_WRITING:
 		r.spareLatecomers()
 		r.revertFailedSpared()
+		r.noteKeptFailures()
 		r.retryGuests()
 		r.holdRestarts()
 		r.judge(o)

@@ -98,6 +98,14 @@ func (s *service) startSparing() {
 	s.obstacle = nil
 }
 
+// spareForGood has an undo leave s alone whatever happens, because of the writes of some services.
+func (s *service) spareForGood(writers []string) {
+	s.startSparing()
+	s.SpareReason = skep.DeployedService_UNSAVED_DATA
+	s.SpareGroup = ""
+	s.UnsavedWriters = writers
+}
+
 // stopSparing has an undo write s after all.
 func (s *service) stopSparing() { s.Spared = false }
 

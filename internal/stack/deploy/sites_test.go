@@ -74,7 +74,8 @@ func TestConsequenceOfASite(t *testing.T) {
 	}{
 		"it works":                   {"web", true, verdict.Works, nil, 0, "SUCCEEDED ENDED"},
 		"it breaks":                  {"web", true, verdict.ServerError, nil, 30, "FAILED UNDOING"},
-		"a maintenance page":         {"web", true, verdict.NewMaintenance, nil, 60, "SUCCEEDED ENDED"},
+		"a new one gives 503":        {"web", false, verdict.NewMaintenance, nil, 60, "SUCCEEDED ENDED"},
+		"a lasting 503":              {"web", true, verdict.Unavailable, nil, 60, "FAILED UNDOING"},
 		"404 while it is busy":       {"web", true, verdict.Unexpected, busy, 300, "FAILED UNDOING"},
 		"500 while it is busy":       {"web", true, verdict.ServerError, busy, 30, "FAILED UNDOING"},
 		"502 while a task computes":  {"web", true, verdict.BadGateway, backendComputes, 300, "FAILED UNDOING"},

@@ -3,6 +3,7 @@ package deploy
 import (
 	"time"
 
+	"skep/api/skep"
 	"skep/internal/sites/verdict"
 	"skep/internal/state"
 	"skep/internal/workload/converge"
@@ -23,6 +24,9 @@ func (r *Run) follow(c *siteCheck, seen verdict.Sighting) verdict.Deadline {
 	facts.Silent = silent
 	facts.RouteStale = seen.RouteStale
 	deadline := c.timer.Advance(r.now, verdict.LimitsOf(facts))
+	if facts.BlamesOwnCode() {
+		deadline.At = verdict.Earliest(deadline.At, c.taskErrors.Deadline(verdict.OwnErrorLimit))
+	}
 
 	// A site that passes may still lack the answer of one way, or its certificate.
 	incomplete := !c.fails() && (seen.TaskSilent || seen.ProxySilent)
@@ -43,7 +47,17 @@ func (r *Run) follow(c *siteCheck, seen verdict.Sighting) verdict.Deadline {
 func (c *siteCheck) suspend(now time.Time) {
 	c.timer.Advance(now, verdict.LimitsOf(verdict.Facts{Row: c.latest.Row, Unconverged: true}))
 	c.silence = verdict.Clock{}
+	c.taskErrors = verdict.Clock{}
 	c.final = false
+}
+
+// timeTaskErrors begins again after any other answer.
+func (c *siteCheck) timeTaskErrors(seen verdict.Sighting, now time.Time) {
+	if !seen.TaskErrs {
+		c.taskErrors = verdict.Clock{}
+		return
+	}
+	c.taskErrors.Set(now, true)
 }
 
 // failingWayIsSilent reports whether the site has failed at its task or at its proxy, and that could not be asked again.
@@ -101,6 +115,8 @@ func (r *Run) factsOf(c *siteCheck) verdict.Facts {
 	if atWork := r.atWork(); len(atWork) > 0 {
 		f.AtWork = atWork[0]
 	}
+	f.MayMigrate = r.mayMigrateBehind(c.AwaitedSite)
+	f.OnlyOwnCodeChanged = c.worked && r.onlyOwnCodeChanged(c.AwaitedSite)
 	s := r.byName[c.Service]
 	if s == nil { // the run has not started it, and lacks its spec
 		f.StartLimit = verdict.Limit{Length: state.DefaultStartPeriod}
@@ -112,6 +128,27 @@ func (r *Run) factsOf(c *siteCheck) verdict.Facts {
 	f.Busy = c.meter.Busy(c.latest.Task) || r.any((*service).busy)
 	return f
 }
+
+// mayMigrateBehind reports whether the errors of a site may come from a new third-party image with data. The image can
+// be behind a web server. New code of the owner in front of it is the likelier cause, though.
+func (r *Run) mayMigrateBehind(st *skep.AwaitedSite) bool {
+	if own := r.byName[st.Service]; st.Foreign || own != nil && own.hasNewOwnCode() {
+		return false
+	}
+	return r.any(func(s *service) bool { return s.MayMigrate && r.siteMayNeed(st, s) })
+}
+
+// onlyOwnCodeChanged reports whether an undo is at hand for new code of the owner that serves a site. After the restart of
+// anything that the site may need, such as a database, a good version can fail for a while too.
+func (r *Run) onlyOwnCodeChanged(st *skep.AwaitedSite) bool {
+	own := r.byName[st.Service]
+	if own == nil || !own.hasNewOwnCode() || !r.undoable() {
+		return false
+	}
+	return !r.any(func(s *service) bool { return s != own && s.runsNewVersion() && r.siteMayNeed(st, s) })
+}
+
+func (s *service) hasNewOwnCode() bool { return s.OwnCode && s.Changed }
 
 // boots reports whether a site that had no visitors to lose looks like a slow start.
 func (c *siteCheck) boots() bool {

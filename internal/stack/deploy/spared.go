@@ -14,6 +14,8 @@ import (
 //   - It was on probation or starting, and has failed since.
 //   - A site that worked still fails. That is the last resort; see lastresort.go.
 //   - One of its guests still fails; see guests_undo.go.
+//
+// None of them applies once a third-party image has written to data that the deploy has not saved; see unsaved.go.
 
 // Spared returns the services that the undo d leaves alone.
 func Spared(d *skep.StackDeploy) (names []string) {
@@ -33,9 +35,10 @@ func (s *service) sparedFor(reason skep.DeployedService_SpareReason) bool {
 
 func (s *service) onProbation() bool { return s.sparedFor(skep.DeployedService_PROBATION) }
 
-// stillStarts reports whether a cancellation has spared s for its start, and that goes on.
+// stillStarts reports whether s is spared while it may be converting its data, and its start goes on.
 func (s *service) stillStarts() bool {
-	return s.sparedFor(skep.DeployedService_STARTING) && s.sparedStatus.GetStarting() > 0 && !s.failsWhileSpared()
+	mayConvert := s.sparedFor(skep.DeployedService_STARTING) || s.sparedFor(skep.DeployedService_UNSAVED_DATA)
+	return mayConvert && s.sparedStatus.GetStarting() > 0 && !s.failsWhileSpared()
 }
 
 // failsWhileSpared does not count earlier crashes against a task that may be the first to work.
@@ -165,17 +168,25 @@ func (r *Run) sparedText(s *service) (text string, finished bool) {
 }
 
 func (r *Run) revertAdvice(s *service) string {
-	command := "swarmctl service rollback " + s.Name
-	if r.record.Restores != 0 {
-		command = fmt.Sprintf("swarmctl stack rollback --to %d %s", r.record.Restores, r.record.Stack)
+	return "to start the old image on its data anyway, run '" + r.revertCommand(s) + "'"
+}
+
+func (r *Run) revertCommand(s *service) string {
+	switch {
+	case r.record.Restores != 0:
+		return fmt.Sprintf("swarmctl stack rollback --to %d %s", r.record.Restores, r.record.Stack)
+	case s.Action == skep.StackChange_CREATE:
+		return "swarmctl stack rollback " + r.record.Stack
 	}
-	return "to start the old image on its data anyway, run '" + command + "'"
+	return "swarmctl service rollback " + s.Name
 }
 
 // noteSpared names the spared services in the result of an undo.
 func (r *Run) noteSpared() {
 	for _, s := range r.services {
-		if s.Spared {
+		if s.keptForData() {
+			r.noteKept(s)
+		} else if s.Spared {
 			r.record.Notes = append(r.record.Notes, "service "+s.Name+" keeps its new image, "+r.whySpared(s))
 		}
 	}

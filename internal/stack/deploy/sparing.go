@@ -30,6 +30,8 @@ type Written struct {
 	HasStarted, Late bool
 	// HasDataToItself is set if it writes to data that no other service mounts.
 	HasDataToItself bool
+	// ThirdParty is set if its present image is a third-party one, and it is not the proxy.
+	ThirdParty bool
 }
 
 // upgrade is a service to which a failed deploy has given another image.
@@ -81,6 +83,7 @@ func Spare(undo, failed *skep.StackDeploy, files Files, written map[string]Writt
 	for _, row := range p.table() {
 		p.apply(row)
 	}
+	p.noteUnsavedWriters(written)
 }
 
 // apply judges every service before it marks any, so that a row sees only the results of earlier rows.

@@ -22,8 +22,8 @@ import (
 //	own             no other service mounts its data
 //	failed, starting, pulling, stalled, lost, completed
 //	                how far it has come; by default it is ready
-//	site, listened, built, new, unchanged-image, old-serves
-func spareCase(outcome skep.StackDeploy_Outcome, services []string) string {
+//	site, listened, built, new, removed, unchanged-image, old-serves, saved, start-first
+func spareCase(outcome skep.StackDeploy_Outcome, services []string) *skep.StackDeploy {
 	undo, failedDeploy := &skep.StackDeploy{}, &skep.StackDeploy{Outcome: outcome}
 	files, written := Files{StackOrder: depends.Graph{}}, map[string]Written{}
 	for _, line := range services {
@@ -39,11 +39,18 @@ func spareCase(outcome skep.StackDeploy_Outcome, services []string) string {
 		if has("site") {
 			undo.Sites = append(undo.Sites, &skep.AwaitedSite{Service: name})
 		}
+		if has("saved") {
+			failedDeploy.Saved = append(failedDeploy.Saved, name)
+		}
 		if has("listened") {
 			failedDeploy.Listening = append(failedDeploy.Listening, name)
 		}
 	}
 	Spare(undo, failedDeploy, files, written)
+	return undo
+}
+
+func reasonsOf(undo *skep.StackDeploy) string {
 	var result []string
 	for _, s := range undo.Services {
 		if s.Spared {
@@ -60,7 +67,7 @@ func writtenOf(name string, words []string, order depends.Graph) Written {
 	spec.Annotations.Labels[state.ComposeLabel] = "true"
 	container := spec.Task.GetContainer()
 	w := Written{
-		Deployed: spec, Present: spec, Target: specOf(name, name+":1", 1), LastReady: spec.Task, HasStarted: true,
+		Deployed: spec, Present: spec, Target: specOf(name, name+":1", 1), LastReady: spec.Task, HasStarted: true, ThirdParty: true,
 		Status: &skep.ServiceConvergence{State: converged, Running: 1, UpToDate: 1},
 	}
 	notReady := func(status *skep.ServiceConvergence) { w.Status, w.LastReady = status, proto.CloneOf(w.Target.Task) }
@@ -70,6 +77,11 @@ func writtenOf(name string, words []string, order depends.Graph) Written {
 			container.Image = value
 		case "built":
 			container.Image = state.ImageHost + "/" + name
+			w.ThirdParty = false
+		case "start-first":
+			spec.Update = &api.UpdateConfig{Order: api.UpdateConfig_START_FIRST}
+		case "removed":
+			w = Written{Target: spec}
 		case "unchanged-image":
 			container.Image = name + ":1"
 		case "writes", "reads":
@@ -163,7 +175,7 @@ func TestSpare(t *testing.T) {
 		"a start and a failed peer": {cancelled, "db writes=rows starting; backup writes=rows failed", "db STARTING with db"},
 		"a start and another peer":  {cancelled, "db writes=rows starting; log writes=rows pulling", "db STARTING with db, log GROUP with db"},
 	} {
-		if got := spareCase(c.outcome, strings.Split(c.services, "; ")); got != c.want {
+		if got := reasonsOf(spareCase(c.outcome, strings.Split(c.services, "; "))); got != c.want {
 			t.Errorf("%s: got %q, want %q", name, got, c.want)
 		}
 	}

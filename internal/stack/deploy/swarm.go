@@ -19,6 +19,7 @@ type Swarm interface {
 	Observe(ctx context.Context, serviceIDs []string) (Observation, error)
 	// Apply applies the run's stack. With an error, it returns what it has written, if that is known. If the options
 	// select a spared service, they select no other, and Apply only resumes or restarts it with the spec that it has.
+	// An undo selects one service at a time. If one of its UnsavedWriters has written to its data, Apply writes nothing.
 	Apply(ctx context.Context, options *skep.StackOptions) (Applied, error)
 	// RequestSites starts a check of sites, unless one is under way or it is too early. A later observation has the
 	// sightings. A request without sites discards the check that is under way.
@@ -57,6 +58,8 @@ type Applied struct {
 	Response *skep.ApplyStackResponse
 	// Pulling names the selected services that were not written, because a node is still pulling their image.
 	Pulling []string
+	// UnsavedWriters names those of the selected service's that have written, or may have.
+	UnsavedWriters []string
 }
 
 // ModifiedText says that a service no longer has the spec that a deploy found or left.

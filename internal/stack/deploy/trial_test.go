@@ -62,6 +62,8 @@ type trial struct {
 	present []*skep.AwaitedSite
 	sight   func() verdict.Sighting
 	request SiteRequest
+	// converted names the services whose new image has written to its data.
+	converted []string
 	// refusal is the error of every write, and pruningRefusal that of one which prunes.
 	refusal, pruningRefusal error
 
@@ -295,6 +297,13 @@ func (r *trial) Apply(_ context.Context, options *skep.StackOptions) (Applied, e
 	}
 	if r.pruningRefusal != nil && options.PruneRest {
 		return Applied{}, r.pruningRefusal
+	}
+	if len(options.Services) == 1 {
+		s := ServiceOf(r.record, options.Services[0])
+		writers := slices.DeleteFunc(slices.Clone(s.UnsavedWriters), func(name string) bool { return !slices.Contains(r.converted, name) })
+		if len(writers) > 0 && !s.Spared {
+			return Applied{UnsavedWriters: writers}, nil
+		}
 	}
 	return Applied{Response: r.write(options)}, nil
 }

@@ -114,6 +114,8 @@ func (r *Run) writeSucceeded(write *skep.StackOptions, applied Applied, now time
 	for _, name := range write.Services {
 		s, predecessor := r.byName[name], applied.Response.GetWaiting()[name]
 		switch {
+		case len(applied.UnsavedWriters) > 0:
+			r.keepForData(s, applied.UnsavedWriters)
 		case s.spared():
 			s.markResumed()
 		case s.state() == stateExitedEarly: // it was not restarted, so its status decides

@@ -10,6 +10,7 @@ import (
 	"skep/internal/stack/deploy"
 	"skep/internal/stack/object"
 	"skep/internal/stack/remark"
+	"skep/internal/volumes/mounts"
 	"skep/model"
 	"skep/store"
 	"skep/store/revision"
@@ -167,6 +168,24 @@ func (h history) lastGood() *skep.StackRevision {
 		}
 	}
 	return nil
+}
+
+// lastGoodOtherThan returns the number of the last good revision before a number that lacks some content, or 0.
+func (h history) lastGoodOtherThan(number uint64, content *skep.StackContent) uint64 {
+	for i, r := range slices.Backward(h.revisions) {
+		if r.Number >= number || !h.worked(i) {
+			continue
+		}
+		other, err := revision.Content(h.snapshot, h.stack, r)
+		if err != nil || len(other.Services) == 0 {
+			continue
+		}
+		mounts.FollowData(h.snapshot, other.Services)
+		if len(compare(h.snapshot, other, content, false)) > 0 {
+			return r.Number
+		}
+	}
+	return 0
 }
 
 // target returns the revision with a number or, for 0, the last good one.

@@ -79,6 +79,9 @@ func (s *Server) ReadRevision(r *skep.ReadStackRevisionRequest, stream grpc.Serv
 	if !r.GetUndoNext() {
 		options.KeptSecrets = changedSecrets(h.snapshot, content)
 	}
+	if r.GetNumber() == 0 && !r.GetUndoNext() {
+		options.EarlierRevision = h.lastGoodOtherThan(number, content)
+	}
 	parts, err := restoringParts(h.snapshot, content, r.GetUndoNext())
 	for _, part := range slices.Insert(parts, 0, &skep.StackPart{Part: &skep.StackPart_Options{Options: options}}) {
 		if err == nil {

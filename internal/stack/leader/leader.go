@@ -10,6 +10,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/access"
+	"skep/internal/backup/coverage"
 	"skep/internal/stack/deploy"
 	"skep/internal/stack/plan"
 	"skep/internal/state"
@@ -31,9 +32,13 @@ type Config struct {
 	// Tasks returns a reader for the output of a failed task, which stops when ctx is done.
 	Tasks func(context.Context) converge.Reader
 	Sites Sites
-	// BackUp starts the backup of a stack's data for a deploy, and reports whether the deploy may begin. It is called again
-	// until then. Only deploys with the option backup need it.
-	BackUp func(ctx context.Context, stack, deployID string) (done bool, _ error)
+	// BackUp starts the backup of a stack's data for a deploy. It is called again until the result is done. Only deploys
+	// with the option backup need it.
+	BackUp func(context.Context, coverage.DeployBackup) (coverage.DeployBackupResult, error)
+	// HasWritten is needed only for third-party images.
+	HasWritten HasWritten
+	// LostImages returns those of some shipped images that no reachable manager has. It is needed only for such images.
+	LostImages func(ctx context.Context, images []string) []string
 	// Backups is needed only in a swarm that makes backups.
 	Backups Backups
 	Log     *slog.Logger

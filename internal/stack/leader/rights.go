@@ -42,7 +42,8 @@ func (r *run) checkCancel(ctx context.Context) error {
 
 // mayAttach reports whether the caller in ctx may add its options to r.
 func (r *run) mayAttach(ctx context.Context, options *skep.DeployOptions) bool {
-	if options.GetBackup() && !r.record.Options.GetBackup() {
+	asksForBackup := options.GetBackup() && !options.GetBackupIsDefault()
+	if asksForBackup && !r.record.Options.GetBackup() {
 		return false // the caller would take it for a deploy with a backup
 	}
 	makesAtomic := options.GetAtomic() && !r.record.Options.GetAtomic()

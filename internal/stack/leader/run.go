@@ -134,6 +134,9 @@ func (r *run) write(ctx context.Context, options *skep.StackOptions) (deploy.App
 	if len(options.Services) == 1 && deploy.ServiceOf(r.record, options.Services[0]).GetSpared() {
 		return deploy.Applied{}, r.resumeSpared(ctx, options.Services[0])
 	}
+	if writers := r.unsavedWriters(ctx, options.Services); len(writers) > 0 {
+		return deploy.Applied{UnsavedWriters: writers}, ctx.Err()
+	}
 	l := r.leader
 	pulling, err := r.pullAhead(ctx, options)
 	if err != nil {

@@ -7,10 +7,12 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/health/status"
+	"skep/internal/images/thirdparty"
 	"skep/internal/sites/readiness"
 	"skep/internal/stack/deploy"
 	"skep/internal/stack/object"
 	"skep/internal/state"
+	"skep/internal/volumes/claims"
 	"skep/model"
 	"skep/store"
 )
@@ -20,6 +22,7 @@ import (
 // writtenServices returns, by name, the services that r has written. Its undo would give them the specs in targets.
 func (r *run) writtenServices(s *store.Snapshot, targets []*skep.StackService) map[string]deploy.Written {
 	waits := readiness.Waits(s, r.record.Stack)
+	reports := claims.NewIndex(s)
 	written := map[string]deploy.Written{}
 	for _, p := range pointsToUndo(s, r.record) {
 		w := deploy.Written{Deployed: p.Written}
@@ -33,6 +36,7 @@ func (r *run) writtenServices(s *store.Snapshot, targets []*skep.StackService) m
 			w.Status = status.Convergence(r.leader.planner.Now(), s, v)
 			w.LastReady = lastReady(s, v)
 			w.HasStarted = hasStartedImage(s, v)
+			w.ThirdParty = thirdparty.Runs(s, reports, v) && !thirdparty.IsExempt(v)
 			w.Late = slices.ContainsFunc(waits[p.Service], func(w state.Wait) bool { return w.Late })
 			w.HasDataToItself = hasDataWithout(s, v, func(other *api.Service) bool { return !state.IsOneOff(other.Spec) })
 		}

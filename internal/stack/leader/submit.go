@@ -52,6 +52,9 @@ func (l *Leader) Submit(ctx context.Context, r *apply.Request) (response *skep.A
 	if wait, err := l.stillAwaitsMigration(ctx, r); wait != nil || err != nil {
 		return wait, err
 	}
+	if err := l.checkBuildsExist(ctx, r); err != nil {
+		return nil, err
+	}
 	before := l.baselineOf(ctx, r)
 	err := l.turn.hold(ctx, func() (err error) {
 		response, err = l.submitInTurn(ctx, r, before)
@@ -116,7 +119,8 @@ func (l *Leader) submitInTurn(ctx context.Context, r *apply.Request, before base
 			return nil, object.ErrorOf(store.KindService, c.Name, apply.ErrModified)
 		}
 	}
-	if wait, err := l.awaitBackup(ctx, r, p); wait != nil || err != nil {
+	backup, wait, err := l.awaitBackup(ctx, r, p)
+	if wait != nil || err != nil {
 		return wait, err
 	}
 	if err := l.planner.CreateMissingFolders(ctx, whole); err != nil {
@@ -132,6 +136,7 @@ func (l *Leader) submitInTurn(ctx context.Context, r *apply.Request, before base
 	d := deploy.NewRecord(record.Id, files, r.Options.Deploy, p.Plan, l.planner.Now())
 	before.addTo(d, l.planner.Store.Read(), files)
 	d.Warnings = l.planner.CreateFolders(ctx, whole, p)
+	recordBackup(d, backup)
 	return &skep.ApplyStackResponse{DeployId: d.Id}, l.startFor(ctx, d, whole, record, p, older)
 }
 
@@ -180,6 +185,7 @@ func (l *Leader) start(ctx context.Context, d *skep.StackDeploy, r *apply.Reques
 		delete(l.runs, other.stored.Id)
 	}
 	deploy.Inherit(d, slices.Sorted(maps.Keys(inherited)))
+	l.noteWhoseImages(d, l.planner.Store.Read(), p)
 	noteWorkingGuests(d, l.planner.Store.Read(), l.planner.Now())
 	return l.planner.Store.Update(ctx, func(tx *store.Tx) error {
 		for _, other := range older {

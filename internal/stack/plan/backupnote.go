@@ -10,12 +10,15 @@ import (
 	"skep/api/skep"
 	"skep/internal/access"
 	"skep/internal/backup/coverage"
+	"skep/internal/images/thirdparty"
 	"skep/internal/stack/apply"
 	"skep/internal/stack/remark"
 	"skep/internal/state"
+	"skep/internal/volumes/claims"
 )
 
-// noteLastBackup says how old the last backup is, if a project with data gets a new image from a registry.
+// noteLastBackup says how old the last backup is, if a project with data gets a new image from a registry. It also decides
+// whether up saves that data first.
 func noteLastBackup(caller *access.Caller, r *apply.Request, p *Prediction, now time.Time) {
 	if r.Options.Rollback || p.After == nil || !slices.ContainsFunc(r.Specs(), p.getsPulledImage) {
 		return
@@ -30,6 +33,7 @@ func noteLastBackup(caller *access.Caller, r *apply.Request, p *Prediction, now 
 	if len(saved) == 0 {
 		return
 	}
+	p.Plan.BacksUpByDefault = backsUpByDefault(caller, r, p, saved)
 	fact := "its last backup is from " + coverage.Age(slices.MinFunc(saved, coverage.BySavedAt), now) + " ago"
 	switch {
 	case slices.MaxFunc(saved, coverage.BySavedAt).SavedAt == nil:
@@ -48,6 +52,23 @@ func noteLastBackup(caller *access.Caller, r *apply.Request, p *Prediction, now 
 		Code: remark.LastBackup, Severity: remark.Note,
 		Text: "a new image may migrate the data of " + r.Options.Name + ", and " + fact,
 		Next: advice,
+	})
+}
+
+// backsUpByDefault requires an earlier backup, because the first one of a project can take hours. saved has the latest
+// result for each piece of its data.
+func backsUpByDefault(caller *access.Caller, r *apply.Request, p *Prediction, saved []*skep.DataBackup) bool {
+	backups := coverage.Plan(p.Before)
+	if caller.Restricted() || backups == nil || backups.Schedule.Suspended {
+		return false
+	}
+	if slices.MaxFunc(saved, coverage.BySavedAt).SavedAt == nil {
+		return false
+	}
+	reports := claims.NewIndex(p.Before)
+	return slices.ContainsFunc(r.Specs(), func(spec *api.ServiceSpec) bool {
+		written, _ := p.After.Services.Named(spec.Annotations.Name)
+		return p.getsPulledImage(spec) && thirdparty.Runs(p.Before, reports, written)
 	})
 }
 

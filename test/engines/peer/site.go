@@ -20,6 +20,7 @@ func serveSite(args []string) error {
 	delay := flags.Duration("delay", 0, "the time for each answer")
 	compute := flags.Duration("compute", 0, "the CPU time for each answer")
 	home := flags.Int("home", http.StatusOK, "the status of /")
+	login := flags.Int("login", 0, "redirect / to /login, which has this status for a client with the cookie of the redirect")
 	health := flags.Int("health", http.StatusOK, "the status of /healthz")
 	table := flags.String("table", "", "answer 500 until this file exists")
 	warmUp := flags.Duration("warm-up", 0, "compute for this long, and answer 404 meanwhile")
@@ -102,12 +103,31 @@ func serveSite(args []string) error {
 			fmt.Fprintln(w, "page of", os.Getenv("HOSTNAME"))
 		}
 	}
-	http.Handle("/{$}", page(*home))
+	if *login == 0 {
+		http.Handle("/{$}", page(*home))
+	} else {
+		serveLogin(page(*login))
+	}
 	http.Handle("/healthz", page(*health))
 	http.HandleFunc("/write", func(w http.ResponseWriter, _ *http.Request) {
 		fmt.Fprintln(w, os.WriteFile("/data/table", make([]byte, 2<<20), 0o600))
 	})
 	return serve(*address)
+}
+
+// serveLogin puts a page behind a redirect. Without the cookie of that redirect, it fails.
+func serveLogin(page http.Handler) {
+	http.HandleFunc("/{$}", func(w http.ResponseWriter, r *http.Request) {
+		http.SetCookie(w, &http.Cookie{Name: "session", Value: "1"})
+		http.Redirect(w, r, "/login", http.StatusFound)
+	})
+	http.HandleFunc("/login", func(w http.ResponseWriter, r *http.Request) {
+		if _, err := r.Cookie("session"); err != nil {
+			http.Error(w, err.Error(), http.StatusInternalServerError)
+			return
+		}
+		page.ServeHTTP(w, r)
+	})
 }
 
 // repeat calls step for the time d.

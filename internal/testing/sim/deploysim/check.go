@@ -16,6 +16,9 @@ func (w *world) checkWrites(s *store.Snapshot, changes []store.Change) {
 		switch next := c.New.(type) {
 		case *api.Service:
 			w.note("%s becomes %v", store.NameOf(next), settingsOf(next.Spec))
+			if w.disks != nil {
+				w.checkSaved(s, next)
+			}
 			switch {
 			case w.asked != nil:
 				w.checkAsked(s, old, next)

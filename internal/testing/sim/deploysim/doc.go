@@ -22,6 +22,8 @@
 //     image unless they need the old one.
 //   - An undo returns an older image to data only if the newer one is to blame, or as the last resort for the site. A
 //     cancellation reverts no database while its new image starts. See data.go.
+//   - An undo takes a service back past an image that has written to its data only if the deploy has saved that data. It
+//     reports no success while the site is broken for that reason. See unsaved.go.
 //   - A service keeps its image until the user asks for another, also through a slow build and the removal of its stack.
 //   - A worker that stops slowly neither fails a deploy nor keeps its site broken.
 //   - The death of the leader changes neither the outcome nor the specs.

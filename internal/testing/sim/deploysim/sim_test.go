@@ -71,6 +71,15 @@ func TestSeedsWithData(t *testing.T) {
 	}
 }
 
+func TestSeedsWithUnsavedData(t *testing.T) {
+	t.Parallel()
+	for seed := *first; seed < *first+*seeds; seed++ {
+		if err := deploysim.RunUnsaved(seed); err != nil {
+			t.Fatalf("seed %d (repeat it with -first %[1]d -seeds 1): %v", seed, err)
+		}
+	}
+}
+
 func TestDeathBeforeEveryTransactionWithData(t *testing.T) {
 	t.Parallel()
 	type edit = deploysim.Edit

@@ -57,6 +57,8 @@ type world struct {
 	pulled map[string]bool // the images that a node has prepared a task of
 	// lastReady holds the image that last became ready, by service.
 	lastReady map[string]string
+	// disks is set in the scenario of unsaved.go.
+	disks *disks
 	// asked is set in the scenario of images.go. It names the services whose newest image a deploy asks for, by its ID.
 	asked map[string][]string
 	// lastRun is the spec of the job's last successful run, and jobID the service that had it.
@@ -111,8 +113,10 @@ func (w *world) elect() {
 		Tasks: func(context.Context) converge.Reader {
 			return converge.Reader{Logs: func(string, int, time.Time) (string, error) { return "", nil }, CheckOutput: func(string) string { return "" }}
 		},
-		Sites: visitor{w.Store},
-		Log:   slog.New(slog.DiscardHandler),
+		Sites:      visitor{w.Store},
+		BackUp:     w.backUp,
+		HasWritten: w.hasWritten,
+		Log:        slog.New(slog.DiscardHandler),
 	})
 	w.server = &stack.Server{Planner: planner, Leader: w.leader}
 	w.must(w.leader.Begin(context.Background()))
@@ -154,6 +158,9 @@ func (w *world) recoverFrom(err error) bool {
 func (w *world) step() bool {
 	w.Wait(tick)
 	w.runAgents()
+	if w.disks != nil {
+		w.runDisks()
+	}
 	w.Settle(w)
 	busy, err := w.leader.Step(w.mortal())
 	w.leader.AwaitChecks()
@@ -184,6 +191,8 @@ func (w *world) finish() {
 type request struct {
 	files             files
 	atomic, prune, up bool
+	// backup asks for the default backup.
+	backup bool
 	// impatient makes the client die with the leader, instead of sending its request again.
 	impatient bool
 	// asked names the services that get their newest image, and kept has what the client sends for the others.
@@ -203,6 +212,7 @@ func (w *world) submit(r request) string {
 		Name: stackName, Prune: r.prune, Handover: true, Record: &skep.StackRecord{Id: id},
 		Deploy: &skep.DeployOptions{
 			Up: r.up, Atomic: r.atomic, Timeout: durationpb.New(timeout), ExemptStopDelays: w.shared, Stable: durationpb.New(3 * crashAfter),
+			Backup: r.backup, BackupIsDefault: r.backup,
 		},
 	}
 	for range 1000 {

@@ -1,0 +1,59 @@
+package siteprobe
+
+import (
+	"context"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"testing"
+	"time"
+
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	"skep/api/skep"
+)
+
+func TestRedirectsAreFollowedWithinTheSite(t *testing.T) {
+	t.Parallel()
+	pages := http.NewServeMux()
+	for from, to := range map[string]string{
+		"/plain": "/ok", "/broken": "error", "/absolute": "http://Shop.example/broken", "/query": "/needs-query?next=%2F",
+		"/loop": "/pool", "/pool": "/loop", "/itself": "https://shop.example/itself",
+		"/away": "https://other.example/error", "/port": "https://shop.example:8443/error", "/app": "shop://shop.example/error",
+	} {
+		pages.Handle(from, http.RedirectHandler(to, http.StatusFound))
+	}
+	failsUnless := func(w http.ResponseWriter, ok bool) {
+		if !ok {
+			w.WriteHeader(http.StatusInternalServerError)
+		}
+	}
+	pages.HandleFunc("/ok", func(http.ResponseWriter, *http.Request) {})
+	pages.HandleFunc("/error", func(w http.ResponseWriter, _ *http.Request) { failsUnless(w, false) })
+	pages.HandleFunc("/needs-query", func(w http.ResponseWriter, r *http.Request) { failsUnless(w, r.FormValue("next") == "/") })
+	pages.HandleFunc("/session", func(w http.ResponseWriter, r *http.Request) {
+		http.SetCookie(w, &http.Cookie{Name: "session", Value: "1", Secure: true})
+		http.Redirect(w, r, "/login", http.StatusSeeOther)
+	})
+	pages.HandleFunc("/login", func(w http.ResponseWriter, r *http.Request) { failsUnless(w, len(r.CookiesNamed("session")) == 1) })
+	server := httptest.NewServer(pages)
+	defer server.Close()
+	dial := func(ctx context.Context, _ uint32) (net.Conn, error) {
+		return new(net.Dialer).DialContext(ctx, "tcp", server.Listener.Addr().String())
+	}
+	const notFollowed = 0
+	for path, want := range map[string]uint32{
+		"/plain": 200, "/broken": 500, "/absolute": 500, "/query": 200, "/session": 200,
+		"/ok": notFollowed, "/loop": notFollowed, "/itself": notFollowed, "/away": notFollowed, "/port": notFollowed, "/app": notFollowed,
+	} {
+		request := &skep.SiteRequest{
+			Host: "shop.example", Path: path, FollowRedirects: true,
+			EntryPoints: []*skep.EntryPoint{{Port: 8080}}, ForwardedFrom: &skep.EntryPoint{Port: 443, Tls: true},
+		}
+		r := &skep.NodeRequestSites{Requests: []*skep.SiteRequest{request}, Timeout: durationpb.New(time.Hour), Direct: true}
+		got := new(Client).Request(t.Context(), dial, r).Answers[0]
+		if got.GetTarget().GetStatus() != want || (got.Target == nil) != (want == notFollowed) {
+			t.Errorf("%s: got %v, want the target %d", path, got, want)
+		}
+	}
+}

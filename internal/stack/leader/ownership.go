@@ -1,0 +1,33 @@
+package leader
+
+import (
+	"skep/api/skep"
+	"skep/internal/images/thirdparty"
+	"skep/internal/stack/history"
+	"skep/internal/stack/plan"
+	"skep/internal/state"
+	"skep/internal/volumes/claims"
+	"skep/store"
+)
+
+// noteWhoseImages records which services of the new deploy d run the owner's code, and which may migrate their data. That
+// decides how long their sites may fail. s must have the revision of d, which names its user.
+func (l *Leader) noteWhoseImages(d *skep.StackDeploy, s *store.Snapshot, p *plan.Prediction) {
+	if d.Rollback || p.After == nil {
+		return
+	}
+	reports := claims.NewIndex(s)
+	for _, part := range d.Services {
+		written, exists := p.After.Services.Named(part.Name)
+		if !exists || !part.Changed || !state.FromCompose(written.Spec) {
+			continue
+		}
+		part.OwnCode = !thirdparty.Runs(s, reports, written)
+		present, isUpdate := s.Services.Named(part.Name)
+		if !isUpdate || !thirdparty.MayConvertData(s, reports, written) {
+			continue
+		}
+		working := history.Observe(s, d.Stack, present, l.planner.Now()).WorkingSpec()
+		part.MayMigrate = imageOf(working.GetTask()) != imageOf(written.Spec.Task)
+	}
+}
