@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"time"
@@ -26,6 +25,9 @@ func newNodeDrainCommand(a *app) *cobra.Command {
 Each service moves in its update order, at its update parallelism, and keeps the
 number of replicas in its label skep.disruption.min-available running. Tasks that
 have not moved by the deadline are stopped. 'swarmctl node activate' ends a drain.
+
+A task that can move stays until another node has its image. With --wait, the command
+fails if a service that it has tried to move is down afterwards.
 
 For an hour, receivers of notifications do not hear of the problems that follow
 from the drain, or that the node is down.
@@ -104,50 +106,13 @@ With --wait, --force, --deadline or --silence, the node may be draining already.
 		})
 		// All nodes are draining by now, so no task moves from one of them to another.
 		for _, n := range nodes {
-			if err := a.awaitDrain(c.Context(), maintenance, n, flags); err != nil {
+			watch := newDrainWatch(control, maintenance, n)
+			if err := a.awaitDrain(c.Context(), watch, flags); err != nil {
 				return errors.Join(failed, err)
 			}
+			failed = errors.Join(failed, watch.failure())
 		}
 		return failed
 	}
 	return c
-}
-
-// awaitDrain waits until n runs no task. It warns about tasks that were stopped without a replacement.
-func (a *app) awaitDrain(ctx context.Context, maintenance skep.MaintenanceClient, n *api.Node, flags moveFlags) error {
-	var moves []*skep.TaskMove
-	seen := map[string]bool{} // the node's history also has the tasks of earlier drains
-	poll := func(ctx context.Context) (step, error) {
-		r, err := maintenance.ListMoves(ctx, &skep.ListMovesRequest{NodeId: n.Id})
-		if err != nil {
-			return step{}, err
-		}
-		moves = r.Moves
-		for _, m := range moves {
-			if unfinished(m) {
-				seen[m.TaskId] = true
-			}
-		}
-		return moveProgress(moves, len(seen)), nil
-	}
-	if _, err := poll(ctx); err != nil {
-		return err
-	}
-	name := nodeName(n)
-	err := a.poller.await(ctx, operation{
-		name: name, what: "node " + name + " to drain", see: "swarmctl node drain --wait " + name,
-		flags: flags.waitFor(moves), poll: poll,
-	})
-	if err != nil {
-		return err
-	}
-	warned := map[string]bool{}
-	for _, m := range moves {
-		a.warn(m.Warnings...)
-		if m.State == skep.TaskMove_UNREPLACED && !warned[m.Name] {
-			warned[m.Name] = true
-			a.warn(m.Name + " was stopped and is not running elsewhere: " + m.Reason)
-		}
-	}
-	return nil
 }

@@ -595,7 +595,9 @@ type TaskMove struct {
 	// Unset for a forced drain, and for tasks that a drain stops at once.
 	Deadline *timestamppb.Timestamp `protobuf:"bytes,10,opt,name=deadline,proto3" json:"deadline,omitempty"`
 	// What the operator must know about the result, such as a host port that has another address now.
-	Warnings      []string `protobuf:"bytes,11,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	Warnings []string `protobuf:"bytes,11,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	// A drain has found the task running, and means to replace it on another node. Unset if it waits for its machine.
+	Movable       bool `protobuf:"varint,12,opt,name=movable,proto3" json:"movable,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -705,6 +707,13 @@ func (x *TaskMove) GetWarnings() []string {
 		return x.Warnings
 	}
 	return nil
+}
+
+func (x *TaskMove) GetMovable() bool {
+	if x != nil {
+		return x.Movable
+	}
+	return false
 }
 
 type PruneNodesRequest struct {
@@ -909,7 +918,7 @@ const file_api_skep_maintenance_proto_rawDesc = "" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x19\n" +
 	"\btask_ids\x18\x02 \x03(\tR\ataskIds\"<\n" +
 	"\x11ListMovesResponse\x12'\n" +
-	"\x05moves\x18\x01 \x03(\v2\x11.skep.v1.TaskMoveR\x05moves\"\xda\x03\n" +
+	"\x05moves\x18\x01 \x03(\v2\x11.skep.v1.TaskMoveR\x05moves\"\xf4\x03\n" +
 	"\bTaskMove\x12\x17\n" +
 	"\atask_id\x18\x01 \x01(\tR\x06taskId\x12\x1d\n" +
 	"\n" +
@@ -923,7 +932,8 @@ const file_api_skep_maintenance_proto_rawDesc = "" +
 	"\x06reason\x18\t \x01(\tR\x06reason\x126\n" +
 	"\bdeadline\x18\n" +
 	" \x01(\v2\x1a.google.protobuf.TimestampR\bdeadline\x12\x1a\n" +
-	"\bwarnings\x18\v \x03(\tR\bwarnings\"c\n" +
+	"\bwarnings\x18\v \x03(\tR\bwarnings\x12\x18\n" +
+	"\amovable\x18\f \x01(\bR\amovable\"c\n" +
 	"\x05State\x12\v\n" +
 	"\aPLANNED\x10\x00\x12\v\n" +
 	"\aWAITING\x10\x01\x12\v\n" +

@@ -9,6 +9,7 @@ import (
 
 	"skep/api"
 	"skep/internal/state"
+	"skep/internal/workload/fit"
 	"skep/model"
 )
 
@@ -153,15 +154,8 @@ func (d *disruption) decideStartFirst(m departure) moveStep {
 	if m.next != nil {
 		return d.awaitReplacement(m.next)
 	}
-	if last := lastOccupant(m.tasks); m.Target == "" && endingOf(d.svc, last).attempt {
-		step := moveStep{reason: "its replacement exited: " + exitText(last), blocked: true}
-		if !model.Outdated(d.svc, last, d.nodeOf(last)) && !mayRestart(d.svc, last, without(m.tasks, last)) {
-			return step
-		}
-		step.retry = d.past(model.StateChangedAt(last)).Add(model.RestartDelay(d.svc, last))
-		if step.retry.After(d.env.Now) {
-			return step
-		}
+	if step, waits := d.awaitRetry(m); waits {
+		return step
 	}
 	if d.exceedsParallelism(d.handovers) {
 		return d.awaitTurn()
@@ -169,17 +163,52 @@ func (d *disruption) decideStartFirst(m departure) moveStep {
 	return moveStep{action: actionPrepare}
 }
 
-// decideStopFirst lets a drain stop the task at once. A rebalance first has the target node prepare
-// the replacement, so that it stops nothing in vain.
+// awaitRetry applies the restart policy to a drain whose last replacement has failed.
+func (d *disruption) awaitRetry(m departure) (_ moveStep, waits bool) {
+	last := lastOccupant(m.tasks)
+	if m.Target != "" || !endingOf(d.svc, last).attempt {
+		return moveStep{}, false
+	}
+	step := moveStep{reason: "its replacement exited: " + exitText(last), blocked: true}
+	if !model.Outdated(d.svc, last, d.nodeOf(last)) && !mayRestart(d.svc, last, without(m.tasks, last)) {
+		return step, true
+	}
+	step.retry = d.past(model.StateChangedAt(last)).Add(model.RestartDelay(d.svc, last))
+	return step, step.retry.After(d.env.Now)
+}
+
+// preparesFirst reports whether another node pulls the image of m and creates its container before the task stops.
+func (d *disruption) preparesFirst(m departure) bool {
+	if m.Target != "" {
+		return true
+	}
+	return shouldReplace(d.svc, m.task, nil) && !d.irreplaceable(m.task) && !d.tiedToNode(d.svc, m.task)
+}
+
+// awaitsPreparation reports whether the replacement of m has yet to become ready to start. A drain does not wait for one
+// that lacks a node for another reason than its image: the stop may be what makes room.
+func (d *disruption) awaitsPreparation(m departure) bool {
+	next := m.next
+	if next.GetDesiredState() != api.TaskState_READY {
+		return true
+	}
+	if m.Target == "" && unplaceable(next) && !fit.Staged(next) {
+		return d.awaitsImage(next.GetSpec())
+	}
+	return next.GetStatus().GetState() != api.TaskState_READY || !d.mayStay(d.s, d.nodeOf(next), next)
+}
+
+// decideStopFirst has another node prepare the replacement, if one can, so that the task does not stop in vain.
 func (d *disruption) decideStopFirst(m departure) moveStep {
 	busy, action := d.starting, actionStop
-	switch {
-	case m.next == nil && m.Target != "":
-		busy, action = busy+d.handovers, actionPrepare
-	case m.next == nil:
-	case m.next.GetDesiredState() != api.TaskState_READY, m.next.GetStatus().GetState() != api.TaskState_READY,
-		!d.mayStay(d.s, d.nodeOf(m.next), m.next):
+	if m.next != nil && d.awaitsPreparation(m) {
 		return d.awaitReplacement(m.next)
+	}
+	if m.next == nil && d.preparesFirst(m) {
+		if step, waits := d.awaitRetry(m); waits {
+			return step
+		}
+		busy, action = busy+d.handovers, actionPrepare
 	}
 	// The users of a single-node volume must all stop before any of them can start elsewhere.
 	if _, shared := d.volumeTies(m.task); !shared && d.exceedsParallelism(busy) {

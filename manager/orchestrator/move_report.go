@@ -46,6 +46,7 @@ func (r *MoveReporter) On(t *api.Task) *skep.TaskMove {
 	}
 	p.view.setMode(t.GetServiceId(), svc)
 	report := DescribeMove(p.s, t, move.Target)
+	report.Movable = r.isMovable(svc, t)
 	if !move.Deadline.IsZero() {
 		report.Deadline = timestamppb.New(move.Deadline)
 	}
@@ -130,6 +131,12 @@ func (r *MoveReporter) outcome(svc *api.Service, t *api.Task) (skep.TaskMove_Sta
 		return skep.TaskMove_UNREPLACED, step.reason
 	}
 	return skep.TaskMove_MOVING, step.reason
+}
+
+// isMovable reports whether a drain has marked t, and another node could replace it.
+func (r *MoveReporter) isMovable(svc *api.Service, t *api.Task) bool {
+	isReplica := svc.GetSpec().GetReplicated() != nil
+	return isReplica && draining(t) && shouldReplace(svc, t, nil) && !r.p.tiedToNode(svc, t)
 }
 
 // portWarnings says where the host ports of a stopped task are now, unless its slot has been on its node again since.

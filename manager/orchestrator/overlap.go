@@ -3,9 +3,12 @@ package orchestrator
 import (
 	"slices"
 
+	"google.golang.org/protobuf/proto"
+
 	"skep/api"
 	"skep/internal/placement"
 	"skep/internal/state"
+	"skep/internal/state/pair"
 	"skep/internal/volumes/claims"
 	"skep/internal/workload/fit"
 	"skep/model"
@@ -48,7 +51,22 @@ func (p *planner) tiedToNode(svc *api.Service, t *api.Task) bool {
 			return false
 		}
 	}
-	return true
+	return !p.awaitsImage(t.GetSpec())
+}
+
+// awaitsImage reports whether a node could run spec, but cannot pull its shipped image until a fault of its swarmd is over.
+func (p *planner) awaitsImage(spec *api.TaskSpec) bool {
+	if !state.UsesShippedImage(spec) {
+		return false
+	}
+	withoutImage := proto.CloneOf(spec)
+	withoutImage.GetContainer().Image = ""
+	for n := range p.s.Nodes.All() {
+		if pair.MayServeImages(n) && pair.LacksImage(n, spec.GetContainer().GetImage()) && accepts(n, withoutImage) {
+			return true
+		}
+	}
+	return false
 }
 
 // waitsForItsMachine reports whether svc would wait for its machine although it has no data of its own there.

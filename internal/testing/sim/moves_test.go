@@ -111,6 +111,33 @@ func TestDrainWaitsForReplacementOfReplicaOnDownNode(t *testing.T) {
 	s.expectMove("t2", skep.TaskMove_WAITING, "other replicas must start first")
 }
 
+// drainWithoutImage returns a swarm whose only task must move to a node that cannot pull its image.
+func drainWithoutImage(t *testing.T) *scenario {
+	s := newScenario(t, "node a; service web image=1")
+	s.pushed = true
+	s.do("service web image=missing", 30)
+	s.pushed = false
+	s.do("node b; node a availability=drain", 60)
+	s.check(s.minRunning == 1, "the task has stopped, although node b cannot pull its image")
+	return s
+}
+
+func TestDrainKeepsATaskUntilAnotherNodeHasItsImage(t *testing.T) {
+	s := drainWithoutImage(t)
+	s.pushed = true
+	s.do("", 120)
+	s.check(slices.Equal(s.running(), []string{"b:missing"}), "got %v, want the task on b", s.running())
+}
+
+func TestDrainStopsATaskWithoutAnImageAtItsDeadline(t *testing.T) {
+	s := drainWithoutImage(t)
+	old, _ := s.Store.Read().Tasks.Get("t2")
+	got := orchestrator.NewMoveReporter(s.Store.Read(), s.Now()).On(old)
+	s.check(got.GetMovable(), "got move {%v}, want one that fails the drain if the service stays down", got)
+	s.do("wait 10m", 10)
+	s.check(len(s.running()) == 0, "got %v after the deadline, want no task", s.running())
+}
+
 func TestDrainNamesFailingReplica(t *testing.T) {
 	s := newScenario(t, "node a; service web replicas=2 image=bad-in-slot-1 delay=1m")
 	s.do("node b; node a availability=drain", 1)
@@ -147,7 +174,7 @@ func TestDrainDoesNotWaitForTaskOfEarlierDrain(t *testing.T) {
 
 func TestDrainNamesDisconnectedNode(t *testing.T) {
 	s := newScenario(t, "node a; service web image=1")
-	s.do("node b; node a state=disconnected availability=drain; settle", 0)
+	s.do("node b; node a state=disconnected availability=drain; task t2 READY; settle", 0)
 	s.expectMove("t1", skep.TaskMove_MOVING, "its node is disconnected")
 }
 

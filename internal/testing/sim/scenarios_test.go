@@ -66,7 +66,7 @@ func (s *scenario) advance(t *api.Task) {
 	case !model.HoldsResources(state), node.GetStatus().GetState() != api.NodeStatus_READY, withdrawn:
 	case !model.Wanted(t.GetDesiredState()):
 		s.Report(s.t, t.GetId(), api.TaskState_SHUTDOWN)
-	case image == "missing" && !s.pushed:
+	case image == "missing" && !s.pushed && state < api.TaskState_READY:
 		s.Report(s.t, t.GetId(), api.TaskState_REJECTED)
 	case image == "cancelling":
 		s.Draw(s.t, "task "+t.GetId()+" CANCELLED")

@@ -53,7 +53,7 @@ func TestStopsWithoutDelay(t *testing.T) {
 		"host port removed":    {"replicas=2 port=80", "service web port=none; task t3 READY"},
 		"only replica":         {"", "service web image=2; task t2 READY"},
 		"all replicas at once": {"replicas=2 update.parallelism=0", "service web image=2; task t3 READY; task t4 READY"},
-		"only replica drained": {"", "node a availability=drain"},
+		"only replica drained": {"", "node a availability=drain; task t2 READY"},
 		"forced drain":         {"replicas=2", "node a availability=drain; force t1"},
 		"service removed":      {"replicas=2", "remove service web"},
 		"task failed":          {"replicas=2", "task t1 FAILED"},
