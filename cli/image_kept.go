@@ -19,32 +19,34 @@ const maxListedImages = 5
 type keptGroup struct {
 	reason        skep.UnprunedImage_Reason
 	title, advice string
+	// listsContainers is set if the advice frees an image only together with its stopped containers.
+	listsContainers bool
 }
 
 // keptGroups begins with the images that are the easiest to give up.
 func keptGroups() []keptGroup {
 	return []keptGroup{
 		{
-			skep.UnprunedImage_UNMANAGED, "Built there, or not used by any task",
-			"If you no longer need one, run 'docker image rm --force ID' there. A local build cannot be pulled again.",
+			reason: skep.UnprunedImage_UNMANAGED, title: "Built there, or not used by any task",
+			advice: "If you no longer need one, run 'docker image rm --force ID' there. A local build cannot be pulled again.",
 		},
 		{
-			skep.UnprunedImage_RECENT, "No longer needed, but first used less than a day ago",
-			"To free one now, run 'docker image rm --force ID' there.",
+			reason: skep.UnprunedImage_RECENT, title: "No longer needed, but first used less than a day ago",
+			advice: "To free one now, run 'docker image rm --force ID' there.",
 		},
 		{
-			skep.UnprunedImage_NEEDED, "Kept for a rollback, or for a service that is not running there",
-			"To free one, run 'docker image rm --force ID' there. A task that needs it must then pull it again.",
+			reason: skep.UnprunedImage_NEEDED, title: "Kept for a rollback, or for a service that is not running there", listsContainers: true,
+			advice: "To free one, run 'docker image rm --force ID' there. A task that needs it must then pull it again.",
 		},
 		{
-			skep.UnprunedImage_STOPPED_CONTAINER, "Used by stopped containers",
-			"'docker ps --all --filter ancestor=ID' there lists them, and 'docker rm CONTAINER' deletes one with its logs. Then prune again.",
+			reason: skep.UnprunedImage_STOPPED_CONTAINER, title: "Used by stopped containers",
+			advice: "'docker ps --all --filter ancestor=ID' there lists them, and 'docker rm CONTAINER' deletes one with its logs. Then prune again.",
 		},
 		{
-			skep.UnprunedImage_NEEDED_LOCAL, "Needed by a service or a rollback, and from no known registry",
-			"Delete one only if you can build or load it again.",
+			reason: skep.UnprunedImage_NEEDED_LOCAL, title: "Needed by a service or a rollback, and from no known registry", listsContainers: true,
+			advice: "Delete one only if you can build or load it again.",
 		},
-		{skep.UnprunedImage_RUNNING_CONTAINER, "In use", ""},
+		{reason: skep.UnprunedImage_RUNNING_CONTAINER, title: "In use"},
 	}
 }
 
@@ -81,6 +83,9 @@ func (g keptGroup) print(w io.Writer, largestFirst []*skep.UnprunedImage) {
 	for _, i := range images[:min(len(images), maxListedImages)] {
 		id, name := strings.TrimPrefix(i.GetId(), "sha256:"), cmp.Or(i.GetName(), "<none>")
 		fmt.Fprintf(w, "    %s\n", escape.Line(fmt.Sprintf("%.12s  %9s  %s", id, bytesText(int64(i.GetSizeBytes())), name)))
+		if g.listsContainers && len(i.GetStoppedContainers()) > 0 {
+			fmt.Fprintf(w, "      Stopped containers hold it too. First delete them with their logs: %s\n", removeCommand(i.GetStoppedContainers()))
+		}
 	}
 	if len(images) > maxListedImages {
 		fmt.Fprintf(w, "    and %d more, which '-o json' lists\n", len(images)-maxListedImages)
@@ -88,4 +93,12 @@ func (g keptGroup) print(w io.Writer, largestFirst []*skep.UnprunedImage) {
 	if g.advice != "" {
 		fmt.Fprintf(w, "    %s\n", g.advice)
 	}
+}
+
+func removeCommand(containers []string) string {
+	words := []string{"docker", "rm"}
+	for _, name := range containers {
+		words = append(words, escape.Argument(name))
+	}
+	return strings.Join(words, " ")
 }

@@ -16,6 +16,7 @@ func TestPruneSaysWhatHoldsTheSpace(t *testing.T) {
 	for range maxListedImages + 2 {
 		kept = append(kept, &skep.UnprunedImage{Id: "sha256:cccccccccccccccc", Name: "web:\x1b1", SizeBytes: 1 << 30, Reason: skep.UnprunedImage_NEEDED})
 	}
+	kept[2].StoppedContainers = []string{"web.1.t1", "web.1.t2"}
 	var out, errOut strings.Builder
 	c := &console{Streams: Streams{Out: &out, Err: &errOut}}
 	err := c.printPrune(&skep.PruneImagesResponse{Nodes: []*skep.NodePrune{{Hostname: "a", Kept: kept}, {Hostname: "older"}}}, false)
@@ -26,7 +27,7 @@ func TestPruneSaysWhatHoldsTheSpace(t *testing.T) {
 	for _, want := range []string{
 		"No image can be removed", "Images on a ",
 		"not used by any task", "bbbbbbbbbbbb ", "2GiB  <none>", "cannot be pulled again",
-		"for a rollback", "cccccccccccc ", "and 2 more", "'docker image rm --force ID'",
+		"for a rollback", "cccccccccccc ", "docker rm web.1.t1 web.1.t2\n", "and 2 more", "'docker image rm --force ID'",
 		"In use", "3GiB  db:1", "swarmctl volume ls --size", "docker builder prune",
 	} {
 		var found bool

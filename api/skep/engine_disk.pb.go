@@ -209,8 +209,10 @@ type EngineDisk struct {
 	Memory *MachineMemory `protobuf:"bytes,14,opt,name=memory,proto3" json:"memory,omitempty"`
 	// The engine drops the memory limits of containers, because its kernel has no memory cgroup.
 	NoMemoryLimits bool `protobuf:"varint,15,opt,name=no_memory_limits,json=noMemoryLimits,proto3" json:"no_memory_limits,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// Why the last automatic prune could not remove the unused images. Only the leader sets this.
+	PruneFailure  string `protobuf:"bytes,16,opt,name=prune_failure,json=pruneFailure,proto3" json:"prune_failure,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *EngineDisk) Reset() {
@@ -346,6 +348,13 @@ func (x *EngineDisk) GetNoMemoryLimits() bool {
 		return x.NoMemoryLimits
 	}
 	return false
+}
+
+func (x *EngineDisk) GetPruneFailure() string {
+	if x != nil {
+		return x.PruneFailure
+	}
+	return ""
 }
 
 // MachineMemory says whether a machine is short of memory.
@@ -641,10 +650,12 @@ type UnprunedImage struct {
 	// A tag of the image, or else a reference by digest. Empty if it has neither.
 	Name string `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
 	// Includes the layers that it shares with other images.
-	SizeBytes     uint64               `protobuf:"varint,3,opt,name=size_bytes,json=sizeBytes,proto3" json:"size_bytes,omitempty"`
-	Reason        UnprunedImage_Reason `protobuf:"varint,4,opt,name=reason,proto3,enum=skep.v1.UnprunedImage_Reason" json:"reason,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	SizeBytes uint64               `protobuf:"varint,3,opt,name=size_bytes,json=sizeBytes,proto3" json:"size_bytes,omitempty"`
+	Reason    UnprunedImage_Reason `protobuf:"varint,4,opt,name=reason,proto3,enum=skep.v1.UnprunedImage_Reason" json:"reason,omitempty"`
+	// The names of the stopped containers that also hold its space, sorted.
+	StoppedContainers []string `protobuf:"bytes,5,rep,name=stopped_containers,json=stoppedContainers,proto3" json:"stopped_containers,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *UnprunedImage) Reset() {
@@ -703,6 +714,13 @@ func (x *UnprunedImage) GetReason() UnprunedImage_Reason {
 		return x.Reason
 	}
 	return UnprunedImage_REASON_UNSPECIFIED
+}
+
+func (x *UnprunedImage) GetStoppedContainers() []string {
+	if x != nil {
+		return x.StoppedContainers
+	}
+	return nil
 }
 
 type PrunedImage struct {
@@ -976,7 +994,7 @@ const file_api_skep_engine_disk_proto_rawDesc = "" +
 	"\x10ListDisksRequest\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\">\n" +
 	"\x11ListDisksResponse\x12)\n" +
-	"\x05disks\x18\x01 \x03(\v2\x13.skep.v1.EngineDiskR\x05disks\"\x99\x04\n" +
+	"\x05disks\x18\x01 \x03(\v2\x13.skep.v1.EngineDiskR\x05disks\"\xbe\x04\n" +
 	"\n" +
 	"EngineDisk\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x1a\n" +
@@ -997,7 +1015,8 @@ const file_api_skep_engine_disk_proto_rawDesc = "" +
 	"\n" +
 	"low_inodes\x18\r \x01(\bR\tlowInodes\x12.\n" +
 	"\x06memory\x18\x0e \x01(\v2\x16.skep.v1.MachineMemoryR\x06memory\x12(\n" +
-	"\x10no_memory_limits\x18\x0f \x01(\bR\x0enoMemoryLimits\"\xc7\x02\n" +
+	"\x10no_memory_limits\x18\x0f \x01(\bR\x0enoMemoryLimits\x12#\n" +
+	"\rprune_failure\x18\x10 \x01(\tR\fpruneFailure\"\xc7\x02\n" +
 	"\rMachineMemory\x12\x1f\n" +
 	"\vtotal_bytes\x18\x01 \x01(\x04R\n" +
 	"totalBytes\x12'\n" +
@@ -1022,13 +1041,14 @@ const file_api_skep_engine_disk_proto_rawDesc = "" +
 	"\x06images\x18\x03 \x03(\v2\x14.skep.v1.PrunedImageR\x06images\x12\x14\n" +
 	"\x05error\x18\x04 \x01(\tR\x05error\x12\x1a\n" +
 	"\bwarnings\x18\x05 \x03(\tR\bwarnings\x12*\n" +
-	"\x04kept\x18\x06 \x03(\v2\x16.skep.v1.UnprunedImageR\x04kept\"\x93\x02\n" +
+	"\x04kept\x18\x06 \x03(\v2\x16.skep.v1.UnprunedImageR\x04kept\"\xc2\x02\n" +
 	"\rUnprunedImage\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x1d\n" +
 	"\n" +
 	"size_bytes\x18\x03 \x01(\x04R\tsizeBytes\x125\n" +
-	"\x06reason\x18\x04 \x01(\x0e2\x1d.skep.v1.UnprunedImage.ReasonR\x06reason\"\x87\x01\n" +
+	"\x06reason\x18\x04 \x01(\x0e2\x1d.skep.v1.UnprunedImage.ReasonR\x06reason\x12-\n" +
+	"\x12stopped_containers\x18\x05 \x03(\tR\x11stoppedContainers\"\x87\x01\n" +
 	"\x06Reason\x12\x16\n" +
 	"\x12REASON_UNSPECIFIED\x10\x00\x12\x15\n" +
 	"\x11RUNNING_CONTAINER\x10\x01\x12\x15\n" +

@@ -45,6 +45,12 @@ func (h *check) checkEngineDisks() {
 			})
 		}
 		h.checkInodes(d)
+		if d.GetPruneFailure() != "" {
+			h.report(finding{
+				kind: problem.PruneFailing, about: h.ofNode(d.GetNodeId()),
+				what: fmt.Sprintf("the unused images of node %s are not pruned", name), why: d.GetPruneFailure(),
+			})
+		}
 		if d.GetUnrotatedLogs() {
 			unrotated = append(unrotated, name)
 		}

@@ -221,6 +221,11 @@ var courses = map[problem.Kind]course{
 			"node a is low on inodes", "only 2% full", "'du --inodes -x -d 2 /data | sort -n'"},
 		end: func(w *world) { w.disk(2) },
 	},
+	problem.PruneFailing: {
+		start: step{func(w *world) { w.disk(50); w.EngineDisks[0].PruneFailure = "remove web:1: device busy" },
+			"the unused images of node a are not pruned", "device busy", "'swarmctl image prune --node a'"},
+		end: func(w *world) { w.disk(50) },
+	},
 	problem.MemoryLow: {
 		start: step{func(w *world) {
 			largest := []*skep.MachineMemory_Container{{Name: "db.1", UsedBytes: 1 << 30}, {Name: "web.1", UsedBytes: 1 << 29}}

@@ -94,7 +94,8 @@ func (s *Server) startDue(ctx context.Context, before map[string]*pruner, runnin
 }
 
 func (s *Server) pruneIfDue(ctx context.Context, m pair.Machine, last attempt) attempt {
-	full := slices.ContainsFunc(All(s.measure(ctx, m)), func(d *skep.EngineDisk) bool {
+	disk := s.measure(ctx, m)
+	full := slices.ContainsFunc(All(disk), func(d *skep.EngineDisk) bool {
 		return max(d.GetUsedPercent(), d.GetUsedInodesPercent()) > prunePercent
 	})
 	if !last.due(full) {
@@ -105,6 +106,9 @@ func (s *Server) pruneIfDue(ctx context.Context, m pair.Machine, last attempt) a
 	if result.GetError() != "" && ctx.Err() == nil {
 		s.Log.WarnContext(ctx, "failed to prune a node's images",
 			slog.String("node.id", result.GetNodeId()), slog.String("error", result.GetError()))
+	}
+	if disk.GetError() == "" { // health already reports a node that does not answer
+		s.setPruneFailure(m.Engine.GetId(), failureOf(result))
 	}
 	failed := result.GetError() != "" || removed(result) < len(result.GetImages())
 	return attempt{at: time.Now(), failed: failed, full: full}

@@ -43,6 +43,9 @@ func (s *Server) PruneImages(ctx context.Context, r *skep.PruneImagesRequest) (*
 	request := &skep.NodePruneImages{Needed: neededImages(snapshot), DryRun: r.GetDryRun()}
 	response.Nodes = onPaired(machines, func(m pair.Machine) *skep.NodePrune {
 		result := s.prune(ctx, m, request)
+		if failureOf(result) == "" && !r.GetDryRun() {
+			s.setPruneFailure(m.Engine.GetId(), "")
+		}
 		if removed(result) > 0 && !r.GetDryRun() {
 			s.record(ctx, result)
 		}

@@ -15,6 +15,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skep/api/skep"
+	"skep/internal/state"
 	"skep/internal/state/pair"
 	"skep/model"
 	"skep/store"
@@ -40,6 +41,8 @@ type Server struct {
 
 	mu       sync.Mutex
 	measured map[string]measurement // by the engine's node ID
+	// pruneFailures has the reason for each node whose last automatic prune has failed, until a prune succeeds.
+	pruneFailures map[string]string
 }
 
 // measurement is a cached EngineDisk, which is never modified.
@@ -71,7 +74,14 @@ func (s *Server) ListDisks(ctx context.Context, r *skep.ListDisksRequest) (*skep
 		return !exists
 	})
 	s.mu.Unlock()
-	disks := onPaired(machines, func(m pair.Machine) *skep.EngineDisk { return s.measure(ctx, m) })
+	cluster, _ := snapshot.Clusters.Get(s.ClusterID)
+	disks := onPaired(machines, func(m pair.Machine) *skep.EngineDisk {
+		disk := proto.CloneOf(s.measure(ctx, m))
+		if state.PrunesImages(cluster.GetSpec()) {
+			disk.PruneFailure = s.pruneFailure(m.Engine.GetId())
+		}
+		return disk
+	})
 	return &skep.ListDisksResponse{Disks: disks}, nil
 }
 

@@ -27,7 +27,7 @@ type swarm struct {
 	t                         *testing.T
 	percent, measures, prunes atomic.Uint32
 	imagePercent              atomic.Uint32
-	silent                    atomic.Bool
+	silent, refuses           atomic.Bool
 	pinned                    atomic.Pointer[skep.NodeKeepImages]
 }
 
@@ -78,6 +78,9 @@ func (s *swarm) answer(ctx context.Context, _ pair.Machine, r *skep.ManagerMessa
 	if r.GetPruneImages() != nil {
 		s.prunes.Add(1)
 		pruned := &skep.NodePrune{Images: []*skep.PrunedImage{{Name: "web:1"}}}
+		if s.refuses.Load() {
+			pruned.Images[0].Error = "device busy"
+		}
 		return &skep.NodeMessage{Message: &skep.NodeMessage_Pruned{Pruned: pruned}}, nil
 	}
 	s.measures.Add(1)
@@ -204,6 +207,34 @@ func TestAutomaticPruning(t *testing.T) {
 		s.setAutomatic("false")
 		s.percent.Store(99)
 		expect("when turned off", 72*time.Hour, 0)
+	})
+}
+
+func TestAFailedAutomaticPruneIsReportedUntilOneSucceeds(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := newSwarm(t)
+		ctx, cancel := context.WithCancel(t.Context())
+		var running sync.WaitGroup
+		defer running.Wait()
+		defer cancel()
+		running.Go(func() { _ = s.Run(ctx) })
+		expect := func(when, want string) {
+			t.Helper()
+			synctest.Wait()
+			listed, err := s.ListDisks(ctx, &skep.ListDisksRequest{})
+			if err != nil || listed.Disks[0].PruneFailure != want {
+				t.Fatalf("%s: got %v, %v; want the failure %q", when, listed, err, want)
+			}
+		}
+		s.refuses.Store(true)
+		s.setAutomatic("true")
+		expect("after a refusal", "remove web:1: device busy")
+		s.refuses.Store(false)
+		if _, err := s.PruneImages(ctx, &skep.PruneImagesRequest{}); err != nil {
+			t.Fatal(err)
+		}
+		expect("after the remedy", "")
 	})
 }
 

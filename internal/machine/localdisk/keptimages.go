@@ -21,18 +21,19 @@ const maxKeptImages = 1000
 
 // imageDemand is what the containers of an engine and the specs of the swarm need.
 type imageDemand struct {
-	// running and stopped hold the IDs of the images of such containers.
-	running, stopped map[string]bool
+	// running holds the IDs of the images of running containers, and stopped the names of the others by those IDs.
+	running map[string]bool
+	stopped map[string][]string
 	// names holds the images as the specs name them, and identities the result of identity for each.
 	names      []string
 	identities map[string]bool
 }
 
 func (s stock) demand(needed []string) imageDemand {
-	d := imageDemand{running: map[string]bool{}, stopped: map[string]bool{}, names: needed, identities: map[string]bool{}}
+	d := imageDemand{running: map[string]bool{}, stopped: map[string][]string{}, names: needed, identities: map[string]bool{}}
 	for _, c := range s.containers {
 		if c.State == container.StateExited || c.State == container.StateDead {
-			d.stopped[c.ImageID] = true
+			d.stopped[c.ImageID] = append(d.stopped[c.ImageID], localengine.NameOf(c))
 		} else {
 			d.running[c.ImageID] = true
 		}
@@ -67,7 +68,7 @@ func (s stock) reasonToKeep(i image.Summary, d imageDemand, now time.Time) (_ sk
 		return skep.UnprunedImage_NEEDED_LOCAL, true
 	case d.swarmNeeds(i):
 		return skep.UnprunedImage_NEEDED, true
-	case d.stopped[i.ID]: // after the swarm's needs, because removing the containers would not free a needed image
+	case len(d.stopped[i.ID]) > 0: // after the swarm's needs, because removing the containers would not free a needed image
 		return skep.UnprunedImage_STOPPED_CONTAINER, true
 	case !usedByTask, !s.fromRegistry(i):
 		return skep.UnprunedImage_UNMANAGED, true
@@ -84,7 +85,10 @@ func (s stock) kept(needed []string, now time.Time) []*skep.UnprunedImage {
 	for _, i := range s.withoutParents() {
 		holdsNoSpace := slices.Contains(i.RepoTags, reservednames.ImageName)
 		if reason, keep := s.reasonToKeep(i, demand, now); keep && !holdsNoSpace {
-			kept = append(kept, &skep.UnprunedImage{Id: i.ID, Name: s.nameOf(i), SizeBytes: uint64(max(i.Size, 0)), Reason: reason})
+			kept = append(kept, &skep.UnprunedImage{
+				Id: i.ID, Name: s.nameOf(i), SizeBytes: uint64(max(i.Size, 0)), Reason: reason,
+				StoppedContainers: slices.Sorted(slices.Values(demand.stopped[i.ID])),
+			})
 		}
 	}
 	slices.SortFunc(kept, func(a, b *skep.UnprunedImage) int {

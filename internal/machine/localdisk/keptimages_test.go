@@ -23,7 +23,8 @@ func TestPruneThatRemovesNothingSaysWhyEachImageIsKept(t *testing.T) {
 		},
 		containers: []container.Summary{
 			{ImageID: "running", State: container.StateRunning}, {ImageID: "running", State: container.StateExited},
-			{ImageID: "stopped", State: container.StateExited}, {ImageID: "rollback", State: container.StateExited},
+			{ImageID: "stopped", State: container.StateExited},
+			{ImageID: "rollback", State: container.StateExited, Names: []string{"/web.1.t1"}},
 		},
 		used: TaskImages{"recent": time.Now(), "rollback": {}, "nameless": {}, "built": {}},
 	})
@@ -34,6 +35,9 @@ func TestPruneThatRemovesNothingSaysWhyEachImageIsKept(t *testing.T) {
 	var got []string
 	for _, i := range r.Kept {
 		got = append(got, i.Name+" "+i.Reason.String())
+		if i.Reason == skep.UnprunedImage_NEEDED && !slices.Equal(i.StoppedContainers, []string{"web.1.t1"}) {
+			t.Errorf("got %v, want the container that also holds the image", i)
+		}
 	}
 	want := []string{
 		"running:1 RUNNING_CONTAINER", "stopped:1 STOPPED_CONTAINER", "built:1 NEEDED_LOCAL", "rollback:1 NEEDED",

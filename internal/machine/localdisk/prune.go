@@ -22,9 +22,6 @@ import (
 // minImageAge counts from an image's first task on this node. Its build date says nothing about its use.
 const minImageAge = 24 * time.Hour
 
-const unknownOriginWarning = "its Docker Engine cannot tell pulled images from local builds, so all are kept: " +
-	"upgrade it to 29.2 or later"
-
 // Prune removes the images that tasks used and that neither the request nor a container needs.
 func (d *Disk) Prune(ctx context.Context, request *skep.NodePruneImages) (*skep.NodePrune, error) {
 	if !d.pruning.CompareAndSwap(false, true) {
@@ -36,9 +33,6 @@ func (d *Disk) Prune(ctx context.Context, request *skep.NodePruneImages) (*skep.
 		return nil, fmt.Errorf("list its images and containers: %w", err)
 	}
 	result := &skep.NodePrune{}
-	if stock.containerdStore && !d.Engine.ReportsIdentity(ctx) {
-		result.Warnings = append(result.Warnings, unknownOriginWarning)
-	}
 	for id := range stock.used { // an earlier release also recorded local builds
 		stock.lookUpSources(ctx, d.Engine, id)
 	}

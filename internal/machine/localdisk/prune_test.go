@@ -89,6 +89,9 @@ func stockedEngine(t *testing.T, s stock) (*Disk, func() []string) {
 			_ = json.NewEncoder(w).Encode(s.containers)
 		case r.Method == http.MethodGet && strings.HasPrefix(path, "/images/"):
 			var inspect image.InspectResponse
+			if i := slices.IndexFunc(s.images, func(i image.Summary) bool { return i.ID == strings.Split(path, "/")[2] }); i >= 0 {
+				inspect.RepoTags = s.images[i].RepoTags
+			}
 			for _, repository := range s.pullSources[strings.Split(path, "/")[2]] {
 				inspect.Identity = &image.Identity{Pull: []image.PullIdentity{{Repository: repository}}}
 			}
@@ -154,11 +157,14 @@ func TestContainerdStoreLosesOnlyImagesThatARegistryHas(t *testing.T) {
 		"built here, and replaced":  {},
 		"also has a local tag":      {tags: "web:1 mine:1", sources: "docker.io/library/web"},
 		"the engine does not tell":  {tags: "web:1", tooOld: true},
+		"but was asked by digest":   {tags: "web@" + id, tooOld: true, want: "web@" + id},
+		"and for a shipped image":   {tags: "127.0.0.1:377/shop/web@" + id, tooOld: true, want: "127.0.0.1:377/shop/web@" + id},
 		"tagged for another source": {tags: "other.example/web:1", sources: "r.example/web"},
 	} {
 		i := image.Summary{ID: id, RepoTags: strings.Fields(c.tags)}
 		for _, tag := range i.RepoTags { // this store lists a digest for every tag
-			i.RepoDigests = append(i.RepoDigests, strings.TrimSuffix(tag, ":1")+"@"+id)
+			repository, _, _ := strings.Cut(strings.TrimSuffix(tag, ":1"), "@")
+			i.RepoDigests = append(i.RepoDigests, repository+"@"+id)
 		}
 		s := stock{containerdStore: true, images: []image.Summary{i}, used: TaskImages{id: {}}}
 		if !c.tooOld {
@@ -170,7 +176,7 @@ func TestContainerdStoreLosesOnlyImagesThatARegistryHas(t *testing.T) {
 		for _, pruned := range r.GetImages() {
 			got += pruned.Name
 		}
-		if err != nil || got != c.want || (len(r.Warnings) > 0) != c.tooOld {
+		if err != nil || got != c.want || len(r.Warnings) > 0 {
 			t.Errorf("%s: got %v, %v; want %q", name, r, err, c.want)
 		}
 	}

@@ -39,6 +39,7 @@ const (
 	AuthorizationBypassed
 	DiskLow
 	InodesLow
+	PruneFailing
 	MemoryLow
 	MemoryLimitsIgnored
 	LogsNotRotated
@@ -205,7 +206,7 @@ var declarations = [kindCount]declaration{
 		name: "node-down", severity: warning, worst: critical,
 		hides: []Kind{
 			NodeFlapping, DiskFull, ManagerBehind, SwarmdDown, AddressMismatch, EngineProblem, EngineHangs, DiskLow, InodesLow, MemoryLow,
-			FirewallFailing, TunnelsFailing, EngineRulesMissing, ForwardingOff,
+			FirewallFailing, TunnelsFailing, EngineRulesMissing, ForwardingOff, PruneFailing,
 		},
 		remedy: "start it again; if it is permanently lost, run 'swarmctl node rm {name}'",
 	},
@@ -257,6 +258,10 @@ var declarations = [kindCount]declaration{
 	InodesLow: {
 		name: "inodes-low", severity: warning, worst: critical,
 		remedy: "images and build caches have the most files: run 'swarmctl image prune --node {name}', and 'docker builder prune' there",
+	},
+	PruneFailing: {
+		name: "prune-failing", severity: warning,
+		remedy: "fix the cause, and run 'swarmctl image prune --node {name}'",
 	},
 	MemoryLow: {
 		name: "memory-low", severity: warning,
