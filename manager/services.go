@@ -264,6 +264,7 @@ func (m *Manager) registerShared(r grpc.ServiceRegistrar) {
 	tunnels := &relay.Server{Store: m.store, Links: s.links, Audit: m.audit.Session}
 	skep.RegisterTunnelServer(r, tunnels)
 	skep.RegisterJobStreamsServer(r, relay.JobStreams{Server: tunnels})
+	skep.RegisterNodeImagesServer(r, relay.NodeImages{Store: m.store, Links: s.links})
 	oneOffs := &oneoff.Server{Store: m.store, Control: s.control, Screen: m.Screen, NewID: newID}
 	skep.RegisterOneOffServer(r, oneOffs)
 	skep.RegisterHeldJobsServer(r, oneoff.HeldJobs{Server: oneOffs})

@@ -60,7 +60,7 @@ func (m *Manager) newStacks(
 		},
 	}
 	names := &reservednames.Keeper{Store: m.store, Ask: reports.Ask, Log: m.cfg.Log}
-	return &stack.Server{Planner: planner, Leader: deploys, Inspect: inspector.Inspect, Ask: reports.Ask, Names: names}
+	return &stack.Server{Planner: planner, Leader: deploys, Inspect: inspector.Inspect, Ask: reports.Ask, Names: names, Mixed: m.Mixed}
 }
 
 func (m *Manager) taskReader(ctx context.Context) converge.Reader {

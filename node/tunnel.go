@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"fmt"
+	"io"
 	"log/slog"
 	"path/filepath"
 	"sync"
@@ -39,7 +40,9 @@ func (n *node) newResponder() *responder.Responder {
 	var reserveNames func(context.Context, *skep.NodeReserveNames) error
 	var handOver func(context.Context, *skep.NodeHandOverFiles) *skep.HandedOverFiles
 	var reveal func(context.Context, *skep.NodeRevealContainers) error
+	var readImage func(context.Context, *skep.ReadNodeImageRequest, io.Writer) error
 	if n.engine != nil {
+		readImage = n.engine.ReadImage
 		handOver = writablelayer.New(n.engine).HandOver
 		reveal = hiddencontainers.NewRevealer(n.engine.Docker).Reveal
 		n.names = reservednames.NewHolder(n.engine.Docker, n.cfg.Log)
@@ -57,7 +60,7 @@ func (n *node) newResponder() *responder.Responder {
 	return responder.New(responder.Config{
 		Find: n.findTask, FindHeld: n.findHeldTask, Disk: disk, NoExec: n.cfg.NoExec, Log: n.cfg.Log,
 		Engine: engine, Move: move, Sites: sites, ReadCheck: readCheck, Backup: n.backups.Do, Host: host, Guard: guard,
-		ReserveNames: reserveNames, HandOver: handOver, Reveal: reveal, FindWrites: findWrites,
+		ReserveNames: reserveNames, HandOver: handOver, Reveal: reveal, FindWrites: findWrites, ReadImage: readImage,
 		Dial: func(invitation *skep.Invitation) (*grpc.ClientConn, error) {
 			if invitation.GetManagerId() == n.identity.NodeID() {
 				return n.socket.dial()

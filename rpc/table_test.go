@@ -87,6 +87,7 @@ func offered(r grpc.ServiceRegistrar) {
 	skep.RegisterImageLayersServer(r, skep.UnimplementedImageLayersServer{})
 	skep.RegisterStacksServer(r, skep.UnimplementedStacksServer{})
 	skep.RegisterStackVolumesServer(r, skep.UnimplementedStackVolumesServer{})
+	skep.RegisterNodeImagesServer(r, skep.UnimplementedNodeImagesServer{})
 	skep.RegisterImageHistoryServer(r, skep.UnimplementedImageHistoryServer{})
 	skep.RegisterPreparationsServer(r, skep.UnimplementedPreparationsServer{})
 	skep.RegisterPreviewsServer(r, skep.UnimplementedPreviewsServer{})

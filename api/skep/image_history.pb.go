@@ -90,7 +90,11 @@ type GetImageHistoryResponse struct {
 	// Those of the stack, of its Compose project "STACK-outside", and of the sources, as far as the caller may see them.
 	Uses []*ImageUse `protobuf:"bytes,1,rep,name=uses,proto3" json:"uses,omitempty"`
 	// One for each tag and each node that has answered.
-	Tags          []*NodeTag `protobuf:"bytes,2,rep,name=tags,proto3" json:"tags,omitempty"`
+	Tags []*NodeTag `protobuf:"bytes,2,rep,name=tags,proto3" json:"tags,omitempty"`
+	// One for each service of the stack. Empty up to release 0.12.0.
+	Deployed []*DeployedImage `protobuf:"bytes,3,rep,name=deployed,proto3" json:"deployed,omitempty"`
+	// One for each of the sources and each node that has it. Empty unless the caller is an admin, and up to release 0.12.0.
+	Sources       []*SourceOnNode `protobuf:"bytes,4,rep,name=sources,proto3" json:"sources,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -139,6 +143,136 @@ func (x *GetImageHistoryResponse) GetTags() []*NodeTag {
 	return nil
 }
 
+func (x *GetImageHistoryResponse) GetDeployed() []*DeployedImage {
+	if x != nil {
+		return x.Deployed
+	}
+	return nil
+}
+
+func (x *GetImageHistoryResponse) GetSources() []*SourceOnNode {
+	if x != nil {
+		return x.Sources
+	}
+	return nil
+}
+
+// DeployedImage says how a service has got its present image.
+type DeployedImage struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Service string                 `protobuf:"bytes,1,opt,name=service,proto3" json:"service,omitempty"`
+	// When a deploy chose it, or the earliest time that the kept revisions show. An undo or a rollback chooses none.
+	ChosenAt *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=chosen_at,json=chosenAt,proto3" json:"chosen_at,omitempty"`
+	// As in ShippedImage.
+	BuiltOn       string `protobuf:"bytes,3,opt,name=built_on,json=builtOn,proto3" json:"built_on,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DeployedImage) Reset() {
+	*x = DeployedImage{}
+	mi := &file_api_skep_image_history_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DeployedImage) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DeployedImage) ProtoMessage() {}
+
+func (x *DeployedImage) ProtoReflect() protoreflect.Message {
+	mi := &file_api_skep_image_history_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DeployedImage.ProtoReflect.Descriptor instead.
+func (*DeployedImage) Descriptor() ([]byte, []int) {
+	return file_api_skep_image_history_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *DeployedImage) GetService() string {
+	if x != nil {
+		return x.Service
+	}
+	return ""
+}
+
+func (x *DeployedImage) GetChosenAt() *timestamppb.Timestamp {
+	if x != nil {
+		return x.ChosenAt
+	}
+	return nil
+}
+
+func (x *DeployedImage) GetBuiltOn() string {
+	if x != nil {
+		return x.BuiltOn
+	}
+	return ""
+}
+
+// SourceOnNode says that a named volume or a folder exists on a node.
+type SourceOnNode struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Source        string                 `protobuf:"bytes,1,opt,name=source,proto3" json:"source,omitempty"`
+	NodeId        string                 `protobuf:"bytes,2,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SourceOnNode) Reset() {
+	*x = SourceOnNode{}
+	mi := &file_api_skep_image_history_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SourceOnNode) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SourceOnNode) ProtoMessage() {}
+
+func (x *SourceOnNode) ProtoReflect() protoreflect.Message {
+	mi := &file_api_skep_image_history_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SourceOnNode.ProtoReflect.Descriptor instead.
+func (*SourceOnNode) Descriptor() ([]byte, []int) {
+	return file_api_skep_image_history_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *SourceOnNode) GetSource() string {
+	if x != nil {
+		return x.Source
+	}
+	return ""
+}
+
+func (x *SourceOnNode) GetNodeId() string {
+	if x != nil {
+		return x.NodeId
+	}
+	return ""
+}
+
 // ImageUse is the image that a service has last run on a node, under Skep or Docker Compose. The node keeps it for as
 // long as any of its sources exists, and otherwise for 30 days.
 type ImageUse struct {
@@ -173,7 +307,7 @@ type ImageUse struct {
 
 func (x *ImageUse) Reset() {
 	*x = ImageUse{}
-	mi := &file_api_skep_image_history_proto_msgTypes[2]
+	mi := &file_api_skep_image_history_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -185,7 +319,7 @@ func (x *ImageUse) String() string {
 func (*ImageUse) ProtoMessage() {}
 
 func (x *ImageUse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_image_history_proto_msgTypes[2]
+	mi := &file_api_skep_image_history_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -198,7 +332,7 @@ func (x *ImageUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImageUse.ProtoReflect.Descriptor instead.
 func (*ImageUse) Descriptor() ([]byte, []int) {
-	return file_api_skep_image_history_proto_rawDescGZIP(), []int{2}
+	return file_api_skep_image_history_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *ImageUse) GetProject() string {
@@ -305,7 +439,7 @@ type RestoredImage struct {
 
 func (x *RestoredImage) Reset() {
 	*x = RestoredImage{}
-	mi := &file_api_skep_image_history_proto_msgTypes[3]
+	mi := &file_api_skep_image_history_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -317,7 +451,7 @@ func (x *RestoredImage) String() string {
 func (*RestoredImage) ProtoMessage() {}
 
 func (x *RestoredImage) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_image_history_proto_msgTypes[3]
+	mi := &file_api_skep_image_history_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -330,7 +464,7 @@ func (x *RestoredImage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoredImage.ProtoReflect.Descriptor instead.
 func (*RestoredImage) Descriptor() ([]byte, []int) {
-	return file_api_skep_image_history_proto_rawDescGZIP(), []int{3}
+	return file_api_skep_image_history_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *RestoredImage) GetService() string {
@@ -377,14 +511,20 @@ type NodeTag struct {
 	// The digests by which the node has pulled the image from the repository of tag. Empty unless that is certain.
 	Digests []string `protobuf:"bytes,3,rep,name=digests,proto3" json:"digests,omitempty"`
 	// The leader sets this.
-	NodeId        string `protobuf:"bytes,4,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
+	NodeId string `protobuf:"bytes,4,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
+	// The ID of the image. Empty up to release 0.12.0, and if the node cannot run shipped images.
+	ImageId string `protobuf:"bytes,5,opt,name=image_id,json=imageId,proto3" json:"image_id,omitempty"`
+	// The engine cannot tell whether image_id is a digest in the repository of tag, or that of a local build.
+	MayBeLocal bool `protobuf:"varint,6,opt,name=may_be_local,json=mayBeLocal,proto3" json:"may_be_local,omitempty"`
+	// When the image was last tagged, or when it was made if the engine does not know that.
+	TaggedAt      *timestamppb.Timestamp `protobuf:"bytes,7,opt,name=tagged_at,json=taggedAt,proto3" json:"tagged_at,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *NodeTag) Reset() {
 	*x = NodeTag{}
-	mi := &file_api_skep_image_history_proto_msgTypes[4]
+	mi := &file_api_skep_image_history_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -396,7 +536,7 @@ func (x *NodeTag) String() string {
 func (*NodeTag) ProtoMessage() {}
 
 func (x *NodeTag) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_image_history_proto_msgTypes[4]
+	mi := &file_api_skep_image_history_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -409,7 +549,7 @@ func (x *NodeTag) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeTag.ProtoReflect.Descriptor instead.
 func (*NodeTag) Descriptor() ([]byte, []int) {
-	return file_api_skep_image_history_proto_rawDescGZIP(), []int{4}
+	return file_api_skep_image_history_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *NodeTag) GetTag() string {
@@ -440,6 +580,27 @@ func (x *NodeTag) GetNodeId() string {
 	return ""
 }
 
+func (x *NodeTag) GetImageId() string {
+	if x != nil {
+		return x.ImageId
+	}
+	return ""
+}
+
+func (x *NodeTag) GetMayBeLocal() bool {
+	if x != nil {
+		return x.MayBeLocal
+	}
+	return false
+}
+
+func (x *NodeTag) GetTaggedAt() *timestamppb.Timestamp {
+	if x != nil {
+		return x.TaggedAt
+	}
+	return nil
+}
+
 // KeptImage says that the user has not asked for the newest image of a service. If another deploy has changed the image
 // since the client chose it, the leader keeps that change.
 type KeptImage struct {
@@ -456,7 +617,7 @@ type KeptImage struct {
 
 func (x *KeptImage) Reset() {
 	*x = KeptImage{}
-	mi := &file_api_skep_image_history_proto_msgTypes[5]
+	mi := &file_api_skep_image_history_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -468,7 +629,7 @@ func (x *KeptImage) String() string {
 func (*KeptImage) ProtoMessage() {}
 
 func (x *KeptImage) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_image_history_proto_msgTypes[5]
+	mi := &file_api_skep_image_history_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -481,7 +642,7 @@ func (x *KeptImage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeptImage.ProtoReflect.Descriptor instead.
 func (*KeptImage) Descriptor() ([]byte, []int) {
-	return file_api_skep_image_history_proto_rawDescGZIP(), []int{5}
+	return file_api_skep_image_history_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *KeptImage) GetTag() string {
@@ -513,10 +674,19 @@ const file_api_skep_image_history_proto_rawDesc = "" +
 	"\x16GetImageHistoryRequest\x12\x14\n" +
 	"\x05stack\x18\x01 \x01(\tR\x05stack\x12\x18\n" +
 	"\asources\x18\x02 \x03(\tR\asources\x12\x12\n" +
-	"\x04tags\x18\x03 \x03(\tR\x04tags\"f\n" +
+	"\x04tags\x18\x03 \x03(\tR\x04tags\"\xcb\x01\n" +
 	"\x17GetImageHistoryResponse\x12%\n" +
 	"\x04uses\x18\x01 \x03(\v2\x11.skep.v1.ImageUseR\x04uses\x12$\n" +
-	"\x04tags\x18\x02 \x03(\v2\x10.skep.v1.NodeTagR\x04tags\"\xfe\x02\n" +
+	"\x04tags\x18\x02 \x03(\v2\x10.skep.v1.NodeTagR\x04tags\x122\n" +
+	"\bdeployed\x18\x03 \x03(\v2\x16.skep.v1.DeployedImageR\bdeployed\x12/\n" +
+	"\asources\x18\x04 \x03(\v2\x15.skep.v1.SourceOnNodeR\asources\"}\n" +
+	"\rDeployedImage\x12\x18\n" +
+	"\aservice\x18\x01 \x01(\tR\aservice\x127\n" +
+	"\tchosen_at\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\bchosenAt\x12\x19\n" +
+	"\bbuilt_on\x18\x03 \x01(\tR\abuiltOn\"?\n" +
+	"\fSourceOnNode\x12\x16\n" +
+	"\x06source\x18\x01 \x01(\tR\x06source\x12\x17\n" +
+	"\anode_id\x18\x02 \x01(\tR\x06nodeId\"\xfe\x02\n" +
 	"\bImageUse\x12\x18\n" +
 	"\aproject\x18\x01 \x01(\tR\aproject\x12\x18\n" +
 	"\aservice\x18\x02 \x01(\tR\aservice\x12\x18\n" +
@@ -541,12 +711,16 @@ const file_api_skep_image_history_proto_rawDesc = "" +
 	"\n" +
 	"changed_at\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\tchangedAt\x12;\n" +
 	"\vrestored_at\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\n" +
-	"restoredAt\"f\n" +
+	"restoredAt\"\xdc\x01\n" +
 	"\aNodeTag\x12\x10\n" +
 	"\x03tag\x18\x01 \x01(\tR\x03tag\x12\x16\n" +
 	"\x06absent\x18\x02 \x01(\bR\x06absent\x12\x18\n" +
 	"\adigests\x18\x03 \x03(\tR\adigests\x12\x17\n" +
-	"\anode_id\x18\x04 \x01(\tR\x06nodeId\"K\n" +
+	"\anode_id\x18\x04 \x01(\tR\x06nodeId\x12\x19\n" +
+	"\bimage_id\x18\x05 \x01(\tR\aimageId\x12 \n" +
+	"\fmay_be_local\x18\x06 \x01(\bR\n" +
+	"mayBeLocal\x127\n" +
+	"\ttagged_at\x18\a \x01(\v2\x1a.google.protobuf.TimestampR\btaggedAt\"K\n" +
 	"\tKeptImage\x12\x10\n" +
 	"\x03tag\x18\x01 \x01(\tR\x03tag\x12\x12\n" +
 	"\x04seen\x18\x02 \x01(\tR\x04seen\x12\x18\n" +
@@ -567,30 +741,36 @@ func file_api_skep_image_history_proto_rawDescGZIP() []byte {
 	return file_api_skep_image_history_proto_rawDescData
 }
 
-var file_api_skep_image_history_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
+var file_api_skep_image_history_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
 var file_api_skep_image_history_proto_goTypes = []any{
 	(*GetImageHistoryRequest)(nil),  // 0: skep.v1.GetImageHistoryRequest
 	(*GetImageHistoryResponse)(nil), // 1: skep.v1.GetImageHistoryResponse
-	(*ImageUse)(nil),                // 2: skep.v1.ImageUse
-	(*RestoredImage)(nil),           // 3: skep.v1.RestoredImage
-	(*NodeTag)(nil),                 // 4: skep.v1.NodeTag
-	(*KeptImage)(nil),               // 5: skep.v1.KeptImage
-	(*timestamppb.Timestamp)(nil),   // 6: google.protobuf.Timestamp
+	(*DeployedImage)(nil),           // 2: skep.v1.DeployedImage
+	(*SourceOnNode)(nil),            // 3: skep.v1.SourceOnNode
+	(*ImageUse)(nil),                // 4: skep.v1.ImageUse
+	(*RestoredImage)(nil),           // 5: skep.v1.RestoredImage
+	(*NodeTag)(nil),                 // 6: skep.v1.NodeTag
+	(*KeptImage)(nil),               // 7: skep.v1.KeptImage
+	(*timestamppb.Timestamp)(nil),   // 8: google.protobuf.Timestamp
 }
 var file_api_skep_image_history_proto_depIdxs = []int32{
-	2, // 0: skep.v1.GetImageHistoryResponse.uses:type_name -> skep.v1.ImageUse
-	4, // 1: skep.v1.GetImageHistoryResponse.tags:type_name -> skep.v1.NodeTag
-	6, // 2: skep.v1.ImageUse.since:type_name -> google.protobuf.Timestamp
-	6, // 3: skep.v1.ImageUse.saved_at:type_name -> google.protobuf.Timestamp
-	6, // 4: skep.v1.RestoredImage.changed_at:type_name -> google.protobuf.Timestamp
-	6, // 5: skep.v1.RestoredImage.restored_at:type_name -> google.protobuf.Timestamp
-	0, // 6: skep.v1.ImageHistory.GetImageHistory:input_type -> skep.v1.GetImageHistoryRequest
-	1, // 7: skep.v1.ImageHistory.GetImageHistory:output_type -> skep.v1.GetImageHistoryResponse
-	7, // [7:8] is the sub-list for method output_type
-	6, // [6:7] is the sub-list for method input_type
-	6, // [6:6] is the sub-list for extension type_name
-	6, // [6:6] is the sub-list for extension extendee
-	0, // [0:6] is the sub-list for field type_name
+	4,  // 0: skep.v1.GetImageHistoryResponse.uses:type_name -> skep.v1.ImageUse
+	6,  // 1: skep.v1.GetImageHistoryResponse.tags:type_name -> skep.v1.NodeTag
+	2,  // 2: skep.v1.GetImageHistoryResponse.deployed:type_name -> skep.v1.DeployedImage
+	3,  // 3: skep.v1.GetImageHistoryResponse.sources:type_name -> skep.v1.SourceOnNode
+	8,  // 4: skep.v1.DeployedImage.chosen_at:type_name -> google.protobuf.Timestamp
+	8,  // 5: skep.v1.ImageUse.since:type_name -> google.protobuf.Timestamp
+	8,  // 6: skep.v1.ImageUse.saved_at:type_name -> google.protobuf.Timestamp
+	8,  // 7: skep.v1.RestoredImage.changed_at:type_name -> google.protobuf.Timestamp
+	8,  // 8: skep.v1.RestoredImage.restored_at:type_name -> google.protobuf.Timestamp
+	8,  // 9: skep.v1.NodeTag.tagged_at:type_name -> google.protobuf.Timestamp
+	0,  // 10: skep.v1.ImageHistory.GetImageHistory:input_type -> skep.v1.GetImageHistoryRequest
+	1,  // 11: skep.v1.ImageHistory.GetImageHistory:output_type -> skep.v1.GetImageHistoryResponse
+	11, // [11:12] is the sub-list for method output_type
+	10, // [10:11] is the sub-list for method input_type
+	10, // [10:10] is the sub-list for extension type_name
+	10, // [10:10] is the sub-list for extension extendee
+	0,  // [0:10] is the sub-list for field type_name
 }
 
 func init() { file_api_skep_image_history_proto_init() }
@@ -604,7 +784,7 @@ func file_api_skep_image_history_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_api_skep_image_history_proto_rawDesc), len(file_api_skep_image_history_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   6,
+			NumMessages:   8,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -23,6 +23,67 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+type ReadNodeImageRequest struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	NodeId  string                 `protobuf:"bytes,1,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
+	ImageId string                 `protobuf:"bytes,2,opt,name=image_id,json=imageId,proto3" json:"image_id,omitempty"`
+	// Send the engine's description of the image, in JSON, instead of the archive.
+	Describe      bool `protobuf:"varint,3,opt,name=describe,proto3" json:"describe,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReadNodeImageRequest) Reset() {
+	*x = ReadNodeImageRequest{}
+	mi := &file_api_skep_images_proto_msgTypes[0]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReadNodeImageRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReadNodeImageRequest) ProtoMessage() {}
+
+func (x *ReadNodeImageRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_api_skep_images_proto_msgTypes[0]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReadNodeImageRequest.ProtoReflect.Descriptor instead.
+func (*ReadNodeImageRequest) Descriptor() ([]byte, []int) {
+	return file_api_skep_images_proto_rawDescGZIP(), []int{0}
+}
+
+func (x *ReadNodeImageRequest) GetNodeId() string {
+	if x != nil {
+		return x.NodeId
+	}
+	return ""
+}
+
+func (x *ReadNodeImageRequest) GetImageId() string {
+	if x != nil {
+		return x.ImageId
+	}
+	return ""
+}
+
+func (x *ReadNodeImageRequest) GetDescribe() bool {
+	if x != nil {
+		return x.Describe
+	}
+	return false
+}
+
 type ListImageNodesRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -31,7 +92,7 @@ type ListImageNodesRequest struct {
 
 func (x *ListImageNodesRequest) Reset() {
 	*x = ListImageNodesRequest{}
-	mi := &file_api_skep_images_proto_msgTypes[0]
+	mi := &file_api_skep_images_proto_msgTypes[1]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -43,7 +104,7 @@ func (x *ListImageNodesRequest) String() string {
 func (*ListImageNodesRequest) ProtoMessage() {}
 
 func (x *ListImageNodesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_images_proto_msgTypes[0]
+	mi := &file_api_skep_images_proto_msgTypes[1]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -56,7 +117,7 @@ func (x *ListImageNodesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListImageNodesRequest.ProtoReflect.Descriptor instead.
 func (*ListImageNodesRequest) Descriptor() ([]byte, []int) {
-	return file_api_skep_images_proto_rawDescGZIP(), []int{0}
+	return file_api_skep_images_proto_rawDescGZIP(), []int{1}
 }
 
 type ListImageNodesResponse struct {
@@ -70,7 +131,7 @@ type ListImageNodesResponse struct {
 
 func (x *ListImageNodesResponse) Reset() {
 	*x = ListImageNodesResponse{}
-	mi := &file_api_skep_images_proto_msgTypes[1]
+	mi := &file_api_skep_images_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -82,7 +143,7 @@ func (x *ListImageNodesResponse) String() string {
 func (*ListImageNodesResponse) ProtoMessage() {}
 
 func (x *ListImageNodesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_images_proto_msgTypes[1]
+	mi := &file_api_skep_images_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -95,7 +156,7 @@ func (x *ListImageNodesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListImageNodesResponse.ProtoReflect.Descriptor instead.
 func (*ListImageNodesResponse) Descriptor() ([]byte, []int) {
-	return file_api_skep_images_proto_rawDescGZIP(), []int{1}
+	return file_api_skep_images_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *ListImageNodesResponse) GetNodeIds() []string {
@@ -127,7 +188,7 @@ type FindImageRequest struct {
 
 func (x *FindImageRequest) Reset() {
 	*x = FindImageRequest{}
-	mi := &file_api_skep_images_proto_msgTypes[2]
+	mi := &file_api_skep_images_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -139,7 +200,7 @@ func (x *FindImageRequest) String() string {
 func (*FindImageRequest) ProtoMessage() {}
 
 func (x *FindImageRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_images_proto_msgTypes[2]
+	mi := &file_api_skep_images_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -152,7 +213,7 @@ func (x *FindImageRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindImageRequest.ProtoReflect.Descriptor instead.
 func (*FindImageRequest) Descriptor() ([]byte, []int) {
-	return file_api_skep_images_proto_rawDescGZIP(), []int{2}
+	return file_api_skep_images_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *FindImageRequest) GetStack() string {
@@ -188,7 +249,7 @@ type FindImageResponse struct {
 
 func (x *FindImageResponse) Reset() {
 	*x = FindImageResponse{}
-	mi := &file_api_skep_images_proto_msgTypes[3]
+	mi := &file_api_skep_images_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -200,7 +261,7 @@ func (x *FindImageResponse) String() string {
 func (*FindImageResponse) ProtoMessage() {}
 
 func (x *FindImageResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_images_proto_msgTypes[3]
+	mi := &file_api_skep_images_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -213,7 +274,7 @@ func (x *FindImageResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindImageResponse.ProtoReflect.Descriptor instead.
 func (*FindImageResponse) Descriptor() ([]byte, []int) {
-	return file_api_skep_images_proto_rawDescGZIP(), []int{3}
+	return file_api_skep_images_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *FindImageResponse) GetReference() string {
@@ -244,7 +305,7 @@ type UploadLayerRequest struct {
 
 func (x *UploadLayerRequest) Reset() {
 	*x = UploadLayerRequest{}
-	mi := &file_api_skep_images_proto_msgTypes[4]
+	mi := &file_api_skep_images_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -256,7 +317,7 @@ func (x *UploadLayerRequest) String() string {
 func (*UploadLayerRequest) ProtoMessage() {}
 
 func (x *UploadLayerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_images_proto_msgTypes[4]
+	mi := &file_api_skep_images_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -269,7 +330,7 @@ func (x *UploadLayerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadLayerRequest.ProtoReflect.Descriptor instead.
 func (*UploadLayerRequest) Descriptor() ([]byte, []int) {
-	return file_api_skep_images_proto_rawDescGZIP(), []int{4}
+	return file_api_skep_images_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *UploadLayerRequest) GetStack() string {
@@ -308,7 +369,7 @@ type UploadLayerResponse struct {
 
 func (x *UploadLayerResponse) Reset() {
 	*x = UploadLayerResponse{}
-	mi := &file_api_skep_images_proto_msgTypes[5]
+	mi := &file_api_skep_images_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -320,7 +381,7 @@ func (x *UploadLayerResponse) String() string {
 func (*UploadLayerResponse) ProtoMessage() {}
 
 func (x *UploadLayerResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_images_proto_msgTypes[5]
+	mi := &file_api_skep_images_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -333,7 +394,7 @@ func (x *UploadLayerResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadLayerResponse.ProtoReflect.Descriptor instead.
 func (*UploadLayerResponse) Descriptor() ([]byte, []int) {
-	return file_api_skep_images_proto_rawDescGZIP(), []int{5}
+	return file_api_skep_images_proto_rawDescGZIP(), []int{6}
 }
 
 type CommitImageRequest struct {
@@ -343,14 +404,16 @@ type CommitImageRequest struct {
 	Name    string   `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
 	Configs [][]byte `protobuf:"bytes,3,rep,name=configs,proto3" json:"configs,omitempty"`
 	// A deploy is about to use the image, so it is kept unused for an hour instead of a day.
-	ForDeploy     bool `protobuf:"varint,4,opt,name=for_deploy,json=forDeploy,proto3" json:"for_deploy,omitempty"`
+	ForDeploy bool `protobuf:"varint,4,opt,name=for_deploy,json=forDeploy,proto3" json:"for_deploy,omitempty"`
+	// As in ShippedImage.
+	BuiltOn       string `protobuf:"bytes,20,opt,name=built_on,json=builtOn,proto3" json:"built_on,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *CommitImageRequest) Reset() {
 	*x = CommitImageRequest{}
-	mi := &file_api_skep_images_proto_msgTypes[6]
+	mi := &file_api_skep_images_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -362,7 +425,7 @@ func (x *CommitImageRequest) String() string {
 func (*CommitImageRequest) ProtoMessage() {}
 
 func (x *CommitImageRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_images_proto_msgTypes[6]
+	mi := &file_api_skep_images_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -375,7 +438,7 @@ func (x *CommitImageRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitImageRequest.ProtoReflect.Descriptor instead.
 func (*CommitImageRequest) Descriptor() ([]byte, []int) {
-	return file_api_skep_images_proto_rawDescGZIP(), []int{6}
+	return file_api_skep_images_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *CommitImageRequest) GetStack() string {
@@ -406,6 +469,13 @@ func (x *CommitImageRequest) GetForDeploy() bool {
 	return false
 }
 
+func (x *CommitImageRequest) GetBuiltOn() string {
+	if x != nil {
+		return x.BuiltOn
+	}
+	return ""
+}
+
 type CommitImageResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Empty if layers are missing, as after a change of the leader.
@@ -417,7 +487,7 @@ type CommitImageResponse struct {
 
 func (x *CommitImageResponse) Reset() {
 	*x = CommitImageResponse{}
-	mi := &file_api_skep_images_proto_msgTypes[7]
+	mi := &file_api_skep_images_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -429,7 +499,7 @@ func (x *CommitImageResponse) String() string {
 func (*CommitImageResponse) ProtoMessage() {}
 
 func (x *CommitImageResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_images_proto_msgTypes[7]
+	mi := &file_api_skep_images_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -442,7 +512,7 @@ func (x *CommitImageResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitImageResponse.ProtoReflect.Descriptor instead.
 func (*CommitImageResponse) Descriptor() ([]byte, []int) {
-	return file_api_skep_images_proto_rawDescGZIP(), []int{7}
+	return file_api_skep_images_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *CommitImageResponse) GetReference() string {
@@ -467,7 +537,7 @@ type ListImagesRequest struct {
 
 func (x *ListImagesRequest) Reset() {
 	*x = ListImagesRequest{}
-	mi := &file_api_skep_images_proto_msgTypes[8]
+	mi := &file_api_skep_images_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -479,7 +549,7 @@ func (x *ListImagesRequest) String() string {
 func (*ListImagesRequest) ProtoMessage() {}
 
 func (x *ListImagesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_images_proto_msgTypes[8]
+	mi := &file_api_skep_images_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -492,7 +562,7 @@ func (x *ListImagesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListImagesRequest.ProtoReflect.Descriptor instead.
 func (*ListImagesRequest) Descriptor() ([]byte, []int) {
-	return file_api_skep_images_proto_rawDescGZIP(), []int{8}
+	return file_api_skep_images_proto_rawDescGZIP(), []int{9}
 }
 
 type ListImagesResponse struct {
@@ -508,7 +578,7 @@ type ListImagesResponse struct {
 
 func (x *ListImagesResponse) Reset() {
 	*x = ListImagesResponse{}
-	mi := &file_api_skep_images_proto_msgTypes[9]
+	mi := &file_api_skep_images_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -520,7 +590,7 @@ func (x *ListImagesResponse) String() string {
 func (*ListImagesResponse) ProtoMessage() {}
 
 func (x *ListImagesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_images_proto_msgTypes[9]
+	mi := &file_api_skep_images_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -533,7 +603,7 @@ func (x *ListImagesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListImagesResponse.ProtoReflect.Descriptor instead.
 func (*ListImagesResponse) Descriptor() ([]byte, []int) {
-	return file_api_skep_images_proto_rawDescGZIP(), []int{9}
+	return file_api_skep_images_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *ListImagesResponse) GetImages() []*ImageSummary {
@@ -578,7 +648,7 @@ type ImageSummary struct {
 
 func (x *ImageSummary) Reset() {
 	*x = ImageSummary{}
-	mi := &file_api_skep_images_proto_msgTypes[10]
+	mi := &file_api_skep_images_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -590,7 +660,7 @@ func (x *ImageSummary) String() string {
 func (*ImageSummary) ProtoMessage() {}
 
 func (x *ImageSummary) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_images_proto_msgTypes[10]
+	mi := &file_api_skep_images_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -603,7 +673,7 @@ func (x *ImageSummary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImageSummary.ProtoReflect.Descriptor instead.
 func (*ImageSummary) Descriptor() ([]byte, []int) {
-	return file_api_skep_images_proto_rawDescGZIP(), []int{10}
+	return file_api_skep_images_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ImageSummary) GetReference() string {
@@ -678,7 +748,7 @@ type PullBlobRequest struct {
 
 func (x *PullBlobRequest) Reset() {
 	*x = PullBlobRequest{}
-	mi := &file_api_skep_images_proto_msgTypes[11]
+	mi := &file_api_skep_images_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -690,7 +760,7 @@ func (x *PullBlobRequest) String() string {
 func (*PullBlobRequest) ProtoMessage() {}
 
 func (x *PullBlobRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_images_proto_msgTypes[11]
+	mi := &file_api_skep_images_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -703,7 +773,7 @@ func (x *PullBlobRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PullBlobRequest.ProtoReflect.Descriptor instead.
 func (*PullBlobRequest) Descriptor() ([]byte, []int) {
-	return file_api_skep_images_proto_rawDescGZIP(), []int{11}
+	return file_api_skep_images_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *PullBlobRequest) GetReference() string {
@@ -753,7 +823,7 @@ type BlobChunk struct {
 
 func (x *BlobChunk) Reset() {
 	*x = BlobChunk{}
-	mi := &file_api_skep_images_proto_msgTypes[12]
+	mi := &file_api_skep_images_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -765,7 +835,7 @@ func (x *BlobChunk) String() string {
 func (*BlobChunk) ProtoMessage() {}
 
 func (x *BlobChunk) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_images_proto_msgTypes[12]
+	mi := &file_api_skep_images_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -778,7 +848,7 @@ func (x *BlobChunk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlobChunk.ProtoReflect.Descriptor instead.
 func (*BlobChunk) Descriptor() ([]byte, []int) {
-	return file_api_skep_images_proto_rawDescGZIP(), []int{12}
+	return file_api_skep_images_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *BlobChunk) GetSize() uint64 {
@@ -811,7 +881,7 @@ type ReadLayerRequest struct {
 
 func (x *ReadLayerRequest) Reset() {
 	*x = ReadLayerRequest{}
-	mi := &file_api_skep_images_proto_msgTypes[13]
+	mi := &file_api_skep_images_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -823,7 +893,7 @@ func (x *ReadLayerRequest) String() string {
 func (*ReadLayerRequest) ProtoMessage() {}
 
 func (x *ReadLayerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_images_proto_msgTypes[13]
+	mi := &file_api_skep_images_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -836,7 +906,7 @@ func (x *ReadLayerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadLayerRequest.ProtoReflect.Descriptor instead.
 func (*ReadLayerRequest) Descriptor() ([]byte, []int) {
-	return file_api_skep_images_proto_rawDescGZIP(), []int{13}
+	return file_api_skep_images_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ReadLayerRequest) GetDigest() string {
@@ -855,7 +925,7 @@ type HoldLayersRequest struct {
 
 func (x *HoldLayersRequest) Reset() {
 	*x = HoldLayersRequest{}
-	mi := &file_api_skep_images_proto_msgTypes[14]
+	mi := &file_api_skep_images_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -867,7 +937,7 @@ func (x *HoldLayersRequest) String() string {
 func (*HoldLayersRequest) ProtoMessage() {}
 
 func (x *HoldLayersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_images_proto_msgTypes[14]
+	mi := &file_api_skep_images_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -880,7 +950,7 @@ func (x *HoldLayersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HoldLayersRequest.ProtoReflect.Descriptor instead.
 func (*HoldLayersRequest) Descriptor() ([]byte, []int) {
-	return file_api_skep_images_proto_rawDescGZIP(), []int{14}
+	return file_api_skep_images_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *HoldLayersRequest) GetLayers() []*ImageLayer {
@@ -898,7 +968,7 @@ type HoldLayersResponse struct {
 
 func (x *HoldLayersResponse) Reset() {
 	*x = HoldLayersResponse{}
-	mi := &file_api_skep_images_proto_msgTypes[15]
+	mi := &file_api_skep_images_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -910,7 +980,7 @@ func (x *HoldLayersResponse) String() string {
 func (*HoldLayersResponse) ProtoMessage() {}
 
 func (x *HoldLayersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_images_proto_msgTypes[15]
+	mi := &file_api_skep_images_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -923,7 +993,7 @@ func (x *HoldLayersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HoldLayersResponse.ProtoReflect.Descriptor instead.
 func (*HoldLayersResponse) Descriptor() ([]byte, []int) {
-	return file_api_skep_images_proto_rawDescGZIP(), []int{15}
+	return file_api_skep_images_proto_rawDescGZIP(), []int{16}
 }
 
 type ListLayersRequest struct {
@@ -934,7 +1004,7 @@ type ListLayersRequest struct {
 
 func (x *ListLayersRequest) Reset() {
 	*x = ListLayersRequest{}
-	mi := &file_api_skep_images_proto_msgTypes[16]
+	mi := &file_api_skep_images_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -946,7 +1016,7 @@ func (x *ListLayersRequest) String() string {
 func (*ListLayersRequest) ProtoMessage() {}
 
 func (x *ListLayersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_images_proto_msgTypes[16]
+	mi := &file_api_skep_images_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -959,7 +1029,7 @@ func (x *ListLayersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListLayersRequest.ProtoReflect.Descriptor instead.
 func (*ListLayersRequest) Descriptor() ([]byte, []int) {
-	return file_api_skep_images_proto_rawDescGZIP(), []int{16}
+	return file_api_skep_images_proto_rawDescGZIP(), []int{17}
 }
 
 type ListLayersResponse struct {
@@ -973,7 +1043,7 @@ type ListLayersResponse struct {
 
 func (x *ListLayersResponse) Reset() {
 	*x = ListLayersResponse{}
-	mi := &file_api_skep_images_proto_msgTypes[17]
+	mi := &file_api_skep_images_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -985,7 +1055,7 @@ func (x *ListLayersResponse) String() string {
 func (*ListLayersResponse) ProtoMessage() {}
 
 func (x *ListLayersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_images_proto_msgTypes[17]
+	mi := &file_api_skep_images_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -998,7 +1068,7 @@ func (x *ListLayersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListLayersResponse.ProtoReflect.Descriptor instead.
 func (*ListLayersResponse) Descriptor() ([]byte, []int) {
-	return file_api_skep_images_proto_rawDescGZIP(), []int{17}
+	return file_api_skep_images_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ListLayersResponse) GetDigests() []string {
@@ -1026,7 +1096,7 @@ type ImageLayer struct {
 
 func (x *ImageLayer) Reset() {
 	*x = ImageLayer{}
-	mi := &file_api_skep_images_proto_msgTypes[18]
+	mi := &file_api_skep_images_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1038,7 +1108,7 @@ func (x *ImageLayer) String() string {
 func (*ImageLayer) ProtoMessage() {}
 
 func (x *ImageLayer) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_images_proto_msgTypes[18]
+	mi := &file_api_skep_images_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1051,7 +1121,7 @@ func (x *ImageLayer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImageLayer.ProtoReflect.Descriptor instead.
 func (*ImageLayer) Descriptor() ([]byte, []int) {
-	return file_api_skep_images_proto_rawDescGZIP(), []int{18}
+	return file_api_skep_images_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ImageLayer) GetDigest() string {
@@ -1082,14 +1152,16 @@ type ShippedImage struct {
 	Token     string                 `protobuf:"bytes,5,opt,name=token,proto3" json:"token,omitempty"`
 	CreatedAt *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
 	// It is not collected before this time, even if nothing uses it.
-	KeepUntil     *timestamppb.Timestamp `protobuf:"bytes,7,opt,name=keep_until,json=keepUntil,proto3" json:"keep_until,omitempty"`
+	KeepUntil *timestamppb.Timestamp `protobuf:"bytes,7,opt,name=keep_until,json=keepUntil,proto3" json:"keep_until,omitempty"`
+	// The ID of the node on which the image was built or loaded by hand, if a deploy has last shipped it from there.
+	BuiltOn       string `protobuf:"bytes,20,opt,name=built_on,json=builtOn,proto3" json:"built_on,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ShippedImage) Reset() {
 	*x = ShippedImage{}
-	mi := &file_api_skep_images_proto_msgTypes[19]
+	mi := &file_api_skep_images_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1101,7 +1173,7 @@ func (x *ShippedImage) String() string {
 func (*ShippedImage) ProtoMessage() {}
 
 func (x *ShippedImage) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_images_proto_msgTypes[19]
+	mi := &file_api_skep_images_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1114,7 +1186,7 @@ func (x *ShippedImage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShippedImage.ProtoReflect.Descriptor instead.
 func (*ShippedImage) Descriptor() ([]byte, []int) {
-	return file_api_skep_images_proto_rawDescGZIP(), []int{19}
+	return file_api_skep_images_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ShippedImage) GetReference() string {
@@ -1166,6 +1238,13 @@ func (x *ShippedImage) GetKeepUntil() *timestamppb.Timestamp {
 	return nil
 }
 
+func (x *ShippedImage) GetBuiltOn() string {
+	if x != nil {
+		return x.BuiltOn
+	}
+	return ""
+}
+
 type ShippedImage_Document struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	MediaType     string                 `protobuf:"bytes,1,opt,name=media_type,json=mediaType,proto3" json:"media_type,omitempty"`
@@ -1176,7 +1255,7 @@ type ShippedImage_Document struct {
 
 func (x *ShippedImage_Document) Reset() {
 	*x = ShippedImage_Document{}
-	mi := &file_api_skep_images_proto_msgTypes[20]
+	mi := &file_api_skep_images_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1188,7 +1267,7 @@ func (x *ShippedImage_Document) String() string {
 func (*ShippedImage_Document) ProtoMessage() {}
 
 func (x *ShippedImage_Document) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_images_proto_msgTypes[20]
+	mi := &file_api_skep_images_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1201,7 +1280,7 @@ func (x *ShippedImage_Document) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShippedImage_Document.ProtoReflect.Descriptor instead.
 func (*ShippedImage_Document) Descriptor() ([]byte, []int) {
-	return file_api_skep_images_proto_rawDescGZIP(), []int{19, 0}
+	return file_api_skep_images_proto_rawDescGZIP(), []int{20, 0}
 }
 
 func (x *ShippedImage_Document) GetMediaType() string {
@@ -1222,7 +1301,11 @@ var File_api_skep_images_proto protoreflect.FileDescriptor
 
 const file_api_skep_images_proto_rawDesc = "" +
 	"\n" +
-	"\x15api/skep/images.proto\x12\askep.v1\x1a\x10api/plugin.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\x17\n" +
+	"\x15api/skep/images.proto\x12\askep.v1\x1a\x10api/plugin.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"f\n" +
+	"\x14ReadNodeImageRequest\x12\x17\n" +
+	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x19\n" +
+	"\bimage_id\x18\x02 \x01(\tR\aimageId\x12\x1a\n" +
+	"\bdescribe\x18\x03 \x01(\bR\bdescribe\"\x17\n" +
 	"\x15ListImageNodesRequest\"M\n" +
 	"\x16ListImageNodesResponse\x12\x19\n" +
 	"\bnode_ids\x18\x01 \x03(\tR\anodeIds\x12\x18\n" +
@@ -1239,13 +1322,14 @@ const file_api_skep_images_proto_rawDesc = "" +
 	"\x06digest\x18\x02 \x01(\tR\x06digest\x12\x12\n" +
 	"\x04gzip\x18\x03 \x01(\bR\x04gzip\x12\x12\n" +
 	"\x04data\x18\x04 \x01(\fR\x04data\"\x15\n" +
-	"\x13UploadLayerResponse\"w\n" +
+	"\x13UploadLayerResponse\"\x92\x01\n" +
 	"\x12CommitImageRequest\x12\x14\n" +
 	"\x05stack\x18\x01 \x01(\tR\x05stack\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x18\n" +
 	"\aconfigs\x18\x03 \x03(\fR\aconfigs\x12\x1d\n" +
 	"\n" +
-	"for_deploy\x18\x04 \x01(\bR\tforDeploy\"M\n" +
+	"for_deploy\x18\x04 \x01(\bR\tforDeploy\x12\x19\n" +
+	"\bbuilt_on\x18\x14 \x01(\tR\abuiltOn\"M\n" +
 	"\x13CommitImageResponse\x12\x1c\n" +
 	"\treference\x18\x01 \x01(\tR\treference\x12\x18\n" +
 	"\amissing\x18\x02 \x03(\tR\amissing\"\x13\n" +
@@ -1290,7 +1374,7 @@ const file_api_skep_images_proto_rawDesc = "" +
 	"\n" +
 	"ImageLayer\x12\x16\n" +
 	"\x06digest\x18\x01 \x01(\tR\x06digest\x12\x12\n" +
-	"\x04size\x18\x02 \x01(\x04R\x04size\"\xfe\x02\n" +
+	"\x04size\x18\x02 \x01(\x04R\x04size\"\x99\x03\n" +
 	"\fShippedImage\x12\x1c\n" +
 	"\treference\x18\x01 \x01(\tR\treference\x12\x14\n" +
 	"\x05stack\x18\x02 \x01(\tR\x05stack\x12<\n" +
@@ -1300,7 +1384,8 @@ const file_api_skep_images_proto_rawDesc = "" +
 	"\n" +
 	"created_at\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\tcreatedAt\x129\n" +
 	"\n" +
-	"keep_until\x18\a \x01(\v2\x1a.google.protobuf.TimestampR\tkeepUntil\x1aC\n" +
+	"keep_until\x18\a \x01(\v2\x1a.google.protobuf.TimestampR\tkeepUntil\x12\x19\n" +
+	"\bbuilt_on\x18\x14 \x01(\tR\abuiltOn\x1aC\n" +
 	"\bDocument\x12\x1d\n" +
 	"\n" +
 	"media_type\x18\x01 \x01(\tR\tmediaType\x12\x18\n" +
@@ -1316,7 +1401,11 @@ const file_api_skep_images_proto_rawDesc = "" +
 	"\rswarm-manager\x12\\\n" +
 	"\n" +
 	"ListImages\x12\x1a.skep.v1.ListImagesRequest\x1a\x1b.skep.v1.ListImagesResponse\"\x15ʮ\xee\x98\x02\x0f\n" +
-	"\rswarm-manager2\xff\x02\n" +
+	"\rswarm-manager2i\n" +
+	"\n" +
+	"NodeImages\x12[\n" +
+	"\rReadNodeImage\x12\x1d.skep.v1.ReadNodeImageRequest\x1a\x12.skep.v1.BlobChunk\"\x15ʮ\xee\x98\x02\x0f\n" +
+	"\rswarm-manager0\x012\xff\x02\n" +
 	"\vImageLayers\x12_\n" +
 	"\bPullBlob\x12\x18.skep.v1.PullBlobRequest\x1a\x12.skep.v1.BlobChunk\"#ʮ\xee\x98\x02\x1d\n" +
 	"\rswarm-manager\n" +
@@ -1342,60 +1431,63 @@ func file_api_skep_images_proto_rawDescGZIP() []byte {
 	return file_api_skep_images_proto_rawDescData
 }
 
-var file_api_skep_images_proto_msgTypes = make([]protoimpl.MessageInfo, 21)
+var file_api_skep_images_proto_msgTypes = make([]protoimpl.MessageInfo, 22)
 var file_api_skep_images_proto_goTypes = []any{
-	(*ListImageNodesRequest)(nil),  // 0: skep.v1.ListImageNodesRequest
-	(*ListImageNodesResponse)(nil), // 1: skep.v1.ListImageNodesResponse
-	(*FindImageRequest)(nil),       // 2: skep.v1.FindImageRequest
-	(*FindImageResponse)(nil),      // 3: skep.v1.FindImageResponse
-	(*UploadLayerRequest)(nil),     // 4: skep.v1.UploadLayerRequest
-	(*UploadLayerResponse)(nil),    // 5: skep.v1.UploadLayerResponse
-	(*CommitImageRequest)(nil),     // 6: skep.v1.CommitImageRequest
-	(*CommitImageResponse)(nil),    // 7: skep.v1.CommitImageResponse
-	(*ListImagesRequest)(nil),      // 8: skep.v1.ListImagesRequest
-	(*ListImagesResponse)(nil),     // 9: skep.v1.ListImagesResponse
-	(*ImageSummary)(nil),           // 10: skep.v1.ImageSummary
-	(*PullBlobRequest)(nil),        // 11: skep.v1.PullBlobRequest
-	(*BlobChunk)(nil),              // 12: skep.v1.BlobChunk
-	(*ReadLayerRequest)(nil),       // 13: skep.v1.ReadLayerRequest
-	(*HoldLayersRequest)(nil),      // 14: skep.v1.HoldLayersRequest
-	(*HoldLayersResponse)(nil),     // 15: skep.v1.HoldLayersResponse
-	(*ListLayersRequest)(nil),      // 16: skep.v1.ListLayersRequest
-	(*ListLayersResponse)(nil),     // 17: skep.v1.ListLayersResponse
-	(*ImageLayer)(nil),             // 18: skep.v1.ImageLayer
-	(*ShippedImage)(nil),           // 19: skep.v1.ShippedImage
-	(*ShippedImage_Document)(nil),  // 20: skep.v1.ShippedImage.Document
-	(*timestamppb.Timestamp)(nil),  // 21: google.protobuf.Timestamp
+	(*ReadNodeImageRequest)(nil),   // 0: skep.v1.ReadNodeImageRequest
+	(*ListImageNodesRequest)(nil),  // 1: skep.v1.ListImageNodesRequest
+	(*ListImageNodesResponse)(nil), // 2: skep.v1.ListImageNodesResponse
+	(*FindImageRequest)(nil),       // 3: skep.v1.FindImageRequest
+	(*FindImageResponse)(nil),      // 4: skep.v1.FindImageResponse
+	(*UploadLayerRequest)(nil),     // 5: skep.v1.UploadLayerRequest
+	(*UploadLayerResponse)(nil),    // 6: skep.v1.UploadLayerResponse
+	(*CommitImageRequest)(nil),     // 7: skep.v1.CommitImageRequest
+	(*CommitImageResponse)(nil),    // 8: skep.v1.CommitImageResponse
+	(*ListImagesRequest)(nil),      // 9: skep.v1.ListImagesRequest
+	(*ListImagesResponse)(nil),     // 10: skep.v1.ListImagesResponse
+	(*ImageSummary)(nil),           // 11: skep.v1.ImageSummary
+	(*PullBlobRequest)(nil),        // 12: skep.v1.PullBlobRequest
+	(*BlobChunk)(nil),              // 13: skep.v1.BlobChunk
+	(*ReadLayerRequest)(nil),       // 14: skep.v1.ReadLayerRequest
+	(*HoldLayersRequest)(nil),      // 15: skep.v1.HoldLayersRequest
+	(*HoldLayersResponse)(nil),     // 16: skep.v1.HoldLayersResponse
+	(*ListLayersRequest)(nil),      // 17: skep.v1.ListLayersRequest
+	(*ListLayersResponse)(nil),     // 18: skep.v1.ListLayersResponse
+	(*ImageLayer)(nil),             // 19: skep.v1.ImageLayer
+	(*ShippedImage)(nil),           // 20: skep.v1.ShippedImage
+	(*ShippedImage_Document)(nil),  // 21: skep.v1.ShippedImage.Document
+	(*timestamppb.Timestamp)(nil),  // 22: google.protobuf.Timestamp
 }
 var file_api_skep_images_proto_depIdxs = []int32{
-	10, // 0: skep.v1.ListImagesResponse.images:type_name -> skep.v1.ImageSummary
-	21, // 1: skep.v1.ImageSummary.created_at:type_name -> google.protobuf.Timestamp
-	21, // 2: skep.v1.ImageSummary.keep_until:type_name -> google.protobuf.Timestamp
-	18, // 3: skep.v1.HoldLayersRequest.layers:type_name -> skep.v1.ImageLayer
-	20, // 4: skep.v1.ShippedImage.documents:type_name -> skep.v1.ShippedImage.Document
-	18, // 5: skep.v1.ShippedImage.layers:type_name -> skep.v1.ImageLayer
-	21, // 6: skep.v1.ShippedImage.created_at:type_name -> google.protobuf.Timestamp
-	21, // 7: skep.v1.ShippedImage.keep_until:type_name -> google.protobuf.Timestamp
-	0,  // 8: skep.v1.Images.ListImageNodes:input_type -> skep.v1.ListImageNodesRequest
-	2,  // 9: skep.v1.Images.FindImage:input_type -> skep.v1.FindImageRequest
-	4,  // 10: skep.v1.Images.UploadLayer:input_type -> skep.v1.UploadLayerRequest
-	6,  // 11: skep.v1.Images.CommitImage:input_type -> skep.v1.CommitImageRequest
-	8,  // 12: skep.v1.Images.ListImages:input_type -> skep.v1.ListImagesRequest
-	11, // 13: skep.v1.ImageLayers.PullBlob:input_type -> skep.v1.PullBlobRequest
-	13, // 14: skep.v1.ImageLayers.ReadLayer:input_type -> skep.v1.ReadLayerRequest
-	14, // 15: skep.v1.ImageLayers.HoldLayers:input_type -> skep.v1.HoldLayersRequest
-	16, // 16: skep.v1.ImageLayers.ListLayers:input_type -> skep.v1.ListLayersRequest
-	1,  // 17: skep.v1.Images.ListImageNodes:output_type -> skep.v1.ListImageNodesResponse
-	3,  // 18: skep.v1.Images.FindImage:output_type -> skep.v1.FindImageResponse
-	5,  // 19: skep.v1.Images.UploadLayer:output_type -> skep.v1.UploadLayerResponse
-	7,  // 20: skep.v1.Images.CommitImage:output_type -> skep.v1.CommitImageResponse
-	9,  // 21: skep.v1.Images.ListImages:output_type -> skep.v1.ListImagesResponse
-	12, // 22: skep.v1.ImageLayers.PullBlob:output_type -> skep.v1.BlobChunk
-	12, // 23: skep.v1.ImageLayers.ReadLayer:output_type -> skep.v1.BlobChunk
-	15, // 24: skep.v1.ImageLayers.HoldLayers:output_type -> skep.v1.HoldLayersResponse
-	17, // 25: skep.v1.ImageLayers.ListLayers:output_type -> skep.v1.ListLayersResponse
-	17, // [17:26] is the sub-list for method output_type
-	8,  // [8:17] is the sub-list for method input_type
+	11, // 0: skep.v1.ListImagesResponse.images:type_name -> skep.v1.ImageSummary
+	22, // 1: skep.v1.ImageSummary.created_at:type_name -> google.protobuf.Timestamp
+	22, // 2: skep.v1.ImageSummary.keep_until:type_name -> google.protobuf.Timestamp
+	19, // 3: skep.v1.HoldLayersRequest.layers:type_name -> skep.v1.ImageLayer
+	21, // 4: skep.v1.ShippedImage.documents:type_name -> skep.v1.ShippedImage.Document
+	19, // 5: skep.v1.ShippedImage.layers:type_name -> skep.v1.ImageLayer
+	22, // 6: skep.v1.ShippedImage.created_at:type_name -> google.protobuf.Timestamp
+	22, // 7: skep.v1.ShippedImage.keep_until:type_name -> google.protobuf.Timestamp
+	1,  // 8: skep.v1.Images.ListImageNodes:input_type -> skep.v1.ListImageNodesRequest
+	3,  // 9: skep.v1.Images.FindImage:input_type -> skep.v1.FindImageRequest
+	5,  // 10: skep.v1.Images.UploadLayer:input_type -> skep.v1.UploadLayerRequest
+	7,  // 11: skep.v1.Images.CommitImage:input_type -> skep.v1.CommitImageRequest
+	9,  // 12: skep.v1.Images.ListImages:input_type -> skep.v1.ListImagesRequest
+	0,  // 13: skep.v1.NodeImages.ReadNodeImage:input_type -> skep.v1.ReadNodeImageRequest
+	12, // 14: skep.v1.ImageLayers.PullBlob:input_type -> skep.v1.PullBlobRequest
+	14, // 15: skep.v1.ImageLayers.ReadLayer:input_type -> skep.v1.ReadLayerRequest
+	15, // 16: skep.v1.ImageLayers.HoldLayers:input_type -> skep.v1.HoldLayersRequest
+	17, // 17: skep.v1.ImageLayers.ListLayers:input_type -> skep.v1.ListLayersRequest
+	2,  // 18: skep.v1.Images.ListImageNodes:output_type -> skep.v1.ListImageNodesResponse
+	4,  // 19: skep.v1.Images.FindImage:output_type -> skep.v1.FindImageResponse
+	6,  // 20: skep.v1.Images.UploadLayer:output_type -> skep.v1.UploadLayerResponse
+	8,  // 21: skep.v1.Images.CommitImage:output_type -> skep.v1.CommitImageResponse
+	10, // 22: skep.v1.Images.ListImages:output_type -> skep.v1.ListImagesResponse
+	13, // 23: skep.v1.NodeImages.ReadNodeImage:output_type -> skep.v1.BlobChunk
+	13, // 24: skep.v1.ImageLayers.PullBlob:output_type -> skep.v1.BlobChunk
+	13, // 25: skep.v1.ImageLayers.ReadLayer:output_type -> skep.v1.BlobChunk
+	16, // 26: skep.v1.ImageLayers.HoldLayers:output_type -> skep.v1.HoldLayersResponse
+	18, // 27: skep.v1.ImageLayers.ListLayers:output_type -> skep.v1.ListLayersResponse
+	18, // [18:28] is the sub-list for method output_type
+	8,  // [8:18] is the sub-list for method input_type
 	8,  // [8:8] is the sub-list for extension type_name
 	8,  // [8:8] is the sub-list for extension extendee
 	0,  // [0:8] is the sub-list for field type_name
@@ -1412,9 +1504,9 @@ func file_api_skep_images_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_api_skep_images_proto_rawDesc), len(file_api_skep_images_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   21,
+			NumMessages:   22,
 			NumExtensions: 0,
-			NumServices:   2,
+			NumServices:   3,
 		},
 		GoTypes:           file_api_skep_images_proto_goTypes,
 		DependencyIndexes: file_api_skep_images_proto_depIdxs,

@@ -283,6 +283,117 @@ var Images_ServiceDesc = grpc.ServiceDesc{
 }
 
 const (
+	NodeImages_ReadNodeImage_FullMethodName = "/skep.v1.NodeImages/ReadNodeImage"
+)
+
+// NodeImagesClient is the client API for NodeImages service.
+//
+// For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
+//
+// NodeImages reads the images of the paired engines, so that a client on another machine can ship them.
+type NodeImagesClient interface {
+	// ReadNodeImage sends what "docker image save" or "docker image inspect" writes.
+	ReadNodeImage(ctx context.Context, in *ReadNodeImageRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[BlobChunk], error)
+}
+
+type nodeImagesClient struct {
+	cc grpc.ClientConnInterface
+}
+
+func NewNodeImagesClient(cc grpc.ClientConnInterface) NodeImagesClient {
+	return &nodeImagesClient{cc}
+}
+
+func (c *nodeImagesClient) ReadNodeImage(ctx context.Context, in *ReadNodeImageRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[BlobChunk], error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	stream, err := c.cc.NewStream(ctx, &NodeImages_ServiceDesc.Streams[0], NodeImages_ReadNodeImage_FullMethodName, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	x := &grpc.GenericClientStream[ReadNodeImageRequest, BlobChunk]{ClientStream: stream}
+	if err := x.ClientStream.SendMsg(in); err != nil {
+		return nil, err
+	}
+	if err := x.ClientStream.CloseSend(); err != nil {
+		return nil, err
+	}
+	return x, nil
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type NodeImages_ReadNodeImageClient = grpc.ServerStreamingClient[BlobChunk]
+
+// NodeImagesServer is the server API for NodeImages service.
+// All implementations must embed UnimplementedNodeImagesServer
+// for forward compatibility.
+//
+// NodeImages reads the images of the paired engines, so that a client on another machine can ship them.
+type NodeImagesServer interface {
+	// ReadNodeImage sends what "docker image save" or "docker image inspect" writes.
+	ReadNodeImage(*ReadNodeImageRequest, grpc.ServerStreamingServer[BlobChunk]) error
+	mustEmbedUnimplementedNodeImagesServer()
+}
+
+// UnimplementedNodeImagesServer must be embedded to have
+// forward compatible implementations.
+//
+// NOTE: this should be embedded by value instead of pointer to avoid a nil
+// pointer dereference when methods are called.
+type UnimplementedNodeImagesServer struct{}
+
+func (UnimplementedNodeImagesServer) ReadNodeImage(*ReadNodeImageRequest, grpc.ServerStreamingServer[BlobChunk]) error {
+	return status.Error(codes.Unimplemented, "method ReadNodeImage not implemented")
+}
+func (UnimplementedNodeImagesServer) mustEmbedUnimplementedNodeImagesServer() {}
+func (UnimplementedNodeImagesServer) testEmbeddedByValue()                    {}
+
+// UnsafeNodeImagesServer may be embedded to opt out of forward compatibility for this service.
+// Use of this interface is not recommended, as added methods to NodeImagesServer will
+// result in compilation errors.
+type UnsafeNodeImagesServer interface {
+	mustEmbedUnimplementedNodeImagesServer()
+}
+
+func RegisterNodeImagesServer(s grpc.ServiceRegistrar, srv NodeImagesServer) {
+	// If the following call panics, it indicates UnimplementedNodeImagesServer was
+	// embedded by pointer and is nil.  This will cause panics if an
+	// unimplemented method is ever invoked, so we test this at initialization
+	// time to prevent it from happening at runtime later due to I/O.
+	if t, ok := srv.(interface{ testEmbeddedByValue() }); ok {
+		t.testEmbeddedByValue()
+	}
+	s.RegisterService(&NodeImages_ServiceDesc, srv)
+}
+
+func _NodeImages_ReadNodeImage_Handler(srv interface{}, stream grpc.ServerStream) error {
+	m := new(ReadNodeImageRequest)
+	if err := stream.RecvMsg(m); err != nil {
+		return err
+	}
+	return srv.(NodeImagesServer).ReadNodeImage(m, &grpc.GenericServerStream[ReadNodeImageRequest, BlobChunk]{ServerStream: stream})
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type NodeImages_ReadNodeImageServer = grpc.ServerStreamingServer[BlobChunk]
+
+// NodeImages_ServiceDesc is the grpc.ServiceDesc for NodeImages service.
+// It's only intended for direct use with grpc.RegisterService,
+// and not to be introspected or modified (even as a copy)
+var NodeImages_ServiceDesc = grpc.ServiceDesc{
+	ServiceName: "skep.v1.NodeImages",
+	HandlerType: (*NodeImagesServer)(nil),
+	Methods:     []grpc.MethodDesc{},
+	Streams: []grpc.StreamDesc{
+		{
+			StreamName:    "ReadNodeImage",
+			Handler:       _NodeImages_ReadNodeImage_Handler,
+			ServerStreams: true,
+		},
+	},
+	Metadata: "api/skep/images.proto",
+}
+
+const (
 	ImageLayers_PullBlob_FullMethodName   = "/skep.v1.ImageLayers/PullBlob"
 	ImageLayers_ReadLayer_FullMethodName  = "/skep.v1.ImageLayers/ReadLayer"
 	ImageLayers_HoldLayers_FullMethodName = "/skep.v1.ImageLayers/HoldLayers"

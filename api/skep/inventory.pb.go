@@ -897,8 +897,10 @@ type NodeTakeInventory struct {
 	Tags []string `protobuf:"bytes,95,rep,name=tags,proto3" json:"tags,omitempty"`
 	// Report the failing health checks of this Compose project.
 	ChecksOfProject string `protobuf:"bytes,120,opt,name=checks_of_project,json=checksOfProject,proto3" json:"checks_of_project,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// Report which of these folders exist.
+	SoughtFolders []string `protobuf:"bytes,96,rep,name=sought_folders,json=soughtFolders,proto3" json:"sought_folders,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *NodeTakeInventory) Reset() {
@@ -1006,6 +1008,13 @@ func (x *NodeTakeInventory) GetChecksOfProject() string {
 		return x.ChecksOfProject
 	}
 	return ""
+}
+
+func (x *NodeTakeInventory) GetSoughtFolders() []string {
+	if x != nil {
+		return x.SoughtFolders
+	}
+	return nil
 }
 
 // VolumeFile is a path inside a volume.
@@ -1186,7 +1195,9 @@ type VolumeReport struct {
 	// A container of Watchtower runs on the engine. False up to release 0.10.0.
 	RunsWatchtower bool `protobuf:"varint,111,opt,name=runs_watchtower,json=runsWatchtower,proto3" json:"runs_watchtower,omitempty"`
 	// The MoveRecords of the node, as far as the report has room. Empty up to release 0.11.0.
-	MoveRecords   []*ReportedVolume `protobuf:"bytes,150,rep,name=move_records,json=moveRecords,proto3" json:"move_records,omitempty"`
+	MoveRecords []*ReportedVolume `protobuf:"bytes,150,rep,name=move_records,json=moveRecords,proto3" json:"move_records,omitempty"`
+	// Those of the sought folders that exist. Empty up to release 0.12.0.
+	FoundFolders  []string `protobuf:"bytes,97,rep,name=found_folders,json=foundFolders,proto3" json:"found_folders,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1364,6 +1375,13 @@ func (x *VolumeReport) GetRunsWatchtower() bool {
 func (x *VolumeReport) GetMoveRecords() []*ReportedVolume {
 	if x != nil {
 		return x.MoveRecords
+	}
+	return nil
+}
+
+func (x *VolumeReport) GetFoundFolders() []string {
+	if x != nil {
+		return x.FoundFolders
 	}
 	return nil
 }
@@ -2624,7 +2642,7 @@ const file_api_skep_inventory_proto_rawDesc = "" +
 	"\vVolumeStamp\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x1b\n" +
 	"\tvolume_id\x18\x02 \x01(\tR\bvolumeId\x12'\n" +
-	"\x04mark\x18\x03 \x01(\v2\x13.skep.v1.VolumeMarkR\x04mark\"\xa0\x03\n" +
+	"\x04mark\x18\x03 \x01(\v2\x13.skep.v1.VolumeMarkR\x04mark\"\xc7\x03\n" +
 	"\x11NodeTakeInventory\x12,\n" +
 	"\x06stamps\x18\x01 \x03(\v2\x14.skep.v1.VolumeStampR\x06stamps\x12\x14\n" +
 	"\x05sizes\x18\x02 \x01(\bR\x05sizes\x12)\n" +
@@ -2639,7 +2657,8 @@ const file_api_skep_inventory_proto_rawDesc = "" +
 	"superseded\x18Q \x03(\tR\n" +
 	"superseded\x12\x12\n" +
 	"\x04tags\x18_ \x03(\tR\x04tags\x12*\n" +
-	"\x11checks_of_project\x18x \x01(\tR\x0fchecksOfProject\"Y\n" +
+	"\x11checks_of_project\x18x \x01(\tR\x0fchecksOfProject\x12%\n" +
+	"\x0esought_folders\x18` \x03(\tR\rsoughtFolders\"Y\n" +
 	"\n" +
 	"VolumeFile\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x12\n" +
@@ -2654,7 +2673,8 @@ const file_api_skep_inventory_proto_rawDesc = "" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x12\n" +
 	"\x04mode\x18\x02 \x01(\rR\x04mode\x12\x10\n" +
 	"\x03uid\x18\x03 \x01(\rR\x03uid\x12\x10\n" +
-	"\x03gid\x18\x04 \x01(\rR\x03gid\"\xe7\t\n" +
+	"\x03gid\x18\x04 \x01(\rR\x03gid\"\x8c\n" +
+	"\n" +
 	"\fVolumeReport\x121\n" +
 	"\avolumes\x18\x01 \x03(\v2\x17.skep.v1.ReportedVolumeR\avolumes\x12\x1e\n" +
 	"\n" +
@@ -2683,7 +2703,8 @@ const file_api_skep_inventory_proto_rawDesc = "" +
 	"\x16failing_compose_checks\x18x \x03(\v2\x1c.skep.v1.FailingComposeCheckR\x14failingComposeChecks\x124\n" +
 	"\x16tasks_without_resolver\x18n \x03(\tR\x14tasksWithoutResolver\x12'\n" +
 	"\x0fruns_watchtower\x18o \x01(\bR\x0erunsWatchtower\x12;\n" +
-	"\fmove_records\x18\x96\x01 \x03(\v2\x17.skep.v1.ReportedVolumeR\vmoveRecords\"~\n" +
+	"\fmove_records\x18\x96\x01 \x03(\v2\x17.skep.v1.ReportedVolumeR\vmoveRecords\x12#\n" +
+	"\rfound_folders\x18a \x03(\tR\ffoundFolders\"~\n" +
 	"\x10NetworkNeighbour\x12\x18\n" +
 	"\anetwork\x18\x01 \x01(\tR\anetwork\x12\x1c\n" +
 	"\tcontainer\x18\x02 \x01(\tR\tcontainer\x12\x18\n" +

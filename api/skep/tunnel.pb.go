@@ -1367,6 +1367,7 @@ type ManagerMessage struct {
 	//	*ManagerMessage_MeasureDisk
 	//	*ManagerMessage_PruneImages
 	//	*ManagerMessage_KeepImages
+	//	*ManagerMessage_ReadImage
 	//	*ManagerMessage_ListVolumes
 	//	*ManagerMessage_Probe
 	//	*ManagerMessage_ListSockets
@@ -1498,6 +1499,15 @@ func (x *ManagerMessage) GetKeepImages() *NodeKeepImages {
 	if x != nil {
 		if x, ok := x.Message.(*ManagerMessage_KeepImages); ok {
 			return x.KeepImages
+		}
+	}
+	return nil
+}
+
+func (x *ManagerMessage) GetReadImage() *ReadNodeImageRequest {
+	if x != nil {
+		if x, ok := x.Message.(*ManagerMessage_ReadImage); ok {
+			return x.ReadImage
 		}
 	}
 	return nil
@@ -1717,6 +1727,11 @@ type ManagerMessage_KeepImages struct {
 	KeepImages *NodeKeepImages `protobuf:"bytes,90,opt,name=keep_images,json=keepImages,proto3,oneof"`
 }
 
+type ManagerMessage_ReadImage struct {
+	// The replies are output, and then an exit.
+	ReadImage *ReadNodeImageRequest `protobuf:"bytes,91,opt,name=read_image,json=readImage,proto3,oneof"`
+}
+
 type ManagerMessage_ListVolumes struct {
 	ListVolumes *NodeListVolumes `protobuf:"bytes,10,opt,name=list_volumes,json=listVolumes,proto3,oneof"`
 }
@@ -1809,6 +1824,8 @@ func (*ManagerMessage_MeasureDisk) isManagerMessage_Message() {}
 func (*ManagerMessage_PruneImages) isManagerMessage_Message() {}
 
 func (*ManagerMessage_KeepImages) isManagerMessage_Message() {}
+
+func (*ManagerMessage_ReadImage) isManagerMessage_Message() {}
 
 func (*ManagerMessage_ListVolumes) isManagerMessage_Message() {}
 
@@ -2830,7 +2847,7 @@ var File_api_skep_tunnel_proto protoreflect.FileDescriptor
 
 const file_api_skep_tunnel_proto_rawDesc = "" +
 	"\n" +
-	"\x15api/skep/tunnel.proto\x12\askep.v1\x1a\x10api/plugin.proto\x1a\x1aapi/skep/data_backup.proto\x1a\x1aapi/skep/engine_disk.proto\x1a\x1aapi/skep/ended_tasks.proto\x1a\x1capi/skep/host_settings.proto\x1a\x18api/skep/inventory.proto\x1a\x19api/skep/kept_files.proto\x1a\x1dapi/skep/local_networks.proto\x1a\x15api/skep/mounts.proto\x1a\x1capi/skep/network_check.proto\x1a\x19api/skep/site_check.proto\x1a\x1aapi/skep/volume_move.proto\x1a\x1egoogle/protobuf/duration.proto\"I\n" +
+	"\x15api/skep/tunnel.proto\x12\askep.v1\x1a\x10api/plugin.proto\x1a\x1aapi/skep/data_backup.proto\x1a\x1aapi/skep/engine_disk.proto\x1a\x1aapi/skep/ended_tasks.proto\x1a\x1capi/skep/host_settings.proto\x1a\x15api/skep/images.proto\x1a\x18api/skep/inventory.proto\x1a\x19api/skep/kept_files.proto\x1a\x1dapi/skep/local_networks.proto\x1a\x15api/skep/mounts.proto\x1a\x1capi/skep/network_check.proto\x1a\x19api/skep/site_check.proto\x1a\x1aapi/skep/volume_move.proto\x1a\x1egoogle/protobuf/duration.proto\"I\n" +
 	"\fTaskSelector\x12\x1d\n" +
 	"\n" +
 	"service_id\x18\x01 \x01(\tR\tserviceId\x12\x1a\n" +
@@ -2929,7 +2946,7 @@ const file_api_skep_tunnel_proto_rawDesc = "" +
 	"\n" +
 	"invitation\x18\x02 \x01(\v2\x13.skep.v1.InvitationR\n" +
 	"invitation\"\x10\n" +
-	"\x0eInviteResponse\"\xe4\f\n" +
+	"\x0eInviteResponse\"\xa4\r\n" +
 	"\x0eManagerMessage\x12,\n" +
 	"\x05input\x18\x01 \x01(\v2\x14.skep.v1.TunnelInputH\x00R\x05input\x12'\n" +
 	"\x04exec\x18\x02 \x01(\v2\x11.skep.v1.NodeExecH\x00R\x04exec\x12'\n" +
@@ -2939,7 +2956,9 @@ const file_api_skep_tunnel_proto_rawDesc = "" +
 	"\fmeasure_disk\x18\x05 \x01(\v2\x18.skep.v1.NodeMeasureDiskH\x00R\vmeasureDisk\x12=\n" +
 	"\fprune_images\x18\x06 \x01(\v2\x18.skep.v1.NodePruneImagesH\x00R\vpruneImages\x12:\n" +
 	"\vkeep_images\x18Z \x01(\v2\x17.skep.v1.NodeKeepImagesH\x00R\n" +
-	"keepImages\x12=\n" +
+	"keepImages\x12>\n" +
+	"\n" +
+	"read_image\x18[ \x01(\v2\x1d.skep.v1.ReadNodeImageRequestH\x00R\treadImage\x12=\n" +
 	"\flist_volumes\x18\n" +
 	" \x01(\v2\x18.skep.v1.NodeListVolumesH\x00R\vlistVolumes\x12*\n" +
 	"\x05probe\x18\r \x01(\v2\x12.skep.v1.NodeProbeH\x00R\x05probe\x12=\n" +
@@ -3091,35 +3110,36 @@ var file_api_skep_tunnel_proto_goTypes = []any{
 	(*NodeMeasureDisk)(nil),      // 32: skep.v1.NodeMeasureDisk
 	(*NodePruneImages)(nil),      // 33: skep.v1.NodePruneImages
 	(*NodeKeepImages)(nil),       // 34: skep.v1.NodeKeepImages
-	(*NodeProbe)(nil),            // 35: skep.v1.NodeProbe
-	(*NodeListSockets)(nil),      // 36: skep.v1.NodeListSockets
-	(*NodeRequestSites)(nil),     // 37: skep.v1.NodeRequestSites
-	(*NodeTakeInventory)(nil),    // 38: skep.v1.NodeTakeInventory
-	(*NodeMoveRequest)(nil),      // 39: skep.v1.NodeMoveRequest
-	(*NodeBackupRequest)(nil),    // 40: skep.v1.NodeBackupRequest
-	(*NodeInspectMounts)(nil),    // 41: skep.v1.NodeInspectMounts
-	(*NodeCheckFolders)(nil),     // 42: skep.v1.NodeCheckFolders
-	(*NodeCreateFolders)(nil),    // 43: skep.v1.NodeCreateFolders
-	(*NodePrepareVolumes)(nil),   // 44: skep.v1.NodePrepareVolumes
-	(*NodeHandOverFiles)(nil),    // 45: skep.v1.NodeHandOverFiles
-	(*NodeRevealContainers)(nil), // 46: skep.v1.NodeRevealContainers
-	(*NodeHostRequest)(nil),      // 47: skep.v1.NodeHostRequest
-	(*NodeGuardContainers)(nil),  // 48: skep.v1.NodeGuardContainers
-	(*NodeReserveNames)(nil),     // 49: skep.v1.NodeReserveNames
-	(*EngineDisk)(nil),           // 50: skep.v1.EngineDisk
-	(*NodePrune)(nil),            // 51: skep.v1.NodePrune
-	(*NodeProbed)(nil),           // 52: skep.v1.NodeProbed
-	(*NodeSockets)(nil),          // 53: skep.v1.NodeSockets
-	(*NodeSiteAnswers)(nil),      // 54: skep.v1.NodeSiteAnswers
-	(*VolumeReport)(nil),         // 55: skep.v1.VolumeReport
-	(*NodeMoveReply)(nil),        // 56: skep.v1.NodeMoveReply
-	(*NodeBackupReply)(nil),      // 57: skep.v1.NodeBackupReply
-	(*NodeMounts)(nil),           // 58: skep.v1.NodeMounts
-	(*NodeFolders)(nil),          // 59: skep.v1.NodeFolders
-	(*HandedOverFiles)(nil),      // 60: skep.v1.HandedOverFiles
-	(*NodeHostReply)(nil),        // 61: skep.v1.NodeHostReply
-	(*GuardedContainers)(nil),    // 62: skep.v1.GuardedContainers
-	(*durationpb.Duration)(nil),  // 63: google.protobuf.Duration
+	(*ReadNodeImageRequest)(nil), // 35: skep.v1.ReadNodeImageRequest
+	(*NodeProbe)(nil),            // 36: skep.v1.NodeProbe
+	(*NodeListSockets)(nil),      // 37: skep.v1.NodeListSockets
+	(*NodeRequestSites)(nil),     // 38: skep.v1.NodeRequestSites
+	(*NodeTakeInventory)(nil),    // 39: skep.v1.NodeTakeInventory
+	(*NodeMoveRequest)(nil),      // 40: skep.v1.NodeMoveRequest
+	(*NodeBackupRequest)(nil),    // 41: skep.v1.NodeBackupRequest
+	(*NodeInspectMounts)(nil),    // 42: skep.v1.NodeInspectMounts
+	(*NodeCheckFolders)(nil),     // 43: skep.v1.NodeCheckFolders
+	(*NodeCreateFolders)(nil),    // 44: skep.v1.NodeCreateFolders
+	(*NodePrepareVolumes)(nil),   // 45: skep.v1.NodePrepareVolumes
+	(*NodeHandOverFiles)(nil),    // 46: skep.v1.NodeHandOverFiles
+	(*NodeRevealContainers)(nil), // 47: skep.v1.NodeRevealContainers
+	(*NodeHostRequest)(nil),      // 48: skep.v1.NodeHostRequest
+	(*NodeGuardContainers)(nil),  // 49: skep.v1.NodeGuardContainers
+	(*NodeReserveNames)(nil),     // 50: skep.v1.NodeReserveNames
+	(*EngineDisk)(nil),           // 51: skep.v1.EngineDisk
+	(*NodePrune)(nil),            // 52: skep.v1.NodePrune
+	(*NodeProbed)(nil),           // 53: skep.v1.NodeProbed
+	(*NodeSockets)(nil),          // 54: skep.v1.NodeSockets
+	(*NodeSiteAnswers)(nil),      // 55: skep.v1.NodeSiteAnswers
+	(*VolumeReport)(nil),         // 56: skep.v1.VolumeReport
+	(*NodeMoveReply)(nil),        // 57: skep.v1.NodeMoveReply
+	(*NodeBackupReply)(nil),      // 58: skep.v1.NodeBackupReply
+	(*NodeMounts)(nil),           // 59: skep.v1.NodeMounts
+	(*NodeFolders)(nil),          // 60: skep.v1.NodeFolders
+	(*HandedOverFiles)(nil),      // 61: skep.v1.HandedOverFiles
+	(*NodeHostReply)(nil),        // 62: skep.v1.NodeHostReply
+	(*GuardedContainers)(nil),    // 63: skep.v1.GuardedContainers
+	(*durationpb.Duration)(nil),  // 64: google.protobuf.Duration
 }
 var file_api_skep_tunnel_proto_depIdxs = []int32{
 	0,  // 0: skep.v1.ExecRequest.task:type_name -> skep.v1.TaskSelector
@@ -3142,65 +3162,66 @@ var file_api_skep_tunnel_proto_depIdxs = []int32{
 	32, // 17: skep.v1.ManagerMessage.measure_disk:type_name -> skep.v1.NodeMeasureDisk
 	33, // 18: skep.v1.ManagerMessage.prune_images:type_name -> skep.v1.NodePruneImages
 	34, // 19: skep.v1.ManagerMessage.keep_images:type_name -> skep.v1.NodeKeepImages
-	25, // 20: skep.v1.ManagerMessage.list_volumes:type_name -> skep.v1.NodeListVolumes
-	35, // 21: skep.v1.ManagerMessage.probe:type_name -> skep.v1.NodeProbe
-	36, // 22: skep.v1.ManagerMessage.list_sockets:type_name -> skep.v1.NodeListSockets
-	37, // 23: skep.v1.ManagerMessage.request_sites:type_name -> skep.v1.NodeRequestSites
-	29, // 24: skep.v1.ManagerMessage.read_check:type_name -> skep.v1.NodeReadCheck
-	38, // 25: skep.v1.ManagerMessage.take_inventory:type_name -> skep.v1.NodeTakeInventory
-	39, // 26: skep.v1.ManagerMessage.move:type_name -> skep.v1.NodeMoveRequest
-	40, // 27: skep.v1.ManagerMessage.backup:type_name -> skep.v1.NodeBackupRequest
-	41, // 28: skep.v1.ManagerMessage.inspect_mounts:type_name -> skep.v1.NodeInspectMounts
-	42, // 29: skep.v1.ManagerMessage.check_folders:type_name -> skep.v1.NodeCheckFolders
-	43, // 30: skep.v1.ManagerMessage.create_folders:type_name -> skep.v1.NodeCreateFolders
-	44, // 31: skep.v1.ManagerMessage.prepare_volumes:type_name -> skep.v1.NodePrepareVolumes
-	45, // 32: skep.v1.ManagerMessage.hand_over_files:type_name -> skep.v1.NodeHandOverFiles
-	46, // 33: skep.v1.ManagerMessage.reveal_containers:type_name -> skep.v1.NodeRevealContainers
-	47, // 34: skep.v1.ManagerMessage.host:type_name -> skep.v1.NodeHostRequest
-	48, // 35: skep.v1.ManagerMessage.guard_containers:type_name -> skep.v1.NodeGuardContainers
-	49, // 36: skep.v1.ManagerMessage.reserve_names:type_name -> skep.v1.NodeReserveNames
-	27, // 37: skep.v1.ManagerMessage.find_writes:type_name -> skep.v1.NodeFindWrites
-	2,  // 38: skep.v1.NodeExec.command:type_name -> skep.v1.ExecCommand
-	3,  // 39: skep.v1.NodeAttach.streams:type_name -> skep.v1.TaskStreams
-	31, // 40: skep.v1.NodeMessage.failure:type_name -> skep.v1.NodeFailure
-	7,  // 41: skep.v1.NodeMessage.output:type_name -> skep.v1.TunnelOutput
-	9,  // 42: skep.v1.NodeMessage.measured:type_name -> skep.v1.StatsResponse
-	50, // 43: skep.v1.NodeMessage.disk:type_name -> skep.v1.EngineDisk
-	51, // 44: skep.v1.NodeMessage.pruned:type_name -> skep.v1.NodePrune
-	26, // 45: skep.v1.NodeMessage.volumes:type_name -> skep.v1.NodeVolumes
-	52, // 46: skep.v1.NodeMessage.probed:type_name -> skep.v1.NodeProbed
-	53, // 47: skep.v1.NodeMessage.sockets:type_name -> skep.v1.NodeSockets
-	54, // 48: skep.v1.NodeMessage.site_answers:type_name -> skep.v1.NodeSiteAnswers
-	30, // 49: skep.v1.NodeMessage.check:type_name -> skep.v1.NodeCheck
-	55, // 50: skep.v1.NodeMessage.inventory:type_name -> skep.v1.VolumeReport
-	56, // 51: skep.v1.NodeMessage.move:type_name -> skep.v1.NodeMoveReply
-	57, // 52: skep.v1.NodeMessage.backup:type_name -> skep.v1.NodeBackupReply
-	58, // 53: skep.v1.NodeMessage.mounts:type_name -> skep.v1.NodeMounts
-	28, // 54: skep.v1.NodeMessage.writes:type_name -> skep.v1.NodeWrites
-	59, // 55: skep.v1.NodeMessage.folders:type_name -> skep.v1.NodeFolders
-	60, // 56: skep.v1.NodeMessage.handed_over_files:type_name -> skep.v1.HandedOverFiles
-	61, // 57: skep.v1.NodeMessage.host:type_name -> skep.v1.NodeHostReply
-	62, // 58: skep.v1.NodeMessage.guarded_containers:type_name -> skep.v1.GuardedContainers
-	63, // 59: skep.v1.NodeCheck.run_time:type_name -> google.protobuf.Duration
-	1,  // 60: skep.v1.Tunnel.Exec:input_type -> skep.v1.ExecRequest
-	5,  // 61: skep.v1.Tunnel.Forward:input_type -> skep.v1.ForwardRequest
-	8,  // 62: skep.v1.Tunnel.Stats:input_type -> skep.v1.StatsRequest
-	13, // 63: skep.v1.OneOff.Run:input_type -> skep.v1.RunRequest
-	15, // 64: skep.v1.NodeLink.Listen:input_type -> skep.v1.ListenRequest
-	17, // 65: skep.v1.NodeLink.Invite:input_type -> skep.v1.InviteRequest
-	24, // 66: skep.v1.NodeLink.Attach:input_type -> skep.v1.NodeMessage
-	7,  // 67: skep.v1.Tunnel.Exec:output_type -> skep.v1.TunnelOutput
-	7,  // 68: skep.v1.Tunnel.Forward:output_type -> skep.v1.TunnelOutput
-	9,  // 69: skep.v1.Tunnel.Stats:output_type -> skep.v1.StatsResponse
-	14, // 70: skep.v1.OneOff.Run:output_type -> skep.v1.RunResponse
-	16, // 71: skep.v1.NodeLink.Listen:output_type -> skep.v1.Invitation
-	18, // 72: skep.v1.NodeLink.Invite:output_type -> skep.v1.InviteResponse
-	19, // 73: skep.v1.NodeLink.Attach:output_type -> skep.v1.ManagerMessage
-	67, // [67:74] is the sub-list for method output_type
-	60, // [60:67] is the sub-list for method input_type
-	60, // [60:60] is the sub-list for extension type_name
-	60, // [60:60] is the sub-list for extension extendee
-	0,  // [0:60] is the sub-list for field type_name
+	35, // 20: skep.v1.ManagerMessage.read_image:type_name -> skep.v1.ReadNodeImageRequest
+	25, // 21: skep.v1.ManagerMessage.list_volumes:type_name -> skep.v1.NodeListVolumes
+	36, // 22: skep.v1.ManagerMessage.probe:type_name -> skep.v1.NodeProbe
+	37, // 23: skep.v1.ManagerMessage.list_sockets:type_name -> skep.v1.NodeListSockets
+	38, // 24: skep.v1.ManagerMessage.request_sites:type_name -> skep.v1.NodeRequestSites
+	29, // 25: skep.v1.ManagerMessage.read_check:type_name -> skep.v1.NodeReadCheck
+	39, // 26: skep.v1.ManagerMessage.take_inventory:type_name -> skep.v1.NodeTakeInventory
+	40, // 27: skep.v1.ManagerMessage.move:type_name -> skep.v1.NodeMoveRequest
+	41, // 28: skep.v1.ManagerMessage.backup:type_name -> skep.v1.NodeBackupRequest
+	42, // 29: skep.v1.ManagerMessage.inspect_mounts:type_name -> skep.v1.NodeInspectMounts
+	43, // 30: skep.v1.ManagerMessage.check_folders:type_name -> skep.v1.NodeCheckFolders
+	44, // 31: skep.v1.ManagerMessage.create_folders:type_name -> skep.v1.NodeCreateFolders
+	45, // 32: skep.v1.ManagerMessage.prepare_volumes:type_name -> skep.v1.NodePrepareVolumes
+	46, // 33: skep.v1.ManagerMessage.hand_over_files:type_name -> skep.v1.NodeHandOverFiles
+	47, // 34: skep.v1.ManagerMessage.reveal_containers:type_name -> skep.v1.NodeRevealContainers
+	48, // 35: skep.v1.ManagerMessage.host:type_name -> skep.v1.NodeHostRequest
+	49, // 36: skep.v1.ManagerMessage.guard_containers:type_name -> skep.v1.NodeGuardContainers
+	50, // 37: skep.v1.ManagerMessage.reserve_names:type_name -> skep.v1.NodeReserveNames
+	27, // 38: skep.v1.ManagerMessage.find_writes:type_name -> skep.v1.NodeFindWrites
+	2,  // 39: skep.v1.NodeExec.command:type_name -> skep.v1.ExecCommand
+	3,  // 40: skep.v1.NodeAttach.streams:type_name -> skep.v1.TaskStreams
+	31, // 41: skep.v1.NodeMessage.failure:type_name -> skep.v1.NodeFailure
+	7,  // 42: skep.v1.NodeMessage.output:type_name -> skep.v1.TunnelOutput
+	9,  // 43: skep.v1.NodeMessage.measured:type_name -> skep.v1.StatsResponse
+	51, // 44: skep.v1.NodeMessage.disk:type_name -> skep.v1.EngineDisk
+	52, // 45: skep.v1.NodeMessage.pruned:type_name -> skep.v1.NodePrune
+	26, // 46: skep.v1.NodeMessage.volumes:type_name -> skep.v1.NodeVolumes
+	53, // 47: skep.v1.NodeMessage.probed:type_name -> skep.v1.NodeProbed
+	54, // 48: skep.v1.NodeMessage.sockets:type_name -> skep.v1.NodeSockets
+	55, // 49: skep.v1.NodeMessage.site_answers:type_name -> skep.v1.NodeSiteAnswers
+	30, // 50: skep.v1.NodeMessage.check:type_name -> skep.v1.NodeCheck
+	56, // 51: skep.v1.NodeMessage.inventory:type_name -> skep.v1.VolumeReport
+	57, // 52: skep.v1.NodeMessage.move:type_name -> skep.v1.NodeMoveReply
+	58, // 53: skep.v1.NodeMessage.backup:type_name -> skep.v1.NodeBackupReply
+	59, // 54: skep.v1.NodeMessage.mounts:type_name -> skep.v1.NodeMounts
+	28, // 55: skep.v1.NodeMessage.writes:type_name -> skep.v1.NodeWrites
+	60, // 56: skep.v1.NodeMessage.folders:type_name -> skep.v1.NodeFolders
+	61, // 57: skep.v1.NodeMessage.handed_over_files:type_name -> skep.v1.HandedOverFiles
+	62, // 58: skep.v1.NodeMessage.host:type_name -> skep.v1.NodeHostReply
+	63, // 59: skep.v1.NodeMessage.guarded_containers:type_name -> skep.v1.GuardedContainers
+	64, // 60: skep.v1.NodeCheck.run_time:type_name -> google.protobuf.Duration
+	1,  // 61: skep.v1.Tunnel.Exec:input_type -> skep.v1.ExecRequest
+	5,  // 62: skep.v1.Tunnel.Forward:input_type -> skep.v1.ForwardRequest
+	8,  // 63: skep.v1.Tunnel.Stats:input_type -> skep.v1.StatsRequest
+	13, // 64: skep.v1.OneOff.Run:input_type -> skep.v1.RunRequest
+	15, // 65: skep.v1.NodeLink.Listen:input_type -> skep.v1.ListenRequest
+	17, // 66: skep.v1.NodeLink.Invite:input_type -> skep.v1.InviteRequest
+	24, // 67: skep.v1.NodeLink.Attach:input_type -> skep.v1.NodeMessage
+	7,  // 68: skep.v1.Tunnel.Exec:output_type -> skep.v1.TunnelOutput
+	7,  // 69: skep.v1.Tunnel.Forward:output_type -> skep.v1.TunnelOutput
+	9,  // 70: skep.v1.Tunnel.Stats:output_type -> skep.v1.StatsResponse
+	14, // 71: skep.v1.OneOff.Run:output_type -> skep.v1.RunResponse
+	16, // 72: skep.v1.NodeLink.Listen:output_type -> skep.v1.Invitation
+	18, // 73: skep.v1.NodeLink.Invite:output_type -> skep.v1.InviteResponse
+	19, // 74: skep.v1.NodeLink.Attach:output_type -> skep.v1.ManagerMessage
+	68, // [68:75] is the sub-list for method output_type
+	61, // [61:68] is the sub-list for method input_type
+	61, // [61:61] is the sub-list for extension type_name
+	61, // [61:61] is the sub-list for extension extendee
+	0,  // [0:61] is the sub-list for field type_name
 }
 
 func init() { file_api_skep_tunnel_proto_init() }
@@ -3212,6 +3233,7 @@ func file_api_skep_tunnel_proto_init() {
 	file_api_skep_engine_disk_proto_init()
 	file_api_skep_ended_tasks_proto_init()
 	file_api_skep_host_settings_proto_init()
+	file_api_skep_images_proto_init()
 	file_api_skep_inventory_proto_init()
 	file_api_skep_kept_files_proto_init()
 	file_api_skep_local_networks_proto_init()
@@ -3242,6 +3264,7 @@ func file_api_skep_tunnel_proto_init() {
 		(*ManagerMessage_MeasureDisk)(nil),
 		(*ManagerMessage_PruneImages)(nil),
 		(*ManagerMessage_KeepImages)(nil),
+		(*ManagerMessage_ReadImage)(nil),
 		(*ManagerMessage_ListVolumes)(nil),
 		(*ManagerMessage_Probe)(nil),
 		(*ManagerMessage_ListSockets)(nil),

@@ -262,6 +262,7 @@ func workloads() []Feature {
 			{skep.Images_FindImage_FullMethodName, Leader, access.Deployers, Routine},
 			{skep.Images_UploadLayer_FullMethodName, Leader, access.Deployers, Routine},
 			{skep.Images_CommitImage_FullMethodName, Leader, access.Deployers, Routine},
+			{skep.NodeImages_ReadNodeImage_FullMethodName, Read, access.Admins, Routine},
 		},
 		OpenRPCs: []RPC{
 			{skep.Images_ListImages_FullMethodName, Read, access.Everyone, Routine},

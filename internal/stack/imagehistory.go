@@ -2,18 +2,24 @@ package stack
 
 import (
 	"context"
+	"path"
 	"slices"
 	"sync"
 
+	"google.golang.org/protobuf/proto"
+
+	"skep/api"
 	"skep/api/skep"
 	"skep/internal/access"
 	"skep/internal/docker/pairserver"
 	"skep/internal/placement"
 	"skep/internal/stack/plan"
 	"skep/internal/state"
+	"skep/internal/state/pair"
 	"skep/internal/volumes/claims"
 	"skep/model"
 	"skep/store"
+	"skep/store/collection"
 	"skep/store/revision"
 )
 
@@ -23,10 +29,13 @@ const maxTags = 2000
 type imageHistory struct {
 	skep.UnimplementedImageHistoryServer
 	planner *plan.Planner
+	mixed   func() bool
 }
 
 // ImageHistory returns the ImageHistory service. It needs AskNode of the Planner.
-func (s *Server) ImageHistory() skep.ImageHistoryServer { return imageHistory{planner: s.Planner} }
+func (s *Server) ImageHistory() skep.ImageHistoryServer {
+	return imageHistory{planner: s.Planner, mixed: s.Mixed}
+}
 
 // GetImageHistory returns the images that have run in a stack or on its data, and those that the nodes have for its tags.
 func (h imageHistory) GetImageHistory(ctx context.Context, r *skep.GetImageHistoryRequest) (*skep.GetImageHistoryResponse, error) {
@@ -40,16 +49,18 @@ func (h imageHistory) GetImageHistory(ctx context.Context, r *skep.GetImageHisto
 	if err := pairserver.Await(ctx, h.planner.Store, h.planner.Now); err != nil {
 		return nil, err
 	}
-	tags := slices.DeleteFunc(slices.Clone(r.Tags), state.IsShipped)
+	tags, sources := slices.DeleteFunc(slices.Clone(r.Tags), state.IsShipped), r.Sources
 	if caller.Restricted() {
-		tags = nil // they could be those of any image on the nodes
+		tags, sources = nil, nil // they could be those of any image or data on the nodes
 	}
 	projects := []string{r.Stack, r.Stack + claims.OutsideSuffix}
-	uses, found := h.askNodes(placement.ForStack(h.planner.Store)(ctx, r.Stack), tags, projects)
+	found := h.askNodes(placement.ForStack(h.planner.Store)(ctx, r.Stack), tags, sources, projects)
 
-	response, undone := &skep.GetImageHistoryResponse{Tags: found}, undoneServices(h.planner.Store.Read(), r.Stack)
+	s := h.planner.Store.Read()
+	response := &skep.GetImageHistoryResponse{Tags: found.Tags, Sources: found.Sources, Deployed: deployedImages(s, r.Stack)}
+	undone := undoneServices(s, r.Stack)
 	isRequested := func(source string) bool { return slices.Contains(r.Sources, source) }
-	for _, use := range uses {
+	for _, use := range found.Uses {
 		if len(use.Sources) == 0 && !use.Compose && undone[use.Service] {
 			continue // its image is no longer wanted, and has written nothing
 		}
@@ -75,10 +86,34 @@ func undoneServices(s *store.Snapshot, stack string) map[string]bool {
 	return undone
 }
 
+// deployedImages says how each service of a stack has got its image.
+func deployedImages(s *store.Snapshot, stack string) (images []*skep.DeployedImage) {
+	chosenAt := revision.ImageChoices(s, stack)
+	for svc := range s.Services.All() {
+		if claims.StackOf(svc) != stack {
+			continue
+		}
+		name, image := store.NameOf(svc), svc.GetSpec().GetTask().GetContainer().GetImage()
+		at, isKnown := chosenAt[revision.ServiceImage{Service: name, Image: image}]
+		if !isKnown { // no deploy has written it
+			at = svc.GetMeta().GetUpdatedAt()
+		}
+		shipped, _ := collection.ShippedImages().Get(s, state.ShippedImageID(image))
+		images = append(images, &skep.DeployedImage{Service: name, ChosenAt: at, BuiltOn: shipped.GetBuiltOn()})
+	}
+	return images
+}
+
 // askNodes returns what the paired nodes know, in their order.
-func (h imageHistory) askNodes(ctx context.Context, tags, projects []string) (uses []*skep.ImageUse, found []*skep.NodeTag) {
+func (h imageHistory) askNodes(ctx context.Context, tags, sources, projects []string) *skep.GetImageHistoryResponse {
 	s := h.planner.Store.Read()
 	index, machines := claims.NewIndex(s), claims.Paired(s)
+	request := &skep.NodeTakeInventory{Tags: tags}
+	for _, source := range sources {
+		if path.IsAbs(source) {
+			request.SoughtFolders = append(request.SoughtFolders, source)
+		}
+	}
 	reports := make([]*skep.VolumeReport, len(machines))
 	var calls sync.WaitGroup
 	for i, m := range machines {
@@ -87,17 +122,39 @@ func (h imageHistory) askNodes(ctx context.Context, tags, projects []string) (us
 			continue
 		}
 		calls.Go(func() {
-			if fresh, err := h.planner.AskNode(ctx, m.Engine.GetId(), &skep.NodeTakeInventory{Tags: tags}); err == nil {
+			if fresh, err := h.planner.AskNode(ctx, m.Engine.GetId(), request); err == nil {
 				reports[i] = fresh
 			}
 		})
 	}
 	calls.Wait()
+	found := &skep.GetImageHistoryResponse{}
 	for i, m := range machines {
-		uses = append(uses, index.ImageUsesOn(s, m.Engine.GetId(), reports[i], projects...)...)
-		for _, t := range reports[i].GetTags() {
-			found = append(found, &skep.NodeTag{Tag: t.Tag, Absent: t.Absent, Digests: t.Digests, NodeId: m.Engine.GetId()})
+		id := m.Engine.GetId()
+		found.Uses = append(found.Uses, index.ImageUsesOn(s, id, reports[i], projects...)...)
+		for _, reported := range reports[i].GetTags() {
+			t := proto.CloneOf(reported)
+			t.NodeId = id
+			if !h.canShipTo(m.Engine) {
+				t.ImageId = ""
+			}
+			found.Tags = append(found.Tags, t)
+		}
+		for _, source := range sources {
+			if hasSource(reports[i], source) {
+				found.Sources = append(found.Sources, &skep.SourceOnNode{Source: source, NodeId: id})
+			}
 		}
 	}
-	return uses, found
+	return found
+}
+
+func (h imageHistory) canShipTo(n *api.Node) bool {
+	isMixed := h.mixed != nil && h.mixed()
+	return !isMixed && pair.MayServeImages(n)
+}
+
+func hasSource(report *skep.VolumeReport, source string) bool {
+	isVolume := slices.ContainsFunc(report.GetVolumes(), func(v *skep.ReportedVolume) bool { return v.Name == source })
+	return isVolume || slices.Contains(report.GetFoundFolders(), source)
 }

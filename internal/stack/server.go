@@ -34,6 +34,8 @@ type Server struct {
 	Ask swarmds.Ask
 	// Names, if set, reserves the names of containers on the nodes. Its caller runs it.
 	Names *reservednames.Keeper
+	// Mixed, if set, reports whether the swarm has Docker managers, which cannot serve shipped images.
+	Mixed func() bool
 }
 
 // History returns the StackHistory service.

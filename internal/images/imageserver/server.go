@@ -264,6 +264,7 @@ func (s *Server) CommitImage(ctx context.Context, r *skep.CommitImageRequest) (*
 		default:
 			stored, image.CreatedAt = image, timestamppb.New(tx.Now())
 		}
+		stored.BuiltOn = r.BuiltOn
 		if until := tx.Now().Add(keep); until.After(stored.KeepUntil.AsTime()) {
 			stored.KeepUntil = timestamppb.New(until)
 		}

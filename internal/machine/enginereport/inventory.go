@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"maps"
 	"slices"
 	"sync/atomic"
 
@@ -89,6 +90,7 @@ func (r *Reporter) TakeInventory(ctx context.Context, request *skep.NodeTakeInve
 	found.ComposePredecessors = r.Compose.Predecessors(ctx, l, request.GetSuperseded())
 	found.ImageUses = r.Images.Uses(ctx, l, found.ComposePredecessors)
 	found.Tags = imagehistory.DescribeTags(ctx, r.Engine, request.GetTags(), localengine.UsesContainerdStore(l.Info))
+	found.FoundFolders = slices.Sorted(maps.Keys(r.Folders.Resolve(ctx, request.GetSoughtFolders())))
 	found.FailingComposeChecks = failingComposeChecks(ctx, r.Engine, request.GetChecksOfProject(), l.OfCompose)
 	found.StaleCopies = r.copies.Stale(ctx, request.GetCopies())
 	found.MoveRecords = r.moveRecords(ctx, l.Info.DockerRootDir, request.GetStamps())

@@ -3,9 +3,12 @@ package imagehistory
 import (
 	"context"
 	"slices"
+	"time"
 
 	"github.com/containerd/errdefs"
 	"github.com/distribution/reference"
+	"github.com/moby/moby/client"
+	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"skep/api/skep"
 	"skep/internal/machine/localengine"
@@ -47,7 +50,7 @@ func describeImage(ctx context.Context, e *localengine.Engine, name, id string, 
 		image.digests = listed
 	case !e.ReportsIdentity(ctx):
 		image.digests, image.mayBeLocal = listed, len(listed) > 0
-	case slices.Contains(e.PullSources(ctx, id), localengine.WithoutPort(parsed)):
+	case slices.Contains(localengine.PullSourcesOf(inspected), localengine.WithoutPort(parsed)):
 		image.digests = []string{inspected.ID} // this store lists no digest once the tag has moved on
 	}
 	return image, ctx.Err()
@@ -64,10 +67,25 @@ func DescribeTags(ctx context.Context, e *localengine.Engine, tags []string, con
 			continue
 		}
 		image, err := describeImage(ctx, e, tag, inspected.ID, containerdStore)
-		if err != nil || image.mayBeLocal {
+		if err != nil {
+			continue
+		}
+		if image.mayBeLocal {
 			image.digests = nil
 		}
-		described = append(described, &skep.NodeTag{Tag: tag, Digests: image.digests})
+		described = append(described, &skep.NodeTag{
+			Tag: tag, Digests: image.digests, ImageId: inspected.ID, MayBeLocal: image.mayBeLocal,
+			TaggedAt: timestamppb.New(taggedAt(inspected)),
+		})
 	}
 	return described
+}
+
+// taggedAt returns when an image was last tagged. The classic store does not record that for a loaded image.
+func taggedAt(inspected client.ImageInspectResult) time.Time {
+	if tagged := inspected.Metadata.LastTagTime; !tagged.IsZero() {
+		return tagged
+	}
+	created, _ := time.Parse(time.RFC3339Nano, inspected.Created) // an image may have no such time
+	return created
 }

@@ -1,7 +1,9 @@
 package localengine
 
 import (
+	"bytes"
 	"context"
+	"io"
 	"net/url"
 	"slices"
 	"strings"
@@ -10,7 +12,10 @@ import (
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/api/types/image"
 	"github.com/moby/moby/api/types/system"
+	"github.com/moby/moby/client"
 	"github.com/moby/moby/client/pkg/versions"
+
+	"skep/api/skep"
 )
 
 // IdentityVersion is the first API version in which the containerd image store reports where an image
@@ -27,18 +32,49 @@ func (e *Engine) ReportsIdentity(ctx context.Context) bool {
 	return versions.GreaterThanOrEqualTo(e.client.Current(ctx).ClientVersion(), IdentityVersion)
 }
 
-// PullSources returns the repositories that the containerd image store has pulled an image from or
-// pushed it to. It returns none if the engine does not say, which keeps the image.
+// PullSources is [PullSourcesOf] for the image with an ID. It returns none if the engine does not answer, which keeps the image.
 func (e *Engine) PullSources(ctx context.Context, id string) []string {
 	r, err := e.client.Current(ctx).ImageInspect(ctx, id)
-	if err != nil || r.Identity == nil {
+	if err != nil {
 		return nil
 	}
-	var repositories []string
-	for _, pull := range r.Identity.Pull {
-		repositories = append(repositories, pull.Repository)
+	return PullSourcesOf(r)
+}
+
+// PullSourcesOf returns the repositories that the containerd image store has pulled an image from or pushed it to.
+// Before IdentityVersion, only a pull by digest shows: the store lists that reference as a tag, which no build can have.
+func PullSourcesOf(r client.ImageInspectResult) (repositories []string) {
+	if r.Identity != nil {
+		for _, pull := range r.Identity.Pull {
+			repositories = append(repositories, pull.Repository)
+		}
+	}
+	for _, tag := range r.RepoTags {
+		name, _ := reference.ParseNormalizedNamed(tag)
+		if _, hasDigest := name.(reference.Digested); hasDigest {
+			repositories = append(repositories, WithoutPort(name))
+		}
 	}
 	return repositories
+}
+
+// ReadImage writes the archive of an image, or the engine's description of it.
+func (e *Engine) ReadImage(ctx context.Context, r *skep.ReadNodeImageRequest, w io.Writer) error {
+	if r.GetDescribe() {
+		var description bytes.Buffer
+		if _, err := e.Docker(ctx).ImageInspect(ctx, r.GetImageId(), client.ImageInspectWithRawResponse(&description)); err != nil {
+			return err
+		}
+		_, err := description.WriteTo(w)
+		return err
+	}
+	archive, err := e.Docker(ctx).ImageSave(ctx, []string{r.GetImageId()})
+	if err != nil {
+		return err
+	}
+	defer archive.Close()
+	_, err = io.Copy(w, archive)
+	return err
 }
 
 // WithoutPort returns a repository as PullSources does: containerd does not record a registry's port.

@@ -56,6 +56,8 @@ type Config struct {
 	HandOver func(context.Context, *skep.NodeHandOverFiles) *skep.HandedOverFiles
 	// Reveal restores the containers that were hidden while the engine stopped. It is nil without a paired engine.
 	Reveal func(context.Context, *skep.NodeRevealContainers) error
+	// ReadImage writes an image of the engine. It is nil without a paired engine.
+	ReadImage func(context.Context, *skep.ReadNodeImageRequest, io.Writer) error
 	// NoExec refuses commands, forwarded connections and input for one-off tasks.
 	NoExec bool
 	Log    *slog.Logger
@@ -186,6 +188,8 @@ func (r *Responder) answer(ctx context.Context, s *session, request *skep.Manage
 		return r.attach(ctx, s, account, m.Attach)
 	case *skep.ManagerMessage_Backup:
 		return r.backup(ctx, s, m.Backup)
+	case *skep.ManagerMessage_ReadImage:
+		return r.readImage(ctx, s, account, m.ReadImage)
 	case *skep.ManagerMessage_Probe:
 		return r.probe(ctx, s, account, m.Probe)
 	case *skep.ManagerMessage_Measure:

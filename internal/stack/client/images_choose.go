@@ -43,6 +43,9 @@ func (s imageStep) chooseImages(ctx context.Context, services []compose.Service,
 	if err != nil {
 		return nil, err
 	}
+	if choices, err = s.shipHandBuilt(ctx, choices); err != nil {
+		return nil, err
+	}
 	return &chosenImages{choices: choices, facts: facts, lookups: lookups}, nil
 }
 
@@ -79,7 +82,7 @@ func pullPolicyOf(s compose.Service) (policy imagechoice.Policy) {
 	return policy
 }
 
-// readImageHistory adds what the nodes know to the facts, if a service may keep an image that has run before.
+// readImageHistory adds what the nodes know to the facts, unless the user asks for every image.
 func (s imageStep) readImageHistory(ctx context.Context, facts *imagechoice.Facts) (err error) {
 	request := facts.HistoryRequest()
 	if request == nil {

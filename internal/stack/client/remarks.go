@@ -82,6 +82,8 @@ func (s imageStep) explainChoices(r *Resolved, chosen *chosenImages) {
 	s.noteNewerImages(r, "the image of the restored backup is kept for %s, although the registry has another one", func(c imagechoice.Choice) bool {
 		return c.Use.GetRestored()
 	})
+	s.noteNewerImages(r, "the image that the machine has is kept for the existing data of %s, although the registry has another one",
+		func(c imagechoice.Choice) bool { return c.Reason == imagechoice.AtData })
 	s.Report.Warn(lookupWarnings(chosen.missedLookups())...)
 }
 
@@ -89,6 +91,9 @@ func (s imageStep) explainChoice(r *Resolved, chosen *chosenImages, c imagechoic
 	key := serviceKey(r.Name, c.Service)
 	if c.KeptByPolicy {
 		s.Report.Note("service " + c.Service + " keeps its image because of its pull_policy, unless the command names it")
+	}
+	if c.Unused != nil {
+		s.noteUnusedTag(key, c)
 	}
 	if c.Reason == imagechoice.LastRun && chosen.facts.Lookups[c.Image].Denied {
 		s.Report.Warn(fmt.Sprintf("the registry lacks the image that %s has run, so only a machine that still has it can start the service", key))
@@ -103,6 +108,19 @@ func (s imageStep) explainChoice(r *Resolved, chosen *chosenImages, c imagechoic
 	}
 	if chosen.missesLookup(c) && chosen.lookups[c.Tag].denied {
 		s.warnOfDeniedSchedule(specOf(r.Services, c.Service))
+	}
+}
+
+// noteUnusedTag says once for each image that a service does not get what its machine has for the tag.
+func (s imageStep) noteUnusedTag(key string, c imagechoice.Choice) {
+	reason := "it is not known to be a local build; to deploy the registry's image, run 'swarmctl up --pull always --no-deps " + key + "'"
+	if c.Unused.IsHandBuilt {
+		reason = "that build is older than the deployed image; to deploy it, build it again there"
+	}
+	text := fmt.Sprintf("service %s does not get the image that %s names on its machine (%.12s), because %s",
+		key, c.Tag, strings.TrimPrefix(c.Unused.ImageId, "sha256:"), reason)
+	if !s.Report.Repeats("service "+c.Service, text) {
+		s.Report.Note(text)
 	}
 }
 
@@ -203,7 +221,7 @@ func pinnedNote(stack string, choices []imagechoice.Choice) string {
 	return subject + ", run 'swarmctl up --pull always --no-deps " + strings.Join(keys, " ") + "'"
 }
 
-// localBuildNote is about services whose images were built on a node.
+// localBuildNote is about services whose images were built on a node, and cannot be shipped.
 func localBuildNote(stack string, choices ...imagechoice.Choice) string {
 	const text = "%s whatever %s on the server when a task starts, also after a crash; with a 'build:' section, only a deploy changes %s"
 	keys := keysOfChoices(stack, choices)

@@ -36,24 +36,28 @@ func (f *Facts) Questions() []Question {
 }
 
 func (s situation) imagesToLookUp() (images []string) {
+	images = s.unconfirmedImages()
 	reason, p := s.decide()
+	if reason == HandBuilt {
+		return images
+	}
 	needsConfirmation := s.lastRun().use.GetMayBeLocal() || s.projectRun().use.GetMayBeLocal()
 	if s.looksUpTag() || reason == Unpinned && !s.asks() && (s.mustPull() || needsConfirmation) {
 		images = append(images, s.tag)
 	}
+	hasRunBefore := reason == LastRun || reason == AtData
 	// A registry that answers for the tag also names the platforms of an earlier image, or says that it lacks that.
-	if newest := s.Lookups[s.tag].Image; reason == LastRun && newest != "" && newest != p.image {
+	if newest := s.Lookups[s.tag].Image; hasRunBefore && newest != "" && newest != p.image {
 		images = append(images, p.image)
 	}
 	return images
 }
 
-// HistoryRequest returns what the nodes have to be asked, or nil if the files, the deployed specs and the registries decide.
+// HistoryRequest returns what the nodes have to be asked, or nil if the user asks for every image.
 func (f *Facts) HistoryRequest() *skep.GetImageHistoryRequest {
 	r := &skep.GetImageHistoryRequest{Stack: f.Stack}
 	for _, s := range f.situations() {
-		isPinned := s.isDeployedWithTag() && !s.runsBareTag()
-		if !s.asks() && (!isPinned || s.isStoppedWithData()) {
+		if !s.asks() {
 			r.Tags, r.Sources = append(r.Tags, s.tag), append(r.Sources, s.data...)
 		}
 	}
@@ -68,7 +72,7 @@ func (f *Facts) HistoryRequest() *skep.GetImageHistoryRequest {
 // UnconfirmedBuilds returns the deployed services whose image the project could build, and whose lookup has failed.
 func (f *Facts) UnconfirmedBuilds() (services []Service) {
 	for _, s := range f.situations() {
-		lookupFailed := s.looksUpTag() && !s.isResolved()
+		lookupFailed := s.looksUpTag() && !s.isResolved() && !s.hasHandBuiltTag()
 		if s.Buildable && lookupFailed && SameImageInFiles(s.deployed, s.Spec) {
 			services = append(services, s.Service)
 		}
@@ -80,7 +84,7 @@ func (f *Facts) UnconfirmedBuilds() (services []Service) {
 func (f *Facts) Unobtainable() (names []string) {
 	for _, s := range f.situations() {
 		reason, _ := s.decide()
-		isOnNode := slices.ContainsFunc(s.History.GetTags(), func(t *skep.NodeTag) bool { return t.Tag == s.tag && !t.Absent })
+		isOnNode := len(s.presentTags()) > 0
 		needsFirstPull := s.deployed == nil && reason == Unpinned && s.mustPull()
 		if needsFirstPull && !isOnNode && s.Lookups[s.tag].Missing {
 			names = append(names, s.name)

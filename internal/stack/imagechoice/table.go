@@ -24,6 +24,10 @@ const (
 	Unchecked
 	// OnNode is the image that the nodes have pulled for the tag.
 	OnNode
+	// AtData is the image that the tag names on the node with the service's data, of which there is no record.
+	AtData
+	// HandBuilt is the image that was built or loaded on a node. The caller ships [Choice.OnNode], and so gets its name.
+	HandBuilt
 	// Unpinned is the image as the files name it. Unless they give a digest, a node resolves it whenever a task starts.
 	Unpinned
 	// ambiguous is a refusal.
@@ -49,10 +53,21 @@ type Choice struct {
 	// Running is set if Image is a deployed tag without a digest: it is the pulled image that the service runs. A change of
 	// the spec restarts the tasks, so it should take the place of Image only if they are replaced anyway.
 	Running string
-	// IsLocalBuild is set if the tag names an image that was built or loaded on a node.
+	// OnNode is the tag that has decided, with the reason HandBuilt.
+	OnNode *skep.NodeTag
+	// Unused is set if the service keeps its image, although its machine may have another one for the tag.
+	Unused *UnusedTag
+	// IsLocalBuild is set if Image is a tag that was built or loaded on a node, and cannot be shipped.
 	IsLocalBuild bool
 	// Restored names data that comes from a backup whose image is unknown, or cannot be used.
 	Restored []string
+}
+
+// UnusedTag is a tag on a node that a deploy does not follow.
+type UnusedTag struct {
+	*skep.NodeTag
+	// IsHandBuilt is set if it is older than the deployed image. Otherwise it was pulled, and the deployed image hand-built.
+	IsHandBuilt bool
 }
 
 // row is one rule of the choice.
@@ -70,12 +85,14 @@ type pick struct {
 	// follows is the other service whose image it is, and run the record from which it comes.
 	follows string
 	run     run
+	onNode  *skep.NodeTag
 }
 
 // table returns the rows. The first one that matches decides.
 func table() []row {
 	return []row{
 		{"stopped, and Compose has run another image on its data since", situation.wasOvertakenByCompose, ambiguous, situation.overtakenImage},
+		{"the tag was built or loaded on a node", situation.hasHandBuiltTag, HandBuilt, situation.handBuiltImage},
 		{"unchanged, and not looked up", situation.staysUnresolved, Unchanged, situation.deployedImage},
 
 		{"the user asks, and only other platforms were rebuilt", situation.hasRequestedImage, Deployed, situation.deployedImage},
@@ -93,6 +110,7 @@ func table() []row {
 		{"the tag has run in the project", situation.keepsProjectRun, LastRun, situation.projectRunImage},
 
 		// Skep pulls by digest, so the tag on a node can be older than the data. These rows must follow those above.
+		{"there is data without a record, and its node has the tag", situation.hasImageAtData, AtData, situation.imageAtData},
 		{"no pull is wanted, and the nodes have the tag", situation.prefersNodeImage, OnNode, situation.nodeImage},
 		{"the registry answers", situation.isResolved, Registry, situation.registryImage},
 		{"the nodes have pulled the tag", situation.hasNodeImage, OnNode, situation.nodeImage},
@@ -120,6 +138,9 @@ func (s situation) decide() (Reason, pick) {
 }
 
 func (s situation) describe(reason Reason, p pick) Choice {
+	if reason == HandBuilt {
+		return Choice{Service: s.name, Tag: s.tag, Image: p.image, Reason: reason, OnNode: p.onNode}
+	}
 	c := Choice{
 		Service: s.name, Tag: s.tag, Image: p.image, Platforms: p.platforms, Reason: reason, Use: p.run.use,
 		Newest: s.Lookups[s.tag].Image, KeptByPolicy: s.Mode == PullAlways && s.isKeptByPolicy(),
@@ -134,6 +155,7 @@ func (s situation) describe(reason Reason, p pick) Choice {
 		return c
 	}
 	c.Kept = &skep.KeptImage{Tag: s.tag, Seen: imageOf(s.deployed), Follows: p.follows}
+	c.Unused = s.unusedTag()
 	c.IsLocalBuild = c.Image == s.tag && s.isBuiltOnNode()
 	if s.runsBareTag() && c.Image == s.tag && !c.IsLocalBuild {
 		c.Running = s.runningImage()
@@ -208,6 +230,8 @@ func (s situation) isResolved() bool {
 	return mayUseAnswer && s.Lookups[s.tag].Image != ""
 }
 
+func (s situation) hasImageAtData() bool { return s.digestAtData() != "" && !s.followsPulledTag() }
+
 func (s situation) hasNodeImage() bool { return s.nodeDigest() != "" }
 
 func (s situation) deployedImage() pick { return imageInSpec(s.deployed) }
@@ -227,6 +251,8 @@ func (s situation) projectRunImage() pick { return s.imageOfRun(s.projectRun()) 
 func (s situation) registryImage() pick {
 	return pick{image: s.Lookups[s.tag].Image, platforms: s.Lookups[s.tag].Platforms}
 }
+
+func (s situation) imageAtData() pick { return s.imageWithDigest(s.digestAtData()) }
 
 func (s situation) nodeImage() pick { return s.imageWithDigest(s.nodeDigest()) }
 

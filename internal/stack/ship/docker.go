@@ -39,7 +39,7 @@ func Docker(ctx context.Context, args ...string) (string, error) {
 	return strings.TrimSpace(string(out)), nil
 }
 
-// Image is an image in the user's Docker, for one platform.
+// Image is an image in the user's Docker or on a node, for one platform.
 type Image struct {
 	ID          string
 	RepoDigests []string
@@ -51,6 +51,8 @@ type Image struct {
 	layers []string
 	size   int64
 	tagged bool
+	// openOnNode returns the archive of an image that is on a node. It is nil for one in the user's Docker.
+	openOnNode func(context.Context) (io.Reader, error)
 }
 
 // PlatformName returns the platform in the form "linux/amd64".
@@ -75,17 +77,23 @@ func Inspect(ctx context.Context, name string) (*Image, error) {
 	if err != nil {
 		return nil, err
 	}
-	var found []struct {
-		ID, Os, Architecture, Variant string
-		Size                          int64
-		RepoDigests, RepoTags         []string
-		Config                        runConfig
-		RootFS                        struct{ Layers []string }
-	}
+	var found []description
 	if err := json.Unmarshal([]byte(out), &found); err != nil || len(found) != 1 {
 		return nil, fmt.Errorf("docker did not describe image %s", name)
 	}
-	f := found[0]
+	return imageFrom(found[0], name)
+}
+
+// description is what an engine says about an image.
+type description struct {
+	ID, Os, Architecture, Variant string
+	Size                          int64
+	RepoDigests, RepoTags         []string
+	Config                        runConfig
+	RootFS                        struct{ Layers []string }
+}
+
+func imageFrom(f description, name string) (_ *Image, err error) {
 	if f.Architecture == "" {
 		return nil, fmt.Errorf("docker has image %s only for other platforms than its own: pull it by the digest of one platform", name)
 	}

@@ -33,6 +33,8 @@ type Push struct {
 	// Images has one image for each platform.
 	Images    []*Image
 	ForDeploy bool
+	// BuiltOn is the ID of the node whose hand-built tag names the image, or "".
+	BuiltOn string
 	// Compress is for a manager on another machine.
 	Compress bool
 	// Progress is told how many bytes of the missing layers have been read.
@@ -55,7 +57,7 @@ func (p *Push) Find(ctx context.Context) (string, error) {
 // Run uploads the missing layers and returns the reference of the image.
 func (p *Push) Run(ctx context.Context) (string, error) {
 	retry := backoff.Backoff{Initial: 500 * time.Millisecond, Max: 4 * time.Second}
-	request := &skep.CommitImageRequest{Stack: p.Stack, Name: p.Name, Configs: p.configs(), ForDeploy: p.ForDeploy}
+	request := &skep.CommitImageRequest{Stack: p.Stack, Name: p.Name, Configs: p.configs(), ForDeploy: p.ForDeploy, BuiltOn: p.BuiltOn}
 	for attempt := 1; ; attempt++ {
 		r, err := p.Client.CommitImage(ctx, request)
 		switch {

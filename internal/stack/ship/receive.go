@@ -21,7 +21,7 @@ const archiveOverhead = 64 << 20
 // engine on another machine cannot reach the registry, and the caller then saves the image.
 func (i *Image) receive(ctx context.Context, w *workspace, needed []string) map[string]layerFile {
 	// Removing the only tag of an image would delete the image.
-	canPush := runtime.GOOS == "linux" && i.tagged
+	canPush := runtime.GOOS == "linux" && i.tagged && i.openOnNode == nil
 	if !canPush || len(needed) == 0 {
 		return nil
 	}

@@ -19,6 +19,38 @@ import (
 // save adds the files of the missing layers to files. Only the end of an archive says which entry is which layer,
 // so the entries are written to files whose names begin with prefix.
 func (i *Image) save(ctx context.Context, prefix string, missing []string, files map[string]layerFile) error {
+	read := i.readFromDocker
+	if i.openOnNode != nil {
+		read = i.readFromNode
+	}
+	isHeld := func(name string) bool {
+		digest := "sha256:" + path.Base(name)
+		return slices.Contains(i.layers, digest) && !slices.Contains(missing, digest)
+	}
+	var entries map[string]layerFile
+	err := read(ctx, func(archive io.Reader) (err error) {
+		entries, err = unpack(archive, prefix, isHeld)
+		return err
+	})
+	if errors.Is(err, syscall.ENOSPC) {
+		return fmt.Errorf("no room for the image: %w: free some, or name another folder in $TMPDIR", err)
+	}
+	if err != nil {
+		return fmt.Errorf("docker save: %w", err)
+	}
+	names, listed := layerNames(entries["manifest.json"].path)
+	if !listed || len(names) != len(i.layers) {
+		return fmt.Errorf("docker save wrote no manifest that matches image %.19s", i.ID)
+	}
+	for n, name := range names {
+		if file, found := entries[name]; found { // a repeated layer is a link
+			files[i.layers[n]] = file
+		}
+	}
+	return nil
+}
+
+func (i *Image) readFromDocker(ctx context.Context, consume func(archive io.Reader) error) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var stderr bytes.Buffer
@@ -31,32 +63,26 @@ func (i *Image) save(ctx context.Context, prefix string, missing []string, files
 	if err := c.Start(); err != nil {
 		return err
 	}
-	entries, err := unpack(out, prefix, func(name string) bool {
-		digest := "sha256:" + path.Base(name)
-		return slices.Contains(i.layers, digest) && !slices.Contains(missing, digest)
-	})
-	if err != nil {
+	if err = consume(out); err != nil {
 		cancel()
 		_ = c.Wait() // it reports only the cancellation
 	} else {
 		err = c.Wait()
 	}
-	switch {
-	case errors.Is(err, syscall.ENOSPC):
-		return fmt.Errorf("no room for the image: %w: free some, or name another folder in $TMPDIR", err)
-	case err != nil:
-		return fmt.Errorf("docker save: %w: %.300s", err, bytes.TrimSpace(stderr.Bytes()))
+	if err != nil && stderr.Len() > 0 {
+		return fmt.Errorf("%w: %.300s", err, bytes.TrimSpace(stderr.Bytes()))
 	}
-	names, listed := layerNames(entries["manifest.json"].path)
-	if !listed || len(names) != len(i.layers) {
-		return fmt.Errorf("docker save wrote no manifest that matches image %.19s", i.ID)
+	return err
+}
+
+func (i *Image) readFromNode(ctx context.Context, consume func(archive io.Reader) error) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	archive, err := i.openOnNode(ctx)
+	if err != nil {
+		return err
 	}
-	for n, name := range names {
-		if file, found := entries[name]; found { // a repeated layer is a link
-			files[i.layers[n]] = file
-		}
-	}
-	return nil
+	return consume(archive)
 }
 
 func unpack(r io.Reader, prefix string, skip func(name string) bool) (map[string]layerFile, error) {

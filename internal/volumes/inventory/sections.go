@@ -40,6 +40,7 @@ var sections = []section{
 	{field: "compose_predecessors"},
 	{field: "image_uses"},
 	{field: "tags"},
+	{field: "found_folders"},
 	{field: "stopped_compose_containers"},
 
 	// These lead to advice.
