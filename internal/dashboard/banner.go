@@ -41,7 +41,7 @@ func newBanner(r request, health *skep.ClusterHealthResponse) banner {
 	return b
 }
 
-// healthBadge is as severe as the first problem. The state of the report ignores outages.
+// healthBadge is as severe as the first problem.
 func healthBadge(health *skep.ClusterHealthResponse) badge {
 	switch state := health.State; {
 	case state == skep.ClusterHealthResponse_NO_QUORUM:

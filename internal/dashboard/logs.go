@@ -2,18 +2,12 @@ package dashboard
 
 import (
 	"bytes"
-	"context"
 	"fmt"
-	"net/http"
 	"regexp"
+	"slices"
 	"strings"
-	"sync"
-	"time"
-
-	"google.golang.org/grpc/status"
 
 	"skep/api"
-	"skep/internal/access"
 	"skep/internal/observe/describe"
 	"skep/internal/observe/logstream"
 	"skep/internal/text/escape"
@@ -36,6 +30,8 @@ type logLine struct {
 	Task   string `json:"task"`
 	Text   string `json:"text"`
 	Stderr bool   `json:"stderr,omitempty"`
+	// TaskID lets the browser recognize a line that a replay repeats. It is empty for a notice.
+	TaskID string `json:"taskId"`
 }
 
 // logSource is a log subscription for the tasks of one service.
@@ -70,7 +66,7 @@ func newLogSource(s *store.Snapshot, serviceID, taskID string) (source *logSourc
 		}
 	}
 	if _, ok := s.Services.Get(serviceID); !ok {
-		return nil, "There are no logs: the service or task no longer exists."
+		return nil, "No more lines will arrive: the service or task no longer exists."
 	}
 	if tasks > maxLogTasks {
 		return nil, fmt.Sprintf("The service has more than %d tasks. Open a task to see its logs.", maxLogTasks)
@@ -106,10 +102,14 @@ func (l *logSource) lines(s *store.Snapshot, messages []*api.LogMessage) []logLi
 		}
 		text := l.redactor.redact(colourSequence.ReplaceAllString(string(m.GetData()), ""))
 		text = strings.ReplaceAll(strings.TrimRight(text, "\r\n"), "\t", "    ")
-		lines = append(lines, logLine{
+		line := logLine{
 			Time: m.GetTimestamp().AsTime().UnixMicro(), Task: escape.Line(taskLink(s, t).Text + describe.RunSuffix(t)),
 			Text: escape.Lines(clip(text, maxLogLineLen)), Stderr: m.GetStream() == api.LogStream_LOG_STREAM_STDERR,
-		})
+		}
+		if !logstream.IsNotice(m) {
+			line.TaskID = t.GetId()
+		}
+		lines = append(lines, line)
 	}
 	return lines
 }
@@ -127,50 +127,21 @@ func (l *logSource) continuesLongLine(m *api.LogMessage) bool {
 	return continues
 }
 
-// serveLogs streams the logs of the service or task that the query names.
-func (s *Server) serveLogs(w http.ResponseWriter, r *http.Request) {
-	m, err := s.authorize(r)
-	if err != nil {
-		return // the browser reconnects and receives the error
-	}
-	source, reason := newLogSource(m.Store().Read(), r.URL.Query().Get("service"), r.URL.Query().Get("task"))
-	if source == nil {
-		_ = send(w, event{End: reason})
-		return
-	}
-	ctx, cancel := context.WithCancel(r.Context())
-	var reader sync.WaitGroup
-	defer reader.Wait()
-	defer cancel()
-	batches, ended := make(chan []*api.LogMessage), make(chan error, 1)
-	reader.Go(func() {
-		logs := api.NewLogsClient(access.Conn{ClientConnInterface: s.cfg.Conn})
-		ended <- logstream.Read(access.With(ctx, access.Dashboard()), logs, source.request, func(batch []*api.LogMessage) error {
-			select {
-			case batches <- batch:
-				return nil
-			case <-ctx.Done():
-				return ctx.Err()
-			}
-		})
-	})
-	for e := (event{}); send(w, e) == nil && e.End == ""; {
-		var batch []*api.LogMessage
-		select {
-		case batch = <-batches:
-		case <-time.After(refreshInterval):
-		case err := <-ended:
-			if _, retryable := model.RetryAfter(err); retryable || ctx.Err() != nil {
-				return
-			}
-			e.End = "End of the logs."
-			if err != nil {
-				e.End = escape.Line(redactorOf(m.Store().Read(), source.serviceID).message(status.Convert(err).Message()))
-			}
+// absentNodes returns the names of the nodes that hold some of the logs, and are down or disconnected.
+func (l *logSource) absentNodes(s *store.Snapshot) []string {
+	var names []string
+	selected := l.request.GetSelector().GetTaskIds()
+	for t := range s.TasksOf(l.serviceID) {
+		if len(selected) > 0 && !slices.Contains(selected, t.GetId()) {
+			continue
 		}
-		if m, err = s.authorize(r); err != nil {
-			return
+		reached := t.GetStatus().GetState()
+		hasLog := reached >= api.TaskState_STARTING && reached != api.TaskState_REJECTED
+		n, exists := s.Nodes.Get(t.GetNodeId())
+		if hasLog && exists && n.GetStatus().GetState() != api.NodeStatus_READY {
+			names = append(names, nodeName(n))
 		}
-		e.Lines = source.lines(m.Store().Read(), batch)
 	}
+	slices.Sort(names)
+	return slices.Compact(names)
 }

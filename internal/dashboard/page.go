@@ -31,8 +31,10 @@ type request struct {
 	polls    *polls
 }
 
-func (r request) hasLeader() bool {
-	leader, _ := r.manager.Leadership().Leader()
+func (r request) hasLeader() bool { return hasLeader(r.manager) }
+
+func hasLeader(m Manager) bool {
+	leader, _ := m.Leadership().Leader()
 	return leader != rpc.LeaderInfo{}
 }
 

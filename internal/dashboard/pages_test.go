@@ -153,6 +153,8 @@ func TestSearchAndPaging(t *testing.T) {
 	}
 	f.page("/search?q=host-m", "/nodes/m1")
 	f.page("/search?q=web-51", "web.51")
+	f.page("/search?q=web.51", "/tasks/web-51")
+	f.page("/search?q=web.51.web-5", "/tasks/web-51")
 	f.page("/search?q=missing", "Nothing matches")
 	for _, number := range []string{"", "0", "-1", "x"} {
 		f.page("/services/web?page="+number, "1–50 of 51", `href="?page=2"`, ">web.50<")

@@ -7,6 +7,7 @@ import (
 	"skep/api"
 	"skep/internal/state/pair"
 	"skep/model"
+	"skep/store"
 )
 
 const (
@@ -40,7 +41,7 @@ func (s *Server) searchPage(r request) page {
 	}), maxNodeHits)
 	var tasks []*api.Task
 	for t := range r.snapshot.Tasks.All() {
-		if matchesID(t.GetId()) {
+		if matchesID(t.GetId()) || namesTask(r.snapshot, query, t) {
 			tasks = append(tasks, t)
 		}
 	}
@@ -49,4 +50,16 @@ func (s *Server) searchPage(r request) page {
 	results.Stacks, results.Nodes = stackGroups(summary, services, redactors), s.nodeBoxes(r, machines)
 	results.Tasks, results.More = newTaskTable(r, tasks, redactors), moreServices+moreNodes+moreTasks
 	return page{"search", results}
+}
+
+// namesTask reports whether a query in lower case is the name of t, such as shop_web.1 or web.1, or of its container.
+func namesTask(s *store.Snapshot, query string, t *api.Task) bool {
+	if !strings.Contains(query, ".") {
+		return false
+	}
+	name := strings.ToLower(taskLink(s, t).Text)
+	if id, isContainer := strings.CutPrefix(query, name+"."); isContainer {
+		return strings.HasPrefix(t.GetId(), id)
+	}
+	return strings.HasSuffix(name, query)
 }

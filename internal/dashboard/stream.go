@@ -19,6 +19,10 @@ const (
 type event struct {
 	HTML  string    `json:"html,omitempty"`
 	Lines []logLine `json:"lines,omitempty"`
+	// Replay starts a subscription to logs, which repeats the last lines.
+	Replay bool `json:"replay,omitempty"`
+	// Missing says which log lines cannot be read now. Every event of a log stream has its current value.
+	Missing string `json:"missing,omitempty"`
 	// End explains why a log stream has ended. The browser does not reconnect after it.
 	End string `json:"end,omitempty"`
 }

@@ -38,7 +38,7 @@ func TestDashboard(t *testing.T) {
 	s.token = s.other.ctl("ui", "token")
 	for _, step := range []func(){
 		s.logIn, s.deploy, s.markupStaysText, s.specAndUsage, s.filterLogs, s.update, s.explain,
-		s.crashLoop, s.revisions, s.jobRuns, s.drain, s.leaderChange, s.loseQuorum, s.revoke,
+		s.crashLoop, s.removedTask, s.refusedLink, s.revisions, s.jobRuns, s.drain, s.leaderChange, s.loseQuorum, s.revoke,
 	} {
 		step()
 	}

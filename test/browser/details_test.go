@@ -5,11 +5,12 @@ import (
 	"path/filepath"
 	"regexp"
 	"strconv"
+	"strings"
 
 	"github.com/chromedp/chromedp"
 )
 
-const dateTime = `\d{4}-\d\d-\d\d \d\d:\d\d:\d\d`
+const dateTime = `\d{4}-\d\d-\d\d \d\d:\d\d:\d\d [A-Z]+[-+:\d]*`
 
 // specAndUsage and filterLogs continue on the page of shop_web, whose tasks run on all three nodes.
 func (s *scenario) specAndUsage() {
@@ -37,6 +38,38 @@ func (s *scenario) crashLoop() {
 	s.check(`document.querySelector("main").innerText.split("(7)").length === 2`)
 	s.inspect("crash")
 	s.leader.ctl("service", "rm", "broken")
+}
+
+// removedTask finds a task by its name, and lets it crash until it has left the history.
+func (s *scenario) removedTask() {
+	marker := filepath.Join(s.t.TempDir(), "marker")
+	const script = `echo last words; until test -e "$0"; do sleep 0.1; done; exit 7`
+	s.leader.ctl("service", "create", "demo_hello", "--detach", "--process", "/bin/sh", "--restart-delay", "10ms",
+		"--", "-c", script, marker)
+	s.open(s.watched, "/search?q=demo_hello.1")
+	s.see("#tasks", `demo_hello\.1 .*running`)
+	s.do(chromedp.Click(chromedp.CSS("#tasks a")))
+	s.see("#log-lines", "last words")
+	if err := os.WriteFile(marker, nil, 0o600); err != nil {
+		s.t.Fatal(err)
+	}
+	s.see("#removed", "This task has been removed")
+	s.see("h1", `^demo_hello\.1$`)
+	s.see("#log-lines", "last words")
+	s.do(chromedp.Click(chromedp.CSS("#removed a")))
+	s.see("h1", "^demo_hello$")
+	s.leader.ctl("service", "rm", "demo_hello")
+}
+
+func (s *scenario) refusedLink() {
+	valid := s.leader.ctl("ui", "token", "ls", "-q")
+	revoked := s.leader.ctl("ui", "token")
+	s.leader.ctl("ui", "token", "rm", strings.TrimSpace(strings.Replace(s.leader.ctl("ui", "token", "ls", "-q"), valid, "", 1)))
+	eventually(s.t, "the watched manager refuses the token", func() bool { return s.watched.refuses(revoked) })
+	s.open(s.watched, "/nodes#token="+revoked)
+	s.see("#refused-link", "This link was refused: .*revoked")
+	s.see("#nodes", s.watched.name)
+	s.check(`localStorage.getItem("skep-token") === ` + strconv.Quote(s.token))
 }
 
 func (s *scenario) revisions() {

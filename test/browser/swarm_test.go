@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"math/rand/v2"
+	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -28,20 +29,7 @@ type manager struct {
 func startSwarm(t *testing.T) []*manager {
 	var managers []*manager
 	for i, name := range []string{"alder", "birch", "cedar"} {
-		// Socket paths are limited to 108 bytes, which t.TempDir can exceed.
-		dir, err := os.MkdirTemp("", "skep-ui") //nolint:usetesting // see above
-		if err != nil {
-			t.Fatal(err)
-		}
-		host := ownLoopbackHost()
-		m := &manager{t: t, name: name, dir: dir, addr: host + ":14242", ui: host + ":18420"}
-		t.Cleanup(func() {
-			m.stop(syscall.SIGTERM)
-			if log, _ := os.ReadFile(filepath.Join(dir, "log")); t.Failed() {
-				t.Logf("log of %s:\n%s", name, log[max(len(log)-3000, 0):])
-			}
-			os.RemoveAll(dir)
-		})
+		m := newManager(t, name)
 		if i == 0 {
 			m.start()
 		} else {
@@ -51,6 +39,25 @@ func startSwarm(t *testing.T) []*manager {
 		eventually(t, name+" votes", func() bool { return m.health().Voters == i+1 })
 	}
 	return managers
+}
+
+// newManager prepares a swarmd without starting it. It becomes a worker if it joins with a worker's token.
+func newManager(t *testing.T, name string) *manager {
+	// Socket paths are limited to 108 bytes, which t.TempDir can exceed.
+	dir, err := os.MkdirTemp("", "skep-ui") //nolint:usetesting // see above
+	if err != nil {
+		t.Fatal(err)
+	}
+	host := ownLoopbackHost()
+	m := &manager{t: t, name: name, dir: dir, addr: host + ":14242", ui: host + ":18420"}
+	t.Cleanup(func() {
+		m.stop(syscall.SIGTERM)
+		if log, _ := os.ReadFile(filepath.Join(dir, "log")); t.Failed() {
+			t.Logf("log of %s:\n%s", name, log[max(len(log)-3000, 0):])
+		}
+		os.RemoveAll(dir)
+	})
+	return m
 }
 
 // ownLoopbackHost returns a random loopback address. The kernel never picks a port below its ephemeral
@@ -83,6 +90,7 @@ func (m *manager) start(flags ...string) {
 func (m *manager) stop(signal syscall.Signal) {
 	if m.process != nil && m.process.Process != nil {
 		m.process.Process.Signal(signal)
+		m.process.Process.Signal(syscall.SIGCONT) // a failed test may have left it frozen
 		m.process.Wait()
 		m.process = nil
 	}
@@ -103,6 +111,21 @@ func (m *manager) ctl(args ...string) string {
 		m.t.Fatalf("swarmctl %q: %v\n%s", args, err, &stderr)
 	}
 	return strings.TrimSpace(string(out))
+}
+
+// refuses reports whether the dashboard of m answers a token with 401.
+func (m *manager) refuses(token string) bool {
+	request, err := http.NewRequestWithContext(m.t.Context(), http.MethodGet, "http://"+m.ui+"/data/nodes", nil)
+	if err != nil {
+		m.t.Fatal(err)
+	}
+	request.Header.Set("Authorization", "Bearer "+token)
+	response, err := http.DefaultClient.Do(request)
+	if err != nil {
+		m.t.Fatal(err)
+	}
+	defer response.Body.Close()
+	return response.StatusCode == http.StatusUnauthorized
 }
 
 type health struct {

@@ -1,6 +1,6 @@
-import { patch, showTimes } from "./dom.js";
+import { localTime, patch, showTimes } from "./dom.js";
 import { followLogs } from "./logs.js";
-import { follow } from "./stream.js";
+import { follow, refusalOf } from "./stream.js";
 
 const tokenKey = "skep-token";
 const element = (id) => document.getElementById(id);
@@ -20,6 +20,7 @@ function connect() {
     page.replaceChildren();
     element("log-lines").replaceChildren();
     element("logs").hidden = true;
+    element("refused-link").hidden = true;
     document.title = "Log in · Skep";
     showConnection("");
     element("token").focus();
@@ -39,10 +40,13 @@ function connect() {
       if (query && !logs) followLogs((logs = query), token, signal);
     },
     failed(reason) {
-      const age = updated ? ` This page is from ${updated.toLocaleTimeString()}.` : "";
+      const age = updated ? ` This page is from ${localTime(updated)}.` : "";
       showConnection(`Disconnected: ${reason}.${age} Retrying…`);
     },
-    rejected: (reason) => logOut(`Not logged in: ${reason.trim()}.`),
+    rejected(reason) {
+      // Another tab may have logged in since.
+      if (localStorage.getItem(tokenKey) === token) logOut(`Not logged in: ${reason.trim()}.`);
+    },
   });
 }
 
@@ -50,6 +54,11 @@ function connect() {
 function show(html) {
   const parsed = document.createElement("template");
   parsed.innerHTML = html;
+  // In a crash loop, a failed task is removed within seconds. Its page stays readable.
+  if (parsed.content.getElementById("not-found") && element("removed")) {
+    element("removed").hidden = false;
+    return;
+  }
   showTimes(parsed.content);
   patch(page, parsed.content);
   document.title = `${page.querySelector("h1").textContent} · Skep`;
@@ -65,10 +74,13 @@ function showConnection(problem) {
   page.classList.toggle("stale", Boolean(problem));
 }
 
+// Pasted text may have spaces or invisible characters, which a header cannot carry.
+const cleanToken = (text) => text.replace(/[^!-~]/g, "").slice(0, 200) || "-";
+
 function logIn(token) {
-  // Pasted text may have spaces or invisible characters, which a header cannot carry.
-  localStorage.setItem(tokenKey, token.replace(/[^!-~]/g, "").slice(0, 200) || "-");
+  localStorage.setItem(tokenKey, token);
   element("login-error").textContent = "";
+  element("refused-link").hidden = true;
   connect();
 }
 
@@ -83,13 +95,23 @@ function logInFromLink() {
   const token = new URLSearchParams(location.hash.slice(1)).get("token");
   if (!token) return false;
   history.replaceState(null, "", location.pathname + location.search);
-  logIn(token);
+  if (localStorage.getItem(tokenKey)) replaceLogin(cleanToken(token));
+  else logIn(cleanToken(token));
   return true;
+}
+
+// replaceLogin tries a token first, because all tabs share the stored one.
+async function replaceLogin(token) {
+  const refusal = await refusalOf(`/data${location.pathname}`, token);
+  if (!refusal) return logIn(token);
+  element("refused-link").textContent = `This link was refused: ${refusal}. The earlier login is used instead.`;
+  element("refused-link").hidden = false;
+  connect();
 }
 
 element("login").addEventListener("submit", (event) => {
   event.preventDefault();
-  logIn(element("token").value);
+  logIn(cleanToken(element("token").value));
   event.target.reset();
 });
 element("logout").addEventListener("click", () => logOut(""));

@@ -37,11 +37,13 @@ function update(old, node) {
 }
 
 const relative = new Intl.RelativeTimeFormat("en");
+const zoned = new Intl.DateTimeFormat("en", { timeZoneName: "short" });
 const units = [["day", 86400], ["hour", 3600], ["minute", 60]];
 
-// localTime formats a date in the browser's time zone: "2026-12-26 00:59:55".
+// localTime formats a date in the browser's time zone: "2026-12-26 00:59:55 GMT+1".
 export function localTime(date) {
-  return new Date(date - date.getTimezoneOffset() * 60000).toISOString().slice(0, 19).replace("T", " ");
+  const time = new Date(date - date.getTimezoneOffset() * 60000).toISOString().slice(0, 19).replace("T", " ");
+  return `${time} ${zoned.formatToParts(date).find((part) => part.type === "timeZoneName").value}`;
 }
 
 function age(date) {

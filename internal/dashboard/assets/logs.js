@@ -4,6 +4,7 @@ import { follow } from "./stream.js";
 const maxLines = 1000;
 const box = document.getElementById("log-lines");
 const status = document.getElementById("log-status");
+const missingNote = document.getElementById("log-missing");
 const filter = document.getElementById("log-filter");
 const matches = document.getElementById("log-matches");
 
@@ -27,28 +28,57 @@ function applyFilter() {
 
 // followLogs shows the logs that query selects until signal is aborted.
 export function followLogs(query, token, signal) {
+  let unseen;
   follow(`/data/logs?${query}`, token, signal, {
     opened() {
-      box.replaceChildren(); // a new stream repeats the last lines
-      applyFilter();
       status.textContent = "";
     },
-    received({ lines, end }) {
-      if (lines) append(lines);
+    received({ replay, lines, missing, end }) {
+      if (replay) unseen = replayFilter();
+      if (lines) append(lines.flatMap(unseen));
+      showMissing(missing ?? "");
       if (end) status.textContent = end;
     },
-    failed(reason) {
-      status.textContent = `The logs are disconnected: ${reason}. Retrying…`;
-    },
+    failed: (reason) => showMissing(`The logs are disconnected: ${reason}. Retrying…`),
     rejected() {}, // the page's own stream shows the login form
   });
 }
 
+function showMissing(text) {
+  if (missingNote.textContent !== text) missingNote.textContent = text; // screen readers repeat each change
+}
+
+// Several lines of a task can have the same key.
+const keyOf = ({ taskId, time, stderr }) => `${taskId} ${time} ${Boolean(stderr)}`;
+
+// replayFilter returns a function that gives the rows to add for a line of a new subscription. There are
+// none if the pane has that line. If the replay of a task starts after its last row, a remark comes first.
+function replayFilter() {
+  const shown = new Map();
+  const lastTimes = new Map();
+  for (const { dataset } of box.children) {
+    shown.set(dataset.key, (shown.get(dataset.key) ?? 0) + 1);
+    if (dataset.taskId) lastTimes.set(dataset.taskId, Number(dataset.time));
+  }
+  return (line) => {
+    const skipsLines = line.time > (lastTimes.get(line.taskId) ?? Infinity);
+    lastTimes.delete(line.taskId);
+    const key = keyOf(line);
+    if (shown.get(key) > 0) {
+      shown.set(key, shown.get(key) - 1);
+      return [];
+    }
+    const remark = { ...line, taskId: "", stderr: true, text: "skep: lines are left out here; 'swarmctl service logs' has them" };
+    return skipsLines ? [remark, line] : [line];
+  };
+}
+
 function append(lines) {
   const following = box.scrollHeight - box.scrollTop - box.clientHeight < 8;
-  for (const { time, task, text, stderr } of lines.slice(-maxLines)) {
+  for (const line of lines.slice(-maxLines)) {
+    const { time, task, taskId, text, stderr } = line;
     const row = document.createElement("div");
-    row.dataset.time = time;
+    Object.assign(row.dataset, { time, taskId, key: keyOf(line) });
     row.classList.toggle("stderr", Boolean(stderr));
     for (const part of [localTime(new Date(time / 1000)), task, text]) {
       row.appendChild(document.createElement("span")).textContent = part;

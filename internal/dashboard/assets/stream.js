@@ -1,6 +1,7 @@
 // The server sends an event every few seconds, so a longer silence means a dead connection.
 const silenceLimit = 12000;
 const retryDelay = 1000;
+const noResponse = "the manager does not respond";
 
 // follow reads server-sent events from url and reconnects until signal is aborted or an event has
 // "end". It uses fetch because EventSource can neither send a token nor report a status.
@@ -12,7 +13,7 @@ export async function follow(url, token, signal, { opened, received, failed, rej
       clearTimeout(timer);
       timer = setTimeout(() => watchdog.abort(), silenceLimit);
     };
-    let reason = "the manager does not respond";
+    let reason = noResponse;
     try {
       restartWatchdog();
       const response = await fetch(url, {
@@ -37,6 +38,16 @@ export async function follow(url, token, signal, { opened, received, failed, rej
     }
     if (!signal.aborted) failed(reason);
     await new Promise((resolve) => setTimeout(resolve, retryDelay));
+  }
+}
+
+// refusalOf returns why url cannot be read with token, or "" if it can.
+export async function refusalOf(url, token) {
+  try {
+    const response = await fetch(url, { headers: { Authorization: `Bearer ${token}` }, signal: AbortSignal.timeout(silenceLimit) });
+    return response.ok ? "" : (await response.text()).trim() || noResponse;
+  } catch {
+    return noResponse;
   }
 }
 
