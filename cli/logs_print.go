@@ -36,10 +36,11 @@ type logPrinter struct {
 	// held buffers lines for sorting; size is their approximate memory use.
 	held []*api.LogMessage
 	size int
-	// unwritten is the output for target that flush has yet to write. coloured is true if target shows colours.
+	// unwritten is the output for target that flush has yet to write.
 	unwritten []byte
 	target    outputStream
-	coloured  bool
+	// terminal is true if target is one, and coloured if its prefixes have colours.
+	terminal, coloured bool
 }
 
 // outputStream is one of the command's outputs. The zero value is neither.
@@ -165,7 +166,8 @@ func (p *logPrinter) direct(m *api.LogMessage) error {
 	}
 	err := p.flush()
 	p.target = target
-	p.coloured = isTerminal(out) && !p.flags.noColour && os.Getenv("NO_COLOR") == ""
+	p.terminal = isTerminal(out)
+	p.coloured = p.terminal && !p.flags.noColour && os.Getenv("NO_COLOR") == ""
 	return err
 }
 
@@ -207,7 +209,11 @@ func (p *logPrinter) print(ctx context.Context, m *api.LogMessage) error {
 	if !bytes.HasSuffix(m.GetData(), []byte{'\n'}) {
 		p.open = m
 	}
-	p.unwritten = append(p.unwritten, m.GetData()...)
+	if p.terminal {
+		p.unwritten = append(p.unwritten, escape.OnlyColours(string(m.GetData()))...)
+	} else {
+		p.unwritten = append(p.unwritten, m.GetData()...)
+	}
 	if len(p.unwritten) < writeBytes {
 		return nil
 	}

@@ -245,6 +245,17 @@ func TestLogPrefixColour(t *testing.T) {
 	}
 }
 
+func TestLogsPassOnlyColoursToATerminal(t *testing.T) {
+	t.Parallel()
+	const logged = "\x1b[2J\x1b]0;title\a\x1b[31mred\x1b[0m\xff\r\n"
+	for terminal, want := range map[bool]string{true: "\x1b[31mred\x1b[0m\uFFFD\n", false: logged} {
+		p := &logPrinter{console: &console{}, flags: logFlags{raw: true}, target: standardOutput, terminal: terminal}
+		if err := p.print(t.Context(), &api.LogMessage{Data: []byte(logged)}); err != nil || string(p.unwritten) != want {
+			t.Errorf("terminal %v: got %q (%v), want %q", terminal, p.unwritten, err, want)
+		}
+	}
+}
+
 func TestLogsSince(t *testing.T) {
 	t.Parallel()
 	now := time.Date(2026, 1, 2, 17, 4, 5, 0, time.FixedZone("", 2*60*60))

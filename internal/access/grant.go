@@ -170,5 +170,8 @@ func shellWord(text string) string {
 	if plainWord.MatchString(text) {
 		return text
 	}
+	if escape.Line(text) != text { // a terminal would show something else between the quotes
+		return escape.Argument(text)
+	}
 	return escape.SingleQuoted(text)
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/compose-spec/compose-go/v2/dotenv"
 
+	"skep/internal/text/escape"
 	"skep/internal/text/userfile"
 )
 
@@ -112,7 +113,7 @@ func (r *reader) reportUnread(at Position, name string) {
 	_, set := r.env[name]
 	if _, inFile := r.unread[name]; inFile && !set && !r.reportedUnset[name] {
 		r.reportedUnset[name] = true
-		r.warnOfVariable(at, name, "is set only in .env, which is not read; add --env-file "+r.unreadPath+", or --compose")
+		r.warnOfVariable(at, name, "is set only in .env, which is not read; add --env-file "+escape.Argument(r.unreadPath)+", or --compose")
 	}
 }
 
