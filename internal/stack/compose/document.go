@@ -9,6 +9,8 @@ import (
 	"strings"
 
 	"go.yaml.in/yaml/v3"
+
+	"skep/internal/stack/limit"
 )
 
 // Limits on all files of a stack together, after aliases, variables, env files and port ranges are expanded.
@@ -115,8 +117,23 @@ func (r *reader) parse(file, text string, env map[string]string) ([]*document, e
 		if d.root, _ = root.(mapping); d.root == nil {
 			return nil, d.at("").errorf("not a Compose file: expected a mapping with the key services")
 		}
+		if err := d.countServices(); err != nil {
+			return nil, err
+		}
 		documents = append(documents, d)
 	}
+}
+
+// countServices stops the reader once the files have more services than a stack may have. The loaders would take
+// quadratic time for them.
+func (d *document) countServices() error {
+	for name := range child(d.root, "services") {
+		d.serviceKeys[name] = true
+	}
+	if err := limit.Check(len(d.serviceKeys), 0); err != nil {
+		return d.stop(d.at("services").errorf("%w", err))
+	}
+	return nil
 }
 
 var unquotedSchedule = regexp.MustCompile(`^\s*[\w.-]+:\s+(\*[ /]|@[a-z]+\s*$)`)

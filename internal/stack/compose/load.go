@@ -51,6 +51,7 @@ type reader struct {
 	ownName      string                    // see Stack.Project
 	mountsPWD    bool                      // an entry of volumes uses $PWD
 	unsent       []string                  // see Stack
+	serviceKeys  map[string]bool           // of all files, counted against the limits
 	values, size int                       // counted against the limits
 
 	warnings, problems []Warning
@@ -100,8 +101,8 @@ func newReader(o Options) *reader {
 		options: o, name: o.Name, env: map[string]string{}, fileOrder: map[string]int{}, emptyFiles: map[string]string{},
 		inherited: map[string][]base{}, extras: map[string]*serviceExtras{}, failed: map[string]bool{},
 		unset: map[string][]string{}, reportedUnset: map[string]bool{}, setToFalse: map[string]bool{},
-		dotEnvNames: map[string]string{},
-		dotEnvGaps:  map[string]map[string][]string{}, incompleteVariables: map[string][]string{}, deliberate: map[string]bool{},
+		dotEnvNames: map[string]string{}, serviceKeys: map[string]bool{},
+		dotEnvGaps: map[string]map[string][]string{}, incompleteVariables: map[string][]string{}, deliberate: map[string]bool{},
 	}
 	for _, entry := range o.Env {
 		if name, value, ok := strings.Cut(entry, "="); ok {

@@ -176,16 +176,33 @@ func (r *reader) loadProject(ctx context.Context, details spec.ConfigDetails) (_
 		return nil, err
 	}
 	options := loader.ToOptions(&details, []func(*loader.Options){configure})
-	project, err := loader.ModelToProject(model, options, details)
-	if err != nil {
-		r.inconsistent = err
-		options.SkipConsistencyCheck = true
-		project, err = loader.ModelToProject(model, options, details)
-	}
+	project, err := r.bindModel(model, options, details)
 	if malformed != nil {
 		return project, malformed
 	}
 	return project, err
+}
+
+// bindModel turns a model into a project, and records compose-go's objection to it, if any. compose-go's search for cycles
+// takes exponential time, so its check does not get the dependencies among the active services. checkCycles examines those.
+func (r *reader) bindModel(model mapping, options *loader.Options, details spec.ConfigDetails) (*spec.Project, error) {
+	options.SkipConsistencyCheck = true
+	project, err := loader.ModelToProject(model, options, details)
+	if err != nil {
+		r.inconsistent = err
+		return nil, err
+	}
+	for name := range project.Services {
+		dependsOn := child(child(child(model, "services"), name), "depends_on")
+		for other := range dependsOn {
+			if _, isActive := project.Services[other]; isActive {
+				delete(dependsOn, other)
+			}
+		}
+	}
+	options.SkipConsistencyCheck = false
+	_, r.inconsistent = loader.ModelToProject(model, options, details)
+	return project, nil
 }
 
 // validateModel applies the rules that the schema cannot express. compose-go has already given a config the value of its

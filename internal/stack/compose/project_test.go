@@ -58,6 +58,39 @@ func TestProjectLimits(t *testing.T) {
 	}
 }
 
+func TestProjectWithManyPathsThroughItsDependencies(t *testing.T) {
+	t.Parallel()
+	text := strings.ReplaceAll(largeStack(60), "$HOME", "a")
+	stack, err := loadProjectIn(t, map[string]string{"compose.yml": text})
+	if err != nil || len(stack.Services) != 60 {
+		t.Fatalf("got %v, want 60 services", err)
+	}
+	if got := stack.Services[2].DependsOn; len(got) != 2 {
+		t.Errorf("got the dependencies %v, want two", got)
+	}
+	for _, closing := range []string{"depends_on: [s59]", "links: [s59]"} {
+		cyclic := strings.Replace(text, "s0: {image: a}", "s0: {image: a, "+closing+"}", 1)
+		if _, err := loadProjectIn(t, map[string]string{"compose.yml": cyclic}); err == nil || !strings.Contains(err.Error(), "dependency cycle") {
+			t.Errorf("%s: got %.300v, want a cycle", closing, err)
+		}
+	}
+}
+
+func TestTooManyServicesAreRefusedBeforeTheyAreLoaded(t *testing.T) {
+	t.Parallel()
+	var text strings.Builder
+	text.WriteString("services:\n")
+	for i := range 40_000 {
+		fmt.Fprintf(&text, "  s%d: {image: a}\n", i)
+	}
+	for _, isProject := range []bool{false, true} {
+		_, err := Load(t.Context(), Options{Name: "app", Compose: isProject, Files: []string{"-"}, Stdin: strings.NewReader(text.String())})
+		if want := "standard input:1: services: the stack is too large"; err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("project %v: got %.300v, want %q", isProject, err, want)
+		}
+	}
+}
+
 func TestProjectEncodings(t *testing.T) {
 	t.Parallel()
 	utf16 := func(s string) string {

@@ -19,7 +19,12 @@ type Meter struct{ objects, bytes int }
 func (m *Meter) Add(object proto.Message) error {
 	m.objects++
 	m.bytes += proto.Size(object)
-	if m.objects > MaxObjects || m.bytes > MaxBytes {
+	return Check(m.objects, m.bytes)
+}
+
+// Check returns an error if a stack with that many objects and bytes is too large.
+func Check(objects, bytes int) error {
+	if objects > MaxObjects || bytes > MaxBytes {
 		return model.Errorf(model.Exhausted,
 			"the stack is too large: the maximum is %d objects and %d MiB; split it into several stacks",
 			MaxObjects, MaxBytes>>20)
