@@ -26,10 +26,8 @@ func newClusterHealthCommand(a *app) *cobra.Command {
 		Use: "health", Short: "Check the managers, nodes and services for problems", Args: arguments(0, 0),
 		Long: `Check the fault tolerance of the managers, and list the problems of the swarm.
 
-The exit status is 3 if a swarm of three or more managers cannot tolerate another
-failure, if a manager's disk is full, or if a fault on the nodes keeps services from
-working. It is 7 if there is no leader, and 0 otherwise. With --strict, it is also 3
-if there is a warning.`,
+The exit status is 3 if a problem is critical, such as a service that is down. It is 7
+if there is no leader, and 0 otherwise. With --strict, it is also 3 if there is a warning.`,
 		Example: "  swarmctl cluster health\n  swarmctl cluster health --strict\n  swarmctl cluster health -o json",
 		RunE: func(c *cobra.Command, _ []string) error {
 			a.conn.acceptsLeaderless = true

@@ -124,7 +124,7 @@ func TestLostNodeGivesOneMessageAndDrainNone(t *testing.T) {
 		in.expect(2 * time.Minute)
 		s.Kill("w1")
 		in.expect(7 * time.Minute)
-		s.ctl("cluster", "health").expect(s.t, ExitOK, "Critical: service app_a is down", "Note: node w1 is down")
+		s.ctl("cluster", "health").expect(s.t, ExitFailed, "Critical: service app_a is down", "Note: node w1 is down")
 		s.Restart("w1")
 		s.ctl("node", "activate", "w1").expect(s.t, ExitOK)
 		in.expect(3 * time.Minute)

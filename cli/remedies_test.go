@@ -171,7 +171,7 @@ services:
 		s.ctl("stack", "ls").expect(s.t, ExitOK, "Failed", reason)
 		s.ctl("service", "explain", "app_web").expect(s.t, ExitOK, reason, "The service is down")
 		s.ctl("service", "wait", "app_web").expect(s.t, ExitFailed, reason)
-		s.ctl("cluster", "health").expect(s.t, ExitOK, "Service app_web is down", "Critical: service app_web is down")
+		s.ctl("cluster", "health").expect(s.t, ExitFailed, "Service app_web is down", "Critical: service app_web is down")
 	})
 }
 

@@ -133,9 +133,9 @@ const (
 	ClusterHealthResponse_UNKNOWN ClusterHealthResponse_State = 0
 	// No problems.
 	ClusterHealthResponse_HEALTHY ClusterHealthResponse_State = 1
-	// There are problems, but fault tolerance is intact. That includes a service that is down.
+	// There are warnings, but no critical problem.
 	ClusterHealthResponse_WARNING ClusterHealthResponse_State = 2
-	// The cluster has at least three managers but cannot tolerate a failure, or a disk is full.
+	// A problem is critical, such as a service that is down, or three or more managers cannot tolerate a failure.
 	ClusterHealthResponse_CRITICAL ClusterHealthResponse_State = 3
 	// A majority of managers is unreachable.
 	ClusterHealthResponse_NO_QUORUM ClusterHealthResponse_State = 4

@@ -70,8 +70,6 @@ type check struct {
 
 	response *skep.ClusterHealthResponse
 	outages  []outage
-	// failed is set once a problem makes the state CRITICAL.
-	failed bool
 }
 
 // manager combines a raft member with data from its node object.

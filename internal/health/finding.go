@@ -69,7 +69,6 @@ func (h *check) report(f finding) {
 	case f.minor:
 		severity = skep.Problem_NOTE
 	}
-	h.failed = h.failed || f.kind.FailsCheck()
 	h.response.Problems = append(h.response.Problems, &skep.Problem{
 		Id: f.kind.ID(f.about.object), Severity: severity, CausedBy: f.about.causedBy,
 		ServiceId: f.about.serviceID, NodeId: f.about.nodeID, Stack: f.about.stack,

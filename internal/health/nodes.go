@@ -22,7 +22,7 @@ func (h *check) checkNodes() {
 		if isDown(m.Engine) && h.find(problem.NodeDown.ID(m.Engine.GetId())) == nil {
 			f := h.downNode(m)
 			if h.isDownOverAddress(m) { // it stands in for the mismatch, and is as grave
-				f.worse, h.failed = true, true
+				f.worse = true
 			}
 			h.report(f)
 		}

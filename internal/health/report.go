@@ -86,6 +86,10 @@ func (h *check) hideConfidential() {
 
 // state decides the exit status of 'swarmctl cluster health'. The problems must be sorted.
 func (h *check) state() skep.ClusterHealthResponse_State {
+	var worst skep.Problem_Severity
+	if problems := h.response.Problems; len(problems) > 0 {
+		worst = problems[0].Severity
+	}
 	switch r := h.response; {
 	case r.Voters == 0:
 		return skep.ClusterHealthResponse_UNKNOWN
@@ -93,9 +97,9 @@ func (h *check) state() skep.ClusterHealthResponse_State {
 		return skep.ClusterHealthResponse_CRITICAL
 	case h.present < r.Quorum:
 		return skep.ClusterHealthResponse_NO_QUORUM
-	case h.failed, r.Voters > 2 && r.CanLose == 0:
+	case worst >= skep.Problem_CRITICAL, r.Voters > 2 && r.CanLose == 0:
 		return skep.ClusterHealthResponse_CRITICAL
-	case len(r.Problems) > 0 && r.Problems[0].Severity >= skep.Problem_WARNING:
+	case worst >= skep.Problem_WARNING:
 		return skep.ClusterHealthResponse_WARNING
 	}
 	return skep.ClusterHealthResponse_HEALTHY

@@ -25,8 +25,9 @@ func TestHeadlineStatesTheWorstThing(t *testing.T) {
 	} {
 		w := newWorld(t)
 		w.run(steps)
-		// The state decides the exit status, which an outage does not change.
-		if r := w.report(); r.Headline != want || r.State > skep.ClusterHealthResponse_WARNING {
+		// The state decides the exit status.
+		isOutage := strings.HasPrefix(want, "Service") && strings.Contains(want, " down")
+		if r := w.report(); r.Headline != want || (r.State == skep.ClusterHealthResponse_CRITICAL) != isOutage {
 			t.Errorf("%s: got %v and %q, want %q", steps, r.State, r.Headline, want)
 		}
 	}

@@ -215,7 +215,7 @@ var declarations = [kindCount]declaration{
 		remedy: "check its power, memory and network",
 	},
 	MassSilence: {
-		name: "mass-silence", severity: critical, failsCheck: true,
+		name: "mass-silence", severity: critical,
 		remedy: "check the network and the managers' load; " +
 			"to replace a lost node's tasks now, run 'swarmctl node rm --force NODE'",
 	},
@@ -230,7 +230,7 @@ var declarations = [kindCount]declaration{
 		remedy: "start swarmd on {name}",
 	},
 	AddressMismatch: {
-		name: "address-mismatch", severity: critical, failsCheck: true, hides: []Kind{EngineProblem},
+		name: "address-mismatch", severity: critical, hides: []Kind{EngineProblem},
 		remedy: "on {name}, check the addresses in /etc/default/swarmd and run 'systemctl restart swarmd'; if the problem is " +
 			"still there a minute later, run 'swarmd stop-containers /run/docker.sock --engine /run/docker.sock' there and stop " +
 			"any other container on an overlay network: swarmd joins the engine again as the same node, and its tasks return",
@@ -322,12 +322,12 @@ var declarations = [kindCount]declaration{
 		remedy: "fix that on {name}; swarmd keeps trying",
 	},
 	EngineRulesMissing: {
-		name: "docker-rules-missing", severity: critical, failsCheck: true,
+		name: "docker-rules-missing", severity: critical,
 		remedy: "run 'systemctl restart docker' on {name}, which restarts its tasks; from then on, load rules there with " +
 			"'nft -f FILE', from a file without 'flush ruleset'",
 	},
 	ForwardingOff: {
-		name: "forwarding-off", severity: critical, failsCheck: true,
+		name: "forwarding-off", severity: critical,
 		remedy: "run 'sysctl -w net.ipv4.ip_forward=1' on {name}, and remove the line that turns it off " +
 			"from /etc/sysctl.conf, /etc/sysctl.d or /etc/ufw/sysctl.conf",
 	},

@@ -28,8 +28,6 @@ type declaration struct {
 	remedy string
 	// hides lists the kinds that this one includes, or keeps from being observed, on the same object.
 	hides []Kind
-	// failsCheck is set if the problem makes 'swarmctl cluster health' fail without --strict.
-	failsCheck bool
 }
 
 // Kinds returns all kinds.
@@ -69,10 +67,6 @@ func (k Kind) Worst() skep.Problem_Severity { return max(declarations[k].worst, 
 func (k Kind) Remedy(name string) string {
 	return strings.ReplaceAll(declarations[k].remedy, "{name}", name)
 }
-
-// FailsCheck reports whether a problem of this kind makes the state of the swarm CRITICAL even if the managers
-// are well. Severity alone does not, because scripts rely on the exit status of 'swarmctl cluster health'.
-func (k Kind) FailsCheck() bool { return declarations[k].failsCheck }
 
 // Settling returns how long the problem with the given ID must last, or be gone, before a notification says so.
 func Settling(id string) time.Duration {
