@@ -103,6 +103,9 @@ func (s *Server) round(ctx context.Context, receivers map[string]*receiver) {
 				return
 			}
 			r.observe(health(), at)
+			if isChat(r.stored.Receiver) && r.failures == 0 { // only then have its messages waited without a request
+				r.withdrawEnded(at)
+			}
 			s.save(ctx, r)
 			s.flush(ctx, r, at)
 		})

@@ -17,6 +17,8 @@ import (
 
 const (
 	reminderInterval = 24 * time.Hour
+	// maxGathered is gatherTime with room for the round that sends the messages.
+	maxGathered = 2 * gatherTime
 	// At these limits, further changes wait until there is room.
 	maxQueued, maxOpen = 50, 500
 )
@@ -195,6 +197,28 @@ func (t *tracker) notice(id string, at instant) *skep.ProblemNotice {
 		t.progress.Notices[id] = &skep.ProblemNotice{QueuedAt: timestamppb.New(at.wall)}
 	}
 	return t.progress.Notices[id]
+}
+
+// withdrawEnded forgets the problems that have ended while their first message was gathered with others. Its advice
+// would be out of date. Older messages stay, because a request or a previous leader may have delivered them.
+func (t *tracker) withdrawEnded(at instant) {
+	if t.oldestQueued.IsZero() || at.now.Sub(t.oldestQueued) > maxGathered {
+		return
+	}
+	queued := slices.Clone(t.progress.Queue)
+	for i, m := range queued {
+		id := m.Problem.GetId()
+		h := t.histories[id]
+		if m.Event != skep.Notification_STARTED || h == nil || batch(queued[i+1:]).concerns(id) {
+			continue
+		}
+		if h.listed.Present || h.warning.Flaps(at.now) {
+			continue
+		}
+		t.progress.Queue = slices.DeleteFunc(t.progress.Queue, func(other *skep.Notification) bool { return other == m })
+		t.progress.Open = slices.DeleteFunc(t.progress.Open, func(p *skep.Problem) bool { return p.Id == id })
+		delete(t.progress.Notices, id)
+	}
 }
 
 // forgetDropped closes the problems whose start was dropped, so that they are reported again.

@@ -48,6 +48,19 @@ func TestReceiverHearsWhenAProblemGetsWorse(t *testing.T) {
 	})
 }
 
+func TestProblemThatEndsWhileItsMessageIsGatheredIsNotSent(t *testing.T) {
+	run(t, func(f *fixture) {
+		f.add("phone", "/ntfy", skep.Receiver_NTFY, nil)
+		ended, lasting := warning("a", "backups are suspended"), warning("b", "web lacks a task")
+		f.report(30*time.Second, ended)
+		f.report(44*time.Second, ended, lasting) // the first has settled, and waits for the second
+		f.report(time.Hour, lasting)
+		if got := f.take("/ntfy"); len(got) != 1 || got[0].body != "Warning: web lacks a task" {
+			f.t.Errorf("got %v, want only the problem that lasts", got)
+		}
+	})
+}
+
 func TestCriticalProblemIsRepeatedDaily(t *testing.T) {
 	run(t, func(f *fixture) {
 		f.add("ops", "/ok", skep.Receiver_JSON, nil)
