@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"slices"
 
 	"skep/api/skep"
 	"skep/internal/stack/compose"
@@ -20,6 +21,8 @@ type buildRun struct {
 	adopted map[*compose.Build]bool
 	// hasBuilt is set once Docker has run a build.
 	hasBuilt bool
+	// shown has the builds whose output was printed, by platform.
+	shown map[string][]*compose.Build
 }
 
 // buildAndShip returns the reference of each build in the swarm. It uploads only once every build has succeeded. For a
@@ -31,7 +34,7 @@ func (s imageStep) buildAndShip(ctx context.Context, builds, needed []build) ([]
 	}
 	defer builder.Close(ctx)
 	builder.LeavesTags = s.purpose != ToDeploy && s.hasNewUser(builds)
-	run := &buildRun{imageStep: s, builder: builder, needed: needed, adopted: map[*compose.Build]bool{}}
+	run := &buildRun{imageStep: s, builder: builder, needed: needed, adopted: map[*compose.Build]bool{}, shown: map[string][]*compose.Build{}}
 	for _, b := range builds {
 		if err := run.adopt(ctx, b); err != nil {
 			return nil, b.failure(err)
@@ -109,6 +112,12 @@ func (r *buildRun) buildWithBases(ctx context.Context, b *compose.Build, platfor
 			return nil, err
 		}
 	}
+	// Docker's cache has every step of such a build, which only gives the image its other names.
+	if i := slices.IndexFunc(r.shown[platform], func(other *compose.Build) bool { return sameRecipe(other, b) }); i >= 0 {
+		fmt.Fprintf(r.Progress, "Building %s for %s, with the same steps as %s\n", b.Service, platform, r.shown[platform][i].Service)
+		return r.builder.BuildQuietly(ctx, b, platform)
+	}
+	r.shown[platform] = append(r.shown[platform], b)
 	fmt.Fprintf(r.Progress, "Building %s for %s\n", b.Service, platform)
 	return r.builder.Build(ctx, b, platform)
 }

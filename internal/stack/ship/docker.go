@@ -154,6 +154,20 @@ func (b *Builder) Close(ctx context.Context) { b.workspace.remove(ctx) }
 
 // Build builds an image for a platform such as "linux/amd64".
 func (b *Builder) Build(ctx context.Context, build *compose.Build, platform string) (*Image, error) {
+	return b.build(ctx, build, platform, b.out)
+}
+
+// BuildQuietly is like Build, but shows Docker's output only if the build fails.
+func (b *Builder) BuildQuietly(ctx context.Context, build *compose.Build, platform string) (*Image, error) {
+	var output bytes.Buffer
+	image, err := b.build(ctx, build, platform, &output)
+	if err != nil {
+		_, _ = output.WriteTo(b.out) // the build's error matters more
+	}
+	return image, err
+}
+
+func (b *Builder) build(ctx context.Context, build *compose.Build, platform string, out io.Writer) (*Image, error) {
 	// Another checkout of the project may move the other tags at any time, so the image is found by one of its own.
 	own := repository + ":" + rand.Text()
 	if err := b.workspace.noteTag(own); err != nil {
@@ -175,7 +189,7 @@ func (b *Builder) Build(ctx context.Context, build *compose.Build, platform stri
 	if build.NeedsBuildKit {
 		c.Env = append(c.Env, "DOCKER_BUILDKIT=1")
 	}
-	c.Stdin, c.Stdout, c.Stderr, c.WaitDelay = strings.NewReader(build.Inline), b.out, b.out, time.Second
+	c.Stdin, c.Stdout, c.Stderr, c.WaitDelay = strings.NewReader(build.Inline), out, out, time.Second
 	if err := c.Run(); err != nil {
 		return nil, fmt.Errorf("the build for %s failed: %w", platform, err)
 	}

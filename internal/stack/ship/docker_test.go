@@ -47,6 +47,27 @@ esac`)
 	}
 }
 
+func TestQuietBuildShowsOnlyAFailure(t *testing.T) {
+	fakeDocker(t, `case $* in
+version*) echo linux/amd64 ;;
+'buildx build'*broken) echo failed step; exit 1 ;;
+'buildx build'*) echo cached step ;;
+'image inspect'*) echo '[{"Os": "linux", "Architecture": "amd64"}]' ;;
+esac`)
+	var out bytes.Buffer
+	builder, err := NewBuilder(t.Context(), &out)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer builder.Close(t.Context())
+	if _, err := builder.BuildQuietly(t.Context(), &compose.Build{}, "linux/amd64"); err != nil {
+		t.Error(err)
+	}
+	if _, err := builder.BuildQuietly(t.Context(), &compose.Build{Context: "broken"}, "linux/amd64"); err == nil || out.String() != "failed step\n" {
+		t.Errorf("got %v and %q, want only the failure", err, &out)
+	}
+}
+
 // layerSink is a manager that keeps one upload.
 type layerSink struct {
 	skep.ImagesClient
