@@ -67,15 +67,17 @@ func reportWhile(r reporter, s step, work func()) {
 	}
 }
 
-// countdown returns a clause with the first limit that a wait of s reaches, or "".
+// countdown returns a clause with the first limit that a wait of s reaches, or "". The timeout is left out while
+// a part has an earlier deadline, which is shown with that part.
 func countdown(began time.Time, s step, w wait) string {
 	own, whole := time.Until(w.deadline).Round(time.Second), time.Until(s.timeout).Round(time.Second)
+	endsEarlier := func(p part) bool { return time.Until(p.deadline) > 0 && p.deadline.Before(s.timeout) }
 	switch {
 	case s.reached || time.Since(began) < countdownAfter:
 		return ""
 	case own > 0 && (own < whole || whole <= 0):
 		return "; giving up in " + own.String()
-	case whole > 0 && whole < maxCountdown:
+	case whole > 0 && whole < maxCountdown && !slices.ContainsFunc(s.unfinished(), endsEarlier):
 		return "; timeout in " + whole.String()
 	}
 	return ""

@@ -89,7 +89,9 @@ func (r *lineReporter) printIfDue(p part) {
 		return
 	}
 	text := strings.TrimPrefix(p.name+" "+p.text, " ")
-	if !p.finished {
+	// A part often gets a deadline of its own in its next state, so it shows the timeout only once it is stuck.
+	showsLimit := p.name == "" || p.text == before.text || time.Until(p.deadline) > 0
+	if !p.finished && showsLimit {
 		text += countdown(r.began, r.latest, p.wait)
 	}
 	r.write(p.lines(text))

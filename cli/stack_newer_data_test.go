@@ -51,7 +51,9 @@ func TestFailedUndoNamesTheWaysBackAndForward(t *testing.T) {
 			r.expect(t, ExitOK, append([]string{"the data of stack app may have been migrated"}, advice...)...)
 			r.lacks(t, "'swarmctl stack rollback app'")
 		}
-		s.ctl("cluster", "health").lacks(t, "'swarmctl stack rollback app'")
+		health := s.ctl("cluster", "health")
+		health.expect(t, ExitFailed, "'swarmctl stack rollback --with-data --to 1 app'")
+		health.lacks(t, "'swarmctl stack rollback app'")
 
 		// Further attempts with the older version end in the same way.
 		s.rollback().expect(t, ExitError, advice...)

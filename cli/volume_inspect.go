@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"skep/api"
 	"skep/api/skep"
 	"skep/internal/volumes/claims"
 )
@@ -98,25 +99,34 @@ func (a *app) explainRemoval(ctx context.Context, cause error) error {
 	if err != nil {
 		return err
 	}
+	control, err := a.conn.control()
+	if err != nil {
+		return err
+	}
+	services, err := control.ListServices(ctx, &api.ListServicesRequest{})
+	if err != nil {
+		return err
+	}
 	lines := []string{local.copies[0].Name + " is a local volume, which 'volume rm' does not delete"}
 	for _, v := range local.copies {
-		lines = append(lines, fmt.Sprintf("On %s it is %s: %s.", v.Hostname, v.stateText(), removalAdvice(v, listed.Claims)))
+		lines = append(lines, fmt.Sprintf("On %s it is %s: %s.", v.Hostname, v.stateText(), removalAdvice(v, listed.Claims, services.Services)))
 	}
 	return exitf(ExitNotFound, "%s", strings.Join(lines, "\n"))
 }
 
-// removalAdvice says how to get rid of one node's copy, given the claims of the swarm.
-func removalAdvice(v localVolume, all []*skep.VolumeClaim) string {
+// removalAdvice says how to get rid of one node's copy, given the claims and the services of the swarm.
+func removalAdvice(v localVolume, all []*skep.VolumeClaim, services []*api.Service) string {
 	deleteByHand := fmt.Sprintf("run 'docker volume rm %s' on %s, which deletes its data", v.Name, v.Hostname)
 	left := v.DiscardLoss != ""
 	for _, claim := range all {
 		if claim.Volume != v.Name || claim.Hostname != v.Hostname {
 			continue
 		}
+		serviceExists := slices.ContainsFunc(services, func(s *api.Service) bool { return serviceName(s) == claim.Service })
 		switch state := claims.StateOf(claim); {
 		case state == claims.Missing:
 			return fmt.Sprintf("to forget it, run 'swarmctl volume release %s --node %s'", v.Name, v.Hostname)
-		case state.Places():
+		case state.Places() && serviceExists:
 			return fmt.Sprintf("once the service %s is removed or no longer mounts it, %s", claim.Service, deleteByHand)
 		case state.Left():
 			left = true

@@ -26,7 +26,7 @@ func (h *check) checkSchedules() {
 		svc, _ := h.Snapshot.Services.Get(j.ServiceId)
 		h.report(finding{
 			kind: kind, about: ofService(svc).because(absentNode(h.Snapshot, unfinishedTasks(h.Snapshot, j))),
-			what: fmt.Sprintf(what, j.Name), why: j.Reason, next: explain.ScheduleAdvice(j),
+			what: fmt.Sprintf(what, j.Name), why: j.Reason, next: explain.ScheduleAdvice(svc, j),
 		})
 	}
 }

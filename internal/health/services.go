@@ -43,10 +43,21 @@ func (h *check) checkServices() {
 		if !slices.Contains(rolledBack, stack) && revision.RolledBackSince(h.Snapshot, stack, svc) {
 			h.report(finding{
 				kind: problem.UpdateRolledBack, about: ofService(svc),
-				what: fmt.Sprintf("the update of service %s was rolled back", store.NameOf(svc)), why: svc.UpdateStatus.Message,
+				what: fmt.Sprintf("the update of service %s was rolled back", store.NameOf(svc)), why: h.rollbackCause(svc),
 			})
 		}
 	}
+}
+
+// rollbackCause says why the update of svc was rolled back, with the image and the error of the task if it still exists.
+func (h *check) rollbackCause(svc *api.Service) string {
+	message := svc.UpdateStatus.Message
+	t, _ := h.Snapshot.Tasks.Get(state.FailedTaskID(message))
+	cause := state.PlainUpdateMessage(message, t)
+	if failure := state.ErrorOf(t); !strings.Contains(cause, failure) {
+		cause += ": " + failure
+	}
+	return cause
 }
 
 // checkService gives all states of a service one identity, so that passing between them is not a recovery.
@@ -98,6 +109,8 @@ func serviceTitle(svc *api.Service, c *skep.ServiceConvergence) (title string, m
 	isJob, failed := model.Job(svc.GetSpec()), c.State == skep.ServiceConvergence_FAILED
 	stalled := c.State == skep.ServiceConvergence_STALLED && c.Running+c.Completed < c.Desired
 	switch {
+	case c.Down && c.Running > 0: // it is too early to tell whether it has recovered
+		return "service %s has crashed repeatedly", false
 	case c.Down:
 		return "service %s is down", false
 	case isJob && failed:

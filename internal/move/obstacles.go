@@ -234,8 +234,8 @@ func (v *survey) against(m *skep.VolumeMove) string {
 	if len(obstacles) > 0 {
 		return obstacles[0]
 	}
-	if stack := awaitedDeploy(v.s, m); stack != "" && m.Phase > skep.VolumeMove_COPYING {
-		return "a deploy of stack " + stack + " has begun"
+	if deploy := awaitedDeploy(v.s, m); deploy != "" && m.Phase > skep.VolumeMove_COPYING {
+		return deploy + " has begun"
 	}
 	return v.changedUse(g, m)
 }

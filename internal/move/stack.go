@@ -158,7 +158,7 @@ func (v *survey) whyTied(other *api.Service, g group, m *skep.VolumeMove) string
 		store.NameOf(other), m.From.Hostname, nodeRef(v.s, m.From), nodeRef(v.s, m.To))
 }
 
-// awaitedDeploy returns a stack of m that is being deployed, or "". That deploy has read where the stack's folders are,
+// awaitedDeploy names an unfinished deploy, stop, start or restart of a stack of m, or returns "". It has read where the stack's folders are,
 // so it would write the former pin after the switch.
 func awaitedDeploy(s *store.Snapshot, m *skep.VolumeMove) string {
 	if m.Stack == "" && len(foldersIn(m)) == 0 {
@@ -168,7 +168,7 @@ func awaitedDeploy(s *store.Snapshot, m *skep.VolumeMove) string {
 	for _, d := range collection.Deploys().All(s) {
 		isConcerned := slices.ContainsFunc(services, func(svc *api.Service) bool { return claims.StackOf(svc) == d.Stack })
 		if isConcerned && d.Phase != skep.StackDeploy_ENDED {
-			return d.Stack
+			return "a " + strings.ToLower(d.Operation.String()) + " of stack " + d.Stack
 		}
 	}
 	return ""

@@ -82,8 +82,8 @@ func unfinishedWork(s *store.Snapshot, m *skep.VolumeMove) string {
 			return "task " + describe.TaskName(t) + " of a job has not finished"
 		}
 	}
-	if stack := awaitedDeploy(s, m); stack != "" {
-		return "a deploy of stack " + stack + " has not finished"
+	if deploy := awaitedDeploy(s, m); deploy != "" {
+		return deploy + " has not finished"
 	}
 	return ""
 }

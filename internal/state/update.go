@@ -70,7 +70,7 @@ func AutomaticRollbackMessage(cause string) string { return rolledBack + cause }
 
 // RollbackCause returns why a completed rollback took place, for display.
 func RollbackCause(status *api.UpdateStatus) string {
-	return strings.TrimPrefix(status.GetMessage(), rollbackCompleted+": ")
+	return PlainUpdateMessage(strings.TrimPrefix(status.GetMessage(), rollbackCompleted+": "), nil)
 }
 
 // RolledBackByItself reports whether status is that of a rollback, running or completed, that a failed update

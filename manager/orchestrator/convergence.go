@@ -314,10 +314,10 @@ func (c *convergence) conclude() {
 	settled := done && !updating && !c.unproven
 	switch {
 	case model.UpdatePaused(c.svc) && refusedForAnswer(c.problem):
-		c.State, c.Reason = skep.ServiceConvergence_FAILED, c.describe(c.problem)+"; the update is paused"
+		c.State, c.Reason = skep.ServiceConvergence_FAILED, c.describe(c.problem) // it ends with the next step
 		c.FailedTaskId = taskWithLogs(c.problem)
 	case model.UpdatePaused(c.svc):
-		c.State, c.Reason = skep.ServiceConvergence_FAILED, c.Update.GetMessage()
+		c.State, c.Reason = skep.ServiceConvergence_FAILED, state.PlainUpdateMessage(c.Update.GetMessage(), c.problem)
 		if c.problem != nil {
 			c.Reason += " (" + c.describe(c.problem) + ")"
 			c.FailedTaskId = taskWithLogs(c.problem)

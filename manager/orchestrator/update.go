@@ -172,7 +172,7 @@ func (u *updater) replace(at slotID) {
 
 // fail takes the failure action because of task t.
 func (u *updater) fail(t *api.Task) {
-	reason := "due to failure or early termination of task " + t.GetId()
+	reason := state.DueToTask + t.GetId()
 	if !ended(t) {
 		reason = becauseLate(t) + fmt.Sprintf("did not start within %s", stopdelay.StartDeadline(u.svc, t))
 		if problem := t.GetStatus().GetErr(); fit.Staged(t) && problem != "" {

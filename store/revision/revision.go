@@ -153,7 +153,7 @@ func Add(ctx context.Context, to *store.Store, stack string, r *skep.StackRevisi
 		err = to.Update(ctx, func(tx *store.Tx) error {
 			listed := func(other *skep.StackRevision) bool { return other.RecordId == r.RecordId }
 			if !slices.ContainsFunc(List(tx.Snapshot, stack), listed) {
-				return model.Errorf(model.Conflict, "another client removed stack %.80q meanwhile; deploy again", stack)
+				return model.Errorf(model.Conflict, "another command removed stack %.80q meanwhile; deploy again", stack)
 			}
 			piece, err := state.NewStackPiece(id, pieces[i])
 			if err != nil {

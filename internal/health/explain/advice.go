@@ -13,6 +13,7 @@ import (
 	"skep/internal/observe/problem"
 	"skep/internal/state"
 	"skep/internal/state/pair"
+	"skep/internal/volumes/claims"
 	"skep/store"
 	"skep/store/revision"
 )
@@ -26,12 +27,16 @@ func nodeRefOf(s *store.Snapshot, t *api.Task) string {
 }
 
 // ScheduleAdvice returns the suggested action for a job that has failed or is overdue.
-func ScheduleAdvice(j *skep.JobSchedule) string {
-	if schedule.LastRun(j).GetResult() == skep.JobRun_RUNNING { // 'job run' would be refused
-		return fmt.Sprintf("see 'swarmctl job history %[1]s'; end a run that is stuck with 'swarmctl job stop %[1]s', "+
-			"and limit later ones with 'swarmctl service update %[1]s --label-add %[2]s=DURATION'", j.Name, state.ScheduleTimeoutLabel)
+func ScheduleAdvice(svc *api.Service, j *skep.JobSchedule) string {
+	if schedule.LastRun(j).GetResult() != skep.JobRun_RUNNING { // otherwise 'job run' would be refused
+		return problem.RunFailed.Remedy(j.Name)
 	}
-	return problem.RunFailed.Remedy(j.Name)
+	limit := fmt.Sprintf("'swarmctl service update %s --label-add %s=DURATION'", j.Name, state.ScheduleTimeoutLabel)
+	if status.StackOf(svc) != "" { // the next deploy would remove a label that its files lack
+		limit = fmt.Sprintf("'%s: DURATION' next to %s in the Compose file", state.ScheduleTimeoutLabel, state.ScheduleLabel)
+	}
+	return fmt.Sprintf("see 'swarmctl job history %[1]s'; end a run that is stuck with 'swarmctl job stop %[1]s', "+
+		"and limit later ones with %[2]s", j.Name, limit)
 }
 
 // PausedUpdateAdvice returns the suggested action for a paused update.
@@ -47,7 +52,7 @@ func PausedUpdateAdvice(s *store.Snapshot, svc *api.Service) string {
 	// Reverting one service of a deployment would leave the others at the new revision.
 	switch deployment := revision.Newest(revisions); {
 	case deployment.GetRollback() && deployment.Outcome == skep.StackRevision_FAILED:
-		return fmt.Sprintf("the rollback has failed: see 'swarmctl -p %s status', fix the cause and deploy the stack again", stack)
+		return failedRollbackAdvice(s, svc, deployment)
 	case deployment != nil && !succeeded(deployment) && slices.ContainsFunc(revisions, restorable):
 		return fmt.Sprintf("fix the cause and deploy the stack again, or go back with 'swarmctl stack rollback %s'", stack)
 	case deployment != nil && !succeeded(deployment):
@@ -56,6 +61,26 @@ func PausedUpdateAdvice(s *store.Snapshot, svc *api.Service) string {
 		return fmt.Sprintf("fix the cause, then continue with 'swarmctl service resume %s'", name)
 	}
 	return fmt.Sprintf("revert with 'swarmctl service rollback %s', or continue with 'swarmctl service resume %[1]s'", name)
+}
+
+// failedRollbackAdvice returns the suggested action for a service that fails after its stack was rolled back.
+func failedRollbackAdvice(s *store.Snapshot, svc *api.Service, rollback *skep.StackRevision) string {
+	stack := status.StackOf(svc)
+	advice := fmt.Sprintf("the rollback has failed: see 'swarmctl service logs %s', fix the cause and deploy the stack again", store.NameOf(svc))
+	if rollback.WithData || rollback.Restores == 0 || !hasData(s, stack) {
+		return advice
+	}
+	return fmt.Sprintf("%s; if the newer version has migrated the data, return it to a backup with 'swarmctl stack rollback --with-data --to %d %s'",
+		advice, rollback.Restores, stack)
+}
+
+func hasData(s *store.Snapshot, stack string) bool {
+	for svc := range s.Services.All() {
+		if status.StackOf(svc) == stack && claims.WritesLastingData(svc, claims.FirstTask(svc)) {
+			return true
+		}
+	}
+	return false
 }
 
 // rollbackChangesSpec reports whether svc has a previous spec that differs by more than a restart.

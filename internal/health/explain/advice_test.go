@@ -8,6 +8,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/model"
 	"skep/store"
 )
 
@@ -35,8 +36,18 @@ func TestAdviceForAJobFitsItsLastRun(t *testing.T) {
 		skep.JobRun_RUNNING:   "'swarmctl service update dump --label-add skep.schedule.timeout=",
 	} {
 		runs := []*skep.JobRun{{Result: result, StartedAt: timestamppb.Now()}}
-		if got := ScheduleAdvice(&skep.JobSchedule{Name: "dump", Runs: runs}); !strings.Contains(got, want) {
+		if got := ScheduleAdvice(&api.Service{}, &skep.JobSchedule{Name: "dump", Runs: runs}); !strings.Contains(got, want) {
 			t.Errorf("%v: got %q, want the advice %s", result, got, want)
 		}
+	}
+}
+
+func TestAdviceForAStuckJobOfAStackNamesItsFile(t *testing.T) {
+	t.Parallel()
+	svc := &api.Service{Spec: &api.ServiceSpec{Annotations: &api.Annotations{Name: "app_dump", Labels: map[string]string{model.StackLabel: "app"}}}}
+	runs := []*skep.JobRun{{Result: skep.JobRun_RUNNING, StartedAt: timestamppb.Now()}}
+	got := ScheduleAdvice(svc, &skep.JobSchedule{Name: "app_dump", Runs: runs})
+	if !strings.Contains(got, "'skep.schedule.timeout: DURATION'") || strings.Contains(got, "--label-add") {
+		t.Errorf("got %q", got)
 	}
 }

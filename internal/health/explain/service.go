@@ -38,16 +38,16 @@ func (x *Explainer) Service(svc *api.Service) *skep.ServiceExplanation {
 	}
 	j := schedule.Report(s, svc, x.now)
 	switch {
-	case e.Convergence.Down:
+	case e.Convergence.Down && e.Convergence.Running == 0:
 		e.Verdict = "The service is down: " + e.Verdict
 	case j != nil && svc.GetJobStatus().GetLastExecution() == nil:
 		e.Verdict = "The job waits for its first scheduled run."
 	}
 	switch {
 	case schedule.Failed(schedule.LastEnded(j)):
-		e.Verdict, e.Next = "The last run failed.", ScheduleAdvice(j)
+		e.Verdict, e.Next = "The last run failed.", ScheduleAdvice(svc, j)
 	case j.GetCondition() == skep.JobSchedule_OVERDUE:
-		e.Verdict, e.Next = e.Verdict+" The job is overdue.", ScheduleAdvice(j)
+		e.Verdict, e.Next = e.Verdict+" The job is overdue.", ScheduleAdvice(svc, j)
 	}
 	if e.Convergence.State != skep.ServiceConvergence_CONVERGED {
 		e.Next = WithCleanStart(s, svc, e.Next)
@@ -68,6 +68,9 @@ func Counts(svc *api.Service, c *skep.ServiceConvergence) string {
 		verdict = fmt.Sprintf("%d/%d tasks completed, %d running", c.Completed, c.Desired, c.Running)
 	} else if c.Completed > 0 {
 		verdict += fmt.Sprintf(", %d completed", c.Completed)
+	}
+	if c.Down && c.Running > 0 {
+		verdict += " for a few seconds, after repeated crashes"
 	}
 	if c.Restarting > 0 {
 		verdict += fmt.Sprintf(", %d restarting", c.Restarting)

@@ -93,7 +93,6 @@ func (c candidate) failure(w state.Wait, r reading) string {
 	if c.server.OnlyThroughTaskList(c.s) && !newVersionServes {
 		visitors = "no visitor was sent to it"
 	}
-	const migrate = "if it needs a migration first, run that as a service that this one depends on with service_completed_successfully"
 	return fmt.Sprintf("%s to its site's request, unlike the old version; %s. %s%s; %s",
-		w.Seen, visitors, verdict.NextStep, cmp.Or(r.answer.Remedy(), migrate), verdict.TurnOff)
+		w.Seen, visitors, verdict.NextStep, cmp.Or(r.answer.Remedy(), "fix the error that its log shows"), verdict.TurnOff)
 }

@@ -63,7 +63,8 @@ type Applied struct {
 }
 
 // ModifiedText says that a service no longer has the spec that a deploy found or left.
-const ModifiedText = "another client changed it during the deployment; wait for that client to finish and deploy again"
+const ModifiedText = "another command, such as a deploy, a move or 'service update', changed it during this deploy; " +
+	"wait until that has finished, and deploy again"
 
 // PullError is the result of a write that has removed nothing, because a node cannot get the image of a service.
 type PullError struct{ Service, Image, Node, Cause string }

@@ -146,13 +146,13 @@ func (r *Run) yield(name string) {
 	case wasToBePruned:
 		r.noteOutcome(sideFailure, result{outcome: skep.StackDeploy_CONFLICT, cause: cause})
 	default:
-		r.fail(s, skep.StackDeploy_CONFLICT, cause, "was changed by another client")
+		r.fail(s, skep.StackDeploy_CONFLICT, cause, "was changed by another command")
 	}
 	delete(r.record.Unpruned, name)
 }
 
 func staysChanged(service string) string {
-	return "service " + service + " stays as it is, because another client has changed it"
+	return "service " + service + " stays as it is, because another command has changed it"
 }
 
 // writeRefused handles a write that has failed for good.
