@@ -158,8 +158,8 @@ func (v *survey) whyTied(other *api.Service, g group, m *skep.VolumeMove) string
 		store.NameOf(other), m.From.Hostname, nodeRef(v.s, m.From), nodeRef(v.s, m.To))
 }
 
-// awaitedDeploy names an unfinished deploy, stop, start or restart of a stack of m, or returns "". It has read where the stack's folders are,
-// so it would write the former pin after the switch.
+// awaitedDeploy names an unfinished deploy, stop, start or restart of a stack of m, or returns "".
+// It has read where the stack's folders are, so it would write the former pin after the switch.
 func awaitedDeploy(s *store.Snapshot, m *skep.VolumeMove) string {
 	if m.Stack == "" && len(foldersIn(m)) == 0 {
 		return ""

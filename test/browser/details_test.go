@@ -42,6 +42,8 @@ func (s *scenario) crashLoop() {
 
 // removedTask finds a task by its name, and lets it crash until it has left the history.
 func (s *scenario) removedTask() {
+	s.leader.ctl("cluster", "update", "--task-history-limit", "2") // a longer history keeps the first task that fails
+	defer s.leader.ctl("cluster", "update", "--task-history-limit", "5")
 	marker := filepath.Join(s.t.TempDir(), "marker")
 	const script = `echo last words; until test -e "$0"; do sleep 0.1; done; exit 7`
 	s.leader.ctl("service", "create", "demo_hello", "--detach", "--process", "/bin/sh", "--restart-delay", "10ms",

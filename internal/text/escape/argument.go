@@ -18,6 +18,11 @@ func Argument(text string) string {
 	}
 	var b strings.Builder
 	for text != "" {
+		if rest, isOperator := strings.CutPrefix(text, "!="); isOperator { // shells leave it alone, and constraints have it
+			b.WriteString("!=")
+			text = rest
+			continue
+		}
 		r, size := utf8.DecodeRuneInString(text)
 		b.WriteString(inDoubleQuotes(r, text[:size]))
 		text = text[size:]

@@ -27,7 +27,7 @@ func TestOnlyColoursPass(t *testing.T) {
 
 func TestArgumentWorksWhenPasted(t *testing.T) {
 	t.Parallel()
-	for _, name := range []string{"a b", "wow!now", "!!", "a\tb!c", "a\nb\n", "\x1b[2J\u202e", "\xff7", "$HOME `id` \"\\!'%s"} {
+	for _, name := range []string{"a b", "wow!now", "!!", "a!=b!!=c", "a\tb!c", "a\nb\n", "\x1b[2J\u202e", "\xff7", "$HOME `id` \"\\!'%s"} {
 		// The second form is that of a command for ssh.
 		command := "printf %s " + Argument(name)
 		for _, line := range []string{command, "bash -c " + Argument(command)} {
