@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"skep/api/skep"
+	"skep/internal/state"
 )
 
 func newTaskExplainCommand(a *app) *cobra.Command {
@@ -108,8 +109,9 @@ Fields of -o json (empty fields are omitted):
 				}
 				s.line("Verdict", e.Verdict)
 				s.line("Health check", e.CheckOutput)
-				if !strings.Contains(e.GetConvergence().GetReason(), e.Update) {
-					s.line("Update", e.Update)
+				reason := state.PlainUpdateMessage(e.GetConvergence().GetReason(), nil)
+				if update := state.PlainUpdateMessage(e.Update, nil); !strings.Contains(reason, update) {
+					s.line("Update", update)
 				}
 				s.line("Next", e.Next)
 				for _, t := range e.Tasks {

@@ -212,7 +212,7 @@ volumes: {data: {}}
 		s.deploy(fmt.Sprintf(stack, ""))
 		stillListed := func() {
 			s.ctl("cluster", "health").
-				expect(s.t, ExitOK, "Warning: job app_dump is overdue", "Warning: the last run of job app_report failed")
+				expect(s.t, ExitFailed, "Warning: job app_dump is overdue", "Warning: the last run of job app_report failed")
 		}
 
 		s.ctl("node", "drain", "--wait", "--force", "w1").expect(s.t, ExitOK)
@@ -382,7 +382,7 @@ func TestNotifyCommandsNeverShowTheURL(t *testing.T) {
 		in.expect(2 * time.Minute)
 		ctl("notify", "ls").expect(s.t, ExitOK, "ops", "json", "502")
 		ctl("notify", "ls", "-o", "json").expect(s.t, ExitOK, `"ops"`)
-		ctl("cluster", "health").expect(s.t, ExitOK, "Warning: notifications do not reach ops", "502")
+		ctl("cluster", "health").expect(s.t, ExitFailed, "Warning: notifications do not reach ops", "502")
 		ctl("audit").expect(s.t, ExitOK)
 		resources, err := s.Control(s.via).ListResources(s.t.Context(), &api.ListResourcesRequest{
 			Filters: &api.ListResourcesRequest_Filters{Kind: state.ReceiverKind},

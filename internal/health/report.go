@@ -172,7 +172,7 @@ func (h *check) outageText() (text string, told int) {
 			cause = nil
 		}
 	}
-	text, told = h.outages[0].problem.What, len(names)
+	text, told = "service "+names[0]+" is down", len(names)
 	if len(names) > 1 {
 		text = "services " + someNames(names) + " are down"
 	}

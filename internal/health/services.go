@@ -109,8 +109,6 @@ func serviceTitle(svc *api.Service, c *skep.ServiceConvergence) (title string, m
 	isJob, failed := model.Job(svc.GetSpec()), c.State == skep.ServiceConvergence_FAILED
 	stalled := c.State == skep.ServiceConvergence_STALLED && c.Running+c.Completed < c.Desired
 	switch {
-	case c.Down && c.Running > 0: // it is too early to tell whether it has recovered
-		return "service %s has crashed repeatedly", false
 	case c.Down:
 		return "service %s is down", false
 	case isJob && failed:

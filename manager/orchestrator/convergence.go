@@ -317,7 +317,8 @@ func (c *convergence) conclude() {
 		c.State, c.Reason = skep.ServiceConvergence_FAILED, c.describe(c.problem) // it ends with the next step
 		c.FailedTaskId = taskWithLogs(c.problem)
 	case model.UpdatePaused(c.svc):
-		c.State, c.Reason = skep.ServiceConvergence_FAILED, state.PlainUpdateMessage(c.Update.GetMessage(), c.problem)
+		// Without the image: a deploy takes a reason that names one for a failure to pull it.
+		c.State, c.Reason = skep.ServiceConvergence_FAILED, state.PlainUpdateMessage(c.Update.GetMessage(), nil)
 		if c.problem != nil {
 			c.Reason += " (" + c.describe(c.problem) + ")"
 			c.FailedTaskId = taskWithLogs(c.problem)

@@ -38,7 +38,7 @@ func (x *Explainer) Service(svc *api.Service) *skep.ServiceExplanation {
 	}
 	j := schedule.Report(s, svc, x.now)
 	switch {
-	case e.Convergence.Down && e.Convergence.Running == 0:
+	case e.Convergence.Down:
 		e.Verdict = "The service is down: " + e.Verdict
 	case j != nil && svc.GetJobStatus().GetLastExecution() == nil:
 		e.Verdict = "The job waits for its first scheduled run."
@@ -70,7 +70,7 @@ func Counts(svc *api.Service, c *skep.ServiceConvergence) string {
 		verdict += fmt.Sprintf(", %d completed", c.Completed)
 	}
 	if c.Down && c.Running > 0 {
-		verdict += " for a few seconds, after repeated crashes"
+		verdict += " again after repeated crashes, too briefly to count as recovered"
 	}
 	if c.Restarting > 0 {
 		verdict += fmt.Sprintf(", %d restarting", c.Restarting)
