@@ -26,6 +26,8 @@ const (
 	joinTokenVariable = "SWARM_JOIN_TOKEN"
 	// assumeIPVSVariable overrides the check for IPVS.
 	assumeIPVSVariable = "SKEP_ASSUME_IPVS"
+	// bareTagsVariable is for tests. See [node.Config.BareTags].
+	bareTagsVariable = "SKEP_TEST_BARE_TAGS"
 )
 
 // options holds the raw flag values.
@@ -209,6 +211,7 @@ func (o options) config(log io.Writer) (node.Config, error) {
 		Executor:        o.executor,
 		Engine:          socketPath(o.engine),
 		AssumeIPVS:      os.Getenv(assumeIPVSVariable) == "1",
+		BareTags:        os.Getenv(bareTagsVariable),
 		Takeover:        o.takeover,
 		DockerAPI:       socketPath(o.dockerAPI),
 		DockerAPIGroup:  o.dockerAPIGroup,

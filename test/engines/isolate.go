@@ -15,6 +15,9 @@ const apart = "SKEP_ENGINES_APART"
 // adds it to the environment of the tests. A test that builds an environment from nothing must add it too.
 const AssumeIPVS = "SKEP_ASSUME_IPVS=1"
 
+// BareTags keeps 'up' from shipping the images that tests import, which stand for those of a registry. It is passed on like [AssumeIPVS].
+const BareTags = "SKEP_TEST_BARE_TAGS=localhost:1/"
+
 // Isolate runs tests in a temporary network namespace, with the engine of SKEP_ENGINE, and returns their exit status.
 func Isolate(tests func() int) int {
 	if err := selectEngine(os.Getenv("SKEP_ENGINE")); err != nil {
@@ -54,7 +57,7 @@ func runApart() error {
 		return err
 	}
 	c := exec.Command("env", append([]string{"--default-signal=INT", "unshare", "--net", "--", self}, os.Args[1:]...)...)
-	c.Env = append(os.Environ(), apart+"=1", AssumeIPVS)
+	c.Env = append(os.Environ(), apart+"=1", AssumeIPVS, BareTags)
 	c.Stdin, c.Stdout, c.Stderr = os.Stdin, os.Stdout, os.Stderr
 	c.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGTERM}
 	return c.Run()

@@ -30,7 +30,8 @@ type swarm struct {
 
 // environment is the environment of swarmd and swarmctl. It isolates them from the user's settings.
 func (s *swarm) environment() []string {
-	return []string{"HOME=" + s.dir, "PATH=" + s.bin + string(os.PathListSeparator) + os.Getenv("PATH"), engines.AssumeIPVS}
+	path := "PATH=" + s.bin + string(os.PathListSeparator) + os.Getenv("PATH")
+	return []string{"HOME=" + s.dir, path, engines.AssumeIPVS, engines.BareTags}
 }
 
 func (s *swarm) repository() string { return filepath.Join(s.dir, "repository") }
