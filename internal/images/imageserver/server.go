@@ -264,7 +264,9 @@ func (s *Server) CommitImage(ctx context.Context, r *skep.CommitImageRequest) (*
 		default:
 			stored, image.CreatedAt = image, timestamppb.New(tx.Now())
 		}
-		stored.BuiltOn = r.BuiltOn
+		if !access.From(ctx).Restricted() { // it makes an admin's deploy follow the tag of that node
+			stored.BuiltOn = r.BuiltOn
+		}
 		if until := tx.Now().Add(keep); until.After(stored.KeepUntil.AsTime()) {
 			stored.KeepUntil = timestamppb.New(until)
 		}

@@ -152,6 +152,20 @@ func TestQuotaLimitsEachStackOfTheDeployRole(t *testing.T) {
 	})
 }
 
+func TestOnlyAnAdminSaysWhereAnImageWasBuilt(t *testing.T) {
+	run(t, func(s *swarm) {
+		id := state.ShippedImageID(s.ship("layer"))
+		builtOnAfterCommit := func(ctx context.Context, node string) string {
+			r := &skep.CommitImageRequest{Stack: "shop", Name: "web", Configs: [][]byte{config("amd64", "layer")}, BuiltOn: node}
+			must(s.first.CommitImage(ctx, r))
+			stored, _ := collection.ShippedImages().Get(s.first.Store.Read(), id)
+			return stored.GetBuiltOn()
+		}
+		s.equal("an admin", builtOnAfterCommit(s.Context(), "a"), "a")
+		s.equal("a deploy user", builtOnAfterCommit(s.deployer("shop"), "b"), "a")
+	})
+}
+
 func TestRecordsOfAStackAreLimitedInSize(t *testing.T) {
 	run(t, func(s *swarm) {
 		s.ship("layer")
