@@ -28,13 +28,13 @@ const maxTags = 2000
 // imageHistory serves ImageHistory.
 type imageHistory struct {
 	skep.UnimplementedImageHistoryServer
-	planner *plan.Planner
-	mixed   func() bool
+	planner   *plan.Planner
+	shipsTags func() bool
 }
 
 // ImageHistory returns the ImageHistory service. It needs AskNode of the Planner.
 func (s *Server) ImageHistory() skep.ImageHistoryServer {
-	return imageHistory{planner: s.Planner, mixed: s.Mixed}
+	return imageHistory{planner: s.Planner, shipsTags: s.ShipsTags}
 }
 
 // GetImageHistory returns the images that have run in a stack or on its data, and those that the nodes have for its tags.
@@ -150,8 +150,7 @@ func (h imageHistory) askNodes(ctx context.Context, tags, sources, projects []st
 }
 
 func (h imageHistory) canShipTo(n *api.Node) bool {
-	isMixed := h.mixed != nil && h.mixed()
-	return !isMixed && pair.MayServeImages(n)
+	return h.shipsTags != nil && h.shipsTags() && pair.MayServeImages(n)
 }
 
 func hasSource(report *skep.VolumeReport, source string) bool {

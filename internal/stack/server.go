@@ -34,8 +34,8 @@ type Server struct {
 	Ask swarmds.Ask
 	// Names, if set, reserves the names of containers on the nodes. Its caller runs it.
 	Names *reservednames.Keeper
-	// Mixed, if set, reports whether the swarm has Docker managers, which cannot serve shipped images.
-	Mixed func() bool
+	// ShipsTags, if set, reports whether every manager can read and serve the images of hand-built tags.
+	ShipsTags func() bool
 }
 
 // History returns the StackHistory service.
