@@ -41,7 +41,7 @@ func (s situation) handBuiltTag() *skep.NodeTag {
 // firstHandBuiltTags returns the candidates of a service whose tag the stack has not pinned.
 func (s situation) firstHandBuiltTags() []*skep.NodeTag {
 	last := s.lastRun()
-	if last.rival != nil || !s.canShareOneImage() {
+	if last.rival != nil || s.mayLiveOnSilentNode() || !s.canShareOneImage() {
 		return nil
 	}
 	tags := where(s.handBuiltTags(), func(t *skep.NodeTag) bool { return !s.hasPullRunSince(t) })
@@ -50,6 +50,20 @@ func (s situation) firstHandBuiltTags() []*skep.NodeTag {
 		return where(tags, func(t *skep.NodeTag) bool { return t == own })
 	}
 	return tags
+}
+
+// mayLiveOnSilentNode reports whether the machine of the service may be one that has not said what the tag names there.
+// The build of another machine could be older than its data.
+func (s situation) mayLiveOnSilentNode() bool {
+	isSilent := func(id string) bool {
+		return !slices.ContainsFunc(s.History.GetTags(), func(t *skep.NodeTag) bool { return t.NodeId == id && t.Tag == s.tag })
+	}
+	if home := s.home(); home != "" {
+		return isSilent(home)
+	}
+	return s.runsBareTag() && slices.ContainsFunc(s.Nodes, func(n *api.Node) bool {
+		return isSilent(n.GetId()) && model.MeetsConstraints(n, s.Spec.GetTask().GetPlacement())
+	})
 }
 
 // hasPullRunSince reports whether another, pulled image of the tag has begun to run on the service's data since t was set.

@@ -74,6 +74,15 @@ func (s shop) ran(node, digest string, at int64) shop {
 	return s
 }
 
+// ranBuild adds the record of a task whose tag was not pinned.
+func (s shop) ranBuild(node string) shop {
+	use := &skep.ImageUse{Project: "shop", Service: "shop_web", NodeId: node, Sources: []string{"data"}, Tag: appTag}
+	s.History.Uses = append(s.History.Uses, use)
+	return s
+}
+
+func (s shop) lacks(node string) shop { return s.tag(&skep.NodeTag{NodeId: node, Absent: true}) }
+
 func (s shop) dataOn(node string) shop {
 	s.History.Sources = append(s.History.Sources, &skep.SourceOnNode{Source: "data", NodeId: node})
 	return s
@@ -98,6 +107,7 @@ func TestTagsOfTheNodes(t *testing.T) {
 	t.Parallel()
 	missing := Lookup{Denied: true, Missing: true}
 	running := func(node string) shop { return newShop().deployed(shippedApp, "a", 10).ran(node, "", 11) }
+	bare := func() shop { return newShop().deployed(appTag, "", 10) }
 	pulled := func() shop { return newShop().deployed(appTag+"@old", "", 10).ran("a", "old", 11) }
 	for name, c := range map[string]struct {
 		shop shop
@@ -115,7 +125,10 @@ func TestTagsOfTheNodes(t *testing.T) {
 		"a rebuild":                       {shop: running("a").built("a", "v2", 20), want: "v2"},
 		"a rebuild, and no pull":          {shop: running("a").built("a", "v2", 20).mode(PullNever), want: "v2"},
 		"a loaded image with an old date": {shop: running("a").built("a", "v2", 0), want: "v2"},
-		"deployed by an earlier release":  {shop: newShop().deployed(appTag, "", 10).built("a", "v1", 1), want: "v1"},
+		"deployed by an earlier release":  {shop: bare().built("a", "v1", 1).lacks("b"), want: "v1"},
+		"its machine is silent":           {shop: bare().ranBuild("a").built("b", "v0", 1), want: appTag},
+		"its machine may be silent":       {shop: bare().built("b", "v0", 1), want: appTag},
+		"another machine is silent":       {shop: bare().ranBuild("a").built("a", "v1", 1), want: "v1"},
 
 		"moved to an older build":      {shop: running("b").built("a", "v1", 5).built("b", "v0", 1), want: "v1"},
 		"and the first node is lost":   {shop: running("b").built("b", "v0", 1), want: shippedApp, wantUnused: true},
@@ -157,5 +170,13 @@ func TestTheRegistryIsAskedWhereAnEngineCannotTell(t *testing.T) {
 	s := newShop().mode(PullNever).tag(&skep.NodeTag{NodeId: "a", ImageId: "v1", MayBeLocal: true})
 	if questions := s.Questions(); len(questions) != 1 || questions[0].Image != appTag+"@v1" {
 		t.Errorf("got %v, want one question for the digest", questions)
+	}
+}
+
+func TestConfirmingATagCostsADeployedServiceNoPull(t *testing.T) {
+	t.Parallel()
+	s := newShop().mode(PullNever).deployed(appTag+"@new", "", 10).tag(&skep.NodeTag{NodeId: "a", ImageId: "old", MayBeLocal: true})
+	if questions := s.Questions(); len(questions) != 1 || questions[0].KnownDigest != "old" {
+		t.Errorf("got %v, want one question without platforms", questions)
 	}
 }

@@ -2,6 +2,7 @@ package imagechoice
 
 import (
 	"slices"
+	"strings"
 
 	"skep/api/skep"
 )
@@ -23,7 +24,7 @@ func (f *Facts) Questions() []Question {
 			if _, isAnswered := f.Lookups[image]; isAnswered {
 				continue
 			}
-			q := Question{Image: image, Service: s.name, KnownDigest: digestFor(s.deployed, image)}
+			q := Question{Image: image, Service: s.name, KnownDigest: s.knownDigest(image)}
 			switch i := slices.IndexFunc(questions, func(other Question) bool { return other.Image == image }); {
 			case i < 0:
 				questions = append(questions, q)
@@ -33,6 +34,14 @@ func (f *Facts) Questions() []Question {
 		}
 	}
 	return questions
+}
+
+// knownDigest spares the requests for platforms that the service does not need. Registries count those as pulls.
+func (s situation) knownDigest(image string) string {
+	if s.isDeployedWithTag() && slices.Contains(s.unconfirmedImages(), image) {
+		return strings.TrimPrefix(image, s.tag+"@")
+	}
+	return digestFor(s.deployed, image)
 }
 
 func (s situation) imagesToLookUp() (images []string) {
