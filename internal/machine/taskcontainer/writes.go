@@ -36,10 +36,7 @@ func (f *Finder) FindWrites(ctx context.Context, request *skep.NodeFindWrites) (
 	if started.IsZero() {
 		return &skep.NodeWrites{Untouched: true}, nil
 	}
-	since := started.Add(-startLag)
-	if stopped := f.stoppedAt(ctx, request.GetPreviousTaskId()); stopped.After(since) && stopped.Before(started) {
-		since = stopped
-	}
+	since := firstPossibleWrite(started, f.stoppedAt(ctx, request.GetPreviousTaskId()))
 	for _, target := range request.GetTargets() {
 		source, err := f.sourceOf(ctx, c, target)
 		if err != nil {
@@ -50,6 +47,15 @@ func (f *Finder) FindWrites(ctx context.Context, request *skep.NodeFindWrites) (
 		}
 	}
 	return &skep.NodeWrites{Untouched: true}, nil
+}
+
+// firstPossibleWrite returns the time after which a change may be that of the new image. It prefers the end of the last task
+// with the old image, because the history of a crash loop can lack the task that wrote. oldStopped is zero if it is unknown.
+func firstPossibleWrite(started, oldStopped time.Time) time.Time {
+	if oldStopped.IsZero() || oldStopped.After(started) {
+		return started.Add(-startLag)
+	}
+	return oldStopped
 }
 
 // inspectTask returns the container of a task, which may have ended. The result has a State.

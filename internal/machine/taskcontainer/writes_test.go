@@ -64,3 +64,18 @@ func TestChangedSince(t *testing.T) {
 		t.Error("missing data counts as untouched")
 	}
 }
+
+func TestFirstPossibleWrite(t *testing.T) {
+	t.Parallel()
+	started := time.Unix(1e9, 0)
+	for name, c := range map[string]struct{ oldStopped, want time.Time }{
+		"the old task has just stopped": {started.Add(-time.Second), started.Add(-time.Second)},
+		"other tasks have run between":  {started.Add(-time.Minute), started.Add(-time.Minute)},
+		"its end is unknown":            {time.Time{}, started.Add(-startLag)},
+		"it has outlasted the start":    {started.Add(time.Second), started.Add(-startLag)},
+	} {
+		if got := firstPossibleWrite(started, c.oldStopped); !got.Equal(c.want) {
+			t.Errorf("%s: got %v, want %v", name, got, c.want)
+		}
+	}
+}
