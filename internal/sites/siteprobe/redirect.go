@@ -44,7 +44,8 @@ func follow(ctx context.Context, dial Dial, entry *skep.EntryPoint, r *skep.Site
 		if next == nil {
 			return nil
 		}
-		if isSameRequest := next.RequestURI() == current.RequestURI() && len(head.cookies) == 0; isSameRequest {
+		isSameRequest := next.RequestURI() == current.RequestURI() && len(head.cookies) == 0
+		if isSameRequest {
 			return nil
 		}
 		jar.SetCookies(current, head.cookies)

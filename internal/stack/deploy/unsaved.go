@@ -55,7 +55,8 @@ func (p *sparing) staysWith(u, writer *upgrade) bool {
 func (p *sparing) noteHeir(heir *upgrade, written map[string]Written) {
 	for name, w := range written {
 		record := ServiceOf(p.undo, name)
-		if wasRemoved := w.Deployed == nil && record != nil; !wasRemoved || slices.Contains(p.failed.Saved, name) {
+		wasRemoved := w.Deployed == nil && record != nil
+		if !wasRemoved || slices.Contains(p.failed.Saved, name) {
 			continue
 		}
 		former := &upgrade{Written: Written{Deployed: w.Target}, data: lastingData(w.Target)}

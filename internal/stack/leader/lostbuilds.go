@@ -53,7 +53,8 @@ func (l *Leader) checkBuildsExist(ctx context.Context, r *apply.Request) error {
 func startsOtherBuild(s *store.Snapshot, service *skep.StackService) bool {
 	spec := service.Spec
 	isIdle := spec.GetReplicated() != nil && spec.GetReplicated().Replicas == 0
-	if neverRuns := model.Job(spec) || service.AwaitedToComplete; neverRuns || isIdle {
+	runsOnce := model.Job(spec) || service.AwaitedToComplete // a rollback does not run those
+	if runsOnce || isIdle {
 		return false
 	}
 	present, _ := s.Services.Named(spec.Annotations.Name)

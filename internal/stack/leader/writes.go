@@ -53,10 +53,14 @@ func (r *run) unsavedWriters(ctx context.Context, selected []string) (writers []
 	defer cancel()
 	s := r.leader.planner.Store.Read()
 	for _, name := range selected {
+		candidates := deploy.ServiceOf(r.record, name).GetUnsavedWriters()
+		if len(candidates) == 0 {
+			continue
+		}
 		if r.hasOlderImage(s, name) { // a new leader repeats a write
 			continue
 		}
-		for _, writer := range deploy.ServiceOf(r.record, name).GetUnsavedWriters() {
+		for _, writer := range candidates {
 			if r.newImageHasWritten(ctx, s, writer) {
 				writers = append(writers, writer)
 			}
