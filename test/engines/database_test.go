@@ -26,7 +26,7 @@ func loadDatabase(ts *testscript.TestScript, neg bool, args []string) {
 
 // importDatabase builds databaseImage from this machine's programs and loads it into engines.
 func importDatabase(engines []*Engine) error {
-	layer, err := layerOf("redis-server", "redis-cli", "sh", "cat", "env", "ls", "sleep", "stty")
+	layer, err := layerOf("redis-server", "redis-cli", "sh", "cat", "chmod", "env", "ls", "sleep", "stty")
 	if err != nil {
 		return err
 	}
