@@ -1338,6 +1338,8 @@ type BackupContext struct {
 	UpdateOf string `protobuf:"bytes,4,opt,name=update_of,json=updateOf,proto3" json:"update_of,omitempty"`
 	// With update_of: the user has not asked for the run.
 	ByDefault bool `protobuf:"varint,200,opt,name=by_default,json=byDefault,proto3" json:"by_default,omitempty"`
+	// With update_of: the run is the last pass of an UnattendedUpdate.
+	Unattended bool `protobuf:"varint,300,opt,name=unattended,proto3" json:"unattended,omitempty"`
 	// With crashing: the ID of the data's last good snapshot from before, if it had one.
 	BeforeCrash string `protobuf:"bytes,5,opt,name=before_crash,json=beforeCrash,proto3" json:"before_crash,omitempty"`
 	// The images of the services, sorted. Empty if the data may be that of other images, as during a deploy.
@@ -1409,6 +1411,13 @@ func (x *BackupContext) GetUpdateOf() string {
 func (x *BackupContext) GetByDefault() bool {
 	if x != nil {
 		return x.ByDefault
+	}
+	return false
+}
+
+func (x *BackupContext) GetUnattended() bool {
+	if x != nil {
+		return x.Unattended
 	}
 	return false
 }
@@ -2937,14 +2946,17 @@ const file_api_skep_data_backup_proto_rawDesc = "" +
 	"\x0fForgottenPeriod\x12.\n" +
 	"\x04from\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x04from\x12*\n" +
 	"\x02to\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x02to\x12%\n" +
-	"\x03run\x18\x03 \x01(\v2\x13.skep.v1.BackupMarkR\x03run\"\xad\x02\n" +
+	"\x03run\x18\x03 \x01(\v2\x13.skep.v1.BackupMarkR\x03run\"\xce\x02\n" +
 	"\rBackupContext\x125\n" +
 	"\bsaved_at\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\asavedAt\x12.\n" +
 	"\x06stacks\x18\x02 \x03(\v2\x16.skep.v1.BackedUpStackR\x06stacks\x12\x1a\n" +
 	"\bcrashing\x18\x03 \x03(\tR\bcrashing\x12\x1b\n" +
 	"\tupdate_of\x18\x04 \x01(\tR\bupdateOf\x12\x1e\n" +
 	"\n" +
-	"by_default\x18\xc8\x01 \x01(\bR\tbyDefault\x12!\n" +
+	"by_default\x18\xc8\x01 \x01(\bR\tbyDefault\x12\x1f\n" +
+	"\n" +
+	"unattended\x18\xac\x02 \x01(\bR\n" +
+	"unattended\x12!\n" +
 	"\fbefore_crash\x18\x05 \x01(\tR\vbeforeCrash\x12\x16\n" +
 	"\x06images\x18\x0f \x03(\tR\x06images\x12!\n" +
 	"\fedited_paths\x18\x10 \x03(\tR\veditedPaths\"\xca\x01\n" +

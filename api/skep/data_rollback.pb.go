@@ -534,6 +534,8 @@ type DataRollback struct {
 	FollowsIncomplete bool `protobuf:"varint,18,opt,name=follows_incomplete,json=followsIncomplete,proto3" json:"follows_incomplete,omitempty"`
 	// With repeats: a restore of each earlier attempt that has replaced data, oldest first.
 	EarlierRestoreIds []string `protobuf:"bytes,19,rep,name=earlier_restore_ids,json=earlierRestoreIds,proto3" json:"earlier_restore_ids,omitempty"`
+	// The services that it neither stops nor writes. Their data is in except.
+	Untouched []string `protobuf:"bytes,30,rep,name=untouched,proto3" json:"untouched,omitempty"`
 	// What it waits for, if that is more than its phase says. It is not stored.
 	Waiting       string `protobuf:"bytes,20,opt,name=waiting,proto3" json:"waiting,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -703,6 +705,13 @@ func (x *DataRollback) GetEarlierRestoreIds() []string {
 	return nil
 }
 
+func (x *DataRollback) GetUntouched() []string {
+	if x != nil {
+		return x.Untouched
+	}
+	return nil
+}
+
 func (x *DataRollback) GetWaiting() string {
 	if x != nil {
 		return x.Waiting
@@ -802,7 +811,7 @@ const file_api_skep_data_rollback_proto_rawDesc = "" +
 	"\x18StartDataRollbackRequest\x12&\n" +
 	"\x04part\x18\x01 \x01(\v2\x12.skep.v1.StackPartR\x04part\x127\n" +
 	"\tconfirmed\x18\x02 \x01(\v2\x19.skep.v1.DataRollbackPlanR\tconfirmed\x12\x16\n" +
-	"\x06except\x18\x03 \x03(\tR\x06except\"\x9e\a\n" +
+	"\x06except\x18\x03 \x03(\tR\x06except\"\xbc\a\n" +
 	"\fDataRollback\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05stack\x18\x02 \x01(\tR\x05stack\x12\x1a\n" +
@@ -825,7 +834,8 @@ const file_api_skep_data_rollback_proto_rawDesc = "" +
 	"\rstays_stopped\x18\x10 \x01(\bR\fstaysStopped\x12\x18\n" +
 	"\arepeats\x18\x11 \x01(\bR\arepeats\x12-\n" +
 	"\x12follows_incomplete\x18\x12 \x01(\bR\x11followsIncomplete\x12.\n" +
-	"\x13earlier_restore_ids\x18\x13 \x03(\tR\x11earlierRestoreIds\x12\x18\n" +
+	"\x13earlier_restore_ids\x18\x13 \x03(\tR\x11earlierRestoreIds\x12\x1c\n" +
+	"\tuntouched\x18\x1e \x03(\tR\tuntouched\x12\x18\n" +
 	"\awaiting\x18\x14 \x01(\tR\awaiting\"[\n" +
 	"\x05Phase\x12\v\n" +
 	"\aUNKNOWN\x10\x00\x12\r\n" +

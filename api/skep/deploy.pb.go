@@ -264,7 +264,7 @@ func (x DeployedService_SpareReason) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use DeployedService_SpareReason.Descriptor instead.
 func (DeployedService_SpareReason) EnumDescriptor() ([]byte, []int) {
-	return file_api_skep_deploy_proto_rawDescGZIP(), []int{9, 0}
+	return file_api_skep_deploy_proto_rawDescGZIP(), []int{10, 0}
 }
 
 type OperateStackRequest struct {
@@ -720,7 +720,9 @@ type StackDeploy struct {
 	// It is the undo of a deploy that was cancelled.
 	UndoesCancellation bool `protobuf:"varint,110,opt,name=undoes_cancellation,json=undoesCancellation,proto3" json:"undoes_cancellation,omitempty"`
 	// The services whose data it has saved before its first write.
-	Saved         []string `protobuf:"bytes,200,rep,name=saved,proto3" json:"saved,omitempty"`
+	Saved []string `protobuf:"bytes,200,rep,name=saved,proto3" json:"saved,omitempty"`
+	// Set for the deploy of an UnattendedUpdate, but not for its undo.
+	Unattended    *UnattendedDeploy `protobuf:"bytes,300,opt,name=unattended,proto3" json:"unattended,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1028,6 +1030,93 @@ func (x *StackDeploy) GetSaved() []string {
 	return nil
 }
 
+func (x *StackDeploy) GetUnattended() *UnattendedDeploy {
+	if x != nil {
+		return x.Unattended
+	}
+	return nil
+}
+
+// UnattendedDeploy is what the deploy of an UnattendedUpdate does beyond any other.
+type UnattendedDeploy struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The services that get new images.
+	Updated []string `protobuf:"bytes,1,rep,name=updated,proto3" json:"updated,omitempty"`
+	// The visitors wait, and the deferred services are not written, until the others run and their sites have passed.
+	Held     bool     `protobuf:"varint,2,opt,name=held,proto3" json:"held,omitempty"`
+	Deferred []string `protobuf:"bytes,3,rep,name=deferred,proto3" json:"deferred,omitempty"`
+	// When they did so. The deploy then goes on watching its services and these sites.
+	WatchedSince  *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=watched_since,json=watchedSince,proto3" json:"watched_since,omitempty"`
+	Sites         []*AwaitedSite         `protobuf:"bytes,5,rep,name=sites,proto3" json:"sites,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *UnattendedDeploy) Reset() {
+	*x = UnattendedDeploy{}
+	mi := &file_api_skep_deploy_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *UnattendedDeploy) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*UnattendedDeploy) ProtoMessage() {}
+
+func (x *UnattendedDeploy) ProtoReflect() protoreflect.Message {
+	mi := &file_api_skep_deploy_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use UnattendedDeploy.ProtoReflect.Descriptor instead.
+func (*UnattendedDeploy) Descriptor() ([]byte, []int) {
+	return file_api_skep_deploy_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *UnattendedDeploy) GetUpdated() []string {
+	if x != nil {
+		return x.Updated
+	}
+	return nil
+}
+
+func (x *UnattendedDeploy) GetHeld() bool {
+	if x != nil {
+		return x.Held
+	}
+	return false
+}
+
+func (x *UnattendedDeploy) GetDeferred() []string {
+	if x != nil {
+		return x.Deferred
+	}
+	return nil
+}
+
+func (x *UnattendedDeploy) GetWatchedSince() *timestamppb.Timestamp {
+	if x != nil {
+		return x.WatchedSince
+	}
+	return nil
+}
+
+func (x *UnattendedDeploy) GetSites() []*AwaitedSite {
+	if x != nil {
+		return x.Sites
+	}
+	return nil
+}
+
 // AwaitedSite is a site that worked before a deploy, or before the failed deploys that precede it.
 type AwaitedSite struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
@@ -1050,7 +1139,7 @@ type AwaitedSite struct {
 
 func (x *AwaitedSite) Reset() {
 	*x = AwaitedSite{}
-	mi := &file_api_skep_deploy_proto_msgTypes[8]
+	mi := &file_api_skep_deploy_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1062,7 +1151,7 @@ func (x *AwaitedSite) String() string {
 func (*AwaitedSite) ProtoMessage() {}
 
 func (x *AwaitedSite) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_deploy_proto_msgTypes[8]
+	mi := &file_api_skep_deploy_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1075,7 +1164,7 @@ func (x *AwaitedSite) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AwaitedSite.ProtoReflect.Descriptor instead.
 func (*AwaitedSite) Descriptor() ([]byte, []int) {
-	return file_api_skep_deploy_proto_rawDescGZIP(), []int{8}
+	return file_api_skep_deploy_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *AwaitedSite) GetService() string {
@@ -1213,7 +1302,7 @@ type DeployedService struct {
 
 func (x *DeployedService) Reset() {
 	*x = DeployedService{}
-	mi := &file_api_skep_deploy_proto_msgTypes[9]
+	mi := &file_api_skep_deploy_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1225,7 +1314,7 @@ func (x *DeployedService) String() string {
 func (*DeployedService) ProtoMessage() {}
 
 func (x *DeployedService) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_deploy_proto_msgTypes[9]
+	mi := &file_api_skep_deploy_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1238,7 +1327,7 @@ func (x *DeployedService) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeployedService.ProtoReflect.Descriptor instead.
 func (*DeployedService) Descriptor() ([]byte, []int) {
-	return file_api_skep_deploy_proto_rawDescGZIP(), []int{9}
+	return file_api_skep_deploy_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *DeployedService) GetName() string {
@@ -1509,7 +1598,7 @@ type DeployFiles struct {
 
 func (x *DeployFiles) Reset() {
 	*x = DeployFiles{}
-	mi := &file_api_skep_deploy_proto_msgTypes[10]
+	mi := &file_api_skep_deploy_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1521,7 +1610,7 @@ func (x *DeployFiles) String() string {
 func (*DeployFiles) ProtoMessage() {}
 
 func (x *DeployFiles) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_deploy_proto_msgTypes[10]
+	mi := &file_api_skep_deploy_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1534,7 +1623,7 @@ func (x *DeployFiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeployFiles.ProtoReflect.Descriptor instead.
 func (*DeployFiles) Descriptor() ([]byte, []int) {
-	return file_api_skep_deploy_proto_rawDescGZIP(), []int{10}
+	return file_api_skep_deploy_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *DeployFiles) GetParts() []*StackPart {
@@ -1565,7 +1654,7 @@ type ReturnPoint struct {
 
 func (x *ReturnPoint) Reset() {
 	*x = ReturnPoint{}
-	mi := &file_api_skep_deploy_proto_msgTypes[11]
+	mi := &file_api_skep_deploy_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1577,7 +1666,7 @@ func (x *ReturnPoint) String() string {
 func (*ReturnPoint) ProtoMessage() {}
 
 func (x *ReturnPoint) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_deploy_proto_msgTypes[11]
+	mi := &file_api_skep_deploy_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1590,7 +1679,7 @@ func (x *ReturnPoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReturnPoint.ProtoReflect.Descriptor instead.
 func (*ReturnPoint) Descriptor() ([]byte, []int) {
-	return file_api_skep_deploy_proto_rawDescGZIP(), []int{11}
+	return file_api_skep_deploy_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ReturnPoint) GetStack() string {
@@ -1670,7 +1759,7 @@ const file_api_skep_deploy_proto_rawDesc = "" +
 	"\x05stack\x18\x01 \x01(\tR\x05stack\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x1a\n" +
 	"\bremoving\x18\x03 \x01(\bR\bremoving\"\x16\n" +
-	"\x14CancelDeployResponse\"\xf4\x10\n" +
+	"\x14CancelDeployResponse\"\xb0\x11\n" +
 	"\vStackDeploy\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05stack\x18\x02 \x01(\tR\x05stack\x129\n" +
@@ -1712,7 +1801,10 @@ const file_api_skep_deploy_proto_rawDesc = "" +
 	"\x0flocal_addresses\x18P \x03(\v2(.skep.v1.StackDeploy.LocalAddressesEntryR\x0elocalAddresses\x12\x16\n" +
 	"\x06served\x18d \x01(\bR\x06served\x12/\n" +
 	"\x13undoes_cancellation\x18n \x01(\bR\x12undoesCancellation\x12\x15\n" +
-	"\x05saved\x18\xc8\x01 \x03(\tR\x05saved\x1a;\n" +
+	"\x05saved\x18\xc8\x01 \x03(\tR\x05saved\x12:\n" +
+	"\n" +
+	"unattended\x18\xac\x02 \x01(\v2\x19.skep.v1.UnattendedDeployR\n" +
+	"unattended\x1a;\n" +
 	"\rUnprunedEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1aA\n" +
@@ -1748,7 +1840,13 @@ const file_api_skep_deploy_proto_rawDesc = "" +
 	"\x06DEPLOY\x10\x00\x12\b\n" +
 	"\x04STOP\x10\x01\x12\t\n" +
 	"\x05START\x10\x02\x12\v\n" +
-	"\aRESTART\x10\x03\"\xfa\x01\n" +
+	"\aRESTART\x10\x03\"\xc9\x01\n" +
+	"\x10UnattendedDeploy\x12\x18\n" +
+	"\aupdated\x18\x01 \x03(\tR\aupdated\x12\x12\n" +
+	"\x04held\x18\x02 \x01(\bR\x04held\x12\x1a\n" +
+	"\bdeferred\x18\x03 \x03(\tR\bdeferred\x12?\n" +
+	"\rwatched_since\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\fwatchedSince\x12*\n" +
+	"\x05sites\x18\x05 \x03(\v2\x14.skep.v1.AwaitedSiteR\x05sites\"\xfa\x01\n" +
 	"\vAwaitedSite\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x12\n" +
 	"\x04host\x18\x02 \x01(\tR\x04host\x12%\n" +
@@ -1852,7 +1950,7 @@ func file_api_skep_deploy_proto_rawDescGZIP() []byte {
 }
 
 var file_api_skep_deploy_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
-var file_api_skep_deploy_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
+var file_api_skep_deploy_proto_msgTypes = make([]protoimpl.MessageInfo, 19)
 var file_api_skep_deploy_proto_goTypes = []any{
 	(StackDeploy_Phase)(0),           // 0: skep.v1.StackDeploy.Phase
 	(StackDeploy_Outcome)(0),         // 1: skep.v1.StackDeploy.Outcome
@@ -1866,75 +1964,79 @@ var file_api_skep_deploy_proto_goTypes = []any{
 	(*CancelDeployRequest)(nil),      // 9: skep.v1.CancelDeployRequest
 	(*CancelDeployResponse)(nil),     // 10: skep.v1.CancelDeployResponse
 	(*StackDeploy)(nil),              // 11: skep.v1.StackDeploy
-	(*AwaitedSite)(nil),              // 12: skep.v1.AwaitedSite
-	(*DeployedService)(nil),          // 13: skep.v1.DeployedService
-	(*DeployFiles)(nil),              // 14: skep.v1.DeployFiles
-	(*ReturnPoint)(nil),              // 15: skep.v1.ReturnPoint
-	nil,                              // 16: skep.v1.StackDeploy.UnprunedEntry
-	nil,                              // 17: skep.v1.StackDeploy.UsualDiskBytesEntry
-	nil,                              // 18: skep.v1.StackDeploy.FailingSitesEntry
-	nil,                              // 19: skep.v1.StackDeploy.LocalAddressesEntry
-	nil,                              // 20: skep.v1.DeployedService.WorkingClientsEntry
-	nil,                              // 21: skep.v1.DeployedService.EarlyExitsEntry
-	(*DeployOptions)(nil),            // 22: skep.v1.DeployOptions
-	(*DataRollback)(nil),             // 23: skep.v1.DataRollback
-	(*timestamppb.Timestamp)(nil),    // 24: google.protobuf.Timestamp
-	(*CallerMetadata)(nil),           // 25: skep.v1.CallerMetadata
-	(*StackChange)(nil),              // 26: skep.v1.StackChange
-	(*CheckedSite)(nil),              // 27: skep.v1.CheckedSite
-	(*SiteBaseline)(nil),             // 28: skep.v1.SiteBaseline
-	(StackChange_Action)(0),          // 29: skep.v1.StackChange.Action
-	(*Wait)(nil),                     // 30: skep.v1.Wait
-	(*StackPart)(nil),                // 31: skep.v1.StackPart
-	(*api.ServiceSpec)(nil),          // 32: docker.swarmkit.v1.ServiceSpec
-	(*api.TaskSpec)(nil),             // 33: docker.swarmkit.v1.TaskSpec
+	(*UnattendedDeploy)(nil),         // 12: skep.v1.UnattendedDeploy
+	(*AwaitedSite)(nil),              // 13: skep.v1.AwaitedSite
+	(*DeployedService)(nil),          // 14: skep.v1.DeployedService
+	(*DeployFiles)(nil),              // 15: skep.v1.DeployFiles
+	(*ReturnPoint)(nil),              // 16: skep.v1.ReturnPoint
+	nil,                              // 17: skep.v1.StackDeploy.UnprunedEntry
+	nil,                              // 18: skep.v1.StackDeploy.UsualDiskBytesEntry
+	nil,                              // 19: skep.v1.StackDeploy.FailingSitesEntry
+	nil,                              // 20: skep.v1.StackDeploy.LocalAddressesEntry
+	nil,                              // 21: skep.v1.DeployedService.WorkingClientsEntry
+	nil,                              // 22: skep.v1.DeployedService.EarlyExitsEntry
+	(*DeployOptions)(nil),            // 23: skep.v1.DeployOptions
+	(*DataRollback)(nil),             // 24: skep.v1.DataRollback
+	(*timestamppb.Timestamp)(nil),    // 25: google.protobuf.Timestamp
+	(*CallerMetadata)(nil),           // 26: skep.v1.CallerMetadata
+	(*StackChange)(nil),              // 27: skep.v1.StackChange
+	(*CheckedSite)(nil),              // 28: skep.v1.CheckedSite
+	(*SiteBaseline)(nil),             // 29: skep.v1.SiteBaseline
+	(StackChange_Action)(0),          // 30: skep.v1.StackChange.Action
+	(*Wait)(nil),                     // 31: skep.v1.Wait
+	(*StackPart)(nil),                // 32: skep.v1.StackPart
+	(*api.ServiceSpec)(nil),          // 33: docker.swarmkit.v1.ServiceSpec
+	(*api.TaskSpec)(nil),             // 34: docker.swarmkit.v1.TaskSpec
 }
 var file_api_skep_deploy_proto_depIdxs = []int32{
 	2,  // 0: skep.v1.OperateStackRequest.operation:type_name -> skep.v1.StackDeploy.Operation
-	22, // 1: skep.v1.OperateStackRequest.options:type_name -> skep.v1.DeployOptions
+	23, // 1: skep.v1.OperateStackRequest.options:type_name -> skep.v1.DeployOptions
 	5,  // 2: skep.v1.OperateStackRequest.selected:type_name -> skep.v1.ServicesOperation
 	2,  // 3: skep.v1.ServicesOperation.operation:type_name -> skep.v1.StackDeploy.Operation
 	11, // 4: skep.v1.ListDeploysResponse.deploys:type_name -> skep.v1.StackDeploy
-	23, // 5: skep.v1.ListDeploysResponse.data_rollback:type_name -> skep.v1.DataRollback
-	24, // 6: skep.v1.StackDeploy.started_at:type_name -> google.protobuf.Timestamp
-	25, // 7: skep.v1.StackDeploy.caller:type_name -> skep.v1.CallerMetadata
-	22, // 8: skep.v1.StackDeploy.options:type_name -> skep.v1.DeployOptions
-	24, // 9: skep.v1.StackDeploy.deadline:type_name -> google.protobuf.Timestamp
+	24, // 5: skep.v1.ListDeploysResponse.data_rollback:type_name -> skep.v1.DataRollback
+	25, // 6: skep.v1.StackDeploy.started_at:type_name -> google.protobuf.Timestamp
+	26, // 7: skep.v1.StackDeploy.caller:type_name -> skep.v1.CallerMetadata
+	23, // 8: skep.v1.StackDeploy.options:type_name -> skep.v1.DeployOptions
+	25, // 9: skep.v1.StackDeploy.deadline:type_name -> google.protobuf.Timestamp
 	0,  // 10: skep.v1.StackDeploy.phase:type_name -> skep.v1.StackDeploy.Phase
 	1,  // 11: skep.v1.StackDeploy.outcome:type_name -> skep.v1.StackDeploy.Outcome
-	13, // 12: skep.v1.StackDeploy.services:type_name -> skep.v1.DeployedService
-	16, // 13: skep.v1.StackDeploy.unpruned:type_name -> skep.v1.StackDeploy.UnprunedEntry
-	26, // 14: skep.v1.StackDeploy.changes:type_name -> skep.v1.StackChange
+	14, // 12: skep.v1.StackDeploy.services:type_name -> skep.v1.DeployedService
+	17, // 13: skep.v1.StackDeploy.unpruned:type_name -> skep.v1.StackDeploy.UnprunedEntry
+	27, // 14: skep.v1.StackDeploy.changes:type_name -> skep.v1.StackChange
 	2,  // 15: skep.v1.StackDeploy.operation:type_name -> skep.v1.StackDeploy.Operation
-	12, // 16: skep.v1.StackDeploy.sites:type_name -> skep.v1.AwaitedSite
-	27, // 17: skep.v1.StackDeploy.checked_sites:type_name -> skep.v1.CheckedSite
-	17, // 18: skep.v1.StackDeploy.usual_disk_bytes:type_name -> skep.v1.StackDeploy.UsualDiskBytesEntry
-	24, // 19: skep.v1.StackDeploy.pruned_at:type_name -> google.protobuf.Timestamp
-	24, // 20: skep.v1.StackDeploy.paused_at:type_name -> google.protobuf.Timestamp
-	18, // 21: skep.v1.StackDeploy.failing_sites:type_name -> skep.v1.StackDeploy.FailingSitesEntry
-	19, // 22: skep.v1.StackDeploy.local_addresses:type_name -> skep.v1.StackDeploy.LocalAddressesEntry
-	28, // 23: skep.v1.AwaitedSite.baseline:type_name -> skep.v1.SiteBaseline
-	29, // 24: skep.v1.DeployedService.action:type_name -> skep.v1.StackChange.Action
-	24, // 25: skep.v1.DeployedService.written_at:type_name -> google.protobuf.Timestamp
-	30, // 26: skep.v1.DeployedService.wait:type_name -> skep.v1.Wait
-	20, // 27: skep.v1.DeployedService.working_clients:type_name -> skep.v1.DeployedService.WorkingClientsEntry
-	21, // 28: skep.v1.DeployedService.early_exits:type_name -> skep.v1.DeployedService.EarlyExitsEntry
-	3,  // 29: skep.v1.DeployedService.spare_reason:type_name -> skep.v1.DeployedService.SpareReason
-	31, // 30: skep.v1.DeployFiles.parts:type_name -> skep.v1.StackPart
-	32, // 31: skep.v1.ReturnPoint.spec:type_name -> docker.swarmkit.v1.ServiceSpec
-	32, // 32: skep.v1.ReturnPoint.written:type_name -> docker.swarmkit.v1.ServiceSpec
-	33, // 33: skep.v1.ReturnPoint.superseded:type_name -> docker.swarmkit.v1.TaskSpec
-	7,  // 34: skep.v1.Deploys.ListDeploys:input_type -> skep.v1.ListDeploysRequest
-	9,  // 35: skep.v1.Deploys.CancelDeploy:input_type -> skep.v1.CancelDeployRequest
-	4,  // 36: skep.v1.StackOperations.OperateStack:input_type -> skep.v1.OperateStackRequest
-	8,  // 37: skep.v1.Deploys.ListDeploys:output_type -> skep.v1.ListDeploysResponse
-	10, // 38: skep.v1.Deploys.CancelDeploy:output_type -> skep.v1.CancelDeployResponse
-	6,  // 39: skep.v1.StackOperations.OperateStack:output_type -> skep.v1.OperateStackResponse
-	37, // [37:40] is the sub-list for method output_type
-	34, // [34:37] is the sub-list for method input_type
-	34, // [34:34] is the sub-list for extension type_name
-	34, // [34:34] is the sub-list for extension extendee
-	0,  // [0:34] is the sub-list for field type_name
+	13, // 16: skep.v1.StackDeploy.sites:type_name -> skep.v1.AwaitedSite
+	28, // 17: skep.v1.StackDeploy.checked_sites:type_name -> skep.v1.CheckedSite
+	18, // 18: skep.v1.StackDeploy.usual_disk_bytes:type_name -> skep.v1.StackDeploy.UsualDiskBytesEntry
+	25, // 19: skep.v1.StackDeploy.pruned_at:type_name -> google.protobuf.Timestamp
+	25, // 20: skep.v1.StackDeploy.paused_at:type_name -> google.protobuf.Timestamp
+	19, // 21: skep.v1.StackDeploy.failing_sites:type_name -> skep.v1.StackDeploy.FailingSitesEntry
+	20, // 22: skep.v1.StackDeploy.local_addresses:type_name -> skep.v1.StackDeploy.LocalAddressesEntry
+	12, // 23: skep.v1.StackDeploy.unattended:type_name -> skep.v1.UnattendedDeploy
+	25, // 24: skep.v1.UnattendedDeploy.watched_since:type_name -> google.protobuf.Timestamp
+	13, // 25: skep.v1.UnattendedDeploy.sites:type_name -> skep.v1.AwaitedSite
+	29, // 26: skep.v1.AwaitedSite.baseline:type_name -> skep.v1.SiteBaseline
+	30, // 27: skep.v1.DeployedService.action:type_name -> skep.v1.StackChange.Action
+	25, // 28: skep.v1.DeployedService.written_at:type_name -> google.protobuf.Timestamp
+	31, // 29: skep.v1.DeployedService.wait:type_name -> skep.v1.Wait
+	21, // 30: skep.v1.DeployedService.working_clients:type_name -> skep.v1.DeployedService.WorkingClientsEntry
+	22, // 31: skep.v1.DeployedService.early_exits:type_name -> skep.v1.DeployedService.EarlyExitsEntry
+	3,  // 32: skep.v1.DeployedService.spare_reason:type_name -> skep.v1.DeployedService.SpareReason
+	32, // 33: skep.v1.DeployFiles.parts:type_name -> skep.v1.StackPart
+	33, // 34: skep.v1.ReturnPoint.spec:type_name -> docker.swarmkit.v1.ServiceSpec
+	33, // 35: skep.v1.ReturnPoint.written:type_name -> docker.swarmkit.v1.ServiceSpec
+	34, // 36: skep.v1.ReturnPoint.superseded:type_name -> docker.swarmkit.v1.TaskSpec
+	7,  // 37: skep.v1.Deploys.ListDeploys:input_type -> skep.v1.ListDeploysRequest
+	9,  // 38: skep.v1.Deploys.CancelDeploy:input_type -> skep.v1.CancelDeployRequest
+	4,  // 39: skep.v1.StackOperations.OperateStack:input_type -> skep.v1.OperateStackRequest
+	8,  // 40: skep.v1.Deploys.ListDeploys:output_type -> skep.v1.ListDeploysResponse
+	10, // 41: skep.v1.Deploys.CancelDeploy:output_type -> skep.v1.CancelDeployResponse
+	6,  // 42: skep.v1.StackOperations.OperateStack:output_type -> skep.v1.OperateStackResponse
+	40, // [40:43] is the sub-list for method output_type
+	37, // [37:40] is the sub-list for method input_type
+	37, // [37:37] is the sub-list for extension type_name
+	37, // [37:37] is the sub-list for extension extendee
+	0,  // [0:37] is the sub-list for field type_name
 }
 
 func init() { file_api_skep_deploy_proto_init() }
@@ -1953,7 +2055,7 @@ func file_api_skep_deploy_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_api_skep_deploy_proto_rawDesc), len(file_api_skep_deploy_proto_rawDesc)),
 			NumEnums:      4,
-			NumMessages:   18,
+			NumMessages:   19,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

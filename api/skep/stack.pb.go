@@ -708,7 +708,9 @@ type StackOptions struct {
 	// ReadRevision only, for the default revision: the last good one before it that has other specs, or 0.
 	EarlierRevision uint64 `protobuf:"varint,200,opt,name=earlier_revision,json=earlierRevision,proto3" json:"earlier_revision,omitempty"`
 	// The ID of the node on which a new project is to run. It changes nothing for a deployed one.
-	NodeId        string `protobuf:"bytes,160,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
+	NodeId string `protobuf:"bytes,160,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
+	// The specs are the deployed ones, apart from their images. They get no further defaults, and keep their live files.
+	Unattended    bool `protobuf:"varint,300,opt,name=unattended,proto3" json:"unattended,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -881,6 +883,13 @@ func (x *StackOptions) GetNodeId() string {
 		return x.NodeId
 	}
 	return ""
+}
+
+func (x *StackOptions) GetUnattended() bool {
+	if x != nil {
+		return x.Unattended
+	}
+	return false
 }
 
 type DeployOptions struct {
@@ -2743,7 +2752,7 @@ const file_api_skep_stack_proto_rawDesc = "" +
 	"\x06config\x18\x04 \x01(\v2\x1e.docker.swarmkit.v1.ConfigSpecH\x00R\x06config\x121\n" +
 	"\aservice\x18\x05 \x01(\v2\x15.skep.v1.StackServiceH\x00R\aservice\x12.\n" +
 	"\x12uses_host_settings\x18\x06 \x01(\bH\x00R\x10usesHostSettingsB\x06\n" +
-	"\x04part\"\xfd\x05\n" +
+	"\x04part\"\x9e\x06\n" +
 	"\fStackOptions\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05prune\x18\x02 \x01(\bR\x05prune\x12%\n" +
@@ -2765,7 +2774,10 @@ const file_api_skep_stack_proto_rawDesc = "" +
 	"\x06reruns\x18\x1d \x03(\tR\x06reruns\x12!\n" +
 	"\fkept_secrets\x18# \x03(\tR\vkeptSecrets\x12*\n" +
 	"\x10earlier_revision\x18\xc8\x01 \x01(\x04R\x0fearlierRevision\x12\x18\n" +
-	"\anode_id\x18\xa0\x01 \x01(\tR\x06nodeId\x1a<\n" +
+	"\anode_id\x18\xa0\x01 \x01(\tR\x06nodeId\x12\x1f\n" +
+	"\n" +
+	"unattended\x18\xac\x02 \x01(\bR\n" +
+	"unattended\x1a<\n" +
 	"\x0eRevisionsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xc1\x04\n" +

@@ -98,7 +98,9 @@ type StackRevision struct {
 	SavedForUpdateAt *timestamppb.Timestamp `protobuf:"bytes,31,opt,name=saved_for_update_at,json=savedForUpdateAt,proto3" json:"saved_for_update_at,omitempty"`
 	// The same for a backup that the user has not asked for.
 	SavedByDefaultAt *timestamppb.Timestamp `protobuf:"bytes,200,opt,name=saved_by_default_at,json=savedByDefaultAt,proto3" json:"saved_by_default_at,omitempty"`
-	// With either of those: such a backup has neither differs nor after_failed_rollback in its BackedUpStack.
+	// The same for the backup of an UnattendedUpdate.
+	SavedUnattendedAt *timestamppb.Timestamp `protobuf:"bytes,300,opt,name=saved_unattended_at,json=savedUnattendedAt,proto3" json:"saved_unattended_at,omitempty"`
+	// With any of those: such a backup has neither differs nor after_failed_rollback in its BackedUpStack.
 	SavedOwnData bool `protobuf:"varint,32,opt,name=saved_own_data,json=savedOwnData,proto3" json:"saved_own_data,omitempty"`
 	// It is beyond the limit on the number of revisions, and stays for that backup. Only its number selects it.
 	KeptForBackup bool `protobuf:"varint,33,opt,name=kept_for_backup,json=keptForBackup,proto3" json:"kept_for_backup,omitempty"`
@@ -223,6 +225,13 @@ func (x *StackRevision) GetSavedForUpdateAt() *timestamppb.Timestamp {
 func (x *StackRevision) GetSavedByDefaultAt() *timestamppb.Timestamp {
 	if x != nil {
 		return x.SavedByDefaultAt
+	}
+	return nil
+}
+
+func (x *StackRevision) GetSavedUnattendedAt() *timestamppb.Timestamp {
+	if x != nil {
+		return x.SavedUnattendedAt
 	}
 	return nil
 }
@@ -933,7 +942,7 @@ var File_api_skep_stack_history_proto protoreflect.FileDescriptor
 
 const file_api_skep_stack_history_proto_rawDesc = "" +
 	"\n" +
-	"\x1capi/skep/stack_history.proto\x12\askep.v1\x1a\x10api/plugin.proto\x1a\x14api/skep/stack.proto\x1a\x0fapi/specs.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\x89\x06\n" +
+	"\x1capi/skep/stack_history.proto\x12\askep.v1\x1a\x10api/plugin.proto\x1a\x14api/skep/stack.proto\x1a\x0fapi/specs.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xd6\x06\n" +
 	"\rStackRevision\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12.\n" +
 	"\x04time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12\x12\n" +
@@ -947,7 +956,8 @@ const file_api_skep_stack_history_proto_rawDesc = "" +
 	"\x14lacks_start_interval\x18\x14 \x03(\v2..skep.v1.StackRevision.LacksStartIntervalEntryR\x12lacksStartInterval\x12\x1b\n" +
 	"\twith_data\x18\x1e \x01(\bR\bwithData\x12I\n" +
 	"\x13saved_for_update_at\x18\x1f \x01(\v2\x1a.google.protobuf.TimestampR\x10savedForUpdateAt\x12J\n" +
-	"\x13saved_by_default_at\x18\xc8\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x10savedByDefaultAt\x12$\n" +
+	"\x13saved_by_default_at\x18\xc8\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x10savedByDefaultAt\x12K\n" +
+	"\x13saved_unattended_at\x18\xac\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x11savedUnattendedAt\x12$\n" +
 	"\x0esaved_own_data\x18  \x01(\bR\fsavedOwnData\x12&\n" +
 	"\x0fkept_for_backup\x18! \x01(\bR\rkeptForBackup\x1aE\n" +
 	"\x17LacksStartIntervalEntry\x12\x10\n" +
@@ -1062,33 +1072,34 @@ var file_api_skep_stack_history_proto_depIdxs = []int32{
 	14, // 2: skep.v1.StackRevision.lacks_start_interval:type_name -> skep.v1.StackRevision.LacksStartIntervalEntry
 	16, // 3: skep.v1.StackRevision.saved_for_update_at:type_name -> google.protobuf.Timestamp
 	16, // 4: skep.v1.StackRevision.saved_by_default_at:type_name -> google.protobuf.Timestamp
-	1,  // 5: skep.v1.ListStackRevisionsResponse.revisions:type_name -> skep.v1.StackRevision
-	17, // 6: skep.v1.ListStackRevisionsResponse.drift:type_name -> skep.v1.StackChange
-	4,  // 7: skep.v1.ListStackRevisionsResponse.newer_data:type_name -> skep.v1.NewerData
-	0,  // 8: skep.v1.FinishStackRevisionRequest.outcome:type_name -> skep.v1.StackRevision.Outcome
-	1,  // 9: skep.v1.StackRevisions.revisions:type_name -> skep.v1.StackRevision
-	12, // 10: skep.v1.StackRevisions.data_returns:type_name -> skep.v1.DataReturn
-	16, // 11: skep.v1.DataReturn.to:type_name -> google.protobuf.Timestamp
-	16, // 12: skep.v1.DataReturn.at:type_name -> google.protobuf.Timestamp
-	18, // 13: skep.v1.StackContent.services:type_name -> skep.v1.StackService
-	19, // 14: skep.v1.StackContent.networks:type_name -> docker.swarmkit.v1.NetworkSpec
-	20, // 15: skep.v1.StackContent.configs:type_name -> docker.swarmkit.v1.ConfigSpec
-	15, // 16: skep.v1.StackContent.secret_names:type_name -> skep.v1.StackContent.SecretNamesEntry
-	2,  // 17: skep.v1.StackHistory.ListRevisions:input_type -> skep.v1.ListStackRevisionsRequest
-	5,  // 18: skep.v1.StackHistory.DiffRevision:input_type -> skep.v1.DiffStackRevisionRequest
-	6,  // 19: skep.v1.StackHistory.ReadRevision:input_type -> skep.v1.ReadStackRevisionRequest
-	7,  // 20: skep.v1.StackHistory.FinishRevision:input_type -> skep.v1.FinishStackRevisionRequest
-	9,  // 21: skep.v1.StackHistory.RemoveRevisions:input_type -> skep.v1.RemoveStackRevisionsRequest
-	3,  // 22: skep.v1.StackHistory.ListRevisions:output_type -> skep.v1.ListStackRevisionsResponse
-	21, // 23: skep.v1.StackHistory.DiffRevision:output_type -> skep.v1.StackPlan
-	22, // 24: skep.v1.StackHistory.ReadRevision:output_type -> skep.v1.StackPart
-	8,  // 25: skep.v1.StackHistory.FinishRevision:output_type -> skep.v1.FinishStackRevisionResponse
-	10, // 26: skep.v1.StackHistory.RemoveRevisions:output_type -> skep.v1.RemoveStackRevisionsResponse
-	22, // [22:27] is the sub-list for method output_type
-	17, // [17:22] is the sub-list for method input_type
-	17, // [17:17] is the sub-list for extension type_name
-	17, // [17:17] is the sub-list for extension extendee
-	0,  // [0:17] is the sub-list for field type_name
+	16, // 5: skep.v1.StackRevision.saved_unattended_at:type_name -> google.protobuf.Timestamp
+	1,  // 6: skep.v1.ListStackRevisionsResponse.revisions:type_name -> skep.v1.StackRevision
+	17, // 7: skep.v1.ListStackRevisionsResponse.drift:type_name -> skep.v1.StackChange
+	4,  // 8: skep.v1.ListStackRevisionsResponse.newer_data:type_name -> skep.v1.NewerData
+	0,  // 9: skep.v1.FinishStackRevisionRequest.outcome:type_name -> skep.v1.StackRevision.Outcome
+	1,  // 10: skep.v1.StackRevisions.revisions:type_name -> skep.v1.StackRevision
+	12, // 11: skep.v1.StackRevisions.data_returns:type_name -> skep.v1.DataReturn
+	16, // 12: skep.v1.DataReturn.to:type_name -> google.protobuf.Timestamp
+	16, // 13: skep.v1.DataReturn.at:type_name -> google.protobuf.Timestamp
+	18, // 14: skep.v1.StackContent.services:type_name -> skep.v1.StackService
+	19, // 15: skep.v1.StackContent.networks:type_name -> docker.swarmkit.v1.NetworkSpec
+	20, // 16: skep.v1.StackContent.configs:type_name -> docker.swarmkit.v1.ConfigSpec
+	15, // 17: skep.v1.StackContent.secret_names:type_name -> skep.v1.StackContent.SecretNamesEntry
+	2,  // 18: skep.v1.StackHistory.ListRevisions:input_type -> skep.v1.ListStackRevisionsRequest
+	5,  // 19: skep.v1.StackHistory.DiffRevision:input_type -> skep.v1.DiffStackRevisionRequest
+	6,  // 20: skep.v1.StackHistory.ReadRevision:input_type -> skep.v1.ReadStackRevisionRequest
+	7,  // 21: skep.v1.StackHistory.FinishRevision:input_type -> skep.v1.FinishStackRevisionRequest
+	9,  // 22: skep.v1.StackHistory.RemoveRevisions:input_type -> skep.v1.RemoveStackRevisionsRequest
+	3,  // 23: skep.v1.StackHistory.ListRevisions:output_type -> skep.v1.ListStackRevisionsResponse
+	21, // 24: skep.v1.StackHistory.DiffRevision:output_type -> skep.v1.StackPlan
+	22, // 25: skep.v1.StackHistory.ReadRevision:output_type -> skep.v1.StackPart
+	8,  // 26: skep.v1.StackHistory.FinishRevision:output_type -> skep.v1.FinishStackRevisionResponse
+	10, // 27: skep.v1.StackHistory.RemoveRevisions:output_type -> skep.v1.RemoveStackRevisionsResponse
+	23, // [23:28] is the sub-list for method output_type
+	18, // [18:23] is the sub-list for method input_type
+	18, // [18:18] is the sub-list for extension type_name
+	18, // [18:18] is the sub-list for extension extendee
+	0,  // [0:18] is the sub-list for field type_name
 }
 
 func init() { file_api_skep_stack_history_proto_init() }

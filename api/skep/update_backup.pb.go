@@ -9,6 +9,7 @@ package skep
 import (
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
+	timestamppb "google.golang.org/protobuf/types/known/timestamppb"
 	reflect "reflect"
 	_ "skep/api"
 	sync "sync"
@@ -21,6 +22,58 @@ const (
 	// Verify that runtime/protoimpl is sufficiently up-to-date.
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
+
+// An UnattendedUpdate has two runs, so that its visitors wait only for the latest changes.
+type UpdateBackup_Pass int32
+
+const (
+	UpdateBackup_ONLY UpdateBackup_Pass = 0
+	// It uploads the data while the stack runs, and is kept like any scheduled run.
+	UpdateBackup_FIRST UpdateBackup_Pass = 1
+	// It saves the data once the writers have stopped.
+	UpdateBackup_LAST UpdateBackup_Pass = 2
+)
+
+// Enum value maps for UpdateBackup_Pass.
+var (
+	UpdateBackup_Pass_name = map[int32]string{
+		0: "ONLY",
+		1: "FIRST",
+		2: "LAST",
+	}
+	UpdateBackup_Pass_value = map[string]int32{
+		"ONLY":  0,
+		"FIRST": 1,
+		"LAST":  2,
+	}
+)
+
+func (x UpdateBackup_Pass) Enum() *UpdateBackup_Pass {
+	p := new(UpdateBackup_Pass)
+	*p = x
+	return p
+}
+
+func (x UpdateBackup_Pass) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (UpdateBackup_Pass) Descriptor() protoreflect.EnumDescriptor {
+	return file_api_skep_update_backup_proto_enumTypes[0].Descriptor()
+}
+
+func (UpdateBackup_Pass) Type() protoreflect.EnumType {
+	return &file_api_skep_update_backup_proto_enumTypes[0]
+}
+
+func (x UpdateBackup_Pass) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use UpdateBackup_Pass.Descriptor instead.
+func (UpdateBackup_Pass) EnumDescriptor() ([]byte, []int) {
+	return file_api_skep_update_backup_proto_rawDescGZIP(), []int{2, 0}
+}
 
 type CheckUpdateBackupRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -126,7 +179,13 @@ type UpdateBackup struct {
 	SizeBytes     uint64  `protobuf:"varint,6,opt,name=size_bytes,json=sizeBytes,proto3" json:"size_bytes,omitempty"`
 	PausedSeconds float64 `protobuf:"fixed64,7,opt,name=paused_seconds,json=pausedSeconds,proto3" json:"paused_seconds,omitempty"`
 	// The user has not asked for it.
-	ByDefault     bool `protobuf:"varint,8,opt,name=by_default,json=byDefault,proto3" json:"by_default,omitempty"`
+	ByDefault bool              `protobuf:"varint,8,opt,name=by_default,json=byDefault,proto3" json:"by_default,omitempty"`
+	Pass      UpdateBackup_Pass `protobuf:"varint,9,opt,name=pass,proto3,enum=skep.v1.UpdateBackup_Pass" json:"pass,omitempty"`
+	// The next fields are the steps of a LAST pass. It has done all that can precede the stop of the writers.
+	Ready          bool `protobuf:"varint,10,opt,name=ready,proto3" json:"ready,omitempty"`
+	WritersStopped bool `protobuf:"varint,11,opt,name=writers_stopped,json=writersStopped,proto3" json:"writers_stopped,omitempty"`
+	// The order of the run's BackupMark, once the repository has all of the data. The deploy need not wait for the rest.
+	SavedOrder    *timestamppb.Timestamp `protobuf:"bytes,12,opt,name=saved_order,json=savedOrder,proto3" json:"saved_order,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -217,15 +276,43 @@ func (x *UpdateBackup) GetByDefault() bool {
 	return false
 }
 
+func (x *UpdateBackup) GetPass() UpdateBackup_Pass {
+	if x != nil {
+		return x.Pass
+	}
+	return UpdateBackup_ONLY
+}
+
+func (x *UpdateBackup) GetReady() bool {
+	if x != nil {
+		return x.Ready
+	}
+	return false
+}
+
+func (x *UpdateBackup) GetWritersStopped() bool {
+	if x != nil {
+		return x.WritersStopped
+	}
+	return false
+}
+
+func (x *UpdateBackup) GetSavedOrder() *timestamppb.Timestamp {
+	if x != nil {
+		return x.SavedOrder
+	}
+	return nil
+}
+
 var File_api_skep_update_backup_proto protoreflect.FileDescriptor
 
 const file_api_skep_update_backup_proto_rawDesc = "" +
 	"\n" +
-	"\x1capi/skep/update_backup.proto\x12\askep.v1\x1a\x10api/plugin.proto\"0\n" +
+	"\x1capi/skep/update_backup.proto\x12\askep.v1\x1a\x10api/plugin.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"0\n" +
 	"\x18CheckUpdateBackupRequest\x12\x14\n" +
 	"\x05stack\x18\x01 \x01(\tR\x05stack\"7\n" +
 	"\x19CheckUpdateBackupResponse\x12\x1a\n" +
-	"\bwarnings\x18\x01 \x03(\tR\bwarnings\"\xea\x01\n" +
+	"\bwarnings\x18\x01 \x03(\tR\bwarnings\"\xbd\x03\n" +
 	"\fUpdateBackup\x12\x14\n" +
 	"\x05stack\x18\x01 \x01(\tR\x05stack\x12\x1b\n" +
 	"\tdeploy_id\x18\x02 \x01(\tR\bdeployId\x12\x10\n" +
@@ -236,7 +323,17 @@ const file_api_skep_update_backup_proto_rawDesc = "" +
 	"size_bytes\x18\x06 \x01(\x04R\tsizeBytes\x12%\n" +
 	"\x0epaused_seconds\x18\a \x01(\x01R\rpausedSeconds\x12\x1d\n" +
 	"\n" +
-	"by_default\x18\b \x01(\bR\tbyDefault2\x82\x01\n" +
+	"by_default\x18\b \x01(\bR\tbyDefault\x12.\n" +
+	"\x04pass\x18\t \x01(\x0e2\x1a.skep.v1.UpdateBackup.PassR\x04pass\x12\x14\n" +
+	"\x05ready\x18\n" +
+	" \x01(\bR\x05ready\x12'\n" +
+	"\x0fwriters_stopped\x18\v \x01(\bR\x0ewritersStopped\x12;\n" +
+	"\vsaved_order\x18\f \x01(\v2\x1a.google.protobuf.TimestampR\n" +
+	"savedOrder\"%\n" +
+	"\x04Pass\x12\b\n" +
+	"\x04ONLY\x10\x00\x12\t\n" +
+	"\x05FIRST\x10\x01\x12\b\n" +
+	"\x04LAST\x10\x022\x82\x01\n" +
 	"\rUpdateBackups\x12q\n" +
 	"\x11CheckUpdateBackup\x12!.skep.v1.CheckUpdateBackupRequest\x1a\".skep.v1.CheckUpdateBackupResponse\"\x15ʮ\xee\x98\x02\x0f\n" +
 	"\rswarm-managerB\x14Z\x12skep/api/skep;skepb\x06proto3"
@@ -253,20 +350,25 @@ func file_api_skep_update_backup_proto_rawDescGZIP() []byte {
 	return file_api_skep_update_backup_proto_rawDescData
 }
 
+var file_api_skep_update_backup_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
 var file_api_skep_update_backup_proto_msgTypes = make([]protoimpl.MessageInfo, 3)
 var file_api_skep_update_backup_proto_goTypes = []any{
-	(*CheckUpdateBackupRequest)(nil),  // 0: skep.v1.CheckUpdateBackupRequest
-	(*CheckUpdateBackupResponse)(nil), // 1: skep.v1.CheckUpdateBackupResponse
-	(*UpdateBackup)(nil),              // 2: skep.v1.UpdateBackup
+	(UpdateBackup_Pass)(0),            // 0: skep.v1.UpdateBackup.Pass
+	(*CheckUpdateBackupRequest)(nil),  // 1: skep.v1.CheckUpdateBackupRequest
+	(*CheckUpdateBackupResponse)(nil), // 2: skep.v1.CheckUpdateBackupResponse
+	(*UpdateBackup)(nil),              // 3: skep.v1.UpdateBackup
+	(*timestamppb.Timestamp)(nil),     // 4: google.protobuf.Timestamp
 }
 var file_api_skep_update_backup_proto_depIdxs = []int32{
-	0, // 0: skep.v1.UpdateBackups.CheckUpdateBackup:input_type -> skep.v1.CheckUpdateBackupRequest
-	1, // 1: skep.v1.UpdateBackups.CheckUpdateBackup:output_type -> skep.v1.CheckUpdateBackupResponse
-	1, // [1:2] is the sub-list for method output_type
-	0, // [0:1] is the sub-list for method input_type
-	0, // [0:0] is the sub-list for extension type_name
-	0, // [0:0] is the sub-list for extension extendee
-	0, // [0:0] is the sub-list for field type_name
+	0, // 0: skep.v1.UpdateBackup.pass:type_name -> skep.v1.UpdateBackup.Pass
+	4, // 1: skep.v1.UpdateBackup.saved_order:type_name -> google.protobuf.Timestamp
+	1, // 2: skep.v1.UpdateBackups.CheckUpdateBackup:input_type -> skep.v1.CheckUpdateBackupRequest
+	2, // 3: skep.v1.UpdateBackups.CheckUpdateBackup:output_type -> skep.v1.CheckUpdateBackupResponse
+	3, // [3:4] is the sub-list for method output_type
+	2, // [2:3] is the sub-list for method input_type
+	2, // [2:2] is the sub-list for extension type_name
+	2, // [2:2] is the sub-list for extension extendee
+	0, // [0:2] is the sub-list for field type_name
 }
 
 func init() { file_api_skep_update_backup_proto_init() }
@@ -279,13 +381,14 @@ func file_api_skep_update_backup_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_api_skep_update_backup_proto_rawDesc), len(file_api_skep_update_backup_proto_rawDesc)),
-			NumEnums:      0,
+			NumEnums:      1,
 			NumMessages:   3,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
 		GoTypes:           file_api_skep_update_backup_proto_goTypes,
 		DependencyIndexes: file_api_skep_update_backup_proto_depIdxs,
+		EnumInfos:         file_api_skep_update_backup_proto_enumTypes,
 		MessageInfos:      file_api_skep_update_backup_proto_msgTypes,
 	}.Build()
 	File_api_skep_update_backup_proto = out.File

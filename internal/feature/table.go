@@ -361,6 +361,11 @@ func workloads() []Feature {
 		Because: "Docker managers would not continue it",
 		Trial:   RefusedInTrial, Revert: IgnoredByDocker,
 	}, {
+		Name: "unattended updates", Plural: true,
+		Kinds:   []string{state.UnattendedUpdateKind},
+		Because: "Docker managers would not continue them",
+		Trial:   RefusedInTrial, Revert: IgnoredByDocker, Since: 13,
+	}, {
 		Name: "deploys that the leader runs", Plural: true, // swarmctl runs a deploy that this row refuses
 		Kinds:    []string{state.DeployFilesKind, state.DeployReturnKind},
 		Describe: func(*api.Resource) string { return "" },

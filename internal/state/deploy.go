@@ -72,3 +72,20 @@ func DataRollbackResource(b *skep.DataRollback) (*api.Resource, error) {
 	id := DataRollbackID(b.GetStack())
 	return resourceWith(DataRollbackKind, id, id, b)
 }
+
+// UpdateAuthor is the user in the revisions, deploys and audit entries of an unattended update. No stored user can have this name.
+const UpdateAuthor = "automatic update"
+
+// UnattendedUpdateID returns the ID of the resource that stores the unattended update of a stack.
+func UnattendedUpdateID(stack string) string { return hashedID(UnattendedUpdateKind, stack, "") }
+
+// UnattendedUpdateOf returns the update that r stores, and false if r is nil or stores none.
+func UnattendedUpdateOf(r *api.Resource) (*skep.UnattendedUpdate, bool) {
+	return payloadOf[*skep.UnattendedUpdate](r, UnattendedUpdateKind)
+}
+
+// UnattendedUpdateResource returns the resource that stores u.
+func UnattendedUpdateResource(u *skep.UnattendedUpdate) (*api.Resource, error) {
+	id := UnattendedUpdateID(u.GetStack())
+	return resourceWith(UnattendedUpdateKind, id, id, u)
+}

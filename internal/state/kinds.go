@@ -34,6 +34,7 @@ const (
 
 	VolumeDefinitionKind = "skep.volume-definition"
 	ProjectMachinesKind  = "skep.project-machines"
+	UnattendedUpdateKind = "skep.unattended-update"
 
 	DeployKind          = "skep.deploy"
 	DeployFilesKind     = "skep.deploy-files"
@@ -96,6 +97,7 @@ func Kinds() []Kind {
 		{Name: ProjectMachinesKind, Description: "The machines of a project's single services."},
 		{Name: RestoredImageKind, Description: "An image from a restored state, which may be older than the data of its service."},
 		{Name: HostNameKind, Description: "The host name of a project's replica with data."},
+		{Name: UnattendedUpdateKind, Description: "The running or the latest unattended update of a stack.", Confidential: true},
 		{Name: DeployKind, Description: "The running and the latest deploys of stacks."},
 		{Name: DeployFilesKind, Description: "A piece of the stack that a running deploy writes.", Confidential: true},
 		{Name: DeployReturnKind, Description: "The spec to which an undo returns a service.", Confidential: true},

@@ -112,6 +112,11 @@ func StackJobs() Collection[*jobpb.Runs] {
 	return New(state.StackJobKind, state.StackJobOf, state.StackJobResource)
 }
 
+// UnattendedUpdates returns the running or latest unattended updates of stacks, by [state.UnattendedUpdateID].
+func UnattendedUpdates() Collection[*skep.UnattendedUpdate] {
+	return New(state.UnattendedUpdateKind, state.UnattendedUpdateOf, state.UnattendedUpdateResource)
+}
+
 // UserAuthorities returns the certificate authority of the users, whose ID is [state.UserAuthorityKind].
 func UserAuthorities() Collection[*skep.UserAuthority] {
 	return New(state.UserAuthorityKind, state.UserAuthorityOf, state.UserAuthorityResource)
