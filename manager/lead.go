@@ -196,6 +196,7 @@ func (m *Manager) serve(ctx context.Context) error {
 func (m *Manager) leaderComponents() []component {
 	listeners := &readiness.Watcher{Store: m.store, Ask: m.services.links.Ask, Log: m.cfg.Log}
 	markers := &sitecheck.Markers{Store: m.store, Ask: m.services.links.Ask, Mixed: m.Mixed, Log: m.cfg.Log}
+	holds := &sitecheck.Holds{Store: m.store, Ask: m.services.links.Ask, Log: m.cfg.Log}
 	hostTasks := &hostsettings.Keeper{Store: m.store, Ask: m.services.links.Ask, Log: m.cfg.Log}
 	endedTasks := &endedtasks.Keeper{Store: m.store, Ask: m.services.links.Ask, Log: m.cfg.Log}
 	files := &keptfiles.Keeper{Store: m.store, Ask: m.services.links.Ask, Log: m.cfg.Log}
@@ -215,6 +216,7 @@ func (m *Manager) leaderComponents() []component {
 		{"network checks", m.services.network.Run},
 		{"site checks", m.services.sites.Run},
 		{"route checks", markers.Run},
+		{"held visitors", holds.Run},
 		{"deploys", m.services.stacks.Leader.Run},
 		{"volume inventory", m.services.inventory.Run},
 		{"backups", m.services.backups.Run},

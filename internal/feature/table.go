@@ -507,7 +507,7 @@ func operations() []Feature {
 			{skep.SiteChecks_CheckSites_FullMethodName, Leader, access.Deployers, Routine},
 		},
 		Settings: []string{state.SiteCheckLabel},
-		Kinds:    []string{state.SiteFindingsKind},
+		Kinds:    []string{state.SiteFindingsKind, state.SiteHoldKind},
 		Trial:    AllowedInTrial, Revert: IgnoredByDocker,
 	}, {
 		Name:      "a page for the site check",

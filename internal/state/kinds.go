@@ -43,6 +43,7 @@ const (
 	NetworkFindingsKind = "skep.network-findings"
 	HostNetworkKind     = "skep.host-network"
 	SiteFindingsKind    = "skep.site-findings"
+	SiteHoldKind        = "skep.site-hold"
 
 	BackupKeysKind    = "skep.backup-keys"
 	BackupPlanKind    = "skep.backup-plan"
@@ -78,6 +79,7 @@ func Kinds() []Kind {
 		{Name: VolumeDefinitionKind, Description: "The volumes that services gave a driver or driver options."},
 		{Name: NetworkFindingsKind, Description: "The lasting faults of the network between nodes."},
 		{Name: SiteFindingsKind, Description: "The sites that have answered, and the lasting faults of sites and ports."},
+		{Name: SiteHoldKind, Description: "The services of a stack whose visitors are held."},
 		{Name: HostNetworkKind, Description: "The addresses and routes that the machines have reported."},
 		{Name: JobScheduleKind, Description: "The runs of scheduled jobs."},
 		{Name: DashboardTokenKind, Description: "Hashes of dashboard tokens."},

@@ -48,3 +48,16 @@ func SiteFindingsResource(f *skep.SiteFindings) (*api.Resource, error) {
 func SiteFindingsOf(r *api.Resource) (*skep.SiteFindings, bool) {
 	return payloadOf[*skep.SiteFindings](r, SiteFindingsKind)
 }
+
+// SiteHoldID returns the ID of the resource that stores the hold of a stack.
+func SiteHoldID(stack string) string { return hashedID(SiteHoldKind, stack, "") }
+
+// SiteHoldResource returns the resource that stores h.
+func SiteHoldResource(h *skep.SiteHold) (*api.Resource, error) {
+	return resourceWith(SiteHoldKind, SiteHoldID(h.Stack), SiteHoldID(h.Stack), h)
+}
+
+// SiteHoldOf returns the hold that r stores, and false if r is nil or stores none.
+func SiteHoldOf(r *api.Resource) (*skep.SiteHold, bool) {
+	return payloadOf[*skep.SiteHold](r, SiteHoldKind)
+}

@@ -7,6 +7,7 @@ import (
 
 	"skep/api"
 	"skep/internal/sites/site"
+	"skep/internal/sites/sitehold"
 	"skep/internal/state"
 	"skep/internal/workload/stopdelay"
 	"skep/model"
@@ -34,12 +35,18 @@ func (p *planner) withdraw(t *api.Task) {
 	if stopdelay.Of(svc) == 0 || !p.mayLinger(t) {
 		return
 	}
-	if site.SwitchCheck(p.switchedTo(svc, t)).Over() {
+	if site.SwitchCheck(p.switchedTo(svc, t)).Over() || p.visitorsAreHeld(svc) {
 		return
 	}
 	if p.canAffordDelay(svc, t) || p.awaitsWaitingRoute(svc) {
 		state.SetWithdrawn(t, p.lostVisitorsAt(svc, t))
 	}
+}
+
+// visitorsAreHeld reports whether no proxy sends requests to svc. A delay in a label may be for another proxy than Traefik.
+func (p *planner) visitorsAreHeld(svc *api.Service) bool {
+	_, labelled := state.StopDelay(svc.GetSpec())
+	return !labelled && sitehold.Confirmed(p.s, svc)
 }
 
 // awaitsWaitingRoute reports whether the last task of svc has to run until its proxies hold new requests.

@@ -67,6 +67,11 @@ func SiteFindings() Collection[*skep.SiteFindings] {
 	return New(state.SiteFindingsKind, state.SiteFindingsOf, state.SiteFindingsResource)
 }
 
+// SiteHolds returns the holds of visitors, by [state.SiteHoldID].
+func SiteHolds() Collection[*skep.SiteHold] {
+	return New(state.SiteHoldKind, state.SiteHoldOf, state.SiteHoldResource)
+}
+
 // NetworkFindings returns the lasting faults of the network, whose ID is [state.NetworkFindingsKind].
 func NetworkFindings() Collection[*skep.NetworkFindings] {
 	return New(state.NetworkFindingsKind, state.NetworkFindingsOf, state.NetworkFindingsResource)

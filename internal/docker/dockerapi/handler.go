@@ -59,6 +59,7 @@ type Handler struct {
 
 	store     func() *store.Store
 	cgroupsOf func(pid int) string
+	hasIPVS   func() bool
 	lastPoll  *atomic.Pointer[poll]
 	resolver  *hostResolver
 
@@ -78,6 +79,7 @@ func New(cfg Config) *Handler {
 
 		store:     cfg.Store,
 		cgroupsOf: cgroupsOf,
+		hasIPVS:   hasIPVS,
 		lastPoll:  new(atomic.Pointer[poll]),
 		resolver:  newHostResolver(),
 	}

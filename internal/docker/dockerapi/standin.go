@@ -30,6 +30,14 @@ func standInFor(svc *api.Service) *api.Service {
 	return standIn
 }
 
+func (h *Handler) standInForNextTask(svc *api.Service) *api.Service {
+	standIn := standInFor(svc)
+	if !h.balancesVirtualIP(svc) {
+		routing.Labels(standIn.Spec.Annotations.Labels).DialName(tasksName(svc))
+	}
+	return standIn
+}
+
 // standInTask has the virtual IPs of svc. Traefik demands an address even if it dials a name, or nothing.
 func standInTask(s *store.Snapshot, svc *api.Service) *api.Task {
 	t := &api.Task{Id: svc.Id + standInSuffix, ServiceId: svc.Id + standInSuffix}
@@ -46,9 +54,13 @@ func standInTask(s *store.Snapshot, svc *api.Service) *api.Task {
 }
 
 // balancesVirtualIP reports whether a proxy on this host reaches svc through a virtual IP, which needs IPVS.
-func balancesVirtualIP(svc *api.Service) bool {
+func (h *Handler) balancesVirtualIP(svc *api.Service) bool {
+	return h.hasIPVS() && len(svc.GetEndpoint().GetVirtualIps()) > 0
+}
+
+func hasIPVS() bool {
 	_, err := os.Stat("/proc/net/ip_vs")
-	return err == nil && len(svc.GetEndpoint().GetVirtualIps()) > 0
+	return err == nil
 }
 
 // tasksName returns the name that Docker resolves to the started tasks of svc, or of the service whose network it uses.
@@ -87,5 +99,5 @@ func (r *hostResolver) invents(ctx context.Context, name string) bool {
 
 // reachesNextTask reports whether a stand-in for svc leads to its next task, and nowhere else.
 func (h *Handler) reachesNextTask(ctx context.Context, svc *api.Service) bool {
-	return balancesVirtualIP(svc) || !h.resolver.invents(ctx, tasksName(svc))
+	return h.balancesVirtualIP(svc) || !h.resolver.invents(ctx, tasksName(svc))
 }

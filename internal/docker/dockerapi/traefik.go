@@ -94,14 +94,16 @@ func (h *Handler) entriesFor(ctx context.Context, svc *api.Service, route routin
 	if route.Marker != nil {
 		maps.Copy(labels, route.Marker.Labels())
 	}
+	if route.Gate != nil {
+		maps.Copy(labels, route.Gate.Labels())
+	}
 	switch {
+	case route.Kind == routing.Held && route.Gate != nil && h.reachesNextTask(ctx, svc):
+		labels.WaitAt(route.Gate)
+		return []*api.Service{h.standInForNextTask(svc)}
 	case route.Kind == routing.Waiting && h.reachesNextTask(ctx, svc):
 		labels.Hold(svc.Id)
-		standIn := standInFor(svc)
-		if !balancesVirtualIP(svc) {
-			routing.Labels(standIn.Spec.Annotations.Labels).DialName(tasksName(svc))
-		}
-		entries = append(entries, standIn)
+		entries = append(entries, h.standInForNextTask(svc))
 		if labels.IgnoresDialTimeout() {
 			return entries // the connection through the stand-in stays with the old task until that exits
 		}

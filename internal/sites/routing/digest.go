@@ -33,6 +33,9 @@ func Digest(s *store.Snapshot, now time.Time) (sum uint64) {
 		if route.Marker != nil {
 			entry += route.Marker.Host
 		}
+		if route.Gate != nil {
+			entry += fmt.Sprint(route.Gate.Labels())
+		}
 		for _, t := range route.Tasks {
 			entry += " " + t.GetId()
 		}

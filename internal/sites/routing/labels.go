@@ -11,8 +11,9 @@ import (
 )
 
 const (
-	servicePrefix = "traefik.http.services."
-	portOption    = "loadbalancer.server.port"
+	servicePrefix    = "traefik.http.services."
+	middlewarePrefix = "traefik.http.middlewares."
+	portOption       = "loadbalancer.server.port"
 
 	// Traefik doubles the interval over all attempts. They take 45 seconds if each is refused, and 72 if each runs into
 	// the dial timeout of site.WaitingTransport. The retry must have no timeout of its own: if that expires during a
@@ -51,17 +52,20 @@ func lacksVirtualIP(svc *api.Service) bool {
 }
 
 // Hold makes Traefik dial again and again until a server accepts a request. It never repeats one that it has begun to send.
-func (l Labels) Hold(serviceID string) {
+func (l Labels) Hold(serviceID string) { l.hold(serviceID, nil, nil) }
+
+// hold also adds middlewares that run before the first attempt, and before each attempt.
+func (l Labels) hold(serviceID string, beforeFirst, beforeEach []string) {
 	limit, retry := "skep-limit-"+serviceID, "skep-wait-"+serviceID
-	const middleware = "traefik.http.middlewares."
-	l[middleware+limit+".inflightreq.amount"] = maxWaiting
+	added := slices.Concat([]string{limit}, beforeFirst, []string{retry}, beforeEach)
+	l[middlewarePrefix+limit+".inflightreq.amount"] = maxWaiting
 	// No request has passed that many proxies, so all count as one source. By default, each spelling of a host is one.
-	l[middleware+limit+".inflightreq.sourcecriterion.ipstrategy.depth"] = "1000000"
-	l[middleware+retry+".retry.attempts"] = waitAttempts
-	l[middleware+retry+".retry.initialinterval"] = waitInterval
+	l[middlewarePrefix+limit+".inflightreq.sourcecriterion.ipstrategy.depth"] = "1000000"
+	l[middlewarePrefix+retry+".retry.attempts"] = waitAttempts
+	l[middlewarePrefix+retry+".retry.initialinterval"] = waitInterval
 	for _, service := range l.services() {
 		l.resetBalancing(service)
-		l[service+"middlewares"] = strings.Join(append(l.takeOwnMiddlewares(service), limit, retry), ",")
+		l[service+"middlewares"] = strings.Join(append(l.takeOwnMiddlewares(service), added...), ",")
 		l[service+"loadbalancer.serverstransport"] = site.WaitingTransport + "@file"
 		// This prefers the server with fewer open requests, and so avoids an old task once dials to it hang.
 		l[service+"loadbalancer.strategy"] = "p2c"

@@ -7,6 +7,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/sites/site"
+	"skep/internal/sites/sitehold"
 	"skep/internal/state"
 	"skep/model"
 	"skep/store"
@@ -23,6 +24,8 @@ const (
 	Waiting
 	// Unavailable answers 503.
 	Unavailable
+	// Held keeps them from every task. They wait at the route's gate, or get 503 if it has none.
+	Held
 )
 
 // Route is what Traefik is told about one service.
@@ -34,10 +37,27 @@ type Route struct {
 	Ports map[string]string
 	// Marker, if set, lets the leader find out when the proxies use this route.
 	Marker *site.Marker
+	// Gate, if set, is where held visitors wait. It stays for a while after their release.
+	Gate *Gate
 }
 
 // Of returns the route of a service.
 func Of(s *store.Snapshot, svc *api.Service, now time.Time) Route {
+	hold := sitehold.Of(s, svc)
+	if hold == nil {
+		return usualRoute(s, svc, now)
+	}
+	marker := site.HoldMarker(s, svc, hold)
+	route := Route{Kind: Held, Marker: marker}
+	released := hold.ReleasedAt != nil
+	if released {
+		route = usualRoute(s, svc, now)
+	}
+	route.Gate = gateOf(s, svc, marker, released)
+	return route
+}
+
+func usualRoute(s *store.Snapshot, svc *api.Service, now time.Time) Route {
 	kind, tasks := choose(s, svc, now)
 	route := Route{Kind: kind}
 	route.Tasks, route.Ports = matchPorts(svc, tasks)

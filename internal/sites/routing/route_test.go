@@ -12,11 +12,13 @@ import (
 	"skep/examples/https"
 	"skep/internal/sites/routing"
 	"skep/internal/sites/site"
+	"skep/internal/sites/sitehold"
 	"skep/internal/state"
 	"skep/internal/state/pair"
 	"skep/manager/allocator"
 	"skep/manager/orchestrator"
 	"skep/manager/scheduler"
+	"skep/model"
 	"skep/store"
 	"skep/store/loop/looptest"
 )
@@ -70,7 +72,7 @@ func (s swarm) expect(script, want string) {
 	s.Settle(s.t)
 	svc, _ := s.Store.Read().Services.Get("web")
 	route := routing.Of(s.Store.Read(), svc, s.Now())
-	words := []string{[]string{"direct", "waiting", "unavailable"}[route.Kind]}
+	words := []string{[]string{"direct", "waiting", "unavailable", "held"}[route.Kind]}
 	for _, t := range route.Tasks {
 		words = append(words, t.Id)
 	}
@@ -301,4 +303,32 @@ func TestEarlierSwitchDoesNotCountForTheWaitingRoute(t *testing.T) {
 	s.setCheck("t2", site.SwitchMarker, state.RouteCheck{State: state.RouteShown})
 	s.expect("service web image=two\ntask t3 READY", "waiting t2")
 	s.expectOldTaskTold(api.TaskState_RUNNING)
+}
+
+func TestHeldRouteHasNoTaskUntilItsRelease(t *testing.T) {
+	t.Parallel()
+	for file, waits := range map[string]bool{https.Proxy(): true, "": false} {
+		s := newSwarm(t, "1", file, "")
+		s.edit("web", func(spec *api.ServiceSpec) { spec.Annotations.Labels[model.StackLabel] = "shop" })
+		digests := map[uint64]bool{routing.Digest(s.Store.Read(), s.Now()): true}
+		s.Do(t, func(tx *store.Tx) error { return sitehold.Begin(tx, "shop", "night", []string{"web"}, s.Now()) })
+		s.expect("", "held")
+		digests[routing.Digest(s.Store.Read(), s.Now())] = true
+		s.Do(t, func(tx *store.Tx) error { return sitehold.Settle(tx, "shop", "night", nil) })
+		s.expect("service web replicas=0", "held")
+		if old, _ := s.Store.Read().Tasks.Get("t2"); state.Withdrawn(old) {
+			t.Error("the old task has a stop delay, while its visitors wait")
+		}
+		s.expect("task t2 SHUTDOWN\nservice web replicas=1\nsettle\ntask t3 RUNNING\nlead", "held")
+		s.Do(t, func(tx *store.Tx) error { return sitehold.Release(tx, "shop", "another night", s.Now()) })
+		s.expect("wait 24h", "held")
+		s.Do(t, func(tx *store.Tx) error { return sitehold.Release(tx, "shop", "night", s.Now()) })
+		s.expect("", "direct t3")
+		digests[routing.Digest(s.Store.Read(), s.Now())] = true
+		svc, _ := s.Store.Read().Services.Get("web")
+		gate := routing.Of(s.Store.Read(), svc, s.Now()).Gate
+		if open := gate != nil && gate.Open; open != waits || len(digests) != 3 {
+			t.Errorf("got the gate %v and %d digests", gate, len(digests))
+		}
+	}
 }

@@ -53,6 +53,8 @@ type Marker struct {
 	Proxies []Proxy
 	Unasked bool
 
+	// id names its router.
+	id   string
 	site Site
 	// router has the options that decide where the marker listens.
 	router settings
@@ -74,7 +76,7 @@ func NewMarker(s *store.Snapshot, stored *api.Service, host string, t *api.Task)
 	if !checked || len(svc.Sites) == 0 || ReachedLocally(s, stored) {
 		return nil
 	}
-	m, all := &Marker{Host: host, Task: t, site: svc.Sites[0], router: markerRouter(svc.Sites[0])}, Proxies(s)
+	m, all := &Marker{Host: host, Task: t, id: t.GetId(), site: svc.Sites[0], router: markerRouter(svc.Sites[0])}, Proxies(s)
 	if slices.ContainsFunc(all, m.mayDelayTCP) {
 		return nil
 	}
@@ -122,9 +124,14 @@ func (m *Marker) mayDelayTCP(p Proxy) bool {
 
 // Labels returns the labels that add the marker to its service. They pass any constraints that the service passes.
 func (m *Marker) Labels() map[string]string {
-	router := "traefik.http.routers.skep-marker-" + m.Task.GetId() + "."
+	return m.RouterLabels("skep-marker-"+m.id, "Host(`"+m.Host+"`)")
+}
+
+// RouterLabels returns the labels of a router that listens where the marker does, and leads to no task.
+func (m *Marker) RouterLabels(name, rule string) map[string]string {
+	router := "traefik.http.routers." + name + "."
 	labels := map[string]string{
-		router + "rule":     "Host(`" + m.Host + "`)",
+		router + "rule":     rule,
 		router + "priority": markerPriority,
 		router + "service":  "noop@internal",
 		// With TLS settings of its own, it inherits no certificate resolver, and no redirect of a plain port outranks it.

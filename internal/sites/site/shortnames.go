@@ -78,15 +78,17 @@ func callsHost(s *store.Snapshot, svc *api.Service, name string) bool {
 			texts = append(texts, data)
 		}
 	}
-	for _, text := range texts {
-		for line := range bytes.Lines(text) {
-			const maxLen = 1000 // longer lines are generated, such as minified scripts
-			if len(line) > maxLen || !bytes.Contains(line, []byte(name)) || bytes.HasPrefix(bytes.TrimSpace(line), []byte("#")) {
-				continue
-			}
-			if hostUse.Match(bytes.ReplaceAll(line, []byte(name), []byte{0})) {
-				return true
-			}
+	return slices.ContainsFunc(texts, func(text []byte) bool { return usesHost(text, name) })
+}
+
+func usesHost(text []byte, name string) bool {
+	for line := range bytes.Lines(text) {
+		const maxLen = 1000 // longer lines are generated, such as minified scripts
+		if len(line) > maxLen || !bytes.Contains(line, []byte(name)) || bytes.HasPrefix(bytes.TrimSpace(line), []byte("#")) {
+			continue
+		}
+		if hostUse.Match(bytes.ReplaceAll(line, []byte(name), []byte{0})) {
+			return true
 		}
 	}
 	return false

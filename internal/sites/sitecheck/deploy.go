@@ -94,7 +94,7 @@ func (s *Server) sight(ctx context.Context, snapshot *store.Snapshot, o *observa
 		why = "an old task may still answer"
 	}
 	askedAt := s.cfg.Now().Add(-time.Since(o.began))
-	waiting := o.MayStillWait(snapshot, askedAt)
+	waiting := !o.held && o.MayStillWait(snapshot, askedAt)
 	if waiting {
 		why = "its proxy may still hold requests"
 	}
@@ -106,6 +106,9 @@ func (s *Server) sight(ctx context.Context, snapshot *store.Snapshot, o *observa
 	v.CertificateOrdered = e.Proxy.GetDefaultCertificate() && o.answers[st.Host].proxy.HasResolver(st)
 	v.Site = o.checkedSite(st, e, why)
 	v.Site.Baseline = cmp.Or(e.NewBaseline(), awaited.Baseline)
+	if o.held && awaited.Baseline != nil { // later checks still compare with the proxy's last answer
+		v.Site.Baseline = cmp.Or(e.RenewedBaseline(awaited.Baseline), awaited.Baseline)
+	}
 	if len(o.Tasks) > 0 {
 		v.Task = o.Tasks[0]
 	}
@@ -139,6 +142,8 @@ func sightUnrouted(s *store.Snapshot, awaited *skep.AwaitedSite) verdict.Sightin
 // proxySilent reports whether the proxy fails to answer for a reason that is not the deploy's.
 func (s *Server) proxySilent(ctx context.Context, o *observation, st site.Site, awaited *skep.AwaitedSite) bool {
 	switch a, answered := o.answers[st.Host]; {
+	case o.held:
+		return false
 	case !answered:
 		return o.hasProxyTask() || verdict.ProxyResponded(awaited.Baseline)
 	case awaited.Proxy != "": // the deploy has changed the proxy

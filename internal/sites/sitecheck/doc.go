@@ -8,7 +8,8 @@
 // A deploy compares: [Server.Working] finds the sites that work before it, and [Server.Check] requests them again at its end.
 // If the proxy is no service of the swarm, they ask only the task; see outside.go.
 //
-// During an update, [Markers] asks the proxies whether they use the new route of a site.
+// During an update, [Markers] asks the proxies whether they use the new route of a site. [Holds] does that for a hold
+// of its visitors, during which only the task is asked for the site.
 //
 // Only changes are written to raft: a fault that has lasted, its end, a site's first answer, a new certificate, and
 // the machine that serves a host port.

@@ -109,6 +109,8 @@ func (o *observation) checkedSite(st site.Site, e verdict.Evidence, why string) 
 	case f.Row == verdict.Unchecked && f.Direct:
 	case f.Row == verdict.Unchecked:
 		checked.Text += ", because " + why
+	case o.held:
+		checked.Result = skep.CheckedSite_PASSES
 	case !verdict.Responded(e.Proxy):
 		checked.Text += "; its route was not checked, because " + why
 	case e.NeedsTask() && o.taskSilent:
@@ -130,6 +132,8 @@ func (o *observation) whyNoAnswer(st site.Site) string {
 	switch {
 	case o.paused:
 		return "its container is paused"
+	case o.held:
+		return "its visitors are held"
 	case o.lacksProxy():
 		return noProxy
 	case !o.hasProxyTask():

@@ -96,8 +96,9 @@ func markerWatches(s *store.Snapshot, earlier map[string]*markerWatch) map[strin
 		if !model.Updating(svc) || !state.FromCompose(svc.GetSpec()) {
 			continue
 		}
-		marker := routing.Of(s, svc, now).Marker
-		if marker == nil || !needsCheck(marker) {
+		route := routing.Of(s, svc, now)
+		marker := route.Marker
+		if marker == nil || route.Kind == routing.Held || !needsCheck(marker) {
 			continue
 		}
 		w := earlier[marker.Task.GetId()]

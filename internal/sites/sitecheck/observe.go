@@ -9,6 +9,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/sites/site"
+	"skep/internal/sites/sitehold"
 	"skep/internal/state/pair"
 	"skep/model"
 	"skep/store"
@@ -25,6 +26,8 @@ const (
 type observation struct {
 	site.Service
 	proxies []site.Proxy
+	// held is set while the proxies keep all requests from the service, so that only its task is asked.
+	held bool
 	// asked are the sites to request, and past is keyed by host.
 	asked []site.Site
 	past  map[string]pastCheck
@@ -70,6 +73,7 @@ func observationsOf(s *store.Snapshot, wanted func(site.Service) bool) []*observ
 	for i, svc := range services {
 		all[i] = &observation{Service: svc, asked: svc.Sites, proxies: svc.Proxies(s, proxies), began: time.Now(), answers: map[string]answer{}}
 		all[i].mistakes = mistakes
+		all[i].held = sitehold.Held(s, svc.Service)
 	}
 	readPast(s, all)
 	return all

@@ -81,6 +81,9 @@ func (s *Server) visitSites(ctx context.Context, all []*observation, visitsOf vi
 	bySite, byTask := map[siteOf][]*visit{}, map[string][]*visit{}
 	for _, o := range all {
 		o.began = time.Now()
+		if o.held {
+			continue
+		}
 		for _, st := range o.asked {
 			visits := visitsOf(o, st)
 			bySite[siteOf{o, st.Host}] = visits

@@ -135,3 +135,6 @@ func answerText(a *skep.SiteAnswer) string {
 
 // FromMarker reports the answer of Traefik's service noop@internal, to which a marker router leads.
 func FromMarker(a *skep.SiteAnswer) bool { return classOf(a.GetStatus()) == teapot }
+
+// PassesForwardAuth reports an answer with which Traefik's middleware forwardAuth lets a request through.
+func PassesForwardAuth(a *skep.SiteAnswer) bool { return classOf(a.GetStatus()) == success }

@@ -1,0 +1,103 @@
+package routing
+
+import (
+	"fmt"
+	"maps"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+
+	"skep/api"
+	"skep/internal/sites/site"
+	"skep/store"
+)
+
+// A request keeps the middlewares and servers with which it began, so it cannot see that a hold has been released. But
+// a forwardAuth to the proxy's own address meets the current routes. Two routers answer there:
+//
+//   - The gate answers 503 until the release, and then 200. A held request passes it before each attempt to connect.
+//     If that router is missing or cannot be reached, the visitor gets an error.
+//   - The pause polls the gate, and answers 200 once that is open, or else after about 20 seconds, because a forwardAuth
+//     gives up after 30. A held request takes several pauses in a row.
+//
+// So Traefik repeats only its own requests, and leaves the visitor's body unread.
+
+const (
+	pauses = 9
+	// Traefik doubles the interval over all attempts.
+	pollAttempts, pollInterval = "28", "500ms"
+)
+
+// Gate is where the visitors of a held service wait.
+type Gate struct {
+	// Open is set once the hold is released.
+	Open bool
+
+	serviceID string
+	port      uint32
+	// marker decides where the routers listen.
+	marker *site.Marker
+}
+
+// gateOf returns nil if the proxies of svc cannot make its visitors wait. marker may be nil.
+func gateOf(s *store.Snapshot, svc *api.Service, marker *site.Marker, open bool) *Gate {
+	if marker == nil || !site.HoldsRequests(s, svc) {
+		return nil
+	}
+	port, common := marker.LoopbackPort(s, svc)
+	if !common {
+		return nil
+	}
+	return &Gate{Open: open, serviceID: svc.GetId(), port: port, marker: marker}
+}
+
+func (g *Gate) name(role string) string { return "skep-" + role + "-" + g.serviceID }
+
+// Labels returns the labels that add the two routers to the service, and a middleware that asks each.
+func (g *Gate) Labels() Labels {
+	l, status := Labels{}, http.StatusServiceUnavailable
+	if g.Open {
+		status = http.StatusOK
+	}
+	l.answerWith(g.name("state"), status)
+	g.addRouter(l, g.name("gate"), g.name("state"))
+
+	l.answerWith(g.name("resume"), http.StatusOK)
+	poll := middlewarePrefix + g.name("poll") + ".retry."
+	l[poll+"attempts"] = pollAttempts
+	l[poll+"initialinterval"] = pollInterval
+	l[poll+"status"] = "404,500-599" // not the 418 of noop@internal, which follows an open gate
+	g.addRouter(l, g.name("pause"), g.name("resume"), g.name("poll"), g.name("gate"))
+	return l
+}
+
+// addRouter adds a router that only the proxy itself can request, and a forwardAuth of the same name that does so.
+func (g *Gate) addRouter(l Labels, name string, middlewares ...string) {
+	rule := fmt.Sprintf("Host(`%[1]s`) && ClientIP(`%[1]s`) && Path(`/%[2]s`)", site.LoopbackHost, name)
+	maps.Copy(l, g.marker.RouterLabels(name, rule))
+	router := "traefik.http.routers." + name + "."
+	l[router+"middlewares"] = strings.Join(middlewares, ",")
+	l[router+"observability.accesslogs"] = "false"
+
+	auth := middlewarePrefix + name + ".forwardauth."
+	l[auth+"address"] = fmt.Sprintf("https://%s:%d/%s", site.LoopbackHost, g.port, name)
+	l[auth+"tls.insecureskipverify"] = "true"
+	l[auth+"authrequestheaders"] = "User-Agent" // by default, it would send all of the visitor's
+	// Traefik logs a warning if either of these is missing.
+	l[auth+"trustforwardheader"] = "false"
+	l[auth+"maxresponsebodysize"] = "65536"
+}
+
+// answerWith adds a middleware that replaces the status of every error, such as the 418 of noop@internal.
+func (l Labels) answerWith(name string, status int) {
+	option := middlewarePrefix + name + ".errors."
+	l[option+"status"] = "400-599"
+	l[option+"service"] = "noop@internal"
+	l[option+"statusrewrites.400-599"] = strconv.Itoa(status)
+}
+
+// WaitAt is [Labels.Hold] for requests that must not connect before a gate is open.
+func (l Labels) WaitAt(g *Gate) {
+	l.hold(g.serviceID, slices.Repeat([]string{g.name("pause")}, pauses), []string{g.name("gate")})
+}
