@@ -10,15 +10,20 @@ import (
 	"skep/store"
 )
 
-// The last updatesKept backups for the updates of each stack stay for updateRetention, whatever else is kept.
+// The last updatesKept backups for the updates of each stack stay for updateRetention, whatever else is kept. Of those for
+// unattended updates, unattendedKept stay, which is two for each day.
 const (
 	updatesKept     = 3
+	unattendedKept  = 60
 	updateRetention = 30 * 24 * time.Hour
 )
 
 // UpdateRetention decides which of the backups for the updates of one stack stay, and with them their revisions. Those
 // that the user has asked for have one of their own, so that no default backup displaces them. The zero value is ready for use.
 type UpdateRetention struct {
+	// Unattended is set for the backups of unattended updates, which also have one of their own.
+	Unattended bool
+
 	count      int
 	hasOwnData bool
 }
@@ -32,7 +37,11 @@ func (u *UpdateRetention) Keeps(age time.Duration, ownData bool) bool {
 	isLastWithOwnData := ownData && !u.hasOwnData
 	u.hasOwnData = u.hasOwnData || ownData
 	u.count++
-	return u.count <= updatesKept || isLastWithOwnData
+	limit := updatesKept
+	if u.Unattended {
+		limit = unattendedKept
+	}
+	return u.count <= limit || isLastWithOwnData
 }
 
 // NoteUpdateBackup records that a deploy has saved the data of a revision. ownData is as in [UpdateRetention.Keeps].
@@ -42,9 +51,12 @@ func NoteUpdateBackup(tx *store.Tx, update *skep.UpdateBackup, ownData bool) err
 		if r.Number != update.Revision {
 			continue
 		}
-		if update.ByDefault {
+		switch {
+		case update.Pass == skep.UpdateBackup_LAST:
+			r.SavedUnattendedAt = timestamppb.New(tx.Now())
+		case update.ByDefault:
 			r.SavedByDefaultAt = timestamppb.New(tx.Now())
-		} else {
+		default:
 			r.SavedForUpdateAt = timestamppb.New(tx.Now())
 		}
 		r.SavedOwnData = r.SavedOwnData || ownData
@@ -62,10 +74,12 @@ func applyLimits(list []*skep.StackRevision, now time.Time) (kept, dropped []*sk
 	}
 	size := totalSize(recent)
 	var requested, byDefault UpdateRetention
+	unattended := UpdateRetention{Unattended: true}
 	for _, r := range slices.Backward(list) {
 		hasRequested := r.SavedForUpdateAt != nil && requested.Keeps(now.Sub(r.SavedForUpdateAt.AsTime()), r.SavedOwnData)
 		hasDefault := r.SavedByDefaultAt != nil && byDefault.Keeps(now.Sub(r.SavedByDefaultAt.AsTime()), r.SavedOwnData)
-		hasBackup := hasRequested || hasDefault
+		hasUnattended := r.SavedUnattendedAt != nil && unattended.Keeps(now.Sub(r.SavedUnattendedAt.AsTime()), r.SavedOwnData)
+		hasBackup := hasRequested || hasDefault || hasUnattended
 		switch {
 		case slices.Contains(recent, r):
 			kept = append(kept, r)

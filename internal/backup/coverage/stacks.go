@@ -47,3 +47,8 @@ func stackOfUser(s *store.Snapshot, dataID, service string) (_ string, known boo
 	}
 	return "", false
 }
+
+// HasData reports whether a stack has data that a backup would save, or of which no label says whether to save it.
+func HasData(s *store.Snapshot, stack string) bool {
+	return slices.ContainsFunc(OfStack(s, slices.Concat(All(s), Unsaved(s)), stack), func(i *Item) bool { return i.Exempt() == "" })
+}

@@ -3,6 +3,8 @@ package coverage
 import (
 	"slices"
 
+	"google.golang.org/protobuf/types/known/timestamppb"
+
 	"skep/api/skep"
 )
 
@@ -11,6 +13,9 @@ type DeployBackup struct {
 	Stack, DeployID string
 	// ByDefault is set if the user has not asked for it. Overdue is then set once the deploy waits no longer.
 	ByDefault, Overdue bool
+	// Pass is set for an unattended update, which gives up a run with Overdue too. A last pass begins with WritersStopped.
+	Pass           skep.UpdateBackup_Pass
+	WritersStopped bool
 }
 
 // DeployBackupResult is how far that backup has come.
@@ -19,8 +24,12 @@ type DeployBackupResult struct {
 	Done bool
 	// Services names those whose data is saved.
 	Services []string
-	// Failure says why a default backup was not made.
+	// Failure says why a default backup, or that of an unattended update, was not made.
 	Failure string
+	// Ready is set once a last pass waits only for the writers to stop.
+	Ready bool
+	// SavedOrder is the order in the mark of a last pass, once that has saved all data. The deploy may then begin before Done.
+	SavedOrder *timestamppb.Timestamp
 }
 
 // ServicesSavedBy returns the sorted names of the services whose data is in some saved items.

@@ -84,8 +84,8 @@ func (h History) Expired(r Retention) []string {
 func (h History) keptUpdates(r Retention) map[uint64]bool {
 	kept, seen := map[uint64]bool{}, map[uint64]bool{}
 	type series struct {
-		stack     string
-		byDefault bool
+		stack                 string
+		byDefault, unattended bool
 	}
 	retentions := map[series]*revision.UpdateRetention{}
 	for _, s := range slices.Backward(h.Snapshots) {
@@ -94,9 +94,9 @@ func (h History) keptUpdates(r Retention) map[uint64]bool {
 			continue
 		}
 		seen[run] = true
-		of := series{stack, s.Context.GetByDefault()}
+		of := series{stack, s.Context.GetByDefault(), s.Context.GetUnattended()}
 		if retentions[of] == nil {
-			retentions[of] = &revision.UpdateRetention{}
+			retentions[of] = &revision.UpdateRetention{Unattended: of.unattended}
 		}
 		if retentions[of].Keeps(r.Now.Sub(s.Time.AsTime()), HasOwnData(StackIn(s, stack))) {
 			kept[run] = true

@@ -12,6 +12,7 @@
 //     The retention counts back from the last good backup.
 //   - A run for a deploy saves only the data of that stack, and the swarm's state. It counts as that deploy's backup only
 //     if the repository has all of that data and the manifest.
+//   - The last pass of an unattended update reads data only between the stop of the writers and the start of the deploy.
 //   - A run fails if the read-back finds damage, even after it has ended: no deploy waits for a read-back, so that may come
 //     later. Until then, the retention keeps the previous good snapshots. The check that follows repairs the damage first.
 //   - Damage stays recorded until all data has been read without an error. Until then no snapshot is removed, and a

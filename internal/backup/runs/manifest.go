@@ -55,10 +55,11 @@ func (r *runner) writeManifest(ctx context.Context, keys *skep.BackupKeys, repor
 			return h, err
 		}
 	}
-	if r.update != nil && r.savedAllData(reported) {
+	if isKept := r.update != nil && r.update.Pass != skep.UpdateBackup_FIRST; isKept && r.savedAllData(reported) {
 		for _, c := range m.Contexts {
 			c.UpdateOf = r.update.Stack
 			c.ByDefault = r.update.ByDefault
+			c.Unattended = r.isLastPass()
 		}
 	}
 	err = r.while(ctx, r.current, func(ctx context.Context) error { return r.Open(keys.Repository).WriteManifest(ctx, m, data) })

@@ -93,10 +93,24 @@ func (r *runner) run(ctx context.Context) error {
 	if r.unverified == nil {
 		r.releaseLocks(ctx)
 	}
+	if r.isLastPass() {
+		return r.runLastPass(ctx)
+	}
+	if err := r.saveData(ctx); err != nil || !r.current(r.Store.Read()) {
+		return err
+	}
+	if err := r.saveState(ctx); err != nil {
+		return err
+	}
+	return r.finish(ctx)
+}
+
+// saveData returns once all data has its result, or the run has ended.
+func (r *runner) saveData(ctx context.Context) error {
 	for r.current(r.Store.Read()) {
 		left := r.left(r.Store.Read())
 		if len(left) == 0 {
-			return r.finish(ctx)
+			return nil
 		}
 		if err := r.saveNext(ctx, left); err != nil {
 			return err
@@ -312,15 +326,10 @@ func confirmed(i *coverage.Item) error {
 	return nil
 }
 
-// finish saves the swarm's state, which then holds the results so far, writes the manifest, reads back what the run has
-// added, removes old snapshots and ends the run.
+// finish writes the manifest, reads back what the run has added, removes old snapshots and ends the run.
 func (r *runner) finish(ctx context.Context) error {
 	keys, err := r.keys(r.Store.Read())
 	if err != nil {
-		return err
-	}
-	r.await(coverage.Title(coverage.StateName))
-	if err := r.saveState(ctx, keys); err != nil {
 		return err
 	}
 	r.await("the repository")
@@ -337,7 +346,7 @@ func (r *runner) finish(ctx context.Context) error {
 	}
 	good, failures := r.judge(r.Store.Read())
 	failures = append(failures, r.unsavedMounts(reported)...)
-	savedForUpdate := recorded && r.recordedUpdate(history)
+	savedForUpdate := recorded && r.savedForUpdate(history, reported)
 	retention := errInterrupted
 	if recorded {
 		retention = r.applyRetention(ctx, keys, history, good)
@@ -414,7 +423,13 @@ func (r *runner) judgeData(s *store.Snapshot) (good, failures []string) {
 	return good, failures
 }
 
-func (r *runner) saveState(ctx context.Context, keys *skep.BackupKeys) error {
+// saveState saves the swarm's state, which holds the results so far.
+func (r *runner) saveState(ctx context.Context) error {
+	keys, err := r.keys(r.Store.Read())
+	if err != nil {
+		return err
+	}
+	r.await(coverage.Title(coverage.StateName))
 	began, result := r.moment(), &skep.DataBackup{Id: coverage.StateID(r.Store.Read()), Method: skep.BackupMethod_BACKUP_METHOD_STATE}
 	failure := r.while(ctx, r.current, func(ctx context.Context) error {
 		if r.unverified != nil {

@@ -90,7 +90,7 @@ func (l *Leader) BackUpForDeploy(ctx context.Context, b coverage.DeployBackup) (
 	if err != nil {
 		return coverage.DeployBackupResult{}, err
 	}
-	if result.Failure != "" && !b.ByDefault {
+	if wasAskedFor := !b.ByDefault && b.Pass == skep.UpdateBackup_ONLY; wasAskedFor && result.Failure != "" {
 		return coverage.DeployBackupResult{}, refusal(result.Failure)
 	}
 	return result, nil
@@ -100,6 +100,9 @@ func advanceDeployBackup(tx *store.Tx, b coverage.DeployBackup) (waits coverage.
 	s := tx.Snapshot
 	failed := func(reason string) coverage.DeployBackupResult {
 		return coverage.DeployBackupResult{Done: true, Failure: reason}
+	}
+	if b.Pass == skep.UpdateBackup_LAST && (b.WritersStopped || coverage.UpdateBackup(coverage.Plan(s), b.DeployID) != nil) {
+		return followLastPass(tx, b)
 	}
 	if reason := whyUnsavable(s, b.Stack); reason != "" {
 		return failed(reason), nil
@@ -114,7 +117,7 @@ func advanceDeployBackup(tx *store.Tx, b coverage.DeployBackup) (waits coverage.
 	case run.GetResult() == skep.JobRun_RUNNING:
 		return waits, nil
 	case run != nil && !update.Saved:
-		return failed(fmt.Sprintf("the backup of stack %s failed: %s; see 'swarmctl backup ls'", b.Stack, run.Error)), nil
+		return failed(failureText(b.Stack, run.Error)), nil
 	case run != nil && update.Revision == newest: // otherwise another deploy has come between
 		return coverage.DeployBackupResult{Done: true, Services: coverage.ServicesSavedBy(items)}, nil
 	case len(items) == 0:
@@ -132,9 +135,13 @@ func advanceDeployBackup(tx *store.Tx, b coverage.DeployBackup) (waits coverage.
 	run := start(plan, slices.Compact(slices.Sorted(slices.Values(names))), tx.Now())
 	plan.Updates = slices.DeleteFunc(plan.Updates, func(u *skep.UpdateBackup) bool { return u == update || runOf(plan, u) == nil })
 	plan.Updates = append(plan.Updates, &skep.UpdateBackup{
-		Stack: b.Stack, DeployId: b.DeployID, Run: run.Number, Revision: newest, ByDefault: b.ByDefault,
+		Stack: b.Stack, DeployId: b.DeployID, Run: run.Number, Revision: newest, ByDefault: b.ByDefault, Pass: b.Pass,
 	})
 	return waits, collection.BackupPlans().Put(tx, plan)
+}
+
+func failureText(stack, cause string) string {
+	return fmt.Sprintf("the backup of stack %s failed: %s; see 'swarmctl backup ls'", stack, cause)
 }
 
 // runOf returns the run of an update, or nil if update is nil or the plan no longer has that run.
@@ -148,12 +155,18 @@ func runOf(plan *skep.BackupPlan, update *skep.UpdateBackup) *skep.JobRun {
 // savedAllData reports whether the run has had no failure, apart from one of the swarm's state. That includes the shipped
 // images of all stacks, and no restore of one stack needs it.
 func (r *runner) savedAllData(reported *store.Snapshot) bool {
+	if r.isLastPass() { // the stack may have other specs by now
+		return r.update.SavedOrder != nil
+	}
 	_, failures := r.judgeData(r.Store.Read())
 	return len(failures) == 0 && len(r.unsavedMounts(reported)) == 0
 }
 
-// recordedUpdate reports whether the manifest of the run marks it as the backup for an update.
-func (r *runner) recordedUpdate(h restic.History) bool {
+// savedForUpdate reports whether the run, whose manifest is in h, has done what its deploy needs.
+func (r *runner) savedForUpdate(h restic.History, reported *store.Snapshot) bool {
+	if r.update.GetPass() == skep.UpdateBackup_FIRST { // its manifest does not mark it as the backup for an update
+		return r.savedAllData(reported)
+	}
 	return slices.ContainsFunc(h.Snapshots, func(s *skep.BackupSnapshot) bool {
 		return r.hasMark(s) && s.Context.GetUpdateOf() != ""
 	})
@@ -163,6 +176,9 @@ func (r *runner) recordedUpdate(h restic.History) bool {
 func (r *runner) markSaved(tx *store.Tx, plan *skep.BackupPlan) error {
 	update := coverage.UpdateBackupOfRun(plan, r.number)
 	update.Saved = true
+	if update.Pass == skep.UpdateBackup_FIRST {
+		return nil
+	}
 	ownData := true
 	for _, i := range savedItemsOf(tx.Snapshot, update.Stack) {
 		result := coverage.Result(tx.Snapshot, i.Id)
