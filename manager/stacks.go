@@ -35,21 +35,6 @@ func (m *Manager) newStacks(
 		Store: m.store, Now: m.cfg.Now, Screen: m.Screen, WithReports: reports.Current, AskNode: reports.AskNode, Ask: reports.Ask,
 		Control: func(over *store.Store) api.ControlServer { return m.services.control.WithStore(over) },
 	}
-	deploys := leader.New(planner, leader.Config{
-		Mixed: m.Mixed,
-		Audit: func(ctx context.Context) context.Context {
-			return m.audit.Recording(ctx, skep.Stacks_Apply_FullMethodName)
-		},
-		Restrict:     (&guard.Guard{Store: m.store}).Restrict,
-		CheckService: guard.CheckService,
-		Tasks:        m.taskReader,
-		Sites:        sites,
-		BackUp:       backups.BackUpForDeploy,
-		HasWritten:   leader.AskForWrites(reports.Ask),
-		LostImages:   images.Lost,
-		Backups:      leader.Backups{Read: m.readBackups, NewID: newID},
-		Log:          m.cfg.Log,
-	})
 	inspector := &inspect.Inspector{
 		Store: m.store, Ask: reports.Ask, Check: guard.CheckService,
 		Read: func(ctx context.Context, c *api.ContainerSpec, examined []string) *skep.ImageVolumes {
@@ -63,6 +48,22 @@ func (m *Manager) newStacks(
 			return volumes
 		},
 	}
+	deploys := leader.New(planner, leader.Config{
+		Mixed: m.Mixed,
+		Audit: func(ctx context.Context) context.Context {
+			return m.audit.Recording(ctx, skep.Stacks_Apply_FullMethodName)
+		},
+		Restrict:     (&guard.Guard{Store: m.store}).Restrict,
+		CheckService: guard.CheckService,
+		Tasks:        m.taskReader,
+		Sites:        sites,
+		BackUp:       backups.BackUpForDeploy,
+		HasWritten:   leader.AskForWrites(reports.Ask),
+		Inspect:      inspector.Inspect,
+		LostImages:   images.Lost,
+		Backups:      leader.Backups{Read: m.readBackups, NewID: newID},
+		Log:          m.cfg.Log,
+	})
 	names := &reservednames.Keeper{Store: m.store, Ask: reports.Ask, Log: m.cfg.Log}
 	return &stack.Server{Planner: planner, Leader: deploys, Inspect: inspector.Inspect, Ask: reports.Ask, Names: names, ShipsTags: m.shipsTags}
 }

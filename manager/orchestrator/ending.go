@@ -54,6 +54,11 @@ type ending struct {
 // crash reports whether the end counts towards a crash loop.
 func (e ending) crash() bool { return e.attempt && e.kind != endRoutine }
 
+// Crashed reports whether t, a task of svc, has failed by itself, and not in an outage of its node.
+func Crashed(svc *api.Service, t *api.Task) bool {
+	return endingOf(svc, t).crash() && !endedInOutage(t)
+}
+
 // endingOf is the table that classifies how a task ended. The first row that matches decides. A recorded stop reason
 // precedes the reported state, because a program that is stopped may exit with any status.
 //

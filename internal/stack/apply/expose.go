@@ -29,7 +29,7 @@ func (d *Deployment) exposeTargets(s *store.Snapshot, old *api.Service, spec *ap
 // withExposedTargets returns the host settings of spec with all targets, and whether spec lacks any.
 func (d *Deployment) withExposedTargets(spec *api.ServiceSpec) (_ state.HostSettings, adds bool) {
 	h := state.HostSettingsOf(spec.GetTask())
-	if len(h.Networks) == 0 || d.Options.Rollback {
+	if len(h.Networks) == 0 || d.hasFinalSpecs() {
 		return h, false
 	}
 	for _, target := range d.byName[spec.Annotations.Name].GetUnpublishedTargets() {

@@ -30,7 +30,7 @@ func (d *Deployment) holdUnnamedData(s *store.Snapshot, old *api.Service, spec *
 	var folders []string
 	for _, m := range mounts {
 		writesFolder := !m.Readonly && claims.KindOf(nil, m) == claims.Folder
-		if writesFolder && !d.Options.Rollback && d.holdsFolder(s, old, spec, m.Source) {
+		if writesFolder && !d.hasFinalSpecs() && d.holdsFolder(s, old, spec, m.Source) {
 			folders = append(folders, m.Source)
 		}
 	}
@@ -88,7 +88,7 @@ func (d *Deployment) avoidNodesWithoutPaths(s *store.Snapshot, old *api.Service,
 		return claims.KindOf(nil, m).IsHostPath()
 	})
 	claimsItsNode := isHeld(spec) && !model.IsGlobal(spec)
-	deploysProject := state.FromCompose(spec) && !d.Options.Rollback
+	deploysProject := state.FromCompose(spec) && !d.hasFinalSpecs()
 	if !hasBind || !claimsItsNode || !deploysProject {
 		return nil
 	}

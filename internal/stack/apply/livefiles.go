@@ -15,9 +15,13 @@ import (
 // An admin's deploy on a node makes the files there live. After any other deploy, an undo or a rollback, the new tasks
 // get the copies in spec. One that leaves the tasks alone changes nothing, so that a crash does not bring an old copy back.
 // A service that has never had live files gets them only with new tasks. The deploy then sees whether it can read them.
+// An unattended update brings no other copies, so it leaves the files as they are.
 func (d *Deployment) mountsRecord(ctx context.Context, old *api.Service, spec *api.ServiceSpec) *skep.ServiceMounts {
 	s, declared := d.store.Read(), d.byName[spec.Annotations.Name].GetMounts()
 	record := mounts.Deployed(s, spec, declared)
+	if d.Options.Unattended && !access.From(ctx).Restricted() {
+		return record
+	}
 	byAdminOnNode := len(declared.GetLiveFiles()) > 0 && !d.Options.Rollback && !access.From(ctx).Restricted()
 	earlier := mounts.LiveFiles(s, spec)
 	renews := byAdminOnNode && len(earlier) > 0

@@ -27,7 +27,7 @@ import (
 // for a new service.
 func (d *Deployment) withLoopback(ctx context.Context, s *store.Snapshot, old *api.Service, want *api.ServiceSpec,
 ) (*api.ServiceSpec, []string, error) {
-	if !state.FromCompose(want) || d.Options.Rollback || want.GetTask().GetContainer() == nil {
+	if !state.FromCompose(want) || d.hasFinalSpecs() || want.GetTask().GetContainer() == nil {
 		return want, nil, nil
 	}
 	spec := proto.CloneOf(want)

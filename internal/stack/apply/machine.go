@@ -45,7 +45,7 @@ func (d *Deployment) recordMachines(ctx context.Context) error {
 	if caller := access.From(ctx); caller.Restricted() && !caller.Deploys(d.Options.Name) {
 		return nil // the guard refuses its writes
 	}
-	if !d.IsProject() || d.Options.Rollback || !d.chooseMachines(d.store.Read()).Changes() {
+	if !d.IsProject() || d.hasFinalSpecs() || !d.chooseMachines(d.store.Read()).Changes() {
 		return nil
 	}
 	ctx = context.Background() // the caller's rights do not apply to the leader's records

@@ -121,6 +121,9 @@ func (r *Request) Add(part *skep.StackPart) error {
 // owns reports whether an object with these annotations belongs to the stack.
 func (r *Request) owns(a *api.Annotations) bool { return object.Belongs(a, r.Options.Name) }
 
+// hasFinalSpecs reports whether the specs have been deployed before, and so have all the defaults that they are to get.
+func (r *Request) hasFinalSpecs() bool { return r.Options.Rollback || r.Options.Unattended }
+
 // Specs returns the specs of the services.
 func (r *Request) Specs() []*api.ServiceSpec {
 	specs := make([]*api.ServiceSpec, len(r.Services))

@@ -133,7 +133,7 @@ func (d *Deployment) decide(s *store.Snapshot, old *api.Service, want *api.Servi
 	d.keepImageVolumes(s, old, spec)
 	d.supplyStartPeriod(s, old, spec)
 	d.supplyNoRestart(s, old, spec)
-	if !d.Options.Rollback {
+	if !d.hasFinalSpecs() {
 		site.SplitHosts(old.GetSpec(), spec)
 		site.AddRetry(s, spec)
 	}

@@ -36,7 +36,7 @@ func (d *Deployment) dropMissingTimezone(s *store.Snapshot, old *api.Service, sp
 		case hadMount && isPlaced && !runsThere && old.GetSpec().GetGlobal() == nil: // a new node changes no service
 			return false
 		case old != nil && !hadMount && kind == skep.NodePath_UNKNOWN: // nor does a node that is silent
-			return pair.MachineOf(s.Nodes.Get, n).Paired() && !d.Options.Rollback
+			return pair.MachineOf(s.Nodes.Get, n).Paired() && !d.hasFinalSpecs()
 		case kind == skep.NodePath_LOCAL_FOLDER: // Compose creates one in place of the missing file, and it cannot cover an image's file
 			return !hadMount
 		}

@@ -50,6 +50,7 @@
 //   - An undo writes every service that it returns, whatever happens to the others and however long it takes.
 //     So does a stop, a start or a restart.
 //   - An undo leaves what another client has changed.
+//   - The deploy of an unattended update starts no deferred service before its sites have passed (unattended.go).
 //
 // # Adding a rule
 //

@@ -85,6 +85,9 @@ func (r *Run) observeService(s *service, o Observation) {
 // stablePeriod returns how long the new tasks of s must stay up. Those of an existing service are also monitored by
 // its update, unless they only follow a stop.
 func (r *Run) stablePeriod(s *service) time.Duration {
+	if r.record.Unattended.GetHeld() { // the visitors are waiting, and the watch follows
+		return 0
+	}
 	stable := r.record.Options.GetStable().AsDuration()
 	hasNoUpdate := s.Action == skep.StackChange_CREATE || s.WasStopped
 	if !hasNoUpdate || !r.record.Options.GetMonitorNewServices() {

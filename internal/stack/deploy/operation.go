@@ -1,8 +1,6 @@
 package deploy
 
 import (
-	"slices"
-
 	"google.golang.org/protobuf/proto"
 
 	"skep/api"
@@ -35,7 +33,7 @@ func (m Member) runsOnce(order depends.Graph) bool {
 	if state.Scheduled(m.Spec) {
 		return false
 	}
-	return model.Job(m.Spec) || isAwaitedToComplete(order, m.Spec.Annotations.Name)
+	return model.Job(m.Spec) || order.AwaitsCompletionOf(m.Spec.Annotations.Name)
 }
 
 func (m Member) needsNewTasks(operation skep.StackDeploy_Operation) bool {
@@ -83,14 +81,4 @@ func PlanOperation(operation skep.StackDeploy_Operation, members []Member, order
 		byName[name].DependsOn = dependencies
 	}
 	return services, warnings
-}
-
-func isAwaitedToComplete(order depends.Graph, name string) bool {
-	awaits := func(d *skep.StackDependency) bool { return d.Service == name && d.Condition == conditionCompleted }
-	for _, dependencies := range order {
-		if slices.ContainsFunc(dependencies, awaits) {
-			return true
-		}
-	}
-	return false
 }

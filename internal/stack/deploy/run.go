@@ -60,6 +60,7 @@ func Resume(record *skep.StackDeploy, files Files, takeover Takeover) *Run {
 	for i, declared := range files.Services {
 		s := &service{DeployedService: record.Services[i], declared: declared}
 		s.neverRuns = record.Rollback && s.runsOnce()
+		s.deferred = Deferred(record, s.Name)
 		s.guests = r.guestsOf(s)
 		r.services = append(r.services, s)
 		r.byName[s.Name] = s

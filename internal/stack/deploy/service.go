@@ -18,7 +18,9 @@ type service struct {
 	declared *skep.StackService
 	// neverRuns is set for the jobs and one-shot services of a rollback, which are written but not run.
 	neverRuns bool
-	guests    []*guest
+	// deferred is the result of [Deferred].
+	deferred bool
+	guests   []*guest
 
 	// obstacle is why the last attempt to write it had to wait, or nil.
 	obstacle *obstacle
@@ -78,6 +80,9 @@ func (s *service) skip() {
 	s.Id = ""
 	s.obstacle = nil
 }
+
+// stopDeferring makes s pending, if it was deferred.
+func (s *service) stopDeferring() { s.deferred = false }
 
 // excuseExit has s written again once the names of its dependencies resolve.
 func (s *service) excuseExit() { s.ExitedEarly = true }

@@ -71,7 +71,10 @@ func (r *Run) finishWriting(o Observation) {
 		r.checkSites(checkDue, o)
 	}
 	stoppedBySite := Decided(r.record) || r.undoWaitsForWork()
-	if !r.needsCheck() && !stoppedBySite {
+	if r.needsCheck() || stoppedBySite {
+		return
+	}
+	if !r.keepWatching() {
 		r.becomePruning()
 	}
 }

@@ -22,7 +22,7 @@ const (
 
 	// The run is done with it.
 	stateSettled // it has converged; the run still notices if that changes
-	stateSkipped // there is nothing to wait for: it does not run, or an undo has left it to another client
+	stateSkipped // there is nothing to wait for: it does not run, is deferred, or an undo has left it to another client
 	stateSpared  // an undo leaves it its new image, unless a site or a guest fails without the old one
 	stateFailed  // the run has given up on it
 )
@@ -34,6 +34,8 @@ func (s *service) state() serviceState {
 		return stateFailed
 	case s.Spared:
 		return stateSpared
+	case s.deferred:
+		return stateSkipped
 	case !s.Written && s.obstacle != nil:
 		return stateBlocked
 	case !s.Written:

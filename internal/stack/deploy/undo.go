@@ -201,6 +201,7 @@ func LinkUndo(undo, d *skep.StackDeploy) {
 func UndoOptions(d *skep.StackDeploy, files Files, u Undo) (*skep.StackOptions, *skep.DeployOptions) {
 	stack := &skep.StackOptions{
 		Name: d.Stack, PreserveScale: files.Options.PreserveScale, Prune: len(u.Remove) > 0, Handover: true, Rollback: true,
+		Unattended: files.Options.Unattended,
 	}
 	run := proto.CloneOf(d.Options)
 	run.Atomic, run.Detach, run.Up = false, false, false

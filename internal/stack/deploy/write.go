@@ -21,7 +21,8 @@ func (r *Run) nextWrite() *skep.StackOptions {
 	}
 	if r.record.Phase == skep.StackDeploy_PRUNING {
 		write := r.pruning()
-		write.Collect = !r.hasOutcome() // after a failure, a rollback may need the old secrets and configs
+		// After a failure, a rollback may need the old secrets and configs. An unattended update replaces none.
+		write.Collect = !r.hasOutcome() && !r.options.Unattended
 		return write
 	}
 	if r.prunesBeforeCheck() || r.prunesBeforeRestart() {

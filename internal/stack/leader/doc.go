@@ -11,6 +11,9 @@
 // A rollback with data has a record of its own, and ends by starting a deploy (withdata.go). While it runs, its stack
 // takes no other deploy. Package datasim tests it, with a fault at each step.
 //
+// An unattended update joins a backup, a deploy and such a rollback (update.go). It returns data only if nothing but the
+// failed version and its undo can have written since the backup. Package datasim tests it too.
+//
 // Steps and requests take turns. Package deploysim tests the leader, and kills it before each transaction.
 // The stack tests of package cli run it in a swarm, and the scripts in test/engines test its checks of sites.
 package leader

@@ -39,6 +39,8 @@ type Config struct {
 	HasWritten HasWritten
 	// LostImages returns those of some shipped images that no reachable manager has. It is needed only for such images.
 	LostImages func(ctx context.Context, images []string) []string
+	// Inspect, if set, gives the services of an unattended update their MountFacts.
+	Inspect func(context.Context, []*skep.StackService)
 	// Backups is needed only in a swarm that makes backups.
 	Backups Backups
 	Log     *slog.Logger
@@ -53,10 +55,12 @@ type Leader struct {
 
 	// storing is held, within the turn, while a deploy is stored that its client can no longer withdraw.
 	storing lock
-	// turn is held while a step or a request reads and writes deploys. It guards the next two fields.
+	// turn is held while a step or a request reads and writes deploys. It guards the next three fields.
 	turn lock
 	// runs caches the deploys by resource ID. The store has their state; see load.
 	runs map[string]*run
+	// choices holds the latest attempt to plan the return of an unattended update's data, by stack.
+	choices map[string]*choice
 	// since is when this manager began to lead.
 	since time.Time
 
@@ -77,7 +81,7 @@ type report struct {
 func New(planner *plan.Planner, cfg Config) *Leader {
 	return &Leader{
 		planner: planner, cfg: cfg, storing: make(lock, 1), turn: make(lock, 1),
-		runs: map[string]*run{}, reports: map[string]report{},
+		runs: map[string]*run{}, choices: map[string]*choice{}, reports: map[string]report{},
 	}
 }
 
@@ -111,7 +115,7 @@ func (l *Leader) Run(ctx context.Context) error {
 // its request has ended.
 func isSubmission(c store.Change) bool {
 	r, _ := c.New.(*api.Resource)
-	if r.GetKind() == state.DataRollbackKind { // a new one replaces the record of the last
+	if r.GetKind() == state.DataRollbackKind || r.GetKind() == state.UnattendedUpdateKind { // a new one replaces the record of the last
 		return true
 	}
 	return c.Old == nil && (r.GetKind() == state.DeployKind || r.GetKind() == state.DeployFilesKind)
@@ -122,6 +126,7 @@ func (l *Leader) Begin(ctx context.Context) error {
 	return l.turn.hold(ctx, func() error {
 		l.since = l.planner.Now()
 		clear(l.runs)
+		clear(l.choices)
 		return nil
 	})
 }
@@ -129,11 +134,11 @@ func (l *Leader) Begin(ctx context.Context) error {
 // Step advances every deploy, and reports whether any is still running.
 func (l *Leader) Step(ctx context.Context) (busy bool, _ error) {
 	err := l.turn.hold(ctx, func() error {
-		var errs []error
-		var err error
-		if busy, err = l.stepDataRollbacks(ctx); err != nil {
-			errs = append(errs, err)
-		}
+		// An update goes first, so that it can stop its rollback, and start its services before another deploy writes them.
+		updating, updateErr := l.stepUpdates(ctx)
+		rollingBack, rollbackErr := l.stepDataRollbacks(ctx)
+		busy = updating || rollingBack
+		errs := []error{updateErr, rollbackErr}
 		for stored := range l.planner.Store.Read().ResourcesOf(state.DeployKind) {
 			r, err := l.load(stored.Id)
 			if r != nil && r.Run != nil {

@@ -32,6 +32,7 @@ func (r *run) Observe(_ context.Context, serviceIDs []string) (deploy.Observatio
 			if r.record.Operation == skep.StackDeploy_START {
 				o.Statuses[id] = statusSince(s, v, o.Statuses[id], r.record.StartedAt.AsTime(), now)
 			}
+			o.Statuses[id] = statusWhileWatched(s, v, o.Statuses[id], r.record.Unattended)
 			o.Handovers[id] = handoverOf(s, v, now)
 		}
 	}

@@ -40,6 +40,9 @@ func (l *Leader) OperateStack(ctx context.Context, r *skep.OperateStackRequest) 
 		if err := CheckNoDataRollback(l.planner.Store.Read(), r.Stack); err != nil {
 			return err
 		}
+		if err := l.giveWay(ctx, r.Stack, "a "+strings.ToLower(r.Operation.String())); err != nil {
+			return err
+		}
 		older, err := l.running(r.Stack)
 		if err != nil {
 			return err

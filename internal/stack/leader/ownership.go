@@ -1,6 +1,8 @@
 package leader
 
 import (
+	"slices"
+
 	"skep/api/skep"
 	"skep/internal/images/thirdparty"
 	"skep/internal/stack/history"
@@ -21,6 +23,9 @@ func (l *Leader) noteWhoseImages(d *skep.StackDeploy, s *store.Snapshot, p *plan
 		written, exists := p.After.Services.Named(part.Name)
 		if !exists || !part.Changed || !state.FromCompose(written.Spec) {
 			continue
+		}
+		if d.Unattended != nil && !slices.Contains(d.Unattended.Updated, part.Name) {
+			continue // it is only started again
 		}
 		part.OwnCode = !thirdparty.Runs(s, reports, written)
 		present, isUpdate := s.Services.Named(part.Name)

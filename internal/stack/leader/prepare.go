@@ -121,6 +121,27 @@ func preparedPulls(r *apply.Request, p *plan.Prediction) (pulls []preparedPull) 
 	return pulls
 }
 
+// plannedPulls is [preparedPulls] for a record.
+func plannedPulls(r *apply.Request, p *plan.Prediction) (planned []*skep.PlannedPull) {
+	for _, pull := range preparedPulls(r, p) {
+		planned = append(planned, &skep.PlannedPull{Service: pull.service, NodeId: pull.node.Id, Required: pull.required})
+	}
+	return planned
+}
+
+// storedPulls returns the pulls of a record. It omits those of a node that is down or was removed, which starts no task.
+func storedPulls(s *store.Snapshot, id string, r *apply.Request, stored []*skep.PlannedPull) (pulls []preparedPull) {
+	for _, planned := range stored {
+		n, _ := s.Nodes.Get(planned.NodeId)
+		for _, spec := range r.Specs() {
+			if spec.Annotations.Name == planned.Service && !model.NodeLost(n) {
+				pulls = append(pulls, newPreparedPull(s, id, spec, n, planned.Required))
+			}
+		}
+	}
+	return pulls
+}
+
 // newPreparedPull returns the pull with which the preparation with an ID gets the image of spec onto n.
 func newPreparedPull(s *store.Snapshot, id string, spec *api.ServiceSpec, n *api.Node, required bool) preparedPull {
 	name := spec.Annotations.Name

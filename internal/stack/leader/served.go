@@ -8,6 +8,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/health/status"
+	"skep/internal/stack/deploy"
 	"skep/internal/stack/history"
 	"skep/internal/stack/object"
 	"skep/internal/workload/depends"
@@ -42,6 +43,9 @@ func (l *Leader) noteServed(ctx context.Context, stack string, older []*run, bef
 func serves(s *store.Snapshot, d *skep.StackDeploy, before baseline, now time.Time) bool {
 	if d.Operation != skep.StackDeploy_DEPLOY || d.Undoes != "" || !sitesWork(d, before) {
 		return false
+	}
+	if deploy.Watching(d) {
+		return true
 	}
 	stopping := stoppingOf(s, d.Stack, now)
 	var runsNewVersion, awaitsStop bool

@@ -11,7 +11,6 @@ import (
 	"skep/internal/stack/object"
 	"skep/internal/state"
 	"skep/model"
-	"skep/store"
 	"skep/store/collection"
 )
 
@@ -59,8 +58,7 @@ func (l *Leader) CancelDeploy(ctx context.Context, r *skep.CancelDeployRequest) 
 			return model.Errorf(model.NotFound, "stack %.80q has no deploy %.80q", r.GetStack(), r.GetId())
 		}
 		if r.GetRemoving() {
-			removed := func(tx *store.Tx) error { return closeDataRollback(tx, r.GetStack(), user+" has removed the stack") }
-			if err := l.planner.Store.Update(ctx, removed); err != nil {
+			if err := l.closeForRemoval(ctx, r.GetStack(), user+" has removed the stack"); err != nil {
 				return err
 			}
 		}

@@ -25,6 +25,9 @@ func (r *run) writtenServices(s *store.Snapshot, targets []*skep.StackService) m
 	reports := claims.NewIndex(s)
 	written := map[string]deploy.Written{}
 	for _, p := range pointsToUndo(s, r.record) {
+		if u := r.record.Unattended; u != nil && !slices.Contains(u.Updated, p.Service) {
+			continue // it was only started again, so its revert repairs no site
+		}
 		w := deploy.Written{Deployed: p.Written}
 		for _, target := range targets {
 			if target.Spec.Annotations.Name == p.Service {

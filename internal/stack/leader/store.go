@@ -131,6 +131,11 @@ func unneeded(s *store.Snapshot) (ids []string) {
 			pieces[state.DeployPieceID(filesOf(b), i)] = b.Phase != skep.DataRollback_ENDED
 		}
 	}
+	for _, u := range collection.UnattendedUpdates().All(s) {
+		for i := range u.Pieces {
+			pieces[state.DeployPieceID(filesOfUpdate(u), i)] = u.Phase != skep.UnattendedUpdate_ENDED
+		}
+	}
 	for r := range s.ResourcesOf(state.DeployFilesKind) {
 		if !pieces[r.Id] {
 			ids = append(ids, r.Id)
@@ -147,8 +152,11 @@ func unneeded(s *store.Snapshot) (ids []string) {
 // Forget removes the deploys of a stack. Those that are running end without an undo.
 func (l *Leader) Forget(ctx context.Context, stack string) error {
 	return l.turn.hold(ctx, func() error {
+		if err := l.closeForRemoval(ctx, stack, "the stack was removed"); err != nil {
+			return err
+		}
 		return l.planner.Store.Update(ctx, func(tx *store.Tx) error {
-			if err := closeDataRollback(tx, stack, "the stack was removed"); err != nil {
+			if _, err := collection.UnattendedUpdates().Remove(tx, state.UnattendedUpdateID(stack)); err != nil {
 				return err
 			}
 			if _, err := collection.DataRollbacks().Remove(tx, state.DataRollbackID(stack)); err != nil {
@@ -164,8 +172,16 @@ func (l *Leader) Forget(ctx context.Context, stack string) error {
 	})
 }
 
+// closeForRemoval ends the rollback with data and the unattended update of a stack, if any is running.
+func (l *Leader) closeForRemoval(ctx context.Context, stack, cause string) error {
+	if err := l.planner.Store.Update(ctx, func(tx *store.Tx) error { return closeDataRollback(tx, stack, cause) }); err != nil {
+		return err
+	}
+	return l.closeUpdate(ctx, stack, cause)
+}
+
 // CloseDeploys ends every stored deploy without another write to its stack. The state of a restored swarm may be
-// much older than what its nodes run.
+// much older than what its nodes run. Only the services that an unattended update has stopped are started again.
 func CloseDeploys(ctx context.Context, in *store.Store) error {
 	for _, b := range collection.DataRollbacks().All(in.Read()) {
 		if err := in.Update(ctx, func(tx *store.Tx) error { return closeDataRollback(tx, b.Stack, "the swarm was restored") }); err != nil {
@@ -178,6 +194,11 @@ func CloseDeploys(ctx context.Context, in *store.Store) error {
 		}
 		deploy.Abandon(d, "the swarm was restored, so the deploy was neither continued nor undone")
 		if err := in.Update(ctx, func(tx *store.Tx) error { return putDeploy(tx, d) }); err != nil {
+			return err
+		}
+	}
+	for _, u := range collection.UnattendedUpdates().All(in.Read()) {
+		if err := abandonUpdate(ctx, in, u, "the swarm was restored"); err != nil {
 			return err
 		}
 	}

@@ -71,6 +71,9 @@ func (l *Leader) submitInTurn(ctx context.Context, r *apply.Request, before base
 	if err := CheckNoDataRollback(l.planner.Store.Read(), name); err != nil {
 		return nil, err
 	}
+	if err := l.giveWay(ctx, name, "a deploy"); err != nil {
+		return nil, err
+	}
 	if err := l.settleImages(r); err != nil {
 		return nil, err
 	}
@@ -145,6 +148,7 @@ func wholeStack(r *apply.Request) *apply.Request {
 	return r.With(&skep.StackOptions{
 		Name: r.Options.Name, Prune: r.Options.Prune, PreserveScale: r.Options.PreserveScale, Rollback: r.Options.Rollback, Handover: true,
 		AcceptedLosses: r.Options.AcceptedLosses, InactiveServices: r.Options.InactiveServices, NodeId: r.Options.NodeId,
+		Unattended: r.Options.Unattended,
 	})
 }
 
@@ -192,6 +196,9 @@ func (l *Leader) start(ctx context.Context, d *skep.StackDeploy, r *apply.Reques
 			if err := putDeploy(tx, other.record); err != nil {
 				return err
 			}
+		}
+		if err := keepPointsOfStopped(tx, d); err != nil {
+			return err
 		}
 		return putDeploy(tx, d)
 	})

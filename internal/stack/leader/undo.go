@@ -34,7 +34,8 @@ func (l *Leader) undo(ctx context.Context, r *run) error {
 	case r.record.UndoId != "":
 		r.Undone()
 	default:
-		u := r.planUndo(s, pointsToUndo(s, r.record))
+		isDeferred := func(p *skep.ReturnPoint) bool { return deploy.Deferred(r.record, p.Service) }
+		u := r.planUndo(s, slices.DeleteFunc(pointsToUndo(s, r.record), isDeferred))
 		if u.Empty() {
 			r.Undone(u.Warnings...)
 			break

@@ -67,11 +67,15 @@ func (l *Leader) stepDataRollbacks(ctx context.Context) (busy bool, _ error) {
 // step does what the phase requires. An error that would recur gives the rollback up, and any other is retried.
 func (b *dataRollback) step(ctx context.Context) error {
 	err := b.advance(ctx)
-	mayPass := []model.Kind{model.Unavailable, model.Unknown, model.Conflict}
-	if err == nil || ctx.Err() != nil || slices.Contains(mayPass, model.KindOf(err)) {
+	if err == nil || mayPass(ctx, err) {
 		return err
 	}
 	return b.giveUp(ctx, err)
+}
+
+// mayPass reports whether a step that has failed is worth repeating.
+func mayPass(ctx context.Context, err error) bool {
+	return ctx.Err() != nil || slices.Contains([]model.Kind{model.Unavailable, model.Unknown, model.Conflict}, model.KindOf(err))
 }
 
 func (b *dataRollback) advance(ctx context.Context) (err error) {
@@ -175,18 +179,8 @@ func (b *dataRollback) pull(ctx context.Context) error {
 	return b.removePreparedPulls(ctx, ended)
 }
 
-// pulls returns the pulls of the record. It omits those of a node that is down or was removed, which starts no task.
-func (b *dataRollback) pulls() (pulls []preparedPull) {
-	s := b.planner.Store.Read()
-	for _, planned := range b.record.Pulls {
-		n, _ := s.Nodes.Get(planned.NodeId)
-		for _, spec := range b.request.Specs() {
-			if spec.Annotations.Name == planned.Service && !model.NodeLost(n) {
-				pulls = append(pulls, newPreparedPull(s, b.record.Id, spec, n, planned.Required))
-			}
-		}
-	}
-	return pulls
+func (b *dataRollback) pulls() []preparedPull {
+	return storedPulls(b.planner.Store.Read(), b.record.Id, b.request, b.record.Pulls)
 }
 
 // whileStopping stops the stack in the reverse order of its dependencies.

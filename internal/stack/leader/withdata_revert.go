@@ -23,7 +23,11 @@ import (
 
 // revert writes the stack of a rollback with all of its services stopped, to the store or a fork of it. It can be repeated.
 func (l *Leader) revert(ctx context.Context, b *skep.DataRollback, r *apply.Request, to *store.Store) error {
-	for _, name := range backupchoice.JobsToRemove(to.Read(), b.Stack, b.Revision, b.Backup.Time.AsTime()) {
+	var jobs []string
+	if !r.Options.Unattended { // the next such update has no files from which to create them, and runs them with its new image
+		jobs = backupchoice.JobsToRemove(to.Read(), b.Stack, b.Revision, b.Backup.Time.AsTime())
+	}
+	for _, name := range jobs {
 		job, _ := to.Read().Services.Named(name)
 		_, err := l.planner.Control(to).RemoveService(ctx, &api.RemoveServiceRequest{ServiceId: job.GetId()})
 		if object.IgnoreNotFound(err) != nil {
@@ -49,10 +53,12 @@ func (l *Leader) revert(ctx context.Context, b *skep.DataRollback, r *apply.Requ
 
 // stoppedStack returns the request that prunes the stack and writes its services as stopped ones.
 func stoppedStack(s *store.Snapshot, b *skep.DataRollback, r *apply.Request) (*apply.Request, error) {
-	options := &skep.StackOptions{Name: b.Stack, Prune: true, Rollback: true, PreserveScale: r.Options.PreserveScale}
+	options := &skep.StackOptions{
+		Name: b.Stack, Prune: r.Options.Prune, Rollback: true, PreserveScale: r.Options.PreserveScale, Unattended: r.Options.Unattended,
+	}
 	parts := slices.Clone(r.Parts)
 	for i, part := range parts {
-		if part.GetService() == nil {
+		if part.GetService() == nil || slices.Contains(b.Untouched, part.GetService().Spec.Annotations.Name) {
 			continue
 		}
 		service := model.Shallow(part.GetService())

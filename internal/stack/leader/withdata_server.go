@@ -127,17 +127,19 @@ func (l *Leader) StartDataRollback(ctx context.Context, r *apply.Request, confir
 	if c := access.From(ctx); c != nil {
 		b.Caller = &skep.CallerMetadata{UserId: c.UserID, Name: c.Name, Rights: c.Rights}
 	}
-	for _, pull := range preparedPulls(r, p) {
-		b.Pulls = append(b.Pulls, &skep.PlannedPull{Service: pull.service, NodeId: pull.node.Id, Required: pull.required})
-	}
-	for _, planned := range plan.Restores {
-		planned.Id = l.cfg.Backups.NewID()
-		b.RestoreIds = append(b.RestoreIds, planned.Id)
-	}
+	b.Pulls = plannedPulls(r, p)
 	if _, err := l.revertOnFork(ctx, b, r); err != nil { // this must not fail only after the stack has stopped
 		return nil, err
 	}
-	return b, l.turn.hold(ctx, func() error { return l.storeDataRollback(ctx, b, r, plan.Restores) })
+	return b, l.turn.hold(ctx, func() error {
+		if err := CheckNoDataRollback(l.planner.Store.Read(), stack); err != nil {
+			return err
+		}
+		if err := l.closeUpdate(ctx, stack, "a rollback with data has taken over"); err != nil {
+			return err
+		}
+		return l.storeDataRollback(ctx, b, r, plan.Restores)
+	})
 }
 
 func checkDataRollback(options *skep.StackOptions, confirmed *skep.DataRollbackPlan) error {
@@ -154,8 +156,9 @@ func checkDataRollback(options *skep.StackOptions, confirmed *skep.DataRollbackP
 
 // storeDataRollback stores the files, and then the record with its restores in one transaction.
 func (l *Leader) storeDataRollback(ctx context.Context, b *skep.DataRollback, r *apply.Request, restores []*skep.VolumeRestore) error {
-	if err := CheckNoDataRollback(l.planner.Store.Read(), b.Stack); err != nil {
-		return err
+	for _, planned := range restores {
+		planned.Id = l.cfg.Backups.NewID()
+		b.RestoreIds = append(b.RestoreIds, planned.Id)
 	}
 	files := filesOf(b)
 	if err := writeFiles(ctx, l.planner.Store, files, r); err != nil {

@@ -21,8 +21,13 @@ import (
 // for a node that is down.
 
 // unstoppedTasks returns the tasks of a stack that have a node and have not ended, also those of removed services.
+// Like activeServices, it omits what the running rollback leaves untouched.
 func unstoppedTasks(s *store.Snapshot, stack string) (tasks []*api.Task) {
+	untouched := runningDataRollback(s, stack).GetUntouched()
 	for t := range s.Tasks.All() {
+		if slices.Contains(untouched, t.GetServiceAnnotations().GetName()) {
+			continue
+		}
 		_, hasNode := s.Nodes.Get(t.NodeId)
 		if hasNode && object.Belongs(t.GetServiceAnnotations(), stack) && !model.Terminal(t.GetStatus().GetState()) {
 			tasks = append(tasks, t)
@@ -51,8 +56,9 @@ func unreachableText(n *api.Node) string {
 
 // activeServices returns the services of a stack that may start tasks, without its one-off jobs.
 func activeServices(s *store.Snapshot, stack string) []*api.Service {
+	untouched := runningDataRollback(s, stack).GetUntouched()
 	return slices.DeleteFunc(object.ServicesOf(s, stack), func(v *api.Service) bool {
-		return state.StackStopped(v.Spec) || object.HasCompleted(s, v)
+		return state.StackStopped(v.Spec) || object.HasCompleted(s, v) || slices.Contains(untouched, store.NameOf(v))
 	})
 }
 
@@ -80,23 +86,27 @@ func (b *dataRollback) stopStack(ctx context.Context) error {
 			return err
 		}
 	}
-	active := activeServices(s, stack)
+	return b.stopInOrder(ctx, stack, activeServices(s, stack), unstoppedTasks(s, stack))
+}
+
+// stopInOrder stops those of some services for which no dependent is active, or has one of some unstopped tasks.
+func (l *Leader) stopInOrder(ctx context.Context, stack string, active []*api.Service, tasks []*api.Task) error {
 	if len(active) == 0 {
 		return nil
 	}
 	var unstopped []string
-	for _, t := range unstoppedTasks(s, stack) {
+	for _, t := range tasks {
 		unstopped = append(unstopped, t.GetServiceAnnotations().GetName())
 	}
 	for _, v := range active {
 		unstopped = append(unstopped, store.NameOf(v))
 	}
-	awaited := depends.Of(s, stack).StopOrder(unstopped)
+	awaited := depends.Of(l.planner.Store.Read(), stack).StopOrder(unstopped)
 	for _, v := range active {
 		if len(awaited[store.NameOf(v)]) > 0 {
 			continue
 		}
-		if err := b.setStopped(ctx, store.NameOf(v), true); err != nil {
+		if err := setStopped(ctx, l.planner.Store, store.NameOf(v), true); err != nil {
 			return err
 		}
 	}
@@ -106,7 +116,7 @@ func (b *dataRollback) stopStack(ctx context.Context) error {
 // stopRest stops the services that stopStack has yet to reach, without waiting for their dependents.
 func (b *dataRollback) stopRest(ctx context.Context) error {
 	for _, v := range activeServices(b.planner.Store.Read(), b.record.Stack) {
-		if err := b.setStopped(b.cfg.Audit(ctx), store.NameOf(v), true); err != nil {
+		if err := setStopped(b.cfg.Audit(ctx), b.planner.Store, store.NameOf(v), true); err != nil {
 			return err
 		}
 	}
@@ -130,15 +140,15 @@ func resumableServices(s *store.Snapshot, stack string) (names []string) {
 // resumeStack starts the services that the rollback has stopped. They still have their specs and their data.
 func (b *dataRollback) resumeStack(ctx context.Context) error {
 	for _, name := range b.record.Resumable {
-		if err := b.setStopped(b.cfg.Audit(ctx), name, false); err != nil {
+		if err := setStopped(b.cfg.Audit(ctx), b.planner.Store, name, false); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (b *dataRollback) setStopped(ctx context.Context, name string, stopped bool) error {
-	return b.planner.Store.Update(ctx, func(tx *store.Tx) error {
+func setStopped(ctx context.Context, in *store.Store, name string, stopped bool) error {
+	return in.Update(ctx, func(tx *store.Tx) error {
 		v, exists := tx.Services.Named(name)
 		if !exists || state.StackStopped(v.Spec) == stopped {
 			return nil

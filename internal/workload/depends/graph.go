@@ -62,6 +62,17 @@ func (g Graph) RestartedWith(names []string, mayRestart func(name string) bool) 
 // Needed returns all that a service depends on, directly or through others.
 func (g Graph) Needed(name string) []string { return g.WithDependencies([]string{name})[1:] }
 
+// AwaitsCompletionOf reports whether some service waits for the named one to complete.
+func (g Graph) AwaitsCompletionOf(name string) bool {
+	awaits := func(d *skep.StackDependency) bool { return d.Service == name && d.Condition == "service_completed_successfully" }
+	for _, dependencies := range g {
+		if slices.ContainsFunc(dependencies, awaits) {
+			return true
+		}
+	}
+	return false
+}
+
 // Among returns the dependencies of each of some services on the others. It follows the dependencies of those that are
 // not among them, such as a migration between an application and its database.
 func (g Graph) Among(names []string) Graph {

@@ -49,6 +49,10 @@ type shopWorld struct {
 	// onFailure is the failure action of the services' updates.
 	onFailure api.UpdateConfig_FailureAction
 
+	// sites and backUpForDeploy are set for a project. They apply from the next election on.
+	sites           leader.Sites
+	backUpForDeploy func(context.Context, coverage.DeployBackup) (coverage.DeployBackupResult, error)
+
 	// dies is asked before each transaction of the leader. dead is its last answer.
 	dies func() bool
 	dead bool
@@ -80,7 +84,7 @@ func (w *shopWorld) elect() {
 	w.Lead()
 	clear(w.mover.effects)
 	planner := &plan.Planner{Store: w.Store, Now: w.Now, Control: func(over *store.Store) api.ControlServer { return w.control.WithStore(over) }}
-	deploys := leader.New(planner, leader.Config{
+	config := leader.Config{
 		Mixed:        func() bool { return false },
 		Audit:        func(ctx context.Context) context.Context { return ctx },
 		Restrict:     func(ctx context.Context, _ []*skep.StackPart) context.Context { return ctx },
@@ -92,8 +96,10 @@ func (w *shopWorld) elect() {
 			noManifest := func(*skep.BackupMark) *skep.BackupManifest { return nil }
 			return backupchoice.Repository{Snapshots: slices.Clone(w.restorer.snapshots), ManifestOf: noManifest}, nil
 		}},
+		Sites: w.sites, BackUp: w.backUpForDeploy,
 		Log: slog.New(slog.DiscardHandler),
-	})
+	}
+	deploys := leader.New(planner, config)
 	w.server = &stack.Server{Planner: planner, Leader: deploys}
 	w.must(deploys.Begin(context.Background()))
 }
@@ -217,6 +223,12 @@ func (w *shopWorld) rollBack() error {
 		}
 		w.elect()
 	}
+	w.noteRestores()
+	return err
+}
+
+// noteRestores tells the machines' side about the restores that the leader has stored.
+func (w *shopWorld) noteRestores() {
 	items := coverage.Items(w.Store.Read())
 	for _, r := range collection.VolumeRestores().All(w.Store.Read()) {
 		if w.restorer.attempts[r.Id] == nil {
@@ -224,7 +236,6 @@ func (w *shopWorld) rollBack() error {
 			w.restorer.attempts[r.Id] = &attempt{stages: map[string]*stage{}, slots: slotsOf(items[at])}
 		}
 	}
-	return err
 }
 
 func (w *shopWorld) rollback() *skep.DataRollback {

@@ -1,0 +1,56 @@
+package deploy
+
+import (
+	"slices"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"skep/api/skep"
+)
+
+// The deploy of an unattended update has two stages in the phase WRITING. While it is held, it leaves out the deferred
+// services. Once the others run and their sites have passed, it writes those too, and watches everything for WatchPeriod.
+
+// WatchPeriod is how long the new version of an unattended update has to work.
+const WatchPeriod = 2 * time.Minute
+
+// Deferred reports whether d leaves a service stopped, because its sites have not passed. So does the undo of d.
+func Deferred(d *skep.StackDeploy, name string) bool {
+	return d.Unattended.GetHeld() && slices.Contains(d.Unattended.Deferred, name)
+}
+
+// Watching reports whether d has written all of a version that has passed its first check, and only watches that.
+func Watching(d *skep.StackDeploy) bool {
+	return d.Unattended.GetWatchedSince() != nil && len(Unwritten(d)) == 0
+}
+
+// keepWatching is called whenever the services are done and the sites have passed. It reports whether the run goes on.
+func (r *Run) keepWatching() bool {
+	u := r.record.Unattended
+	if u == nil {
+		return false
+	}
+	if u.WatchedSince == nil {
+		r.release()
+	}
+	if r.now.Sub(u.WatchedSince.AsTime()).Abs() >= WatchPeriod {
+		return false
+	}
+	r.record.SitesChecked = false
+	for _, st := range u.Sites {
+		r.record.Sites = append(r.record.Sites, proto.CloneOf(st))
+	}
+	return true
+}
+
+// release ends the first stage. The second has the whole timeout.
+func (r *Run) release() {
+	r.record.Unattended.Held = false
+	r.record.Unattended.WatchedSince = timestamppb.New(r.now)
+	r.setDeadline(r.now.Add(r.record.Options.GetTimeout().AsDuration()))
+	for _, s := range r.services {
+		s.stopDeferring()
+	}
+}

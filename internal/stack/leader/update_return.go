@@ -1,0 +1,319 @@
+package leader
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"path"
+	"slices"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/internal/backup/coverage"
+	"skep/internal/backup/restic"
+	"skep/internal/sites/readiness"
+	"skep/internal/sites/sitehold"
+	"skep/internal/stack/object"
+	"skep/internal/state"
+	"skep/internal/volumes/claims"
+	"skep/internal/volumes/imagevolume"
+	"skep/model"
+	"skep/store"
+	"skep/store/collection"
+)
+
+// This file returns the data of an unattended update whose undo has failed, if that sets no acknowledged write aside.
+
+const (
+	// choicePatience is how long the update tries to plan the return, once every choiceInterval. The storage or a node may be back by then.
+	choicePatience, choiceInterval = 5 * time.Minute, 15 * time.Second
+	// fetchPatience is how long the nodes may take to fetch the data.
+	fetchPatience = 2 * time.Hour
+)
+
+func returnID(updateID string) string { return updateID + " return" }
+
+// noteObstacle stores the first reason against a return. Each step looks for one from the backup's last pass on, because
+// a writer may be gone by the time of the decision.
+func (u *update) noteObstacle(ctx context.Context) error {
+	if u.record.ReturnObstacle != "" {
+		return nil
+	}
+	u.record.ReturnObstacle = returnObstacle(u.planner.Store.Read(), u.record)
+	if u.record.ReturnObstacle == "" {
+		return nil
+	}
+	return u.save(ctx)
+}
+
+// returnObstacle says what else than the judged versions could write to the data of a stack now, or returns "".
+func returnObstacle(s *store.Snapshot, u *skep.UnattendedUpdate) string {
+	if !u.NeedsBackup {
+		return "the stack has no data that is backed up"
+	}
+	judged := judgedServices(u)
+	if ways := sitehold.OtherWaysIn(s, u.Stack, u.Id, judged); len(ways) > 0 {
+		return ways[0]
+	}
+	isDeferred := func(name string) bool { return slices.Contains(u.Draft.Unattended.Deferred, name) }
+	for _, v := range activeServices(s, u.Stack) {
+		if isDeferred(store.NameOf(v)) {
+			return "service " + store.NameOf(v) + " was started"
+		}
+	}
+	for _, job := range oneOffJobs(s, u.Stack) {
+		isRecent := job.GetMeta().GetCreatedAt().AsTime().After(u.StartedAt.AsTime())
+		if isRecent && !isIsolated(job.Spec.Task) {
+			return "job " + store.NameOf(job) + " has run"
+		}
+	}
+	for _, d := range object.DeploysOf(s, u.Stack) {
+		if d.Caller.GetName() != state.UpdateAuthor && d.StartedAt.AsTime().After(u.StartedAt.AsTime()) {
+			return "another command has deployed the stack"
+		}
+	}
+	if runningDataRollback(s, u.Stack) == nil && object.DataIsBusy(s, u.Stack) {
+		return "some of the data was moved or restored"
+	}
+	return otherWriter(s, u, judged)
+}
+
+// judgedServices names the services that run while the visitors are held.
+func judgedServices(u *skep.UnattendedUpdate) (names []string) {
+	for _, part := range u.Draft.Services {
+		if !slices.Contains(u.Draft.Unattended.Deferred, part.Name) && !slices.Contains(u.Untouched, part.Name) {
+			names = append(names, part.Name)
+		}
+	}
+	return names
+}
+
+// isIsolated reports whether a task can reach no data, like those that pull an image or load a dump.
+func isIsolated(task *api.TaskSpec) bool {
+	settings := state.HostSettingsOf(task)
+	hasNetwork := len(task.Networks)+len(settings.Networks) > 0 || settings.NetworkOf != ""
+	return !hasNetwork && len(writtenSources(task)) == 0
+}
+
+// writtenSources returns the lasting volumes and the folders to which a task can write.
+func writtenSources(task *api.TaskSpec) (sources []string) {
+	for _, m := range readiness.DataMounts(task) {
+		if m.Source != "" && !imagevolume.IsDisposable(m.Source) {
+			sources = append(sources, path.Clean(m.Source))
+		}
+	}
+	return sources
+}
+
+func sourcesOfServices(s *store.Snapshot, names []string) (sources []string) {
+	for _, name := range names {
+		v, _ := s.Services.Named(name)
+		sources = append(sources, writtenSources(v.GetSpec().GetTask())...)
+	}
+	return sources
+}
+
+// otherWriter names a service that the update does not stop, and that writes to data of one that a return would restore.
+func otherWriter(s *store.Snapshot, u *skep.UnattendedUpdate, judged []string) string {
+	own := slices.Concat(judged, u.Draft.Unattended.Deferred)
+	restored := sourcesOfServices(s, own)
+	for v := range s.Services.All() {
+		isOwnJob := state.IsOneOff(v.Spec) && object.Belongs(v.Spec.GetAnnotations(), u.Stack)
+		if isOwnJob || slices.Contains(own, store.NameOf(v)) {
+			continue
+		}
+		for _, source := range writtenSources(v.Spec.GetTask()) {
+			overlaps := func(other string) bool { return claims.Within(source, other) || claims.Within(other, source) }
+			if slices.ContainsFunc(restored, overlaps) {
+				return "service " + store.NameOf(v) + " also writes to " + coverage.Title(source)
+			}
+		}
+	}
+	return ""
+}
+
+// whileReturning starts the rollback with data, and follows it and its deploy. The visitors stay held.
+func (u *update) whileReturning(ctx context.Context) error {
+	b, _ := collection.DataRollbacks().Get(u.planner.Store.Read(), state.DataRollbackID(u.record.Stack))
+	if b.GetId() != returnID(u.record.Id) {
+		return u.startReturn(ctx)
+	}
+	if b.Phase <= skep.DataRollback_STOPPING {
+		return u.guardReturn(ctx, b)
+	}
+	if b.Phase != skep.DataRollback_ENDED {
+		return nil
+	}
+	if b.Outcome != skep.DataRollback_DEPLOYING {
+		return u.leaveToOwner(ctx, b.Failure)
+	}
+	switch d := u.storedDeploy(b.Id); {
+	case d != nil && d.Phase != skep.StackDeploy_ENDED:
+		return nil
+	case d.GetOutcome() == skep.StackDeploy_SUCCEEDED:
+		return u.finish(ctx, skep.UnattendedUpdate_RETURNED, u.record.Cause)
+	case d == nil, d.Outcome == skep.StackDeploy_SUPERSEDED:
+		return u.finish(ctx, skep.UnattendedUpdate_SUPERSEDED, u.record.Cause+"; the data was returned, and then another command has taken over")
+	default:
+		return u.finish(ctx, skep.UnattendedUpdate_NEEDS_OWNER, u.record.Cause+"; the data was returned, but "+causeOf(d))
+	}
+}
+
+// leaveToOwner ends an update whose data stays as the new version has left it.
+func (u *update) leaveToOwner(ctx context.Context, reason string) error {
+	return u.finish(ctx, skep.UnattendedUpdate_NEEDS_OWNER, u.record.Cause+"; the data was not returned, because "+reason)
+}
+
+// guardReturn gives up a rollback that has yet to replace anything, if a writer has appeared or it takes too long.
+func (u *update) guardReturn(ctx context.Context, b *skep.DataRollback) error {
+	if err := u.noteObstacle(ctx); err != nil {
+		return err
+	}
+	reason := u.record.ReturnObstacle
+	if u.phaseAge() >= fetchPatience {
+		reason = cmp.Or(reason, "fetching it took too long")
+	}
+	if reason == "" {
+		return nil
+	}
+	return (&dataRollback{Leader: u.Leader, record: b}).giveUp(ctx, errors.New(reason))
+}
+
+// choice is an attempt to plan a return. It reads the repository, so it runs outside the turn.
+type choice struct {
+	updateID string
+	began    time.Time
+	// plan and err are set once done is closed.
+	done chan struct{}
+	plan *skep.DataRollbackPlan
+	err  error
+}
+
+func (c *choice) hasEnded() bool {
+	select {
+	case <-c.done:
+		return true
+	default:
+		return false
+	}
+}
+
+// startReturn stores the rollback with data, once the backup's run has ended and the repository has been read.
+func (u *update) startReturn(ctx context.Context) error {
+	if err := u.noteObstacle(ctx); err != nil {
+		return err
+	}
+	if u.record.ReturnObstacle != "" {
+		return u.leaveToOwner(ctx, u.record.ReturnObstacle)
+	}
+	overdue := u.phaseAge() >= choicePatience
+	c := u.choices[u.record.Stack]
+	if c == nil || c.updateID != u.record.Id {
+		backup, err := u.cfg.BackUp(ctx, u.lastPass())
+		if backup.Done || overdue { // the snapshots may be usable even if the rest of the run has failed
+			u.beginChoice(ctx)
+		}
+		return err
+	}
+	if !c.hasEnded() {
+		return nil
+	}
+	err := c.err
+	if err == nil {
+		err = u.storeReturn(ctx, c.plan)
+	}
+	if err != nil && overdue {
+		return u.leaveToOwner(ctx, err.Error())
+	}
+	if err != nil && u.planner.Now().Sub(c.began).Abs() >= choiceInterval {
+		u.beginChoice(ctx)
+	}
+	return nil
+}
+
+func (u *update) beginChoice(ctx context.Context) {
+	c, record := &choice{updateID: u.record.Id, began: u.planner.Now(), done: make(chan struct{})}, proto.CloneOf(u.record)
+	u.choices[record.Stack] = c
+	u.checks.Go(func() {
+		defer close(c.done)
+		ctx, cancel := context.WithTimeout(ctx, choicePatience)
+		defer cancel()
+		c.plan, c.err = u.planReturn(ctx, record)
+	})
+}
+
+// planReturn plans the return to the last pass of an update. No other backup has every acknowledged write.
+func (l *Leader) planReturn(ctx context.Context, u *skep.UnattendedUpdate) (*skep.DataRollbackPlan, error) {
+	repository, err := l.cfg.Backups.Read(ctx)
+	if err != nil {
+		return nil, err
+	}
+	at := slices.IndexFunc(repository.Snapshots, func(s *skep.BackupSnapshot) bool { return isOfLastPass(s, u) })
+	if at < 0 {
+		return nil, errors.New("the repository lacks the backup")
+	}
+	return l.PlanDataRollback(ctx, &skep.PlanDataRollbackRequest{
+		Stack: u.Stack, Revision: u.FormerRevision, Snapshot: repository.Snapshots[at].Id,
+		Except: sourcesOfServices(l.planner.Store.Read(), u.Untouched),
+	})
+}
+
+func isOfLastPass(s *skep.BackupSnapshot, u *skep.UnattendedUpdate) bool {
+	return s.Mark != nil && restic.Good(s) && restic.Order(s).Equal(u.BackupOrder.AsTime())
+}
+
+// planObstacle says why a plan would not give the judged services exactly their data from the last pass, or returns "".
+func planObstacle(s *store.Snapshot, u *skep.UnattendedUpdate, plan *skep.DataRollbackPlan) string {
+	for _, r := range plan.Restores {
+		for _, d := range r.Data {
+			if d.Snapshot != nil && !isOfLastPass(d.Snapshot, u) {
+				return "the last backup lacks " + coverage.Title(d.Name)
+			}
+		}
+	}
+	judged := judgedServices(u)
+	written := sourcesOfServices(s, judged)
+	for _, kept := range plan.Kept {
+		if slices.Contains(written, kept.Name) {
+			return "the backup lacks " + coverage.Title(kept.Name)
+		}
+	}
+	isJudged := func(name string) bool { return slices.Contains(judged, name) }
+	for _, i := range coverage.Items(s) { // the plan does not name a volume that each replica has for itself
+		if i.Off && slices.ContainsFunc(i.Services, isJudged) {
+			return "the backup lacks " + coverage.Title(i.Name)
+		}
+	}
+	return ""
+}
+
+// storeReturn stores a rollback to the specs that the update has found. The nodes still have their images.
+func (u *update) storeReturn(ctx context.Context, plan *skep.DataRollbackPlan) error {
+	if obstacle := planObstacle(u.planner.Store.Read(), u.record, plan); obstacle != "" {
+		return u.leaveToOwner(ctx, obstacle)
+	}
+	before, err := u.readBefore()
+	if err != nil {
+		return err
+	}
+	for _, service := range before.Services {
+		service.MountFacts = nil // they are about the new images
+	}
+	options := updateOptions()
+	options.Atomic = false
+	r := before.With(&skep.StackOptions{
+		Name: u.record.Stack, Rollback: true, Handover: true, PreserveScale: true, Unattended: true, Deploy: options,
+		Record: &skep.StackRecord{Id: returnID(u.record.Id), Restores: u.record.FormerRevision},
+	})
+	b := &skep.DataRollback{
+		Id: r.Options.Record.Id, Stack: u.record.Stack, Revision: u.record.FormerRevision, Backup: plan.Backup, Caller: u.record.Draft.Caller,
+		Untouched: u.record.Untouched, Except: sourcesOfServices(u.planner.Store.Read(), u.record.Untouched),
+	}
+	if _, err := u.revertOnFork(ctx, b, r); err != nil {
+		return model.Errorf(model.Precondition, "%w", err)
+	}
+	return u.storeDataRollback(ctx, b, r, plan.Restores)
+}
