@@ -52,20 +52,25 @@ func lacksVirtualIP(svc *api.Service) bool {
 }
 
 // Hold makes Traefik dial again and again until a server accepts a request. It never repeats one that it has begun to send.
-func (l Labels) Hold(serviceID string) { l.hold(serviceID, nil, nil) }
+func (l Labels) Hold(serviceID string) { l.wait(serviceID, l.addRetry(serviceID)) }
 
-// hold also adds middlewares that run before the first attempt, and before each attempt.
-func (l Labels) hold(serviceID string, beforeFirst, beforeEach []string) {
-	limit, retry := "skep-limit-"+serviceID, "skep-wait-"+serviceID
-	added := slices.Concat([]string{limit}, beforeFirst, []string{retry}, beforeEach)
+// addRetry returns the name of a middleware that repeats a failed dial.
+func (l Labels) addRetry(serviceID string) string {
+	retry := "skep-wait-" + serviceID
+	l[middlewarePrefix+retry+".retry.attempts"] = waitAttempts
+	l[middlewarePrefix+retry+".retry.initialinterval"] = waitInterval
+	return retry
+}
+
+// wait passes a limited number of requests through middlewares in which they wait.
+func (l Labels) wait(serviceID string, middlewares ...string) {
+	limit := "skep-limit-" + serviceID
 	l[middlewarePrefix+limit+".inflightreq.amount"] = maxWaiting
 	// No request has passed that many proxies, so all count as one source. By default, each spelling of a host is one.
 	l[middlewarePrefix+limit+".inflightreq.sourcecriterion.ipstrategy.depth"] = "1000000"
-	l[middlewarePrefix+retry+".retry.attempts"] = waitAttempts
-	l[middlewarePrefix+retry+".retry.initialinterval"] = waitInterval
 	for _, service := range l.services() {
 		l.resetBalancing(service)
-		l[service+"middlewares"] = strings.Join(append(l.takeOwnMiddlewares(service), added...), ",")
+		l[service+"middlewares"] = strings.Join(slices.Concat(l.takeOwnMiddlewares(service), []string{limit}, middlewares), ",")
 		l[service+"loadbalancer.serverstransport"] = site.WaitingTransport + "@file"
 		// This prefers the server with fewer open requests, and so avoids an old task once dials to it hang.
 		l[service+"loadbalancer.strategy"] = "p2c"

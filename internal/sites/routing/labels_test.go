@@ -2,6 +2,7 @@ package routing_test
 
 import (
 	"maps"
+	"strings"
 	"testing"
 
 	"skep/api"
@@ -56,6 +57,18 @@ func TestServiceWithoutAVirtualIPIsRoutedToItsTasks(t *testing.T) {
 			if got := routing.LabelsOf(svc); !maps.Equal(got, want) {
 				t.Errorf("%s: got %v, want %v", name, got, want)
 			}
+		}
+	}
+}
+
+func TestHeldRequestPassesTheGateLast(t *testing.T) {
+	t.Parallel()
+	const service = "traefik.http.services.web."
+	for scheme, end := range map[string]string{"http": ",skep-pause-,skep-wait-,skep-gate-", "h2c": ",skep-pause-,skep-gate-"} {
+		l := routing.Labels{service + "loadbalancer.server.port": "80", service + "loadbalancer.server.scheme": scheme, service + "middlewares": "login"}
+		l.WaitAt(&routing.Gate{})
+		if got := l[service+"middlewares"]; !strings.HasPrefix(got, "login,skep-limit-,") || !strings.HasSuffix(got, end) {
+			t.Errorf("with the scheme %s, the middlewares are %s", scheme, got)
 		}
 	}
 }

@@ -14,6 +14,12 @@ import (
 // Networks returns the names of the networks on which a service is reached.
 func Networks(s *store.Snapshot, svc *api.Service) []string { return networksOf(s, svc) }
 
+// RoutedToVirtualIP reports whether Traefik dials a service's virtual IP, which leads to every task that has started.
+func RoutedToVirtualIP(spec *api.ServiceSpec) bool {
+	labels := settingsOf(spec.GetAnnotations().GetLabels())
+	return labels.enables("swarm.lbswarm") || labels.enables("docker.lbswarm")
+}
+
 // Calls reports whether the environment, the command or a config of client has a host name that leads to svc on a network.
 func Calls(s *store.Snapshot, client, svc *api.Service, network string) bool {
 	return slices.ContainsFunc(namesOn(s, svc, network), func(name string) bool { return callsHost(s, client, name) })

@@ -123,7 +123,7 @@ func ShareSite(a, b *api.ServiceSpec) bool {
 func (svc Service) OnlyThroughTaskList(s *store.Snapshot) bool {
 	spec := svc.GetSpec()
 	published := len(spec.GetEndpoint().GetPorts()) > 0 || spec.GetTask().GetContainer().GetLabels()[state.LoopbackPortsLabel] != ""
-	if published || svc.labels.enables("swarm.lbswarm") || svc.labels.enables("docker.lbswarm") {
+	if published || RoutedToVirtualIP(spec) {
 		return false
 	}
 	own := networksOf(s, svc.Service)

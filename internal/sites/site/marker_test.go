@@ -36,7 +36,7 @@ func TestMarkerOutlivesARouterThatTheProxyDrops(t *testing.T) {
 	proxy := Proxy{options: optionsOf(&api.TaskSpec{Runtime: &api.TaskSpec_Container{Container: &api.ContainerSpec{Args: args}}})}
 	for served, want := range map[string]string{"": "", "https": "https,web", "web, https": "https,web"} {
 		st := Site{routers: []settings{{"entrypoints": "web"}, {"entrypoints": served}}}
-		m := &Marker{Task: &api.Task{Id: "t"}, router: markerRouter(st)}
+		m := &Marker{id: "t", router: markerRouter(st)}
 		got, port := m.Labels()["traefik.http.routers.skep-marker-t.entrypoints"], m.Request(proxy).EntryPoints[0].Port
 		if got != want || port != httpsPort {
 			t.Errorf("beside a router on %q, the marker is on %q and is requested on port %d", served, got, port)

@@ -47,6 +47,8 @@ func ownWayIn(s *store.Snapshot, svc *api.Service) string {
 		return "is on a local network"
 	case state.Scheduled(spec) && !state.StackStopped(spec):
 		return "runs on a schedule"
+	case site.RoutedToVirtualIP(spec): // a request from before the hold keeps that address
+		return "has Traefik's label lbswarm"
 	case routed && !Confirmed(s, svc):
 		return "has a route that its proxy is not known to hold"
 	}

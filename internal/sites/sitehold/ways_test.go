@@ -122,6 +122,8 @@ func TestOtherWaysIn(t *testing.T) {
 			state.SetHostSettings(s.container("shop_db"), state.HostSettings{Ports: []state.HostPort{{Published: "5432"}}})
 		}, "service shop_db publishes a port"},
 		"the host's network": {func(s *swarm) { s.add("shop_db", "host") }, "service shop_db uses the host's network"},
+		"the virtual IP": {func(s *swarm) { s.labels("shop_web")["traefik.swarm.lbswarm"] = "true" },
+			"service shop_web has Traefik's label lbswarm"},
 		"a bridge": {func(s *swarm) {
 			state.SetHostSettings(s.container("shop_db"), state.HostSettings{Networks: []state.LocalNetwork{{Name: "lan"}}})
 		}, "service shop_db is on a local network"},
