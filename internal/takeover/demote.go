@@ -137,5 +137,8 @@ func pairEngines(tx *store.Tx, hosts map[string]host, members []*api.RaftMember)
 			return err
 		}
 	}
+	if err := holdOnSingleMachine(tx); err != nil {
+		return err
+	}
 	return enter(tx, finished, stale...)
 }

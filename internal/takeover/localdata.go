@@ -3,7 +3,12 @@ package takeover
 import (
 	"slices"
 
+	"google.golang.org/protobuf/proto"
+
+	"skep/api"
 	"skep/api/skep"
+	"skep/internal/state"
+	"skep/internal/state/pair"
 	"skep/internal/volumes/claims"
 	"skep/store"
 )
@@ -19,6 +24,26 @@ func (r *Report) checkLocalData(s *store.Snapshot) {
 		r.warn("these tasks would leave their data behind if their node fails or is drained: %s: %s",
 			claims.Summary(exposed), claims.HowToHold)
 	}
+}
+
+// holdOnSingleMachine gives a swarm of one machine the policy of a new swarm, unless its user has chosen one. A larger
+// swarm keeps Docker's behaviour, because its services may rely on a failover, as with a volume that is really on NFS.
+func holdOnSingleMachine(tx *store.Tx) error {
+	if machines := slices.Collect(pair.Machines(tx.Nodes.Get, tx.Nodes.All())); len(machines) > 1 {
+		return nil
+	}
+	for _, cluster := range slices.Collect(tx.Clusters.All()) {
+		if state.LocalDataPolicyOf(cluster.GetSpec().GetAnnotations()) != "" {
+			continue
+		}
+		cluster = proto.CloneOf(cluster)
+		labels := map[string]string{state.LocalDataLabel: string(state.LocalDataHold)}
+		proto.Merge(cluster, &api.Cluster{Spec: &api.ClusterSpec{Annotations: &api.Annotations{Labels: labels}}})
+		if err := tx.Update(cluster); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // claimsWarning names the claims that lose their effect in a revert, or returns "".

@@ -3,6 +3,9 @@ package takeover
 import (
 	"strings"
 	"testing"
+
+	"skep/internal/state"
+	"skep/store"
 )
 
 func TestLocalVolumesAreNamed(t *testing.T) {
@@ -30,6 +33,30 @@ func TestLocalVolumesAreNamed(t *testing.T) {
 		}
 		if after, err := elect(before.Read()); err != nil || !strings.Contains(claimsWarning(after), claim) {
 			t.Errorf("%s: a revert says %q, %v", name, claimsWarning(after), err)
+		}
+	}
+}
+
+func TestFinishHoldsTheDataOfASingleMachine(t *testing.T) {
+	const chosen = `id: "c" spec { annotations { labels { key: "skep.local-data" value: "move" } } }`
+	for name, c := range map[string]struct {
+		oldNew []string
+		want   state.LocalDataPolicy
+	}{
+		"one machine":     {nil, state.LocalDataHold},
+		"a chosen policy": {[]string{`id: "c"`, chosen}, state.LocalDataMove},
+		"two machines":    {[]string{"services", `nodes { id: "w" status { state: DOWN } } services`}, ""},
+	} {
+		s, err := convert(parse(t, c.oldNew...))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := s.Update(t.Context(), func(tx *store.Tx) error { return pairEngines(tx, map[string]host{"e": {swarmd: "s"}}, nil) }); err != nil {
+			t.Fatal(err)
+		}
+		cluster, _ := s.Read().Clusters.Get("c")
+		if got := state.LocalDataPolicyOf(cluster.GetSpec().GetAnnotations()); got != c.want {
+			t.Errorf("%s: got the policy %q, want %q", name, got, c.want)
 		}
 	}
 }
