@@ -16,6 +16,7 @@ import (
 	"skep/internal/volumes/mounts"
 	"skep/internal/volumes/operation"
 	"skep/internal/workload/depends"
+	"skep/internal/workload/support"
 	"skep/model"
 	"skep/store"
 	"skep/store/collection"
@@ -163,6 +164,7 @@ func (v *survey) atDestination(g group, m *skep.VolumeMove) []string {
 		obstacles = append(obstacles, fmt.Sprintf("service %s shares a network with one that would move, but its constraints keep it on node %s: "+
 			"remove its constraint node.id, and deploy", left, m.From.Hostname))
 	}
+	source, _ := v.s.Nodes.Get(m.From.NodeId)
 	for _, svc := range g.existing(v.s) {
 		obstacles = append(obstacles, portObstacles(v.s, svc, machine)...)
 		switch spec := afterMove(v.s, svc, svc.GetSpec().GetTask(), m); {
@@ -177,6 +179,9 @@ func (v *survey) atDestination(g group, m *skep.VolumeMove) []string {
 			obstacles = append(obstacles, fmt.Sprintf("the image of service %s does not run on node %s, which is %s/%s: "+
 				"if it is built, list the platforms of both nodes in build.platforms, and run 'swarmctl up'",
 				store.NameOf(svc), host, platform.GetOs(), model.Architecture(platform.GetArchitecture())))
+		case support.IgnoresSubpath(n, spec) && !support.IgnoresSubpath(source, spec):
+			obstacles = append(obstacles, fmt.Sprintf("service %s would get a whole volume in place of its subpath, because node %s "+
+				"has a Docker before version 26.1: upgrade Docker there, or choose another node", store.NameOf(svc), host))
 		case !model.Suits(n, spec):
 			obstacles = append(obstacles, fmt.Sprintf("node %s lacks the platform or the socket that service %s needs: "+
 				"choose another node", host, store.NameOf(svc)))

@@ -114,6 +114,12 @@ func hasRecentBindOptions(m *api.Mount) bool {
 
 func hasSubpath(m *api.Mount) bool { return m.GetVolumeOptions().GetSubpath() != "" }
 
+// IgnoresSubpath reports whether n would give the task a whole volume for a subpath.
+func IgnoresSubpath(n *api.Node, task *api.TaskSpec) bool {
+	hasOlderAgent := !model.RunsSwarmd(n) && predates(n, subpathMajor, subpathMinor)
+	return hasOlderAgent && slices.ContainsFunc(task.GetContainer().GetMounts(), hasSubpath)
+}
+
 // SubpathWarning returns "" unless one of some engines could get the task, and would mount a whole volume for a subpath.
 func SubpathWarning(engines []*api.Node, task *api.TaskSpec) string {
 	if !slices.ContainsFunc(task.GetContainer().GetMounts(), hasSubpath) {

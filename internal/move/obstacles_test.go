@@ -1,0 +1,44 @@
+package move
+
+import (
+	"strings"
+	"testing"
+
+	"google.golang.org/protobuf/proto"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/internal/backup/backuptest"
+	"skep/store"
+)
+
+func TestASubpathDoesNotMoveToAnEngineThatIgnoresIt(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		subpath, from, to string
+		isRefused         bool
+	}{
+		"an older destination": {subpath: "rows", from: "29.7.2", to: "20.10.24", isRefused: true},
+		"a recent destination": {subpath: "rows", from: "29.7.2", to: "26.1.5"},
+		"two older engines":    {subpath: "rows", from: "20.10.24", to: "20.10.24"},
+		"no subpath":           {from: "29.7.2", to: "20.10.24"},
+	} {
+		swarm := backuptest.New(t, "db a data")
+		swarm.EditNode("a", func(n *api.Node) { n.Description.Engine.EngineVersion = c.from })
+		swarm.EditNode("b", func(n *api.Node) { n.Description.Engine.EngineVersion = c.to })
+		swarm.Do(func(tx *store.Tx) error {
+			svc, _ := tx.Services.Get("db")
+			svc = proto.CloneOf(svc)
+			svc.Spec.Task.GetContainer().Mounts[0].VolumeOptions = &api.Mount_VolumeOptions{Subpath: c.subpath}
+			return tx.Update(svc)
+		})
+		plan, err := makePlan(t.Context(), swarm.Store.Read(), means{nodes: oneVolume{}}, &skep.PlanVolumeMovesRequest{Volume: "data", To: "b"})
+		if err != nil {
+			t.Fatal(err)
+		}
+		obstacles := strings.Join(plan.Obstacles, "\n")
+		if strings.Contains(obstacles, "in place of its subpath") != c.isRefused || (obstacles != "") != c.isRefused {
+			t.Errorf("%s: got the obstacles %q", name, obstacles)
+		}
+	}
+}
