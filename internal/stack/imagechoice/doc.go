@@ -3,7 +3,8 @@
 //
 // The package is pure: [Facts] go in, and the first row of the table in table.go that matches gives a service its image,
 // with the reason. swarmctl runs the table, and asks the registries for its facts. The leader then calls [Accept],
-// because another deploy may have changed an image while this one was building.
+// because another deploy may have changed an image while this one was building. It calls [CheckStart] before it
+// starts a stopped service.
 //
 // For the services that are built, the table in builds.go decides from [BuildFacts] whether a project that moves from
 // Compose keeps the images that Compose has built.

@@ -128,11 +128,11 @@ func (s situation) projectRun() run {
 }
 
 // runSinceStop returns the record of a stopped service, with a rival if Compose has run another image on its data later.
-// That image may be newer or older.
+// That image may be newer or older, and may have another tag.
 func (s situation) runSinceStop() run {
 	task := newest(where(s.ownUses(), func(u *skep.ImageUse) bool { return !u.Compose }))
 	latest := newest(s.ownUses())
-	if !s.isStoppedWithData() || task == nil || len(s.dataOf(latest)) == 0 || !haveOtherImages(task, latest) {
+	if !s.isStoppedWithData() || task == nil || len(s.dataOf(latest)) == 0 || !haveOtherDigests(task, latest) {
 		return run{}
 	}
 	if slices.Contains(latest.Digests, digestFor(s.deployed, s.tag)) {
@@ -184,8 +184,10 @@ func describeUse(u *skep.ImageUse) string {
 }
 
 // haveOtherImages reports whether two records have the same tag, and each a different image from the registry.
-func haveOtherImages(a, b *skep.ImageUse) bool {
-	if a.Tag != b.Tag || len(a.Digests) == 0 || len(b.Digests) == 0 {
+func haveOtherImages(a, b *skep.ImageUse) bool { return a.Tag == b.Tag && haveOtherDigests(a, b) }
+
+func haveOtherDigests(a, b *skep.ImageUse) bool {
+	if len(a.Digests) == 0 || len(b.Digests) == 0 {
 		return false
 	}
 	return !slices.ContainsFunc(a.Digests, func(digest string) bool { return slices.Contains(b.Digests, digest) })

@@ -196,7 +196,11 @@ func (s situation) isIdleBesideHolder() bool { return s.Idle && s.followsHolder(
 
 func (s situation) isDeployedWithTag() bool { return hasTag(s.deployed, s.tag, s.Spec) }
 
-func (s situation) wasOvertakenByCompose() bool { return !s.asks() && s.runSinceStop().rival != nil }
+// wasOvertakenByCompose leaves out an image of another tag, because the files say which of two tags is wanted.
+func (s situation) wasOvertakenByCompose() bool {
+	r := s.runSinceStop()
+	return !s.asks() && r.rival != nil && r.rival.Tag == r.use.Tag
+}
 
 func (s situation) isLastRunInDoubt() bool { return s.lastRun().rival != nil }
 

@@ -7,6 +7,8 @@ import (
 	"slices"
 
 	"skep/api"
+	"skep/api/skep"
+	"skep/internal/stack/imagechoice"
 	"skep/internal/stack/object"
 	"skep/internal/state"
 	"skep/internal/text/escape"
@@ -18,7 +20,7 @@ import (
 // This file refuses a service that would run beside its own project under Docker Compose.
 
 // CheckStart refuses a start or a restart, which gives existing services these specs, if Compose runs one of them
-// on the same data.
+// on the same data, or has run another image on it.
 func (s *Planner) CheckStart(ctx context.Context, specs []*api.ServiceSpec) error {
 	if !slices.ContainsFunc(specs, hasData) {
 		return nil
@@ -52,7 +54,27 @@ func (s *Planner) CheckStart(ctx context.Context, specs []*api.ServiceSpec) erro
 			}
 		}
 	}
+	for _, svc := range started {
+		if err := checkImageOfStart(before, svc.Id); err != nil {
+			return object.ErrorOf(store.KindService, store.NameOf(svc), err)
+		}
+	}
 	return nil
+}
+
+// checkImageOfStart compares the image of a service with the records in the nodes' reports.
+func checkImageOfStart(s *store.Snapshot, serviceID string) error {
+	deployed, _ := s.Services.Get(serviceID)
+	if !state.StackStopped(deployed.GetSpec()) {
+		return nil
+	}
+	index := claims.NewIndex(s)
+	var uses []*skep.ImageUse
+	for _, m := range claims.Paired(s) {
+		id := m.Engine.GetId()
+		uses = append(uses, index.ImageUsesOn(s, id, index.Inventory(id).GetReport())...)
+	}
+	return imagechoice.CheckStart(deployed, uses)
 }
 
 // underCompose returns the containers of Docker Compose that concern svc on the nodes where it may run.

@@ -5,6 +5,9 @@ import (
 	"errors"
 	"strings"
 	"testing"
+	"time"
+
+	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"skep/api"
 	"skep/api/skep"
@@ -109,6 +112,47 @@ func TestStoppedServiceDoesNotStartWhileComposeRunsIt(t *testing.T) {
 		report.ComposeContainers = nil
 		if err := f.CheckStart(t.Context(), []*api.ServiceSpec{db}); err != nil {
 			t.Errorf("%s: the start without Compose got %v", source, err)
+		}
+	}
+}
+
+func TestStoppedServiceDoesNotStartAfterComposeHasRunAnotherImage(t *testing.T) {
+	t.Parallel()
+	deployed, other := "sha256:"+strings.Repeat("1", 64), "sha256:"+strings.Repeat("2", 64)
+	for name, c := range map[string]struct {
+		tag, digest, source string
+		// after is the time from the stop to the start of Compose's container. The task has run for a day before the stop.
+		after           time.Duration
+		runs, isRefused bool
+	}{
+		"another image of the tag": {tag: "db:1", digest: other, source: "app_data", after: time.Hour, isRefused: true},
+		"another tag":              {tag: "db:2", digest: other, source: "app_data", after: time.Hour, isRefused: true},
+		"the same image":           {tag: "db:latest", digest: deployed, source: "app_data", after: time.Hour},
+		"other data":               {tag: "db:2", digest: other, source: "scratch", after: time.Hour},
+		"before the move to Skep":  {tag: "db:1", digest: other, source: "app_data", after: -48 * time.Hour},
+		"deployed again since":     {tag: "db:2", digest: other, source: "app_data", after: -time.Hour},
+		"a service that runs":      {tag: "db:2", digest: other, source: "app_data", after: time.Hour, runs: true},
+	} {
+		f, db := stacktest.New(t, 1), stacktest.ContainerService("app_db", "db:1@"+deployed, 1)
+		db.Annotations.Labels[state.ComposeLabel] = "true"
+		db.Task.GetContainer().Mounts = []*api.Mount{{Type: api.Mount_VOLUME, Source: "app_data", Target: "/data"}}
+		f.Report("n0")
+		f.MustApply(stacktest.ServicePart(db))
+		setStopped(t, f, "app_db", !c.runs)
+		stopped, _ := f.Store.Read().Services.Named("app_db")
+		stoppedAt := stopped.Meta.UpdatedAt.AsTime()
+		ofTask := &skep.ImageUse{
+			Project: "app", Service: "app_db", Tag: "db:1", Digests: []string{deployed},
+			Sources: []string{"app_data"}, Since: timestamppb.New(stoppedAt.Add(-24 * time.Hour)),
+		}
+		ofCompose := &skep.ImageUse{
+			Project: "app", Service: "db", Compose: true, Tag: c.tag, Digests: []string{c.digest},
+			Sources: []string{c.source}, Since: timestamppb.New(stoppedAt.Add(c.after)),
+		}
+		answerPlansWith(f, &skep.VolumeReport{Volumes: []*skep.ReportedVolume{{Name: "app_data"}}, ImageUses: []*skep.ImageUse{ofTask, ofCompose}})
+		err := f.CheckStart(t.Context(), []*api.ServiceSpec{db})
+		if (err != nil) != c.isRefused || c.isRefused && !strings.Contains(err.Error(), "Compose has run "+c.tag+"@"+other) {
+			t.Errorf("%s: the start got %v", name, err)
 		}
 	}
 }
