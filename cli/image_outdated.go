@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"skep/api/skep"
+	"skep/internal/observe/describe"
 	"skep/internal/text/escape"
 )
 
@@ -19,8 +20,8 @@ the same form exist, and whether its image has left the registry. It needs no
 project files, and changes nothing.
 
 The exit status is 1 if a lookup failed, and otherwise 2 if an image has left its
-registry, or has an update. A higher major number, or a tag of another form, does
-not count.`,
+registry, or has an update. A higher major number, a tag of another form, and an
+image that has failed here or was rolled back do not count.`,
 		Example: "  swarmctl image outdated\n  swarmctl image outdated -o json shop blog",
 		RunE: func(c *cobra.Command, stacks []string) error {
 			return withClient(a.conn, skep.NewImageUpdatesClient, func(client skep.ImageUpdatesClient) error {
@@ -62,11 +63,13 @@ func (c *console) printImageUpdates(r *skep.ListImageUpdatesResponse) (err error
 	switch {
 	case slices.ContainsFunc(r.Services, func(u *skep.ImageUpdate) bool { return u.Error != "" }):
 		return exitf(ExitError, "")
-	case slices.ContainsFunc(r.Services, func(u *skep.ImageUpdate) bool { return u.Gone || u.NewDigest != "" || len(u.NewerTags) > 0 }):
+	case slices.ContainsFunc(r.Services, func(u *skep.ImageUpdate) bool { return u.Gone || hasNewImage(u) || len(u.NewerTags) > 0 }):
 		return exitf(ExitChanges, "")
 	}
 	return nil
 }
+
+func hasNewImage(u *skep.ImageUpdate) bool { return u.NewDigest != "" && u.Rejected == nil }
 
 // shortImageOf returns the image without its digest, unless it has no tag.
 func shortImageOf(u *skep.ImageUpdate) string {
@@ -87,7 +90,8 @@ func describeImageUpdate(u *skep.ImageUpdate) string {
 	}
 	add(u.Gone, "gone from its registry, so a new machine could not start it")
 	add(u.Error != "", "a lookup failed")
-	add(u.NewDigest != "", "a new image for this tag")
+	add(hasNewImage(u), "a new image for this tag")
+	add(u.Rejected != nil, "the new image for this tag "+describe.Rejection(u.Rejected))
 	add(len(u.NewerTags) > 0, strings.Join(u.NewerTags, ", "))
 	// An old tag of another scheme can have a higher number, and be no new version.
 	add(u.NewMajorTag != "" && u.NextMajorTag == "", u.NewMajorTag+" has a higher major number")

@@ -22,6 +22,8 @@ func TestImageUpdatesDecideTheExitStatus(t *testing.T) {
 		{&skep.ImageUpdate{TagRemoved: true}, ExitOK, "no longer this tag"},
 		{&skep.ImageUpdate{DigestUnknown: true}, ExitOK, "it has no digest"},
 		{&skep.ImageUpdate{NewDigest: "sha256:b", NewMajorTag: "17"}, ExitChanges, "a new image for this tag; 17 has"},
+		{&skep.ImageUpdate{NewDigest: "sha256:b", Rejected: &skep.RejectedImage{}}, ExitOK, "the new image for this tag failed here on 1970-01-01"},
+		{&skep.ImageUpdate{NewDigest: "sha256:b", Rejected: &skep.RejectedImage{RolledBack: true}}, ExitOK, "was rolled back here on"},
 		{&skep.ImageUpdate{NewerTags: []string{"1.24.7", "1.25.5"}}, ExitChanges, "1.24.7, 1.25.5"},
 		{&skep.ImageUpdate{Gone: true, Stack: "git", LastNode: "web1"}, ExitChanges, "run this on web1"},
 		{&skep.ImageUpdate{Error: "refused\x1b"}, ExitError, "service git_db: refused"},

@@ -17,6 +17,7 @@ import (
 	"skep/internal/sites/site"
 	"skep/internal/sites/verdict"
 	"skep/internal/stack/compose"
+	"skep/internal/state"
 	"skep/internal/text/escape"
 	"skep/internal/volumes/claims"
 	"skep/model"
@@ -110,6 +111,7 @@ func (s *statusReport) print(ctx context.Context) error {
 	fmt.Fprintln(s.Out)
 	if s.stack != "" {
 		s.paragraph("Last deploy: " + s.lastDeploy(ctx, s.stack))
+		s.printAutoUpdates(ctx)
 	}
 	s.paragraph("Last backup: " + s.lastBackup)
 	if s.elsewhere {
@@ -177,6 +179,20 @@ func (s *statusReport) printSwarm(ctx context.Context) error {
 		{"AVAILABILITY", func(n *api.Node) string { return title(n.GetSpec().GetAvailability()) }},
 		{"MANAGER", managerStatus},
 	})
+}
+
+func (s *statusReport) printAutoUpdates(ctx context.Context) {
+	if !slices.ContainsFunc(s.services, func(v *api.Service) bool { return state.HasAutoUpdates(v.Spec) }) {
+		return
+	}
+	history, _ := s.revisionsOf(ctx, s.stack) // the line of the last deploy has the error
+	updates := history.GetAutoUpdates()
+	if updates.GetLastAt() != nil {
+		s.paragraph("Last update: " + age(time.Now(), updates.LastAt) + ", " + updates.Last)
+	}
+	for _, next := range updates.GetNext() {
+		s.paragraph("Next update: " + next)
+	}
 }
 
 func (s *statusReport) lastDeploy(ctx context.Context, stack string) string {

@@ -64,6 +64,22 @@ func TestProjectStatus(t *testing.T) {
 	})
 }
 
+func TestAskingForUpdatesRestartsNothing(t *testing.T) {
+	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
+		const project = "services: {web: {image: 'web:1', restart: always%s}}"
+		s.write("stack.yml", fmt.Sprintf(project, ""))
+		s.everyday("up").expect(t, ExitOK)
+		s.everyday("status").lacks(t, "Next update")
+		before := s.ctl("stack", "ps", "-q", "app")
+
+		s.write("stack.yml", fmt.Sprintf(project, ", x-skep: {update: weekly}"))
+		s.everyday("up").expect(t, ExitOK)
+		s.Wait(time.Minute)
+		s.everyday("status").expect(t, ExitOK, "Next update: web:1 ", " at Sun ")
+		s.ctl("stack", "ps", "-q", "app").expectOutput(t, before.out)
+	})
+}
+
 func TestProjectLogs(t *testing.T) {
 	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
 		s.write("stack.yml", "services: {web: {image: crash, deploy: {restart_policy: {condition: none}}}}")

@@ -218,6 +218,7 @@ func (m *Manager) leaderComponents() []component {
 		{"route checks", markers.Run},
 		{"held visitors", holds.Run},
 		{"deploys", m.services.stacks.Leader.Run},
+		{"automatic updates", m.newAutoUpdates().Run},
 		{"volume inventory", m.services.inventory.Run},
 		{"backups", m.services.backups.Run},
 		{"backup key holders", m.services.backups.RecordManagers},

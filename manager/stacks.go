@@ -11,10 +11,12 @@ import (
 	"skep/internal/docker/logins"
 	"skep/internal/docker/reservednames"
 	"skep/internal/images/imageserver"
+	"skep/internal/images/outdated"
 	"skep/internal/observe/logstream"
 	"skep/internal/stack"
 	"skep/internal/stack/inspect"
 	"skep/internal/stack/leader"
+	"skep/internal/stack/nightly"
 	"skep/internal/stack/plan"
 	"skep/internal/state"
 	"skep/internal/sys/version"
@@ -65,7 +67,21 @@ func (m *Manager) newStacks(
 		Log:          m.cfg.Log,
 	})
 	names := &reservednames.Keeper{Store: m.store, Ask: reports.Ask, Log: m.cfg.Log}
-	return &stack.Server{Planner: planner, Leader: deploys, Inspect: inspector.Inspect, Ask: reports.Ask, Names: names, ShipsTags: m.shipsTags}
+	return &stack.Server{
+		Planner: planner, Leader: deploys, Inspect: inspector.Inspect, Ask: reports.Ask, Names: names, ShipsTags: m.shipsTags,
+		AutoUpdates: func(s *store.Snapshot, name string) *skep.AutoUpdateStatus {
+			return nightly.Status(s, name, m.cfg.Now())
+		},
+	}
+}
+
+// newAutoUpdates returns the leader component that starts the automatic updates.
+func (m *Manager) newAutoUpdates() *nightly.Runner {
+	registries := &outdated.Server{Store: m.store, Logins: m.services.logins}
+	return &nightly.Runner{
+		Store: m.store, Now: m.cfg.Now, NewID: newID, Log: m.cfg.Log,
+		LookUp: registries.LookUp, Start: m.services.stacks.Leader.StartUpdate,
+	}
 }
 
 // shipsTags waits for all managers, because a client reads a node's image through the one that it is connected to.

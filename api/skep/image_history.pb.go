@@ -94,7 +94,9 @@ type GetImageHistoryResponse struct {
 	// One for each service of the stack. Empty up to release 0.12.0.
 	Deployed []*DeployedImage `protobuf:"bytes,3,rep,name=deployed,proto3" json:"deployed,omitempty"`
 	// One for each of the sources and each node that has it. Empty unless the caller is an admin, and up to release 0.12.0.
-	Sources       []*SourceOnNode `protobuf:"bytes,4,rep,name=sources,proto3" json:"sources,omitempty"`
+	Sources []*SourceOnNode `protobuf:"bytes,4,rep,name=sources,proto3" json:"sources,omitempty"`
+	// The images that have failed in the stack, or were rolled back. Empty up to release 0.12.0.
+	Rejected      []*RejectedImage `protobuf:"bytes,5,rep,name=rejected,proto3" json:"rejected,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -153,6 +155,13 @@ func (x *GetImageHistoryResponse) GetDeployed() []*DeployedImage {
 func (x *GetImageHistoryResponse) GetSources() []*SourceOnNode {
 	if x != nil {
 		return x.Sources
+	}
+	return nil
+}
+
+func (x *GetImageHistoryResponse) GetRejected() []*RejectedImage {
+	if x != nil {
+		return x.Rejected
 	}
 	return nil
 }
@@ -670,16 +679,17 @@ var File_api_skep_image_history_proto protoreflect.FileDescriptor
 
 const file_api_skep_image_history_proto_rawDesc = "" +
 	"\n" +
-	"\x1capi/skep/image_history.proto\x12\askep.v1\x1a\x10api/plugin.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\\\n" +
+	"\x1capi/skep/image_history.proto\x12\askep.v1\x1a\x10api/plugin.proto\x1a\x1bapi/skep/auto_updates.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\\\n" +
 	"\x16GetImageHistoryRequest\x12\x14\n" +
 	"\x05stack\x18\x01 \x01(\tR\x05stack\x12\x18\n" +
 	"\asources\x18\x02 \x03(\tR\asources\x12\x12\n" +
-	"\x04tags\x18\x03 \x03(\tR\x04tags\"\xcb\x01\n" +
+	"\x04tags\x18\x03 \x03(\tR\x04tags\"\xff\x01\n" +
 	"\x17GetImageHistoryResponse\x12%\n" +
 	"\x04uses\x18\x01 \x03(\v2\x11.skep.v1.ImageUseR\x04uses\x12$\n" +
 	"\x04tags\x18\x02 \x03(\v2\x10.skep.v1.NodeTagR\x04tags\x122\n" +
 	"\bdeployed\x18\x03 \x03(\v2\x16.skep.v1.DeployedImageR\bdeployed\x12/\n" +
-	"\asources\x18\x04 \x03(\v2\x15.skep.v1.SourceOnNodeR\asources\"}\n" +
+	"\asources\x18\x04 \x03(\v2\x15.skep.v1.SourceOnNodeR\asources\x122\n" +
+	"\brejected\x18\x05 \x03(\v2\x16.skep.v1.RejectedImageR\brejected\"}\n" +
 	"\rDeployedImage\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x127\n" +
 	"\tchosen_at\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\bchosenAt\x12\x19\n" +
@@ -751,26 +761,28 @@ var file_api_skep_image_history_proto_goTypes = []any{
 	(*RestoredImage)(nil),           // 5: skep.v1.RestoredImage
 	(*NodeTag)(nil),                 // 6: skep.v1.NodeTag
 	(*KeptImage)(nil),               // 7: skep.v1.KeptImage
-	(*timestamppb.Timestamp)(nil),   // 8: google.protobuf.Timestamp
+	(*RejectedImage)(nil),           // 8: skep.v1.RejectedImage
+	(*timestamppb.Timestamp)(nil),   // 9: google.protobuf.Timestamp
 }
 var file_api_skep_image_history_proto_depIdxs = []int32{
 	4,  // 0: skep.v1.GetImageHistoryResponse.uses:type_name -> skep.v1.ImageUse
 	6,  // 1: skep.v1.GetImageHistoryResponse.tags:type_name -> skep.v1.NodeTag
 	2,  // 2: skep.v1.GetImageHistoryResponse.deployed:type_name -> skep.v1.DeployedImage
 	3,  // 3: skep.v1.GetImageHistoryResponse.sources:type_name -> skep.v1.SourceOnNode
-	8,  // 4: skep.v1.DeployedImage.chosen_at:type_name -> google.protobuf.Timestamp
-	8,  // 5: skep.v1.ImageUse.since:type_name -> google.protobuf.Timestamp
-	8,  // 6: skep.v1.ImageUse.saved_at:type_name -> google.protobuf.Timestamp
-	8,  // 7: skep.v1.RestoredImage.changed_at:type_name -> google.protobuf.Timestamp
-	8,  // 8: skep.v1.RestoredImage.restored_at:type_name -> google.protobuf.Timestamp
-	8,  // 9: skep.v1.NodeTag.tagged_at:type_name -> google.protobuf.Timestamp
-	0,  // 10: skep.v1.ImageHistory.GetImageHistory:input_type -> skep.v1.GetImageHistoryRequest
-	1,  // 11: skep.v1.ImageHistory.GetImageHistory:output_type -> skep.v1.GetImageHistoryResponse
-	11, // [11:12] is the sub-list for method output_type
-	10, // [10:11] is the sub-list for method input_type
-	10, // [10:10] is the sub-list for extension type_name
-	10, // [10:10] is the sub-list for extension extendee
-	0,  // [0:10] is the sub-list for field type_name
+	8,  // 4: skep.v1.GetImageHistoryResponse.rejected:type_name -> skep.v1.RejectedImage
+	9,  // 5: skep.v1.DeployedImage.chosen_at:type_name -> google.protobuf.Timestamp
+	9,  // 6: skep.v1.ImageUse.since:type_name -> google.protobuf.Timestamp
+	9,  // 7: skep.v1.ImageUse.saved_at:type_name -> google.protobuf.Timestamp
+	9,  // 8: skep.v1.RestoredImage.changed_at:type_name -> google.protobuf.Timestamp
+	9,  // 9: skep.v1.RestoredImage.restored_at:type_name -> google.protobuf.Timestamp
+	9,  // 10: skep.v1.NodeTag.tagged_at:type_name -> google.protobuf.Timestamp
+	0,  // 11: skep.v1.ImageHistory.GetImageHistory:input_type -> skep.v1.GetImageHistoryRequest
+	1,  // 12: skep.v1.ImageHistory.GetImageHistory:output_type -> skep.v1.GetImageHistoryResponse
+	12, // [12:13] is the sub-list for method output_type
+	11, // [11:12] is the sub-list for method input_type
+	11, // [11:11] is the sub-list for extension type_name
+	11, // [11:11] is the sub-list for extension extendee
+	0,  // [0:11] is the sub-list for field type_name
 }
 
 func init() { file_api_skep_image_history_proto_init() }
@@ -778,6 +790,7 @@ func file_api_skep_image_history_proto_init() {
 	if File_api_skep_image_history_proto != nil {
 		return
 	}
+	file_api_skep_auto_updates_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

@@ -141,7 +141,9 @@ type ImageUpdate struct {
 	// The newest tag of the next major version, if new_major_tag has a later one.
 	NextMajorTag string `protobuf:"bytes,13,opt,name=next_major_tag,json=nextMajorTag,proto3" json:"next_major_tag,omitempty"`
 	// If no tag of the same form is newer: a higher tag whose text differs only in its numbers, or in how many it has.
-	OtherFormTag  string `protobuf:"bytes,14,opt,name=other_form_tag,json=otherFormTag,proto3" json:"other_form_tag,omitempty"`
+	OtherFormTag string `protobuf:"bytes,14,opt,name=other_form_tag,json=otherFormTag,proto3" json:"other_form_tag,omitempty"`
+	// Set if new_digest has failed in the stack, or was rolled back.
+	Rejected      *RejectedImage `protobuf:"bytes,15,opt,name=rejected,proto3" json:"rejected,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -274,15 +276,22 @@ func (x *ImageUpdate) GetOtherFormTag() string {
 	return ""
 }
 
+func (x *ImageUpdate) GetRejected() *RejectedImage {
+	if x != nil {
+		return x.Rejected
+	}
+	return nil
+}
+
 var File_api_skep_image_updates_proto protoreflect.FileDescriptor
 
 const file_api_skep_image_updates_proto_rawDesc = "" +
 	"\n" +
-	"\x1capi/skep/image_updates.proto\x12\askep.v1\x1a\x10api/plugin.proto\"1\n" +
+	"\x1capi/skep/image_updates.proto\x12\askep.v1\x1a\x10api/plugin.proto\x1a\x1bapi/skep/auto_updates.proto\"1\n" +
 	"\x17ListImageUpdatesRequest\x12\x16\n" +
 	"\x06stacks\x18\x01 \x03(\tR\x06stacks\"L\n" +
 	"\x18ListImageUpdatesResponse\x120\n" +
-	"\bservices\x18\x01 \x03(\v2\x14.skep.v1.ImageUpdateR\bservices\"\xab\x03\n" +
+	"\bservices\x18\x01 \x03(\v2\x14.skep.v1.ImageUpdateR\bservices\"\xdf\x03\n" +
 	"\vImageUpdate\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x14\n" +
 	"\x05stack\x18\x02 \x01(\tR\x05stack\x12\x14\n" +
@@ -301,7 +310,8 @@ const file_api_skep_image_updates_proto_rawDesc = "" +
 	"\btags_cut\x18\v \x01(\bR\atagsCut\x12\x14\n" +
 	"\x05error\x18\f \x01(\tR\x05error\x12$\n" +
 	"\x0enext_major_tag\x18\r \x01(\tR\fnextMajorTag\x12$\n" +
-	"\x0eother_form_tag\x18\x0e \x01(\tR\fotherFormTag2~\n" +
+	"\x0eother_form_tag\x18\x0e \x01(\tR\fotherFormTag\x122\n" +
+	"\brejected\x18\x0f \x01(\v2\x16.skep.v1.RejectedImageR\brejected2~\n" +
 	"\fImageUpdates\x12n\n" +
 	"\x10ListImageUpdates\x12 .skep.v1.ListImageUpdatesRequest\x1a!.skep.v1.ListImageUpdatesResponse\"\x15ʮ\xee\x98\x02\x0f\n" +
 	"\rswarm-managerB\x14Z\x12skep/api/skep;skepb\x06proto3"
@@ -323,16 +333,18 @@ var file_api_skep_image_updates_proto_goTypes = []any{
 	(*ListImageUpdatesRequest)(nil),  // 0: skep.v1.ListImageUpdatesRequest
 	(*ListImageUpdatesResponse)(nil), // 1: skep.v1.ListImageUpdatesResponse
 	(*ImageUpdate)(nil),              // 2: skep.v1.ImageUpdate
+	(*RejectedImage)(nil),            // 3: skep.v1.RejectedImage
 }
 var file_api_skep_image_updates_proto_depIdxs = []int32{
 	2, // 0: skep.v1.ListImageUpdatesResponse.services:type_name -> skep.v1.ImageUpdate
-	0, // 1: skep.v1.ImageUpdates.ListImageUpdates:input_type -> skep.v1.ListImageUpdatesRequest
-	1, // 2: skep.v1.ImageUpdates.ListImageUpdates:output_type -> skep.v1.ListImageUpdatesResponse
-	2, // [2:3] is the sub-list for method output_type
-	1, // [1:2] is the sub-list for method input_type
-	1, // [1:1] is the sub-list for extension type_name
-	1, // [1:1] is the sub-list for extension extendee
-	0, // [0:1] is the sub-list for field type_name
+	3, // 1: skep.v1.ImageUpdate.rejected:type_name -> skep.v1.RejectedImage
+	0, // 2: skep.v1.ImageUpdates.ListImageUpdates:input_type -> skep.v1.ListImageUpdatesRequest
+	1, // 3: skep.v1.ImageUpdates.ListImageUpdates:output_type -> skep.v1.ListImageUpdatesResponse
+	3, // [3:4] is the sub-list for method output_type
+	2, // [2:3] is the sub-list for method input_type
+	2, // [2:2] is the sub-list for extension type_name
+	2, // [2:2] is the sub-list for extension extendee
+	0, // [0:2] is the sub-list for field type_name
 }
 
 func init() { file_api_skep_image_updates_proto_init() }
@@ -340,6 +352,7 @@ func file_api_skep_image_updates_proto_init() {
 	if File_api_skep_image_updates_proto != nil {
 		return
 	}
+	file_api_skep_auto_updates_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

@@ -95,6 +95,8 @@ const (
 	Notification_WORSENED Notification_Event = 4
 	// A critical problem has lasted for another day.
 	Notification_REMINDER Notification_Event = 5
+	// The result of an automatic update, or a newer tag. No ENDED follows.
+	Notification_NEWS Notification_Event = 6
 )
 
 // Enum value maps for Notification_Event.
@@ -106,6 +108,7 @@ var (
 		3: "TEST",
 		4: "WORSENED",
 		5: "REMINDER",
+		6: "NEWS",
 	}
 	Notification_Event_value = map[string]int32{
 		"UNKNOWN":  0,
@@ -114,6 +117,7 @@ var (
 		"TEST":     3,
 		"WORSENED": 4,
 		"REMINDER": 5,
+		"NEWS":     6,
 	}
 )
 
@@ -444,7 +448,9 @@ type ReceiverProgress struct {
 	Shortened uint64 `protobuf:"varint,4,opt,name=shortened,proto3" json:"shortened,omitempty"`
 	Dropped   uint64 `protobuf:"varint,5,opt,name=dropped,proto3" json:"dropped,omitempty"`
 	// The time before which the receiver asked for no request, with Retry-After.
-	NotBefore     *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=not_before,json=notBefore,proto3" json:"not_before,omitempty"`
+	NotBefore *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=not_before,json=notBefore,proto3" json:"not_before,omitempty"`
+	// The IDs of the recent NEWS that have been queued or delivered.
+	Told          []string `protobuf:"bytes,7,rep,name=told,proto3" json:"told,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -517,6 +523,13 @@ func (x *ReceiverProgress) GetDropped() uint64 {
 func (x *ReceiverProgress) GetNotBefore() *timestamppb.Timestamp {
 	if x != nil {
 		return x.NotBefore
+	}
+	return nil
+}
+
+func (x *ReceiverProgress) GetTold() []string {
+	if x != nil {
+		return x.Told
 	}
 	return nil
 }
@@ -976,7 +989,7 @@ const file_api_skep_notify_proto_rawDesc = "" +
 	"\x04NTFY\x10\x02\x12\v\n" +
 	"\aDISCORD\x10\x03\x12\n" +
 	"\n" +
-	"\x06GOTIFY\x10\x04\"\xcd\x02\n" +
+	"\x06GOTIFY\x10\x04\"\xd7\x02\n" +
 	"\fNotification\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x121\n" +
 	"\x05event\x18\x02 \x01(\x0e2\x1b.skep.v1.Notification.EventR\x05event\x12\x1a\n" +
@@ -984,20 +997,21 @@ const file_api_skep_notify_proto_rawDesc = "" +
 	"\x04time\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12*\n" +
 	"\aproblem\x18\x05 \x01(\v2\x10.skep.v1.ProblemR\aproblem\x12\x12\n" +
 	"\x04text\x18\x06 \x01(\tR\x04text\x12\x1a\n" +
-	"\brestored\x18\a \x01(\bR\brestored\"R\n" +
+	"\brestored\x18\a \x01(\bR\brestored\"\\\n" +
 	"\x05Event\x12\v\n" +
 	"\aUNKNOWN\x10\x00\x12\v\n" +
 	"\aSTARTED\x10\x01\x12\t\n" +
 	"\x05ENDED\x10\x02\x12\b\n" +
 	"\x04TEST\x10\x03\x12\f\n" +
 	"\bWORSENED\x10\x04\x12\f\n" +
-	"\bREMINDER\x10\x05\"\xb4\x01\n" +
+	"\bREMINDER\x10\x05\x12\b\n" +
+	"\x04NEWS\x10\x06\"\xb4\x01\n" +
 	"\x0eStoredReceiver\x12-\n" +
 	"\breceiver\x18\x01 \x01(\v2\x11.skep.v1.ReceiverR\breceiver\x12\x10\n" +
 	"\x03url\x18\x02 \x01(\tR\x03url\x125\n" +
 	"\bprogress\x18\x03 \x01(\v2\x19.skep.v1.ReceiverProgressR\bprogress\x12\x0e\n" +
 	"\x02id\x18\x04 \x01(\tR\x02id\x12\x1a\n" +
-	"\brestored\x18\x05 \x01(\bR\brestored\"\xee\x02\n" +
+	"\brestored\x18\x05 \x01(\bR\brestored\"\x82\x03\n" +
 	"\x10ReceiverProgress\x12$\n" +
 	"\x04open\x18\x01 \x03(\v2\x10.skep.v1.ProblemR\x04open\x12+\n" +
 	"\x05queue\x18\x02 \x03(\v2\x15.skep.v1.NotificationR\x05queue\x12@\n" +
@@ -1005,7 +1019,8 @@ const file_api_skep_notify_proto_rawDesc = "" +
 	"\tshortened\x18\x04 \x01(\x04R\tshortened\x12\x18\n" +
 	"\adropped\x18\x05 \x01(\x04R\adropped\x129\n" +
 	"\n" +
-	"not_before\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\tnotBefore\x1aR\n" +
+	"not_before\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\tnotBefore\x12\x12\n" +
+	"\x04told\x18\a \x03(\tR\x04told\x1aR\n" +
 	"\fNoticesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12,\n" +
 	"\x05value\x18\x02 \x01(\v2\x16.skep.v1.ProblemNoticeR\x05value:\x028\x01\"~\n" +

@@ -311,7 +311,9 @@ type ListStackRevisionsResponse struct {
 	// includes what its deployment did not write.
 	Drift []*StackChange `protobuf:"bytes,2,rep,name=drift,proto3" json:"drift,omitempty"`
 	// Set if the stack has returned to an older image, which has not worked since, or only for less than a day.
-	NewerData     *NewerData `protobuf:"bytes,100,opt,name=newer_data,json=newerData,proto3" json:"newer_data,omitempty"`
+	NewerData *NewerData `protobuf:"bytes,100,opt,name=newer_data,json=newerData,proto3" json:"newer_data,omitempty"`
+	// Set if a service of the stack has automatic updates.
+	AutoUpdates   *AutoUpdateStatus `protobuf:"bytes,101,opt,name=auto_updates,json=autoUpdates,proto3" json:"auto_updates,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -363,6 +365,13 @@ func (x *ListStackRevisionsResponse) GetDrift() []*StackChange {
 func (x *ListStackRevisionsResponse) GetNewerData() *NewerData {
 	if x != nil {
 		return x.NewerData
+	}
+	return nil
+}
+
+func (x *ListStackRevisionsResponse) GetAutoUpdates() *AutoUpdateStatus {
+	if x != nil {
+		return x.AutoUpdates
 	}
 	return nil
 }
@@ -942,7 +951,7 @@ var File_api_skep_stack_history_proto protoreflect.FileDescriptor
 
 const file_api_skep_stack_history_proto_rawDesc = "" +
 	"\n" +
-	"\x1capi/skep/stack_history.proto\x12\askep.v1\x1a\x10api/plugin.proto\x1a\x14api/skep/stack.proto\x1a\x0fapi/specs.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xd6\x06\n" +
+	"\x1capi/skep/stack_history.proto\x12\askep.v1\x1a\x10api/plugin.proto\x1a\x1bapi/skep/auto_updates.proto\x1a\x14api/skep/stack.proto\x1a\x0fapi/specs.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xd6\x06\n" +
 	"\rStackRevision\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12.\n" +
 	"\x04time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12\x12\n" +
@@ -971,12 +980,13 @@ const file_api_skep_stack_history_proto_rawDesc = "" +
 	"\x06FAILED\x10\x02\"L\n" +
 	"\x19ListStackRevisionsRequest\x12\x14\n" +
 	"\x05stack\x18\x01 \x01(\tR\x05stack\x12\x19\n" +
-	"\bshow_env\x18\x02 \x01(\bR\ashowEnv\"\xb1\x01\n" +
+	"\bshow_env\x18\x02 \x01(\bR\ashowEnv\"\xef\x01\n" +
 	"\x1aListStackRevisionsResponse\x124\n" +
 	"\trevisions\x18\x01 \x03(\v2\x16.skep.v1.StackRevisionR\trevisions\x12*\n" +
 	"\x05drift\x18\x02 \x03(\v2\x14.skep.v1.StackChangeR\x05drift\x121\n" +
 	"\n" +
-	"newer_data\x18d \x01(\v2\x12.skep.v1.NewerDataR\tnewerData\"l\n" +
+	"newer_data\x18d \x01(\v2\x12.skep.v1.NewerDataR\tnewerData\x12<\n" +
+	"\fauto_updates\x18e \x01(\v2\x19.skep.v1.AutoUpdateStatusR\vautoUpdates\"l\n" +
 	"\tNewerData\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\x12)\n" +
@@ -1060,11 +1070,12 @@ var file_api_skep_stack_history_proto_goTypes = []any{
 	nil,                                  // 15: skep.v1.StackContent.SecretNamesEntry
 	(*timestamppb.Timestamp)(nil),        // 16: google.protobuf.Timestamp
 	(*StackChange)(nil),                  // 17: skep.v1.StackChange
-	(*StackService)(nil),                 // 18: skep.v1.StackService
-	(*api.NetworkSpec)(nil),              // 19: docker.swarmkit.v1.NetworkSpec
-	(*api.ConfigSpec)(nil),               // 20: docker.swarmkit.v1.ConfigSpec
-	(*StackPlan)(nil),                    // 21: skep.v1.StackPlan
-	(*StackPart)(nil),                    // 22: skep.v1.StackPart
+	(*AutoUpdateStatus)(nil),             // 18: skep.v1.AutoUpdateStatus
+	(*StackService)(nil),                 // 19: skep.v1.StackService
+	(*api.NetworkSpec)(nil),              // 20: docker.swarmkit.v1.NetworkSpec
+	(*api.ConfigSpec)(nil),               // 21: docker.swarmkit.v1.ConfigSpec
+	(*StackPlan)(nil),                    // 22: skep.v1.StackPlan
+	(*StackPart)(nil),                    // 23: skep.v1.StackPart
 }
 var file_api_skep_stack_history_proto_depIdxs = []int32{
 	16, // 0: skep.v1.StackRevision.time:type_name -> google.protobuf.Timestamp
@@ -1076,30 +1087,31 @@ var file_api_skep_stack_history_proto_depIdxs = []int32{
 	1,  // 6: skep.v1.ListStackRevisionsResponse.revisions:type_name -> skep.v1.StackRevision
 	17, // 7: skep.v1.ListStackRevisionsResponse.drift:type_name -> skep.v1.StackChange
 	4,  // 8: skep.v1.ListStackRevisionsResponse.newer_data:type_name -> skep.v1.NewerData
-	0,  // 9: skep.v1.FinishStackRevisionRequest.outcome:type_name -> skep.v1.StackRevision.Outcome
-	1,  // 10: skep.v1.StackRevisions.revisions:type_name -> skep.v1.StackRevision
-	12, // 11: skep.v1.StackRevisions.data_returns:type_name -> skep.v1.DataReturn
-	16, // 12: skep.v1.DataReturn.to:type_name -> google.protobuf.Timestamp
-	16, // 13: skep.v1.DataReturn.at:type_name -> google.protobuf.Timestamp
-	18, // 14: skep.v1.StackContent.services:type_name -> skep.v1.StackService
-	19, // 15: skep.v1.StackContent.networks:type_name -> docker.swarmkit.v1.NetworkSpec
-	20, // 16: skep.v1.StackContent.configs:type_name -> docker.swarmkit.v1.ConfigSpec
-	15, // 17: skep.v1.StackContent.secret_names:type_name -> skep.v1.StackContent.SecretNamesEntry
-	2,  // 18: skep.v1.StackHistory.ListRevisions:input_type -> skep.v1.ListStackRevisionsRequest
-	5,  // 19: skep.v1.StackHistory.DiffRevision:input_type -> skep.v1.DiffStackRevisionRequest
-	6,  // 20: skep.v1.StackHistory.ReadRevision:input_type -> skep.v1.ReadStackRevisionRequest
-	7,  // 21: skep.v1.StackHistory.FinishRevision:input_type -> skep.v1.FinishStackRevisionRequest
-	9,  // 22: skep.v1.StackHistory.RemoveRevisions:input_type -> skep.v1.RemoveStackRevisionsRequest
-	3,  // 23: skep.v1.StackHistory.ListRevisions:output_type -> skep.v1.ListStackRevisionsResponse
-	21, // 24: skep.v1.StackHistory.DiffRevision:output_type -> skep.v1.StackPlan
-	22, // 25: skep.v1.StackHistory.ReadRevision:output_type -> skep.v1.StackPart
-	8,  // 26: skep.v1.StackHistory.FinishRevision:output_type -> skep.v1.FinishStackRevisionResponse
-	10, // 27: skep.v1.StackHistory.RemoveRevisions:output_type -> skep.v1.RemoveStackRevisionsResponse
-	23, // [23:28] is the sub-list for method output_type
-	18, // [18:23] is the sub-list for method input_type
-	18, // [18:18] is the sub-list for extension type_name
-	18, // [18:18] is the sub-list for extension extendee
-	0,  // [0:18] is the sub-list for field type_name
+	18, // 9: skep.v1.ListStackRevisionsResponse.auto_updates:type_name -> skep.v1.AutoUpdateStatus
+	0,  // 10: skep.v1.FinishStackRevisionRequest.outcome:type_name -> skep.v1.StackRevision.Outcome
+	1,  // 11: skep.v1.StackRevisions.revisions:type_name -> skep.v1.StackRevision
+	12, // 12: skep.v1.StackRevisions.data_returns:type_name -> skep.v1.DataReturn
+	16, // 13: skep.v1.DataReturn.to:type_name -> google.protobuf.Timestamp
+	16, // 14: skep.v1.DataReturn.at:type_name -> google.protobuf.Timestamp
+	19, // 15: skep.v1.StackContent.services:type_name -> skep.v1.StackService
+	20, // 16: skep.v1.StackContent.networks:type_name -> docker.swarmkit.v1.NetworkSpec
+	21, // 17: skep.v1.StackContent.configs:type_name -> docker.swarmkit.v1.ConfigSpec
+	15, // 18: skep.v1.StackContent.secret_names:type_name -> skep.v1.StackContent.SecretNamesEntry
+	2,  // 19: skep.v1.StackHistory.ListRevisions:input_type -> skep.v1.ListStackRevisionsRequest
+	5,  // 20: skep.v1.StackHistory.DiffRevision:input_type -> skep.v1.DiffStackRevisionRequest
+	6,  // 21: skep.v1.StackHistory.ReadRevision:input_type -> skep.v1.ReadStackRevisionRequest
+	7,  // 22: skep.v1.StackHistory.FinishRevision:input_type -> skep.v1.FinishStackRevisionRequest
+	9,  // 23: skep.v1.StackHistory.RemoveRevisions:input_type -> skep.v1.RemoveStackRevisionsRequest
+	3,  // 24: skep.v1.StackHistory.ListRevisions:output_type -> skep.v1.ListStackRevisionsResponse
+	22, // 25: skep.v1.StackHistory.DiffRevision:output_type -> skep.v1.StackPlan
+	23, // 26: skep.v1.StackHistory.ReadRevision:output_type -> skep.v1.StackPart
+	8,  // 27: skep.v1.StackHistory.FinishRevision:output_type -> skep.v1.FinishStackRevisionResponse
+	10, // 28: skep.v1.StackHistory.RemoveRevisions:output_type -> skep.v1.RemoveStackRevisionsResponse
+	24, // [24:29] is the sub-list for method output_type
+	19, // [19:24] is the sub-list for method input_type
+	19, // [19:19] is the sub-list for extension type_name
+	19, // [19:19] is the sub-list for extension extendee
+	0,  // [0:19] is the sub-list for field type_name
 }
 
 func init() { file_api_skep_stack_history_proto_init() }
@@ -1107,6 +1119,7 @@ func file_api_skep_stack_history_proto_init() {
 	if File_api_skep_stack_history_proto != nil {
 		return
 	}
+	file_api_skep_auto_updates_proto_init()
 	file_api_skep_stack_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{

@@ -178,6 +178,7 @@ func TestStackPage(t *testing.T) {
 		t.Fatal(err)
 	}
 	f.page("/", "Last backup: none", "<h2>Problems</h2>", `"/stacks/shop">the deployment of stack shop was rolled back`)
+	f.page("/stacks/shop", "Automatic updates", "app:1 was undone: [hidden]", "Next: app:1 at Sun")
 	f.leaderless.Store(true)
 	page := f.page("/stacks/shop")
 	f.inOrder(page, "Revision 3", "unfinished", "Rollback to 1", "Revision 2", "failed", "web rejects [hidden]",

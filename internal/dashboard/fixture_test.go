@@ -23,6 +23,7 @@ import (
 	"skep/model"
 	"skep/rpc"
 	"skep/store"
+	"skep/store/revision"
 )
 
 // fixture is a dashboard on an in-memory store. It also stands in for the manager and its node.
@@ -32,6 +33,7 @@ type fixture struct {
 	api.UnimplementedLogsServer
 	skep.UnimplementedTunnelServer
 	skep.UnimplementedEngineDisksServer
+	skep.UnimplementedStackHistoryServer
 	t       testing.TB
 	store   *store.Store
 	server  *Server
@@ -65,6 +67,7 @@ func newFixture(t testing.TB) *fixture {
 	api.RegisterLogsServer(conn, f)
 	skep.RegisterTunnelServer(conn, f)
 	skep.RegisterEngineDisksServer(conn, f)
+	skep.RegisterStackHistoryServer(conn, f)
 	skep.RegisterNetworkChecksServer(conn, &f.network)
 	f.logins = logins.New(logins.Config{Store: f.store, Now: now, RunHelper: func(ctx context.Context, _, _ string) (registry.Login, error) {
 		return registry.Login{Username: "u", Password: "p"}, f.runHelper(ctx)
@@ -90,6 +93,11 @@ func newFixture(t testing.TB) *fixture {
 	}
 	f.token = r.Token
 	return f
+}
+
+func (f *fixture) ListRevisions(_ context.Context, r *skep.ListStackRevisionsRequest) (*skep.ListStackRevisionsResponse, error) {
+	updates := &skep.AutoUpdateStatus{Last: "app:1 was undone: confidential", Next: []string{"app:1 at Sun"}}
+	return &skep.ListStackRevisionsResponse{Revisions: revision.All(f.store.Read(), r.Stack), AutoUpdates: updates}, nil
 }
 
 // withCheckOutput stands in for the node that knows what a health check printed.

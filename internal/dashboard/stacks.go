@@ -33,6 +33,13 @@ type stackDetail struct {
 	// Drift names what differs from the newest revision, without the values.
 	Drift     []string
 	MoreDrift int
+	// Updates is nil unless the stack has automatic updates.
+	Updates *autoUpdates
+}
+
+type autoUpdates struct {
+	LastTime, Last string
+	Next           []string
 }
 
 type revisionRow struct {
@@ -75,6 +82,12 @@ func (s *Server) stackPage(r request) page {
 	history.Drift, d.MoreDrift = head(history.Drift, maxDrift)
 	for _, change := range history.Drift {
 		d.Drift = append(d.Drift, redactor.message(driftText(change)))
+	}
+	if updates := history.GetAutoUpdates(); updates != nil {
+		d.Updates = &autoUpdates{LastTime: timestamp(updates.LastAt.AsTime()), Last: redactor.message(updates.Last)}
+		for _, next := range updates.Next {
+			d.Updates.Next = append(d.Updates.Next, redactor.message(next))
+		}
 	}
 	return page{"stack", d}
 }

@@ -288,6 +288,12 @@ func workloads() []Feature {
 		},
 		Trial: AllowedInTrial, Revert: IgnoredByDocker,
 	}, {
+		Name: "automatic updates", Plural: true,
+		Settings: state.AutoUpdateLabels(),
+		Kinds:    []string{state.AutoUpdatesKind},
+		Because:  "Docker managers would update nothing",
+		Trial:    RefusedInTrial, Revert: IgnoredByDocker, Since: 13,
+	}, {
 		Name: "stacks", Plural: true,
 		RPCs: []RPC{
 			// A plan would tell a reader whether it guessed a secret.

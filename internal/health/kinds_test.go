@@ -50,6 +50,19 @@ func rootExpiresIn(left time.Duration) func(*world) {
 	return func(w *world) { w.Facts.Cluster.RootCa.CaCert = certificate(w.t, left) }
 }
 
+// autoUpdate stores an update of the stack shop, and the record of its updates.
+func autoUpdate(phase skep.UnattendedUpdate_Phase, record *skep.AutoUpdates) func(*world) {
+	record.Stack = "shop"
+	u := &skep.UnattendedUpdate{
+		Stack: "shop", Phase: phase, StartedAt: timestamppb.New(now()),
+		Images: map[string]string{"shop_web": "app:1@sha256:b"}, Command: "swarmctl stack rollback --with-data shop",
+	}
+	return func(w *world) {
+		w.Do(w.t, func(tx *store.Tx) error { return collection.UnattendedUpdates().Put(tx, u) })
+		w.Do(w.t, func(tx *store.Tx) error { return collection.AutoUpdates().Put(tx, record) })
+	}
+}
+
 var courses = map[problem.Kind]course{
 	problem.ImageLost: {
 		start: step{func(w *world) { w.LostImages = []string{"web"} }, "no reachable manager has the image web", "failover", "--build"},
@@ -59,6 +72,18 @@ var courses = map[problem.Kind]course{
 		start: step{func(w *world) { w.ImageCopyFailures = map[string]string{"10.0.0.2:4242": "the image store is full"} },
 			"the manager at 10.0.0.2:4242 cannot copy the shipped images", "is full", "'swarmctl image ls'"},
 		end: func(w *world) { w.ImageCopyFailures = nil },
+	},
+	problem.AutoUpdate: {
+		start: step{autoUpdate(skep.UnattendedUpdate_DEPLOYING, &skep.AutoUpdates{}), "stack shop is being updated", "app:1 to b", "status"},
+		worsen: step{autoUpdate(skep.UnattendedUpdate_ENDED, &skep.AutoUpdates{AwaitsOwner: true}),
+			"the automatic update of stack shop has failed, and needs you", "app:1 to b", "'swarmctl stack rollback --with-data shop'"},
+		end: autoUpdate(skep.UnattendedUpdate_ENDED, &skep.AutoUpdates{}),
+	},
+	problem.AutoUpdateSkipped: {
+		start: step{autoUpdate(skep.UnattendedUpdate_ENDED, &skep.AutoUpdates{Tags: []*skep.FollowedTag{
+			{Tag: "app:1", SkippedSince: timestamppb.New(now().Add(-15 * day)), SkipReason: "it is stopped"},
+		}}), "the updates of app:1 in stack shop have been skipped since 2029-12-18", "it is stopped", "--pull always"},
+		end: autoUpdate(skep.UnattendedUpdate_ENDED, &skep.AutoUpdates{}),
 	},
 	problem.QuorumLost: {
 		start: step{func(w *world) {

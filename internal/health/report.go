@@ -53,6 +53,7 @@ func Evaluate(f Facts) *skep.ClusterHealthResponse {
 	h.checkLosses()
 	h.checkScattered()
 	h.checkMeshPorts()
+	h.checkAutoUpdates()
 
 	r := h.response
 	h.explainDrains()

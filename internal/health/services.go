@@ -132,6 +132,9 @@ func (h *check) checkStacks() (rolledBack []string) {
 	for _, name := range revision.Stacks(h.Snapshot) {
 		if undone := revision.Undone(revision.List(h.Snapshot, name)); undone != nil {
 			rolledBack = append(rolledBack, name)
+			if undone.User == state.UpdateAuthor { // the update sends its own message, and the owner has nothing to fix
+				continue
+			}
 			why := fmt.Sprintf("revision %d failed", undone.Number)
 			if cause := explain.RevisionFailure(h.Snapshot, name, undone); cause != "" {
 				why += " with the error: " + cause

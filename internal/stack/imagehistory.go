@@ -12,6 +12,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/access"
 	"skep/internal/docker/pairserver"
+	"skep/internal/images/autoupdate"
 	"skep/internal/placement"
 	"skep/internal/stack/plan"
 	"skep/internal/state"
@@ -58,6 +59,7 @@ func (h imageHistory) GetImageHistory(ctx context.Context, r *skep.GetImageHisto
 
 	s := h.planner.Store.Read()
 	response := &skep.GetImageHistoryResponse{Tags: found.Tags, Sources: found.Sources, Deployed: deployedImages(s, r.Stack)}
+	response.Rejected = autoupdate.Rejected(s, r.Stack)
 	undone := undoneServices(s, r.Stack)
 	isRequested := func(source string) bool { return slices.Contains(r.Sources, source) }
 	for _, use := range found.Uses {

@@ -20,6 +20,7 @@ import (
 	"skep/internal/stack/plan"
 	"skep/internal/state"
 	"skep/model"
+	"skep/store"
 	"skep/store/swarmds"
 )
 
@@ -36,11 +37,13 @@ type Server struct {
 	Names *reservednames.Keeper
 	// ShipsTags, if set, reports whether every manager can read and serve the images of hand-built tags.
 	ShipsTags func() bool
+	// AutoUpdates, if set, describes the automatic updates of a stack.
+	AutoUpdates func(s *store.Snapshot, stack string) *skep.AutoUpdateStatus
 }
 
 // History returns the StackHistory service.
 func (s *Server) History() skep.StackHistoryServer {
-	return &history.Server{Store: s.Planner.Store, Now: s.Planner.Now, ForgetDeploys: s.Leader.Forget}
+	return &history.Server{Store: s.Planner.Store, Now: s.Planner.Now, ForgetDeploys: s.Leader.Forget, AutoUpdates: s.AutoUpdates}
 }
 
 // LocalNetworks returns the LocalNetworks service. It needs Ask, Names, and WithReports of the Planner.

@@ -52,6 +52,7 @@ const (
 
 	ShippedImageKind  = "skep.image"
 	RestoredImageKind = "skep.restored-image"
+	AutoUpdatesKind   = "skep.auto-updates"
 )
 
 // Kind is a resource kind that Skep defines.
@@ -98,6 +99,7 @@ func Kinds() []Kind {
 		{Name: ServiceMountsKind, Description: "The relative paths and the pin of a project's service."},
 		{Name: ProjectMachinesKind, Description: "The machines of a project's single services."},
 		{Name: RestoredImageKind, Description: "An image from a restored state, which may be older than the data of its service."},
+		{Name: AutoUpdatesKind, Description: "The tags that a stack follows, and its last automatic update."},
 		{Name: HostNameKind, Description: "The host name of a project's replica with data."},
 		{Name: UnattendedUpdateKind, Description: "The running or the latest unattended update of a stack.", Confidential: true},
 		{Name: DeployKind, Description: "The running and the latest deploys of stacks."},

@@ -43,6 +43,10 @@ const (
 
 // Service labels. Users write them.
 const (
+	AutoUpdateLabel       = "skep.auto-update"
+	AutoUpdateMinAgeLabel = "skep.auto-update.min-age"
+	AutoUpdateZoneLabel   = "skep.auto-update.timezone"
+
 	BackupLabel           = "skep.backup"
 	BackupCommandLabel    = "skep.backup.command"
 	BackupExcludeLabel    = "skep.backup.exclude"
@@ -198,6 +202,7 @@ func LabelsOn(object Object) []string {
 			ScheduleLabel, ScheduleTimezoneLabel, ScheduleTimeoutLabel, HeldLabel, SiteCheckLabel, DefaultOrderLabel,
 			BackupLabel, BackupCommandLabel, BackupLoadLabel, BackupExcludeLabel, BackupPathsLabel, BackupPauseLabel, LoopbackLabel, SentPathsLabel,
 			ContainerNameLabel,
+			AutoUpdateLabel, AutoUpdateMinAgeLabel, AutoUpdateZoneLabel,
 			NoRestartLabel,
 			SuppliedDNSRRLabel, NamesIngressLabel,
 		}

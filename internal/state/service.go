@@ -104,6 +104,9 @@ func CheckServiceLabels(labels map[string]string) error {
 	if err := checkMinAvailable(labels); err != nil {
 		return err
 	}
+	if err := checkAutoUpdateLabels(labels); err != nil {
+		return err
+	}
 	if err := checkBackupLabels(labels); err != nil {
 		return err
 	}

@@ -7,6 +7,11 @@ import (
 	"skep/internal/state/jobpb"
 )
 
+// AutoUpdates returns the records of the automatic updates of stacks, by [state.AutoUpdatesID].
+func AutoUpdates() Collection[*skep.AutoUpdates] {
+	return New(state.AutoUpdatesKind, state.AutoUpdatesOf, state.AutoUpdatesResource)
+}
+
 // BackupKeys returns the repository of backups, whose ID is [state.BackupKeysKind].
 func BackupKeys() Collection[*skep.BackupKeys] {
 	return New(state.BackupKeysKind, state.BackupKeysOf, state.BackupKeysResource)

@@ -20,7 +20,8 @@ func nextBatch(to *skep.Receiver, queue []*skep.Notification) batch {
 	b, l, titles := batch{queue[0]}, layoutOf(to), 0
 	for _, m := range queue[1:] {
 		titles += len(l.escape.Replace(titleOf(m) + "\n"))
-		if !isChat(to) || titles > l.limit/2 || b.concerns(m.Problem.GetId()) {
+		hasNews := m.Event == skep.Notification_NEWS || b[0].Event == skep.Notification_NEWS // no command shows it again in full
+		if !isChat(to) || hasNews || titles > l.limit/2 || b.concerns(m.Problem.GetId()) {
 			break
 		}
 		b = append(b, m)
@@ -44,10 +45,17 @@ func (b batch) worstFirst() batch {
 
 // urgencyOf returns the severity of a message's problem, or zero for good news.
 func urgencyOf(m *skep.Notification) skep.Problem_Severity {
-	if m.Event == skep.Notification_ENDED {
+	if isGoodNews(m) {
 		return 0
 	}
 	return m.Problem.GetSeverity()
+}
+
+func isGoodNews(m *skep.Notification) bool {
+	if m.Event == skep.Notification_NEWS {
+		return m.Problem.GetSeverity() < skep.Problem_WARNING
+	}
+	return m.Event == skep.Notification_ENDED
 }
 
 // layout turns messages into the text of one chat message.

@@ -93,7 +93,7 @@ func encode(to *skep.Receiver, b batch, header http.Header, target *url.URL) ([]
 		message := gotifyMessage{Title: to.Name, Message: text, Priority: gotifySound}
 		if urgency == skep.Problem_CRITICAL {
 			message.Priority = gotifyPopUp
-		} else if b[0].Event == skep.Notification_ENDED {
+		} else if isGoodNews(b[0]) {
 			message.Priority = gotifyQuiet
 		}
 		return json.Marshal(message)

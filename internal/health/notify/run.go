@@ -103,6 +103,7 @@ func (s *Server) round(ctx context.Context, receivers map[string]*receiver) {
 				return
 			}
 			r.observe(health(), at)
+			r.tell(recentNews(s.cfg.Store.Read(), at.wall), at)
 			if isChat(r.stored.Receiver) && r.failures == 0 { // only then have its messages waited without a request
 				r.withdrawEnded(at)
 			}

@@ -9,7 +9,6 @@ import (
 	"github.com/opencontainers/go-digest"
 
 	"skep/api"
-	"skep/api/skep"
 	"skep/internal/docker/logins"
 	"skep/internal/docker/registry"
 	"skep/model"
@@ -30,7 +29,7 @@ type repository struct {
 
 // service is one service, and the result for it.
 type service struct {
-	update *skep.ImageUpdate
+	update *Result
 	// tag is empty if the image has only a digest.
 	tag string
 	// digests all name the deployed image. There are none if that is unknown.
@@ -106,6 +105,7 @@ func (r *repository) compare(s service, digestOf func(reference.Named) (string, 
 			return err
 		}
 		hasTag = err == nil
+		s.update.HasTag = hasTag
 		switch {
 		case len(s.digests) == 0:
 			s.update.DigestUnknown, s.update.Gone = hasTag, !hasTag

@@ -13,6 +13,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/access"
 	"skep/internal/docker/logins"
+	"skep/internal/images/autoupdate"
 	"skep/internal/state"
 	"skep/internal/volumes/claims"
 	"skep/model"
@@ -40,8 +41,24 @@ func (s *Server) ListImageUpdates(ctx context.Context, r *skep.ListImageUpdatesR
 	if err != nil {
 		return nil, err
 	}
-	response, uses := &skep.ListImageUpdatesResponse{}, latestUses(snapshot)
-	repositories, ids := map[string]*repository{}, map[*skep.ImageUpdate]string{}
+	response := &skep.ListImageUpdatesResponse{}
+	for _, result := range s.LookUp(ctx, snapshot, services) {
+		response.Services = append(response.Services, result.ImageUpdate)
+	}
+	return response, ctx.Err()
+}
+
+// Result is what a registry offers for the image of one service.
+type Result struct {
+	*skep.ImageUpdate
+	// HasTag means that the registry has said what the tag names. An Error then concerns a later request.
+	HasTag bool
+}
+
+// LookUp returns a result for each of the services whose image comes from a registry, in their order.
+func (s *Server) LookUp(ctx context.Context, snapshot *store.Snapshot, services []*api.Service) (results []*Result) {
+	caller, uses := access.From(ctx), latestUses(snapshot)
+	repositories, ids := map[string]*repository{}, map[*Result]string{}
 	for _, svc := range services {
 		name, checked, fromRegistry := imageOf(svc, uses)
 		if !fromRegistry {
@@ -53,15 +70,18 @@ func (s *Server) ListImageUpdates(ctx context.Context, r *skep.ListImageUpdatesR
 			repositories[key] = r
 		}
 		repositories[key].services = append(repositories[key].services, checked)
-		response.Services, ids[checked.update] = append(response.Services, checked.update), svc.GetId()
+		results, ids[checked.update] = append(results, checked.update), svc.GetId()
 	}
 	checkAll(ctx, repositories)
-	for _, update := range response.Services {
-		if update.Gone {
-			update.LastNode = lastNode(snapshot, ids[update])
+	for _, result := range results {
+		if result.Gone {
+			result.LastNode = lastNode(snapshot, ids[result])
+		}
+		if result.NewDigest != "" {
+			result.Rejected = autoupdate.Find(autoupdate.Rejected(snapshot, result.Stack), result.NewDigest)
 		}
 	}
-	return response, ctx.Err()
+	return results
 }
 
 // selectServices returns the services of some stacks, or all that the caller may see, sorted by name.
@@ -91,7 +111,8 @@ func imageOf(svc *api.Service, uses map[string]*skep.ImageUse) (_ reference.Name
 	if !isNamed || state.IsShipped(image) {
 		return nil, service{}, false
 	}
-	checked := service{update: &skep.ImageUpdate{Service: store.NameOf(svc), Stack: access.SubjectOf(svc).Stack, Image: image}}
+	update := &skep.ImageUpdate{Service: store.NameOf(svc), Stack: access.SubjectOf(svc).Stack, Image: image}
+	checked := service{update: &Result{ImageUpdate: update}}
 	checked.placement = svc.GetSpec().GetTask().GetPlacement()
 	checked.digestInFiles = strings.Contains(svc.GetSpec().GetAnnotations().GetLabels()[state.StackImageLabel], "@")
 	if tagged, ok := reference.TagNameOnly(name).(reference.Tagged); ok {

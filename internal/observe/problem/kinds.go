@@ -112,6 +112,8 @@ const (
 
 	ImageLost
 	ImageNotCopied
+	AutoUpdate
+	AutoUpdateSkipped
 
 	LoginHelperFailing
 	LoginRefused
@@ -527,6 +529,14 @@ var declarations = [kindCount]declaration{
 	ImageNotCopied: {
 		name: "image-not-copied", severity: warning,
 		remedy: "fix the cause; the manager keeps trying, and 'swarmctl image ls' counts the copies",
+	},
+	AutoUpdate: {
+		name: "auto-update", severity: note, worst: critical,
+		remedy: "see 'swarmctl -p {name} status'",
+	},
+	AutoUpdateSkipped: {
+		name: "auto-update-skipped", severity: warning,
+		remedy: "fix the cause, or update the project yourself with 'swarmctl up --pull always'",
 	},
 
 	LoginHelperFailing: {

@@ -8,6 +8,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/health/status"
+	"skep/internal/images/autoupdate"
 	"skep/internal/stack/compose"
 	"skep/internal/stack/imagechoice"
 	"skep/internal/stack/ship"
@@ -71,7 +72,9 @@ func (s imageStep) explainChoices(r *Resolved, chosen *chosenImages) {
 		s.explainChoice(r, chosen, c)
 	}
 	s.noteNewerImages(r, "the registry has a newer image for %s", func(c imagechoice.Choice) bool {
-		return c.Reason == imagechoice.Deployed && !r.idle
+		_, newest, _ := strings.Cut(c.Newest, "@")
+		isRejected := autoupdate.Find(chosen.facts.History.GetRejected(), newest) != nil
+		return c.Reason == imagechoice.Deployed && !r.idle && !isRejected
 	})
 	s.noteNewerImages(r, "the image that Compose has run is kept for %s, although the registry has another one", func(c imagechoice.Choice) bool {
 		return c.Use.GetCompose()

@@ -17,7 +17,8 @@ import (
 	"skep/model"
 )
 
-// extensionKey is the key of a service that makes it a native process in a stack file, and a site in a project.
+// extensionKey is the key of a service that makes it a native process in a stack file. In a project, it declares
+// a site and automatic updates.
 const extensionKey = "x-skep"
 
 // extension holds the settings of a process that Compose has no key for.

@@ -79,6 +79,7 @@ func (r *reader) translate(ctx context.Context, project *spec.Project) (mapping,
 		services[name].translate()
 		services[name].listIgnoredFiles(ctx)
 	}
+	checkSharedUpdates(services)
 	t.warnOfPrivateFiles(ctx)
 	t.noteUnlabelledMounts()
 	t.addLinkAliases(services)
@@ -149,6 +150,7 @@ func (s serviceTranslator) translate() {
 	s.Profiles = nil // compose-go has selected the services
 	s.translateEnvironment()
 	s.translateLabels()
+	s.translateUpdate()
 	s.translateCommand()
 	s.translateRestart()
 	s.translateHealthCheck()
@@ -225,9 +227,9 @@ func (s serviceTranslator) translateLabels() {
 	s.Labels, s.LabelFiles = labels, nil
 	s.warnOfStraySite()
 	// In a swarm, Traefik reads the labels of services instead of containers.
-	if value, isSite := s.Extensions[extensionKey]; isSite {
+	if settings, isSite := s.siteSettings(); isSite {
 		s.extras.declaresSite = true
-		s.translateSite(value)
+		s.translateSite(settings)
 	} else if !slices.ContainsFunc(sortedKeys(s.Deploy.Labels), isTraefikLabel) {
 		for name, value := range labels {
 			if isTraefikLabel(name) {

@@ -71,7 +71,7 @@ func (s serviceTranslator) joinNetworkOf(owner serviceTranslator) {
 	s.DependsOn[owner.Name] = dependency
 	s.extras.host.NetworkOf = s.serviceName(owner.Name)
 	s.extras.host.AfterHealthy = Condition(dependency.Condition) == Healthy
-	if _, isSite := s.Extensions[extensionKey]; isSite {
+	if _, isSite := s.siteSettings(); isSite {
 		owner.joinProxyNetwork(join(s.key, extensionKey))
 	}
 }

@@ -15,17 +15,28 @@ import (
 	"skep/internal/state"
 )
 
-// translateSite turns x-skep into Traefik's labels and the proxy's network.
-func (s serviceTranslator) translateSite(value any) {
-	key := join(s.key, extensionKey)
+// siteSettings returns x-skep without the key update, and whether that is meant to declare a site.
+func (s serviceTranslator) siteSettings() (_ mapping, isSite bool) {
+	value, exists := s.Extensions[extensionKey]
 	settings, _ := value.(mapping)
+	if _, hasUpdate := settings[updateKey]; !hasUpdate {
+		return settings, exists
+	}
+	settings = maps.Clone(settings)
+	delete(settings, updateKey)
+	return settings, len(settings) > 0
+}
+
+// translateSite turns x-skep into Traefik's labels and the proxy's network.
+func (s serviceTranslator) translateSite(settings mapping) {
+	key := join(s.key, extensionKey)
 	if s.failed[key] {
 		return
 	}
 	for _, name := range sortedKeys(settings) {
-		if known := []string{"site", "port", "check"}; !slices.Contains(known, name) {
+		if known := []string{"site", "port", "check", updateKey}; !slices.Contains(known, name) {
 			s.failf(join(key, name), "unknown key; %s", suggest(name, known,
-				"use site, port and check, with a space after each colon, and for several hosts site: [a.example.com, b.example.com]"))
+				"use site, port, check and update, with a space after each colon, and for several hosts site: [a.example.com, b.example.com]"))
 			return
 		}
 	}
@@ -61,12 +72,19 @@ func (s serviceTranslator) warnOfStraySite() {
 		for name, value := range extensions {
 			settings, _ := value.(mapping)
 			advice := suggest(name, []string{extensionKey}, "")
+			effect := "it declares no site"
+			if settings["site"] == nil {
+				effect = "nothing is updated"
+			}
+			hasOurKeys := settings["site"] != nil || settings[updateKey] != nil
+			if advice == "" || !hasOurKeys { // it belongs to another tool
+				continue
+			}
 			switch key := join(section, name); {
-			case advice == "", settings["site"] == nil: // it belongs to another tool
 			case section != s.key:
-				s.warnf(s.at(key), "ignored, so it declares no site: put x-skep directly under the service")
+				s.warnf(s.at(key), "ignored, so %s: put x-skep directly under the service", effect)
 			case name != extensionKey:
-				s.warnf(s.at(key), "ignored, so it declares no site: %s", advice)
+				s.warnf(s.at(key), "ignored, so %s: %s", effect, advice)
 			}
 		}
 	}

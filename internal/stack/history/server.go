@@ -15,13 +15,15 @@ import (
 	"skep/store/revision"
 )
 
-// Server serves StackHistory. All fields are required.
+// Server serves StackHistory. All fields but AutoUpdates are required.
 type Server struct {
 	skep.UnimplementedStackHistoryServer
 	Store *store.Store
 	Now   func() time.Time
 	// ForgetDeploys removes the stored deploys of a stack.
 	ForgetDeploys func(ctx context.Context, stack string) error
+	// AutoUpdates describes the automatic updates of a stack.
+	AutoUpdates func(s *store.Snapshot, stack string) *skep.AutoUpdateStatus
 }
 
 // ListRevisions returns the revisions of a stack and its drift.
@@ -34,7 +36,11 @@ func (s *Server) ListRevisions(_ context.Context, r *skep.ListStackRevisionsRequ
 	for _, listed := range h.revisions {
 		listed.LacksStartInterval = nil
 	}
-	return &skep.ListStackRevisionsResponse{Revisions: h.revisions, Drift: h.drift, NewerData: h.newerData(s.Now())}, nil
+	response := &skep.ListStackRevisionsResponse{Revisions: h.revisions, Drift: h.drift, NewerData: h.newerData(s.Now())}
+	if s.AutoUpdates != nil {
+		response.AutoUpdates = s.AutoUpdates(h.snapshot, h.stack)
+	}
+	return response, nil
 }
 
 // DiffRevision compares a revision with the one before it.

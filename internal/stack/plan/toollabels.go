@@ -20,7 +20,7 @@ type toolLabel struct {
 
 func toolLabels() []toolLabel {
 	const (
-		update  = "run 'swarmctl up --pull always' for new images"
+		update  = "give the service x-skep: {update: weekly}"
 		restart = "let Skep replace a task whose health check fails, which needs no setting"
 		onIdle  = "use 'swarmctl stop' and 'swarmctl start'"
 	)

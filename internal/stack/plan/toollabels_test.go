@@ -19,7 +19,7 @@ func TestPlanNotesALabelThatMakesAToolStopTheContainer(t *testing.T) {
 	}
 	const backup, watchtower = "docker-volume-backup.stop-during-backup", "com.centurylinklabs.watchtower.enable"
 	stacktest.ExpectWarning(t, f.MustPlan(labelled("db", backup, "nightly")), "remove the label, and use Skep's backups")
-	stacktest.ExpectWarning(t, f.MustPlan(labelled("db", watchtower, "true")), "swarmctl up --pull always")
+	stacktest.ExpectWarning(t, f.MustPlan(labelled("db", watchtower, "true")), "x-skep: {update: weekly}")
 	stacktest.ExpectWarning(t, f.MustPlan(labelled("db", watchtower, "false")), "")
 
 	withData := labelled("db", backup, "nightly") // it stays stopped until the tool starts it

@@ -33,14 +33,17 @@ func noteWatchtower(stack string, specs []*api.ServiceSpec, p *Prediction) {
 	remark.AddToStack(p.Plan, remark.Remark{
 		Code: remark.Watchtower, Severity: remark.Note,
 		Text: "Watchtower runs on " + strings.Join(nodes, ", ") + ", but will no longer update this project",
-		Next: "'swarmctl image outdated' shows new images, and 'swarmctl up --pull always' deploys them",
+		Next: "to have Skep update a service, give it x-skep: {update: weekly}",
 	})
 }
 
-// movesWithUpdates reports whether the deploy creates the named service, with an image that Watchtower could update.
+// movesWithUpdates reports whether the deploy creates the named service, with an image that Watchtower could update and Skep will not.
 func movesWithUpdates(before *store.Snapshot, specs []*api.ServiceSpec, name string) bool {
 	i := slices.IndexFunc(specs, func(spec *api.ServiceSpec) bool { return spec.GetAnnotations().GetName() == name })
 	if _, deployed := before.Services.Named(name); deployed || i < 0 {
+		return false
+	}
+	if state.HasAutoUpdates(specs[i]) {
 		return false
 	}
 	c := specs[i].GetTask().GetContainer()

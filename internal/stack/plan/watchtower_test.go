@@ -37,7 +37,7 @@ func TestPlanOfAMoveNotesWatchtower(t *testing.T) {
 			t.Fatal(err)
 		}
 		notes := strings.Join(f.MustPlan(stacktest.ServicePart(spec)).Notes, "\n")
-		if strings.Contains(notes, "'swarmctl image outdated'") != c.want {
+		if strings.Contains(notes, "x-skep: {update: weekly}") != c.want {
 			t.Errorf("%s: got the notes %q", name, notes)
 		}
 	}

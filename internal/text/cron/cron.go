@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -95,6 +96,13 @@ func sundayAsZero(item string) string {
 		days = append(days, strconv.FormatUint(day%7, 10))
 	}
 	return strings.Join(days, ",")
+}
+
+// Daily returns the schedule that has the times of day of s on every day.
+func (s *Schedule) Daily() *Schedule {
+	wall := *s.wall
+	wall.Dom, wall.Month, wall.Dow = math.MaxUint64, math.MaxUint64, math.MaxUint64
+	return &Schedule{wall: &wall, zone: s.zone}
 }
 
 // Next returns the first scheduled time after t, or the zero time if there is none in five years.

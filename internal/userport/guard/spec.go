@@ -169,6 +169,8 @@ func (k *specCheck) labels(path string, labels map[string]string) {
 			if !onlyRepeatsPorts(value) {
 				k.refuse(path, "holds devices or other host settings, which amount to root on the node,")
 			}
+		case slices.Contains(state.AutoUpdateLabels(), key):
+			k.refuse(path, "(x-skep.update) has the leader back up, deploy and restore the stack,")
 		case reserved && !allowedLabel(key):
 			k.refuse(path, "is reserved")
 		}

@@ -166,7 +166,8 @@ func TestEveryLabelOfASpecHasARule(t *testing.T) {
 		inSpec := slices.Contains([]state.Object{
 			state.OnService, state.OnContainer, state.OnNetwork, state.OnSecretOrConfig,
 		}, label.On)
-		if refused := label.Key == state.HostSettingsLabel; inSpec && !refused && !allowedLabel(label.Key) {
+		refused := label.Key == state.HostSettingsLabel || slices.Contains(state.AutoUpdateLabels(), label.Key)
+		if inSpec && !refused && !allowedLabel(label.Key) {
 			t.Errorf("the deploy role cannot set %s: add it to allowedLabel, or list it here as refused", label.Key)
 		}
 	}
@@ -187,6 +188,7 @@ func TestValuesAndGrants(t *testing.T) {
 		{mount(`source:"/etc" readonly:true`), "--allow-bind-add /etc:ro", &skep.Grants{Binds: []string{"/etc:ro"}}},
 		{mount(`source:"/granted/link"`), "cannot be given (bind grant", nil},
 		{mount(`type:TMPFS`), "", nil},
+		{label(state.AutoUpdateLabel, "daily"), "x-skep.update", nil},
 		{mount(`type:VOLUME`), "", nil},
 		{mount(`type:VOLUME source:"shop_user_data" volume_options{driver_config{name:"local"}}`), "", nil},
 		{mount(`type:VOLUME source:"{{ .Service.Name }}-{{.Task.Slot}}"`), "", nil},

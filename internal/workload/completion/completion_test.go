@@ -295,6 +295,15 @@ func TestLoginAndForcedUpdateAreNoOtherWork(t *testing.T) {
 	s.expect("a", "[succeeded]")
 }
 
+func TestAskingForAutomaticUpdatesRunsNoJob(t *testing.T) {
+	t.Parallel()
+	s := newSwarm(t)
+	s.run("complete")
+	s.update(completion.Deploy, func(spec *api.ServiceSpec) { spec.Annotations.Labels[state.AutoUpdateLabel] = "daily" })
+	s.settle()
+	s.expect("a", "[succeeded]")
+}
+
 func TestRecordDoesNotBlockARevert(t *testing.T) {
 	t.Parallel()
 	if blockers := feature.RevertBlockers(feature.Table(), newSwarm(t).Store.Read()); len(blockers) > 0 {

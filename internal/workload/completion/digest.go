@@ -3,10 +3,12 @@ package completion
 import (
 	"crypto/sha256"
 	"encoding/hex"
+	"maps"
 
 	"google.golang.org/protobuf/proto"
 
 	"skep/api"
+	"skep/internal/state"
 	"skep/model"
 )
 
@@ -14,8 +16,12 @@ func specDigest(spec *api.ServiceSpec) string {
 	return digest(spec.GetTask(), spec.GetAnnotations().GetLabels(), spec.GetReplicatedJob().GetTotalCompletions())
 }
 
-// digest identifies the work of a run. A forced update and a registry login do not change it.
+// digest identifies the work of a run. A forced update, a registry login and the settings of automatic updates do not change it.
 func digest(task *api.TaskSpec, serviceLabels map[string]string, completions uint64) string {
+	serviceLabels = maps.Clone(serviceLabels)
+	for _, key := range state.AutoUpdateLabels() {
+		delete(serviceLabels, key)
+	}
 	work := &api.ServiceSpec{
 		Annotations: &api.Annotations{Labels: serviceLabels},
 		Task:        &api.TaskSpec{},

@@ -1,0 +1,47 @@
+package autoupdate
+
+import (
+	"strings"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/internal/observe/redact"
+	"skep/internal/state"
+	"skep/internal/text/escape"
+	"skep/internal/volumes/claims"
+	"skep/store"
+	"skep/store/collection"
+)
+
+// maxLogLines and maxLogLine, in characters, keep a message within the limits of the chat services.
+const maxLogLines, maxLogLine = 10, 200
+
+// Of returns a copy of the record of a stack, or nil.
+func Of(s *store.Snapshot, stack string) *skep.AutoUpdates {
+	record, _ := collection.AutoUpdates().Get(s, state.AutoUpdatesID(stack))
+	return record
+}
+
+// Failure returns the cause and the last log lines of an update, without the stack's confidential values.
+func Failure(s *store.Snapshot, u *skep.UnattendedUpdate) (cause string, log []string) {
+	var specs []*api.ServiceSpec
+	for _, svc := range servicesOf(s, u.Stack) {
+		specs = append(specs, redact.SpecsOf(s, svc.GetId())...)
+	}
+	values := redact.NewFinder(s).Specs(specs...)
+	for line := range strings.Lines(values.Message(u.Log)) {
+		if text := []rune(escape.Line(strings.TrimSpace(line))); len(text) > 0 {
+			log = append(log, string(text[:min(len(text), maxLogLine)]))
+		}
+	}
+	return escape.Line(values.Message(u.Cause)), log[max(0, len(log)-maxLogLines):]
+}
+
+func servicesOf(s *store.Snapshot, stack string) (services []*api.Service) {
+	for svc := range s.Services.All() {
+		if claims.StackOf(svc) == stack {
+			services = append(services, svc)
+		}
+	}
+	return services
+}

@@ -1,0 +1,66 @@
+package nightly
+
+import (
+	"fmt"
+	"time"
+
+	"skep/api/skep"
+	"skep/internal/feature"
+	"skep/internal/images/autoupdate"
+	"skep/internal/observe/describe"
+	"skep/internal/stack/object"
+	"skep/store"
+)
+
+// Status describes the last and the next automatic updates of a stack. It returns nil if the stack asks for none.
+func Status(s *store.Snapshot, stack string, now time.Time) *skep.AutoUpdateStatus {
+	tags := tagsOf(s, stack)
+	if len(tags) == 0 {
+		return nil
+	}
+	status, last := &skep.AutoUpdateStatus{}, object.UpdateOf(s, stack)
+	if isUpdating(s, stack) {
+		status.Next = []string{"running now: " + describe.ImageChanges(last)}
+		return status
+	}
+	if last != nil {
+		status.LastAt, status.Last = last.PhaseSince, describe.ImageChanges(last)+" "+outcomeText(s, last)
+	}
+	for _, t := range tags {
+		status.Next = append(status.Next, t.name+" "+forecast(s, t, autoupdate.Of(s, stack), now))
+	}
+	return status
+}
+
+// forecast says what the next turn of a tag would do if nothing changed. record may be nil.
+func forecast(s *store.Snapshot, t *tag, record *skep.AutoUpdates, now time.Time) string {
+	if feature.RecordedRelease(s) == 0 {
+		return "waits until every manager runs this release: run 'swarmctl cluster upgrade'"
+	}
+	f := entryOf(record, t.name)
+	if f.GetLookedUpAt() == nil || f.Deployed != imageOf(t.lead) {
+		return "at " + t.format(t.times.Next(now)) + ", if it has a new image"
+	}
+	next := turn{tag: t, snapshot: s, record: record, stored: f, now: now, due: f.DueAt.AsTime(), at: now}
+	if f.DueAt == nil {
+		next.due = t.turns(f).Next(now)
+		next.at = next.due
+	}
+	decision, reason := next.decide()
+	if decision == rest && next.noBackup() != "" { // the owner can fix that before there is an image
+		decision, reason = skip, next.noBackup()
+	}
+	switch decision {
+	case skip:
+		return fmt.Sprintf("would be skipped at %s, because %s", t.format(next.at), reason)
+	case wait:
+		return fmt.Sprintf("at %s; %s", t.format(t.nights.Next(next.ofAgeAt().Add(-time.Second))), reason)
+	case update:
+		text := fmt.Sprintf("at %s, to the image %s", t.format(next.at), describe.ShortDigest(f.NewDigest))
+		if f.SkipReason != "" {
+			text += "; last time, " + f.SkipReason
+		}
+		return text
+	}
+	return fmt.Sprintf("at %s, if it has a new image; %s", t.format(next.at), reason)
+}

@@ -1,0 +1,190 @@
+package nightly
+
+import (
+	"fmt"
+	"time"
+
+	"skep/api/skep"
+	"skep/internal/backup/coverage"
+	"skep/internal/backup/runs"
+	"skep/internal/health"
+	"skep/internal/health/status"
+	"skep/internal/images/autoupdate"
+	"skep/internal/observe/describe"
+	"skep/internal/observe/problem"
+	"skep/internal/sites/site"
+	"skep/internal/stack/object"
+	"skep/internal/state"
+	"skep/store"
+	"skep/store/collection"
+)
+
+// maxLateness is how long after its time a turn may start an update. A machine that was off at night must not stop a
+// site in the morning.
+const maxLateness = 3 * time.Hour
+
+// action is what a turn does with a tag.
+type action int
+
+const (
+	// rest means that there is nothing to deploy.
+	rest action = iota
+	// skip leaves the update to the next scheduled time. Two weeks of that are a warning.
+	skip
+	// wait makes every night a turn.
+	wait
+	update
+)
+
+// turn is the facts about one tag at one of its scheduled times.
+type turn struct {
+	*tag
+	snapshot *store.Snapshot
+	record   *skep.AutoUpdates
+	stored   *skep.FollowedTag
+	// due is the scheduled time, and at that of the decision. They are later than now in a forecast.
+	now, due, at time.Time
+}
+
+// row is one rule. It matches if it returns a reason.
+type row struct {
+	reason func(turn) string
+	action action
+}
+
+// table returns the rows. The first one that matches decides, and without one the tag is updated.
+func table() []row {
+	return []row{
+		{turn.lookupFailed, skip},
+		{turn.upToDate, rest},
+		{turn.rejected, rest},
+
+		{turn.swarmRestored, skip},
+		{turn.awaitsOwner, skip},
+		{turn.busy, skip},
+		{turn.stopped, skip},
+		{turn.unhealthy, skip},
+		{turn.noBackup, skip},
+
+		{turn.tooYoung, wait},
+
+		{turn.nightEnded, skip},
+		{turn.tooLate, skip},
+	}
+}
+
+func (t turn) decide() (_ action, reason string) {
+	for _, r := range table() {
+		if reason := r.reason(t); reason != "" {
+			return r.action, reason
+		}
+	}
+	return update, ""
+}
+
+func (t turn) lookupFailed() string { return t.stored.LookupError }
+
+func (t turn) upToDate() string {
+	if t.stored.NewDigest != "" {
+		return ""
+	}
+	return "it has none so far"
+}
+
+func (t turn) rejected() string {
+	r := autoupdate.Find(autoupdate.Rejected(t.snapshot, t.record.Stack), t.stored.NewDigest)
+	if r == nil {
+		return ""
+	}
+	return fmt.Sprintf("its image %s %s, and is not tried again", describe.ShortDigest(r.Digest), describe.Rejection(r))
+}
+
+// swarmRestored also holds a stack without data back, because the original swarm may still be running it.
+func (t turn) swarmRestored() string {
+	switch {
+	case coverage.IsDrill(t.snapshot):
+		return "this swarm is a drill"
+	case coverage.Plan(t.snapshot).GetSchedule().GetSuspended():
+		return "the swarm was restored or replaced, and updates nothing until 'swarmctl backup resume'"
+	}
+	return ""
+}
+
+func (t turn) awaitsOwner() string {
+	if !t.record.AwaitsOwner {
+		return ""
+	}
+	return "the last update has failed, and no deploy has succeeded since"
+}
+
+func (t turn) busy() string {
+	operation := object.BusyWith(t.snapshot, t.record.Stack)
+	if operation == "" {
+		return ""
+	}
+	return "the stack is busy with " + operation
+}
+
+func (t turn) stopped() string {
+	for _, svc := range object.ServicesOf(t.snapshot, t.record.Stack) {
+		if state.StackStopped(svc.GetSpec()) && !status.ScaledToZero(svc.GetSpec()) {
+			return "service " + store.NameOf(svc) + " is stopped"
+		}
+	}
+	return ""
+}
+
+// unhealthy leaves out scheduled and one-off jobs, on which the judgement of an update does not depend.
+func (t turn) unhealthy() string {
+	stored, findings := site.Stored(t.snapshot), map[string]*skep.ServiceFindings{}
+	for _, svc := range object.ServicesOf(t.snapshot, t.record.Stack) {
+		if state.Scheduled(svc.GetSpec()) || state.IsOneOff(svc.GetSpec()) || status.ScaledToZero(svc.GetSpec()) {
+			continue
+		}
+		if status.Service(t.now, t.snapshot, svc).State != skep.ServiceConvergence_CONVERGED {
+			return fmt.Sprintf("service %s is not healthy: see 'swarmctl service explain %[1]s'", store.NameOf(svc))
+		}
+		if found := stored[svc.GetId()]; found != nil {
+			findings[svc.GetId()] = found
+		}
+	}
+	for _, p := range health.SiteProblems(t.now, t.snapshot, findings, true) {
+		if problem.AboutSite(p) && p.Severity >= skep.Problem_WARNING {
+			return p.What
+		}
+	}
+	return ""
+}
+
+func (t turn) noBackup() string {
+	why := runs.WhyNoBackup(t.snapshot, t.record.Stack)
+	if why == "" {
+		return ""
+	}
+	return "an update needs a backup of the stack's data, but " + why
+}
+
+func (t turn) ofAgeAt() time.Time { return t.stored.FirstSeenAt.AsTime().Add(t.minAge) }
+
+func (t turn) tooYoung() string {
+	if !t.at.Before(t.ofAgeAt()) {
+		return ""
+	}
+	return fmt.Sprintf("its image %s waits for min_age until %s", describe.ShortDigest(t.stored.NewDigest), t.format(t.ofAgeAt()))
+}
+
+func (t turn) nightEnded() string {
+	for _, u := range collection.UnattendedUpdates().All(t.snapshot) {
+		if hasFailed(u) && !u.PhaseSince.AsTime().Before(t.due) {
+			return "an earlier update of the same night has failed"
+		}
+	}
+	return ""
+}
+
+func (t turn) tooLate() string {
+	if t.at.Sub(t.due) <= maxLateness {
+		return ""
+	}
+	return "at its time, the swarm had no leader, or other updates took too long"
+}

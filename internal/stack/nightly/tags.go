@@ -1,0 +1,127 @@
+package nightly
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/distribution/reference"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/internal/backup/coverage"
+	"skep/internal/stack/object"
+	"skep/internal/state"
+	"skep/internal/text/cron"
+	"skep/store"
+)
+
+// tag is an image that a stack follows.
+type tag struct {
+	// name is as in a FollowedTag.
+	name string
+	// lead is the first service that asks for updates. Its settings and its lookups stand for all services.
+	lead *api.Service
+	// services all have the image, and move together.
+	services []*api.Service
+
+	// schedule is as in a FollowedTag. nights has the times of day of times on every day.
+	schedule      string
+	zone          *time.Location
+	times, nights *cron.Schedule
+	minAge        time.Duration
+}
+
+// tagsOf returns the tags that a stack follows, sorted by name.
+func tagsOf(s *store.Snapshot, stack string) (tags []*tag) {
+	services := object.ServicesOf(s, stack)
+	slices.SortFunc(services, func(a, b *api.Service) int { return strings.Compare(store.NameOf(a), store.NameOf(b)) })
+	for _, lead := range services {
+		if !state.HasAutoUpdates(lead.GetSpec()) || slices.ContainsFunc(tags, func(t *tag) bool { return t.name == tagOf(lead) }) {
+			continue
+		}
+		t, err := newTag(s, lead)
+		if err != nil { // only a leader of 0.12.0 has stored such labels
+			continue
+		}
+		for _, svc := range services {
+			if tagOf(svc) == t.name && followsTag(svc) {
+				t.services = append(t.services, svc)
+			}
+		}
+		tags = append(tags, t)
+	}
+	slices.SortFunc(tags, func(a, b *tag) int { return strings.Compare(a.name, b.name) })
+	return tags
+}
+
+func newTag(s *store.Snapshot, lead *api.Service) (*tag, error) {
+	policy := state.UpdatePolicyOf(lead.GetSpec().GetAnnotations().GetLabels())
+	zone, err := cron.Zone(cmp.Or(policy.Timezone, coverage.Plan(s).GetSchedule().GetTimezone()))
+	if err != nil {
+		return nil, err
+	}
+	times, err := policy.Times(zone, coverage.StateID(s))
+	if err != nil {
+		return nil, err
+	}
+	minAge, err := policy.Age()
+	if err != nil {
+		return nil, err
+	}
+	return &tag{
+		name: tagOf(lead), lead: lead, schedule: policy.Schedule + " " + zone.String(),
+		zone: zone, times: times, nights: times.Daily(), minAge: minAge,
+	}, nil
+}
+
+func imageOf(svc *api.Service) string { return svc.GetSpec().GetTask().GetContainer().GetImage() }
+
+// writtenTag returns the image of a service without its digest, in the spelling of its spec.
+func writtenTag(svc *api.Service) string {
+	written, _, _ := strings.Cut(imageOf(svc), "@")
+	return written
+}
+
+// tagOf returns the usual spelling of a service's tag, such as "postgres:latest".
+func tagOf(svc *api.Service) string {
+	named, err := reference.ParseDockerRef(writtenTag(svc))
+	if err != nil {
+		return writtenTag(svc)
+	}
+	return reference.FamiliarString(named)
+}
+
+// followsTag reports whether the files leave the digest of a service to its registry.
+func followsTag(svc *api.Service) bool {
+	hasDigestInFiles := strings.Contains(svc.GetSpec().GetAnnotations().GetLabels()[state.StackImageLabel], "@")
+	return !hasDigestInFiles && !state.IsShipped(imageOf(svc)) && !state.IsOneOff(svc.GetSpec())
+}
+
+// turns returns the times at which the table decides on a tag.
+func (t *tag) turns(f *skep.FollowedTag) *cron.Schedule {
+	if f.AwaitsAge {
+		return t.nights
+	}
+	return t.times
+}
+
+// format returns a time as the clock of the tag's schedule shows it.
+func (t *tag) format(at time.Time) string { return at.In(t.zone).Format("Mon 2006-01-02 15:04 MST") }
+
+// entryOf returns the stored state of a tag, or nil. record may be nil.
+func entryOf(record *skep.AutoUpdates, name string) *skep.FollowedTag {
+	for _, f := range record.GetTags() {
+		if f.Tag == name {
+			return f
+		}
+	}
+	return nil
+}
+
+// hasCome reports whether a schedule has a time after since, and up to now.
+func hasCome(times *cron.Schedule, since, now time.Time) bool {
+	next := times.Next(since)
+	return !next.IsZero() && !next.After(now)
+}
