@@ -71,7 +71,8 @@ func (p *planner) planCopies(ctx context.Context, m manualMove) (plan copyPlan) 
 		}
 	}
 	if len(copied) > 0 {
-		plan.checks = []string{m.vacancyCheck(copied)}
+		sourceLogin := m.ssh(m.from) + " true"
+		plan.checks = []string{sourceLogin, m.vacancyCheck(copied)}
 	}
 	return plan
 }

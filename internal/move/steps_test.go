@@ -53,17 +53,17 @@ func TestStepsOfADrainWithFolders(t *testing.T) {
 		"a stack": {
 			services: "db a data /srv /srv/inner" + inShop + "; web a data /app.conf:ro" + inShop,
 			steps: []string{
-				"ssh root@b 'for p in /app.conf /srv;", "stack stop shop", "--dereference -- app.conf", `ssh root@a "tar -C /srv `,
+				"ssh root@a true", "ssh root@b 'for p in /app.conf /srv;", "stack stop shop", "--dereference -- app.conf", `ssh root@a "tar -C /srv `,
 				"release /srv --node a", "release /srv/inner", "drain a --move-data --to b", "stack start shop",
 			},
 		},
 		"without a volume": {
 			services: "db a /srv",
 			steps: []string{
-				"for p in", "scale db=0", "tar", `--constraint-add "node.id!=c" --constraint-add "node.id!=plain"`, "release", "drain", "scale db=1",
+				"root@a true", "for p in", "scale db=0", "tar", `--constraint-add "node.id!=c" --constraint-add "node.id!=plain"`, "release", "drain", "scale db=1",
 			},
 		},
-		"stopped already": {services: "db a data /srv skep.stack.stopped=true" + inShop, steps: []string{"for p in", "tar", "release", "drain"}},
+		"stopped already": {services: "db a data /srv skep.stack.stopped=true" + inShop, steps: []string{"root@a true", "for p in", "tar", "release", "drain"}},
 		"a mounted share": {services: "db a data /nas", present: "/nas", steps: []string{"db=0", "release /nas", "drain", "db=1"}},
 		"a missing share": {services: "db a data /nas", obstacle: "mount it there"},
 		"other files":     {services: "db a /srv", present: "/srv", obstacle: "node b already has files at /srv"},
