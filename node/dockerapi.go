@@ -33,11 +33,12 @@ func (n *node) serveDockerAPI(ctx context.Context) (stop func(), err error) {
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	var running sync.WaitGroup
 	running.Go(func() { handler.Run(ctx) })
+	gated := n.behindPluginGate(handler)
 	stopFull := n.serveDockerSocket(ctx, n.dockerAPI, &http.Server{
-		Handler: handler, ConnContext: withUnixUser,
+		Handler: gated, ConnContext: withUnixUser,
 		ReadHeaderTimeout: 5 * time.Minute, // like dockerd: clients may connect long before they send
 	})
-	stopRead := n.serveReadSocket(ctx, handler)
+	stopRead := n.serveReadSocket(ctx, gated)
 	return func() {
 		cancel()
 		stopRead()
@@ -96,7 +97,8 @@ func withUnixUser(ctx context.Context, conn net.Conn) context.Context {
 	return access.With(withProcess(ctx, conn), access.Admin(cmp.Or(unixsocket.PeerOf(conn).User, "unknown")))
 }
 
-// withProcess tells the Docker API which process is at the other end of conn.
+// withProcess tells the Docker API and its gate which process is at the other end of conn.
 func withProcess(ctx context.Context, conn net.Conn) context.Context {
-	return dockerapi.WithConnection(ctx, unixsocket.PeerOf(conn).PID)
+	peer := unixsocket.PeerOf(conn)
+	return dockerapi.WithConnection(context.WithValue(ctx, privilegedKey{}, peer.Privileged), peer.PID)
 }

@@ -21,7 +21,7 @@ func (h *check) checkAuthorizationPlugins() {
 			kind: problem.AuthorizationBypassed, about: h.ofNode(m.Engine.GetId()),
 			what: fmt.Sprintf("swarmd's sockets on manager %s bypass the authorization plugins of its Docker Engine",
 				state.NodeName(m.Engine)),
-			why: fmt.Sprintf("swarm requests never reach %s, so any user who can open a socket is root on every node",
+			why: fmt.Sprintf("the swarm requests of root, of --docker-api-group, and of tasks that mount docker.sock never reach %s",
 				strings.Join(plugins, ", ")),
 		})
 	}

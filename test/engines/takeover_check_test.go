@@ -45,4 +45,12 @@ func TestTakeoverCheckSurroundings(t *testing.T) {
 	h.run("swarmctl cluster health", "bypass the authorization plugins")
 	h.fails("swarmctl cluster health --strict")
 	h.until("cat "+h.dir+"/swarmd.log", "bypass the Docker Engine's authorization plugins.*gate")
+
+	// Without that flag, the socket's group no longer suffices.
+	const asUser = "setpriv --reuid 65534 --regid $(stat -c %g /run/skep/docker.sock) --clear-groups docker -H unix:///run/skep/docker.sock node ls"
+	h.run(asUser, "Leader")
+	h.killSwarmd()
+	h.startDaemon(documented("Start the trial")[0])
+	h.until("docker -H unix:///run/skep/docker.sock node ls", "Leader")
+	h.fails(asUser, `only root may use .*\(gate\)`)
 }

@@ -2,6 +2,7 @@ package unixsocket
 
 import (
 	"net"
+	"os"
 	"os/user"
 	"strconv"
 
@@ -26,10 +27,11 @@ func PeerOf(conn net.Conn) Peer {
 		return Peer{User: "unknown"}
 	}
 	uid := strconv.FormatUint(uint64(cred.Uid), 10)
+	peer := Peer{User: "uid " + uid, PID: int(cred.Pid), Privileged: cred.Uid == 0 || int(cred.Uid) == os.Geteuid()}
 	if account, err := user.LookupId(uid); err == nil {
-		return Peer{User: account.Username, PID: int(cred.Pid)}
+		peer.User = account.Username
 	}
-	return Peer{User: "uid " + uid, PID: int(cred.Pid)}
+	return peer
 }
 
 // Peer is the process at the other end of a unix socket.
@@ -38,4 +40,6 @@ type Peer struct {
 	User string
 	// PID is 0 for a process outside this PID namespace.
 	PID int
+	// Privileged is set for root, and for the user of this process.
+	Privileged bool
 }
