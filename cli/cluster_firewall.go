@@ -42,7 +42,7 @@ func (a *app) awaitFirewalls(ctx context.Context) (warnings []string, _ error) {
 		switch kind, _ := problem.KindOf(p.Id); kind {
 		case problem.FirewallOpen:
 			warnings = append(warnings, fmt.Sprintf("%s: %s", p.What, p.Next))
-		case problem.FirewallFailing:
+		case problem.FirewallFailing, problem.FirewallUnreported:
 			warnings = append(warnings, fmt.Sprintf("%s: %s", p.What, p.Why))
 		default:
 		}

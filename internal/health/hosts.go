@@ -71,7 +71,17 @@ func (h *check) exposure() string {
 }
 
 func (h *check) checkUnknownAddresses() {
-	for _, n := range firewall.MembersOf(h.Snapshot).Unknown {
+	members := firewall.MembersOf(h.Snapshot)
+	for _, n := range members.Unreported {
+		about := h.ofNode(n.GetId())
+		h.report(finding{
+			kind: problem.FirewallUnreported, about: about,
+			what: fmt.Sprintf("the firewall admits node %s only from %s", state.NodeName(n), n.GetStatus().GetAddr()),
+			why:  "no swarmd has reported its addresses; overlay traffic from another address, as with --data-path-addr, is dropped",
+			next: h.howToReport(n, about.name),
+		})
+	}
+	for _, n := range members.Unknown {
 		about := h.ofNode(n.GetId())
 		h.report(finding{
 			kind: problem.FirewallOpen, about: about,

@@ -392,8 +392,17 @@ var courses = map[problem.Kind]course{
 		end: turnOnFirewall,
 	},
 	problem.FirewallOpen: {
-		start: step{turnOnFirewall,
-			"the firewall filters nothing, because the addresses of node a are unknown", "UDP 4789", "'swarmctl node add"},
+		start: step{func(w *world) {
+			turnOnFirewall(w)
+			w.editNode("a", func(n *api.Node) { n.Status.Addr = "" })
+		}, "the firewall filters nothing, because the addresses of node a are unknown", "UDP 4789", "'swarmctl node add"},
+		end: reported(&skep.HostNetwork{}),
+	},
+	problem.FirewallUnreported: {
+		start: step{func(w *world) {
+			turnOnFirewall(w)
+			w.editNode("a", func(n *api.Node) { n.Status.Addr = "192.0.2.7" })
+		}, "the firewall admits node a only from 192.0.2.7", "--data-path-addr", "'swarmctl node add"},
 		end: reported(&skep.HostNetwork{}),
 	},
 	problem.FirewallFailing: {

@@ -19,7 +19,10 @@ const Lease = 2 * time.Minute
 type Members struct {
 	// Addresses are sorted. They are complete only if Unknown is empty.
 	Addresses []string
-	// Unknown lists, by ID, the nodes whose addresses no swarmd has reported.
+	// Unreported lists, by ID, the workers whose addresses no swarmd has reported. Addresses has the one from which
+	// each reaches the managers.
+	Unreported []*api.Node
+	// Unknown lists, by ID, the other nodes without a report.
 	Unknown []*api.Node
 }
 
@@ -27,21 +30,29 @@ type Members struct {
 func MembersOf(s *store.Snapshot) Members {
 	r := readReports(s)
 	addresses := maps.Clone(r.addresses)
-	var unknown []*api.Node
-	for n := range s.Nodes.All() {
+	var m Members
+	byID := func(a, b *api.Node) int { return strings.Compare(a.GetId(), b.GetId()) }
+	for _, n := range slices.SortedFunc(s.Nodes.All(), byID) {
 		if r.hasLeft[n.GetId()] || !sendsGossip(n) {
 			continue
 		}
-		if !r.covers(n) {
-			unknown = append(unknown, n)
-		}
 		// Behind NAT, this is the only record of the address from which the node's packets arrive.
-		if seen, ok := Address(n.GetStatus().GetAddr()); ok {
+		seen, wasSeen := Address(n.GetStatus().GetAddr())
+		if wasSeen {
 			addresses[seen] = true
 		}
+		if r.covers(n) {
+			continue
+		}
+		// A manager may have reached itself through another address than its peers see.
+		if wasSeen && !Manages(n) {
+			m.Unreported = append(m.Unreported, n)
+		} else {
+			m.Unknown = append(m.Unknown, n)
+		}
 	}
-	slices.SortFunc(unknown, func(a, b *api.Node) int { return strings.Compare(a.GetId(), b.GetId()) })
-	return Members{Addresses: slices.Sorted(maps.Keys(addresses)), Unknown: unknown}
+	m.Addresses = slices.Sorted(maps.Keys(addresses))
+	return m
 }
 
 // sendsGossip reports whether n is an engine, or a manager that runs a seed instead. A node has no description before

@@ -93,13 +93,22 @@ func TestAddressBehindNATIsAdmitted(t *testing.T) {
 	})
 }
 
+func TestEngineWithoutSwarmdOpensNothing(t *testing.T) {
+	runSwarm(t, func(s *swarm, a, b *machine) {
+		s.put(engineNode("x", addrC))
+		a.wantClosed(b.addr, addrC)
+		s.setDown("x")
+		b.wantClosed(a.addr, addrC)
+	})
+}
+
 func TestNobodyFiltersWhileAnAddressIsUnknown(t *testing.T) {
 	dockerManager := engineNode("x", "127.0.0.10")
 	dockerManager.Role = api.NodeRole_MANAGER
 	for name, unknown := range map[string]*api.Node{
-		"an engine without a report":  engineNode("x", addrC),
-		"a manager without a report":  node("x", addrC, api.NodeRole_MANAGER),
-		"a manager of Docker, at a's": dockerManager,
+		"an engine without an address": engineNode("x", ""),
+		"a manager without a report":   node("x", addrC, api.NodeRole_MANAGER),
+		"a manager of Docker, at a's":  dockerManager,
 	} {
 		t.Run(name, func(t *testing.T) {
 			runSwarm(t, func(s *swarm, a, b *machine) {
@@ -212,7 +221,7 @@ func TestIdleSwarmWritesNothing(t *testing.T) {
 
 func TestIPv6ClientsOfTheMeshAreRefusedWhileNothingIsFiltered(t *testing.T) {
 	runSwarm(t, func(s *swarm, a, _ *machine) {
-		s.put(engineNode("x", addrC))
+		s.put(engineNode("x", ""))
 		s.fake(func() { a.hanging = []uint16{80, 443} })
 		advance(poll)
 		if a.wantOpen(); !strings.Contains(a.table, "{ 80, 443 }") || !strings.Contains(a.table, "reject with tcp reset") {

@@ -53,6 +53,7 @@ const (
 	PortNotListening
 	FirewallOff
 	FirewallOpen
+	FirewallUnreported
 	FirewallFailing
 	EngineRulesMissing
 	ForwardingOff
@@ -251,7 +252,7 @@ var declarations = [kindCount]declaration{
 	},
 	AuthorizationBypassed: {
 		name: "authorization-bypassed", severity: warning,
-		remedy: "let only administrators open them: start swarmd on {name} with --docker-api-group root",
+		remedy: "give such tasks the label skep.docker-api=read, and start swarmd on {name} without --docker-api-group",
 	},
 	DiskLow: {
 		name: "disk-low", severity: warning, worst: critical, hides: []Kind{InodesLow},
@@ -317,6 +318,10 @@ var declarations = [kindCount]declaration{
 	},
 	FirewallOpen: {
 		name: "firewall-open", severity: warning,
+		remedy: "give {name} a swarmd with 'swarmctl node add ssh://USER@HOST'",
+	},
+	FirewallUnreported: {
+		name: "firewall-unreported", severity: note,
 		remedy: "give {name} a swarmd with 'swarmctl node add ssh://USER@HOST'",
 	},
 	FirewallFailing: {
