@@ -231,11 +231,11 @@ func TestPathsWithPWDAreRelative(t *testing.T) {
 func TestVariablesOfABuild(t *testing.T) {
 	t.Parallel()
 	s, err := loadProjectIn(t, map[string]string{
-		".env": "HOST=example.com\nEMPTY=\nAPI=https://${DOMAIN}/api\n",
+		".env": "HOST=example.com\nTOKEN=a\nEMPTY=\nAPI=https://${DOMAIN}/api\n",
 		"compose.yml": `
 services:
   base:
-    build: {context: ., args: ["INHERITED=${OF_BASE}", "REPLACED=${UNUSED}"]}
+    build: {context: ., args: ["INHERITED=${OF_BASE}", "REPLACED=${UNUSED}", TOKEN]}
   web:
     extends: base
     build:
@@ -248,7 +248,7 @@ secrets:
 		t.Fatal(err)
 	}
 	b := s.Services[1].Build
-	if !slices.Equal(b.Variables, []string{"HOST"}) || !slices.Equal(b.Unset, []string{"API", "DOMAIN", "OF_BASE", "PATH_PART"}) {
+	if !slices.Equal(b.Variables, []string{"HOST", "TOKEN"}) || !slices.Equal(b.Unset, []string{"API", "DOMAIN", "OF_BASE", "PASSED", "PATH_PART"}) {
 		t.Errorf("got the variables %q, and the unset %q", b.Variables, b.Unset)
 	}
 	for _, want := range []string{

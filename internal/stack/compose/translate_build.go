@@ -102,7 +102,12 @@ func (t *translator) buildOf(s spec.ServiceConfig, builds map[string]*Build) *Bu
 			omit("args", name, "that argument")
 		}
 	}
-	b.Variables, b.Unset = t.argumentVariables("services."+s.Name, args)
+	b.Variables, b.Unset = t.argumentVariables(s.Name, args)
+	for setting, value := range map[string]string{"provenance": c.Provenance, "sbom": c.SBOM} {
+		if value != "" && value != "false" {
+			t.warnf(t.at(join(key, setting)), "ignored: a shipped image has no attestations")
+		}
+	}
 	for _, name := range sortedKeys(c.Labels) {
 		add("label", name+"="+c.Labels[name])
 	}

@@ -142,8 +142,15 @@ func (s serviceBuilder) unsetVariables(c *api.ContainerSpec) []UnsetVariable {
 
 // argumentVariables returns the sorted variables that have a value in the build arguments of a service, and those that
 // leave a gap there. args holds the final arguments.
-func (r *reader) argumentVariables(serviceKey string, args map[string]string) (set, unset []string) {
-	for _, b := range r.definitions(serviceKey) {
+func (r *reader) argumentVariables(service string, args map[string]string) (set, unset []string) {
+	for _, name := range r.passedArguments(service) {
+		if value, resolved := args[name]; !resolved {
+			unset = append(unset, name)
+		} else if value != "" && value == r.env[name] { // otherwise a later file has replaced it
+			set = append(set, name)
+		}
+	}
+	for _, b := range r.definitions("services." + service) {
 		prefix := b.key + ".build.args."
 		for key, names := range b.variablesWithValue {
 			if strings.HasPrefix(key, prefix) {
