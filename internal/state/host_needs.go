@@ -65,7 +65,9 @@ func (h HostSettings) Needs() []Need {
 		needs = append(needs, NeedUnconfinedPaths)
 	}
 	for _, p := range h.Ports {
-		add(NeedAddress, p.Address)
+		if p.Address != "::" { // it stands for every IPv6 address
+			add(NeedAddress, p.Address)
+		}
 	}
 	for _, n := range h.Networks {
 		needs = append(needs, n.needs()...)

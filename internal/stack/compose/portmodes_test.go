@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
+
+	"skep/internal/state"
 )
 
 func TestPortsWithoutMode(t *testing.T) {
@@ -36,5 +38,18 @@ func TestPortsOnlyForIPv4(t *testing.T) {
 	got := loadShop(t, t.TempDir(), file, true, Swarm{}).Services[0].PortModes.GetIpv4Only()
 	if !slices.Equal(got, []string{"1:1/tcp"}) {
 		t.Errorf("got %q", got)
+	}
+}
+
+func TestPortsOnlyForIPv6(t *testing.T) {
+	t.Parallel()
+	const file = `services: {web: {image: a, ports: ["[::]:1:1", "0.0.0.0:2:2", "[::]:2:2"]}}`
+	spec := loadShop(t, t.TempDir(), file, true, Swarm{}).Services[0].Spec
+	if got := spec.Endpoint.Ports; len(got) != 1 || got[0].PublishedPort != 2 {
+		t.Errorf("the ports on all addresses are %v", got)
+	}
+	want := []state.HostPort{{Address: "::", Published: "1", Target: 1, Protocol: "tcp"}}
+	if got := state.HostSettingsOf(spec.Task).Ports; !slices.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"net/netip"
 	"slices"
 	"strings"
 
@@ -145,6 +146,22 @@ func (t *translator) addLinkAliases(services map[string]serviceTranslator) {
 	}
 }
 
+// isOnlyForIPv6 reports whether p is bound to [::], and no other entry opens the same port to IPv4.
+func isOnlyForIPv6(p spec.ServicePortConfig, all []spec.ServicePortConfig) bool {
+	if !isEveryIPv6Address(p.HostIP) {
+		return false
+	}
+	return !slices.ContainsFunc(all, func(other spec.ServicePortConfig) bool {
+		isSame := other.Published == p.Published && other.Target == p.Target && other.Protocol == p.Protocol
+		return isSame && reachOf(other.HostIP) == everyAddress && !isEveryIPv6Address(other.HostIP)
+	})
+}
+
+func isEveryIPv6Address(address string) bool {
+	ip, _ := netip.ParseAddr(strings.Trim(address, "[]"))
+	return ip == netip.IPv6Unspecified()
+}
+
 // translatePorts keeps the ports that Compose would open on every address.
 func (s serviceTranslator) translatePorts() {
 	for _, p := range s.Ports {
@@ -168,7 +185,7 @@ func (s serviceTranslator) translatePorts() {
 		case reach == loopbackOnly && s.addLoopbackPort(p, first):
 		case reach == loopbackOnly:
 			loopback = append(loopback, strings.TrimPrefix(fmt.Sprintf("%s:%d", first, p.Target), ":"))
-		case reach == oneAddress:
+		case reach == oneAddress, isOnlyForIPv6(p, s.Ports):
 			s.addAddressPort(p)
 		case !seen[id]: // IPv4 and IPv6 can each have an entry
 			seen[id] = true
