@@ -190,11 +190,15 @@ func (p *planner) inTheWay(t *api.Task) bool { return p.stopping(t) || p.contain
 
 // containerBlocksSlot reports whether t has ended, but its container runs again or could still be started. See package endedtasks.
 func (p *planner) containerBlocksSlot(t *api.Task) bool {
-	if !state.EndedContainerOf(t).BlocksSlot {
+	c := state.EndedContainerOf(t)
+	if !c.BlocksSlot {
 		return false
 	}
 	n := p.nodeOf(t)
-	return !lost(n) && pair.MachineOf(p.s.Nodes.Get, n).Paired()
+	if n == nil || !pair.MachineOf(p.s.Nodes.Get, n).Paired() {
+		return false
+	}
+	return c.Held || !lost(n)
 }
 
 // compare ranks the tasks of a slot. The greater task is up to date, further along, or newer.

@@ -36,10 +36,11 @@ func beginHold(t *api.Task) {
 }
 
 // holdIsOver reports whether the slot of t must no longer wait for 'docker start'. An update, a stop, a move and a drain
-// all show in the slot, because they stop the replacement that waits.
+// all show in the slot, because they stop the replacement that waits. So does a node that goes down, but that node may only
+// be cut off while its script still copies the data. The hold then lasts until the slot gets another node.
 func holdIsOver(s *store.Snapshot, t *api.Task) bool {
 	n, _ := s.Nodes.Get(t.GetNodeId())
-	if model.NodeLost(n) || !pair.MachineOf(s.Nodes.Get, n).Paired() {
+	if n == nil || !pair.MachineOf(s.Nodes.Get, n).Paired() {
 		return true
 	}
 	if t.GetDesiredState() >= api.TaskState_REMOVE {
@@ -49,7 +50,11 @@ func holdIsOver(s *store.Snapshot, t *api.Task) bool {
 		if isEarlier := model.ByCreation(other, t) < 0; isEarlier {
 			return isLive(other)
 		}
-		return !waitsToStart(other)
+		if state.StopOf(other).Code == state.StopNodeDown {
+			return false
+		}
+		failsOver := model.NodeLost(n) && other.GetNodeId() != "" && other.GetNodeId() != t.GetNodeId()
+		return failsOver || !waitsToStart(other)
 	})
 }
 
@@ -85,7 +90,7 @@ func EndHoldsAfterRestart(ctx context.Context, st *store.Store, nodeID string) e
 				continue
 			}
 			changed = append(changed, withoutHold(t))
-			if next := replacement(s, t); next != nil {
+			if next := replacement(s, t); next.GetNodeId() != "" {
 				next = model.Shallow(next)
 				state.SetStopped(next, state.Stop{Code: state.StopEngineRestarted})
 				changed = append(changed, next)

@@ -80,6 +80,30 @@ func TestHoldEndsWithAStartOrAnUpdate(t *testing.T) {
 	}
 }
 
+func TestHoldOutlastsAnOutageUntilTheSlotGetsAnotherNode(t *testing.T) {
+	t.Parallel()
+	inSwarm(t, nil, func(t *testing.T, s *swarm) {
+		s.dockerStop()
+		s.write(func(tx *store.Tx) error {
+			n, _ := tx.Nodes.Get("engine")
+			n = model.Shallow(n)
+			n.Status = &api.NodeStatus{State: api.NodeStatus_DOWN}
+			return tx.Update(n)
+		})
+		s.edit("new", func(t *api.Task) { state.SetStopped(t, state.Stop{Code: state.StopNodeDown}) })
+		pending := newTask("newer", api.TaskState_READY)
+		pending.NodeId, pending.Status.State = "", api.TaskState_PENDING
+		s.create(pending)
+		if s.wait(time.Hour); !Held(s.task("old")) {
+			t.Fatal("the outage has ended the hold")
+		}
+		s.edit("newer", func(t *api.Task) { t.NodeId = "other" })
+		if s.wait(time.Second); Held(s.task("old")) {
+			t.Error("the hold prevents a failover")
+		}
+	})
+}
+
 func TestRestartOfTheEngineDiscardsTheTaskThatWaits(t *testing.T) {
 	t.Parallel()
 	inSwarm(t, nil, func(t *testing.T, s *swarm) {
