@@ -35,7 +35,8 @@ func (d *Deployment) holdUnnamedData(s *store.Snapshot, old *api.Service, spec *
 		}
 	}
 	hasImageVolume := slices.ContainsFunc(mounts, func(m *api.Mount) bool { return imagevolume.HasData(spec.Annotations.Name, m) })
-	if len(folders) == 0 && !hasImageVolume {
+	keepsCarried := d.Options.Rollback && slices.ContainsFunc(mounts, imagevolume.IsCarried)
+	if len(folders) == 0 && !hasImageVolume && !keepsCarried {
 		return nil
 	}
 	labels[state.LocalDataLabel] = string(state.LocalDataHold)

@@ -131,6 +131,7 @@ func (d *Deployment) decide(s *store.Snapshot, old *api.Service, want *api.Servi
 	dataNotes := d.dropMissingTimezone(s, old, spec)
 	d.keepFolderModes(s, old, spec)
 	d.keepImageVolumes(s, old, spec)
+	d.keepCarriedVolumes(s, old, spec)
 	d.supplyStartPeriod(s, old, spec)
 	d.supplyNoRestart(s, old, spec)
 	if !d.hasFinalSpecs() {

@@ -60,6 +60,8 @@ type carry struct {
 	endingVolume
 	request *skep.VolumeCarry
 	service *api.Service
+	// named is the mount in the request, if the files name the volume.
+	named *api.Mount
 	// mayFail is set if the user has accepted a loss at that path. It is still tried, because the name of a loss also
 	// stands for the volumes of other replicas and nodes.
 	mayFail bool
@@ -99,8 +101,11 @@ func (d *dryDeployment) findCarries() (carries []carry) {
 		}
 		for _, v := range d.sim.endingVolumes(written) {
 			m := unnamed.MountAt(written.Spec.Task, v.target)
-			filesNameIt := unnamed.MountAt(declared.Spec.Task, v.target).GetSource() != ""
-			if m.GetType() == api.Mount_TMPFS || imagevolume.IsBuilt(v.name) && !filesNameIt {
+			named := unnamed.MountAt(declared.Spec.Task, v.target)
+			if named.GetSource() == "" {
+				named = nil
+			}
+			if m.GetType() == api.Mount_TMPFS || imagevolume.IsBuilt(v.name) && named == nil {
 				continue
 			}
 			if v.obstacle = d.sim.obstacleTo(v, written, carries); v.obstacle != noObstacle {
@@ -110,7 +115,7 @@ func (d *dryDeployment) findCarries() (carries []carry) {
 			}
 			request := &skep.VolumeCarry{From: v.name, To: unnamed.SourceInSlot(m, v.slot), Labels: m.GetVolumeOptions().GetLabels()}
 			mayFail := slices.Contains(d.Options.AcceptedLosses, v.lossName(written))
-			carries = append(carries, carry{endingVolume: v, request: request, service: written, mayFail: mayFail})
+			carries = append(carries, carry{endingVolume: v, request: request, service: written, named: named, mayFail: mayFail})
 			if mayFail {
 				continue
 			}

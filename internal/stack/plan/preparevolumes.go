@@ -4,6 +4,8 @@ import (
 	"context"
 	"slices"
 
+	"google.golang.org/protobuf/proto"
+
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/stack/object"
@@ -14,19 +16,25 @@ import (
 	"skep/internal/volumes/imagevolume"
 	"skep/internal/volumes/unnamed"
 	"skep/model"
+	"skep/store"
 )
 
 // PrepareVolumes has the nodes carry over the volumes of a predicted deployment, and delete those of its earlier builds.
 // It must precede the first write. If the deploy then fails, the old tasks still have their files, and a repetition does no harm.
+// It marks the named volumes that have got files, in the request and in p.
 func (s *Planner) PrepareVolumes(ctx context.Context, p *Prediction) error {
 	if s.Ask == nil {
 		return nil
 	}
 	for _, c := range p.carries {
 		err := s.prepareOn(ctx, c.node, &skep.NodePrepareVolumes{Carries: []*skep.VolumeCarry{c.request}})
+		if err == nil {
+			p.markCarried(c)
+			continue
+		}
 		// A swarmd of an earlier release must not block a deploy for a volume in which it has seen nothing.
 		isExcused := c.mayFail || model.KindOf(err) == model.Unimplemented && !c.written
-		if err == nil || isExcused {
+		if isExcused {
 			continue
 		}
 		return model.Errorf(model.Precondition, "nothing was deployed, because node %s has not given volume %s the files of the "+
@@ -40,6 +48,17 @@ func (s *Planner) PrepareVolumes(ctx context.Context, p *Prediction) error {
 		}
 	}
 	return nil
+}
+
+// markCarried has rollbacks keep a volume that the files name. They keep an image volume anyway.
+func (p *Prediction) markCarried(c carry) {
+	if c.named == nil || c.task == nil { // a service that comes from Compose has no earlier spec
+		return
+	}
+	imagevolume.MarkCarried(c.named)
+	planned := p.services[store.NameOf(c.service)]
+	planned.Spec = proto.CloneOf(planned.Spec) // it may be the stored one
+	imagevolume.MarkCarried(unnamed.MountAt(planned.Spec.Task, c.target))
 }
 
 func (s *Planner) prepareOn(ctx context.Context, n *api.Node, request *skep.NodePrepareVolumes) error {

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"google.golang.org/protobuf/proto"
+
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/backup/coverage"
@@ -43,6 +45,13 @@ func mounting(kind api.Mount_Type, source, target string) func(*skep.StackServic
 		c := s.Spec.Task.GetContainer()
 		c.Mounts = append(c.Mounts, &api.Mount{Type: kind, Source: source, Target: target})
 	}
+}
+
+// declaredVolume mounts app_own at /var/db, as files do that declare it.
+func declaredVolume(s *skep.StackService) {
+	options := &api.Mount_VolumeOptions{Labels: map[string]string{model.StackLabel: "app"}}
+	c := s.Spec.Task.GetContainer()
+	c.Mounts = append(c.Mounts, &api.Mount{Type: api.Mount_VOLUME, Source: "app_own", Target: "/var/db", VolumeOptions: options})
 }
 
 // withFolder mounts /srv/db, which is of the given kinds on n0, n1 and so on.
@@ -252,6 +261,45 @@ func TestTheRollbackOfAServiceKeepsAnImageVolumeThatIsInUse(t *testing.T) {
 		})
 		if env := deployedDatabase(f).Spec.Task.GetContainer().Env; err != nil || describeData(f) != want || len(env) > 0 {
 			t.Errorf("in use %v: got %q, %q and %v, want %q", inUse, describeData(f), env, err, want)
+		}
+	}
+}
+
+func TestARollbackKeepsANamedVolumeThatGotTheFiles(t *testing.T) {
+	t.Parallel()
+	rollbacks := map[string]func(stacktest.Fixture) error{
+		"stack": func(f stacktest.Fixture) error {
+			r := f.Request([]*skep.StackPart{imageDB(uninspected)})
+			r.Options.Rollback = true
+			_, err := f.NewDeployment(r, f.Store).Apply(t.Context())
+			return err
+		},
+		"service": func(f stacktest.Fixture) error {
+			svc := deployedDatabase(f)
+			_, err := f.Control(f.Store).UpdateService(t.Context(), &api.UpdateServiceRequest{
+				ServiceId: svc.Id, ServiceVersion: svc.Meta.Version, Spec: svc.Spec, Rollback: api.UpdateServiceRequest_PREVIOUS,
+			})
+			return err
+		},
+	}
+	for name, rollBack := range rollbacks {
+		f := stacktest.New(t, 1)
+		f.MustApply(imageDB(uninspected))
+		reportAnonymous(t, f, true, skep.TaskContainer_RUNNING)
+		named := imageDB(declaredVolume, mounting(api.Mount_VOLUME, "app_other", "/other"))
+		r := f.Request([]*skep.StackPart{proto.CloneOf(named)})
+		if _, err := prepareVolumesFor(t, f, r, nil); err != nil {
+			t.Fatal(err)
+		}
+		f.MustApply(r.Parts...)
+		if plan := f.MustPlan(named); plan.GetChanged() {
+			t.Errorf("the same files plan %v", plan)
+		}
+		if err := rollBack(f); err != nil {
+			t.Fatal(err)
+		}
+		if got := strings.TrimPrefix(describeData(f), "hold "); got != "app_own" {
+			t.Errorf("the rollback of the %s mounts %q", name, got)
 		}
 	}
 }

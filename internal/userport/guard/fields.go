@@ -7,6 +7,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"skep/internal/state"
+	"skep/internal/volumes/imagevolume"
 )
 
 // allowedFields lists the fields of a message that the deploy role may set. The checks in spec.go
@@ -132,7 +133,7 @@ func allowedLabel(key string) bool {
 		state.DefaultPortsLabel, state.NamesIngressLabel,
 		state.BackupLabel, state.BackupCommandLabel, state.BackupLoadLabel, state.BackupExcludeLabel, state.BackupPathsLabel, state.BackupPauseLabel,
 		state.StopDelayLabel, state.StrategyLabel, state.UpdateDeadlineLabel, state.LoopbackLabel, state.SentPathsLabel,
-		state.ContainerNameLabel:
+		state.ContainerNameLabel, imagevolume.CarriedLabel:
 		return true
 	case state.DockerAPILabel, state.ReadSocketLabel, state.VersionOfLabel, state.LoopbackPortsLabel: // see specCheck.labels
 		return true

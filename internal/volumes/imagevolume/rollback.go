@@ -12,10 +12,10 @@ import (
 	"skep/store"
 )
 
-// Carry returns the spec to with the data of the image volumes of from, where it would have anonymous ones. to may be nil.
+// Carry returns the spec to with the data of the image volumes and carried volumes of from, where it would have anonymous ones. to may be nil.
 func Carry(from, to *api.ServiceSpec) *api.ServiceSpec {
 	for _, m := range from.GetTask().GetContainer().GetMounts() {
-		if HasData(from.GetAnnotations().GetName(), m) && Fits(to, m.Target) {
+		if OutlastsRollback(from.GetAnnotations().GetName(), m, to) {
 			to = proto.CloneOf(to)
 			Set(to, m)
 			if policy, has := from.Annotations.Labels[state.LocalDataLabel]; has && state.LocalDataPolicyOf(to.Annotations) == "" {
@@ -31,7 +31,10 @@ func Carry(from, to *api.ServiceSpec) *api.ServiceSpec {
 
 // BeforeRollback returns svc with a previous spec that keeps the image volumes, which have its data by now.
 func BeforeRollback(s *store.Snapshot, svc *api.Service) *api.Service {
-	unused := func(m *api.Mount) bool { return HasData(store.NameOf(svc), m) && RunsOnlyWithout(s, svc, m) }
+	unused := func(m *api.Mount) bool {
+		hasData := HasData(store.NameOf(svc), m) || IsCarried(m)
+		return hasData && RunsOnlyWithout(s, svc, m)
+	}
 	if slices.ContainsFunc(svc.GetSpec().GetTask().GetContainer().GetMounts(), unused) {
 		return svc
 	}

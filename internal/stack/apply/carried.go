@@ -1,0 +1,33 @@
+package apply
+
+import (
+	"skep/api"
+	"skep/internal/stack/object"
+	"skep/internal/state"
+	"skep/internal/volumes/imagevolume"
+	"skep/internal/volumes/unnamed"
+	"skep/store"
+)
+
+// This file keeps a rollback from dropping a named volume to which a deploy has moved the files of an anonymous one.
+
+// keepCarriedVolumes gives spec the marks that old has on such volumes, and adds the volumes to the spec of a rollback.
+// old is nil for a new service.
+func (d *Deployment) keepCarriedVolumes(s *store.Snapshot, old *api.Service, spec *api.ServiceSpec) {
+	if old == nil || !state.FromCompose(spec) {
+		return
+	}
+	for _, before := range object.MountsOf(old.Spec.Task) {
+		if !imagevolume.IsCarried(before) {
+			continue
+		}
+		if m := unnamed.MountAt(spec.Task, before.Target); m.GetSource() == before.Source {
+			imagevolume.MarkCarried(m)
+			continue
+		}
+		isNeeded := d.Options.Rollback && imagevolume.OutlastsRollback(store.NameOf(old), before, spec)
+		if isNeeded && !imagevolume.RunsOnlyWithout(s, old, before) {
+			imagevolume.Set(spec, before)
+		}
+	}
+}
