@@ -143,7 +143,7 @@ func summarizeCluster(s *summary, c *api.Cluster, managers []*api.Node, rotation
 		s.line("Manager", strings.Join(slices.DeleteFunc([]string{nodeName(n), n.GetManagerStatus().GetAddr(), managerStatus(n)},
 			func(word string) bool { return word == "" }), " "))
 	}
-	s.line("Local data", string(state.LocalDataPolicyOf(spec.GetAnnotations())))
+	s.line("Local data", state.LocalDataPolicyOf(spec.GetAnnotations()).Name())
 	if state.PrunesImages(spec) {
 		s.line("Image prune", "automatic")
 	}

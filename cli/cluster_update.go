@@ -113,7 +113,7 @@ func (f *clusterFlags) register(c *cobra.Command) {
 	flags.DurationVar(&f.expiry, "certexpiry", 0, "Validity `TIME` of node certificates (minimum 1h)")
 	flags.StringVar(&f.logDriver, "log-driver", "", "Default logging `DRIVER` for tasks")
 	flags.StringVar(&f.localData, "local-data", "",
-		"`POLICY` for a task whose local volume is on a node that cannot run it: hold (wait) or move")
+		"`POLICY` for a task whose local volume is on a node that cannot run it: hold (wait) or leave-behind")
 	flags.BoolVar(&f.imagePrune, "image-prune", false,
 		"Prune images daily and when a disk passes 80% (disable with --image-prune=false)")
 	flags.BoolVar(&f.firewall, "firewall", false,

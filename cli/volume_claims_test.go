@@ -73,9 +73,9 @@ func TestMovingAwayFromLocalDataIsNeverSilent(t *testing.T) {
 
 func TestHoldWaitsForTheNodeWithTheData(t *testing.T) {
 	runStackSwarm(t, 1, 1, func(s *stackSwarm) {
-		s.ctl("cluster", "update", "--local-data", "keep").expect(s.t, ExitError, "must be hold or move")
+		s.ctl("cluster", "update", "--local-data", "keep").expect(s.t, ExitError, "must be hold or leave-behind")
 		s.ctl("service", "create", "bad", "--image", "web", "--label", "skep.local-data=").
-			expect(s.t, ExitError, "must be hold or move")
+			expect(s.t, ExitError, "must be hold or leave-behind")
 		s.ctl("cluster", "update", "--local-data", "hold").expect(s.t, ExitOK)
 		s.ctl("cluster", "inspect").expect(s.t, ExitOK, "Local data", "hold")
 		s.deploy(fmt.Sprintf(dataStack, 1, "placement: {constraints: [node.hostname==w1]}"))
@@ -101,7 +101,7 @@ func TestReleasingOldDataKeepsTheClaimOfAWaitingService(t *testing.T) {
 	const stack = `
 services:
   db: {image: "web:1", volumes: ["data:/data"], deploy: {labels: {skep.local-data: hold}}}
-  backup: {image: "once:1", volumes: ["data:/data"], deploy: {mode: replicated-job, labels: {skep.local-data: move}}}
+  backup: {image: "once:1", volumes: ["data:/data"], deploy: {mode: replicated-job, labels: {skep.local-data: leave-behind}}}
 volumes: {data: {}}
 `
 	runStackSwarm(t, 1, 1, func(s *stackSwarm) {

@@ -96,7 +96,7 @@ func (p *planner) planDrain(ctx context.Context, from *skep.MoveEndpoint, destin
 		}
 		refusal := p.place(ctx, g, from, destinations)
 		if dispensable && len(refusal.obstacles) > 0 {
-			p.warn("%s stays, as the label %s=move allows: %s", claims.Summary(g.claims), state.LocalDataLabel, refusal.obstacles[0])
+			p.warn("%s stays, as the label %s allows: %s", claims.Summary(g.claims), state.LeaveBehindLabel, refusal.obstacles[0])
 			continue
 		}
 		p.addObstacles(refusal.obstacles)

@@ -72,7 +72,7 @@ func condition(n *api.Node) string {
 // ReleaseAdvice says how to let a service that waits go to another machine. Such a service has no data, which the label
 // would give up. A label from 'service update' would not outlast the next deploy.
 func (d Decision) ReleaseAdvice() string {
-	advice := "set " + state.LocalDataLabel + "=move under deploy.labels, and run 'swarmctl up'"
+	advice := "set " + state.LeaveBehindLabel + " under deploy.labels, and run 'swarmctl up'"
 	if slices.ContainsFunc(d.Uses, func(u HostUse) bool { return u.Kind == HostPath }) {
 		return "give another machine the same paths, " + advice
 	}

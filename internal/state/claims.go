@@ -4,6 +4,8 @@ import (
 	"crypto/sha256"
 	"fmt"
 
+	"google.golang.org/protobuf/proto"
+
 	"skep/api"
 	"skep/api/skep"
 )
@@ -15,9 +17,33 @@ type LocalDataPolicy string
 const (
 	// LocalDataHold makes the task wait for the node.
 	LocalDataHold LocalDataPolicy = "hold"
-	// LocalDataMove starts the task on another node, without its data.
+	// LocalDataMove starts the task on another node, without its data. Users know it as LeaveBehind.
 	LocalDataMove LocalDataPolicy = "move"
 )
+
+// LeaveBehind is the name of LocalDataMove in messages and in input. It is never stored, because earlier releases reject it.
+const LeaveBehind = "leave-behind"
+
+// LeaveBehindLabel is how a user gives a service that policy.
+const LeaveBehindLabel = LocalDataLabel + "=" + LeaveBehind
+
+// Name returns the name of p for users.
+func (p LocalDataPolicy) Name() string {
+	if p == LocalDataMove {
+		return LeaveBehind
+	}
+	return string(p)
+}
+
+// WithStoredPolicy returns the annotations of a service or cluster with the policy as it is stored. It does not modify a.
+func WithStoredPolicy(a *api.Annotations) *api.Annotations {
+	if a.GetLabels()[LocalDataLabel] != LeaveBehind {
+		return a
+	}
+	a = proto.CloneOf(a)
+	a.Labels[LocalDataLabel] = string(LocalDataMove)
+	return a
+}
 
 // LocalDataPolicyOf returns the policy in the annotations of a service or cluster, or "" if there is none.
 func LocalDataPolicyOf(a *api.Annotations) LocalDataPolicy {
@@ -26,7 +52,10 @@ func LocalDataPolicyOf(a *api.Annotations) LocalDataPolicy {
 
 // CheckLocalDataLabel validates the policy in the labels of a service or cluster.
 func CheckLocalDataLabel(labels map[string]string) error {
-	return checkChoice(labels, LocalDataLabel, string(LocalDataHold), string(LocalDataMove))
+	if labels[LocalDataLabel] == string(LocalDataMove) {
+		return nil
+	}
+	return checkChoice(labels, LocalDataLabel, string(LocalDataHold), LeaveBehind)
 }
 
 // VolumeClaimID returns the ID of the resource that stores c. A slot has one claim per volume, and one

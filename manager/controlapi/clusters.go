@@ -42,7 +42,8 @@ func (s *Server) UpdateCluster(ctx context.Context, r *api.UpdateClusterRequest)
 	if err := model.CheckCluster(r.GetSpec()); err != nil {
 		return nil, err
 	}
-	spec := normalizeCAInput(r.GetSpec())
+	spec := model.Shallow(normalizeCAInput(r.GetSpec()))
+	spec.Annotations = state.WithStoredPolicy(spec.Annotations)
 	// Key generation and calls to external CAs are too slow for a transaction. They run
 	// first, against the requested version; any other version is a conflict.
 	var root *api.RootCA

@@ -27,7 +27,7 @@ func TestEvictionNamesTheServicesThatStayOnTheirMachine(t *testing.T) {
 		node b`)
 	c.Settle(t)
 	server := controlapi.New(controlapi.Config{Store: c.Store}).VolumeClaims()
-	const release = "set skep.local-data=move under deploy.labels, and run 'swarmctl up'"
+	const release = "set skep.local-data=leave-behind under deploy.labels, and run 'swarmctl up'"
 
 	drain, err := server.PreviewEviction(t.Context(), &skep.PreviewEvictionRequest{NodeId: "a"})
 	want := []string{
@@ -63,7 +63,7 @@ func TestEvictionAdvisesAPlatformWithWhatElseKeepsAService(t *testing.T) {
 		"b's swarmd is away":        {onB: pair.Images{Problem: "it is down"}, want: []string{onlyThat}},
 		"b cannot get built images": {},
 		"it also uses its host": {options: "gateway", onB: served, want: []string{stops + "it uses host-gateway there; " +
-			"to let it go, set skep.local-data=move under deploy.labels, and run 'swarmctl up'; also, " + platform}},
+			"to let it go, set skep.local-data=leave-behind under deploy.labels, and run 'swarmctl up'; also, " + platform}},
 	} {
 		cluster := sim.NewCluster()
 		cluster.Draw(t, "node a platform=linux/amd64\nnode b platform=linux/arm64")

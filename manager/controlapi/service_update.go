@@ -31,6 +31,9 @@ func (s *Server) UpdateService(ctx context.Context, r *api.UpdateServiceRequest)
 			if err := hostsettings.CheckWrite(ctx, old.GetSpec(), r.GetSpec()); err != nil {
 				return nil, err
 			}
+			if err := hostsettings.CheckPorts(ctx, old.GetSpec(), r.GetSpec()); err != nil {
+				return nil, err
+			}
 			if err := hostsettings.CheckScale(ctx, old.GetSpec(), r.GetSpec()); err != nil {
 				return nil, err
 			}
@@ -40,7 +43,7 @@ func (s *Server) UpdateService(ctx context.Context, r *api.UpdateServiceRequest)
 			if err := checkImageReachesNodes(tx.Snapshot, old, r.GetSpec()); err != nil {
 				return nil, err
 			}
-			return updated(tx, old, state.WithReadSocket(r.GetSpec()))
+			return updated(tx, old, storedForm(r.GetSpec()))
 		}
 	case api.UpdateServiceRequest_PREVIOUS:
 		next = rolledBack

@@ -1,12 +1,15 @@
 package controlapi_test
 
 import (
+	"fmt"
+	"strings"
 	"testing"
 
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"skep/api"
+	"skep/internal/state"
 	"skep/model"
 )
 
@@ -74,6 +77,53 @@ func TestSwapNeedsAMemoryLimit(t *testing.T) {
 			if model.KindOf(err) != model.Invalid {
 				t.Errorf("creating a service with swap alone: got %v", err)
 			}
+		}
+	}
+}
+
+func TestLeaveBehindIsStoredAsMove(t *testing.T) {
+	t.Parallel()
+	labels := map[string]string{state.LocalDataLabel: "leave-behind"}
+	_, updated, err := changeService(t, `task { container { image: "web" } }`, func(spec *api.ServiceSpec) { spec.Annotations.Labels = labels })
+	if err != nil {
+		t.Fatal(err)
+	}
+	s := newStore(t, `cluster id: "c" spec { annotations { name: "default" } }`)
+	spec := &api.ServiceSpec{Annotations: &api.Annotations{Name: "s", Labels: labels}, Task: updated.Task, Mode: updated.Mode}
+	created, err := newServer(s).CreateService(t.Context(), &api.CreateServiceRequest{Spec: spec})
+	if err != nil {
+		t.Fatal(err)
+	}
+	old, _ := s.Read().Clusters.Get("c")
+	cluster, err := newServer(s).UpdateCluster(t.Context(), &api.UpdateClusterRequest{
+		ClusterId: "c", ClusterVersion: old.Meta.Version, Spec: &api.ClusterSpec{Annotations: &api.Annotations{Name: "default", Labels: labels}},
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, stored := range []*api.Annotations{updated.Annotations, created.Service.Spec.Annotations, cluster.Cluster.Spec.Annotations} {
+		if got := stored.Labels[state.LocalDataLabel]; got != "move" {
+			t.Errorf("%s has the policy %q", stored.Name, got)
+		}
+	}
+}
+
+func TestTwoHostPortsForOneTargetAreRefused(t *testing.T) {
+	t.Parallel()
+	const (
+		task = `task { container { image: "web" } } `
+		port = `ports { target_port: 80 published_port: %d publish_mode: HOST } `
+	)
+	twice := task + "endpoint { " + fmt.Sprintf(port+port, 80, 8080) + "}"
+	_, repeated, err := changeService(t, twice, func(spec *api.ServiceSpec) { spec.Task.ForceUpdate++ })
+	if err != nil {
+		t.Fatalf("a service that has them already: %v", err)
+	}
+	_, _, updateErr := changeService(t, task, func(spec *api.ServiceSpec) { spec.Endpoint = repeated.Endpoint })
+	_, createErr := newServer(newStore(t, "")).CreateService(t.Context(), &api.CreateServiceRequest{Spec: repeated})
+	for _, err := range []error{updateErr, createErr} {
+		if model.KindOf(err) != model.Invalid || !strings.Contains(err.Error(), "80/tcp has several host ports") {
+			t.Errorf("got %v", err)
 		}
 	}
 }

@@ -54,7 +54,10 @@ func (s *Server) CreateService(ctx context.Context, r *api.CreateServiceRequest)
 	if err := hostsettings.CheckWrite(ctx, nil, r.GetSpec()); err != nil {
 		return nil, err
 	}
-	service := &api.Service{Id: s.newID(), Spec: state.WithReadSocket(r.GetSpec()), SpecVersion: &api.Version{}}
+	if err := hostsettings.CheckPorts(ctx, nil, r.GetSpec()); err != nil {
+		return nil, err
+	}
+	service := &api.Service{Id: s.newID(), Spec: storedForm(r.GetSpec()), SpecVersion: &api.Version{}}
 	err := create(ctx, s, func(tx *store.Tx) (store.Object, error) {
 		if state.Scheduled(r.GetSpec()) {
 			service.JobStatus = &api.JobStatus{JobIteration: &api.Version{}}
@@ -76,6 +79,13 @@ func (s *Server) CreateService(ctx context.Context, r *api.CreateServiceRequest)
 		return nil, err
 	}
 	return &api.CreateServiceResponse{Service: model.RedactService(service)}, nil
+}
+
+// storedForm returns a requested spec as it is stored.
+func storedForm(spec *api.ServiceSpec) *api.ServiceSpec {
+	spec = model.Shallow(state.WithReadSocket(spec))
+	spec.Annotations = state.WithStoredPolicy(spec.Annotations)
+	return spec
 }
 
 // RemoveService deletes a service. The orchestrator then stops its tasks.

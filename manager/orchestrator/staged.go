@@ -212,7 +212,7 @@ func (u *updater) dataProblem() string {
 				continue
 			}
 			return fmt.Sprintf("%s is on node %s, which the constraints exclude (%s is hold). To move the data, %s, and deploy again. "+
-				"To start without the data, set the label %[3]s=move",
+				"To start without the data, set the label %[3]s=leave-behind",
 				claims.DataName(home.Claim.GetVolume()), home.Claim.GetHostname(), state.LocalDataLabel,
 				claims.HowToMove(u.s, home.Claim))
 		}

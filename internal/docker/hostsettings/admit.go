@@ -2,6 +2,7 @@ package hostsettings
 
 import (
 	"context"
+	"slices"
 
 	"skep/api"
 	"skep/internal/state"
@@ -63,6 +64,31 @@ func CheckPortScale(ctx context.Context, s *store.Snapshot, old, spec *api.Servi
 	return model.Errorf(model.Precondition, "service %.80s cannot have %d replicas, because each needs a machine of its own for "+
 		"host port %d, and %d can run it; to share the port, give it mode: ingress in the Compose file, and run 'swarmctl up'",
 		spec.GetAnnotations().GetName(), replicas, ports[0].Number, machines)
+}
+
+// CheckPorts is [CheckRepeatedTargets] for a client's write. Like CheckScale, it accepts what comes from the files or
+// from a stored spec.
+func CheckPorts(ctx context.Context, old, spec *api.ServiceSpec) error {
+	if ctx.Value(allowedKey{}) != nil {
+		return nil
+	}
+	return CheckRepeatedTargets(old, spec)
+}
+
+// CheckRepeatedTargets refuses host ports of which an engine's agent would open only the last. A service that is
+// deployed with them can still be updated. old may be nil.
+func CheckRepeatedTargets(old, spec *api.ServiceSpec) error {
+	if spec.GetTask().GetContainer() == nil || state.HasHostSettings(spec.Task) {
+		return nil
+	}
+	deployed := state.RepeatedTargets(state.PortsIn(api.PortConfig_HOST, old))
+	for _, target := range state.RepeatedTargets(state.PortsIn(api.PortConfig_HOST, spec)) {
+		if !slices.Contains(deployed, target) {
+			return model.Errorf(model.Invalid, "its port %s has several host ports, of which Docker would open only one; "+
+				"keep one of them, or publish them in ingress mode", target)
+		}
+	}
+	return nil
 }
 
 // ForOneOff returns the settings of a task for a copy that runs at the same time, and so cannot have its ports,

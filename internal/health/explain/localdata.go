@@ -84,7 +84,7 @@ func explainLocalData(
 	case home.Held:
 		e.Next = fmt.Sprintf("%s; to start without the data, run '%s'", remedy(s, home), claims.ReleaseCommand(s, home.Claim))
 		if len(homes) == 1 && !state.InProject(t) { // the label would also give up other data, and a project's at any later outage
-			e.Next += " or set the label " + state.LocalDataLabel + "=move"
+			e.Next += " or set the label " + state.LeaveBehindLabel
 		}
 		if model.NodeLost(home.Node) {
 			e.Next = WithRestore(s, firstSaved(s, homes, home, now), now, e.Next)

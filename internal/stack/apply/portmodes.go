@@ -231,7 +231,7 @@ func (d *Deployment) completeHostPorts(s *store.Snapshot, old *api.Service, spec
 		return nil
 	}
 	if !state.FromCompose(spec) {
-		return checkRepeatedTargets(old.GetSpec(), spec)
+		return hostsettings.CheckRepeatedTargets(old.GetSpec(), spec)
 	}
 	if service.GetPortModes() == nil {
 		return nil
@@ -265,22 +265,6 @@ func defaultPorts(service *skep.StackService, old, spec *api.ServiceSpec) state.
 		return state.AllDefaultPorts
 	}
 	return state.DefaultPorts(strings.Join(entries, ","))
-}
-
-// checkRepeatedTargets refuses a stack file's host ports of which an engine's agent would open only the last.
-// A service that is deployed with them can still be updated. old may be nil.
-func checkRepeatedTargets(old, spec *api.ServiceSpec) error {
-	if state.HasPrivilegedSettings(spec.Task) {
-		return nil
-	}
-	deployed := state.RepeatedTargets(state.PortsIn(api.PortConfig_HOST, old))
-	for _, target := range state.RepeatedTargets(state.PortsIn(api.PortConfig_HOST, spec)) {
-		if !slices.Contains(deployed, target) {
-			return model.Errorf(model.Invalid, "its port %s has several host ports, of which Docker would open only one; "+
-				"keep one of these entries in ports, or give them mode: ingress", target)
-		}
-	}
-	return nil
 }
 
 // openRepeatedTargets has swarmd exchange the container of a service with several host ports for one of its own ports,

@@ -109,6 +109,7 @@ func (d *Deployment) write(ctx context.Context, old *api.Service, spec *api.Serv
 // decide returns the spec to write and the change that it makes. old is nil for a new service.
 func (d *Deployment) decide(s *store.Snapshot, old *api.Service, want *api.ServiceSpec) (*api.ServiceSpec, *skep.StackChange, error) {
 	name, spec := want.Annotations.Name, proto.CloneOf(state.WithReadSocket(want))
+	spec.Annotations = state.WithStoredPolicy(spec.Annotations)
 	if old != nil && !d.owns(old.GetSpec().GetAnnotations()) {
 		return nil, nil, model.Errorf(model.Exists, "it already exists outside this stack; remove it, or choose another name")
 	}

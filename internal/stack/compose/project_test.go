@@ -259,3 +259,11 @@ secrets:
 		}
 	}
 }
+
+func TestLeaveBehindIsSentAsMove(t *testing.T) {
+	t.Parallel()
+	const file = `services: {web: {image: a, deploy: {labels: {skep.local-data: leave-behind}}}}`
+	if got := loadShop(t, t.TempDir(), file, true, Swarm{}).Services[0].Spec.Annotations.Labels["skep.local-data"]; got != "move" {
+		t.Errorf("got %q", got)
+	}
+}

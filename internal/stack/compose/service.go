@@ -16,6 +16,7 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 
 	"skep/internal/docker/convert"
+	"skep/internal/state"
 )
 
 // serviceBuilder builds the spec of one service.
@@ -50,6 +51,7 @@ func (b *builder) addService(config types.ServiceConfig) {
 	} else {
 		spec.Annotations.Labels[ImageLabel] = s.Image
 	}
+	spec.Annotations = state.WithStoredPolicy(spec.Annotations)
 	s.addHostSettings(spec)
 	s.resolveExclusions(spec)
 	record := s.addPin(spec.Task)

@@ -163,7 +163,7 @@ func TestConstraintThatExcludesHeldDataFailsTheUpdate(t *testing.T) {
 			s.do("node b; service web constraint=node.id==b", 10)
 			s.expect(want, "a:1")
 			s.expectUndisturbed()
-			s.expectMessage("volume data is on node a", "'swarmctl volume move data --from a --to NODE'", "skep.local-data=move")
+			s.expectMessage("volume data is on node a", "'swarmctl volume move data --from a --to NODE'", "skep.local-data=leave-behind")
 		})
 	}
 }

@@ -13,7 +13,7 @@ import (
 )
 
 // HowToHold tells an operator why a task leaves its data, and how to prevent it.
-const HowToHold = "the local-data policy is move; to wait for the node instead, run " +
+const HowToHold = "the local-data policy is " + state.LeaveBehind + "; to wait for the node instead, run " +
 	"'swarmctl cluster update --local-data hold' or set the service label " + state.LocalDataLabel + "=hold"
 
 // Advice tells an operator what to do about a copy. It is empty if nothing is wrong with it.
