@@ -31,7 +31,7 @@ func (s *Server) UpdateService(ctx context.Context, r *api.UpdateServiceRequest)
 			if err := hostsettings.CheckWrite(ctx, old.GetSpec(), r.GetSpec()); err != nil {
 				return nil, err
 			}
-			if err := hostsettings.CheckPorts(ctx, old.GetSpec(), r.GetSpec()); err != nil {
+			if err := hostsettings.CheckPorts(ctx, tx.Snapshot, old.GetSpec(), r.GetSpec()); err != nil {
 				return nil, err
 			}
 			if err := hostsettings.CheckScale(ctx, old.GetSpec(), r.GetSpec()); err != nil {

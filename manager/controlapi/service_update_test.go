@@ -111,19 +111,24 @@ func TestLeaveBehindIsStoredAsMove(t *testing.T) {
 func TestTwoHostPortsForOneTargetAreRefused(t *testing.T) {
 	t.Parallel()
 	const (
-		task = `task { container { image: "web" } } `
-		port = `ports { target_port: 80 published_port: %d publish_mode: HOST } `
+		engine = `node id: "n" description { engine { engine_version: "29.0.0" plugins { type: "Network" name: "overlay" } } }` + "\n"
+		once   = `service id: "s" spec { annotations { name: "s" } replicated {} task { container { image: "web" } } ` +
+			`endpoint { ports { target_port: 80 published_port: 80 publish_mode: HOST } %s } }`
+		second = `ports { target_port: 80 published_port: 8080 publish_mode: HOST }`
 	)
-	twice := task + "endpoint { " + fmt.Sprintf(port+port, 80, 8080) + "}"
-	_, repeated, err := changeService(t, twice, func(spec *api.ServiceSpec) { spec.Task.ForceUpdate++ })
-	if err != nil {
-		t.Fatalf("a service that has them already: %v", err)
-	}
-	_, _, updateErr := changeService(t, task, func(spec *api.ServiceSpec) { spec.Endpoint = repeated.Endpoint })
-	_, createErr := newServer(newStore(t, "")).CreateService(t.Context(), &api.CreateServiceRequest{Spec: repeated})
-	for _, err := range []error{updateErr, createErr} {
-		if model.KindOf(err) != model.Invalid || !strings.Contains(err.Error(), "80/tcp has several host ports") {
-			t.Errorf("got %v", err)
+	twice, _ := newStore(t, fmt.Sprintf(once, second)).Read().Services.Get("s")
+	for stored, isRefused := range map[string]bool{
+		"": false, engine: true, engine + fmt.Sprintf(once, ""): true, engine + fmt.Sprintf(once, second): false,
+	} {
+		s := newStore(t, stored)
+		var err error
+		if old, exists := s.Read().Services.Get("s"); exists {
+			_, err = newServer(s).UpdateService(t.Context(), &api.UpdateServiceRequest{ServiceId: "s", ServiceVersion: old.Meta.Version, Spec: twice.Spec})
+		} else {
+			_, err = newServer(s).CreateService(t.Context(), &api.CreateServiceRequest{Spec: twice.Spec})
+		}
+		if (err != nil) != isRefused || isRefused && !strings.Contains(err.Error(), "80/tcp has several host ports") {
+			t.Errorf("with %s: got %v", stored, err)
 		}
 	}
 }

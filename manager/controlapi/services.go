@@ -54,7 +54,7 @@ func (s *Server) CreateService(ctx context.Context, r *api.CreateServiceRequest)
 	if err := hostsettings.CheckWrite(ctx, nil, r.GetSpec()); err != nil {
 		return nil, err
 	}
-	if err := hostsettings.CheckPorts(ctx, nil, r.GetSpec()); err != nil {
+	if err := hostsettings.CheckPorts(ctx, s.store.Read(), nil, r.GetSpec()); err != nil {
 		return nil, err
 	}
 	service := &api.Service{Id: s.newID(), Spec: storedForm(r.GetSpec()), SpecVersion: &api.Version{}}

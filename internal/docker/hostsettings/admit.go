@@ -67,12 +67,18 @@ func CheckPortScale(ctx context.Context, s *store.Snapshot, old, spec *api.Servi
 }
 
 // CheckPorts is [CheckRepeatedTargets] for a client's write. Like CheckScale, it accepts what comes from the files or
-// from a stored spec.
-func CheckPorts(ctx context.Context, old, spec *api.ServiceSpec) error {
-	if ctx.Value(allowedKey{}) != nil {
+// from a stored spec. swarmd's own executor opens every port, so a swarm without engines accepts them too.
+func CheckPorts(ctx context.Context, s *store.Snapshot, old, spec *api.ServiceSpec) error {
+	err := CheckRepeatedTargets(old, spec)
+	if err == nil || ctx.Value(allowedKey{}) != nil {
 		return nil
 	}
-	return CheckRepeatedTargets(old, spec)
+	for n := range s.Nodes.All() {
+		if model.BuildsOverlays(n) {
+			return err
+		}
+	}
+	return nil
 }
 
 // CheckRepeatedTargets refuses host ports of which an engine's agent would open only the last. A service that is
