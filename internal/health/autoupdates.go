@@ -29,10 +29,13 @@ func (h *check) checkAutoUpdates() {
 	for _, record := range collection.AutoUpdates().SortedBy(h.Snapshot, (*skep.AutoUpdates).GetStack) {
 		h.checkSkippedUpdates(record)
 		u, exists := collection.UnattendedUpdates().Get(h.Snapshot, state.UnattendedUpdateID(record.Stack))
+		if !exists {
+			continue
+		}
 		switch {
-		case exists && u.Phase != skep.UnattendedUpdate_ENDED:
+		case u.Phase != skep.UnattendedUpdate_ENDED:
 			h.noteRunningUpdate(u)
-		case exists && record.AwaitsOwner:
+		case record.AwaitsOwner:
 			h.reportBrokenUpdate(u)
 		}
 	}

@@ -60,9 +60,7 @@ func failedInUpdate(s *store.Snapshot, stack string) (failed []*skep.RejectedIma
 // failedInDeploys returns the images with which a user's deploy has started the task that made it fail.
 func failedInDeploys(s *store.Snapshot, stack string) (failed []*skep.RejectedImage) {
 	for _, d := range collection.Deploys().All(s) {
-		isUsers := d.GetCaller().GetName() != state.UpdateAuthor
-		goesForward := d.Operation == skep.StackDeploy_DEPLOY && d.Undoes == "" && !d.Rollback
-		if d.Stack != stack || d.Outcome != skep.StackDeploy_FAILED || !isUsers || !goesForward {
+		if d.Stack != stack || !isUsersFailure(d) {
 			continue
 		}
 		for _, deployed := range d.Services {
@@ -73,6 +71,18 @@ func failedInDeploys(s *store.Snapshot, stack string) (failed []*skep.RejectedIm
 		}
 	}
 	return failed
+}
+
+// isUsersFailure reports whether d is a failed deploy of a user's files.
+func isUsersFailure(d *skep.StackDeploy) bool {
+	if d.Outcome != skep.StackDeploy_FAILED {
+		return false
+	}
+	if d.GetCaller().GetName() == state.UpdateAuthor { // the update says whether its images are to blame
+		return false
+	}
+	goesBack := d.Undoes != "" || d.Rollback
+	return d.Operation == skep.StackDeploy_DEPLOY && !goesBack
 }
 
 // rolledBack returns the images that a user's rollback of the stack has replaced.

@@ -426,6 +426,49 @@ func TestRolledBackImageIsNotTriedAgain(t *testing.T) {
 	}
 }
 
+func TestImageThatHasFailedInAUsersDeployIsNotTried(t *testing.T) {
+	for name, containerID := range map[string]string{"started": "c1", "never started": ""} {
+		t.Run(name, func(t *testing.T) {
+			w := newSwarm(t)
+			w.deploy("shop_web", "app:1", daily, "0s")
+			w.Do(t, func(tx *store.Tx) error {
+				task := &api.Task{
+					Id: "failed", Spec: &api.TaskSpec{Runtime: &api.TaskSpec_Container{Container: &api.ContainerSpec{Image: "app:1@sha256:v2"}}},
+					Status: &api.TaskStatus{RuntimeStatus: &api.TaskStatus_Container{Container: &api.ContainerStatus{ContainerId: containerID}}},
+				}
+				if err := tx.Create(task); err != nil {
+					return err
+				}
+				return collection.Deploys().Put(tx, &skep.StackDeploy{
+					Id: "d", Stack: "shop", Phase: skep.StackDeploy_ENDED, Outcome: skep.StackDeploy_FAILED,
+					Services: []*skep.DeployedService{{Name: "shop_web", FailedTaskId: task.Id}},
+				})
+			})
+			w.digests["app:1"] = "v2"
+			w.nights(1)
+			if wasTried := len(w.started) > 0; wasTried != (containerID == "") {
+				t.Errorf("got the updates %q", w.started)
+			}
+		})
+	}
+}
+
+func TestUpdateAccountsForAnOutageOnlyForAWhile(t *testing.T) {
+	w := newSwarm(t)
+	w.deploy("shop_web", "app:1", daily, "0s")
+	w.digests["app:1"] = "v2"
+	w.nights(1)
+	w.Draw(t, "service shop_db stack=shop constraint=node.id==none\nsettle")
+	for _, want := range []string{"auto-update/shop", ""} {
+		w.Wait(20 * time.Minute)
+		problems := health.Evaluate(health.Facts{Now: w.Now(), Snapshot: w.Store.Read()}).Problems
+		i := slices.IndexFunc(problems, func(p *skep.Problem) bool { return p.ServiceId == "shop_db" })
+		if i < 0 || problems[i].CausedBy != want {
+			t.Errorf("got %v, want an outage with the cause %q", problems, want)
+		}
+	}
+}
+
 func TestOneStackAtATimeUntilTheFirstFailure(t *testing.T) {
 	w := newSwarm(t)
 	for _, stack := range []string{"a", "b", "c"} {

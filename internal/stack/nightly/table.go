@@ -138,7 +138,10 @@ func (t turn) stopped() string {
 func (t turn) unhealthy() string {
 	stored, findings := site.Stored(t.snapshot), map[string]*skep.ServiceFindings{}
 	for _, svc := range object.ServicesOf(t.snapshot, t.record.Stack) {
-		if state.Scheduled(svc.GetSpec()) || state.IsOneOff(svc.GetSpec()) || status.ScaledToZero(svc.GetSpec()) {
+		if isSideJob := state.Scheduled(svc.GetSpec()) || state.IsOneOff(svc.GetSpec()); isSideJob {
+			continue
+		}
+		if status.ScaledToZero(svc.GetSpec()) {
 			continue
 		}
 		if status.Service(t.now, t.snapshot, svc).State != skep.ServiceConvergence_CONVERGED {

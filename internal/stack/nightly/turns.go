@@ -83,8 +83,11 @@ func (r *Runner) takeTurnsOf(ctx context.Context, record *skep.AutoUpdates) erro
 
 func (r *Runner) start(ctx context.Context, stack string, images map[string]string) error {
 	refusal := r.Start(ctx, stack, r.NewID(), images)
-	if refusal == nil || ctx.Err() != nil {
-		return ctx.Err()
+	if refusal == nil {
+		return nil
+	}
+	if err := ctx.Err(); err != nil { // the next leader takes the turn
+		return err
 	}
 	r.Log.WarnContext(ctx, "cannot start an automatic update", slog.String("stack", stack), slog.Any("error", refusal))
 	return r.edit(ctx, stack, func(s *store.Snapshot, record *skep.AutoUpdates) {
