@@ -17,7 +17,7 @@ import (
 const (
 	// skipPatience is how long the updates of a tag may be skipped before that is a warning.
 	skipPatience = 14 * 24 * time.Hour
-	// updatePatience is how long a running update accounts for the problems of its stack's services.
+	// updatePatience is how long one phase of an update accounts for the problems of its stack's services.
 	updatePatience = 30 * time.Minute
 )
 
@@ -56,12 +56,13 @@ func (h *check) checkSkippedUpdates(record *skep.AutoUpdates) {
 }
 
 func (h *check) noteRunningUpdate(u *skep.UnattendedUpdate) {
-	if h.Now.Sub(u.StartedAt.AsTime()) < updatePatience {
+	stopsServices := u.Phase != skep.UnattendedUpdate_PREPARING
+	if stopsServices && h.Now.Sub(u.PhaseSince.AsTime()) < updatePatience {
 		h.blameUpdate(u.Stack)
 	}
 	h.report(finding{
 		kind: problem.AutoUpdate, about: ofStack(u.Stack),
-		what: "stack " + u.Stack + " is being updated", why: "it follows its tags, and takes " + describe.ImageChanges(u),
+		what: "stack " + u.Stack + " is being updated", why: "new images: " + describe.ImageChanges(u),
 	})
 }
 
@@ -70,11 +71,11 @@ func (h *check) reportBrokenUpdate(u *skep.UnattendedUpdate) {
 	cause, log := autoupdate.Failure(h.Snapshot, u)
 	f := finding{
 		kind: problem.AutoUpdate, about: ofStack(u.Stack), worse: true,
-		what: "the automatic update of stack " + u.Stack + " has failed, and needs you", why: describe.ImageChanges(u) + ": " + cause,
+		what: "the automatic update of stack " + u.Stack + " has failed, and needs you", why: fmt.Sprintf("%s: %.500s", describe.ImageChanges(u), cause),
 	}
 	if len(log) > 0 {
 		const shown = 3
-		f.why += "; the task's last lines: " + strings.Join(log[max(0, len(log)-shown):], " | ")
+		f.why += "; the last lines of output: " + strings.Join(log[max(0, len(log)-shown):], " | ")
 	}
 	if u.Command != "" {
 		f.next = "run '" + u.Command + "'"

@@ -20,6 +20,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/state"
 	"skep/store"
+	"skep/store/collection"
 )
 
 func listen(t *testing.T, handler http.HandlerFunc) (host string) {
@@ -170,6 +171,35 @@ func TestOnlyAnotherPlatformWasRebuilt(t *testing.T) {
 		}
 		if pulls.Load() > 2 {
 			t.Errorf("%s: two indexes cost %d pulls", name, pulls.Load())
+		}
+	}
+}
+
+func TestRebuildOfAnotherPlatformStaysRejected(t *testing.T) {
+	t.Parallel()
+	deployed, failed := indexOf("amd64=a arm64=a"), indexOf("amd64=bad arm64=b")
+	for platforms, want := range map[string]bool{"amd64=bad arm64=b": true, "amd64=bad arm64=c": true, "amd64=fixed arm64=b": false} {
+		f, latest := newFixture(t), indexOf(platforms)
+		indexes := map[string]string{"latest": latest, digestOf(latest): latest, digestOf(failed): failed, digestOf(deployed): deployed}
+		host := listen(t, func(w http.ResponseWriter, r *http.Request) {
+			index := indexes[path.Base(r.URL.Path)]
+			w.Header().Set("Content-Type", ocispec.MediaTypeImageIndex)
+			w.Header().Set("Docker-Content-Digest", digestOf(index))
+			fmt.Fprint(w, index)
+		})
+		f.deploy("shop", "db", host+"/app:latest@"+digestOf(deployed))
+		err := f.Store.Update(t.Context(), func(tx *store.Tx) error {
+			description := &api.NodeDescription{Platform: &api.Platform{Os: "linux", Architecture: "x86_64"}}
+			if err := tx.Create(&api.Node{Id: "a", Spec: &api.NodeSpec{}, Description: description}); err != nil {
+				return err
+			}
+			return collection.AutoUpdates().Put(tx, &skep.AutoUpdates{Stack: "shop", Rejected: []*skep.RejectedImage{{Digest: digestOf(failed)}}})
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := f.onlyUpdate(); got.NewDigest == "" || (got.Rejected != nil) != want {
+			t.Errorf("%s: got %v", platforms, got)
 		}
 	}
 }

@@ -9,8 +9,10 @@ import (
 	"github.com/opencontainers/go-digest"
 
 	"skep/api"
+	"skep/api/skep"
 	"skep/internal/docker/logins"
 	"skep/internal/docker/registry"
+	"skep/internal/images/autoupdate"
 	"skep/model"
 )
 
@@ -37,6 +39,8 @@ type service struct {
 	// digestInFiles means that only an edit changes the image, so any other digest is worth reporting.
 	digestInFiles bool
 	placement     *api.Placement
+	// rejected is the images that its stack has rejected, oldest first.
+	rejected []*skep.RejectedImage
 }
 
 // check fills in the results of the services. It makes each request once.
@@ -69,6 +73,7 @@ func (r *repository) check(ctx context.Context) {
 		if r.isSameOnNodes(ctx, s) {
 			s.update.NewDigest = ""
 		}
+		s.update.Rejected = r.rejectionOf(ctx, s)
 		current, hasVersion := parseVersion(s.tag)
 		if !hasVersion {
 			continue
@@ -94,6 +99,25 @@ func (r *repository) isSameOnNodes(ctx context.Context, s service) bool {
 		unchanged := r.lookups.UnchangedPlatforms(ctx, r.name, [2]string{deployed, s.update.NewDigest})
 		return registry.SameOnNodes(unchanged, r.nodes, s.placement)
 	})
+}
+
+// rejectionOf returns the rejected image that the new digest of s is on its nodes, or nil. The rebuild of another platform
+// repairs nothing. Each comparison is a download, so it covers only the latest rejections.
+func (r *repository) rejectionOf(ctx context.Context, s service) *skep.RejectedImage {
+	const compared = 3
+	if s.update.NewDigest == "" {
+		return nil
+	}
+	if same := autoupdate.Find(s.rejected, s.update.NewDigest); same != nil {
+		return same
+	}
+	for _, rejected := range s.rejected[max(0, len(s.rejected)-compared):] {
+		unchanged := r.lookups.UnchangedPlatforms(ctx, r.name, [2]string{rejected.Digest, s.update.NewDigest})
+		if registry.SameOnNodes(unchanged, r.nodes, s.placement) {
+			return &skep.RejectedImage{Digest: s.update.NewDigest, At: rejected.At, RolledBack: rejected.RolledBack}
+		}
+	}
+	return nil
 }
 
 // compare finds out what the tag of s names, and whether the registry still has its image.

@@ -59,11 +59,17 @@ type Result struct {
 func (s *Server) LookUp(ctx context.Context, snapshot *store.Snapshot, services []*api.Service) (results []*Result) {
 	caller, uses := access.From(ctx), latestUses(snapshot)
 	repositories, ids := map[string]*repository{}, map[*Result]string{}
+	rejected := map[string][]*skep.RejectedImage{} // by stack
 	for _, svc := range services {
 		name, checked, fromRegistry := imageOf(svc, uses)
 		if !fromRegistry {
 			continue
 		}
+		stack := checked.update.Stack
+		if _, known := rejected[stack]; !known {
+			rejected[stack] = autoupdate.Rejected(snapshot, stack)
+		}
+		checked.rejected = rejected[stack]
 		r := s.repositoryFor(snapshot, caller, svc, name)
 		key := name.Name() + " " + r.lookups.Key()
 		if repositories[key] == nil {
@@ -76,9 +82,6 @@ func (s *Server) LookUp(ctx context.Context, snapshot *store.Snapshot, services 
 	for _, result := range results {
 		if result.Gone {
 			result.LastNode = lastNode(snapshot, ids[result])
-		}
-		if result.NewDigest != "" {
-			result.Rejected = autoupdate.Find(autoupdate.Rejected(snapshot, result.Stack), result.NewDigest)
 		}
 	}
 	return results

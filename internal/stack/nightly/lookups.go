@@ -70,10 +70,14 @@ func (r *Runner) lookUp(ctx context.Context, tags []*tag) error {
 			if f.LookupError == "" {
 				noteDigest(s, f, result.NewDigest, began)
 			}
-			if result != nil {
-				r.noteNewerTags(record, f, result)
-			}
 			record.Rejected = autoupdate.Rejected(s, record.Stack)
+			if result == nil {
+				return
+			}
+			r.noteNewerTags(record, f, result)
+			if result.Rejected != nil && autoupdate.Find(record.Rejected, result.NewDigest) == nil {
+				record.Rejected = append(record.Rejected, result.Rejected)
+			}
 		})
 		if err != nil {
 			return err

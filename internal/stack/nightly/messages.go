@@ -45,6 +45,9 @@ func outcomeMessage(s *store.Snapshot, u *skep.UnattendedUpdate) *skep.Notificat
 		title, p.Severity = "Warning: ", skep.Problem_WARNING
 	case u.Outcome == skep.UnattendedUpdate_UPDATED:
 		title = "Updated: "
+		if cause != "" { // it is a warning
+			title, p.Severity = "Warning: ", skep.Problem_WARNING
+		}
 	}
 	lines := []string{title + p.What, "Images: " + describe.ImageChanges(u)}
 	if p.Why != "" {

@@ -136,7 +136,7 @@ func (w *swarm) start(_ context.Context, stack, id string, images map[string]str
 	}
 	u := &skep.UnattendedUpdate{
 		Id: id, Stack: stack, Images: images, FormerImages: map[string]string{},
-		StartedAt: timestamppb.New(w.Now()), Phase: skep.UnattendedUpdate_PREPARING,
+		StartedAt: timestamppb.New(w.Now()), Phase: skep.UnattendedUpdate_DEPLOYING, PhaseSince: timestamppb.New(w.Now()),
 	}
 	text := w.Now().Format("Jan 2")
 	for _, name := range slices.Sorted(maps.Keys(images)) {
@@ -293,6 +293,43 @@ func TestTagThatNeverComesOfAgeIsReported(t *testing.T) {
 	}
 	w.expect()
 	w.contains(w.warnings(), "WARNING", "skipped since 2030-01-02", "lower min_age")
+}
+
+func TestObstacleOnAnEarlyNightDoesNotEndTheWait(t *testing.T) {
+	w := newSwarm(t)
+	w.deploy("shop_web", "app:1", sundays)
+	w.nights(5)
+	w.digests["app:1"] = "v2"
+	w.nights(1)
+	delete(w.digests, "app:1")
+	w.nights(1)
+	w.digests["app:1"] = "v2"
+	w.nights(2)
+	w.expect("Jan 9 shop_web=v2")
+}
+
+func TestUpdatesGoOnAfterAWrongClock(t *testing.T) {
+	w := newSwarm(t)
+	w.deploy("shop_web", "app:1", daily, "0s")
+	w.Wait(365 * day)
+	w.step()
+	w.Wait(-365 * day)
+	w.step()
+	w.digests["app:1"] = "v2"
+	w.nights(1)
+	w.expect("Jan 1 shop_web=v2")
+}
+
+func TestFailureEndsTheNightOfALaterSchedule(t *testing.T) {
+	w := newSwarm(t)
+	w.deploy("a_web", "app:1", daily, "0s")
+	w.deploy("shop_web", "app:1", "30 4 * * *", "0s")
+	w.digests["app:1"] = "v2"
+	w.nights(1)
+	w.end("a", crashed())
+	w.Wait(30 * time.Minute)
+	w.step()
+	w.expect("Jan 1 a_web=v2")
 }
 
 func TestLongMinAgeIsNoWarning(t *testing.T) {
@@ -505,6 +542,13 @@ func TestBrokenStackIsCriticalUntilItIsRepaired(t *testing.T) {
 	if len(w.news()) > 0 {
 		t.Errorf("a second message: %q", w.news())
 	}
+	restart := &skep.StackDeploy{
+		Id: "r", Stack: "shop", StartedAt: timestamppb.New(w.Now()), Phase: skep.StackDeploy_ENDED, Outcome: skep.StackDeploy_SUCCEEDED,
+		Operation: skep.StackDeploy_RESTART, Services: []*skep.DeployedService{{Name: "shop_db"}},
+	}
+	w.Do(t, func(tx *store.Tx) error { return collection.Deploys().Put(tx, restart) })
+	w.step()
+	w.contains(w.warnings(), "CRITICAL")
 	repair := &skep.StackDeploy{
 		Id: "d", Stack: "shop", StartedAt: timestamppb.New(w.Now()), Phase: skep.StackDeploy_ENDED, Outcome: skep.StackDeploy_SUCCEEDED,
 	}

@@ -50,14 +50,20 @@ func entriesWith(record *skep.AutoUpdates, images map[string]string) (entries []
 
 func hasFailed(u *skep.UnattendedUpdate) bool {
 	isHarmless := u.Outcome == skep.UnattendedUpdate_UPDATED || u.Outcome == skep.UnattendedUpdate_SUPERSEDED
-	return u.Phase == skep.UnattendedUpdate_ENDED && !isHarmless
+	return u.Phase == skep.UnattendedUpdate_ENDED && (u.ImageFailed || !isHarmless)
 }
 
-// wasRepaired reports whether a deploy, a rollback, a start or a restart has succeeded since the last update of a stack.
+// wasRepaired reports whether a deploy, or a start or restart of an updated service, has succeeded since the last update of a stack.
 func wasRepaired(s *store.Snapshot, stack string) bool {
-	ended := object.UpdateOf(s, stack).GetPhaseSince().AsTime()
+	u := object.UpdateOf(s, stack)
+	wasUpdated := func(svc *skep.DeployedService) bool { return u.GetImages()[svc.Name] != "" }
 	return slices.ContainsFunc(object.DeploysOf(s, stack), func(d *skep.StackDeploy) bool {
-		provesStack := d.Operation != skep.StackDeploy_STOP && d.Undoes == ""
-		return provesStack && d.Outcome == skep.StackDeploy_SUCCEEDED && d.StartedAt.AsTime().After(ended)
+		if d.Outcome != skep.StackDeploy_SUCCEEDED || d.StartedAt.AsTime().Before(u.GetPhaseSince().AsTime()) {
+			return false
+		}
+		if d.Operation == skep.StackDeploy_DEPLOY {
+			return d.Undoes == ""
+		}
+		return d.Operation != skep.StackDeploy_STOP && slices.ContainsFunc(d.Services, wasUpdated)
 	})
 }

@@ -23,7 +23,13 @@ import (
 	"skep/store/revision"
 )
 
-const stepInterval = 5 * time.Second
+const (
+	stepInterval = 5 * time.Second
+	// retryInterval follows a failed step, whose lookups the next one repeats.
+	retryInterval = time.Minute
+	// maxClockStep is how far a stored time may be in the future before it counts as that of a wrong clock.
+	maxClockStep = 24 * time.Hour
+)
 
 // Runner runs the automatic updates. All fields are required.
 type Runner struct {
@@ -49,10 +55,12 @@ func (r *Runner) Run(ctx context.Context) error {
 		var nextStep <-chan time.Time
 		firstRequest := changes.Ready()
 		if len(stacksOf(changes.Resync())) > 0 {
+			pause := stepInterval
 			if err := r.Step(ctx); err != nil && ctx.Err() == nil {
+				pause = retryInterval
 				r.Log.WarnContext(ctx, "cannot store the progress of automatic updates", slog.Any("error", err))
 			}
-			nextStep, firstRequest = time.After(stepInterval), nil
+			nextStep, firstRequest = time.After(pause), nil
 		}
 		select {
 		case <-ctx.Done():
@@ -142,8 +150,13 @@ func (t *tag) advance(f *skep.FollowedTag, now time.Time) *skep.FollowedTag {
 	if f == nil {
 		f = &skep.FollowedTag{Tag: t.name}
 	}
+	if clockWentBack := f.HandledUntil.AsTime().Sub(now) > maxClockStep || f.LookedUpAt.AsTime().Sub(now) > maxClockStep; clockWentBack {
+		f = &skep.FollowedTag{Tag: t.name, NewerTags: f.NewerTags}
+	}
 	if f.Schedule != t.schedule {
-		f.Schedule, f.HandledUntil, f.DueAt = t.schedule, timestamppb.New(now), nil
+		f.Schedule = t.schedule
+		f.HandledUntil = timestamppb.New(now)
+		f.DueAt = nil
 	}
 	turns, since := t.turns(f), f.HandledUntil.AsTime()
 	if !hasCome(turns, since, now) {

@@ -2,6 +2,7 @@ package nightly
 
 import (
 	"fmt"
+	"strings"
 	"time"
 
 	"skep/api/skep"
@@ -25,9 +26,17 @@ func Status(s *store.Snapshot, stack string, now time.Time) *skep.AutoUpdateStat
 	}
 	if last != nil {
 		status.LastAt, status.Last = last.PhaseSince, describe.ImageChanges(last)+" "+outcomeText(s, last)
+		if last.Outcome == skep.UnattendedUpdate_NEEDS_OWNER && last.Command != "" {
+			status.Last += "; '" + last.Command + "' takes it back"
+		}
 	}
 	for _, t := range tags {
-		status.Next = append(status.Next, t.name+" "+forecast(s, t, autoupdate.Of(s, stack), now))
+		record := autoupdate.Of(s, stack)
+		text := t.name + " " + forecast(s, t, record, now)
+		if newer := entryOf(record, t.name).GetNewerTags(); len(newer) > 0 {
+			text += "; newer tags: " + strings.Join(newer, ", ")
+		}
+		status.Next = append(status.Next, text)
 	}
 	return status
 }

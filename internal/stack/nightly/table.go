@@ -178,8 +178,9 @@ func (t turn) tooYoung() string {
 
 func (t turn) nightEnded() string {
 	for _, u := range collection.UnattendedUpdates().All(t.snapshot) {
-		if hasFailed(u) && !u.PhaseSince.AsTime().Before(t.due) {
-			return "an earlier update of the same night has failed"
+		isOthers := u.Stack != t.record.Stack
+		if isOthers && hasFailed(u) && t.due.Sub(u.PhaseSince.AsTime()) <= maxLateness {
+			return "the update of another stack has failed in the same night"
 		}
 	}
 	return ""

@@ -52,7 +52,7 @@ func (r *Runner) takeTurnsOf(ctx context.Context, record *skep.AutoUpdates) erro
 	}
 	stale := slices.DeleteFunc(tagsOf(r.Store.Read(), stack), func(t *tag) bool {
 		f := entryOf(record, t.name)
-		isFresh := f.GetDeployed() == imageOf(t.lead) && r.Now().Sub(f.GetLookedUpAt().AsTime()) <= maxLookupAge
+		isFresh := f.GetDeployed() == imageOf(t.lead) && r.Now().Sub(f.GetLookedUpAt().AsTime()).Abs() <= maxLookupAge
 		return f.GetDueAt() == nil || isFresh
 	})
 	if err := r.lookUp(ctx, stale); err != nil {
@@ -65,7 +65,11 @@ func (r *Runner) takeTurnsOf(ctx context.Context, record *skep.AutoUpdates) erro
 			if f.GetDueAt() == nil || f.Deployed != imageOf(t.lead) { // a deploy has overtaken the lookup
 				continue
 			}
-			decision, reason := turn{tag: t, snapshot: s, record: record, stored: f, now: now, at: now, due: f.DueAt.AsTime()}.decide()
+			current := turn{tag: t, snapshot: s, record: record, stored: f, now: now, at: now, due: f.DueAt.AsTime()}
+			decision, reason := current.decide()
+			if isEarlyNight := f.AwaitsAge && current.tooYoung() != ""; isEarlyNight && decision == skip {
+				decision = wait // no update has been missed
+			}
 			if decision != update {
 				endTurn(f, decision, reason)
 				continue
@@ -105,6 +109,9 @@ func endTurn(f *skep.FollowedTag, decision action, reason string) {
 		noteSkip(f, reason, f.DueAt.AsTime())
 		f.AwaitsAge = false
 	case wait:
+		if f.SkipReason != neverOfAge { // the obstacle is gone
+			finish(f)
+		}
 		f.AwaitsAge = true
 	default:
 		finish(f)

@@ -170,7 +170,7 @@ func (k *specCheck) labels(path string, labels map[string]string) {
 				k.refuse(path, "holds devices or other host settings, which amount to root on the node,")
 			}
 		case slices.Contains(state.AutoUpdateLabels(), key):
-			k.refuse(path, "(x-skep.update) has the leader back up, deploy and restore the stack,")
+			k.refuse(path, "comes from x-skep.update, which can restore the stack's data,")
 		case reserved && !allowedLabel(key):
 			k.refuse(path, "is reserved")
 		}
