@@ -101,7 +101,7 @@ func Kinds() []Kind {
 		{Name: RestoredImageKind, Description: "An image from a restored state, which may be older than the data of its service."},
 		{Name: AutoUpdatesKind, Description: "The tags that a stack follows, and its last automatic update."},
 		{Name: HostNameKind, Description: "The host name of a project's replica with data."},
-		{Name: UnattendedUpdateKind, Description: "The running or the latest unattended update of a stack.", Confidential: true},
+		{Name: UnattendedUpdateKind, Description: "The running or the latest unattended update of a stack."},
 		{Name: DeployKind, Description: "The running and the latest deploys of stacks."},
 		{Name: DeployFilesKind, Description: "A piece of the stack that a running deploy writes.", Confidential: true},
 		{Name: DeployReturnKind, Description: "The spec to which an undo returns a service.", Confidential: true},

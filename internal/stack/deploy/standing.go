@@ -90,7 +90,8 @@ func (r *Run) standing() standing {
 func (r *Run) standingOfDeploy() standing {
 	atomic := r.record.Options.GetAtomic()
 	expired := r.attempted && r.expired()
-	worthWaiting := !expired && !r.stuck()
+	startsDeferred := r.record.Unattended != nil && !r.record.Unattended.Held // a task with data is stalled as it starts
+	worthWaiting := !expired && (!r.stuck() || startsDeferred)
 	changeHasFailed := r.any(func(s *service) bool { return s.Changed && s.state() == stateFailed })
 	changeUnfinished := r.any(func(s *service) bool { return s.Changed && s.state().unfinished() })
 	switch {

@@ -37,10 +37,10 @@ func (l *Leader) OperateStack(ctx context.Context, r *skep.OperateStackRequest) 
 		if _, stored := l.planner.Store.Read().Resources.Get(state.DeployID(r.Stack, r.Id)); stored {
 			return nil
 		}
-		if err := CheckNoDataRollback(l.planner.Store.Read(), r.Stack); err != nil {
+		if err := l.giveWay(ctx, r.Stack, "a "+strings.ToLower(r.Operation.String())); err != nil {
 			return err
 		}
-		if err := l.giveWay(ctx, r.Stack, "a "+strings.ToLower(r.Operation.String())); err != nil {
+		if err := CheckNoDataRollback(l.planner.Store.Read(), r.Stack); err != nil {
 			return err
 		}
 		older, err := l.running(r.Stack)

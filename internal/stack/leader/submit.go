@@ -68,10 +68,10 @@ func (l *Leader) submitInTurn(ctx context.Context, r *apply.Request, before base
 	if _, stored := l.planner.Store.Read().Resources.Get(state.DeployID(name, record.Id)); stored {
 		return &skep.ApplyStackResponse{DeployId: record.Id}, nil
 	}
-	if err := CheckNoDataRollback(l.planner.Store.Read(), name); err != nil {
+	if err := l.giveWay(ctx, name, "a deploy"); err != nil {
 		return nil, err
 	}
-	if err := l.giveWay(ctx, name, "a deploy"); err != nil {
+	if err := CheckNoDataRollback(l.planner.Store.Read(), name); err != nil {
 		return nil, err
 	}
 	if err := l.settleImages(r); err != nil {

@@ -91,7 +91,11 @@ func (l *Leader) startUndo(ctx context.Context, of *run, id string, u deploy.Und
 	d.Warnings = u.Warnings
 	d.Notes = p.PortWarnings // a warning would say that the undo is incomplete
 	s := l.planner.Store.Read()
-	d.Sites = followHosts(s, d, r.Services, of.record.Sites)
+	sites := of.record.Sites
+	if u := of.record.Unattended; u != nil { // the old version of a site that has passed may fail on the data too
+		sites = u.Sites
+	}
+	d.Sites = followHosts(s, d, r.Services, sites)
 	files.StackOrder = depends.Of(s, d.Stack)
 	deploy.Spare(d, of.record, files, of.writtenServices(s, r.Services))
 	for _, name := range crashed {

@@ -44,6 +44,9 @@ func (u *update) deploy(ctx context.Context, before *apply.Request) error {
 	planned := deploy.NewRecord(d.Id, deploy.Files{Options: r.Options, Services: r.Services}, d.Options, p.Plan, u.planner.Now())
 	for i, part := range planned.Services {
 		part.UsualPorts = d.Services[i].UsualPorts
+		if isOnlyPaused := deploy.Deferred(d, part.Name) && u.record.Images[part.Name] == ""; isOnlyPaused {
+			part.Changed = false // its failure must not take back a version that serves
+		}
 	}
 	d.Services, d.StartedAt, d.Deadline = planned.Services, planned.StartedAt, planned.Deadline
 	record := &skep.StackRecord{Id: d.Id, Message: fmt.Sprintf("%.120s", "new image for "+strings.Join(d.Unattended.Updated, ", "))}
@@ -107,6 +110,11 @@ func (u *update) whileDeploying(ctx context.Context) error {
 		return nil
 	}
 	undo := u.storedDeploy(d.UndoId)
+	if staysInPlace := undo == nil && d.Outcome == skep.StackDeploy_TIMED_OUT && u.record.ImageStarted; staysInPlace {
+		if err := u.updateDeferred(ctx, d); err != nil {
+			return err
+		}
+	}
 	switch outcome := outcomeOf(d, undo, u.record.ImageStarted); {
 	case outcome == skep.UnattendedUpdate_UPDATED:
 		return u.finishUpdated(ctx)
@@ -118,6 +126,25 @@ func (u *update) whileDeploying(ctx context.Context) error {
 	}
 	u.record.Cause = failureOf(d, undo)
 	return u.enter(ctx, skep.UnattendedUpdate_RETURNING)
+}
+
+// updateDeferred gives the deferred services their new images before they start. The old ones could damage migrated data.
+func (u *update) updateDeferred(ctx context.Context, d *skep.StackDeploy) error {
+	for name, image := range u.record.Images {
+		err := u.planner.Store.Update(u.cfg.Audit(ctx), func(tx *store.Tx) error {
+			v, exists := tx.Services.Named(name)
+			if !exists || !deploy.Deferred(d, name) || imageOf(v.Spec.Task) != u.record.FormerImages[name] {
+				return nil
+			}
+			spec := proto.CloneOf(v.Spec)
+			spec.Task.GetContainer().Image = image
+			return tx.Update(model.Updated(v, spec, false, tx.Now()))
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // noteProgress stores what the tasks show only for a while, and releases the visitors.

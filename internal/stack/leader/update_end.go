@@ -2,6 +2,7 @@ package leader
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -181,7 +182,8 @@ func abandonUpdate(ctx context.Context, in *store.Store, u *skep.UnattendedUpdat
 }
 
 // giveWay ends the update of a stack for a command of the caller in ctx. While a deploy of the update runs, the usual rules
-// decide whether the command replaces that, and the update ends with it.
+// decide whether the command replaces that, and the update ends with it. A return of the data that has begun to stop
+// the stack goes on.
 func (l *Leader) giveWay(ctx context.Context, stack, command string) error {
 	record := runningUpdate(l.planner.Store.Read(), stack)
 	if caller := access.From(ctx); record == nil || caller.Restricted() && !caller.Deploys(stack) {
@@ -194,7 +196,16 @@ func (l *Leader) giveWay(ctx context.Context, stack, command string) error {
 	if slices.ContainsFunc(running, isOfUpdate) {
 		return nil
 	}
-	return l.closeUpdate(ctx, stack, command+" has taken over")
+	cause := command + " has taken over"
+	if b := runningDataRollback(l.planner.Store.Read(), stack); b != nil {
+		if b.Phase != skep.DataRollback_PREPARING {
+			return nil
+		}
+		if err := (&dataRollback{Leader: l, record: b}).giveUp(ctx, errors.New(cause)); err != nil {
+			return err
+		}
+	}
+	return l.closeUpdate(ctx, stack, cause)
 }
 
 func isOfUpdate(r *run) bool { return r.record.Caller.GetName() == state.UpdateAuthor }

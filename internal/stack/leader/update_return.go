@@ -28,8 +28,10 @@ import (
 // This file returns the data of an unattended update whose undo has failed, if that sets no acknowledged write aside.
 
 const (
+	// readPatience limits the wait for the end of the backup's run, and each reading of the repository.
+	readPatience = 5 * time.Minute
 	// choicePatience is how long the update tries to plan the return, once every choiceInterval. The storage or a node may be back by then.
-	choicePatience, choiceInterval = 5 * time.Minute, 15 * time.Second
+	choicePatience, choiceInterval = 30 * time.Minute, 15 * time.Second
 	// fetchPatience is how long the nodes may take to fetch the data.
 	fetchPatience = 2 * time.Hour
 )
@@ -213,7 +215,7 @@ func (u *update) startReturn(ctx context.Context) error {
 	c := u.choices[u.record.Stack]
 	if c == nil || c.updateID != u.record.Id {
 		backup, err := u.cfg.BackUp(ctx, u.lastPass())
-		if backup.Done || overdue { // the snapshots may be usable even if the rest of the run has failed
+		if backup.Done || u.phaseAge() >= readPatience { // the snapshots may be usable even if the rest of the run has failed
 			u.beginChoice(ctx)
 		}
 		return err
@@ -239,7 +241,7 @@ func (u *update) beginChoice(ctx context.Context) {
 	u.choices[record.Stack] = c
 	u.checks.Go(func() {
 		defer close(c.done)
-		ctx, cancel := context.WithTimeout(ctx, choicePatience)
+		ctx, cancel := context.WithTimeout(ctx, readPatience)
 		defer cancel()
 		c.plan, c.err = u.planReturn(ctx, record)
 	})

@@ -2,11 +2,9 @@ package leader
 
 import (
 	"slices"
-	"strconv"
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/backup/restic"
 	"skep/internal/sites/readiness"
 	"skep/internal/sites/site"
 	"skep/internal/stack/apply"
@@ -16,7 +14,6 @@ import (
 	"skep/internal/workload/stopdelay"
 	"skep/model"
 	"skep/store"
-	"skep/store/collection"
 )
 
 // This file decides what an unattended update of a stack with data does with each service.
@@ -36,40 +33,42 @@ type member struct {
 	name string
 	// updated is set if it gets a new image, and stoppable if it runs and does not end by itself.
 	updated, stoppable bool
-	// infrastructure is set for the proxy, the backups' storage, and what that storage depends on.
+	// infrastructure is set for the proxy, the backups' storage, and their helpers.
 	infrastructure bool
 	hasSite        bool
 	dumps          bool
 	// database is set if it listens on the port of one. savesOnExit is set if its files may lag behind until it stops.
 	database, savesOnExit bool
-	// declared is set if a site or a one-shot job depends on it, or it is one. Without a site, it is set for all.
-	declared bool
+	// needed is set if a site or a one-shot job depends on it or calls it, or it is one. Without a site, it is set for all.
+	needed bool
 	// mayListen is set unless it is known to have no open port.
 	mayListen bool
 	// client is set if it has the image of a site or of one of its dependencies, or itself depends on one of those.
 	client bool
 }
 
-// role is the rule table. The first row that matches decides.
-func (m member) role() role {
+// role is the rule table. The first row that matches decides. risk completes a sentence about the service if it may
+// acknowledge a write after the backup, although the visitors are held.
+func (m member) role() (_ role, risk string) {
+	onlyServesOthers := m.database && !m.hasSite
 	switch {
 	case m.infrastructure:
-		return untouched
+		return untouched, ""
+	case m.dumps && onlyServesOthers:
+		return keepsRunning, ""
 	case m.dumps:
-		return keepsRunning
-	case m.database && !m.updated && !m.savesOnExit: // its restart would only prolong the wait, or empty a cache
-		return keepsRunning
-	case m.declared, m.database:
-		return startsFirst
-	case m.mayListen && !m.client: // many files lack depends_on
-		return startsFirst
+		return keepsRunning, "kept running for its dump, and may have written since"
+	case onlyServesOthers && !m.updated && !m.savesOnExit: // its restart would only prolong the wait, or empty a cache
+		return keepsRunning, ""
+	case m.needed, m.database:
+		return startsFirst, ""
+	case !m.mayListen, m.client:
+		return deferred, ""
+	case m.hasSite:
+		return startsFirst, ""
 	}
-	return deferred
-}
-
-// writesDuringBackup reports whether m runs for the sake of its dump, although it is no mere database.
-func (m member) writesDuringBackup() bool {
-	return m.role() == keepsRunning && !m.database && (m.hasSite || !m.declared && !m.mayListen)
+	// Many files lack depends_on, so the site may need it. But it may also take work from outside.
+	return startsFirst, "ran although no site depends on it, and may have written"
 }
 
 // assignRoles stores the roles in the record of an update, and whether they rule out a return of the data.
@@ -81,7 +80,7 @@ func assignRoles(u *skep.UnattendedUpdate, members []member) {
 	stages := u.Draft.Unattended
 	stages.Held = true
 	for _, m := range members {
-		role := m.role()
+		role, risk := m.role()
 		if role == untouched {
 			u.Untouched = append(u.Untouched, m.name)
 		}
@@ -91,8 +90,8 @@ func assignRoles(u *skep.UnattendedUpdate, members []member) {
 		if role >= startsFirst && m.stoppable {
 			u.Stopped = append(u.Stopped, m.name)
 		}
-		if m.writesDuringBackup() {
-			u.ReturnObstacle = "service " + m.name + " kept running for its dump, and may have written since"
+		if risk != "" {
+			u.ReturnObstacle = "service " + m.name + " " + risk
 		}
 	}
 	if len(stages.Sites) == 0 {
@@ -103,31 +102,27 @@ func assignRoles(u *skep.UnattendedUpdate, members []member) {
 // membersOf returns the facts about the services of a stack. draft has those that were measured.
 func membersOf(s *store.Snapshot, draft *skep.StackDeploy, r *apply.Request) (members []member) {
 	order := depends.Of(s, draft.Stack)
-	var sites, oneShots, storage []string
+	var sites, oneShots []string
 	for _, st := range draft.Sites {
 		sites = append(sites, st.Service)
 	}
 	for _, service := range r.Services {
-		name := service.Spec.Annotations.Name
 		if service.AwaitedToComplete || model.Job(service.Spec) && !state.Scheduled(service.Spec) {
-			oneShots = append(oneShots, name)
-		}
-		if storesBackups(s, service.Spec) {
-			storage = append(storage, name)
+			oneShots = append(oneShots, service.Spec.Annotations.Name)
 		}
 	}
-	behindSites, declared := order.WithDependencies(sites), order.WithDependencies(slices.Concat(sites, oneShots))
-	storage = order.WithDependencies(storage)
-	stoppable := resumableServices(s, draft.Stack)
+	behindSites := withCalled(s, draft, order, sites)
+	needed := slices.Concat(behindSites, order.WithDependencies(oneShots))
+	infrastructure, stoppable := infrastructureOf(s, draft.Stack, order), resumableServices(s, draft.Stack)
 
 	for _, spec := range r.Specs() {
 		name := spec.Annotations.Name
 		m := member{
 			name: name, updated: slices.Contains(draft.Unattended.Updated, name), stoppable: slices.Contains(stoppable, name),
-			infrastructure: site.RunsTraefik(spec.Task) || slices.Contains(storage, name),
+			infrastructure: slices.Contains(infrastructure, name),
 			hasSite:        hasRoute(spec),
 			dumps:          hasDump(spec),
-			declared:       len(sites) == 0 || slices.Contains(declared, name),
+			needed:         len(sites) == 0 || slices.Contains(needed, name),
 			mayListen:      !model.Job(spec) && !slices.Contains(draft.Portless, name),
 		}
 		for _, port := range deploy.ServiceOf(draft, name).GetUsualPorts() {
@@ -143,6 +138,24 @@ func membersOf(s *store.Snapshot, draft *skep.StackDeploy, r *apply.Request) (me
 	return members
 }
 
+// withCalled returns the named services, all that they depend on, and the servers whose names are in their settings.
+func withCalled(s *store.Snapshot, draft *skep.StackDeploy, order depends.Graph, names []string) []string {
+	names = order.WithDependencies(names)
+	for i := 0; i < len(names); i++ {
+		caller, exists := s.Services.Named(names[i])
+		for _, name := range draft.Listening {
+			server, _ := s.Services.Named(name)
+			if !exists || server == nil || slices.Contains(names, name) {
+				continue
+			}
+			if slices.ContainsFunc(site.Networks(s, server), func(network string) bool { return site.Calls(s, caller, server, network) }) {
+				names = order.WithDependencies(append(names, name))
+			}
+		}
+	}
+	return names
+}
+
 // redisPort is that of a database which by default acknowledges a write minutes before it saves it.
 const redisPort = 6379
 
@@ -153,20 +166,4 @@ func hasRoute(spec *api.ServiceSpec) bool {
 func hasDump(spec *api.ServiceSpec) bool {
 	labels := spec.Annotations.Labels
 	return state.BackupCommand(labels) != nil && labels[state.BackupLabel] != state.BackupOff && !model.Job(spec)
-}
-
-// storesBackups reports whether a service has the host or publishes the port that the location of the repository names.
-func storesBackups(s *store.Snapshot, spec *api.ServiceSpec) bool {
-	keys, _ := collection.BackupKeys().Get(s, state.BackupKeysKind)
-	host, port := restic.Server(keys.GetRepository())
-	if slices.Contains(site.Hosts(spec), host) {
-		return true
-	}
-	for _, p := range spec.GetEndpoint().GetPorts() {
-		if strconv.Itoa(int(p.PublishedPort)) == port {
-			return true
-		}
-	}
-	loopback, _ := state.ParseLoopbackPorts(spec.Task.GetContainer().GetLabels()[state.LoopbackPortsLabel]) // it fails without any
-	return slices.ContainsFunc(loopback, func(p state.LoopbackPort) bool { return strconv.Itoa(int(p.Listen.Port())) == port })
 }

@@ -13,9 +13,10 @@ func TestRolesInAnUpdate(t *testing.T) {
 		member
 		want role
 	}{
-		"the proxy":                    {member{infrastructure: true, declared: true}, untouched},
-		"a site":                       {member{hasSite: true, declared: true, updated: true}, startsFirst},
+		"the proxy":                    {member{infrastructure: true, needed: true}, untouched},
+		"a site":                       {member{hasSite: true, needed: true, updated: true}, startsFirst},
 		"a database":                   {member{database: true, client: true}, keepsRunning},
+		"a database with a site":       {member{database: true, hasSite: true}, startsFirst},
 		"an updated database":          {member{database: true, updated: true}, startsFirst},
 		"an updated one with a dump":   {member{database: true, updated: true, dumps: true}, keepsRunning},
 		"Redis with a volume":          {member{database: true, savesOnExit: true}, startsFirst},
@@ -23,7 +24,7 @@ func TestRolesInAnUpdate(t *testing.T) {
 		"a worker":                     {member{updated: true}, deferred},
 		"a worker with a metrics port": {member{mayListen: true, client: true}, deferred},
 	} {
-		if got := c.role(); got != c.want {
+		if got, _ := c.role(); got != c.want {
 			t.Errorf("%s: got the role %d, want %d", name, got, c.want)
 		}
 	}
@@ -31,16 +32,19 @@ func TestRolesInAnUpdate(t *testing.T) {
 
 func TestRolesThatRuleOutAReturn(t *testing.T) {
 	t.Parallel()
-	web := member{name: "web", hasSite: true, declared: true, stoppable: true}
+	web := member{name: "web", hasSite: true, needed: true, stoppable: true}
 	for name, c := range map[string]struct {
 		other          member
 		stops, returns bool
 	}{
-		"a database with a dump": {member{database: true, dumps: true}, true, true},
-		"a site with a dump":     {member{hasSite: true, declared: true, dumps: true}, true, false},
-		"a worker with a dump":   {member{dumps: true}, true, false},
-		"the proxy":              {member{infrastructure: true, stoppable: true}, true, true},
-		"an updated proxy":       {member{infrastructure: true, stoppable: true, updated: true}, false, false},
+		"a database with a dump":                 {member{database: true, dumps: true}, true, true},
+		"a site with a dump":                     {member{hasSite: true, needed: true, dumps: true}, true, false},
+		"a database with a site and a dump":      {member{database: true, hasSite: true, dumps: true}, true, false},
+		"a backend with a dump":                  {member{needed: true, mayListen: true, dumps: true}, true, false},
+		"a server that no site is known to need": {member{mayListen: true}, true, false},
+		"a worker with a dump":                   {member{dumps: true}, true, false},
+		"the proxy":                              {member{infrastructure: true, stoppable: true}, true, true},
+		"an updated proxy":                       {member{infrastructure: true, stoppable: true, updated: true}, false, false},
 	} {
 		stages := &skep.UnattendedDeploy{Sites: []*skep.AwaitedSite{{Service: "web"}}}
 		u := &skep.UnattendedUpdate{Draft: &skep.StackDeploy{Unattended: stages}}

@@ -199,6 +199,21 @@ func TestOwnerInterruptsAnUnattendedUpdate(t *testing.T) {
 	}
 }
 
+func TestOwnersDeployWinsOverTheFetch(t *testing.T) {
+	t.Parallel()
+	inProject(t, "a deploy", nil, func(w *updateWorld) {
+		w.startUpdate(migratesAndDies)
+		for w.rollback() == nil && w.tick() {
+		}
+		if refusal := w.up(goodImage); refusal != "" {
+			w.Fatalf("%s", refusal)
+		}
+		w.finish()
+		w.expectNothingLeft()
+		w.expectServing(goodImage)
+	})
+}
+
 func TestRestoredSwarmEndsAnUnattendedUpdate(t *testing.T) {
 	t.Parallel()
 	for _, phase := range []skep.UnattendedUpdate_Phase{skep.UnattendedUpdate_SAVING, skep.UnattendedUpdate_DEPLOYING} {
@@ -241,6 +256,26 @@ func TestUnattendedUpdateReturnsNoDataInDoubt(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestFailingWorkerDoesNotUndoAVersionThatServes(t *testing.T) {
+	t.Parallel()
+	inProject(t, "a worker with another image", func(spec *api.ServiceSpec) {
+		if spec.Annotations.Name == "worker" {
+			spec.Task.GetContainer().Image = "mailer:1"
+		}
+	}, func(w *updateWorld) {
+		w.must(w.server.Leader.StartUpdate(context.Background(), shop, "night", map[string]string{"web": goodImage}))
+		for w.tick() {
+			for _, c := range w.containersOf("worker") {
+				c.running = !w.database().writes[migration]
+			}
+		}
+		w.expectNothingLeft()
+		if u := w.update(); u.Outcome != skep.UnattendedUpdate_NEEDS_OWNER || u.ImageFailed || !strings.Contains(w.running(), "web="+goodImage) {
+			w.Fatalf("%s runs", w.running())
+		}
+	})
 }
 
 func TestWriterDuringTheReturnStopsIt(t *testing.T) {
