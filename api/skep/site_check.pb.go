@@ -1467,7 +1467,7 @@ type SiteAnswer struct {
 	Status             uint32           `protobuf:"varint,2,opt,name=status,proto3" json:"status,omitempty"`
 	Certificate        *SiteCertificate `protobuf:"bytes,3,opt,name=certificate,proto3" json:"certificate,omitempty"`
 	DefaultCertificate bool             `protobuf:"varint,4,opt,name=default_certificate,json=defaultCertificate,proto3" json:"default_certificate,omitempty"`
-	// With follow_redirects: the answer at the end of the redirects. Absent for a loop, and for another host.
+	// With follow_redirects: the answer at the end of the redirects. For a loop, the last redirect. Absent for another host.
 	Target        *SiteAnswer `protobuf:"bytes,5,opt,name=target,proto3" json:"target,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

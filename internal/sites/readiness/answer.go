@@ -27,6 +27,7 @@ func (w *Watcher) requestSites(ctx context.Context, c candidate, served map[stri
 		if e.Task == nil {
 			continue
 		}
+		e.GetsEveryPath = e.Task.Target != nil && c.server.GetsEveryPath(c.s, st)
 		if verdict.Judge(e).Row != verdict.Works || e.Task.GetTarget() != nil {
 			e.Baseline = w.baseline(ctx, c, st, served)
 		}

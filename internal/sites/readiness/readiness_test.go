@@ -43,6 +43,8 @@ type swarm struct {
 	// statuses holds what each task answers. older is set for a node that knows no direct requests.
 	statuses map[string]uint32
 	older    bool
+	// targets holds the status at the end of the redirects of some tasks.
+	targets map[string]uint32
 	// busy is the task that uses the disk, and computing the one that uses only the processor.
 	busy, computing string
 	// stalled makes every request time out. Those to the task unreachable fail.
@@ -106,6 +108,9 @@ func (s *swarm) ask(ctx context.Context, _ pair.Machine, m *skep.ManagerMessage)
 	}
 	if r := m.GetRequestSites(); r != nil {
 		answers := &skep.NodeSiteAnswers{Direct: !s.older, Answers: []*skep.SiteAnswer{{Status: s.statuses[r.ProxyTaskId]}}}
+		if status, redirects := s.targets[r.ProxyTaskId]; redirects {
+			answers.Answers[0].Target = &skep.SiteAnswer{Status: status}
+		}
 		return &skep.NodeMessage{Message: &skep.NodeMessage_SiteAnswers{SiteAnswers: answers}}, nil
 	}
 	if slices.Contains(m.GetListSockets().TaskIds, s.busy) {

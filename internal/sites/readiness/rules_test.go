@@ -451,6 +451,35 @@ func TestVisitorsOfARecoveredSiteDelayNothing(t *testing.T) {
 	})
 }
 
+func TestRedirectOfANewTaskEndsIn404(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		old        uint32
+		targets    map[string]uint32
+		sharesHost bool
+		want       string
+	}{
+		"the login is gone":          {old: 302, targets: map[string]uint32{"old": 200, "new": 404}, want: "refused"},
+		"also on a shared host":      {old: 302, targets: map[string]uint32{"old": 200, "new": 404}, sharesHost: true, want: "refused"},
+		"a new login is missing":     {old: 200, targets: map[string]uint32{"new": 404}, want: "refused"},
+		"another router may have it": {old: 200, targets: map[string]uint32{"new": 404}, sharesHost: true, want: "ready"},
+		"the task has never had it":  {old: 302, targets: map[string]uint32{"old": 404, "new": 404}, want: "ready"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inSwarm(t, func(s *swarm) {
+				if c.sharesHost {
+					s.edit(func(spec *api.ServiceSpec) {
+						spec.Annotations.Labels["traefik.http.routers.auth.rule"] = "Host(`shop.example`) && PathPrefix(`/auth`)"
+					})
+				}
+				s.locked(func() { s.targets = c.targets })
+				s.startFirst(c.old, 302)
+				s.outcome(35*time.Second, "new", c.want)
+			})
+		})
+	}
+}
+
 func TestRollbackMayLoseAPage(t *testing.T) {
 	inSwarm(t, func(s *swarm) {
 		s.update(func(tx *store.Tx) error {

@@ -3,6 +3,7 @@ package site
 import (
 	"cmp"
 	"context"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -88,6 +89,53 @@ func (s settings) forwardedPath(st Site) string {
 	}
 	return path
 }
+
+// GetsEveryPath reports whether, by the labels of all services, every request for the host of a site reaches svc unchanged.
+func (svc Service) GetsEveryPath(s *store.Snapshot, st Site) bool {
+	if svc.labels.mayRewritePaths(st) {
+		return false
+	}
+	for other := range s.Services.All() {
+		if settingsOf(other.GetSpec().GetAnnotations().GetLabels()).mayRouteByPath(st.Host) {
+			return false
+		}
+	}
+	return true
+}
+
+// mayRewritePaths reports whether a site has a middleware that changes paths, or one that is declared elsewhere.
+func (s settings) mayRewritePaths(st Site) bool {
+	middlewares := s.sections("http.middlewares.")
+	for _, router := range st.routers {
+		for reference := range strings.SplitSeq(router["middlewares"], ",") {
+			if strings.TrimSpace(reference) == "" {
+				continue
+			}
+			middleware, isDeclared := middlewares[localName(reference)]
+			if !isDeclared || slices.ContainsFunc(pathMiddlewares, middleware.enables) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// pathMiddlewares are the kinds of middleware that can change the path of a request.
+var pathMiddlewares = []string{"stripprefix", "stripprefixregex", "addprefix", "replacepath", "replacepathregex", "chain", "plugin"}
+
+// mayRouteByPath reports whether a router looks at the path, and may accept a host.
+func (s settings) mayRouteByPath(host string) bool {
+	for _, router := range s.sections("http.routers.") {
+		rule := strings.ToLower(router["rule"])
+		isForOtherHosts := strings.Contains(rule, "host(") && !strings.Contains(rule, host)
+		if pathMatcher.MatchString(rule) && !isForOtherHosts {
+			return true
+		}
+	}
+	return false
+}
+
+var pathMatcher = regexp.MustCompile(`\bpath(prefix|regexp)?\s*\(`)
 
 // serversOf returns the ports of a task to which the labels send the requests for a host.
 func (s settings) serversOf(wanted Site) (servers []*skep.EntryPoint) {

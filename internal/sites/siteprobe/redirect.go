@@ -7,6 +7,8 @@ import (
 	"net/url"
 	"strings"
 
+	"google.golang.org/protobuf/proto"
+
 	"skep/api/skep"
 	"skep/internal/sites/verdict"
 )
@@ -29,8 +31,8 @@ func firstPage(entry *skep.EntryPoint, r *skep.SiteRequest) page {
 	return page{url: &url.URL{Scheme: scheme, Host: r.GetHost(), Path: r.GetPath()}}
 }
 
-// follow returns the answer at the end of the redirects that begin with head. It is nil if there are none, if they loop,
-// and if they leave the site. Like a browser, it sends back the cookies that it gets on the way.
+// follow returns the answer at the end of the redirects that begin with head. It is nil if there are none, and if they
+// leave the site. For a loop, it is the last redirect. Like a browser, it sends back the cookies that it gets on the way.
 func follow(ctx context.Context, dial Dial, entry *skep.EntryPoint, r *skep.SiteRequest, head response) *skep.SiteAnswer {
 	if !verdict.Redirects(head.SiteAnswer) {
 		return nil
@@ -46,7 +48,7 @@ func follow(ctx context.Context, dial Dial, entry *skep.EntryPoint, r *skep.Site
 		}
 		isSameRequest := next.RequestURI() == current.RequestURI() && len(head.cookies) == 0
 		if isSameRequest {
-			return nil
+			return endOfLoop(current, head)
 		}
 		jar.SetCookies(current, head.cookies)
 		conn, err := dial(ctx, entry.GetPort())
@@ -60,7 +62,19 @@ func follow(ctx context.Context, dial Dial, entry *skep.EntryPoint, r *skep.Site
 		}
 		current = next
 	}
-	return nil
+	return endOfLoop(current, head)
+}
+
+// endOfLoop returns the redirect at which a request gives up, or nil if a browser may get further, because that
+// redirect changes the scheme or leaves the site.
+func endOfLoop(current *url.URL, head response) *skep.SiteAnswer {
+	target, err := current.Parse(head.location)
+	if err != nil || target.Scheme != current.Scheme || targetWithin(current, head.location) == nil {
+		return nil
+	}
+	last := proto.CloneOf(head.SiteAnswer) // it may be the first answer, which must not become its own target
+	last.Certificate = nil
+	return last
 }
 
 // targetWithin returns the page of the same site that a Location header names, or nil. It keeps the scheme, because many

@@ -18,7 +18,7 @@ func TestRedirectsAreFollowedWithinTheSite(t *testing.T) {
 	pages := http.NewServeMux()
 	for from, to := range map[string]string{
 		"/plain": "/ok", "/broken": "error", "/absolute": "http://Shop.example/broken", "/query": "/needs-query?next=%2F",
-		"/loop": "/pool", "/pool": "/loop", "/itself": "https://shop.example/itself",
+		"/loop": "/pool", "/pool": "/loop", "/itself": "https://shop.example/itself", "/scheme": "http://shop.example/scheme",
 		"/away": "https://other.example/error", "/port": "https://shop.example:8443/error", "/app": "shop://shop.example/error",
 	} {
 		pages.Handle(from, http.RedirectHandler(to, http.StatusFound))
@@ -43,8 +43,8 @@ func TestRedirectsAreFollowedWithinTheSite(t *testing.T) {
 	}
 	const notFollowed = 0
 	for path, want := range map[string]uint32{
-		"/plain": 200, "/broken": 500, "/absolute": 500, "/query": 200, "/session": 200,
-		"/ok": notFollowed, "/loop": notFollowed, "/itself": notFollowed, "/away": notFollowed, "/port": notFollowed, "/app": notFollowed,
+		"/plain": 200, "/broken": 500, "/absolute": 500, "/query": 200, "/session": 200, "/loop": 302, "/itself": 302,
+		"/ok": notFollowed, "/scheme": notFollowed, "/away": notFollowed, "/port": notFollowed, "/app": notFollowed,
 	} {
 		request := &skep.SiteRequest{
 			Host: "shop.example", Path: path, FollowRedirects: true,

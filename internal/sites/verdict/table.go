@@ -79,6 +79,8 @@ type Evidence struct {
 	ProxyMustAnswer bool
 	// AtRest is set once the site has passed the check of its deploy. A new 503 may then be a maintenance page.
 	AtRest bool
+	// GetsEveryPath is set if the proxy is known to send every page of the host to the task, with its path unchanged.
+	GetsEveryPath bool
 }
 
 // Finding is a row with the answer that has led to it.
@@ -136,10 +138,23 @@ func (e Evidence) byTask() Finding {
 	f := Finding{Row: e.rowOf(e.Task, e.Baseline.GetTaskStatus(), e.Request.Named), Answer: e.Task, Direct: true, Named: e.Request.Named}
 	before := endStatus(e.Baseline.GetTaskStatus(), e.Baseline.GetTaskTargetStatus())
 	row := e.rowOf(e.Task.GetTarget(), before, e.Request.Named)
-	if row == Unexpected { // the proxy may send that path to another service, or strip a prefix from it
+	if row == Unexpected && !e.taskMustServeTarget() {
 		return f
 	}
 	return e.withTarget(f, row, before)
+}
+
+// taskMustServeTarget reports whether visitors would get what the task answers for the target of its redirect. The proxy may
+// send that path to another service, or strip a prefix from it.
+func (e Evidence) taskMustServeTarget() bool {
+	if e.Proxy != nil { // its answer decides
+		return false
+	}
+	if Denied(e.Task.GetTarget()) { // that passes through the proxy too
+		return false
+	}
+	hasServedTarget := classOf(e.Baseline.GetTaskTargetStatus()) == success
+	return e.GetsEveryPath || hasServedTarget
 }
 
 func (e Evidence) byProxy() Finding {
@@ -179,12 +194,15 @@ func (e Evidence) withTarget(f Finding, row Row, before uint32) Finding {
 	return f
 }
 
-// endStatus returns the status at which a request has ended, or 0 if it was redirected to an unknown page.
+// endStatus returns the status at which a request has ended, or 0 if it was redirected to an unknown page or in a loop.
 func endStatus(status, target uint32) uint32 {
-	if classOf(status) == redirect {
-		return target
+	if classOf(status) != redirect {
+		return status
 	}
-	return status
+	if classOf(target) == redirect {
+		return 0
+	}
+	return target
 }
 
 // rowOf is the table for the application's answer on one way. The first case that matches decides.

@@ -59,18 +59,22 @@ func TestRedirects(t *testing.T) {
 		before, after   *skep.SiteAnswer
 		proxied, direct Row
 	}{
-		"the login works":           {to(200), to(200), Works, Works},
-		"the login breaks":          {to(200), to(500), ServerError, ServerError},
-		"the login is unavailable":  {to(200), to(503), Unavailable, Unavailable},
-		"the login hangs":           {to(200), hangs, NoAnswer, NoAnswer},
-		"the login is gone":         {to(200), to(404), Unexpected, Works},
-		"a new login is broken":     {status(200), to(500), ServerError, ServerError},
-		"a new login denies":        {status(200), to(403), Works, Works},
-		"a login that denied broke": {to(401), to(500), ServerError, ServerError},
-		"it has always failed":      {to(500), to(500), Works, Works},
-		"it has always hung":        {hangs, hangs, Works, Works},
-		"a loop, or another host":   {to(200), status(302), Works, Works},
-		"an older node came before": {status(302), to(500), Works, Works},
+		"the login works":             {to(200), to(200), Works, Works},
+		"the login breaks":            {to(200), to(500), ServerError, ServerError},
+		"the login is unavailable":    {to(200), to(503), Unavailable, Unavailable},
+		"the login hangs":             {to(200), hangs, NoAnswer, NoAnswer},
+		"the login is gone":           {to(200), to(404), Unexpected, Unexpected},
+		"it may be another service's": {status(200), to(404), Unexpected, Works},
+		"a login begins to deny":      {to(200), to(403), Works, Works},
+		"a loop":                      {status(200), to(302), Works, Works},
+		"a loop came before":          {to(302), to(500), Works, Works},
+		"a new login is broken":       {status(200), to(500), ServerError, ServerError},
+		"a new login denies":          {status(200), to(403), Works, Works},
+		"a login that denied broke":   {to(401), to(500), ServerError, ServerError},
+		"it has always failed":        {to(500), to(500), Works, Works},
+		"it has always hung":          {hangs, hangs, Works, Works},
+		"another host":                {to(200), status(302), Works, Works},
+		"an older node came before":   {status(302), to(500), Works, Works},
 	} {
 		proxied := Evidence{Proxy: c.after, Baseline: Evidence{Proxy: c.before}.NewBaseline()}
 		direct := Evidence{Task: c.after, Baseline: Evidence{Task: c.before}.NewBaseline()}
@@ -80,6 +84,15 @@ func TestRedirects(t *testing.T) {
 	}
 	if f := Judge(Evidence{Proxy: to(500)}); f.Seen() != "visitors get 500 Internal Server Error after a redirect" {
 		t.Errorf("a new site: got %q", f.Seen())
+	}
+	moved := Evidence{Task: to(404), Proxy: to(200), Baseline: Evidence{Task: to(200), Proxy: to(200)}.NewBaseline()}
+	if row := Judge(moved).Row; row != Works {
+		t.Errorf("a login that has moved to another service: got row %d", row)
+	}
+	loop := to(301)
+	loop.DefaultCertificate = true
+	if got := Judge(Evidence{Proxy: loop, Baseline: before(200, 200)}).Summary(loop); !strings.HasPrefix(got, "redirects in a loop") {
+		t.Errorf("a loop: got %q", got)
 	}
 	unchanged := Evidence{Proxy: to(500), Baseline: Evidence{Proxy: to(500)}.NewBaseline()}
 	if got := Judge(unchanged).Summary(unchanged.Proxy); strings.Contains(got, "is up") {

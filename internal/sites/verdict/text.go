@@ -104,10 +104,12 @@ func (f Finding) Summary(proxy *skep.SiteAnswer) string {
 		return answers + ", which may be a maintenance page"
 	case !Responded(proxy):
 		return "has a task that " + answers
-	case proxy.DefaultCertificate:
-		return "is up, but has no certificate yet"
+	case Redirects(proxy.Target):
+		return "redirects in a loop, or more than five times, so the check has reached no page; open it in a browser"
 	case proxy.Target != nil && !servesOrDenies(proxy.Target.Status):
 		return "redirects to a page that gives " + answerText(proxy.Target) + ", and is not known to have worked; " + NamePage
+	case proxy.DefaultCertificate:
+		return "is up, but has no certificate yet"
 	case Redirects(proxy) && proxy.Target == nil && !f.Named:
 		return "is up, and redirects to a page that is not requested; " + NamePage
 	case Denied(proxy):
