@@ -68,7 +68,7 @@ func (a *app) taskReader(ctx context.Context, control api.ControlClient) converg
 			if err != nil {
 				err = errors.New(a.conn.errorText(err))
 			}
-			return output.String(), err
+			return escape.WithoutSequences(output.String()), err
 		},
 		CheckOutput: func(taskID string) string {
 			insight, err := a.conn.insight()

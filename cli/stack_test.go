@@ -139,7 +139,7 @@ services:
 `)
 				r := s.stack("deploy")
 				r.expect(s.t, ExitFailed, "app_migrate failed", "7", "Last log lines of app_migrate", "| line 03", "| line 32", "Not deployed yet: app_web")
-				r.lacks(s.t, "line 02", "\x1b")
+				r.lacks(s.t, "line 02", "\x1b", "[2J")
 				s.expectNames("service", "app_db", "app_migrate")
 				s.ctl("stack", "ls").expect(s.t, ExitOK, "app", "2", "1", "Failed", "app_migrate")
 

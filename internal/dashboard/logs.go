@@ -3,7 +3,6 @@ package dashboard
 import (
 	"bytes"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -21,8 +20,6 @@ const (
 	// backlogLines is the number of earlier lines to request, divided among the tasks.
 	backlogLines = 500
 )
-
-var colourSequence = regexp.MustCompile("\x1b\\[[0-9;]*m")
 
 type logLine struct {
 	// Time is in Unix microseconds.
@@ -100,7 +97,7 @@ func (l *logSource) lines(s *store.Snapshot, messages []*api.LogMessage) []logLi
 				l.covered[other.GetId()] = true
 			}
 		}
-		text := l.redactor.redact(colourSequence.ReplaceAllString(string(m.GetData()), ""))
+		text := l.redactor.redact(escape.WithoutSequences(string(m.GetData())))
 		text = strings.ReplaceAll(strings.TrimRight(text, "\r\n"), "\t", "    ")
 		line := logLine{
 			Time: m.GetTimestamp().AsTime().UnixMicro(), Task: escape.Line(taskLink(s, t).Text + describe.RunSuffix(t)),

@@ -140,11 +140,11 @@ func TestLongLogLineIsClipped(t *testing.T) {
 	f.create(web, newTask(web, 1, "m1", api.TaskState_RUNNING, ""))
 	source, _ := newLogSource(f.store.Read(), "web", "")
 	var messages []*api.LogMessage
-	for _, part := range []string{strings.Repeat(".", 16<<10) + "confi", "dential\n", "\x1b[31mnext\x1b[0m\a\r\n"} {
+	for _, part := range []string{strings.Repeat(".", 16<<10) + "confi", "dential\n", "\x1b[31mnext\x1b[0m\a\b\r\n"} {
 		messages = append(messages, &api.LogMessage{Context: &api.LogContext{TaskId: "web-1"}, Data: []byte(part)})
 	}
 	lines := source.lines(f.store.Read(), messages)
-	if len(lines) != 2 || lines[0].Text != strings.Repeat(".", maxLogLineLen)+"…" || lines[1].Text != `next\a` {
+	if len(lines) != 2 || lines[0].Text != strings.Repeat(".", maxLogLineLen)+"…" || lines[1].Text != `next\b` {
 		t.Errorf("got %.50v", lines)
 	}
 }

@@ -166,7 +166,7 @@ func oneLine(output string, confidential redact.Values) string {
 	const kept = maxOutput - len(ellipsis)
 	cut := len(output) >= engineLimit
 	text := confidential.Text(output[:min(len(output), engineLimit)])
-	switch text = escape.Line(strings.Join(strings.Fields(text), " ")); {
+	switch text = escape.Line(strings.Join(strings.Fields(escape.WithoutSequences(text)), " ")); {
 	case cut:
 		return strings.ToValidUTF8(text[:min(len(text), kept)], "") + ellipsis
 	case len(text) > maxOutput:

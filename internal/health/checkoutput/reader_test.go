@@ -48,7 +48,7 @@ func TestOutputIsOneSafeLine(t *testing.T) {
 	long := strings.Repeat("é", 400)
 	for _, c := range []struct{ output, prefix, suffix string }{
 		{"no reply\r\n\tfrom db\n", "no reply from db", "db"},
-		{"\x1b[2Jgone", `\x1b[2Jgone`, "gone"},
+		{"\x1b[31m\u009b2Jgone", `\u009b2Jgone`, "gone"},
 		{"login with " + password + " failed", "login with [hidden] [hidden] failed", "failed"},
 		{long + " the error", "…é", "é the error"},
 		{strings.Repeat("\x00", 400), "…", `\x00`},

@@ -43,7 +43,8 @@ func (s *tailStream) Send(batch *api.SubscribeLogsMessage) error {
 		if !s.until.IsZero() && m.GetTimestamp().AsTime().After(s.until) {
 			continue
 		}
-		line := strings.TrimRight(string(m.GetData()[:min(len(m.GetData()), maxTailLine)]), "\r\n")
+		line := escape.WithoutSequences(string(m.GetData()))
+		line = strings.TrimRight(line[:min(len(line), maxTailLine)], "\r\n")
 		s.lines = append(s.lines, escape.Lines(strings.ToValidUTF8(line, "\uFFFD")))
 	}
 	s.lines = s.lines[max(len(s.lines)-s.limit, 0):]

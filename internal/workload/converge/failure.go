@@ -58,7 +58,7 @@ func Details(failure string, t *api.Task, read Reader) string {
 	}
 	output := read.CheckOutput(t.Id)
 	if output != "" {
-		text += fmt.Sprintf("\nLast output of the health check of %s:\n  | %s", describe.TaskName(t), escape.Line(output))
+		text += fmt.Sprintf("\nLast output of the health check of %s:\n  | %s", describe.TaskName(t), escape.Line(escape.WithoutSequences(output)))
 	}
 	if output != "" && model.EndedByItself(t) || state.Unhealthy(t) {
 		text += "\nA swarm replaces an unhealthy task. If it needs longer to start, set a longer healthcheck.start_period " +
