@@ -2570,7 +2570,9 @@ type NodeFindWrites struct {
 	// The task that had the data before. What that one wrote as it stopped does not count.
 	PreviousTaskId string `protobuf:"bytes,2,opt,name=previous_task_id,json=previousTaskId,proto3" json:"previous_task_id,omitempty"`
 	// The paths in the container at which the data is mounted.
-	Targets       []string `protobuf:"bytes,3,rep,name=targets,proto3" json:"targets,omitempty"`
+	Targets []string `protobuf:"bytes,3,rep,name=targets,proto3" json:"targets,omitempty"`
+	// How long ago the stack began to leave its last working revision. Absent if that is unknown.
+	DeployAge     *durationpb.Duration `protobuf:"bytes,4,opt,name=deploy_age,json=deployAge,proto3" json:"deploy_age,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2622,6 +2624,13 @@ func (x *NodeFindWrites) GetPreviousTaskId() string {
 func (x *NodeFindWrites) GetTargets() []string {
 	if x != nil {
 		return x.Targets
+	}
+	return nil
+}
+
+func (x *NodeFindWrites) GetDeployAge() *durationpb.Duration {
+	if x != nil {
+		return x.DeployAge
 	}
 	return nil
 }
@@ -3023,11 +3032,13 @@ const file_api_skep_tunnel_proto_rawDesc = "" +
 	"\amessage\"\x11\n" +
 	"\x0fNodeListVolumes\"'\n" +
 	"\vNodeVolumes\x12\x18\n" +
-	"\adefined\x18\x01 \x03(\tR\adefined\"m\n" +
+	"\adefined\x18\x01 \x03(\tR\adefined\"\xa7\x01\n" +
 	"\x0eNodeFindWrites\x12\x17\n" +
 	"\atask_id\x18\x01 \x01(\tR\x06taskId\x12(\n" +
 	"\x10previous_task_id\x18\x02 \x01(\tR\x0epreviousTaskId\x12\x18\n" +
-	"\atargets\x18\x03 \x03(\tR\atargets\"*\n" +
+	"\atargets\x18\x03 \x03(\tR\atargets\x128\n" +
+	"\n" +
+	"deploy_age\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\tdeployAge\"*\n" +
 	"\n" +
 	"NodeWrites\x12\x1c\n" +
 	"\tuntouched\x18\x01 \x01(\bR\tuntouched\"(\n" +
@@ -3202,26 +3213,27 @@ var file_api_skep_tunnel_proto_depIdxs = []int32{
 	61, // 57: skep.v1.NodeMessage.handed_over_files:type_name -> skep.v1.HandedOverFiles
 	62, // 58: skep.v1.NodeMessage.host:type_name -> skep.v1.NodeHostReply
 	63, // 59: skep.v1.NodeMessage.guarded_containers:type_name -> skep.v1.GuardedContainers
-	64, // 60: skep.v1.NodeCheck.run_time:type_name -> google.protobuf.Duration
-	1,  // 61: skep.v1.Tunnel.Exec:input_type -> skep.v1.ExecRequest
-	5,  // 62: skep.v1.Tunnel.Forward:input_type -> skep.v1.ForwardRequest
-	8,  // 63: skep.v1.Tunnel.Stats:input_type -> skep.v1.StatsRequest
-	13, // 64: skep.v1.OneOff.Run:input_type -> skep.v1.RunRequest
-	15, // 65: skep.v1.NodeLink.Listen:input_type -> skep.v1.ListenRequest
-	17, // 66: skep.v1.NodeLink.Invite:input_type -> skep.v1.InviteRequest
-	24, // 67: skep.v1.NodeLink.Attach:input_type -> skep.v1.NodeMessage
-	7,  // 68: skep.v1.Tunnel.Exec:output_type -> skep.v1.TunnelOutput
-	7,  // 69: skep.v1.Tunnel.Forward:output_type -> skep.v1.TunnelOutput
-	9,  // 70: skep.v1.Tunnel.Stats:output_type -> skep.v1.StatsResponse
-	14, // 71: skep.v1.OneOff.Run:output_type -> skep.v1.RunResponse
-	16, // 72: skep.v1.NodeLink.Listen:output_type -> skep.v1.Invitation
-	18, // 73: skep.v1.NodeLink.Invite:output_type -> skep.v1.InviteResponse
-	19, // 74: skep.v1.NodeLink.Attach:output_type -> skep.v1.ManagerMessage
-	68, // [68:75] is the sub-list for method output_type
-	61, // [61:68] is the sub-list for method input_type
-	61, // [61:61] is the sub-list for extension type_name
-	61, // [61:61] is the sub-list for extension extendee
-	0,  // [0:61] is the sub-list for field type_name
+	64, // 60: skep.v1.NodeFindWrites.deploy_age:type_name -> google.protobuf.Duration
+	64, // 61: skep.v1.NodeCheck.run_time:type_name -> google.protobuf.Duration
+	1,  // 62: skep.v1.Tunnel.Exec:input_type -> skep.v1.ExecRequest
+	5,  // 63: skep.v1.Tunnel.Forward:input_type -> skep.v1.ForwardRequest
+	8,  // 64: skep.v1.Tunnel.Stats:input_type -> skep.v1.StatsRequest
+	13, // 65: skep.v1.OneOff.Run:input_type -> skep.v1.RunRequest
+	15, // 66: skep.v1.NodeLink.Listen:input_type -> skep.v1.ListenRequest
+	17, // 67: skep.v1.NodeLink.Invite:input_type -> skep.v1.InviteRequest
+	24, // 68: skep.v1.NodeLink.Attach:input_type -> skep.v1.NodeMessage
+	7,  // 69: skep.v1.Tunnel.Exec:output_type -> skep.v1.TunnelOutput
+	7,  // 70: skep.v1.Tunnel.Forward:output_type -> skep.v1.TunnelOutput
+	9,  // 71: skep.v1.Tunnel.Stats:output_type -> skep.v1.StatsResponse
+	14, // 72: skep.v1.OneOff.Run:output_type -> skep.v1.RunResponse
+	16, // 73: skep.v1.NodeLink.Listen:output_type -> skep.v1.Invitation
+	18, // 74: skep.v1.NodeLink.Invite:output_type -> skep.v1.InviteResponse
+	19, // 75: skep.v1.NodeLink.Attach:output_type -> skep.v1.ManagerMessage
+	69, // [69:76] is the sub-list for method output_type
+	62, // [62:69] is the sub-list for method input_type
+	62, // [62:62] is the sub-list for extension type_name
+	62, // [62:62] is the sub-list for extension extendee
+	0,  // [0:62] is the sub-list for field type_name
 }
 
 func init() { file_api_skep_tunnel_proto_init() }

@@ -23,8 +23,16 @@ import (
 // time only after the process has started.
 const startLag = 5 * time.Second
 
+// ageError is how much older a deploy may be than the leader says. The leader waits ten seconds for a reply, and another
+// leader's clock may have dated the deploy.
+const ageError = 15 * time.Second
+
 // FindWrites compares the change times in the data of a task with its start. Both come from this machine's clock.
 func (f *Finder) FindWrites(ctx context.Context, request *skep.NodeFindWrites) (*skep.NodeWrites, error) {
+	var deployBegan time.Time
+	if age := request.GetDeployAge(); age != nil {
+		deployBegan = time.Now().Add(-age.AsDuration() - ageError)
+	}
 	c, err := f.inspectTask(ctx, request.GetTaskId())
 	if err != nil {
 		return nil, err
@@ -36,7 +44,10 @@ func (f *Finder) FindWrites(ctx context.Context, request *skep.NodeFindWrites) (
 	if started.IsZero() {
 		return &skep.NodeWrites{Untouched: true}, nil
 	}
-	since := firstPossibleWrite(started, f.stoppedAt(ctx, request.GetPreviousTaskId()))
+	since, known := firstPossibleWrite(started, f.stoppedAt(ctx, request.GetPreviousTaskId()), deployBegan)
+	if !known {
+		return &skep.NodeWrites{}, nil
+	}
 	for _, target := range request.GetTargets() {
 		source, err := f.sourceOf(ctx, c, target)
 		if err != nil {
@@ -49,13 +60,17 @@ func (f *Finder) FindWrites(ctx context.Context, request *skep.NodeFindWrites) (
 	return &skep.NodeWrites{Untouched: true}, nil
 }
 
-// firstPossibleWrite returns the time after which a change may be that of the new image. It prefers the end of the last task
-// with the old image, because the history of a crash loop can lack the task that wrote. oldStopped is zero if it is unknown.
-func firstPossibleWrite(started, oldStopped time.Time) time.Time {
+// firstPossibleWrite returns the time after which a change may be that of the new image. The start of its task is not enough,
+// because the history of a crash loop can lack the task that wrote. oldStopped and deployBegan are zero if they are unknown.
+func firstPossibleWrite(started, oldStopped, deployBegan time.Time) (_ time.Time, known bool) {
 	if oldStopped.IsZero() || oldStopped.After(started) {
-		return started.Add(-startLag)
+		return time.Time{}, false
 	}
-	return oldStopped
+	earliestStart := slices.MinFunc([]time.Time{started.Add(-startLag), deployBegan}, time.Time.Compare)
+	if earliestStart.After(oldStopped) { // the service was stopped, and its owner may have edited its files
+		return earliestStart, true
+	}
+	return oldStopped, true
 }
 
 // inspectTask returns the container of a task, which may have ended. The result has a State.

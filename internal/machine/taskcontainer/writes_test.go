@@ -68,14 +68,18 @@ func TestChangedSince(t *testing.T) {
 func TestFirstPossibleWrite(t *testing.T) {
 	t.Parallel()
 	started := time.Unix(1e9, 0)
-	for name, c := range map[string]struct{ oldStopped, want time.Time }{
-		"the old task has just stopped": {started.Add(-time.Second), started.Add(-time.Second)},
-		"other tasks have run between":  {started.Add(-time.Minute), started.Add(-time.Minute)},
-		"its end is unknown":            {time.Time{}, started.Add(-startLag)},
-		"it has outlasted the start":    {started.Add(time.Second), started.Add(-startLag)},
+	ago := func(d time.Duration) time.Time { return started.Add(-d) }
+	for name, c := range map[string]struct{ oldStopped, deployBegan, want time.Time }{
+		"the old task has just stopped": {oldStopped: ago(time.Second), deployBegan: ago(time.Minute), want: ago(time.Second)},
+		"other tasks have run between":  {oldStopped: ago(time.Minute), deployBegan: ago(time.Hour), want: ago(time.Minute)},
+		"the stack was stopped":         {oldStopped: ago(time.Hour), deployBegan: ago(time.Minute), want: ago(time.Minute)},
+		"the task predates the deploy":  {oldStopped: ago(time.Hour), deployBegan: started.Add(time.Minute), want: ago(startLag)},
+		"the deploy's age is unknown":   {oldStopped: ago(time.Hour), want: ago(time.Hour)},
+		"the old task's end is unknown": {deployBegan: ago(time.Minute)},
+		"it has outlasted the start":    {oldStopped: started.Add(time.Second), deployBegan: ago(time.Minute)},
 	} {
-		if got := firstPossibleWrite(started, c.oldStopped); !got.Equal(c.want) {
-			t.Errorf("%s: got %v, want %v", name, got, c.want)
+		if got, known := firstPossibleWrite(started, c.oldStopped, c.deployBegan); !got.Equal(c.want) || known == c.want.IsZero() {
+			t.Errorf("%s: got %v, %t, want %v", name, got, known, c.want)
 		}
 	}
 }

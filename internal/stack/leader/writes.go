@@ -6,6 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"google.golang.org/protobuf/types/known/durationpb"
+
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/sites/readiness"
@@ -13,6 +15,7 @@ import (
 	"skep/internal/state/pair"
 	"skep/model"
 	"skep/store"
+	"skep/store/revision"
 	"skep/store/swarmds"
 )
 
@@ -36,7 +39,7 @@ func AskForWrites(ask swarmds.Ask) HasWritten {
 		if !machine.Paired() {
 			return true
 		}
-		request := &skep.NodeFindWrites{TaskId: t.Id, PreviousTaskId: previous.Id}
+		request := &skep.NodeFindWrites{TaskId: t.Id, PreviousTaskId: previous.Id, DeployAge: deployAge(s, t, time.Now())}
 		for _, m := range readiness.DataMounts(t.Spec) {
 			if m.Source != "" { // an anonymous volume ends with its task
 				request.Targets = append(request.Targets, m.Target)
@@ -45,6 +48,23 @@ func AskForWrites(ask swarmds.Ask) HasWritten {
 		reply, err := ask(ctx, machine, &skep.ManagerMessage{Message: &skep.ManagerMessage_FindWrites{FindWrites: request}})
 		return err != nil || !reply.GetWrites().GetUntouched()
 	}
+}
+
+// deployAge returns the age of the revision that followed the last working one of a task's stack, or nil if it is unknown.
+func deployAge(s *store.Snapshot, t *api.Task, now time.Time) *durationpb.Duration {
+	var next *skep.StackRevision
+	for _, r := range slices.Backward(revision.List(s, t.GetServiceAnnotations().GetLabels()[model.StackLabel])) {
+		if r.Outcome != skep.StackRevision_SUCCEEDED {
+			next = r
+			continue
+		}
+		// A rollback may take back this very revision.
+		if next.GetNumber() != r.Number+1 || next.Rollback {
+			return nil
+		}
+		return durationpb.New(now.Sub(next.Time.AsTime()))
+	}
+	return nil
 }
 
 // unsavedWriters returns those of the UnsavedWriters of the selected services that have written.
