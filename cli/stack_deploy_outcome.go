@@ -280,6 +280,9 @@ func (w *deployWatch) wayBack(ctx context.Context, d *skep.StackDeploy) []string
 
 func (w *deployWatch) resultOfUndo(ctx context.Context, undo *skep.StackDeploy) string {
 	w.warnOf(ctx, undo)
+	if result, applies := w.resultWithKeptImage(ctx, undo); applies {
+		return result
+	}
 	target := client.RestoredState(undo.Restores)
 	if spared := deploy.Spared(undo); len(spared) > 0 {
 		target += " (except for " + strings.Join(spared, " and ") + ")"
@@ -297,6 +300,22 @@ func (w *deployWatch) resultOfUndo(ctx context.Context, undo *skep.StackDeploy) 
 	}
 	cause := w.causeOf(undo, undo.Cause, w.deployDetails(ctx, undo))
 	return fmt.Sprintf("The rollback to %s failed too: %s%s", target, cause, w.liveFilesOfDeploy(ctx, undo))
+}
+
+// resultWithKeptImage describes an undo that has changed nothing, or has failed, because it had to keep a new image.
+func (w *deployWatch) resultWithKeptImage(ctx context.Context, undo *skep.StackDeploy) (_ string, applies bool) {
+	result := "Stack " + w.stack + " was not rolled back"
+	if len(undo.Changes) > 0 {
+		result = "Stack " + w.stack + " was only partly rolled back to " + client.RestoredState(undo.Restores)
+	}
+	if undo.Outcome == skep.StackDeploy_FAILED && deploy.KeptForData(failedService(undo)) {
+		return result + ": " + w.causeOf(undo, undo.Cause, w.deployDetails(ctx, undo)) + w.liveFilesOfDeploy(ctx, undo), true
+	}
+	changedNothing := undo.Outcome == skep.StackDeploy_SUCCEEDED && len(undo.Changes) == 0
+	if changedNothing && slices.ContainsFunc(undo.Services, deploy.KeptForData) {
+		return result + ": the new version of " + strings.Join(deploy.Spared(undo), " and ") + " stays.", true
+	}
+	return "", false
 }
 
 // unfinished returns the error of a watch that ended before its deploy. d may be nil.

@@ -52,8 +52,8 @@ func TestFailedUndoNamesTheWaysBackAndForward(t *testing.T) {
 			r.lacks(t, "'swarmctl stack rollback app'")
 		}
 		health := s.ctl("cluster", "health")
-		health.expect(t, ExitFailed, "'swarmctl stack rollback --with-data --to 1 app'")
-		health.lacks(t, "'swarmctl stack rollback app'")
+		health.expect(t, ExitFailed, "failed, and so did its rollback")
+		health.lacks(t, "'swarmctl stack rollback app'", "--with-data") // there is no backup
 
 		// Further attempts with the older version end in the same way.
 		s.rollback().expect(t, ExitError, advice...)

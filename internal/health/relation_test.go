@@ -8,9 +8,11 @@ import (
 
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/durationpb"
+	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/health/explain"
 	"skep/internal/observe/problem"
 	"skep/model"
 	"skep/store"
@@ -120,6 +122,35 @@ func TestRolledBackDeployHasItsCause(t *testing.T) {
 		w.Do(t, func(tx *store.Tx) error { return collection.Deploys().Put(tx, d) })
 		if got := w.problemsOf(problem.DeployRolledBack)[0].Why; got != want {
 			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
+
+func TestUndoThatKeptAnImageIsNoRollback(t *testing.T) {
+	t.Parallel()
+	for _, isSaved := range []bool{false, true} {
+		w := newWorld(t)
+		w.startDatabase()
+		w.label("db", map[string]string{model.StackLabel: "shop"})
+		w.backups(&skep.BackupPlan{})
+		w.deployed(&skep.StackRevision{Outcome: skep.StackRevision_SUCCEEDED, Time: timestamppb.New(w.Cluster.Now().Add(-time.Hour))})
+		if isSaved {
+			w.saved("")
+		}
+		w.deployed(&skep.StackRevision{Outcome: skep.StackRevision_FAILED, Time: timestamppb.New(w.Cluster.Now().Add(time.Second))})
+		w.deployed(&skep.StackRevision{Outcome: skep.StackRevision_FAILED, Rollback: true, Restores: 1})
+		undo := &skep.StackDeploy{
+			Id: "undo", Stack: "shop", Revision: 3, Phase: skep.StackDeploy_ENDED,
+			Services: []*skep.DeployedService{{Name: "db", Spared: true, SpareReason: skep.DeployedService_UNSAVED_DATA}},
+		}
+		w.Do(t, func(tx *store.Tx) error { return collection.Deploys().Put(tx, undo) })
+		if got := w.problemsOf(problem.DeployRolledBack)[0].What; !strings.Contains(got, "has left out db") {
+			t.Errorf("got the problem %q", got)
+		}
+		db, _ := w.Store.Read().Services.Named("db")
+		advice := explain.PausedUpdateAdvice(w.Store.Read(), db)
+		if !strings.HasPrefix(advice, "it keeps its new image") || strings.Contains(advice, "--with-data --to 1 shop") != isSaved {
+			t.Errorf("with a backup: %t, got the advice %q", isSaved, advice)
 		}
 	}
 }

@@ -141,9 +141,21 @@ func (h *check) checkStacks() (rolledBack []string) {
 			}
 			h.report(finding{
 				kind: problem.DeployRolledBack, about: ofStack(name),
-				what: fmt.Sprintf("the deployment of stack %s was rolled back", name), why: why,
+				what: "the deployment of stack " + name + " " + h.resultOfRollback(name), why: why,
 			})
 		}
 	}
 	return rolledBack
+}
+
+// resultOfRollback continues a sentence that begins with the failed deployment of a stack.
+func (h *check) resultOfRollback(stack string) string {
+	rollback := revision.Newest(revision.List(h.Snapshot, stack))
+	if kept := explain.KeptForData(h.Snapshot, stack, rollback); len(kept) > 0 {
+		return "failed, and the rollback has left out " + strings.Join(kept, " and ") + " to protect data"
+	}
+	if rollback.Outcome == skep.StackRevision_FAILED {
+		return "failed, and so did its rollback"
+	}
+	return "was rolled back"
 }

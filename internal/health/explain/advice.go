@@ -13,7 +13,6 @@ import (
 	"skep/internal/observe/problem"
 	"skep/internal/state"
 	"skep/internal/state/pair"
-	"skep/internal/volumes/claims"
 	"skep/store"
 	"skep/store/revision"
 )
@@ -61,26 +60,6 @@ func PausedUpdateAdvice(s *store.Snapshot, svc *api.Service) string {
 		return fmt.Sprintf("fix the cause, then continue with 'swarmctl service resume %s'", name)
 	}
 	return fmt.Sprintf("revert with 'swarmctl service rollback %s', or continue with 'swarmctl service resume %[1]s'", name)
-}
-
-// failedRollbackAdvice returns the suggested action for a service that fails after its stack was rolled back.
-func failedRollbackAdvice(s *store.Snapshot, svc *api.Service, rollback *skep.StackRevision) string {
-	stack := status.StackOf(svc)
-	advice := fmt.Sprintf("the rollback has failed: see 'swarmctl service logs %s', fix the cause and deploy the stack again", store.NameOf(svc))
-	if rollback.WithData || rollback.Restores == 0 || !hasData(s, stack) {
-		return advice
-	}
-	return fmt.Sprintf("%s; if the newer version has migrated the data, return it to a backup with 'swarmctl stack rollback --with-data --to %d %s'",
-		advice, rollback.Restores, stack)
-}
-
-func hasData(s *store.Snapshot, stack string) bool {
-	for svc := range s.Services.All() {
-		if status.StackOf(svc) == stack && claims.WritesLastingData(svc, claims.FirstTask(svc)) {
-			return true
-		}
-	}
-	return false
 }
 
 // rollbackChangesSpec reports whether svc has a previous spec that differs by more than a restart.

@@ -73,9 +73,12 @@ func (u *upgrade) startsFirst() bool {
 	return model.UpdateRules(&api.Service{Spec: u.Deployed}).GetOrder() == api.UpdateConfig_START_FIRST
 }
 
-func (s *service) keptForData() bool {
-	return s.Spared && s.SpareReason == skep.DeployedService_UNSAVED_DATA
+// KeptForData reports whether an undo has left a service alone, because a new image has written to unsaved data.
+func KeptForData(s *skep.DeployedService) bool {
+	return s.GetSpared() && s.SpareReason == skep.DeployedService_UNSAVED_DATA
 }
+
+func (s *service) keptForData() bool { return KeptForData(s.DeployedService) }
 
 // keepForData gives up the revert of s, because some of its UnsavedWriters have written.
 func (r *Run) keepForData(s *service, writers []string) {
