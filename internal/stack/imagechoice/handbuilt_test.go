@@ -128,6 +128,8 @@ func TestTagsOfTheNodes(t *testing.T) {
 		"deployed by an earlier release":  {shop: bare().built("a", "v1", 1).lacks("b"), want: "v1"},
 		"its machine is silent":           {shop: bare().ranBuild("a").built("b", "v0", 1), want: appTag},
 		"its machine may be silent":       {shop: bare().built("b", "v0", 1), want: appTag},
+		"silent, with a pinned image":     {shop: running("a").built("b", "v0", 1), want: shippedApp},
+		"silent, and a newer build":       {shop: running("a").built("b", "v2", 20), want: "v2"},
 		"another machine is silent":       {shop: bare().ranBuild("a").built("a", "v1", 1), want: "v1"},
 
 		"moved to an older build":      {shop: running("b").built("a", "v1", 5).built("b", "v0", 1), want: "v1"},
