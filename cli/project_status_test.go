@@ -66,7 +66,7 @@ func TestProjectStatus(t *testing.T) {
 
 func TestAskingForUpdatesRestartsNothing(t *testing.T) {
 	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
-		const project = "services: {web: {image: 'web:1', restart: always%s}}"
+		const project = "services: {web: {image: '127.0.0.1:1/web:1', restart: always%s}}"
 		s.write("stack.yml", fmt.Sprintf(project, ""))
 		s.everyday("up").expect(t, ExitOK)
 		s.everyday("status").lacks(t, "Next update")
@@ -75,7 +75,7 @@ func TestAskingForUpdatesRestartsNothing(t *testing.T) {
 		s.write("stack.yml", fmt.Sprintf(project, ", x-skep: {update: weekly}"))
 		s.everyday("up").expect(t, ExitOK)
 		s.Wait(time.Minute)
-		s.everyday("status").expect(t, ExitOK, "Next update: web:1 ", " at Sun ")
+		s.everyday("status").expect(t, ExitOK, "Next update: 127.0.0.1:1/web:1 ", " at Sun ")
 		s.ctl("stack", "ps", "-q", "app").expectOutput(t, before.out)
 	})
 }
