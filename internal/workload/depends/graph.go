@@ -64,7 +64,9 @@ func (g Graph) Needed(name string) []string { return g.WithDependencies([]string
 
 // AwaitsCompletionOf reports whether some service waits for the named one to complete.
 func (g Graph) AwaitsCompletionOf(name string) bool {
-	awaits := func(d *skep.StackDependency) bool { return d.Service == name && d.Condition == "service_completed_successfully" }
+	awaits := func(d *skep.StackDependency) bool {
+		return d.Service == name && d.Condition == "service_completed_successfully"
+	}
 	for _, dependencies := range g {
 		if slices.ContainsFunc(dependencies, awaits) {
 			return true
