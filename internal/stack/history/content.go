@@ -14,6 +14,7 @@ import (
 	"skep/internal/stack/object"
 	"skep/internal/stack/specdiff"
 	"skep/internal/state"
+	"skep/internal/volumes/mounts"
 	"skep/store"
 )
 
@@ -131,6 +132,28 @@ func withFileIDs(s *store.Snapshot, spec *api.ServiceSpec) *api.ServiceSpec {
 		return f.ID, name
 	})
 	return spec
+}
+
+// keepPresentSettings gives the content of a revision what a rollback does not change: the nodes that have the data, and
+// the owner's choice of automatic updates.
+func keepPresentSettings(s *store.Snapshot, content *skep.StackContent) {
+	mounts.FollowData(s, content.Services)
+	for _, service := range content.Services {
+		annotations := service.Spec.Annotations
+		current, exists := s.Services.Named(annotations.Name)
+		if !exists {
+			continue
+		}
+		labels := map[string]string{}
+		maps.Copy(labels, annotations.Labels)
+		for _, key := range state.AutoUpdateLabels() {
+			delete(labels, key)
+			if value, isSet := current.GetSpec().GetAnnotations().GetLabels()[key]; isSet {
+				labels[key] = value
+			}
+		}
+		annotations.Labels = labels
+	}
 }
 
 // restoringParts returns the objects of a request that restores content, which it modifies. Each

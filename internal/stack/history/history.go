@@ -10,7 +10,6 @@ import (
 	"skep/internal/stack/deploy"
 	"skep/internal/stack/object"
 	"skep/internal/stack/remark"
-	"skep/internal/volumes/mounts"
 	"skep/model"
 	"skep/store"
 	"skep/store/revision"
@@ -180,7 +179,7 @@ func (h history) lastGoodOtherThan(number uint64, content *skep.StackContent) ui
 		if err != nil || len(other.Services) == 0 {
 			continue
 		}
-		mounts.FollowData(h.snapshot, other.Services)
+		keepPresentSettings(h.snapshot, other)
 		if len(compare(h.snapshot, other, content, false)) > 0 {
 			return r.Number
 		}

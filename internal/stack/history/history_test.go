@@ -203,3 +203,28 @@ func TestNoFieldOfARevisionShowsAPlantedValue(t *testing.T) {
 		return fmt.Sprint(history.Compare(s, content(before), content(after)))
 	})
 }
+
+func TestRollbackLeavesAutomaticUpdatesAsTheyAre(t *testing.T) {
+	t.Parallel()
+	weekly := state.UpdatePolicy{Schedule: "weekly", MinAge: "7d"}
+	for name, c := range map[string]struct{ then, now state.UpdatePolicy }{
+		"added":   {now: weekly},
+		"removed": {then: weekly},
+		"changed": {then: weekly, now: state.UpdatePolicy{Schedule: "daily"}},
+	} {
+		f := stacktest.New(t, 1)
+		for i, policy := range []state.UpdatePolicy{c.then, c.now} {
+			web := stacktest.ContainerService("web", fmt.Sprint("web:", i), 1)
+			for key, value := range map[string]string{state.AutoUpdateLabel: policy.Schedule, state.AutoUpdateMinAgeLabel: policy.MinAge} {
+				if value != "" {
+					web.Annotations.Labels[key] = value
+				}
+			}
+			f.MustDeploy(stacktest.ServicePart(web))
+		}
+		spec := mustRestore(t, f, 1)[0].Spec
+		if got := state.UpdatePolicyOf(spec.Annotations.Labels); got != c.now || spec.Task.GetContainer().Image != "web:0" {
+			t.Errorf("%s: got %v", name, spec)
+		}
+	}
+}

@@ -9,7 +9,6 @@ import (
 	"google.golang.org/grpc"
 
 	"skep/api/skep"
-	"skep/internal/volumes/mounts"
 	"skep/model"
 	"skep/store"
 	"skep/store/revision"
@@ -115,7 +114,7 @@ func (h history) selected(r *skep.ReadStackRevisionRequest, now time.Time) (*ske
 	if err != nil {
 		return nil, 0, err
 	}
-	mounts.FollowData(h.snapshot, content.Services)
+	keepPresentSettings(h.snapshot, content)
 	return content, target.Number, nil
 }
 
