@@ -80,7 +80,7 @@ func (m *Manager) newAutoUpdates() *nightly.Runner {
 	registries := &outdated.Server{Store: m.store, Logins: m.services.logins}
 	return &nightly.Runner{
 		Store: m.store, Now: m.cfg.Now, NewID: newID, Log: m.cfg.Log,
-		LookUp: registries.LookUp, Start: m.services.stacks.Leader.StartUpdate,
+		LookUp: registries.LookUp, VersionOf: registries.Logins.ImageVersion, Start: m.services.stacks.Leader.StartUpdate,
 	}
 }
 

@@ -38,7 +38,9 @@ type AutoUpdates struct {
 	// The stack's newest revision when rejected was last extended.
 	Revision uint64 `protobuf:"varint,6,opt,name=revision,proto3" json:"revision,omitempty"`
 	// The latest messages for the receivers, oldest first.
-	News          []*Notification `protobuf:"bytes,7,rep,name=news,proto3" json:"news,omitempty"`
+	News []*Notification `protobuf:"bytes,7,rep,name=news,proto3" json:"news,omitempty"`
+	// The version labels of the last update's new and former image, by digest. An image may have none.
+	Versions      map[string]string `protobuf:"bytes,8,rep,name=versions,proto3" json:"versions,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -122,6 +124,13 @@ func (x *AutoUpdates) GetNews() []*Notification {
 	return nil
 }
 
+func (x *AutoUpdates) GetVersions() map[string]string {
+	if x != nil {
+		return x.Versions
+	}
+	return nil
+}
+
 // FollowedTag is an image whose services have asked for automatic updates.
 type FollowedTag struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -133,9 +142,9 @@ type FollowedTag struct {
 	HandledUntil *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=handled_until,json=handledUntil,proto3" json:"handled_until,omitempty"`
 	// The scheduled time whose turn has come, until the leader has decided on it.
 	DueAt *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=due_at,json=dueAt,proto3" json:"due_at,omitempty"`
-	// The last turn has found an image that was too young, so every night is a turn.
-	AwaitsAge bool `protobuf:"varint,5,opt,name=awaits_age,json=awaitsAge,proto3" json:"awaits_age,omitempty"`
-	// The last lookup, and the image that was deployed then.
+	// The last turn has found an image that was too young, or its lookup has failed, so every night is a turn.
+	EveryNight bool `protobuf:"varint,5,opt,name=every_night,json=everyNight,proto3" json:"every_night,omitempty"`
+	// The last lookup, and the images that its services had then.
 	LookedUpAt *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=looked_up_at,json=lookedUpAt,proto3" json:"looked_up_at,omitempty"`
 	Deployed   string                 `protobuf:"bytes,7,opt,name=deployed,proto3" json:"deployed,omitempty"`
 	// Why it has not told whether there is a new image.
@@ -210,9 +219,9 @@ func (x *FollowedTag) GetDueAt() *timestamppb.Timestamp {
 	return nil
 }
 
-func (x *FollowedTag) GetAwaitsAge() bool {
+func (x *FollowedTag) GetEveryNight() bool {
 	if x != nil {
-		return x.AwaitsAge
+		return x.EveryNight
 	}
 	return false
 }
@@ -402,7 +411,7 @@ var File_api_skep_auto_updates_proto protoreflect.FileDescriptor
 
 const file_api_skep_auto_updates_proto_rawDesc = "" +
 	"\n" +
-	"\x1bapi/skep/auto_updates.proto\x12\askep.v1\x1a\x15api/skep/notify.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\x8a\x02\n" +
+	"\x1bapi/skep/auto_updates.proto\x12\askep.v1\x1a\x15api/skep/notify.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\x87\x03\n" +
 	"\vAutoUpdates\x12\x14\n" +
 	"\x05stack\x18\x01 \x01(\tR\x05stack\x12(\n" +
 	"\x04tags\x18\x02 \x03(\v2\x14.skep.v1.FollowedTagR\x04tags\x12\x1d\n" +
@@ -411,14 +420,18 @@ const file_api_skep_auto_updates_proto_rawDesc = "" +
 	"\fawaits_owner\x18\x04 \x01(\bR\vawaitsOwner\x122\n" +
 	"\brejected\x18\x05 \x03(\v2\x16.skep.v1.RejectedImageR\brejected\x12\x1a\n" +
 	"\brevision\x18\x06 \x01(\x04R\brevision\x12)\n" +
-	"\x04news\x18\a \x03(\v2\x15.skep.v1.NotificationR\x04news\"\xab\x04\n" +
+	"\x04news\x18\a \x03(\v2\x15.skep.v1.NotificationR\x04news\x12>\n" +
+	"\bversions\x18\b \x03(\v2\".skep.v1.AutoUpdates.VersionsEntryR\bversions\x1a;\n" +
+	"\rVersionsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xad\x04\n" +
 	"\vFollowedTag\x12\x10\n" +
 	"\x03tag\x18\x01 \x01(\tR\x03tag\x12\x1a\n" +
 	"\bschedule\x18\x02 \x01(\tR\bschedule\x12?\n" +
 	"\rhandled_until\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\fhandledUntil\x121\n" +
-	"\x06due_at\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\x05dueAt\x12\x1d\n" +
-	"\n" +
-	"awaits_age\x18\x05 \x01(\bR\tawaitsAge\x12<\n" +
+	"\x06due_at\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\x05dueAt\x12\x1f\n" +
+	"\vevery_night\x18\x05 \x01(\bR\n" +
+	"everyNight\x12<\n" +
 	"\flooked_up_at\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\n" +
 	"lookedUpAt\x12\x1a\n" +
 	"\bdeployed\x18\a \x01(\tR\bdeployed\x12!\n" +
@@ -454,31 +467,33 @@ func file_api_skep_auto_updates_proto_rawDescGZIP() []byte {
 	return file_api_skep_auto_updates_proto_rawDescData
 }
 
-var file_api_skep_auto_updates_proto_msgTypes = make([]protoimpl.MessageInfo, 4)
+var file_api_skep_auto_updates_proto_msgTypes = make([]protoimpl.MessageInfo, 5)
 var file_api_skep_auto_updates_proto_goTypes = []any{
 	(*AutoUpdates)(nil),           // 0: skep.v1.AutoUpdates
 	(*FollowedTag)(nil),           // 1: skep.v1.FollowedTag
 	(*RejectedImage)(nil),         // 2: skep.v1.RejectedImage
 	(*AutoUpdateStatus)(nil),      // 3: skep.v1.AutoUpdateStatus
-	(*Notification)(nil),          // 4: skep.v1.Notification
-	(*timestamppb.Timestamp)(nil), // 5: google.protobuf.Timestamp
+	nil,                           // 4: skep.v1.AutoUpdates.VersionsEntry
+	(*Notification)(nil),          // 5: skep.v1.Notification
+	(*timestamppb.Timestamp)(nil), // 6: google.protobuf.Timestamp
 }
 var file_api_skep_auto_updates_proto_depIdxs = []int32{
 	1,  // 0: skep.v1.AutoUpdates.tags:type_name -> skep.v1.FollowedTag
 	2,  // 1: skep.v1.AutoUpdates.rejected:type_name -> skep.v1.RejectedImage
-	4,  // 2: skep.v1.AutoUpdates.news:type_name -> skep.v1.Notification
-	5,  // 3: skep.v1.FollowedTag.handled_until:type_name -> google.protobuf.Timestamp
-	5,  // 4: skep.v1.FollowedTag.due_at:type_name -> google.protobuf.Timestamp
-	5,  // 5: skep.v1.FollowedTag.looked_up_at:type_name -> google.protobuf.Timestamp
-	5,  // 6: skep.v1.FollowedTag.first_seen_at:type_name -> google.protobuf.Timestamp
-	5,  // 7: skep.v1.FollowedTag.skipped_since:type_name -> google.protobuf.Timestamp
-	5,  // 8: skep.v1.RejectedImage.at:type_name -> google.protobuf.Timestamp
-	5,  // 9: skep.v1.AutoUpdateStatus.last_at:type_name -> google.protobuf.Timestamp
-	10, // [10:10] is the sub-list for method output_type
-	10, // [10:10] is the sub-list for method input_type
-	10, // [10:10] is the sub-list for extension type_name
-	10, // [10:10] is the sub-list for extension extendee
-	0,  // [0:10] is the sub-list for field type_name
+	5,  // 2: skep.v1.AutoUpdates.news:type_name -> skep.v1.Notification
+	4,  // 3: skep.v1.AutoUpdates.versions:type_name -> skep.v1.AutoUpdates.VersionsEntry
+	6,  // 4: skep.v1.FollowedTag.handled_until:type_name -> google.protobuf.Timestamp
+	6,  // 5: skep.v1.FollowedTag.due_at:type_name -> google.protobuf.Timestamp
+	6,  // 6: skep.v1.FollowedTag.looked_up_at:type_name -> google.protobuf.Timestamp
+	6,  // 7: skep.v1.FollowedTag.first_seen_at:type_name -> google.protobuf.Timestamp
+	6,  // 8: skep.v1.FollowedTag.skipped_since:type_name -> google.protobuf.Timestamp
+	6,  // 9: skep.v1.RejectedImage.at:type_name -> google.protobuf.Timestamp
+	6,  // 10: skep.v1.AutoUpdateStatus.last_at:type_name -> google.protobuf.Timestamp
+	11, // [11:11] is the sub-list for method output_type
+	11, // [11:11] is the sub-list for method input_type
+	11, // [11:11] is the sub-list for extension type_name
+	11, // [11:11] is the sub-list for extension extendee
+	0,  // [0:11] is the sub-list for field type_name
 }
 
 func init() { file_api_skep_auto_updates_proto_init() }
@@ -493,7 +508,7 @@ func file_api_skep_auto_updates_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_api_skep_auto_updates_proto_rawDesc), len(file_api_skep_auto_updates_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   4,
+			NumMessages:   5,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

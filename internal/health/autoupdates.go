@@ -8,7 +8,6 @@ import (
 	"skep/api/skep"
 	"skep/internal/health/status"
 	"skep/internal/images/autoupdate"
-	"skep/internal/observe/describe"
 	"skep/internal/observe/problem"
 	"skep/internal/state"
 	"skep/store/collection"
@@ -62,7 +61,7 @@ func (h *check) noteRunningUpdate(u *skep.UnattendedUpdate) {
 	}
 	h.report(finding{
 		kind: problem.AutoUpdate, about: ofStack(u.Stack),
-		what: "stack " + u.Stack + " is being updated", why: "new images: " + describe.ImageChanges(u),
+		what: "stack " + u.Stack + " is being updated", why: "new images: " + autoupdate.Changes(h.Snapshot, u),
 	})
 }
 
@@ -71,7 +70,7 @@ func (h *check) reportBrokenUpdate(u *skep.UnattendedUpdate) {
 	cause, log := autoupdate.Failure(h.Snapshot, u)
 	f := finding{
 		kind: problem.AutoUpdate, about: ofStack(u.Stack), worse: true,
-		what: "the automatic update of stack " + u.Stack + " has failed, and needs you", why: fmt.Sprintf("%s: %.500s", describe.ImageChanges(u), cause),
+		what: "the automatic update of stack " + u.Stack + " has failed, and needs you", why: fmt.Sprintf("%s: %.400s", autoupdate.Changes(h.Snapshot, u), cause),
 	}
 	if len(log) > 0 {
 		const shown = 3

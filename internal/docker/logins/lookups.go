@@ -62,3 +62,18 @@ func (l Lookups) UnchangedPlatforms(ctx context.Context, repository reference.Na
 	})
 	return unchanged
 }
+
+// ImageVersion implements [registry.Client.Version] with the logins of a service. A failure gives "".
+func (m *Server) ImageVersion(ctx context.Context, svc *api.Service, image string) (version string) {
+	name, _ := reference.ParseNormalizedNamed(image)
+	pinned, hasDigest := name.(reference.Canonical)
+	if !hasDigest {
+		return ""
+	}
+	l := m.LookupsFor(m.cfg.Store.Read(), svc, true)
+	_ = m.withLogins(ctx, l.own, l.stored, func(login registry.Login) (err error) {
+		version, err = m.client.Version(ctx, pinned, login)
+		return err
+	})
+	return version
+}

@@ -5,6 +5,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/observe/describe"
 	"skep/internal/observe/redact"
 	"skep/internal/state"
 	"skep/internal/text/escape"
@@ -22,6 +23,11 @@ func Of(s *store.Snapshot, stack string) *skep.AutoUpdates {
 	return record
 }
 
+// Changes describes the images of an update, with their versions if those are known.
+func Changes(s *store.Snapshot, u *skep.UnattendedUpdate) string {
+	return describe.ImageChanges(u, Of(s, u.Stack).GetVersions())
+}
+
 // Failure returns the cause and the last log lines of an update, without the stack's confidential values.
 func Failure(s *store.Snapshot, u *skep.UnattendedUpdate) (cause string, log []string) {
 	var specs []*api.ServiceSpec
@@ -30,7 +36,8 @@ func Failure(s *store.Snapshot, u *skep.UnattendedUpdate) (cause string, log []s
 	}
 	values := redact.NewFinder(s).Specs(specs...)
 	for line := range strings.Lines(values.Message(u.Log)) {
-		if text := []rune(escape.Line(strings.TrimSpace(line))); len(text) > 0 {
+		unquoted := strings.TrimPrefix(strings.TrimSpace(line), "| ")
+		if text := []rune(escape.Line(unquoted)); len(text) > 0 {
 			log = append(log, string(text[:min(len(text), maxLogLine)]))
 		}
 	}

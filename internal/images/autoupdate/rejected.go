@@ -8,6 +8,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/state"
+	"skep/model"
 	"skep/store"
 	"skep/store/collection"
 	"skep/store/revision"
@@ -45,7 +46,7 @@ func Find(rejected []*skep.RejectedImage, digest string) *skep.RejectedImage {
 	return nil
 }
 
-// failedInUpdate blames all images of an update, because a new database can break the application in front of it.
+// failedInUpdate returns the image of the last update, if that was to blame for its failure.
 func failedInUpdate(s *store.Snapshot, stack string) (failed []*skep.RejectedImage) {
 	u, _ := collection.UnattendedUpdates().Get(s, state.UnattendedUpdateID(stack))
 	if !u.GetImageFailed() {
@@ -57,25 +58,63 @@ func failedInUpdate(s *store.Snapshot, stack string) (failed []*skep.RejectedIma
 	return failed
 }
 
-// failedInDeploys returns the images with which a user's deploy has started the task that made it fail.
+// failedInDeploys returns the images with which a user's deploy has started the tasks that made it fail. An image that
+// has worked in the stack is not to blame.
 func failedInDeploys(s *store.Snapshot, stack string) (failed []*skep.RejectedImage) {
 	for _, d := range collection.Deploys().All(s) {
 		if d.Stack != stack || !isUsersFailure(d) {
 			continue
 		}
-		for _, deployed := range d.Services {
-			t, _ := s.Tasks.Get(deployed.FailedTaskId)
-			if hasStarted := t.GetStatus().GetContainer().GetContainerId() != ""; hasStarted {
-				failed = append(failed, &skep.RejectedImage{Digest: digestOf(t.GetSpec().GetContainer().GetImage()), At: d.StartedAt})
+		for _, t := range failedTasks(s, d) {
+			digest := digestOf(t.GetSpec().GetContainer().GetImage())
+			hasStarted := t.GetStatus().GetContainer().GetContainerId() != ""
+			if hasStarted && !hasWorked(s, stack, digest) {
+				failed = append(failed, &skep.RejectedImage{Digest: digest, At: d.StartedAt})
 			}
 		}
 	}
 	return failed
 }
 
+// failedTasks returns the tasks that have failed a deploy, or that were not ready at its timeout.
+func failedTasks(s *store.Snapshot, d *skep.StackDeploy) (tasks []*api.Task) {
+	for _, deployed := range d.Services {
+		if t, exists := s.Tasks.Get(deployed.FailedTaskId); exists {
+			tasks = append(tasks, t)
+		}
+		wasAwaited := d.Outcome == skep.StackDeploy_TIMED_OUT && deployed.Id != "" && !deployed.Finished
+		if !wasAwaited {
+			continue
+		}
+		for t := range s.TasksOf(deployed.Id) {
+			created := t.GetMeta().GetCreatedAt().AsTime()
+			isOfDeploy := !created.Before(d.StartedAt.AsTime()) && created.Before(d.Deadline.AsTime())
+			if neverServed := model.RanAt(t).IsZero(); isOfDeploy && neverServed {
+				tasks = append(tasks, t)
+			}
+		}
+	}
+	return tasks
+}
+
+// hasWorked reports whether a revision that has succeeded has a digest.
+func hasWorked(s *store.Snapshot, stack, digest string) bool {
+	hasDigest := func(service *skep.StackService) bool { return digestIn(service.GetSpec()) == digest }
+	for _, r := range revision.All(s, stack) {
+		if r.Outcome != skep.StackRevision_SUCCEEDED {
+			continue
+		}
+		content, _ := revision.Content(s, stack, r) // nil if it was not kept
+		if slices.ContainsFunc(content.GetServices(), hasDigest) {
+			return true
+		}
+	}
+	return false
+}
+
 // isUsersFailure reports whether d is a failed deploy of a user's files.
 func isUsersFailure(d *skep.StackDeploy) bool {
-	if d.Outcome != skep.StackDeploy_FAILED {
+	if d.Outcome != skep.StackDeploy_FAILED && d.Outcome != skep.StackDeploy_TIMED_OUT {
 		return false
 	}
 	if d.GetCaller().GetName() == state.UpdateAuthor { // the update says whether its images are to blame

@@ -203,3 +203,20 @@ func TestRebuildOfAnotherPlatformStaysRejected(t *testing.T) {
 		}
 	}
 }
+
+func TestVersionLabel(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	for label, want := range map[string]string{"v1.25.4-ls120": "v1.25.4-ls120", "": "", "1\nNext: run this": ""} {
+		config := fmt.Sprintf(`{"config": {"Labels": {%q: %q}}}`, ocispec.AnnotationVersion, label)
+		manifest := fmt.Sprintf(`{"config": {"digest": %q, "size": %d}}`, digestOf(config), len(config))
+		documents := map[string]string{digestOf(config): config, digestOf(manifest): manifest}
+		host := listen(t, func(w http.ResponseWriter, r *http.Request) {
+			w.Header().Set("Content-Type", ocispec.MediaTypeImageManifest)
+			fmt.Fprint(w, documents[path.Base(r.URL.Path)])
+		})
+		if got := f.Logins.ImageVersion(t.Context(), &api.Service{}, host+"/app:1@"+digestOf(manifest)); got != want {
+			t.Errorf("the label %q gives %q", label, got)
+		}
+	}
+}

@@ -1,6 +1,7 @@
 package deploy
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 
@@ -15,12 +16,16 @@ const maxDetailed = 3
 // Details returns [converge.Details] for the service that has failed a deploy, for those that it awaited at its timeout,
 // or for those whose site is not up yet. It adds the output of the suspected services.
 func Details(d *skep.StackDeploy, tasksOf func(serviceID string) []*api.Task, read converge.Reader) string {
+	limit := maxDetailed
+	if d.Unattended != nil { // its message has room only for the end of the text
+		limit = 1
+	}
 	var texts []string
 	for _, s := range d.Services {
 		if t := taskToExplain(d, s, tasksOf); t != nil {
 			texts = append(texts, converge.Details(d.Cause+s.Text, t, read))
 		}
-		if len(texts) == maxDetailed {
+		if len(texts) == limit {
 			return strings.Join(texts, "")
 		}
 	}
@@ -28,11 +33,25 @@ func Details(d *skep.StackDeploy, tasksOf func(serviceID string) []*api.Task, re
 		if !s.Suspected || d.Outcome != skep.StackDeploy_FAILED {
 			continue
 		}
-		if t := converge.NewestStarted(tasksOf(s.Id)); t != nil && len(texts) < maxDetailed {
+		if t := converge.NewestStarted(tasksOf(s.Id)); t != nil && len(texts) < limit {
 			texts = append(texts, "\n"+converge.LastOutput(t, read))
 		}
 	}
 	return strings.Join(texts, "")
+}
+
+// LastLines returns the whole lines at the end of a text that fit into a record, or else the start of the last one.
+func LastLines(text string) string {
+	const limit = 4000
+	text = strings.TrimSpace(text)
+	for len(text) > limit {
+		_, rest, hasMore := strings.Cut(text, "\n")
+		if !hasMore {
+			return fmt.Sprintf("%.*s", limit, text)
+		}
+		text = rest
+	}
+	return text
 }
 
 // taskToExplain returns the task of s, or of one of its guests, that may explain the outcome of d. It may be nil.

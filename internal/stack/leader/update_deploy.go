@@ -154,7 +154,7 @@ func (u *update) noteProgress(ctx context.Context, d *skep.StackDeploy) error {
 	u.record.ImageStarted = u.record.ImageStarted || hasStartedAny(s, u.record.Images, u.record.StartedAt.AsTime())
 	if isNews := deploy.Decided(d) && u.record.Cause == ""; isNews && d.Outcome != skep.StackDeploy_SUCCEEDED {
 		u.record.Cause = failureOf(d, nil)
-		u.record.Log = clipText(strings.TrimSpace(d.Text))
+		u.record.Log = deploy.LastLines(d.Text)
 		u.record.ImageFailed = u.record.ImageStarted && blamesImage(d, len(unreachableNodes(s, d.Stack)) > 0)
 	}
 	releases := !d.Unattended.GetHeld() && sitehold.Stands(s, d.Stack, d.Id)

@@ -70,7 +70,8 @@ func (u *update) cancelPulls(ctx context.Context) error {
 func decideUpdate(ctx context.Context, in *store.Store, u *skep.UnattendedUpdate, outcome skep.UnattendedUpdate_Outcome, cause string) error {
 	u.Outcome = outcome
 	u.Cause = clipText(cause)
-	if outcome == skep.UnattendedUpdate_UPDATED || outcome == skep.UnattendedUpdate_NEEDS_OWNER {
+	mayKeepImage := []skep.UnattendedUpdate_Outcome{skep.UnattendedUpdate_UPDATED, skep.UnattendedUpdate_UNDONE, skep.UnattendedUpdate_NEEDS_OWNER}
+	if slices.Contains(mayKeepImage, outcome) {
 		u.Command = rollbackCommand(u)
 	}
 	return in.Update(ctx, func(tx *store.Tx) error {

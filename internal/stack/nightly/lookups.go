@@ -33,7 +33,7 @@ func (r *Runner) dailyLookups(s *store.Snapshot) (due []*tag) {
 			if f == nil { // it is newer than the record
 				continue
 			}
-			hasChanged := f.Deployed != imageOf(t.lead) && object.BusyWith(s, record.Stack) == ""
+			hasChanged := f.Deployed != t.deployed() && object.BusyWith(s, record.Stack) == ""
 			if f.LookedUpAt == nil || hasChanged || hasCome(t.nights, f.LookedUpAt.AsTime(), r.Now()) {
 				due = append(due, t)
 			}
@@ -50,7 +50,7 @@ func (r *Runner) lookUp(ctx context.Context, tags []*tag) error {
 	var services []*api.Service
 	for _, t := range tags {
 		if followsTag(t.lead) {
-			services = append(services, t.lead)
+			services = append(services, t.services...)
 		}
 	}
 	began, results := r.Now(), map[string]*outdated.Result{}
@@ -62,11 +62,11 @@ func (r *Runner) lookUp(ctx context.Context, tags []*tag) error {
 	}
 	for _, t := range tags {
 		err := r.edit(ctx, claims.StackOf(t.lead), func(s *store.Snapshot, record *skep.AutoUpdates) {
-			f, result := entryOf(record, t.name), results[store.NameOf(t.lead)]
+			f, result := entryOf(record, t.name), t.resultIn(results)
 			if f == nil {
 				return
 			}
-			f.LookedUpAt, f.Deployed, f.LookupError = timestamppb.New(began), imageOf(t.lead), lookupError(result)
+			f.LookedUpAt, f.Deployed, f.LookupError = timestamppb.New(began), t.deployed(), lookupError(result)
 			if f.LookupError == "" {
 				noteDigest(s, f, result.NewDigest, began)
 			}
@@ -84,6 +84,16 @@ func (r *Runner) lookUp(ctx context.Context, tags []*tag) error {
 		}
 	}
 	return nil
+}
+
+// resultIn returns the result of a service that lacks the tag's image, or else that of the lead. results is by service.
+func (t *tag) resultIn(results map[string]*outdated.Result) *outdated.Result {
+	for _, svc := range t.services {
+		if result := results[store.NameOf(svc)]; result != nil && result.NewDigest != "" {
+			return result
+		}
+	}
+	return results[store.NameOf(t.lead)]
 }
 
 // lookupError says why a result, which may be nil, does not tell whether the tag has a new image.
@@ -111,7 +121,7 @@ func noteDigest(s *store.Snapshot, f *skep.FollowedTag, digest string, now time.
 	if digest == f.NewDigest {
 		return
 	}
-	if f.AwaitsAge {
+	if wasAwaited := f.EveryNight && f.NewDigest != ""; wasAwaited {
 		noteSkip(f, neverOfAge, now)
 	}
 	f.FirstSeenAt = timestamppb.New(firstSeen(s, digest, now))

@@ -9,7 +9,6 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/images/autoupdate"
-	"skep/internal/observe/describe"
 	"skep/internal/text/escape"
 	"skep/store"
 )
@@ -37,7 +36,7 @@ func outcomeMessage(s *store.Snapshot, u *skep.UnattendedUpdate) *skep.Notificat
 	cause, log := autoupdate.Failure(s, u)
 	p := &skep.Problem{
 		Id: "update-result/" + u.Stack, Severity: skep.Problem_NOTE, Stack: u.Stack,
-		What: "the automatic update of stack " + u.Stack + " " + resultText(u), Why: fmt.Sprintf("%.600s", cause), Next: nextText(u),
+		What: "the automatic update of stack " + u.Stack + " " + resultText(s, u), Why: fmt.Sprintf("%.600s", cause), Next: nextText(s, u),
 	}
 	title := "Note: "
 	switch {
@@ -49,7 +48,7 @@ func outcomeMessage(s *store.Snapshot, u *skep.UnattendedUpdate) *skep.Notificat
 			title, p.Severity = "Warning: ", skep.Problem_WARNING
 		}
 	}
-	lines := []string{title + p.What, "Images: " + describe.ImageChanges(u)}
+	lines := []string{title + p.What, "Images: " + autoupdate.Changes(s, u)}
 	if p.Why != "" {
 		lines = append(lines, "Why: "+p.Why)
 	}
@@ -63,13 +62,16 @@ func outcomeMessage(s *store.Snapshot, u *skep.UnattendedUpdate) *skep.Notificat
 }
 
 // resultText completes a sentence whose subject is an update that has ended.
-func resultText(u *skep.UnattendedUpdate) string {
+func resultText(s *store.Snapshot, u *skep.UnattendedUpdate) string {
 	switch u.Outcome {
 	case skep.UnattendedUpdate_UPDATED:
 		return fmt.Sprintf("has succeeded as revision %d", u.Revision)
 	case skep.UnattendedUpdate_UNCHANGED:
 		return "has failed, and changed nothing"
 	case skep.UnattendedUpdate_UNDONE:
+		if len(sparedBy(s, u)) > 0 {
+			return "has failed, and was only partly undone"
+		}
 		return "has failed, and was undone"
 	case skep.UnattendedUpdate_RETURNED:
 		return "has failed, and was undone with its data"
@@ -83,17 +85,20 @@ func resultText(u *skep.UnattendedUpdate) string {
 func outcomeText(s *store.Snapshot, u *skep.UnattendedUpdate) string {
 	cause, _ := autoupdate.Failure(s, u)
 	if cause == "" {
-		return resultText(u)
+		return resultText(s, u)
 	}
-	return fmt.Sprintf("%s: %.300s", resultText(u), cause)
+	return fmt.Sprintf("%s: %.300s", resultText(s, u), cause)
 }
 
-func nextText(u *skep.UnattendedUpdate) string {
+func nextText(s *store.Snapshot, u *skep.UnattendedUpdate) string {
+	spared := sparedBy(s, u)
 	switch {
+	case len(spared) > 0:
+		return "check " + strings.Join(spared, ", ") + ", where the new image stays; to take that back too, run '" + u.Command + "'"
 	case u.Outcome == skep.UnattendedUpdate_UPDATED && u.Command != "":
 		return "to take it back, run '" + u.Command + "'"
 	case u.ImageFailed:
-		return "nothing; these images are not tried again, but later ones are"
+		return "nothing; this image is not tried again, but later ones are"
 	case hasFailed(u):
 		return "fix the cause; the update is tried again at its next scheduled time"
 	}

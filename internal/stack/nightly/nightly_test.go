@@ -45,9 +45,11 @@ type swarm struct {
 	// digests and newerTags are by tag. A tag without a digest fails its lookup.
 	digests   map[string]string
 	newerTags map[string][]string
-	refusal   error
-	ids       int
-	lookedUp  []string
+	// versions is by image.
+	versions map[string]string
+	refusal  error
+	ids      int
+	lookedUp []string
 	// started describes the updates since the last call of expect.
 	started []string
 }
@@ -118,6 +120,7 @@ func (w *swarm) addRevision(stack string, r *skep.StackRevision) {
 func (w *swarm) lookUp(_ context.Context, _ *store.Snapshot, services []*api.Service) (results []*outdated.Result) {
 	for _, svc := range services {
 		tag, deployed, _ := strings.Cut(svc.Spec.Task.GetContainer().Image, "@")
+		tag = strings.TrimPrefix(tag, "docker.io/library/")
 		w.lookedUp = append(w.lookedUp, tag)
 		r := &outdated.Result{ImageUpdate: &skep.ImageUpdate{Service: store.NameOf(svc), NewerTags: w.newerTags[tag]}, HasTag: w.digests[tag] != ""}
 		if digest := "sha256:" + w.digests[tag]; !r.HasTag {
@@ -152,6 +155,7 @@ func (w *swarm) start(_ context.Context, stack, id string, images map[string]str
 func (w *swarm) step() {
 	w.t.Helper()
 	r := &nightly.Runner{Store: w.Store, Now: w.Now, NewID: w.newID, LookUp: w.lookUp, Start: w.start, Log: slog.New(slog.DiscardHandler)}
+	r.VersionOf = func(_ context.Context, _ *api.Service, image string) string { return w.versions[image] }
 	if err := r.Step(w.t.Context()); err != nil {
 		w.t.Fatal(err)
 	}
@@ -463,30 +467,142 @@ func TestRolledBackImageIsNotTriedAgain(t *testing.T) {
 	}
 }
 
-func TestImageThatHasFailedInAUsersDeployIsNotTried(t *testing.T) {
-	for name, containerID := range map[string]string{"started": "c1", "never started": ""} {
+func TestImageThatHasFailedInAUsersDeployIsRejected(t *testing.T) {
+	for name, c := range map[string]struct {
+		digest, containerID  string
+		timedOut, isRejected bool
+	}{
+		"started":                  {digest: "sha256:v2", containerID: "c1", isRejected: true},
+		"never started":            {digest: "sha256:v2"},
+		"not ready in time":        {digest: "sha256:v2", containerID: "c1", timedOut: true, isRejected: true},
+		"not pulled in time":       {digest: "sha256:v2", timedOut: true},
+		"an image that has worked": {digest: "sha256:v1", containerID: "c1"},
+	} {
 		t.Run(name, func(t *testing.T) {
 			w := newSwarm(t)
 			w.deploy("shop_web", "app:1", daily, "0s")
+			d := &skep.StackDeploy{
+				Id: "d", Stack: "shop", Phase: skep.StackDeploy_ENDED, Outcome: skep.StackDeploy_FAILED,
+				StartedAt: timestamppb.New(w.Now()), Deadline: timestamppb.New(w.Now().Add(time.Minute)),
+				Services: []*skep.DeployedService{{Name: "shop_web", Id: "web", FailedTaskId: "failed"}},
+			}
+			if c.timedOut {
+				d.Outcome, d.Services[0].FailedTaskId = skep.StackDeploy_TIMED_OUT, ""
+			}
 			w.Do(t, func(tx *store.Tx) error {
 				task := &api.Task{
-					Id: "failed", Spec: &api.TaskSpec{Runtime: &api.TaskSpec_Container{Container: &api.ContainerSpec{Image: "app:1@sha256:v2"}}},
-					Status: &api.TaskStatus{RuntimeStatus: &api.TaskStatus_Container{Container: &api.ContainerStatus{ContainerId: containerID}}},
+					Id: "failed", ServiceId: "web", DesiredState: api.TaskState_SHUTDOWN,
+					Spec: &api.TaskSpec{Runtime: &api.TaskSpec_Container{Container: &api.ContainerSpec{Image: "app:1@" + c.digest}}},
+					Status: &api.TaskStatus{
+						State: api.TaskState_SHUTDOWN, RuntimeStatus: &api.TaskStatus_Container{Container: &api.ContainerStatus{ContainerId: c.containerID}},
+					},
 				}
 				if err := tx.Create(task); err != nil {
 					return err
 				}
-				return collection.Deploys().Put(tx, &skep.StackDeploy{
-					Id: "d", Stack: "shop", Phase: skep.StackDeploy_ENDED, Outcome: skep.StackDeploy_FAILED,
-					Services: []*skep.DeployedService{{Name: "shop_web", FailedTaskId: task.Id}},
-				})
+				return collection.Deploys().Put(tx, d)
 			})
 			w.digests["app:1"] = "v2"
 			w.nights(1)
-			if wasTried := len(w.started) > 0; wasTried != (containerID == "") {
-				t.Errorf("got the updates %q", w.started)
+			rejected := autoupdate.Of(w.Store.Read(), "shop").Rejected
+			if wasTried := len(w.started) > 0; wasTried == c.isRejected || (len(rejected) > 0) != c.isRejected {
+				t.Errorf("got the updates %q, and the rejected images %v", w.started, rejected)
 			}
 		})
+	}
+}
+
+func TestFailureOfOneTagDoesNotRejectAnother(t *testing.T) {
+	w := newSwarm(t)
+	w.deploy("shop_web", "app:1", daily, "0s")
+	w.deploy("shop_db", "db:1", daily, "0s")
+	w.digests["app:1"], w.digests["db:1"] = "v2", "fix"
+	w.nights(1)
+	w.end("shop", crashed())
+	w.expect("Jan 1 shop_web=v2")
+
+	w.digests["app:1"] = "v3"
+	w.nights(1)
+	w.end("shop", updated())
+	w.end("shop", updated())
+	w.expect("Jan 2 shop_db=fix", "Jan 2 shop_web=v3")
+}
+
+func TestServiceThatLagsBehindItsSiblingIsUpdated(t *testing.T) {
+	w := newSwarm(t)
+	w.deploy("shop_web", "app:1", daily, "0s")
+	w.deploy("shop_worker", "app:1")
+	w.digests["app:1"] = "v2"
+	w.setImages(map[string]string{"shop_web": "app:1@sha256:v2"})
+	w.nights(1)
+	w.expect("Jan 1 shop_worker=v2")
+}
+
+func TestFailedLookupCostsOneNight(t *testing.T) {
+	w := newSwarm(t)
+	w.deploy("shop_web", "app:1", sundays)
+	w.digests["app:1"] = "v2"
+	w.nights(5)
+	delete(w.digests, "app:1")
+	w.nights(1)
+	w.digests["app:1"] = "v2"
+	w.nights(1)
+	w.end("shop", updated())
+	w.digests["app:1"] = "v3"
+	w.nights(6)
+	w.expect("Jan 7 shop_web=v2", "Jan 13 shop_web=v3")
+}
+
+func TestMessageNamesVersionsThatDiffer(t *testing.T) {
+	for former, want := range map[string]string{"1.4": "app:1 from 1.4 to 1.5", "1.5": "app:1 from v1 to v2", "": "app:1 from v1 to v2"} {
+		t.Run(former, func(t *testing.T) {
+			w := newSwarm(t)
+			w.deploy("shop_web", "app:1", daily, "0s")
+			w.digests["app:1"] = "v2"
+			w.versions = map[string]string{"app:1@sha256:v1": former, "app:1@sha256:v2": "1.5"}
+			w.nights(1)
+			w.end("shop", updated())
+			w.contains(w.news()[0], want)
+			w.contains(w.status(), want)
+		})
+	}
+}
+
+func TestSparedDatabaseIsNotReportedAsUndone(t *testing.T) {
+	w := newSwarm(t)
+	w.deploy("shop_db", "db:1", daily, "0s")
+	w.digests["db:1"] = "v2"
+	w.nights(1)
+	undo := &skep.StackDeploy{
+		Id: "undo", Stack: "shop", Undoes: object.UpdateOf(w.Store.Read(), "shop").Id, Phase: skep.StackDeploy_ENDED,
+		Outcome: skep.StackDeploy_SUCCEEDED, Services: []*skep.DeployedService{{Name: "shop_db", Spared: true}},
+	}
+	w.Do(t, func(tx *store.Tx) error { return collection.Deploys().Put(tx, undo) })
+	result := crashed()
+	result.Command, result.Log = "swarmctl stack rollback --with-data --to 1 shop", "Last log lines of shop_web.1:\n  | no such table"
+	w.end("shop", result)
+	w.contains(w.news()[0], "Warning: ", "only partly undone", "\n| no such table", "Next: check shop_db", result.Command)
+	w.contains(w.status(), "only partly undone")
+}
+
+func TestRejectionOutlastsAStackThatLeavesData(t *testing.T) {
+	w := newSwarm(t)
+	w.deploy("shop_web", "app:1", daily, "0s")
+	w.digests["app:1"] = "v2"
+	w.nights(1)
+	w.end("shop", crashed())
+	w.Draw(t, "service shop_db stack=shop local=shop_data")
+	w.converge()
+	w.Draw(t, "remove service shop_web\nremove service shop_db")
+	w.Do(t, func(tx *store.Tx) error {
+		_, err := collection.UnattendedUpdates().Remove(tx, state.UnattendedUpdateID("shop"))
+		return err
+	})
+	w.converge()
+	w.step()
+	w.deploy("shop_app", "app:1", daily, "0s")
+	if rejected := autoupdate.Rejected(w.Store.Read(), "shop"); autoupdate.Find(rejected, "sha256:v2") == nil {
+		t.Errorf("got %v", rejected)
 	}
 }
 

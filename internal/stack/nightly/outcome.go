@@ -2,12 +2,12 @@ package nightly
 
 import (
 	"slices"
-	"strings"
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"skep/api/skep"
 	"skep/internal/images/autoupdate"
+	"skep/internal/stack/deploy"
 	"skep/internal/stack/object"
 	"skep/store"
 )
@@ -19,8 +19,8 @@ func (r *Runner) settle(s *store.Snapshot, record *skep.AutoUpdates) {
 		return
 	}
 	record.SettledId, record.Rejected = u.Id, autoupdate.Rejected(s, record.Stack)
-	for _, f := range entriesWith(record, u.Images) {
-		f.DueAt, f.AwaitsAge, f.HandledUntil = nil, false, timestamppb.New(r.Now())
+	if f := dueEntryOf(record, u.Images); f != nil {
+		f.DueAt, f.EveryNight, f.HandledUntil = nil, false, timestamppb.New(r.Now())
 		if u.Outcome == skep.UnattendedUpdate_UPDATED || u.ImageFailed {
 			finish(f)
 		} else {
@@ -33,19 +33,24 @@ func (r *Runner) settle(s *store.Snapshot, record *skep.AutoUpdates) {
 	}
 }
 
-// entriesWith returns the tags whose new digest is among the images of an update.
-func entriesWith(record *skep.AutoUpdates, images map[string]string) (entries []*skep.FollowedTag) {
-	digests := map[string]bool{}
+// dueEntryOf returns the tag that the images of an update have, or nil if its turn is over.
+func dueEntryOf(record *skep.AutoUpdates, images map[string]string) *skep.FollowedTag {
 	for _, image := range images {
-		_, digest, _ := strings.Cut(image, "@")
-		digests[digest] = true
-	}
-	for _, f := range record.Tags {
-		if f.DueAt != nil && digests[f.NewDigest] {
-			entries = append(entries, f)
+		if f := entryOf(record, tagOf(image)); f.GetDueAt() != nil {
+			return f
 		}
 	}
-	return entries
+	return nil
+}
+
+// sparedBy returns the services to which the undo of an update has left their new image.
+func sparedBy(s *store.Snapshot, u *skep.UnattendedUpdate) []string {
+	for _, d := range object.DeploysOf(s, u.Stack) {
+		if u.Outcome == skep.UnattendedUpdate_UNDONE && d.Undoes == u.Id {
+			return deploy.Spared(d)
+		}
+	}
+	return nil
 }
 
 func hasFailed(u *skep.UnattendedUpdate) bool {

@@ -31,13 +31,15 @@ const (
 	maxClockStep = 24 * time.Hour
 )
 
-// Runner runs the automatic updates. All fields are required.
+// Runner runs the automatic updates. All fields but VersionOf are required.
 type Runner struct {
 	Store *store.Store
 	Now   func() time.Time
 	NewID func() string
 	// LookUp is [outdated.Server.LookUp].
 	LookUp func(context.Context, *store.Snapshot, []*api.Service) []*outdated.Result
+	// VersionOf returns the version label of an image, with the logins of a service, or "".
+	VersionOf func(ctx context.Context, svc *api.Service, image string) string
 	// Start stores an update, whose outcome [object.UpdateOf] then has. images is by the names of the services.
 	Start func(ctx context.Context, stack, id string, images map[string]string) error
 	Log   *slog.Logger
@@ -119,7 +121,8 @@ func (r *Runner) edit(ctx context.Context, stack string, change func(*store.Snap
 
 // refresh brings the record of a stack up to date with the store and the clock.
 func (r *Runner) refresh(ctx context.Context, stack string) error {
-	if len(object.ServicesOf(r.Store.Read(), stack)) == 0 {
+	isRemoved := len(object.ServicesOf(r.Store.Read(), stack)) == 0
+	if isRemoved && !hasDataLeft(r.Store.Read(), stack) {
 		return r.Store.Update(ctx, func(tx *store.Tx) error {
 			_, err := collection.AutoUpdates().Remove(tx, state.AutoUpdatesID(stack))
 			return err
@@ -130,7 +133,7 @@ func (r *Runner) refresh(ctx context.Context, stack string) error {
 			return
 		}
 		r.settle(s, record)
-		if record.AwaitsOwner && wasRepaired(s, stack) {
+		if record.AwaitsOwner && (isRemoved || wasRepaired(s, stack)) {
 			record.AwaitsOwner = false
 		}
 		// Revisions and deploys are dropped sooner than a tag moves on.
@@ -142,6 +145,13 @@ func (r *Runner) refresh(ctx context.Context, stack string) error {
 			entries = append(entries, t.advance(entryOf(record, t.name), r.Now()))
 		}
 		record.Tags = entries
+	})
+}
+
+// hasDataLeft reports whether a removed stack has data, on which its rejected images must not run if it is deployed again.
+func hasDataLeft(s *store.Snapshot, stack string) bool {
+	return slices.ContainsFunc(claims.List(s), func(c *skep.VolumeClaim) bool {
+		return claims.BelongsTo(s, c.Service, stack)
 	})
 }
 

@@ -21,11 +21,11 @@ func Status(s *store.Snapshot, stack string, now time.Time) *skep.AutoUpdateStat
 	}
 	status, last := &skep.AutoUpdateStatus{}, object.UpdateOf(s, stack)
 	if isUpdating(s, stack) {
-		status.Next = []string{"running now: " + describe.ImageChanges(last)}
+		status.Next = []string{"running now: " + autoupdate.Changes(s, last)}
 		return status
 	}
 	if last != nil {
-		status.LastAt, status.Last = last.PhaseSince, describe.ImageChanges(last)+" "+outcomeText(s, last)
+		status.LastAt, status.Last = last.PhaseSince, autoupdate.Changes(s, last)+" "+outcomeText(s, last)
 		if last.Outcome == skep.UnattendedUpdate_NEEDS_OWNER && last.Command != "" {
 			status.Last += "; '" + last.Command + "' takes it back"
 		}
@@ -47,7 +47,7 @@ func forecast(s *store.Snapshot, t *tag, record *skep.AutoUpdates, now time.Time
 		return "waits until every manager runs this release: run 'swarmctl cluster upgrade'"
 	}
 	f := entryOf(record, t.name)
-	if f.GetLookedUpAt() == nil || f.Deployed != imageOf(t.lead) {
+	if f.GetLookedUpAt() == nil || f.Deployed != t.deployed() {
 		return "at " + t.format(t.times.Next(now)) + ", if it has a new image"
 	}
 	next := turn{tag: t, snapshot: s, record: record, stored: f, now: now, due: f.DueAt.AsTime(), at: now}
@@ -60,7 +60,7 @@ func forecast(s *store.Snapshot, t *tag, record *skep.AutoUpdates, now time.Time
 		decision, reason = skip, next.noBackup()
 	}
 	switch decision {
-	case skip:
+	case skip, retry:
 		return fmt.Sprintf("would be skipped at %s, because %s", t.format(next.at), reason)
 	case wait:
 		return fmt.Sprintf("at %s; %s", t.format(t.nights.Next(next.ofAgeAt().Add(-time.Second))), reason)

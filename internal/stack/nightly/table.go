@@ -31,6 +31,8 @@ const (
 	rest action = iota
 	// skip leaves the update to the next scheduled time. Two weeks of that are a warning.
 	skip
+	// retry is skip, but only until the next night.
+	retry
 	// wait makes every night a turn.
 	wait
 	update
@@ -55,7 +57,7 @@ type row struct {
 // table returns the rows. The first one that matches decides, and without one the tag is updated.
 func table() []row {
 	return []row{
-		{turn.lookupFailed, skip},
+		{turn.lookupFailed, retry},
 		{turn.upToDate, rest},
 		{turn.rejected, rest},
 
@@ -178,9 +180,8 @@ func (t turn) tooYoung() string {
 
 func (t turn) nightEnded() string {
 	for _, u := range collection.UnattendedUpdates().All(t.snapshot) {
-		isOthers := u.Stack != t.record.Stack
-		if isOthers && hasFailed(u) && t.due.Sub(u.PhaseSince.AsTime()) <= maxLateness {
-			return "the update of another stack has failed in the same night"
+		if !t.isIn(u) && hasFailed(u) && t.due.Sub(u.PhaseSince.AsTime()) <= maxLateness {
+			return "another update has failed in the same night"
 		}
 	}
 	return ""

@@ -21,7 +21,7 @@ import (
 type tag struct {
 	// name is as in a FollowedTag.
 	name string
-	// lead is the first service that asks for updates. Its settings and its lookups stand for all services.
+	// lead is the first service that asks for updates. Its settings stand for all services.
 	lead *api.Service
 	// services all have the image, and move together.
 	services []*api.Service
@@ -38,7 +38,7 @@ func tagsOf(s *store.Snapshot, stack string) (tags []*tag) {
 	services := object.ServicesOf(s, stack)
 	slices.SortFunc(services, func(a, b *api.Service) int { return strings.Compare(store.NameOf(a), store.NameOf(b)) })
 	for _, lead := range services {
-		if !state.HasAutoUpdates(lead.GetSpec()) || slices.ContainsFunc(tags, func(t *tag) bool { return t.name == tagOf(lead) }) {
+		if !state.HasAutoUpdates(lead.GetSpec()) || slices.ContainsFunc(tags, func(t *tag) bool { return t.name == tagOf(imageOf(lead)) }) {
 			continue
 		}
 		t, err := newTag(s, lead)
@@ -46,7 +46,7 @@ func tagsOf(s *store.Snapshot, stack string) (tags []*tag) {
 			continue
 		}
 		for _, svc := range services {
-			if tagOf(svc) == t.name && followsTag(svc) {
+			if tagOf(imageOf(svc)) == t.name && followsTag(svc) {
 				t.services = append(t.services, svc)
 			}
 		}
@@ -71,24 +71,50 @@ func newTag(s *store.Snapshot, lead *api.Service) (*tag, error) {
 		return nil, err
 	}
 	return &tag{
-		name: tagOf(lead), lead: lead, schedule: policy.Schedule + " " + zone.String(),
+		name: tagOf(imageOf(lead)), lead: lead, schedule: policy.Schedule + " " + zone.String(),
 		zone: zone, times: times, nights: times.Daily(), minAge: minAge,
 	}, nil
 }
 
 func imageOf(svc *api.Service) string { return svc.GetSpec().GetTask().GetContainer().GetImage() }
 
-// writtenTag returns the image of a service without its digest, in the spelling of its spec.
-func writtenTag(svc *api.Service) string {
-	written, _, _ := strings.Cut(imageOf(svc), "@")
+// deployed returns the different images that the services of a tag have.
+func (t *tag) deployed() string {
+	images := []string{imageOf(t.lead)}
+	for _, svc := range t.services {
+		images = append(images, imageOf(svc))
+	}
+	slices.Sort(images)
+	return strings.Join(slices.Compact(images), " ")
+}
+
+// imagesWith returns the images that move the services of a tag to a digest, by the names of those that lack it.
+func (t *tag) imagesWith(digest string) map[string]string {
+	images := map[string]string{}
+	for _, svc := range t.services {
+		if image := writtenTag(imageOf(svc)) + "@" + digest; image != imageOf(svc) {
+			images[store.NameOf(svc)] = image
+		}
+	}
+	return images
+}
+
+// isIn reports whether u, which may be nil, updates the tag.
+func (t *tag) isIn(u *skep.UnattendedUpdate) bool {
+	return slices.ContainsFunc(t.services, func(svc *api.Service) bool { return u.GetImages()[store.NameOf(svc)] != "" })
+}
+
+// writtenTag returns an image without its digest.
+func writtenTag(image string) string {
+	written, _, _ := strings.Cut(image, "@")
 	return written
 }
 
-// tagOf returns the usual spelling of a service's tag, such as "postgres:latest".
-func tagOf(svc *api.Service) string {
-	named, err := reference.ParseDockerRef(writtenTag(svc))
+// tagOf returns the usual spelling of an image's tag, such as "postgres:latest".
+func tagOf(image string) string {
+	named, err := reference.ParseDockerRef(writtenTag(image))
 	if err != nil {
-		return writtenTag(svc)
+		return writtenTag(image)
 	}
 	return reference.FamiliarString(named)
 }
@@ -101,7 +127,7 @@ func followsTag(svc *api.Service) bool {
 
 // turns returns the times at which the table decides on a tag.
 func (t *tag) turns(f *skep.FollowedTag) *cron.Schedule {
-	if f.AwaitsAge {
+	if f.EveryNight {
 		return t.nights
 	}
 	return t.times

@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 	"slices"
+	"strings"
 	"time"
 
 	"google.golang.org/protobuf/types/known/timestamppb"
@@ -44,39 +45,33 @@ func hasUnsettledUpdate(s *store.Snapshot) bool {
 	})
 }
 
-// takeTurnsOf updates all tags of a stack that the table admits, in one update.
+// takeTurnsOf decides on the due tags of a stack, and updates the first one that the table admits. Each tag has an update
+// of its own, so that a failure rejects only the image that has caused it.
 func (r *Runner) takeTurnsOf(ctx context.Context, record *skep.AutoUpdates) error {
 	stack := record.Stack
 	if !slices.ContainsFunc(record.Tags, func(f *skep.FollowedTag) bool { return f.DueAt != nil }) {
 		return nil
 	}
-	stale := slices.DeleteFunc(tagsOf(r.Store.Read(), stack), func(t *tag) bool {
-		f := entryOf(record, t.name)
-		isFresh := f.GetDeployed() == imageOf(t.lead) && r.Now().Sub(f.GetLookedUpAt().AsTime()).Abs() <= maxLookupAge
-		return f.GetDueAt() == nil || isFresh
-	})
-	if err := r.lookUp(ctx, stale); err != nil {
+	if err := r.lookUp(ctx, r.staleTags(record)); err != nil {
 		return err
 	}
-	images := map[string]string{}
+	var images map[string]string
 	err := r.edit(ctx, stack, func(s *store.Snapshot, record *skep.AutoUpdates) {
-		for _, t := range tagsOf(s, stack) {
+		for _, t := range inOrderOfTurns(s, stack) {
 			f, now := entryOf(record, t.name), r.Now()
-			if f.GetDueAt() == nil || f.Deployed != imageOf(t.lead) { // a deploy has overtaken the lookup
+			if f.GetDueAt() == nil || f.Deployed != t.deployed() { // a deploy has overtaken the lookup
 				continue
 			}
 			current := turn{tag: t, snapshot: s, record: record, stored: f, now: now, at: now, due: f.DueAt.AsTime()}
 			decision, reason := current.decide()
-			if isEarlyNight := f.AwaitsAge && current.tooYoung() != ""; isEarlyNight && decision == skip {
+			if isEarlyNight := f.EveryNight && current.tooYoung() != ""; isEarlyNight && decision == skip {
 				decision = wait // no update has been missed
 			}
-			if decision != update {
-				endTurn(f, decision, reason)
-				continue
+			if decision == update { // the turn stays due, in case this leader never starts the update
+				images = t.imagesWith(f.NewDigest)
+				return
 			}
-			for _, svc := range t.services { // the turn stays due, in case this leader never starts the update
-				images[store.NameOf(svc)] = writtenTag(svc) + "@" + f.NewDigest
-			}
+			endTurn(f, decision, reason)
 		}
 	})
 	if err != nil || len(images) == 0 {
@@ -85,10 +80,30 @@ func (r *Runner) takeTurnsOf(ctx context.Context, record *skep.AutoUpdates) erro
 	return r.start(ctx, stack, images)
 }
 
+// staleTags returns the due tags of a stack whose last lookup is too old for an update.
+func (r *Runner) staleTags(record *skep.AutoUpdates) (stale []*tag) {
+	for _, t := range tagsOf(r.Store.Read(), record.Stack) {
+		f := entryOf(record, t.name)
+		isFresh := f.GetDeployed() == t.deployed() && r.Now().Sub(f.GetLookedUpAt().AsTime()).Abs() <= maxLookupAge
+		if f.GetDueAt() != nil && !isFresh {
+			stale = append(stale, t)
+		}
+	}
+	return stale
+}
+
+// inOrderOfTurns returns the tags of a stack, beginning after that of its last update. A tag whose updates keep failing
+// thus cannot end every night for the others.
+func inOrderOfTurns(s *store.Snapshot, stack string) []*tag {
+	tags, last := tagsOf(s, stack), object.UpdateOf(s, stack)
+	first := slices.IndexFunc(tags, func(t *tag) bool { return t.isIn(last) }) + 1
+	return slices.Concat(tags[first:], tags[:first])
+}
+
 func (r *Runner) start(ctx context.Context, stack string, images map[string]string) error {
 	refusal := r.Start(ctx, stack, r.NewID(), images)
 	if refusal == nil {
-		return nil
+		return r.noteVersions(ctx, stack)
 	}
 	if err := ctx.Err(); err != nil { // the next leader takes the turn
 		return err
@@ -96,23 +111,42 @@ func (r *Runner) start(ctx context.Context, stack string, images map[string]stri
 	r.Log.WarnContext(ctx, "cannot start an automatic update", slog.String("stack", stack), slog.Any("error", refusal))
 	return r.edit(ctx, stack, func(s *store.Snapshot, record *skep.AutoUpdates) {
 		cause, _ := autoupdate.Failure(s, &skep.UnattendedUpdate{Stack: stack, Cause: refusal.Error()})
-		for _, f := range entriesWith(record, images) {
+		if f := dueEntryOf(record, images); f != nil {
 			endTurn(f, skip, "the update could not start: "+cause)
 		}
 	})
 }
 
+// noteVersions stores the versions of the images in a stack's update, for its messages.
+func (r *Runner) noteVersions(ctx context.Context, stack string) error {
+	if r.VersionOf == nil {
+		return nil
+	}
+	s, versions := r.Store.Read(), map[string]string{}
+	u := object.UpdateOf(s, stack)
+	for name, newImage := range u.GetImages() {
+		svc, _ := s.Services.Named(name)
+		for _, image := range []string{u.FormerImages[name], newImage} {
+			_, digest, isPinned := strings.Cut(image, "@")
+			if _, isKnown := versions[digest]; isPinned && !isKnown {
+				versions[digest] = r.VersionOf(ctx, svc, image)
+			}
+		}
+	}
+	return r.edit(ctx, stack, func(_ *store.Snapshot, record *skep.AutoUpdates) { record.Versions = versions })
+}
+
 // endTurn stores a decision other than update.
 func endTurn(f *skep.FollowedTag, decision action, reason string) {
 	switch decision {
-	case skip:
+	case skip, retry:
 		noteSkip(f, reason, f.DueAt.AsTime())
-		f.AwaitsAge = false
+		f.EveryNight = decision == retry
 	case wait:
 		if f.SkipReason != neverOfAge { // the obstacle is gone
 			finish(f)
 		}
-		f.AwaitsAge = true
+		f.EveryNight = true
 	default:
 		finish(f)
 	}
@@ -127,4 +161,4 @@ func noteSkip(f *skep.FollowedTag, reason string, at time.Time) {
 }
 
 // finish records that a tag has no update left to deploy.
-func finish(f *skep.FollowedTag) { f.AwaitsAge, f.SkippedSince, f.SkipReason = false, nil, "" }
+func finish(f *skep.FollowedTag) { f.EveryNight, f.SkippedSince, f.SkipReason = false, nil, "" }
