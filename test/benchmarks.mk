@@ -36,8 +36,10 @@ bench-tunnel: ## Exec and a forward, compared with docker exec (BENCH_MIB=1024).
 	$(MEASURE) -run=TestTunnelNumbers | $(RESULTS)
 bench-backup: ## A backup, compared with plain restic (BENCH_MIB=2048).
 	$(MEASURE) -run=TestBackupNumbers | $(RESULTS)
-bench-update: ## up --backup, and rollback --with-data compared with a restart (BENCH_MIB=2048, BENCH_ROUNDS=3).
+bench-update: ## up --backup, rollback --with-data and an automatic update, compared with a restart (BENCH_MIB=2048, BENCH_ROUNDS=3).
 	$(MEASURE) -run=TestUpdateNumbers | $(RESULTS)
+	$(call LOCK_AND_MAKE,app-images)
+	$(MEASURE) -tags=slow -run=TestAutomaticUpdateNumbers | $(RESULTS)
 bench-move: ## Moves, compared with rsync over ssh and with a restart (BENCH_MIB, BENCH_FILES).
 	$(MEASURE) -run=TestMoveNumbers | $(RESULTS)
 bench-ship: ## A one-line change to an image, compared with a registry (BENCH_MIB=500).

@@ -120,7 +120,7 @@ MAIN_FEATURES := ^TestDifferential|^TestTakeoverOneMachine$$|^TestBackups$$/^nod
 MAIN_FEATURES := $(MAIN_FEATURES)|^TestScripts$$/^(ci-job|local_data|network|schedule)$$
 MAIN_FEATURES := $(MAIN_FEATURES)|^TestPaired$$/^(compose|devices_like_compose|encryption|exec|firewall|health|move|roles|ship|stack|traffic)$$
 # test-engines-other runs every test that these patterns do not give to another target.
-OWN_TARGETS := ^Test(Apps|DeployChecks|PowerCuts|Scripts|Paired|Takeover|Backups|SlowBackups|Recovery|SlowNetwork|MoveFaults|Soak)|Numbers$$
+OWN_TARGETS := ^Test(Apps|Nights|DeployChecks|PowerCuts|Scripts|Paired|Takeover|Backups|SlowBackups|Recovery|SlowNetwork|MoveFaults|Soak)|Numbers$$
 
 .PHONY: test-engines test-engines-main test-engines-workers test-engines-paired test-engines-other
 test-engines: build latest-release ## All but the slow tests (TESTFLAGS='-run TestPaired/sites' selects one).
@@ -159,6 +159,10 @@ app-images:
 	tools/build-app-images $(SKEP_CACHE)/apps
 test-apps-short: build app-images ## WordPress, Django and Node behind Traefik, and a project behind Caddy, judged by a visitor.
 	$(ENGINE_TEST) -short -run='^TestApps' . $(TESTFLAGS)
+
+.PHONY: test-nights
+test-nights: build app-images ## Six nights of automatic updates, good and bad, while a visitor writes.
+	$(ENGINE_TEST) -parallel=2 -run='^TestNights' . $(TESTFLAGS)
 
 .PHONY: test-power-cuts
 test-power-cuts: build ## A site loses each of its machines, and is repaired with the printed commands.

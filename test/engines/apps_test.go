@@ -26,17 +26,17 @@ const (
 // end at "[short] stop". docs/contributing/testing.md describes their commands.
 func TestApps(t *testing.T) {
 	t.Parallel()
-	runApps(t, "testdata/apps/*.txtar")
+	testscript.Run(t, appParams(t, must(filepath.Glob("testdata/apps/*.txtar"))))
 }
 
 // TestAppsOnThreeMachines is TestApps with the proxy, the site and the leader on different machines.
 func TestAppsOnThreeMachines(t *testing.T) {
 	t.Parallel()
-	runApps(t, "testdata/apps/machines/*.txtar")
+	testscript.Run(t, appParams(t, must(filepath.Glob("testdata/apps/machines/*.txtar"))))
 }
 
-func runApps(t *testing.T, scripts string) {
-	p := params(t, must(filepath.Glob(scripts)))
+func appParams(t *testing.T, paths []string) testscript.Params {
+	p := params(t, paths)
 	setup := p.Setup
 	p.Setup = func(env *testscript.Env) error {
 		if err := setup(env); err != nil {
@@ -50,7 +50,7 @@ func runApps(t *testing.T, scripts string) {
 	p.Cmds["write-notes"] = writeNotes
 	p.Cmds["check-notes"] = checkNotes
 	p.Cmds["step"] = stepApp
-	testscript.Run(t, p)
+	return p
 }
 
 // appSite is the state of a script's site.
@@ -126,7 +126,8 @@ func stepApp(ts *testscript.TestScript, mustFail bool, args []string) {
 	step.returned = time.Now()
 	record := site.visitor.takeUntil(ts, func(r visits) bool { return len(r.since(step.returned)) >= visitsAfterStep })
 	site.version = record[len(record)-1].saw()
-	ts.Logf("[visitor; the command took %.1f s]\n%s", step.returned.Sub(step.began).Seconds(), record.timeline(step.began))
+	ts.Logf("[visitor; the command took %.1f s, with at most %.1f s between good answers]\n%s",
+		step.returned.Sub(step.began).Seconds(), record.gap().Seconds(), record.timeline(step.began))
 
 	fail := func(reason string) {
 		ts.Logf("FAIL: %s", reason)

@@ -35,15 +35,5 @@ func TestAppsFromDumps(t *testing.T) {
 		}
 		paths = append(paths, path)
 	}
-	p := params(t, paths)
-	setup := p.Setup
-	p.Setup = func(env *testscript.Env) error {
-		if err := setup(env); err != nil {
-			return err
-		}
-		setupApp(env)
-		return nil
-	}
-	p.Cmds["load-images"] = loadAppImages
-	testscript.Run(t, p)
+	testscript.Run(t, appParams(t, paths))
 }

@@ -38,21 +38,25 @@ func writeNotes(ts *testscript.TestScript, neg bool, args []string) {
 	}
 	a := &author{visitor: newVisitor(ts, ts.Getenv("ADDRESS1"), "https://notes.example/", `release (\w+)`, notesTimeout)}
 	a.switches = map[[2]string]bool{}
-	a.then = a.use
+	a.browse = a.use
 	a.start(ts, appPace)
 	site := ts.Value(appSiteKey{}).(*appSite)
 	site.author, site.visitor, site.version = a, a.visitor, args[0]
 }
 
-// use sends its requests at once, so that each kind meets the gap of an update.
-func (a *author) use(ctx context.Context, version string) error {
+// use gets the page. It sends the further requests at once, so that each kind meets the gap of an update.
+func (a *author) use(ctx context.Context) (string, error) {
+	version, err := a.getVersion(ctx)
+	if err != nil {
+		return "", err
+	}
 	var failures [3]error
 	var requests sync.WaitGroup
 	requests.Go(func() { failures[0] = a.loadAsset(ctx, version) })
-	requests.Go(func() { failures[1] = a.post(ctx) })
+	requests.Go(func() { _, failures[1] = a.post(ctx) })
 	requests.Go(func() { failures[2] = a.openWebSocket(ctx) })
 	requests.Wait()
-	return errors.Join(failures[:]...)
+	return version, errors.Join(failures[:]...)
 }
 
 func (a *author) send(ctx context.Context, method, path, body string) (string, error) {
@@ -90,15 +94,17 @@ func (a *author) switchedFrom(old, next string) bool {
 
 func uploadFor(id string) string { return strings.Repeat(id, 1000) }
 
-func (a *author) post(ctx context.Context) error {
+// post stores a new note, and returns the answer.
+func (a *author) post(ctx context.Context) (string, error) {
 	id := rand.Text()
-	if _, err := a.send(ctx, http.MethodPost, "notes/"+id, uploadFor(id)); err != nil {
-		return err
+	answer, err := a.send(ctx, http.MethodPost, "notes/"+id, uploadFor(id))
+	if err != nil {
+		return "", err
 	}
 	a.notesMu.Lock()
 	defer a.notesMu.Unlock()
 	a.acknowledged = append(a.acknowledged, id)
-	return nil
+	return answer, nil
 }
 
 func (a *author) openWebSocket(ctx context.Context) error {

@@ -27,8 +27,8 @@ type visitor struct {
 	url    string
 	page   *regexp.Regexp // matches a good page; its first group is the version
 	stop   func()
-	// then, if set, sends the further requests of a visit, given the version of its page.
-	then func(ctx context.Context, version string) error
+	// browse sends the requests of one visit, and returns the site's version. By default it gets the page.
+	browse func(ctx context.Context) (version string, err error)
 
 	mu      sync.Mutex
 	pending []<-chan visit // in the order of their start
@@ -50,7 +50,9 @@ func newVisitor(ts *testscript.TestScript, address, url, page string, timeout ti
 			return new(net.Dialer).DialContext(ctx, network, address+":443")
 		},
 	}
-	return &visitor{client: &http.Client{Transport: transport, Timeout: timeout}, url: url, page: regexp.MustCompile(page)}
+	v := &visitor{client: &http.Client{Transport: transport, Timeout: timeout}, url: url, page: regexp.MustCompile(page)}
+	v.browse = v.getVersion
+	return v
 }
 
 func (v *visitor) start(ts *testscript.TestScript, pace visitPace) {
@@ -92,10 +94,7 @@ func (v *visitor) run(ctx context.Context, pace visitPace) {
 
 func (v *visitor) request(ctx context.Context) visit {
 	began := time.Now()
-	version, err := v.getVersion(ctx)
-	if err == nil && v.then != nil {
-		err = v.then(ctx, version)
-	}
+	version, err := v.browse(ctx)
 	if err != nil {
 		return visit{began: began, ended: time.Now(), failure: err.Error()}
 	}
