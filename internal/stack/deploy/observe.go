@@ -68,6 +68,9 @@ func (r *Run) observeService(s *service, o Observation) {
 	}
 	s.status = o.Statuses[s.Id]
 	s.progress, s.failure = s.waiter.Step(r.now, s.status)
+	if r.awaitsOnlySiteCheck(s) {
+		s.progress.Reached = true
+	}
 	if s.startingSince.IsZero() && s.status.GetStarting() > 0 {
 		s.startingSince = r.now
 	}

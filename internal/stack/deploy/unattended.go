@@ -26,6 +26,17 @@ func Watching(d *skep.StackDeploy) bool {
 	return d.Unattended.GetWatchedSince() != nil && len(Unwritten(d)) == 0
 }
 
+// awaitsOnlySiteCheck reports whether visitors are waiting for s, whose new tasks all run. They do not also wait for its
+// monitor period, which the watch covers. A service without a site has no other proof, so its monitor period counts.
+func (r *Run) awaitsOnlySiteCheck(s *service) bool {
+	if !r.record.Unattended.GetHeld() || s.failure != nil {
+		return false
+	}
+	hasSite := slices.ContainsFunc(r.record.Unattended.Sites, func(st *skep.AwaitedSite) bool { return st.Service == s.Name })
+	allRun := s.status.Desired > 0 && s.status.UpToDate == s.status.Desired
+	return hasSite && allRun && s.status.Running == s.status.UpToDate
+}
+
 // keepWatching is called whenever the services are done and the sites have passed. It reports whether the run goes on.
 func (r *Run) keepWatching() bool {
 	u := r.record.Unattended
