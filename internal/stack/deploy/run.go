@@ -68,6 +68,7 @@ func Resume(record *skep.StackDeploy, files Files, takeover Takeover) *Run {
 	r.attempted = r.any((*service).GetWritten)
 	r.recordWrites(takeover.Unrecorded)
 	r.renewTimeout(takeover.At)
+	r.forgetWatchBefore(takeover.At)
 	return r
 }
 
@@ -123,6 +124,8 @@ func (r *Run) step(now time.Time, o Observation) *skep.StackOptions {
 	case r.undoWaitsForWork():
 		r.conclude()
 		return nil
+	case r.awaitsNode(o):
+		r.startOver()
 	case r.record.Phase == skep.StackDeploy_WRITING:
 		r.spareLatecomers()
 		r.revertFailedSpared()

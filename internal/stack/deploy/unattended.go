@@ -65,3 +65,26 @@ func (r *Run) release() {
 		s.stopDeferring()
 	}
 }
+
+// awaitsNode reports whether a service cannot run because a node is down. That says nothing about either version, and an
+// undo would give the data that a good version has migrated to the old one.
+func (r *Run) awaitsNode(o Observation) bool {
+	if !o.NodeIsDown || r.record.Phase != skep.StackDeploy_WRITING || r.hurried() {
+		return false
+	}
+	return r.any(func(s *service) bool { return s.state() == stateStalled })
+}
+
+// startOver has the timeout, the check of the sites and the watch begin again.
+func (r *Run) startOver() {
+	r.renewTimeout(r.now)
+	r.resetChecks()
+	r.forgetWatchBefore(r.now)
+}
+
+// forgetWatchBefore ends a watch that began before a gap, such as a reboot. The next one begins once everything works again.
+func (r *Run) forgetWatchBefore(gap time.Time) {
+	if u := r.record.Unattended; u.GetWatchedSince() != nil && u.WatchedSince.AsTime().Before(gap) {
+		u.WatchedSince = nil
+	}
+}

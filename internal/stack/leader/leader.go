@@ -158,6 +158,9 @@ func (l *Leader) advance(ctx context.Context, r *run) error {
 	if cause := withdrawal(l.planner.Store.Read(), r.record); cause != "" {
 		r.Cancel(cause)
 	}
+	if err := r.resumeDuringOutage(ctx); err != nil {
+		return err
+	}
 	err := r.Advance(ctx, r, l.planner.Now)
 	if err == nil && r.record.Phase == skep.StackDeploy_UNDOING {
 		err = l.undo(ctx, r)

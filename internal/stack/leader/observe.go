@@ -24,6 +24,7 @@ func (r *run) Observe(_ context.Context, serviceIDs []string) (deploy.Observatio
 		Waits:        readiness.Waits(s, r.record.Stack),
 		Stopping:     stoppingOf(s, r.record.Stack, now),
 		Sightings:    r.takeSightings(now),
+		NodeIsDown:   waitsOutOutage(s, r.record, now),
 		PresentSites: func() []*skep.AwaitedSite { return sitesOf(s, r.record.Stack) },
 	}
 	for _, id := range serviceIDs {

@@ -106,12 +106,18 @@ func (r *run) resumeSpared(ctx context.Context, name string) error {
 		if c.State == skep.ServiceConvergence_FAILED && c.Running+c.Starting+c.Unknown == 0 {
 			return tx.Update(restarted(tx, v))
 		}
-		resumed, paused := model.Resumed(v, tx.Now())
-		if !paused {
-			return nil
-		}
-		v = model.Shallow(v)
-		v.UpdateStatus = resumed
-		return tx.Update(v)
+		return resumeUpdate(tx, name)
 	})
+}
+
+// resumeUpdate resumes the update of a service, if that is paused.
+func resumeUpdate(tx *store.Tx, name string) error {
+	v, _ := tx.Services.Named(name)
+	resumed, paused := model.Resumed(v, tx.Now())
+	if !paused {
+		return nil
+	}
+	v = model.Shallow(v)
+	v.UpdateStatus = resumed
+	return tx.Update(v)
 }

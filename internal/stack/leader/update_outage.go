@@ -1,0 +1,58 @@
+package leader
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/internal/stack/object"
+	"skep/internal/state"
+	"skep/model"
+	"skep/store"
+)
+
+// outagePatience is how long the deploys of an unattended update wait for a node that is down. An owner is awake by then.
+const outagePatience = 12 * time.Hour
+
+// waitsOutOutage reports whether d is a deploy of an unattended update, and a node that has had a task of its stack is down.
+func waitsOutOutage(s *store.Snapshot, d *skep.StackDeploy, now time.Time) bool {
+	if d.Caller.GetName() != state.UpdateAuthor {
+		return false
+	}
+	for n := range s.Nodes.All() {
+		downFor := now.Sub(n.GetMeta().GetUpdatedAt().AsTime()) // it was last written when it was marked down
+		if !model.NodeLost(n) || downFor.Abs() >= outagePatience {
+			continue
+		}
+		for t := range s.TasksOn(n.Id) {
+			if object.Belongs(t.GetServiceAnnotations(), d.Stack) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// resumeDuringOutage resumes the update of each service whose new task has missed its deadline for lack of a node.
+func (r *run) resumeDuringOutage(ctx context.Context) error {
+	in := r.leader.planner.Store
+	s := in.Read()
+	if !waitsOutOutage(s, r.record, r.leader.planner.Now()) {
+		return nil
+	}
+	lacksNode := func(t *api.Task) bool {
+		n, _ := s.Nodes.Get(t.NodeId)
+		return model.Wanted(t.DesiredState) && model.NodeLost(n)
+	}
+	for _, v := range object.ServicesOf(s, r.record.Stack) {
+		if !model.UpdatePaused(v) || !slices.ContainsFunc(slices.Collect(s.TasksOf(v.Id)), lacksNode) {
+			continue
+		}
+		if err := in.Update(ctx, func(tx *store.Tx) error { return resumeUpdate(tx, store.NameOf(v)) }); err != nil {
+			return err
+		}
+	}
+	return nil
+}
