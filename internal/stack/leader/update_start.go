@@ -108,12 +108,33 @@ func (l *Leader) planUpdate(ctx context.Context, stack, id string, images map[st
 	u.Draft = deploy.NewRecord(id, files, updateOptions(), p.Plan, l.planner.Now())
 	u.Draft.Caller = &skep.CallerMetadata{Name: state.UpdateAuthor, Rights: &skep.Rights{Role: skep.Rights_ADMIN}}
 	l.baselineOf(ctx, updated).addTo(u.Draft, s, files)
+	if err := checkSitesWork(s, u.Draft); err != nil {
+		return nil, nil, err
+	}
 	u.Draft.Unattended = &skep.UnattendedDeploy{Updated: slices.Sorted(maps.Keys(images)), Sites: u.Draft.Sites}
 	continueOrigin(s, u.Draft)
 	if u.NeedsBackup {
 		assignRoles(u, membersOf(s, u.Draft, before))
 	}
 	return u, before, nil
+}
+
+// checkSitesWork refuses an update that would not check a site which the last deploy has seen to work. After a reboot, that
+// site may still be starting, and health does not know yet.
+func checkSitesWork(s *store.Snapshot, draft *skep.StackDeploy) error {
+	deploys := object.FileDeploysOf(s, draft.Stack)
+	if len(deploys) == 0 {
+		return nil
+	}
+	for _, checked := range deploys[len(deploys)-1].CheckedSites {
+		isSame := func(st *skep.AwaitedSite) bool { return st.Service == checked.Service && st.Host == checked.Host }
+		hasWorked := checked.Result == skep.CheckedSite_PASSES && checked.Baseline != nil
+		stillExists := slices.ContainsFunc(sitesOf(s, draft.Stack), isSame) && object.KeepsRunning(s, checked.Service)
+		if hasWorked && stillExists && !slices.ContainsFunc(draft.Sites, isSame) {
+			return model.Errorf(model.Precondition, "the site of service %s does not work: see 'swarmctl service explain %[1]s'", checked.Service)
+		}
+	}
+	return nil
 }
 
 func updateOptions() *skep.DeployOptions {
