@@ -187,7 +187,7 @@ type UnattendedUpdate struct {
 	Cause string `protobuf:"bytes,11,opt,name=cause,proto3" json:"cause,omitempty"`
 	// The error and the last lines of the failed task.
 	Log string `protobuf:"bytes,12,opt,name=log,proto3" json:"log,omitempty"`
-	// With UPDATED, UNDONE and NEEDS_OWNER: the command that returns the stack to former_revision.
+	// Returns the stack to former_revision. Set with UPDATED, UNDONE, NEEDS_OWNER, and SUPERSEDED after a new image has started on data.
 	Command string `protobuf:"bytes,13,opt,name=command,proto3" json:"command,omitempty"`
 	// The stack's newest revision when it began, and that of its deploy.
 	FormerRevision uint64 `protobuf:"varint,14,opt,name=former_revision,json=formerRevision,proto3" json:"former_revision,omitempty"`

@@ -68,6 +68,9 @@ func (h *check) noteRunningUpdate(u *skep.UnattendedUpdate) {
 func (h *check) reportBrokenUpdate(u *skep.UnattendedUpdate) {
 	h.blameUpdate(u.Stack)
 	cause, log := autoupdate.Failure(h.Snapshot, u)
+	if u.Outcome == skep.UnattendedUpdate_SUPERSEDED {
+		cause = "the former image fails on data that the new one may have migrated; " + cause
+	}
 	f := finding{
 		kind: problem.AutoUpdate, about: ofStack(u.Stack), worse: true,
 		what: "the automatic update of stack " + u.Stack + " has failed, and needs you", why: fmt.Sprintf("%s: %.400s", autoupdate.Changes(h.Snapshot, u), cause),

@@ -183,24 +183,16 @@ func (u *update) whilePreparing(ctx context.Context, before *apply.Request) erro
 	return u.enter(ctx, skep.UnattendedUpdate_PAUSING)
 }
 
-func (u *update) pulls(before *apply.Request) ([]preparedPull, error) {
-	updated, err := withImages(before, u.record.Images)
-	if err != nil {
-		return nil, err
-	}
-	return storedPulls(u.planner.Store.Read(), u.record.Id, updated, u.record.Pulls), nil
-}
-
 func (u *update) pull(ctx context.Context, before *apply.Request) error {
-	pulls, err := u.pulls(before)
+	updated, err := withImages(before, u.record.Images)
 	if err != nil {
 		return err
 	}
-	progress, err := u.advancePulls(ctx, pulls)
+	progress, err := u.advancePulls(ctx, storedPulls(u.planner.Store.Read(), u.record.Id, updated, u.record.Pulls))
 	if err != nil || len(progress.Pending) > 0 {
 		return err
 	}
-	if err := u.removePreparedPulls(ctx, pulls); err != nil {
+	if err := u.removePullJobs(ctx); err != nil {
 		return err
 	}
 	u.record.Pulls = nil

@@ -5,8 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
+	"skep/api"
 	"skep/api/skep"
 	"skep/internal/access"
 	"skep/internal/sites/sitehold"
@@ -40,7 +42,7 @@ func (u *update) finish(ctx context.Context, outcome skep.UnattendedUpdate_Outco
 // cancelPreparations removes the pull jobs, and cancels a backup that has yet to save the data.
 func (u *update) cancelPreparations(ctx context.Context) error {
 	if len(u.record.Pulls) > 0 {
-		return u.cancelPulls(ctx)
+		return u.removePullJobs(ctx)
 	}
 	if !u.record.NeedsBackup {
 		return nil
@@ -54,16 +56,18 @@ func (u *update) cancelPreparations(ctx context.Context) error {
 	return err
 }
 
-func (u *update) cancelPulls(ctx context.Context) error {
-	before, err := u.readBefore()
-	if err != nil {
-		return nil //nolint:nilerr // the jobs expire, and the update must end
+// removePullJobs also removes those of a node that has gone down meanwhile. The update would wait for them as for any job.
+func (u *update) removePullJobs(ctx context.Context) error {
+	for _, job := range oneOffJobs(u.planner.Store.Read(), u.record.Stack) {
+		if !strings.HasPrefix(store.NameOf(job), pullPrefix(u.record.Id, job.Spec.Annotations.Labels[state.OneOffLabel])) {
+			continue
+		}
+		_, err := u.planner.Control(u.planner.Store).RemoveService(ctx, &api.RemoveServiceRequest{ServiceId: job.Id})
+		if object.IgnoreNotFound(err) != nil {
+			return err
+		}
 	}
-	pulls, err := u.pulls(before)
-	if err != nil {
-		return err
-	}
-	return u.removePreparedPulls(ctx, pulls)
+	return nil
 }
 
 // decideUpdate stores the outcome of an update.
@@ -71,7 +75,8 @@ func decideUpdate(ctx context.Context, in *store.Store, u *skep.UnattendedUpdate
 	u.Outcome = outcome
 	u.Cause = clipText(cause)
 	mayKeepImage := []skep.UnattendedUpdate_Outcome{skep.UnattendedUpdate_UPDATED, skep.UnattendedUpdate_UNDONE, skep.UnattendedUpdate_NEEDS_OWNER}
-	if slices.Contains(mayKeepImage, outcome) {
+	leavesDataInDoubt := outcome == skep.UnattendedUpdate_SUPERSEDED && u.ImageStarted && u.NeedsBackup
+	if slices.Contains(mayKeepImage, outcome) || leavesDataInDoubt {
 		u.Command = rollbackCommand(u)
 	}
 	return in.Update(ctx, func(tx *store.Tx) error {
@@ -194,7 +199,8 @@ func (l *Leader) giveWay(ctx context.Context, stack, command string) error {
 	if err != nil {
 		return err
 	}
-	if slices.ContainsFunc(running, isOfUpdate) {
+	// A deploy ends a step after its undo, which is listed itself while it runs.
+	if slices.ContainsFunc(running, func(r *run) bool { return isOfUpdate(r) && r.record.UndoId == "" }) {
 		return nil
 	}
 	cause := command + " has taken over"

@@ -5,6 +5,7 @@ import (
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"skep/api"
 	"skep/api/skep"
 	"skep/internal/images/autoupdate"
 	"skep/internal/stack/deploy"
@@ -18,6 +19,9 @@ func (r *Runner) settle(s *store.Snapshot, record *skep.AutoUpdates) {
 	if u == nil || u.Id == record.SettledId {
 		return
 	}
+	if isTakenOver := u.Outcome == skep.UnattendedUpdate_SUPERSEDED && u.Command != ""; isTakenOver && object.BusyWith(s, u.Stack) != "" {
+		return // the other command has yet to show whether the stack works
+	}
 	record.SettledId, record.Rejected = u.Id, autoupdate.Rejected(s, record.Stack)
 	if f := dueEntryOf(record, u.Images); f != nil {
 		f.DueAt, f.EveryNight, f.HandledUntil = nil, false, timestamppb.New(r.Now())
@@ -27,10 +31,28 @@ func (r *Runner) settle(s *store.Snapshot, record *skep.AutoUpdates) {
 			noteSkip(f, "the update "+outcomeText(s, u), u.StartedAt.AsTime())
 		}
 	}
-	record.AwaitsOwner = u.Outcome == skep.UnattendedUpdate_NEEDS_OWNER
+	record.AwaitsOwner = u.Outcome == skep.UnattendedUpdate_NEEDS_OWNER || failsAfterTakeover(s, u)
 	if !record.AwaitsOwner { // otherwise the health report has a critical problem, which is the message
 		r.announce(record, outcomeMessage(s, u))
 	}
+}
+
+// failsAfterTakeover reports whether another command has ended an update, and the former images fail on the data that the new
+// ones have had.
+func failsAfterTakeover(s *store.Snapshot, u *skep.UnattendedUpdate) bool {
+	if u.Outcome != skep.UnattendedUpdate_SUPERSEDED || u.Command == "" {
+		return false
+	}
+	wentBack := func(svc *api.Service) bool { return imageOf(svc) == u.FormerImages[store.NameOf(svc)] }
+	if !slices.ContainsFunc(object.ServicesOf(s, u.Stack), wentBack) {
+		return false
+	}
+	for _, d := range slices.Backward(object.DeploysOf(s, u.Stack)) {
+		if d.Operation != skep.StackDeploy_STOP {
+			return d.Outcome == skep.StackDeploy_FAILED || d.Outcome == skep.StackDeploy_TIMED_OUT
+		}
+	}
+	return false
 }
 
 // dueEntryOf returns the tag that the images of an update have, or nil if its turn is over.

@@ -26,7 +26,8 @@ func Status(s *store.Snapshot, stack string, now time.Time) *skep.AutoUpdateStat
 	}
 	if last != nil {
 		status.LastAt, status.Last = last.PhaseSince, autoupdate.Changes(s, last)+" "+outcomeText(s, last)
-		if last.Outcome == skep.UnattendedUpdate_NEEDS_OWNER && last.Command != "" {
+		needsOwner := last.Outcome == skep.UnattendedUpdate_NEEDS_OWNER || autoupdate.Of(s, stack).GetAwaitsOwner()
+		if needsOwner && last.Command != "" {
 			status.Last += "; '" + last.Command + "' takes it back"
 		}
 	}
