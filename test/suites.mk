@@ -100,8 +100,9 @@ sim-fixed: ## The first 100 seeds of each simulator.
 	$(SIM_TEST) -run='^TestSeeds(With.*)?$$|^TestDeathBeforeEveryTransaction$$' $(TESTFLAGS) -seeds=100
 
 # The race detector finds nothing in a package whose code and tests start no goroutine and share no state.
+# The goroutines of datasim take turns.
 CONCURRENT = $(shell grep -lE '^\s*go |\.Go\b|"sync(/atomic)?"' $$($(GO) list -find -f '{{.Dir}}/*.go' ./...) | \
-	grep -v '\.pb\.go$$' | xargs dirname | sort -u | sed 's|^$(CURDIR)|.|')
+	grep -vE '\.pb\.go$$|/sim/datasim/' | xargs dirname | sort -u | sed 's|^$(CURDIR)|.|')
 RACE_CORE := ./raft ./raft/transport ./store ./store/loop ./rpc ./agent ./manager ./node ./internal/tunnel% ./internal/stack/leader%
 # These tests run in fake time, so other work on the machine cannot affect them.
 FAKE_TIME := ./internal/testing/testcluster ./internal/testing/sim

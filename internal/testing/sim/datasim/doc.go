@@ -1,5 +1,5 @@
 // Package datasim simulates the contents of local volumes. It runs the real control loops, the real inventory on
-// in-memory disks, and simulated engines, in one goroutine and in fake time. A seed determines the events: updates,
+// in-memory disks, and simulated engines, deterministically and in fake time. A seed determines the events: updates,
 // crashes, drains, removed services, deleted volumes, machines that fail, join again or are rebuilt, a swarmd that
 // is down, reports that arrive late, leader changes, volume moves with their faults, and restores from earlier backups.
 //
@@ -48,4 +48,15 @@
 //   - No container of the newer version runs while any of the stack's data is restored.
 //   - The rollback starts no container of the older version while any of that data is migrated.
 //   - Its outcome is true, and repeating it completes one that was given up.
+//
+// The tests of nights add the schedule of automatic updates, a registry, the hold of the visitors and the real runs of the
+// backups. A visitor and a worker write whenever they can. With a fault or an owner's command at each step, and with several
+// in the nights of a seed, they check:
+//
+//   - No update starts a bad image that another has started, or an image that the owner has rolled back.
+//   - No acknowledged write is lost, unless the owner has asked for older data.
+//   - In the morning, nothing is held, stopped or left over. The site works, or a critical problem names a command that repairs it.
+//   - Only a bad image that has migrated the data can leave the site down, and only if it may have served or a fault has
+//     kept the data from returning. No good image is rejected.
+//   - The owner's command has the last word, unless its image cannot serve.
 package datasim

@@ -43,6 +43,8 @@ type machine struct {
 	cut bool
 	// stopsSlowly makes its containers run for their whole stop grace period.
 	stopsSlowly bool
+	// images holds those that its engine has pulled.
+	images map[string]bool
 }
 
 // volume is one copy of some data.
@@ -188,7 +190,7 @@ func (w *world) rebuild(m *machine) {
 	for _, v := range m.volumes {
 		v.machine = nil
 	}
-	m.disk, m.volumes = vfs.NewMem(), map[string]*volume{}
+	m.disk, m.volumes, m.images = vfs.NewMem(), map[string]*volume{}, map[string]bool{}
 	w.join(m)
 }
 
@@ -220,7 +222,10 @@ func (w *world) advance(m *machine, t *api.Task) api.TaskState {
 	case desired > api.TaskState_COMPLETE:
 		delete(m.containers, t.Id)
 		return api.TaskState_SHUTDOWN
+	case observed < api.TaskState_READY && w.registryFails && !m.images[t.Spec.GetContainer().GetImage()]:
+		return api.TaskState_REJECTED
 	case observed < api.TaskState_READY:
+		m.images[t.Spec.GetContainer().GetImage()] = true
 		c = &container{slot: strings.TrimSuffix(model.TaskName(t), t.Id)}
 		for _, mount := range t.Spec.GetContainer().GetMounts() {
 			c.volumes = append(c.volumes, w.volumeOn(m, mount.Source))

@@ -12,6 +12,8 @@ import (
 
 // This file has the part of a machine in a restore.
 
+var errStorage = model.Errorf(model.Precondition, "the storage does not answer")
+
 func (rs *restorer) ask(_ context.Context, to pair.Machine, message *skep.ManagerMessage) (*skep.NodeMessage, error) {
 	w := rs.w
 	m, err := w.mover.reach(to)
@@ -22,6 +24,9 @@ func (rs *restorer) ask(_ context.Context, to pair.Machine, message *skep.Manage
 	a := rs.attempts[r.RestoreId]
 	if r.Action == skep.NodeBackupRequest_FETCH && m.full {
 		return nil, model.Errorf(model.Precondition, "its disk is full")
+	}
+	if r.Action == skep.NodeBackupRequest_FETCH && w.storageFails {
+		return nil, errStorage
 	}
 	if r.Action == skep.NodeBackupRequest_EXCHANGE && (rs.inUse(a, m) || m.refusesExchange && !a.exchanged()) {
 		return nil, model.Errorf(model.Precondition, "a container writes to it")

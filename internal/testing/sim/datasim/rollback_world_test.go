@@ -93,10 +93,14 @@ func (w *shopWorld) elect() {
 			return converge.Reader{Logs: func(string, int, time.Time) (string, error) { return "", nil }, CheckOutput: func(string) string { return "" }}
 		},
 		Backups: leader.Backups{NewID: w.restorer.server.NewID, Read: func(context.Context) (backupchoice.Repository, error) {
+			if w.storageFails {
+				return backupchoice.Repository{}, errStorage
+			}
 			noManifest := func(*skep.BackupMark) *skep.BackupManifest { return nil }
 			return backupchoice.Repository{Snapshots: slices.Clone(w.restorer.snapshots), ManifestOf: noManifest}, nil
 		}},
-		Sites: w.sites, BackUp: w.backUpForDeploy,
+		HasWritten: func(context.Context, *store.Snapshot, *api.Task, *api.Task) bool { return true },
+		Sites:      w.sites, BackUp: w.backUpForDeploy,
 		Log: slog.New(slog.DiscardHandler),
 	}
 	deploys := leader.New(planner, config)

@@ -4,7 +4,6 @@ import (
 	"context"
 	"net/http"
 	"slices"
-	"strings"
 	"time"
 
 	"google.golang.org/protobuf/types/known/durationpb"
@@ -26,7 +25,7 @@ import (
 
 // This file makes the shop a project with a site, a visitor and a worker, and gives it unattended updates.
 
-// The tag of the application's image says what it does.
+// The images of the application.
 const (
 	firstImage       = "app:first"
 	goodImage        = "app:migrates"
@@ -38,9 +37,19 @@ const (
 	firstRow = 1 << 20
 )
 
+// release is what an image of the application does.
+type release struct {
+	// schema is the version to which its site migrates the database. It exits if that has a later one.
+	schema int
+	// crashes makes it exit at once, errs makes it answer 500, and lasts makes it exit after a minute.
+	crashes, errs, lasts bool
+}
+
 // updateWorld has the project shop: db with its rows on a, the site web with its uploads on b, a worker, and a job that web awaits.
 type updateWorld struct {
 	*shopWorld
+	// releases is by image.
+	releases map[string]release
 	// edit changes each spec of the project.
 	edit func(*api.ServiceSpec)
 	// failsAt is the pass of a backup that fails, unless it is ONLY.
@@ -58,15 +67,18 @@ func newUpdateWorld() *updateWorld {
 	w := &updateWorld{
 		shopWorld: newShopWorld(api.UpdateConfig_PAUSE), edit: func(*api.ServiceSpec) {},
 		backups: map[string]coverage.DeployBackupResult{}, startedAt: map[string]time.Time{},
+		releases: map[string]release{
+			goodImage: {schema: 1}, goodImage + "-by-hand": {schema: 1}, crashingImage: {crashes: true},
+			migratesAndDies: {schema: 1, crashes: true}, migratesAndErrs: {schema: 1, errs: true}, migratesAndLasts: {schema: 1, lasts: true},
+		},
 	}
 	w.sites, w.backUpForDeploy = w, w.advanceBackup
 	w.elect()
 	return w
 }
 
-// up deploys the project as its owner would, and returns what the deploy waits for.
-func (w *updateWorld) up(image string) string {
-	var parts []*skep.StackPart
+// project returns the services with an image of the application.
+func (w *updateWorld) project(image string) (parts []*skep.StackPart) {
 	add := func(name, image, volume string, on *machine, dependencies ...*skep.StackDependency) *skep.StackService {
 		container := &api.ContainerSpec{Image: image}
 		spec := &api.ServiceSpec{
@@ -100,8 +112,17 @@ func (w *updateWorld) up(image string) string {
 	for _, part := range parts {
 		w.edit(part.GetService().Spec)
 	}
+	return parts
+}
+
+// up deploys the project as its owner would, and returns what the deploy waits for.
+func (w *updateWorld) up(image string) string {
 	options := w.options(0)
 	options.Deploy.Up = true
+	return w.submitParts(options, w.project(image))
+}
+
+func (w *updateWorld) submitParts(options *skep.StackOptions, parts []*skep.StackPart) (waitsFor string) {
 	r, err := apply.RequestOf(options, parts)
 	w.must(err)
 	response, err := w.server.Leader.Submit(context.Background(), r)
@@ -164,10 +185,13 @@ func (w *updateWorld) saveRun() *timestamppb.Timestamp {
 
 // tick lets everything act once, and reports whether the leader has more to do.
 func (w *updateWorld) tick() bool {
-	interval := time.Second
 	if w.onlyWaits() {
-		interval = 15 * time.Second
+		return w.tickAfter(15 * time.Second)
 	}
+	return w.tickAfter(time.Second)
+}
+
+func (w *updateWorld) tickAfter(interval time.Duration) bool {
 	w.Wait(interval)
 	busy, err := w.server.Leader.Step(w.mortal())
 	w.server.Leader.AwaitChecks()
@@ -229,17 +253,19 @@ func (w *updateWorld) act() {
 		if w.startedAt[t.Id].IsZero() {
 			w.startedAt[t.Id] = w.Now()
 		}
-		image := t.Spec.GetContainer().Image
-		if strings.Contains(image, "migrates") {
-			w.database().writes[migration] = true
+		r := w.releases[t.Spec.GetContainer().Image]
+		for version := range r.schema {
+			w.database().writes[migration+version] = true
 		}
-		refusesData := image == firstImage && w.database().writes[migration]
-		hasLasted := image == migratesAndLasts && w.Now().Sub(w.startedAt[t.Id]) >= time.Minute
-		if refusesData || hasLasted || strings.HasSuffix(image, "crashes") {
+		refusesData := w.database().writes[migration+r.schema]
+		hasLasted := r.lasts && w.Now().Sub(w.startedAt[t.Id]) >= time.Minute
+		if refusesData || hasLasted || r.crashes {
 			c.running = false
 		}
 	}
-	visitorGetsThrough := !sitehold.InEffect(w.Store.Read(), shop, w.update().GetId()) && w.status() == http.StatusOK
+	web, _ := w.Store.Read().Services.Named("web")
+	passesByProxy := len(web.GetSpec().GetEndpoint().GetPorts()) > 0
+	visitorGetsThrough := w.status() == http.StatusOK && (passesByProxy || !sitehold.Confirmed(w.Store.Read(), web))
 	if visitorGetsThrough || len(w.containersOf("worker")) > 0 {
 		w.database().writes[firstRow+w.rows] = true
 		w.rows++
@@ -249,7 +275,7 @@ func (w *updateWorld) act() {
 // status returns what the site's task answers.
 func (w *updateWorld) status() uint32 {
 	for t := range w.containersOf("web") {
-		if t.Spec.GetContainer().Image == migratesAndErrs {
+		if w.releases[t.Spec.GetContainer().Image].errs || len(w.containersOf("db")) == 0 {
 			return http.StatusInternalServerError
 		}
 		return http.StatusOK
@@ -271,7 +297,7 @@ func (w *updateWorld) Working(_ context.Context, services []string) (working []*
 
 func (w *updateWorld) Check(_ context.Context, _ *store.Snapshot, sites []*skep.AwaitedSite) (seen []verdict.Sighting) {
 	for _, st := range sites {
-		result := &skep.CheckedSite{Service: st.Service, Host: st.Host, Result: skep.CheckedSite_PASSES}
+		result := &skep.CheckedSite{Service: st.Service, Host: st.Host, Result: skep.CheckedSite_PASSES, Baseline: w.evidence().NewBaseline()}
 		seen = append(seen, verdict.Sighting{Finding: verdict.Judge(w.evidence()), Name: "the site", Site: result, HasWorked: true})
 	}
 	return seen

@@ -46,6 +46,8 @@ type world struct {
 	unsettled bool
 	// losesNothing is set if no event justifies a start without the latest write.
 	losesNothing bool
+	// registryFails is set while no image can be looked up or pulled, and storageFails while the repository cannot be used.
+	registryFails, storageFails bool
 }
 
 type backup struct {
