@@ -34,6 +34,7 @@ import (
 	"skep/internal/plugin"
 	"skep/internal/plugin/secrets"
 	"skep/internal/sites/sitecheck"
+	"skep/internal/sites/sitehold"
 	"skep/internal/stack"
 	"skep/internal/stack/ownvolumes"
 	"skep/internal/stack/plan"
@@ -261,7 +262,7 @@ func (m *Manager) registerShared(r grpc.ServiceRegistrar) {
 	skep.RegisterNetworkChecksServer(r, s.network)
 	skep.RegisterSiteChecksServer(r, s.sites)
 	skep.RegisterHostNetworksServer(r, s.hosts)
-	tunnels := &relay.Server{Store: m.store, Links: s.links, Audit: m.audit.Session}
+	tunnels := &relay.Server{Store: m.store, Links: s.links, Audit: m.audit.Session, HoldOf: sitehold.Current}
 	skep.RegisterTunnelServer(r, tunnels)
 	skep.RegisterJobStreamsServer(r, relay.JobStreams{Server: tunnels})
 	skep.RegisterNodeImagesServer(r, relay.NodeImages{Store: m.store, Links: s.links})

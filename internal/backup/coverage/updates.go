@@ -2,6 +2,7 @@ package coverage
 
 import (
 	"slices"
+	"time"
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
@@ -24,6 +25,8 @@ type DeployBackupResult struct {
 	Done bool
 	// Services names those whose data is saved.
 	Services []string
+	// DumpTime is how long the backup commands took. Unlike files, they take as long again in the next run.
+	DumpTime time.Duration
 	// Failure says why a default backup, or that of an unattended update, was not made.
 	Failure string
 	// Ready is set once a last pass waits only for the writers to stop.

@@ -19,6 +19,9 @@ import (
 // stopPatience is how long a last pass keeps other runs waiting for the writers to stop. Its update gives up earlier.
 const stopPatience = 30 * time.Minute
 
+// A last pass tries to write its manifest for manifestPatience, once every manifestInterval.
+const manifestPatience, manifestInterval = time.Hour, 30 * time.Second
+
 func (r *runner) isLastPass() bool { return r.update.GetPass() == skep.UpdateBackup_LAST }
 
 // followLastPass says how far the run of an update has come. It starts none, because that could save migrated data.
@@ -71,10 +74,24 @@ func (r *runner) runLastPass(ctx context.Context) error {
 	if _, failures := r.judgeData(r.Store.Read()); len(failures) > 0 {
 		return r.endEarly(ctx, strings.Join(failures, "; "))
 	}
-	if err := r.editUpdate(ctx, func(update *skep.UpdateBackup) { update.SavedOrder = r.mark.Order }); err != nil {
+	if err := r.markDataSaved(ctx); err != nil {
 		return err
 	}
 	return r.finish(ctx)
+}
+
+// awaitsManifestRetry waits, and reports whether the run should try its manifest again. Only the manifest gives a last pass
+// its retention, and no later run can save that data.
+func (r *runner) awaitsManifestRetry(ctx context.Context) bool {
+	if !r.isLastPass() || !r.waits(wait{"manifest", manifestPatience}) {
+		return false
+	}
+	select {
+	case <-time.After(manifestInterval):
+		return r.current(r.Store.Read())
+	case <-ctx.Done():
+		return false
+	}
 }
 
 // awaitStop reports whether the writers have stopped in time.
@@ -90,6 +107,18 @@ func (r *runner) awaitStop(ctx context.Context) bool {
 	case <-time.After(stopPatience):
 	}
 	return hasStopped(r.Store.Read())
+}
+
+// markDataSaved lets the deploy begin. The revision that it replaces stays, whatever becomes of the rest of the run.
+func (r *runner) markDataSaved(ctx context.Context) error {
+	return r.editPlan(ctx, func(tx *store.Tx, plan *skep.BackupPlan) error {
+		if !r.current(tx.Snapshot) {
+			return nil
+		}
+		coverage.UpdateBackupOfRun(plan, r.number).SavedOrder = r.mark.Order
+		r.update.SavedOrder = r.mark.Order
+		return keepRevision(tx, r.update)
+	})
 }
 
 // editUpdate changes the record of the run's update, in the plan and in r.

@@ -9,6 +9,7 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/backup/coverage"
+	"skep/internal/state"
 	"skep/store/revision"
 )
 
@@ -60,6 +61,37 @@ func TestBackupsOfAnUnattendedUpdate(t *testing.T) {
 		f.advancePass(running, 10*time.Minute)
 		f.fail("read data", errors.New("broken"))
 		if result := f.advancePass(stopped, time.Minute+midStep); !strings.Contains(result.Failure, "broken") || result.SavedOrder != nil {
+			f.t.Errorf("got %+v", result)
+		}
+	})
+	configured(t, "a manifest that fails at first costs no retention", shop, func(f *fixture) {
+		f.addRevision(succeeded())
+		f.advancePass(running, 10*time.Minute)
+		f.fail("manifest", errors.New("the storage is down"))
+		result := f.advancePass(stopped, 20*time.Minute)
+		if saved := revision.Newest(revision.List(f.Store.Read(), "shop")); result.SavedOrder == nil || saved.SavedUnattendedAt == nil {
+			f.t.Errorf("got %+v and %v", result, saved)
+		}
+		f.fail("manifest", nil)
+		if result := f.advancePass(stopped, 10*time.Minute); !result.Done || result.Failure != "" || !f.lastContext().GetUnattended() {
+			f.t.Errorf("got %+v and %v", result, f.lastContext())
+		}
+	})
+	configured(t, "a manifest that always fails frees the repository", shop, func(f *fixture) {
+		f.advancePass(running, 10*time.Minute)
+		f.fail("manifest", errors.New("the storage is down"))
+		f.advancePass(stopped, 2*time.Hour)
+		f.expectResult("the storage is down")
+	})
+	configured(t, "the first pass does not count files as a dump", shop, func(f *fixture) {
+		f.addRevision(succeeded())
+		if result := f.advancePass(coverage.DeployBackup{DeployID: "1", Pass: skep.UpdateBackup_FIRST}, time.Hour); result.DumpTime != 0 {
+			f.t.Errorf("without a dump, got %+v", result)
+		}
+	})
+	configured(t, "the first pass measures a dump", "db a data"+inShop+" "+state.BackupCommandLabel+"=dump; web a files"+inShop, func(f *fixture) {
+		f.addRevision(succeeded())
+		if result := f.advancePass(coverage.DeployBackup{DeployID: "2", Pass: skep.UpdateBackup_FIRST}, time.Hour); result.DumpTime != time.Minute {
 			f.t.Errorf("got %+v", result)
 		}
 	})

@@ -35,6 +35,9 @@ func (l *Leader) withReports(ctx context.Context) *store.Snapshot {
 // the state from withReports.
 func (r *runner) recordRun(ctx context.Context, keys *skep.BackupKeys, reported *store.Snapshot) (_ restic.History, recorded bool, _ error) {
 	h, failure := r.writeManifest(ctx, keys, reported)
+	for failure != nil && r.awaitsManifestRetry(ctx) {
+		h, failure = r.writeManifest(ctx, keys, reported)
+	}
 	if failure == nil || ctx.Err() != nil {
 		return h, failure == nil, ctx.Err()
 	}

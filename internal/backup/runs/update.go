@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"skep/api"
 	"skep/api/skep"
@@ -119,7 +120,7 @@ func advanceDeployBackup(tx *store.Tx, b coverage.DeployBackup) (waits coverage.
 	case run != nil && !update.Saved:
 		return failed(failureText(b.Stack, run.Error)), nil
 	case run != nil && update.Revision == newest: // otherwise another deploy has come between
-		return coverage.DeployBackupResult{Done: true, Services: coverage.ServicesSavedBy(items)}, nil
+		return coverage.DeployBackupResult{Done: true, Services: coverage.ServicesSavedBy(items), DumpTime: dumpTime(s, items, tx.Now())}, nil
 	case len(items) == 0:
 		return coverage.DeployBackupResult{Done: true}, nil
 	case b.Overdue:
@@ -138,6 +139,29 @@ func advanceDeployBackup(tx *store.Tx, b coverage.DeployBackup) (waits coverage.
 		Stack: b.Stack, DeployId: b.DeployID, Run: run.Number, Revision: newest, ByDefault: b.ByDefault, Pass: b.Pass,
 	})
 	return waits, collection.BackupPlans().Put(tx, plan)
+}
+
+// dumpTime returns how long the outputs among items took in a run that has just ended. A run saves one thing after another,
+// and the swarm's state last, so each has ended as the next one began.
+func dumpTime(s *store.Snapshot, items []*coverage.Item, now time.Time) (total time.Duration) {
+	starts := []time.Time{coverage.Result(s, coverage.StateID(s)).SavedAt.AsTime()}
+	for _, i := range items {
+		starts = append(starts, coverage.Result(s, i.Id).SavedAt.AsTime())
+	}
+	for _, i := range items {
+		savedAt := coverage.Result(s, i.Id).SavedAt
+		if i.Command == nil || savedAt == nil {
+			continue
+		}
+		began, ended := savedAt.AsTime(), now
+		for _, next := range starts {
+			if next.After(began) && next.Before(ended) {
+				ended = next
+			}
+		}
+		total += ended.Sub(began)
+	}
+	return total
 }
 
 func failureText(stack, cause string) string {
@@ -179,12 +203,18 @@ func (r *runner) markSaved(tx *store.Tx, plan *skep.BackupPlan) error {
 	if update.Pass == skep.UpdateBackup_FIRST {
 		return nil
 	}
-	ownData := true
 	for _, i := range savedItemsOf(tx.Snapshot, update.Stack) {
 		result := coverage.Result(tx.Snapshot, i.Id)
 		update.SizeBytes += result.SizeBytes
 		update.PausedSeconds = max(update.PausedSeconds, result.PausedSeconds)
-		for _, saved := range result.Context.GetStacks() {
+	}
+	return keepRevision(tx, update)
+}
+
+func keepRevision(tx *store.Tx, update *skep.UpdateBackup) error {
+	ownData := true
+	for _, i := range savedItemsOf(tx.Snapshot, update.Stack) {
+		for _, saved := range coverage.Result(tx.Snapshot, i.Id).Context.GetStacks() {
 			if saved.Name == update.Stack && !restic.HasOwnData(saved) {
 				ownData = false
 			}

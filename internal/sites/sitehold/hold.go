@@ -51,8 +51,16 @@ func Stands(s *store.Snapshot, stack, id string) bool { return standing(s, stack
 func InEffect(s *store.Snapshot, stack, id string) bool { return standing(s, stack, id).GetSettled() }
 
 func standing(s *store.Snapshot, stack, id string) *skep.SiteHold {
+	if hold := Current(s, stack); hold.GetId() == id {
+		return hold
+	}
+	return nil
+}
+
+// Current returns the hold of a stack that stands, or nil.
+func Current(s *store.Snapshot, stack string) *skep.SiteHold {
 	hold, exists := collection.SiteHolds().Get(s, state.SiteHoldID(stack))
-	if !exists || hold.Id != id || hold.ReleasedAt != nil {
+	if !exists || hold.ReleasedAt != nil {
 		return nil
 	}
 	return hold

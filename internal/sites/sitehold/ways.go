@@ -14,19 +14,28 @@ import (
 
 // OtherWaysIn returns a clause for each way past a hold to the named services, which run while a version is judged.
 // They may reach each other. docs/reference/traffic.md states the rules for users.
-func OtherWaysIn(s *store.Snapshot, stack, id string, running []string) (ways []string) {
+func OtherWaysIn(s *store.Snapshot, stack, id string, running []string) []string {
 	if !InEffect(s, stack, id) {
 		return []string{"its visitors were not held"}
 	}
+	return waysIn(s, running, nil, func(svc *api.Service) bool { return Confirmed(s, svc) })
+}
+
+// LastingWaysIn is [OtherWaysIn] before a hold. It assumes that the proxies will apply that, and that some services will be stopped.
+func LastingWaysIn(s *store.Snapshot, running, stopped []string) []string {
+	return waysIn(s, running, stopped, func(*api.Service) bool { return true })
+}
+
+func waysIn(s *store.Snapshot, running, stopped []string, isHeld func(*api.Service) bool) (ways []string) {
 	for _, name := range running {
 		svc, exists := s.Services.Named(name)
 		if !exists {
 			continue
 		}
-		if way := ownWayIn(s, svc); way != "" {
+		if way := ownWayIn(s, svc, isHeld(svc)); way != "" {
 			ways = append(ways, "service "+name+" "+way)
 		}
-		for _, client := range clientsOf(s, svc, running) {
+		for _, client := range clientsOf(s, svc, slices.Concat(running, stopped)) {
 			ways = append(ways, fmt.Sprintf("%s can reach service %s", client, name))
 		}
 	}
@@ -35,7 +44,7 @@ func OtherWaysIn(s *store.Snapshot, stack, id string, running []string) (ways []
 }
 
 // ownWayIn returns what opens a service by itself, or "". The first row that matches decides.
-func ownWayIn(s *store.Snapshot, svc *api.Service) string {
+func ownWayIn(s *store.Snapshot, svc *api.Service, isHeld bool) string {
 	spec, holder := svc.GetSpec(), site.NetworkHolder(s, svc).GetSpec()
 	routed := stopdelay.RoutedByTraefik(spec.GetAnnotations().GetLabels())
 	switch {
@@ -49,7 +58,7 @@ func ownWayIn(s *store.Snapshot, svc *api.Service) string {
 		return "runs on a schedule"
 	case site.RoutedToVirtualIP(spec): // a request from before the hold keeps that address
 		return "has Traefik's label lbswarm"
-	case routed && !Confirmed(s, svc):
+	case routed && !isHeld:
 		return "has a route that its proxy is not known to hold"
 	}
 	return ""
@@ -60,15 +69,15 @@ func publishesPort(spec *api.ServiceSpec) bool {
 	return onLoopback || len(spec.GetEndpoint().GetPorts())+len(state.HostSettingsOf(spec.GetTask()).Ports) > 0
 }
 
-// clientsOf names the containers and the services besides running that may connect to svc.
-func clientsOf(s *store.Snapshot, svc *api.Service, running []string) (clients []string) {
+// clientsOf names the containers and the services besides harmless that may connect to svc.
+func clientsOf(s *store.Snapshot, svc *api.Service, harmless []string) (clients []string) {
 	for _, network := range site.Networks(s, svc) {
 		if hasAttachedContainer(s, network) {
 			clients = append(clients, "a container on the network "+network)
 		}
 		for other := range s.Services.All() {
 			name := store.NameOf(other)
-			isNeighbour := !slices.Contains(running, name) && slices.Contains(site.Networks(s, other), network)
+			isNeighbour := !slices.Contains(harmless, name) && slices.Contains(site.Networks(s, other), network)
 			if isNeighbour && mayRun(s, other) && mayConnect(s, other, svc, network) {
 				clients = append(clients, "service "+name)
 			}

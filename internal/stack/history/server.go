@@ -9,6 +9,7 @@ import (
 	"google.golang.org/grpc"
 
 	"skep/api/skep"
+	"skep/internal/access"
 	"skep/model"
 	"skep/store"
 	"skep/store/revision"
@@ -26,7 +27,7 @@ type Server struct {
 }
 
 // ListRevisions returns the revisions of a stack and its drift.
-func (s *Server) ListRevisions(_ context.Context, r *skep.ListStackRevisionsRequest,
+func (s *Server) ListRevisions(ctx context.Context, r *skep.ListStackRevisionsRequest,
 ) (*skep.ListStackRevisionsResponse, error) {
 	h := readHistory(s.Store.Read(), r.GetStack(), r.GetShowEnv()).withOlder()
 	if len(h.revisions) == 0 {
@@ -36,7 +37,8 @@ func (s *Server) ListRevisions(_ context.Context, r *skep.ListStackRevisionsRequ
 		listed.LacksStartInterval = nil
 	}
 	response := &skep.ListStackRevisionsResponse{Revisions: h.revisions, Drift: h.drift, NewerData: h.newerData(s.Now())}
-	if s.AutoUpdates != nil {
+	seesAllStacks := access.From(ctx).Role() != skep.Rights_DEPLOY // an obstacle may name another stack's service
+	if s.AutoUpdates != nil && seesAllStacks {
 		response.AutoUpdates = s.AutoUpdates(h.snapshot, h.stack)
 	}
 	return response, nil

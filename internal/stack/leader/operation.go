@@ -37,7 +37,11 @@ func (l *Leader) OperateStack(ctx context.Context, r *skep.OperateStackRequest) 
 		if _, stored := l.planner.Store.Read().Resources.Get(state.DeployID(r.Stack, r.Id)); stored {
 			return nil
 		}
-		if err := l.giveWay(ctx, r.Stack, "a "+strings.ToLower(r.Operation.String())); err != nil {
+		validate := func() error {
+			_, _, err := l.planOperation(ctx, r)
+			return err
+		}
+		if err := l.giveWay(ctx, r.Stack, "a "+strings.ToLower(r.Operation.String()), validate); err != nil {
 			return err
 		}
 		if err := CheckNoDataRollback(l.planner.Store.Read(), r.Stack); err != nil {

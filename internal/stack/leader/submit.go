@@ -68,25 +68,26 @@ func (l *Leader) submitInTurn(ctx context.Context, r *apply.Request, before base
 	if _, stored := l.planner.Store.Read().Resources.Get(state.DeployID(name, record.Id)); stored {
 		return &skep.ApplyStackResponse{DeployId: record.Id}, nil
 	}
-	if err := l.giveWay(ctx, name, "a deploy"); err != nil {
+	if err := l.settleImages(r); err != nil {
+		return nil, err
+	}
+	whole := wholeStack(r)
+	validate := func() error {
+		_, err := l.predictSubmission(ctx, whole, before)
+		return err
+	}
+	if err := l.giveWay(ctx, name, "a deploy", validate); err != nil {
 		return nil, err
 	}
 	if err := CheckNoDataRollback(l.planner.Store.Read(), name); err != nil {
-		return nil, err
-	}
-	if err := l.settleImages(r); err != nil {
 		return nil, err
 	}
 	if options := r.Options.Deploy; options.Up {
 		hasWorkingSite := slices.ContainsFunc(before.working, func(st *skep.AwaitedSite) bool { return !st.Foreign })
 		options.Atomic, options.Detach = hasWorkingSite || history.HasWorked(l.planner.Store.Read(), name), false
 	}
-	whole := wholeStack(r)
-	p, err := l.planner.PredictValid(ctx, whole) // this applies the caller's rights
+	p, err := l.predictSubmission(ctx, whole, before)
 	if err != nil {
-		return nil, err
-	}
-	if err := before.checkSitePorts(whole, p); err != nil {
 		return nil, err
 	}
 	running, err := l.running(name)
@@ -141,6 +142,15 @@ func (l *Leader) submitInTurn(ctx context.Context, r *apply.Request, before base
 	d.Warnings = l.planner.CreateFolders(ctx, whole, p)
 	recordBackup(d, backup)
 	return &skep.ApplyStackResponse{DeployId: d.Id}, l.startFor(ctx, d, whole, record, p, older)
+}
+
+// predictSubmission refuses a deploy that is invalid, or that exceeds the caller's rights.
+func (l *Leader) predictSubmission(ctx context.Context, whole *apply.Request, before baseline) (*plan.Prediction, error) {
+	p, err := l.planner.PredictValid(ctx, whole)
+	if err != nil {
+		return nil, err
+	}
+	return p, before.checkSitePorts(whole, p)
 }
 
 // wholeStack returns r with only the options that decide what its deploy writes.

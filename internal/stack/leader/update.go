@@ -205,6 +205,10 @@ func (u *update) upload(ctx context.Context) error {
 	if err != nil || !result.Done {
 		return err
 	}
+	if limit := limitOf(skep.UnattendedUpdate_SAVING).length / 2; result.DumpTime > limit && len(u.record.Stopped) > 0 {
+		return model.Errorf(model.Precondition, "the dump took %v, and an update stops the stack only for one of up to %.0f minutes; "+
+			"save the database as files, or update by hand", result.DumpTime.Round(time.Second), limit.Minutes())
+	}
 	u.record.Uploaded = true
 	u.record.Draft.Saved = result.Services
 	return u.save(ctx)

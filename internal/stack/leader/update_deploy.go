@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -21,6 +22,7 @@ import (
 	"skep/model"
 	"skep/store"
 	"skep/store/collection"
+	"skep/store/revision"
 )
 
 // This file starts and follows the deploy of an unattended update.
@@ -155,7 +157,8 @@ func (u *update) noteProgress(ctx context.Context, d *skep.StackDeploy) error {
 	if isNews := deploy.Decided(d) && u.record.Cause == ""; isNews && d.Outcome != skep.StackDeploy_SUCCEEDED {
 		u.record.Cause = failureOf(d, nil)
 		u.record.Log = deploy.LastLines(d.Text)
-		u.record.ImageFailed = u.record.ImageStarted && blamesImage(d, len(unreachableNodes(s, d.Stack)) > 0)
+		hadItsChance := u.record.ImageStarted || hasFailedBefore(s, u.record)
+		u.record.ImageFailed = hadItsChance && blamesImage(d, len(unreachableNodes(s, d.Stack)) > 0)
 	}
 	releases := !d.Unattended.GetHeld() && sitehold.Stands(s, d.Stack, d.Id)
 	if releases {
@@ -186,6 +189,31 @@ func hasStartedAny(s *store.Snapshot, images map[string]string, since time.Time)
 			if isOfUpdate && mayHaveStarted(t) {
 				return true
 			}
+		}
+	}
+	return false
+}
+
+// hasFailedBefore reports whether the deploy of an earlier update has failed with the images of u. An image that does not
+// start gets a second night, because the cause may pass, but no third one.
+func hasFailedBefore(s *store.Snapshot, u *skep.UnattendedUpdate) bool {
+	for _, r := range revision.List(s, u.Stack) {
+		isEarlierUpdate := r.User == state.UpdateAuthor && r.Number <= u.FormerRevision
+		if !isEarlierUpdate || r.Outcome == skep.StackRevision_SUCCEEDED { // after a timeout, it may be unfinished
+			continue
+		}
+		content, err := revision.Content(s, u.Stack, r)
+		if err != nil { // it was not kept
+			continue
+		}
+		lacking := maps.Clone(u.Images)
+		for _, service := range content.Services {
+			if name := service.Spec.Annotations.Name; lacking[name] == imageOf(service.Spec.Task) {
+				delete(lacking, name)
+			}
+		}
+		if len(lacking) == 0 {
+			return true
 		}
 	}
 	return false

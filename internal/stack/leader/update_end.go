@@ -189,8 +189,8 @@ func abandonUpdate(ctx context.Context, in *store.Store, u *skep.UnattendedUpdat
 
 // giveWay ends the update of a stack for a command of the caller in ctx. While a deploy of the update runs, the usual rules
 // decide whether the command replaces that, and the update ends with it. A return of the data that has begun to stop
-// the stack goes on.
-func (l *Leader) giveWay(ctx context.Context, stack, command string) error {
+// the stack goes on. So does the update if validate refuses the command.
+func (l *Leader) giveWay(ctx context.Context, stack, command string, validate func() error) error {
 	record := runningUpdate(l.planner.Store.Read(), stack)
 	if caller := access.From(ctx); record == nil || caller.Restricted() && !caller.Deploys(stack) {
 		return nil
@@ -204,10 +204,14 @@ func (l *Leader) giveWay(ctx context.Context, stack, command string) error {
 		return nil
 	}
 	cause := command + " has taken over"
-	if b := runningDataRollback(l.planner.Store.Read(), stack); b != nil {
-		if b.Phase != skep.DataRollback_PREPARING {
-			return nil
-		}
+	b := runningDataRollback(l.planner.Store.Read(), stack)
+	if b != nil && b.Phase != skep.DataRollback_PREPARING {
+		return nil
+	}
+	if err := validate(); err != nil {
+		return err
+	}
+	if b != nil {
 		if err := (&dataRollback{Leader: l, record: b}).giveUp(ctx, errors.New(cause)); err != nil {
 			return err
 		}

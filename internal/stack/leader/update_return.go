@@ -4,8 +4,10 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"path"
 	"slices"
+	"strings"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -80,7 +82,35 @@ func returnObstacle(s *store.Snapshot, u *skep.UnattendedUpdate) string {
 	if runningDataRollback(s, u.Stack) == nil && object.DataIsBusy(s, u.Stack) {
 		return "some of the data was moved or restored"
 	}
-	return otherWriter(s, u, judged)
+	return cmp.Or(otherSession(s, u), otherWriter(s, u, judged))
+}
+
+// otherSession describes a command or a forwarded connection that has been open in a task since the backup's last pass. A
+// manager records each one in the audit log as it begins, and again once the visitors are held.
+func otherSession(s *store.Snapshot, u *skep.UnattendedUpdate) string {
+	heldAt := sitehold.Current(s, u.Stack).GetBeganAt().AsTime()
+	d, isDeployed := collection.Deploys().Get(s, state.DeployID(u.Stack, u.Id))
+	for r := range s.ResourcesOf(state.AuditKind) {
+		at := r.GetMeta().GetCreatedAt().AsTime()
+		if at.Before(heldAt) {
+			continue
+		}
+		entry, _ := state.AuditEntryOf(r)
+		if entry.Type != skep.AuditEntry_SESSION {
+			continue
+		}
+		precedesDeploy := !isDeployed || at.Before(d.StartedAt.AsTime())
+		for _, part := range u.Draft.Services {
+			endedBeforeBackup := precedesDeploy && slices.Contains(u.Stopped, part.Name)
+			if endedBeforeBackup || slices.Contains(u.Untouched, part.Name) {
+				continue
+			}
+			if strings.HasPrefix(entry.Detail, part.Name+".") { // it begins with the name of the task
+				return fmt.Sprintf("'swarmctl %s' has reached service %s", entry.Action, part.Name)
+			}
+		}
+	}
+	return ""
 }
 
 // judgedServices names the services that run while the visitors are held.
@@ -283,13 +313,7 @@ func planObstacle(s *store.Snapshot, u *skep.UnattendedUpdate, plan *skep.DataRo
 			return "the backup lacks " + coverage.Title(kept.Name)
 		}
 	}
-	isJudged := func(name string) bool { return slices.Contains(judged, name) }
-	for _, i := range coverage.Items(s) { // the plan does not name a volume that each replica has for itself
-		if i.Off && slices.ContainsFunc(i.Services, isJudged) {
-			return "the backup lacks " + coverage.Title(i.Name)
-		}
-	}
-	return ""
+	return gapInBackup(s, u.Stack, judged)
 }
 
 // storeReturn stores a rollback to the specs that the update has found. The nodes still have their images.

@@ -9,6 +9,7 @@ import (
 	"skep/internal/feature"
 	"skep/internal/images/autoupdate"
 	"skep/internal/observe/describe"
+	"skep/internal/stack/leader"
 	"skep/internal/stack/object"
 	"skep/store"
 )
@@ -34,12 +35,22 @@ func Status(s *store.Snapshot, stack string, now time.Time) *skep.AutoUpdateStat
 	for _, t := range tags {
 		record := autoupdate.Of(s, stack)
 		text := t.name + " " + forecast(s, t, record, now)
+		if obstacle := leader.LastingObstacle(s, stack, t.serviceNames()); obstacle != "" {
+			text += "; if it fails, its data cannot return automatically, because " + obstacle
+		}
 		if newer := entryOf(record, t.name).GetNewerTags(); len(newer) > 0 {
 			text += "; newer tags: " + strings.Join(newer, ", ")
 		}
 		status.Next = append(status.Next, text)
 	}
 	return status
+}
+
+func (t *tag) serviceNames() (names []string) {
+	for _, svc := range t.services {
+		names = append(names, store.NameOf(svc))
+	}
+	return names
 }
 
 // forecast says what the next turn of a tag would do if nothing changed. record may be nil.

@@ -5,7 +5,14 @@ import (
 	"maps"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
+	"skep/api"
 	"skep/internal/access"
+	"skep/internal/observe/describe"
+	"skep/internal/state"
+	"skep/model"
+	"skep/store"
 )
 
 const (
@@ -46,4 +53,58 @@ func (s *Server) audit(ctx context.Context, action, target, detail string) error
 	}
 	s.forwarded[key] = time.Now()
 	return nil
+}
+
+// keepRecorded records a session, and does so again whenever an automatic update begins to hold the visitors of its stack.
+// The leader returns no data past such an entry. If one fails, the returned context ends, and stop returns the error.
+func (s *Server) keepRecorded(ctx context.Context, c session) (_ context.Context, stop func() error, _ error) {
+	name, detail := describe.TaskName(c.target.task), c.detail+" on "+c.target.hostname()
+	stack := c.target.task.GetServiceAnnotations().GetLabels()[model.StackLabel]
+	var recordedHold string
+	recordInHold := func(snapshot *store.Snapshot) error {
+		if s.HoldOf == nil {
+			return nil
+		}
+		hold := s.HoldOf(snapshot, stack)
+		if hold == nil || hold.Id == recordedHold {
+			return nil
+		}
+		recordedHold = hold.Id
+		return s.Audit(ctx, c.action, name, detail+", during an automatic update")
+	}
+	if err := recordInHold(s.Store.Read()); err != nil {
+		return nil, nil, err
+	}
+	if recordedHold == "" {
+		if err := s.audit(ctx, c.action, name, detail); err != nil {
+			return nil, nil, err
+		}
+	}
+	open, cancel := context.WithCancel(ctx)
+	watcher, open := errgroup.WithContext(open)
+	watcher.Go(func() error { return s.watchHolds(open, recordInHold) })
+	return open, func() error {
+		cancel()
+		return watcher.Wait()
+	}, nil
+}
+
+// watchHolds calls look at once, and after each change of a hold, until that fails or ctx is done.
+func (s *Server) watchHolds(ctx context.Context, look func(*store.Snapshot) error) error {
+	isHold := func(c store.Change) bool {
+		r, _ := c.New.(*api.Resource)
+		return r.GetKind() == state.SiteHoldKind
+	}
+	_, changes := s.Store.SubscribeWhere(isHold, 1, store.KindKey(store.KindResource))
+	defer changes.Close()
+	for {
+		if err := look(changes.Resync()); err != nil {
+			return err
+		}
+		select {
+		case <-changes.Ready():
+		case <-ctx.Done():
+			return look(s.Store.Read())
+		}
+	}
 }

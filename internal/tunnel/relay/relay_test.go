@@ -11,9 +11,11 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/access"
+	"skep/internal/state"
 	"skep/model"
 	"skep/rpc"
 	"skep/store"
+	"skep/store/collection"
 )
 
 // testStore holds the service "web" of the stack "shop", and "db" without a stack or tasks. The node
@@ -123,8 +125,8 @@ func TestAudit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var entries int
 		failure := errors.New("the log is full")
-		s := &Server{Audit: func(context.Context, string, string, string) error { entries++; return failure }}
-		target, _ := choose(testStore(t).Read(), &skep.TaskSelector{ServiceId: "web"})
+		s := &Server{Store: testStore(t), Audit: func(context.Context, string, string, string) error { entries++; return failure }}
+		target, _ := choose(s.Store.Read(), &skep.TaskSelector{ServiceId: "web"})
 		if err := s.relay(t.Context(), session{target: target, action: actionForward}); !errors.Is(err, failure) {
 			t.Fatalf("an unrecorded session got %v", err)
 		}
@@ -173,4 +175,47 @@ func TestTicketIsForOneNodeAndOneUse(t *testing.T) {
 			t.Errorf("%+v: got %v", try, err)
 		}
 	}
+}
+
+func TestSessionsAreRecordedDuringAHold(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		entries, failure := 0, error(nil)
+		s := &Server{Store: testStore(t), Audit: func(context.Context, string, string, string) error { entries++; return failure }}
+		s.HoldOf = func(snapshot *store.Snapshot, stack string) *skep.SiteHold {
+			stored, _ := collection.SiteHolds().Get(snapshot, state.SiteHoldID(stack))
+			return stored
+		}
+		hold := func(stack, id string) {
+			t.Helper()
+			begin := func(tx *store.Tx) error { return collection.SiteHolds().Put(tx, &skep.SiteHold{Stack: stack, Id: id}) }
+			if err := s.Store.Update(t.Context(), begin); err != nil {
+				t.Fatal(err)
+			}
+			synctest.Wait()
+		}
+		task := &api.Task{ServiceAnnotations: &api.Annotations{Name: "web", Labels: map[string]string{model.StackLabel: "shop"}}}
+		connect := func() (context.Context, func() error) {
+			t.Helper()
+			ctx, stop, err := s.keepRecorded(t.Context(), session{target: placed{task: task}, action: actionForward})
+			if err != nil {
+				t.Fatal(err)
+			}
+			return ctx, stop
+		}
+		open, stop := connect()
+		hold("blog", "1")
+		hold("shop", "2")
+		if entries != 2 {
+			t.Errorf("an open connection has %d entries", entries)
+		}
+		if _, stop := connect(); stop() != nil || entries != 3 {
+			t.Errorf("a new connection has led to %d entries", entries)
+		}
+		failure = errors.New("no leader")
+		hold("shop", "3")
+		if hasEnded := open.Err() != nil; !errors.Is(stop(), failure) || !hasEnded {
+			t.Error("a connection that cannot be recorded goes on")
+		}
+	})
 }

@@ -23,6 +23,8 @@ type Server struct {
 	Links *Links
 	// Audit, if set, records a session before it starts. An error prevents the session.
 	Audit func(ctx context.Context, action, target, detail string) error
+	// HoldOf, if set, returns the standing hold of a stack's visitors, or nil. It needs Audit.
+	HoldOf func(s *store.Snapshot, stack string) *skep.SiteHold
 
 	mu sync.Mutex
 	// forwarded holds when each recent forward was audited.
@@ -95,10 +97,14 @@ func (s *Server) relay(ctx context.Context, c session) error {
 	name, host := describe.TaskName(c.target.task), c.target.hostname()
 	err := reachable(c.target.machine)
 	if err == nil {
-		if err := s.audit(ctx, c.action, name, c.detail+" on "+host); err != nil {
-			return err
+		recorded, stop, refusal := s.keepRecorded(ctx, c)
+		if refusal != nil {
+			return refusal
 		}
-		err = s.copy(ctx, c)
+		err = s.copy(recorded, c)
+		if failure := stop(); failure != nil {
+			err = failure
+		}
 	}
 	switch {
 	case err == nil:

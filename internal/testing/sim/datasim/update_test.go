@@ -250,6 +250,9 @@ func TestUnattendedUpdateReturnsNoDataInDoubt(t *testing.T) {
 		"the backup lacks volume uploads": onWeb(func(spec *api.ServiceSpec) { spec.Annotations.Labels[state.BackupLabel] = state.BackupOff }),
 	} {
 		inProject(t, reason, edit, func(w *updateWorld) {
+			if foreseen := w.lastingObstacle(); !strings.HasPrefix(foreseen, reason) {
+				w.Fatalf("the obstacle %q was foreseen", foreseen)
+			}
 			w.spend(night{image: migratesAndDies, outcome: skep.UnattendedUpdate_NEEDS_OWNER})
 			if !strings.Contains(w.update().Cause, "the data was not returned, because "+reason) || !w.database().writes[migration] {
 				w.Fatalf("the cause is another one, or the data was returned")

@@ -1,0 +1,117 @@
+package leader
+
+import (
+	"cmp"
+	"path"
+	"regexp"
+	"slices"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/internal/backup/coverage"
+	"skep/internal/sites/site"
+	"skep/internal/sites/sitehold"
+	"skep/internal/stack/deploy"
+	"skep/internal/stack/object"
+	"skep/internal/state"
+	"skep/internal/workload/depends"
+	"skep/store"
+	"skep/store/revision"
+)
+
+// This file finds the obstacles to a return of the data that are known before an unattended update begins.
+
+// LastingObstacle says which property of a stack would keep an update of the named services from returning its data, or
+// returns "". An update measures the open ports. This has only those that the last deploy has found, and else assumes the best.
+func LastingObstacle(s *store.Snapshot, stack string, updated []string) string {
+	before, err := deployedStack(s, stack, revision.Newest(revision.List(s, stack)).GetNumber())
+	if err != nil || !coverage.HasData(s, stack) { // without a revision, no update starts
+		return ""
+	}
+	last := &skep.StackDeploy{}
+	if deploys := object.FileDeploysOf(s, stack); len(deploys) > 0 {
+		last = deploys[len(deploys)-1]
+	}
+	draft := &skep.StackDeploy{Stack: stack, Listening: last.Listening}
+	if slices.ContainsFunc(before.Specs(), state.FromCompose) {
+		draft.Sites = sitesOf(s, stack)
+	}
+	draft.Unattended = &skep.UnattendedDeploy{Updated: updated, Sites: draft.Sites}
+	for _, spec := range before.Specs() {
+		name := spec.Annotations.Name
+		draft.Services = append(draft.Services, &skep.DeployedService{Name: name, UsualPorts: deploy.ServiceOf(last, name).GetUsualPorts()})
+	}
+	members := membersOf(s, draft, before)
+	for i, m := range members {
+		if !slices.Contains(last.Listening, m.name) {
+			members[i].mayListen = false
+			members[i].database = m.dumps && !slices.Contains(last.Portless, m.name)
+		}
+	}
+	u := &skep.UnattendedUpdate{Stack: stack, Draft: draft}
+	assignRoles(u, members)
+	if u.ReturnObstacle != "" {
+		return u.ReturnObstacle
+	}
+	judged := judgedServices(u)
+	if ways := sitehold.LastingWaysIn(s, judged, draft.Unattended.Deferred); len(ways) > 0 {
+		return ways[0]
+	}
+	return cmp.Or(otherWriter(s, u, judged), gapInBackup(s, stack, judged))
+}
+
+// gapInBackup names data of the judged services that the backups of a stack leave out, or returns "".
+func gapInBackup(s *store.Snapshot, stack string, judged []string) string {
+	isJudged := func(name string) bool { return slices.Contains(judged, name) }
+	for _, i := range coverage.Items(s) {
+		if !slices.ContainsFunc(i.Services, isJudged) {
+			continue
+		}
+		if i.Off {
+			return "the backup lacks " + coverage.Title(i.Name)
+		}
+		if i.CoveredBy != nil && mayOmitDatabase(s, stack, i.CoveredBy.Command.Service) {
+			return "service " + store.NameOf(i.CoveredBy.Command.Service) + " may have a second database, which its dump would omit"
+		}
+	}
+	written := sourcesOfServices(s, judged)
+	for _, i := range coverage.Unsaved(s) {
+		if slices.ContainsFunc(i.Services, isJudged) && slices.Contains(written, i.Name) {
+			return "the backup lacks " + coverage.Title(i.Name)
+		}
+	}
+	return ""
+}
+
+// wholeServerDump matches the commands that dump every database.
+var wholeServerDump = regexp.MustCompile(`\bpg_dumpall\b|--all-databases\b`)
+
+// mayOmitDatabase reports whether a server with a dump of one database shows a sign of another: it has init scripts, or
+// serves the sites of several applications.
+func mayOmitDatabase(s *store.Snapshot, stack string, server *api.Service) bool {
+	if wholeServerDump.MatchString(server.Spec.Annotations.Labels[state.BackupCommandLabel]) {
+		return false
+	}
+	order, applications := depends.Of(s, stack), map[string]bool{}
+	for _, v := range object.ServicesOf(s, stack) {
+		calls := func(network string) bool { return site.Calls(s, v, server, network) }
+		isDependency := func(d *skep.StackDependency) bool { return d.Service == store.NameOf(server) }
+		isClient := slices.ContainsFunc(order[store.NameOf(v)], isDependency) || slices.ContainsFunc(site.Networks(s, server), calls)
+		if isClient && hasRoute(v.Spec) {
+			applications[imageOf(v.Spec.Task)] = true
+		}
+	}
+	return len(applications) > 1 || hasInitScripts(server.Spec.Task.GetContainer())
+}
+
+func hasInitScripts(c *api.ContainerSpec) bool {
+	const folder = "/docker-entrypoint-initdb.d" // in the images of Postgres, MariaDB, MySQL and MongoDB
+	var targets []string
+	for _, m := range c.GetMounts() {
+		targets = append(targets, path.Clean(m.Target))
+	}
+	for _, config := range c.GetConfigs() {
+		targets = append(targets, config.GetFile().GetName())
+	}
+	return slices.ContainsFunc(targets, func(target string) bool { return target == folder || path.Dir(target) == folder })
+}
