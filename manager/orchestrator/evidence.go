@@ -126,7 +126,7 @@ func (s *updateSlot) observeEnded(e *evidence, t *api.Task) {
 	lasted := model.RanFor(t) > s.r.monitor()
 	failed := end.failure && !lasted
 	switch {
-	case end.kind == endCancelled:
+	case end.kind == endCancelled, failed && s.awaitsOutageReason(t):
 		e.awaitRestart(t)
 	case end.interrupted:
 		e.worked = e.worked || lasted
@@ -144,6 +144,11 @@ func (s *updateSlot) observeEnded(e *evidence, t *api.Task) {
 			e.failed = append(e.failed, t)
 		}
 	}
+}
+
+// awaitsOutageReason reports whether t ended in an outage, as in a restart of Docker, and its slot has yet to record that.
+func (s *updateSlot) awaitsOutageReason(t *api.Task) bool {
+	return wanted(t) && endedInOutage(t) && refillsAfterEviction(s.svc, s.at)
 }
 
 func (e *evidence) noteReady(t *api.Task) {
