@@ -196,11 +196,11 @@ func (c *chooser) planFor(snapshotID string) (*skep.DataRollbackPlan, error) {
 }
 
 // warnOfFailedUpdate names the backup from before a failed update that precedes the chosen one. The undo has succeeded,
-// but the older version may have accepted data that the update had damaged.
+// but the older version may have accepted data that the update had damaged. An update whose data was set aside has left no damage.
 func (c *chooser) warnOfFailedUpdate(plan *skep.DataRollbackPlan, runs []run) {
 	for _, update := range slices.Backward(c.revisions.List()) {
 		failed := update.Outcome == skep.StackRevision_FAILED && !update.Rollback
-		if !failed || update.Number >= plan.Backup.Revision {
+		if !failed || update.Number >= plan.Backup.Revision || c.returns.Discards(update.Time.AsTime()) {
 			continue
 		}
 		earlier := slices.DeleteFunc(slices.Clone(runs), func(r run) bool { return r.revision >= update.Number || r.discarded })

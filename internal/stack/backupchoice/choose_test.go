@@ -232,6 +232,10 @@ func TestChoice(t *testing.T) {
 			events: "deploy v1; backup; deploy v2 failed; undo 1 v1; backup", want: second,
 			says: "after the failed update to revision 2; for the one from before that update, of 2020-01-01 02:00 UTC, add --snapshot r1-data",
 		},
+		"after a failure that was undone with its data": {
+			events:  "deploy v1; backup; deploy v2 failed; undo 1 v1 failed; restore 1 1 v1; backup; deploy v3",
+			request: &request{Revision: 4}, want: second,
+		},
 		"during a deploy":        {events: "deploy v1; backup; backup differs; deploy v2", want: first, says: "during a deploy"},
 		"an incomplete backup":   {events: "deploy v1; backup; backup partial; deploy v2", want: first, says: "no good snapshot of volume files"},
 		"release 0.10.0":         {events: "deploy v1; backup old; deploy v2 failed; undo 1 v1 failed; backup old", want: first, says: "failed undo"},
