@@ -650,7 +650,9 @@ func TestBrokenStackIsCriticalUntilItIsRepaired(t *testing.T) {
 	w.nights(1)
 	result := crashed()
 	result.Outcome, result.Command = skep.UnattendedUpdate_NEEDS_OWNER, "swarmctl stack rollback --with-data --to 1 shop"
+	result.Cause = strings.Repeat("a task failed; ", 30) + "the data was not returned"
 	w.end("shop", result)
+	w.contains(w.status(), result.Cause+"; '"+result.Command+"' takes it back")
 	w.digests["app:1"] = "v3"
 	w.nights(1)
 	w.expect("Jan 1 shop_web=v2")
@@ -669,6 +671,9 @@ func TestBrokenStackIsCriticalUntilItIsRepaired(t *testing.T) {
 		Id: "d", Stack: "shop", StartedAt: timestamppb.New(w.Now()), Phase: skep.StackDeploy_ENDED, Outcome: skep.StackDeploy_SUCCEEDED,
 	}
 	w.Do(t, func(tx *store.Tx) error { return collection.Deploys().Put(tx, repair) })
+	if w.step(); strings.Contains(w.status(), result.Command) {
+		t.Errorf("after the repair, the status is %s", w.status())
+	}
 	w.nights(1)
 	if w.expect("Jan 3 shop_web=v3"); w.warnings() != "" {
 		t.Error(w.warnings())
@@ -700,4 +705,29 @@ func TestRecordGoesWithItsStack(t *testing.T) {
 	if w.step(); autoupdate.Of(w.Store.Read(), "shop") != nil {
 		t.Error("the record has stayed")
 	}
+}
+
+func TestImageWithoutADigestHasNoWayBack(t *testing.T) {
+	w := newSwarm(t)
+	w.deploy("shop_web", "app:1", daily, "0s")
+	w.edit("shop_web", func(spec *api.ServiceSpec) { spec.Task.GetContainer().Image = "app:1" })
+	w.digests["app:1"] = "v2"
+	w.nights(1)
+	w.expect()
+	w.contains(w.status(), "without a digest", "swarmctl up --force-recreate --no-deps web")
+}
+
+func TestNoUpdateWithoutTheJobThatARollbackHasRemoved(t *testing.T) {
+	w := newSwarm(t)
+	w.Draw(t, "service shop_migrate stack=shop mode=job:1/1 image=app:1@sha256:v1")
+	w.deploy("shop_web", "app:1", daily, "0s")
+	w.Draw(t, "remove service shop_migrate")
+	w.addRevision("shop", &skep.StackRevision{Rollback: true, Restores: 1})
+	w.digests["app:1"] = "v2"
+	w.nights(1)
+	w.expect()
+	w.contains(w.status(), "has removed the job shop_migrate", "swarmctl up")
+	w.addRevision("shop", &skep.StackRevision{}) // its files no longer have the job
+	w.nights(1)
+	w.expect("Jan 2 shop_web=v2")
 }

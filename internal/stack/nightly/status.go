@@ -26,11 +26,7 @@ func Status(s *store.Snapshot, stack string, now time.Time) *skep.AutoUpdateStat
 		return status
 	}
 	if last != nil {
-		status.LastAt, status.Last = last.PhaseSince, autoupdate.Changes(s, last)+" "+outcomeText(s, last)
-		needsOwner := last.Outcome == skep.UnattendedUpdate_NEEDS_OWNER || autoupdate.Of(s, stack).GetAwaitsOwner()
-		if needsOwner && last.Command != "" {
-			status.Last += "; '" + last.Command + "' takes it back"
-		}
+		status.LastAt, status.Last = last.PhaseSince, lastText(s, last)
 	}
 	for _, t := range tags {
 		record := autoupdate.Of(s, stack)
@@ -51,6 +47,18 @@ func (t *tag) serviceNames() (names []string) {
 		names = append(names, store.NameOf(svc))
 	}
 	return names
+}
+
+// lastText describes an update that has ended. It has the whole cause, whose end says what has become of the data.
+func lastText(s *store.Snapshot, u *skep.UnattendedUpdate) string {
+	text := autoupdate.Changes(s, u) + " " + resultText(s, u)
+	if cause, _ := autoupdate.Failure(s, u); cause != "" {
+		text += ": " + cause
+	}
+	if autoupdate.Of(s, u.Stack).GetAwaitsOwner() && u.Command != "" {
+		text += "; '" + u.Command + "' takes it back"
+	}
+	return text
 }
 
 // forecast says what the next turn of a tag would do if nothing changed. record may be nil.

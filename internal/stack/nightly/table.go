@@ -2,6 +2,9 @@ package nightly
 
 import (
 	"fmt"
+	"maps"
+	"slices"
+	"strings"
 	"time"
 
 	"skep/api/skep"
@@ -13,10 +16,12 @@ import (
 	"skep/internal/observe/describe"
 	"skep/internal/observe/problem"
 	"skep/internal/sites/site"
+	"skep/internal/stack/history"
 	"skep/internal/stack/object"
 	"skep/internal/state"
 	"skep/store"
 	"skep/store/collection"
+	"skep/store/revision"
 )
 
 // maxLateness is how long after its time a turn may start an update. A machine that was off at night must not stop a
@@ -67,6 +72,8 @@ func table() []row {
 		{turn.stopped, skip},
 		{turn.unhealthy, skip},
 		{turn.noBackup, skip},
+		{turn.unpinned, skip},
+		{turn.lacksJob, skip},
 
 		{turn.tooYoung, wait},
 
@@ -99,6 +106,33 @@ func (t turn) rejected() string {
 		return ""
 	}
 	return fmt.Sprintf("its image %s %s, and is not tried again", describe.ShortDigest(r.Digest), describe.Rejection(r))
+}
+
+// unpinned holds back a tag whose undo would pull the new image again.
+func (t turn) unpinned() string {
+	var keys []string
+	for _, svc := range t.services {
+		if !strings.Contains(imageOf(svc), "@") {
+			keys = append(keys, strings.TrimPrefix(store.NameOf(svc), t.record.Stack+"_"))
+		}
+	}
+	if len(keys) == 0 {
+		return ""
+	}
+	return "its image is deployed without a digest, so no rollback could return to it: " +
+		"to pin it, run 'swarmctl up --force-recreate --no-deps " + strings.Join(keys, " ") + "'"
+}
+
+// lacksJob holds back a new version that would start without its migration.
+func (t turn) lacksJob() string {
+	if !revision.Newest(revision.List(t.snapshot, t.record.Stack)).GetRollback() {
+		return ""
+	}
+	jobs := slices.Sorted(maps.Keys(history.ReadAllRevisions(t.snapshot, t.record.Stack).RemovedJobs()))
+	if len(jobs) == 0 {
+		return ""
+	}
+	return "a rollback has removed the job " + jobs[0] + ": to create it again, run 'swarmctl up'"
 }
 
 // swarmRestored also holds a stack without data back, because the original swarm may still be running it.
