@@ -4,6 +4,7 @@ import (
 	"context"
 	"path"
 	"slices"
+	"strings"
 	"sync"
 
 	"google.golang.org/protobuf/proto"
@@ -14,6 +15,8 @@ import (
 	"skep/internal/docker/pairserver"
 	"skep/internal/images/autoupdate"
 	"skep/internal/placement"
+	"skep/internal/stack/history"
+	"skep/internal/stack/imagechoice"
 	"skep/internal/stack/plan"
 	"skep/internal/state"
 	"skep/internal/state/pair"
@@ -60,18 +63,28 @@ func (h imageHistory) GetImageHistory(ctx context.Context, r *skep.GetImageHisto
 	s := h.planner.Store.Read()
 	response := &skep.GetImageHistoryResponse{Tags: found.Tags, Sources: found.Sources, Deployed: deployedImages(s, r.Stack)}
 	response.Rejected = autoupdate.Rejected(s, r.Stack)
-	undone := undoneServices(s, r.Stack)
+	undone, removedJobs := undoneServices(s, r.Stack), history.ReadAllRevisions(s, r.Stack).RemovedJobs()
 	isRequested := func(source string) bool { return slices.Contains(r.Sources, source) }
 	for _, use := range found.Uses {
 		if len(use.Sources) == 0 && !use.Compose && undone[use.Service] {
 			continue // its image is no longer wanted, and has written nothing
 		}
+		takeBackRun(use, removedJobs[use.Service])
 		isVisible := !caller.Restricted() || caller.Deploys(use.Project)
 		if slices.Contains(projects, use.Project) || isVisible && slices.ContainsFunc(use.Sources, isRequested) {
 			response.Uses = append(response.Uses, use)
 		}
 	}
 	return response, ctx.Err()
+}
+
+// takeBackRun corrects the record of a job that a rollback has removed: its last run was taken back with the data. image is
+// the one to which the rollback has returned, or "" for any other service.
+func takeBackRun(use *skep.ImageUse, image string) {
+	tag, digest, isPinned := strings.Cut(image, "@")
+	if isPinned && !use.Compose && imagechoice.SameTag(tag, use.Tag) {
+		use.Digests, use.MayBeLocal = []string{digest}, false
+	}
 }
 
 // undoneServices returns the services that a stack no longer has, and whose last deploy has failed.

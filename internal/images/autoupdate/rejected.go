@@ -134,7 +134,9 @@ func rolledBack(s *store.Snapshot, stack string) (left []*skep.RejectedImage) {
 		}
 		var digests []string
 		for _, service := range content.GetServices() {
-			digests = append(digests, digestIn(service.GetSpec()))
+			if outlastsRollback := service.AwaitedToComplete && !model.Job(service.Spec); !outlastsRollback {
+				digests = append(digests, digestIn(service.GetSpec()))
+			}
 		}
 		isAutomatic := r.User == state.UpdateAuthor
 		for _, digest := range before {

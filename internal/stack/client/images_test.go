@@ -82,6 +82,7 @@ type imageCase struct {
 	registry    map[string]string // digests by reference
 	uses        []*skep.ImageUse
 	nodes       []*api.Node
+	rejected    []*skep.RejectedImage
 	onNodes     []*skep.NodeTag
 	dockerLeads bool
 	unchanged   []string
@@ -119,6 +120,9 @@ func (c *imageCase) add(t *testing.T, words []string, options map[string]string)
 		c.stack.Services = append(c.stack.Services, compose.Service{
 			Spec: spec, PullsImage: policy == "always", KeepsImage: policy == "missing" || policy == "never", NeverPulls: policy == "never",
 		})
+		if options["job"] != "" {
+			spec.Mode = &api.ServiceSpec_ReplicatedJob{ReplicatedJob: &api.ReplicatedJob{}}
+		}
 		if options["named"] != "" {
 			c.stack.Targets = append(c.stack.Targets, spec.Annotations.Name)
 		}
@@ -151,6 +155,8 @@ func (c *imageCase) add(t *testing.T, words []string, options map[string]string)
 		c.onNodes = append(c.onNodes, &skep.NodeTag{NodeId: words[1], Tag: tag, Digests: strings.Fields(sum)})
 	case "unchanged":
 		c.unchanged = words[1:]
+	case "rejected":
+		c.rejected = append(c.rejected, &skep.RejectedImage{Digest: strings.TrimPrefix(words[1], "@")})
 	case "leader":
 		c.dockerLeads = true
 	default:
@@ -209,6 +215,7 @@ func (c *imageCase) Invoke(_ context.Context, method string, request, response a
 		if c.dockerLeads {
 			return status.Error(codes.Unimplemented, method)
 		}
+		response.Rejected = c.rejected
 		response.Uses, response.Tags = c.uses, c.describeTags(request.(*skep.GetImageHistoryRequest).Tags)
 	case *api.ListServicesResponse:
 		for _, spec := range c.deployed {

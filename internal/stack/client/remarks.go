@@ -8,7 +8,6 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/health/status"
-	"skep/internal/images/autoupdate"
 	"skep/internal/stack/compose"
 	"skep/internal/stack/imagechoice"
 	"skep/internal/stack/ship"
@@ -71,21 +70,23 @@ func (s imageStep) explainChoices(r *Resolved, chosen *chosenImages) {
 	for _, c := range r.choices {
 		s.explainChoice(r, chosen, c)
 	}
-	s.noteNewerImages(r, "the registry has a newer image for %s", func(c imagechoice.Choice) bool {
+	outdated := slices.DeleteFunc(slices.Clone(r.choices), func(c imagechoice.Choice) bool {
 		_, newest, _ := strings.Cut(c.Newest, "@")
-		isRejected := autoupdate.Find(chosen.facts.History.GetRejected(), newest) != nil
-		return c.Reason == imagechoice.Deployed && !r.idle && !isRejected
+		return !isOutdated(c) || chosen.facts.IsRejected(newest)
 	})
-	s.noteNewerImages(r, "the image that Compose has run is kept for %s, although the registry has another one", func(c imagechoice.Choice) bool {
+	s.noteNewerImages(outdated, "the registry has a newer image for %s", func(c imagechoice.Choice) bool {
+		return c.Reason == imagechoice.Deployed && !r.idle
+	})
+	s.noteNewerImages(outdated, "the image that Compose has run is kept for %s, although the registry has another one", func(c imagechoice.Choice) bool {
 		return c.Use.GetCompose()
 	})
-	s.noteNewerImages(r, "the image that has run before is kept for %s, although the registry has another one", func(c imagechoice.Choice) bool {
+	s.noteNewerImages(outdated, "the image that has run before is kept for %s, although the registry has another one", func(c imagechoice.Choice) bool {
 		return c.Use != nil && !c.Use.Compose && !c.Use.Restored
 	})
-	s.noteNewerImages(r, "the image of the restored backup is kept for %s, although the registry has another one", func(c imagechoice.Choice) bool {
+	s.noteNewerImages(outdated, "the image of the restored backup is kept for %s, although the registry has another one", func(c imagechoice.Choice) bool {
 		return c.Use.GetRestored()
 	})
-	s.noteNewerImages(r, "the image that the machine has is kept for the existing data of %s, although the registry has another one",
+	s.noteNewerImages(outdated, "the image that the machine has is kept for the existing data of %s, although the registry has another one",
 		func(c imagechoice.Choice) bool { return c.Reason == imagechoice.AtData })
 	s.Report.Warn(lookupWarnings(chosen.missedLookups())...)
 }
@@ -153,16 +154,21 @@ func (s imageStep) warnOfDeniedSchedule(spec *api.ServiceSpec) {
 		"correct the tag or the login, and try it with 'swarmctl job run %[1]s'", spec.Annotations.Name, tag))
 }
 
-// noteNewerImages names the selected services whose tag has moved. format has a place for their keys.
-func (s imageStep) noteNewerImages(r *Resolved, format string, selected func(imagechoice.Choice) bool) {
-	var keys []string
-	for _, c := range r.choices {
-		if isOutdated(c) && selected(c) {
-			keys = append(keys, serviceKey(r.Name, c.Service))
+// noteNewerImages names the selected services, whose tags have moved. format has a place for their keys. The command also
+// updates the other services with those tags, because a migration must not get ahead of its application.
+func (s imageStep) noteNewerImages(outdated []imagechoice.Choice, format string, selected func(imagechoice.Choice) bool) {
+	var named, updated []imagechoice.Choice
+	for _, c := range outdated {
+		if selected(c) {
+			named = append(named, c)
+		}
+		if slices.ContainsFunc(outdated, func(other imagechoice.Choice) bool { return other.Tag == c.Tag && selected(other) }) {
+			updated = append(updated, c)
 		}
 	}
-	if len(keys) > 0 {
-		s.Report.Note(fmt.Sprintf(format, strings.Join(keys, ", ")) + "; to deploy it, run 'swarmctl up --pull always --no-deps " + strings.Join(keys, " ") + "'")
+	if len(named) > 0 {
+		s.Report.Note(fmt.Sprintf(format, strings.Join(keysOfChoices(s.stack.Name, named), ", ")) +
+			"; to deploy it, run 'swarmctl up --pull always --no-deps " + strings.Join(keysOfChoices(s.stack.Name, updated), " ") + "'")
 	}
 }
 

@@ -121,6 +121,24 @@ func RunsOnce(content *skep.StackContent, service *skep.StackService) bool {
 	return slices.ContainsFunc(content.GetServices(), func(other *skep.StackService) bool { return slices.ContainsFunc(other.DependsOn, awaits) })
 }
 
+// RemovedJobs returns the jobs and one-shot services that a rollback has left out, and that no deploy has created since.
+// Each has its image in the revision that the rollback has restored.
+func (all Revisions) RemovedJobs() map[string]string {
+	images := map[string]string{}
+	for _, r := range all.revisions {
+		restored := all.contents[r.Restores]
+		for _, service := range restored.GetServices() {
+			if RunsOnce(restored, service) {
+				images[service.Spec.Annotations.Name] = service.Spec.GetTask().GetContainer().GetImage()
+			}
+		}
+		for _, service := range all.contents[r.Number].GetServices() {
+			delete(images, service.Spec.Annotations.Name)
+		}
+	}
+	return images
+}
+
 // FollowsFailedReturn reports whether the stack, when it had a revision, had failed to return to an earlier version and
 // had not succeeded since. Its data may then be that of the version which it had left.
 func (all Revisions) FollowsFailedReturn(number uint64) bool {

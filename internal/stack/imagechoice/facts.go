@@ -1,6 +1,7 @@
 package imagechoice
 
 import (
+	"cmp"
 	"maps"
 	"path"
 	"slices"
@@ -13,6 +14,7 @@ import (
 	"skep/internal/stack/compose"
 	"skep/internal/state"
 	"skep/internal/volumes/claims"
+	"skep/model"
 )
 
 // Mode is what the command asks for.
@@ -151,16 +153,26 @@ func (s situation) sharesPulledTag() bool {
 // runsBareTag reports whether the service is deployed with its tag, and without a digest.
 func (s situation) runsBareTag() bool { return imageOf(s.deployed) == s.tag }
 
-// holder returns the first deployed service with replicas that has pinned the tag, or nil.
+// holder returns the first deployed service with replicas that has pinned the tag, or else the first such job, or nil.
 func (s situation) holder() *api.ServiceSpec {
+	var job *api.ServiceSpec
 	for _, name := range slices.Sorted(maps.Keys(s.Deployed)) {
 		other := s.Deployed[name]
 		isIdle := other.GetReplicated() != nil && other.GetReplicated().GetReplicas() == 0
-		if hasTag(other, s.tag, s.Spec) && imageOf(other) != s.tag && !isIdle {
+		if !hasTag(other, s.tag, s.Spec) || imageOf(other) == s.tag || isIdle {
+			continue
+		}
+		if !model.Job(other) {
 			return other
 		}
+		job = cmp.Or(job, other)
 	}
-	return nil
+	return job
+}
+
+// IsRejected reports whether the image with a digest has failed in the stack, or was rolled back.
+func (f *Facts) IsRejected(digest string) bool {
+	return slices.ContainsFunc(f.History.GetRejected(), func(r *skep.RejectedImage) bool { return r.Digest == digest })
 }
 
 // hasTag reports whether a deployed spec, which may be nil, has the tag of a declared one, or an image built for that.

@@ -6,6 +6,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/model"
 )
 
 // Reason says where the image of a service comes from.
@@ -102,6 +103,7 @@ func table() []row {
 
 		{"idle, and a service with replicas has the tag", situation.isIdleBesideHolder, Deployed, situation.holdersImage},
 		{"deployed with this tag", situation.isDeployedWithTag, Deployed, situation.deployedImage},
+		{"a job, or its last image was rejected, and a server has the tag", situation.movesWithHolder, Deployed, situation.holdersImage},
 
 		{"several images may have run last", situation.isLastRunInDoubt, ambiguous, situation.lastRunImage},
 		{"an image has run on its data, or as this service under Compose", situation.keepsLastRun, LastRun, situation.lastRunImage},
@@ -211,6 +213,16 @@ func (s situation) keepsLastRun() bool {
 }
 
 func (s situation) followsHolder() bool { return s.holder() != nil && !s.followsPulledTag() }
+
+// movesWithHolder overrides the record of the service. After a rollback, that may name an image whose migration has been
+// taken back. Only a restored backup says more about the data.
+func (s situation) movesWithHolder() bool {
+	last := s.lastRun().use
+	if !s.followsHolder() || model.Job(s.holder()) || last.GetRestored() {
+		return false
+	}
+	return model.Job(s.Spec) || slices.ContainsFunc(last.GetDigests(), s.IsRejected)
+}
 
 func (s situation) isProjectRunInDoubt() bool {
 	return s.projectRun().rival != nil && !s.followsPulledTag()
