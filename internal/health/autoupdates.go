@@ -73,7 +73,7 @@ func (h *check) reportBrokenUpdate(u *skep.UnattendedUpdate) {
 	}
 	f := finding{
 		kind: problem.AutoUpdate, about: ofStack(u.Stack), worse: true,
-		what: "the automatic update of stack " + u.Stack + " has failed, and needs you", why: fmt.Sprintf("%s: %.400s", autoupdate.Changes(h.Snapshot, u), cause),
+		what: "the automatic update of stack " + u.Stack + " has failed, and needs you", why: fmt.Sprintf("%s: %.800s", autoupdate.Changes(h.Snapshot, u), cause),
 	}
 	if len(log) > 0 {
 		const shown = 3
@@ -81,6 +81,9 @@ func (h *check) reportBrokenUpdate(u *skep.UnattendedUpdate) {
 	}
 	if u.Command != "" {
 		f.next = "run '" + u.Command + "'"
+		if u.NeedsBackup {
+			f.next += ", which sets aside what was written since the update's backup"
+		}
 	}
 	h.report(f)
 }

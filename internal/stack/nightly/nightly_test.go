@@ -650,13 +650,14 @@ func TestBrokenStackIsCriticalUntilItIsRepaired(t *testing.T) {
 	w.nights(1)
 	result := crashed()
 	result.Outcome, result.Command = skep.UnattendedUpdate_NEEDS_OWNER, "swarmctl stack rollback --with-data --to 1 shop"
+	result.NeedsBackup = true
 	result.Cause = strings.Repeat("a task failed; ", 30) + "the data was not returned"
 	w.end("shop", result)
 	w.contains(w.status(), result.Cause+"; '"+result.Command+"' takes it back")
 	w.digests["app:1"] = "v3"
 	w.nights(1)
 	w.expect("Jan 1 shop_web=v2")
-	w.contains(w.warnings(), "CRITICAL", "app:1 from v1 to v2", "panic: bad schema", result.Command)
+	w.contains(w.warnings(), "CRITICAL", "app:1 from v1 to v2", "panic: bad schema", result.Command, "the data was not returned", "sets aside")
 	if len(w.news()) > 0 {
 		t.Errorf("a second message: %q", w.news())
 	}
