@@ -101,6 +101,11 @@ func loadAppImages(ts *testscript.TestScript, neg bool, args []string) {
 	}
 }
 
+// outlastedHold reports whether the proxy has given up on a request that an automatic update held for minutes.
+func (v visit) outlastedHold() bool {
+	return strings.HasPrefix(v.failure, "503 ") && v.ended.Sub(v.began) > 2*time.Minute
+}
+
 // appPace slows down while requests are open. At a fixed rate, the visitor would overload the site on a busy machine.
 func appPace(open int64) time.Duration { return time.Duration(1+open) * appVisitInterval }
 
@@ -114,11 +119,11 @@ func visitApp(ts *testscript.TestScript, neg bool, args []string) {
 	site.version = args[2]
 }
 
-// stepApp implements "[!] step seamless|held|disruptive VERSION PROGRAM ARG…". A step that goes wrong fails the test but does
+// stepApp implements "[!] step seamless|held|patient|disruptive VERSION PROGRAM ARG…". A step that goes wrong fails the test but does
 // not end the script, so that one long run reports all of them.
 func stepApp(ts *testscript.TestScript, mustFail bool, args []string) {
-	if len(args) < 3 || !slices.Contains([]string{"seamless", "held", "disruptive"}, args[0]) {
-		ts.Fatalf("usage: [!] step seamless|held|disruptive VERSION PROGRAM ARG…")
+	if len(args) < 3 || !slices.Contains([]string{"seamless", "held", "patient", "disruptive"}, args[0]) {
+		ts.Fatalf("usage: [!] step seamless|held|patient|disruptive VERSION PROGRAM ARG…")
 	}
 	site := ts.Value(appSiteKey{}).(*appSite)
 	step := visitedStep{began: time.Now(), before: site.version, after: args[1], disruptive: args[0] == "disruptive"}
@@ -134,6 +139,9 @@ func stepApp(ts *testscript.TestScript, mustFail bool, args []string) {
 		site.t.Errorf("step %s: %s", strings.Join(args, " "), reason)
 	}
 	forbidden := record.where(step.forbids)
+	if args[0] == "patient" {
+		forbidden = slices.DeleteFunc(forbidden, visit.outlastedHold)
+	}
 	excused := args[0] == "held" && forbidden.droppedTogether()
 	if len(forbidden) > 0 && !excused {
 		fail("the visitor must not have seen:\n" + forbidden.timeline(step.began))

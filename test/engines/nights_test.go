@@ -19,9 +19,8 @@ const heldVisitTimeout = 4 * time.Minute
 // as a dump, together with a volume of uploads.
 func TestNights(t *testing.T) {
 	t.Parallel()
-	snapshot := nightScript(t, "snapshot", "six", "FILES=compose.yaml ON_500=seamless")
-	// A new image with a volume may be migrating while it answers 500. It gets five minutes, and visitors wait only three.
-	dump := nightScript(t, "dump", "six", "FILES=compose.yaml:uploads.yaml:dump.yaml ON_500=disruptive")
+	snapshot := nightScript(t, "snapshot", "six", "FILES=compose.yaml")
+	dump := nightScript(t, "dump", "six", "FILES=compose.yaml:uploads.yaml:dump.yaml")
 	testscript.Run(t, nightParams(t, snapshot, dump))
 }
 
