@@ -14,12 +14,14 @@ import (
 	"skep/internal/backup/coverage"
 	"skep/internal/docker/ipvs"
 	"skep/internal/docker/logins"
+	"skep/internal/feature"
 	"skep/internal/health"
 	"skep/internal/health/flap"
 	"skep/internal/observe/problem"
 	"skep/internal/state"
 	"skep/internal/state/pair"
 	"skep/internal/volumes/claims"
+	"skep/model"
 	"skep/store"
 	"skep/store/collection"
 )
@@ -402,6 +404,10 @@ var courses = map[problem.Kind]course{
 		start: step{func(w *world) {
 			turnOnFirewall(w)
 			w.editNode("a", func(n *api.Node) { n.Status.Addr = "192.0.2.7" })
+			w.Do(w.t, feature.RecordRelease)
+			a, _ := w.Store.Read().Nodes.Get("a") // it joins again, after the upgrade
+			w.Do(w.t, func(tx *store.Tx) error { return tx.Delete(a) })
+			w.Do(w.t, func(tx *store.Tx) error { return tx.Create(model.Shallow(a)) })
 		}, "the firewall admits node a only from 192.0.2.7", "--data-path-addr", "'swarmctl node add"},
 		end: reported(&skep.HostNetwork{}),
 	},

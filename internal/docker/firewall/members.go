@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"skep/api"
+	"skep/internal/state"
 	"skep/internal/state/pair"
 	"skep/model"
 	"skep/store"
@@ -19,8 +20,8 @@ const Lease = 2 * time.Minute
 type Members struct {
 	// Addresses are sorted. They are complete only if Unknown is empty.
 	Addresses []string
-	// Unreported lists, by ID, the workers whose addresses no swarmd has reported. Addresses has the one from which
-	// each reaches the managers.
+	// Unreported lists, by ID, the workers that have joined since release 0.12.0, and whose addresses no swarmd has
+	// reported. Addresses has the one from which each reaches the managers.
 	Unreported []*api.Node
 	// Unknown lists, by ID, the other nodes without a report.
 	Unknown []*api.Node
@@ -45,7 +46,7 @@ func MembersOf(s *store.Snapshot) Members {
 			continue
 		}
 		// A manager may have reached itself through another address than its peers see.
-		if wasSeen && !Manages(n) {
+		if wasSeen && !Manages(n) && !predatesUpgrade(s, n) {
 			m.Unreported = append(m.Unreported, n)
 		} else {
 			m.Unknown = append(m.Unknown, n)
@@ -53,6 +54,13 @@ func MembersOf(s *store.Snapshot) Members {
 	}
 	m.Addresses = slices.Sorted(maps.Keys(addresses))
 	return m
+}
+
+// predatesUpgrade reports whether n joined before the swarm first recorded a release. Until then no node filtered beside
+// a worker without a report, so its overlay traffic may be arriving from any address.
+func predatesUpgrade(s *store.Snapshot, n *api.Node) bool {
+	record, isUpgraded := s.Resources.Get(state.ReleaseKind)
+	return !isUpgraded || n.GetMeta().GetCreatedAt().AsTime().Before(record.GetMeta().GetCreatedAt().AsTime())
 }
 
 // sendsGossip reports whether n is an engine, or a manager that runs a seed instead. A node has no description before

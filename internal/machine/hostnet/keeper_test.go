@@ -13,6 +13,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/docker/firewall"
+	"skep/internal/feature"
 	"skep/internal/state"
 	"skep/store"
 )
@@ -95,10 +96,27 @@ func TestAddressBehindNATIsAdmitted(t *testing.T) {
 
 func TestEngineWithoutSwarmdOpensNothing(t *testing.T) {
 	runSwarm(t, func(s *swarm, a, b *machine) {
+		s.write(feature.RecordRelease)
+		advance(poll)
 		s.put(engineNode("x", addrC))
 		a.wantClosed(b.addr, addrC)
 		s.setDown("x")
 		b.wantClosed(a.addr, addrC)
+	})
+}
+
+func TestUpgradeDoesNotFilterBesideAnEngineWithoutSwarmd(t *testing.T) {
+	runSwarm(t, func(s *swarm, a, b *machine) {
+		s.put(engineNode("x", addrC))
+		a.wantOpen()
+		advance(poll)
+		s.write(feature.RecordRelease)
+		advance(poll)
+		s.setDown("x")
+		a.wantOpen()
+		b.wantOpen()
+		s.remove("x")
+		a.wantClosed(b.addr)
 	})
 }
 
@@ -112,6 +130,7 @@ func TestNobodyFiltersWhileAnAddressIsUnknown(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			runSwarm(t, func(s *swarm, a, b *machine) {
+				s.write(feature.RecordRelease)
 				s.put(unknown)
 				s.setDown("x")
 				a.wantOpen()

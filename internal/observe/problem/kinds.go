@@ -321,7 +321,7 @@ var declarations = [kindCount]declaration{
 		remedy: "give {name} a swarmd with 'swarmctl node add ssh://USER@HOST'",
 	},
 	FirewallUnreported: {
-		name: "firewall-unreported", severity: note,
+		name: "firewall-unreported", severity: warning,
 		remedy: "give {name} a swarmd with 'swarmctl node add ssh://USER@HOST'",
 	},
 	FirewallFailing: {
