@@ -5,6 +5,8 @@ import (
 	"net/http"
 	"strings"
 
+	"skep/api/skep"
+	"skep/internal/access"
 	"skep/internal/docker/dockerapi"
 	"skep/internal/state/pair"
 	"skep/model"
@@ -39,6 +41,10 @@ func (g pluginGate) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 func (g pluginGate) admit(ctx context.Context) error {
 	if isPrivileged, _ := ctx.Value(privilegedKey{}).(bool); isPrivileged {
+		return nil
+	}
+	// The read-only socket is the remedy for a proxy, and can change nothing.
+	if caller := access.From(ctx); caller != nil && caller.Rights.GetRole() == skep.Rights_READ {
 		return nil
 	}
 	plugins, err := g.plugins(ctx)
