@@ -2,6 +2,7 @@ package imagechoice
 
 import (
 	"strings"
+	"time"
 
 	"skep/api"
 	"skep/api/skep"
@@ -12,7 +13,7 @@ import (
 
 // CheckStart refuses to start a stopped service of a project if Compose has since run another image on its data. That
 // image may have converted the data. uses has the records of the nodes.
-func CheckStart(deployed *api.Service, uses []*skep.ImageUse) error {
+func CheckStart(deployed *api.Service, stoppedAt time.Time, uses []*skep.ImageUse) error {
 	spec := deployed.GetSpec()
 	if !state.FromCompose(spec) {
 		return nil
@@ -27,7 +28,7 @@ func CheckStart(deployed *api.Service, uses []*skep.ImageUse) error {
 		return nil
 	}
 	// A task's record keeps its time while the image stays, so the service may have been deployed again since the rival.
-	ranAfterStop := r.rival.Since.AsTime().After(deployed.GetMeta().GetUpdatedAt().AsTime())
+	ranAfterStop := r.rival.Since.AsTime().After(stoppedAt)
 	ranOnSameMachine := r.rival.NodeId == r.use.NodeId
 	if !ranAfterStop || !ranOnSameMachine {
 		return nil

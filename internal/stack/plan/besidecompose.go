@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"path"
 	"slices"
+	"time"
 
 	"skep/api"
 	"skep/api/skep"
@@ -74,7 +75,20 @@ func checkImageOfStart(s *store.Snapshot, serviceID string) error {
 		id := m.Engine.GetId()
 		uses = append(uses, index.ImageUsesOn(s, id, index.Inventory(id).GetReport())...)
 	}
-	return imagechoice.CheckStart(deployed, uses)
+	return imagechoice.CheckStart(deployed, stoppedAt(s, deployed), uses)
+}
+
+// stoppedAt returns when the last task of a stopped service ended. Any write advances the service's own time, so that
+// counts only if no task is left.
+func stoppedAt(s *store.Snapshot, svc *api.Service) time.Time {
+	var ends []time.Time
+	for t := range s.TasksOf(svc.Id) {
+		ends = append(ends, model.StateChangedAt(t))
+	}
+	if len(ends) == 0 {
+		return svc.GetMeta().GetUpdatedAt().AsTime()
+	}
+	return slices.MaxFunc(ends, time.Time.Compare)
 }
 
 // underCompose returns the containers of Docker Compose that concern svc on the nodes where it may run.

@@ -122,11 +122,12 @@ func TestStoppedServiceDoesNotStartAfterComposeHasRunAnotherImage(t *testing.T) 
 	for name, c := range map[string]struct {
 		tag, digest, source string
 		// after is the time from the stop to the start of Compose's container. The task has run for a day before the stop.
-		after           time.Duration
-		runs, isRefused bool
+		after                      time.Duration
+		runs, isWritten, isRefused bool
 	}{
 		"another image of the tag": {tag: "db:1", digest: other, source: "app_data", after: time.Hour, isRefused: true},
 		"another tag":              {tag: "db:2", digest: other, source: "app_data", after: time.Hour, isRefused: true},
+		"a write since":            {tag: "db:2", digest: other, source: "app_data", after: time.Hour, isWritten: true, isRefused: true},
 		"the same image":           {tag: "db:latest", digest: deployed, source: "app_data", after: time.Hour},
 		"other data":               {tag: "db:2", digest: other, source: "scratch", after: time.Hour},
 		"before the move to Skep":  {tag: "db:1", digest: other, source: "app_data", after: -48 * time.Hour},
@@ -141,6 +142,14 @@ func TestStoppedServiceDoesNotStartAfterComposeHasRunAnotherImage(t *testing.T) 
 		setStopped(t, f, "app_db", !c.runs)
 		stopped, _ := f.Store.Read().Services.Named("app_db")
 		stoppedAt := stopped.Meta.UpdatedAt.AsTime()
+		if c.isWritten {
+			later := dryrun.New(f.Store.Read(), stoppedAt.Add(2*c.after))
+			t.Cleanup(later.Close)
+			if _, err := later.Store.Propose(func(tx *store.Tx) error { return tx.Update(model.Shallow(stopped)) }); err != nil {
+				t.Fatal(err)
+			}
+			f.Store = later.Store
+		}
 		ofTask := &skep.ImageUse{
 			Project: "app", Service: "app_db", Tag: "db:1", Digests: []string{deployed},
 			Sources: []string{"app_data"}, Since: timestamppb.New(stoppedAt.Add(-24 * time.Hour)),
