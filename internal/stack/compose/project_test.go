@@ -260,6 +260,18 @@ secrets:
 	}
 }
 
+func TestBuildMayLoseItsProxy(t *testing.T) {
+	t.Parallel()
+	const file = `services: {web: {build: {context: ., args: [HTTP_PROXY, no_proxy, "HTTPS_PROXY=${HTTPS_PROXY}", API_PROXY]}}}`
+	s, err := loadProjectIn(t, map[string]string{"compose.yml": file})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if unset := s.Services[0].Build.Unset; !slices.Equal(unset, []string{"API_PROXY"}) {
+		t.Errorf("got the unset variables %q", unset)
+	}
+}
+
 func TestLeaveBehindIsSentAsMove(t *testing.T) {
 	t.Parallel()
 	const file = `services: {web: {image: a, deploy: {labels: {skep.local-data: leave-behind}}}}`

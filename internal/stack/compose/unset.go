@@ -171,9 +171,16 @@ func (r *reader) argumentVariables(service string, args map[string]string) (set,
 		}
 	}
 	set = slices.DeleteFunc(set, func(name string) bool { return slices.Contains(unset, name) })
+	unset = slices.DeleteFunc(unset, isProxyVariable)
 	slices.Sort(set)
 	slices.Sort(unset)
 	return slices.Compact(set), slices.Compact(unset)
+}
+
+// isProxyVariable reports whether Docker predefines a build argument of that name. Its value belongs to the network of
+// the machine that builds, and not to the image.
+func isProxyVariable(name string) bool {
+	return slices.Contains([]string{"HTTP_PROXY", "HTTPS_PROXY", "FTP_PROXY", "NO_PROXY", "ALL_PROXY"}, strings.ToUpper(name))
 }
 
 // passedArguments returns the build arguments that the files list without a value. compose-go drops those that are unset.
