@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"skep/api"
@@ -145,7 +146,9 @@ func TestStoppedServiceDoesNotStartAfterComposeHasRunAnotherImage(t *testing.T) 
 		if c.isWritten {
 			later := dryrun.New(f.Store.Read(), stoppedAt.Add(2*c.after))
 			t.Cleanup(later.Close)
-			if _, err := later.Store.Propose(func(tx *store.Tx) error { return tx.Update(model.Shallow(stopped)) }); err != nil {
+			labelled := proto.CloneOf(stopped)
+			labelled.Spec.Annotations.Labels["note"] = "paused"
+			if _, err := later.Store.Propose(func(tx *store.Tx) error { return tx.Update(labelled) }); err != nil {
 				t.Fatal(err)
 			}
 			f.Store = later.Store
