@@ -21,18 +21,21 @@ const (
 )
 
 // forward identifies the connections that share an audit entry.
-type forward struct{ userID, user, target, detail string }
+type forward struct {
+	userID, user, target, detail string
+	// holdID and taskID are set during a hold. An entry for a task that the update has stopped does not cover its successor.
+	holdID, taskID string
+}
 
 // audit records a session. A user's connections to one port are recorded once per auditInterval, so
 // that a busy forward does not push other entries out of the log.
-func (s *Server) audit(ctx context.Context, action, target, detail string) error {
+func (s *Server) audit(ctx context.Context, action string, key forward) error {
 	if s.Audit == nil {
 		return nil
 	}
 	if action != actionForward {
-		return s.Audit(ctx, action, target, detail)
+		return s.Audit(ctx, action, key.target, key.detail)
 	}
-	key := forward{target: target, detail: detail}
 	if caller := access.From(ctx); caller != nil {
 		key.userID, key.user = caller.UserID, caller.Name
 	}
@@ -43,7 +46,7 @@ func (s *Server) audit(ctx context.Context, action, target, detail string) error
 	if recorded {
 		return nil
 	}
-	if err := s.Audit(ctx, action, target, detail); err != nil {
+	if err := s.Audit(ctx, action, key.target, key.detail); err != nil {
 		return err
 	}
 	s.mu.Lock()
@@ -70,13 +73,14 @@ func (s *Server) keepRecorded(ctx context.Context, c session) (_ context.Context
 			return nil
 		}
 		recordedHold = hold.Id
-		return s.Audit(ctx, c.action, name, detail+", during an automatic update")
+		key := forward{target: name, detail: detail + ", during an automatic update", holdID: hold.Id, taskID: c.target.task.GetId()}
+		return s.audit(ctx, c.action, key)
 	}
 	if err := recordInHold(s.Store.Read()); err != nil {
 		return nil, nil, err
 	}
 	if recordedHold == "" {
-		if err := s.audit(ctx, c.action, name, detail); err != nil {
+		if err := s.audit(ctx, c.action, forward{target: name, detail: detail}); err != nil {
 			return nil, nil, err
 		}
 	}

@@ -140,7 +140,7 @@ func TestAudit(t *testing.T) {
 			{0, "ann", actionExec, 3}, {0, "ann", actionExec, 4}, {auditInterval, "ann", actionForward, 5},
 		} {
 			time.Sleep(step.wait)
-			s.audit(access.With(t.Context(), access.Admin(step.user)), step.action, "web.4", "")
+			s.audit(access.With(t.Context(), access.Admin(step.user)), step.action, forward{target: "web.4"})
 			if entries != step.want {
 				t.Fatalf("step %d: %d entries, want %d", i, entries, step.want)
 			}
@@ -209,8 +209,12 @@ func TestSessionsAreRecordedDuringAHold(t *testing.T) {
 		if entries != 2 {
 			t.Errorf("an open connection has %d entries", entries)
 		}
+		if _, stop := connect(); stop() != nil || entries != 2 {
+			t.Errorf("a second connection has led to %d entries", entries)
+		}
+		task = &api.Task{Id: "successor", ServiceAnnotations: task.ServiceAnnotations}
 		if _, stop := connect(); stop() != nil || entries != 3 {
-			t.Errorf("a new connection has led to %d entries", entries)
+			t.Errorf("a connection to a new task has led to %d entries", entries)
 		}
 		failure = errors.New("no leader")
 		hold("shop", "3")
