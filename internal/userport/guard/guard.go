@@ -80,7 +80,8 @@ func (g *Guard) Restrict(ctx context.Context, parts []*skep.StackPart) context.C
 // CheckService returns a Denied error unless the caller in ctx may give a service of its stacks this spec.
 func CheckService(ctx context.Context, s *store.Snapshot, spec *api.ServiceSpec) error {
 	if caller := access.From(ctx); caller.Restricted() {
-		return checkSpec(caller, s, spec)
+		old, _ := s.Services.Named(spec.GetAnnotations().GetName())
+		return checkSpec(caller, s, withoutKeptUpdates(spec, old))
 	}
 	return nil
 }

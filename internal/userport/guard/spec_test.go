@@ -276,6 +276,24 @@ func TestOwnerKeepsAVolumeThatIsGrantedToOthers(t *testing.T) {
 	wantError(t, "the owner's mount", checkSpec(Deployer(nil), s, spec), "")
 }
 
+func TestDeployUserMayOnlyKeepAutomaticUpdates(t *testing.T) {
+	t.Parallel()
+	web := func(schedule, image string) *api.Service {
+		spec := Service(t, "shop", "shop_web", `task{container{image:"localhost:1/`+image+`"}}`)
+		if schedule != "" {
+			spec.Annotations.Labels[state.AutoUpdateLabel] = schedule
+		}
+		return &api.Service{Id: "web", Spec: spec}
+	}
+	caller := Deployer(nil)
+	for before, want := range map[string]string{"daily": "", "weekly": "x-skep.update", "": "x-skep.update"} {
+		old, next := web(before, "app:2"), web("daily", "app:1")
+		wantError(t, "the request after "+before, CheckService(access.With(t.Context(), caller), swarm(t, old).Read(), next.Spec), want)
+		change := store.Change{Kind: store.KindService, Old: old, New: next}
+		wantError(t, "the write after "+before, checkChange(caller, swarm(t, next).Read(), change), want)
+	}
+}
+
 func TestStoredLoginNeedsAGrant(t *testing.T) {
 	t.Parallel()
 	login, err := state.RegistryLoginResource(&skep.StoredRegistryLogin{Login: &skep.RegistryLogin{Scope: "localhost:2"}})

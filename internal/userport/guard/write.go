@@ -6,6 +6,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/access"
+	"skep/internal/state"
 	"skep/store"
 )
 
@@ -31,10 +32,11 @@ func checkChange(c *access.Caller, s *store.Snapshot, change store.Change, onEng
 	case nil:
 		return nil
 	case *api.Service:
-		if old, ok := change.Old.(*api.Service); ok && startsNothingNew(old, o) {
+		old, exists := change.Old.(*api.Service)
+		if exists && startsNothingNew(old, o) {
 			return nil
 		}
-		spec = o.GetSpec()
+		spec = withoutKeptUpdates(o.GetSpec(), old)
 	case *api.Network:
 		spec = o.GetSpec()
 	case *api.Secret:
@@ -45,6 +47,19 @@ func checkChange(c *access.Caller, s *store.Snapshot, change store.Change, onEng
 		return c.Admit(access.Admins, "writing a "+change.Kind.String())
 	}
 	return checkSpec(c, s, spec, onEngines...)
+}
+
+// withoutKeptUpdates returns spec without the settings of automatic updates that old, which may be nil, already has. An
+// admin has chosen those, and a rollback gives them to every revision.
+func withoutKeptUpdates(spec *api.ServiceSpec, old *api.Service) *api.ServiceSpec {
+	spec = proto.CloneOf(spec)
+	labels := spec.GetAnnotations().GetLabels()
+	for _, key := range state.AutoUpdateLabels() {
+		if value, isSet := old.GetSpec().GetAnnotations().GetLabels()[key]; isSet && value == labels[key] {
+			delete(labels, key)
+		}
+	}
+	return spec
 }
 
 // startsNothingNew reports whether a write only pauses or resumes what an earlier one began.
