@@ -5,6 +5,7 @@ import (
 	"path"
 	"regexp"
 	"slices"
+	"strings"
 
 	"skep/api"
 	"skep/api/skep"
@@ -83,13 +84,24 @@ func gapInBackup(s *store.Snapshot, stack string, judged []string) string {
 	return ""
 }
 
-// wholeServerDump matches the commands that dump every database.
-var wholeServerDump = regexp.MustCompile(`\bpg_dumpall\b|--all-databases\b`)
+var (
+	allDatabases = regexp.MustCompile(`\bpg_dumpall\b|--all-databases\b|\b(mysqldump|mariadb-dump)\b[^|;&]*[\s"']-A\b`)
+	// mongoDatabase matches what may name a database: an option, the path of a URI, or a URI in a file or a variable.
+	mongoDatabase = regexp.MustCompile(`[\s"']-d|--db\b|://[^/\s]*/[\w$]|--config\b|--uri\W+\$|\$\{?\w*UR[IL]`)
+)
+
+// dumpsWholeServer reports whether a backup command dumps every database.
+func dumpsWholeServer(command string) bool {
+	if _, arguments, isMongo := strings.Cut(command, "mongodump"); isMongo {
+		return !mongoDatabase.MatchString(arguments)
+	}
+	return allDatabases.MatchString(command)
+}
 
 // mayOmitDatabase reports whether a server with a dump of one database shows a sign of another: it has init scripts, or
 // serves the sites of several applications.
 func mayOmitDatabase(s *store.Snapshot, stack string, server *api.Service) bool {
-	if wholeServerDump.MatchString(server.Spec.Annotations.Labels[state.BackupCommandLabel]) {
+	if dumpsWholeServer(server.Spec.Annotations.Labels[state.BackupCommandLabel]) {
 		return false
 	}
 	order, applications := depends.Of(s, stack), map[string]bool{}

@@ -79,6 +79,16 @@ func TestDumpThatMayOmitADatabase(t *testing.T) {
 		"an init script":     {dump: "pg_dump shop", initScript: true, mayOmit: true},
 		"two applications":   {dump: "pg_dump shop", secondSite: true, mayOmit: true},
 		"a dump of them all": {dump: "pg_dumpall", initScript: true, secondSite: true},
+
+		"all of MariaDB":            {dump: "mariadb-dump -uroot -A", initScript: true},
+		"all of MySQL, as an array": {dump: `["mysqldump","-A"]`, initScript: true},
+		"one of MariaDB":            {dump: "mariadb-dump -a shop-A", initScript: true, mayOmit: true},
+		"all of MongoDB":            {dump: "mongodump --archive --authenticationDatabase admin", initScript: true},
+		"a URI without a database":  {dump: "mongodump --archive --uri mongodb://localhost/?authSource=admin", initScript: true},
+		"one of MongoDB":            {dump: "mongodump --archive --db=shop", initScript: true, mayOmit: true},
+		"the short option":          {dump: `["mongodump","-d","shop"]`, initScript: true, mayOmit: true},
+		"a URI with a database":     {dump: "mongodump --archive mongodb://localhost/shop", initScript: true, mayOmit: true},
+		"a URI in a variable":       {dump: `mongodump --archive --uri="$DB"`, initScript: true, mayOmit: true},
 	} {
 		inProject(t, name, func(spec *api.ServiceSpec) {
 			labels, container := spec.Annotations.Labels, spec.Task.GetContainer()
