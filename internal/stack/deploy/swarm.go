@@ -41,8 +41,9 @@ type Observation struct {
 	Stopping map[string]Stopping
 	// Sightings has the result of a [SiteRequest], if one has just ended.
 	Sightings map[*skep.AwaitedSite]verdict.Sighting
-	// NodeIsDown is set while a node of the stack is down, if the run has no user who could decide to wait for it.
-	NodeIsDown bool
+	// AwaitedInOutage names the services for whose nodes the run waits. It is empty unless a node of the stack is down, and
+	// the run has no user who could decide that.
+	AwaitedInOutage []string
 	// PresentSites lists all sites that the stack has now. It may be nil.
 	PresentSites func() []*skep.AwaitedSite
 }

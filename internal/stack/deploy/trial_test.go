@@ -58,6 +58,8 @@ type trial struct {
 	waits    map[string][]state.Wait
 	handover Handover
 	stopping map[string]Stopping
+	// awaitedInOutage is set while a node is down.
+	awaitedInOutage []string
 	// present holds the sites that the stack has. sight returns what each site answers, and is nil if none does.
 	present []*skep.AwaitedSite
 	sight   func() verdict.Sighting
@@ -271,7 +273,7 @@ func (r *trial) Save(_ context.Context, record *skep.StackDeploy) error {
 
 func (r *trial) Observe(_ context.Context, ids []string) (Observation, error) {
 	o := Observation{
-		Statuses: r.statuses(ids), Waits: r.waits, Stopping: r.stopping,
+		Statuses: r.statuses(ids), Waits: r.waits, Stopping: r.stopping, AwaitedInOutage: r.awaitedInOutage,
 		Spared:    r.statuses(slices.Collect(maps.Keys(r.members))),
 		Handovers: map[string]Handover{}, Sightings: map[*skep.AwaitedSite]verdict.Sighting{},
 		PresentSites: func() []*skep.AwaitedSite { return r.present },

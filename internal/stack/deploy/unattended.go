@@ -66,13 +66,13 @@ func (r *Run) release() {
 	}
 }
 
-// awaitsNode reports whether a service cannot run because a node is down. That says nothing about either version, and an
-// undo would give the data that a good version has migrated to the old one.
+// awaitsNode reports whether a needed service cannot run because a node is down. That says nothing about either version, and
+// an undo would give the data that a good version has migrated to the old one.
 func (r *Run) awaitsNode(o Observation) bool {
-	if !o.NodeIsDown || r.record.Phase != skep.StackDeploy_WRITING || r.hurried() {
+	if r.record.Phase != skep.StackDeploy_WRITING || r.hurried() {
 		return false
 	}
-	return r.any(func(s *service) bool { return s.state() == stateStalled })
+	return r.any(func(s *service) bool { return s.state() == stateStalled && slices.Contains(o.AwaitedInOutage, s.Name) })
 }
 
 // startOver has the timeout, the check of the sites and the watch begin again.

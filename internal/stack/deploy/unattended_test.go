@@ -39,3 +39,24 @@ func TestHeldVisitorsDoNotWaitForTheMonitorPeriodOfTheirSite(t *testing.T) {
 		})
 	}
 }
+
+func TestHeldVisitorsWaitOnlyForTheNodeOfANeededService(t *testing.T) {
+	t.Parallel()
+	members := []member{{name: "web", state: converged}, {name: "other", state: skep.ServiceConvergence_STALLED, unchanged: true}}
+	for name, c := range map[string]struct {
+		needed []string
+		held   bool
+	}{
+		"the site needs it": {needed: []string{"web", "other"}, held: true},
+		"nothing needs it":  {needed: []string{"web"}},
+	} {
+		tryWithEachLeaderChange(t, name, members, func(r *trial) {
+			ExpectSites(r.record, []*skep.AwaitedSite{{Service: "web"}}, nil)
+			r.record.Unattended = &skep.UnattendedDeploy{Held: true, Updated: []string{"web"}, Sites: r.record.Sites}
+			r.awaitedInOutage = c.needed
+			r.answer(verdict.Works)
+			r.runFor(6 * tick)
+			r.check(r.record.Unattended.Held == c.held, "held is %v", r.record.Unattended.Held)
+		})
+	}
+}

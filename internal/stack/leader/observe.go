@@ -24,8 +24,10 @@ func (r *run) Observe(_ context.Context, serviceIDs []string) (deploy.Observatio
 		Waits:        readiness.Waits(s, r.record.Stack),
 		Stopping:     stoppingOf(s, r.record.Stack, now),
 		Sightings:    r.takeSightings(now),
-		NodeIsDown:   waitsOutOutage(s, r.record, now),
 		PresentSites: func() []*skep.AwaitedSite { return sitesOf(s, r.record.Stack) },
+	}
+	if waitsOutOutage(s, r.record, now) {
+		o.AwaitedInOutage = neededForVerdict(s, r.record)
 	}
 	for _, id := range serviceIDs {
 		if v, exists := s.Services.Get(id); exists {

@@ -82,3 +82,22 @@ func TestSiteNeedsTheServersThatItCalls(t *testing.T) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
+
+func TestOutageCountsOnlyForNeededServices(t *testing.T) {
+	t.Parallel()
+	d := &skep.StackDeploy{Stack: "shop", Listening: []string{"db", "queue", "storage"}}
+	d.Unattended = &skep.UnattendedDeploy{Held: true, Deferred: []string{"worker"}, Sites: []*skep.AwaitedSite{{Service: "web"}}}
+	d.Services = []*skep.DeployedService{{Name: "worker", Changed: true}, {Name: "storage"}}
+	s := swarmWithRepository(t, "/backups",
+		serviceOnNetwork("shop", "web", &api.ContainerSpec{Env: []string{"DB_URL=postgres://db:5432"}}),
+		serviceOnNetwork("shop", "worker", &api.ContainerSpec{Env: []string{"QUEUE_URL=amqp://queue:5672"}}),
+		serviceOnNetwork("shop", "db", &api.ContainerSpec{}), serviceOnNetwork("shop", "queue", &api.ContainerSpec{}),
+		serviceOnNetwork("shop", "storage", &api.ContainerSpec{}))
+	if got := neededForVerdict(s, d); !slices.Equal(got, []string{"web", "db"}) {
+		t.Errorf("while the visitors are held: got %q", got)
+	}
+	d.Unattended.Held = false
+	if got := neededForVerdict(s, d); !slices.Equal(got, []string{"worker", "web", "queue", "db"}) {
+		t.Errorf("after their release: got %q", got)
+	}
+}

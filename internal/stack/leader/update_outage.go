@@ -7,8 +7,11 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/sites/site"
+	"skep/internal/stack/deploy"
 	"skep/internal/stack/object"
 	"skep/internal/state"
+	"skep/internal/workload/depends"
 	"skep/model"
 	"skep/store"
 )
@@ -33,6 +36,24 @@ func waitsOutOutage(s *store.Snapshot, d *skep.StackDeploy, now time.Time) bool 
 		}
 	}
 	return false
+}
+
+// neededForVerdict returns the services without which d cannot be judged: those that it changes, its sites, the proxies,
+// and all that these use. The outage of any other service must not keep visitors waiting, or a site unchecked.
+func neededForVerdict(s *store.Snapshot, d *skep.StackDeploy) []string {
+	var names []string
+	for _, part := range d.Services {
+		if part.Changed && !deploy.Deferred(d, part.Name) {
+			names = append(names, part.Name)
+		}
+	}
+	for _, st := range slices.Concat(d.Sites, d.Unattended.GetSites()) {
+		names = append(names, st.Service)
+	}
+	for _, proxy := range site.Proxies(s) {
+		names = append(names, proxy.Name())
+	}
+	return withCalled(s, d, depends.Of(s, d.Stack), names)
 }
 
 // resumeDuringOutage resumes the update of each service whose new task has missed its deadline for lack of a node.
