@@ -99,6 +99,20 @@ func (w *nightWorld) checkMorning(struck []nightFault) {
 	if problems := w.criticalProblems(); len(problems) > 0 {
 		w.Fatalf("the site works, but health reports %v", problems)
 	}
+	w.recreateJob()
+}
+
+// recreateJob follows the advice of the status after a rollback with data. Until then, an update would lack its migration.
+func (w *nightWorld) recreateJob() {
+	if w.imageOf("setup") != "" {
+		return
+	}
+	w.note("the owner runs up, because the rollback has removed the job")
+	w.deploySetting()
+	w.calm()
+	if w.imageOf("setup") != w.imageOf("web") || !w.siteWorks() {
+		w.Fatalf("up has not created the job with the image of a working site")
+	}
 }
 
 func (w *nightWorld) checkNothingLeft() {
