@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"errors"
+	"maps"
 	"slices"
 	"strings"
 
@@ -54,6 +55,7 @@ func (s imageStep) imageFacts(services []compose.Service, built map[string]built
 	facts := &imagechoice.Facts{
 		Stack: s.stack.Name, Mode: s.Mode, Idle: s.stack.idle, Declared: declaredNames(s.stack.Stack),
 		Deployed: s.deployed, Lookups: map[string]imagechoice.Lookup{},
+		OneShots: slices.AppendSeq(slices.Clone(s.stack.OneShots), maps.Keys(awaitedToComplete(s.stack.Services))),
 	}
 	for _, service := range services {
 		if _, isPulled := pulledImage(service, built); !isPulled {

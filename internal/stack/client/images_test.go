@@ -303,3 +303,42 @@ func describeImages(out io.Writer, r *Resolved) {
 		fmt.Fprintln(out, "leaves unchecked", strings.Join(r.UncheckedTags, ", "))
 	}
 }
+
+func TestRejectedImageOfAOneShotServiceDoesNotRunAgain(t *testing.T) {
+	t.Parallel()
+	const returned = "file migrate app:1\nfile web app:1\ndeployed migrate app:1@new\nregistry app:1@new app:1@old\n"
+	const rejected = returned + "deployed web app:1@old\nrejected @new\n"
+	edit := func(service string) *skep.StackChange {
+		return &skep.StackChange{Kind: "service", Name: service, Fields: []*skep.FieldChange{{Path: "env"}}}
+	}
+	for name, c := range map[string]struct {
+		facts  string
+		change *skep.StackChange
+		want   string
+	}{
+		"it is edited":            {rejected, edit("app_migrate"), "old old"},
+		"it is started":           {rejected, &skep.StackChange{Kind: "service", Name: "app_migrate", Started: 1}, "old old"},
+		"it is rerun":             {rejected, &skep.StackChange{Kind: "service", Name: "app_migrate", Rerun: true}, "old old"},
+		"it does not run":         {rejected, edit("app_web"), "new old"},
+		"new services":            {rejected + "file worker app:1\nfile seed app:1 job\n", edit("app_web"), "new old old old"},
+		"it is not rejected":      {returned + "deployed web app:1@old\n", edit("app_migrate"), "new old"},
+		"the user has pulled it":  {returned + "deployed web app:1@new\nrejected @new\n", edit("app_migrate"), "new new"},
+		"another server keeps it": {rejected + "file db app:1\ndeployed db app:1@new\n", edit("app_migrate"), "new old new"},
+	} {
+		w := newImageCase(t, c.facts)
+		w.stack.Services[1].DependsOn = []compose.Dependency{{Service: "app_migrate", Condition: compose.Completed}}
+		steps, _ := newTestClient(w)
+		selection := &Selection{Project: Project{Stack: w.stack, Swarm: steps.Facts(t.Context(), "app")}}
+		r, err := steps.Images(t.Context(), selection, ToDeploy, ImageOptions{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		var digests []string
+		for _, s := range cmp.Or(r.withImagesForNewTasks(&skep.StackPlan{Changes: []*skep.StackChange{c.change}}), r).Services {
+			digests = append(digests, strings.TrimPrefix(imageOf(s.Spec), "app:1@"))
+		}
+		if got := strings.NewReplacer(w.names...).Replace(strings.Join(digests, " ")); got != c.want {
+			t.Errorf("%s: got %s, want %s", name, got, c.want)
+		}
+	}
+}

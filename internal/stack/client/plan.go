@@ -24,7 +24,7 @@ func (c *Client) Plan(ctx context.Context, r *Resolved) (*Planned, error) {
 	if err != nil {
 		return nil, err
 	}
-	if pinned := r.withReplacedTagsPinned(plan); pinned != nil {
+	if pinned := r.withImagesForNewTasks(plan); pinned != nil {
 		r = pinned
 		plan, err = c.askForPlan(ctx, r.Request())
 		if err != nil {
@@ -88,27 +88,38 @@ func (p *Project) mayAwaitUnnamedMachine() bool {
 	return !p.Swarm.toldOfSilence && !p.Swarm.IsRestricted()
 }
 
-// withReplacedTagsPinned gives a digest to each service that is deployed without one, if the plan replaces its tasks
-// anyway. It returns nil if there is no such service.
-func (r *Resolved) withReplacedTagsPinned(plan *skep.StackPlan) *Resolved {
-	var replaced []int
+// withImagesForNewTasks changes the images that are to change only if the plan starts tasks anyway. It returns nil if
+// there is none.
+func (r *Resolved) withImagesForNewTasks(plan *skep.StackPlan) *Resolved {
+	images := map[int]string{}
 	for i, c := range r.choices {
-		if c.Running != "" && changesTasks(plan, c.Service) {
-			replaced = append(replaced, i)
+		switch {
+		case c.Running != "" && changesTasks(plan, c.Service):
+			images[i] = c.Running
+		case c.NextRun != "" && runsAgain(plan, c.Service):
+			images[i] = c.NextRun
 		}
 	}
-	if len(replaced) == 0 {
+	if len(images) == 0 {
 		return nil
 	}
 	pinned := *r
 	pinned.Selection = r.withServices(cloneServices(r.Services))
 	pinned.choices = slices.Clone(r.choices)
-	for _, i := range replaced {
+	for i, image := range images {
 		c := &pinned.choices[i]
-		c.Image = c.Running
-		specOf(pinned.Services, c.Service).Task.GetContainer().Image = c.Running
+		c.Image = image
+		specOf(pinned.Services, c.Service).Task.GetContainer().Image = image
 	}
 	return &pinned
+}
+
+// runsAgain reports whether the plan runs a one-shot service.
+func runsAgain(plan *skep.StackPlan, service string) bool {
+	return changesTasks(plan, service) || slices.ContainsFunc(plan.Changes, func(c *skep.StackChange) bool {
+		startsTasks := c.Rerun || c.Started > 0 || len(c.Replaced) > 0
+		return c.Kind == "service" && c.Name == service && startsTasks
+	})
 }
 
 // changesTasks reports whether the plan changes the task spec of a service.

@@ -64,6 +64,8 @@ type Facts struct {
 	Services []Service
 	// Declared names all services of the files, also those that the deploy leaves out.
 	Declared []string
+	// OneShots names the services whose completion another one awaits in the files.
+	OneShots []string
 	// Deployed has the specs that the services of the stack have now, by name.
 	Deployed map[string]*api.ServiceSpec
 	// Lookups has the registries' answers to [Facts.Questions], by image.
@@ -154,20 +156,46 @@ func (s situation) sharesPulledTag() bool {
 func (s situation) runsBareTag() bool { return imageOf(s.deployed) == s.tag }
 
 // holder returns the first deployed service with replicas that has pinned the tag, or else the first such job, or nil.
+// Among those services, one with a rejected image comes last: it may be a one-shot service that has outlasted a rollback.
 func (s situation) holder() *api.ServiceSpec {
-	var job *api.ServiceSpec
+	var rejected, job *api.ServiceSpec
 	for _, name := range slices.Sorted(maps.Keys(s.Deployed)) {
 		other := s.Deployed[name]
 		isIdle := other.GetReplicated() != nil && other.GetReplicated().GetReplicas() == 0
 		if !hasTag(other, s.tag, s.Spec) || imageOf(other) == s.tag || isIdle {
 			continue
 		}
-		if !model.Job(other) {
+		switch {
+		case model.Job(other):
+			job = cmp.Or(job, other)
+		case s.hasRejectedImage(other):
+			rejected = cmp.Or(rejected, other)
+		default:
 			return other
 		}
-		job = cmp.Or(job, other)
 	}
-	return job
+	return cmp.Or(rejected, job)
+}
+
+func (s situation) hasRejectedImage(spec *api.ServiceSpec) bool {
+	return s.IsRejected(digestFor(spec, s.tag))
+}
+
+// imageOfNextRun returns the holder's image for a one-shot service that a rollback has left with a rejected one, or else "".
+func (s situation) imageOfNextRun() string {
+	if !slices.Contains(s.OneShots, s.name) || !s.hasRejectedImage(s.deployed) {
+		return ""
+	}
+	for name, other := range s.Deployed {
+		isServer := !model.Job(other) && !slices.Contains(s.OneShots, name)
+		if isServer && imageOf(other) == imageOf(s.deployed) { // it was spared, or the user has asked for that image
+			return ""
+		}
+	}
+	if holder := s.holder(); !s.hasRejectedImage(holder) {
+		return imageOf(holder)
+	}
+	return ""
 }
 
 // IsRejected reports whether the image with a digest has failed in the stack, or was rolled back.

@@ -54,6 +54,9 @@ type Choice struct {
 	// Running is set if Image is a deployed tag without a digest: it is the pulled image that the service runs. A change of
 	// the spec restarts the tasks, so it should take the place of Image only if they are replaced anyway.
 	Running string
+	// NextRun is set if Image is a rejected one that a one-shot service has kept: it is the image of the other services. A
+	// change of the spec would run an older migration, so it should take the place of Image only if the service runs anyway.
+	NextRun string
 	// OnNode is the tag that has decided, with the reason HandBuilt.
 	OnNode *skep.NodeTag
 	// Unused is set if the service keeps its image, although its machine may have another one for the tag.
@@ -161,6 +164,9 @@ func (s situation) describe(reason Reason, p pick) Choice {
 	c.IsLocalBuild = c.Image == s.tag && s.isBuiltOnNode()
 	if s.runsBareTag() && c.Image == s.tag && !c.IsLocalBuild {
 		c.Running = s.runningImage()
+	}
+	if c.Image == imageOf(s.deployed) {
+		c.NextRun = s.imageOfNextRun()
 	}
 	if !s.isDeployedWithTag() {
 		c.Restored = s.restoredWithoutImage()
