@@ -82,7 +82,7 @@ func Add(ctx context.Context, in *store.Store, next Planned, now time.Time) (uin
 		return 0, err
 	}
 	if options.Rollback || len(options.InactiveServices) > 0 {
-		h.keepOrder(content, next.Services)
+		h.keepOrder(content, next.Services, options.InactiveServices)
 	}
 	added := &skep.StackRevision{
 		Time: timestamppb.New(now), Message: record.Message, RecordId: record.Id,
@@ -99,8 +99,8 @@ func Add(ctx context.Context, in *store.Store, next Planned, now time.Time) (uin
 }
 
 // keepOrder gives the services that a deploy does not write the dependencies that they have now, unless those would
-// form a cycle with the new ones.
-func (h history) keepOrder(content *skep.StackContent, written map[string]*skep.StackService) {
+// form a cycle with the new ones. An inactive service is still in the files, so it stays a dependency even if it does not exist.
+func (h history) keepOrder(content *skep.StackContent, written map[string]*skep.StackService, inactive []string) {
 	order := depends.Graph{}
 	for name, service := range written {
 		order[name] = service.DependsOn
@@ -108,7 +108,8 @@ func (h history) keepOrder(content *skep.StackContent, written map[string]*skep.
 	for _, service := range h.present.GetServices() {
 		name := service.Spec.Annotations.Name
 		outdated := func(d *skep.StackDependency) bool {
-			return indexOfService(content, d.Service) < 0 || slices.Contains(order.WithDependencies([]string{d.Service}), name)
+			isGone := indexOfService(content, d.Service) < 0 && !slices.Contains(inactive, d.Service)
+			return isGone || slices.Contains(order.WithDependencies([]string{d.Service}), name)
 		}
 		if i := indexOfService(content, name); i >= 0 && written[name] == nil {
 			order[name] = slices.DeleteFunc(slices.Clone(service.DependsOn), outdated)

@@ -47,6 +47,8 @@ type swarm struct {
 	newerTags map[string][]string
 	// versions is by image.
 	versions map[string]string
+	// order is what the next revisions record as depends_on, by service.
+	order    map[string][]*skep.StackDependency
 	refusal  error
 	ids      int
 	lookedUp []string
@@ -109,7 +111,7 @@ func (w *swarm) newID() string {
 func (w *swarm) addRevision(stack string, r *skep.StackRevision) {
 	content := &skep.StackContent{}
 	for _, svc := range object.ServicesOf(w.Store.Read(), stack) {
-		content.Services = append(content.Services, &skep.StackService{Spec: svc.Spec})
+		content.Services = append(content.Services, &skep.StackService{Spec: svc.Spec, DependsOn: w.order[store.NameOf(svc)]})
 	}
 	r.RecordId, r.Time, r.Outcome = w.newID(), timestamppb.New(w.Now()), skep.StackRevision_SUCCEEDED
 	if err := revision.Add(w.t.Context(), w.Store, stack, r, content); err != nil {
@@ -718,6 +720,20 @@ func TestImageWithoutADigestHasNoWayBack(t *testing.T) {
 	w.contains(w.status(), "without a digest", "swarmctl up --force-recreate --no-deps web")
 }
 
+func TestJobWithoutADigestIsNotToBeRecreated(t *testing.T) {
+	w := newSwarm(t)
+	w.Draw(t, "service shop_migrate stack=shop mode=job:1/1 image=app:1")
+	w.deploy("shop_web", "app:1", daily, "0s")
+	for task := range w.Store.Read().TasksOf("shop_migrate") {
+		w.Report(t, task.Id, api.TaskState_COMPLETE)
+	}
+	w.converge()
+	w.digests["app:1"] = "v2"
+	w.nights(1)
+	w.expect()
+	w.contains(w.status(), "without a digest", "'swarmctl up --pull always --no-deps migrate web'")
+}
+
 func TestNoUpdateWithoutTheJobThatARollbackHasRemoved(t *testing.T) {
 	w := newSwarm(t)
 	w.Draw(t, "service shop_migrate stack=shop mode=job:1/1 image=app:1@sha256:v1")
@@ -728,7 +744,12 @@ func TestNoUpdateWithoutTheJobThatARollbackHasRemoved(t *testing.T) {
 	w.nights(1)
 	w.expect()
 	w.contains(w.status(), "has removed the job shop_migrate", "swarmctl up")
+	w.order = map[string][]*skep.StackDependency{"shop_web": {{Service: "shop_migrate", Condition: "service_completed_successfully"}}}
+	w.addRevision("shop", &skep.StackRevision{}) // up --no-deps web
+	w.nights(1)
+	w.expect()
+	w.order = nil
 	w.addRevision("shop", &skep.StackRevision{}) // its files no longer have the job
 	w.nights(1)
-	w.expect("Jan 2 shop_web=v2")
+	w.expect("Jan 3 shop_web=v2")
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"skep/api"
 	"skep/api/skep"
 	"skep/internal/backup/coverage"
 	"skep/internal/backup/runs"
@@ -19,6 +20,8 @@ import (
 	"skep/internal/stack/history"
 	"skep/internal/stack/object"
 	"skep/internal/state"
+	"skep/internal/workload/depends"
+	"skep/model"
 	"skep/store"
 	"skep/store/collection"
 	"skep/store/revision"
@@ -110,29 +113,38 @@ func (t turn) rejected() string {
 
 // unpinned holds back a tag whose undo would pull the new image again.
 func (t turn) unpinned() string {
-	var keys []string
-	for _, svc := range t.services {
-		if !strings.Contains(imageOf(svc), "@") {
-			keys = append(keys, strings.TrimPrefix(store.NameOf(svc), t.record.Stack+"_"))
-		}
-	}
-	if len(keys) == 0 {
+	const reason = "its image is deployed without a digest, so no rollback could return to it: "
+	bare := slices.DeleteFunc(slices.Clone(t.services), func(svc *api.Service) bool { return strings.Contains(imageOf(svc), "@") })
+	if len(bare) == 0 {
 		return ""
 	}
-	return "its image is deployed without a digest, so no rollback could return to it: " +
-		"to pin it, run 'swarmctl up --force-recreate --no-deps " + strings.Join(keys, " ") + "'"
+	// A job cannot be recreated, and must not get the new image without the other services.
+	if slices.ContainsFunc(bare, func(svc *api.Service) bool { return model.Job(svc.GetSpec()) }) {
+		return reason + "to deploy and pin the new one, run 'swarmctl up --pull always --no-deps " + t.keysOf(t.services) + "'"
+	}
+	return reason + "to pin it, run 'swarmctl up --force-recreate --no-deps " + t.keysOf(bare) + "'"
 }
 
-// lacksJob holds back a new version that would start without its migration.
+// keysOf returns the names that services have in the files, as the arguments of a command.
+func (t turn) keysOf(services []*api.Service) string {
+	var keys []string
+	for _, svc := range services {
+		keys = append(keys, strings.TrimPrefix(store.NameOf(svc), t.record.Stack+"_"))
+	}
+	return strings.Join(keys, " ")
+}
+
+// lacksJob holds back a new version that would start without its migration. After a later deploy, the files are known to
+// have the job only if a service still awaits it.
 func (t turn) lacksJob() string {
-	if !revision.Newest(revision.List(t.snapshot, t.record.Stack)).GetRollback() {
-		return ""
+	endsWithRollback := revision.Newest(revision.List(t.snapshot, t.record.Stack)).GetRollback()
+	order := depends.Of(t.snapshot, t.record.Stack)
+	for _, job := range slices.Sorted(maps.Keys(history.ReadAllRevisions(t.snapshot, t.record.Stack).RemovedJobs())) {
+		if endsWithRollback || order.AwaitsCompletionOf(job) {
+			return "a rollback has removed the job " + job + ": to create it again, run 'swarmctl up'"
+		}
 	}
-	jobs := slices.Sorted(maps.Keys(history.ReadAllRevisions(t.snapshot, t.record.Stack).RemovedJobs()))
-	if len(jobs) == 0 {
-		return ""
-	}
-	return "a rollback has removed the job " + jobs[0] + ": to create it again, run 'swarmctl up'"
+	return ""
 }
 
 // swarmRestored also holds a stack without data back, because the original swarm may still be running it.
