@@ -182,6 +182,10 @@ func (d *disruption) preparesFirst(m departure) bool {
 	if m.Target != "" {
 		return true
 	}
+	// The other node would create an empty volume while the data is still in use, and before a record says that it is left behind.
+	if hasLocalData := len(d.claims.Homes(d.s, m.task)) > 0; hasLocalData {
+		return false
+	}
 	return shouldReplace(d.svc, m.task, nil) && !d.irreplaceable(m.task) && !d.tiedToNode(d.svc, m.task)
 }
 
