@@ -58,7 +58,8 @@ func (g pluginGate) admit(ctx context.Context) error {
 	return nil
 }
 
-// bypassedPlugins prefers the swarm's record of the engine, so that an engine that is down locks nobody out.
+// bypassedPlugins returns the authorization plugins of this manager's engine. It prefers the swarm's record of the engine,
+// so that users can still connect while the engine is down.
 func (n *node) bypassedPlugins(ctx context.Context) ([]string, error) {
 	m := n.role.manager.Load()
 	if m == nil { // a worker serves no swarm requests
