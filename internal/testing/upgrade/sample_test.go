@@ -164,6 +164,27 @@ volumes:
 	s.createOwnResources()
 	s.swarmctl("service", "create", "yearly", "--mode=replicated-job", "--label", "skep.schedule=0 0 1 7 *", "--process", "true")
 	s.swarmctl("job", "run", "yearly")
+	if s.minor < 13 {
+		return
+	}
+	s.swarmctl("cluster", "update", "--encryption=true")
+	s.storeAutoUpdates()
+}
+
+// storeAutoUpdates deploys a stack that follows a tag, and waits for the leader's record of it.
+func (s sampler) storeAutoUpdates() {
+	const stack = `
+services:
+  web:
+    image: 127.0.0.1:1/web:1
+    deploy:
+      replicas: 0
+      labels: {skep.auto-update: weekly, skep.auto-update.timezone: Europe/Berlin, skep.auto-update.min-age: 2d}`
+	s.swarmctlWithInput(stack, "stack", "deploy", "--resolve-image", "never", "-c", "-", "followed")
+	s.eventually(func(ctx context.Context) error {
+		_, err := s.managers[0].Control.GetResource(ctx, &api.GetResourceRequest{ResourceId: state.AutoUpdatesID("followed")})
+		return err
+	})
 }
 
 // takeSnapshot waits for a snapshot, and prevents later ones.
