@@ -34,6 +34,11 @@ func (l *Leader) revert(ctx context.Context, b *skep.DataRollback, r *apply.Requ
 			return object.ErrorOf(store.KindService, name, err)
 		}
 	}
+	if r.Options.Unattended {
+		if err := revertOneShots(ctx, b, r, to); err != nil {
+			return err
+		}
+	}
 	stopped, err := stoppedStack(to.Read(), b, r)
 	if err != nil {
 		return err

@@ -33,6 +33,7 @@ const (
 	migratesAndDies  = "app:migrates-crashes"
 	migratesAndErrs  = "app:migrates-errs"
 	migratesAndLasts = "app:migrates-lasts" // for a minute
+	migrationFails   = "app:migration-fails"
 	// firstRow is the first of the acknowledged writes.
 	firstRow = 1 << 20
 )
@@ -43,6 +44,8 @@ type release struct {
 	schema int
 	// crashes makes it exit at once, errs makes it answer 500, and lasts makes it exit after a minute.
 	crashes, errs, lasts bool
+	// setupFails makes setup fail after it has changed the database.
+	setupFails bool
 }
 
 // updateWorld has the project shop: db with its rows on a, the site web with its uploads on b, a worker, and a job that web awaits.
@@ -61,6 +64,8 @@ type updateWorld struct {
 	held time.Duration
 	// startedAt holds when the container of each task was first seen to run.
 	startedAt map[string]time.Time
+	// migrations holds the image of each run of setup.
+	migrations []string
 }
 
 func newUpdateWorld() *updateWorld {
@@ -70,6 +75,7 @@ func newUpdateWorld() *updateWorld {
 		releases: map[string]release{
 			goodImage: {schema: 1}, goodImage + "-by-hand": {schema: 1}, crashingImage: {crashes: true},
 			migratesAndDies: {schema: 1, crashes: true}, migratesAndErrs: {schema: 1, errs: true}, migratesAndLasts: {schema: 1, lasts: true},
+			migrationFails: {schema: 1, setupFails: true},
 		},
 	}
 	w.sites, w.backUpForDeploy = w, w.advanceBackup
@@ -244,7 +250,13 @@ func (w *updateWorld) containersOf(service string) map[*api.Task]*container {
 func (w *updateWorld) act() {
 	for t := range w.containersOf("setup") {
 		delete(w.a.containers, t.Id)
-		w.Report(w, t.Id, api.TaskState_COMPLETE)
+		image, end := t.Spec.GetContainer().Image, api.TaskState_COMPLETE
+		w.migrations = append(w.migrations, image)
+		if w.releases[image].setupFails {
+			w.database().writes[migration] = true
+			end = api.TaskState_FAILED
+		}
+		w.Report(w, t.Id, end)
 	}
 	if len(w.containersOf("db")) == 0 {
 		return
