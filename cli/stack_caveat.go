@@ -29,7 +29,7 @@ func planOmissions(p *client.Planned) string {
 }
 
 func rollbackOmissions(revision *client.Revision, plan *skep.StackPlan) string {
-	return joinOmissions(plan, keptSecretsCaveat(revision))
+	return joinOmissions(plan, keptSecretsCaveat(revision), unpinnedCaveat(revision, plan))
 }
 
 // joinOmissions joins the caveats of the leader and those of swarmctl. Each of the latter is "" unless it applies.
@@ -74,6 +74,14 @@ func unselectedCaveat(p *client.Planned) string {
 		return ""
 	}
 	return "only the selected services were compared"
+}
+
+func unpinnedCaveat(revision *client.Revision, plan *skep.StackPlan) string {
+	names := revision.UnpinnedServices(plan)
+	if len(names) == 0 {
+		return ""
+	}
+	return phrase.FirstFew(names) + " may still run the newer image, because the revision has only a tag and no digest"
 }
 
 func keptSecretsCaveat(revision *client.Revision) string {

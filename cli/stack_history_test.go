@@ -257,6 +257,33 @@ func TestRollbackAfterAnUndoneFixNamesTheRevisionBefore(t *testing.T) {
 	})
 }
 
+func TestRollbackToATagWithoutADigestSaysWhatMayNotReturn(t *testing.T) {
+	const caveat = ", but app_web may still run the newer image, because the revision has only a tag and no digest"
+	older, newer := "@sha256:"+strings.Repeat("1", 64), "@sha256:"+strings.Repeat("2", 64)
+	for name, c := range map[string]struct {
+		first, second string
+		returns       bool
+	}{
+		"the tag has got a digest":   {first: "image: 'web:1'", second: "image: 'web:1" + newer + "'"},
+		"the tag was pulled again":   {first: "image: 'web:1'", second: "image: 'web:1', environment: {A: b}"},
+		"the tag has changed":        {first: "image: 'web:1'", second: "image: 'web:2" + newer + "'", returns: true},
+		"the revision has a digest":  {first: "image: 'web:1" + older + "'", second: "image: 'web:1" + newer + "'", returns: true},
+		"the tasks are not replaced": {first: "image: 'web:1'", second: "image: 'web:1', deploy: {replicas: 2}", returns: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			runStackSwarm(t, 1, 0, func(s *stackSwarm) {
+				s.deploy("services: {web: {" + c.first + "}}")
+				s.deploy("services: {web: {" + c.second + "}}")
+				want := "Stack app is back at revision 1" + caveat
+				if c.returns {
+					want = "Stack app is back at revision 1\n"
+				}
+				s.rollback().expect(s.t, ExitOK, want)
+			})
+		})
+	}
+}
+
 func TestOutcomeOfADeployThatDidNotWait(t *testing.T) {
 	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
 		s.deploy("services: {web: {image: slow}}", "--detach")

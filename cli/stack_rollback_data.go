@@ -128,6 +128,9 @@ func (a *app) printDataRollbackPlan(ctx context.Context, r *plannedRollback, cho
 		fmt.Fprintln(out, escape.Line(line))
 	}
 	a.warn(chosen.Warnings...)
+	if caveat := unpinnedCaveat(r.Revision, r.plan); caveat != "" {
+		a.warn("on the restored data, " + caveat + "; to prevent that, first give the tag its earlier image")
+	}
 	for _, name := range chosen.ChangedSecrets {
 		a.warn(fmt.Sprintf("the secret %s has changed since this backup, and keeps its new value; "+
 			"if it is a password, a restored database has the old one: put that back and deploy, or change it in the database", name))

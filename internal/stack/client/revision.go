@@ -5,9 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strings"
+
+	"github.com/distribution/reference"
 
 	"skep/api/skep"
 	"skep/internal/stack/compose"
+	"skep/internal/stack/imagechoice"
+	"skep/internal/state"
 )
 
 // Revision is an earlier state of a stack, which a rollback restores.
@@ -70,6 +75,45 @@ func (r *Revision) Request(options RollbackOptions) (*Request, error) {
 		stack.Services = services
 	}
 	return rollbackTo(&stack, r.Number, Scope{Prune: true, PreserveScale: options.PreserveScale, ShowEnv: options.ShowEnv}), nil
+}
+
+// UnpinnedServices names the services that may keep their newer image in the rollback with a plan. The revision has only
+// the tag from which that image comes, and a node resolves a tag whenever a task starts.
+func (r *Revision) UnpinnedServices(plan *skep.StackPlan) (names []string) {
+	for _, s := range r.Services {
+		name, image := nameOf(s), imageOf(s.Spec)
+		if !isBareTag(image) || !changesTasks(plan, name) {
+			continue
+		}
+		present := imageBefore(plan, name, image)
+		tag, _, _ := strings.Cut(present, "@")
+		if imagechoice.SameTag(tag, image) || state.IsShipped(present) { // a tag that was built by hand is shipped under another name
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+// isBareTag reports whether an image is named by neither a digest nor an ID.
+func isBareTag(image string) bool {
+	parsed, err := reference.ParseAnyReference(image)
+	if err != nil {
+		return false
+	}
+	_, hasDigest := parsed.(reference.Digested)
+	return !hasDigest
+}
+
+// imageBefore returns the present image of a service to which a plan gives an image, or "" if the plan creates it.
+func imageBefore(plan *skep.StackPlan, service, image string) string {
+	for _, c := range plan.Changes {
+		for _, f := range c.Fields {
+			if c.Name == service && f.Path == "image" {
+				return f.GetOld()
+			}
+		}
+	}
+	return image
 }
 
 // UndoRequest returns the request that writes the services of an undo, for a client that runs the deploy itself.
