@@ -21,12 +21,17 @@ func (h *check) checkKeptFiles() {
 	if h.Snapshot == nil {
 		return
 	}
-	var affected []*api.Task
+	var affected, gone []*api.Task
 	for t := range h.Snapshot.Tasks.All() {
+		isRecent := h.Now.Sub(t.GetMeta().GetCreatedAt().AsTime()) < lostFilesMemory
 		switch state.KeptFilesOf(t).State {
-		case state.FilesLeftBehind, state.FilesGone:
-			if h.Now.Sub(t.GetMeta().GetCreatedAt().AsTime()) < lostFilesMemory {
+		case state.FilesLeftBehind:
+			if isRecent {
 				affected = append(affected, t)
+			}
+		case state.FilesGone:
+			if isRecent {
+				gone = append(gone, t)
 			}
 		case state.FilesUnsupported:
 			if model.Wanted(t.GetDesiredState()) {
@@ -36,7 +41,8 @@ func (h *check) checkKeptFiles() {
 		}
 	}
 	slices.SortFunc(affected, model.ByCreation)
-	for _, t := range affected {
+	slices.SortFunc(gone, model.ByCreation)
+	for _, t := range slices.Concat(affected, gone) { // a service has one such problem, and files that can be saved matter most
 		svc, exists := h.Snapshot.Services.Get(t.GetServiceId())
 		if !exists {
 			continue
