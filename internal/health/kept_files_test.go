@@ -35,3 +35,12 @@ func TestFilesThatAreGoneDoNotHideThoseThatCanBeSaved(t *testing.T) {
 		t.Errorf("got %v, want one warning about the second task", problems)
 	}
 }
+
+func TestFilesThatAreGoneAreOnlyANote(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.startWithFiles(state.KeptFiles{State: state.FilesGone})
+	if r := w.report(); len(r.Problems) != 1 || r.Headline != "No problems found." {
+		t.Errorf("got %q with %v, want one note that is not the headline", r.Headline, r.Problems)
+	}
+}

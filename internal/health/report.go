@@ -139,7 +139,8 @@ func (h *check) headline() string {
 	var text string
 	told := 1
 	starting := slices.IndexFunc(problems, func(p *skep.Problem) bool {
-		return p.ServiceId != "" && p.Id != problem.RoutineExits.ID(p.ServiceId)
+		isPast := p.Id == problem.RoutineExits.ID(p.ServiceId) || p.Id == problem.FilesLeftBehind.ID(p.ServiceId)
+		return p.ServiceId != "" && !isPast
 	})
 	switch {
 	case h.response.Voters == 0:
