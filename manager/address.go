@@ -6,10 +6,14 @@ import (
 	"slices"
 	"time"
 
+	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/peer"
 	"google.golang.org/grpc/status"
 
 	"skep/api"
+	"skep/ca"
+	"skep/manager/raftserver"
 	"skep/raft"
 )
 
@@ -28,7 +32,7 @@ func (m *Manager) publishAddress(ctx context.Context) {
 		switch known := self == m.cfg.Addr; {
 		case self == "", known && !leaderless:
 		case !known && now.Leader == now.ID:
-			_ = node.UpdateMember(ctx, &api.RaftMember{RaftId: now.ID, NodeId: m.cfg.Identity.NodeID(), Addr: m.cfg.Addr}) // retried by the loop
+			m.recordOwnAddress(ctx, node, self)
 		default:
 			m.sendAddress(ctx, others, !known)
 		}
@@ -46,17 +50,43 @@ func (m *Manager) publishAddress(ctx context.Context) {
 	}
 }
 
+// recordOwnAddress records the address of the leader, unless it is wrong and the recorded one still works. A leader that
+// can reach itself at neither may be behind a router, and its peers need the new address to forward requests.
+func (m *Manager) recordOwnAddress(ctx context.Context, node *raft.Node, recorded string) {
+	if !m.answersAt(ctx, m.cfg.Addr) && m.answersAt(ctx, recorded) {
+		m.cfg.Log.WarnContext(ctx, "failed to publish this manager's address", slog.String("addr", m.cfg.Addr),
+			slog.String("error", "it does not lead to this manager: set --advertise-remote-api to a reachable address"))
+		return
+	}
+	_ = node.UpdateMember(ctx, &api.RaftMember{RaftId: node.ID(), NodeId: m.cfg.Identity.NodeID(), Addr: m.cfg.Addr}) // the caller retries
+}
+
+// answersAt reports whether this manager can reach itself at an address.
+func (m *Manager) answersAt(ctx context.Context, addr string) bool {
+	ctx, cancel := context.WithTimeout(ctx, maxRetryDelay)
+	defer cancel()
+	conn, err := m.cfg.Dial(addr)
+	if err != nil {
+		return false
+	}
+	defer func() { _ = conn.Close() }()
+	var remote peer.Peer
+	_, err = api.NewHealthClient(conn).Check(ctx, &api.HealthCheckRequest{Service: raftserver.PartRaft}, grpc.Peer(&remote))
+	answered, _ := remote.AuthInfo.(ca.Peer)
+	return err == nil && answered.NodeID == m.cfg.Identity.NodeID()
+}
+
 // sendAddress sends this manager's address to the first peer that accepts it. Unless the
 // address has moved, an unavailable peer is expected, and the transport has already logged it.
 func (m *Manager) sendAddress(ctx context.Context, others []*api.RaftMember, moved bool) {
-	for _, peer := range others {
-		_, err := m.requestJoin(ctx, peer.GetAddr())
+	for _, other := range others {
+		_, err := m.requestJoin(ctx, other.GetAddr())
 		if err == nil || ctx.Err() != nil {
 			return
 		}
 		if moved || status.Code(err) != codes.Unavailable {
 			m.cfg.Log.WarnContext(ctx, "failed to publish this manager's address to a peer",
-				slog.String("addr", m.cfg.Addr), slog.String("node.id", peer.GetNodeId()), slog.Any("error", err))
+				slog.String("addr", m.cfg.Addr), slog.String("node.id", other.GetNodeId()), slog.Any("error", err))
 		}
 	}
 }

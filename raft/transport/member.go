@@ -41,8 +41,11 @@ type member struct {
 	moved  chan struct{} // signaled when addr changes
 	hints  chan string   // the latest unread address hint
 	link   atomic.Pointer[link]
-	// learned is owned by run's goroutine.
+	// learned and lastWorking are owned by run's goroutine.
 	learned learnedAddr
+	// lastWorking is the address of the last link. The member may still be there after another address has been committed,
+	// and does not say so again while its own stream stays open.
+	lastWorking string
 
 	snapshots *snapshots
 }
@@ -89,8 +92,8 @@ func (p *member) addresses() []string {
 	if p.learned.addr != "" && p.learned.addr != record && p.learned.recorded == record {
 		addrs = []string{p.learned.addr, record}
 	}
-	for _, addr := range p.t.extraAddresses() {
-		if !slices.Contains(addrs, addr) {
+	for _, addr := range append([]string{p.lastWorking}, p.t.extraAddresses()...) {
+		if addr != "" && !slices.Contains(addrs, addr) {
 			addrs = append(addrs, addr)
 		}
 	}
@@ -108,6 +111,7 @@ func (p *member) run(ctx context.Context) {
 			return
 		}
 		p.link.Store(l)
+		p.lastWorking = l.addr
 		p.t.cfg.Log.Info("connected to a manager", "node.id", p.nodeID, "addr", l.addr)
 		p.t.cfg.Host.Told(p.id, l.had)
 		p.t.cfg.Host.ReportReachable(p.id)

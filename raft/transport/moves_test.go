@@ -126,6 +126,22 @@ func TestRecordedAddressOverridesHint(t *testing.T) {
 	})
 }
 
+// A member can have left an address by the time that it is committed. Without a link, two members have no quorum to correct it.
+func TestMemberIsReachedAfterAWrongAddressIsCommitted(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		n := newNetwork(t)
+		a, b := n.start(t, 1, at("host1:1")), n.start(t, 2, at("host2:1"))
+		formGroup(a, b)
+		time.Sleep(3 * time.Second)
+		a.setMembers(a.member(), &api.RaftMember{RaftId: 2, NodeId: "node2", Addr: "nowhere:1"})
+		time.Sleep(10 * time.Second)
+		if addr := a.tr.Address(2); addr != "host2:1" {
+			t.Errorf("address = %q, want the one that works", addr)
+		}
+	})
+}
+
 // Fault 46: a hint that points to another member is rejected, and the recorded address is
 // still used.
 func TestHintToWrongPeerIsRejected(t *testing.T) {

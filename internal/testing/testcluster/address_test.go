@@ -73,6 +73,27 @@ func TestManagersChangeAddressTogether(t *testing.T) {
 	}
 }
 
+// A wrong address is tested before it is recorded, also if the manager that advertises it is the leader.
+func TestLeaderDoesNotRecordItsWrongAddress(t *testing.T) {
+	t.Parallel()
+	testcluster.Seeds(t, 1, func(c *testcluster.Cluster) {
+		c.Managers(3)
+		for _, name := range c.Names() {
+			m := c.Machine(name)
+			m.Kill()
+			m.Config.Advertise = "10.99.0." + name[1:] + ":4242"
+		}
+		for _, name := range c.Names() {
+			c.Restart(name)
+		}
+		leader := c.AwaitLeader()
+		c.Wait(time.Minute)
+		if err := checkAddresses(c, leader); err != nil {
+			c.T().Error(err)
+		}
+	})
+}
+
 // checkAddresses checks that a manager reports every manager's current address.
 func checkAddresses(c *testcluster.Cluster, name string) error {
 	ctx := c.T().Context()
