@@ -51,9 +51,10 @@ func (m *Manager) publishAddress(ctx context.Context) {
 }
 
 // recordOwnAddress records the address of the leader, unless it is wrong and the recorded one still works. A leader that
-// can reach itself at neither may be behind a router, and its peers need the new address to forward requests.
+// can reach itself at neither may be behind a router, and its peers need the new address to forward requests. So may a
+// single manager, which has no quorum to lose, and no successor that would correct the record.
 func (m *Manager) recordOwnAddress(ctx context.Context, node *raft.Node, recorded string) {
-	if !m.answersAt(ctx, m.cfg.Addr) && m.answersAt(ctx, recorded) {
+	if !m.Alone() && !m.answersAt(ctx, m.cfg.Addr) && m.answersAt(ctx, recorded) {
 		m.cfg.Log.WarnContext(ctx, "failed to publish this manager's address", slog.String("addr", m.cfg.Addr),
 			slog.String("error", "it does not lead to this manager: set --advertise-remote-api to a reachable address"))
 		return

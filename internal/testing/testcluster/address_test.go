@@ -2,6 +2,7 @@ package testcluster_test
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 	"testing"
@@ -91,6 +92,25 @@ func TestLeaderDoesNotRecordItsWrongAddress(t *testing.T) {
 		if err := checkAddresses(c, leader); err != nil {
 			c.T().Error(err)
 		}
+	})
+}
+
+// A machine behind a router may be unable to reach its own public address.
+func TestSingleManagerRecordsAnAddressThatItCannotReach(t *testing.T) {
+	t.Parallel()
+	testcluster.Seeds(t, 1, func(c *testcluster.Cluster) {
+		const public = "10.99.0.1:4242"
+		m := c.Found("m1")
+		m.Kill()
+		m.Config.Advertise = public
+		m.Restart()
+		c.Await("the public address is recorded", time.Minute, func() error {
+			n, err := c.Node("m1")
+			if addr := n.GetManagerStatus().GetAddr(); addr != public {
+				return errors.Join(err, fmt.Errorf("m1 is listed at %q", addr))
+			}
+			return nil
+		})
 	})
 }
 
