@@ -46,9 +46,12 @@ func (r *Run) nextRound(broken []*skep.AwaitedSite) []*service {
 	}
 	round := r.where(func(s *service) bool { return s.spared() && !s.keptForData() && !r.groupStillStarts(s) })
 
-	// The likely culprit has to stay, so no other unsaved data is put at risk. A program may first write as it stops.
-	if r.any(func(s *service) bool { return s.keptForData() && servesSite(s) }) {
-		round = filter(round, func(s *service) bool { return len(s.UnsavedWriters) == 0 })
+	// Unsaved data is not put at risk while a likelier culprit has to stay. A program may first write as it stops.
+	for _, kept := range r.where((*service).keptForData) {
+		round = filter(round, func(s *service) bool {
+			keptIsLikelier := servesSite(kept) || mayBeNeeded(kept) && r.groupDependsOn(kept, s)
+			return len(s.UnsavedWriters) == 0 || !keptIsLikelier
+		})
 	}
 
 	// A group that shares all its data, as PHP-FPM does with nginx, comes before a database that has its data to itself.

@@ -106,6 +106,31 @@ func TestUndoWithoutABackup(t *testing.T) {
 		r.expect(skep.StackDeploy_ENDED, skep.StackDeploy_FAILED)
 		r.expectWrites("prune")
 	})
+	behindAPI := []member{{name: "db", state: converged}, {name: "api", state: converged, after: "db"}, {name: "web", state: converged, after: "api"}}
+	for name, c := range map[string]struct {
+		unsaved            []string
+		converted, culprit string
+		outcome            skep.StackDeploy_Outcome
+		writes             string
+	}{
+		"a broken backend costs no data behind it": {[]string{"db", "api"}, "api", "api", skep.StackDeploy_FAILED, "web, prune"},
+		"saved data behind it is a last resort":    {[]string{"api"}, "api", "db", skep.StackDeploy_SUCCEEDED, "web, db, prune collect"},
+		"a kept database protects no client":       {[]string{"db", "api"}, "db", "api", skep.StackDeploy_SUCCEEDED, "web, api, prune collect"},
+	} {
+		tryWithEachLeaderChange(t, name, behindAPI, func(r *trial) {
+			r.lackBackup(c.unsaved...)
+			r.converted = []string{c.converted}
+			r.spareTogether(ownData, "db")
+			if c.converted == "db" {
+				ServiceOf(r.record, "db").SpareReason = skep.DeployedService_UNSAVED_DATA
+			}
+			r.spareTogether(ownData, "api")
+			r.siteNeedsOld(c.culprit)
+			r.runFor(time.Hour)
+			r.expect(skep.StackDeploy_ENDED, c.outcome)
+			r.expectWrites(c.writes)
+		})
+	}
 	scenario("a renamed service stays", func(r *trial) {
 		r.lackBackup()
 		r.converted = []string{"store"}

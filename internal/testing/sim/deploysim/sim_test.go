@@ -135,6 +135,9 @@ func TestSeedsThatFoundFaults(t *testing.T) {
 	if err := deploysim.RunEveryDeath(9805); err != nil {
 		t.Errorf("a service that has never worked may stay repaired (seed 9805): %v", err)
 	}
+	if err := deploysim.RunUnsaved(67); err != nil {
+		t.Errorf("a database stays behind a broken service that has to stay (seed 67): %v", err)
+	}
 }
 
 func TestDeathBeforeEveryTransaction(t *testing.T) {
