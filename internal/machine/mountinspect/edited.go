@@ -36,25 +36,29 @@ func (i *Inspector) editedMounts(ctx context.Context, paths map[string]skep.Node
 }
 
 func (i *Inspector) findEdits(ctx context.Context, paths map[string]skep.NodePath_Kind) (edited []*skep.EditedMount) {
-	requested := map[string]string{} // by the path as an engine shows it
+	requested := map[string][]string{} // by the path as an engine shows it; a request can spell one in several ways
 	for path := range paths {
 		if claims.KindOf(nil, claims.Bind(path)) == claims.Folder {
-			requested[filepath.Clean(path)] = path
+			clean := filepath.Clean(path)
+			requested[clean] = append(requested[clean], path)
 		}
 	}
 	running, _ := i.Engine.Containers(ctx)
 	for _, c := range running {
 		for _, m := range c.Mounts {
-			path := requested[filepath.Clean(m.Source)]
-			if path == "" || !localengine.IsTask(c.Labels, c.Names...) {
+			path := filepath.Clean(m.Source)
+			if len(requested[path]) == 0 || !localengine.IsTask(c.Labels, c.Names...) {
 				continue
 			}
 			at := compose.LastEdit(path, m.RW)
 			if at.IsZero() { // a task keeps a data folder that was deleted and created again
 				at = folderCreated(path)
 			}
-			if at.Unix() >= c.Created && i.startedBefore(ctx, c.ID, at) {
-				edited = append(edited, &skep.EditedMount{TaskId: c.Labels[localengine.TaskIDLabel], Path: path})
+			if at.Unix() < c.Created || !i.startedBefore(ctx, c.ID, at) {
+				continue
+			}
+			for _, spelling := range requested[path] {
+				edited = append(edited, &skep.EditedMount{TaskId: c.Labels[localengine.TaskIDLabel], Path: spelling})
 			}
 		}
 	}
