@@ -61,6 +61,10 @@ func (s *Server) Finish(r *skep.TakeoverRequest, stream grpc.ServerStreamingServ
 	if err := c.awaitWorkerCertificates(ctx, hosts); err != nil {
 		return err
 	}
+	// A Docker manager that has missed its removal calls elections, whose term can end this manager's leadership.
+	if err := c.lead(ctx); err != nil {
+		return err
+	}
 	return c.replaceStaleTasks(ctx)
 }
 
