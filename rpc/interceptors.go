@@ -19,7 +19,11 @@ import (
 // directly because gRPC's interceptor chain allocates for every request.
 func (s *server) serveUnary(ctx context.Context, req any, info *grpc.UnaryServerInfo, next grpc.UnaryHandler) (resp any, err error) {
 	defer s.recover(info.FullMethod, &err)
-	return s.observeUnary(ctx, req, info, next)
+	resp, err = s.observeUnary(ctx, req, info, next)
+	if err != nil && info.FullMethod == api.RaftMembership_Join_FullMethodName {
+		s.awaitRenewal(ctx)
+	}
+	return resp, err
 }
 
 // serveStream is serveUnary for streams.

@@ -6,6 +6,7 @@ import (
 	"bufio"
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -194,6 +195,23 @@ func TestTakeoverRemovalMissedInReboot(t *testing.T) {
 	s.acceptReboot(lost)
 	s.verifySocketMounts(viaSkep, "/run/skep/docker.sock")
 	s.revert(lost)
+}
+
+// A Docker manager has deleted its raft log after its removal, and loses power before it has a worker's certificate.
+func TestTakeoverDemotionMissedInReboot(t *testing.T) {
+	t.Parallel()
+	s := newTakeoverSwarm(t, 3, 1, mixedVersions()...)
+	lost := s.managers[2]
+	s.finishWithout(lost, func() {
+		raftLog := filepath.Join(lost.dir, "data/swarm/raft")
+		if err := errors.Join(lost.Kill(), os.RemoveAll(raftLog), lost.Start(), lost.Await()); err != nil {
+			t.Fatal(err)
+		}
+		lost.boot()
+		lost.startSwarmd()
+	})
+	s.acceptReboot(lost)
+	s.verifySocketMounts(viaSkep, "/run/skep/docker.sock")
 }
 
 // A manager that was added under Skep becomes a Docker manager, and the swarm is taken over again.
