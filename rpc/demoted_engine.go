@@ -14,9 +14,9 @@ import (
 // which Docker waits for an answer, so that dockerd's log shows the reason for the refusal.
 const renewalWait = 20 * time.Second
 
-// awaitRenewal delays the refusal of a Join from a Docker Engine that has missed its demotion, until the engine gives
-// the request up. A refusal stops its containers and its agent, and it then starts again with the same certificate,
-// for ever. While it waits, its agent learns of the demotion and gets a worker's certificate.
+// awaitRenewal delays the refusal of a Join from a Docker Engine that has missed its demotion. A refusal stops its
+// containers and its agent, and it then starts again with the same certificate, for ever. While it waits, its agent
+// learns of the demotion and gets a worker's certificate.
 func (s *server) awaitRenewal(ctx context.Context) {
 	if !s.calledByDemotedEngine(ctx) {
 		return

@@ -169,6 +169,9 @@ func callers(t *testing.T) []*caller {
 	forged := func(ctx context.Context) context.Context {
 		return metadata.AppendToOutgoingContext(ctx, metaForwarded, "true", metaNode, "m3", metaOrg, org, metaRole, ca.ManagerOU)
 	}
+	asSwarmd := func(ctx context.Context) context.Context { // a demoted engine would wait for the refusal of its join
+		return metadata.AppendToOutgoingContext(ctx, ca.VersionMetadata, "0.13.0")
+	}
 	now := time.Now()
 	const worker, manager = api.NodeRole_WORKER, api.NodeRole_MANAGER
 	var all []*caller
@@ -184,7 +187,7 @@ func callers(t *testing.T) []*caller {
 		{"worker", s.certificate(t, "worker", org, worker, now), plain},
 		{"removed worker", s.certificate(t, "removed", org, worker, now), plain},
 		{"removed manager", s.certificate(t, "removed", org, manager, now), plain},
-		{"demoted manager", s.certificate(t, "demoted", org, manager, now), plain},
+		{"demoted manager", s.certificate(t, "demoted", org, manager, now), asSwarmd},
 		{"worker that forges", s.certificate(t, "worker", org, worker, now), forged},
 		{"removed manager that forges", s.certificate(t, "removed", org, manager, now), forged},
 		{"manager", s.certificate(t, "m3", org, manager, now), plain},

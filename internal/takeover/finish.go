@@ -76,7 +76,7 @@ func (c command) awaitWorkerCertificates(ctx context.Context, hosts map[string]h
 			_, paired := hosts[n.GetId()]
 			return paired && n.GetCertificate().GetRole() != api.NodeRole_WORKER
 		}); len(late) > 0 {
-			return fmt.Errorf("%s did not reconnect: see dockerd's log, then run the command again", namesOf(late))
+			return fmt.Errorf("%s did not reconnect: see dockerd's log there, restart dockerd if its swarm has exited with an error, and run the command again", namesOf(late))
 		}
 		return nil
 	})

@@ -203,8 +203,16 @@ func TestTakeoverDemotionMissedInReboot(t *testing.T) {
 	s := newTakeoverSwarm(t, 3, 1, mixedVersions()...)
 	lost := s.managers[2]
 	s.finishWithout(lost, func() {
-		raftLog := filepath.Join(lost.dir, "data/swarm/raft")
-		if err := errors.Join(lost.Kill(), os.RemoveAll(raftLog), lost.Start(), lost.Await()); err != nil {
+		// After a boot, Docker tries to join only once, through any manager that it knows.
+		knownManagers := fmt.Sprintf(`[{"node_id":"swarmd","addr":"%s:4242"}]`, s.first.Addr)
+		swarm := filepath.Join(lost.dir, "data/swarm")
+		if err := errors.Join(
+			lost.Kill(),
+			os.RemoveAll(filepath.Join(swarm, "raft")),
+			os.WriteFile(filepath.Join(swarm, "state.json"), []byte(knownManagers), 0o600),
+			lost.Start(),
+			lost.Await(),
+		); err != nil {
 			t.Fatal(err)
 		}
 		lost.boot()
