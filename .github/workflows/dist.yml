@@ -17,7 +17,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v7
         with:
-          go-version: "1.26" # the tools need a later patch than go.mod names
+          go-version: "1.27" # the tools need a later patch than go.mod names
           check-latest: true
           cache: false
       - run: make dist
