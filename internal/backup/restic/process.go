@@ -196,7 +196,7 @@ func (r Repository) result(ctx context.Context, p program, c call, messages *mes
 			if err := p.checkVersion(ctx); err != nil {
 				return err
 			}
-			return messages.failure(r.BackupRepository, exit.ExitCode(), ctx.Err())
+			return messages.reads.markUnloadable(messages.failure(r.BackupRepository, exit.ExitCode(), ctx.Err()))
 		}
 		err = nil // the messages tell whether the snapshot was already gone, as with versions that exit with 0
 	}

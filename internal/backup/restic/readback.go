@@ -12,7 +12,6 @@ import (
 	"io"
 	"slices"
 	"strconv"
-	"strings"
 
 	"golang.org/x/sync/errgroup"
 )
@@ -52,11 +51,8 @@ func (r Repository) filesSince(ctx context.Context, earlier []uint32) (indexes, 
 	defer cancel()
 	earlier = slices.Sorted(slices.Values(earlier))
 	list := func(fileType string, ids *[]string) error {
-		out, err := r.output(ctx, "list", "--no-lock", fileType)
-		for id := range strings.FieldsSeq(string(out)) {
-			if !isID(id) {
-				continue
-			}
+		all, err := r.fileIDs(ctx, fileType)
+		for _, id := range all {
 			if _, known := slices.BinarySearch(earlier, shortID(id)); !known {
 				*ids = append(*ids, id)
 			}
@@ -122,10 +118,9 @@ func (r Repository) read(ctx context.Context, stdout io.Writer, args ...string) 
 }
 
 func (r Repository) readSnapshots(ctx context.Context, ids []string) error {
-	if len(ids) == 0 { // restic would read all
-		return nil
-	}
-	return r.read(ctx, io.Discard, append([]string{"snapshots", "--json"}, ids...)...)
+	return withLoadable(ids, func(ids []string) error {
+		return r.read(ctx, io.Discard, append([]string{"snapshots", "--json"}, ids...)...)
+	})
 }
 
 // pack is the entry of a file of data in an index.

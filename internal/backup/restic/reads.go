@@ -27,12 +27,14 @@ var (
 	missingAccount = regexp.MustCompile(`(?i)access key|(bucket|container|account|host) (does )?not`)
 
 	wrongContent = regexp.MustCompile(`(?i)ciphertext verification failed|(invalid|wrong) data returned|unexpected (pack id|file size)|` +
-		`pack (id|size|header size) does not match|not contained in index|has different data in indexes`)
+		`pack (id|size|header size) does not match|not contained in index|has different data in indexes|invalid data in \w+ file, too short`)
 	missingContent = regexp.MustCompile(`^pack \w+: does not exist|not found in (the )?(index|repository)$|packs from index missing`)
 	// repairAdvice matches restic's verdict on a check, which is the same for a failed download as for damage.
-	repairAdvice = regexp.MustCompile(`repository contains|must be repaired|^restic (repair|rebuild-index)|^Damaged pack files`)
+	repairAdvice = regexp.MustCompile(`repository contains|must be repaired|^restic (repair|rebuild-index)|^Damaged (pack|snapshot) files`)
 	// omittedSnapshot matches the warnings after which restic prints an incomplete list, and exits with 0.
 	omittedSnapshot = regexp.MustCompile(`^Ignoring "|^could not load snapshot`)
+	// unloadedSnapshot matches the start of the ID of a snapshot that restic could not load.
+	unloadedSnapshot = regexp.MustCompile(`failed to load snapshot ([0-9a-f]{8}): `)
 )
 
 // DamageIn returns the [ErrDamaged] that the text of a failure has, with its detail, or "".
@@ -53,6 +55,8 @@ type readLog struct {
 	wrong, missing string
 	// omitted is set if restic has left out a snapshot that it could not load.
 	omitted bool
+	// unloaded is the start of the ID of the last snapshot that restic could not load.
+	unloaded string
 	// strict is that of the call.
 	strict bool
 }
@@ -71,6 +75,9 @@ func (l *readLog) add(line string) (stop bool) {
 		return false
 	}
 	l.omitted = l.omitted || omittedSnapshot.MatchString(line)
+	if parts := unloadedSnapshot.FindStringSubmatch(line); parts != nil {
+		l.unloaded = parts[1]
+	}
 	detail, _, _ := strings.Cut(line, ": [") // a list of hashes follows
 	if wrongContent.MatchString(line) {
 		l.wrong = cmp.Or(l.wrong, detail)
@@ -127,3 +134,11 @@ func (l *readLog) fault() string {
 // incomplete reports whether a fault has kept a snapshot out of a list, or has affected a strict call. A restore would
 // choose an older snapshot from such a list.
 func (l *readLog) incomplete() bool { return (l.omitted || l.strict) && len(l.faults) > 0 }
+
+// markUnloadable wraps the failure of a call in an [unloadableError] if the storage is not to blame for it.
+func (l *readLog) markUnloadable(failure error) error {
+	if failure == nil || l.unloaded == "" || len(l.faults) > 0 {
+		return failure
+	}
+	return unloadableError{prefix: l.unloaded, cause: failure}
+}

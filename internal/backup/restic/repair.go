@@ -35,13 +35,11 @@ func (r Repository) Repair(ctx context.Context, from *skep.BackupMark) error {
 		return err
 	}
 	ids := h.idsFrom(from)
-	if len(ids) == 0 { // restic would take all snapshots
-		return nil
-	}
-	readable, err := uncached.readableSnapshots(ctx, ids)
+	intact, err := uncached.listIntact(ctx, ids)
 	if err != nil {
 		return err
 	}
+	readable := idsOf(intact)
 	// restic deletes only a snapshot that it can read, which it does from the cache.
 	unreadable := slices.DeleteFunc(ids, func(id string) bool { return slices.Contains(readable, id) })
 	if err := r.Forget(ctx, unreadable); err != nil || len(readable) == 0 {
@@ -92,22 +90,6 @@ func (r Repository) repair(ctx context.Context, args ...string) (string, error) 
 	return out.String(), err
 }
 
-// readableSnapshots returns those of some snapshots whose own files are intact.
-func (r Repository) readableSnapshots(ctx context.Context, ids []string) (readable []string, _ error) {
-	out, err := r.output(ctx, append([]string{"snapshots", "--json", "--no-lock"}, ids...)...)
-	if err != nil {
-		return nil, err
-	}
-	var listed []listedSnapshot
-	if err := json.Unmarshal(out, &listed); err != nil {
-		return nil, fmt.Errorf("read restic's list of snapshots: %w", err)
-	}
-	for _, l := range listed {
-		readable = append(readable, l.ID)
-	}
-	return readable, nil
-}
-
 // damagedPacks reads all packs that some snapshots use. A check ignores the contents of the cache.
 func (r Repository) damagedPacks(ctx context.Context, snapshots []string) ([]string, error) {
 	out, err := r.output(ctx, append([]string{"check", "--json", "--read-data"}, snapshots...)...)
@@ -148,6 +130,10 @@ func (r Repository) withdrawIncomplete(ctx context.Context, ids []string, swarmI
 	if _, err := r.output(ctx, append(untag, slices.Compact(incomplete)...)...); err != nil {
 		return err
 	}
-	_, err = r.repair(ctx, "snapshots", "--forget", "--tag", strings.Join([]string{skepTag, unfinishedTag, swarmTag + encodeTag(swarmID)}, ","))
+	unfinished, err := r.listTagged(ctx, skepTag, unfinishedTag, swarmTag+encodeTag(swarmID))
+	if err != nil || len(unfinished) == 0 {
+		return err
+	}
+	_, err = r.repair(ctx, append([]string{"snapshots", "--forget"}, idsOf(unfinished)...)...)
 	return err
 }

@@ -162,9 +162,8 @@ func (p *policy) keeps(at time.Time) bool {
 
 // Forget removes snapshots. [Repository.Prune] frees their space.
 func (r Repository) Forget(ctx context.Context, ids []string) error {
-	if len(ids) == 0 {
-		return nil
-	}
-	_, err := r.output(ctx, append([]string{"forget", "--quiet"}, ids...)...)
-	return err
+	return withLoadable(ids, func(ids []string) error {
+		_, err := r.output(ctx, append([]string{"forget", "--quiet"}, ids...)...)
+		return err
+	})
 }

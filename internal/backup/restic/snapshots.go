@@ -3,8 +3,6 @@ package restic
 import (
 	"cmp"
 	"context"
-	"encoding/json"
-	"fmt"
 	"io"
 	"maps"
 	"net/url"
@@ -75,13 +73,9 @@ func (r Repository) Snapshots(ctx context.Context) ([]*skep.BackupSnapshot, erro
 func (r Repository) History(ctx context.Context) (History, error) {
 	ctx, cancel := context.WithTimeout(ctx, listTimeout)
 	defer cancel()
-	out, err := r.output(ctx, "snapshots", "--json", "--no-lock", "--tag", skepTag)
+	listed, err := r.listTagged(ctx, skepTag)
 	if err != nil {
 		return History{}, err
-	}
-	var listed []listedSnapshot
-	if err := json.Unmarshal(out, &listed); err != nil {
-		return History{}, fmt.Errorf("read restic's list of snapshots: %w", err)
 	}
 	var snapshots []*skep.BackupSnapshot
 	var manifests []Manifest
