@@ -252,6 +252,9 @@ func (s serviceTranslator) translateCommand() {
 }
 
 func (s serviceTranslator) translateRestart() {
+	if _, written := s.find(join(s.key, "restart")); !written && s.Deploy.RestartPolicy != nil {
+		s.Restart = "" // compose-go has derived it from the policy
+	}
 	unset := s.Deploy.RestartPolicy == nil && (s.Restart == "" || s.Restart == spec.RestartPolicyNo)
 	if s.awaited[s.Name] && !strings.HasSuffix(s.Deploy.Mode, "-job") {
 		s.Deploy.Mode = cmp.Or(s.Deploy.Mode, "replicated") + "-job"
