@@ -289,8 +289,7 @@ func (a *Agent) runSessions(ctx context.Context, description *api.NodeDescriptio
 		if errors.Is(err, errRegistrationTimeout) {
 			a.timeout = max(a.timeout, min(2*a.timeout, maxAdaptedTimeout))
 		}
-		var changed descriptionChanged
-		if errors.As(err, &changed) {
+		if changed, ok := errors.AsType[descriptionChanged](err); ok {
 			description = changed.to
 			continue
 		}

@@ -137,15 +137,14 @@ func (t *transport) explain(err error) error {
 			return fmt.Errorf("tls handshake: %w", validityErr)
 		}
 	}
-	var foreign x509.UnknownAuthorityError
-	if errors.As(err, &foreign) {
+	if _, ok := errors.AsType[x509.UnknownAuthorityError](err); ok {
 		return model.Errorf(model.Denied, "tls handshake: the peer belongs to another swarm, or the root of this one has changed: %w", err)
 	}
 	return fmt.Errorf("tls handshake: %w", err)
 }
 
 func peerOf(state tls.ConnectionState) Peer {
-	p := Peer{CommonAuthInfo: credentials.CommonAuthInfo{SecurityLevel: credentials.PrivacyAndIntegrity}}
+	p := Peer{SecurityLevel: credentials.PrivacyAndIntegrity}
 	// Never take an identity from an unverified certificate.
 	if len(state.VerifiedChains) == 0 {
 		return p

@@ -260,7 +260,7 @@ func TestUnlockReadsStdinAndWaits(t *testing.T) {
 
 func TestUnlockPrefersEnvironment(t *testing.T) {
 	t.Parallel()
-	a := &console{Streams: Streams{In: strings.NewReader(wrongKey)}}
+	a := &console{In: strings.NewReader(wrongKey)}
 	if got, err := a.unlockKey(goodKey); err != nil || got != goodKey {
 		t.Errorf("got %q, %v, want the one of the environment", got, err)
 	}

@@ -18,7 +18,7 @@ func TestPruneSaysWhatHoldsTheSpace(t *testing.T) {
 	}
 	kept[2].StoppedContainers = []string{"web.1.t1", "web.1.t2"}
 	var out, errOut strings.Builder
-	c := &console{Streams: Streams{Out: &out, Err: &errOut}}
+	c := &console{Out: &out, Err: &errOut}
 	err := c.printPrune(&skep.PruneImagesResponse{Nodes: []*skep.NodePrune{{Hostname: "a", Kept: kept}, {Hostname: "older"}}}, false)
 	if err != nil || out.Len() > 0 {
 		t.Errorf("got the error %v and the removed images %q", err, out.String())

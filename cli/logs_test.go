@@ -170,7 +170,7 @@ func TestLogsFlushUnderContinuousOutput(t *testing.T) {
 				}
 				return nil
 			}})
-			p := &logPrinter{console: &console{Streams: Streams{Out: came}, noResolve: true}, prefixes: map[string]prefix{}}
+			p := &logPrinter{console: &console{Out: came, noResolve: true}, prefixes: map[string]prefix{}}
 			began := time.Now()
 			request := &api.SubscribeLogsRequest{Options: &api.LogSubscriptionOptions{Follow: follow}}
 			if err := p.copy(t.Context(), api.NewLogsClient(conn), request); err != nil || len(*came) != 100 {

@@ -54,8 +54,7 @@ func (a *app) run(ctx context.Context, args []string) int {
 	root.SetErr(a.Err)
 	err := root.ExecuteContext(ctx)
 	if ctx.Err() != nil && err != nil {
-		var exit *exitError
-		if !errors.As(err, &exit) {
+		if _, ok := errors.AsType[*exitError](err); !ok {
 			err = exitf(ExitInterrupted, "interrupted")
 		}
 	}

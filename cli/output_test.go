@@ -14,7 +14,7 @@ import (
 func TestTableWithEmptyCells(t *testing.T) {
 	t.Parallel()
 	var out strings.Builder
-	a := &console{Streams: Streams{Out: &out}, format: "table"}
+	a := &console{Out: &out, format: "table"}
 	columns := []column[*api.Config]{
 		{"ID", (*api.Config).GetId},
 		{"NAME", func(c *api.Config) string { return c.GetSpec().GetAnnotations().GetName() }},
@@ -51,7 +51,7 @@ func TestListQuietAndJSON(t *testing.T) {
 		{"json", false, nil, "[]\n"},
 	} {
 		var out strings.Builder
-		a := &console{Streams: Streams{Out: &out}, format: c.format}
+		a := &console{Out: &out, format: c.format}
 		if err := list(a, listOptions{quiet: c.quiet}, c.items, listing[*api.Config]{}); err != nil {
 			t.Fatal(err)
 		}
@@ -92,7 +92,7 @@ func TestBytesText(t *testing.T) {
 func TestRestoreDoesNotRepeatTheWarningsOfItsPlan(t *testing.T) {
 	t.Parallel()
 	var errs strings.Builder
-	a := &app{console: &console{Streams: Streams{Err: &errs}}}
+	a := &app{console: &console{Err: &errs}}
 	a.printRestored([]*skep.VolumeRestore{{Warnings: []string{"point DNS", "a task still runs"}}}, []string{"point DNS"})
 	if got := errs.String(); got != "Warning: a task still runs\n" {
 		t.Errorf("got %q", got)

@@ -60,7 +60,7 @@ func TestChangingOutputOfACheckIsPrintedEvery30Seconds(t *testing.T) {
 		var out strings.Builder
 		r := newReporter(&out, "app")
 		for second := range 70 {
-			r.report(step{text: "starting", wait: wait{check: fmt.Sprint("refused at ", second)}})
+			r.report(step{text: "starting", check: fmt.Sprint("refused at ", second)})
 			time.Sleep(time.Second)
 		}
 		r.end()
@@ -73,7 +73,7 @@ func TestChangingOutputOfACheckIsPrintedEvery30Seconds(t *testing.T) {
 func TestLogLinesOfADeployInAPipeAreBounded(t *testing.T) {
 	t.Parallel()
 	var out strings.Builder
-	w := &deployWatch{app: &app{console: &console{Streams: Streams{Out: &out}}}}
+	w := &deployWatch{app: &app{console: &console{Out: &out}}}
 	for _, service := range []string{"a", "b", "c", "d"} {
 		for reading := range 10 {
 			lines := strings.Repeat("\n  | "+strings.Repeat("x", 95), 29)

@@ -62,7 +62,7 @@ func (a *app) taskReader(ctx context.Context, control api.ControlClient) converg
 	return converge.Reader{
 		Logs: func(taskID string, lines int, until time.Time) (string, error) {
 			var output bytes.Buffer
-			captured := app{console: &console{Streams: Streams{Out: &output, Err: &output}}, conn: a.conn}
+			captured := app{console: &console{Out: &output, Err: &output}, conn: a.conn}
 			flags := logFlags{tail: tailValue(lines), until: until, raw: true}
 			err := captured.logs(logstream.HideCredentials(ctx), control, &api.LogSelector{TaskIds: []string{taskID}}, flags)
 			if err != nil {

@@ -87,7 +87,7 @@ func TestScreenShowsTheTimeoutOnce(t *testing.T) {
 		var out strings.Builder
 		r := &screenReporter{out: &out, name: "app", size: func() (int, int) { return 80, 24 }}
 		r.report(step{text: "0/2", timeout: time.Now().Add(time.Minute), parts: []part{
-			{name: "db", text: "0/1"}, {name: "web", text: "0/1", wait: wait{deadline: time.Now().Add(time.Second)}},
+			{name: "db", text: "0/1"}, {name: "web", text: "0/1", deadline: time.Now().Add(time.Second)},
 		}})
 		if want := "\r\x1b[Japp 0/2\n  db 0/1\n  web 0/1; giving up in 1s"; out.String() != want {
 			t.Errorf("got %q, want %q", out.String(), want)

@@ -102,8 +102,7 @@ func usageError(c *cobra.Command, err error) error {
 	if intendedCommand(c, c.Flags().Arg(0)) != "" { // the flag is one of that command
 		err = rejectUnknownCommand(c, c.Flags().Args())
 	}
-	var invalid *pflag.InvalidValueError
-	if errors.As(err, &invalid) {
+	if invalid, ok := errors.AsType[*pflag.InvalidValueError](err); ok {
 		if wants := expectedValue(invalid.GetFlag()); wants != "" {
 			err = fmt.Errorf("--%s: %q is not %s", invalid.GetFlag().Name, invalid.GetValue(), wants)
 		}

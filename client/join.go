@@ -129,8 +129,7 @@ func (j *Joiner) Recover(ctx context.Context, identity *ca.Identity, key ca.Key)
 func (j *Joiner) withRootUpdate(ctx context.Context, identity *ca.Identity, request func(*ca.Identity) (*ca.Certificate, error)) (*ca.Root, *ca.Certificate, error) {
 	root := identity.Root()
 	cert, err := request(identity)
-	var foreign x509.UnknownAuthorityError
-	if !errors.As(err, &foreign) {
+	if _, ok := errors.AsType[x509.UnknownAuthorityError](err); !ok {
 		return root, cert, err
 	}
 	next, downloadErr := j.FollowRoot(ctx, identity)

@@ -1,6 +1,7 @@
 package model
 
 import (
+	"maps"
 	"time"
 
 	"google.golang.org/protobuf/types/known/timestamppb"
@@ -41,9 +42,7 @@ func WithRemovedNodes(c *api.Cluster, resources func(yield func(*api.Resource) b
 		}
 		if revoked == nil {
 			revoked = make(map[string]*api.BlacklistedCertificate)
-			for cn, b := range c.GetBlacklistedCertificates() {
-				revoked[cn] = b
-			}
+			maps.Copy(revoked, c.GetBlacklistedCertificates())
 		}
 		revoked[r.GetId()] = &api.BlacklistedCertificate{Expiry: expiry}
 	}

@@ -14,8 +14,8 @@ func TestShallowCopiesEveryField(t *testing.T) {
 	t.Parallel()
 	for _, m := range []proto.Message{&api.Task{}, &api.Node{}} {
 		all := reflect.ValueOf(m).Elem()
-		for i := range all.NumField() {
-			if field := all.Field(i); field.CanSet() {
+		for _, field := range all.Fields() {
+			if field := field; field.CanSet() {
 				field.Set(nonZero(field.Type()))
 			}
 		}

@@ -184,8 +184,7 @@ type rootWatchingCreds struct {
 // ClientHandshake implements credentials.TransportCredentials.
 func (c rootWatchingCreds) ClientHandshake(ctx context.Context, authority string, raw net.Conn) (net.Conn, credentials.AuthInfo, error) {
 	conn, info, err := c.TransportCredentials.ClientHandshake(ctx, authority, raw)
-	var unknown x509.UnknownAuthorityError
-	if errors.As(err, &unknown) {
+	if _, ok := errors.AsType[x509.UnknownAuthorityError](err); ok {
 		select {
 		case c.unknownRoot <- struct{}{}:
 		default:

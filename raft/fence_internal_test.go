@@ -23,7 +23,7 @@ func TestFenceRules(t *testing.T) {
 		t.Helper()
 		l, prev := loopFromArgs(t, d), false
 		var out []string
-		for _, line := range strings.Split(d.Input, "\n") {
+		for line := range strings.SplitSeq(d.Input, "\n") {
 			err := act(t, l, strings.Fields(line))
 			switch {
 			case model.KindOf(err) == model.Precondition && strings.Contains(err.Error(), "older than what it has acknowledged"):

@@ -64,8 +64,7 @@ func statusOf(err error) error {
 	if err == nil {
 		return nil
 	}
-	var known *model.Error
-	if !errors.As(err, &known) {
+	if _, ok := errors.AsType[*model.Error](err); !ok {
 		if _, ok := status.FromError(err); ok {
 			return err
 		}

@@ -59,7 +59,7 @@ func (l *handshakeLimiter) enter(addr string) *peerSlots {
 	defer l.mu.Unlock()
 	t := l.peers[addr]
 	if t == nil {
-		t = &peerSlots{handshakeSlots: handshakeSlots{free: handshakesPerPeer}}
+		t = &peerSlots{free: handshakesPerPeer}
 		l.peers[addr] = t
 	}
 	t.users++

@@ -146,8 +146,7 @@ func (s *server) whileAuthorized(ctx context.Context, reauthorize func() error, 
 		return err
 	}
 	err := run()
-	var cause *model.Error
-	if errors.As(context.Cause(ctx), &cause) {
+	if cause, ok := errors.AsType[*model.Error](context.Cause(ctx)); ok {
 		return cause
 	}
 	return err

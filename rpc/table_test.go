@@ -256,7 +256,7 @@ func TestMethodAuthorizationMatrix(t *testing.T) {
 	datadriven.RunTest(t, filepath.Join("testdata", "method_authorization"), func(t *testing.T, d *datadriven.TestData) string {
 		t.Helper()
 		var group []*method
-		for _, line := range strings.Fields(d.Input) {
+		for line := range strings.FieldsSeq(d.Input) {
 			service, name, _ := strings.Cut(line, "/")
 			methods, err := methodsOf(service)
 			if err != nil {

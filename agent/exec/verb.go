@@ -78,8 +78,7 @@ func Do(ctx context.Context, c Controller, verb Verb) Outcome {
 }
 
 func (o Outcome) exitCode() (int, bool) {
-	var exit *ExitError
-	if errors.As(o.Err, &exit) {
+	if exit, ok := errors.AsType[*ExitError](o.Err); ok {
 		return exit.Code, true
 	}
 	return 0, false

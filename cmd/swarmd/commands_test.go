@@ -158,7 +158,7 @@ func deserted(ts *testscript.TestScript, neg bool, args []string) {
 // pids parses args, each of which may hold several PIDs.
 func pids(ts *testscript.TestScript, args []string) []int {
 	var out []int
-	for _, field := range strings.Fields(strings.Join(args, " ")) {
+	for field := range strings.FieldsSeq(strings.Join(args, " ")) {
 		pid, err := strconv.Atoi(field)
 		ts.Check(err)
 		out = append(out, pid)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"strconv"
 	"strings"
 	"text/tabwriter"
@@ -232,9 +233,7 @@ type report struct {
 
 func (p *printer) verified(r report, err error) {
 	fields := map[string]any{"ok": err == nil}
-	for name, value := range r.fields {
-		fields[name] = value
-	}
+	maps.Copy(fields, r.fields)
 	if len(r.notes) > 0 {
 		fields["notes"] = r.notes
 	}

@@ -81,7 +81,7 @@ func TestOwnProblemIsNotHiddenBehindThoseOfOtherStacks(t *testing.T) {
 	w.run("service web local=files constraint=node.id==a; task t2 RUNNING")
 	w.label("web", map[string]string{model.StackLabel: "shop"})
 	var many []*skep.OutsideContainer
-	for _, name := range strings.Fields("a b c d e f g h i j k l") {
+	for name := range strings.FieldsSeq("a b c d e f g h i j k l") {
 		many = append(many, &skep.OutsideContainer{Name: name, Writes: true})
 	}
 	w.volumes(&skep.ReportedVolume{Name: "data", Outsiders: many}, &skep.ReportedVolume{Name: "files", Outsiders: many[:1]})

@@ -2,6 +2,7 @@ package allocator
 
 import (
 	"cmp"
+	"maps"
 	"net/netip"
 	"slices"
 	"strconv"
@@ -51,9 +52,7 @@ func NewNetwork(s *store.Snapshot, id string, spec *api.NetworkSpec) (*api.Netwo
 		return nil, err
 	}
 	options := map[string]string{}
-	for k, v := range spec.GetDriverConfig().GetOptions() {
-		options[k] = v
-	}
+	maps.Copy(options, spec.GetDriverConfig().GetOptions())
 	if options[model.EncryptedOption] == "false" {
 		delete(options, model.EncryptedOption) // engines treat any value as true
 	}

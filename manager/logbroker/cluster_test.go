@@ -108,8 +108,7 @@ func (c *cluster) conn(node string) *inproc.Conn {
 			return rpc.WithCaller(ctx, rpc.Identity{NodeID: node, Addr: "192.0.2.7:4711"})
 		},
 		Status: func(err error) error {
-			var known *model.Error
-			if errors.As(err, &known) {
+			if known, ok := errors.AsType[*model.Error](err); ok {
 				return status.Error(rpc.CodeOf(known.Kind), err.Error())
 			}
 			return status.Convert(err).Err()

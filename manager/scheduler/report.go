@@ -61,7 +61,7 @@ func (on *Reporter) On(t *api.Task) Report {
 			continue
 		}
 		r.Nodes++
-		m, last := miss{Miss: Miss{Node: n.object}, gap: d.gap(n)}, 0
+		m, last := miss{Node: n.object, gap: d.gap(n)}, 0
 		for i, f := range filters {
 			if !f.passes(v, d, n) {
 				counts[i].Nodes++

@@ -279,8 +279,8 @@ func (v *view) invalidate(n *node, mayFit bool) {
 		if len(p.waiting) == 0 || !n.HasResources(&fit.Needs{CPU: p.minCPU, Memory: p.minMem}) {
 			continue
 		}
-		for i := len(p.waiting) - 1; i >= 0; i-- {
-			if c := p.waiting[i]; v.fits(c.req, n) {
+		for _, c := range slices.Backward(p.waiting) {
+			if v.fits(c.req, n) {
 				v.stopWaiting(c)
 				v.woken = append(v.woken, key{class: c.key})
 			}

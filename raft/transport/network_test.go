@@ -151,8 +151,8 @@ func (c fakeCredentials) handshake(conn net.Conn) (net.Conn, credentials.AuthInf
 		return nil, nil, err
 	}
 	return conn, ca.Peer{
-		CommonAuthInfo: credentials.CommonAuthInfo{SecurityLevel: credentials.PrivacyAndIntegrity},
-		NodeID:         string(name), Org: "org", OUs: []string{ca.ManagerOU},
+		SecurityLevel: credentials.PrivacyAndIntegrity,
+		NodeID:        string(name), Org: "org", OUs: []string{ca.ManagerOU},
 	}, nil
 }
 

@@ -97,9 +97,7 @@ func (t *Transport) members() map[uint64]*member {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	out := make(map[uint64]*member, len(t.peers))
-	for id, p := range t.peers {
-		out[id] = p
-	}
+	maps.Copy(out, t.peers)
 	return out
 }
 

@@ -28,8 +28,7 @@ func FuzzOpen(f *testing.F) {
 		vfstest.WriteFile(t, m, name, data)
 		r, err := reopen(m, 0)
 		if err != nil {
-			var damage *seal.DamageError
-			if !errors.As(err, &damage) {
+			if _, ok := errors.AsType[*seal.DamageError](err); !ok {
 				t.Fatalf("got %v, want a damage error", err)
 			}
 			return

@@ -28,9 +28,7 @@ func NewHistory(snapshots []*skep.BackupSnapshot, manifests []Manifest) History 
 	contexts := map[string]*skep.BackupContext{}
 	for _, m := range h.Manifests {
 		maps.Copy(contexts, m.Contexts)
-		for reference, size := range m.Sizes {
-			sizes[reference] = size
-		}
+		maps.Copy(sizes, m.Sizes)
 		for _, reference := range m.Adopted {
 			adopters[reference] = m.Mark
 		}

@@ -27,7 +27,7 @@ type (
 // minute apart. The word "-" lets a day pass.
 func snapshotsOf(text string) (snapshots []*skep.BackupSnapshot) {
 	at := time.Date(2020, 1, 1, 0, 0, 0, 0, time.UTC)
-	for _, word := range strings.Fields(text) {
+	for word := range strings.FieldsSeq(text) {
 		if at = at.Add(time.Minute); word == "-" {
 			at = at.Add(24 * time.Hour)
 			continue

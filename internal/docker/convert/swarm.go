@@ -19,17 +19,15 @@ var caProtocols = enum[api.ExternalCA_CAProtocol, swarm.ExternalCAProtocol]{api.
 func Swarm(c *api.Cluster) swarm.Swarm {
 	root := c.GetRootCa()
 	return swarm.Swarm{
-		ClusterInfo: swarm.ClusterInfo{
-			ID:                     c.GetId(),
-			Meta:                   meta(c.GetMeta()),
-			Spec:                   swarmSpec(c.GetSpec()),
-			TLSInfo:                rootInfo(root.GetCaCert()),
-			RootRotationInProgress: root.GetRootRotation() != nil,
-			DefaultAddrPool:        parsable(c.GetDefaultAddressPool(), netip.ParsePrefix),
-			SubnetSize:             c.GetSubnetSize(),
-			DataPathPort:           c.GetVXLANUDPPort(),
-		},
-		JoinTokens: swarm.JoinTokens{Worker: root.GetJoinTokens().GetWorker(), Manager: root.GetJoinTokens().GetManager()},
+		ID:                     c.GetId(),
+		Meta:                   meta(c.GetMeta()),
+		Spec:                   swarmSpec(c.GetSpec()),
+		TLSInfo:                rootInfo(root.GetCaCert()),
+		RootRotationInProgress: root.GetRootRotation() != nil,
+		DefaultAddrPool:        parsable(c.GetDefaultAddressPool(), netip.ParsePrefix),
+		SubnetSize:             c.GetSubnetSize(),
+		DataPathPort:           c.GetVXLANUDPPort(),
+		JoinTokens:             swarm.JoinTokens{Worker: root.GetJoinTokens().GetWorker(), Manager: root.GetJoinTokens().GetManager()},
 	}
 }
 

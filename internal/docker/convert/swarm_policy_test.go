@@ -16,7 +16,7 @@ func TestPartialSwarmUpdateKeepsTheLocalDataPolicy(t *testing.T) {
 		state.LocalDataHold: nil,
 		state.LocalDataMove: {state.LocalDataLabel: "move"},
 	} {
-		spec, err := ParseSwarmUpdate(old, swarm.Spec{Annotations: swarm.Annotations{Labels: labels}})
+		spec, err := ParseSwarmUpdate(old, swarm.Spec{Labels: labels})
 		if got := state.LocalDataPolicyOf(spec.GetAnnotations()); err != nil || got != want {
 			t.Errorf("labels %v: got %q, %v; want %q", labels, got, err, want)
 		}

@@ -58,7 +58,7 @@ func draw(t *testing.T, text string) swarm {
 			Description: &api.NodeDescription{Hostname: name, Engine: &api.EngineDescription{}}, Certificate: &api.Certificate{Status: &api.IssuanceStatus{State: api.IssuanceStatus_ISSUED}}}
 		m := insight.Member{RaftID: i, NodeID: n.Id, Addr: fmt.Sprintf("10.0.0.%d:4242", i), Match: commit}
 		member := false
-		for _, word := range strings.Fields(rest) {
+		for word := range strings.FieldsSeq(rest) {
 			key0, value, _ := strings.Cut(word, "=")
 			switch key0 {
 			case "leader":

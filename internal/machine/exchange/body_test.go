@@ -63,8 +63,8 @@ func TestNeedsOfTheEngine(t *testing.T) {
 		DiscoveredDevices: []system.DeviceInfo{{ID: "amd.com/gpu=0"}},
 	}
 	networks := []network.Summary{
-		{Network: network.Network{Name: "proxy", Driver: "bridge", Scope: "local"}},
-		{Network: network.Network{Name: "shared", Driver: "overlay", Scope: "swarm"}},
+		{Name: "proxy", Driver: "bridge", Scope: "local"},
+		{Name: "shared", Driver: "overlay", Scope: "swarm"},
 	}
 	for need, want := range map[state.Need]bool{
 		state.NeedRuntime + "runsc": true, state.NeedRuntime + "io.containerd.absent.v1": false,

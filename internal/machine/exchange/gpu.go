@@ -38,7 +38,7 @@ func checkDrivers(ctx context.Context, docker *client.Client, x *skep.ContainerE
 			Image: exchanged.Container.Image, Entrypoint: []string{"/dev/null"}, Labels: map[string]string{state.HostAppliedLabel: x.TaskId},
 		},
 		HostConfig: &container.HostConfig{
-			NetworkMode: "none", Runtime: host.Runtime, Resources: container.Resources{DeviceRequests: host.DeviceRequests},
+			NetworkMode: "none", Runtime: host.Runtime, DeviceRequests: host.DeviceRequests,
 		},
 	})
 	if err != nil {

@@ -76,7 +76,7 @@ func enableLoopbackIPv6() error {
 	if err := os.WriteFile(setting, []byte("0"), 0); err != nil {
 		return err
 	}
-	loopback := &netlink.Device{LinkAttrs: netlink.LinkAttrs{Index: loopbackIndex}}
+	loopback := &netlink.Device{Index: loopbackIndex}
 	return netlink.AddrDel(loopback, &netlink.Addr{IPNet: netlink.NewIPNet(net.IPv6loopback)})
 }
 

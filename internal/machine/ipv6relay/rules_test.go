@@ -23,7 +23,7 @@ func TestTreatment(t *testing.T) {
 	} {
 		running := &task{runs: true, listeners: map[uint16]listener{80: c.listens}, problem: c.problem}
 		for isDefault, want := range map[bool]treatment{true: c.ofDefault, false: c.ofOther} {
-			p := port{entrance: entrance{protocol: c.protocol}, target: 80, isDefault: isDefault}
+			p := port{protocol: c.protocol, target: 80, isDefault: isDefault}
 			if got := treatmentOf(running, p, true); got != want {
 				t.Errorf("%s, default %v: got %v, want %v", name, isDefault, got, want)
 			}

@@ -21,7 +21,7 @@ func TestBalancerNamespacesAreThoseOfOneEngine(t *testing.T) {
 		"ingresstwo000": {"/b/ingress_sbox"},
 		"elsewhere0000": nil,
 	} {
-		if got := balancerNamespaces(mounts, []network.Summary{{Network: network.Network{ID: id}}}); !slices.Equal(got, want) {
+		if got := balancerNamespaces(mounts, []network.Summary{{ID: id}}); !slices.Equal(got, want) {
 			t.Errorf("the engine with the network %s has %q, want %q", id, got, want)
 		}
 	}

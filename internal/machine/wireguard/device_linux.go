@@ -57,7 +57,7 @@ func keepDevice(ctx context.Context, name string, plan *skep.WireGuardPlan) (int
 }
 
 func createDevice(ctx context.Context, name string) (netlink.Link, error) {
-	err := netlink.LinkAdd(&netlink.Wireguard{LinkAttrs: netlink.LinkAttrs{Name: name, TxQLen: -1}})
+	err := netlink.LinkAdd(&netlink.Wireguard{Name: name, TxQLen: -1})
 	if errors.Is(err, unix.EOPNOTSUPP) {
 		if err := startUserspace(ctx, name); err != nil {
 			return nil, err

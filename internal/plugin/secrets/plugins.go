@@ -146,8 +146,7 @@ func unreachable(driver, socket string, err error) error {
 	if errors.Is(err, context.DeadlineExceeded) {
 		return fmt.Errorf("driver %q timed out; check the plugin at %s", driver, socket)
 	}
-	var op *net.OpError
-	if errors.As(err, &op) {
+	if op, ok := errors.AsType[*net.OpError](err); ok {
 		err = op.Err
 	}
 	return fmt.Errorf("driver %q is unreachable (%w); restart the plugin at %s", driver, err, socket)

@@ -132,7 +132,7 @@ func sightUnrouted(s *store.Snapshot, awaited *skep.AwaitedSite) verdict.Sightin
 		return verdict.Sighting{}
 	}
 	return verdict.Sighting{
-		Finding: verdict.Finding{Row: verdict.NoRoute}, Name: "the site of service " + awaited.Service,
+		Row: verdict.NoRoute, Name: "the site of service " + awaited.Service,
 		Site:   &skep.CheckedSite{Service: awaited.Service, Host: awaited.Host, Url: awaited.Host},
 		Cause:  "it has lost its route, because the Traefik labels under deploy.labels hide those under labels",
 		Advice: "keep them all in one place",

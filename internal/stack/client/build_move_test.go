@@ -112,7 +112,7 @@ echo "[{\"Id\": \"$4\", \"Os\": \"linux\", \"Architecture\": \"amd64\", \"Config
 			}
 		}
 		steps, _ := newTestClient(composeContainers{builds: c.containers})
-		step := imageStep{Client: steps, stack: &Selection{Project: Project{Stack: stack}}, deployed: current}
+		step := imageStep{Client: steps, stack: &Selection{Stack: stack}, deployed: current}
 		move, err := step.keepComposeImages(t.Context(), groupBuilds(stack.Services, func(b *compose.Build) bool { return b.Always }))
 		var got []string
 		if err != nil {

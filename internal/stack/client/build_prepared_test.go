@@ -24,7 +24,7 @@ func TestPreparedImageIsNotUsedIfItMayBeStale(t *testing.T) {
 		"after another build":     {build: local, hasBuilt: true},
 		"a second one to prepare": {build: local, hasBuilt: true, prepares: true, want: true},
 	} {
-		r := &buildRun{imageStep: imageStep{purpose: ToDeploy, deployed: c.current}, hasBuilt: c.hasBuilt}
+		r := &buildRun{purpose: ToDeploy, deployed: c.current, hasBuilt: c.hasBuilt}
 		if c.prepares {
 			r.purpose = ToPrepare
 		}
@@ -38,7 +38,7 @@ func TestUpBuildsIfItsFlagsAskForIt(t *testing.T) {
 	t.Parallel()
 	p := ship.Preparation{Build: &compose.Build{Context: "/app", Sources: []string{"/app"}}}
 	for _, options := range []ImageOptions{{Build: true}, {NeedsRegistry: true}} {
-		if r := (&buildRun{imageStep: imageStep{purpose: ToDeploy, ImageOptions: options}}); r.mayUse(p, nil) {
+		if r := (&buildRun{purpose: ToDeploy, ImageOptions: options}); r.mayUse(p, nil) {
 			t.Errorf("%+v reuses the image", options)
 		}
 	}

@@ -114,7 +114,7 @@ func shopOptions(t *testing.T, targets ...string) LoadOptions {
 	if err := os.WriteFile(file, []byte(shop), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	return LoadOptions{Options: compose.Options{Name: "shop", Compose: true, Files: []string{file}, Targets: targets}}
+	return LoadOptions{Name: "shop", Compose: true, Files: []string{file}, Targets: targets}
 }
 
 // must is for a step that the test does not expect to fail.

@@ -272,7 +272,7 @@ func (c *imageCase) choose(t *testing.T, command string) string {
 		purpose = ToCompare
 	}
 	steps, out := newTestClient(c)
-	selection := &Selection{Project: Project{Stack: c.stack, Swarm: steps.Facts(t.Context(), "app")}, idle: command == "run"}
+	selection := &Selection{Stack: c.stack, Swarm: steps.Facts(t.Context(), "app"), idle: command == "run"}
 	if selection.idle {
 		for _, s := range c.stack.Services[1:] {
 			c.stack.Inactive = append(c.stack.Inactive, s.Spec.Annotations.Name)
@@ -328,7 +328,7 @@ func TestRejectedImageOfAOneShotServiceDoesNotRunAgain(t *testing.T) {
 		w := newImageCase(t, c.facts)
 		w.stack.Services[1].DependsOn = []compose.Dependency{{Service: "app_migrate", Condition: compose.Completed}}
 		steps, _ := newTestClient(w)
-		selection := &Selection{Project: Project{Stack: w.stack, Swarm: steps.Facts(t.Context(), "app")}}
+		selection := &Selection{Stack: w.stack, Swarm: steps.Facts(t.Context(), "app")}
 		r, err := steps.Images(t.Context(), selection, ToDeploy, ImageOptions{})
 		if err != nil {
 			t.Fatal(err)

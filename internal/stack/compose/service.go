@@ -93,7 +93,7 @@ func (s serviceBuilder) checkImage() {
 // are part of that: their absence would count as a change.
 func (s serviceBuilder) spec() swarm.ServiceSpec {
 	spec := swarm.ServiceSpec{
-		Annotations: swarm.Annotations{Name: s.serviceName(s.Name), Labels: s.labels(s.Deploy.Labels)},
+		Name: s.serviceName(s.Name), Labels: s.labels(s.Deploy.Labels),
 		TaskTemplate: swarm.TaskSpec{
 			ContainerSpec: s.container(),
 			Networks:      s.attachments(),

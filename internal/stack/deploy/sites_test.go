@@ -103,7 +103,7 @@ func TestConsequenceOfASite(t *testing.T) {
 			}
 			second := 0
 			for ; second < 1000; second += int(tick.Seconds()) {
-				seen := verdict.Sighting{Finding: verdict.Finding{Row: c.row}, Site: &skep.CheckedSite{}}
+				seen := verdict.Sighting{Row: c.row, Site: &skep.CheckedSite{}}
 				if c.change != nil {
 					c.change(r, second, &seen)
 				}
@@ -127,7 +127,7 @@ func TestUpWaitsForTheCertificateOfAChangedHost(t *testing.T) {
 			r.record.Options.Up = true
 			ExpectSites(r.record, []*skep.AwaitedSite{{Service: "web", NewHost: newHost}}, nil)
 			r.sight = func() verdict.Sighting {
-				return verdict.Sighting{Finding: verdict.Finding{Row: verdict.Works}, Site: &skep.CheckedSite{}, CertificateOrdered: true}
+				return verdict.Sighting{Row: verdict.Works, Site: &skep.CheckedSite{}, CertificateOrdered: true}
 			}
 			r.step()
 			r.check(Decided(r.record) != newHost, "got %s", r.result())

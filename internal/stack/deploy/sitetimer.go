@@ -101,7 +101,7 @@ func (r *Run) recallFailure(c *siteCheck, seen verdict.Sighting) {
 		return
 	}
 	c.latest = verdict.Sighting{
-		Finding: verdict.Finding{Row: verdict.NoAnswer, Direct: direct}, Name: seen.Name, Site: seen.Site, HasWorked: seen.HasWorked,
+		Row: verdict.NoAnswer, Direct: direct, Name: seen.Name, Site: seen.Site, HasWorked: seen.HasWorked,
 		Cause: "it has failed, and could not be requested since",
 	}
 }

@@ -61,7 +61,7 @@ func TestLimitOfASiteDependsOnWhoseImageItRuns(t *testing.T) {
 			ExpectSites(r.record, []*skep.AwaitedSite{{Service: "web"}}, nil)
 			began := r.now
 			r.sight = func() verdict.Sighting {
-				seen := verdict.Sighting{Finding: verdict.Finding{Row: verdict.Works}, Site: &skep.CheckedSite{}}
+				seen := verdict.Sighting{Row: verdict.Works, Site: &skep.CheckedSite{}}
 				if r.now.Sub(began) < c.failsFor {
 					seen.Row, seen.TaskErrs = c.row, c.row == verdict.ServerError && !c.byProxy
 				}
@@ -85,7 +85,7 @@ func TestMonitorPeriodCountsTowardsTheLimitOfOwnCode(t *testing.T) {
 	ServiceOf(r.record, "web").OwnCode = true
 	ExpectSites(r.record, []*skep.AwaitedSite{{Service: "web"}}, nil)
 	r.sight = func() verdict.Sighting {
-		return verdict.Sighting{Finding: verdict.Finding{Row: verdict.ServerError}, TaskErrs: true, Site: &skep.CheckedSite{}}
+		return verdict.Sighting{Row: verdict.ServerError, TaskErrs: true, Site: &skep.CheckedSite{}}
 	}
 	watched := r.runFor(tick)
 	r.setState("web", converged)

@@ -34,7 +34,7 @@ func (r *trial) siteNeedsOld(name string) {
 		if r.writesOf(name) > 0 {
 			row = verdict.Works
 		}
-		return verdict.Sighting{Finding: verdict.Finding{Row: row}, Site: &skep.CheckedSite{}}
+		return verdict.Sighting{Row: row, Site: &skep.CheckedSite{}}
 	}
 }
 

@@ -195,7 +195,7 @@ func TestSiteBehindALoginIsNotPolledDuringASlowStop(t *testing.T) {
 	requests := 0
 	r.sight = func() verdict.Sighting {
 		requests++
-		return verdict.Sighting{Finding: verdict.Finding{Row: verdict.Works, Answer: verdict.AnswerOf(http.StatusUnauthorized, false)}}
+		return verdict.Sighting{Row: verdict.Works, Answer: verdict.AnswerOf(http.StatusUnauthorized, false)}
 	}
 	r.runFor(11 * time.Minute)
 	r.check(requests == 1, "the site got %d requests", requests)
@@ -209,9 +209,9 @@ func TestUndoRestoresASiteDuringASlowStop(t *testing.T) {
 		r.makeUndo("api")
 		r.sight = func() verdict.Sighting {
 			if r.writesOf("api") == 0 {
-				return verdict.Sighting{Finding: verdict.Finding{Row: verdict.ServerError}, Site: &skep.CheckedSite{}}
+				return verdict.Sighting{Row: verdict.ServerError, Site: &skep.CheckedSite{}}
 			}
-			return verdict.Sighting{Finding: verdict.Finding{Row: verdict.Works}, Site: &skep.CheckedSite{}}
+			return verdict.Sighting{Row: verdict.Works, Site: &skep.CheckedSite{}}
 		}
 		r.runFor(3 * timeout)
 		r.expectWrites("web, worker, api")

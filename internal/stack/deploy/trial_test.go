@@ -160,7 +160,7 @@ func (r *trial) makeUndo(spared ...string) {
 func (r *trial) answer(row verdict.Row) {
 	r.sight = func() verdict.Sighting {
 		site := &skep.CheckedSite{Result: skep.CheckedSite_PASSES, TaskId: "private.1"}
-		return verdict.Sighting{Finding: verdict.Finding{Row: row}, Name: "private.example", Site: site}
+		return verdict.Sighting{Row: row, Name: "private.example", Site: site}
 	}
 }
 

@@ -59,7 +59,7 @@ func (p *sparing) noteHeir(heir *upgrade, written map[string]Written) {
 		if !wasRemoved || slices.Contains(p.failed.Saved, name) {
 			continue
 		}
-		former := &upgrade{Written: Written{Deployed: w.Target}, data: lastingData(w.Target)}
+		former := &upgrade{Deployed: w.Target, data: lastingData(w.Target)}
 		if sharesData(former, heir) && !sharesImage(former, heir) {
 			record.UnsavedWriters = append(record.UnsavedWriters, heir.name)
 		}

@@ -78,9 +78,9 @@ func TestUndoRevertsTheDatabaseLast(t *testing.T) {
 			r.record.Sites = []*skep.AwaitedSite{{Service: "web"}}
 			r.sight = func() verdict.Sighting {
 				if len(r.steps) < c.reverted {
-					return verdict.Sighting{Finding: verdict.Finding{Row: verdict.NoRoute}, Site: &skep.CheckedSite{}}
+					return verdict.Sighting{Row: verdict.NoRoute, Site: &skep.CheckedSite{}}
 				}
-				return verdict.Sighting{Finding: verdict.Finding{Row: verdict.Works}, Site: &skep.CheckedSite{}}
+				return verdict.Sighting{Row: verdict.Works, Site: &skep.CheckedSite{}}
 			}
 			r.runFor(3 * timeout)
 			r.expect(skep.StackDeploy_ENDED, skep.StackDeploy_SUCCEEDED)

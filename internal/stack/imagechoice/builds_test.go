@@ -5,7 +5,6 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/stack/compose"
 )
 
 func TestEachRowOfTheBuildTableDecides(t *testing.T) {
@@ -27,7 +26,7 @@ func TestEachRowOfTheBuildTableDecides(t *testing.T) {
 		spec := &api.ServiceSpec{Annotations: &api.Annotations{Name: "shop_db"}, Task: &api.TaskSpec{}}
 		facts := BuildFacts{
 			Stack: "shop", Containers: []*skep.ComposeBuild{container},
-			Moving: []Moving{{Service: compose.Service{Spec: spec}, Container: container, HasImage: true}},
+			Moving: []Moving{{Spec: spec, Container: container, HasImage: true}},
 		}
 		changes[r.name](&facts)
 		choice, err := facts.Choose()

@@ -398,8 +398,7 @@ func (c *conn) setDeadlines(t time.Time, affected ...*deadline) error {
 }
 
 func (c *conn) opError(op string, err error) error {
-	var errno syscall.Errno
-	if errors.As(err, &errno) {
+	if errno, ok := errors.AsType[syscall.Errno](err); ok {
 		err = os.NewSyscallError(op, errno)
 	}
 	return &net.OpError{Op: op, Net: c.local.Network(), Source: c.local, Addr: c.remote, Err: err}

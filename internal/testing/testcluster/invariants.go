@@ -213,7 +213,7 @@ func difference(a, b string) string {
 	in := func(of, other string) []string {
 		var out []string
 		known := strings.Split(other, "\n")
-		for _, l := range strings.Split(of, "\n") {
+		for l := range strings.SplitSeq(of, "\n") {
 			if !slices.Contains(known, l) {
 				out = append(out, l)
 			}

@@ -108,7 +108,7 @@ func (x *Index) find(s *store.Snapshot, svc *api.Service, t *api.Task, mounts []
 			return cmp.Or(compareBool(a.GetId() != beside, b.GetId() != beside), cmp.Compare(count[b], count[a]),
 				compareBool(!canStart(s, a, t), !canStart(s, b, t)))
 		})
-		homes = append(homes, Home{Copy: Copy{Claim: claimOn(s, n, m, keyOf(svc, t, m)), Node: n}, Found: true})
+		homes = append(homes, Home{Claim: claimOn(s, n, m, keyOf(svc, t, m)), Node: n, Found: true})
 	}
 	return homes
 }

@@ -34,7 +34,7 @@ func RoomFor(s *store.Snapshot, n *api.Node, t *api.Task) Room {
 	for _, half := range pair.MachineOf(s.Nodes.Get, n).Nodes() {
 		holders = slices.AppendSeq(holders, s.TasksOn(half.GetId()))
 	}
-	for when := RoomNow; when < NoRoom; when++ {
+	for when := range NoRoom {
 		holders = slices.DeleteFunc(holders, func(o *api.Task) bool { return !occupiesNode(o) || leaves(o, t) <= when })
 		if fit.Admits(n, t, holders) {
 			return when

@@ -86,7 +86,7 @@ func (d *Driver[R]) Loop() loop.Any {
 		Plan: func(env *loop.Env, s *store.Snapshot, _ []key, out *loop.Plan[key]) {
 			records := d.Records.All(s)
 			active = slices.ContainsFunc(records, d.isActive)
-			step := &Step[R]{Deadlines: Deadlines{Now: env.Now}, Snapshot: s, Out: out, driver: d}
+			step := &Step[R]{Now: env.Now, Snapshot: s, Out: out, driver: d}
 			step.run(records)
 		},
 	}

@@ -3,6 +3,7 @@ package fit
 import (
 	"skep/api"
 	"skep/model"
+	"slices"
 )
 
 // Available reports whether n takes new tasks.
@@ -137,12 +138,7 @@ func (r *Room) PickGeneric(want []*api.GenericResource) []*api.GenericResource {
 
 // HasPorts reports whether the host ports of d are free.
 func (r *Room) HasPorts(d *Needs) bool {
-	for _, p := range d.Ports {
-		if r.PortInUse(p) {
-			return false
-		}
-	}
-	return true
+	return !slices.ContainsFunc(d.Ports, r.PortInUse)
 }
 
 // PortInUse reports whether a task on the machine holds p.

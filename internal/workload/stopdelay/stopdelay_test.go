@@ -16,7 +16,7 @@ import (
 
 func service(labels string) *api.Service {
 	annotations := &api.Annotations{Labels: map[string]string{}}
-	for _, label := range strings.Fields(labels) {
+	for label := range strings.FieldsSeq(labels) {
 		key, value, _ := strings.Cut(label, "=")
 		annotations.Labels[key] = value
 	}

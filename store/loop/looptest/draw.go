@@ -2,6 +2,7 @@ package looptest
 
 import (
 	"fmt"
+	"maps"
 	"strconv"
 	"strings"
 	"time"
@@ -260,9 +261,7 @@ func setNodeOption(n *api.Node, k, v string) error {
 		n.Description.Engine = engine
 	default:
 		annotations := &api.Annotations{Labels: map[string]string{}}
-		for l, value := range n.GetSpec().GetAnnotations().GetLabels() {
-			annotations.Labels[l] = value
-		}
+		maps.Copy(annotations.Labels, n.GetSpec().GetAnnotations().GetLabels())
 		annotations.Labels[k] = v
 		n.Spec.Annotations = annotations
 	}
