@@ -2,6 +2,7 @@ package engines
 
 import (
 	"encoding/json"
+	"fmt"
 	"regexp"
 	"slices"
 	"strconv"
@@ -83,9 +84,12 @@ type difference struct {
 type differences []*difference
 
 // readDifferences returns the entries of differences.txt that apply to a major engine version.
-func readDifferences(major string) (all differences) {
+func readDifferences(major, minor int) (all differences) {
+	namesEngine := func(name string) bool {
+		return name == "all" || name == strconv.Itoa(major) || name == fmt.Sprintf("%d.%d", major, minor)
+	}
 	for line := range fileLines(differentialDir + "/differences.txt") {
-		if f := strings.Split(line, " :: "); f[0] == "all" || slices.Contains(strings.Fields(f[0]), major) {
+		if f := strings.Split(line, " :: "); slices.ContainsFunc(strings.Fields(f[0]), namesEngine) {
 			all = append(all, &difference{step: regexp.MustCompile(f[1]), line: regexp.MustCompile(f[2])})
 		}
 	}

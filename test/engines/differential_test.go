@@ -12,7 +12,6 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -38,8 +37,8 @@ func TestDifferential(t *testing.T) {
 	t.Parallel()
 	stockSwarm, skepSwarm := startSwarms(t, 2)
 	stock, skep := newShell(t, stockSwarm), newShell(t, skepSwarm)
-	major := engineMajor()
-	accepted := readDifferences(strconv.Itoa(major))
+	major, minor := engineVersion()
+	accepted := readDifferences(major, minor)
 	for step := range allSteps() {
 		step, modern := strings.CutPrefix(step, "26+ ")
 		step, legacy := strings.CutPrefix(step, "28- ")

@@ -114,9 +114,14 @@ func enginesOf(script []byte) int {
 }
 
 // engineMajor returns the major version of the engine under test.
-func engineMajor() (major int) {
-	must(fmt.Sscanf(string(must(exec.Command("dockerd", "--version").Output())), "Docker version %d.", &major))
+func engineMajor() int {
+	major, _ := engineVersion()
 	return major
+}
+
+func engineVersion() (major, minor int) {
+	must(fmt.Sscanf(string(must(exec.Command("dockerd", "--version").Output())), "Docker version %d.%d.", &major, &minor))
+	return major, minor
 }
 
 // scriptEngines is the testscript value key for a script's engines.

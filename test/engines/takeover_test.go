@@ -11,10 +11,15 @@ import (
 // The docker CLI, talking to each kind of manager.
 const viaDocker, viaSkep = "docker", "docker -H unix:///run/skep/docker.sock"
 
-// TestTakeoverOneMachine follows docs/migrating.md there and back.
+// TestTakeoverOneMachine follows docs/migrating.md there and back. A Docker that damages snapshots is refused instead.
 func TestTakeoverOneMachine(t *testing.T) {
 	t.Parallel()
 	s := newTakeoverSwarm(t, 1, 0)
+	if major, minor := engineVersion(); major == 29 && 1 <= minor && minor < 5 {
+		s.first.fails(documented("Check")[0], "Blocker: .*corrupts a large raft snapshot.*upgrade it to 29.5")
+		s.verify(viaDocker)
+		return
+	}
 	s.first.run(documented("Check")[0], "two of two")
 	s.first.fails(documented("Check")[0]+" --listen-remote-api 0.0.0.0:2377", "Blocker: .*address already in use")
 	s.roundTrip()
