@@ -84,10 +84,6 @@ func (s serviceTranslator) isGlobal() bool {
 }
 
 func (s serviceTranslator) addRelativeMount(v spec.ServiceVolumeConfig) {
-	if first, _, _ := strings.Cut(v.Source, "/"); strings.HasPrefix(first, "~") && first != "~" {
-		s.failf(s.key+".volumes", "%.80q is in your home folder for some versions of Compose, and in the project for others; "+
-			"write %.80q or %.80q", v.Source, "~/"+v.Source[1:], "./"+v.Source)
-	}
 	path := filepath.Clean(s.localPath(v.Source))
 	m := s.relative[path]
 	if m == nil {

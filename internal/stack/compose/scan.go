@@ -162,6 +162,7 @@ func (s *scanner) scanService(d *document, name, dir string) error {
 			mapScalars(service, func(value any) any { values, size = values+1, size+len(text(value)); return value })
 		}
 		seen[current] = true
+		d.rejectNamesAfterTilde(current.key+".volumes", list(service["volumes"]))
 		if err := d.charge(current.key, values, size); err != nil || service["extends"] == nil {
 			return err
 		}
@@ -181,6 +182,23 @@ func (s *scanner) scanService(d *document, name, dir string) error {
 		d, dir = documents[0], filepath.Dir(file)
 	}
 	return nil
+}
+
+// rejectNamesAfterTilde refuses mounts such as ~data, which could start a service on an empty folder. It has to see
+// them as they are written, because compose-go resolves the paths of included and extended files.
+func (d *document) rejectNamesAfterTilde(key string, mounts []any) {
+	for _, mount := range mounts {
+		var source string
+		if long, isLong := mount.(mapping); isLong {
+			source = text(long["source"])
+		} else {
+			source, _, _ = strings.Cut(text(mount), ":")
+		}
+		if first, _, _ := strings.Cut(source, "/"); strings.HasPrefix(first, "~") && first != "~" {
+			d.failf(key, "%.80q is in your home folder for some versions of Compose, and in the project for others; "+
+				"write %.80q or %.80q", source, "~/"+source[1:], "./"+source)
+		}
+	}
 }
 
 func (s *scanner) extendedFile(at Position, file string, env map[string]string) ([]*document, error) {
