@@ -44,23 +44,28 @@ func TestOneDamagedSnapshotHidesNoOther(t *testing.T) {
 
 func TestListGoesOnAfterResticStopsAtASnapshot(t *testing.T) {
 	bad, foreign, good := strings.Repeat("a", 64), strings.Repeat("b", 64), strings.Repeat("c", 64)
-	stopsWith := func(message string) {
+	stopsWith := func(status, message string) {
 		fakeProgram(t, "0.20.0", `case "$*" in
 *" list "*) echo `+bad+` `+foreign+` `+good+`;;
-*--tag*|*`+bad+`*) printf '%s\n' `+message+` >&2; exit 1;;
+*--tag*|*`+bad+`*) printf '%s\n' `+message+` >&2; exit `+status+`;;
 *) echo '[{"id": "`+foreign+`"}, {"id": "`+good+`", "tags": ["skep"]}]';;
 esac`)
 	}
 	r := Repository{BackupRepository: &skep.BackupRepository{}}
 
-	stopsWith(`'failed to load snapshot aaaaaaaa: LoadRaw(<snapshot/aaaaaaaaaa>): invalid data returned'`)
+	stopsWith("1", `'failed to load snapshot aaaaaaaa: LoadRaw(<snapshot/aaaaaaaaaa>): invalid data returned'`)
 	listed, err := r.listTagged(t.Context(), skepTag)
 	if got := idsOf(listed); err != nil || !slices.Equal(got, []string{good}) {
 		t.Errorf("a damaged snapshot: got %v and %v, want only %s", got, err, good)
 	}
 
-	stopsWith(`'Load(<snapshot/aaaaaaaaaa>, 0, 0) failed: 403' 'failed to load snapshot aaaaaaaa: 403'`)
+	stopsWith("1", `'Load(<snapshot/aaaaaaaaaa>, 0, 0) failed: 403' 'failed to load snapshot aaaaaaaa: 403'`)
 	if _, err := r.listTagged(t.Context(), skepTag); !errors.Is(err, errReadFailed) {
 		t.Errorf("a refused snapshot: got %v, want a failed read", err)
+	}
+
+	stopsWith("130", `'failed to load snapshot aaaaaaaa: context canceled'`)
+	if listed, err := r.listTagged(t.Context(), skepTag); err == nil {
+		t.Errorf("an interrupted restic: got %v, want an error", idsOf(listed))
 	}
 }

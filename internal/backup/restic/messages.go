@@ -16,7 +16,9 @@ import (
 )
 
 const (
-	// exitIncomplete is restic's exit status for a snapshot without some files.
+	// exitFailed is restic's exit status for an ordinary error.
+	exitFailed = 1
+	// exitIncomplete is the status for a snapshot without some files.
 	exitIncomplete = 3
 	// exitUndeleted is the status, since 0.19, of a 'forget' that could not delete a snapshot.
 	exitUndeleted = 3

@@ -196,7 +196,11 @@ func (r Repository) result(ctx context.Context, p program, c call, messages *mes
 			if err := p.checkVersion(ctx); err != nil {
 				return err
 			}
-			return messages.reads.markUnloadable(messages.failure(r.BackupRepository, exit.ExitCode(), ctx.Err()))
+			failure := messages.failure(r.BackupRepository, exit.ExitCode(), ctx.Err())
+			if interrupted := exit.ExitCode() != exitFailed || ctx.Err() != nil; interrupted {
+				return failure // restic then also fails to load an intact snapshot
+			}
+			return messages.reads.markUnloadable(failure)
 		}
 		err = nil // the messages tell whether the snapshot was already gone, as with versions that exit with 0
 	}
