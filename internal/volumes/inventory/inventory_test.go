@@ -108,6 +108,34 @@ func write(t *testing.T, s *Server, f func(*store.Tx) error) {
 	}
 }
 
+// A machine refuses a request that names another engine, so its tags and its data would be unknown to a deploy.
+func TestOneRequestCanGoToSeveralMachines(t *testing.T) {
+	t.Parallel()
+	s := newServer(t, new(atomic.Pointer[error]))
+	for id, record := range map[string]pair.Record{"b": {Swarmd: "bd"}, "bd": {Engine: "b"}} {
+		n := &api.Node{Id: id, Status: &api.NodeStatus{State: api.NodeStatus_READY}, Description: &api.NodeDescription{Hostname: "b"}}
+		write(t, s, func(tx *store.Tx) error { return tx.Create(pair.WithRecord(n, record)) })
+	}
+	queued := map[string]*skep.ManagerMessage{}
+	answer := s.Ask
+	s.Ask = func(ctx context.Context, m pair.Machine, message *skep.ManagerMessage) (*skep.NodeMessage, error) {
+		queued[m.Engine.GetId()] = message
+		return answer(ctx, m, message)
+	}
+
+	request, engines := &skep.NodeTakeInventory{Tags: []string{"db:1"}}, []string{"a", "b"}
+	for _, id := range engines {
+		if _, err := s.AskNode(t.Context(), id, request); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, id := range engines {
+		if named := queued[id].GetTakeInventory().GetEngineNodeId(); named != id {
+			t.Errorf("the request for engine %s names %q", id, named)
+		}
+	}
+}
+
 func TestCollector(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -37,6 +37,7 @@ func (s *Server) ask(
 ) (*skep.VolumeReport, error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
+	request = proto.CloneOf(request) // a caller may send one request to several machines at once
 	request.EngineNodeId = m.Engine.GetId()
 	reply, err := s.Ask(ctx, m, &skep.ManagerMessage{Message: &skep.ManagerMessage_TakeInventory{TakeInventory: request}})
 	switch report := reply.GetInventory(); {
