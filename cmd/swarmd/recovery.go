@@ -49,7 +49,7 @@ func fetchState(ctx context.Context, in io.Reader, snapshot string, notes io.Wri
 		return nil, err
 	}
 	repository := restic.Repository{BackupRepository: file.Repository}
-	history, err := repository.History(ctx)
+	history, incomplete, err := readHistory(ctx, repository)
 	if err != nil {
 		return nil, fmt.Errorf("open the repository: %s", escape.Line(err.Error()))
 	}
@@ -61,15 +61,25 @@ func fetchState(ctx context.Context, in io.Reader, snapshot string, notes io.Wri
 	if snapshot == "" {
 		warnOfOtherSwarm(notes, all, chosen)
 	}
+	if snapshot == "" && incomplete {
+		fmt.Fprintln(notes, "Warning: a snapshot in the repository is damaged, and may have held a later state. This is the latest state that can be read.")
+	}
 	var backup bytes.Buffer
 	if err := repository.Dump(ctx, chosen.Id, restic.StateFile, &backup); err != nil {
 		return nil, errUnreadableState(all, chosen, err)
 	}
 	return &fetched{
 		file: file, state: &backup,
-		withdrawals: &withdrawals.Source{History: history, Dump: repository.Dump, StateKey: file.StateKey},
+		withdrawals: &withdrawals.Source{History: history, Incomplete: incomplete, Dump: repository.Dump, StateKey: file.StateKey},
 		images:      func(stateDir string) error { return fetchImages(ctx, repository, chooseImages(all, chosen), stateDir) },
 	}, nil
+}
+
+// readHistory returns a repository's history, and whether that lacks a snapshot whose own file is damaged.
+func readHistory(ctx context.Context, repository restic.Repository) (_ restic.History, incomplete bool, _ error) {
+	repository.OnDamage = func(context.Context, error) { incomplete = true }
+	history, err := repository.History(ctx)
+	return history, incomplete, err
 }
 
 // errUnreadableState names the latest other states of the same swarm, if the repository is damaged.

@@ -337,6 +337,7 @@ func TestUnusableAccessRecord(t *testing.T) {
 		"damaged":    failing(restic.ErrDamaged),
 		"empty":      failing(nil),
 		"false tags": func(s *withdrawals.Source) { s.History.Access[0].Version++ },
+		"not listed": func(s *withdrawals.Source) { s.History.Access, s.Incomplete = nil, true },
 	} {
 		withAccess(t, name, func(f *fixture, saved *store.Snapshot) {
 			f.remove("ann")

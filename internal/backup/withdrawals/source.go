@@ -19,6 +19,8 @@ import (
 // Source is the repository from which a state is restored.
 type Source struct {
 	History restic.History
+	// Incomplete is set if History lacks a damaged snapshot. Its tags are lost, so it may be the latest record.
+	Incomplete bool
 	// Dump is [restic.Repository.Dump].
 	Dump func(ctx context.Context, id, file string, w io.Writer) error
 	// StateKey is the secret key of the swarm's state.
@@ -39,23 +41,30 @@ var errUnusable = errors.New("it is damaged, or was not written with this recove
 
 // Apply withdraws from a restored state what the swarm has withdrawn since it saved that state, at a version.
 func (src *Source) Apply(ctx context.Context, st *store.Store, version uint64) (Result, error) {
+	if src.Incomplete {
+		return withdrawAll(ctx, st, "a snapshot in the repository is damaged, and may be that record")
+	}
 	s := st.Read()
 	records := src.History.AccessOf(coverage.StateID(s))
 	latest := slices.IndexFunc(records, func(a restic.AccessSnapshot) bool { return follows(a, Sequence(s), version) })
 	if latest < 0 {
 		return Result{Recorded: coverage.Plan(s).GetWithdrawals() != nil}, nil
 	}
-	result := Result{Recorded: true}
 	record, err := src.fetch(ctx, records[latest])
-	switch {
-	case errors.Is(err, errUnusable), errors.Is(err, restic.ErrDamaged):
-		record = &skep.AccessRecord{}
-		result.Unreadable = fmt.Sprintf("snapshot %.8s: %v", records[latest].ID, err)
-	case err != nil:
+	if errors.Is(err, errUnusable) || errors.Is(err, restic.ErrDamaged) {
+		return withdrawAll(ctx, st, fmt.Sprintf("snapshot %.8s: %v", records[latest].ID, err))
+	}
+	if err != nil {
 		return Result{}, fmt.Errorf("read snapshot %.8s: %w", records[latest].ID, err)
 	}
-	result.Changes, err = limitTo(ctx, st, record)
-	return result, err
+	changes, err := limitTo(ctx, st, record)
+	return Result{Recorded: true, Changes: changes}, err
+}
+
+// withdrawAll withdraws all access, because the record is unreadable for a reason.
+func withdrawAll(ctx context.Context, st *store.Store, reason string) (Result, error) {
+	changes, err := limitTo(ctx, st, &skep.AccessRecord{})
+	return Result{Recorded: true, Unreadable: reason, Changes: changes}, err
 }
 
 // follows reports whether a record is later than a state. The version alone cannot tell, because a restore
