@@ -9,6 +9,9 @@ import (
 	"strings"
 )
 
+// maxCommandIDs is the number of snapshots that one command names, well within the kernel's limit on arguments.
+const maxCommandIDs = 5000
+
 // unloadableError is the failure of a command at a snapshot whose own file is gone or damaged. restic 0.20 stops there,
 // whereas earlier versions go on without that snapshot.
 type unloadableError struct {
@@ -55,12 +58,20 @@ func (r Repository) listTagged(ctx context.Context, tags ...string) ([]listedSna
 }
 
 // listIntact returns those of some snapshots whose own files are intact.
-func (r Repository) listIntact(ctx context.Context, ids []string) (listed []listedSnapshot, _ error) {
-	err := withLoadable(ids, func(ids []string) (err error) {
-		listed, err = r.list(ctx, ids...)
-		return err
-	})
-	return listed, err
+func (r Repository) listIntact(ctx context.Context, ids []string) ([]listedSnapshot, error) {
+	var intact []listedSnapshot
+	for batch := range slices.Chunk(ids, maxCommandIDs) {
+		var listed []listedSnapshot
+		err := withLoadable(batch, func(ids []string) (err error) {
+			listed, err = r.list(ctx, ids...)
+			return err
+		})
+		if err != nil {
+			return nil, err
+		}
+		intact = append(intact, listed...)
+	}
+	return intact, nil
 }
 
 func (r Repository) list(ctx context.Context, selection ...string) ([]listedSnapshot, error) {

@@ -3,6 +3,7 @@ package restic
 import (
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -67,5 +68,19 @@ esac`)
 	stopsWith("130", `'failed to load snapshot aaaaaaaa: context canceled'`)
 	if listed, err := r.listTagged(t.Context(), skepTag); err == nil {
 		t.Errorf("an interrupted restic: got %v, want an error", idsOf(listed))
+	}
+}
+
+func TestListsMoreSnapshotsThanFitInOneCommand(t *testing.T) {
+	fakeProgram(t, "0.20.0", `printf '['; for word; do case $word in 0*) printf '{"id": "%s"},' "$word";; esac; done; echo '{}]'`)
+	ids := make([]string, 100_000) // Linux accepts at most 6 MiB of arguments
+	for i := range ids {
+		ids[i] = fmt.Sprintf("%064x", i)
+	}
+	listed, err := Repository{BackupRepository: &skep.BackupRepository{}}.listIntact(t.Context(), ids)
+	must(t, err)
+	got := slices.DeleteFunc(idsOf(listed), func(id string) bool { return id == "" })
+	if !slices.Equal(got, ids) {
+		t.Errorf("listed %d snapshots, want all %d", len(got), len(ids))
 	}
 }

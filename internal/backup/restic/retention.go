@@ -10,9 +10,6 @@ import (
 	"skep/store/revision"
 )
 
-// maxForgotten limits the arguments of one command. The next run removes the rest.
-const maxForgotten = 5000
-
 // Retention says which snapshots a swarm keeps.
 type Retention struct {
 	SwarmID string
@@ -77,7 +74,7 @@ func (h History) Expired(r Retention) []string {
 		}
 	}
 	expired = append(expired, h.replacedAccess(r.SwarmID)...)
-	return expired[:min(len(expired), maxForgotten)]
+	return expired[:min(len(expired), maxCommandIDs)] // the next run removes the rest
 }
 
 // keptUpdates returns the sequence numbers of the runs that stay because they were made for an update.
