@@ -53,6 +53,9 @@ func fetchState(ctx context.Context, in io.Reader, snapshot string, notes io.Wri
 	if err != nil {
 		return nil, fmt.Errorf("open the repository: %s", escape.Line(err.Error()))
 	}
+	if incomplete {
+		fmt.Fprintln(notes, "Warning: a snapshot in the repository is damaged, and is left out. It may have held the latest state.")
+	}
 	all := history.Snapshots
 	chosen, err := chooseState(all, snapshot)
 	if err != nil {
@@ -60,9 +63,6 @@ func fetchState(ctx context.Context, in io.Reader, snapshot string, notes io.Wri
 	}
 	if snapshot == "" {
 		warnOfOtherSwarm(notes, all, chosen)
-	}
-	if snapshot == "" && incomplete {
-		fmt.Fprintln(notes, "Warning: a snapshot in the repository is damaged, and may have held a later state. This is the latest state that can be read.")
 	}
 	var backup bytes.Buffer
 	if err := repository.Dump(ctx, chosen.Id, restic.StateFile, &backup); err != nil {
