@@ -188,7 +188,7 @@ func startLab(t testing.TB, n int, bins ...string) ([]*Engine, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := os.WriteFile(filepath.Join(dir, "peer"), program, 0o755); err != nil {
+	if err := writeProgram(filepath.Join(dir, "peer"), program); err != nil {
 		return nil, err
 	}
 	layer, err := peerLayer(program)
@@ -245,12 +245,12 @@ func setup(env *testscript.Env, bin string, engines []*Engine) error {
 	}
 	for _, e := range engines {
 		call := fmt.Sprintf("#!/bin/sh\nexec docker --host unix://%s \"$@\"\n", e.Socket)
-		if err := os.WriteFile(filepath.Join(own, "docker-"+strconv.Itoa(e.number)), []byte(call), 0o755); err != nil {
+		if err := writeProgram(filepath.Join(own, "docker-"+strconv.Itoa(e.number)), []byte(call)); err != nil {
 			return err
 		}
 		// on-N runs a program with the network and hostname of engine N.
 		enter := fmt.Sprintf("#!/bin/sh\nexec nsenter --target \"$(cat %s)\" --net --uts \"$@\"\n", e.hostPIDFile())
-		if err := os.WriteFile(filepath.Join(own, "on-"+strconv.Itoa(e.number)), []byte(enter), 0o755); err != nil {
+		if err := writeProgram(filepath.Join(own, "on-"+strconv.Itoa(e.number)), []byte(enter)); err != nil {
 			return err
 		}
 		env.Setenv("LOG"+strconv.Itoa(e.number), e.log())
@@ -272,6 +272,14 @@ func setup(env *testscript.Env, bin string, engines []*Engine) error {
 	env.Setenv("TESTDATA", must(filepath.Abs("testdata")))
 	env.Setenv("REGISTRY", manager+":5000")
 	return nil
+}
+
+// writeProgram writes an executable file while no other test forks. A child would inherit the open file until it has
+// started its own program, and running the file would meanwhile fail with "text file busy".
+func writeProgram(path string, content []byte) error {
+	syscall.ForkLock.RLock()
+	defer syscall.ForkLock.RUnlock()
+	return os.WriteFile(path, content, 0o755)
 }
 
 // engine implements "engine kill|start|start-without-address|start-32-bit|restart|stop|continue N".
