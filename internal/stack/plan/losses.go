@@ -37,6 +37,7 @@ func (d *dryDeployment) lossesOf(declared *skep.StackService, old, written *api.
 		d.sim.lostOutsideVolumes(old, written),
 		d.lostUnseenFolders(old, written),
 		d.sim.exchangedVolumes(old, written),
+		d.sim.displacedData(old, written),
 		d.lostFolders(declared, old, written),
 		lostHostSettings(declared, old),
 		lostHostPorts(declared, old, written),
