@@ -66,10 +66,6 @@ func (d *dryDeployment) exchanges(old, written *api.Service) []exchange {
 		if old != nil && unnamed.IsClaim(c) { // see exchangedVolumes
 			continue
 		}
-		if cover := d.mountOverImageVolume(c, written); cover != nil {
-			found = append(found, exchange{abandoned: c, place: unnamed.SourceInSlot(cover, c.Slot), sameTarget: true})
-			continue
-		}
 		for _, place := range d.newPlaces(old, written, c) {
 			usedBefore := slices.ContainsFunc(claimed, func(other *skep.VolumeClaim) bool { return other.Source == place })
 			if old == nil && usedBefore && !d.hadReplaced(c, place) {
@@ -83,20 +79,6 @@ func (d *dryDeployment) exchanges(old, written *api.Service) []exchange {
 		}
 	}
 	return found
-}
-
-// mountOverImageVolume returns the volume or folder that svc mounts where it had the image volume of c when it was
-// removed, or nil.
-func (d *dryDeployment) mountOverImageVolume(c *skep.VolumeClaim, svc *api.Service) *api.Mount {
-	last := mounts.LastSources(d.sim.Before, c)
-	for _, m := range object.MountsOf(svc.GetSpec().GetTask()) {
-		covered := imagevolume.Mount(svc.Spec, m.Target)
-		wasMounted := unnamed.Matches(c, covered) && slices.Contains(last, covered.Source)
-		if wasMounted && m.Source != "" && !imagevolume.Is(c.Service, m) {
-			return m
-		}
-	}
-	return nil
 }
 
 // hadReplaced reports whether a service mounted the data of c, and no longer place, when it was removed.

@@ -169,29 +169,6 @@ func (s *simulation) exchangedVolumes(old, written *api.Service) []loss {
 	return losses
 }
 
-// displacedData returns a loss for each volume or folder that a service mounts at another path, while an image volume
-// takes the path that it had. The image's program would then find none of its data.
-func (s *simulation) displacedData(old, written *api.Service) []loss {
-	if old == nil || written == nil {
-		return nil
-	}
-	var losses []loss
-	for _, c := range s.claimsBefore() {
-		before, after := unnamed.ClaimedMount(old.Spec, c), unnamed.ClaimedMount(written.Spec, c)
-		if before == nil || after == nil || !claims.StateOf(c).Places() {
-			continue
-		}
-		next := unnamed.MountAt(written.Spec.Task, before.Target)
-		if !imagevolume.HasData(c.Service, next) || unnamed.Matches(c, next) {
-			continue
-		}
-		losses = append(losses, loss{c.Volume, fmt.Sprintf("%s would start without its data in %.200s, because the files mount %s at %.200s instead; "+
-			"unless you have told its program to use that path, mount it at %.200[2]s again",
-			claims.SlotName(c), before.Target, claims.DataName(c.Volume), after.Target)})
-	}
-	return losses
-}
-
 // isBackedUp reports whether backups are on, and save the data of c or a dump of it.
 func (s *simulation) isBackedUp(c *skep.VolumeClaim) bool {
 	if _, isOn := collection.BackupPlans().Get(s.Before, state.BackupPlanKind); !isOn {

@@ -219,42 +219,6 @@ func TestAnImageVolumeIsNotExchangedUnasked(t *testing.T) {
 	expectDataLoss(t, f.MustPlan(imageDB()), "app_own: app_db.1 would start without", "mount it again")
 }
 
-func TestAnImageVolumeDoesNotTakeThePathOfDataUnasked(t *testing.T) {
-	t.Parallel()
-	for source, kind := range map[string]api.Mount_Type{"app_own": api.Mount_VOLUME, "/srv/db": api.Mount_BIND} {
-		f := stacktest.New(t, 1)
-		hold := func(s *skep.StackService) { s.Spec.Annotations.Labels[state.LocalDataLabel] = "hold" }
-		f.MustApply(imageDB(hold, mounting(kind, source, "/var/db")))
-		parent := mounting(kind, source, "/var")
-		expectDataLoss(t, f.MustPlan(imageDB(hold, parent)),
-			source+": app_db.1 would start without its data in /var/db", "at /var instead", "mount it at /var/db again")
-
-		imageWithOtherPath := func(s *skep.StackService) { s.MountFacts.Image.Paths = []string{"/var"} }
-		expectDataLoss(t, f.MustPlan(imageDB(hold, parent, imageWithOtherPath)))
-
-		// The loss is accepted once.
-		f.MustApply(imageDB(hold, parent))
-		expectDataLoss(t, f.MustPlan(imageDB(hold, parent, newLevel)))
-	}
-}
-
-func TestARemovedServiceDoesNotExchangeItsImageVolumeUnasked(t *testing.T) {
-	t.Parallel()
-	f := stacktest.New(t, 1)
-	mistyped, corrected := mounting(api.Mount_VOLUME, "app_own", "/var/bd"), mounting(api.Mount_VOLUME, "app_own", "/var/db")
-	f.MustApply(imageDB(mistyped))
-	removeServices(t, f)
-	expectDataLoss(t, f.MustPlan(imageDB(corrected)), "app_db.1.var.db: it would start with volume app_own", "add 'name: app_db.1.var.db'")
-	expectDataLoss(t, f.MustPlan(imageDB(mistyped)))
-	expectDataLoss(t, f.MustPlan(imageDB(mistyped, mounting(api.Mount_TMPFS, "", "/var/db"))))
-	expectDataLoss(t, f.MustPlan(imageDB(mounting(api.Mount_VOLUME, "app_db.1.var.db", "/var/db"), mistyped)))
-
-	// The loss is accepted once.
-	f.MustApply(imageDB(corrected))
-	removeServices(t, f)
-	expectDataLoss(t, f.MustPlan(imageDB(corrected)))
-}
-
 func TestARollbackKeepsAnImageVolumeThatIsInUse(t *testing.T) {
 	t.Parallel()
 	for _, inUse := range []bool{true, false} {
