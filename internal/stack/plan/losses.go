@@ -38,7 +38,7 @@ func (d *dryDeployment) lossesOf(declared *skep.StackService, old, written *api.
 		d.lostUnseenFolders(old, written),
 		d.sim.exchangedVolumes(old, written),
 		d.sim.displacedData(old, written),
-		d.sim.coveredImageVolumes(old, written),
+		d.leftImageVolumes(old, written),
 		d.lostFolders(declared, old, written),
 		lostHostSettings(declared, old),
 		lostHostPorts(declared, old, written),

@@ -15,7 +15,8 @@ import (
 	"skep/store"
 )
 
-// This file finds the data that a service loses when one of its volumes or folders gets another target.
+// This file finds the data that a service loses when one of its volumes or folders gets another target, or when it
+// returns after a removal without one of its image volumes.
 
 // displacedData returns a loss for each volume or folder that a service mounts at another path, while an image volume
 // takes the path that it had. The image's program would then find none of its data.
@@ -28,46 +29,67 @@ func (s *simulation) displacedData(old, written *api.Service) []loss {
 		if !givesWay || !object.MountsSource(object.MountsOf(task), before.Source) {
 			continue
 		}
-		held := s.claimsTo(name, before)
-		if len(held) == 0 {
+		volume := before.Source
+		if held := s.claimsTo(name, before); len(held) > 0 {
+			volume = held[0].Volume
+		} else if isOnOtherStorage := claims.KindOf(old, before) == claims.OtherVolume && volume != ""; !isOnOtherStorage {
 			continue
+		}
+		replacement := "an empty volume"
+		if held := s.claimsTo(name, next); len(held) > 0 {
+			replacement = "the older data in " + claims.DataName(held[0].Volume)
 		}
 		// The name of the volume would not do: accepting that also gives up the volume of a project's folder.
 		losses = append(losses, loss{name + ":" + path.Clean(before.Target), fmt.Sprintf(
-			"it would start with an empty volume at %.200s, because the files no longer mount %s there; "+
-				"unless you have told its program to use another path, mount it there again",
-			before.Target, claims.DataName(held[0].Volume))})
+			"it would start with %s at %.200s, because the files no longer mount %s there; "+
+				"unless you intend that, or have told its program to use another path, mount it there again",
+			replacement, before.Target, claims.DataName(volume))})
 	}
 	return losses
 }
 
-// coveredImageVolumes returns a loss for each image volume of a removed service whose path one of its other volumes or
-// folders would take. exchangedVolumes reports that for a deployed service, and abandonedData for a new volume.
-func (s *simulation) coveredImageVolumes(old, written *api.Service) []loss {
-	if old != nil {
+// leftImageVolumes returns a loss for each image volume that a service had when it was removed, and gives up other than
+// for a tmpfs. exchangedVolumes reports that for a deployed service, and abandonedData if a new volume replaces it.
+func (d *dryDeployment) leftImageVolumes(old, written *api.Service) []loss {
+	if old != nil || written == nil {
 		return nil
 	}
-	name := store.NameOf(written)
+	name, spec := store.NameOf(written), written.GetSpec()
+	exchanges := d.exchanges(old, written)
 	var losses []loss
-	for _, c := range s.claimsBefore() {
-		if c.Service != name || !claims.StateOf(c).Places() || unnamed.ClaimedMount(written.GetSpec(), c) != nil {
+	for _, source := range mounts.SourcesBeforeRemoval(d.sim.Before, spec) {
+		next := mountInPlaceOf(spec, source)
+		if next.GetType() == api.Mount_TMPFS || imagevolume.Is(name, next) {
 			continue
 		}
-		last := mounts.LastSources(s.Before, c)
-		for _, m := range object.MountsOf(written.GetSpec().GetTask()) {
-			wasAtTarget := func(source string) bool {
-				earlier := &api.Mount{Type: api.Mount_VOLUME, Source: source, Target: m.Target}
-				return imagevolume.Is(name, earlier) && unnamed.Matches(c, earlier)
+		for _, c := range d.sim.claimsTo(name, &api.Mount{Source: source}) {
+			replacesIt := func(e exchange) bool {
+				return e.abandoned.Source == c.Source && (next.GetSource() == "" || e.place == unnamed.SourceInSlot(next, c.Slot))
 			}
-			wasElsewhere := m.Source != "" && slices.Contains(last, m.Source)
-			if wasElsewhere && slices.ContainsFunc(last, wasAtTarget) {
-				losses = append(losses, loss{c.Volume, fmt.Sprintf("%s would start without %s, which has its data in %.200s, "+
-					"because the files mount something else there; to keep the data, restore the mounts that it had",
-					claims.SlotName(c), claims.DataName(c.Volume), m.Target)})
+			if !unnamed.IsClaim(c) || unnamed.ClaimedMount(spec, c) != nil || slices.ContainsFunc(exchanges, replacesIt) {
+				continue
 			}
+			cause, remedy := "nothing declares that volume any more", "deploy the image and the mounts that it had"
+			if next.GetSource() != "" {
+				cause = fmt.Sprintf("the files mount %s at %.200s instead", claims.DataName(next.Source), next.Target)
+				remedy = "remove that mount or give it another target"
+			}
+			losses = append(losses, loss{c.Volume, fmt.Sprintf(
+				`%s would start without its data in %s, because %s; to keep the data, %s, or mount a volume with 'name: "%s"' at its path`,
+				claims.SlotName(c), claims.DataName(c.Volume), cause, remedy, source)})
 		}
 	}
 	return losses
+}
+
+// mountInPlaceOf returns the mount of a service at the path for which an image volume is named, or nil.
+func mountInPlaceOf(spec *api.ServiceSpec, source string) *api.Mount {
+	for _, m := range object.MountsOf(spec.GetTask()) {
+		if imagevolume.Is(spec.GetAnnotations().GetName(), &api.Mount{Type: api.Mount_VOLUME, Source: source, Target: m.Target}) {
+			return m
+		}
+	}
+	return nil
 }
 
 // claimsTo returns the claims of a service to the current data of a mount.

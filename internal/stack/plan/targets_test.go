@@ -3,10 +3,15 @@ package plan_test
 import (
 	"testing"
 
+	"google.golang.org/protobuf/proto"
+
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/stack/stacktest"
 	"skep/internal/state"
+	"skep/internal/volumes/claims"
+	"skep/store"
+	"skep/store/collection"
 )
 
 func holding(s *skep.StackService) { s.Spec.Annotations.Labels[state.LocalDataLabel] = "hold" }
@@ -47,7 +52,7 @@ func TestARemovedServiceDoesNotExchangeItsImageVolumeUnasked(t *testing.T) {
 			f.MustApply(imageDB(mistyped, renewed("20261231235959")))
 		}
 		removeServices(t, f)
-		expectDataLoss(t, f.MustPlan(imageDB(corrected)), "would start without volume app_db.1.var.db", "restore the mounts that it had")
+		expectDataLoss(t, f.MustPlan(imageDB(corrected)), "without its data in volume app_db.1.var.db", "mount volume app_own at /var/db instead")
 		expectDataLoss(t, f.MustPlan(imageDB(mistyped)))
 		expectDataLoss(t, f.MustPlan(imageDB(mistyped, mounting(api.Mount_TMPFS, "", "/var/db"))))
 
@@ -56,4 +61,76 @@ func TestARemovedServiceDoesNotExchangeItsImageVolumeUnasked(t *testing.T) {
 		removeServices(t, f)
 		expectDataLoss(t, f.MustPlan(imageDB(corrected)))
 	}
+}
+
+func TestAVolumeOnOtherStorageIsNotDisplacedUnasked(t *testing.T) {
+	t.Parallel()
+	nfsAt := func(target string) func(*skep.StackService) {
+		return func(s *skep.StackService) {
+			driver := &api.Driver{Name: "local", Options: map[string]string{"type": "nfs", "o": "addr=192.0.2.1", "device": ":/db"}}
+			mounting(api.Mount_VOLUME, "app_own", target)(s)
+			s.Spec.Task.GetContainer().Mounts[0].VolumeOptions = &api.Mount_VolumeOptions{DriverConfig: driver}
+		}
+	}
+	f := stacktest.New(t, 1)
+	f.MustApply(imageDB(nfsAt("/var/db")))
+	expectDataLoss(t, f.MustPlan(imageDB(nfsAt("/var/bd"))), "app_db:/var/db: ", "no longer mount volume app_own there")
+}
+
+func TestAnImageVolumeThatReturnsIsNotCalledEmpty(t *testing.T) {
+	t.Parallel()
+	mistyped, corrected := mounting(api.Mount_VOLUME, "app_own", "/var/bd"), mounting(api.Mount_VOLUME, "app_own", "/var/db")
+	f := stacktest.New(t, 1)
+	f.MustApply(imageDB(holding, mistyped))
+	f.MustApply(imageDB(holding, corrected))
+	expectDataLoss(t, f.MustPlan(imageDB(holding, mistyped)), "the older data in volume app_db.1.var.db at /var/db")
+}
+
+func TestARemovedServiceDoesNotReturnToAnEarlierVolumeUnasked(t *testing.T) {
+	t.Parallel()
+	earlier := mounting(api.Mount_VOLUME, "app_own", "/var/db")
+	f := stacktest.New(t, 1)
+	f.MustApply(imageDB(holding, earlier))
+	f.MustApply(imageDB(holding))
+	removeServices(t, f)
+	expectDataLoss(t, f.MustPlan(imageDB(holding, earlier)), "app_db.1.var.db: ", "mount volume app_own at /var/db instead")
+	expectDataLoss(t, f.MustPlan(imageDB(holding)))
+}
+
+func TestARemovedServiceKeepsAnImageVolumeThatItsNewImageLacks(t *testing.T) {
+	t.Parallel()
+	parent := mounting(api.Mount_VOLUME, "app_own", "/var")
+	newImage := func(s *skep.StackService) { s.MountFacts.Image.Paths = []string{"/var"} }
+	f := stacktest.New(t, 1)
+	f.MustApply(imageDB(parent))
+	removeServices(t, f)
+	expectDataLoss(t, f.MustPlan(imageDB(parent, newImage)), "app_db.1.var.db: ", "nothing declares", `'name: "`+imageVolume+`"'`)
+	expectDataLoss(t, f.MustPlan(imageDB(parent, newImage, mounting(api.Mount_VOLUME, imageVolume, "/var/db"))))
+
+	// The loss is accepted once.
+	f.MustApply(imageDB(parent, newImage))
+	removeServices(t, f)
+	expectDataLoss(t, f.MustPlan(imageDB(parent, newImage)))
+}
+
+// A restore leaves such claims.
+func TestAnImageVolumeWithoutAServiceIsNotExchangedUnasked(t *testing.T) {
+	t.Parallel()
+	f := stacktest.New(t, 1)
+	f.MustApply(imageDB(mounting(api.Mount_VOLUME, "app_own", "/var/bd")))
+	removeServices(t, f)
+	err := f.Store.Update(t.Context(), func(tx *store.Tx) error {
+		for _, c := range claims.List(tx.Snapshot) {
+			c = proto.CloneOf(c)
+			c.ServiceId = ""
+			if err := collection.VolumeClaims().Put(tx, c); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	expectDataLoss(t, f.MustPlan(imageDB(mounting(api.Mount_VOLUME, "app_own", "/var/db"))), "app_db.1.var.db: ")
 }
