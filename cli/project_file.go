@@ -12,7 +12,7 @@ import (
 	"skep/internal/sys/vfs"
 )
 
-// projectFile remembers to which swarms this user's folders have deployed their projects. It only serves a safeguard,
+// projectFile remembers to which swarms this user's folders have deployed their projects. It only serves safeguards,
 // so no command fails because it cannot be read or written.
 type projectFile struct {
 	Swarms []*rememberedSwarm `json:"swarms"`

@@ -139,6 +139,9 @@ func (d *deployer) deployIdle(ctx context.Context, flags upFlags, key string) er
 	if err := d.refuseWrongSwarm(ctx, project); err != nil {
 		return err
 	}
+	if err := d.refuseWrongFolder(ctx, project); err != nil {
+		return err
+	}
 	selection, err := d.selectServices(ctx, project, client.Scope{})
 	if err != nil {
 		return err

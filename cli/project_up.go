@@ -82,6 +82,7 @@ func (d *deployer) plan(ctx context.Context, flags upFlags, services []string) e
 	if err := d.warnOfWrongSwarm(ctx, project); err != nil {
 		return err
 	}
+	d.warnOfWrongFolder(ctx, project)
 	selection, err := d.selectServices(ctx, project, flags.scope)
 	if err != nil {
 		return err
@@ -143,6 +144,9 @@ func (d *deployer) up(ctx context.Context, flags upFlags, running deployFlags, s
 		return err
 	}
 	if err := d.refuseWrongSwarm(ctx, project); err != nil {
+		return err
+	}
+	if err := d.refuseWrongFolder(ctx, project); err != nil {
 		return err
 	}
 	selection, err := d.selectServices(ctx, project, flags.scope)

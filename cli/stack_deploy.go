@@ -79,6 +79,9 @@ func (d *deployer) stackDeploy(c *cobra.Command, args []string, flags stackFlags
 	if err != nil {
 		return err
 	}
+	if err := d.refuseWrongFolder(ctx, project); err != nil {
+		return err
+	}
 	selection, err := d.steps.Select(project, flags.scope)
 	if err != nil {
 		return err

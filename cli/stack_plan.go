@@ -46,6 +46,7 @@ func (d *deployer) stackPlan(c *cobra.Command, args []string, flags stackFlags) 
 	if err != nil {
 		return err
 	}
+	d.warnOfWrongFolder(ctx, project)
 	selection, err := d.selectServices(ctx, project, flags.scope)
 	if err != nil {
 		return err

@@ -54,6 +54,8 @@ type reader struct {
 	serviceKeys  map[string]bool           // of all files, counted against the limits
 	values, size int                       // counted against the limits
 
+	nameIsImplied bool // see Stack
+
 	warnings, problems []Warning
 	inconsistent       error               // compose-go's first objection, for lack of a problem with a position
 	stopped            bool                // no more problems are recorded
@@ -91,6 +93,7 @@ func Load(ctx context.Context, o Options) (*Stack, error) {
 	stack.Files, stack.Inactive = append(stack.Files, r.envFiles...), r.inactive
 	stack.Discovered = r.discovered
 	stack.Project, stack.Targets = r.ownName, r.targets
+	stack.NameIsImplied = r.nameIsImplied
 	return stack, nil
 }
 

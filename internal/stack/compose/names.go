@@ -27,7 +27,7 @@ func ProjectName(o Options) string {
 		}
 		files = append(files, spec.ConfigFile{Content: []byte(text)})
 	}
-	return s.defaultName(files)
+	return cmp.Or(s.declaredName(files), s.folderName())
 }
 
 // ServicesInNamedFiles returns the names in the swarm of all services in the files of a project, whatever their
@@ -54,9 +54,12 @@ func ServicesInNamedFiles(ctx context.Context, o Options) (names []string, named
 	return names, true, nil
 }
 
-func (s *scanner) defaultName(files []spec.ConfigFile) string {
-	return cmp.Or(s.env[projectNameVariable], s.nameInFiles(files), loader.NormalizeProjectName(filepath.Base(s.dir)))
+// declaredName returns the name that a variable or the files give the project, or "".
+func (s *scanner) declaredName(files []spec.ConfigFile) string {
+	return cmp.Or(s.env[projectNameVariable], s.nameInFiles(files))
 }
+
+func (s *scanner) folderName() string { return loader.NormalizeProjectName(filepath.Base(s.dir)) }
 
 // serviceName returns the name of a service in the swarm. Other services still reach it by its key.
 func (r *reader) serviceName(key string) string {

@@ -44,7 +44,9 @@ type base struct {
 
 // scanProject names the project and scans its files. dir is its directory as the user would write it.
 func (s *scanner) scanProject(files []spec.ConfigFile, dir string) error {
-	s.ownName = s.defaultName(files)
+	declared := s.declaredName(files)
+	s.nameIsImplied = s.name == "" && declared == ""
+	s.ownName = cmp.Or(declared, s.folderName())
 	s.name = cmp.Or(s.name, s.ownName)
 	if s.name == "" || s.name != loader.NormalizeProjectName(s.name) {
 		return Position{}.errorf("%.80q is not a project name; name the stack with lowercase letters, digits, - and _",

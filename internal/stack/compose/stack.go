@@ -69,6 +69,8 @@ type Stack struct {
 	Targets []string
 	// Project is the name that a project has without Options.Name.
 	Project string
+	// NameIsImplied is set if a project has the name of its folder, because nothing else names it.
+	NameIsImplied bool
 	// Copied describes the files that a project's configs and secrets come from, without the node. It may be nil.
 	Copied *skep.ProjectFiles
 
