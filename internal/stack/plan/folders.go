@@ -83,7 +83,10 @@ func (d *dryDeployment) exchanges(old, written *api.Service) []exchange {
 
 // hadReplaced reports whether a service mounted the data of c, and no longer place, when it was removed.
 func (d *dryDeployment) hadReplaced(c *skep.VolumeClaim, place string) bool {
-	last := mounts.LastSources(d.sim.Before, c)
+	var last []string
+	for _, source := range mounts.LastSources(d.sim.Before, c) {
+		last = append(last, unnamed.SourceInSlot(&api.Mount{Source: source}, c.Slot))
+	}
 	return slices.Contains(last, c.Source) && !slices.Contains(last, place)
 }
 

@@ -4,10 +4,12 @@ import (
 	"fmt"
 	"path"
 	"slices"
+	"strings"
 
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/stack/object"
+	"skep/internal/state"
 	"skep/internal/volumes/claims"
 	"skep/internal/volumes/imagevolume"
 	"skep/internal/volumes/mounts"
@@ -56,15 +58,18 @@ func (d *dryDeployment) leftImageVolumes(old, written *api.Service) []loss {
 	}
 	name, spec := store.NameOf(written), written.GetSpec()
 	exchanges := d.exchanges(old, written)
+	isUnbuilt := strings.HasSuffix(spec.GetTask().GetContainer().GetImage(), state.UnbuiltTag)
 	var losses []loss
 	for _, source := range mounts.SourcesBeforeRemoval(d.sim.Before, spec) {
 		next := mountInPlaceOf(spec, source)
-		if next.GetType() == api.Mount_TMPFS || imagevolume.Is(name, next) {
+		buildDecides := isUnbuilt && next.GetSource() == ""
+		if buildDecides || next.GetType() == api.Mount_TMPFS || imagevolume.Is(name, next) {
 			continue
 		}
 		for _, c := range d.sim.claimsTo(name, &api.Mount{Source: source}) {
 			replacesIt := func(e exchange) bool {
-				return e.abandoned.Source == c.Source && (next.GetSource() == "" || e.place == unnamed.SourceInSlot(next, c.Slot))
+				takesItsPlace := next.GetSource() == "" || e.place == unnamed.SourceInSlot(next, c.Slot)
+				return e.abandoned.Source == c.Source && takesItsPlace && !e.prepared
 			}
 			if !unnamed.IsClaim(c) || unnamed.ClaimedMount(spec, c) != nil || slices.ContainsFunc(exchanges, replacesIt) {
 				continue
@@ -73,6 +78,8 @@ func (d *dryDeployment) leftImageVolumes(old, written *api.Service) []loss {
 			if next.GetSource() != "" {
 				cause = fmt.Sprintf("the files mount %s at %.200s instead", claims.DataName(next.Source), next.Target)
 				remedy = "remove that mount or give it another target"
+			} else if d.FactsOf(name).GetImage() == nil {
+				cause, remedy = "its image cannot be read", "deploy again once the image is available"
 			}
 			losses = append(losses, loss{c.Volume, fmt.Sprintf(
 				`%s would start without its data in %s, because %s; to keep the data, %s, or mount a volume with 'name: "%s"' at its path`,

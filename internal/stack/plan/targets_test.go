@@ -54,6 +54,7 @@ func TestARemovedServiceDoesNotExchangeItsImageVolumeUnasked(t *testing.T) {
 		removeServices(t, f)
 		expectDataLoss(t, f.MustPlan(imageDB(corrected)), "without its data in volume app_db.1.var.db", "mount volume app_own at /var/db instead")
 		expectDataLoss(t, f.MustPlan(imageDB(mistyped)))
+		expectDataLoss(t, f.MustPlan(imageDB()))
 		expectDataLoss(t, f.MustPlan(imageDB(mistyped, mounting(api.Mount_TMPFS, "", "/var/db"))))
 
 		// The loss is accepted once.
@@ -93,7 +94,7 @@ func TestARemovedServiceDoesNotReturnToAnEarlierVolumeUnasked(t *testing.T) {
 	f.MustApply(imageDB(holding, earlier))
 	f.MustApply(imageDB(holding))
 	removeServices(t, f)
-	expectDataLoss(t, f.MustPlan(imageDB(holding, earlier)), "app_db.1.var.db: ", "mount volume app_own at /var/db instead")
+	expectDataLoss(t, f.MustPlan(imageDB(holding, earlier)), "app_db.1.var.db: ", "the older data in volume app_own")
 	expectDataLoss(t, f.MustPlan(imageDB(holding)))
 }
 
@@ -111,6 +112,26 @@ func TestARemovedServiceKeepsAnImageVolumeThatItsNewImageLacks(t *testing.T) {
 	f.MustApply(imageDB(parent, newImage))
 	removeServices(t, f)
 	expectDataLoss(t, f.MustPlan(imageDB(parent, newImage)))
+}
+
+func TestARemovedServiceNeedsItsImageToGetItsImageVolume(t *testing.T) {
+	t.Parallel()
+	f := stacktest.New(t, 1)
+	f.MustApply(imageDB())
+	removeServices(t, f)
+	expectDataLoss(t, f.MustPlan(imageDB(uninspected)), "app_db.1.var.db: ", "its image cannot be read")
+
+	unbuilt := func(s *skep.StackService) { s.Spec.Task.GetContainer().Image = "db" + state.UnbuiltTag }
+	expectDataLoss(t, f.MustPlan(imageDB(uninspected, unbuilt)))
+}
+
+func TestAnExistingVolumeDoesNotReplaceTheImageVolumeOfARemovedServiceUnasked(t *testing.T) {
+	t.Parallel()
+	f := stacktest.New(t, 1)
+	f.MustApply(imageDB())
+	removeServices(t, f)
+	f.Report("n0", &skep.ReportedVolume{Name: "app_db.1.var.db"}, &skep.ReportedVolume{Name: "app_own"})
+	expectDataLoss(t, f.MustPlan(imageDB(holding, declaredVolume)), "app_db.1.var.db: ", "mount volume app_own at /var/db instead")
 }
 
 // A restore leaves such claims.
