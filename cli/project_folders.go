@@ -42,10 +42,10 @@ func (a *app) findWrongFolder(ctx context.Context, p *client.Project) *wrongFold
 			continue
 		}
 		return &wrongFolder{
-			problem: fmt.Sprintf("project %s was deployed from %s, and this folder has the same name, "+
+			problem: fmt.Sprintf("project %s was deployed from %s, and this folder gives its project the same name, "+
 				"so it would take over that project's services and data", p.Name, escape.Line(other)),
-			choices: fmt.Sprintf("for a separate project, add a line such as 'name: %[1]s-2' to the Compose file; "+
-				"to update %[1]s from this folder, run 'swarmctl -p %[1]s up' once, with your other flags", p.Name),
+			choices: fmt.Sprintf("at the top of the Compose file, put another name such as 'name: %[1]s-2' for a separate project, "+
+				"or 'name: %[1]s' if this is the same one", p.Name),
 		}
 	}
 	return nil

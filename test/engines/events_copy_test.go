@@ -42,6 +42,7 @@ func newProjectCopy(t *testing.T, archive, name, home string, e *Engine, labels 
 		t.Fatal(err)
 	}
 	env := []string{"PATH=" + os.Getenv("PATH"), "HOME=" + home, "DOCKER_HOST=unix://" + e.Socket, "MEDIA=" + t.TempDir()}
+	env = append(env, "COMPOSE_PROJECT_NAME="+name) // so that a clone is not refused for its folder alone
 	return &projectCopy{t: t, name: name, engine: e, labels: labels, env: env, first: dir, dir: dir}
 }
 
