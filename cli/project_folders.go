@@ -2,7 +2,6 @@ package cli
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"os"
 
@@ -13,12 +12,9 @@ import (
 // This file keeps a project from replacing another one, and getting its data, because their folders have the same name.
 // The leader cannot tell, because only this computer knows its folders.
 
-// wrongFolder is a folder that implies the name of a project which another folder has deployed.
-type wrongFolder struct{ problem, choices string }
-
 func (a *app) refuseWrongFolder(ctx context.Context, p *client.Project) error {
 	if wrong := a.findWrongFolder(ctx, p); wrong != nil {
-		return errors.New(wrong.problem + "\nNothing was changed: " + wrong.choices)
+		return wrong.refusal()
 	}
 	return nil
 }
@@ -29,8 +25,9 @@ func (a *app) warnOfWrongFolder(ctx context.Context, p *client.Project) {
 	}
 }
 
-// findWrongFolder returns nil if the project may have its name in the current swarm.
-func (a *app) findWrongFolder(ctx context.Context, p *client.Project) *wrongFolder {
+// findWrongFolder objects to a folder that implies the name of a project which another folder has deployed to this swarm.
+// Otherwise it returns nil.
+func (a *app) findWrongFolder(ctx context.Context, p *client.Project) *wrongTarget {
 	inCI := os.Getenv("CI") != "" // a runner may keep a checkout for each of its concurrent jobs
 	if !p.NameIsImplied || inCI {
 		return nil
@@ -41,7 +38,7 @@ func (a *app) findWrongFolder(ctx context.Context, p *client.Project) *wrongFold
 		if other == "" || swarm.ID != a.conn.swarmID(ctx) {
 			continue
 		}
-		return &wrongFolder{
+		return &wrongTarget{
 			problem: fmt.Sprintf("project %s was deployed from %s, and this folder gives its project the same name, "+
 				"so it would take over that project's services and data", p.Name, escape.Line(other)),
 			choices: fmt.Sprintf("at the top of the Compose file, put another name such as 'name: %[1]s-2' for a separate project, "+

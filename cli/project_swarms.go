@@ -57,9 +57,12 @@ func (a *app) rememberRemoval(ctx context.Context, stack string) {
 	}
 }
 
-// wrongSwarm is a swarm that the user has not named, and in which a command would create a project although its folder
-// has deployed it to the swarm of another context.
-type wrongSwarm struct{ problem, choices string }
+// wrongTarget says why a deploy seems to go to another swarm or project than the user means, and how to choose.
+type wrongTarget struct{ problem, choices string }
+
+func (w *wrongTarget) refusal() error {
+	return errors.New(w.problem + "\nNothing was changed: " + w.choices)
+}
 
 func (a *app) refuseWrongSwarm(ctx context.Context, p *client.Project) error {
 	wrong, err := a.findWrongSwarm(ctx, p)
@@ -67,7 +70,7 @@ func (a *app) refuseWrongSwarm(ctx context.Context, p *client.Project) error {
 		return err
 	}
 	if wrong != nil {
-		return errors.New(wrong.problem + "\nNothing was changed: " + wrong.choices)
+		return wrong.refusal()
 	}
 	return nil
 }
@@ -83,8 +86,9 @@ func (a *app) warnOfWrongSwarm(ctx context.Context, p *client.Project) error {
 	return nil
 }
 
-// findWrongSwarm returns nil if the project belongs in the current swarm.
-func (a *app) findWrongSwarm(ctx context.Context, p *client.Project) (*wrongSwarm, error) {
+// findWrongSwarm objects to a swarm that the user has not named, and in which a command would create a project although
+// its folder has deployed it to the swarm of another context. Otherwise it returns nil.
+func (a *app) findWrongSwarm(ctx context.Context, p *client.Project) (*wrongTarget, error) {
 	if !a.conn.target.implicit {
 		return nil, nil
 	}
@@ -104,7 +108,7 @@ func (a *app) findWrongSwarm(ctx context.Context, p *client.Project) (*wrongSwar
 	if !answered {
 		where += ", which does not answer"
 	}
-	return &wrongSwarm{
+	return &wrongTarget{
 		problem: fmt.Sprintf("this folder has deployed project %s to %s, but the current context is %s", p.Name, where, here),
 		choices: fmt.Sprintf("add '--context %s' to update the project there, or '--context %s' to create a second copy without its data",
 			escape.Argument(other), escape.Argument(here)),

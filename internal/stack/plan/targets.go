@@ -32,9 +32,10 @@ func (s *simulation) displacedData(old, written *api.Service) []loss {
 			continue
 		}
 		volume := before.Source
+		isOnOtherStorage := claims.KindOf(old, before) == claims.OtherVolume && volume != ""
 		if held := s.claimsTo(name, before); len(held) > 0 {
 			volume = held[0].Volume
-		} else if isOnOtherStorage := claims.KindOf(old, before) == claims.OtherVolume && volume != ""; !isOnOtherStorage {
+		} else if !isOnOtherStorage {
 			continue
 		}
 		replacement := "an empty volume"
@@ -74,19 +75,28 @@ func (d *dryDeployment) leftImageVolumes(old, written *api.Service) []loss {
 			if !unnamed.IsClaim(c) || unnamed.ClaimedMount(spec, c) != nil || slices.ContainsFunc(exchanges, replacesIt) {
 				continue
 			}
-			cause, remedy := "nothing declares that volume any more", "deploy the image and the mounts that it had"
-			if next.GetSource() != "" {
-				cause = fmt.Sprintf("the files mount %s at %.200s instead", claims.DataName(next.Source), next.Target)
-				remedy = "remove that mount or give it another target"
-			} else if d.FactsOf(name).GetImage() == nil {
-				cause, remedy = "its image cannot be read", "deploy again once the image is available"
-			}
-			losses = append(losses, loss{c.Volume, fmt.Sprintf(
-				`%s would start without its data in %s, because %s; to keep the data, %s, or mount a volume with 'name: "%s"' at its path`,
-				claims.SlotName(c), claims.DataName(c.Volume), cause, remedy, source)})
+			losses = append(losses, d.lossOfImageVolume(c, source, next))
 		}
 	}
 	return losses
+}
+
+// lossOfImageVolume explains why a service would lack the data of c. source is the name that its mount had, and next is
+// the mount that takes its path, or nil.
+func (d *dryDeployment) lossOfImageVolume(c *skep.VolumeClaim, source string, next *api.Mount) loss {
+	var cause, remedy string
+	switch {
+	case next.GetSource() != "":
+		cause = fmt.Sprintf("the files mount %s at %.200s instead", claims.DataName(next.Source), next.Target)
+		remedy = "remove that mount or give it another target"
+	case d.FactsOf(c.Service).GetImage() == nil:
+		cause, remedy = "its image cannot be read", "deploy again once the image is available"
+	default:
+		cause, remedy = "nothing declares that volume any more", "deploy the image and the mounts that it had"
+	}
+	return loss{c.Volume, fmt.Sprintf(
+		`%s would start without its data in %s, because %s; to keep the data, %s, or mount a volume with 'name: "%s"' at its path`,
+		claims.SlotName(c), claims.DataName(c.Volume), cause, remedy, source)}
 }
 
 // mountInPlaceOf returns the mount of a service at the path for which an image volume is named, or nil.
