@@ -69,6 +69,7 @@ type Engine struct {
 	lab        Lab
 	number     int
 	bin        string    // directory of a dockerd that replaces the installed one
+	settings   Settings  // the content of its daemon.json
 	is32Bit    bool      // the host reports the architecture i686
 	host       *exec.Cmd // PID 1 of the host; killing it kills all its processes
 	begin      io.WriteCloser
@@ -79,10 +80,13 @@ type Engine struct {
 func (l Lab) NewEngine(dir, bin string, n int) (*Engine, error) {
 	e := &Engine{
 		Name: "engine" + strconv.Itoa(n), Addr: l.address(10 + n), lab: l, number: n, bin: bin,
-		dir: filepath.Join(dir, "engine"+strconv.Itoa(n)),
+		dir: filepath.Join(dir, "engine"+strconv.Itoa(n)), settings: Settings{},
 	}
 	e.Socket = filepath.Join(e.dir, "docker.sock")
 	if err := os.Mkdir(e.dir, 0o755); err != nil {
+		return nil, err
+	}
+	if err := e.writeSettings(l.defaultSettings()); err != nil {
 		return nil, err
 	}
 	return e, e.Start()
@@ -122,7 +126,7 @@ func (e *Engine) boot(withAddress bool) error {
 	e.host = exec.Command("unshare", "--net", "--uts", "--ipc", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc",
 		"sh", "-c", script, "sh", e.Name,
 		"dockerd", "--data-root", e.dir+"/data", "--exec-root", e.dir+"/exec", "--pidfile", e.dir+"/pid", "-H", "unix://"+e.Socket,
-		"--insecure-registry", e.lab.Manager()+"/24", "--node-generic-resource", fmt.Sprintf("gpu=U%d", e.number))
+		"--config-file", e.settingsFile(), "--node-generic-resource", fmt.Sprintf("gpu=U%d", e.number))
 	if e.bin != "" {
 		e.host.Env = append(os.Environ(), "PATH="+e.bin+string(os.PathListSeparator)+os.Getenv("PATH"))
 	}
@@ -195,6 +199,9 @@ func (e *Engine) connect(withAddress bool) error {
 		run("ip", "link", "set", wire, "master", e.lab.bridge(), "up"),
 		inside("ip", "link", "set", "lo", "up"),
 		inside("ip", "link", "set", "eth0", "up"),
+	}
+	if e.settings[backendKey] == nftables { // only the iptables backend turns forwarding on itself
+		steps = append(steps, inside("sh", "-c", "echo 1 >/proc/sys/net/ipv4/ip_forward"))
 	}
 	if withAddress {
 		steps = append(steps,

@@ -4,6 +4,7 @@ import (
 	"archive/tar"
 	"bytes"
 	"cmp"
+	"encoding/json"
 	"fmt"
 	"os"
 	"os/exec"
@@ -92,9 +93,13 @@ func params(t *testing.T, paths []string) testscript.Params {
 			case "ipvs":
 				return hasIPVS(), nil
 			case "docker25":
-				return engineMajor() >= 25, nil
+				return engineIsAtLeast(25, 0), nil
 			case "docker29":
-				return engineMajor() >= 29, nil
+				return engineIsAtLeast(29, 0), nil
+			case "docker29.10":
+				return engineIsAtLeast(29, 10), nil
+			case "nftables":
+				return usesNftables(), nil
 			}
 			return false, fmt.Errorf("unknown condition %s", name)
 		},
@@ -111,17 +116,6 @@ func enginesOf(script []byte) int {
 		highest = max(highest, must(strconv.Atoi(string(match[1]))))
 	}
 	return highest
-}
-
-// engineMajor returns the major version of the engine under test.
-func engineMajor() int {
-	major, _ := engineVersion()
-	return major
-}
-
-func engineVersion() (major, minor int) {
-	must(fmt.Sscanf(string(must(exec.Command("dockerd", "--version").Output())), "Docker version %d.%d.", &major, &minor))
-	return major, minor
 }
 
 // scriptEngines is the testscript value key for a script's engines.
@@ -282,10 +276,12 @@ func writeProgram(path string, content []byte) error {
 	return os.WriteFile(path, content, 0o755)
 }
 
-// engine implements "engine kill|start|start-without-address|start-32-bit|restart|stop|continue N".
+// engine implements "engine kill|start|start-without-address|start-32-bit|restart|stop|continue N" and
+// "engine configure N JSON".
 func engine(ts *testscript.TestScript, neg bool, args []string) {
-	if neg || len(args) != 2 {
-		ts.Fatalf("usage: engine kill|start|start-without-address|start-32-bit|restart|stop|continue N")
+	configures := len(args) > 0 && args[0] == "configure"
+	if neg || configures && len(args) != 3 || !configures && len(args) != 2 {
+		ts.Fatalf("usage: engine kill|start|start-without-address|start-32-bit|restart|stop|continue N, or engine configure N JSON")
 	}
 	n, err := strconv.Atoi(args[1])
 	ts.Check(err)
@@ -304,6 +300,10 @@ func engine(ts *testscript.TestScript, neg bool, args []string) {
 		ts.Check(e.Await())
 	case "restart":
 		ts.Check(e.Restart())
+	case "configure":
+		var changes Settings
+		ts.Check(json.Unmarshal([]byte(args[2]), &changes))
+		ts.Check(e.Configure(changes))
 	case "stop":
 		ts.Check(e.signal(syscall.SIGSTOP))
 	case "continue":

@@ -1,6 +1,7 @@
 package engines
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -19,12 +20,13 @@ const AssumeIPVS = "SKEP_ASSUME_IPVS=1"
 const BareTags = "SKEP_TEST_BARE_TAGS=localhost:1/"
 
 // Isolate runs tests in a temporary network namespace, with the engine of SKEP_ENGINE, and returns their exit status.
+// They get an empty /etc/docker, which all their engines and swarmds share.
 func Isolate(tests func() int) int {
 	if err := selectEngine(os.Getenv("SKEP_ENGINE")); err != nil {
 		fmt.Fprintln(os.Stderr, "SKEP_ENGINE:", err)
 		return 1
 	}
-	if err := Check(); err != nil {
+	if err := errors.Join(Check(), checkSettings()); err != nil {
 		fmt.Fprintln(os.Stderr, "engine tests:", err)
 		return 1
 	}
@@ -49,14 +51,16 @@ func selectEngine(dir string) error {
 	return os.Setenv("PATH", dir+string(os.PathListSeparator)+os.Getenv("PATH"))
 }
 
-// runApart re-executes the tests in a temporary network namespace. It also restores SIGINT, which a
+// runApart re-executes the tests in temporary network and mount namespaces. It also restores SIGINT, which a
 // shell ignores in background jobs, and with which scripts stop their programs.
 func runApart() error {
 	self, err := os.Executable()
 	if err != nil {
 		return err
 	}
-	c := exec.Command("env", append([]string{"--default-signal=INT", "unshare", "--net", "--", self}, os.Args[1:]...)...)
+	const hideDockerFolder = `mkdir -p /etc/docker && mount -n -t tmpfs -o mode=755 none /etc/docker && exec "$@"`
+	args := []string{"--default-signal=INT", "unshare", "--net", "--mount", "--", "sh", "-c", hideDockerFolder, "sh", self}
+	c := exec.Command("env", append(args, os.Args[1:]...)...)
 	c.Env = append(os.Environ(), apart+"=1", AssumeIPVS, BareTags)
 	c.Stdin, c.Stdout, c.Stderr = os.Stdin, os.Stdout, os.Stderr
 	c.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGTERM}

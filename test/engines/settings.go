@@ -1,0 +1,78 @@
+package engines
+
+import (
+	"encoding/json"
+	"fmt"
+	"maps"
+	"os"
+	"os/exec"
+	"path/filepath"
+)
+
+// Settings holds top-level keys of an engine's daemon.json.
+type Settings map[string]any
+
+const (
+	// backendVariable selects the firewall backend of all engines.
+	backendVariable = "SKEP_FIREWALL_BACKEND"
+	backendKey      = "firewall-backend"
+	nftables        = "nftables"
+)
+
+// checkSettings reports a variable that asks for settings which the engines cannot have.
+func checkSettings() error {
+	switch backend := os.Getenv(backendVariable); {
+	case backend == nftables && !engineIsAtLeast(29, 10):
+		return fmt.Errorf("%s=%s needs Docker 29.10 or later: set SKEP_ENGINE", backendVariable, backend)
+	case backend != "" && backend != "iptables" && backend != nftables:
+		return fmt.Errorf("%s must be iptables or nftables, not %q", backendVariable, backend)
+	}
+	return nil
+}
+
+// usesNftables reports whether all engines start with the nftables backend.
+func usesNftables() bool { return os.Getenv(backendVariable) == nftables }
+
+// defaultSettings returns the settings with which the lab's engines first start.
+func (l Lab) defaultSettings() Settings {
+	settings := Settings{"insecure-registries": []string{l.Manager() + "/24"}}
+	// The default is iptables, and older engines reject the key.
+	if usesNftables() {
+		settings[backendKey] = nftables
+	}
+	return settings
+}
+
+// Configure merges changes into the engine's daemon.json, where nil deletes a key, and restarts dockerd cleanly.
+// The settings outlast a reboot.
+func (e *Engine) Configure(changes Settings) error {
+	if err := e.writeSettings(changes); err != nil {
+		return err
+	}
+	return e.Restart()
+}
+
+func (e *Engine) writeSettings(changes Settings) error {
+	maps.Copy(e.settings, changes)
+	maps.DeleteFunc(e.settings, func(_ string, value any) bool { return value == nil })
+	content, err := json.Marshal(e.settings)
+	if err != nil {
+		return err
+	}
+	return os.WriteFile(e.settingsFile(), content, 0o644)
+}
+
+func (e *Engine) settingsFile() string { return filepath.Join(e.dir, "daemon.json") }
+
+// engineVersion returns the version of the engine under test, or zeros if it does not run.
+func engineVersion() (major, minor int) {
+	out, _ := exec.Command("dockerd", "--version").Output()
+	_, _ = fmt.Sscanf(string(out), "Docker version %d.%d.", &major, &minor)
+	return major, minor
+}
+
+// engineIsAtLeast reports whether the engine under test has the given version or a later one.
+func engineIsAtLeast(major, minor int) bool {
+	hasMajor, hasMinor := engineVersion()
+	return hasMajor > major || hasMajor == major && hasMinor >= minor
+}
