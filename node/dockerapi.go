@@ -12,6 +12,7 @@ import (
 
 	"google.golang.org/grpc"
 
+	"skep/api/skep"
 	"skep/internal/access"
 	"skep/internal/docker/dockerapi"
 	"skep/internal/sys/unixsocket"
@@ -73,6 +74,7 @@ func (n *node) serveDockerSocket(ctx context.Context, socket *dockerSocket, serv
 func (n *node) newDockerHandler(conn grpc.ClientConnInterface) *dockerapi.Handler {
 	return dockerapi.New(dockerapi.Config{
 		Conn: conn, Engine: n.cfg.Engine, Log: n.cfg.Log,
+		UsesNftables: func() bool { return n.engine != nil && n.engine.Backend() == skep.HostNetwork_NFTABLES },
 		Store: func() *store.Store {
 			if m := n.role.manager.Load(); m != nil {
 				return m.Store()

@@ -292,7 +292,7 @@ func (n *node) newAgent(ctx context.Context) (close func() error, err error) {
 	if n.cfg.Engine != "" {
 		plugins = append(plugins, pair.EnginePlugin())
 		if !n.cfg.AssumeIPVS && overlays.LacksIPVS(ctx) {
-			n.cfg.Log.InfoContext(ctx, "this machine has no IPVS, so virtual IPs and ingress ports do not work on it")
+			n.cfg.Log.InfoContext(ctx, "this machine has no IPVS, so virtual IPs and ingress ports work on it only with Docker's nftables backend")
 			plugins = append(plugins, ipvs.MissingPlugin())
 		}
 	}

@@ -22,6 +22,56 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+type HostNetwork_FirewallBackend int32
+
+const (
+	// The engine has not answered yet, or the swarmd is of release 0.13.0 or earlier.
+	HostNetwork_UNKNOWN  HostNetwork_FirewallBackend = 0
+	HostNetwork_IPTABLES HostNetwork_FirewallBackend = 1
+	HostNetwork_NFTABLES HostNetwork_FirewallBackend = 2
+)
+
+// Enum value maps for HostNetwork_FirewallBackend.
+var (
+	HostNetwork_FirewallBackend_name = map[int32]string{
+		0: "UNKNOWN",
+		1: "IPTABLES",
+		2: "NFTABLES",
+	}
+	HostNetwork_FirewallBackend_value = map[string]int32{
+		"UNKNOWN":  0,
+		"IPTABLES": 1,
+		"NFTABLES": 2,
+	}
+)
+
+func (x HostNetwork_FirewallBackend) Enum() *HostNetwork_FirewallBackend {
+	p := new(HostNetwork_FirewallBackend)
+	*p = x
+	return p
+}
+
+func (x HostNetwork_FirewallBackend) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (HostNetwork_FirewallBackend) Descriptor() protoreflect.EnumDescriptor {
+	return file_api_skep_host_network_proto_enumTypes[0].Descriptor()
+}
+
+func (HostNetwork_FirewallBackend) Type() protoreflect.EnumType {
+	return &file_api_skep_host_network_proto_enumTypes[0]
+}
+
+func (x HostNetwork_FirewallBackend) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use HostNetwork_FirewallBackend.Descriptor instead.
+func (HostNetwork_FirewallBackend) EnumDescriptor() ([]byte, []int) {
+	return file_api_skep_host_network_proto_rawDescGZIP(), []int{0, 0}
+}
+
 // Stage is what a machine does with the traffic between its engine and the peer's. Each includes the earlier ones.
 type WireGuardPeer_Stage int32
 
@@ -62,11 +112,11 @@ func (x WireGuardPeer_Stage) String() string {
 }
 
 func (WireGuardPeer_Stage) Descriptor() protoreflect.EnumDescriptor {
-	return file_api_skep_host_network_proto_enumTypes[0].Descriptor()
+	return file_api_skep_host_network_proto_enumTypes[1].Descriptor()
 }
 
 func (WireGuardPeer_Stage) Type() protoreflect.EnumType {
-	return &file_api_skep_host_network_proto_enumTypes[0]
+	return &file_api_skep_host_network_proto_enumTypes[1]
 }
 
 func (x WireGuardPeer_Stage) Number() protoreflect.EnumNumber {
@@ -95,14 +145,18 @@ type HostNetwork struct {
 	PublicAddress string `protobuf:"bytes,5,opt,name=public_address,json=publicAddress,proto3" json:"public_address,omitempty"`
 	// Why the firewall does not follow its rules. At most 1024 bytes.
 	FirewallProblem string `protobuf:"bytes,6,opt,name=firewall_problem,json=firewallProblem,proto3" json:"firewall_problem,omitempty"`
-	// The engine's own iptables rules have been removed.
+	// The engine's own firewall rules have been removed.
 	EngineRulesMissing bool `protobuf:"varint,7,opt,name=engine_rules_missing,json=engineRulesMissing,proto3" json:"engine_rules_missing,omitempty"`
 	// The engine runs while net.ipv4.ip_forward is 0.
 	ForwardingOff bool `protobuf:"varint,8,opt,name=forwarding_off,json=forwardingOff,proto3" json:"forwarding_off,omitempty"`
 	// Unset if the swarmd is of release 0.12.0.
-	Wireguard     *WireGuardReport `protobuf:"bytes,9,opt,name=wireguard,proto3" json:"wireguard,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Wireguard *WireGuardReport `protobuf:"bytes,9,opt,name=wireguard,proto3" json:"wireguard,omitempty"`
+	// Where the engine keeps its rules. A report with UNKNOWN leaves the stored value.
+	FirewallBackend HostNetwork_FirewallBackend `protobuf:"varint,10,opt,name=firewall_backend,json=firewallBackend,proto3,enum=skep.v1.HostNetwork_FirewallBackend" json:"firewall_backend,omitempty"`
+	// The engine uses nftables, and the chain FORWARD of iptables drops what goes to its published ports.
+	ForwardDropped bool `protobuf:"varint,11,opt,name=forward_dropped,json=forwardDropped,proto3" json:"forward_dropped,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *HostNetwork) Reset() {
@@ -196,6 +250,20 @@ func (x *HostNetwork) GetWireguard() *WireGuardReport {
 		return x.Wireguard
 	}
 	return nil
+}
+
+func (x *HostNetwork) GetFirewallBackend() HostNetwork_FirewallBackend {
+	if x != nil {
+		return x.FirewallBackend
+	}
+	return HostNetwork_UNKNOWN
+}
+
+func (x *HostNetwork) GetForwardDropped() bool {
+	if x != nil {
+		return x.ForwardDropped
+	}
+	return false
 }
 
 // WireGuardReport describes a machine's end of the tunnels between the machines.
@@ -832,7 +900,7 @@ var File_api_skep_host_network_proto protoreflect.FileDescriptor
 
 const file_api_skep_host_network_proto_rawDesc = "" +
 	"\n" +
-	"\x1bapi/skep/host_network.proto\x12\askep.v1\x1a\x10api/plugin.proto\"\xe7\x02\n" +
+	"\x1bapi/skep/host_network.proto\x12\askep.v1\x1a\x10api/plugin.proto\"\x9d\x04\n" +
 	"\vHostNetwork\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12&\n" +
 	"\x0fengine_node_ids\x18\x02 \x03(\tR\rengineNodeIds\x12\x1c\n" +
@@ -842,7 +910,14 @@ const file_api_skep_host_network_proto_rawDesc = "" +
 	"\x10firewall_problem\x18\x06 \x01(\tR\x0ffirewallProblem\x120\n" +
 	"\x14engine_rules_missing\x18\a \x01(\bR\x12engineRulesMissing\x12%\n" +
 	"\x0eforwarding_off\x18\b \x01(\bR\rforwardingOff\x126\n" +
-	"\twireguard\x18\t \x01(\v2\x18.skep.v1.WireGuardReportR\twireguard\"\xb3\x02\n" +
+	"\twireguard\x18\t \x01(\v2\x18.skep.v1.WireGuardReportR\twireguard\x12O\n" +
+	"\x10firewall_backend\x18\n" +
+	" \x01(\x0e2$.skep.v1.HostNetwork.FirewallBackendR\x0ffirewallBackend\x12'\n" +
+	"\x0fforward_dropped\x18\v \x01(\bR\x0eforwardDropped\":\n" +
+	"\x0fFirewallBackend\x12\v\n" +
+	"\aUNKNOWN\x10\x00\x12\f\n" +
+	"\bIPTABLES\x10\x01\x12\f\n" +
+	"\bNFTABLES\x10\x02\"\xb3\x02\n" +
 	"\x0fWireGuardReport\x12 \n" +
 	"\vunavailable\x18\x01 \x01(\tR\vunavailable\x12*\n" +
 	"\x04self\x18\x02 \x01(\v2\x16.skep.v1.WireGuardPeerR\x04self\x12\x18\n" +
@@ -917,41 +992,43 @@ func file_api_skep_host_network_proto_rawDescGZIP() []byte {
 	return file_api_skep_host_network_proto_rawDescData
 }
 
-var file_api_skep_host_network_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
+var file_api_skep_host_network_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
 var file_api_skep_host_network_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
 var file_api_skep_host_network_proto_goTypes = []any{
-	(WireGuardPeer_Stage)(0),       // 0: skep.v1.WireGuardPeer.Stage
-	(*HostNetwork)(nil),            // 1: skep.v1.HostNetwork
-	(*WireGuardReport)(nil),        // 2: skep.v1.WireGuardReport
-	(*WireGuardPeer)(nil),          // 3: skep.v1.WireGuardPeer
-	(*WireGuardPlan)(nil),          // 4: skep.v1.WireGuardPlan
-	(*AwaitedPeer)(nil),            // 5: skep.v1.AwaitedPeer
-	(*SavedWireGuard)(nil),         // 6: skep.v1.SavedWireGuard
-	(*SyncHostRequest)(nil),        // 7: skep.v1.SyncHostRequest
-	(*FirewallRules)(nil),          // 8: skep.v1.FirewallRules
-	(*AwaitFirewallsRequest)(nil),  // 9: skep.v1.AwaitFirewallsRequest
-	(*AwaitFirewallsResponse)(nil), // 10: skep.v1.AwaitFirewallsResponse
+	(HostNetwork_FirewallBackend)(0), // 0: skep.v1.HostNetwork.FirewallBackend
+	(WireGuardPeer_Stage)(0),         // 1: skep.v1.WireGuardPeer.Stage
+	(*HostNetwork)(nil),              // 2: skep.v1.HostNetwork
+	(*WireGuardReport)(nil),          // 3: skep.v1.WireGuardReport
+	(*WireGuardPeer)(nil),            // 4: skep.v1.WireGuardPeer
+	(*WireGuardPlan)(nil),            // 5: skep.v1.WireGuardPlan
+	(*AwaitedPeer)(nil),              // 6: skep.v1.AwaitedPeer
+	(*SavedWireGuard)(nil),           // 7: skep.v1.SavedWireGuard
+	(*SyncHostRequest)(nil),          // 8: skep.v1.SyncHostRequest
+	(*FirewallRules)(nil),            // 9: skep.v1.FirewallRules
+	(*AwaitFirewallsRequest)(nil),    // 10: skep.v1.AwaitFirewallsRequest
+	(*AwaitFirewallsResponse)(nil),   // 11: skep.v1.AwaitFirewallsResponse
 }
 var file_api_skep_host_network_proto_depIdxs = []int32{
-	2,  // 0: skep.v1.HostNetwork.wireguard:type_name -> skep.v1.WireGuardReport
-	3,  // 1: skep.v1.WireGuardReport.self:type_name -> skep.v1.WireGuardPeer
-	3,  // 2: skep.v1.WireGuardReport.peers:type_name -> skep.v1.WireGuardPeer
-	0,  // 3: skep.v1.WireGuardPeer.stage:type_name -> skep.v1.WireGuardPeer.Stage
-	3,  // 4: skep.v1.WireGuardPlan.peers:type_name -> skep.v1.WireGuardPeer
-	5,  // 5: skep.v1.WireGuardPlan.awaited:type_name -> skep.v1.AwaitedPeer
-	3,  // 6: skep.v1.WireGuardPlan.removed:type_name -> skep.v1.WireGuardPeer
-	4,  // 7: skep.v1.SavedWireGuard.plan:type_name -> skep.v1.WireGuardPlan
-	1,  // 8: skep.v1.SyncHostRequest.host:type_name -> skep.v1.HostNetwork
-	4,  // 9: skep.v1.FirewallRules.wireguard:type_name -> skep.v1.WireGuardPlan
-	7,  // 10: skep.v1.HostNetworks.SyncHost:input_type -> skep.v1.SyncHostRequest
-	9,  // 11: skep.v1.HostNetworks.AwaitFirewalls:input_type -> skep.v1.AwaitFirewallsRequest
-	8,  // 12: skep.v1.HostNetworks.SyncHost:output_type -> skep.v1.FirewallRules
-	10, // 13: skep.v1.HostNetworks.AwaitFirewalls:output_type -> skep.v1.AwaitFirewallsResponse
-	12, // [12:14] is the sub-list for method output_type
-	10, // [10:12] is the sub-list for method input_type
-	10, // [10:10] is the sub-list for extension type_name
-	10, // [10:10] is the sub-list for extension extendee
-	0,  // [0:10] is the sub-list for field type_name
+	3,  // 0: skep.v1.HostNetwork.wireguard:type_name -> skep.v1.WireGuardReport
+	0,  // 1: skep.v1.HostNetwork.firewall_backend:type_name -> skep.v1.HostNetwork.FirewallBackend
+	4,  // 2: skep.v1.WireGuardReport.self:type_name -> skep.v1.WireGuardPeer
+	4,  // 3: skep.v1.WireGuardReport.peers:type_name -> skep.v1.WireGuardPeer
+	1,  // 4: skep.v1.WireGuardPeer.stage:type_name -> skep.v1.WireGuardPeer.Stage
+	4,  // 5: skep.v1.WireGuardPlan.peers:type_name -> skep.v1.WireGuardPeer
+	6,  // 6: skep.v1.WireGuardPlan.awaited:type_name -> skep.v1.AwaitedPeer
+	4,  // 7: skep.v1.WireGuardPlan.removed:type_name -> skep.v1.WireGuardPeer
+	5,  // 8: skep.v1.SavedWireGuard.plan:type_name -> skep.v1.WireGuardPlan
+	2,  // 9: skep.v1.SyncHostRequest.host:type_name -> skep.v1.HostNetwork
+	5,  // 10: skep.v1.FirewallRules.wireguard:type_name -> skep.v1.WireGuardPlan
+	8,  // 11: skep.v1.HostNetworks.SyncHost:input_type -> skep.v1.SyncHostRequest
+	10, // 12: skep.v1.HostNetworks.AwaitFirewalls:input_type -> skep.v1.AwaitFirewallsRequest
+	9,  // 13: skep.v1.HostNetworks.SyncHost:output_type -> skep.v1.FirewallRules
+	11, // 14: skep.v1.HostNetworks.AwaitFirewalls:output_type -> skep.v1.AwaitFirewallsResponse
+	13, // [13:15] is the sub-list for method output_type
+	11, // [11:13] is the sub-list for method input_type
+	11, // [11:11] is the sub-list for extension type_name
+	11, // [11:11] is the sub-list for extension extendee
+	0,  // [0:11] is the sub-list for field type_name
 }
 
 func init() { file_api_skep_host_network_proto_init() }
@@ -964,7 +1041,7 @@ func file_api_skep_host_network_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_api_skep_host_network_proto_rawDesc), len(file_api_skep_host_network_proto_rawDesc)),
-			NumEnums:      1,
+			NumEnums:      2,
 			NumMessages:   10,
 			NumExtensions: 0,
 			NumServices:   1,

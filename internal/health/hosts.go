@@ -54,6 +54,14 @@ func (h *check) checkHost(host firewall.Host) {
 			why:  "its published ports hang, and its containers cannot reach the internet; hardening scripts set that value",
 		})
 	}
+	if host.Report.GetForwardDropped() && host.Paired() {
+		h.report(finding{
+			kind: problem.ForwardDropped, about: h.ofNode(id),
+			what: fmt.Sprintf("iptables blocks the published ports of node %s", name),
+			why: "its chain FORWARD has the policy DROP, which Docker's iptables backend or ufw has set, " +
+				"and Docker's nftables backend adds no exception to it",
+		})
+	}
 	if host.Report.GetEngineRulesMissing() && host.Paired() {
 		h.report(finding{
 			kind: problem.EngineRulesMissing, about: h.ofNode(id),

@@ -425,6 +425,11 @@ var courses = map[problem.Kind]course{
 			"node a has net.ipv4.ip_forward=0", "published ports hang", "'sysctl -w net.ipv4.ip_forward=1' on a"},
 		end: reported(&skep.HostNetwork{}),
 	},
+	problem.ForwardDropped: {
+		start: step{reported(&skep.HostNetwork{ForwardDropped: true}),
+			"iptables blocks the published ports of node a", "the policy DROP", "'iptables -P FORWARD ACCEPT' on a"},
+		end: reported(&skep.HostNetwork{}),
+	},
 	problem.ReplicasTogether: {
 		start: step{script("node b availability=pause; service web replicas=2; task t1 RUNNING; task t2 RUNNING; node b availability=active"),
 			"all replicas of web run on node a", "its loss", "'swarmctl cluster rebalance --apply web'"},

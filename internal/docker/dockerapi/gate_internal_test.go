@@ -119,8 +119,7 @@ func (s *gateSwarm) addSites() {
 
 // serveAPI returns the address of a Docker API. It shortens the pauses of the site "brief".
 func (s *gateSwarm) serveAPI() string {
-	h := New(Config{Conn: listingConn{store: s.store}, Store: func() *store.Store { return s.store }})
-	h.hasIPVS = func() bool { return true }
+	h := New(Config{Conn: listingConn{store: s.store}, Store: func() *store.Store { return s.store }, UsesNftables: func() bool { return true }})
 	const attempts = `skep-poll-brief.retry.attempts":`
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch path.Base(r.URL.Path) {

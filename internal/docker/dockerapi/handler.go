@@ -36,6 +36,8 @@ type Config struct {
 	Conn grpc.ClientConnInterface
 	// Engine is the path of the local Docker Engine's socket, or empty if there is none.
 	Engine string
+	// UsesNftables, if set, reports whether that engine has the nftables backend.
+	UsesNftables func() bool
 	// Store, if set, returns the store of the node's manager, or nil on a worker. Traefik's routes come from it.
 	Store func() *store.Store
 	// Denied, if set, receives the requests that are refused without a gRPC call.
@@ -59,7 +61,7 @@ type Handler struct {
 
 	store     func() *store.Store
 	cgroupsOf func(pid int) string
-	hasIPVS   func() bool
+	balances  func() bool // whether virtual IPs work on this host
 	lastPoll  *atomic.Pointer[poll]
 	resolver  *hostResolver
 
@@ -79,7 +81,7 @@ func New(cfg Config) *Handler {
 
 		store:     cfg.Store,
 		cgroupsOf: cgroupsOf,
-		hasIPVS:   hasIPVS,
+		balances:  func() bool { return hasIPVS() || cfg.UsesNftables != nil && cfg.UsesNftables() },
 		lastPoll:  new(atomic.Pointer[poll]),
 		resolver:  newHostResolver(),
 	}

@@ -53,9 +53,10 @@ func standInTask(s *store.Snapshot, svc *api.Service) *api.Task {
 	return t
 }
 
-// balancesVirtualIP reports whether a proxy on this host reaches svc through a virtual IP, which needs IPVS.
+// balancesVirtualIP reports whether a proxy on this host reaches svc through a virtual IP, which needs IPVS or
+// the nftables backend.
 func (h *Handler) balancesVirtualIP(svc *api.Service) bool {
-	return h.hasIPVS() && len(svc.GetEndpoint().GetVirtualIps()) > 0
+	return h.balances() && len(svc.GetEndpoint().GetVirtualIps()) > 0
 }
 
 func hasIPVS() bool {

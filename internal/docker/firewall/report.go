@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"skep/api/skep"
+	"skep/internal/state"
 	"skep/internal/state/pair"
 	"skep/store"
 	"skep/store/collection"
@@ -59,4 +60,10 @@ func Problem(err error) string {
 	}
 	text := strings.ReplaceAll(err.Error(), "\n", "; ")
 	return strings.ToValidUTF8(text[:min(len(text), MaxProblemLen)], "")
+}
+
+// BackendOf returns the firewall backend of the engine of m, as far as its swarmd has reported it.
+func BackendOf(s *store.Snapshot, m pair.Machine) skep.HostNetwork_FirewallBackend {
+	report, _ := collection.HostNetworks().Get(s, state.HostNetworkID(m.Swarmd.GetId()))
+	return report.GetFirewallBackend()
 }

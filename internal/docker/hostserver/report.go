@@ -1,6 +1,7 @@
 package hostserver
 
 import (
+	"cmp"
 	"context"
 	"net/netip"
 	"slices"
@@ -54,6 +55,8 @@ func merged(s *store.Snapshot, nodeID string, report *skep.HostNetwork) (next *s
 		Routes: report.GetRoutes(), PublicAddress: report.GetPublicAddress(),
 		FirewallProblem: report.GetFirewallProblem(), EngineRulesMissing: report.GetEngineRulesMissing(),
 		ForwardingOff: report.GetForwardingOff(), Wireguard: proto.CloneOf(report.GetWireguard()),
+		ForwardDropped:  report.GetForwardDropped(),
+		FirewallBackend: cmp.Or(report.GetFirewallBackend(), stored.GetFirewallBackend()),
 	}
 	if len(next.Addresses) == 0 { // the engine is not running, and will return with the same ones
 		next.Addresses = stored.GetAddresses()

@@ -131,7 +131,8 @@ func (c Cutoff) Remedy() string {
 	if len(c.Publishers) > 0 {
 		edit += ", and mode: host to the ports of " + someNames(c.Publishers) + ", which allows one replica on each node"
 	}
-	return edit + ", and deploy again; or give the machine IPVS, for which it must not be an unprivileged container, and restart Docker and swarmd"
+	return edit + ", and deploy again; or give the machine IPVS, for which it must not be an unprivileged container, and restart Docker and swarmd; " +
+		`or from Docker 29.10, set "firewall-backend" to "nftables", which needs no IPVS`
 }
 
 func someNames(names []string) string {

@@ -1,3 +1,3 @@
-// Package enginerules reads the engine's iptables rules, so that package hostnet can report what keeps traffic from
+// Package enginerules reads the engine's firewall rules, so that package hostnet can report what keeps traffic from
 // published ports. It changes no rule.
 package enginerules

@@ -15,17 +15,24 @@ import (
 	"github.com/moby/moby/client"
 	"github.com/prometheus/procfs"
 
+	"skep/api/skep"
 	"skep/internal/machine/hostnet"
 	"skep/internal/machine/localengine"
+	"skep/internal/machine/nftables"
+	"skep/internal/sys/dockerversion"
 )
 
-// meshRule matches the rule with which an engine passes a TCP port to the routing mesh. It has none for IPv6.
+// meshRule matches the rule with which an engine before 29.8 passes a TCP port to the routing mesh. It has none
+// for IPv6, where dockerd reserves the port with a listener that never accepts.
 var meshRule = regexp.MustCompile(`(?m)^-A DOCKER-INGRESS .*-p tcp .*--dport (\d+) .*-j DNAT`)
 
 // forwardRule matches the rule that leads forwarded packets to the engine's chains.
 var forwardRule = regexp.MustCompile(`(?m)^-A FORWARD .*-j DOCKER(-FORWARD)?$`)
 
-// Reader reads the iptables rules of an engine, and changes none. It implements hostnet.Engine. Calls must not overlap.
+// bridgesTable has the rules of an engine with the nftables backend.
+const bridgesTable = "docker-bridges"
+
+// Reader reads the firewall rules of an engine, and changes none. It implements hostnet.Engine. Calls must not overlap.
 type Reader struct {
 	Engine *localengine.Engine
 	// heldByEngine says for each port of the mesh that has an IPv6 listener whether that is dockerd. Finding the
@@ -43,32 +50,54 @@ func (r *Reader) Managers(ctx context.Context) ([]string, error) {
 	return addrs, err
 }
 
-// InspectRules reports whether the engine's rules are gone, and on which ports of the routing mesh an IPv6 client
-// would hang. There, dockerd reserves the port with a listener that never accepts.
-func (r *Reader) InspectRules(ctx context.Context) (missing bool, hanging []uint16, _ error) {
+// Backend returns the firewall backend that the engine had when it last answered.
+func (r *Reader) Backend() skep.HostNetwork_FirewallBackend { return r.Engine.Backend() }
+
+// InspectRules looks for what keeps traffic from the engine's published ports.
+func (r *Reader) InspectRules(ctx context.Context) (hostnet.RuleFaults, error) {
 	ctx, cancel := context.WithTimeout(ctx, localengine.InfoTimeout)
 	defer cancel()
+	info, err := r.Engine.Info(ctx)
+	if err != nil {
+		return hostnet.RuleFaults{}, err
+	}
 	bridge, err := r.Engine.Docker(ctx).NetworkInspect(ctx, "bridge", client.NetworkInspectOptions{})
 	if err != nil {
-		return false, nil, err
+		return hostnet.RuleFaults{}, err
 	}
 	name := bridge.Network.Options["com.docker.network.bridge.name"]
 	if _, err := net.InterfaceByName(name); err != nil {
-		return false, nil, fmt.Errorf("the engine's bridge %q is not in this network namespace: %w", name, err)
+		return hostnet.RuleFaults{}, fmt.Errorf("the engine's bridge %q is not in this network namespace: %w", name, err)
+	}
+	// An engine that may not write rules turns this option off.
+	masquerades := bridge.Network.Options["com.docker.network.bridge.enable_ip_masquerade"] == "true"
+	if localengine.UsesNftables(info) {
+		return inspectNftables(ctx, masquerades)
 	}
 	out, err := exec.CommandContext(ctx, "iptables-save").Output()
 	if err != nil {
-		return false, nil, fmt.Errorf("list the rules of iptables: %w", err)
+		return hostnet.RuleFaults{}, fmt.Errorf("list the rules of iptables: %w", err)
 	}
-	// An engine that may not use iptables turns this option off.
-	masquerades := bridge.Network.Options["com.docker.network.bridge.enable_ip_masquerade"] == "true"
 	rules := string(out)
 	flushed := !hasSourceNAT(rules, name) || dropsForwarded(rules)
-	missing = masquerades && flushed && r.Engine.CheckFirewall(ctx) == nil
-	return missing, r.hangingPorts(meshPorts(rules)), nil
+	faults := hostnet.RuleFaults{Missing: masquerades && flushed}
+	if !dockerversion.MapsMeshPorts(info.ServerVersion) {
+		faults.Hanging = r.hangingPorts(meshPorts(rules))
+	}
+	return faults, nil
 }
 
-// ForwardingOff reports whether net.ipv4.ip_forward is 0. An engine turns that on when it starts.
+// inspectNftables need not look for a particular rule, because such an engine writes its whole table again when a change fails.
+func inspectNftables(ctx context.Context, masquerades bool) (hostnet.RuleFaults, error) {
+	hasRules, err := nftables.HasIPv4Rules(bridgesTable)
+	if err != nil {
+		return hostnet.RuleFaults{}, fmt.Errorf("list the table ip %s: %w", bridgesTable, err)
+	}
+	filter, _ := exec.CommandContext(ctx, "iptables-save", "-t", "filter").Output() // such a machine need not have iptables
+	return hostnet.RuleFaults{Missing: masquerades && !hasRules, ForwardDropped: blocksPublishedPorts(string(filter))}, nil
+}
+
+// ForwardingOff reports whether net.ipv4.ip_forward is 0. Only an engine with the iptables backend turns that on.
 func (r *Reader) ForwardingOff() bool {
 	value, _ := os.ReadFile("/proc/sys/net/ipv4/ip_forward") // an unreadable value proves nothing
 	return strings.TrimSpace(string(value)) == "0"

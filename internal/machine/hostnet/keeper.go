@@ -38,11 +38,23 @@ const (
 type Engine interface {
 	// Managers returns the addresses of the managers that the engine follows.
 	Managers(context.Context) ([]string, error)
-	// InspectRules reports whether the engine has lost its iptables rules, and on which TCP ports it lets IPv6 clients hang.
-	InspectRules(context.Context) (missing bool, hanging []uint16, err error)
+	// Backend returns the firewall backend that the engine had when it last answered.
+	Backend() skep.HostNetwork_FirewallBackend
+	// InspectRules looks for what keeps traffic from the engine's published ports.
+	InspectRules(context.Context) (RuleFaults, error)
 	// ForwardingOff reports whether the kernel forwards no packets to containers. It counts only if InspectRules
 	// has found the engine in this network namespace.
 	ForwardingOff() bool
+}
+
+// RuleFaults is what is wrong with the rules of an engine's machine.
+type RuleFaults struct {
+	// Missing means that the engine has lost its own rules.
+	Missing bool
+	// ForwardDropped means that iptables drops what the engine's nftables rules forward to its containers.
+	ForwardDropped bool
+	// Hanging lists the TCP ports on which the engine lets IPv6 clients hang.
+	Hanging []uint16
 }
 
 // Conn is a connection to a manager.
@@ -79,6 +91,8 @@ type Keeper struct {
 	rules     *skep.FirewallRules
 	problem   string
 	engine    engineRules
+	// backend is that of the last report.
+	backend skep.HostNetwork_FirewallBackend
 	// waitingSince is when the other nodes were first asked to admit the engine.
 	waitingSince time.Time
 }
@@ -87,7 +101,9 @@ type Keeper struct {
 type engineRules struct {
 	inspectedAt time.Time
 	// misses counts the looks in a row that found none. A restart of dockerd can explain one.
-	misses        int
+	misses int
+	// drops likewise counts those that found the ports blocked. A reload of ufw can explain one.
+	drops         int
 	hanging       []uint16
 	forwardingOff bool
 }
@@ -182,25 +198,30 @@ func (k *Keeper) inspectEngine(ctx context.Context) {
 	if k.Engine == nil || time.Since(k.engine.inspectedAt) < inspectInterval {
 		return
 	}
-	missing, hanging, err := k.Engine.InspectRules(ctx)
+	faults, err := k.Engine.InspectRules(ctx)
 	if err != nil {
 		k.Log.DebugContext(ctx, "failed to read the Docker Engine's rules", slog.Any("error", err))
 	}
-	seen := engineRules{inspectedAt: time.Now(), hanging: hanging, forwardingOff: err == nil && k.Engine.ForwardingOff()}
-	if missing {
+	seen := engineRules{inspectedAt: time.Now(), hanging: faults.Hanging, forwardingOff: err == nil && k.Engine.ForwardingOff()}
+	if faults.Missing {
 		seen.misses = k.engine.misses + 1
+	}
+	if faults.ForwardDropped {
+		seen.drops = k.engine.drops + 1
 	}
 	k.engine = seen
 }
 
 func (k *Keeper) report(ctx context.Context) *skep.HostNetwork {
 	r := &skep.HostNetwork{FirewallProblem: k.problem, EngineRulesMissing: k.engine.misses > 1, ForwardingOff: k.engine.forwardingOff}
-	r.Wireguard = k.Tunnel.Report()
+	r.Wireguard, r.ForwardDropped = k.Tunnel.Report(), k.engine.drops > 1
 	own := k.addresses
 	if k.Engine == nil {
 		own = k.Node.SeedAddresses(ctx)
 	} else {
 		r.Routes, r.PublicAddress = Routes(), publicAddress(own)
+		k.backend = k.Engine.Backend()
+		r.FirewallBackend = k.backend
 	}
 	if own = canonical(own); len(own) == 0 {
 		return r
@@ -263,12 +284,12 @@ func (k *Keeper) engineHasOtherManagers(ctx context.Context) bool {
 	return slices.ContainsFunc(followed, func(addr string) bool { return !slices.Contains(known, addr) })
 }
 
-// Joined records the node ID and the addresses of the engine, and reports them at once if they are new.
+// Joined records the node ID and the addresses of the engine, and reports at once if they or its backend are new.
 func (k *Keeper) Joined(ctx context.Context, conn grpc.ClientConnInterface, nodeID string, addresses ...string) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	addresses = canonical(addresses)
-	if nodeID == k.engineID && slices.Equal(addresses, k.addresses) {
+	if nodeID == k.engineID && slices.Equal(addresses, k.addresses) && k.backend == k.Engine.Backend() {
 		return
 	}
 	k.engineID, k.addresses, k.waitingSince = nodeID, addresses, time.Time{}

@@ -246,10 +246,12 @@ func (e fakeEngine) Managers(context.Context) ([]string, error) {
 
 func (fakeEngine) ForwardingOff() bool { return false }
 
-func (e fakeEngine) InspectRules(context.Context) (bool, []uint16, error) {
+func (fakeEngine) Backend() skep.HostNetwork_FirewallBackend { return skep.HostNetwork_IPTABLES }
+
+func (e fakeEngine) InspectRules(context.Context) (RuleFaults, error) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	return e.rulesMissing, e.hanging, nil
+	return RuleFaults{Missing: e.rulesMissing, Hanging: e.hanging}, nil
 }
 
 // advance lets fake time pass.

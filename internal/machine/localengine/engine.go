@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/moby/moby/api/types/container"
@@ -33,6 +34,8 @@ var ErrHangs = errors.New(pair.HangProblem)
 type Engine struct {
 	socket string
 	client *engineclient.Client
+	// backend is the result of [Engine.Backend].
+	backend atomic.Int32
 	// Stamping guards the records of the volumes. A move, a restore and an earlier leader's request may write them at once.
 	Stamping sync.Mutex
 }
@@ -70,6 +73,7 @@ func (e *Engine) Info(ctx context.Context) (system.Info, error) {
 	if err != nil {
 		return system.Info{}, fmt.Errorf("the Docker Engine at %s is unreachable: start dockerd, or correct --engine: %w", e.socket, err)
 	}
+	e.backend.Store(int32(backendOf(r.Info)))
 	return r.Info, nil
 }
 

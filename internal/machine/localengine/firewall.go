@@ -4,20 +4,43 @@ import (
 	"context"
 	"fmt"
 	"strings"
+
+	"github.com/moby/moby/api/types/system"
+
+	"skep/api/skep"
+	"skep/internal/sys/dockerversion"
 )
 
-// CheckFirewall returns an error if the engine uses the nftables backend, with which Docker refuses
-// swarm mode. Docker makes two exceptions that its API does not reveal, so swarmd checks this only
-// before it first joins or creates a swarm.
+// UsesNftables reports whether an engine has the nftables firewall backend, whose load balancer does not use IPVS.
+func UsesNftables(info system.Info) bool {
+	if info.FirewallBackend == nil {
+		return false
+	}
+	name, _, _ := strings.Cut(info.FirewallBackend.Driver, "+") // as in "nftables+firewalld"
+	return name == "nftables"
+}
+
+func backendOf(info system.Info) skep.HostNetwork_FirewallBackend {
+	if UsesNftables(info) {
+		return skep.HostNetwork_NFTABLES
+	}
+	return skep.HostNetwork_IPTABLES
+}
+
+// Backend returns the firewall backend in the engine's last answer to [Engine.Info], which a paired swarmd calls every few seconds.
+func (e *Engine) Backend() skep.HostNetwork_FirewallBackend {
+	return skep.HostNetwork_FirewallBackend(e.backend.Load())
+}
+
+// CheckFirewall returns an error if the engine uses the nftables backend, and is too old to have it in a swarm. Docker
+// makes two exceptions that its API does not reveal, so swarmd checks this only before it first joins or creates a swarm.
 func (e *Engine) CheckFirewall(ctx context.Context) error {
 	info, err := e.Info(ctx)
-	if err != nil || info.FirewallBackend == nil {
+	if err != nil || !UsesNftables(info) {
 		return err
 	}
-	// The name can have a suffix, as in "nftables+firewalld".
-	if backend, _, _ := strings.Cut(info.FirewallBackend.Driver, "+"); backend == "nftables" {
-		return fmt.Errorf("the Docker Engine at %s uses the nftables firewall backend, which Docker does not "+
-			`support in a swarm: set "firewall-backend" to "iptables" in daemon.json and restart dockerd`, e.socket)
+	if err := dockerversion.CheckNftables(info.ServerVersion); err != nil {
+		return fmt.Errorf("the Docker Engine at %s %w", e.socket, err)
 	}
 	return nil
 }

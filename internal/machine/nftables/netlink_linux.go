@@ -11,11 +11,19 @@ import (
 
 // HasRules reports whether the table exists and is not flushed. It starts no process, so it can be called often.
 func (t Table) HasRules() bool {
+	found, _ := hasRules(unix.NFPROTO_INET, string(t)) // a failure leads to a needless reload at worst
+	return found
+}
+
+// HasIPv4Rules is like [Table.HasRules] for another program's table of the family ip.
+func HasIPv4Rules(table string) (bool, error) { return hasRules(unix.NFPROTO_IPV4, table) }
+
+func hasRules(family uint8, table string) (bool, error) {
 	request := nl.NewNetlinkRequest(unix.NFNL_SUBSYS_NFTABLES<<8|unix.NFT_MSG_GETRULE, unix.NLM_F_DUMP)
-	request.AddData(&nl.Nfgenmsg{NfgenFamily: unix.NFPROTO_INET, Version: unix.NFNETLINK_V0})
-	request.AddData(nl.NewRtAttr(unix.NFTA_RULE_TABLE, nl.ZeroTerminated(string(t))))
-	rules, _ := request.Execute(unix.NETLINK_NETFILTER, 0) // a failure leads to a needless reload at worst
-	return len(rules) > 0
+	request.AddData(&nl.Nfgenmsg{NfgenFamily: family, Version: unix.NFNETLINK_V0})
+	request.AddData(nl.NewRtAttr(unix.NFTA_RULE_TABLE, nl.ZeroTerminated(table)))
+	rules, err := request.Execute(unix.NETLINK_NETFILTER, 0)
+	return len(rules) > 0, err
 }
 
 // Delete succeeds if there is no table. It asks the kernel itself, so that a table does not outlast the removal of the

@@ -7,5 +7,8 @@ import "errors"
 // HasRules reports whether the table exists and is not flushed.
 func (Table) HasRules() bool { return false }
 
+// HasIPv4Rules is like [Table.HasRules] for another program's table of the family ip.
+func HasIPv4Rules(string) (bool, error) { return false, errors.ErrUnsupported }
+
 // Delete succeeds if there is no table.
 func (Table) Delete() error { return errors.ErrUnsupported }

@@ -57,6 +57,7 @@ const (
 	FirewallFailing
 	EngineRulesMissing
 	ForwardingOff
+	ForwardDropped
 	SubnetOverlap
 	NoResolver
 	NoIPVS
@@ -209,7 +210,7 @@ var declarations = [kindCount]declaration{
 		name: "node-down", severity: warning, worst: critical,
 		hides: []Kind{
 			NodeFlapping, DiskFull, ManagerBehind, SwarmdDown, AddressMismatch, EngineProblem, EngineHangs, DiskLow, InodesLow, MemoryLow,
-			FirewallFailing, TunnelsFailing, EngineRulesMissing, ForwardingOff, PruneFailing,
+			FirewallFailing, TunnelsFailing, EngineRulesMissing, ForwardingOff, ForwardDropped, PruneFailing,
 		},
 		remedy: "start it again; if it is permanently lost, run 'swarmctl node rm {name}'",
 	},
@@ -229,7 +230,7 @@ var declarations = [kindCount]declaration{
 	},
 	SwarmdDown: {
 		name: "swarmd-down", severity: warning,
-		hides:  []Kind{AddressMismatch, EngineProblem, EngineHangs, FirewallFailing, TunnelsFailing, EngineRulesMissing, ForwardingOff},
+		hides:  []Kind{AddressMismatch, EngineProblem, EngineHangs, FirewallFailing, TunnelsFailing, EngineRulesMissing, ForwardingOff, ForwardDropped},
 		remedy: "start swarmd on {name}",
 	},
 	AddressMismatch: {
@@ -337,6 +338,11 @@ var declarations = [kindCount]declaration{
 		name: "forwarding-off", severity: critical,
 		remedy: "run 'sysctl -w net.ipv4.ip_forward=1' on {name}, and remove the line that turns it off " +
 			"from /etc/sysctl.conf, /etc/sysctl.d or /etc/ufw/sysctl.conf",
+	},
+	ForwardDropped: {
+		name: "forward-dropped", severity: critical,
+		remedy: "run 'iptables -P FORWARD ACCEPT' on {name}, or with ufw 'ufw default allow routed'; " +
+			"if that machine must not route between its other networks, add rules for that first",
 	},
 	NoResolver: {
 		name: "no-resolver", severity: warning,

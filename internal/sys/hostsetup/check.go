@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"skep/internal/sys/dockerversion"
 )
 
 const (
@@ -23,6 +25,7 @@ func Check(h Host, o Options) error {
 	own := h.mark == o.mark() || listed
 	restoring := own && o.Recovery != "" // a surviving worker's state is missing for a moment
 	namesake := slices.ContainsFunc(o.Join.Nodes, func(n Node) bool { return n.Name == h.Name && !n.Lost })
+	tooOldForNftables := dockerversion.CheckNftables(h.engineVersion)
 	switch {
 	case !h.debian || !h.systemd:
 		return errors.New("it does not run Debian or Ubuntu with systemd: install Skep there by hand")
@@ -39,9 +42,11 @@ func Check(h Host, o Options) error {
 	case h.snap && !h.member:
 		return errors.New("its Docker is a snap, which hides Skep's sockets from containers, and restarts them without their grace period " +
 			"when it updates itself: save its volumes, run 'snap remove docker' there, and add --install-docker")
-	case h.nftablesBackend && !h.member:
-		return errors.New(`its Docker Engine uses the nftables firewall backend, which Docker does not support in a swarm: ` +
-			`set "firewall-backend" to "iptables" in /etc/docker/daemon.json, and restart Docker`)
+	case h.nftablesBackend && !h.member && tooOldForNftables != nil:
+		return fmt.Errorf("its Docker Engine %w", tooOldForNftables)
+	case h.nftablesBackend && !h.member && h.engineVersion == "" && o.InstallDocker:
+		return errors.New(`its /etc/docker/daemon.json sets "firewall-backend" to "nftables", which a swarm can have from Docker 29.10, ` +
+			"and no engine answers: install and start such a version yourself, or remove that setting")
 	case h.noVXLAN && !h.member:
 		return errors.New("its kernel lacks the vxlan module, which overlay networks need: reboot it if its kernel was upgraded, " +
 			"or install the module, which Ubuntu has in the package linux-modules-extra of that kernel")

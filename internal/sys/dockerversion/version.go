@@ -1,0 +1,48 @@
+package dockerversion
+
+import (
+	"fmt"
+	"slices"
+)
+
+// oldestSwarm is the first major version with today's numbering. A lower number is not a version of Docker.
+const oldestSwarm = 17
+
+// compare orders a version such as "29.10.0-rc.1" and a release, and returns false if the version has no number.
+func compare(version string, major, minor int) (order int, known bool) {
+	own := make([]int, 2)
+	_, _ = fmt.Sscanf(version, "%d.%d", &own[0], &own[1]) // what is missing stays 0
+	return slices.Compare(own, []int{major, minor}), own[0] >= oldestSwarm
+}
+
+func before(version string, major, minor int) bool {
+	order, known := compare(version, major, minor)
+	return known && order < 0
+}
+
+func since(version string, major, minor int) bool {
+	order, known := compare(version, major, minor)
+	return known && order >= 0
+}
+
+// AllowsNftables reports whether the version is known to support the nftables firewall backend in a swarm.
+func AllowsNftables(version string) bool { return since(version, 29, 10) }
+
+// CheckNftables returns an error if the version refuses swarm mode with the nftables backend. Its text continues "the engine ".
+func CheckNftables(version string) error {
+	if !before(version, 29, 10) {
+		return nil
+	}
+	return fmt.Errorf("uses the nftables firewall backend, which a swarm can have from Docker 29.10, but is %s: "+
+		`upgrade it, or set "firewall-backend" to "iptables" in /etc/docker/daemon.json and restart Docker`, version)
+}
+
+// MapsMeshPorts reports whether the version is known to publish the ports of the routing mesh as it does those of a
+// container. It then counts the users of a port whatever their targets, and docker-proxy serves IPv6 clients.
+func MapsMeshPorts(version string) bool { return since(version, 29, 8) }
+
+// ClosesRetargetedPorts reports whether the version closes a port of the routing mesh when the last task with one of
+// its targets stops. Earlier versions have a rule for each target.
+func ClosesRetargetedPorts(version string) bool {
+	return since(version, 29, 0) && !MapsMeshPorts(version)
+}
