@@ -73,6 +73,9 @@ type Config struct {
 	// Engine is the socket of a local Docker Engine to pair with. The engine joins the
 	// swarm, and the two appear as one node. If Engine is empty, a stored pairing is undone.
 	Engine string
+	// EngineCertsDir is where Engine looks for the certificates of registries. The node installs the one for shipped
+	// images there. If it is empty, the node installs none.
+	EngineCertsDir string
 	// AssumeIPVS reports that Engine can use IPVS, without checking that.
 	AssumeIPVS bool
 	// BareTags, if set, is the prefix of the tags that no deploy ships from Engine. Tests import their images under it.

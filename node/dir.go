@@ -249,7 +249,7 @@ func (d *stateDir) checkNew() error {
 }
 
 func (d *stateDir) removeSwarmFiles() error {
-	for _, name := range []string{raftDir, removedDir, layersDir, workerDir, tasksDir, forcedFile, unpairedFile, certificatesDir} {
+	for _, name := range []string{raftDir, removedDir, layersDir, workerDir, tasksDir, forcedFile, unpairedFile, imageKeyFile, certificatesDir} {
 		if err := d.remove(name); err != nil {
 			return fmt.Errorf("remove swarm state: %w", err)
 		}

@@ -146,9 +146,10 @@ func (p *pairer) maintain(ctx context.Context) {
 	if s := p.readSocket; s != nil {
 		link.ReadSocket, link.ReadSocketID = s.path, s.id
 	}
-	var stopImages func()
-	link.ServeImages, stopImages = p.imageServer()
-	defer stopImages()
+	images := p.newImageServer()
+	defer images.stop()
+	link.ServeImages = images.start
+	link.EnsureImageTrust = images.ensureTrust
 	link.Run(ctx)
 }
 

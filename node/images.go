@@ -1,6 +1,8 @@
 package node
 
 import (
+	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -9,6 +11,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/moby/moby/api/types/registry"
 	"google.golang.org/grpc"
 
 	"skep/internal/machine/loopback"
@@ -16,30 +19,89 @@ import (
 	"skep/model"
 )
 
-// imageServer returns the functions that start and stop serving shipped images to the paired engine. start does
-// nothing once it has succeeded.
-func (p *pairer) imageServer() (start func() error, stop func()) {
-	server := &http.Server{
+// imageKeyFile holds the certificate with which shipped images are served, and its key.
+const imageKeyFile = "shipped-images.pem"
+
+// imageServer serves shipped images to the paired engine. Only one goroutine may use it.
+type imageServer struct {
+	pairer  *pairer
+	http    *http.Server
+	running sync.WaitGroup
+	// certificate is nil until the server listens.
+	certificate *loopback.Certificate
+}
+
+func (p *pairer) newImageServer() *imageServer {
+	return &imageServer{pairer: p, http: &http.Server{
 		Handler: loopback.Registry(p.imageSources), ReadHeaderTimeout: time.Minute, IdleTimeout: time.Minute,
 		ErrorLog: slog.NewLogLogger(p.cfg.Log.Handler(), slog.LevelDebug),
-	}
-	var running sync.WaitGroup
-	listening := false
-	start = func() error {
-		if listening {
-			return nil
-		}
-		l, err := p.conn.machine.ListenRemote(shared.ImageHost)
-		if err != nil {
-			return listenProblem(err)
-		}
-		listening = true
-		running.Go(func() { _ = server.Serve(l) }) // it retries temporary errors, and so ends only with Close
+	}}
+}
+
+// start does nothing once it has succeeded.
+func (s *imageServer) start() error {
+	if s.certificate != nil {
 		return nil
 	}
-	return start, func() {
-		_ = server.Close()
-		running.Wait()
+	certificate, err := s.pairer.dir.imageCertificate()
+	if err != nil { // the file is missing or damaged
+		certificate, err = loopback.NewCertificate(s.pairer.conn.identity.NodeID())
+	}
+	if err != nil {
+		return fmt.Errorf("its swarmd cannot create a certificate: %w", err)
+	}
+	l, err := s.pairer.conn.machine.ListenRemote(shared.ImageHost)
+	if err != nil {
+		return listenProblem(err)
+	}
+	s.certificate = certificate
+	s.running.Go(func() { _ = s.http.Serve(loopback.WithTLS(l, certificate)) }) // it retries temporary errors, and so ends only with Close
+	return nil
+}
+
+func (s *imageServer) stop() {
+	_ = s.http.Close()
+	s.running.Wait()
+}
+
+// ensureTrust installs the certificate, and returns why the engine would still refuse to pull. An engine that does not
+// need the certificate gets it too, because an upgrade of Docker can change that at any time.
+func (s *imageServer) ensureTrust(ctx context.Context, settings *registry.ServiceConfig) error {
+	return loopback.CheckTrust(ctx, s.pairer.engine.Docker(ctx), settings, s.installCertificate())
+}
+
+// installCertificate saves the key first, so that a node that leaves knows which file to remove.
+func (s *imageServer) installCertificate() error {
+	dir, certsDir := s.pairer.dir, s.pairer.cfg.EngineCertsDir
+	if certsDir == "" {
+		return nil
+	}
+	saved, _ := dir.read(imageKeyFile) // an unreadable file is replaced
+	if !bytes.Equal(saved, s.certificate.WithKey()) {
+		if err := dir.write(s.certificate.WithKey(), imageKeyFile); err != nil {
+			return err
+		}
+	}
+	return s.certificate.Install(certsDir)
+}
+
+func (d *stateDir) imageCertificate() (*loopback.Certificate, error) {
+	saved, err := d.read(imageKeyFile)
+	if err != nil {
+		return nil, err
+	}
+	return loopback.ParseCertificate(saved)
+}
+
+// uninstallImageCertificate takes the certificate from the engine of a node that is in no swarm any more. All
+// components must have stopped.
+func (n *node) uninstallImageCertificate() {
+	certificate, err := n.dir.imageCertificate()
+	if err != nil || n.cfg.EngineCertsDir == "" { // none is installed
+		return
+	}
+	if err := certificate.Uninstall(n.cfg.EngineCertsDir); err != nil {
+		n.cfg.Log.Warn("failed to remove the certificate for shipped images", slog.Any("error", err))
 	}
 }
 

@@ -155,6 +155,7 @@ func (n *node) deleteState() error {
 	n.removeFirewall()
 	n.removeRelay()
 	n.removeTunnels()
+	n.uninstallImageCertificate()
 	// The marker is written first, so that no crash leaves a directory that looks new.
 	// A full disk may have room for it only afterwards.
 	marked := n.dir.write(nil, leftFile) == nil

@@ -160,6 +160,7 @@ func (n *node) completeRevert(ctx context.Context) error {
 	n.removeFirewall()
 	n.removeRelay()
 	n.removeTunnels()
+	n.uninstallImageCertificate()
 	if n.engine != nil {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), engineCallTimeout)
 		defer cancel()

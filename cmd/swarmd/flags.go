@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"skep/api"
+	"skep/internal/machine/loopback"
 	"skep/internal/sys/version"
 	"skep/internal/text/flagname"
 	"skep/model"
@@ -210,6 +211,7 @@ func (o options) config(log io.Writer) (node.Config, error) {
 		Generic:         generic,
 		Executor:        o.executor,
 		Engine:          socketPath(o.engine),
+		EngineCertsDir:  loopback.EngineCertsDir,
 		AssumeIPVS:      os.Getenv(assumeIPVSVariable) == "1",
 		BareTags:        os.Getenv(bareTagsVariable),
 		Takeover:        o.takeover,

@@ -9,6 +9,7 @@ import (
 	"net"
 	"time"
 
+	"github.com/moby/moby/api/types/registry"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -74,6 +75,9 @@ type Link struct {
 	ReadSocket, ReadSocketID string
 	// ServeImages, if set, starts to serve shipped images to the engine, unless swarmd already does.
 	ServeImages func() error
+	// EnsureImageTrust makes an engine with these settings accept that server, or returns why it does not. It is
+	// required with ServeImages, and only called after that has succeeded.
+	EnsureImageTrust func(context.Context, *registry.ServiceConfig) error
 	// Loopback, if set, returns the loopback ports that are open, and why any other is not.
 	Loopback func() (state.OpenPorts, error)
 	// Network learns the engine's addresses, and has the firewalls of the other nodes admit them.
@@ -94,7 +98,7 @@ type Link struct {
 	plugins          pluginWarning
 	failingSince     time.Time
 	logged           string
-	imagesProblem    string
+	images           imageProblems
 	localAddrProblem string
 	readdressedFor   string  // see readdress
 	reported         *string // nil until the leader has accepted a report
@@ -171,23 +175,6 @@ func (l *Link) check(ctx context.Context) bool {
 	return problem == ""
 }
 
-// serveImages tries to serve shipped images, and logs a failure, or its end, once. The failure is no problem of the
-// engine, because many swarms ship no images.
-func (l *Link) serveImages(ctx context.Context) {
-	if l.ServeImages == nil {
-		return
-	}
-	problem := localengine.DescribeError(l.ServeImages())
-	switch problem {
-	case l.imagesProblem:
-	case "":
-		l.Log.InfoContext(ctx, "this node can pull shipped images now")
-	default:
-		l.Log.WarnContext(ctx, "this node cannot pull shipped images; retrying", slog.String("error", problem))
-	}
-	l.imagesProblem = problem
-}
-
 // sync takes the next step towards a verified pairing. It returns nil once there is one.
 func (l *Link) sync(ctx context.Context, conn *grpc.ClientConn, managerAddr string) error {
 	m, err := QueryMembership(ctx, l.Engine)
@@ -215,6 +202,7 @@ func (l *Link) sync(ctx context.Context, conn *grpc.ClientConn, managerAddr stri
 	if err := l.adoptSurvivor(ctx, conn, m, drained); err != nil {
 		return err
 	}
+	l.ensureImageTrust(ctx, m)
 	var open state.OpenPorts
 	var portsErr error
 	if l.Loopback != nil {
@@ -224,7 +212,7 @@ func (l *Link) sync(ctx context.Context, conn *grpc.ClientConn, managerAddr stri
 		EngineNodeId: m.NodeID, Proof: m.challenge, JoinedDrained: drained,
 		EngineSocket: l.Engine.Socket(), ApiSocket: l.APISocket, ApiSocketId: l.APISocketID,
 		ReadSocket: l.ReadSocket, ReadSocketId: l.ReadSocketID,
-		ServesImages: l.ServeImages != nil && l.imagesProblem == "", ImagesProblem: l.imagesProblem,
+		ServesImages: l.ServeImages != nil && l.images.first() == "", ImagesProblem: l.images.first(),
 		ServesLoopback: l.Loopback != nil, OpenPorts: string(open),
 	})
 	// An engine that cannot reach the managers gets no challenge, so its addresses are checked first.

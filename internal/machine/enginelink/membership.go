@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/moby/moby/api/types/registry"
 	"github.com/moby/moby/api/types/swarm"
 	"github.com/moby/moby/api/types/system"
 	"github.com/moby/moby/client"
@@ -30,6 +31,7 @@ type Membership struct {
 	addr, dataPathAddr string
 	managers           []string // as HOST:PORT, sorted
 	authorization      []string // plugins
+	registries         *registry.ServiceConfig
 	// file is the path of the membership file, and stored its content.
 	file   string
 	stored storedMembership
@@ -63,6 +65,7 @@ func QueryMembership(ctx context.Context, e *localengine.Engine) (Membership, er
 		active:  info.LocalNodeState == swarm.LocalNodeStateActive,
 
 		authorization: all.Plugins.Authorization,
+		registries:    all.RegistryConfig,
 	}
 	m.file = membershipFile(all)
 	m.stored = readMembership(m.file)
