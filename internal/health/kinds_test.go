@@ -75,6 +75,11 @@ var courses = map[problem.Kind]course{
 			"the manager at 10.0.0.2:4242 cannot copy the shipped images", "is full", "'swarmctl image ls'"},
 		end: func(w *world) { w.ImageCopyFailures = nil },
 	},
+	problem.ImageNotPulled: {
+		start: step{func(w *world) { w.startShipped(); w.images(pair.Images{Problem: "its Docker needs a certificate"}) },
+			"node a cannot pull shipped images", "its Docker needs a certificate", "fix that on a"},
+		end: func(w *world) { w.images(pair.Images{Served: true}) },
+	},
 	problem.AutoUpdate: {
 		start: step{autoUpdate(skep.UnattendedUpdate_DEPLOYING, &skep.AutoUpdates{}), "stack shop is being updated", "app:1 to b", "status"},
 		worsen: step{autoUpdate(skep.UnattendedUpdate_ENDED, &skep.AutoUpdates{AwaitsOwner: true}),

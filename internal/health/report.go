@@ -39,6 +39,7 @@ func Evaluate(f Facts) *skep.ClusterHealthResponse {
 	h.checkRefused()
 	h.checkLogins()
 	h.checkImages()
+	h.checkImagePulls()
 	h.checkLocalData()
 	h.checkWriters()
 	h.checkEndedContainers()

@@ -182,6 +182,8 @@ func (v *survey) atDestination(g group, m *skep.VolumeMove) []string {
 		case support.IgnoresSubpath(n, spec) && !support.IgnoresSubpath(source, spec):
 			obstacles = append(obstacles, fmt.Sprintf("service %s would get a whole volume in place of its subpath, because node %s "+
 				"has a Docker before version 26.1: upgrade Docker there, or choose another node", store.NameOf(svc), host))
+		case pair.LacksImage(n, spec.GetContainer().GetImage()):
+			obstacles = append(obstacles, fmt.Sprintf("service %s has a shipped image, but node %s %s", store.NameOf(svc), host, pair.WhyNoImages(n)))
 		case !model.Suits(n, spec):
 			obstacles = append(obstacles, fmt.Sprintf("node %s lacks the platform or the socket that service %s needs: "+
 				"choose another node", host, store.NameOf(svc)))

@@ -9,6 +9,8 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/backup/backuptest"
+	"skep/internal/state"
+	"skep/internal/state/pair"
 	"skep/store"
 )
 
@@ -40,5 +42,28 @@ func TestASubpathDoesNotMoveToAnEngineThatIgnoresIt(t *testing.T) {
 		if strings.Contains(obstacles, "in place of its subpath") != c.isRefused || (obstacles != "") != c.isRefused {
 			t.Errorf("%s: got the obstacles %q", name, obstacles)
 		}
+	}
+}
+
+func TestAShippedImageDoesNotMoveToANodeThatCannotPullIt(t *testing.T) {
+	t.Parallel()
+	swarm := backuptest.New(t, "db a data")
+	swarm.EditNode("b", func(n *api.Node) {
+		record := pair.RecordOf(n)
+		record.Images = pair.Images{Problem: "the cause, and its cure"}
+		n.Spec = pair.WithRecord(n, record).Spec
+	})
+	swarm.Do(func(tx *store.Tx) error {
+		svc, _ := tx.Services.Get("db")
+		svc = proto.CloneOf(svc)
+		svc.Spec.Task.GetContainer().Image = state.ImageHost + "/db@sha256:1"
+		return tx.Update(svc)
+	})
+	plan, err := makePlan(t.Context(), swarm.Store.Read(), means{nodes: oneVolume{}}, &skep.PlanVolumeMovesRequest{Volume: "data", To: "b"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if obstacles := strings.Join(plan.Obstacles, "\n"); !strings.Contains(obstacles, "cannot pull shipped images: the cause, and its cure") {
+		t.Errorf("got the obstacles %q", obstacles)
 	}
 }

@@ -151,11 +151,8 @@ func (c *choice) checkServices(n *api.Node) error {
 	case availability != api.NodeSpec_ACTIVE:
 		c.warn("node %s takes no new tasks, so the services %s will wait until it is active", name, strings.Join(services, ", "))
 	}
-	if svc := unsuited(c.s, services, c.from, n); svc != nil && len(pair.Lacks(n, svc.Spec.Task)) > 0 {
-		c.warn("service %s will wait, because node %s lacks %s", store.NameOf(svc), name, state.NeedsText(pair.Lacks(n, svc.Spec.Task)))
-	} else if svc != nil {
-		c.warn("service %s will wait, because node %s does not meet its constraints (%s): label the node, or change them",
-			store.NameOf(svc), name, strings.Join(svc.Spec.Task.GetPlacement().GetConstraints(), ", "))
+	if svc := unsuited(c.s, services, c.from, n); svc != nil {
+		c.warn("service %s will wait, because node %s %s", store.NameOf(svc), name, whyUnsuited(n, svc.Spec.Task))
 	}
 	c.warnOfHostUses(n)
 	if svc := c.withoutRoom(c.group, n); svc != nil {

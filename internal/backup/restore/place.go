@@ -3,6 +3,7 @@ package restore
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"skep/api"
 	"skep/api/skep"
@@ -37,6 +38,17 @@ func unsuited(s *store.Snapshot, services []string, from string, n *api.Node) *a
 		}
 	}
 	return nil
+}
+
+// whyUnsuited says why n cannot run a task. It continues a sentence about the node.
+func whyUnsuited(n *api.Node, task *api.TaskSpec) string {
+	if lacked := pair.Lacks(n, task); len(lacked) > 0 {
+		return "lacks " + state.NeedsText(lacked)
+	}
+	if pair.LacksImage(n, task.GetContainer().GetImage()) {
+		return pair.WhyNoImages(n)
+	}
+	return "does not meet its constraints (" + strings.Join(task.GetPlacement().GetConstraints(), ", ") + "): label the node, or change them"
 }
 
 // restOf returns other data than the group, on a node that is up, that the replicas with some claims mount too, or nil.

@@ -11,15 +11,11 @@ import (
 	"skep/store"
 )
 
-// swarmdDown is the problem of an engine whose swarmd is down. The swarmd clears it by pairing again, because
-// another program may have taken the port in the meantime.
-const swarmdDown = "its swarmd is down"
-
 // imagesOf returns which shipped images an engine can start once it has the record next.
 func imagesOf(s *store.Snapshot, engine *api.Node, next pair.Record) pair.Images {
 	images := next.Images
 	if swarmd, _ := s.Nodes.Get(next.Swarmd); images.Served && model.NodeLost(swarmd) {
-		images = pair.Images{Problem: swarmdDown}
+		images = pair.Images{Problem: pair.SwarmdDown}
 	}
 	if images.Served {
 		return pair.Images{Served: true}

@@ -114,6 +114,7 @@ const (
 
 	ImageLost
 	ImageNotCopied
+	ImageNotPulled
 	AutoUpdate
 	AutoUpdateSkipped
 
@@ -540,6 +541,10 @@ var declarations = [kindCount]declaration{
 	ImageNotCopied: {
 		name: "image-not-copied", severity: warning,
 		remedy: "fix the cause; the manager keeps trying, and 'swarmctl image ls' counts the copies",
+	},
+	ImageNotPulled: {
+		name: "image-not-pulled", severity: warning,
+		remedy: "fix that on {name}; its swarmd checks again every few seconds",
 	},
 	AutoUpdate: {
 		name: "auto-update", severity: note, worst: critical,

@@ -61,6 +61,7 @@ func (s *Planner) Plan(ctx context.Context, r *apply.Request) (*skep.StackPlan, 
 	noteWatchtower(r.Options.Name, r.Specs(), p)
 	noteSuppliedDNSRR(r, p)
 	warnOfMissingIPVS(access.From(ctx), r, p)
+	warnOfImageFaults(r, p)
 	warnOfUnapplied(r, p)
 	s.warnOfFailingChecks(ctx, r, p)
 	warnOfRouting(ctx, r, p)

@@ -8,6 +8,10 @@ import (
 	"skep/internal/state"
 )
 
+// SwarmdDown is the Images.Problem of an engine whose swarmd is down. The swarmd clears it by pairing again, because
+// another program may have taken the port in the meantime.
+const SwarmdDown = "its swarmd is down"
+
 // Images says which shipped images an engine can start.
 type Images struct {
 	// Served is set while its swarmd is up and serves all of them.
@@ -37,6 +41,15 @@ func ServesImages(n *api.Node) bool { return labels(n)[state.PairImagesLabel] !=
 // MayServeImages reports whether n can pull shipped images, or will once a fault of its swarmd is over.
 func MayServeImages(n *api.Node) bool {
 	return ServesImages(n) || labels(n)[state.PairNoImagesLabel] != ""
+}
+
+// ImageFault returns what the swarmd of n has reported about why its engine cannot pull shipped images, or "". Unlike
+// the absence of a swarmd, that lasts until the operator acts.
+func ImageFault(n *api.Node) string {
+	if problem := labels(n)[state.PairNoImagesLabel]; problem != SwarmdDown {
+		return problem
+	}
+	return ""
 }
 
 // LacksImage reports whether image is a shipped one that n neither has nor can pull.

@@ -13,7 +13,7 @@ const pairPackage = "internal/state/pair"
 var machineView = []string{
 	"Machine", "MachineOf", "Machines", "Listed", "ID", "EngineID", "PublicID", "StoredIDs", "Role", "Ref",
 	"TaskView", "AsSeenByItself", "ServesReadSocket", "WithSpec", "LabelPrefix",
-	"ServesImages", "MayServeImages", "LacksImage", "WhyNoImages", "EnginePlugin", "WantsEngine",
+	"ServesImages", "MayServeImages", "ImageFault", "LacksImage", "WhyNoImages", "EnginePlugin", "WantsEngine",
 	"Lacks", "LacksOf", "LacksNow",
 }
 

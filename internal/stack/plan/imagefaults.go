@@ -1,0 +1,48 @@
+package plan
+
+import (
+	"skep/api"
+	"skep/api/skep"
+	"skep/internal/stack/apply"
+	"skep/internal/stack/object"
+	"skep/internal/stack/remark"
+	"skep/internal/state"
+	"skep/internal/state/pair"
+	"skep/internal/workload/fit"
+	"skep/model"
+	"skep/store"
+)
+
+// warnOfImageFaults names the nodes on which a changed service is missed because they cannot pull its shipped image.
+// A service that runs well elsewhere gets no warning.
+func warnOfImageFaults(r *apply.Request, p *Prediction) {
+	for _, c := range p.Plan.Changes {
+		service := p.services[c.Name]
+		if service == nil || c.Kind != store.KindService.String() || c.Action == skep.StackChange_NONE {
+			continue
+		}
+		for n := range p.Before.Nodes.All() {
+			cannotPull := pair.ImageFault(n) != "" && pair.LacksImage(n, service.Spec.GetTask().GetContainer().GetImage())
+			if !cannotPull || !fit.Available(n) || !fit.LacksOnlyImage(n, service.Spec.GetTask()) {
+				continue
+			}
+			isWantedThere := model.IsGlobal(service.Spec) || r.Options.NodeId == n.Id || runsOn(p.Before, c.Name, n)
+			if isWantedThere || len(c.Unplaced) > 0 {
+				remark.Add(c, remark.Remark{Code: remark.Pull, Text: "node " + state.NodeName(n) + " " + pair.WhyNoImages(n)})
+			}
+		}
+	}
+}
+
+func runsOn(s *store.Snapshot, service string, n *api.Node) bool {
+	svc, exists := s.Services.Named(service)
+	if !exists {
+		return false
+	}
+	for t := range s.TasksOf(svc.Id) {
+		if t.NodeId == n.Id && object.Live(t) {
+			return true
+		}
+	}
+	return false
+}
