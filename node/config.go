@@ -78,8 +78,6 @@ type Config struct {
 	EngineCertsDir string
 	// AssumeIPVS reports that Engine can use IPVS, without checking that.
 	AssumeIPVS bool
-	// BareTags, if set, is the prefix of the tags that no deploy ships from Engine. Tests import their images under it.
-	BareTags string
 	// Takeover makes a new node join the swarm that Engine manages, as an additional
 	// manager. It is ignored on later starts.
 	Takeover bool

@@ -34,7 +34,7 @@ type engineParts struct {
 	events    *engineevents.Follower
 }
 
-func newEngineParts(engine *localengine.Engine, dir *stateDir, bareTags string, log *slog.Logger) *engineParts {
+func newEngineParts(engine *localengine.Engine, dir *stateDir, log *slog.Logger) *engineParts {
 	listings, kills := new(enginelisting.Cache), new(taskcontainer.MemoryKills)
 	folders := &hostfolders.Keeper{EditMountPoints: dir.editMountPoints, EditTemporary: dir.editTemporaryFolders, Log: log}
 	images := &imagehistory.Recorder{Engine: engine, Folders: folders, EditUses: dir.editImageUses, Log: log}
@@ -54,7 +54,7 @@ func newEngineParts(engine *localengine.Engine, dir *stateDir, bareTags string, 
 		loopback:  &loopbacktasks.Source{Engine: engine, EditImages: dir.editLoopbackImages, Log: log},
 		reporter: &enginereport.Reporter{
 			Engine: engine, Listings: listings, Kills: kills, Folders: folders, Compose: compose, Images: images,
-			PausedByBackup: dir.pausedByBackup, BareTags: bareTags, Log: log,
+			PausedByBackup: dir.pausedByBackup, Log: log,
 		},
 		events: &engineevents.Follower{
 			Engine: engine, Listings: listings, Kills: kills, Disk: disk, Tags: tags, Compose: compose, Images: images, Log: log,

@@ -27,8 +27,6 @@ const (
 	joinTokenVariable = "SWARM_JOIN_TOKEN"
 	// assumeIPVSVariable overrides the check for IPVS.
 	assumeIPVSVariable = "SKEP_ASSUME_IPVS"
-	// bareTagsVariable is for tests. See [node.Config.BareTags].
-	bareTagsVariable = "SKEP_TEST_BARE_TAGS"
 )
 
 // options holds the raw flag values.
@@ -213,7 +211,6 @@ func (o options) config(log io.Writer) (node.Config, error) {
 		Engine:          socketPath(o.engine),
 		EngineCertsDir:  loopback.EngineCertsDir,
 		AssumeIPVS:      os.Getenv(assumeIPVSVariable) == "1",
-		BareTags:        os.Getenv(bareTagsVariable),
 		Takeover:        o.takeover,
 		DockerAPI:       socketPath(o.dockerAPI),
 		DockerAPIGroup:  o.dockerAPIGroup,

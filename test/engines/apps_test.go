@@ -95,9 +95,12 @@ func loadAppImages(ts *testscript.TestScript, neg bool, args []string) {
 			ts.Fatalf("%v: run `make test-apps` at the root, which builds the images first", err)
 		}
 		changes := strings.Split(strings.TrimSpace(ts.ReadFile(path+".changes")), "\n")
-		for _, e := range ts.Value(scriptEngines{}).([]*Engine) {
-			ts.Check(e.Import("localhost:1/"+reference, layer, changes...))
-		}
+		// Only an engine can read the instructions.
+		image, engines := registryHost+"/"+reference, ts.Value(scriptEngines{}).([]*Engine)
+		ts.Check(engines[0].Import(image, layer, changes...))
+		_, err = engines[0].dockerWithin(importLimit, nil, []string{"push", "--quiet", image})
+		ts.Check(err)
+		ts.Check(pull(image, engines[1:]))
 	}
 }
 

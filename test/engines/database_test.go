@@ -4,8 +4,10 @@ import (
 	"archive/tar"
 	"bytes"
 	"fmt"
+	"maps"
 	"os"
 	"os/exec"
+	"slices"
 	"strings"
 
 	"github.com/rogpeppe/go-internal/testscript"
@@ -20,24 +22,20 @@ func loadDatabase(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) != 0 {
 		ts.Fatalf("usage: load-database")
 	}
-	ts.Check(importDatabase(ts.Value(scriptEngines{}).([]*Engine)))
+	ts.Check(publishDatabase(ts.Value(scriptEngines{}).([]*Engine)))
 	ts.Setenv("DATABASE", databaseImage)
 }
 
-// importDatabase builds databaseImage from this machine's programs and loads it into engines.
-func importDatabase(engines []*Engine) error {
+// publishDatabase builds databaseImage from this machine's programs and has the engines pull it.
+func publishDatabase(engines []*Engine) error {
 	layer, err := layerOf("redis-server", "redis-cli", "sh", "cat", "chmod", "env", "ls", "sleep", "stty")
 	if err != nil {
 		return err
 	}
-	const command = `CMD ["redis-server", "--dir", "/data", "--appendonly", "yes", "--appendfsync", "always", ` +
-		`"--protected-mode", "no"]`
-	for _, e := range engines {
-		if err := e.Import(databaseImage, layer, "ENV PATH=/bin", command); err != nil {
-			return err
-		}
-	}
-	return nil
+	return publishEverywhere(Image{Name: databaseImage, Layer: layer, Config: ImageConfig{
+		Env: []string{"PATH=/bin"},
+		Cmd: []string{"redis-server", "--dir", "/data", "--appendonly", "yes", "--appendfsync", "always", "--protected-mode", "no"},
+	}}, engines)
 }
 
 // layerOf returns an image layer with the programs in /bin, their libraries, /data and /tmp.
@@ -79,8 +77,8 @@ func layerWith(files map[string]string) ([]byte, error) {
 			return nil, err
 		}
 	}
-	for name, path := range files {
-		content, err := os.ReadFile(path)
+	for _, name := range slices.Sorted(maps.Keys(files)) { // the same files must give the same digest
+		content, err := os.ReadFile(files[name])
 		if err != nil {
 			return nil, err
 		}

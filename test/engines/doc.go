@@ -1,7 +1,10 @@
 // Package engines runs scripts against unmodified Docker Engines that join Skep managers as workers.
 //
-// Each engine has its own network, UTS and PID namespaces. The whole run is also isolated, so it
-// cleans up however it exits. In scripts, `swarmctl` talks to the manager, `docker-1` and `docker-2`
+// Each engine has its own network, UTS and PID namespaces, and its own daemon.json. It pulls the test images from
+// localhost:1, where the test process serves the registry of its [Lab].
+// The whole run is also isolated, so it cleans up however it exits.
+//
+// In scripts, `swarmctl` talks to the manager, `docker-1` and `docker-2`
 // talk to the engines, and containers run `peer`, a small HTTP server and client. Each script creates
 // its own swarm. Scripts run in parallel. After `load-database`, $DATABASE names an image with Redis.
 // A script gets as many engines as the highest number that it names, and waits until [Admit] has room for them.

@@ -30,7 +30,7 @@ func startSwarms(t *testing.T, n int) (stock, skep *dockerSwarm) {
 	t.Helper()
 	Admit(t, 2*n)
 	endAfterHang(t)
-	stock, skep = &dockerSwarm{t: t, hosts: must(startLab(t, n))}, &dockerSwarm{t: t, hosts: must(startLab(t, n))}
+	stock, skep = &dockerSwarm{t: t, hosts: must(startLab(t, nil, n))}, &dockerSwarm{t: t, hosts: must(startLab(t, nil, n))}
 	stock.socket, skep.socket = stock.hosts[0].Socket, filepath.Join(skep.hosts[0].dir, "api.sock")
 	must(stock.docker("swarm", "init", "--default-addr-pool", "10.0.0.0/8")) // CLI versions differ in their default
 	skep.swarmd = skep.startSwarmd(skep.hosts[0])
@@ -51,6 +51,7 @@ func (s *dockerSwarm) startSwarmd(e *Engine, flags ...string) *exec.Cmd {
 		"--engine", e.Socket, "--listen-docker-api", "api.sock",
 	}, flags...)...)
 	c.Dir, c.Stderr, c.SysProcAttr = e.dir, log, &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	c.Env = append(os.Environ(), e.Environment()...)
 	must(c, c.Start())
 	s.t.Cleanup(func() { killProcess(c) })
 	return c

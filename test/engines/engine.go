@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/http/httptest"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -34,59 +35,33 @@ func Check() error {
 	return nil
 }
 
-// Lab identifies an isolated network that connects a set of engines to the test process.
-type Lab int
-
-// maxLabs is the number of networks in 10.78.0.0/16, which no test may use for a subnet of its own.
-const maxLabs = 256
-
-func (l Lab) bridge() string { return "skepbr" + strconv.Itoa(int(l)) }
-
-func (l Lab) address(host int) string { return fmt.Sprintf("10.78.%d.%d", int(l), host) }
-
-// Manager returns the test process's address on the network.
-func (l Lab) Manager() string { return l.address(1) }
-
-// Open creates the network in the current network namespace.
-func (l Lab) Open() error {
-	return errors.Join(
-		run("ip", "link", "set", "lo", "up"),
-		// By default a bridge takes the address of one of its ports, and changes it when that host is killed.
-		run("ip", "link", "add", l.bridge(), "address", fmt.Sprintf("02:00:00:00:00:%02x", int(l)), "type", "bridge"),
-		run("ip", "addr", "add", l.Manager()+"/24", "dev", l.bridge()),
-		run("ip", "link", "set", l.bridge(), "up"),
-	)
-}
-
-// Close removes the network.
-func (l Lab) Close() error { return run("ip", "link", "del", l.bridge()) }
-
 // Engine is a Docker Engine on a simulated host.
 type Engine struct {
 	Name, Addr string
 	Socket     string
 	dir        string
-	lab        Lab
+	lab        *Lab
 	number     int
 	bin        string    // directory of a dockerd that replaces the installed one
 	settings   Settings  // the content of its daemon.json
 	is32Bit    bool      // the host reports the architecture i686
 	host       *exec.Cmd // PID 1 of the host; killing it kills all its processes
 	begin      io.WriteCloser
+	registry   *httptest.Server // serves the lab's registry on the host's loopback
 }
 
-// NewEngine starts engine n, counting from 1, with its data under dir. Call Await before using it.
-// If bin is not empty, dockerd and containerd are taken from that directory.
-func (l Lab) NewEngine(dir, bin string, n int) (*Engine, error) {
+// NewEngine starts engine n, counting from 1. Call Await before using it.
+// If bin is not empty, dockerd and containerd are taken from that directory. settings override the defaults.
+func (l *Lab) NewEngine(n int, bin string, settings Settings) (*Engine, error) {
 	e := &Engine{
 		Name: "engine" + strconv.Itoa(n), Addr: l.address(10 + n), lab: l, number: n, bin: bin,
-		dir: filepath.Join(dir, "engine"+strconv.Itoa(n)), settings: Settings{},
+		dir: filepath.Join(l.dir, "engine"+strconv.Itoa(n)), settings: defaultSettings(),
 	}
 	e.Socket = filepath.Join(e.dir, "docker.sock")
 	if err := os.Mkdir(e.dir, 0o755); err != nil {
 		return nil, err
 	}
-	if err := e.writeSettings(l.defaultSettings()); err != nil {
+	if err := e.writeSettings(settings); err != nil {
 		return nil, err
 	}
 	return e, e.Start()
@@ -156,7 +131,9 @@ func (e *Engine) hostPIDFile() string { return filepath.Join(e.dir, "host.pid") 
 // Command returns a command that runs with the network and hostname of the engine's host.
 func (e *Engine) Command(ctx context.Context, program string, args ...string) *exec.Cmd {
 	enter := []string{"--target", strconv.Itoa(e.host.Process.Pid), "--net", "--uts", program}
-	return exec.CommandContext(ctx, "nsenter", append(enter, args...)...)
+	c := exec.CommandContext(ctx, "nsenter", append(enter, args...)...)
+	c.Env = append(os.Environ(), e.Environment()...)
+	return c
 }
 
 // Volumes returns the directory in which the engine keeps its volumes.
@@ -183,7 +160,7 @@ func (e *Engine) Restart() error {
 
 func (e *Engine) log() string { return filepath.Join(e.dir, "log") }
 
-// connect sets up the veth pair and lets the engine start.
+// connect sets up the veth pair and the registry, and lets the engine start.
 func (e *Engine) connect(withAddress bool) error {
 	wire, pid := e.wire(), strconv.Itoa(e.host.Process.Pid)
 	inside := func(args ...string) error {
@@ -193,7 +170,7 @@ func (e *Engine) connect(withAddress bool) error {
 		return err
 	}
 	// With a new address after each restart, the host would be unreachable until ARP entries expire.
-	mac := fmt.Sprintf("02:00:00:00:%02x:%02x", e.number, int(e.lab))
+	mac := fmt.Sprintf("02:00:00:00:%02x:%02x", e.number, e.lab.number)
 	steps := []error{
 		run("ip", "link", "add", wire, "type", "veth", "peer", "name", "eth0", "address", mac, "netns", pid),
 		run("ip", "link", "set", wire, "master", e.lab.bridge(), "up"),
@@ -211,13 +188,17 @@ func (e *Engine) connect(withAddress bool) error {
 	if err := errors.Join(steps...); err != nil {
 		return err
 	}
-	_, err := io.WriteString(e.begin, "\n")
+	var err error
+	if e.registry, err = e.lab.registry.serve(e.host.Process.Pid); err != nil {
+		return err
+	}
+	_, err = io.WriteString(e.begin, "\n")
 	return err
 }
 
 // awaitOwnNetwork waits until a process has entered a new network namespace.
 func awaitOwnNetwork(pid int) error {
-	own, err := os.Readlink("/proc/self/ns/net")
+	own, err := os.Readlink("/proc/thread-self/ns/net") // the main thread may be in listenInNetworkOf
 	if err != nil {
 		return err
 	}
@@ -259,6 +240,10 @@ func (e *Engine) Kill() error {
 	if e.host.ProcessState != nil {
 		return nil
 	}
+	if e.registry != nil {
+		defer e.registry.Close()
+		defer e.registry.CloseClientConnections()
+	}
 	if err := syscall.Kill(-e.host.Process.Pid, syscall.SIGKILL); err != nil {
 		return err
 	}
@@ -267,7 +252,7 @@ func (e *Engine) Kill() error {
 	return e.thaw()
 }
 
-func (e *Engine) wire() string { return fmt.Sprintf("skepw%d-%d", e.lab, e.number) }
+func (e *Engine) wire() string { return fmt.Sprintf("skepw%d-%d", e.lab.number, e.number) }
 
 // run runs a program and includes its output in any error.
 func run(program string, args ...string) error {

@@ -5,6 +5,7 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -19,13 +20,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/google/go-containerregistry/pkg/registry"
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"skep/internal/testing/script"
 	"skep/manager/gossip"
 )
 
-// image is the test image. Its registry does not exist, so pulls fail fast and the local copy is used.
+// image is the test image, which every engine has pulled.
 const image = "localhost:1/peer:1"
 
 // scriptLimit is how long a script may take, unless it begins with the command "deadline".
@@ -126,9 +128,14 @@ var labsOpened atomic.Int64
 
 // start starts all engines of a test, once [Admit] lets it. bins selects the Docker versions of the first engines.
 func start(t testing.TB, n int, bins ...string) ([]*Engine, error) {
+	return startWith(t, nil, n, bins...)
+}
+
+// startWith is start for engines whose settings differ from the defaults.
+func startWith(t testing.TB, settings Settings, n int, bins ...string) ([]*Engine, error) {
 	Admit(t, n)
 	endAfterHang(t)
-	return startLab(t, n, bins...)
+	return startLab(t, settings, n, bins...)
 }
 
 // endAfterHang replaces the -timeout of "go test", which would also count the time that tests wait for engines.
@@ -141,14 +148,14 @@ func endAfterHang(t testing.TB) {
 }
 
 // startLab starts n engines on a new network and loads the image. Test cleanup stops them.
-func startLab(t testing.TB, n int, bins ...string) ([]*Engine, error) {
+func startLab(t testing.TB, settings Settings, n int, bins ...string) ([]*Engine, error) {
 	bins = append(bins, make([]string, n)...)
-	lab := Lab((labsOpened.Add(1) - 1) % maxLabs)
-	if err := lab.Open(); err != nil {
-		return nil, err
-	}
 	dir, err := os.MkdirTemp("", "skep-engines") //nolint:usetesting // kept after a failure, and sockets need a short path
 	if err != nil {
+		return nil, err
+	}
+	lab := NewLab(int((labsOpened.Add(1)-1)%maxLabs), dir)
+	if err := lab.Open(); err != nil {
 		return nil, err
 	}
 	var engines []*Engine
@@ -170,7 +177,7 @@ func startLab(t testing.TB, n int, bins ...string) ([]*Engine, error) {
 		}
 	})
 	for i := range n {
-		e, err := lab.NewEngine(dir, bins[i], i+1)
+		e, err := lab.NewEngine(i+1, bins[i], settings)
 		if e != nil {
 			engines = append(engines, e)
 		}
@@ -193,11 +200,28 @@ func startLab(t testing.TB, n int, bins ...string) ([]*Engine, error) {
 		if err := e.Await(); err != nil {
 			return nil, err
 		}
-		if err := e.Import(image, layer, `ENTRYPOINT ["/peer"]`); err != nil {
-			return nil, err
-		}
 	}
-	return engines, nil
+	return engines, publishEverywhere(Image{Name: image, Layer: layer, Config: ImageConfig{Entrypoint: []string{"/peer"}}}, engines)
+}
+
+// sharedRegistry serves the managers and clients that run outside the hosts, in the network namespace of all tests.
+var sharedRegistry = sync.OnceValues(func() (imageRegistry, error) {
+	shared := newRegistry(registry.NewInMemoryBlobHandler())
+	_, err := shared.serve(os.Getpid()) // until the process ends
+	return shared, err
+})
+
+// sharedImages holds a function for each name, which adds that image to sharedRegistry once.
+var sharedImages sync.Map
+
+// publishEverywhere is [Publish] for an image that is the same in all tests, so that it can also be in sharedRegistry.
+func publishEverywhere(image Image, engines []*Engine) error {
+	shared, err := sharedRegistry()
+	if err != nil {
+		return err
+	}
+	share, _ := sharedImages.LoadOrStore(image.Name, sync.OnceValue(func() error { return shared.add(image) }))
+	return errors.Join(share.(func() error)(), Publish(image, engines...))
 }
 
 // peerProgram compiles peer, once for all tests.
@@ -231,6 +255,14 @@ func peerLayer(program []byte) ([]byte, error) {
 	return layer.Bytes(), w.Close()
 }
 
+// pushImage implements "push-image IMAGE [N…]", which pushes an image from engine 1, and has the engines N pull it.
+const pushImage = `#!/bin/sh -e
+image=$1
+shift
+docker-1 push --quiet "$image"
+for n; do "docker-$n" pull --quiet "$image"; done
+`
+
 // setup adds Skep's binaries and the per-engine commands to a script's environment.
 func setup(env *testscript.Env, bin string, engines []*Engine) error {
 	own := filepath.Join(env.WorkDir, ".bin")
@@ -251,13 +283,16 @@ func setup(env *testscript.Env, bin string, engines []*Engine) error {
 		env.Setenv("SOCKET"+strconv.Itoa(e.number), e.Socket)
 		env.Setenv("ADDRESS"+strconv.Itoa(e.number), e.Addr)
 	}
+	if err := writeProgram(filepath.Join(own, "push-image"), []byte(pushImage)); err != nil {
+		return err
+	}
 	if err := os.Symlink(filepath.Join(filepath.Dir(engines[0].dir), "peer"), filepath.Join(own, "peer")); err != nil {
 		return err
 	}
 	env.Setenv("PATH", strings.Join([]string{own, bin, os.Getenv("PATH")}, string(os.PathListSeparator)))
 	env.Setenv("HOME", env.WorkDir)
 	env.Setenv("SWARM_SOCKET", "")
-	env.Vars = append(env.Vars, AssumeIPVS, BareTags)
+	env.Vars = append(env.Vars, engines[0].Environment()...)
 	manager := engines[0].lab.Manager()
 	env.Setenv("HOST", manager)
 	env.Setenv("MANAGER", manager+":2377")
@@ -265,6 +300,8 @@ func setup(env *testscript.Env, bin string, engines []*Engine) error {
 	env.Setenv("DOCS", must(filepath.Abs("../../docs")))
 	env.Setenv("TESTDATA", must(filepath.Abs("testdata")))
 	env.Setenv("REGISTRY", manager+":5000")
+	env.Setenv("REGISTRY_HTTP_TLS_CERTIFICATE", registryCertificate) // for docker-registry
+	env.Setenv("REGISTRY_HTTP_TLS_KEY", registryKey)
 	return nil
 }
 

@@ -60,7 +60,7 @@ func TestEventsLikeCompose(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := importEventImages(engines); err != nil {
+	if err := publishEventImages(engines); err != nil {
 		t.Fatal(err)
 	}
 	bin := binaries(t)
@@ -88,23 +88,22 @@ func TestEventsLikeCompose(t *testing.T) {
 	projects.Wait()
 }
 
-// importEventImages loads two versions of the images app and db. Only db declares a volume. Their command runs until
+// publishEventImages provides two versions of the images app and db. Only db declares a volume. Their command runs until
 // it is stopped, and fails on SIGUSR1.
-func importEventImages(engines []*Engine) error {
+func publishEventImages(engines []*Engine) error {
 	layer, err := layerOf("sh", "cat", "cksum", "env", "find", "sleep", "tr")
 	if err != nil {
 		return err
 	}
-	const command = `CMD ["sh", "-c", "trap 'exit 0' TERM; trap 'exit 1' USR1; sleep 1d & wait"]`
-	for _, e := range engines {
-		for _, version := range []string{"1", "2"} {
-			variables := "ENV PATH=/bin VERSION=" + version
-			if err := e.Import("localhost:1/app:"+version, layer, variables, command); err != nil {
-				return err
-			}
-			if err := e.Import("localhost:1/db:"+version, layer, variables, command, "VOLUME /data/db"); err != nil {
-				return err
-			}
+	command := []string{"sh", "-c", "trap 'exit 0' TERM; trap 'exit 1' USR1; sleep 1d & wait"}
+	for _, version := range []string{"1", "2"} {
+		config := ImageConfig{Env: []string{"PATH=/bin", "VERSION=" + version}, Cmd: command}
+		if err := Publish(Image{Name: "localhost:1/app:" + version, Layer: layer, Config: config}, engines...); err != nil {
+			return err
+		}
+		config.Volumes = map[string]struct{}{"/data/db": {}}
+		if err := Publish(Image{Name: "localhost:1/db:" + version, Layer: layer, Config: config}, engines...); err != nil {
+			return err
 		}
 	}
 	return nil

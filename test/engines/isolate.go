@@ -12,15 +12,8 @@ import (
 // apart is the environment variable that marks the re-executed test process.
 const apart = "SKEP_ENGINES_APART"
 
-// AssumeIPVS makes swarmd report that its machine has IPVS, so that a test has the same result on every kernel. [Isolate]
-// adds it to the environment of the tests. A test that builds an environment from nothing must add it too.
-const AssumeIPVS = "SKEP_ASSUME_IPVS=1"
-
-// BareTags keeps 'up' from shipping the images that tests import, which stand for those of a registry. It is passed on like [AssumeIPVS].
-const BareTags = "SKEP_TEST_BARE_TAGS=localhost:1/"
-
 // Isolate runs tests in a temporary network namespace, with the engine of SKEP_ENGINE, and returns their exit status.
-// They get an empty /etc/docker, which all their engines and swarmds share.
+// They get their own /etc/docker, which all their engines and swarmds share, and trust only their registries' certificate.
 func Isolate(tests func() int) int {
 	if err := selectEngine(os.Getenv("SKEP_ENGINE")); err != nil {
 		fmt.Fprintln(os.Stderr, "SKEP_ENGINE:", err)
@@ -31,6 +24,10 @@ func Isolate(tests func() int) int {
 		return 1
 	}
 	if os.Getenv(apart) != "" {
+		if err := writeRegistryCertificate(); err != nil {
+			fmt.Fprintln(os.Stderr, "engine tests:", err)
+			return 1
+		}
 		return tests()
 	}
 	if err := runApart(); err != nil {
@@ -58,10 +55,13 @@ func runApart() error {
 	if err != nil {
 		return err
 	}
-	const hideDockerFolder = `mkdir -p /etc/docker && mount -n -t tmpfs -o mode=755 none /etc/docker && exec "$@"`
-	args := []string{"--default-signal=INT", "unshare", "--net", "--mount", "--", "sh", "-c", hideDockerFolder, "sh", self}
+	const hideFolders = `for dir in /etc/docker /etc/ssl/certs; do
+			mkdir -p $dir && mount -n -t tmpfs -o mode=755 none $dir || exit
+		done
+		exec "$@"`
+	args := []string{"--default-signal=INT", "unshare", "--net", "--mount", "--", "sh", "-c", hideFolders, "sh", self}
 	c := exec.Command("env", append(args, os.Args[1:]...)...)
-	c.Env = append(os.Environ(), apart+"=1", AssumeIPVS, BareTags)
+	c.Env = append(os.Environ(), apart+"=1")
 	c.Stdin, c.Stdout, c.Stderr = os.Stdin, os.Stdout, os.Stderr
 	c.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGTERM}
 	return c.Run()

@@ -30,7 +30,6 @@ func loadMongoDB(ts *testscript.TestScript, neg bool, args []string) {
 	}
 	layer, err := layerWith(files)
 	ts.Check(err)
-	for _, e := range ts.Value(scriptEngines{}).([]*Engine) {
-		ts.Check(e.Import(mongoDBImage, layer, "ENV PATH="+bin+":/bin HOME=/tmp"))
-	}
+	config := ImageConfig{Env: []string{"PATH=" + bin + ":/bin", "HOME=/tmp"}}
+	ts.Check(Publish(Image{Name: mongoDBImage, Layer: layer, Config: config}, ts.Value(scriptEngines{}).([]*Engine)...))
 }

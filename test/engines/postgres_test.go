@@ -40,11 +40,12 @@ func loadPostgres(ts *testscript.TestScript, neg bool, args []string) {
 	}))
 	layer, err := layerWith(files)
 	ts.Check(err)
-	const command = `CMD [ -d /data/pg ] || { initdb --no-sync -k -A trust && echo host all all all trust >>/data/pg/pg_hba.conf; }; ` +
+	const command = `[ -d /data/pg ] || { initdb --no-sync -k -A trust && echo host all all all trust >>/data/pg/pg_hba.conf; }; ` +
 		`exec postgres -h '*' -k /tmp -c jit=off`
-	for _, e := range ts.Value(scriptEngines{}).([]*Engine)[:n] {
-		ts.Check(e.Import(postgresImage, layer, "ENV PATH="+bin+":/bin PGDATA=/data/pg TZ=UTC", "USER nobody", command))
+	config := ImageConfig{
+		Env: []string{"PATH=" + bin + ":/bin", "PGDATA=/data/pg", "TZ=UTC"}, User: "nobody", Cmd: []string{"/bin/sh", "-c", command},
 	}
+	ts.Check(Publish(Image{Name: postgresImage, Layer: layer, Config: config}, ts.Value(scriptEngines{}).([]*Engine)[:n]...))
 	ts.Setenv("POSTGRES", postgresImage)
 	ts.Setenv("PATH", bin+":"+ts.Getenv("PATH"))
 }

@@ -2,8 +2,8 @@ package engines
 
 import (
 	"bytes"
+	"crypto/tls"
 	"fmt"
-	"net"
 	"net/http"
 	"net/http/httputil"
 	"net/url"
@@ -127,7 +127,7 @@ func newPullLab(t *testing.T) *pullLab {
 	l.stock, l.ours = newManagers(t, binaries(t), l.builder)
 
 	backend, dir := host+":5001", t.TempDir()
-	config := fmt.Sprintf("version: 0.1\nstorage: {filesystem: {rootdirectory: %s}}\nhttp: {addr: %q}\n", dir, backend)
+	config := fmt.Sprintf("version: 0.1\nstorage: {filesystem: {rootdirectory: %s}}\nhttp: {addr: %q, relativeurls: true}\n", dir, backend)
 	if err := os.WriteFile(filepath.Join(dir, "registry.yml"), []byte(config), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -152,7 +152,7 @@ func newPullLab(t *testing.T) *pullLab {
 		}
 		proxy.ServeHTTP(w, r)
 	})}
-	listener := must(net.Listen("tcp", l.registry))
+	listener := must(tls.Listen("tcp", l.registry, must(registryTLS())))
 	var serving sync.WaitGroup
 	serving.Go(func() { _ = server.Serve(listener) })
 	t.Cleanup(func() {

@@ -40,9 +40,9 @@ func loadRabbitMQ(ts *testscript.TestScript, neg bool, args []string) {
 	files["/usr/bin/env"] = "/bin/env"
 	layer, err := layerWith(files)
 	ts.Check(err)
-	env := "ENV PATH=" + scripts[0] + ":/usr/lib/erlang/bin:/bin HOME=/data LANG=C.UTF-8 ELIXIR_ERL_OPTIONS=+fnu " +
-		"RABBITMQ_MNESIA_BASE=/data/mnesia RABBITMQ_LOG_BASE=/tmp RABBITMQ_LOGS=-"
-	for _, e := range ts.Value(scriptEngines{}).([]*Engine) {
-		ts.Check(e.Import(rabbitMQImage, layer, env, `CMD ["rabbitmq-server"]`))
-	}
+	config := ImageConfig{Cmd: []string{"rabbitmq-server"}, Env: []string{
+		"PATH=" + scripts[0] + ":/usr/lib/erlang/bin:/bin", "HOME=/data", "LANG=C.UTF-8", "ELIXIR_ERL_OPTIONS=+fnu",
+		"RABBITMQ_MNESIA_BASE=/data/mnesia", "RABBITMQ_LOG_BASE=/tmp", "RABBITMQ_LOGS=-",
+	}}
+	ts.Check(Publish(Image{Name: rabbitMQImage, Layer: layer, Config: config}, ts.Value(scriptEngines{}).([]*Engine)...))
 }

@@ -15,12 +15,19 @@ type Settings map[string]any
 const (
 	// backendVariable selects the firewall backend of all engines.
 	backendVariable = "SKEP_FIREWALL_BACKEND"
-	backendKey      = "firewall-backend"
-	nftables        = "nftables"
+	// settingsVariable holds a JSON object with further settings of all engines.
+	settingsVariable = "SKEP_DAEMON_JSON"
+	backendKey       = "firewall-backend"
+	nftables         = "nftables"
 )
 
 // checkSettings reports a variable that asks for settings which the engines cannot have.
 func checkSettings() error {
+	if text := os.Getenv(settingsVariable); text != "" {
+		if err := json.Unmarshal([]byte(text), new(Settings)); err != nil {
+			return fmt.Errorf("%s must be a JSON object: %w", settingsVariable, err)
+		}
+	}
 	switch backend := os.Getenv(backendVariable); {
 	case backend == nftables && !engineIsAtLeast(29, 10):
 		return fmt.Errorf("%s=%s needs Docker 29.10 or later: set SKEP_ENGINE", backendVariable, backend)
@@ -33,9 +40,10 @@ func checkSettings() error {
 // usesNftables reports whether all engines start with the nftables backend.
 func usesNftables() bool { return os.Getenv(backendVariable) == nftables }
 
-// defaultSettings returns the settings with which the lab's engines first start.
-func (l Lab) defaultSettings() Settings {
-	settings := Settings{"insecure-registries": []string{l.Manager() + "/24"}}
+// defaultSettings returns the settings with which engines first start.
+func defaultSettings() Settings {
+	settings := Settings{}
+	_ = json.Unmarshal([]byte(os.Getenv(settingsVariable)), &settings) // it is empty, or checkSettings has accepted it
 	// The default is iptables, and older engines reject the key.
 	if usesNftables() {
 		settings[backendKey] = nftables
@@ -63,6 +71,15 @@ func (e *Engine) writeSettings(changes Settings) error {
 }
 
 func (e *Engine) settingsFile() string { return filepath.Join(e.dir, "daemon.json") }
+
+// Environment returns the variables that a swarmd needs beside this engine. With the iptables backend, it is told that
+// the kernel has IPVS, so that a test has the same result on every kernel.
+func (e *Engine) Environment() []string {
+	if e.settings[backendKey] == nftables {
+		return nil
+	}
+	return []string{"SKEP_ASSUME_IPVS=1"}
+}
 
 // engineVersion returns the version of the engine under test, or zeros if it does not run.
 func engineVersion() (major, minor int) {

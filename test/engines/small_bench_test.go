@@ -48,8 +48,8 @@ func TestSmallNumbers(t *testing.T) {
 	for size := range strings.FieldsSeq(setting("BENCH_MANAGERS", "1 3")) {
 		managers := must(strconv.Atoi(size))
 		c := comparison{
-			stock: &smallSwarm{dockerSwarm: &dockerSwarm{t: t, hosts: must(startLab(t, managers))}, services: services},
-			skep:  &smallSwarm{dockerSwarm: &dockerSwarm{t: t, hosts: must(startLab(t, managers))}, services: services},
+			stock: &smallSwarm{dockerSwarm: &dockerSwarm{t: t, hosts: must(startLab(t, nil, managers))}, services: services},
+			skep:  &smallSwarm{dockerSwarm: &dockerSwarm{t: t, hosts: must(startLab(t, nil, managers))}, services: services},
 		}
 		c.stock.formStock()
 		c.skep.formSkep()

@@ -23,10 +23,8 @@ func TestTakeoverCheckSurroundings(t *testing.T) {
 	}}
 	plugin.Start()
 	t.Cleanup(plugin.Close)
-	h.run(`mount -t tmpfs none /etc/docker && mkdir /etc/docker/plugins &&
-		echo unix://` + socket + ` >/etc/docker/plugins/gate.spec &&
-		echo '{"authorization-plugins": ["gate"]}' >/etc/docker/daemon.json`)
-	if err := h.Restart(); err != nil {
+	h.run("mkdir -p /run/docker/plugins && ln -s " + socket + " /run/docker/plugins/gate.sock")
+	if err := h.Configure(Settings{"authorization-plugins": []string{"gate"}}); err != nil {
 		t.Fatal(err)
 	}
 	h.run("docker swarm init --advertise-addr " + h.Addr)

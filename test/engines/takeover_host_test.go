@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -33,7 +34,7 @@ func (h *shellHost) boot() {
 func (h *shellHost) command(ctx context.Context, line string) *exec.Cmd {
 	pid := strconv.Itoa(h.host.Process.Pid)
 	c := exec.CommandContext(ctx, "nsenter", "--target", pid, "--net", "--uts", "--mount", "--pid=/proc/"+pid+"/ns/pid_for_children", "sh", "-ec", line)
-	c.Env = append([]string{"PATH=" + binaries(h.t) + ":" + os.Getenv("PATH"), "HOME=" + h.dir, AssumeIPVS, BareTags}, h.env...)
+	c.Env = slices.Concat([]string{"PATH=" + binaries(h.t) + ":" + os.Getenv("PATH"), "HOME=" + h.dir}, h.Environment(), h.env)
 	c.WaitDelay = time.Second
 	return c
 }

@@ -7,7 +7,6 @@ import (
 	"log/slog"
 	"maps"
 	"slices"
-	"strings"
 	"sync/atomic"
 
 	"github.com/moby/moby/api/types/container"
@@ -31,7 +30,7 @@ import (
 	"skep/model"
 )
 
-// Reporter takes the inventory of an engine. All exported fields but BareTags are required.
+// Reporter takes the inventory of an engine. All exported fields are required.
 type Reporter struct {
 	Engine   *localengine.Engine
 	Listings *enginelisting.Cache
@@ -41,9 +40,7 @@ type Reporter struct {
 	Images   *imagehistory.Recorder
 	// PausedByBackup returns the IDs of the containers that a backup has paused, or is about to.
 	PausedByBackup func() []string
-	// BareTags, if set, is the prefix of the tags whose images are not offered for shipping.
-	BareTags string
-	Log      *slog.Logger
+	Log            *slog.Logger
 
 	copies    copies.Checker
 	anonymous volumesearch.Searcher // of tasks
@@ -92,7 +89,7 @@ func (r *Reporter) TakeInventory(ctx context.Context, request *skep.NodeTakeInve
 	found := &skep.VolumeReport{Containers: tasks, BridgeNetworks: l.Bridges, Neighbours: l.Neighbours}
 	found.ComposePredecessors = r.Compose.Predecessors(ctx, l, request.GetSuperseded())
 	found.ImageUses = r.Images.Uses(ctx, l, found.ComposePredecessors)
-	found.Tags = r.describeTags(ctx, request.GetTags(), localengine.UsesContainerdStore(l.Info))
+	found.Tags = imagehistory.DescribeTags(ctx, r.Engine, request.GetTags(), localengine.UsesContainerdStore(l.Info))
 	found.FoundFolders = slices.Sorted(maps.Keys(r.Folders.Resolve(ctx, request.GetSoughtFolders())))
 	found.FailingComposeChecks = failingComposeChecks(ctx, r.Engine, request.GetChecksOfProject(), l.OfCompose)
 	found.StaleCopies = r.copies.Stale(ctx, request.GetCopies())
@@ -111,16 +108,6 @@ func (r *Reporter) TakeInventory(ctx context.Context, request *skep.NodeTakeInve
 	}
 	inventory.Fill(report, found)
 	return report, nil
-}
-
-func (r *Reporter) describeTags(ctx context.Context, tags []string, containerdStore bool) []*skep.NodeTag {
-	described := imagehistory.DescribeTags(ctx, r.Engine, tags, containerdStore)
-	for _, t := range described {
-		if r.BareTags != "" && strings.HasPrefix(t.Tag, r.BareTags) {
-			t.ImageId = ""
-		}
-	}
-	return described
 }
 
 // isWatchtower relies on the label by which Watchtower and its forks recognize their own containers.

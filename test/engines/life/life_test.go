@@ -26,7 +26,7 @@ func TestLife(t *testing.T) {
 	}
 	var running sync.WaitGroup
 	for i := range min(swarms, rounds) {
-		run := Run{Bin: bin, Lab: engines.Lab(i), Seed: uint64(seed + i), Rounds: rounds / swarms}
+		run := Run{Bin: bin, Lab: i, Seed: uint64(seed + i), Rounds: rounds / swarms}
 		if i < rounds%swarms {
 			run.Rounds++
 		}

@@ -16,8 +16,8 @@ import (
 type Run struct {
 	// Bin is the directory of swarmd and swarmctl.
 	Bin string
-	// Lab is a network that no other run uses.
-	Lab    engines.Lab
+	// Lab is the number of a network that no other run uses.
+	Lab    int
 	Seed   uint64
 	Rounds int
 	// Logf gets a line for each round.
@@ -36,7 +36,7 @@ func (r Run) Play(ctx context.Context) error {
 		return err
 	}
 	defer events.Close()
-	s := &swarm{bin: r.Bin, dir: dir, lab: r.Lab, journal: &journal{file: events}}
+	s := &swarm{bin: r.Bin, dir: dir, lab: engines.NewLab(r.Lab, dir), journal: &journal{file: events}}
 	err = r.playOn(ctx, s)
 	if err != nil {
 		err = fmt.Errorf("%w\n\nEvents:\n%s\n\nThe logs, the volumes and state.txt are in %s",

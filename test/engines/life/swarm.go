@@ -19,7 +19,7 @@ const swarmSize = 3
 // swarm is three paired managers, two databases with their clients, a backup repository and a receiver.
 type swarm struct {
 	bin, dir  string
-	lab       engines.Lab
+	lab       *engines.Lab
 	journal   *journal
 	nodes     []*node
 	databases []*database
@@ -31,7 +31,7 @@ type swarm struct {
 // environment is the environment of swarmd and swarmctl. It isolates them from the user's settings.
 func (s *swarm) environment() []string {
 	path := "PATH=" + s.bin + string(os.PathListSeparator) + os.Getenv("PATH")
-	return []string{"HOME=" + s.dir, path, engines.AssumeIPVS, engines.BareTags}
+	return append([]string{"HOME=" + s.dir, path}, s.nodes[0].Environment()...)
 }
 
 func (s *swarm) repository() string { return filepath.Join(s.dir, "repository") }
@@ -93,7 +93,7 @@ func (s *swarm) startEngines(layer []byte) error {
 		return err
 	}
 	for i := range swarmSize {
-		e, err := s.lab.NewEngine(s.dir, "", i+1)
+		e, err := s.lab.NewEngine(i+1, "", nil)
 		if err != nil {
 			return err
 		}
@@ -103,7 +103,7 @@ func (s *swarm) startEngines(layer []byte) error {
 		if err := n.Await(); err != nil {
 			return err
 		}
-		if err := n.Import(image, layer); err != nil {
+		if err := engines.Publish(engines.Image{Name: image, Layer: layer}, n.Engine); err != nil {
 			return err
 		}
 	}
