@@ -36,7 +36,7 @@ func TestAppsOnThreeMachines(t *testing.T) {
 }
 
 func appParams(t *testing.T, paths []string) testscript.Params {
-	p := params(t, paths)
+	p := paramsWith(t, paths, usesNftables() || prefersNftables())
 	setup := p.Setup
 	p.Setup = func(env *testscript.Env) error {
 		if err := setup(env); err != nil {
@@ -66,12 +66,13 @@ type appSiteKey struct{}
 func setupApp(env *testscript.Env) {
 	t := env.T().(testing.TB)
 	env.Values[appSiteKey{}] = &appSite{t: t}
-	if hasIPVS() || strings.HasSuffix(env.WorkDir, "without_ipvs") {
+	engines := env.Values[scriptEngines{}].([]*Engine)
+	if hasIPVS() || engines[0].settings[backendKey] == nftables || isWithoutIPVS(env) {
 		return
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	var running sync.WaitGroup
-	for _, e := range env.Values[scriptEngines{}].([]*Engine) {
+	for _, e := range engines {
 		running.Go(func() {
 			forwardVirtualIPs(ctx, e, filepath.Join(env.WorkDir, "api.sock"), func(err error) { t.Log(err) })
 		})

@@ -12,5 +12,6 @@
 //
 // Run them with `make test-engines`. It requires root and Debian's docker.io, docker-registry,
 // iproute2 and iptables. The kernel may lack IPVS, so features that need it are checked through
-// objects rather than traffic. Only TestApps forwards virtual IPs itself.
+// objects rather than traffic. The tests of real applications then use the nftables backend, or else forward
+// virtual IPs themselves.
 package engines

@@ -62,7 +62,10 @@ func TestScripts(t *testing.T) {
 }
 
 // params gives each script its own engines, because an engine can be in only one swarm.
-func params(t *testing.T, paths []string) testscript.Params {
+func params(t *testing.T, paths []string) testscript.Params { return paramsWith(t, paths, usesNftables()) }
+
+// paramsWith is params for a certain firewall backend.
+func paramsWith(t *testing.T, paths []string, withNftables bool) testscript.Params {
 	bin := binaries(t)
 	needed := map[string]int{}
 	for _, path := range paths {
@@ -72,7 +75,11 @@ func params(t *testing.T, paths []string) testscript.Params {
 		Files: paths, RequireExplicitExec: true,
 		Setup: func(env *testscript.Env) error {
 			name := strings.TrimPrefix(filepath.Base(env.WorkDir), "script-")
-			engines, err := start(env.T().(testing.TB), needed[name])
+			settings := Settings{backendKey: nil}
+			if withNftables && !isWithoutIPVS(env) {
+				settings[backendKey] = nftables
+			}
+			engines, err := startWith(env.T().(testing.TB), settings, needed[name])
 			if err != nil {
 				return err
 			}
@@ -101,12 +108,15 @@ func params(t *testing.T, paths []string) testscript.Params {
 			case "docker29.10":
 				return engineIsAtLeast(29, 10), nil
 			case "nftables":
-				return usesNftables(), nil
+				return withNftables, nil
 			}
 			return false, fmt.Errorf("unknown condition %s", name)
 		},
 	}
 }
+
+// isWithoutIPVS reports whether a script is about virtual IPs that do not work. Its engines always use iptables.
+func isWithoutIPVS(env *testscript.Env) bool { return strings.HasSuffix(env.WorkDir, "without_ipvs") }
 
 // engineReference matches the ways in which a script names an engine. A swarmd.sh takes the number of its host.
 var engineReference = regexp.MustCompile(`\b(?:docker-|on-|SOCKET|ADDRESS|LOG|engine|engine [a-z-]+ |load-postgres |swarmd\.sh )([1-9])\b`)

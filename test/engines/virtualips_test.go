@@ -20,6 +20,19 @@ func hasIPVS() bool {
 	return err == nil
 }
 
+// prefersNftables reports whether tests that need virtual IPs should choose the nftables backend, which has them without IPVS.
+func prefersNftables() bool {
+	return os.Getenv(backendVariable) == "" && !hasIPVS() && engineIsAtLeast(29, 10) && hasCurrentNft()
+}
+
+// hasCurrentNft reports whether nft is 1.1 or later. With 1.0.6, Docker's rules for virtual IPs fail, which it only logs.
+func hasCurrentNft() bool {
+	var major, minor int
+	out, _ := exec.Command("nft", "--version").Output()
+	_, _ = fmt.Sscanf(string(out), "nftables v%d.%d", &major, &minor)
+	return major > 1 || major == 1 && minor >= 1
+}
+
 // forwardVirtualIPs stands in for IPVS until ctx ends. Without IPVS, Docker still resolves a service's name to its
 // virtual IP. The network's load balancer gets that address, and NAT rules that pass connections on to the tasks.
 // Unlike dnsrr, this suits a program such as nginx, which resolves a name only once. It does not serve ingress ports.
