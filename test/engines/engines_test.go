@@ -62,7 +62,9 @@ func TestScripts(t *testing.T) {
 }
 
 // params gives each script its own engines, because an engine can be in only one swarm.
-func params(t *testing.T, paths []string) testscript.Params { return paramsWith(t, paths, usesNftables()) }
+func params(t *testing.T, paths []string) testscript.Params {
+	return paramsWith(t, paths, usesNftables())
+}
 
 // paramsWith is params for a certain firewall backend.
 func paramsWith(t *testing.T, paths []string, withNftables bool) testscript.Params {
