@@ -140,6 +140,7 @@ func TestCheckTrustNamesTheCureOnlyIfTheEngineCannotPull(t *testing.T) {
 	subnet := func(cidr string) *registry.ServiceConfig {
 		return &registry.ServiceConfig{InsecureRegistryCIDRs: []netip.Prefix{netip.MustParsePrefix(cidr)}}
 	}
+	denied := &fs.PathError{Op: "mkdir", Path: loopback.EngineCertsDir, Err: fs.ErrPermission}
 	exempted := &registry.ServiceConfig{IndexConfigs: map[string]*registry.IndexInfo{state.ImageHost: {Secure: false}}}
 	for name, test := range map[string]struct {
 		settings   *registry.ServiceConfig
@@ -148,9 +149,9 @@ func TestCheckTrustNamesTheCureOnlyIfTheEngineCannotPull(t *testing.T) {
 		want       string
 	}{
 		"installed":                     {settings: &registry.ServiceConfig{}},
-		"not installed, and not needed": {settings: subnet("127.0.0.0/8"), installErr: fs.ErrPermission},
-		"not installed, but cured":      {settings: exempted, installErr: fs.ErrPermission},
-		"not installed":                 {settings: subnet("10.0.0.0/8"), installErr: fs.ErrPermission, want: "cannot install (permission denied)"},
+		"not installed, and not needed": {settings: subnet("127.0.0.0/8"), installErr: denied},
+		"not installed, but cured":      {settings: exempted, installErr: denied},
+		"not installed":                 {settings: subnet("10.0.0.0/8"), installErr: denied, want: "cannot install (/etc/docker: permission denied)"},
 		"not read":                      {settings: &registry.ServiceConfig{}, login: unknownAuthority, want: "does not read"},
 		"not read, but cured":           {settings: exempted, login: unknownAuthority},
 		"logins are denied":             {settings: &registry.ServiceConfig{}, login: "authorization denied by plugin"},

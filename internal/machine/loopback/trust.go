@@ -2,8 +2,11 @@ package loopback
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"io/fs"
 	"net/netip"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -26,13 +29,21 @@ func CheckTrust(ctx context.Context, engine *client.Client, settings *registry.S
 		return nil
 	}
 	if installErr != nil {
-		return fmt.Errorf("its Docker needs a certificate for %s, which its swarmd cannot install (%w): let swarmd write there, or %s",
-			state.ImageHost, installErr, exemptAdvice)
+		return fmt.Errorf("its Docker needs a certificate, which its swarmd cannot install (%w): let swarmd write there, or %s",
+			byDirectory(installErr), exemptAdvice)
 	}
 	if rejectsCertificate(ctx, engine) {
 		return fmt.Errorf("its Docker does not read swarmd's certificate in %s, as when it is a snap: %s", EngineCertsDir, exemptAdvice)
 	}
 	return nil
+}
+
+// byDirectory names the directory that cannot be written, instead of an operation on a temporary file.
+func byDirectory(err error) error {
+	if failed, ok := errors.AsType[*fs.PathError](err); ok {
+		return fmt.Errorf("%s: %w", filepath.Dir(failed.Path), failed.Err)
+	}
+	return err
 }
 
 // verifiesRegistry reports whether an engine insists on a trusted certificate for the registry. Since Docker 29.10,
