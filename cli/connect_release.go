@@ -29,11 +29,6 @@ func lacksMethod(s *status.Status) bool {
 // fields that it does not know, so call this before a request that would then do something else. It costs a round trip,
 // unless the command has read the server's status already.
 func (c *connection) requireRelease(ctx context.Context) error {
-	return c.requireAtLeast(ctx, oldestRelease)
-}
-
-// requireAtLeast is requireRelease for a field that a later release has added.
-func (c *connection) requireAtLeast(ctx context.Context, oldest version.Release) error {
 	conn, err := c.dial()
 	if err != nil {
 		return err
@@ -48,18 +43,18 @@ func (c *connection) requireAtLeast(ctx context.Context, oldest version.Release)
 		return nil
 	}
 	release := version.ReleaseOf(c.node.Version)
-	if release < oldest {
+	if release < oldestRelease {
 		return errTooOld
 	}
-	if c.node.Leader || release > oldest { // a newer manager follows no leader that is too old
+	if c.node.Leader || release > oldestRelease { // a newer manager follows no leader that is too old
 		return nil
 	}
-	return checkLeaderRelease(ctx, api.NewControlClient(retryingConn{conn, c.notices}), oldest)
+	return checkLeaderRelease(ctx, api.NewControlClient(retryingConn{conn, c.notices}))
 }
 
 // checkLeaderRelease reads the leader's version from its node, which every role may do. A node with a container runtime
 // reports Docker's version instead, which passes.
-func checkLeaderRelease(ctx context.Context, control api.ControlClient, oldest version.Release) error {
+func checkLeaderRelease(ctx context.Context, control api.ControlClient) error {
 	managers := &api.ListNodesRequest_Filters{Roles: []api.NodeRole{api.NodeRole_MANAGER}}
 	listed, err := control.ListNodes(ctx, &api.ListNodesRequest{Filters: managers})
 	if err != nil {
@@ -67,7 +62,7 @@ func checkLeaderRelease(ctx context.Context, control api.ControlClient, oldest v
 	}
 	for _, n := range listed.Nodes {
 		reported := n.GetDescription().GetEngine().GetEngineVersion()
-		isTooOld := reported != "" && version.ReleaseOf(reported) < oldest
+		isTooOld := reported != "" && version.ReleaseOf(reported) < oldestRelease
 		if isTooOld && n.GetManagerStatus().GetLeader() {
 			return errTooOld
 		}

@@ -8,7 +8,6 @@ import (
 
 	"skep/internal/stack/client"
 	"skep/internal/stack/remark"
-	"skep/internal/sys/version"
 )
 
 // deployer runs the steps of package client for one command, and prints what they report.
@@ -97,9 +96,6 @@ func (d *deployer) checkFiles(ctx context.Context, s *client.Selection) error {
 		if err := d.checkEngines(s); err != nil {
 			return err
 		}
-	}
-	if s.RenewsVolumes() {
-		return d.conn.requireAtLeast(ctx, version.Current)
 	}
 	return d.conn.requireRelease(ctx)
 }

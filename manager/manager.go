@@ -19,7 +19,6 @@ import (
 	"skep/api/skep"
 	"skep/ca"
 	"skep/internal/feature"
-	"skep/internal/feature/previous"
 	"skep/internal/health/statemetrics"
 	"skep/internal/observe/loghandler"
 	"skep/internal/sys/version"
@@ -199,7 +198,7 @@ func New(cfg Config) (*Manager, error) {
 	}
 	var err error
 	if m.transport, err = transport.New(transport.Config{
-		Build: &skep.Build{Version: cfg.Version, Capabilities: previous.Capabilities()}, Admit: m.checkPeer,
+		Build: &skep.Build{Version: cfg.Version}, Admit: m.checkPeer,
 		Addr: cfg.Addr, Dial: cfg.Dial, Connect: cfg.Connect, Elsewhere: cfg.Managers, Log: cfg.Log, Metrics: cfg.Metrics,
 		StockSnapshot: m.openDockerSnapshot,
 	}); err != nil {

@@ -16,7 +16,7 @@ PROGRAM_TEST := SKEP_BIN=$${SKEP_BIN:-$(BIN)} $(GO) test -vet=off -count=1
 ENGINE_TEST := cd test/engines && $(PROGRAM_TEST) -tags=slow -timeout=0
 
 # The releases whose stored data this tree must open.
-RELEASES := 4cbf4b0 e845c70 810a147 9888c0d3 b2929b82 cea8cf2d 116bc313 da862be5 b89061fa 16e7d66e 59bb0a97 ee4afd1c
+RELEASES := 4cbf4b0 e845c70 810a147 9888c0d3 b2929b82 cea8cf2d 116bc313 da862be5 b89061fa 16e7d66e 59bb0a97 ee4afd1c a304f41a
 EARLIEST := $(firstword $(RELEASES))
 LATEST := $(lastword $(RELEASES))
 
@@ -57,8 +57,8 @@ test-upgrade-latest: commands latest-release ## Upgrade a running swarm from the
 	$(UPGRADE_TEST) -skip='^TestManagersUpgradeTogether$$' $(TESTFLAGS)
 test-upgrade-first: commands first-release ## Upgrade managers that are several releases behind, all together.
 	$(UPGRADE_TEST) -run='^TestManagersUpgradeTogether$$' $(TESTFLAGS)
-# TestManagersUpgradeTogether also starts from 0.11.0.
-test-upgrade-first: $(SKEP_CACHE)/release-59bb0a97/swarmd
+# TestManagersUpgradeTogether also starts from 0.12.0.
+test-upgrade-first: $(SKEP_CACHE)/release-ee4afd1c/swarmd
 
 .PHONY: test-processes rollout test-memory
 test-processes: ## Scripts with real swarmd processes.

@@ -152,8 +152,6 @@ type ConvergenceResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Keyed by service ID. Unknown services are omitted.
 	Services map[string]*ServiceConvergence `protobuf:"bytes,1,rep,name=services,proto3" json:"services,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	// Repeats the request's field. Managers up to 0.3.0 ignore that, and leave this unset.
-	WithRuns bool `protobuf:"varint,2,opt,name=with_runs,json=withRuns,proto3" json:"with_runs,omitempty"`
 	// The names of the reachable nodes that have the loopback_ports of one of those services open. Sorted.
 	LoopbackNodes []string `protobuf:"bytes,40,rep,name=loopback_nodes,json=loopbackNodes,proto3" json:"loopback_nodes,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -195,13 +193,6 @@ func (x *ConvergenceResponse) GetServices() map[string]*ServiceConvergence {
 		return x.Services
 	}
 	return nil
-}
-
-func (x *ConvergenceResponse) GetWithRuns() bool {
-	if x != nil {
-		return x.WithRuns
-	}
-	return false
 }
 
 func (x *ConvergenceResponse) GetLoopbackNodes() []string {
@@ -506,14 +497,13 @@ const file_api_skep_convergence_proto_rawDesc = "" +
 	"\x0eloopback_ports\x18( \x03(\v2..skep.v1.ConvergenceRequest.LoopbackPortsEntryR\rloopbackPorts\x1a@\n" +
 	"\x12LoopbackPortsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xfb\x01\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xe4\x01\n" +
 	"\x13ConvergenceResponse\x12F\n" +
-	"\bservices\x18\x01 \x03(\v2*.skep.v1.ConvergenceResponse.ServicesEntryR\bservices\x12\x1b\n" +
-	"\twith_runs\x18\x02 \x01(\bR\bwithRuns\x12%\n" +
+	"\bservices\x18\x01 \x03(\v2*.skep.v1.ConvergenceResponse.ServicesEntryR\bservices\x12%\n" +
 	"\x0eloopback_nodes\x18( \x03(\tR\rloopbackNodes\x1aX\n" +
 	"\rServicesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x121\n" +
-	"\x05value\x18\x02 \x01(\v2\x1b.skep.v1.ServiceConvergenceR\x05value:\x028\x01\"\x84\x06\n" +
+	"\x05value\x18\x02 \x01(\v2\x1b.skep.v1.ServiceConvergenceR\x05value:\x028\x01J\x04\b\x02\x10\x03\"\x84\x06\n" +
 	"\x12ServiceConvergence\x127\n" +
 	"\x05state\x18\x01 \x01(\x0e2!.skep.v1.ServiceConvergence.StateR\x05state\x12\x18\n" +
 	"\adesired\x18\x02 \x01(\x04R\adesired\x12\x18\n" +

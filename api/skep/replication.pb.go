@@ -247,9 +247,7 @@ func (x *Hello) GetBuild() *Build {
 type Build struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Such as "0.12.0+ee4afd1". The receiver refuses a manager whose release is too old.
-	Version string `protobuf:"bytes,1,opt,name=version,proto3" json:"version,omitempty"`
-	// The features that the manager supports. Only release 0.12.0 and earlier read them.
-	Capabilities  []string `protobuf:"bytes,2,rep,name=capabilities,proto3" json:"capabilities,omitempty"`
+	Version       string `protobuf:"bytes,1,opt,name=version,proto3" json:"version,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -289,13 +287,6 @@ func (x *Build) GetVersion() string {
 		return x.Version
 	}
 	return ""
-}
-
-func (x *Build) GetCapabilities() []string {
-	if x != nil {
-		return x.Capabilities
-	}
-	return nil
 }
 
 // SwarmRelease records that every manager has been upgraded. It is the payload of the resource of kind skep.release.
@@ -825,10 +816,9 @@ const file_api_skep_replication_proto_rawDesc = "" +
 	"\x04from\x18\x01 \x01(\x04R\x04from\x12\x0e\n" +
 	"\x02to\x18\x02 \x01(\x04R\x02to\x12\x12\n" +
 	"\x04addr\x18\x03 \x01(\tR\x04addr\x12$\n" +
-	"\x05build\x18\x04 \x01(\v2\x0e.skep.v1.BuildR\x05build\"E\n" +
+	"\x05build\x18\x04 \x01(\v2\x0e.skep.v1.BuildR\x05build\"'\n" +
 	"\x05Build\x12\x18\n" +
-	"\aversion\x18\x01 \x01(\tR\aversion\x12\"\n" +
-	"\fcapabilities\x18\x02 \x03(\tR\fcapabilities\"(\n" +
+	"\aversion\x18\x01 \x01(\tR\aversionJ\x04\b\x02\x10\x03\"(\n" +
 	"\fSwarmRelease\x12\x18\n" +
 	"\arelease\x18\x01 \x01(\rR\arelease\"D\n" +
 	"\x10MessagesResponse\x12\x10\n" +

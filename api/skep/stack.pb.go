@@ -1560,13 +1560,9 @@ type StackPlan struct {
 	Truncated bool `protobuf:"varint,5,opt,name=truncated,proto3" json:"truncated,omitempty"`
 	// These services need the room that pruned ones take: select them only together with prune_rest.
 	NeedRoom []string `protobuf:"bytes,20,rep,name=need_room,json=needRoom,proto3" json:"need_room,omitempty"`
-	// The request has loopback_ports, and the manager knows that field.
-	LoopbackDecided bool `protobuf:"varint,30,opt,name=loopback_decided,json=loopbackDecided,proto3" json:"loopback_decided,omitempty"`
 	// What a project's deploy would take away and the request does not accept. The leader refuses such a
 	// deploy. Accepted losses, and those of a stack file, are warnings of their services instead.
 	Losses []*StackLoss `protobuf:"bytes,31,rep,name=losses,proto3" json:"losses,omitempty"`
-	// The manager knows the field losses.
-	LossesChecked bool `protobuf:"varint,32,opt,name=losses_checked,json=lossesChecked,proto3" json:"losses_checked,omitempty"`
 	// How the stack may differ from its files even after a deploy. Each is a clause that can follow "but".
 	Caveats []string `protobuf:"bytes,40,rep,name=caveats,proto3" json:"caveats,omitempty"`
 	// If a problem has until_compose_stops: one sentence for all of those, which says where to stop Compose.
@@ -1577,8 +1573,6 @@ type StackPlan struct {
 	OlderImages []string `protobuf:"bytes,100,rep,name=older_images,json=olderImages,proto3" json:"older_images,omitempty"`
 	// Remarks on the whole stack that describe no change for the worse, and that the next deploy does not repeat.
 	Notes []string `protobuf:"bytes,140,rep,name=notes,proto3" json:"notes,omitempty"`
-	// The request has a node_id, and the manager knows that field.
-	NodeDecided bool `protobuf:"varint,160,opt,name=node_decided,json=nodeDecided,proto3" json:"node_decided,omitempty"`
 	// In a swarm with several machines: where the single services of a project would run.
 	Machines []*ServiceMachine `protobuf:"bytes,161,rep,name=machines,proto3" json:"machines,omitempty"`
 	// Warnings about the whole stack.
@@ -1663,25 +1657,11 @@ func (x *StackPlan) GetNeedRoom() []string {
 	return nil
 }
 
-func (x *StackPlan) GetLoopbackDecided() bool {
-	if x != nil {
-		return x.LoopbackDecided
-	}
-	return false
-}
-
 func (x *StackPlan) GetLosses() []*StackLoss {
 	if x != nil {
 		return x.Losses
 	}
 	return nil
-}
-
-func (x *StackPlan) GetLossesChecked() bool {
-	if x != nil {
-		return x.LossesChecked
-	}
-	return false
 }
 
 func (x *StackPlan) GetCaveats() []string {
@@ -1717,13 +1697,6 @@ func (x *StackPlan) GetNotes() []string {
 		return x.Notes
 	}
 	return nil
-}
-
-func (x *StackPlan) GetNodeDecided() bool {
-	if x != nil {
-		return x.NodeDecided
-	}
-	return false
 }
 
 func (x *StackPlan) GetMachines() []*ServiceMachine {
@@ -2844,30 +2817,27 @@ const file_api_skep_stack_proto_rawDesc = "" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x1c\n" +
 	"\tcondition\x18\x02 \x01(\tR\tcondition\x12\x1a\n" +
 	"\boptional\x18\x03 \x01(\bR\boptional\x12\x18\n" +
-	"\arestart\x18\x04 \x01(\bR\arestart\"\xdc\x05\n" +
+	"\arestart\x18\x04 \x01(\bR\arestart\"\xfa\x04\n" +
 	"\tStackPlan\x12\x14\n" +
 	"\x05stack\x18\x01 \x01(\tR\x05stack\x12\x1d\n" +
 	"\achanged\x18\x02 \x01(\bH\x00R\achanged\x88\x01\x01\x12.\n" +
 	"\achanges\x18\x03 \x03(\v2\x14.skep.v1.StackChangeR\achanges\x121\n" +
 	"\bproblems\x18\x04 \x03(\v2\x15.skep.v1.StackProblemR\bproblems\x12\x1c\n" +
 	"\ttruncated\x18\x05 \x01(\bR\ttruncated\x12\x1b\n" +
-	"\tneed_room\x18\x14 \x03(\tR\bneedRoom\x12)\n" +
-	"\x10loopback_decided\x18\x1e \x01(\bR\x0floopbackDecided\x12*\n" +
-	"\x06losses\x18\x1f \x03(\v2\x12.skep.v1.StackLossR\x06losses\x12%\n" +
-	"\x0elosses_checked\x18  \x01(\bR\rlossesChecked\x12\x18\n" +
+	"\tneed_room\x18\x14 \x03(\tR\bneedRoom\x12*\n" +
+	"\x06losses\x18\x1f \x03(\v2\x12.skep.v1.StackLossR\x06losses\x12\x18\n" +
 	"\acaveats\x18( \x03(\tR\acaveats\x12*\n" +
 	"\x11compose_must_stop\x182 \x01(\tR\x0fcomposeMustStop\x12\x1f\n" +
 	"\vbackup_note\x18F \x01(\tR\n" +
 	"backupNote\x12!\n" +
 	"\folder_images\x18d \x03(\tR\volderImages\x12\x15\n" +
-	"\x05notes\x18\x8c\x01 \x03(\tR\x05notes\x12\"\n" +
-	"\fnode_decided\x18\xa0\x01 \x01(\bR\vnodeDecided\x124\n" +
+	"\x05notes\x18\x8c\x01 \x03(\tR\x05notes\x124\n" +
 	"\bmachines\x18\xa1\x01 \x03(\v2\x17.skep.v1.ServiceMachineR\bmachines\x12\x1b\n" +
 	"\bwarnings\x18\xa2\x01 \x03(\tR\bwarnings\x12*\n" +
 	"\aremarks\x18\xaa\x01 \x03(\v2\x0f.skep.v1.RemarkR\aremarks\x12.\n" +
 	"\x13backs_up_by_default\x18\xc8\x01 \x01(\bR\x10backsUpByDefaultB\n" +
 	"\n" +
-	"\b_changed\"\xc5\x01\n" +
+	"\b_changedJ\x04\b\x1e\x10\x1fJ\x04\b \x10!J\x06\b\xa0\x01\x10\xa1\x01\"\xc5\x01\n" +
 	"\x06Remark\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\tR\x04code\x124\n" +
 	"\bseverity\x18\x02 \x01(\x0e2\x18.skep.v1.Remark.SeverityR\bseverity\x12\x12\n" +

@@ -1098,13 +1098,8 @@ func (x *RunRequest) GetEnv() []string {
 type RunResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The ID and name of the job.
-	ServiceId string `protobuf:"bytes,1,opt,name=service_id,json=serviceId,proto3" json:"service_id,omitempty"`
-	Name      string `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
-	// The job has the entrypoint or user of a CreateHeldJobRequest. A leader up to 0.5.0 ignores those
-	// fields, so the caller must check this before it starts the job.
-	Overridden bool `protobuf:"varint,3,opt,name=overridden,proto3" json:"overridden,omitempty"`
-	// Repeats that of a CreateHeldJobRequest, which a leader up to 0.6.0 ignores.
-	Workdir       string `protobuf:"bytes,4,opt,name=workdir,proto3" json:"workdir,omitempty"`
+	ServiceId     string `protobuf:"bytes,1,opt,name=service_id,json=serviceId,proto3" json:"service_id,omitempty"`
+	Name          string `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1149,20 +1144,6 @@ func (x *RunResponse) GetServiceId() string {
 func (x *RunResponse) GetName() string {
 	if x != nil {
 		return x.Name
-	}
-	return ""
-}
-
-func (x *RunResponse) GetOverridden() bool {
-	if x != nil {
-		return x.Overridden
-	}
-	return false
-}
-
-func (x *RunResponse) GetWorkdir() string {
-	if x != nil {
-		return x.Workdir
 	}
 	return ""
 }
@@ -2934,15 +2915,11 @@ const file_api_skep_tunnel_proto_rawDesc = "" +
 	"\n" +
 	"service_id\x18\x01 \x01(\tR\tserviceId\x12\x12\n" +
 	"\x04argv\x18\x02 \x03(\tR\x04argv\x12\x10\n" +
-	"\x03env\x18\x03 \x03(\tR\x03env\"z\n" +
+	"\x03env\x18\x03 \x03(\tR\x03env\"L\n" +
 	"\vRunResponse\x12\x1d\n" +
 	"\n" +
 	"service_id\x18\x01 \x01(\tR\tserviceId\x12\x12\n" +
-	"\x04name\x18\x02 \x01(\tR\x04name\x12\x1e\n" +
-	"\n" +
-	"overridden\x18\x03 \x01(\bR\n" +
-	"overridden\x12\x18\n" +
-	"\aworkdir\x18\x04 \x01(\tR\aworkdir\"\x0f\n" +
+	"\x04name\x18\x02 \x01(\tR\x04nameJ\x04\b\x03\x10\x04J\x04\b\x04\x10\x05\"\x0f\n" +
 	"\rListenRequest\"f\n" +
 	"\n" +
 	"Invitation\x12\x16\n" +

@@ -1031,10 +1031,8 @@ func (*ListVolumeMovesRequest) Descriptor() ([]byte, []int) {
 }
 
 type ListVolumeMovesResponse struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	Moves []*VolumeMove          `protobuf:"bytes,1,rep,name=moves,proto3" json:"moves,omitempty"`
-	// The leader knows the field stack of a request. Releases up to 0.11.0 do not.
-	MovesStacks   bool `protobuf:"varint,2,opt,name=moves_stacks,json=movesStacks,proto3" json:"moves_stacks,omitempty"`
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Moves         []*VolumeMove          `protobuf:"bytes,1,rep,name=moves,proto3" json:"moves,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1074,13 +1072,6 @@ func (x *ListVolumeMovesResponse) GetMoves() []*VolumeMove {
 		return x.Moves
 	}
 	return nil
-}
-
-func (x *ListVolumeMovesResponse) GetMovesStacks() bool {
-	if x != nil {
-		return x.MovesStacks
-	}
-	return false
 }
 
 type CancelVolumeMoveRequest struct {
@@ -1795,10 +1786,9 @@ const file_api_skep_volume_move_proto_rawDesc = "" +
 	"\tconfirmed\x18\x02 \x03(\v2\x13.skep.v1.VolumeMoveR\tconfirmed\"E\n" +
 	"\x18StartVolumeMovesResponse\x12)\n" +
 	"\x05moves\x18\x01 \x03(\v2\x13.skep.v1.VolumeMoveR\x05moves\"\x18\n" +
-	"\x16ListVolumeMovesRequest\"g\n" +
+	"\x16ListVolumeMovesRequest\"J\n" +
 	"\x17ListVolumeMovesResponse\x12)\n" +
-	"\x05moves\x18\x01 \x03(\v2\x13.skep.v1.VolumeMoveR\x05moves\x12!\n" +
-	"\fmoves_stacks\x18\x02 \x01(\bR\vmovesStacks\"1\n" +
+	"\x05moves\x18\x01 \x03(\v2\x13.skep.v1.VolumeMoveR\x05movesJ\x04\b\x02\x10\x03\"1\n" +
 	"\x17CancelVolumeMoveRequest\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\"C\n" +
 	"\x18CancelVolumeMoveResponse\x12'\n" +

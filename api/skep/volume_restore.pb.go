@@ -519,14 +519,10 @@ type PlanVolumeRestoresResponse struct {
 	Warnings  []string `protobuf:"bytes,3,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	// If set, there is no plan yet, because the swarm is still finding out which nodes it has.
 	Waiting string `protobuf:"bytes,4,opt,name=waiting,proto3" json:"waiting,omitempty"`
-	// The stack of the request. An older leader leaves it empty, and plans to restore all lost data instead.
-	Stack string `protobuf:"bytes,10,opt,name=stack,proto3" json:"stack,omitempty"`
 	// For a stack: a sentence that names the revision that ran at the time of the backup, and how to return to it.
 	RevisionNote string `protobuf:"bytes,11,opt,name=revision_note,json=revisionNote,proto3" json:"revision_note,omitempty"`
 	// Sentences to show once the restores have ended.
-	Notes []string `protobuf:"bytes,12,rep,name=notes,proto3" json:"notes,omitempty"`
-	// The undo of the request. An older leader leaves it empty, and plans to restore all lost data instead.
-	Undo          string `protobuf:"bytes,13,opt,name=undo,proto3" json:"undo,omitempty"`
+	Notes         []string `protobuf:"bytes,12,rep,name=notes,proto3" json:"notes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -589,13 +585,6 @@ func (x *PlanVolumeRestoresResponse) GetWaiting() string {
 	return ""
 }
 
-func (x *PlanVolumeRestoresResponse) GetStack() string {
-	if x != nil {
-		return x.Stack
-	}
-	return ""
-}
-
 func (x *PlanVolumeRestoresResponse) GetRevisionNote() string {
 	if x != nil {
 		return x.RevisionNote
@@ -608,13 +597,6 @@ func (x *PlanVolumeRestoresResponse) GetNotes() []string {
 		return x.Notes
 	}
 	return nil
-}
-
-func (x *PlanVolumeRestoresResponse) GetUndo() string {
-	if x != nil {
-		return x.Undo
-	}
-	return ""
 }
 
 type StartVolumeRestoresRequest struct {
@@ -957,17 +939,15 @@ const file_api_skep_volume_restore_proto_rawDesc = "" +
 	"\x02to\x18\x03 \x01(\tR\x02to\x12\x0e\n" +
 	"\x02as\x18\x04 \x01(\tR\x02as\x12\x14\n" +
 	"\x05stack\x18\x05 \x01(\tR\x05stack\x12\x12\n" +
-	"\x04undo\x18\x06 \x01(\tR\x04undo\"\x89\x02\n" +
+	"\x04undo\x18\x06 \x01(\tR\x04undo\"\xeb\x01\n" +
 	"\x1aPlanVolumeRestoresResponse\x122\n" +
 	"\brestores\x18\x01 \x03(\v2\x16.skep.v1.VolumeRestoreR\brestores\x12\x1c\n" +
 	"\tobstacles\x18\x02 \x03(\tR\tobstacles\x12\x1a\n" +
 	"\bwarnings\x18\x03 \x03(\tR\bwarnings\x12\x18\n" +
-	"\awaiting\x18\x04 \x01(\tR\awaiting\x12\x14\n" +
-	"\x05stack\x18\n" +
-	" \x01(\tR\x05stack\x12#\n" +
+	"\awaiting\x18\x04 \x01(\tR\awaiting\x12#\n" +
 	"\rrevision_note\x18\v \x01(\tR\frevisionNote\x12\x14\n" +
-	"\x05notes\x18\f \x03(\tR\x05notes\x12\x12\n" +
-	"\x04undo\x18\r \x01(\tR\x04undo\"\x8a\x01\n" +
+	"\x05notes\x18\f \x03(\tR\x05notesJ\x04\b\n" +
+	"\x10\vJ\x04\b\r\x10\x0e\"\x8a\x01\n" +
 	"\x1aStartVolumeRestoresRequest\x126\n" +
 	"\x04plan\x18\x01 \x01(\v2\".skep.v1.PlanVolumeRestoresRequestR\x04plan\x124\n" +
 	"\tconfirmed\x18\x02 \x03(\v2\x16.skep.v1.VolumeRestoreR\tconfirmed\"Q\n" +

@@ -292,7 +292,7 @@ func workloads() []Feature {
 		Settings: state.AutoUpdateLabels(),
 		Kinds:    []string{state.AutoUpdatesKind},
 		Because:  "Docker managers would update nothing",
-		Trial:    RefusedInTrial, Revert: IgnoredByDocker, Since: 13,
+		Trial:    RefusedInTrial, Revert: IgnoredByDocker,
 	}, {
 		Name: "stacks", Plural: true,
 		RPCs: []RPC{
@@ -370,7 +370,7 @@ func workloads() []Feature {
 		Name: "unattended updates", Plural: true,
 		Kinds:   []string{state.UnattendedUpdateKind},
 		Because: "Docker managers would not continue them",
-		Trial:   RefusedInTrial, Revert: IgnoredByDocker, Since: 13,
+		Trial:   RefusedInTrial, Revert: IgnoredByDocker,
 	}, {
 		Name: "deploys that the leader runs", Plural: true, // swarmctl runs a deploy that this row refuses
 		Kinds:    []string{state.DeployFilesKind, state.DeployReturnKind},

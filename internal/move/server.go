@@ -10,7 +10,6 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/docker/hostsettings"
-	"skep/internal/feature/previous"
 	"skep/internal/volumes/operation"
 	"skep/model"
 	"skep/store"
@@ -130,9 +129,7 @@ func (s *Server) ListVolumeMoves(context.Context, *skep.ListVolumeMovesRequest) 
 			s.Mover.addProgress(m)
 		}
 	}
-	response := &skep.ListVolumeMovesResponse{Moves: moves}
-	previous.EchoMoves(response)
-	return response, nil
+	return &skep.ListVolumeMovesResponse{Moves: moves}, nil
 }
 
 func (mv *Mover) addProgress(m *skep.VolumeMove) {

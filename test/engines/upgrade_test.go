@@ -9,8 +9,8 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 )
 
-// latestRelease is the commit of 0.12.0.
-const latestRelease = "ee4afd1c"
+// latestRelease is the commit of 0.13.0.
+const latestRelease = "a304f41a"
 
 // TestUpgrade runs the scripts that start with the programs of the latest release, which are in $RELEASE.
 func TestUpgrade(t *testing.T) {

@@ -14,7 +14,6 @@ import (
 	"skep/api/skep"
 	"skep/internal/backup/coverage"
 	"skep/internal/backup/restic"
-	"skep/internal/feature/previous"
 	"skep/internal/sites/site"
 	"skep/internal/text/escape"
 	"skep/internal/volumes/claims"
@@ -81,11 +80,9 @@ func Plan(s *store.Snapshot, snapshots []*skep.BackupSnapshot, manifestOf Manife
 }
 
 func newPlanner(s *store.Snapshot, snapshots []*skep.BackupSnapshot, r *skep.PlanVolumeRestoresRequest) *planner {
-	plan := &skep.PlanVolumeRestoresResponse{}
-	previous.EchoRestores(plan, r)
 	return &planner{
 		s: s, request: r, items: coverage.Items(s), claims: claims.List(s), snapshots: coverage.WithAliases(s, snapshots),
-		plan: plan,
+		plan: &skep.PlanVolumeRestoresResponse{},
 	}
 }
 

@@ -6,7 +6,6 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/access"
-	"skep/internal/feature/previous"
 	"skep/internal/health/status"
 	"skep/internal/state"
 	"skep/internal/state/pair"
@@ -28,9 +27,7 @@ func (s *Server) Convergence(ctx context.Context, r *skep.ConvergenceRequest) (*
 		}
 	}
 	open := loopbackNodes(snapshot, access.From(ctx), r.GetLoopbackPorts())
-	response := &skep.ConvergenceResponse{Services: services, LoopbackNodes: open}
-	previous.EchoConvergence(response, r)
-	return response, nil
+	return &skep.ConvergenceResponse{Services: services, LoopbackNodes: open}, nil
 }
 
 // loopbackNodes names the reachable nodes on which a service has its ports open.

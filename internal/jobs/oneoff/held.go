@@ -8,7 +8,6 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/feature/previous"
 	"skep/internal/state"
 	"skep/internal/state/pair"
 	"skep/internal/tunnel"
@@ -27,18 +26,13 @@ type HeldJobs struct {
 // CreateHeldJob implements skep.HeldJobsServer.
 func (h HeldJobs) CreateHeldJob(ctx context.Context, r *skep.CreateHeldJobRequest) (*skep.RunResponse, error) {
 	request := &skep.RunRequest{ServiceId: r.GetServiceId(), Argv: r.GetArgv(), Env: r.GetEnv()}
-	response, err := h.Server.create(ctx, request, func(s *store.Snapshot, job *api.ServiceSpec) error {
+	return h.Server.create(ctx, request, func(s *store.Snapshot, job *api.ServiceSpec) error {
 		if err := override(job.GetTask(), r); err != nil {
 			return err
 		}
 		hold(job, r.GetStreams())
 		return placeForAttach(s, job.GetTask(), tunnel.Interactive(r.GetStreams()) || Overrides(r))
 	})
-	if err != nil {
-		return nil, err
-	}
-	previous.EchoHeldJob(response, r, Overrides(r))
-	return response, nil
 }
 
 // StartHeldJob implements skep.HeldJobsServer. It bypasses UpdateService, which would replace the task.

@@ -13,7 +13,6 @@ import (
 	"skep/internal/stack/remark"
 	"skep/internal/state"
 	"skep/internal/state/pair"
-	"skep/internal/sys/version"
 	"skep/model"
 	"skep/store"
 )
@@ -26,8 +25,8 @@ const leavesMeshNote = "its ports leave the routing mesh, so that its programs s
 // SupplyPortModes makes host ports of those of a project's single services. The leader does that when it receives a
 // stack, so that all steps of a deploy decide alike. Afterwards, PortModes lists only the ports whose mode Skep chooses.
 func (r *Request) SupplyPortModes(s *store.Snapshot) error {
-	// A leader of the release before would move the ports back, and refuse the labels to deploy users.
-	awaitsUpgrade := s.Nodes.Len() > 0 && feature.RecordedRelease(s) < version.Current
+	// A leader of 0.12.0 or of Docker would move the ports back, and refuse the labels to deploy users.
+	awaitsUpgrade := s.Nodes.Len() > 0 && feature.RecordedRelease(s) == 0
 	reliedOn := r.meshPortsInUse(s)
 	for _, service := range r.Services {
 		spec := service.Spec

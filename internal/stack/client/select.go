@@ -135,9 +135,6 @@ func isNamed(stack *compose.Stack, s compose.Service) bool {
 	return len(stack.Targets) == 0 || slices.Contains(stack.Targets, nameOf(s))
 }
 
-// RenewsVolumes reports whether the user has asked for new image volumes.
-func (s *Selection) RenewsVolumes() bool { return s.renewal != "" }
-
 // CheckRecreation fails if the user has asked to recreate a job.
 func (s *Selection) CheckRecreation() error {
 	if !s.scope.Recreate {

@@ -10,7 +10,6 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/access"
-	"skep/internal/feature/previous"
 	"skep/internal/stack/apply"
 	"skep/internal/stack/history"
 	"skep/internal/stack/remark"
@@ -50,7 +49,6 @@ func (s *Planner) Plan(ctx context.Context, r *apply.Request) (*skep.StackPlan, 
 	if err != nil {
 		return nil, err
 	}
-	previous.EchoPlan(p.Plan, r.Options, r.Services)
 	for _, c := range p.Plan.Changes {
 		if service := p.services[c.Name]; service != nil && c.Kind == store.KindService.String() {
 			remark.Add(c, remark.Remark{Code: remark.Schedule, Standing: true}.Each(state.ScheduleWarnings(service.Spec, s.Now()))...)

@@ -11,7 +11,7 @@ type Release uint32
 
 // Current is the release that this code belongs to. It is raised when work on a release begins, and [Number] follows
 // when that release is made. In between, a build must not pass for its predecessor.
-const Current Release = 13
+const Current Release = 14
 
 // aheadSuffix ends the version of a build whose release is the one after its [Number].
 const aheadSuffix = ".next"

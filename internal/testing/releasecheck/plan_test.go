@@ -190,7 +190,7 @@ func TestChecksBuildOnlyTheReleasesThatTheyUpgradeFrom(t *testing.T) {
 		commands := dryRun(t, append(targets, "SKEP_CACHE="+t.TempDir()))
 		return slices.Sorted(slices.Values(submatches(`tools/build-release (\w+)`, commands)))
 	}
-	const upgradedTogether = "59bb0a97" // 0.11.0, for TestManagersUpgradeTogether
+	const upgradedTogether = "ee4afd1c" // 0.12.0, for TestManagersUpgradeTogether
 	want := slices.Sorted(slices.Values([]string{releases[0], upgradedTogether, releases[len(releases)-1]}))
 	if got := built(append(planned(t, "release"), ciTargets(t)...)); !slices.Equal(got, want) {
 		t.Errorf("the release check and CI build %v, want %v", got, want)

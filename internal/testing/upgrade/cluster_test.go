@@ -30,9 +30,9 @@ const timeout = 2 * time.Minute
 // Released commits. "make test-upgrade" builds each into $SKEP_CACHE/release-COMMIT.
 const (
 	release1  = "4cbf4b0"
-	release11 = "59bb0a97"
+	release12 = "ee4afd1c"
 	// latestRelease is the only one that runs in one swarm with this build's managers.
-	latestRelease = "ee4afd1c"
+	latestRelease = "a304f41a"
 )
 
 // fromEach runs a test as one subtest per release. The Makefile selects releases by these names.

@@ -18,7 +18,7 @@ import (
 
 // Managers that are more than one release behind cannot run beside this code, so they are all stopped before any starts again.
 func TestManagersUpgradeTogether(t *testing.T) {
-	fromEach(t, upgradeTogether, release1, release11)
+	fromEach(t, upgradeTogether, release1, release12)
 }
 
 func upgradeTogether(t *testing.T, release string) {
